@@ -23,6 +23,36 @@ if [ "$(wc -l < /root/requests)" -ge "$KILL_AT" ]; then
 fi
 exec ssh "$@" 9>&-
 """
+# Stands in for ssh. Kills the command instead of making a request that contains $KILL_AT.
+STOPPER = r"""#!/bin/bash
+if [[ $(tr '\0' ' ' < /proc/$PPID/cmdline) == *"$KILL_AT"* ]]; then
+    kill -KILL "$(awk '/^PPid:/ { print $2 }' /proc/$PPID/status)"
+    exit 255
+fi
+exec ssh "$@"
+"""
+UNSECURED = """[node]
+id = 0
+data = "/var/lib/cairn"
+[cluster]
+id = "00000000000000c2"
+shards = 4
+[net]
+device = "udp:"
+address = "{address}"
+[memory]
+value_bytes = "4MiB"
+keys_max = 16384
+[storage]
+wal_bytes = "16MiB"
+[redis]
+listen = "127.0.0.1:6379"
+announce = "{address}:6379"
+[[peer]]
+id = 0
+addr = "{address}"
+[timers]
+""" + TIMERS.replace("--set timers.", "").replace(" ", "\n") + "\n"
 # Stands in for a program that the step "apply" runs. Reports the moment, and then waits.
 PAUSE = """#!/bin/sh
 case "$*" in *"{word}"*) ;; *) exec /root/real "$@" ;; esac
@@ -103,7 +133,8 @@ def test_refusals(desk, servers):
     expect("root@node2: " in desk.shell(f"{CREATE} --set node.runtime=/run/blocked", code=1).stderr
            .split("CAIRN-0925")[1], "the last host fails")
     desk.shell(CREATE)
-    refused(desk, servers, f"{CREATE} --device af_packet:eth1", 5, "already set up with")
+    for option in "--device af_packet:eth1", "--witnesses 1":
+        refused(desk, servers, f"{CREATE} {option}", 5, "already set up with")
     desk.shell(". ./cairn.env; cairnctl kv put kept yes")
     desk.shell(CREATE)
     refused(desk, servers, "cairnctl cluster create root@node3", 5, "cairn.key already exists")
@@ -228,12 +259,91 @@ def test_replace(desk, servers):
     check_replaced(desk, servers[:3])
 
 
+def interrupt_at(desk, command, request):
+    """Run the command, and kill it instead of making a request that has these words."""
+    desk.write("/root/stopper", STOPPER, "755")
+    desk.shell(f"KILL_AT='{request}' CAIRN_SSH=/root/stopper {command}; exit $?", code=137)
+
+
+def add(server):
+    return f"cairnctl cluster add root@{server.name} --hosts root@node0"
+
+
+def check_copy(desk, server):
+    node = members(desk)[server.address]["node"]
+    found = desk.shell(f"cairnctl --host root@{server.name} kv export --patience 2m --node {node}")
+    expect(found.stdout == "kept\tyes\n", f"{server.name} has the data: {found.stdout}")
+
+
+def test_changed_options(desk, servers):
+    """Once a host has formatted its log, create refuses every option that contradicts the plan."""
+    create = f"cairnctl cluster create root@node0 {SMALL}"
+    interrupt_at(desk, create, "health --full")
+    servers[0].shell("systemctl stop cairn")  # a starting node writes files of its own
+    for options, text in (
+            ("--engine raft", 'cluster.engine = "hermes", not "raft"'),
+            ("--redis", "redis.listen"),
+            ("--encrypt no", "--encrypt yes, not no"),
+            ("--addresses 10.1.0.1", f"net.address = {servers[0].address}, not 10.1.0.1"),
+            ("--set memory.value_bytes=8MiB", "memory.value_bytes")):
+        refused(desk, servers[:1], f"{create} {options}", 5, text)
+    desk.shell(f"{create} --engine hermes --encrypt yes --witnesses 0 --device udp: "
+               f"--addresses {servers[0].address}/24 --set memory.value_bytes=4096KiB")
+
+
+def test_outdated(desk, servers):
+    """The cluster or the options change between an interrupted command and the next one."""
+    desk.shell(f"cairnctl cluster create root@node0 {SMALL} --engine raft")
+    desk.shell(". ./cairn.env; cairnctl kv put kept yes")
+    interrupt_at(desk, add(servers[1]), "member add")
+    desk.shell(add(servers[2]))  # takes the same ID
+    refused(desk, servers[1:2], f"{add(servers[1])} --dry-run", 0, "another node has its ID")
+    interrupt_at(desk, add(servers[1]), "member add")
+    desk.shell(f"{add(servers[1])} --set node.name=late")
+    expect(members(desk)[servers[1].address]["name"] == "late", "the new option is applied")
+    check_copy(desk, servers[1])
+    for option in "--set node.name=later", "--witness":
+        done = desk.shell(f"{add(servers[1])} {option}", code=5)
+        expect("already set up with" in done.stderr, done.stderr)
+
+    replace = lose(desk, servers[2], servers[2])
+    interrupt_at(desk, replace, "member add")  # the old node has been removed
+    servers[0].shell("cairnctl keys rotate --all")
+    until(lambda: servers[0].shell("cairnctl keys retire --all", code=None).returncode == 0, 60,
+          "the old secrets are retired")
+    interrupt_at(desk, replace, "provision stage")
+    desk.shell(f"{replace} --wait 2m")
+    check_copy(desk, servers[2])
+
+    # A former member keeps its logs, although it is stopped and cannot report its removal.
+    servers[1].shell("systemctl stop cairn")
+    desk.shell("cairnctl --host root@node0 member remove late --yes --force")
+    refused(desk, servers[1:2], f"{add(servers[1])} --set node.name=later", 5, "may hold data")
+
+
+def test_unsecured(desk, servers):
+    """A new node gets no key file if the cluster has none, and no address of the existing node."""
+    servers[0].write("/etc/cairn/node.toml", UNSECURED.format(address=servers[0].address))
+    servers[0].shell("cairnctl cluster init -c /etc/cairn/node.toml && systemctl start cairn")
+    until(lambda: servers[0].shell("cairnctl kv put kept yes", code=None).returncode == 0, 120,
+          "a write")
+    command = f"{add(servers[1])} {TIMERS}"
+    interrupt_at(desk, command, "member add")
+    done = desk.shell(f"{command} --set node.name=second")
+    expect("redis.announce is specific to root@node0" in done.stderr, done.stderr)
+    config = servers[1].shell("cat /etc/cairn/node.toml").stdout
+    expect("[redis]" in config and "announce" not in config and "\nkeys =" not in config, config)
+    servers[1].shell("test ! -e /etc/cairn/cluster.keys")
+    check_copy(desk, servers[1])
+
+
 def test(build, names):
     with machines(build, 4) as (desk, servers):
         install(desk, "cairn-tools")
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         desk.write("/root/killer", KILLER, "755")
-        for name in names or ("refusals", "options", "sudo", "create", "power", "replace"):
+        for name in names or ("refusals", "options", "sudo", "create", "power", "replace",
+                              "changed_options", "outdated", "unsecured"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             reset(desk, servers)

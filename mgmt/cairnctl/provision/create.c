@@ -23,6 +23,7 @@ struct create {
 	struct fleet_host hosts[NODES_MAX];
 	size_t count;
 	json_t *shared; /* the settings of all nodes */
+	uint64_t witnesses;
 	bool encrypt;
 	uint64_t wait_ms;
 	const char *configs[NODES_MAX]; /* NULL when continuing an earlier command */
@@ -48,9 +49,8 @@ static int read_options(struct create *c)
 {
 	const struct ctl_call *call = c->call;
 	const char *encrypt = args_option(call, "encrypt"), *engine = args_option(call, "engine");
-	uint64_t witnesses = 0;
 	int rc = args_number(call, "witnesses", (struct ctl_range) { 0, (c->count - 1) / 2 },
-			     &witnesses);
+			     &c->witnesses);
 
 	if (!rc)
 		rc = check_choice(call, "engine", "hermes", "raft");
@@ -64,8 +64,9 @@ static int read_options(struct create *c)
 	for (uint32_t i = 0; i < c->count; i++)
 		c->hosts[i] = (struct fleet_host) { .name = call->argument[i],
 						    .node = i,
-						    .witness = i >= c->count - witnesses };
-	plan_set_text(c->shared, "cluster.engine", engine ? engine : "hermes");
+						    .witness = i >= c->count - c->witnesses };
+	if (engine)
+		plan_set_text(c->shared, "cluster.engine", engine);
 	if (args_option(call, "redis"))
 		plan_set_text(c->shared, "redis.listen", "0.0.0.0:6379");
 	rc = plan_read_overrides(call, c->shared);
@@ -86,6 +87,8 @@ static int make_plan(struct create *c)
 		must(getrandom(&id, sizeof(id), 0) == sizeof(id));
 	plan_set_text(c->shared, "cluster.id", pool_text("%016" PRIx64, id));
 	plan_set_text(c->shared, "cluster.keys", "");
+	plan_set_text(c->shared, "cluster.engine",
+		      plan_text(c->shared, "cluster.engine", "hermes"));
 	plan_choose_sizes(c->shared, c->hosts, c->count);
 	for (size_t i = 0; i < c->count && !rc; i++)
 		rc = plan_configure(&c->hosts[i], c->shared, c->hosts, c->count, &c->configs[i]);
@@ -99,11 +102,36 @@ static bool is_initial_member(const struct create *c, const struct fleet_host *h
 	       !json_is_true(json_object_get(host->facts, "join"));
 }
 
+/* Returns the host's entry in --addresses, or NULL without that option. */
+static const char *given_address(const struct create *c, const struct fleet_host *host)
+{
+	const char *list = args_option(c->call, "addresses");
+
+	for (uint32_t i = 0; list && i < host->node; i++)
+		list = strchr(list, ',') ? strchr(list, ',') + 1 : "none";
+	if (!list || host->node + 1 == c->count)
+		return list;
+	return pool_text("%.*s", (int)strcspn(list, ","), list);
+}
+
+/* Returns how an option contradicts the host's recalled plan, or NULL. */
+static const char *find_difference(const struct create *c, const struct fleet_host *host)
+{
+	const char *encrypt = args_option(c->call, "encrypt");
+	const char *encrypts = ask_text(host->facts, "encrypt", "no");
+
+	if (args_option(c->call, "witnesses") &&
+	    host->witness != (host->node >= c->count - c->witnesses))
+		return pool_text("a role that contradicts --witnesses %" PRIu64, c->witnesses);
+	if (encrypt && strcmp(encrypt, encrypts) != 0)
+		return pool_text("--encrypt %s, not %s", encrypts, encrypt);
+	return plan_difference(c->call, host, given_address(c, host), c->shared);
+}
+
 /* Continues with the plan that `committed` has begun to apply. */
 static int recall_plan(struct create *c, const struct fleet_host *committed)
 {
 	const char *cluster = ask_text(committed->facts, "cluster", "");
-	const char *device = args_option(c->call, "device");
 
 	if (!is_initial_member(c, committed))
 		return fleet_refuse(committed);
@@ -124,12 +152,12 @@ static int recall_plan(struct create *c, const struct fleet_host *committed)
 			"nothing was changed",
 			committed->name, cluster, h->name, h->node);
 	}
-	if (device && strcmp(device, committed->device) != 0)
-		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0922",
-			"omit --device, and change it afterwards with cairnctl config set",
-			"%s is already set up with the device %s; nothing was changed",
-			committed->name, committed->device);
+	for (size_t i = 0; i < c->count; i++) {
+		const char *difference = find_difference(c, &c->hosts[i]);
+
+		if (difference)
+			return plan_refuse(&c->hosts[i], difference);
+	}
 	output_note("continuing with cluster %s; the hosts keep the settings that they have",
 		    cluster);
 	return CTL_EXIT_OK;
@@ -164,7 +192,7 @@ static int start_nodes(struct create *c)
 
 	for (size_t i = 0; i < c->count && c->configs[i] && !rc; i++)
 		rc = fleet_stage(&c->hosts[i], c->configs[i], keys, false);
-	if (!rc && c->configs[0])
+	if (!rc && !fleet_state_is(c->hosts, STEP_CONFIGURED))
 		rc = fleet_rehearse(c->hosts + 1, c->count - 1, cluster);
 	if (!rc)
 		rc = fleet_apply(c->hosts, 1, cluster);

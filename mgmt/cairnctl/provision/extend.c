@@ -46,6 +46,11 @@ static const char *cluster_text(const json_t *status, const char *name)
 	return ask_text(json_object_get(status, CTL_FIELD_CLUSTER), name, "");
 }
 
+static bool has_quorum(const json_t *status)
+{
+	return json_is_true(json_object_get(json_object_get(status, CTL_FIELD_CLUSTER), "quorum"));
+}
+
 static const json_t *member_of(const struct extend *e, uint64_t node)
 {
 	return node < NODES_MAX ? members_at(e->status, node) : NULL;
@@ -60,7 +65,7 @@ static const char *unsuitable(const struct extend *e)
 
 	if (ask_trouble(e->status))
 		return ask_trouble(e->status);
-	if (!json_is_true(json_object_get(json_object_get(e->status, CTL_FIELD_CLUSTER), "quorum")))
+	if (!has_quorum(e->status))
 		return "it cannot reach a majority";
 	if (strcmp(ask_text(member_of(e, node), "role", ""), "witness") == 0)
 		return "it is a witness";
@@ -159,42 +164,121 @@ static bool has_new_address(const struct extend *e, const json_t *member)
 	return member && strcmp(ask_text(member, "address", ""), plan_ip(&e->host)) == 0;
 }
 
-/* Only a node that is being replaced and no longer responds may have the new node's address. */
-static int check_conflicts(const struct extend *e)
+static bool has_new_name(const struct extend *e, const json_t *member)
+{
+	return strcmp(ask_text(member, "name", ""), node_name(e)) == 0;
+}
+
+/*
+ * Returns another node with the new node's name or address, or NODES_MAX. Only a node that is being
+ * replaced and no longer responds may have that address.
+ */
+static uint64_t find_conflict(const struct extend *e)
 {
 	for (uint64_t node = 0; node < NODES_MAX; node++) {
 		const json_t *member = member_of(e, node);
 		bool lost = node == e->old_node && !json_is_true(json_object_get(member, "heard"));
-		bool named = strcmp(ask_text(member, "name", ""), node_name(e)) == 0;
 
-		if (node == e->host.node || (!named && (lost || !has_new_address(e, member))))
-			continue;
-		return output_fail(
-			CTL_EXIT_CONFLICT, "CAIRN-0315",
-			named ? "choose another with --set node.name=NAME"
-			      : "choose another with --address or, if that node is lost, "
-				"use cairnctl cluster replace",
-			"node %" PRIu64 " already has the %s %s; nothing was changed", node,
-			named ? "name" : "address", named ? node_name(e) : plan_ip(&e->host));
+		if (node != e->host.node &&
+		    (has_new_name(e, member) || (!lost && has_new_address(e, member))))
+			return node;
 	}
-	return CTL_EXIT_OK;
+	return NODES_MAX;
+}
+
+static int check_conflicts(const struct extend *e)
+{
+	uint64_t node = find_conflict(e);
+	bool named = has_new_name(e, member_of(e, node));
+
+	if (node == NODES_MAX)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
+			   named ? "choose another with --set node.name=NAME"
+				 : "choose another with --address or, if that node is lost, "
+				   "use cairnctl cluster replace",
+			   "node %" PRIu64 " already has the %s %s; nothing was changed", node,
+			   named ? "name" : "address", named ? node_name(e) : plan_ip(&e->host));
+}
+
+/* Returns true if an earlier command has left a plan for joining this cluster on the host. */
+static bool has_earlier_plan(const struct extend *e)
+{
+	return json_is_true(json_object_get(e->host.facts, "join")) &&
+	       strcmp(ask_text(e->host.facts, "cluster", ""), cluster_text(e->status, "id")) == 0;
+}
+
+static bool replaces_witness(const struct extend *e)
+{
+	return strcmp(ask_text(member_of(e, e->old_node), "role", ""), "witness") == 0;
 }
 
 static int make_plan(struct extend *e)
 {
-	const char *old_role = ask_text(member_of(e, e->old_node), "role", "");
+	bool earlier = has_earlier_plan(e), removed = e->old && e->old_node == NODES_MAX;
 	int rc;
 
-	if (e->old && e->old_node == NODES_MAX)
+	if (removed && !earlier)
 		return members_fail(e->status, e->old);
-	e->host.node = (uint32_t)members_free(e->status);
+	if (earlier)
+		plan_recall(&e->host);
+	/* The lowest free ID may be that of the old node, which the earlier command removed. */
+	if (!earlier || member_of(e, e->host.node))
+		e->host.node = (uint32_t)members_free(e->status);
 	if (e->host.node == NODES_MAX)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0607", "cairnctl member remove NODE",
 				   "the cluster already has the maximum of %u nodes", NODES_MAX);
-	e->host.witness = args_option(e->call, "witness") || strcmp(old_role, "witness") == 0;
+	if (!removed)
+		e->host.witness = args_option(e->call, "witness") || replaces_witness(e);
 	rc = network_choose_joining(e->call, &e->host, &e->model,
 				    json_object_get(e->status, CTL_FIELD_MEMBERS));
 	return rc ? rc : plan_configure(&e->host, copy_settings(e), NULL, 0, &e->config);
+}
+
+/* Returns how an option contradicts the host's recalled plan, or NULL. */
+static const char *find_difference(const struct extend *e)
+{
+	if (args_option(e->call, "witness") && !e->host.witness)
+		return "node.witness = false, not true";
+	return plan_difference(e->call, &e->host, args_option(e->call, "address"), e->overrides);
+}
+
+/* Returns why a host that is not a member cannot join with its recalled plan, or NULL. */
+static const char *find_obstacle(const struct extend *e)
+{
+	if (member_of(e, e->host.node) || find_conflict(e) < NODES_MAX)
+		return "another node has its ID, name or address";
+	if (strcmp(ask_text(e->host.facts, "fingerprint", ""),
+		   ask_text(e->model.facts, "fingerprint", "")) != 0)
+		return "the cluster's key file has changed";
+	if (e->old_node < NODES_MAX && e->host.witness != replaces_witness(e))
+		return "the node to replace has another role";
+	return find_difference(e) ? pool_text("it has %s", find_difference(e)) : NULL;
+}
+
+static int inspect_host(struct extend *e)
+{
+	return fleet_inspect(&e->host, plan_text(e->overrides, "node.data", STEP_DATA_DEFAULT));
+}
+
+/* The node must stop before the next plan is made, because it holds its NIC, address and memory. */
+static int plan_again(struct extend *e, const char *obstacle)
+{
+	int rc;
+
+	output_note("%s: the earlier plan is out of date, because %s", fleet_name(&e->host),
+		    obstacle);
+	if (args_option(e->call, "dry-run")) {
+		output_note(
+			"without --dry-run, a new plan replaces this one if the logs are unused");
+		return CTL_EXIT_OK;
+	}
+	rc = fleet_withdraw(&e->host);
+	if (!rc)
+		rc = inspect_host(e);
+	if (!rc)
+		rc = make_plan(e);
+	return rc ? rc : check_conflicts(e);
 }
 
 /* Continues with a host that was prepared to join this cluster and has not been refused by it. */
@@ -204,11 +288,16 @@ static int recall_plan(struct extend *e)
 
 	plan_recall(&e->host);
 	member = member_of(e, e->host.node);
-	if (strcmp(ask_text(e->host.facts, "cluster", ""), cluster_text(e->status, "id")) != 0 ||
-	    !json_is_true(json_object_get(e->host.facts, "join")) || e->host.node == e->old_node ||
-	    (member && !has_new_address(e, member)) || members_state_is(own, CTL_NODE_REMOVED) ||
-	    members_state_is(own, CTL_NODE_OTHER))
+	bool added = has_new_address(e, member);
+
+	if (!has_earlier_plan(e) || (added && e->host.node == e->old_node) ||
+	    members_state_is(own, CTL_NODE_REMOVED) || members_state_is(own, CTL_NODE_OTHER) ||
+	    (!added && has_quorum(own)))
 		return fleet_refuse(&e->host);
+	if (!added && find_obstacle(e))
+		return plan_again(e, find_obstacle(e));
+	if (find_difference(e))
+		return plan_refuse(&e->host, find_difference(e));
 	/* The cluster completes a replacement by itself, so this is a later node of that name. */
 	if (member && member_of(e, e->old_node) && members_is_wanted(member_of(e, e->old_node)) &&
 	    !json_equal(json_object_get(member, "replaces"),
@@ -222,7 +311,7 @@ static int recall_plan(struct extend *e)
 	output_note("continuing with %s; the host keeps the settings that it has", node_name(e));
 	if (e->old && e->old_node == NODES_MAX)
 		output_note("the cluster no longer has a node '%s'", e->old);
-	return CTL_EXIT_OK;
+	return check_conflicts(e);
 }
 
 static int inspect_and_plan(struct extend *e)
@@ -230,8 +319,7 @@ static int inspect_and_plan(struct extend *e)
 	int rc = find_model(e);
 
 	if (!rc)
-		rc = fleet_inspect(&e->host,
-				   plan_text(e->overrides, "node.data", STEP_DATA_DEFAULT));
+		rc = inspect_host(e);
 	if (rc)
 		return rc;
 	const json_t *old = e->old ? members_find(e->status, e->old) : NULL;
@@ -239,7 +327,9 @@ static int inspect_and_plan(struct extend *e)
 	e->old_node = old ? members_number(old) : NODES_MAX;
 	if (fleet_state_is(&e->host, STEP_OCCUPIED) || fleet_state_is(&e->host, STEP_NO_LOGS))
 		return fleet_refuse(&e->host);
-	rc = fleet_is_committed(&e->host) ? recall_plan(e) : make_plan(e);
+	if (fleet_is_committed(&e->host))
+		return recall_plan(e);
+	rc = make_plan(e);
 	return rc ? rc : check_conflicts(e);
 }
 

@@ -183,6 +183,14 @@ int fleet_apply(struct fleet_host *hosts, size_t count, const char *cluster)
 	return rc;
 }
 
+int fleet_withdraw(struct fleet_host *host)
+{
+	host->request =
+		pool_keep(json_pack("{s:s, s:i}", "cluster", ask_text(host->facts, "cluster", ""),
+				    "node", (int)host->node));
+	return fleet_step(host, 1, "withdraw");
+}
+
 int fleet_keys(struct fleet_host *host, const char **ret_keys)
 {
 	int rc;
@@ -196,11 +204,7 @@ int fleet_keys(struct fleet_host *host, const char **ret_keys)
 int fleet_refuse(const struct fleet_host *host)
 {
 	bool appliance = json_is_true(json_object_get(host->facts, "appliance"));
-	const char *cure =
-		appliance ? "use another machine or, to destroy the data on this one, delete "
-			    "everything with a factory reset at its console"
-			  : "use another machine or, to destroy the data on this one, stop "
-			    "cairn.service and delete /etc/cairn/* and the data directory";
+	const char *cure = appliance ? STEP_CURE_APPLIANCE : STEP_CURE_SERVER;
 
 	if (fleet_state_is(host, STEP_OCCUPIED))
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922", cure,

@@ -50,6 +50,9 @@ int fleet_rehearse(struct fleet_host *hosts, size_t count, const char *cluster);
 
 int fleet_apply(struct fleet_host *hosts, size_t count, const char *cluster);
 
+/* Discards a node that never joined, so that the host can take another plan. Inspect it again. */
+int fleet_withdraw(struct fleet_host *host);
+
 /* Reads a node's key file. *ret_keys is NULL if the cluster has none. */
 int fleet_keys(struct fleet_host *host, const char **ret_keys);
 

@@ -256,6 +256,47 @@ void plan_recall(struct fleet_host *host)
 		host->address = plan_ip(host);
 }
 
+/* Returns a setting in its canonical form, so that 1GiB equals 1024MiB. */
+static const char *canonical(const json_t *settings, uint32_t index)
+{
+	char value[VALUE_TEXT_BYTES];
+
+	return pool_text("%s", config_key_value(parsed(settings), index, value, sizeof(value)));
+}
+
+const char *plan_difference(const struct ctl_call *call, const struct fleet_host *host,
+			    const char *address, const json_t *settings)
+{
+	const char *device = args_option(call, "device");
+	char name[64];
+
+	if (device && strcmp(device, host->device) != 0)
+		return pool_text("net.device = %s, not %s", host->device, device);
+	/* The prefix length counts only if both addresses have one. */
+	if (address && strcmp(address, host->address) != 0 && strcmp(address, plan_ip(host)) != 0 &&
+	    strcmp(pool_text("%.*s", (int)strcspn(address, "/"), address), host->address) != 0)
+		return pool_text("net.address = %s, not %s", host->address, address);
+	for (uint32_t i = 0; i < config_key_count(); i++) {
+		if (!json_object_get(settings, config_key_name(i, name)) ||
+		    (host->witness && strcmp(name, "storage.wal_bytes") == 0))
+			continue;
+		const char *has = canonical(host->settings, i), *wanted = canonical(settings, i);
+
+		if (strcmp(has, wanted) != 0)
+			return pool_text("%s = %s, not %s", name, has, wanted);
+	}
+	return NULL;
+}
+
+int plan_refuse(const struct fleet_host *host, const char *difference)
+{
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922",
+			   "run the command again without that option; cairnctl config set can "
+			   "change most settings afterwards",
+			   "%s is already set up with %s; nothing was changed", fleet_name(host),
+			   difference);
+}
+
 json_t *plan_show(const struct ctl_call *call, const struct fleet_host *hosts, size_t count)
 {
 	static const char *const columns[] = { "HOST",	 "ID",	   "ROLE", "DEVICE", "ADDRESS",

@@ -30,6 +30,16 @@ int plan_configure(struct fleet_host *host, const json_t *shared, const struct f
 /* Takes the host's plan from the configuration that it already has. */
 void plan_recall(struct fleet_host *host);
 
+/*
+ * Compares a recalled plan with --device, with the address that the user gave for the host (or
+ * NULL) and with `settings`. Returns the first difference as "NAME = OLD, not NEW", or NULL.
+ */
+const char *plan_difference(const struct ctl_call *call, const struct fleet_host *host,
+			    const char *address, const json_t *settings);
+
+/* Fails because a host whose plan is final has this difference from the command's options. */
+int plan_refuse(const struct fleet_host *host, const char *difference);
+
 /* Returns the host's address without the prefix length. */
 const char *plan_ip(const struct fleet_host *host);
 

@@ -53,7 +53,7 @@ static json_t *run_as_root(const json_t *request, bool appliance)
 		json_t *(*run)(struct step_machine *m, const json_t *request);
 	} steps[] = {
 		{ "inspect", step_inspect }, { "probe", step_probe }, { "stage", step_stage },
-		{ "apply", step_apply },     { "keys", step_keys },
+		{ "apply", step_apply },     { "keys", step_keys },   { "withdraw", step_withdraw },
 	};
 	static struct step_machine m;
 	const char *name = ask_text(request, "step", "");

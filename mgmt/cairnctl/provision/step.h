@@ -20,6 +20,14 @@
 #define STEP_NO_LOGS	"no_logs"    /* has a configuration, but no logs */
 #define STEP_OCCUPIED	"occupied"   /* has no configuration, but logs or a key file */
 
+/* The fixes for a machine that has data. */
+#define STEP_CURE_APPLIANCE                                                                  \
+	"use another machine or, to destroy the data on this one, delete everything with a " \
+	"factory reset at its console"
+#define STEP_CURE_SERVER                                                                          \
+	"use another machine or, to destroy the data on this one, stop cairn.service and delete " \
+	"/etc/cairn/* and the data directory"
+
 struct step_machine {
 	bool appliance;
 	const char *config_path, *staged_path, *keys_path;
@@ -35,7 +43,8 @@ struct step_machine {
  * Request: "data", the directory for the logs, and "reached_at", the address of the SSH server.
  * Response: "version", "appliance", "keys_path", "state", "obstacle", "shards", "memory_bytes",
  * "disk_bytes", "addresses" (the preferred one first), "ports" (the spare NICs) and, if there is a
- * configuration, "cluster", "node", "join", "settings" (name to TOML text) and "peers".
+ * configuration, "cluster", "node", "join", "settings" (name to TOML text) and "peers". If there
+ * is a key file, it also has that file's "fingerprint" and "encrypt".
  */
 json_t *step_inspect(struct step_machine *m, const json_t *request);
 
@@ -55,10 +64,16 @@ json_t *step_stage(struct step_machine *m, const json_t *request);
 /*
  * Configures, formats and starts the node that was staged for "cluster". It is idempotent.
  * Response: "new_group", true if the user must log in again to be in the group cairn. With
- * "rehearse", a staged server only binds its NIC and checks the configuration, and then undoes
- * that.
+ * "rehearse", a machine that has never run the node only binds its NIC and checks the
+ * configuration, and then returns to STEP_STAGED.
  */
 json_t *step_apply(struct step_machine *m, const json_t *request);
+
+/*
+ * Returns a machine that was prepared to join "cluster" as "node" to STEP_STAGED. Fails, and leaves
+ * the node as it was, unless the logs prove that the cluster has never stored anything in them.
+ */
+json_t *step_withdraw(struct step_machine *m, const json_t *request);
 
 /* Response: "keys", the text of the node's key file, if it has one. */
 json_t *step_keys(struct step_machine *m, const json_t *request);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The steps that change a machine. The staged file exists until the node can start, and node.toml
- * does not exist before then. Only logs that were created in between are ever deleted.
+ * does not exist before then. Only logs that were created in between are ever deleted, and those
+ * that step_withdraw has found to be unused.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -15,12 +16,14 @@
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/common/key_file.h"
 #include "mgmt/common/streams.h"
 
 #define PENDING_CONFIG	"/etc/cairn/node.toml.staged"
 #define PAGES_FILE	"/etc/sysctl.d/cairn.conf"
 #define UNIT_DIRECTORY	"/etc/systemd/system/cairn.service.d"
 #define NIC_UNIT	UNIT_DIRECTORY "/nic.conf"
+#define SETUP		"/usr/lib/cairn/setup"
 #define SETUP_DIRECTORY "/run/cairn-provision"
 
 #define RETRY "correct the cause, then run the command again"
@@ -63,6 +66,16 @@ static void remove_file(const char *path)
 {
 	if (unlink(path) == 0)
 		(void)sync_parent(path);
+}
+
+static const char *read_file(const char *path)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	const char *text = fd < 0 ? NULL : pool_read(fd);
+
+	if (fd >= 0)
+		close(fd);
+	return text;
 }
 
 static json_t *run(const char *const *argv)
@@ -119,13 +132,10 @@ json_t *step_stage(struct step_machine *m, const json_t *request)
 /* Returns the value of a HugePages_ line in /proc/meminfo. */
 static uint64_t huge_pages(const char *kind)
 {
-	int fd = open("/proc/meminfo", O_RDONLY | O_CLOEXEC);
-	const char *meminfo = fd < 0 ? NULL : pool_read(fd);
+	const char *meminfo = read_file("/proc/meminfo");
 	const char *name = pool_text("HugePages_%s:", kind);
 	const char *line = meminfo ? strstr(meminfo, name) : NULL;
 
-	if (fd >= 0)
-		close(fd);
 	return line ? strtoull(line + strlen(name), NULL, 10) : 0;
 }
 
@@ -265,16 +275,17 @@ static json_t *apply_package(const struct step_machine *m)
 
 /* ---- appliances ------------------------------------------------------------------------------ */
 
-/* The setup script removes the staged file once it has formatted the logs. */
-static json_t *apply_appliance(const struct step_machine *m, const char *by)
+static void remove_appliance_keys(const struct step_machine *m)
+{
+	remove_file("/data/config/cluster.keys");
+	remove_file(m->keys_path);
+}
+
+/* Passes the staged plan to the setup script, which `argv` runs on SETUP_DIRECTORY. */
+static json_t *run_setup(const struct step_machine *m, const char *const *argv)
 {
 	json_t *error;
 
-	if (strcmp(m->state, STEP_CONFIGURED) == 0 &&
-	    (m->staged || access(CTL_CONFIG_PACKAGED, F_OK) < 0))
-		return run((const char *[]) { "/usr/lib/cairn/setup", "once", NULL });
-	if (strcmp(m->state, STEP_CONFIGURED) == 0)
-		return run((const char *[]) { "systemctl", "--no-block", "start", "cairn", NULL });
 	remove_unused_logs(&m->config);
 	(void)mkdir(SETUP_DIRECTORY, 0700);
 	unlink(SETUP_DIRECTORY "/join");
@@ -285,17 +296,30 @@ static json_t *apply_appliance(const struct step_machine *m, const char *by)
 	if (!error && json_is_true(json_object_get(m->staged, "join")))
 		error = put_file(SETUP_DIRECTORY "/join", "", 0644);
 	if (!error)
-		error = run((const char *[]) { "/usr/lib/cairn/setup", SETUP_DIRECTORY,
-					       pool_text("cairnctl (%s)", by), NULL });
+		error = run(argv);
 	unlink(SETUP_DIRECTORY "/cluster.keys");
-	if (error && access(m->config_path, F_OK) < 0) {
-		remove_file("/data/config/cluster.keys");
-		remove_file(m->keys_path);
-	}
+	if (access(m->config_path, F_OK) < 0)
+		remove_appliance_keys(m);
 	return error;
 }
 
-json_t *step_apply(struct step_machine *m, const json_t *request)
+static json_t *rehearse_appliance(const struct step_machine *m)
+{
+	return run_setup(m, (const char *[]) { SETUP, "check", SETUP_DIRECTORY, NULL });
+}
+
+/* The setup script removes the staged file once it has formatted the logs. */
+static json_t *apply_appliance(const struct step_machine *m, const char *by)
+{
+	if (strcmp(m->state, STEP_CONFIGURED) != 0)
+		return run_setup(m, (const char *[]) { SETUP, SETUP_DIRECTORY,
+						       pool_text("cairnctl (%s)", by), NULL });
+	if (m->staged || access(CTL_CONFIG_PACKAGED, F_OK) < 0)
+		return run((const char *[]) { SETUP, "once", NULL });
+	return run((const char *[]) { "systemctl", "--no-block", "start", "cairn", NULL });
+}
+
+static json_t *read_planned_state(struct step_machine *m, const json_t *request)
 {
 	json_t *error = step_read_state(m, STEP_DATA_DEFAULT);
 
@@ -304,13 +328,105 @@ json_t *step_apply(struct step_machine *m, const json_t *request)
 	if (strcmp(m->state, STEP_OCCUPIED) == 0 || strcmp(m->state, STEP_NO_LOGS) == 0 ||
 	    !step_cluster(m)[0] || strcmp(step_cluster(m), ask_text(request, "cluster", "")) != 0)
 		return fail_changed(m);
+	return NULL;
+}
+
+json_t *step_apply(struct step_machine *m, const json_t *request)
+{
+	json_t *error = read_planned_state(m, request);
+
+	if (error)
+		return error;
 	if (json_is_true(json_object_get(request, "rehearse"))) {
-		if (!m->appliance && strcmp(m->state, STEP_STAGED) == 0)
-			error = rehearse_package(m);
+		if (strcmp(m->state, STEP_CONFIGURED) != 0)
+			error = m->appliance ? rehearse_appliance(m) : rehearse_package(m);
 		return error ? error : pool_keep(json_object());
 	}
 	error = m->appliance ? apply_appliance(m, ask_text(request, "by", "root"))
 			     : apply_package(m);
 	return error ? error
 		     : pool_keep(json_pack("{s:b}", "new_group", getenv("SUDO_USER") != NULL));
+}
+
+/* ---- withdrawing a node that never joined ---------------------------------------------------- */
+
+/* `log` is an element of "streams" in the output of cairnutil inspect. */
+static bool is_unused(const struct step_machine *m, const json_t *log)
+{
+	const json_t *records = json_object_get(log, "records");
+
+	return json_is_false(json_object_get(log, "damaged")) &&
+	       json_is_false(json_object_get(log, "old_copy")) &&
+	       json_is_true(json_object_get(log, "joining")) &&
+	       strcmp(ask_text(log, "cluster", ""), step_cluster(m)) == 0 &&
+	       ask_number(log, "node") == m->config.node_id && json_is_integer(records) &&
+	       json_integer_value(records) == 0;
+}
+
+/* A node logs every vote, entry and value before it acknowledges it. The node must be stopped. */
+static json_t *check_unused(const struct step_machine *m)
+{
+	struct child c = { 0 };
+	int code = child_run(&c, (const char *[]) { step_program("cairnutil"), "inspect", "--data",
+						    m->config.node_data, "-o", "json", NULL });
+	const json_t *logs = json_object_get(pool_keep(json_loads(c.output, 0, NULL)), "streams");
+	bool unused = code == 0 && json_array_size(logs) > 0;
+
+	for (size_t i = 0; i < json_array_size(logs); i++)
+		unused = unused && is_unused(m, json_array_get(logs, i));
+	if (unused)
+		return NULL;
+	return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922",
+			  m->appliance ? STEP_CURE_APPLIANCE : STEP_CURE_SERVER,
+			  pool_text("the logs in %s may hold data of the cluster; "
+				    "nothing was changed%s%s",
+				    m->config.node_data, c.errors[0] ? "\n" : "", c.errors));
+}
+
+/* Goes from STEP_CONFIGURED to STEP_BEGUN. Renaming node.toml is the atomic transition. */
+static json_t *unconfigure(const struct step_machine *m)
+{
+	bool active = !run((const char *[]) { "systemctl", "is-active", "cairn", NULL });
+	json_t *plan = pool_keep(json_pack("{s:s, s:s*, s:b}", "config", read_file(m->config_path),
+					   "keys", read_file(m->keys_path), "join", true));
+	json_t *error = plan ? run((const char *[]) { "systemctl", "stop", "cairn", NULL })
+			     : fail(pool_text("cannot read %s", m->config_path));
+
+	if (!error)
+		error = check_unused(m);
+	if (!error)
+		error = put_file(m->staged_path, pool_dump(plan), 0600);
+	if (!error) {
+		remove_file(pool_text("%s/" KEY_FILE_STATE, m->config.node_data));
+		error = rename_durably(m->config_path, pool_text("%s.withdrawn", m->config_path));
+	}
+	if (error && active)
+		(void)run((const char *[]) { "systemctl", "start", "cairn", NULL });
+	return error;
+}
+
+json_t *step_withdraw(struct step_machine *m, const json_t *request)
+{
+	json_t *error = read_planned_state(m, request);
+
+	if (error)
+		return error;
+	bool configured = strcmp(m->state, STEP_CONFIGURED) == 0;
+
+	if (m->config.node_id != ask_number(request, "node") ||
+	    (!configured && !json_is_true(json_object_get(m->staged, "join"))))
+		return fail_changed(m);
+	error = configured ? unconfigure(m) : NULL;
+	if (error)
+		return error;
+	if (m->appliance) {
+		unlink(CTL_CONFIG_PACKAGED); /* a link to the stored configuration */
+		(void)run((const char *[]) { "/usr/lib/cairn/port", "give", m->config.net_device,
+					     NULL });
+		remove_unused_logs(&m->config);
+		remove_appliance_keys(m);
+	} else {
+		undo_package(m, huge_pages("Total"));
+	}
+	return pool_keep(json_object());
 }

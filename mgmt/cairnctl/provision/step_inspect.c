@@ -102,6 +102,31 @@ const char *step_cluster(const struct step_machine *m)
 	return pool_text("%016" PRIx64, m->config.cluster_id);
 }
 
+static int load_keys(const struct step_machine *m, struct keyring *keys, struct problem *p)
+{
+	const char *state = pool_text("%s/" KEY_FILE_STATE, m->config.node_data);
+	const char *staged = ask_text(m->staged, "keys", NULL);
+	struct key_ballots ballots;
+
+	if (staged && !exists(m->config_path))
+		return key_file_parse(m->staged_path, staged, strlen(staged), keys, p);
+	/* The key file may be stale. The node's state, if it has one, is the cluster's revision. */
+	if (key_file_load_state(state, keys, &ballots, p) == 0 && ballots.accepted != 0)
+		return 0;
+	return key_file_load(m->config.cluster_keys, keys, p);
+}
+
+static void add_keys(json_t *facts, const struct step_machine *m)
+{
+	static struct keyring keys;
+	struct problem p;
+
+	if (!m->config.cluster_keys[0] || load_keys(m, &keys, &p) < 0)
+		return;
+	json_object_set_new(facts, "fingerprint", json_sprintf("%016" PRIx64, keys.fingerprint));
+	json_object_set_new(facts, "encrypt", json_string(keys.encrypt ? "yes" : "no"));
+}
+
 static void add_configuration(json_t *facts, const struct step_machine *m)
 {
 	char name[64], value[CONFIG_PATH_BYTES * 2 + 64], ip[16];
@@ -125,6 +150,7 @@ static void add_configuration(json_t *facts, const struct step_machine *m)
 	json_object_update_new(facts, json_pack("{s:s, s:i, s:b, s:o, s:o}", "cluster",
 						step_cluster(m), "node", (int)c->node_id, "join",
 						join, "settings", settings, "peers", peers));
+	add_keys(facts, m);
 }
 
 /* ---- hardware -------------------------------------------------------------------------------- */
@@ -252,7 +278,6 @@ json_t *step_keys(struct step_machine *m, const json_t *request)
 {
 	static char text[KEYRING_TEXT_BYTES];
 	static struct keyring keys;
-	struct key_ballots ballots;
 	json_t *error = step_read_state(m, STEP_DATA_DEFAULT);
 	struct problem p;
 
@@ -261,12 +286,7 @@ json_t *step_keys(struct step_machine *m, const json_t *request)
 		return error;
 	if (!m->config.cluster_keys[0])
 		return pool_keep(json_object());
-	/* The key file may be stale. The node's state, if it has one, is the cluster's revision. */
-	bool agreed = key_file_load_state(pool_text("%s/" KEY_FILE_STATE, m->config.node_data),
-					  &keys, &ballots, &p) == 0 &&
-		      ballots.accepted != 0;
-
-	if (!agreed && key_file_load(m->config.cluster_keys, &keys, &p) < 0)
+	if (load_keys(m, &keys, &p) < 0)
 		return step_error(CTL_EXIT_FAILED, "CAIRN-0925", p.cure, p.text);
 	return pool_keep(json_pack("{s:s%}", "keys", text, keyring_format(&keys, text)));
 }

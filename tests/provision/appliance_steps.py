@@ -1,0 +1,76 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""appliance_steps.py BUILD_DIR: rehearses, applies and withdraws a plan with the appliance's
+scripts and a stand-in for systemd. Needs root."""
+import json
+import os
+import sys
+import tempfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "tests/image"))
+from machine import Machine, enter, make_ports, run  # noqa: E402
+from lab import expect, note  # noqa: E402
+
+CLUSTER = "0000000000c0ffee"
+CONFIG = """[node]
+id = {node}
+data = "/var/lib/cairn"
+[cluster]
+id = "c0ffee"
+keys = "/data/keys/cluster.keys"
+[net]
+device = "af_packet:eth1"
+address = "10.77.0.1/24"
+[storage]
+wal_bytes = "8MiB"
+"""
+
+
+def step(machine, name, **request):
+    machine.write("test/request", json.dumps({"cluster": CLUSTER, **request}))
+    return json.loads(machine.do("sh", "-c", f"cairnctl provision {name} < /test/request").stdout)
+
+
+def succeed(machine, name, state, **request):
+    response = step(machine, name, **request)
+    expect("error" not in response, f"{name}: {response}")
+    expect(step(machine, "inspect")["state"] == state, f"the machine is {state} after {name}")
+
+
+def test(machine):
+    machine.do("cairnctl", "keys", "new", "/test/keys")
+    plan = {"keys": machine.read("test/keys"), "join": True}
+    succeed(machine, "stage", "staged", **plan,
+            config=CONFIG.format(node=1) + "[cpu]\ncores = [1000]\n")
+    response = step(machine, "apply", rehearse=True)
+    expect("1000" in response.get("error", {}).get("text", ""), f"the check fails: {response}")
+    for node in 1, 2:
+        succeed(machine, "stage", "staged", **plan, config=CONFIG.format(node=node),
+                previous=CLUSTER)
+        machine.calls()
+        succeed(machine, "apply", "staged", rehearse=True)
+        expect(not any("cairn.service" in call for call in machine.calls()), "nothing starts")
+        expect(not any("data" in name for name in machine.names("run/systemd/network")),
+               "the port is released")
+        succeed(machine, "apply", "configured")
+        expect("error" in step(machine, "withdraw", node=node + 1), "another plan is kept")
+        succeed(machine, "withdraw", "staged", node=node)
+    succeed(machine, "stage", "staged", keys=plan["keys"], previous=CLUSTER,
+            config=CONFIG.format(node=0) + '[[peer]]\nid = 0\naddr = "10.77.0.1"\n')
+    succeed(machine, "apply", "configured")
+    expect("error" in step(machine, "withdraw", node=0) and machine.names("var/lib/cairn"),
+           "an initial member keeps its logs")
+    note("passed: the steps on an appliance")
+
+
+enter(sys.argv)
+make_ports()
+directory = tempfile.mkdtemp(prefix="cairn-steps-")
+run("mount", "-t", "tmpfs", "tmpfs", directory)
+try:
+    test(Machine(directory, os.path.abspath(sys.argv[1])))
+finally:
+    run("umount", "-R", "-l", directory)
+    os.rmdir(directory)
