@@ -129,16 +129,25 @@ void log_poll_pruning(struct log *l)
 	l->pruning_seq = 0;
 }
 
+static void announce_entry(struct log *l, const struct record *entry)
+{
+	if (entry->value[0] & RAFT_ENTRY_GROUPED)
+		wal_announce(l->wal, FEATURE_SEQUENCE);
+	if (entry->value[0] & RAFT_ENTRY_EDITS)
+		wal_announce(l->wal, replica_entry_is_txn(entry->value, entry->value_bytes)
+					     ? FEATURE_EDITS | FEATURE_LOCKS
+					     : FEATURE_EDITS);
+}
+
 void log_raft(struct log *l, uint16_t shard, const struct action *a)
 {
 	struct record record;
 
 	record_of_raft(&record, shard, a->record);
-	if (record.value_bytes != 0 && (record.value[0] & RAFT_ENTRY_EDITS) &&
+	if (record.value_bytes != 0 &&
+	    (record.value[0] & (RAFT_ENTRY_EDITS | RAFT_ENTRY_GROUPED)) &&
 	    record.kind == RECORD_RAFT_ENTRY && a->record->entry.kind == RAFT_ENTRY_DATA)
-		wal_announce(l->wal, replica_entry_is_txn(record.value, record.value_bytes)
-					     ? FEATURE_EDITS | FEATURE_LOCKS
-					     : FEATURE_EDITS);
+		announce_entry(l, &record);
 	if (record.kind == RECORD_RAFT_USER &&
 	    replica_status(l->base->replica[shard]).floor > a->record->entry.index)
 		announce_pruning(l); /* the snapshot's donor had pruned ahead */

@@ -249,7 +249,9 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 			continue;
 		rx->base->count.rx_messages++;
 		sample_match(rx, h, &m);
-		if (large_holds(rx->large, info, h, &m))
+		if (large_holds(rx->large, info, h, &m) ||
+		    (fence_is_active(&rx->shards->fence) &&
+		     fence_screens_forward(rx->shards, h, &m)))
 			continue;
 		if (!shards_step(rx->shards, h->shard, &ev))
 			on_no_space(rx);

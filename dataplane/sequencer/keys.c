@@ -26,7 +26,7 @@ static void begin(struct sequencer *q, uint64_t serial)
 		(void)store_prefetch_entry(q->store, q->own_keys[i].hash);
 }
 
-static void copy_entry(struct sequencer *q, struct batch_key *k, const struct entry *e)
+void keys_copy_entry(struct sequencer *q, struct batch_key *k, const struct entry *e)
 {
 	struct replica *r = q->base->replica[k->shard];
 
@@ -71,7 +71,7 @@ static bool copy(struct sequencer *q, const struct own_key *own, const struct se
 	if (k->is_timed)
 		k->clock = replica_sequence_clock(r, q->base->now_ns);
 	if (e)
-		copy_entry(q, k, e);
+		keys_copy_entry(q, k, e);
 	if (e && entry_is_locked(e)) {
 		k->access = BATCH_LOCKED;
 		replica_sequence_blocked(r, e);

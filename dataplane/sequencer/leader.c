@@ -207,16 +207,25 @@ static enum status check_keys(struct sequencer *q, struct request *r)
 	return STATUS_OK;
 }
 
-static enum status run_request(struct sequencer *q, struct request *r)
+/* The details must fit the response and, with the Raft engine, an entry. */
+static uint32_t details_bytes_max(const struct sequencer *q, const struct request *r)
 {
-	uint32_t reply_bytes = routes_client_bytes(q->shards->tx, r->source.ip);
+	uint32_t bytes = routes_client_bytes(q->shards->tx, r->source.ip);
+	uint32_t entry_bytes = replica_limits(q->base->replica[r->header.shard])->sure_bytes;
+
+	bytes -= min_u32(bytes, WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES + 8);
+	entry_bytes -= min_u32(entry_bytes, SEQUENCE_KEY_BYTES + 8);
+	return q->is_raft ? min_u32(bytes, entry_bytes) : bytes;
+}
+
+enum status leader_run_request(struct sequencer *q, struct request *r)
+{
+	struct replica *shard = q->base->replica[r->header.shard];
 	const struct batch_program program = {
 		.data = r->data,
 		.keys = q->buffers->uses + r->first_use,
-		.request_id = { replica_client(shard_of(q), r->header.session).id, r->message.id },
-		.details_bytes_max =
-			reply_bytes -
-			min_u32(reply_bytes, WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES + 8),
+		.request_id = { replica_client(shard, r->header.session).id, r->message.id },
+		.details_bytes_max = details_bytes_max(q, r),
 	};
 	enum status status = check_keys(q, r);
 	enum batch_verdict verdict;
@@ -241,7 +250,7 @@ static void evaluate(struct sequencer *q)
 
 	batch_begin(batch, q->board->keys, q->board->key_count, &limits);
 	for (uint32_t i = 0; i < l->request_count; i++)
-		l->requests[i]->status = run_request(q, l->requests[i]);
+		l->requests[i]->status = leader_run_request(q, l->requests[i]);
 	l->body_name = batch->limits.body_name;
 	l->body_name.version += WORKERS_MAX;
 	large_use_names(q->large, l->body_name);
@@ -385,7 +394,7 @@ static void begin_batch(struct sequencer *q)
 
 	if (q->base->now_ns < max_u64(l->select_ns, watchers_pause_end_ns(q->shards)) ||
 	    !all_report(q) || !may_start(q, false) ||
-	    !select_batch(q, replica_sequence_terms(shard_of(q)).requests_max))
+	    !select_batch(q, 0, replica_sequence_terms(shard_of(q)).requests_max))
 		return;
 	l->began_ns = q->base->now_ns;
 	l->epoch = q->board->keys_epoch = epoch_of(q);

@@ -58,7 +58,7 @@ bool queue_answer(struct sequencer *q, struct request *r, enum status status, bo
 	const struct sequence_step step = { SEQUENCE_ANSWER, .requests = &r->engine,
 					    .status = status, .resolved = resolved };
 
-	if (!sequencer_step(q, 0, NULL, &step))
+	if (!sequencer_step(q, r->header.shard, NULL, &step))
 		return false;
 	queue_remove(q, r);
 	return true;
@@ -126,7 +126,7 @@ static void deliver(struct sequencer *q, const struct frame_addr *source,
 	m.flags &= (uint8_t)~WIRE_META;
 	m.key = m.value = (const uint8_t *)SEQUENCE_KEY;
 	m.value_bytes = 0;
-	q->base->count.drop_no_room += !shards_step(q->shards, 0, &ev);
+	q->base->count.drop_no_room += !shards_step(q->shards, h->shard, &ev);
 }
 
 static void deny(struct sequencer *q, const struct request *r, const struct inbound *named)
@@ -136,11 +136,12 @@ static void deny(struct sequencer *q, const struct request *r, const struct inbo
 
 	guard_reject(q->base->guard, GUARD_denied, r->source.ip);
 	q->base->extra.auth.denied_principal = named->principal;
-	tx_reply(q->shards->tx, 0, r->header.session, &r->source, &reply);
+	tx_reply(q->shards->tx, r->header.shard, r->header.session, &r->source, &reply);
 }
 
 void queue_admit(struct sequencer *q, struct request *r, const struct inbound *named)
 {
+	struct replica *shard = q->base->replica[r->header.shard];
 	bool is_valid = program_is_valid(r->data, r->bytes);
 
 	if (is_valid)
@@ -150,7 +151,8 @@ void queue_admit(struct sequencer *q, struct request *r, const struct inbound *n
 	else
 		deliver(q, &r->source, &r->header, r->message,
 			is_valid ? STATUS_OK : STATUS_BAD_REQUEST);
-	r->engine.id = replica_sequence_admitted(q->base->replica[0]);
+	r->engine.id =
+		q->is_raft ? replica_group_admitted(shard) : replica_sequence_admitted(shard);
 	if (r->engine.id == 0) {
 		queue_remove(q, r);
 		return;
@@ -164,13 +166,17 @@ void queue_admit(struct sequencer *q, struct request *r, const struct inbound *n
 static enum status refusal(struct sequencer *q, const struct wire_header *h,
 			   const struct wire_message *m, uint32_t bytes)
 {
-	struct replica *shard = q->base->replica[0];
+	struct replica *shard = q->base->replica[h->shard];
+	bool leads =
+		q->is_raft ? replica_group_terms(shard).leads : replica_sequence_role(shard).leads;
 
-	if (!q->board || !replica_sequence_role(shard).leads ||
-	    replica_judge(shard, h, m) != JUDGED_NEWS || q->shards->update_budget == 0)
+	if (!q->board || !leads || replica_judge(shard, h, m) != JUDGED_NEWS ||
+	    q->shards->update_budget == 0)
 		return STATUS_BUSY;
 	if (bytes > PROGRAM_BYTES_MAX)
 		return PROGRAM_DECLINED;
+	if (q->is_raft)
+		return STATUS_OK;
 	if (!sequencer_record(q))
 		leader_start_barrier(q);
 	return sequencer_record(q) ? STATUS_OK : PROGRAM_DECLINED;
@@ -210,7 +216,7 @@ bool sequencer_receive(struct sequencer *q, const struct frame_info *info,
 {
 	struct request *r;
 
-	if (!q || h->shard != 0 || h->kind != WIRE_REQUEST)
+	if (!q || (h->shard != 0 && !q->is_raft) || h->kind != WIRE_REQUEST)
 		return m->type == WIRE_TXN;
 	r = upload_find(q, h, m->type == WIRE_TXN ? m->id : m->ts.version);
 	if (r && m->type == WIRE_PIECE)

@@ -6,24 +6,42 @@
 
 #define RECHECK_SHARE 8u /* of a hold's duration */
 
-static uint16_t key_index(struct sequencer *q, const uint8_t *key, uint16_t key_bytes)
+/* Returns the key's slot in the hash table, or else the free slot for it. */
+static uint16_t *slot_of(struct sequencer *q, const uint8_t *key, uint16_t key_bytes)
 {
 	uint16_t *table = q->buffers->table;
 	uint64_t at = store_hash(q->store, key, key_bytes) % ARRAY_LEN(q->buffers->table);
-	struct batch_key *k;
 
 	for (; table[at] != 0; at = (at + 1) % ARRAY_LEN(q->buffers->table)) {
-		k = &q->board->keys[table[at] - 1];
+		const struct batch_key *k = &q->board->keys[table[at] - 1];
+
 		if (k->key_bytes == key_bytes && memcmp(k->blob, key, key_bytes) == 0)
-			return table[at] - 1;
+			break;
 	}
+	return &table[at];
+}
+
+struct batch_key *select_find(struct sequencer *q, const uint8_t *key, uint16_t key_bytes)
+{
+	const uint16_t *slot = slot_of(q, key, key_bytes);
+
+	return *slot != 0 ? &q->board->keys[*slot - 1] : NULL;
+}
+
+static uint16_t key_index(struct sequencer *q, const uint8_t *key, uint16_t key_bytes)
+{
+	uint16_t *slot = slot_of(q, key, key_bytes);
+	struct batch_key *k;
+
+	if (*slot != 0)
+		return *slot - 1;
 	k = &q->board->keys[q->board->key_count++];
 	memset(k, 0, offsetof(struct batch_key, blob));
 	memcpy(k->blob, key, key_bytes);
 	k->key_bytes = key_bytes;
 	k->shard = slot_shard_of_key(key, key_bytes, q->base->sb.shard_count);
-	table[at] = (uint16_t)q->board->key_count;
-	return table[at] - 1;
+	*slot = (uint16_t)q->board->key_count;
+	return *slot - 1;
 }
 
 static void include(struct sequencer *q, struct request *r)
@@ -81,7 +99,7 @@ static bool is_postponed(struct sequencer *q, const struct request *r, bool *sta
 	return true;
 }
 
-bool select_batch(struct sequencer *q, uint32_t requests_max)
+bool select_batch(struct sequencer *q, uint16_t shard, uint32_t requests_max)
 {
 	struct leader *l = &q->leader;
 	bool starving = false;
@@ -92,15 +110,15 @@ bool select_batch(struct sequencer *q, uint32_t requests_max)
 		struct request *r = q->queue.order[i];
 		const struct sequence_step resolve = { SEQUENCE_RESOLVE, .requests = &r->engine };
 
-		if (r->is_uploading || is_postponed(q, r, &starving))
+		if (r->is_uploading || r->header.shard != shard || is_postponed(q, r, &starving))
 			continue;
 		if (!fits(q, r))
 			break;
-		if (!sequencer_step(q, 0, sequencer_record(q), &resolve)) { /* Q-ONCE */
+		if (!sequencer_step(q, shard, sequencer_record(q), &resolve)) { /* Q-ONCE */
 			l->select_ns = 0;
 			break;
 		}
-		if (replica_sequence_is_open(q->base->replica[0], r->engine.id))
+		if (sequencer_is_open(q, r))
 			include(q, r);
 	}
 	return l->request_count != 0;

@@ -7,11 +7,12 @@
 
 #define RETRY_SHARE 16u /* of retransmit_ns */
 
-/* Several workers need the view board to find the memory that they share. */
+/* With the Hermes engine, several workers need the view board to find the memory that they share.
+ */
 static bool has_sequencer(const struct worker_config *c, const struct superblock *sb)
 {
-	return sb->engine == ENGINE_HERMES && !(sb->flags & SUPERBLOCK_WITNESS) &&
-	       (c->worker_count == 1 || c->board);
+	return !(sb->flags & SUPERBLOCK_WITNESS) &&
+	       (sb->engine == ENGINE_RAFT || c->worker_count == 1 || c->board);
 }
 
 /* Each queued request takes one of the engine's operations. */
@@ -31,13 +32,15 @@ uint64_t sequencer_size(const struct worker_config *config, const struct superbl
 
 	if (!has_sequencer(config, sb))
 		return 0;
-	if (config->worker_index != 0)
+	if (config->worker_index != 0 && sb->engine != ENGINE_RAFT)
 		return bytes;
-	return bytes + THREAD_LINE_BYTES + sizeof(struct leader_buffers) +
-	       requests_of(config) * sizeof(struct request) + results_size(results_of(config));
+	bytes += THREAD_LINE_BYTES + sizeof(struct leader_buffers) +
+		 requests_of(config) * sizeof(struct request);
+	return sb->engine == ENGINE_RAFT ? bytes : bytes + results_size(results_of(config));
 }
 
-static void init_worker_0(struct sequencer *q)
+/* Returns the end of the memory that it has used. */
+static void *init_queue(struct sequencer *q)
 {
 	const struct worker_config *c = &q->base->config;
 	uint8_t *after = (uint8_t *)(q + 1);
@@ -48,8 +51,23 @@ static void init_worker_0(struct sequencer *q)
 	memset(&q->buffers->board, 0, offsetof(struct sequence_board, keys_epoch));
 	q->buffers->board.pinned = UINT64_MAX;
 	queue_init(q, requests, requests_of(c));
-	results_init(&q->shards->results, requests + requests_of(c), results_of(c));
 	q->record_hash = store_hash(q->store, (const uint8_t *)SEQUENCE_KEY, SEQUENCE_KEY_BYTES);
+	return requests + requests_of(c);
+}
+
+/* The board is private to the worker, and serves only for the batch's keys and the holds. */
+static void init_raft(struct sequencer *q)
+{
+	(void)init_queue(q);
+	q->is_raft = true;
+	q->shards->fence.board = q->board = &q->buffers->board;
+	for (uint16_t i = 0; i < q->base->shard_count; i++)
+		replica_limits(q->base->own[i])->has_sequencer = true;
+}
+
+static void init_worker_0(struct sequencer *q)
+{
+	results_init(&q->shards->results, init_queue(q), results_of(&q->base->config));
 	q->shards->fence.record_changed = true; /* the log may hold a record */
 	replica_limits(q->base->replica[0])->has_sequencer = true;
 }
@@ -67,6 +85,10 @@ struct sequencer *sequencer_init(void *mem, struct large *large)
 	q->store = large->log->store;
 	q->due_ns = UINT64_MAX;
 	q->shards->fence.parked = q->parked;
+	if (q->base->sb.engine == ENGINE_RAFT) {
+		init_raft(q);
+		return q;
+	}
 	q->shards->fence.blocks_views = true; /* until the first poll */
 	if (q->base->config.worker_index == 0)
 		init_worker_0(q);
@@ -101,6 +123,12 @@ bool sequencer_step(struct sequencer *q, uint16_t shard, struct entry *e,
 void sequencer_retry(struct sequencer *q)
 {
 	sequencer_wake(q, q->base->now_ns + q->base->config.retransmit_ns / RETRY_SHARE);
+}
+
+bool sequencer_is_open(const struct sequencer *q, const struct request *r)
+{
+	return (q->is_raft ? replica_group_is_open : replica_sequence_is_open)(
+		q->base->replica[r->header.shard], r->engine.id);
 }
 
 struct entry *sequencer_record(const struct sequencer *q)
@@ -172,6 +200,23 @@ static void run(struct sequencer *q)
 		sequencer_retry(q);
 }
 
+static void run_raft(struct sequencer *q)
+{
+	struct fence *f = &q->shards->fence;
+
+	q->due_ns = UINT64_MAX;
+	if (f->parked_count != 0) /* before another hold can follow one that has run out */
+		fence_release(q->shards);
+	upload_poll(q);
+	groups_poll(q);
+	q->changes = q->board->changes;
+	fence_activate(f, f->guards || q->base->now_ns < q->board->holds_end_ns);
+	if (f->parked_count != 0)
+		fence_release(q->shards);
+	if (fence_is_active(f))
+		sequencer_retry(q);
+}
+
 uint32_t sequencer_poll(struct sequencer *q)
 {
 	uint32_t before;
@@ -181,7 +226,7 @@ uint32_t sequencer_poll(struct sequencer *q)
 	q->work = 0;
 	do {
 		before = q->work;
-		run(q);
+		(q->is_raft ? run_raft : run)(q);
 	} while (q->work != before && q->buffers);
 	return q->work;
 }

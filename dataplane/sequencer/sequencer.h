@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Commits whole transactions in one round with the Hermes engine (docs/internals/sequencer.md).
- * Worker 0 of one member queues clients' programs (queue.c, upload.c) and evaluates them in batches
+ * Commits whole transactions in one round (docs/internals/sequencer.md). With the Hermes engine,
+ * worker 0 of one member queues clients' programs (queue.c, upload.c) and evaluates them in batches
  * (leader.c), for which each worker fences and copies its keys (keys.c). On every node, worker 0
  * follows the resulting sequence record (record.c), and each worker installs its parts (parts.c).
+ *
+ * With the Raft engine, each worker instead runs the programs of the shards that it leads, and
+ * appends them to their logs (groups.c).
  */
 #ifndef CAIRN_DATAPLANE_SEQUENCER_SEQUENCER_H
 #define CAIRN_DATAPLANE_SEQUENCER_SEQUENCER_H

@@ -5,6 +5,7 @@
 
 #include "dataplane/sequencer/sequencer.h"
 #include "dataplane/shards/sequence_board.h"
+#include "replication/core/replica_group.h"
 #include "replication/core/replica_sequence.h"
 
 #define REQUESTS_MAX	   256u
@@ -42,7 +43,7 @@ struct keys {
 	bool leading; /* a batch of this node is in progress */
 };
 
-/* ---- worker 0 -------------------------------------------------------------------------------- */
+/* ---- worker 0, or every worker with the Raft engine ------------------------------------------ */
 
 struct record_follower {
 	struct op_ts ts; /* of the record on the board, or {0, 0} */
@@ -62,6 +63,9 @@ struct request {
 	uint8_t *data;
 	uint32_t bytes;
 	bool is_uploading;
+	bool is_fenced;	      /* Raft engine: its keys are in the fence */
+	bool is_granted;      /* Raft engine: a hold that is answered before the next batch */
+	uint64_t locked_hash; /* Raft engine: of a locked key, fenced against the next lock; or 0 */
 	uint64_t arrived_ns, expires_ns, retry_ns;
 
 	struct sequence_request engine;
@@ -111,6 +115,14 @@ struct leader {
 	uint64_t hold_owners[HOLDS_MAX];
 };
 
+/* Raft engine: the state of one shard between batches. */
+struct lane {
+	uint64_t select_ns; /* as in struct leader */
+	uint64_t prune_ns;
+	uint64_t fence_index,
+		fence_end_ns; /* the batch waits for that entry; the end is 0 if not */
+};
+
 /* Memory of worker 0 that need not be zeroed. */
 struct leader_buffers {
 	struct sequence_board board;
@@ -128,7 +140,7 @@ struct sequencer {
 	struct large *large;
 	struct store *store;
 	struct sequence_board *board;	/* NULL until the first poll of worker 0 */
-	struct leader_buffers *buffers; /* NULL unless this is worker 0 */
+	struct leader_buffers *buffers; /* NULL if this worker has no queue */
 	uint64_t record_hash;
 	uint64_t changes; /* board->changes when the last poll began */
 	uint64_t due_ns;  /* of the next poll without a change */
@@ -139,6 +151,8 @@ struct sequencer {
 	struct record_follower record;
 	struct queue queue;
 	struct leader leader;
+	bool is_raft;
+	struct lane lanes[SHARDS_MAX];
 
 	/* The rest need not be zeroed. */
 	struct own_part own_parts[SEQUENCE_PARTS_MAX];
@@ -169,6 +183,9 @@ static inline void sequencer_wake(struct sequencer *q, uint64_t at_ns)
 /* Asks for another poll soon, to retry work that waits for something that wakes no worker. */
 void sequencer_retry(struct sequencer *q);
 
+/* Returns false if the engine has ended the request. */
+bool sequencer_is_open(const struct sequencer *q, const struct request *r);
+
 /* Returns the entry of the sequence record, or NULL. */
 struct entry *sequencer_record(const struct sequencer *q);
 
@@ -182,6 +199,11 @@ void keys_poll(struct sequencer *q);
 void record_poll(struct sequencer *q);
 void leader_poll(struct sequencer *q);
 void upload_poll(struct sequencer *q);
+void groups_poll(struct sequencer *q);
+
+/* keys.c */
+
+void keys_copy_entry(struct sequencer *q, struct batch_key *k, const struct entry *e);
 
 /* queue.c */
 
@@ -204,7 +226,10 @@ void upload_on_piece(struct sequencer *q, struct request *r, const struct wire_m
 /* select.c */
 
 /* Fills leader.requests and the board's keys from the queue. Returns false if nothing can run. */
-bool select_batch(struct sequencer *q, uint32_t requests_max);
+bool select_batch(struct sequencer *q, uint16_t shard, uint32_t requests_max);
+
+/* Returns the selected batch's copy of a key, or NULL. */
+struct batch_key *select_find(struct sequencer *q, const uint8_t *key, uint16_t key_bytes);
 
 /* holds.c */
 
@@ -221,5 +246,8 @@ void holds_free(struct sequencer *q, uint64_t owner);
 
 /* Starts a barrier if none is in force and the record permits it now. */
 void leader_start_barrier(struct sequencer *q);
+
+/* Evaluates a request of the batch, or grants its hold. STATUS_WAIT leaves it in the queue. */
+enum status leader_run_request(struct sequencer *q, struct request *r);
 
 #endif

@@ -18,7 +18,7 @@ static void request_pieces(struct sequencer *q, struct request *r)
 	while ((wanted = pieces_request(&r->pieces, &first)) != 0) {
 		store_u64(bitmap, wanted);
 		want.id = first;
-		tx_reply(q->shards->tx, 0, r->header.session, &r->source, &want);
+		tx_reply(q->shards->tx, r->header.shard, r->header.session, &r->source, &want);
 	}
 	r->retry_ns = q->base->now_ns + q->base->config.retransmit_ns / 2;
 	sequencer_wake(q, r->retry_ns);
@@ -38,7 +38,8 @@ struct request *upload_find(struct sequencer *q, const struct wire_header *h, ui
 	for (uint32_t i = 0; i < q->queue.count && q->queue.uploads != 0; i++) {
 		struct request *r = q->queue.order[i];
 
-		if (r->is_uploading && r->header.session == h->session && r->message.id == id)
+		if (r->is_uploading && r->header.shard == h->shard &&
+		    r->header.session == h->session && r->message.id == id)
 			return r;
 	}
 	return NULL;

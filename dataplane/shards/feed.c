@@ -311,3 +311,8 @@ void feed_note(struct feed *f, uint16_t shard, const struct entry *e)
 		if (f->lengths[i] <= e->key_bytes)
 			note_prefix(f, shard, 0, e, f->lengths[i]);
 }
+
+void feed_note_written(struct feed *f, uint16_t shard, const struct entry *e)
+{
+	note_prefix(f, shard, CHANGES_LOCKS, e, 0);
+}

@@ -100,6 +100,9 @@ void feed_expire(struct feed *f, uint64_t now_ns);
 /* Records that an update, which need not be committed yet, has been installed in the entry. */
 void feed_note(struct feed *f, uint16_t shard, const struct entry *e);
 
+/* Names a key that a transaction has written without a lock in the topic of locked keys. */
+void feed_note_written(struct feed *f, uint16_t shard, const struct entry *e);
+
 /* Invalidates a shard's cursors, because a state transfer skips updates and removes entries. */
 static inline void feed_reset(struct feed *f, uint16_t shard)
 {

@@ -2,11 +2,15 @@
 #include "dataplane/shards/sequence_board.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/replica_sequence.h"
+#include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
 #define YIELD_SHARE	  4u /* of retransmit_ns */
 #define YIELD_DOUBLINGS	  3u
 #define RIVAL_RETRANSMITS 16u /* after which a rival has rerun or given up */
+
+_Static_assert(sizeof(((struct parked_message *)0)->data) >= RAFT_ENTRY_BYTES_MAX,
+	       "a forward fits");
 
 void fence_clear(struct fence *f)
 {
@@ -21,9 +25,19 @@ static bool is_held(const struct shards *s, const struct wire_message *m)
 	       HOLDS_MAX;
 }
 
+/* A Raft leader also fences keys that are locked, and their unlocks must pass. */
+static bool awaits_unlock(const struct shards *s, uint64_t hash, const struct wire_message *m)
+{
+	const struct entry *e = s->base->sb.engine == ENGINE_RAFT
+					? store_find(s->store, hash, m->key, m->key_bytes)
+					: NULL;
+
+	return e && entry_is_locked(e);
+}
+
 static bool is_fenced(const struct shards *s, uint64_t hash, const struct wire_message *m)
 {
-	return fence_has(&s->fence, hash) || is_held(s, m);
+	return (fence_has(&s->fence, hash) || is_held(s, m)) && !awaits_unlock(s, hash, m);
 }
 
 /* ---- rivals ---------------------------------------------------------------------------------- */
@@ -125,6 +139,40 @@ static void park(struct shards *s, const struct client_addr *from, const struct 
 	wire_message_encode(p->data, m);
 }
 
+static struct raft_message forward_of(const struct parked_message *p)
+{
+	return (struct raft_message) { .type = RAFT_TYPE_USER,
+				       .payload = p->data,
+				       .payload_bytes = (uint16_t)p->bytes };
+}
+
+/* A forwarded update with a large value passes, because nothing here would retain its body. */
+bool fence_screens_forward(struct shards *s, const struct wire_header *h,
+			   const struct raft_message *m)
+{
+	struct fence *f = &s->fence;
+	struct keyed_message in;
+	struct parked_message *p;
+	struct reference r;
+
+	if (m->type != RAFT_TYPE_USER || !replica_carried(m, &in.m) ||
+	    replica_reference(s->base->replica[h->shard], m, &r))
+		return false;
+	in.hash = store_hash(s->store, in.m.key, in.m.key_bytes);
+	in.m.id = in.m.request_id.client ^ in.m.request_id.request;
+	if (!is_fenced(s, in.hash, &in.m))
+		return false;
+	if (f->parked_count == FENCE_PARKED_MAX || is_parked(f, h, &in))
+		return true;
+	p = &f->parked[f->parked_count++];
+	p->header = *h;
+	p->hash = in.hash;
+	p->id = in.m.id;
+	p->bytes = m->payload_bytes;
+	memcpy(p->data, m->payload, m->payload_bytes);
+	return true;
+}
+
 void fence_release(struct shards *s)
 {
 	struct fence *f = &s->fence;
@@ -133,13 +181,21 @@ void fence_release(struct shards *s)
 	for (uint32_t i = 0; i < f->parked_count; i++) {
 		const struct parked_message *p = &f->parked[i];
 		struct keyed_message in = { .hash = p->hash };
+		const struct raft_message forward = forward_of(p);
 		uint32_t offset = 0;
 
-		must(wire_message_decode(p->data, p->bytes, p->header.kind, &offset, &in.m) ==
-		     WIRE_OK);
+		if (p->header.kind == WIRE_RAFT)
+			must(replica_carried(&forward, &in.m));
+		else
+			must(wire_message_decode(p->data, p->bytes, p->header.kind, &offset,
+						 &in.m) == WIRE_OK);
 		if (is_fenced(s, p->hash, &in.m)) {
 			if (kept++ != i)
 				f->parked[kept - 1] = *p;
+		} else if (p->header.kind == WIRE_RAFT) {
+			struct event ev = { EVENT_RAFT, .header = &p->header, .raft = &forward };
+
+			s->base->count.drop_no_room += !shards_step(s, p->header.shard, &ev);
 		} else if (p->header.kind == WIRE_PEER) {
 			s->base->count.drop_no_room += !deliver_peer(s, &p->header, &in);
 		} else {
@@ -201,7 +257,7 @@ bool fence_screens_peer(struct shards *s, const struct wire_header *h,
 	const struct wire_message *m = &in->m;
 	struct fence *f = &s->fence;
 
-	if (!f->board)
+	if (!f->board || s->base->sb.engine == ENGINE_RAFT)
 		return false;
 	if (sequence_is_key(m->key, m->key_bytes)) {
 		if (m->type != WIRE_VAL && !s->base->failed)
@@ -260,7 +316,7 @@ bool fence_admits_view(const struct shards *s, const struct view *view)
 {
 	const struct fence *f = &s->fence;
 
-	if (!f->board || f->blocks_views)
+	if (!f->board || f->blocks_views || s->base->sb.engine == ENGINE_RAFT)
 		return !f->blocks_views;
 	if (s->base->config.worker_index == 0)
 		return !f->record_changed;

@@ -2,7 +2,8 @@
 /*
  * Screens a worker's messages for the sequencer (docs/internals/sequencer.md). While the sequencer
  * evaluates a batch, or a client has a hold, the fence parks the updates of the keys involved. No
- * update commits without this node's acknowledgement, so those keys cannot change anywhere.
+ * update commits without this node's acknowledgement, so those keys cannot change anywhere. With
+ * the Raft engine, the fence only provides fairness.
  */
 #ifndef CAIRN_DATAPLANE_SHARDS_FENCE_H
 #define CAIRN_DATAPLANE_SHARDS_FENCE_H
@@ -59,6 +60,11 @@ static inline bool fence_may_screen(const struct fence *f, const struct wire_mes
 	return ((m->key_bytes ^ SEQUENCE_KEY_BYTES) & f->length_mask) == 0;
 }
 
+static inline bool fence_is_active(const struct fence *f)
+{
+	return f->length_mask == 0;
+}
+
 static inline void fence_activate(struct fence *f, bool active)
 {
 	f->length_mask = active ? 0 : UINT16_MAX;
@@ -82,6 +88,10 @@ bool fence_screens_peer(struct shards *s, const struct wire_header *h,
 			const struct keyed_message *in);
 bool fence_screens_request(struct shards *s, const struct client_addr *from,
 			   const struct wire_header *h, const struct keyed_message *in);
+
+/* Likewise for an update that another node has forwarded to this Raft leader. */
+bool fence_screens_forward(struct shards *s, const struct wire_header *h,
+			   const struct raft_message *m);
 
 /* Delivers the parked messages whose keys are free. */
 void fence_release(struct shards *s);

@@ -3,6 +3,7 @@
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
 
+#include "replication/core/replica_group.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
@@ -104,6 +105,14 @@ static __attribute__((noinline)) void observe(struct shards *s, uint16_t shard,
 		feed_note(&s->watchers.feed, shard, e);
 	if (s->follows.count != 0)
 		sample_note(s, shard, e);
+}
+
+static __attribute__((noinline)) void observe_applied(struct shards *s, uint16_t shard,
+						      const struct entry *e)
+{
+	observe(s, shard, e);
+	if (s->watchers.feed.topic_count != 0 && replica_group_wrote(s->base->replica[shard], e))
+		feed_note_written(&s->watchers.feed, shard, e); /* G-BACKUP */
 }
 
 static inline void execute(struct shards *s, uint16_t shard)
@@ -279,7 +288,7 @@ static __attribute__((noinline)) enum step_next step_apply(struct shards *s, uin
 		return next;
 	compaction_on_apply(s->log, shard, ev->entry);
 	if (s->observed)
-		observe(s, shard, ev->entry);
+		observe_applied(s, shard, ev->entry);
 	if (ev->entry->flags & ENTRY_EXPIRED)
 		s->base->count.keys_expired++;
 	return next;

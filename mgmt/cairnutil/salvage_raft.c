@@ -118,7 +118,12 @@ static void redo(struct salvage_replica *r, const struct raft_entry *entry,
 		mark_gap(r); /* the update record is lost */
 }
 
-static void execute(struct salvage_replica *r, const struct raft_entry *entry)
+static bool is_complete(const struct salvage_replica *r, const struct raft_entry *write,
+			const struct salvage_raft *newest);
+
+/* The entry belongs to the log `newest`, or to the replica's own if that is NULL. */
+static void execute(struct salvage_replica *r, const struct raft_entry *entry,
+		    const struct salvage_raft *newest)
 {
 	struct entry before = { 0 };
 	struct salvage_version *old;
@@ -127,7 +132,7 @@ static void execute(struct salvage_replica *r, const struct raft_entry *entry)
 	uint8_t blob[KEY_BYTES_MAX + FIELD_BYTES_MAX];
 	bool guessed, is_retry;
 
-	if (!offline_decode(entry, &c))
+	if (!offline_decode(entry, &c) || (c.is_grouped && !is_complete(r, entry, newest)))
 		return;
 	guessed = may_be_refused(r, &c, entry->index);
 	old = salvage_keys_find(r, c.key, c.key_bytes);
@@ -213,7 +218,7 @@ static void apply_to(struct salvage_replica *r, uint64_t index, const struct raf
 		if (effects)
 			redo(r, entry, effects);
 		else if (!raft->erased)
-			execute(r, entry);
+			execute(r, entry, NULL);
 		raft->applied = entry->index;
 	}
 	if (raft->applied < index && r->gap_at != 0)
@@ -370,14 +375,12 @@ static bool contains(const struct salvage_raft *newest, const struct raft_entry 
 	return end && e->index <= *end;
 }
 
-/* Returns the next entry from any source, or else the replica's own first entry after the hole. */
-static const struct raft_entry *next_entry(const struct salvage_replica *r,
-					   const struct salvage_raft *newest)
+/* Returns the entry of the log `newest` from any source, or NULL. */
+static const struct raft_entry *entry_at(const struct salvage_replica *r,
+					 const struct salvage_raft *newest, uint64_t index)
 {
 	const struct salvage_source *source = r->source->salvage->sources;
 	const struct raft_entry *next = NULL;
-	const uint64_t index = r->raft.applied + 1;
-	const size_t own = count_below(&r->raft, index);
 
 	for (; source; source = source->next) {
 		const struct raft_entry *e = pending_at(&source->replica[r->shard].raft, index);
@@ -385,6 +388,34 @@ static const struct raft_entry *next_entry(const struct salvage_replica *r,
 		if (e && contains(newest, e) && (!next || e->term > next->term))
 			next = e;
 	}
+	return next;
+}
+
+/* Returns whether the log has the result of this write's group, even if it is after a gap. */
+static bool is_complete(const struct salvage_replica *r, const struct raft_entry *write,
+			const struct salvage_raft *newest)
+{
+	const uint64_t last = (newest ? newest : &r->raft)->last;
+	enum group_link link = GROUP_CONTINUES;
+
+	for (uint64_t index = write->index + 1; index <= last && link == GROUP_CONTINUES; index++) {
+		const struct raft_entry *next =
+			newest ? entry_at(r, newest, index) : pending_at(&r->raft, index);
+
+		if (next)
+			link = group_link(write, next);
+	}
+	return link == GROUP_COMPLETE;
+}
+
+/* Returns the next entry from any source, or else the replica's own first entry after the hole. */
+static const struct raft_entry *next_entry(const struct salvage_replica *r,
+					   const struct salvage_raft *newest)
+{
+	const uint64_t index = r->raft.applied + 1;
+	const struct raft_entry *next = entry_at(r, newest, index);
+	const size_t own = count_below(&r->raft, index);
+
 	if (!next && own < r->raft.count && contains(newest, &r->raft.pending[own]))
 		next = &r->raft.pending[own];
 	return next;
@@ -400,7 +431,7 @@ static void execute_tail(struct salvage_replica *r, const struct salvage_raft *n
 	while ((entry = next_entry(r, newest)) != NULL) {
 		if (entry->index != raft->applied + 1 || entry->index == raft->suspect_below)
 			mark_gap(r);
-		execute(r, entry);
+		execute(r, entry, newest);
 		raft->applied = entry->index;
 	}
 	if (r->gap_at != 0 && raft->intact_from == 0)
@@ -415,7 +446,7 @@ static void execute_unverified(struct salvage_replica *r, uint64_t index)
 
 	for (size_t i = count_below(raft, raft->applied + 1); i < count_below(raft, index + 1);
 	     i++) {
-		execute(r, &raft->pending[i]);
+		execute(r, &raft->pending[i], NULL);
 		mark_gap(r);
 	}
 }

@@ -9,6 +9,7 @@ struct run {
 	struct batch *batch;
 	const struct batch_program *program;
 	uint64_t version;
+	uint32_t write_count;
 	bool declined, overflows;
 	uint32_t details_bytes;
 	uint8_t details[PROGRAM_DETAILS_BYTES_MAX];
@@ -227,7 +228,7 @@ static enum status change(struct run *run, const struct program_statement *s,
 	v->blob = blob;
 	v->value_bytes = result.value.bytes;
 	v->flags = result.value.flags;
-	v->version = run->version;
+	v->version = run->version + run->write_count;
 	v->ttl_ms = s->kind == PROGRAM_DELETE ? 0 : ttl_after(b, s, v->ttl_ms);
 	if (s->kind != PROGRAM_TOUCH)
 		v->body = s->value_bytes > VALUE_BYTES_MAX ? s->value : NULL;
@@ -280,8 +281,10 @@ static bool execute(struct run *run, const struct program_head *head, const uint
 		used[s.key] = true;
 		if (!operate(run, &s, i)) {
 			restore(run->batch, run->program, head->keys);
+			run->write_count = 0;
 			break;
 		}
+		run->write_count += run->batch->limits.logs_writes && s.kind != PROGRAM_GET;
 	}
 	return holds;
 }
@@ -299,7 +302,9 @@ static void add_result(struct run *run, uint64_t summary)
 
 enum batch_verdict batch_run(struct batch *b, const struct batch_program *p, uint64_t *ret_summary)
 {
-	struct run run = { b, p, .version = b->limits.version + b->program_count };
+	struct run run = {
+		b, p, .version = b->limits.version + (b->limits.logs_writes ? 0 : b->program_count)
+	};
 	uint32_t record_bytes = b->record_bytes, scratch_bytes = b->scratch_bytes;
 	bool used[PROGRAM_KEYS_MAX], succeeded, writes = false;
 	struct program_head head;
@@ -314,7 +319,7 @@ enum batch_verdict batch_run(struct batch *b, const struct batch_program *p, uin
 	}
 	succeeded = execute(&run, &head, in, used);
 	for (uint32_t i = 0; i < head.keys; i++) {
-		if (!used[i])
+		if (!used[i] || (b->limits.logs_writes && b->values[p->keys[i]].version == 0))
 			continue;
 		count_part(&run, p->keys[i]);
 		/* A key that was seen as expired must be deleted, or it could be read again. */
@@ -333,6 +338,7 @@ enum batch_verdict batch_run(struct batch *b, const struct batch_program *p, uin
 	if (run.details_bytes != 0)
 		add_result(&run, *ret_summary);
 	b->writes |= writes;
+	b->write_count = run.write_count;
 	b->program_count++;
 	return BATCH_RAN;
 }

@@ -51,6 +51,11 @@ struct batch_limits {
 	uint32_t update_bytes;	/* key and value that every path between nodes can carry */
 	struct op_ts body_name; /* the last one used; its version grows by WORKERS_MAX */
 	uint64_t wall_ms;
+	/*
+	 * Raft engine: there is no record, and each write statement takes the next version. The
+	 * caller sets `version` before each program.
+	 */
+	bool logs_writes;
 };
 
 struct batch {
@@ -58,6 +63,7 @@ struct batch {
 	struct batch_key *keys;
 	uint32_t key_count, program_count, result_count;
 	uint32_t record_bytes, scratch_bytes, result_bytes;
+	uint32_t write_count; /* statements of the last program, if limits.logs_writes */
 	bool writes;
 	struct batch_value values[SEQUENCE_PARTS_MAX], saved[PROGRAM_KEYS_MAX];
 	uint8_t results[SEQUENCE_REQUESTS_MAX *

@@ -36,6 +36,9 @@
 #define PROGRAM_REDIRECTED STATUS_NOT_FOUND /* the version is the sequencer's node ID + 1 */
 #define PROGRAM_DECLINED   STATUS_TOO_LARGE /* the transaction needs locks */
 
+/* In OPENED, with WIRE_KNOWS_TXN: each shard's leader runs the programs on that shard's keys. */
+#define WIRE_KNOWS_SHARD_TXN 0x10u
+
 enum program_mode {
 	PROGRAM_RUN,  /* runs the statements, and ends the sender's hold */
 	PROGRAM_HOLD, /* briefly postpones all other updates of the keys; has no statements */
@@ -114,7 +117,11 @@ static inline enum edit_timing program_timing(const struct program_statement *s)
 /*
  * The summary holds the version of all keys that the program wrote, and the branch. Its writer is
  * that of the response. Every node records the summary for retries, but may evict the details.
+ *
+ * With WIRE_KNOWS_SHARD_TXN, it is the version of the branch's first write statement, and each
+ * further one has the next version. PROGRAM_NOT_RUN then stands for PROGRAM_DECLINED.
  */
+#define PROGRAM_NOT_RUN	 0u
 #define PROGRAM_DETAILED (0x29ull << 58)
 
 static inline uint64_t program_summary(uint64_t version, bool succeeded, bool detailed)

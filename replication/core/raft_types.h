@@ -13,6 +13,7 @@
 #define RAFT_ENTRY_BYTES_MAX (32u + KEY_BYTES_MAX + VALUE_BYTES_MAX)
 #define RAFT_ENTRY_EDITS \
 	0x08u /* in the first byte of a shard's data: who knows no EDIT cannot apply it */
+#define RAFT_ENTRY_GROUPED 0x80u /* likewise: the entry belongs to a transaction's group */
 
 /* What other nodes may claim, so that no sum of it overflows. */
 #define RAFT_TERM_MAX  0xfffffff0u

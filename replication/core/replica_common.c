@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/replica_common.h"
 
+#include "replication/core/program.h"
+
 #include "replication/core/fetch_stream.h"
 #include "replication/core/scan.h"
 
@@ -178,6 +180,8 @@ void replica_on_open(struct replica *r, const struct event *ev, struct actions *
 	bool closed = r->view.closed && !(ev->message->value[WIRE_OPEN_KNOWS] & WIRE_KNOWS_CLOSED);
 	bool serving = !foreign && !closed && r->member && ev->message->id != 0;
 	struct session *s = serving ? open_session(r, ev) : NULL;
+	uint8_t knows_txn =
+		WIRE_KNOWS_TXN | (r->config.engine != 0 ? WIRE_KNOWS_SHARD_TXN : 0);
 	struct wire_message m = {
 		.type = WIRE_OPENED,
 		.id = ev->message->id,
@@ -211,7 +215,7 @@ void replica_on_open(struct replica *r, const struct event *ev, struct actions *
 	value[WIRE_OPENED_KNOWS] =
 		WIRE_KNOWS_SCAN | WIRE_KNOWS_EDIT | WIRE_KNOWS_V3 |
 		(r->limits.values != 0 ? WIRE_KNOWS_BODIES | WIRE_KNOWS_PUSH : 0) |
-		(r->limits.has_sequencer ? WIRE_KNOWS_TXN : 0) |
+		(r->limits.has_sequencer ? knows_txn : 0) |
 		(r->view.closed ? WIRE_KNOWS_CLOSED : 0);
 	replica_reply(a, s->id, &ev->from, &m);
 }

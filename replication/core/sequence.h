@@ -83,7 +83,7 @@ struct sequence_request {
 	uint64_t summary; /* its result */
 };
 
-/* What the sequencer asks of a Hermes shard with EVENT_SEQUENCE. */
+/* What the sequencer asks of a shard with EVENT_SEQUENCE. */
 enum sequence_verb {
 	/* Any shard. The event has the entry of the part's key. */
 	SEQUENCE_INSTALL,  /* adopts the part as a pending update; the entry has space for it */
@@ -95,6 +95,13 @@ enum sequence_verb {
 	SEQUENCE_START,	  /* replicates `value` as the next record, on behalf of `requests` */
 	SEQUENCE_RESOLVE, /* after a barrier: answers requests[0] if it may have run */
 	SEQUENCE_ANSWER,  /* ends requests[0] with `status`, and needs no entry */
+	/*
+	 * A Raft shard takes RESOLVE, ANSWER and these, all for requests[0] and without an entry.
+	 * Each appends entry `index` to the group that starts at `ts`, or does nothing if it
+	 * cannot.
+	 */
+	SEQUENCE_WRITE,	 /* `statement`, on the key of `part` */
+	SEQUENCE_RESULT, /* `value`, which is the response */
 };
 
 struct sequence_step {
@@ -102,6 +109,8 @@ struct sequence_step {
 	const struct sequence_part *part;
 	struct op_ts ts; /* of the part or the record */
 	struct value value;
+	const struct program_statement *statement;
+	uint64_t index;
 	const struct sequence_request *requests;
 	uint32_t request_count; /* 0 for an empty record, which serves as a barrier */
 	enum status status;
@@ -112,7 +121,8 @@ struct sequence_step {
 /* Returns whether the step appends a new update to the log. */
 static inline bool sequence_step_logs(const struct sequence_step *step)
 {
-	return step->verb == SEQUENCE_INSTALL || step->verb == SEQUENCE_START;
+	return step->verb == SEQUENCE_INSTALL || step->verb == SEQUENCE_START ||
+	       step->verb == SEQUENCE_WRITE || step->verb == SEQUENCE_RESULT;
 }
 
 #endif

@@ -325,6 +325,9 @@ enum step_next sequence_on(struct replica *r, const struct event *ev, struct act
 	case SEQUENCE_ANSWER:
 		answer(r, ev->sequence, a);
 		break;
+	case SEQUENCE_WRITE:
+	case SEQUENCE_RESULT:
+		break; /* of Raft */
 	}
 	return op_left(r);
 }

@@ -8,6 +8,7 @@
 #include "replication/raft_shard/delete.h"
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/expiry.h"
+#include "replication/raft_shard/group.h"
 #include "replication/raft_shard/lock_wait.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -107,8 +108,8 @@ bool shard_apply_decode(const uint8_t *data, uint32_t bytes, struct command *ret
 	if (c->type <= WIRE_GET || (c->type > WIRE_CASV && c->type < WIRE_EDIT) ||
 	    c->type > WIRE_UNLOCK)
 		return false;
-	if (c->key_bytes > bytes - RAFT_SHARD_HEAD_BYTES || !c->request_id.client ||
-	    !c->request_id.request)
+	if (c->key_bytes > bytes - RAFT_SHARD_HEAD_BYTES || !c->request_id.request ||
+	    (!c->request_id.client && !(c->flags & RAFT_SHARD_GROUPED)))
 		return false;
 	c->value_bytes = (uint16_t)(bytes - RAFT_SHARD_HEAD_BYTES - c->key_bytes);
 	c->key = data + RAFT_SHARD_HEAD_BYTES;
@@ -213,12 +214,19 @@ static enum verdict judge(struct replica *r, const struct command *c, uint64_t i
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct session_table *t = &rs->sessions;
-	struct session *s = session_of(t, c->request_id.client);
 	uint64_t request = c->request_id.request;
 	uint64_t seen = seen_of(c, index);
-	bool since_then = s && s->id <= seen;
 	struct session_outcome *o;
+	struct session *s;
+	bool since_then;
 
+	if (command_is_group_write(c)) {
+		*ret_outcome = &rs->group.outcome;
+		rs->group.written = index;
+		return rs->group.is_complete ? VERDICT_RUN : VERDICT_KNOWN;
+	}
+	s = session_of(t, c->request_id.client);
+	since_then = s && s->id <= seen;
 	*ret_outcome = NULL;
 	if (s) {
 		snapshot_send_touch(rs, (uint32_t)(s - t->list));
@@ -413,6 +421,10 @@ static void execute(struct replica *r, const struct command *c, struct entry *e,
 	} else if (is_plain_put(c) && !entry_is_locked(e)) {
 		set(e, (struct value) { c->value, c->value_bytes, 0 }, index);
 		o->ts = entry_ts(e);
+	} else if (command_is_group_result(c)) {
+		o->ts = (struct op_ts) { index, RAFT_SHARD_WRITER };
+		o->number = (int64_t)load_u64(c->value);
+		o->has_number = derived = true; /* so that replaying it writes no key */
 	} else if (index <= r->floor && (!e || e->version == 0) &&
 		   !shard_apply_may_change(NULL, c)) {
 		o->fate = OUTCOME_UNSURE; /* the key may have been pruned ahead */
@@ -514,6 +526,11 @@ static bool needs_entry(const struct raft_shard *rs, const struct command *c, ui
 {
 	if (rs->replay.first != 0)
 		return effects_replay_writes(rs, index);
+	if (c->flags & RAFT_SHARD_GROUPED) {
+		if (command_is_group_result(c) ||
+		    (command_is_group_write(c) && !rs->group.is_complete))
+			return false;
+	}
 	return !type_deletes(c->type) && !command_is_cancellation(c);
 }
 
@@ -530,6 +547,9 @@ static bool next_entry(struct replica *r, uint64_t limit)
 		/* A witness that leaves may still be sent data: it has no place for them. */
 		if (re.kind == RAFT_ENTRY_DATA && !(re.flags & RAFT_STRIPPED) &&
 		    !r->config.witness && shard_apply_decode(re.data, re.bytes, c)) {
+			if (command_is_group_write(c) && rs->replay.first == 0 &&
+			    !shard_group_decide(rs, limit))
+				return false;
 			rs->wanted = shard_apply_update(c);
 			rs->wanted.id = re.index;
 			if (!needs_entry(rs, c, re.index))

@@ -13,6 +13,8 @@
  */
 #include "replication/raft_shard/effects.h"
 
+#include "replication/raft_shard/group.h"
+
 #define HEADER_BYTES	8u
 #define EXCEPTION_BYTES 16u
 
@@ -166,7 +168,8 @@ static struct session *put_session(struct raft_shard *rs, uint64_t client, uint3
 void effects_replay(struct replica *r, const struct command *c, struct entry *e, uint64_t index)
 {
 	struct raft_shard *rs = raft_shard_of(r);
-	struct session *s = session_of(&rs->sessions, c->request_id.client);
+	struct session *s =
+		command_is_group_write(c) ? NULL : session_of(&rs->sessions, c->request_id.client);
 	struct session_outcome o = { .request = c->request_id.request,
 				     .key = index,
 				     .ts = { index, RAFT_SHARD_WRITER },

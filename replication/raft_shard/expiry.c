@@ -8,8 +8,6 @@
 #include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/effects.h"
 
-#define NO_CLIENT (UINT64_MAX - 1)
-
 const uint8_t *shard_expiry_stamp(struct replica *r, const uint8_t *data, uint32_t bytes)
 {
 	uint8_t *stamped = raft_shard_of(r)->stamped;
@@ -35,7 +33,7 @@ void shard_expiry_propose(struct replica *r, const struct entry *e, struct actio
 	struct raft_shard *rs = raft_shard_of(r);
 	struct command c = { .type = WIRE_EXPIRE,
 			     .key_bytes = e->key_bytes,
-			     .request_id = { NO_CLIENT, e->version },
+			     .request_id = { EXPIRY_CLIENT, e->version },
 			     .key = e->blob };
 	struct deadline d;
 	uint32_t bytes;

@@ -4,6 +4,8 @@
 #define CAIRN_REPLICATION_RAFT_SHARD_EXPIRY_H
 #include "replication/raft_shard/raft_shard_priv.h"
 
+#define EXPIRY_CLIENT (UINT64_MAX - 1) /* in an EXPIRE entry, which has no session */
+
 /* Whether the key must be deleted before a request may see it. `e` may be NULL. */
 static inline bool shard_expiry_due(struct replica *r, const struct entry *e)
 {

@@ -3,6 +3,7 @@
 
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/expiry.h"
+#include "replication/raft_shard/group.h"
 
 static bool decode(const struct raft_entry *entry, struct command *c, struct edit *edit)
 {
@@ -29,6 +30,7 @@ bool offline_decode(const struct raft_entry *entry, struct offline_command *ret_
 		.request_id = c.type == WIRE_EXPIRE ? (struct request_id) { 0 } : c.request_id,
 		.age = (uint32_t)entry->index - c.seen,
 		.predates_session = (c.flags & (RAFT_SHARD_OLD | RAFT_SHARD_BELOW)) != 0,
+		.is_grouped = command_is_group_write(&c),
 		.reads_key = c.type != WIRE_PUT && c.type != WIRE_DEL,
 	};
 	return true;
@@ -55,6 +57,8 @@ enum offline_effect offline_redo(const struct raft_entry *entry, const struct ra
 	struct edit edit;
 
 	must(decode(entry, &c, &edit));
+	if (effect == OFFLINE_SEPARATE && command_is_group_result(&c))
+		return OFFLINE_UNCHANGED;
 	if (effect == OFFLINE_WRITTEN)
 		edit_redo(&edit, ret_result);
 	return effect;

@@ -9,14 +9,20 @@
 struct offline_command {
 	const uint8_t *key;
 	uint16_t key_bytes;
-	struct request_id request_id; /* zero for an expiry, which has no client */
+	struct request_id request_id; /* no client in an expiry or a group's write */
 	uint32_t age; /* entries appended between the request's submission and this entry */
 	bool predates_session; /* a replica refuses it unless the session table is complete */
+	bool is_grouped;       /* it takes effect only if its group is complete */
 	bool reads_key;	       /* the result depends on the previous value */
 };
 
 /* offline_decode: false if the entry has no command. The functions below require one. */
 bool offline_decode(const struct raft_entry *entry, struct offline_command *ret_command);
+
+enum group_link { GROUP_CONTINUES, GROUP_COMPLETE, GROUP_BROKEN };
+
+/* Returns what `next` means for the group of `write`, if all entries between them continue it. */
+enum group_link group_link(const struct raft_entry *write, const struct raft_entry *next);
 
 /* offline_execute: runs the command on `old`, NULL if absent. True if it changes the key. */
 bool offline_execute(const struct raft_entry *entry, const struct entry *old,

@@ -7,6 +7,7 @@
 
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/expiry.h"
+#include "replication/raft_shard/group.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 /* ---- memory ---------------------------------------------------------------------------------- */
@@ -398,7 +399,7 @@ static void on_tick(struct replica *r, struct actions *a)
 		return;
 	}
 	if (restored(r, a) || compact(r, a) || shard_placement_turn(r, a) ||
-	    shard_throttle_tick(r, a))
+	    shard_throttle_tick(r, a) || shard_group_abandon(r, a))
 		return;
 	rs->more = false;
 	shard_connectivity_look(r);
@@ -433,7 +434,8 @@ static void on_failed(struct replica *r, struct actions *a)
 	raft_shard_step_raft(r, &ev, a);
 }
 
-static void dispatch(struct replica *r, const struct event *ev, struct actions *a)
+/* Returns false if the shard must do nothing else before the next event. */
+static bool dispatch(struct replica *r, const struct event *ev, struct actions *a)
 {
 	switch (ev->kind) {
 	case EVENT_PEER:
@@ -463,8 +465,9 @@ static void dispatch(struct replica *r, const struct event *ev, struct actions *
 		snapshot_receive_on_walk(r, ev, a);
 		break;
 	case EVENT_ASSURE:
-	case EVENT_SEQUENCE:
 		break; /* of Hermes */
+	case EVENT_SEQUENCE:
+		return !shard_group_on_step(r, ev->sequence, a);
 	case EVENT_EXPIRE:
 		shard_expiry_on(r, ev->entry, a);
 		break;
@@ -472,6 +475,7 @@ static void dispatch(struct replica *r, const struct event *ev, struct actions *
 		shard_apply_entry(r, ev->entry, a);
 		break;
 	}
+	return true;
 }
 
 enum step_next raft_shard_step(struct replica *r, const struct event *ev, struct actions *a)
@@ -495,7 +499,8 @@ enum step_next raft_shard_step(struct replica *r, const struct event *ev, struct
 			on_failed(r, a);
 		return rs->started && rs->more ? STEP_TICK : STEP_DONE;
 	}
-	dispatch(r, ev, a);
+	if (!dispatch(r, ev, a))
+		return STEP_DONE;
 	must(rs->steps - steps <= 1);
 	if (shard_apply_wanted(r))
 		return STEP_APPLY;

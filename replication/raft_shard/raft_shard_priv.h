@@ -13,6 +13,7 @@
 
 #include "replication/core/replica_common.h"
 #include "replication/raft/raft.h"
+#include "replication/raft_shard/group_state.h"
 #include "replication/raft_shard/raft_shard.h"
 #include "replication/raft_shard/snapshot.h"
 #include "replication/raft_shard/throttle.h"
@@ -84,6 +85,7 @@ struct pending_request {
 	uint8_t type;		/* enum wire_type; 0: free */
 	bool expiring;		/* read: deferred since its last visit */
 	bool scan;		/* read: of no key: the beginning of a SCAN */
+	bool is_retry;		/* program: its client may have asked another node too */
 	bool waits;		/* it has one of lock_activity.wait_slots */
 	uint32_t commit_bytes;	/* its part of lock_activity.commit_bytes */
 };
@@ -229,6 +231,7 @@ struct raft_shard {
 	/* Until when updates of old clients wait for unlocks: of any key, and by key hash. */
 	uint64_t contended_ns, key_contended_ns[64];
 
+	struct group group;
 	struct effects effects;
 	struct effects_replay replay;
 	uint64_t replayed;	/* recovery: the last entry that effects have told of */
@@ -382,9 +385,7 @@ struct action *shard_request_reply(struct actions *a, uint64_t session,
  */
 void shard_request_answer(struct replica *r, struct request_id request_id,
 			  const struct session_outcome *o, struct actions *a);
-/*
- * shard_request_propose: into this leader's log; false: not now. new_key: it may need room for one.
- */
+/* Appends to this leader's log, or returns false. With `new_key`, it may need a key's space. */
 bool shard_request_propose(struct replica *r, struct request_id request_id, bool new_key,
 			   const uint8_t *data, uint32_t bytes, struct actions *a);
 /* shard_request_forward: to the leader; false: not now. The data stay until the step is over. */
@@ -398,9 +399,7 @@ uint8_t shard_request_space(const struct replica *r);
 /* ---- pending.c ------------------------------------------------------------------------------- */
 
 void pending_init(struct replica *r);
-/*
- * pending_find: updates by their client's number, reads by their session's; NULL: it is not here.
- */
+/* Finds an update by its client ID, or a read by its session ID. Returns NULL if there is none. */
 struct pending_request *pending_find(const struct raft_shard *rs, uint64_t client, uint64_t request,
 				     bool read);
 /* pending_alloc: NULL: the table is full. */

@@ -5,6 +5,7 @@
  * before it was sent.
  */
 #include "replication/raft_shard/expiry.h"
+#include "replication/raft_shard/group.h"
 #include "replication/raft_shard/lock_wait.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -121,7 +122,9 @@ struct pending_request *shard_read_ready(const struct replica *r)
 	struct pending_request *k =
 		rs->reads_ready.first == OP_NONE ? NULL : &rs->pending[rs->reads_ready.first];
 
-	return k && (k->session == 0 || k->index <= rs->applied) ? k : NULL;
+	return k && (k->session == 0 || k->index <= rs->applied || group_hides(rs, k->index))
+		       ? k
+		       : NULL;
 }
 
 /* Defers the read of an expired key until the key has been deleted. */

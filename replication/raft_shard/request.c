@@ -10,6 +10,7 @@
 #include "replication/raft_shard/cancel.h"
 #include "replication/raft_shard/delete.h"
 #include "replication/raft_shard/expiry.h"
+#include "replication/raft_shard/group.h"
 #include "replication/raft_shard/lock_wait.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -54,7 +55,9 @@ static void refuse(struct replica *r, const struct event *ev, enum status status
 				  .status = (uint8_t)status,
 				  .id = ev->message->id };
 
-	if (status == STATUS_OLD_RELEASE)
+	if (status == PROGRAM_REDIRECTED)
+		m.ts.version = raft_leader(raft_shard_of(r)->raft) + 1u;
+	if (status == STATUS_OLD_RELEASE && ev->message->type != WIRE_TXN)
 		m.ts.version = deadlines_old_node(r, ev->message);
 	if (status == STATUS_BUSY && ev->entry && lock_is_futile(ev)) {
 		m.ts = entry_visible_ts(ev->entry);
@@ -128,12 +131,20 @@ static void give_up(struct replica *r, struct pending_request *k, enum status st
 	struct session *s = session_find(&r->sessions, k->session);
 
 	m.status = (uint8_t)(k->sent ? STATUS_UNKNOWN : status);
+	if (m.status == PROGRAM_REDIRECTED)
+		m.ts.version = raft_leader(rs->raft) + 1u;
 	if (!read && s)
 		note_refusal(r, s, k->request, (enum status)m.status);
 	shard_request_reply(a, k->session, &k->addr, &m);
 	pending_unlink(rs, k);
 	if (!read)
 		pending_release(rs, k);
+}
+
+void shard_request_give_up(struct replica *r, struct pending_request *k, enum status status,
+			   struct actions *a)
+{
+	give_up(r, k, status, a);
 }
 
 /*
@@ -144,6 +155,11 @@ static void give_up(struct replica *r, struct pending_request *k, enum status st
 static bool is_fresh(struct replica *r, const struct pending_request *k)
 {
 	return k->fresh && session_find(&r->sessions, k->session);
+}
+
+bool shard_request_is_fresh(struct replica *r, const struct pending_request *k)
+{
+	return is_fresh(r, k);
 }
 
 /*
@@ -187,6 +203,8 @@ void shard_request_answer(struct replica *r, struct request_id request_id,
 
 	if (!k)
 		return;
+	if (!o && k->type == WIRE_TXN && k->sent)
+		k->fresh = false; /* its writes do not depend on the session table */
 	if (!o && is_fresh(r, k)) {
 		not_run(r, k, a);
 		return;
@@ -201,6 +219,8 @@ void shard_request_answer(struct replica *r, struct request_id request_id,
 		must(shard_apply_decode(pending_data(rs, k), k->bytes, &c));
 		shard_delete_answer(r, shard_delete_named(&c), &m);
 	}
+	if (k->type == WIRE_TXN)
+		shard_group_add_details(rs, &m);
 	r->counters.no_space += m.status == STATUS_NO_SPACE;
 	shard_request_reply(a, k->session, &k->addr, &m);
 	pending_unlink(rs, k);
@@ -242,6 +262,11 @@ static bool leaderless(const struct replica *r)
 	return replica_silent(r, raft_shard_of(r)->leader_ns, 4 * r->config.raft.election_ns);
 }
 
+bool shard_request_is_writable(const struct replica *r)
+{
+	return !r->failed && r->member && !read_only(r);
+}
+
 bool shard_request_may_delete(const struct replica *r)
 {
 	return !r->failed && r->member && !raft_shard_of(r)->is_void && !read_only(r) &&
@@ -266,6 +291,8 @@ static enum status refusal(const struct replica *r, const struct event *ev)
 		return m->prior != 0 ? STATUS_BUSY : STATUS_TOO_LARGE;
 	if (read_only(r) || rs->applied == 0)
 		return STATUS_NOT_SERVING; /* without state: from when would it speak (seen)? */
+	if (type == WIRE_TXN)
+		return shard_group_refusal(r, m);
 	space = shard_request_space(r);
 	if (space_refuses(space, type_deletes(type)) &&
 	    (space != SPACE_LOW || !reserve_admits(r, m, ev->entry)))
@@ -479,11 +506,15 @@ static bool known_here(struct replica *r, struct session *s, const struct event 
 	struct pending_request *k = pending_find(rs, request_id.client, request_id.request, false);
 	const struct session_outcome *o, *refused = refusal_at(r, s, request_id.request);
 	struct wire_message m;
-	bool old;
+	bool old, retries_program = ev->message->type == WIRE_TXN && ev->message->prior != 0;
 
 	o = outcome_of(r, request_id, &old);
 	/* Its client has long heard, or given up. The place where it belongs may not show that. */
 	old |= s->newest >= request_id.request + r->config.session_window;
+	if (retries_program && k)
+		k->is_retry = true;
+	else if (retries_program && !o && !old)
+		return false; /* its client no longer accepts an earlier refusal */
 	if (!o && !old && !k &&
 	    (refused->request != request_id.request || refused->fate != OUTCOME_DONE ||
 	     !replica_is_first_asked(r, ev->message)))
@@ -493,6 +524,8 @@ static bool known_here(struct replica *r, struct session *s, const struct event 
 		shard_apply_result(o, &m);
 		if (ev->message->type == WIRE_DELV)
 			shard_delete_answer(r, ev->message->ts, &m);
+		if (ev->message->type == WIRE_TXN)
+			shard_group_add_details(rs, &m);
 		/* After a failover, clients retry on NO_SPACE, but a cancellation is permanent. */
 		if (m.status == STATUS_NO_SPACE && !replica_is_first_asked(r, ev->message))
 			m.status = STATUS_UNKNOWN;
@@ -541,6 +574,10 @@ static void on_update(struct replica *r, struct session *s, const struct event *
 	k->sent = unsure;
 	k->fresh = !session_forgot(s, m) && !in_doubt(raft_shard_of(r));
 	r->counters.retries += m->prior != 0;
+	if (m->type == WIRE_TXN) {
+		shard_group_admit(r, k, m);
+		return;
+	}
 	fill(r, k, m);
 	if (!shard_expiry_due(r, ev->entry)) {
 		move_on(r, k, a);
@@ -559,7 +596,7 @@ void shard_request_on_forward(struct replica *r, const struct event *ev, struct 
 	bool old, deletes;
 
 	if (!raft_shard_leads(rs) || rs->is_void || r->config.witness || read_only(r) ||
-	    !shard_apply_decode(m->payload, m->payload_bytes, &c))
+	    !shard_apply_decode(m->payload, m->payload_bytes, &c) || command_is_group_write(&c))
 		return;
 	/* What cannot reach this node's followers would hold up all that comes after it. */
 	if ((uint32_t)c.key_bytes + c.value_bytes > r->limits.sure_bytes)
@@ -690,6 +727,11 @@ static bool settled(struct replica *r, struct pending_request *k, struct actions
 	return o || old;
 }
 
+bool shard_request_is_settled(struct replica *r, struct pending_request *k, struct actions *a)
+{
+	return settled(r, k, a);
+}
+
 static bool lacks_space(const struct replica *r, const struct pending_request *k)
 {
 	return !type_deletes(k->type) && shard_request_space(r) != SPACE_OK &&
@@ -713,6 +755,8 @@ static void visit(struct replica *r, struct pending_request *k, struct actions *
 		pending_reschedule(r, k);
 	} else if (settled(r, k, a)) {
 		return;
+	} else if (k->type == WIRE_TXN) {
+		shard_group_visit(r, k, a);
 	} else if (!k->sent && lacks_space(r, k)) {
 		give_up(r, k, STATUS_NO_SPACE, a);
 	} else {

@@ -75,7 +75,8 @@ static void note_read(struct txn_load_slot *s, uint32_t i, const struct txn_key 
 			"T-VERSION: wrong content or TTL");
 	s->op->equal |= (uint8_t)(1u << s->number[i]);
 	s->op->seen[s->number[i]] = value;
-	note_version(s->load, s->group, s->number[i], value, k->version);
+	if (!s->is_tentative)
+		note_version(s->load, s->group, s->number[i], value, k->version);
 }
 
 static struct txn_write draw_put(struct txn_load_slot *s, uint32_t i, bool may_expire)
@@ -104,11 +105,13 @@ static struct txn_write draw_put(struct txn_load_slot *s, uint32_t i, bool may_e
 
 /* ---- transactions ---------------------------------------------------------------------------- */
 
-/* The reads of an attempt without effect were consistent when it decided. */
-static void drop_writes(struct check_txn *op)
+/* The reads of an attempt without effect were consistent when it decided, unless tentative. */
+static void drop_writes(struct txn_load_slot *s)
 {
-	op->writes = 0;
-	op->unknown = false;
+	s->op->writes = 0;
+	s->op->unknown = false;
+	if (s->is_tentative)
+		s->op->equal = 0;
 }
 
 static void draw_write(struct txn_load_slot *s, uint32_t i)
@@ -129,7 +132,8 @@ static enum status decide(struct txn *t)
 
 	t->code = NULL; /* the writes are drawn again, so it is no longer equivalent */
 	if (s->op)
-		drop_writes(s->op);
+		drop_writes(s);
+	s->is_tentative = t->is_tentative;
 	s->op = add_op(s->load, s->group, s->start_ns);
 	for (uint32_t i = 0; i < t->key_count; i++) {
 		if (t->keys[i].access & TXN_READ)
@@ -214,12 +218,14 @@ void txn_load_end_txn(struct txn_load *l, uint32_t slot)
 {
 	struct txn_load_slot *s = &l->slot[slot];
 
+	if (s->is_tentative && !s->txn.is_tentative) /* the last decision was discarded */
+		drop_writes(s);
 	if (!s->op || s->op->writes == 0) {
 		l->snapshots += s->txn.status == STATUS_OK;
 	} else if (s->txn.status == STATUS_UNKNOWN) {
 		s->group->unknown++;
 	} else if (s->txn.status != STATUS_OK) {
-		drop_writes(s->op);
+		drop_writes(s);
 	} else {
 		s->op->unknown = false;
 		s->op->end_ns = *l->now_ns;
@@ -315,6 +321,7 @@ bool txn_load_start(struct txn_load *l, uint32_t slot, const struct txn_load_rou
 	s->group = &l->group[l->current];
 	s->start_ns = *l->now_ns;
 	s->op = NULL;
+	s->is_tentative = false;
 	for (uint32_t i = 0; i < CHECK_TXN_KEYS; i++) {
 		s->number[i] = (uint8_t)((order + i * step) % CHECK_TXN_KEYS);
 		s->keys[i] = (struct txn_key) {

@@ -40,6 +40,7 @@ struct txn_load_slot {
 	struct txn_load *load;
 	struct txn_group *group;
 	struct check_txn *op; /* NULL until a transaction decides */
+	bool is_tentative;    /* `op` has read writes that were not committed yet */
 	uint64_t start_ns;
 	enum wire_type type; /* of a single-key operation */
 	struct txn_key keys[CHECK_TXN_KEYS];

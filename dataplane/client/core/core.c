@@ -430,9 +430,15 @@ uint32_t op_shard_of(const struct client_core *c, const uint8_t *key, uint32_t k
 	return c->shard_count > 1 ? slot_shard_of_key(key, key_bytes, (uint16_t)c->shard_count) : 0;
 }
 
+/* Returns whether the caller chooses the shard of such a request, regardless of its key. */
+static bool names_shard(enum wire_type type)
+{
+	return type == WIRE_SCAN || type == WIRE_TXN;
+}
+
 uint32_t op_shard_index(const struct client_core *c, const struct op *op)
 {
-	return op->type == WIRE_SCAN ? op->session % c->shards_max
+	return names_shard(op->type) ? op->session % c->shards_max
 				     : op_shard_of(c, op_blob(c, op), op->key_bytes);
 }
 
@@ -472,7 +478,7 @@ static enum status submit_check(const struct client_core *c, const struct client
 	if ((!wire_is_operation(op->type) && op->type != WIRE_TXN) || op->type == WIRE_EDIT_DEL ||
 	    op->server >= c->config.server_count)
 		return STATUS_BAD_REQUEST;
-	if (op->type == WIRE_SCAN ? op->shard >= max_u32(c->shard_count, 1) : op->key_bytes == 0)
+	if (names_shard(op->type) ? op->shard >= max_u32(c->shard_count, 1) : op->key_bytes == 0)
 		return STATUS_BAD_REQUEST;
 	if (op->key_bytes > KEY_BYTES_MAX || value_bytes(op) > value_bytes_max(op) ||
 	    (op->type != WIRE_GET && op->body_bytes > BODY_BYTES_MAX))
@@ -551,7 +557,7 @@ enum status client_core_submit(struct client_core *c, const struct client_op *su
 	if (status != STATUS_OK)
 		return status;
 	c->now_ns = now_ns;
-	shard = submitted->type == WIRE_SCAN ? submitted->shard
+	shard = names_shard(submitted->type) ? submitted->shard
 					     : op_shard_of(c, submitted->key, submitted->key_bytes);
 	op = &c->ops[index];
 	op_begin(op, submitted);

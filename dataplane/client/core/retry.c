@@ -31,6 +31,7 @@
  * request id.
  */
 #include "dataplane/client/core/core_priv.h"
+#include "replication/core/program.h"
 
 #define AVOID_FACTOR	 8u  /* in failover_ns: how long new operations avoid a silent server */
 #define TURNS_MAX	 16u /* times a retrier may say WAIT before another one is asked */
@@ -487,10 +488,17 @@ static bool nobody_knows(const struct client_core *c, const struct op *op)
 	return server_after(c, op->retrier, out) == SERVER_NONE;
 }
 
+/* A Raft leader may still run a copy of the program, unless its log has declined it (G-DECLINE). */
+static bool awaits_log(const struct client_core *c, const struct op *op)
+{
+	return op->type == WIRE_TXN &&
+	       (c->sessions[op_session_at(c, op, op->retrier)].knows & WIRE_KNOWS_SHARD_TXN);
+}
+
 static bool retrier_result(struct client_core *c, struct op *op, enum status *status)
 {
 	bool refused = *status == STATUS_BUSY || *status == STATUS_NO_SPACE ||
-		       *status == STATUS_NOT_SERVING;
+		       *status == STATUS_NOT_SERVING || awaits_log(c, op);
 
 	if (*status == STATUS_EVICTED || *status == STATUS_UNKNOWN) {
 		/* It dropped it, or cannot tell: it does no more, and others may know. */

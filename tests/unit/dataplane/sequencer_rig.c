@@ -10,7 +10,13 @@ static void receive(uint8_t from, const uint8_t *payload, uint32_t bytes)
 	client_core_input(client.core, from, payload, bytes, rig.now_ns);
 }
 
-void sequencer_rig_begin(txn_done *done)
+static uint64_t wall_ms(void *context)
+{
+	(void)context;
+	return 1700000000000ull + rig.now_ns / MS;
+}
+
+void sequencer_rig_begin_with(uint8_t engine, txn_done *done)
 {
 	const struct client_core_config config = { .seed = 5,
 						   .cluster = CLUSTER,
@@ -21,10 +27,11 @@ void sequencer_rig_begin(txn_done *done)
 						   .shard_count = SHARDS,
 						   .server_count = 3 };
 
-	make_rig(3, 0, WORKERS, false);
+	make_rig_of(engine, 3, 0, WORKERS, false);
 	for (uint8_t n = 0; n < rig.count; n++) {
 		rig.node[n].config.store.keys_max = 2048;
 		rig.node[n].config.store.blob_bytes = 2 << 20;
+		rig.node[n].config.wall_ms = engine == ENGINE_RAFT ? wall_ms : NULL;
 	}
 	start_all(3);
 	rig.to_client = receive;

@@ -16,7 +16,8 @@ struct sequencer_client {
 extern struct sequencer_client client;
 
 /* Starts the nodes, waits until they serve, and creates the client. */
-void sequencer_rig_begin(txn_done *done);
+void sequencer_rig_begin_with(uint8_t engine, txn_done *done);
+#define sequencer_rig_begin(done) sequencer_rig_begin_with(ENGINE_HERMES, done)
 void sequencer_rig_end(void);
 
 /* Lets the client and then the nodes run for one turn. */

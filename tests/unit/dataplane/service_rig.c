@@ -115,7 +115,8 @@ void to_node(uint8_t n, uint8_t from, const struct netdev_buf *buf)
 {
 	struct node *node = &rig.node[n];
 
-	if (from < NODES && (node->cut & 1u << from || is_lost(buf)))
+	if (from < NODES &&
+	    (node->cut & 1u << from || is_lost(buf) || (rig.drops && rig.drops(n, buf))))
 		return;
 	keep(n, buf);
 	node->peer_bytes += from < NODES ? buf->bytes : 0;

@@ -73,6 +73,8 @@ struct rig {
 	uint8_t keeps; /* node + 1: frames to it are kept, 0: none */
 	uint32_t kept_count;
 	struct netdev_buf kept[2048];
+	/* If set, it decides which frames between nodes are lost. */
+	bool (*drops)(uint8_t to, const struct netdev_buf *buf);
 	/* If set, it gets the datagrams to the client. */
 	void (*to_client)(uint8_t from, const uint8_t *payload, uint32_t bytes);
 };

@@ -667,6 +667,54 @@ static void retry_without_effects(void **state)
 	}
 }
 
+/* The write of a transaction counts only if the log also has its result. */
+static void group_without_effects(void **state)
+{
+	const uint16_t shard = slot_shard_of_key((const uint8_t *)"key0", 4, SHARDS);
+
+	(void)state;
+	for (uint32_t is_complete = 0; is_complete < 2; is_complete++) {
+		struct raft_record entry = { .kind = RAFT_RECORD_ENTRY,
+					     .entry.kind = RAFT_ENTRY_DATA };
+		struct command result = { .type = WIRE_CAS,
+					  .flags = RAFT_SHARD_GROUPED,
+					  .expected = RAFT_SHARD_EXPECTED_MAX,
+					  .request_id = { 78, 1 },
+					  .key = (const uint8_t *)SEQUENCE_KEY,
+					  .key_bytes = SEQUENCE_KEY_BYTES,
+					  .value = (const uint8_t *)"\3\0\0\0\0\0\0",
+					  .value_bytes = 8 };
+		uint8_t command[RAFT_ENTRY_BYTES_MAX];
+		enum salvage_verdict verdict;
+		struct record record;
+		struct salvage *s;
+
+		start_cluster(ENGINE_RAFT, 0);
+		stop(0);
+		restore_images();
+		s = merge(1, true);
+		entry.entry.index = s->sources->replica[shard].raft.last;
+		entry.entry.term = s->sources->replica[shard].raft.last_term;
+		salvage_destroy(s);
+
+		append_put(&entry, 77, 0, "before");
+		result.seen = (uint32_t)entry.entry.index;
+		append_put(&entry, 0, RAFT_SHARD_GROUPED, "after");
+		entry.entry.index++;
+		entry.entry.bytes = (uint16_t)shard_apply_encode(command, &result);
+		entry.entry.data = command;
+		record_of_raft(&record, shard, &entry);
+		if (is_complete)
+			append_batch(0, &record, 1);
+		restore_images();
+		snprintf(expected[0], TEXT_BYTES, "%s", is_complete ? "after" : "before");
+		s = merge(1, true);
+		assert_string_equal(salvaged(s, 0, &verdict), expected[0]);
+		salvage_destroy(s);
+		end_rig();
+	}
+}
+
 /* ---- repeated recovery ----------------------------------------------------------------------- */
 
 #define COLD_KEYS 12u
@@ -759,6 +807,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(every_recovery_finds_the_same_keys),
 		cmocka_unit_test(retry_of_skipped_entry),
 		cmocka_unit_test(retry_without_effects),
+		cmocka_unit_test(group_without_effects),
 		cmocka_unit_test(logs_repair_each_other),
 		cmocka_unit_test(gap_hides_exclusion),
 		cmocka_unit_test(gap_hides_raft_tail),

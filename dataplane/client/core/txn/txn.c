@@ -31,13 +31,16 @@ struct txn_client *txn_client_create(const struct txn_client_config *config)
 
 void txn_client_destroy(struct txn_client *c)
 {
-	struct txn_job *next;
+	struct txn_job *j;
 
-	for (struct txn_job *j = c ? LIST_FIRST(&c->jobs) : NULL; j; j = next) {
-		next = LIST_NEXT(j, all);
+	if (!c)
+		return;
+	/* A carrier is newer than its members, so it comes first and may end them. */
+	while ((j = LIST_FIRST(&c->jobs)) != NULL) {
 		txn_consult_free(j);
 		txn_job_end(j);
 	}
+	free(c->claims);
 	free(c);
 }
 
@@ -84,7 +87,8 @@ void txn_report(struct txn_job *j, enum status status)
 		return;
 	j->txn = NULL;
 	t->status = status;
-	config->done(config->context, t, j->tag);
+	if (!txn_combine_report(j, t))
+		config->done(config->context, t, j->tag);
 }
 
 void txn_job_end(struct txn_job *j)
@@ -140,14 +144,11 @@ static enum status add_items(struct txn_job *j, const struct txn *t)
 	return STATUS_OK;
 }
 
-enum status txn_start(struct txn_client *c, struct txn *t, uint64_t tag, uint8_t server,
-		      uint64_t now_ns)
+enum status txn_job_of(struct txn_client *c, struct txn *t, uint8_t server, struct txn_job **ret)
 {
+	struct txn_job *j = txn_job_create(c, server, t->timeout_ns);
 	enum status status;
-	struct txn_job *j;
 
-	c->now_ns = now_ns;
-	j = txn_job_create(c, server, t->timeout_ns);
 	if (!j)
 		return STATUS_BUSY;
 	status = add_items(j, t);
@@ -157,10 +158,25 @@ enum status txn_start(struct txn_client *c, struct txn *t, uint64_t tag, uint8_t
 	}
 	t->node = CLIENT_NODE_UNKNOWN;
 	t->conflicts = 0;
+	t->is_tentative = false;
 	j->txn = t;
-	j->tag = tag;
 	for (uint32_t keys = j->count; keys >= LEVEL_KEYS; keys /= 4)
 		j->level++;
+	*ret = j;
+	return STATUS_OK;
+}
+
+enum status txn_start(struct txn_client *c, struct txn *t, uint64_t tag, uint8_t server,
+		      uint64_t now_ns)
+{
+	enum status status;
+	struct txn_job *j;
+
+	c->now_ns = now_ns;
+	status = txn_job_of(c, t, server, &j);
+	if (status != STATUS_OK)
+		return status;
+	j->tag = tag;
 	txn_attempt(j);
 	return STATUS_OK;
 }
@@ -334,16 +350,10 @@ static void on_completion(struct txn_client *c, const struct client_completion *
 		txn_deliver(slot.job, slot.index, done);
 }
 
-void txn_client_poll(struct txn_client *c, uint64_t now_ns)
+static void submit_runnable(struct txn_client *c)
 {
-	struct client_completion done;
 	struct txn_job *j;
 
-	c->now_ns = now_ns;
-	check_identity(c);
-	while (core_complete(c->config.core, &c->config.core->txn_done, &done))
-		on_completion(c, &done);
-	txn_consult_for_core(c);
 	while (c->slot_free != c->config.ops_max && (j = TAILQ_FIRST(&c->runnable)) != NULL) {
 		submit(j, j->next++);
 		if (j->next != j->end)
@@ -351,6 +361,21 @@ void txn_client_poll(struct txn_client *c, uint64_t now_ns)
 		TAILQ_REMOVE(&c->runnable, j, runnable);
 		finish_if_complete(j);
 	}
+}
+
+void txn_client_poll(struct txn_client *c, uint64_t now_ns)
+{
+	struct client_completion done;
+
+	c->now_ns = now_ns;
+	check_identity(c);
+	while (core_complete(c->config.core, &c->config.core->txn_done, &done))
+		on_completion(c, &done);
+	txn_consult_for_core(c);
+	do {
+		txn_combine_poll(c);
+		submit_runnable(c);
+	} while (txn_combine_is_due(c));
 }
 
 bool txn_client_is_idle(const struct txn_client *c)

@@ -94,6 +94,11 @@ struct txn {
 	enum status (*decide)(struct txn *t);
 	bool wants_hold;     /* a conflict is likely, so the first read is made under a hold */
 	bool proves_absence; /* likewise, and without a sequencer a snapshot precedes the locks */
+	/*
+	 * Set before `decide`: the state includes writes that are committed together with this
+	 * transaction's. It has existed only if this is the last call, and the result is STATUS_OK.
+	 */
+	bool is_tentative;
 	const struct txn_code *code; /* optional */
 	uint16_t statement_count, else_count;
 

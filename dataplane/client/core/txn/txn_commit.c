@@ -236,7 +236,7 @@ static enum status take_write(struct txn_item *item)
 	return STATUS_OK;
 }
 
-void txn_decide(struct txn_job *j)
+enum status txn_evaluate(struct txn_job *j, bool *ret_writes)
 {
 	enum status status;
 	bool writes = false;
@@ -248,8 +248,15 @@ void txn_decide(struct txn_job *j)
 		status = take_write(&j->items[i]);
 		writes |= j->items[i].write.change != TXN_UNCHANGED;
 	}
-	if (status == STATUS_OK && writes)
-		status = txn_record_encode(j);
+	*ret_writes = writes;
+	return status == STATUS_OK && writes ? txn_record_encode(j) : status;
+}
+
+void txn_decide(struct txn_job *j)
+{
+	bool writes;
+	enum status status = txn_evaluate(j, &writes);
+
 	if (status != STATUS_OK || !writes)
 		txn_conclude(j, status, false);
 	else if (j->id == 0)

@@ -12,6 +12,7 @@
  *   txn_sequenced.c  commits through the sequencer instead
  *   txn_record.c   encodes the record
  *   txn_resolve.c  finishes the transactions of other clients
+ *   txn_combine.c  queues and combines the jobs that need the same locks
  *   txn_consult.c  reads a key past another transaction's lock
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_TXN_PRIV_H
@@ -30,6 +31,9 @@ enum item_lock { ITEM_FREE, ITEM_HELD, ITEM_UNSURE };
 /* How a job commits. It moves only to later routes. */
 enum txn_route { ROUTE_CODE, ROUTE_GUARDED, ROUTE_LOCKS };
 
+/* A job claims its keys among the client's jobs at most once. */
+enum txn_claim { CLAIM_NONE, CLAIM_WAITING, CLAIM_HELD, CLAIM_ENDED };
+
 struct txn_buffer {
 	uint8_t *data;
 	uint32_t bytes;
@@ -44,6 +48,9 @@ struct txn_item {
 	bool in_batch;	     /* a multi-get reads it in this phase */
 	bool needs_get;	     /* a multi-get has failed to read it */
 	uint16_t batch_next; /* the next item of its batch */
+	uint16_t bucket;     /* of its claim */
+	uint8_t carried;     /* its index among the keys of the job's carrier */
+	uint64_t lock_version;
 	struct txn_buffer value;
 	struct txn_write write; /* its value is part of the job's records */
 };
@@ -120,12 +127,20 @@ struct txn_job {
 	struct txn_consult *consult; /* NULL in other kinds of jobs */
 
 	/* Its use of the sequencer. */
-	uint8_t route; /* enum txn_route */
+	uint8_t route;	/* enum txn_route */
+	uint16_t shard; /* that takes its programs */
 	uint8_t holds, redirects;
 	uint8_t redirect; /* the server that the last response named */
 	bool is_hold;	  /* `program` asks for a hold */
 	uint64_t hold;	  /* identifies its hold; 0 if it has none */
 	struct txn_buffer program;
+
+	/* Its claim. While it waits, `runnable` links it to the other waiting jobs. */
+	uint8_t claim;	       /* enum txn_claim */
+	bool is_single;	       /* it joins no carrier */
+	uint64_t claim_end_ns; /* it waits until then at most */
+	struct txn_job *next_member;
+	uint32_t member_count, member_keys; /* in the first member, until the carrier starts */
 
 	/* A resolver's keys to release once the transaction has ended. */
 	struct abandoned_lock *reported;
@@ -150,7 +165,9 @@ struct txn_client {
 	LIST_HEAD(, txn_job) jobs;
 	TAILQ_HEAD(, txn_job) runnable; /* jobs with unsent requests */
 	uint64_t resolved;
-	uint8_t sequencer;		 /* the server that probably is the sequencer */
+	struct txn_claims *claims;	 /* NULL until a job claims keys */
+	bool by_shard;			 /* each shard has its own sequencer, as with Raft */
+	uint8_t sequencer[SHARDS_MAX];	 /* the server that probably is the sequencer */
 	uint64_t sequencer_retry_ns;	 /* jobs use locks until then */
 	uint64_t locked_ns;		 /* start of the latest attempt that took locks, or 0 */
 	uint32_t spare_head, spare_tail; /* free running */
@@ -165,6 +182,9 @@ struct txn_client {
 /* txn.c. txn_job_create returns NULL without memory. The job needs txn_run or txn_job_end. */
 struct txn_job *txn_job_create(struct txn_client *c, uint8_t server, uint64_t timeout_ns);
 void txn_job_end(struct txn_job *j);
+
+/* Creates the job of a transaction without starting it. Fails like txn_start. */
+enum status txn_job_of(struct txn_client *c, struct txn *t, uint8_t server, struct txn_job **ret);
 
 /* Reports the result to the caller, unless that was done before. The keys are then invalid. */
 void txn_report(struct txn_job *j, enum status status);
@@ -253,6 +273,17 @@ void txn_delete_records(struct txn_job *j);
 bool txn_sequenced_begin(struct txn_job *j);
 bool txn_sequenced_hold(struct txn_job *j);
 void txn_sequenced_commit(struct txn_job *j);
+
+/* Calls `decide`, and validates and copies its writes. */
+enum status txn_evaluate(struct txn_job *j, bool *ret_writes);
+
+/* txn_combine.c. Returns true if the job must wait. txn_combine_poll continues it later. */
+bool txn_combine_waits(struct txn_job *j);
+void txn_combine_poll(struct txn_client *c);
+bool txn_combine_is_due(const struct txn_client *c);
+
+/* Ends the job's claim. Returns true if `t` was a carrier, whose members now have its result. */
+bool txn_combine_report(struct txn_job *j, struct txn *t);
 
 /* Fills in a request that ends the job's hold. Returns false if it has none. */
 bool txn_free_request(struct txn_job *j, struct client_op *op);

@@ -39,9 +39,37 @@ bool txn_client_is_sequenced(const struct txn_client *c)
 	return true;
 }
 
-static bool may_sequence(const struct txn_job *j)
+static bool is_by_shard(struct txn_client *c)
 {
-	return j->route != ROUTE_LOCKS && txn_client_is_sequenced(j->client);
+	const struct client_core *core = c->config.core;
+
+	for (uint32_t server = 0; server < core->config.server_count; server++) {
+		const struct server_session *ss = &core->sessions[server * core->shards_max];
+
+		if (ss->state == SESSION_OPEN)
+			c->by_shard = (ss->knows & WIRE_KNOWS_SHARD_TXN) != 0;
+	}
+	return c->by_shard;
+}
+
+/* Sets j->shard. Returns false if no single sequencer covers all keys. */
+static bool find_shard(struct txn_job *j)
+{
+	const struct client_core *core = j->client->config.core;
+
+	j->shard = 0;
+	if (!is_by_shard(j->client))
+		return true;
+	j->shard = (uint16_t)op_shard_of(core, j->items[0].key, j->items[0].key_bytes);
+	for (uint32_t i = 1; i < j->count; i++)
+		if (op_shard_of(core, j->items[i].key, j->items[i].key_bytes) != j->shard)
+			return false;
+	return true;
+}
+
+static bool may_sequence(struct txn_job *j)
+{
+	return j->route != ROUTE_LOCKS && txn_client_is_sequenced(j->client) && find_shard(j);
 }
 
 static void suspend(struct txn_client *c, uint32_t factor)
@@ -144,8 +172,9 @@ static bool program_request(struct txn_job *j, uint32_t index, struct client_op 
 
 	(void)index;
 	op->type = WIRE_TXN;
-	if (!(core->config.servers_unused & server_bit(j->client->sequencer)))
-		op->server = j->client->sequencer;
+	op->shard = j->shard;
+	if (!(core->config.servers_unused & server_bit(j->client->sequencer[j->shard])))
+		op->server = j->client->sequencer[j->shard];
 	op->key = (const uint8_t *)SEQUENCE_KEY;
 	op->key_bytes = SEQUENCE_KEY_BYTES;
 	txn_op_value(j->program.data, j->program.bytes, op);
@@ -179,9 +208,34 @@ static enum status accept_code(struct txn_job *j, const struct client_completion
 	return j->txn->code->accept(j->txn, &verdict);
 }
 
+/* With Raft, each write of the branch that has run is an entry, whose index is its version. */
+static void number_writes(struct txn_job *j, uint64_t summary)
+{
+	uint64_t version = program_version(summary);
+	struct program_head head;
+	const uint8_t *in = program_get_head(j->program.data, &head), *key;
+	uint32_t first = head.compares + (summary & 1 ? 0 : head.thens);
+	uint16_t key_bytes;
+
+	for (uint32_t i = 0; i < head.keys; i++)
+		in = program_get_key(in, &key, &key_bytes);
+	for (uint32_t i = 0; i < first + (summary & 1 ? head.thens : head.elses); i++) {
+		struct program_statement s;
+
+		in = program_get_statement(in, &s);
+		if (i < first || s.kind == PROGRAM_GET)
+			continue;
+		if (j->txn->keys[s.key].written.version != 0)
+			j->txn->keys[s.key].written.version = version;
+		version++;
+	}
+}
+
 static void program_result(struct txn_job *j, uint32_t index, const struct client_completion *done)
 {
+	const struct client_core *core = j->client->config.core;
 	struct op_ts version;
+	bool by_shard;
 
 	(void)index;
 	j->error = done->status;
@@ -189,23 +243,31 @@ static void program_result(struct txn_job *j, uint32_t index, const struct clien
 		j->redirect = server_of(j->client->config.core, done->ts.version - 1);
 	if (done->status != STATUS_OK)
 		return;
-	j->client->sequencer = done->server;
+	j->client->sequencer[j->shard] = done->server;
 	if (j->is_hold)
 		return;
 	j->hold = 0;
+	by_shard = core->sessions[done->server * core->shards_max + j->shard].knows &
+		   WIRE_KNOWS_SHARD_TXN;
+	if (by_shard && load_u64(done->value) == PROGRAM_NOT_RUN) {
+		j->error = PROGRAM_DECLINED;
+		return;
+	}
 	version = (struct op_ts) { program_version(load_u64(done->value)), done->ts.writer };
 	j->outcome = j->route == ROUTE_CODE ? accept_code(j, done, version) : STATUS_OK;
 	j->conflict = j->route == ROUTE_GUARDED && !(load_u64(done->value) & 1);
 	for (uint32_t i = 0; i < j->count && j->route == ROUTE_GUARDED && !j->conflict; i++)
 		if (j->items[i].write.change != TXN_UNCHANGED)
 			j->items[i].user->written = version;
+	if (by_shard)
+		number_writes(j, load_u64(done->value));
 }
 
 static void fall_back(struct txn_job *j, enum txn_route route)
 {
 	j->route = (uint8_t)route;
 	j->hold = 0;
-	if (route == ROUTE_LOCKS)
+	if (route == ROUTE_LOCKS || !find_shard(j))
 		txn_open(j);
 	else
 		txn_read(j);
@@ -218,7 +280,7 @@ static void on_redirect(struct txn_job *j)
 		fall_back(j, ROUTE_LOCKS);
 		return;
 	}
-	j->client->sequencer = j->redirect;
+	j->client->sequencer[j->shard] = j->redirect;
 	send_program(j);
 }
 

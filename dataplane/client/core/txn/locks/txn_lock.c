@@ -73,6 +73,7 @@ static void lock_result(struct txn_job *j, uint32_t index, const struct client_c
 			j->deadline_ns = j->started_ns + j->txn->timeout_ns + j->txn->extension_ns;
 		return;
 	}
+	j->items[index].lock_version = done->ts.version;
 	if (done->status == STATUS_OK)
 		j->items[index].lock = ITEM_HELD;
 	else if (txn_is_unknown(done->status)) /* T-LOCK-ONCE: the attempt aborts */
@@ -189,7 +190,7 @@ static uint64_t take_spare(struct txn_client *c, uint8_t server)
 
 void txn_open(struct txn_job *j)
 {
-	if (txn_sequenced_hold(j))
+	if (txn_sequenced_hold(j) || txn_combine_waits(j))
 		return;
 	j->window = j->count;
 	j->id = j->level == 0 ? take_spare(j->client, j->server) : 0;

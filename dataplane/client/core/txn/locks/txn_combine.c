@@ -1,0 +1,463 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Queues and combines one client's transactions that take locks in a Raft cluster
+ * (docs/internals/sequencer.md). A job claims its keys before it locks them, or else waits. The
+ * jobs that have waited for the same keys become the members of a carrier, which is one transaction
+ * that locks all their keys, lets each member decide in turn, and commits the combined writes.
+ *
+ * Claims only order the jobs. The carrier's locks provide the isolation.
+ */
+#include <stdlib.h>
+
+#include "dataplane/client/core/txn/txn_priv.h"
+#include "replication/core/crc.h"
+
+#define BUCKETS		 8192u /* keys that share one are claimed together */
+#define MEMBERS_MAX	 64u
+#define CARRIER_KEYS_MAX 127u
+#define MEMBER_BYTES_MAX 4096u /* of a record that is known in advance */
+
+struct bucket {
+	struct txn_job *owner;
+	uint32_t waiting; /* number of jobs */
+	uint32_t skipped; /* the latest pass in which a job had to keep waiting for it */
+};
+
+struct txn_claims {
+	TAILQ_HEAD(, txn_job) waiting; /* in order of arrival */
+	uint64_t due_ns;	       /* of the next pass */
+	uint32_t pass;
+	struct bucket buckets[BUCKETS];
+};
+
+enum member_fate {
+	MEMBER_POSTPONED, /* it waits for another turn */
+	MEMBER_DECIDED,	  /* it writes nothing, and has read only committed values */
+	MEMBER_WRITES,
+};
+
+struct member {
+	struct txn_job *job;
+	enum member_fate fate;
+	enum status status;
+};
+
+struct txn_carrier {
+	struct txn txn; /* first, so that the pointers convert */
+	struct txn_job *job;
+	uint32_t member_count;
+	struct member members[MEMBERS_MAX];
+	struct txn_key keys[CARRIER_KEYS_MAX];
+	struct op_ts versions[CARRIER_KEYS_MAX];   /* of each key's latest write in `decide` */
+	struct txn_key *writers[CARRIER_KEYS_MAX]; /* the member's key that made it */
+};
+
+/* ---- claims ---------------------------------------------------------------------------------- */
+
+static struct bucket *bucket_of(const struct txn_job *j, uint32_t index)
+{
+	return &j->client->claims->buckets[j->items[index].bucket];
+}
+
+static void find_buckets(struct txn_job *j)
+{
+	for (struct txn_item *item = j->items; item < j->items + j->count; item++)
+		item->bucket = (uint16_t)(crc32c(item->key, item->key_bytes) % BUCKETS);
+}
+
+static void claim(const struct txn_job *j, struct txn_job *owner)
+{
+	for (uint32_t i = 0; i < j->count; i++)
+		bucket_of(j, i)->owner = owner;
+}
+
+static void release(const struct txn_job *j, const struct txn_job *owner)
+{
+	for (uint32_t i = 0; i < j->count; i++) {
+		struct bucket *b = bucket_of(j, i);
+
+		if (b->owner != owner)
+			continue;
+		b->owner = NULL;
+		if (b->waiting != 0)
+			j->client->claims->due_ns = 0;
+	}
+}
+
+static void enqueue(struct txn_job *j, bool first)
+{
+	struct txn_claims *claims = j->client->claims;
+
+	if (first)
+		TAILQ_INSERT_HEAD(&claims->waiting, j, runnable);
+	else
+		TAILQ_INSERT_TAIL(&claims->waiting, j, runnable);
+	for (uint32_t i = 0; i < j->count; i++)
+		bucket_of(j, i)->waiting++;
+	j->claim = CLAIM_WAITING;
+	claims->due_ns = first ? 0 : min_u64(claims->due_ns, j->claim_end_ns);
+}
+
+static void dequeue(struct txn_job *j)
+{
+	TAILQ_REMOVE(&j->client->claims->waiting, j, runnable);
+	for (uint32_t i = 0; i < j->count; i++)
+		bucket_of(j, i)->waiting--;
+	j->claim = CLAIM_ENDED;
+}
+
+static bool has_claims(struct txn_client *c)
+{
+	if (c->claims)
+		return true;
+	c->claims = calloc(1, sizeof(*c->claims));
+	if (c->claims)
+		TAILQ_INIT(&c->claims->waiting);
+	return c->claims != NULL;
+}
+
+/* A job keeps half of its time for competing on its own, in case the owner of its keys is stuck. */
+bool txn_combine_waits(struct txn_job *j)
+{
+	struct txn_client *c = j->client;
+	bool is_free = true;
+	uint64_t wait_ns;
+
+	if (j->claim != CLAIM_NONE || !c->by_shard || !has_claims(c))
+		return false;
+	find_buckets(j);
+	for (uint32_t i = 0; i < j->count; i++)
+		is_free &= !bucket_of(j, i)->owner && bucket_of(j, i)->waiting == 0;
+	if (is_free) {
+		claim(j, j);
+		j->claim = CLAIM_HELD;
+		return false;
+	}
+	if (j->txn->extension_ns != 0)
+		j->deadline_ns = j->started_ns + j->txn->timeout_ns + j->txn->extension_ns;
+	wait_ns = (j->deadline_ns - min_u64(j->deadline_ns, c->now_ns)) / 2;
+	if (j->txn->lock_wait_ns != 0)
+		wait_ns = min_u64(wait_ns, j->txn->lock_wait_ns);
+	j->claim_end_ns = c->now_ns + wait_ns;
+	j->is_single = j->txn->proves_absence || j->txn->record_bytes > MEMBER_BYTES_MAX;
+	enqueue(j, false);
+	return true;
+}
+
+/* ---- deciding -------------------------------------------------------------------------------- */
+
+/* Returns whether later members can be shown the result of the write. */
+static bool is_plain(const struct txn_write *w)
+{
+	return w->change != TXN_TOUCH &&
+	       (w->timing == EDIT_CLEAR || w->timing == EDIT_KEEP || w->timing == EDIT_IN);
+}
+
+/* Shows a member's key as the earlier members have left it. Returns false if that is unknown. */
+static bool show(const struct txn_carrier *carrier, const struct txn_item *item)
+{
+	const struct txn_key *from = &carrier->keys[item->carried];
+	const struct txn_write *w = &from->write;
+	struct txn_key *k = item->user;
+
+	if (w->change != TXN_UNCHANGED && !is_plain(w))
+		return false;
+	if (!txn_item_is_wanted(item))
+		return true;
+	k->exists = w->change != TXN_UNCHANGED ? w->change == TXN_PUT : from->exists;
+	k->value = w->change != TXN_UNCHANGED ? w->value : from->value;
+	k->value_bytes = w->change != TXN_UNCHANGED ? w->value_bytes : from->value_bytes;
+	k->version = w->change != TXN_UNCHANGED ? carrier->versions[item->carried] : from->version;
+	k->ttl_ms = w->change == TXN_UNCHANGED || w->timing == EDIT_KEEP ? from->ttl_ms
+		    : w->timing == EDIT_IN				 ? max_u64(w->ms, 1)
+									 : 0;
+	if (!k->exists)
+		k->version = (struct op_ts) { 0, 0 };
+	if (!k->exists || !(k->access & TXN_READ)) {
+		k->value = NULL;
+		k->value_bytes = 0;
+	}
+	return true;
+}
+
+static bool is_overwritten(const struct txn_carrier *carrier, const struct txn_item *item)
+{
+	return carrier->keys[item->carried].write.change != TXN_UNCHANGED;
+}
+
+/*
+ * A member that has read an earlier member's write must replace it (G-REPLACE). The real version of
+ * a key's last write is not known before the commit.
+ */
+static bool follows(const struct txn_carrier *carrier, const struct txn_job *j, bool writes)
+{
+	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
+		if (!is_overwritten(carrier, item))
+			continue;
+		if (writes && item->write.change != TXN_UNCHANGED ? !is_plain(&item->write)
+								  : txn_item_is_wanted(item))
+			return false;
+	}
+	return true;
+}
+
+/* A write that is replaced gets the index of the key's lock, which no visible value has. */
+static void add_writes(struct txn_carrier *carrier, const struct txn_job *j, uint32_t position)
+{
+	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
+		struct txn_write *w = &carrier->keys[item->carried].write, before = *w;
+
+		if (item->write.change == TXN_UNCHANGED)
+			continue;
+		*w = item->write;
+		if (w->timing == EDIT_KEEP && before.change != TXN_UNCHANGED) {
+			w->timing = before.timing;
+			w->ms = before.ms;
+		}
+		carrier->versions[item->carried].writer = writer_make(0, 2 + position);
+		carrier->writers[item->carried] = item->user;
+	}
+}
+
+static void decide_member(struct txn_carrier *carrier, uint32_t position, uint32_t *bytes)
+{
+	struct member *m = &carrier->members[position];
+	struct txn_job *j = m->job;
+	bool writes;
+
+	m->fate = MEMBER_POSTPONED;
+	j->txn->is_tentative = false;
+	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
+		if (*bytes > TXN_SPLIT_BYTES / 2 || !show(carrier, item))
+			return;
+		j->txn->is_tentative |= is_overwritten(carrier, item) && txn_item_is_wanted(item);
+	}
+	m->status = txn_evaluate(j, &writes);
+	writes &= m->status == STATUS_OK;
+	if (!follows(carrier, j, writes))
+		return;
+	m->fate = writes ? MEMBER_WRITES : MEMBER_DECIDED;
+	if (!writes)
+		return;
+	*bytes += j->record[LOCK_RECORD_MAIN].bytes + j->record[LOCK_RECORD_VALUES].bytes;
+	add_writes(carrier, j, position);
+}
+
+static enum status decide(struct txn *t)
+{
+	struct txn_carrier *carrier = (struct txn_carrier *)t;
+	const struct txn_job *j = carrier->job;
+	uint32_t bytes = 0;
+
+	for (const struct txn_item *item = j->items; item < j->items + j->count; item++)
+		carrier->versions[item->user - carrier->keys].version = item->lock_version;
+	for (uint32_t i = 0; i < carrier->member_count; i++)
+		decide_member(carrier, i, &bytes);
+	return STATUS_OK;
+}
+
+/* ---- results --------------------------------------------------------------------------------- */
+
+static void set_versions(const struct txn_carrier *carrier, uint32_t position)
+{
+	const struct txn_job *j = carrier->members[position].job;
+
+	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
+		if (item->write.change == TXN_UNCHANGED)
+			continue;
+		item->user->written = carrier->keys[item->carried].written;
+		if (carrier->writers[item->carried] != item->user)
+			item->user->written =
+				(struct op_ts) { carrier->versions[item->carried].version,
+						 writer_make(0, 2 + position) };
+	}
+}
+
+/* After a failure, the members that have had no effect run singly, so each gets its own error. */
+static void end_carrier(struct txn_carrier *carrier, enum status status)
+{
+	for (uint32_t i = carrier->member_count; i-- > 0;) {
+		struct member *m = &carrier->members[i];
+
+		if (status == STATUS_OK ? m->fate != MEMBER_POSTPONED
+					: status == STATUS_UNKNOWN && m->fate == MEMBER_WRITES)
+			continue; /* G-NO-RERUN */
+		m->job->is_single |= status != STATUS_OK;
+		m->job->txn->is_tentative = false;
+		enqueue(m->job, true);
+		m->job = NULL;
+	}
+	for (uint32_t i = 0; i < carrier->member_count; i++) {
+		struct member *m = &carrier->members[i];
+
+		if (!m->job)
+			continue;
+		if (status == STATUS_OK && m->fate == MEMBER_WRITES)
+			set_versions(carrier, i);
+		m->job->txn->conflicts += carrier->txn.conflicts;
+		txn_report(m->job, status == STATUS_OK ? m->status : status);
+		txn_job_end(m->job);
+	}
+	free(carrier);
+}
+
+bool txn_combine_report(struct txn_job *j, struct txn *t)
+{
+	if (j->claim == CLAIM_WAITING)
+		dequeue(j);
+	if (j->claim == CLAIM_HELD)
+		release(j, j);
+	j->claim = CLAIM_ENDED;
+	if (t->decide != decide)
+		return false;
+	end_carrier((struct txn_carrier *)t, t->status);
+	return true;
+}
+
+/* ---- starting the jobs whose turn has come --------------------------------------------------- */
+
+static uint64_t left_ns(const struct txn_job *j)
+{
+	return max_u64(j->deadline_ns - min_u64(j->deadline_ns, j->client->now_ns), 1);
+}
+
+static void add_member(struct txn_carrier *carrier, struct txn_job *j)
+{
+	struct txn *t = &carrier->txn;
+
+	for (struct txn_item *item = j->items; item < j->items + j->count; item++) {
+		struct txn_key *k = t->keys;
+
+		while (k < t->keys + t->key_count && (k->key_bytes != item->key_bytes ||
+						      memcmp(k->key, item->key, k->key_bytes) != 0))
+			k++;
+		if (k == t->keys + t->key_count)
+			t->keys[t->key_count++] =
+				(struct txn_key) { .key = item->key, .key_bytes = item->key_bytes };
+		k->access |= item->user->access;
+		item->carried = (uint8_t)(k - t->keys);
+	}
+	t->timeout_ns = min_u64(t->timeout_ns, left_ns(j));
+	if (j->txn->read_bytes_max != 0)
+		t->read_bytes_max = min_u64(t->read_bytes_max, j->txn->read_bytes_max);
+	if (j->txn->lock_wait_ns != 0)
+		t->lock_wait_ns = min_u64(t->lock_wait_ns, j->txn->lock_wait_ns);
+	carrier->members[carrier->member_count++].job = j;
+}
+
+/* Returns false without memory. */
+static bool start_carrier(struct txn_job *first)
+{
+	struct txn_carrier *carrier = calloc(1, sizeof(*carrier));
+
+	if (!carrier)
+		return false;
+	carrier->txn = (struct txn) { .keys = carrier->keys,
+				      .timeout_ns = UINT64_MAX,
+				      .lock_wait_ns = UINT64_MAX,
+				      .read_bytes_max = UINT64_MAX,
+				      .decide = decide };
+	for (struct txn_job *j = first; j; j = j->next_member)
+		add_member(carrier, j);
+	if (txn_job_of(first->client, &carrier->txn, first->server, &carrier->job) != STATUS_OK) {
+		free(carrier);
+		return false;
+	}
+	find_buckets(carrier->job);
+	claim(carrier->job, carrier->job);
+	carrier->job->claim = CLAIM_HELD;
+	carrier->job->route = ROUTE_LOCKS;
+	txn_open(carrier->job);
+	return true;
+}
+
+/* `first` owns the keys of all jobs in its list. */
+static void start(struct txn_job *first)
+{
+	first->member_count = 0;
+	if (first->next_member && start_carrier(first))
+		return;
+	for (struct txn_job *j = first->next_member; j; j = j->next_member) {
+		release(j, first);
+		enqueue(j, true);
+	}
+	claim(first, first);
+	first->claim = CLAIM_HELD;
+	txn_open(first);
+}
+
+/* Returns the job of this pass whose list `j` can join, `j` if its keys are free, or NULL. */
+static struct txn_job *list_for(struct txn_job *j)
+{
+	struct txn_job *first = j;
+
+	for (uint32_t i = 0; i < j->count; i++) {
+		const struct bucket *b = bucket_of(j, i);
+
+		if (b->skipped == j->client->claims->pass ||
+		    (b->owner && first != j && b->owner != first))
+			return NULL;
+		first = b->owner ? b->owner : first;
+	}
+	if (first == j)
+		return j;
+	if (first->member_count == 0 || first->member_count == MEMBERS_MAX || first->is_single ||
+	    j->is_single || first->member_keys + j->count > CARRIER_KEYS_MAX)
+		return NULL;
+	/* The carrier ends with the earliest deadline, which must not cost the others too much. */
+	return left_ns(j) / 2 <= left_ns(first) && left_ns(first) / 2 <= left_ns(j) ? first : NULL;
+}
+
+static void join(struct txn_job *first, struct txn_job *j)
+{
+	struct txn_job **end = &first->next_member;
+
+	dequeue(j);
+	claim(j, first);
+	j->next_member = NULL;
+	if (first == j)
+		first->member_keys = 0;
+	while (*end)
+		end = &(*end)->next_member;
+	if (first != j)
+		*end = j;
+	first->member_count++;
+	first->member_keys += j->count;
+}
+
+void txn_combine_poll(struct txn_client *c)
+{
+	TAILQ_HEAD(, txn_job) ready = TAILQ_HEAD_INITIALIZER(ready);
+	struct txn_claims *claims = c->claims;
+	struct txn_job *next, *first;
+
+	if (!claims || c->now_ns < claims->due_ns)
+		return;
+	claims->due_ns = UINT64_MAX;
+	claims->pass = claims->pass % UINT32_MAX + 1;
+	for (struct txn_job *j = TAILQ_FIRST(&claims->waiting); j; j = next) {
+		next = TAILQ_NEXT(j, runnable);
+		/* A job from before a fork() ends in its first phase. */
+		if (c->now_ns >= j->claim_end_ns || j->identity != c->identity) {
+			dequeue(j);
+			txn_open(j);
+		} else if ((first = list_for(j)) != NULL) {
+			join(first, j);
+			if (first == j)
+				TAILQ_INSERT_TAIL(&ready, j, runnable);
+		} else {
+			for (uint32_t i = 0; i < j->count; i++)
+				bucket_of(j, i)->skipped = claims->pass;
+			claims->due_ns = min_u64(claims->due_ns, j->claim_end_ns);
+		}
+	}
+	while ((first = TAILQ_FIRST(&ready)) != NULL) {
+		TAILQ_REMOVE(&ready, first, runnable);
+		start(first);
+	}
+}
+
+bool txn_combine_is_due(const struct txn_client *c)
+{
+	return c->claims && c->claims->due_ns <= c->now_ns;
+}
