@@ -89,7 +89,8 @@ def main() -> None:
         with bench.running("--shards", 4, "--links", "udp"), \
                 redis(bench.directory / "redis.sock", port):
             await_reply(f"127.0.0.1:{port}", "ping", "PONG")
-            table = rows(bench, args.secs, await_gateways(bench)[0], f"127.0.0.1:{port}")
+            gateway = await_gateways(bench, "hermes")[0]
+            table = rows(bench, args.secs, gateway, f"127.0.0.1:{port}")
             for name in args.only or table:
                 title, *sides = table[name]
                 compare(title, sides, args.pairs)
