@@ -92,6 +92,12 @@ def commands(lab):
         expect(replies == [reply for i in range(200)
                            for reply in ("OK", b"%d" % i, [b"1", b"%d" % i])],
                "a pipeline reads its own writes")
+        names = [key, "", "absent", "k" * 5000, *(f"{text}{i}" for i in range(40))]
+        client.many([("SET", name, i) for i, name in enumerate(names) if name != "absent"])
+        expect(client.many([("GET", name) for name in names * 2]) ==
+               [None if name == "absent" else b"%d" % i for i, name in enumerate(names)] * 2,
+               "prefetching does not change the replies of a pipeline")
+        client.says("OK", "SET", key, "1")
         client.says("OK", "SELECT", 1)
         client.many([("SET", text, "a"), ("SET", table, "b")])
         counts("direct_reads", [b"a", b"b"], "MGET", text, table)

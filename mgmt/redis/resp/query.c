@@ -175,6 +175,26 @@ enum query_verdict query_scan(struct query *q, struct text input, size_t bytes_m
 	return verdict;
 }
 
+bool query_take_get(struct text *input, struct text *ret_key)
+{
+	static const char upper[] = "*2\r\n$3\r\nGET\r\n$", lower[] = "*2\r\n$3\r\nget\r\n$";
+	const size_t bytes = sizeof(upper) - 1;
+	int64_t length = 0;
+	size_t head = 0;
+
+	if (input->bytes < bytes ||
+	    (memcmp(input->data, upper, bytes) != 0 && memcmp(input->data, lower, bytes) != 0))
+		return false;
+	struct text bulk = text_from(*input, bytes - 1);
+
+	if (scan_length(bulk, &length, &head) != QUERY_COMPLETE || length < 0 ||
+	    (uint64_t)length + 2 > bulk.bytes - head)
+		return false;
+	*ret_key = (struct text) { bulk.data + head, (size_t)length };
+	*input = text_from(bulk, head + (size_t)length + 2);
+	return true;
+}
+
 void query_split(const struct query *q, const uint8_t *input, uint8_t *buf, struct text *argument)
 {
 	const uint8_t *at = buf;

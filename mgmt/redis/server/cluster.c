@@ -142,6 +142,11 @@ enum backend_direct backend_read_direct(struct backend *b, struct text *names, u
 	return local_store_read(&b->store, b->node.control, names, count);
 }
 
+void backend_prefetch(struct backend *b, const struct text *names, uint32_t count)
+{
+	local_store_prefetch(&b->store, names, count);
+}
+
 uint32_t backend_shard_count(const struct backend *b)
 {
 	return direct_shard_count(b->handle[CLUSTER_LONG]);

@@ -239,6 +239,13 @@ static uint64_t locate(const struct local_mapping *m, const struct text *keys, u
 	return shards;
 }
 
+void local_store_prefetch(struct local_store *s, const struct text *keys, uint32_t count)
+{
+	must(count <= BACKEND_DIRECT_KEYS_MAX);
+	if (s->mapping && s->mapping->count != 0)
+		(void)locate(s->mapping, keys, count, s->scratch->key);
+}
+
 /* Returns when the first of the shards' leases ends, and the bitmap of their workers. */
 static uint64_t lease_end_ns(const struct local_mapping *m, uint64_t shards, uint32_t *ret_workers)
 {

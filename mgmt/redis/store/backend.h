@@ -68,6 +68,9 @@ enum backend_direct {
  */
 enum backend_direct backend_read_direct(struct backend *b, struct text *names, uint32_t count);
 
+/* Load into the CPU's cache what direct reads of these keys would access. */
+void backend_prefetch(struct backend *b, const struct text *names, uint32_t count);
+
 /* The callbacks run after backend_watch() has returned, and must not start or end a watch. */
 struct backend_watcher {
 	void (*changed)(struct backend_watcher *w, struct text value); /* empty if absent */

@@ -4,6 +4,7 @@
 #include "mgmt/redis/gateway/connection/auth.h"
 #include "mgmt/redis/gateway/connection/basics.h"
 #include "mgmt/redis/gateway/connection/clients.h"
+#include "mgmt/redis/gateway/execution/direct.h"
 #include "mgmt/redis/gateway/gateway.h"
 
 #define PREAUTH_BYTES_MAX 16384u /* query size limit before authentication */
@@ -492,7 +493,7 @@ static enum acl_state cache_state(struct connection *c)
 
 static void begin_all(struct connection *c)
 {
-	uint32_t spent = 0;
+	uint32_t spent = 0, prefetched = 0;
 
 	while (read_next(c)) {
 		struct request *r = c->next;
@@ -510,6 +511,7 @@ static void begin_all(struct connection *c)
 
 		if (state == ACL_WAIT)
 			return;
+		prefetched = prefetched != 0 ? prefetched - 1 : direct_prefetch(r);
 		c->next = NULL;
 		c->order = order;
 		begin(c, r, state);

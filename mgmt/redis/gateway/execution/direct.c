@@ -7,6 +7,8 @@
 #include "mgmt/redis/data/strings.h"
 #include "mgmt/redis/gateway/gateway.h"
 
+#define PREFETCH_KEYS_MAX 16u
+
 /* These take little time on a small value. Others rely on their queue's limit on work. */
 static bool is_cheap(call_function *run)
 {
@@ -97,4 +99,27 @@ bool direct_read(struct request *r)
 	r->keys_found = r->key_count;
 	request_finish(r, OUTCOME_OK);
 	return true;
+}
+
+uint32_t direct_prefetch(const struct request *r)
+{
+	const struct connection *c = r->connection;
+	struct text input = text_from(buffer_text(&c->in), c->in_at);
+	uint8_t buffers[PREFETCH_KEYS_MAX][LAYOUT_NAME_BYTES];
+	struct text names[PREFETCH_KEYS_MAX];
+	struct key key = { .db = r->db };
+	uint32_t count = 1;
+
+	if (c->first || !c->user || r->key_count != 1 || r->command->run != strings_get ||
+	    r->argv[1].bytes >= LAYOUT_NAME_BYTES)
+		return 0;
+	for (; count < PREFETCH_KEYS_MAX && query_take_get(&input, &key.text) &&
+	       key.text.bytes < LAYOUT_NAME_BYTES;
+	     count++)
+		names[count] = layout_name(key, buffers[count]);
+	if (count == 1)
+		return 0;
+	names[0] = layout_name(request_key(r, 0), buffers[0]);
+	backend_prefetch(r->gateway->queues.backend, names, count);
+	return count - 1;
 }
