@@ -65,7 +65,7 @@ struct bundle_timing {
 	uint16_t wanted_min;
 };
 
-#define BUNDLE_TIMING ((struct bundle_timing) { .probe_ns = 40000000, .wanted_min = 16 })
+#define BUNDLE_TIMING ((struct bundle_timing) { .probe_ns = 40000000, .wanted_min = 4 })
 
 /* One worker or client. */
 struct bundle_end {
