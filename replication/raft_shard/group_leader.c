@@ -158,7 +158,7 @@ static void append_write(struct replica *r, const struct sequence_step *step, st
 	};
 	const struct program_statement *s = step->statement;
 	const struct edit edit = { .change = changes[s->kind],
-				   .timing = program_timing(s),
+				   .timing = (uint8_t)program_timing(s),
 				   .number = s->kind == PROGRAM_ADD ? (int64_t)s->number : 0,
 				   .deadline.due_ms = s->extra };
 	struct command c = { .type = s->kind == PROGRAM_DELETE ? WIRE_DEL : WIRE_PUT,
