@@ -107,6 +107,8 @@ json_t *api_overview(const struct api_view *view, const struct events *events, u
 {
 	json_t *object = api_answer(CTL_SCHEMA_OVERVIEW), *status = api_status(view);
 
+	if (redacted) /* the revision lists the addresses of clients that use an old secret */
+		json_object_del(json_object_get(status, "authentication"), "revision");
 	api_set(object, "status", status);
 	api_set(object, "links", links_json(view, json_object_get(status, CTL_FIELD_MEMBERS)));
 	api_set(object, "samples", history_json(&view->monitor->history, after));
