@@ -304,7 +304,8 @@ static void execute(struct rig *r, struct operation *o)
 {
 	struct rig_key *k = rig_find(r, buffer_text(&o->key));
 	bool reads = o->op.kind == CAIRN_GET || o->op.kind == CAIRN_TTL;
-	bool is_down = r->is_down || o->from->is_cut_off;
+	bool is_down = r->is_down || o->from->is_cut_off ||
+		       (r->undecided && text_begins(buffer_text(&o->key), text_of(r->undecided)));
 
 	o->is_done = true;
 	if (o->waiter && (is_down || rng_below(&r->rng, 100) < r->refused_percent))

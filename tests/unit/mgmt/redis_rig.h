@@ -49,7 +49,8 @@ struct rig {
 	uint32_t direct_percent;       /* of the possible direct reads, how many succeed */
 	bool is_down;
 	bool is_full; /* updates that add data get NO_SPACE, as in replication/core/reserve.h */
-	const char *locked; /* transactions that use this key get BUSY; may be NULL */
+	const char *locked;    /* transactions that use this key get BUSY; may be NULL */
+	const char *undecided; /* keys with this prefix cannot be read; may be NULL */
 	bool lacks_sequencer;
 	bool aborts_txns;	   /* each attempt aborts after decide(), and another follows */
 	bool lacks_txns;	   /* transactions get OLD_RELEASE */

@@ -437,7 +437,7 @@ static void test_scripts_while_the_cluster_refuses(void **state)
 	talk(&a, "script load " SEVEN, "$40");
 	with_seven(&b, "eval return(1) 0", ":1");
 	rig->is_down = true;
-	with_seven(&b, "evalsha # 0;evalsha # 0", "-CLUSTERDOWN;-CLUSTERDOWN");
+	with_seven(&b, "evalsha # 0;evalsha # 0", "-NOSCRIPT;-NOSCRIPT");
 	rig->is_down = false;
 	rig_run(rig, 100);
 	with_seven(&b, "evalsha # 0", ":7");
@@ -460,6 +460,27 @@ static void test_scripts_in_a_read_only_cluster(void **state)
 	with_seven(&b, "script load " SEVEN ";evalsha # 0", "$40;:7");
 	talk(&b, "script flush", "-"); /* it cannot remove the stored script */
 	rig->updates_end = CAIRN_OK;
+}
+
+static void test_scripts_while_the_library_is_unreadable(void **state)
+{
+	(void)state;
+	with_seven(&a, "script load " SEVEN, "$40");
+	rig->updates_end = CAIRN_NOT_SERVING;
+	rig->undecided = ".redis/scripts";
+	rig_run(rig, 500);
+	with_seven(&a, "evalsha # 0;script exists #", ":7;*1 :1");
+	uint64_t began_ns = rig->now_ns;
+
+	with_seven(&a, "evalsha # 0", ":7");
+	assert_in_range(rig->now_ns - began_ns, 0, 50 * ALARM_MS);
+	with_seven(&b, "evalsha # 0", "-NOSCRIPT");
+	with_seven(&b, "script load " SEVEN ";evalsha # 0", "$40;:7");
+	rig->updates_end = CAIRN_OK;
+	rig->undecided = NULL;
+	talk(&a, "script flush", "+OK");
+	rig_run(rig, 3000);
+	with_seven(&b, "evalsha # 0", "-NOSCRIPT");
 }
 
 static void test_stored_scripts_are_bounded(void **state)
@@ -508,6 +529,7 @@ int main(void)
 		TEST(test_a_flush_reaches_every_gateway),
 		TEST(test_scripts_while_the_cluster_refuses),
 		TEST(test_scripts_in_a_read_only_cluster),
+		TEST(test_scripts_while_the_library_is_unreadable),
 		TEST(test_stored_scripts_are_bounded),
 	};
 

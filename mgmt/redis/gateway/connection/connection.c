@@ -486,9 +486,8 @@ static void begin(struct connection *c, struct request *r, enum acl_state state)
 static enum acl_state cache_state(struct connection *c)
 {
 	enum acl_state state = acl_state(c, needs_current_acl(c, c->next));
-	enum library_state scripts = state == ACL_CURRENT ? library_state(c) : LIBRARY_READY;
 
-	return scripts == LIBRARY_READY ? state : scripts == LIBRARY_WAIT ? ACL_WAIT : ACL_STALE;
+	return state == ACL_CURRENT && library_state(c) == LIBRARY_WAIT ? ACL_WAIT : state;
 }
 
 static void begin_all(struct connection *c)

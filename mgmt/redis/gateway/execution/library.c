@@ -111,7 +111,7 @@ static void start_read(struct library_reader *reader)
 static enum library_state await(struct connection *c, struct library_reader *reader)
 {
 	if (reader->failed_ns >= c->received_ns)
-		return LIBRARY_DOWN;
+		return LIBRARY_READY;
 	start_read(reader);
 	list_add(&c->gateway->library.waiting, &c->turn);
 	return LIBRARY_WAIT;
@@ -121,6 +121,13 @@ static enum library_state generation_state(struct connection *c)
 {
 	struct library_reader *reader = &c->gateway->library.generation;
 
+	/* A read-only cluster cannot serve a key whose write was in flight, so do not wait again.
+	 */
+	if (reader->failed_ns != 0 &&
+	    c->received_ns < reader->failed_ns + c->gateway->queues.timeout_ns) {
+		start_read(reader);
+		return LIBRARY_READY;
+	}
 	if (reader->asked_ns == 0 || c->received_ns >= reader->asked_ns + LIBRARY_LEASE_NS)
 		return await(c, reader);
 	if (c->gateway->alarms.now_ns - reader->asked_ns >= LIBRARY_LEASE_NS / 2)
@@ -168,7 +175,7 @@ enum library_state library_state(struct connection *c)
 	 * The command brings its source and needs no read. It waits only so that an earlier flush,
 	 * noticed later, does not remove its script from the cache.
 	 */
-	return generation_state(c) == LIBRARY_WAIT ? LIBRARY_WAIT : LIBRARY_READY;
+	return generation_state(c);
 }
 
 void library_init(struct gateway *g)
@@ -193,6 +200,15 @@ static enum outcome end_update(struct refusal *refusal, enum outcome outcome)
 	if (outcome == OUTCOME_FULL || (outcome == OUTCOME_DOWN && was_readable))
 		return OUTCOME_OK;
 	return outcome == OUTCOME_UNKNOWN ? OUTCOME_BUSY : outcome;
+}
+
+/* A load also succeeds if the library cannot be read. The script is then only in the cache. */
+static enum outcome end_load(const struct job *j, struct refusal *refusal, enum outcome outcome)
+{
+	bool is_unreadable = outcome_is_retryable(outcome) && !j->wrote;
+
+	outcome = end_update(refusal, outcome);
+	return is_unreadable ? OUTCOME_OK : outcome;
 }
 
 static size_t shelf_bytes_max(const struct gateway *g)
@@ -259,7 +275,7 @@ static void store_done(struct job *j, enum outcome outcome)
 	struct request *r = CONTAINER(j, struct request, job);
 
 	r->changed |= j->wrote && outcome == OUTCOME_OK;
-	request_finish(r, end_update(shelf_refusal(r), outcome));
+	request_finish(r, end_load(j, shelf_refusal(r), outcome));
 }
 
 /* Create the generation before any script, so that a full store cannot refuse the flush. */
@@ -278,7 +294,7 @@ static void reserve_done(struct job *j, enum outcome outcome)
 	struct refusal *refusal = &r->gateway->library.generation_refusal;
 	bool exists = outcome == OUTCOME_OK && !refusal->is_lasting;
 
-	outcome = end_update(refusal, outcome);
+	outcome = end_load(j, refusal, outcome);
 	if (!exists) {
 		request_finish(r, outcome);
 		return;

@@ -12,6 +12,7 @@
  * A command that names an uncached script waits until its shelf has been read into the cache. The
  * cache is valid for commands received within LIBRARY_LEASE_NS of the start of a read of the
  * generation, and SCRIPT FLUSH is acknowledged only after that interval, like an ACL change.
+ * While the cluster cannot serve those reads, the gateway uses its cache as it is.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_LIBRARY_H
 #define CAIRN_MGMT_REDIS_GATEWAY_LIBRARY_H
@@ -42,7 +43,6 @@ struct library {
 enum library_state {
 	LIBRARY_READY,
 	LIBRARY_WAIT, /* the connection is woken when a read ends */
-	LIBRARY_DOWN, /* the cluster is unavailable */
 };
 
 /* Initialize gateway.library, which must be zeroed. An idle library holds no memory. */
