@@ -75,6 +75,8 @@ static bool copy(struct sequencer *q, const struct own_key *own, const struct se
 	if (e && entry_is_locked(e)) {
 		k->access = BATCH_LOCKED;
 		replica_sequence_blocked(r, e);
+		/* Declined programs take locks, which would otherwise keep the key locked. */
+		lock_queue_announce(q->shards, k->shard, e);
 	}
 	return true;
 }

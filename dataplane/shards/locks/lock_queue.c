@@ -45,7 +45,7 @@ static struct wanted_key *want(struct shards *s, const struct entry *e)
 	return w;
 }
 
-static void announce(struct shards *s, uint16_t shard, const struct entry *e)
+void lock_queue_announce(struct shards *s, uint16_t shard, const struct entry *e)
 {
 	const struct wire_message m = { WIRE_WAITING, .key_bytes = e->key_bytes, .key = e->blob };
 	struct wanted_key *w = want(s, e);
@@ -143,7 +143,7 @@ static bool screens_update(struct shards *s, const struct client_addr *from,
 	struct lock_queue *q = &s->lock_queue;
 
 	if (e && entry_is_locked(e)) {
-		announce(s, h->shard, e);
+		lock_queue_announce(s, h->shard, e);
 		lock_monitor_blocks(s, e);
 	} else if (!has_waiting_update(q, in->hash)) {
 		return false;

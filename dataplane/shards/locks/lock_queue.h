@@ -53,6 +53,9 @@ static inline bool lock_queue_is_empty(const struct lock_queue *q)
 bool lock_queue_screens(struct shards *s, const struct client_addr *from,
 			const struct wire_header *h, const struct keyed_message *in);
 
+/* Makes all nodes hold back the lock requests for a locked key until a waiter has had its turn. */
+void lock_queue_announce(struct shards *s, uint16_t shard, const struct entry *e);
+
 /* Handles a peer's WIRE_WAITING. */
 void lock_queue_on_waiting(struct shards *s, const struct wire_message *m);
 

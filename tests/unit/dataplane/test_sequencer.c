@@ -204,6 +204,41 @@ static void holds_serialize_contending_clients(void **state)
 		assert_in_range(txn[i].conflicts, 0, 2);
 }
 
+static void submit_lock_step(enum edit_guard guard, enum edit_change change, int64_t holder)
+{
+	const struct client_op op = { .type = WIRE_EDIT,
+				      .server = 1,
+				      .key = (const uint8_t *)B,
+				      .key_bytes = 1,
+				      .edit = { .guard = (uint8_t)guard,
+						.change = (uint8_t)change,
+						.timing = EDIT_CLEAR,
+						.number = holder } };
+
+	assert_int_equal(client_core_submit(client.core, &op, rig.now_ns), STATUS_OK);
+}
+
+/* The next lock request is already waiting at another node when the key is released. */
+static void a_program_runs_between_two_locks(void **state)
+{
+	(void)state;
+	for (uint8_t n = 0; n < rig.count; n++) /* so that the sequencer pauses between attempts */
+		for (uint32_t w = 0; w < WORKERS; w++)
+			rig.node[n].worker[w]->base.config.retransmit_ns = 32 * MS;
+	submit_lock_step(EDIT_IF_ANY, EDIT_LOCK_READ, 8);
+	complete();
+	for (int64_t round = 1; round <= 8; round++) {
+		begin(0, add(A), add(B), 0);
+		run_for(2 * MS + (uint64_t)round * MS / 8);
+		submit_lock_step(EDIT_IF_HOLDER, EDIT_RELEASE, 8 * round);
+		submit_lock_step(EDIT_IF_ANY, EDIT_LOCK_READ, 8 * (round + 1));
+		complete();
+		complete();
+		assert_int_equal(get(1, B), 1 + round);
+		finish();
+	}
+}
+
 /* ---- atomicity ------------------------------------------------------------------------------- */
 
 /* Q-APPLIED, Q-HANDOVER */
@@ -377,6 +412,7 @@ int main(void)
 		TEST(a_new_key_outranks_every_tombstone),
 		TEST(a_key_that_is_read_is_rewritten),
 		TEST(holds_serialize_contending_clients),
+		TEST(a_program_runs_between_two_locks),
 		TEST(a_worker_without_its_parts_blocks_commits_and_views),
 		TEST(a_reader_does_not_replay_a_part),
 		TEST(the_record_is_durable_before_another_log_has_a_part),
