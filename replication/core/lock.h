@@ -33,9 +33,9 @@ enum lock_record {
 
 /*
  * The writer in the version of a committed write that is read from its record. No node has this
- * writer, so no guard matches such a version.
+ * writer, so no guard matches such a version. It is not 0, with which a CAS expects an absent key.
  */
-#define LOCK_PROVISIONAL_WRITER 0u
+#define LOCK_PROVISIONAL_WRITER writer_make(UINT8_MAX, 1)
 
 /*
  * Returns whether a GET with this timestamp field queries the key's lock. The response is NOT_FOUND
@@ -122,7 +122,7 @@ struct lock_activity {
 
 /*
  * Proof that a key has stayed absent between two reads. It is the value of a NOT_FOUND response to
- * a GET with WIRE_READ_SNAPSHOT. Positions with the same origin are comparable.
+ * a snapshot read, or since 0.3.0 to a held read. Positions with the same origin are comparable.
  */
 struct absence {
 	uint64_t origin;   /* never 0 */

@@ -72,6 +72,7 @@ struct replica {
 	uint32_t headroom, headroom_sent; /* KiB for transactions, plus 1; 0 means no limit */
 	uint64_t deleted_version; /* Hermes: the highest version of any tombstone held */
 	uint64_t collected_seq; /* Hermes: the highest log sequence of a collected tombstone */
+	uint64_t deleted_before_lock[1024]; /* absence.deleted under placeholders, by hash */
 
 	/* Bytes that actions point at until they are executed. */
 	uint8_t packed_clocks[CLOCKS_BYTES_MAX];
@@ -279,6 +280,16 @@ void locks_count(struct replica *r, const struct edit *edit);
 /* Fills in the response to a GET whose timestamp field is `request`. `e` may be NULL. */
 void locks_read(struct replica *r, const struct entry *e, struct op_ts request,
 		struct wire_message *result);
+
+/* Returns whether the edit locks or releases a user's key that is absent. `e` may be NULL. */
+bool locks_keeps_absent(const struct edit *edit, const struct entry *e);
+
+/* Save and return the absence.deleted that an entry loses when it becomes a placeholder. */
+void locks_save_deleted(struct replica *r, const struct entry *e, uint64_t deleted);
+uint64_t locks_saved_deleted(const struct replica *r, const struct entry *e);
+
+/* Returns whether the sender of this GET expects a proof with NOT_FOUND. */
+bool locks_wants_proof(struct replica *r, uint64_t session, struct op_ts request);
 
 /* Attaches the proof to a reply, if its status is NOT_FOUND. */
 void locks_prove_absence(struct action *reply, const struct absence *absence);

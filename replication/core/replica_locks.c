@@ -65,6 +65,40 @@ void locks_read(struct replica *r, const struct entry *e, struct op_ts request,
 	r->counters.not_found += result->status == STATUS_NOT_FOUND;
 }
 
+bool locks_keeps_absent(const struct edit *edit, const struct entry *e)
+{
+	if (!e || !(edit_locks(edit) || edit->change == EDIT_RELEASE) ||
+	    lock_is_record(e->blob, e->key_bytes))
+		return false;
+	return !entry_exists(e) || value_lock(value_of_entry(e)).absent;
+}
+
+static uint32_t slot_of(const struct replica *r, const struct entry *e)
+{
+	return (uint32_t)(e->hash % ARRAY_LEN(r->deleted_before_lock));
+}
+
+void locks_save_deleted(struct replica *r, const struct entry *e, uint64_t deleted)
+{
+	r->deleted_before_lock[slot_of(r, e)] = max_u64(locks_saved_deleted(r, e), deleted);
+}
+
+uint64_t locks_saved_deleted(const struct replica *r, const struct entry *e)
+{
+	return r->deleted_before_lock[slot_of(r, e)];
+}
+
+/* Clients before 0.3.0 discard the response to a held read if it has a proof. */
+bool locks_wants_proof(struct replica *r, uint64_t session, struct op_ts request)
+{
+	const struct session *s;
+
+	if (request.writer != WIRE_READ_HELD || lock_is_query(request))
+		return lock_is_snapshot_read(request);
+	s = session_find(&r->sessions, session);
+	return s && wire_is_v3(s->knows);
+}
+
 void locks_prove_absence(struct action *reply, const struct absence *absence)
 {
 	if (reply->message.status != STATUS_NOT_FOUND)

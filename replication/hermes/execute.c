@@ -45,6 +45,16 @@ static bool needs_key(const struct op *op, const uint8_t *value)
 	return !edit_may(&edit, NULL);
 }
 
+/* Only the node that has coordinated a lock has saved what its placeholder replaced (T-ABSENT). */
+static uint64_t latest_delete(const struct replica *r, const struct entry *e)
+{
+	if (!e || e->version == 0)
+		return r->collected_seq;
+	if (entry_is_locked(e) && e->writer == writer_make(r->config.node, r->config.incarnation))
+		return locks_saved_deleted(r, e);
+	return e->persist_seq;
+}
+
 /* Log sequences are comparable within one incarnation, and while no join can have removed keys. */
 struct absence execute_absence(const struct replica *r, const struct entry *e)
 {
@@ -52,7 +62,7 @@ struct absence execute_absence(const struct replica *r, const struct entry *e)
 		.origin = (uint64_t)r->view.epoch << 32 |
 			  writer_make(r->config.node, r->config.incarnation),
 		.position = r->persist_next - 1,
-		.deleted = e && e->version != 0 ? e->persist_seq : r->collected_seq,
+		.deleted = latest_delete(r, e),
 	};
 }
 
@@ -61,6 +71,7 @@ void execute_read(struct replica *r, struct op *op, const struct entry *e, const
 {
 	struct wire_message m = { .type = WIRE_RESULT, .id = op->request };
 	struct op_ts request = op_is_update(op) ? (struct op_ts) { 0, 0 } : op->expected;
+	bool proves = locks_wants_proof(r, op->session, request);
 
 	if (op_is_update(op) && needs_key(op, value)) {
 		/* No version: that of its deletion may be the one named. */
@@ -70,7 +81,7 @@ void execute_read(struct replica *r, struct op *op, const struct entry *e, const
 		locks_read(r, e, request, &m);
 	}
 	reply_seen(r, op, &m, a);
-	if (lock_is_snapshot_read(request)) {
+	if (proves) {
 		struct absence absence = execute_absence(r, e);
 
 		locks_prove_absence(&a->list[a->count - 1], &absence);
@@ -135,6 +146,8 @@ static enum status apply_rmw(struct replica *r, struct entry *e, struct op *op,
 		return STATUS_BUSY;
 	if (op->tried.version == 0)
 		locks_count(r, &edit);
+	if (edit_locks(&edit) && locks_keeps_absent(&edit, e))
+		locks_save_deleted(r, e, latest_delete(r, e));
 	op->result = result.number;
 	outcome_settle_valid(r, e);
 	entry_set_value(e, result.value.data, result.value.bytes, ENTRY_RMW | result.value.flags);

@@ -13,7 +13,7 @@
 #include "replication/raft_shard/raft_shard_priv.h"
 
 #define BLOCKED_MAX_NS 10000000000ull /* longer than two sweeps of the largest store */
-#define VALUE_UNKNOWN  1u	      /* in entry.outcome, which only Hermes uses otherwise */
+#define VALUE_UNKNOWN  1u	      /* in entry.outcome, like RAFT_SHARD_STAYED_ABSENT */
 
 _Static_assert(WIRE_UNLOCK - WIRE_GET < 16, "a type is four bits");
 _Static_assert(WIRE_EDIT - WIRE_GET == RAFT_ENTRY_EDITS, "and from here on the highest is set");
@@ -306,10 +306,12 @@ void shard_apply_known(struct entry *e, const struct command *c, uint64_t index,
  * run: the command, at its place in the log. e is NULL for want of an entry (deletes). True: what
  * the key holds now is not known without what it held.
  */
-static __attribute__((noinline)) bool run(struct entry *e, const struct command *c, uint64_t index,
+static __attribute__((noinline)) bool run(struct replica *r, struct entry *e,
+					  const struct command *c, uint64_t index,
 					  struct session_outcome *o)
 {
 	struct edit edit = edit_of_command(c);
+	bool stays_absent = locks_keeps_absent(&edit, e);
 	struct edit_result result;
 
 	if (command_is_cancellation(c)) {
@@ -323,7 +325,11 @@ static __attribute__((noinline)) bool run(struct entry *e, const struct command 
 			o->ts = entry_visible_ts(e);
 		return false;
 	}
+	if (stays_absent) /* T-ABSENT */
+		locks_save_deleted(r, e, raft_shard_absence(r, e).deleted);
 	set(e, result.value, index);
+	if (stays_absent)
+		e->outcome = RAFT_SHARD_STAYED_ABSENT;
 	o->ts = entry_ts(e);
 	o->has_number = edit_counts(&edit);
 	o->number = result.number;
@@ -429,7 +435,7 @@ static void execute(struct replica *r, const struct command *c, struct entry *e,
 		   !shard_apply_may_change(NULL, c)) {
 		o->fate = OUTCOME_UNSURE; /* the key may have been pruned ahead */
 	} else {
-		derived = run(e, c, index, o);
+		derived = run(r, e, c, index, o);
 		note_locks(r, c, e, (enum status)o->status);
 		if (derived && rs->started)
 			replica_persist(r, e, (struct request_id) { 0, 0 }, a);

@@ -5,6 +5,9 @@
 
 #include "replication/raft_shard/raft_shard_priv.h"
 
+/* entry.outcome after this replica has locked or released an absent key: see T-ABSENT. */
+#define RAFT_SHARD_STAYED_ABSENT 2u
+
 /* Returns whether the request may wait: its client predates 0.2.0, and a slot is free. */
 bool lock_wait_start(struct replica *r, struct pending_request *k);
 /* Notes that a lock has refused `c`. Its key then counts as contended for a while. */

@@ -9,12 +9,19 @@
 #include "replication/raft_shard/lock_wait.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
+static uint64_t latest_delete(const struct replica *r, const struct entry *e)
+{
+	if (!e || e->version == 0)
+		return r->floor;
+	return e->outcome == RAFT_SHARD_STAYED_ABSENT ? locks_saved_deleted(r, e) : e->version;
+}
+
 /* Log indexes are comparable between all nodes of the cluster. */
 struct absence raft_shard_absence(const struct replica *r, const struct entry *e)
 {
 	return (struct absence) { .origin = r->config.cluster | 1,
 				  .position = raft_shard_of(r)->applied,
-				  .deleted = e && e->version != 0 ? e->version : r->floor };
+				  .deleted = latest_delete(r, e) };
 }
 
 void shard_read_reply(struct replica *r, const struct pending_request *k, const struct entry *e,
@@ -36,7 +43,7 @@ void shard_read_reply(struct replica *r, const struct pending_request *k, const 
 	}
 	reply = shard_request_reply(a, k->session, &k->addr, &m);
 	reply->lease = lease;
-	if (lock_is_snapshot_read(k->read)) {
+	if (locks_wants_proof(r, k->session, k->read)) {
 		struct absence absence = raft_shard_absence(r, e);
 
 		locks_prove_absence(reply, &absence);

@@ -52,14 +52,16 @@ static struct check_txn *add_op(struct txn_load *l, struct txn_group *g, uint64_
 static void note_version(struct txn_load *l, struct txn_group *g, uint32_t key, uint16_t value,
 			 struct op_ts version)
 {
-	struct op_ts *known = &g->version[writer_of(value)][key];
+	bool is_final = version.writer != LOCK_PROVISIONAL_WRITER;
+	struct op_ts *known = &(is_final ? g->version : g->provisional)[writer_of(value)][key];
 
-	if (value == 0 || version.version == 0 || version.writer == LOCK_PROVISIONAL_WRITER)
+	if (value == 0 || version.version == 0)
 		return;
 	if (known->version != 0 && !op_ts_same(*known, version))
 		violate(l, g, writer_of(value), "T-VERSION: a value has two versions");
 	*known = version;
-	g->latest[key] = value;
+	if (is_final)
+		g->latest[key] = value;
 }
 
 /* Records that the slot's operation has read its i-th key. */
@@ -238,6 +240,20 @@ void txn_load_end_txn(struct txn_load *l, uint32_t slot)
 
 /* ---- single-key operations ------------------------------------------------------------------- */
 
+/* Sometimes replaces the expected version with a provisional one, which must never match. */
+static bool draw_provisional(struct txn_load_slot *s, struct op_ts *expected)
+{
+	for (uint32_t i = s->group->count; i-- > 0;) {
+		struct op_ts version = s->group->provisional[i][s->number[0]];
+
+		if (version.version != 0 && rng_chance(&s->load->rng, 500000)) {
+			*expected = version;
+			return true;
+		}
+	}
+	return false;
+}
+
 static void start_single(struct txn_load_slot *s, const struct txn_load_route *route)
 {
 	struct client_op op = { .server = route->server,
@@ -262,6 +278,7 @@ static void start_single(struct txn_load_slot *s, const struct txn_load_route *r
 		s->op->seen[key] = latest;
 		if (latest != 0)
 			op.expected = s->group->version[writer_of(latest)][key];
+		s->expects_provisional = draw_provisional(s, &op.expected);
 	}
 	if (op.type == WIRE_PUT || op.type == WIRE_EDIT || op.type == WIRE_CAS)
 		w = draw_put(s, 0, op.type == WIRE_EDIT);
@@ -287,7 +304,12 @@ void txn_load_end_single(struct txn_load *l, const struct client_completion *don
 	op->end_ns = *l->now_ns;
 	op->unknown = done->status == STATUS_UNKNOWN || done->status == STATUS_EVICTED;
 	s->group->unknown += op->unknown;
-	if (s->type == WIRE_GET && (refused || done->status == STATUS_OK)) {
+	if (s->expects_provisional) {
+		if (done->status == STATUS_OK)
+			violate(l, s->group, (uint32_t)(op - s->group->op),
+				"T-PROVISIONAL: a guard has matched");
+		op->writes = op->equal = 0;
+	} else if (s->type == WIRE_GET && (refused || done->status == STATUS_OK)) {
 		struct txn_key k = { .exists = !refused,
 				     .value = done->is_body ? s->value[0] : done->value,
 				     .value_bytes = done->value_bytes,
@@ -321,7 +343,7 @@ bool txn_load_start(struct txn_load *l, uint32_t slot, const struct txn_load_rou
 	s->group = &l->group[l->current];
 	s->start_ns = *l->now_ns;
 	s->op = NULL;
-	s->is_tentative = false;
+	s->is_tentative = s->expects_provisional = false;
 	for (uint32_t i = 0; i < CHECK_TXN_KEYS; i++) {
 		s->number[i] = (uint8_t)((order + i * step) % CHECK_TXN_KEYS);
 		s->keys[i] = (struct txn_key) {
@@ -368,6 +390,24 @@ void txn_load_observe(struct txn_load *l, uint32_t group, uint8_t keys, const ui
 	memcpy(op->seen, values, sizeof(op->seen));
 }
 
+static void check_provisional(struct txn_load *l, const struct txn_group *g, uint32_t op,
+			      uint32_t key)
+{
+	struct op_ts early = g->provisional[op][key], final = g->version[op][key];
+
+	if (early.version == 0 || final.version == 0)
+		return;
+	if (op_ts_compare(early, final) >= 0)
+		violate(l, g, op, "T-PROVISIONAL: the final version is not higher");
+	for (uint32_t other = 0; other < g->count; other++) {
+		struct op_ts version = g->version[other][key];
+
+		if (op_ts_compare(early, version) <= 0 && op_ts_compare(version, final) < 0)
+			violate(l, g, op,
+				"T-PROVISIONAL: another value lies before the final version");
+	}
+}
+
 bool txn_load_check(struct txn_load *l)
 {
 	for (const struct txn_group *g = l->group; g <= l->group + l->current; g++) {
@@ -375,6 +415,8 @@ bool txn_load_check(struct txn_load *l)
 
 		if (stuck)
 			violate(l, g, (uint32_t)(stuck - g->op), "T-SERIAL: no serial order");
+		for (uint32_t i = 0; i < g->count * CHECK_TXN_KEYS; i++)
+			check_provisional(l, g, i / CHECK_TXN_KEYS, i % CHECK_TXN_KEYS);
 	}
 	return l->violation[0] == '\0';
 }

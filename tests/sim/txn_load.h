@@ -5,6 +5,8 @@
  *
  * T-SERIAL: each group's history is strictly serializable, including the reads of aborted attempts.
  * T-VERSION: a value is always seen with the same version and content.
+ * T-PROVISIONAL: a value's provisional version matches no guard, and is ordered among the versions
+ * of other values like its final one.
  */
 #ifndef CAIRN_TESTS_SIM_TXN_LOAD_H
 #define CAIRN_TESTS_SIM_TXN_LOAD_H
@@ -32,6 +34,7 @@ struct txn_group {
 	uint32_t count, unknown;
 	struct check_txn op[CHECK_TXN_OPS_MAX];
 	struct op_ts version[CHECK_TXN_OPS_MAX][CHECK_TXN_KEYS]; /* by writing operation */
+	struct op_ts provisional[CHECK_TXN_OPS_MAX][CHECK_TXN_KEYS];
 	uint16_t latest[CHECK_TXN_KEYS]; /* a value whose version is known, or 0 */
 };
 
@@ -43,6 +46,7 @@ struct txn_load_slot {
 	bool is_tentative;    /* `op` has read writes that were not committed yet */
 	uint64_t start_ns;
 	enum wire_type type; /* of a single-key operation */
+	bool expects_provisional;
 	struct txn_key keys[CHECK_TXN_KEYS];
 	struct program_statement statements[2 * CHECK_TXN_KEYS];
 	uint8_t number[CHECK_TXN_KEYS]; /* of each of those within the group */

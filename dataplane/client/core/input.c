@@ -218,7 +218,7 @@ static bool result_fits(const struct op *op, const struct wire_message *m)
 	if (op->many)
 		return m->value_bytes == 0 && m->flags == 0 &&
 		       (m->status == STATUS_OK) == (m->type == WIRE_VALUES);
-	if (op->read == WIRE_READ_SNAPSHOT && m->status == STATUS_NOT_FOUND)
+	if (op->read != WIRE_READ_PLAIN && m->status == STATUS_NOT_FOUND)
 		return m->flags == 0;
 	if (op->type == WIRE_TXN && m->status == STATUS_OK)
 		return m->value_bytes >= 8 && m->flags == 0;

@@ -51,7 +51,7 @@ def dead_client(lab):
         expect(client("GET", "polled") == b"new", "a committed write is not visible")
     expect(lab.ctl("kv", "put", "kept", "x", "--timeout", "300ms").code != 0,
            "the reads have waited for the end of the pending transaction")
-    expect(not lab.version("changed").endswith(".0.0"), "the version is provisional")
+    expect(not lab.version("changed").endswith(".255.1"), "the version is provisional")
 
 
 def read_only(lab):
@@ -72,7 +72,7 @@ def read_only(lab):
         listed = set(client("KEYS", "*")) - {b"in-flight", b"deleted"}
         expect(listed == set(map(str.encode, KEYS[:4])), f"KEYS returns {listed}")
     provisional = lab.version("changed")
-    expect(provisional.endswith(".0.0"), f"the version {provisional} is not provisional")
+    expect(provisional.endswith(".255.1"), f"the version {provisional} is not provisional")
     lab.ctl("backup", lab.path("backup"), code=0)
     lab.ctl("lab", "start", code=0)
     until(lambda: lab.ctl("kv", "get", "changed", "--with-version").out.split()[1:] not in
@@ -158,7 +158,7 @@ def large_edits(lab):
 def absent_watch(lab):
     """WATCH notices an absent key that was created and deleted."""
     lab.up_patient("--shards", 4)
-    with Client(lab.redis(0)) as a, Client(lab.redis(1)) as b:
+    with Client(lab.redis(2)) as a, Client(lab.redis(1)) as b:
         for others, reply in (([[("SET", "lock", 1)], [("DEL", "lock")]], None),
                               ([[("SETNX", "lock", 1), ("SET", "x", 0), ("DEL", "lock")]], None),
                               ([[("SET", "x", 0)]], [1])):

@@ -40,6 +40,7 @@ static struct load {
 
 static struct client_core *core;
 static struct txn_client *coordinator;
+static bool is_paused; /* the coordinator does not run */
 static uint64_t old_session;
 static struct wire_message old_result;
 
@@ -100,7 +101,8 @@ static void turn(void)
 	uint32_t bytes;
 
 	client_core_tick(core, rig.now_ns);
-	txn_client_poll(coordinator, rig.now_ns);
+	if (!is_paused)
+		txn_client_poll(coordinator, rig.now_ns);
 	for (uint32_t i = 0; i < load.jobs && !load.stops; i++)
 		if (!load.job[i].running && load.job[i].txn.status == STATUS_OK)
 			start_job(i);
@@ -413,6 +415,71 @@ static void read_never_misses_a_commit(void **state)
 	end_with_locks();
 }
 
+static void provisional_version_matches_nothing(void **state)
+{
+	const struct client_op cas = { WIRE_CAS, .expected = { 1, LOCK_PROVISIONAL_WRITER } };
+
+	(void)state;
+	abandon(false);
+	assert_int_equal(request(cas, "absent", 6), STATUS_CONFLICT);
+	end_with_locks();
+}
+
+static struct absence watched;
+static uint32_t decisions;
+static bool stayed_absent;
+
+static enum status decide_if_absent(struct txn *t)
+{
+	if (decisions++ == 0)
+		watched = t->keys[0].absence;
+	stayed_absent = absence_lasted(&watched, &t->keys[0].absence);
+	t->keys[1].write.change = stayed_absent ? TXN_PUT : TXN_UNCHANGED;
+	t->keys[1].write.timing = EDIT_CLEAR;
+	t->keys[1].write.value = (const uint8_t *)"";
+	return STATUS_OK;
+}
+
+/* A transaction proves that "k" is absent, and then pauses before it commits (T-ABSENT). */
+static void absence_is_proved_under_the_lock(void **state)
+{
+	struct job *j = &load.job[0];
+
+	(void)state;
+	rig_make(RIG_NODES, 3);
+	start();
+	txn_client_destroy(coordinator);
+	coordinator = txn_client_create(&(struct txn_client_config) {
+		.core = core, .ops_max = OPS_MAX, .sequenced = true, .done = done });
+	for (uint32_t i = 0; i < 2 * RIG_NODES; i++) {
+		bool is_created = i % 2 != 0;
+
+		load = (struct load) { .running = 1 };
+		j->keys[0] = (struct txn_key) { (const uint8_t *)"k", 1, .access = TXN_STAT };
+		j->keys[1] = (struct txn_key) { (const uint8_t *)"a", 1, .access = TXN_WRITE };
+		j->txn = (struct txn) { j->keys, 2, .decide = decide_if_absent,
+					.proves_absence = true };
+		decisions = 0;
+		rig_turn(150 * MS); /* so that it opens no record in advance */
+		assert_int_equal(txn_start(coordinator, &j->txn, 0, (uint8_t)(i / 2), rig.now_ns),
+				 STATUS_OK);
+		while (decisions == 0)
+			turn();
+		is_paused = true; /* it has sent at most the request that opens its record */
+		if (is_created) {
+			assert_int_equal(put("k", "1"), STATUS_OK);
+			assert_int_equal(request((struct client_op) { .type = WIRE_DEL }, "k", 1),
+					 STATUS_OK);
+		}
+		is_paused = false;
+		while (!txn_client_is_idle(coordinator))
+			turn();
+		assert_int_equal(j->txn.status, STATUS_OK);
+		assert_int_equal(stayed_absent, !is_created);
+	}
+	end_with_locks();
+}
+
 static void only_backups_read_undecided_writes(void **state)
 {
 	(void)state;
@@ -471,6 +538,8 @@ int main(void)
 		cmocka_unit_test(largest_entry_is_locked_at_small_mtu),
 		cmocka_unit_test(read_passes_pending_transaction),
 		cmocka_unit_test(read_never_misses_a_commit),
+		cmocka_unit_test(provisional_version_matches_nothing),
+		cmocka_unit_test(absence_is_proved_under_the_lock),
 		cmocka_unit_test(locks_do_not_starve_updates),
 	};
 	const struct CMUnitTest once[] = {

@@ -53,7 +53,7 @@ struct txn_key {
 	const uint8_t *value;
 	struct op_ts version;	/* {0, 0} if the key is absent */
 	uint64_t ttl_ms;	/* 0 if the key has no TTL */
-	struct absence absence; /* from the latest read without a lock; zeros if it proved none */
+	struct absence absence; /* from the latest read; zeros if it proved none */
 
 	struct txn_write write; /* zeroed before `decide`, which sets it */
 	struct op_ts written;	/* after a commit: the new version, or {0, 0} if it is unknown */
@@ -93,7 +93,7 @@ struct txn {
 	 */
 	enum status (*decide)(struct txn *t);
 	bool wants_hold;     /* a conflict is likely, so the first read is made under a hold */
-	bool proves_absence; /* likewise, and without a sequencer a snapshot precedes the locks */
+	bool proves_absence; /* `absence` must hold until the commit, so writes take locks */
 	/*
 	 * Set before `decide`: the state includes writes that are committed together with this
 	 * transaction's. It has existed only if this is the last call, and the result is STATUS_OK.

@@ -326,15 +326,15 @@ static void send_program(struct txn_job *j)
 
 /* ---- routes ---------------------------------------------------------------------------------- */
 
-/* A guard cannot tell that an absent key has existed since the read, but a hold prevents that. */
 static bool starts_with_hold(struct txn_job *j)
 {
-	return !j->read_only && (j->txn->wants_hold || j->txn->proves_absence) &&
-	       txn_sequenced_hold(j);
+	return !j->read_only && j->txn->wants_hold && txn_sequenced_hold(j);
 }
 
 bool txn_sequenced_begin(struct txn_job *j)
 {
+	if (j->txn->proves_absence) /* a guard misses a key that was created and deleted again */
+		j->route = ROUTE_LOCKS;
 	if (j->route == ROUTE_CODE && (j->read_only || !j->txn->code))
 		j->route = ROUTE_GUARDED;
 	if (!may_sequence(j))

@@ -352,9 +352,8 @@ static void task_done(struct task *t, enum outcome outcome)
 	struct chunk *c = CONTAINER(t, struct chunk, task);
 	struct gateway *g = gateway_of(c);
 
-	/* An EXEC on one key must also work in a full store, where no transaction can write. */
-	if (t->proves_absence && task_key_count(t) == 1 &&
-	    (outcome == OUTCOME_FULL || outcome == OUTCOME_OLD_RELEASE)) {
+	/* An EXEC on one key must also work while some node is too old for transactions. */
+	if (t->proves_absence && task_key_count(t) == 1 && outcome == OUTCOME_OLD_RELEASE) {
 		t->proves_absence = false;
 		start_task(c);
 		return;

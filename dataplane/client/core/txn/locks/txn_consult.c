@@ -26,7 +26,8 @@ struct txn_consult {
 	uint64_t lock_version; /* 0 unless the cluster is read-only */
 	struct client_completion result;
 	struct txn_buffer value;
-	const uint8_t *body; /* the result's value if it is large */
+	struct absence absence; /* of a placeholder */
+	const uint8_t *body;	/* the result's value if it is large */
 	uint16_t key_bytes;
 	uint8_t key[KEY_BYTES_MAX];
 };
@@ -58,11 +59,15 @@ static void set_value(struct txn_consult *q, const uint8_t *value, uint32_t byte
 	}
 }
 
-/* The key stays absent for as long as it has the same lock and reads as absent. */
-static void set_absent(struct txn_job *j)
+/*
+ * A key that a committed record deletes stays absent for as long as it has that lock. Otherwise the
+ * node's proof applies, because a pending transaction may release a key and lock it again.
+ */
+static void set_absent(struct txn_job *j, bool by_record)
 {
 	struct client_completion *result = &j->consult->result;
-	const struct absence absence = { .origin = j->id };
+	const struct absence absence =
+		by_record ? (struct absence) { .origin = j->id } : j->consult->absence;
 
 	result->status = STATUS_NOT_FOUND;
 	result->ts = (struct op_ts) { 0, 0 };
@@ -160,6 +165,8 @@ static void value_result(struct txn_job *j, uint32_t index, const struct client_
 		j->error = STATUS_BUSY;
 	else if (!j->conflict)
 		txn_note(j, index, done);
+	if (done->status == STATUS_NOT_FOUND && done->value_bytes == sizeof(q->absence))
+		memcpy(&q->absence, done->value, sizeof(q->absence));
 	q->result.ts = done->ts;
 	q->result.number = done->number;
 	q->result.durability = done->durability;
@@ -185,7 +192,7 @@ static void value_finish(struct txn_job *j)
 	if (w && w->change == TXN_PUT)
 		set_value(q, w->value, w->value_bytes);
 	else if (j->error == STATUS_NOT_FOUND || (w && w->change == TXN_DELETE))
-		set_absent(j);
+		set_absent(j, j->error != STATUS_NOT_FOUND);
 	else
 		set_value(q, q->value.data, q->value.bytes);
 	txn_job_end(j);
