@@ -31,6 +31,8 @@ bool pushed_take(struct large *l, const struct wire_header *h, struct op_ts name
 {
 	struct stage_key key = key_of(h, name);
 
+	if (h->kind == WIRE_REQUEST && r->bytes > PUSH_BYTES_MAX)
+		return false;
 	return piece_stage_take(&l->stage, &key, r, ret);
 }
 

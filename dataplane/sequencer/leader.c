@@ -122,7 +122,7 @@ static bool store_record(struct sequencer *q, uint8_t *reference)
 
 	if (!large_store(q->large, 0, &r, q->buffers->record))
 		return false;
-	if (r.bytes <= PUSH_BYTES_MAX)
+	if (r.bytes <= STAGE_BYTES_MAX)
 		body_at(bodies, body_find(bodies, r.name))->push_to =
 			replica_push_peers(shard_of(q));
 	reference_encode(reference, &r);

@@ -3,7 +3,7 @@
 
 #include "replication/core/crc.h"
 
-_Static_assert(PUSH_BYTES_MAX / PIECE_PART_BYTES < 32, "one bit for each part");
+_Static_assert(STAGE_BYTES_MAX <= UINT16_MAX, "a slot holds the offset");
 
 void piece_stage_init(struct piece_stage *s, uint8_t (*data)[PIECE_BYTES], uint32_t slots)
 {
@@ -18,7 +18,7 @@ void piece_stage_add(struct piece_stage *s, const struct stage_key *key,
 {
 	uint32_t at = s->tail & s->mask;
 
-	if (m->value_bytes == 0 || m->id >= PUSH_BYTES_MAX || m->id % PIECE_PART_BYTES != 0)
+	if (m->value_bytes == 0 || m->id >= STAGE_BYTES_MAX || m->id % PIECE_PART_BYTES != 0)
 		return;
 	s->head += s->tail - s->head > s->mask;
 	s->tail++;
@@ -31,15 +31,15 @@ static uint32_t part_bytes(const struct staged_value *v, uint32_t offset)
 	return min_u32(v->bytes - offset, PIECE_PART_BYTES);
 }
 
-/* Moves the slot's complete parts to the value and returns their bitmap. */
+/* Moves the slot's complete parts to the value and returns how many of them are new. */
 static uint32_t take_slot(struct stage_slot *slot, const uint8_t *data, struct staged_value *v)
 {
 	uint32_t end = slot->offset + slot->bytes, parts = 0;
 
 	for (uint32_t at = slot->offset; at < v->bytes && at + part_bytes(v, at) <= end;
 	     at += PIECE_PART_BYTES) {
+		parts += !v->part[at / PIECE_PART_BYTES];
 		v->part[at / PIECE_PART_BYTES] = data + (at - slot->offset);
-		parts |= 1u << at / PIECE_PART_BYTES;
 	}
 	slot->bytes = 0;
 	return parts;
@@ -60,17 +60,18 @@ bool piece_stage_take(struct piece_stage *s, const struct stage_key *key, const 
 {
 	uint32_t missing;
 
-	if (r->bytes > PUSH_BYTES_MAX)
+	if (r->bytes > STAGE_BYTES_MAX)
 		return false;
 	ret->bytes = r->bytes;
-	missing = (1u << (r->bytes + PIECE_PART_BYTES - 1) / PIECE_PART_BYTES) - 1;
+	missing = (r->bytes + PIECE_PART_BYTES - 1) / PIECE_PART_BYTES;
+	memset(ret->part, 0, missing * sizeof(ret->part[0]));
 	for (uint32_t i = s->tail; i != s->head && missing != 0; i--) {
 		uint32_t at = (i - 1) & s->mask;
 		const struct stage_key *other = &s->slot[at].key;
 
 		if (op_ts_same(other->name, key->name) && other->sender == key->sender &&
 		    other->shard == key->shard)
-			missing &= ~take_slot(&s->slot[at], s->data[at], ret);
+			missing -= take_slot(&s->slot[at], s->data[at], ret);
 	}
 	/* Reuse the newest slots first, because they are in the CPU cache. */
 	while (s->tail != s->head && s->slot[(s->tail - 1) & s->mask].bytes == 0)

@@ -13,6 +13,9 @@
 
 #define STAGE_SLOTS_MAX 256u
 
+/* Only the sequence record is pushed beyond PUSH_BYTES_MAX, because just one is in flight. */
+#define STAGE_BYTES_MAX (32u * PIECE_BYTES)
+
 struct stage_key {
 	uint64_t sender; /* any number that distinguishes the receiver's sources */
 	struct op_ts name;
@@ -32,7 +35,7 @@ struct piece_stage {
 /* A complete value, in units of PIECE_PART_BYTES. Valid until the next piece_stage_add. */
 struct staged_value {
 	uint32_t bytes;
-	const uint8_t *part[PUSH_PIECES_MAX * PIECE_PARTS];
+	const uint8_t *part[STAGE_BYTES_MAX / PIECE_PART_BYTES];
 };
 
 /* `slots` is a power of two. The caller owns `data`, which need not be zeroed. */

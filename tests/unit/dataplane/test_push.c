@@ -486,6 +486,36 @@ static void stage_rejects_wrong_fragments(void **state)
 	}
 }
 
+/* A duplicate must not count in place of a fragment that is missing. */
+static void stage_assembles_the_largest_value(void **state)
+{
+	static uint8_t data[64][PIECE_BYTES], value[STAGE_BYTES_MAX], copy[STAGE_BYTES_MAX];
+	const struct stage_key key = { 1, { 2, 3 }, 4 };
+	struct reference r = { .bytes = sizeof(value) };
+	struct staged_value taken;
+	struct piece_stage stage;
+
+	(void)state;
+	for (uint32_t i = 0; i < sizeof(value); i++)
+		value[i] = (uint8_t)(i % 251);
+	r.crc = crc32c(value, sizeof(value));
+	piece_stage_init(&stage, data, ARRAY_LEN(data));
+	for (uint32_t complete = 0; complete < 2; complete++) {
+		for (uint32_t piece = !complete; piece <= pieces_of(r.bytes); piece++) {
+			uint32_t at = min_u32(piece, pieces_of(r.bytes) - 1) * PIECE_BYTES;
+			const struct wire_message m = { .id = at,
+							.value = value + at,
+							.value_bytes = PIECE_BYTES };
+
+			piece_stage_add(&stage, &key, &m);
+		}
+		assert_int_equal(piece_stage_take(&stage, &key, &r, &taken), complete);
+	}
+	for (uint32_t piece = 0; piece < pieces_of(r.bytes); piece++)
+		staged_value_copy(&taken, piece, copy + (size_t)piece * PIECE_BYTES);
+	assert_memory_equal(copy, value, sizeof(value));
+}
+
 #define HERMES(test) cmocka_unit_test_teardown(test, end)
 #define RAFT(test)   cmocka_unit_test_prestate_setup_teardown(test, NULL, end, &raft)
 
@@ -510,6 +540,7 @@ int main(void)
 		HERMES(pushed_updates_do_not_starve_the_queue),
 		RAFT(reordered_entry_loses_its_body),
 		cmocka_unit_test(stage_rejects_wrong_fragments),
+		cmocka_unit_test(stage_assembles_the_largest_value),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
