@@ -19,9 +19,9 @@
 #define SMALL_KEYS_MAX	   32u
 #define SMALL_BYTES_MAX	   16384u
 
-/* Limits on request_bytes(). The sequencer accepts more than either. */
+/* Limits on request_bytes(). The sequencer accepts more, but fetches it in another round trip. */
 #define BLIND_BYTES_MAX	      49152u
-#define BLIND_BATCH_BYTES_MAX 16384u
+#define BLIND_BATCH_BYTES_MAX (BACKEND_SHORT_BYTES - PROGRAM_HEAD_BYTES)
 
 /* Fractions of the timeout. */
 #define SHORT_WAIT_DIVISOR   8u	 /* for holds */
