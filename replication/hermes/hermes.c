@@ -736,8 +736,8 @@ static inline void install(struct replica *r, struct entry *e, const struct wire
 	e->base = m->prior;
 	e->period = hermes_of(r)->periods.ended;
 	e->outcome = outcome;
-	if (m->flags & WIRE_TOMBSTONE) /* replica_persist still sees the flags of the old value */
-		r->deleted_version = max_u64(r->deleted_version, m->ts.version);
+	/* Any update may have replaced a tombstone that this node never held (Q-RANK). */
+	r->deleted_version = max_u64(r->deleted_version, m->ts.version);
 	replica_persist(r, e, m->request_id, a);
 }
 

@@ -5,8 +5,8 @@
 static uint32_t recover_update(struct replica *r, const struct entry *e,
 			       const struct wire_message *m, uint64_t hash, bool moved)
 {
-	if (m->flags & WIRE_TOMBSTONE)
-		r->deleted_version = max_u64(r->deleted_version, m->ts.version);
+	/* Compaction may have dropped a tombstone that this update replaced (Q-RANK). */
+	r->deleted_version = max_u64(r->deleted_version, m->ts.version);
 	if (manifest_is_named(m))
 		manifest_recover_update(r, m);
 	if (e && op_ts_compare(m->ts, entry_ts(e)) > 0)
