@@ -54,6 +54,8 @@ static void mark(struct sequencer *q)
 
 		p->lacks |= !replica_sequence_mark(q->base->replica[own->shard], e, ts);
 	}
+	for (uint16_t i = 0; i < q->base->shard_count; i++)
+		replica_sequence_note_record(q->base->own[i], q->board->record_version, false);
 }
 
 /*
@@ -70,7 +72,8 @@ static bool may_resurrect(struct sequencer *q, struct replica *r, const struct e
 static struct entry *adopt(struct sequencer *q, const struct own_part *own,
 			   const struct sequence_part *part, struct op_ts ts)
 {
-	const struct sequence_step step = { SEQUENCE_INSTALL, .part = part, .ts = ts };
+	const struct sequence_step step = { SEQUENCE_INSTALL, .part = part, .ts = ts,
+					    .index = q->board->record_version };
 	struct reference r;
 	struct entry *e;
 
@@ -169,11 +172,22 @@ static void pass_on_verification(struct sequencer *q)
 		struct replica *r = q->base->own[i];
 
 		replica_limits(r)->awaits_record = awaits && q->base->shard[i] != 0;
+		if (!awaits)
+			replica_sequence_note_record(r, q->board->record_version, true);
 		if (!awaits && replica_sequence_role(r).unverified &&
 		    !sequencer_step(q, q->base->shard[i], NULL, &verify))
 			return;
 	}
 	q->parts.awaits_record = awaits;
+}
+
+/* Such a shard takes no INVs, because it could reject one by sending the part (Q-ORPHAN). */
+static bool lacks_record(const struct sequencer *q)
+{
+	for (uint16_t i = 0; i < q->base->shard_count; i++)
+		if (replica_sequence_lacks_record(q->base->own[i]))
+			return true;
+	return false;
 }
 
 void parts_poll(struct sequencer *q)
@@ -194,6 +208,6 @@ void parts_poll(struct sequencer *q)
 		else
 			sequencer_retry(q);
 	}
-	f->lacks_parts = q->parts.lacks;
+	f->lacks_parts = q->parts.lacks || lacks_record(q);
 	f->record_order = order;
 }

@@ -104,6 +104,7 @@ static void publish(struct sequencer *q, const struct entry *e, bool trusted)
 		sequence_put_head(q->board->record, &head);
 	q->board->is_live = replica_sequence_is_live(shard, entry_ts(e));
 	keep_results(q, sequence_get_head(q->board->record, &head), &head);
+	q->board->record_version = e->version;
 	c->ts = entry_ts(e);
 	c->serial++;
 	c->applied = false;

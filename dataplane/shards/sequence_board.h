@@ -44,11 +44,12 @@ struct sequence_report {
 struct sequence_board {
 	_Atomic uint64_t changes; /* counts all orders and reports */
 	_Atomic uint64_t record_order, keys_order;
-	_Atomic uint32_t epoch;	    /* of shard 0's view */
-	_Atomic bool awaits_record; /* as in struct replica_limits */
-	_Atomic bool is_live;	    /* with RECORD_RELEASE: as in struct sequence_step */
-	_Atomic uint64_t pause_ns;  /* when a backup last asked another worker for a pause */
-	_Atomic uint64_t pinned;    /* tombstones from this version on must be kept */
+	_Atomic uint64_t record_version; /* of `record`, or 0 */
+	_Atomic uint32_t epoch;		 /* of shard 0's view */
+	_Atomic bool awaits_record;	 /* as in struct replica_limits */
+	_Atomic bool is_live;		 /* with RECORD_RELEASE: as in struct sequence_step */
+	_Atomic uint64_t pause_ns;	 /* when a backup last asked another worker for a pause */
+	_Atomic uint64_t pinned;	 /* tombstones from this version on must be kept */
 
 	/*
 	 * A hold is its end in ns, with its ticket in the bits of HOLD_TICKET. The ticket modulo

@@ -43,6 +43,15 @@ bool replica_sequence_trusts(const struct replica *r, const struct entry *e);
  */
 bool replica_sequence_mark(struct replica *r, struct entry *e, struct op_ts ts);
 
+/*
+ * Reports the version of the record whose parts have been marked, or 0 if there is none. If it
+ * `is_reconciled`, no member has a later one, and a shard that holds parts of a later one retires.
+ */
+void replica_sequence_note_record(struct replica *r, uint64_t version, bool is_reconciled);
+
+/* Returns whether the shard is still checking a part that it has recovered without its record. */
+bool replica_sequence_lacks_record(const struct replica *r);
+
 /* Returns whether this node had to acknowledge the record, and so has missed no later update. */
 bool replica_sequence_is_live(const struct replica *r, struct op_ts ts);
 

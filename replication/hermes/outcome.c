@@ -110,7 +110,7 @@ WITHIN void outcome_start(struct replica *r, struct op *op, struct op_ts ts)
 
 bool outcome_is_anonymous(const struct replica *r, const struct wire_message *m)
 {
-	if (m->request_id.client != 0 || m->request_id.request == SEQUENCE_PART_TAG)
+	if (m->request_id.client != 0 || sequence_is_part(r, m))
 		return false;
 	if (sequence_is_key(m->key, m->key_bytes) && !(m->prior & BASE_COMBINED))
 		return false; /* a barrier has no requests */

@@ -138,11 +138,6 @@ static void try_verify(struct replica *r)
 	view_set_closed(r, false);
 }
 
-void reconcile_try_verify(struct replica *r)
-{
-	try_verify(r);
-}
-
 static void finish_pass(struct replica *r)
 {
 	hermes_of(r)->reconcile.phase = RECONCILE_DONE;
@@ -150,22 +145,38 @@ static void finish_pass(struct replica *r)
 	try_verify(r);
 }
 
-/* A stale disk would push deleted keys, so the generation check comes first. */
+/*
+ * A stale disk would push deleted keys, so the generation check comes first. A disk that holds
+ * parts without their record would push half a transaction (Q-ORPHAN).
+ */
 static void try_start(struct replica *r)
 {
 	struct reconcile *c = &hermes_of(r)->reconcile;
+	const struct sequence *s = &hermes_of(r)->sequence;
 	bool shadow = is_shadow(r, r->config.node);
 
 	if (c->phase != RECONCILE_IDLE || (!c->unverified && c->peers_unverified == 0) ||
 	    (shadow && !needs_offers(r)) || !generation_is_checked(r))
 		return;
+	if (c->unverified && s->missing != 0) {
+		if (s->is_orphaned)
+			view_retire(r);
+		return;
+	}
 	memset(c->pass, 0, sizeof(*c->pass));
 	c->pass->buckets = CHUNK_BUCKETS;
 	c->pass->may_validate = members_decide(r);
 	c->validating = false;
 	c->phase = RECONCILE_HASHING;
-	if (shadow ? generation_lead(r) != GENERATION_LEVEL : partners(r) == 0 && !awaits_offers(r))
+	if (shadow ? generation_lead(r) != GENERATION_LEVEL || s->missing != 0
+		   : partners(r) == 0 && !awaits_offers(r))
 		finish_pass(r);
+}
+
+void reconcile_try_verify(struct replica *r)
+{
+	try_start(r);
+	try_verify(r);
 }
 
 void reconcile_on_view(struct replica *r)

@@ -7,6 +7,9 @@ static uint32_t recover_update(struct replica *r, const struct entry *e,
 {
 	/* Compaction may have dropped a tombstone that this update replaced (Q-RANK). */
 	r->deleted_version = max_u64(r->deleted_version, m->ts.version);
+	/* The parts of shard 0 follow their record in the same log. */
+	if (!moved && r->config.shard != 0 && sequence_is_part(r, m))
+		hermes_of(r)->sequence.missing = m->request_id.request;
 	if (manifest_is_named(m))
 		manifest_recover_update(r, m);
 	if (e && op_ts_compare(m->ts, entry_ts(e)) > 0)
@@ -112,11 +115,13 @@ struct recover_result hermes_shard_recover(struct replica *r, const struct recov
 		break;
 	case RECOVER_RESET:
 		r->floor = 0;
+		hermes_of(r)->sequence.missing = 0;
 		generation_unpack(r, 0);
 		session_table_clear(&r->sessions, false);
 		break;
 	case RECOVER_REJOIN: /* of keys that were confirmed later nothing was logged: whose are
 				they? */
+		hermes_of(r)->sequence.missing = 0;
 		generation_unpack(r, 0);
 		session_table_clear(&r->sessions, false);
 		break;

@@ -7,8 +7,11 @@
 
 struct op;
 
-/* Used in shard 0 only. */
 struct sequence {
+	uint64_t missing; /* the tag of a recovered part whose record this node lacks, or 0 */
+	bool is_orphaned; /* no member has that record */
+
+	/* The rest is used in shard 0 only. */
 	struct op_ts applied; /* the latest record whose parts are durable on this node */
 	struct op_ts invited; /* the latest record whose coordinator has asked for an ACK */
 	uint64_t admitted;    /* see replica_sequence_admitted */
@@ -18,6 +21,9 @@ struct sequence {
 };
 
 enum step_next sequence_on(struct replica *r, const struct event *ev, struct actions *a);
+
+/* Returns whether the update is a part that this cluster has logged with its record's version. */
+bool sequence_is_part(const struct replica *r, const struct wire_message *m);
 
 /* Returns whether `e` is a record that this node may neither acknowledge nor commit yet. */
 bool sequence_is_unapplied(const struct replica *r, const struct entry *e);

@@ -163,6 +163,20 @@ static void a_new_key_outranks_every_tombstone(void **state)
 	assert_true(results[0].items[0].version.number > deleted + STEP_EXCLUSIVE);
 }
 
+/* Q-RANK: a sequencer that joins or compacts its log sees only the value after the tombstone. */
+static void a_new_key_outranks_a_replaced_tombstone(void **state)
+{
+	uint64_t replaced;
+
+	(void)state;
+	submit(1, WIRE_INCR, A);
+	(void)complete();
+	replaced = sequencer_rig_entry(1, A, 1)->version;
+	begin(0, add(C), add(C), 0);
+	finish();
+	assert_true(results[0].items[0].version.number > replaced + STEP_EXCLUSIVE);
+}
+
 static void a_key_that_is_read_is_rewritten(void **state)
 {
 	struct op_ts before = entry_ts(sequencer_rig_entry(2, A, 1));
@@ -283,6 +297,56 @@ static void the_record_is_durable_before_another_log_has_a_part(void **state)
 	assert_true(sequencer_rig_entry(1, SEQUENCE_KEY, SEQUENCE_KEY_BYTES)->persist_seq <=
 		    rig.node[1].worker[0]->log.durable);
 	finish();
+}
+
+/* Node 0 logs a batch, and then the log of its worker 0 loses the record in a power failure. */
+static void lose_the_record(uint8_t deaf)
+{
+	run_for(10 * MS);
+	sim_disk_keep(rig.node[0].disk[0]);
+	for (uint8_t n = 1; n < rig.count; n++)
+		rig.node[n].cut = deaf >> n & 1;
+	begin(0, add(A), add(B), 2 * MS);
+	await_pending(0, B);
+	finish();
+	for (uint8_t n = 0; n < rig.count; n++)
+		stop(n);
+	sim_disk_put_back(rig.node[0].disk[0]);
+	/* Only a node with an instance ID restarts when it finds its disk stale. */
+	for (uint8_t n = 0; n < rig.count; n++) {
+		rig.node[n].cut = 0;
+		rig.node[n].config.membership.life = membership_life(0x1234u << n);
+		start(n, 0);
+	}
+	run_for(100 * MS);
+	(void)await(ALL_NODES);
+}
+
+static void expect_both(int64_t number)
+{
+	for (uint8_t n = 0; n < rig.count; n++) {
+		assert_int_equal(get(n, A), number);
+		assert_int_equal(get(n, B), number);
+	}
+}
+
+/* Q-ORPHAN */
+static void a_part_whose_record_is_lost_everywhere_is_discarded(void **state)
+{
+	(void)state;
+	lose_the_record(0x06);
+	expect_both(1);
+	begin(0, add(A), add(B), 0);
+	finish();
+	expect_both(2);
+}
+
+static void a_part_waits_for_its_record_from_another_node(void **state)
+{
+	(void)state;
+	lose_the_record(0x02);
+	expect_both(2);
+	assert_int_equal(rig.node[0].restarts, 0);
 }
 
 /* Q-PIN */
@@ -410,12 +474,15 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(an_update_during_a_batch_is_not_lost),
 		TEST(a_new_key_outranks_every_tombstone),
+		TEST(a_new_key_outranks_a_replaced_tombstone),
 		TEST(a_key_that_is_read_is_rewritten),
 		TEST(holds_serialize_contending_clients),
 		TEST(a_program_runs_between_two_locks),
 		TEST(a_worker_without_its_parts_blocks_commits_and_views),
 		TEST(a_reader_does_not_replay_a_part),
 		TEST(the_record_is_durable_before_another_log_has_a_part),
+		TEST(a_part_whose_record_is_lost_everywhere_is_discarded),
+		TEST(a_part_waits_for_its_record_from_another_node),
 		TEST(a_tombstone_stays_until_the_record_is_replaced),
 		TEST(an_old_node_does_not_pin_tombstones),
 		TEST(a_backup_pauses_the_sequencer_from_any_worker),
