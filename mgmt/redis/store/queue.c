@@ -719,7 +719,7 @@ static void transact(struct queue *q)
 			 .record_bytes = txn_record_bytes(1, key_bytes, 0),
 			 .wants_hold = true,
 			 .decide = decide },
-		.key = { q->name, key_bytes, TXN_READ | TXN_WRITE },
+		.key = { .key = q->name, .key_bytes = key_bytes, .access = TXN_READ | TXN_WRITE },
 		.queue = q,
 		.offered = q->taken,
 	};
