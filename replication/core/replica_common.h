@@ -70,7 +70,7 @@ struct replica {
 	struct clocks clocks;
 	struct lock_activity locks;
 	uint32_t headroom, headroom_sent; /* KiB for transactions, plus 1; 0 means no limit */
-	uint64_t deleted_version; /* Hermes: the highest version of any tombstone held */
+	uint64_t deleted_version; /* Hermes: bounds all tombstones, also replaced ones */
 	uint64_t collected_seq; /* Hermes: the highest log sequence of a collected tombstone */
 	uint64_t deleted_before_lock[1024]; /* absence.deleted under placeholders, by hash */
 

@@ -32,9 +32,6 @@
 #define SEQUENCE_PART_BYTES   25u
 #define SEQUENCE_RESULT_BYTES 26u
 
-/* The request ID of a part is {0, SEQUENCE_PART_TAG}. Its requests are recorded with the record. */
-#define SEQUENCE_PART_TAG 0x7061727400ull
-
 static inline bool sequence_is_key(const uint8_t *key, uint32_t key_bytes)
 {
 	return key_bytes == SEQUENCE_KEY_BYTES &&
@@ -110,7 +107,7 @@ struct sequence_step {
 	struct op_ts ts; /* of the part or the record */
 	struct value value;
 	const struct program_statement *statement;
-	uint64_t index;
+	uint64_t index; /* INSTALL: the version of the record */
 	const struct sequence_request *requests;
 	uint32_t request_count; /* 0 for an empty record, which serves as a barrier */
 	enum status status;
