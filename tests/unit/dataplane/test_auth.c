@@ -328,7 +328,7 @@ static void transaction_permissions(void **state)
 {
 	struct edit edit = { .change = EDIT_LOCK_READ, .number = 7ll << LOCK_OWNER_SHIFT | 8 };
 	uint8_t key[LOCK_RECORD_KEY_BYTES];
-	const struct wire_message read = {
+	struct wire_message read = {
 		.type = WIRE_GET, .key = key, .key_bytes = sizeof(key), .ts.writer = WIRE_READ_HELD
 	};
 
@@ -344,8 +344,15 @@ static void transaction_permissions(void **state)
 	assert_true(allows(7, WIRE_EDIT_DEL, "r/x", edit));
 	assert_false(allows(8, WIRE_EDIT_DEL, "r/x", edit));
 	lock_record_key(key, (uint64_t)edit.number, LOCK_RECORD_MAIN);
+	read.ts.version = UINT64_C(1) << WIRE_GRANT_BITS;
 	assert_true(access_allows(&keys, keyring_find(&keys, 7), &read));
-	assert_false(access_allows(&keys, keyring_find(&keys, 8), &read));
+	/* Another client's record is readable only with access to all keys, but its outcome is
+	 * public. */
+	assert_true(access_allows(&keys, keyring_find(&keys, 8), &read));
+	lock_record_key(key, UINT64_C(8) << LOCK_OWNER_SHIFT | 8, LOCK_RECORD_MAIN);
+	assert_false(access_allows(&keys, keyring_find(&keys, 7), &read));
+	read.ts.version = 0;
+	assert_true(access_allows(&keys, keyring_find(&keys, 7), &read));
 }
 
 static void key_file_round_trips(void **state)
