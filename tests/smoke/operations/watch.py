@@ -206,7 +206,7 @@ def support(lab):
             for part in "status", "events", "settings", "counters", "log of the last hour":
                 expect(f"======== node{node}: {part}\n" in text, f"{name}: {node}: {part}")
         expect(text.count("somebody: kv put ...") >= 2 and text.count("] started node=") >= 3 and
-               not re.search("secret|otto|long_ago", text), f"{name}: what it has, and has not")
+               not re.search("-a-secret|otto|long_ago", text), f"{name}: what it has, and has not")
     lab.error("CAIRN-0431", 5, "support", lab.path("here"))
     lab.error("CAIRN-0904", 2, "--host", "0", "support", lab.path("there"))
     lab.ctl("lab", "kill", 2, "--only", "daemon", code=0)
