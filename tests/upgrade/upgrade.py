@@ -181,7 +181,9 @@ def no_verification_yet(cluster, new, old):
 
     done = until(compared, 30, "two replicas are compared")
     expect(f"node{old} was not compared: it runs a release before 0.3.0" in done.err, f"{done}")
-    expect(not cluster.counters_of(old).get("wire.bad_kind"), "the old node knows every message")
+    if "/b6a775a/" not in cluster.old:  # that release also rejects the probes of the path MTU
+        expect(not cluster.counters_of(old).get("wire.bad_kind"),
+               "the old node knows every message")
 
 
 def run(cluster):
