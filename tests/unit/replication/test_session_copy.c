@@ -105,7 +105,8 @@ static void a_start_forgets_between_two_packs(void **state)
 /* tell_all: a node writes its four sessions again; true: a start from that has forgotten nobody. */
 static bool tell_all(bool newcomer)
 {
-	static struct replica live, started;
+	static struct hermes_shard shards[2];
+	struct replica *live = &shards[0].common, *started = &shards[1].common;
 	static struct checkpoint_part piece;
 	uint64_t cursor = 0;
 	bool evicted;
@@ -113,26 +114,26 @@ static bool tell_all(bool newcomer)
 	fresh(NULL);
 	for (uint64_t client = COUNT; client >= 1; client--)
 		opened(client, 1, client);
-	live.sessions = table;
-	started.sessions = other;
-	hermes_shard_recover(&started,
+	live->sessions = table;
+	started->sessions = other;
+	hermes_shard_recover(started,
 			     &(struct recovered) { .kind = RECOVER_BEGIN, .log = LOG_PARTLY });
-	while (hermes_shard_restate(&live, &cursor, &piece)) {
+	while (hermes_shard_restate(live, &cursor, &piece)) {
 		if (piece.kind == CHECKPOINT_STATE) {
 			struct wire_message m = { .value = piece.data,
 						  .value_bytes = (uint16_t)piece.bytes };
 
-			hermes_shard_recover(&started,
+			hermes_shard_recover(started,
 					     &(struct recovered) { RECOVER_STATE, .message = &m });
 			continue;
 		}
-		assert_true(session_restore(&started.sessions, piece.data, piece.bytes));
+		assert_true(session_restore(&started->sessions, piece.data, piece.bytes));
 		if (newcomer)
-			session_open(&live.sessions, COUNT + 1, 1, 9, &evicted);
+			session_open(&live->sessions, COUNT + 1, 1, 9, &evicted);
 	}
-	hermes_shard_recover(&started, &(struct recovered) { .kind = RECOVER_STATED });
-	assert_int_equal(session_of(&started.sessions, 1) == NULL, newcomer);
-	return started.sessions.complete;
+	hermes_shard_recover(started, &(struct recovered) { .kind = RECOVER_STATED });
+	assert_int_equal(session_of(&started->sessions, 1) == NULL, newcomer);
+	return started->sessions.complete;
 }
 
 /* The log has no record of an OPEN, so it must say that one has taken somebody's place. */

@@ -102,9 +102,12 @@ static const struct txn_write *committed_write(const struct txn_job *j)
 {
 	const struct txn_consult *q = j->consult;
 
-	for (const struct txn_item *item = j->items; item < j->items + j->count; item++)
+	for (uint32_t i = 0; i < j->count; i++) {
+		const struct txn_item *item = &j->items[i];
+
 		if (item->key_bytes == q->key_bytes && memcmp(item->key, q->key, q->key_bytes) == 0)
 			return item->write.change != TXN_UNCHANGED ? &item->write : NULL;
+	}
 	return NULL;
 }
 
