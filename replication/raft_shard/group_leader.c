@@ -173,7 +173,8 @@ static void append_write(struct replica *r, const struct sequence_step *step, st
 
 	if (group_write_is_edit(s)) {
 		edit_encode(value, &edit);
-		memcpy(value + EDIT_HEAD_BYTES, s->value, s->value_bytes);
+		if (s->value_bytes != 0)
+			memcpy(value + EDIT_HEAD_BYTES, s->value, s->value_bytes);
 		c.type = WIRE_EDIT;
 		c.value = value;
 		c.value_bytes += EDIT_HEAD_BYTES;
