@@ -5,6 +5,7 @@
 
 #include "mgmt/kv/kv.h"
 #include "mgmt/kv/kv_print.h"
+#include "mgmt/kv/seen_values.h"
 
 #define NS_PER_MS 1000000u
 #define IDLE_NS	  250000000u /* between checks for a closed pipe */
@@ -12,7 +13,10 @@
 struct printer {
 	bool json;
 	bool quiet; /* --changes: the initial state is not printed */
+	bool deletions, new_values;
 	bool started, warned;
+	struct cairn_bytes key; /* empty for a prefix */
+	struct seen_values seen;
 	uint64_t left; /* PUT and DELETE events */
 };
 
@@ -46,14 +50,21 @@ static void print_text(const struct cairn_event *e)
 		kv_print_key(e->key);
 }
 
-static void on_event(struct printer *p, const struct cairn_event *e)
+static bool passes_filter(struct printer *p, const struct cairn_event *e)
+{
+	if (e->kind == CAIRN_EVENT_DELETE)
+		seen_values_delete(&p->seen, e->key);
+	if (e->kind != CAIRN_EVENT_PUT)
+		return true;
+	return !p->deletions && (!p->new_values || seen_values_put(&p->seen, e->key, e->value));
+}
+
+static void print_event(struct printer *p, const struct cairn_event *e)
 {
 	bool synced = e->kind == CAIRN_EVENT_SYNCED;
 
-	p->started = true;
-	p->warned = false;
 	p->quiet &= !synced;
-	if (p->quiet)
+	if (!passes_filter(p, e) || p->quiet || p->left == 0)
 		return;
 	p->left -= !synced;
 	if (p->json)
@@ -62,6 +73,16 @@ static void on_event(struct printer *p, const struct cairn_event *e)
 		puts(event_names[e->kind]);
 	else
 		print_text(e);
+}
+
+static void on_event(struct printer *p, const struct cairn_event *e)
+{
+	/* A caller that waits for a deletion must not miss one that preceded the watch. */
+	if (p->deletions && p->key.bytes != 0 && !p->started && e->kind == CAIRN_EVENT_SYNCED)
+		print_event(p, &(struct cairn_event) { .kind = CAIRN_EVENT_DELETE, .key = p->key });
+	p->started = true;
+	p->warned = false;
+	print_event(p, e);
 }
 
 static int fail(enum cairn_status status, uint32_t node)
@@ -122,6 +143,8 @@ int kv_watch(const struct ctl_call *call)
 	struct cairn_watch_options options = { .prefix = args_option(call, "prefix") != NULL };
 	struct printer p = { .json = call->format == CTL_JSON,
 			     .quiet = args_option(call, "changes") != NULL,
+			     .deletions = args_option(call, "deletions") != NULL,
+			     .new_values = args_option(call, "new-values") != NULL,
 			     .left = UINT64_MAX };
 	struct cairn_watcher *watcher = NULL;
 	enum cairn_status status;
@@ -134,8 +157,12 @@ int kv_watch(const struct ctl_call *call)
 		rc = kv_connect(call, 1, &target);
 	if (rc)
 		return rc;
+	options.keys_only = p.deletions;
+	if (!options.prefix)
+		p.key = options.key;
 	status = cairn_watch(target.client, &options, &watcher);
 	rc = status == CAIRN_OK ? follow(&p, &target, watcher) : fail(status, CAIRN_ANY_SERVER);
+	seen_values_free(&p.seen);
 	cairn_watch_close(watcher);
 	cairn_close(target.client);
 	return rc;

@@ -92,6 +92,24 @@ def commands(lab):
                    env=lab.env, check=True, timeout=200)
 
 
+def filters(lab):
+    lab.up("--shards", 4)
+    lab.load([("a", 1), ("ab", 1)])
+    gone = lab.ctl("kv", "watch", "none", "--deletions", "--count", 1, code=0)
+    expect(gone.out == "del\tnone\n", f"an absent key: {gone}")
+    plain, values = Watcher(lab, "a"), Watcher(lab, "--prefix", "a", "--new-values", "--changes")
+    deletions = Watcher(lab, "a", "--deletions", "--count", 1)
+    seen = 0
+    for command, printed in (("expire a --ttl 1h", 0), ("put a 1", 0), ("put a 2", 1),
+                             ("persist a", 0), ("put a 1", 1), ("del a", 1), ("put a 1", 1)):
+        count, seen = len(plain.events()), seen + printed
+        lab.ctl("kv", *command.split(), code=0)
+        until(lambda: len(plain.events()) > count and len(values.events()) > seen, 60, command)
+    expect([e.get("value") for e in values.events()[1:]] == ["2", "1", None, "1"], values.events())
+    expect(deletions.process.wait(60) == 0 and
+           deletions.events()[1:] == [{"event": "del", "key": "a"}], deletions.events())
+
+
 def expect_total(values, what):
     total = sum(map(int, values))
     expect(total == ACCOUNTS * BALANCE, f"{what} has a total of {total}")
@@ -286,7 +304,7 @@ def bank(lab):
 
 
 def test(build, args):
-    for part in args or ("commands", "resumed_restore", "restore_without_marker",
+    for part in args or ("commands", "filters", "resumed_restore", "restore_without_marker",
                          "disposable_keys", "concurrent_restore", "bank"):
         with WatchLab(build) as lab:
             globals()[part](lab)

@@ -1,0 +1,391 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The option lists of cairnctl's command table. Only main.c includes this file. */
+#ifndef CAIRN_MGMT_CAIRNCTL_OPTIONS_H
+#define CAIRN_MGMT_CAIRNCTL_OPTIONS_H
+
+#include "mgmt/cli/args.h"
+
+/* clang-format off */
+#define OPTION_DIR {"dir", "DIR", "lab directory (default /var/tmp/cairn-lab-UID)", 'd'}
+#define OPTION_WAIT {"wait", "TIME", "time to wait for the nodes to serve (default 60s)", 'w'}
+#define OPTIONS_NODES \
+	{"endpoints", "LIST", "comma-separated [gw:]host:port (CAIRN_ENDPOINTS)", 'e'}, \
+	{"node", "I", "send requests to this node (default: any)", 'n'}, \
+	{"timeout", "TIME", "request timeout, e.g. 500ms (default 5s)", 't'}, \
+	OPTION_DIR
+#define OPTIONS_KV \
+	OPTIONS_NODES, \
+	{"record", "FILE", "append the operations to a history, for testing Cairn itself", 0}
+#define OPTIONS_PIPE \
+	{"window", "N", "operations in flight, 1 to 1024 (default 512)", 0}, \
+	{"patience", "TIME", "time limit per record, including retries (default 30s)", 0}
+
+#define OPTION_SOCKET {"socket", "PATH", "control socket of one cairnd (CAIRN_SOCKET)", 's'}
+#define OPTION_HOSTS {"hosts", "LIST", "query these machines over SSH: root@a,root@b,..", 0}
+#define OPTIONS_CHANGE \
+	{"wait", "TIME", "time to wait for the change to complete (default 10m)", 'w'}, \
+	{"no-wait", NULL, "return as soon as the change is committed", 0}, \
+	{"timeout", "TIME", "time to wait for the change to commit (default 10s)", 't'}
+#define OPTIONS_DANGER \
+	{"force", NULL, "proceed even if too few members remain to accept writes", 0}, \
+	{"yes", NULL, "do not ask for confirmation", 'y'}
+
+#define OPTIONS_KEY_FILE \
+	{"file", "PATH", "key file (default: that of the local node)", 'f'}, \
+	OPTION_SOCKET, OPTION_DIR
+#define OPTIONS_KEY_SETTINGS \
+	{"nodes", "required|optional", "whether nodes must authenticate", 0}, \
+	{"clients", "required|optional", "whether clients must authenticate", 0}, \
+	{"encrypt", "yes|no", "whether authenticated traffic is encrypted", 0}
+#define OPTION_KEY_FORCE {"force", NULL, "proceed even if a node may be cut off", 0}
+#define OPTION_KEY_OUT {"out", "PATH|-", "credential file to create (default NAME.key)", 0}
+
+static const struct ctl_option options_key_file[] = { OPTIONS_KEY_FILE, {0} };
+static const struct ctl_option options_keys_new[] = { OPTIONS_KEY_SETTINGS, {0} };
+static const struct ctl_option options_keys_force[] = { OPTION_KEY_FORCE, OPTIONS_KEY_FILE, {0} };
+static const struct ctl_option options_keys_set[] = {
+	OPTIONS_KEY_SETTINGS, OPTION_KEY_FORCE, OPTIONS_KEY_FILE, {0},
+};
+static const struct ctl_option options_keys_rotate[] = {
+	{"all", NULL, "also rotate the secret of every client", 0},
+	{"out", "DIR|-", "directory for the new credentials (default credentials-SERIAL)", 0},
+	OPTIONS_KEY_FILE, {0},
+};
+static const struct ctl_option options_keys_retire[] = {
+	{"all", NULL, "also remove the previous secret of every client", 0},
+	OPTION_KEY_FORCE, OPTIONS_KEY_FILE, {0},
+};
+static const struct ctl_option options_client_retire[] = {
+	{"force", NULL, "proceed even if the previous secret is in use", 0}, OPTIONS_KEY_FILE, {0},
+};
+static const struct ctl_option options_client_rules[] = {
+	{"read", "PREFIX", "reads and scans of these keys; repeatable", 0},
+	{"write", "PREFIX", "updates and deletes of these keys; repeatable", 0},
+	OPTIONS_KEY_FILE, {0},
+};
+static const struct ctl_option options_client_rotate[] = { OPTION_KEY_OUT, OPTIONS_KEY_FILE, {0} };
+static const struct ctl_option options_client_add[] = {
+	{"read", "PREFIX", "allow reads and scans of these keys; repeatable", 0},
+	{"write", "PREFIX", "allow updates and deletes of these keys; repeatable", 0},
+	OPTION_KEY_OUT, OPTIONS_KEY_FILE, {0},
+};
+
+static const struct ctl_option options_lab_up[] = {
+	OPTION_DIR, OPTION_WAIT,
+	{"nodes", "N", "number of nodes, 1 to 7 (default 3)", 0},
+	{"links", "TYPE", "memif (default), mesh, udp, veth or routed", 0},
+	{"engine", "hermes|raft", "replication engine (default hermes)", 0},
+	{"witnesses", "N", "make the last N nodes witnesses, which store no data", 0},
+	{"witness", NULL, "short for --witnesses 1", 0},
+	{"timers", "lab|production|..", "timer preset or NAME=VALUE,.. (default lab)", 0},
+	{"spare", "N", "switch ports to reserve for lab add (default 2)", 0},
+	{"shards", "N", "number of shards, 1 to 64 (default 1)", 0},
+	{"workers", "N", "polling threads per node (default 1)", 0},
+	{"idle", "wait|adaptive|spin|auto", "behaviour of idle workers (default wait)", 0},
+	{"keys", "N", "key capacity of each node (default 400000)", 0},
+	{"wal-bytes", "SIZE", "log size per worker (default 256MiB)", 0},
+	{"secure", NULL, "also require client credentials and encrypt all traffic", 0},
+	{"no-auth", NULL, "do not authenticate the nodes", 0},
+	{"hugepages", NULL, "use huge pages when enough are free (default: never)", 0},
+	{"fault", "SPEC", "inject network faults; see cairnctl help lab fault", 0},
+	{"gateway-port", "PORT", "UDP port of node 0 on 127.0.0.1 (default: any free port)", 0},
+	{"port-base", "PORT", "UDP port of shard 0 on the nodes (default 7400)", 0},
+	{"for-backup", "FILE", "prepare the cluster for restoring this backup", 0},
+	{0},
+};
+static const struct ctl_option options_lab[] = {OPTION_DIR, {0}};
+static const struct ctl_option options_lab_start[] = {OPTION_DIR, OPTION_WAIT, {0}};
+static const struct ctl_option options_lab_kill[] = {
+	OPTION_DIR,
+	{"only", "daemon|dataplane|redis", "kill only this process of each node", 0},
+	{0},
+};
+static const struct ctl_option options_lab_add[] = {
+	OPTION_DIR, OPTIONS_CHANGE,
+	{"witness", NULL, "make the node a witness, which votes but stores no data", 0},
+	{"learner", NULL, "keep the node a learner until member promote", 0},
+	{"replaces", "ID", "remove this node once the new node is a member", 0},
+	{0},
+};
+static const struct ctl_option options_status[] = {OPTION_DIR, OPTION_SOCKET, {0}};
+static const struct ctl_option options_redis[] = {
+	{"password-file", "FILE", "acl setuser: add the password in FILE; - is standard input", 0},
+	OPTION_DIR, OPTION_SOCKET, {0},
+};
+static const struct ctl_option options_health[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"wait", "TIME", "time to wait for the cluster to become healthy, e.g. 30s", 'w'},
+	{"full", NULL, "treat DEGRADED (missing members) as a failure", 0},
+	{0},
+};
+static const struct ctl_option options_latency[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"for", "TIME", "sampling period (default 1s); 0s covers the time since startup", 0},
+	{0},
+};
+static const struct ctl_option options_top[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"count", "N", "exit after N updates (default: unlimited on a terminal, otherwise 1)", 0},
+	{0},
+};
+static const struct ctl_option options_trace[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"key", "KEY", "trace only requests for this key", 0},
+	{"slower-than", "TIME", "trace only requests that take at least TIME, e.g. 5ms", 0},
+	{"for", "TIME", "trace duration, at most 1h (default 10s)", 0},
+	{"count", "N", "show the N slowest requests, 1 to 100 (default 3)", 0},
+	{0},
+};
+static const struct ctl_option options_metrics[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"list", NULL, "list the name, type and description of each metric", 0},
+	{"alerts", NULL, "print Prometheus alert rules", 0},
+	{"dashboard", NULL, "print a Grafana dashboard", 0},
+	{0},
+};
+static const struct ctl_option options_support[] = {OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS, {0}};
+static const struct ctl_option options_rolling[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"wait", "TIME", "time to wait for each node to become healthy (default 10m)", 'w'},
+	{"force", NULL, "proceed even if each restart interrupts service", 0},
+	{"yes", NULL, "do not ask for confirmation", 'y'},
+	{0},
+};
+static const struct ctl_option options_config_get[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"node", "NODE", "show only this node", 'n'},
+	{0},
+};
+static const struct ctl_option options_config[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"node", "NODE", "change only this node", 'n'},
+	{"dry-run", NULL, "validate and show the changes, but apply nothing", 0},
+	{"wait", "TIME", "time for a node to return before it rolls back (default 10m)", 'w'},
+	{"force", NULL, "restart nodes even if that interrupts service", 0},
+	{"yes", NULL, "do not ask for confirmation", 'y'},
+	{0},
+};
+static const struct ctl_option options_cluster_verify[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"timeout", "TIME", "stop waiting for the result after this time (default: no limit)", 0},
+	{0},
+};
+static const struct ctl_option options_events[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"follow", NULL, "keep printing new events", 'f'},
+	{"since", "TIME", "show only events from the last TIME, e.g. 10m", 0},
+	{0},
+};
+#define OPTIONS_PROVISION \
+	{"dry-run", NULL, "inspect and show the plan, but change nothing", 0}, \
+	{"device", "DEVICE", "[net] device (default: a spare NIC, otherwise udp:)", 0}, \
+	{"set", "SETTING=VALUE", "override a setting, e.g. cpu.workers=2; repeatable", 0}, \
+	{"wait", "TIME", "time to wait for the nodes to serve (default 10m)", 'w'}
+#define OPTIONS_EXTEND \
+	{"hosts", "LIST", "existing nodes (default: CAIRN_HOST or this machine)", 0}, \
+	{"address", "ADDRESS", "[net] address of the new node (default: automatic)", 'a'}, \
+	OPTIONS_PROVISION
+static const struct ctl_option options_create[] = {
+	{"redis", NULL, "serve Redis clients on port 6379, with a password", 0},
+	{"engine", "hermes|raft", "replication engine (default hermes)", 0},
+	{"witnesses", "N", "make the last N hosts witnesses, which store no data", 0},
+	{"encrypt", "yes|no", "whether traffic is encrypted (default yes)", 0},
+	{"addresses", "LIST", "one [net] address per host (default: automatic)", 0},
+	OPTIONS_PROVISION, {0},
+};
+static const struct ctl_option options_cluster_add[] = {
+	OPTIONS_EXTEND,
+	{"witness", NULL, "make the node a witness, which votes but stores no data", 0},
+	{0},
+};
+static const struct ctl_option options_cluster_replace[] = {
+	OPTIONS_EXTEND, {"yes", NULL, "do not ask for confirmation", 'y'}, {0},
+};
+static const struct ctl_option options_init[] = {
+	{"config", "FILE", "configuration file of this node", 'c'},
+	{"engine", "hermes|raft", "replication engine; must match on every node", 0},
+	{"join", NULL, "format the node to join an existing cluster", 0},
+	{"witness", NULL, "make the node a witness, which votes but stores no data", 0},
+	{"for-backup", "FILE", "prepare the cluster for restoring this backup", 0},
+	{0},
+};
+static const struct ctl_option options_change[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTIONS_CHANGE, OPTIONS_DANGER, {0},
+};
+static const struct ctl_option options_add[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTIONS_CHANGE,
+	{"address", "ADDRESS", "IPv4 address of the new node ([net] address)", 'a'},
+	{"id", "ID", "ID of the new node ([node] id; default: lowest unused ID)", 0},
+	{"witness", NULL, "make the node a witness, which votes but stores no data", 0},
+	{"learner", NULL, "keep the node a learner until member promote", 0},
+	{0},
+};
+static const struct ctl_option options_replace[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTIONS_CHANGE,
+	{"address", "ADDRESS", "IPv4 address of the new node ([net] address)", 'a'},
+	{"id", "ID", "ID of the new node ([node] id; default: lowest unused ID)", 0},
+	{"yes", NULL, "do not ask for confirmation", 'y'},
+	{0},
+};
+static const struct ctl_option options_node[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"wait", "TIME", "time to wait for completion; 0s returns immediately (default 60s)", 'w'},
+	{0},
+};
+static const struct ctl_option options_node_restart[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"wait", "TIME", "time to wait for completion; 0s returns immediately (default 60s)", 'w'},
+	{"owner", "N", "restart as the holder of the node lock", 0},
+	{0},
+};
+static const struct ctl_option options_node_lock[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"owner", "N", "a positive number that identifies the holder (required)", 0},
+	{"release", NULL, "release the lock", 0},
+	{0},
+};
+static const struct ctl_option options_restart[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"force", NULL, "restart even if other nodes are unhealthy", 0},
+	{"yes", NULL, "do not ask for confirmation", 'y'},
+	{0},
+};
+static const struct ctl_option options_transfer[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTIONS_CHANGE,
+	{"to", "NODE", "the new leader (default: chosen automatically)", 0},
+	{0},
+};
+static const struct ctl_option options_kv[] = {OPTIONS_KV, {0}};
+static const struct ctl_option options_nodes[] = {OPTIONS_NODES, {0}};
+#define OPTIONS_DEADLINE \
+	{"ttl", "TIME", "expire the key after this time, e.g. 30s or 7d", 0}, \
+	{"at", "DATE", "expire the key at this time, e.g. 2031-05-01T12:00:00Z", 0}
+static const struct ctl_option options_del[] = {
+	OPTIONS_KV,
+	{"version", "V", "delete the key only if it has this version", 'v'},
+	{"value-is", "VALUE", "delete the key only if it has this value", 0},
+	{"prefix", "P", "delete all keys with this prefix, after confirmation", 0},
+	{"yes", NULL, "do not ask for confirmation", 'y'},
+	{0},
+};
+static const struct ctl_option options_kv_watch[] = {
+	OPTIONS_NODES,
+	{"prefix", NULL, "watch all keys that start with KEY", 0},
+	{"changes", NULL, "do not print the initial state", 0},
+	{"deletions", NULL, "print no put lines", 0},
+	{"new-values", NULL, "omit a put that leaves the value unchanged, such as a new TTL", 0},
+	{"count", "N", "exit after this many put and del lines", 0},
+	{0},
+};
+static const struct ctl_option options_get[] = {
+	OPTIONS_KV,
+	{"with-version", NULL, "print VALUE<TAB>VERSION", 0},
+	{"raw", NULL, "print the exact bytes, without escaping or a newline", 0},
+	{0},
+};
+static const struct ctl_option options_put[] = {
+	OPTIONS_KV,
+	{"if-absent", NULL, "write only if the key does not exist", 0},
+	OPTIONS_DEADLINE,
+	{0},
+};
+static const struct ctl_option options_expire[] = {
+	OPTIONS_KV, OPTIONS_DEADLINE,
+	{"value-is", "VALUE", "set the expiry only if the key has this value", 0},
+	{0},
+};
+static const struct ctl_option options_incr[] = {
+	OPTIONS_KV,
+	{"ttl", "TIME", "set this TTL if the key has none", 0},
+	{0},
+};
+static const struct ctl_option options_cas[] = {
+	OPTIONS_KV,
+	{"value-is", "OLD", "expected value (alternative to --version)", 0},
+	{"version", "V", "expected version; 0 means that the key must not exist", 'v'},
+	OPTIONS_DEADLINE,
+	{0},
+};
+static const struct ctl_option options_import[] = {
+	OPTIONS_KV, OPTIONS_PIPE,
+	{"format", "tsv|md5sums|..", "input format, required if ambiguous (default tsv)", 'f'},
+	{"acked", "FILE", "append KEY<TAB>VALUE<TAB>VERSION of acknowledged records", 0},
+	{"retry", NULL, "retry records whose outcome is unknown", 0},
+	{"skip-large", NULL, "do not fail because of oversized records", 0},
+	{"dry-run", NULL, "Redis: report the keys that would be skipped; write nothing", 0},
+	{"skipped", "FILE", "Redis: append the skipped keys to FILE as JSON lines", 0},
+	{"db", "N", "Redis: import only this database (default: all)", 0},
+	{"into-db", "N", "Redis: store that database as database N, 0 to 15", 0},
+	{"prune", "LIMIT", "Redis: delete keys that the source lacks, if at most LIMIT", 0},
+	{"cluster-node", NULL, "Redis: accept one primary of a Redis Cluster", 0},
+	{"cacert", "PEM", "Redis: trusted CA certificates (default: the system's)", 0},
+	{"server-name", "NAME", "Redis: name in the server's certificate (default: the host)", 0},
+	{"cert", "PEM", "Redis: TLS client certificate", 0},
+	{"key", "PEM", "Redis: private key of the client certificate", 0},
+	{0},
+};
+static const struct ctl_option options_export[] = {
+	OPTIONS_KV, OPTIONS_PIPE,
+	{"keys", "FILE", "export only the keys in the first column of FILE (- for stdin)", 'k'},
+	{"keys-format", "tsv|..", "format of the --keys file; see kv import --format", 0},
+	{"with-version", NULL, "print KEY<TAB>VALUE<TAB>VERSION", 0},
+	{"allow-missing", NULL, "do not fail if listed keys do not exist", 0},
+	{0},
+};
+
+#define OPTION_PATIENCE \
+	{"patience", "TIME", "time to keep retrying while no node is serving (default 10m)", 0}
+static const struct ctl_option options_backup[] = {
+	OPTIONS_NODES,
+	{"since", "FILE", "make an incremental backup based on FILE", 0},
+	{"keep", "N", "add a backup to the directory TO and keep at least the last N", 0},
+	{"rate", "SIZE", "bytes per second; 0 means unlimited (default 16MiB)", 0},
+	{"window", "N", "operations in flight, 1 to 1024 (default 64)", 0},
+	OPTION_PATIENCE,
+	{0},
+};
+static const struct ctl_option options_restore[] = {
+	OPTIONS_NODES,
+	{"missing", NULL, "restore only keys that do not exist in the cluster", 0},
+	{"force", NULL, "overwrite existing keys; keys not in the backup are kept", 0},
+	{"window", "N", "operations in flight, 1 to 1024 (default 256)", 0},
+	OPTION_PATIENCE,
+	{0},
+};
+
+#define OPTIONS_BENCH \
+	OPTION_DIR, \
+	{"op", "KIND", "get, put, del, cas, incr or casv (default put)", 0}, \
+	{"mix", "KIND:N,..", "weighted mix of operations, such as get:50,put:50", 0}, \
+	{"workload", "a|b|c|f", "YCSB workload", 0}, \
+	{"zipf", "SKEW", "key popularity, from 0 (uniform) to 0.999", 0}, \
+	{"keys", "N", "number of keys (default 10k)", 0}, \
+	{"value", "BYTES", "value size (default 64)", 0}, \
+	{"secs", "SECONDS", "duration of each measurement", 0}, \
+	{"warmup", "SECONDS", "duration of the warm-up before each measurement", 0}, \
+	{"client", "N", "distinguishes the keys of concurrent runs, 0 to 99", 0}, \
+	{"label", "TEXT", "name of the result in charts", 0}, \
+	{"cleanup", NULL, "delete the keys at the end", 0}
+static const struct ctl_option options_bench_run[] = {
+	{"rate", "R", "operations per second (default 10k)", 0},
+	{"closed", NULL, "use a closed loop instead of a fixed rate", 0},
+	{"inflight", "N", "operations in flight in a closed loop (default 64)", 0},
+	{"interval", "SECONDS", "resolution of the time series (default 1)", 0},
+	OPTIONS_BENCH, {0},
+};
+static const struct ctl_option options_bench_sweep[] = {
+	{"from", "R", "first rate, in operations per second (default 1k)", 0},
+	{"to", "R", "highest rate (default: no limit)", 0},
+	{"factor", "F", "ratio between successive rates (default 1.5)", 0},
+	{"max-p99", "MS", "also treat a p99 latency above this as saturation", 0},
+	OPTIONS_BENCH, {0},
+};
+
+static const struct ctl_option options_remote[] = {
+	{"role", "viewer|operator", "read-only (viewer) or read-write (operator) access", 0},
+	{"name", "NAME", "name of the key's owner, for the audit log", 0},
+	{0},
+};
+/* clang-format on */
+
+#endif
