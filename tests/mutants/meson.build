@@ -67,7 +67,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'worker_watch', 'integrity', 'auth', 
   'raft_snapshot_deletes',
   'raft_witness', 'record', 'replica', 'salvage', 'scan', 'scrub', 'service', 'service_late',
   'service_rivals', 'service_survivors', 'service_tombstones', 'service_versions', 'service_wait',
-  'service_verify', 'sequencer',
+  'service_verify', 'sequencer', 'sequencer_raft', 'worker_txn',
   'service_workers', 'session', 'session_copy', 'shm', 'slow', 'store', 'superblock', 'survivor',
   'tombstone', 'trace', 'view', 'wal', 'wal_ring', 'wal_unreadable', 'worker',
   'worker_body', 'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',
@@ -105,14 +105,14 @@ foreach name : mutant_units
       name in ['key_sync', 'local_store', 'salvage', 'service_survivors', 'survivor'] ? mgmt_after_dep : []])
 endforeach
 # The gateway tests use the unpatched core that libcairn contains.
-foreach name : ['redis', 'redis_roster', 'redis_random']
+foreach name : ['redis', 'redis_atomic', 'redis_roster', 'redis_random']
   mutant_rigs += executable('test_' + name + '_mutants', 'mutant_main.c', '../unit/must.c',
     unit_sources[name], mutant_sources.process('../../mgmt/redis/store/queue.c',
       '../../mgmt/redis/store/bus.c', '../../mgmt/redis/gateway/execution/chunk.c',
       '../../mgmt/redis/gateway/execution/sequence.c', '../../mgmt/redis/gateway/execution/pipeline.c',
       '../../mgmt/redis/store/executor.c', '../../mgmt/redis/store/roster.c',
       '../../mgmt/redis/gateway/execution/library.c', '../../mgmt/redis/gateway/pubsub/pubsub.c',
-      '../../mgmt/redis/gateway/execution/direct.c',
+      '../../mgmt/redis/gateway/execution/direct.c', '../../mgmt/redis/gateway/execution/transaction.c',
       '../../mgmt/redis/gateway/acl/acl.c', preserve_path_from: repo_dir),
     link_args: '-Wl,--wrap=main', c_args: ['-DCAIRN_MUTANTS', '-DSOURCE_ROOT="' + repo_dir + '"'],
     dependencies: [redis_rig_dep, cmocka_dep], include_directories: root)

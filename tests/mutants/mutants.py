@@ -16,7 +16,7 @@ the mutant's file in tests/sim/traces.
 
 Prints one line per mutant, and fails when one survives, when a script does not fail on a mutant it
 names, when a rig fails without any mutant (then a kill would prove nothing), or when an entry does
-not find its place in the product. --check: only the last.
+not find its place in the product or its rig in meson.build. --check: only the last.
 """
 import argparse
 import concurrent.futures
@@ -81,11 +81,23 @@ def claims():
     return said
 
 
+def unbuilt(table):
+    """Describes each unit test and each patched source in mgmt that the mutant build omits."""
+    build = apply.read(os.path.join(apply.HERE, 'meson.build'))
+    others = {*SCRIPTS, 'raft_fuzz', 'raft_reorder', 'traces'}
+    rigs = {rig for _, _, rig, _ in table if not rig.startswith(('sim_', 'model_'))} - others
+    paths = {place.path for entry in apply.all_entries() for place in entry.places
+             if re.fullmatch(r'mgmt/(?!cairnutil/).*\.c', place.path)}
+    return [f'{name} is not in the mutant build; add it to tests/mutants/meson.build'
+            for name in sorted(rigs | paths) if not re.search(f"['/]{re.escape(name)}'", build)]
+
+
 def compare(table):
     """What is wrong with the entries, or with the scripts that name them."""
     listed = {mutant[0] for mutant in table}
-    return apply.check() + [f'{os.path.basename(paths[0])} kills {n}, and there is no such mutant'
-                            for n, paths in sorted(claims().items()) if n not in listed]
+    return apply.check() + unbuilt(table) + [
+        f'{os.path.basename(paths[0])} kills {n}, and there is no such mutant'
+        for n, paths in sorted(claims().items()) if n not in listed]
 
 
 def run(command, mutant):
