@@ -188,6 +188,20 @@
 	X(VERIFY_INCOMPLETE, 171,                                                                  \
 	  "retry when cairnctl status shows that all nodes serve and run release 0.3.0 or later")  \
 	X(VERIFY_RUNNING, 173, "wait for it to finish")                                            \
+	X(HOSTED_NO_SERVER, 180, "install the package valkey-server or redis-server")              \
+	X(HOSTED_SERVER_FAILED, 181,                                                               \
+	  "check the cairnd log for the server's messages; it is restarted automatically")         \
+	X(HOSTED_INCOMPATIBLE, 182, "install the same server release on all nodes")                \
+	X(HOSTED_CLOCK, 183, "synchronize the nodes' clocks, for example with NTP")                \
+	X(HOSTED_FULL, 184, "remove data from the database, or raise its memory budget")           \
+	X(HOSTED_BUSY, 185,                                                                        \
+	  "send SCRIPT KILL, or discard the script's writes with: cairnctl hosted handover NAME")  \
+	X(HOSTED_STALLED, 186, "check cairnctl status, and whether a backup is still running")     \
+	X(HOSTED_UNCONFINED, 187,                                                                  \
+	  "install the server where all users may run it, and grant cairnd CAP_SETUID and "        \
+	  "CAP_SETGID")                                                                            \
+	X(HOSTED_USER, 188, "correct the user with: cairnctl redis acl setuser")                   \
+	X(HOSTED_DAMAGED, 189, "delete the database, then create it again or restore a backup")    \
 	X(DATA_UNUSABLE, 201, "create the directory and give this user read and write permission") \
 	X(NOT_FORMATTED, 202,                                                                      \
 	  "run 'cairnutil format --engine E'. To join an existing cluster, use that cluster's "    \
