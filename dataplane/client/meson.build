@@ -22,7 +22,7 @@ cairn_dep = declare_dependency(link_with: cairn_static, include_directories: roo
 
 assert(fs.read('include/cairn.h').contains('"@0@"'.format(meson.project_version())),
   'LIBCAIRN_VERSION in cairn.h must equal the project version, ' + meson.project_version())
-install_headers('include/cairn.h', 'include/cairn_scan.h', 'include/cairn_txn.h', 'include/cairn_watch.h')
+install_headers('include/cairn.h', 'include/cairn_log.h', 'include/cairn_scan.h', 'include/cairn_txn.h', 'include/cairn_watch.h')
 foreach name : ['cairn', 'libcairn']
   import('pkgconfig').generate(libraries: ['-L${libdir}', '-lcairn'], name: name, filebase: name,
     version: meson.project_version(),

@@ -5,6 +5,7 @@ library_manual = find_program('library_manual.py')
 header = files('../../dataplane/client/include/cairn.h')
 product += custom_target('library-manual', input: header, install: true,
   depend_files: ['manual.py', '../../dataplane/client/include/cairn_scan.h',
+    '../../dataplane/client/include/cairn_log.h',
     '../../dataplane/client/include/cairn_txn.h', '../../dataplane/client/include/cairn_watch.h'],
   output: run_command(library_manual, header, '--list', check: true).stdout().split(),
   install_dir: get_option('prefix') / get_option('mandir') / 'man3',

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "dataplane/client/core/core_priv.h"
+#include "dataplane/client/core/owners.h"
 #include "replication/core/changes.h"
 #include "replication/core/crc.h"
 #include "replication/core/slot.h"
@@ -108,7 +108,7 @@ static struct op_list *list_of(struct client_core *c, const struct op *op)
 	case OP_RESEND:
 		return &c->sessions[op->session].resend;
 	case OP_DONE:
-		return op->txn ? &c->txn_done : op->watch ? &c->watch_done : &c->done;
+		return owners_done_list(c, op);
 	case OP_QUEUED:
 		return &c->queued;
 	case OP_SENT:
@@ -211,8 +211,8 @@ struct client_core *client_core_init(void *mem, const struct client_core_config 
 	c->shards = (struct shard *)((uint8_t *)mem + part[3]);
 	c->blobs = (uint8_t *)mem + part[4];
 	c->ready_head = c->ready_tail = NONE;
-	c->free = c->done = c->txn_done = c->watch_done = c->queued =
-		(struct op_list) { NONE, NONE };
+	c->free = c->done = c->queued = (struct op_list) { NONE, NONE };
+	owners_init(c);
 	wheel_init(&c->wheel, (struct wheel_timer *)((uint8_t *)mem + part[2]),
 		   config->ops_max + c->session_count, max_u64(config->retransmit_ns / 4, 1));
 	memset(c->ops, 0, config->ops_max * sizeof(struct op));
@@ -537,6 +537,7 @@ static void op_begin(struct op *op, const struct client_op *submitted)
 	op->body_bytes = submitted->body_bytes;
 	op->txn = submitted->txn;
 	op->watch = submitted->watch;
+	op->owner = submitted->owner;
 	op->poll = submitted->poll;
 	op->many = submitted->many;
 	op->hold_ms = submitted->hold_ms;
@@ -962,9 +963,7 @@ uint64_t client_core_rest(struct client_core *c, uint64_t now_ns)
 
 uint64_t client_core_deadline_ns(const struct client_core *c)
 {
-	if (c->txn_done.head != NONE || c->watch_done.head != NONE)
-		return 0;
-	return min_u64(wheel_soonest_ns(&c->wheel), c->watch_due_ns ? c->watch_due_ns : UINT64_MAX);
+	return min_u64(wheel_soonest_ns(&c->wheel), owners_deadline_ns(c));
 }
 
 bool client_core_finished(const struct client_core *c)

@@ -31,7 +31,7 @@
 #include "replication/core/edit.h"
 
 #define CLIENT_SERVERS_MAX  (2 * NODES_MAX) /* those of a list, and all that nodes tell of */
-#define CLIENT_POOLS	    3u /* reserved for transactions, and for polls and reads of watches */
+#define CLIENT_POOLS	    5u /* for transactions, watches' polls and reads, logs and leases */
 #define CLIENT_POOL_OPS_MAX 1024u
 #define CLIENT_OPS_MAX	    (65536u + CLIENT_POOLS * CLIENT_POOL_OPS_MAX)
 #define CLIENT_NODE_UNKNOWN 0xffu
@@ -104,6 +104,9 @@ struct client_many {
 	uint64_t execution; /* and from which execution there */
 };
 
+/* A state machine that collects its own completions (owners.h). Each has one pool. */
+enum client_owner { CLIENT_OWNER_NONE, CLIENT_OWNER_LOG, CLIENT_OWNER_LEASE, CLIENT_OWNERS };
+
 /* One operation. key and value are copied by submit. */
 struct client_op {
 	enum wire_type type; /* WIRE_GET .. WIRE_EDIT, or WIRE_UNLOCK */
@@ -147,6 +150,7 @@ struct client_op {
 	 */
 	bool watch, poll;
 	uint8_t hold_ms;
+	uint8_t owner; /* enum client_owner */
 	/* Makes a GET a multi-get of the keys in `value`. The core owns it until the completion. */
 	struct client_many *many;
 };

@@ -90,6 +90,7 @@ struct op {
 	bool txn;	    /* client_op */
 	uint8_t read;	    /* GET: enum wire_read */
 	bool watch, poll;   /* client_op */
+	uint8_t owner;	    /* client_op */
 	uint8_t hold_ms;    /* client_op; 0 once it has been sent */
 	uint32_t consult;   /* GET: its serial while it is offered (locked_reads.h), or 0 */
 	uint64_t holder;    /* WIRE_READ_HELD: the transaction ID */
@@ -224,7 +225,8 @@ struct client_core {
 	uint8_t peers_new;
 	struct op_list free;
 	struct op_list done;
-	struct op_list txn_done, watch_done;
+	struct op_list txn_done, watch_done, owner_done[CLIENT_OWNERS];
+	uint64_t owner_due_ns[CLIENT_OWNERS]; /* when each must run next, or 0 */
 	uint64_t watch_due_ns; /* when watch_client_poll must run next, or 0 */
 	uint32_t clusters; /* counts the moves to a recovered cluster */
 	uint32_t identity; /* counts the calls of client_core_reset_identity */

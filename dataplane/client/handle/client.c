@@ -801,35 +801,35 @@ void client_collect(struct cairn *c, const uint32_t *slots, uint32_t count,
 	}
 }
 
-void client_rest(struct cairn *c, uint64_t ns)
+int client_step(struct cairn *c, uint64_t timeout_ns)
 {
 	struct cairn_result result;
-	uint64_t end_ns;
 	uint32_t slot;
+	int status;
+
+	while (take(c, &result, &slot))
+		client_keep(c, &result);
+	status = datagrams_wait(c, timeout_ns);
+	go_on(c);
+	return status;
+}
+
+void client_rest(struct cairn *c, uint64_t ns)
+{
+	uint64_t end_ns;
 
 	c->now_ns = client_clock_ns();
 	end_ns = c->now_ns + ns;
 	go_on(c);
-	while (c->now_ns < end_ns) {
-		while (take(c, &result, &slot))
-			client_keep(c, &result);
-		(void)datagrams_wait(c, end_ns - c->now_ns);
-		go_on(c);
-	}
+	while (c->now_ns < end_ns)
+		(void)client_step(c, end_ns - c->now_ns);
 }
 
 void client_await_txn(struct cairn *c)
 {
-	struct cairn_result result;
-	uint32_t slot;
-
 	go_on(c);
-	while (c->awaited) {
-		while (take(c, &result, &slot))
-			client_keep(c, &result);
-		(void)datagrams_wait(c, UINT64_MAX);
-		go_on(c);
-	}
+	while (c->awaited)
+		(void)client_step(c, UINT64_MAX);
 }
 
 void client_await_watch(struct cairn *c, const struct watch *w, uint64_t timeout_ns)

@@ -92,6 +92,7 @@ struct cairn {
 	struct txn_client *txns;      /* NULL until the first transaction */
 	const struct txn *awaited;    /* the transaction of a blocking call, until it ends */
 	struct watch_client *watches; /* NULL until the first watch */
+	struct clog_client *logs;     /* NULL until the first log */
 	uint64_t timeout_ns;
 	bool short_timeouts;	 /* response timeouts are only a few kernel ticks long */
 	uint64_t mtu_checked_ns; /* time of the last MTU check */
@@ -208,6 +209,12 @@ void client_await_txn(struct cairn *c);
 
 /* Waits until the watch is ready, the timeout passes or a signal handler runs. */
 void client_await_watch(struct cairn *c, const struct watch *w, uint64_t timeout_ns);
+
+/*
+ * Sleeps until input, a timer or the timeout, and then runs the handle. Call direct_send first.
+ * Returns 0, or -EINTR if a signal handler ran. Results are kept for cairn_poll.
+ */
+int client_step(struct cairn *c, uint64_t timeout_ns);
 
 /* Waits for `ns` while continuing to process operations in flight. */
 void client_rest(struct cairn *c, uint64_t ns);

@@ -474,6 +474,7 @@ const char *cairn_counter(const struct cairn *c, uint32_t index, uint64_t *ret_v
 }
 #endif
 
+#include "cairn_log.h"
 #include "cairn_scan.h"
 #include "cairn_txn.h"
 #include "cairn_watch.h"
