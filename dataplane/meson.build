@@ -16,6 +16,7 @@ dataplane_core_sources = files(
   'sequencer/upload.c', 'sequencer/groups.c',
   'service/service.c', 'service/status.c', 'service/view_board.c',
   'shards/admission.c', 'shards/locks/commit_space.c', 'shards/fence.c', 'shards/results.c',
+  'shards/hosted_space.c',
   'shards/deliver.c', 'shards/expiry.c', 'shards/locks/lock_monitor.c', 'shards/locks/lock_queue.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
   'shards/feed.c', 'shards/get_many.c', 'shards/readers.c', 'shards/sample.c', 'shards/watchers.c',
   'tx/bundler.c', 'tx/confirm.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c', 'tx/tx.c',

@@ -134,7 +134,7 @@ static bool others_have_room(const struct replica *r)
 	for (; members != 0; members &= members - 1) {
 		const struct peer *p = &r->peers[__builtin_ctz(members)];
 
-		if (!peer_is_heard(r, p) || p->space != SPACE_OK)
+		if (!peer_is_heard(r, p) || (p->space != SPACE_OK && !p->admits_hosted))
 			return false;
 	}
 	return true;

@@ -383,6 +383,14 @@ void body_free(struct bodies *b, uint32_t body)
 
 /* ---- owners ---------------------------------------------------------------------------------- */
 
+void body_set_hosted(struct bodies *b, uint32_t body)
+{
+	struct body *at = body_at(b, body);
+
+	b->hosted_bytes += at->is_hosted ? 0 : at->reference.bytes;
+	at->is_hosted = true;
+}
+
 void body_disown(struct bodies *b, uint32_t body)
 {
 	uint32_t owner = body_at(b, body)->owner;
@@ -411,6 +419,8 @@ uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint
 		*link = at->by_owner;
 		b->unfinished -= !body_is_whole(b, other);
 		b->record_bytes -= at->is_record ? at->reference.bytes : 0;
+		b->hosted_bytes -= at->is_hosted ? at->reference.bytes : 0;
+		at->is_hosted = false;
 		at->left = true;
 		loosen(b, other);
 	}

@@ -36,6 +36,7 @@ struct body {
 	bool idle : 1;		/* compaction need not relocate it; see body_set_idle */
 	bool coming : 1;	/* set by the store's user while a message waits for it */
 	bool is_record : 1;	/* its owner is a transaction record */
+	bool is_hosted : 1;	/* see body_set_hosted */
 	bool is_corrupt : 1;	/* recovery found that the logged data fails its checksum */
 	/* Followed by inline data, or by the slot numbers of fragments or of indirect lists. */
 };
@@ -50,6 +51,7 @@ struct bodies {
 	uint32_t oldest, newest; /* ends of the loose list */
 	uint64_t bytes, loose_bytes;
 	uint64_t record_bytes; /* the part of `bytes` that transactions have yet to write to keys */
+	uint64_t hosted_bytes; /* the part of `bytes` that hosted databases own */
 	uint32_t record_max;   /* the largest record since the store's user last reset this */
 	uint64_t in_segment[SEGMENTS_MAX]; /* body_log_bytes, by body.segment % SEGMENTS_MAX */
 	uint64_t log_bytes;		   /* their sum */
@@ -95,6 +97,9 @@ void bodies_mark_corrupt(struct bodies *b);
  * refers to and releases any other. Returns its body, or BODY_NONE.
  */
 uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint8_t *value);
+
+/* Counts an owned body in hosted_bytes until its owner releases it. */
+void body_set_hosted(struct bodies *b, uint32_t body);
 
 /* Makes the body loose even if its entry still refers to it. */
 void body_disown(struct bodies *b, uint32_t body);

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 
+#include "replication/core/hosted_space.h"
 #include "replication/core/lock.h"
 #include "replication/core/slot.h"
 #include "storage/blob_pool.h"
@@ -39,6 +40,7 @@ struct store {
 	struct data_crc *seals;		   /* by entry; `after` includes timestamp and flags */
 	uint64_t in_segment[SEGMENTS_MAX]; /* bytes of records, by segment % SEGMENTS_MAX */
 	uint64_t logged_bytes;		   /* their sum */
+	struct store_amount hosted;	   /* store_hosted, without bodies */
 	uint32_t keys;
 	uint32_t keys_end;
 	uint32_t keys_max;
@@ -285,8 +287,12 @@ static __attribute__((noinline)) uint64_t note_change(struct store *s, const str
 						      uint64_t old_bytes, uint64_t new_bytes)
 {
 	s->logged_bytes += new_bytes - old_bytes;
-	if (lock_is_record(e->blob, e->key_bytes))
+	if (lock_is_record(e->blob, e->key_bytes)) {
 		s->bodies.record_bytes += writes_in(new_bytes) - writes_in(old_bytes);
+	} else if (hosted_owns_key(e->blob, e->key_bytes)) {
+		s->hosted.bytes += new_bytes - old_bytes;
+		s->hosted.keys += (uint64_t)(new_bytes != 0) - (old_bytes != 0);
+	}
 	if ((e->flags & STORE_SWEPT_FLAGS) || store_is_loose(e))
 		schedule_add(&s->schedule, store_index(s, e));
 	return old_bytes;
@@ -450,7 +456,12 @@ struct bodies *store_bodies(struct store *s)
 
 uint32_t store_settle(struct store *s, const struct entry *e)
 {
-	return body_settle(&s->bodies, (uint32_t)(e - s->entries), e->flags, entry_value(e));
+	uint32_t body =
+		body_settle(&s->bodies, (uint32_t)(e - s->entries), e->flags, entry_value(e));
+
+	if (body != BODY_NONE && hosted_owns_key(e->blob, e->key_bytes))
+		body_set_hosted(&s->bodies, body);
+	return body;
 }
 
 /* log_body: store_logged where there are large values. Not inline, as blob_renew. */
@@ -482,6 +493,11 @@ struct store_usage store_usage(const struct store *s)
 		.blob_bytes = (uint64_t)pages << shift,
 		.body_bytes = s->bodies.bytes,
 	};
+}
+
+struct store_amount store_hosted(const struct store *s)
+{
+	return (struct store_amount) { s->hosted.bytes + s->bodies.hosted_bytes, s->hosted.keys };
 }
 
 uint64_t store_updates_left(const struct store *s)

@@ -169,6 +169,16 @@ uint32_t store_settle(struct store *s, const struct entry *e);
 
 struct store_usage store_usage(const struct store *s);
 
+struct store_amount {
+	uint64_t bytes, keys;
+};
+
+/*
+ * Returns the logged entries of hosted databases (hosted_owns_key), tombstones included, and the
+ * bytes of their records and large values.
+ */
+struct store_amount store_hosted(const struct store *s);
+
 /* store_updates_left: so many new blobs surely find room, whatever their sizes. */
 uint64_t store_updates_left(const struct store *s);
 

@@ -21,6 +21,8 @@
 struct space_share {
 	_Atomic uint64_t record_bytes;	 /* transaction records in its store */
 	_Atomic uint64_t record_max;	 /* upper bound on the size of each */
+	_Atomic uint64_t reserved_bytes; /* for hosted databases, if it stores their catalog */
+	_Atomic uint64_t reserved_keys;
 	uint8_t gap[THREAD_LINE_BYTES];	 /* the fields below change far more often */
 	_Atomic uint64_t incoming_bytes; /* records and large values in flight */
 	_Atomic uint64_t headroom;	 /* see commit_space_headroom */

@@ -553,7 +553,7 @@ static bool is_tight(const struct large *l)
 {
 	struct store_usage u = store_usage(l->log->store);
 
-	return u.blob_bytes - u.blob_used < 2 * l->shards->low_blob;
+	return u.blob_bytes - u.blob_used < 2 * l->shards->low_blob + l->shards->hosted.held.bytes;
 }
 
 /*

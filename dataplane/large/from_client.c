@@ -33,7 +33,7 @@ static bool is_admitted(const struct large *l, const struct replica *r,
 		       store_find(s, store_hash(s, m->key, m->key_bytes), m->key, m->key_bytes));
 }
 
-/* Only the writes of committed transactions may use the space that is promised to them. */
+/* Committed transactions and hosted databases each have space that only they may use. */
 static enum status check_promises(const struct large *l, const struct wire_message *m,
 				  uint32_t bytes)
 {
@@ -41,7 +41,8 @@ static enum status check_promises(const struct large *l, const struct wire_messa
 
 	if (lock_is_record(m->key, m->key_bytes))
 		return commit_space_admit(l->shards, bytes, true);
-	if (l->shards->promised == 0 || lock_is_step(m))
+	if ((l->shards->promised == 0 && l->log->held_bytes == 0) || lock_is_step(m) ||
+	    hosted_owns_key(m->key, m->key_bytes))
 		return STATUS_OK;
 	status = commit_space_admit(l->shards, bytes, false);
 	return status == STATUS_BUSY ? STATUS_WAIT : status;

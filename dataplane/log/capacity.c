@@ -8,11 +8,12 @@
 #define BACKLOG_SHARE  32u /* unapplied Raft entries may take this fraction of the log */
 
 /* Thresholds in percent of log_usable(). */
-#define LOG_LOW	  85u  /* above this, client writes are refused */
-#define LOG_OPEN  92u  /* limit including updates in flight */
-#define LOG_TTL	  94u  /* limit for adding TTLs to existing keys */
-#define LOG_LARGE 97u  /* limit including large values in flight */
-#define LOG_FULL  100u /* above this, a joining node abandons its state transfer */
+#define LOG_RESUME 82u	/* below this, client writes are accepted again */
+#define LOG_LOW	   85u	/* above this, client writes are refused */
+#define LOG_OPEN   92u	/* limit including updates in flight */
+#define LOG_TTL	   94u	/* limit for adding TTLs to existing keys */
+#define LOG_LARGE  97u	/* limit including large values in flight */
+#define LOG_FULL   100u /* above this, a joining node abandons its state transfer */
 
 uint64_t log_live(const struct log *l)
 {
@@ -62,9 +63,9 @@ enum log_fill log_fill(const struct log *l)
 
 	if (live > usable * (l->fill == LOG_OVERFULL ? 97 : LOG_FULL))
 		return LOG_OVERFULL;
-	live += log_promised_bytes(l) * 100;
-	return live > usable * (l->fill != LOG_HAS_SPACE ? 82 : LOG_LOW) ? LOG_REFUSES
-									 : LOG_HAS_SPACE;
+	live += (log_promised_bytes(l) + l->held_bytes) * 100;
+	return live > usable * (l->fill != LOG_HAS_SPACE ? LOG_RESUME : LOG_LOW) ? LOG_REFUSES
+										 : LOG_HAS_SPACE;
 }
 
 struct log_pressure log_pressure(struct log *l)
@@ -91,8 +92,25 @@ bool log_admits_restore(const struct log *l)
 
 bool log_admits_ttl(const struct log *l)
 {
+	uint64_t live = log_live(l) + l->ring.deferred_bytes;
+
+	return (live + log_promised_bytes(l) + l->held_bytes) * 100 <= log_usable(l) * LOG_TTL;
+}
+
+bool log_admits_hosted(const struct log *l)
+{
 	return (log_live(l) + l->ring.deferred_bytes + log_promised_bytes(l)) * 100 <=
-	       log_usable(l) * LOG_TTL;
+	       log_usable(l) * LOG_LOW;
+}
+
+uint64_t log_reserve_margin(const struct log *l)
+{
+	return log_usable(l) / 100 * (LOG_TTL - LOG_LOW);
+}
+
+int64_t log_reservable(const struct log *l)
+{
+	return (int64_t)(log_usable(l) / 100 * LOG_RESUME - log_reserve_margin(l) - log_live(l));
 }
 
 uint64_t log_updates_left(const struct log *l)
@@ -114,7 +132,7 @@ uint64_t log_headroom(const struct log *l)
 {
 	uint64_t limit = log_usable(l) / 100 * LOG_OPEN;
 
-	return limit - min_u64(limit, log_live(l));
+	return limit - min_u64(limit, log_live(l) + l->held_bytes);
 }
 
 bool log_admits_body(const struct log *l, uint32_t bytes, bool alone, uint64_t coming)

@@ -28,7 +28,8 @@ struct log {
 	struct store *store;
 	uint64_t other_record_bytes; /* of the other workers (struct space_share) */
 	uint64_t other_record_max;
-	struct bodies *bodies;	    /* owned by the store */
+	uint64_t held_bytes;   /* kept free for hosted databases; other writers see it as live */
+	struct bodies *bodies; /* owned by the store */
 	struct membership *service; /* the view service, if it shares this log */
 	uint64_t durable;	    /* sequence of the last durable record */
 	uint64_t fits_seq;	    /* records up to here are known to fit in this poll iteration */
@@ -110,6 +111,14 @@ bool log_admits_restore(const struct log *l);
 
 /* Return true while a log that refuses writes still has space for adding TTLs to its keys. */
 bool log_admits_ttl(const struct log *l);
+
+/*
+ * Space for hosted databases: whether they may write, how far other writers can get beyond the
+ * level at which they are refused, and how much more could be reserved without refusing them.
+ */
+bool log_admits_hosted(const struct log *l);
+uint64_t log_reserve_margin(const struct log *l);
+int64_t log_reservable(const struct log *l);
 
 /*
  * Returns how many updates of maximum size may be in flight without overfilling the log, at least

@@ -48,9 +48,17 @@ enum status admission_of_edit(struct shards *s, uint16_t shard, const struct wir
 static enum space space_of(const struct shards *s, const struct store_usage *u)
 {
 	bool low = s->log->fill != LOG_HAS_SPACE ||
-		   store_below(u, s->low_keys, s->low_blob + s->promised);
+		   store_below(u, s->low_keys + s->hosted.held.keys,
+			       s->low_blob + s->promised + s->hosted.held.bytes);
 
 	return low && !restore_fits(s, u) ? SPACE_LOW : SPACE_OK;
+}
+
+/* Returns whether space is low only because some of it is held for hosted databases. */
+static bool hosted_fits(const struct shards *s, const struct store_usage *u)
+{
+	return s->log->held_bytes != 0 && log_admits_hosted(s->log) &&
+	       !store_below(u, s->low_keys, s->low_blob + s->promised);
 }
 
 /* Returns whether a shard can free space by discarding data from before its state transfer. */
@@ -128,6 +136,12 @@ static uint64_t unpromised_updates(const struct shards *s)
 	return (bytes - min_u64(bytes, s->promised)) / log_with_overhead(RECORD_BYTES_MAX);
 }
 
+/* Returns how many of these updates, of any size, leave `held_bytes` free. */
+static uint64_t unheld_updates(uint64_t updates, uint64_t held_bytes)
+{
+	return updates - min_u64(updates, held_bytes / RECORD_BYTES_MAX);
+}
+
 /*
  * Computes how many new keys to allow until the next refresh. Updates in flight may not have store
  * entries yet, either here (Raft) or on peers that admit updates concurrently (Hermes). One update
@@ -139,8 +153,15 @@ static void compute_budgets(struct shards *s, const struct store_usage *u)
 
 	if (s->base->shard_count == 0)
 		return;
-	keys -= min_u64(keys, s->low_keys / 2);
+	keys -= min_u64(keys, s->low_keys / 2 + s->hosted.held.keys);
 	updates = log_updates_left(s->log);
+	if (s->log->held_bytes != 0) {
+		uint64_t bytes = u->blob_bytes - u->blob_used - s->hosted.held.bytes;
+
+		updates = min_u64(unheld_updates(updates, s->log->held_bytes),
+				  bytes / (RECORD_BYTES_MAX + RECORD_BYTES_MAX / 6));
+		updates = max_u64(updates, 1);
+	}
 	if (s->promised != 0)
 		updates = min_u64(updates, unpromised_updates(s));
 	keys = min_u64(min_u64(keys, store_updates_left(s->store)), updates);
@@ -200,9 +221,9 @@ static void limit_snapshots(struct shards *s, bool full)
 }
 
 /* Hermes: stops joins from growing the data while space is short and obsolete keys may remain. */
-static void limit_joins(struct shards *s, enum space space)
+static void limit_joins(struct shards *s, bool is_short)
 {
-	bool defer = space != SPACE_OK && can_evict_stale(s);
+	bool defer = is_short && can_evict_stale(s);
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		replica_limits(s->base->own[i])->defer_growth = defer;
@@ -218,7 +239,7 @@ static bool fits_committed(const struct shards *s, const struct store_usage *u, 
 }
 
 /* Decides what the reserve still allows while space is low (replication/core/reserve.h). */
-static void limit_reserve(struct shards *s, const struct store_usage *u)
+static void limit_reserve(struct shards *s, const struct store_usage *u, bool admits_hosted)
 {
 	uint64_t left = min_u64(u->keys_max - u->keys, store_updates_left(s->store));
 	uint64_t sources = max_u64(s->base->shard_count, 1) * NODES_MAX;
@@ -230,13 +251,16 @@ static void limit_reserve(struct shards *s, const struct store_usage *u)
 	    store_below(u, s->low_keys / 4, s->low_blob / 8) ||
 	    (s->promised != 0 && store_below(u, 0, s->low_blob / 2 + s->promised)))
 		level = fits_committed(s, u, in_flight) ? RESERVE_COMMITTED : RESERVE_NONE;
-	else if (store_below(u, 0, s->low_blob / 3) ||
+	else if (store_below(u, 0, s->low_blob / 3 + s->hosted.held.bytes) ||
 		 store_updates_left(s->store) <= 2 * in_flight || !log_admits_ttl(s->log))
 		level = RESERVE_REPLACE;
+	if (admits_hosted) /* unlike the other updates, theirs create keys */
+		share = min_u64(share, (u->keys_max - u->keys - s->low_keys / 2) / sources);
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica_limits *limits = replica_limits(s->base->own[i]);
 
 		limits->reserve = (uint8_t)level;
+		reserve_admit_hosted(s->base->own[i], admits_hosted);
 		limits->reserve_updates = (uint16_t)min_u64(max_u64(share, 1), UINT16_MAX);
 	}
 }
@@ -245,8 +269,10 @@ void admission_refresh(struct shards *s)
 {
 	struct store_usage u = store_usage(s->store), kept = u;
 	enum space space;
-	bool full;
+	bool full, admits_hosted;
 
+	if (s->hosted.reserved.bytes != 0)
+		hosted_space_hold(s);
 	commit_space_refresh(s);
 	compaction_admit_transfers(s->log);
 	s->log->fill = log_fill(s->log);
@@ -254,11 +280,12 @@ void admission_refresh(struct shards *s)
 	/* Unreferenced bodies can be evicted, so they count as free memory. */
 	kept.blob_used -= min_u64(kept.blob_used, s->log->bodies->loose_bytes);
 	full = s->log->fill == LOG_OVERFULL || store_below(&kept, s->low_keys / 2, s->low_blob / 2);
+	admits_hosted = space != SPACE_OK && hosted_fits(s, &kept);
 
 	if (s->base->sb.engine == ENGINE_RAFT)
 		limit_snapshots(s, full);
 	else if (space != SPACE_OK || s->base->count.space != SPACE_OK)
-		limit_joins(s, space);
+		limit_joins(s, space != SPACE_OK && !admits_hosted);
 	if (full && !s->base->failed && !can_evict_stale(s) && join_cannot_fit(s))
 		handle_full_shadow(s, &kept);
 	s->base->count.space = space;
@@ -267,7 +294,7 @@ void admission_refresh(struct shards *s)
 	if (space == SPACE_OK)
 		compute_budgets(s, &u);
 	else
-		limit_reserve(s, &kept);
+		limit_reserve(s, &kept, admits_hosted);
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica *r = s->base->own[i];
 

@@ -68,6 +68,12 @@ struct shards {
 	uint64_t yield_end_ns;	  /* plain uploads yield until then, because a commit got BUSY */
 	bool admitted;		  /* admitted commits may still be in flight */
 
+	/* This worker's share of the space of hosted databases (hosted_space.c). */
+	struct {
+		struct store_amount reserved;
+		struct store_amount held; /* free memory and keys that other writers may not use */
+	} hosted;
+
 	/* State of the current event. */
 	struct entry *shrink;	/* entry that may now be oversized or unused */
 	struct actions actions; /* empty once carried out */
@@ -228,6 +234,12 @@ void admission_count(struct shards *s);
 
 /* Returns how many frames the log has space for, whatever they contain. */
 uint32_t admission_frames(const struct shards *s);
+
+/* Reads the catalog of hosted databases, and publishes it with the worker's spare space. */
+void hosted_space_housekeep(struct shards *s);
+
+/* Updates hosted.held and the log's held_bytes. */
+void hosted_space_hold(struct shards *s);
 
 /* Updates `promised`, and publishes this worker's space while transactions are committing. */
 void commit_space_refresh(struct shards *s);

@@ -15,6 +15,7 @@
 #include "replication/core/checkpoint.h"
 #include "replication/core/clocks.h"
 #include "replication/core/edit.h"
+#include "replication/core/hosted_space.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/replica_query.h"
 #include "replication/core/reserve.h"
@@ -111,6 +112,17 @@ _Static_assert(offsetof(struct worker_stats, lag) - offsetof(struct worker_stats
 
 #define STATS_EXTRA_BYTES 2048u
 
+/* A worker's space for hosted databases (dataplane/shards/hosted_space.c). */
+struct hosted_stats {
+	uint64_t used_bytes, used_keys;
+	/* The most that all databases together could reserve, given the other writers' data. */
+	int64_t spare_bytes, spare_keys, spare_log_bytes;
+	/* The value of HOSTED_CATALOG_KEY, if this worker stores it. The CRC reveals a torn copy.
+	 */
+	uint32_t catalog_bytes, catalog_crc;
+	uint8_t catalog[HOSTED_MAX * HOSTED_RECORD_BYTES];
+};
+
 /*
  * Per-worker statistics that follow the layout of f2941333 in the file. That release ignores them,
  * and they read as zero in a file that it wrote. Released fields must keep their offsets.
@@ -122,6 +134,7 @@ struct worker_extra {
 	struct guard_stats auth;
 	uint64_t watch_refusals, watch_refused_ns; /* their count, and the time of the last one */
 	uint64_t frames_saved; /* datagrams that were sent in another datagram's bundle */
+	struct hosted_stats hosted;
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

@@ -180,8 +180,7 @@ void replica_on_open(struct replica *r, const struct event *ev, struct actions *
 	bool closed = r->view.closed && !(ev->message->value[WIRE_OPEN_KNOWS] & WIRE_KNOWS_CLOSED);
 	bool serving = !foreign && !closed && r->member && ev->message->id != 0;
 	struct session *s = serving ? open_session(r, ev) : NULL;
-	uint8_t knows_txn =
-		WIRE_KNOWS_TXN | (r->config.engine != 0 ? WIRE_KNOWS_SHARD_TXN : 0);
+	uint8_t knows_txn = WIRE_KNOWS_TXN | (r->config.engine != 0 ? WIRE_KNOWS_SHARD_TXN : 0);
 	struct wire_message m = {
 		.type = WIRE_OPENED,
 		.id = ev->message->id,
@@ -257,6 +256,8 @@ static void fill_hello(struct replica *r)
 	r->hello[WIRE_HELLO_VALUES] = r->limits.values;
 	r->hello[WIRE_HELLO_KNOWS] =
 		WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH | WIRE_KNOWS_VERIFY | reserve_level(r);
+	if (r->space != SPACE_OK && r->admits_hosted)
+		r->hello[WIRE_HELLO_HEARD] = WIRE_HELLO_HOSTED;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		store_u32(r->hello + 16 + 4 * n, r->peers[n].incarnation);
 }
@@ -293,6 +294,7 @@ void replica_told(struct replica *r, const struct event *hello)
 
 	p->values = hello->message->value[WIRE_HELLO_VALUES];
 	p->knows = hello->message->value[WIRE_HELLO_KNOWS];
+	p->admits_hosted = hello->message->value[WIRE_HELLO_HEARD] & WIRE_HELLO_HOSTED;
 	p->headroom = hello->message->ts.writer;
 	p->told = hello->header->from_incarnation;
 }

@@ -26,12 +26,13 @@
 struct peer {
 	uint32_t incarnation; /* the view's; engine raft: a newer one heard of; 0: none */
 	uint64_t heard_ns;
-	uint64_t hello_ns; /* when the next HELLO is due */
-	uint8_t space;	   /* enum space it announced */
-	uint8_t values;	   /* log2 of the largest value it takes; 0: of an earlier release */
-	uint8_t knows;	   /* WIRE_KNOWS_EDIT */
-	uint32_t told;	   /* the incarnation that said so */
-	uint32_t headroom; /* its replica.headroom */
+	uint64_t hello_ns;  /* when the next HELLO is due */
+	uint8_t space;	    /* enum space it announced */
+	uint8_t values;	    /* log2 of the largest value it takes; 0: of an earlier release */
+	uint8_t knows;	    /* WIRE_KNOWS_EDIT */
+	bool admits_hosted; /* WIRE_HELLO_HOSTED */
+	uint32_t told;	    /* the incarnation that said so */
+	uint32_t headroom;  /* its replica.headroom */
 };
 
 /*
@@ -70,7 +71,8 @@ struct replica {
 	struct clocks clocks;
 	struct lock_activity locks;
 	uint32_t headroom, headroom_sent; /* KiB for transactions, plus 1; 0 means no limit */
-	uint64_t deleted_version; /* Hermes: bounds all tombstones, also replaced ones */
+	bool admits_hosted;		  /* see reserve_admit_hosted */
+	uint64_t deleted_version;	  /* Hermes: bounds all tombstones, also replaced ones */
 	uint64_t collected_seq; /* Hermes: the highest log sequence of a collected tombstone */
 	uint64_t deleted_before_lock[1024]; /* absence.deleted under placeholders, by hash */
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/reserve.h"
 
+#include "replication/core/hosted_space.h"
 #include "replication/core/replica_common.h"
 
 static bool is_users_key(const struct wire_message *m)
@@ -10,7 +11,14 @@ static bool is_users_key(const struct wire_message *m)
 	return m->key_bytes == sizeof(users) - 1 && memcmp(m->key, users, m->key_bytes) == 0;
 }
 
-bool reserve_is_candidate(const struct wire_message *m)
+static bool is_hosted(const struct wire_message *m)
+{
+	return (m->type == WIRE_PUT || m->type == WIRE_CAS || m->type == WIRE_CASV ||
+		m->type == WIRE_INCR || m->type == WIRE_EDIT) &&
+	       hosted_owns_key(m->key, m->key_bytes);
+}
+
+static bool is_general_candidate(const struct wire_message *m)
 {
 	if (m->type != WIRE_CAS && m->type != WIRE_CASV && m->type != WIRE_EDIT)
 		return m->type == WIRE_UNLOCK;
@@ -21,9 +29,27 @@ bool reserve_is_candidate(const struct wire_message *m)
 	return edit.guard == EDIT_IF_ABSENT ? is_users_key(m) : edit.guard != EDIT_IF_ANY;
 }
 
+bool reserve_is_candidate(const struct wire_message *m)
+{
+	return is_general_candidate(m) || is_hosted(m);
+}
+
 uint8_t reserve_level(const struct replica *r)
 {
 	return r->space == SPACE_OK ? RESERVE_TTL : r->limits.reserve;
+}
+
+static void announce_now(struct replica *r)
+{
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		r->peers[n].hello_ns = min_u64(r->peers[n].hello_ns, r->now_ns);
+}
+
+void reserve_admit_hosted(struct replica *r, bool admits)
+{
+	if (r->admits_hosted != admits)
+		announce_now(r);
+	r->admits_hosted = admits;
 }
 
 void reserve_set_headroom(struct replica *r, uint64_t bytes, bool urgent)
@@ -34,8 +60,7 @@ void reserve_set_headroom(struct replica *r, uint64_t bytes, bool urgent)
 	if (!urgent || max_u32(r->headroom, sent) - min_u32(r->headroom, sent) <= sent / 8)
 		return;
 	r->headroom_sent = r->headroom;
-	for (uint8_t n = 0; n < r->config.node_count; n++)
-		r->peers[n].hello_ns = min_u64(r->peers[n].hello_ns, r->now_ns);
+	announce_now(r);
 }
 
 /* A Hermes node outside the write set receives no updates, so its space does not matter. */
@@ -65,9 +90,21 @@ static enum reserve_level lowest_level(const struct replica *r)
 	return (enum reserve_level)level;
 }
 
+static bool fits_hosted_space(const struct replica *r, const struct wire_message *m)
+{
+	if (!is_hosted(m) || (r->space != SPACE_OK && !r->admits_hosted))
+		return false;
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if (is_replica(r, n) && r->peers[n].space != SPACE_OK && !r->peers[n].admits_hosted)
+			return false;
+	return true;
+}
+
 bool reserve_is_open(const struct replica *r, const struct wire_message *m)
 {
-	return reserve_is_candidate(m) &&
+	if (fits_hosted_space(r, m))
+		return true;
+	return is_general_candidate(m) &&
 	       lowest_level(r) >= (lock_is_step(m) ? RESERVE_COMMITTED : RESERVE_REPLACE);
 }
 
@@ -78,6 +115,8 @@ static uint32_t client_length(struct value v)
 
 bool reserve_admits(const struct replica *r, const struct wire_message *m, const struct entry *e)
 {
+	if (fits_hosted_space(r, m))
+		return true;
 	if (!reserve_is_open(r, m))
 		return false;
 	if (lock_is_step(m))

@@ -31,12 +31,16 @@ uint8_t reserve_level(const struct replica *r);
  */
 void reserve_set_headroom(struct replica *r, uint64_t bytes, bool urgent);
 
+/* Sets whether this node, while it is low on space, accepts the updates of hosted databases. */
+void reserve_admit_hosted(struct replica *r, bool admits);
+
 /* Returns the least space that a reachable replica has announced, or UINT64_MAX. */
 uint64_t reserve_peer_headroom(const struct replica *r);
 
 /*
- * Returns whether the request is of a kind that may use the reserve: it cannot create its key, or
- * it is a conditional update of .redis/users, so that an operator can lock out a client.
+ * Returns whether the request is of a kind that may use the reserve: it cannot create its key, it
+ * is a conditional update of .redis/users, so that an operator can lock out a client, or it belongs
+ * to a hosted database (hosted_space.h).
  */
 bool reserve_is_candidate(const struct wire_message *m);
 

@@ -115,7 +115,7 @@ enum __attribute__((packed)) wire_type {
 	WIRE_RESULT = 33,   /* id: request id; status, version; value: GET's, or a number */
 	WIRE_GET_MANY = 34, /* client to node: reads several keys at one instant (get_many.h) */
 	WIRE_VALUES = 35,   /* node to client: a part of the response */
-	WIRE_TXN = 36, /* client to node; key: SEQUENCE_KEY; value: program.h, or a reference */
+	WIRE_TXN = 36,	   /* client to node; key: SEQUENCE_KEY; value: program.h, or a reference */
 	WIRE_WAITING = 44, /* between nodes: key; an update is waiting for its lock to end */
 };
 
@@ -200,6 +200,13 @@ enum wire_walk {
 #define WIRE_HELLO_KNOWS  46u /* and one what else it knows: WIRE_KNOWS_EDIT */
 /* These bits of that byte hold the sender's enum reserve_level. */
 #define WIRE_HELLO_RESERVE 0x03u
+/*
+ * Raft engine: the bitmap of the nodes that the sender can reach. With both engines, the top bit
+ * means that space is low, but that hosted databases may still write.
+ */
+#define WIRE_HELLO_HEARD  44u
+#define WIRE_HELLO_HOSTED 0x80u
+_Static_assert(NODES_MAX < 8, "the top bit is no node's");
 /* Hermes, with WIRE_KNOWS_DIGEST: bytes 9 to 13 hold the sender's generation, and this its pass. */
 #define WIRE_HELLO_PASS	     47u
 #define WIRE_PASS_UNVERIFIED 0x01u

@@ -2,7 +2,6 @@
 /* Validates and dispatches messages from other nodes, and exchanges HELLOs. */
 #include "replication/raft_shard/raft_shard_priv.h"
 
-#define HELLO_HEARD 44u /* offset of the bitmap of nodes that the sender can reach */
 #define HELLO_STATE 47u /* offset of the flags below */
 #define STATE_BITS  2u	/* the other bits of that byte hold replica_limits.backlog_log2 */
 
@@ -82,7 +81,7 @@ static void on_hello(struct replica *r, const struct event *ev)
 	rs->shaped[from] = ev->header->from_incarnation;
 	r->peers[ev->header->from].space = ev->message->value[8];
 	replica_told(r, ev);
-	rs->heard_by[from] = ev->message->value[HELLO_HEARD];
+	rs->heard_by[from] = ev->message->value[WIRE_HELLO_HEARD] & (uint8_t)~WIRE_HELLO_HOSTED;
 	rs->up_to_date &= (uint8_t)~replica_bit(from);
 	rs->stale_disks &= (uint8_t)~replica_bit(from);
 	if (state & HELLO_STALE_DISK)
@@ -111,7 +110,7 @@ void shard_peer_send_hellos(struct replica *r, struct actions *a)
 		return;
 	deadlines_send_clocks(r, to, a);
 	store_u64(value, fingerprint_of(&r->config));
-	value[HELLO_HEARD] = shard_connectivity_heard(r);
+	value[WIRE_HELLO_HEARD] |= shard_connectivity_heard(r);
 	value[HELLO_STATE] = raft_shard_is_stale(r) ? HELLO_STALE_DISK : 0;
 	if (!r->config.witness && raft_shard_joined(r))
 		value[HELLO_STATE] |= HELLO_UP_TO_DATE;

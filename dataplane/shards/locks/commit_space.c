@@ -16,7 +16,8 @@ static uint64_t own_headroom(const struct shards *s)
 	struct store_usage u = store_usage(s->store);
 	uint64_t bytes = u.blob_bytes - u.blob_used + s->log->bodies->loose_bytes;
 
-	return min_u64(bytes - min_u64(bytes, s->low_blob), log_headroom(s->log));
+	return min_u64(bytes - min_u64(bytes, s->low_blob + s->hosted.held.bytes),
+		       log_headroom(s->log));
 }
 
 uint64_t commit_space_headroom(const struct shards *s)

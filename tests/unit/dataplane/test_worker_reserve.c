@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "dataplane/worker_priv.h"
+#include "replication/core/hosted_space.h"
 #include "replication/core/lock.h"
 #include "tests/unit/dataplane/worker_client.h"
 
@@ -220,6 +221,118 @@ static void long_key_is_unlocked_with_ttl_at_small_mtu(void **state)
 	}
 }
 
+/* ---- hosted databases ------------------------------------------------------------------------ */
+
+#define HOSTED_KEY ".redis/log/hosted.jobs/"
+
+/* The limits of node 2, which is the smallest, and a reservation that holds `writes` values. */
+struct hosted_case {
+	uint32_t keys_max, blob_bytes;
+	uint16_t value_bytes;
+	uint32_t reserved_keys, reserved_bytes, writes;
+};
+
+static enum status request(uint8_t n, enum wire_type type, const char *key, const uint8_t *value,
+			   uint16_t value_bytes)
+{
+	struct wire_message m = message(type, ++last_id, key, "");
+
+	m.value = value;
+	m.value_bytes = value_bytes;
+	rig.replies = 0;
+	ask(n, session[n], &m, 1);
+	for (uint32_t i = 0; rig.replies == 0; i++) {
+		assert_true(i < 10000);
+		rig_turn(100000);
+	}
+	return rig.reply[0].status;
+}
+
+/* Writes or deletes the keys from `first` on until one is refused, and returns their number. */
+static uint32_t write_keys(const char *prefix, uint32_t first, uint32_t max, uint16_t value_bytes)
+{
+	static const uint8_t value[VALUE_BYTES_MAX];
+	enum status status = STATUS_OK;
+	uint32_t count = 0;
+
+	for (; count < max && status == STATUS_OK; count += status == STATUS_OK) {
+		char key[64];
+
+		snprintf(key, sizeof(key), "%s%u", prefix, first + count);
+		status = request((uint8_t)(count % RIG_NODES), value_bytes ? WIRE_PUT : WIRE_DEL,
+				 key, value, value_bytes);
+	}
+	assert_true(status == STATUS_OK || status == STATUS_NO_SPACE);
+	rig_turn(10000000);
+	return count;
+}
+
+static void start_hosted(uint8_t engine, const struct hosted_case *c)
+{
+	uint8_t catalog[HOSTED_RECORD_BYTES] = { 0 };
+
+	rig_engine = engine;
+	rig_make(RIG_NODES, 1);
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		rig.node[n].config.store.keys_max = n == 2 ? c->keys_max : 2 * c->keys_max;
+		rig.node[n].config.store.blob_bytes = n == 2 ? c->blob_bytes : 2 * c->blob_bytes;
+		rig_start(n);
+	}
+	rig_serve();
+	rig_turn(20000000);
+	last_id = 0;
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		session[n] = open_session(n, 1u + n, 1);
+	store_u64(catalog, c->reserved_bytes);
+	store_u64(catalog + 8, c->reserved_keys);
+	assert_int_equal(request(0, WIRE_PUT, HOSTED_CATALOG_KEY, catalog, sizeof(catalog)),
+			 STATUS_OK);
+	rig_turn(10000000);
+}
+
+static void hosted_space_is_kept(uint8_t engine, const struct hosted_case *c)
+{
+	uint32_t half = c->writes / 2, others, beyond;
+
+	start_hosted(engine, c);
+	assert_int_equal(write_keys(HOSTED_KEY, 0, half, c->value_bytes), half);
+	others = write_keys("key", 0, 100000, c->value_bytes);
+	assert_in_range(others, 1, 99999);
+	assert_int_equal(write_keys(".redis/log/other/", 0, 1, c->value_bytes), 0);
+
+	/* What the database frees stays its own, and what it uses is not held a second time. */
+	assert_int_equal(write_keys(HOSTED_KEY, 0, half, 0), half);
+	assert_in_range(write_keys("key", others, 100000, c->value_bytes), 0, half / 3);
+	assert_int_equal(write_keys(HOSTED_KEY, 0, c->writes, c->value_bytes), c->writes);
+
+	/* A database that exceeds its budget is refused before any node runs out of space. */
+	beyond = write_keys(HOSTED_KEY, c->writes, 100000, c->value_bytes);
+	assert_in_range(beyond, 0, 99999);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		assert_int_equal(rig.node[n].stats.state, DATAPLANE_SERVING);
+
+	assert_int_equal(write_keys(HOSTED_KEY, 0, c->writes + beyond, 0), c->writes + beyond);
+	assert_int_equal(request(1, WIRE_DEL, HOSTED_CATALOG_KEY, (const uint8_t *)"", 0),
+			 STATUS_OK);
+	rig_turn(10000000);
+	assert_int_equal(write_keys("more", 0, half / 2, c->value_bytes), half / 2);
+	rig_end();
+}
+
+static void hosted_databases_keep_their_space(void **state)
+{
+	static const struct hosted_case cases[] = {
+		{ 400, 1 << 20, 10, 150, 20000, 140 },	       /* keys run out */
+		{ 8192, 512 << 10, 800, 400, 250000, 200 },    /* memory runs out */
+		{ 16384, 16 << 20, 800, 2000, 1200000, 1200 }, /* the log runs out */
+	};
+
+	(void)state;
+	for (uint8_t engine = ENGINE_HERMES; engine <= ENGINE_RAFT; engine++)
+		for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+			hosted_space_is_kept(engine, &cases[i]);
+}
+
 static void with_hermes(void **state)
 {
 	(void)state;
@@ -237,6 +350,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(with_hermes),
 		cmocka_unit_test(with_raft),
+		cmocka_unit_test(hosted_databases_keep_their_space),
 		cmocka_unit_test(small_commit_needs_space_at_every_worker),
 		cmocka_unit_test(promises_limit_other_updates),
 		cmocka_unit_test(long_key_is_unlocked_with_ttl_at_small_mtu),

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Keeps the unused part of the hosted databases' space free (docs/internals/hosted-space.md). Other
+ * writers see that part as occupied, so they are refused while the hosted databases still fit.
+ */
+#include "dataplane/shards/shards.h"
+
+#include "replication/core/crc.h"
+#include "replication/replica_inspect.h"
+
+#define RESERVED_MAX (1ull << 48) /* keeps the sums of a malformed catalog from overflowing */
+
+static struct value find_catalog(const struct shards *s)
+{
+	static const uint8_t key[] = HOSTED_CATALOG_KEY;
+	uint32_t bytes = sizeof(key) - 1;
+	const struct entry *e = store_find(s->store, store_hash(s->store, key, bytes), key, bytes);
+	struct value none = { key, 0, 0 }, v;
+
+	if (!e || !entry_exists(e))
+		return none;
+	v = value_plain(value_of_entry(e));
+	return v.flags == 0 && v.bytes % HOSTED_RECORD_BYTES == 0 &&
+			       v.bytes <= HOSTED_MAX * HOSTED_RECORD_BYTES
+		       ? v
+		       : none;
+}
+
+/* Only the worker that owns the catalog's shard finds it, and it tells the others. */
+static struct store_amount reserved_on_node(const struct shards *s, struct value catalog)
+{
+	const struct worker_config *c = &s->base->config;
+	struct store_amount sum = { 0 };
+
+	for (uint32_t at = 0; at < catalog.bytes; at += HOSTED_RECORD_BYTES) {
+		sum.bytes += min_u64(load_u64(catalog.data + at), RESERVED_MAX);
+		sum.keys += min_u64(load_u64(catalog.data + at + 8), RESERVED_MAX);
+	}
+	if (!c->space)
+		return sum;
+	if (c->space[c->worker_index].reserved_bytes != sum.bytes ||
+	    c->space[c->worker_index].reserved_keys != sum.keys) {
+		c->space[c->worker_index].reserved_keys = sum.keys;
+		c->space[c->worker_index].reserved_bytes = sum.bytes;
+	}
+	for (uint16_t w = 0; w < c->worker_count; w++) {
+		if (w == c->worker_index)
+			continue;
+		sum.bytes += c->space[w].reserved_bytes;
+		sum.keys += c->space[w].reserved_keys;
+	}
+	return sum;
+}
+
+/* The space that the hosted databases use or could use, with the margins of hosted_space_hold. */
+static void publish(struct shards *s, struct value catalog)
+{
+	struct hosted_stats *h = &s->base->extra.hosted;
+	struct store_usage u = store_usage(s->store);
+	struct store_amount used = store_hosted(s->store);
+
+	h->used_bytes = used.bytes;
+	h->used_keys = used.keys;
+	h->spare_bytes = (int64_t)(u.blob_bytes - u.blob_used + used.bytes - 2 * s->low_blob);
+	h->spare_keys = (int64_t)(u.keys_max - u.keys + used.keys - 2 * s->low_keys);
+	h->spare_log_bytes = log_reservable(s->log) + (int64_t)used.bytes;
+	if (h->catalog_bytes == catalog.bytes &&
+	    memcmp(h->catalog, catalog.data, catalog.bytes) == 0)
+		return;
+	memcpy(h->catalog, catalog.data, catalog.bytes);
+	h->catalog_bytes = catalog.bytes;
+	h->catalog_crc = catalog.bytes != 0 ? crc32c(catalog.data, catalog.bytes) : 0;
+}
+
+void hosted_space_housekeep(struct shards *s)
+{
+	struct value catalog = find_catalog(s);
+	struct store_amount node = reserved_on_node(s, catalog);
+	uint64_t own = s->base->shard_count, all = s->base->sb.shard_count;
+
+	/* A log's keys have no hash tag, so they spread evenly over the shards. */
+	s->hosted.reserved = (struct store_amount) { .bytes = (node.bytes * own + all - 1) / all,
+						     .keys = (node.keys * own + all - 1) / all };
+	publish(s, catalog);
+	hosted_space_hold(s);
+}
+
+/*
+ * Updates in flight and new TTLs take other writers beyond the level at which they are refused,
+ * whereas the hosted databases must stay above the same level. The margins cover the difference.
+ */
+void hosted_space_hold(struct shards *s)
+{
+	struct store_amount reserved = s->hosted.reserved, used = store_hosted(s->store);
+	uint64_t unused_bytes = reserved.bytes - min_u64(reserved.bytes, used.bytes);
+
+	s->hosted.held = (struct store_amount) { 0 };
+	s->log->held_bytes = 0;
+	/* Nothing else writes during a restore, and a backup must fit with the same settings. */
+	if (reserved.bytes == 0 || replica_view(s->base->own[0])->closed)
+		return;
+	s->hosted.held.bytes = unused_bytes + s->low_blob;
+	s->hosted.held.keys = reserved.keys - min_u64(reserved.keys, used.keys) + s->low_keys;
+	s->log->held_bytes = unused_bytes + log_reserve_margin(s->log);
+}
