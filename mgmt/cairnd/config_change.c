@@ -39,11 +39,11 @@ static const struct {
 	{ "control.socket_mode", DAEMON, RESTART_DAEMON },
 };
 
-static const char *const reloaded[] = { "metrics.*", "redis.*", "control.listen", "peer.?.control",
-					NULL };
+static const char *const reloaded[] = { "metrics.*",	  "redis.*",	    "hosted.*",
+					"control.listen", "peer.?.control", NULL };
 static const char *const tls_files[] = { "redis.tls_cert", "redis.tls_key", "redis.tls_ca", NULL };
-static const char *const privileged[] = { "cluster.keys", "*device", "redis.socket*",
-					  "redis.endpoints", NULL };
+static const char *const privileged[] = { "cluster.keys",    "*device",	      "redis.socket*",
+					  "redis.endpoints", "hosted.server", NULL };
 
 static bool matches(const char *name, const char *const *patterns)
 {

@@ -133,6 +133,8 @@ struct config {
 	char redis_announce[CONFIG_PATH_BYTES], redis_tls_announce[CONFIG_PATH_BYTES];
 	char redis_service_names[CONFIG_PATH_BYTES];
 
+	char hosted_listen[CONFIG_ENDPOINT_BYTES], hosted_server[CONFIG_PATH_BYTES];
+
 	uint32_t peer_count; /* [[peer]] blocks */
 	struct config_peer peer[NODES_MAX + 1u];
 

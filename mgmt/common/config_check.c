@@ -394,8 +394,9 @@ static int check_announce(const struct config_check *k, const char *name, const 
 		return 0;
 	config_check_fail(k, name, PROBLEM_CONFIG_OUT_OF_RANGE,
 			  "\"%.120s\" is not an address that clients can connect to", text);
-	return problem_cure(k->p, "write HOST or HOST:PORT, as in \"node0.example.com:6379\", "
-				  "with an IPv6 address in brackets");
+	return problem_cure(k->p,
+			    "write HOST or HOST:PORT, as in \"node0.example.com:6379\", "
+			    "with an IPv6 address in brackets");
 }
 
 static int check_sentinel(const struct config_check *k)
@@ -437,6 +438,25 @@ static int check_redis(const struct config_check *k)
 	return check_sentinel(k);
 }
 
+static int check_hosted(const struct config_check *k)
+{
+	const struct config *c = k->c;
+	struct config_endpoint at;
+
+	if (c->hosted_listen[0] && !config_endpoint_parse_host(c->hosted_listen, &at)) {
+		config_check_fail(k, "hosted.listen", PROBLEM_CONFIG_OUT_OF_RANGE,
+				  "\"%s\" is not an IP address", c->hosted_listen);
+		return problem_cure(k->p,
+				    "write an address without a port, such as \"0.0.0.0\"; "
+				    "each hosted database has its own port");
+	}
+	if (!c->hosted_server[0] || c->hosted_server[0] == '/')
+		return 0;
+	config_check_fail(k, "hosted.server", PROBLEM_CONFIG_OUT_OF_RANGE,
+			  "\"server\" is not an absolute path");
+	return problem_cure(k->p, "use a path such as /usr/bin/valkey-server");
+}
+
 /* Several programs open the file, each from its own working directory. */
 static int check_keys(const struct config_check *k)
 {
@@ -452,7 +472,7 @@ int config_validate(const struct config *c, const char *name, struct problem *p)
 	static const config_rule rules[] = {
 		check_ranges,  check_names,   check_cpu,     check_address, config_check_ports,
 		check_gateway, check_cluster, check_storage, check_timers,  check_service,
-		check_socket,  check_redis,   check_keys,
+		check_socket,  check_redis,   check_hosted,  check_keys,
 	};
 	return config_check_all(&(struct config_check) { c, name, p }, rules, ARRAY_LEN(rules));
 }

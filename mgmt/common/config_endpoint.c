@@ -61,6 +61,18 @@ bool config_endpoint_parse(const char *text, struct config_endpoint *ret)
 	return true;
 }
 
+bool config_endpoint_parse_host(const char *text, struct config_endpoint *ret)
+{
+	char with_port[CONFIG_ENDPOINT_BYTES + 8];
+	int bytes =
+		snprintf(with_port, sizeof(with_port), strchr(text, ':') ? "[%s]:1" : "%s:1", text);
+
+	if (bytes >= (int)sizeof(with_port) || !config_endpoint_parse(with_port, ret))
+		return false;
+	ret->port = 0;
+	return true;
+}
+
 const char *config_endpoint_host(const struct config_endpoint *e, char out[CONFIG_ENDPOINT_BYTES])
 {
 	uint32_t ip = htonl(e->ip);

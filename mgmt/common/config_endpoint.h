@@ -24,6 +24,9 @@ bool config_ip_parse(const char *text, uint32_t *ret_ip);
 /* Parse "192.0.2.1:80", "[2001:db8::1]:80" or "". Link-local IPv6 addresses are rejected. */
 bool config_endpoint_parse(const char *text, struct config_endpoint *ret);
 
+/* Parse "192.0.2.1" or "2001:db8::1". The result has port 0. */
+bool config_endpoint_parse_host(const char *text, struct config_endpoint *ret);
+
 /* Format the endpoint as above, or only its address without brackets. Both return `out`. */
 const char *config_endpoint_text(const struct config_endpoint *e, char out[CONFIG_ENDPOINT_BYTES]);
 const char *config_endpoint_host(const struct config_endpoint *e, char out[CONFIG_ENDPOINT_BYTES]);

@@ -307,6 +307,15 @@ const struct config_key config_keys[] = {
 	{ "redis", "tls_announce", CONFIG_TEXT, AT(redis_tls_announce), .value = "\"\"",
 	  .help = "Like announce, for clients of tls_listen. If empty, they receive the host in\n"
 		  "announce, and also its port if listen is empty." },
+
+	{ "hosted", "listen", CONFIG_TEXT, AT(hosted_listen), .value = "\"\"",
+	  .help = "IP address on which hosted databases serve their ports, such as \"0.0.0.0\" or\n"
+		  "\"::\". If empty, they use the address of [redis] listen or tls_listen. If "
+		  "that\n"
+		  "is 127.0.0.1 or is not set, node N uses 127.0.0.(N + 1)." },
+	{ "hosted", "server", CONFIG_TEXT, AT(hosted_server), .value = "\"\"",
+	  .help = "Absolute path of the server program for hosted databases. If empty, the node\n"
+		  "uses the installed valkey-server, or else redis-server." },
 };
 
 const uint32_t config_keys_count = ARRAY_LEN(config_keys);

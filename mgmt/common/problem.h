@@ -202,6 +202,13 @@
 	  "CAP_SETGID")                                                                            \
 	X(HOSTED_USER, 188, "correct the user with: cairnctl redis acl setuser")                   \
 	X(HOSTED_DAMAGED, 189, "delete the database, then create it again or restore a backup")    \
+	X(HOSTED_NO_OWNER, 190, "run cairnctl hosted status to see why no node takes over")        \
+	X(HOSTED_NO_STANDBY, 191, "run cairnctl hosted status, and bring back the other nodes")    \
+	X(HOSTED_NO_SPACE, 192,                                                                    \
+	  "enlarge the node, delete data, or lower a budget with cairnctl hosted set")             \
+	X(HOSTED_INCOMPLETE, 193, "run cairnctl hosted delete NAME, or create it again")           \
+	X(HOSTED_FAILED, 194,                                                                      \
+	  "check the cairnd log for the cause; cairnd restarts cairn-host automatically")          \
 	X(DATA_UNUSABLE, 201, "create the directory and give this user read and write permission") \
 	X(NOT_FORMATTED, 202,                                                                      \
 	  "run 'cairnutil format --engine E'. To join an existing cluster, use that cluster's "    \
