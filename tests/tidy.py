@@ -96,7 +96,8 @@ MAY_ALLOC |= {f"dataplane/client/core/txn/locks/txn_{part}.c"
 MAY_ALLOC |= {f"dataplane/client/core/watch/watch{part}.c" for part in ("", "_expiry", "_keys")}
 MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("txn", "watch", "log")}
 MAY_ALLOC |= {f"dataplane/client/core/log/clog{part}.c"
-              for part in ("", "_append", "_chain", "_read", "_snapshot", "_sweep")}
+              for part in ("", "_append", "_chain", "_range", "_read", "_snapshot",
+                           "_sweep")}
 MAY_PRINT = {"dataplane/client/examples/example.c",  # programs, for readers of cairn.h
              "dataplane/client/examples/example_log.c",
              "dataplane/client/examples/example_lock.c", "dataplane/client/examples/example_txn.c"}

@@ -4,13 +4,14 @@ client_core_sources = files('core/identity_reset.c', 'core/body.c', 'core/bundle
   'core/client_scan.c', 'core/core.c', 'core/datagram_max.c', 'core/input.c', 'core/locked_reads.c', 'core/peers.c',
   'core/push.c', 'core/retry.c', 'core/secure.c', 'core/watch/watch.c', 'core/watch/watch_expiry.c', 'core/watch/watch_keys.c', 'core/watch/watch_lane.c', 'core/wheel.c',
   'core/txn/txn.c', 'core/txn/locks/txn_consult.c', 'core/txn/txn_commit.c', 'core/txn/locks/txn_combine.c', 'core/txn/locks/txn_lock.c', 'core/txn/txn_many.c', 'core/txn/txn_program.c', 'core/txn/txn_read.c', 'core/txn/locks/txn_record.c', 'core/txn/locks/txn_resolve.c', 'core/txn/txn_sequenced.c')
+subdir('core/log')
 client_core_lib = static_library('client_core', client_core_sources, include_directories: root,
   dependencies: auth_dep)
 client_core_dep = declare_dependency(link_with: client_core_lib, include_directories: root,
   dependencies: auth_dep)
 
 cairn_sources = files('handle/client.c', 'handle/credential_file.c', 'handle/datagrams.c', 'handle/gso.c', 'handle/rings.c', 'handle/shm_link.c', 'handle/endpoint.c', 'handle/sync_api.c', 'handle/lookup.c', 'handle/must.c', 'handle/server_list.c', 'handle/scan.c', 'handle/text.c',
-  'handle/txn_api.c', 'handle/watch_api.c')
+  'handle/log_api.c', 'handle/txn_api.c', 'handle/watch_api.c')
 cairn_static = static_library('cairn', cairn_sources, include_directories: root,
   link_with: [client_core_lib, auth_lib, replication_lib], install: true)
 cairn_map = meson.current_source_dir() / 'libcairn.map'

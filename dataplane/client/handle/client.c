@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* libcairn: the client core (core.h) behind one UDP socket (datagrams.c). */
+#include "dataplane/client/core/log/clog.h"
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
 #include "replication/core/value_meta.h"
@@ -195,6 +196,7 @@ void cairn_close(struct cairn *c)
 
 	txn_client_destroy(c->txns);
 	watch_client_destroy(c->watches);
+	clog_client_destroy(c->logs);
 	datagrams_close(c);
 	credential_file_close(c);
 	if (c->lookup)
@@ -307,6 +309,10 @@ static void go_on(struct cairn *c)
 	if (c->watches) {
 		client_check_fork(c);
 		watch_client_poll(c->watches, c->now_ns);
+	}
+	if (c->logs) {
+		client_check_fork(c);
+		clog_client_poll(c->logs, c->now_ns);
 	}
 	datagrams_send(c);
 	c->unsent = false;

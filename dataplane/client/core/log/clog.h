@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The client side of replicated logs (docs/internals/logs.md). It runs on a client core and, like
+ * it, performs no I/O and reads no clock. It does allocate memory. cairn_log.h states the
+ * guarantees, and each function here is the form of its namesake there with a timeout of 0.
+ */
+#ifndef CAIRN_DATAPLANE_CLIENT_CLOG_H
+#define CAIRN_DATAPLANE_CLIENT_CLOG_H
+
+#include "dataplane/client/core/core.h"
+#include "dataplane/client/core/log/clog_format.h"
+
+struct clog_client;
+struct clog;
+
+enum clog_purpose {
+	CLOG_FOR_APPLICATION,
+	/* Pins the latest snapshot and finds the end. clog_range is valid after the SYNCED event.
+	 */
+	CLOG_FOR_BACKUP,
+	/* Cuts off the log before its first missing entry, if any, and then stops as REPLACED. */
+	CLOG_FOR_REPAIR,
+};
+
+struct clog_config {
+	struct cairn_log_options options;
+	enum clog_purpose purpose;
+	uint8_t server;		  /* the first to try */
+	uint32_t value_bytes_max; /* a power of two from 64 that limits entries and chunks, or 0 */
+};
+
+/* The keys that make up a log at one moment, and a head without a writer that describes them. */
+struct clog_range {
+	struct clog_head head;
+	struct clog_segment *segments; /* newest first */
+	uint32_t segment_count;
+};
+
+/*
+ * The core must have `slots` operations to spare, at least 8. Returns NULL if memory is exhausted.
+ * After clog_client_destroy, the core must not be used again.
+ */
+struct clog_client *clog_client_create(struct client_core *core, uint32_t slots);
+void clog_client_destroy(struct clog_client *c);
+
+/*
+ * Processes completed requests and submits new ones. Call it before client_core_output, and after
+ * any function below.
+ */
+void clog_client_poll(struct clog_client *c, uint64_t now_ns);
+
+enum cairn_status clog_open(struct clog_client *c, const struct clog_config *config,
+			    struct clog **ret);
+void clog_close(struct clog *log);
+void clog_status(const struct clog *log, uint64_t now_ns, struct cairn_log_status *ret);
+
+/* Returns CAIRN_OK while the log runs, and otherwise the result that its functions have. */
+enum cairn_status clog_failure(const struct clog *log);
+
+enum cairn_status clog_read(struct clog *log, const struct cairn_log_event **ret_event);
+void clog_sync(struct clog *log);
+
+enum cairn_status clog_claim(struct clog *log, uint64_t silence_ns);
+enum cairn_status clog_release(struct clog *log, const char *successor);
+enum cairn_status clog_set_note(struct clog *log, struct cairn_bytes note);
+
+enum cairn_status clog_append(struct clog *log, struct cairn_bytes record, uint64_t *ret_end);
+uint64_t clog_confirm(struct clog *log);
+
+enum cairn_status clog_snapshot_begin(struct clog *log, uint64_t position, uint32_t flags);
+enum cairn_status clog_snapshot_write(struct clog *log, struct cairn_bytes data, size_t *ret_bytes);
+enum cairn_status clog_snapshot_publish(struct clog *log);
+void clog_snapshot_abort(struct clog *log);
+
+enum cairn_status clog_trim(struct clog *log, uint32_t flags);
+enum cairn_status clog_delete(struct clog *log);
+
+/* Returns NULL if the log does not exist or is being restored. */
+const struct clog_range *clog_range(const struct clog *log);
+
+/* Returns the number of entries and chunks in a range. */
+uint64_t clog_range_keys(const struct clog_range *range);
+
+/* Returns the key's index among those, or UINT64_MAX if it is not one of them. */
+uint64_t clog_range_index(const struct clog_range *range, struct clog_key key);
+
+#endif

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Extensions to cairn_log.h for Cairn's own binaries. Not installed or exported by libcairn.so. */
+#ifndef CAIRN_DATAPLANE_CLIENT_DIRECT_LOG_H
+#define CAIRN_DATAPLANE_CLIENT_DIRECT_LOG_H
+
+#include "dataplane/client/core/log/clog.h"
+
+/* Like cairn_log_open. A backup reads from CAIRN_LOG_FROM_RECENT. */
+enum cairn_status direct_log_open(struct cairn *c, const struct cairn_log_options *options,
+				  enum clog_purpose purpose, struct cairn_log **ret);
+const struct clog_range *direct_log_range(const struct cairn_log *log);
+
+#endif
