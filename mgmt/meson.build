@@ -133,7 +133,8 @@ cairn_redis = executable('cairn-redis', redis_server_sources, dependencies: redi
 survivor_sources = files('cairnutil/plan.c', 'cairnutil/survivor_read.c',
   'cairnutil/survivor_write.c', 'cairnutil/salvage_keys.c', 'cairnutil/salvage_merge.c',
   'cairnutil/salvage_raft.c', 'cairnutil/salvage_read.c', 'cairnutil/salvage_table.c',
-  'cairnutil/salvage_sequence.c', 'cairnutil/salvage_write.c')
+  'cairnutil/salvage_sequence.c', 'cairnutil/salvage_txn.c', 'cairnutil/salvage_write.c',
+  'cairnutil/survivor_parts.c')
 survivor_lib = static_library('survivor', survivor_sources,
   include_directories: root, dependencies: storage_dep)
 survivor_dep = declare_dependency(link_with: survivor_lib, dependencies: [mgmt_dep, storage_dep])

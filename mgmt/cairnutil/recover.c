@@ -408,6 +408,13 @@ static int keep(const struct cairnutil_options *o, struct recovery *r)
 	return 0;
 }
 
+static void report_key(const uint8_t *key, uint32_t key_bytes, bool is_rolled_back)
+{
+	printf(is_rolled_back ? "rolled back, because the rest of its transaction is lost: "
+			      : "damaged, because only part of its transaction is left: ");
+	salvage_print_key(stdout, key, key_bytes);
+}
+
 static int begin_anew(struct recovery *r)
 {
 	struct survivor *s = &r->survivor;
@@ -421,6 +428,7 @@ static int begin_anew(struct recovery *r)
 		s->stream[0].group[SURVIVOR_VIEW].last = 1;
 		s->stream[0].group[SURVIVOR_VIEW].term = 1;
 	}
+	s->report_key = report_key;
 	rc = survivor_recover(s);
 	if (rc == 0)
 		return 0;

@@ -22,6 +22,8 @@ struct salvage_summary {
 	uint64_t keys;		    /* that will be written */
 	uint64_t in_doubt;	    /* of those: a lost record may have changed or deleted them */
 	uint64_t omitted;	    /* keys that are reported but not written */
+	uint64_t rolled_back;	    /* keys whose last transaction had lost other writes */
+	uint64_t partial;	    /* likewise, but their transaction could not be rolled back */
 	uint64_t gaps, repaired;    /* corrupt ranges: lost, and restored from another log */
 	uint32_t incomplete_shards; /* keys may be missing from them without being reported */
 	uint32_t outdated_shards;   /* not in the log of any member of the newest view */
@@ -45,8 +47,11 @@ int salvage_add(struct salvage *s, const char *path, bool quarantined);
 const struct salvage_summary *salvage_merge(struct salvage *s,
 					    const struct membership_state *initial);
 
-/* salvage_report: prints one line for each gap, incomplete shard, key in doubt and omitted key. */
+/* salvage_report: prints the gaps, the incomplete shards and the keys that may be wrong. */
 void salvage_report(const struct salvage *s, FILE *out);
+
+/* salvage_print_key: prints the key, with escapes for unprintable bytes, and a newline. */
+void salvage_print_key(FILE *out, const uint8_t *key, uint32_t bytes);
 
 /* salvage_bytes: the size of the records that the log of this stream will hold. */
 uint64_t salvage_bytes(const struct salvage *s, uint16_t stream);

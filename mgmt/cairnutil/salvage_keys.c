@@ -4,6 +4,7 @@
 
 #include "mgmt/cairnutil/salvage_priv.h"
 #include "replication/core/pieces.h"
+#include "replication/core/sequence.h"
 
 static struct salvage_version **link_of(struct salvage_key *key, const struct salvage_replica *r)
 {
@@ -33,7 +34,22 @@ static struct salvage_value *acquire(const struct salvage_key *key, const struct
 	return value;
 }
 
-static void unlink_version(struct salvage_version **link)
+bool salvage_value_is_large(const struct salvage_value *value, struct reference *ret_reference)
+{
+	return (value->flags & ENTRY_META) && reference_decode(value->data, ret_reference);
+}
+
+struct salvage_version *salvage_version_copy(const struct salvage_version *v)
+{
+	struct salvage_version *copy = salvage_alloc(sizeof(*copy));
+
+	*copy = *v;
+	copy->next = NULL;
+	copy->value->references++;
+	return copy;
+}
+
+void salvage_version_unlink(struct salvage_version **link)
 {
 	struct salvage_version *v = *link;
 
@@ -54,6 +70,21 @@ struct salvage_version *salvage_keys_find(const struct salvage_replica *r, const
 	return v && v->position > r->reset_at ? v : NULL;
 }
 
+/* A superseded record may hold the only copy of a write that a gap hides. */
+static void keep_record(struct salvage_key *key, const struct salvage_version *old,
+			const struct record *update)
+{
+	struct salvage_version *copy;
+
+	if (!old || old->guessed || !lock_is_record(update->key, update->key_bytes) ||
+	    !(sequence_is_key(update->key, update->key_bytes) ||
+	      value_is_record(old->value->flags, old->value->data)))
+		return;
+	copy = salvage_version_copy(old);
+	copy->next = key->replaced;
+	key->replaced = copy;
+}
+
 struct salvage_version *salvage_keys_set(const struct salvage_replica *r,
 					 const struct record *update)
 {
@@ -67,7 +98,9 @@ struct salvage_version *salvage_keys_set(const struct salvage_replica *r,
 	v->ts = update->ts;
 	v->epoch = update->epoch;
 	v->position = ++r->source->position;
-	unlink_version(link_of(key, r));
+	if (s->lost != 0)
+		keep_record(key, *link_of(key, r), update);
+	salvage_version_unlink(link_of(key, r));
 	v->next = key->versions;
 	key->versions = v;
 	s->version_max[r->shard] = max_u64(s->version_max[r->shard], v->ts.version);
@@ -79,7 +112,7 @@ void salvage_keys_remove(const struct salvage_replica *r, const uint8_t *key, ui
 	struct salvage_key *found = salvage_table_find(&r->source->salvage->keys, key, key_bytes);
 
 	if (found)
-		unlink_version(link_of(found, r));
+		salvage_version_unlink(link_of(found, r));
 }
 
 const struct salvage_fragment *salvage_keys_fragments(const struct salvage *s,
@@ -106,9 +139,12 @@ void salvage_keys_add_fragment(const struct salvage_source *source,
 
 void salvage_keys_free(struct salvage *s)
 {
-	for (const struct salvage_row *row = s->keys.first; row; row = row->next)
-		for (struct salvage_key *key = row->item; key->versions;)
-			unlink_version(&key->versions);
+	for (const struct salvage_row *row = s->keys.first; row; row = row->next) {
+		struct salvage_key *key = row->item;
+
+		while (key->versions || key->replaced)
+			salvage_version_unlink(key->versions ? &key->versions : &key->replaced);
+	}
 	salvage_table_free(&s->keys);
 	salvage_table_free(&s->fragments);
 }

@@ -177,17 +177,12 @@ static bool is_deleted_elsewhere(const struct salvage *s, const struct salvage_r
 	return false;
 }
 
-static bool is_large(const struct salvage_value *value, struct reference *ret_reference)
-{
-	return (value->flags & ENTRY_META) && reference_decode(value->data, ret_reference);
-}
-
 static bool lacks_fragment(const struct salvage *s, const struct salvage_value *value)
 {
 	const struct salvage_fragment *fragments;
 	struct reference reference;
 
-	if (!is_large(value, &reference))
+	if (!salvage_value_is_large(value, &reference))
 		return false;
 	fragments = salvage_keys_fragments(s, &reference);
 	for (uint32_t i = 0; fragments && i < pieces_of(reference.bytes); i++)
@@ -214,12 +209,25 @@ static enum salvage_verdict judge(const struct salvage *s, const struct salvage_
 									       : SALVAGE_IN_DOUBT;
 }
 
+static void keep(struct salvage *s, struct salvage_key *key, uint32_t key_bytes,
+		 const struct salvage_version *v)
+{
+	struct reference reference;
+
+	key->chosen = v;
+	s->bytes[v->replica->shard] +=
+		round_up(RECORD_HEAD_BYTES + key_bytes + v->value->bytes, 8) +
+		(salvage_value_is_large(v->value, &reference) ? body_log_bytes(reference.bytes)
+							      : 0);
+}
+
 static void merge_key(struct salvage *s, const struct salvage_row *row)
 {
 	struct salvage_key *key = row->item;
 	const struct salvage_version *v = choose(s, key);
-	struct reference reference;
 
+	s->summary.rolled_back += key->damage == SALVAGE_ROLLED_BACK;
+	s->summary.partial += key->damage == SALVAGE_PARTIAL;
 	if (!v)
 		return;
 	key->verdict = judge(s, row, v);
@@ -227,12 +235,37 @@ static void merge_key(struct salvage *s, const struct salvage_row *row)
 		s->summary.omitted += key->verdict != SALVAGE_ABSENT;
 		return;
 	}
-	key->chosen = v;
+	keep(s, key, row->key_bytes, v);
 	s->summary.keys++;
 	s->summary.in_doubt += key->verdict == SALVAGE_IN_DOUBT;
-	s->bytes[v->replica->shard] +=
-		round_up(RECORD_HEAD_BYTES + row->key_bytes + v->value->bytes, 8) +
-		(is_large(v->value, &reference) ? body_log_bytes(reference.bytes) : 0);
+}
+
+/*
+ * A committed transaction's records are deleted only after its last unlock. If a key still has the
+ * lock, a gap hides its unlock, and the resolver of the new cluster needs the records to repeat it.
+ */
+static void restore_records(struct salvage *s, const struct salvage_row *row)
+{
+	const struct salvage_version *v = ((const struct salvage_key *)row->item)->chosen;
+	uint8_t name[LOCK_RECORD_KEY_BYTES];
+	struct salvage_key *record;
+	uint64_t holder;
+
+	if (!v || lock_is_record(row->key, row->key_bytes))
+		return;
+	holder = value_lock((struct value) { v->value->data, v->value->bytes, v->value->flags })
+			 .holder;
+	for (uint8_t n = LOCK_RECORD_MAIN; holder != 0 && n < UINT8_MAX; n++) {
+		lock_record_key(name, holder, (enum lock_record)n);
+		record = salvage_table_find(&s->keys, name, sizeof(name));
+		if (!record)
+			return;
+		if (!record->chosen && record->replaced &&
+		    !lacks_fragment(s, record->replaced->value)) {
+			record->verdict = SALVAGE_CERTAIN;
+			keep(s, record, sizeof(name), record->replaced);
+		}
+	}
 }
 
 static void dissolve_record(struct salvage *s)
@@ -241,8 +274,12 @@ static void dissolve_record(struct salvage *s)
 		salvage_table_find(&s->keys, SEQUENCE_KEY, SEQUENCE_KEY_BYTES);
 	const struct salvage_version *v = key && !is_raft(s) ? choose(s, key) : NULL;
 
-	if (v)
-		salvage_sequence_dissolve(s, v, is_confirmed(v));
+	if (!v)
+		return;
+	salvage_sequence_dissolve(s, v, is_confirmed(v));
+	for (v = key->replaced; v && s->summary.incomplete_shards != 0; v = v->next)
+		if (!may_be_uncommitted(s, v) && v->position > v->replica->reset_at)
+			salvage_sequence_dissolve(s, v, false);
 }
 
 const struct salvage_summary *salvage_merge(struct salvage *s,
@@ -259,9 +296,12 @@ const struct salvage_summary *salvage_merge(struct salvage *s,
 	for (uint16_t shard = 0; shard < s->own.shard_count; shard++)
 		classify_replicas(s, shard);
 	dissolve_record(s);
+	salvage_txn_settle(s);
 	for (const struct salvage_row *row = s->keys.first; row; row = row->next)
 		if (!sequence_is_key(row->key, row->key_bytes))
 			merge_key(s, row);
+	for (const struct salvage_row *row = s->keys.first; row; row = row->next)
+		restore_records(s, row);
 	s->own.incarnation = max_u32(s->own.incarnation, max_u32(self->incarnation, self->floor));
 	if (self->want == WANT_NONE)
 		*self = initial->node[s->own.node];
@@ -270,7 +310,7 @@ const struct salvage_summary *salvage_merge(struct salvage *s,
 
 /* ---- report ---------------------------------------------------------------------------------- */
 
-static void print_key(FILE *out, const uint8_t *key, uint32_t bytes)
+void salvage_print_key(FILE *out, const uint8_t *key, uint32_t bytes)
 {
 	for (uint32_t i = 0; i < bytes; i++)
 		fprintf(out, key[i] >= ' ' && key[i] < 0x7f && key[i] != '\\' ? "%c" : "\\x%02x",
@@ -278,11 +318,22 @@ static void print_key(FILE *out, const uint8_t *key, uint32_t bytes)
 	fputc('\n', out);
 }
 
+static void report_key(FILE *out, const char *label, const struct salvage_row *row)
+{
+	if (!label)
+		return;
+	fprintf(out, "%s\t", label);
+	salvage_print_key(out, row->key, row->key_bytes);
+}
+
 void salvage_report(const struct salvage *s, FILE *out)
 {
 	static const char *const labels[] = { [SALVAGE_IN_DOUBT] = "in-doubt",
 					      [SALVAGE_PRESUMED_DELETED] = "presumed-deleted",
 					      [SALVAGE_VALUE_LOST] = "value-lost" };
+	static const char *const damages[] = {
+		[SALVAGE_ROLLED_BACK] = "rolled-back", [SALVAGE_PARTIAL] = "partial-transaction"
+	};
 	const struct salvage_row *row;
 
 	for (const struct salvage_source *source = s->sources; source; source = source->next) {
@@ -304,9 +355,7 @@ void salvage_report(const struct salvage *s, FILE *out)
 	for (row = s->keys.first; row; row = row->next) {
 		const struct salvage_key *key = row->item;
 
-		if (!labels[key->verdict])
-			continue;
-		fprintf(out, "%s\t", labels[key->verdict]);
-		print_key(out, row->key, row->key_bytes);
+		report_key(out, labels[key->verdict], row);
+		report_key(out, damages[key->damage], row);
 	}
 }

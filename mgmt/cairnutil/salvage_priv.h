@@ -22,6 +22,7 @@ struct salvage_raft {
 	uint64_t intact_from; /* no gap follows this entry; 0 if a gap may hide the last entries */
 	uint64_t suspect_below; /* a gap may hide that a new leader replaced the entries below it */
 	uint32_t last_term, sealed_term;
+	struct salvage_txn *group; /* of the last entry that was applied, or NULL */
 	bool erased; /* a reset discarded the keys, and no snapshot has replaced them */
 };
 
@@ -54,6 +55,8 @@ struct salvage_source {
 	struct salvage_table gaps;     /* offset and length -> struct salvage_gap */
 	struct salvage_table requests; /* Raft: executed requests, to detect retries */
 	uint64_t position;
+	uint64_t sequence_first; /* Hermes: the lowest version of a sequence record in it, or 0 */
+	bool compacted;		 /* a segment has been freed since the current record was written */
 	bool quarantined;
 	bool member; /* written by a member of the newest view */
 	struct salvage_replica replica[SHARDS_MAX];
@@ -87,10 +90,23 @@ enum salvage_verdict {
 	SALVAGE_VALUE_LOST, /* no source has some fragment of its large value */
 };
 
+/* What has become of a transaction that wrote the key, and whose other writes may be lost. */
+enum salvage_damage { SALVAGE_UNDAMAGED, SALVAGE_ROLLED_BACK, SALVAGE_PARTIAL };
+
 struct salvage_key {
 	struct salvage_version *versions;
+	struct salvage_version *replaced; /* earlier values of a transaction's or sequence record */
 	const struct salvage_version *chosen; /* NULL if the key is not written */
 	enum salvage_verdict verdict;
+	enum salvage_damage damage;
+};
+
+/* A Raft group, or the parts of one sequence record. */
+struct salvage_txn {
+	struct salvage_noted *writes; /* NULL once it is known to be whole */
+	uint64_t lacks;		      /* Raft: some source has each write below this index */
+	uint64_t last;		      /* Raft: upper bound on its result's index; 0 if unknown */
+	bool has_successor;	      /* Hermes: some source has a later record */
 };
 
 struct salvage_fragment {
@@ -105,6 +121,10 @@ struct salvage {
 	struct salvage_table keys;	/* key -> struct salvage_key */
 	struct salvage_table fragments; /* large value -> array of struct salvage_fragment */
 	struct salvage_table wanted;	/* checksum -> list of the gaps that it may repair */
+	struct salvage_table txns;	/* see salvage_txn_get */
+	struct salvage_table sequences; /* Hermes: the part tags of all records that were found */
+	uint64_t sequence_last;		/* the highest version of those records, or 0 */
+	uint64_t lost;			/* records in unrepaired gaps; a longer gap counts as two */
 	uint64_t version_max[SHARDS_MAX];
 	uint64_t bytes[SHARDS_MAX];
 	bool tail_lost[SHARDS_MAX]; /* Raft: a gap may hide the last committed entries */
@@ -136,7 +156,32 @@ void salvage_keys_add_fragment(const struct salvage_source *source,
 			       const struct wal_scan_item *item);
 void salvage_keys_free(struct salvage *s);
 
+bool salvage_value_is_large(const struct salvage_value *value, struct reference *ret_reference);
+/* salvage_version_copy: a copy that is in no list. salvage_version_unlink frees *link, if any. */
+struct salvage_version *salvage_version_copy(const struct salvage_version *v);
+void salvage_version_unlink(struct salvage_version **link);
+
+/* ---- salvage_txn.c --------------------------------------------------------------------------- */
+
+/* salvage_txn_get: the transaction with this name, which is zeroed at first. */
+struct salvage_txn *salvage_txn_get(struct salvage *s, uint64_t group, uint64_t number);
+/* salvage_txn_note: the replica is about to apply this write of the transaction. */
+void salvage_txn_note(struct salvage_txn *txn, const struct salvage_replica *r,
+		      const struct record *write);
+/* salvage_txn_end_group: the group has no entry after index `last`. */
+void salvage_txn_end_group(struct salvage_txn *txn, uint64_t last);
+void salvage_txn_forget(struct salvage_txn *txn);
+/* salvage_txn_settle: rolls back each incomplete transaction if it can, and marks its keys. */
+void salvage_txn_settle(struct salvage *s);
+void salvage_txn_free(struct salvage *s);
+
 /* ---- salvage_sequence.c ---------------------------------------------------------------------- */
+
+/* Takes every record of every source before the replay. */
+void salvage_sequence_index(struct salvage_source *source, const struct record *record);
+
+/* Takes an update before it is replayed, and notes it if it is a part whose record is lost. */
+void salvage_sequence_check(const struct salvage_replica *r, const struct record *update);
 
 /* Adds the record's missing parts as versions of their keys. `is_latest` rules out a successor. */
 void salvage_sequence_dissolve(struct salvage *s, const struct salvage_version *record,

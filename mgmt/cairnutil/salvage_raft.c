@@ -96,6 +96,50 @@ static void set_key(const struct salvage_replica *r, const struct offline_comman
 	salvage_keys_set(r, &update)->guessed = guessed;
 }
 
+/* ---- groups ---------------------------------------------------------------------------------- */
+
+static struct salvage_txn *group_of(const struct salvage_replica *r, const struct raft_entry *entry,
+				    const struct offline_command *c)
+{
+	return salvage_txn_get(r->source->salvage, (uint64_t)entry->term * SHARDS_MAX + r->shard,
+			       entry->index - c->age);
+}
+
+/* Takes each entry before it is applied. Any entry outside the open group bounds that group. */
+static void track_group(struct salvage_replica *r, const struct raft_entry *entry)
+{
+	struct salvage_txn *open = r->raft.group, *group = NULL;
+	struct offline_command c = { 0 };
+
+	if (r->source->salvage->lost == 0)
+		return;
+	if (offline_decode(entry, &c) && (c.is_grouped || c.ends_group))
+		group = group_of(r, entry, &c);
+	if (open && open != group)
+		salvage_txn_end_group(open, entry->index - 1);
+	if (group)
+		group->lacks = max_u64(group->lacks, entry->index - c.age + 1);
+	if (group && !open && r->gap_at == 0) /* compaction has replaced any earlier entries */
+		group->lacks = max_u64(group->lacks, entry->index);
+	if (group && c.ends_group)
+		salvage_txn_end_group(group, entry->index);
+	r->raft.group = c.ends_group ? NULL : group;
+}
+
+static void note_write(const struct salvage_replica *r, const struct offline_command *c,
+		       uint64_t index)
+{
+	const struct record write = { .key = c->key,
+				      .key_bytes = c->key_bytes,
+				      .ts = offline_timestamp(index) };
+	struct salvage_txn *group = r->raft.group;
+
+	if (group && (group->last == 0 || group->lacks < group->last))
+		salvage_txn_note(group, r, &write);
+}
+
+/* ---- commands -------------------------------------------------------------------------------- */
+
 static void redo(struct salvage_replica *r, const struct raft_entry *entry,
 		 const struct raft_entry *effects)
 {
@@ -104,8 +148,10 @@ static void redo(struct salvage_replica *r, const struct raft_entry *entry,
 	struct edit_result result;
 	enum offline_effect effect;
 
+	track_group(r, entry);
 	if (!offline_decode(entry, &c))
 		return;
+	note_write(r, &c, entry->index);
 	effect = offline_redo(entry, effects, &result);
 	if (effect != OFFLINE_SKIPPED)
 		(void)note_request(r, c.request_id, entry->index, false);
@@ -132,8 +178,10 @@ static void execute(struct salvage_replica *r, const struct raft_entry *entry,
 	uint8_t blob[KEY_BYTES_MAX + FIELD_BYTES_MAX];
 	bool guessed, is_retry;
 
+	track_group(r, entry);
 	if (!offline_decode(entry, &c) || (c.is_grouped && !is_complete(r, entry, newest)))
 		return;
+	note_write(r, &c, entry->index);
 	guessed = may_be_refused(r, &c, entry->index);
 	old = salvage_keys_find(r, c.key, c.key_bytes);
 	is_retry = !note_request(r, c.request_id, entry->index, guessed);

@@ -28,6 +28,7 @@ struct salvage *salvage_create(const struct superblock *own)
 
 void salvage_destroy(struct salvage *s)
 {
+	salvage_txn_free(s);
 	salvage_keys_free(s);
 	for (struct salvage_source *source = s->sources, *next; source; source = next) {
 		next = source->next;
@@ -40,6 +41,7 @@ void salvage_destroy(struct salvage *s)
 		free(source);
 	}
 	salvage_table_free(&s->wanted);
+	salvage_table_free(&s->sequences);
 	free(s);
 }
 
@@ -111,6 +113,8 @@ static void visit_gaps(void *source, const struct wal_scan_item *item)
 {
 	if (item->kind == WAL_SCAN_GAP)
 		(void)gap_of(source, item);
+	else
+		salvage_sequence_index(source, &item->record);
 }
 
 /* Checksums collide in a large log, so one of the two parts of the record must match as well. */
@@ -151,8 +155,10 @@ static void replay_update(struct salvage_replica *r, const struct record *record
 
 	*epoch = max_u32(*epoch, record->epoch);
 	if (!old || op_ts_compare(record->ts, old->ts) >= 0 ||
-	    (!orphan && (old->guessed || old->collected)))
+	    (!orphan && (old->guessed || old->collected))) {
+		salvage_sequence_check(r, record);
 		salvage_keys_set(r, record)->guessed = orphan;
+	}
 }
 
 /* A collected tombstone is kept, because another source may still have the deleted value. */
@@ -223,6 +229,7 @@ static void visit_replay(void *context, const struct wal_scan_item *item)
 	struct salvage_source *source = context;
 	const struct record *record = &item->record;
 
+	source->compacted = item->compacted;
 	if (item->compacted && salvage_raft_is_begin(record))
 		return;
 	if (item->kind == WAL_SCAN_GAP)
@@ -235,6 +242,21 @@ static void visit_replay(void *context, const struct wal_scan_item *item)
 		replay_record(source, record, item->kind == WAL_SCAN_ORPHAN);
 }
 
+/* A repaired record counts as found. */
+static void count_gaps(struct salvage_source *source)
+{
+	for (const struct salvage_row *row = source->gaps.first; row; row = row->next) {
+		const struct salvage_gap *gap = row->item;
+		struct record record;
+		uint32_t at = 0;
+
+		if (!gap->repaired)
+			source->salvage->lost += gap->single ? 1 : 2;
+		else if (record_decode(gap->data, (uint32_t)gap->bytes, &at, &record) == RECORD_OK)
+			salvage_sequence_index(source, &record);
+	}
+}
+
 void salvage_read(struct salvage *s)
 {
 	struct salvage_source *source;
@@ -243,6 +265,8 @@ void salvage_read(struct salvage *s)
 		wal_scan_walk(&source->scan, visit_gaps, source);
 	for (source = s->sources; source && s->wanted.count != 0; source = source->next)
 		wal_scan_walk(&source->scan, visit_copies, s);
+	for (source = s->sources; source; source = source->next)
+		count_gaps(source);
 	for (source = s->sources; source; source = source->next)
 		wal_scan_walk(&source->scan, visit_replay, source);
 }

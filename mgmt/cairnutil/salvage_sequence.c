@@ -6,9 +6,62 @@
 #include <stdlib.h>
 
 #include "mgmt/cairnutil/salvage_priv.h"
+#include "replication/core/part_tag.h"
 #include "replication/core/pieces.h"
 #include "replication/core/sequence.h"
 #include "replication/core/slot.h"
+
+/* ---- parts without a record ------------------------------------------------------------------ */
+
+void salvage_sequence_index(struct salvage_source *source, const struct record *record)
+{
+	struct salvage *s = source->salvage;
+	const uint64_t version = record->ts.version, tag = part_tag(s->own.cluster, version);
+
+	if (record->kind != RECORD_UPDATE || !sequence_is_key(record->key, record->key_bytes))
+		return;
+	(void)salvage_table_get(&s->sequences, &tag, sizeof(tag), 1);
+	s->sequence_last = max_u64(s->sequence_last, version);
+	if (source->sequence_first == 0 || version < source->sequence_first)
+		source->sequence_first = version;
+}
+
+/* Returns whether compaction may have dropped the record from the first log of the node. */
+static bool predates_log(const struct salvage *s, uint8_t node, uint64_t tag)
+{
+	bool has_log = false;
+
+	for (const struct salvage_source *source = s->sources; source; source = source->next) {
+		if (source->scan.sb.node != node || source->scan.sb.stream != 0)
+			continue;
+		if (!part_tag_is_after(tag, source->sequence_first))
+			return true;
+		has_log = true;
+	}
+	return !has_log;
+}
+
+/*
+ * All parts were durable before the next record was written. If the logs have lost only one record
+ * since, it was the sequence record itself.
+ */
+void salvage_sequence_check(const struct salvage_replica *r, const struct record *update)
+{
+	struct salvage *s = r->source->salvage;
+	const uint64_t tag = part_tag_of(s->own.cluster, update->request_id, update->base);
+	const bool has_successor = !part_tag_is_after(tag, s->sequence_last);
+	struct salvage_txn *txn;
+
+	if (tag == 0 || update->moved || s->own.engine != ENGINE_HERMES ||
+	    salvage_table_find(&s->sequences, &tag, sizeof(tag)) ||
+	    (has_successor && (s->lost <= 1 || predates_log(s, r->source->scan.sb.node, tag))))
+		return;
+	txn = salvage_txn_get(s, 0, tag);
+	txn->has_successor = has_successor;
+	salvage_txn_note(txn, r, update);
+}
+
+/* ---- records without their parts ------------------------------------------------------------- */
 
 static bool read_fragment(const struct salvage_fragment *fragment, uint8_t *out, uint32_t bytes)
 {

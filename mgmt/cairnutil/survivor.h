@@ -6,7 +6,8 @@
  * The conversion is crash-safe:
  *
  *   1. Each superblock gets the new cluster ID and FEATURE_BEGUN, which blocks a start.
- *   2. Each Raft group gets a new configuration. The membership state is appended last.
+ *   2. Incomplete transactions are rolled back (survivor_parts.h), and each Raft group gets a new
+ *      configuration. The membership state is appended last.
  *   3. FEATURE_BEGUN is cleared, last in stream 0.
  *
  * After an interruption, the same calls reach the same result without appending anything twice.
@@ -41,12 +42,15 @@ struct survivor_group {
 	uint64_t last;	   /* highest index of any term */
 	uint64_t index;	   /* highest index of log_term */
 	uint64_t version;  /* Hermes: highest version of any key */
+	uint64_t part_tag; /* Hermes: of the latest part of a transaction, or 0 */
+	uint64_t reset_at; /* the number of the shard's last reset record in its log, or 0 */
 };
 
 struct survivor_stream {
 	struct blockdev *dev;
 	struct superblock sb;
 	struct wal *wal;
+	uint64_t records;
 	struct survivor_group group[SURVIVOR_VIEW + 1];
 };
 
@@ -60,6 +64,9 @@ struct survivor {
 	struct membership_state state; /* the newest, by term and index */
 	uint32_t state_term;
 	uint64_t state_index;
+	uint64_t sequence_version; /* Hermes: of the newest sequence record, or 0 */
+	/* Optional. survivor_recover calls it for each key of a transaction that is incomplete. */
+	void (*report_key)(const uint8_t *key, uint32_t key_bytes, bool is_rolled_back);
 	struct survivor_stream stream[WORKERS_MAX];
 };
 
@@ -72,6 +79,9 @@ uint64_t survivor_log_bytes(void);
  * format is read-only, or an error of superblock_read or wal_recover_next.
  */
 int survivor_read(struct survivor *s, uint16_t stream, struct blockdev *dev, void *mem);
+
+/* survivor_open_log: prepares to read the stream's log from its start. */
+struct wal *survivor_open_log(const struct survivor_stream *stream, void *mem);
 
 /* survivor_add_record: for callers that read the log themselves. The stream's superblock must be
  * set. */

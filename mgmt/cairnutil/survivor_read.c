@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "mgmt/cairnutil/survivor.h"
+#include "mgmt/cairnutil/survivor_parts.h"
 #include "mgmt/common/logged_view.h"
 #include "replication/core/raft_wire.h"
 #include "replication/raft_shard/raft_shard.h"
@@ -15,6 +16,11 @@ static const struct wal_config wal_config = { .batch_bytes_max = BATCH_BYTES,
 uint64_t survivor_log_bytes(void)
 {
 	return round_up(wal_size(&wal_config), BLOCK_BYTES);
+}
+
+struct wal *survivor_open_log(const struct survivor_stream *stream, void *mem)
+{
+	return wal_init(mem, &wal_config, stream->dev, &stream->sb);
 }
 
 /* Sets g->voters only if the configuration is the last entry and consists solely of voters. */
@@ -104,6 +110,7 @@ void survivor_add_record(struct survivor *s, uint16_t stream, const struct recor
 {
 	struct survivor_group *g = &s->stream[stream].group[record->shard % SHARDS_MAX];
 
+	survivor_parts_note(s, stream, record);
 	if (record_is_raft(record))
 		read_raft(s, &s->stream[stream], record);
 	else if (record->kind == RECORD_UPDATE)
@@ -164,7 +171,7 @@ int survivor_read(struct survivor *s, uint16_t stream, struct blockdev *dev, voi
 		return -ESTALE;
 	if (at->sb.format != SUPERBLOCK_FORMAT)
 		return -EPROTONOSUPPORT;
-	at->wal = wal_init(mem, &wal_config, dev, &at->sb);
+	at->wal = survivor_open_log(at, mem);
 	while ((rc = wal_recover_next(at->wal, &record, &offset)) == 1)
 		survivor_add_record(s, stream, &record);
 	if (rc == 0 && stream == 0 && ends_with_recovery(s, at->sb.cluster)) {

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "mgmt/cairnutil/survivor.h"
+#include "mgmt/cairnutil/survivor_parts.h"
 #include "replication/core/raft_wire.h"
 #include "replication/raft_shard/raft_shard.h"
 
@@ -49,11 +50,12 @@ static uint64_t groups_fitting(uint64_t bytes)
 	return bytes < spare ? 0 : (bytes - spare) / BLOCK_BYTES + 1;
 }
 
-bool survivor_fits(const struct survivor *s)
+/* The rollback of a key takes no more space than a group. */
+static bool fits(const struct survivor *s, uint64_t rollbacks)
 {
 	for (uint16_t i = 0; i < streams(s); i++) {
 		const struct survivor_stream *at = &s->stream[i];
-		uint64_t groups = 0;
+		uint64_t groups = i != 0 ? rollbacks : 0;
 
 		for (uint16_t shard = 0; shard <= SURVIVOR_VIEW; shard++)
 			groups += needs_conf(s, at, shard);
@@ -63,6 +65,11 @@ bool survivor_fits(const struct survivor *s)
 			return false;
 	}
 	return true;
+}
+
+bool survivor_fits(const struct survivor *s)
+{
+	return fits(s, 0);
 }
 
 /* ---- appending ------------------------------------------------------------------------------- */
@@ -209,6 +216,46 @@ static int append_follower(const struct survivor *s, struct survivor_stream *at,
 	return 0;
 }
 
+/* Voids the orphan, and logs the key's earlier update again in the same batch. */
+static int append_rollback(struct survivor *s, const struct salvage_row *row)
+{
+	const struct survivor_orphan *o = row->item;
+	struct survivor_stream *at = &s->stream[o->shard % streams(s)];
+	struct record record = { .kind = RECORD_FORGET,
+				 .key = row->key,
+				 .key_bytes = (uint16_t)row->key_bytes,
+				 .ts = o->ts,
+				 .shard = o->shard };
+	uint32_t offset = 0;
+	int rc = reserve_space(at);
+
+	if (rc != 0)
+		return rc;
+	(void)wal_append(at->wal, &record);
+	if (o->previous_bytes == 0)
+		return 0;
+	must(record_decode(o->previous, o->previous_bytes, &offset, &record) == RECORD_OK);
+	record.moved = true;
+	(void)wal_append(at->wal, &record);
+	return 0;
+}
+
+static int roll_back(struct survivor *s, const struct survivor_parts *parts)
+{
+	const bool rolls_back = !parts->is_irreversible && fits(s, parts->keys.count);
+	int rc = 0;
+
+	for (const struct salvage_row *row = parts->keys.first; row && rc == 0; row = row->next) {
+		const bool is_void = ((const struct survivor_orphan *)row->item)->ts.version == 0;
+
+		if (rolls_back && !is_void)
+			rc = append_rollback(s, row);
+		if (s->report_key)
+			s->report_key(row->key, row->key_bytes, rolls_back || is_void);
+	}
+	return rc;
+}
+
 /* Removes a lost node. A later node with its ID must start above all of its incarnations. */
 static void remove_node(struct membership_node *node)
 {
@@ -331,10 +378,16 @@ static int end(struct survivor *s)
 
 int survivor_recover(struct survivor *s)
 {
+	struct survivor_parts parts;
 	int rc;
 
 	must(!survivor_is_done(s));
-	rc = begin(s);
+	rc = survivor_parts_find(s, &parts);
+	if (rc == 0)
+		rc = begin(s);
+	if (rc == 0)
+		rc = roll_back(s, &parts);
+	salvage_table_free(&parts.keys);
 	if (rc == 0)
 		rc = append_all(s);
 	return rc == 0 ? end(s) : rc;

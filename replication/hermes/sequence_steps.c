@@ -5,7 +5,7 @@
  * client's transaction is an operation on that key, which waits outside the key's queue until the
  * sequencer includes it in a record.
  */
-#include "replication/core/crc.h"
+#include "replication/core/part_tag.h"
 #include "replication/core/replica_sequence.h"
 #include "replication/hermes/combine.h"
 #include "replication/hermes/execute.h"
@@ -73,31 +73,16 @@ void replica_sequence_blocked(struct replica *r, const struct entry *e)
 
 /* ---- parts ----------------------------------------------------------------------------------- */
 
-/*
- * The request ID of a part is {0, tag}. The tag holds the low bits of the record's version, and a
- * hash of the cluster ID. Unsafe recovery changes that ID, and thereby accepts the disk as it is.
- */
-#define TAG_HASH_BITS	 16u
-#define TAG_VERSION_MASK (UINT64_MAX >> TAG_HASH_BITS)
-
-static uint64_t part_tag(const struct replica *r, uint64_t record_version)
-{
-	uint64_t hash = crc32c_u64(~0u, r->config.cluster) | 1u;
-
-	return hash << (64 - TAG_HASH_BITS) | (record_version & TAG_VERSION_MASK);
-}
-
 bool sequence_is_part(const struct replica *r, const struct wire_message *m)
 {
-	return m->request_id.client == 0 && m->prior == 0 &&
-	       m->request_id.request == part_tag(r, m->request_id.request);
+	return part_tag_of(r->config.cluster, m->request_id, m->prior) != 0;
 }
 
 void replica_sequence_note_record(struct replica *r, uint64_t version, bool is_reconciled)
 {
 	struct sequence *s = &hermes_of(r)->sequence;
 
-	if (version != 0 && ((version - s->missing) & TAG_VERSION_MASK) <= TAG_VERSION_MASK / 2)
+	if (!part_tag_is_after(s->missing, version))
 		s->missing = 0;
 	s->is_orphaned = is_reconciled && s->missing != 0;
 }
@@ -134,7 +119,8 @@ static enum step_next install(struct replica *r, const struct event *ev, struct 
 					  .key_bytes = part->key_bytes,
 					  .value_bytes = part->value.bytes,
 					  .ts = ev->sequence->ts,
-					  .request_id = { 0, part_tag(r, ev->sequence->index) },
+					  .request_id = { 0, part_tag(r->config.cluster,
+								      ev->sequence->index) },
 					  .key = part->key,
 					  .value = part->value.data };
 	struct entry *e = ev->entry;

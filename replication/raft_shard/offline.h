@@ -13,6 +13,7 @@ struct offline_command {
 	uint32_t age; /* entries appended between the request's submission and this entry */
 	bool predates_session; /* a replica refuses it unless the session table is complete */
 	bool is_grouped;       /* it takes effect only if its group is complete */
+	bool ends_group;       /* a result; like a write's, its `age` leads to before the group */
 	bool reads_key;	       /* the result depends on the previous value */
 };
 

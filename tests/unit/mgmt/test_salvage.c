@@ -4,289 +4,18 @@
  * Copies of the logs are then damaged in many ways and salvaged. A key that the salvage does not
  * report must have its last acknowledged value, and a node must serve the result.
  */
-#include "tests/unit/dataplane/service_rig.h"
+#include "tests/unit/mgmt/salvage_rig.h"
 
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "mgmt/cairnutil/salvage_priv.h"
 #include "mgmt/cairnutil/survivor.h"
+#include "replication/core/part_tag.h"
 #include "replication/core/sequence.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
-#define REPLICAS   3u
-#define KEYS	   60u
-#define COUNTERS   10u /* the first keys */
-#define TEXT_BYTES 24u
-#define LOG_BYTES  (LOG_OFFSET + 12 * (256u << 10))
-#define TRIALS	   24u
-
 static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
 static uint32_t seeds = 3, from = 1;
-static uint64_t random_state;
-static char expected[KEYS][TEXT_BYTES]; /* "" if the key is absent */
-
-static struct image {
-	int fd;
-	char path[32];
-	uint32_t count;
-	uint64_t record[8192]; /* offsets of the live records */
-} images[REPLICAS][WORKERS];
-
-static uint32_t rnd(uint32_t below)
-{
-	random_state = random_state * 6364136223846793005ull + 1442695040888963407ull;
-	return (uint32_t)(random_state >> 33) % below;
-}
-
-static const char *key_name(uint32_t k)
-{
-	static char name[TEXT_BYTES];
-
-	snprintf(name, sizeof(name), "key%u", k);
-	return name;
-}
-
-/* ---- workload -------------------------------------------------------------------------------- */
-
-static uint8_t request(uint8_t node, enum wire_type type, uint32_t k, const char *value)
-{
-	ask(node, type, key_name(k), value);
-	for (uint32_t i = 0; rig.status == NO_ANSWER; i++) {
-		assert_true(i < 20000);
-		turn(TURN_NS);
-	}
-	return rig.status;
-}
-
-/* Low key numbers are hot. The cold keys survive only through compaction. */
-static void run_workload(uint32_t operations)
-{
-	static const char increment[] = "\xff\xff\xff\xff\xff\xff\xff\xff"; /* -1 */
-
-	for (uint32_t i = 0; i < operations; i++) {
-		uint32_t k = i < KEYS ? i : rnd(1 + rnd(1 + rnd(KEYS)));
-		uint8_t node = (uint8_t)(2 * rnd(2));
-
-		if (rnd(5) == 0) {
-			assert_int_equal(request(node, WIRE_DEL, k, ""),
-					 expected[k][0] ? STATUS_OK : STATUS_NOT_FOUND);
-			expected[k][0] = 0;
-		} else if (k < COUNTERS) {
-			assert_int_equal(request(node, WIRE_INCR, k, increment), STATUS_OK);
-			snprintf(expected[k], TEXT_BYTES, "%ld", strtol(expected[k], NULL, 10) - 1);
-		} else if (expected[k][0] && rnd(4) == 0) {
-			assert_int_equal(request(node, WIRE_INCR, k, increment),
-					 STATUS_NOT_A_NUMBER);
-		} else {
-			snprintf(expected[k], TEXT_BYTES, "value-%u", rnd(1000000));
-			assert_int_equal(request(node, WIRE_PUT, k, expected[k]), STATUS_OK);
-		}
-	}
-}
-
-static void start_cluster(uint8_t engine, uint64_t seed)
-{
-	struct superblock sb;
-
-	random_state = seed * 77 + engine;
-	memset(expected, 0, sizeof(expected));
-	make_rig_of(engine, REPLICAS, 0, (uint8_t)(1 + seed % WORKERS), false);
-	for (uint32_t i = 0; i < REPLICAS * rig.workers; i++) {
-		struct blockdev *disk = rig.node[i % REPLICAS].disk[i / REPLICAS];
-
-		assert_int_equal(superblock_read(disk, scratch, &sb), 0);
-		sb.device_bytes = LOG_BYTES;
-		sb.segment_bytes = 0;
-		sb.fingerprint = superblock_shape(&sb);
-		assert_int_equal(superblock_format(disk, scratch, &sb), 0);
-	}
-	start_all(REPLICAS);
-	await(7);
-	turn(60 * MS);
-}
-
-/*
- * Node 1 is isolated, logs writes that never commit, and misses others. It catches up unless it is
- * to be `stale`.
- */
-static void make_history(uint8_t engine, uint64_t seed, bool stale)
-{
-	start_cluster(engine, seed);
-	run_workload(100 + rnd(200));
-	rig.node[0].cut = rig.node[2].cut = 2;
-	for (uint32_t i = 0; i < 8; i++)
-		ask(1, WIRE_PUT, key_name(rnd(KEYS)), "uncommitted");
-	turn(2 * MS);
-	stop(1);
-	rig.node[0].cut = rig.node[2].cut = 0;
-	turn(150 * MS);
-	run_workload(20);
-	while (seed % 3 != 0 && wal_first(worker_wal(rig.node[0].worker[0])) < 4)
-		run_workload(300 + rnd(300));
-	if (!stale) {
-		start(1, 0);
-		await(7);
-		turn(60 * MS);
-		run_workload(rnd(200));
-	}
-	turn(30 * MS);
-	for (uint8_t n = 0; n < REPLICAS; n++)
-		if (rig.node[n].worker[0])
-			stop(n);
-}
-
-/* ---- damage ---------------------------------------------------------------------------------- */
-
-static void note_record(void *context, const struct wal_scan_item *item)
-{
-	struct image *image = context;
-
-	assert_int_equal(item->kind, WAL_SCAN_RECORD);
-	assert_true(image->count < ARRAY_LEN(image->record));
-	image->record[image->count++] = item->offset;
-}
-
-static void restore_images(void)
-{
-	for (uint32_t i = 0; i < REPLICAS * rig.workers; i++)
-		assert_int_equal(pwrite(images[i % REPLICAS][i / REPLICAS].fd,
-					sim_disk_image(rig.node[i % REPLICAS].disk[i / REPLICAS]),
-					LOG_BYTES, 0),
-				 LOG_BYTES);
-}
-
-static void index_images(void)
-{
-	struct wal_scan scan;
-
-	restore_images();
-	for (uint32_t i = 0; i < REPLICAS * rig.workers; i++) {
-		struct image *image = &images[i % REPLICAS][i / REPLICAS];
-
-		image->count = 0;
-		assert_int_equal(wal_scan_open(&scan, image->path), 0);
-		wal_scan_walk(&scan, note_record, image);
-		wal_scan_close(&scan);
-	}
-}
-
-static void flip(const struct image *image, uint64_t offset)
-{
-	uint8_t byte = 0;
-
-	if (pread(image->fd, &byte, 1, (off_t)offset) != 1)
-		return;
-	byte ^= (uint8_t)(1u << rnd(8));
-	assert_int_equal(pwrite(image->fd, &byte, 1, (off_t)offset), 1);
-}
-
-static void damage(const struct image *image)
-{
-	static const uint8_t zeros[BLOCK_BYTES];
-	const uint32_t back = rnd(2) ? rnd(image->count) : rnd(min_u32(image->count, 40));
-	const uint64_t record = image->record[rnd(8) ? image->count - 1 - back : 0];
-	const uint64_t block = record / BLOCK_BYTES * BLOCK_BYTES;
-
-	switch (rnd(4)) {
-	case 0:
-		flip(image, block + rnd(BATCH_HEAD_BYTES + RECORD_HEAD_BYTES));
-		break;
-	case 1:
-		assert_int_equal(pwrite(image->fd, zeros, BLOCK_BYTES, (off_t)block), BLOCK_BYTES);
-		break;
-	default:
-		flip(image, record + rnd(RECORD_HEAD_BYTES + 8));
-	}
-}
-
-/* ---- salvage --------------------------------------------------------------------------------- */
-
-static const char *salvaged(const struct salvage *s, uint32_t k, enum salvage_verdict *ret_verdict)
-{
-	static char text[TEXT_BYTES];
-	const char *name = key_name(k);
-	const struct salvage_key *key = salvage_table_find(&s->keys, name, (uint32_t)strlen(name));
-
-	*ret_verdict = key ? key->verdict : SALVAGE_ABSENT;
-	if (!key || !key->chosen)
-		return "";
-	snprintf(text, sizeof(text), "%.*s", key->chosen->value->bytes, key->chosen->value->data);
-	return text;
-}
-
-/* Merges the logs of the nodes in the bitmap. If `exact`, every key must be right. */
-static struct salvage *merge(uint32_t nodes, bool exact)
-{
-	struct salvage *s = salvage_create(&rig.node[0].sb[0]);
-	enum salvage_verdict verdict;
-
-	for (uint32_t i = 0; i < REPLICAS * rig.workers; i++)
-		if (nodes >> i % REPLICAS & 1)
-			assert_int_equal(
-				salvage_add(s, images[i % REPLICAS][i / REPLICAS].path, false), 0);
-	assert_null(salvage_merge(s, &rig.first)->foreign);
-	for (uint32_t k = 0; k < KEYS; k++) {
-		const char *value = salvaged(s, k, &verdict);
-		bool reported = verdict == SALVAGE_ABSENT ? s->summary.incomplete_shards != 0
-							  : verdict != SALVAGE_CERTAIN;
-
-		if (strcmp(value, expected[k]) != 0 && (exact || !reported)) {
-			salvage_report(s, stderr);
-			fail_msg("nodes %x: key%u is \"%s\", not \"%s\"", nodes, k, value,
-				 expected[k]);
-		}
-	}
-	if (exact && !s->tail_lost[0] && !s->tail_lost[1])
-		assert_int_equal(s->summary.in_doubt + s->summary.incomplete_shards, 0);
-	return s;
-}
-
-/* Runs an unsafe recovery of node 0, on the salvaged logs unless `s` is NULL, and starts it. */
-static void recover(const struct salvage *s)
-{
-	static struct survivor survivor;
-	uint8_t *memory = aligned_alloc(BLOCK_BYTES, WORKERS * survivor_log_bytes());
-
-	survivor = (struct survivor) { 0 };
-	for (uint16_t w = 0; w < rig.workers; w++) {
-		struct blockdev *disk = rig.node[0].disk[w];
-
-		if (s)
-			assert_int_equal(salvage_write(s, w, disk, 9000u + w), 0);
-		assert_int_equal(
-			survivor_read(&survivor, w, disk, memory + w * survivor_log_bytes()), 0);
-	}
-	assert_int_equal(survivor_recover(&survivor), 0);
-	free(memory);
-	rig.cluster = survivor.cluster;
-	start(0, 0);
-	await(1);
-	turn(60 * MS);
-}
-
-/* Node 0 starts on the salvaged logs, serves every key and issues only new versions. */
-static void serve(const struct salvage *s)
-{
-	enum salvage_verdict verdict;
-
-	recover(s);
-	for (uint32_t k = 0; k < KEYS; k++) {
-		const char *value = salvaged(s, k, &verdict);
-		const uint8_t *name = (const uint8_t *)key_name(k);
-		const uint32_t bytes = (uint32_t)strlen(key_name(k));
-		const struct store *store = worker_store(
-			rig.node[0].worker[slot_shard_of_key(name, bytes, SHARDS) % rig.workers]);
-
-		assert_int_equal(request(0, WIRE_GET, k, ""),
-				 value[0] ? STATUS_OK : STATUS_NOT_FOUND);
-		assert_string_equal(rig.value, value);
-		assert_int_equal(request(0, WIRE_PUT, k, "after"), STATUS_OK);
-		if (verdict != SALVAGE_CERTAIN)
-			assert_true(store_find(store, store_hash(store, name, bytes), name, bytes)
-					    ->version > UINT32_MAX);
-	}
-}
 
 static void random_damage(uint8_t engine, uint64_t seed)
 {
@@ -422,16 +151,19 @@ static void append_batch(uint8_t node, const struct record *records, uint32_t co
 {
 	static struct survivor survivor;
 	void *memory = aligned_alloc(BLOCK_BYTES, survivor_log_bytes());
-	struct blockdev *disk = rig.node[node].disk[0];
+	const uint16_t stream = records->shard % rig.workers;
+	struct blockdev *disk = rig.node[node].disk[stream];
 	struct wal *wal;
 
 	survivor = (struct survivor) { 0 };
-	assert_int_equal(survivor_read(&survivor, 0, disk, memory), 0);
-	wal = survivor.stream[0].wal;
+	for (uint16_t w = 0; w <= stream; w++)
+		assert_int_equal(survivor_read(&survivor, w, rig.node[node].disk[w], memory), 0);
+	wal = survivor.stream[stream].wal;
 	wal_begin(wal, wal_first(wal));
 	for (uint32_t i = 0; i <= count; i++) {
-		(void)wal_append(wal, i < count ? &records[i]
-						: &(struct record) { .kind = RECORD_NOTE });
+		(void)wal_append(
+			wal, i < count ? &records[i]
+				       : &(struct record) { .kind = RECORD_NOTE, .shard = stream });
 		while (i + 1 >= count && wal_busy(wal)) {
 			assert_int_equal(wal_submit(wal, 0), 0);
 			blockdev_wait(disk);
@@ -715,6 +447,264 @@ static void group_without_effects(void **state)
 	}
 }
 
+/* ---- incomplete transactions ----------------------------------------------------------------- */
+
+#define TXN_SHARD 1u
+
+static uint32_t txn_keys[3]; /* all of TXN_SHARD */
+
+/* The first two keys are "old", and the third is absent. All nodes are then stopped. */
+static void prepare_txn(uint8_t engine, uint64_t seed)
+{
+	start_cluster(engine, seed);
+	for (uint32_t i = 0, k = 0; i < ARRAY_LEN(txn_keys); k++) {
+		txn_keys[i] = k;
+		i += slot_shard_of_key((const uint8_t *)key_name(k), 4, SHARDS) == TXN_SHARD;
+	}
+	for (uint32_t i = 0; i < 2; i++) {
+		snprintf(expected[txn_keys[i]], TEXT_BYTES, "old");
+		assert_int_equal(request(0, WIRE_PUT, txn_keys[i], "old"), STATUS_OK);
+	}
+	turn(30 * MS);
+	for (uint8_t n = 0; n < REPLICAS; n++)
+		stop(n);
+}
+
+/* Damages the text in the node's log beyond repair from another log. */
+static void destroy(uint8_t node, uint16_t stream, const char *text)
+{
+	const uint8_t *log = sim_disk_image(rig.node[node].disk[stream]);
+	const uint8_t *at = memmem(log, LOG_BYTES, text, strlen(text));
+	const struct image *image = &images[node][stream];
+	uint32_t i = 0;
+
+	assert_non_null(at);
+	while (i + 1 < image->count && image->record[i + 1] <= (uint64_t)(at - log))
+		i++;
+	flip(image, image->record[i]);
+	flip(image, (uint64_t)(at - log));
+}
+
+static void expect_key(const struct salvage *s, uint32_t i, const char *value,
+		       enum salvage_damage damage)
+{
+	const struct salvage_key *key = salvage_table_find(&s->keys, key_name(txn_keys[i]), 4);
+	enum salvage_verdict verdict;
+
+	assert_string_equal(salvaged(s, txn_keys[i], &verdict), value);
+	assert_int_equal(key ? key->damage : SALVAGE_UNDAMAGED, damage);
+}
+
+/* Appends a group that writes all three keys, and optionally a later PUT of the second. */
+static void append_group(uint8_t node, struct raft_record entry, bool has_effects, bool is_followed)
+{
+	static const char *const values[] = { "first", "second", "third", "\3\0\0\0\0\0\0",
+					      "later" };
+	const uint64_t before = entry.entry.index;
+	uint8_t data[ARRAY_LEN(values)][RAFT_ENTRY_BYTES_MAX], first[8];
+	struct record records[ARRAY_LEN(values) + 1];
+	uint32_t count = 0;
+
+	for (; count < 4u + is_followed; count++) {
+		struct command c = { .type = WIRE_PUT,
+				     .flags = count < 4 ? RAFT_SHARD_GROUPED : 0,
+				     .request_id = { count < 3 ? 0 : 70 + count, 1 },
+				     .seen = (uint32_t)before,
+				     .key = (const uint8_t *)key_name(txn_keys[count % 3]),
+				     .key_bytes = 4,
+				     .value = (const uint8_t *)values[count],
+				     .value_bytes = (uint16_t)strlen(values[count]) };
+
+		if (count == 3) {
+			c.type = WIRE_CAS;
+			c.expected = RAFT_SHARD_EXPECTED_MAX;
+			c.key = (const uint8_t *)SEQUENCE_KEY;
+			c.key_bytes = SEQUENCE_KEY_BYTES;
+			c.value_bytes = 8;
+		}
+		entry.entry.index++;
+		entry.entry.bytes = (uint16_t)shard_apply_encode(data[count], &c);
+		entry.entry.data = data[count];
+		record_of_raft(&records[count], TXN_SHARD, &entry);
+	}
+	store_u64(first, before + 1);
+	entry.kind = RAFT_RECORD_USER;
+	entry.entry = (struct raft_entry) { .index = entry.entry.index,
+					    .term = RAFT_SHARD_RECORD_EFFECTS,
+					    .bytes = sizeof(first),
+					    .data = first };
+	record_of_raft(&records[count], TXN_SHARD, &entry);
+	append_batch(node, records, count + has_effects);
+}
+
+/* Node 0 loses the group's first write, and node 1 its last. */
+static void group_is_kept_whole(void **state)
+{
+	(void)state;
+	for (uint32_t variant = 0; variant < 4; variant++) {
+		struct raft_record entry = { .kind = RAFT_RECORD_ENTRY,
+					     .entry.kind = RAFT_ENTRY_DATA };
+		const bool is_followed = variant & 2;
+		struct salvage *s;
+
+		prepare_txn(ENGINE_RAFT, 0);
+		restore_images();
+		s = merge(1, true);
+		entry.entry.index = s->sources->replica[TXN_SHARD].raft.last;
+		entry.entry.term = s->sources->replica[TXN_SHARD].raft.last_term;
+		salvage_destroy(s);
+		for (uint8_t n = 0; n < 2; n++)
+			append_group(n, entry, variant & 1, is_followed);
+		index_images();
+		destroy(0, 0, "first");
+		destroy(1, 0, "third");
+
+		s = merge_unchecked(1);
+		expect_key(s, 0, "old", SALVAGE_UNDAMAGED);
+		expect_key(s, 1, is_followed ? "later" : "old",
+			   is_followed ? SALVAGE_PARTIAL : SALVAGE_ROLLED_BACK);
+		expect_key(s, 2, is_followed ? "third" : "",
+			   is_followed ? SALVAGE_PARTIAL : SALVAGE_ROLLED_BACK);
+		salvage_destroy(s);
+
+		s = merge_unchecked(3);
+		expect_key(s, 0, "first", SALVAGE_UNDAMAGED);
+		expect_key(s, 1, is_followed ? "later" : "second", SALVAGE_UNDAMAGED);
+		expect_key(s, 2, "third", SALVAGE_UNDAMAGED);
+		salvage_destroy(s);
+		end_rig();
+	}
+}
+
+/* Appends an update of a key, which is a part if `record_version` is not 0. */
+static void append_update(uint32_t i, const char *value, uint64_t version, uint64_t record_version)
+{
+	struct record update = update_of(key_name(txn_keys[i]), version);
+
+	update.shard = TXN_SHARD;
+	update.value = (const uint8_t *)value;
+	update.value_bytes = (uint16_t)strlen(value);
+	if (record_version != 0)
+		update.request_id.request = part_tag(rig.cluster, record_version);
+	append_batch(0, &update, 1);
+}
+
+/* Appends a sequence record that sets the first `parts` keys to "part". */
+static void append_sequence(uint64_t version, uint16_t parts)
+{
+	uint8_t value[VALUE_BYTES_MAX], *end;
+	struct record record = { .key = (const uint8_t *)SEQUENCE_KEY,
+				 .key_bytes = SEQUENCE_KEY_BYTES,
+				 .value = value,
+				 .epoch = UINT16_MAX,
+				 .ts = { version, 1 } };
+
+	end = sequence_put_head(value, &(struct sequence_head) { .parts = parts, .writer = 1 });
+	for (uint32_t i = 0; i < parts; i++)
+		end = sequence_put_part(
+			end, &(struct sequence_part) { (const uint8_t *)key_name(txn_keys[i]),
+						       4,
+						       { (const uint8_t *)"part", 4, 0 },
+						       .version = 9000 });
+	record.value_bytes = (uint16_t)(end - value);
+	append_batch(0, &record, 1);
+}
+
+/* Q-ORPHAN: the first log has lost the record of the parts in the second. */
+static void orphans_are_rolled_back(void **state)
+{
+	(void)state;
+	for (uint32_t is_followed = 0; is_followed < 2; is_followed++) {
+		const char *const values[] = { "earlier", is_followed ? "later" : "old",
+					       is_followed ? "part" : "" };
+		struct salvage *s;
+
+		prepare_txn(ENGINE_HERMES, 1);
+		append_sequence(64, 0);
+		append_update(0, "earlier", 8000, 64);
+		append_update(1, "part", 9000, 128);
+		append_update(2, "part", 9000, 128);
+		append_update(2, "part", 9100, 192);
+		if (is_followed)
+			append_update(1, "later", 9500, 0);
+		restore_images();
+		s = merge_unchecked(1);
+		expect_key(s, 0, values[0], SALVAGE_UNDAMAGED);
+		for (uint32_t i = 1; i < 3; i++)
+			expect_key(s, i, values[i],
+				   is_followed ? SALVAGE_PARTIAL : SALVAGE_ROLLED_BACK);
+		salvage_destroy(s);
+
+		memset(reported_keys, 0, sizeof(reported_keys));
+		recover(NULL);
+		assert_int_equal(reported_keys[!is_followed], 2);
+		for (uint32_t i = 0; i < 3; i++) {
+			assert_int_equal(request(0, WIRE_GET, txn_keys[i], ""),
+					 values[i][0] ? STATUS_OK : STATUS_NOT_FOUND);
+			assert_string_equal(rig.value, values[i]);
+		}
+		end_rig();
+	}
+}
+
+static void earlier_record_supplies_a_lost_part(void **state)
+{
+	struct salvage *s;
+
+	(void)state;
+	prepare_txn(ENGINE_HERMES, 1);
+	append_sequence(64, 2);
+	append_update(0, "part", 9000, 64);
+	append_update(1, "part", 9000, 64);
+	append_sequence(128, 0);
+	index_images();
+	destroy(0, 1, "part");
+	s = merge_unchecked(1);
+	expect_key(s, 0, "part", SALVAGE_UNDAMAGED);
+	expect_key(s, 1, "part", SALVAGE_UNDAMAGED);
+	salvage_destroy(s);
+	end_rig();
+}
+
+/* The log has a lock, the committed record, the unlock and the record's deletion. */
+static void lost_unlock_restores_the_record(void **state)
+{
+	uint8_t name[LOCK_RECORD_KEY_BYTES], room[2][FIELD_BYTES_MAX];
+	struct record records[4];
+
+	(void)state;
+	prepare_txn(ENGINE_HERMES, 0);
+	lock_record_key(name, 8, LOCK_RECORD_MAIN);
+	for (uint32_t i = 0; i < ARRAY_LEN(records); i++) {
+		const struct lock lock = { 8, { i == 0, i == 0 }, .writable = true };
+		struct value value = { (const uint8_t *)(i == 2 ? "unlock" : "locked"), 6, 0 };
+		struct record *r = &records[i];
+
+		*r = update_of(key_name(txn_keys[0]), 9000 + i);
+		if (i % 2 != 0) {
+			r->key = name;
+			r->key_bytes = sizeof(name);
+		}
+		if (i < 2)
+			value = value_with_lock(value, &lock, room[i]);
+		r->shard = slot_shard_of_key(r->key, r->key_bytes, SHARDS);
+		r->value = value.data;
+		r->value_bytes = i < 3 ? value.bytes : 0;
+		r->flags = i < 3 ? value.flags : ENTRY_TOMBSTONE;
+	}
+	append_batch(0, records, ARRAY_LEN(records));
+	index_images();
+	for (uint32_t is_lost = 0; is_lost < 2; is_lost++) {
+		struct salvage *s = merge_unchecked(1);
+		const struct salvage_key *record = salvage_table_find(&s->keys, name, sizeof(name));
+
+		assert_int_equal(record->chosen != NULL, is_lost);
+		salvage_destroy(s);
+		destroy(0, 0, "unlock");
+	}
+	end_rig();
+}
+
 /* ---- repeated recovery ----------------------------------------------------------------------- */
 
 #define COLD_KEYS 12u
@@ -808,6 +798,10 @@ int main(int argc, char **argv)
 		cmocka_unit_test(retry_of_skipped_entry),
 		cmocka_unit_test(retry_without_effects),
 		cmocka_unit_test(group_without_effects),
+		cmocka_unit_test(group_is_kept_whole),
+		cmocka_unit_test(orphans_are_rolled_back),
+		cmocka_unit_test(earlier_record_supplies_a_lost_part),
+		cmocka_unit_test(lost_unlock_restores_the_record),
 		cmocka_unit_test(logs_repair_each_other),
 		cmocka_unit_test(gap_hides_exclusion),
 		cmocka_unit_test(gap_hides_raft_tail),
