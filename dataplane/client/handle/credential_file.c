@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Loads a handle's credential file, and reloads it when it changes. */
+#include "dataplane/client/handle/credential_file.h"
+
 #include "dataplane/auth/secret_file.h"
 #include "dataplane/client/core/secure.h"
 #include "dataplane/client/handle/client_priv.h"
@@ -78,25 +80,33 @@ static int load(struct cairn *c, char *error)
 	return rc;
 }
 
-int credential_file_open(struct cairn *c, const char *local_path, char *error)
+/* Symbolic links are not resolved, because they may change. */
+char *credential_file_absolute(const char *path)
 {
-	const char *path = local_path ? local_path : secure_getenv("CAIRN_KEY");
-	char *directory;
-	int bytes;
+	char *directory = path[0] == '/' ? NULL : getcwd(NULL, 0);
+	char *copy;
 
+	if (asprintf(&copy, "%s%s%s", directory ? directory : "", directory ? "/" : "", path) < 0)
+		copy = NULL;
+	free(directory);
+	return copy;
+}
+
+int credential_file_use(struct cairn *c, const char *path, bool local, char *error)
+{
 	if (!path || !path[0])
 		return 0;
-	/* The application may change its directory later. Symbolic links may change too. */
-	directory = path[0] == '/' ? NULL : getcwd(NULL, 0);
-	bytes = asprintf(&c->credential.path, "%s%s%s", directory ? directory : "",
-			 directory ? "/" : "", path);
-	free(directory);
-	if (bytes < 0) {
-		c->credential.path = NULL;
+	c->credential.path = credential_file_absolute(path);
+	if (!c->credential.path)
 		return -ENOMEM;
-	}
-	c->credential.local = local_path != NULL;
+	c->credential.local = local;
 	return load(c, error);
+}
+
+int credential_file_open(struct cairn *c, const char *local_path, char *error)
+{
+	return credential_file_use(c, local_path ? local_path : secure_getenv("CAIRN_KEY"),
+				   local_path != NULL, error);
 }
 
 void credential_file_poll(struct cairn *c)
