@@ -30,6 +30,7 @@
 #include "mgmt/cairnctl/trace.h"
 #include "mgmt/common/version.h"
 #include "mgmt/kv/kv.h"
+#include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/lab/lab.h"
 #include "mgmt/lab/lab_fault.h"
 #include "replication/core/types.h"
@@ -429,6 +430,12 @@ static const struct ctl_command commands[] = {
 	 options_nodes, kv_list, 0, 1, CTL_LOOKS},
 	{"kv count", "[PREFIX]", "Count keys and the total size of keys and values",
 	 NULL, options_nodes, kv_count, 0, 1, CTL_LOOKS},
+	{"kv endpoints", "", "Print the endpoints that kv commands use by default",
+	 "These are the value of CAIRN_ENDPOINTS, or else the nodes of the lab, or else\n"
+	 "those of this machine's cluster. With -o json, also prints the path of the node's\n"
+	 "local credential, unless CAIRN_KEY is set. The Python and Go packages run this\n"
+	 "command if they are given no endpoints.",
+	 options_lab, kv_endpoints_print, 0, 0, CTL_HERE},
 	{"kv export", "[PREFIX]", "Export keys and values to standard output",
 	 "Prints KEY<TAB>VALUE lines. A record that cannot be represented that way is\n"
 	 "printed as <TAB>escaped<TAB>KEY<TAB>VALUE, using the escapes \\t \\n \\r \\\\\n"

@@ -107,3 +107,31 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 	}
 	return rc;
 }
+
+int kv_endpoints_print(const struct ctl_call *call)
+{
+	const char *endpoints = getenv("CAIRN_ENDPOINTS"), *host = getenv("CAIRN_HOST");
+	char found[KV_ENDPOINTS_BYTES];
+
+	if (!endpoints || !*endpoints) {
+		int rc;
+
+		/* Other commands would address that host's cluster, and not a local one. */
+		if (host && *host)
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0412",
+					   "set CAIRN_ENDPOINTS, or unset CAIRN_HOST",
+					   "no endpoints given, and CAIRN_HOST '%s' is reached over "
+					   "SSH, which clients cannot use",
+					   host);
+		rc = kv_endpoints(call, found);
+		if (rc)
+			return rc;
+		endpoints = found;
+	}
+	if (call->format == CTL_JSON)
+		return output_json("cairn.endpoints/1",
+				   json_pack("{s:s?, s:s?}", "endpoints", endpoints,
+					     "local_credential", kv_endpoints_credential()));
+	puts(endpoints);
+	return output_flush();
+}

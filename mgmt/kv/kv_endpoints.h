@@ -13,6 +13,9 @@
  */
 int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES]);
 
+/* The handler of `kv endpoints`. */
+int kv_endpoints_print(const struct ctl_call *call);
+
 /* Return the local credential of the node that kv_endpoints found, unless CAIRN_KEY is set. */
 const char *kv_endpoints_credential(void);
 

@@ -35,7 +35,7 @@ CHANGE = {"bench run", "bench sweep",
           "client revoke", "client rotate", "client retire", "client remove", "provision"}
 HERE = {"lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
         "lab partition", "cluster init", "remote", "help", "keys new", "cluster create",
-        "cluster add", "cluster replace", "nic bind"}
+        "cluster add", "cluster replace", "nic bind", "kv endpoints"}
 
 
 class Answer:
