@@ -118,11 +118,12 @@ int kv_endpoints_print(const struct ctl_call *call)
 
 		/* Other commands would address that host's cluster, and not a local one. */
 		if (host && *host)
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0412",
-					   "set CAIRN_ENDPOINTS, or unset CAIRN_HOST",
-					   "no endpoints given, and CAIRN_HOST '%s' is reached over "
-					   "SSH, which clients cannot use",
-					   host);
+			return output_fail(
+				CTL_EXIT_USAGE, "CAIRN-0412",
+				"set CAIRN_ENDPOINTS, or unset CAIRN_HOST",
+				"no endpoints given, and CAIRN_HOST '%s' is reached over "
+				"SSH, which clients cannot use",
+				host);
 		rc = kv_endpoints(call, found);
 		if (rc)
 			return rc;
