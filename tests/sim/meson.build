@@ -34,6 +34,7 @@ sim_rig_sources = files(
   'sim_large.c',
   'sim_ledger.c',
   'sim_load.c',
+  'sim_logs.c',
   'sim_machine.c',
   'sim_move.c',
   'sim_net.c',

@@ -292,6 +292,7 @@ static const struct field fields[] = {
 	FIELD(edits_think_ns),
 	FIELD(txn_think_ns),
 	FIELD(watches),
+	FIELD(logs),
 	FIELD(sequenced),
 	FIELD(no_transactions),
 	FIELD(worker.lock_timeout_ns),

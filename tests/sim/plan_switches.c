@@ -271,6 +271,17 @@ static void run_watches(struct plan *p, struct rng *r)
 	add_txn_keys(p, r);
 }
 
+static void run_logs(struct plan *p, struct rng *r)
+{
+	(void)r;
+	p->logs = true;
+	if (!(p->switches & plan_switches_named("full"))) {
+		p->worker.store.keys_max += 400;
+		p->worker.store.blob_bytes += 256 << 10;
+	}
+	lighten_load(p);
+}
+
 /* A slow sweep lets requests meet keys that have expired but are still stored. */
 static void run_edits(struct plan *p, struct rng *r)
 {
@@ -530,6 +541,8 @@ const struct plan_switch plan_switches[] = {
 	{ "sequencer", 20, SWITCH_LOAD, use_sequencer, BY(sequenced),
 	  "transactions that prefer the sequencer to locks" },
 	{ "watch", 20, SWITCH_LOAD, run_watches, BY(watch_events), "watches" },
+	{ "log", 15, SWITCH_LOAD, run_logs, BY(log_records),
+	  "a replicated log with competing writers" },
 	{ "edits", 25, SWITCH_LOAD, run_edits, BY(edits), "EDITs, TTLs and wrong wall clocks" },
 
 	{ "loss", 35, SWITCH_FAULT, lose_frames, BY(lost), "lost frames" },

@@ -56,6 +56,7 @@ struct sim *sim_create(void)
 	s->ballast = sim_ballast_create();
 	s->edits = sim_edits_create();
 	s->txn = sim_txn_create();
+	s->logs = sim_logs_create();
 	s->acked = sim_acked_create();
 	s->images = sim_images_create();
 	for (uint32_t w = 0; w < SIM_QUEUES_MAX; w++)
@@ -100,6 +101,7 @@ void sim_destroy(struct sim *s)
 	sim_ballast_destroy(s->ballast);
 	sim_edits_destroy(s->edits);
 	sim_txn_destroy(s->txn);
+	sim_logs_destroy(s->logs);
 	sim_acked_destroy(s->acked);
 	sim_images_destroy(s->images);
 	free(s->scratch);
@@ -213,6 +215,7 @@ static void reset(struct sim *s, uint64_t seed)
 	sim_edits_reset(s);
 	sim_load_start(s);
 	sim_txn_reset(s);
+	sim_logs_reset(s);
 	reset_disk_checks(s);
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		sim_node_start(s, n);
@@ -276,7 +279,8 @@ static bool phase_over(const struct sim *s)
 			return s->now_ns >= s->follow->end_ns && s->follow->ops_left == 0;
 		return s->op_count >= s->plan.ops || s->now_ns >= s->plan.safety_ns;
 	case PHASE_DRAIN:
-		return s->ops_open == 0 && !s->scan.running && sim_view_whole(s);
+		return s->ops_open == 0 && !s->scan.running && sim_view_whole(s) &&
+		       !sim_logs_unfinished(s);
 	case PHASE_READ:
 	case PHASE_WRITE:
 	case PHASE_READ_AGAIN:
@@ -409,6 +413,8 @@ static void stuck(struct sim *s)
 	if (s->phase == PHASE_QUIET && !sim_txn_resolved(s))
 		snprintf(why, sizeof(why),
 			 "; T-RESOLVED, W-CONVERGE: a lock remains or a watch lags");
+	if (sim_view_whole(s) && sim_logs_unfinished(s))
+		snprintf(why, sizeof(why), "; %s", sim_logs_unfinished(s));
 	explain_logs(s, logs, sizeof(logs));
 	sim_violation(s,
 		      "stuck in phase %u: %u client operations open, %u of %u final ones done, "
@@ -512,6 +518,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->witnesses += s->plan.service.witness != 0;
 	t->late_nodes += s->plan.service.on ? s->plan.nodes - s->plan.service.founders : 0;
 	sim_txn_count(s, t);
+	sim_logs_count(s, t);
 	t->unknown += s->ops_unknown;
 	t->large += s->ops_large;
 	t->full += s->ballast_refused;

@@ -39,6 +39,7 @@
 #include "tests/sim/sim_service.h"
 #include "tests/sim/sim_space.h"
 #include "tests/sim/sim_stores.h"
+#include "tests/sim/sim_logs.h"
 #include "tests/sim/sim_txn.h"
 #include "tests/sim/sim_watch.h"
 #include "tests/sim/sim_workers.h"
@@ -73,6 +74,7 @@ struct sim_totals {
 	uint64_t combined;	 /* requests that committed as part of another request's update */
 	uint64_t unchanged;	 /* seeds in which nobody came or went, and nobody asked for it */
 	uint64_t txn_commits, txn_snapshots, txn_resolved, sequenced, watch_events, watch_snapshots;
+	uint64_t log_records, log_takeovers, log_snapshots;
 	uint64_t ballast_ops, witnesses, late_nodes, bundles, virtual_ns;
 	uint64_t planted; /* differences that replica verification has found */
 #define SIM_FAULT(name) uint64_t name;
@@ -322,6 +324,7 @@ struct sim {
 	uint64_t renewed_ns[SIM_RENEWALS_KEPT];
 	uint32_t renewals;
 	struct sim_txn *txn;
+	struct sim_logs *logs;
 	struct sim_edits *edits;
 	uint32_t edits_ops;
 	struct sim_ballast *ballast;
@@ -365,7 +368,7 @@ static inline void sim_event(struct sim *s, uint64_t what)
 static inline bool sim_is_aside(const struct sim *s, const uint8_t *key, uint32_t key_bytes)
 {
 	return sim_ballast_is(s, key, key_bytes) || sim_edits_is(s, key, key_bytes) ||
-	       lock_is_record(key, key_bytes) ||
+	       lock_is_record(key, key_bytes) || sim_logs_is(key, key_bytes) ||
 	       (key_bytes != 0 && (key[0] == SIM_CANARY_PREFIX || key[0] == TXN_LOAD_PREFIX));
 }
 

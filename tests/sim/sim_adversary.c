@@ -84,6 +84,8 @@ static const struct keyring *keys_at(uint32_t stage)
 	must(!keyring_add_client(k, "named", 1));
 	must(!keyring_add_rule(k, (struct keyring_rule) { KEYRING_READ, 0, (const uint8_t *)"" }));
 	must(!keyring_add_rule(k, (struct keyring_rule) { KEYRING_WRITE, 0, (const uint8_t *)"" }));
+	must(!keyring_add_rule(
+		k, (struct keyring_rule) { KEYRING_WRITE, 11, (const uint8_t *)".redis/log/" }));
 	set_secrets(&k->node.credential, stage, 0);
 	set_secrets(&k->client[0].credential, stage, 1);
 	keyring_finish(k);

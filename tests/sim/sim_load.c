@@ -52,6 +52,7 @@ static void start_client(struct sim *s, uint32_t index)
 		.failover_ns = s->plan.failover_ns,
 		.ops_max = SIM_SLOTS_MAX + 3 + s->plan.ballast_slots +
 			   (s->plan.txn_think_ns ? SIM_TXN_OPS : 0) +
+			   (s->plan.logs ? SIM_LOGS_OPS : 0) +
 			   (s->plan.watches ? 2 * SIM_FEED_SLOTS : 0) +
 			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 3: scan and checks */
 		.server_count = s->plan.nodes,
@@ -590,10 +591,11 @@ void sim_load_turn(struct sim *s, uint32_t client)
 		sim_availability_submit(s);
 	}
 	due_ns = sim_txn_turn(s, client);
+	due_ns = min_u64(due_ns, sim_logs_turn(s, client));
 	if (client == 0)
 		due_ns = min_u64(due_ns, sim_probe_turn(s));
 	sim_load_send(s, c);
-	due_ns = min_u64(due_ns, client_core_deadline_ns(c->core));
+	due_ns = min_u64(due_ns, sim_logs_core_deadline_ns(s, client));
 	due_ns = min_u64(due_ns, sim_ballast_due_ns(s, client));
 	due_ns = min_u64(due_ns, sim_edits_due_ns(s, client));
 	if (client == 0)

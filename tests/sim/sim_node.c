@@ -111,7 +111,7 @@ bool sim_node_has_wall_clock(const struct sim *s)
 	const struct plan *p = &s->plan;
 
 	return p->edits_ms != 0 || p->txn_think_ns != 0 || p->unsafe_recovery.every_ns != 0 ||
-	       p->worker_change.every_ns != 0;
+	       p->worker_change.every_ns != 0 || p->logs;
 }
 
 uint64_t sim_node_clock(struct sim *s, uint8_t node)

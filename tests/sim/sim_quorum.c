@@ -321,7 +321,8 @@ bool sim_quorum_survives_rollback(const struct sim *s, uint8_t node, const struc
 		if (!group_survives(s, node, group, &before->group[group]))
 			return false;
 	/* The images do not list these workloads' keys. Only the members are sure to have them. */
-	if (!sim_is_raft(s) && (s->plan.edits_ms != 0 || s->plan.txn_think_ns != 0) &&
+	if (!sim_is_raft(s) &&
+	    (s->plan.edits_ms != 0 || s->plan.txn_think_ns != 0 || s->plan.logs) &&
 	    can_be_outvoted(s, SIM_GROUP_VIEW, s->service.newest.members & (uint8_t)~sim_bit(node)))
 		return false;
 	for (uint32_t key = 0; !sim_is_raft(s) && key < sim_acked_keys(s); key++)

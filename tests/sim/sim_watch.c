@@ -552,7 +552,8 @@ static void reply_frame(struct sim *s, uint8_t node, const struct wire_header *h
 		return;
 	q = request_find(s, owner->client, h->shard, m->id);
 	if (q->id == 0 && (s->plan.ballast != 0 || s->plan.edits_ms != 0 || s->probe.count != 0 ||
-			   s->plan.txn_think_ns != 0 || s->availability.start_ns != 0))
+			   s->plan.txn_think_ns != 0 || s->availability.start_ns != 0 ||
+			   s->plan.logs))
 		return; /* what it was about is not written down for so many */
 	if (q->id == 0)
 		sim_violation(s, "node %u answers what client %u never asked", node, owner->client);

@@ -37,7 +37,7 @@ static void check_history(struct clog *log)
 		log->trim.cleaning = true;
 		clog_trim_request(log);
 	}
-	clog_stop(log, CAIRN_LOG_REPLACED);
+	clog_stop(log, log->history == 0 ? CAIRN_LOG_TRIMMED : CAIRN_LOG_REPLACED);
 }
 
 static void observe(struct clog *log, const struct clog_head *h, struct op_ts version)

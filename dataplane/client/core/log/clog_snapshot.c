@@ -51,7 +51,7 @@ enum cairn_status clog_snapshot_begin(struct clog *log, uint64_t position, uint3
 						  .place = w->appended },
 				    .history = flags ? clog_random(log) : 0,
 				    .placed = position == w->appended.position };
-	if (u->placed && w->newest)
+	if (w->newest) /* so that trimming can separate this snapshot from the next */
 		w->newest->sealed = true;
 	log->snapshots.current = u;
 	clog_wake(log);
