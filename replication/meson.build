@@ -27,7 +27,7 @@ membership_sources = files('membership/command.c', 'membership/copies.c', 'membe
   'membership/identity.c', 'membership/stall.c', 'membership/log.c', 'membership/membership.c', 'membership/address.c',
   'membership/plan.c', 'membership/restart.c', 'membership/split_brain.c', 'membership/state.c', 'membership/watch.c', 'membership/wire.c')
 raft_shard_sources = files('raft_shard/apply.c', 'raft_shard/body.c', 'raft_shard/delete.c', 'raft_shard/effects.c',
-  'raft_shard/cancel.c', 'raft_shard/group.c', 'raft_shard/group_leader.c', 'raft_shard/lock_wait.c',
+  'raft_shard/cancel.c', 'raft_shard/group.c', 'raft_shard/group_leader.c', 'raft_shard/lock_owner.c', 'raft_shard/lock_wait.c',
   'raft_shard/expiry.c', 'raft_shard/offline.c', 'raft_shard/peer.c',
   'raft_shard/pending.c', 'raft_shard/placement.c', 'raft_shard/raft_shard.c',
   'raft_shard/connectivity.c', 'raft_shard/read.c', 'raft_shard/recover.c', 'raft_shard/request.c',

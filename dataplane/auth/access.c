@@ -121,18 +121,17 @@ static bool allows_each_read(const struct keyring *k, const struct keyring_ident
 
 		if (!(rights_granted(k, client, &get) & KEYRING_READ))
 			return false;
+		if (lock_is_record(m->key, m->key_bytes)) /* an excerpt is of the first key only */
+			break;
 	}
 	return true;
 }
 
-/* Whether a transaction has committed reveals no data. Its record does, for keys of any prefix. */
+/* Whether a transaction has committed reveals no data. Its record does, so others get excerpts. */
 static bool allows_consulting(const struct keyring *k, const struct keyring_identity *client,
 			      const struct wire_message *m)
 {
-	static const struct wire_message all_keys = { .key = (const uint8_t *)"" };
-
-	return KEYRING_READ & (lock_is_query(m->ts) ? rights_anywhere(k, client)
-						    : rights_granted(k, client, &all_keys));
+	return lock_is_query(m->ts) && (rights_anywhere(k, client) & KEYRING_READ);
 }
 
 bool access_allows(const struct keyring *k, const struct keyring_identity *client,

@@ -161,6 +161,9 @@ bool unseal_permits(struct rx *rx, const struct burst_frame *f, const struct inb
 		deny(rx, f, client, m);
 		return false;
 	}
+	if (m->type == WIRE_UNLOCK) /* T-OWNER: the engine compares the whole ID */
+		in->m.ts.version = (uint64_t)client->principal << LOCK_OWNER_SHIFT |
+				   (m->ts.version & LOCK_NONCE_MASK);
 	if (m->type != WIRE_OPEN)
 		return true;
 	open_session(rx, f, client, in);

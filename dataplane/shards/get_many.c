@@ -6,7 +6,9 @@
  */
 #include "replication/core/get_many.h"
 
+#include "dataplane/shards/locks/excerpt.h"
 #include "dataplane/shards/shards.h"
+#include "replication/core/absent.h"
 #include "replication/core/lock.h"
 #include "replication/core/slot.h"
 #include "replication/replica_inspect.h"
@@ -102,7 +104,7 @@ static uint32_t encode_item(const struct shards *s, const struct lookup *l, stru
 	uint16_t shard = slot_shard_of_key(l->key.data, l->key.bytes, s->base->sb.shard_count);
 	struct replica *r = s->base->replica[shard];
 	uint8_t *item = out->data + out->bytes;
-	const struct entry *e;
+	const struct entry absent = entry_absent(l->key.data, l->key.bytes), *e;
 	struct absence absence;
 
 	if (!(out->readable >> shard & 1))
@@ -114,7 +116,7 @@ static uint32_t encode_item(const struct shards *s, const struct lookup *l, stru
 		return 0;
 	if (e && entry_exists(e))
 		return encode_value(s, r, e, l->key.wants_value, item);
-	absence = replica_absence(r, e);
+	absence = replica_absence(r, e ? e : &absent);
 	item[0] = GET_MANY_ABSENT;
 	memcpy(item + 1, &absence, sizeof(absence));
 	return 1 + sizeof(absence);
@@ -155,7 +157,13 @@ void shards_get_many(struct shards *s, const struct frame_addr *from, const stru
 	out.bytes_max = (uint32_t)min_u64(m->ts.version != 0 ? m->ts.version : part_max,
 					  GET_MANY_BYTES_MAX);
 	begin_response(s, &out);
-	add_items(s, keys, count, &out);
+	if (lock_is_record(m->key, m->key_bytes)) {
+		out.bytes += excerpt_serve(s, m, out.data + out.bytes,
+					   out.bytes_max - min_u32(out.bytes_max, out.bytes));
+		out.end_ns = UINT64_MAX;
+	} else {
+		add_items(s, keys, count, &out);
+	}
 	/* This thread may have been paused since now_ns, so check the leases after copying. */
 	if (base_clock_ns(s->base) >= out.end_ns)
 		out.bytes = GET_MANY_HEAD_BYTES;

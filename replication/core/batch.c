@@ -69,6 +69,8 @@ static struct sequence_part part_of(const struct batch *b, uint32_t index, uint8
 		const struct lock saved = { .version = entry_visible_ts(&e) };
 
 		part.value = value_with_lock(part.value, &saved, room);
+	} else if (v->version == 0) {
+		part.value.flags = SEQUENCE_STILL_ABSENT;
 	}
 	return part;
 }

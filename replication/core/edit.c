@@ -45,7 +45,7 @@ bool edit_ok(const struct wire_message *m)
 	struct edit e;
 
 	if (m->type == WIRE_UNLOCK)
-		return m->ts.version <= LOCK_NONCE_MASK && !lock_is_record(m->key, m->key_bytes);
+		return !lock_is_record(m->key, m->key_bytes);
 	if (!wire_is_edit(m->type))
 		return m->type != WIRE_CASV || m->ts.version <= m->value_bytes;
 	if (m->value_bytes < EDIT_HEAD_BYTES || edit_written_at(m) > m->value_bytes)
@@ -96,7 +96,7 @@ struct edit edit_of(const struct wire_message *m)
 	} else if (m->type == WIRE_UNLOCK) {
 		edit.guard = EDIT_IF_HOLDER;
 		edit.number = (int64_t)m->ts.version;
-		edit.short_id = true;
+		edit.short_id = lock_owner(m->ts.version) == 0; /* T-OWNER */
 	} else if (m->type != WIRE_PUT) {
 		edit.guard = m->type == WIRE_DELV ? EDIT_IF_VERSION : EDIT_IF_ANY;
 		edit.change = EDIT_DELETE;

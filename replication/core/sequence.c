@@ -100,7 +100,7 @@ const uint8_t *sequence_get_result(const uint8_t *in, struct sequence_result *re
 
 static bool value_is_valid(struct value v)
 {
-	if (v.flags == ENTRY_TOMBSTONE)
+	if (v.flags == ENTRY_TOMBSTONE || v.flags == SEQUENCE_STILL_ABSENT)
 		return v.bytes == 0;
 	if (v.flags != ENTRY_META)
 		return v.flags == 0 && v.bytes <= VALUE_BYTES_MAX;

@@ -32,6 +32,9 @@
 #define SEQUENCE_PART_BYTES   25u
 #define SEQUENCE_RESULT_BYTES 26u
 
+/* The flags of the part of an absent key that the batch has only read. */
+#define SEQUENCE_STILL_ABSENT (ENTRY_TOMBSTONE | ENTRY_RMW)
+
 static inline bool sequence_is_key(const uint8_t *key, uint32_t key_bytes)
 {
 	return key_bytes == SEQUENCE_KEY_BYTES &&

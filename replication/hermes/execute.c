@@ -46,13 +46,25 @@ static bool needs_key(const struct op *op, const uint8_t *value)
 }
 
 /* Only the node that has coordinated a lock has saved what its placeholder replaced (T-ABSENT). */
-static uint64_t latest_delete(const struct replica *r, const struct entry *e)
+static uint64_t entry_deleted_at(const struct replica *r, const struct entry *e)
 {
 	if (!e || e->version == 0)
 		return r->collected_seq;
 	if (entry_is_locked(e) && e->writer == writer_make(r->config.node, r->config.incarnation))
 		return locks_saved_deleted(r, e);
 	return e->persist_seq;
+}
+
+/* Each bound covers other keys or updates too, so the lower one is the better. */
+static uint64_t latest_delete(const struct replica *r, const struct entry *e)
+{
+	return min_u64(entry_deleted_at(r, e), e ? tombstone_deleted_at(r, e) : UINT64_MAX);
+}
+
+bool execute_is_release(const struct replica *r, const struct entry *e, const struct op *op)
+{
+	return op->type == WIRE_EDIT_DEL && !(e->base & BASE_COMBINED) &&
+	       edit_of_op(op, op_value(r, op)).change == EDIT_RELEASE;
 }
 
 /* Log sequences are comparable within one incarnation, and while no join can have removed keys. */

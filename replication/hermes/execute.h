@@ -61,6 +61,9 @@ void hermes_start(struct replica *r, struct entry *e, struct op *op, struct op_t
 void hermes_replicate(struct replica *r, struct entry *e, struct op *op,
 		      struct request_id request_id, struct actions *a);
 
+/* Returns whether the update that `op` has made of the entry does nothing but release a lock. */
+bool execute_is_release(const struct replica *r, const struct entry *e, const struct op *op);
+
 /* See replica_absence. */
 struct absence execute_absence(const struct replica *r, const struct entry *e);
 

@@ -17,6 +17,7 @@ bool expiry_start(struct replica *r, struct entry *e, struct op *op, struct acti
 		return false;
 	outcome_settle_valid(r, e);
 	digest_on_change(r, e);
+	tombstone_note_delete(r, e);
 	entry_set_value(e, NULL, 0, ENTRY_RMW | ENTRY_TOMBSTONE | ENTRY_EXPIRED);
 	e->base = e->writer;
 	e->version++;

@@ -7,6 +7,7 @@
  */
 #include "replication/hermes/hermes.h"
 
+#include "replication/core/absent.h"
 #include "replication/hermes/combine.h"
 #include "replication/hermes/execute.h"
 #include "replication/hermes/hermes_priv.h"
@@ -192,6 +193,8 @@ WITHIN void hermes_replicate(struct replica *r, struct entry *e, struct op *op,
 	must(op_ts_compare(op->ts, entry_ts(e)) > 0);
 	must_dbg(e->op == op->index);
 	digest_on_change(r, e);
+	if ((e->flags & ENTRY_TOMBSTONE) && !execute_is_release(r, e, op))
+		tombstone_note_delete(r, e);
 	e->version = op->ts.version;
 	e->writer = op->ts.writer;
 	op->began_ns = r->now_ns;
@@ -338,9 +341,11 @@ static APART void submit_oddly(struct replica *r, const struct event *ev, struct
 	struct entry *e = ev->entry;
 
 	if (!e) { /* never written: Valid and absent */
+		const struct entry absent = entry_absent(ev->message->key, ev->message->key_bytes);
+
 		must(op->type == WIRE_GET || type_deletes(op->type));
 		if (!op->retry || !execute_resolve(r, NULL, op, ev->message->value, a))
-			execute_read(r, op, NULL, ev->message->value, a);
+			execute_read(r, op, &absent, ev->message->value, a);
 		op_free(r, op);
 		return;
 	}
@@ -731,6 +736,8 @@ static inline void install(struct replica *r, struct entry *e, const struct wire
 			   uint32_t outcome, struct actions *a)
 {
 	digest_on_change(r, e);
+	if (m->flags & (ENTRY_TOMBSTONE | ENTRY_META))
+		tombstone_on_update(r, e, m);
 	e->version = m->ts.version;
 	e->writer = m->ts.writer;
 	e->base = m->prior;
@@ -856,6 +863,9 @@ static APART enum step_next on_odd_inv(struct replica *r, const struct event *ev
 		if (e->state == HERMES_WRITE && gives_way(front(r, e)))
 			return STEP_DONE;
 		acknowledge(r, ev, a);
+		/* No replay can finish in a read-only view, but this update is committed. */
+		if (r->view.read_only && e->state == HERMES_VALID)
+			send_val(r, e, a);
 		return STEP_DONE;
 	}
 	r->counters.inv_stale++;

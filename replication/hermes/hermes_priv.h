@@ -192,6 +192,7 @@ struct hermes_shard {
 
 	struct manifests manifests;
 	struct sequence sequence;
+	uint64_t deleted_at[8192]; /* by key hash: the log sequence of the latest delete */
 };
 
 _Static_assert(offsetof(struct hermes_shard, common) == 0, "hermes_of");
@@ -481,6 +482,14 @@ static inline bool tombstone_is_late(const struct replica *r, const struct event
 	return ev->message->id >> WIRE_OP_BITS < p->finished &&
 	       p->incarnation == ev->header->from_incarnation;
 }
+/* The status of a part that leaves an absent key absent. A peer's message always has status 0. */
+#define HERMES_STILL_ABSENT STATUS_NOT_FOUND
+/* Notes that the next update in the log may delete the key. */
+void tombstone_note_delete(struct replica *r, const struct entry *e);
+/* Does the same unless `m`, which is about to replace the entry, leaves an absent key absent. */
+void tombstone_on_update(struct replica *r, const struct entry *e, const struct wire_message *m);
+/* Returns an upper bound on the log sequence of the key's latest delete in this epoch. */
+uint64_t tombstone_deleted_at(const struct replica *r, const struct entry *e);
 /* tombstone_assure: replays a tombstone that nobody asks for. */
 void tombstone_assure(struct replica *r, const struct event *ev, struct actions *a);
 

@@ -353,7 +353,8 @@ static void queue_get(struct replica *r, const struct event *ev, struct actions 
 
 /*
  * No update in flight can finish in a read-only view, and a standby may resume without it. Only a
- * backup may therefore read its value. A lock is an exception, because it changes no value.
+ * backup may therefore read its value, unless it changes no value. That holds for a lock, and for
+ * a release or a rewrite by the sequencer, which both keep the key's visible version.
  */
 static bool reads_in_flight(struct replica *r, const struct event *ev)
 {
@@ -362,6 +363,7 @@ static bool reads_in_flight(struct replica *r, const struct event *ev)
 	if (!r->view.read_only || !e || entry_is_settled(e) || refusal(r, ev) != STATUS_OK)
 		return false;
 	return (ev->message->flags & WIRE_LATEST) ||
+	       !op_ts_same(entry_visible_ts(e), entry_ts(e)) ||
 	       (entry_is_locked(e) && !value_is_record(e->flags, entry_value(e))); /* C-UNDECIDED */
 }
 

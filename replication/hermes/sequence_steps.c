@@ -114,8 +114,10 @@ bool replica_sequence_mark(struct replica *r, struct entry *e, struct op_ts ts)
 static enum step_next install(struct replica *r, const struct event *ev, struct actions *a)
 {
 	const struct sequence_part *part = ev->sequence->part;
+	const bool is_still_absent = part->value.flags == SEQUENCE_STILL_ABSENT;
 	const struct wire_message inv = { .type = WIRE_INV,
 					  .flags = part->value.flags | WIRE_RMW,
+					  .status = is_still_absent ? HERMES_STILL_ABSENT : 0,
 					  .key_bytes = part->key_bytes,
 					  .value_bytes = part->value.bytes,
 					  .ts = ev->sequence->ts,

@@ -17,6 +17,7 @@
  * ends two periods, because frames of the previous view are rejected. If a peer's release does not
  * support the probe, only view changes end periods.
  */
+#include "replication/core/crc.h"
 #include "replication/hermes/hermes_priv.h"
 
 /* Returns the state kept for this incarnation of the peer. */
@@ -104,6 +105,42 @@ void tombstone_on_hello(struct replica *r, const struct event *ev)
 	own->answered |= replica_bit(header->from);
 	if ((replica_others(r) & (uint8_t)~own->answered) == 0 && !awaits_earlier_copy(r))
 		begin_period(r, 1);
+}
+
+/* ---- proofs of absence (T-ABSENT) ------------------------------------------------------------ */
+
+static uint64_t *deleted_at(const struct replica *r, const struct entry *e)
+{
+	struct hermes_shard *h = hermes_of(r);
+
+	return &h->deleted_at[crc32c(e->blob, e->key_bytes) % ARRAY_LEN(h->deleted_at)];
+}
+
+uint64_t tombstone_deleted_at(const struct replica *r, const struct entry *e)
+{
+	return *deleted_at(r, e);
+}
+
+/* No client can watch the record of a transaction. */
+void tombstone_note_delete(struct replica *r, const struct entry *e)
+{
+	if (!lock_is_record(e->blob, e->key_bytes))
+		*deleted_at(r, e) = r->persist_next;
+}
+
+/* Any other tombstone may stand for both a creation and a delete. */
+void tombstone_on_update(struct replica *r, const struct entry *e, const struct wire_message *m)
+{
+	const bool is_placeholder = entry_exists(e) && value_lock(value_of_entry(e)).absent;
+	const bool was_absent = is_placeholder || !entry_exists(e);
+	const bool is_release = is_placeholder && (m->flags & WIRE_RMW) && m->prior == e->writer &&
+				m->ts.version == e->version + STEP_RMW;
+	const bool is_rewrite = m->status == HERMES_STILL_ABSENT;
+
+	if ((m->flags & ENTRY_TOMBSTONE) && !is_release && !(is_rewrite && was_absent))
+		tombstone_note_delete(r, e);
+	if (!was_absent && value_lock((struct value) { m->value, m->value_bytes, m->flags }).absent)
+		tombstone_note_delete(r, e);
 }
 
 /* ---- interface for the sweep ----------------------------------------------------------------- */

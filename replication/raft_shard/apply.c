@@ -15,6 +15,8 @@
 #define BLOCKED_MAX_NS 10000000000ull /* longer than two sweeps of the largest store */
 #define VALUE_UNKNOWN  1u	      /* in entry.outcome, like RAFT_SHARD_STAYED_ABSENT */
 
+_Static_assert(RAFT_SHARD_HEAD_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX == RAFT_ENTRY_BYTES_MAX,
+	       "head");
 _Static_assert(WIRE_UNLOCK - WIRE_GET < 16, "a type is four bits");
 _Static_assert(WIRE_EDIT - WIRE_GET == RAFT_ENTRY_EDITS, "and from here on the highest is set");
 

@@ -14,6 +14,7 @@
 #include "replication/core/replica_common.h"
 #include "replication/raft/raft.h"
 #include "replication/raft_shard/group_state.h"
+#include "replication/raft_shard/lock_owner.h"
 #include "replication/raft_shard/raft_shard.h"
 #include "replication/raft_shard/snapshot.h"
 #include "replication/raft_shard/throttle.h"
@@ -40,9 +41,6 @@
 #define RAFT_SHARD_META		0x4u /* the (new) value begins with metadata; not before all know */
 #define RAFT_SHARD_WAITS	0x8u /* append it once the key is unlocked; never in the log */
 #define RAFT_SHARD_EXPECTED_MAX 0xffffffffffffffull /* of no key: never matches */
-
-_Static_assert(RAFT_SHARD_HEAD_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX == RAFT_ENTRY_BYTES_MAX,
-	       "head");
 
 /* command: an entry's data, decoded; key and value point into it. */
 struct command {
@@ -86,6 +84,7 @@ struct pending_request {
 	bool expiring;		/* read: deferred since its last visit */
 	bool scan;		/* read: of no key: the beginning of a SCAN */
 	bool is_retry;		/* program: its client may have asked another node too */
+	bool has_owner;		/* UNLOCK: this node checks the owner of the lock (T-OWNER) */
 	bool waits;		/* it has one of lock_activity.wait_slots */
 	uint32_t commit_bytes;	/* its part of lock_activity.commit_bytes */
 };
@@ -230,6 +229,7 @@ struct raft_shard {
 	bool reads_unlocked; /* serve the ready reads before the next entry can lock their key */
 	/* Until when updates of old clients wait for unlocks: of any key, and by key hash. */
 	uint64_t contended_ns, key_contended_ns[64];
+	struct lock_edits edits;
 
 	struct group group;
 	struct effects effects;

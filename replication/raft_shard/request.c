@@ -11,6 +11,7 @@
 #include "replication/raft_shard/delete.h"
 #include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/group.h"
+#include "replication/raft_shard/lock_owner.h"
 #include "replication/raft_shard/lock_wait.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -293,6 +294,8 @@ static enum status refusal(const struct replica *r, const struct event *ev)
 		return STATUS_NOT_SERVING; /* without state: from when would it speak (seen)? */
 	if (type == WIRE_TXN)
 		return shard_group_refusal(r, m);
+	if (lock_owner_differs(rs, ev))
+		return m->prior != 0 || rs->is_void ? STATUS_BUSY : STATUS_DENIED;
 	space = shard_request_space(r);
 	if (space_refuses(space, type_deletes(type)) &&
 	    (space != SPACE_LOW || !reserve_admits(r, m, ev->entry)))
@@ -377,6 +380,8 @@ bool shard_request_propose(struct replica *r, struct request_id request_id, bool
 	if (rs->backlog_max != 0 && raft_bytes_after(rs->raft, rs->applied) > rs->backlog_max)
 		return false;
 	if (rs->throttle.gap_ns != 0 && shard_throttle_is_backlogged(r))
+		return false;
+	if (!lock_owner_admits(rs, data, bytes))
 		return false;
 	if (shard_apply_type(data) == WIRE_EDIT)
 		ev.data = shard_expiry_stamp(r, data, bytes);
@@ -469,7 +474,7 @@ static void fill(struct replica *r, struct pending_request *k, const struct wire
 	else if (is_lock(m)) /* snapshots must be able to carry the locked entry */
 		c.expected = r->limits.carry_bytes + META_LOCKED_BYTES;
 	else if (m->type == WIRE_CASV || m->type == WIRE_UNLOCK)
-		c.expected = m->ts.version;
+		c.expected = m->ts.version & LOCK_NONCE_MASK;
 	else if ((m->type == WIRE_CAS || wire_is_edit(m->type)) && m->ts.writer != 0)
 		c.expected = m->ts.writer == RAFT_SHARD_WRITER
 				     ? min_u64(m->ts.version, RAFT_SHARD_EXPECTED_MAX)
@@ -482,6 +487,7 @@ static void fill(struct replica *r, struct pending_request *k, const struct wire
 		k->commit_bytes = value_length(record.flags, record.data, record.bytes);
 		r->locks.commit_bytes += k->commit_bytes;
 	}
+	k->has_owner = m->type == WIRE_UNLOCK && lock_owner(m->ts.version) != 0;
 	k->bytes = (uint16_t)shard_apply_encode(pending_data(rs, k), &c);
 }
 
@@ -495,6 +501,17 @@ static void move_to_session(struct pending_request *k, const struct session *s,
 	if (k->session != s->id && session_forgot(s, m))
 		k->fresh = false;
 	k->session = s->id;
+}
+
+/* Returns whether the request is the pending UNLOCK, and not another one with its ID. */
+static bool repeats(struct raft_shard *rs, const struct pending_request *k,
+		    const struct wire_message *m)
+{
+	struct command c;
+
+	return m->type == WIRE_UNLOCK && shard_apply_decode(pending_data(rs, k), k->bytes, &c) &&
+	       c.type == WIRE_UNLOCK && c.expected == (m->ts.version & LOCK_NONCE_MASK) &&
+	       command_has_key(&c, m->key, m->key_bytes);
 }
 
 /* known_here: answered before, or under way: needs no more than that. */
@@ -534,6 +551,8 @@ static bool known_here(struct replica *r, struct session *s, const struct event 
 	} else if (k) {
 		k->addr = ev->from;
 		move_to_session(k, s, ev->message);
+		if (k->has_owner && repeats(rs, k, ev->message) && !lock_owner_differs(rs, ev))
+			stamp(r, k);
 	} else if (!old) {
 		refuse(r, ev, (enum status)refused->status, a);
 	}
@@ -763,7 +782,8 @@ static void visit(struct replica *r, struct pending_request *k, struct actions *
 		if (lacks_space(r, k))
 			cancel_update(r, k);
 		pending_reschedule(r, k);
-		stamp(r, k);
+		if (!k->has_owner) /* else a retransmission does, which has the key's entry */
+			stamp(r, k);
 		move_on(r, k, a);
 	}
 }

@@ -346,9 +346,8 @@ static void transaction_permissions(void **state)
 	lock_record_key(key, (uint64_t)edit.number, LOCK_RECORD_MAIN);
 	read.ts.version = UINT64_C(1) << WIRE_GRANT_BITS;
 	assert_true(access_allows(&keys, keyring_find(&keys, 7), &read));
-	/* Another client's record is readable only with access to all keys, but its outcome is
-	 * public. */
-	assert_true(access_allows(&keys, keyring_find(&keys, 8), &read));
+	/* Another client's record is not readable, but its outcome is public. */
+	assert_false(access_allows(&keys, keyring_find(&keys, 8), &read));
 	lock_record_key(key, UINT64_C(8) << LOCK_OWNER_SHIFT | 8, LOCK_RECORD_MAIN);
 	assert_false(access_allows(&keys, keyring_find(&keys, 7), &read));
 	read.ts.version = 0;

@@ -12,6 +12,11 @@
 #include "dataplane/base/key_board.h"
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/secure.h"
+#include "dataplane/client/core/txn/txn.h"
+#include "dataplane/worker_priv.h"
+#include "replication/core/excerpt.h"
+#include "replication/raft_shard/raft_shard_priv.h"
+#include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define MS 1000000ull
@@ -26,6 +31,8 @@ static struct client_completion done;
 /* All clients have the same address and client ID, as if each were impersonating the others. */
 static struct client_core *core[CLIENTS];
 static uint32_t active, reply_bytes, silent_nodes;
+static uint32_t deaf_ip; /* of a node that receives nothing from its peers, or 0 */
+static struct txn_client *consultant;
 static bool lose_replies, lose_fragments, plaintext_seen;
 
 static bool on_send(const struct netdev_buf *buf)
@@ -34,8 +41,10 @@ static bool on_send(const struct netdev_buf *buf)
 
 	assert_true(buf->bytes <= 14u + rig.node[0].net.link.mtu);
 	plaintext_seen |= memmem(buf->data, buf->bytes, "shop/", 5) != NULL;
-	if (!frame_is_udp(buf->data, buf->bytes, &info) || info.target.ip != rig_client.ip)
+	if (!frame_is_udp(buf->data, buf->bytes, &info))
 		return false;
+	if (info.target.ip != rig_client.ip)
+		return info.target.ip == deaf_ip;
 	reply_bytes += info.payload_bytes;
 	if (!lose_replies && !(silent_nodes >> (uint8_t)info.source.ip & 1))
 		client_core_input(core[active], (uint8_t)info.source.ip, info.payload,
@@ -133,6 +142,8 @@ static void step(void)
 	uint32_t bytes;
 
 	client_core_tick(core[active], rig.now_ns);
+	if (consultant)
+		txn_client_poll(consultant, rig.now_ns);
 	while ((bytes = client_core_output(core[active], data + FRAME_HEADERS_BYTES, &server,
 					   &shard, rig.now_ns)) != 0) {
 		struct frame_addr target = rig_addr(server, shard);
@@ -426,6 +437,182 @@ static void keyless_node_needs_optional_mode(void **state)
 	assert_int_equal(extra[0].auth.unsealed_peers, 1u << 2);
 }
 
+/* ---- transactions ---------------------------------------------------------------------------- */
+
+#define NONCE 0x1238u
+
+static enum status lock(uint32_t client, const char *key, uint8_t server)
+{
+	const int64_t id = (int64_t)client << LOCK_OWNER_SHIFT | NONCE;
+
+	submit(client, key,
+	       (struct client_op) {
+		       WIRE_EDIT, server,
+		       .edit = { .change = EDIT_LOCK_WRITE, .timing = EDIT_CLEAR, .number = id } });
+	return finish();
+}
+
+static void submit_unlock(uint32_t client, const char *key, uint8_t server)
+{
+	submit(client, key, (struct client_op) { WIRE_UNLOCK, server, .expected.version = NONCE });
+}
+
+/* T-OWNER */
+static void only_the_owner_unlocks(void **state)
+{
+	(void)state;
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		assert_int_equal(lock(LOCAL, "shop/a", n), STATUS_OK);
+		submit_unlock(SHOP, "shop/a", n);
+		assert_int_equal(finish(),
+				 rig_engine == ENGINE_RAFT ? STATUS_DENIED : STATUS_CONFLICT);
+		submit_unlock(LOCAL, "shop/a", n);
+		assert_int_equal(finish(), STATUS_OK);
+		assert_int_equal(lock(SHOP, "shop/a", n), STATUS_OK);
+		submit_unlock(SHOP, "shop/a", n);
+		assert_int_equal(finish(), STATUS_OK);
+	}
+}
+
+/* The follower that gets the UNLOCK has not received the lock yet. */
+static void a_lagging_follower_unlocks_only_for_the_owner(void **state)
+{
+	const struct raft *raft = raft_shard_of(worker_replica(rig.node[0].worker, 0))->raft;
+	const uint8_t leader = raft_leader(raft), follower = (uint8_t)((leader + 1u) % RIG_NODES);
+
+	(void)state;
+	for (uint32_t owner = LOCAL; owner <= SHOP; owner++) {
+		const char *key = owner == SHOP ? "shop/own" : "shop/foreign";
+
+		submit(SHOP, "shop/", (struct client_op) { .type = WIRE_PUT, .server = follower });
+		assert_int_equal(finish(), STATUS_OK);
+		deaf_ip = rig_addr(follower, 0).ip;
+		assert_int_equal(lock(owner, key, leader), STATUS_OK);
+		submit_unlock(SHOP, key, follower);
+		for (uint64_t end_ns = rig.now_ns + 2 * MS; rig.now_ns < end_ns;)
+			step();
+		deaf_ip = 0;
+		assert_int_equal(finish() == STATUS_OK, owner == SHOP);
+		rig_turn(10 * MS);
+		assert_int_equal(entry_is_locked(find(leader, key)), owner != SHOP);
+	}
+}
+
+static enum status request_record(enum lock_record record, struct client_op op)
+{
+	uint8_t name[LOCK_RECORD_KEY_BYTES];
+
+	lock_record_key(name, NONCE, record);
+	op.key = name;
+	op.key_bytes = sizeof(name);
+	assert_int_equal(client_core_submit(core[active], &op, rig.now_ns), STATUS_OK);
+	return finish();
+}
+
+static void write_record(enum lock_record record, uint8_t *data, uint32_t bytes)
+{
+	struct client_op op = { WIRE_EDIT, .edit = { .guard = EDIT_IF_ABSENT,
+						     .change = EDIT_RECORD,
+						     .timing = EDIT_CLEAR,
+						     .number = NONCE } };
+
+	op.value = data;
+	op.body = bytes > VALUE_BYTES_MAX ? data : NULL;
+	*(op.body ? &op.body_bytes : &op.value_bytes) = bytes;
+	assert_int_equal(request_record(record, op), STATUS_OK);
+}
+
+static uint8_t values[2][15000];
+
+/* Commits values[0] to "shop/a" and values[1] to "other/b", and makes the cluster read-only. */
+static void abandon(uint32_t bytes, bool is_split)
+{
+	static const char *const names[] = { "shop/a", "other/b" };
+	static uint8_t record[2][sizeof(values) + 100];
+	uint8_t *end[] = { record[0] + TXN_RECORD_HEAD_BYTES, record[1] };
+	struct view view = *replica_view(worker_replica(rig.node[0].worker, 0));
+
+	memset(record, 0, sizeof(record));
+	store_u32(record[0], 1u | (uint32_t)is_split << 8 | 2u << 16);
+	for (uint32_t i = 0; i < 2; i++) {
+		for (uint32_t k = 0; k < bytes; k++)
+			values[i][k] = (uint8_t)(k % 251 + i);
+		assert_int_equal(lock(LOCAL, names[i], 0), STATUS_OK);
+		store_u32(end[0], TXN_PUT | EDIT_CLEAR << 8 | (uint32_t)strlen(names[i]) << 16);
+		store_u32(end[0] + 4, bytes);
+		end[0] = mempcpy(end[0] + TXN_RECORD_ITEM_BYTES, names[i], strlen(names[i]));
+		end[is_split] = mempcpy(end[is_split], values[i], bytes);
+	}
+	for (uint32_t i = 0; i <= is_split; i++)
+		write_record((enum lock_record)i, record[i], (uint32_t)(end[i] - record[i]));
+	rig_turn(5 * MS);
+	view.epoch++;
+	view.read_only = true;
+	rig_install(&view);
+	rig_turn(10 * MS);
+}
+
+static void a_restricted_reader_gets_its_committed_write(void **state)
+{
+	static uint8_t body[sizeof(values[0])];
+
+	for (uint32_t variant = 0; variant < 4; variant++) {
+		const uint32_t bytes = variant & 1 ? sizeof(body) : 10;
+
+		setup(state);
+		abandon(bytes, variant & 2);
+		locked_reads_of(core[OTHER])->consults = true;
+		consultant = txn_client_create(
+			&(struct txn_client_config) { .core = core[OTHER], .ops_max = 1 });
+		submit(OTHER, "other/b",
+		       (struct client_op) { WIRE_GET, .body = body, .body_bytes = sizeof(body) });
+		assert_int_equal(finish(), STATUS_OK);
+		assert_int_equal(done.value_bytes, bytes);
+		assert_memory_equal(done.is_body ? body : done.value, values[1], bytes);
+		txn_client_destroy(consultant);
+		consultant = NULL;
+		teardown(state);
+	}
+}
+
+static uint8_t excerpt[GET_MANY_BYTES_MAX];
+
+/* Returns the length of the excerpt, or -1 if the request is denied. */
+static int request_excerpt(const char *key, const struct excerpt_ticket *ticket)
+{
+	struct client_many many = { .data = excerpt, .bytes_max = sizeof(excerpt) };
+	uint8_t list[64], *end = mempcpy(list + 2, key, strlen(key));
+
+	store_u16(list, (uint16_t)strlen(key));
+	store_u16(end, sizeof(*ticket));
+	if (ticket)
+		end = mempcpy(end + 2, ticket, sizeof(*ticket));
+	active = OTHER;
+	if (request_record(LOCK_RECORD_MAIN,
+			   (struct client_op) { WIRE_GET, .value = list,
+						.value_bytes = (uint32_t)(end - list),
+						.many = &many }) == STATUS_DENIED)
+		return -1;
+	return (int)(many.bytes - GET_MANY_HEAD_BYTES);
+}
+
+/* C-EXCERPT */
+static void an_excerpt_reveals_no_other_write(void **state)
+{
+	struct excerpt_ticket ticket;
+
+	(void)state;
+	abandon(10, false);
+	assert_int_equal(request_excerpt("shop/a", NULL), -1);
+	assert_int_equal(request_excerpt("other/b", NULL), TXN_RECORD_ITEM_BYTES + sizeof(ticket));
+	memcpy(&ticket, excerpt + GET_MANY_HEAD_BYTES + TXN_RECORD_ITEM_BYTES, sizeof(ticket));
+	assert_int_equal(request_excerpt("other/b", &ticket), 10);
+	ticket.offset = 0;
+	assert_int_equal(request_excerpt("other/b", &ticket), 0);
+	ticket.start = 0;
+	assert_int_equal(request_excerpt("other/b", &ticket), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -445,11 +632,19 @@ int main(void)
 		cmocka_unit_test_setup_teardown(executed_update_is_never_denied, setup, teardown),
 		cmocka_unit_test_setup_teardown(encryption_reaches_open_channels, setup, teardown),
 		cmocka_unit_test_setup_teardown(client_distrusts_its_old_secret, setup, teardown),
+		cmocka_unit_test_setup_teardown(only_the_owner_unlocks, setup, teardown),
+		cmocka_unit_test_setup_teardown(an_excerpt_reveals_no_other_write, setup, teardown),
+		cmocka_unit_test(a_restricted_reader_gets_its_committed_write),
 		cmocka_unit_test(largest_updates_replicate),
 		cmocka_unit_test_teardown(keyless_node_needs_optional_mode, teardown),
+	};
+	const struct CMUnitTest raft_only[] = {
+		cmocka_unit_test_setup_teardown(a_lagging_follower_unlocks_only_for_the_owner,
+						setup, teardown),
 	};
 	int failed = cmocka_run_group_tests_name("hermes", tests, NULL, NULL);
 
 	rig_engine = ENGINE_RAFT;
+	failed += cmocka_run_group_tests_name("raft only", raft_only, NULL, NULL);
 	return failed + cmocka_run_group_tests_name("raft", tests, NULL, NULL);
 }

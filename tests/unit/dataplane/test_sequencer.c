@@ -3,6 +3,7 @@
 #include "dataplane/client/core/txn/txn_program.h"
 #include "dataplane/shards/sequence_board.h"
 #include "dataplane/worker_priv.h"
+#include "replication/core/absent.h"
 #include "replication/core/number.h"
 #include "replication/core/replica_common.h"
 #include "replication/replica_inspect.h"
@@ -253,6 +254,73 @@ static void a_program_runs_between_two_locks(void **state)
 	}
 }
 
+/* Returns node 1's proof that the key is absent. */
+static struct absence absence_of(const char *key)
+{
+	const struct entry absent = entry_absent((const uint8_t *)key, 1), *e;
+
+	run_for(MS);
+	e = sequencer_rig_entry(1, key, 1);
+	return replica_absence(worker_replica(rig.node[1].worker[0], 0), e ? e : &absent);
+}
+
+static bool has_lasted(const struct absence *first, const char *key)
+{
+	const struct absence second = absence_of(key);
+
+	return absence_lasted(first, &second);
+}
+
+/* Runs a transaction that locks the absent key C at the node, and writes nothing to it. */
+static void lock_and_release(uint8_t node)
+{
+	struct client_op op = {
+		WIRE_EDIT, node, .key = (const uint8_t *)C, .key_bytes = 1,
+		.edit = { .change = EDIT_LOCK_READ, .timing = EDIT_CLEAR, .number = 8 }
+	};
+
+	for (uint32_t step = 0; step < 2; step++) {
+		assert_int_equal(client_core_submit(client.core, &op, rig.now_ns), STATUS_OK);
+		(void)complete();
+		op.edit.guard = EDIT_IF_HOLDER;
+		op.edit.change = EDIT_RELEASE;
+	}
+}
+
+/* T-ABSENT */
+static void only_a_delete_of_the_key_ends_its_absence(void **state)
+{
+	const struct cairn_txn_op read = { .kind = CAIRN_TXN_GET, .key = { C, 1 } };
+	const struct cairn_txn_op delete = { .kind = CAIRN_TXN_DEL, .key = { C, 1 } };
+	struct absence first = absence_of(C);
+
+	(void)state;
+	submit(0, WIRE_DEL, A);
+	(void)complete();
+	for (uint32_t i = 0; sequencer_rig_entry(1, A, 1); i++) {
+		assert_true(i < 10000);
+		run_for(MS);
+	}
+	assert_true(has_lasted(&first, C));
+	for (uint8_t node = 0; node < 2; node++)
+		lock_and_release(node);
+	begin(0, read, add(B), 0);
+	finish();
+	assert_true(has_lasted(&first, C));
+	begin(0, add(C), delete, 0);
+	finish();
+	assert_false(has_lasted(&first, C));
+	for (uint8_t node = 0; node < 2; node++) {
+		first = absence_of(C);
+		submit(node, WIRE_INCR, C);
+		(void)complete();
+		submit(node, WIRE_DEL, C);
+		(void)complete();
+		lock_and_release(node);
+		assert_false(has_lasted(&first, C));
+	}
+}
+
 /* ---- atomicity ------------------------------------------------------------------------------- */
 
 /* Q-APPLIED, Q-HANDOVER */
@@ -478,6 +546,7 @@ int main(void)
 		TEST(a_key_that_is_read_is_rewritten),
 		TEST(holds_serialize_contending_clients),
 		TEST(a_program_runs_between_two_locks),
+		TEST(only_a_delete_of_the_key_ends_its_absence),
 		TEST(a_worker_without_its_parts_blocks_commits_and_views),
 		TEST(a_reader_does_not_replay_a_part),
 		TEST(the_record_is_durable_before_another_log_has_a_part),

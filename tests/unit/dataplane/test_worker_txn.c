@@ -494,6 +494,70 @@ static void only_backups_read_undecided_writes(void **state)
 	end_with_locks();
 }
 
+static void reads_pass_a_release_in_flight(void **state)
+{
+	const struct client_op release = { WIRE_EDIT, .edit = { .guard = EDIT_IF_HOLDER,
+								.change = EDIT_RELEASE,
+								.timing = EDIT_CLEAR,
+								.number = HOLDER } };
+
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	abandon(false);
+	rig_stop(2);
+	assert_int_equal(request(release, "a", 1), STATUS_UNKNOWN);
+	make_read_only();
+	assert_value("a", "old");
+	end_with_locks();
+}
+
+static bool drops_val(const struct netdev_buf *buf)
+{
+	struct frame_info info;
+
+	return frame_is_udp(buf->data, buf->bytes, &info) &&
+	       info.payload_bytes > WIRE_HEADER_BYTES && info.payload[WIRE_KIND_AT] == WIRE_PEER &&
+	       info.payload[WIRE_HEADER_BYTES] == WIRE_VAL;
+}
+
+static void a_member_confirms_a_committed_write(void **state)
+{
+	(void)state;
+	rig_engine = ENGINE_HERMES;
+	abandon(false);
+	rig.drops = drops_val;
+	assert_int_equal(put("c", "new"), STATUS_OK);
+	make_read_only();
+	rig.drops = NULL;
+	assert_int_equal(request((struct client_op) { .type = WIRE_GET, .server = 1 }, "c", 1),
+			 STATUS_OK);
+	end_with_locks();
+}
+
+/* A Raft view keeps its failed members, so it does not show that the cluster is read-only. */
+static void raft_reads_pass_a_commit_without_a_view(void **state)
+{
+	struct view view;
+
+	(void)state;
+	rig_engine = ENGINE_RAFT;
+	abandon(true);
+	view = *replica_view(rig.node[0].worker->base.replica[0]);
+	view.epoch++;
+	view.copies_min = RIG_NODES;
+	rig_install(&view);
+	rig_stop(2);
+	rig_turn(500 * MS);
+	assert_value("a", "new");
+	assert_int_equal(result.ts.writer, LOCK_PROVISIONAL_WRITER);
+	assert_true(rig.node[0].worker->shards.locks.passed);
+	rig_start(2);
+	rig_install(&view);
+	rig_turn(100 * MS);
+	assert_false(rig.node[0].worker->shards.locks.passed);
+	end_with_locks();
+}
+
 /* With Raft, lock requests that are already in the log still come first. */
 static void locks_do_not_starve_updates(void **state)
 {
@@ -546,6 +610,9 @@ int main(void)
 		cmocka_unit_test(old_client_is_refused_at_most_once),
 		cmocka_unit_test(promised_log_space_is_kept),
 		cmocka_unit_test(only_backups_read_undecided_writes),
+		cmocka_unit_test(reads_pass_a_release_in_flight),
+		cmocka_unit_test(a_member_confirms_a_committed_write),
+		cmocka_unit_test(raft_reads_pass_a_commit_without_a_view),
 	};
 	int failed = 0;
 

@@ -120,8 +120,6 @@ static void unlock_names_neither_an_owner_nor_a_record(void **state)
 		m.type = WIRE_UNLOCK;
 		m.ts.version = TXN & LOCK_NONCE_MASK;
 		assert_int_equal(edit_ok(&m), target == DATA_KEY);
-		m.ts.version = TXN;
-		assert_false(edit_ok(&m));
 	}
 }
 

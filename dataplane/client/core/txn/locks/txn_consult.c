@@ -5,13 +5,15 @@
  *
  *   1. the key's lock, which names the holder
  *   2. the lock of the holder's record, which shows whether the transaction has committed
- *   3. the records' contents, if it has committed and the cluster is read-only
+ *   3. the key's write in the records, if it has committed and the cluster is read-only
  *   4. the value under the lock
  */
 #include <stdlib.h>
 
+#include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/locked_reads.h"
 #include "dataplane/client/core/txn/txn_priv.h"
+#include "replication/core/excerpt.h"
 
 struct txn_consult {
 	/* The reader is request `index` of another job's phase, or else a GET of the core. */
@@ -28,6 +30,8 @@ struct txn_consult {
 	struct txn_buffer value;
 	struct absence absence; /* of a placeholder */
 	const uint8_t *body;	/* the result's value if it is large */
+	struct client_many excerpt;
+	struct excerpt_ticket ticket;
 	uint16_t key_bytes;
 	uint8_t key[KEY_BYTES_MAX];
 };
@@ -208,6 +212,84 @@ static void read_value(struct txn_job *j)
 	txn_run(j, &value_phase, 0, 1);
 }
 
+/* ---- reading an excerpt of another client's records ------------------------------------------ */
+
+static uint32_t add_to_list(uint8_t *list, uint32_t at, const void *data, uint16_t bytes)
+{
+	store_u16(list + at, bytes);
+	memcpy(list + at + GET_MANY_LENGTH_BYTES, data, bytes);
+	return at + GET_MANY_LENGTH_BYTES + bytes;
+}
+
+/* The job gets its only item with the first response. */
+static bool excerpt_request(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	struct txn_consult *q = j->consult;
+	uint8_t *list = j->client->key_list;
+
+	(void)index;
+	txn_op_record(j, excerpt_record(&q->ticket), op);
+	q->excerpt = (struct client_many) { .data = j->part.data, .bytes_max = j->part.bytes };
+	op->type = WIRE_GET;
+	op->many = &q->excerpt;
+	op->value = list;
+	op->value_bytes = add_to_list(list, 0, q->key, q->key_bytes);
+	if (j->count != 0)
+		op->value_bytes = add_to_list(list, op->value_bytes, &q->ticket, sizeof(q->ticket));
+	return true;
+}
+
+static bool take_item(struct txn_job *j, const uint8_t *in, uint32_t bytes)
+{
+	struct txn_buffer *value = &j->record[LOCK_RECORD_VALUES];
+	struct txn_consult *q = j->consult;
+
+	if (bytes != TXN_RECORD_ITEM_BYTES + sizeof(q->ticket))
+		return false;
+	memcpy(&q->ticket, in + TXN_RECORD_ITEM_BYTES, sizeof(q->ticket));
+	bytes = q->ticket.end - q->ticket.start;
+	j->items = calloc(1, sizeof(*j->items));
+	if (!j->items || bytes > BODY_BYTES_MAX || !txn_buffer_resize(value, bytes))
+		return false;
+	j->items[j->count++] = (struct txn_item) {
+		.key = q->key,
+		.key_bytes = q->key_bytes,
+		.write = { in[0], in[1], bytes, value->data, load_u64(in + 8) },
+	};
+	/* A reader that has no space for the value needs only its length. */
+	q->ticket.offset = q->only_left || bytes > max_u32(q->body_bytes, VALUE_BYTES_MAX)
+				   ? q->ticket.end
+				   : q->ticket.start;
+	return true;
+}
+
+static bool take_bytes(struct txn_job *j, const uint8_t *in, uint32_t bytes)
+{
+	struct excerpt_ticket *t = &j->consult->ticket;
+
+	if (bytes == 0 || bytes > t->end - t->offset)
+		return false;
+	memcpy(j->record[LOCK_RECORD_VALUES].data + (t->offset - t->start), in, bytes);
+	t->offset += bytes;
+	return true;
+}
+
+static void excerpt_finish(struct txn_job *j)
+{
+	const struct txn_consult *q = j->consult;
+	const uint8_t *in = q->excerpt.data + GET_MANY_HEAD_BYTES;
+	uint32_t bytes = q->excerpt.bytes - min_u32(q->excerpt.bytes, GET_MANY_HEAD_BYTES);
+
+	if (j->error != STATUS_OK || !(j->count == 0 ? take_item : take_bytes)(j, in, bytes))
+		fail(j, j->error);
+	else if (q->ticket.offset != q->ticket.end)
+		txn_run(j, j->phase, 0, 1);
+	else
+		read_value(j);
+}
+
+static const struct txn_phase excerpt_phase = { excerpt_request, txn_note, excerpt_finish, false };
+
 /* ---- reading the record ---------------------------------------------------------------------- */
 
 static void fetched(struct txn_job *j, enum status status)
@@ -216,6 +298,19 @@ static void fetched(struct txn_job *j, enum status status)
 		read_value(j);
 	else
 		fail(j, status);
+}
+
+/* A named client may read only its own records. */
+static void read_write(struct txn_job *j)
+{
+	uint16_t principal = client_core_principal(j->client->config.core);
+
+	if (principal == 0 || principal == lock_owner(j->id))
+		txn_fetch_records(j, fetched);
+	else if (txn_buffer_resize(&j->part, GET_MANY_BYTES_MAX))
+		txn_run(j, &excerpt_phase, 0, 1);
+	else
+		fail(j, STATUS_BUSY);
 }
 
 /* Returns the lock that a query has found. Its holder is 0 if there is none. */
@@ -261,7 +356,7 @@ static void decision_finish(struct txn_job *j)
 	if (j->error != STATUS_OK)
 		fail(j, j->error);
 	else if (j->committed && read_only)
-		txn_fetch_records(j, fetched);
+		read_write(j);
 	else if (j->committed) /* C-COMMITTED */
 		fail(j, STATUS_BUSY);
 	else if (j->conflict && q->awaits_decision && !read_only) /* C-AWAIT */

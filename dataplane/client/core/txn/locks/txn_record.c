@@ -14,10 +14,13 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/txn/txn_priv.h"
+#include "replication/core/excerpt.h"
 
 #define FORMAT	     1u
-#define HEADER_BYTES 4u
-#define ITEM_BYTES   16u
+#define HEADER_BYTES TXN_RECORD_HEAD_BYTES
+#define ITEM_BYTES   TXN_RECORD_ITEM_BYTES
+
+_Static_assert(TXN_KEYS_MAX <= TXN_RECORD_ITEMS_MAX, "a node finds every item");
 
 uint32_t txn_record_bytes(uint32_t writes, uint32_t key_bytes, uint32_t value_bytes)
 {
