@@ -7,10 +7,12 @@
   tests/lint.py shellcheck         shell scripts
   tests/lint.py flake8             Python style
   tests/lint.py mypy               Python types, outside tests/
+  tests/lint.py gofmt              Go formatting
+  tests/lint.py go-vet             likely bugs in Go code that needs no third-party module
   tests/lint.py headers CC...      every header outside tests/ compiles on its own
 
-The first five skip the files listed in tests/before-linters.txt. The exit status is 0 if there are
-no findings, 1 if there are, and 77 if the tool is not installed.
+All but the last skip the files listed in tests/before-linters.txt. The exit status is 0 if there
+are no findings, 1 if there are, and 77 if the tool is not installed.
 """
 import concurrent.futures
 import json
@@ -134,6 +136,33 @@ def mypy():
     return said(result) if result.returncode else "", " ".join(command)
 
 
+def gofmt():
+    result = run("gofmt", "-l", *tree(".go"))
+    found = "".join(f"{path}: not formatted\n" for path in result.stdout.split())
+    return found or said(result), " ".join(["gofmt", "-w", *result.stdout.split()])
+
+
+def go_vet():
+    """Checks the Go package as a module, and each other file as a package of its own."""
+    module = "dataplane/client/go"
+    jobs = [(module, "on", "./...")]
+    for path in tree(".go"):
+        with open(path, encoding="utf-8") as f:
+            imports = "".join(re.findall(r"^import \(.*?\)", f.read(), re.M | re.S))
+        if not path.startswith(module) and not re.search(r'"\w+\.', imports):
+            jobs.append((".", "off", path))
+    with tempfile.TemporaryDirectory() as work:
+        os.mkdir(f"{work}/src")
+        os.symlink(f"{ROOT}/{module}", f"{work}/src/cairn")
+        with open(f"{work}/cairn.pc", "w", encoding="utf-8") as f:
+            f.write("Name: cairn\nDescription: -\nVersion: 0\n"
+                    f"Cflags: -I{ROOT}/dataplane/client/include\n")
+        os.environ.update(GOPATH=work, GOCACHE=f"{work}/cache", GOFLAGS="", PKG_CONFIG_PATH=work)
+        found = [said(run("env", "-C", directory, f"GO111MODULE={modules}", "go", "vet", target))
+                 for directory, modules, target in jobs]
+    return "".join(found), "tests/lint.py go-vet"
+
+
 def headers(*compiler):
     """The build already checks each header that some source file includes first."""
     unchecked = {path for path in all_files(".h") if not path.startswith("tests/")}
@@ -149,12 +178,13 @@ def headers(*compiler):
 
 def main():
     tools = {"clang-format": clang_format, "clang-tidy": clang_tidy, "shellcheck": shellcheck,
-             "flake8": flake8, "mypy": mypy, "headers": headers}
+             "flake8": flake8, "mypy": mypy, "gofmt": gofmt, "go-vet": go_vet, "headers": headers}
     name, *args = sys.argv[1:] or [""]
     if name not in tools or bool(args) != (name in ("clang-tidy", "headers")):
         sys.exit(__doc__)
-    if name != "headers" and not shutil.which(name):
-        print(f"lint: {name} is not installed: apt install {name}")
+    program, package = ("go", "golang-go") if name.startswith("go") else (name, name)
+    if name != "headers" and not shutil.which(program):
+        print(f"lint: {program} is not installed: apt install {package}")
         return 77
     if name == "clang-tidy":
         args = [os.path.realpath(args[0])]
@@ -163,7 +193,8 @@ def main():
     if not found:
         return 0
     print(found)
-    print(f"{'To fix this' if name == 'clang-format' else 'To check again'}, run:\n{command}")
+    fixes = name in ("clang-format", "gofmt")
+    print(f"{'To fix this' if fixes else 'To check again'}, run:\n{command}")
     return 1
 
 
