@@ -26,7 +26,8 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                         "client/core/txn": ["client/core", "client/include"],
                         "client/core/watch": ["client/core", "client/include"],
                         "client/core/log": ["client/core", "client/include"],
-                        "client/handle": ["client/core/txn", "client/core/watch",
+                        "client/core/lease": ["client/core/txn", "client/core/watch"],
+                        "client/handle": ["client/core/lease",
                                           "client/core/log"],
                         "telemetry": ["auth"], "base": ["telemetry"],
                         "tx": ["base"], "links": ["tx"], "log": ["base"], "shards": ["tx", "log"],
@@ -98,16 +99,21 @@ MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("txn", "watch
 MAY_ALLOC |= {f"dataplane/client/core/log/clog{part}.c"
               for part in ("", "_append", "_chain", "_range", "_read", "_snapshot",
                            "_sweep")}
+MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("lease", "session")}
+MAY_ALLOC |= {f"dataplane/client/core/lease/lease{part}.c"
+              for part in ("", "_expirer", "_ops", "_queue")}
 MAY_PRINT = {"dataplane/client/examples/example.c",  # programs, for readers of cairn.h
+             "dataplane/client/examples/example_election.c",
              "dataplane/client/examples/example_log.c",
              "dataplane/client/examples/example_lock.c", "dataplane/client/examples/example_txn.c"}
 MAY_CLOCK = {"dataplane/client/handle/credential_file.c", "dataplane/client/handle/txn_api.c",
+             "dataplane/client/handle/session_api.c",
              "dataplane/poller.c", "dataplane/port/idle.c", "dataplane/port/netdev_dpdk.c",
              "dataplane/client/handle/client.c", "dataplane/client/examples/example_lock.c",
              "storage/blockdev_file.c"}
 # Headers that are installed side by side, so they name each other without a folder.
 INSTALLED = {"dataplane/client/include/cairn.h", "dataplane/client/include/cairn_scan.h",
-             "dataplane/client/include/cairn_log.h",
+             "dataplane/client/include/cairn_lease.h", "dataplane/client/include/cairn_log.h",
              "dataplane/client/include/cairn_txn.h", "dataplane/client/include/cairn_watch.h"}
 # Writers of a field called `state` besides the movers (*_move) and constructors (*_init).
 MAY_SET_STATE = {("storage/store.c", "store_merge"),

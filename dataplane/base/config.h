@@ -113,12 +113,13 @@ struct worker_config {
 	struct space_share *space; /* by worker, initially zero; may be NULL with one worker */
 	uint64_t lock_timeout_ns;  /* at level 0; 0 means LOCK_TIMEOUT_NS */
 	const _Atomic uint64_t *locks_resolved;
-	struct raft_config raft; /* Raft engine: as in replica_config */
-	uint32_t ip[NODES_MAX];	 /* by node, in host byte order; 0 if unknown */
-	uint32_t netmask;	 /* of this node's address */
-	uint32_t gateway;	 /* router for other subnets; 0 if all hosts are on-link */
-	uint16_t port_base;	 /* UDP port of shard 0; shard s is at port_base + s */
-	uint16_t worker_index;	 /* owns shards s with s % worker_count == worker_index */
+	struct lease_board *leases; /* may be NULL */
+	struct raft_config raft;    /* Raft engine: as in replica_config */
+	uint32_t ip[NODES_MAX];	    /* by node, in host byte order; 0 if unknown */
+	uint32_t netmask;	    /* of this node's address */
+	uint32_t gateway;	    /* router for other subnets; 0 if all hosts are on-link */
+	uint16_t port_base;	    /* UDP port of shard 0; shard s is at port_base + s */
+	uint16_t worker_index;	    /* owns shards s with s % worker_count == worker_index */
 	uint16_t worker_count;
 	/* The largest IP packet that the port's buffers hold. With 0, the worker sends no bundles.
 	 */

@@ -5,6 +5,7 @@
  */
 #include "dataplane/large/large_priv.h"
 
+#include "replication/core/reserve.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
@@ -40,7 +41,8 @@ static enum status check_promises(const struct large *l, const struct wire_messa
 	enum status status;
 
 	if (lock_is_record(m->key, m->key_bytes))
-		return commit_space_admit(l->shards, bytes, true);
+		return reserve_is_cleanup(m) ? STATUS_OK
+					     : commit_space_admit(l->shards, bytes, true);
 	if ((l->shards->promised == 0 && l->log->held_bytes == 0) || lock_is_step(m) ||
 	    hosted_owns_key(m->key, m->key_bytes))
 		return STATUS_OK;

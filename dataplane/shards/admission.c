@@ -2,6 +2,7 @@
 /* Admission control: limits new updates by the free space in the store and the log. */
 #include "dataplane/shards/shards.h"
 
+#include "replication/core/reserve.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
@@ -35,7 +36,8 @@ enum status admission_of_edit(struct shards *s, uint16_t shard, const struct wir
 	struct replica_status status;
 
 	if (edit.change == EDIT_RECORD && !(m->flags & WIRE_META))
-		return commit_space_admit(s, m->value_bytes, true);
+		return reserve_is_cleanup(m) ? STATUS_OK
+					     : commit_space_admit(s, m->value_bytes, true);
 	if (!edit_locks(&edit) || m->ts.version == 0 || m->prior != 0)
 		return STATUS_OK;
 	status = replica_status(s->base->replica[shard]);

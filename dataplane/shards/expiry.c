@@ -3,6 +3,7 @@
  * A request detects that its own key is due, and the sweep finds all other due keys within seconds.
  * The sweep schedules its visits in local time, so it rechecks all TTLs when a clock jumps forward.
  */
+#include "dataplane/base/lease_board.h"
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
@@ -23,6 +24,7 @@ int64_t expiry_check(struct shards *s, struct entry *e)
 	if (!value_is_timed(e->flags, entry_value(e)))
 		return INT64_MAX;
 	s->timed = 2;
+	lease_board_note(s->base->config.leases, e->blob, e->key_bytes);
 	shard = slot_shard_of_key(e->blob, e->key_bytes, s->base->sb.shard_count);
 	if (!s->base->replica[shard] || s->base->apart)
 		return 0;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/shards/watchers.h"
 
+#include "replication/core/hidden.h"
 #include "replication/core/lock.h"
 
 #define CHANGES_PER_TOPIC    2u
@@ -298,6 +299,7 @@ static void note_prefix(struct feed *f, uint16_t shard, uint8_t kind, const stru
  */
 void feed_note(struct feed *f, uint16_t shard, const struct entry *e)
 {
+	uint32_t hidden = hidden_prefix_bytes(e->blob, e->key_bytes);
 	struct topic *t;
 
 	if (lock_is_record(e->blob, e->key_bytes))
@@ -308,7 +310,7 @@ void feed_note(struct feed *f, uint16_t shard, const struct entry *e)
 	if (t)
 		restart(f, t);
 	for (uint32_t i = 0; i < f->length_count; i++)
-		if (f->lengths[i] <= e->key_bytes)
+		if (f->lengths[i] <= e->key_bytes && f->lengths[i] >= hidden)
 			note_prefix(f, shard, 0, e, f->lengths[i]);
 }
 

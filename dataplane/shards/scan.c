@@ -8,6 +8,7 @@
  */
 #include "dataplane/shards/shards.h"
 
+#include "replication/core/hidden.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
@@ -25,7 +26,10 @@ static bool matches(const struct wire_message *m, const struct entry *e)
 	bool has_prefix = m->key_bytes == 0 || (e->key_bytes >= m->key_bytes &&
 						key_index_same(e->blob, m->key, m->key_bytes));
 
-	return has_prefix != ((m->flags & WIRE_EXCEPT) != 0);
+	if (m->flags & WIRE_EXCEPT)
+		return !has_prefix && hidden_prefix_bytes(e->blob, e->key_bytes) == 0;
+	return has_prefix && ((m->flags & WIRE_HIDDEN) ||
+			      hidden_prefix_bytes(e->blob, e->key_bytes) <= m->key_bytes);
 }
 
 /* Examines up to `max` keys and reduces *budget. Returns false if the response is full. */
@@ -38,8 +42,7 @@ static bool scan_batch(struct shards *s, struct scan_request *q, uint32_t max, u
 
 	*budget -= max_u32(count, (max + 3) / 4); /* skipping other shards also takes time */
 	for (uint32_t i = 0; i < count; i++)
-		if (q->message.key_bytes != 0 || (batch[i]->flags & ENTRY_META))
-			__builtin_prefetch(batch[i]->blob);
+		__builtin_prefetch(batch[i]->blob);
 	for (uint32_t i = 0; i < count; i++) {
 		const struct entry *e = batch[i];
 		bool overdue;

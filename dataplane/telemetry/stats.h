@@ -134,6 +134,7 @@ struct worker_extra {
 	struct guard_stats auth;
 	uint64_t watch_refusals, watch_refused_ns; /* their count, and the time of the last one */
 	uint64_t frames_saved; /* datagrams that were sent in another datagram's bundle */
+	uint64_t leases, leases_expired, leases_revoked; /* worker 0; see struct lease_board */
 	struct hosted_stats hosted;
 };
 

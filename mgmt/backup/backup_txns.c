@@ -9,6 +9,7 @@
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
 #include "replication/core/crc.h"
+#include "replication/core/lease_record.h"
 
 #define NS_PER_MS	1000000u
 #define WAIT_NS		1000000000ull
@@ -24,6 +25,11 @@
 
 /* ---- the output ------------------------------------------------------------------------------ */
 
+static uint64_t expiry_of(uint64_t ttl_ms)
+{
+	return ttl_ms == 0 || lease_is_mark(ttl_ms) ? ttl_ms : kv_ttl_now_ms() + ttl_ms;
+}
+
 struct backup_record backup_txns_record(const struct cairn_event *state)
 {
 	return (struct backup_record) {
@@ -33,7 +39,7 @@ struct backup_record backup_txns_record(const struct cairn_event *state)
 		.version = state->version.number,
 		.writer = writer_make((uint8_t)state->version.node, state->version.incarnation),
 		.value_crc = crc32c(state->value.data, state->value.bytes),
-		.expires_ms = state->ttl_ns != 0 ? kv_ttl_now_ms() + state->ttl_ns / NS_PER_MS : 0,
+		.expires_ms = expiry_of(state->ttl_ns / NS_PER_MS),
 		.key = state->key.data,
 		.value = state->value.data,
 	};

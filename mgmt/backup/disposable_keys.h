@@ -11,6 +11,7 @@
 
 #include "dataplane/client/include/cairn.h"
 #include "replication/core/base.h"
+#include "replication/core/lease_record.h"
 
 #define RESTORE_MARKER_PREFIX ".redis/restore/"
 
@@ -20,7 +21,10 @@ static inline bool key_is_disposable(struct cairn_bytes key)
 		RESTORE_MARKER_PREFIX, ".redis/messages",     ".redis/scripts",
 		".redis/sentinels",    ".redis/subscribers/", ".redis/turns/",
 	};
+	uint8_t lease = lease_record_of(key.data, (uint32_t)key.bytes);
 
+	if (lease != LEASE_RECORD_NONE) /* see restore_leases.h */
+		return lease != LEASE_RECORD_LIST;
 	for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
 		if (key.bytes >= strlen(prefixes[i]) &&
 		    memcmp(key.data, prefixes[i], strlen(prefixes[i])) == 0)

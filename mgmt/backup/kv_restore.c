@@ -18,6 +18,7 @@
 #include "mgmt/backup/existing_keys.h"
 #include "mgmt/backup/file/retention.h"
 #include "mgmt/backup/kv_backup.h"
+#include "mgmt/backup/restore_leases.h"
 #include "mgmt/backup/restore_leftovers.h"
 #include "mgmt/backup/restore_marker.h"
 #include "mgmt/backup/restore_stream.h"
@@ -30,6 +31,7 @@
 #include "mgmt/kv/kv_ttl.h"
 #include "mgmt/kv/redis_users.h"
 #include "replication/core/base.h"
+#include "replication/core/lease_record.h"
 
 #define WINDOW	   256u
 #define NAMED_MAX  10u
@@ -44,6 +46,8 @@ struct restore {
 	struct cairn_bytes cancelled;  /* the key of a DELETED record that is still to be applied */
 	struct restore_leftovers leftovers;
 	struct restore_marker marker;
+	struct restore_leases leases;
+	bool chain_ended; /* only the leases remain */
 	struct backup_progress progress;
 	uint64_t restored, bytes, newer, large, failed;
 	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */
@@ -76,14 +80,21 @@ static int fail_chain(const struct backup_chain *c, int rc)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* Like backup_chain_next(), but skip disposable keys, which backups before 0.3.0 contain. */
+/*
+ * Like backup_chain_next(), but skip disposable keys, which backups before 0.3.0 contain, and
+ * set leases aside.
+ */
 static int next_data(struct restore *re, struct backup_record *r)
 {
 	int rc;
 
-	do
-		rc = backup_chain_next(&re->chain, r);
-	while (rc == 1 && key_is_disposable((struct cairn_bytes) { r->key, r->key_bytes }));
+	while ((rc = backup_chain_next(&re->chain, r)) == 1) {
+		if (key_is_disposable((struct cairn_bytes) { r->key, r->key_bytes }))
+			continue;
+		rc = restore_leases_take(&re->leases, r);
+		if (rc != 1)
+			return rc == 0 ? 1 : rc;
+	}
 	return rc;
 }
 
@@ -147,6 +158,22 @@ static bool mark_unfinished(struct restore *re)
 	return false;
 }
 
+static bool restore_next_lease(struct restore *re, struct kv_record *record)
+{
+	int rc;
+
+	re->chain_ended = true;
+	do {
+		if (re->in_flight != 0 && restore_leases_must_wait(&re->leases))
+			return kv_pipe_await(&re->pipe, -1);
+		rc = restore_leases_next(&re->leases, record);
+	} while (rc == -EAGAIN);
+	if (rc < 0)
+		re->error = rc;
+	re->in_flight += rc == 1;
+	return rc == 1;
+}
+
 static bool restore_next(void *user, struct kv_record *record)
 {
 	struct restore *re = user;
@@ -154,6 +181,8 @@ static bool restore_next(void *user, struct kv_record *record)
 	uint64_t ttl_ms;
 	int rc;
 
+	if (re->chain_ended)
+		return restore_next_lease(re, record);
 	if (must_wait_for_larger(re))
 		return kv_pipe_await(&re->pipe, -1);
 	do {
@@ -167,8 +196,10 @@ static bool restore_next(void *user, struct kv_record *record)
 	} while (re->cancelled.bytes != 0);
 	if (rc == -EAGAIN)
 		return kv_pipe_await(&re->pipe, re->chain.reader.fd);
-	if (rc <= 0) {
-		re->error = rc != 0 ? rc : re->error;
+	if (rc == 0)
+		return restore_next_lease(re, record);
+	if (rc < 0) {
+		re->error = rc;
 		return false;
 	}
 	if (!mark_unfinished(re))
@@ -180,6 +211,8 @@ static bool restore_next(void *user, struct kv_record *record)
 	}
 	re->in_flight++;
 	record->ttl_ns = min_u64(ttl_ms, CAIRN_TIME_MAX / 1000000) * 1000000;
+	if (lease_is_mark(r.expires_ms))
+		record->ttl_ns = r.expires_ms * 1000000;
 	if (re->force && !restore_stream_is_cancelled(&re->streamed,
 						      (struct cairn_bytes) { r.key, r.key_bytes }))
 		record->expected = existing_keys_version(
@@ -213,6 +246,9 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 	struct restore *re = user;
 
 	re->in_flight--;
+	if (lease_record_of(r->key, r->key_bytes) != LEASE_RECORD_NONE &&
+	    (result->status == CAIRN_OK || result->status == CAIRN_CONFLICT))
+		return true;
 	re->progress.done = re->restored + re->newer + re->expired;
 	re->progress.bytes = re->bytes;
 	backup_progress_show(&re->progress);
@@ -548,6 +584,7 @@ int kv_restore(const struct ctl_call *call)
 	backup_chain_close(&re.chain);
 	existing_keys_free(&re.existing);
 	restore_leftovers_free(&re.leftovers);
+	restore_leases_free(&re.leases);
 	backup_set_free(&re.streamed);
 	cairn_close(re.pipe.target.client);
 	if (kv_signal_caught()) /* scripts expect termination by the signal */

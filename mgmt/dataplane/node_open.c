@@ -548,6 +548,7 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.damage_context = w,
 		.space = w->node->worker_count > 1 ? w->node->space : NULL,
 		.locks_resolved = &w->node->locks_resolved,
+		.leases = &w->node->leases,
 	};
 	must(getrandom(ret_config->key_seed, sizeof(ret_config->key_seed), 0) ==
 	     sizeof(ret_config->key_seed));

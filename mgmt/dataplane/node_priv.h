@@ -9,6 +9,7 @@
 
 #include <pthread.h>
 
+#include "dataplane/base/lease_board.h"
 #include "dataplane/local/local.h"
 #include "dataplane/local/shm_server.h"
 #include "dataplane/poller.h"
@@ -107,6 +108,7 @@ struct node {
 	struct node_local local;
 	struct node_resolver *resolver; /* changes only while the workers do not poll */
 	_Atomic uint64_t locks_resolved;
+	struct lease_board leases;
 	struct node_shm shm;
 	int store_socket; /* see node_store_listen; -1 if there is none */
 

@@ -12,6 +12,7 @@
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/kv/kv_ttl.h"
 #include "replication/core/base.h"
+#include "replication/core/lease_record.h"
 
 #define RESULTS_MAX    64u
 #define RING_FACTOR    4u  /* records kept behind a slow one, in windows */
@@ -134,7 +135,8 @@ static void submit(struct run *r, uint32_t index)
 
 	if (s->record.ttl_ns != 0) {
 		kv_ttl_edit(&op);
-		op.expiry = CAIRN_EXPIRY_IN;
+		op.expiry = lease_is_mark(s->record.ttl_ns / 1000000) ? CAIRN_EXPIRY_AT
+								      : CAIRN_EXPIRY_IN;
 		op.time_ns = s->record.ttl_ns;
 	}
 	s->start_ns = kv_record_now();

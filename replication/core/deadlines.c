@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Expiry logic shared by both engines: the wall-clock quorum, clock gossip and upgrade checks. */
+#include "replication/core/lease_record.h"
 #include "replication/core/replica_common.h"
 
 #define MS		1000000u
@@ -40,6 +41,8 @@ static int64_t left_by_clock_ms(struct replica *r, struct value v, uint64_t now_
 		return INT64_MAX;
 	if (d.clock != 0)
 		return clocks_left_ms(&r->clocks, &d, now_ns);
+	if (lease_is_mark(d.due_ms))
+		return (int64_t)d.due_ms;
 	/* Count absent nodes too, or a sole survivor would be a majority by itself. */
 	now_ms = wall_ms(r, present(r) | r->view.homes, now_ns);
 	if (now_ms == 0) /* without a majority, estimate the time left but never expire */
@@ -64,7 +67,7 @@ int64_t deadlines_ttl_ms(struct replica *r, struct value v, uint64_t now_ns)
 	int64_t left_ms = deadlines_left_ms(r, v, now_ns), most_ms;
 	struct deadline d;
 
-	if (!value_deadline(v, &d))
+	if (!value_deadline(v, &d) || (d.clock == 0 && lease_is_mark(d.due_ms)))
 		return left_ms;
 	if (d.clock != 0)
 		return min_i64(left_ms, (int64_t)(d.due_ms - d.began_ms) - 1);
@@ -102,6 +105,9 @@ uint8_t deadlines_old_node(const struct replica *r, const struct wire_message *m
 
 	/* The resolvers of earlier releases would drop such a transaction's writes. */
 	if (edit.change == EDIT_RECORD && m->key[m->key_bytes - 1] >= LOCK_RECORD_MORE)
+		return old_among(r, others_of(r), WIRE_KNOWS_VERIFY);
+	/* Their nodes end no leases. Existing ones can still be renewed and ended. */
+	if (locks && lease_record_of(m->key, m->key_bytes) == LEASE_RECORD_LIST)
 		return old_among(r, others_of(r), WIRE_KNOWS_VERIFY);
 	return old_among(r, others_of(r), locks ? WIRE_KNOWS_LOCKS : WIRE_KNOWS_EDIT);
 }

@@ -2,12 +2,16 @@
 #include "replication/core/reserve.h"
 
 #include "replication/core/hosted_space.h"
+#include "replication/core/lease_record.h"
+#include "replication/core/lock.h"
 #include "replication/core/replica_common.h"
 
-static bool is_users_key(const struct wire_message *m)
+static bool is_essential_key(const struct wire_message *m)
 {
 	static const char users[] = ".redis/users";
 
+	if (m->key_bytes == LEASE_HEAD_BYTES)
+		return lease_record_of(m->key, m->key_bytes) == LEASE_RECORD_EXPIRER;
 	return m->key_bytes == sizeof(users) - 1 && memcmp(m->key, users, m->key_bytes) == 0;
 }
 
@@ -25,8 +29,16 @@ static bool is_general_candidate(const struct wire_message *m)
 	struct edit edit = edit_of(m);
 
 	if (edit.change != EDIT_PUT)
-		return edit.change == EDIT_NONE;
-	return edit.guard == EDIT_IF_ABSENT ? is_users_key(m) : edit.guard != EDIT_IF_ANY;
+		return edit.change == EDIT_NONE || reserve_is_cleanup(m);
+	return edit.guard == EDIT_IF_ABSENT ? is_essential_key(m) : edit.guard != EDIT_IF_ANY;
+}
+
+bool reserve_is_cleanup(const struct wire_message *m)
+{
+	uint64_t id = 0;
+
+	return m->type == WIRE_EDIT && lock_access_of(m, &id) != LOCK_ACCESS_NONE &&
+	       lock_owner(id) == RESERVE_TXN_OWNER;
 }
 
 bool reserve_is_candidate(const struct wire_message *m)
@@ -120,9 +132,9 @@ bool reserve_admits(const struct replica *r, const struct wire_message *m, const
 	if (!reserve_is_open(r, m))
 		return false;
 	if (lock_is_step(m))
-		return true; /* the write of a committed transaction */
+		return true; /* the write of a committed transaction, or the end of a lease */
 	/* An update of an absent key changes nothing, and its client needs to learn why. */
-	if (is_users_key(m) || !e || !entry_exists(e))
+	if (is_essential_key(m) || !e || !entry_exists(e))
 		return true;
 	struct edit edit = edit_of(m);
 	struct value old = value_of_entry(e);

@@ -38,9 +38,18 @@ void reserve_admit_hosted(struct replica *r, bool admits);
 uint64_t reserve_peer_headroom(const struct replica *r);
 
 /*
+ * The owner in the ID of a transaction that cleans up after a lease. No credential has this number,
+ * so only unrestricted clients can use it.
+ */
+#define RESERVE_TXN_OWNER 0xffffu
+
+/* Returns whether the request is a step of such a transaction. */
+bool reserve_is_cleanup(const struct wire_message *m);
+
+/*
  * Returns whether the request is of a kind that may use the reserve: it cannot create its key, it
- * is a conditional update of .redis/users, so that an operator can lock out a client, or it belongs
- * to a hosted database (hosted_space.h).
+ * serves to end leases, it is a conditional update of .redis/users, so that an operator can lock
+ * out a client, or it belongs to a hosted database (hosted_space.h).
  */
 bool reserve_is_candidate(const struct wire_message *m);
 

@@ -7,6 +7,7 @@
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
 #include "replication/core/get_many.h"
+#include "replication/core/hidden.h"
 
 static const char *const verdict_names[WIRE_VERDICT_COUNT] = {
 	[WIRE_OK] = "ok",
@@ -76,8 +77,8 @@ static const struct shape shapes[] = {
 	[WIRE_CAS] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
 	[WIRE_INCR] = { REQUEST, UPDATE_FLAGS, true, KEY, EXACTLY(8) },
 	[WIRE_CASV] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
-	[WIRE_SCAN] = { REQUEST, WIRE_COUNT | WIRE_SUMS | WIRE_EXCEPT, false, 0, KEY_BYTES_MAX,
-			EXACTLY(0) },
+	[WIRE_SCAN] = { REQUEST, WIRE_COUNT | WIRE_SUMS | WIRE_EXCEPT | WIRE_HIDDEN, false, 0,
+			KEY_BYTES_MAX, EXACTLY(0) },
 	[WIRE_EDIT] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, EDIT_HEAD_BYTES,
 			EDIT_VALUE_BYTES_MAX },
 	[WIRE_EDIT_DEL] = { REQUEST, UPDATE_FLAGS, true, KEY, EDIT_HEAD_BYTES,

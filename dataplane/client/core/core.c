@@ -828,7 +828,7 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 			m.ts = (struct op_ts) { op->state == OP_RESEND ? 0 : op->many->bytes_max,
 						0 };
 		}
-		if (m.type == WIRE_GET && wire_is_v3(ss->knows))
+		if (wire_is_v3(ss->knows))
 			locked_reads_mark(&c->locked_reads, &m);
 		op_sent(c, ss, op);
 		m.id = op->id;

@@ -2,6 +2,7 @@
 #include "dataplane/client/core/locked_reads.h"
 
 #include "dataplane/client/core/core_priv.h"
+#include "replication/core/lease_record.h"
 
 #define WAITER_REFUSALS 3u /* the record helps a waiting read only if the holder is stuck */
 
@@ -16,6 +17,8 @@ bool locked_reads_need_v3(const struct client_core *c, const struct op *op)
 
 	if (op->type == WIRE_GET)
 		return op->read == WIRE_READ_HELD && op->holder == 0;
+	if (op->type == WIRE_EDIT && lease_record_of(key, op->key_bytes) == LEASE_RECORD_LIST)
+		return true;
 	return op->type == WIRE_EDIT && lock_is_record(key, op->key_bytes) &&
 	       key[LOCK_RECORD_KEY_BYTES - 1] >= LOCK_RECORD_MORE;
 }

@@ -7,6 +7,7 @@
 #define CAIRN_DATAPLANE_CLIENT_LOCKED_READS_H
 
 #include "dataplane/client/core/core.h"
+#include "replication/core/hidden.h"
 #include "replication/core/lock.h"
 
 #define LOCKED_READS_MAX 256u /* further reads are offered after their next refusal */
@@ -20,7 +21,8 @@ struct locked_reads {
 	bool consults; /* a coordinator takes them; set by the core's owner */
 	/*
 	 * The reads serve a backup. They wait for a pending transaction unless the cluster is
-	 * read-only, and there they accept an update in flight (WIRE_LATEST).
+	 * read-only, and there they accept an update in flight (WIRE_LATEST). Its scans include
+	 * hidden keys, and its results show the marks of leases.
 	 */
 	bool for_backup;
 	uint32_t serial;
@@ -37,16 +39,21 @@ static inline bool locked_reads_are_offered(const struct locked_reads *reads)
 	return reads->head != reads->tail;
 }
 
-/* For the core: adds this client's abilities to a GET for a node of release 0.3.0 or later. */
-static inline void locked_reads_mark(const struct locked_reads *reads, struct wire_message *get)
+/* For the core: adds this client's abilities to a request for a node of release 0.3.0 or later. */
+static inline void locked_reads_mark(const struct locked_reads *reads, struct wire_message *m)
 {
-	if (reads->for_backup)
-		get->flags |= WIRE_LATEST;
-	else if (reads->consults && get->ts.writer <= WIRE_READ_SNAPSHOT)
-		get->ts.writer |= WIRE_READ_CONSULTS;
+	if (m->type == WIRE_SCAN && reads->for_backup)
+		m->flags |= WIRE_HIDDEN;
+	else if (m->type == WIRE_GET && reads->for_backup)
+		m->flags |= WIRE_LATEST;
+	else if (m->type == WIRE_GET && reads->consults && m->ts.writer <= WIRE_READ_SNAPSHOT)
+		m->ts.writer |= WIRE_READ_CONSULTS;
 }
 
-/* For the core: returns whether a coordinator's request queries a lock or is LOCK_RECORD_MORE. */
+/*
+ * For the core: returns whether a coordinator's request queries a lock, writes LOCK_RECORD_MORE or
+ * locks a lease's list.
+ */
 bool locked_reads_need_v3(const struct client_core *c, const struct op *op);
 
 /* For the core: a lock at a node of release 0.3.0 or later has refused this GET. */

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* libcairn: the client core (core.h) behind one UDP socket (datagrams.c). */
 #include "dataplane/client/core/log/clog.h"
+#include "dataplane/client/core/lease/lease.h"
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
-#include "replication/core/value_meta.h"
+#include "replication/core/lease_record.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -195,6 +196,7 @@ void cairn_close(struct cairn *c)
 	bool forked = client_has_forked(c);
 
 	txn_client_destroy(c->txns);
+	lease_client_destroy(c->leases);
 	watch_client_destroy(c->watches);
 	clog_client_destroy(c->logs);
 	datagrams_close(c);
@@ -314,6 +316,8 @@ static void go_on(struct cairn *c)
 		client_check_fork(c);
 		clog_client_poll(c->logs, c->now_ns);
 	}
+	if (c->leases)
+		lease_client_poll(c->leases, c->now_ns);
 	datagrams_send(c);
 	c->unsent = false;
 }
@@ -371,9 +375,12 @@ static bool is_bad_edit(const struct cairn_op *op)
 	/* A result says 0 for "no deadline": who writes that back does not mean "now". */
 	if (op->time_ns == 0 && (op->expiry == CAIRN_EXPIRY_IN || op->expiry == CAIRN_EXPIRY_FIRST))
 		return true;
+	/* A restore writes the mark of a lease as a date. */
+	bool marks = op->expiry == CAIRN_EXPIRY_AT && lease_is_mark(op->time_ns / NS_PER_MS);
+
 	return (unsigned)op->guard > CAIRN_IF_VALUE || (unsigned)op->change > CAIRN_CHANGE_ADD ||
 	       (unsigned)op->expiry > CAIRN_EXPIRY_FIRST ||
-	       (op->expiry >= CAIRN_EXPIRY_IN && op->time_ns > CAIRN_TIME_MAX);
+	       (op->expiry >= CAIRN_EXPIRY_IN && op->time_ns > CAIRN_TIME_MAX && !marks);
 }
 
 static struct edit edit_of_op(const struct cairn_op *op)
@@ -603,8 +610,11 @@ static void result_fill(const struct cairn *c, struct cairn_result *r, const str
 	r->version = (struct cairn_version) { done->ts.version, writer_node(done->ts.writer),
 					      writer_incarnation(done->ts.writer) };
 	r->number = done->number;
-	if (done->status == STATUS_OK && (s->kind == CAIRN_GET || s->kind == CAIRN_TTL))
+	if (done->status == STATUS_OK && (s->kind == CAIRN_GET || s->kind == CAIRN_TTL)) {
+		if (lease_is_mark((uint64_t)r->number) && !locked_reads_of(c->core)->for_backup)
+			r->number = 0;
 		r->number *= (int64_t)NS_PER_MS;
+	}
 	r->value_bytes = done->value_bytes;
 	if (!done->is_body)
 		memcpy(r->value, done->value, done->value_bytes);

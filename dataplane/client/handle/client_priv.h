@@ -92,6 +92,7 @@ struct cairn {
 	struct txn_client *txns;      /* NULL until the first transaction */
 	const struct txn *awaited;    /* the transaction of a blocking call, until it ends */
 	struct watch_client *watches; /* NULL until the first watch */
+	struct lease_client *leases;  /* NULL until the first call that needs it */
 	struct clog_client *logs;     /* NULL until the first log */
 	uint64_t timeout_ns;
 	bool short_timeouts;	 /* response timeouts are only a few kernel ticks long */
@@ -200,6 +201,9 @@ static inline uint32_t client_reserved_ops(uint32_t operations_max)
 
 /* Returns the handle's coordinator, which it creates on first use, or NULL without memory. */
 struct txn_client *client_coordinator(struct cairn *c);
+
+/* Likewise for leases. */
+struct lease_client *client_leases(struct cairn *c);
 
 /* Queues the result of an open operation for cairn_poll. */
 void client_keep(struct cairn *c, const struct cairn_result *result);

@@ -16,6 +16,14 @@
 int direct_connect(const struct cairn_options *options, const char *local_credential,
 		   struct cairn **ret);
 
+/* Likewise for cairn_session_open. */
+struct cairn_session;
+int direct_session_open(const struct cairn_options *options, const char *local_credential,
+			uint64_t ttl_ns, struct cairn_session **ret);
+
+/* Opens a session on a handle that has not been used. After success, the session owns it. */
+int direct_session_adopt(struct cairn *c, uint64_t ttl_ns, struct cairn_session **ret);
+
 /*
  * Replaces the address of each configured endpoint; ip 0 disables one. Updates in flight continue
  * at the new address and still execute at most once. Returns false and changes nothing if all

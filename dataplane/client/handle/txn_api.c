@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "dataplane/client/core/lease/lease.h"
 #include "dataplane/client/core/txn/txn_program.h"
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
@@ -15,6 +16,8 @@ static void on_done(void *context, struct txn *t, uint64_t tag)
 				       .status = (enum cairn_status)t->status,
 				       .node = t->node };
 
+	if (lease_client_takes(t))
+		return;
 	if (t == c->awaited) {
 		c->awaited = NULL;
 		c->open--;

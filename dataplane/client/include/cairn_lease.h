@@ -64,7 +64,7 @@ struct cairn_lease_info {
  * - cairn_lease_inspect fills *info, which is empty after a failure.
  * - cairn_lease_list returns the sorted IDs of the leases that the credential may inspect. Release
  *   *ret_ids with free().
- * - cairn_lease_put is cairn_put, and attaches the key.
+ * - cairn_lease_put is cairn_put, and attaches the key. It sets the status, version and node.
  * - cairn_lease_txn is cairn_txn, and attaches the keys whose operations have CAIRN_ATTACH.
  *
  * The last two change nothing if the lease has ended. They return TOO_LARGE if the lease would have

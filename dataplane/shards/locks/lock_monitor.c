@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/base/lease_board.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
 #include "replication/replica_inspect.h"
@@ -195,4 +196,9 @@ void lock_monitor_housekeep(struct shards *s)
 		start_period(s);
 	if (b->config.worker_index == 0 && b->config.locks_resolved)
 		b->extra.txn_locks_resolved = *b->config.locks_resolved;
+	if (b->config.worker_index == 0 && b->config.leases) {
+		b->extra.leases = b->config.leases->count;
+		b->extra.leases_expired = b->config.leases->expired;
+		b->extra.leases_revoked = b->config.leases->revoked;
+	}
 }

@@ -120,7 +120,7 @@ static int compare_items(const void *left, const void *right)
 
 static enum status add_items(struct txn_job *j, const struct txn *t)
 {
-	if (t->key_count == 0 || t->key_count > TXN_KEYS_MAX)
+	if (t->key_count == 0 || t->key_count > (t->has_lease ? TXN_ITEMS_MAX : TXN_KEYS_MAX))
 		return t->key_count == 0 ? STATUS_BAD_REQUEST : STATUS_TOO_LARGE;
 	j->items = calloc(t->key_count, sizeof(*j->items));
 	if (!j->items)

@@ -52,7 +52,7 @@ struct txn_key {
 	uint32_t value_bytes;
 	const uint8_t *value;
 	struct op_ts version;	/* {0, 0} if the key is absent */
-	uint64_t ttl_ms;	/* 0 if the key has no TTL */
+	uint64_t ttl_ms;	/* 0 if the key has no TTL; may be a mark (lease_record.h) */
 	struct absence absence; /* from the latest read; zeros if it proved none */
 
 	struct txn_write write; /* zeroed before `decide`, which sets it */
@@ -92,6 +92,8 @@ struct txn {
 	 * and without writes. It must not call the coordinator.
 	 */
 	enum status (*decide)(struct txn *t);
+	bool has_lease;	     /* two records of a lease do not count against TXN_KEYS_MAX */
+	bool uses_reserve;   /* it enlarges no key, and runs in a full cluster too; see reserve.h */
 	bool wants_hold;     /* a conflict is likely, so the first read is made under a hold */
 	bool proves_absence; /* `absence` must hold until the commit, so writes take locks */
 	/*

@@ -23,6 +23,7 @@
 #include "dataplane/client/core/txn/txn.h"
 
 #define TXN_SPLIT_BYTES 32768u
+#define TXN_ITEMS_MAX	(TXN_KEYS_MAX + 2) /* with has_lease */
 #define TXN_SPARES_MAX	256u
 #define TXN_RETRY_NS	10000000ull /* pause after a failure that is no conflict */
 

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "dataplane/client/include/cairn_lease.h"
+#include "replication/core/lease_record.h"
 #include "replication/core/number.h"
 
 #define NS_PER_MS 1000000u
@@ -101,6 +103,10 @@ static void set_ttl(struct txn_write *w, uint64_t ttl_ns)
 {
 	w->timing = ttl_ns != 0 ? EDIT_IN : EDIT_CLEAR;
 	w->ms = (ttl_ns + NS_PER_MS - 1) / NS_PER_MS;
+	if (ttl_ns == CAIRN_ATTACH) {
+		w->timing = EDIT_AT;
+		w->ms = LEASE_MARK_MIN;
+	}
 }
 
 static enum status execute(struct statement *s, struct cairn_item *item)
@@ -127,7 +133,7 @@ static enum status execute(struct statement *s, struct cairn_item *item)
 	} else {
 		s->read = now.value;
 		item->value.bytes = now.value_bytes;
-		item->number = (int64_t)(now.ttl_ms * NS_PER_MS);
+		item->number = (int64_t)(lease_visible_ttl(now.ttl_ms) * NS_PER_MS);
 		item->version = public_version(now.version);
 	}
 	return STATUS_OK;
@@ -279,7 +285,7 @@ static enum status take_details(struct program *p, const struct txn_verdict *v)
 			continue;
 		branch_of(p)[d.index].read = d.value;
 		item->value.bytes = d.value_bytes;
-		item->number = (int64_t)((uint64_t)d.number * NS_PER_MS);
+		item->number = (int64_t)(lease_visible_ttl((uint64_t)d.number) * NS_PER_MS);
 		item->version = public_version(d.version);
 	}
 	return STATUS_OK;
@@ -376,7 +382,8 @@ static enum cairn_status check_compare(const struct cairn_compare *c, size_t *by
 	return CAIRN_OK;
 }
 
-static enum cairn_status check_branch(const struct cairn_txn_op *ops, size_t count, size_t *bytes)
+static enum cairn_status check_branch(const struct cairn_txn_op *ops, size_t count, bool leased,
+				      size_t *bytes)
 {
 	size_t written = 0;
 
@@ -385,7 +392,7 @@ static enum cairn_status check_branch(const struct cairn_txn_op *ops, size_t cou
 		size_t value = op->kind == CAIRN_TXN_INCR ? NUMBER_BYTES_MAX : written_bytes(op);
 
 		if (op->key.bytes == 0 || op->kind < CAIRN_TXN_GET || op->kind > CAIRN_TXN_EXPIRE ||
-		    op->ttl_ns > CAIRN_TIME_MAX)
+		    (op->ttl_ns > CAIRN_TIME_MAX && !(leased && op->ttl_ns == CAIRN_ATTACH)))
 			return CAIRN_BAD_REQUEST;
 		if (op->key.bytes > KEY_BYTES_MAX || value > TXN_BYTES_MAX - written ||
 		    (op->ttl_ns != 0 && value <= VALUE_BYTES_MAX &&
@@ -397,15 +404,15 @@ static enum cairn_status check_branch(const struct cairn_txn_op *ops, size_t cou
 	return CAIRN_OK;
 }
 
-static enum cairn_status check(const struct cairn_txn_request *q, size_t *bytes)
+static enum cairn_status check(const struct cairn_txn_request *q, bool leased, size_t *bytes)
 {
 	enum cairn_status status;
 
 	if (max_u64(q->compare_count, max_u64(q->then_count, q->else_count)) > TXN_KEYS_MAX)
 		return CAIRN_TOO_LARGE;
-	status = check_branch(q->then_ops, q->then_count, bytes);
+	status = check_branch(q->then_ops, q->then_count, leased, bytes);
 	if (status == CAIRN_OK)
-		status = check_branch(q->else_ops, q->else_count, bytes);
+		status = check_branch(q->else_ops, q->else_count, leased, bytes);
 	for (size_t i = 0; i < q->compare_count && status == CAIRN_OK; i++)
 		status = check_compare(&q->compares[i], bytes);
 	return status;
@@ -496,8 +503,8 @@ static uint32_t record_bytes_of(const struct cairn_txn_op *ops, size_t count)
 	return txn_record_bytes(writes, keys, values);
 }
 
-struct txn *txn_program_create(const struct cairn_txn_request *request,
-			       struct cairn_txn_result *result)
+static struct txn *create(const struct cairn_txn_request *request, bool leased,
+			  struct cairn_txn_result *result)
 {
 	size_t count = request->compare_count + request->then_count + request->else_count,
 	       bytes = 0;
@@ -506,7 +513,7 @@ struct txn *txn_program_create(const struct cairn_txn_request *request,
 	struct program *p;
 	struct builder b;
 
-	*result = (struct cairn_txn_result) { .status = check(request, &bytes),
+	*result = (struct cairn_txn_result) { .status = check(request, leased, &bytes),
 					      .node = CAIRN_ANY_SERVER };
 	if (result->status != CAIRN_OK)
 		return NULL;
@@ -539,4 +546,16 @@ struct txn *txn_program_create(const struct cairn_txn_request *request,
 	for (size_t i = 0; i < request->else_count; i++)
 		add_op(&b, s++, &request->else_ops[i]);
 	return &p->txn;
+}
+
+struct txn *txn_program_create(const struct cairn_txn_request *request,
+			       struct cairn_txn_result *result)
+{
+	return create(request, false, result);
+}
+
+struct txn *txn_program_create_leased(const struct cairn_txn_request *request,
+				      struct cairn_txn_result *result)
+{
+	return create(request, true, result);
 }

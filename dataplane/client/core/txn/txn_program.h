@@ -13,6 +13,10 @@
 struct txn *txn_program_create(const struct cairn_txn_request *request,
 			       struct cairn_txn_result *result);
 
+/* Also accepts CAIRN_ATTACH. Such a write has EDIT_AT, and the caller must set its mark. */
+struct txn *txn_program_create_leased(const struct cairn_txn_request *request,
+				      struct cairn_txn_result *result);
+
 /* Returns whether txn_program_create made the transaction. */
 bool txn_is_program(const struct txn *t);
 

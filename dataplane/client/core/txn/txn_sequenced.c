@@ -69,7 +69,8 @@ static bool find_shard(struct txn_job *j)
 
 static bool may_sequence(struct txn_job *j)
 {
-	return j->route != ROUTE_LOCKS && txn_client_is_sequenced(j->client) && find_shard(j);
+	return j->route != ROUTE_LOCKS && j->count <= PROGRAM_KEYS_MAX &&
+	       txn_client_is_sequenced(j->client) && find_shard(j);
 }
 
 static void suspend(struct txn_client *c, uint32_t factor)

@@ -7,6 +7,7 @@
 
 #include "dataplane/client/core/watch/watch_priv.h"
 #include "replication/core/crc.h"
+#include "replication/core/lease_record.h"
 
 #define BUCKETS_MIN 4u
 #define NS_PER_MS   1000000u
@@ -180,9 +181,12 @@ static void deliver(struct watch_request *q, const struct client_completion *don
 	const struct watch_key *k = q->key;
 	struct watch *w = q->watch;
 	struct queued_event *e = done->is_body ? q->event : new_event(w, k, done->value_bytes);
+	uint64_t ttl_ms = (uint64_t)done->number;
 
 	if (!e)
 		return;
+	if (!w->client->core->locked_reads.for_backup)
+		ttl_ms = lease_visible_ttl(ttl_ms);
 	e->event =
 		(struct watch_event) { .event = {
 					       .kind = done->status == STATUS_OK
@@ -193,7 +197,7 @@ static void deliver(struct watch_request *q, const struct client_completion *don
 					       .version = { version.version,
 							    writer_node(version.writer),
 							    writer_incarnation(version.writer) },
-					       .ttl_ns = (uint64_t)done->number * NS_PER_MS,
+					       .ttl_ns = ttl_ms * NS_PER_MS,
 				       } };
 	memcpy(e->data, k->name, k->bytes);
 	if (done->is_body)
@@ -241,7 +245,8 @@ static void on_state(struct watch_request *q, const struct client_completion *do
 		k->version = version;
 		k->crc = crc;
 		watch_expiry_set(w, k, q->sent_ns,
-				 version.version != 0 ? (uint64_t)done->number : 0);
+				 version.version != 0 ? lease_visible_ttl((uint64_t)done->number)
+						      : 0);
 	}
 	k->body_bytes = done->is_body ? done->value_bytes : 0;
 	w->read_failed_ns = 0;

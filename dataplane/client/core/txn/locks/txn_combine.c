@@ -139,7 +139,8 @@ bool txn_combine_waits(struct txn_job *j)
 	if (j->txn->lock_wait_ns != 0)
 		wait_ns = min_u64(wait_ns, j->txn->lock_wait_ns);
 	j->claim_end_ns = c->now_ns + wait_ns;
-	j->is_single = j->txn->proves_absence || j->txn->record_bytes > MEMBER_BYTES_MAX;
+	j->is_single = j->txn->proves_absence || j->txn->uses_reserve ||
+		       j->txn->record_bytes > MEMBER_BYTES_MAX;
 	enqueue(j, false);
 	return true;
 }

@@ -6,6 +6,7 @@
  */
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
+#include "replication/core/reserve.h"
 
 #define SPARE_INTERVAL_NS 100000000ull	/* open records in advance if attempts are this frequent */
 #define SPARE_AGE_NS	  1000000000ull /* well before the cluster deletes an idle record */
@@ -151,11 +152,13 @@ static const struct txn_phase spare_phase = { open_request, txn_note, spare_fini
 static void open_record(struct txn_job *j, const struct txn_phase *phase)
 {
 	struct client_core *core = j->client->config.core;
+	uint64_t owner =
+		j->txn && j->txn->uses_reserve ? RESERVE_TXN_OWNER : client_core_principal(core);
 
 	do
 		j->id = core_random(core) & LOCK_NONCE_MASK & ~(uint64_t)LOCK_LEVEL_MAX;
 	while (j->id == 0);
-	j->id |= (uint64_t)client_core_principal(core) << LOCK_OWNER_SHIFT | j->level;
+	j->id |= owner << LOCK_OWNER_SHIFT | j->level;
 	txn_run(j, phase, 0, 1);
 }
 
@@ -193,7 +196,7 @@ void txn_open(struct txn_job *j)
 	if (txn_sequenced_hold(j) || txn_combine_waits(j))
 		return;
 	j->window = j->count;
-	j->id = j->level == 0 ? take_spare(j->client, j->server) : 0;
+	j->id = j->level == 0 && !j->txn->uses_reserve ? take_spare(j->client, j->server) : 0;
 	if (j->id != 0)
 		txn_run(j, &lock_phase, 0, j->count);
 	else

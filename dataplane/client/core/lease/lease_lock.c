@@ -1,0 +1,583 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * One request for a lock. Its steps are:
+ *
+ *   enqueue -> follow the predecessor -> hold -> hand over -> linger -> remove -> tidy
+ *
+ * A request that ends before it holds the lock goes straight to `remove`. While a request lingers,
+ * the session's next one for the same name takes over its waiter record, and the rest is skipped.
+ */
+#include "dataplane/client/core/lease/lease_queue.h"
+
+#define LINGER_RETRANSMITS 5u
+#define FRESH_SHARE	   3u /* a new holder has at least this share of the TTL left */
+
+struct lease_lock {
+	struct lease_queue queue; /* once enqueued, it ends with `self` */
+	struct lease_session *session;
+	LIST_ENTRY(lease_lock) link;
+	struct lease_entry self;
+	struct lease_lock_report report;
+	uint64_t verified_until_ns; /* the session's until_ns before the check in flight */
+	uint32_t earlier_serial;    /* of the request whose waiter record this one took over */
+	bool only_try, is_cancelled, is_closed;
+	bool has_record; /* the waiter record may exist */
+	bool is_unsure;	 /* an attempt to enqueue may still take effect */
+	bool is_first;	 /* all earlier entries are dead */
+	bool is_lingering;
+	bool saw_predecessor, has_tidied;
+	uint32_t key_bytes, value_bytes;
+	uint8_t key[KEY_BYTES_MAX];
+	uint8_t value[LEASE_WAITER_HEAD_BYTES + CAIRN_LOCK_VALUE_BYTES_MAX];
+	uint8_t handed_over[LEASE_WAITER_HEAD_BYTES];
+};
+
+static void enqueue(struct lease_task *t);
+static void follow(struct lease_task *t);
+static void survey(struct lease_task *t);
+static void hold(struct lease_task *t);
+static void leave(struct lease_task *t);
+static void remove_record(struct lease_task *t);
+
+static struct lease_lock *lock_of(struct lease_task *t)
+{
+	return (struct lease_lock *)t;
+}
+
+static void set_ended(struct lease_lock *l, enum status reason)
+{
+	if (l->report.stage != CAIRN_LOCK_ENDED)
+		l->report.status = reason;
+	l->report.stage = CAIRN_LOCK_ENDED;
+}
+
+static void fail(struct lease_task *t, enum status reason)
+{
+	set_ended(lock_of(t), reason);
+	leave(t);
+}
+
+/* Returns true, having started to leave, if a request that waits must end. */
+static bool gives_up(struct lease_task *t)
+{
+	const struct lease_lock *l = lock_of(t);
+	enum status session = l->session->status;
+
+	if (!l->is_cancelled && (session == STATUS_OK || session == STATUS_NOT_SERVING))
+		return false;
+	fail(t, session);
+	return true;
+}
+
+/* ---- enqueuing ------------------------------------------------------------------------------- */
+
+enum { KEY_WAITER, KEY_QUEUE, KEY_COUNT };
+
+/* Returns whether the name is that of a waiter record that the session has removed. */
+static bool is_removed(struct lease_task *t, struct cairn_bytes name)
+{
+	const struct lease_lock *l;
+
+	if (lease_record_of(name.data, (uint32_t)name.bytes) != LEASE_RECORD_WAITER)
+		return false;
+	LIST_FOREACH (l, &lock_of(t)->session->locks, link)
+		if (l->key_bytes == name.bytes && memcmp(l->key, name.data, name.bytes) == 0)
+			return false;
+	return true;
+}
+
+/* Returns the position of the session's entry with this serial, or q->count. */
+static uint32_t position_of(const struct lease_lock *l, uint32_t serial)
+{
+	const struct lease_entry wanted = { .lease = l->self.lease, .serial = serial };
+	uint32_t i = 0;
+
+	while (i < l->queue.count && !lease_entry_same(&l->queue.entries[i], &wanted))
+		i++;
+	return i;
+}
+
+/* Returns the number of entries that remain. */
+static uint32_t drop_known_dead(struct lease_lock *l)
+{
+	struct lease_queue *q = &l->queue;
+	uint32_t earlier = position_of(l, l->earlier_serial), kept = 0;
+
+	for (uint32_t i = earlier < q->count ? earlier + 1 : 0; i < q->count; i++)
+		if (q->entries[i].lease != l->self.lease || q->entries[i].index != l->self.index)
+			q->entries[kept++] = q->entries[i];
+	q->count = kept;
+	return kept;
+}
+
+static enum status decide_enqueue(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+	struct lease_queue *q = &l->queue;
+	struct txn_key *keys = t->txn.keys;
+	enum status status = lease_queue_load(q, &keys[KEY_QUEUE]);
+	uint32_t position = position_of(l, l->self.serial);
+
+	if (status != STATUS_OK)
+		return status;
+	if (position < q->count) { /* an earlier attempt has succeeded */
+		q->count = position + 1;
+		return keys[KEY_COUNT].exists ? STATUS_OK : STATUS_NOT_FOUND;
+	}
+	if (drop_known_dead(l) == CAIRN_LOCK_WAITERS_MAX)
+		return l->only_try && l->has_tidied ? STATUS_CONFLICT : STATUS_OVERFLOW;
+	q->entries[q->count++] = l->self;
+	keys[KEY_WAITER].write =
+		(struct txn_write) { TXN_PUT, EDIT_AT, l->value_bytes, .value = l->value };
+	status = lease_queue_store(q, &keys[KEY_QUEUE]);
+	if (status != STATUS_OK)
+		return status;
+	return lease_attach(t, l->self.lease, l->earlier_serial == 0 ? is_removed : NULL);
+}
+
+static void await_place(struct lease_task *t)
+{
+	lock_of(t)->has_tidied = true;
+	lease_sleep(t, lease_now(t) + lease_timers(t)->timeout_ns / LINGER_RETRANSMITS, enqueue);
+}
+
+static void on_enqueued(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+	struct lease_queue *q = &l->queue;
+
+	l->is_unsure |= lease_is_unknown(t->status);
+	l->has_record |= l->is_unsure || t->status == STATUS_OK;
+	if (t->status == STATUS_OK && q->entries[q->count - 1].token == 0) /* K-TOKEN */
+		q->entries[q->count - 1].token = t->txn.keys[KEY_QUEUE].written.version;
+	if (t->status == STATUS_OVERFLOW)
+		lease_queue_tidy(q, await_place);
+	else if (t->status != STATUS_OK && !lease_may_retry(t->status))
+		fail(t, t->status);
+	else if (t->status != STATUS_OK || q->entries[q->count - 1].token == 0)
+		lease_retry(t, enqueue);
+	else if (l->only_try && q->count > 1)
+		survey(t);
+	else
+		follow(t);
+}
+
+static void declare_enqueue(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+
+	lease_keys_begin(t, KEY_COUNT + 2, l->key_bytes + l->queue.key_bytes + 2 * LEASE_KEY_BYTES);
+	lease_keys_add(t, l->key, l->key_bytes, TXN_WRITE);
+	lease_keys_add(t, l->queue.key, l->queue.key_bytes, TXN_READ | TXN_WRITE);
+	lease_keys_add_lease(t, l->self.lease);
+	lease_transact_listed(t, declare_enqueue, decide_enqueue, on_enqueued);
+}
+
+static void enqueue(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+
+	if (gives_up(t))
+		return;
+	if (l->session->status != STATUS_OK) {
+		lease_sleep(t, LEASE_NEVER, enqueue);
+		return;
+	}
+	l->self.lease = l->session->id;
+	l->key_bytes = lease_queue_waiter(&l->queue, &l->self, l->key);
+	declare_enqueue(t);
+}
+
+/* ---- waiting --------------------------------------------------------------------------------- */
+
+/* Returns the nearest earlier entry that is not known to be dead, or NULL. */
+static struct lease_entry *predecessor(const struct lease_lock *l)
+{
+	for (uint32_t i = l->queue.count - 1; i-- > 0;)
+		if (!l->queue.entries[i].is_dead)
+			return &l->queue.entries[i];
+	return NULL;
+}
+
+static void on_surveyed(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+
+	if (lease_may_retry(t->status))
+		lease_retry(t, survey);
+	else if (t->status != STATUS_OK)
+		fail(t, t->status);
+	else if (l->queue.entries[l->queue.count - 1].is_dead)
+		fail(t, STATUS_NOT_FOUND);
+	else if (l->only_try && predecessor(l))
+		fail(t, STATUS_CONFLICT);
+	else
+		follow(t);
+}
+
+static void survey(struct lease_task *t)
+{
+	lease_unwatch(t);
+	if (!gives_up(t))
+		lease_queue_survey(&lock_of(t)->queue, on_surveyed);
+}
+
+static void become_first(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+	const struct lease_session *s = l->session;
+
+	lease_unwatch(t);
+	l->is_first = true;
+	if (gives_up(t))
+		return;
+	if (lease_now(t) + s->ttl_ns / FRESH_SHARE > s->until_ns) { /* K-VALID */
+		lease_sleep(t, LEASE_NEVER, survey);
+		return;
+	}
+	l->report.stage = CAIRN_LOCK_HELD;
+	l->report.status = STATUS_OK;
+	l->report.token = l->queue.entries[l->queue.count - 1].token;
+	l->report.until_ns = s->until_ns;
+	hold(t);
+}
+
+/* Returns whether the waiter record shows that this entry has held the lock and released it. */
+static bool has_handed_over(const struct lease_entry *e, struct cairn_bytes waiter)
+{
+	return waiter.bytes >= LEASE_WAITER_HEAD_BYTES &&
+	       load_u32((const uint8_t *)waiter.data + 4) == e->serial;
+}
+
+static void on_predecessor(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+	struct lease_entry *ahead = predecessor(l);
+	const struct watch_event *e;
+	enum status status;
+
+	if (gives_up(t))
+		return;
+	while ((status = watch_next(t->watch, &e)) == STATUS_OK) {
+		struct cairn_bytes value = e->event.value;
+
+		if (e->event.kind == CAIRN_EVENT_SYNCED && l->saw_predecessor)
+			continue;
+		l->saw_predecessor = lease_entry_is_live(ahead, value.data, value.bytes);
+		if (l->saw_predecessor)
+			continue;
+		if (has_handed_over(ahead, value)) /* K-FIRST */
+			become_first(t);
+		else
+			survey(t);
+		return;
+	}
+	if (status == STATUS_NOT_FOUND || status == STATUS_NOT_SERVING) {
+		lease_sleep(t, LEASE_NEVER, on_predecessor);
+		return;
+	}
+	lease_unwatch(t);
+	lease_retry(t, survey);
+}
+
+static void follow(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+	const struct lease_entry *ahead = predecessor(l);
+	uint8_t key[KEY_BYTES_MAX];
+
+	if (gives_up(t))
+		return;
+	if (!ahead) {
+		become_first(t);
+		return;
+	}
+	l->report.status = STATUS_BUSY;
+	l->saw_predecessor = false;
+	lease_watch(t, key, lease_queue_waiter(&l->queue, ahead, key), CHANGES_KEY);
+	if (t->watch)
+		lease_sleep(t, LEASE_NEVER, on_predecessor);
+	else
+		lease_sleep(t, lease_now(t) + LINGER_RETRANSMITS * lease_timers(t)->retransmit_ns,
+			    survey);
+}
+
+/* ---- holding --------------------------------------------------------------------------------- */
+
+static void on_verified(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+
+	t->deadline_ns = 0;
+	(void)lease_lock_report(l, lease_now(t));
+	if (t->status == STATUS_OK && (uint32_t)t->head == l->self.serial) {
+		l->report.until_ns = l->verified_until_ns;
+		hold(t);
+		return;
+	}
+	if (t->status == STATUS_OK || t->status == STATUS_NOT_FOUND)
+		set_ended(l, STATUS_NOT_FOUND);
+	lease_retry(t, hold);
+}
+
+/*
+ * A restore or an unsafe recovery can keep a lease but lose its locks. A renewal therefore counts
+ * only when the waiter record has been read. A lock that is lost keeps its record until the
+ * application has stopped using it.
+ */
+static void hold(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+	const struct lease_session *s = l->session;
+
+	if (s->status != STATUS_OK)
+		set_ended(l, STATUS_NOT_FOUND);
+	if (l->is_cancelled) {
+		leave(t);
+	} else if (lease_lock_report(l, lease_now(t)).stage == CAIRN_LOCK_ENDED) {
+		lease_sleep(t, LEASE_NEVER, hold);
+	} else if (s->until_ns <= l->report.until_ns) {
+		lease_sleep(t, l->report.until_ns, hold);
+	} else {
+		l->verified_until_ns = s->until_ns;
+		t->deadline_ns =
+			lease_now(t) + min_u64(lease_timers(t)->timeout_ns,
+					       (l->report.until_ns - lease_now(t)) / 2 + 1);
+		lease_op_key(t, l->key, l->key_bytes);
+		lease_request(t, on_verified);
+	}
+}
+
+/* ---- leaving --------------------------------------------------------------------------------- */
+
+static void await_close(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+
+	l->report.is_released = true;
+	if (!l->is_closed) {
+		lease_sleep(t, LEASE_NEVER, await_close);
+		return;
+	}
+	LIST_REMOVE(l, link);
+	if (l->session->is_closing)
+		lease_wake(&l->session->task);
+	lease_task_end(t);
+}
+
+static void tidy(struct lease_task *t);
+
+static void on_tidied(struct lease_task *t)
+{
+	if (lease_may_retry(t->status) && lock_of(t)->session->status == STATUS_OK)
+		lease_retry(t, tidy);
+	else
+		await_close(t);
+}
+
+static void tidy(struct lease_task *t)
+{
+	lock_of(t)->report.is_released = true;
+	lease_queue_tidy(&lock_of(t)->queue, on_tidied);
+}
+
+/* If the credential no longer permits the removal, it is left to the end of the lease. */
+static void retry_leaving(struct lease_task *t, lease_step *step)
+{
+	if (t->status == STATUS_DENIED && lock_of(t)->session->status != STATUS_OK)
+		await_close(t);
+	else
+		lease_retry(t, step);
+}
+
+static void on_removed(struct lease_task *t)
+{
+	if (t->status == STATUS_OK || t->status == STATUS_NOT_FOUND)
+		tidy(t);
+	else
+		retry_leaving(t, remove_record);
+}
+
+/* The guard keeps a late delete away from the next request that uses this record. */
+static void on_record(struct lease_task *t)
+{
+	if (t->status != STATUS_OK) {
+		on_removed(t);
+		return;
+	}
+	lease_op_edit(t, EDIT_IF_VERSION, EDIT_DELETE);
+	t->op.expected = t->version;
+	lease_request(t, on_removed);
+}
+
+static void remove_record(struct lease_task *t)
+{
+	lease_op_key(t, lock_of(t)->key, lock_of(t)->key_bytes);
+	lease_request(t, on_record);
+}
+
+static void linger(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+
+	if (!l->has_record) {
+		await_close(t);
+	} else if (lease_now(t) < t->due_ns && !l->session->is_closing) {
+		lease_sleep(t, t->due_ns, linger);
+	} else {
+		l->is_lingering = false;
+		remove_record(t);
+	}
+}
+
+static void on_handed_over(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+
+	if (t->status != STATUS_OK) {
+		remove_record(t);
+		return;
+	}
+	l->report.is_released = l->is_lingering = true;
+	t->due_ns = lease_now(t) + LINGER_RETRANSMITS * lease_timers(t)->retransmit_ns;
+	linger(t);
+}
+
+static void hand_over(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+
+	store_u32(l->handed_over + 4, l->self.serial);
+	lease_op_key(t, l->key, l->key_bytes);
+	lease_op_edit(t, EDIT_IF_VALUE, EDIT_PUT);
+	t->op.compare = l->value;
+	t->op.compare_bytes = l->value_bytes;
+	t->op.value = l->handed_over;
+	t->op.value_bytes = sizeof(l->handed_over);
+	lease_request(t, on_handed_over);
+}
+
+static void on_fenced(struct lease_task *t)
+{
+	lock_of(t)->is_unsure = t->status != STATUS_OK && t->status != STATUS_NOT_FOUND;
+	if (lock_of(t)->is_unsure)
+		retry_leaving(t, leave);
+	else
+		leave(t);
+}
+
+/* K-FENCE: an attempt to enqueue depends on the timer's version, which a renewal changes. */
+static void leave(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+
+	lease_unwatch(t);
+	if (l->is_unsure)
+		lease_renew(t, l->self.lease, on_fenced);
+	else if (l->is_first)
+		hand_over(t);
+	else if (l->has_record)
+		remove_record(t);
+	else
+		await_close(t);
+}
+
+/* ---- the caller's side ----------------------------------------------------------------------- */
+
+static bool same_name(const struct lease_lock *a, const struct lease_lock *b)
+{
+	return a->queue.key_bytes == b->queue.key_bytes &&
+	       memcmp(a->queue.key, b->queue.key, a->queue.key_bytes) == 0;
+}
+
+static void take_over(struct lease_lock *l, struct lease_lock *earlier)
+{
+	l->self = earlier->self;
+	l->earlier_serial = earlier->self.serial;
+	l->key_bytes = lease_queue_waiter(&l->queue, &l->self, l->key);
+	l->has_record = true;
+	earlier->has_record = earlier->is_lingering = false;
+	lease_wake(&earlier->queue.task);
+}
+
+static bool is_index_used(const struct lease_lock *l)
+{
+	const struct lease_lock *other;
+
+	LIST_FOREACH (other, &l->session->locks, link)
+		if (other->self.index == l->self.index && same_name(l, other))
+			return true;
+	return false;
+}
+
+/* Returns false if the session has no free index for this name. */
+static bool choose_record(struct lease_lock *l)
+{
+	struct lease_lock *other;
+
+	LIST_FOREACH (other, &l->session->locks, link) {
+		if (other->is_lingering && same_name(l, other)) {
+			take_over(l, other);
+			return true;
+		}
+	}
+	while (is_index_used(l))
+		if (++l->self.index == 0)
+			return false;
+	return true;
+}
+
+struct lease_lock *lease_lock_start(struct lease_session *s, struct cairn_bytes name,
+				    struct cairn_bytes value, bool only_try)
+{
+	struct lease_lock *l = lease_queue_create(s->task.client, sizeof(*l), name, enqueue);
+
+	if (!l)
+		return NULL;
+	must(value.bytes <= CAIRN_LOCK_VALUE_BYTES_MAX);
+	l->session = s;
+	if (!choose_record(l)) {
+		lease_task_end(&l->queue.task);
+		return NULL;
+	}
+	s->serial = s->serial % UINT32_MAX + 1;
+	l->self.serial = s->serial;
+	l->only_try = only_try;
+	l->report.status = STATUS_NOT_SERVING;
+	l->value_bytes = LEASE_WAITER_HEAD_BYTES + (uint32_t)value.bytes;
+	store_u32(l->value, l->self.serial);
+	store_u32(l->value + 4, l->earlier_serial);
+	if (value.bytes != 0)
+		memcpy(l->value + LEASE_WAITER_HEAD_BYTES, value.data, value.bytes);
+	LIST_INSERT_HEAD(&s->locks, l, link);
+	lease_session_start(s);
+	return l;
+}
+
+struct lease_lock_report lease_lock_report(struct lease_lock *l, uint64_t now_ns)
+{
+	if (l->report.stage == CAIRN_LOCK_HELD && now_ns >= l->report.until_ns) /* K-LAPSE */
+		set_ended(l, STATUS_NOT_FOUND);
+	return l->report;
+}
+
+void lease_lock_cancel(struct lease_lock *l)
+{
+	set_ended(l, STATUS_NOT_FOUND);
+	l->is_cancelled = true;
+	lease_wake(&l->queue.task);
+}
+
+void lease_lock_close(struct lease_lock *l)
+{
+	l->is_closed = true;
+	lease_lock_cancel(l);
+}
+
+void lease_lock_wake_all(struct lease_session *s)
+{
+	struct lease_lock *l;
+
+	LIST_FOREACH (l, &s->locks, link)
+		lease_wake(&l->queue.task);
+}
