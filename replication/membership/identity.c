@@ -414,6 +414,25 @@ static bool refused(const struct membership *m)
 }
 
 /*
+ * Decides for a node whose log names it as the only voter. The disk may be a copy from before the
+ * cluster grew, so the node waits for others to contact it. It waits longer for nodes that its log
+ * names, committed or not, because their paths may open late. A disk that is already known to be
+ * such a copy cannot elect itself, and keeps asking until a peer names the current voters.
+ */
+static bool may_start_alone(const struct membership *m, uint8_t consenting)
+{
+	uint8_t named = m->reach;
+
+	if (m->self.forgot)
+		return false;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (m->latest.node[n].want != WANT_NONE)
+			named |= membership_bit(n);
+	return m->now_ns - m->self.asked_ns >=
+	       ((named & ~consenting) != 0 ? HOLD_TIMES : 1u) * m->config.detect_ns;
+}
+
+/*
  * vouched: by the newest voters that it was told of. It knows nothing against itself. Those that
  * have just started know little of others: then all who might know more get their time, from the
  * first answer on, for ways between nodes open late. A disk that knows no voters may be a copy of
@@ -437,14 +456,8 @@ static bool vouched(const struct membership *m)
 	if (conf->voters == 0)
 		return m->self.old_release_ns != 0 &&
 		       m->now_ns - m->self.old_release_ns >= ASK_BEATS * m->config.heartbeat_ns;
-	/*
-	 * It may have been the first one, and only that: if there are others, they speak to it.
-	 * Those that it knows of get more time: they may not be dead, but behind a way that opens
-	 * late.
-	 */
 	if (all == 0)
-		return m->now_ns - m->self.asked_ns >=
-		       ((m->reach & ~set) != 0 ? HOLD_TIMES : 1u) * m->config.detect_ns;
+		return may_start_alone(m, set);
 	if ((all & ~sure) == 0)
 		return true;
 	if (raft_conf_quorum(conf, sure))
