@@ -54,7 +54,8 @@ if not client_only
   subdir('perf')
   subdir('tests/check') # cairn-check is also packaged
   # The programs that `cairnctl lab` starts, and those that ./quickstart runs.
-  lab_programs = [cairnctl, cairnd, cairn_dataplane, cairn_redis, cairn_switch, cairnutil]
+  lab_programs = [cairnctl, cairnd, cairn_dataplane, cairn_redis, cairn_host, cairn_switch,
+    cairnutil]
   alias_target('demo', lab_programs, cairn_bench)
 
   # `ninja reference` regenerates the CLI and configuration references in the source tree.

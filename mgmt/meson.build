@@ -129,6 +129,20 @@ redis_server_deps = [redis_dep, dataplane_core_dep, liburing_dep, dependency('th
 cairn_redis = executable('cairn-redis', redis_server_sources, dependencies: redis_server_deps,
   install: true)
 
+# Hosted databases. The library does no I/O, and the unit tests link it.
+host_lib = static_library('host',
+  'host/changes.c', 'host/dialog.c', 'host/framer.c', 'host/hold.c', 'host/users.c',
+  include_directories: root, dependencies: redis_dep)
+host_dep = declare_dependency(link_with: host_lib, dependencies: redis_dep)
+host_sources = files('host/admin.c', 'host/child.c', 'host/cluster.c', 'host/confine.c',
+  'host/handover.c', 'host/host.c', 'host/link.c', 'host/listeners.c', 'host/main.c',
+  'host/peers.c', 'host/primary.c', 'host/relay.c', 'host/snapshot.c', 'host/socket.c',
+  'host/standby.c', 'host/status.c')
+host_shared_objects = cairn_redis.extract_objects('redis/server/batch_io.c',
+  'redis/server/local_node.c', 'redis/server/sandbox.c', 'redis/server/tls.c')
+cairn_host = executable('cairn-host', host_sources, objects: host_shared_objects,
+  dependencies: [host_dep, redis_server_deps], install: true)
+
 # Log inspection and unsafe recovery, shared with the simulator.
 survivor_sources = files('cairnutil/plan.c', 'cairnutil/survivor_read.c',
   'cairnutil/survivor_write.c', 'cairnutil/salvage_keys.c', 'cairnutil/salvage_merge.c',

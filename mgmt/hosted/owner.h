@@ -5,9 +5,9 @@
  *   .redis/hosted/NAME/owner       written by the owner, five times per second
  *   .redis/hosted/NAME/standby/N   written by the standby on node N, twice per second
  *
- * Gateways read the owner record to answer Sentinel clients. Hosts use it as a heartbeat and elect
- * the next owner with a compare-and-set on it. Safety does not depend on these records, because the
- * log fences a former owner. A record outlives a host that dies, and then `beat` stops changing.
+ * Gateways read the owner record to answer Sentinel clients, and hosts use the records to agree on
+ * a preferred successor. The log decides which host is the owner, so safety does not depend on
+ * them. A record outlives a host that dies, and then `beat` stops changing.
  */
 #ifndef CAIRN_MGMT_HOSTED_OWNER_H
 #define CAIRN_MGMT_HOSTED_OWNER_H
@@ -34,7 +34,7 @@ enum hosted_role {
 
 struct hosted_owner {
 	uint64_t instance; /* random and nonzero; identifies the cairn-host process */
-	uint64_t epoch;	   /* the number of elections so far */
+	uint64_t epoch;	   /* the log's term, which increases with every takeover */
 	uint64_t beat;	   /* increases with every write by this instance */
 	uint64_t time_ms;  /* the writer's Unix time */
 	uint64_t release;  /* of the server program; a lower value is older */

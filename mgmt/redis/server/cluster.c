@@ -11,9 +11,6 @@
 #define RESULTS_MAX 64u
 #define GATHER_MAX  64u /* operations held back to share datagrams */
 #define GATHER_NS   (ALARM_MS / 2)
-/* Placeholders that refresh() replaces. The "gw:" prefix disables libcairn's node discovery. */
-#define DUMMY		"gw:127.0.0.1:"
-#define DUMMY_ENDPOINTS DUMMY "1," DUMMY "2," DUMMY "3," DUMMY "4," DUMMY "5," DUMMY "6," DUMMY "7"
 
 _Static_assert(NODES_MAX == 7 && CAIRN_SERVERS_MAX == NODES_MAX, "node n is server n");
 
@@ -30,7 +27,7 @@ int cluster_open(struct backend *b, const struct config *config, uint32_t thread
 {
 	char error[CAIRN_ERROR_BYTES], credential[CONFIG_PATH_BYTES + 32];
 	struct cairn_options options = {
-		.endpoints = DUMMY_ENDPOINTS,
+		.endpoints = LOCAL_NODE_PLACEHOLDERS,
 		.preferred_server = (uint32_t)config->node_id,
 		.error = error,
 	};

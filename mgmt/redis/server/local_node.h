@@ -12,6 +12,11 @@
 #include "mgmt/common/config.h"
 #include "mgmt/redis/store/backend.h"
 
+/* Endpoints for direct_places() to replace. The "gw:" prefix disables libcairn's node discovery. */
+#define LOCAL_NODE_PLACEHOLDERS                                                       \
+	"gw:127.0.0.1:1,gw:127.0.0.1:2,gw:127.0.0.1:3,gw:127.0.0.1:4,gw:127.0.0.1:5," \
+	"gw:127.0.0.1:6,gw:127.0.0.1:7"
+
 struct local_node {
 	const struct config *config;
 	struct endpoint given[NODES_MAX]; /* from [redis] endpoints */

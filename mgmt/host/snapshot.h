@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * snapshot.h: keeps the owner's log within the database's reserved space. When the log has grown,
+ * the server forks and streams an RDB file, which becomes the log's snapshot. The log is then
+ * trimmed. If that does not keep up, commands wait.
+ */
+#ifndef CAIRN_MGMT_HOST_SNAPSHOT_H
+#define CAIRN_MGMT_HOST_SNAPSHOT_H
+
+#include "mgmt/host/link.h"
+
+#define SNAPSHOT_MARK_BYTES 40u
+
+struct host;
+
+enum snapshot_stage {
+	SNAPSHOT_IDLE,
+	SNAPSHOT_GREETING,
+	SNAPSHOT_OFFSET, /* waiting for +FULLRESYNC */
+	SNAPSHOT_MARK,	 /* waiting for the random text that will end the data */
+	SNAPSHOT_DATA,
+	SNAPSHOT_PUBLISH,
+};
+
+struct snapshot {
+	enum snapshot_stage stage;
+	struct link link;
+	uint8_t mark[SNAPSHOT_MARK_BYTES];
+	bool has_more; /* snapshot_step() stopped only to let other work proceed */
+	uint64_t started_ns, retry_ns;
+	uint64_t count, time_s;
+
+	/* The log's keys that may still exist, including those that are being deleted. */
+	uint64_t oldest, entries, deleting_entries;
+	uint64_t full_ns; /* since when snapshot_lacks_space() has been true, or 0 */
+	uint64_t tick_ns, throttled_ns;
+	bool overrides_pins;
+};
+
+void snapshot_tick(struct host *h);
+void snapshot_step(struct host *h);
+void snapshot_abort(struct host *h);
+
+/* Return true if the log has reached its limit. */
+bool snapshot_lacks_space(struct host *h);
+
+#endif

@@ -1,0 +1,245 @@
+# SPDX-License-Identifier: Apache-2.0
+"""rig.py: a lab with hosted databases, for the tests in this directory.
+
+    with Lab(build) as lab:
+        lab.up()
+        jobs = lab.create("jobs", "--memory", "32MiB")
+        with jobs.connect() as client:
+            client("LPUSH", "queue", "job")
+        jobs.signal(jobs.owner(), signal.SIGKILL)
+
+CAIRN_HOSTED_SERVER selects the server: "redis" (the default), "valkey" or a path.
+"""
+import collections
+import hashlib
+import os
+import shutil
+import signal
+import socket
+import struct
+import sys
+import threading
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "redis"))
+import fetched  # noqa: E402
+import resp  # noqa: E402
+from resp import Client, Error, labs  # noqa: E402, F401
+from lab import expect, note, until  # noqa: E402, F401
+
+SERVER = os.environ.get("CAIRN_HOSTED_SERVER", "redis")
+ROLES = "starting", "loading", "standby", "claiming", "owner", "leaving"
+
+# struct hosted_report_region in mgmt/hosted/report.h
+REGION = struct.Struct("<QiI5Ii32sQq21Q")
+Report = collections.namedtuple("Report", """magic pid seq role owner_node standbys is_listening
+    cut_off server_pid server epoch skew_ms lag_ms busy_ms certificate_expires_s memory_bytes
+    memory_bytes_max resident_bytes keys blocked_connections connections connections_max log_bytes
+    log_entries snapshot_bytes snapshot_time_s accepted rejected commands bytes_in bytes_out
+    refused_writes appended_bytes""")
+
+
+def is_running(pid):
+    try:
+        with open(f"/proc/{pid}/stat") as f:
+            return f.read().rpartition(") ")[2][0] not in "ZX"
+    except OSError:
+        return False
+
+
+def free_port():
+    with socket.socket() as s:
+        s.bind(("0.0.0.0", 0))
+        return s.getsockname()[1]
+
+
+class Lab(resp.Lab):
+    def program(self, server):
+        """The path of "redis" or "valkey", where the server's own user can reach it."""
+        if server == "redis":
+            os.chmod(self.tmp, 0o711)
+            return fetched.redis_server(self.tmp)
+        if server != "valkey":
+            return server
+        peers = os.path.join(self.bin, "..", "..", "peers")
+        found = shutil.which("valkey-server", path=os.pathsep.join(
+            [os.path.join(peers, "current"), os.environ["PATH"], os.path.join(peers, "usr/bin")]))
+        expect(found, "valkey-server is not installed; run: ./quickstart test hosted")
+        return os.path.abspath(found)
+
+    def up(self, *args, servers=None):
+        """servers: one per node, like CAIRN_HOSTED_SERVER."""
+        said = super().up("--shards", "2", *args)
+        for node in range(self.description()["nodes"]):
+            self.set_hosted(node, server=self.program(servers[node] if servers else SERVER))
+        return said
+
+    def set_hosted(self, node, **settings):
+        """Replaces the node's [hosted] section, and reloads its configuration."""
+        path = os.path.join(self.dir, f"node{node}", "node.toml")
+        with open(path) as f:
+            head, _, rest = f.read().partition("[hosted]\n")
+        old = dict(line.split(" = ") for line in rest.split("\n[")[0].splitlines() if " = " in line)
+        new = {**old, **{name: f'"{value}"' for name, value in settings.items()}}
+        following = "[" + rest.split("\n[", 1)[1] if "\n[" in rest else ""
+        with open(path + ".new", "w") as f:
+            f.write(head + following + "\n[hosted]\n")
+            f.writelines(f"{name} = {value}\n" for name, value in new.items())
+        os.rename(path + ".new", path)
+        os.kill(self.pid("cairnd", node), signal.SIGHUP)
+
+    def create(self, name, *args):
+        """Creates a database on a free port, and waits for its owner and all standbys."""
+        database = Database(self, name, free_port())
+        self.ctl("hosted", "create", name, "--port", database.port, "--force", *args, code=0)
+        database.settle()
+        return database
+
+
+class Database:
+    def __init__(self, lab, name, port):
+        self.lab, self.name, self.port = lab, name, port
+        self.nodes = range(lab.description()["nodes"])
+        hosts = [lab.redis(node).rpartition(":")[0] for node in self.nodes]
+        self.hosts = [f"127.0.0.{n + 1}" if h == "127.0.0.1" else h for n, h in enumerate(hosts)]
+        self.run = lab.description()["run"]
+
+    def path(self, node, suffix):
+        return os.path.join(self.run, f"node{node}", f"hosted-{self.name}.{suffix}")
+
+    def address(self, node, port=None):
+        return f"{self.hosts[node]}:{port or self.port}"
+
+    def report(self, node):
+        """The report of the node's host, or None if none is running."""
+        try:
+            with open(self.path(node, "stats"), "rb") as f:
+                report = Report._make(REGION.unpack(f.read(REGION.size)))
+        except (OSError, struct.error):
+            return None
+        if report.seq == 0 or not is_running(report.pid):
+            return None
+        return report._replace(role=ROLES[report.role],
+                               server=report.server.rstrip(b"\0").decode())
+
+    def role(self, node):
+        report = self.report(node)
+        return report and report.role
+
+    def problem(self, node):
+        """The node's current problem as "CAIRN-nnnn<TAB>text<TAB>fix", or ""."""
+        try:
+            with open(self.path(node, "error")) as f:
+                return f.read()
+        except FileNotFoundError:
+            return ""
+
+    def log(self, node):
+        with open(os.path.join(self.lab.dir, f"node{node}", "cairnd.log"), errors="replace") as f:
+            return "".join(line for line in f if "cairn-host" in line)
+
+    def owner(self, other_than=None, seconds=60):
+        """Waits for a node that listens. A paused former owner has a lower epoch."""
+        def newest():
+            reports = {n: r for n in self.nodes if (r := self.report(n))}
+            epoch = max((r.epoch for r in reports.values()), default=0)
+            return [n for n, r in reports.items()
+                    if r.is_listening and r.epoch == epoch and n != other_than]
+
+        return until(newest, seconds, f"{self.name} has an owner")[0]
+
+    def settle(self, nodes=None, seconds=120):
+        """Waits until one of the nodes is the owner and knows the rest as standbys. Returns it."""
+        nodes = list(self.nodes if nodes is None else nodes)
+
+        def settled():
+            reports = {n: self.report(n) for n in nodes}
+            return [n for n, r in reports.items() if r and r.is_listening and all(
+                other == n or (self.role(other) == "standby" and r.standbys >> other & 1)
+                for other in nodes)]
+
+        return until(settled, seconds, f"{self.name} has an owner and standbys on {nodes}")[0]
+
+    def connect(self, **options):
+        return Client(self.address(self.owner()), **options)
+
+    def signal(self, node, number, server=False):
+        """Signals the node's host, or its server. Returns the process ID."""
+        report = until(lambda: self.report(node), 60, f"node {node} has a host")
+        pid = report.server_pid if server else report.pid
+        os.kill(pid, number)
+        return pid
+
+    def private(self, node):
+        """A connection to the node's server that bypasses the host, to read a standby's data."""
+        directory = os.open(os.path.join(self.path(node, "server"), "run"), os.O_DIRECTORY)
+        try:
+            return Client(f"/proc/self/fd/{directory}/server.sock")
+        finally:
+            os.close(directory)
+
+    def digest(self, node):
+        """A hash of database 0 on the node's server, including expiry times."""
+        readers = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"],
+                   "hash": ["HGETALL"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"],
+                   "stream": ["XRANGE", "-", "+"]}
+        digest = hashlib.sha256()
+        with self.private(node) as client:
+            for key in sorted(client("KEYS", "*")):
+                kind = client("TYPE", key)
+                name, *arguments = readers.get(kind, ["EXISTS"])
+                value = client(name, key, *arguments)
+                if kind in ("set", "hash"):
+                    value = sorted(value if kind == "set" else zip(value[::2], value[1::2]))
+                digest.update(repr((key, value, client("PEXPIRETIME", key))).encode())
+        return digest.hexdigest()
+
+    def expect_equal_servers(self, nodes=None):
+        nodes = self.nodes if nodes is None else nodes
+        self.settle(nodes)
+        until(lambda: len({self.digest(n) for n in nodes}) == 1, 60, "all servers have equal data")
+
+
+class Workers:
+    """Calls step(client, worker, number) in threads. They reconnect to whichever node listens, and
+    never repeat a command. `with` stops them, and raises their first failure."""
+
+    def __init__(self, database, count, step, timeout=3):
+        self.database, self.step, self.timeout = database, step, timeout
+        self.stopping, self.failures, self.steps = False, [], 0
+        self.threads = [threading.Thread(target=self.work, args=(n,), daemon=True)
+                        for n in range(count)]
+        for thread in self.threads:
+            thread.start()
+
+    def work(self, worker):
+        client, number, nodes = None, 0, self.database.nodes
+        while not self.stopping:
+            number += 1
+            try:
+                client = client or Client(self.database.address(nodes[number % len(nodes)]),
+                                          timeout=self.timeout)
+                self.step(client, worker, number)
+                self.steps += 1
+            except (OSError, EOFError):
+                client = client and client.close()
+                time.sleep(0.005)
+            except Exception as failure:
+                self.failures.append(failure)
+                return
+        if client:
+            client.close()
+
+    def await_steps(self, count=50):
+        wanted = self.steps + count
+        until(lambda: self.steps >= wanted or self.failures, 120, "the workers make progress")
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, kind, *_):
+        self.stopping = True
+        for thread in self.threads:
+            thread.join()
+        if self.failures and kind is None:
+            raise self.failures[0]
