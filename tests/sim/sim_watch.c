@@ -329,7 +329,8 @@ static void on_ack(struct sim *s, uint8_t node, const struct wire_header *h,
 
 /*
  * on_val: the commit. H-COMMIT-ALL, H-ACK-EPOCH: everybody else of the epoch's write set has
- * acknowledged this ts, or a newer one, in this very epoch.
+ * acknowledged this ts, or a newer one, in this very epoch. In a read-only view, a VAL instead
+ * repeats an earlier commit.
  */
 static void on_val(struct sim *s, uint8_t node, const struct wire_header *h,
 		   const struct wire_message *m)
@@ -342,7 +343,10 @@ static void on_val(struct sim *s, uint8_t node, const struct wire_header *h,
 		sim_violation(s, "node %u sends a VAL of no key or in no view", node);
 		return;
 	}
-	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+	if (v->read_only && !sim_ledger_committed(s, key, m->ts))
+		sim_violation(s, "M-MIN-SIZE: node %u commits key %u at %s in a read-only view",
+			      node, key, ts_text(text, m->ts));
+	for (uint8_t n = 0; n < s->plan.nodes && !v->read_only; n++) {
 		if (n == node || !(view_write_set(v) >> n & 1))
 			continue;
 		if (!promised(s, n, key, h->epoch, m->ts))
