@@ -29,6 +29,7 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                         "client/core/lease": ["client/core/txn", "client/core/watch"],
                         "client/handle": ["client/core/lease",
                                           "client/core/log"],
+                        "client/bridge": ["client/handle"],
                         "telemetry": ["auth"], "base": ["telemetry"],
                         "tx": ["base"], "links": ["tx"], "log": ["base"], "shards": ["tx", "log"],
                         "large": ["shards"], "service": ["links", "shards"],
@@ -102,6 +103,8 @@ MAY_ALLOC |= {f"dataplane/client/core/log/clog{part}.c"
 MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("lease", "session")}
 MAY_ALLOC |= {f"dataplane/client/core/lease/lease{part}.c"
               for part in ("", "_expirer", "_ops", "_queue")}
+MAY_ALLOC |= {f"dataplane/client/bridge/bridge{part}.c" for part in
+              ("", "_lock", "_message", "_observer", "_scan", "_session", "_txn", "_watch")}
 MAY_PRINT = {"dataplane/client/examples/example.c",  # programs, for readers of cairn.h
              "dataplane/client/examples/example_election.c",
              "dataplane/client/examples/example_log.c",
@@ -115,6 +118,7 @@ MAY_CLOCK = {"dataplane/client/handle/credential_file.c", "dataplane/client/hand
 INSTALLED = {"dataplane/client/include/cairn.h", "dataplane/client/include/cairn_scan.h",
              "dataplane/client/include/cairn_lease.h", "dataplane/client/include/cairn_log.h",
              "dataplane/client/include/cairn_txn.h", "dataplane/client/include/cairn_watch.h"}
+INSTALLED.add("dataplane/client/include/cairn_bridge.h")
 # Writers of a field called `state` besides the movers (*_move) and constructors (*_init).
 MAY_SET_STATE = {("storage/store.c", "store_merge"),
                  ("dataplane/worker_publish.c", "worker_publish")}  # a copy in the statistics

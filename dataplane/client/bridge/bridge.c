@@ -1,0 +1,452 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The thread of a bridge, and the queues between that thread and the application. */
+#include "dataplane/client/bridge/bridge_priv.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+
+#include "dataplane/client/handle/client_priv.h"
+#include "dataplane/client/handle/credential_file.h"
+#include "dataplane/client/handle/direct.h"
+
+#define NS_PER_S	   1000000000ull
+#define TIMEOUT_DEFAULT_NS (5 * NS_PER_S)
+#define RESULTS_MAX	   64u
+
+/* ---- calls ----------------------------------------------------------------------------------- */
+
+uint64_t bridge_time_left_ns(const struct cairn_bridge *b, const struct bridge_call *call)
+{
+	uint64_t timeout_ns = call->request.header.timeout_ns;
+	uint64_t age_ns = client_clock_ns() - call->submitted_ns;
+
+	if (timeout_ns == 0 || timeout_ns > b->timeout_ns)
+		timeout_ns = b->timeout_ns;
+	return timeout_ns > age_ns ? timeout_ns - age_ns : 1;
+}
+
+void bridge_respond(struct cairn_bridge *b, struct bridge_call *call, enum cairn_status status)
+{
+	/* A transaction has been executed by then, and BUSY would deny that. */
+	if (call->out_of_memory)
+		status = call->response.kind == CAIRN_MESSAGE_TXN ? CAIRN_UNKNOWN : CAIRN_BUSY;
+	call->response.code = (uint16_t)status;
+	if (status != CAIRN_OK) {
+		call->response.bytes = sizeof(call->response);
+		call->response.value_bytes = 0;
+	}
+	b->running_count -= call->limited;
+	TAILQ_INSERT_TAIL(&b->finished, call, link);
+}
+
+void bridge_await(struct cairn_bridge *b, struct bridge_call *call, enum cairn_status status)
+{
+	if (status == CAIRN_OK)
+		TAILQ_INSERT_TAIL(&b->awaiting, call, link);
+	else
+		bridge_respond(b, call, status);
+}
+
+/* ---- threads --------------------------------------------------------------------------------- */
+
+/* Starts a detached thread that receives no signals. Returns 0 or a negative errno. */
+static int spawn(void *(*function)(void *), void *argument)
+{
+	sigset_t all, old;
+	pthread_t thread;
+	int status;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &old);
+	status = pthread_create(&thread, NULL, function, argument);
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	if (status == 0)
+		pthread_detach(thread);
+	return -status;
+}
+
+/* Signals before unlocking, because the bridge may be freed as soon as the mutex is free. */
+static void wake_and_unlock(struct cairn_bridge *b)
+{
+	if (b->sleeping)
+		eventfd_write(b->wake_fd, 1);
+	b->sleeping = false;
+	pthread_mutex_unlock(&b->mutex);
+}
+
+static void *run_job(void *argument)
+{
+	struct bridge_job *job = argument;
+	struct cairn_bridge *b = job->bridge;
+
+	job->work(job);
+	pthread_mutex_lock(&b->mutex);
+	TAILQ_INSERT_TAIL(&b->worked, job, link);
+	wake_and_unlock(b);
+	return NULL;
+}
+
+void bridge_job_start(struct cairn_bridge *b, struct bridge_job *job)
+{
+	job->bridge = b;
+	b->job_count++;
+	b->delaying_count += job->delays_close;
+	/* A release must not fail for lack of a thread. */
+	if (spawn(run_job, job) != 0)
+		run_job(job);
+}
+
+/* ---- the bridge's thread --------------------------------------------------------------------- */
+
+/* Requests about streams are not limited, so that they start in the order of submission. */
+static const struct {
+	void (*start)(struct cairn_bridge *b, struct bridge_call *call);
+	bool limited;
+} handlers[] = {
+	[CAIRN_MESSAGE_GET] = { bridge_key_start, true },
+	[CAIRN_MESSAGE_PUT] = { bridge_key_start, true },
+	[CAIRN_MESSAGE_DELETE] = { bridge_key_start, true },
+	[CAIRN_MESSAGE_INCR] = { bridge_key_start, true },
+	[CAIRN_MESSAGE_EXPIRE] = { bridge_key_start, true },
+	[CAIRN_MESSAGE_TTL] = { bridge_key_start, true },
+	[CAIRN_MESSAGE_TXN] = { bridge_txn_start, true },
+	[CAIRN_MESSAGE_COUNT] = { bridge_scan_all, false },
+	[CAIRN_MESSAGE_GRANT] = { bridge_lease_start, true },
+	[CAIRN_MESSAGE_RENEW] = { bridge_lease_start, true },
+	[CAIRN_MESSAGE_REVOKE] = { bridge_lease_start, true },
+	[CAIRN_MESSAGE_INSPECT] = { bridge_lease_start, true },
+	[CAIRN_MESSAGE_LEASES] = { bridge_scan_all, false },
+	[CAIRN_MESSAGE_LEADER] = { bridge_observer_get, false },
+	[CAIRN_MESSAGE_NEXT] = { bridge_stream_next, false },
+	[CAIRN_MESSAGE_CLOSE] = { bridge_stream_close, false },
+	[CAIRN_MESSAGE_SYNC] = { bridge_watch_sync, false },
+	[CAIRN_MESSAGE_SCAN] = { bridge_scan_open, false },
+	[CAIRN_MESSAGE_WATCH] = { bridge_watch_open, false },
+	[CAIRN_MESSAGE_OBSERVE] = { bridge_observer_open, false },
+	[CAIRN_MESSAGE_LOCK] = { bridge_lock_open, false },
+	[CAIRN_MESSAGE_SESSION] = { bridge_session_open, false },
+};
+
+static void dispatch(struct cairn_bridge *b, struct bridge_call *call)
+{
+	uint16_t kind = call->request.header.kind;
+
+	if (kind >= ARRAY_LEN(handlers) || !handlers[kind].start)
+		bridge_respond(b, call, CAIRN_BAD_REQUEST);
+	else if (handlers[kind].limited)
+		TAILQ_INSERT_TAIL(&b->queued, call, link);
+	else
+		handlers[kind].start(b, call);
+}
+
+/* Returns the semaphore of cairn_bridge_close, if that has been called. */
+static sem_t *take_submitted(struct cairn_bridge *b)
+{
+	struct bridge_calls calls = TAILQ_HEAD_INITIALIZER(calls);
+	struct bridge_jobs jobs = TAILQ_HEAD_INITIALIZER(jobs);
+	struct bridge_call *call;
+	struct bridge_job *job;
+	sem_t *closed;
+
+	pthread_mutex_lock(&b->mutex);
+	TAILQ_CONCAT(&calls, &b->submitted, link);
+	TAILQ_CONCAT(&jobs, &b->worked, link);
+	b->sleeping = false;
+	closed = b->closed;
+	b->closed = NULL;
+	pthread_mutex_unlock(&b->mutex);
+	while ((job = TAILQ_FIRST(&jobs))) {
+		TAILQ_REMOVE(&jobs, job, link);
+		b->job_count--;
+		b->delaying_count -= job->delays_close;
+		job->finish(job);
+	}
+	while ((call = TAILQ_FIRST(&calls))) {
+		TAILQ_REMOVE(&calls, call, link);
+		dispatch(b, call);
+	}
+	return closed;
+}
+
+static void start_queued(struct cairn_bridge *b)
+{
+	struct bridge_call *call;
+
+	while (b->running_count < BRIDGE_RUNNING_MAX && (call = TAILQ_FIRST(&b->queued))) {
+		TAILQ_REMOVE(&b->queued, call, link);
+		call->limited = true;
+		b->running_count++;
+		if (bridge_time_left_ns(b, call) == 1)
+			bridge_respond(b, call, CAIRN_BUSY);
+		else
+			handlers[call->request.header.kind].start(b, call);
+	}
+}
+
+static void poll_handle(struct cairn_bridge *b)
+{
+	struct cairn_result results[RESULTS_MAX];
+	uint32_t count = cairn_poll(b->c, results, RESULTS_MAX);
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct bridge_call *call = (struct bridge_call *)(uintptr_t)results[i].tag;
+
+		TAILQ_REMOVE(&b->awaiting, call, link);
+		call->resume(b, call, &results[i]);
+	}
+}
+
+/* Publishes the responses. Then sleeps, unless there is more to do. */
+static void publish_and_wait(struct cairn_bridge *b, uint64_t sleep_ns)
+{
+	struct pollfd fds[] = { { .fd = b->wake_fd, .events = POLLIN },
+				{ .fd = b->streams_fd, .events = POLLIN },
+				{ .fd = b->c ? cairn_fd(b->c) : -1, .events = POLLIN } };
+	struct timespec timeout = { (time_t)min_u64(sleep_ns / NS_PER_S, INT32_MAX),
+				    (long)(sleep_ns % NS_PER_S) };
+	bool notify, sleeping;
+	eventfd_t ignored;
+
+	pthread_mutex_lock(&b->mutex);
+	notify = TAILQ_EMPTY(&b->ready) && !TAILQ_EMPTY(&b->finished);
+	TAILQ_CONCAT(&b->ready, &b->finished, link);
+	sleeping = b->sleeping = sleep_ns != 0 && TAILQ_EMPTY(&b->submitted) &&
+				 TAILQ_EMPTY(&b->worked) && !b->closed;
+	pthread_mutex_unlock(&b->mutex);
+	if (notify)
+		eventfd_write(b->ready_fd, 1);
+	if (sleeping && ppoll(fds, ARRAY_LEN(fds), &timeout, NULL) > 0 && fds[0].revents)
+		eventfd_read(b->wake_fd, &ignored);
+	if (sleeping ? fds[1].revents != 0 : b->waiting_count != 0)
+		bridge_streams_poll(b);
+}
+
+static void bridge_free(struct cairn_bridge *b)
+{
+	cairn_close(b->c);
+	cairn_close(b->spare);
+	bridge_calls_free(&b->queued);
+	bridge_calls_free(&b->awaiting);
+	bridge_calls_free(&b->finished);
+	bridge_calls_free(&b->ready);
+	if (b->wake_fd >= 0)
+		close(b->wake_fd);
+	if (b->ready_fd >= 0)
+		close(b->ready_fd);
+	if (b->streams_fd >= 0)
+		close(b->streams_fd);
+	pthread_mutex_destroy(&b->mutex);
+	free(b->endpoints);
+	free(b->credential);
+	free(b);
+}
+
+static void await_jobs(struct cairn_bridge *b, const uint32_t *count)
+{
+	while (*count != 0) {
+		publish_and_wait(b, CAIRN_NEVER);
+		take_submitted(b);
+	}
+}
+
+static void shut_down(struct cairn_bridge *b, sem_t *closed)
+{
+	bridge_streams_close(b);
+	bridge_sessions_trim(b, NULL);
+	cairn_close(b->c);
+	b->c = NULL;
+	await_jobs(b, &b->delaying_count);
+	if (b->job_count == 0) {
+		bridge_free(b);
+		sem_post(closed);
+		return;
+	}
+	/* A scan cannot be interrupted, and may take long. */
+	sem_post(closed);
+	await_jobs(b, &b->job_count);
+	bridge_free(b);
+}
+
+static void *run(void *argument)
+{
+	struct cairn_bridge *b = argument;
+	sem_t *closed;
+
+	pthread_setname_np(pthread_self(), "cairn-bridge");
+	while (!(closed = take_submitted(b))) {
+		bool can_start;
+
+		start_queued(b);
+		poll_handle(b);
+		can_start = b->running_count < BRIDGE_RUNNING_MAX && !TAILQ_EMPTY(&b->queued);
+		publish_and_wait(b, can_start ? 0 : cairn_sleep_ns(b->c));
+	}
+	shut_down(b, closed);
+	return NULL;
+}
+
+/* ---- other threads --------------------------------------------------------------------------- */
+
+int bridge_connect(const struct cairn_bridge *b, uint32_t operations_max, char *error,
+		   struct cairn **ret)
+{
+	struct cairn_options options = { .endpoints = b->endpoints,
+					 .timeout_ns = b->timeout_ns,
+					 .operations_max = operations_max,
+					 .preferred_server = (uint32_t)strspn(b->endpoints, ","),
+					 .error = error };
+	struct cairn *c;
+	int status = direct_connect(&options, b->credential_is_local ? b->credential : "", &c);
+
+	if (status != 0)
+		return status;
+	if (!b->credential_is_local)
+		status = credential_file_use(c, b->credential, false, error);
+	if (status == 0)
+		*ret = c;
+	else
+		cairn_close(c);
+	return status;
+}
+
+/* Scans connect later, when the environment and the working directory may have changed. */
+static int copy_options(struct cairn_bridge *b, const struct cairn_bridge_options *options)
+{
+	const char *path = options->credential;
+
+	if (!path || !path[0]) {
+		b->credential_is_local = options->local_credential && options->local_credential[0];
+		path = b->credential_is_local ? options->local_credential
+					      : secure_getenv("CAIRN_KEY");
+	}
+	b->credential = path && path[0] ? credential_file_absolute(path) : strdup("");
+	b->endpoints = strdup(options->endpoints ? options->endpoints : "");
+	b->timeout_ns = options->timeout_ns ? min_u64(options->timeout_ns, CAIRN_TIME_MAX)
+					    : TIMEOUT_DEFAULT_NS;
+	return b->credential && b->endpoints ? 0 : -ENOMEM;
+}
+
+int cairn_bridge_open(const struct cairn_bridge_options *options, struct cairn_bridge **ret)
+{
+	char ignored[CAIRN_ERROR_BYTES];
+	char *error = options->error ? options->error : ignored;
+	struct cairn_bridge *b = calloc(1, sizeof(*b));
+	int status = -ENOMEM;
+
+	error[0] = '\0';
+	if (!b)
+		goto describe;
+	b->pid = getpid();
+	pthread_mutex_init(&b->mutex, NULL);
+	TAILQ_INIT(&b->submitted);
+	TAILQ_INIT(&b->ready);
+	TAILQ_INIT(&b->worked);
+	TAILQ_INIT(&b->queued);
+	TAILQ_INIT(&b->awaiting);
+	TAILQ_INIT(&b->finished);
+	b->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	b->ready_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	b->streams_fd = epoll_create1(EPOLL_CLOEXEC);
+	status = b->wake_fd < 0 || b->ready_fd < 0 || b->streams_fd < 0 ? -errno : 0;
+	if (status == 0)
+		status = copy_options(b, options);
+	if (status == 0)
+		status = bridge_connect(b, BRIDGE_OPERATIONS_MAX, error, &b->c);
+	if (status == 0)
+		status = spawn(run, b);
+	if (status == 0) {
+		*ret = b;
+		return 0;
+	}
+	bridge_free(b);
+describe:
+	if (!error[0])
+		snprintf(error, CAIRN_ERROR_BYTES, "cannot create a client: %s", strerror(-status));
+	return status;
+}
+
+void cairn_bridge_close(struct cairn_bridge *b)
+{
+	sem_t closed;
+
+	/* The parent's threads may have been changing any structure, so a child frees none. */
+	if (!b || b->pid != getpid())
+		return;
+	sem_init(&closed, 0, 0);
+	pthread_mutex_lock(&b->mutex);
+	b->closed = &closed;
+	wake_and_unlock(b);
+	while (sem_wait(&closed) != 0)
+		continue;
+	sem_destroy(&closed);
+}
+
+int cairn_bridge_submit(struct cairn_bridge *b, const void *requests, size_t bytes)
+{
+	struct bridge_calls calls = TAILQ_HEAD_INITIALIZER(calls);
+	struct cairn_bytes rest = { requests, bytes };
+	uint64_t now_ns = client_clock_ns();
+	bool sleeping;
+
+	if (!b)
+		return -EBADF;
+	while (rest.bytes != 0) {
+		struct bridge_call *call;
+		int status = bridge_call_create(&rest, &call);
+
+		if (status != 0) {
+			bridge_calls_free(&calls);
+			return status;
+		}
+		call->submitted_ns = now_ns;
+		TAILQ_INSERT_TAIL(&calls, call, link);
+	}
+	pthread_mutex_lock(&b->mutex);
+	TAILQ_CONCAT(&b->submitted, &calls, link);
+	sleeping = b->sleeping;
+	b->sleeping = false;
+	pthread_mutex_unlock(&b->mutex);
+	if (sleeping)
+		eventfd_write(b->wake_fd, 1);
+	return 0;
+}
+
+size_t cairn_bridge_collect(struct cairn_bridge *b, void *buffer, size_t bytes)
+{
+	struct bridge_calls calls = TAILQ_HEAD_INITIALIZER(calls);
+	struct bridge_call *call;
+	uint8_t *next = buffer;
+	eventfd_t ignored;
+	size_t total = 0;
+
+	pthread_mutex_lock(&b->mutex);
+	while ((call = TAILQ_FIRST(&b->ready)) && call->response.bytes <= bytes - total) {
+		TAILQ_REMOVE(&b->ready, call, link);
+		TAILQ_INSERT_TAIL(&calls, call, link);
+		total += call->response.bytes;
+	}
+	if (!call)
+		eventfd_read(b->ready_fd, &ignored);
+	else if (total == 0)
+		total = call->response.bytes;
+	pthread_mutex_unlock(&b->mutex);
+	for (call = TAILQ_FIRST(&calls); call; call = TAILQ_NEXT(call, link)) {
+		size_t body_bytes = call->response.bytes - sizeof(call->response);
+
+		next = mempcpy(next, &call->response, sizeof(call->response));
+		if (body_bytes != 0)
+			next = mempcpy(next, call->body, body_bytes);
+	}
+	bridge_calls_free(&calls);
+	return total;
+}
+
+int cairn_bridge_fd(const struct cairn_bridge *b)
+{
+	return b->ready_fd;
+}
