@@ -58,7 +58,7 @@ jobs:
             done
           fi
           xz -1 -T0 -c "$base.img" > "release/cairn-$ARCH.img.xz"
-          cp "$base.efi" ".build/packages/$ARCH"/*.deb release/
+          cp "$base.efi" ".build/packages/$ARCH"/*.{deb,whl} release/
           cp ".build/container/cairn-$ARCH.tar" "release/cairn-container-$ARCH.tar"
       - uses: actions/upload-artifact@v4
         with:

@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-# build.sh BUILD_DIR amd64|arm64 OUT_DIR: makes Debian packages of the product of a build folder,
-# and sets that up to install to /usr. Time stamps are the last commit's, or SOURCE_DATE_EPOCH: the
-# same source and tools make the same bytes.
+# build.sh BUILD_DIR amd64|arm64 OUT_DIR: makes the Debian packages and the Python wheel from a
+# build directory, and sets that up to install to /usr. Time stamps are the last commit's, or
+# SOURCE_DATE_EPOCH: the same source and tools make the same bytes.
 set -euo pipefail
 build=$(cd "$1" && pwd)
 arch=$2
@@ -113,5 +113,6 @@ dh_shlibdeps "${libraries[@]}"
 dh_installdeb
 dh_gencontrol
 dh_md5sums
-rm -f "$out"/*.deb
+rm -f "$out"/*.deb "$out"/*.whl
 dh_builddeb --destdir="$out"
+"$root/mgmt/packaging/python_wheel.py" debian/libcairn0/usr/lib/*/libcairn.so.0 "$out"

@@ -94,7 +94,7 @@ build_packages() {
 		logged "package-$arch" mgmt/packaging/build.sh ".build/package-$arch" "$arch" \
 			".build/packages/$arch" || return
 	report "The packages are in .build/packages/$arch:"
-	(cd ".build/packages/$arch" && du -h --apparent-size -- *.deb)
+	(cd ".build/packages/$arch" && du -h --apparent-size -- *.deb *.whl)
 }
 
 # build_container [ARCH]

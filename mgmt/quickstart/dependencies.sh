@@ -15,10 +15,12 @@ declare -A dependencies=(
 		lua-cjson-dev=liblua5.1-cjson.a lua-bitop-dev=lua5.1-bitop.pc"
 	[develop]="g++ libcmocka-dev=cmocka.pc libbenchmark-dev=benchmark.pc"
 	[clang]="clang llvm=llvm-symbolizer libclang-rt-dev=-"
-	[lint]="clang-format clang-tidy shellcheck flake8 mypy"
+	[lint]="clang-format clang-tidy shellcheck flake8 mypy golang-go=go"
 	[lab]="curl gdb procps=ps util-linux=setsid redis-tools=redis-cli python3-redis=redis.py"
 	[network]="iproute2=ip iputils-ping=ping mount tcpdump openssh-client=ssh
 		dropbear-bin=dropbear systemd=systemctl"
+	[bindings]="golang-go=go python3-venv=ensurepip.py python3-hiredis=hiredis.py
+		golang-gopkg-redis.v5-dev=- golang-github-gomodule-redigo-dev=-"
 	[browser]="chromium fonts-dejavu-core=-"
 	[redis]="haproxy ca-certificates=- tcl=tclsh openssl xz-utils=xz python3-asgiref=asgiref.py
 		python3-sqlparse=sqlparse.py php-cli=php php-redis=- php-mbstring=-"

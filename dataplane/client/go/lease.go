@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cairn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// A LeaseID identifies a lease. When a lease ends, its attached keys are deleted atomically.
+type LeaseID uint64
+
+// String returns the 16 hexadecimal digits that cairnctl uses.
+func (id LeaseID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
+
+// LeaseInfo describes a lease.
+type LeaseInfo struct {
+	TTL, Remaining time.Duration
+	Keys           []string
+}
+
+func (c *Client) callLease(ctx context.Context, kind uint16, id LeaseID) (message, error) {
+	request := message{kind: kind}
+	request.setLease(id)
+	return c.call(ctx, request)
+}
+
+// GrantLease creates a lease that the application renews. See also NewLease.
+func (c *Client) GrantLease(ctx context.Context, ttl time.Duration) (LeaseID, error) {
+	response, err := c.call(ctx, message{kind: kindGrant, ttl: ttl})
+	return response.lease, err
+}
+
+// RenewLease restarts the TTL of a lease, or returns ErrLeaseEnded.
+func (c *Client) RenewLease(ctx context.Context, id LeaseID) error {
+	_, err := c.callLease(ctx, kindRenew, id)
+	return err
+}
+
+// RevokeLease ends a lease and deletes its keys, or returns ErrLeaseEnded.
+func (c *Client) RevokeLease(ctx context.Context, id LeaseID) error {
+	_, err := c.callLease(ctx, kindRevoke, id)
+	return err
+}
+
+// InspectLease describes a lease, or returns ErrLeaseEnded.
+func (c *Client) InspectLease(ctx context.Context, id LeaseID) (LeaseInfo, error) {
+	response, err := c.callLease(ctx, kindInspect, id)
+	info := LeaseInfo{TTL: response.ttl, Remaining: time.Duration(response.number)}
+	for _, part := range response.parts {
+		info.Keys = append(info.Keys, part.key)
+	}
+	return info, err
+}
+
+// ListLeases returns the leases that the credential may inspect.
+func (c *Client) ListLeases(ctx context.Context) (ids []LeaseID, err error) {
+	response, err := c.call(ctx, message{kind: kindLeases})
+	for _, part := range response.parts {
+		ids = append(ids, part.lease)
+	}
+	return ids, err
+}
+
+// A holding is a lock or a lease that libcairn renews.
+type holding struct {
+	stream stream
+	ctx    context.Context
+	cancel context.CancelFunc
+}
+
+// acquire returns the stream's first response. A limit other than 0 bounds the wait.
+func (c *Client) acquire(ctx context.Context, request message, limit time.Duration) (holding, message, error) {
+	s, err := c.open(ctx, request)
+	if err != nil {
+		return holding{}, message{}, err
+	}
+	limited := ctx
+	if limit != 0 {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, limit)
+		defer cancel()
+	}
+	response, err := s.next(limited)
+	if err != nil {
+		s.abandon()
+		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+			err = ErrNotServing
+		}
+		return holding{}, message{}, err
+	}
+	h := holding{stream: s}
+	h.ctx, h.cancel = context.WithCancel(context.Background())
+	go func() {
+		_, _ = s.next(h.ctx)
+		h.cancel()
+	}()
+	return h, response, nil
+}
+
+// release starts the release even if ctx has ended, as it often has in a deferred call.
+func (h *holding) release(ctx context.Context) error {
+	h.cancel()
+	request := message{kind: kindClose, stream: h.stream.tag}
+	_, err := h.stream.client.call(ctx, request)
+	if err != nil && err == ctx.Err() {
+		h.stream.abandon()
+		return interrupted(&request, err)
+	}
+	return err
+}
+
+// A Lease is renewed automatically until it is revoked or its client is closed.
+type Lease struct {
+	holding
+	id LeaseID
+}
+
+// NewLease grants a Lease. The context covers only the grant.
+func (c *Client) NewLease(ctx context.Context, ttl time.Duration) (*Lease, error) {
+	h, response, err := c.acquire(ctx, message{kind: kindSession, ttl: ttl}, c.timeout)
+	if errors.Is(err, ErrNotFound) {
+		return nil, ErrLeaseEnded
+	} else if err != nil {
+		return nil, err
+	}
+	return &Lease{h, response.lease}, nil
+}
+
+// ID returns the ID to pass to WithLease.
+func (l *Lease) ID() LeaseID { return l.id }
+
+// Ended returns a channel that is closed when the lease has ended or is no longer renewed.
+func (l *Lease) Ended() <-chan struct{} { return l.ctx.Done() }
+
+// Revoke ends the lease and deletes its keys. If the cluster is unreachable, the lease expires.
+func (l *Lease) Revoke(ctx context.Context) error { return l.release(ctx) }
