@@ -64,6 +64,10 @@ smoke_tests = {
       'args': 'latency'},
     'backup_short': {'timeout': 180, 'engines': ['hermes'], 'script': 'backup',
       'args': 'short', 'short': ['hermes']},
+    'bindings_go': {'timeout': 300, 'script': 'bindings', 'args': 'go'},
+    'bindings_python': {'timeout': 300, 'script': 'bindings', 'args': 'python'},
+    'bindings_short': {'timeout': 120, 'engines': ['hermes'], 'script': 'bindings',
+      'args': 'short', 'short': ['hermes']},
     'client_only': {'timeout': 120, 'engines': ['hermes']},
     'clients': {'timeout': 120},
     'deadlines': {'timeout': 180},
@@ -124,5 +128,8 @@ foreach part, entries : smoke_tests
     endforeach
   endforeach
 endforeach
+test('smoke_bindings_benchmark', python, args: [files('../../perf/bindings.py'),
+    meson.project_build_root(), '--pairs', '1', '--secs', '0.1'],
+  suite: ['smoke', 'clients'], depends: programs, is_parallel: false, timeout: 120)
 test('smoke_bad_node', bash, args: [files('operations/bad_node.sh'), meson.project_build_root() / 'mgmt'],
   suite: ['smoke', 'operations'], depends: programs, is_parallel: false, timeout: 120)
