@@ -195,7 +195,8 @@ kv_sources = files('backup/backup_directory.c', 'kv/kv.c', 'backup/kv_backup.c',
   'backup/backup_progress.c', 'backup/backup_watch.c',
   'kv/kv_endpoints.c', 'kv/kv_export.c', 'import/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
   'kv/kv_pipe_open.c', 'kv/kv_record.c', 'backup/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',
-  'backup/existing_keys.c', 'kv/redis_users.c', 'kv/kv_print.c', 'kv/seen_values.c')
+  'backup/existing_keys.c', 'kv/redis_users.c', 'kv/kv_print.c', 'kv/seen_values.c',
+  'kv/kv_lease.c', 'kv/kv_lock.c', 'kv/kv_elect.c', 'kv/lock_job.c')
 
 # Imports from Redis. Only the gateway's storage layout is taken from its library.
 redis_import_deps = [kv_text_dep, hiredis_dep, openssl_dep]

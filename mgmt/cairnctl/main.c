@@ -30,6 +30,7 @@
 #include "mgmt/cairnctl/trace.h"
 #include "mgmt/common/version.h"
 #include "mgmt/kv/kv.h"
+#include "mgmt/kv/kv_lease.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/lab/lab.h"
 #include "mgmt/lab/lab_fault.h"
@@ -343,8 +344,8 @@ static const struct ctl_command commands[] = {
 	 options_get, kv_get, 1, 1, CTL_LOOKS},
 	{"kv put", "KEY VALUE|-", "Write a key and print its new version",
 	 "\"-\" reads the value from standard input. Keys are 1 to 512 bytes long and\n"
-	 "values up to 1 MiB. Without --ttl or --at, any existing TTL is removed. The short\n"
-	 "form is cairnctl put.",
+	 "values up to 1 MiB. Any existing TTL or lease of the key is replaced or removed.\n"
+	 "With --lease, exits with 3 if the lease has ended. The short form is cairnctl put.",
 	 options_put, kv_put, 2, 2, CTL_CHANGES},
 	{"kv del", "[KEY]", "Delete a key, or all keys with a prefix",
 	 "Prints the version of the deletion, or key counts with --prefix. KEY and P\n"
@@ -383,9 +384,10 @@ static const struct ctl_command commands[] = {
 	 "  if exists|absent KEY\n"
 	 "  if version|value|number KEY =|!=|<|<=|>|>= OPERAND\n"
 	 "  [then|else] get|del|persist KEY\n"
-	 "  [then|else] put KEY VALUE [ttl TIME]\n"
+	 "  [then|else] put KEY VALUE [ttl TIME|lease ID]\n"
 	 "  [then|else] incr KEY [DELTA]\n"
 	 "  [then|else] expire KEY TIME\n"
+	 "  [then|else] attach KEY ID\n"
 	 "\n"
 	 "Put a word in double quotes if it is empty or contains spaces. If all\n"
 	 "comparisons hold, the then-operations run atomically. Otherwise the\n"
@@ -445,6 +447,47 @@ static const struct ctl_command commands[] = {
 	 "unordered. With --node, all keys are read from that replica.\n"
 	 "An export omits TTLs, and warns if any key has one. A backup preserves them.",
 	 options_export, kv_export, 0, 1, CTL_LOOKS},
+	{"lease grant", "TTL", "Create a lease and print its ID",
+	 "TTL is a duration from 1s to 365d. Attach keys with kv put --lease or kv txn.\n"
+	 "When the lease is revoked or has not been renewed for its TTL, the cluster\n"
+	 "deletes them atomically. After an outage, the TTL starts again.",
+	 options_nodes, kv_lease_grant, 1, 1, CTL_CHANGES},
+	{"lease renew", "ID", "Restart the TTL of a lease once",
+	 "Exits with 3 if the lease has ended.",
+	 options_nodes, kv_lease_renew, 1, 1, CTL_CHANGES},
+	{"lease keep-alive", "ID", "Renew a lease until interrupted",
+	 "Renews three times per TTL, and keeps trying during an outage. Exits with 3 when\n"
+	 "the lease has ended. After an interruption, the lease lasts until its TTL ends.",
+	 options_nodes, kv_lease_keep_alive, 1, 1, CTL_CHANGES},
+	{"lease show", "ID", "Show the TTL, remaining time and keys of a lease",
+	 "LOCKS counts the locks that the lease holds or waits for. Exits with 3 if the\n"
+	 "lease has ended.",
+	 options_lease_show, kv_lease_show, 1, 1, CTL_LOOKS},
+	{"lease list", "", "List the IDs of the leases that the credential may use",
+	 NULL, options_nodes, kv_lease_list, 0, 0, CTL_LOOKS},
+	{"lease revoke", "ID", "End a lease and delete its keys",
+	 "If the lease holds a lock, it ends once the holder has released the lock, or\n"
+	 "after one TTL. Exits with 3 if the lease has already ended.",
+	 options_nodes, kv_lease_revoke, 1, 1, CTL_CHANGES},
+	{"lock", "NAME [-- COMMAND...]", "Run a command while holding a lock",
+	 "Waits for the lock, in the order of the requests. COMMAND runs in its own process\n"
+	 "group, with the fencing token in CAIRN_LOCK_TOKEN. It receives the signals sent\n"
+	 "to cairnctl, which exits with its exit code.\n"
+	 "If the lease cannot be renewed, the process group gets SIGTERM and then SIGKILL\n"
+	 "before another client can acquire the lock. It is also killed when COMMAND ends\n"
+	 "or cairnctl dies.\n"
+	 "Without COMMAND, prints the token and holds the lock until interrupted.\n"
+	 "Exits with 5 if the lock stayed taken for --wait, or 7 if it was lost.",
+	 options_lock, kv_lock, 1, CTL_ARGUMENTS_MAX, CTL_HERE},
+	{"elect campaign", "NAME VALUE [-- COMMAND...]", "Become the leader of an election",
+	 "Works like cairnctl lock, and publishes VALUE, such as this candidate's address,\n"
+	 "while it leads.",
+	 options_lock, kv_lock_campaign, 2, CTL_ARGUMENTS_MAX, CTL_HERE},
+	{"elect show", "NAME", "Show the leader of an election or the holder of a lock",
+	 "Prints TOKEN<TAB>VALUE. The value of cairnctl lock is HOST:PID. Exits with 3 if\n"
+	 "there is no leader; --follow prints the line 'none' instead. With --follow and\n"
+	 "-o json, prints one object per line.",
+	 options_elect_show, kv_elect_show, 1, 1, CTL_LOOKS},
 	{"backup", "TO|-", "Back up all keys and values while the cluster is serving",
 	 "The backup includes every write acknowledged before it started. A key modified\n"
 	 "during the backup is saved with a value that it held at some point during the\n"

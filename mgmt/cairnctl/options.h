@@ -286,6 +286,7 @@ static const struct ctl_option options_get[] = {
 static const struct ctl_option options_put[] = {
 	OPTIONS_KV,
 	{"if-absent", NULL, "write only if the key does not exist", 0},
+	{"lease", "ID", "attach the key to this lease", 0},
 	OPTIONS_DEADLINE,
 	{0},
 };
@@ -331,6 +332,19 @@ static const struct ctl_option options_export[] = {
 	{"with-version", NULL, "print KEY<TAB>VALUE<TAB>VERSION", 0},
 	{"allow-missing", NULL, "do not fail if listed keys do not exist", 0},
 	{0},
+};
+
+static const struct ctl_option options_lease_show[] = {
+	OPTIONS_NODES, {"keys", NULL, "print only the attached keys, one per line", 0}, {0},
+};
+static const struct ctl_option options_lock[] = {
+	{"wait", "TIME", "give up after this time; 0s tries once (default: no limit)", 'w'},
+	{"ttl", "TIME", "TTL of the lock's lease, at least 1s (default 10s)", 0},
+	{"grace", "TIME", "time from SIGTERM to SIGKILL (default 10% of the TTL, at most 40%)", 0},
+	OPTIONS_NODES, {0},
+};
+static const struct ctl_option options_elect_show[] = {
+	OPTIONS_NODES, {"follow", NULL, "keep printing each new leader", 'f'}, {0},
 };
 
 #define OPTION_PATIENCE \

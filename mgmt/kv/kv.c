@@ -12,6 +12,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_endpoints.h"
+#include "mgmt/kv/kv_lease.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_record.h"
@@ -139,9 +140,11 @@ static struct kv_reason conflict_of(const char *verb, const struct cairn_op *op,
 }
 
 /* fail: prints why an operation failed. */
-static int fail(const char *verb, const struct cairn_op *op, const struct cairn_result *result)
+static int fail(const char *verb, const struct cairn_op *op, const struct cairn_result *result,
+		bool leased)
 {
 	struct kv_reason r = result->status == CAIRN_CONFLICT ? conflict_of(verb, op, result)
+			     : leased			      ? kv_lease_reason(result->status)
 							      : kv_reason_of(result->status);
 	char version[CAIRN_VERSION_BYTES], cure[32], text[128];
 	bool known = result->version.number != 0;
@@ -158,7 +161,7 @@ static int fail(const char *verb, const struct cairn_op *op, const struct cairn_
 		r.text = "with a TTL or --value-is, the values may total 848 bytes, or 1328 "
 			 "including the key; a small MTU lowers these limits";
 		r.cure = "use a shorter key or value; cairnctl health lists links with a small MTU";
-	} else if (result->status == CAIRN_TOO_LARGE && op->kind != CAIRN_GET) {
+	} else if (result->status == CAIRN_TOO_LARGE && op->kind != CAIRN_GET && !leased) {
 		snprintf(text, sizeof(text), "the key and value (%zu bytes) are %s",
 			 op->key.bytes + op->value.bytes + op->compare.bytes, r.text);
 		r.text = text;
@@ -209,7 +212,8 @@ static void keep_only(const char *endpoints, uint64_t node, char out[KV_ENDPOINT
 		 end);
 }
 
-int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_target *ret_target)
+static int open_target(const struct ctl_call *call, uint32_t operations_max,
+		       uint64_t session_ttl_ns, struct kv_target *ret_target)
 {
 	const char *endpoints = args_option(call, "endpoints");
 	char error[CAIRN_ERROR_BYTES] = "", buffer[KV_ENDPOINTS_BYTES], only[KV_ENDPOINTS_BYTES];
@@ -222,6 +226,8 @@ int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_t
 	if (!rc)
 		rc = args_duration(call, "timeout",
 				   (struct ctl_range) { 1000000, 3600000000000ull }, &t.timeout_ns);
+	if (!rc && args_option(call, "lease"))
+		rc = kv_lease_id(args_option(call, "lease"), &t.lease);
 	if (!endpoints)
 		endpoints = getenv("CAIRN_ENDPOINTS");
 	if (!rc && (!endpoints || !*endpoints)) {
@@ -244,7 +250,9 @@ int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_t
 		keep_only(endpoints, node, only);
 		options.endpoints = only;
 	}
-	rc = direct_connect(&options, kv_endpoints_credential(), &t.client);
+	rc = session_ttl_ns ? direct_session_open(&options, kv_endpoints_credential(),
+						  session_ttl_ns, &t.session)
+			    : direct_connect(&options, kv_endpoints_credential(), &t.client);
 	if (rc == -ELIBACC || (rc && strstr(error, "credential ") == error))
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0407", NULL, "%s", error);
 	if (rc)
@@ -253,6 +261,16 @@ int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_t
 				   endpoints, *error ? error : strerror(-rc));
 	*ret_target = t;
 	return CTL_EXIT_OK;
+}
+
+int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_target *ret_target)
+{
+	return open_target(call, operations_max, 0, ret_target);
+}
+
+int kv_open_session(const struct ctl_call *call, uint64_t ttl_ns, struct kv_target *ret_target)
+{
+	return open_target(call, 0, ttl_ns, ret_target);
 }
 
 static int check_size(const char *what, size_t bytes, size_t min, size_t max)
@@ -311,7 +329,8 @@ static bool reads(const struct cairn_op *op)
 	return op->kind == CAIRN_GET || op->kind == CAIRN_TTL;
 }
 
-static int print_json(const struct cairn_op *op, const char *verb, const struct cairn_result *r)
+static int print_json(const struct cairn_op *op, const char *verb, const struct cairn_result *r,
+		      bool leased)
 {
 	static const char *const durabilities[] = { "memory", "quorum", "all" };
 	char version[CAIRN_VERSION_BYTES];
@@ -328,6 +347,8 @@ static int print_json(const struct cairn_op *op, const char *verb, const struct 
 		snprintf(version, sizeof(version), "%" PRId64, r->number);
 		json_object_set_new(o, "number", json_string(version));
 	}
+	if (leased) /* a transaction reports neither its durability nor its node */
+		return output_json("cairn.kv/1", o);
 	if (!reads(op) && r->status == CAIRN_OK && r->durability <= CAIRN_DURABILITY_ALL)
 		json_object_set_new(o, "durability", json_string(durabilities[r->durability]));
 	json_object_set_new(o, "node",
@@ -429,7 +450,9 @@ static void ask_patiently(const struct kv_target *t, struct cairn_op *op,
 
 	do {
 		op->timeout_ns = kv_attempt_ns(t->timeout_ns, t->timeout_ns - used_ns);
-		if (op->kind == CAIRN_CAS_VALUE && !fits(op))
+		if (t->lease != 0)
+			kv_lease_put(t->client, t->lease, op, ret_result);
+		else if (op->kind == CAIRN_CAS_VALUE && !fits(op))
 			replace(t, op, ret_result);
 		else
 			ask(t, op, ret_result);
@@ -472,11 +495,11 @@ static int run_operation(const struct ctl_call *call, struct cairn_op *op, const
 	kv_record_line(history, op, &result, start_ns);
 	cairn_close(target.client);
 	if (call->format == CTL_JSON)
-		rc = print_json(op, verb, &result);
+		rc = print_json(op, verb, &result, target.lease != 0);
 	else if (result.status == CAIRN_OK)
 		rc = print_text(call, op, &result);
 	if (result.status != CAIRN_OK)
-		rc = fail(verb, op, &result);
+		rc = fail(verb, op, &result, target.lease != 0);
 	return kv_record_close(call, history, rc);
 }
 
@@ -493,6 +516,10 @@ int kv_put(const struct ctl_call *call)
 	struct cairn_op op = { .kind = CAIRN_PUT };
 	int rc = read_value(call->argument[1], buffer, &op);
 
+	if (!rc && args_option(call, "lease") &&
+	    (args_option(call, "ttl") || args_option(call, "at") || args_option(call, "record")))
+		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "specify only one of them",
+				 "--lease cannot be combined with --ttl, --at or --record");
 	if (args_option(call, "if-absent"))
 		op.kind = CAIRN_CAS; /* expecting version 0 */
 	return rc ? rc : run_operation(call, &op, "put");

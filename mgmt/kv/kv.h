@@ -30,6 +30,8 @@ int kv_restore(const struct ctl_call *call);
 /* What the kv commands share. */
 struct kv_target {
 	struct cairn *client;
+	struct cairn_session *session;	     /* instead of `client`, after kv_open_session */
+	uint64_t lease;			     /* --lease, or 0 */
 	uint32_t server;		     /* --node, or CAIRN_ANY_SERVER */
 	uint32_t servers[CAIRN_SERVERS_MAX]; /* nodes that have an endpoint */
 	uint32_t server_count;
@@ -49,6 +51,9 @@ static inline void kv_check_credential(struct kv_target *t)
 
 /* kv_connect: CTL_EXIT_OK, or an exit code after its error. operations_max: open at once. */
 int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_target *ret_target);
+
+/* Like kv_connect, but opens a session whose lease has this TTL, which is not 0. */
+int kv_open_session(const struct ctl_call *call, uint64_t ttl_ns, struct kv_target *ret_target);
 
 /*
  * kv_key: a key or prefix of the command line: its bytes, or as kv list writes it; NULL: none.

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
-#include "mgmt/kv/kv.h"
+#include "mgmt/kv/kv_lease.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/txn_script.h"
 
@@ -109,9 +109,10 @@ static int print_text(const struct cairn_txn_op *ops, const struct cairn_txn_res
 	return output_flush();
 }
 
-static int fail(const struct cairn_txn_op *ops, const struct cairn_txn_result *result)
+static int fail(const struct cairn_txn_op *ops, const struct cairn_txn_result *result, bool leased)
 {
-	struct kv_reason r = kv_reason_of(result->status);
+	struct kv_reason r =
+		leased ? kv_lease_reason(result->status) : kv_reason_of(result->status);
 	char subject[160] = "txn", cure[32];
 
 	if (result->status == CAIRN_NOT_A_NUMBER || result->status == CAIRN_OVERFLOW) {
@@ -126,10 +127,11 @@ static int fail(const struct cairn_txn_op *ops, const struct cairn_txn_result *r
 			 "in this process's memory; nothing was changed";
 		r.cure = "try again, or read fewer large values in one transaction";
 	} else if (result->status == CAIRN_TOO_LARGE) {
-		r.text = "a transaction may use 1024 keys, read 256 MiB and write 1 MiB, and each "
-			 "write has the limits of kv put; nothing was changed";
+		r.text = "a transaction may use 1024 keys, read 256 MiB and write 1 MiB, each "
+			 "write has the limits of kv put, and a lease may have 1024 keys; nothing "
+			 "was changed";
 		r.cure = "split the transaction; a small store, log or MTU lowers the limits";
-	} else if (result->status == CAIRN_OLD_RELEASE) {
+	} else if (result->status == CAIRN_OLD_RELEASE && !leased) {
 		r.text = "transactions require release 0.2.0 on all nodes; nothing was changed";
 		snprintf(cure, sizeof(cure), "upgrade node %u first", result->node);
 		r.cure = result->node != CAIRN_ANY_SERVER ? cure : r.cure;
@@ -138,8 +140,9 @@ static int fail(const struct cairn_txn_op *ops, const struct cairn_txn_result *r
 			   cairn_status_name(result->status), r.text);
 }
 
-static int run(const struct ctl_call *call, const struct cairn_txn_request *request)
+static int run(const struct ctl_call *call, const struct txn_script *script)
 {
+	const struct cairn_txn_request *request = &script->request;
 	struct cairn_txn_result result;
 	const struct cairn_txn_op *ops;
 	struct kv_target target;
@@ -147,12 +150,15 @@ static int run(const struct ctl_call *call, const struct cairn_txn_request *requ
 
 	if (rc)
 		return rc;
-	cairn_txn(target.client, request, &result);
+	if (script->lease != 0)
+		cairn_lease_txn(target.client, script->lease, request, &result);
+	else
+		cairn_txn(target.client, request, &result);
 	cairn_close(target.client);
 	ops = result.succeeded ? request->then_ops : request->else_ops;
 	rc = call->format == CTL_JSON ? print_json(ops, &result) : print_text(ops, &result);
 	if (result.status != CAIRN_OK)
-		rc = fail(ops, &result);
+		rc = fail(ops, &result, script->lease != 0);
 	else if (!rc && !result.succeeded)
 		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0402", NULL,
 				 "txn: a comparison failed; %s",
@@ -172,7 +178,7 @@ int kv_txn(const struct ctl_call *call)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0414", NULL, "txn: out of memory");
 	rc = read_script(call->argument[0], text, &script);
 	if (!rc)
-		rc = run(call, &script.request);
+		rc = run(call, &script);
 	free(text);
 	return rc;
 }

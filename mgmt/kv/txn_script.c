@@ -3,6 +3,7 @@
 
 #include "mgmt/cli/args.h"
 #include "mgmt/formats/kv_text.h"
+#include "mgmt/kv/lease_id.h"
 #include "replication/core/number.h"
 
 #define WORDS_MAX 6u
@@ -20,6 +21,8 @@ static const char *const verbs[] = { "get", "put", "del", "incr", "expire", "per
 
 const char *txn_script_verb(const struct cairn_txn_op *op)
 {
+	if (op->kind == CAIRN_TXN_EXPIRE && op->ttl_ns == CAIRN_ATTACH)
+		return "attach";
 	return verbs[op->kind - CAIRN_TXN_GET + (op->kind == CAIRN_TXN_EXPIRE && op->ttl_ns == 0)];
 }
 
@@ -136,6 +139,17 @@ static bool take_ttl(struct line *l, uint64_t *ret_ns)
 		      "a TTL such as 30s");
 }
 
+static bool take_lease(struct line *l, struct cairn_txn_op *op)
+{
+	uint64_t earlier = l->script->lease;
+
+	op->ttl_ns = CAIRN_ATTACH;
+	return expect(l, lease_id_parse(l->word[l->next], &l->script->lease),
+		      "a lease ID of 16 hexadecimal digits") &&
+	       (earlier == 0 || earlier == l->script->lease ||
+		fail(l->script, "a transaction can attach keys to only one lease"));
+}
+
 static bool take_compare(struct line *l, struct cairn_compare *c)
 {
 	static const char *const targets[] = { "version", "value", "number", NULL };
@@ -167,13 +181,16 @@ static bool take_op(struct line *l, struct cairn_txn_op *op)
 	*op = (struct cairn_txn_op) { .kind = CAIRN_TXN_EXPIRE, .delta = 1 };
 	if (take_word(l, "persist"))
 		return take_key(l, &op->key);
-	if (!take_choice(l, verbs, "get, put, del, incr, expire or persist", &verb) ||
+	if (take_word(l, "attach"))
+		return take_key(l, &op->key) && take_lease(l, op);
+	if (!take_choice(l, verbs, "get, put, del, incr, expire, persist or attach", &verb) ||
 	    !take_key(l, &op->key))
 		return false;
 	op->kind = (enum cairn_txn_kind)(CAIRN_TXN_GET + verb);
 	if (op->kind == CAIRN_TXN_PUT)
 		return take_value(l, &op->value) &&
-		       (!take_word(l, "ttl") || take_ttl(l, &op->ttl_ns));
+		       (take_word(l, "lease") ? take_lease(l, op)
+					      : !take_word(l, "ttl") || take_ttl(l, &op->ttl_ns));
 	if (op->kind == CAIRN_TXN_INCR && l->next != l->count)
 		return take_number(l, &op->delta);
 	return op->kind != CAIRN_TXN_EXPIRE || take_ttl(l, &op->ttl_ns);
@@ -226,6 +243,7 @@ bool txn_script_parse(struct txn_script *script, char *text, size_t bytes)
 	*q = (struct cairn_txn_request) { .compares = script->compares,
 					  .then_ops = script->then_ops,
 					  .else_ops = script->else_ops };
+	script->lease = 0;
 	text += strncmp(text, BOM, strlen(BOM)) == 0 ? strlen(BOM) : 0;
 	for (script->line = 1; text < end; script->line++) {
 		char *line_end = text + strcspn(text, "\r\n");

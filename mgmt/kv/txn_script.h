@@ -5,13 +5,14 @@
 
 #include <stdbool.h>
 
-#include "dataplane/client/include/cairn.h"
+#include "dataplane/client/include/cairn_lease.h"
 
 struct txn_script {
 	struct cairn_txn_request request;
 	struct cairn_compare compares[CAIRN_TXN_KEYS_MAX];
 	struct cairn_txn_op then_ops[CAIRN_TXN_KEYS_MAX], else_ops[CAIRN_TXN_KEYS_MAX];
-	unsigned line; /* of the error */
+	uint64_t lease; /* to which the operations attach keys, or 0 */
+	unsigned line;	/* of the error */
 	char error[256];
 };
 

@@ -26,7 +26,8 @@ static void check_ops(struct cairn_bytes text, const struct cairn_txn_op *ops, s
 	for (const struct cairn_txn_op *op = ops; op < ops + count; op++) {
 		check_words(text, op->key, op->value);
 		must(op->kind >= CAIRN_TXN_GET && op->kind <= CAIRN_TXN_EXPIRE);
-		must(op->ttl_ns <= CAIRN_TIME_MAX && txn_script_verb(op) != NULL);
+		must(op->ttl_ns <= CAIRN_TIME_MAX || op->ttl_ns == CAIRN_ATTACH);
+		must(txn_script_verb(op) != NULL);
 	}
 }
 

@@ -18,12 +18,14 @@ from remote import Remote, play_parts
 VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
                     for role, name in (("viewer", "vera"), ("operator", "otto@laptop")))
 # A new command belongs into one of the three, or is not for other machines.
-LOOK = {"cluster info", "member list", "leader show", "events", "status", "health", "latency",
+LOOK = {"lease show", "lease list", "elect show",
+        "cluster info", "member list", "leader show", "events", "status", "health", "latency",
         "top", "trace", "metrics", "support", "api", "nic status",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
         "kv ttl", "kv watch", "backup", "keys status", "client list", "cluster verify",
         "config get"}
-CHANGE = {"bench run", "bench sweep",
+CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
+          "bench run", "bench sweep",
           "cluster restart", "node lock",
           "config set", "config unset", "config apply", "node configure",
           "cluster copies", "cluster open", "member add", "member promote", "member drain",
@@ -33,7 +35,8 @@ CHANGE = {"bench run", "bench sweep",
           "kv persist", "kv txn", "kv import", "restore", "redis", "keys install",
           "keys set", "keys rotate", "keys retire", "keys export", "client add", "client grant",
           "client revoke", "client rotate", "client retire", "client remove", "provision"}
-HERE = {"lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
+HERE = {"lock", "elect campaign",
+        "lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
         "lab partition", "cluster init", "remote", "help", "keys new", "cluster create",
         "cluster add", "cluster replace", "nic bind", "kv endpoints"}
 
@@ -102,6 +105,8 @@ def table(lab):
             refused(raw(lab, VIEWER, path, "/tmp/x"), "CAIRN-0904", 2)
         elif path in ("keys status", "client list"):
             refused(raw(lab, VIEWER, *words, "--file", lab.path("keys")), "CAIRN-0905", 4)
+        elif path.startswith(("lease ", "elect ")):  # there are no real nodes to respond
+            expect(b"CAIRN-090" not in raw(lab, VIEWER, *words, "--timeout", "1ms").err, path)
         elif path == "api":
             expect(raw(lab, VIEWER, path, "/v1/status").code == 0, "a viewer may ask the daemon")
         elif not path.startswith(("kv", "cluster verify")):  # these need real nodes: on_record
