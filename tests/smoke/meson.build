@@ -7,6 +7,7 @@ endif
 
 programs = lab_programs + [cairn_bench, cairn_check, cairn_example, cairn_example_lock,
   cairn_example_txn, cairn_shared]
+programs += executable('lock_holder', 'clients/lock_holder.c', dependencies: cairn_dep)
 programs += executable('bank', 'clients/bank.c', dependencies: cairn_dep)
 programs += executable('watch_api', 'clients/watch_api.c', dependencies: cairn_dep)
 # Fault injection through LD_PRELOAD.
@@ -71,9 +72,13 @@ smoke_tests = {
     'client_only': {'timeout': 120, 'engines': ['hermes']},
     'clients': {'timeout': 120},
     'deadlines': {'timeout': 180},
+    'fencing': {'timeout': 600},
     'imports': {'timeout': 120},
     'interrupted': {'timeout': 240},
     'large': {'timeout': 180},
+    'leases': {'timeout': 600},
+    'leases_short': {'timeout': 180, 'engines': ['hermes'], 'script': 'leases',
+      'args': 'commands', 'short': ['hermes']},
     'lives': {'timeout': 150},
     'locks': {'timeout': 400},
     'nights': {'timeout': 180},

@@ -1,0 +1,348 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""leases.py BUILD_DIR [PART...]: cairnctl lease, lock and elect."""
+import json
+import os
+import pty
+import select
+import signal
+import sys
+import time
+from pathlib import Path
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lab import Lab, expect, main, note, until  # noqa: E402
+
+UNKNOWN_LEASE = "00000000000000ff"
+
+
+class LeaseLab(Lab):
+    def recorded(self, args):
+        return list(map(str, args))  # single-key histories cannot express leases
+
+    def start(self, *args):
+        self.up("--shards", 4, "--keys", 20000, "--wal-bytes", "32MiB", *args)
+
+    def out(self, *args, **more):
+        return self.ctl(*args, code=0, **more).out.strip()
+
+    def keys(self, prefix=""):
+        return sorted(set(self.out("kv", "list", prefix).split()))
+
+    def background(self, *args):
+        """Returns the process. Its lines() are the complete lines of its output so far."""
+        path = Path(self.path(f"output{len(self.children)}"))
+        with path.open("w") as out:
+            process = self.spawn(*args, stdout=out)
+        process.lines = lambda: path.read_text().split("\n")[:-1]
+        return process
+
+    def started(self, *args):
+        process = self.background(*args)
+        until(process.lines, 60, f"the first line of {args}")
+        return process
+
+    def watcher(self, *args):
+        process = self.background("kv", "watch", *args)
+        until(lambda: "synced" in process.lines(), 60, "the watch starts")
+        return process
+
+    def await_requests(self, count):
+        until(lambda: count == sum(self.ctl("lease", "show", lease, "-o", "json", code=0).json()[
+            "locks"] for lease in self.out("lease", "list").split()), 60, f"{count} lock requests")
+
+
+def is_running(pid):
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except OSError:
+        return False
+
+
+def lease_commands(lab):
+    lease = lab.out("lease", "grant", "1h")
+    lab.out("kv", "put", "a", 1, "--lease", lease)
+    lab.out("kv", "put", "b", 1, "--lease", lease, "--if-absent")
+    lab.error("CAIRN-0402", 5, "kv", "put", "b", 2, "--lease", lease, "--if-absent")
+    lab.out("kv", "put", "d", 1)
+    lab.out("kv", "txn", "-", data=f"put c 1 lease {lease}\nattach d {lease}\nput e 1")
+    lab.out("kv", "put", "b", "detached")
+    lab.out("lease", "renew", lease)
+    shown = json.loads(lab.out("lease", "show", lease, "-o", "json"))
+    expect(sorted(shown["keys"]) == ["a", "c", "d"] and
+           0 < shown["remaining_ms"] <= shown["ttl_ms"] == 3600000, shown)
+    expect(sorted(lab.out("lease", "show", lease, "--keys").split()) == ["a", "c", "d"], "--keys")
+    expect(lab.out("lease", "show", lease, "-H").split()[:2] == [lease, "3600.000s"], "the table")
+    expect(lab.out("lease", "list") == lease and lab.keys() == list("abcde"), "the lists")
+    lab.out("lease", "revoke", lease)
+    expect(lab.keys() == ["b", "e"] and lab.out("lease", "list") == "", "after the revocation")
+    for verb in "renew", "keep-alive", "show", "revoke":
+        lab.error("CAIRN-0452", 3, "lease", verb, lease)
+    lab.error("CAIRN-0452", 3, "kv", "put", "a", 1, "--lease", lease)
+    lab.error("CAIRN-0452", 3, "kv", "txn", "-", data=f"put f 1\nput a 1 lease {lease}")
+    expect(lab.keys() == ["b", "e"], "a write with an ended lease has taken effect")
+
+
+def lock_commands(lab):
+    script = 'echo "$CAIRN_LOCK_NAME $CAIRN_LOCK_TOKEN $(cat)"; exit 42'
+    name, token, text = lab.ctl("lock", "job", "--ttl", "1m", "--", "sh", "-c", script, data="in",
+                                code=42).out.split()
+    expect((name, text) == ("job", "in"), "the command's environment and input")
+    lab.error("CAIRN-0455", 127, "lock", "job", "--", lab.path("missing"))
+    lab.error("CAIRN-0456", 3, "elect", "show", "job")
+    observer = lab.started("elect", "show", "job", "--follow")
+    leader = lab.started("elect", "campaign", "job", "first", "--ttl", "1m")
+    expect(int(leader.lines()[0]) > int(token), "the token has not increased")
+    line = f"{leader.lines()[0]}\tfirst"
+    expect(lab.out("elect", "show", "job") == line, "elect show")
+    until(lambda: observer.lines() == ["none", line], 60, "the observer sees the leader")
+    for wait in "0s", "200ms":
+        lab.ctl("lock", "job", "--wait", wait, "--", "touch", lab.path("ran"))
+    lab.error("CAIRN-0453", 5, "lock", "job", "--wait", "0s")
+    expect(not os.path.exists(lab.path("ran")), "a command has run without the lock")
+    leader.terminate()
+    expect(leader.wait(60) == 0, "the leader resigns")
+    until(lambda: observer.lines()[-1] == "none", 60, "the observer sees the resignation")
+
+
+def bad_input(lab):
+    for ttl in "60", "999ms", "366d", "":
+        lab.error("CAIRN-0706", 2, "lease", "grant", ttl)
+    for lease in "ff", "0" * 16, "g" * 16, "":
+        lab.error("CAIRN-0706", 2, "lease", "renew", lease)
+        lab.error("CAIRN-0706", 2, "kv", "put", "a", 1, "--lease", lease)
+    lab.error("CAIRN-0424", 2, "kv", "put", "a", 1, "--lease", UNKNOWN_LEASE, "--ttl", "1s")
+    lab.error("only one lease", 2, "kv", "txn", "-",
+              data=f"attach a {UNKNOWN_LEASE}\nattach b {'1' * 16}")
+    for args in [""], ["n" * 449], ["n", "--ttl", "10ms"], ["n", "--grace", "5s"]:
+        lab.ctl("lock", *args, code=2)
+    lab.error("CAIRN-0406", 2, "elect", "campaign", "n", "v" * 513)
+
+
+def commands(lab):
+    lab.start()
+    lease_commands(lab)
+    lock_commands(lab)
+    bad_input(lab)
+
+
+def processes(lab):
+    """Signals reach the command, and none of its processes outlives the lock or cairnctl."""
+    lab.start()
+    lock = "lock", "job", "--ttl", "1m", "--", "sh", "-c"
+    expect(not is_running(int(lab.out(*lock, "sleep 600 & echo $!"))), "a process remains")
+    lab.ctl(*lock, "kill -KILL $$", code=137)
+    for name in "TERM", "HUP", "USR1":
+        holder = lab.started(*lock, f"trap 'exit 9' {name}; sleep 600 & echo; wait")
+        holder.send_signal(getattr(signal, "SIG" + name))
+        expect(holder.wait(60) == 9, f"SIG{name} has not reached the command")
+    holder, waiters = lab.started("lock", "job", "--ttl", "1m"), []
+    for number in range(5):
+        waiters.append(lab.background(*lock, f"echo {number} >> {lab.path('order')}"))
+        lab.await_requests(number + 2)
+    waiters[2].terminate()
+    expect(waiters[2].wait(60) == -signal.SIGTERM, "a waiter has ignored SIGTERM")
+    lab.error("CAIRN-0453", 5, "lock", "job", "--wait", "2s")
+    holder.terminate()
+    expect([w.wait(60) for w in waiters].count(0) == 4, "the waiters' exit codes")
+    expect(Path(lab.path("order")).read_text().split() == list("0134"), "the waiters' order")
+    expect(lab.out("lease", "list") == "", "a lease remains")
+    holder = lab.started("lock", "job", "--ttl", "3s", "--", "sh", "-c", """
+        trap 'echo stopping; exit' TERM; sleep 600 & echo $CAIRN_LOCK_LEASE; wait""")
+    lab.out("lease", "revoke", holder.lines()[0], "--timeout", "60s")
+    expect(holder.wait(60) == 7 and holder.lines()[1:] == ["stopping"], "a revoked holder")
+    holder = lab.started(*lock, "sleep 600 & echo $$ $!; wait")
+    holder.kill()
+    until(lambda: not any(map(is_running, holder.lines()[0].split())), 20, "the command dies")
+    lab.ctl("lab", "kill", "all", code=0)
+    lab.error("CAIRN-0405", 6, "lock", "job", "--timeout", "300ms", "--", "true")
+    lab.error("CAIRN-0405", 6, "elect", "show", "job", "--timeout", "300ms", "--follow")
+
+
+def terminal(lab):
+    """Under an interactive shell, the command reads the terminal and obeys Ctrl-Z and Ctrl-C."""
+    def converse(typed, wanted):
+        os.write(fd, typed.encode())
+        seen = b""
+        while wanted.encode() not in seen:
+            expect(select.select([fd], [], [], 60)[0], f"after {typed!r}, no {wanted!r}: {seen}")
+            seen += os.read(fd, 4096)
+
+    lab.start("--nodes", 1)
+    pid, fd = pty.fork()
+    if pid == 0:
+        os.execvpe("bash", ["bash", "--norc", "--noediting", "+o", "history"],
+                   dict(lab.env, PS1="prompt>"))
+    try:
+        lock = f"{lab.ctl_path} lock job --ttl 5m --"
+        converse(f"{lock} sed -u s/a/b/\n1a\n", "1b")
+        converse("\x1a", "Stopped")
+        converse("fg\n2a\n", "2b")
+        converse("\x03", "prompt>")
+        converse("echo code $?\n", "code 130")
+        converse(f"{lock} sh -c 'echo $((6 * 7))up; exec sleep 600'\n", "42up")
+        converse("\x1a", "Stopped")
+        converse("kill %%; fg\n", "prompt>")
+        lab.out("lock", "job", "--wait", "60s", "--", "true")
+    finally:
+        os.close(fd)
+        os.waitpid(pid, 0)
+
+
+def outage(lab):
+    """Live services stay registered through a loss of quorum that is longer than their TTL."""
+    lab.start()
+    keepers, names = [], [f"service/{number}" for number in range(10)]
+    for name in names:
+        lease = lab.out("lease", "grant", "5s")
+        keepers.append(lab.background("lease", "keep-alive", lease))
+        lab.out("kv", "put", name, "up", "--lease", lease)
+    watcher = lab.watcher("--prefix", "service/", "--changes")
+    for down in (1, 2), (0, 1):
+        for node in down:
+            lab.ctl("lab", "kill", node, code=0)
+        time.sleep(6)
+        lab.ctl("lab", "start", code=0)
+        time.sleep(6)
+        expect(lab.keys() == names and watcher.lines() == ["synced"], watcher.lines())
+        lab.serving(90)
+    keepers[3].kill()
+    until(lambda: watcher.lines()[1:] == ["del\tservice/3"], 60, "the dead service disappears")
+
+
+def quiet_renewals(lab):
+    """A renewal changes no version and wakes no watcher."""
+    lab.start()
+    lease = lab.out("lease", "grant", "30s")
+    version = lab.out("kv", "put", "leader", "a", "--if-absent", "--lease", lease)
+    standby = lab.watcher("leader", "--changes", "--count", 1)
+    for _ in range(10):
+        lab.out("lease", "renew", lease)
+        time.sleep(0.1)
+    expect(lab.out("kv", "get", "leader", "--with-version") == f"a\t{version}", "the version")
+    lab.out("lease", "revoke", lease)
+    expect(standby.wait(60) == 0 and standby.lines() == ["synced", "del\tleader"], standby.lines())
+
+
+def backup(lab):
+    """Restored keys keep their leases, and tokens keep increasing."""
+    lab.start()
+    kept, abandoned = lab.out("lease", "grant", "1h"), lab.out("lease", "grant", "10s")
+    keeper = lab.background("lease", "keep-alive", abandoned)
+    lab.out("kv", "txn", "-", data=f"put a 1 lease {kept}\nput b 1 lease {kept}\nput plain 1")
+    lab.out("kv", "put", "c", 1, "--lease", abandoned)
+    holder = lab.started("lock", "job", "--ttl", "3s")
+    lab.out("backup", lab.path("full"))
+    lab.out("kv", "put", "later", 1, "--lease", kept)
+    lab.out("backup", lab.path("incremental"), "--since", lab.path("full"))
+    holder.terminate()
+    for _ in range(3):
+        token = int(lab.out("lock", "job", "--", "printenv", "CAIRN_LOCK_TOKEN"))
+    keeper.kill()
+    lab.ctl("lab", "down", code=0)
+    lab.start("--for-backup", lab.path("incremental"))
+    lab.out("restore", lab.path("incremental"))
+    expect(sorted(lab.out("lease", "show", kept, "--keys").split()) == ["a", "b", "later"],
+           "the restored lease's keys")
+    lab.out("lease", "renew", kept)
+    expect(int(lab.out("lock", "job", "--wait", "60s", "--", "printenv", "CAIRN_LOCK_TOKEN")) >
+           token, "the restored cluster has reused a token")
+    until(lambda: lab.keys() == ["a", "b", "later", "plain"], 60, "the abandoned lease expires")
+    lab.out("lease", "revoke", kept)
+    expect(lab.keys() == ["plain"], "a restored key has outlived its lease")
+
+
+def permissions(lab):
+    def credential(name, *rules):
+        lab.out("client", "add", name, *rules, "--out", lab.path(name))
+        return {"env": {"CAIRN_KEY": lab.path(name)}}
+
+    lab.start("--secure")
+    shop = credential("shop", "--read", "shop/", "--write", "shop/")
+    other = credential("other", "--read", "other/", "--write", "other/")
+    viewer = credential("viewer", "--read", "shop/")
+    lease = lab.out("lease", "grant", "1h", **shop)
+    lab.out("kv", "put", "shop/a", 1, "--lease", lease, **shop)
+    lab.out("lease", "renew", lease, **shop)
+    lab.error("CAIRN-0407", 4, "kv", "put", "other/a", 1, "--lease", lease, **shop)
+    lab.error("CAIRN-0407", 4, "kv", "put", "other/a", 1, "--lease", lease, **other)
+    for verb in "renew", "show", "revoke":
+        lab.error("CAIRN-0407", 4, "lease", verb, lease, **other)
+    lab.error("CAIRN-0407", 4, "lease", "grant", "1h", **viewer)
+    expect([lab.out("lease", "list", **who) for who in (shop, other, {})] == [lease, "", lease],
+           "each credential lists its own leases, and the administrator all")
+    leader = lab.out("elect", "campaign", "shop/leader", "me", "--", "env",
+                     "CAIRN_KEY=" + lab.path("viewer"), lab.ctl_path, "elect", "show",
+                     "shop/leader", **shop)
+    expect(leader.endswith("\tme"), f"a reader observes the election: {leader}")
+    for who in other, viewer:
+        lab.error("CAIRN-0407", 4, "lock", "shop/leader", "--", "true", **who)
+    lab.error("CAIRN-0407", 4, "elect", "show", "shop/leader", **other)
+    lab.out("lease", "revoke", lease, **shop)
+    lab.out("kv", "put", "shop/b", 1, "--lease", lab.out("lease", "grant", "3s", **shop), **shop)
+    lab.out("client", "remove", "shop")
+    until(lambda: lab.keys() == [], 60, "the lease of a removed client expires")
+
+
+def full_store(lab):
+    """A full store refuses new leases, but existing ones are renewed and end."""
+    lab.start("--keys", 2000)
+    kept, revoked, abandoned = leases = [lab.out("lease", "grant", "5s") for _ in range(3)]
+    keepers = [lab.background("lease", "keep-alive", lease) for lease in leases]
+    for lease in leases:
+        lab.out("kv", "txn", "-", data="".join(f"put k{lease}/{i} 1 lease {lease}\n"
+                                               for i in range(3)))
+    holder = lab.started("lock", "job", "--ttl", "5s")
+    waiter = lab.background("lock", "job", "--ttl", "5s", "--", "true")
+    lab.await_requests(2)
+
+    def fill(prefix):
+        full = lab.ctl("kv", "import", "-", data="".join(f"{prefix}{i}\tv\n" for i in range(3000)))
+        expect("NO_SPACE" in full.err, f"the store is not full: {full}")
+
+    fill("a")
+    lab.error("CAIRN-0404", 1, "lease", "grant", "5s")
+    lab.error("CAIRN-0404", 1, "lock", "another", "--", "true")
+    keepers[2].kill()
+    until(lambda: not lab.keys("k" + abandoned), 60, "a lease expires in a full store")
+    fill("b")
+    lab.out("lease", "revoke", revoked, "--timeout", "60s")
+    expect(keepers[1].wait(60) == 3, "keep-alive ends with its lease")
+    fill("c")
+    expect(holder.poll() is None, "the holder has lost its lock")
+    holder.terminate()
+    expect(waiter.wait(60) == 0, "the lock is handed over in a full store")
+    expect(lab.keys("k") == [f"k{kept}/{i}" for i in range(3)], "the renewed lease's keys")
+
+
+def many_keys(lab):
+    """A lease takes 1,024 keys, and a snapshot sees either all or none of them."""
+    def existing():
+        script = "".join(f"get k{i}\n" for i in range(1024))
+        count = lab.out("kv", "txn", "-", "--timeout", "60s", data=script).count("\t")
+        expect(count in (0, 1024), f"{count} keys of the lease exist")
+        return count
+
+    lab.start()
+    lease = lab.out("lease", "grant", "3s")
+    keeper = lab.background("lease", "keep-alive", lease)
+    lab.out("kv", "txn", "-", "--timeout", "60s",
+            data="".join(f"put k{i} v lease {lease}\n" for i in range(1024)))
+    lab.error("CAIRN-0406", 2, "kv", "put", "extra", 1, "--lease", lease)
+    expect(existing() == 1024, "the keys are missing")
+    keeper.kill()
+    until(lambda: existing() == 0, 60, "the lease expires")
+
+
+PARTS = (commands, processes, terminal, outage, quiet_renewals, backup, permissions, full_store,
+         many_keys)
+
+
+def test(build, args):
+    for part in [globals()[name] for name in args] or PARTS:
+        with LeaseLab(build) as lab:
+            part(lab)
+            note(f"{part.__name__}: passed")
+
+
+main(test)
