@@ -70,5 +70,8 @@ foreach name : ['kv_load', 'udp_floor']
   executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'load/histogram.c', 'load/zipf.c'],
     include_directories: root, dependencies: cc.find_library('m'))
 endforeach
-executable('txn_load', ['compare/txn_load.c', 'compare/outcome.c', 'load/histogram.c'],
-  include_directories: root, link_with: cairn_shared, dependencies: cc.find_library('m'))
+foreach name : ['txn_load', 'lease_load']
+  executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'load/histogram.c'],
+    include_directories: root, link_with: cairn_shared,
+    dependencies: [cc.find_library('m'), dependency('threads')])
+endforeach

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// The etcd counterpart of txn_load.c, with the same arguments, workloads and output.
+// The etcd counterpart of txn_load.c and lease_load.c, with the same arguments, workloads and output.
 package main
 
 import (
@@ -12,14 +12,18 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
 
 	"go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/clientv3/concurrency"
+	pb "go.etcd.io/etcd/etcdserver/etcdserverpb"
 )
 
 const keys, watchesPerClient = 10000, 250
+const leaseSecs, grantsInFlight = 3, 64
 
 var (
 	ctx        = context.Background()
@@ -27,6 +31,7 @@ var (
 	begin, end int64
 	lock       sync.Mutex
 	times      []int64
+	expired    int64
 )
 
 func clock() int64 {
@@ -133,20 +138,105 @@ func watches(count int) {
 	}
 }
 
+func handovers(contenders int) {
+	var running sync.WaitGroup
+	var holders int32
+	var previous atomic.Value
+	mutexes := make([]*concurrency.Mutex, contenders)
+	for i := range mutexes {
+		session, err := concurrency.NewSession(connect(), concurrency.WithTTL(10))
+		check(session, err)
+		mutexes[i] = concurrency.NewMutex(session, "lock")
+	}
+	start()
+	running.Add(contenders)
+	for _, mutex := range mutexes {
+		go func(mutex *concurrency.Mutex) {
+			defer running.Done()
+			for sent := clock(); sent < end; sent = clock() {
+				check(nil, mutex.Lock(ctx))
+				if atomic.AddInt32(&holders, 1) != 1 {
+					check(nil, fmt.Errorf("two clients hold the lock"))
+				}
+				if previous.Swap(mutex) != mutex {
+					record(sent)
+				}
+				atomic.AddInt32(&holders, -1)
+				check(nil, mutex.Unlock(ctx))
+			}
+		}(mutex)
+	}
+	running.Wait()
+}
+
+// Renews each granted lease once a second, evenly spaced, on one stream.
+func renew(etcd *clientv3.Client, ids []int64) {
+	stream, err := pb.NewLeaseClient(etcd.ActiveConnection()).LeaseKeepAlive(ctx)
+	check(stream, err)
+	sent := make(chan int64, len(ids))
+	go func() {
+		for at := range sent {
+			response, err := stream.Recv()
+			check(response, err)
+			if response.TTL > 0 {
+				record(at)
+			}
+		}
+	}()
+	for n, first := 0, clock(); ; n++ {
+		time.Sleep(time.Duration(first + int64(n)*1e9/int64(len(ids)) - clock()))
+		if id := atomic.LoadInt64(&ids[n%len(ids)]); id != 0 {
+			sent <- clock()
+			check(nil, stream.Send(&pb.LeaseKeepAliveRequest{ID: id}))
+		}
+	}
+}
+
+func renewals(count int) {
+	var granting sync.WaitGroup
+	etcd, ids := connect(), make([]int64, count)
+	go renew(etcd, ids)
+	granting.Add(grantsInFlight)
+	for first := 0; first < grantsInFlight; first++ {
+		go func(n int) {
+			defer granting.Done()
+			for ; n < count; n += grantsInFlight {
+				lease, err := etcd.Grant(ctx, leaseSecs)
+				check(lease, err)
+				atomic.StoreInt64(&ids[n], int64(lease.ID))
+				check(etcd.Put(ctx, "leased/"+key(n), value, clientv3.WithLease(lease.ID)))
+			}
+		}(first)
+	}
+	granting.Wait()
+	start()
+	time.Sleep(time.Duration(end - clock()))
+	found, err := etcd.Get(ctx, "leased/", clientv3.WithPrefix(), clientv3.WithCountOnly())
+	check(found, err)
+	expired = int64(count) - found.Count
+}
+
 func main() {
 	if len(os.Args) != 6 {
-		check(nil, fmt.Errorf("usage: etcd_txn_load ENDPOINT txn|hot|watch COUNT WARMUP SECS"))
+		check(nil, fmt.Errorf("usage: etcd_txn_load ENDPOINT txn|hot|watch|lock|renew COUNT WARMUP SECS"))
 	}
-	if os.Args[2] == "watch" {
-		watches(int(number(3)))
-	} else {
-		transactions(int(number(3)), os.Args[2] == "hot")
+	switch count := int(number(3)); os.Args[2] {
+	case "watch":
+		watches(count)
+	case "lock":
+		handovers(count)
+	case "renew":
+		renewals(count)
+	default:
+		transactions(count, os.Args[2] == "hot")
 	}
+	lock.Lock()
 	if len(times) == 0 {
 		check(nil, fmt.Errorf("no request completed in time"))
 	}
 	sort.Slice(times, func(a, b int) bool { return times[a] < times[b] })
 	us := func(part float64) float64 { return float64(times[int(part*float64(len(times)-1))]) / 1e3 }
-	fmt.Printf("{\"requests\": %d, \"p50_us\": %.2f, \"p99_us\": %.2f, \"begin_ns\": %d, \"end_ns\": %d}\n",
+	fmt.Printf("{\"requests\": %d, \"p50_us\": %.2f, \"p99_us\": %.2f, \"begin_ns\": %d, \"end_ns\": %d",
 		len(times), us(0.5), us(0.99), begin, end)
+	fmt.Printf(", \"expired\": %d}\n", expired)
 }

@@ -23,11 +23,17 @@ uint64_t outcome_clock_ns(void)
 
 void outcome_print(const struct histogram *latency, uint64_t begin_ns, uint64_t end_ns)
 {
+	outcome_print_expired(latency, begin_ns, end_ns, 0);
+}
+
+void outcome_print_expired(const struct histogram *latency, uint64_t begin_ns, uint64_t end_ns,
+			   uint64_t expired)
+{
 	printf("{\"requests\": %" PRIu64
 	       ", \"p50_us\": %.2f, \"p99_us\": %.2f, \"begin_ns\": %" PRIu64
-	       ", \"end_ns\": %" PRIu64 "}\n",
+	       ", \"end_ns\": %" PRIu64 ", \"expired\": %" PRIu64 "}\n",
 	       latency->count, (double)histogram_percentile(latency, 50) / 1e3,
-	       (double)histogram_percentile(latency, 99) / 1e3, begin_ns, end_ns);
+	       (double)histogram_percentile(latency, 99) / 1e3, begin_ns, end_ns, expired);
 	fflush(stdout);
 }
 
