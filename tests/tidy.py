@@ -45,6 +45,7 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "redis/script": ["redis/resp"],
                    "redis/gateway": ["common", "redis/store", "redis/script"],
                    "redis/server": ["redis/gateway"],
+                   "hosted": ["common"], "host": ["hosted", "redis/server"],
                    "kv": ["formats", "lab"], "backup": ["kv"],
                    "import/redis": ["kv", "redis/store"], "import": ["import/redis"],
                    "cairnctl": ["backup", "import", "telemetry"]},
