@@ -66,6 +66,11 @@ def prometheus(runner):
     runner.check("download Prometheus", "unpack_programs prometheus")
 
 
+def valkey(runner):
+    runner.check("download Valkey", "fetch_current_programs valkey-server && { ! apt-cache show "
+                 "valkey-server &> /dev/null || unpack_programs valkey-tools valkey-server; }")
+
+
 def guests(runner):
     runner.check("three virtual machines from the appliance image",
                  "CAIRN_IMAGE_FAST=1 build_image && run ./quickstart guests --short")
@@ -106,6 +111,8 @@ PARTS = {
                        root=True, before=prometheus),
     "redis": Part("the gateway against Redis's tests and client libraries", "lab network redis",
                   root=True),
+    "hosted": Part("hosted databases on Redis and Valkey", "lab network redis", root=True,
+                   before=valkey),
     "upgrade": Part("rolling upgrades and Debian packages", "lab network package", root=True),
     "provision": Part("Getting started; creating clusters and replacing machines over SSH",
                       "lab network package", root=True),
