@@ -2,11 +2,13 @@
 #include "dataplane/auth/access.h"
 
 #include "replication/core/get_many.h"
+#include "replication/core/lease_record.h"
 #include "replication/core/lock.h"
 
 #define READ_WRITE     (KEYRING_READ | KEYRING_WRITE)
 #define NEVER	       0x80u /* a right that no rule grants */
 #define GATEWAY_PREFIX ".redis/"
+#define SCAN_FLAGS     (WIRE_COUNT | WIRE_SUMS | WIRE_EXCEPT | WIRE_HIDDEN)
 
 static bool starts_with(const struct wire_message *m, const void *prefix, size_t bytes)
 {
@@ -25,8 +27,8 @@ static bool starts_with(const struct wire_message *m, const void *prefix, size_t
  * The Redis gateway stores its users under GATEWAY_PREFIX. A shorter prefix, such as the empty
  * one, grants no write access there.
  */
-static uint32_t rights_granted(const struct keyring *k, const struct keyring_identity *client,
-			       const struct wire_message *m)
+static uint32_t rights_by_prefix(const struct keyring *k, const struct keyring_identity *client,
+				 const struct wire_message *m)
 {
 	size_t write_min =
 		starts_with(m, GATEWAY_PREFIX, strlen(GATEWAY_PREFIX)) ? strlen(GATEWAY_PREFIX) : 0;
@@ -64,7 +66,7 @@ static uint32_t rights_needed(const struct wire_message *m)
 	case WIRE_GET:
 		return KEYRING_READ;
 	case WIRE_SCAN:
-		return m->flags & ~(WIRE_COUNT | WIRE_SUMS | WIRE_EXCEPT) ? NEVER : KEYRING_READ;
+		return m->flags & ~SCAN_FLAGS ? NEVER : KEYRING_READ;
 	case WIRE_PUT:
 	case WIRE_DEL:
 	case WIRE_CAS:
@@ -90,6 +92,47 @@ static uint32_t rights_anywhere(const struct keyring *k, const struct keyring_id
 	for (uint32_t at = client->rules_at; at < client->rules_end;)
 		rights |= keyring_next_rule(k, &at).right;
 	return rights;
+}
+
+static bool owns_lease(const struct keyring_identity *client, const struct wire_message *m)
+{
+	uint64_t owner;
+
+	return lease_get_digits(m->key, m->key_bytes, LEASE_OWNER_DIGITS, &owner) &&
+	       owner == client->credential.principal;
+}
+
+/* The records of a lock need the rights for a key that has the lock's name. */
+static uint32_t rights_for_name(const struct keyring *k, const struct keyring_identity *client,
+				const struct wire_message *m, uint32_t at)
+{
+	if (m->key_bytes < at)
+		return 0;
+	return rights_by_prefix(
+		k, client,
+		&(struct wire_message) { .key = m->key + at,
+					 .key_bytes = (uint16_t)(m->key_bytes - at) });
+}
+
+static uint32_t rights_granted(const struct keyring *k, const struct keyring_identity *client,
+			       const struct wire_message *m)
+{
+	uint32_t rights = rights_by_prefix(k, client, m);
+
+	switch (lease_record_of(m->key, m->key_bytes)) {
+	case LEASE_RECORD_TIMER:
+	case LEASE_RECORD_LIST:
+		return owns_lease(client, m) && (rights_anywhere(k, client) & KEYRING_WRITE)
+			       ? READ_WRITE
+			       : rights;
+	case LEASE_RECORD_WAITER:
+		return rights | (rights_for_name(k, client, m, LEASE_NAME_AT) &
+				 (owns_lease(client, m) ? READ_WRITE : KEYRING_READ));
+	case LEASE_RECORD_QUEUE:
+		return rights | rights_for_name(k, client, m, LEASE_HEAD_BYTES);
+	default:
+		return rights;
+	}
 }
 
 /* A record has no prefix to check. Its writes take effect only under the owner's write locks. */

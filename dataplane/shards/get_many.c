@@ -6,6 +6,7 @@
  */
 #include "replication/core/get_many.h"
 
+#include "dataplane/base/lease_board.h"
 #include "dataplane/shards/locks/excerpt.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/absent.h"
@@ -107,6 +108,7 @@ static uint32_t encode_item(const struct shards *s, const struct lookup *l, stru
 	const struct entry absent = entry_absent(l->key.data, l->key.bytes), *e;
 	struct absence absence;
 
+	lease_board_note(s->base->config.leases, l->key.data, l->key.bytes);
 	if (!(out->readable >> shard & 1))
 		return 0;
 	if (lock_is_record(l->key.data, l->key.bytes)) /* holds other clients' data */

@@ -2,6 +2,7 @@
 #include "replication/core/batch.h"
 
 #include "replication/core/crc.h"
+#include "replication/core/lease_record.h"
 #include "replication/core/number.h"
 
 /* The evaluation of one program. */
@@ -193,9 +194,11 @@ static uint64_t ttl_after(const struct batch *b, const struct program_statement 
 	case EDIT_IN:
 		return s->extra;
 	case EDIT_AT:
+		if (lease_is_mark(s->extra))
+			return s->extra;
 		return max_u64(s->extra - min_u64(s->extra, b->limits.wall_ms), 1);
 	case EDIT_LATER:
-		return ttl_ms != 0 ? ttl_ms + s->extra : 0;
+		return lease_visible_ttl(ttl_ms) != 0 ? ttl_ms + s->extra : ttl_ms;
 	case EDIT_FIRST:
 		return ttl_ms != 0 ? ttl_ms : s->extra;
 	case EDIT_KEEP:

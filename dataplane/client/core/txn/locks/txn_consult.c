@@ -14,6 +14,7 @@
 #include "dataplane/client/core/locked_reads.h"
 #include "dataplane/client/core/txn/txn_priv.h"
 #include "replication/core/excerpt.h"
+#include "replication/core/lease_record.h"
 
 struct txn_consult {
 	/* The reader is request `index` of another job's phase, or else a GET of the core. */
@@ -92,9 +93,12 @@ static uint64_t ttl_after(const struct txn_job *j, const struct txn_write *w, ui
 	case EDIT_IN:
 		return max_u64(w->ms, 1);
 	case EDIT_AT:
+		if (lease_is_mark(w->ms))
+			return w->ms;
 		return w->ms > now_ms ? w->ms - now_ms : 1;
 	case EDIT_LATER:
-		return old_ms != 0 ? min_u64(old_ms + w->ms, DEADLINE_MS_MAX) : 0;
+		return lease_visible_ttl(old_ms) != 0 ? min_u64(old_ms + w->ms, DEADLINE_MS_MAX)
+						      : old_ms;
 	case EDIT_FIRST:
 		return old_ms != 0 ? old_ms : max_u64(w->ms, 1);
 	default:

@@ -130,7 +130,7 @@ enum status txn_record_decode(struct txn_job *j)
 	const uint8_t *header = consume(&in, HEADER_BYTES);
 	uint32_t count = header && header[0] == FORMAT ? load_u16(header + 2) : 0;
 
-	if (count == 0 || count > TXN_KEYS_MAX)
+	if (count == 0 || count > TXN_ITEMS_MAX)
 		return STATUS_BAD_REQUEST;
 	j->items = calloc(count, sizeof(*j->items));
 	if (!j->items)
