@@ -249,6 +249,9 @@ static void emit_storage(struct scrape *s)
 	counted(s, "cairn_txn_commits_total", t->extra.txn_commits);
 	counted(s, "cairn_txn_aborts_total", t->extra.txn_aborts);
 	counted(s, "cairn_txn_locks_resolved_total", t->extra.txn_locks_resolved);
+	counted(s, "cairn_leases", t->extra.leases);
+	counted(s, "cairn_leases_expired_total", t->extra.leases_expired);
+	counted(s, "cairn_leases_revoked_total", t->extra.leases_revoked);
 	counted(s, "cairn_watchers", t->extra.watchers);
 	counted(s, "cairn_watch_polls_total", t->extra.watch_polls);
 	counted(s, "cairn_watch_gaps_total", t->extra.watch_gaps);
