@@ -99,6 +99,8 @@ struct cairn_log_status {
 	uint32_t restoring; /* nonzero while a restore is writing the log; readers wait */
 	uint32_t caught_up; /* nonzero if the last read reached the end and no event is waiting */
 	uint32_t pinned;    /* nonzero while this follower has a pin */
+	/* Nonzero if trimming can still advance. It may stop short of snapshot_position. */
+	uint32_t trim_pending;
 
 	uint64_t position;  /* after the last record that was delivered or appended */
 	uint64_t committed; /* all records before this position are known to be committed */

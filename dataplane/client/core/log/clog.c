@@ -169,6 +169,7 @@ void clog_status(const struct clog *log, uint64_t now_ns, struct cairn_log_statu
 		.restoring = v->head.phase == CLOG_RESTORING && !v->invalid,
 		.caught_up = log->writer.active || clog_read_is_caught_up(log),
 		.pinned = log->pin.version.version != 0 && now_ns < log->pin.expires_ns,
+		.trim_pending = v->head.trimmed.entry < v->head.snapshot.place.entry,
 		.position =
 			log->writer.active ? log->writer.appended.position : log->reader.position,
 		.committed = committed.position,
