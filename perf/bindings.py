@@ -73,7 +73,7 @@ def main() -> None:
     parser.add_argument("build", type=Path, help="supplied by quickstart")
     parser.add_argument("--concurrency", type=int, default=64, help="default 64")
     parser.add_argument("--pairs", type=int, default=9, help="pairs of turns (default 9)")
-    parser.add_argument("--secs", type=float, default=0.4, help="seconds per turn (default 0.4)")
+    parser.add_argument("--secs", type=float, default=0.3, help="seconds per turn (default 0.3)")
     args = parser.parse_args()
     if min(args.concurrency, args.pairs, args.secs) <= 0:
         parser.error("--concurrency, --pairs and --secs must be above 0")

@@ -15,6 +15,7 @@ import sys
 import threading
 import time
 import unittest
+import warnings
 from unittest import mock
 
 import cairn
@@ -265,7 +266,8 @@ class Blocking(Operations, unittest.IsolatedAsyncioTestCase):
 
     def test_fork(self):
         with self.c.lock(self.k, ttl=1000) as lock, self.c.watch(self.k) as watch:
-            with mock.patch("warnings.filters", [("ignore", None, Warning, None, 0)]):
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")  # Python 3.12 warns if a process has threads
                 child = os.fork()
             if child == 0:
                 try:
