@@ -10,6 +10,8 @@ programs = lab_programs + [cairn_bench, cairn_check, cairn_example, cairn_exampl
 programs += executable('lock_holder', 'clients/lock_holder.c', dependencies: cairn_dep)
 programs += executable('bank', 'clients/bank.c', dependencies: cairn_dep)
 programs += executable('watch_api', 'clients/watch_api.c', dependencies: cairn_dep)
+programs += [cairn_example_election,
+  executable('lease_api', 'clients/lease_api.c', dependencies: [cairn_dep, dependency('threads')])]
 # Fault injection through LD_PRELOAD.
 foreach name : ['last_write', 'unreadable']
   programs += shared_library(name, 'storage' / name + '.c', dependencies: dependency('dl'))
@@ -93,6 +95,7 @@ smoke_tests = {
     'slow_backups_gibibyte': {'timeout': 1800, 'engines': ['hermes'], 'script': 'slow_backups',
       'args': 'gibibyte'},
     'transactions': {'timeout': 400},
+    'lease_library': {'timeout': 600},
     'watches': {'timeout': 400},
   },
   'operations': {

@@ -321,9 +321,9 @@ static void on_verified(struct lease_task *t)
 }
 
 /*
- * A restore or an unsafe recovery can keep a lease but lose its locks. A renewal therefore counts
- * only when the waiter record has been read. A lock that is lost keeps its record until the
- * application has stopped using it.
+ * K-RECORD: a restore or an unsafe recovery can keep a lease but lose its locks. A renewal
+ * therefore counts only when the waiter record has been read. A lock that is lost keeps its record
+ * until the application has stopped using it.
  */
 static void hold(struct lease_task *t)
 {
