@@ -125,10 +125,11 @@ static int make_rules(const struct confinement *c)
 #else
 #define ARCHITECTURE AUDIT_ARCH_AARCH64
 #endif
+#define LOAD_WORD	 (BPF_LD | BPF_W | BPF_ABS)
 #define X32_CALLS	 0x40000000u
 #define SOCKET_TYPE_MASK 0xfu
 
-#define LOAD(field)		  BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, field))
+#define LOAD(field)		  BPF_STMT(LOAD_WORD, offsetof(struct seccomp_data, field))
 #define ALLOW			  BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)
 #define REFUSE			  BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM)
 #define SKIP_IF(value, count)	  BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, count, 0)

@@ -20,7 +20,9 @@ void listeners_init(struct listeners *l, const struct config *config)
 		l->socket[kind].fd = -1;
 	/* tls_reload() does nothing for a configuration without a TLS port. */
 	l->tls_config = *config;
+	l->tls_config.redis_tls_listen.port = config->redis_tls_cert[0] != 0;
 	l->tls.config = &l->tls_config;
+	tls_reload(&l->tls); /* while the process may still read other users' files */
 }
 
 bool listeners_need_password(const struct config *config)
@@ -65,7 +67,6 @@ static void reload_certificate(struct host *h)
 {
 	struct listeners *l = &h->listeners;
 
-	l->tls_config.redis_tls_listen.port = h->definition.tls_port;
 	if (h->definition.tls_port == 0)
 		return;
 	if (h->config->redis_tls_cert[0] == 0) {

@@ -3,10 +3,27 @@
 
 #include "mgmt/host/host.h"
 
-#define STREAM_BYTES  (1u << 20) /* per step */
-#define BACKLOG_BYTES (1u << 20) /* that the log has not accepted, at which commands wait */
+#define STREAM_BYTES	  (1u << 20) /* per step */
+#define TRANSACTION_BYTES (CAIRN_LOG_RECORD_BYTES_MAX - 4 * STREAM_BYTES)
+#define BACKLOG_BYTES	  (1u << 20) /* that the log has not accepted, at which commands wait */
 /* Commands wait while the cluster is silent, which limits the pops that a successor repeats. */
 #define SILENT_NS (500 * HOST_MS)
+
+/* The transaction has not committed, so it ends with this server. */
+_Noreturn static void discard_transaction(struct host *h)
+{
+	host_fail(h, PROBLEM_HOSTED_SERVER_FAILED,
+		  "a transaction or script wrote more than the log can hold, and was discarded");
+}
+
+/* A script can write far more than its database's reserved space, and than a node has free. */
+static bool is_stuck(struct host *h)
+{
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+
+	return log->error == CAIRN_NO_SPACE && !log->trimming &&
+	       log->position - log->committed > 2 * hosted_log_bytes_max(&h->definition);
+}
 
 void primary_tick(struct host *h)
 {
@@ -16,6 +33,8 @@ void primary_tick(struct host *h)
 		child_open_link(&h->child, &p->stream);
 	else if (!link_is_open(&p->barrier))
 		child_open_link(&h->child, &p->barrier);
+	if (p->is_attached && is_stuck(h))
+		discard_transaction(h);
 	/* Subscribers wait for the end of a long script. */
 	if (p->hold.released_all < p->hold.released)
 		hold_request(&p->hold);
@@ -63,6 +82,8 @@ static void take_stream(struct host *h)
 	if (input.bytes > 0 && !changes_add(&p->changes, input))
 		host_fail(h, PROBLEM_HOSTED_SERVER_FAILED, "the replication stream is invalid");
 	link_skip(&p->stream, input.bytes);
+	if (p->changes.received - p->changes.complete >= TRANSACTION_BYTES)
+		discard_transaction(h);
 }
 
 static void append(struct host *h)
@@ -75,10 +96,6 @@ static void append(struct host *h)
 		enum cairn_status status = cairn_log_append(
 			h->log, (struct cairn_bytes) { record.data, record.bytes }, 0, NULL);
 
-		if (status == CAIRN_TOO_LARGE)
-			host_fail(
-				h, PROBLEM_HOSTED_SERVER_FAILED,
-				"a transaction or script wrote more than 2 GiB, and was discarded");
 		if (status != CAIRN_OK)
 			return;
 		changes_take(&p->changes, record.bytes);

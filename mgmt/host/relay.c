@@ -20,7 +20,14 @@
 #define HANDSHAKES_MAX 1024u /* each can hold 200 KB in OpenSSL; the oldest is evicted */
 #define KEEPALIVE_S    60    /* detects a dead peer within three minutes */
 #define LINGER_NS      1000000000u
-#define QUIET_NS       20000000u /* after which a blocked client is assumed to get no reply */
+
+/*
+ * In RELAY_CLOSING, a client without output for QUIET_NS is taken to be blocked. After BURST_BYTES,
+ * the server may instead have further replies that did not fit into the socket.
+ */
+#define QUIET_NS       20000000u
+#define BURST_QUIET_NS 1000000000u
+#define BURST_BYTES    32768u
 
 struct client {
 	struct socket outer, inner; /* `inner` is opened for the first command */
@@ -32,6 +39,7 @@ struct client {
 	size_t input_kept; /* bytes at the end of `input` that are not forwarded yet */
 	struct hold_queue queue;
 	uint64_t sent;	    /* the position of output_at in `queue` */
+	uint64_t answered;  /* the position in `queue` at which the dialog was last complete */
 	uint64_t output_ns; /* when the server last sent something */
 	uint64_t close_ns;  /* 0 until all output has been sent */
 	bool input_ended, ignores_input, told_server, output_ended, is_dead;
@@ -192,8 +200,10 @@ static bool expects_output(const struct relay *r, const struct client *c)
 		return r->mode != RELAY_CLOSING && (!c->input_ended || unforwarded(c) > 0);
 	if (c->output_ended || r->mode != RELAY_CLOSING)
 		return !c->output_ended;
+	uint64_t quiet_ns = c->queue.end - c->answered < BURST_BYTES ? QUIET_NS : BURST_QUIET_NS;
+
 	return c->inner.readable || !framer_is_between(&c->dialog.reply) ||
-	       (!dialog_is_complete(&c->dialog) && r->now_ns < c->output_ns + QUIET_NS);
+	       (!dialog_is_complete(&c->dialog) && r->now_ns < c->output_ns + quiet_ns);
 }
 
 /* ---- transfers ---- */
@@ -324,6 +334,8 @@ static void take_output(struct relay *r, struct client *c, uint8_t *data, size_t
 	if (c->queue.count > 0 && list_is_empty(&c->holding))
 		list_add(&r->holding, &c->holding);
 	c->output_ns = r->now_ns;
+	if (dialog_is_complete(&c->dialog))
+		c->answered = c->queue.end;
 }
 
 static void read_server(struct relay *r, struct client *const *group, uint32_t count)

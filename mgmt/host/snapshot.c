@@ -37,9 +37,9 @@ bool snapshot_lacks_space(struct host *h)
 static bool is_due(struct host *h)
 {
 	const struct cairn_log_status *log = cairn_log_status(h->log);
-	uint64_t bytes = log->committed - min_u64(log->snapshot_position, log->committed);
+	uint64_t bytes = log->committed - min_u64(log->trimmed, log->committed);
 
-	if (bytes == 0 || log->trimming || log->trimmed < log->snapshot_position)
+	if (log->committed <= log->snapshot_position || log->trimming || log->trim_pending)
 		return false;
 	return bytes >= min_u64(max_u64(log->snapshot_bytes, LOG_BYTES_LEAST),
 				hosted_log_bytes_max(&h->definition)) ||
@@ -50,7 +50,7 @@ static void limit_wait(struct host *h)
 {
 	const struct cairn_log_status *log = cairn_log_status(h->log);
 	struct snapshot *s = &h->snapshot;
-	bool is_pinned = !log->trimming && log->trimmed < log->snapshot_position;
+	bool is_pinned = !log->trimming && log->trim_pending;
 
 	if (!snapshot_lacks_space(h))
 		s->full_ns = 0;

@@ -15,6 +15,7 @@
 #define FEED_BYTES	(256u << 10) /* queued for the server */
 #define HANDSHAKE_BYTES 4096u
 #define PIN_NS		(3000 * HOST_MS)
+#define BATCH_NS	(20 * HOST_MS) /* between reads; a takeover reads the rest anyway */
 #define LAG_MAX_NS	(1500 * HOST_MS)
 
 /* How long the owner may be silent. */
@@ -87,7 +88,8 @@ static void open_log(struct host *h)
 	struct cairn_log_options options = { .name = hosted_log_name(h->name, name),
 					     .instance = instance,
 					     .application = APPLICATION,
-					     .pin_ns = PIN_NS };
+					     .pin_ns = PIN_NS,
+					     .batch_ns = BATCH_NS };
 
 	snprintf(instance, sizeof(instance), STANDBY_INSTANCE, (unsigned)h->config->node_id);
 	enum cairn_status status = cairn_log_open(h->cluster.log.cairn, &options, &h->log);
