@@ -20,6 +20,7 @@
 #include "replication/core/base.h"
 
 #define NS_PER_MS	     1000000u
+#define RECHECK_NS	     10000000u
 #define EXIT_CANNOT_EXECUTE  126 /* as in the shell */
 #define EXIT_NO_SUCH_COMMAND 127
 #define EXIT_SIGNAL	     128
@@ -140,7 +141,7 @@ static int acquire(struct holder *h)
 		enum cairn_status status = cairn_lock_wait(h->lock, 0);
 		bool waiting = status == CAIRN_BUSY || status == CAIRN_NOT_SERVING;
 
-		if (status == CAIRN_OK)
+		if (status == CAIRN_OK && cairn_lock_remaining_ns(h->lock) > h->grace_ns)
 			return CTL_EXIT_OK;
 		if (patient && (status == CAIRN_BUSY || status == CAIRN_NOT_FOUND))
 			deadline_ns = CAIRN_NEVER;
@@ -148,10 +149,13 @@ static int acquire(struct holder *h)
 			output_note("the lease has ended; joining the queue again");
 			release(h);
 			rc = enqueue(h);
-		} else if (!waiting || lock_job_now_ns() >= deadline_ns) {
+		} else if (status != CAIRN_OK && (!waiting || lock_job_now_ns() >= deadline_ns)) {
 			rc = fail_acquire(h, status);
 		} else {
-			h->fatal_signal = await(h, deadline_ns);
+			/* If the lock is held, a command would be stopped unless a renewal
+			 * succeeds. */
+			h->fatal_signal =
+				await(h, waiting ? deadline_ns : lock_job_now_ns() + RECHECK_NS);
 			rc = h->fatal_signal ? CTL_EXIT_FAILED : CTL_EXIT_OK;
 		}
 	}

@@ -20,9 +20,9 @@ TTL_SECS = 3
 # The writer is a grandchild of cairnctl and survives SIGTERM, so only SIGKILL of the whole process
 # group stops it.
 COMMAND = """
+trap : TERM; trap 'exit 0' USR2
 (trap 'echo lost $PPID $CAIRN_LOCK_TOKEN' TERM
  while :; do echo write $PPID $CAIRN_LOCK_TOKEN; sleep 0.02; done) 2> /dev/null &
-trap : TERM; trap exit USR2
 while :; do wait; done
 """
 
