@@ -7,6 +7,7 @@
  * whose log tells whether it was done (raft_shard/request.c).
  */
 #include "replication/core/changes.h"
+#include "replication/core/replica_sequence.h"
 #include "replication/hermes/execute.h"
 #include "replication/hermes/hermes_priv.h"
 
@@ -226,6 +227,15 @@ static WITHIN bool read_at_once(struct replica *r, const struct event *ev, uint8
 
 /* ---- updates --------------------------------------------------------------------------------- */
 
+/* A client gives up a program that the sequencer cannot decide, so other nodes say WAIT. */
+static enum status undecided(const struct replica *r, const struct event *ev, enum status status)
+{
+	bool is_retried_program = ev->message->type == WIRE_TXN && ev->message->prior != 0;
+
+	return is_retried_program && !(r->linked && replica_sequence_role(r).leads) ? STATUS_WAIT
+										    : status;
+}
+
 /*
  * may_retry: may this node decide what became of a request that somebody was asked before? Not
  * while `prior`, whom the client asked, or the coordinator of what was seen of it, may still carry
@@ -241,7 +251,7 @@ static bool may_retry(struct replica *r, const struct event *ev, uint32_t prior,
 		busy |= !view_gone(r, known->ts.writer);
 	if (!r->linked || r->failed) {
 		/* Not recorded. NOT_SERVING would say that it certainly was not applied. */
-		refuse(a, ev, known ? STATUS_UNKNOWN : STATUS_NOT_SERVING);
+		refuse(a, ev, known ? undecided(r, ev, STATUS_UNKNOWN) : STATUS_NOT_SERVING);
 		return false;
 	}
 	if (busy) {
@@ -258,7 +268,7 @@ static void evict(struct replica *r, const struct event *ev, struct session *s, 
 {
 	r->counters.evicted_requests++;
 	session_forget(&r->sessions, s, ev->message->id);
-	refuse(a, ev, STATUS_EVICTED);
+	refuse(a, ev, undecided(r, ev, STATUS_EVICTED));
 }
 
 /*

@@ -222,14 +222,31 @@ static void retry_begin(struct client_core *c, struct op *op, uint32_t incarnati
 	c->counters.retries++;
 }
 
+/*
+ * Rule 2. A program may also leave a retrier that has not answered every copy, because only the
+ * sequencer can run it, and does so at most once (Q-ONCE, G-ONCE).
+ */
 static bool retrier_free(const struct op *op)
 {
+	if (op->type == WIRE_TXN && op->turns >= TURNS_MAX)
+		return true;
 	return op->copies != COUNT_MAX && op->answers >= op->copies;
 }
 
+/* home_lives: the home is still the one that got the first attempt, and may be asked about it. */
+static bool home_lives(const struct client_core *c, const struct op *op)
+{
+	const struct server_session *ss = &c->sessions[op_session_at(c, op, op->home)];
+
+	return (op->asked & server_bit(op->home)) != 0 &&
+	       writer_make(ss->node, ss->incarnation) == op->prior;
+}
+
+/* A home that has restarted is not asked in turn, but a program may need it as the sequencer. */
 static void retrier_change(struct client_core *c, struct op *op)
 {
-	uint16_t home_bit = op->home != op->retrier ? op->asked & server_bit(op->home) : 0;
+	bool skips_home = op->home != op->retrier && (op->type != WIRE_TXN || home_lives(c, op));
+	uint16_t home_bit = skips_home ? op->asked & server_bit(op->home) : 0;
 	uint8_t next = retrier_after(c, op, op->retrier, home_bit);
 
 	if (next == SERVER_NONE || next == op->retrier)
@@ -240,13 +257,17 @@ static void retrier_change(struct client_core *c, struct op *op)
 	op->turns = 0;
 }
 
-/* home_lives: the home is still the one that got the first attempt, and may be asked about it. */
-static bool home_lives(const struct client_core *c, const struct op *op)
+/* Any server may be the sequencer, even one that was silent. The present retrier may be dead. */
+static void seek_sequencer(struct client_core *c, struct op *op)
 {
-	const struct server_session *ss = &c->sessions[op_session_at(c, op, op->home)];
+	if (op->turns < TURNS_MAX)
+		op->turns += TURNS_REFUSED;
+	for (uint32_t server = 0; server < c->config.server_count; server++) {
+		struct server_session *ss = &c->sessions[op_session_at(c, op, server)];
 
-	return (op->asked & server_bit(op->home)) != 0 &&
-	       writer_make(ss->node, ss->incarnation) == op->prior;
+		if (ss->avoid_ns != 0 && is_usable(c, server))
+			session_ping(c, ss);
+	}
 }
 
 /* retry_again: the home and the retrier in turn. */
@@ -259,6 +280,8 @@ static void retry_again(struct client_core *c, struct op *op)
 		op_give_up(c, op);
 		return;
 	}
+	if (op->type == WIRE_TXN && retry_can_move(c, op))
+		seek_sequencer(c, op);
 	if (retry_can_move(c, op) && retrier_free(op) && (op->turns >= TURNS_MAX || unsent))
 		retrier_change(c, op);
 	if (home && op->session / c->shards_max == op->retrier)
@@ -501,6 +524,9 @@ static bool retrier_result(struct client_core *c, struct op *op, enum status *st
 		       *status == STATUS_NOT_SERVING || awaits_log(c, op);
 
 	if (*status == STATUS_EVICTED || *status == STATUS_UNKNOWN) {
+		/* Only the sequencer says this twice of a program, and no other node can decide. */
+		if (op->type == WIRE_TXN && (op->unknown_at & server_bit(op->retrier)))
+			return true;
 		/* It dropped it, or cannot tell: it does no more, and others may know. */
 		op->turns = TURNS_MAX;
 		op->unknown_at |= server_bit(op->retrier);
