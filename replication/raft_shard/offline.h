@@ -25,7 +25,7 @@ enum group_link { GROUP_CONTINUES, GROUP_COMPLETE, GROUP_BROKEN };
 /* Returns what `next` means for the group of `write`, if all entries between them continue it. */
 enum group_link group_link(const struct raft_entry *write, const struct raft_entry *next);
 
-/* offline_execute: runs the command on `old`, NULL if absent. True if it changes the key. */
+/* offline_execute: runs the command on `old`, a tombstone if absent. True if it changes the key. */
 bool offline_execute(const struct raft_entry *entry, const struct entry *old,
 		     struct edit_result *ret_result);
 

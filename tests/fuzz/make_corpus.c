@@ -12,11 +12,13 @@
 #include "dataplane/port/frame.h"
 #include "mgmt/cairnd/down_notice.h"
 #include "mgmt/common/config.h"
+#include "replication/core/crc.h"
 #include "replication/core/raft_wire.h"
 #include "replication/core/scan.h"
 #include "replication/core/session.h"
 #include "replication/core/wire.h"
 #include "replication/membership/membership.h"
+#include "replication/raft_shard/group.h"
 #include "storage/record.h"
 #include "storage/superblock.h"
 #include "tests/fuzz/fuzz.h"
@@ -400,6 +402,132 @@ static void bundle_corpus(void)
 	save("bundle", "confirm", out, bundle_control_encode(&control, out));
 }
 
+/* The keys "0" to "7" and "<" have each state that fuzz_program.c provides. */
+static void save_program(const char *name, const struct program_statement *list,
+			 struct program_head head)
+{
+	static uint8_t data[PROGRAM_BYTES_MAX];
+	uint8_t *out;
+
+	head.keys = 9;
+	out = program_put_head(data, &head);
+	for (uint32_t i = 0; i < head.keys; i++)
+		out = program_put_key(out, (const uint8_t *)&"01234567<"[i], 1);
+	for (uint32_t i = 0; i < (uint32_t)head.compares + head.thens + head.elses; i++)
+		out = program_put_statement(out, &list[i]);
+	must(program_is_valid(data, (uint32_t)(out - data)));
+	save("program", name, data, (size_t)(out - data));
+}
+
+static void program_corpus(void)
+{
+	static const uint8_t large[VALUE_BYTES_MAX + 1] = "large";
+	const struct program_statement list[] = {
+		{ PROGRAM_IF_VERSION, PROGRAM_EQUAL, .key = 7 },
+		{ PROGRAM_IF_NUMBER, PROGRAM_GREATER, .key = 0, .number = 40 },
+		{ PROGRAM_IF_VALUE, PROGRAM_GREATER, 1, 3, .value = value },
+		{ PROGRAM_ADD, EDIT_KEEP, .key = 0, .number = 1 },
+		{ PROGRAM_PUT, EDIT_IN, 7, 16, .extra = 500, .value = value },
+		{ PROGRAM_GET, .key = 4 },
+		{ PROGRAM_TOUCH, EDIT_LATER, .key = 4, .extra = 9 },
+		{ PROGRAM_DELETE, EDIT_CLEAR | PROGRAM_QUIET, .key = 6 },
+		{ PROGRAM_GET, .key = 8 },
+		{ PROGRAM_PUT, EDIT_AT, 3, sizeof(large), .extra = 9000, .value = large },
+		{ PROGRAM_TOUCH, EDIT_FIRST, .key = 5, .extra = 9 },
+		{ PROGRAM_ADD, EDIT_KEEP, .key = 2, .number = 1 },
+	};
+
+	save_program("branches", list,
+		     (struct program_head) { .compares = 3, .thens = 4, .elses = 2 });
+	save_program("large", list + 7, (struct program_head) { .thens = 4, .hold = 5 });
+	save_program("overflow", list + 11, (struct program_head) { .thens = 1 });
+	save_program("hold", list, (struct program_head) { .hold = 5, .mode = PROGRAM_HOLD });
+}
+
+static void program_result_corpus(void)
+{
+	const struct program_detail details[] = {
+		{ 0, 16, .number = 500, .version = { 9, 1 }, .value = value },
+		{ 1, .number = 42 },
+		{ 2, .status = STATUS_NOT_FOUND },
+		{ 3, .status = STATUS_NOT_FOUND },
+	};
+	uint8_t data[VALUE_BYTES_MAX] = { 1 }, *out = data + 1;
+
+	for (uint32_t i = 0; i < ARRAY_LEN(details); i++)
+		out = program_put_detail(out, &details[i]);
+	save("program_result", "then", data, (size_t)(out - data));
+	data[0] = 0;
+	out = program_put_detail(data + 1, &(struct program_detail) { .status = STATUS_OVERFLOW });
+	save("program_result", "else_fails", data, (size_t)(out - data));
+}
+
+static void sequence_corpus(void)
+{
+	static const uint8_t body[VALUE_BYTES_MAX + 1] = "large";
+	uint8_t data[4096], reference[META_REFERENCE_BYTES], timed[FIELD_BYTES_MAX], *out;
+	const struct sequence_result result = {
+		{ 7, 1 }, program_summary(70, true, true), value, PROGRAM_DETAIL_BYTES
+	};
+	const struct value plain = { value, 16, 0 };
+	const struct value values[] = {
+		plain,
+		{ .flags = ENTRY_TOMBSTONE },
+		value_with(plain, &(struct deadline) { .due_ms = 6000 }, timed),
+		{ reference, sizeof(reference), ENTRY_META },
+	};
+
+	reference_encode(reference, &(struct reference) { { 9, 1 },
+							  sizeof(body),
+							  crc32c(body, sizeof(body)) });
+	for (uint16_t parts = 0; parts <= ARRAY_LEN(values); parts++) {
+		char name[32];
+
+		out = sequence_put_head(data, &(struct sequence_head) { parts != 0, parts, 1, 70 });
+		for (uint16_t i = 0; i < parts; i++)
+			out = sequence_put_part(
+				out, &(struct sequence_part) {
+					     key + i, 4, values[i], 70u + i, { i, 1 }, body });
+		if (parts != 0)
+			out = sequence_put_result(out, &result);
+		must(sequence_is_valid(data, (uint32_t)(out - data)));
+		snprintf(name, sizeof(name), "parts_%u", parts);
+		save("sequence", name, data, (size_t)(out - data));
+	}
+}
+
+static void group_corpus(void)
+{
+	uint8_t data[1024], edit[EDIT_HEAD_BYTES], *out = data;
+	struct command commands[] = {
+		{ WIRE_PUT, .value_bytes = 16, .value = value },
+		{ .type = WIRE_DEL },
+		{ WIRE_EDIT, .value_bytes = sizeof(edit), .value = edit },
+		{ WIRE_CAS, .key_bytes = SEQUENCE_KEY_BYTES, .key = (const uint8_t *)SEQUENCE_KEY,
+		  .value_bytes = 8, .value = value, .expected = RAFT_SHARD_EXPECTED_MAX,
+		  .request_id.client = 7 },
+	};
+
+	edit_encode(edit, &(struct edit) { .change = EDIT_ADD, .timing = EDIT_KEEP, .number = 1 });
+	for (struct command *c = commands; c < commands + ARRAY_LEN(commands); c++) {
+		uint32_t bytes;
+
+		c->flags = RAFT_SHARD_GROUPED;
+		c->seen = 9;
+		c->request_id.request = 10;
+		c->key_bytes = c->key ? c->key_bytes : 9;
+		c->key = c->key ? c->key : key;
+		bytes = shard_apply_encode(out + 3, c);
+		must(shard_apply_decode(out + 3, bytes, &(struct command) { 0 }));
+		out[0] = 1;
+		store_u16(out + 1, (uint16_t)bytes);
+		out += 3 + bytes;
+		if (c == commands)
+			save("group", "prefix", data, (size_t)(out - data));
+	}
+	save("group", "complete", data, (size_t)(out - data));
+}
+
 int main(int argc, char **argv)
 {
 	if (argc != 2) {
@@ -415,5 +543,9 @@ int main(int argc, char **argv)
 	record_corpus();
 	config_corpus();
 	kv_corpus();
+	program_corpus();
+	program_result_corpus();
+	sequence_corpus();
+	group_corpus();
 	return 0;
 }

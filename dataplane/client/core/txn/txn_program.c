@@ -274,10 +274,12 @@ static enum status take_details(struct program *p, const struct txn_verdict *v)
 		if (!program_get_detail(v->details, v->details_bytes, &offset, &d) ||
 		    d.index >= r->item_count)
 			return STATUS_UNKNOWN;
-		if (d.status != STATUS_OK && d.status != STATUS_NOT_FOUND) {
+		if (d.status == STATUS_NOT_A_NUMBER || d.status == STATUS_OVERFLOW) {
 			r->failed_op = d.index;
 			return (enum status)d.status;
 		}
+		if (d.status != STATUS_OK && (d.status != STATUS_NOT_FOUND || d.value_bytes != 0))
+			return STATUS_UNKNOWN;
 		item = &r->items[d.index];
 		item->status = (enum cairn_status)d.status;
 		item->number = d.number;
