@@ -538,7 +538,7 @@ const struct plan_switch plan_switches[] = {
 	  "ballast that fills the key table, the value memory or the log" },
 	{ "txn", 25, SWITCH_LOAD, run_transactions, BY(txn_commits),
 	  "transactions, snapshot reads and coordinators that die" },
-	{ "sequencer", 20, SWITCH_LOAD, use_sequencer, BY(sequenced),
+	{ "sequencer", 45, SWITCH_LOAD, use_sequencer, BY(sequenced),
 	  "transactions that prefer the sequencer to locks" },
 	{ "watch", 20, SWITCH_LOAD, run_watches, BY(watch_events), "watches" },
 	{ "log", 15, SWITCH_LOAD, run_logs, BY(log_records),

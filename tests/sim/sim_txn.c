@@ -15,6 +15,7 @@ struct sim_txn {
 	struct sim *sim; /* NULL while the coordinators are destroyed */
 	struct rng rng;
 	uint32_t death_ppm; /* per turn of a client */
+	uint64_t think_ns;  /* mean pause of a slot */
 	uint64_t due_ns[TXN_LOAD_SLOTS];
 	uint64_t look_ns; /* the stores are not searched for locks again before this time */
 	struct txn_client *client[SIM_CLIENTS_MAX];
@@ -53,7 +54,7 @@ static void end_slot(struct sim *s, uint64_t slot, enum status status)
 	const struct txn_load_slot *at = &s->txn->load.slot[slot];
 
 	s->ops_open--;
-	s->txn->due_ns[slot] = s->now_ns + rng_exponential(&s->txn->rng, s->plan.txn_think_ns);
+	s->txn->due_ns[slot] = s->now_ns + rng_exponential(&s->txn->rng, s->txn->think_ns);
 	sim_event(s, slot << 8 | status);
 	sim_trace_detail(s, "txn group %d operation %d ends %s",
 			 (int)(at->group - s->txn->load.group),
@@ -76,6 +77,16 @@ void sim_txn_done(struct sim *s, const struct client_completion *done)
 	end_slot(s, done->tag - TXN_LOAD_TAG, done->status);
 }
 
+/* Locks take many round trips, and block the sequencer meanwhile. These seeds mostly avoid them. */
+static void favour_sequencer(struct sim_txn *t, struct txn_load_options *options)
+{
+	options->mostly_code = true;
+	options->full_values = rng_chance(&t->rng, 200000);
+	options->large_values &= rng_chance(&t->rng, 300000);
+	t->think_ns /= 4;
+	t->death_ppm /= 4;
+}
+
 void sim_txn_reset(struct sim *s)
 {
 	struct txn_load_options options = { .full_values = true,
@@ -93,6 +104,9 @@ void sim_txn_reset(struct sim *s)
 	options.long_keys = s->plan.net.mtu_seed == 0 && rng_chance(&t->rng, 300000);
 	options.large_values = rng_chance(&t->rng, 400000);
 	options.ttl_ms = (uint32_t)RNG_PICK(&t->rng, 0, 2, 10);
+	t->think_ns = s->plan.txn_think_ns;
+	if (s->plan.sequenced && rng_chance(&t->rng, 700000))
+		favour_sequencer(t, &options);
 	txn_load_init(&t->load, &options, s->seed, &s->now_ns);
 	if (s->plan.watches)
 		sim_feed_start(s, &t->feed, &t->load);
@@ -104,7 +118,8 @@ void sim_txn_reset(struct sim *s)
 
 		config.ops_max = (uint32_t)RNG_PICK(&t->rng, 3, SIM_TXN_OPS - TXN_LOAD_SLOTS);
 		config.split_bytes = (uint32_t)RNG_PICK(&t->rng, 0, 0, 100);
-		config.sequenced = s->plan.sequenced && rng_chance(&t->rng, 850000);
+		config.sequenced =
+			options.mostly_code || (options.code && rng_chance(&t->rng, 850000));
 		s->client[i].core->locked_reads.consults = (s->seed + i) % 4 != 0;
 		t->client[i] = txn_client_create(&config);
 		must(t->client[i] != NULL);
@@ -120,6 +135,8 @@ static void start_slot(struct sim *s, uint32_t client, uint32_t slot)
 	if (!sim_view_holds(s, route.server))
 		route.server = (uint8_t)((route.server + 1) % s->plan.nodes);
 	route.timeout_ns = 3 * s->plan.timeout_ns;
+	if (t->load.options.mostly_code && rng_chance(&t->rng, 700000))
+		route.timeout_ns = s->plan.timeout_ns; /* so that an outage blocks fewer slots */
 	if (rng_chance(&t->rng, 30000))
 		route.timeout_ns = rng_range(&t->rng, 50 * US, 2000 * US);
 	t->due_ns[slot] = SIM_NEVER;

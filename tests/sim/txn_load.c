@@ -199,7 +199,8 @@ static void draw_code(struct txn_load_slot *s)
 static void start_txn(struct txn_load_slot *s, const struct txn_load_route *route)
 {
 	struct rng *r = &s->load->rng;
-	bool snapshot = rng_chance(r, 300000);
+	bool mostly_code = s->load->options.mostly_code;
+	bool snapshot = rng_chance(r, mostly_code ? 150000 : 300000);
 
 	s->txn = (struct txn) { .keys = s->keys,
 				.key_count = (uint32_t)RNG_PICK(r, 1, 2, 2, 2, 3, 4),
@@ -210,7 +211,7 @@ static void start_txn(struct txn_load_slot *s, const struct txn_load_route *rout
 			snapshot ? TXN_READ
 				 : (uint8_t)RNG_PICK(r, TXN_READ, TXN_WRITE, TXN_READ | TXN_WRITE,
 						     TXN_READ | TXN_WRITE);
-	if (s->load->options.code && !snapshot && rng_chance(r, 500000))
+	if (s->load->options.code && !snapshot && rng_chance(r, mostly_code ? 900000 : 500000))
 		draw_code(s);
 	must(txn_start(route->txns, &s->txn, (uint64_t)(s - s->load->slot), route->server,
 		       s->start_ns) == STATUS_OK);
@@ -353,7 +354,8 @@ bool txn_load_start(struct txn_load *l, uint32_t slot, const struct txn_load_rou
 		};
 	}
 	if (l->options.only_txns ||
-	    (!l->options.no_txns && slot % 3 != 2 && rng_chance(&l->rng, 800000)))
+	    (!l->options.no_txns && (l->options.mostly_code || slot % 3 != 2) &&
+	     rng_chance(&l->rng, 800000)))
 		start_txn(s, route);
 	else
 		start_single(s, route);

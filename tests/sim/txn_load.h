@@ -27,6 +27,7 @@ struct txn_load_options {
 	bool only_txns;			/* no single-key operations */
 	bool no_txns;			/* only single-key operations */
 	bool code;			/* some transactions have code for the sequencer */
+	bool mostly_code;		/* most operations do; needs `code` */
 	uint32_t ttl_ms;		/* some values have a TTL up to this, unless it is 0 */
 };
 
