@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs cairn-core-model with the deliberate faults of kills.txt: it must find each of them.
+"""Runs a model checker with each mutant of a list, and fails unless it detects all of them.
 
 usage: kills.py PROGRAM LIST
 """

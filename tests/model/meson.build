@@ -24,3 +24,4 @@ if sim_long
       timeout: 900, is_parallel: false)
   endforeach
 endif
+subdir('sequencer')

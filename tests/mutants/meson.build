@@ -48,6 +48,11 @@ mutant_rigs += executable('cairn-raft-fuzz-mutants', raft_fuzz_sources, raft_rig
 mutant_rigs += executable('cairn-raft-script-mutants', raft_script_sources, raft_rig_sources,
   dependencies: mutant_dep)
 mutant_rigs += executable('cairn-model-mutants', model_sources, dependencies: mutant_dep)
+sequencer_model_mutants = executable('cairn-sequencer-model-mutants', sequencer_model_sources,
+  dependencies: mutant_dep)
+mutant_rigs += sequencer_model_mutants
+test('model_sequencer_kills', python, suite: ['mutants', 'long'], timeout: 900, is_parallel: false,
+  args: [files('../model/kills.py'), sequencer_model_mutants, files('../model/sequencer/kills.txt')])
 core_model_mutants = executable('cairn-core-model-mutants', core_model_sources,
   dependencies: mutant_dep)
 test('model_kills', python, suite: ['mutants', 'long'], timeout: 900, is_parallel: false,

@@ -9,10 +9,11 @@ BUILD is the folder with the rigs (tests/mutants of a release build; ninja mutan
 Rig sim_WORD_WORD...: simulator seeds, until one fails. Each word is a switch to turn on, a profile,
 or another word of SIM_OPTIONS. Rig replay: the scripts of tests/replay that say "# kills N", all of
 which must fail, or, where none does, all scripts, until one fails. Rig model_NAME: that situation
-of cairn-model, until it is violated. Rigs of the Raft core alone: raft_fuzz (seeds, until one is
-violated), raft_reorder (the same with --reorder) and raft_script (like replay, in tests/raft). Any
-other rig: the unit test of that name, until one of its cases fails. The rig named traces replays
-the mutant's file in tests/sim/traces.
+of cairn-model, or of cairn-sequencer-model if NAME starts with seq_ or group_, until it is
+violated. Rigs of the Raft core alone: raft_fuzz (seeds, until one is violated), raft_reorder (the
+same with --reorder) and raft_script (like replay, in tests/raft). Any other rig: the unit test of
+that name, until one of its cases fails. The rig named traces replays the mutant's file in
+tests/sim/traces.
 
 Prints one line per mutant, and fails when one survives, when a script does not fail on a mutant it
 names, when a rig fails without any mutant (then a kill would prove nothing), or when an entry does
@@ -208,13 +209,14 @@ class Rigs:
     def model(self, name, mutant):
         # Without a mutant the whole search is a test of its own; here, what one finds it in.
         limit = MODEL_HEALTHY_SECS if mutant == 0 else MODEL_SECS
-        done = run([self.program('cairn-model-mutants'), '--config', name,
-                    '--secs-max', str(limit)], mutant)
+        program = 'cairn-sequencer-model-mutants' if name.startswith(('seq_', 'group_')) else \
+            'cairn-model-mutants'
+        done = run([self.program(program), '--config', name, '--secs-max', str(limit)], mutant)
         found = re.search(r'^# (\w+: \d+ steps) to: ([^\n]*)', done.stdout + done.stderr, re.M)
         if found:
             return found.group(1), found.group(2)
         if done.returncode not in (0, 1):
-            raise Wrong(f'cairn-model-mutants --config {name}, mutant {mutant}: exit '
+            raise Wrong(f'{program} --config {name}, mutant {mutant}: exit '
                         f'{done.returncode}: {done.stderr}')
         return None
 

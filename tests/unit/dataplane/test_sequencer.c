@@ -535,6 +535,44 @@ static void the_successor_completes_a_record_that_it_lacks(void **state)
 		assert_int_equal(get(n, A) + get(n, B), 4);
 }
 
+static const struct view *view_of_sequencer(void)
+{
+	return replica_view(worker_replica(rig.node[0].worker[0], 0));
+}
+
+/* Q-EPOCH: node 2 becomes a member while the batch waits for worker 1. */
+static void a_batch_of_an_earlier_view_starts_again(void **state)
+{
+	const struct entry *record = sequencer_rig_entry(0, SEQUENCE_KEY, SEQUENCE_KEY_BYTES);
+	uint64_t before;
+
+	(void)state;
+	stop(2);
+	(void)await(0x03);
+	for (uint32_t w = 0; w < WORKERS; w++) /* so that the fence outlasts the view change */
+		rig.node[0].worker[w]->base.config.retransmit_ns = 32 * MS;
+	rig.loses = WIRE_FETCH;
+	start(2, 0);
+	while (view_of_sequencer()->shadows == 0)
+		sequencer_rig_turn();
+	begin(0, add(A), add(B), 0);
+	finish();
+	rig.loses = 0;
+	while (!worker_joined(rig.node[2].worker[0]) || !worker_joined(rig.node[2].worker[1]))
+		sequencer_rig_turn();
+	rig.node[0].frozen[1] = true;
+	before = record->version;
+	begin(0, add(A), add(B), 0);
+	while (view_of_sequencer()->members != ALL_NODES)
+		sequencer_rig_turn();
+	assert_true(rig.node[0].worker[0]->shards.fence.guards);
+	rig.node[0].frozen[1] = false;
+	await_pending(0, A);
+	assert_int_equal(record->version, before + STEP_RMW + STEP_EXCLUSIVE); /* a barrier first */
+	finish();
+	expect_both(3);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -559,6 +597,7 @@ int main(void)
 		TEST(a_retry_at_the_successor_gets_the_first_result),
 		TEST(a_lost_response_is_an_unknown_outcome),
 		TEST(the_successor_completes_a_record_that_it_lacks),
+		TEST(a_batch_of_an_earlier_view_starts_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
