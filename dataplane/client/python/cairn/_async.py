@@ -5,13 +5,12 @@ from __future__ import annotations
 import asyncio
 import collections
 import threading
-import weakref
 from collections.abc import AsyncIterator, Callable, Generator, Iterable
 from typing import Any, Generic, TypeVar
 
 from . import _messages as m
 from . import _native, txn
-from ._bridge import BaseClient, Bridge, abandoned
+from ._bridge import BaseClient, Bridge, abandoned, when_collected
 from ._errors import BUSY, CLOSED, CONFLICT, NOT_FOUND, NOT_SERVING, OK, ClosedError, error_for
 from ._types import (AnyLease, Data, Duration, Entry, Event, Leader, LeaseInfo, TxnResult, Version)
 from .txn import Comparison, Operation
@@ -101,8 +100,7 @@ class _Channel:
         self._client, self.bridge = client, client._bridge()
         self.tag = self.bridge.new_tag()
         self._call: asyncio.Future[bytes] | None = None
-        self.abandon = weakref.finalize(self, self.bridge.close_stream, self.tag)
-        self.abandon.atexit = False
+        self.abandon = when_collected(self, self.bridge.close_stream, self.tag)
 
     async def peek(self, timeout: float | None) -> bytes:
         """Returns the next response, or an empty string after the timeout."""

@@ -5,13 +5,12 @@ from __future__ import annotations
 import collections
 import select
 import threading
-import weakref
 from collections.abc import Callable, Iterable, Iterator
 from typing import Generic, TypeVar
 
 from . import _messages as m
 from . import _native, txn
-from ._bridge import BaseClient, Bridge, abandoned
+from ._bridge import BaseClient, Bridge, abandoned, when_collected
 from ._errors import CLOSED, CONFLICT, NOT_FOUND, NOT_SERVING, OK, ClosedError, error_for
 from ._types import (AnyLease, Data, Duration, Entry, Event, Leader, LeaseInfo, TxnResult, Version)
 from .txn import Comparison, Operation
@@ -90,8 +89,7 @@ class _Channel:
         self.tag = self.bridge.new_tag()
         self._call: _Call | None = None
         self._mutex = threading.RLock()
-        self.abandon = weakref.finalize(self, self.bridge.close_stream, self.tag)
-        self.abandon.atexit = False
+        self.abandon = when_collected(self, self.bridge.close_stream, self.tag)
 
     def open(self, request: bytes) -> None:
         m.decode(self.bridge.start(request, self.tag).wait())

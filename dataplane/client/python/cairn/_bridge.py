@@ -44,6 +44,13 @@ def abandoned(request: bytes) -> bytes:
     return m.failure(UNKNOWN if m.kind_of(request) in m.UPDATES else CLOSED)
 
 
+def when_collected(owner: object, function: Callable[..., None], *arguments: object) -> Any:
+    """Returns a weakref.finalize that does not run at exit, where all bridges are closed anyway."""
+    finalizer: Any = weakref.finalize(owner, function, *arguments)
+    finalizer.atexit = False
+    return finalizer
+
+
 class Bridge:
     """A forked child inherits this object, but not its threads, and must leave it alone."""
 
@@ -151,7 +158,7 @@ class BaseClient(Generic[B]):
         self._timeout = timeout_ns / 10**9
         self._closed = False
         self._bridges = [self._bridge_type(self._options)]
-        weakref.finalize(self, _stop_all, self._bridges, False).atexit = False
+        when_collected(self, _stop_all, self._bridges, False)
 
     def _bridge(self) -> B:
         if self._closed:
