@@ -29,6 +29,7 @@
 #include "tests/sim/sim_image.h"
 #include "tests/sim/sim_lap.h"
 #include "tests/sim/sim_large.h"
+#include "tests/sim/sim_logs.h"
 #include "tests/sim/sim_move.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_overlap.h"
@@ -39,7 +40,7 @@
 #include "tests/sim/sim_service.h"
 #include "tests/sim/sim_space.h"
 #include "tests/sim/sim_stores.h"
-#include "tests/sim/sim_logs.h"
+#include "tests/sim/sim_totals.h"
 #include "tests/sim/sim_txn.h"
 #include "tests/sim/sim_watch.h"
 #include "tests/sim/sim_workers.h"
@@ -50,39 +51,6 @@
 #define SIM_NONE	UINT32_MAX
 #define SIM_SHOWN_MAX	65536u
 #define SIM_CLIENT_PORT 9000u /* UDP port of client 0 */
-
-/* What the seeds did to the cluster, summed: faults of frames, of links, of nodes, of disks. */
-/* clang-format off */
-#define SIM_FAULTS(X)                                                                              \
-	X(lost) X(duplicated) X(spiked) X(corrupted) X(truncated) X(misdelivered) X(replayed)      \
-	X(cut) X(clogged) X(partitions) X(slow_links) X(clogs) X(pauses) X(clocks) X(crashes)      \
-	X(step_crashes) X(torn_writes) X(disk_errors) X(lost_writes) X(misdirected) X(rotted)      \
-	X(refused_starts) X(careless) X(exclusions) X(demotions) X(recoveries) X(evictions)        \
-	X(commands) X(slow_nodes) X(replacements) X(new_witnesses) X(down_notices) X(goodbyes)     \
-	X(moves) X(abandoned) X(old_copies) X(attacks) X(key_changes)
-/* clang-format on */
-
-/* Every member, also of the nested structures, is a 64-bit counter. */
-struct sim_totals {
-	uint64_t seeds, events, ops, unknown, violations, digest;
-	uint64_t views, leases, promotions, agreed, elections;
-	uint64_t scans, scanned; /* scanned: keys in them that could not be missing */
-	uint64_t edits;		 /* operations on keys with deadlines */
-	uint64_t large;		 /* large values written and read */
-	uint64_t full;		 /* updates refused for want of room, in seeds with ballast */
-	uint64_t undecided;	 /* keys with too many updates of unknown outcome to be judged */
-	uint64_t combined;	 /* requests that committed as part of another request's update */
-	uint64_t unchanged;	 /* seeds in which nobody came or went, and nobody asked for it */
-	uint64_t txn_commits, txn_snapshots, txn_resolved, sequenced, watch_events, watch_snapshots;
-	uint64_t log_records, log_takeovers, log_snapshots;
-	uint64_t ballast_ops, witnesses, late_nodes, bundles, virtual_ns;
-	uint64_t planted; /* differences that replica verification has found */
-#define SIM_FAULT(name) uint64_t name;
-	SIM_FAULTS(SIM_FAULT)
-#undef SIM_FAULT
-	struct sim_disasters disasters;
-	struct sim_overlaps overlaps;
-};
 
 /* One polling thread of a node. */
 struct sim_worker {
