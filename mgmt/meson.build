@@ -192,6 +192,8 @@ lab_sources = files('lab/lab.c', 'lab/lab_fault.c', 'lab/lab_folder.c', 'lab/lab
 kv_sources = files('backup/backup_directory.c', 'kv/kv.c', 'backup/kv_backup.c', 'kv/kv_ttl.c', 'kv/kv_delete.c',
   'kv/kv_txn.c', 'kv/txn_script.c', 'kv/kv_watch.c', 'backup/backup_txns.c', 'backup/restore_stream.c',
   'backup/restore_leases.c', 'backup/restore_leftovers.c', 'backup/restore_marker.c', 'backup/backup_journal.c',
+  'backup/backup_logs.c', 'backup/restore_logs.c', 'kv/kv_guard.c', 'kv/log_access.c',
+  'kv/log_admin.c', 'kv/log_records.c', 'kv/log_show.c',
   'backup/backup_progress.c', 'backup/backup_watch.c',
   'kv/kv_endpoints.c', 'kv/kv_export.c', 'import/kv_import.c', 'kv/kv_list.c', 'kv/kv_pipe.c',
   'kv/kv_pipe_open.c', 'kv/kv_record.c', 'backup/kv_restore.c', 'kv/kv_scan.c', 'kv/kv_signal.c',

@@ -67,6 +67,7 @@ rig_sources = {
   'txn': files('unit/client/txn_rig.c', 'sim/txn_load.c', 'check/check_txn.c'),
   'txn_load': files('sim/txn_load.c', 'check/check_txn.c'),
   'wal': files('unit/storage/wal_rig.c'),
+  'log': files('unit/dataplane/log_rig.c'),
   'worker': files('unit/dataplane/worker_rig.c'),
   'worker_client': files('unit/dataplane/worker_client.c'),
 }
@@ -175,6 +176,7 @@ unit_tests = [
   {'name': 'worker_ring', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_reserve', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_txn', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker', 'worker_client']},
+  {'name': 'log', 'sample': true, 'deps': [worker_deps, client_core_dep], 'rigs': ['log', 'worker']},
   {'name': 'worker_watch', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'worker_seal', 'deps': worker_deps, 'rigs': ['worker']},
   {'name': 'worker_clients', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},

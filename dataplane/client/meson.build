@@ -40,5 +40,7 @@ cairn_example_lock = executable('cairn-example-lock', 'examples/example_lock.c',
   include_directories: root, link_with: cairn_shared)
 cairn_example_election = executable('cairn-example-election', 'examples/example_election.c',
   c_args: '-DCAIRN_IN_TREE', include_directories: root, link_with: cairn_shared)
+cairn_example_log = executable('cairn-example-log', 'examples/example_log.c', c_args: '-DCAIRN_IN_TREE',
+  include_directories: root, link_with: cairn_shared)
 cairn_example_txn = executable('cairn-example-txn', 'examples/example_txn.c', c_args: '-DCAIRN_IN_TREE',
   include_directories: root, link_with: cairn_shared)

@@ -130,6 +130,11 @@ void backup_txns_add(struct backup_txns *t, const struct backup_record *r)
 {
 	bool is_value = r->kind == BACKUP_VALUE;
 
+	if (key_is_of_log((struct cairn_bytes) { r->key, r->key_bytes })) { /* never corrected */
+		t->file_error = t->file_error ? t->file_error : backup_add(t->file, r);
+		t->watch.progress->bytes = t->file->written;
+		return;
+	}
 	if (is_value &&
 	    backup_txns_defer(t, (struct cairn_bytes) { r->key, r->key_bytes }, r->value_bytes))
 		return;
@@ -177,7 +182,7 @@ static enum cairn_status find_changed(struct backup_txns *t, const struct backup
 
 		if (mark && *mark == backup_set_value(held, &r))
 			*mark = 0;
-		else
+		else if (!key_is_of_log(f->key))
 			backup_watch_add(&t->watch, f->key);
 	}
 	cairn_scan_close(scan);
@@ -277,7 +282,7 @@ static int await_sync(struct backup_txns *t, struct watch_event *ret_synced)
 		} else if (e->event.kind == CAIRN_EVENT_SYNCED) {
 			*ret_synced = *e;
 			break;
-		} else if (!key_is_disposable(e->event.key)) {
+		} else if (!key_is_disposable(e->event.key) && !key_is_of_log(e->event.key)) {
 			rc = correct(t, &e->event);
 			waited_ns = 0;
 		}

@@ -11,15 +11,22 @@
 
 #include "dataplane/client/include/cairn.h"
 #include "replication/core/base.h"
+#include "replication/core/hidden.h"
 #include "replication/core/lease_record.h"
 
 #define RESTORE_MARKER_PREFIX ".redis/restore/"
 
+/* A backup does not take these from its scan of all keys, but from backup_logs.h. */
+static inline bool key_is_of_log(struct cairn_bytes key)
+{
+	return hidden_match(key.data, (uint32_t)key.bytes, HIDDEN_LOGS) != 0;
+}
+
 static inline bool key_is_disposable(struct cairn_bytes key)
 {
 	static const char *const prefixes[] = {
-		RESTORE_MARKER_PREFIX, ".redis/messages",     ".redis/scripts",
-		".redis/sentinels",    ".redis/subscribers/", ".redis/turns/",
+		RESTORE_MARKER_PREFIX, ".redis/messages", ".redis/scripts", ".redis/sentinels",
+		".redis/subscribers/", ".redis/turns/",	  ".redis/hosted/",
 	};
 	uint8_t lease = lease_record_of(key.data, (uint32_t)key.bytes);
 

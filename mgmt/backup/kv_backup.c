@@ -2,19 +2,21 @@
 /*
  * kv_backup.c: `cairnctl backup`. A scan lists the keys and linearizable reads fetch their values,
  * so the backup reflects every write acknowledged before it started. backup_txns.c takes care
- * of the keys that transactions write meanwhile.
+ * of the keys that transactions write meanwhile. Replicated logs follow, one at a time.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 
 #include "dataplane/client/handle/direct.h"
 #include "mgmt/backup/backup_directory.h"
+#include "mgmt/backup/backup_logs.h"
 #include "mgmt/backup/backup_txns.h"
 #include "mgmt/backup/disposable_keys.h"
 #include "mgmt/backup/file/chain.h"
@@ -39,6 +41,7 @@ struct backup {
 	struct kv_pipe pipe;
 	struct cairn_scan *scan;
 	enum cairn_status ended; /* the status that ended the scan */
+	struct backup_log *log;	 /* whose keys are being scanned, or NULL */
 	struct backup_writer file;
 	struct backup_txns txns;
 	struct kv_target watch_target;
@@ -105,10 +108,12 @@ static bool backup_next_key(void *user, struct kv_record *record)
 		b->ended = kv_scan_next(b->scan, b->pipe.record_ns, &found);
 		if (b->ended != CAIRN_OK)
 			return false;
+		if (b->log ? !backup_log_wants(b->log, found) : key_is_of_log(found->key))
+			continue;
 		b->progress.done++;
 		if (key_is_disposable(found->key) || is_unchanged(b, found))
 			continue;
-		if (backup_txns_defer(&b->txns, found->key, found->value_bytes)) {
+		if (!b->log && backup_txns_defer(&b->txns, found->key, found->value_bytes)) {
 			b->copied++;
 			continue;
 		}
@@ -129,6 +134,8 @@ static bool backup_done_key(void *user, const struct kv_record *r,
 
 		if (mark)
 			*mark &= ~MARK_SEEN;
+		if (b->log)
+			b->log->vanished++;
 		return true;
 	}
 	if (result->status != CAIRN_OK) {
@@ -294,6 +301,53 @@ static int verdict(const struct backup *b, const char *path)
 	return b->ended == CAIRN_NOT_FOUND ? CTL_EXIT_OK : kv_scan_fail(b->ended);
 }
 
+static void add_head(struct backup *b, const struct cairn_event *head)
+{
+	const struct backup_record r = backup_txns_record(head);
+	uint64_t *mark = b->base ? backup_set_find(&b->before, r.key, r.key_bytes) : NULL;
+
+	if (mark)
+		*mark |= MARK_SEEN;
+	add(b, &r);
+}
+
+static int copy_log(struct backup *b, const char *name, const char *path)
+{
+	struct backup_log log = { .access = { b->pipe.target.client, name,
+					      .patience_ns = b->pipe.record_ns } };
+	struct cairn_event head = { 0 };
+	int rc = backup_log_begin(&log);
+
+	if (!rc && log.range) {
+		cairn_scan_close(b->scan);
+		b->scan = log_access_scan(b->pipe.target.client, name, b->base != 0);
+		b->log = &log;
+		rc = kv_pipe_run(&b->pipe);
+		b->log = NULL;
+		rc = rc ? rc : verdict(b, path);
+		rc = rc ? rc : backup_log_finish(&log, &head);
+	}
+	if (head.key.bytes != 0)
+		add_head(b, &head);
+	backup_log_free(&log);
+	return rc;
+}
+
+/* Listing the logs after the scan finds those of all hosted databases that the scan has seen. */
+static int copy_logs(struct backup *b, const char *path)
+{
+	struct log_summaries all = { 0 };
+	enum cairn_status status =
+		log_access_list(b->pipe.target.client, NULL, b->pipe.record_ns, &all);
+	int rc = status == CAIRN_OK ? CTL_EXIT_OK : kv_scan_fail(status);
+
+	for (size_t i = 0; i < all.count && !rc; i++)
+		if (all.logs[i].has_head)
+			rc = copy_log(b, all.logs[i].name, path);
+	free(all.logs);
+	return rc;
+}
+
 static int finish(struct backup *b, const char *path, const char *since)
 {
 	struct backup_end scanned;
@@ -301,6 +355,8 @@ static int finish(struct backup *b, const char *path, const char *since)
 	int rc;
 
 	rc = verdict(b, path);
+	if (!rc)
+		rc = copy_logs(b, path);
 	if (!rc && b->base)
 		rc = read_base(b, since, &cluster);
 	scanned = b->file.end;

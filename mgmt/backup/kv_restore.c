@@ -20,6 +20,7 @@
 #include "mgmt/backup/kv_backup.h"
 #include "mgmt/backup/restore_leases.h"
 #include "mgmt/backup/restore_leftovers.h"
+#include "mgmt/backup/restore_logs.h"
 #include "mgmt/backup/restore_marker.h"
 #include "mgmt/backup/restore_stream.h"
 #include "mgmt/cli/ask.h"
@@ -29,6 +30,7 @@
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/kv/kv_ttl.h"
+#include "mgmt/kv/log_access.h"
 #include "mgmt/kv/redis_users.h"
 #include "replication/core/base.h"
 #include "replication/core/lease_record.h"
@@ -47,7 +49,9 @@ struct restore {
 	struct restore_leftovers leftovers;
 	struct restore_marker marker;
 	struct restore_leases leases;
-	bool chain_ended; /* only the leases remain */
+	struct restore_logs logs;
+	uint64_t log_keys; /* restored, and not counted in `restored` */
+	bool chain_ended;  /* only the leases remain */
 	struct backup_progress progress;
 	uint64_t restored, bytes, newer, large, failed;
 	uint64_t gone;		 /* conflicts in which the key to overwrite had disappeared */
@@ -82,7 +86,7 @@ static int fail_chain(const struct backup_chain *c, int rc)
 
 /*
  * Like backup_chain_next(), but skip disposable keys, which backups before 0.3.0 contain, and
- * set leases aside.
+ * set leases and the heads of logs aside.
  */
 static int next_data(struct restore *re, struct backup_record *r)
 {
@@ -91,6 +95,11 @@ static int next_data(struct restore *re, struct backup_record *r)
 	while ((rc = backup_chain_next(&re->chain, r)) == 1) {
 		if (key_is_disposable((struct cairn_bytes) { r->key, r->key_bytes }))
 			continue;
+		if (restore_logs_take(&re->logs, r)) {
+			if (re->logs.exit_code)
+				return -ECANCELED;
+			continue;
+		}
 		rc = restore_leases_take(&re->leases, r);
 		if (rc != 1)
 			return rc == 0 ? 1 : rc;
@@ -241,17 +250,42 @@ static int note_piped(struct restore *re, const struct kv_record *r,
 	return rc;
 }
 
+static void name_large(struct restore *re, const struct kv_record *r)
+{
+	if (re->large++ < NAMED_MAX)
+		output_note("'%s': the value (%u bytes) is too large for this cluster",
+			    kv_text_show((struct cairn_bytes) { r->key, r->key_bytes }),
+			    r->value_bytes);
+}
+
+static bool on_log_key(struct restore *re, const struct kv_record *r, enum cairn_status status)
+{
+	if (status == CAIRN_OK) {
+		re->log_keys++;
+		re->bytes += r->key_bytes + r->value_bytes;
+	} else if (status == CAIRN_TOO_LARGE) {
+		name_large(re, r);
+	} else {
+		re->worst = status;
+		re->failed++;
+	}
+	return re->failed == 0;
+}
+
 static bool restore_done(void *user, const struct kv_record *r, const struct cairn_result *result)
 {
 	struct restore *re = user;
+	enum cairn_status status;
 
 	re->in_flight--;
 	if (lease_record_of(r->key, r->key_bytes) != LEASE_RECORD_NONE &&
 	    (result->status == CAIRN_OK || result->status == CAIRN_CONFLICT))
 		return true;
-	re->progress.done = re->restored + re->newer + re->expired;
+	re->progress.done = re->restored + re->log_keys + re->newer + re->expired;
 	re->progress.bytes = re->bytes;
 	backup_progress_show(&re->progress);
+	if (restore_logs_done(&re->logs, r, result->status, &status))
+		return on_log_key(re, r, status);
 	if (re->chain.piped && note_piped(re, r, result) != 0) {
 		re->error = -ENOMEM;
 		return false;
@@ -266,10 +300,7 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 		return true;
 	}
 	if (result->status == CAIRN_TOO_LARGE) { /* continue, since other values may fit */
-		if (re->large++ < NAMED_MAX)
-			output_note("'%s': the value (%u bytes) is too large for this cluster",
-				    kv_text_show((struct cairn_bytes) { r->key, r->key_bytes }),
-				    r->value_bytes);
+		name_large(re, r);
 		return true;
 	}
 	if (result->status != CAIRN_OK) {
@@ -327,6 +358,19 @@ static int count_data(struct restore *re, uint64_t *keys)
 	return status == CAIRN_OK || status == CAIRN_NOT_FOUND ? CTL_EXIT_OK : kv_scan_fail(status);
 }
 
+/* Ordinary counts omit the keys of logs. */
+static int count_logs(struct restore *re, uint64_t *keys)
+{
+	struct log_summaries all = { 0 };
+	enum cairn_status status =
+		log_access_list(re->pipe.target.client, NULL, re->pipe.record_ns, &all);
+
+	for (size_t i = 0; i < all.count; i++)
+		*keys += all.logs[i].has_head ? all.logs[i].keys : 0;
+	free(all.logs);
+	return status == CAIRN_OK ? CTL_EXIT_OK : kv_scan_fail(status);
+}
+
 static int check_cluster(struct restore *re, const struct ctl_call *call)
 {
 	struct cairn_sum sum;
@@ -339,11 +383,14 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 		return kv_scan_fail(status);
 	int rc = sum.keys > 0 ? count_data(re, &sum.keys) : CTL_EXIT_OK;
 
+	if (!rc)
+		rc = count_logs(re, &sum.keys);
 	if (rc)
 		return rc;
 	if (sum.keys > 0)
 		redis_users_read(&re->users, re->pipe.target.client);
 	re->force = sum.keys > 0 && args_option(call, "force");
+	re->logs = (struct restore_logs) { &re->pipe, .force = re->force };
 	if (re->force)
 		return scan_existing(re);
 	if (sum.keys == 0 || args_option(call, "missing"))
@@ -457,7 +504,7 @@ static int conclude(struct restore *re, const struct ctl_call *call)
 
 static int verdict(struct restore *re, const struct ctl_call *call)
 {
-	output_note("%" PRIu64 " keys restored, %" PRIu64 " MiB", re->restored,
+	output_note("%" PRIu64 " keys restored, %" PRIu64 " MiB", re->restored + re->log_keys,
 		    (re->bytes + (1 << 19)) >> 20);
 	if (re->expired)
 		output_note("%" PRIu64 " keys have expired and were skipped", re->expired);
@@ -558,6 +605,10 @@ static int run(struct restore *re, const struct ctl_call *call)
 	backup_progress_end(&re->progress);
 	if (rc)
 		return rc;
+	if (!re->failed && !re->error && !kv_signal_caught())
+		restore_logs_finish(&re->logs, re->force ? &re->existing : NULL);
+	if (re->logs.exit_code)
+		return re->logs.exit_code;
 	warn_of_versions(re, true);
 	return verdict(re, call);
 }
@@ -585,6 +636,7 @@ int kv_restore(const struct ctl_call *call)
 	existing_keys_free(&re.existing);
 	restore_leftovers_free(&re.leftovers);
 	restore_leases_free(&re.leases);
+	restore_logs_free(&re.logs);
 	backup_set_free(&re.streamed);
 	cairn_close(re.pipe.target.client);
 	if (kv_signal_caught()) /* scripts expect termination by the signal */

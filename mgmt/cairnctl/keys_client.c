@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "dataplane/client/core/log/clog_format.h"
 #include "mgmt/cairnctl/key_edit.h"
 #include "mgmt/cairnctl/keys.h"
 #include "mgmt/cli/ask.h"
@@ -12,6 +13,8 @@
 #include "mgmt/cli/user.h"
 
 #define CREDENTIAL_PATH_BYTES (PATH_MAX + KEYRING_NAME_BYTES + 8)
+
+#define RULES_PER_OPTION 2u
 
 #define REPORT_MS 1000u /* for a request at one node to be reported to the others */
 #define IN_USE_MS 3000u /* a secret that was used this recently is in use */
@@ -93,20 +96,39 @@ static uint16_t unused_principal(const struct keyring *k)
 	return principal;
 }
 
-/* Returns false unless option i is --read or --write. */
+static bool is_log_option(const struct ctl_call *call, unsigned option)
+{
+	return strcmp(call->option[option]->name, "read-log") == 0 ||
+	       strcmp(call->option[option]->name, "write-log") == 0;
+}
+
+/*
+ * Option i / RULES_PER_OPTION stands for the rules with these numbers. Returns false if it has no
+ * rule i. The prefix is valid until the next call. A follower may write only the pins of its log.
+ */
 static bool option_rule(const struct ctl_call *call, unsigned i, struct keyring_rule *ret_rule)
 {
-	bool reads = strcmp(call->option[i]->name, "read") == 0;
+	const char *name = call->option[i / RULES_PER_OPTION]->name;
+	const char *value = call->value[i / RULES_PER_OPTION];
+	bool writes = i % RULES_PER_OPTION != 0;
+	static char prefix[CLOG_KEY_BYTES];
 
-	*ret_rule = (struct keyring_rule) { reads ? KEYRING_READ : KEYRING_WRITE,
-					    (uint32_t)strlen(call->value[i]),
-					    (const uint8_t *)call->value[i] };
-	return reads || strcmp(call->option[i]->name, "write") == 0;
+	if (is_log_option(call, i / RULES_PER_OPTION)) {
+		snprintf(prefix, sizeof(prefix), CLOG_PREFIX "%s/%s", value,
+			 writes && strcmp(name, "read-log") == 0 ? "p/" : "");
+		value = prefix;
+	} else if (strcmp(name, writes ? "write" : "read") != 0) {
+		return false;
+	}
+	*ret_rule = (struct keyring_rule) { writes ? KEYRING_WRITE : KEYRING_READ,
+					    (uint32_t)strlen(value), (const uint8_t *)value };
+	return true;
 }
 
 static bool has_rule_options(const struct ctl_call *call)
 {
-	return args_option(call, "read") || args_option(call, "write");
+	return args_option(call, "read") || args_option(call, "write") ||
+	       args_option(call, "read-log") || args_option(call, "write-log");
 }
 
 static bool covers(struct keyring_rule a, struct keyring_rule b)
@@ -134,8 +156,11 @@ static const char *add_rules(const struct ctl_call *call, struct keyring *k)
 	struct keyring_rule rule;
 
 	if (!has_rule_options(call))
-		return "it needs at least one --read or --write prefix";
-	for (unsigned i = 0; i < call->option_count && !error; i++)
+		return "it needs at least one --read or --write prefix, or a log";
+	for (unsigned i = 0; i < call->option_count; i++)
+		if (is_log_option(call, i) && !clog_name_is_valid(call->value[i]))
+			return "the name of a log has 1 to 63 letters, digits and . _ - :";
+	for (unsigned i = 0; i < RULES_PER_OPTION * call->option_count && !error; i++)
 		if (option_rule(call, i, &rule) &&
 		    !has_rule(k, &k->client[k->client_count - 1], rule, true))
 			error = keyring_add_rule(k, rule);
@@ -194,7 +219,7 @@ static bool is_revoked(const struct ctl_call *call, struct keyring_rule rule)
 {
 	struct keyring_rule named;
 
-	for (unsigned i = 0; i < call->option_count; i++)
+	for (unsigned i = 0; i < RULES_PER_OPTION * call->option_count; i++)
 		if (option_rule(call, i, &named) && covers(named, rule) && covers(rule, named))
 			return true;
 	return !has_rule_options(call);
@@ -254,20 +279,23 @@ int keys_client_revoke(const struct ctl_call *call)
 
 	if (rc)
 		return rc;
-	for (unsigned i = 0; i < call->option_count; i++)
+	for (unsigned i = 0; i < RULES_PER_OPTION * call->option_count; i++)
 		if (option_rule(call, i, &rule) && !has_rule(&e->keys, client, rule, true))
 			return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0634",
 					   "name a prefix exactly as cairnctl client list shows it",
 					   "nothing was changed, because client '%s' has no --%s "
 					   "prefix '%s'",
-					   call->argument[0], call->option[i]->name,
-					   call->value[i]);
+					   call->argument[0],
+					   rule.right == KEYRING_READ ? "read" : "write",
+					   (const char *)rule.prefix);
 	must(!change_rules(e, false));
 	rc = key_edit_commit(e);
-	for (unsigned i = 0; i < call->option_count && !rc; i++)
+	for (unsigned i = 0; i < RULES_PER_OPTION * call->option_count && !rc; i++)
 		if (option_rule(call, i, &rule) && has_rule(&e->keys, client, rule, false))
 			output_note("warning: another prefix still lets '%s' %s keys under '%s'",
-				    call->argument[0], call->option[i]->name, call->value[i]);
+				    call->argument[0],
+				    rule.right == KEYRING_READ ? "read" : "write",
+				    (const char *)rule.prefix);
 	return rc;
 }
 

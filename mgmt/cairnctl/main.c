@@ -32,6 +32,7 @@
 #include "mgmt/kv/kv.h"
 #include "mgmt/kv/kv_lease.h"
 #include "mgmt/kv/kv_endpoints.h"
+#include "mgmt/kv/log_commands.h"
 #include "mgmt/lab/lab.h"
 #include "mgmt/lab/lab_fault.h"
 #include "replication/core/types.h"
@@ -289,7 +290,7 @@ static const struct ctl_command commands[] = {
 	 "The client keeps its credential, and needs no restart.",
 	 options_client_rules, keys_client_grant, 1, 1, CTL_CHANGES},
 	{"client revoke", "NAME", "Take permissions away from a client",
-	 "Name each prefix exactly as it was granted. Without --read and --write, the\n"
+	 "Name each prefix or log exactly as it was granted. Without any of them, the\n"
 	 "client loses all its permissions.",
 	 options_client_rules, keys_client_revoke, 1, 1, CTL_CHANGES},
 	{"client list", "", "List the clients and their permissions",
@@ -488,6 +489,33 @@ static const struct ctl_command commands[] = {
 	 "there is no leader; --follow prints the line 'none' instead. With --follow and\n"
 	 "-o json, prints one object per line.",
 	 options_elect_show, kv_elect_show, 1, 1, CTL_LOOKS},
+	{"log list", "", "List the replicated logs",
+	 "The state is open while a process has claimed the log, and otherwise closed.\n"
+	 "For the state deleted, run log delete again to remove the remaining keys.",
+	 options_nodes, log_command_list, 0, 0, CTL_LOOKS},
+	{"log info", "NAME", "Show a log's positions, writer, snapshot and pins",
+	 "A position counts the bytes of all records before it. While the log is open,\n"
+	 "committed is the position at the writer's last heartbeat.",
+	 options_nodes, log_command_info, 1, 1, CTL_LOOKS},
+	{"log append", "NAME RECORD|-...", "Append records, and print the position after them",
+	 "Creates the log if necessary. With -, each nonempty line of standard input is a\n"
+	 "record. Concurrent commands take turns. A log that belongs to a hosted database\n"
+	 "or another application is refused.",
+	 options_log_append, log_command_append, 2, CTL_ARGUMENTS_MAX, CTL_CHANGES},
+	{"log tail", "NAME", "Print the committed records of a log",
+	 "Prints POSITION<TAB>RECORD lines, or with -o json one object per line.",
+	 options_log_tail, log_command_tail, 1, 1, CTL_LOOKS},
+	{"log trim", "NAME", "Delete what neither the latest snapshot nor a pin needs",
+	 "Prints the oldest position that remains. A running writer trims automatically.\n"
+	 "Records are deleted in groups, so a few before the position may remain.",
+	 options_log_trim, log_command_trim, 1, 1, CTL_CHANGES},
+	{"log repair", "NAME", "Cut off a damaged log before its first missing entry",
+	 "Disaster recovery can lose entries in the middle of a log. This command discards\n"
+	 "the records after them and restarts all followers. An intact log is unchanged.",
+	 options_log_repair, log_command_repair, 1, 1, CTL_CHANGES},
+	{"log delete", "NAME", "Delete a log and all its keys",
+	 "Also finishes an interrupted deletion. Works in a full cluster.",
+	 options_log_delete, log_command_delete, 1, 1, CTL_CHANGES},
 	{"backup", "TO|-", "Back up all keys and values while the cluster is serving",
 	 "The backup includes every write acknowledged before it started. A key modified\n"
 	 "during the backup is saved with a value that it held at some point during the\n"

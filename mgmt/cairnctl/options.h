@@ -61,12 +61,16 @@ static const struct ctl_option options_client_retire[] = {
 static const struct ctl_option options_client_rules[] = {
 	{"read", "PREFIX", "reads and scans of these keys; repeatable", 0},
 	{"write", "PREFIX", "updates and deletes of these keys; repeatable", 0},
+	{"read-log", "NAME", "following this log; repeatable", 0},
+	{"write-log", "NAME", "following, writing and deleting this log; repeatable", 0},
 	OPTIONS_KEY_FILE, {0},
 };
 static const struct ctl_option options_client_rotate[] = { OPTION_KEY_OUT, OPTIONS_KEY_FILE, {0} };
 static const struct ctl_option options_client_add[] = {
 	{"read", "PREFIX", "allow reads and scans of these keys; repeatable", 0},
 	{"write", "PREFIX", "allow updates and deletes of these keys; repeatable", 0},
+	{"read-log", "NAME", "allow following this log; repeatable", 0},
+	{"write-log", "NAME", "allow following, writing and deleting it; repeatable", 0},
 	OPTION_KEY_OUT, OPTIONS_KEY_FILE, {0},
 };
 
@@ -266,6 +270,30 @@ static const struct ctl_option options_del[] = {
 	{"value-is", "VALUE", "delete the key only if it has this value", 0},
 	{"prefix", "P", "delete all keys with this prefix, after confirmation", 0},
 	{"yes", NULL, "do not ask for confirmation", 'y'},
+	{0},
+};
+#define OPTION_LOG_FORCE {"force", NULL, "fence a writer that is alive", 0}
+static const struct ctl_option options_log_append[] = {OPTIONS_NODES, OPTION_LOG_FORCE, {0}};
+static const struct ctl_option options_log_tail[] = {
+	OPTIONS_NODES,
+	{"from", "POSITION", "start here (default: at the latest snapshot)", 0},
+	{"follow", NULL, "keep printing new records", 'f'},
+	{"count", "N", "exit after N records", 0},
+	{0},
+};
+static const struct ctl_option options_log_trim[] = {
+	OPTIONS_NODES,
+	{"before", "POSITION", "discard earlier records of a log without a snapshot", 0},
+	{"ignore-pins", NULL, "trim even if that stops followers and backups", 0},
+	OPTION_LOG_FORCE, {0},
+};
+static const struct ctl_option options_log_repair[] = {
+	OPTIONS_NODES, {"yes", NULL, "do not ask for confirmation", 'y'}, {0},
+};
+static const struct ctl_option options_log_delete[] = {
+	OPTIONS_NODES,
+	{"yes", NULL, "do not ask for confirmation", 'y'},
+	{"force", NULL, "delete it even if it has a live writer or is hosted", 0},
 	{0},
 };
 static const struct ctl_option options_kv_watch[] = {

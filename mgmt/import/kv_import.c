@@ -9,6 +9,7 @@
 
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/kv/kv_guard.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_record.h"
@@ -93,6 +94,11 @@ static bool import_next(void *user, struct kv_record *record)
 		if (in->key.bytes > CAIRN_KEY_BYTES_MAX ||
 		    in->value.bytes > CAIRN_LARGE_BYTES_MAX) {
 			name_large(im);
+			continue;
+		}
+		if (kv_guard_covers(in->key)) {
+			kv_pipe_name(++im->malformed, in->line, in->key,
+				     "the key is reserved for the records of a log or lease");
 			continue;
 		}
 		if (!kv_record_set(record, in->line, in->key, in->value))

@@ -12,6 +12,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_endpoints.h"
+#include "mgmt/kv/kv_guard.h"
 #include "mgmt/kv/kv_lease.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_print.h"
@@ -480,6 +481,8 @@ static int run_operation(const struct ctl_call *call, struct cairn_op *op, const
 		rc = kv_key(call->argument[0], &op->key);
 	if (!rc)
 		rc = check_size("key", op->key.bytes, 1, CAIRN_KEY_BYTES_MAX);
+	if (!rc && !reads(op))
+		rc = kv_guard(op->key);
 	if (!rc)
 		rc = kv_connect(call, 16, &target);
 	if (rc)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/kv/kv_guard.h"
 #include "mgmt/kv/kv_lease.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/txn_script.h"
@@ -168,6 +169,16 @@ static int run(const struct ctl_call *call, const struct txn_script *script)
 	return rc;
 }
 
+static int guard_writes(const struct cairn_txn_op *ops, size_t count)
+{
+	int rc = CTL_EXIT_OK;
+
+	for (size_t i = 0; i < count && !rc; i++)
+		if (ops[i].kind != CAIRN_TXN_GET)
+			rc = kv_guard(ops[i].key);
+	return rc;
+}
+
 int kv_txn(const struct ctl_call *call)
 {
 	static struct txn_script script;
@@ -177,6 +188,10 @@ int kv_txn(const struct ctl_call *call)
 	if (!text)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0414", NULL, "txn: out of memory");
 	rc = read_script(call->argument[0], text, &script);
+	if (!rc)
+		rc = guard_writes(script.then_ops, script.request.then_count);
+	if (!rc)
+		rc = guard_writes(script.else_ops, script.request.else_count);
 	if (!rc)
 		rc = run(call, &script);
 	free(text);

@@ -10,4 +10,9 @@ enum cairn_status direct_log_open(struct cairn *c, const struct cairn_log_option
 				  enum clog_purpose purpose, struct cairn_log **ret);
 const struct clog_range *direct_log_range(const struct cairn_log *log);
 
+bool direct_log_is_repaired(const struct cairn_log *log);
+
+/* Performs I/O until the log's status may have changed, for at most timeout_ns. */
+void direct_log_step(struct cairn_log *log, uint64_t timeout_ns);
+
 #endif

@@ -66,6 +66,17 @@ const struct clog_range *direct_log_range(const struct cairn_log *log)
 	return clog_range(log->log);
 }
 
+bool direct_log_is_repaired(const struct cairn_log *log)
+{
+	return clog_is_repaired(log->log);
+}
+
+void direct_log_step(struct cairn_log *log, uint64_t timeout_ns)
+{
+	log->c->now_ns = client_clock_ns();
+	(void)client_step(log->c, timeout_ns);
+}
+
 enum cairn_status cairn_log_open(struct cairn *c, const struct cairn_log_options *options,
 				 struct cairn_log **ret)
 {

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "mgmt/backup/file/output.h"
+#include "replication/core/hidden.h"
 
 struct pruning {
 	const char *directory, *latest;
@@ -100,9 +101,18 @@ static int load_versions(const char *path, struct backup_set *versions)
 	return rc;
 }
 
+static bool is_part_of_log(const struct backup_record *r)
+{
+	static const char head[] = "/head";
+
+	return hidden_match(r->key, r->key_bytes, HIDDEN_LOGS) != 0 &&
+	       memcmp(r->key + r->key_bytes - strlen(head), head, strlen(head)) != 0;
+}
+
 /*
  * Return true if `next` has lost most of the keys in `old`. A key is lost if it is absent, or has a
  * lower version, as it can only in a recreated cluster. Keys that were due to expire do not count.
+ * A replicated log replaces its keys all the time, so only its head counts.
  */
 static bool lost_most_keys(const struct backup_link *old, const struct backup_link *next)
 {
@@ -122,7 +132,7 @@ static bool lost_most_keys(const struct backup_link *old, const struct backup_li
 	while (rc >= 0 && (rc = backup_chain_next(&c, &r)) == 1) {
 		const uint64_t *version = backup_set_find(&versions, r.key, r.key_bytes);
 
-		if (r.expires_ms != 0 && r.expires_ms <= next->end.ended_ms)
+		if ((r.expires_ms != 0 && r.expires_ms <= next->end.ended_ms) || is_part_of_log(&r))
 			continue;
 		keys++;
 		lost += !version || *version < r.version;

@@ -75,6 +75,9 @@ void clog_snapshot_abort(struct clog *log);
 enum cairn_status clog_trim(struct clog *log, uint32_t flags);
 enum cairn_status clog_delete(struct clog *log);
 
+/* Returns whether a log that was opened for a repair has been cut off. */
+bool clog_is_repaired(const struct clog *log);
+
 /* Returns NULL if the log does not exist or is being restored. */
 const struct clog_range *clog_range(const struct clog *log);
 

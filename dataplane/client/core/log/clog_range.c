@@ -55,6 +55,12 @@ void clog_range_freeze(struct clog *log)
 	log->reader.stage = STAGE_IDLE;
 }
 
+bool clog_is_repaired(const struct clog *log)
+{
+	return log->stop == CAIRN_LOG_REPLACED && log->reader.found_hole &&
+	       log->view.head.history == log->view.sent.history;
+}
+
 const struct clog_range *clog_range(const struct clog *log)
 {
 	return log->range.segments ? &log->range : NULL;

@@ -9,6 +9,7 @@
 
 #define AHEAD_MIN	2u
 #define IDLE_SPANS	12u /* between rounds, in case a hint is lost */
+#define DEAD_SPANS	100u
 #define GROUP_BYTES_MAX ((size_t)CAIRN_LOG_RECORD_BYTES_MAX + (size_t)2 * CLOG_ENTRY_BYTES_MAX)
 
 static void drop_unverified(struct clog_reader *r)
@@ -46,14 +47,21 @@ void clog_read_free(struct clog *log)
 	free(r->lent);
 }
 
+/* A backup reads past a claimant that has died. Its successor will find the same entries. */
+static bool may_pass_claim(const struct clog *log)
+{
+	return log->purpose == CLOG_FOR_BACKUP &&
+	       (log->view.head.token == 0 ||
+		log->view.seen_ns > log->view.heard_ns + clog_span_ns(log, DEAD_SPANS));
+}
+
 /* Returns whether entries after head.committed may exist and may be read. */
 static bool is_open_ended(const struct clog *log)
 {
 	if (log->view.head.phase == CLOG_OPEN)
 		return !clog_is_mine(log);
 	/* L4: while the log is claimed, only the claimant knows which entries will survive. */
-	return log->view.head.phase == CLOG_CLAIMED &&
-	       (clog_is_mine(log) || log->purpose == CLOG_FOR_BACKUP);
+	return log->view.head.phase == CLOG_CLAIMED && (clog_is_mine(log) || may_pass_claim(log));
 }
 
 bool clog_read_is_at_end(const struct clog *log)

@@ -73,6 +73,7 @@ static enum verdict judge(struct clog *log, struct clog_key key)
 static void on_failure(struct clog *log, enum status status)
 {
 	clog_on_failure(log, status, &log->trim.sweep->retry_ns);
+	log->trim.error = status;
 	log->trim.cleaning &= status != STATUS_DENIED && status != STATUS_TOO_LARGE;
 }
 
@@ -100,6 +101,7 @@ static void on_page(const struct clog_request *q, const struct client_completion
 	struct scan_item item;
 
 	s->pending--;
+	q->log->trim.error = STATUS_OK;
 	s->lanes[q->number].busy = false;
 	if (done->status != STATUS_OK) {
 		on_failure(q->log, done->status);
@@ -154,6 +156,7 @@ static void on_deleted(const struct clog_request *q, const struct client_complet
 		       (done->status == STATUS_OK && q->number == WIRE_DELV);
 
 	s->pending--;
+	q->log->trim.error = STATUS_OK;
 	s->again |= !is_gone;
 	if (!is_gone && done->status != STATUS_OK && done->status != STATUS_CONFLICT)
 		on_failure(q->log, done->status);

@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/backup/restore_logs.h"
+
+#include <stdlib.h>
+#include <sys/random.h>
+#include <time.h>
+
+#include "mgmt/kv/kv_record.h"
+#include "mgmt/kv/log_access.h"
+#include "replication/core/hosted_space.h"
+
+#define RETRY_NS 20000000
+
+struct restored_log {
+	char name[CLOG_NAME_BYTES];
+	bool skipped, has_head, incomplete;
+	uint64_t term;		      /* of the log that it replaces */
+	struct cairn_version version; /* of the head that marks the restore */
+	struct clog_head head;
+};
+
+static uint64_t random_history(void)
+{
+	uint64_t history;
+
+	must(getrandom(&history, sizeof(history), 0) == sizeof(history));
+	return history | 1;
+}
+
+/* Repeats an operation until it has a definite result. A repeated CAS may conflict with itself. */
+static enum cairn_status call(const struct restore_logs *l, struct cairn_op op,
+			      struct cairn_result *result)
+{
+	uint64_t start_ns = kv_record_now();
+
+	op.server = l->pipe->target.server;
+	for (;;) {
+		enum cairn_status status = cairn_call(l->pipe->target.client, &op, result);
+
+		if ((status != CAIRN_BUSY && status != CAIRN_NOT_SERVING &&
+		     status != CAIRN_UNKNOWN && status != CAIRN_EVICTED) ||
+		    kv_record_now() - start_ns > l->pipe->record_ns)
+			return status;
+		nanosleep(&(struct timespec) { .tv_nsec = RETRY_NS }, NULL);
+	}
+}
+
+/* Replaces the head if it has log->version, and updates that. */
+static enum cairn_status write_head(const struct restore_logs *l, struct restored_log *log,
+				    const struct clog_head *head)
+{
+	uint8_t key[CLOG_KEY_BYTES];
+	struct cairn_op op = {
+		.kind = CAIRN_CAS,
+		.key = { key, clog_key_write(log->name, (struct clog_key) { .kind = CLOG_KEY_HEAD },
+					     key) },
+		.value = { head, sizeof(*head) },
+		.expected = log->version,
+	};
+	struct cairn_result result;
+	enum cairn_status status = call(l, op, &result);
+	struct clog_head found;
+
+	op.kind = CAIRN_GET;
+	if (status == CAIRN_CONFLICT && call(l, op, &result) == CAIRN_OK &&
+	    clog_head_parse(result.value, result.value_bytes, &found) &&
+	    found.history == head->history)
+		status = CAIRN_OK;
+	if (status == CAIRN_OK)
+		log->version = result.version;
+	return status;
+}
+
+static int fail_write(const char *what, const char *name, enum cairn_status status)
+{
+	return output_fail(kv_exit(status), "CAIRN-0464",
+			   kv_fix(status,
+				  "check cairnctl health, then run the restore again with "
+				  "--missing"),
+			   "%s '%s' was not restored: %s", what, name,
+			   status == CAIRN_CONFLICT ? "another client changed it meanwhile"
+						    : cairn_status_name(status));
+}
+
+static int open_log(const struct restore_logs *l, const struct restored_log *log,
+		    struct log_access *ret)
+{
+	*ret = (struct log_access) { l->pipe->target.client, log->name,
+				     .patience_ns = l->pipe->record_ns };
+	return log_access_open(ret, (struct cairn_log_options) { .from = CAIRN_LOG_FROM_NOWHERE },
+			       CLOG_FOR_APPLICATION);
+}
+
+/*
+ * Deleting the old log fences its writer and frees its space. An application may then create the
+ * log again before the restore can.
+ */
+static int prepare(const struct restore_logs *l, struct restored_log *log)
+{
+	const struct clog_head marker = { CLOG_MAGIC, CLOG_RESTORING, .history = random_history() };
+	enum cairn_status status = CAIRN_CONFLICT;
+	struct log_access a = { 0 };
+	int rc = CTL_EXIT_OK;
+
+	while (!rc && status == CAIRN_CONFLICT && !log->skipped) {
+		rc = open_log(l, log, &a);
+		const struct cairn_log_status *s = cairn_log_status(a.log);
+
+		log->skipped = s->exists && !s->restoring && !l->force;
+		log->term = max_u64(log->term, s->term);
+		if (!rc && !log->skipped && s->exists)
+			rc = log_access_delete(&a);
+		if (!rc && !log->skipped)
+			status = write_head(l, log, &marker);
+		log_access_close(&a);
+	}
+	if (!rc && log->skipped)
+		output_note("log '%s' exists and was not replaced", log->name);
+	return rc || log->skipped || status == CAIRN_OK ? rc : fail_write("log", log->name, status);
+}
+
+static struct restored_log *find(struct restore_logs *l, const char *name)
+{
+	for (size_t i = 0; i < l->count; i++) {
+		size_t at = (l->recent + i) % l->count;
+
+		if (strcmp(l->logs[at].name, name) == 0) {
+			l->recent = at;
+			return &l->logs[at];
+		}
+	}
+	return NULL;
+}
+
+static struct restored_log *add(struct restore_logs *l, const char *name)
+{
+	struct restored_log *log;
+
+	l->logs = reallocarray(l->logs, l->count + 1, sizeof(*l->logs));
+	if (!l->logs)
+		output_no_memory();
+	log = &l->logs[l->count++];
+	*log = (struct restored_log) { 0 };
+	memcpy(log->name, name, strlen(name));
+	l->exit_code = prepare(l, log);
+	return log;
+}
+
+static bool take_catalog(struct restore_logs *l, const struct backup_record *r)
+{
+	if (r->key_bytes != strlen(HOSTED_CATALOG_KEY) ||
+	    memcmp(r->key, HOSTED_CATALOG_KEY, r->key_bytes) != 0)
+		return false;
+	free(l->catalog);
+	l->catalog = NULL;
+	if (r->kind == BACKUP_VALUE) {
+		l->catalog_bytes = r->value_bytes;
+		l->catalog = memcpy(output_allocate(r->value_bytes + 1), r->value, r->value_bytes);
+	}
+	return true;
+}
+
+bool restore_logs_take(struct restore_logs *l, const struct backup_record *r)
+{
+	char name[CLOG_NAME_BYTES];
+	struct restored_log *log;
+	struct clog_key key;
+
+	if (!clog_key_parse((struct cairn_bytes) { r->key, r->key_bytes }, name, &key))
+		return take_catalog(l, r);
+	if (l->exit_code || r->kind != BACKUP_VALUE || key.kind == CLOG_KEY_PIN ||
+	    key.kind == CLOG_KEY_OTHER)
+		return true;
+	log = find(l, name);
+	log = log ? log : add(l, name);
+	if (key.kind == CLOG_KEY_HEAD)
+		log->has_head = clog_head_parse(r->value, r->value_bytes, &log->head) &&
+				log->head.phase != CLOG_RESTORING;
+	return key.kind == CLOG_KEY_HEAD || log->skipped || l->exit_code;
+}
+
+bool restore_logs_done(struct restore_logs *l, const struct kv_record *r, enum cairn_status status,
+		       enum cairn_status *ret_status)
+{
+	const struct cairn_op put = { .kind = CAIRN_PUT,
+				      .key = { r->key, r->key_bytes },
+				      .value = kv_record_value(r, NULL) };
+	char name[CLOG_NAME_BYTES];
+	struct cairn_result result;
+	struct clog_key key;
+
+	if (!clog_key_parse(put.key, name, &key))
+		return false;
+	/* A sweep of the old log may be about to delete the existing version. */
+	*ret_status = status == CAIRN_CONFLICT ? call(l, put, &result) : status;
+	find(l, name)->incomplete |= *ret_status != CAIRN_OK;
+	return true;
+}
+
+static int publish(const struct restore_logs *l, struct restored_log *log)
+{
+	struct clog_head *h = &log->head;
+	enum cairn_status status;
+	struct log_access a;
+	int rc;
+
+	if (!log->has_head) { /* it was deleted during the backup */
+		rc = open_log(l, log, &a);
+		rc = rc ? rc : log_access_delete(&a);
+		log_access_close(&a);
+		return rc;
+	}
+	h->history = random_history();
+	h->term = max_u64(h->term, log->term);
+	h->token = 0;
+	/* A backup by a release before 0.3.0 has the head as it was. */
+	if (h->phase == CLOG_OPEN)
+		h->phase = CLOG_CLAIMED;
+	status = write_head(l, log, h);
+	if (status != CAIRN_OK)
+		return fail_write("log", log->name, status);
+	output_note("log '%s' restored", log->name);
+	return CTL_EXIT_OK;
+}
+
+static int write_catalog(const struct restore_logs *l, const struct existing_keys *replaceable)
+{
+	struct cairn_op op = { .kind = CAIRN_CAS,
+			       .key = cairn_text(HOSTED_CATALOG_KEY),
+			       .value = { l->catalog, l->catalog_bytes } };
+	struct cairn_result result;
+	enum cairn_status status;
+
+	if (replaceable)
+		op.expected = existing_keys_version(replaceable, op.key);
+	status = call(l, op, &result);
+	if (status == CAIRN_CONFLICT)
+		output_note(
+			"the cluster has its own list of hosted databases, which was not replaced");
+	return status == CAIRN_OK || status == CAIRN_CONFLICT
+		       ? CTL_EXIT_OK
+		       : fail_write("key", HOSTED_CATALOG_KEY, status);
+}
+
+int restore_logs_finish(struct restore_logs *l, const struct existing_keys *replaceable)
+{
+	bool complete = true;
+
+	for (struct restored_log *log = l->logs; log < l->logs + l->count && !l->exit_code; log++) {
+		complete &= !log->incomplete;
+		if (!log->skipped && !log->incomplete)
+			l->exit_code = publish(l, log);
+	}
+	if (!l->exit_code && complete && l->catalog)
+		l->exit_code = write_catalog(l, replaceable);
+	return l->exit_code;
+}
+
+void restore_logs_free(struct restore_logs *l)
+{
+	free(l->logs);
+	free(l->catalog);
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Restores each replicated log entirely or not at all (docs/internals/backups.md). Before a log's
+ * first key, its head is replaced by one that keeps all readers, writers and sweeps away. The real
+ * head follows after all other keys, and the list of hosted databases after all heads.
+ */
+#ifndef CAIRN_MGMT_BACKUP_RESTORE_LOGS_H
+#define CAIRN_MGMT_BACKUP_RESTORE_LOGS_H
+
+#include "mgmt/backup/existing_keys.h"
+#include "mgmt/backup/file/chain.h"
+#include "mgmt/kv/kv_pipe.h"
+
+/* Set `pipe` and `force`, and zero the rest. */
+struct restore_logs {
+	const struct kv_pipe *pipe;
+	bool force; /* replace existing logs */
+	struct restored_log *logs;
+	size_t count, recent;
+	void *catalog; /* the value of the list of hosted databases, or NULL */
+	size_t catalog_bytes;
+	int exit_code; /* of the first error, which has been printed */
+};
+
+/* Returns true if the caller must not write the record, because it is held back or skipped. */
+bool restore_logs_take(struct restore_logs *l, const struct backup_record *r);
+
+/*
+ * Returns false unless the written key belongs to a log. Otherwise sets *ret_status, which is never
+ * CONFLICT.
+ */
+bool restore_logs_done(struct restore_logs *l, const struct kv_record *r, enum cairn_status status,
+		       enum cairn_status *ret_status);
+
+/* Call it after all records were written. `replaceable` may be NULL. Returns an exit code. */
+int restore_logs_finish(struct restore_logs *l, const struct existing_keys *replaceable);
+void restore_logs_free(struct restore_logs *l);
+
+#endif
