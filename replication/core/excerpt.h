@@ -21,7 +21,7 @@
 /* Limits of the main record, whose format is in dataplane/client/core/txn/locks/txn_record.c. */
 #define TXN_RECORD_HEAD_BYTES 4u
 #define TXN_RECORD_ITEM_BYTES 16u
-#define TXN_RECORD_ITEMS_MAX  1024u
+#define TXN_RECORD_ITEMS_MAX  2048u
 
 /* Offsets count through the records of values if there are any, and otherwise in the main one. */
 struct excerpt_ticket {

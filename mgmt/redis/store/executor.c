@@ -421,6 +421,7 @@ static struct batch *batch_new(struct executor *e)
 	struct batch *b = pool_take(&e->queues->pool, sizeof(*b));
 
 	*b = (struct batch) { .executor = e, .txn.decide = decide, .waiter.done = answered };
+	b->txn.skips_versions = true;
 	alarm_init(&b->hold_limit, end_holds);
 	list_init(&b->tasks);
 	alarm_init(&b->pause, submit);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Transactions with the Raft engine: groups within a shard, and carriers across shards. */
+#include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_program.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/changes.h"
@@ -359,6 +360,104 @@ static void waiting_transactions_share_their_locks(void **state)
 			 sequencer_rig_entry(first, A, 1)->version);
 }
 
+#define WIDE_KEYS 32u
+
+static struct wide {
+	struct txn txn;
+	struct txn_key keys[WIDE_KEYS];
+	char names[WIDE_KEYS][8];
+} wide[JOBS];
+
+static enum status put_all(struct txn *t)
+{
+	for (uint32_t i = 0; i < t->key_count; i++)
+		t->keys[i].write = (struct txn_write) { TXN_PUT, EDIT_CLEAR, .value_bytes = 1,
+							.value = (const uint8_t *)"7" };
+	return STATUS_OK;
+}
+
+/* Starts a transaction on keys of its own, in both shards. */
+static void begin_wide(uint32_t job, bool skips_versions)
+{
+	struct wide *w = &wide[job];
+
+	for (uint32_t i = 0; i < WIDE_KEYS; i++) {
+		snprintf(w->names[i], sizeof(w->names[i]), "%u-%02u", job, i);
+		w->keys[i] = (struct txn_key) { .key = (const uint8_t *)w->names[i], 4, TXN_WRITE };
+	}
+	w->txn = (struct txn) { w->keys, WIDE_KEYS, .decide = put_all, .status = STATUS_WAIT,
+				.skips_versions = skips_versions };
+	running++;
+	assert_int_equal(txn_start(client.txns, &w->txn, job, 0, rig.now_ns), STATUS_OK);
+}
+
+static void use_slow_timers(void)
+{
+	client.core->config.retransmit_ns = 20 * MS;
+	client.core->config.failover_ns = 100 * MS;
+}
+
+static uint64_t commits(void)
+{
+	uint64_t count = 0;
+
+	run_for(50 * MS);
+	for (uint32_t i = 0; i < rig.count * WORKERS; i++)
+		count += rig.node[i / WORKERS].worker[i % WORKERS]->base.extra.txn_commits;
+	return count;
+}
+
+static void unrelated_transactions_share_a_commit(void **state)
+{
+	const uint64_t before = commits();
+
+	(void)state;
+	use_slow_timers();
+	for (uint32_t job = 0; job < JOBS; job++)
+		begin_wide(job, false);
+	finish();
+	assert_int_equal(commits() - before, 2);
+	for (const struct wide *w = wide; w < wide + JOBS; w++) {
+		assert_int_equal(w->txn.status, STATUS_OK);
+		assert_int_equal(w->keys[1].written.version,
+				 sequencer_rig_entry(first, w->names[1], 4)->version);
+	}
+}
+
+static void a_result_without_versions_precedes_the_unlocks(void **state)
+{
+	(void)state;
+	begin_wide(0, true);
+	finish();
+	assert_int_equal(wide[0].txn.status, STATUS_OK);
+	assert_true(entry_is_locked(sequencer_rig_entry(first, "0-31", 4)));
+	memset(wide, 0, sizeof(wide));
+	while (!txn_client_is_idle(client.txns))
+		sequencer_rig_turn();
+	run_for(5 * MS);
+	assert_false(entry_is_locked(sequencer_rig_entry(first, "0-31", 4)));
+	assert_int_equal(entry_value(sequencer_rig_entry(first, "0-31", 4))[0], '7');
+}
+
+/* No resolver runs, so the lock stays. */
+static void a_locked_key_stops_only_its_own_member(void **state)
+{
+	const struct client_op lock = {
+		WIRE_EDIT, .key = (const uint8_t *)"1-00", .key_bytes = 4,
+		.edit = { .change = EDIT_LOCK_WRITE, .timing = EDIT_CLEAR, .number = 8 }
+	};
+
+	(void)state;
+	use_slow_timers();
+	assert_int_equal(client_core_submit(client.core, &lock, rig.now_ns), STATUS_OK);
+	run_for(5 * MS);
+	for (uint32_t job = 0; job < 4; job++)
+		begin_wide(job, false);
+	run_for(100 * MS);
+	for (uint32_t job = 0; job < 4; job++)
+		assert_int_equal(wide[job].txn.status, job == 1 ? STATUS_WAIT : STATUS_OK);
+}
+
 /* G-REPLACE */
 static void a_reader_gets_the_real_version(void **state)
 {
@@ -485,6 +584,9 @@ int main(void)
 		TEST(only_the_log_declines_a_retry),
 		TEST(writes_appear_in_the_topic_of_locks),
 		TEST(waiting_transactions_share_their_locks),
+		TEST(unrelated_transactions_share_a_commit),
+		TEST(a_result_without_versions_precedes_the_unlocks),
+		TEST(a_locked_key_stops_only_its_own_member),
 		TEST(a_reader_gets_the_real_version),
 		TEST(an_unknown_commit_is_not_repeated),
 		cmocka_unit_test(a_leader_ends_its_own_prefix),

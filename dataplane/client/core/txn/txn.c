@@ -55,7 +55,7 @@ uint64_t txn_client_resolved(const struct txn_client *c)
 static void check_identity(struct txn_client *c)
 {
 	if (c->identity != c->config.core->identity)
-		c->spare_head = c->spare_tail;
+		memset(c->spares, 0, sizeof(c->spares));
 	c->identity = c->config.core->identity;
 }
 
@@ -94,6 +94,7 @@ void txn_report(struct txn_job *j, enum status status)
 void txn_job_end(struct txn_job *j)
 {
 	txn_report(j, STATUS_UNKNOWN);
+	txn_combine_release(j);
 	LIST_REMOVE(j, all);
 	if (j->consult)
 		txn_consult_end(j);

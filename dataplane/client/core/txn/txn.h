@@ -95,6 +95,7 @@ struct txn {
 	bool has_lease;	     /* two records of a lease do not count against TXN_KEYS_MAX */
 	bool uses_reserve;   /* it enlarges no key, and runs in a full cluster too; see reserve.h */
 	bool wants_hold;     /* a conflict is likely, so the first read is made under a hold */
+	bool skips_versions; /* `written` may stay zero, so `done` need not wait for the unlocks */
 	bool proves_absence; /* `absence` must hold until the commit, so writes take locks */
 	/*
 	 * Set before `decide`: the state includes writes that are committed together with this

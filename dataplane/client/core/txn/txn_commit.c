@@ -84,9 +84,9 @@ static void unlock_result(struct txn_job *j, uint32_t index, const struct client
 	}
 	item->lock = ITEM_FREE;
 	j->tries = 0;
-	if (done->status == STATUS_OK && !item->user)
+	if (done->status == STATUS_OK && j->reported)
 		j->client->resolved++;
-	else if (done->status == STATUS_OK && applies_write(j, item))
+	else if (done->status == STATUS_OK && j->txn && applies_write(j, item))
 		item->user->written = done->ts;
 }
 
@@ -99,6 +99,7 @@ static void unlock_finish(struct txn_job *j)
 	}
 	if (!j->retries)
 		txn_report(j, j->outcome);
+	txn_combine_release(j);
 	if (j->committed && j->error != STATUS_OK) /* T-KEEP-RECORD */
 		txn_job_end(j);
 	else
@@ -113,10 +114,29 @@ void txn_unlock(struct txn_job *j)
 	txn_run(j, &unlock_phase, 0, j->count);
 }
 
+/* Lets the items outlive the caller's keys. Their writes are in the record already. */
+static bool copy_keys(struct txn_job *j)
+{
+	uint32_t bytes = 0;
+
+	for (uint32_t i = 0; i < j->count; i++)
+		bytes += j->items[i].key_bytes;
+	if (!txn_buffer_resize(&j->part, bytes))
+		return false;
+	for (struct txn_item *item = j->items; item < j->items + j->count; item++) {
+		bytes -= item->key_bytes;
+		item->key = memcpy(j->part.data + bytes, item->key, item->key_bytes);
+	}
+	return true;
+}
+
+/* A claim keeps the client's next transactions from meeting the locks that are still to end. */
 void txn_conclude(struct txn_job *j, enum status outcome, bool committed)
 {
 	j->outcome = outcome;
 	j->committed = committed;
+	if (committed && j->claim == CLAIM_HELD && j->txn->skips_versions && copy_keys(j))
+		txn_report(j, outcome);
 	txn_unlock(j);
 }
 

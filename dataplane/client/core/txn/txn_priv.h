@@ -22,10 +22,11 @@
 
 #include "dataplane/client/core/txn/txn.h"
 
-#define TXN_SPLIT_BYTES 32768u
-#define TXN_ITEMS_MAX	(TXN_KEYS_MAX + 2) /* with has_lease */
-#define TXN_SPARES_MAX	256u
-#define TXN_RETRY_NS	10000000ull /* pause after a failure that is no conflict */
+#define TXN_SPLIT_BYTES	 32768u
+#define TXN_ITEMS_MAX	 (TXN_KEYS_MAX + 2) /* with has_lease */
+#define TXN_SPARES_MAX	 256u
+#define TXN_SPARE_LEVELS 4u	     /* higher ones follow only an abort */
+#define TXN_RETRY_NS	 10000000ull /* pause after a failure that is no conflict */
 
 enum item_lock { ITEM_FREE, ITEM_HELD, ITEM_UNSURE };
 
@@ -33,7 +34,7 @@ enum item_lock { ITEM_FREE, ITEM_HELD, ITEM_UNSURE };
 enum txn_route { ROUTE_CODE, ROUTE_GUARDED, ROUTE_LOCKS };
 
 /* A job claims its keys among the client's jobs at most once. */
-enum txn_claim { CLAIM_NONE, CLAIM_WAITING, CLAIM_HELD, CLAIM_ENDED };
+enum txn_claim { CLAIM_NONE, CLAIM_WAITING, CLAIM_HELD, CLAIM_UNLOCKING, CLAIM_ENDED };
 
 struct txn_buffer {
 	uint8_t *data;
@@ -50,7 +51,7 @@ struct txn_item {
 	bool needs_get;	     /* a multi-get has failed to read it */
 	uint16_t batch_next; /* the next item of its batch */
 	uint16_t bucket;     /* of its claim */
-	uint8_t carried;     /* its index among the keys of the job's carrier */
+	uint16_t carried;    /* its index among the keys of the job's carrier */
 	uint64_t lock_version;
 	struct txn_buffer value;
 	struct txn_write write; /* its value is part of the job's records */
@@ -123,7 +124,7 @@ struct txn_job {
 	bool retries;		     /* another attempt follows the cleanup */
 	uint8_t split;		     /* number of separate records that hold the values */
 	struct txn_buffer record[2]; /* the main record, and those values */
-	struct txn_buffer part;	     /* the record being fetched */
+	struct txn_buffer part; /* the record being fetched, or the keys after an early report */
 	txn_fetched *fetched;
 	struct txn_consult *consult; /* NULL in other kinds of jobs */
 
@@ -139,9 +140,11 @@ struct txn_job {
 	/* Its claim. While it waits, `runnable` links it to the other waiting jobs. */
 	uint8_t claim;	       /* enum txn_claim */
 	bool is_single;	       /* it joins no carrier */
+	bool is_apart;	       /* it joins only jobs that need some of its keys */
+	bool is_mixed;	       /* in the first member: some members share no key */
 	uint64_t claim_end_ns; /* it waits until then at most */
 	struct txn_job *next_member;
-	uint32_t member_count, member_keys; /* in the first member, until the carrier starts */
+	uint32_t member_count, member_keys, member_bytes; /* in the first member of a list */
 
 	/* A resolver's keys to release once the transaction has ended. */
 	struct abandoned_lock *reported;
@@ -155,8 +158,12 @@ struct txn_slot {
 	bool consults;	/* the request is a GET that may read past a lock */
 };
 
-struct txn_spare {
-	uint64_t id, opened_ns;
+/* The records that were opened in advance with one lock timeout. */
+struct txn_spares {
+	uint32_t head, tail; /* free running */
+	struct txn_spare {
+		uint64_t id, opened_ns;
+	} ring[TXN_SPARES_MAX];
 };
 
 struct txn_client {
@@ -166,13 +173,12 @@ struct txn_client {
 	LIST_HEAD(, txn_job) jobs;
 	TAILQ_HEAD(, txn_job) runnable; /* jobs with unsent requests */
 	uint64_t resolved;
-	struct txn_claims *claims;	 /* NULL until a job claims keys */
-	bool by_shard;			 /* each shard has its own sequencer, as with Raft */
-	uint8_t sequencer[SHARDS_MAX];	 /* the server that probably is the sequencer */
-	uint64_t sequencer_retry_ns;	 /* jobs use locks until then */
-	uint64_t locked_ns;		 /* start of the latest attempt that took locks, or 0 */
-	uint32_t spare_head, spare_tail; /* free running */
-	struct txn_spare spares[TXN_SPARES_MAX];
+	struct txn_claims *claims;     /* NULL until a job claims keys */
+	bool by_shard;		       /* each shard has its own sequencer, as with Raft */
+	uint8_t sequencer[SHARDS_MAX]; /* the server that probably is the sequencer */
+	uint64_t sequencer_retry_ns;   /* jobs use locks until then */
+	uint64_t locked_ns;	       /* start of the latest attempt that took locks, or 0 */
+	struct txn_spares spares[TXN_SPARE_LEVELS];
 	uint8_t record_key[LOCK_RECORD_KEY_BYTES]; /* of the request being built */
 	uint8_t key_list[UPDATE_BYTES_MAX];	   /* likewise */
 	struct txn_many_server many[CLIENT_SERVERS_MAX];
@@ -283,8 +289,11 @@ bool txn_combine_waits(struct txn_job *j);
 void txn_combine_poll(struct txn_client *c);
 bool txn_combine_is_due(const struct txn_client *c);
 
-/* Ends the job's claim. Returns true if `t` was a carrier, whose members now have its result. */
+/* Returns true if `t` was a carrier, whose members now have its result. */
 bool txn_combine_report(struct txn_job *j, struct txn *t);
+
+/* Ends the claim of a job that has reported its result. */
+void txn_combine_release(struct txn_job *j);
 
 /* Fills in a request that ends the job's hold. Returns false if it has none. */
 bool txn_free_request(struct txn_job *j, struct client_op *op);

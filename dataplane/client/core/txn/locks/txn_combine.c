@@ -1,31 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Queues and combines one client's transactions that take locks in a Raft cluster
- * (docs/internals/sequencer.md). A job claims its keys before it locks them, or else waits. The
- * jobs that have waited for the same keys become the members of a carrier, which is one transaction
- * that locks all their keys, lets each member decide in turn, and commits the combined writes.
+ * (docs/internals/sequencer.md). A job claims its keys before it locks them. It waits if they are
+ * claimed, or while the client is busy with many other keys. The jobs that have waited become the
+ * members of a carrier, which is one transaction that locks all their keys, lets each member decide
+ * in turn, and commits the combined writes.
  *
  * Claims only order the jobs. The carrier's locks provide the isolation.
  */
 #include <stdlib.h>
 
+#include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
 #include "replication/core/crc.h"
 
-#define BUCKETS		 8192u /* keys that share one are claimed together */
-#define MEMBERS_MAX	 64u
-#define CARRIER_KEYS_MAX 127u
-#define MEMBER_BYTES_MAX 4096u /* of a record that is known in advance */
+#define BUCKETS		  8192u /* keys that share one are claimed together */
+#define MEMBERS_MAX	  64u
+#define CARRIER_KEYS_MAX  511u
+#define CARRIER_BYTES_MAX TXN_SPLIT_BYTES /* of its members' records */
+#define MEMBER_BYTES_MAX  (CARRIER_BYTES_MAX / 2)
+#define BUSY_KEYS	  32u /* with this many claimed, further jobs wait and are combined */
+#define MIXED_WAIT_FACTOR \
+	2u /* of retransmit_ns, for which one locked key may delay unrelated jobs */
 
 struct bucket {
 	struct txn_job *owner;
 	uint32_t waiting; /* number of jobs */
+	uint16_t carried; /* while a carrier is built: the index of its latest key here */
+	bool is_carried;
 	uint32_t skipped; /* the latest pass in which a job had to keep waiting for it */
 };
 
 struct txn_claims {
 	TAILQ_HEAD(, txn_job) waiting; /* in order of arrival */
 	uint64_t due_ns;	       /* of the next pass */
+	uint64_t busy_end_ns;	       /* a job with free keys waits until then at most */
+	uint32_t keys;		       /* of the jobs that hold claims */
 	uint32_t pass;
 	struct bucket buckets[BUCKETS];
 };
@@ -45,6 +55,7 @@ struct member {
 struct txn_carrier {
 	struct txn txn; /* first, so that the pointers convert */
 	struct txn_job *job;
+	bool is_mixed;
 	uint32_t member_count;
 	struct member members[MEMBERS_MAX];
 	struct txn_key keys[CARRIER_KEYS_MAX];
@@ -71,6 +82,32 @@ static void claim(const struct txn_job *j, struct txn_job *owner)
 		bucket_of(j, i)->owner = owner;
 }
 
+static void hold(struct txn_job *j)
+{
+	struct txn_client *c = j->client;
+
+	claim(j, j);
+	j->claim = CLAIM_HELD;
+	c->claims->keys += j->count;
+	c->claims->busy_end_ns = c->now_ns + c->config.core->config.retransmit_ns / 2;
+}
+
+static bool is_busy(const struct txn_client *c)
+{
+	return c->claims->keys >= BUSY_KEYS && c->now_ns < c->claims->busy_end_ns;
+}
+
+static bool awaits_others(const struct txn_job *j)
+{
+	return !j->is_single && !j->is_apart && is_busy(j->client);
+}
+
+static uint64_t due_ns_of(const struct txn_job *j)
+{
+	return min_u64(j->claim_end_ns,
+		       awaits_others(j) ? j->client->claims->busy_end_ns : UINT64_MAX);
+}
+
 static void release(const struct txn_job *j, const struct txn_job *owner)
 {
 	for (uint32_t i = 0; i < j->count; i++) {
@@ -95,7 +132,7 @@ static void enqueue(struct txn_job *j, bool first)
 	for (uint32_t i = 0; i < j->count; i++)
 		bucket_of(j, i)->waiting++;
 	j->claim = CLAIM_WAITING;
-	claims->due_ns = first ? 0 : min_u64(claims->due_ns, j->claim_end_ns);
+	claims->due_ns = first ? 0 : min_u64(claims->due_ns, due_ns_of(j));
 }
 
 static void dequeue(struct txn_job *j)
@@ -128,9 +165,10 @@ bool txn_combine_waits(struct txn_job *j)
 	find_buckets(j);
 	for (uint32_t i = 0; i < j->count; i++)
 		is_free &= !bucket_of(j, i)->owner && bucket_of(j, i)->waiting == 0;
-	if (is_free) {
-		claim(j, j);
-		j->claim = CLAIM_HELD;
+	j->is_single = j->txn->proves_absence || j->txn->uses_reserve ||
+		       j->txn->record_bytes > MEMBER_BYTES_MAX || j->count > CARRIER_KEYS_MAX / 2;
+	if (is_free && !awaits_others(j)) {
+		hold(j);
 		return false;
 	}
 	if (j->txn->extension_ns != 0)
@@ -139,8 +177,6 @@ bool txn_combine_waits(struct txn_job *j)
 	if (j->txn->lock_wait_ns != 0)
 		wait_ns = min_u64(wait_ns, j->txn->lock_wait_ns);
 	j->claim_end_ns = c->now_ns + wait_ns;
-	j->is_single = j->txn->proves_absence || j->txn->uses_reserve ||
-		       j->txn->record_bytes > MEMBER_BYTES_MAX;
 	enqueue(j, false);
 	return true;
 }
@@ -228,8 +264,9 @@ static void decide_member(struct txn_carrier *carrier, uint32_t position, uint32
 
 	m->fate = MEMBER_POSTPONED;
 	j->txn->is_tentative = false;
+	j->is_apart |= *bytes > CARRIER_BYTES_MAX; /* carriers would commit such jobs one by one */
 	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
-		if (*bytes > TXN_SPLIT_BYTES / 2 || !show(carrier, item))
+		if (*bytes > CARRIER_BYTES_MAX || !show(carrier, item))
 			return;
 		j->txn->is_tentative |= is_overwritten(carrier, item) && txn_item_is_wanted(item);
 	}
@@ -274,7 +311,10 @@ static void set_versions(const struct txn_carrier *carrier, uint32_t position)
 	}
 }
 
-/* After a failure, the members that have had no effect run singly, so each gets its own error. */
+/*
+ * After a failure, the members that have had no effect run singly, so each gets its own error. If a
+ * locked key has stopped unrelated members, those that share keys may still be combined.
+ */
 static void end_carrier(struct txn_carrier *carrier, enum status status)
 {
 	for (uint32_t i = carrier->member_count; i-- > 0;) {
@@ -283,7 +323,9 @@ static void end_carrier(struct txn_carrier *carrier, enum status status)
 		if (status == STATUS_OK ? m->fate != MEMBER_POSTPONED
 					: status == STATUS_UNKNOWN && m->fate == MEMBER_WRITES)
 			continue; /* G-NO-RERUN */
-		m->job->is_single |= status != STATUS_OK;
+		m->job->is_apart |= status != STATUS_OK;
+		m->job->is_single |=
+			status != STATUS_OK && !(status == STATUS_BUSY && carrier->is_mixed);
 		m->job->txn->is_tentative = false;
 		enqueue(m->job, true);
 		m->job = NULL;
@@ -306,13 +348,26 @@ bool txn_combine_report(struct txn_job *j, struct txn *t)
 {
 	if (j->claim == CLAIM_WAITING)
 		dequeue(j);
-	if (j->claim == CLAIM_HELD)
-		release(j, j);
-	j->claim = CLAIM_ENDED;
+	if (j->claim == CLAIM_HELD) {
+		struct txn_claims *claims = j->client->claims;
+
+		claims->keys -= j->count;
+		if (!TAILQ_EMPTY(&claims->waiting) && !is_busy(j->client))
+			claims->due_ns = 0;
+	}
+	j->claim = j->claim == CLAIM_HELD ? CLAIM_UNLOCKING : CLAIM_ENDED;
 	if (t->decide != decide)
 		return false;
 	end_carrier((struct txn_carrier *)t, t->status);
 	return true;
+}
+
+void txn_combine_release(struct txn_job *j)
+{
+	if (j->claim != CLAIM_UNLOCKING)
+		return;
+	release(j, j);
+	j->claim = CLAIM_ENDED;
 }
 
 /* ---- starting the jobs whose turn has come --------------------------------------------------- */
@@ -322,23 +377,32 @@ static uint64_t left_ns(const struct txn_job *j)
 	return max_u64(j->deadline_ns - min_u64(j->deadline_ns, j->client->now_ns), 1);
 }
 
+/* Returns the carrier's key for the item, which it adds if necessary. */
+static struct txn_key *carry(struct txn *t, struct bucket *b, const struct txn_item *item)
+{
+	struct txn_key *k = t->keys + min_u32(b->carried + 1u, t->key_count);
+
+	while (b->is_carried && k-- != t->keys)
+		if (k->key_bytes == item->key_bytes && memcmp(k->key, item->key, k->key_bytes) == 0)
+			return k;
+	b->is_carried = true;
+	b->carried = (uint16_t)t->key_count;
+	t->keys[t->key_count] = (struct txn_key) { .key = item->key, .key_bytes = item->key_bytes };
+	return &t->keys[t->key_count++];
+}
+
 static void add_member(struct txn_carrier *carrier, struct txn_job *j)
 {
 	struct txn *t = &carrier->txn;
 
 	for (struct txn_item *item = j->items; item < j->items + j->count; item++) {
-		struct txn_key *k = t->keys;
+		struct txn_key *k = carry(t, &j->client->claims->buckets[item->bucket], item);
 
-		while (k < t->keys + t->key_count && (k->key_bytes != item->key_bytes ||
-						      memcmp(k->key, item->key, k->key_bytes) != 0))
-			k++;
-		if (k == t->keys + t->key_count)
-			t->keys[t->key_count++] =
-				(struct txn_key) { .key = item->key, .key_bytes = item->key_bytes };
 		k->access |= item->user->access;
-		item->carried = (uint8_t)(k - t->keys);
+		item->carried = (uint16_t)(k - t->keys);
 	}
 	t->timeout_ns = min_u64(t->timeout_ns, left_ns(j));
+	t->skips_versions &= j->txn->skips_versions;
 	if (j->txn->read_bytes_max != 0)
 		t->read_bytes_max = min_u64(t->read_bytes_max, j->txn->read_bytes_max);
 	if (j->txn->lock_wait_ns != 0)
@@ -357,7 +421,15 @@ static bool start_carrier(struct txn_job *first)
 				      .timeout_ns = UINT64_MAX,
 				      .lock_wait_ns = UINT64_MAX,
 				      .read_bytes_max = UINT64_MAX,
-				      .decide = decide };
+				      .decide = decide,
+				      .skips_versions = true };
+	carrier->is_mixed = first->is_mixed;
+	if (first->is_mixed)
+		carrier->txn.lock_wait_ns =
+			MIXED_WAIT_FACTOR * first->client->config.core->config.retransmit_ns;
+	for (struct txn_job *j = first; j; j = j->next_member)
+		for (uint32_t i = 0; i < j->count; i++)
+			bucket_of(j, i)->is_carried = false;
 	for (struct txn_job *j = first; j; j = j->next_member)
 		add_member(carrier, j);
 	if (txn_job_of(first->client, &carrier->txn, first->server, &carrier->job) != STATUS_OK) {
@@ -365,8 +437,7 @@ static bool start_carrier(struct txn_job *first)
 		return false;
 	}
 	find_buckets(carrier->job);
-	claim(carrier->job, carrier->job);
-	carrier->job->claim = CLAIM_HELD;
+	hold(carrier->job);
 	carrier->job->route = ROUTE_LOCKS;
 	txn_open(carrier->job);
 	return true;
@@ -382,13 +453,26 @@ static void start(struct txn_job *first)
 		release(j, first);
 		enqueue(j, true);
 	}
-	claim(first, first);
-	first->claim = CLAIM_HELD;
+	hold(first);
 	txn_open(first);
 }
 
-/* Returns the job of this pass whose list `j` can join, `j` if its keys are free, or NULL. */
-static struct txn_job *list_for(struct txn_job *j)
+static bool may_join(const struct txn_job *first, const struct txn_job *j)
+{
+	if (first->member_count == 0 || first->member_count == MEMBERS_MAX || first->is_single ||
+	    j->is_single || (j->is_apart && first->is_mixed) ||
+	    first->member_keys + j->count > CARRIER_KEYS_MAX ||
+	    first->member_bytes + j->txn->record_bytes > CARRIER_BYTES_MAX)
+		return false;
+	/* The carrier ends with the earliest deadline, which must not cost the others too much. */
+	return left_ns(j) / 2 <= left_ns(first) && left_ns(first) / 2 <= left_ns(j);
+}
+
+/*
+ * Returns the job of this pass whose list `j` joins, `j` to start a list, or NULL if it must wait.
+ * `open` is the latest list that takes unrelated jobs, or NULL.
+ */
+static struct txn_job *list_for(struct txn_job *j, struct txn_job *open)
 {
 	struct txn_job *first = j;
 
@@ -400,13 +484,14 @@ static struct txn_job *list_for(struct txn_job *j)
 			return NULL;
 		first = b->owner ? b->owner : first;
 	}
-	if (first == j)
-		return j;
-	if (first->member_count == 0 || first->member_count == MEMBERS_MAX || first->is_single ||
-	    j->is_single || first->member_keys + j->count > CARRIER_KEYS_MAX)
+	if (first != j)
+		return may_join(first, j) ? first : NULL;
+	if (awaits_others(j))
 		return NULL;
-	/* The carrier ends with the earliest deadline, which must not cost the others too much. */
-	return left_ns(j) / 2 <= left_ns(first) && left_ns(first) / 2 <= left_ns(j) ? first : NULL;
+	if (!open || open->is_apart || j->is_apart || !may_join(open, j))
+		return j;
+	open->is_mixed = true;
+	return open;
 }
 
 static void join(struct txn_job *first, struct txn_job *j)
@@ -416,21 +501,25 @@ static void join(struct txn_job *first, struct txn_job *j)
 	dequeue(j);
 	claim(j, first);
 	j->next_member = NULL;
-	if (first == j)
-		first->member_keys = 0;
+	if (first == j) {
+		first->member_keys = first->member_bytes = 0;
+		first->is_mixed = false;
+	}
 	while (*end)
 		end = &(*end)->next_member;
 	if (first != j)
 		*end = j;
 	first->member_count++;
 	first->member_keys += j->count;
+	first->member_bytes += j->txn->record_bytes;
+	first->is_apart |= j->is_apart;
 }
 
 void txn_combine_poll(struct txn_client *c)
 {
 	TAILQ_HEAD(, txn_job) ready = TAILQ_HEAD_INITIALIZER(ready);
 	struct txn_claims *claims = c->claims;
-	struct txn_job *next, *first;
+	struct txn_job *next, *first, *open = NULL;
 
 	if (!claims || c->now_ns < claims->due_ns)
 		return;
@@ -442,14 +531,16 @@ void txn_combine_poll(struct txn_client *c)
 		if (c->now_ns >= j->claim_end_ns || j->identity != c->identity) {
 			dequeue(j);
 			txn_open(j);
-		} else if ((first = list_for(j)) != NULL) {
+		} else if ((first = list_for(j, open)) != NULL) {
 			join(first, j);
 			if (first == j)
 				TAILQ_INSERT_TAIL(&ready, j, runnable);
+			if (first == j && !j->is_single && !j->is_apart)
+				open = j;
 		} else {
 			for (uint32_t i = 0; i < j->count; i++)
 				bucket_of(j, i)->skipped = claims->pass;
-			claims->due_ns = min_u64(claims->due_ns, j->claim_end_ns);
+			claims->due_ns = min_u64(claims->due_ns, due_ns_of(j));
 		}
 	}
 	while ((first = TAILQ_FIRST(&ready)) != NULL) {

@@ -134,14 +134,14 @@ static void open_finish(struct txn_job *j)
 
 static void spare_finish(struct txn_job *j)
 {
-	struct txn_client *c = j->client;
+	struct txn_spares *spares = &j->client->spares[j->level];
 
-	if (j->error == STATUS_OK && c->spare_tail - c->spare_head == TXN_SPARES_MAX) {
+	if (j->error == STATUS_OK && spares->tail - spares->head == TXN_SPARES_MAX) {
 		txn_delete_records(j);
 		return;
 	}
 	if (j->error == STATUS_OK)
-		c->spares[c->spare_tail++ % TXN_SPARES_MAX] =
+		spares->ring[spares->tail++ % TXN_SPARES_MAX] =
 			(struct txn_spare) { j->id, j->started_ns };
 	txn_job_end(j);
 }
@@ -173,16 +173,19 @@ static void delete_spare(struct txn_client *c, uint64_t id, uint8_t server)
 }
 
 /* Returns the ID of a record that is already open, or 0. A busy client opens a replacement. */
-static uint64_t take_spare(struct txn_client *c, uint8_t server)
+static uint64_t take_spare(struct txn_client *c, uint8_t server, uint8_t level)
 {
+	struct txn_spares *spares = &c->spares[level];
 	bool busy = c->locked_ns != 0 && c->now_ns - c->locked_ns < SPARE_INTERVAL_NS;
 	struct txn_job *replacement = busy ? txn_job_create(c, server, 0) : NULL;
 
 	c->locked_ns = c->now_ns;
-	if (replacement)
+	if (replacement) {
+		replacement->level = level;
 		open_record(replacement, &spare_phase);
-	while (c->spare_head != c->spare_tail) {
-		const struct txn_spare *spare = &c->spares[c->spare_head++ % TXN_SPARES_MAX];
+	}
+	while (spares->head != spares->tail) {
+		const struct txn_spare *spare = &spares->ring[spares->head++ % TXN_SPARES_MAX];
 
 		if (c->now_ns - spare->opened_ns < SPARE_AGE_NS)
 			return spare->id;
@@ -196,7 +199,9 @@ void txn_open(struct txn_job *j)
 	if (txn_sequenced_hold(j) || txn_combine_waits(j))
 		return;
 	j->window = j->count;
-	j->id = j->level == 0 && !j->txn->uses_reserve ? take_spare(j->client, j->server) : 0;
+	j->id = j->level < TXN_SPARE_LEVELS && !j->txn->uses_reserve
+			? take_spare(j->client, j->server, j->level)
+			: 0;
 	if (j->id != 0)
 		txn_run(j, &lock_phase, 0, j->count);
 	else

@@ -20,7 +20,7 @@
 #define HEADER_BYTES TXN_RECORD_HEAD_BYTES
 #define ITEM_BYTES   TXN_RECORD_ITEM_BYTES
 
-_Static_assert(TXN_KEYS_MAX <= TXN_RECORD_ITEMS_MAX, "a node finds every item");
+_Static_assert(TXN_ITEMS_MAX <= TXN_RECORD_ITEMS_MAX, "a node finds every item");
 
 uint32_t txn_record_bytes(uint32_t writes, uint32_t key_bytes, uint32_t value_bytes)
 {
