@@ -26,7 +26,7 @@ if not meson.is_cross_build()
 
   # Each linter, with its extra arguments.
   tools = {'clang-format': [], 'clang-tidy': [meson.project_build_root()], 'shellcheck': [],
-    'flake8': [], 'mypy': [], 'headers': cc.cmd_array()}
+    'flake8': [], 'mypy': [], 'gofmt': [], 'go-vet': [], 'headers': cc.cmd_array()}
   foreach tool, arguments : tools
     test('style_' + tool.underscorify(), python, args: [files('lint.py'), tool, arguments],
       suite: 'style', timeout: 300)
