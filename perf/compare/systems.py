@@ -42,6 +42,7 @@ class Setting:
     secs: float  # duration of each measurement
     network: Network = Network()
     devices: tuple[str, ...] = DEVICES
+    wal_bytes: str = "1GiB"  # of each Cairn node
 
 
 def program(name: str) -> str:
@@ -138,8 +139,8 @@ class Cairn(System):
     def up(self, engine: str, device: str = "") -> dict[str, Any]:
         """Start a lab on the comparison's kind of network, and return its description."""
         veth = self.setting.network.kind == "veth" and device != "memif"
-        self.ctl("up", "--engine", engine, "--wal-bytes", "1GiB", "--wait", "30s", "--shards",
-                 SHARDS, "--links", "veth" if veth else device or "udp")
+        self.ctl("up", "--engine", engine, "--wal-bytes", self.setting.wal_bytes, "--wait", "30s",
+                 "--shards", SHARDS, "--links", "veth" if veth else device or "udp")
         if veth:
             self.adapt_links(device or "af_packet")
         configure(self.work.ctl, "client", "add", "bench", "--read", "", "--write", "",

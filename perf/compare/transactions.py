@@ -10,7 +10,7 @@ import signal
 import statistics
 import subprocess
 import sys
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import network
 from compare import machine, on_signal
@@ -27,6 +27,7 @@ ROWS = {"2-key transactions, 64 clients": ("txn", "64"), "the same, one hot key"
         "lock handovers, 16 contenders": ("lock", "16"),
         "renewals of 10,000 leases": ("renew", "10000")}
 WORKLOADS = list(dict.fromkeys(workload for workload, _ in ROWS.values()))
+LEASE_WORKLOADS = ("lock", "renew")
 
 
 @dataclass
@@ -43,7 +44,7 @@ def generator(system: System, workload: str) -> list[str]:
     if isinstance(system, Etcd):
         return [system.work.path("etcd_load"), system.leader]
     assert isinstance(system, Cairn)
-    return system.as_client("lease_load" if workload in ("lock", "renew") else "txn_load",
+    return system.as_client("lease_load" if workload in LEASE_WORKLOADS else "txn_load",
                             system.endpoints())
 
 
@@ -117,7 +118,10 @@ def main() -> int:
         net = network.create()
         print(f"Network: {net.describe()}.")
         with Workspace(build) as work:
-            measure(Setting(build, work, args.secs, net), args.turns, rows, results)
+            setting = Setting(build, work, args.secs, net)
+            if args.only and set(args.only) <= set(LEASE_WORKLOADS):
+                setting = replace(setting, wal_bytes="128MiB")  # quicker to format
+            measure(setting, args.turns, rows, results)
     except (Failed, OSError, subprocess.SubprocessError) as e:
         print(f"transactions: FAILED: {e}", file=sys.stderr)
         return 1
