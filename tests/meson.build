@@ -341,7 +341,7 @@ foreach t : unit_tests
 endforeach
 
 foreach directory : ['raft', 'replay', 'model', 'fuzz', 'smoke', 'guests', 'image', 'cluster', 'upgrade',
-    'provision', 'redis']
+    'provision', 'redis', 'hosted']
   subdir(directory)
 endforeach
 mutants = files('mutants/mutants.py')

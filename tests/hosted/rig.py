@@ -31,12 +31,12 @@ SERVER = os.environ.get("CAIRN_HOSTED_SERVER", "redis")
 ROLES = "starting", "loading", "standby", "claiming", "owner", "leaving"
 
 # struct hosted_report_region in mgmt/hosted/report.h
-REGION = struct.Struct("<QiI5Ii32sQq21Q")
+REGION = struct.Struct("<QiI5Ii32sQq23Q")
 Report = collections.namedtuple("Report", """magic pid seq role owner_node standbys is_listening
     cut_off server_pid server epoch skew_ms lag_ms busy_ms certificate_expires_s memory_bytes
     memory_bytes_max resident_bytes keys blocked_connections connections connections_max log_bytes
     log_entries snapshot_bytes snapshot_time_s accepted rejected commands bytes_in bytes_out
-    refused_writes appended_bytes""")
+    refused_writes appended_bytes snapshots throttled_ms""")
 
 
 def is_running(pid):

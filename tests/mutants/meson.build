@@ -122,6 +122,12 @@ foreach name : ['redis', 'redis_atomic', 'redis_roster', 'redis_random']
     link_args: '-Wl,--wrap=main', c_args: ['-DCAIRN_MUTANTS', '-DSOURCE_ROOT="' + repo_dir + '"'],
     dependencies: [redis_rig_dep, cmocka_dep], include_directories: root)
 endforeach
+mutant_rigs += executable('test_host_mutants', 'mutant_main.c', '../unit/must.c',
+  unit_sources['host'], mutant_sources.process('../../mgmt/host/changes.c',
+    '../../mgmt/host/dialog.c', '../../mgmt/host/hold.c', '../../mgmt/host/users.c',
+    preserve_path_from: repo_dir),
+  link_args: '-Wl,--wrap=main', c_args: '-DCAIRN_MUTANTS', dependencies: [host_dep, cmocka_dep],
+  include_directories: root)
 gateway_mutants = executable('cairn-redis-mutants', 'mutant_main.c',
   mutant_sources.process(redis_server_sources, preserve_path_from: repo_dir),
   link_args: '-Wl,--wrap=main', c_args: '-DCAIRN_MUTANTS', dependencies: redis_server_deps,

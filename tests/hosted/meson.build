@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+# Hosted databases in a lab. The unit tests of cairn-host are in unit/mgmt/test_host.c.
+if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
+  hosted_programs = programs + [shared_library('skew', 'skew.c')]
+  # name: [timeout, the pairs of engine and server with which it runs]
+  hosted_tests = {
+    'access': [300, ['hermes_redis', 'hermes_valkey']],
+    'faults': [900, ['hermes_redis', 'raft_valkey']],
+    'holding': [300, ['hermes_redis', 'hermes_valkey']],
+    'recovered': [300, ['hermes_redis', 'raft_redis']],
+    'space': [600, ['hermes_valkey', 'raft_redis']],
+    'versions': [600, ['hermes_redis']],
+  }
+  foreach name, how : hosted_tests
+    foreach pair : how[1]
+      words = pair.split('_')
+      test('hosted_' + name + '_' + pair, python,
+        args: [files(name + '.py'), meson.project_build_root()], suite: ['smoke', 'hosted'],
+        env: ['CAIRN_SMOKE_ENGINE=' + words[0], 'CAIRN_HOSTED_SERVER=' + words[1]],
+        depends: hosted_programs, is_parallel: false, timeout: how[0])
+    endforeach
+  endforeach
+endif

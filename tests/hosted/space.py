@@ -1,0 +1,106 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""space.py BUILD_DIR: a database at its budget refuses new data but serves reads and pops, and its
+log stays within its limit. An interrupted snapshot is never published."""
+import os
+import random
+import signal
+
+from rig import Error, Lab, expect, labs, note, until
+
+BUDGET = 16 << 20
+LOG_BYTES_MAX = BUDGET + (4 << 20)
+BATCH, VALUE_BYTES = 50, 10000
+
+values = random.Random(88)
+
+
+def batch(*words):
+    return [(*words, values.randbytes(VALUE_BYTES)) for _ in range(BATCH)]
+
+
+def fill(database, client):
+    count = 0
+    while True:
+        replies = client.many(batch("LPUSH", "queue"))
+        refused = [reply for reply in replies if isinstance(reply, Error)]
+        count += len(replies) - len(refused)
+        expect(count * VALUE_BYTES <= BUDGET, "the data stays within the budget")
+        if refused:
+            break
+    while not isinstance(client("LPUSH", "small", "x" * 500), Error):
+        pass
+    expect(refused[0].startswith("OOM") and count * VALUE_BYTES > BUDGET / 2, f"{count}: {refused}")
+    node = database.owner()
+    until(lambda: "CAIRN-0184" in database.problem(node), 30, "the full database is reported")
+    expect(database.report(node).refused_writes > 0, "refusals are counted")
+    return count
+
+
+def serves_when_full(client, count):
+    client.says(count, "LLEN", "queue")
+    for _ in range(4 * BATCH):
+        expect(len(client("BRPOP", "queue", 1)[1]) == VALUE_BYTES, "a full database serves pops")
+    client.says(count - 4 * BATCH + 1, "LPUSH", "queue", "space again")
+
+
+def churn(database, client, node, total_bytes):
+    """Overwrites one key, and returns the largest log that the owner reported."""
+    peak = 0
+    for _ in range(total_bytes // (BATCH * VALUE_BYTES)):
+        expect(set(client.many(batch("SET", "churn"))) == {"OK"}, "writes succeed")
+        report = database.report(node)
+        peak = max(peak, report.log_bytes)
+        expect(report.snapshot_bytes <= BUDGET, f"the snapshot fits the budget: {report}")
+    expect(peak <= LOG_BYTES_MAX + 2 * BATCH * VALUE_BYTES, f"the log reached {peak} bytes")
+    return peak
+
+
+def interrupt_snapshot(database, client, node):
+    """Kills the server's child while it is writing the RDB file."""
+    server = database.report(node).server_pid
+    while "snapshot_postponed" not in database.log(node):
+        client.many(batch("SET", "churn"))
+        with open(f"/proc/{server}/task/{server}/children") as f:
+            for child in f.read().split():
+                try:
+                    os.kill(int(child), signal.SIGKILL)
+                except ProcessLookupError:
+                    pass
+
+
+def restart_all(lab, database):
+    before = database.digest(database.owner())
+    lab.ctl("lab", "kill", "all", code=0)
+    lab.ctl("lab", "start", "all", code=0)
+    database.expect_equal_servers()
+    expect(database.digest(0) == before, "the snapshot and the log contain everything")
+
+
+def test(build, _):
+    with Lab(build) as lab:
+        lab.up()
+        database = lab.create("jobs", "--memory", BUDGET)
+        with database.connect() as client:
+            count = fill(database, client)
+        lab.ctl("hosted", "handover", "jobs", code=0)
+        node = database.settle()
+        with database.connect() as client:
+            serves_when_full(client, count)
+            note(f"the log's peak: {churn(database, client, node, 5 * BUDGET) >> 20} MiB")
+            expect(database.report(node).snapshots >= 3, "the owner has taken snapshots")
+
+            # A standby that stops reading keeps its pin for a while, and then has to load again.
+            standby = (node + 1) % 3
+            paused = database.signal(standby, signal.SIGSTOP)
+            churn(database, client, node, 2 * BUDGET)
+            try:
+                os.kill(paused, signal.SIGCONT)
+            except ProcessLookupError:
+                pass
+            database.expect_equal_servers()
+            interrupt_snapshot(database, client, node)
+        restart_all(lab, database)
+
+
+labs.main(test)

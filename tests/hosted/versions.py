@@ -1,0 +1,106 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""versions.py BUILD_DIR: nodes that differ. The oldest server and an accurate clock are preferred,
+and a server that cannot apply the log or load the snapshot never takes over."""
+import os
+import signal
+
+from rig import Lab, expect, labs, until
+
+
+def hand_over(database, node):
+    database.settle()
+    if database.owner() != node:
+        database.lab.ctl("hosted", "handover", database.name, node, code=0)
+    expect(database.settle() == node, f"node {node} is the owner")
+
+
+def successor(database):
+    node = database.settle()
+    database.lab.ctl("hosted", "handover", database.name, code=0)
+    return database.owner(other_than=node)
+
+
+def unreplicated_script(database):
+    """With one release everywhere, a failed command must not cost the database its standbys."""
+    with database.connect() as client:
+        client("SET", "odd", "string")
+        client("EVAL", "redis.set_repl(redis.REPL_NONE); redis.call('DEL', 'odd')", 0)
+        client.many([("LPUSH", "odd", "element"), ("DEL", "odd")])
+    standby = (database.owner() + 1) % 3
+    until(lambda: "diverged" in database.log(standby), 30, "the standby warns")
+    database.expect_equal_servers()
+
+
+def skewed_clock(lab, build, database):
+    hand_over(database, 0)
+    shim = os.path.join(os.path.abspath(build), "tests", "hosted", "libskew.so")
+    lab.ctl("lab", "kill", 1, code=0)
+    lab.ctl("lab", "start", 1, env={"LD_PRELOAD": shim}, code=0)
+    until(lambda: "CAIRN-0183" in database.problem(1), 60, "the clock is reported")
+    expect("60 s ahead" in database.problem(1) and "CAIRN-0183" not in database.problem(2),
+           f"{database.problem(1)} {database.problem(2)}")
+    until(lambda: database.settle() == 0 and successor(database) == 2 or hand_over(database, 0), 30,
+          "the standby with the accurate clock is preferred")
+    lab.ctl("lab", "kill", 1, code=0)
+    lab.ctl("lab", "start", 1, code=0)
+
+
+def replace_server(database, node, program):
+    before = database.report(node)
+    database.lab.set_hosted(node, server=program)
+    until(lambda: (r := database.report(node)) and r.pid != before.pid, 60, "the host restarts")
+    database.settle()
+
+
+def upgrade(lab, database):
+    with database.connect() as client:
+        client.many([("RPUSH", "list", 1, 2), ("ZADD", "scores", 1, "a"), ("HSET", "hash", "f", 1),
+                     ("XADD", "stream", "*", "f", 1), ("SET", "timed", 1, "EX", 3600)])
+    for node in 0, 1:
+        replace_server(database, node, lab.program("valkey"))
+    hand_over(database, 0)
+    expect(database.report(0).server.startswith("valkey"), "Valkey has taken over from Redis")
+    expect(successor(database) == 2, "the older server is preferred")
+    database.expect_equal_servers()
+
+
+def unknown_command(lab, database):
+    older = lab.path("older")
+    with open(older, "w") as f:
+        f.write(f'#!/bin/sh\nexec {lab.program("redis")} "$@" --rename-command sadd ""\n')
+    os.chmod(older, 0o755)
+    replace_server(database, 2, older)
+    hand_over(database, 0)
+    with database.connect() as client:
+        client.says(1, "SADD", "set", "new")
+    until(lambda: "CAIRN-0182" in database.log(2), 30, "the older server reports it")
+    database.signal(0, signal.SIGKILL)
+    expect(database.settle([0, 1]) != 2, "it does not take over")
+    with database.connect() as client:
+        client.says([b"new"], "SMEMBERS", "set")
+
+
+def newer_snapshot(lab, database):
+    with database.connect() as client:
+        while database.report(database.owner()).snapshots == 0:
+            client("SET", "filler", "x" * 500000)
+    lab.set_hosted(2, server=lab.program("redis"))
+    until(lambda: "CAIRN-0182" in (p := database.problem(2)) and "snapshot" in p, 120,
+          "the older server reports that it cannot load the snapshot")
+    lab.set_hosted(2, server=lab.program("valkey"))
+    database.expect_equal_servers()
+
+
+def test(build, _):
+    with Lab(build) as lab:
+        lab.up(servers=["redis"] * 3)
+        database = lab.create("jobs", "--memory", "16MiB")
+        unreplicated_script(database)
+        skewed_clock(lab, build, database)
+        upgrade(lab, database)
+        unknown_command(lab, database)
+        newer_snapshot(lab, database)
+
+
+labs.main(test)
