@@ -26,10 +26,10 @@ static const struct operation transfer[] = {
 	{ 0 },
 };
 
-/* The transaction only reads B, and a write of B follows it or interrupts it. */
-static const struct operation read_then_write[] = {
+/* The transaction only reads B, and a write of B meets its fence. */
+static const struct operation read_and_write[] = {
 	{ AS_CODE, { INCR(A, 4), GET(B) }, .node = 0 },
-	{ AS_SINGLE, { INCR(B, 16) }, .node = 1 },
+	{ AS_SINGLE, { INCR(B, 16) }, .node = 1, .overlaps = true },
 	{ 0 },
 };
 
@@ -127,8 +127,8 @@ const struct config configs[] = {
 	{ "seq_orphan", "one transaction; both peers miss it, and a power failure loses a write",
 	  transfer, .allowances = { { M(CUT), NODE(1) }, { M(CUT), NODE(2) }, { CACHED, 0 } } },
 	{ "seq_rewrite", "a write of a key that a transaction reads; the sequencer crashes",
-	  read_then_write,
-	  .allowances = { { M(START), NODE(1) }, { M(CUT), NODE(1) }, { M(CRASH), NODE(0) } } },
+	  read_and_write,
+	  .allowances = { { M(CRASH), NODE(0) }, { M(STALL_LONG) | M(CUT_LONG), NODE(1) } } },
 	{ "group_race", "Raft: a transaction, two writes and a read; any deviation", group_race,
 	  .allowances = { { ANY, 0 } }, .is_raft = true },
 	{ "group_orders", "Raft: as group_race; two reorderings or losses", group_race,

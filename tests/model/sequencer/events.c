@@ -5,6 +5,7 @@
 
 #define EVENTS_MAX 1024u
 #define FRAMES_MAX 1024u
+#define SLOT_BYTES round_up(NETDEV_FRAME_MAX, 64)
 #define TICK_NS	   (MS / 4) /* timers are rounded up to this */
 #define INSTANT_NS 1u
 #define BRIEF_NS   (3 * MS / 2)
@@ -45,7 +46,7 @@ void events_create(void)
 	snapshot_include(&now_ns, sizeof(now_ns));
 	snapshot_include(&s, sizeof(s));
 	s.events = snapshot_allocate(EVENTS_MAX * sizeof(*s.events));
-	s.pool = snapshot_allocate((size_t)FRAMES_MAX * NETDEV_FRAME_MAX);
+	s.pool = snapshot_allocate((size_t)FRAMES_MAX * SLOT_BYTES);
 	for (; s.free_count < FRAMES_MAX; s.free_count++)
 		s.free[s.free_count] = (uint16_t)s.free_count;
 }
@@ -55,14 +56,14 @@ void events_create(void)
 uint8_t *events_allocate_frame(void)
 {
 	must(s.free_count != 0);
-	return s.pool + (size_t)s.free[--s.free_count] * NETDEV_FRAME_MAX;
+	return s.pool + (size_t)s.free[--s.free_count] * SLOT_BYTES;
 }
 
 /* NOLINTNEXTLINE(readability-non-const-parameter) */
 void events_free_frame(uint8_t *frame)
 {
 	if (frame)
-		s.free[s.free_count++] = (uint16_t)((frame - s.pool) / NETDEV_FRAME_MAX);
+		s.free[s.free_count++] = (uint16_t)((frame - s.pool) / SLOT_BYTES);
 }
 
 static const char *const wire_names[] = {
