@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import select
 import threading
 from collections.abc import Callable, Iterable, Iterator
@@ -44,22 +45,24 @@ class _ThreadBridge(Bridge):
     def __init__(self, options: _native.Options) -> None:
         super().__init__(options)
         self._calls: dict[int, _Call] = {}
-        self._stopping = False
+        self._stop_tag = self.new_tag()
         self._thread = threading.Thread(target=self._deliver, name="cairn", daemon=True)
         self._thread.start()
 
     def _deliver(self) -> None:
-        poll = select.poll()
+        poll, stopping = select.poll(), False
         poll.register(self.fd, select.POLLIN)
         try:
-            while not self._stopping:
+            while not stopping:
                 poll.poll()
                 for tag, response in self.collect():
+                    stopping |= tag == self._stop_tag
                     call = self._calls.pop(tag, None)
                     if call:
                         call.complete(response)
         finally:
-            self.detach()
+            # This thread takes no mutex: a signal handler may wait for it while submit() has one.
+            self._handle.value = None
             for call in self._calls.copy().values():
                 call.complete(abandoned(call.request))
             self.free()
@@ -75,8 +78,9 @@ class _ThreadBridge(Bridge):
         return call
 
     def stop(self, wait: bool) -> None:
-        self._stopping = True
-        self.close_stream(0)  # its response wakes the thread
+        with self._mutex, contextlib.suppress(ClosedError):
+            self.submit(m.TAG.pack(self._stop_tag) + m.encode(m.CLOSE))
+            self.detach()
         if wait:
             self._thread.join()
 

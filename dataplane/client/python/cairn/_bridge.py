@@ -63,6 +63,7 @@ class Bridge:
             raise ConnectError(error.value.decode(errors="replace"))
         self._address = self._handle.value  # for the collector, which also frees the bridge
         self._mutex = threading.RLock()  # reentrant for signal handlers and finalizers
+        self._free_once = threading.Lock()
         self._buffer = ctypes.create_string_buffer(_BUFFER_BYTES)
         self.fd: int = _native.bridge_fd(self._address)
         self.pid = os.getpid()
@@ -113,11 +114,10 @@ class Bridge:
 
     def free(self) -> None:
         """Releases the locks and leases. It follows detach(), and may block."""
-        with self._mutex:
-            address, self._address = self._address, None
-        _native.bridge_close(address)
-        self.held.clear()
-        _open_bridges.discard(self)
+        if self._free_once.acquire(blocking=False):
+            _native.bridge_close(self._address)
+            self.held.clear()
+            _open_bridges.discard(self)
 
     def stop(self, wait: bool) -> None:
         """Closes the bridge from any thread."""

@@ -264,6 +264,11 @@ class Blocking(Operations, unittest.IsolatedAsyncioTestCase):
                     wait()
         self.assertTrue(waiter.acquire(WAIT), "the interrupted request has left the queue")
 
+    def test_close_in_a_signal_handler(self):
+        with self.c._bridge()._mutex:  # as if the signal had arrived while submitting a request
+            self.c.close()
+        self.assertRaises(cairn.ClosedError, self.c.get, self.k)
+
     def test_fork(self):
         with self.c.lock(self.k, ttl=1000) as lock, self.c.watch(self.k) as watch:
             with warnings.catch_warnings():
