@@ -170,6 +170,7 @@ static void declare_enqueue(struct lease_task *t)
 	lease_keys_add(t, l->key, l->key_bytes, TXN_WRITE);
 	lease_keys_add(t, l->queue.key, l->queue.key_bytes, TXN_READ | TXN_WRITE);
 	lease_keys_add_lease(t, l->self.lease);
+	t->txn.wants_hold = true; /* a conflict on the queue would waste a durable round */
 	lease_transact_listed(t, declare_enqueue, decide_enqueue, on_enqueued);
 }
 
