@@ -64,6 +64,7 @@ cairnd_lib = static_library('cairnd',
   '../dataplane/port/hugepage.c',
   'cairnd/config_change.c', 'cairnd/config_file.c', 'cairnd/config_trial.c',
   'cairnd/routes_config.c',
+  'cairnd/api_hosted.c', 'cairnd/hosted.c',
   'cairnd/api_redis.c', 'cairnd/last_backup.c', 'cairnd/restart_guard.c',
   include_directories: root, dependencies: [telemetry_dep, microhttpd_dep],
   override_options: mgmt_options)

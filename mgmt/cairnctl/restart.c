@@ -200,11 +200,55 @@ static int fail(const char *name, const char *why)
 			   "stopped at %s: %s; no further node was restarted", name, why);
 }
 
-/* Whether the node has restarted since `before`, and has not lost a working Redis gateway. */
+/* Whether every standby of a hosted database is ready, apart from those that have failed. */
+static bool standbys_are_warm(const struct restart *r, char text[RESTART_TEXT_BYTES])
+{
+	const json_t *answer, *database;
+	size_t i, k;
+
+	json_array_foreach(r->answers, i, answer)
+	{
+		json_array_foreach(json_object_get(answer, CTL_FIELD_HOSTED), k, database)
+		{
+			snprintf(text, RESTART_TEXT_BYTES,
+				 "the hosted database %s is not ready on %s",
+				 ask_text(database, "name", "?"),
+				 ask_text(json_object_get(answer, CTL_FIELD_NODE), "name", "?"));
+			if (json_is_true(json_object_get(database, "warming")))
+				return false;
+		}
+	}
+	return true;
+}
+
+/* Whether a hosted database that was healthy on the node still exists, but is not healthy now. */
+static bool lost_database(const json_t *before, const json_t *own, char text[RESTART_TEXT_BYTES])
+{
+	const json_t *old, *now;
+	size_t i, k;
+
+	json_array_foreach(json_object_get(before, CTL_FIELD_HOSTED), i, old)
+	{
+		json_array_foreach(json_object_get(own, CTL_FIELD_HOSTED), k, now)
+		{
+			snprintf(text, RESTART_TEXT_BYTES, "its hosted database %s is unhealthy",
+				 ask_text(now, "name", "?"));
+			if (json_equal(json_object_get(old, "id"), json_object_get(now, "id")) &&
+			    json_is_true(json_object_get(old, CTL_FIELD_HEALTHY)) &&
+			    json_is_false(json_object_get(now, CTL_FIELD_HEALTHY)))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* Whether the node has restarted since `before`, and has lost no gateway or hosted database. */
 static bool is_back(const json_t *before, const json_t *own, char text[RESTART_TEXT_BYTES])
 {
 	snprintf(text, RESTART_TEXT_BYTES, "it has not restarted yet");
 	if (incarnation_of(own) <= incarnation_of(before))
+		return false;
+	if (lost_database(before, own, text))
 		return false;
 	snprintf(text, RESTART_TEXT_BYTES, "its Redis gateway is unhealthy");
 	return !json_is_true(part(before, CTL_FIELD_REDIS, CTL_FIELD_HEALTHY)) ||
@@ -231,7 +275,9 @@ static int await_healthy(struct restart *r, uint64_t node, const json_t *before)
 
 		if (kv_signal_caught())
 			return fail(name, "interrupted by a signal");
-		if (!rc && restart_all_healthy(r, text) && (!before || is_back(before, own, text)))
+		if (!rc && restart_all_healthy(r, text) &&
+		    (r->force || standbys_are_warm(r, text)) &&
+		    (!before || is_back(before, own, text)))
 			return CTL_EXIT_OK;
 		if (members_state_is(own, CTL_STATE_FAILED) ||
 		    members_state_is(own, CTL_STATE_DISK_FAILED))

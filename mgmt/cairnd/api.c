@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "dataplane/port/netdev_device.h"
+#include "mgmt/cairnd/api_hosted.h"
 #include "mgmt/cairnd/api_ports.h"
 #include "mgmt/cairnd/monitor.h"
 #include "mgmt/cairnd/verification.h"
@@ -340,6 +341,7 @@ json_t *api_status(const struct api_view *view)
 	api_set(object, CTL_FIELD_SHARDS, json_pack("{s:i}", "count", (int)r->shard_count));
 	seen.region = r;
 	status_totals(&seen, &totals, object);
+	api_hosted_status(view, object);
 	api_set(object, CTL_FIELD_WARNINGS, api_warnings(view));
 	api_set(object, CTL_FIELD_NOTICES, api_notices(view));
 	return object;

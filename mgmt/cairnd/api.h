@@ -19,6 +19,7 @@
 #include "mgmt/common/config.h"
 
 struct events;
+struct hosted;
 struct monitor;
 struct verify_status;
 
@@ -26,6 +27,7 @@ struct api_view {
 	const struct config *config;
 	const struct supervisor *supervisor;
 	const struct redis *redis;	      /* NULL: none */
+	const struct hosted *hosted;	      /* NULL: none */
 	const struct stats_region *region;    /* a copy of the running dataplane's; NULL: none */
 	const struct control_status *service; /* likewise, of its view service */
 	const struct local_region *local;     /* likewise, of programs of this machine */

@@ -2,6 +2,7 @@
 /* Emits metric samples in table order. A metric whose value is unknown has no sample. */
 #include "mgmt/cairnd/api_priv.h"
 
+#include "mgmt/cairnd/api_hosted.h"
 #include "mgmt/cairnd/api_ports.h"
 #include "mgmt/cairnd/exposition.h"
 #include "mgmt/cairnd/monitor.h"
@@ -392,6 +393,7 @@ void api_metrics(const struct api_view *view, const struct latency_region *laten
 	emit_requests(&s);
 	emit_storage(&s);
 	emit_redis(&s);
+	api_hosted_metrics(view, &s.e);
 	emit_network(&s);
 	exposition_begin(&s.e, "cairn_counters_total");
 	api_each_counter(view, emit_raw_counter, &s);

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "mgmt/cairnd/api_hosted.h"
 #include "mgmt/cairnd/api_ports.h"
 #include "mgmt/cairnd/config_machine.h"
 #include "mgmt/cairnd/verification.h"
@@ -461,6 +462,7 @@ json_t *api_warnings(const struct api_view *view)
 	if (view->metrics && view->metrics->id != PROBLEM_NONE)
 		add_problem(list, view->metrics);
 	api_redis_warnings(view, list);
+	api_hosted_warnings(view, list);
 	api_auth_warnings(view, list);
 	if (view->small && view->small->id != PROBLEM_NONE && !api_too_small(view, &now))
 		must(json_array_append_new(list, api_problem(view->small)) == 0);

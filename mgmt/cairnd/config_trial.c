@@ -19,6 +19,7 @@ static void note_changes(struct config_trial *t, const json_t *changes)
 {
 	t->dataplane = config_change_needs_restart(changes);
 	t->gateway = config_change_has(changes, "redis.");
+	t->hosted = config_change_has(changes, "hosted.");
 	t->metrics = config_change_has(changes, "metrics.");
 	t->control = config_change_has(changes, "control.");
 }
@@ -29,7 +30,7 @@ static void activate(struct daemon *d)
 	struct config_trial *t = &d->trial;
 	const struct supervisor *s = &d->supervisor;
 	uint64_t now_ns = daemon_now_ns();
-	bool stopped = s->state == SUPERVISOR_STOPPED ||
+	bool stopped = s->state == SUPERVISOR_STOPPED || d->deferred == DAEMON_STOP ||
 		       (s->state == SUPERVISOR_STOPPING && !s->start_again);
 
 	t->old_dataplane = s->pid;
@@ -40,7 +41,7 @@ static void activate(struct daemon *d)
 		supervise_stop(&d->redis.supervisor, now_ns);
 	daemon_reload(d);
 	if (t->dataplane && !stopped && !d->leaving)
-		(void)supervise_restart(&d->supervisor, now_ns); /* the poll reports a failure */
+		(void)daemon_command(d, DAEMON_RESTART); /* the poll reports a failure */
 }
 
 static void report(struct daemon *d, const char *event, const char *text)
@@ -190,6 +191,9 @@ static const struct problem *find_failure(const struct daemon *d)
 		return &d->metrics.problem;
 	if (t->control && d->sender.problem.id != PROBLEM_NONE)
 		return &d->sender.problem;
+	for (uint32_t i = 0; t->hosted && i < HOSTED_MAX; i++)
+		if (find_crash(&d->hosted.host[i].supervisor))
+			return find_crash(&d->hosted.host[i].supervisor);
 	if (!t->gateway)
 		return NULL;
 	if (is_new(&r->supervisor, t->old_gateway) && r->pid == r->supervisor.pid &&
@@ -220,17 +224,33 @@ static bool dataplane_works(const struct daemon *d, const struct api_view *view)
 		strcmp(state, CTL_NODE_DRAINED) == 0);
 }
 
+/* The hosts restart for these settings, so the next node must wait until they are ready again. */
+static bool hosts_work(const struct daemon *d)
+{
+	const struct config_trial *t = &d->trial;
+
+	for (uint32_t i = 0; (t->gateway || t->hosted) && i < HOSTED_MAX; i++) {
+		const struct host *host = &d->hosted.host[i];
+
+		if (hosted_is_warming(host) ||
+		    (t->hosted && host->supervisor.state == SUPERVISOR_WAITING))
+			return false;
+	}
+	return true;
+}
+
 static bool has_settled(struct daemon *d, const struct api_view *view)
 {
 	struct config_trial *t = &d->trial;
 	bool restarted = t->dataplane || t->phase == CONFIG_TRIAL_REVERTING;
 
-	if ((t->dataplane && !dataplane_works(d, view)) || (t->gateway && !gateway_works(d)))
+	if ((t->dataplane && !dataplane_works(d, view)) || (t->gateway && !gateway_works(d)) ||
+	    !hosts_work(d))
 		t->working_since_ns = 0;
 	else if (t->working_since_ns == 0)
 		t->working_since_ns = view->now_ns;
-	return t->working_since_ns != 0 &&
-	       (view->now_ns - t->working_since_ns >= SETTLE_NS || !(restarted || t->gateway));
+	return t->working_since_ns != 0 && (view->now_ns - t->working_since_ns >= SETTLE_NS ||
+					    !(restarted || t->gateway || t->hosted));
 }
 
 /* Sets d->trial.failure and returns true if the trial has failed. */
@@ -248,6 +268,7 @@ static bool has_failed(struct daemon *d, const struct api_view *view)
 		problem_set(&t->failure, PROBLEM_CONFIG_ROLLED_BACK,
 			    "%s did not return to service within %.0f s (node state %s)",
 			    t->dataplane && !dataplane_works(d, view) ? "the node"
+			    : !hosts_work(d)			      ? "a hosted database"
 								      : "the Redis gateway",
 			    (double)t->wait_ns / 1e9, api_state(view));
 	return t->failure.id != PROBLEM_NONE;

@@ -19,6 +19,7 @@ enum config_trial_phase { CONFIG_TRIAL_IDLE, CONFIG_TRIAL_TRYING, CONFIG_TRIAL_R
 struct config_trial {
 	enum config_trial_phase phase;
 	bool dataplane, gateway, metrics, control; /* what the change restarts or reopens */
+	bool hosted;				   /* [hosted] changes */
 	int old_dataplane, old_gateway;		   /* the processes that must be replaced */
 	uint64_t wait_ns, deadline_ns;
 	uint64_t working_since_ns; /* 0 unless the node works with the current settings */

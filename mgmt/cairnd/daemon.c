@@ -57,6 +57,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.config = &d->config,
 		.supervisor = &d->supervisor,
 		.redis = &d->redis,
+		.hosted = &d->hosted,
 		.region = region,
 		.local = region && region_read_local(&d->config, pid, &d->local) ? &d->local : NULL,
 		.service = service_look(&d->service, region, now),
@@ -198,6 +199,28 @@ static void keep_listening(struct daemon *d)
 		log_problem(LOG_LEVEL_WARNING, "listen", &d->metrics.problem);
 }
 
+int daemon_command(struct daemon *d, enum daemon_command command)
+{
+	struct supervisor *s = &d->supervisor;
+	uint64_t now = daemon_now_ns();
+
+	if (command == DAEMON_START && d->deferred != DAEMON_NONE)
+		command = DAEMON_RESTART;
+	if (command != DAEMON_START)
+		hosted_suspend(&d->hosted, now);
+	if (command != DAEMON_START && d->redis.node_serves && hosted_is_running(&d->hosted)) {
+		d->deferred = command;
+		return 0;
+	}
+	d->deferred = DAEMON_NONE;
+	d->hosted.is_suspended = d->leaving;
+	if (command != DAEMON_STOP)
+		return command == DAEMON_START ? supervise_start(s, now)
+					       : supervise_restart(s, now);
+	supervise_stop(s, now);
+	return 0;
+}
+
 /* Once a round: what the service noted, and what became of the process. */
 static void watch(struct daemon *d)
 {
@@ -205,6 +228,8 @@ static void watch(struct daemon *d)
 	struct api_view view;
 	char text[EVENTS_TEXT_BYTES];
 
+	if (d->deferred != DAEMON_NONE)
+		(void)daemon_command(d, d->deferred); /* the status reports any failure */
 	note_port(d);
 	daemon_look(d, &view);
 	note_small(d, &view);
@@ -216,6 +241,7 @@ static void watch(struct daemon *d)
 	d->redis.node_serves = strcmp(api_state(&view), CTL_STATE_SERVING) == 0 ||
 			       strcmp(api_state(&view), CTL_NODE_VOTING) == 0;
 	d->redis.node_starts = view.region && view.region->state == DATAPLANE_STARTING;
+	hosted_poll(&d->hosted, &view, &d->service.events);
 	monitor_poll(&d->monitor, &view, daemon_unix_ns());
 	verification_add_events(d, &view);
 	if (s->pid == d->seen_pid)
@@ -261,6 +287,7 @@ void daemon_reload(struct daemon *d)
 	d->config.peer_count = d->fresh.peer_count;
 	copy_section(&d->config, &d->fresh, "metrics");
 	copy_section(&d->config, &d->fresh, "redis");
+	copy_section(&d->config, &d->fresh, "hosted");
 	if (!config_endpoint_equal(&d->config.control_listen, &d->fresh.control_listen)) {
 		d->config.control_listen = d->fresh.control_listen;
 		if (d->sender.fd >= 0)
@@ -268,6 +295,7 @@ void daemon_reload(struct daemon *d)
 		down_sender_open(&d->sender, &d->config);
 	}
 	redis_reconfigure(&d->redis, config_has_redis(&d->config) && !d->leaving, daemon_now_ns());
+	hosted_reconfigure(&d->hosted, daemon_now_ns());
 	log_event(LOG_LEVEL_INFO, "peers", "count=%u", d->config.peer_count);
 }
 
@@ -290,6 +318,8 @@ static void take_signal(struct daemon *d, int signals)
 		return;
 	}
 	d->leaving = true;
+	d->deferred = DAEMON_NONE;
+	hosted_suspend(&d->hosted, daemon_now_ns());
 	redis_reconfigure(&d->redis, false, daemon_now_ns());
 }
 
@@ -300,6 +330,7 @@ static int wait_ms(const struct daemon *d)
 	uint64_t deadline = min_u64(d->supervisor.deadline_ns, down_sender_deadline_ns(&d->sender));
 
 	deadline = min_u64(deadline, min_u64(d->monitor.due_ns, d->redis.supervisor.deadline_ns));
+	deadline = min_u64(deadline, hosted_deadline_ns(&d->hosted));
 	if (d->capture.due_ns != 0)
 		deadline = min_u64(deadline, d->capture.due_ns);
 	return (int)min_u64(http_ms, deadline > now ? (deadline - now) / 1000000u + 1 : 0);
@@ -338,19 +369,21 @@ static void hear(struct daemon *d)
 	down_sender_receive(&d->sender, &d->service);
 }
 
-/* has_left: the gateway ends first: what it has under way needs the dataplane. */
+/* The gateway and the hosts exit first, because their commands in flight need the dataplane. */
 static bool has_left(struct daemon *d)
 {
-	if (!d->leaving || d->redis.supervisor.pid != 0)
+	if (!d->leaving || d->redis.supervisor.pid != 0 || hosted_is_running(&d->hosted))
 		return false;
 	supervise_stop(&d->supervisor, daemon_now_ns());
 	return d->supervisor.pid == 0;
 }
 
+#define OWN_FDS 7u /* followed by one for each host */
+
 static void loop(struct daemon *d, int signals)
 {
 	while (!d->quit && !has_left(d)) {
-		struct pollfd fds[] = {
+		struct pollfd fds[OWN_FDS + HOSTED_MAX] = {
 			{ .fd = signals, .events = POLLIN },
 			{ .fd = http_fd(d->http), .events = POLLIN },
 			{ .fd = d->supervisor.pidfd, .events = POLLIN },
@@ -360,6 +393,9 @@ static void loop(struct daemon *d, int signals)
 			{ .fd = d->redis.supervisor.pidfd, .events = POLLIN },
 		};
 
+		for (uint32_t i = 0; i < HOSTED_MAX; i++)
+			fds[OWN_FDS + i] =
+				(struct pollfd) { d->hosted.host[i].supervisor.pidfd, POLLIN, 0 };
 		int ready = poll(fds, ARRAY_LEN(fds), wait_ms(d));
 
 		if (ready < 0 && errno != EINTR) {
@@ -372,6 +408,9 @@ static void loop(struct daemon *d, int signals)
 			dataplane_ended(d);
 		if (fds[6].revents)
 			supervise_ended(&d->redis.supervisor, daemon_now_ns());
+		for (uint32_t i = 0; i < HOSTED_MAX; i++)
+			if (fds[OWN_FDS + i].revents)
+				supervise_ended(&d->hosted.host[i].supervisor, daemon_now_ns());
 		if (fds[0].revents)
 			take_signal(d, signals);
 		if (fds[3].revents)
@@ -486,12 +525,16 @@ int daemon_run(struct daemon *d, const char *program)
 	(void)supervise_start(&d->supervisor, d->started_ns);
 	redis_init(&d->redis, c, d->started_ns);
 	redis_reconfigure(&d->redis, config_has_redis(c), d->started_ns);
+	hosted_init(&d->hosted, c, d->started_ns);
+	hosted_reconfigure(&d->hosted, d->started_ns);
 	config_trial_resume(d);
 	notify_ready();
 	loop(d, signals);
 	failed = d->exit_failed && d->supervisor.state == SUPERVISOR_FAILED;
-	if (failed)
+	if (failed) {
 		redis_reconfigure(&d->redis, false, daemon_now_ns());
+		hosted_suspend(&d->hosted, daemon_now_ns());
+	}
 	log_event(LOG_LEVEL_INFO, "stopped", "dataplane_pid=%d", d->supervisor.pid);
 	service_leave(&d->service);
 	capture_close(&d->capture);

@@ -10,6 +10,7 @@
 #include "mgmt/cairnd/capture.h"
 #include "mgmt/cairnd/config_trial.h"
 #include "mgmt/cairnd/down_sender.h"
+#include "mgmt/cairnd/hosted.h"
 #include "mgmt/cairnd/http.h"
 #include "mgmt/cairnd/log_sync.h"
 #include "mgmt/cairnd/monitor.h"
@@ -19,11 +20,15 @@
 #include "mgmt/cairnd/service.h"
 #include "mgmt/cairnd/verification.h"
 
+enum daemon_command { DAEMON_NONE, DAEMON_START, DAEMON_STOP, DAEMON_RESTART };
+
 struct daemon {
 	struct config config;
 	struct config fresh; /* scratch space for loading the file */
 	struct supervisor supervisor;
 	struct redis redis;
+	struct hosted hosted;
+	enum daemon_command deferred; /* waits until the hosted databases are handed over */
 	struct stats_region region;
 	struct local_region local;
 	struct latency_region latency; /* read when it is asked for */
@@ -67,7 +72,13 @@ int daemon_run(struct daemon *d, const char *program);
 /* daemon_look: what is known right now, for the API's answers. */
 void daemon_look(struct daemon *d, struct api_view *ret_view);
 
-/* Reads the [[peer]] blocks, [control] listen, [metrics] and [redis] from the file again. */
+/*
+ * Starts, stops or restarts the dataplane. A serving dataplane stops only after its node's hosted
+ * databases have been handed over. Returns 0, or -EINVAL and supervisor.failure.
+ */
+int daemon_command(struct daemon *d, enum daemon_command command);
+
+/* Reads the [[peer]] blocks, [control] listen, [metrics], [redis] and [hosted] again. */
 void daemon_reload(struct daemon *d);
 
 /* daemon_add_event: an event about this node, now. */

@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 
 #include "mgmt/cairnd/api_priv.h"
+#include "mgmt/cairnd/hosted.h"
 #include "mgmt/cairnd/region.h"
 #include "mgmt/cairnd/verification.h"
 #include "replication/membership/stall.h"
@@ -87,6 +88,8 @@ static void publish_summary(struct monitor *m, const struct api_view *view)
 				.log_percent = totals.log_permille / 10,
 				.memory_permille = max_u32(totals.store_permille, 1) };
 	s->suspects = view->verify ? view->verify->suspects : 0;
+	if (view->hosted)
+		s->hosted = view->hosted->summary;
 	summary_measure(s, &m->before, &m->now);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (n == self || !cluster_heard(&look, n) || look.service->peer[n].rtt_ns == 0)

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "mgmt/cairnd/api_hosted.h"
 #include "mgmt/cairnd/api_priv.h"
 #include "mgmt/cairnd/config_machine.h"
 
@@ -49,7 +50,7 @@ static int check_capacity(const struct api_view *view, const struct config *next
 				   "%s: [memory] value_bytes is %" PRIu64
 				   ", but the node holds %" PRIu64 " bytes",
 				   c->file, next->memory_value_bytes, t.blob_used);
-	return 0;
+	return api_hosted_check_config(view, next, p);
 }
 
 int restart_guard_check_config(const struct api_view *view, const struct config *next,

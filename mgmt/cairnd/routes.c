@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "mgmt/cairnd/api_hosted.h"
 #include "mgmt/cairnd/command.h"
 #include "mgmt/cairnd/daemon.h"
 #include "mgmt/cairnd/last_backup.h"
@@ -18,7 +19,7 @@ static unsigned do_action(struct daemon *d, const char *action, struct http_body
 {
 	struct supervisor *s = &d->supervisor;
 	struct api_view view;
-	int rc = 0;
+	int rc;
 
 	log_event(LOG_LEVEL_INFO, "request", "action=%s", action);
 	if (d->leaving) {
@@ -27,11 +28,9 @@ static unsigned do_action(struct daemon *d, const char *action, struct http_body
 		body->json = api_error(&p);
 		return 409;
 	}
-	if (strcmp(action, "stop") == 0)
-		supervise_stop(s, daemon_now_ns());
-	else
-		rc = strcmp(action, "start") == 0 ? supervise_start(s, daemon_now_ns())
-						  : supervise_restart(s, daemon_now_ns());
+	rc = daemon_command(d, strcmp(action, "stop") == 0    ? DAEMON_STOP
+			       : strcmp(action, "start") == 0 ? DAEMON_START
+							      : DAEMON_RESTART);
 	if (rc < 0) {
 		body->json = api_error(&s->failure);
 		return 500;
@@ -183,6 +182,22 @@ static unsigned get_health(struct daemon *d, const struct http_request *request,
 	return json_is_true(json_object_get(body->json, CTL_FIELD_HEALTHY)) ? 200 : 503;
 }
 
+static unsigned get_hosted_health(struct daemon *d, const struct http_request *request,
+				  struct http_body *body)
+{
+	const char *name = http_argument(request, "name");
+	struct api_view view;
+	struct problem p;
+
+	daemon_look(d, &view);
+	body->json = name ? api_hosted_health(&view, name) : NULL;
+	if (body->json)
+		return json_is_true(json_object_get(body->json, CTL_FIELD_HEALTHY)) ? 200 : 503;
+	problem_set(&p, PROBLEM_API_ARGUMENT,
+		    "the argument 'name' must be a hosted database that this node knows");
+	return refuse(&p, name ? 404 : 400, body);
+}
+
 static unsigned acknowledge(struct daemon *d, const char *action, struct http_body *body)
 {
 	struct api_view view;
@@ -284,6 +299,9 @@ static const struct route routes[] = {
 	{ CTL_PATH_STATUS, "GET", api_status, NULL, NULL },
 	{ CTL_PATH_HEALTH, "GET", NULL, NULL, get_health },
 	{ CTL_PATH_HEALTH, "OPTIONS", NULL, NULL, get_health },
+	{ CTL_PATH_HOSTED, "GET", api_hosted, NULL, NULL },
+	{ CTL_PATH_HOSTED_HEALTH, "GET", NULL, NULL, get_hosted_health },
+	{ CTL_PATH_HOSTED_HEALTH, "OPTIONS", NULL, NULL, get_hosted_health },
 	{ CTL_PATH_COUNTERS, "GET", api_counters, NULL, NULL },
 	{ CTL_PATH_LATENCY, "GET", NULL, NULL, get_latency },
 	{ CTL_PATH_CONFIG, "GET", NULL, NULL, routes_config_get },
@@ -313,6 +331,8 @@ static const struct route routes[] = {
 static const struct route routes_of_strangers[] = {
 	{ CTL_PATH_HEALTH, "GET", NULL, NULL, get_health },
 	{ CTL_PATH_HEALTH, "OPTIONS", NULL, NULL, get_health },
+	{ CTL_PATH_HOSTED_HEALTH, "GET", NULL, NULL, get_hosted_health },
+	{ CTL_PATH_HOSTED_HEALTH, "OPTIONS", NULL, NULL, get_hosted_health },
 	{ CTL_PATH_METRICS, "GET", NULL, NULL, routes_telemetry_cached },
 	{ CTL_PATH_PAGE, "GET", NULL, NULL, routes_telemetry_page },
 	{ CTL_PATH_OVERVIEW, "GET", NULL, NULL, routes_telemetry_redacted },

@@ -16,6 +16,7 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
+#include "mgmt/hosted/report.h"
 
 extern char **environ;
 
@@ -31,11 +32,30 @@ static const struct {
 	[SUPERVISE_REDIS] = { "cairn-redis", "cairn-redis", CTL_FILE_REDIS_LOCK,
 			      CTL_FILE_REDIS_ERROR, "redis_pid", "redis_started", "redis_died",
 			      "redis_stopped", PROBLEM_REDIS_FAILED },
+	[SUPERVISE_HOST] = { "cairn-host", "cairn-host", NULL, NULL, "host_pid", "host_started",
+			     "host_died", "host_stopped", PROBLEM_HOSTED_FAILED },
 };
+
+enum runtime_file { FILE_LOCK, FILE_ERROR };
+
+static void runtime_path(const struct supervisor *s, enum runtime_file which,
+			 char out[CONFIG_PATH_BYTES + 64])
+{
+	char file[64];
+
+	if (s->kind == SUPERVISE_HOST)
+		snprintf(file, sizeof(file),
+			 which == FILE_LOCK ? HOSTED_FILE_LOCK : HOSTED_FILE_ERROR, s->database);
+	else
+		snprintf(file, sizeof(file), "%s",
+			 which == FILE_LOCK ? kinds[s->kind].lock : kinds[s->kind].error);
+	snprintf(out, CONFIG_PATH_BYTES + 64, "%s/%s", s->config->node_runtime, file);
+}
 
 static void log_process(const struct supervisor *s, const char *event)
 {
-	log_event(LOG_LEVEL_INFO, event, "%s=%d", kinds[s->kind].pid_field, s->pid);
+	log_event(LOG_LEVEL_INFO, event, "%s=%d%s%s", kinds[s->kind].pid_field, s->pid,
+		  s->database[0] ? " database=" : "", s->database);
 }
 
 static int pidfd_of(int pid)
@@ -102,9 +122,9 @@ static void running(struct supervisor *s, int pid, bool attached, uint64_t now_n
 
 static int runtime_holder(const struct supervisor *s)
 {
-	char path[CONFIG_PATH_BYTES + 32];
+	char path[CONFIG_PATH_BYTES + 64];
 
-	config_runtime_path(s->config, kinds[s->kind].lock, path);
+	runtime_path(s, FILE_LOCK, path);
 	return lock_holder(path);
 }
 
@@ -137,16 +157,18 @@ bool supervise_attach(struct supervisor *s, uint64_t now_ns)
 	return true;
 }
 
-/* In a session of its own, reading nothing. A SIGHUP waits until cairn-redis can take it. */
+/* In a session of its own, reading nothing. A SIGHUP waits until the process can take it. */
 static int spawn(const struct supervisor *s, int *ret_pid)
 {
-	char *argv[] = { (char *)s->program, "--config", (char *)s->config->file, NULL };
+	char *argv[] = { (char *)s->program,	  "--config",
+			 (char *)s->config->file, s->kind == SUPERVISE_HOST ? "--name" : NULL,
+			 (char *)s->database,	  NULL };
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attributes;
 	sigset_t blocked, all;
 
 	sigemptyset(&blocked);
-	if (s->kind == SUPERVISE_REDIS)
+	if (s->kind != SUPERVISE_DATAPLANE)
 		sigaddset(&blocked, SIGHUP);
 	sigfillset(&all);
 	posix_spawn_file_actions_init(&files);
@@ -206,14 +228,14 @@ static bool in_use(struct supervisor *s, uint64_t now_ns)
 
 static int launch(struct supervisor *s, uint64_t now_ns)
 {
-	char path[CONFIG_PATH_BYTES + 32];
+	char path[CONFIG_PATH_BYTES + 64];
 	int pid = 0;
 
 	if (s->failure.id == PROBLEM_ALREADY_RUNNING)
 		s->failure = (struct problem) { .id = PROBLEM_NONE };
 	if (supervise_attach(s, now_ns) || (s->kind == SUPERVISE_DATAPLANE && in_use(s, now_ns)))
 		return 0;
-	config_runtime_path(s->config, kinds[s->kind].error, path);
+	runtime_path(s, FILE_ERROR, path);
 	unlink(path);
 	/* Asked first: not every system's posix_spawn() reports what happened in the child. */
 	int rc = access(s->program, X_OK) < 0 ? -errno : spawn(s, &pid);
@@ -224,9 +246,9 @@ static int launch(struct supervisor *s, uint64_t now_ns)
 	if (rc < 0) {
 		problem_set(&s->failure, PROBLEM_PROGRAM_MISSING, "cannot start %s: %s", s->program,
 			    strerror(-rc));
-		if (s->kind == SUPERVISE_REDIS)
-			problem_cure(&s->failure,
-				     "install cairn-redis in the same directory as cairnd");
+		if (s->kind != SUPERVISE_DATAPLANE)
+			problem_cure(&s->failure, "install %s in the same directory as cairnd",
+				     kinds[s->kind].program);
 		log_problem(LOG_LEVEL_ERROR, "start_failed", &s->failure);
 		s->quick_deaths++;
 		pause_for(s, now_ns);
@@ -273,7 +295,7 @@ int supervise_restart(struct supervisor *s, uint64_t now_ns)
 void supervise_hang_up(struct supervisor *s, uint64_t now_ns)
 {
 	s->hung_up_ns = now_ns;
-	must(s->kind == SUPERVISE_REDIS);
+	must(s->kind != SUPERVISE_DATAPLANE);
 	pidfd_signal(s->pidfd, SIGHUP);
 }
 
@@ -285,10 +307,10 @@ void supervise_kill_hung(struct supervisor *s)
 
 bool supervise_last_words(const struct supervisor *s, struct problem *ret_problem)
 {
-	char path[CONFIG_PATH_BYTES + 32], line[PROBLEM_TEXT_BYTES + PROBLEM_CURE_BYTES + 32];
+	char path[CONFIG_PATH_BYTES + 64], line[PROBLEM_TEXT_BYTES + PROBLEM_CURE_BYTES + 32];
 	unsigned id = 0;
 
-	config_runtime_path(s->config, kinds[s->kind].error, path);
+	runtime_path(s, FILE_ERROR, path);
 	FILE *f = fopen(path, "re");
 	if (!f)
 		return false;
@@ -308,9 +330,11 @@ bool supervise_last_words(const struct supervisor *s, struct problem *ret_proble
 static void describe_end(struct supervisor *s, const siginfo_t *info)
 {
 	enum problem_id id = kinds[s->kind].ended;
-	const char *name = kinds[s->kind].name;
+	char name[64];
 
-	/* cairn-redis also writes down what it lives with. */
+	snprintf(name, sizeof(name), "%s%s%s", kinds[s->kind].name, s->database[0] ? " for " : "",
+		 s->database);
+	/* cairn-redis and cairn-host also write down problems that do not stop them. */
 	if ((s->kind == SUPERVISE_DATAPLANE || info->si_code == CLD_EXITED) &&
 	    supervise_last_words(s, &s->failure))
 		return;
@@ -367,6 +391,8 @@ static bool left_out(const struct supervisor *s, uint64_t now_ns)
 	char path[CONFIG_PATH_BYTES + 32];
 
 	config_runtime_path(s->config, CTL_FILE_RESTART, path);
+	if (s->kind == SUPERVISE_HOST) /* it also restarts to become a standby */
+		return true;
 	if (s->kind == SUPERVISE_REDIS)
 		return !s->attached || now_ns - s->hung_up_ns < SUPERVISE_OUTDATED_NS;
 	return access(path, F_OK) == 0;
@@ -397,8 +423,11 @@ bool supervise_ended(struct supervisor *s, uint64_t now_ns)
 			info.si_pid == s->pid && s->pid != 0;
 	close(s->pidfd);
 	s->pidfd = -1;
+	/* A host may notice the deletion of its database before cairnd does. */
 	bool wanted =
-		s->attached || (info.si_code == CLD_EXITED && info.si_status == CTL_EXIT_RESTART);
+		s->attached || (info.si_code == CLD_EXITED &&
+				(info.si_status == CTL_EXIT_RESTART ||
+				 (s->kind == SUPERVISE_HOST && info.si_status == CTL_EXIT_OK)));
 	if (s->state != SUPERVISOR_STOPPING && wanted && left_out(s, now_ns)) {
 		comes_back(s, now_ns);
 	} else if (s->state != SUPERVISOR_STOPPING) {

@@ -17,8 +17,8 @@
  * A process that ends because its cluster left it out (CTL_FILE_RESTART) has not died: it is
  * started again at once, unless it does that all the time.
  *
- * cairn-redis is kept running in the same way. It holds no data, and asks to be started again when
- * it is outdated.
+ * cairn-redis and cairn-host are kept running in the same way. They store no data, and ask to be
+ * started again when they are outdated.
  */
 #ifndef CAIRN_MGMT_CAIRND_SUPERVISE_H
 #define CAIRN_MGMT_CAIRND_SUPERVISE_H
@@ -44,12 +44,13 @@ enum supervisor_state {
 	SUPERVISOR_FAILED,
 };
 
-enum supervise_kind { SUPERVISE_DATAPLANE, SUPERVISE_REDIS };
+enum supervise_kind { SUPERVISE_DATAPLANE, SUPERVISE_REDIS, SUPERVISE_HOST };
 
 struct supervisor {
 	enum supervise_kind kind;
 	const struct config *config;
 	char program[CONFIG_PATH_BYTES];
+	char database[32]; /* SUPERVISE_HOST: its name, which the caller sets */
 	enum supervisor_state state;
 	bool attached;	       /* not our child: it was running when we came */
 	bool start_again;      /* STOPPING is the first half of a restart */
@@ -70,7 +71,7 @@ void supervise_init(struct supervisor *s, const struct config *config, const cha
 void supervise_init_as(struct supervisor *s, enum supervise_kind kind, const struct config *config,
 		       const char *program);
 
-/* supervise_hang_up: SIGHUP, for a cairn-redis that runs. */
+/* supervise_hang_up: SIGHUP, for a cairn-redis or cairn-host that runs. */
 void supervise_hang_up(struct supervisor *s, uint64_t now_ns);
 
 /* Kill a running process that has stopped responding. It is restarted as after a crash. */

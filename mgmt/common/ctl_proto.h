@@ -25,11 +25,10 @@
 #define CTL_CONFIG_PACKAGED "/etc/cairn/node.toml"
 
 /* Files of a node in its runtime folder, and in its data folder. */
-#define CTL_FILE_LOCK  "dataplane.lock" /* runtime and data folder: held by flock; pid in it */
-#define CTL_FILE_STATS "stats" /* runtime: struct stats_region, see dataplane/telemetry/stats.h */
-#define CTL_FILE_CONTROL \
-	"control"	       /* runtime: struct control_region, see telemetry/control.h */
-#define CTL_FILE_LOCAL "local" /* runtime: struct local_region, see dataplane/local/local.h */
+#define CTL_FILE_LOCK	 "dataplane.lock" /* runtime and data folder: held by flock; pid in it */
+#define CTL_FILE_STATS	 "stats" /* runtime: struct stats_region, see dataplane/telemetry/stats.h */
+#define CTL_FILE_CONTROL "control" /* runtime: struct control_region, see telemetry/control.h */
+#define CTL_FILE_LOCAL	 "local"   /* runtime: struct local_region, see dataplane/local/local.h */
 #define CTL_FILE_LATENCY \
 	"latency" /* runtime: struct latency_region, see dataplane/telemetry/latency.h */
 #define CTL_FILE_GOSSIP	 "gossip" /* runtime: struct gossip_region, see telemetry/gossip.h */
@@ -76,6 +75,8 @@
  * POST verify    202, {"pid", "run", "done", "keys"}: a comparison of the replicas has started
  * GET  verify    the same for the latest one and, once done, its result (cairnd/verification.c)
  * POST last-backup?cluster=HEX  200: the time has been recorded
+ * GET  hosted    {"databases": as in the status, "nodes": what each data node can reserve}
+ * GET  hosted/health?name=NAME  200 on the node that serves that database, otherwise 503
  */
 #define CTL_PATH_EVENTS	  "/v1/events"
 #define CTL_PATH_COMMAND  "/v1/command"
@@ -99,6 +100,9 @@
 #define CTL_PATH_VERIFY	  "/v1/verify"
 #define CTL_PATH_BACKUP	  "/v1/last-backup"
 
+#define CTL_PATH_HOSTED	       "/v1/hosted"
+#define CTL_PATH_HOSTED_HEALTH "/v1/hosted/health"
+
 #define CTL_RESTART_LOCK_MS 60000u /* the restart lock expires unless renewed within this time */
 
 #define CTL_SCHEMA_STATUS   "cairn.status/1"
@@ -114,6 +118,9 @@
 #define CTL_SCHEMA_TRACE    "cairn.spans/1"
 #define CTL_SCHEMA_VERIFY   "cairn.verify/1"
 #define CTL_SCHEMA_ERROR    "cairn.error/1"
+
+#define CTL_SCHEMA_HOSTED	 "cairn.hosted/1"
+#define CTL_SCHEMA_HOSTED_HEALTH "cairn.hosted-health/1"
 
 /*
  * States of a node, "state" in its answers. STOPPED: by request. FAILED: the dataplane could not
@@ -204,6 +211,7 @@
  *              percent: of what fits the fullest one; left_s: until updates are refused, if it goes
  *              on growing as it does; null: not known, or not soon; waits_ms: for so long one of
  *              them has taken no new records; null: none waits longer than a moment
+ * "hosted"     the hosted databases, if there are any (mgmt/cairnd/api_hosted.c)
  * "recovery"   {"records", "torn_bytes", "duration_us"}
  * "ops"        {"reads", "writes", "deletes", "cas", "incrs", "commits", "retransmits", "replays",
  *              "open"}
@@ -228,6 +236,7 @@
 #define CTL_FIELD_AUTH	    "authentication"
 #define CTL_FIELD_LOCAL	    "local"
 #define CTL_FIELD_REDIS	    "redis"
+#define CTL_FIELD_HOSTED    "hosted"
 #define CTL_FIELD_WARNINGS  "warnings"
 #define CTL_FIELD_NOTICES   "notices"
 #define CTL_FIELD_SLOW	    "slow"

@@ -9,9 +9,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define LOOPBACK	 0x7f000001u
-#define KEY_COST_BYTES	 128u /* a key's name and the header of its record in the write-ahead log */
-#define SYSTEM_PATH	 "/usr/local/bin:/usr/bin"
+#define LOOPBACK       0x7f000001u
+#define KEY_COST_BYTES 128u /* a key's name and the header of its record in the write-ahead log */
+/* The Debian package has links to the servers in the last directory. */
+#define SYSTEM_PATH                                                                  \
+	"/usr/local/bin:/usr/bin:/usr/lib/cairn" /* the last has the package's links \
+						  */
 #define ENTRIES_LEAST	 4096u
 #define MEMORY_PER_ENTRY 4096u
 

@@ -17,6 +17,8 @@
 #define HOSTED_MEMORY_MAX (64ull << 30)
 #define HOSTED_ANY_NODE	  0xffu
 
+#define HOSTED_APPLICATION "cairn-host" /* of the databases' logs */
+
 /*
  *     (absent) ---> CREATING ---> READY ---> DELETING ---> (absent)
  *                       |                       ^
@@ -34,7 +36,7 @@ struct hosted_definition {
 	char name[HOSTED_NAME_BYTES];
 	uint64_t id;	       /* random; a database that is created again gets another */
 	uint64_t memory_bytes; /* the server's maxmemory */
-	uint64_t created_s;    /* Unix time */
+	uint64_t created_s;    /* Unix time; while DELETING, the start of that */
 	/*
 	 * The owner with this instance ID hands over to handover_node, or to the best standby if
 	 * that is HOSTED_ANY_NODE.

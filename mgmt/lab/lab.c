@@ -55,6 +55,7 @@ static unsigned stop_all(const char *dir, int signal)
 {
 	unsigned count = stop_program(dir, LAB_DAEMON, LAB_ALL_NODES, signal);
 
+	count += stop_program(dir, LAB_HOST, LAB_ALL_NODES, signal);
 	count += stop_program(dir, LAB_REDIS, LAB_ALL_NODES, signal);
 	count += stop_program(dir, LAB_DATAPLANE, LAB_ALL_NODES, signal);
 	return count + stop_program(dir, LAB_SWITCH, LAB_ALL_NODES, signal);
@@ -219,6 +220,7 @@ int lab_kill(const struct ctl_call *call)
 	bool daemon = !which || strcmp(which, "daemon") == 0;
 	bool dataplane = !which || strcmp(which, "dataplane") == 0;
 	bool redis = !which || strcmp(which, "redis") == 0;
+	bool hosted = !which || strcmp(which, "hosted") == 0;
 	unsigned count = 0;
 	struct lab lab;
 	uint32_t nodes;
@@ -226,14 +228,16 @@ int lab_kill(const struct ctl_call *call)
 
 	if (!rc)
 		rc = read_nodes(call, &lab, &nodes);
-	if (!rc && !daemon && !dataplane && !redis)
+	if (!rc && !daemon && !dataplane && !redis && !hosted)
 		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0524", NULL,
-				 "--only '%s': use daemon, dataplane or redis", which);
+				 "--only '%s': use daemon, dataplane, redis or hosted", which);
 	if (rc)
 		return rc;
 	/* The daemons first: they would start their dataplanes again. */
 	if (daemon)
 		count += stop_program(lab.dir, LAB_DAEMON, nodes, SIGKILL);
+	if (hosted)
+		count += stop_program(lab.dir, LAB_HOST, nodes, SIGKILL);
 	if (dataplane)
 		count += stop_program(lab.dir, LAB_DATAPLANE, nodes, SIGKILL);
 	if (redis)

@@ -13,7 +13,8 @@
 #include <unistd.h>
 
 static const char *const program_names[LAB_PROGRAM_COUNT] = { "cairn-switch", "cairnd",
-							      "cairn-dataplane", "cairn-redis" };
+							      "cairn-dataplane", "cairn-redis",
+							      "cairn-host" };
 
 const char *lab_process_name(enum lab_program program)
 {

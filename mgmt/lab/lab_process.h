@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define LAB_PROCESSES_MAX 48u
+#define LAB_PROCESSES_MAX 160u
 #define LAB_NODE_NONE	  (-1)
 
 enum lab_program {
@@ -20,6 +20,7 @@ enum lab_program {
 	LAB_DAEMON = 1,
 	LAB_DATAPLANE = 2,
 	LAB_REDIS = 3,
+	LAB_HOST = 4,
 	LAB_PROGRAM_COUNT
 };
 

@@ -7,6 +7,7 @@
 #define IN_QUORUM " and on (job, instance) cairn_cluster_has_quorum == 1"
 #define NAMED	  " * on (job, instance) group_left (node) cairn_node_info"
 #define NODE	  "{{ $labels.node }}"
+#define DATABASE  "{{ $labels.database }}"
 
 /* Group by the described node. A scrape target's own `node` label would name the observer. */
 #define BY_MEMBER(series)                                   \
@@ -106,6 +107,20 @@ const struct alert alerts[] = {
 	  "(increase(@[5m]) > 0)" NAMED, "10m", "warning",
 	  "The Redis gateway on " NODE " keeps dropping connections",
 	  "Check CLIENT LIST for slow readers, or raise the limits in [redis]" },
+	{ "CairnHostedDown", "cairn_hosted_is_owner", "max by (job, database) (@) == 0", "30s",
+	  "critical", "No node serves the hosted database " DATABASE,
+	  "Run cairnctl hosted status to see the cause" },
+	{ "CairnHostedNoStandby", "cairn_hosted_standbys",
+	  "max by (job, database) (@ and on (job, instance) cairn_cluster_members > 1) == 0", "5m",
+	  "warning", "No node is ready to take over the hosted database " DATABASE,
+	  "Run cairnctl hosted status to see the cause" },
+	{ "CairnHostedRestarts", "cairn_hosted_restarts_total", "(increase(@[15m]) > 0)" NAMED,
+	  "0s", "warning", "A hosted database on " NODE " crashed or hung and was restarted",
+	  "Check the cairnd log for the cause" },
+	{ "CairnHostedMemory", "cairn_hosted_memory_bytes",
+	  "max by (job, database) (@ / cairn_hosted_memory_max_bytes) > 0.9", "2m", "warning",
+	  "The hosted database " DATABASE " is near its memory budget",
+	  "Add consumers, delete data, or raise the budget with cairnctl hosted set" },
 	{ "CairnCertificateExpiring", "cairn_redis_certificate_remaining_seconds",
 	  "(@ > 0 < 14 * 86400)" NAMED, "5m", "warning",
 	  "The TLS certificate on " NODE " expires within 14 days", "Renew [redis] tls_cert" },

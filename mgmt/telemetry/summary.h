@@ -10,6 +10,7 @@
 
 #include "dataplane/telemetry/gossip.h"
 #include "dataplane/telemetry/latency.h"
+#include "replication/core/hosted_space.h"
 
 /*
  * Times are in microseconds, or 0 if not measured. `followed` counts sampled writes. See
@@ -23,6 +24,27 @@
 	X(memory_permille)
 /* clang-format on */
 
+/* Bits of summary_hosted.flags. */
+#define SUMMARY_HOSTED_KNOWN  0x01u /* the node's release supports hosted databases */
+#define SUMMARY_HOSTED_SERVES 0x02u /* the node serves, so the figures are current */
+#define SUMMARY_HOSTED_SERVER 0x04u /* a server program is installed */
+#define SUMMARY_HOSTED_TLS    0x08u /* a certificate is configured */
+
+/* Bits of summary_hosted.state. The ports are checked only while a database is being created. */
+#define SUMMARY_HOSTED_ROLE	0x0fu /* enum hosted_role + 1, or 0 if no host reports */
+#define SUMMARY_HOSTED_TROUBLE	0x10u
+#define SUMMARY_HOSTED_PORT	0x20u /* the node cannot listen on the port */
+#define SUMMARY_HOSTED_TLS_PORT 0x40u
+
+struct summary_hosted {
+	int32_t spare_kib, spare_keys, spare_log_kib; /* for all databases together */
+	uint32_t ram_mib;			      /* available, or in use by hosted servers */
+	uint32_t layout; /* identifies the catalog that `state` follows */
+	uint8_t state[HOSTED_MAX];
+	uint8_t flags;
+	uint8_t zeros[3];
+};
+
 /* This structure is the wire format, little-endian. Add new fields only at the end. */
 struct summary {
 	char version[GOSSIP_VERSION_BYTES]; /* dataplane version */
@@ -33,6 +55,7 @@ struct summary {
 	SUMMARY_NUMBERS(SUMMARY_FIELD)
 #undef SUMMARY_FIELD
 	uint32_t suspects; /* bitmap of the nodes whose data differs */
+	struct summary_hosted hosted;
 };
 
 _Static_assert(sizeof(struct summary) <= GOSSIP_BYTES, "it fits its slot");
