@@ -117,6 +117,7 @@ redis_lib = static_library('redis',
   'redis/gateway/execution/sequence.c', 'redis/gateway/execution/chunk.c', 'redis/gateway/execution/scope.c',
   'redis/store/task.c', 'redis/store/executor.c', 'redis/store/stepwise.c',
   'redis/gateway/connection/contact.c', 'redis/gateway/connection/drain.c', 'redis/gateway/admin/sentinel.c',
+  'redis/gateway/admin/owners.c',
   'redis/gateway/group.c', 'redis/gateway/execution/library.c', 'redis/store/roster.c',
   'redis/gateway/connection/auth.c', 'redis/gateway/execution/transaction.c', 'redis/gateway/acl/user.c',
   include_directories: root, dependencies: redis_deps)

@@ -288,11 +288,11 @@ static const struct command commands[] = {
 	{ "sentinel", -2, PARENT, "Lets Sentinel clients find a working gateway" },
 	{ "sentinel|get-master-addr-by-name", 3, FAST, COMMAND_NO_AUTH | ASYNC,
 	  HERE(sentinel_address),
-	  "Returns this gateway's address" },
+	  "Returns the address of this gateway, or of the owner of hosted:NAME" },
 	{ "sentinel|master", 3, FAST, COMMAND_NO_AUTH | ASYNC, HERE(sentinel_master),
-	  "Describes this gateway as the master" },
-	{ "sentinel|masters", 2, FAST, COMMAND_NO_AUTH, HERE(sentinel_masters),
-	  "Lists this gateway as the master of mymaster" },
+	  "Describes this gateway, or the owner of hosted:NAME, as the master" },
+	{ "sentinel|masters", 2, FAST, COMMAND_NO_AUTH | ASYNC, HERE(sentinel_masters),
+	  "Lists this gateway as the master of mymaster, and the hosted databases" },
 	{ "sentinel|replicas", 3, FAST, COMMAND_NO_AUTH, HERE(sentinel_none),
 	  "Returns an empty list" },
 	{ "sentinel|slaves", 3, FAST, COMMAND_NO_AUTH, HERE(sentinel_none),
@@ -305,27 +305,30 @@ static const struct command commands[] = {
 	{ "cluster|help", HELP(0) },
 };
 
+#define USE_HOSTED "; use a hosted database (cairnctl hosted create)"
+
 static const struct command_refusal refusals[] = {
 	{ "lpush rpush lpushx rpushx lpop rpop lmpop blpop brpop blmpop lmove blmove rpoplpush"
 	  " brpoplpush lindex linsert llen lpos lrange lrem lset ltrim sort sort_ro",
-	  "Cairn has no lists, because every update rewrites the entire value" },
+	  "the gateway has no lists" USE_HOSTED },
 	{ "sadd scard sdiff sdiffstore sinter sintercard sinterstore sismember smismember smembers"
 	  " smove spop srandmember srem sscan sunion sunionstore",
-	  "Cairn has no sets; use hash fields or keys with a common prefix" },
+	  "the gateway has no sets" USE_HOSTED },
 	{ "zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard zinterstore zlexcount zmpop"
 	  " bzmpop zmscore zpopmax zpopmin bzpopmax bzpopmin zrandmember zrange zrangebylex"
 	  " zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore"
 	  " zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore"
 	  " geoadd geodist geohash geopos georadius georadius_ro georadiusbymember"
 	  " georadiusbymember_ro geosearch geosearchstore",
-	  "Cairn has no sorted sets; updates rewrite the entire value and keys are unordered" },
+	  "the gateway has no sorted sets" USE_HOSTED },
 	{ "xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup"
 	  " xrevrange xsetid xtrim",
-	  "Cairn has no streams, because every update rewrites the entire value" },
-	{ "pfadd pfcount pfmerge", "Cairn has no HyperLogLog: count with INCR or SETBIT" },
+	  "the gateway has no streams" USE_HOSTED },
+	{ "pfadd pfcount pfmerge", "the gateway has no HyperLogLog" USE_HOSTED },
 	{ "hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime",
 	  "hash fields cannot expire; store them as separate keys" },
-	{ "fcall fcall_ro module", "Cairn has no functions or modules; use EVAL" },
+	{ "fcall fcall_ro", "the gateway has no functions" USE_HOSTED ", or EVAL" },
+	{ "module", "Cairn has no modules; use EVAL" },
 	{ "ssubscribe sunsubscribe spublish", "use SUBSCRIBE and PUBLISH, which reach all nodes" },
 	{ "save bgsave bgrewriteaof lastsave dump restore migrate",
 	  "every acknowledged write is already on disk; use cairnctl backup to copy data" },

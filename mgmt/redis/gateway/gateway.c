@@ -43,7 +43,7 @@ void gateway_free(struct gateway *g)
 	alarm_stop(&g->throttle.pause);
 	interpreter_free(g->interpreter);
 	cache_free(&g->scripts);
-	roster_free(&g->roster);
+	sentinel_free(g);
 	pubsub_free(&g->pubsub);
 	acl_free(&g->acl);
 	executor_free(&g->executor);

@@ -37,6 +37,7 @@ struct gateway {
 	struct acl acl;
 	struct pubsub pubsub;
 	struct roster roster;
+	struct owners owners;
 	struct contact contact;
 	struct drain drain;
 	struct interpreter *interpreter; /* NULL until the first script */

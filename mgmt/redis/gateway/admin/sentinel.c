@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/admin/sentinel.h"
 
+#include <stdio.h>
+
 #include "mgmt/redis/gateway/connection/basics.h"
 #include "mgmt/redis/gateway/gateway.h"
 
+#define HOSTED_PREFIX  "hosted:"
+#define SERVICE_BYTES  (sizeof(HOSTED_PREFIX) + HOSTED_NAME_BYTES)
 #define SWITCH_MASTER  "+switch-master"
 #define NAME_BYTES_MAX 256u /* of a service name that a connection remembers */
 
@@ -43,6 +47,27 @@ static bool address_for(struct request *r, struct address *a)
 	reply_error(&r->reply,
 		    "ERR SENTINEL needs a TCP connection; connect to [redis] listen or tls_listen");
 	return false;
+}
+
+/* A TLS client gets the TLS port. If the database has only one port, every client gets that. */
+static void address_of_owner(const struct connection *c, const struct hosted_owner *o,
+			     struct address *a)
+{
+	bool tls = o->port == 0 || (c->is_tls && o->tls_port != 0);
+
+	a->host = text_of(o->host);
+	a->port = text_of_integer(tls ? o->tls_port : o->port, a->digits);
+}
+
+static struct text service_of(const struct owner_entry *e, char out[SERVICE_BYTES])
+{
+	snprintf(out, SERVICE_BYTES, HOSTED_PREFIX "%s", e->name);
+	return text_of(out);
+}
+
+static bool is_hosted(struct text service)
+{
+	return text_begins(service, text_of(HOSTED_PREFIX));
 }
 
 /* Remove the next name from a list that is separated by spaces. Returns false at the end. */
@@ -85,7 +110,38 @@ static void describe(struct reply *reply, struct text name, const struct address
 struct lookup {
 	struct bus_waiter waiter;
 	struct request *request;
+	void (*reply)(struct request *r);
 };
+
+static void refreshed(struct bus_waiter *w, enum outcome outcome)
+{
+	struct lookup *l = CONTAINER(w, struct lookup, waiter);
+	struct request *r = l->request;
+
+	l->reply(r);
+	buffer_release(&r->connection->account, l, sizeof(*l));
+	/* SENTINEL MASTERS also lists the gateway, which is right whatever the outcome. */
+	request_finish(r, r->argc == 2 ? OUTCOME_OK : outcome);
+}
+
+static void reply_after_refresh(struct request *r, void (*reply)(struct request *r))
+{
+	struct lookup *l = buffer_alloc(&r->connection->account, sizeof(*l));
+
+	*l = (struct lookup) { .waiter.done = refreshed, .request = r, .reply = reply };
+	owners_refresh(&r->gateway->owners, &l->waiter);
+}
+
+/* Find the owner of the hosted database in argv[2]. */
+static bool find_hosted(const struct request *r, struct address *a)
+{
+	const struct owner_entry *e =
+		owners_find(&r->gateway->owners, text_from(r->argv[2], strlen(HOSTED_PREFIX)));
+
+	if (e)
+		address_of_owner(r->connection, &e->owner, a);
+	return e != NULL;
+}
 
 /* The address is correct even if the gateway could not join. */
 static void joined(struct bus_waiter *w, enum outcome outcome)
@@ -99,7 +155,7 @@ static void joined(struct bus_waiter *w, enum outcome outcome)
 }
 
 /*
- * Find the master of the service in argv[2], which is this gateway for every name. The reply waits
+ * Find the master of the service in argv[2], which is this gateway for other names. The reply waits
  * for the roster, because the other gateways must notice if this one fails after naming itself.
  */
 static void look_up(struct request *r,
@@ -130,19 +186,47 @@ static void reply_address(struct reply *reply, struct text name, const struct ad
 	reply_bulk(reply, a->port);
 }
 
+static void reply_hosted_address(struct request *r)
+{
+	struct address a;
+
+	if (find_hosted(r, &a))
+		reply_address(&r->reply, r->argv[2], &a);
+	else
+		reply_null_array(&r->reply);
+}
+
 void sentinel_address(struct request *r)
 {
-	look_up(r, reply_address);
+	if (is_hosted(r->argv[2]))
+		reply_after_refresh(r, reply_hosted_address);
+	else
+		look_up(r, reply_address);
+}
+
+static void reply_hosted_master(struct request *r)
+{
+	struct address a;
+
+	if (find_hosted(r, &a))
+		describe(&r->reply, r->argv[2], &a);
+	else
+		reply_error(&r->reply, "ERR No such master with that name");
 }
 
 void sentinel_master(struct request *r)
 {
-	look_up(r, describe);
+	if (is_hosted(r->argv[2]))
+		reply_after_refresh(r, reply_hosted_master);
+	else
+		look_up(r, describe);
 }
 
-void sentinel_masters(struct request *r)
+static void reply_masters(struct request *r)
 {
 	struct text names = text_of(r->gateway->settings.service_names), name;
+	const struct owner_entry *entries = r->gateway->owners.entry;
+	char service[SERVICE_BYTES];
 	struct address a;
 	size_t count = 0;
 
@@ -150,9 +234,22 @@ void sentinel_masters(struct request *r)
 		return;
 	for (struct text rest = names; take_name(&rest, &name);)
 		count++;
+	for (uint32_t i = 0; i < HOSTED_MAX; i++)
+		count += entries[i].is_known;
 	reply_array(&r->reply, count);
 	while (take_name(&names, &name))
 		describe(&r->reply, name, &a);
+	for (const struct owner_entry *e = entries; e < entries + HOSTED_MAX; e++) {
+		if (!e->is_known)
+			continue;
+		address_of_owner(r->connection, &e->owner, &a);
+		describe(&r->reply, service_of(e, service), &a);
+	}
+}
+
+void sentinel_masters(struct request *r)
+{
+	reply_after_refresh(r, reply_masters);
 }
 
 void sentinel_none(struct request *r)
@@ -215,8 +312,10 @@ static bool is_listener(const struct connection *c)
 
 void sentinel_subscribed(struct connection *c)
 {
-	if (is_listener(c))
-		roster_start(&c->gateway->roster);
+	if (!is_listener(c))
+		return;
+	roster_start(&c->gateway->roster);
+	owners_follow(&c->gateway->owners);
 }
 
 /* Send an event to each of the connection's subscriptions that cover it. Frees the message. */
@@ -230,22 +329,24 @@ static void send_event(struct connection *c, const char *channel, struct buffer 
 	buffer_free(message);
 }
 
-/* This gateway named itself before the event too, so the old address equals the new one. */
-static void send_switch(struct connection *c, struct text name, const struct address *a)
+static void send_switch(struct connection *c, struct text name, const struct address *from,
+			const struct address *to)
 {
+	const struct address *const both[] = { from, to };
 	struct buffer message = { 0 };
 
 	buffer_add(&message, name);
 	for (uint32_t i = 0; i < 2; i++)
-		buffer_printf(&message, " %.*s %.*s", (int)a->host.bytes,
-			      (const char *)a->host.data, (int)a->port.bytes,
-			      (const char *)a->port.data);
+		buffer_printf(&message, " %.*s %.*s", (int)both[i]->host.bytes,
+			      (const char *)both[i]->host.data, (int)both[i]->port.bytes,
+			      (const char *)both[i]->port.data);
 	send_event(c, SWITCH_MASTER, &message);
 }
 
 /*
  * Clients ignore events for other service names. Jedis has looked its name up on this connection.
- * Lettuce has not, but "failover-end" makes it repeat the lookup whatever its name is.
+ * Lettuce has not, but "failover-end" makes it repeat the lookup whatever its name is. This
+ * gateway named itself before the event too, so the old address equals the new one.
  */
 static void announce_to(struct connection *c, const struct address *a)
 {
@@ -254,10 +355,10 @@ static void announce_to(struct connection *c, const struct address *a)
 	struct buffer message = { 0 };
 
 	if (asked.bytes > 0)
-		send_switch(c, asked, a);
+		send_switch(c, asked, a, a);
 	while (take_name(&names, &name))
 		if (!text_equal(name, asked))
-			send_switch(c, name, a);
+			send_switch(c, name, a, a);
 	buffer_printf(&message, "master");
 	send_event(c, "failover-end", &message);
 }
@@ -275,17 +376,53 @@ static void lost(struct roster *roster)
 	}
 }
 
-static bool has_listener(struct roster *roster)
+static void moved(struct owners *owners, const struct owner_entry *e,
+		  const struct hosted_owner *old)
 {
-	LIST_FOREACH (link, &CONTAINER(roster, struct gateway, roster)->connections)
+	char service[SERVICE_BYTES];
+	struct address from, to;
+
+	LIST_FOREACH (link, &CONTAINER(owners, struct gateway, owners)->connections) {
+		struct connection *c = CONTAINER(link, struct connection, link);
+
+		if (!is_listener(c))
+			continue;
+		address_of_owner(c, old, &from);
+		address_of_owner(c, &e->owner, &to);
+		send_switch(c, service_of(e, service), &from, &to);
+	}
+}
+
+static bool has_listener(struct gateway *g)
+{
+	LIST_FOREACH (link, &g->connections)
 		if (is_listener(CONTAINER(link, struct connection, link)))
 			return true;
 	return false;
 }
 
+static bool wants_roster(struct roster *roster)
+{
+	return has_listener(CONTAINER(roster, struct gateway, roster));
+}
+
+static bool wants_owners(struct owners *owners)
+{
+	return has_listener(CONTAINER(owners, struct gateway, owners));
+}
+
 void sentinel_init(struct gateway *g)
 {
 	g->roster =
-		(struct roster) { .queues = &g->queues, .is_wanted = has_listener, .lost = lost };
+		(struct roster) { .queues = &g->queues, .is_wanted = wants_roster, .lost = lost };
 	roster_init(&g->roster);
+	g->owners =
+		(struct owners) { .queues = &g->queues, .is_wanted = wants_owners, .moved = moved };
+	owners_init(&g->owners);
+}
+
+void sentinel_free(struct gateway *g)
+{
+	owners_free(&g->owners);
+	roster_free(&g->roster);
 }

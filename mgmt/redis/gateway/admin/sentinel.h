@@ -4,16 +4,20 @@
  * cluster accepts writes, so it names itself as the master. When another gateway is lost
  * (store/roster.h), it sends +switch-master to its own subscribers and again names itself.
  *
+ * The service "hosted:NAME" is a hosted database, whose master is its owner (owners.h).
+ *
  * The replies and events reveal nothing else and therefore need no authentication.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_SENTINEL_H
 #define CAIRN_MGMT_REDIS_GATEWAY_SENTINEL_H
 
+#include "mgmt/redis/gateway/admin/owners.h"
 #include "mgmt/redis/gateway/request.h"
 #include "mgmt/redis/store/roster.h"
 
-/* Initialize gateway.roster. Release it with roster_free(). */
+/* Initialize and release gateway.roster and gateway.owners. */
 void sentinel_init(struct gateway *g);
+void sentinel_free(struct gateway *g);
 
 request_function sentinel_address, sentinel_master, sentinel_masters, sentinel_none;
 
