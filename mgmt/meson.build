@@ -206,7 +206,7 @@ kv_sources = files('backup/backup_directory.c', 'kv/kv.c', 'backup/kv_backup.c',
 redis_import_deps = [kv_text_dep, hiredis_dep, openssl_dep]
 redis_import_lib = static_library('redis_import', 'import/redis/rdb_server.c', 'import/redis/redis_copy.c',
   'import/redis/redis_entry.c', 'import/redis/redis_import.c', 'import/redis/redis_info.c', 'import/redis/redis_link.c', 'import/redis/redis_scan.c',
-  'import/redis/redis_target.c', 'import/redis/redis_url.c',
+  'import/redis/rdb_source.c', 'import/redis/redis_target.c', 'import/redis/redis_url.c',
   objects: redis_lib.extract_objects('redis/store/layout.c', 'redis/resp/buffer.c',
     'redis/resp/pool.c', 'redis/resp/text.c'),
   dependencies: redis_import_deps, override_options: mgmt_options)
@@ -216,7 +216,9 @@ provision_sources = files('cairnctl/provision/access.c', 'cairnctl/provision/chi
   'cairnctl/provision/nic_bind.c', 'cairnctl/provision/plan.c', 'cairnctl/provision/pool.c',
   'cairnctl/provision/fleet.c', 'cairnctl/provision/step.c', 'cairnctl/provision/step_apply.c',
   'cairnctl/provision/step_inspect.c', 'cairnctl/provision/step_probe.c')
-cairnctl = executable('cairnctl', provision_sources,
+hosted_sources = files('cairnctl/hosted/change.c', 'cairnctl/hosted/check.c',
+  'cairnctl/hosted/create.c', 'cairnctl/hosted/manager.c', 'cairnctl/hosted/show.c')
+cairnctl = executable('cairnctl', provision_sources, hosted_sources,
   'cairnctl/audit.c', 'cairnctl/cluster.c', 'cairnctl/events.c', 'cairnctl/latency.c',
   'cairnctl/key_edit.c', 'cairnctl/keys.c', 'cairnctl/keys_client.c',
   'cairnctl/latency_verdict.c', 'cairnctl/cluster_verify.c',

@@ -8,6 +8,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
+#include "mgmt/import/redis/redis_url.h"
 
 #define ANSWER_MS  3000u
 #define POLL_MS	   2u
@@ -65,7 +66,8 @@ static void describe(const struct ctl_call *call, char out[AUDIT_TEXT_BYTES])
 	}
 	for (unsigned i = 0; i < call->option_count; i++) {
 		add(out, " --", call->option[i]->name);
-		if (call->option[i]->value && strcmp(call->option[i]->name, "value-is") != 0)
+		if (call->option[i]->value && strcmp(call->option[i]->name, "value-is") != 0 &&
+		    !redis_url_is(call->value[i]))
 			add(out, " ", call->value[i]);
 	}
 }

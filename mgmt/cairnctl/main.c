@@ -9,6 +9,7 @@
 #include "mgmt/cairnctl/config.h"
 #include "mgmt/cairnctl/config_node.h"
 #include "mgmt/cairnctl/events.h"
+#include "mgmt/cairnctl/hosted/hosted.h"
 #include "mgmt/cairnctl/keys.h"
 #include "mgmt/cairnctl/latency.h"
 #include "mgmt/cairnctl/leader.h"
@@ -30,8 +31,8 @@
 #include "mgmt/cairnctl/trace.h"
 #include "mgmt/common/version.h"
 #include "mgmt/kv/kv.h"
-#include "mgmt/kv/kv_lease.h"
 #include "mgmt/kv/kv_endpoints.h"
+#include "mgmt/kv/kv_lease.h"
 #include "mgmt/kv/log_commands.h"
 #include "mgmt/lab/lab.h"
 #include "mgmt/lab/lab_fault.h"
@@ -64,7 +65,8 @@ static const struct ctl_command commands[] = {
 	 "Exits with 1 if any process is not running.",
 	 options_lab, lab_status, 0, 0, CTL_HERE},
 	{"lab kill", "[NODE|all]", "Kill lab nodes with SIGKILL",
-	 "Kills cairnd, the dataplane and the Redis gateway. The data is kept.",
+	 "Kills cairnd, the dataplane, the Redis gateway and the hosted databases' servers.\n"
+	 "The data is kept.",
 	 options_lab_kill, lab_kill, 0, 1, CTL_HERE},
 	{"lab start", "[NODE|all]", "Start stopped lab nodes with their existing data",
 	 NULL, options_lab_start, lab_start, 0, 1, CTL_HERE},
@@ -544,6 +546,31 @@ static const struct ctl_command commands[] = {
 	 "line. Exits with 1 on an error reply, 6 if the command was not executed, or 7 if\n"
 	 "the outcome is unknown.",
 	 options_redis, redis_run, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
+	{"hosted create", "NAME", "Create a hosted Valkey or Redis database with all data types",
+	 "Runs the installed valkey-server or redis-server on every data node, with one\n"
+	 "owner and warm standbys. Each node reserves about 3.6 times --memory in its store\n"
+	 "and log, and needs twice --memory of RAM for the server. Exits with 5, and\n"
+	 "changes nothing, if a node lacks space, a server program or the port.\n"
+	 "  cairnctl hosted create jobs --port 6390 --memory 512MiB\n"
+	 "--from takes an RDB file, or a URL as for kv import. Stop the writers of a\n"
+	 "running server first. If the command is interrupted, run it again.",
+	 options_hosted_create, hosted_command_create, 1, 1, CTL_CHANGES},
+	{"hosted list", "", "List the hosted databases and their owners",
+	 NULL, options_status, hosted_command_list, 0, 0, CTL_LOOKS},
+	{"hosted status", "NAME", "Show the state of a hosted database on each node",
+	 "Figures and problems are shown for the nodes on this machine or in --hosts.\n"
+	 "Exits with 1 if no node serves the database, or 3 if it does not exist.",
+	 options_status, hosted_command_status, 1, 1, CTL_LOOKS},
+	{"hosted set", "NAME", "Change the memory budget, ports or pop mode of a hosted database",
+	 "A new budget or pop mode applies immediately. A new port restarts the servers.",
+	 options_hosted_set, hosted_command_set, 1, 1, CTL_CHANGES},
+	{"hosted handover", "NAME [NODE]", "Move a hosted database to another node",
+	 "The owner completes its commands and closes its connections, and a standby takes\n"
+	 "over. Exits with 5 if no standby is ready.",
+	 options_hosted_handover, hosted_command_handover, 1, 2, CTL_CHANGES},
+	{"hosted delete", "NAME", "Delete a hosted database and its data, after confirmation",
+	 "If the command is interrupted, run it again.",
+	 options_hosted_delete, hosted_command_delete, 1, 1, CTL_CHANGES},
 	{"remote", "", "Serve cairnctl --host as the forced command of an SSH key",
 	 "Add a line like this to authorized_keys on a node:\n"
 	 "  restrict,command=\"cairnctl remote --role viewer --name alice\" ssh-ed25519 AAAA..\n"

@@ -101,7 +101,7 @@ static const struct ctl_option options_lab[] = {OPTION_DIR, {0}};
 static const struct ctl_option options_lab_start[] = {OPTION_DIR, OPTION_WAIT, {0}};
 static const struct ctl_option options_lab_kill[] = {
 	OPTION_DIR,
-	{"only", "daemon|dataplane|redis", "kill only this process of each node", 0},
+	{"only", "PROCESS", "kill only the daemon, dataplane, redis or hosted processes", 0},
 	{0},
 };
 static const struct ctl_option options_lab_add[] = {
@@ -352,6 +352,31 @@ static const struct ctl_option options_import[] = {
 	{"cert", "PEM", "Redis: TLS client certificate", 0},
 	{"key", "PEM", "Redis: private key of the client certificate", 0},
 	{0},
+};
+#define OPTIONS_HOSTED \
+	{"port", "PORT", "TCP port for clients; 0 for none", 'p'}, \
+	{"tls-port", "PORT", "TCP port for clients that use TLS; 0 for none", 0}, \
+	{"memory", "SIZE", "memory budget of the server, at least 16MiB", 'm'}, \
+	{"pops", "at-least-once|held", "when BLPOP and BRPOP reply (default at-least-once)", 0}, \
+	{"force", NULL, "skip the check of RAM and of nodes that are down", 0}
+#define OPTIONS_HOSTED_WAIT \
+	{"wait", "TIME", "time to wait for an owner; 0s returns immediately (default 10m)", 'w'}, \
+	OPTION_SOCKET, OPTION_DIR
+static const struct ctl_option options_hosted_create[] = {
+	OPTIONS_HOSTED,
+	{"from", "FILE|URL", "load this RDB file, or a copy of this running server", 0},
+	{"cacert", "PEM", "--from: trusted CA certificates (default: the system's)", 0},
+	{"server-name", "NAME", "--from: name in the server's certificate (default: the host)", 0},
+	{"cert", "PEM", "--from: TLS client certificate", 0},
+	{"key", "PEM", "--from: private key of the client certificate", 0},
+	OPTIONS_HOSTED_WAIT, {0},
+};
+static const struct ctl_option options_hosted_set[] = { OPTIONS_HOSTED, OPTIONS_HOSTED_WAIT, {0} };
+static const struct ctl_option options_hosted_handover[] = {
+	{"force", NULL, "proceed even if no standby is ready", 0}, OPTIONS_HOSTED_WAIT, {0},
+};
+static const struct ctl_option options_hosted_delete[] = {
+	{"yes", NULL, "do not ask for confirmation", 'y'}, OPTION_SOCKET, OPTION_DIR, {0},
 };
 static const struct ctl_option options_export[] = {
 	OPTIONS_KV, OPTIONS_PIPE,

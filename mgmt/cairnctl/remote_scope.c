@@ -14,6 +14,7 @@ enum ctl_naming remote_scope_option(const struct ctl_option *option)
 	} table[] = {
 		{ "keys", "FILE", CTL_NAMES_INPUT },
 		{ "password-file", "FILE", CTL_NAMES_INPUT },
+		{ "from", "FILE|URL", CTL_NAMES_INPUT },
 		{ "acked", "FILE", CTL_NAMES_FILE },
 		{ "skipped", "FILE", CTL_NAMES_FILE },
 		{ "cacert", "PEM", CTL_NAMES_MACHINE },
@@ -103,6 +104,11 @@ int remote_scope_check(const struct ctl_call *call, enum ctl_role role)
 			CTL_EXIT_DENIED, "CAIRN-0905",
 			"run the import on your own machine, with --endpoints instead of --host",
 			"this SSH key is not allowed to connect to other servers");
+	if (strcmp(c->path, "hosted create") == 0 && args_option(call, "from") &&
+	    redis_url_is(args_option(call, "from")))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904",
+				   "run the command on that machine, or pass an RDB file",
+				   "--from with a URL cannot be used with --host");
 	rc = check_files(call);
 	for (unsigned i = 0; !rc && i < call->option_count; i++)
 		rc = check_option(call->option[i], role);

@@ -35,7 +35,19 @@ static const char *temporary_root(void)
 	return root && *root ? root : "/var/tmp";
 }
 
-static int fail_temporary(void)
+int rdb_server_temporary_file(void)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/cairn-import-XXXXXX", temporary_root());
+	int fd = mkostemp(path, O_CLOEXEC);
+
+	if (fd >= 0)
+		unlink(path);
+	return fd;
+}
+
+int rdb_server_fail_temporary(void)
 {
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0448",
 			   "set TMPDIR to a writable directory with enough free space",
@@ -69,13 +81,13 @@ static int make_directory(struct rdb_server *s)
 
 	snprintf(path, sizeof(path), "%s/cairn-import-XXXXXX", temporary_root());
 	if (!mkdtemp(path))
-		return fail_temporary();
+		return rdb_server_fail_temporary();
 	s->directory = open(path, O_DIRECTORY | O_CLOEXEC);
 	s->cleaner = s->directory >= 0 && pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
 	if (s->cleaner == 0)
 		become_cleaner(path, s->directory, ends[0]);
 	if (s->cleaner < 0) {
-		rc = fail_temporary();
+		rc = rdb_server_fail_temporary();
 		rmdir(path);
 	}
 	if (ends[0] >= 0)
@@ -103,11 +115,11 @@ static int spool(struct rdb_server *s, const struct kv_reader *input)
 
 	s->data = openat(s->directory, DATA_NAME, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (s->data < 0 || !write_all(s->data, input->buffer, input->bytes))
-		return fail_temporary();
+		return rdb_server_fail_temporary();
 	while (!input->stopped && !kv_signal_caught() &&
 	       (n = read(input->fd, data, sizeof(data))) > 0)
 		if (!write_all(s->data, data, (size_t)n))
-			return fail_temporary();
+			return rdb_server_fail_temporary();
 	if (kv_signal_caught())
 		return CTL_EXIT_FAILED;
 	if (n < 0 || input->stopped > 0)
@@ -131,8 +143,9 @@ static int provide_data(struct rdb_server *s, const struct kv_reader *input)
 		s->data = open(path, O_RDONLY | O_CLOEXEC);
 	if (s->data < 0)
 		return spool(s, input);
-	return symlinkat("/proc/self/fd/0", s->directory, DATA_NAME) == 0 ? CTL_EXIT_OK
-									  : fail_temporary();
+	return symlinkat("/proc/self/fd/0", s->directory, DATA_NAME) == 0
+		       ? CTL_EXIT_OK
+		       : rdb_server_fail_temporary();
 }
 
 /* The server ignores everything after the first file, so reject `cat *.rdb`. */
@@ -185,7 +198,8 @@ _Noreturn static void become_server(const struct rdb_server *s, const char *prog
 	setenv("LC_ALL", "C", 1);
 	execlp(program, program, "--port", "0", "--dir", directory, "--unixsocket", SOCKET_NAME,
 	       "--dbfilename", DATA_NAME, "--save", "", "--appendonly", "no", "--databases", "4096",
-	       "--maxclients", "16", "--loglevel", "warning", (char *)NULL);
+	       "--maxclients", "16", "--loglevel", "warning",
+	       s->is_strict ? "--sanitize-dump-payload" : (char *)NULL, "yes", (char *)NULL);
 	_exit(EXIT_NOT_FOUND);
 }
 
@@ -262,7 +276,7 @@ static enum load load(struct rdb_server *s, const char *program, struct redis_ur
 
 static int start_server(struct rdb_server *s, const char *signature, struct redis_url *url)
 {
-	const char *chosen = getenv("CAIRN_REDIS_SERVER");
+	const char *chosen = s->program ? s->program : getenv("CAIRN_REDIS_SERVER");
 	const char *const programs[] = { "redis-server", "valkey-server" };
 	bool valkey = signature[0] == 'V', automatic = !chosen || !*chosen;
 
@@ -288,8 +302,11 @@ static int start_server(struct rdb_server *s, const char *signature, struct redi
 	if (result == LOAD_TOO_OLD)
 		return output_fail(
 			CTL_EXIT_FAILED, "CAIRN-0448",
-			"set CAIRN_REDIS_SERVER to the server that wrote the file, or import from "
-			"the running server",
+			s->program ? "install the server that wrote the data on all nodes, and "
+				     "name it in [hosted] server"
+				   : "set CAIRN_REDIS_SERVER to the server that wrote the file, or "
+				     "import from "
+				     "the running server",
 			"the installed server is too old for '%s', which has the format %.9s",
 			s->name, signature);
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0448",
@@ -303,7 +320,9 @@ int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_rea
 {
 	struct cairn_bytes start = { input->buffer, input->bytes };
 
-	*s = (struct rdb_server) { .name = name,
+	*s = (struct rdb_server) { .program = s->program,
+				   .is_strict = s->is_strict,
+				   .name = name,
 				   .directory = -1,
 				   .data = -1,
 				   .log = -1,
@@ -323,7 +342,7 @@ int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_rea
 	int rc = make_directory(s);
 
 	if (!rc && pipe2(s->kill_pipe, O_CLOEXEC) != 0)
-		rc = fail_temporary();
+		rc = rdb_server_fail_temporary();
 	if (!rc)
 		rc = provide_data(s, input);
 	if (!rc)

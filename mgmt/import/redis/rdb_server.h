@@ -11,6 +11,10 @@
 #include "mgmt/import/redis/redis_url.h"
 
 struct rdb_server {
+	/* Set by the caller. */
+	const char *program; /* the only server to try, or NULL */
+	bool is_strict;	     /* validate the encoding of every value while loading */
+
 	const char *name; /* of the input, for messages */
 	pid_t server, cleaner;
 	int directory, data, log;
@@ -25,5 +29,11 @@ struct rdb_server {
 int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_reader *input,
 		     struct redis_url *url);
 void rdb_server_stop(struct rdb_server *s);
+
+/* Return a nameless file in the temporary directory, or -1 with errno set. */
+int rdb_server_temporary_file(void);
+
+/* Print that a temporary file failed with errno, and return the exit code. */
+int rdb_server_fail_temporary(void);
 
 #endif

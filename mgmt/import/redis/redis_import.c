@@ -266,7 +266,8 @@ static int verdict(const struct ctl_call *call, const struct redis_copy *c)
 			n->unlisted);
 	if (n->skipped > excused)
 		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0449",
-				 "convert or delete the listed keys, or leave them in Redis",
+				 "convert or delete the listed keys, or load the data into a "
+				 "hosted database with cairnctl hosted create --from",
 				 "%" PRIu64 " keys %s skipped", n->skipped,
 				 c->dry_run ? "would be" : "were");
 	if (n->different)
@@ -280,7 +281,7 @@ static int verdict(const struct ctl_call *call, const struct redis_copy *c)
 
 static int run(struct redis_copy *c, const struct ctl_call *call, const struct kv_reader *rdb)
 {
-	struct rdb_server server;
+	struct rdb_server server = { 0 };
 	bool complete = false;
 
 	signal(SIGPIPE, SIG_IGN);

@@ -133,6 +133,20 @@ void redis_link_send_words(struct redis_link *l, int count, const char **words, 
 	queue(l, command, total);
 }
 
+size_t redis_link_receive(struct redis_link *l, void *data, size_t max)
+{
+	flush(l);
+	while (redis_link_ok(l)) {
+		errno = 0;
+		int n = BIO_read(l->stream, data, (int)min_u64(max, INT32_MAX));
+
+		if (n > 0)
+			return (size_t)n;
+		await_stream(l);
+	}
+	return 0;
+}
+
 const redisReply *redis_link_read_up_to(struct redis_link *l, size_t bytes_max)
 {
 	char data[IO_BYTES];

@@ -48,6 +48,9 @@ void redis_link_send_words(struct redis_link *l, int count, const char **words,
 const redisReply *redis_link_read(struct redis_link *l);
 const redisReply *redis_link_read_up_to(struct redis_link *l, size_t bytes_max);
 
+/* Send the queued commands, and read up to `max` bytes without parsing. Returns 0 on failure. */
+size_t redis_link_receive(struct redis_link *l, void *data, size_t max);
+
 /* Fail because of this reply, which may be NULL if the link has already failed. Returns false. */
 bool redis_link_reject(struct redis_link *l, const char *command, const redisReply *reply);
 

@@ -1,0 +1,260 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `hosted set`, `hosted handover` and `hosted delete`. */
+#include "mgmt/cairnctl/hosted/hosted.h"
+
+#include "mgmt/cairnctl/hosted/manager.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/change.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/members.h"
+
+static int run(const struct ctl_call *call, int (*command)(struct manager *m))
+{
+	struct manager m;
+	int rc = manager_open(&m, call);
+
+	if (!rc)
+		rc = command(&m);
+	manager_close(&m);
+	return rc;
+}
+
+/* Returns the definition if it is still the one with this ID, or NULL. */
+static struct hosted_definition *find_same(const struct hosted_catalog *catalog,
+					   const struct hosted_definition *d)
+{
+	struct hosted_definition *now = hosted_catalog_find(catalog, d->name);
+
+	return now && now->id == d->id && now->phase == HOSTED_READY ? now : NULL;
+}
+
+/* Waits for an owner record that `accepts`, and prints the database. */
+static int await_owner(struct manager *m, const struct hosted_definition *d,
+		       bool (*accepts)(const struct hosted_owner *o,
+				       const struct hosted_definition *d))
+{
+	uint64_t began_ms = clock_now_ms();
+	struct hosted_owner owner;
+
+	while (m->wait_ms != 0 && !(manager_read_owner(m, d->name, &owner) &&
+				    owner.role == HOSTED_ROLE_OWNER && accepts(&owner, d))) {
+		if (clock_now_ms() - began_ms >= m->wait_ms)
+			return output_fail(
+				CTL_EXIT_FAILED, "CAIRN-0486", "run cairnctl hosted status",
+				"the change was stored, but no node has applied it to %s yet",
+				d->name);
+		clock_pause(began_ms);
+	}
+	return CTL_EXIT_OK;
+}
+
+/* ---- set ------------------------------------------------------------------------------------- */
+
+static int apply_options(struct manager *m, struct hosted_catalog *catalog, void *definition)
+{
+	struct hosted_definition *d = find_same(catalog, definition);
+
+	if (!d)
+		return manager_fail_missing(m);
+	uint64_t before = d->memory_bytes;
+	int rc = check_read_options(m->call, d);
+
+	if (!rc)
+		rc = check_ports(catalog, d);
+	return rc || d->memory_bytes <= before ? rc : check_capacity(m, catalog, d);
+}
+
+static int restore_definition(struct manager *m, struct hosted_catalog *catalog, void *definition)
+{
+	struct hosted_definition *d = find_same(catalog, definition);
+
+	(void)m;
+	if (d)
+		*d = *(struct hosted_definition *)definition;
+	return CTL_EXIT_OK;
+}
+
+/* The next snapshot must fit the smaller reservation. */
+static int check_shrink(const struct manager *m, const struct hosted_definition *next)
+{
+	const json_t *database = manager_database(m->best, m->name);
+	char used[MANAGER_SIZE_BYTES], budget[MANAGER_SIZE_BYTES];
+	const char *role = ask_text(database, "role", "");
+	uint64_t bytes = ask_number(database, "memory_bytes");
+
+	if (strcmp(role, "owner") != 0 && strcmp(role, "standby") != 0 && !m->force)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483",
+				   "run cairnctl hosted status, or skip this check with --force",
+				   "this node does not know how much memory %s uses", m->name);
+	if (bytes <= next->memory_bytes)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483", "delete data from the database first",
+			   "%s uses %s, which exceeds --memory %s", m->name,
+			   manager_size((int64_t)bytes, used),
+			   manager_size((int64_t)next->memory_bytes, budget));
+}
+
+static bool has_ports(const struct hosted_owner *o, const struct hosted_definition *d)
+{
+	return o->port == d->port && o->tls_port == d->tls_port;
+}
+
+static int set(struct manager *m)
+{
+	struct hosted_definition old, next;
+	int rc = manager_read_definition(m, &old);
+
+	if (rc)
+		return rc;
+	if (!args_option(m->call, "memory") && !args_option(m->call, "pops") &&
+	    !args_option(m->call, "port") && !args_option(m->call, "tls-port"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480",
+				   "pass --memory, --pops, --port or --tls-port",
+				   "nothing to change");
+	next = old;
+	rc = check_read_options(m->call, &next);
+	bool grows = next.memory_bytes > old.memory_bytes;
+
+	if (!rc && (grows || next.tls_port != old.tls_port))
+		rc = check_nodes(m, &next);
+	if (!rc && next.memory_bytes < old.memory_bytes)
+		rc = check_shrink(m, &next);
+	if (!rc)
+		rc = manager_update(m, apply_options, &old);
+	if (rc)
+		return rc;
+	rc = grows ? check_reservation(m, &next) : CTL_EXIT_OK;
+	if (rc) {
+		(void)manager_update(m, restore_definition, &old);
+		return rc;
+	}
+	if (next.port != old.port || next.tls_port != old.tls_port)
+		rc = await_owner(m, &next, has_ports);
+	return rc ? rc : show_when_ready(m, &next);
+}
+
+int hosted_command_set(const struct ctl_call *call)
+{
+	return run(call, set);
+}
+
+/* ---- handover -------------------------------------------------------------------------------- */
+
+static int request_handover(struct manager *m, struct hosted_catalog *catalog, void *definition)
+{
+	const struct hosted_definition *request = definition;
+	struct hosted_definition *d = find_same(catalog, request);
+
+	if (!d)
+		return manager_fail_missing(m);
+	d->handover_instance = request->handover_instance;
+	d->handover_node = request->handover_node;
+	return CTL_EXIT_OK;
+}
+
+static int find_successor(const struct ctl_call *call, uint8_t *ret_node)
+{
+	json_t *answer;
+	int rc;
+
+	*ret_node = HOSTED_ANY_NODE;
+	if (call->argument_count < 2)
+		return CTL_EXIT_OK;
+	rc = ask_cluster(call, &answer);
+	if (rc)
+		return rc;
+	const json_t *member = members_find(answer, call->argument[1]);
+
+	if (member)
+		*ret_node = (uint8_t)members_number(member);
+	else
+		rc = members_fail(answer, call->argument[1]);
+	json_decref(answer);
+	return rc;
+}
+
+static bool is_successor(const struct hosted_owner *o, const struct hosted_definition *d)
+{
+	return o->instance != d->handover_instance;
+}
+
+static int handover(struct manager *m)
+{
+	struct hosted_definition d;
+	struct hosted_owner owner;
+	int rc = manager_read_definition(m, &d);
+
+	if (!rc)
+		rc = find_successor(m->call, &d.handover_node);
+	if (rc)
+		return rc;
+	if (!manager_read_owner(m, m->name, &owner) || owner.role != HOSTED_ROLE_OWNER)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0486", "run cairnctl hosted status",
+				   "no node serves the hosted database %s", m->name);
+	if (owner.node == d.handover_node)
+		return show_result(m);
+	if (!m->force &&
+	    !(owner.standbys & (d.handover_node == HOSTED_ANY_NODE ? 0xff : 1 << d.handover_node)))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0486",
+				   "run cairnctl hosted status, or accept an outage with --force",
+				   "%s is %sready to take over %s",
+				   d.handover_node == HOSTED_ANY_NODE ? "no standby"
+								      : m->call->argument[1],
+				   d.handover_node == HOSTED_ANY_NODE ? "" : "not ", m->name);
+	d.handover_instance = owner.instance;
+	rc = manager_update(m, request_handover, &d);
+	if (!rc)
+		rc = await_owner(m, &d, is_successor);
+	if (!rc && m->wait_ms != 0 && d.handover_node != HOSTED_ANY_NODE &&
+	    manager_read_owner(m, m->name, &owner) && owner.node != d.handover_node)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0486", "run cairnctl hosted status",
+				   "node %u took over %s instead of %s", owner.node, m->name,
+				   m->call->argument[1]);
+	return rc ? rc : show_result(m);
+}
+
+int hosted_command_handover(const struct ctl_call *call)
+{
+	return run(call, handover);
+}
+
+/* ---- delete ---------------------------------------------------------------------------------- */
+
+/* Succeeds if the name has a log although it has no definition. */
+static int find_log(struct manager *m)
+{
+	struct cairn_log *log;
+	int rc = manager_open_log(m, CAIRN_LOG_FROM_NOWHERE, &log);
+
+	if (rc)
+		return rc;
+	rc = cairn_log_status(log)->exists ? CTL_EXIT_OK : manager_fail_missing(m);
+	cairn_log_close(log);
+	return rc;
+}
+
+static int delete_database(struct manager *m)
+{
+	int rc = manager_read_catalog(m);
+	const struct hosted_definition *d = hosted_catalog_find(&m->catalog, m->name);
+	uint64_t id = d ? d->id : 0;
+	json_t *answer = NULL;
+	char what[96];
+
+	if (!rc && !d)
+		rc = find_log(m);
+	if (!rc)
+		rc = ask_cluster(m->call, &answer);
+	snprintf(what, sizeof(what), "delete the hosted database %s and all its data", m->name);
+	if (!rc)
+		rc = change_confirm(m->call, answer, what);
+	json_decref(answer);
+	if (!rc)
+		rc = manager_remove(m, id, true);
+	return rc ? rc : change_report(m->call, "deleted", m->began_ms);
+}
+
+int hosted_command_delete(const struct ctl_call *call)
+{
+	return run(call, delete_database);
+}

@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Checks a definition against the other databases and against what the nodes report. */
+#include "mgmt/cairnctl/hosted/manager.h"
+
+#include <inttypes.h>
+
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/kv/kv_signal.h"
+
+#define PORT_MIN   1024u /* cairn-host listens without privileges */
+#define SERVER_RAM (32ull << 20)
+#define MIB	   ((int64_t)1 << 20)
+
+static int read_port(const struct ctl_call *call, const char *option, uint16_t *port)
+{
+	uint64_t number = *port;
+	int rc = args_number(call, option, (struct ctl_range) { 0, UINT16_MAX }, &number);
+
+	if (!rc && number != 0 && number < PORT_MIN)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "use a port from 1024 to 65535",
+				   "--%s %" PRIu64 " is a privileged port", option, number);
+	*port = (uint16_t)number;
+	return rc;
+}
+
+int check_read_options(const struct ctl_call *call, struct hosted_definition *d)
+{
+	const char *pops = args_option(call, "pops");
+	uint64_t memory = d->memory_bytes;
+	int rc = read_port(call, "port", &d->port);
+
+	if (!rc)
+		rc = read_port(call, "tls-port", &d->tls_port);
+	if (!rc)
+		rc = args_bytes(call, "memory",
+				(struct ctl_range) { HOSTED_MEMORY_MIN, HOSTED_MEMORY_MAX },
+				&memory);
+	if (rc)
+		return rc;
+	if (d->port == d->tls_port)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480",
+				   "pass --port, --tls-port or both, with different numbers",
+				   d->port ? "--port and --tls-port are the same"
+					   : "a hosted database needs a port");
+	if (memory == 0)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480",
+				   "pass a size, such as --memory 512MiB",
+				   "a hosted database needs a memory budget");
+	if (pops && strcmp(pops, "held") != 0 && strcmp(pops, "at-least-once") != 0)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "use at-least-once or held",
+				   "--pops '%.40s' is not a mode", pops);
+	if (pops)
+		d->pops = strcmp(pops, "held") == 0 ? HOSTED_POPS_HELD : HOSTED_POPS_AT_LEAST_ONCE;
+	hosted_set_memory(d, memory);
+	return CTL_EXIT_OK;
+}
+
+int check_ports(const struct hosted_catalog *catalog, const struct hosted_definition *d)
+{
+	const uint16_t ports[] = { d->port, d->tls_port };
+
+	for (const struct hosted_definition *other = catalog->database;
+	     other < catalog->database + catalog->count; other++)
+		for (size_t i = 0; i < ARRAY_LEN(ports); i++)
+			if (ports[i] != 0 && strcmp(other->name, d->name) != 0 &&
+			    (ports[i] == other->port || ports[i] == other->tls_port))
+				return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482",
+						   "choose another port",
+						   "the hosted database %s already uses port %u",
+						   other->name, ports[i]);
+	return CTL_EXIT_OK;
+}
+
+/* ---- nodes ----------------------------------------------------------------------------------- */
+
+static bool is_set(const json_t *object, const char *name)
+{
+	return json_is_true(json_object_get(object, name));
+}
+
+/* Returns the first data node whose figures are not available, or NULL. */
+static const json_t *find_silent(const struct manager *m)
+{
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(m->best, "nodes"), i, node)
+	{
+		if (!is_set(node, "reports") ||
+		    (is_set(node, "supported") && !is_set(node, "serves")))
+			return node;
+	}
+	return NULL;
+}
+
+static int check_node(const json_t *node, const struct hosted_definition *d)
+{
+	const char *name = ask_text(node, "name", "?");
+
+	if (!is_set(node, "reports"))
+		return CTL_EXIT_OK;
+	if (!is_set(node, "supported"))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0484",
+				   "upgrade all nodes to 0.3.0 or later",
+				   "%s runs a release without hosted databases", name);
+	if (!is_set(node, "has_server"))
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0484",
+			"install the package valkey-server or redis-server on every data node, or "
+			"correct [hosted] server",
+			"%s has no server program; hosted databases need valkey-server or "
+			"redis-server",
+			name);
+	if (d->tls_port != 0 && !is_set(node, "has_certificate"))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0484",
+				   "set [redis] tls_listen and tls_cert on every data node",
+				   "--tls-port needs a certificate, and %s has none", name);
+	return CTL_EXIT_OK;
+}
+
+int check_nodes(struct manager *m, const struct hosted_definition *d)
+{
+	uint64_t began_ms = clock_now_ms();
+	const json_t *node;
+	int rc = CTL_EXIT_OK;
+	size_t i;
+
+	while ((!is_set(m->best, "serves") || (find_silent(m) && !m->force)) &&
+	       clock_now_ms() - began_ms < MANAGER_REPORT_MS / 2) {
+		clock_pause(began_ms);
+		manager_refresh(m);
+	}
+	if (!is_set(m->best, "serves"))
+		return output_fail(
+			CTL_EXIT_UNREACHABLE, "CAIRN-0484",
+			"check cairnctl status, and run the command on a serving data node",
+			"no node on this machine is serving");
+	json_array_foreach(json_object_get(m->best, "nodes"), i, node)
+	{
+		rc = rc ? rc : check_node(node, d);
+	}
+	if (rc || m->force || !find_silent(m))
+		return rc;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0484",
+			   "bring the node back or remove it, or skip its check with --force",
+			   "%s is not serving, so its capacity is unknown",
+			   ask_text(find_silent(m), "name", "?"));
+}
+
+/* ---- capacity -------------------------------------------------------------------------------- */
+
+struct demand {
+	int64_t bytes, keys, ram;
+};
+
+static struct demand demand_of(const struct hosted_definition *d)
+{
+	/* While the server writes a snapshot, its child process may copy all of its pages. */
+	return (struct demand) { (int64_t)d->reserved_bytes, (int64_t)d->reserved_keys,
+				 (int64_t)(2 * d->memory_bytes + SERVER_RAM) };
+}
+
+static struct demand demand_of_others(const struct hosted_catalog *catalog, const char *name)
+{
+	struct demand sum = { 0 };
+
+	for (uint32_t i = 0; i < catalog->count; i++) {
+		struct demand one = demand_of(&catalog->database[i]);
+
+		if (strcmp(catalog->database[i].name, name) != 0)
+			sum = (struct demand) { sum.bytes + one.bytes, sum.keys + one.keys,
+						sum.ram + one.ram };
+	}
+	return sum;
+}
+
+/* Returns what the node has left for one database. */
+static struct demand left_on(const json_t *node, struct demand others, int64_t *ret_log_bytes)
+{
+#define FIGURE(name) json_integer_value(json_object_get(node, name))
+	*ret_log_bytes = FIGURE("reservable_log_bytes") - others.bytes;
+	return (struct demand) { FIGURE("reservable_bytes") - others.bytes,
+				 FIGURE("reservable_keys") - others.keys,
+				 FIGURE("ram_bytes") - others.ram };
+#undef FIGURE
+}
+
+/* Returns the largest budget in whole MiB that fits, or 0. */
+static uint64_t largest_budget(struct demand left, int64_t log_bytes)
+{
+	uint64_t low = 0, high = HOSTED_MEMORY_MAX / MIB;
+
+	while (low < high) {
+		struct hosted_definition d;
+		uint64_t middle = (low + high + 1) / 2;
+
+		hosted_set_memory(&d, middle * MIB);
+		struct demand need = demand_of(&d);
+
+		if (need.bytes <= min_i64(left.bytes, log_bytes) && need.keys <= left.keys &&
+		    need.ram <= left.ram)
+			low = middle;
+		else
+			high = middle - 1;
+	}
+	return low * MIB < HOSTED_MEMORY_MIN ? 0 : low;
+}
+
+struct complaint {
+	char text[640], fix[400];
+};
+
+static void append(char *out, size_t capacity, const char *first, const char *part)
+{
+	size_t at = strlen(out);
+
+	snprintf(out + at, capacity - at, "%s%s", at ? ", " : first, part);
+}
+
+/* `percent` of what a setting adds can be reserved. */
+static void complain(struct complaint *c, const char *what, const char *setting,
+		     const int64_t need_and_left[2], int64_t percent)
+{
+	int64_t need = need_and_left[0], left = need_and_left[1];
+	int64_t more = (need - left) * 100 / percent + 1;
+	char part[200], a[MANAGER_SIZE_BYTES], b[MANAGER_SIZE_BYTES];
+
+	if (need <= left)
+		return;
+	if (what)
+		snprintf(part, sizeof(part), "%s of %s (%s available)", manager_size(need, a), what,
+			 manager_size(left, b));
+	else
+		snprintf(part, sizeof(part), "%" PRId64 " keys (%" PRId64 " available)", need,
+			 max_i64(left, 0));
+	append(c->text, sizeof(c->text), "", part);
+	snprintf(part, sizeof(part), "%s by %" PRId64 "%s", setting, what ? more / MIB + 1 : more,
+		 what ? "MiB" : "");
+	append(c->fix, sizeof(c->fix), "raise ", part);
+}
+
+static int check_node_capacity(const struct manager *m, const json_t *node, struct demand others,
+			       const struct hosted_definition *d)
+{
+	struct demand need = demand_of(d);
+	struct complaint c = { "", "" };
+	char size[MANAGER_SIZE_BYTES], smaller[64] = "";
+	int64_t log_bytes;
+	struct demand left = left_on(node, others, &log_bytes);
+
+	if (m->force)
+		left.ram = INT64_MAX;
+	complain(&c, "store memory", "[memory] value_bytes", (int64_t[]) { need.bytes, left.bytes },
+		 88);
+	complain(&c, NULL, "[memory] keys_max", (int64_t[]) { need.keys, left.keys }, 88);
+	complain(&c, "write-ahead log", "the total of [storage] wal_bytes",
+		 (int64_t[]) { need.bytes, log_bytes }, 65);
+	complain(&c, "RAM for the server", "the machine's RAM", (int64_t[]) { need.ram, left.ram },
+		 100);
+	if (!c.text[0])
+		return CTL_EXIT_OK;
+	if (largest_budget(left, log_bytes) != 0)
+		snprintf(smaller, sizeof(smaller), "; or use --memory %" PRIu64 "MiB or less",
+			 largest_budget(left, log_bytes));
+	snprintf(c.fix + strlen(c.fix), sizeof(c.fix) - strlen(c.fix),
+		 " (cairnctl config set changes a setting on all nodes)%s", smaller);
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483", c.fix,
+			   "--memory %s does not fit on %s: it needs %s",
+			   manager_size((int64_t)d->memory_bytes, size),
+			   ask_text(node, "name", "?"), c.text);
+}
+
+int check_capacity(const struct manager *m, const struct hosted_catalog *catalog,
+		   const struct hosted_definition *d)
+{
+	const json_t *node;
+	int rc = CTL_EXIT_OK;
+	size_t i;
+
+	json_array_foreach(json_object_get(m->best, "nodes"), i, node)
+	{
+		if (!rc && is_set(node, "serves"))
+			rc = check_node_capacity(m, node, demand_of_others(catalog, d->name), d);
+	}
+	return rc;
+}
+
+/* Returns the name of a serving node that has not yet reported on the database, or NULL. */
+static const char *find_unaware(const struct manager *m, const json_t *database)
+{
+	const json_t *capacities = json_object_get(m->best, "nodes"), *node;
+	size_t i;
+
+	if (!database)
+		return ask_text(m->best, "name", "this node");
+	json_array_foreach(json_object_get(database, "nodes"), i, node)
+	{
+		if (strcmp(ask_text(node, "role", ""), "unknown") == 0 &&
+		    (!m->force || is_set(json_array_get(capacities, i), "serves")))
+			return ask_text(node, "name", "?");
+	}
+	return NULL;
+}
+
+int check_reservation(struct manager *m, const struct hosted_definition *d)
+{
+	uint64_t began_ms = clock_now_ms();
+	const json_t *node;
+	size_t i;
+
+	for (manager_refresh(m); find_unaware(m, manager_current(m, d)); manager_refresh(m)) {
+		if (kv_signal_caught())
+			return CTL_EXIT_FAILED;
+		if (clock_now_ms() - began_ms >= MANAGER_REPORT_MS)
+			return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0484",
+					   "check cairnctl status, then run the command again",
+					   "%s did not confirm the reservation",
+					   find_unaware(m, manager_current(m, d)));
+		clock_pause(began_ms);
+	}
+	json_array_foreach(json_object_get(manager_current(m, d), "nodes"), i, node)
+	{
+		if (is_set(node, "port_in_use") || is_set(node, "tls_port_in_use"))
+			return output_fail(
+				CTL_EXIT_CONFLICT, "CAIRN-0482",
+				"choose a port that is free on every data node, and check "
+				"[hosted] listen",
+				"%s cannot listen on port %u", ask_text(node, "name", "?"),
+				is_set(node, "port_in_use") ? d->port : d->tls_port);
+	}
+	return check_capacity(m, &m->catalog, d);
+}

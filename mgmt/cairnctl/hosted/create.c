@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `hosted create`. No host starts before the last step, so a failure can undo the earlier ones. */
+#include "mgmt/cairnctl/hosted/hosted.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <sys/random.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "mgmt/cairnctl/hosted/manager.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/import/redis/rdb_source.h"
+#include "mgmt/kv/kv_signal.h"
+
+#define STALL_MS 60000u /* without progress in the log */
+
+/* ---- the catalog ----------------------------------------------------------------------------- */
+
+static int fail_exists(const char *name)
+{
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482",
+			   "choose another name, or change the database with cairnctl hosted set",
+			   "the hosted database %s already exists", name);
+}
+
+static int add_definition(struct manager *m, struct hosted_catalog *catalog, void *definition)
+{
+	const struct hosted_definition *d = definition,
+				       *old = hosted_catalog_find(catalog, m->name);
+	int rc;
+
+	if (old)
+		return old->id == d->id ? CTL_EXIT_OK : fail_exists(m->name);
+	if (catalog->count == HOSTED_MAX)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482",
+				   "delete a database, or let applications share one",
+				   "a cluster can have at most %u hosted databases", HOSTED_MAX);
+	rc = check_ports(catalog, d);
+	if (!rc)
+		rc = check_capacity(m, catalog, d);
+	if (!rc)
+		catalog->database[catalog->count++] = *d;
+	return rc;
+}
+
+static int check_still_ours(const struct hosted_catalog *catalog, const struct hosted_definition *d)
+{
+	const struct hosted_definition *now = hosted_catalog_find(catalog, d->name);
+
+	if (now && now->id == d->id && now->phase != HOSTED_DELETING)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482", "run cairnctl hosted list",
+			   "another command has deleted or replaced the hosted database %s",
+			   d->name);
+}
+
+static int mark_ready(struct manager *m, struct hosted_catalog *catalog, void *definition)
+{
+	int rc = check_still_ours(catalog, definition);
+
+	if (!rc)
+		hosted_catalog_find(catalog, m->name)->phase = HOSTED_READY;
+	return rc;
+}
+
+/* ---- the log --------------------------------------------------------------------------------- */
+
+/* Returns whether to repeat a call that returned `status`, after which it is `again`. */
+static bool must_repeat(enum cairn_status status, enum cairn_status again, uint64_t progress_ms)
+{
+	return status == again && !kv_signal_caught() && clock_now_ms() - progress_ms < STALL_MS;
+}
+
+static int fail_log(struct cairn_log *log, enum cairn_status status)
+{
+	const struct cairn_log_status *now = cairn_log_status(log);
+
+	if (kv_signal_caught())
+		return CTL_EXIT_FAILED;
+	if (now->stop != CAIRN_LOG_RUNNING)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0485", "run the command again",
+				   "cannot write the database's log: %s",
+				   cairn_log_stop_text(now->stop));
+	if (status == CAIRN_BUSY || status == CAIRN_NOT_FOUND)
+		status = now->error != CAIRN_OK ? now->error : CAIRN_NOT_SERVING;
+	return manager_fail_request(status, "cannot write the database's log");
+}
+
+static enum cairn_status claim(struct cairn_log *log)
+{
+	enum cairn_status status = cairn_log_claim(log, 0);
+	uint64_t began_ms = clock_now_ms();
+	const struct cairn_log_event *event;
+
+	while (status == CAIRN_OK || must_repeat(status, CAIRN_NOT_FOUND, began_ms)) {
+		status = cairn_log_read(log, MANAGER_STEP_NS, &event);
+		if (status == CAIRN_OK && event->kind == CAIRN_LOG_EVENT_WRITER)
+			break;
+	}
+	return status;
+}
+
+static enum cairn_status write_all(struct cairn_log *log, struct cairn_bytes data)
+{
+	uint64_t began_ms = clock_now_ms();
+	enum cairn_status status;
+
+	do {
+		size_t bytes = 0;
+
+		status = cairn_log_snapshot_write(log, data, MANAGER_STEP_NS, &bytes);
+		data = (struct cairn_bytes) { (const uint8_t *)data.data + bytes,
+					      data.bytes - bytes };
+	} while (must_repeat(status, CAIRN_BUSY, began_ms));
+	return status;
+}
+
+static int store_snapshot(struct cairn_log *log, const struct rdb_source *source)
+{
+	static uint8_t data[1 << 20];
+	enum cairn_status status = cairn_log_snapshot_begin(log, 0, CAIRN_LOG_RESET);
+	uint64_t at = 0;
+
+	while (status == CAIRN_OK && at < source->bytes && !kv_signal_caught()) {
+		ssize_t n = pread(source->fd, data, min_u64(sizeof(data), source->bytes - at),
+				  (off_t)at);
+
+		if (n <= 0)
+			break;
+		status = write_all(log, (struct cairn_bytes) { data, (size_t)n });
+		at += (uint64_t)n;
+	}
+	if (status != CAIRN_OK || kv_signal_caught())
+		return fail_log(log, status);
+	if (at < source->bytes || !rdb_source_is_unchanged(source))
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0485", "load a copy of the file",
+				   "the file changed or became unreadable after it was validated");
+	uint64_t began_ms = clock_now_ms();
+
+	do
+		status = cairn_log_snapshot_publish(log, MANAGER_STEP_NS);
+	while (must_repeat(status, CAIRN_BUSY, began_ms));
+	return status == CAIRN_OK ? CTL_EXIT_OK : fail_log(log, status);
+}
+
+static int release(struct cairn_log *log)
+{
+	uint64_t began_ms = clock_now_ms();
+	enum cairn_status status;
+
+	do
+		status = cairn_log_release(log, NULL, MANAGER_STEP_NS);
+	while (must_repeat(status, CAIRN_BUSY, began_ms));
+	return status == CAIRN_OK ? CTL_EXIT_OK : fail_log(log, status);
+}
+
+static int create_log(struct manager *m, const struct hosted_definition *d,
+		      const struct rdb_source *source)
+{
+	struct cairn_log *log;
+	int rc = manager_open_log(m, CAIRN_LOG_FROM_SNAPSHOT, &log);
+
+	if (rc)
+		return rc;
+	enum cairn_status status = claim(log);
+
+	/* A command that replaces the database after this check also fences this writer. */
+	rc = status == CAIRN_OK ? manager_read_catalog(m) : fail_log(log, status);
+	if (!rc)
+		rc = check_still_ours(&m->catalog, d);
+	if (!rc && source)
+		rc = store_snapshot(log, source);
+	if (!rc)
+		rc = release(log);
+	cairn_log_close(log);
+	return rc;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+/* Removes what an interrupted command has left, and finds out whether a log exists nevertheless. */
+static int clear_name(struct manager *m, bool *ret_has_log)
+{
+	const struct hosted_definition *old = hosted_catalog_find(&m->catalog, m->name);
+	struct cairn_log *log;
+	int rc = CTL_EXIT_OK;
+
+	if (old && old->phase == HOSTED_READY)
+		return fail_exists(m->name);
+	if (old) {
+		output_note("removing the incomplete hosted database %s", m->name);
+		rc = manager_remove(m, old->id, false);
+	}
+	if (!rc)
+		rc = manager_open_log(m, CAIRN_LOG_FROM_NOWHERE, &log);
+	if (rc)
+		return rc;
+	*ret_has_log = cairn_log_status(log)->exists;
+	cairn_log_close(log);
+	return CTL_EXIT_OK;
+}
+
+/* A log without a definition remains if the catalog was deleted or replaced by a restore. */
+static int adopt(struct manager *m, struct hosted_definition *d)
+{
+	if (args_option(m->call, "from"))
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0482",
+			"omit --from to use that data, or discard it with cairnctl hosted "
+			"delete",
+			"the cluster still holds the data of an earlier database %s", m->name);
+	output_note("using the existing data of an earlier database %s", m->name);
+	d->phase = HOSTED_READY;
+	return manager_update(m, add_definition, d);
+}
+
+static int build(struct manager *m, struct hosted_definition *d, const struct rdb_source *source)
+{
+	int rc = manager_update(m, add_definition, d);
+
+	if (rc)
+		return rc;
+	rc = check_reservation(m, d);
+	if (!rc)
+		rc = create_log(m, d, source);
+	if (!rc && kv_signal_caught())
+		rc = CTL_EXIT_FAILED;
+	/* If this update fails, it may still take effect, and clients may then store data. */
+	if (!rc)
+		return manager_update(m, mark_ready, d);
+	(void)manager_remove(m, d->id, false);
+	return rc;
+}
+
+static int load_and_build(struct manager *m, struct hosted_definition *d)
+{
+	struct hosted_catalog trial = m->catalog;
+	struct rdb_source source;
+	int rc;
+
+	if (!args_option(m->call, "from"))
+		return build(m, d, NULL);
+	rc = add_definition(m, &trial, d); /* before a long download */
+	if (rc)
+		return rc;
+	rc = rdb_source_open(&source, m->call, ask_text(m->best, "server_program", NULL),
+			     d->memory_bytes);
+	manager_refresh(m);
+	if (!rc)
+		rc = build(m, d, &source);
+	rdb_source_close(&source);
+	return rc;
+}
+
+static int create(struct manager *m)
+{
+	struct hosted_definition d = { .phase = HOSTED_CREATING,
+				       .created_s = (uint64_t)time(NULL) };
+	bool has_log = false;
+	int rc = check_read_options(m->call, &d);
+
+	snprintf(d.name, sizeof(d.name), "%s", m->name);
+	while (d.id == 0)
+		must(getrandom(&d.id, sizeof(d.id), 0) >= 0 || errno == EINTR);
+	if (!rc)
+		rc = rdb_source_check_options(m->call);
+	if (!rc)
+		rc = check_nodes(m, &d);
+	if (!rc)
+		rc = manager_read_catalog(m);
+	if (!rc)
+		rc = clear_name(m, &has_log);
+	if (rc)
+		return rc;
+	signal(SIGPIPE, SIG_IGN);
+	kv_signal_catch();
+	rc = has_log ? adopt(m, &d) : load_and_build(m, &d);
+	kv_signal_release();
+	if (rc && kv_signal_caught())
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425", "run the command again",
+				   "interrupted by a signal; the database was not created");
+	return rc ? rc : show_when_ready(m, &d);
+}
+
+int hosted_command_create(const struct ctl_call *call)
+{
+	struct manager m;
+	int rc = manager_open(&m, call);
+
+	if (!rc)
+		rc = create(&m);
+	manager_close(&m);
+	return rc;
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `cairnctl hosted`: the commands that manage hosted databases. Each returns an exit code. */
+#ifndef CAIRN_MGMT_CAIRNCTL_HOSTED_HOSTED_H
+#define CAIRN_MGMT_CAIRNCTL_HOSTED_HOSTED_H
+
+#include "mgmt/cli/args.h"
+
+int hosted_command_create(const struct ctl_call *call);
+int hosted_command_list(const struct ctl_call *call);
+int hosted_command_status(const struct ctl_call *call);
+int hosted_command_set(const struct ctl_call *call);
+int hosted_command_handover(const struct ctl_call *call);
+int hosted_command_delete(const struct ctl_call *call);
+
+#endif

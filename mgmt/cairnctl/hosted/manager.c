@@ -1,0 +1,379 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/hosted/manager.h"
+
+#include <inttypes.h>
+#include <time.h>
+
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/kv/kv_pipe.h"
+#include "mgmt/kv/kv_signal.h"
+
+#define WAIT_NS	       600000000000ull
+#define OPERATIONS_MAX 64u
+#define ATTEMPTS_MAX   20u
+
+const char *manager_size(int64_t bytes, char out[MANAGER_SIZE_BYTES])
+{
+	static const char *const units[] = { "KiB", "MiB", "GiB", "TiB" };
+	double size = (double)max_i64(bytes, 0) / 1024;
+	size_t unit = 0;
+
+	for (; size >= 1024 && unit + 1 < ARRAY_LEN(units); unit++)
+		size /= 1024;
+	snprintf(out, MANAGER_SIZE_BYTES, size < 1 ? "%.1f%s" : "%.4g%s", size, units[unit]);
+	return out;
+}
+
+int manager_fail_request(enum cairn_status status, const char *what)
+{
+	struct kv_reason reason = kv_reason_of(status);
+
+	return output_fail(kv_exit(status), reason.id, kv_fix(status, reason.cure), "%s: %s", what,
+			   reason.text);
+}
+
+int manager_fail_missing(const struct manager *m)
+{
+	if (hosted_catalog_find(&m->catalog, m->name))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0481",
+				   "wait for that command, or run it again",
+				   "the hosted database %s is being created or deleted", m->name);
+	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0481", "run cairnctl hosted list",
+			   "there is no hosted database %s", m->name);
+}
+
+/* ---- the daemons ----------------------------------------------------------------------------- */
+
+void manager_refresh(struct manager *m)
+{
+	const json_t *answer;
+	uint32_t answered;
+	size_t i;
+
+	json_decref(m->answers);
+	m->answers = ask_all(m->sockets, CTL_PATH_HOSTED, &answered);
+	m->best = NULL;
+	json_array_foreach(m->answers, i, answer)
+	{
+		if (json_object_get(answer, "databases") &&
+		    !json_is_true(json_object_get(m->best, "serves")))
+			m->best = answer;
+	}
+}
+
+static int fail_unanswered(const struct manager *m)
+{
+	const json_t *answer;
+	size_t i;
+
+	json_array_foreach(m->answers, i, answer)
+	{
+		if (json_object_get(answer, CTL_FIELD_ERROR))
+			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0484",
+					   "upgrade all nodes to 0.3.0 or later",
+					   "cairnd does not support hosted databases: %s",
+					   ask_trouble(answer));
+	}
+	return ask_fail_silent(m->call);
+}
+
+int manager_open(struct manager *m, const struct ctl_call *call)
+{
+	uint64_t wait_ns = WAIT_NS;
+	int rc = args_duration(call, "wait", (struct ctl_range) { 0, 86400000000000ull }, &wait_ns);
+
+	*m = (struct manager) { .call = call,
+				.name = call->argument_count > 0 ? call->argument[0] : NULL,
+				.began_ms = clock_now_ms(),
+				.wait_ms = wait_ns / 1000000,
+				.force = args_option(call, "force") != NULL };
+	if (!rc && m->name && !hosted_name_is_valid(m->name))
+		rc = output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0480",
+			"use up to 31 lowercase letters, digits, - and _, and start with a "
+			"letter",
+			"'%.80s' is not a valid name for a hosted database", m->name);
+	if (!rc)
+		rc = ask_sockets(call, &m->sockets);
+	if (rc)
+		return rc;
+	manager_refresh(m);
+	return m->best ? CTL_EXIT_OK : fail_unanswered(m);
+}
+
+void manager_close(struct manager *m)
+{
+	cairn_close(m->target.client);
+	json_decref(m->answers);
+	json_decref(m->sockets);
+}
+
+const json_t *manager_database(const json_t *answer, const char *name)
+{
+	const json_t *database;
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, "databases"), i, database)
+	{
+		if (strcmp(ask_text(database, "name", ""), name) == 0)
+			return database;
+	}
+	return NULL;
+}
+
+const json_t *manager_current(const struct manager *m, const struct hosted_definition *d)
+{
+	const json_t *database = manager_database(m->best, d->name);
+	char id[24];
+
+	snprintf(id, sizeof(id), "%016" PRIx64, d->id);
+	return strcmp(ask_text(database, "id", ""), id) == 0 &&
+			       ask_number(database, "memory_bytes_max") == d->memory_bytes
+		       ? database
+		       : NULL;
+}
+
+void manager_print_problems(const struct manager *m, const char *name)
+{
+	const json_t *answer;
+	size_t i;
+
+	json_array_foreach(m->answers, i, answer)
+	{
+		const json_t *problem = json_object_get(manager_database(answer, name), "problem");
+
+		if (json_is_object(problem))
+			output_note("%s: %s %s\n  fix: %s", ask_text(answer, "name", "-"),
+				    ask_text(problem, CTL_FIELD_ID, "-"),
+				    ask_text(problem, CTL_FIELD_TEXT, ""),
+				    ask_text(problem, CTL_FIELD_CURE, "-"));
+	}
+}
+
+/* ---- the catalog ----------------------------------------------------------------------------- */
+
+static int connect_once(struct manager *m)
+{
+	return m->target.client ? CTL_EXIT_OK : kv_connect(m->call, OPERATIONS_MAX, &m->target);
+}
+
+int manager_read_catalog(struct manager *m)
+{
+	uint8_t value[sizeof(m->catalog.database)];
+	struct cairn_result result = { 0 };
+	int rc = connect_once(m);
+
+	if (rc)
+		return rc;
+	enum cairn_status status = cairn_read(m->target.client, cairn_text(HOSTED_CATALOG_KEY),
+					      value, sizeof(value), &result);
+
+	if (status == CAIRN_NOT_FOUND) {
+		m->catalog.count = 0;
+		return CTL_EXIT_OK;
+	}
+	if (status != CAIRN_OK && status != CAIRN_TOO_LARGE)
+		return manager_fail_request(status, "cannot read the list of hosted databases");
+	m->version = result.version;
+	if (status == CAIRN_OK && result.value_bytes != 0 &&
+	    hosted_catalog_decode(value, result.value_bytes, &m->catalog))
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0487",
+			   "run cairnctl kv del " HOSTED_CATALOG_KEY
+			   ", then create the databases again; they keep their data",
+			   "the key " HOSTED_CATALOG_KEY " is not a list of hosted databases");
+}
+
+int manager_read_definition(struct manager *m, struct hosted_definition *ret_definition)
+{
+	int rc = manager_read_catalog(m);
+	const struct hosted_definition *d = hosted_catalog_find(&m->catalog, m->name);
+
+	if (rc)
+		return rc;
+	if (!d || d->phase != HOSTED_READY)
+		return manager_fail_missing(m);
+	*ret_definition = *d;
+	return CTL_EXIT_OK;
+}
+
+static enum cairn_status store(struct manager *m, const struct hosted_catalog *next)
+{
+	struct cairn_bytes key = cairn_text(HOSTED_CATALOG_KEY);
+	struct cairn_bytes value = { next->database, (size_t)next->count * HOSTED_RECORD_BYTES };
+	struct cairn *c = m->target.client;
+	struct cairn_result result;
+
+	if (next->count == m->catalog.count &&
+	    memcmp(next->database, m->catalog.database, value.bytes) == 0)
+		return CAIRN_OK;
+	if (m->catalog.count == 0)
+		return cairn_put_if_absent(c, key, value, &result);
+	if (next->count == 0)
+		return cairn_del_version(c, key, m->version, &result);
+	return cairn_cas(c, key, m->version, value, &result);
+}
+
+int manager_update(struct manager *m, manager_edit *edit, void *context)
+{
+	enum cairn_status status = CAIRN_CONFLICT;
+
+	for (uint32_t i = 0; i < ATTEMPTS_MAX; i++) {
+		int rc = manager_read_catalog(m);
+		struct hosted_catalog next = m->catalog;
+
+		if (!rc)
+			rc = edit(m, &next, context);
+		if (rc)
+			return rc;
+		status = store(m, &next);
+		if (status == CAIRN_OK) {
+			m->catalog = next;
+			return CTL_EXIT_OK;
+		}
+		if (status != CAIRN_CONFLICT && status != CAIRN_NOT_FOUND &&
+		    kv_exit(status) != CTL_EXIT_UNKNOWN)
+			break;
+	}
+	return manager_fail_request(status, "cannot update the list of hosted databases");
+}
+
+bool manager_read_owner(struct manager *m, const char *name, struct hosted_owner *ret_owner)
+{
+	uint8_t value[4 * HOSTED_OWNER_BYTES];
+	char key[HOSTED_TEXT_BYTES];
+	struct cairn_result result;
+
+	snprintf(key, sizeof(key), HOSTED_OWNER_KEY, name);
+	return connect_once(m) == CTL_EXIT_OK &&
+	       cairn_read(m->target.client, cairn_text(key), value, sizeof(value), &result) ==
+		       CAIRN_OK &&
+	       hosted_owner_decode(value, result.value_bytes, ret_owner);
+}
+
+/* ---- the log --------------------------------------------------------------------------------- */
+
+int manager_open_log(struct manager *m, enum cairn_log_from from, struct cairn_log **ret_log)
+{
+	char name[HOSTED_TEXT_BYTES];
+	const struct cairn_log_options options = { .name = hosted_log_name(m->name, name),
+						   .instance = "cairnctl",
+						   .application = HOSTED_APPLICATION,
+						   .from = from,
+						   .create = from != CAIRN_LOG_FROM_NOWHERE };
+	uint64_t end_ms = clock_now_ms() + m->target.timeout_ns / 1000000;
+	const struct cairn_log_event *event;
+	struct cairn_log *log = NULL;
+	enum cairn_status status = cairn_log_open(m->target.client, &options, &log);
+
+	while (status == CAIRN_OK && !cairn_log_status(log)->known) {
+		if (cairn_log_read(log, MANAGER_STEP_NS / 20, &event) == CAIRN_DENIED)
+			status = CAIRN_DENIED;
+		else if (clock_now_ms() >= end_ms)
+			status = CAIRN_NOT_SERVING;
+	}
+	if (status == CAIRN_OK) {
+		*ret_log = log;
+		return CTL_EXIT_OK;
+	}
+	cairn_log_close(log);
+	return manager_fail_request(status, "cannot open the database's log");
+}
+
+/* ---- removal --------------------------------------------------------------------------------- */
+
+struct removal {
+	uint64_t id;
+	bool even_ready;
+};
+
+static int mark_deleting(struct manager *m, struct hosted_catalog *catalog, void *removal)
+{
+	struct hosted_definition *d = hosted_catalog_find(catalog, m->name);
+	const struct removal *r = removal;
+
+	if (d && d->id == r->id &&
+	    (d->phase == HOSTED_CREATING || (d->phase == HOSTED_READY && r->even_ready))) {
+		d->phase = HOSTED_DELETING;
+		d->created_s = (uint64_t)time(NULL);
+	}
+	return CTL_EXIT_OK;
+}
+
+static int drop_definition(struct manager *m, struct hosted_catalog *catalog, void *id)
+{
+	struct hosted_definition *d = hosted_catalog_find(catalog, m->name);
+
+	if (d && d->id == *(uint64_t *)id)
+		memmove(d, d + 1, (size_t)(&catalog->database[--catalog->count] - d) * sizeof(*d));
+	return CTL_EXIT_OK;
+}
+
+/* A host that still runs would report the missing log as damage, and write its records again. */
+static void await_hosts(struct manager *m)
+{
+	for (uint64_t began_ms = clock_now_ms(); clock_now_ms() - began_ms < MANAGER_REPORT_MS;
+	     clock_pause(began_ms)) {
+		manager_refresh(m);
+		const json_t *database = manager_database(m->best, m->name), *node;
+		bool runs = strcmp(ask_text(database, "phase", ""), "ready") == 0;
+		size_t i;
+
+		json_array_foreach(json_object_get(database, "nodes"), i, node)
+		{
+			const char *role = ask_text(node, "role", "");
+
+			runs |= strcmp(role, "stopped") != 0 && strcmp(role, "unknown") != 0;
+		}
+		if (!runs)
+			return;
+	}
+}
+
+static bool is_deleting(const struct manager *m, uint64_t id)
+{
+	const struct hosted_definition *d = hosted_catalog_find(&m->catalog, m->name);
+
+	return d ? d->id == id && d->phase == HOSTED_DELETING : id == 0;
+}
+
+static int delete_keys(struct manager *m, struct cairn_log *log)
+{
+	enum cairn_status status = cairn_log_delete(log, max_u64(m->wait_ms, 60000) * 1000000);
+	char key[HOSTED_TEXT_BYTES];
+	struct cairn_result result;
+
+	for (uint32_t n = 0; n <= NODES_MAX && (status == CAIRN_OK || status == CAIRN_NOT_FOUND);
+	     n++) {
+		if (n < NODES_MAX)
+			snprintf(key, sizeof(key), HOSTED_STANDBY_KEY, m->name, n);
+		else
+			snprintf(key, sizeof(key), HOSTED_OWNER_KEY, m->name);
+		status = cairn_del(m->target.client, cairn_text(key), &result);
+	}
+	if (status == CAIRN_OK || status == CAIRN_NOT_FOUND)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0481",
+			   "check cairnctl health, then run cairnctl hosted delete",
+			   "the hosted database %s is only partly deleted: %s", m->name,
+			   kv_reason_of(status).text);
+}
+
+int manager_remove(struct manager *m, uint64_t id, bool even_ready)
+{
+	struct cairn_log *log = NULL;
+	int rc = manager_update(m, mark_deleting, &(struct removal) { id, even_ready });
+
+	if (rc || !is_deleting(m, id))
+		return rc;
+	await_hosts(m);
+	rc = manager_open_log(m, CAIRN_LOG_FROM_NOWHERE, &log);
+	/* Another command may have finished the deletion and reused the name. */
+	if (!rc)
+		rc = manager_read_catalog(m);
+	if (!rc && is_deleting(m, id))
+		rc = delete_keys(m, log);
+	cairn_log_close(log);
+	return rc ? rc : manager_update(m, drop_definition, &id);
+}

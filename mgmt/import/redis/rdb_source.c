@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/import/redis/rdb_source.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "mgmt/cli/user.h"
+#include "mgmt/formats/foreign_formats.h"
+#include "mgmt/import/redis/rdb_server.h"
+#include "mgmt/import/redis/redis_info.h"
+
+#define TIMEOUT_MS 60000u /* a server sends a newline every second while it prepares the data */
+#define MARK_BYTES 40u	  /* of the random text that ends a transfer of unknown length */
+#define DATABASES  16u
+#define MIB	   (1u << 20)
+
+int rdb_source_check_options(const struct ctl_call *call)
+{
+	static const char *const names[] = { "cacert", "server-name", "cert", "key" };
+	const char *from = args_option(call, "from"), *name = args_option(call, "server-name");
+	struct redis_url url = { .db = REDIS_URL_ALL_DATABASES };
+	int rc = from && redis_url_is(from) ? redis_url_parse(from, &url) : CTL_EXIT_OK;
+
+	/* Loading an untrusted RDB file is not safe enough for a key that grants no shell. */
+	if (from && call->by)
+		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
+				   "run the command in a shell on a node",
+				   "this SSH key is not allowed to import from Redis");
+	if (!rc && url.db != REDIS_URL_ALL_DATABASES)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "remove the number from the URL",
+				   "--from copies all databases of a server");
+	for (size_t i = 0; !rc && i < ARRAY_LEN(names); i++)
+		if (!url.tls && args_option(call, names[i]))
+			rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "omit the option",
+					 "--%s needs --from with a rediss:// URL", names[i]);
+	/* OpenSSL does not check an empty name, and treats a leading dot as a wildcard. */
+	if (!rc && name && (name[0] == '\0' || name[0] == '.'))
+		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
+				 "specify the host name or address in the server's certificate",
+				 "--server-name '%s' is not a host name", name);
+	return rc;
+}
+
+static int fail_size(const char *name, uint64_t bytes)
+{
+	char fix[96];
+
+	snprintf(fix, sizeof(fix), "use --memory %" PRIu64 "MiB or more, plus space for growth",
+		 bytes / MIB + 1);
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0485", fix,
+			   "the data of %s needs %" PRIu64 "MiB, which exceeds --memory", name,
+			   bytes / MIB + 1);
+}
+
+/* ---- download -------------------------------------------------------------------------------- */
+
+/* Returns the first line of the reply to SYNC, without its line end. Empty lines are keepalives. */
+static bool receive_line(struct redis_link *l, char *line, size_t capacity)
+{
+	size_t bytes = 0;
+	char c;
+
+	while (redis_link_receive(l, &c, 1) == 1) {
+		if (c == '\n' && bytes != 0)
+			break;
+		if (c != '\r' && c != '\n' && bytes + 1 < capacity)
+			line[bytes++] = c;
+	}
+	line[bytes] = '\0';
+	return !l->rc;
+}
+
+static bool ends_with(int fd, uint64_t bytes, const char *mark)
+{
+	char last[MARK_BYTES];
+
+	return bytes >= MARK_BYTES &&
+	       pread(fd, last, MARK_BYTES, (off_t)(bytes - MARK_BYTES)) == MARK_BYTES &&
+	       memcmp(last, mark, MARK_BYTES) == 0;
+}
+
+/* The data has a given length, or ends with a mark after which the server sends nothing. */
+static int receive_data(struct redis_link *l, int fd, uint64_t memory_bytes)
+{
+	static char data[65536];
+	uint64_t bytes = 0, total = UINT64_MAX;
+	char line[256];
+
+	if (!receive_line(l, line, sizeof(line)))
+		return l->rc;
+	bool has_mark = strncmp(line, "$EOF:", 5) == 0 && strlen(line) == 5 + MARK_BYTES;
+
+	if (!has_mark && (line[0] != '$' || !args_u64(line + 1, &total)))
+		return output_fail(
+			CTL_EXIT_FAILED, "CAIRN-0485",
+			"grant the user +sync +replconf +info, or export an RDB file and "
+			"load that",
+			"%s refused to send its data: %s", l->url.shown, line + 1);
+	while (has_mark ? !ends_with(fd, bytes, line + 5) : bytes < total) {
+		size_t n = redis_link_receive(l, data, min_u64(sizeof(data), total - bytes));
+
+		if (n == 0)
+			return l->rc;
+		if (write(fd, data, n) != (ssize_t)n)
+			return rdb_server_fail_temporary();
+		bytes += n;
+		if (bytes > memory_bytes + MARK_BYTES)
+			return fail_size(l->url.shown, has_mark ? bytes : total);
+	}
+	if (ftruncate(fd, (off_t)(bytes - (has_mark ? MARK_BYTES : 0))) < 0 ||
+	    lseek(fd, 0, SEEK_SET) < 0)
+		return rdb_server_fail_temporary();
+	return CTL_EXIT_OK;
+}
+
+/* Asks for a snapshot as a replica would. Older servers reject the options, which is harmless. */
+static int download(const struct ctl_call *call, struct redis_link *l, int fd,
+		    uint64_t memory_bytes)
+{
+	static const char *const options[] = { "REPLCONF capa eof", "REPLCONF rdb-only 1" };
+	struct redis_info info = { 0 };
+
+	l->ca_file = args_option(call, "cacert");
+	l->server_name = args_option(call, "server-name");
+	l->cert_file = args_option(call, "cert");
+	l->key_file = args_option(call, "key");
+	bool ok = redis_link_open(l) && redis_info_refresh(&info, l);
+
+	free(info.text);
+	for (size_t i = 0; ok && i < ARRAY_LEN(options); i++) {
+		redis_link_send(l, options[i]);
+		ok = redis_link_read(l) != NULL;
+	}
+	if (!ok)
+		return l->rc;
+	output_note("copying the data of %s; later writes to it are not included", l->url.shown);
+	redis_link_send(l, "SYNC");
+	return receive_data(l, fd, memory_bytes);
+}
+
+/* ---- validation ------------------------------------------------------------------------------ */
+
+static int check_contents(const struct redis_info *info, const char *name, uint64_t memory_bytes)
+{
+	struct redis_database db;
+	uint64_t keys = 0;
+	int64_t used = 0;
+
+	if (redis_info_database(info, DATABASES, &db))
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0485",
+			"move those keys with SWAPDB or MOVE, or delete them",
+			"%s has keys in database %u, but a hosted database has only 0 to %u", name,
+			db.number, DATABASES - 1);
+	(void)text_integer(redis_info_field(info, "used_memory"), &used);
+	if ((uint64_t)used > memory_bytes)
+		return fail_size(name, (uint64_t)used);
+	for (uint32_t from = 0; redis_info_database(info, from, &db); from = db.number + 1)
+		keys += db.keys;
+	output_note("loading %" PRIu64 " keys", keys);
+	return CTL_EXIT_OK;
+}
+
+static int inspect(struct rdb_source *s, const struct rdb_server *server, struct redis_link *l,
+		   uint64_t memory_bytes)
+{
+	struct redis_info info = { 0 };
+	struct stat st;
+	int rc;
+
+	s->fd = fcntl(server->data, F_DUPFD_CLOEXEC, 0);
+	if (s->fd < 0 || fstat(s->fd, &st) < 0)
+		return rdb_server_fail_temporary();
+	s->bytes = (uint64_t)st.st_size;
+	if (s->modified.tv_sec == 0) /* the input was a pipe, and this is a private copy */
+		s->modified = st.st_mtim;
+	if (s->bytes > memory_bytes)
+		return fail_size(l->url.shown, s->bytes);
+	rc = redis_link_open(l) && redis_info_refresh(&info, l)
+		     ? check_contents(&info, l->url.shown, memory_bytes)
+		     : l->rc;
+	free(info.text);
+	redis_link_close(l);
+	return rc;
+}
+
+static int validate(struct rdb_source *s, const char *name, int fd, const char *program,
+		    uint64_t memory_bytes)
+{
+	static struct redis_link link = { .timeout_ms = TIMEOUT_MS };
+	struct rdb_server server = { .program = program, .is_strict = true };
+	struct kv_reader reader;
+	struct stat st;
+	int rc;
+
+	if (kv_reader_open(&reader, fd, NULL, 0) < 0)
+		output_no_memory();
+	if (reader.start == 0 && fstat(fd, &st) == 0)
+		s->modified = st.st_mtim;
+	if (foreign_is_rdb((struct cairn_bytes) { reader.buffer, reader.bytes })) {
+		rc = rdb_server_start(&server, name, &reader, &link.url);
+		if (!rc)
+			rc = inspect(s, &server, &link, memory_bytes);
+		rdb_server_stop(&server);
+	} else {
+		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0485",
+				 "specify an uncompressed file such as dump.rdb, or a redis:// URL",
+				 "'%s' is not an RDB file", name);
+	}
+	kv_reader_close(&reader);
+	return rc;
+}
+
+int rdb_source_open(struct rdb_source *s, const struct ctl_call *call, const char *program,
+		    uint64_t memory_bytes)
+{
+	static struct redis_link link = { .timeout_ms = TIMEOUT_MS };
+	const char *from = args_option(call, "from");
+	bool is_url = redis_url_is(from);
+	uint32_t unused;
+	int fd = is_url ? rdb_server_temporary_file() : user_open(from, &unused), rc = CTL_EXIT_OK;
+
+	*s = (struct rdb_source) { .fd = -1 };
+	if (fd < 0)
+		return is_url ? rdb_server_fail_temporary()
+			      : output_fail(CTL_EXIT_FAILED, "CAIRN-0485",
+					    "specify a readable RDB file, or a redis:// URL",
+					    "--from '%s': %s", from, strerror(errno));
+	if (is_url) {
+		rc = redis_url_parse(from, &link.url);
+		rc = rc ? rc : download(call, &link, fd, memory_bytes);
+		redis_link_close(&link);
+	}
+	if (!rc)
+		rc = validate(s, is_url ? link.url.shown : from, fd,
+			      program && access(program, X_OK) == 0 ? program : NULL, memory_bytes);
+	if (fd > STDIN_FILENO)
+		close(fd);
+	return rc;
+}
+
+bool rdb_source_is_unchanged(const struct rdb_source *s)
+{
+	struct stat st;
+
+	return fstat(s->fd, &st) == 0 && (uint64_t)st.st_size == s->bytes &&
+	       st.st_mtim.tv_sec == s->modified.tv_sec && st.st_mtim.tv_nsec == s->modified.tv_nsec;
+}
+
+void rdb_source_close(struct rdb_source *s)
+{
+	if (s->fd >= 0)
+		close(s->fd);
+	s->fd = -1;
+}

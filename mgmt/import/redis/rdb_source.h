@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * rdb_source.h: the RDB data for `hosted create --from`, from a file or from a running server. A
+ * temporary server loads the data first, so that a hosted database never gets a snapshot that its
+ * servers cannot load. The functions that return an int return an exit code, and print any error
+ * unless a signal was caught.
+ */
+#ifndef CAIRN_MGMT_IMPORT_REDIS_RDB_SOURCE_H
+#define CAIRN_MGMT_IMPORT_REDIS_RDB_SOURCE_H
+
+#include <sys/stat.h>
+
+#include "mgmt/cli/args.h"
+
+struct rdb_source {
+	int fd; /* of a regular file that holds the validated data, or -1 */
+	uint64_t bytes;
+	struct timespec modified;
+};
+
+/* Rejects options that do not apply to the given --from, or to its absence. */
+int rdb_source_check_options(const struct ctl_call *call);
+
+/*
+ * Obtains and validates the data, which must fit in memory_bytes. `program` is the preferred server
+ * for that, or NULL. Always call rdb_source_close afterwards.
+ */
+int rdb_source_open(struct rdb_source *s, const struct ctl_call *call, const char *program,
+		    uint64_t memory_bytes);
+void rdb_source_close(struct rdb_source *s);
+
+/* Returns false if the file has been modified since rdb_source_open. */
+bool rdb_source_is_unchanged(const struct rdb_source *s);
+
+#endif
