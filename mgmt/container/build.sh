@@ -25,12 +25,16 @@ own=("$packages"/cairn{,-tools}_*_"$arch".deb)
 # fetch: downloads the libraries that Cairn uses and the entry point's tools, and lists the files.
 fetch() {
 	local deb libraries
+	debian_init
+	# This has the server for hosted databases. It needs adduser only for its own scripts.
+	(cd "$work" && quietly debian download valkey-tools)
+	own+=("$work"/valkey-tools_*.deb)
 	libraries=$(for deb in "${own[@]}"; do
 		dpkg-deb -f "$deb" Depends
-	done | sed 's/, /\n/g' | grep -Ev '^(cairn|procps|systemd)' | sort -u | paste -s -d ,)
+	done | sed 's/, /\n/g' | grep -Ev '^(adduser|cairn|procps|systemd)' | sort -u |
+		paste -s -d ,)
 	set -- base-files bash coreutils grep sed libc-bin util-linux "$libraries"
 	[ "$arch" != amd64 ] || set -- "$@" 'libipsec-mb1 | libipsec-mb2'
-	debian_init
 	debian_fetch "$@"
 	printf '%s\n' "${own[@]}"
 }

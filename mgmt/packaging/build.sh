@@ -104,6 +104,7 @@ dh_installsystemd
 # Whoever wants it switches it on; an upgrade leaves it as it is.
 dh_installsystemd -p cairn-tools --name=cairn-backup --no-enable --no-start \
 	--no-stop-on-upgrade
+dh_link
 dh_missing --fail-missing
 dh_strip
 dh_compress -X.md

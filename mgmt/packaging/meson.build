@@ -26,6 +26,7 @@ manuals = {
   'cairnd': ['8', 'control daemon of a Cairn node'],
   'cairn-dataplane': ['8', 'storage and replication process of a Cairn node'],
   'cairn-redis': ['8', 'Redis protocol gateway for a Cairn cluster'],
+  'cairn-host': ['8', 'runs a hosted Valkey or Redis database on a Cairn node'],
   'cairn-switch': ['8', 'software switch for a single-machine Cairn lab'],
   'cairn-bench': ['1', 'benchmarks a Cairn cluster and the underlying hardware'],
   'cairn-check': ['1', 'checks that a recorded history is linearizable'],
@@ -33,7 +34,7 @@ manuals = {
 programs_made = {
   'cairnctl': cairnctl, 'cairnutil': cairnutil, 'cairnd': cairnd,
   'cairn-dataplane': cairn_dataplane, 'cairn-switch': cairn_switch, 'cairn-bench': cairn_bench,
-  'cairn-redis': cairn_redis, 'cairn-check': cairn_check,
+  'cairn-redis': cairn_redis, 'cairn-host': cairn_host, 'cairn-check': cairn_check,
 }
 foreach name, about : manuals
   section = about[0]

@@ -159,9 +159,9 @@ class Container:
         until(lambda: time.sleep(0.3) or self.execute(*PROBE).returncode == 0, 120,
               f"{self.name} is ready")
 
-    def redis(self, password, command):
+    def redis(self, password, command, port=6379):
         """Returns the last line of the reply."""
-        with socket.create_connection((self.address, 6379), 10) as s, s.makefile("rwb") as f:
+        with socket.create_connection((self.address, port), 10) as s, s.makefile("rwb") as f:
             for line in [f"AUTH {password}"] * bool(password) + [command]:
                 f.write(line.encode() + b"\r\n")
                 f.flush()
@@ -178,9 +178,18 @@ def single(host):
     expect(len(password) == 32 and password not in node.log(), "the password")
     expect(node.redis(None, "SET greeting intruder").startswith("-NOAUTH"), "the port is open")
     expect(node.redis(password, "SET greeting hello") == "+OK", "the write")
+    done = node.execute("cairnctl", "hosted", "create", "jobs", "--port", "6390", "--memory",
+                        "16MiB", "--wait", "2m")
+    expect(done.returncode == 0 and f"{node.address}:6390" in done.stdout, done)
+    expect(node.redis(None, "LLEN queue", 6390).startswith("-NOAUTH"), "the database is open")
+    expect(node.redis(password, "LPUSH queue job", 6390) == ":1", "the push")
     node.stop()
     node.start(2)
     node.await_ready()
+    until(lambda: node.execute("cairnctl", "api", "/v1/hosted/health?name=jobs").returncode == 0,
+          120, "the hosted database serves")
+    expect(node.redis(password, "RPOP queue", 6390) == "job", "the push was lost")
+    expect(node.execute("cairnctl", "hosted", "delete", "jobs", "--yes").returncode == 0, "delete")
     expect(node.redis(password, "GET greeting") == "hello", "the write was lost")
     expect(node.execute("cairnctl", "get", "greeting").stdout == "hello\n", "cairnctl")
 

@@ -3,6 +3,7 @@
 """created.py BUILD_DIR IMAGE: boots three unconfigured appliances, makes them a cluster with
 cairnctl cluster create, writes from this machine, and cuts their power. Needs root."""
 import base64
+import json
 import os
 import re
 import signal
@@ -106,6 +107,21 @@ def check_secured(c):
                          "get greeting", code=None).stdout == "hello\n", BOOT_SECS, "Redis")
 
 
+def check_hosted(c):
+    """The image has a server program, and its service lets that run unprivileged."""
+    ctl = f"cairnctl --host cairn@{c.management(0)}"
+    created = json.loads(c.desk(f"{ctl} hosted create jobs --port 6390 --memory 16MiB --force "
+                                "-o json").stdout)
+    expect(not any(node["has_problem"] for node in created["nodes"]), created)
+    found = c.desk(f"redis-cli -h {c.management(1)} sentinel get-master-addr-by-name hosted:jobs")
+    expect(found.stdout.split() == [c.management(created["owner"]), "6390"], found.stdout)
+    pushed = c.desk(f"REDISCLI_AUTH=$(cat cairn.password) redis-cli -h {created['host']} -p 6390 "
+                    "lpush queue job")
+    expect(pushed.stdout == "1\n", pushed.stdout)
+    c.desk(f"{ctl} hosted delete jobs --yes")
+    note("passed: a hosted database")
+
+
 def cut_power(c):
     for guest in c.guests:
         guest.cut_power()
@@ -129,6 +145,7 @@ def main():
             boot(c)
             create(c)
             check_secured(c)
+            check_hosted(c)
             cut_power(c)
     except Failed as failure:
         note(f"FAILED: {failure}")

@@ -75,7 +75,7 @@ def first_release(packages, build, folder):
         os.makedirs(tree)
         run("dpkg-deb", "-R", packages[name], tree)
         for program in os.listdir(tree + "/usr/bin"):
-            if program == "cairn-redis":  # that release has none
+            if program in ("cairn-host", "cairn-redis"):  # that release has neither
                 os.unlink(os.path.join(tree, "usr/bin", program))
             else:
                 shutil.copy(os.path.join(programs, program), tree + "/usr/bin")
@@ -216,6 +216,34 @@ def complete(machine):
     expect(got == "incr import\nhermes raft\nremove replace\n", f"bash completes: {got!r}")
 
 
+def hosted(machines):
+    """Under the unit's restrictions, the server of redis-tools runs as its own user."""
+    for machine in machines:
+        machine.do("sed", "-i", "/keys_max/s/50000/100000/; s/16MiB/128MiB/; s/32MiB/192MiB/",
+                   "/etc/cairn/node.toml")
+        machine.do("systemctl", "restart", "cairn")
+        healthy(machines)
+    created = json.loads(machines[0].do("cairnctl", "hosted", "create", "jobs", "--port", "6390",
+                                        "--memory", "16MiB", "-o", "json"))
+    expect(not any(node["has_problem"] for node in created["nodes"]), created)
+    owner = machines[created["owner"]]
+    expect(owner.do("redis-cli", "-h", created["host"], "-p", "6390", "lpush", "queue", "job") ==
+           "1\n", "the push")
+    for machine in machines:
+        expect(machine.do("pgrep", "-u", "cairn-hosted"), "the server has its own user")
+    owner.do("systemctl", "stop", "cairn")
+    expect(not owner.try_do("pgrep", "-u", "cairn-hosted").stdout, "the server has stopped")
+    other = machines[(created["owner"] + 1) % 3]
+    moved = json.loads(until(lambda: (done := other.try_do(
+        "cairnctl", "hosted", "status", "jobs", "-o", "json")).returncode == 0 and
+        json.loads(done.stdout)["owner"] != created["owner"] and done.stdout, 60, "a new owner"))
+    expect(machines[moved["owner"]].do("redis-cli", "-h", moved["host"], "-p", "6390", "rpop",
+                                       "queue") == "job\n", "the push was lost")
+    owner.do("systemctl", "start", "cairn")
+    healthy(machines)
+    other.do("cairnctl", "hosted", "delete", "jobs", "--yes")
+
+
 def licences(machine):
     """What is linked into the programs is named, with its terms; what is LGPL is not linked in."""
     with open(machine.path("/usr/share/doc/cairn/copyright")) as f:
@@ -248,6 +276,8 @@ def test(build, folder, machines, new):
         complete(machines[0])
         client(machines[0], packages)
         licences(machines[0])
+        hosted(machines)
+        note("a hosted database")
         prepared.result()
     machines[2].remove()
     replace(machines[1], machines[0], new)
