@@ -479,6 +479,8 @@ static void end(struct sim *s, struct actor *a)
 			 l->ending == END_COMMIT ? CAIRN_LOG_FROM_SNAPSHOT
 						 : CAIRN_LOG_FROM_NOWHERE);
 	} else if (l->ending == END_COMMIT) {
+		sim_trace_detail(s, "log: role %d, error %s", a->status.role,
+				 status_name((enum status)a->status.error));
 		end_commit(s, a);
 	} else if (l->ending == END_TRIM) {
 		if (a->status.error == CAIRN_NO_SPACE ||

@@ -8,6 +8,7 @@ endif
 programs = lab_programs + [cairn_bench, cairn_check, cairn_example, cairn_example_lock,
   cairn_example_txn, cairn_shared]
 programs += executable('lock_holder', 'clients/lock_holder.c', dependencies: cairn_dep)
+programs += [cairn_example_log, executable('log_load', 'clients/log_load.c', dependencies: cairn_dep)]
 programs += executable('bank', 'clients/bank.c', dependencies: cairn_dep)
 programs += executable('watch_api', 'clients/watch_api.c', dependencies: cairn_dep)
 programs += [cairn_example_election,
@@ -83,6 +84,8 @@ smoke_tests = {
       'args': 'commands', 'short': ['hermes']},
     'lives': {'timeout': 150},
     'locks': {'timeout': 400},
+    'logs': {'timeout': 400},
+    'logs_gibibyte': {'timeout': 900, 'engines': ['hermes'], 'script': 'logs', 'args': 'gibibyte'},
     'nights': {'timeout': 180},
     'overload': {'timeout': 120},
     'programs': {'timeout': 120},

@@ -437,7 +437,7 @@ static void any_number_of_writers_can_follow_each_other(void **state)
 
 static void fill_store(void)
 {
-	static const uint8_t value[800];
+	static const uint8_t value[8];
 	static uint32_t i;
 	enum status result = STATUS_OK;
 
@@ -453,9 +453,9 @@ static void fill_store(void)
 static void claim_trim_and_delete_work_in_a_full_store(void **state)
 {
 	(void)state;
-	log_rig_resize(256u << 10, 1024);
+	log_rig_resize(4u << 20, 200);
 	log_rig_take_over(a);
-	append_large(a, 40000);
+	append_large(a, 200000);
 	log_rig_commit(a, NULL);
 	fill_store();
 	append_large(a, 40000);
@@ -467,7 +467,7 @@ static void claim_trim_and_delete_work_in_a_full_store(void **state)
 	AWAIT(clog_snapshot_publish(b->log) != CAIRN_BUSY);
 	assert_int_equal(clog_snapshot_publish(b->log), CAIRN_NO_SPACE);
 	log_rig_append(b, "waits");
-	log_rig_upload(b, 40000, 0);
+	log_rig_upload(b, 200000, 0);
 	AWAIT(clog_snapshot_publish(b->log) == CAIRN_OK);
 	log_rig_commit(b, NULL); /* in the space that the trimming has freed */
 	fill_store();

@@ -76,7 +76,7 @@ static void on_read(const struct clog_request *q, const struct client_completion
 {
 	struct clog_head h = { .magic = CLOG_MAGIC, .phase = CLOG_CLOSED };
 	struct clog_view *v = &q->log->view;
-	bool is_large = done->status == STATUS_TOO_LARGE && done->ts.version != 0;
+	bool is_large = done->status == STATUS_TOO_LARGE && done->number > VALUE_BYTES_MAX;
 
 	v->busy = false;
 	if (done->status != STATUS_OK && done->status != STATUS_NOT_FOUND && !is_large) {

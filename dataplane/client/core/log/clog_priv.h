@@ -182,6 +182,7 @@ struct clog_snapshots {
 	struct clog_upload *current;
 	SLIST_HEAD(, clog_upload) finished; /* until their requests end */
 	uint64_t serial;
+	uint32_t halvings;	   /* of the chunk size, if the cluster has lowered its limit */
 	enum cairn_status outcome; /* of the last one */
 };
 

@@ -4,8 +4,9 @@
 
 #include "dataplane/client/core/log/clog_priv.h"
 
-#define RING_BYTES (1u << 20)
-#define FULL_SPANS 100u /* a snapshot waits this long for space, in addition to a running trim */
+#define RING_BYTES	(1u << 20)
+#define CHUNK_BYTES_MIN 1024u
+#define FULL_SPANS	100u /* a snapshot waits this long for space, in addition to a running trim */
 
 _Static_assert(RING_BYTES % CLOG_CHUNK_BYTES_MAX == 0, "no chunk wraps around");
 
@@ -47,7 +48,8 @@ enum cairn_status clog_snapshot_begin(struct clog *log, uint64_t position, uint3
 	*u = (struct clog_upload) { .snapshot = { .token = log->claim.token,
 						  .serial = ++log->snapshots.serial,
 						  .position = position,
-						  .chunk_bytes = log->claim.value_bytes,
+						  .chunk_bytes = log->claim.value_bytes >>
+								 log->snapshots.halvings,
 						  .place = w->appended },
 				    .history = flags ? clog_random(log) : 0,
 				    .placed = position == w->appended.position };
@@ -118,6 +120,8 @@ static void on_chunk(const struct clog_request *q, const struct client_completio
 		u->full_ns = 0;
 	if (done->status == STATUS_OK || u != log->snapshots.current)
 		return;
+	if (done->status == STATUS_TOO_LARGE && u->snapshot.chunk_bytes > CHUNK_BYTES_MIN)
+		log->snapshots.halvings++;
 	if (done->status == STATUS_NO_SPACE && u->full_ns == 0)
 		u->full_ns = clog_after_ns(log, clog_span_ns(log, FULL_SPANS));
 	if (done->status == STATUS_TOO_LARGE ||
