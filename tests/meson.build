@@ -132,6 +132,7 @@ unit_tests = [
   {'name': 'membership_change', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_voters', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'txn', 'deps': client_core_dep, 'rigs': ['txn']},
+  {'name': 'lease', 'deps': client_core_dep, 'rigs': ['txn']},
   {'name': 'record', 'deps': storage_dep},
   {'name': 'blob_pool', 'deps': storage_dep},
   {'name': 'body', 'deps': storage_dep},

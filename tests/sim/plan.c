@@ -291,6 +291,7 @@ static const struct field fields[] = {
 	FIELD(edits_ms),
 	FIELD(edits_think_ns),
 	FIELD(txn_think_ns),
+	FIELD(lease_tick_ns),
 	FIELD(watches),
 	FIELD(logs),
 	FIELD(sequenced),

@@ -135,6 +135,7 @@ struct plan {
 	uint64_t
 		txn_think_ns; /* between the operations of a slot of sim_txn.h; 0: there are none */
 	bool logs;	      /* sim_logs.h */
+	uint64_t lease_tick_ns; /* of the expirers of sim_lease.h; 0: there are no leases */
 	bool watches;	      /* sim_feed.h */
 	bool sequenced;	      /* most coordinators use the sequencer */
 	bool no_transactions; /* sim_txn.h runs only its single-key operations */

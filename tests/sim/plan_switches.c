@@ -282,6 +282,17 @@ static void run_logs(struct plan *p, struct rng *r)
 	lighten_load(p);
 }
 
+/* Leases share the coordinators of txn_load.h, whose own workload may stay without transactions. */
+static void run_leases(struct plan *p, struct rng *r)
+{
+	p->no_transactions |= p->txn_think_ns == 0;
+	p->sequenced |= p->txn_think_ns == 0 && rng_chance(r, 700000);
+	run_transactions(p, r);
+	p->lease_tick_ns = p->service.election_ns / 2;
+	if (!(p->switches & plan_switches_named("full")))
+		p->worker.store.keys_max += SIM_LEASE_KEYS;
+}
+
 /* A slow sweep lets requests meet keys that have expired but are still stored. */
 static void run_edits(struct plan *p, struct rng *r)
 {
@@ -543,6 +554,8 @@ const struct plan_switch plan_switches[] = {
 	{ "watch", 20, SWITCH_LOAD, run_watches, BY(watch_events), "watches" },
 	{ "log", 15, SWITCH_LOAD, run_logs, BY(log_records),
 	  "a replicated log with competing writers" },
+	{ "lease", 15, SWITCH_LOAD | SWITCH_SERVICE, run_leases, BY(lock_holders),
+	  "leases, locks and elections, with holders that pause or die" },
 	{ "edits", 25, SWITCH_LOAD, run_edits, BY(edits), "EDITs, TTLs and wrong wall clocks" },
 
 	{ "loss", 35, SWITCH_FAULT, lose_frames, BY(lost), "lost frames" },

@@ -59,6 +59,8 @@ static void print_counters(const struct sim_totals *t)
 	print_count("log_records", t->log_records);
 	print_count("log_takeovers", t->log_takeovers);
 	print_count("log_snapshots", t->log_snapshots);
+	print_count("lock_holders", t->lock_holders);
+	print_count("leases_expired", t->leases_expired);
 	print_count("watch_events", t->watch_events);
 	print_count("watch_snapshots", t->watch_snapshots);
 	putchar('\n');

@@ -56,6 +56,7 @@ struct sim *sim_create(void)
 	s->ballast = sim_ballast_create();
 	s->edits = sim_edits_create();
 	s->txn = sim_txn_create();
+	s->lease = sim_lease_create();
 	s->logs = sim_logs_create();
 	s->acked = sim_acked_create();
 	s->images = sim_images_create();
@@ -82,6 +83,8 @@ struct sim *sim_create(void)
 
 void sim_destroy(struct sim *s)
 {
+	sim_txn_destroy(s->txn); /* before the clients' cores */
+	sim_lease_destroy(s->lease);
 	for (uint32_t n = 0; n < SIM_NODES_MAX; n++) {
 		for (uint32_t w = 0; w < SIM_QUEUES_MAX; w++) {
 			sim_disk_destroy(s->node[n].worker[w].disk);
@@ -100,7 +103,6 @@ void sim_destroy(struct sim *s)
 	sim_raft_destroy(s->rafts);
 	sim_ballast_destroy(s->ballast);
 	sim_edits_destroy(s->edits);
-	sim_txn_destroy(s->txn);
 	sim_logs_destroy(s->logs);
 	sim_acked_destroy(s->acked);
 	sim_images_destroy(s->images);
@@ -213,6 +215,8 @@ static void reset(struct sim *s, uint64_t seed)
 		sim_node_format(s, n);
 	sim_ballast_reset(s);
 	sim_edits_reset(s);
+	sim_txn_stop(s->txn); /* while their cores are intact */
+	sim_lease_stop(s->lease);
 	sim_load_start(s);
 	sim_txn_reset(s);
 	sim_logs_reset(s);
@@ -361,7 +365,8 @@ static void look_quiet(struct sim *s)
 	s->fault_due_ns = min_u64(s->fault_due_ns, s->now_ns + QUIET_LOOK_NS / 2);
 	/* Who has no operation may have said VAL just now: rest is when nothing is on its way. */
 	if (s->violated || s->probe.callback || !sim_view_whole(s) ||
-	    s->now_ns - s->talked_ns < QUIET_LOOK_NS || !sim_edits_gone(s) || !sim_txn_resolved(s))
+	    s->now_ns - s->talked_ns < QUIET_LOOK_NS || !sim_edits_gone(s) ||
+	    sim_lease_remains(s) || !sim_txn_resolved(s))
 		return;
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		if (sim_node_ops(s, n) != 0 || (sim_is_raft(s) && !caught_up(s, n)))
@@ -415,6 +420,8 @@ static void stuck(struct sim *s)
 			 "; T-RESOLVED, W-CONVERGE: a lock remains or a watch lags");
 	if (sim_view_whole(s) && sim_logs_unfinished(s))
 		snprintf(why, sizeof(why), "; %s", sim_logs_unfinished(s));
+	if (s->phase == PHASE_QUIET && sim_lease_remains(s))
+		snprintf(why, sizeof(why), "; L-GONE: %s remains", sim_lease_remains(s));
 	explain_logs(s, logs, sizeof(logs));
 	sim_violation(s,
 		      "stuck in phase %u: %u client operations open, %u of %u final ones done, "
@@ -518,6 +525,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->witnesses += s->plan.service.witness != 0;
 	t->late_nodes += s->plan.service.on ? s->plan.nodes - s->plan.service.founders : 0;
 	sim_txn_count(s, t);
+	sim_lease_count(s, t);
 	sim_logs_count(s, t);
 	t->unknown += s->ops_unknown;
 	t->large += s->ops_large;

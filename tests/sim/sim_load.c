@@ -53,6 +53,7 @@ static void start_client(struct sim *s, uint32_t index)
 		.ops_max = SIM_SLOTS_MAX + 3 + s->plan.ballast_slots +
 			   (s->plan.txn_think_ns ? SIM_TXN_OPS : 0) +
 			   (s->plan.logs ? SIM_LOGS_OPS : 0) +
+			   (s->plan.lease_tick_ns ? SIM_LEASE_OPS : 0) +
 			   (s->plan.watches ? 2 * SIM_FEED_SLOTS : 0) +
 			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 3: scan and checks */
 		.server_count = s->plan.nodes,
@@ -562,6 +563,9 @@ void sim_load_turn(struct sim *s, uint32_t client)
 		sim_asker_turn(s, client);
 		return;
 	}
+	c->due_ns = sim_lease_pause_ns(s, client);
+	if (c->due_ns != 0)
+		return;
 	sim_recovery_follow(s, client);
 	if (client_core_deadline_ns(c->core) <= s->now_ns) {
 		client_core_tick(c->core, s->now_ns);
@@ -591,6 +595,7 @@ void sim_load_turn(struct sim *s, uint32_t client)
 		sim_availability_submit(s);
 	}
 	due_ns = sim_txn_turn(s, client);
+	due_ns = min_u64(due_ns, sim_lease_turn(s, client));
 	due_ns = min_u64(due_ns, sim_logs_turn(s, client));
 	if (client == 0)
 		due_ns = min_u64(due_ns, sim_probe_turn(s));
@@ -612,7 +617,8 @@ void sim_load_arrival(struct sim *s, const struct sim_delivery *delivery)
 	struct sim_client *c = &s->client[client];
 	struct frame_info info;
 
-	if (frame_parse(delivery->data, delivery->bytes, &c->addr, &info) == FRAME_UDP &&
+	if (!sim_lease_is_deaf(s, client) &&
+	    frame_parse(delivery->data, delivery->bytes, &c->addr, &info) == FRAME_UDP &&
 	    (info.source.ip & 0xffu) - 1u < s->plan.nodes && info.target.port == c->addr.port)
 		client_bundler_input(&c->bundler, c->core, (uint8_t)((info.source.ip & 0xffu) - 1u),
 				     info.payload, info.payload_bytes, s->now_ns);

@@ -185,6 +185,7 @@ struct worker_config sim_node_config(const struct sim *s, uint8_t node, uint16_t
 	c.wall_ms = sim_node_has_wall_clock(s) ? wall_read : NULL;
 	c.space = (struct space_share *)s->node[node].space;
 	c.report_lock = sim_txn_report;
+	c.leases = sim_lease_board(s);
 	c.resolver_context = (void *)&s->node[node];
 	c.raft.drift_ppm = (uint16_t)s->plan.drift_ppm;
 	c.clock_context = (void *)&s->node[node];

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/core_priv.h"
+#include "dataplane/client/core/lease/lease.h"
 #include "replication/core/slot.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
@@ -31,7 +32,7 @@ struct sim_txn *sim_txn_create(void)
 	return t;
 }
 
-static void destroy_clients(struct sim_txn *t)
+void sim_txn_stop(struct sim_txn *t)
 {
 	t->sim = NULL;
 	sim_feed_stop(&t->feed);
@@ -43,7 +44,7 @@ static void destroy_clients(struct sim_txn *t)
 
 void sim_txn_destroy(struct sim_txn *t)
 {
-	destroy_clients(t);
+	sim_txn_stop(t);
 	free(t);
 }
 
@@ -65,7 +66,7 @@ static void on_txn_done(void *context, struct txn *txn, uint64_t slot)
 {
 	struct sim_txn *t = context;
 
-	if (!t->sim)
+	if (lease_client_takes(txn) || !t->sim)
 		return;
 	txn_load_end_txn(&t->load, (uint32_t)slot);
 	end_slot(t->sim, slot, txn->status);
@@ -94,7 +95,6 @@ void sim_txn_reset(struct sim *s)
 					    .no_txns = s->plan.no_transactions };
 	struct sim_txn *t = s->txn;
 
-	destroy_clients(t);
 	if (s->plan.txn_think_ns == 0)
 		return;
 	t->sim = s;
@@ -124,6 +124,7 @@ void sim_txn_reset(struct sim *s)
 		t->client[i] = txn_client_create(&config);
 		must(t->client[i] != NULL);
 	}
+	sim_lease_start(s, t->client);
 }
 
 static void start_slot(struct sim *s, uint32_t client, uint32_t slot)

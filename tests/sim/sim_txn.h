@@ -20,7 +20,8 @@ struct sim_txn;
 struct sim_txn *sim_txn_create(void);
 void sim_txn_destroy(struct sim_txn *t);
 
-/* Call it when the clients exist. */
+/* Call the first before the clients are replaced, and the second afterwards. */
+void sim_txn_stop(struct sim_txn *t);
 void sim_txn_reset(struct sim *s);
 
 /* Runs the client's share of the workload. Returns the time of its next operation. */

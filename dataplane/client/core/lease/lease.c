@@ -256,7 +256,10 @@ void lease_transact(struct lease_task *t, lease_decide *decide, lease_step *next
 	t->next = next;
 	t->decide = decide;
 	t->txn.decide = decide_for_task;
-	if (!get_timeout(t, &t->txn.timeout_ns))
+	if (t->deadline_ns == 0)
+		t->txn.timeout_ns = min_u64(lease_timers(t)->timeout_ns, UINT32_MAX * LEASE_MS)
+				    << t->doublings;
+	if (t->deadline_ns != 0 && !get_timeout(t, &t->txn.timeout_ns))
 		status = STATUS_NOT_SERVING;
 	else if (t->keys.data)
 		status = txn_start(c->config.txns, &t->txn, 0, first_server(c), c->now_ns);
@@ -272,6 +275,7 @@ bool lease_client_takes(struct txn *t)
 		return false;
 	if (t->status == STATUS_NOT_SERVING || t->status == STATUS_UNKNOWN)
 		next_server(task->client);
+	task->doublings += lease_may_retry(t->status) && task->doublings < LEASE_DOUBLINGS_MAX;
 	finish(task, t->status);
 	return true;
 }

@@ -170,6 +170,7 @@ static void start_checks(struct lease_expirer *x)
 		h->expirer = x;
 		h->id = l->id;
 		h->task.uses_reserve = true;
+		h->task.doublings = LEASE_DOUBLINGS_MAX;
 		TAILQ_REMOVE(&x->due, l, link);
 		l->is_queued = false;
 		l->is_checked = true;

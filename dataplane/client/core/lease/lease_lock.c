@@ -10,7 +10,8 @@
 #include "dataplane/client/core/lease/lease_queue.h"
 
 #define LINGER_RETRANSMITS 5u
-#define FRESH_SHARE	   3u /* a new holder has at least this share of the TTL left */
+#define FULL_RETRANSMITS   50u /* between attempts to enter a full queue */
+#define FRESH_SHARE	   3u  /* a new holder has at least this share of the TTL left */
 
 struct lease_lock {
 	struct lease_queue queue; /* once enqueued, it ends with `self` */
@@ -138,7 +139,7 @@ static enum status decide_enqueue(struct lease_task *t)
 static void await_place(struct lease_task *t)
 {
 	lock_of(t)->has_tidied = true;
-	lease_sleep(t, lease_now(t) + lease_timers(t)->timeout_ns / LINGER_RETRANSMITS, enqueue);
+	lease_sleep(t, lease_now(t) + FULL_RETRANSMITS * lease_timers(t)->retransmit_ns, enqueue);
 }
 
 static void on_enqueued(struct lease_task *t)

@@ -21,8 +21,9 @@
 #include "dataplane/client/core/owners.h"
 #include "replication/core/lease_record.h"
 
-#define LEASE_MS    1000000ull
-#define LEASE_NEVER UINT64_MAX
+#define LEASE_MS	    1000000ull
+#define LEASE_NEVER	    UINT64_MAX
+#define LEASE_DOUBLINGS_MAX 3u
 
 struct lease_task;
 typedef void lease_step(struct lease_task *t);
@@ -66,7 +67,9 @@ struct lease_task {
 	lease_step *start, *finish;
 	bool pruned;
 
-	bool uses_reserve; /* for its transactions; the client must be unrestricted */
+	/* Without a deadline, each transaction that runs out of time doubles the next timeout. */
+	uint32_t doublings; /* up to LEASE_DOUBLINGS_MAX */
+	bool uses_reserve;  /* for its transactions; the client must be unrestricted */
 
 	struct watch *watch;
 };

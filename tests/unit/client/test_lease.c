@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tests the client side of leases and locks on a minimal store, and their permissions. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <stdlib.h>
+
+#include "dataplane/auth/access.h"
+#include "dataplane/client/core/lease/lease_queue.h"
+#include "dataplane/client/core/txn/txn_priv.h"
+#include "tests/unit/client/txn_rig.h"
+
+#define TTL_NS	  (300 * LEASE_MS)
+#define STEPS_MAX 100000u
+
+#define RUN_UNTIL(condition)                            \
+	for (uint32_t steps_ = 0; !(condition); step()) \
+	assert_true(steps_++ < STEPS_MAX)
+
+static struct txn_rig *rig;
+static struct watch_client *watches;
+static struct lease_client *client;
+static struct lease_outcome outcome;
+static bool is_done;
+
+static void on_txn_done(void *context, struct txn *t, uint64_t tag)
+{
+	(void)context;
+	(void)tag;
+	assert_true(lease_client_takes(t));
+}
+
+/* The store has no multi-gets. It has no watches either, so waiters poll. */
+static void step(void)
+{
+	rig->core[0]->sessions[0].knows |= WIRE_KNOWS_V3;
+	rig->txns[0]->many[0] =
+		(struct txn_many_server) { .unreadable = 1, .retry_ns = UINT64_MAX };
+	lease_client_poll(client, rig->now_ns);
+	txn_rig_step(rig);
+}
+
+static int set_up(void **state)
+{
+	(void)state;
+	rig = txn_rig_create(1, on_txn_done);
+	rig->resolve_ppm = 2000;
+	watches = watch_client_create(rig->core[0], 2);
+	client = lease_client_create(&(struct lease_client_config) { rig->core[0], rig->txns[0],
+								     watches, .ops_max = 2 });
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	txn_client_destroy(rig->txns[0]);
+	rig->txns[0] = NULL;
+	lease_client_destroy(client);
+	watch_client_destroy(watches);
+	txn_rig_destroy(rig);
+	return 0;
+}
+
+static void on_done(void *context, const struct lease_outcome *o)
+{
+	(void)context;
+	outcome = *o;
+	is_done = true;
+}
+
+static void submit(struct cairn_lease_op op)
+{
+	is_done = false;
+	assert_int_equal(lease_submit(client, &op, on_done, NULL, rig->now_ns), STATUS_OK);
+}
+
+static enum status call(struct cairn_lease_op op)
+{
+	submit(op);
+	RUN_UNTIL(is_done);
+	return outcome.status;
+}
+
+static struct entry *find_record(enum lease_record kind)
+{
+	for (struct entry *e = rig->entry; e < rig->entry + rig->key_count; e++)
+		if (lease_record_of(e->blob, e->key_bytes) == kind)
+			return e;
+	return NULL;
+}
+
+static void delete_record(enum lease_record kind)
+{
+	const struct entry *e = find_record(kind);
+	const struct edit edit = { .change = EDIT_DELETE };
+
+	assert_int_equal(txn_rig_edit(rig, e->blob, e->key_bytes, &edit), STATUS_OK);
+}
+
+/* ---- leases ---------------------------------------------------------------------------------- */
+
+static enum status attach(uint64_t id, const char *key)
+{
+	const struct cairn_txn_op put = { CAIRN_TXN_PUT, cairn_text(key), .ttl_ns = CAIRN_ATTACH };
+	const struct cairn_txn_request request = { .then_ops = &put, .then_count = 1 };
+	struct cairn_txn_result result;
+
+	(void)call((struct cairn_lease_op) { CAIRN_LEASE_TXN, id, .request = &request,
+					     .result = &result });
+	cairn_txn_result_free(&result);
+	return outcome.status;
+}
+
+static void attached_keys_are_listed_once_and_need_a_timer(void **state)
+{
+	struct cairn_lease_info info;
+	uint64_t id;
+
+	(void)state;
+	assert_int_equal(call((struct cairn_lease_op) { CAIRN_LEASE_GRANT, .ttl_ns = TTL_NS }),
+			 STATUS_OK);
+	id = outcome.id;
+	assert_int_equal(attach(id, "a"), STATUS_OK);
+	assert_int_equal(attach(id, "b"), STATUS_OK);
+	assert_int_equal(attach(id, "a"), STATUS_OK);
+	assert_int_equal(call((struct cairn_lease_op) { CAIRN_LEASE_INSPECT, id, .info = &info }),
+			 STATUS_OK);
+	assert_int_equal(info.key_count, 2);
+	assert_string_equal(info.keys[1].data, "b");
+	cairn_lease_info_free(&info);
+	RUN_UNTIL(txn_rig_is_settled(rig));
+	delete_record(LEASE_RECORD_TIMER);
+	assert_int_equal(attach(id, "c"), STATUS_NOT_FOUND);
+	RUN_UNTIL(txn_rig_is_settled(rig));
+	assert_null(txn_rig_find(rig, "c", 1));
+}
+
+static void a_grant_with_an_unknown_outcome_changes_its_id(void **state)
+{
+	const struct entry *timer;
+	uint64_t first = 0;
+
+	(void)state;
+	submit((struct cairn_lease_op) { CAIRN_LEASE_GRANT, .ttl_ns = TTL_NS,
+					 .timeout_ns = 30 * TTL_NS });
+	RUN_UNTIL((timer = find_record(LEASE_RECORD_TIMER)) != NULL);
+	assert_true(lease_get_digits(timer->blob, timer->key_bytes, LEASE_ID_DIGITS, &first));
+	rig->core[0]->identity++; /* ends the transaction with UNKNOWN */
+	RUN_UNTIL(is_done);
+	assert_int_equal(outcome.status, STATUS_OK);
+	assert_int_not_equal(outcome.id, first);
+}
+
+static void a_list_must_hold_all_its_names(void **state)
+{
+	const uint8_t value[] = "id......\1\0\0\0\0\0\0\0\2\0\1\0a\2\0bc";
+	struct lease_list l;
+
+	(void)state;
+	for (uint32_t bytes = 0; bytes < sizeof(value) - 1; bytes++)
+		assert_false(lease_list_decode(value, bytes, &l) || l.count != 0);
+	assert_true(lease_list_decode(value, sizeof(value) - 1, &l));
+	assert_int_equal(l.name_bytes, 3);
+}
+
+/* ---- locks ----------------------------------------------------------------------------------- */
+
+static struct lease_lock *request(struct lease_session *s)
+{
+	return lease_lock_start(s, cairn_text("name"), cairn_text("value"), false);
+}
+
+static struct lease_lock_report report(struct lease_lock *l)
+{
+	return lease_lock_report(l, rig->now_ns);
+}
+
+static struct lease_lock *acquire(struct lease_session *s)
+{
+	struct lease_lock *l = request(s);
+
+	RUN_UNTIL(report(l).stage == CAIRN_LOCK_HELD);
+	return l;
+}
+
+static void requests_are_served_in_order_and_leave_nothing(void **state)
+{
+	struct lease_session *s = lease_session_create(client, TTL_NS);
+	struct lease_lock *locks[4];
+	uint64_t token = 0;
+
+	(void)state;
+	rig->unknown_ppm = 20000;
+	for (uint32_t i = 0; i < ARRAY_LEN(locks); i++) {
+		locks[i] = request(s);
+		RUN_UNTIL(report(locks[i]).status != STATUS_NOT_SERVING);
+	}
+	for (uint32_t i = 0; i < ARRAY_LEN(locks); i++) {
+		RUN_UNTIL(report(locks[i]).stage == CAIRN_LOCK_HELD);
+		for (uint32_t later = i + 1; later < ARRAY_LEN(locks); later++)
+			assert_int_equal(report(locks[later]).status, STATUS_BUSY);
+		assert_true(report(locks[i]).token > token);
+		token = report(locks[i]).token;
+		lease_lock_close(locks[i]);
+	}
+	RUN_UNTIL(!find_record(LEASE_RECORD_QUEUE) && !find_record(LEASE_RECORD_WAITER));
+	assert_true(report(acquire(s)).token > token);
+}
+
+static void validity_counts_from_before_the_renewal(void **state)
+{
+	struct lease_session *s = lease_session_create(client, TTL_NS);
+	struct lease_lock *l = acquire(s);
+	uint64_t until_ns = report(l).until_ns, sent_ns;
+
+	(void)state;
+	RUN_UNTIL(lease_client_has_requests(client));
+	sent_ns = rig->now_ns;
+	rig->now_ns += TTL_NS / 8;
+	RUN_UNTIL(report(l).until_ns > until_ns);
+	until_ns = report(l).until_ns;
+	assert_true(until_ns <= sent_ns + TTL_NS - TTL_NS / 10);
+	assert_int_equal(lease_lock_report(l, until_ns - 1).stage, CAIRN_LOCK_HELD);
+	assert_int_equal(lease_lock_report(l, until_ns).stage, CAIRN_LOCK_ENDED);
+	RUN_UNTIL(rig->now_ns > until_ns);
+	assert_int_equal(report(l).stage, CAIRN_LOCK_ENDED);
+}
+
+/* It would lose the lock immediately, although its lease may well be renewed. */
+static void a_waiter_needs_a_valid_session(void **state)
+{
+	struct lease_session *s = lease_session_create(client, TTL_NS);
+	struct lease_lock *holder = acquire(lease_session_create(client, 100 * TTL_NS));
+	struct lease_lock *waiter = request(s);
+
+	(void)state;
+	RUN_UNTIL(report(waiter).status == STATUS_BUSY);
+	s->renew_ns = rig->now_ns + 2 * TTL_NS;
+	RUN_UNTIL(rig->now_ns > s->until_ns);
+	lease_lock_close(holder);
+	RUN_UNTIL(report(waiter).stage != CAIRN_LOCK_WAITING);
+	assert_int_equal(report(waiter).stage, CAIRN_LOCK_HELD);
+}
+
+static void a_holder_notices_that_its_record_is_gone(void **state)
+{
+	struct lease_lock *l = acquire(lease_session_create(client, TTL_NS));
+	uint64_t until_ns = report(l).until_ns;
+
+	(void)state;
+	delete_record(LEASE_RECORD_WAITER);
+	RUN_UNTIL(report(l).stage == CAIRN_LOCK_ENDED);
+	assert_true(rig->now_ns < until_ns);
+}
+
+static void an_unknown_enqueue_is_fenced(void **state)
+{
+	struct lease_session *s = lease_session_create(client, 100 * TTL_NS);
+	struct lease_lock *l = request(s);
+	struct op_ts version;
+
+	(void)state;
+	RUN_UNTIL(find_record(LEASE_RECORD_WAITER));
+	version = entry_visible_ts(find_record(LEASE_RECORD_TIMER));
+	rig->core[0]->identity++;
+	lease_lock_cancel(l);
+	RUN_UNTIL(report(l).is_released);
+	assert_false(op_ts_same(entry_visible_ts(find_record(LEASE_RECORD_TIMER)), version));
+}
+
+/* ---- permissions ----------------------------------------------------------------------------- */
+
+static void a_client_reaches_only_its_own_records(void **state)
+{
+	static const struct {
+		const char *key;
+		bool reads, writes;
+	} cases[] = {
+		{ "t0007000000000001", true, true },
+		{ "t0008000000000001", false, false },
+		{ "l0007000000000000", true, true },
+		{ "l0000000000000000", false, false },
+		{ "l000", false, false },
+		{ "qshop/lock", true, true },
+		{ "qseen/lock", true, false },
+		{ "qother", false, false },
+		{ "w00070000000000010000shop/lock", true, true },
+		{ "w00080000000000010000shop/lock", true, false },
+		{ "w00070000000000010000other", false, false },
+		{ "w0007", false, false },
+		{ "x", false, false },
+	};
+	struct keyring *k = calloc(1, sizeof(*k));
+
+	(void)state;
+	assert_null(keyring_add_client(k, "shop", 7));
+	assert_null(
+		keyring_add_rule(k, (struct keyring_rule) { KEYRING_READ, 1, (const void *)"s" }));
+	assert_null(keyring_add_rule(
+		k, (struct keyring_rule) { KEYRING_WRITE, 5, (const void *)"shop/" }));
+	for (uint32_t i = 0; i < ARRAY_LEN(cases); i++) {
+		uint8_t key[KEY_BYTES_MAX] = HIDDEN_LEASES;
+		struct wire_message m = { .type = WIRE_GET, .key = key };
+
+		memcpy(key + strlen(HIDDEN_LEASES), cases[i].key, strlen(cases[i].key) + 1);
+		m.key_bytes = (uint16_t)strlen((const char *)key);
+		assert_int_equal(access_allows(k, &k->client[0], &m), cases[i].reads);
+		m.type = WIRE_DEL;
+		assert_int_equal(access_allows(k, &k->client[0], &m), cases[i].writes);
+	}
+	free(k);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(attached_keys_are_listed_once_and_need_a_timer),
+		TEST(a_grant_with_an_unknown_outcome_changes_its_id),
+		cmocka_unit_test(a_list_must_hold_all_its_names),
+		TEST(requests_are_served_in_order_and_leave_nothing),
+		TEST(validity_counts_from_before_the_renewal),
+		TEST(a_waiter_needs_a_valid_session),
+		TEST(a_holder_notices_that_its_record_is_gone),
+		TEST(an_unknown_enqueue_is_fenced),
+		cmocka_unit_test(a_client_reaches_only_its_own_records),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
