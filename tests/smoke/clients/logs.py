@@ -42,7 +42,7 @@ class LogLab(Lab):
         return [line.split("\t")[1] for line in lines]
 
     def log_keys(self, name):
-        keys = self.ctl("kv", "list", "--prefix", f".redis/log/{name}/", code=0).out.split()
+        keys = self.ctl("kv", "list", f".redis/log/{name}/", code=0).out.split()
         return {key for key in keys if "/p/" not in key}
 
 
