@@ -142,7 +142,7 @@ int cairn_session_open(const struct cairn_options *options, uint64_t ttl_ns,
 /*
  * Waits for the session's lease and sets *ret_id, with which any handle can attach keys. Returns
  * NOT_SERVING after the timeout, and NOT_FOUND once the lease has ended. That result is final, as
- * are DENIED and OLD_RELEASE: open a new session.
+ * are DENIED, NO_SPACE and OLD_RELEASE: open a new session.
  *
  * cairn_session_fd requests the lease too. Its descriptor is readable while cairn_session_lease has
  * a result that it has not yet returned: once for the grant, and once for the end.
