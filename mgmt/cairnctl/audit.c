@@ -58,7 +58,8 @@ static void describe(const struct ctl_call *call, char out[AUDIT_TEXT_BYTES])
 	out[0] = '\0';
 	add(out, "", call->command->path);
 	for (unsigned i = 0; i < call->argument_count; i++) {
-		rest_hidden |= strcmp(name, "[VALUE...]") == 0 || may_hold_password(call, i);
+		rest_hidden |= strcmp(name, "[VALUE...]") == 0 || strncmp(name, "RECORD", 6) == 0 ||
+			       may_hold_password(call, i);
 		add(out, " ",
 		    rest_hidden || strncmp(name, "VALUE", 5) == 0 ? "..." : call->argument[i]);
 		name += strcspn(name, " ");
