@@ -70,7 +70,7 @@ static struct sequence_part part_of(const struct batch *b, uint32_t index, uint8
 		const struct lock saved = { .version = entry_visible_ts(&e) };
 
 		part.value = value_with_lock(part.value, &saved, room);
-	} else if (v->version == 0) {
+	} else if (v->version == 0 && !v->is_deleted) {
 		part.value.flags = SEQUENCE_STILL_ABSENT;
 	}
 	return part;
@@ -220,6 +220,7 @@ static enum status change(struct run *run, const struct program_statement *s,
 	struct edit_result result;
 	enum status status = edit_run(&edit, &e, &result);
 
+	v->is_deleted |= s->kind == PROGRAM_DELETE;
 	if (status != STATUS_OK)
 		return status;
 	if (sizeof(b->scratch) - b->scratch_bytes < (uint32_t)e.key_bytes + result.value.bytes) {
@@ -329,6 +330,7 @@ enum batch_verdict batch_run(struct batch *b, const struct batch_program *p, uin
 		count_part(&run, p->keys[i]);
 		/* A key that was seen as expired must be deleted, or it could be read again. */
 		writes |= b->values[p->keys[i]].version != 0 || b->keys[p->keys[i]].expired;
+		writes |= b->values[p->keys[i]].is_deleted; /* T-ABSENT */
 	}
 	if (run.details_bytes != 0)
 		b->record_bytes += SEQUENCE_RESULT_BYTES + run.details_bytes;

@@ -42,6 +42,8 @@ struct batch_value {
 	uint32_t part_bytes; /* 0 until a program uses the key */
 	uint16_t value_bytes;
 	uint8_t flags;
+	bool is_deleted; /* by a program, even while absent: the client may have hidden a creation
+			  */
 };
 
 struct batch_limits {

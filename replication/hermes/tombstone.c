@@ -128,13 +128,13 @@ void tombstone_note_delete(struct replica *r, const struct entry *e)
 		*deleted_at(r, e) = r->persist_next;
 }
 
-/* Any other tombstone may stand for both a creation and a delete. */
+/* Any other tombstone, even after a write lock, may stand for both a creation and a delete. */
 void tombstone_on_update(struct replica *r, const struct entry *e, const struct wire_message *m)
 {
-	const bool is_placeholder = entry_exists(e) && value_lock(value_of_entry(e)).absent;
-	const bool was_absent = is_placeholder || !entry_exists(e);
-	const bool is_release = is_placeholder && (m->flags & WIRE_RMW) && m->prior == e->writer &&
-				m->ts.version == e->version + STEP_RMW;
+	const struct lock lock = value_lock(value_of_entry(e));
+	const bool was_absent = lock.absent || !entry_exists(e);
+	const bool is_release = lock.absent && !lock.writable && (m->flags & WIRE_RMW) &&
+				m->prior == e->writer && m->ts.version == e->version + STEP_RMW;
 	const bool is_rewrite = m->status == HERMES_STILL_ABSENT;
 
 	if ((m->flags & ENTRY_TOMBSTONE) && !is_release && !(is_rewrite && was_absent))

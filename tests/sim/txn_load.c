@@ -205,6 +205,7 @@ static void start_txn(struct txn_load_slot *s, const struct txn_load_route *rout
 	s->txn = (struct txn) { .keys = s->keys,
 				.key_count = (uint32_t)RNG_PICK(r, 1, 2, 2, 2, 3, 4),
 				.timeout_ns = route->timeout_ns,
+				.skips_versions = (s - s->load->slot) % 2 != 0,
 				.decide = decide };
 	for (uint32_t i = 0; i < s->txn.key_count; i++)
 		s->keys[i].access =

@@ -56,6 +56,7 @@ bool txn_item_store(const struct item *item, struct txn_key *k, struct buffer *v
 	k->write.change = !item->exists			? TXN_DELETE
 			  : item->new_value || rewrites ? TXN_PUT
 							: TXN_TOUCH;
+	k->was_put = item->new_value;
 	k->write.timing = (uint8_t)item->deadline.expiry;
 	k->write.ms = min_u64((uint64_t)item->deadline.ms, CAIRN_TIME_MAX / ALARM_MS);
 	if (k->write.change != TXN_PUT)

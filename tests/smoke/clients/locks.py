@@ -161,6 +161,9 @@ def absent_watch(lab):
     with Client(lab.redis(2)) as a, Client(lab.redis(1)) as b:
         for others, reply in (([[("SET", "lock", 1)], [("DEL", "lock")]], None),
                               ([[("SETNX", "lock", 1), ("SET", "x", 0), ("DEL", "lock")]], None),
+                              ([[("SETNX", "lock", 1), ("GET", "x"), ("DEL", "lock")]], None),
+                              ([[("SETNX", "lock", 1), ("GET", "{lock}x"), ("DEL", "lock")]], None),
+                              ([[("SET", "x", 0), ("GET", "lock")]], [1]),
                               ([[("SET", "x", 0)]], [1])):
             a("WATCH", "lock")
             for pipeline in others:

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The sequencer's safety rules, each in a schedule that depends on it. */
 #include "dataplane/client/core/txn/txn_program.h"
+#include "dataplane/sequencer/sequencer_priv.h"
 #include "dataplane/shards/sequence_board.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/absent.h"
@@ -271,19 +272,21 @@ static bool has_lasted(const struct absence *first, const char *key)
 	return absence_lasted(first, &second);
 }
 
-/* Runs a transaction that locks the absent key C at the node, and writes nothing to it. */
-static void lock_and_release(uint8_t node)
+/* Locks the absent key C at the node, and ends the lock with that change. */
+static void lock_absent(uint8_t node, enum edit_change change)
 {
 	struct client_op op = {
 		WIRE_EDIT, node, .key = (const uint8_t *)C, .key_bytes = 1,
 		.edit = { .change = EDIT_LOCK_READ, .timing = EDIT_CLEAR, .number = 8 }
 	};
 
+	if (change != EDIT_RELEASE)
+		op.edit.change = EDIT_LOCK_WRITE;
 	for (uint32_t step = 0; step < 2; step++) {
 		assert_int_equal(client_core_submit(client.core, &op, rig.now_ns), STATUS_OK);
 		(void)complete();
 		op.edit.guard = EDIT_IF_HOLDER;
-		op.edit.change = EDIT_RELEASE;
+		op.edit.change = (uint8_t)change;
 	}
 }
 
@@ -303,11 +306,11 @@ static void only_a_delete_of_the_key_ends_its_absence(void **state)
 	}
 	assert_true(has_lasted(&first, C));
 	for (uint8_t node = 0; node < 2; node++)
-		lock_and_release(node);
+		lock_absent(node, EDIT_RELEASE);
 	begin(0, read, add(B), 0);
 	finish();
 	assert_true(has_lasted(&first, C));
-	begin(0, add(C), delete, 0);
+	begin(0, read, delete, 0); /* how the gateway commits a creation and a delete */
 	finish();
 	assert_false(has_lasted(&first, C));
 	for (uint8_t node = 0; node < 2; node++) {
@@ -316,7 +319,10 @@ static void only_a_delete_of_the_key_ends_its_absence(void **state)
 		(void)complete();
 		submit(node, WIRE_DEL, C);
 		(void)complete();
-		lock_and_release(node);
+		lock_absent(node, EDIT_RELEASE);
+		assert_false(has_lasted(&first, C));
+		first = absence_of(C);
+		lock_absent(node, EDIT_DELETE);
 		assert_false(has_lasted(&first, C));
 	}
 }
@@ -475,6 +481,66 @@ static void large_values_need_no_locks(void **state)
 	assert_int_equal(sequencer_rig_entry(2, A, 1)->version, results[0].items[1].version.number);
 }
 
+static void a_stalled_worker_does_not_keep_other_keys_fenced(void **state)
+{
+	const uint64_t start_ns = rig.now_ns;
+
+	(void)state;
+	rig.node[0].frozen[1] = true;
+	begin(0, add(A), add(B), 0);
+	run_for(MS / 5);
+	submit(1, WIRE_INCR, A);
+	(void)complete();
+	assert_in_range(rig.now_ns - start_ns, MS, 5 * MS);
+	assert_int_equal(running, 1);
+	rig.node[0].frozen[1] = false;
+	finish();
+}
+
+/* Otherwise the node would have to replay each of those keys when it becomes the sequencer. */
+static void a_shadow_validates_the_parts_of_a_new_record(void **state)
+{
+	(void)state;
+	stop(2);
+	(void)await(0x03);
+	rig.loses = WIRE_COPIED;
+	start(2, 0);
+	for (uint32_t i = 0; replica_view(worker_replica(rig.node[0].worker[0], 0))->shadows == 0;
+	     i++) {
+		assert_true(i < 1000);
+		run_for(MS);
+	}
+	run_for(5 * MS);
+	begin(0, add(A), add(B), 0);
+	finish();
+	run_for(MS);
+	assert_true(replica_sequence_role(worker_replica(rig.node[2].worker[1], 1)).shadow);
+	assert_int_equal(sequencer_rig_entry(2, B, 1)->version, results[0].items[1].version.number);
+	assert_int_equal(sequencer_rig_entry(2, B, 1)->state, HERMES_VALID);
+}
+
+/* The node reads its record again, as it does after a restart. */
+static void a_node_with_a_corrupt_record_leaves_the_view(void **state)
+{
+	static const char value[5000];
+	struct worker *w = rig.node[1].worker[0];
+	struct reference record;
+
+	(void)state;
+	begin(0,
+	      (struct cairn_txn_op) { CAIRN_TXN_PUT, { A, 1 }, .value = { value, sizeof(value) } },
+	      add(B), 0);
+	finish();
+	run_for(MS / 2);
+	assert_true(reference_decode(
+		entry_value(sequencer_rig_entry(1, SEQUENCE_KEY, SEQUENCE_KEY_BYTES)), &record));
+	body_at(w->log.bodies, body_find(w->log.bodies, record.name))->is_corrupt = true;
+	w->sequencer->record.ts = (struct op_ts) { 0, 0 };
+	w->shards.fence.record_changed = true;
+	run_for(MS / 2);
+	assert_true(replica_status(worker_replica(w, 0)).retired);
+}
+
 /* ---- a change of sequencer ------------------------------------------------------------------- */
 
 static void ignore(uint8_t from, const uint8_t *payload, uint32_t bytes)
@@ -573,6 +639,43 @@ static void a_batch_of_an_earlier_view_starts_again(void **state)
 	expect_both(3);
 }
 
+static bool drops_inv_to_sequencer(uint8_t to, const struct netdev_buf *buf)
+{
+	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
+
+	return to == 0 && buf->bytes > FRAME_HEADERS_BYTES + WIRE_HEADER_BYTES &&
+	       payload[WIRE_KIND_AT] == WIRE_PEER && payload[WIRE_HEADER_BYTES] == WIRE_INV;
+}
+
+/* The client gives up on its requests for A, but they keep their operations at the node. */
+static void fill_operations(uint8_t node)
+{
+	struct client_op op = { WIRE_INCR, node, .key = (const uint8_t *)A, .key_bytes = 1,
+				.timeout_ns = MS / 2 };
+	struct client_completion done;
+
+	for (uint32_t i = 0; i < 2 * rig.node[node].config.ops_max - 2; i++, op.type = WIRE_GET)
+		assert_int_equal(client_core_submit(client.core, &op, rig.now_ns), STATUS_OK);
+	run_for(2 * MS);
+	while (client_core_complete(client.core, &done))
+		assert_int_not_equal(done.status, STATUS_OK);
+}
+
+static void the_record_is_replayed_although_all_operations_wait_for_it(void **state)
+{
+	(void)state;
+	rig.drops = drops_inv_to_sequencer;
+	fill_operations(1);
+	fill_operations(2);
+	begin(0, add(A), add(B), 2 * MS);
+	await_pending(1, A);
+	await_pending(2, A);
+	stop(0);
+	finish();
+	(void)await(0x06);
+	assert_int_equal(get(1, B), 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -594,6 +697,10 @@ int main(void)
 		TEST(an_old_node_does_not_pin_tombstones),
 		TEST(a_backup_pauses_the_sequencer_from_any_worker),
 		TEST(large_values_need_no_locks),
+		TEST(a_stalled_worker_does_not_keep_other_keys_fenced),
+		TEST(a_shadow_validates_the_parts_of_a_new_record),
+		TEST(a_node_with_a_corrupt_record_leaves_the_view),
+		TEST(the_record_is_replayed_although_all_operations_wait_for_it),
 		TEST(a_retry_at_the_successor_gets_the_first_result),
 		TEST(a_lost_response_is_an_unknown_outcome),
 		TEST(the_successor_completes_a_record_that_it_lacks),

@@ -347,9 +347,20 @@ bool txn_sequenced_begin(struct txn_job *j)
 	return true;
 }
 
+/* In a Raft group, the delete of an absent key leaves no tombstone, but its unlock does (T-ABSENT).
+ */
+static bool needs_tombstone(const struct txn_job *j)
+{
+	for (const struct txn_item *item = j->items; item < j->items + j->count; item++)
+		if (item->write.change == TXN_DELETE && item->user->was_put &&
+		    !(txn_item_is_wanted(item) && item->user->exists))
+			return j->client->by_shard;
+	return false;
+}
+
 void txn_sequenced_commit(struct txn_job *j)
 {
-	if (may_sequence(j) && encode(j, PROGRAM_RUN))
+	if (may_sequence(j) && !needs_tombstone(j) && encode(j, PROGRAM_RUN))
 		send_program(j);
 	else
 		fall_back(j, ROUTE_LOCKS);
