@@ -205,7 +205,8 @@ def backups(lab):
 
     owner = active(writers)
     lab.error("CAIRN-0434", 5, "restore", lab.path("b0"))
-    expect("not replaced" in lab.ctl("restore", lab.path("b0"), "--missing", code=0).err, "--missing")
+    notes = lab.ctl("restore", lab.path("b0"), "--missing", code=0).err
+    expect("not replaced" in notes, "--missing keeps an existing log")
     lab.ctl("restore", lab.path("b1"), "--force", code=0)
     until(lambda: all(REPLACED in w.lines() for w in writers), 60, "the restore stops the writers")
     active(writers)
@@ -228,7 +229,7 @@ def backups(lab):
 
     lab.ctl("backup", lab.path("full"), code=0)
     lab.ctl("backup", lab.path("next"), "--since", lab.path("full"), code=0)
-    expect(os.path.getsize(lab.path("next")) < MIB // 10, "an incremental backup omits the snapshot")
+    expect(os.path.getsize(lab.path("next")) < MIB // 10, "the snapshot is not stored again")
     cut = Path(lab.path("full")).read_bytes()[:MIB // 2]
     lab.ctl("restore", "-", "--force", data=cut, text=False, code=1)
     lab.error("CAIRN-0462", 5, "log", "tail", "busy")

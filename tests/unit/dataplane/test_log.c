@@ -735,7 +735,8 @@ int main(int argc, char **argv)
 	bool is_sample = argc == 2 && strcmp(argv[1], "--sample") == 0;
 	int failed = 0;
 
-	for (rig_engine = ENGINE_HERMES; rig_engine <= (is_sample ? ENGINE_HERMES : ENGINE_RAFT); rig_engine++)
+	for (rig_engine = ENGINE_HERMES; rig_engine <= (is_sample ? ENGINE_HERMES : ENGINE_RAFT);
+	     rig_engine++)
 		failed += cmocka_run_group_tests(tests, NULL, NULL);
 	return failed;
 }
