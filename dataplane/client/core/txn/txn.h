@@ -56,7 +56,7 @@ struct txn_key {
 	struct absence absence; /* from the latest read; zeros if it proved none */
 
 	struct txn_write write; /* zeroed before `decide`, which sets it */
-	bool was_put; /* set with TXN_DELETE if that stands for a put and a delete */
+	bool was_put;		/* set with TXN_DELETE if that stands for a put and a delete */
 	struct op_ts written;	/* after a commit: the new version, or {0, 0} if it is unknown */
 };
 
