@@ -92,11 +92,14 @@ static void catalog_done(struct job *j, enum outcome outcome)
 
 	if (outcome == OUTCOME_OK)
 		match_catalog(o);
-	for (struct owner_entry *e = o->entry; outcome == OUTCOME_OK && e < o->entry + HOSTED_MAX;
-	     e++) {
+	for (uint32_t i = 0; outcome == OUTCOME_OK && i < HOSTED_MAX; i++) {
+		struct owner_entry *e = &o->entry[i];
+		char name[HOSTED_NAME_BYTES]; /* GCC cannot bound the length of e->name */
+
 		if (!e->name[0])
 			continue;
-		snprintf(e->key, sizeof(e->key), HOSTED_OWNER_KEY, e->name);
+		memcpy(name, e->name, sizeof(name));
+		snprintf(e->key, sizeof(e->key), HOSTED_OWNER_KEY, name);
 		e->job = (struct job) { .run = read_owner, .done = owner_done };
 		o->pending++;
 		queue_add_named(o->queues, text_of(e->key), &e->job);

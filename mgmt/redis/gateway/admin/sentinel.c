@@ -61,7 +61,7 @@ static void address_of_owner(const struct connection *c, const struct hosted_own
 
 static struct text service_of(const struct owner_entry *e, char out[SERVICE_BYTES])
 {
-	snprintf(out, SERVICE_BYTES, HOSTED_PREFIX "%s", e->name);
+	snprintf(out, SERVICE_BYTES, HOSTED_PREFIX "%.*s", (int)HOSTED_NAME_BYTES - 1, e->name);
 	return text_of(out);
 }
 
