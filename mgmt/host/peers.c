@@ -66,7 +66,7 @@ static int64_t skew_of(const struct peer *p)
 
 	for (size_t i = 0; i < PEERS_SAMPLES; i++)
 		skew_ms = min_i64(skew_ms, p->skew_ms[i]);
-	return p->skew_ms[1] == INT64_MAX ? 0 : skew_ms;
+	return skew_ms;
 }
 
 const struct hosted_owner *peers_owner(const struct host *h)
@@ -80,7 +80,10 @@ const struct hosted_owner *peers_owner(const struct host *h)
 
 int64_t peers_skew_ms(const struct host *h)
 {
-	return peers_owner(h) ? skew_of(&h->peers.owner) : 0;
+	const struct peer *p = &h->peers.owner;
+
+	/* A single sample may only reflect a slow request. */
+	return peers_owner(h) && p->skew_ms[1] != INT64_MAX ? skew_of(p) : 0;
 }
 
 uint8_t peers_standbys(const struct host *h)

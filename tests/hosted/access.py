@@ -149,7 +149,7 @@ def missing_server(lab, database):
 def test(build, _):
     with Lab(build) as lab:
         lab.up("--nodes", 1)
-        database = lab.create("jobs", "--memory", "32MiB")
+        database = lab.create("jobs", "--memory", "24MiB")
         commands(database)
         users(lab, database)
         tls(lab, database)

@@ -143,7 +143,7 @@ def planned(database):
 def test(build, args):
     with Lab(build) as lab:
         lab.up()
-        database = lab.create("jobs", "--memory", "32MiB")
+        database = lab.create("jobs", "--memory", "24MiB")
         with database.connect() as client:
             client("SET", "waited", 1)
             wanted = 2 if labs.ENGINE == "hermes" else 1

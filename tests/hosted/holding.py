@@ -249,7 +249,7 @@ def slow_clients_and_huge_values(database):
 def test(build, _):
     with Lab(build) as lab, contextlib.ExitStack() as clients:
         lab.env["CAIRN_TRANSPORT"] = "udp"
-        lab.up("--nodes", 1)
+        lab.up("--nodes", 1, "--wal-bytes", "1GiB")
         proxy = Proxy(lab.description()["gateway"][0])
         lab.configure([0], endpoints=f'"{proxy.endpoint}"')
         database = lab.create("jobs", "--memory", "48MiB")

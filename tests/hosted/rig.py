@@ -28,6 +28,7 @@ from resp import Client, Error, labs  # noqa: E402, F401
 from lab import expect, note, until  # noqa: E402, F401
 
 SERVER = os.environ.get("CAIRN_HOSTED_SERVER", "redis")
+SPACE = "--wal-bytes", "512MiB"  # makes the store large enough for a budget of 24 MiB
 ROLES = "starting", "loading", "standby", "claiming", "owner", "leaving"
 
 # struct hosted_report_region in mgmt/hosted/report.h
@@ -69,7 +70,7 @@ class Lab(resp.Lab):
 
     def up(self, *args, servers=None):
         """servers: one per node, like CAIRN_HOSTED_SERVER."""
-        said = super().up("--shards", "2", *args)
+        said = super().up("--shards", "2", *([] if "--wal-bytes" in args else SPACE), *args)
         for node in range(self.description()["nodes"]):
             self.set_hosted(node, server=self.program(servers[node] if servers else SERVER))
         return said

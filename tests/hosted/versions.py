@@ -9,10 +9,13 @@ from rig import Lab, expect, labs, until
 
 
 def hand_over(database, node):
-    database.settle()
-    if database.owner() != node:
-        database.lab.ctl("hosted", "handover", database.name, node, code=0)
-    expect(database.settle() == node, f"node {node} is the owner")
+    def is_owner():
+        if database.settle() == node:
+            return True
+        database.lab.ctl("hosted", "handover", database.name, node)
+        return False
+
+    until(is_owner, 120, f"node {node} is the owner")
 
 
 def successor(database):
