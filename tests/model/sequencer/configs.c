@@ -102,6 +102,8 @@ static const struct operation carrier[] = {
 const struct config configs[] = {
 	{ "seq_race", "a transaction, two writes and a read; any deviation", race,
 	  .allowances = { { ANY | CACHED, 0 } } },
+	{ "seq_race_crash", "as seq_race; the sequencer crashes, and any other deviation", race,
+	  .allowances = { { M(CRASH), NODE(0) }, { ANY, 0 } } },
 	{ "seq_absent", "a transaction creates one key and deletes another; any deviation", absent,
 	  .allowances = { { ANY | CACHED, 0 } } },
 	{ "seq_large", "the program and the record exceed a frame; any deviation", three_keys,
@@ -145,8 +147,6 @@ const struct config configs[] = {
 
 	{ "seq_pairs", "one transaction; any two deviations", transfer,
 	  .allowances = { { ANY, 0 }, { ANY | CACHED, 0 } }, .is_long = true },
-	{ "seq_race_crash", "as seq_race; the sequencer crashes, and any other deviation", race,
-	  .allowances = { { M(CRASH), NODE(0) }, { ANY, 0 } }, .is_long = true },
 	{ "group_pairs", "Raft: as group_race; any two deviations", group_race,
 	  .allowances = { { ANY, 0 }, { ANY, 0 } }, .is_raft = true, .is_long = true },
 };
