@@ -27,8 +27,8 @@
 #define PREFIX		 "leased/"
 
 struct lease {
-	uint64_t id, sent_ns;
-	enum cairn_lease_kind pending; /* 0 if no request is in flight */
+	uint64_t id;
+	uint64_t sent_ns; /* of the renewal in flight, or 0 */
 	struct cairn_txn_result attached;
 };
 
@@ -116,13 +116,15 @@ static void submit(uint32_t index, enum cairn_lease_kind kind,
 		   const struct cairn_txn_request *request)
 {
 	struct lease *lease = &load.leases[index];
-	const struct cairn_lease_op op = {
-		kind,	      lease->id,	  TTL_NS,
-		.tag = index, .request = request, .result = &lease->attached
-	};
+	const struct cairn_lease_op op = { .kind = kind,
+					   .id = lease->id,
+					   .ttl_ns = TTL_NS,
+					   .tag = (uint64_t)kind << 32 | index,
+					   .request = request,
+					   .result = &lease->attached };
 
-	lease->pending = kind;
-	lease->sent_ns = outcome_clock_ns();
+	if (kind == CAIRN_LEASE_RENEW)
+		lease->sent_ns = outcome_clock_ns();
 	check(cairn_submit_lease(load.client, &op));
 }
 
@@ -142,10 +144,9 @@ static void attach(uint32_t index)
 
 static void on_result(const struct cairn_result *result)
 {
-	struct lease *lease = &load.leases[result->tag];
-	enum cairn_lease_kind kind = lease->pending;
+	struct lease *lease = &load.leases[(uint32_t)result->tag];
+	uint64_t kind = result->tag >> 32;
 
-	lease->pending = 0;
 	if (result->status != CAIRN_NOT_FOUND)
 		check(result->status);
 	if (kind == CAIRN_LEASE_GRANT) {
@@ -155,8 +156,10 @@ static void on_result(const struct cairn_result *result)
 		cairn_txn_result_free(&lease->attached);
 		if (++load.ready == load.count)
 			start();
-	} else if (result->status == CAIRN_OK) {
-		record(lease->sent_ns);
+	} else {
+		if (result->status == CAIRN_OK)
+			record(lease->sent_ns);
+		lease->sent_ns = 0;
 	}
 }
 
@@ -178,7 +181,7 @@ static void run_renewals(void)
 		for (; turn < due; turn++) {
 			uint32_t index = (uint32_t)(turn % load.count);
 
-			if (load.leases[index].id != 0 && load.leases[index].pending == 0)
+			if (load.leases[index].id != 0 && load.leases[index].sent_ns == 0)
 				submit(index, CAIRN_LEASE_RENEW, NULL);
 		}
 		count = cairn_poll(load.client, results, BATCH);
