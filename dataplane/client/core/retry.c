@@ -319,6 +319,8 @@ void retry_timer(struct client_core *c, struct op *op)
 {
 	struct server_session *ss = op_session(c, op);
 	bool silent = retry_can_move(c, op) && c->now_ns >= op->silent_ns;
+	/* Unsent operations leave a silent server, or each window would fail over anew. */
+	bool responds = ss->state == SESSION_OPEN && ss->avoid_ns == 0;
 
 	if (op->state == OP_PAUSED) {
 		uint32_t server = op->session / c->shards_max;
@@ -328,7 +330,7 @@ void retry_timer(struct client_core *c, struct op *op)
 		visit(c, op, server * c->shards_max + op_shard_index(c, op));
 	} else if (op->prior) {
 		retry_again(c, op);
-	} else if (op->state == OP_WAITING && (!silent || ss->state == SESSION_OPEN)) {
+	} else if (op->state == OP_WAITING && (!silent || responds)) {
 		op_arm(c, op, op_again_at(c, op, failover_ns(c, op))); /* for the window */
 	} else if (!silent) {
 		if (op->state == OP_SENT && c->config.failover_ns != 0 &&

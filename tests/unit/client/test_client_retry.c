@@ -576,6 +576,24 @@ static void test_silent_server_is_avoided(void **state)
 	assert_int_equal(one_read(r, tag), 0);
 }
 
+/* An update that waits for the window leaves a silent server without being sent to it. */
+static void test_queue_leaves_silent_server(void **state)
+{
+	struct rig *r = *state;
+	uint64_t end_ns = r->now_ns + 4 * (uint64_t)FAILOVER;
+
+	r->window = 1;
+	submit(r, WIRE_PUT, "k", 1);
+	submit(r, WIRE_PUT, "k", 2);
+	expect_request(r, 0, 1, 0);
+	r->dead = 1;
+	while (r->server == 0 || r->now_ns < end_ns)
+		assert_true(next_request(r, 40 * RETRANSMIT));
+	say(r, 1, 1, STATUS_OK);
+	expect(r, 1, STATUS_OK);
+	expect_request(r, 1, 2, 0);
+}
+
 /* One sequence of ids, one window, one number for all servers. Mutant 53 starts again. */
 static void test_ids_are_the_clients(void **state)
 {
@@ -985,6 +1003,7 @@ int main(void)
 		TEST(test_silent_server_is_avoided),
 		TEST(test_ids_are_the_clients),
 		TEST(test_window_is_shared),
+		TEST(test_queue_leaves_silent_server),
 		TEST(test_hole_in_memory),
 		TEST(test_patience),
 		TEST(test_old_opened),
