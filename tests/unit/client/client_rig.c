@@ -236,3 +236,34 @@ void say(struct rig *r, uint8_t server, uint64_t id, enum status status)
 					.durability = DURABILITY_ALL,
 					.ts = { version_for(status), writer_make(server, 3) } });
 }
+
+void say_opened(struct rig *r, uint8_t server)
+{
+	uint8_t value[WIRE_OPEN_BYTES];
+	struct wire_message m;
+
+	r->server = server;
+	r->session = r->sessions[server];
+	r->incarnation = r->lives[server];
+	m = opened(r, value, r->seen[0].id);
+	from_server(r, server, m);
+}
+
+bool next_request(struct rig *r, uint64_t within_ns)
+{
+	for (uint64_t t = 0; t <= within_ns; t += RETRANSMIT / 4) {
+		while (pull(r)) {
+			if (r->seen[0].type != WIRE_OPEN)
+				return true;
+			if (r->client)
+				assert_true(r->client == r->seen[0].id);
+			r->client = r->seen[0].id;
+			if (r->dead & 1u << r->server)
+				continue;
+			r->first = load_u64(r->seen[0].value);
+			say_opened(r, r->server);
+		}
+		tick(r, RETRANSMIT / 4);
+	}
+	return false;
+}

@@ -80,6 +80,15 @@ void answer(struct rig *r, uint64_t session, uint64_t id, enum status status);
 void from_server(struct rig *r, uint8_t server, struct wire_message m);
 void say(struct rig *r, uint8_t server, uint64_t id, enum status status);
 
+/* Answers the OPEN that was pulled last, as this server. */
+void say_opened(struct rig *r, uint8_t server);
+
+/*
+ * next_request: lets time pass, and opens sessions, until a request reaches a server; which one is
+ * in r->server. false: none within so much time.
+ */
+bool next_request(struct rig *r, uint64_t within_ns);
+
 enum status submit(struct rig *r, enum wire_type type, const char *key, uint64_t tag);
 
 /* expect: the next completion is this one. expect_none: there is none. */

@@ -17,18 +17,6 @@ static int setup(void **state)
 	return 0;
 }
 
-static void say_opened(struct rig *r, uint8_t server)
-{
-	uint8_t value[WIRE_OPEN_BYTES];
-	struct wire_message m;
-
-	r->server = server;
-	r->session = r->sessions[server];
-	r->incarnation = r->lives[server];
-	m = opened(r, value, r->seen[0].id);
-	from_server(r, server, m);
-}
-
 /* restart: NO_SESSION for what was sent in the session before. */
 static void restart(struct rig *r, uint8_t server, uint64_t id)
 {
@@ -42,29 +30,6 @@ static void restart(struct rig *r, uint8_t server, uint64_t id)
 	struct wire_message m = { .type = WIRE_RESULT, .id = id, .status = STATUS_NO_SESSION };
 
 	push(r, &h, &m);
-}
-
-/*
- * next_request: lets time pass, and opens sessions, until a request reaches a server; which one is
- * in r->server. false: none within so much time.
- */
-static bool next_request(struct rig *r, uint64_t within_ns)
-{
-	for (uint64_t t = 0; t <= within_ns; t += RETRANSMIT / 4) {
-		while (pull(r)) {
-			if (r->seen[0].type != WIRE_OPEN)
-				return true;
-			if (r->client)
-				assert_true(r->client == r->seen[0].id);
-			r->client = r->seen[0].id;
-			if (r->dead & 1u << r->server)
-				continue;
-			r->first = load_u64(r->seen[0].value);
-			say_opened(r, r->server);
-		}
-		tick(r, RETRANSMIT / 4);
-	}
-	return false;
 }
 
 static void expect_request(struct rig *r, uint8_t server, uint64_t id, uint32_t prior)
