@@ -7,6 +7,7 @@
 #include "replication/core/absent.h"
 #include "replication/core/number.h"
 #include "replication/core/replica_common.h"
+#include "replication/hermes/hermes_priv.h"
 #include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/sequencer_rig.h"
 
@@ -651,19 +652,24 @@ static bool drops_inv_to_sequencer(uint8_t to, const struct netdev_buf *buf)
 static void fill_operations(uint8_t node)
 {
 	struct client_op op = { WIRE_INCR, node, .key = (const uint8_t *)A, .key_bytes = 1,
-				.timeout_ns = MS / 2 };
+				.timeout_ns = MS / 5 };
 	struct client_completion done;
 
-	for (uint32_t i = 0; i < 2 * rig.node[node].config.ops_max - 2; i++, op.type = WIRE_GET)
-		assert_int_equal(client_core_submit(client.core, &op, rig.now_ns), STATUS_OK);
-	run_for(2 * MS);
-	while (client_core_complete(client.core, &done))
-		assert_int_not_equal(done.status, STATUS_OK);
+	for (uint32_t wave = 0; op_room(worker_replica(rig.node[node].worker[0], 0)); wave++) {
+		assert_true(wave < 20);
+		for (uint32_t i = 0; i < 32; i++, op.type = WIRE_GET)
+			assert_int_equal(client_core_submit(client.core, &op, rig.now_ns),
+					 STATUS_OK);
+		run_for(MS / 2);
+		while (client_core_complete(client.core, &done))
+			assert_int_not_equal(done.status, STATUS_OK);
+	}
 }
 
 static void the_record_is_replayed_although_all_operations_wait_for_it(void **state)
 {
 	(void)state;
+	run_for(10 * MS); /* the idle sequencer empties the record */
 	rig.drops = drops_inv_to_sequencer;
 	fill_operations(1);
 	fill_operations(2);
