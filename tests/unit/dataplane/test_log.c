@@ -411,6 +411,14 @@ static void a_snapshot_streams_through_a_smaller_buffer(void **state)
 	assert_int_equal(b->snapshot_crc, crc);
 }
 
+static void chunks_outlast_a_short_timeout_of_the_handle(void **state)
+{
+	(void)state;
+	a->core->config.timeout_ns = MS / 2;
+	log_rig_take_over(a);
+	log_rig_snapshot(a, CLOG_CHUNK_BYTES_MAX);
+}
+
 static void any_number_of_writers_can_follow_each_other(void **state)
 {
 	char expected[256] = "";
@@ -720,6 +728,7 @@ int main(int argc, char **argv)
 		CASE(a_candidate_waits_for_silence_but_not_after_a_release),
 		CASE(large_records_and_snapshots_fit_a_store_with_small_values),
 		CASE(a_snapshot_streams_through_a_smaller_buffer),
+		CASE(chunks_outlast_a_short_timeout_of_the_handle),
 		CASE(any_number_of_writers_can_follow_each_other),
 		CASE(claim_trim_and_delete_work_in_a_full_store),
 		CASE(abandoned_snapshots_are_deleted),

@@ -138,6 +138,8 @@ static enum status error_of(const struct clog *log)
 		return log->view.error;
 	if (log->view.write_error != STATUS_OK)
 		return log->view.write_error;
+	if (log->claim.wanted && log->claim.error != STATUS_OK)
+		return log->claim.error;
 	if (log->trim.error != STATUS_OK)
 		return log->trim.error;
 	return log->writer.active ? log->writer.error : log->reader.error;

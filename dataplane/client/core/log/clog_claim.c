@@ -60,12 +60,15 @@ static void on_probe(const struct clog_request *q, const struct client_completio
 	struct clog_claim *c = &q->log->claim;
 
 	c->probing = false;
-	if (done->status == STATUS_TOO_LARGE)
+	c->error = STATUS_OK;
+	if (done->status == STATUS_TOO_LARGE) {
 		c->value_bytes /= 2;
-	else if (done->status == STATUS_CONFLICT || done->status == STATUS_NO_SPACE)
+	} else if (done->status == STATUS_CONFLICT || done->status == STATUS_NO_SPACE) {
 		c->probed = true;
-	else
+	} else {
+		c->error = done->status;
 		clog_on_failure(q->log, done->status, &c->retry_ns);
+	}
 }
 
 /* An entry cannot be split once it was sent. A compare-and-set that always fails tests the size. */

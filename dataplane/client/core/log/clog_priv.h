@@ -69,6 +69,7 @@ struct clog_claim {
 	/* The search for the largest value that the cluster accepts. */
 	uint32_t value_bytes;
 	bool probing, probed;
+	enum status error;
 	uint64_t retry_ns;
 };
 

@@ -6,7 +6,7 @@
 
 #define RING_BYTES	(1u << 20)
 #define CHUNK_BYTES_MIN 1024u
-#define FULL_SPANS	100u /* a snapshot waits this long for space, in addition to a running trim */
+#define FULL_SPANS	100u /* a snapshot waits this long for space, and for any sweep */
 
 _Static_assert(RING_BYTES % CLOG_CHUNK_BYTES_MAX == 0, "no chunk wraps around");
 
