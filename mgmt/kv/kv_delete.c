@@ -14,7 +14,6 @@
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "replication/core/hidden.h"
-#include "replication/core/hosted_space.h"
 
 #define WINDOW	    512u
 #define PATIENCE_NS 30000000000ull
@@ -25,19 +24,7 @@ struct deletion {
 	enum cairn_status ended; /* the status that ended the scan */
 	uint64_t deleted, changed, unknown, failed;
 	enum cairn_status worst;
-	bool names_hosted; /* the prefix selects the records of hosted databases explicitly */
 };
-
-static bool is_hosted(struct cairn_bytes key)
-{
-	return hidden_match(key.data, (uint32_t)key.bytes, HOSTED_CATALOG_KEY) != 0;
-}
-
-/* Releases before 0.3.0 also list the keys of logs. */
-static bool is_spared(const struct deletion *d, struct cairn_bytes key)
-{
-	return kv_guard_covers(key) || (is_hosted(key) && !d->names_hosted);
-}
 
 static bool delete_next(void *user, struct kv_record *record)
 {
@@ -46,7 +33,7 @@ static bool delete_next(void *user, struct kv_record *record)
 
 	do
 		d->ended = kv_scan_next(d->scan, d->pipe.record_ns, &found);
-	while (d->ended == CAIRN_OK && is_spared(d, found->key));
+	while (d->ended == CAIRN_OK && kv_guard_covers(found->key));
 	if (d->ended != CAIRN_OK)
 		return false;
 	kv_record_set(record, 0, found->key, (struct cairn_bytes) { 0 });
@@ -150,7 +137,6 @@ static int run(const struct ctl_call *call, struct deletion *d, const char *text
 		rc = kv_guard(prefix);
 	if (rc)
 		return rc;
-	d->names_hosted = is_hosted(prefix);
 	status = cairn_count(client, prefix, &sum);
 	if (status != CAIRN_OK)
 		return kv_scan_fail(status);

@@ -5,9 +5,11 @@
 #include "mgmt/formats/kv_text.h"
 #include "replication/core/hidden.h"
 
+/* An operator may have to remove a damaged list of hosted databases (CAIRN-0487). */
 bool kv_guard_covers(struct cairn_bytes key)
 {
-	return hidden_prefix_bytes(key.data, (uint32_t)key.bytes) != 0;
+	return hidden_prefix_bytes(key.data, (uint32_t)key.bytes) != 0 &&
+	       !hidden_match(key.data, (uint32_t)key.bytes, HIDDEN_HOSTED);
 }
 
 int kv_guard(struct cairn_bytes key)

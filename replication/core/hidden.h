@@ -12,6 +12,7 @@
 
 #define HIDDEN_LEASES ".redis/{lease}/"
 #define HIDDEN_LOGS   ".redis/log/"
+#define HIDDEN_HOSTED ".redis/hosted"
 
 /* A flag of SCAN that selects hidden keys too, for backups. Releases before 0.3.0 reject it. */
 #define WIRE_HIDDEN 0x08u
@@ -29,7 +30,8 @@ static inline uint32_t hidden_prefix_bytes(const uint8_t *key, uint32_t key_byte
 	if (key_bytes == 0 || key[0] != '.')
 		return 0;
 	return hidden_match(key, key_bytes, HIDDEN_LEASES) +
-	       hidden_match(key, key_bytes, HIDDEN_LOGS);
+	       hidden_match(key, key_bytes, HIDDEN_LOGS) +
+	       hidden_match(key, key_bytes, HIDDEN_HOSTED);
 }
 
 #endif
