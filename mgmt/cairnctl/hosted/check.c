@@ -94,6 +94,22 @@ static const json_t *find_silent(const struct manager *m)
 	return NULL;
 }
 
+/* Reports are up to two seconds old, so one may predate the installation of the server. */
+static bool is_any_unprepared(const struct manager *m, const struct hosted_definition *d)
+{
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(m->best, "nodes"), i, node)
+	{
+		if (is_set(node, "supported") &&
+		    (!is_set(node, "has_server") ||
+		     (d->tls_port && !is_set(node, "has_certificate"))))
+			return true;
+	}
+	return false;
+}
+
 static int check_node(const json_t *node, const struct hosted_definition *d)
 {
 	const char *name = ask_text(node, "name", "?");
@@ -126,8 +142,9 @@ int check_nodes(struct manager *m, const struct hosted_definition *d)
 	int rc = CTL_EXIT_OK;
 	size_t i;
 
-	while ((!is_set(m->best, "serves") || (find_silent(m) && !m->force)) &&
-	       clock_now_ms() - began_ms < MANAGER_REPORT_MS / 2) {
+	while ((!is_set(m->best, "serves") || (find_silent(m) && !m->force) ||
+		is_any_unprepared(m, d)) &&
+	       clock_now_ms() - began_ms < MANAGER_REPORT_MS / 3) {
 		clock_pause(began_ms);
 		manager_refresh(m);
 	}
