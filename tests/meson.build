@@ -250,6 +250,7 @@ unit_tests = [
   {'name': 'regions', 'deps': cairnd_dep},
   {'name': 'api_latency', 'deps': cairnd_dep},
   {'name': 'metrics', 'deps': cairnd_dep},
+  {'name': 'hosted', 'deps': cairnd_dep},
   {'name': 'watchdogs', 'deps': cairnd_dep},
   {'name': 'slow', 'deps': telemetry_dep},
   {'name': 'trace', 'deps': [telemetry_dep, sim_disk_dep], 'rigs': ['worker', 'worker_client']},

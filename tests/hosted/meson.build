@@ -7,7 +7,11 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'access': [300, ['hermes_redis', 'hermes_valkey']],
     'faults': [900, ['hermes_redis', 'raft_valkey']],
     'holding': [300, ['hermes_redis', 'hermes_valkey']],
+    'imported': [600, ['hermes_redis', 'raft_valkey']],
+    'managed': [600, ['hermes_redis', 'raft_valkey']],
     'recovered': [300, ['hermes_redis', 'raft_redis']],
+    'reserved': [1200, ['hermes_redis', 'raft_redis']],
+    'rolling': [900, ['hermes_redis', 'raft_redis']],
     'space': [600, ['hermes_valkey', 'raft_redis']],
     'versions': [600, ['hermes_redis']],
   }

@@ -120,7 +120,8 @@ static bool operator_may_set(const char *name, const char *quoted)
 static void operators_cannot_name_files(void **state)
 {
 	static const char harmless[] =
-		"node.name cluster.name redis.service_names redis.announce redis.tls_announce";
+		"node.name cluster.name redis.service_names redis.announce redis.tls_announce "
+		"hosted.listen";
 	static struct config c;
 	char name[64], value[1024];
 

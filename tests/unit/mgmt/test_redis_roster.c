@@ -356,6 +356,58 @@ static void test_announced_addresses_and_names(void **state)
 	talk(&far, "sentinel get-master-addr-by-name x", "*2 $9 a.example $4 6379");
 }
 
+static void store_directly(const char *name, const void *value, size_t bytes)
+{
+	struct rig_key *k = rig_find(rig, text_of(name));
+
+	if (!k) {
+		k = &rig->key[rig->key_count++];
+		buffer_add(&k->name, text_of(name));
+	}
+	k->value.bytes = 0;
+	buffer_add(&k->value, (struct text) { value, bytes });
+	k->version++;
+}
+
+static void announce_owner(uint8_t node, enum hosted_role role)
+{
+	struct hosted_owner o = {
+		.instance = 1u + node, .role = role, .port = 6390, .tls_port = 6391
+	};
+	uint8_t value[HOSTED_OWNER_BYTES];
+
+	snprintf(o.host, sizeof(o.host), "node%u", node);
+	hosted_owner_encode(&o, value);
+	store_directly(".redis/hosted/jobs/owner", value, sizeof(value));
+}
+
+static void test_sentinel_follows_a_hosted_database(void **state)
+{
+	struct hosted_definition d = { .name = "jobs", .port = 6390, .phase = HOSTED_READY };
+
+	(void)state;
+	dial(&far, 0);
+	dial(&b, 1);
+	talk(&b, "SUBSCRIBE +switch-master", "*3");
+	talk(&far, "sentinel get-master-addr-by-name hosted:jobs;sentinel master hosted:",
+	     "*-1;-ERR No such master");
+	hosted_set_memory(&d, HOSTED_MEMORY_MIN);
+	store_directly(HOSTED_CATALOG_KEY, &d, sizeof(d));
+	announce_owner(0, HOSTED_ROLE_OWNER);
+	talk(&far, "sentinel masters;sentinel master hosted:jobs",
+	     "*2;*18 $4 name $11 hosted:jobs $2 ip $5 node0 $4 port $4 6390");
+	is_silent(&b, 3000);
+	announce_owner(2, HOSTED_ROLE_CLAIMING);
+	is_silent(&b, 500);
+	announce_owner(2, HOSTED_ROLE_OWNER);
+	hears(&b, "*3 $7 message " SWITCHED "$33 hosted:jobs node0 6390 node2 6390");
+	far.connection->is_tls = true;
+	talk(&far, "sentinel get-master-addr-by-name hosted:jobs", "*2 $5 node2 $4 6391");
+	d.phase = HOSTED_DELETING;
+	store_directly(HOSTED_CATALOG_KEY, &d, sizeof(d));
+	talk(&far, "sentinel masters", "*1");
+}
+
 static void test_bad_announce_settings(void **state)
 {
 	static const char *const bad[] = { ":1",  "a:",	   "a:0",     "a:65536",  "a:1x", "a:-1",
@@ -524,6 +576,7 @@ int main(void)
 		TEST(test_a_client_without_a_user_receives_only_events),
 		TEST(test_no_events_without_sentinel_clients),
 		TEST(test_announced_addresses_and_names),
+		TEST(test_sentinel_follows_a_hosted_database),
 		cmocka_unit_test(test_bad_announce_settings),
 		TEST(test_a_loaded_script_is_known_everywhere),
 		TEST(test_a_flush_reaches_every_gateway),
