@@ -299,7 +299,8 @@ static void check_writer(struct sim *s, struct actor *a)
 	if (a->ticket == 0 || a->status.confirmed < a->ticket)
 		return;
 	if (a->status.role == CAIRN_LOG_WRITER &&
-	    (a->status.position < a->ticket_floor || memcmp(a->bytes, l->bytes, a->ticket_floor)))
+	    (a->status.position < a->ticket_floor ||
+	     memcmp(a->bytes, l->bytes, a->ticket_floor) != 0))
 		sim_violation(s, "LOG-FRESH: client %u confirms a stale state", number_of(s, a));
 	a->ticket = 0;
 }

@@ -104,9 +104,7 @@ const char *cairn_log_stop_text(enum cairn_log_stop stop)
 		[CAIRN_LOG_RUNNING] = "the log is running",
 		[CAIRN_LOG_FENCED] = "another process has taken over the log",
 		[CAIRN_LOG_TRIMMED] = "the records to be read have been trimmed",
-		[CAIRN_LOG_REPLACED] =
-			"the log was deleted, reset or restored, or the cluster was "
-			"recovered",
+		[CAIRN_LOG_REPLACED] = "the log was deleted, reset, restored or recovered",
 		[CAIRN_LOG_DAMAGED] = "a key of the log is missing or invalid",
 		[CAIRN_LOG_FOREIGN] = "the log belongs to another application",
 		[CAIRN_LOG_FORBIDDEN] = "the credential lacks a permission for the log",
