@@ -134,6 +134,10 @@ def no_transactions_yet(cluster, old):
     cluster.ctl("backup", "-", code=0, text=False)
 
 
+def no_leases_yet(cluster):
+    cluster.error("CAIRN-0429", 1, "lease", "grant", "5s")
+
+
 def redis_commands(cluster, node):
     """Multi-key commands work at an upgraded gateway, with or without transactions."""
     def redis(command):
@@ -207,6 +211,7 @@ def run(cluster):
         no_transactions_yet(cluster, third)
     else:
         transactions(cluster)
+    no_leases_yet(cluster)
     no_verification_yet(cluster, first, third)
     if cluster.before_ttl:
         no_deadlines_yet(cluster, [third])
