@@ -112,12 +112,19 @@ static bool fits_hosted_space(const struct replica *r, const struct wire_message
 	return true;
 }
 
+/* Leases end only while renewals and probes are possible, and their end frees space. */
+static enum reserve_level level_for(const struct wire_message *m)
+{
+	return lock_is_step(m) || lease_record_of(m->key, m->key_bytes) != LEASE_RECORD_NONE
+		       ? RESERVE_COMMITTED
+		       : RESERVE_REPLACE;
+}
+
 bool reserve_is_open(const struct replica *r, const struct wire_message *m)
 {
 	if (fits_hosted_space(r, m))
 		return true;
-	return is_general_candidate(m) &&
-	       lowest_level(r) >= (lock_is_step(m) ? RESERVE_COMMITTED : RESERVE_REPLACE);
+	return is_general_candidate(m) && lowest_level(r) >= level_for(m);
 }
 
 static uint32_t client_length(struct value v)

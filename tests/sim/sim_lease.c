@@ -10,6 +10,11 @@
 #define IDLE_TICKS	 4u
 #define OUTAGE_TICKS	 11u /* just above the expirer's threshold */
 
+struct toucher {
+	struct lease_task task;
+	struct sim_lease *lease;
+};
+
 struct sim_lease *sim_lease_create(void)
 {
 	struct sim_lease *l = calloc(1, sizeof(*l));
@@ -109,15 +114,46 @@ bool sim_lease_is_deaf(const struct sim *s, uint32_t client)
 	       (is_host(s->lease, client) && s->now_ns < s->lease->deaf_end_ns);
 }
 
-static void black_out(struct sim_lease *l)
+/* Returns the end of an outage that starts now. */
+static uint64_t start_outage(struct sim_lease *l)
 {
-	uint64_t now_ns = l->sim->now_ns;
+	uint64_t end_ns = l->sim->now_ns + OUTAGE_TICKS * l->tick_ns;
 
-	l->wants_blackout = false;
-	l->deaf_end_ns = max_u64(l->deaf_end_ns, now_ns + OUTAGE_TICKS * l->tick_ns);
 	for (uint32_t i = 0; i < LEASE_TENANTS; i++)
-		if (l->tenant[i]->until_ns > now_ns)
-			l->tenant[i]->until_ns = l->deaf_end_ns + l->tenant[i]->ttl_ns;
+		if (l->tenant[i]->until_ns > l->sim->now_ns)
+			l->tenant[i]->until_ns = end_ns + l->tenant[i]->ttl_ns;
+	return end_ns;
+}
+
+/* Makes the expirer check one tenant's lease after another, until t->due_ns. */
+static void touch_lists(struct lease_task *t)
+{
+	struct sim_lease *l = ((struct toucher *)t)->lease;
+
+	if (lease_now(t) >= t->due_ns) {
+		lease_task_end(t);
+		return;
+	}
+	lease_op_record(t, LEASE_RECORD_LIST, l->tenant[rng_below(&l->rng, LEASE_TENANTS)]->id);
+	lease_op_edit(t, EDIT_IF_ANY, EDIT_NONE);
+	lease_request(t, touch_lists);
+}
+
+/* The probes stall while reads still work. An expirer starts with the task that sends them. */
+static void stall_probes(struct sim_lease *l)
+{
+	struct toucher *toucher;
+
+	for (uint32_t i = 0; i < l->host_count; i += 2)
+		if (lease_expirer_is_dormant(l->host[i].expirer) ||
+		    ((struct lease_task *)l->host[i].expirer)->on != &l->host[i].client->sleeping)
+			return;
+	toucher = lease_task_create(l->host[0].client, sizeof(*toucher), touch_lists);
+	must(toucher != NULL);
+	toucher->lease = l;
+	toucher->task.due_ns = start_outage(l);
+	for (uint32_t i = 0; i < l->host_count; i += 2)
+		((struct lease_task *)l->host[i].expirer)->due_ns = toucher->task.due_ns;
 }
 
 /* Writes a list with a tenant's ID and a short TTL under another slot. */
@@ -149,9 +185,9 @@ static void start_forgery(struct sim_lease *l, uint32_t tenant)
 
 static void inject(struct sim_lease *l)
 {
-	enum { PAUSE, KILL, REVOKE, FORGE, BLACKOUT };
-	uint64_t fault =
-		RNG_PICK(&l->rng, PAUSE, PAUSE, PAUSE, KILL, KILL, REVOKE, REVOKE, FORGE, BLACKOUT);
+	enum { PAUSE, KILL, REVOKE, FORGE, STALL, BLACKOUT };
+	uint64_t fault = RNG_PICK(&l->rng, PAUSE, PAUSE, PAUSE, KILL, KILL, REVOKE, REVOKE, FORGE,
+				  STALL, BLACKOUT);
 	uint32_t who = (uint32_t)rng_below(&l->rng, LEASE_CONTENDERS);
 
 	sim_trace(l->sim, "lease fault %u for contender %u", (uint32_t)fault, who);
@@ -165,8 +201,10 @@ static void inject(struct sim_lease *l)
 		sim_lease_revoke(l, who);
 	else if (fault == FORGE)
 		start_forgery(l, who % LEASE_TENANTS);
+	else if (fault == STALL)
+		stall_probes(l);
 	else
-		l->wants_blackout = true;
+		l->deaf_end_ns = start_outage(l);
 }
 
 /* ---- turns ----------------------------------------------------------------------------------- */
@@ -193,9 +231,6 @@ uint64_t sim_lease_turn(struct sim *s, uint32_t client)
 		return due_ns;
 	if (s->now_ns >= l->fault_ns)
 		inject(l);
-	if (l->wants_blackout && h->expirer &&
-	    h->client->requests > 1) /* probably during a check */
-		black_out(l);
 	return min_u64(due_ns, l->fault_ns);
 }
 

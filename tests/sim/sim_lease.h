@@ -4,7 +4,7 @@
  * clients. These clients pause, their sessions die or are revoked, and their clocks run slow.
  *
  * L-EARLY: a lease and its keys last for a TTL after a successful renewal was sent, and for a TTL
- * after a blackout, in which no expirer gets a response.
+ * after an outage, in which no expirer completes a probe.
  * L-ATOMIC: the keys of a lease disappear together, and before a revocation returns.
  * L-DETACHED: a key that was overwritten or moved to another lease stays.
  * L-GONE: after the faults end, every request for a lock is served, and then no record remains.

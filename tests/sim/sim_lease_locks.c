@@ -10,7 +10,7 @@ static const char *const names[LEASE_NAMES] = { "lock/a", "lock/b" };
 
 static void note_token(struct sim_lease *l, uint32_t name, uint64_t request, uint64_t token)
 {
-	typeof(l->name[0].known[0]) *known = &l->name[name].known[request % LEASE_TOKENS];
+	struct lease_token *known = &l->name[name].known[request % LEASE_TOKENS];
 
 	if (known->request == request && known->token != token)
 		sim_violation(l->sim, "K-OBSERVE: request %llu has the tokens %llu and %llu",

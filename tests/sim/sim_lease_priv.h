@@ -45,13 +45,15 @@ struct lease_contender {
 	uint64_t due_ns; /* of its next request, or the end of the current one */
 };
 
+struct lease_token {
+	uint64_t request, token;
+};
+
 struct lease_name {
 	struct lease_observer *observer;
 	uint64_t token, observed;
 	/* The tokens of recent requests, as a holder or the observer has reported them. */
-	struct {
-		uint64_t request, token;
-	} known[LEASE_TOKENS];
+	struct lease_token known[LEASE_TOKENS];
 };
 
 struct sim_lease {
@@ -59,7 +61,6 @@ struct sim_lease {
 	struct rng rng;
 	struct lease_board board;
 	uint64_t tick_ns, fault_ns, deaf_end_ns;
-	bool wants_blackout;
 	uint32_t host_count, name_count;
 	uint64_t requests, holders;
 	struct lease_host host[LEASE_HOSTS_MAX];
