@@ -58,6 +58,8 @@ struct admin_info admin_parse_info(struct text text)
 			info.offset = number_of(value);
 		else if (text_is(name, "unexpected_error_replies"))
 			info.rejections = number_of(value);
+		else if (text_is(name, "errorstat_wrongtype") && text_split(&value, '=').bytes > 0)
+			info.wrong_types = number_of(text_split(&value, ','));
 		else if (text_begins(name, text_of("db")) &&
 			 text_is(text_split(&value, '='), "keys"))
 			info.keys += number_of(text_split(&value, ','));

@@ -22,9 +22,10 @@ struct admin_info {
 	uint32_t version; /* one byte each for major, minor and patch */
 	uint64_t release; /* orders the servers of both families by the data that they can load */
 	uint64_t memory_bytes, resident_bytes, keys, blocked;
-	bool has_loaded;     /* it has finished loading the snapshot */
-	uint64_t offset;     /* what it has applied as a replica */
-	uint64_t rejections; /* commands from the log that failed */
+	bool has_loaded;      /* it has finished loading the snapshot */
+	uint64_t offset;      /* what it has applied as a replica */
+	uint64_t rejections;  /* commands from the log that failed */
+	uint64_t wrong_types; /* those that failed with WRONGTYPE */
 };
 
 enum admin_job { ADMIN_IDLE, ADMIN_INFO, ADMIN_NAMES, ADMIN_LIMITS, ADMIN_USERS, ADMIN_FREEZE };

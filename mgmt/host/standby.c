@@ -201,7 +201,7 @@ static void check_rejections(struct host *h)
 	if (info->rejections == h->standby.rejections)
 		return;
 	update_note(h);
-	if (has_newer_writer(h))
+	if (info->rejections > info->wrong_types && has_newer_writer(h))
 		host_fail(h, PROBLEM_HOSTED_INCOMPATIBLE,
 			  "%s cannot apply a command that another server release wrote",
 			  info->server);

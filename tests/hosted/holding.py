@@ -3,6 +3,7 @@
 """holding.py BUILD_DIR: every kind of output waits while the log's entries cannot be stored. Also
 pops, WAIT, long scripts, slow clients and huge values."""
 import contextlib
+import re
 import select
 import socket
 import threading
@@ -232,18 +233,18 @@ def slow_clients_and_huge_values(database):
         client("SET", "value", value)
         host = database.report(0).pid
         before = peak_bytes(host)
-        slow.socket.sendall(encode("GET", "value") * 24)
-        until(lambda: "omem=2" in client("CLIENT", "LIST").decode().replace("omem=1", "omem=2"),
-              30, "the replies wait in the server")
+        slow.socket.sendall(encode("GET", "value") * 16)
+        until(lambda: re.search(rb"omem=\d{8}", client("CLIENT", "LIST")), 30,
+              "the replies wait in the server")
         expect(peak_bytes(host) - before < 8 << 20, "and not in the host")
-        expect(all(slow.read() == value for _ in range(24)), "the slow client gets them all")
+        expect(all(slow.read() == value for _ in range(16)), "the slow client gets them all")
 
         with contextlib.suppress(ConnectionError):
             slow.socket.sendall(encode("GET", "value") * 500)
         until(lambda: client.info()["evicted_clients"] == "1", 30, "the server evicts the client")
         expect(slow.has_ended(), "and the host closes its connection")
-        client.says("OK", "SET", "huge", value * 12)
-        client.says(value * 12, "GET", "huge")
+        client.says("OK", "SET", "huge", value * 7)
+        client.says(value * 7, "GET", "huge")
 
 
 def test(build, _):
@@ -252,7 +253,7 @@ def test(build, _):
         lab.up("--nodes", 1, "--wal-bytes", "1GiB")
         proxy = Proxy(lab.description()["gateway"][0])
         lab.configure([0], endpoints=f'"{proxy.endpoint}"')
-        database = lab.create("jobs", "--memory", "48MiB")
+        database = lab.create("jobs", "--memory", "30MiB")
 
         def new():
             return clients.enter_context(Client(database.address(0)))
@@ -263,8 +264,8 @@ def test(build, _):
             expect_held(case, new, proxy)
         expiry(new, proxy)
         early_pop(new, proxy)
-        lab.ctl("hosted", "set", "jobs", "--pops", "held", "--memory", "50MiB", "--force", code=0)
-        until(lambda: new().info()["maxmemory"] == str(50 << 20), 30, "the settings are applied")
+        lab.ctl("hosted", "set", "jobs", "--pops", "held", "--memory", "32MiB", "--force", code=0)
+        until(lambda: new().info()["maxmemory"] == str(32 << 20), 30, "the settings are applied")
         expect_held(woken_pop, new, proxy)
         note("all output was held")
         long_script(new, database)

@@ -73,6 +73,9 @@ class Lab(resp.Lab):
         said = super().up("--shards", "2", *([] if "--wal-bytes" in args else SPACE), *args)
         for node in range(self.description()["nodes"]):
             self.set_hosted(node, server=self.program(servers[node] if servers else SERVER))
+        until(lambda: all(node.get("has_server") for node in
+                          self.ctl("api", "/v1/hosted", *self.socket(0)).json()["nodes"]),
+              60, "every node reports its server")
         return said
 
     def set_hosted(self, node, **settings):

@@ -6,6 +6,7 @@ import os
 import signal
 
 from rig import Lab, expect, labs, until
+from resp import answers
 
 
 def hand_over(database, node):
@@ -80,8 +81,9 @@ def unknown_command(lab, database):
     until(lambda: "CAIRN-0182" in database.log(2), 30, "the older server reports it")
     database.signal(0, signal.SIGKILL)
     expect(database.settle([0, 1]) != 2, "it does not take over")
-    with database.connect() as client:
-        client.says([b"new"], "SMEMBERS", "set")
+    members = until(lambda: answers(database.address(database.owner()), "SMEMBERS", "set"), 30,
+                    "the set has survived")
+    expect(members == [b"new"], f"{members}")
 
 
 def newer_snapshot(lab, database):
