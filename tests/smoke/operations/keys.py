@@ -18,13 +18,16 @@ from remote import Remote, play_parts
 VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
                     for role, name in (("viewer", "vera"), ("operator", "otto@laptop")))
 # A new command belongs into one of the three, or is not for other machines.
-LOOK = {"lease show", "lease list", "elect show",
+LOOK = {"lease show", "lease list", "elect show", "log list", "log info", "log tail",
+        "hosted list", "hosted status",
         "cluster info", "member list", "leader show", "events", "status", "health", "latency",
         "top", "trace", "metrics", "support", "api", "nic status",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
         "kv ttl", "kv watch", "backup", "keys status", "client list", "cluster verify",
         "config get"}
 CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
+          "log append", "log trim", "log repair", "log delete",
+          "hosted create", "hosted set", "hosted handover", "hosted delete",
           "bench run", "bench sweep",
           "cluster restart", "node lock",
           "config set", "config unset", "config apply", "node configure",
@@ -105,8 +108,9 @@ def table(lab):
             refused(raw(lab, VIEWER, path, "/tmp/x"), "CAIRN-0904", 2)
         elif path in ("keys status", "client list"):
             refused(raw(lab, VIEWER, *words, "--file", lab.path("keys")), "CAIRN-0905", 4)
-        elif path.startswith(("lease ", "elect ")):  # there are no real nodes to respond
-            expect(b"CAIRN-090" not in raw(lab, VIEWER, *words, "--timeout", "1ms").err, path)
+        elif path.startswith(("lease ", "elect ", "log ", "hosted ")):  # no real node responds
+            briefly = ["--timeout", "1ms"] * any(o["name"] == "timeout" for o in c["options"])
+            expect(b"CAIRN-090" not in raw(lab, VIEWER, *words, *briefly).err, path)
         elif path == "api":
             expect(raw(lab, VIEWER, path, "/v1/status").code == 0, "a viewer may ask the daemon")
         elif not path.startswith(("kv", "cluster verify")):  # these need real nodes: on_record
