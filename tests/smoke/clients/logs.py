@@ -265,7 +265,7 @@ def full(lab):
 
 
 def large(lab, mebibytes=48):
-    lab.up("--shards", 4, "--keys", 6000 * mebibytes, "--wal-bytes", f"{5 * mebibytes}MiB")
+    lab.up("--shards", 4, "--keys", 4000 * mebibytes, "--wal-bytes", f"{3 * mebibytes}MiB")
     stored = json.loads(lab.load("large", "store", mebibytes * MIB))
     loaded = lab.check("large")
     note(f"stored: {stored}, loaded: {loaded}")
