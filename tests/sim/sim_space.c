@@ -2,6 +2,7 @@
 #include "tests/sim/sim_space.h"
 
 #include "dataplane/worker_priv.h"
+#include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica_inspect.h"
 #include "storage/body.h"
 #include "tests/sim/sim.h"
@@ -78,6 +79,21 @@ static bool can_collect(const struct sim *s, uint8_t node)
 	       2 * raft_bits(up) > s->plan.nodes;
 }
 
+/* A Raft donor pins tombstones for a receiver that has crashed, until the transfer times out. */
+static bool awaits_crashed_receiver(const struct sim *s, const struct worker *w)
+{
+	for (uint16_t i = 0; sim_is_raft(s) && i < w->base.shard_count; i++) {
+		const struct replica *r = w->base.own[i];
+		const struct snapshot_send *send = &raft_shard_of(r)->send;
+
+		if (send->active && r->now_ns < send->until_ns &&
+		    (!s->node[send->to].up ||
+		     s->node[send->to].incarnation != send->to_incarnation))
+			return true;
+	}
+	return false;
+}
+
 static void on_deleted(struct sim *s, const struct client_completion *done)
 {
 	if (sim_probe_succeeded(done))
@@ -116,7 +132,7 @@ void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker)
 		return;
 	w->census_ns = s->now_ns;
 	c = take_census(s, w->worker);
-	if (c.half_used)
+	if (c.half_used || awaits_crashed_receiver(s, w->worker))
 		w->short_ns = s->now_ns;
 	else if (s->now_ns - w->short_ns > bound_ns(s))
 		sim_violation(

@@ -2,7 +2,8 @@
 /*
  * sim_space.h: the part of X-SPACE that concerns tombstones. A node that is short of space makes
  * the cluster refuse writes. If its live data takes less than half of its space, the shortage must
- * end within a few passes of the sweep, even while another node is down or catching up.
+ * end within a few passes of the sweep, even while another node is down or catching up. If the
+ * receiver of a Raft snapshot crashes, those passes start when its transfer has timed out.
  *
  * During a long state transfer, the probe creates and deletes more keys than a small key table
  * holds, one after another. Each leaves a tombstone, as an item of a queue does.

@@ -178,6 +178,25 @@ static void sessions_do_not_delay_collection(void **state)
 	finish();
 }
 
+static void crashed_receiver_pins_until_timeout(void **state)
+{
+	uint64_t limit_ms;
+
+	(void)state;
+	fall_behind(1, false);
+	RUN_UNTIL(rig_value(AWAY, 1) == 7);
+	rig_crash(AWAY);
+	update(WIRE_DEL, 1);
+	assert_true(shard(LEADER)->send.active);
+	limit_ms = 21 * rig.node[LEADER].r->config.raft.election_ns / RIG_MS;
+	for (uint32_t ms = 0; rig.node[LEADER].present[1]; ms++) {
+		assert_true(ms < limit_ms);
+		step(LEADER);
+	}
+	rig_start(AWAY, 0);
+	finish();
+}
+
 /* Returns whether AWAY has dropped a tombstone above the start of a pass. */
 static bool run_with_faults(void)
 {
@@ -218,6 +237,7 @@ int main(void)
 		cmocka_unit_test(collecting_is_recorded_like_pruning),
 		cmocka_unit_test(delayed_copy_resurrects_nothing),
 		cmocka_unit_test(sessions_do_not_delay_collection),
+		cmocka_unit_test(crashed_receiver_pins_until_timeout),
 		cmocka_unit_test(replicas_agree_after_faults),
 	};
 
