@@ -236,7 +236,7 @@ static const struct command commands[] = {
 	{ "client|setname", 3, LINK, OFFLINE, HERE(clients_setname), "Sets the connection's name" },
 	{ "client|getname", 2, LINK, OFFLINE, HERE(clients_getname),
 	  "Returns the connection's name" },
-	{ "client|setinfo", 4, LINK, OFFLINE, HERE(clients_setinfo),
+	{ "client|setinfo", 4, LINK, COMMAND_NO_AUTH | OFFLINE, HERE(clients_setinfo),
 	  "Sets the client library's name or version" },
 	{ "client|info", 2, LINK, OFFLINE, HERE(clients_info), "Describes the connection" },
 	{ "client|reply", 3, LINK, OFFLINE | NO_MULTI, HERE(clients_reply),

@@ -162,21 +162,21 @@ static void dial(struct rig_client *client, uint32_t gateway)
 		 gateway);
 }
 
-/* The commands of JedisSentinelPool.MasterListener. Jedis ignores errors from CLIENT SETINFO. */
+/* The commands of JedisSentinelPool.MasterListener. redis-py fails if CLIENT SETINFO does. */
 static void jedis_listens(struct rig_client *client, uint32_t gateway)
 {
 	dial(client, gateway);
-	talk(client, "CLIENT SETINFO LIB-NAME jedis;CLIENT SETINFO LIB-VER 5.2.0", "-;-");
+	talk(client, "CLIENT SETINFO LIB-NAME jedis;CLIENT SETINFO LIB-VER 5.2.0", "+OK;+OK");
 	talk(client, "SENTINEL get-master-addr-by-name shop", "*2 $8 10.0.0.");
 	talk(client, "SUBSCRIBE +switch-master", "*3 $9 subscribe " SWITCHED ":1");
 }
 
-/* Lettuce's RedisHandshake fails if HELLO does, and ignores errors from CLIENT SETINFO. */
+/* Lettuce's RedisHandshake fails if HELLO does. */
 static void lettuce_connects(struct rig_client *client, uint32_t gateway)
 {
 	dial(client, gateway);
 	talk(client, "HELLO 3", "%7 $6 server");
-	talk(client, "CLIENT SETINFO lib-name Lettuce;CLIENT SETINFO lib-ver 6.5.0", "-;-");
+	talk(client, "CLIENT SETINFO lib-name Lettuce;CLIENT SETINFO lib-ver 6.5.0", "+OK;+OK");
 }
 
 static void hears_switch(struct rig_client *client, uint32_t gateway)
