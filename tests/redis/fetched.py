@@ -60,12 +60,12 @@ def private_apt(folder, kind, suite):
 
 
 def unpacked(build, name, suite, packages):
-    """Returns a root directory with these packages and their pure Python and PHP dependencies."""
+    """Returns a root directory with these packages and their pure Python, PHP and Ruby parts."""
     def make(folder):
         apt = private_apt(folder, "deb", suite)
         plan = run([*apt, "install", "--simulate", "--no-install-recommends", *packages], folder)
-        run([*apt, "download", *re.findall(r"^Inst ((?:python3|php)-\S+) .*\[all\]", plan, re.M)],
-            folder)
+        pure = re.findall(r"^Inst ((?:python3|php|ruby)-\S+) .*\[all\]", plan, re.M)
+        run([*apt, "download", *pure], folder)
         for archive in glob.glob(os.path.join(folder, "*.deb")):
             run(["dpkg-deb", "--extract", archive, "tree"], folder)
         # Make the autoloaders use PHP's include path.

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""libraries.py BUILD_DIR [NAME...]: checks each row of docs/clients/redis-applications.md. Without
-names, it also runs Django's own cache tests and kills a node under the Node.js clients.
+"""libraries.py BUILD_DIR [NAME...]: checks the gateway's rows in
+docs/clients/redis-applications.md. Without names, it also runs Django's own cache tests and kills a
+node under the Node.js clients.
 
 A program in applications/ takes a row's name and three addresses, prints the library's version, and
 exits with 0 if the library works. Every row must work on Redis."""
@@ -47,7 +48,7 @@ def django(lab, build):
 def rows():
     """Yields name, language, version and the missing command or Lua library, or None."""
     with open(MANUAL) as f:
-        supported, unsupported = f.read().split("## Unsupported\n")
+        supported, unsupported = f.read().split("## Job queues\n")[0].split("## Unsupported\n")
     for text in supported, unsupported:
         found = re.findall(r"^\| (?!Application)(.+?) \| (.+?) \| (.+?) \| (\w+)", text, re.M)
         expect(found, f"{MANUAL} lacks a table")
