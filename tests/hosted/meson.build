@@ -9,17 +9,20 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'holding': [300, ['hermes_redis', 'hermes_valkey']],
     'imported': [600, ['hermes_redis', 'raft_valkey']],
     'managed': [600, ['hermes_redis', 'raft_valkey']],
+    'queues': [1800, ['hermes_redis', 'raft_valkey']],
     'recovered': [300, ['hermes_redis', 'raft_redis']],
     'reserved': [1200, ['hermes_redis', 'raft_redis']],
     'rolling': [900, ['hermes_redis', 'raft_redis']],
     'space': [600, ['hermes_valkey', 'raft_redis']],
+    'suite': [3600, ['hermes_redis']],
     'versions': [600, ['hermes_redis']],
   }
   foreach name, how : hosted_tests
+    part = name in ['queues', 'suite'] ? 'hosted-' + name : 'hosted'
     foreach pair : how[1]
       words = pair.split('_')
       test('hosted_' + name + '_' + pair, python,
-        args: [files(name + '.py'), meson.project_build_root()], suite: ['smoke', 'hosted'],
+        args: [files(name + '.py'), meson.project_build_root()], suite: ['smoke', part],
         env: ['CAIRN_SMOKE_ENGINE=' + words[0], 'CAIRN_HOSTED_SERVER=' + words[1]],
         depends: hosted_programs, is_parallel: false, timeout: how[0])
     endforeach

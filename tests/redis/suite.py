@@ -6,16 +6,8 @@ First they run against a Redis that has only the commands below: what passes the
 implementation of these commands passes. The gateway must pass all of that, but for the tests of
 suite_excused.txt; and those must fail, so that the list stays true.
 """
-import collections
-import os
-import pathlib
-import random
-import re
-import shutil
-import subprocess
-
-import fetched
 import reference
+import upstream
 from resp import Client, Lab, labs
 from lab import expect, note
 
@@ -35,19 +27,6 @@ COMMANDS = """get set del exists mget mset incr decr incrby decrby append strlen
 SCRIPTING_COMMANDS = "eval evalsha eval_ro evalsha_ro script acl hset hgetall".split()
 
 
-def run(tree, where, unit):
-    """The names of the tests that pass, with how often; and all that was printed."""
-    host, port = where.split(":")
-    done = subprocess.run(
-        ["tclsh", "tests/test_helper.tcl", "--host", host, "--port", port, "--single",
-         f"unit/{unit}", "--tags", TAGS, "--durable", "--clients", "1", "--timeout", "300",
-         "--baseport", str(random.randrange(2000, 30000))],  # it looks for a free one from there
-        cwd=tree, env=dict(os.environ, TERM="dumb"), capture_output=True, text=True,
-        errors="replace", timeout=900, check=False)
-    return (collections.Counter(re.findall(r"^\[ok\]: (.*) \(\d+ ms\)$", done.stdout, re.M)),
-            done.stdout + done.stderr)
-
-
 def ceiling(lab, tree, units):
     with reference.redis(lab.tmp) as where, Client(where) as client:
         others = {row[0].decode() for row in client("COMMAND")} - set(COMMANDS)
@@ -55,45 +34,32 @@ def ceiling(lab, tree, units):
     for unit in units:
         hidden = others - set(SCRIPTING_COMMANDS if unit == "scripting" else ())
         with reference.redis(lab.tmp, *(f'rename-command {name} ""' for name in hidden)) as where:
-            passed[unit] = run(tree, where, unit)[0]
+            passed[unit] = upstream.run(tree, where, unit, TAGS)[0]
     return passed
 
 
-def omit_functions(tree):
-    """unit/scripting runs its tests with FCALL and with EVAL. The gateway has only EVAL."""
-    path = pathlib.Path(tree, "tests", "unit", "scripting.tcl")
-    before, found, after = path.read_text().partition("foreach is_eval {0 1}")
-    expect(found, "unit/scripting loops over is_eval")
-    path.write_text(before + "foreach is_eval {1}" + after)
-
-
-def excused():
-    with open(os.path.join(os.path.dirname(os.path.abspath(__file__)), "suite_excused.txt")) as f:
-        return {line.strip() for line in f if line.startswith("  ")}
-
-
 def test(build, args):
-    units = args or UNITS
+    units, excused = args or UNITS, upstream.excused(__file__)
     with Lab(build) as lab:
-        tree = shutil.copytree(fetched.source(build, "redis", "bookworm") + "/tests",
-                               lab.path("suite", "tests")) + "/.."
-        omit_functions(tree)
+        tree = upstream.copy(build, lab.path("suite"))
+        # This unit runs its tests with FCALL and with EVAL. The gateway has only EVAL.
+        upstream.patch(tree, "unit/scripting.tcl", "foreach is_eval {0 1}", "foreach is_eval {1}")
         right = ceiling(lab, tree, units)
         expect(all(right.values()), f"each unit runs against Redis itself: {list(right)}")
         lab.up_patient("--shards", "2")
         passed, beyond, failed = 0, 0, set()
         for unit in units:
-            own, printed = run(tree, lab.redis(1), unit)
+            own, printed = upstream.run(tree, lab.redis(1), unit, TAGS)
             passed += (own & right[unit]).total()
             beyond += (own - right[unit]).total()
             failed |= set(right[unit] - own)
             note(f"unit/{unit}: {(own & right[unit]).total()} of {right[unit].total()}")
-            for name in set(right[unit] - own) - excused():
+            for name in set(right[unit] - own) - excused:
                 note(f"  FAILS: {name}: " + printed.partition(f"[err]: {name}")[2][:400])
         note(f"{passed} of {sum(r.total() for r in right.values())}, and {beyond} beyond those")
-        expect(not failed - excused(), f"these fail: {failed - excused()}")
+        expect(not failed - excused, f"these fail: {failed - excused}")
         if not args:
-            needless = excused() - failed - TIMING_DEPENDENT
+            needless = excused - failed - TIMING_DEPENDENT
             expect(not needless, f"these need no excuse: {needless}")
             expect(passed >= PASSED_MIN, f"fewer than {PASSED_MIN} pass")
 
