@@ -38,6 +38,7 @@ class Load(NamedTuple):
     depth: int = 1
     with_by_key: bool = False
     keys: int = 10_000
+    waits: bool = False  # each pipeline to Redis ends with WAIT 2
 
 
 LOADS = {
@@ -71,10 +72,10 @@ def await_reply(address: str, command: str, wanted: str) -> None:
 
 
 @contextlib.contextmanager
-def redis(directory: Path, primary: str = "") -> Iterator[str]:
+def redis(directory: Path, primary: str = "", program: str = "redis-server") -> Iterator[str]:
     with socket.create_server(("127.0.0.1", 0)) as unused:
         port = unused.getsockname()[1]
-    command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", "",
+    command = [program, "--bind", "127.0.0.1", "--port", str(port), "--save", "",
                "--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", "0"]
     with subprocess.Popen(command + (["--replicaof", *primary.split(":")] if primary else []),
                           cwd=tempfile.mkdtemp(dir=directory), stdout=subprocess.DEVNULL) as server:
@@ -109,18 +110,19 @@ def systems(bench: Bench, engine: str, shards: int) -> Iterator[dict[str, str]]:
 
 
 def sample(bench: Bench, load: Load, name: str, address: str, secs: float) -> float:
-    result = bench.tool("kv_load", "redis" if name == "Redis" else "gateway", address, load.request,
+    kind = "gateway" if name != "Redis" else "redis-wait" if load.waits else "redis"
+    result = bench.tool("kv_load", kind, address, load.request,
                         load.connections * load.depth, 64, secs / 4, secs,
-                        *([load.depth] if load.depth > 1 else []))
+                        *([load.depth] if load.depth > 1 or load.waits else []))
     return float(result["requests"]) / secs
 
 
 def describe(rates: dict[str, list[float]], name: str) -> str:
-    text = f"{name} {statistics.median(rates[name]):,.0f}/s"
-    ratios = [ours / theirs for ours, theirs in zip(rates["ordered"], rates[name]) if theirs > 0]
-    if name == "ordered" or not ratios:
+    first, text = next(iter(rates)), f"{name} {statistics.median(rates[name]):,.0f}/s"
+    ratios = [ours / theirs for ours, theirs in zip(rates[first], rates[name]) if theirs > 0]
+    if name == first or not ratios:
         return text
-    return (f"{text}, ordered / {name} {statistics.median(ratios):.2f} "
+    return (f"{text}, {first} / {name} {statistics.median(ratios):.2f} "
             f"({min(ratios):.2f} to {max(ratios):.2f})")
 
 

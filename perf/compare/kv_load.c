@@ -11,8 +11,8 @@
  * number of requests that each connection sends together, in which case a put is a plain SET.
  * With redis-wait, a pipeline that contains a SET ends with one WAIT for two replicas.
  * For Redis, "multi put" wraps these requests in MULTI and EXEC, and "mget" and "mset" send them as
- * one command. KV_LOAD_KEYS and KV_LOAD_SEED in the environment replace the number of keys and the
- * random seed.
+ * one command. With "queue", each connection alternates LPUSH and RPOP on its own list.
+ * KV_LOAD_KEYS and KV_LOAD_SEED in the environment replace the number of keys and the random seed.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -23,6 +23,7 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <unistd.h>
 
 #include "perf/compare/outcome.h"
 #include "perf/load/zipf.h"
@@ -38,6 +39,7 @@
 
 struct connection {
 	int socket;
+	bool has_pushed;
 	uint64_t sent_ns;
 	uint32_t reply_bytes, got_bytes;
 	char *reply; /* expected bytes; TEXT_MAX per pipelined request */
@@ -45,7 +47,7 @@ struct connection {
 
 struct kv_load {
 	bool redis, alone; /* `alone` omits the WAIT */
-	bool multi, mget, mset, final_wait;
+	bool multi, mget, mset, queue, final_wait;
 	struct zipf keys;
 	uint32_t put_percent, connection_count, pipelined, value_bytes;
 	double warmup, secs;
@@ -74,8 +76,27 @@ __attribute__((format(printf, 2, 3))) static void expect(struct connection *c, c
 	va_end(args);
 }
 
+/* The list's name contains the process ID, because an earlier run may have left an element. */
+static int queue_text(const struct kv_load *l, struct connection *c, char *request)
+{
+	char key[32];
+	int bytes = snprintf(key, sizeof(key), "queue:%d:%d", (int)getpid(), c->socket);
+
+	c->has_pushed = !c->has_pushed;
+	if (c->has_pushed) {
+		expect(c, ":1\r\n");
+		return snprintf(request, TEXT_MAX,
+				"*3\r\n$5\r\nLPUSH\r\n$%d\r\n%s\r\n$%u\r\n%s\r\n", bytes, key,
+				l->value_bytes, l->value);
+	}
+	expect(c, "$%u\r\n%s\r\n", l->value_bytes, l->value);
+	return snprintf(request, TEXT_MAX, "*2\r\n$4\r\nRPOP\r\n$%d\r\n%s\r\n", bytes, key);
+}
+
 static int put_text(const struct kv_load *l, const char *key, struct connection *c, char *request)
 {
+	if (l->queue)
+		return queue_text(l, c, request);
 	if (!l->redis) {
 		expect(c, "STORED\r\n");
 		return snprintf(request, TEXT_MAX, "set %s 0 0 %u\r\n%s\r\n", key, l->value_bytes,
@@ -280,7 +301,9 @@ static uint32_t put_percent(const char *request)
 		return 50;
 	if (strcmp(request, "ycsb b") == 0)
 		return 5;
-	return strstr(request, "put") || strcmp(request, "mset") == 0 ? 100 : 0;
+	if (strcmp(request, "mset") == 0 || strcmp(request, "queue") == 0)
+		return 100;
+	return strstr(request, "put") ? 100 : 0;
 }
 
 static uint32_t setting(const char *variable, uint32_t standard)
@@ -309,6 +332,9 @@ int main(int argc, char **argv)
 	l.multi = strcmp(argv[3], "multi put") == 0;
 	l.mget = strcmp(argv[3], "mget") == 0;
 	l.mset = strcmp(argv[3], "mset") == 0;
+	l.queue = strcmp(argv[3], "queue") == 0;
+	if (l.queue && (!l.redis || argc != 9))
+		outcome_fail("'queue' needs redis, redis-wait or gateway, and PIPELINED");
 	if ((l.multi || l.mget || l.mset) && (!l.redis || l.final_wait || argc != 9))
 		outcome_fail("'%s' needs redis or gateway, and PIPELINED", argv[3]);
 	l.pipelined = argc == 9 ? (uint32_t)outcome_number(argv[8], 1, PIPELINED_MAX) : 1;
