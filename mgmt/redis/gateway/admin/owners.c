@@ -16,6 +16,7 @@ static void end_job(struct owners *o, enum outcome outcome)
 		o->pending--;
 		return;
 	}
+	o->has_failed = o->outcome != OUTCOME_OK;
 	/* A waiter may request another round, which must not start inside this one. */
 	bus_complete(&o->taken, o->outcome);
 	o->pending = 0;

@@ -36,6 +36,7 @@ struct owners {
 	struct alarm alarm;
 	uint32_t pending; /* jobs of the current round */
 	enum outcome outcome;
+	bool has_failed; /* the last round did */
 };
 
 /* Set `queues` and the callbacks, and zero the rest, first. No job may be queued when freeing. */

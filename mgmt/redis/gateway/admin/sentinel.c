@@ -247,9 +247,16 @@ static void reply_masters(struct request *r)
 	}
 }
 
+/* A read-only cluster may block an owner record. That must not fail a load balancer's check. */
 void sentinel_masters(struct request *r)
 {
-	reply_after_refresh(r, reply_masters);
+	if (!r->gateway->owners.has_failed) {
+		reply_after_refresh(r, reply_masters);
+		return;
+	}
+	owners_follow(&r->gateway->owners);
+	reply_masters(r);
+	request_finish(r, OUTCOME_OK);
 }
 
 void sentinel_none(struct request *r)
