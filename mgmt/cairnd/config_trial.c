@@ -229,6 +229,8 @@ static bool hosts_work(const struct daemon *d)
 {
 	const struct config_trial *t = &d->trial;
 
+	if (!d->redis.node_serves) /* the hosts cannot get ready, whatever the settings */
+		return true;
 	for (uint32_t i = 0; (t->gateway || t->hosted) && i < HOSTED_MAX; i++) {
 		const struct host *host = &d->hosted.host[i];
 
