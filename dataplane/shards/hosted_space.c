@@ -10,6 +10,9 @@
 
 #define RESERVED_MAX (1ull << 48) /* keeps the sums of a malformed catalog from overflowing */
 
+_Static_assert(VALUE_BYTES_MAX / HOSTED_RECORD_BYTES >= HOSTED_MAX,
+	       "workers cannot read a catalog that is a large value");
+
 static struct value find_catalog(const struct shards *s)
 {
 	static const uint8_t key[] = HOSTED_CATALOG_KEY;

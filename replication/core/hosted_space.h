@@ -15,7 +15,7 @@
  * The catalog is an array of records. Each starts with the u64 bytes and the u64 keys that it
  * reserves on every node. mgmt/common/hosted_catalog.h defines the rest.
  */
-#define HOSTED_MAX	    16u
+#define HOSTED_MAX	    8u
 #define HOSTED_RECORD_BYTES 96u
 
 static inline bool hosted_owns_key(const uint8_t *key, uint32_t key_bytes)
