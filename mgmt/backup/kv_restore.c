@@ -578,6 +578,19 @@ static int open_files(struct restore *re, const struct ctl_call *call)
 	return CTL_EXIT_OK;
 }
 
+static void settle_leases(struct restore *re)
+{
+	enum cairn_status status = restore_leases_settle(&re->leases, &re->pipe);
+
+	if (re->leases.removed)
+		output_note("%" PRIu64
+			    " keys were removed because their lease has ended, was not "
+			    "restored or cannot take them",
+			    re->leases.removed);
+	if (status != CAIRN_OK && re->failed++ == 0)
+		re->worst = status;
+}
+
 /* Inspect the cluster first, because clients may start writing while large files are verified. */
 static int run(struct restore *re, const struct ctl_call *call)
 {
@@ -603,6 +616,7 @@ static int run(struct restore *re, const struct ctl_call *call)
 	rc = kv_pipe_run(&re->pipe);
 	kv_signal_release();
 	backup_progress_end(&re->progress);
+	settle_leases(re);
 	if (rc)
 		return rc;
 	if (!re->failed && !re->error && !kv_signal_caught())

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_record.h"
@@ -17,7 +18,7 @@ struct export
 	struct cairn_scan *scan; /* NULL: the keys are given */
 	enum cairn_status ended; /* why it found no more */
 	uint64_t found, missing, failed, large, malformed;
-	uint64_t timed; /* exported keys that have a TTL */
+	uint64_t timed; /* exported keys that have a TTL or a lease */
 	enum cairn_status worst;
 	bool with_version, json;
 	bool header; /* the first line could be taken for one */
@@ -121,7 +122,8 @@ static int verdict(const struct ctl_call *call, const struct export *ex)
 	if (ex->timed)
 		output_note("warning: an export omits TTLs, so %" PRIu64
 			    " of these keys will no longer expire once imported\n"
-			    "  fix: to preserve TTLs, use cairnctl backup and cairnctl restore",
+			    "  fix: to preserve TTLs and leases, use cairnctl backup and "
+			    "cairnctl restore",
 			    ex->timed);
 	if (!ex->scan)
 		kv_pipe_tell_stop(ex->pipe, &ex->keys);
@@ -191,6 +193,7 @@ int kv_export(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	ex.keys.reader.brisk = true;
+	direct_report_marks(pipe.target.client, true);
 	rc = kv_pipe_run(&pipe);
 	if (rc)
 		return rc;

@@ -2,6 +2,7 @@
 /* cairnctl lease, and the --lease option of kv put. */
 #include "mgmt/kv/kv_lease.h"
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_print.h"
@@ -157,15 +158,31 @@ static enum cairn_status renew_within(struct cairn *client, uint64_t id, uint64_
 	return result.status;
 }
 
-/* Returns only when the lease can no longer be renewed. */
-static enum cairn_status keep_alive(struct kv_target *target, uint64_t id, uint64_t period_ns)
+/* Unlike an inspection, this needs no permission to read the attached keys. */
+static enum cairn_status read_period(struct cairn *client, uint64_t id, uint64_t *ret_ns)
 {
-	for (bool warned = false;;) {
-		uint64_t next_ms = clock_now_ms() + period_ns / NS_PER_MS;
-		enum cairn_status status =
-			renew_within(target->client, id, min_u64(period_ns, target->timeout_ns));
-		uint64_t now_ms = clock_now_ms();
+	uint64_t found, ttl_ns;
+	enum cairn_status status = direct_lease_in_slot(client, id, &found, &ttl_ns);
 
+	if (status == CAIRN_OK)
+		*ret_ns = ttl_ns / RENEWALS_PER_TTL;
+	return status == CAIRN_OK && found != id ? CAIRN_NOT_FOUND : status;
+}
+
+/* Returns only when the lease can no longer be renewed. */
+static enum cairn_status keep_alive(struct kv_target *target, uint64_t id)
+{
+	uint64_t period_ns = 0;
+
+	for (bool warned = false;;) {
+		enum cairn_status status =
+			period_ns == 0 ? read_period(target->client, id, &period_ns) : CAIRN_OK;
+		uint64_t next_ms = clock_now_ms() + period_ns / NS_PER_MS, now_ms;
+
+		if (status == CAIRN_OK)
+			status = renew_within(target->client, id,
+					      min_u64(period_ns, target->timeout_ns));
+		now_ms = clock_now_ms();
 		if (status == CAIRN_NOT_FOUND || status == CAIRN_DENIED)
 			return status;
 		kv_check_credential(target);
@@ -179,7 +196,6 @@ static enum cairn_status keep_alive(struct kv_target *target, uint64_t id, uint6
 
 int kv_lease_keep_alive(const struct ctl_call *call)
 {
-	struct cairn_lease_info info;
 	enum cairn_status status;
 	struct kv_target target;
 	uint64_t id = 0;
@@ -187,10 +203,7 @@ int kv_lease_keep_alive(const struct ctl_call *call)
 
 	if (rc)
 		return rc;
-	status = cairn_lease_inspect(target.client, id, &info);
-	if (status == CAIRN_OK)
-		status = keep_alive(&target, id, info.ttl_ns / RENEWALS_PER_TTL);
-	cairn_lease_info_free(&info);
+	status = keep_alive(&target, id);
 	cairn_close(target.client);
 	return fail(call, status);
 }

@@ -611,7 +611,8 @@ static void result_fill(const struct cairn *c, struct cairn_result *r, const str
 					      writer_incarnation(done->ts.writer) };
 	r->number = done->number;
 	if (done->status == STATUS_OK && (s->kind == CAIRN_GET || s->kind == CAIRN_TTL)) {
-		if (lease_is_mark((uint64_t)r->number) && !locked_reads_of(c->core)->for_backup)
+		if (lease_is_mark((uint64_t)r->number) && !c->reports_marks &&
+		    !locked_reads_of(c->core)->for_backup)
 			r->number = 0;
 		r->number *= (int64_t)NS_PER_MS;
 	}

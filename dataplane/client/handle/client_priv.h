@@ -95,6 +95,7 @@ struct cairn {
 	struct lease_client *leases;  /* NULL until the first call that needs it */
 	struct clog_client *logs;     /* NULL until the first log */
 	uint64_t timeout_ns;
+	bool reports_marks;	 /* see direct_report_marks */
 	bool short_timeouts;	 /* response timeouts are only a few kernel ticks long */
 	uint64_t mtu_checked_ns; /* time of the last MTU check */
 	int64_t asleep_ns;	 /* total time suspended since boot */

@@ -51,6 +51,13 @@ bool direct_is_sequenced(const struct cairn *c);
 /* Makes all reads suitable for a backup (locked_reads.h). They are then not linearizable. */
 void direct_for_backup(struct cairn *c);
 
+/* Makes GET and TTL report an attached key's mark (lease_record.h) as its TTL, instead of 0. */
+void direct_report_marks(struct cairn *c, bool enabled);
+
+/* Gets the ID and TTL of the lease with the slot of `id`. It reads no attached key and no timer. */
+enum cairn_status direct_lease_in_slot(struct cairn *c, uint64_t id, uint64_t *ret_id,
+				       uint64_t *ret_ttl_ns);
+
 /* Open a lock watch, and reach its functions in watch.h. Its events are struct watch_event. */
 enum cairn_status direct_watch_locks(struct cairn *c, struct cairn_watcher **ret);
 struct watch *direct_watch(struct cairn_watcher *watcher);

@@ -2,7 +2,7 @@
 /* Runs the operations on leases on a libcairn handle. */
 #include <stdlib.h>
 
-#include "dataplane/client/core/lease/lease.h"
+#include "dataplane/client/core/lease/lease_priv.h"
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
 #include "replication/core/lease_record.h"
@@ -126,6 +126,32 @@ enum cairn_status cairn_lease_put(struct cairn *c, uint64_t id, struct cairn_byt
 		result->version = outcome.items[0].version;
 	cairn_txn_result_free(&outcome);
 	return result->status;
+}
+
+void direct_report_marks(struct cairn *c, bool enabled)
+{
+	c->reports_marks = enabled;
+}
+
+enum cairn_status direct_lease_in_slot(struct cairn *c, uint64_t id, uint64_t *ret_id,
+				       uint64_t *ret_ttl_ns)
+{
+	uint8_t key[LEASE_KEY_BYTES], *value = malloc(CAIRN_LARGE_BYTES_MAX);
+	struct lease_list list = { 0 };
+	struct cairn_result r;
+
+	if (!value)
+		return CAIRN_BUSY;
+	lease_record_key(key, LEASE_RECORD_LIST, id);
+	if (cairn_read(c, (struct cairn_bytes) { key, sizeof(key) }, value, CAIRN_LARGE_BYTES_MAX,
+		       &r) == CAIRN_OK &&
+	    (!lease_list_decode(value, r.value_bytes, &list) ||
+	     lease_slot(list.id) != lease_slot(id))) /* L-OWNER */
+		r.status = CAIRN_NOT_FOUND;
+	free(value);
+	*ret_id = list.id;
+	*ret_ttl_ns = list.ttl_ms * LEASE_MS;
+	return r.status;
 }
 
 /* ---- listing --------------------------------------------------------------------------------- */

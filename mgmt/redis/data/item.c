@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/data/item.h"
 
+#include "replication/core/lease_record.h"
+
 static void rely(struct item *i, enum item_knowledge on)
 {
 	if (on > i->relied)
@@ -41,7 +43,7 @@ int64_t item_left_ms(struct item *i, int64_t now_ms)
 	if (i->deadline.expiry == CAIRN_EXPIRY_AT)
 		return max_i64(i->deadline.ms - now_ms, 1);
 	rely(i, ITEM_EXPIRY);
-	return i->left_ms;
+	return (int64_t)lease_visible_ttl((uint64_t)i->left_ms);
 }
 
 struct cairn_version item_version(struct item *i)

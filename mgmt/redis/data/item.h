@@ -36,7 +36,7 @@ struct item {
 	enum item_knowledge known, relied;
 	bool existed;
 	struct cairn_version version;
-	int64_t left_ms; /* remaining TTL; 0 if there is none */
+	int64_t left_ms; /* remaining TTL, or the mark of a lease; 0 if there is neither */
 	struct text key; /* data is NULL until known; a long key is stored in the value */
 
 	/* The current state. */

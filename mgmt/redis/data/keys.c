@@ -132,9 +132,15 @@ void keys_expire(struct call *c)
 	reply_integer(c->reply, expires);
 }
 
+bool keys_is_volatile(struct call *c, struct item *i)
+{
+	return item_left_ms(i, call_now_ms(c)) != 0 ||
+	       (i->deadline.expiry == CAIRN_EXPIRY_KEEP && i->left_ms != 0);
+}
+
 void keys_persist(struct call *c)
 {
-	bool timed = item_left_ms(call_item(c, 0), call_now_ms(c)) != 0;
+	bool timed = keys_is_volatile(c, call_item(c, 0));
 
 	if (timed)
 		item_expire(call_item(c, 0), ITEM_CLEAR);

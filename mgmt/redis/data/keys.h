@@ -14,6 +14,9 @@ const char *keys_type_name(enum item_type type);
 /* Return the destination database of MOVE or COPY, or `db` if it is omitted or invalid. */
 uint8_t keys_target(const struct text *argv, uint32_t argc, uint8_t db);
 
+/* Return true if the key has a TTL or is attached to a lease. */
+bool keys_is_volatile(struct call *c, struct item *i);
+
 /* Return the value that PTTL reports. */
 int64_t keys_left_ms(struct call *c, struct item *i);
 

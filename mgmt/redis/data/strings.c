@@ -3,6 +3,8 @@
 
 #include <math.h>
 
+#include "mgmt/redis/data/keys.h"
+
 enum condition { ALWAYS, IF_ABSENT, IF_PRESENT, IF_EQUAL, IF_NOT_EQUAL };
 
 struct set {
@@ -69,7 +71,7 @@ void strings_getex(struct call *c)
 	struct item *i = call_item(c, 0);
 
 	if (c->argc == 3 && text_is(c->argv[2], "persist")) {
-		deadline = item_left_ms(i, call_now_ms(c)) ? ITEM_CLEAR : ITEM_KEEP;
+		deadline = keys_is_volatile(c, i) ? ITEM_CLEAR : ITEM_KEEP;
 	} else if (c->argc == 4 && call_unit(c->argv[2], &unit)) {
 		if (!call_expiry(c, 3, unit, false, &deadline))
 			return;

@@ -41,6 +41,7 @@ int cluster_open(struct backend *b, const struct config *config, uint32_t thread
 			2 * (h == CLUSTER_URGENT ? BACKEND_URGENT_MAX : BACKEND_OPERATIONS_MAX);
 		if (direct_connect(&options, credential, &b->handle[h]) < 0)
 			return problem_set(p, PROBLEM_REDIS_FAILED, "%s", error);
+		direct_report_marks(b->handle[h], true);
 	}
 	return local_node_init(&b->node, config, p);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "mgmt/redis/store/executor.h"
+#include "replication/core/lease_record.h"
 
 #define PAUSE_NS (4 * ALARM_MS) /* maximum random backoff after a conflict */
 
@@ -13,6 +14,7 @@ struct slot {
 	struct task_key *key;
 	struct item before, after;
 	struct cairn_version version; /* the version read, and later the version written */
+	int64_t mark;		      /* of the lease to which the key was attached, or 0 */
 	bool was_same;
 };
 
@@ -68,7 +70,11 @@ static size_t undo_run(struct job *j, struct item *item)
 	 */
 	slot->was_same = item_has_version(item, slot->version) &&
 			 item_exists(item, true) == slot->after.exists;
-	if (slot->was_same)
+	if (slot->mark != 0 && slot->after.deadline.expiry != CAIRN_EXPIRY_KEEP)
+		slot->was_same = false; /* the gateway cannot attach the key again */
+	if (slot->was_same && slot->mark != 0)
+		item_copy(item, slot->before.type, slot->before.value, ITEM_KEEP);
+	else if (slot->was_same)
 		item_assign(item, &slot->before, now_ms(slot->parent));
 	return 0;
 }
@@ -194,7 +200,7 @@ static void run(struct stepwise *s)
 		after->exists = after->existed = slot->before.exists;
 		after->type = slot->before.type;
 		after->value = slot->before.value;
-		after->left_ms = item_left_ms(&slot->before, now_ms(s));
+		after->left_ms = slot->mark ? slot->mark : item_left_ms(&slot->before, now_ms(s));
 	}
 	task_run(s->task);
 	enum outcome outcome = task_has_memory(s->task) ? OUTCOME_OK : OUTCOME_OVER_LIMIT;
@@ -222,6 +228,7 @@ static size_t read_run(struct job *j, struct item *item)
 	struct stepwise *s = slot->parent;
 
 	slot->version = item_version(item);
+	slot->mark = lease_is_mark((uint64_t)item->left_ms) ? item->left_ms : 0;
 	if (buffer_may_grow(s->task->account, item_value(item).bytes))
 		item_assign(&slot->before, item, now_ms(s));
 	else

@@ -3,7 +3,6 @@
 
 #include "mgmt/redis/store/alarm.h"
 #include "mgmt/redis/store/layout.h"
-#include "replication/core/lease_record.h"
 
 /* With a TTL, the value of such a key may have to be padded (layout_encode). */
 static bool may_need_padding(struct text name)
@@ -37,7 +36,7 @@ void txn_item_load(struct item *item, const struct txn_key *k)
 	if (!k->exists)
 		return;
 	item->version = txn_item_version(k->version);
-	item->left_ms = (int64_t)lease_visible_ttl(k->ttl_ms);
+	item->left_ms = (int64_t)k->ttl_ms;
 	if (item->known == ITEM_VALUE && k->value_bytes > 0)
 		layout_decode(item, (struct text) { k->value, k->value_bytes });
 }

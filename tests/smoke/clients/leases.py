@@ -6,6 +6,8 @@ import os
 import pty
 import select
 import signal
+import socket
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -28,6 +30,10 @@ class LeaseLab(Lab):
 
     def keys(self, prefix=""):
         return sorted(set(self.out("kv", "list", prefix).split()))
+
+    def credential(self, name, *rules):
+        self.out("client", "add", name, *rules, "--out", self.path(name))
+        return {"env": {"CAIRN_KEY": self.path(name)}}
 
     def background(self, *args):
         """Returns the process. Its lines() are the complete lines of its output so far."""
@@ -252,15 +258,75 @@ def backup(lab):
     expect(lab.keys() == ["plain"], "a restored key has outlived its lease")
 
 
-def permissions(lab):
-    def credential(name, *rules):
-        lab.out("client", "add", name, *rules, "--out", lab.path(name))
-        return {"env": {"CAIRN_KEY": lab.path(name)}}
+def live_restore(lab):
+    """A key that the lease's list has dropped since the backup is attached again."""
+    lab.start()
+    lease = lab.out("lease", "grant", "1h")
+    lab.out("kv", "txn", "-", data=f"put a 1 lease {lease}\nput b 1 lease {lease}")
+    lab.out("backup", lab.path("full"))
+    lab.out("kv", "txn", "-", data=f"del a\nput b detached\nput c 1 lease {lease}")
+    lab.out("restore", lab.path("full"), "--missing")
+    expect(sorted(lab.out("lease", "show", lease, "--keys").split()) == ["a", "c"], "the keys")
+    lab.out("lease", "revoke", lease)
+    expect(lab.keys() == ["b"], "a restored key has outlived its lease")
+
+
+def gateway(lab):
+    """Redis commands keep or end an attachment as they would a TTL, and an export warns of it."""
+    def redis(*commands):
+        with socket.create_connection(lab.description()["redis"][0].split(":"), 60) as peer:
+            peer.sendall("\r\n".join([*commands, "quit", ""]).encode())
+            with peer.makefile() as replies:
+                return replies.read().split()
+
+    lab.start()
+    lease = lab.out("lease", "grant", "1h")
+    kept, detached = ["append", "float", "multi", "x" * 300], ["getex", "persist", "queued", "set"]
+    lab.out("kv", "txn", "-", data="".join(f"put {k} 1 lease {lease}\n" for k in kept + detached))
+    expect("omits TTLs, so 8 of" in lab.ctl("kv", "export", code=0).err, "the export's warning")
+    until(lambda: redis("ttl float")[0] == ":-1", 60, "an attached key reports no TTL")
+    for command in "incrbyfloat float 1", "append append 1", f"setrange {kept[3]} 1000 v":
+        redis(command)
+    replies = redis("multi", "incr multi", "persist queued", "ttl multi", "exec")
+    expect(replies[-4:-1] == [":2", ":1", ":-1"], replies)
+    replies = redis("persist persist") + redis("getex getex persist") + redis("set set 2")
+    expect(replies[0] == ":1", replies)
+    attached = sorted(lab.out("lease", "show", lease, "--keys").split())
+    expect(attached == kept, attached)
+    lab.out("lease", "revoke", lease)
+    expect(lab.keys() == detached, lab.keys())
+
+
+def limited_credentials(lab):
+    """Renewals need no read permission, and a refused restore leaves no key without its lease."""
+    def remaining_ms():
+        return lab.ctl("lease", "show", lease, "-o", "json", code=0).json()["remaining_ms"]
 
     lab.start("--secure")
-    shop = credential("shop", "--read", "shop/", "--write", "shop/")
-    other = credential("other", "--read", "other/", "--write", "other/")
-    viewer = credential("viewer", "--read", "shop/")
+    writer = lab.credential("writer", "--write", "shop/")
+    restorer = lab.credential("restorer", "--read", "", "--write", "")
+    lease = lab.out("lease", "grant", "1h", **writer)
+    lab.out("kv", "put", "shop/0", 1, "--lease", lease, **writer)
+    lab.out("backup", lab.path("full"))
+    until(lambda: remaining_ms() < 3597000, 60, "the lease ages")
+    before = remaining_ms()
+    lab.children.append(subprocess.Popen([lab.ctl_path, "lease", "keep-alive", lease],
+                                         env=lab.env | writer["env"]))
+    until(lambda: remaining_ms() > before, 60, "keep-alive renews the lease")
+    lab.out("kv", "txn", "-", "--timeout", "60s", **writer,
+            data="".join(f"put shop/{i} v lease {lease}\n" for i in range(1024)))
+    lab.error("CAIRN-0407", 4, "kv", "put", "shop/extra", 1, "--lease", lease, "--timeout", "60s",
+              **writer)
+    lab.out("lease", "revoke", lease, "--timeout", "60s")
+    lab.error("CAIRN-0436", 4, "restore", lab.path("full"), "--missing", **restorer)
+    expect(lab.keys() == [], "a restored key has no lease")
+
+
+def permissions(lab):
+    lab.start("--secure")
+    shop = lab.credential("shop", "--read", "shop/", "--write", "shop/")
+    other = lab.credential("other", "--read", "other/", "--write", "other/")
+    viewer = lab.credential("viewer", "--read", "shop/")
     lease = lab.out("lease", "grant", "1h", **shop)
     lab.out("kv", "put", "shop/a", 1, "--lease", lease, **shop)
     lab.out("lease", "renew", lease, **shop)
@@ -334,8 +400,8 @@ def many_keys(lab):
     until(lambda: existing() == 0, 60, "the lease expires")
 
 
-PARTS = (commands, processes, terminal, outage, quiet_renewals, backup, permissions, full_store,
-         many_keys)
+PARTS = (commands, processes, terminal, outage, quiet_renewals, backup, live_restore, gateway,
+         permissions, limited_credentials, full_store, many_keys)
 
 
 def test(build, args):

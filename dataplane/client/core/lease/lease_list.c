@@ -239,10 +239,13 @@ static enum status decide_prune(struct lease_task *t)
 	return b.count < count ? end(&b, list) : STATUS_OK;
 }
 
+/* The caller's own transaction has not taken effect, so its outcome is never unknown. */
 static void on_pruned(struct lease_task *t)
 {
-	t->pruned = true;
-	t->start(t);
+	t->pruned = t->status == STATUS_OK;
+	if (lease_is_unknown(t->status))
+		t->status = STATUS_NOT_SERVING;
+	(t->pruned ? t->start : t->finish)(t);
 }
 
 static void on_listed(struct lease_task *t)
