@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "dataplane/auth/access.h"
+#include "dataplane/client/core/lease/lease_expirer.c" /* NOLINT(bugprone-suspicious-include) */
 #include "dataplane/client/core/lease/lease_queue.h"
 #include "dataplane/client/core/txn/txn_priv.h"
 #include "tests/unit/client/txn_rig.h"
@@ -155,6 +156,25 @@ static void a_grant_with_an_unknown_outcome_changes_its_id(void **state)
 	assert_int_not_equal(outcome.id, first);
 }
 
+static void a_repeated_revocation_waits_for_the_keys(void **state)
+{
+	uint64_t id;
+
+	(void)state;
+	assert_int_equal(call((struct cairn_lease_op) { CAIRN_LEASE_GRANT, .ttl_ns = TTL_NS }),
+			 STATUS_OK);
+	id = outcome.id;
+	for (uint32_t i = 0; i < 2; i++) /* no expirer runs */
+		assert_int_equal(call((struct cairn_lease_op) { CAIRN_LEASE_REVOKE, id,
+								.timeout_ns = TTL_NS }),
+				 STATUS_UNKNOWN);
+	assert_int_equal(call((struct cairn_lease_op) { CAIRN_LEASE_REVOKE, .id = id ^ 2 }),
+			 STATUS_NOT_FOUND);
+	delete_record(LEASE_RECORD_LIST);
+	assert_int_equal(call((struct cairn_lease_op) { CAIRN_LEASE_REVOKE, .id = id }),
+			 STATUS_NOT_FOUND);
+}
+
 static void a_list_must_hold_all_its_names(void **state)
 {
 	const uint8_t value[] = "id......\1\0\0\0\0\0\0\0\2\0\1\0a\2\0bc";
@@ -272,6 +292,88 @@ static void an_unknown_enqueue_is_fenced(void **state)
 	assert_false(op_ts_same(entry_visible_ts(find_record(LEASE_RECORD_TIMER)), version));
 }
 
+/* ---- the expirer ----------------------------------------------------------------------------- */
+
+#define TICK_NS (10 * LEASE_MS)
+#define DAY_NS	(864000 * TICK_NS)
+
+static void check_once(struct lease_expirer *x, struct tracked *l)
+{
+	l->due_ns = 0;
+	queue_if_due(x, l);
+	start_checks(x);
+	RUN_UNTIL(x->checks == 0 && txn_rig_is_settled(rig));
+}
+
+static void a_revoked_lease_waits_for_its_holder_without_writing(void **state)
+{
+	struct lease_session *s = lease_session_create(client, 1000 * TTL_NS);
+	struct lease_expirer *x = lease_expirer_create(client, TICK_NS, LEASE_NEVER);
+	struct lease_lock *l = acquire(s);
+	uint8_t key[LEASE_KEY_BYTES], list[18] = { 0 };
+	uint64_t version;
+
+	(void)state;
+	assert_int_equal(attach(s->id, "a"), STATUS_OK);
+	RUN_UNTIL(txn_rig_is_settled(rig));
+	delete_record(LEASE_RECORD_TIMER);
+	lease_record_key(key, LEASE_RECORD_LIST, s->id);
+	store_u64(list, s->id);
+	store_u64(list + 8, s->ttl_ns / LEASE_MS);
+	assert_true(track(x, &(struct cairn_event) { .kind = CAIRN_EVENT_PUT,
+						     .key = { key, sizeof(key) },
+						     .value = { list, sizeof(list) } }));
+	version = rig->version;
+	check_once(x, find(x, s->id));
+	assert_int_equal(rig->version, version);
+	lease_lock_close(l);
+	RUN_UNTIL(!find_record(LEASE_RECORD_WAITER) && txn_rig_is_settled(rig));
+	check_once(x, find(x, s->id));
+	assert_null(txn_rig_find(rig, "a", 1));
+}
+
+/* Replaces an expirer that has seen no outage for 40 days, and returns its successor. */
+static struct lease_expirer *take_over_after(uint64_t outage_ns)
+{
+	struct lease_expirer *old = lease_expirer_create(client, TICK_NS, LEASE_NEVER);
+	struct lease_expirer *x = lease_expirer_create(client, TICK_NS, LEASE_NEVER);
+
+	lease_expirer_wake(old);
+	RUN_UNTIL(old->is_active);
+	old->calm_ns = 40 * DAY_NS;
+	lease_expirer_wake(x);
+	RUN_UNTIL(x->calm_ns != 0 && old->task.on == &client->sleeping &&
+		  x->task.on == &client->sleeping && txn_rig_is_settled(rig));
+	lease_sleep(&old->task, LEASE_NEVER, probe);
+	rig->now_ns += outage_ns;
+	RUN_UNTIL(x->is_active);
+	return x;
+}
+
+/* Checks a 30-day lease that was last renewed 31 days ago. */
+static bool is_due_after(struct lease_expirer *x, uint64_t ticks)
+{
+	const struct tracked l = { .ttl_ns = 30 * DAY_NS };
+
+	x->probed_ns = client->now_ns = x->outage_ns + ticks * TICK_NS;
+	return remaining_ns(x, &l, LEASE_METER_MS - 31 * DAY_NS / LEASE_MS) == 0;
+}
+
+static void a_takeover_extends_a_long_lease_only_briefly(void **state)
+{
+	struct lease_expirer *x = take_over_after(0);
+
+	(void)state;
+	assert_false(is_due_after(x, GRACE_MAX_TICKS - 1));
+	assert_true(is_due_after(x, GRACE_MAX_TICKS));
+}
+
+static void a_long_outage_restarts_a_long_lease(void **state)
+{
+	(void)state;
+	assert_false(is_due_after(take_over_after(LONG_OUTAGE_TICKS * TICK_NS), GRACE_MAX_TICKS));
+}
+
 /* ---- permissions ----------------------------------------------------------------------------- */
 
 static void a_client_reaches_only_its_own_records(void **state)
@@ -322,12 +424,16 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(attached_keys_are_listed_once_and_need_a_timer),
 		TEST(a_grant_with_an_unknown_outcome_changes_its_id),
+		TEST(a_repeated_revocation_waits_for_the_keys),
 		cmocka_unit_test(a_list_must_hold_all_its_names),
 		TEST(requests_are_served_in_order_and_leave_nothing),
 		TEST(validity_counts_from_before_the_renewal),
 		TEST(a_waiter_needs_a_valid_session),
 		TEST(a_holder_notices_that_its_record_is_gone),
 		TEST(an_unknown_enqueue_is_fenced),
+		TEST(a_revoked_lease_waits_for_its_holder_without_writing),
+		TEST(a_takeover_extends_a_long_lease_only_briefly),
+		TEST(a_long_outage_restarts_a_long_lease),
 		cmocka_unit_test(a_client_reaches_only_its_own_records),
 	};
 

@@ -2,7 +2,9 @@
 /*
  * One expirer is active: the one whose ID the expirer record has. It rewrites that record in every
  * tick. These probes show the others that it is alive, and show it that renewals are possible.
- * Safety does not depend on there being only one.
+ * Safety does not depend on there being only one. The record is:
+ *
+ *   0  u32 ID   4  u32 time since the last long outage, in CALM_TICKS
  *
  * The active expirer learns the leases from a watch on their lists. It reads a lease's timer only
  * when the lease could be due, so renewals cost it nothing.
@@ -20,6 +22,10 @@
 #define OUTAGE_TICKS	10u /* likewise, for all TTLs */
 #define SHORT_TTL_TICKS 30u
 #define RECHECK_TICKS	100u /* finds a revocation whose client has died halfway */
+
+#define LONG_OUTAGE_TICKS 100u	 /* between probes, also those of different expirers */
+#define GRACE_MAX_TICKS	  36000u /* after a shorter outage or a takeover */
+#define CALM_TICKS	  600u
 
 #define CHECKS_MAX  32u /* in flight */
 #define DRIFT_SHARE 500u
@@ -40,14 +46,16 @@ struct lease_expirer {
 	struct lease_task task; /* probes, or stands by */
 	struct lease_task *watcher;
 	uint64_t tick_ns, idle_ns;
-	uint8_t id[8];
+	uint32_t id;
+	uint8_t record[8], next_record[8]; /* as last written, and in the probe in flight */
 	bool is_dormant, is_active, is_synced;
 
-	struct op_ts seen;  /* the record's version, as a standby has last read it */
-	uint64_t seen_ns;   /* since when it has had that version */
-	uint64_t sent_ns;   /* of the probe in flight */
-	uint64_t probed_ns; /* when the last successful probe was sent */
-	uint64_t answered_ns;
+	struct op_ts seen;    /* the record's version, as a standby has last read it */
+	uint64_t seen_ns;     /* since when it has had that version */
+	uint64_t sent_ns;     /* of the probe in flight */
+	uint64_t probed_ns;   /* when the last successful probe was sent */
+	uint64_t answered_ns; /* for a standby: a time before the last probe that it has seen */
+	uint64_t calm_ns;     /* from the last long outage to that probe, or less */
 	uint64_t stall_ns, outage_ns; /* the end of the last one */
 	uint64_t busy_ns;	      /* when it last had a lease */
 
@@ -244,7 +252,8 @@ static enum status decide_end(struct lease_task *t)
 			continue;
 		if (is_waiter(k) && !h->is_overdue) /* K-REVOKE */
 			return STATUS_CONFLICT;
-		k->write.change = TXN_DELETE;
+		if (k->access & TXN_WRITE)
+			k->write.change = TXN_DELETE;
 	}
 	return STATUS_OK;
 }
@@ -274,6 +283,27 @@ static void delete_keys(struct lease_task *t)
 		lease_transact(t, decide_end, on_keys_deleted);
 }
 
+/* K-REVOKE may delay the end for a whole TTL. Waiting for that must not lock the lease's keys. */
+static void check_waiters(struct lease_task *t)
+{
+	struct cairn_bytes name;
+	struct lease_list l;
+
+	if (t->status != STATUS_OK || helper_of(t)->is_overdue) {
+		delete_keys(t);
+		return;
+	}
+	(void)lease_list_decode(t->list.data, t->list.bytes, &l);
+	lease_keys_begin(t, l.count, l.name_bytes);
+	while (lease_list_next(&l, &name))
+		if (lease_record_of(name.data, (uint32_t)name.bytes) == LEASE_RECORD_WAITER)
+			lease_keys_add(t, name.data, (uint32_t)name.bytes, TXN_STAT);
+	if (t->txn.key_count == 0)
+		delete_keys(t);
+	else
+		lease_transact(t, decide_end, delete_keys);
+}
+
 static uint64_t with_margin(uint64_t ttl_ns)
 {
 	return ttl_ns + ttl_ns / DRIFT_SHARE + ROUNDING_NS;
@@ -289,7 +319,7 @@ static void on_timer_gone(struct lease_task *t, struct tracked *l)
 	helper_of(t)->has_expired = l->has_expired;
 	lease_keys_begin(t, 1, LEASE_KEY_BYTES);
 	lease_keys_add_record(t, LEASE_RECORD_LIST, l->id, TXN_READ);
-	lease_transact(t, save_list, delete_keys);
+	lease_transact(t, save_list, check_waiters);
 }
 
 static void on_timer_deleted(struct lease_task *t)
@@ -317,6 +347,10 @@ static uint64_t remaining_ns(const struct lease_expirer *x, const struct tracked
 	uint64_t resumed_ns = l->ttl_ns < SHORT_TTL_TICKS * x->tick_ns ? x->stall_ns : x->outage_ns;
 	uint64_t ttl_ns = with_margin(l->ttl_ns);
 
+	/* Otherwise, regular restarts of nodes would keep a long lease alive forever. */
+	if (x->probed_ns >= resumed_ns + GRACE_MAX_TICKS * x->tick_ns && /* L-BRIEF */
+	    min_u64(age_ns, x->calm_ns) >= ttl_ns + (lease_now(&x->task) - x->probed_ns))
+		return 0;
 	age_ns -= min_u64(age_ns, lease_now(&x->task) - x->probed_ns);
 	age_ns = min_u64(age_ns, x->probed_ns - min_u64(x->probed_ns, resumed_ns)); /* L-GRACE */
 	return ttl_ns - min_u64(age_ns, ttl_ns);				    /* L-AGE */
@@ -430,10 +464,22 @@ static void on_retired(struct lease_task *t)
 	stand_by(t);
 }
 
+/* Returns the time since the last long outage, for a probe that succeeds now. */
+static uint64_t calm_now_ns(const struct lease_expirer *x)
+{
+	uint64_t gap_ns = lease_now(&x->task) - x->answered_ns;
+
+	if (gap_ns > LONG_OUTAGE_TICKS * x->tick_ns) /* L-CALM */
+		return 0;
+	return x->calm_ns + (x->is_active ? gap_ns : 0);
+}
+
 static void note_probe(struct lease_expirer *x)
 {
 	uint64_t now_ns = lease_now(&x->task);
 
+	x->calm_ns = calm_now_ns(x);
+	memcpy(x->record, x->next_record, sizeof(x->record));
 	if (!x->is_active || now_ns - x->answered_ns > STALL_TICKS * x->tick_ns)
 		x->stall_ns = now_ns;
 	if (!x->is_active || now_ns - x->answered_ns > OUTAGE_TICKS * x->tick_ns)
@@ -449,11 +495,16 @@ static void edit_record(struct lease_expirer *x, enum edit_guard guard, enum edi
 {
 	struct lease_task *t = &x->task;
 
+	store_u32(x->next_record, x->id);
+	store_u32(x->next_record + 4, (uint32_t)(calm_now_ns(x) / (CALM_TICKS * x->tick_ns)));
+	if (change == EDIT_NONE && memcmp(x->record, x->next_record, sizeof(x->record)) != 0)
+		change = EDIT_PUT;
 	lease_op_record(t, LEASE_RECORD_EXPIRER, 0);
 	lease_op_edit(t, guard, change);
-	t->op.compare = t->op.value = x->id;
-	t->op.compare_bytes = guard == EDIT_IF_VALUE ? sizeof(x->id) : 0;
-	t->op.value_bytes = change == EDIT_PUT ? sizeof(x->id) : 0;
+	t->op.compare = x->record;
+	t->op.value = x->next_record;
+	t->op.compare_bytes = guard == EDIT_IF_VALUE ? sizeof(x->record) : 0;
+	t->op.value_bytes = change == EDIT_PUT ? sizeof(x->record) : 0;
 	x->sent_ns = lease_now(t);
 	t->deadline_ns = x->sent_ns + OUTAGE_TICKS * x->tick_ns;
 }
@@ -497,11 +548,15 @@ static void on_record(struct lease_task *t)
 	struct lease_expirer *x = expirer_of(t);
 	bool exists = t->status == STATUS_OK;
 
+	if (t->status == STATUS_NOT_FOUND)
+		x->calm_ns = 0;
 	if (exists && !op_ts_same(t->version, x->seen)) {
+		x->calm_ns = x->seen.version != 0 ? (t->head >> 32) * CALM_TICKS * x->tick_ns : 0;
+		x->answered_ns = x->seen_ns;
 		x->seen = t->version;
 		x->seen_ns = lease_now(t);
 	}
-	if (exists ? t->head != load_u64(x->id) &&
+	if (exists ? (uint32_t)t->head != x->id &&
 			     lease_now(t) - x->seen_ns < TAKEOVER_TICKS * x->tick_ns
 		   : t->status != STATUS_NOT_FOUND) {
 		lease_sleep(t, lease_now(t) + STANDBY_TICKS * x->tick_ns, stand_by);
@@ -544,7 +599,7 @@ struct lease_expirer *lease_expirer_create(struct lease_client *c, uint64_t tick
 	x->tick_ns = tick_ns;
 	x->idle_ns = idle_ns;
 	x->is_dormant = true;
-	store_u64(x->id, core_random(c->config.core));
+	x->id = (uint32_t)core_random(c->config.core);
 	TAILQ_INIT(&x->due);
 	return x;
 }

@@ -69,6 +69,24 @@ static void retry_or_report(struct lease_task *t, lease_step *step, enum status 
 		report_status(t, status);
 }
 
+static enum status save_list(struct lease_task *t)
+{
+	const struct txn_key *k = &t->txn.keys[0];
+	struct lease_list l;
+
+	if (!lease_list_decode(k->value, k->value_bytes, &l) || l.id != op_of(t)->op.id)
+		return STATUS_NOT_FOUND;
+	return lease_list_save(t, k);
+}
+
+/* Copies the lease's list to t->list. The status is NOT_FOUND if another lease has the slot. */
+static void read_list(struct lease_task *t, lease_step *next)
+{
+	lease_keys_begin(t, 1, LEASE_KEY_BYTES);
+	lease_keys_add_record(t, LEASE_RECORD_LIST, op_of(t)->op.id, TXN_READ);
+	lease_transact(t, save_list, next);
+}
+
 /* ---- grant ----------------------------------------------------------------------------------- */
 
 static enum status decide_grant(struct lease_task *t)
@@ -153,6 +171,17 @@ static void nudge(struct lease_task *t)
 	lease_request(t, on_list);
 }
 
+/* The timer was already gone. While the list exists, so may the keys. */
+static void on_ending(struct lease_task *t)
+{
+	if (t->status == STATUS_OK)
+		nudge(t);
+	else if (lease_may_retry(t->status))
+		retry_or_report(t, revoke, t->status);
+	else
+		report(t);
+}
+
 static void on_revoke(struct lease_task *t)
 {
 	struct lease_op *o = op_of(t);
@@ -160,6 +189,8 @@ static void on_revoke(struct lease_task *t)
 	o->unsure |= lease_is_unknown(t->status);
 	if (t->status == STATUS_OK || (t->status == STATUS_NOT_FOUND && o->unsure))
 		nudge(t);
+	else if (t->status == STATUS_NOT_FOUND)
+		read_list(t, on_ending);
 	else if (lease_may_retry(t->status))
 		retry_or_report(t, revoke, o->unsure ? STATUS_UNKNOWN : t->status);
 	else
@@ -225,16 +256,9 @@ static void inspect_keys(struct lease_task *t)
 	lease_transact(t, decide_inspect, report);
 }
 
-static enum status save_list(struct lease_task *t)
-{
-	return lease_list_save(t, &t->txn.keys[0]);
-}
-
 static void inspect(struct lease_task *t)
 {
-	lease_keys_begin(t, 1, LEASE_KEY_BYTES);
-	lease_keys_add_record(t, LEASE_RECORD_LIST, op_of(t)->op.id, TXN_READ);
-	lease_transact(t, save_list, inspect_keys);
+	read_list(t, inspect_keys);
 }
 
 /* ---- transactions ---------------------------------------------------------------------------- */
