@@ -130,7 +130,7 @@ uint64_t cairn_bridge_held_ns(struct cairn_bridge *b, uint64_t stream)
 		return 0;
 	pthread_mutex_lock(&b->mutex);
 	s = (struct lock_stream *)bridge_stream_find(b, stream, &lock_type);
-	held_ns = s ? cairn_lock_remaining_ns(s->lock) : 0;
+	held_ns = s ? cairn_lock_remaining_ns(s->lock) : bridge_session_remaining_ns(b, stream);
 	pthread_mutex_unlock(&b->mutex);
 	return held_ns;
 }

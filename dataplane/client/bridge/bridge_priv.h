@@ -160,7 +160,10 @@ struct bridge_session {
 	struct bridge_job closer;
 };
 
-/* Takes a reference to the shared session with this TTL. Replaces it if its lease has ended. */
+/* Like cairn_bridge_held_ns, for a SESSION stream. The caller holds the bridge's mutex. */
+uint64_t bridge_session_remaining_ns(struct cairn_bridge *b, uint64_t stream);
+
+/* Takes a reference to a shared session with this TTL. Opens one if all are full or have ended. */
 enum cairn_status bridge_session_share(struct cairn_bridge *b, uint64_t ttl_ns,
 				       struct bridge_session **ret);
 void bridge_session_release(struct cairn_bridge *b, struct bridge_session *s);

@@ -6,6 +6,9 @@
 
 #include "dataplane/client/handle/direct.h"
 
+/* Per session. The rest of the lease's keys is for the records of released locks. */
+#define LOCKS_MAX (CAIRN_LEASE_KEYS_MAX / 2)
+
 static enum cairn_status session_create(struct cairn_bridge *b, uint64_t ttl_ns,
 					struct bridge_session **ret)
 {
@@ -75,7 +78,7 @@ enum cairn_status bridge_session_share(struct cairn_bridge *b, uint64_t ttl_ns,
 {
 	struct bridge_session *s = LIST_FIRST(&b->sessions);
 
-	while (s && s->ttl_ns != ttl_ns)
+	while (s && (s->ttl_ns != ttl_ns || (ttl_ns != 0 && s->user_count >= LOCKS_MAX)))
 		s = LIST_NEXT(s, link);
 	if (s && has_ended(s)) {
 		stop_sharing(b, s);
@@ -146,15 +149,24 @@ static void session_stream_close(struct cairn_bridge *b, struct bridge_stream *s
 	free(stream);
 }
 
+static const struct bridge_stream_type session_type = { session_stream_next, session_stream_close };
+
+uint64_t bridge_session_remaining_ns(struct cairn_bridge *b, uint64_t stream)
+{
+	const struct session_stream *s =
+		(struct session_stream *)bridge_stream_find(b, stream, &session_type);
+
+	return s ? cairn_session_remaining_ns(s->session->session) : 0;
+}
+
 void bridge_session_open(struct cairn_bridge *b, struct bridge_call *call)
 {
-	static const struct bridge_stream_type type = { session_stream_next, session_stream_close };
 	struct session_stream *s = calloc(1, sizeof(*s));
 	enum cairn_status status =
 		s ? session_create(b, call->request.header.ttl_ns, &s->session) : CAIRN_BUSY;
 
 	if (status == CAIRN_OK)
-		bridge_stream_add(b, &s->stream, &type, call);
+		bridge_stream_add(b, &s->stream, &session_type, call);
 	else
 		free(s);
 	bridge_respond(b, call, status);

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 )
 
@@ -115,7 +116,9 @@ func (h *holding) release(ctx context.Context) error {
 // A Lease is renewed automatically until it is revoked or its client is closed.
 type Lease struct {
 	holding
-	id LeaseID
+	id     LeaseID
+	mutex  sync.Mutex
+	lapsed chan struct{} // nil unless a goroutine is waiting to close it
 }
 
 // NewLease grants a Lease. The context covers only the grant.
@@ -126,14 +129,58 @@ func (c *Client) NewLease(ctx context.Context, ttl time.Duration) (*Lease, error
 	} else if err != nil {
 		return nil, err
 	}
-	return &Lease{h, response.lease}, nil
+	return &Lease{holding: h, id: response.lease}, nil
 }
 
 // ID returns the ID to pass to WithLease.
 func (l *Lease) ID() LeaseID { return l.id }
 
-// Ended returns a channel that is closed when the lease has ended or is no longer renewed.
+// Ended returns a channel that is closed when the lease is no longer renewed, or the cluster
+// reports that it has ended. It stays open while the cluster is unreachable; see Lapsed.
 func (l *Lease) Ended() <-chan struct{} { return l.ctx.Done() }
+
+// Remaining returns how long the lease certainly lasts without another renewal, or 0.
+func (l *Lease) Remaining() time.Duration {
+	if l.ctx.Err() != nil {
+		return 0
+	}
+	return l.stream.client.heldFor(l.stream.tag)
+}
+
+// Lapsed returns a channel that is closed when the lease may have ended, even if the cluster is
+// unreachable. If a later renewal succeeds, the next call returns a new channel.
+func (l *Lease) Lapsed() <-chan struct{} {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	if l.lapsed == nil {
+		lapsed := make(chan struct{})
+		if l.Remaining() == 0 {
+			close(lapsed)
+			return lapsed
+		}
+		l.lapsed = lapsed
+		go l.awaitLapse()
+	}
+	return l.lapsed
+}
+
+// awaitLapse sleeps briefly, because timers do not count the time of a suspension.
+func (l *Lease) awaitLapse() {
+	const pauseMax = 250 * time.Millisecond
+	for pause := l.Remaining(); pause > 0; pause = l.Remaining() {
+		if pause > pauseMax {
+			pause = pauseMax
+		}
+		select {
+		case <-l.ctx.Done():
+		case <-time.After(pause):
+		}
+	}
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	close(l.lapsed)
+	l.lapsed = nil
+}
 
 // Revoke ends the lease and deletes its keys. If the cluster is unreachable, the lease expires.
 func (l *Lease) Revoke(ctx context.Context) error { return l.release(ctx) }

@@ -339,6 +339,16 @@ int cairn_session_fd(struct cairn_session *s)
 	return fd;
 }
 
+uint64_t cairn_session_remaining_ns(struct cairn_session *s)
+{
+	uint64_t until_ns;
+
+	pthread_mutex_lock(&s->mutex);
+	until_ns = lease_session_until_ns(s->session);
+	pthread_mutex_unlock(&s->mutex);
+	return until_ns - min_u64(client_clock_ns(), until_ns);
+}
+
 void cairn_session_close(struct cairn_session *s)
 {
 	uint64_t deadline_ns, id;

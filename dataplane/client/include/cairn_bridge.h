@@ -96,8 +96,8 @@ enum cairn_message_kind {
 	 * when the lock is lost or the lease has ended. CLOSE releases or revokes it, and for a
 	 * lock fails with UNKNOWN if the cluster does not confirm that in time.
 	 *
-	 * Locks with equal TTLs share a lease. If it ends, waiting locks queue again with a new
-	 * one.
+	 * Up to 512 locks with equal TTLs share a lease. If it ends, waiting locks queue again with
+	 * a new one.
 	 */
 	CAIRN_MESSAGE_LOCK = 51,    /* key (a name), value, code, ttl_ns */
 	CAIRN_MESSAGE_SESSION = 52, /* ttl_ns */
@@ -145,7 +145,10 @@ size_t cairn_bridge_collect(struct cairn_bridge *bridge, void *buffer, size_t by
 /* Returns a non-blocking descriptor that is readable while a response is ready. Do not read it. */
 int cairn_bridge_fd(const struct cairn_bridge *bridge);
 
-/* Returns cairn_lock_remaining_ns for an open LOCK stream, and otherwise, or for NULL, 0. */
+/*
+ * Returns cairn_lock_remaining_ns for an open LOCK stream, cairn_session_remaining_ns for an open
+ * SESSION stream, and otherwise, or for NULL, 0.
+ */
 uint64_t cairn_bridge_held_ns(struct cairn_bridge *bridge, uint64_t stream);
 
 #ifdef __cplusplus

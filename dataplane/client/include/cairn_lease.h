@@ -68,7 +68,8 @@ struct cairn_lease_info {
  * - cairn_lease_txn is cairn_txn, and attaches the keys whose operations have CAIRN_ATTACH.
  *
  * The last two change nothing if the lease has ended. They return TOO_LARGE if the lease would have
- * more than CAIRN_LEASE_KEYS_MAX keys.
+ * more than CAIRN_LEASE_KEYS_MAX keys. Once that many different keys have been attached over time,
+ * attaching another needs read permission for them, as cairn_lease_inspect always does.
  */
 enum cairn_status cairn_lease_grant(struct cairn *c, uint64_t ttl_ns, uint64_t *ret_id);
 enum cairn_status cairn_lease_renew(struct cairn *c, uint64_t id);
@@ -152,6 +153,14 @@ enum cairn_status cairn_session_lease(struct cairn_session *s, uint64_t timeout_
 int cairn_session_fd(struct cairn_session *s);
 
 /*
+ * Those two report the end only when the cluster is reachable. This one reads the clock, and
+ * returns how long the lease certainly lasts unless it is revoked. It returns 0 before the grant,
+ * and once 90% of the TTL has passed since the last successful renewal was sent. A later renewal
+ * may still succeed, for example after an outage.
+ */
+uint64_t cairn_session_remaining_ns(struct cairn_session *s);
+
+/*
  * Revokes the lease and frees the session, which may be NULL. It waits for at most the handle's
  * timeout or the TTL, whichever is less. If the revocation fails, the lease expires.
  */
@@ -163,7 +172,8 @@ void cairn_session_close(struct cairn_session *s);
  * A lock is granted in the order of the requests. An election is a lock whose value describes the
  * candidate. Names are separate from keys, but need the same permissions as a key of that name:
  * read and write to acquire, and read to observe. Locks are not reentrant: a second request of one
- * session waits like any other.
+ * session waits like any other. Each request counts as one key of the session's lease, so requests
+ * beyond CAIRN_LEASE_KEYS_MAX fail with TOO_LARGE.
  *
  * A holder has lost the lock when 90% of the TTL has passed since it sent its last successful
  * renewal, including any time for which it was stopped or suspended. No other client can acquire

@@ -142,6 +142,17 @@ static void await_place(struct lease_task *t)
 	lease_sleep(t, lease_now(t) + FULL_RETRANSMITS * lease_timers(t)->retransmit_ns, enqueue);
 }
 
+/* Returns whether a closed request has a record, whose removal will make space in the list. */
+static bool expects_space(const struct lease_session *s)
+{
+	const struct lease_lock *l;
+
+	LIST_FOREACH (l, &s->locks, link)
+		if (l->is_closed && l->has_record)
+			return true;
+	return false;
+}
+
 static void on_enqueued(struct lease_task *t)
 {
 	struct lease_lock *l = lock_of(t);
@@ -153,6 +164,8 @@ static void on_enqueued(struct lease_task *t)
 		q->entries[q->count - 1].token = t->txn.keys[KEY_QUEUE].written.version;
 	if (t->status == STATUS_OVERFLOW)
 		lease_queue_tidy(q, await_place);
+	else if (t->status == STATUS_TOO_LARGE && expects_space(l->session))
+		lease_retry(t, enqueue);
 	else if (t->status != STATUS_OK && !lease_may_retry(t->status))
 		fail(t, t->status);
 	else if (t->status != STATUS_OK || q->entries[q->count - 1].token == 0)

@@ -115,6 +115,11 @@ enum status lease_session_status(const struct lease_session *s, uint64_t *ret_id
 	return s->status;
 }
 
+uint64_t lease_session_until_ns(const struct lease_session *s)
+{
+	return s->until_ns;
+}
+
 void lease_session_close(struct lease_session *s)
 {
 	s->is_closing = true;

@@ -21,6 +21,9 @@ void lease_session_start(struct lease_session *s);
 /* Returns OK and sets *ret_id, NOT_SERVING before the grant, or the reason why it has ended. */
 enum status lease_session_status(const struct lease_session *s, uint64_t *ret_id);
 
+/* Returns the time until which the lease certainly lasts, or 0. */
+uint64_t lease_session_until_ns(const struct lease_session *s);
+
 /* Revokes the lease once its locks, which must all be closed, are released. */
 void lease_session_close(struct lease_session *s);
 bool lease_session_is_closed(const struct lease_session *s);

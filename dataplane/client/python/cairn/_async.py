@@ -10,7 +10,7 @@ from typing import Any, Generic, TypeVar
 
 from . import _messages as m
 from . import _native, txn
-from ._bridge import BaseClient, Bridge, abandoned, when_collected
+from ._bridge import BaseClient, Bridge, abandoned, lapse_pauses, when_collected
 from ._errors import BUSY, CLOSED, CONFLICT, NOT_FOUND, NOT_SERVING, OK, ClosedError, error_for
 from ._types import (AnyLease, Data, Duration, Entry, Event, Leader, LeaseInfo, TxnResult, Version)
 from .txn import Comparison, Operation
@@ -100,6 +100,7 @@ class _Channel:
         self._client, self.bridge = client, client._bridge()
         self.tag = self.bridge.new_tag()
         self._call: asyncio.Future[bytes] | None = None
+        self._closed = False
         self.abandon = when_collected(self, self.bridge.close_stream, self.tag)
 
     async def peek(self, timeout: float | None) -> bytes:
@@ -115,21 +116,31 @@ class _Channel:
         self._call = None
 
     async def acquire(self, request: bytes, timeout: float | None) -> bytes:
-        """Opens a lock or session, and returns its first response. Closes it unless that is OK."""
+        """Opens a lock or session, and returns its first response. Closes it unless that is OK.
+        After a concurrent close(), which may precede the opening, the response is NOT_FOUND."""
         try:
             m.decode(await self.bridge.start(request, self.tag))
-            response = await self.peek(timeout)
+            response = b"" if self._closed else await self.peek(timeout)
             self.advance()
             if response and m.status_of(response) == OK:
                 self.bridge.held.add(self)
             else:
-                self.abandon()
-            return response
+                self._withdraw()
+            if not self._closed:
+                return response
+            self._withdraw()
+            return m.failure(NOT_FOUND)
         except BaseException:
-            self.abandon()
+            self._withdraw()
             raise
 
+    def _withdraw(self) -> None:
+        self.bridge.held.discard(self)
+        self.bridge.close_stream(self.tag)
+        self.abandon.detach()
+
     async def close(self) -> bool:
+        self._closed = True
         self.bridge.held.discard(self)
         try:
             call = self.bridge.start(m.encode(m.CLOSE, stream=self.tag), self.bridge.new_tag())
@@ -204,6 +215,19 @@ class AsyncLease:
         """See Lease.wait_ended()."""
         return not self.id or bool(await self._channel.peek(timeout))
 
+    @property
+    def remaining(self) -> float:
+        """See Lease.remaining."""
+        channel = self._channel
+        return channel.bridge.held_seconds(channel.tag) if channel in channel.bridge.held else 0
+
+    async def wait_lapsed(self, timeout: float | None = None) -> bool:
+        """See Lease.wait_lapsed()."""
+        for pause in lapse_pauses(lambda: self.remaining, timeout):
+            if await self.wait_ended(pause):
+                return True
+        return self.remaining == 0
+
     async def revoke(self) -> None:
         """See Lease.revoke(). The revocation continues if the call is cancelled."""
         await self._channel.close()
@@ -248,7 +272,8 @@ class AsyncLock:
                 self.token = m.decode(response).number
                 return True
         except BaseException:
-            self._channel = None
+            if self._channel is channel:
+                self._channel = None
             raise
         if self._channel is channel:
             self._channel = None

@@ -11,7 +11,7 @@ from typing import Generic, TypeVar
 
 from . import _messages as m
 from . import _native, txn
-from ._bridge import BaseClient, Bridge, abandoned, when_collected
+from ._bridge import BaseClient, Bridge, abandoned, lapse_pauses, when_collected
 from ._errors import CLOSED, CONFLICT, NOT_FOUND, NOT_SERVING, OK, ClosedError, error_for
 from ._types import (AnyLease, Data, Duration, Entry, Event, Leader, LeaseInfo, TxnResult, Version)
 from .txn import Comparison, Operation
@@ -93,6 +93,7 @@ class _Channel:
         self.tag = self.bridge.new_tag()
         self._call: _Call | None = None
         self._mutex = threading.RLock()
+        self._closed = False
         self.abandon = when_collected(self, self.bridge.close_stream, self.tag)
 
     def open(self, request: bytes) -> None:
@@ -114,21 +115,31 @@ class _Channel:
         self._call = None
 
     def acquire(self, request: bytes, timeout: float | None) -> bytes:
-        """Opens a lock or session, and returns its first response. Closes it unless that is OK."""
+        """Opens a lock or session, and returns its first response. Closes it unless that is OK.
+        After a concurrent close(), which may precede the opening, the response is NOT_FOUND."""
         try:
             self.open(request)
-            response = self.peek(timeout)
+            response = b"" if self._closed else self.peek(timeout)
             self.advance()
             if response and m.status_of(response) == OK:
                 self.bridge.held.add(self)
             else:
-                self.abandon()
-            return response
+                self._withdraw()
+            if not self._closed:
+                return response
+            self._withdraw()
+            return m.failure(NOT_FOUND)
         except BaseException:
-            self.abandon()
+            self._withdraw()
             raise
 
+    def _withdraw(self) -> None:
+        self.bridge.held.discard(self)
+        self.bridge.close_stream(self.tag)
+        self.abandon.detach()
+
     def close(self) -> bool:
+        self._closed = True
         self.bridge.held.discard(self)
         try:
             call = self.bridge.start(m.encode(m.CLOSE, stream=self.tag))
@@ -197,8 +208,23 @@ class Lease:
         self.id = m.decode(response or m.failure(NOT_SERVING)).lease
 
     def wait_ended(self, timeout: float | None = None) -> bool:
-        """Waits until the lease has ended. Returns False after the timeout."""
+        """Waits until the cluster reports that the lease has ended, which it cannot do while it is
+        unreachable. Returns False after the timeout."""
         return bool(self._channel.peek(timeout))
+
+    @property
+    def remaining(self) -> float:
+        """How long the lease certainly lasts without another renewal, or 0."""
+        channel = self._channel
+        return channel.bridge.held_seconds(channel.tag) if channel in channel.bridge.held else 0
+
+    def wait_lapsed(self, timeout: float | None = None) -> bool:
+        """Waits until the lease may have ended, even if the cluster is unreachable. A later renewal
+        may still succeed. Returns False after the timeout."""
+        for pause in lapse_pauses(lambda: self.remaining, timeout):
+            if self.wait_ended(pause):
+                return True
+        return self.remaining == 0
 
     def revoke(self) -> None:
         """Ends the lease and deletes its keys. If the cluster is unreachable, the lease expires."""
@@ -238,7 +264,8 @@ class Lock:
                 return True
         except BaseException:
             channel.abandon()
-            self._channel = None
+            if self._channel is channel:
+                self._channel = None
             raise
         if self._channel is channel:
             self._channel = None

@@ -10,6 +10,7 @@ import json
 import os
 import subprocess
 import threading
+import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Generic, TypeVar
@@ -49,6 +50,14 @@ def when_collected(owner: object, function: Callable[..., None], *arguments: obj
     finalizer: Any = weakref.finalize(owner, function, *arguments)
     finalizer.atexit = False
     return finalizer
+
+
+def lapse_pauses(remaining: Callable[[], float], timeout: float | None) -> Iterator[float]:
+    """Yields times to wait until remaining() is 0 or the timeout has passed. They are short,
+    because a wait does not count the time for which the machine is suspended."""
+    end = float("inf") if timeout is None else time.monotonic() + timeout
+    while (pause := min(remaining(), end - time.monotonic(), 0.25)) > 0:
+        yield pause
 
 
 class Bridge:

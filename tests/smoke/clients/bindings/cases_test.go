@@ -206,6 +206,8 @@ func TestLeases(t *testing.T) {
 	select {
 	case <-lease.Ended():
 		t.Fatal("the lease was not renewed")
+	case <-lease.Lapsed():
+		t.Fatal("the lease has lapsed")
 	case <-time.After(5 * time.Second):
 	}
 	must(c.Get(ctx, k))
@@ -304,6 +306,8 @@ func TestOutage(t *testing.T) {
 	hasty := connect(t, cairn.Options{Timeout: time.Second})
 	must(hasty.Put(ctx, k, nil))
 	lock := must(c.Lock(ctx, k, 2*time.Second))
+	lease := must(c.NewLease(ctx, 2*time.Second))
+	lapsed := lease.Lapsed()
 	signalNodes(syscall.SIGSTOP)
 	func() {
 		defer signalNodes(syscall.SIGCONT)
@@ -325,6 +329,8 @@ func TestOutage(t *testing.T) {
 		is(t, err, cairn.ErrClosed)
 		receive(lock.Lost())
 		equal(t, lock.Held(), false)
+		receive(lapsed)
+		equal(t, lease.Remaining(), time.Duration(0))
 	}()
 	lock.Unlock(ctx)
 	equal(t, must(c.Lock(after(t, wait), k, long)).Token() > lock.Token(), true)

@@ -8,6 +8,7 @@ import inspect
 import json
 import os
 import random
+import resource
 import signal
 import socket
 import subprocess
@@ -183,8 +184,10 @@ class Operations(Shared):
 
         kept = await done(c.lease(1000))
         await done(c.put(k, "v", lease=kept))
-        self.assertFalse(await done(kept.wait_ended(0.01)))
+        self.assertFalse(await done(kept.wait_ended(0.01)) or await done(kept.wait_lapsed(0.01)))
+        self.assertTrue(0 < kept.remaining <= 900)
         await done(kept.revoke())
+        self.assertTrue(await done(kept.wait_lapsed(0)))
         self.assertTrue(await done(kept.wait_ended(WAIT)))
         self.assertIsNone(await done(c.get(k)))
 
@@ -247,6 +250,20 @@ class Blocking(Operations, unittest.IsolatedAsyncioTestCase):
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             list(pool.map(add, range(12)))
         self.assertEqual(self.c.get(self.k), b"12")
+
+    def test_release_during_acquire(self):
+        def release_then(method):
+            def wrapper(*args):
+                lock.release()
+                return method(*args)
+            return wrapper
+
+        channel = cairn._blocking._Channel
+        for name in "open", "advance":  # before the request, and after the grant
+            lock = self.c.lock(self.k, ttl=1000)
+            with mock.patch.object(channel, name, release_then(getattr(channel, name))):
+                self.assertFalse(lock.acquire(WAIT))
+            self.assertTrue(lock.acquire(WAIT) and lock.release())
 
     def test_signals_interrupt_waits(self):
         silent = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -321,6 +338,17 @@ class Asyncio(Operations, unittest.IsolatedAsyncioTestCase):
         await asyncio.gather(*[append() for _ in range(6)])
         self.assertEqual(await self.c.get(self.k), LARGE[:2000] + b"+" * 6)
 
+    async def test_release_during_acquire(self):
+        async def peek_then_release(channel, timeout):
+            response = await peek(channel, timeout)
+            await lock.release()
+            return response
+
+        lock, peek = self.c.lock(self.k, ttl=1000), cairn._async._Channel.peek
+        with mock.patch.object(cairn._async._Channel, "peek", peek_then_release):
+            self.assertFalse(await lock.acquire(WAIT))
+        self.assertTrue(await lock.acquire(WAIT))
+
     async def test_cancellation(self):
         async def cancel(coroutine, delay):
             task = asyncio.ensure_future(coroutine)
@@ -352,7 +380,10 @@ class Faults(Shared):
         await done(watch.next(WAIT))
         await done(hasty.put(k, "before"))
         await done(lock.acquire())
+        lease = await done(c.lease(2))
         with paused_cluster():
+            self.assertTrue(await done(lease.wait_lapsed(WAIT)))
+            self.assertFalse(lease.remaining or await done(lease.wait_ended(0)))
             await self.fails(cairn.UnknownOutcomeError, "unknown", hasty.put, k, "during")
             await self.fails(cairn.NotServingError, "in time", hasty.get, k)
             await self.fails(cairn.NotServingError, "in time", hasty.lock(k).acquire, 0)
@@ -412,6 +443,12 @@ if "TEST_FAULTS" in os.environ:
                 await self.c.close()
                 self.assertEqual(list(map(type, await calls)),
                                  [cairn.UnknownOutcomeError, cairn.ClosedError, cairn.ClosedError])
+
+        async def test_more_locks_than_a_lease_has_keys(self):
+            limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+            resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+            for i in range(1030):
+                self.assertTrue(await self.c.lock(str(i), ttl=1000).acquire(WAIT))
 
         async def test_many_large_values(self):
             values = {f"{self.k}/{i}": LARGE[i:i + 50000] for i in range(300)}
