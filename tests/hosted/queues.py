@@ -24,7 +24,8 @@ import sys
 import threading
 import time
 
-from rig import Lab, expect, free_port, is_running, labs, note, until
+from isolation import Lab
+from rig import expect, free_port, is_running, labs, note, until
 import fetched
 from program import DEBIAN_PYTHON
 
@@ -247,15 +248,11 @@ def paused_node(database, node):
     yield
 
 
-@contextlib.contextmanager
 def partition(database, node):
-    others = ",".join(str(n) for n in database.nodes if n != node)
-    database.lab.ctl("lab", "partition", f"{node}|{others}", code=0)
-    yield
-    database.lab.ctl("lab", "partition", "off", code=0)
+    return database.lab.isolating(node)
 
 
-FAULTS = killed_host, paused_host, partition, killed_node, paused_node, killed_server
+FAULTS = partition, paused_node, killed_node, killed_host, paused_host, killed_server
 
 
 def inject(database, applications, count):
@@ -293,7 +290,7 @@ def test(build, args):
                GEM_PATH=f"{root}/usr/share/rubygems-integration/all:",
                PYTHONPATH=f".:{HERE}/queues:{root}/usr/lib/python3/dist-packages")
     with Lab(build) as lab, contextlib.ExitStack() as stack:
-        lab.up("--wal-bytes", "512MiB")
+        lab.up()
         lab.ctl("redis", "--", "acl", "setuser", "shop", "on", ">PASSWORD", "~*", "&*", "+@all",
                 code=0)
         lab.ctl("redis", "--", "acl", "setuser", "default", "off", code=0)
