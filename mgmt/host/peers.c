@@ -228,7 +228,7 @@ void peers_tick(struct host *h)
 		read_record(h, &p->owner, key, READ_NS);
 	for (uint32_t node = 0; node < NODES_MAX; node++) {
 		snprintf(key, sizeof(key), HOSTED_STANDBY_KEY, h->name, node);
-		if (node != p->own.node && (h->cluster.data_nodes >> node & 1))
+		if (node != p->own.node)
 			read_record(h, &p->standby[node], key, READ_NS);
 	}
 }
