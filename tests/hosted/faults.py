@@ -7,7 +7,8 @@ import os
 import signal
 import time
 
-from rig import Client, Lab, Workers, expect, is_running, labs, note, until
+from isolation import Lab
+from rig import Client, Workers, expect, is_running, labs, note, until
 
 BACKLOG = 50000
 
@@ -47,12 +48,10 @@ def paused_server(database, node):
 
 
 def partition(database, node):
-    others = ",".join(str(n) for n in database.nodes if n != node)
-    database.lab.ctl("lab", "partition", f"{node}|{others}", code=0)
-    database.owner(other_than=node)
-    until(lambda: not (r := database.report(node)) or not r.is_listening, 30,
-          "the isolated owner stops listening")
-    database.lab.ctl("lab", "partition", "off", code=0)
+    with database.lab.isolating(node):
+        database.owner(other_than=node)
+        until(lambda: not (r := database.report(node)) or not r.is_listening, 30,
+              "the isolated owner stops listening")
     database.lab.serving(60)
 
 
