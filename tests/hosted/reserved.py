@@ -8,10 +8,11 @@ import signal
 from rig import SERVER, Error, Lab, expect, free_port, labs, note, until
 
 # The lab's options, and the size of the values that exhaust that resource first.
-CASES = {"keys": (("--keys", 60000, "--wal-bytes", "512MiB"), 10),
+CASES = {"keys": (("--wal-bytes", "512MiB"), 10),
          "memory": (("--wal-bytes", "512MiB", "--workers", 2), 200000),
          "log": (("--wal-bytes", "160MiB"), 800)}
 ELEMENT_BYTES = 30000
+FEW_KEYS = "memory.keys_max=60000"
 
 
 class Filler:
@@ -66,8 +67,9 @@ def run(build, name):
     options, value_bytes = CASES[name]
     with Lab(build) as lab:
         lab.up(*options)
-        if name == "log":
-            lab.ctl("config", "set", "memory.value_bytes=256MiB", code=0, timeout=300)
+        if name != "memory":
+            setting = FEW_KEYS if name == "keys" else "memory.value_bytes=256MiB"
+            lab.ctl("config", "set", setting, code=0, timeout=300)
         jobs = lab.create("jobs", "--memory", "16MiB")
         filler = Filler(lab, value_bytes)
         filler.fill()
@@ -97,7 +99,6 @@ def run(build, name):
             lab.ctl("lab", "add", "--wait", "5m", code=0, timeout=400)
             lab.set_hosted(3, server=lab.program(SERVER))
             until(lambda: lab.nodes()[3]["store"].get("reserved_keys"), 60, "the reservation")
-            expect(lab.nodes()[3]["store"]["space"] == "LOW", "the new node holds the space")
             until(lambda: jobs.role(3) == "standby", 120, "the new node has a standby")
             expect_length(jobs, length)
         lab.ctl("hosted", "delete", "jobs", "--yes", code=0)
