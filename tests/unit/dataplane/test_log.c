@@ -562,6 +562,25 @@ static void a_paused_deletion_spares_a_log_that_was_created_again(void **state)
 	assert_string_equal(c->text, "new ");
 }
 
+static void l9_a_pending_deletion_spares_a_later_log(void **state)
+{
+	(void)state;
+	log_rig_take_over(a);
+	log_rig_commit(a, "one");
+	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
+	AWAIT(status(c).exists && !c->log->view.busy);
+	c->paused = true;
+	assert_int_equal(clog_delete(c->log), CAIRN_BUSY);
+	log_rig_open(a, nowhere, CLOG_FOR_APPLICATION);
+	AWAIT(clog_delete(a->log) == CAIRN_OK);
+	log_rig_take_over(b);
+	log_rig_commit(b, "new");
+	c->paused = false;
+	AWAIT(clog_delete(c->log) == CAIRN_OK);
+	log_rig_follow(c);
+	assert_string_equal(c->text, "new ");
+}
+
 static void a_pin_expires_or_is_ignored(void **state)
 {
 	(void)state;
@@ -621,6 +640,8 @@ static void a_missing_entry_is_reported_and_can_be_cut_off(void **state)
 	const struct clog_key second = { CLOG_KEY_ENTRY, .token = a->log->claim.token,
 					 .number = 1 };
 
+	clog_set_note(a->log, cairn_text("note"));
+	AWAIT(status(a).note_bytes == 4);
 	AWAIT(clog_release(a->log, NULL) == CAIRN_OK);
 	log_rig_call((struct client_op) {
 		.type = WIRE_DEL, .key = key, .key_bytes = clog_key_write(LOG_NAME, second, key) });
@@ -629,6 +650,8 @@ static void a_missing_entry_is_reported_and_can_be_cut_off(void **state)
 	log_rig_open(b, (struct cairn_log_options) { 0 }, CLOG_FOR_REPAIR);
 	expect_stop(b, CAIRN_LOG_REPLACED);
 	assert_true(clog_is_repaired(b->log));
+	assert_int_equal(b->log->view.head.note_bytes, 4);
+	assert_memory_equal(b->log->view.head.note, "note", 4);
 	expect_stop(a, CAIRN_LOG_REPLACED);
 	log_rig_take_over(c);
 	log_rig_commit(c, "four");
@@ -735,6 +758,7 @@ int main(int argc, char **argv)
 		CASE(the_next_writer_finishes_an_interrupted_trim),
 		CASE(a_writer_deletes_what_it_wrote_after_the_deletion),
 		CASE(a_paused_deletion_spares_a_log_that_was_created_again),
+		CASE(l9_a_pending_deletion_spares_a_later_log),
 		CASE(a_pin_expires_or_is_ignored),
 		CASE(a_reset_stops_followers_and_a_foreign_claim_fails),
 		CASE(a_missing_entry_is_reported_and_can_be_cut_off),

@@ -56,6 +56,8 @@ static void observe(struct clog *log, const struct clog_head *h, struct op_ts ve
 		    log->client->now_ns - v->started_ns > clog_span_ns(log, REFRESH_SPANS))) {
 		v->resumed_ns = log->client->now_ns;
 	}
+	if (v->seen == 0)
+		log->trim.delete_history = h->history;
 	v->head = *h;
 	v->version = version;
 	v->exists = version.version != 0;
@@ -155,7 +157,7 @@ static bool write_head(struct clog *log)
 	if (v->seen == 0 || v->stale || log->stop != CAIRN_LOG_RUNNING || log->closed ||
 	    !clog_is_due(log, v->write_retry_ns))
 		return false;
-	if (log->trim.deleting && v->exists) {
+	if (log->trim.deleting && v->exists && v->head.history == log->trim.delete_history) {
 		op.type = WIRE_DELV;
 	} else if (plan(log)) {
 		clog_set_value(&op, &v->sent, sizeof(v->sent));

@@ -209,8 +209,9 @@ struct clog_trim {
 	enum status error; /* of the sweep's last request */
 	bool awaited;	   /* by clog_trim with these flags, or by clog_delete with UINT32_MAX */
 	uint32_t awaited_flags;
-	bool deleting; /* the head is to be deleted */
-	bool cleaning; /* the writer of a deleted log sweeps, although it has stopped */
+	uint64_t delete_history; /* known when the deletion was requested, or else read first */
+	bool deleting;		 /* the head with that history is to be deleted */
+	bool cleaning;		 /* the writer of a deleted log sweeps, although it has stopped */
 	struct clog_sweep *sweep;
 };
 

@@ -24,7 +24,9 @@ bool clog_range_head(struct clog *log, const struct clog_snapshot *snapshot, str
 		.committed = end,
 		.trimmed = snapshot->place,
 		.snapshot = *snapshot,
+		.note_bytes = log->view.head.note_bytes,
 	};
+	memcpy(ret->note, log->view.head.note, sizeof(ret->note));
 	memcpy(ret->application, log->view.head.application, sizeof(ret->application));
 	return true;
 }

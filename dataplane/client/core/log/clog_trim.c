@@ -57,6 +57,7 @@ enum cairn_status clog_delete(struct clog *log)
 		t->awaited = false;
 		t->awaited_flags = UINT32_MAX;
 		t->deleting = true;
+		t->delete_history = log->view.head.history;
 		t->delete_barrier = clog_barrier(log);
 	}
 	return await(log);
@@ -154,7 +155,9 @@ void clog_trim_run(struct clog *log)
 {
 	struct clog_trim *t = &log->trim;
 
-	if (t->deleting && !log->view.exists && clog_has_passed(log, t->delete_barrier))
+	/* L9: a head with another history belongs to a log that was created afterwards. */
+	if (t->deleting && clog_has_passed(log, t->delete_barrier) &&
+	    (!log->view.exists || log->view.head.history != t->delete_history))
 		t->deleting = false;
 	if (t->step == STEP_HEAD && clog_has_passed(log, t->barrier) && !t->deleting)
 		choose_target(log);
