@@ -11,6 +11,7 @@
 #define GAP_MAX_NS  (200 * HOST_MS)  /* after a longer gap, the host itself was paused */
 #define REPLY_BYTES (16u << 20)
 #define VALUE_BYTES (512ull << 20) /* the server's usual limit */
+#define UNREAD_S    10u		   /* for which a client may leave many replies in the server */
 
 /* ---- INFO ---- */
 
@@ -77,15 +78,25 @@ struct admin_info admin_parse_info(struct text text)
 
 /* ---- starting jobs ---- */
 
-static void start_limits(struct admin *a, uint64_t memory_bytes)
+static uint64_t memory_limit(const struct host *h)
 {
-	unsigned long long memory = memory_bytes, value = min_u64(memory / 4, VALUE_BYTES);
+	return snapshot_is_failing(h) ? ADMIN_NO_MEMORY : h->definition.memory_bytes;
+}
 
-	a->next_memory_bytes = memory_bytes;
+/* Clients' buffers count towards maxmemory, so unread replies take memory from the data. */
+static void start_limits(struct host *h)
+{
+	struct admin *a = &h->admin;
+	unsigned long long budget = h->definition.memory_bytes;
+	unsigned long long value = min_u64(budget / 4, VALUE_BYTES);
+
+	a->next_memory_bytes = memory_limit(h);
 	buffer_printf(&a->link.out,
 		      "CONFIG SET maxmemory %llu maxmemory-clients %llu proto-max-bulk-len %llu "
-		      "client-query-buffer-limit %llu repl-timeout 2147483647\r\n",
-		      memory, memory, value, 2 * value);
+		      "client-query-buffer-limit %llu repl-timeout 2147483647 "
+		      "client-output-buffer-limit \"normal 0 %llu %u\"\r\n",
+		      (unsigned long long)a->next_memory_bytes, budget, value, 2 * value,
+		      budget / 8, UNREAD_S);
 }
 
 static bool has_new_users(const struct host *h)
@@ -142,9 +153,8 @@ static enum admin_job start_job(struct host *h)
 		buffer_add(&a->link.out, text_of("CLIENT PAUSE 3600000 WRITE\r\n"));
 		return ADMIN_FREEZE;
 	}
-	if (!a->was_refused && a->info.has_loaded &&
-	    a->memory_bytes != h->definition.memory_bytes) {
-		start_limits(a, h->definition.memory_bytes);
+	if (!a->was_refused && a->info.has_loaded && a->memory_bytes != memory_limit(h)) {
+		start_limits(h);
 		return ADMIN_LIMITS;
 	}
 	if (!a->was_refused && has_new_users(h) && start_users(h))

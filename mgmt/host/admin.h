@@ -11,6 +11,8 @@
 #include "mgmt/host/users.h"
 #include "mgmt/hosted/owner.h"
 
+#define ADMIN_NO_MEMORY 1u /* a memory limit at which the server refuses all new data */
+
 struct host;
 
 enum admin_family { ADMIN_REDIS, ADMIN_VALKEY, ADMIN_FAMILIES };

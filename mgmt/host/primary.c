@@ -8,6 +8,7 @@
 #define BACKLOG_BYTES	  (1u << 20) /* that the log has not accepted, at which commands wait */
 /* Commands wait while the cluster is silent, which limits the pops that a successor repeats. */
 #define SILENT_NS (500 * HOST_MS)
+#define SLOW_NS	  (1000 * HOST_MS) /* after which the server may be in a long script */
 
 /* The transaction has not committed, so it ends with this server. */
 _Noreturn static void discard_transaction(struct host *h)
@@ -35,8 +36,9 @@ void primary_tick(struct host *h)
 		child_open_link(&h->child, &p->barrier);
 	if (p->is_attached && is_stuck(h))
 		discard_transaction(h);
-	/* Subscribers wait for the end of a long script. */
-	if (p->hold.released_all < p->hold.released)
+	/* Subscribers wait for the end of a long script, and is_busy must follow its course. */
+	if (p->hold.released_all < p->hold.released || p->is_busy ||
+	    (p->is_attached && admin_busy_ns(h) >= SLOW_NS))
 		hold_request(&p->hold);
 }
 
@@ -47,6 +49,7 @@ void primary_promote(struct host *h, uint64_t position)
 
 	p->is_promoted = true;
 	changes_init(&p->changes, position);
+	snapshot_start(h);
 	buffer_printf(&p->stream.out, "PSYNC " HOST_REPLICATION_ID " %llu FAILOVER\r\n",
 		      (unsigned long long)position + 1);
 	link_flush(&p->stream);
@@ -92,7 +95,11 @@ static void append(struct host *h)
 
 	if (changes_gate(&p->changes, h->relay.dialogs.pops > 0))
 		hold_request(&p->hold);
-	for (struct text record; (record = changes_peek(&p->changes)).bytes > 0;) {
+	uint64_t limit = relay_append_limit(&h->relay);
+
+	for (struct text record;
+	     p->changes.taken < limit && (record = changes_peek(&p->changes)).bytes > 0;) {
+		record.bytes = min_u64(record.bytes, limit - p->changes.taken);
 		enum cairn_status status = cairn_log_append(
 			h->log, (struct cairn_bytes) { record.data, record.bytes }, 0, NULL);
 
@@ -128,6 +135,7 @@ static void take_barrier(struct host *h, struct text reply)
 	struct primary *p = &h->primary;
 	bool is_busy = text_begins(reply, text_of("-BUSY"));
 
+	p->is_busy = is_busy;
 	if (is_busy) {
 		p->stream.socket.readable = true;
 		take_stream(h);
@@ -164,11 +172,13 @@ static void release(struct host *h)
 		relay_release(&h->relay);
 }
 
+/* During a long script, the server refuses snapshots and writes, but needs SCRIPT KILL. */
 static bool is_congested(struct host *h)
 {
 	const struct changes *c = &h->primary.changes;
 
-	return c->complete - c->taken >= BACKLOG_BYTES || snapshot_lacks_space(h) ||
+	return c->complete - c->taken >= BACKLOG_BYTES ||
+	       (snapshot_blocks_commands(h) && !h->primary.is_busy) ||
 	       cairn_log_status(h->log)->contact_ns >= SILENT_NS;
 }
 
@@ -178,6 +188,7 @@ static void serve(struct host *h)
 
 	release(h);
 	h->relay.dialogs.early_pops = h->definition.pops == HOSTED_POPS_AT_LEAST_ONCE;
+	h->relay.admitted = p->changes.admitted;
 	if (!handover_has_started(&h->handover))
 		relay_set_mode(&h->relay, is_congested(h) ? RELAY_PAUSED : RELAY_SERVING);
 	relay_step(&h->relay, h->now_ns); /* sends early replies, so it must precede append() */

@@ -19,6 +19,7 @@ struct primary {
 	struct changes changes;
 	struct hold hold;
 	bool is_dirty; /* the log has something to send */
+	bool is_busy;  /* a long script made the server refuse the latest barrier */
 	uint64_t appended_bytes;
 };
 

@@ -20,6 +20,8 @@
 #define HANDSHAKES_MAX 1024u /* each can hold 200 KB in OpenSSL; the oldest is evicted */
 #define KEEPALIVE_S    60    /* detects a dead peer within three minutes */
 #define LINGER_NS      1000000000u
+#define GIVE_UP_NS     100000000u /* see discard_abandoned() */
+#define DELIVERY_NS    500000000u /* for which an early reply may delay the log */
 
 /*
  * In RELAY_CLOSING, a client without output for QUIET_NS is taken to be blocked. After BURST_BYTES,
@@ -32,7 +34,7 @@
 struct client {
 	struct socket outer, inner; /* `inner` is opened for the first command */
 	SSL *ssl;
-	struct list all, ready, holding, handshake;
+	struct list all, ready, holding, handshake, delivering;
 	struct dialog dialog;
 	struct buffer input, output;
 	size_t input_at, output_at;
@@ -42,6 +44,9 @@ struct client {
 	uint64_t answered;  /* the position in `queue` at which the dialog was last complete */
 	uint64_t output_ns; /* when the server last sent something */
 	uint64_t close_ns;  /* 0 until all output has been sent */
+	uint64_t unread_ns; /* since when a pause has left commands unread, or 0 */
+	uint64_t early_end; /* the position in `queue` after the last early output */
+	uint64_t delivery_ns, admitted; /* the relay's values when `delivering` was linked */
 	bool input_ended, ignores_input, told_server, output_ended, is_dead;
 };
 
@@ -61,6 +66,7 @@ void relay_init(struct relay *r, const struct child *child, struct hold *hold, u
 	list_init(&r->all);
 	list_init(&r->holding);
 	list_init(&r->handshakes);
+	list_init(&r->delivering);
 	list_init(&r->ready);
 	list_init(&r->parked);
 }
@@ -79,6 +85,7 @@ static void drop(struct relay *r, struct client *c)
 	list_remove(&c->all);
 	list_remove(&c->ready);
 	list_remove(&c->holding);
+	list_remove(&c->delivering);
 	SSL_free(c->ssl);
 	socket_close(&c->outer);
 	socket_close(&c->inner);
@@ -133,6 +140,7 @@ void relay_accept(struct relay *r, int fd, SSL_CTX *tls)
 	list_init(&c->ready);
 	list_init(&c->holding);
 	list_init(&c->handshake);
+	list_init(&c->delivering);
 	list_add(&r->all, &c->all);
 	r->count++;
 	r->accepted++;
@@ -171,11 +179,28 @@ static bool has_commands(const struct client *c)
 	return c->outer.readable && !c->input_ended && unforwarded(c) == 0;
 }
 
-/* The server must learn promptly that a blocked client is gone, or it would give it an element. */
+/*
+ * The server must learn promptly that a blocked client is gone, or it would give it an element. The
+ * last commands of any other client wait for the end of a pause.
+ */
+static bool must_pass_hangup(const struct client *c)
+{
+	int unread = 0;
+
+	return c->outer.hung_up && (c->ignores_input || !dialog_is_complete(&c->dialog) ||
+				    ioctl(c->outer.fd, SIOCINQ, &unread) < 0 || unread == 0);
+}
+
 static bool can_read_client(const struct relay *r, const struct client *c)
 {
 	return has_commands(c) && (r->mode == RELAY_SERVING || c->close_ns != 0 ||
-				   (r->mode == RELAY_PAUSED && c->outer.hung_up));
+				   (r->mode == RELAY_PAUSED && must_pass_hangup(c)));
+}
+
+static bool is_delivering(const struct client *c)
+{
+	return c->sent < c->early_end ||
+	       (c->early_end == c->queue.end && !framer_is_between(&c->dialog.reply));
 }
 
 static bool can_write_server(const struct client *c)
@@ -238,8 +263,22 @@ static void discard_input(struct client *c)
 	c->ignores_input = true;
 }
 
+/*
+ * A client that hangs up after waiting for a reply has timed out, so its pops would lose their
+ * elements. One that hangs up directly after its commands may have closed only its sending side.
+ */
+static void discard_abandoned(const struct relay *r, struct client *c)
+{
+	if (!c->outer.hung_up || c->unread_ns == 0)
+		return;
+	if (r->now_ns - c->unread_ns >= GIVE_UP_NS)
+		discard_input(c);
+	c->unread_ns = 0;
+}
+
 static void take_commands(struct relay *r, struct client *c, const uint8_t *data, ssize_t result)
 {
+	c->unread_ns = 0;
 	if (result <= 0) {
 		c->input_ended |= !socket_is_transient(result);
 		return;
@@ -268,6 +307,7 @@ static void read_clients(struct relay *r, struct client *const *group, uint32_t 
 		struct client *c = group[i];
 		uint8_t *data = r->buffers + (size_t)i * READ_BYTES;
 
+		discard_abandoned(r, c);
 		if (!can_read_client(r, c) || tls_blocks_read(c))
 			continue;
 		if (!c->ssl) {
@@ -327,8 +367,17 @@ static void write_server(struct relay *r, struct client *const *group, uint32_t 
 
 static void take_output(struct relay *r, struct client *c, uint8_t *data, size_t bytes)
 {
+	bool starts_reply = framer_is_between(&c->dialog.reply);
 	size_t early = dialog_output(&c->dialog, data, bytes);
 
+	if (early > 0 && c->queue.count == 0) {
+		c->early_end = c->queue.end + early;
+		if (starts_reply && list_is_empty(&c->delivering)) {
+			c->delivery_ns = r->now_ns;
+			c->admitted = r->admitted;
+			list_add(&r->delivering, &c->delivering);
+		}
+	}
 	buffer_add(&c->output, (struct text) { data, bytes });
 	hold_add(r->hold, &c->queue, bytes, r->mode == RELAY_CLOSING ? bytes : early);
 	if (c->queue.count > 0 && list_is_empty(&c->holding))
@@ -400,6 +449,10 @@ static void write_clients(struct relay *r, struct client *const *group, uint32_t
 
 static void schedule(struct relay *r, struct client *c)
 {
+	if (!is_delivering(c))
+		list_remove(&c->delivering);
+	if (r->mode == RELAY_PAUSED && has_commands(c) && !c->outer.hung_up && c->unread_ns == 0)
+		c->unread_ns = r->now_ns;
 	if (c->input_ended && !c->told_server && c->inner.fd >= 0 && unforwarded(c) == 0) {
 		shutdown(c->inner.fd, SHUT_WR);
 		c->told_server = true;
@@ -441,6 +494,17 @@ void relay_step(struct relay *r, uint64_t now_ns)
 }
 
 /* ---- the caller's events ---- */
+
+uint64_t relay_append_limit(struct relay *r)
+{
+	for (; !list_is_empty(&r->delivering); list_take(&r->delivering)) {
+		const struct client *c = CLIENT_OF(r->delivering.next, delivering);
+
+		if (r->now_ns - c->delivery_ns < DELIVERY_NS)
+			return c->admitted;
+	}
+	return UINT64_MAX;
+}
 
 void relay_release(struct relay *r)
 {

@@ -17,7 +17,7 @@
 
 enum relay_mode {
 	RELAY_SERVING,
-	RELAY_PAUSED,	/* reads no commands, except from clients that have disconnected */
+	RELAY_PAUSED,	/* reads no commands, but passes on disconnections */
 	RELAY_DRAINING, /* reads no commands */
 	RELAY_CLOSING,	/* holds nothing, and closes each connection after its last reply */
 };
@@ -29,9 +29,11 @@ struct relay {
 	struct account memory;
 	enum relay_mode mode;
 	uint64_t now_ns;
+	uint64_t admitted; /* the caller's changes.admitted; set it before relay_step() */
 	struct list all, holding, handshakes;
-	struct list ready;  /* relay_step() has work; pass this list to socket_poll() */
-	struct list parked; /* examined again at the next tick */
+	struct list delivering; /* with an early reply that is partly sent, oldest first */
+	struct list ready;	/* relay_step() has work; pass this list to socket_poll() */
+	struct list parked;	/* examined again at the next tick */
 	uint64_t count, count_max, handshake_count;
 	uint64_t accepted, rejected, bytes_in, bytes_out;
 	uint8_t *buffers;
@@ -44,6 +46,12 @@ void relay_accept(struct relay *r, int fd, SSL_CTX *tls);
 
 /* Serve each ready connection once. */
 void relay_step(struct relay *r, uint64_t now_ns);
+
+/*
+ * Return the position up to which changes may be appended. Later ones may include a pop whose early
+ * reply is still being sent. A client can delay them only for a limited time.
+ */
+uint64_t relay_append_limit(struct relay *r);
 
 /* Call this after hold_advance() has released a round. */
 void relay_release(struct relay *r);

@@ -8,6 +8,7 @@
 #define LOG_BYTES_LEAST (32u << 20) /* a shorter log is not worth a fork */
 #define RETRY_NS	(1000 * HOST_MS)
 #define PINS_NS		(10000 * HOST_MS) /* how long a backup or standby may make clients wait */
+#define FAILURES_MAX	2u
 
 /* ---- the log's size ---- */
 
@@ -22,15 +23,32 @@ static void measure(struct snapshot *s, const struct cairn_log_status *log)
 	s->entries = log->entries;
 }
 
-bool snapshot_lacks_space(struct host *h)
+/* A new writer's first sweep visits every key in the store, so commands must not wait for it. */
+void snapshot_start(struct host *h)
 {
-	const struct cairn_log_status *log = cairn_log_status(h->log);
-	struct snapshot *s = &h->snapshot;
+	h->snapshot.oldest = cairn_log_status(h->log)->trimmed;
+}
 
-	measure(s, log);
+/* The limit is twice the size at which a snapshot is due. The grace adds a quarter to it. */
+static bool lacks_space(struct host *h, bool has_grace)
+{
+	struct snapshot *s = &h->snapshot;
+	uint64_t halves = 4 + has_grace;
+
+	measure(s, cairn_log_status(h->log));
 	return h->primary.changes.received - s->oldest >=
-		       2 * hosted_log_bytes_max(&h->definition) ||
-	       s->entries + s->deleting_entries >= 2 * hosted_entries_max(&h->definition);
+		       halves * hosted_log_bytes_max(&h->definition) / 2 ||
+	       s->entries + s->deleting_entries >= halves * hosted_entries_max(&h->definition) / 2;
+}
+
+bool snapshot_is_failing(const struct host *h)
+{
+	return h->snapshot.failures >= FAILURES_MAX && h->snapshot.full_ns != 0;
+}
+
+bool snapshot_blocks_commands(struct host *h)
+{
+	return lacks_space(h, snapshot_is_failing(h) && h->admin.memory_bytes == ADMIN_NO_MEMORY);
 }
 
 /* The previous snapshot must be gone first, because there is space for only two. */
@@ -52,11 +70,11 @@ static void limit_wait(struct host *h)
 	struct snapshot *s = &h->snapshot;
 	bool is_pinned = !log->trimming && log->trim_pending;
 
-	if (!snapshot_lacks_space(h))
+	if (!lacks_space(h, false))
 		s->full_ns = 0;
 	else if (s->full_ns == 0)
 		s->full_ns = h->now_ns;
-	else
+	else if (snapshot_blocks_commands(h))
 		s->throttled_ns += h->now_ns - s->tick_ns;
 	s->tick_ns = h->now_ns;
 	if (!s->overrides_pins && is_pinned && s->full_ns != 0 &&
@@ -85,6 +103,7 @@ static void postpone(struct host *h, struct text reason)
 {
 	log_event(LOG_LEVEL_INFO, "snapshot_postponed", "reason=\"%.*s\"", TEXT_SHOWN(reason));
 	snapshot_abort(h);
+	h->snapshot.failures += !h->primary.is_busy;
 	h->snapshot.retry_ns = h->now_ns + RETRY_NS;
 }
 
@@ -166,6 +185,7 @@ static void publish(struct host *h)
 	}
 	s->stage = SNAPSHOT_IDLE;
 	s->count++;
+	s->failures = 0;
 	s->time_s = host_unix_ms() / 1000;
 	log_event(LOG_LEVEL_INFO, "snapshot", "position=%llu bytes=%llu ms=%llu",
 		  (unsigned long long)log->snapshot_position,

@@ -2,7 +2,8 @@
 /*
  * snapshot.h: keeps the owner's log within the database's reserved space. When the log has grown,
  * the server forks and streams an RDB file, which becomes the log's snapshot. The log is then
- * trimmed. If that does not keep up, commands wait.
+ * trimmed. If that does not keep up, commands wait. If snapshots keep failing, the server refuses
+ * new data instead, so that clients can still delete what makes the snapshots too large.
  */
 #ifndef CAIRN_MGMT_HOST_SNAPSHOT_H
 #define CAIRN_MGMT_HOST_SNAPSHOT_H
@@ -29,19 +30,26 @@ struct snapshot {
 	bool has_more; /* snapshot_step() stopped only to let other work proceed */
 	uint64_t started_ns, retry_ns;
 	uint64_t count, time_s;
+	uint32_t failures; /* since the last snapshot, except during long scripts */
 
 	/* The log's keys that may still exist, including those that are being deleted. */
 	uint64_t oldest, entries, deleting_entries;
-	uint64_t full_ns; /* since when snapshot_lacks_space() has been true, or 0 */
+	uint64_t full_ns; /* since when the log has been at its limit, or 0 */
 	uint64_t tick_ns, throttled_ns;
 	bool overrides_pins;
 };
+
+/* Call this when the host has become the log's writer. */
+void snapshot_start(struct host *h);
 
 void snapshot_tick(struct host *h);
 void snapshot_step(struct host *h);
 void snapshot_abort(struct host *h);
 
-/* Return true if the log has reached its limit. */
-bool snapshot_lacks_space(struct host *h);
+/* Return true if the log has no space for the effects of further commands. */
+bool snapshot_blocks_commands(struct host *h);
+
+/* Return true if the log is at its limit, and no snapshot can be stored. */
+bool snapshot_is_failing(const struct host *h);
 
 #endif

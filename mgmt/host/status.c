@@ -100,7 +100,7 @@ static bool has_lasted(const struct host *h, uint64_t since_ns, uint64_t ns)
 static void find_owner_problem(struct host *h, struct problem *p)
 {
 	struct host_status *s = &h->status;
-	uint64_t budget = h->admin.memory_bytes;
+	uint64_t budget = h->definition.memory_bytes;
 
 	if (cairn_log_status(h->log)->error != CAIRN_NO_SPACE)
 		s->failing_ns = 0;
@@ -113,6 +113,13 @@ static void find_owner_problem(struct host *h, struct problem *p)
 			     "send SCRIPT KILL, or discard the script's writes with: cairnctl "
 			     "hosted handover %s",
 			     h->name);
+	} else if (snapshot_is_failing(h)) {
+		problem_set(p, PROBLEM_HOSTED_STALLED, "%s, because no snapshot can be stored",
+			    snapshot_blocks_commands(h) ? "clients are waiting"
+							: "new data is refused");
+		problem_cure(p,
+			     "delete data from the database, or free space in the cluster; the "
+			     "event snapshot_postponed in the log gives the reason");
 	} else if (has_lasted(h, s->failing_ns, STALLED_NS)) {
 		problem_set(p, PROBLEM_HOSTED_STALLED,
 			    "clients are waiting, because a node is full");

@@ -6,51 +6,13 @@ import contextlib
 import re
 import select
 import socket
-import threading
 import time
 
 from rig import Client, Error, Lab, expect, labs, note, until
+from proxy import Proxy
 from resp import encode
 
 QUIET_S = 0.25
-
-
-class Proxy:
-    """Forwards the host's datagrams to its node, except those with log entries during a stall."""
-
-    def __init__(self, node):
-        host, port = node.rsplit(":", 1)
-        self.node, self.stalls, self.dropped = (host, int(port)), False, 0
-        self.front = socket.socket(type=socket.SOCK_DGRAM)
-        self.front.bind(("127.0.0.1", 0))
-        self.endpoint = f"gw:127.0.0.1:{self.front.getsockname()[1]}"
-        threading.Thread(target=self.forward, daemon=True).start()
-
-    def forward(self):
-        backs, clients = {}, {}
-        while True:
-            for ready in select.select([self.front, *clients], [], [])[0]:
-                data, sender = ready.recvfrom(65536)
-                if ready is not self.front:
-                    self.front.sendto(data, clients[ready])
-                elif self.stalls and b"/e/" in data:
-                    self.dropped += 1
-                else:
-                    if sender not in backs:
-                        backs[sender] = socket.socket(type=socket.SOCK_DGRAM)
-                        clients[backs[sender]] = sender
-                    backs[sender].sendto(data, self.node)
-
-    @contextlib.contextmanager
-    def stall(self):
-        self.stalls, self.dropped = True, 0
-        try:
-            yield
-        finally:
-            self.stalls = False
-
-    def await_entry(self):
-        until(lambda: self.dropped, 30, "the host tries to append")
 
 
 def send(client, *commands):

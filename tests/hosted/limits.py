@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""limits.py BUILD_DIR [PART...]: an owner whose log is at its limit, large unread replies, and
+restores into a cluster that has other databases."""
+import os
+import select
+import signal
+import socket
+import time
+
+from rig import Client, Error, Lab, expect, labs, note, until
+from proxy import SCANS, Proxy
+from resp import answers, encode
+
+MIB = 1 << 20
+BUDGET, LOG_MIB = 16 * MIB, 20
+# Messages enlarge the log but not the data.
+PUBLISH = "for i = 1, ARGV[1] do redis.call('PUBLISH', 'nobody', string.rep('x', 2^20)) end"
+
+
+def start(lab):
+    lab.env["CAIRN_TRANSPORT"] = "udp"
+    lab.up("--nodes", 1)
+    proxy = Proxy(lab.description()["gateway"][0])
+    lab.configure([0], endpoints=f'"{proxy.endpoint}"')
+    return lab.create("jobs", "--memory", BUDGET), proxy
+
+
+def is_answered(client):
+    return bool(select.select([client.socket], [], [], 0)[0])
+
+
+def await_throttling(database):
+    before = database.report(0).throttled_ms
+    until(lambda: database.report(0).throttled_ms > before + 500, 60, "the owner is paused")
+
+
+def pause(lab):
+    """A sweep that never ends must not delay a new owner, but makes it pause at the log's limit."""
+    database, proxy = start(lab)
+    with database.connect() as client:
+        client.says(3, "RPUSH", "queue", "a", "b", "c")
+        for _ in range(LOG_MIB + 2):
+            client("EVAL", PUBLISH, 0, 1)
+    until(lambda: database.report(0).log_bytes < 10 * MIB, 60, "the log is trimmed")
+    with proxy.stall(SCANS):
+        old = database.signal(0, signal.SIGKILL)
+        until(lambda: (r := database.report(0)) and r.pid != old and r.is_listening, 60, "restart")
+        until(lambda: proxy.dropped, 60, "the new owner sweeps")
+        with database.connect() as client:
+            client.says(3, "LLEN", "queue")
+            client.send("EVAL", PUBLISH, 0, LOG_MIB)
+            client.read()
+        await_throttling(database)
+        for command in ("BRPOP", "queue", 1), ("RPOP", "queue"):
+            with database.connect() as consumer:
+                consumer.send(*command)
+                await_throttling(database)
+                expect(not is_answered(consumer), "commands wait")
+        half_closed = database.connect()
+        half_closed.socket.send(encode("INCR", "half"), socket.MSG_MORE)
+        half_closed.socket.shutdown(socket.SHUT_WR)
+        await_throttling(database)
+        expect(not is_answered(half_closed), "a half-closed connection does not bypass the limit")
+    with half_closed, database.connect() as client:
+        expect(half_closed.read() == 1, "it is served after the pause")
+        client.says([b"a", b"b", b"c"], "LRANGE", "queue", 0, -1)
+
+
+def script(lab):
+    database, _ = start(lab)
+    with database.connect() as runner, database.connect() as other:
+        runner.socket.sendall(encode("EVAL", PUBLISH, 0, LOG_MIB + 1) +
+                              encode("EVAL", "while true do end", 0))
+        until(lambda: "CAIRN-0185" in database.problem(0), 60, "the script is reported")
+        await_throttling(database)
+        other.says("OK", "SCRIPT", "KILL")
+        other.says("OK", "SET", "after", 1)
+
+
+def oversize(lab):
+    """One script stores more than the cluster can hold in a snapshot."""
+    database, _ = start(lab)
+    with database.connect(timeout=300) as client:
+        client("SET", "value", os.urandom(MIB))
+        client("EVAL", "for i = 1, 160 do redis.call('COPY', 'value', i) end", 0)
+        client("EVAL", PUBLISH, 0, LOG_MIB)
+        client.says(1, "DEL", 1)
+        until(lambda: "no snapshot can be stored" in database.problem(0), 60, "the report")
+        client.says(Error("OOM"), "SET", "more", 1)
+        client.says(159, "DEL", *range(2, 161))
+        until(lambda: client("SET", "more", 1) == "OK", 120, "a snapshot ends the refusals")
+        client.says(2, "DBSIZE")
+
+
+def replies(lab):
+    database, proxy = start(lab)
+    job = os.urandom(3 * MIB)
+    with database.connect() as client, Client(database.address(0)) as slow:
+        client.many([("RPUSH", "queue", job), ("RPUSH", "queue", job)])
+        with proxy.stall():
+            began = time.monotonic()
+            slow.socket.sendall(encode("BRPOP", "queue", 0) * 2)
+            proxy.await_entry()
+            first_entry_s = time.monotonic() - began
+        expect([slow.read(), slow.read()] == [[b"queue", job]] * 2, "both jobs arrive")
+        expect(first_entry_s >= 0.4, "a pop was appended while its reply was being sent")
+
+        client("SET", "value", job[:MIB])
+        slow.socket.sendall(encode("GET", "value") * 12)
+        until(lambda: b"cmd=get" in client("CLIENT", "LIST"), 60, "the replies are in the server")
+        until(lambda: b"cmd=get" not in client("CLIENT", "LIST"), 60, "the client is disconnected")
+
+
+def restore(lab):
+    def create(name):
+        database = lab.create(name, "--memory", BUDGET)
+        with database.connect() as client:
+            client.says("OK", "SET", "name", name)
+        return database
+
+    def expect_data(*databases):
+        for database in databases:
+            until(lambda d=database: answers(d.address(0), "GET", "name") == d.name.encode(), 60,
+                  f"{database.name} serves its data")
+
+    lab.up("--nodes", 1, "--wal-bytes", "1GiB")
+    jobs = create("jobs")
+    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("hosted", "delete", "jobs", "--yes", code=0)
+    small = create("small")
+    for option in "--missing", "--force":
+        lab.ctl("restore", lab.path("backup"), option, code=0)
+        expect_data(jobs, small)
+        listed = lab.ctl("hosted", "list", "-o", "json", code=0).json()["databases"]
+        expect(sorted(d["name"] for d in listed) == ["jobs", "small"], listed)
+
+    lab.ctl("hosted", "delete", "jobs", "--yes", code=0)
+    lab.ctl("hosted", "set", "small", "--port", jobs.port, code=0)
+    said = lab.error("CAIRN-0482", 5, "restore", lab.path("backup"), "--missing").err
+    expect("hosted create jobs" in said, said)
+    expect_data(lab.create("jobs", "--memory", BUDGET))
+
+
+def test(build, args):
+    for part in args or ("pause", "script", "oversize", "replies", "restore"):
+        with Lab(build) as lab:
+            globals()[part](lab)
+            note(f"{part}: passed")
+
+
+labs.main(test)

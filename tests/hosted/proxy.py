@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""proxy.py: withholds some of a host's requests from its node."""
+import contextlib
+import re
+import select
+import socket
+import threading
+
+from rig import until
+
+ENTRIES = re.compile(b"/e/")
+SCANS = re.compile(rb"/log/hosted\.\w+/(?!head|[esp]/)")
+
+
+class Proxy:
+    """Forwards the host's datagrams to its node, except matching ones during a stall."""
+
+    def __init__(self, node):
+        host, port = node.rsplit(":", 1)
+        self.node, self.stalls, self.dropped = (host, int(port)), None, 0
+        self.front = socket.socket(type=socket.SOCK_DGRAM)
+        self.front.bind(("127.0.0.1", 0))
+        self.endpoint = f"gw:127.0.0.1:{self.front.getsockname()[1]}"
+        threading.Thread(target=self.forward, daemon=True).start()
+
+    def forward(self):
+        backs, clients = {}, {}
+        while True:
+            for ready in select.select([self.front, *clients], [], [])[0]:
+                data, sender = ready.recvfrom(65536)
+                if ready is not self.front:
+                    self.front.sendto(data, clients[ready])
+                elif (stalls := self.stalls) and stalls.search(data):
+                    self.dropped += 1
+                else:
+                    if sender not in backs:
+                        backs[sender] = socket.socket(type=socket.SOCK_DGRAM)
+                        clients[backs[sender]] = sender
+                    backs[sender].sendto(data, self.node)
+
+    @contextlib.contextmanager
+    def stall(self, pattern=ENTRIES):
+        self.stalls, self.dropped = pattern, 0
+        try:
+            yield
+        finally:
+            self.stalls = None
+
+    def await_entry(self):
+        until(lambda: self.dropped, 30, "the host tries to append")
