@@ -156,20 +156,29 @@ static int release(struct cairn_log *log)
 	return status == CAIRN_OK ? CTL_EXIT_OK : fail_log(log, status);
 }
 
+static int confirm_ours(struct manager *m, const struct hosted_definition *d)
+{
+	int rc = manager_read_catalog(m);
+
+	return rc ? rc : check_still_ours(&m->catalog, d);
+}
+
 static int create_log(struct manager *m, const struct hosted_definition *d,
-		      const struct rdb_source *source)
+		      const struct rdb_source *source, bool *ret_created)
 {
 	struct cairn_log *log;
 	int rc = manager_open_log(m, CAIRN_LOG_FROM_SNAPSHOT, &log);
 
 	if (rc)
 		return rc;
-	enum cairn_status status = claim(log);
+	rc = confirm_ours(m, d);
+	if (!rc) {
+		enum cairn_status status = claim(log);
 
-	/* A command that replaces the database after this check also fences this writer. */
-	rc = status == CAIRN_OK ? manager_read_catalog(m) : fail_log(log, status);
-	if (!rc)
-		rc = check_still_ours(&m->catalog, d);
+		*ret_created = status == CAIRN_OK && cairn_log_status(log)->term == 1;
+		/* A command that replaces the database after this check also fences this writer. */
+		rc = status == CAIRN_OK ? confirm_ours(m, d) : fail_log(log, status);
+	}
 	if (!rc && source)
 		rc = store_snapshot(log, source);
 	if (!rc)
@@ -219,18 +228,24 @@ static int adopt(struct manager *m, struct hosted_definition *d)
 static int build(struct manager *m, struct hosted_definition *d, const struct rdb_source *source)
 {
 	int rc = manager_update(m, add_definition, d);
+	bool has_created_log = false;
 
 	if (rc)
 		return rc;
 	rc = check_reservation(m, d);
 	if (!rc)
-		rc = create_log(m, d, source);
+		rc = create_log(m, d, source, &has_created_log);
 	if (!rc && kv_signal_caught())
 		rc = CTL_EXIT_FAILED;
-	/* If this update fails, it may still take effect, and clients may then store data. */
-	if (!rc)
-		return manager_update(m, mark_ready, d);
-	(void)manager_remove(m, d->id, false);
+	if (!rc) {
+		rc = manager_update(m, mark_ready, d);
+		/* After another failure it may still take effect, and clients may store data. */
+		if (rc != CTL_EXIT_CONFLICT)
+			return rc;
+	}
+	/* A command that deleted the definition may have finished before the log existed. */
+	if (!manager_remove(m, d->id, false) && has_created_log && rc == CTL_EXIT_CONFLICT)
+		(void)manager_remove(m, 0, false);
 	return rc;
 }
 
