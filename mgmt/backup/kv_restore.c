@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * kv_restore.c: `cairnctl restore`. The whole chain is verified before the first write. A piped
- * backup can only be verified as it is read.
+ * backup is verified as it is read, unless it may replace a log.
  *
  * Clients may write during a restore. Each key is therefore written with a compare-and-set against
  * its state at the start of the restore, so that a client's newer value is never overwritten.
@@ -555,12 +555,18 @@ static int verdict(struct restore *re, const struct ctl_call *call)
 static int open_files(struct restore *re, const struct ctl_call *call)
 {
 	struct backup_chain *c = &re->chain;
+	uint64_t log_keys = 0;
 	uint32_t known;
 	int rc, fd = user_open(call->argument[0], &known);
 
 	c->path = call->argument[0];
 	if (fd < 0)
 		return fail_chain(c, -errno);
+	rc = args_option(call, "force") ? count_logs(re, &log_keys) : CTL_EXIT_OK;
+	if (!rc && log_keys != 0)
+		rc = restore_logs_spool(&fd);
+	if (rc)
+		return rc;
 	rc = backup_chain_open(c, call->argument, call->argument_count, fd);
 	if (rc)
 		return fail_chain(c, rc);
@@ -617,12 +623,11 @@ static int run(struct restore *re, const struct ctl_call *call)
 	kv_signal_release();
 	backup_progress_end(&re->progress);
 	settle_leases(re);
-	if (rc)
-		return rc;
-	if (!re->failed && !re->error && !kv_signal_caught())
-		restore_logs_finish(&re->logs, re->force ? &re->existing : NULL);
-	if (re->logs.exit_code)
-		return re->logs.exit_code;
+	int logs_rc = restore_logs_finish(&re->logs,
+					  !rc && !re->failed && !re->error && !kv_signal_caught());
+
+	if (rc || logs_rc)
+		return rc ? rc : logs_rc;
 	warn_of_versions(re, true);
 	return verdict(re, call);
 }

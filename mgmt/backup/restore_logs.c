@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/backup/restore_logs.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/random.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/log_access.h"
@@ -13,11 +16,46 @@
 
 struct restored_log {
 	char name[CLOG_NAME_BYTES];
-	bool skipped, has_head, incomplete;
+	bool skipped, marked, has_head, incomplete, published;
+	uint64_t stored;	      /* keys other than the head */
 	uint64_t term;		      /* of the log that it replaces */
 	struct cairn_version version; /* of the head that marks the restore */
 	struct clog_head head;
 };
+
+static bool copy_all(int from, int to)
+{
+	static uint8_t data[65536];
+	ssize_t got, put = 0;
+
+	while ((got = read(from, data, sizeof(data))) > 0)
+		for (ssize_t at = 0; at < got; at += put)
+			if ((put = write(to, data + at, (size_t)(got - at))) < 0)
+				return false;
+	return got == 0;
+}
+
+int restore_logs_spool(int *fd)
+{
+	const char *directory = getenv("TMPDIR");
+	char path[4096];
+
+	if (lseek(*fd, 0, SEEK_CUR) >= 0)
+		return CTL_EXIT_OK;
+	directory = directory && *directory ? directory : "/var/tmp";
+	snprintf(path, sizeof(path), "%s/cairn-restore-XXXXXX", directory);
+	int copy = mkostemp(path, O_CLOEXEC);
+
+	if (copy < 0 || unlink(path) < 0 || !copy_all(*fd, copy) || lseek(copy, 0, SEEK_SET) < 0)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0464",
+				   "restore from a file, or set TMPDIR to a directory with space "
+				   "for the backup",
+				   "--force verifies a piped backup before it replaces logs, but "
+				   "cannot copy it to '%s': %s",
+				   directory, strerror(errno));
+	*fd = copy;
+	return CTL_EXIT_OK;
+}
 
 static uint64_t random_history(void)
 {
@@ -114,6 +152,7 @@ static int prepare(const struct restore_logs *l, struct restored_log *log)
 			status = write_head(l, log, &marker);
 		log_access_close(&a);
 	}
+	log->marked = status == CAIRN_OK;
 	if (!rc && log->skipped)
 		output_note("log '%s' exists and was not replaced", log->name);
 	return rc || log->skipped || status == CAIRN_OK ? rc : fail_write("log", log->name, status);
@@ -143,6 +182,7 @@ static struct restored_log *add(struct restore_logs *l, const char *name)
 	*log = (struct restored_log) { 0 };
 	memcpy(log->name, name, strlen(name));
 	l->exit_code = prepare(l, log);
+	log->incomplete = l->exit_code != CTL_EXIT_OK;
 	return log;
 }
 
@@ -151,12 +191,9 @@ static bool take_catalog(struct restore_logs *l, const struct backup_record *r)
 	if (r->key_bytes != strlen(HOSTED_CATALOG_KEY) ||
 	    memcmp(r->key, HOSTED_CATALOG_KEY, r->key_bytes) != 0)
 		return false;
-	free(l->catalog);
-	l->catalog = NULL;
-	if (r->kind == BACKUP_VALUE) {
-		l->catalog_bytes = r->value_bytes;
-		l->catalog = memcpy(output_allocate(r->value_bytes + 1), r->value, r->value_bytes);
-	}
+	if (r->kind != BACKUP_VALUE ||
+	    !hosted_catalog_decode(r->value, r->value_bytes, &l->catalog))
+		l->catalog.count = 0;
 	return true;
 }
 
@@ -193,7 +230,10 @@ bool restore_logs_done(struct restore_logs *l, const struct kv_record *r, enum c
 		return false;
 	/* A sweep of the old log may be about to delete the existing version. */
 	*ret_status = status == CAIRN_CONFLICT ? call(l, put, &result) : status;
-	find(l, name)->incomplete |= *ret_status != CAIRN_OK;
+	struct restored_log *log = find(l, name);
+
+	log->incomplete |= *ret_status != CAIRN_OK;
+	log->stored++;
 	return true;
 }
 
@@ -219,45 +259,138 @@ static int publish(const struct restore_logs *l, struct restored_log *log)
 	status = write_head(l, log, h);
 	if (status != CAIRN_OK)
 		return fail_write("log", log->name, status);
+	log->published = true;
 	output_note("log '%s' restored", log->name);
 	return CTL_EXIT_OK;
 }
 
-static int write_catalog(const struct restore_logs *l, const struct existing_keys *replaceable)
-{
-	struct cairn_op op = { .kind = CAIRN_CAS,
-			       .key = cairn_text(HOSTED_CATALOG_KEY),
-			       .value = { l->catalog, l->catalog_bytes } };
-	struct cairn_result result;
-	enum cairn_status status;
+/* ---- hosted databases ------------------------------------------------------------------------ */
 
-	if (replaceable)
-		op.expected = existing_keys_version(replaceable, op.key);
-	status = call(l, op, &result);
-	if (status == CAIRN_CONFLICT)
-		output_note(
-			"the cluster has its own list of hosted databases, which was not replaced");
-	return status == CAIRN_OK || status == CAIRN_CONFLICT
-		       ? CTL_EXIT_OK
-		       : fail_write("key", HOSTED_CATALOG_KEY, status);
+static bool has_free_ports(const struct hosted_catalog *c, const struct hosted_definition *d)
+{
+	for (const struct hosted_definition *o = c->database; o < c->database + c->count; o++)
+		if (strcmp(o->name, d->name) != 0 &&
+		    ((d->port != 0 && (d->port == o->port || d->port == o->tls_port)) ||
+		     (d->tls_port != 0 && (d->tls_port == o->port || d->tls_port == o->tls_port))))
+			return false;
+	return true;
 }
 
-int restore_logs_finish(struct restore_logs *l, const struct existing_keys *replaceable)
+/* Returns the name of the log's hosted database, or NULL. */
+static const char *database_of(const struct restored_log *log)
 {
-	bool complete = true;
+	size_t bytes = strlen(HOSTED_LOG_PREFIX);
 
-	for (struct restored_log *log = l->logs; log < l->logs + l->count && !l->exit_code; log++) {
-		complete &= !log->incomplete;
-		if (!log->skipped && !log->incomplete)
-			l->exit_code = publish(l, log);
+	return strncmp(log->name, HOSTED_LOG_PREFIX, bytes) == 0 ? log->name + bytes : NULL;
+}
+
+/* A definition follows its log. The cluster's other databases keep theirs. */
+static void merge(const struct restore_logs *l, const struct restored_log *log,
+		  struct hosted_catalog *c)
+{
+	const char *name = database_of(log);
+	const struct hosted_definition *d = name ? hosted_catalog_find(&l->catalog, name) : NULL;
+	struct hosted_definition *old = d ? hosted_catalog_find(c, name) : NULL;
+
+	if (old && log->published) {
+		struct hosted_definition next = *d;
+
+		if (!has_free_ports(c, d)) {
+			next.port = old->port;
+			next.tls_port = old->tls_port;
+		}
+		*old = next;
+	} else if (d && !old && (log->published || log->skipped) && c->count < HOSTED_MAX &&
+		   has_free_ports(c, d)) {
+		c->database[c->count++] = *d;
 	}
-	if (!l->exit_code && complete && l->catalog)
-		l->exit_code = write_catalog(l, replaceable);
-	return l->exit_code;
+}
+
+static enum cairn_status update_catalog(const struct restore_logs *l, struct hosted_catalog *c)
+{
+	struct cairn_op op = { .kind = CAIRN_GET, .key = cairn_text(HOSTED_CATALOG_KEY) };
+	struct cairn_result result;
+	enum cairn_status status = call(l, op, &result);
+
+	*c = (struct hosted_catalog) { 0 };
+	if (status != CAIRN_OK && status != CAIRN_NOT_FOUND)
+		return status;
+	if (status == CAIRN_OK) {
+		op.expected = result.version;
+		hosted_catalog_decode(result.value, result.value_bytes, c);
+	}
+	const struct hosted_catalog before = *c;
+
+	for (size_t i = 0; i < l->count; i++)
+		merge(l, &l->logs[i], c);
+	op.kind = CAIRN_CAS;
+	op.value = (struct cairn_bytes) { c->database, (size_t)c->count * HOSTED_RECORD_BYTES };
+	if (c->count == before.count && memcmp(c->database, before.database, op.value.bytes) == 0)
+		return CAIRN_OK;
+	return call(l, op, &result);
+}
+
+static int define_databases(const struct restore_logs *l)
+{
+	struct hosted_catalog c;
+	enum cairn_status status;
+	int rc = CTL_EXIT_OK;
+
+	do
+		status = update_catalog(l, &c);
+	while (status == CAIRN_CONFLICT);
+	if (status != CAIRN_OK)
+		return fail_write("key", HOSTED_CATALOG_KEY, status);
+	for (const struct restored_log *log = l->logs; log < l->logs + l->count; log++) {
+		const char *name = database_of(log);
+
+		if (!name || !log->published || hosted_catalog_find(&c, name))
+			continue;
+		output_note(
+			"warning: the hosted database %s has data but no definition\n  fix: run "
+			"cairnctl hosted create %s, which keeps the data, or cairnctl hosted "
+			"delete",
+			name, name);
+		if (!rc && hosted_catalog_find(&l->catalog, name))
+			rc = CTL_EXIT_CONFLICT;
+	}
+	return !rc ? rc
+		   : output_fail(
+			     rc, "CAIRN-0482", "see the warnings above",
+			     "a restored database cannot start, because another uses its port or "
+			     "the cluster already has %u",
+			     HOSTED_MAX);
+}
+
+/* ---- the end --------------------------------------------------------------------------------- */
+
+/* A backup holds each key of a closed head's range once, and no others. */
+static bool has_all_keys(const struct restored_log *log)
+{
+	return log->has_head && log->head.phase == CLOG_CLOSED &&
+	       log->stored == clog_range_keys(&(struct clog_range) { .head = log->head });
+}
+
+int restore_logs_finish(struct restore_logs *l, bool has_ended)
+{
+	bool has_database = false;
+	int rc = CTL_EXIT_OK;
+
+	for (struct restored_log *log = l->logs; log < l->logs + l->count; log++) {
+		bool is_complete = !log->incomplete && (has_ended || has_all_keys(log));
+
+		if (!log->skipped && is_complete && !rc)
+			rc = publish(l, log);
+		if (log->marked && (rc || !is_complete))
+			output_note("log '%s' is unusable until a restore completes it", log->name);
+		has_database |= database_of(log) && (log->published || log->skipped);
+	}
+	if (!rc && has_database)
+		rc = define_databases(l);
+	return l->exit_code ? l->exit_code : rc;
 }
 
 void restore_logs_free(struct restore_logs *l)
 {
 	free(l->logs);
-	free(l->catalog);
 }

@@ -2,13 +2,13 @@
 /*
  * Restores each replicated log entirely or not at all (docs/internals/backups.md). Before a log's
  * first key, its head is replaced by one that keeps all readers, writers and sweeps away. The real
- * head follows after all other keys, and the list of hosted databases after all heads.
+ * head follows after all other keys, and the definitions of hosted databases after all heads.
  */
 #ifndef CAIRN_MGMT_BACKUP_RESTORE_LOGS_H
 #define CAIRN_MGMT_BACKUP_RESTORE_LOGS_H
 
-#include "mgmt/backup/existing_keys.h"
 #include "mgmt/backup/file/chain.h"
+#include "mgmt/common/hosted_catalog.h"
 #include "mgmt/kv/kv_pipe.h"
 
 /* Set `pipe` and `force`, and zero the rest. */
@@ -17,10 +17,15 @@ struct restore_logs {
 	bool force; /* replace existing logs */
 	struct restored_log *logs;
 	size_t count, recent;
-	void *catalog; /* the value of the list of hosted databases, or NULL */
-	size_t catalog_bytes;
-	int exit_code; /* of the first error, which has been printed */
+	struct hosted_catalog catalog; /* in the backup */
+	int exit_code;		       /* of the first error, which has been printed */
 };
+
+/*
+ * If *fd is a pipe, replaces it with a temporary copy, which can be verified before any log is
+ * deleted. Returns an exit code.
+ */
+int restore_logs_spool(int *fd);
 
 /* Returns true if the caller must not write the record, because it is held back or skipped. */
 bool restore_logs_take(struct restore_logs *l, const struct backup_record *r);
@@ -32,8 +37,11 @@ bool restore_logs_take(struct restore_logs *l, const struct backup_record *r);
 bool restore_logs_done(struct restore_logs *l, const struct kv_record *r, enum cairn_status status,
 		       enum cairn_status *ret_status);
 
-/* Call it after all records were written. `replaceable` may be NULL. Returns an exit code. */
-int restore_logs_finish(struct restore_logs *l, const struct existing_keys *replaceable);
+/*
+ * Publishes the logs whose keys were all stored, and names the others. Call it after a failure too,
+ * with `has_ended` false. Returns an exit code.
+ */
+int restore_logs_finish(struct restore_logs *l, bool has_ended);
 void restore_logs_free(struct restore_logs *l);
 
 #endif

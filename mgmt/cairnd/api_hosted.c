@@ -289,6 +289,18 @@ static void warn_space(const struct api_view *view, json_t *list)
 
 	for (size_t i = 0; i < ARRAY_LEN(resources); i++)
 		warn_resource(&resources[i], t.space != SPACE_OK, list);
+	if (h->used_bytes <= (uint64_t)reserved.bytes)
+		return;
+	struct problem p;
+
+	problem_set(&p, PROBLEM_HOSTED_NO_SPACE,
+		    "the logs of hosted databases use %" PRIu64 " bytes, but only %" PRId64
+		    " are reserved, so other writers can take their space",
+		    h->used_bytes, reserved.bytes);
+	problem_cure(&p,
+		     "if cairnctl log list shows a log hosted.NAME without a database, run "
+		     "cairnctl hosted create or delete for it; otherwise raise a budget");
+	json_array_append_new(list, api_problem(&p));
 }
 
 void api_hosted_warnings(const struct api_view *view, json_t *list)

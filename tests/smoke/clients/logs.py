@@ -230,8 +230,16 @@ def backups(lab):
     lab.ctl("backup", lab.path("full"), code=0)
     lab.ctl("backup", lab.path("next"), "--since", lab.path("full"), code=0)
     expect(os.path.getsize(lab.path("next")) < MIB // 10, "the snapshot is not stored again")
-    cut = Path(lab.path("full")).read_bytes()[:MIB // 2]
+    data = Path(lab.path("full")).read_bytes()
+    cut = data[:MIB // 2]
     lab.ctl("restore", "-", "--force", data=cut, text=False, code=1)
+    expect(lab.check("busy")["end"] == state["end"], "a truncated pipe replaces no log")
+    lab.ctl("log", "delete", "busy", "--yes", code=0)
+    lab.ctl("restore", "-", "--missing", data=data[:-1], text=False, code=1)
+    expect(lab.check("busy")["end"] == state["end"], "a failed restore publishes a complete log")
+    lab.ctl("log", "delete", "busy", "--yes", code=0)
+    said = lab.ctl("restore", "-", "--missing", data=cut, text=False, code=1).err
+    expect("is unusable" in str(said), f"an incomplete log is named: {said}")
     lab.error("CAIRN-0462", 5, "log", "tail", "busy")
     lab.ctl("restore", lab.path("next"), "--missing", code=0)
     expect(lab.check("busy")["end"] == state["end"], "a second restore completes the log")
