@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/host/dialog.h"
 
-#define WAIT_DIGIT_AT (sizeof("*3\r\n$4\r\nWAIT\r\n$1\r\n") - 1)
+/* '#' is a digit. A WAIT for ten or more replicas is left to time out. */
+#define WAIT_START    "*3\r\n$4\r\nwait\r\n$1\r\n#\r\n$"
+#define WAIT_DIGIT_AT (sizeof(WAIT_START) - sizeof("#\r\n$"))
 
 enum special { SPECIAL_WAIT, SPECIAL_POP, SPECIAL_NONE };
 
@@ -22,15 +24,23 @@ static bool breaks_matching(const struct framer *f)
 	       text_is(framer_word(f, 1), "reply");
 }
 
-/* A longer number of replicas is unattainable, so such a WAIT is left to time out. */
-static bool is_wait(const struct framer *f, const uint8_t *end)
+/*
+ * Check whether the command so far, which ends at `end` in `input`, is or can become a short WAIT.
+ * Any other incomplete command must be forwarded, because the server may reject it at once.
+ */
+static bool may_be_wait(const struct framer *f, const struct buffer *input, size_t end)
 {
-	if (f->count != 3 || f->bytes > DIALOG_SHORT_BYTES || !text_is(framer_word(f, 0), "wait"))
-		return false;
-	struct text replicas = framer_word(f, 1);
+	const size_t start_bytes = strlen(WAIT_START);
 
-	return replicas.bytes == 1 && replicas.data[0] >= '0' && replicas.data[0] <= '9' &&
-	       (end - f->bytes)[WAIT_DIGIT_AT] == replicas.data[0];
+	if (f->bytes > end || f->bytes + f->bulk_left > DIALOG_SHORT_BYTES)
+		return false;
+	for (size_t i = 0; i < min_u64(f->bytes, start_bytes); i++) {
+		uint8_t c = text_lower(input->data[end - f->bytes + i]);
+
+		if (WAIT_START[i] == '#' ? c < '0' || c > '9' : c != WAIT_START[i])
+			return false;
+	}
+	return true;
 }
 
 static bool add_special(struct dialog *d, enum special kind)
@@ -43,8 +53,8 @@ static bool add_special(struct dialog *d, enum special kind)
 	return true;
 }
 
-/* `end` points after the command, which is in the buffer entirely if it is short. */
-static void take_command(struct dialog *d, uint8_t *end)
+/* The command ends at `end`. It is in `input` entirely if it is a short WAIT. */
+static void take_command(struct dialog *d, struct buffer *input, size_t end)
 {
 	const struct framer *f = &d->command;
 	struct text name = framer_word(f, 0);
@@ -58,8 +68,8 @@ static void take_command(struct dialog *d, uint8_t *end)
 		return;
 	if (initial == 'b' && d->shared->early_pops && is_pop(name))
 		add_special(d, SPECIAL_POP);
-	else if (initial == 'w' && is_wait(f, end) && add_special(d, SPECIAL_WAIT))
-		(end - f->bytes)[WAIT_DIGIT_AT] = '0';
+	else if (initial == 'w' && may_be_wait(f, input, end) && add_special(d, SPECIAL_WAIT))
+		input->data[end - f->bytes + WAIT_DIGIT_AT] = '0';
 	d->commands++;
 }
 
@@ -73,9 +83,10 @@ size_t dialog_input(struct dialog *d, struct buffer *input, size_t from)
 		if (verdict == FRAMER_BAD || d->command.type != '*')
 			d->is_opaque = true;
 		else if (verdict == FRAMER_COMPLETE)
-			take_command(d, input->data + input->bytes - rest.bytes);
+			take_command(d, input, input->bytes - rest.bytes);
 	}
-	if (d->is_opaque || framer_is_between(&d->command) || d->command.bytes > DIALOG_SHORT_BYTES)
+	if (d->is_opaque || framer_is_between(&d->command) ||
+	    !may_be_wait(&d->command, input, input->bytes))
 		return 0;
 	return d->command.bytes;
 }

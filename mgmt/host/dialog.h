@@ -17,7 +17,7 @@
 #include "mgmt/host/framer.h"
 #include "mgmt/redis/resp/buffer.h"
 
-#define DIALOG_SHORT_BYTES 64u	  /* an incomplete command up to this size is not forwarded yet */
+#define DIALOG_SHORT_BYTES 64u	  /* an incomplete WAIT up to this size is not forwarded yet */
 #define DIALOG_SPECIAL_MAX 65536u /* unanswered pops and WAITs that get special treatment */
 
 /* Shared by all connections. */

@@ -266,6 +266,29 @@ static void wait_is_rewritten_however_it_is_split(void **state)
 	buffer_free(&whole);
 }
 
+static void an_invalid_length_reaches_the_server(void **state)
+{
+	static const char *const starts[] = {
+		"*3000000000\r\n",
+		"*3\r\n$3\r\nSET\r\n$1\r\nx\r\n$2000000000\r\n",
+		"*3\r\n$4\r\nWAIT\r\n$1\r\n2\r\n$2000000000\r\n",
+		"*3\r\n$-1\r\n",
+		"*3\r\n+WAIT\r\n",
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(starts); i++) {
+		struct dialog_shared shared = { 0 };
+		struct dialog d = { .shared = &shared };
+		struct buffer input = { 0 };
+
+		buffer_add(&input, text_of(starts[i]));
+		assert_int_equal(dialog_input(&d, &input, 0), 0);
+		dialog_free(&d);
+		buffer_free(&input);
+	}
+}
+
 /* ---- hold ---- */
 
 static uint64_t ready_after(struct hold *h, struct hold_queue *q, uint64_t committed,
@@ -539,6 +562,7 @@ int main(void)
 		cmocka_unit_test(a_write_is_not_mistaken_for_a_pop),
 		cmocka_unit_test(inline_and_empty_commands_are_counted_safely),
 		cmocka_unit_test(wait_is_rewritten_however_it_is_split),
+		cmocka_unit_test(an_invalid_length_reaches_the_server),
 		cmocka_unit_test(output_waits_for_a_later_barrier_the_commit_and_the_ticket),
 		cmocka_unit_test(early_output_does_not_pass_held_output),
 		cmocka_unit_test(merged_rounds_are_late_but_never_early),
