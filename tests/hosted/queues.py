@@ -33,8 +33,9 @@ HERE = pathlib.Path(__file__).resolve().parent
 DOCS = HERE.parent.parent / "docs" / "clients"
 DEBIAN_PACKAGES = """ruby-sidekiq python3-rq python3-celery python3-redis
     php-laravel-framework""".split()
-BACKLOG = 60
+BACKLOG = 8  # at least this many jobs for each that the workers can take
 REDELIVERY_S = 120
+PACKAGES = "usr/lib/python3/dist-packages"
 
 # capacity: how many jobs the workers take at a time. waiting: the list of the other jobs.
 # taken: where the library finds the jobs of a worker that has lost its connection.
@@ -47,6 +48,8 @@ def libraries(root):
     ruby, python = ["ruby", f"{HERE}/queues/sidekiq_app.rb"], [DEBIAN_PYTHON, "-m"]
     node = ["node", f"{HERE}/queues/bullmq_app.js"]
     php = ["php", "-d", f"include_path={root}/usr/share/php", f"{HERE}/queues/laravel_app.php"]
+    # Debian 12's redis-py comes first, because 6.1 can deadlock in an RQ worker that exits.
+    rq = ["env", f"PYTHONPATH=.:{HERE}/queues:/{PACKAGES}:{root}/{PACKAGES}", DEBIAN_PYTHON]
     return {
         "Sidekiq": Library("settings.rb", ruby,
                            [["ruby", f"{root}/usr/bin/sidekiq", "-c", "8", "-r", ruby[1]]],
@@ -56,8 +59,8 @@ def libraries(root):
                           8, "celery", ["unacked"], "Connection to broker lost"),
         "BullMQ": Library("settings.js", node, [[*node, "work"]],
                           4, "bull:default:wait", ["bull:default:active"]),
-        "RQ": Library("settings.py", [*python, "rq_app"],
-                      [[DEBIAN_PYTHON, f"{root}/usr/bin/rq", "worker", "-c", "settings",
+        "RQ": Library("settings.py", [*rq, "-m", "rq_app"],
+                      [[*rq, f"{root}/usr/bin/rq", "worker", "-c", "settings",
                         "--worker-ttl", "20", "--maintenance-interval", "30"]],
                       1, "rq:queue:default",
                       ["rq:queue:default:intermediate", "rq:wip:default"]),
@@ -94,10 +97,12 @@ class Application:
         (self.directory / library.settings).write_text(
             example("redis-applications.md", name, substitutes))
         (self.directory / "done").touch()
+        self.backlog = BACKLOG * library.capacity
         self.acknowledged, self.restarts, self.is_producing = set(), 0, True
         self.producer = self.start(library.producer, "producer", stdin=subprocess.PIPE,
                                    stdout=subprocess.PIPE, text=True, bufsize=1)
         self.workers, self.version = [], None
+        self.stuck = 0  # acknowledged jobs that have not run and are not in the backlog
         self.thread = threading.Thread(target=self.produce, daemon=True)
         self.thread.start()
 
@@ -109,8 +114,8 @@ class Application:
     def produce(self):
         self.version = self.producer.stdout.readline().strip()
         for number in itertools.count():
-            while self.is_producing and len(self.acknowledged) - len(self.done()) > 2 * BACKLOG:
-                time.sleep(0.1)
+            while self.is_producing and len(self.missing()) > 2 * self.backlog + self.stuck:
+                time.sleep(0.2)
             if not self.is_producing:
                 return
             self.producer.stdin.write(f"job-{number}\n")
@@ -121,7 +126,7 @@ class Application:
 
     def supervise(self):
         expect(self.producer.poll() is None, f"the producer of {self.name} is running")
-        if not self.workers and len(self.acknowledged) >= BACKLOG:
+        if not self.workers and len(self.acknowledged) >= self.backlog:
             self.workers = [self.start(command, "worker") for command in self.library.workers]
         for index, worker in enumerate(self.workers):
             if worker.poll() is not None:
@@ -176,7 +181,7 @@ def await_all(applications, condition, what, seconds=180):
         for application in applications:
             application.supervise()
         pending[:] = itertools.filterfalse(condition, pending)
-        return not pending or time.sleep(0.1)
+        return not pending or time.sleep(0.2)
 
     try:
         until(is_met, seconds, what)
@@ -191,12 +196,15 @@ def await_progress(applications):
               len(a.done()) > before[a][1] + a.library.capacity, "jobs are enqueued and run")
 
 
-def await_backlog(applications):
+def await_backlog(database, applications):
     """On a slow machine, the workers outrun the producer, and must wait for it."""
-    short = [a for a in applications if len(a.missing()) < BACKLOG]
+    for application in applications:
+        missing, waiting = application.missing(), stored(database, [application.library.waiting])
+        application.stuck = len(missing - waiting)
+    short = [a for a in applications if len(a.missing()) < a.backlog + a.stuck]
     for application in short:
         (application.directory / "wait").touch()
-    await_all(short, lambda a: len(a.missing()) >= 1.5 * BACKLOG, "the backlog is refilled")
+    await_all(short, lambda a: len(a.missing()) >= 1.5 * a.backlog + a.stuck, "the backlog is refilled")
     for application in short:
         (application.directory / "wait").unlink()
     await_progress(short)
@@ -259,8 +267,7 @@ def inject(database, applications, count):
     for fault in itertools.islice(itertools.cycle(FAULTS), count):
         database.lab.serving(120)
         database.settle()
-        await_progress(applications)
-        await_backlog(applications)
+        await_backlog(database, applications)
         node = database.settle()
         epoch, began = database.report(node).epoch, time.monotonic()
         with fault(database, node):
@@ -288,7 +295,7 @@ def test(build, args):
     modules = fetched.npm(build, "node-queues-1", ["bullmq@6.9.0", "ioredis@6.2.0"])
     env = dict(os.environ, NODE_PATH=f"{modules}/node_modules", C_FORCE_ROOT="1",
                GEM_PATH=f"{root}/usr/share/rubygems-integration/all:",
-               PYTHONPATH=f".:{HERE}/queues:{root}/usr/lib/python3/dist-packages")
+               PYTHONPATH=f".:{HERE}/queues:{root}/{PACKAGES}")
     with Lab(build) as lab, contextlib.ExitStack() as stack:
         lab.up()
         lab.ctl("redis", "--", "acl", "setuser", "shop", "on", ">PASSWORD", "~*", "&*", "+@all",
@@ -306,6 +313,7 @@ def test(build, args):
         known = libraries(root)
         applications = [stack.enter_context(Application(lab, name, known[name], env, substitutes))
                         for name in args[1:] or known]
+        await_progress(applications)
         inject(database, applications, int(args[0]) if args else 20)
         drain(database, applications)
         losing = [a.name for a in applications if not a.report(database)]
