@@ -312,11 +312,11 @@ void api_hosted_warnings(const struct api_view *view, json_t *list)
 		warn_space(view, list);
 }
 
-/* A worker can reserve 90% of what a setting adds. */
+/* A worker can reserve 90% of what a setting adds, and other writers may use a margin of 5%. */
 static int check_setting(const char *name, uint64_t from, uint64_t to, int64_t unreserved,
 			 struct problem *p)
 {
-	uint64_t removable = (uint64_t)max_i64(unreserved, 0) / 9 * 10;
+	uint64_t removable = (uint64_t)max_i64(unreserved + (int64_t)to / 20, 0) / 9 * 10;
 
 	if (to >= from || from - to <= removable)
 		return 0;

@@ -117,10 +117,13 @@ static void space_is_reported_and_guarded(void **state)
 	h.spare = (struct hosted_spare) { reserved + 90 * MIB, INT32_MAX, INT32_MAX };
 	expect_warning(&view, NULL);
 	next = config;
-	next.memory_value_bytes -= 100 * MIB;
+	next.memory_value_bytes -= 105 * MIB;
 	assert_int_equal(api_hosted_check_config(&view, &next, &p), 0);
-	next.memory_value_bytes -= MIB;
+	next.memory_value_bytes -= 5 * MIB;
 	assert_true(api_hosted_check_config(&view, &next, &p) < 0);
+	h.used_bytes = (uint64_t)reserved + 1; /* with a log that has no definition */
+	expect_warning(&view, "CAIRN-0192");
+	h.used_bytes = 0;
 	h.spare.bytes = reserved;
 	expect_warning(&view, problem_code(PROBLEM_STORE_LOW, low));
 	h.spare.bytes = reserved / 2;
