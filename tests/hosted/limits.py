@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """limits.py BUILD_DIR [PART...]: an owner whose log is at its limit, large unread replies, and
-restores into a cluster that has other databases."""
+restores and creations that meet other databases or commands."""
 import os
 import select
 import signal
 import socket
 import time
 
-from rig import Client, Error, Lab, expect, labs, note, until
-from proxy import SCANS, Proxy
+from rig import Client, Error, Lab, expect, free_port, labs, note, until
+from proxy import HEAD_UPDATES, SCANS, Proxy
 from resp import answers, encode
 
 MIB = 1 << 20
@@ -142,8 +142,23 @@ def restore(lab):
     expect_data(lab.create("jobs", "--memory", BUDGET))
 
 
+def overtaken(lab):
+    """A deletion finishes before the creation has written the log."""
+    lab.up("--nodes", 1)
+    proxy = Proxy(lab.description()["gateway"][0])
+    with proxy.stall(HEAD_UPDATES):
+        lab.env["CAIRN_ENDPOINTS"] = proxy.endpoint
+        create = lab.spawn("hosted", "create", "jobs", "--port", free_port(), "--memory", BUDGET,
+                           "--force")
+        del lab.env["CAIRN_ENDPOINTS"]
+        until(lambda: proxy.dropped, 60, "the command claims the log")
+        lab.ctl("hosted", "delete", "jobs", "--yes", code=0)
+    expect(create.wait(120) == 5, "the creation fails")
+    expect(lab.ctl("kv", "list", ".redis/log/", code=0).out == "", "and leaves no log")
+
+
 def test(build, args):
-    for part in args or ("pause", "script", "oversize", "replies", "restore"):
+    for part in args or ("pause", "script", "oversize", "replies", "restore", "overtaken"):
         with Lab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

@@ -9,6 +9,7 @@ import threading
 from rig import until
 
 ENTRIES = re.compile(b"/e/")
+HEAD_UPDATES = re.compile(b"carnlog1")
 SCANS = re.compile(rb"/log/hosted\.\w+/(?!head|[esp]/)")
 
 
