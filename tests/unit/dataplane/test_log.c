@@ -570,11 +570,13 @@ static void l9_a_pending_deletion_spares_a_later_log(void **state)
 	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
 	AWAIT(status(c).exists && !c->log->view.busy);
 	c->paused = true;
-	assert_int_equal(clog_delete(c->log), CAIRN_BUSY);
 	log_rig_open(a, nowhere, CLOG_FOR_APPLICATION);
 	AWAIT(clog_delete(a->log) == CAIRN_OK);
 	log_rig_take_over(b);
 	log_rig_commit(b, "new");
+	clog_barrier(c->log); /* the new head arrives before the deletion's own read */
+	pause_after_poll(c);
+	assert_int_equal(clog_delete(c->log), CAIRN_BUSY);
 	c->paused = false;
 	AWAIT(clog_delete(c->log) == CAIRN_OK);
 	log_rig_follow(c);
