@@ -168,8 +168,8 @@ class Application:
         note(f"{self.name} {self.version}: {len(self.acknowledged)} acknowledged, {len(lost)} lost "
              f"({allowed} allowed), {len(runs) - len(set(runs))} duplicated, {len(missing - lost)} "
              f"still awaiting redelivery, {self.restarts} worker restarts {sorted(lost) or ''}")
-        listed = re.search(rf"^\| {self.name} \| .*? \| (\S+) \|",
-                           (DOCS / "redis-applications.md").read_text(), re.M)
+        manual = (DOCS / "redis-applications.md").read_text().partition("## Job queues")[2]
+        listed = re.search(rf"^\| {self.name} \| .*? \| (\S+) \|", manual, re.M)
         expect(listed and self.version.startswith(listed[1]), f"the manual lists {self.version}")
         return len(lost) <= allowed
 
@@ -204,7 +204,7 @@ def await_backlog(database, applications):
     short = [a for a in applications if len(a.missing()) < a.backlog + a.stuck]
     for application in short:
         (application.directory / "wait").touch()
-    await_all(short, lambda a: len(a.missing()) >= 1.5 * a.backlog + a.stuck, "the backlog is refilled")
+    await_all(short, lambda a: len(a.missing()) >= 1.5 * a.backlog + a.stuck, "the backlog grows")
     for application in short:
         (application.directory / "wait").unlink()
     await_progress(short)

@@ -12,7 +12,7 @@ from rig import Lab, expect, labs, note
 import reference
 import upstream
 
-PASSED_MIN = 1000
+PASSED_MIN = 1500
 # The tests of the other units cannot run against an external server, have one of the tags below,
 # or all need an administrative command (latency-monitor and pause).
 UNITS = """type/list type/list-2 type/list-3 type/set type/zset type/stream type/stream-cgroups
