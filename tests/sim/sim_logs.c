@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/core_priv.h"
-#include "dataplane/client/core/log/clog.h"
+#include "dataplane/client/core/log/clog_priv.h"
 #include "replication/core/crc.h"
 #include "tests/sim/sim.h"
 
@@ -556,6 +556,10 @@ const char *sim_logs_unfinished(const struct sim *s)
 		[END_DONE] = NULL,
 	};
 
+	/* A closed log's requests continue, and could change the stores during the final checks. */
+	for (const struct actor *a = s->logs->actor; a < s->logs->actor + ACTORS; a++)
+		if (s->logs->ending == END_DONE && a->client && a->client->used > a->client->polls)
+			return "LOG-CLEAN: the requests of a closed log do not end";
 	return s->logs->on ? texts[s->logs->ending] : NULL;
 }
 
