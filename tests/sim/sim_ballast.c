@@ -5,6 +5,7 @@
 
 #include "replication/core/crc.h"
 #include "replication/core/pieces.h"
+#include "replication/core/replica_common.h"
 #include "replication/core/slot.h"
 #include "replication/hermes/hermes.h"
 #include "replication/replica_storage.h"
@@ -276,6 +277,16 @@ static uint64_t told(struct worker *w, const struct plan *p)
 	return SERVICE_BYTES + bytes + bytes / 4;
 }
 
+/* A peer's last report of a shortage counts until it times out, even if that process has ended. */
+static bool remembers_shortage(const struct sim *s, const struct replica *r)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (r->peers[n].space != SPACE_OK && peer_is_heard(r, &r->peers[n]) &&
+		    r->peers[n].incarnation != s->node[n].incarnation)
+			return true;
+	return false;
+}
+
 /*
  * has_room: less than half of what there may be is in the store, and in the log, of every node:
  * values of which nobody knows any more also count here, as they do there. Each node leaves room
@@ -296,6 +307,8 @@ static bool has_room(const struct sim *s, uint32_t key)
 
 		if (!sim_node_holds(s, n))
 			return false; /* perhaps that one had none */
+		if (remembers_shortage(s, worker_replica(w, shard)))
+			return false;
 		u = store_usage(worker_store(w));
 		logged = u.blob_used + (uint64_t)u.keys * RECORD_HEAD_BYTES + told(w, &s->plan) +
 			 large;
