@@ -81,6 +81,9 @@ static void recover_entries(struct worker *w, uint16_t shard, struct recover_res
 		must(w->shards.actions.count == 0);
 		/* Otherwise recovery would need more memory than the running node did. */
 		shards_shrink(&w->shards);
+		if (ev.kind == EVENT_APPLY && ev.entry && ev.entry->blob &&
+		    entry_can_shrink(ev.entry))
+			store_fit(w->log.store, ev.entry);
 	}
 }
 
@@ -286,10 +289,12 @@ int worker_recover(struct worker *w, uint32_t records_max, uint64_t *ret_offset)
 	struct record record;
 	int rc;
 
+	store_set_recovering(w->log.store, true);
 	for (uint32_t i = 0; i < records_max; i++) {
 		rc = wal_recover_next(w->log.wal, &record, ret_offset);
 		w->base.count.recovered_torn_bytes = wal_recovered_torn(w->log.wal);
 		if (rc == 0 && end(w)) {
+			store_set_recovering(w->log.store, false);
 			rc = log_body_recovered(&w->log);
 			if (rc < 0) {
 				*ret_offset = 0;

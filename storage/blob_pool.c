@@ -29,15 +29,21 @@ static uint64_t page_count(uint64_t blob_bytes)
 	return (round_up(blob_bytes, 1ull << shift) >> shift) + 1;
 }
 
+/* Includes the pages that only recovery may take. */
+static uint64_t arena_pages(uint64_t blob_bytes)
+{
+	return page_count(blob_bytes) + BLOB_CLASSES_MAX;
+}
+
 static uint64_t arena_bytes(uint64_t blob_bytes)
 {
-	return page_count(blob_bytes) << page_shift(blob_bytes);
+	return arena_pages(blob_bytes) << page_shift(blob_bytes);
 }
 
 uint64_t blob_pool_size(uint64_t blob_bytes)
 {
 	return arena_bytes(blob_bytes) +
-	       round_up(page_count(blob_bytes) * sizeof(struct blob_page), 64);
+	       round_up(arena_pages(blob_bytes) * sizeof(struct blob_page), 64);
 }
 
 /* Returns the largest slot size for this number of slots per page. */
@@ -84,7 +90,7 @@ void blob_pool_init(struct blob_pool *p, void *mem, uint64_t blob_bytes, struct 
 {
 	uint8_t *arena = mem;
 
-	must(page_count(blob_bytes) < PAGE_NONE);
+	must(arena_pages(blob_bytes) < PAGE_NONE);
 	*p = (struct blob_pool) { .entries = entries,
 				  .pages = (struct blob_page *)(void *)(arena +
 									arena_bytes(blob_bytes)),
@@ -227,7 +233,7 @@ static uint32_t page_alloc(struct blob_pool *p)
 {
 	uint32_t page;
 
-	if (p->empty == PAGE_NONE && p->page_begun < p->page_count)
+	if (p->empty == PAGE_NONE && (p->page_begun < p->page_count || p->page_begun == p->needed))
 		return p->page_begun++;
 	if (p->empty == PAGE_NONE)
 		page_evacuate(p, sparse_page(p));
@@ -247,13 +253,27 @@ static void page_open(struct blob_pool *p, struct blob_class *c, uint8_t class_i
 
 /* ---- slots ----------------------------------------------------------------------------------- */
 
+/* Returns whether recovery may take a page although the pool is full. */
+static bool may_overdraw(const struct blob_pool *p, bool last)
+{
+	uint64_t used = (uint64_t)p->needed << p->page_shift;
+
+	if (!p->recovering || p->needed == p->page_count + BLOB_CLASSES_MAX)
+		return false;
+	for (const struct blob_class *c = p->classes; c < p->classes + p->class_count; c++)
+		if (c->over != 0)
+			used -= ((uint64_t)(c->slots - c->over) << p->page_shift) / c->slots;
+	return last || used < (uint64_t)p->page_count << p->page_shift;
+}
+
 uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bool last,
 			uint16_t *ret_capacity)
 {
 	uint8_t class_index = p->class_of[(bytes + BLOB_UNIT - 1) / BLOB_UNIT];
 	struct blob_class *c = &p->classes[class_index];
+	bool has_page = blob_pool_left(p) != 0 || (last && p->needed < p->page_count);
 
-	if (c->over == 0 && blob_pool_left(p) == 0 && !(last && p->needed < p->page_count))
+	if (c->over == 0 && !has_page && !may_overdraw(p, last))
 		return NULL;
 	if (c->first == PAGE_NONE)
 		page_open(p, c, class_index);

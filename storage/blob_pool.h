@@ -48,6 +48,7 @@ struct blob_pool {
 	uint32_t empty;	     /* head of the list of empty pages */
 	uint32_t needed;     /* sum over all classes */
 	uint32_t class_count;
+	bool recovering; /* see blob_pool_take */
 	struct blob_class classes[BLOB_CLASSES_MAX];
 	uint8_t class_of[ENTRY_BYTES_MAX / BLOB_UNIT + 1]; /* smallest class for i units */
 
@@ -57,7 +58,7 @@ struct blob_pool {
 
 /*
  * Returns the size of the 64-byte-aligned memory that blob_pool_init needs. blob_bytes is rounded
- * up to whole pages, and one reserve page is added (see blob_pool_take).
+ * up to whole pages. One reserve page is added, and one for each class (see blob_pool_take).
  */
 uint64_t blob_pool_size(uint64_t blob_bytes);
 void blob_pool_init(struct blob_pool *p, void *mem, uint64_t blob_bytes, struct entry *entries);
@@ -69,6 +70,9 @@ void blob_pool_share(struct blob_pool *p, uint8_t **others);
  * Allocates a slot of at least `bytes` (at most ENTRY_BYTES_MAX) for owner `number`, whose pointer
  * the caller must set. Returns NULL if the pool is full. A caller that is about to free a larger
  * slot sets `last` to use the reserve page, so that values can shrink even in a full pool.
+ *
+ * Recovery may put the same data into smaller classes than the running node did, which can take
+ * more partial pages. While `recovering` is set, their free slots therefore do not count as used.
  */
 uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bool last,
 			uint16_t *ret_capacity);

@@ -257,8 +257,14 @@ void store_fit(struct store *s, struct entry *e)
 {
 	uint32_t bytes = store_wants(e);
 
-	if (store_is_loose(e) && blob_pool_capacity(&s->pool, bytes) < e->blob_capacity)
+	if ((store_is_loose(e) || s->pool.recovering) &&
+	    blob_pool_capacity(&s->pool, bytes) < e->blob_capacity)
 		blob_renew(s, e, bytes, true);
+}
+
+void store_set_recovering(struct store *s, bool recovering)
+{
+	s->pool.recovering = recovering;
 }
 
 /* place_of: as in store.segments. */

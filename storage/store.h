@@ -130,6 +130,13 @@ static inline bool store_is_loose(const struct entry *e)
 
 void store_fit(struct store *s, struct entry *e);
 
+/*
+ * The size of a blob depends on its key's history, of which recovery replays only a part. While
+ * `recovering` is set, store_fit therefore chooses the smallest size, and partial pages do not make
+ * the store full (blob_pool_take). Whatever the running node held then fits again.
+ */
+void store_set_recovering(struct store *s, bool recovering);
+
 /* store_remove: the key has no entry any more. No op may run on it or wait for it (a must). */
 void store_remove(struct store *s, struct entry *e);
 

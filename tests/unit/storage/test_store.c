@@ -577,6 +577,68 @@ static void merge_order(void **state)
 	free(s);
 }
 
+/* Key i gets a blob for `reserved` bytes, and then a value of `bytes`. */
+static struct entry *write_sized(struct store *s, uint32_t i, uint32_t reserved, uint32_t bytes)
+{
+	struct entry *e = insert(s, &i, sizeof(i), reserved);
+
+	if (e) {
+		e->value_bytes = (uint16_t)bytes;
+		store_fit(s, e);
+	}
+	return e;
+}
+
+/* All blobs of the full store are in one class, which is larger than some of the values need. */
+static void recovery_fits_what_a_full_store_held(void **state)
+{
+	struct store *s = make(1000, 64u << 10, 1);
+	uint32_t count = 1;
+
+	(void)state;
+	assert_int_equal(write_sized(s, 0, 124, 116)->blob_capacity, 128);
+	while (write_sized(s, count, 124, 124))
+		count++;
+	free(s);
+	s = make(1000, 64u << 10, 1);
+	store_set_recovering(s, true);
+	assert_int_equal(write_sized(s, 0, 124, 116)->blob_capacity, 120);
+	for (uint32_t i = 1; i < count; i++)
+		assert_non_null(write_sized(s, i, 124, 124));
+	store_set_recovering(s, false);
+	assert_null(write_sized(s, count, 800, 800));
+	free(s);
+}
+
+/* Each class has a partial page. The limit still holds for the slots in use. */
+static void recovery_discounts_only_free_slots(void **state)
+{
+	struct store *s = make(1000, 64u << 10, 1);
+	uint32_t count = 0, bytes = 0;
+	struct entry *e;
+
+	(void)state;
+	store_set_recovering(s, true);
+	for (uint32_t size = 32; size < VALUE_BYTES_MAX; size += size / 8) {
+		e = write_sized(s, count++, size, size);
+		assert_non_null(e);
+		bytes += e->blob_capacity;
+	}
+	while ((e = write_sized(s, count++, 800, 800)) != NULL)
+		bytes += e->blob_capacity;
+	assert_in_range(bytes, 60u << 10, 72u << 10);
+	store_set_recovering(s, false);
+	assert_int_equal(store_usage(s).blob_used, store_usage(s).blob_bytes);
+	/* The pages are reused for another class, and the usual limit applies again. */
+	for (uint32_t i = 0; i < count - 1; i++)
+		store_remove(s, find(s, &i, sizeof(i)));
+	count = 0;
+	while (write_sized(s, count, 800, 800))
+		count++;
+	assert_int_equal(count, 16 * 5);
+	free(s);
+}
+
 /* Keys that differ in few bits must spread: no probe run gets long. */
 static void hash_spreads(void **state)
 {
@@ -625,6 +687,8 @@ int main(void)
 		cmocka_unit_test(what_a_key_costs),
 		cmocka_unit_test(reserve_and_fit_keep_the_value),
 		cmocka_unit_test(merge_order),
+		cmocka_unit_test(recovery_fits_what_a_full_store_held),
+		cmocka_unit_test(recovery_discounts_only_free_slots),
 		cmocka_unit_test(hash_spreads),
 	};
 
