@@ -19,7 +19,8 @@ static const char *const state_names[HERMES_STATE_COUNT] = {
 
 #define TO(state) (1u << (state))
 
-static const uint8_t moves[HERMES_STATE_COUNT] = {
+/* Covers every value of entry.state, so an invalid state has no moves and needs no other check. */
+static const uint8_t moves[UINT8_MAX + 1] = {
 	[HERMES_VALID] = TO(HERMES_INVALID) | TO(HERMES_WRITE),
 	[HERMES_INVALID] = TO(HERMES_VALID) | TO(HERMES_REPLAY),
 	[HERMES_WRITE] = TO(HERMES_VALID) | TO(HERMES_INVALID) | TO(HERMES_TRANS),
@@ -39,7 +40,6 @@ bool hermes_can_move(enum hermes_state from, enum hermes_state to)
 
 WITHIN void hermes_move(struct entry *e, enum hermes_state to)
 {
-	must(e->state < HERMES_STATE_COUNT);
 	must(hermes_can_move((enum hermes_state)e->state, to));
 	e->state = (uint8_t)to;
 }
