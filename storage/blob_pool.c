@@ -29,7 +29,7 @@ static uint64_t page_count(uint64_t blob_bytes)
 	return (round_up(blob_bytes, 1ull << shift) >> shift) + 1;
 }
 
-/* Includes the pages that only recovery may take. */
+/* Includes the pages for overdrawing. */
 static uint64_t arena_pages(uint64_t blob_bytes)
 {
 	return page_count(blob_bytes) + BLOB_CLASSES_MAX;
@@ -253,17 +253,28 @@ static void page_open(struct blob_pool *p, struct blob_class *c, uint8_t class_i
 
 /* ---- slots ----------------------------------------------------------------------------------- */
 
-/* Returns whether recovery may take a page although the pool is full. */
-static bool may_overdraw(const struct blob_pool *p, bool last)
+int64_t blob_pool_unused(const struct blob_pool *p)
 {
-	uint64_t used = (uint64_t)p->needed << p->page_shift;
+	int64_t bytes = ((int64_t)p->page_count - 1 - p->needed) * (1 << p->page_shift);
 
-	if (!p->recovering || p->needed == p->page_count + BLOB_CLASSES_MAX)
-		return false;
 	for (const struct blob_class *c = p->classes; c < p->classes + p->class_count; c++)
 		if (c->over != 0)
-			used -= ((uint64_t)(c->slots - c->over) << p->page_shift) / c->slots;
-	return last || used < (uint64_t)p->page_count << p->page_shift;
+			bytes += ((c->slots - c->over) << p->page_shift) / c->slots;
+	return bytes;
+}
+
+/* Returns whether a slot may be taken although the pool has no page left. */
+static bool may_overdraw(const struct blob_pool *p, const struct blob_class *c, bool last)
+{
+	int64_t page_bytes = 1 << p->page_shift;
+
+	if (!p->overdraws && !p->recovering)
+		return c->over != 0;
+	if (c->over == 0 && p->needed == p->page_count + BLOB_CLASSES_MAX)
+		return false;
+	if (p->recovering)
+		return last || c->over != 0 || blob_pool_unused(p) + page_bytes > 0;
+	return last || blob_pool_unused(p) >= page_bytes / c->slots;
 }
 
 uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bool last,
@@ -273,7 +284,7 @@ uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bo
 	struct blob_class *c = &p->classes[class_index];
 	bool has_page = blob_pool_left(p) != 0 || (last && p->needed < p->page_count);
 
-	if (c->over == 0 && !has_page && !may_overdraw(p, last))
+	if (!has_page && !may_overdraw(p, c, last))
 		return NULL;
 	if (c->first == PAGE_NONE)
 		page_open(p, c, class_index);

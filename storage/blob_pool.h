@@ -48,7 +48,7 @@ struct blob_pool {
 	uint32_t empty;	     /* head of the list of empty pages */
 	uint32_t needed;     /* sum over all classes */
 	uint32_t class_count;
-	bool recovering; /* see blob_pool_take */
+	bool overdraws, recovering; /* see blob_pool_take */
 	struct blob_class classes[BLOB_CLASSES_MAX];
 	uint8_t class_of[ENTRY_BYTES_MAX / BLOB_UNIT + 1]; /* smallest class for i units */
 
@@ -71,8 +71,8 @@ void blob_pool_share(struct blob_pool *p, uint8_t **others);
  * the caller must set. Returns NULL if the pool is full. A caller that is about to free a larger
  * slot sets `last` to use the reserve page, so that values can shrink even in a full pool.
  *
- * Recovery may put the same data into smaller classes than the running node did, which can take
- * more partial pages. While `recovering` is set, their free slots therefore do not count as used.
+ * With `overdraws`, the pool is full only when the slots in use add up to its size, however many
+ * partial pages they take. `recovering` implies that, and lets them fill the reserve page too.
  */
 uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bool last,
 			uint16_t *ret_capacity);
@@ -96,6 +96,9 @@ static inline uint32_t blob_pool_capacity(const struct blob_pool *p, uint32_t by
 {
 	return p->classes[p->class_of[(bytes + BLOB_UNIT - 1) / BLOB_UNIT]].bytes;
 }
+
+/* Returns the pool's size, excluding the reserve page, minus that of the slots in use. */
+int64_t blob_pool_unused(const struct blob_pool *p);
 
 /* Returns the number of available pages, excluding the reserve page. */
 static inline uint32_t blob_pool_left(const struct blob_pool *p)

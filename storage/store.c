@@ -41,6 +41,7 @@ struct store {
 	uint64_t in_segment[SEGMENTS_MAX]; /* bytes of records, by segment % SEGMENTS_MAX */
 	uint64_t logged_bytes;		   /* their sum */
 	struct store_amount hosted;	   /* store_hosted, without bodies */
+	uint64_t last_bytes;		   /* see store_keep_usable */
 	uint32_t keys;
 	uint32_t keys_end;
 	uint32_t keys_max;
@@ -487,16 +488,31 @@ uint64_t store_logged(struct store *s, const struct entry *e, uint32_t segment)
 	return store_set_segment(s, e, segment);
 }
 
+void store_keep_usable(struct store *s, uint64_t bytes)
+{
+	s->last_bytes = bytes;
+	s->pool.overdraws = true;
+}
+
+static uint64_t free_bytes(const struct store *s)
+{
+	uint64_t bytes = (uint64_t)blob_pool_left(&s->pool) << s->pool.page_shift;
+
+	if (bytes >= s->last_bytes)
+		return bytes;
+	return min_u64((uint64_t)max_i64(blob_pool_unused(&s->pool), 0), s->last_bytes);
+}
+
 struct store_usage store_usage(const struct store *s)
 {
-	uint32_t shift = s->pool.page_shift, pages = s->pool.page_count - 1;
+	uint64_t blob_bytes = (uint64_t)(s->pool.page_count - 1) << s->pool.page_shift;
 
 	return (struct store_usage) {
 		.keys = s->keys,
 		.keys_end = s->keys_end,
 		.keys_max = s->keys_max,
-		.blob_used = (uint64_t)(pages - blob_pool_left(&s->pool)) << shift,
-		.blob_bytes = (uint64_t)pages << shift,
+		.blob_used = blob_bytes - free_bytes(s),
+		.blob_bytes = blob_bytes,
 		.body_bytes = s->bodies.bytes,
 	};
 }

@@ -137,6 +137,12 @@ void store_fit(struct store *s, struct entry *e);
  */
 void store_set_recovering(struct store *s, bool recovering);
 
+/*
+ * A few small blobs of different sizes can take all the remaining pages. After this call, the last
+ * `bytes` of the store count as used, and allocation fails, only if blobs really occupy them.
+ */
+void store_keep_usable(struct store *s, uint64_t bytes);
+
 /* store_remove: the key has no entry any more. No op may run on it or wait for it (a must). */
 void store_remove(struct store *s, struct entry *e);
 

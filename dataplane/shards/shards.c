@@ -20,6 +20,7 @@ void shards_init(struct shards *s, struct tx *tx, struct log *log)
 	s->low_blob = max_u64(store->blob_bytes / 1000 * low, 1);
 	/* Leave space for a maximum-size value that another node admits concurrently. */
 	s->low_blob = max_u64(s->low_blob, min_u64(BODY_BYTES_MAX, store->blob_bytes / 16) * 5 / 4);
+	store_keep_usable(s->store, s->low_blob / 4); /* for committed writes (admission.c) */
 	/* Each shard may always have one new key in flight. Half of the reserve is for those. */
 	s->low_keys = max_u64(store->keys_max * low / 1000, 1);
 	s->low_keys =

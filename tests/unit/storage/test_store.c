@@ -639,6 +639,31 @@ static void recovery_discounts_only_free_slots(void **state)
 	free(s);
 }
 
+/* There are more classes than pages, so every page is a partial one. */
+static void partial_pages_leave_the_last_bytes_usable(void **state)
+{
+	struct store *s = make(1000, 64u << 10, 1);
+	uint32_t count = 0;
+
+	(void)state;
+	store_keep_usable(s, 5000);
+	for (uint32_t size = 32; size < VALUE_BYTES_MAX; size += size / 8)
+		assert_non_null(write_sized(s, count++, size, size));
+	assert_int_equal(store_updates_left(s), 0);
+	assert_int_equal(store_usage(s).blob_used, (64u << 10) - 5000);
+	while (store_usage(s).blob_used == (64u << 10) - 5000)
+		assert_non_null(write_sized(s, count++, 800, 800));
+	for (uint32_t i = 0; i < 4; i++)
+		assert_non_null(write_sized(s, count++, 800, 800));
+	for (uint32_t i = 0; write_sized(s, count, 800, 800); i++, count++)
+		assert_true(i < 3);
+	/* Free slots in partial pages add no space, so that recovery can rely on the size. */
+	assert_null(write_sized(s, count, VALUE_BYTES_MAX, VALUE_BYTES_MAX));
+	for (uint32_t i = 0; write_sized(s, count, 200, 200); i++, count++)
+		assert_true(i < 5);
+	free(s);
+}
+
 /* Keys that differ in few bits must spread: no probe run gets long. */
 static void hash_spreads(void **state)
 {
@@ -689,6 +714,7 @@ int main(void)
 		cmocka_unit_test(merge_order),
 		cmocka_unit_test(recovery_fits_what_a_full_store_held),
 		cmocka_unit_test(recovery_discounts_only_free_slots),
+		cmocka_unit_test(partial_pages_leave_the_last_bytes_usable),
 		cmocka_unit_test(hash_spreads),
 	};
 
