@@ -10,8 +10,10 @@
 #include "replication/hermes/hermes_shard.h"
 #include "replication/membership/membership.h"
 #include "replication/raft_shard/raft_shard.h"
+#include "replication/raft_shard/recover.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
+#include "replication/replica_tail.h"
 
 #define STATE_BYTES 4096u /* what a shard must tell beside sessions takes less in the log */
 
@@ -448,6 +450,11 @@ bool replica_restate(const struct replica *r, uint64_t *cursor, struct checkpoin
 bool replica_tell_effects(struct replica *r, struct checkpoint_part *ret)
 {
 	return is_raft(r) && raft_shard_tell_effects(r, ret);
+}
+
+bool replica_applies_recovered(const struct replica *r)
+{
+	return is_raft(r) && raft_shard_applies_recovered(r);
 }
 
 uint32_t replica_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t **ret_key)

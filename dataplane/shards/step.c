@@ -6,6 +6,7 @@
 #include "replication/core/replica_group.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
+#include "replication/replica_tail.h"
 
 #define FITS_AHEAD 64u /* records that one look at the log is good for */
 
@@ -247,6 +248,26 @@ void shards_apply(struct shards *s, struct event *ev)
 	ev->entry = s->shrink = e;
 }
 
+/*
+ * The store may have held the result of a recovered entry before the restart, so that entry is
+ * applied under the memory rules of recovery. New entries get none of the extra pages.
+ */
+static __attribute__((noinline)) void apply_recovered(struct shards *s, struct event *ev)
+{
+	store_set_recovering(s->store, true);
+	shards_apply(s, ev);
+	store_set_recovering(s->store, false);
+}
+
+static __attribute__((noinline)) void fit_recovered(struct shards *s, struct entry *e)
+{
+	if (!e->blob || !entry_can_shrink(e))
+		return;
+	store_set_recovering(s->store, true);
+	store_fit(s->store, e);
+	store_set_recovering(s->store, false);
+}
+
 /* walk_own: the next entries of the shard, for a replica that looks through them. */
 static void walk_own(struct shards *s, uint16_t shard, struct event *ev)
 {
@@ -272,7 +293,10 @@ static __attribute__((noinline)) bool go_on(struct shards *s, uint16_t shard, st
 	}
 	if (next == STEP_APPLY) {
 		readers_update(s, shard); /* the store is behind the commit index */
-		shards_apply(s, ev);
+		if (replica_applies_recovered(s->base->replica[shard]))
+			apply_recovered(s, ev);
+		else
+			shards_apply(s, ev);
 	}
 	return true;
 }
@@ -306,12 +330,16 @@ bool shards_step(struct shards *s, uint16_t shard, struct event *ev)
 		return false;
 	}
 	do {
+		bool recovered = ev->kind == EVENT_APPLY && replica_applies_recovered(r);
+
 		ev->now_ns = s->base->now_ns;
 		next = ev->kind == EVENT_APPLY ? step_apply(s, shard, ev)
 					       : replica_step(r, ev, &s->actions);
 		execute(s, shard);
 		if (s->shrink && next != STEP_SAME)
 			shrink(s);
+		if (recovered && ev->entry && next != STEP_SAME)
+			fit_recovered(s, ev->entry);
 	} while (next != STEP_DONE && go_on(s, shard, ev, next));
 	return next != STEP_SAME;
 }

@@ -5,6 +5,8 @@
  * effects records but contain every entry. Their entries are executed during the scan, just before
  * the Raft core discards them from memory.
  */
+#include "replication/raft_shard/recover.h"
+
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -114,6 +116,15 @@ enum step_next raft_shard_recover_raft(struct replica *r, const struct raft_reco
 	}
 	raft_recover(rs->raft, &rs->recovery_record);
 	return STEP_DONE;
+}
+
+bool raft_shard_applies_recovered(const struct replica *r)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+	uint64_t index = rs->wanted.id;
+
+	return rs->wants && !rs->deciding_delete && index > raft_base(rs->raft) &&
+	       index <= raft_last(rs->raft) && raft_entry_seq(rs->raft, index) == 0;
 }
 
 /*

@@ -345,9 +345,52 @@ static void with_raft(void **state)
 	full_store_stays_manageable(ENGINE_RAFT);
 }
 
+static enum status put_large(uint32_t number)
+{
+	char key[16], value[801] = "";
+	struct wire_message m;
+
+	snprintf(key, sizeof(key), "key%u", number);
+	memset(value, 'v', sizeof(value) - 1);
+	m = message(WIRE_PUT, ++last_id, key, value);
+	return call(0, session[0], &m)->status;
+}
+
+/*
+ * No effects record covers these entries, so they are applied after the start. The store is then
+ * smaller and normally holds 40 of the values, so the others fit only under the rules of recovery.
+ */
+static void raft_log_tail_is_applied_as_in_recovery(void **state)
+{
+	const uint32_t keys = 43;
+
+	(void)state;
+	rig_engine = ENGINE_RAFT;
+	rig_make(1, 1);
+	rig.node[0].config.store.blob_bytes = 1 << 20;
+	rig_start(0);
+	rig_serve();
+	rig_turn(100000000);
+	last_id = 0;
+	session[0] = open_session(0, 1, 1);
+	for (uint32_t i = 0; i < keys; i++)
+		assert_int_equal(put_large(i), STATUS_OK);
+	rig_stop(0);
+	rig.node[0].config.store.blob_bytes = 32 << 10;
+	rig_start(0);
+	assert_true(store_usage(rig.node[0].worker->log.store).keys < keys);
+	rig_serve();
+	rig_turn(500000000);
+	assert_int_equal(store_usage(rig.node[0].worker->log.store).keys, keys);
+	session[0] = open_session(0, 2, last_id + 1);
+	assert_int_equal(put_large(keys), STATUS_NO_SPACE);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(raft_log_tail_is_applied_as_in_recovery),
 		cmocka_unit_test(with_hermes),
 		cmocka_unit_test(with_raft),
 		cmocka_unit_test(hosted_databases_keep_their_space),
