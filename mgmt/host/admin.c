@@ -83,7 +83,11 @@ static uint64_t memory_limit(const struct host *h)
 	return snapshot_is_failing(h) ? ADMIN_NO_MEMORY : h->definition.memory_bytes;
 }
 
-/* Clients' buffers count towards maxmemory, so unread replies take memory from the data. */
+/*
+ * Clients' buffers count towards maxmemory, so unread replies take memory from the data. Their
+ * limit exceeds the largest value and its allocator overhead, so that a slow client can read a
+ * popped job.
+ */
 static void start_limits(struct host *h)
 {
 	struct admin *a = &h->admin;
@@ -96,7 +100,7 @@ static void start_limits(struct host *h)
 		      "client-query-buffer-limit %llu repl-timeout 2147483647 "
 		      "client-output-buffer-limit \"normal 0 %llu %u\"\r\n",
 		      (unsigned long long)a->next_memory_bytes, budget, value, 2 * value,
-		      budget / 8, UNREAD_S);
+		      budget / 8 * 3, UNREAD_S);
 }
 
 static bool has_new_users(const struct host *h)
