@@ -622,10 +622,10 @@ static int run(struct restore *re, const struct ctl_call *call)
 	rc = kv_pipe_run(&re->pipe);
 	kv_signal_release();
 	backup_progress_end(&re->progress);
-	settle_leases(re);
 	int logs_rc = restore_logs_finish(&re->logs,
 					  !rc && !re->failed && !re->error && !kv_signal_caught());
 
+	settle_leases(re);
 	if (rc || logs_rc)
 		return rc ? rc : logs_rc;
 	warn_of_versions(re, true);
