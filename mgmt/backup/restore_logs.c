@@ -147,7 +147,7 @@ static int prepare(const struct restore_logs *l, struct restored_log *log)
 		log->skipped = s->exists && !s->restoring && !l->force;
 		log->term = max_u64(log->term, s->term);
 		if (!rc && !log->skipped && s->exists)
-			rc = log_access_delete(&a);
+			rc = log_access_delete(&a, true); /* write_head detects a newer log */
 		if (!rc && !log->skipped)
 			status = write_head(l, log, &marker);
 		log_access_close(&a);
@@ -246,7 +246,7 @@ static int publish(const struct restore_logs *l, struct restored_log *log)
 
 	if (!log->has_head) { /* it was deleted during the backup */
 		rc = open_log(l, log, &a);
-		rc = rc ? rc : log_access_delete(&a);
+		rc = rc ? rc : log_access_delete(&a, false);
 		log_access_close(&a);
 		return rc;
 	}
@@ -378,15 +378,16 @@ int restore_logs_finish(struct restore_logs *l, bool has_ended)
 
 	for (struct restored_log *log = l->logs; log < l->logs + l->count; log++) {
 		bool is_complete = !log->incomplete && (has_ended || has_all_keys(log));
+		int log_rc = !log->skipped && is_complete ? publish(l, log) : CTL_EXIT_OK;
 
-		if (!log->skipped && is_complete && !rc)
-			rc = publish(l, log);
-		if (log->marked && (rc || !is_complete))
+		rc = rc ? rc : log_rc;
+		if (log->marked && (log_rc || !is_complete))
 			output_note("log '%s' is unusable until a restore completes it", log->name);
 		has_database |= database_of(log) && (log->published || log->skipped);
 	}
-	if (!rc && has_database)
-		rc = define_databases(l);
+	int define_rc = has_database ? define_databases(l) : CTL_EXIT_OK;
+
+	rc = rc ? rc : define_rc;
 	return l->exit_code ? l->exit_code : rc;
 }
 

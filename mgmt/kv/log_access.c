@@ -113,14 +113,19 @@ bool log_access_is_patient(struct log_access *a)
 	return a->stalled_ns < a->patience_ns;
 }
 
-int log_access_delete(struct log_access *a)
+int log_access_delete(struct log_access *a, bool allow_newer)
 {
 	enum cairn_status status;
 
 	do
 		status = cairn_log_delete(a->log, LOG_STEP_NS);
 	while (status == CAIRN_BUSY && log_access_is_patient(a));
-	return status == CAIRN_OK ? CTL_EXIT_OK : log_access_fail(a);
+	if (status == CAIRN_CONFLICT && !allow_newer)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0463",
+				   "check it with cairnctl log info, then run the command again",
+				   "log '%s' was created or restored meanwhile and was not deleted",
+				   a->name);
+	return status == CAIRN_OK || status == CAIRN_CONFLICT ? CTL_EXIT_OK : log_access_fail(a);
 }
 
 int log_access_fail(const struct log_access *a)

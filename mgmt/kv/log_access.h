@@ -47,8 +47,11 @@ void log_access_close(struct log_access *a);
 /* Call it between steps of a wait. Returns false once requests have failed for patience_ns. */
 bool log_access_is_patient(struct log_access *a);
 
-/* Deletes the log. It must have been opened with CAIRN_LOG_FROM_NOWHERE. */
-int log_access_delete(struct log_access *a);
+/*
+ * Deletes the log. It must have been opened with CAIRN_LOG_FROM_NOWHERE. A log that was created
+ * meanwhile remains, which is an error without `allow_newer`.
+ */
+int log_access_delete(struct log_access *a, bool allow_newer);
 
 /* Reports why the log has stopped or makes no progress. */
 int log_access_fail(const struct log_access *a);

@@ -283,7 +283,7 @@ static int delete_log(const struct ctl_call *call, struct log_access *a)
 		rc = confirm(call, a, "deletes all records and the snapshot");
 	if (!rc && !args_option(call, "force") && log_writer_is_alive(a))
 		rc = fail_busy(a);
-	return rc ? rc : log_access_delete(a);
+	return rc ? rc : log_access_delete(a, false);
 }
 
 int log_command_delete(const struct ctl_call *call)

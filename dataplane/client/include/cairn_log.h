@@ -253,7 +253,9 @@ void cairn_log_snapshot_abort(struct cairn_log *log);
  * this automatically, and any process may. `flags` is 0 or CAIRN_LOG_IGNORE_PINS.
  *
  * cairn_log_delete deletes the log and all its keys, which stops its writer and followers. It needs
- * a log opened with CAIRN_LOG_FROM_NOWHERE, and also finishes an interrupted deletion.
+ * a log opened with CAIRN_LOG_FROM_NOWHERE, and also finishes an interrupted deletion. It
+ * deletes only the log that this handle last saw. If it finds one that was created or restored
+ * since then, it leaves that log intact and returns CAIRN_CONFLICT. Another call deletes that log.
  *
  * Both work in a full cluster. They return CAIRN_OK, or BUSY after the timeout. The work then
  * continues, and the next call waits for the same work.

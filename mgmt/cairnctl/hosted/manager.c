@@ -338,12 +338,20 @@ static bool is_deleting(const struct manager *m, uint64_t id)
 	return d ? d->id == id && d->phase == HOSTED_DELETING : id == 0;
 }
 
-static int delete_keys(struct manager *m, struct cairn_log *log)
+static int delete_keys(struct manager *m, struct cairn_log *log, uint64_t id)
 {
-	enum cairn_status status = cairn_log_delete(log, max_u64(m->wait_ms, 60000) * 1000000);
+	enum cairn_status status;
 	char key[HOSTED_TEXT_BYTES];
 	struct cairn_result result;
 
+	do {
+		/* Another command may have finished the deletion and reused the name. */
+		int rc = manager_read_catalog(m);
+
+		if (rc || !is_deleting(m, id))
+			return rc;
+		status = cairn_log_delete(log, max_u64(m->wait_ms, 60000) * 1000000);
+	} while (status == CAIRN_CONFLICT);
 	for (uint32_t n = 0; n <= NODES_MAX && (status == CAIRN_OK || status == CAIRN_NOT_FOUND);
 	     n++) {
 		if (n < NODES_MAX)
@@ -369,11 +377,8 @@ int manager_remove(struct manager *m, uint64_t id, bool even_ready)
 		return rc;
 	await_hosts(m);
 	rc = manager_open_log(m, CAIRN_LOG_FROM_NOWHERE, &log);
-	/* Another command may have finished the deletion and reused the name. */
 	if (!rc)
-		rc = manager_read_catalog(m);
-	if (!rc && is_deleting(m, id))
-		rc = delete_keys(m, log);
+		rc = delete_keys(m, log, id);
 	cairn_log_close(log);
 	return rc ? rc : manager_update(m, drop_definition, &id);
 }

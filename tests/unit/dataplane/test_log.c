@@ -578,7 +578,7 @@ static void l9_a_pending_deletion_spares_a_later_log(void **state)
 	pause_after_poll(c);
 	assert_int_equal(clog_delete(c->log), CAIRN_BUSY);
 	c->paused = false;
-	AWAIT(clog_delete(c->log) == CAIRN_OK);
+	AWAIT(clog_delete(c->log) == CAIRN_CONFLICT);
 	log_rig_follow(c);
 	assert_string_equal(c->text, "new ");
 }

@@ -211,6 +211,7 @@ struct clog_trim {
 	uint32_t awaited_flags;
 	uint64_t delete_history; /* known when the deletion was requested, or else read first */
 	bool deleting;		 /* the head with that history is to be deleted */
+	bool delete_conflict;	 /* the deletion found a head with another history */
 	bool cleaning;		 /* the writer of a deleted log sweeps, although it has stopped */
 	struct clog_sweep *sweep;
 };

@@ -60,7 +60,9 @@ enum cairn_status clog_delete(struct clog *log)
 		t->delete_history = log->view.head.history;
 		t->delete_barrier = clog_barrier(log);
 	}
-	return await(log);
+	if (await(log) == CAIRN_BUSY)
+		return CAIRN_BUSY;
+	return t->delete_conflict ? CAIRN_CONFLICT : CAIRN_OK;
 }
 
 static void on_pin(const struct clog_request *q, const struct client_completion *done)
@@ -157,8 +159,10 @@ void clog_trim_run(struct clog *log)
 
 	/* L9: a head with another history belongs to a log that was created afterwards. */
 	if (t->deleting && clog_has_passed(log, t->delete_barrier) &&
-	    (!log->view.exists || log->view.head.history != t->delete_history))
+	    (!log->view.exists || log->view.head.history != t->delete_history)) {
 		t->deleting = false;
+		t->delete_conflict = log->view.exists;
+	}
 	if (t->step == STEP_HEAD && clog_has_passed(log, t->barrier) && !t->deleting)
 		choose_target(log);
 	if (t->step == STEP_PINS)
