@@ -769,10 +769,10 @@ static void body_reuses_memory_of_raft_entries(void **state)
 {
 	(void)state;
 	fill_and_shrink();
-	for (uint32_t i = 0; i < 3; i++)
+	for (uint32_t i = 0; i < 4; i++)
 		assert_int_equal(put(key_in(0, i), i, SMALL_STORE / 16), STATUS_OK);
 	restart_alone();
-	for (uint32_t i = 0; i < 3; i++)
+	for (uint32_t i = 0; i < 4; i++)
 		expect(0, key_in(0, i), i, SMALL_STORE / 16);
 	end();
 }
