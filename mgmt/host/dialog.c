@@ -37,7 +37,7 @@ static bool may_be_wait(const struct framer *f, const struct buffer *input, size
 	for (size_t i = 0; i < min_u64(f->bytes, start_bytes); i++) {
 		uint8_t c = text_lower(input->data[end - f->bytes + i]);
 
-		if (WAIT_START[i] == '#' ? c < '0' || c > '9' : c != WAIT_START[i])
+		if (WAIT_START[i] == '#' ? c < '0' || c > '9' : c != (uint8_t)WAIT_START[i])
 			return false;
 	}
 	return true;
