@@ -319,7 +319,10 @@ void retry_timer(struct client_core *c, struct op *op)
 {
 	struct server_session *ss = op_session(c, op);
 	bool silent = retry_can_move(c, op) && c->now_ns >= op->silent_ns;
-	/* Unsent operations leave a silent server, or each window would fail over anew. */
+	/*
+	 * Queued operations also move away from an unresponsive server. Otherwise, each window of
+	 * operations would wait for its own failover timeout.
+	 */
 	bool responds = ss->state == SESSION_OPEN && ss->avoid_ns == 0;
 
 	if (op->state == OP_PAUSED) {
