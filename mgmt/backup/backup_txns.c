@@ -25,9 +25,15 @@
 
 /* ---- the output ------------------------------------------------------------------------------ */
 
+/* A date that a restore would take for a lease's mark is postponed. */
 static uint64_t expiry_of(uint64_t ttl_ms)
 {
-	return ttl_ms == 0 || lease_is_mark(ttl_ms) ? ttl_ms : kv_ttl_now_ms() + ttl_ms;
+	uint64_t date_ms;
+
+	if (ttl_ms == 0 || lease_is_mark(ttl_ms))
+		return ttl_ms;
+	date_ms = kv_ttl_now_ms() + ttl_ms;
+	return lease_is_mark(date_ms) ? DEADLINE_MS_MAX : date_ms;
 }
 
 struct backup_record backup_txns_record(const struct cairn_event *state)

@@ -2,6 +2,7 @@
 #include "replication/core/batch.h"
 
 #include "replication/core/crc.h"
+#include "replication/core/expiry_later.h"
 #include "replication/core/lease_record.h"
 #include "replication/core/number.h"
 
@@ -198,7 +199,7 @@ static uint64_t ttl_after(const struct batch *b, const struct program_statement 
 			return s->extra;
 		return max_u64(s->extra - min_u64(s->extra, b->limits.wall_ms), 1);
 	case EDIT_LATER:
-		return lease_visible_ttl(ttl_ms) != 0 ? ttl_ms + s->extra : ttl_ms;
+		return ttl_ms != 0 ? expiry_later(ttl_ms, s->extra) : 0;
 	case EDIT_FIRST:
 		return ttl_ms != 0 ? ttl_ms : s->extra;
 	case EDIT_KEEP:

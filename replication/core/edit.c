@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/edit.h"
 
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry_later.h"
 #include "replication/core/lock.h"
 #include "replication/core/number.h"
 
@@ -202,8 +202,8 @@ static void give_deadline(const struct edit *edit, struct deadline *old, struct 
 
 	if (edit->timing == EDIT_CLEAR)
 		deadline = NULL;
-	else if (edit->timing == EDIT_LATER && old && !lease_is_mark(old->due_ms))
-		old->due_ms = min_u64(old->due_ms + edit->deadline.due_ms, DEADLINE_MS_MAX);
+	else if (edit->timing == EDIT_LATER && old)
+		old->due_ms = expiry_later(old->due_ms, edit->deadline.due_ms);
 	else if (edit->timing == EDIT_IN || edit->timing == EDIT_AT ||
 		 (edit->timing == EDIT_FIRST && !old))
 		deadline = &edit->deadline;

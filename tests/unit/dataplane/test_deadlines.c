@@ -10,7 +10,9 @@
 #include <cmocka.h>
 
 #include "dataplane/client/core/core.h"
+#include "dataplane/client/include/cairn.h"
 #include "dataplane/worker_priv.h"
+#include "replication/core/lease_record.h"
 #include "replication/core/replica_common.h"
 #include "tests/unit/dataplane/worker_rig.h"
 
@@ -512,6 +514,27 @@ static void limits(void **state)
 	end();
 }
 
+static void an_extension_stops_at_the_largest_time(void **state)
+{
+	const int64_t most_ms = CAIRN_TIME_MAX / MS, day_ms = 86400000;
+	struct edit later = { .timing = EDIT_LATER,
+			      .deadline.due_ms = LEASE_MARK_MIN + day_ms - most_ms / 2 };
+
+	begin(state);
+	assert_int_equal(put_for("date", EDIT_AT, most_ms / 2), STATUS_OK);
+	assert_int_equal(put_for("ttl", EDIT_IN, most_ms / 2), STATUS_OK);
+	assert_int_equal(put_for("attached", EDIT_AT, LEASE_MARK_MIN), STATUS_OK);
+	for (uint32_t i = 0; i < 2; i++) {
+		assert_int_equal(edit("date", later, "", ""), STATUS_OK);
+		assert_int_equal(edit("ttl", later, "", ""), STATUS_OK);
+		assert_int_equal(edit("attached", later, "", ""), STATUS_OK);
+		expect("date", "7", 1, most_ms - TODAY_MS - day_ms, most_ms - TODAY_MS);
+		expect("ttl", "7", 1, most_ms - day_ms, most_ms);
+		expect("attached", "7", 1, LEASE_MARK_MIN, LEASE_MARK_MIN);
+	}
+	end();
+}
+
 /* The request is short, but the value with its deadline has to cross the links. */
 static void narrow_links(void **state)
 {
@@ -602,6 +625,7 @@ int main(void)
 		BOTH(a_new_log_keeps_elapsed_time),
 		BOTH(the_log_goes_round),
 		BOTH(limits),
+		BOTH(an_extension_stops_at_the_largest_time),
 		BOTH(narrow_links),
 		cmocka_unit_test(one_clock_is_no_majority),
 		BOTH(no_more_time_than_given),

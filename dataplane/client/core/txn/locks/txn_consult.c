@@ -14,6 +14,7 @@
 #include "dataplane/client/core/locked_reads.h"
 #include "dataplane/client/core/txn/txn_priv.h"
 #include "replication/core/excerpt.h"
+#include "replication/core/expiry_later.h"
 #include "replication/core/lease_record.h"
 
 struct txn_consult {
@@ -97,8 +98,7 @@ static uint64_t ttl_after(const struct txn_job *j, const struct txn_write *w, ui
 			return w->ms;
 		return w->ms > now_ms ? w->ms - now_ms : 1;
 	case EDIT_LATER:
-		return lease_visible_ttl(old_ms) != 0 ? min_u64(old_ms + w->ms, DEADLINE_MS_MAX)
-						      : old_ms;
+		return old_ms != 0 ? expiry_later(old_ms, w->ms) : 0;
 	case EDIT_FIRST:
 		return old_ms != 0 ? old_ms : max_u64(w->ms, 1);
 	default:
