@@ -8,11 +8,13 @@
 
 #include <errno.h>
 
+#include "replication/core/hidden_data.h"
 #include "replication/core/hosted_space.h"
 #include "replication/core/lock.h"
 #include "replication/core/slot.h"
 #include "storage/blob_pool.h"
 #include "storage/body.h"
+#include "storage/store_hidden.h"
 #include "storage/store_layout.h"
 
 #define LINE_BYTES	64u
@@ -42,6 +44,7 @@ struct store {
 	uint64_t logged_bytes;		   /* their sum */
 	struct store_amount hosted;	   /* store_hosted, without bodies */
 	uint64_t last_bytes;		   /* see store_keep_usable */
+	uint32_t hidden_data;		   /* see store_has_hidden_data */
 	uint32_t keys;
 	uint32_t keys_end;
 	uint32_t keys_max;
@@ -300,6 +303,12 @@ static __attribute__((noinline)) uint64_t note_change(struct store *s, const str
 		s->hosted.bytes += new_bytes - old_bytes;
 		s->hosted.keys += (uint64_t)(new_bytes != 0) - (old_bytes != 0);
 	}
+	if (hidden_is_data(e->blob, e->key_bytes)) { /* its value has at least LENGTH_UNIT bytes */
+		uint64_t tombstone_bytes = round_up(RECORD_HEAD_BYTES + e->key_bytes, LENGTH_UNIT);
+
+		s->hidden_data += new_bytes > tombstone_bytes;
+		s->hidden_data -= old_bytes > tombstone_bytes;
+	}
 	if ((e->flags & STORE_SWEPT_FLAGS) || store_is_loose(e))
 		schedule_add(&s->schedule, store_index(s, e));
 	return old_bytes;
@@ -520,6 +529,11 @@ struct store_usage store_usage(const struct store *s)
 struct store_amount store_hosted(const struct store *s)
 {
 	return (struct store_amount) { s->hosted.bytes + s->bodies.hosted_bytes, s->hosted.keys };
+}
+
+bool store_has_hidden_data(const struct store *s)
+{
+	return s->hidden_data != 0;
 }
 
 uint64_t store_updates_left(const struct store *s)

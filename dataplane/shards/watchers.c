@@ -2,7 +2,9 @@
 #include "dataplane/shards/shards.h"
 
 #include "dataplane/shards/sequence_board.h"
+#include "replication/core/hidden_data.h"
 #include "replication/replica_inspect.h"
+#include "storage/store_hidden.h"
 
 #define CAPACITY_MIN	 64u
 #define CAPACITY_MAX	 16384u
@@ -178,6 +180,13 @@ static bool is_valid(const struct wire_message *m)
 	return m->flags == 0 || (m->flags == CHANGES_KEY && m->key_bytes != 0);
 }
 
+/* Such a backup takes OLD_RELEASE to mean that it needs no watch, so it must get another status. */
+static bool is_incomplete_backup(const struct shards *s, const struct wire_message *m)
+{
+	return (m->flags & (CHANGES_LOCKS | CHANGES_HIDDEN)) == CHANGES_LOCKS &&
+	       store_has_hidden_data(s->store);
+}
+
 /* Returns the response that refuses the request, or one with STATUS_OK. */
 static struct wire_message refusal(struct shards *s, const struct wire_header *h,
 				   const struct wire_message *m)
@@ -187,7 +196,7 @@ static struct wire_message refusal(struct shards *s, const struct wire_header *h
 
 	if (!replica_client(r, h->session).known)
 		return (struct wire_message) { .status = STATUS_NO_SESSION };
-	if (!is_valid(m))
+	if (!is_valid(m) || is_incomplete_backup(s, m))
 		return (struct wire_message) { .status = STATUS_BAD_REQUEST };
 	if (s->base->failed)
 		return (struct wire_message) { .status = STATUS_NOT_SERVING };

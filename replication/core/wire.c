@@ -8,6 +8,7 @@
 #include "replication/core/edit.h"
 #include "replication/core/get_many.h"
 #include "replication/core/hidden.h"
+#include "replication/core/hidden_data.h"
 
 static const char *const verdict_names[WIRE_VERDICT_COUNT] = {
 	[WIRE_OK] = "ok",
@@ -84,8 +85,8 @@ static const struct shape shapes[] = {
 	[WIRE_EDIT_DEL] = { REQUEST, UPDATE_FLAGS, true, KEY, EDIT_HEAD_BYTES,
 			    EDIT_VALUE_BYTES_MAX },
 	[WIRE_UNLOCK] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
-	[WIRE_CHANGES] = { REQUEST, CHANGES_KEY | CHANGES_LOCKS | CHANGES_PAUSE, false, 0,
-			   KEY_BYTES_MAX, EXACTLY(0) },
+	[WIRE_CHANGES] = { REQUEST, CHANGES_KEY | CHANGES_LOCKS | CHANGES_PAUSE | CHANGES_HIDDEN,
+			   false, 0, KEY_BYTES_MAX, EXACTLY(0) },
 	[WIRE_VERIFY] = { PEER, 0, true, NO_KEY, VALUE },
 	[WIRE_PAUSE] = { PEER, 0, false, NO_KEY, EXACTLY(0) },
 	[WIRE_WAITING] = { PEER, 0, false, KEY, EXACTLY(0) },

@@ -2,6 +2,7 @@
 #include "dataplane/client/core/owners.h"
 #include "replication/core/changes.h"
 #include "replication/core/crc.h"
+#include "replication/core/hidden_data.h"
 #include "replication/core/slot.h"
 
 #define RETRY_BACKOFF_MAX 2u
@@ -830,6 +831,8 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 		}
 		if (wire_is_v3(ss->knows))
 			locked_reads_mark(&c->locked_reads, &m);
+		if (op->poll && (m.flags & CHANGES_LOCKS) && wire_is_v3(ss->knows))
+			m.flags |= CHANGES_HIDDEN;
 		op_sent(c, ss, op);
 		m.id = op->id;
 		if (op_is_update(op) && op->id < ss->known_from)
