@@ -15,28 +15,25 @@ CHUNK_BYTES = 1 << 20
 PR_SET_CHILD_SUBREAPER = 36
 
 
-def anonymous_memory(pid):
+def store_memory(pid):
     with open(f"/proc/{pid}/maps") as maps:
-        regions = [line.split() for line in maps]
-    for fields in regions:
-        start, end = (int(address, 16) for address in fields[0].split("-"))
-        # Larger regions are address space that DPDK has only reserved.
-        if fields[1] == "rw-p" and len(fields) == 5 and end - start < 1 << 30:
-            yield from ((at, end) for at in range(start, end, CHUNK_BYTES))
+        regions = [line.split()[0] for line in maps if "/memfd:cairn-store" in line]
+    for region in regions:
+        start, end = (int(address, 16) for address in region.split("-"))
+        yield from ((at, end) for at in range(start, end, CHUNK_BYTES))
 
 
 def flip_bit(lab, node):
-    """Changes the last digit of the value in the node's store, and in buffers that still hold it.
-    The result is another valid number."""
+    """Changes the last digit of the value in the node's store to another valid digit."""
     pid, text = lab.pid("cairn-dataplane", node), f"{KEY}{BALANCE}".encode()
     found = []
     with open(f"/proc/{pid}/mem", "r+b", buffering=0) as memory:
-        for start, end in anonymous_memory(pid):
+        for start, end in store_memory(pid):
             data = os.pread(memory.fileno(), min(CHUNK_BYTES + len(text) - 1, end - start), start)
             at = -1
             while (at := data.find(text, at + 1)) >= 0:
                 found.append(start + at + len(text) - 1)
-        expect(found, f"the memory of node {node} holds the value")
+        expect(found, f"the store of node {node} holds the value")
         for address in found:
             os.pwrite(memory.fileno(), bytes([text[-1] ^ 8]), address)
 
