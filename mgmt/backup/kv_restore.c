@@ -22,6 +22,7 @@
 #include "mgmt/backup/restore_leftovers.h"
 #include "mgmt/backup/restore_logs.h"
 #include "mgmt/backup/restore_marker.h"
+#include "mgmt/backup/restore_space.h"
 #include "mgmt/backup/restore_stream.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
@@ -50,6 +51,7 @@ struct restore {
 	struct restore_marker marker;
 	struct restore_leases leases;
 	struct restore_logs logs;
+	struct restore_space space;
 	uint64_t log_keys; /* restored, and not counted in `restored` */
 	bool chain_ended;  /* only the leases remain */
 	struct backup_progress progress;
@@ -84,6 +86,18 @@ static int fail_chain(const struct backup_chain *c, int rc)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
+/* A pipe cannot be read ahead, but its catalog precedes the data of the hosted databases. */
+static int check_piped_space(struct restore *re, const struct backup_record *r)
+{
+	restore_space_note(&re->space, r);
+	int rc = restore_space_check(&re->space);
+
+	re->space.catalog.count = 0;
+	if (rc)
+		output_note("the keys that the pipe has delivered so far remain in the cluster");
+	return rc;
+}
+
 /*
  * Like backup_chain_next(), but skip disposable keys, which backups before 0.3.0 contain, and
  * set leases and the heads of logs aside.
@@ -96,6 +110,8 @@ static int next_data(struct restore *re, struct backup_record *r)
 		if (key_is_disposable((struct cairn_bytes) { r->key, r->key_bytes }))
 			continue;
 		if (restore_logs_take(&re->logs, r)) {
+			if (re->chain.piped && !re->logs.exit_code)
+				re->logs.exit_code = check_piped_space(re, r);
 			if (re->logs.exit_code)
 				return -ECANCELED;
 			continue;
@@ -391,6 +407,8 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 		redis_users_read(&re->users, re->pipe.target.client);
 	re->force = sum.keys > 0 && args_option(call, "force");
 	re->logs = (struct restore_logs) { &re->pipe, .force = re->force };
+	re->space = (struct restore_space) { call, re->pipe.target.client, re->force,
+					     .is_empty = sum.keys == 0 && !re->chain.piped };
 	if (re->force)
 		return scan_existing(re);
 	if (sum.keys == 0 || args_option(call, "missing"))
@@ -605,6 +623,8 @@ static int run(struct restore *re, const struct ctl_call *call)
 	if (!rc)
 		rc = check_cluster(re, call);
 	re->chain.largest_first = !re->chain.piped;
+	re->chain.visit = restore_space_note;
+	re->chain.context = &re->space;
 	if (!rc)
 		re->error = re->chain.piped ? backup_set_init(&re->streamed)
 					    : backup_chain_check(&re->chain);
@@ -613,6 +633,9 @@ static int run(struct restore *re, const struct ctl_call *call)
 		re->error = restore_leftovers_load(&re->leftovers, backup_chain_newest(&re->chain));
 	if (re->error)
 		rc = fail_chain(&re->chain, re->error);
+	/* A closed cluster that has keys passed this check before an interruption. */
+	if (!rc && (re->space.is_empty || !cairn_unrestored(re->pipe.target.client)))
+		rc = restore_space_check(&re->space);
 	if (rc)
 		return rc;
 	warn_of_versions(re, false);

@@ -99,17 +99,25 @@ int ask_sockets(const struct ctl_call *call, json_t **ret_sockets)
 		"cannot find cairnd: no lab in '%s' and no socket in %s", dir, CTL_RUNTIME_DEFAULT);
 }
 
-void ask_notify(const struct ctl_call *call, const char *path)
+json_t *ask_local_sockets(const struct ctl_call *call)
 {
-	char dir[LAB_DIR_BYTES], error[HTTP_CLIENT_ERROR_BYTES];
-	json_t *sockets = NULL, *socket, *body;
-	long status;
-	size_t i;
+	char dir[LAB_DIR_BYTES];
+	json_t *sockets = NULL;
 
 	if (named_socket(call) || (lab_file_dir(call, dir) == CTL_EXIT_OK && lab_file_exists(dir)))
 		(void)ask_sockets(call, &sockets);
 	else
 		sockets = ask_host_sockets();
+	return sockets ? sockets : json_array();
+}
+
+void ask_notify(const struct ctl_call *call, const char *path)
+{
+	char error[HTTP_CLIENT_ERROR_BYTES];
+	json_t *sockets = ask_local_sockets(call), *socket, *body;
+	long status;
+	size_t i;
+
 	json_array_foreach(sockets, i, socket)
 	{
 		if (http_client_request(json_string_value(socket), path, true, ANSWER_MS, &status,

@@ -23,6 +23,9 @@ const char *ask_trouble(const json_t *answer);
 /* ask_host_sockets: of the daemons that this host runs as a service; a new array. */
 json_t *ask_host_sockets(void);
 
+/* Like ask_sockets, but returns an empty array if this machine has no daemon. */
+json_t *ask_local_sockets(const struct ctl_call *call);
+
 /* ask_sockets: of --hosts, --socket, CAIRN_SOCKET, the lab, this host; or an exit code after its
  * error. */
 int ask_sockets(const struct ctl_call *call, json_t **ret_sockets);

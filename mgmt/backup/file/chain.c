@@ -389,6 +389,8 @@ static void add_up(struct backup_chain *c, const struct backup_record *r)
 	c->values++;
 	c->key_bytes += r->key_bytes;
 	c->value_bytes += r->value_bytes;
+	if (c->visit)
+		c->visit(c->context, r);
 }
 
 /* Record which values the newest backup needs from its bases, and which of them are present. */

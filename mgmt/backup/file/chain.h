@@ -38,6 +38,9 @@ struct backup_chain {
 	struct backup_set deleted; /* the position of each key's last DELETED in the newest file */
 	/* Totals computed by backup_chain_check(). `missing` counts values found in no file. */
 	uint64_t values, key_bytes, value_bytes, missing;
+	/* If set, backup_chain_check() calls it for each record that counts towards `values`. */
+	void (*visit)(void *context, const struct backup_record *r);
+	void *context;
 	/*
 	 * If the caller sets largest_first before backup_chain_check(), backup_chain_next() starts
 	 * with the values of 16 KiB or more, in descending order of size.
