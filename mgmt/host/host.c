@@ -107,6 +107,7 @@ void host_lose_server(struct host *h, enum problem_id id, const char *what)
 static void check_log(struct host *h)
 {
 	enum cairn_log_stop stop = cairn_log_status(h->log)->stop;
+	struct problem problem;
 
 	switch (stop) {
 	case CAIRN_LOG_RUNNING:
@@ -118,6 +119,12 @@ static void check_log(struct host *h)
 	case CAIRN_LOG_REPLACED:
 		host_exit(h, CTL_EXIT_RESTART, "replaced");
 	case CAIRN_LOG_DAMAGED:
+		problem_set(&problem, PROBLEM_HOSTED_DAMAGED, "%s", cairn_log_stop_text(stop));
+		problem_cure(&problem,
+			     "run cairnctl log repair " HOSTED_LOG_PREFIX
+			     "%s, which discards the writes after the gap, or restore a backup",
+			     h->name);
+		fail(h, &problem);
 	case CAIRN_LOG_FOREIGN:
 		host_fail(h, PROBLEM_HOSTED_DAMAGED, "%s", cairn_log_stop_text(stop));
 	case CAIRN_LOG_FORBIDDEN:
