@@ -265,6 +265,7 @@ def files(lab, old, new):
         lab.imports("-", data=broken, code=1, says="could not load")
     lab.imports("-", data=b"REDIS0999" + whole[9:], code=1, says="too old")
     lab.imports("-", data=whole * 2, code=2, says="several RDB files")
+    lab.imports("-", data=whole + b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n", code=2, says="has commands")
     lab.imports("-", data=gzip.compress(whole), code=2, says="zcat")
     lab.imports("-", "--format", "rdb", data=b"", code=2, says="not an RDB file")
     lab.imports(rdb, env={"CAIRN_REDIS_SERVER": "", "PATH": old.dir}, code=1, says="cannot run")

@@ -148,26 +148,41 @@ static int provide_data(struct rdb_server *s, const struct kv_reader *input)
 		       : rdb_server_fail_temporary();
 }
 
-/* The server ignores everything after the first file, so reject `cat *.rdb`. */
+/* Checks the bytes that follow a possible end of the file. */
+static int check_remainder(const struct rdb_server *s, struct cairn_bytes rest)
+{
+	static const char select[] = "*2\r\n$6\r\nSELECT\r\n";
+
+	if (foreign_is_rdb(rest))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0448", "import the files one at a time",
+				   "'%s' contains several RDB files", s->name);
+	if (rest.bytes >= strlen(select) && memcmp(rest.data, select, strlen(select)) == 0)
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0448",
+			"start a server on the append-only files, and import from that server",
+			"'%s' has commands after its RDB data, which would be lost", s->name);
+	return CTL_EXIT_OK;
+}
+
+/* The server ignores everything after the first file, so reject `cat *.rdb *.aof`. */
 static int check_single_file(const struct rdb_server *s)
 {
 	/* A file ends with 0xff and a checksum. The overlap covers those and the next signature. */
-	enum { TRAILER_BYTES = 9, OVERLAP_BYTES = 18 };
+	enum { TRAILER_BYTES = 9, OVERLAP_BYTES = 24 };
 	static uint8_t data[KV_READER_BYTES];
+	int rc = CTL_EXIT_OK;
 	ssize_t n;
 
-	for (off_t at = 0; (n = pread(s->data, data, sizeof(data), at)) > OVERLAP_BYTES;
+	for (off_t at = 0; !rc && (n = pread(s->data, data, sizeof(data), at)) > OVERLAP_BYTES;
 	     at += n - OVERLAP_BYTES) {
 		if (kv_signal_caught())
 			return CTL_EXIT_FAILED;
-		for (ssize_t i = TRAILER_BYTES; i < n; i++)
-			if (data[i - TRAILER_BYTES] == 0xff &&
-			    foreign_is_rdb((struct cairn_bytes) { data + i, (size_t)(n - i) }))
-				return output_fail(CTL_EXIT_USAGE, "CAIRN-0448",
-						   "import the files one at a time",
-						   "'%s' contains several RDB files", s->name);
+		for (ssize_t i = TRAILER_BYTES; !rc && i < n; i++)
+			if (data[i - TRAILER_BYTES] == 0xff)
+				rc = check_remainder(
+					s, (struct cairn_bytes) { data + i, (size_t)(n - i) });
 	}
-	return CTL_EXIT_OK;
+	return rc;
 }
 
 /* ---- the server ---- */

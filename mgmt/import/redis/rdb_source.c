@@ -147,7 +147,7 @@ static int check_contents(const struct redis_info *info, const char *name, uint6
 {
 	struct redis_database db;
 	uint64_t keys = 0;
-	int64_t used = 0;
+	int64_t used = 0, expired;
 
 	if (redis_info_database(info, DATABASES, &db))
 		return output_fail(
@@ -160,6 +160,10 @@ static int check_contents(const struct redis_info *info, const char *name, uint6
 		return fail_size(name, (uint64_t)used);
 	for (uint32_t from = 0; redis_info_database(info, from, &db); from = db.number + 1)
 		keys += db.keys;
+	if (text_integer(redis_info_field(info, "rdb_last_load_keys_expired"), &expired) &&
+	    expired > 0)
+		output_note("%" PRId64 " keys in the file have expired by this machine's clock",
+			    expired);
 	output_note("loading %" PRIu64 " keys", keys);
 	return CTL_EXIT_OK;
 }
