@@ -67,8 +67,13 @@ endif
 
 # Load generators for `./quickstart compare`, which itself builds those that need other systems.
 foreach name : ['kv_load', 'udp_floor']
-  executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'load/histogram.c', 'load/zipf.c'],
+  generator = executable(name,
+    ['compare' / name + '.c', 'compare/outcome.c', 'load/histogram.c', 'load/zipf.c'],
     include_directories: root, dependencies: cc.find_library('m'))
+  if name == 'kv_load' and not meson.is_cross_build()
+    test('kv_load_unknown_name', find_program('sh'), suite: 'unit', args: ['-c',
+      '"$0" gateway /absent set 1 64 0 1 2>&1 | grep "is not a load"', generator])
+  endif
 endforeach
 foreach name : ['txn_load', 'lease_load']
   executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'load/histogram.c'],

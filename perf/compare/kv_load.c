@@ -7,7 +7,7 @@
  * SET sent together with a WAIT for two replicas. Cairn's gateway needs no WAIT. Each reply is
  * compared with the expected bytes, and a mismatch is fatal.
  *
- * REQUEST is put, get, "ycsb a" or "ycsb b". The prefix "hot " uses a single key. PIPELINED is the
+ * REQUEST is put, get, "ycsb a" or "ycsb b". "hot put" and "hot get" use one key. PIPELINED is the
  * number of requests that each connection sends together, in which case a put is a plain SET.
  * With redis-wait, a pipeline that contains a SET ends with one WAIT for two replicas.
  * For Redis, "multi put" wraps these requests in MULTI and EXEC, and "mget" and "mset" send them as
@@ -297,13 +297,20 @@ static void run(struct kv_load *l, int poll)
 
 static uint32_t put_percent(const char *request)
 {
-	if (strcmp(request, "ycsb a") == 0)
-		return 50;
-	if (strcmp(request, "ycsb b") == 0)
-		return 5;
-	if (strcmp(request, "mset") == 0 || strcmp(request, "queue") == 0)
-		return 100;
-	return strstr(request, "put") ? 100 : 0;
+	static const struct {
+		const char *name;
+		uint32_t put_percent;
+	} loads[] = { { "put", 100 },	    { "get", 0 },    { "hot put", 100 }, { "hot get", 0 },
+		      { "ycsb a", 50 },	    { "ycsb b", 5 }, { "mset", 100 },	 { "mget", 0 },
+		      { "multi put", 100 }, { "queue", 100 } };
+
+	for (size_t i = 0; i < sizeof(loads) / sizeof(loads[0]); i++)
+		if (strcmp(request, loads[i].name) == 0)
+			return loads[i].put_percent;
+	outcome_fail(
+		"'%s' is not a load; use put, get, 'hot put', 'hot get', 'ycsb a', 'ycsb b', mset, "
+		"mget, 'multi put' or queue",
+		request);
 }
 
 static uint32_t setting(const char *variable, uint32_t standard)
@@ -321,7 +328,11 @@ int main(int argc, char **argv)
 		outcome_fail(
 			"usage: kv_load redis|redis-wait|gateway|memcached [ADDRESS:]PORT|/SOCKET "
 			"REQUEST IN_FLIGHT VALUE_BYTES WARMUP SECS [PIPELINED]");
-	l.redis = strcmp(argv[1], "memcached") != 0;
+	l.redis = strcmp(argv[1], "redis") == 0 || strcmp(argv[1], "redis-wait") == 0 ||
+		  strcmp(argv[1], "gateway") == 0;
+	if (!l.redis && strcmp(argv[1], "memcached") != 0)
+		outcome_fail("'%s' is not a system; use redis, redis-wait, gateway or memcached",
+			     argv[1]);
 	l.random = setting("KV_LOAD_SEED", 1);
 	l.put_percent = put_percent(argv[3]);
 	l.keys = zipf_make(strstr(argv[3], "hot") ? 1 : setting("KV_LOAD_KEYS", KEYS),
