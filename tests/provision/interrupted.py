@@ -321,6 +321,20 @@ def test_outdated(desk, servers):
     refused(desk, servers[1:2], f"{add(servers[1])} --set node.name=later", 5, "may hold data")
 
 
+def test_reused(desk, servers):
+    """A new node takes the ID and name of the one that an interrupted command was to replace."""
+    desk.shell(CREATE)
+    replace = lose(desk, servers[2], servers[3])
+    interrupt_at(desk, replace, "member replace")
+    desk.shell("cairnctl --host root@node0 member remove node2 --yes")
+    desk.shell(add(servers[2]))
+    expect(members(desk)[servers[2].address]["name"] == "node2", "the name is reused")
+    for command in replace, replace.replace("replace node2", "replace 2"):
+        refused(desk, servers[3:], command, 5, "may have joined after")
+    desk.shell(add(servers[3]))
+    expect(len(members(desk)) == 4, "no node was removed")
+
+
 def test_unsecured(desk, servers):
     """A new node gets no key file if the cluster has none, and no address of the existing node."""
     servers[0].write("/etc/cairn/node.toml", UNSECURED.format(address=servers[0].address))
@@ -343,7 +357,7 @@ def test(build, names):
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         desk.write("/root/killer", KILLER, "755")
         for name in names or ("refusals", "options", "sudo", "create", "power", "replace",
-                              "changed_options", "outdated", "unsecured"):
+                              "changed_options", "outdated", "reused", "unsecured"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             reset(desk, servers)

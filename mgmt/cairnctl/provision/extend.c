@@ -281,6 +281,26 @@ static int plan_again(struct extend *e, const char *obstacle)
 	return rc ? rc : check_conflicts(e);
 }
 
+/*
+ * The node that an earlier command was to replace may have been removed since, and a new node may
+ * have taken its ID and name. Nothing records which node was meant, so --yes no longer covers a
+ * node that responds.
+ */
+static int check_old_node(const struct extend *e)
+{
+	if (!has_earlier_plan(e) || !args_option(e->call, "yes") ||
+	    !json_is_true(json_object_get(member_of(e, e->old_node), "heard")))
+		return CTL_EXIT_OK;
+	return output_fail(
+		CTL_EXIT_CONFLICT, "CAIRN-0922",
+		pool_text("continue with cairnctl cluster add %s; to replace '%s' anyway, run this "
+			  "command on a terminal without --yes",
+			  fleet_name(&e->host), e->old),
+		"'%s' is running, and may have joined after the interrupted command that prepared "
+		"%s; nothing was changed",
+		e->old, fleet_name(&e->host));
+}
+
 /* Continues with a host that was prepared to join this cluster and has not been refused by it. */
 static int recall_plan(struct extend *e)
 {
@@ -294,6 +314,10 @@ static int recall_plan(struct extend *e)
 	    members_state_is(own, CTL_NODE_REMOVED) || members_state_is(own, CTL_NODE_OTHER) ||
 	    (!added && has_quorum(own)))
 		return fleet_refuse(&e->host);
+	int rc = added ? CTL_EXIT_OK : check_old_node(e);
+
+	if (rc)
+		return rc;
 	if (!added && find_obstacle(e))
 		return plan_again(e, find_obstacle(e));
 	if (find_difference(e))
@@ -329,7 +353,9 @@ static int inspect_and_plan(struct extend *e)
 		return fleet_refuse(&e->host);
 	if (fleet_is_committed(&e->host))
 		return recall_plan(e);
-	rc = make_plan(e);
+	rc = check_old_node(e);
+	if (!rc)
+		rc = make_plan(e);
 	return rc ? rc : check_conflicts(e);
 }
 
