@@ -46,7 +46,11 @@ bool changes_add(struct changes *c, struct text bytes)
 
 bool changes_gate(struct changes *c, bool has_pops)
 {
-	if (!has_pops)
+	if (has_pops)
+		c->gate = CHANGES_POPS;
+	else if (c->gate == CHANGES_POPS)
+		c->gate = CHANGES_POPS_ENDED;
+	if (c->gate == CHANGES_OPEN)
 		c->admitted = c->complete;
 	return c->complete > max_u64(c->at_barrier, c->admitted);
 }
@@ -54,12 +58,16 @@ bool changes_gate(struct changes *c, bool has_pops)
 void changes_barrier_sent(struct changes *c)
 {
 	c->at_barrier = c->complete;
+	if (c->gate == CHANGES_POPS_ENDED)
+		c->gate = CHANGES_PROBING;
 }
 
 /* The server wrote the replies to these changes before it read the barrier. */
 void changes_barrier_answered(struct changes *c)
 {
 	c->admitted = max_u64(c->admitted, c->at_barrier);
+	if (c->gate == CHANGES_PROBING)
+		c->gate = CHANGES_OPEN;
 }
 
 static uint64_t next_cut(const struct changes *c)

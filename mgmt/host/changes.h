@@ -13,6 +13,13 @@
 /* A record ends at the first boundary after this size, which bounds a follower's buffers. */
 #define CHANGES_RECORD_BYTES (256u << 10)
 
+enum changes_gate {
+	CHANGES_OPEN,
+	CHANGES_POPS,	    /* an early pop is unanswered */
+	CHANGES_POPS_ENDED, /* none is, but the server may have died instead of replying */
+	CHANGES_PROBING,    /* a barrier has been sent since */
+};
+
 /* taken <= admitted <= complete <= received */
 struct changes {
 	uint64_t taken;	     /* the end of the last record */
@@ -26,6 +33,7 @@ struct changes {
 	size_t cuts_at;
 	uint64_t last_cut;
 	struct framer framer;
+	enum changes_gate gate;
 	bool in_transaction;
 };
 
@@ -36,9 +44,10 @@ void changes_free(struct changes *c);
 bool changes_add(struct changes *c, struct text bytes);
 
 /*
- * The reply to an early pop (dialog.h) must leave before its change is appended. While no such pop
- * is unanswered, changes_gate() admits all complete changes. Otherwise they wait for the answer to
- * a later barrier, and it returns true if another barrier is needed.
+ * The reply to an early pop (dialog.h) must leave before its change is appended. While such a pop
+ * is unanswered, and until the server has answered a barrier sent after that, each change waits for
+ * the answer to a later barrier. Otherwise changes_gate() admits all complete changes. It returns
+ * true if another barrier is needed.
  */
 bool changes_gate(struct changes *c, bool has_pops);
 void changes_barrier_sent(struct changes *c);

@@ -453,8 +453,32 @@ static void changes_wait_for_the_replies_to_pops(void **state)
 	changes_barrier_answered(&c);
 	assert_true(changes_gate(&c, true));
 	expect_record(&c, "RPOP a");
-	assert_false(changes_gate(&c, false));
+	assert_true(changes_gate(&c, false));
+	changes_barrier_sent(&c);
+	changes_barrier_answered(&c);
 	expect_record(&c, "RPOP b");
+	server_streams(&c, "DEL c");
+	assert_false(changes_gate(&c, false));
+	expect_record(&c, "DEL c");
+	changes_free(&c);
+}
+
+/* The server answers a barrier, streams a pop and dies, which closes the pop's connection. */
+static void a_pop_whose_server_died_is_not_appended(void **state)
+{
+	struct changes c;
+
+	(void)state;
+	changes_init(&c, 0);
+	changes_gate(&c, true);
+	changes_barrier_sent(&c);
+	server_streams(&c, "RPOP a");
+	changes_gate(&c, false);
+	changes_barrier_answered(&c);
+	assert_true(changes_gate(&c, false));
+	changes_barrier_sent(&c);
+	changes_gate(&c, false);
+	expect_record(&c, "");
 	changes_free(&c);
 }
 
@@ -570,6 +594,7 @@ int main(void)
 		cmocka_unit_test(records_end_outside_commands_and_transactions),
 		cmocka_unit_test(a_backlog_becomes_records_of_bounded_size),
 		cmocka_unit_test(changes_wait_for_the_replies_to_pops),
+		cmocka_unit_test(a_pop_whose_server_died_is_not_appended),
 		cmocka_unit_test(users_lose_dangerous_commands),
 		cmocka_unit_test(revoked_credentials_end_connections),
 		cmocka_unit_test(owner_records_survive_encoding),
