@@ -9,12 +9,13 @@ the library's version, and then enqueues each job ID from its input and prints "
 
 A job is lost if it was acknowledged, never ran, and is not where the library would find it again.
 Only Celery may lose any. It pops a job and records it in a second command, so each of a worker's
-disconnects can cost one. Sidekiq would lose a reply that the network drops, but these faults drop
-none. The other libraries move a job atomically.
+disconnects can cost one, as celery_control.py shows on a plain Redis. Sidekiq would lose a reply
+that the network drops, but these faults drop none. The other libraries move a job atomically.
 """
 import collections
 import contextlib
 import itertools
+import operator
 import os
 import pathlib
 import re
@@ -90,12 +91,11 @@ def stored(database, keys):
 class Application:
     """A producer that maintains the backlog, and workers that are restarted when they exit."""
 
-    def __init__(self, lab, name, library, env, substitutes):
+    def __init__(self, lab, name, library, env, settings):
         self.name, self.library, self.env = name, library, env
         self.directory = pathlib.Path(lab.path(name))
         self.directory.mkdir()
-        (self.directory / library.settings).write_text(
-            example("redis-applications.md", name, substitutes))
+        (self.directory / library.settings).write_text(settings)
         (self.directory / "done").touch()
         self.backlog = BACKLOG * library.capacity
         self.acknowledged, self.restarts, self.is_producing = set(), 0, True
@@ -155,7 +155,7 @@ class Application:
             print(f"{log}: {log.read_text(errors='replace')[-1500:]}", file=sys.stderr)
 
     def report(self, database):
-        """Returns whether the losses are within the allowance."""
+        """Stops the workers. Returns the number of lost jobs, and how many are allowed."""
         for worker in self.workers:
             worker.terminate()
         for worker in self.workers:
@@ -171,7 +171,7 @@ class Application:
         manual = (DOCS / "redis-applications.md").read_text().partition("## Job queues")[2]
         listed = re.search(rf"^\| {self.name} \| .*? \| (\S+) \|", manual, re.M)
         expect(listed and self.version.startswith(listed[1]), f"the manual lists {self.version}")
-        return len(lost) <= allowed
+        return len(lost), allowed
 
 
 def await_all(applications, condition, what, seconds=180):
@@ -290,12 +290,18 @@ def drain(database, applications):
         database, [a.library.waiting, *a.library.taken]), "jobs are redelivered", 300)
 
 
-def test(build, args):
+def install(build):
+    """Returns the libraries by name, and the environment in which they run."""
     root = fetched.unpacked(build, "queues-1", "trixie", DEBIAN_PACKAGES)
     modules = fetched.npm(build, "node-queues-1", ["bullmq@6.9.0", "ioredis@6.2.0"])
     env = dict(os.environ, NODE_PATH=f"{modules}/node_modules", C_FORCE_ROOT="1",
                GEM_PATH=f"{root}/usr/share/rubygems-integration/all:",
                PYTHONPATH=f".:{HERE}/queues:{root}/{PACKAGES}")
+    return libraries(root), env
+
+
+def test(build, args):
+    known, env = install(build)
     with Lab(build) as lab, contextlib.ExitStack() as stack:
         lab.up()
         lab.ctl("redis", "--", "acl", "setuser", "shop", "on", ">PASSWORD", "~*", "&*", "+@all",
@@ -310,14 +316,15 @@ def test(build, args):
             example("hosted-databases.md", "Load balancer", substitutes))
         lab.children.append(subprocess.Popen(["haproxy", "-q", "-db", "-f", "haproxy.cfg"],
                                              cwd=lab.tmp, stdout=subprocess.DEVNULL))
-        known = libraries(root)
-        applications = [stack.enter_context(Application(lab, name, known[name], env, substitutes))
-                        for name in args[1:] or known]
+        applications = [stack.enter_context(Application(
+            lab, name, known[name], env, example("redis-applications.md", name, substitutes)))
+            for name in args[1:] or known]
         await_progress(applications)
         inject(database, applications, int(args[0]) if args else 20)
         drain(database, applications)
-        losing = [a.name for a in applications if not a.report(database)]
+        losing = [a.name for a in applications if operator.gt(*a.report(database))]
         expect(not losing, f"{losing} lost more jobs than allowed")
 
 
-labs.main(test)
+if __name__ == "__main__":
+    labs.main(test)
