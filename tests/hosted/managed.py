@@ -7,7 +7,8 @@ import socket
 import urllib.error
 import urllib.request
 
-from rig import SERVER, Client, Database, Lab, expect, free_port, labs, note, resp, until
+from rig import (SERVER, Client, Database, Lab, eventually, expect, free_port, labs, note, resp,
+                 until)
 
 SMALL = "--memory", "16MiB"
 
@@ -72,7 +73,7 @@ def reports(lab, jobs):
         expect(f"cairn_hosted_{line}\n" in metrics, line)
     expect("now owns the hosted database jobs" in lab.ctl("events", code=0).out, "the event")
     expect("cairn_hosted_memory_bytes{" in lab.ctl("support", "-").out, "the support file")
-    lab.await_word("HEALTHY")
+    expect(lab.word() == "HEALTHY", "the cluster is healthy")
     note("reports")
 
 
@@ -150,6 +151,8 @@ def supervision(lab, jobs):
     expect("CAIRN-0180" in lab.ctl("hosted", "status", "jobs", code=0).err, "status explains")
     for node in others:
         lab.set_hosted(node, server=lab.program(SERVER))
+    until(lambda: jobs.report(owner).standbys, 60, "a standby is ready")
+    lab.ctl("hosted", "handover", "jobs", code=0)  # although the owner record may still lack it
     jobs.settle()
 
     said = lab.ctl("config", "set", f"hosted.server={lab.path('missing')}")
@@ -186,7 +189,7 @@ def test(build, _):
         lab.up("--wal-bytes", "512MiB")
         refusals(lab)
         jobs = lab.create("jobs", *SMALL)
-        reports(lab, jobs)
+        eventually(lambda: reports(lab, jobs), 60)
         sentinel(lab, jobs)
         changes(lab, jobs)
         supervision(lab, jobs)

@@ -11,8 +11,10 @@
 CAIRN_HOSTED_SERVER selects the server: "redis" (the default), "valkey" or a path.
 """
 import collections
+import contextlib
 import hashlib
 import os
+import random
 import shutil
 import signal
 import socket
@@ -49,12 +51,35 @@ def is_running(pid):
 
 
 def free_port():
-    with socket.socket() as s:
-        s.bind(("0.0.0.0", 0))
-        return s.getsockname()[1]
+    """Only the owner listens, so the port must be one that the kernel gives to no other socket."""
+    with open("/proc/sys/net/ipv4/ip_local_port_range") as f:
+        low, high = map(int, f.read().split())
+    ports = [*range(1024, low), *range(high + 1, 65536)] or [0]
+    while True:
+        with socket.socket() as s, contextlib.suppress(OSError):
+            s.bind(("0.0.0.0", random.choice(ports)))
+            return s.getsockname()[1]
+
+
+def eventually(check, seconds=30):
+    """Repeats check() until it does not fail, for state that other processes report with a delay.
+    Raises its last failure."""
+    end = time.monotonic() + seconds
+    while True:
+        try:
+            return check()
+        except (labs.Failed, OSError, EOFError):
+            if time.monotonic() > end:
+                raise
+        time.sleep(0.1)
 
 
 class Lab(resp.Lab):
+    def recorded(self, args):
+        """`cairnctl hosted` and the hosts write these keys without recording a history."""
+        args = list(map(str, args))
+        return args if any(arg.startswith(".redis/") for arg in args) else super().recorded(args)
+
     def program(self, server):
         """The path of "redis" or "valkey", where the server's own user can reach it."""
         if server == "redis":
@@ -152,6 +177,10 @@ class Database:
 
         return until(newest, seconds, f"{self.name} has an owner")[0]
 
+    def await_takeover(self, epoch):
+        """Waits for the owner of a later epoch, which may be a new host on the same node."""
+        until(lambda: (r := self.report(self.owner())) and r.epoch > epoch, 60, "a takeover")
+
     def settle(self, nodes=None, seconds=120):
         """Waits until one of the nodes is the owner and knows the rest as standbys. Returns it."""
         nodes = list(self.nodes if nodes is None else nodes)
@@ -189,7 +218,9 @@ class Database:
                    "stream": ["XRANGE", "-", "+"]}
         digest = hashlib.sha256()
         with self.private(node) as client:
-            for key in sorted(client("KEYS", "*")):
+            keys = client("KEYS", "*")
+            expect(isinstance(keys, list), f"the server of node {node} replied: {keys}")
+            for key in sorted(keys):
                 kind = client("TYPE", key)
                 name, *arguments = readers.get(kind, ["EXISTS"])
                 value = client(name, key, *arguments)
@@ -199,9 +230,11 @@ class Database:
         return digest.hexdigest()
 
     def expect_equal_servers(self, nodes=None):
+        """A standby that has fallen behind may restart during the comparison."""
         nodes = self.nodes if nodes is None else nodes
         self.settle(nodes)
-        until(lambda: len({self.digest(n) for n in nodes}) == 1, 60, "all servers have equal data")
+        eventually(lambda: expect(len({self.digest(n) for n in nodes}) == 1,
+                                  "the servers have different data"), 60)
 
 
 class Workers:

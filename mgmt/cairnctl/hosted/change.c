@@ -8,6 +8,8 @@
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
 
+#define STANDBY_MS 5000u /* for which a handover waits for a standby */
+
 static int run(const struct ctl_call *call, int (*command)(struct manager *m))
 {
 	struct manager m;
@@ -178,6 +180,36 @@ static bool is_successor(const struct hosted_owner *o, const struct hosted_defin
 	return o->instance != d->handover_instance;
 }
 
+static bool has_standby(const struct manager *m, const struct hosted_owner *o, uint8_t node)
+{
+	return m->force || o->node == node ||
+	       (o->standbys & (node == HOSTED_ANY_NODE ? 0xff : 1 << node));
+}
+
+/* The record trails a takeover and a standby's start, and a burst of writes delays a standby. */
+static int await_standby(struct manager *m, uint8_t node, struct hosted_owner *ret_owner)
+{
+	uint64_t began_ms = clock_now_ms();
+	bool serves;
+
+	for (;; clock_pause(began_ms)) {
+		serves = manager_read_owner(m, m->name, ret_owner) &&
+			 ret_owner->role == HOSTED_ROLE_OWNER;
+		if (serves && has_standby(m, ret_owner, node))
+			return CTL_EXIT_OK;
+		if (clock_now_ms() - began_ms >= min_u64(m->wait_ms, STANDBY_MS))
+			break;
+	}
+	if (!serves)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0486", "run cairnctl hosted status",
+				   "no node serves the hosted database %s", m->name);
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0486",
+			   "run cairnctl hosted status, or accept an outage with --force",
+			   "%s is %sready to take over %s",
+			   node == HOSTED_ANY_NODE ? "no standby" : m->call->argument[1],
+			   node == HOSTED_ANY_NODE ? "" : "not ", m->name);
+}
+
 static int handover(struct manager *m)
 {
 	struct hosted_definition d;
@@ -186,21 +218,12 @@ static int handover(struct manager *m)
 
 	if (!rc)
 		rc = find_successor(m->call, &d.handover_node);
+	if (!rc)
+		rc = await_standby(m, d.handover_node, &owner);
 	if (rc)
 		return rc;
-	if (!manager_read_owner(m, m->name, &owner) || owner.role != HOSTED_ROLE_OWNER)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0486", "run cairnctl hosted status",
-				   "no node serves the hosted database %s", m->name);
 	if (owner.node == d.handover_node)
 		return show_result(m);
-	if (!m->force &&
-	    !(owner.standbys & (d.handover_node == HOSTED_ANY_NODE ? 0xff : 1 << d.handover_node)))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0486",
-				   "run cairnctl hosted status, or accept an outage with --force",
-				   "%s is %sready to take over %s",
-				   d.handover_node == HOSTED_ANY_NODE ? "no standby"
-								      : m->call->argument[1],
-				   d.handover_node == HOSTED_ANY_NODE ? "" : "not ", m->name);
 	d.handover_instance = owner.instance;
 	rc = manager_update(m, request_handover, &d);
 	if (!rc)
