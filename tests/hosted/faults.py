@@ -43,8 +43,10 @@ def paused_host(database, node):
 
 
 def paused_server(database, node):
+    host = database.report(node).pid
     server = database.signal(node, signal.SIGSTOP, server=True)
-    until(lambda: not is_running(server), 60, "the hung server is killed")
+    until(lambda: not is_running(server) and not is_running(host), 60,
+          "the host kills the hung server and exits")
 
 
 def partition(database, node):
@@ -118,7 +120,7 @@ def planned(database):
         for how in "command", signal.SIGTERM, "command":
             workers.await_steps()
             node = database.settle()
-            successor = (node + 2) % 3
+            successor, epoch = (node + 2) % 3, database.report(node).epoch
             with Client(database.address(node)) as blocked, Client(database.address(node)) as slow:
                 blocked.send("BLPOP", "nothing", 0)
                 slow.socket.sendall(b"LRANGE queue 0 -1\r\n" * 10)
@@ -127,11 +129,8 @@ def planned(database):
                     expect(database.owner(other_than=node) == successor, "the chosen node owns it")
                 else:
                     database.signal(node, how)
-                    database.owner(other_than=node)
+                    database.await_takeover(epoch)
                 expect(blocked.has_ended(), "a blocked client is disconnected")
-            if how != "command":
-                database.lab.ctl("lab", "kill", node, code=0)
-                database.lab.ctl("lab", "start", node, code=0)
         workers.await_steps()
     with database.connect() as client:
         total = int(client("GET", "planned"))

@@ -31,8 +31,11 @@ def is_answered(client):
 
 
 def await_throttling(database):
-    before = database.report(0).throttled_ms
-    until(lambda: database.report(0).throttled_ms > before + 500, 60, "the owner is paused")
+    """Waits in several steps, because one tick after a stall does not show that the host has seen
+    the connections that were opened before the call."""
+    for _ in range(4):
+        wanted = database.report(0).throttled_ms + 150
+        until(lambda ms=wanted: database.report(0).throttled_ms > ms, 60, "the owner is paused")
 
 
 def pause(lab):
@@ -97,6 +100,8 @@ def replies(lab):
     database, proxy = start(lab)
     job = os.urandom(3 * MIB)
     with database.connect() as client, Client(database.address(0)) as slow:
+        # The kernel would otherwise enlarge the buffer, and take the replies from the server.
+        slow.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 128 << 10)
         client.many([("RPUSH", "queue", job), ("RPUSH", "queue", job)])
         with proxy.stall():
             began = time.monotonic()

@@ -40,6 +40,7 @@ def recovery(lab, database):
     stop_node(lab)
     subprocess.run(["cp", "-a", "--sparse=always", data, old], check=True)
     lab.ctl("lab", "start", 0, code=0)
+    until(lambda: answers(database.address(0), "PING") == "PONG", 60, "the host has contact again")
     with database.connect() as client:
         client.says(3, "RPUSH", "list", "lost")
     host = database.report(0).pid

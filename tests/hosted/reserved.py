@@ -85,7 +85,7 @@ def run(build, name):
         owner = jobs.settle()
         epoch = jobs.report(owner).epoch
         jobs.signal(owner, signal.SIGKILL)
-        until(lambda: (r := jobs.report(jobs.owner())) and r.epoch > epoch, 60, "a takeover")
+        jobs.await_takeover(epoch)
         jobs.settle()
         expect_length(jobs, length)
         lab.ctl("lab", "kill", "all", code=0)

@@ -2,11 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """space.py BUILD_DIR: a database at its budget refuses new data but serves reads and pops, and its
 log stays within its limit. An interrupted snapshot is never published."""
+import contextlib
 import os
 import random
 import signal
+import time
 
-from rig import Error, Lab, expect, labs, note, until
+from rig import Error, Lab, expect, is_running, labs, note, until
 
 BUDGET = 16 << 20
 LOG_BYTES_MAX = BUDGET + (4 << 20)
@@ -33,7 +35,7 @@ def fill(database, client):
     expect(refused[0].startswith("OOM") and count * VALUE_BYTES > BUDGET / 2, f"{count}: {refused}")
     node = database.owner()
     until(lambda: "CAIRN-0184" in database.problem(node), 30, "the full database is reported")
-    expect(database.report(node).refused_writes > 0, "refusals are counted")
+    until(lambda: database.report(node).refused_writes, 30, "refusals are counted")
     return count
 
 
@@ -56,17 +58,43 @@ def churn(database, client, node, total_bytes):
     return peak
 
 
+def kill_midway(child, data_bytes):
+    """Returns True if it killed the process after a part of the RDB file, and before the rest."""
+    def written():
+        with open(f"/proc/{child}/io") as f:
+            return int(f.read().split("wchar:")[1].split()[0])
+
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        while is_running(child) and written() < 1 << 20:
+            time.sleep(0.001)
+        os.kill(child, signal.SIGSTOP)
+        is_midway = 1 << 20 <= written() < data_bytes - (1 << 20)
+        os.kill(child, signal.SIGKILL if is_midway else signal.SIGCONT)
+        return is_midway
+    return False
+
+
 def interrupt_snapshot(database, client, node):
-    """Kills the server's child while it is writing the RDB file."""
+    """Kills the server's child while it is writing the RDB file. The file must be discarded."""
     server = database.report(node).server_pid
-    while "snapshot_postponed" not in database.log(node):
+    data_bytes = (client("LLEN", "queue") - 1) * VALUE_BYTES  # which are incompressible
+
+    def postponed():
+        return database.log(node).count("snapshot_postponed")
+
+    def interrupt():
         client.many(batch("SET", "churn"))
         with open(f"/proc/{server}/task/{server}/children") as f:
-            for child in f.read().split():
-                try:
-                    os.kill(int(child), signal.SIGKILL)
-                except ProcessLookupError:
-                    pass
+            return any(kill_midway(int(child), data_bytes) for child in f.read().split())
+
+    def is_discarded():
+        stored = database.report(node).snapshot_bytes
+        expect(stored >= data_bytes, f"a snapshot has only {stored} of {data_bytes} bytes")
+        return postponed() > before
+
+    before = postponed()
+    until(interrupt, 120, "the server's child is killed")
+    until(is_discarded, 30, "the owner discards the file")
 
 
 def restart_all(lab, database):
@@ -94,10 +122,8 @@ def test(build, _):
             standby = (node + 1) % 3
             paused = database.signal(standby, signal.SIGSTOP)
             churn(database, client, node, 2 * BUDGET)
-            try:
+            with contextlib.suppress(ProcessLookupError):  # cairnd kills a host that hangs
                 os.kill(paused, signal.SIGCONT)
-            except ProcessLookupError:
-                pass
             database.expect_equal_servers()
             interrupt_snapshot(database, client, node)
         restart_all(lab, database)

@@ -27,7 +27,7 @@ ENGINE = os.environ.get("CAIRN_SMOKE_ENGINE", "hermes")
 TOLERANT = "CAIRN_SMOKE_TOLERANT" in os.environ
 TIMERS = ["--timers", "election_us=500000,detect_us=1000000,lease_us=1200000,recover_ms=2000,"
           "slow_factor=0"] if TOLERANT else []
-PROGRAMS = {"cairn-switch", "cairnd", "cairn-dataplane", "cairn-redis"}
+PROGRAMS = {"cairn-switch", "cairnd", "cairn-dataplane", "cairn-redis", "cairn-host"}
 CRASHES = signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGILL, signal.SIGFPE
 
 
@@ -124,8 +124,8 @@ class Lab:
         test asks for that: the failure, or None."""
         for path in glob.glob(os.path.join(self.dir, "node*", "cairnd.log")):
             with open(path, errors="replace") as f:
-                for found in re.finditer(r"(?:dataplane|redis)_died .*killed by signal (\d+).*",
-                                         f.read()):
+                for found in re.finditer(
+                        r"(?:dataplane|redis|host)_died .*killed by signal (\d+).*", f.read()):
                     if int(found[1]) in CRASHES:
                         return Failed(f"{path}: {found[0]}")
         return None
