@@ -6,7 +6,6 @@ so here it reaches the other nodes through relays that can drop its datagrams.
 """
 import contextlib
 import selectors
-import socket
 import threading
 
 import rig
@@ -26,8 +25,7 @@ class Lab(rig.Lab):
         threading.Thread(target=self.run, daemon=True).start()
 
     def open(self, node, forward):
-        link = socket.socket(type=socket.SOCK_DGRAM)
-        link.bind(("127.0.0.1", 0))
+        link = rig.relay_socket()
         self.selector.register(link, selectors.EVENT_READ, (node, forward))
         return link
 

@@ -3,10 +3,9 @@
 import contextlib
 import re
 import select
-import socket
 import threading
 
-from rig import until
+from rig import relay_socket, until
 
 ENTRIES = re.compile(b"/e/")
 HEAD_UPDATES = re.compile(b"carnlog1")
@@ -19,8 +18,7 @@ class Proxy:
     def __init__(self, node):
         host, port = node.rsplit(":", 1)
         self.node, self.stalls, self.dropped = (host, int(port)), None, 0
-        self.front = socket.socket(type=socket.SOCK_DGRAM)
-        self.front.bind(("127.0.0.1", 0))
+        self.front = relay_socket()
         self.endpoint = f"gw:127.0.0.1:{self.front.getsockname()[1]}"
         threading.Thread(target=self.forward, daemon=True).start()
 
@@ -35,7 +33,7 @@ class Proxy:
                     self.dropped += 1
                 else:
                     if sender not in backs:
-                        backs[sender] = socket.socket(type=socket.SOCK_DGRAM)
+                        backs[sender] = relay_socket()
                         clients[backs[sender]] = sender
                     backs[sender].sendto(data, self.node)
 

@@ -32,6 +32,7 @@ from lab import expect, note, until  # noqa: E402, F401
 SERVER = os.environ.get("CAIRN_HOSTED_SERVER", "redis")
 SPACE = "--wal-bytes", "512MiB"  # makes the store large enough for a budget of 24 MiB
 ROLES = "starting", "loading", "standby", "claiming", "owner", "leaving"
+SO_RCVBUFFORCE, RELAY_BYTES = 33, 4 << 20
 
 # struct hosted_report_region in mgmt/hosted/report.h
 REGION = struct.Struct("<QiI5Ii32sQq23Q")
@@ -59,6 +60,18 @@ def free_port():
         with socket.socket() as s, contextlib.suppress(OSError):
             s.bind(("0.0.0.0", random.choice(ports)))
             return s.getsockname()[1]
+
+
+def relay_socket():
+    """A UDP socket for forwarding a host's requests. The default buffer is smaller than the entries
+    in flight, and would drop heartbeats with them."""
+    link = socket.socket(type=socket.SOCK_DGRAM)
+    try:
+        link.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RELAY_BYTES)
+    except PermissionError:
+        link.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RELAY_BYTES)
+    link.bind(("127.0.0.1", 0))
+    return link
 
 
 def eventually(check, seconds=30):
