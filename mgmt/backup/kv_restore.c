@@ -86,16 +86,39 @@ static int fail_chain(const struct backup_chain *c, int rc)
 
 /* ---- records --------------------------------------------------------------------------------- */
 
-/* A pipe cannot be read ahead, but its catalog precedes the data of the hosted databases. */
+static void note_record(void *user, const struct backup_record *r)
+{
+	struct restore *re = user;
+
+	restore_space_note(&re->space, r);
+	restore_logs_note(&re->logs, r);
+}
+
+/*
+ * A pipe cannot be read ahead. Its catalog precedes the data of the hosted databases, unless the
+ * backup ran during transactions.
+ */
 static int check_piped_space(struct restore *re, const struct backup_record *r)
 {
 	restore_space_note(&re->space, r);
 	int rc = restore_space_check(&re->space);
 
 	re->space.catalog.count = 0;
-	if (rc)
-		output_note("the keys that the pipe has delivered so far remain in the cluster");
+	if (!rc)
+		return CTL_EXIT_OK;
+	re->logs.catalog.count = 0;
+	output_note("the keys that the pipe has delivered so far remain in the cluster");
 	return rc;
+}
+
+/*
+ * A file's largest values come first, so a log may have been deleted long before its last key.
+ * Returns whether the failed restore continues with the keys of logs.
+ */
+static bool continue_with_logs(struct restore *re)
+{
+	re->logs.failed = re->logs.verified && re->logs.count != 0;
+	return re->logs.failed;
 }
 
 /*
@@ -112,10 +135,13 @@ static int next_data(struct restore *re, struct backup_record *r)
 		if (restore_logs_take(&re->logs, r)) {
 			if (re->chain.piped && !re->logs.exit_code)
 				re->logs.exit_code = check_piped_space(re, r);
-			if (re->logs.exit_code)
+			if (re->logs.exit_code && !continue_with_logs(re))
 				return -ECANCELED;
 			continue;
 		}
+		if (re->logs.failed &&
+		    !key_is_of_log((struct cairn_bytes) { r->key, r->key_bytes }))
+			continue;
 		rc = restore_leases_take(&re->leases, r);
 		if (rc != 1)
 			return rc == 0 ? 1 : rc;
@@ -187,6 +213,8 @@ static bool restore_next_lease(struct restore *re, struct kv_record *record)
 {
 	int rc;
 
+	if (re->logs.failed)
+		return false;
 	re->chain_ended = true;
 	do {
 		if (re->in_flight != 0 && restore_leases_must_wait(&re->leases))
@@ -285,7 +313,7 @@ static bool on_log_key(struct restore *re, const struct kv_record *r, enum cairn
 		re->worst = status;
 		re->failed++;
 	}
-	return re->failed == 0;
+	return re->failed == 0 || continue_with_logs(re);
 }
 
 static bool restore_done(void *user, const struct kv_record *r, const struct cairn_result *result)
@@ -322,7 +350,7 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 	if (result->status != CAIRN_OK) {
 		re->worst = result->status;
 		re->failed++;
-		return false;
+		return continue_with_logs(re);
 	}
 	re->repeats |= result->version.number <= r->line; /* r->line holds the old version */
 	re->restored++;
@@ -406,7 +434,7 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 	if (sum.keys > 0)
 		redis_users_read(&re->users, re->pipe.target.client);
 	re->force = sum.keys > 0 && args_option(call, "force");
-	re->logs = (struct restore_logs) { &re->pipe, .force = re->force };
+	re->logs = (struct restore_logs) { &re->pipe, re->force, .verified = !re->chain.piped };
 	re->space = (struct restore_space) { call, re->pipe.target.client, re->force,
 					     .is_empty = sum.keys == 0 && !re->chain.piped };
 	if (re->force)
@@ -623,8 +651,8 @@ static int run(struct restore *re, const struct ctl_call *call)
 	if (!rc)
 		rc = check_cluster(re, call);
 	re->chain.largest_first = !re->chain.piped;
-	re->chain.visit = restore_space_note;
-	re->chain.context = &re->space;
+	re->chain.visit = note_record;
+	re->chain.context = re;
 	if (!rc)
 		re->error = re->chain.piped ? backup_set_init(&re->streamed)
 					    : backup_chain_check(&re->chain);
@@ -645,8 +673,9 @@ static int run(struct restore *re, const struct ctl_call *call)
 	rc = kv_pipe_run(&re->pipe);
 	kv_signal_release();
 	backup_progress_end(&re->progress);
-	int logs_rc = restore_logs_finish(&re->logs,
-					  !rc && !re->failed && !re->error && !kv_signal_caught());
+	int logs_rc =
+		restore_logs_finish(&re->logs, !rc && !re->failed && !re->error &&
+						       !re->logs.failed && !kv_signal_caught());
 
 	settle_leases(re);
 	if (rc || logs_rc)

@@ -16,7 +16,7 @@
 
 struct restored_log {
 	char name[CLOG_NAME_BYTES];
-	bool skipped, marked, has_head, incomplete, published;
+	bool prepared, skipped, marked, has_head, incomplete, published;
 	uint64_t stored;	      /* keys other than the head */
 	uint64_t term;		      /* of the log that it replaces */
 	struct cairn_version version; /* of the head that marks the restore */
@@ -144,6 +144,8 @@ static int prepare(const struct restore_logs *l, struct restored_log *log)
 		rc = open_log(l, log, &a);
 		const struct cairn_log_status *s = cairn_log_status(a.log);
 
+		if (l->failed && !s->restoring)
+			break;
 		log->skipped = s->exists && !s->restoring && !l->force;
 		log->term = max_u64(log->term, s->term);
 		if (!rc && !log->skipped && s->exists)
@@ -152,10 +154,13 @@ static int prepare(const struct restore_logs *l, struct restored_log *log)
 			status = write_head(l, log, &marker);
 		log_access_close(&a);
 	}
+	log_access_close(&a);
+	log->prepared = true;
 	log->marked = status == CAIRN_OK;
 	if (!rc && log->skipped)
 		output_note("log '%s' exists and was not replaced", log->name);
-	return rc || log->skipped || status == CAIRN_OK ? rc : fail_write("log", log->name, status);
+	return rc || log->marked || status == CAIRN_CONFLICT ? rc
+							     : fail_write("log", log->name, status);
 }
 
 static struct restored_log *find(struct restore_logs *l, const char *name)
@@ -181,9 +186,24 @@ static struct restored_log *add(struct restore_logs *l, const char *name)
 	log = &l->logs[l->count++];
 	*log = (struct restored_log) { 0 };
 	memcpy(log->name, name, strlen(name));
-	l->exit_code = prepare(l, log);
-	log->incomplete = l->exit_code != CTL_EXIT_OK;
 	return log;
+}
+
+static bool parse_head(const struct backup_record *r, struct clog_head *head)
+{
+	return clog_head_parse(r->value, r->value_bytes, head) && head->phase != CLOG_RESTORING;
+}
+
+/* A log that was deleted during the backup has no head, and must not replace another. */
+void restore_logs_note(struct restore_logs *l, const struct backup_record *r)
+{
+	char name[CLOG_NAME_BYTES];
+	struct clog_head head;
+	struct clog_key key;
+
+	if (clog_key_parse((struct cairn_bytes) { r->key, r->key_bytes }, name, &key) &&
+	    key.kind == CLOG_KEY_HEAD && parse_head(r, &head) && !find(l, name))
+		add(l, name);
 }
 
 static bool take_catalog(struct restore_logs *l, const struct backup_record *r)
@@ -205,15 +225,17 @@ bool restore_logs_take(struct restore_logs *l, const struct backup_record *r)
 
 	if (!clog_key_parse((struct cairn_bytes) { r->key, r->key_bytes }, name, &key))
 		return take_catalog(l, r);
-	if (l->exit_code || r->kind != BACKUP_VALUE || key.kind == CLOG_KEY_PIN ||
-	    key.kind == CLOG_KEY_OTHER)
+	if (r->kind != BACKUP_VALUE || key.kind == CLOG_KEY_PIN || key.kind == CLOG_KEY_OTHER)
 		return true;
 	log = find(l, name);
+	if (!log && l->verified)
+		return true;
 	log = log ? log : add(l, name);
+	if (!log->prepared && !l->exit_code)
+		l->exit_code = prepare(l, log);
 	if (key.kind == CLOG_KEY_HEAD)
-		log->has_head = clog_head_parse(r->value, r->value_bytes, &log->head) &&
-				log->head.phase != CLOG_RESTORING;
-	return key.kind == CLOG_KEY_HEAD || log->skipped || l->exit_code;
+		log->has_head = parse_head(r, &log->head);
+	return key.kind == CLOG_KEY_HEAD || !log->marked || log->incomplete;
 }
 
 bool restore_logs_done(struct restore_logs *l, const struct kv_record *r, enum cairn_status status,
@@ -378,7 +400,7 @@ int restore_logs_finish(struct restore_logs *l, bool has_ended)
 
 	for (struct restored_log *log = l->logs; log < l->logs + l->count; log++) {
 		bool is_complete = !log->incomplete && (has_ended || has_all_keys(log));
-		int log_rc = !log->skipped && is_complete ? publish(l, log) : CTL_EXIT_OK;
+		int log_rc = log->marked && is_complete ? publish(l, log) : CTL_EXIT_OK;
 
 		rc = rc ? rc : log_rc;
 		if (log->marked && (log_rc || !is_complete))

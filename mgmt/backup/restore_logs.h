@@ -11,10 +11,12 @@
 #include "mgmt/common/hosted_catalog.h"
 #include "mgmt/kv/kv_pipe.h"
 
-/* Set `pipe` and `force`, and zero the rest. */
+/* Set `pipe`, `force` and `verified`, and zero the rest. */
 struct restore_logs {
 	const struct kv_pipe *pipe;
-	bool force; /* replace existing logs */
+	bool force;    /* replace existing logs */
+	bool verified; /* restore_logs_note() sees all records before restore_logs_take() */
+	bool failed;   /* set it after an error; only logs that are unusable anyway are written */
 	struct restored_log *logs;
 	size_t count, recent;
 	struct hosted_catalog catalog; /* in the backup */
@@ -26,6 +28,9 @@ struct restore_logs {
  * deleted. Returns an exit code.
  */
 int restore_logs_spool(int *fd);
+
+/* Takes account of a record while the backup is verified. */
+void restore_logs_note(struct restore_logs *l, const struct backup_record *r);
 
 /* Returns true if the caller must not write the record, because it is held back or skipped. */
 bool restore_logs_take(struct restore_logs *l, const struct backup_record *r);

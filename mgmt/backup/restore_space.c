@@ -31,10 +31,8 @@ static const struct resource {
 	{ "reservable_log_bytes", "MiB of write-ahead log", "[storage] wal_bytes", false, 5 },
 };
 
-void restore_space_note(void *space, const struct backup_record *r)
+void restore_space_note(struct restore_space *s, const struct backup_record *r)
 {
-	struct restore_space *s = space;
-
 	if (r->kind != BACKUP_VALUE)
 		return;
 	if (hidden_match(r->key, r->key_bytes, HOSTED_CATALOG_KEY) == r->key_bytes) {

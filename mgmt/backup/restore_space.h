@@ -18,8 +18,8 @@ struct restore_space {
 	uint64_t keys, bytes;	       /* of the other keys */
 };
 
-/* Takes account of a record of the backup. `space` is a struct restore_space. */
-void restore_space_note(void *space, const struct backup_record *r);
+/* Takes account of a record of the backup. */
+void restore_space_note(struct restore_space *s, const struct backup_record *r);
 
 /*
  * Returns an exit code, and has printed any error. The figures come from the cairnd on this

@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from backup_file import backup_chunks, backup_records  # noqa: E402
 from lab import Lab, expect, main, note, until  # noqa: E402
 
 MIB = 1 << 20
@@ -260,6 +261,34 @@ def lost_pin(lab):
     expect(backup.returncode == 1 and not os.path.exists(lab.path("lost")), "and leaves no file")
 
 
+def partial(lab):
+    """Restores that lack a log's head, or that fail before they reach the logs."""
+    def restore(records, *args, **options):
+        path.write_bytes(b"".join(backup_chunks(records)))
+        return lab.ctl("restore", path, *args, **options).err
+
+    lab.up("--secure", "--nodes", 1, "--wal-bytes", "64MiB")
+    lab.ctl("client", "add", "logs", "--read", "", "--write-log", "a", "--write-log", "b",
+            "--out", lab.path("key"), code=0)
+    env = {"CAIRN_KEY": lab.path("key"), "CAIRN_ENDPOINTS": lab.endpoints()}
+    path = Path(lab.path("backup"))
+    for name in "a", "b":
+        until(lambda: lab.ctl("log", "append", name, "saved", env=env).code == 0, 60, "append")
+    lab.ctl("backup", path, code=0)
+    saved = backup_records(path.read_bytes())
+    lab.ctl("log", "append", "a", "later", code=0)
+    restore([r for r in saved if r[0] != b".redis/log/a/head"], "--force", code=0)
+    expect(lab.records("a") == ["saved", "later"], "a log that the backup lost replaces nothing")
+
+    lab.ctl("log", "delete", "b", "--yes", code=0)
+    cut = backup_chunks([r for r in saved if r[0].startswith(b".redis/log/b/e/")])[:-1]
+    lab.ctl("restore", "-", "--missing", data=b"".join(cut), text=False, code=1)
+    lab.error("CAIRN-0462", 5, "log", "tail", "b")
+    said = restore([(b"denied%d" % i, b"x") for i in range(300)] + saved, "--force", env=env)
+    expect("DENIED" in said and lab.records("b") == ["saved"], f"b is completed: {said}")
+    expect(lab.records("a") == ["saved", "later"], "a failed restore replaces no further log")
+
+
 def full(lab):
     lab.up("--shards", 4, "--wal-bytes", "16MiB")
     for name in ("a", "b"):
@@ -291,7 +320,8 @@ def speed(lab):
 
 
 def test(build, args):
-    for part in args or ("commands", "permissions", "example", "backups", "full", "large"):
+    for part in args or ("commands", "permissions", "example", "backups", "partial", "full",
+                         "large"):
         with LogLab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

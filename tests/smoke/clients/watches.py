@@ -5,13 +5,13 @@ import itertools
 import json
 import os
 import signal
-import struct
 import subprocess
 import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, crc32c, expect, main, note, until, version  # noqa: E402
+from backup_file import backup_chunks  # noqa: E402
+from lab import Lab, expect, main, note, until, version  # noqa: E402
 
 ACCOUNTS, BALANCE = 150, 1000
 MARKER = ".redis/restore/0000000000000001"  # of an unfinished restore of backup_chunks()
@@ -129,25 +129,6 @@ def restore(lab, path, piped=False, force=False):
     accounts = lab.stored("bank/")
     expect_total(accounts.values(), f"{path} ({piped=}, {force=})")
     return accounts
-
-
-def backup_chunks(records):
-    """Encodes a full backup (mgmt/backup/file/format.h) as its header, a chunk for each record
-    and the trailer. An empty value starts a correction."""
-    fields = struct.pack("<QQ64x", 1, 1)
-    crc = crc32c(fields)
-    chunks = [b"CAIRNBAK" + struct.pack("<II", 1, crc) + fields]
-    bodies = [struct.pack("<BxHIQII8x", 1 if value else 3, len(key), len(value), bool(value),
-                          bool(value), crc32c(value)) + key + value for key, value in records]
-    keys, values = zip(*(record for record in records if record[1]))
-    deleted = len(records) - len(keys)
-    trailer = struct.pack("<8Q", len(keys), 0, deleted, len(b"".join(keys)), len(b"".join(values)),
-                          1, 0, deleted)
-    for kind, payload in *((1, body) for body in bodies), (2, trailer):
-        header = b"CHNK" + struct.pack("<III", kind, len(payload), crc)
-        crc = crc32c(header + payload)
-        chunks.append(header + struct.pack("<I4x", crc) + payload)
-    return chunks
 
 
 def corrected_backup(records):
