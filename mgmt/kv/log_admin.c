@@ -190,27 +190,33 @@ static int discard_before(const struct ctl_call *call, struct log_access *a)
 	return log_hand_back(a);
 }
 
-static int trim(const struct ctl_call *call, struct log_access *a)
+static int sweep(struct log_access *a, uint32_t flags)
 {
-	uint32_t flags = args_option(call, "ignore-pins") ? CAIRN_LOG_IGNORE_PINS : 0;
-	const struct cairn_log_status *s;
 	enum cairn_status status;
-	int rc = log_access_require(a);
-
-	if (!rc && args_option(call, "before"))
-		rc = discard_before(call, a);
 	/* A log that is not read cannot be overtaken by its own trimming. */
-	if (!rc)
-		rc = log_access_open(a,
-				     (struct cairn_log_options) { .from = CAIRN_LOG_FROM_NOWHERE },
-				     CLOG_FOR_APPLICATION);
+	int rc = log_access_open(a, (struct cairn_log_options) { .from = CAIRN_LOG_FROM_NOWHERE },
+				 CLOG_FOR_APPLICATION);
+
 	if (rc)
 		return rc;
 	do
 		status = cairn_log_trim(a->log, flags, LOG_STEP_NS);
 	while (status == CAIRN_BUSY && log_access_is_patient(a));
-	if (status != CAIRN_OK)
-		return log_access_fail(a);
+	return status == CAIRN_OK ? CTL_EXIT_OK : log_access_fail(a);
+}
+
+static int trim(const struct ctl_call *call, struct log_access *a)
+{
+	uint32_t flags = args_option(call, "ignore-pins") ? CAIRN_LOG_IGNORE_PINS : 0;
+	const struct cairn_log_status *s;
+	int rc = log_access_require(a);
+
+	if (!rc && args_option(call, "before"))
+		rc = discard_before(call, a);
+	if (!rc)
+		rc = sweep(a, flags);
+	if (rc)
+		return rc;
 	s = cairn_log_status(a->log);
 	if (call->format == CTL_JSON)
 		return output_json("cairn.log.trim/1",
@@ -229,36 +235,15 @@ int log_command_trim(const struct ctl_call *call)
 
 static int repair(const struct ctl_call *call, struct log_access *a)
 {
-	const struct cairn_log_options options = { .pin_ns = 10 * LOG_SILENCE_NS };
-	const struct cairn_log_status *s;
-	const struct cairn_log_event *e;
-	enum cairn_status status;
+	bool was_cut = false;
 	int rc = log_access_require(a);
 
 	if (!rc)
 		rc = confirm(call, a, "discards the records after the first missing entry");
 	if (!rc)
-		rc = log_access_open(a, options, CLOG_FOR_REPAIR);
-	if (rc)
-		return rc;
-	do
-		status = cairn_log_read(a->log, LOG_STEP_NS, &e);
-	while (status == CAIRN_OK ? e->kind != CAIRN_LOG_EVENT_SYNCED
-				  : status == CAIRN_NOT_FOUND && log_access_is_patient(a));
-	s = cairn_log_status(a->log);
-	if (status == CAIRN_OK)
-		output_note("log '%s' is intact", a->name);
-	else if (direct_log_is_repaired(a->log))
-		output_note("log '%s' now ends at position %" PRIu64, a->name, s->committed);
-	else if (s->stop == CAIRN_LOG_DAMAGED)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0463",
-				   "restore it from a backup, or delete it",
-				   "log '%s' cannot be repaired, because its snapshot or the link "
-				   "between two writers is missing",
-				   a->name);
-	else
-		return log_access_fail(a);
-	return CTL_EXIT_OK;
+		rc = log_repair(a, &was_cut);
+	/* The discarded entries would mislead a later repair. */
+	return !rc && was_cut ? sweep(a, 0) : rc;
 }
 
 int log_command_repair(const struct ctl_call *call)

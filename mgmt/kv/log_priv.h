@@ -21,4 +21,7 @@ bool log_writer_is_alive(struct log_access *a);
 int log_take_over(const struct ctl_call *call, struct log_access *a, bool create);
 int log_hand_back(struct log_access *a);
 
+/* Cuts off the log before its first gap, if it has one, prints the outcome and closes the log. */
+int log_repair(struct log_access *a, bool *ret_was_cut);
+
 #endif

@@ -40,7 +40,7 @@ def test(build, _):
         jobs = lab.create("jobs", "--memory", "16MiB")
         written = [text + "." * 20000 for text in ("first", "second", "lost-record", "third")]
         lab.ctl("log", "append", "orders", *written, code=0)
-        for record in "first", "lost-link", "third":  # each command is another writer
+        for record in "first", "second", "lost-link", "third":  # each command is another writer
             lab.ctl("log", "append", "unlinked", record, code=0)
         with jobs.connect() as client:
             for length, job in enumerate(("first", "lost-job", "third"), 1):
@@ -49,7 +49,7 @@ def test(build, _):
 
         expect("log repair" in lab.ctl("log", "tail", "orders").err, "a reader names the fix")
         until(lambda: "log repair" in jobs.problem(0), 60, "the host names the fix")
-        for name in "orders", "hosted.jobs":
+        for name in "orders", "unlinked", "hosted.jobs":
             said = lab.ctl("log", "repair", name, "--yes", code=0).err
             expect("now ends at" in said, said)
         lab.ctl("log", "append", "orders", "fourth", code=0)
@@ -60,8 +60,11 @@ def test(build, _):
         with jobs.connect() as client:
             client.says(2, "RPUSH", "list", "fourth")
             client.says([b"first", b"fourth"], "LRANGE", "list", 0, -1)
-        lab.error("CAIRN-0463", 1, "log", "repair", "unlinked", "--yes")
-        lab.ctl("log", "delete", "unlinked", "--yes", code=0)
+        keys = lab.ctl("kv", "list", ".redis/log/unlinked/e/", code=0).out.split()
+        expect(len(keys) == 2, f"the discarded entries are deleted: {keys}")
+        lab.ctl("log", "append", "unlinked", "fourth", code=0)
+        said = lab.ctl("log", "tail", "unlinked", code=0).out
+        expect(said == "0\tfirst\n5\tsecond\n11\tfourth\n", said)
         lab.ctl("backup", lab.path("backup"), code=0)
 
 

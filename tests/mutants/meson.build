@@ -83,6 +83,7 @@ mutant_extra_sources = {
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
     '../../storage/medium.c'),
   'local_store': files('../../mgmt/redis/server/local_store.c', '../../mgmt/common/liveness.c'),
+  'log': files('../../mgmt/kv/log_segments.c'),
   'key_sync': files('../../mgmt/dataplane/key_sync.c', '../../mgmt/common/key_history.c'),
   'netdev_memif': files('../../dataplane/port/netdev_memif.c'),
   'shm': files('../../dataplane/client/handle/shm_link.c', '../../dataplane/port/shm_queue.c',

@@ -10,6 +10,8 @@ enum cairn_status direct_log_open(struct cairn *c, const struct cairn_log_option
 				  enum clog_purpose purpose, struct cairn_log **ret);
 const struct clog_range *direct_log_range(const struct cairn_log *log);
 
+/* Like clog_assume_segments and clog_is_repaired. */
+void direct_log_assume(struct cairn_log *log, const struct clog_segment *segments, uint32_t count);
 bool direct_log_is_repaired(const struct cairn_log *log);
 
 /* Performs I/O until the log's status may have changed, for at most timeout_ns. */

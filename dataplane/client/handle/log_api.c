@@ -66,6 +66,11 @@ const struct clog_range *direct_log_range(const struct cairn_log *log)
 	return clog_range(log->log);
 }
 
+void direct_log_assume(struct cairn_log *log, const struct clog_segment *segments, uint32_t count)
+{
+	clog_assume_segments(log->log, segments, count);
+}
+
 bool direct_log_is_repaired(const struct cairn_log *log)
 {
 	return clog_is_repaired(log->log);

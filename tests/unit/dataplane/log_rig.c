@@ -250,7 +250,7 @@ uint32_t log_rig_snapshot(struct process *p, uint32_t bytes)
 	return crc;
 }
 
-enum status log_rig_call(struct client_op op)
+static struct client_completion call(struct client_op op)
 {
 	struct client_core *core = all[PROCESSES].core;
 	struct client_completion done;
@@ -258,10 +258,39 @@ enum status log_rig_call(struct client_op op)
 	op.any = true;
 	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
 	AWAIT(client_core_complete(core, &done));
-	return done.status;
+	return done;
+}
+
+enum status log_rig_call(struct client_op op)
+{
+	return call(op).status;
+}
+
+struct cairn_bytes log_rig_read(void *unused, struct clog_key key)
+{
+	static uint8_t value[CLOG_ENTRY_BYTES_MAX];
+	uint8_t text[CLOG_KEY_BYTES];
+	const struct client_completion done =
+		call((struct client_op) { .type = WIRE_GET,
+					  .key = text,
+					  .key_bytes = clog_key_write(LOG_NAME, key, text),
+					  .body = value,
+					  .body_bytes = sizeof(value) });
+
+	(void)unused;
+	if (done.status == STATUS_NOT_FOUND)
+		return (struct cairn_bytes) { 0 };
+	assert_int_equal(done.status, STATUS_OK);
+	clog_take_value(&done, value);
+	return (struct cairn_bytes) { value, done.value_bytes };
 }
 
 uint32_t log_rig_keys(enum clog_key_kind kind)
+{
+	return log_rig_list(kind, NULL, 0);
+}
+
+uint32_t log_rig_list(enum clog_key_kind kind, struct clog_key *ret, uint32_t capacity)
 {
 	struct store *store = worker_store(rig.node[0].worker);
 	uint32_t count = 0;
@@ -271,10 +300,13 @@ uint32_t log_rig_keys(enum clog_key_kind kind)
 		char name[CLOG_NAME_BYTES];
 		struct clog_key key;
 
-		count += e && entry_exists(e) &&
-			 clog_key_parse((struct cairn_bytes) { e->blob, e->key_bytes }, name,
-					&key) &&
-			 key.kind == kind;
+		if (!e || !entry_exists(e) ||
+		    !clog_key_parse((struct cairn_bytes) { e->blob, e->key_bytes }, name, &key) ||
+		    key.kind != kind)
+			continue;
+		if (count < capacity)
+			ret[count] = key;
+		count++;
 	}
 	return count;
 }

@@ -61,7 +61,11 @@ uint32_t log_rig_snapshot(struct process *p, uint32_t bytes);
 /* Runs one operation with a client that has no log. */
 enum status log_rig_call(struct client_op op);
 
-/* Counts the log's keys of one kind on node 0. */
+/* Returns the value of one of the log's keys, which is empty if it is absent. */
+struct cairn_bytes log_rig_read(void *unused, struct clog_key key);
+
+/* Counts the log's keys of one kind on node 0. log_rig_list also returns up to `capacity`. */
 uint32_t log_rig_keys(enum clog_key_kind kind);
+uint32_t log_rig_list(enum clog_key_kind kind, struct clog_key *ret, uint32_t capacity);
 
 #endif

@@ -75,6 +75,12 @@ void clog_snapshot_abort(struct clog *log);
 enum cairn_status clog_trim(struct clog *log, uint32_t flags);
 enum cairn_status clog_delete(struct clog *log);
 
+/*
+ * Gives a log that was just opened for a repair the segments to use where a link is missing, oldest
+ * first. The log borrows them until it is closed.
+ */
+void clog_assume_segments(struct clog *log, const struct clog_segment *segments, uint32_t count);
+
 /* Returns whether a log that was opened for a repair has been cut off. */
 bool clog_is_repaired(const struct clog *log);
 

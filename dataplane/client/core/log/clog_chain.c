@@ -106,6 +106,28 @@ static void on_link(const struct clog_request *q, const struct client_completion
 		c->barrier = clog_barrier(log); /* the head shows whether it was trimmed */
 }
 
+void clog_assume_segments(struct clog *log, const struct clog_segment *segments, uint32_t count)
+{
+	must(log->purpose == CLOG_FOR_REPAIR);
+	log->chain.assumed = segments;
+	log->chain.assumed_count = count;
+}
+
+/* Lets a repair reach the entries before a missing link. */
+static bool assume_link(struct clog *log)
+{
+	struct clog_chain *c = &log->chain;
+
+	for (uint32_t i = c->assumed_count; i > 0 && c->count != 0; i--) {
+		if (c->assumed[i - 1].first >= c->segments[c->count - 1].first)
+			continue;
+		insert(log, c->count, c->assumed[i - 1]);
+		c->barrier = 0;
+		return true;
+	}
+	return false;
+}
+
 void clog_chain_run(struct clog *log)
 {
 	struct clog_chain *c = &log->chain;
@@ -116,7 +138,7 @@ void clog_chain_run(struct clog *log)
 		c->wanted = false;
 		c->barrier = 0;
 	} else if (c->barrier != 0 || c->count == 0) {
-		c->broken = true;
+		c->broken = !assume_link(log);
 		clog_barrier(log); /* makes the waiting parts run again */
 	} else if (clog_is_due(log, c->retry_ns) && clog_has_slot(log, false)) {
 		struct clog_segment oldest = c->segments[c->count - 1];

@@ -132,7 +132,7 @@ static bool plan(struct clog *log)
 	if (h->phase == CLOG_RESTORING)
 		return false;
 	if (log->purpose == CLOG_FOR_REPAIR && log->reader.found_hole)
-		return clog_range_head(log, &v->head.snapshot, log->reader.verified, h);
+		return clog_range_cut(log, h);
 	clog_claim_edit(log, h);
 	clog_snapshot_edit(log, h);
 	clog_trim_edit(log, h);

@@ -77,6 +77,8 @@ struct clog_claim {
 struct clog_chain {
 	struct clog_segment *segments;
 	uint32_t count, capacity;
+	const struct clog_segment *assumed; /* by a repair, oldest first */
+	uint32_t assumed_count;
 	uint64_t barrier, retry_ns; /* the barrier follows a link that was absent */
 	bool wanted, busy, broken;
 	uint8_t buffer[CLOG_ENTRY_BYTES_MAX];
@@ -302,10 +304,11 @@ void clog_search_begin(struct clog *log, struct clog_place low, struct clog_plac
 		       uint64_t position);
 bool clog_search_run(struct clog *log); /* returns true when search.low is final */
 
-/* clog_range.c. Returns false unless the segments from the snapshot to `end` are known. */
-bool clog_range_head(struct clog *log, const struct clog_snapshot *snapshot, struct clog_place end,
-		     struct clog_head *ret);
+/* clog_range.c */
 void clog_range_freeze(struct clog *log);
+
+/* Makes a head that ends before the hole. Returns false if there is none to write yet. */
+bool clog_range_cut(struct clog *log, struct clog_head *ret);
 
 /* clog_start.c */
 void clog_start_run(struct clog *log);

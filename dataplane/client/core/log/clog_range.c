@@ -4,8 +4,9 @@
 
 #include "dataplane/client/core/log/clog_priv.h"
 
-bool clog_range_head(struct clog *log, const struct clog_snapshot *snapshot, struct clog_place end,
-		     struct clog_head *ret)
+/* Returns false unless the segments from the snapshot to `end` are known. */
+static bool make_head(struct clog *log, const struct clog_snapshot *snapshot, struct clog_place end,
+		      struct clog_head *ret)
 {
 	const struct clog_segment none = { 0 }, *previous = &none;
 
@@ -41,7 +42,7 @@ void clog_range_freeze(struct clog *log)
 		log->reader.stage = STAGE_IDLE;
 		return;
 	}
-	if (!clog_range_head(log, &log->reader.snapshot, log->reader.verified, &range->head)) {
+	if (!make_head(log, &log->reader.snapshot, log->reader.verified, &range->head)) {
 		clog_chain_require(log, log->reader.snapshot.place.entry);
 		return;
 	}
@@ -55,6 +56,22 @@ void clog_range_freeze(struct clog *log)
 		memcpy(range->segments + 1, c->segments, c->count * sizeof(*range->segments));
 	range->segment_count = c->count + 1;
 	log->reader.stage = STAGE_IDLE;
+}
+
+bool clog_range_cut(struct clog *log, struct clog_head *ret)
+{
+	struct clog_snapshot snapshot = log->view.head.snapshot;
+	struct clog_place end = log->reader.verified;
+
+	if (end.entry < snapshot.place.entry) { /* a new snapshot has replaced the hole */
+		clog_stop(log, CAIRN_LOG_TRIMMED);
+		return false;
+	}
+	if (end.position < snapshot.position) { /* the snapshot covers a part of the lost group */
+		end.position = snapshot.position;
+		snapshot.place = end;
+	}
+	return make_head(log, &snapshot, end, ret);
 }
 
 bool clog_is_repaired(const struct clog *log)

@@ -217,7 +217,7 @@ static void on_hole(struct clog *log)
 
 	if (r->next < s->place.entry)
 		clog_stop(log, CAIRN_LOG_TRIMMED);
-	else if (log->purpose == CLOG_FOR_REPAIR && r->verified.position >= s->position)
+	else if (log->purpose == CLOG_FOR_REPAIR)
 		r->found_hole = true;
 	else
 		clog_stop(log, CAIRN_LOG_DAMAGED);
