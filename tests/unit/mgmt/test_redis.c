@@ -492,7 +492,7 @@ static void test_a_cut_off_gateway_sends_its_clients_away(void **state)
 	talk(&far, "subscribe c", "*3");
 	rig->backend[0].is_cut_off = true;
 	rig_run(rig, 300);
-	talk(&a, "ping;role;sentinel masters", "-CLUSTERDOWN;-CLUSTERDOWN;-CLUSTERDOWN");
+	talk(&a, "ping;role;sentinel masters", "-CLUSTERDOWN;-CLUSTERDOWN;-LOADING");
 	/* A short outage closes nothing. */
 	rig->backend[0].is_cut_off = false;
 	rig_run(rig, 3000);

@@ -412,6 +412,15 @@ static bool refuse(struct request *r, enum outcome outcome)
 	return false;
 }
 
+/* redis-py tries the next Sentinel after LOADING, but passes CLUSTERDOWN to the application. */
+static bool refuse_without_cluster(struct request *r)
+{
+	if (!text_begins(text_of(r->command->name), text_of("sentinel|")))
+		return refuse(r, OUTCOME_DOWN);
+	return reply_error(&r->reply,
+			   "LOADING the gateway has lost its cluster; try another gateway");
+}
+
 /* Return true if the command may run. Otherwise its reply holds the error. */
 static bool admits(struct connection *c, struct request *r, enum acl_state state)
 {
@@ -437,7 +446,7 @@ static bool admits(struct connection *c, struct request *r, enum acl_state state
 				   "LOADING the gateway has not reached its cluster yet; see"
 				   " cairnctl status");
 	if (state == ACL_STALE && !basics_is_offline(r))
-		return refuse(r, OUTCOME_DOWN);
+		return refuse_without_cluster(r);
 	return authorize_early_select(c, r) && request_is_allowed(r) &&
 	       (!pipeline_skips(r) || refuse(r, OUTCOME_SKIPPED));
 }
