@@ -107,19 +107,30 @@ def check_secured(c):
                          "get greeting", code=None).stdout == "hello\n", BOOT_SECS, "Redis")
 
 
-def check_hosted(c):
+def hosted(c, host, command):
+    return c.desk(f"REDISCLI_AUTH=$(cat cairn.password) redis-cli -h {host} -p 6390 {command}",
+                  code=None).stdout
+
+
+def create_hosted(c):
     """The image has a server program, and its service lets that run unprivileged."""
-    ctl = f"cairnctl --host cairn@{c.management(0)}"
-    created = json.loads(c.desk(f"{ctl} hosted create jobs --port 6390 --memory 16MiB --force "
-                                "-o json").stdout)
+    created = json.loads(c.desk(f"cairnctl --host cairn@{c.management(0)} hosted create jobs "
+                                "--port 6390 --memory 16MiB --force --wait 10m -o json").stdout)
     expect(not any(node["has_problem"] for node in created["nodes"]), created)
     found = c.desk(f"redis-cli -h {c.management(1)} sentinel get-master-addr-by-name hosted:jobs")
     expect(found.stdout.split() == [c.management(created["owner"]), "6390"], found.stdout)
-    pushed = c.desk(f"REDISCLI_AUTH=$(cat cairn.password) redis-cli -h {created['host']} -p 6390 "
-                    "lpush queue job")
-    expect(pushed.stdout == "1\n", pushed.stdout)
-    c.desk(f"{ctl} hosted delete jobs --yes")
+    for command, wanted in ("lpush queue job", "1\n"), ("lrange queue 0 -1", "job\n"):
+        reply = hosted(c, created["host"], command)
+        expect(reply == wanted, f"{command}: {reply!r}")
     note("passed: a hosted database")
+
+
+def check_hosted(c):
+    """Any node may have become the owner."""
+    until(lambda: any(hosted(c, c.management(node), "lrange queue 0 -1") == "job\n"
+                      for node in range(3)), BOOT_SECS, "the hosted database has the job")
+    c.desk(f"cairnctl --host cairn@{c.management(0)} hosted delete jobs --yes")
+    note("passed: the hosted database has kept its data")
 
 
 def cut_power(c):
@@ -145,8 +156,9 @@ def main():
             boot(c)
             create(c)
             check_secured(c)
-            check_hosted(c)
+            create_hosted(c)
             cut_power(c)
+            check_hosted(c)
     except Failed as failure:
         note(f"FAILED: {failure}")
         return 1
