@@ -12,9 +12,7 @@
 #define LOOPBACK       0x7f000001u
 #define KEY_COST_BYTES 128u /* a key's name and the header of its record in the write-ahead log */
 /* The Debian package has links to the servers in the last directory. */
-#define SYSTEM_PATH                                                                  \
-	"/usr/local/bin:/usr/bin:/usr/lib/cairn" /* the last has the package's links \
-						  */
+#define SYSTEM_PATH	 "/usr/local/bin:/usr/bin:/usr/lib/cairn"
 #define ENTRIES_LEAST	 4096u
 #define MEMORY_PER_ENTRY 4096u
 
@@ -138,6 +136,7 @@ const char *hosted_announced_host(const struct config *c, bool tls, char out[ANN
 	const char *given[] = { tls ? c->redis_tls_announce : "", c->redis_announce };
 	struct config_endpoint at = hosted_listen_address(c, 0);
 	const struct config_endpoint *control = &c->control_listen;
+	const struct config_endpoint data = { .ip = c->net_address.ip };
 	struct announce announce;
 
 	for (size_t i = 0; i < ARRAY_LEN(given); i++)
@@ -147,8 +146,8 @@ const char *hosted_announced_host(const struct config *c, bool tls, char out[ANN
 		return config_endpoint_host(&at, out);
 	if (control->port != 0 && is_remote(control) && (at.is_ipv6 || !control->is_ipv6))
 		return config_endpoint_host(control, out);
-	if (config_is_udp(c))
-		return config_ip_text(c->net_address.ip, out);
+	if (config_is_udp(c) && is_remote(&data))
+		return config_endpoint_host(&data, out);
 	at = find_interface_address(at.is_ipv6);
 	return config_endpoint_host(&at, out);
 }

@@ -90,7 +90,7 @@ struct config_endpoint hosted_listen_address(const struct config *c, uint16_t po
 /*
  * Returns `out`, filled with the host name or address at which clients reach this node: the host in
  * [redis] tls_announce or announce, or else the listen address. A wildcard is replaced with the
- * address of [control] listen, of a udp: device or of the first interface that is up.
+ * first non-loopback address among [control] listen, a udp: device and the interfaces that are up.
  */
 const char *hosted_announced_host(const struct config *c, bool tls, char out[ANNOUNCE_HOST_BYTES]);
 
