@@ -114,6 +114,9 @@ def test_port(folder):
             expect(code == 1 and f'"{device}" is not a valid device\n  fix: ' in said,
                    f"{action} {device!r} is refused, with a cure: {code} {said}")
             expect(calls == "" and folder.files() == before, f"{device!r} changes {calls}")
+    for action in ("take", "give"):
+        done = folder.run("port", action, "udp:")
+        expect(done == (0, "", "") and folder.files() == before, f"udp: needs no port: {done}")
     code, said, calls = folder.run("port", "take", "af_packet:eth1")
     shown = folder.read("run/systemd/network/10-data-af_packet-eth1.network")
     expect(code == 0 and "\nName=eth1\n" in shown, f"a port is taken: {said} {shown}")
