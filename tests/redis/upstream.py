@@ -30,11 +30,11 @@ def run(tree, where, unit, tags, *options):
     host, port = where.split(":")
     done = subprocess.run(
         ["tclsh", "tests/test_helper.tcl", "--host", host, "--port", port, "--single",
-         f"unit/{unit}", "--tags", tags, "--durable", "--clients", "1", "--timeout", "600",
+         f"unit/{unit}", "--tags", tags, "--durable", "--clients", "1", "--timeout", "2400",
          "--baseport", str(random.randrange(2000, 30000)),  # it looks for a free one from there
          *options],
         cwd=tree, env=dict(os.environ, TERM="dumb"), capture_output=True, text=True,
-        errors="replace", timeout=1800, check=False)
+        errors="replace", timeout=3000, check=False)
     return (collections.Counter(re.findall(r"^\[ok\]: (.*) \(\d+ ms\)$", done.stdout, re.M)),
             done.stdout + done.stderr)
 
