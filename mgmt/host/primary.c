@@ -6,7 +6,10 @@
 #define STREAM_BYTES	  (1u << 20) /* per step */
 #define TRANSACTION_BYTES (CAIRN_LOG_RECORD_BYTES_MAX - 4 * STREAM_BYTES)
 #define BACKLOG_BYTES	  (1u << 20) /* that the log has not accepted, at which commands wait */
-/* Commands wait while the cluster is silent, which limits the pops that a successor repeats. */
+/*
+ * Commands wait while the cluster is silent or commits nothing. This limits the pops that a
+ * successor repeats, and those that commit after their clients have timed out.
+ */
 #define SILENT_NS (500 * HOST_MS)
 #define SLOW_NS	  (1000 * HOST_MS) /* after which the server may be in a long script */
 
@@ -172,13 +175,26 @@ static void release(struct host *h)
 		relay_release(&h->relay);
 }
 
+/* A full node refuses entries but accepts heartbeats, so contact does not imply progress. */
+static bool is_overdue(struct host *h)
+{
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+	struct primary *p = &h->primary;
+
+	if (log->committed >= p->awaited) {
+		p->awaited = log->position;
+		p->awaited_ns = h->now_ns;
+	}
+	return h->now_ns - p->awaited_ns >= SILENT_NS;
+}
+
 /* During a long script, the server refuses snapshots and writes, but needs SCRIPT KILL. */
 static bool is_congested(struct host *h)
 {
 	const struct changes *c = &h->primary.changes;
 
-	return c->complete - c->taken >= BACKLOG_BYTES ||
-	       (snapshot_blocks_commands(h) && !h->primary.is_busy) ||
+	return ((is_overdue(h) || snapshot_blocks_commands(h)) && !h->primary.is_busy) ||
+	       c->complete - c->taken >= BACKLOG_BYTES ||
 	       cairn_log_status(h->log)->contact_ns >= SILENT_NS;
 }
 

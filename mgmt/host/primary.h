@@ -21,6 +21,7 @@ struct primary {
 	bool is_dirty; /* the log has something to send */
 	bool is_busy;  /* a long script made the server refuse the latest barrier */
 	uint64_t appended_bytes;
+	uint64_t awaited, awaited_ns; /* the log's end at a sampled time, until it has committed */
 };
 
 /* Open the links before they are needed, so that a takeover need not wait for them. */

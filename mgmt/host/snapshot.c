@@ -9,6 +9,7 @@
 #define RETRY_NS	(1000 * HOST_MS)
 #define PINS_NS		(10000 * HOST_MS) /* how long a backup or standby may make clients wait */
 #define FAILURES_MAX	2u
+#define VALKEY_9	0x090000u
 
 /* ---- the log's size ---- */
 
@@ -29,16 +30,20 @@ void snapshot_start(struct host *h)
 	h->snapshot.oldest = cairn_log_status(h->log)->trimmed;
 }
 
-/* The limit is twice the size at which a snapshot is due. The grace adds a quarter to it. */
-static bool lacks_space(struct host *h, bool has_grace)
+static uint64_t stored_entries(const struct snapshot *s)
+{
+	return s->entries + s->deleting_entries;
+}
+
+/* The limit is twice the size at which a snapshot is due. */
+static bool lacks_space(struct host *h)
 {
 	struct snapshot *s = &h->snapshot;
-	uint64_t halves = 4 + has_grace;
 
 	measure(s, cairn_log_status(h->log));
 	return h->primary.changes.received - s->oldest >=
-		       halves * hosted_log_bytes_max(&h->definition) / 2 ||
-	       s->entries + s->deleting_entries >= halves * hosted_entries_max(&h->definition) / 2;
+		       2 * hosted_log_bytes_max(&h->definition) ||
+	       stored_entries(s) >= 2 * hosted_entries_max(&h->definition);
 }
 
 bool snapshot_is_failing(const struct host *h)
@@ -48,7 +53,30 @@ bool snapshot_is_failing(const struct host *h)
 
 bool snapshot_blocks_commands(struct host *h)
 {
-	return lacks_space(h, snapshot_is_failing(h) && h->admin.memory_bytes == ADMIN_NO_MEMORY);
+	const struct snapshot *s = &h->snapshot;
+
+	return lacks_space(h) && (h->primary.changes.received >= s->grace.position ||
+				  stored_entries(s) >= s->grace.entries);
+}
+
+/*
+ * The grace is a quarter of the limit. It starts at the log's end once the server refuses new data,
+ * because the script that made the snapshots too large may have taken the log far beyond its limit.
+ */
+static void update_grace(struct host *h)
+{
+	struct snapshot *s = &h->snapshot;
+	struct snapshot_grace *g = &s->grace;
+
+	if (!snapshot_is_failing(h) || h->admin.memory_bytes != ADMIN_NO_MEMORY) {
+		*g = (struct snapshot_grace) { 0 };
+	} else if (g->round == 0) {
+		g->round = hold_request(&h->primary.hold);
+	} else if (g->position == 0 && h->primary.hold.released_all >= g->round) {
+		g->position =
+			h->primary.changes.received + hosted_log_bytes_max(&h->definition) / 2;
+		g->entries = stored_entries(s) + hosted_entries_max(&h->definition) / 2;
+	}
 }
 
 /* The previous snapshot must be gone first, because there is space for only two. */
@@ -56,9 +84,13 @@ static bool is_due(struct host *h)
 {
 	const struct cairn_log_status *log = cairn_log_status(h->log);
 	uint64_t bytes = log->committed - min_u64(log->trimmed, log->committed);
+	uint64_t budget = h->definition.memory_bytes;
 
 	if (log->committed <= log->snapshot_position || log->trimming || log->trim_pending)
 		return false;
+	/* Deletions add little to the log, but a lowered budget needs the old snapshot's space. */
+	if (log->snapshot_bytes > budget && h->admin.info.memory_bytes <= budget)
+		return true;
 	return bytes >= min_u64(max_u64(log->snapshot_bytes, LOG_BYTES_LEAST),
 				hosted_log_bytes_max(&h->definition)) ||
 	       log->entries >= hosted_entries_max(&h->definition);
@@ -70,7 +102,7 @@ static void limit_wait(struct host *h)
 	struct snapshot *s = &h->snapshot;
 	bool is_pinned = !log->trimming && log->trim_pending;
 
-	if (!lacks_space(h, false))
+	if (!lacks_space(h))
 		s->full_ns = 0;
 	else if (s->full_ns == 0)
 		s->full_ns = h->now_ns;
@@ -107,16 +139,30 @@ static void postpone(struct host *h, struct text reason)
 	h->snapshot.retry_ns = h->now_ns + RETRY_NS;
 }
 
+/*
+ * Valkey assumes that a replica without a version needs the format of Redis 7.2, and aborts if the
+ * data does not fit that format. Redis and the first Valkey releases reject the option.
+ */
+static void greet(struct link *l, const struct admin_info *info)
+{
+	buffer_add(&l->out, text_of("REPLCONF capa eof rdb-only 1"));
+	if (info->family == ADMIN_VALKEY && info->version >= VALKEY_9)
+		buffer_printf(&l->out, " version %u.%u.%u", info->version >> 16,
+			      info->version >> 8 & 255, info->version & 255);
+	buffer_add(&l->out, text_of("\r\n"));
+	l->greetings++;
+}
+
 void snapshot_tick(struct host *h)
 {
 	struct snapshot *s = &h->snapshot;
 
 	limit_wait(h);
+	update_grace(h);
 	if (s->stage != SNAPSHOT_IDLE || h->now_ns < s->retry_ns || !is_due(h) ||
 	    !child_open_link(&h->child, &s->link))
 		return;
-	buffer_add(&s->link.out, text_of("REPLCONF capa eof rdb-only 1\r\n"));
-	s->link.greetings++;
+	greet(&s->link, &h->admin.info);
 	s->stage = SNAPSHOT_GREETING;
 	s->started_ns = h->now_ns;
 }

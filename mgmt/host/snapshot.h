@@ -23,6 +23,12 @@ enum snapshot_stage {
 	SNAPSHOT_PUBLISH,
 };
 
+/* How far the log may exceed its limit while snapshots fail. All zero at other times. */
+struct snapshot_grace {
+	uint64_t round;		    /* of hold.h; covers the writes that preceded the refusals */
+	uint64_t position, entries; /* at which commands wait again; 0 until `round` is released */
+};
+
 struct snapshot {
 	enum snapshot_stage stage;
 	struct link link;
@@ -37,6 +43,7 @@ struct snapshot {
 	uint64_t full_ns; /* since when the log has been at its limit, or 0 */
 	uint64_t tick_ns, throttled_ns;
 	bool overrides_pins;
+	struct snapshot_grace grace;
 };
 
 /* Call this when the host has become the log's writer. */

@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""limits.py BUILD_DIR [PART...]: an owner whose log is at its limit, large unread replies, and
-restores and creations that meet other databases or commands."""
+"""limits.py BUILD_DIR [PART...]: an owner whose log is at its limit or does not commit, large
+unread replies, lowered budgets, and restores and creations that meet other databases or commands.
+"""
 import os
 import select
 import signal
 import socket
+import struct
 import time
 
 from rig import Client, Error, Lab, expect, free_port, labs, note, until
@@ -70,6 +72,23 @@ def pause(lab):
         client.says([b"a", b"b", b"c"], "LRANGE", "queue", 0, -1)
 
 
+def uncommitted(lab):
+    """Consumers must not drain a queue while heartbeats succeed but entries do not."""
+    database, proxy = start(lab)
+    with database.connect() as consumer:
+        consumer.says(500, "RPUSH", "queue", *range(500))
+        with proxy.stall():
+            for popped in range(1, 500):
+                consumer.send("BLPOP", "queue", 0)
+                if not select.select([consumer.socket], [], [], 2)[0]:
+                    break
+                consumer.read()
+                time.sleep(0.02)  # the job's work
+            expect(popped < 100, f"{popped} pops were delivered without a commit")
+        expect(consumer.read() == [b"queue", b"%d" % (popped - 1)], "the next pop has waited")
+        consumer.says(500 - popped, "LLEN", "queue")
+
+
 def script(lab):
     database, _ = start(lab)
     with database.connect() as runner, database.connect() as other:
@@ -82,18 +101,61 @@ def script(lab):
 
 
 def oversize(lab):
-    """One script stores more than the cluster can hold in a snapshot."""
+    """Scripts store more than the cluster can hold in a snapshot, and twice the log's limit."""
     database, _ = start(lab)
     with database.connect(timeout=300) as client:
-        client("SET", "value", os.urandom(MIB))
+        client.many([("SET", "value", os.urandom(MIB)), ("RPUSH", "queue", "job")])
         client("EVAL", "for i = 1, 160 do redis.call('COPY', 'value', i) end", 0)
-        client("EVAL", PUBLISH, 0, LOG_MIB)
+        client("EVAL", PUBLISH, 0, 2 * LOG_MIB)
         client.says(1, "DEL", 1)
         until(lambda: "no snapshot can be stored" in database.problem(0), 60, "the report")
         client.says(Error("OOM"), "SET", "more", 1)
+        client.says(Error("OOM"), "BLMOVE", "queue", "taken", "LEFT", "LEFT", 1)  # as documented
+        client.says([b"queue", b"job"], "BLPOP", "queue", 1)
+        client("EVAL", PUBLISH, 0, LOG_MIB // 4)
+        until(lambda: "clients are waiting" in database.problem(0), 60, "the grace is spent")
+    lab.ctl("hosted", "handover", "jobs", "--force", code=0)
+    with database.connect(timeout=300) as client:
         client.says(159, "DEL", *range(2, 161))
         until(lambda: client("SET", "more", 1) == "OK", 120, "a snapshot ends the refusals")
         client.says(2, "DBSIZE")
+
+
+def shrink(lab):
+    """A snapshot that exceeds a new budget keeps its reserved space until it has been replaced."""
+    def reserved():
+        return struct.unpack_from("<Q", lab.ctl("kv", "get", ".redis/hosted", code=0,
+                                                text=False).out)[0]
+
+    lab.up("--nodes", 1, "--wal-bytes", "1GiB")
+    database = lab.create("jobs", "--memory", 2 * BUDGET)
+    with database.connect() as client:
+        client("SET", 0, os.urandom(MIB))
+        client("EVAL", "for i = 1, 20 do redis.call('COPY', 0, i) end", 0)
+        client("EVAL", PUBLISH, 0, LOG_MIB)
+        until(lambda: database.report(0).snapshot_bytes > BUDGET, 60, "a large snapshot")
+        client.says(20, "DEL", *range(1, 21))
+    lab.ctl("kv", "del", ".redis/hosted", code=0)
+    until(lambda: not database.report(0), 60, "the log has lost its definition")
+    said = lab.error("CAIRN-0483", 5, "hosted", "create", "jobs", "--port", database.port,
+                     "--memory", BUDGET, "--force").err
+    expect("earlier database" in said, said)
+    database = lab.create("jobs", "--memory", 2 * BUDGET)
+    until(lambda: lab.ctl("hosted", "status", "jobs", "-o", "json").json()["memory_bytes"] < BUDGET,
+          60, "cairnd knows the usage")
+
+    before, lower = reserved(), ("hosted", "set", "jobs", "--memory", BUDGET, "--force")
+    host = database.signal(0, signal.SIGSTOP)
+    try:
+        lab.error("CAIRN-0486", 1, *lower, "--wait", "100ms")
+    finally:
+        os.kill(host, signal.SIGCONT)
+    lab.ctl("hosted", "set", "jobs", "--pops", "held", code=0)
+    expect(reserved() == before, "the space stays reserved")
+    lab.ctl(*lower, "--wait", "1m", code=0)
+    expect(reserved() < before, "the repeated command releases it")
+    until(lambda: 0 < database.report(database.owner()).snapshot_bytes < 2 * MIB, 60, "a snapshot")
+    lab.histories.clear()  # the history lacks the catalog writes of the hosted commands
 
 
 def replies(lab):
@@ -163,7 +225,8 @@ def overtaken(lab):
 
 
 def test(build, args):
-    for part in args or ("pause", "script", "oversize", "replies", "restore", "overtaken"):
+    for part in args or ("pause", "uncommitted", "script", "oversize", "shrink", "replies",
+                         "restore", "overtaken"):
         with Lab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

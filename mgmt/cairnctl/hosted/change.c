@@ -58,12 +58,15 @@ static int apply_options(struct manager *m, struct hosted_catalog *catalog, void
 
 	if (!d)
 		return manager_fail_missing(m);
-	uint64_t before = d->memory_bytes;
+	const struct hosted_definition before = *d;
 	int rc = check_read_options(m->call, d);
 
+	/* Only release_space() reduces the reservation. */
+	d->reserved_bytes = max_u64(d->reserved_bytes, before.reserved_bytes);
+	d->reserved_keys = max_u64(d->reserved_keys, before.reserved_keys);
 	if (!rc)
 		rc = check_ports(catalog, d);
-	return rc || d->memory_bytes <= before ? rc : check_capacity(m, catalog, d);
+	return rc || d->memory_bytes <= before.memory_bytes ? rc : check_capacity(m, catalog, d);
 }
 
 static int restore_definition(struct manager *m, struct hosted_catalog *catalog, void *definition)
@@ -94,6 +97,50 @@ static int check_shrink(const struct manager *m, const struct hosted_definition 
 			   "%s uses %s, which exceeds --memory %s", m->name,
 			   manager_size((int64_t)bytes, used),
 			   manager_size((int64_t)next->memory_bytes, budget));
+}
+
+static int reduce_reservation(struct manager *m, struct hosted_catalog *catalog, void *definition)
+{
+	const struct hosted_definition *next = definition;
+	struct hosted_definition *d = find_same(catalog, next);
+
+	if (!d)
+		return manager_fail_missing(m);
+	if (d->memory_bytes == next->memory_bytes)
+		hosted_set_memory(d, d->memory_bytes);
+	return CTL_EXIT_OK;
+}
+
+/*
+ * The stored snapshot and log may exceed a lowered budget until the owner has replaced them. If
+ * other writers got the space earlier, none would be left for that next snapshot.
+ */
+static int release_space(struct manager *m, struct hosted_definition *next)
+{
+	uint64_t began_ms = clock_now_ms();
+
+	for (bool is_first = true;; is_first = false) {
+		struct cairn_log *log;
+		int rc = manager_open_log(m, CAIRN_LOG_FROM_NOWHERE, &log);
+
+		if (rc)
+			return rc;
+		bool fits = check_log_fits(cairn_log_status(log), next);
+
+		cairn_log_close(log);
+		if (fits)
+			return manager_update(m, reduce_reservation, next);
+		if (clock_now_ms() - began_ms >= m->wait_ms)
+			return output_fail(
+				CTL_EXIT_FAILED, "CAIRN-0486",
+				"check cairnctl hosted status, then run the command again",
+				"the budget was lowered, but %s keeps its reserved space "
+				"until it has stored a smaller snapshot",
+				m->name);
+		if (is_first)
+			output_note("waiting for %s to store a smaller snapshot", m->name);
+		clock_pause(began_ms);
+	}
 }
 
 static bool has_ports(const struct hosted_owner *o, const struct hosted_definition *d)
@@ -130,7 +177,9 @@ static int set(struct manager *m)
 		(void)manager_update(m, restore_definition, &old);
 		return rc;
 	}
-	if (next.port != old.port || next.tls_port != old.tls_port)
+	if (args_option(m->call, "memory") && next.reserved_bytes < old.reserved_bytes)
+		rc = release_space(m, &next);
+	if (!rc && (next.port != old.port || next.tls_port != old.tls_port))
 		rc = await_owner(m, &next, has_ports);
 	return rc ? rc : show_when_ready(m, &next);
 }

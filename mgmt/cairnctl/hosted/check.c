@@ -348,3 +348,10 @@ int check_reservation(struct manager *m, const struct hosted_definition *d)
 	}
 	return check_capacity(m, &m->catalog, d);
 }
+
+bool check_log_fits(const struct cairn_log_status *log, const struct hosted_definition *d)
+{
+	return log->snapshot_bytes <= d->memory_bytes &&
+	       log->committed <= log->trimmed + 2 * hosted_log_bytes_max(d) &&
+	       log->entries <= 2 * hosted_entries_max(d);
+}

@@ -189,8 +189,8 @@ static int create_log(struct manager *m, const struct hosted_definition *d,
 
 /* ---- the command ----------------------------------------------------------------------------- */
 
-/* Removes what an interrupted command has left, and finds out whether a log exists nevertheless. */
-static int clear_name(struct manager *m, bool *ret_has_log)
+/* Removes what an interrupted command has left, and reads the status of any log that remains. */
+static int clear_name(struct manager *m, struct cairn_log_status *ret_log)
 {
 	const struct hosted_definition *old = hosted_catalog_find(&m->catalog, m->name);
 	struct cairn_log *log;
@@ -206,20 +206,31 @@ static int clear_name(struct manager *m, bool *ret_has_log)
 		rc = manager_open_log(m, CAIRN_LOG_FROM_NOWHERE, &log);
 	if (rc)
 		return rc;
-	*ret_has_log = cairn_log_status(log)->exists;
+	*ret_log = *cairn_log_status(log);
 	cairn_log_close(log);
 	return CTL_EXIT_OK;
 }
 
 /* A log without a definition remains if the catalog was deleted or replaced by a restore. */
-static int adopt(struct manager *m, struct hosted_definition *d)
+static int adopt(struct manager *m, struct hosted_definition *d, const struct cairn_log_status *log)
 {
+	char stored[MANAGER_SIZE_BYTES], budget[MANAGER_SIZE_BYTES];
+
 	if (args_option(m->call, "from"))
 		return output_fail(
 			CTL_EXIT_CONFLICT, "CAIRN-0482",
 			"omit --from to use that data, or discard it with cairnctl hosted "
 			"delete",
 			"the cluster still holds the data of an earlier database %s", m->name);
+	if (!check_log_fits(log, d))
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0483",
+			"use a larger budget, which cairnctl hosted set can lower afterwards",
+			"the earlier database %s has stored %s, which does not fit --memory %s",
+			m->name,
+			manager_size((int64_t)(log->snapshot_bytes + log->committed - log->trimmed),
+				     stored),
+			manager_size((int64_t)d->memory_bytes, budget));
 	output_note("using the existing data of an earlier database %s", m->name);
 	d->phase = HOSTED_READY;
 	return manager_update(m, add_definition, d);
@@ -273,7 +284,7 @@ static int create(struct manager *m)
 {
 	struct hosted_definition d = { .phase = HOSTED_CREATING,
 				       .created_s = (uint64_t)time(NULL) };
-	bool has_log = false;
+	struct cairn_log_status log = { 0 };
 	int rc = check_read_options(m->call, &d);
 
 	snprintf(d.name, sizeof(d.name), "%s", m->name);
@@ -286,12 +297,12 @@ static int create(struct manager *m)
 	if (!rc)
 		rc = manager_read_catalog(m);
 	if (!rc)
-		rc = clear_name(m, &has_log);
+		rc = clear_name(m, &log);
 	if (rc)
 		return rc;
 	signal(SIGPIPE, SIG_IGN);
 	kv_signal_catch();
-	rc = has_log ? adopt(m, &d) : load_and_build(m, &d);
+	rc = log.exists ? adopt(m, &d, &log) : load_and_build(m, &d);
 	kv_signal_release();
 	if (rc && kv_signal_caught())
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425", "run the command again",

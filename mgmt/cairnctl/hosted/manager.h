@@ -95,6 +95,9 @@ int check_capacity(const struct manager *m, const struct hosted_catalog *catalog
 /* Waits until every data node has reserved the space of d, and checks its space and ports. */
 int check_reservation(struct manager *m, const struct hosted_definition *d);
 
+/* Returns true if the reservation for the budget of d holds this log and the next snapshot. */
+bool check_log_fits(const struct cairn_log_status *log, const struct hosted_definition *d);
+
 /* ---- show.c ---- */
 
 /* Waits until a node serves d and the others are ready or have failed, and prints the result. */
