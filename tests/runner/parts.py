@@ -67,7 +67,8 @@ def prometheus(runner):
 
 
 def valkey(runner):
-    runner.check("download Valkey", "fetch_current_programs valkey-server && { ! apt-cache show "
+    runner.check("download Valkey and the newest Redis",
+                 "fetch_current_programs valkey-server redis-server && { ! apt-cache show "
                  "valkey-server &> /dev/null || unpack_programs valkey-tools valkey-server; }")
 
 

@@ -10,6 +10,8 @@
 #include "mgmt/formats/kv_reader.h"
 #include "mgmt/import/redis/redis_url.h"
 
+#define RDB_SERVER_VERSION_BYTES 16u
+
 struct rdb_server {
 	/* Set by the caller. */
 	const char *program; /* the only server to try, or NULL */
@@ -29,6 +31,12 @@ struct rdb_server {
 int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_reader *input,
 		     struct redis_url *url);
 void rdb_server_stop(struct rdb_server *s);
+
+/*
+ * Fill `out` with the program's release, such as "9.1.0", or with "" if it is not Valkey or cannot
+ * be run. NULL selects the program that rdb_server_start() would use for a file from Valkey.
+ */
+void rdb_server_valkey_version(const char *program, char out[RDB_SERVER_VERSION_BYTES]);
 
 /* Return a nameless file in the temporary directory, or -1 with errno set. */
 int rdb_server_temporary_file(void);

@@ -116,29 +116,55 @@ static int receive_data(struct redis_link *l, int fd, uint64_t memory_bytes)
 	return CTL_EXIT_OK;
 }
 
-/* Asks for a snapshot as a replica would. Older servers reject the options, which is harmless. */
-static int download(const struct ctl_call *call, struct redis_link *l, int fd,
+/* A server that does not know an option rejects it, which is harmless. */
+static bool set_option(struct redis_link *l, const char *name, const char *value)
+{
+	redis_link_send(l, "REPLCONF %s %s", name, value);
+	return redis_link_read(l) != NULL;
+}
+
+/* Valkey 9 introduced both a new format and the conversion to an older one. */
+static bool converts_data(const struct redis_info *source, const char *version)
+{
+	struct text rest = redis_info_field(source, "valkey_version");
+	int64_t major = 0;
+
+	return text_integer(text_split(&rest, '.'), &major) && major >= 9 &&
+	       major > strtol(version, NULL, 10);
+}
+
+/*
+ * Requests a snapshot as the replica `program` would. Valkey writes the format of the version that
+ * a replica announces, or else that of Redis 7.2, and disconnects if the data does not fit it.
+ */
+static int download(const struct ctl_call *call, struct redis_link *l, int fd, const char *program,
 		    uint64_t memory_bytes)
 {
-	static const char *const options[] = { "REPLCONF capa eof", "REPLCONF rdb-only 1" };
+	char version[RDB_SERVER_VERSION_BYTES];
 	struct redis_info info = { 0 };
 
 	l->ca_file = args_option(call, "cacert");
 	l->server_name = args_option(call, "server-name");
 	l->cert_file = args_option(call, "cert");
 	l->key_file = args_option(call, "key");
+	rdb_server_valkey_version(program, version);
 	bool ok = redis_link_open(l) && redis_info_refresh(&info, l);
+	bool converts = ok && converts_data(&info, version);
 
 	free(info.text);
-	for (size_t i = 0; ok && i < ARRAY_LEN(options); i++) {
-		redis_link_send(l, options[i]);
-		ok = redis_link_read(l) != NULL;
-	}
-	if (!ok)
+	if (!ok || !set_option(l, "capa", "eof") || !set_option(l, "rdb-only", "1") ||
+	    (version[0] && !set_option(l, "version", version)))
 		return l->rc;
 	output_note("copying the data of %s; later writes to it are not included", l->url.shown);
 	redis_link_send(l, "SYNC");
-	return receive_data(l, fd, memory_bytes);
+	int rc = receive_data(l, fd, memory_bytes);
+
+	if (converts && l->rc == CTL_EXIT_UNREACHABLE)
+		output_note(
+			"the source also disconnects if its data, such as a hash field with a TTL, "
+			"needs a newer server than the nodes have; if its log reports \"Can't "
+			"store key\", install its release of Valkey on all nodes");
+	return rc;
 }
 
 /* ---- validation ------------------------------------------------------------------------------ */
@@ -147,7 +173,7 @@ static int check_contents(const struct redis_info *info, const char *name, uint6
 {
 	struct redis_database db;
 	uint64_t keys = 0;
-	int64_t used = 0, expired;
+	int64_t used = 0, empty = 0, expired;
 
 	if (redis_info_database(info, DATABASES, &db))
 		return output_fail(
@@ -155,7 +181,10 @@ static int check_contents(const struct redis_info *info, const char *name, uint6
 			"move those keys with SWAPDB or MOVE, or delete them",
 			"%s has keys in database %u, but a hosted database has only 0 to %u", name,
 			db.number, DATABASES - 1);
+	/* An empty hosted server needs 1 MiB, but this one has 4,096 databases. */
 	(void)text_integer(redis_info_field(info, "used_memory"), &used);
+	(void)text_integer(redis_info_field(info, "used_memory_startup"), &empty);
+	used = max_i64(used - empty, 0) + MIB;
 	if ((uint64_t)used > memory_bytes)
 		return fail_size(name, (uint64_t)used);
 	for (uint32_t from = 0; redis_info_database(info, from, &db); from = db.number + 1)
@@ -233,14 +262,15 @@ int rdb_source_open(struct rdb_source *s, const struct ctl_call *call, const cha
 			      : output_fail(CTL_EXIT_FAILED, "CAIRN-0485",
 					    "specify a readable RDB file, or a redis:// URL",
 					    "--from '%s': %s", from, strerror(errno));
+	if (program && access(program, X_OK) != 0)
+		program = NULL;
 	if (is_url) {
 		rc = redis_url_parse(from, &link.url);
-		rc = rc ? rc : download(call, &link, fd, memory_bytes);
+		rc = rc ? rc : download(call, &link, fd, program, memory_bytes);
 		redis_link_close(&link);
 	}
 	if (!rc)
-		rc = validate(s, is_url ? link.url.shown : from, fd,
-			      program && access(program, X_OK) == 0 ? program : NULL, memory_bytes);
+		rc = validate(s, is_url ? link.url.shown : from, fd, program, memory_bytes);
 	if (fd > STDIN_FILENO)
 		close(fd);
 	return rc;
