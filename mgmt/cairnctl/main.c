@@ -558,7 +558,7 @@ static const struct ctl_command commands[] = {
 	{"hosted list", "", "List the hosted databases and their owners",
 	 NULL, options_status, hosted_command_list, 0, 0, CTL_LOOKS},
 	{"hosted status", "NAME", "Show the state of a hosted database on each node",
-	 "Figures and problems are shown for the nodes on this machine or in --hosts.\n"
+	 "Figures and problems are shown only for the nodes on this machine.\n"
 	 "Exits with 1 if no node serves the database, or 3 if it does not exist.",
 	 options_status, hosted_command_status, 1, 1, CTL_LOOKS},
 	{"hosted set", "NAME", "Change the memory budget, ports or pop mode of a hosted database",

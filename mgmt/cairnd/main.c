@@ -6,7 +6,7 @@
  *
  *   SIGTERM, SIGINT  stop the dataplane, then exit
  *   SIGQUIT          exit, the dataplane goes on serving
- *   SIGHUP           reload the [[peer]] blocks, [control] listen, [metrics] and [redis]
+ *   SIGHUP           reload the [[peer]] blocks, [control] listen, [metrics], [redis] and [hosted]
  */
 #include <getopt.h>
 #include <stdio.h>
@@ -52,8 +52,8 @@ static void usage(FILE *out)
 	      "      --version                 print the version\n"
 	      "  -h, --help                    show this help\n"
 	      "Signals: TERM and INT stop the dataplane and exit. QUIT exits and leaves the\n"
-	      "dataplane running. HUP reloads the [[peer]] blocks, [control] listen, [metrics]\n"
-	      "and [redis].\n"
+	      "dataplane running. HUP reloads the [[peer]] blocks, [control] listen, [metrics],\n"
+	      "[redis] and [hosted].\n"
 	      "Exit codes: 0 success, 1 failure, 2 usage or configuration error.\n",
 	      out);
 }

@@ -123,7 +123,7 @@ const struct config_key config_keys[] = {
 		  "uses both and needs an IEEE 802.3ad link aggregation group on the switch." },
 	{ "net", "mtu", CONFIG_NUMBER, AT(net_mtu), .min = 1500, .max = 9000, .value = "1500",
 	  .help = "Largest IP packet on this node's ports. A value of 3000 or more enables jumbo\n"
-		  "frames between nodes, on paths where probes confirm them, and quadruples the\n"
+		  "frames on paths where probes confirm them, and quadruples the\n"
 		  "memory for frame buffers. Smaller path MTUs are detected automatically." },
 	{ "net", "steering", CONFIG_CHOICE, AT(net_steering), .value = "\"auto\"",
 	  .choices = "auto rss",

@@ -188,7 +188,7 @@
 	X(VERIFY_INCOMPLETE, 171,                                                                  \
 	  "retry when cairnctl status shows that all nodes serve and run release 0.3.0 or later")  \
 	X(VERIFY_RUNNING, 173, "wait for it to finish")                                            \
-	X(HOSTED_NO_SERVER, 180, "install the package valkey-server or redis-server")              \
+	X(HOSTED_NO_SERVER, 180, "install the package valkey-tools or redis-tools")                \
 	X(HOSTED_SERVER_FAILED, 181,                                                               \
 	  "check the cairnd log for the server's messages; it is restarted automatically")         \
 	X(HOSTED_INCOMPATIBLE, 182, "install the same server release on all nodes")                \

@@ -103,7 +103,7 @@ class Lab(resp.Lab):
         peers = os.path.join(self.bin, "..", "..", "peers")
         found = shutil.which("valkey-server", path=os.pathsep.join(
             [os.path.join(peers, "current"), os.environ["PATH"], os.path.join(peers, "usr/bin")]))
-        expect(found, "valkey-server is not installed; run: ./quickstart test hosted")
+        expect(found, "valkey-server is not installed; run: ./quickstart test --part hosted")
         return os.path.abspath(found)
 
     def up(self, *args, servers=None):

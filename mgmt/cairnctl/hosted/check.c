@@ -123,7 +123,7 @@ static int check_node(const json_t *node, const struct hosted_definition *d)
 	if (!is_set(node, "has_server"))
 		return output_fail(
 			CTL_EXIT_CONFLICT, "CAIRN-0484",
-			"install the package valkey-server or redis-server on every data node, or "
+			"install the package valkey-tools or redis-tools on every data node, or "
 			"correct [hosted] server",
 			"%s has no server program; hosted databases need valkey-server or "
 			"redis-server",
