@@ -253,6 +253,12 @@ static void give_up(struct queue *q, enum outcome outcome)
 {
 	struct job *j = q->first;
 
+	/* Such a read runs throughout an outage, so the other jobs may have just arrived. */
+	if (j->is_periodic && outcome_is_retryable(outcome)) {
+		q->taken = 1;
+		finish(q, outcome);
+		return;
+	}
 	for (uint32_t i = 0; j; i++, j = j->next)
 		j->wrote &= i < q->taken && outcome == OUTCOME_UNKNOWN;
 	q->taken = q->count;

@@ -44,6 +44,7 @@ struct job {
 	size_t (*deliver)(struct job *j, const struct item *item);
 	bool may_write;	    /* a hint that saves a read of a contended key */
 	bool needs_version; /* run only on an unmodified item */
+	bool is_periodic;   /* a read of the gateway's own, whose timeout fails no other job */
 	bool adds;	    /* equivalent to INCRBY delta, which needs no read */
 	int64_t delta;
 

@@ -187,6 +187,26 @@ static void test_loading_ends_when_the_cluster_returns(void **state)
 	talk(&a, "ping", "+PONG");
 }
 
+static void test_an_acl_change_outlasts_a_failed_refresh(void **state)
+{
+	struct gateway *g = &rig->gateway[0];
+	struct rig_client admin;
+
+	(void)state;
+	rig->is_down = true;
+	rig_step(rig);
+	acl_refresh(g);
+	rig_run(rig, g->queues.timeout_ns / 2 / ALARM_MS);
+	rig_open(&admin, rig, 0, CONNECTION_OPERATOR);
+	assert_true(rig_send(&admin, text_of("acl setuser shop on\r\n")));
+	assert_int_equal(g->acl.failed_ns, 0);
+	while (g->acl.failed_ns == 0)
+		rig_step(rig);
+	rig->is_down = false;
+	assert_true(text_equal(rig_await(&admin), text_of("+OK\r\n")));
+	rig_close(&admin);
+}
+
 static void test_select_while_loading_is_authorized_later(void **state)
 {
 	(void)state;
@@ -845,6 +865,7 @@ int main(void)
 		TEST(test_discard_and_client_reply_take_effect_while_loading),
 		TEST(test_a_login_that_cannot_be_checked_ends_the_connection),
 		TEST(test_loading_ends_when_the_cluster_returns),
+		TEST(test_an_acl_change_outlasts_a_failed_refresh),
 		TEST(test_select_while_loading_is_authorized_later),
 		TEST(test_replies_tell_what_was_done),
 		TEST(test_watch),

@@ -134,7 +134,7 @@ void acl_refresh(struct gateway *g)
 	    (a->asked_ns != 0 && g->alarms.now_ns - a->asked_ns < ACL_LEASE_NS / 2))
 		return;
 	a->reading_ns = g->alarms.now_ns;
-	a->job = (struct job) { .run = read_run, .done = read_done };
+	a->job = (struct job) { .run = read_run, .done = read_done, .is_periodic = true };
 	queue_add_urgent(&g->queues, text_of(USERS_KEY), &a->job);
 }
 
