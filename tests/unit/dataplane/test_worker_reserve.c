@@ -308,8 +308,12 @@ static void hosted_space_is_kept(uint8_t engine, const struct hosted_case *c)
 	/* A database that exceeds its budget is refused before any node runs out of space. */
 	beyond = write_keys(HOSTED_KEY, c->writes, 100000, c->value_bytes);
 	assert_in_range(beyond, 0, 99999);
-	for (uint8_t n = 0; n < RIG_NODES; n++)
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		/* Nodes 0 and 1 have space, so they refuse on behalf of node 2. */
+		assert_int_equal(request(n, WIRE_PUT, HOSTED_KEY "last", (const uint8_t *)"x", 1),
+				 STATUS_NO_SPACE);
 		assert_int_equal(rig.node[n].stats.state, DATAPLANE_SERVING);
+	}
 
 	assert_int_equal(write_keys(HOSTED_KEY, 0, c->writes + beyond, 0), c->writes + beyond);
 	assert_int_equal(request(1, WIRE_DEL, HOSTED_CATALOG_KEY, (const uint8_t *)"", 0),
