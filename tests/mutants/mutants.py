@@ -21,6 +21,7 @@ not find its place in the product or its rig in meson.build. --check: only the l
 """
 import argparse
 import concurrent.futures
+import functools
 import glob
 import os
 import re
@@ -31,8 +32,8 @@ import time
 
 import apply
 
-# Seeds a mutant gets at first; then all the rest. Most die within a few.
-FIRST_SEEDS = 16
+# Small enough that one run ends well within the timeout, also on a busy machine.
+SEEDS_PER_RUN = 16
 TIMEOUT_SECS = 300
 MODEL_HEALTHY_SECS, MODEL_SECS = 5, 60
 # Rigs that run scripts, the folder of these below tests, the program.
@@ -128,6 +129,21 @@ def run_unit(command, mutant):
     return said, code
 
 
+@functools.cache
+def first_violation(program, mutant, first, count):
+    """The first failing seed and its violation, or None."""
+    for start in range(first, first + count, SEEDS_PER_RUN):
+        command = [*program, '--mutant', str(mutant), '--jobs', '1', '--from', str(start),
+                   '--seeds', str(min(SEEDS_PER_RUN, first + count - start))]
+        done = run(command, mutant)
+        found = re.search(r'seed (\d+): VIOLATION(?: after \d+ events)?: ([^\n]*)', done.stderr)
+        if done.returncode == 1 and found:
+            return int(found[1]), found[2]
+        if done.returncode != 0:
+            raise Wrong(f'{" ".join(command)}: exit {done.returncode}: {done.stderr}')
+    return None
+
+
 class Rigs:
     """Each rig: mutant -> (who killed it, how), or None: it lives. Mutant 0 is none."""
 
@@ -172,20 +188,14 @@ class Rigs:
                               os.devnull] + about, mutant)
 
     def seeds_of(self, program, mutant):
-        first, count = self.first, min(FIRST_SEEDS, self.seeds)
-        while count > 0:
-            command = program + ['--mutant', str(mutant), '--jobs', '1', '--from', str(first),
-                                 '--seeds', str(count)]
-            done = run(command, mutant)
-            found = re.search(r'seed (\d+): VIOLATION(?: after \d+ events)?: ([^\n]*)',
-                              done.stderr)
-            if done.returncode == 1 and found:
-                return f'seed {found.group(1)}', found.group(2)
-            if done.returncode != 0:
-                raise Wrong(f'{" ".join(command)}: exit {done.returncode}: {done.stderr}')
-            first, count = first + count, 0 if mutant == 0 else self.first + self.seeds - (
-                first + count)
-        return None
+        """The control run without a mutant uses the seed that kills, so mutant 0 needs no run."""
+        killed = mutant and first_violation(tuple(program), mutant, self.first, self.seeds)
+        if not killed:
+            return None
+        seed, why = killed
+        if healthy := first_violation(tuple(program), 0, seed, 1):
+            raise Wrong(f'{" ".join(program)}: seed {seed} fails without any mutant: {healthy[1]}')
+        return f'seed {seed}', why
 
     def script_fails(self, script, mutant):
         done = run([self.program(PROGRAMS[rig_of(script)]), script], mutant)
