@@ -646,8 +646,8 @@ static void a_store_is_not_overrun(void **state)
 	rig_end();
 }
 
-/* put_sizes: at all nodes, keys from..to with values of all kinds of sizes; again what was lost. */
-static void put_sizes(const uint64_t *session, uint32_t from, uint32_t to)
+/* Writes the keys from..to at all nodes, with values of `least` bytes up to the maximum. */
+static void put_sizes(const uint64_t *session, uint32_t from, uint32_t to, uint16_t least)
 {
 	static const uint8_t value[VALUE_BYTES_MAX];
 	char key[16];
@@ -658,7 +658,7 @@ static void put_sizes(const uint64_t *session, uint32_t from, uint32_t to)
 		snprintf(key, sizeof(key), "key%u", i);
 		put = message(WIRE_PUT, 1 + i / RIG_NODES, key, "");
 		put.value = value;
-		put.value_bytes = (uint16_t)(i * 389 % (VALUE_BYTES_MAX + 1));
+		put.value_bytes = (uint16_t)(least + i * 389 % (VALUE_BYTES_MAX + 1 - least));
 		ask((uint8_t)(i % RIG_NODES), session[i % RIG_NODES], &put, 1);
 	}
 	rig.replies = 0;
@@ -669,9 +669,10 @@ static void put_sizes(const uint64_t *session, uint32_t from, uint32_t to)
  * Likewise when it is memory that runs out. Nobody has begun what another one has no room for: all
  * go on, and hold the same.
  */
-static void memory_is_not_overrun(void **state)
+static void fill_memory(void **state, uint16_t least_bytes)
 {
 	uint64_t session[RIG_NODES];
+	char key[16];
 
 	rig_engine = *state ? ENGINE_RAFT : ENGINE_HERMES;
 	rig_make(RIG_NODES, 1);
@@ -687,15 +688,25 @@ static void memory_is_not_overrun(void **state)
 	for (uint8_t n = 0; n < RIG_NODES; n++)
 		session[n] = open_session(n, 1u + n, 1);
 	for (uint32_t i = 0; i < 100; i++)
-		put_sizes(session, i % 10 * 60, i % 10 * 60 + 60);
+		put_sizes(session, i % 10 * 60, i % 10 * 60 + 60, least_bytes);
 	for (uint8_t n = 0; n < RIG_NODES; n++) {
 		const struct worker_stats *s = &rig.node[n].stats;
 
 		assert_int_equal(s->state, DATAPLANE_SERVING);
 		assert_int_equal(s->space, SPACE_LOW);
-		assert_int_equal(s->store_keys, rig.node[0].stats.store_keys);
+		for (uint32_t i = 0; i < 600; i++) {
+			snprintf(key, sizeof(key), "key%u", i);
+			assert_int_equal(find(n, key) != NULL, find(0, key) != NULL);
+		}
 	}
 	rig_end();
+}
+
+/* Mixed sizes leave partly filled pages, which absorb an overrun. Values of one size do not. */
+static void memory_is_not_overrun(void **state)
+{
+	fill_memory(state, 0);
+	fill_memory(state, VALUE_BYTES_MAX);
 }
 
 /* puts: of `count` keys that belong to ask_shard. */
