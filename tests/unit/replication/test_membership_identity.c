@@ -356,6 +356,31 @@ static void copies_of_the_first_days(void **state)
 	}
 }
 
+/*
+ * After a restart, the log does not show that the addition was committed. The cluster may have
+ * grown since, so the only voter must wait longer than the detection time for the new node.
+ */
+static void only_voter_waits_for_a_node_that_it_was_adding(void **state)
+{
+	struct rig *r = served(1, ENGINE_HERMES);
+
+	(void)state;
+	r->node[1].exists = true;
+	rig_new_disk(r, 1);
+	rig_start(r, 1);
+	rig_run(r, 100 * RIG_MS);
+	assert_int_equal(rig_command(r, 0, add(r, 1)), COMMAND_DONE);
+	rig_kill(r, 0);
+	rig_kill(r, 1);
+	rig_start(r, 0);
+	assert_int_equal(r->node[0].service->reach, 0);
+	rig_run(r, 8 * r->config.detect_ns);
+	assert_int_equal(self(r, 0), LIFE_ASKS);
+	rig_run(r, 2 * SECOND);
+	assert_int_equal(self(r, 0), LIFE_KNOWN);
+	rig_destroy(r);
+}
+
 /* Two of four are no majority, so neither begins. People see all the same that they hear each
  * other. */
 static void who_waits_hears_others(void **state)
@@ -799,6 +824,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(restarts_are_no_copies),
+		cmocka_unit_test(only_voter_waits_for_a_node_that_it_was_adding),
 		cmocka_unit_test(incarnation_was_used),
 		cmocka_unit_test(last_life_went_on),
 		cmocka_unit_test(all_restart_with_a_copy),
