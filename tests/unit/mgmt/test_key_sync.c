@@ -497,15 +497,39 @@ static void slow_peer_is_not_manual(void **state)
 static void equal_ballots_converge(void **state)
 {
 	(void)state;
-	start(3, 1);
-	edit(&node[2].stored, 1);
-	for (uint8_t n = 0; n < 3; n++) {
-		node[n].ballots = (struct key_ballots) { .promised = 8, .accepted = 8 };
-		boot(n);
+	for (uint32_t revoking = 1; revoking <= 2; revoking++) {
+		start(3, 1);
+		for (uint8_t n = 0; n < 3; n++) {
+			if (n < revoking)
+				edit(&node[n].stored, 1);
+			node[n].ballots = (struct key_ballots) { .promised = 8, .accepted = 8 };
+			boot(n);
+		}
+		run(3 * SECOND);
+		expect_agreement();
+		assert_null(keyring_find(&node[0].sync.keys, 1));
 	}
+}
+
+/* Node 2 has the higher ballot. The file is long, so the promises arrive before the revision. */
+static void delayed_proposal_keeps_a_revocation(void **state)
+{
+	(void)state;
+	for (uint16_t c = 10; c < PRINCIPALS; c++)
+		add(&base, c);
+	keyring_finish(&base);
+	start(3, 1);
 	run(3 * SECOND);
+	node[2].side = true;
+	begin_edit(&node[2], next_client++);
+	begin_edit(&node[0], 1);
+	run(5 * SECOND);
+	assert_int_equal(client[1], REMOVED);
+	assert_true(node[2].sync.ballot > node[0].sync.own.accepted);
+	node[2].side = false;
+	run(6 * SECOND);
 	expect_agreement();
-	assert_null(keyring_find(&node[0].sync.keys, 1));
+	assert_null(keyring_find(&node[2].sync.keys, 1));
 }
 
 int main(void)
@@ -519,6 +543,7 @@ int main(void)
 		cmocka_unit_test_setup(outdated_node_cannot_commit_during_an_upgrade, setup),
 		cmocka_unit_test_setup(slow_peer_is_not_manual, setup),
 		cmocka_unit_test_setup(equal_ballots_converge, setup),
+		cmocka_unit_test_setup(delayed_proposal_keeps_a_revocation, setup),
 		cmocka_unit_test_setup(stored_revision_of_0_3_0_loads, setup),
 		cmocka_unit_test_setup(returning_node_waits_for_a_majority, setup),
 		cmocka_unit_test_setup(unsaved_revision_is_no_vote, setup),
