@@ -167,14 +167,21 @@ def make_source(source, output, depfile):
     write(os.path.abspath(depfile), f'{output}: {HERE} {" ".join(tables())}\n')
 
 
+def included_sources():
+    """The source files that unit tests include. They are patched like headers."""
+    return {source for test in glob.glob(f'{ROOT}/tests/unit/**/*.c', recursive=True)
+            for source in re.findall(r'^#include "(\S+\.c)"', read(test), re.M)}
+
+
 def make_headers(folder, stamp, depfile):
-    entries = all_entries()
+    entries, included = all_entries(), included_sources()
     headers = sorted({place.path for entry in entries for place in entry.places
-                      if place.path.endswith('.h')})
+                      if place.path.endswith('.h') or place.path in included})
     shutil.rmtree(folder, ignore_errors=True)  # a header that has lost its faults would stay
     for path in headers:
         write(os.path.join(folder, path), mutated(path, entries))
-    write(os.path.abspath(stamp), '/* Made by tests/mutants/apply.py; says when. */\n')
+    # ccache does not notice a new file that hides an original, unless the stamp changes too.
+    write(os.path.abspath(stamp), f'/* Patched by apply.py: {" ".join(headers)} */\n')
     made_from = [os.path.join(ROOT, path) for path in headers] + [HERE] + tables()
     write(os.path.abspath(depfile), f'{stamp}: {" ".join(made_from)}\n')
 
