@@ -110,11 +110,17 @@ class Lab(resp.Lab):
         """servers: one per node, like CAIRN_HOSTED_SERVER."""
         said = super().up("--shards", "2", *([] if "--wal-bytes" in args else SPACE), *args)
         for node in range(self.description()["nodes"]):
-            self.set_hosted(node, server=self.program(servers[node] if servers else SERVER))
-        until(lambda: all(node.get("has_server") for node in
-                          self.ctl("api", "/v1/hosted", *self.socket(0)).json()["nodes"]),
+            program = self.program(servers[node] if servers else SERVER)
+            self.set_hosted(node, server=program)
+            # Until the reload, the node may report another server that it found on the PATH.
+            until(lambda: self.hosted_state(node)["server_program"] == program, 60,
+                  f"node {node} uses {program}")
+        until(lambda: all(node.get("has_server") for node in self.hosted_state(0)["nodes"]),
               60, "every node reports its server")
         return said
+
+    def hosted_state(self, node):
+        return self.ctl("api", "/v1/hosted", *self.socket(node)).json()
 
     def set_hosted(self, node, **settings):
         """Replaces the node's [hosted] section, and reloads its configuration."""
