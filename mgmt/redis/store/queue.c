@@ -7,6 +7,7 @@
 #define CONFLICTS_MAX	2u		 /* lost races after which a batch runs in a transaction */
 #define SMALL_READS_MIN 1024u		 /* see needs_buffer() */
 #define CONTENDED_NS	(100 * ALARM_MS) /* the key's next batches then do so too, for this long */
+#define READ_GROWTH	4u		 /* of the buffer, if a value exceeds the read limit */
 #define PAUSE_NS	(20 * ALARM_MS)
 #define MS_MAX		((int64_t)(CAIRN_TIME_MAX / ALARM_MS))
 
@@ -464,9 +465,9 @@ static void write_done(struct backend_waiter *w, const struct cairn_result *resu
 		q->all->count.conflicts++;
 		q->contended = true;
 		if (++q->conflicts >= CONFLICTS_MAX)
-			*contended_slot(q) =
-				(struct queue_contended) { q->entry.hash,
-							   q->all->alarms->now_ns + CONTENDED_NS };
+			*contended_slot(q) = (struct queue_contended) {
+				q->entry.hash, q->all->alarms->now_ns + CONTENDED_NS, q->buf_bytes
+			};
 		begin(q);
 	} else if (result->status == CAIRN_TOO_LARGE && !q->new_value && !q->rewrites) {
 		q->rewrites = true; /* with a TTL, the value needs padding (layout_encode) */
@@ -686,6 +687,7 @@ static void txn_answered(struct backend_waiter *w, const struct cairn_result *re
 {
 	struct queue *q = answered(w, result->status);
 	struct cairn_version version = txn_item_version(q->txn->key.written);
+	uint64_t read_bytes = q->txn->txn.read_bytes_max;
 
 	buffer_release(NULL, q->txn, 0);
 	q->txn = NULL;
@@ -693,6 +695,9 @@ static void txn_answered(struct backend_waiter *w, const struct cairn_result *re
 		written(q, version);
 	} else if (outcome_is_timeout(outcome_of(result->status))) {
 		failed(q, result->status);
+	} else if (result->status == CAIRN_TOO_LARGE && read_bytes < ITEM_BYTES_MAX) {
+		q->buf_bytes = min_u64(READ_GROWTH * read_bytes, ITEM_BYTES_MAX);
+		begin(q);
 	} else { /* single-key updates also work in a full store and during an upgrade */
 		q->no_txns = true;
 		begin(q);
@@ -711,9 +716,11 @@ static bool needs_txn(const struct queue *q)
 
 static void transact(struct queue *q)
 {
-	size_t read_bytes = max_u64(2 * q->buf_bytes, BACKEND_SHORT_BYTES);
+	const struct queue_contended *slot = contended_slot(q);
 	uint16_t key_bytes = (uint16_t)q->entry.name.bytes;
 
+	if (slot->hash == q->entry.hash) /* a new queue has not read the value yet */
+		q->buf_bytes = max_u64(q->buf_bytes, slot->buf_bytes);
 	if (!has_space(q, q->buf_bytes))
 		return;
 	q->txn = buffer_alloc(NULL, sizeof(*q->txn));
@@ -721,7 +728,7 @@ static void transact(struct queue *q)
 		.txn = { .keys = &q->txn->key,
 			 .key_count = 1,
 			 .timeout_ns = time_left_ns(q),
-			 .read_bytes_max = read_bytes,
+			 .read_bytes_max = max_u64(2 * q->buf_bytes, BACKEND_SHORT_BYTES),
 			 .record_bytes = txn_record_bytes(1, key_bytes, 0),
 			 .wants_hold = true,
 			 .decide = decide },

@@ -71,6 +71,7 @@ struct queues {
 	struct pool pool;     /* also used by the gateway's connections */
 	struct queue_contended {
 		uint64_t hash, until_ns;
+		size_t buf_bytes;	    /* of the queue that found the conflicts */
 	} contended[QUEUE_CONTENDED_SLOTS]; /* keys whose batches start as transactions */
 	struct buffer values;		    /* the encoded writes of the last transaction's run */
 	struct {

@@ -676,13 +676,13 @@ static void test_a_large_acl_does_not_wait_for_large_values(void **state)
 	assert_in_range(rig->now_ns - began_ns, 0, 20 * ALARM_MS);
 }
 
-static void test_a_distant_gateway_gets_its_turn(void **state)
+/* Three gateways increment one field. If `change` is set, the first also runs it once. */
+static void compete_for_a_hash(const char *change)
 {
 	struct rig_client *clients[] = { &a, &b, &far };
 	uint32_t done[3] = { 0 };
 	struct text reply;
 
-	(void)state;
 	rig_open(&far, rig, 2, CONNECTION_TRUSTED);
 	rig->backend[2].delay_ns = 5 * ALARM_MS;
 	for (uint32_t i = 0; i < 3; i++)
@@ -694,12 +694,32 @@ static void test_a_distant_gateway_gets_its_turn(void **state)
 				continue;
 			assert_int_equal(reply.data[0], ':');
 			done[i]++;
-			say(clients[i], "hincrby h n 1");
+			say(clients[i],
+			    change && i == 0 && done[i] == 100 ? change : "hincrby h n 1");
 		}
 	}
 	/* Lost races must not even double the time that the distance takes. */
 	for (uint32_t i = 0; i < 3; i++)
 		assert_in_range(done[i], 400, UINT32_MAX);
+}
+
+static void test_a_distant_gateway_gets_its_turn(void **state)
+{
+	(void)state;
+	compete_for_a_hash(NULL);
+}
+
+static void test_a_distant_gateway_gets_its_turn_on_a_large_value(void **state)
+{
+	(void)state;
+	talk(&a, "hset h rest @20000", ":1");
+	compete_for_a_hash(NULL);
+}
+
+static void test_a_distant_gateway_gets_its_turn_on_a_growing_value(void **state)
+{
+	(void)state;
+	compete_for_a_hash("hset h rest @30000");
 }
 
 static void test_multi_accepts_query_bytes(void **state)
@@ -889,6 +909,8 @@ int main(void)
 		TEST(test_subscribers_are_counted_at_every_gateway),
 		TEST(test_a_large_acl_does_not_wait_for_large_values),
 		TEST(test_a_distant_gateway_gets_its_turn),
+		TEST(test_a_distant_gateway_gets_its_turn_on_a_large_value),
+		TEST(test_a_distant_gateway_gets_its_turn_on_a_growing_value),
 		TEST(test_multi_accepts_query_bytes),
 		TEST(test_a_full_store_accepts_what_frees_space),
 		TEST(test_both_stages_of_a_stop_end_within_a_minute),
