@@ -118,6 +118,13 @@ static bool is_parked(const struct fence *f, const struct wire_header *h,
 	return false;
 }
 
+static bool has_large_value(const struct wire_message *m)
+{
+	struct reference r;
+
+	return (m->flags & WIRE_META) && reference_decode(m->value + edit_written_at(m), &r);
+}
+
 /* A message with a large value is dropped, because nothing would retain its body. */
 static void park(struct shards *s, const struct client_addr *from, const struct wire_header *h,
 		 const struct keyed_message *in)
@@ -125,10 +132,8 @@ static void park(struct shards *s, const struct client_addr *from, const struct 
 	const struct wire_message *m = &in->m;
 	struct fence *f = &s->fence;
 	struct parked_message *p;
-	struct reference r;
 
-	if (f->parked_count == FENCE_PARKED_MAX || is_parked(f, h, in) ||
-	    ((m->flags & WIRE_META) && reference_decode(m->value + edit_written_at(m), &r)))
+	if (f->parked_count == FENCE_PARKED_MAX || is_parked(f, h, in) || has_large_value(m))
 		return;
 	p = &f->parked[f->parked_count++];
 	p->header = *h;
@@ -301,6 +306,9 @@ bool fence_screens_request(struct shards *s, const struct client_addr *from,
 	}
 	if (s->fence.length_mask != 0 || m->key_bytes == 0 || !is_fenced(s, in->hash, m) ||
 	    !updates(s, h->shard, in))
+		return false;
+	/* It cannot be parked, and each retransmission could meet the next hold. */
+	if (has_large_value(m) && !fence_has(&s->fence, in->hash))
 		return false;
 	park(s, from, h, in); /* Q-FENCE */
 	return true;

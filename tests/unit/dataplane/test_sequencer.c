@@ -221,6 +221,78 @@ static void holds_serialize_contending_clients(void **state)
 		assert_in_range(txn[i].conflicts, 0, 2);
 }
 
+static void submit_large_put(const char *key)
+{
+	static uint8_t value[5000];
+	const struct client_op op = { .type = WIRE_PUT,
+				      .server = 0,
+				      .key = (const uint8_t *)key,
+				      .key_bytes = 1,
+				      .body = value,
+				      .body_bytes = sizeof(value) };
+
+	assert_int_equal(client_core_submit(client.core, &op, rig.now_ns), STATUS_OK);
+}
+
+static enum status overwrite(struct txn *t)
+{
+	t->keys->write =
+		(struct txn_write) { TXN_PUT, .value = (const uint8_t *)"1", .value_bytes = 1 };
+	return STATUS_OK;
+}
+
+/* Each transaction restarts when it ends, so one hold follows another. */
+static void holds_do_not_starve_a_large_update(void **state)
+{
+	const uint64_t start_ns = rig.now_ns + 5 * MS;
+	struct txn_key key[JOBS];
+	struct txn txn[JOBS] = { 0 };
+	struct client_completion done;
+	bool is_submitted = false;
+
+	(void)state;
+	while (!client_core_complete(client.core, &done)) {
+		for (uint32_t i = 0; i < JOBS; i++) {
+			if (txn[i].status == STATUS_WAIT)
+				continue;
+			key[i] = (struct txn_key) { (const uint8_t *)A, 1,
+						    .access = TXN_STAT | TXN_WRITE };
+			txn[i] = (struct txn) { &key[i], 1, .decide = overwrite, .wants_hold = true,
+						.status = STATUS_WAIT };
+			running++;
+			assert_int_equal(txn_start(client.txns, &txn[i], i, 0, rig.now_ns),
+					 STATUS_OK);
+		}
+		if (!is_submitted && rig.now_ns >= start_ns) {
+			submit_large_put(A);
+			is_submitted = true;
+		}
+		sequencer_rig_turn();
+	}
+	const uint64_t took_ns = rig.now_ns - start_ns;
+
+	finish();
+	assert_int_equal(done.status, STATUS_OK);
+	assert_int_equal(done.server, 0);
+	assert_in_range(took_ns, 0, 4 * MS);
+}
+
+/* Q-FENCE: such an update passes a hold, but not the fence of a batch. */
+static void a_large_update_during_a_batch_is_not_lost(void **state)
+{
+	(void)state;
+	rig.node[0].frozen[1] = true;
+	begin(0, add(A), add(B), 0);
+	run_for(MS / 5);
+	submit_large_put(A);
+	run_for(MS);
+	rig.node[0].frozen[1] = false;
+	finish();
+	(void)complete();
+	assert_int_equal(results[0].status, CAIRN_OK);
+	assert_true(sequencer_rig_entry(0, A, 1)->flags & ENTRY_META);
+}
+
 static void submit_lock_step(enum edit_guard guard, enum edit_change change, int64_t holder)
 {
 	const struct client_op op = { .type = WIRE_EDIT,
@@ -692,6 +764,8 @@ int main(void)
 		TEST(a_new_key_outranks_a_replaced_tombstone),
 		TEST(a_key_that_is_read_is_rewritten),
 		TEST(holds_serialize_contending_clients),
+		TEST(holds_do_not_starve_a_large_update),
+		TEST(a_large_update_during_a_batch_is_not_lost),
 		TEST(a_program_runs_between_two_locks),
 		TEST(only_a_delete_of_the_key_ends_its_absence),
 		TEST(a_worker_without_its_parts_blocks_commits_and_views),
