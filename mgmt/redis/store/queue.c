@@ -728,6 +728,7 @@ static void transact(struct queue *q)
 		.txn = { .keys = &q->txn->key,
 			 .key_count = 1,
 			 .timeout_ns = time_left_ns(q),
+			 .extension_ns = q->all->timeout_ns, /* for the other gateways' turns */
 			 .read_bytes_max = max_u64(2 * q->buf_bytes, BACKEND_SHORT_BYTES),
 			 .record_bytes = txn_record_bytes(1, key_bytes, 0),
 			 .wants_hold = true,

@@ -21,6 +21,7 @@ struct operation {
 	bool is_scan, is_done;
 	struct client_scan scan;
 	struct txn *txn;
+	bool is_late;
 	uint64_t not_before_ns;
 	struct cairn_result result;
 };
@@ -312,7 +313,7 @@ static void execute(struct rig *r, struct operation *o)
 		o->result.status =
 			is_down || rng_below(&r->rng, 2) ? CAIRN_NOT_SERVING : CAIRN_BUSY;
 	else if (o->txn)
-		o->result.status = transact(r, o->txn);
+		o->result.status = o->is_late ? CAIRN_BUSY : transact(r, o->txn);
 	else if (o->is_scan)
 		scan(r, o);
 	else if (reads)
@@ -386,7 +387,12 @@ void backend_txn(struct backend *b, struct txn *t, bool is_short_read, struct ba
 	must(t->key_count >= 1 && t->key_count <= TXN_KEYS_MAX);
 	for (const struct txn_key *k = t->keys; k < t->keys + t->key_count; k++)
 		must(!(k->access & TXN_WRITE) || (t->record_bytes > 0 && !is_short_read));
-	operation_new(b, w)->txn = t;
+	struct operation *o = operation_new(b, w);
+
+	o->txn = t;
+	o->not_before_ns += b->rig->lock_wait_ns;
+	o->is_late = b->rig->lock_wait_ns > t->timeout_ns + t->extension_ns;
+	b->rig->lock_wait_ns = 0;
 }
 
 bool backend_is_sequenced(const struct backend *b)

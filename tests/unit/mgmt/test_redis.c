@@ -722,6 +722,14 @@ static void test_a_distant_gateway_gets_its_turn_on_a_growing_value(void **state
 	compete_for_a_hash("hset h rest @30000");
 }
 
+static void test_waiting_for_other_gateways_extends_the_timeout(void **state)
+{
+	(void)state;
+	rig->lock_wait_ns = 950 * ALARM_MS;
+	compete_for_a_hash(NULL);
+	assert_int_equal(rig->lock_wait_ns, 0);
+}
+
 static void test_multi_accepts_query_bytes(void **state)
 {
 	static const char incr[] = "*2\r\n$4\r\nincr\r\n$1\r\nn\r\n";
@@ -911,6 +919,7 @@ int main(void)
 		TEST(test_a_distant_gateway_gets_its_turn),
 		TEST(test_a_distant_gateway_gets_its_turn_on_a_large_value),
 		TEST(test_a_distant_gateway_gets_its_turn_on_a_growing_value),
+		TEST(test_waiting_for_other_gateways_extends_the_timeout),
 		TEST(test_multi_accepts_query_bytes),
 		TEST(test_a_full_store_accepts_what_frees_space),
 		TEST(test_both_stages_of_a_stop_end_within_a_minute),
