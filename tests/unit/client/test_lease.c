@@ -374,6 +374,69 @@ static void a_long_outage_restarts_a_long_lease(void **state)
 	assert_false(is_due_after(take_over_after(LONG_OUTAGE_TICKS * TICK_NS), GRACE_MAX_TICKS));
 }
 
+/* ---- a slow cluster -------------------------------------------------------------------------- */
+
+/* Aborts the transaction that has locked a waiter record, unless it has the longest lock timeout.
+ */
+static void abort_short_attempt(void)
+{
+	const struct entry *e = find_record(LEASE_RECORD_WAITER);
+	uint64_t id = e && entry_is_locked(e) ? value_lock(value_of_entry(e)).holder : 0;
+	const struct edit edit = { .guard = EDIT_IF_PENDING,
+				   .change = EDIT_RELEASE,
+				   .number = (int64_t)id };
+	uint8_t key[LOCK_RECORD_KEY_BYTES];
+
+	if (id == 0 || (id & LOCK_LEVEL_MAX) == LOCK_LEVEL_MAX)
+		return;
+	lock_record_key(key, id, LOCK_RECORD_MAIN);
+	(void)txn_rig_edit(rig, key, sizeof(key), &edit);
+}
+
+/* Afterwards, a transaction has time for only a few attempts. */
+static void shorten_timeout(void)
+{
+	rig->core[0]->config.timeout_ns = LEASE_MS / 2;
+}
+
+static void a_repeated_enqueue_keeps_its_lock_timeout(void **state)
+{
+	struct lease_lock *l = request(lease_session_create(client, 1000 * TTL_NS));
+
+	(void)state;
+	shorten_timeout();
+	RUN_UNTIL((abort_short_attempt(), report(l).stage == CAIRN_LOCK_HELD));
+}
+
+static void a_repeated_check_keeps_its_lock_timeout(void **state)
+{
+	struct lease_session *s = lease_session_create(client, 1000 * TTL_NS);
+	struct lease_expirer *x = lease_expirer_create(client, TICK_NS, LEASE_NEVER);
+	uint8_t key[LEASE_KEY_BYTES], list[18] = { 0 };
+	struct tracked *l;
+
+	(void)state;
+	(void)acquire(s);
+	RUN_UNTIL(txn_rig_is_settled(rig));
+	delete_record(LEASE_RECORD_TIMER);
+	lease_record_key(key, LEASE_RECORD_LIST, s->id);
+	store_u64(list, s->id);
+	store_u64(list + 8, s->ttl_ns / LEASE_MS);
+	assert_true(track(x, &(struct cairn_event) { .kind = CAIRN_EVENT_PUT,
+						     .key = { key, sizeof(key) },
+						     .value = { list, sizeof(list) } }));
+	l = find(x, s->id);
+	l->is_overdue = true;
+	shorten_timeout();
+	for (uint32_t checks = 0; find_record(LEASE_RECORD_WAITER); checks++) {
+		assert_true(checks < 100);
+		l->due_ns = 0;
+		queue_if_due(x, l);
+		start_checks(x);
+		RUN_UNTIL((abort_short_attempt(), x->checks == 0 && txn_rig_is_settled(rig)));
+	}
+}
+
 /* ---- permissions ----------------------------------------------------------------------------- */
 
 static void a_client_reaches_only_its_own_records(void **state)
@@ -434,6 +497,8 @@ int main(void)
 		TEST(a_revoked_lease_waits_for_its_holder_without_writing),
 		TEST(a_takeover_extends_a_long_lease_only_briefly),
 		TEST(a_long_outage_restarts_a_long_lease),
+		TEST(a_repeated_enqueue_keeps_its_lock_timeout),
+		TEST(a_repeated_check_keeps_its_lock_timeout),
 		cmocka_unit_test(a_client_reaches_only_its_own_records),
 	};
 

@@ -256,6 +256,7 @@ void lease_transact(struct lease_task *t, lease_decide *decide, lease_step *next
 	t->next = next;
 	t->decide = decide;
 	t->txn.decide = decide_for_task;
+	t->txn.earlier_aborts = t->aborts;
 	if (t->deadline_ns == 0)
 		t->txn.timeout_ns = min_u64(lease_timers(t)->timeout_ns, UINT32_MAX * LEASE_MS)
 				    << t->doublings;
@@ -276,6 +277,8 @@ bool lease_client_takes(struct txn *t)
 	if (t->status == STATUS_NOT_SERVING || t->status == STATUS_UNKNOWN)
 		next_server(task->client);
 	task->doublings += lease_may_retry(t->status) && task->doublings < LEASE_DOUBLINGS_MAX;
+	if (lease_may_retry(t->status))
+		task->aborts = t->aborts;
 	finish(task, t->status);
 	return true;
 }

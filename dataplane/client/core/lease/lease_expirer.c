@@ -37,6 +37,7 @@ struct tracked {
 	TAILQ_ENTRY(tracked) link;
 	uint64_t id, ttl_ns, due_ns;
 	uint64_t gone_ns; /* when its timer was first found absent, or 0 */
+	uint8_t aborts;	  /* passed from each check's task to the next */
 	bool is_queued, is_checked;
 	bool has_expired; /* this expirer has deleted its timer, or tried to */
 	bool is_overdue;  /* its holder knows that it has lost its locks */
@@ -179,6 +180,7 @@ static void start_checks(struct lease_expirer *x)
 		h->id = l->id;
 		h->task.uses_reserve = true;
 		h->task.doublings = LEASE_DOUBLINGS_MAX;
+		h->task.aborts = l->aborts;
 		TAILQ_REMOVE(&x->due, l, link);
 		l->is_queued = false;
 		l->is_checked = true;
@@ -196,6 +198,7 @@ static void end_check(struct lease_task *t, uint64_t wait_ns)
 
 	if (l) {
 		l->is_checked = false;
+		l->aborts = t->aborts;
 		l->due_ns = min_u64(l->due_ns,
 				    lease_now(t) + min_u64(wait_ns, RECHECK_TICKS * x->tick_ns));
 		queue_if_due(x, l);

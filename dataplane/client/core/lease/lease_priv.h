@@ -69,6 +69,7 @@ struct lease_task {
 
 	/* Without a deadline, each transaction that runs out of time doubles the next timeout. */
 	uint32_t doublings; /* up to LEASE_DOUBLINGS_MAX */
+	uint8_t aborts;	    /* of the last transaction that ran out of time; see struct txn */
 	bool uses_reserve;  /* for its transactions; the client must be unrestricted */
 
 	struct watch *watch;

@@ -158,11 +158,13 @@ enum status txn_job_of(struct txn_client *c, struct txn *t, uint8_t server, stru
 		return status;
 	}
 	t->node = CLIENT_NODE_UNKNOWN;
+	t->aborts = t->earlier_aborts;
 	t->conflicts = 0;
 	t->is_tentative = false;
 	j->txn = t;
 	for (uint32_t keys = j->count; keys >= LEVEL_KEYS; keys /= 4)
 		j->level++;
+	j->level = (uint8_t)min_u32(j->level + t->aborts, LOCK_LEVEL_MAX);
 	*ret = j;
 	return STATUS_OK;
 }

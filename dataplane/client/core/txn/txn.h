@@ -105,6 +105,7 @@ struct txn {
 	bool is_tentative;
 	const struct txn_code *code; /* optional */
 	uint16_t statement_count, else_count;
+	uint8_t earlier_aborts; /* `aborts` of the transaction that this one repeats, or 0 */
 
 	/*
 	 * The result. STATUS_UNKNOWN means that all writes take effect or none, possibly later.
@@ -112,6 +113,7 @@ struct txn {
 	 */
 	enum status status;
 	uint8_t node;	    /* STATUS_OLD_RELEASE: the node to upgrade */
+	uint8_t aborts;	    /* by resolvers, with earlier_aborts; each doubles the lock timeout */
 	uint32_t conflicts; /* rounds in which a lock was refused or a hold was needed */
 };
 

@@ -145,6 +145,8 @@ void txn_abort(struct txn_job *j, enum status cause)
 	if (cause ==
 	    STATUS_CONFLICT) { /* a resolver has aborted the attempt, so ask for more time */
 		j->level = (uint8_t)min_u32(j->level + 1u, LOCK_LEVEL_MAX);
+		if (j->txn && j->txn->aborts < LOCK_LEVEL_MAX)
+			j->txn->aborts++;
 		cause = STATUS_BUSY;
 	}
 	if (txn_is_unknown(cause))

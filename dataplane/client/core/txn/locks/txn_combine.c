@@ -320,6 +320,7 @@ static void end_carrier(struct txn_carrier *carrier, enum status status)
 	for (uint32_t i = carrier->member_count; i-- > 0;) {
 		struct member *m = &carrier->members[i];
 
+		m->job->txn->aborts = carrier->txn.aborts;
 		if (status == STATUS_OK ? m->fate != MEMBER_POSTPONED
 					: status == STATUS_UNKNOWN && m->fate == MEMBER_WRITES)
 			continue; /* G-NO-RERUN */
@@ -402,6 +403,7 @@ static void add_member(struct txn_carrier *carrier, struct txn_job *j)
 		item->carried = (uint16_t)(k - t->keys);
 	}
 	t->timeout_ns = min_u64(t->timeout_ns, left_ns(j));
+	t->earlier_aborts = (uint8_t)max_u32(t->earlier_aborts, j->txn->aborts);
 	t->skips_versions &= j->txn->skips_versions;
 	if (j->txn->read_bytes_max != 0)
 		t->read_bytes_max = min_u64(t->read_bytes_max, j->txn->read_bytes_max);
