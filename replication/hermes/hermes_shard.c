@@ -449,6 +449,13 @@ uint8_t hermes_shard_stuck(struct replica *r, uint64_t older_ns)
 {
 	uint8_t stuck = overdue_peers(r, older_ns);
 
+	/*
+	 * No update commits in a read-only view, so a shadow delays none. If its store is full, it
+	 * can accept them only after its join has removed obsolete keys, and an exclusion would
+	 * restart that join.
+	 */
+	if (r->view.read_only)
+		stuck &= (uint8_t)~r->view.shadows;
 	for (uint8_t n = 0; n < r->config.node_count && !r->failed; n++)
 		if ((replica_others(r) & replica_bit(n)) && !peer_is_heard(r, &r->peers[n]))
 			stuck |= replica_bit(n);

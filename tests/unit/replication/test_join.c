@@ -3,6 +3,7 @@
  * How a node comes back with what it holds (docs/internals/hermes.md, Join): what still stands is
  * kept, what does not is replaced or goes, whatever happens in between, and for good.
  */
+#include "replication/core/replica_common.h"
 #include "replication/hermes/hermes_shard.h"
 #include "tests/unit/replication/replica_rig.h"
 
@@ -801,6 +802,45 @@ static void full_node_removes_only_what_the_donor_lacks(void **state)
 	joined();
 }
 
+/* Lets time pass while `node` drops every INV of node 0, as it does if its store is full. */
+static void drop_updates(uint8_t node)
+{
+	for (uint32_t ms = 0; ms < 64; ms++) {
+		for (uint8_t n = 0; n < 3; n++)
+			rig_tick(n, n == 0);
+		while (rig_find(WIRE_INV, 0, node))
+			rig_drop(WIRE_INV, 0, node);
+		rig_settle();
+	}
+}
+
+/* An exclusion would restart the join, and only its final sweep frees space for the update. */
+static void full_shadow_stays_in_a_read_only_view(void **state)
+{
+	struct replica *r = rig_nodes[0].r;
+	uint64_t older_ns = 4 * r->config.retransmit_ns;
+
+	(void)state;
+	leave();
+	rig_put(0, 60, 40, "new");
+	rig_drop_all();
+	bytes_per_s = 5000;
+	view_now.read_only = true;
+	come_back(2);
+	rig_drop_all();
+	drop_updates(2);
+	assert_false(replica_status(rig_nodes[2].r).joined);
+	assert_int_equal(rig_answers[40], 0);
+	assert_int_equal(replica_stuck(r, older_ns), 0);
+
+	/* Once updates can commit, the shadow is what blocks them. */
+	view_now.read_only = false;
+	next_view(0x3, 0x4);
+	rig_drop_all();
+	drop_updates(2);
+	assert_int_equal(replica_stuck(r, older_ns), 0x4);
+}
+
 /* paced_ns: how long node 2 takes to be back, at a limited rate. */
 static uint64_t paced_ns(void)
 {
@@ -911,6 +951,7 @@ int main(void)
 		CASE(what_is_still_asked_for_stays),
 		CASE(another_donor_is_asked_from_the_start),
 		CASE(full_node_removes_only_what_the_donor_lacks),
+		CASE(full_shadow_stays_in_a_read_only_view),
 		CASE(the_rate_is_kept),
 		CASE(the_rate_counts_what_is_compared),
 		CASE(a_late_answer_is_not_the_whole_chunk),
