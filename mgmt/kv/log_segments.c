@@ -138,9 +138,10 @@ static bool may_continue(const struct log_segments *s, const struct log_candidat
 		return c->first == entry;
 	if (c->end != NO_END)
 		return c->end > entry;
-	/* Another writer may have been fenced before the snapshot, and would not match its state.
-	 */
-	return c->first == entry || c->id == s->snapshot.token || s->snapshot.bytes == 0;
+	if (c->id == s->snapshot.token || s->snapshot.bytes == 0)
+		return true;
+	/* Another writer may have been fenced, so the snapshot must cover none of its records. */
+	return c->first == entry && s->snapshot.position == s->snapshot.place.position;
 }
 
 /*

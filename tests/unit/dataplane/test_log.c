@@ -794,6 +794,23 @@ static void l10_a_repair_continues_a_snapshot_only_with_its_own_history(void **s
 	assert_string_equal(c->text, "new ");
 }
 
+/* The fenced writer started at the same entry as the one whose record the snapshot divides. */
+static void l10_a_repair_does_not_complete_a_record_with_that_of_a_rival(void **state)
+{
+	(void)state;
+	const struct clog_segment first = { new_writer("one"), 0 };
+	uint64_t second = new_writer("twosix");
+
+	log_rig_upload(a, 4, 10);
+	AWAIT(clog_snapshot_publish(a->log) == CAIRN_OK);
+	lose_next_link();
+	lose_entry(second, 1);
+	write_late(1ull << 63, (struct clog_place) { 1, 3 }, &first);
+	repair_and_read();
+	assert_int_equal(c->start.position, 4);
+	assert_string_equal(c->text, "new ");
+}
+
 /* The segment's first entry is trimmed, and the next starts like a link and a shorter record. */
 static void a_repair_does_not_mistake_a_record_for_a_link(void **state)
 {
@@ -935,6 +952,7 @@ int main(int argc, char **argv)
 		CASE(l10_a_repair_keeps_no_entry_that_has_a_rival),
 		CASE(l10_a_repair_ends_a_segment_where_a_later_one_started),
 		CASE(l10_a_repair_continues_a_snapshot_only_with_its_own_history),
+		CASE(l10_a_repair_does_not_complete_a_record_with_that_of_a_rival),
 		CASE(a_repair_does_not_mistake_a_record_for_a_link),
 		CASE(a_repair_keeps_a_snapshot_that_ends_inside_the_lost_entry),
 		CASE(a_backup_covers_committed_records_although_the_claimant_has_died),
