@@ -171,7 +171,10 @@ static void warn_about_revision(const struct api_view *view, json_t *list)
 		problem_set(&p, PROBLEM_KEYS_DIFFER,
 			    "no majority confirms that the node's key file is current, so the node "
 			    "serves only clients with its local credential");
-		problem_cure(&p, "give the same key file to every node that runs 0.2.0");
+		problem_cure(&p,
+			     "run cairnctl keys status, and install the current key file on each "
+			     "node that lacks it; if none does, check the other nodes and the "
+			     "network");
 		add(list, &p);
 	}
 	if (s && s->file_state == KEY_FILE_DIVERGED && s->committed) {
