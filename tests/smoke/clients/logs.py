@@ -115,7 +115,8 @@ def commands(lab):
     lab.error("CAIRN-0462", 5, "log", "append", "hosted.jobs", "x", "--force")
     expect(FENCED not in live.lines(), "the writer was not disturbed")
     live.kill()
-    expect(not lab.info("live")["writer_alive"], "the writer is dead")
+    # A heartbeat that was in flight during the kill may still take effect.
+    until(lambda: not lab.info("live")["writer_alive"], 60, "the writer is dead")
     lab.error("CAIRN-0606", 2, "log", "delete", "live")
     lab.ctl("log", "delete", "live", "--yes", code=0)
     expect(not lab.log_keys("live"), "no key remains")
