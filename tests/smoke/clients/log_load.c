@@ -12,7 +12,6 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <time.h>
 
 #include "dataplane/client/include/cairn.h"
@@ -137,14 +136,27 @@ static void take_over(void)
 	require(read_until(CAIRN_LOG_EVENT_WRITER), "claim");
 }
 
+/* getrusage() is unsuitable: its peak includes the memory of the parent before the exec. */
+static long peak_memory_kib(void)
+{
+	FILE *status = fopen("/proc/self/status", "re");
+	char line[256];
+	long kib = 0;
+
+	require(status, "open /proc/self/status");
+	while (fgets(line, sizeof(line), status))
+		if (strncmp(line, "VmHWM:", 6) == 0)
+			kib = strtol(line + 6, NULL, 10);
+	fclose(status);
+	require(kib > 0, "read the peak memory");
+	return kib;
+}
+
 static void print_usage(uint64_t start_ns)
 {
-	struct rusage usage;
-
-	getrusage(RUSAGE_SELF, &usage);
 	printf("{\"snapshot_bytes\": %" PRIu64 ", \"end\": %" PRIu64
 	       ", \"memory_kib\": %ld, \"ms\": %" PRIu64 "}\n",
-	       snapshot_bytes, position, usage.ru_maxrss, (uint64_t)((now_ns() - start_ns) / MS));
+	       snapshot_bytes, position, peak_memory_kib(), (uint64_t)((now_ns() - start_ns) / MS));
 }
 
 static uint64_t await_event(struct cairn_log *other, enum cairn_log_event_kind kind)
