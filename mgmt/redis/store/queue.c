@@ -451,6 +451,19 @@ static struct queue_contended *contended_slot(const struct queue *q)
 	return &q->all->contended[q->entry.hash % QUEUE_CONTENDED_SLOTS];
 }
 
+/* Internal keys are exempt, because they must not wait behind other transactions. */
+static bool may_transact(const struct queue *q)
+{
+	return !q->no_txns && q->first->key.data;
+}
+
+/* Return true if a second race that is as slow would time out. A transaction gets more time. */
+static bool has_lost_slowly(const struct queue *q)
+{
+	return q->relied > ITEM_EXISTENCE && may_transact(q) &&
+	       spent_ns(q) > q->all->timeout_ns / 2;
+}
+
 static void write_done(struct backend_waiter *w, const struct cairn_result *result)
 {
 	struct queue *q = answered(w, result->status);
@@ -461,10 +474,11 @@ static void write_done(struct backend_waiter *w, const struct cairn_result *resu
 	} else if (refused && q->relied == ITEM_EXISTENCE && (has_time(q) || !q->contended)) {
 		q->contended |= !has_time(q);
 		run_known(q, ITEM_EXISTENCE, !q->existed); /* equivalent to a read */
-	} else if (refused && has_time(q)) {
+	} else if (refused && (has_time(q) || has_lost_slowly(q))) {
 		q->all->count.conflicts++;
 		q->contended = true;
-		if (++q->conflicts >= CONFLICTS_MAX)
+		q->conflicts += has_lost_slowly(q) ? CONFLICTS_MAX : 1;
+		if (q->conflicts >= CONFLICTS_MAX)
 			*contended_slot(q) = (struct queue_contended) {
 				q->entry.hash, q->all->alarms->now_ns + CONTENDED_NS, q->buf_bytes
 			};
@@ -704,12 +718,11 @@ static void txn_answered(struct backend_waiter *w, const struct cairn_result *re
 	}
 }
 
-/* Internal keys are exempt, because they must not wait behind other transactions. */
 static bool needs_txn(const struct queue *q)
 {
 	const struct queue_contended *slot = contended_slot(q);
 
-	return !q->no_txns && q->first->key.data &&
+	return may_transact(q) &&
 	       (q->conflicts >= CONFLICTS_MAX ||
 		(slot->hash == q->entry.hash && q->all->alarms->now_ns < slot->until_ns));
 }

@@ -730,6 +730,37 @@ static void test_waiting_for_other_gateways_extends_the_timeout(void **state)
 	assert_int_equal(rig->lock_wait_ns, 0);
 }
 
+/* The conditional update of `far` takes `ms`, and another gateway changes the key meanwhile. */
+static void lose_a_race_in(uint64_t ms, uint32_t commits)
+{
+	const uint64_t *reads = &rig->gateway[2].queues.count.reads;
+
+	rig_run(rig, 200); /* the key is no longer contended */
+	talk(&far, "hset h n 0", ":");
+	rig_run(rig, 20);
+	rig->count.commits = 0;
+	say(&far, "hincrby h n 1");
+	for (uint64_t before = *reads; *reads == before;)
+		rig_step(rig);
+	rig->backend[2].delay_ns = ms * ALARM_MS;
+	rig_run(rig, 20);
+	rig->backend[2].delay_ns = 0;
+	talk(&a, "hincrby h n 1", ":1");
+	hears(&far, ":2");
+	assert_int_equal(rig->count.commits, commits);
+}
+
+static void test_a_slowly_lost_race_is_followed_by_a_transaction(void **state)
+{
+	(void)state;
+	rig_open(&far, rig, 2, CONNECTION_TRUSTED);
+	lose_a_race_in(850, 1);
+	lose_a_race_in(500, 1);
+	lose_a_race_in(300, 0);
+	rig->lacks_txns = true;
+	lose_a_race_in(850, 0);
+}
+
 static void test_multi_accepts_query_bytes(void **state)
 {
 	static const char incr[] = "*2\r\n$4\r\nincr\r\n$1\r\nn\r\n";
@@ -920,6 +951,7 @@ int main(void)
 		TEST(test_a_distant_gateway_gets_its_turn_on_a_large_value),
 		TEST(test_a_distant_gateway_gets_its_turn_on_a_growing_value),
 		TEST(test_waiting_for_other_gateways_extends_the_timeout),
+		TEST(test_a_slowly_lost_race_is_followed_by_a_transaction),
 		TEST(test_multi_accepts_query_bytes),
 		TEST(test_a_full_store_accepts_what_frees_space),
 		TEST(test_both_stages_of_a_stop_end_within_a_minute),
