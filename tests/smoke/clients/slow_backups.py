@@ -155,10 +155,14 @@ def blocked_pipe(lab):
     until(lambda: sum(bank.updates) > 6000, 200, "transactions commit while the scan is blocked")
     until(lambda: "copying: " in bank.report(), 60, "the backup reports its progress")
     expect(bank.metric("cairn_watch_gaps_total") == 0, "the blocked backup has missed locks")
-    head = b""
-    while bank.metric("cairn_watchers") != 0:
-        head += child.stdout.read1(16 * KIB)
-    until(lambda: "writing: " in bank.report(), 100, "the backup is blocked in its last step")
+    head = bytearray()
+
+    def in_last_step():
+        if bank.metric("cairn_watchers") != 0:  # also 0 between two polls of an open watch
+            head.extend(child.stdout.read1(16 * KIB))
+        return "writing: " in bank.report()
+
+    until(in_last_step, 300, "the backup is blocked in its last step")
     expect(bank.metric("cairn_watchers") == 0, "the backup still watches locks")
     Path(lab.path("backup")).write_bytes(head + child.stdout.read())
     expect(child.wait(60) == 0, bank.report())
