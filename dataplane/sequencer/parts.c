@@ -154,7 +154,12 @@ static bool release(struct sequencer *q)
 		struct sequence_part part;
 		struct entry *e = look_up(q, own, &part, &step.ts);
 
-		if (e && entry_is_pending(e) && !sequencer_step(q, own->shard, e, &step))
+		if (!e || !entry_is_pending(e))
+			continue;
+		if (e->persist_seq > q->shards->log->durable &&
+		    replica_sequence_is_fetching(q->base->replica[own->shard]))
+			return false;
+		if (!sequencer_step(q, own->shard, e, &step))
 			return false;
 	}
 	return true;

@@ -136,7 +136,8 @@ static void apply(struct sequencer *q, struct entry *e, bool unverified)
 
 	if (c->stage == RECORD_MARK) {
 		q->board->pinned = min_u64(c->lowest, c->previous_lowest); /* Q-PIN */
-		c->previous_lowest = c->lowest;
+		if (e->base & BASE_COMBINED) /* a barrier may still lose to another record */
+			c->previous_lowest = c->lowest;
 	}
 	if (c->stage != RECORD_INSTALL)
 		order(q, may_install_elsewhere(q, e, unverified) ? RECORD_INSTALL : RECORD_LOCAL);
@@ -153,7 +154,7 @@ static void follow(struct sequencer *q, struct entry *e, bool unverified)
 	if (!q->record.applied)
 		return;
 	if (e->state == HERMES_VALID) {
-		q->board->pinned = q->record.lowest;
+		q->board->pinned = q->record.previous_lowest = q->record.lowest;
 		order(q, RECORD_RELEASE);
 	} else if (e->state == HERMES_INVALID && e->op == OP_NONE && !unverified) {
 		(void)sequencer_step(q, 0, e, &replay);

@@ -55,6 +55,12 @@ bool replica_sequence_lacks_record(const struct replica *r);
 /* Returns whether this node had to acknowledge the record, and so has missed no later update. */
 bool replica_sequence_is_live(const struct replica *r, struct op_ts ts);
 
+/*
+ * Returns whether the shard is a shadow that is still fetching keys from its donor. A part must
+ * then be durable before SEQUENCE_VALIDATE.
+ */
+bool replica_sequence_is_fetching(const struct replica *r);
+
 /* Returns the request that the last step has admitted, or 0. Each request is returned once. */
 uint64_t replica_sequence_admitted(struct replica *r);
 

@@ -139,7 +139,29 @@ static enum step_next install(struct replica *r, const struct event *ev, struct 
 	return op_left(r);
 }
 
-/* Otherwise, a shadow or unverified member may lack later updates, and leaves it to a replay. */
+bool replica_sequence_is_fetching(const struct replica *r)
+{
+	const struct join *j = &hermes_of(r)->join;
+
+	return j->active && !j->sessions && !(j->guard & GUARD_RESET) && !r->failed;
+}
+
+/*
+ * The key may have been deleted before this shadow entered the view, and the next record lets the
+ * donor collect that tombstone. The record is committed, so a new walk settles the key (Q-JOIN).
+ */
+static void leave_to_walk(struct replica *r, struct entry *e)
+{
+	if (e->op != OP_NONE || e->wait != OP_NONE)
+		return; /* a member has sent this key, so no later delete was missed */
+	e->persist_seq = 0;
+	e->period = 0;
+	hermes_of(r)->join.guard |= GUARD_UNPROVEN;
+	view_set_closed(r, true);
+	join_begin_walk(r);
+}
+
+/* An unverified member, or a shadow that has fetched all keys, leaves the part to a replay. */
 static void validate(struct replica *r, const struct event *ev, struct actions *a)
 {
 	struct entry *e = ev->entry;
@@ -149,6 +171,8 @@ static void validate(struct replica *r, const struct event *ev, struct actions *
 	e->outcome = 0;
 	if (r->member || (ev->sequence->is_live && replica_sequence_role(r).shadow))
 		(void)hermes_validate_committed(r, e, a);
+	else if (replica_sequence_is_fetching(r))
+		leave_to_walk(r, e);
 }
 
 /* ---- the record ------------------------------------------------------------------------------ */
@@ -161,7 +185,9 @@ bool sequence_is_unapplied(const struct replica *r, const struct entry *e)
 
 bool replica_sequence_is_live(const struct replica *r, struct op_ts ts)
 {
-	return op_ts_same(hermes_of(r)->sequence.invited, ts);
+	struct op_ts invited = hermes_of(r)->sequence.invited;
+
+	return invited.version != 0 && op_ts_compare(invited, ts) <= 0;
 }
 
 void sequence_defer_ack(struct replica *r, uint8_t to, uint64_t id)

@@ -183,8 +183,8 @@ void hermes_shard_collect(struct replica *r, const struct entry *e)
 
 bool hermes_shard_unsure(const struct replica *r, const struct entry *e)
 {
-	return is_idle(r, e) && e->state == HERMES_INVALID && is_old(r, e) &&
-	       hermes_of(r)->ops_open < r->config.ops_max / 2;
+	return is_idle(r, e) && e->state == HERMES_INVALID && !entry_is_pending(e) &&
+	       is_old(r, e) && hermes_of(r)->ops_open < r->config.ops_max / 2;
 }
 
 bool hermes_shard_pins_tombstones(const struct replica *r)

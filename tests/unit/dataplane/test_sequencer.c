@@ -592,6 +592,93 @@ static void a_shadow_validates_the_parts_of_a_new_record(void **state)
 	assert_int_equal(sequencer_rig_entry(2, B, 1)->state, HERMES_VALID);
 }
 
+static bool drops_fetch_of_shard_1(uint8_t to, const struct netdev_buf *buf)
+{
+	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
+	uint32_t bytes = buf->bytes - FRAME_HEADERS_BYTES, offset = WIRE_HEADER_BYTES;
+	struct wire_header h;
+	struct wire_message m;
+
+	(void)to;
+	if (buf->bytes < FRAME_HEADERS_BYTES || wire_header_decode(payload, bytes, &h) != WIRE_OK ||
+	    h.kind != WIRE_PEER || h.shard != 1)
+		return false;
+	while (offset < bytes &&
+	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK)
+		if (m.type == WIRE_FETCH)
+			return true;
+	return false;
+}
+
+/* Runs a batch on A and B, whose record then stays until the test resets leader.began_ns. */
+static void leave_a_record(void)
+{
+	begin(0, add(A), add(B), 0);
+	finish();
+	rig.node[0].worker[0]->sequencer->leader.began_ns = UINT64_MAX / 2;
+}
+
+/* Node 2 returns and applies the record, but cannot fetch B yet. */
+static void copy_the_record(bool join_delta)
+{
+	rig.drops = drops_fetch_of_shard_1;
+	rig.node[2].config.join_delta = join_delta;
+	start(2, 0);
+	for (uint32_t i = 0; !rig.node[2].worker[0]->sequencer->record.applied; i++) {
+		assert_true(i < 1000);
+		run_for(MS);
+	}
+	assert_int_equal(rig.node[2].worker[0]->sequencer->record.parts, 2);
+}
+
+/* Q-JOIN: the members collect the tombstone of B before the shadow's walk reaches it. */
+static void delete_before_a_join(bool join_delta, enum hermes_state record_state)
+{
+	struct client_completion done;
+
+	stop(2);
+	(void)await(0x03);
+	leave_a_record();
+	submit(0, WIRE_DEL, B);
+	(void)complete();
+	for (uint8_t n = 0; n < 2; n++) /* a lost VAL or a restart leaves it Invalid */
+		sequencer_record(rig.node[n].worker[0]->sequencer)->state = (uint8_t)record_state;
+	copy_the_record(join_delta);
+	run_for(10 * MS);
+	rig.node[0].worker[0]->sequencer->leader.began_ns = 0;
+	for (uint32_t i = 0; sequencer_rig_entry(0, B, 1) || sequencer_rig_entry(1, B, 1); i++) {
+		assert_true(i < 10000);
+		run_for(MS);
+	}
+	rig.drops = NULL;
+	(void)await(ALL_NODES);
+	submit(2, WIRE_GET, B);
+	while (!client_core_complete(client.core, &done))
+		sequencer_rig_turn();
+	assert_int_equal(done.status, STATUS_NOT_FOUND);
+	assert_int_equal(done.server, 2);
+	assert_int_equal(get(2, A), 2);
+	assert_int_equal(rig.node[2].restarts, 0);
+}
+
+static void a_copied_record_does_not_undo_a_delete(void **state)
+{
+	(void)state;
+	delete_before_a_join(true, HERMES_VALID);
+}
+
+static void a_replayed_record_does_not_undo_a_delete(void **state)
+{
+	(void)state;
+	delete_before_a_join(true, HERMES_INVALID);
+}
+
+static void a_replayed_record_does_not_undo_a_delete_in_an_empty_store(void **state)
+{
+	(void)state;
+	delete_before_a_join(false, HERMES_INVALID);
+}
+
 /* The node reads its record again, as it does after a restart. */
 static void a_node_with_a_corrupt_record_leaves_the_view(void **state)
 {
@@ -672,6 +759,41 @@ static void the_successor_completes_a_record_that_it_lacks(void **state)
 	assert_int_equal(results[1].status, CAIRN_OK);
 	for (uint8_t n = 1; n < rig.count; n++)
 		assert_int_equal(get(n, A) + get(n, B), 4);
+}
+
+static bool drops_ack(uint8_t to, const struct netdev_buf *buf)
+{
+	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
+
+	(void)to;
+	return buf->bytes > FRAME_HEADERS_BYTES + WIRE_HEADER_BYTES &&
+	       payload[WIRE_KIND_AT] == WIRE_PEER && payload[WIRE_HEADER_BYTES] == WIRE_ACK;
+}
+
+/* Q-PIN: node 1's barrier loses to node 2's record, and neither of them is committed yet. */
+static void a_barrier_that_loses_releases_no_tombstone(void **state)
+{
+	const struct sequencer *q = rig.node[1].worker[0]->sequencer;
+	uint64_t pinned;
+
+	(void)state;
+	leave_a_record();
+	run_for(MS);
+	pinned = q->board->pinned;
+	assert_int_not_equal(pinned, UINT64_MAX);
+	rig.node[1].cut = 1;
+	begin(0, add(A), add(B), 2 * MS);
+	await_pending(2, B);
+	rig.loses = WIRE_INV;
+	stop(0);
+	finish();
+	(void)await(0x06);
+	run_for(5 * MS);
+	assert_int_equal(q->record.parts, 0);
+	rig.loses = 0;
+	rig.drops = drops_ack;
+	await_pending(1, B);
+	assert_int_equal(q->board->pinned, pinned);
 }
 
 static const struct view *view_of_sequencer(void)
@@ -779,11 +901,15 @@ int main(void)
 		TEST(large_values_need_no_locks),
 		TEST(a_stalled_worker_does_not_keep_other_keys_fenced),
 		TEST(a_shadow_validates_the_parts_of_a_new_record),
+		TEST(a_copied_record_does_not_undo_a_delete),
+		TEST(a_replayed_record_does_not_undo_a_delete),
+		TEST(a_replayed_record_does_not_undo_a_delete_in_an_empty_store),
 		TEST(a_node_with_a_corrupt_record_leaves_the_view),
 		TEST(the_record_is_replayed_although_all_operations_wait_for_it),
 		TEST(a_retry_at_the_successor_gets_the_first_result),
 		TEST(a_lost_response_is_an_unknown_outcome),
 		TEST(the_successor_completes_a_record_that_it_lacks),
+		TEST(a_barrier_that_loses_releases_no_tombstone),
 		TEST(a_batch_of_an_earlier_view_starts_again),
 	};
 
