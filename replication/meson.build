@@ -18,7 +18,7 @@ replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/
   'core/clocks.c', 'core/deadlines.c', 'core/replica_locks.c', 'hermes/donor.c', 'hermes/generation.c', 'hermes/join.c',
   'hermes/compare.c', 'hermes/digest.c', 'hermes/walk.c', 'hermes/combine.c', 'hermes/manifest.c',
   'core/batch.c', 'core/sequence.c', 'hermes/sequence_steps.c',
-  'hermes/reconcile.c', 'hermes/recover.c', 'replica_progress.c', 'replica_read.c')
+  'hermes/prune.c', 'hermes/reconcile.c', 'hermes/recover.c', 'replica_progress.c', 'replica_read.c')
 raft_sources = files('raft/append.c', 'raft/cold_start.c', 'raft/conf.c',
   'raft/reorder.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',
   'raft/raft.c', 'raft/read.c', 'raft/relay.c', 'raft/seal.c', 'raft/snapshot.c')

@@ -7,6 +7,7 @@
  */
 #include "dataplane/large/large_priv.h"
 #include "replication/core/crc.h"
+#include "replication/core/prune.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
@@ -348,6 +349,13 @@ static bool is_here(struct large *l, struct op_ts name)
 	return true;
 }
 
+/* A pruning shadow needs the rest of an overfull log for its walk, so it fetches no new update. */
+static bool awaits_sweep(const struct large *l, uint16_t shard)
+{
+	return l->log->fill == LOG_OVERFULL && l->base->sb.engine == ENGINE_HERMES &&
+	       prune_is_running(l->base->replica[shard]);
+}
+
 static void on_offer(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		     const struct wire_message *m)
 {
@@ -362,6 +370,8 @@ static void on_offer(struct large *l, const struct frame_info *info, const struc
 		acknowledge_offer(l, h->shard, (uint8_t)(1u << h->from), r.name);
 		return;
 	}
+	if (awaits_sweep(l, h->shard))
+		return;
 	if (!t && (t = begin(l, info, h, &r, NEED_OFFERED)) != NULL)
 		large_request(l, t);
 	if (t)
@@ -477,6 +487,25 @@ static bool belongs_to_other_key(struct large *l, struct op_ts name, const struc
 	return owner != BODY_NO_OWNER && store_entry(l->log->store, owner) != e;
 }
 
+/*
+ * If a copied body does not fit beside the value that it replaces, a pruning shadow receives the
+ * COPY without it and defers the key. Unreferenced bodies will soon be gone and count as free.
+ */
+static void defer_if_too_large(struct large *l, const struct frame_info *info,
+			       const struct wire_header *h, const struct wire_message *m,
+			       const struct reference *r)
+{
+	struct store_usage u = store_usage(l->log->store);
+	uint64_t available = u.blob_bytes - u.blob_used + l->bodies->loose_bytes;
+	struct wire_message refused = prune_refused_copy(m);
+
+	if (m->type != WIRE_COPY || l->base->sb.engine != ENGINE_HERMES ||
+	    !prune_is_running(l->base->replica[h->shard]) ||
+	    available > transfer_memory_needed(l, r->bytes, NEED_NOW))
+		return;
+	(void)deliver_late(l->shards, info, h, &refused);
+}
+
 static bool peer_awaits(struct large *l, const struct frame_info *info, const struct wire_header *h,
 			const struct wire_message *m, const struct reference *r)
 {
@@ -488,10 +517,14 @@ static bool peer_awaits(struct large *l, const struct frame_info *info, const st
 		return false;
 	if (belongs_to_other_key(l, r->name, e))
 		return true;
+	if (m->type == WIRE_INV && awaits_sweep(l, h->shard))
+		return true;
 	if (large_ensure(l, info, h, r, 0))
 		return false;
 	t = transfer_of(l, r->name);
-	if (t && t->from != WIRE_NODE_CLIENT)
+	if (!t)
+		defer_if_too_large(l, info, h, m, r);
+	else if (t->from != WIRE_NODE_CLIENT)
 		large_save_message(t, info, h, m);
 	return true;
 }

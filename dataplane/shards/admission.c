@@ -2,6 +2,7 @@
 /* Admission control: limits new updates by the free space in the store and the log. */
 #include "dataplane/shards/shards.h"
 
+#include "replication/core/prune.h"
 #include "replication/core/reserve.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
@@ -225,10 +226,16 @@ static void limit_snapshots(struct shards *s, bool full)
 /* Hermes: stops joins from growing the data while space is short and obsolete keys may remain. */
 static void limit_joins(struct shards *s, bool is_short)
 {
-	bool defer = is_short && can_evict_stale(s);
+	bool defer = is_short && can_evict_stale(s), stalled = false;
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		replica_limits(s->base->own[i])->defer_growth = defer;
+		stalled |= prune_is_stalled(s->base->own[i]);
+	for (uint16_t i = 0; i < s->base->shard_count; i++) {
+		struct replica *r = s->base->own[i];
+
+		replica_limits(r)->defer_growth = defer;
+		prune_request_wait(r, prune_is_running(r) && !stalled);
+	}
 }
 
 /* A committed write needs no new key, except for a moment when Raft applies a late duplicate. */

@@ -2,6 +2,7 @@
 /* Delivers each message to its replica, together with the store entries that it needs. */
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
+#include "replication/core/prune.h"
 #include "replication/core/slot.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
@@ -73,14 +74,29 @@ static struct entry *entry_for_copy(struct shards *s, const struct keyed_message
 	return e;
 }
 
-/* Prepares the event for any message but ACK and VAL. Returns false if space is lacking. */
+/* A pruning shadow needs the rest of an overfull log for its walk. Only the sweep frees more. */
+static __attribute__((noinline)) bool awaits_sweep(struct shards *s, uint16_t shard,
+						   const struct keyed_message *in)
+{
+	const struct replica *r = s->base->replica[shard];
+
+	return prune_is_running(r) && !(in->m.flags & WIRE_TOMBSTONE) &&
+	       replica_takes_value(r, entry_of(s, in), &in->m);
+}
+
+/*
+ * Prepares the event for any message but ACK and VAL. Returns false if space is lacking. A COPY
+ * that a pruning shadow cannot store is replaced by *refused, which defers its key.
+ */
 static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message *in,
-		    struct event *ev)
+		    struct event *ev, struct wire_message *refused)
 {
 	const struct wire_message *m = &in->m;
 	uint32_t key_budget = 1;
 
 	if (!shards_step_fits(s, shard, ev))
+		return false;
+	if (s->log->fill == LOG_OVERFULL && m->type == WIRE_INV && awaits_sweep(s, shard, in))
 		return false;
 	/* A Raft shard must see every key of a snapshot, including those that do not fit. */
 	if (m->type == WIRE_COPY && s->base->sb.engine == ENGINE_RAFT) {
@@ -101,6 +117,12 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 		ev->entry = reserve_entry(s, in, &key_budget);
 	else if (m->key_bytes)
 		ev->entry = entry_of(s, in);
+	if (!ev->entry && m->type == WIRE_COPY && prune_is_running(s->base->replica[shard])) {
+		*refused = prune_refused_copy(m);
+		ev->message = refused;
+		ev->entry = entry_of(s, in);
+		return true;
+	}
 	return ev->entry || (m->type != WIRE_INV && m->type != WIRE_COPY);
 }
 
@@ -109,6 +131,7 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 	const struct wire_message *m = &in->m;
 	struct event ev = { .kind = EVENT_PEER, .header = h, .message = m };
 	struct base *b = s->base;
+	struct wire_message refused;
 	struct entry *made;
 	bool done;
 
@@ -128,7 +151,7 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 		ev.entry = entry_of(s, in);
 		return shards_step(s, h->shard, &ev);
 	}
-	if (!prepare(s, h->shard, in, &ev))
+	if (!prepare(s, h->shard, in, &ev, &refused))
 		return false;
 	made = ev.entry;
 	done = shards_step(s, h->shard, &ev);

@@ -199,6 +199,7 @@ static void on_response(struct replica *r, const struct wire_message *m)
 	if (!stream || !is_bucket_count(m->ts.writer))
 		return;
 	fetch_stream_answered(&j->streams, stream, r->now_ns);
+	j->timeouts = 0;
 	stream->next = has_sums(c, stream->cursor + 1) ? stream->cursor + 1 : WALK_END;
 	if (c->phase == COMPARE_PROBING) {
 		stream->open = false;

@@ -109,6 +109,7 @@ struct join {
 	bool session_ranges; /* sessions are fetched in ranges, not pack by pack */
 	uint32_t whole; /* chunks to ask for without stubs, since stubs were of no use lately */
 	uint32_t sweep_at;
+	uint32_t timeouts; /* of requests, since a walk last advanced */
 	uint32_t walk; /* number of the current walk; entry->period of the keys that it deferred */
 	bool complete; /* the donor's session table is */
 	uint64_t persist_seq; /* of the last merge */
@@ -156,6 +157,8 @@ struct hermes_shard {
 	uint8_t stuck;		  /* what hermes_shard_stuck found last */
 	uint64_t stuck_seen;	  /* retransmissions then */
 	uint64_t commit_ns;	  /* from start to commit, as updates have taken lately, smoothed */
+	bool requests_wait;	  /* see prune_request_wait */
+	uint8_t peers_pruning;	  /* bitmap: peers whose last HELLO asked to wait */
 	struct join join;
 	struct periods periods;
 	struct generation generation;

@@ -5,6 +5,7 @@
  */
 #include "replication/hermes/hermes_shard.h"
 
+#include "replication/core/prune.h"
 #include "replication/core/value_meta.h"
 #include "replication/hermes/hermes_priv.h"
 
@@ -447,7 +448,7 @@ static uint8_t overdue_peers(struct replica *r, uint64_t older_ns)
  */
 uint8_t hermes_shard_stuck(struct replica *r, uint64_t older_ns)
 {
-	uint8_t stuck = overdue_peers(r, older_ns);
+	uint8_t stuck = overdue_peers(r, older_ns) & (uint8_t)~prune_awaited_shadows(r);
 
 	/*
 	 * No update commits in a read-only view, so a shadow delays none. If its store is full, it

@@ -11,7 +11,8 @@
  * digests (compare.h) lets the walk skip most unchanged keys, which the final sweep then proves.
  *
  * While space is short, the walk defers keys that would grow the data. The node then removes the
- * keys that the donor lacks, and fetches the deferred keys in another walk.
+ * keys that the donor lacks, and fetches the deferred keys in another walk. Updates that do
+ * not fit wait until then (core/prune.h).
  *
  * A raft shard has a copy of its own kind (raft_shard/snapshot_receive.c): that one must fit the
  * log at one index, while here every key is right by itself, whenever it comes.
@@ -324,6 +325,7 @@ static bool is_unanswered(struct join *j, struct fetch_stream *stream)
 		return false;
 	stream->want = j->whole = 0;
 	stream->chunk = 0;
+	j->timeouts++;
 	return stream->silent++ == JOIN_ASKS_MAX;
 }
 
@@ -435,11 +437,15 @@ static struct fetch_stream *take(struct replica *r, const struct event *ev)
 	const struct wire_message *m = ev->message;
 	struct join *j = &hermes_of(r)->join;
 	struct fetch_stream *stream = fetched_by(j, ev);
+	uint32_t bytes;
 
 	if (!stream || !fetch_stream_take(stream, m, WALK_STUBS_MAX))
 		return NULL;
-	fetch_streams_pay(&j->streams, r->now_ns, MESSAGE_COST + fetch_stream_bytes(m),
-			  r->config.join_bytes_per_s);
+	if (hermes_shard_defers(r, ev->entry, m)) /* no body was transferred */
+		bytes = m->key_bytes + m->value_bytes;
+	else
+		bytes = fetch_stream_bytes(m);
+	fetch_streams_pay(&j->streams, r->now_ns, MESSAGE_COST + bytes, r->config.join_bytes_per_s);
 	r->counters.copies_merged++;
 	return stream;
 }
@@ -498,6 +504,7 @@ static void advance(struct replica *r, struct fetch_stream *stream, struct actio
 		return;
 	fetch_stream_answered(&j->streams, stream, r->now_ns);
 	if (chunk_done(j, stream)) {
+		j->timeouts = 0;
 		j->whole -= j->whole != 0;
 		if (!fetch_stream_advance(&j->streams, stream)) {
 			if (j->sessions) {
@@ -523,11 +530,22 @@ static uint64_t footprint(uint8_t flags, const uint8_t *value, uint32_t bytes)
 	return max_u64(bytes, value_length(flags, value, bytes));
 }
 
+/* Returns whether the message is a part that must arrive with its record (Q-WHOLE). */
+static bool awaits_record(const struct replica *r, const struct entry *e,
+			  const struct wire_message *m)
+{
+	return (m->flags & WIRE_PENDING) &&
+	       (!e || join_unproven(r, e) || op_ts_compare(entry_ts(e), m->ts) < 0);
+}
+
+/* The walk must not wait for a value or a record that may fit only after the sweep. */
 bool hermes_shard_defers(const struct replica *r, const struct entry *e,
 			 const struct wire_message *m)
 {
 	if (m->type != WIRE_COPY || !r->limits.defer_growth)
 		return false;
+	if (m->status == STATUS_NO_SPACE || awaits_record(r, e, m))
+		return true;
 	if (!e || e->version == 0)
 		return true;
 	return !(m->flags & WIRE_STUB) &&
@@ -599,6 +617,7 @@ static void on_whole(struct replica *r, const struct event *ev, struct actions *
 		defer(r, e);
 		return;
 	}
+	hermes_of(r)->join.timeouts = 0; /* a chunk of large values takes many requests */
 	if (join_unproven(r, e)) {
 		if (op_ts_compare(entry_ts(e), m->ts) == 0)
 			prove(r, e, m);
@@ -606,12 +625,6 @@ static void on_whole(struct replica *r, const struct event *ev, struct actions *
 			drop_unproven(r, e, m->ts, a);
 	}
 	hermes_on_copy(r, ev, a);
-}
-
-static bool holds_part(const struct replica *r, const struct event *ev)
-{
-	return ev->entry && !join_unproven(r, ev->entry) &&
-	       op_ts_compare(entry_ts(ev->entry), ev->message->ts) >= 0;
 }
 
 void join_on_copy(struct replica *r, const struct event *ev, struct actions *a)
@@ -625,7 +638,7 @@ void join_on_copy(struct replica *r, const struct event *ev, struct actions *a)
 		r->counters.bad_request++;
 		return;
 	}
-	if ((m->flags & WIRE_PENDING) && !holds_part(r, ev))
+	if (awaits_record(r, ev->entry, m) && !hermes_shard_defers(r, ev->entry, m))
 		return; /* Q-WHOLE: the chunk is fetched again, by when the record has arrived */
 	stream = take(r, ev);
 	if (!stream)

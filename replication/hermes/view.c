@@ -2,6 +2,7 @@
 /*
  * Who takes part: views as they are installed; leases; and whose frames count.
  */
+#include "replication/core/prune.h"
 #include "replication/hermes/hermes_priv.h"
 
 /* ---- a new epoch ----------------------------------------------------------------------------- */
@@ -242,6 +243,7 @@ void view_send_hellos(struct replica *r, struct actions *a)
 	store_u64(r->hello, r->config.fingerprint);
 	r->hello[WIRE_HELLO_KNOWS] |= WIRE_KNOWS_COMBINE;
 	reconcile_fill_hello(r);
+	prune_fill_hello(r);
 	tombstone_tell(r, a, first);
 	deadlines_send_clocks(r, to, a);
 }
@@ -264,5 +266,6 @@ void view_on_hello(struct replica *r, const struct event *ev)
 	hermes_of(r)->others_fit_ns = 0;
 	replica_told(r, ev);
 	tombstone_on_hello(r, ev);
+	prune_on_hello(r, ev);
 	reconcile_on_hello(r, ev);
 }

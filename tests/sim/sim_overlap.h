@@ -40,7 +40,8 @@ enum sim_overlap_state {
 	X(fatal_losses) X(withheld_losses) X(withheld_tails) X(restarts_together) X(served)        \
 	X(served_with_nodes_down) X(exempt_no_quorum) X(exempt_no_shard_quorum)                    \
 	X(exempt_data_missing) X(exempt_unprovable) X(exempt_few_copies) X(unsafe_recoveries)      \
-	X(salvages) X(worker_changes) X(laps) X(replays_by_read) X(final_restarts)
+	X(salvages) X(worker_changes) X(laps) X(replays_by_read) X(final_restarts)                 \
+	X(polls_awaiting_shadow)
 /* clang-format on */
 
 /* Counters of one seed, or their sums. */

@@ -2,6 +2,8 @@
 #include "tests/sim/sim_space.h"
 
 #include "dataplane/worker_priv.h"
+#include "replication/core/prune.h"
+#include "replication/hermes/hermes_priv.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica_inspect.h"
 #include "storage/body.h"
@@ -117,11 +119,24 @@ static bool is_queue_due(const struct sim *s, uint8_t node)
 	       s->plan.worker.store.keys_max < QUEUE_KEYS;
 }
 
+/* An update of a writable view is overdue at a shadow that has asked the members to wait. */
+static bool awaits_shadow(const struct sim *s, const struct worker *w)
+{
+	for (uint16_t i = 0; !sim_is_raft(s) && i < w->base.shard_count; i++) {
+		const struct replica *r = w->base.own[i];
+
+		if (!r->view.read_only && (hermes_of(r)->stuck & prune_awaited_shadows(r)))
+			return true;
+	}
+	return false;
+}
+
 void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker)
 {
 	struct sim_worker *w = &s->node[node].worker[worker];
 	struct census c;
 
+	s->overlaps.polls_awaiting_shadow += awaits_shadow(s, w->worker);
 	if (is_queue_due(s, node))
 		sim_probe_create(s, 0, s->probe.queued, on_created);
 	if (w->worker->base.count.space == SPACE_OK || !can_collect(s, node) || w->short_ns == 0) {

@@ -841,6 +841,37 @@ static void full_shadow_stays_in_a_read_only_view(void **state)
 	assert_int_equal(replica_stuck(r, older_ns), 0x4);
 }
 
+/* The record of a pending part may fit only after the sweep, so the walk cannot wait for it. */
+static void pruning_shadow_defers_a_pending_part(void **state)
+{
+	(void)state;
+	rig_put(2, 60, 1, "mine");
+	leave();
+	rig_put(0, KEY, 40, "new");
+	rig_settle();
+	come_back(2);
+	replica_limits(rig_nodes[2].r)->defer_growth = true;
+	rig_entry(0, KEY)->state = HERMES_INVALID;
+	rig_entry(0, KEY)->outcome = ENTRY_PENDING;
+	for (uint32_t ms = 0; replica_makes_way(rig_nodes[2].r); ms++) {
+		assert_true(ms < 30);
+		for (uint8_t n = 0; n < 3; n++)
+			rig_tick(n, n == 0);
+		/* One message at a time, because further walks follow until space is free. */
+		for (uint32_t i = 0; i < RIG_QUEUE; i++)
+			if (rig_net[i].used)
+				rig_give(&rig_net[i]);
+	}
+	assert_false(holds_key(2, 60));
+	assert_false(hermes_shard_proven(rig_nodes[2].r, rig_entry(2, KEY)));
+	assert_false(replica_status(rig_nodes[2].r).joined);
+	replica_limits(rig_nodes[2].r)->defer_growth = false;
+	rig_entry(0, KEY)->state = HERMES_VALID;
+	rig_entry(0, KEY)->outcome = 0;
+	rig_run(40);
+	joined();
+}
+
 /* paced_ns: how long node 2 takes to be back, at a limited rate. */
 static uint64_t paced_ns(void)
 {
@@ -952,6 +983,7 @@ int main(void)
 		CASE(another_donor_is_asked_from_the_start),
 		CASE(full_node_removes_only_what_the_donor_lacks),
 		CASE(full_shadow_stays_in_a_read_only_view),
+		CASE(pruning_shadow_defers_a_pending_part),
 		CASE(the_rate_is_kept),
 		CASE(the_rate_counts_what_is_compared),
 		CASE(a_late_answer_is_not_the_whole_chunk),

@@ -1,0 +1,368 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A Hermes shadow that is full of obsolete keys cannot store an update, and must still join. */
+#include "dataplane/worker_priv.h"
+#include "replication/core/crc.h"
+#include "replication/core/prune.h"
+#include "replication/core/value_meta.h"
+#include "replication/hermes/hermes_priv.h"
+#include "replication/replica_inspect.h"
+#include "tests/unit/dataplane/service_rig.h"
+
+#define SLOW_NS	     (50 * MS) /* until a node that blocks updates is excluded */
+#define SMALL_BYTES  8u
+#define INLINE_BYTES 800u
+#define LARGE_BYTES  (6 * PIECE_BYTES)
+
+static uint8_t away; /* the node that becomes the shadow */
+static bool hides_low_space, loses_values;
+static uint8_t value[LARGE_BYTES];
+
+static const char *key(const char *prefix, uint32_t i)
+{
+	static char text[KEY_BYTES_MAX];
+
+	snprintf(text, sizeof(text), "%s%u", prefix, i);
+	return text;
+}
+
+static struct store *store_of(uint8_t n)
+{
+	return worker_store(rig.node[n].worker[0]);
+}
+
+static const struct view *view(void)
+{
+	return replica_view(worker_replica(rig.node[0].worker[0], 0));
+}
+
+/* Sends the fragments of the next request's value to node 0. */
+static void push(uint16_t shard, uint32_t bytes)
+{
+	const struct wire_header h = { .kind = WIRE_REQUEST,
+				       .cluster = rig.cluster,
+				       .session = rig.session[0][shard],
+				       .to_incarnation = rig.node[0].sb[0].incarnation,
+				       .from = WIRE_NODE_CLIENT,
+				       .shard = shard };
+
+	for (uint32_t offset = 0; offset < bytes; offset += PIECE_BYTES) {
+		uint8_t frame[NETDEV_FRAME_MAX], *payload = frame + FRAME_HEADERS_BYTES;
+		const struct wire_message m = { .type = WIRE_PIECE,
+						.id = offset,
+						.ts = { rig.asked + 1, 0 },
+						.value = value + offset,
+						.value_bytes = PIECE_BYTES };
+		uint32_t length = WIRE_HEADER_BYTES + wire_message_bytes(&m);
+
+		wire_header_encode(payload, &h);
+		wire_message_encode(payload + WIRE_HEADER_BYTES, &m);
+		wire_seal(payload, length);
+		from_client(0, shard, frame, length);
+	}
+}
+
+static uint8_t try_put(const char *name, uint32_t bytes)
+{
+	uint8_t meta[META_REFERENCE_BYTES];
+	struct wire_message m = { .type = WIRE_PUT,
+				  .key = (const uint8_t *)name,
+				  .key_bytes = (uint16_t)strlen(name),
+				  .value = value,
+				  .value_bytes = (uint16_t)bytes };
+
+	if (bytes > VALUE_BYTES_MAX) {
+		reference_encode(
+			meta, &(struct reference) { .bytes = bytes, .crc = crc32c(value, bytes) });
+		m.flags = WIRE_META;
+		m.value = meta;
+		m.value_bytes = sizeof(meta);
+		push(slot_shard_of_key(m.key, m.key_bytes, SHARDS), bytes);
+	}
+	return call_with(0, m);
+}
+
+static void put_keys(const char *prefix, uint32_t count, uint32_t bytes)
+{
+	for (uint32_t i = 0; i < count; i++)
+		assert_int_equal(try_put(key(prefix, i), bytes), STATUS_OK);
+}
+
+static bool is_lost(uint8_t to, const struct netdev_buf *buf)
+{
+	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
+	uint32_t bytes = buf->bytes - FRAME_HEADERS_BYTES, offset = WIRE_HEADER_BYTES;
+	struct wire_header h;
+	struct wire_message m;
+	bool lost = false;
+
+	(void)to;
+	if (buf->bytes < FRAME_HEADERS_BYTES || wire_header_decode(payload, bytes, &h) != WIRE_OK ||
+	    h.kind != WIRE_PEER)
+		return false;
+	while (offset < bytes &&
+	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK) {
+		lost |= hides_low_space && m.type == WIRE_HELLO && m.value[8] != SPACE_OK;
+		lost |= loses_values && m.type == WIRE_COPY && !(m.flags & WIRE_STUB);
+	}
+	return lost;
+}
+
+/* The last data node becomes the shadow. The others have much more space. */
+static void make_cluster(uint8_t nodes, uint8_t witnesses)
+{
+	make_rig(nodes, witnesses, 1, false);
+	rig.drops = is_lost;
+	hides_low_space = loses_values = false;
+	away = (uint8_t)(nodes - 1 - __builtin_popcount(witnesses));
+	for (uint8_t n = 0; n < nodes; n++) {
+		struct worker_config *c = &rig.node[n].config;
+
+		c->store.keys_max = 2000;
+		c->store.blob_bytes = 16 << 20;
+		c->membership.slow_ns = SLOW_NS;
+		c->join_delta = true;
+		c->join_bytes_per_s = 8000;
+		c->sweep_ns = 2000 * MS;
+	}
+}
+
+/* The shadow misses the deletes of `count` keys, and new values of `changed` other keys. */
+static void fall_behind(uint32_t count, uint32_t bytes, uint32_t changed, uint32_t new_bytes)
+{
+	uint8_t members = (uint8_t)((2u << away) - 1);
+
+	start_all(rig.count);
+	await(members);
+	put_keys("kept", 12, SMALL_BYTES); /* opens both sessions */
+	put_keys("changed", changed, bytes);
+	put_keys("obsolete", count, bytes);
+	stop(away);
+	await(members >> 1);
+	for (uint32_t i = 0; i < count; i++)
+		assert_int_equal(call(0, WIRE_DEL, key("obsolete", i), ""), STATUS_OK);
+	put_keys("changed", changed, new_bytes);
+	turn(200 * MS);
+}
+
+/*
+ * Writes new keys until the shadow cannot store one. The members do not learn in time that it is
+ * low on space, so its reserve is used up as it would be by many concurrent updates.
+ */
+static void block_an_update(uint32_t bytes)
+{
+	hides_low_space = true;
+	start(away, 0);
+	for (uint32_t ms = 0; view()->shadows == 0; ms++, turn(MS))
+		assert_true(ms < 1000);
+	turn(MS);
+	for (uint32_t i = 0; rig.status != NO_ANSWER; i++) {
+		assert_true(i < 1400);
+		if (try_put(key("new", i), bytes) != NO_ANSWER)
+			assert_int_equal(rig.status, STATUS_OK);
+	}
+	hides_low_space = false;
+}
+
+static void assert_contained(uint8_t part, uint8_t whole)
+{
+	struct store *store = store_of(whole);
+
+	for (uint32_t i = 0; i < store_usage(store_of(part)).keys_end; i++) {
+		const struct entry *e = store_entry(store_of(part), i), *other;
+
+		if (!e || !entry_exists(e))
+			continue;
+		other = store_find(store, store_hash(store, e->blob, e->key_bytes), e->blob,
+				   e->key_bytes);
+		assert_non_null(other);
+		assert_int_equal(other->version, e->version);
+	}
+}
+
+/* The update waits for longer than the members otherwise allow, and then commits with the shadow.
+ */
+static void await_update(void)
+{
+	uint64_t start_ns = rig.now_ns;
+
+	while (rig.status == NO_ANSWER) {
+		turn(MS);
+		assert_int_not_equal(view()->shadows, 0);
+		assert_true(rig.now_ns - start_ns < 10000 * MS);
+	}
+	assert_int_equal(rig.status, STATUS_OK);
+	assert_true(rig.now_ns - start_ns > 2 * SLOW_NS);
+}
+
+static void await_join(void)
+{
+	for (uint16_t i = 0; i < SHARDS; i++) /* only the first walk needs to be slow */
+		((struct replica *)worker_replica(rig.node[away].worker[0], i))
+			->config.join_bytes_per_s = 0;
+	for (uint32_t ms = 0; !(view()->members & 1u << away); ms++, turn(MS))
+		assert_true(ms < 10000);
+	assert_int_equal(rig.node[away].restarts, 0);
+	assert_contained(away, 0);
+	assert_contained(0, away);
+	end_rig();
+}
+
+static void fill_key_table(uint8_t nodes, uint8_t witnesses)
+{
+	make_cluster(nodes, witnesses);
+	rig.node[away].config.store.keys_max = 100;
+	if (nodes == 5)
+		rig.first.copies_min = 3;
+	fall_behind(70, SMALL_BYTES, 0, 0);
+}
+
+static void full_key_table(void **state)
+{
+	(void)state;
+	fill_key_table(3, 0);
+	block_an_update(SMALL_BYTES);
+	await_update();
+	await_join();
+}
+
+static void single_member(void **state)
+{
+	(void)state;
+	fill_key_table(3, 0x4);
+	block_an_update(SMALL_BYTES);
+	assert_int_equal(view()->members, 0x1);
+	await_update();
+	await_join();
+}
+
+/* Node 2 returns as a standby, and cannot reconcile while the digests are lost. */
+static void unverified_member(void **state)
+{
+	(void)state;
+	fill_key_table(5, 0x10);
+	stop(2);
+	await(0x3);
+	rig.loses = WIRE_DIGEST;
+	start(2, 0);
+	turn(200 * MS);
+	block_an_update(SMALL_BYTES);
+	await_update();
+	assert_true(replica_status(worker_replica(rig.node[2].worker[0], 0)).unverified);
+	rig.loses = 0;
+	await_join();
+}
+
+/* Neither the update nor the new values of the changed keys fit before the sweep. */
+static void fill_memory(uint32_t bytes)
+{
+	make_cluster(3, 0);
+	rig.node[away].config.store.blob_bytes = 1 << 20;
+	fall_behind(60, LARGE_BYTES, 20, bytes);
+	rig.loses = WIRE_FETCH;
+	block_an_update(bytes);
+	rig.loses = 0;
+	await_update();
+	await_join();
+}
+
+static void no_memory_for_a_body(void **state)
+{
+	(void)state;
+	fill_memory(LARGE_BYTES);
+}
+
+static void no_memory_for_an_inline_value(void **state)
+{
+	(void)state;
+	fill_memory(INLINE_BYTES);
+}
+
+static void enlarge_log(uint8_t n)
+{
+	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
+	struct blockdev **disk = &rig.node[n].disk[0];
+	struct superblock sb;
+
+	assert_int_equal(superblock_read(*disk, scratch, &sb), 0);
+	sim_disk_destroy(*disk);
+	sb.device_bytes *= 2;
+	*disk = sim_disk_create(sb.device_bytes, 1, NULL);
+	assert_int_equal(superblock_format(*disk, scratch, &sb), 0);
+}
+
+static void fill_log(uint32_t bytes)
+{
+	make_cluster(3, 0x4);
+	enlarge_log(0);
+	rig.node[away].config.join_bytes_per_s = 30000;
+	fall_behind(480, LARGE_BYTES, 0, 0);
+	block_an_update(bytes);
+	assert_int_equal(rig.node[away].worker[0]->log.fill, LOG_OVERFULL);
+	assert_int_equal(store_bodies(store_of(away))->loose_bytes, 0); /* none was fetched */
+	await_update();
+	await_join();
+}
+
+static void no_log_space_for_a_body(void **state)
+{
+	(void)state;
+	fill_log(LARGE_BYTES);
+}
+
+static void no_log_space_for_an_inline_value(void **state)
+{
+	(void)state;
+	fill_log(INLINE_BYTES);
+}
+
+/* The donor responds with stubs, but no value arrives. */
+static void stalled_shadow_is_excluded(void **state)
+{
+	(void)state;
+	make_cluster(3, 0);
+	rig.node[away].config.store.keys_max = 100;
+	rig.node[away].config.join_bytes_per_s = 0;
+	fall_behind(60, SMALL_BYTES, 12, SMALL_BYTES);
+	loses_values = true;
+	block_an_update(SMALL_BYTES);
+	for (uint32_t ms = 0; rig.status == NO_ANSWER; ms++, turn(MS))
+		assert_true(ms < 500);
+	assert_int_equal(rig.status, STATUS_OK);
+	assert_int_equal(view()->shadows, 0);
+	end_rig();
+}
+
+/* Such a walk may advance every time, and still never reach its end. */
+static void restarting_walk_is_stalled(void **state)
+{
+	struct replica *r;
+	uint32_t walks = 1;
+
+	(void)state;
+	fill_key_table(3, 0);
+	block_an_update(SMALL_BYTES);
+	r = rig.node[away].worker[0]->base.own[0];
+	for (; !prune_is_stalled(r); walks++) {
+		assert_true(walks < 20);
+		join_begin_walk(r);
+	}
+	assert_true(walks > 4);
+	end_rig();
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(full_key_table),
+		cmocka_unit_test(single_member),
+		cmocka_unit_test(unverified_member),
+		cmocka_unit_test(no_memory_for_a_body),
+		cmocka_unit_test(no_memory_for_an_inline_value),
+		cmocka_unit_test(no_log_space_for_a_body),
+		cmocka_unit_test(no_log_space_for_an_inline_value),
+		cmocka_unit_test(stalled_shadow_is_excluded),
+		cmocka_unit_test(restarting_walk_is_stalled),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
