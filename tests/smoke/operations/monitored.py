@@ -114,7 +114,8 @@ def scraped(lab):
                                 ("$__rate_interval", "1m")):
                 query = query.replace(name, value)
             path = "query?query=" + "".join(f"%{byte:02x}" for byte in query.encode())
-            idle = any(word in query for word in ("warning", "slow", "backup", "certificate"))
+            idle = any(word in query
+                       for word in ("warning", "slow", "backup", "certificate", "hosted"))
             until(lambda p=path, i=idle: (data := lab.ask(p)) and (i or data["result"]), PATIENCE,
                   f"the dashboard has values for {query}")
 
