@@ -95,6 +95,8 @@ static bool install_next(struct sequencer *q, bool may_log)
 	struct op_ts ts;
 	struct entry *e = look_up(q, own, &part, &ts);
 
+	if (!q->board->is_live && replica_sequence_predates(r, e, ts))
+		return true; /* Q-KEEP */
 	if (!replica_sequence_mark(r, e, ts)) {
 		if (!may_log)
 			return false;

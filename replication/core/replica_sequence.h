@@ -38,6 +38,12 @@ struct deadline replica_sequence_clock(struct replica *r, uint64_t now_ns);
 bool replica_sequence_trusts(const struct replica *r, const struct entry *e);
 
 /*
+ * Returns whether such an entry shows that the part with this timestamp was committed before the
+ * join. The donor then has the part or a later update. `e` may be NULL.
+ */
+bool replica_sequence_predates(const struct replica *r, const struct entry *e, struct op_ts ts);
+
+/*
  * Returns whether the entry holds the part with this timestamp or a later update. If it holds the
  * part as Invalid, the part becomes pending. `e` may be NULL.
  */

@@ -18,6 +18,7 @@
  * log at one index, while here every key is right by itself, whenever it comes.
  */
 #include "replication/core/crc.h"
+#include "replication/core/replica_sequence.h"
 #include "replication/core/value_meta.h"
 #include "replication/hermes/hermes_priv.h"
 
@@ -534,7 +535,7 @@ static uint64_t footprint(uint8_t flags, const uint8_t *value, uint32_t bytes)
 static bool awaits_record(const struct replica *r, const struct entry *e,
 			  const struct wire_message *m)
 {
-	return (m->flags & WIRE_PENDING) &&
+	return (m->flags & WIRE_PENDING) && !replica_sequence_predates(r, e, m->ts) &&
 	       (!e || join_unproven(r, e) || op_ts_compare(entry_ts(e), m->ts) < 0);
 }
 

@@ -98,6 +98,15 @@ bool replica_sequence_trusts(const struct replica *r, const struct entry *e)
 	return e->version != 0 && !join_unproven(r, e);
 }
 
+/*
+ * An update with a base starts from a committed state, and outranks the part only if that state is
+ * the part or a later one (Q-RANK). An uncommitted part of another record has no base.
+ */
+bool replica_sequence_predates(const struct replica *r, const struct entry *e, struct op_ts ts)
+{
+	return e && join_unproven(r, e) && e->base != 0 && op_ts_compare(ts, entry_ts(e)) < 0;
+}
+
 bool replica_sequence_mark(struct replica *r, struct entry *e, struct op_ts ts)
 {
 	if (!e || !replica_sequence_trusts(r, e) || op_ts_compare(entry_ts(e), ts) < 0)

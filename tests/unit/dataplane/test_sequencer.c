@@ -679,6 +679,57 @@ static void a_replayed_record_does_not_undo_a_delete_in_an_empty_store(void **st
 	delete_before_a_join(false, HERMES_INVALID);
 }
 
+/* Q-KEEP */
+static void a_copied_record_does_not_replace_a_later_write(void **state)
+{
+	uint64_t written;
+
+	(void)state;
+	leave_a_record();
+	submit(0, WIRE_INCR, B);
+	(void)complete();
+	written = sequencer_rig_entry(2, B, 1)->version;
+	stop(2);
+	(void)await(0x03);
+	copy_the_record(true);
+	assert_int_equal(sequencer_rig_entry(2, B, 1)->version, written);
+	rig.drops = NULL;
+	(void)await(ALL_NODES);
+	assert_int_equal(get(2, B), 3);
+}
+
+/* Q-KEEP: after a restart in a read-only view, the donor's part stays pending like this. */
+static void a_pending_part_replaces_a_later_write_that_never_committed(void **state)
+{
+	struct entry *part;
+	const struct client_op op = { WIRE_INCR,      2,	  .key = (const uint8_t *)B,
+				      .key_bytes = 1, .delta = 1, .timeout_ns = MS };
+	struct client_completion done;
+
+	(void)state;
+	leave_a_record();
+	run_for(MS);
+	rig.loses = WIRE_INV;
+	assert_int_equal(client_core_submit(client.core, &op, rig.now_ns), STATUS_OK);
+	while (!client_core_complete(client.core, &done))
+		sequencer_rig_turn();
+	run_for(5 * MS); /* until it is durable */
+	stop(2);
+	rig.loses = 0;
+	(void)await(0x03);
+	for (uint8_t n = 0; n < 2; n++) {
+		part = (struct entry *)sequencer_rig_entry(n, B, 1);
+		part->state = HERMES_INVALID;
+		part->outcome = ENTRY_PENDING;
+	}
+	copy_the_record(true);
+	assert_true(entry_is_pending(part));
+	assert_true(sequencer_rig_entry(2, B, 1)->version > part->version);
+	rig.drops = NULL;
+	(void)await(ALL_NODES);
+	assert_int_equal(get(2, B), 2);
+}
+
 /* The node reads its record again, as it does after a restart. */
 static void a_node_with_a_corrupt_record_leaves_the_view(void **state)
 {
@@ -904,6 +955,8 @@ int main(void)
 		TEST(a_copied_record_does_not_undo_a_delete),
 		TEST(a_replayed_record_does_not_undo_a_delete),
 		TEST(a_replayed_record_does_not_undo_a_delete_in_an_empty_store),
+		TEST(a_copied_record_does_not_replace_a_later_write),
+		TEST(a_pending_part_replaces_a_later_write_that_never_committed),
 		TEST(a_node_with_a_corrupt_record_leaves_the_view),
 		TEST(the_record_is_replayed_although_all_operations_wait_for_it),
 		TEST(a_retry_at_the_successor_gets_the_first_result),
