@@ -97,7 +97,8 @@ static uint8_t leaves_enough(const struct membership *m, const struct membership
 	uint8_t left = s->members & living(m) & (uint8_t)~membership_bit(c->node);
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (s->node[n].flags & (MEMBER_DRAINED | MEMBER_LEAVING))
+		if ((s->node[n].flags & (MEMBER_DRAINED | MEMBER_LEAVING)) &&
+		    !plan_is_last_resort(m, n))
 			left &= (uint8_t)~membership_bit(n);
 	if (!membership_has(s->members, c->node))
 		return COMMAND_DONE;

@@ -441,6 +441,11 @@ struct membership_state *plan_edit(struct membership *m);
 /* plan_has_restarted: the node runs on its own disk, in an incarnation that no view has named. */
 bool plan_has_restarted(const struct membership *m, uint8_t node);
 bool plan_is_unwanted(const struct membership_node *node);
+/*
+ * Raft engine: whether a node that is being removed must serve because every member that is to stay
+ * is down. The shards may still have a quorum, but only a member serves clients.
+ */
+bool plan_is_last_resort(const struct membership *m, uint8_t node);
 /* plan_admit: records in s that the node's newest incarnation enters the write set. */
 void plan_admit(struct membership *m, struct membership_state *s, uint8_t node);
 

@@ -39,6 +39,20 @@ bool plan_is_unwanted(const struct membership_node *node)
 	return node->want != WANT_DATA || (node->flags & (MEMBER_DRAINED | MEMBER_LEAVING));
 }
 
+bool plan_is_last_resort(const struct membership *m, uint8_t node)
+{
+	const struct membership_state *s = &m->agreed;
+	uint8_t involved = membership_write_set(s) | raft_conf(m->raft)->voters;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (membership_has(s->members, n) && !plan_is_unwanted(&s->node[n]) &&
+		    watch_alive(m, n))
+			return false;
+	return s->engine == ENGINE_RAFT && s->node[node].want == WANT_DATA &&
+	       (s->node[node].flags & MEMBER_LEAVING) && membership_has(involved, node) &&
+	       watch_alive(m, node);
+}
+
 /* ---- who cannot stay ------------------------------------------------------------------------- */
 
 static bool has_failed(const struct membership *m, uint8_t node)
@@ -175,7 +189,7 @@ static uint8_t dismissed(const struct membership *m)
 	uint8_t set = 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (plan_is_unwanted(&m->agreed.node[n]))
+		if (plan_is_unwanted(&m->agreed.node[n]) && !plan_is_last_resort(m, n))
 			set |= membership_bit(n);
 	return set & membership_write_set(&m->agreed);
 }
@@ -327,7 +341,9 @@ static bool bring_back(struct membership *m)
 	struct membership_state *s = NULL;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		if (plan_is_unwanted(&m->agreed.node[n]) || !plan_has_restarted(m, n) ||
+		if (plan_is_unwanted(&m->agreed.node[n]) && !plan_is_last_resort(m, n))
+			continue;
+		if (!plan_has_restarted(m, n) ||
 		    membership_has(membership_write_set(&m->agreed), n) || !watch_may_return(m, n))
 			continue;
 		if (!s) {

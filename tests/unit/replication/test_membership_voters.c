@@ -192,6 +192,63 @@ static void test_learner_relays_the_end_of_a_joint_configuration(void **state)
 	rig_destroy(r);
 }
 
+/* Starts to remove node 1 of two data nodes and a witness. The shards keep all three voters. */
+static struct rig *start_removal(void)
+{
+	struct rig *r = rig_create(2, 1, ENGINE_RAFT);
+	struct membership_command lead = { .verb = VERB_TRANSFER, .node = 1 };
+	struct membership_command remove = { .verb = VERB_REMOVE, .node = 1 };
+
+	report_shard_voters(r, 0x7);
+	assert_true(rig_until(r, rig_members, 0x3, 2 * SECOND));
+	assert_int_equal(rig_command(r, 1, lead), COMMAND_DONE);
+	rig_run(r, SECOND);
+	assert_int_equal(rig_leader(r), 1);
+	assert_int_equal(rig_command(r, 1, remove), COMMAND_DONE);
+	return r;
+}
+
+static bool node_1_serves(struct rig *r, uint32_t members)
+{
+	return r->node[1].view.members == members && rig_leased(r, 0x2);
+}
+
+static void test_leaving_node_stays_while_no_other_member_is_alive(void **state)
+{
+	struct rig *r = start_removal();
+
+	(void)state;
+	rig_kill(r, 0);
+	rig_peer_down(r, 0, 1);
+	rig_run(r, 2 * SECOND);
+	assert_true(node_1_serves(r, 0x3));
+	assert_int_equal(r->node[1].incarnation, 1);
+	rig_start(r, 0);
+	assert_true(rig_until(r, rig_members, 0x1, 2 * SECOND));
+	rig_destroy(r);
+}
+
+static void test_leaving_node_returns_until_a_lost_member_is_replaced(void **state)
+{
+	struct rig *r = start_removal();
+	struct membership_command remove = { .verb = VERB_REMOVE, .node = 0 };
+
+	(void)state;
+	assert_true(rig_until(r, rig_members, 0x1, 2 * SECOND));
+	rig_kill(r, 0);
+	assert_true(rig_until(r, node_1_serves, 0x3, 5 * SECOND));
+	assert_int_equal(rig_command(r, 1, remove), COMMAND_DONE);
+	report_shard_voters(r, 0x6);
+	assert_true(rig_until(r, rig_voters, 0x6, 2 * SECOND));
+	rig_run(r, SECOND);
+	assert_true(node_1_serves(r, 0x2));
+	rig_new_disk(r, 0);
+	rig_start(r, 0);
+	assert_int_equal(rig_command(r, 1, rig_add_command(0, WANT_DATA)), COMMAND_DONE);
+	assert_true(rig_until(r, rig_members, 0x1, 5 * SECOND));
+	rig_destroy(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -201,6 +258,8 @@ int main(void)
 		cmocka_unit_test(test_voters_follow_the_shards),
 		cmocka_unit_test(test_shards_with_different_tiebreakers),
 		cmocka_unit_test(test_view_names_drained_members),
+		cmocka_unit_test(test_leaving_node_stays_while_no_other_member_is_alive),
+		cmocka_unit_test(test_leaving_node_returns_until_a_lost_member_is_replaced),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
