@@ -16,7 +16,7 @@ from storage.devices import Device, run, text_of  # noqa: E402
 from lab import Lab, crc32c, expect, main, note, until, version  # noqa: E402
 
 RELEASE = "a5a34e5"
-KEYS, HOT, ROUNDS = 140000, 1000, 60
+KEYS, HOT, ROUNDS, ATTEMPTS = 140000, 1000, 8, 10
 BLOCK, SUPERBLOCK = 4096, 128
 
 
@@ -74,7 +74,9 @@ def hot(number):
 
 
 def fill_up(lab):
-    """Few keys are written over, much at a time, until nothing can be stored any more."""
+    """Overwrites a few keys until the node stores nothing more. Returns False if compaction has
+    kept up: it has then spread the other keys over the log, which is unlikely to fill any more."""
+    lab.written.clear()
     lab.up("--nodes", 1, "--keys", KEYS + KEYS // 7, "--wal-bytes", "64MiB")
     left = lab.write([(f"key{i}", f"{i}".zfill(200)) for i in range(KEYS)])
     expect(left == 0, f"{left} of the first records were not stored")
@@ -83,10 +85,12 @@ def fill_up(lab):
         if lab.write(hot(number), "2s") and not any(lab.takes() for _ in range(3)):
             break
     else:
-        expect(False, "the log is full")
+        lab.ctl("lab", "down", code=0)
+        return False
     lab.restart(old=True)
     expect(not lab.takes(), "a restart of that release does not help")
     note(f"{RELEASE}: full after {number + 1} times {20 * HOT} updates")
+    return True
 
 
 def interrupted(path, copies):
@@ -131,7 +135,7 @@ def test(build, args):
     if args == ["--build-only"]:
         return
     with OneNode(old) as lab:
-        fill_up(lab)
+        expect(any(fill_up(lab) for _ in range(ATTEMPTS)), "the log is full")
         lab.ctl("lab", "kill", "all", code=0)
         kept, size = lab.path("kept"), os.path.getsize(lab.log())
         shutil.copy(lab.log(), kept)

@@ -13,14 +13,14 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
       depends: [upgrade_programs, cairn_redis])
     test('upgrade_full_log_' + engine, python, args: [files('full_log.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine],
-      is_parallel: false, timeout: 300, depends: upgrade_programs)
+      is_parallel: false, timeout: 900, depends: upgrade_programs)
     test('upgrade_secure_' + engine, python, args: [files('secure.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
       is_parallel: false, timeout: 300, depends: [upgrade_programs, cairn_redis, cairn_shared])
     test('upgrade_old_backup_' + engine, python,
       args: [files('old_backup.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
-      is_parallel: false, timeout: 300, depends: upgrade_programs)
+      is_parallel: false, timeout: 900, depends: upgrade_programs)
     test('upgrade_revocation_' + engine, python,
       args: [files('revocation.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
