@@ -199,6 +199,7 @@ unit_tests = [
   {'name': 'scan', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'service', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'sequencer', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
+  {'name': 'sequencer_lost', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'sequencer_raft', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'service_wait', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_late', 'deps': worker_deps, 'rigs': ['service']},

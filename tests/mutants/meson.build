@@ -72,7 +72,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'log', 'worker_watch', 'integrity', '
   'raft_snapshot_deletes',
   'raft_witness', 'record', 'replica', 'salvage', 'scan', 'scrub', 'service', 'service_late',
   'service_rivals', 'service_survivors', 'service_tombstones', 'service_versions', 'service_wait',
-  'service_pruning', 'service_verify', 'sequencer', 'sequencer_raft', 'worker_txn',
+  'service_pruning', 'service_verify', 'sequencer', 'sequencer_lost', 'sequencer_raft', 'worker_txn',
   'service_workers', 'session', 'session_copy', 'shm', 'slow', 'store', 'superblock', 'survivor',
   'tombstone', 'trace', 'view', 'wal', 'wal_ring', 'wal_unreadable', 'worker',
   'worker_body', 'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/dataplane/sequencer_rig.h"
 
+#include "dataplane/client/core/core_priv.h"
+
 #define OPS_MAX 64u
 
 struct sequencer_client client;
@@ -46,6 +48,11 @@ void sequencer_rig_end(void)
 	txn_client_destroy(client.txns);
 	free(client.core);
 	end_rig();
+}
+
+void sequencer_rig_set_failover(uint64_t failover_ns)
+{
+	client.core->config.failover_ns = failover_ns;
 }
 
 void sequencer_rig_turn(void)

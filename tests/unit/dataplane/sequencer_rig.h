@@ -20,6 +20,9 @@ void sequencer_rig_begin_with(uint8_t engine, txn_done *done);
 #define sequencer_rig_begin(done) sequencer_rig_begin_with(ENGINE_HERMES, done)
 void sequencer_rig_end(void);
 
+/* Changes the client's failover_ns. 0 disables failover. */
+void sequencer_rig_set_failover(uint64_t failover_ns);
+
 /* Lets the client and then the nodes run for one turn. */
 void sequencer_rig_turn(void);
 

@@ -22,6 +22,8 @@ struct txn_client *txn_client_create(const struct txn_client_config *config)
 	c->config = *config;
 	if (config->split_bytes == 0)
 		c->config.split_bytes = TXN_SPLIT_BYTES;
+	if (config->core->config.failover_ns == 0) /* a wrong guess would fail a transaction */
+		memset(c->sequencer, SERVER_NONE, sizeof(c->sequencer));
 	LIST_INIT(&c->jobs);
 	TAILQ_INIT(&c->runnable);
 	for (uint32_t i = 0; i < config->ops_max; i++)

@@ -96,6 +96,37 @@ static uint8_t server_of(const struct client_core *core, uint64_t node)
 	return guess;
 }
 
+static struct server_session *session_of(const struct txn_job *j, uint8_t server)
+{
+	struct client_core *core = j->client->config.core;
+
+	return &core->sessions[server * core->shards_max + j->shard];
+}
+
+/* Returns the probable sequencer, or the job's own server until the former responds again. */
+static uint8_t choose_server(const struct txn_job *j)
+{
+	struct client_core *core = j->client->config.core;
+	uint8_t server = j->client->sequencer[j->shard];
+
+	if (server == SERVER_NONE || (core->config.servers_unused & server_bit(server)))
+		return j->server;
+	if (session_of(j, server)->avoid_ns == 0)
+		return server;
+	session_ping(core, session_of(j, server));
+	return j->server;
+}
+
+/* Failover may be disabled, or take longer than the timeout. The next job must still move on. */
+static void note_failure(const struct txn_job *j, uint8_t server)
+{
+	if (server != j->client->sequencer[j->shard])
+		return;
+	j->client->sequencer[j->shard] = SERVER_NONE;
+	if (server != j->server && session_of(j, server)->avoid_ns == 0)
+		session_of(j, server)->avoid_ns = max_u64(j->client->now_ns, 1);
+}
+
 /* ---- encoding -------------------------------------------------------------------------------- */
 
 /* Gets statement `index` of the guarded commit, which has up to two for each item. */
@@ -169,13 +200,10 @@ static bool encode(struct txn_job *j, enum program_mode mode)
 
 static bool program_request(struct txn_job *j, uint32_t index, struct client_op *op)
 {
-	const struct client_core *core = j->client->config.core;
-
 	(void)index;
 	op->type = WIRE_TXN;
 	op->shard = j->shard;
-	if (!(core->config.servers_unused & server_bit(j->client->sequencer[j->shard])))
-		op->server = j->client->sequencer[j->shard];
+	op->server = choose_server(j);
 	op->key = (const uint8_t *)SEQUENCE_KEY;
 	op->key_bytes = SEQUENCE_KEY_BYTES;
 	txn_op_value(j->program.data, j->program.bytes, op);
@@ -242,6 +270,8 @@ static void program_result(struct txn_job *j, uint32_t index, const struct clien
 	j->error = done->status;
 	if (done->status == PROGRAM_REDIRECTED)
 		j->redirect = server_of(j->client->config.core, done->ts.version - 1);
+	if (done->status == STATUS_UNKNOWN || done->status == STATUS_NOT_SERVING)
+		note_failure(j, done->server);
 	if (done->status != STATUS_OK)
 		return;
 	j->client->sequencer[j->shard] = done->server;
