@@ -310,3 +310,18 @@ uint32_t log_rig_list(enum clog_key_kind kind, struct clog_key *ret, uint32_t ca
 	}
 	return count;
 }
+
+void log_rig_fill_store(void)
+{
+	static const uint8_t value[8];
+	static uint32_t i;
+	enum status result = STATUS_OK;
+
+	for (; result == STATUS_OK; i++)
+		result = log_rig_call((struct client_op) { .type = WIRE_PUT,
+							   .key = (const uint8_t *)&i,
+							   .key_bytes = sizeof(i),
+							   .value = value,
+							   .value_bytes = sizeof(value) });
+	assert_int_equal(result, STATUS_NO_SPACE);
+}

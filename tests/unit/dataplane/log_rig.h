@@ -61,6 +61,9 @@ uint32_t log_rig_snapshot(struct process *p, uint32_t bytes);
 /* Runs one operation with a client that has no log. */
 enum status log_rig_call(struct client_op op);
 
+/* Creates other keys until the cluster refuses one. */
+void log_rig_fill_store(void);
+
 /* Returns the value of one of the log's keys, which is empty if it is absent. */
 struct cairn_bytes log_rig_read(void *unused, struct clog_key key);
 

@@ -142,6 +142,8 @@ static enum status error_of(const struct clog *log)
 		return log->claim.error;
 	if (log->trim.error != STATUS_OK)
 		return log->trim.error;
+	if (log->trim.blocked)
+		return STATUS_NO_SPACE;
 	return log->writer.active ? log->writer.error : log->reader.error;
 }
 

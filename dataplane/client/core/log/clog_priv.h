@@ -208,6 +208,8 @@ struct clog_trim {
 	uint64_t due_ns, sweep_ns;  /* of the writer's next automatic trim and sweep */
 	bool requested, force_next; /* apply to the next run */
 	bool must_sweep, force, failed;
+	bool refused;	   /* the cluster had no space to advance the head, so a sweep came first */
+	bool blocked;	   /* it still had none after that sweep */
 	enum status error; /* of the sweep's last request */
 	bool awaited;	   /* by clog_trim with these flags, or by clog_delete with UINT32_MAX */
 	uint32_t awaited_flags;

@@ -102,13 +102,18 @@ static void read_pins(struct clog *log)
 		t->step = STEP_ADVANCE;
 }
 
-static bool must_advance(const struct clog *log)
+static bool is_target_ahead(const struct clog *log)
 {
 	const struct clog_head *h = &log->view.head;
 	const struct clog_trim *t = &log->trim;
 
-	return t->step == STEP_ADVANCE && h->history == t->history && !log->trim.cleaning &&
-	       t->target.entry > h->trimmed.entry && t->target.position >= h->trimmed.position;
+	return h->history == t->history && t->target.entry > h->trimmed.entry &&
+	       t->target.position >= h->trimmed.position;
+}
+
+static bool must_advance(const struct clog *log)
+{
+	return log->trim.step == STEP_ADVANCE && !log->trim.cleaning && is_target_ahead(log);
 }
 
 void clog_trim_edit(struct clog *log, struct clog_head *h)
@@ -168,9 +173,13 @@ void clog_trim_run(struct clog *log)
 	if (t->step == STEP_PINS)
 		read_pins(log);
 	t->must_sweep |= must_advance(log);
+	if (!is_target_ahead(log))
+		t->refused = t->blocked = false;
 	/* If even the reserve is exhausted, a sweep may free the space to update the head. */
 	if (must_advance(log) && log->view.write_error == STATUS_NO_SPACE) {
 		log->view.write_error = STATUS_OK;
+		t->blocked = t->refused;
+		t->refused = true;
 		t->requested = true;
 		t->force_next |= t->force;
 		t->step = STEP_SWEEP;
