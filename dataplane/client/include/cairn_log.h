@@ -257,8 +257,8 @@ void cairn_log_snapshot_abort(struct cairn_log *log);
  * deletes only the log that this handle last saw. If it finds one that was created or restored
  * since then, it leaves that log intact and returns CAIRN_CONFLICT. Another call deletes that log.
  *
- * Both work in a full cluster. They return CAIRN_OK, or BUSY after the timeout. The work then
- * continues, and the next call waits for the same work.
+ * Both work in a full cluster, but a trim waits while even its reserve is exhausted. They return
+ * CAIRN_OK, or BUSY after the timeout. The work then continues, and the next call waits for it.
  */
 enum cairn_status cairn_log_trim(struct cairn_log *log, uint32_t flags, uint64_t timeout_ns);
 enum cairn_status cairn_log_delete(struct cairn_log *log, uint64_t timeout_ns);
