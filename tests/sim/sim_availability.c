@@ -8,6 +8,10 @@
 
 #define REVIEW_ELECTIONS 6u /* election timeouts before the first review */
 
+/* A Hermes shard that is short of space scans once more if another shard prunes later. */
+#define JOIN_SCANS 3u
+#define STUB_BYTES 128u /* charged to the rate limit for each key of a scan */
+
 void sim_availability_reset(struct sim *s)
 {
 	s->availability =
@@ -147,6 +151,7 @@ void sim_availability_completed(struct sim *s, const struct client_completion *d
 	} else if (a->step + 1 < 2u * s->plan.shards) {
 		a->step++;
 	} else if (is_awaiting(s)) {
+		a->served_ns = s->now_ns;
 		a->canary_ns += s->plan.service.heartbeat_ns;
 	} else {
 		s->overlaps.served++;
@@ -247,6 +252,39 @@ static void review_recovery(struct sim *s)
 	}
 }
 
+/*
+ * Returns how long the rate limit can delay a Hermes join. Clients continue during a check, so
+ * their tombstones may fill the key table. A fetch returns a full chunk, however short its range.
+ */
+static uint64_t join_scans_ns(const struct sim *s)
+{
+	const struct worker_config *c = &s->plan.worker;
+	uint64_t stubs = c->store.keys_max;
+
+	if (sim_is_raft(s) || c->join_bytes_per_s == 0)
+		return 0;
+	if (c->join_places != 0)
+		stubs += stubs * WALK_STUBS_MAX / c->join_places;
+	return JOIN_SCANS * stubs * STUB_BYTES * 1000000000ull / c->join_bytes_per_s;
+}
+
+static void check_deadlines(struct sim *s)
+{
+	const struct sim_availability *a = &s->availability;
+	uint64_t bound_ns = sim_recovery_bound_ns(s);
+	char state[768];
+
+	if (s->now_ns - max_u64(a->start_ns, a->served_ns) > bound_ns) {
+		report(s);
+	} else if (s->now_ns - a->start_ns > bound_ns + join_scans_ns(s) && is_awaiting(s)) {
+		sim_service_explain(s, state, sizeof(state));
+		sim_violation(s,
+			      "AVAILABILITY: the cluster serves, but node %u has not recovered its "
+			      "lost state since faults ended at %llu ns%s",
+			      a->awaited->number, (unsigned long long)a->start_ns, state);
+	}
+}
+
 static void review_check(struct sim *s)
 {
 	uint64_t *const counters[] = {
@@ -270,8 +308,8 @@ static void review_check(struct sim *s)
 		++*counters[exemption];
 		sim_trace_nodes(s);
 		finish(s, sim_exemption_text(exemption));
-	} else if (s->now_ns - s->availability.start_ns > sim_recovery_bound_ns(s)) {
-		report(s);
+	} else {
+		check_deadlines(s);
 	}
 }
 

@@ -22,6 +22,7 @@ struct sim_availability {
 	const struct sim_node *awaited; /* must also recover from its lost state; may be NULL */
 	bool reading_last;		/* a cluster that cannot recover is being read once more */
 	uint64_t start_ns;
+	uint64_t served_ns; /* when the last shard last served its read; 0: not yet */
 	uint64_t review_ns; /* when to read the disks next; SIM_NEVER: no review is pending */
 
 	uint64_t canary_ns; /* when to send the next request; SIM_NEVER: none is due */
