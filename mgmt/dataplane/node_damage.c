@@ -21,6 +21,7 @@
 #include "mgmt/common/quarantine.h"
 #include "mgmt/common/wal_scan.h"
 #include "mgmt/dataplane/node_priv.h"
+#include "replication/membership/data_peers.h"
 #include "storage/blockdev_file.h"
 
 #define SOLE_MARKER "sole-data-node"
@@ -28,16 +29,6 @@
 static void sole_marker_path(const struct node *node, char path[STREAMS_PATH_BYTES])
 {
 	snprintf(path, STREAMS_PATH_BYTES, "%s/" SOLE_MARKER, node->config->node_data);
-}
-
-/* A node that is being removed has no data to offer once it has left the view. */
-static bool lists_data_peers(const struct node *node, const struct membership_state *state)
-{
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (n != node->config->node_id && state->node[n].want == WANT_DATA &&
-		    (!(state->node[n].flags & MEMBER_LEAVING) || (state->members & 1u << n)))
-			return true;
-	return false;
 }
 
 static void update_sole_marker(struct node *node)
@@ -52,7 +43,7 @@ static void update_sole_marker(struct node *node)
 		return;
 	node->marked_revision = status.state.revision;
 	sole_marker_path(node, path);
-	if (lists_data_peers(node, &status.state))
+	if (membership_has_data_peers(&status.state, (uint8_t)node->config->node_id))
 		rc = unlink(path) == 0 || errno == ENOENT ? 0 : -errno;
 	else
 		rc = blockdev_file_create(path, BLOCK_BYTES);
@@ -96,7 +87,7 @@ static bool has_data_peers(const struct node *node, bool if_unknown)
 	wal_scan_close(&scan);
 	if (view.index == 0 && (scan.sb.flags & SUPERBLOCK_JOINING))
 		return true;
-	return lists_data_peers(node, &view.state);
+	return membership_has_data_peers(&view.state, (uint8_t)node->config->node_id);
 }
 
 /*

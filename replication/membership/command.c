@@ -201,6 +201,7 @@ static uint8_t do_remove(const struct membership *m, struct membership_state *s,
 	uint8_t code;
 
 	s->node[c->node].flags |= MEMBER_LEAVING;
+	s->node[c->node].replaces = 0; /* it may still be promoted (plan_is_last_resort) */
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (s->node[n].replaces == c->node + 1)
 			s->node[n].replaces = 0;

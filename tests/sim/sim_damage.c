@@ -8,6 +8,7 @@
  */
 #include <errno.h>
 
+#include "replication/membership/data_peers.h"
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
@@ -158,17 +159,12 @@ void sim_damage_inject(struct sim *s, const struct script_event *e)
 		lose_tail(s, e);
 }
 
-/* A node that is being removed has no data to offer once it has left the view. */
 static bool has_data_peers(const struct sim *s, uint8_t node)
 {
 	const struct membership_state *state =
 		s->service.newest.revision != 0 ? &s->service.newest : &s->service.first;
 
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		if (n != node && state->node[n].want == WANT_DATA &&
-		    (!(state->node[n].flags & MEMBER_LEAVING) || (state->members & sim_bit(n))))
-			return true;
-	return false;
+	return membership_has_data_peers(state, node);
 }
 
 /* Test whether the superblocks are intact, and recovery reports nothing worse than corruption. */

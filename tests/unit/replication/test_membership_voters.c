@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "replication/membership/data_peers.h"
 #include "replication/membership/membership_priv.h"
 #include "replication/membership/voter_summary.h"
 #include "tests/unit/replication/membership_rig.h"
@@ -249,6 +250,52 @@ static void test_leaving_node_returns_until_a_lost_member_is_replaced(void **sta
 	rig_destroy(r);
 }
 
+static void test_leaving_voter_is_a_data_peer(void **state)
+{
+	struct rig *r = start_removal();
+	struct membership_state hermes;
+
+	(void)state;
+	assert_true(rig_until(r, rig_members, 0x1, 2 * SECOND));
+	assert_true(membership_has_data_peers(rig_newest(r), 0));
+	hermes = *rig_newest(r);
+	hermes.engine = ENGINE_HERMES;
+	assert_false(membership_has_data_peers(&hermes, 0));
+	hermes.members = 0x3;
+	assert_true(membership_has_data_peers(&hermes, 0));
+	report_shard_voters(r, 0x5);
+	rig_run(r, SECOND);
+	assert_false(membership_has_data_peers(rig_newest(r), 0));
+	rig_destroy(r);
+}
+
+static bool is_shadow(struct rig *r, uint32_t node)
+{
+	return membership_has(r->node[node].view.shadows, (uint8_t)node);
+}
+
+static void test_cancelled_replacement_removes_no_member(void **state)
+{
+	struct rig *r = start_removal();
+	struct membership_command replace = rig_add_command(3, WANT_DATA);
+	struct membership_command cancel = { .verb = VERB_REMOVE, .node = 3 };
+
+	(void)state;
+	rig_kill(r, 0);
+	assert_true(rig_until(r, node_1_serves, 0x3, 5 * SECOND));
+	rig_new_disk(r, 3);
+	rig_start(r, 3);
+	replace.replaces = 1; /* node 0 */
+	assert_int_equal(rig_command(r, 1, replace), COMMAND_DONE);
+	assert_true(rig_until(r, is_shadow, 3, 2 * SECOND));
+	r->node[3].joined_ns = r->now_ns + SECOND;
+	assert_int_equal(rig_command(r, 1, cancel), COMMAND_DONE);
+	rig_run(r, 3 * SECOND);
+	rig_start(r, 0);
+	assert_true(rig_until(r, rig_members, 0x1, 2 * SECOND));
+	rig_destroy(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -260,6 +307,8 @@ int main(void)
 		cmocka_unit_test(test_view_names_drained_members),
 		cmocka_unit_test(test_leaving_node_stays_while_no_other_member_is_alive),
 		cmocka_unit_test(test_leaving_node_returns_until_a_lost_member_is_replaced),
+		cmocka_unit_test(test_leaving_voter_is_a_data_peer),
+		cmocka_unit_test(test_cancelled_replacement_removes_no_member),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
