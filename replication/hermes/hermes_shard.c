@@ -170,7 +170,12 @@ static APART enum step_next examine(struct replica *r, const struct event *ev, s
 	}
 	if ((hermes_of(r)->closed && join_guards(r, ev, a)) || !view_accepts(r, ev))
 		return STEP_DONE;
-	return reconcile_reveals_gap(r, ev) ? take_anonymous(r, ev, a) : take(r, ev, a);
+	if (!reconcile_reveals_gap(r, ev))
+		return take(r, ev, a);
+	if (!reconcile_gap_loses_parts(r, ev))
+		return take_anonymous(r, ev, a);
+	view_retire(r);
+	return STEP_TICK;
 }
 
 /* is_usual: nearly all frames between members are: examine would find nothing wrong. */

@@ -450,6 +450,16 @@ bool reconcile_reveals_gap(const struct replica *r, const struct event *ev)
 	       op_ts_compare(base, entry_ts(ev->entry)) > 0;
 }
 
+/* Parts have no base, so the member adopts only those of a sequencer that was never excluded. */
+bool reconcile_gap_loses_parts(const struct replica *r, const struct event *ev)
+{
+	const struct wire_message *m = ev->message;
+
+	return is_shadow(r, ev->header->from) && sequence_is_key(m->key, m->key_bytes) &&
+	       (m->id & WIRE_OP_NONE) == WIRE_OP_NONE &&
+	       (m->ts.writer != ev->entry->writer || !was_never_excluded(r, m->ts.writer));
+}
+
 uint64_t reconcile_lowest_open(const struct replica *r)
 {
 	const struct reconcile_pass *p = hermes_of(r)->reconcile.pass;

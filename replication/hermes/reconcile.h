@@ -98,6 +98,12 @@ void reconcile_on_ack(struct replica *r, const struct event *ev);
 bool reconcile_reveals_gap(const struct replica *r, const struct event *ev);
 
 /*
+ * For an INV that reveals a gap. Returns whether it is a shadow's offer of a sequence record, and
+ * offers may not restore the committed batches that this member has lost (Q-GAP).
+ */
+bool reconcile_gap_loses_parts(const struct replica *r, const struct event *ev);
+
+/*
  * reconcile_has_pushed_update: this INV is a push, and this replica already has the update or a
  * successor, or declines a shadow's offer. It acknowledges in any state of the key, because such an
  * ACK commits nothing.

@@ -496,6 +496,56 @@ static void a_part_waits_for_its_record_from_another_node(void **state)
 	assert_int_equal(rig.node[0].restarts, 0);
 }
 
+static void restart_with(uint8_t nodes)
+{
+	for (uint8_t n = 0; n < rig.count; n++) {
+		if (rig.node[n].worker[0])
+			stop(n);
+		rig.node[n].config.membership.life = membership_life(0x1234u << n);
+		rig.node[n].config.join_delta = true;
+		if (nodes >> n & 1)
+			start(n, 0);
+	}
+	run_for(200 * MS);
+}
+
+/* Node 0 loses two committed batches, and then resumes with only node 1 as its shadow. */
+static void lose_two_batches(void)
+{
+	struct membership_command copies = { .verb = VERB_COPIES, .value = 2 };
+
+	(void)control_command(&rig.node[0].control, &copies);
+	run_for(20 * MS);
+	for (uint8_t w = 0; w < WORKERS; w++)
+		sim_disk_keep(rig.node[0].disk[w]);
+	for (uint32_t i = 0; i < 2; i++) {
+		begin(0, add(A), add(i == 0 ? B : C), 0);
+		finish();
+	}
+	stop(0);
+	for (uint8_t w = 0; w < WORKERS; w++)
+		sim_disk_put_back(rig.node[0].disk[w]);
+	rig.loses = WIRE_DIGEST; /* node 1 is excluded before node 0 has reconciled */
+	restart_with(0x05);
+	assert_int_equal(view_write_set(membership_installed(service(0))), 0x05);
+	rig.loses = 0;
+	restart_with(0x03);
+}
+
+/* Q-GAP */
+static void a_member_that_has_lost_a_batch_waits_for_a_standby(void **state)
+{
+	(void)state;
+	lose_two_batches();
+	assert_false(settled(0x03));
+	start(2, 0);
+	(void)await(ALL_NODES);
+	for (uint8_t n = 0; n < rig.count; n++) {
+		assert_int_equal(get(n, A), 3);
+		assert_int_equal(get(n, B), 2);
+	}
+}
+
 /* Q-PIN */
 static void a_tombstone_stays_until_the_record_is_replaced(void **state)
 {
@@ -946,6 +996,7 @@ int main(void)
 		TEST(the_record_is_durable_before_another_log_has_a_part),
 		TEST(a_part_whose_record_is_lost_everywhere_is_discarded),
 		TEST(a_part_waits_for_its_record_from_another_node),
+		TEST(a_member_that_has_lost_a_batch_waits_for_a_standby),
 		TEST(a_tombstone_stays_until_the_record_is_replaced),
 		TEST(an_old_node_does_not_pin_tombstones),
 		TEST(a_backup_pauses_the_sequencer_from_any_worker),
