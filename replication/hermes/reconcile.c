@@ -341,6 +341,15 @@ static uint8_t push_targets(const struct replica *r)
 }
 
 /*
+ * Returns the nodes that must confirm that they hold a pending part (Q-CONFIRM). Shard 0 cannot
+ * lose a part and keep a later record, and its parts could fill the window ahead of the record.
+ */
+static uint8_t part_targets(const struct replica *r)
+{
+	return r->config.shard == 0 || is_shadow(r, r->config.node) ? 0 : partners(r);
+}
+
+/*
  * send_push: the INV is flagged as a replay and belongs to no op. Unlike a replay it validates
  * nothing, so it also completes in a read-only view.
  */
@@ -348,6 +357,8 @@ static void send_push(struct replica *r, const struct reconcile_push *push, stru
 {
 	hermes_send_inv(r, push->entry, push->missing, push->id, a);
 	a->list[a->count - 1].message.flags |= WIRE_REPLAY;
+	if (entry_is_pending(push->entry))
+		a->list[a->count - 1].message.flags |= WIRE_OVERTAKEN; /* not to be adopted */
 	/* A shadow has discarded its sessions. Anonymous INVs also never take the fast path. */
 	if (is_shadow(r, r->config.node))
 		a->list[a->count - 1].message.request_id = (struct request_id) { 0, 0 };
@@ -358,10 +369,13 @@ static void push_key(struct replica *r, struct entry *e, struct actions *a)
 	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
 	struct reconcile_push *push = &p->push[p->push_count];
 
+	if (entry_is_pending(e) && part_targets(r) == 0)
+		return;
 	must(p->push_count < RECONCILE_WINDOW);
 	if (p->push_count++ == 0)
 		note_progress(r);
-	*push = (struct reconcile_push) { e, hermes_no_op_id(r), push_targets(r) };
+	*push = (struct reconcile_push) { e, hermes_no_op_id(r),
+					  entry_is_pending(e) ? part_targets(r) : push_targets(r) };
 	send_push(r, push, a);
 }
 
@@ -496,7 +510,7 @@ void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions
 			continue;
 		if (c->phase == RECONCILE_HASHING)
 			add_key(p, e);
-		else if (p->differs[digest_key_hash(e) % p->buckets] && !entry_is_pending(e))
+		else if (p->differs[digest_key_hash(e) % p->buckets])
 			push_key(r, e, a);
 	}
 	p->cursor = ev->walk_next;
@@ -508,16 +522,24 @@ void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions
 		finish_pass(r);
 }
 
-/* A part that has replaced a pushed update reaches all nodes with its record (Q-WHOLE). */
-static void drop_pending_pushes(struct replica *r)
+/*
+ * A part may have replaced a pushed update. A member confirms a part only once shard 0 has
+ * delivered the record, so that wait does not count as being stuck.
+ */
+static void update_pending_pushes(struct replica *r)
 {
 	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
 	uint32_t count = p->push_count;
 
 	p->push_count = 0;
-	for (uint32_t i = 0; i < count; i++)
-		if (!entry_is_pending(p->push[i].entry))
+	for (uint32_t i = 0; i < count; i++) {
+		if (entry_is_pending(p->push[i].entry)) {
+			p->push[i].missing &= part_targets(r);
+			note_progress(r);
+		}
+		if (p->push[i].missing != 0)
 			p->push[p->push_count++] = p->push[i];
+	}
 	if (count != 0 && p->push_count == 0 && p->cursor == WALK_END)
 		finish_pass(r);
 }
@@ -533,7 +555,7 @@ bool reconcile_tick(struct replica *r, struct actions *a)
 	p->resend_ns = r->now_ns + (r->config.retransmit_ns << p->attempts);
 	if (c->phase == RECONCILE_COMPARING)
 		request_sums(r, a);
-	drop_pending_pushes(r);
+	update_pending_pushes(r);
 	for (uint32_t i = 0; i < p->push_count; i++)
 		send_push(r, &p->push[i], a);
 	return p->push_count != 0;

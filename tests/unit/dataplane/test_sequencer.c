@@ -13,10 +13,11 @@
 
 #define JOBS 8u
 
-static char keys[3][2]; /* of shards 0, 1 and 0 */
+static char keys[4][2]; /* of shards 0, 1, 0 and 1 */
 #define A keys[0]
 #define B keys[1]
 #define C keys[2]
+#define D keys[3]
 
 static struct cairn_txn_result results[JOBS];
 static uint32_t running;
@@ -546,6 +547,72 @@ static void a_member_that_has_lost_a_batch_waits_for_a_standby(void **state)
 	}
 }
 
+static bool has_message(const struct netdev_buf *buf, uint16_t shard, enum wire_type type)
+{
+	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
+	uint32_t bytes = buf->bytes - FRAME_HEADERS_BYTES, offset = WIRE_HEADER_BYTES;
+	struct wire_header h;
+	struct wire_message m;
+
+	if (buf->bytes < FRAME_HEADERS_BYTES || wire_header_decode(payload, bytes, &h) != WIRE_OK ||
+	    h.kind != WIRE_PEER || h.shard != shard)
+		return false;
+	while (offset < bytes &&
+	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK)
+		if (m.type == type)
+			return true;
+	return false;
+}
+
+static bool drops_digest_of_shard_0(uint8_t to, const struct netdev_buf *buf)
+{
+	(void)to;
+	return has_message(buf, 0, WIRE_DIGEST);
+}
+
+/* Q-CONFIRM: node 0 loses the part that creates D, and only node 0 has the next record. */
+static void a_lost_part_is_restored_although_its_record_is_superseded(void **state)
+{
+	(void)state;
+	run_for(10 * MS);
+	sim_disk_keep(rig.node[0].disk[1]);
+	begin(0, add(A), add(D), 0);
+	finish();
+	rig.node[1].cut = rig.node[2].cut = 0x01;
+	begin(0, add(A), add(C), 2 * MS);
+	finish();
+	stop(0);
+	sim_disk_put_back(rig.node[0].disk[1]);
+	rig.node[1].cut = rig.node[2].cut = 0;
+	rig.drops = drops_digest_of_shard_0;
+	restart_with(ALL_NODES);
+	rig.drops = NULL;
+	run_for(100 * MS);
+	for (uint8_t n = 0; n < rig.count; n++)
+		assert_int_equal(get(n, D), 1);
+}
+
+/* Q-CONFIRM: the other members cannot confirm node 0's part until shard 0 has reconciled. */
+static void a_member_that_awaits_a_record_is_not_excluded(void **state)
+{
+	uint32_t epoch;
+
+	(void)state;
+	rig.node[1].cut = rig.node[2].cut = 0x01;
+	begin(0, add(A), add(D), 2 * MS);
+	finish();
+	rig.node[1].cut = rig.node[2].cut = 0;
+	rig.drops = drops_digest_of_shard_0;
+	restart_with(ALL_NODES);
+	epoch = membership_installed(service(0))->epoch;
+	run_for(1000 * MS);
+	assert_null(sequencer_rig_entry(1, D, 1));
+	rig.drops = NULL;
+	(void)await(ALL_NODES);
+	assert_int_equal(membership_installed(service(0))->epoch, epoch);
+	assert_int_equal(get(1, D), 1);
+}
+
 /* Q-PIN */
 static void a_tombstone_stays_until_the_record_is_replaced(void **state)
 {
@@ -644,20 +711,8 @@ static void a_shadow_validates_the_parts_of_a_new_record(void **state)
 
 static bool drops_fetch_of_shard_1(uint8_t to, const struct netdev_buf *buf)
 {
-	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
-	uint32_t bytes = buf->bytes - FRAME_HEADERS_BYTES, offset = WIRE_HEADER_BYTES;
-	struct wire_header h;
-	struct wire_message m;
-
 	(void)to;
-	if (buf->bytes < FRAME_HEADERS_BYTES || wire_header_decode(payload, bytes, &h) != WIRE_OK ||
-	    h.kind != WIRE_PEER || h.shard != 1)
-		return false;
-	while (offset < bytes &&
-	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK)
-		if (m.type == WIRE_FETCH)
-			return true;
-	return false;
+	return has_message(buf, 1, WIRE_FETCH);
 }
 
 /* Runs a batch on A and B, whose record then stays until the test resets leader.began_ns. */
@@ -997,6 +1052,8 @@ int main(void)
 		TEST(a_part_whose_record_is_lost_everywhere_is_discarded),
 		TEST(a_part_waits_for_its_record_from_another_node),
 		TEST(a_member_that_has_lost_a_batch_waits_for_a_standby),
+		TEST(a_lost_part_is_restored_although_its_record_is_superseded),
+		TEST(a_member_that_awaits_a_record_is_not_excluded),
 		TEST(a_tombstone_stays_until_the_record_is_replaced),
 		TEST(an_old_node_does_not_pin_tombstones),
 		TEST(a_backup_pauses_the_sequencer_from_any_worker),
