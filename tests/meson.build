@@ -201,6 +201,7 @@ unit_tests = [
   {'name': 'sequencer', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'sequencer_lost', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'sequencer_raft', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
+  {'name': 'sequencer_tail', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'service_wait', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_late', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_versions', 'deps': worker_deps, 'rigs': ['service']},

@@ -76,3 +76,20 @@ const struct entry *sequencer_rig_entry(uint8_t node, const void *key, uint16_t 
 
 	return store_find(store, store_hash(store, key, key_bytes), key, key_bytes);
 }
+
+bool sequencer_rig_has_message(const struct netdev_buf *buf, uint16_t shard, enum wire_type type)
+{
+	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
+	uint32_t bytes = buf->bytes - FRAME_HEADERS_BYTES, offset = WIRE_HEADER_BYTES;
+	struct wire_header h;
+	struct wire_message m;
+
+	if (buf->bytes < FRAME_HEADERS_BYTES || wire_header_decode(payload, bytes, &h) != WIRE_OK ||
+	    h.kind != WIRE_PEER || h.shard != shard)
+		return false;
+	while (offset < bytes &&
+	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK)
+		if (m.type == type)
+			return true;
+	return false;
+}

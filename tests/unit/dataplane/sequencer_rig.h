@@ -29,4 +29,7 @@ void sequencer_rig_turn(void);
 /* Returns a node's entry for the key, or NULL. */
 const struct entry *sequencer_rig_entry(uint8_t node, const void *key, uint16_t key_bytes);
 
+/* Returns whether a frame between nodes holds a message of this type for this shard. */
+bool sequencer_rig_has_message(const struct netdev_buf *buf, uint16_t shard, enum wire_type type);
+
 #endif

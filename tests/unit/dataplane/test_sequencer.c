@@ -13,11 +13,10 @@
 
 #define JOBS 8u
 
-static char keys[4][2]; /* of shards 0, 1, 0 and 1 */
+static char keys[3][2]; /* of shards 0, 1 and 0 */
 #define A keys[0]
 #define B keys[1]
 #define C keys[2]
-#define D keys[3]
 
 static struct cairn_txn_result results[JOBS];
 static uint32_t running;
@@ -497,122 +496,6 @@ static void a_part_waits_for_its_record_from_another_node(void **state)
 	assert_int_equal(rig.node[0].restarts, 0);
 }
 
-static void restart_with(uint8_t nodes)
-{
-	for (uint8_t n = 0; n < rig.count; n++) {
-		if (rig.node[n].worker[0])
-			stop(n);
-		rig.node[n].config.membership.life = membership_life(0x1234u << n);
-		rig.node[n].config.join_delta = true;
-		if (nodes >> n & 1)
-			start(n, 0);
-	}
-	run_for(200 * MS);
-}
-
-/* Node 0 loses two committed batches, and then resumes with only node 1 as its shadow. */
-static void lose_two_batches(void)
-{
-	struct membership_command copies = { .verb = VERB_COPIES, .value = 2 };
-
-	(void)control_command(&rig.node[0].control, &copies);
-	run_for(20 * MS);
-	for (uint8_t w = 0; w < WORKERS; w++)
-		sim_disk_keep(rig.node[0].disk[w]);
-	for (uint32_t i = 0; i < 2; i++) {
-		begin(0, add(A), add(i == 0 ? B : C), 0);
-		finish();
-	}
-	stop(0);
-	for (uint8_t w = 0; w < WORKERS; w++)
-		sim_disk_put_back(rig.node[0].disk[w]);
-	rig.loses = WIRE_DIGEST; /* node 1 is excluded before node 0 has reconciled */
-	restart_with(0x05);
-	assert_int_equal(view_write_set(membership_installed(service(0))), 0x05);
-	rig.loses = 0;
-	restart_with(0x03);
-}
-
-/* Q-GAP */
-static void a_member_that_has_lost_a_batch_waits_for_a_standby(void **state)
-{
-	(void)state;
-	lose_two_batches();
-	assert_false(settled(0x03));
-	start(2, 0);
-	(void)await(ALL_NODES);
-	for (uint8_t n = 0; n < rig.count; n++) {
-		assert_int_equal(get(n, A), 3);
-		assert_int_equal(get(n, B), 2);
-	}
-}
-
-static bool has_message(const struct netdev_buf *buf, uint16_t shard, enum wire_type type)
-{
-	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
-	uint32_t bytes = buf->bytes - FRAME_HEADERS_BYTES, offset = WIRE_HEADER_BYTES;
-	struct wire_header h;
-	struct wire_message m;
-
-	if (buf->bytes < FRAME_HEADERS_BYTES || wire_header_decode(payload, bytes, &h) != WIRE_OK ||
-	    h.kind != WIRE_PEER || h.shard != shard)
-		return false;
-	while (offset < bytes &&
-	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK)
-		if (m.type == type)
-			return true;
-	return false;
-}
-
-static bool drops_digest_of_shard_0(uint8_t to, const struct netdev_buf *buf)
-{
-	(void)to;
-	return has_message(buf, 0, WIRE_DIGEST);
-}
-
-/* Q-CONFIRM: node 0 loses the part that creates D, and only node 0 has the next record. */
-static void a_lost_part_is_restored_although_its_record_is_superseded(void **state)
-{
-	(void)state;
-	run_for(10 * MS);
-	sim_disk_keep(rig.node[0].disk[1]);
-	begin(0, add(A), add(D), 0);
-	finish();
-	rig.node[1].cut = rig.node[2].cut = 0x01;
-	begin(0, add(A), add(C), 2 * MS);
-	finish();
-	stop(0);
-	sim_disk_put_back(rig.node[0].disk[1]);
-	rig.node[1].cut = rig.node[2].cut = 0;
-	rig.drops = drops_digest_of_shard_0;
-	restart_with(ALL_NODES);
-	rig.drops = NULL;
-	run_for(100 * MS);
-	for (uint8_t n = 0; n < rig.count; n++)
-		assert_int_equal(get(n, D), 1);
-}
-
-/* Q-CONFIRM: the other members cannot confirm node 0's part until shard 0 has reconciled. */
-static void a_member_that_awaits_a_record_is_not_excluded(void **state)
-{
-	uint32_t epoch;
-
-	(void)state;
-	rig.node[1].cut = rig.node[2].cut = 0x01;
-	begin(0, add(A), add(D), 2 * MS);
-	finish();
-	rig.node[1].cut = rig.node[2].cut = 0;
-	rig.drops = drops_digest_of_shard_0;
-	restart_with(ALL_NODES);
-	epoch = membership_installed(service(0))->epoch;
-	run_for(1000 * MS);
-	assert_null(sequencer_rig_entry(1, D, 1));
-	rig.drops = NULL;
-	(void)await(ALL_NODES);
-	assert_int_equal(membership_installed(service(0))->epoch, epoch);
-	assert_int_equal(get(1, D), 1);
-}
-
 /* Q-PIN */
 static void a_tombstone_stays_until_the_record_is_replaced(void **state)
 {
@@ -712,7 +595,7 @@ static void a_shadow_validates_the_parts_of_a_new_record(void **state)
 static bool drops_fetch_of_shard_1(uint8_t to, const struct netdev_buf *buf)
 {
 	(void)to;
-	return has_message(buf, 1, WIRE_FETCH);
+	return sequencer_rig_has_message(buf, 1, WIRE_FETCH);
 }
 
 /* Runs a batch on A and B, whose record then stays until the test resets leader.began_ns. */
@@ -1051,9 +934,6 @@ int main(void)
 		TEST(the_record_is_durable_before_another_log_has_a_part),
 		TEST(a_part_whose_record_is_lost_everywhere_is_discarded),
 		TEST(a_part_waits_for_its_record_from_another_node),
-		TEST(a_member_that_has_lost_a_batch_waits_for_a_standby),
-		TEST(a_lost_part_is_restored_although_its_record_is_superseded),
-		TEST(a_member_that_awaits_a_record_is_not_excluded),
 		TEST(a_tombstone_stays_until_the_record_is_replaced),
 		TEST(an_old_node_does_not_pin_tombstones),
 		TEST(a_backup_pauses_the_sequencer_from_any_worker),
