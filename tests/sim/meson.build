@@ -96,6 +96,9 @@ if not meson.is_cross_build()
     args: ['--disaster', '--seeds', sim_long ? '80' : '40'])
   test('sim_scripted', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--profile', 'scripted', '--seeds', '20'])
+  # A restarted node returns EVICTED for a request, and then replays the update from its log.
+  test('sim_evicted_replay', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--profile', 'scripted', '--seed', '2402'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

@@ -210,13 +210,17 @@ void sim_ledger_commit(struct sim *s, uint32_t key, struct op_ts ts)
 /* check_new: who made this ts? Only its writer can be the first to have it. */
 static void check_new(struct sim *s, uint8_t node, const struct sim_update *u)
 {
+	/* A Hermes node may first send an update when it replays it after a restart. */
+	uint32_t executor =
+		sim_is_raft(s) ? s->node[node].incarnation : writer_incarnation(u->ts.writer);
+
 	if (writer_node(u->ts.writer) != node && !sim_is_raft(s))
 		sim_violation(s,
 			      "H-UNIQUE-TS: node %u has key %u at %llu.%u.%u, which its writer "
 			      "never sent",
 			      node, u->key, (unsigned long long)u->ts.version,
 			      writer_node(u->ts.writer), writer_incarnation(u->ts.writer));
-	if (sim_watch_evicted(s, node, u->key, &u->request_id))
+	if (sim_watch_evicted(s, node, executor, u->key, &u->request_id))
 		sim_violation(s,
 			      "S-EVICT: node %u answered EVICTED to request %llu, and executes "
 			      "it now",

@@ -427,7 +427,7 @@ static uint32_t client_of(const struct sim *s, uint16_t shard, uint64_t number)
 	return SIM_NONE;
 }
 
-bool sim_watch_evicted(struct sim *s, uint8_t node, uint32_t key,
+bool sim_watch_evicted(struct sim *s, uint8_t node, uint32_t incarnation, uint32_t key,
 		       const struct request_id *request_id)
 {
 	uint16_t shard = s->key[key].shard;
@@ -435,8 +435,7 @@ bool sim_watch_evicted(struct sim *s, uint8_t node, uint32_t key,
 		request_id->client != 0 ? client_of(s, shard, request_id->client) : SIM_NONE;
 
 	return client != SIM_NONE &&
-	       request_find(s, client, shard, request_id->request)->evicted[node] ==
-		       s->node[node].incarnation;
+	       request_find(s, client, shard, request_id->request)->evicted[node] == incarnation;
 }
 
 /* is_definite: the answer says what the request did or found. */

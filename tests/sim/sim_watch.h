@@ -75,8 +75,8 @@ void sim_ledger_commit(struct sim *s, uint32_t key, struct op_ts ts);
 
 struct sim_ledger *sim_watch_ledger(struct sim_watch *w);
 
-/* sim_watch_evicted: this node has told the request's client that it has forgotten. */
-bool sim_watch_evicted(struct sim *s, uint8_t node, uint32_t key,
+/* Returns whether this incarnation of the node has returned EVICTED for the request. */
+bool sim_watch_evicted(struct sim *s, uint8_t node, uint32_t incarnation, uint32_t key,
 		       const struct request_id *request_id);
 
 #endif
