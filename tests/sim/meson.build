@@ -99,6 +99,9 @@ if not meson.is_cross_build()
   # A restarted node returns EVICTED for a request, and then replays the update from its log.
   test('sim_evicted_replay', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--profile', 'scripted', '--seed', '2402'])
+  # A large write waits for the memory of two uploads whose sessions were evicted.
+  test('sim_abandoned_upload', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--profile', 'scripted', '--seed', '2836'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

@@ -16,6 +16,7 @@
 #define SLOW_FADES_NS  8000000000ull
 #define TRANSFER_BYTES (128ull << 10) /* sessions and keys that any state transfer may copy */
 #define QUIET_LOOK_NS  500000ull
+#define UPLOAD_IDLE_NS 1100000000ull /* IDLE_TIMEOUT_NS + WAIT_MAX_NS in dataplane/large/fetch.c */
 
 static struct sim *running; /* for must_failed */
 
@@ -330,6 +331,9 @@ static void next_phase(struct sim *s)
 		s->record->end_ns = s->now_ns;
 	s->phase++;
 	s->phase_end_ns = all_ready_ns(s) + sim_recovery_bound_ns(s);
+	/* A large write may wait for memory that an abandoned upload holds until it times out. */
+	if (s->phase == PHASE_WRITE && s->plan.large_ppm != 0)
+		s->phase_end_ns += UPLOAD_IDLE_NS;
 	sim_trace(s, "phase %u", s->phase);
 	if (s->phase == PHASE_DRAIN)
 		sim_fault_stop(s);
