@@ -10,8 +10,6 @@
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
-#define UNREADABLE UINT32_MAX
-
 static bool all_report(const struct sequencer *q, enum record_stage stage)
 {
 	for (uint16_t w = 0; w < q->base->config.worker_count; w++)
@@ -41,29 +39,27 @@ static void drop_old_body(struct sequencer *q)
 	q->record.body_name = (struct op_ts) { 0, 0 };
 }
 
-/* Copies the entry's value to the board. Returns its length, 0 if it is none, or UNREADABLE. */
-static uint32_t copy_value(struct sequencer *q, const struct entry *e)
+uint32_t record_copy(struct sequencer *q, struct value value, uint8_t *out, struct op_ts *ret_body)
 {
 	const struct bodies *bodies = q->shards->log->bodies;
 	struct reference r;
 	uint32_t body;
 
-	integrity_check(q->shards->log, e);
-	if (!(e->flags & ENTRY_META)) {
-		memcpy(q->board->record, entry_value(e), e->value_bytes);
-		return e->value_bytes;
+	if (!(value.flags & ENTRY_META)) {
+		memcpy(out, value.data, value.bytes);
+		return value.bytes;
 	}
-	if (!reference_decode(entry_value(e), &r) || r.bytes > SEQUENCE_BYTES_MAX)
+	if (!reference_decode(value.data, &r) || r.bytes > SEQUENCE_BYTES_MAX)
 		return 0;
 	body = body_find(bodies, r.name);
 	if (body == BODY_NONE || !body_is_whole(bodies, body) || body_at(bodies, body)->is_corrupt)
-		return UNREADABLE;
+		return RECORD_UNREADABLE;
 	for (uint32_t piece = 0; piece < pieces_of(r.bytes); piece++) {
 		integrity_check_piece(q->shards->log, body, piece);
-		memcpy(q->board->record + (size_t)piece * PIECE_BYTES,
-		       body_piece(bodies, body, piece), piece_length(r.bytes, piece));
+		memcpy(out + (size_t)piece * PIECE_BYTES, body_piece(bodies, body, piece),
+		       piece_length(r.bytes, piece));
 	}
-	q->record.body_name = r.name;
+	*ret_body = r.name;
 	return r.bytes;
 }
 
@@ -93,8 +89,9 @@ static void publish(struct sequencer *q, const struct entry *e, bool trusted)
 
 	if (c->body_name.version != 0)
 		drop_old_body(q);
-	bytes = copy_value(q, e);
-	if (bytes == UNREADABLE && replica_view(shard)->members != 1u << q->base->sb.node) {
+	integrity_check(q->shards->log, e);
+	bytes = record_copy(q, value_of_entry(e), q->board->record, &c->body_name);
+	if (bytes == RECORD_UNREADABLE && replica_view(shard)->members != 1u << q->base->sb.node) {
 		if (trusted)
 			replica_retire(shard);
 		sequence_put_head(q->board->record, &head);
@@ -105,6 +102,7 @@ static void publish(struct sequencer *q, const struct entry *e, bool trusted)
 	q->board->is_live = replica_sequence_is_live(shard, entry_ts(e));
 	keep_results(q, sequence_get_head(q->board->record, &head), &head);
 	q->board->record_version = e->version;
+	q->board->record_base = entry_base_ts(e->flags, e->version, e->base);
 	c->ts = entry_ts(e);
 	c->serial++;
 	c->applied = false;

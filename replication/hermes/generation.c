@@ -36,7 +36,7 @@ void generation_unpack(struct replica *r, uint64_t packed)
 	if (g->incomplete)
 		g->before_join = max_u64(g->before_join, g->logged);
 	else if (packed != 0)
-		g->before_join = g->logged;
+		g->before_join = g->last_complete = g->logged;
 }
 
 /* The record is a floor note. Releases before 0.2.0 ignore its request field. */
@@ -111,6 +111,15 @@ enum generation_lead generation_lead(const struct replica *r)
 	if (member >= g->before_join + STALE_GENERATIONS)
 		return GENERATION_BEHIND;
 	return g->before_join >= member + STALE_GENERATIONS ? GENERATION_AHEAD : GENERATION_LEVEL;
+}
+
+bool generation_keeps_missed_deletes(const struct replica *r)
+{
+	const struct generation *g = &hermes_of(r)->generation;
+	uint64_t member = g->peer[__builtin_ctz(r->view.members)];
+
+	return member != GENERATION_UNKNOWN && g->last_complete != GENERATION_UNKNOWN &&
+	       member < g->last_complete + STALE_GENERATIONS;
 }
 
 bool generation_is_checked(const struct replica *r)

@@ -28,6 +28,7 @@
 struct generation {
 	uint64_t logged, durable;
 	uint64_t before_join;	  /* a shadow's highest generation before the current join */
+	uint64_t last_complete;	  /* the last one in the recovered log outside a join */
 	uint64_t persist_seq;	  /* of the record that is not durable yet; 0: none */
 	uint64_t peer[NODES_MAX]; /* durable generations reported in this epoch */
 	uint8_t heard;		  /* bitmap: peers that have sent a HELLO in this epoch */
@@ -61,6 +62,12 @@ enum generation_lead {
 	GENERATION_AHEAD,  /* the member has lost durable records */
 };
 enum generation_lead generation_lead(const struct replica *r);
+
+/*
+ * For a shadow. Returns whether the view's only member still holds the tombstone of every delete
+ * that committed after the shadow's disk was last complete (rules 1 and 2).
+ */
+bool generation_keeps_missed_deletes(const struct replica *r);
 
 /* generation_is_checked: every other member has reported, and none is too far ahead. */
 bool generation_is_checked(const struct replica *r);

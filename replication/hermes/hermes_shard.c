@@ -170,6 +170,8 @@ static APART enum step_next examine(struct replica *r, const struct event *ev, s
 	}
 	if ((hermes_of(r)->closed && join_guards(r, ev, a)) || !view_accepts(r, ev))
 		return STEP_DONE;
+	if (reconcile_postpones_offer(r, ev))
+		return STEP_DONE;
 	if (!reconcile_reveals_gap(r, ev))
 		return take(r, ev, a);
 	if (!reconcile_gap_loses_parts(r, ev))

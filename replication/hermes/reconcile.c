@@ -6,6 +6,9 @@
 #define CHUNK_BUCKETS	(WIRE_DIGEST_BYTES / 8u)
 #define KEYS_PER_BUCKET 4u
 
+/* The request number of an offer for which generation_keeps_missed_deletes holds. */
+#define OFFER_NOT_DELETED 1u
+
 _Static_assert(2 * RECONCILE_WINDOW + ACTIONS_PER_EVENT <= ACTIONS_MAX,
 	       "one step resends a window, including manifests");
 
@@ -286,6 +289,19 @@ static void send_sums(struct replica *r, const struct event *ev, struct actions 
 	m->value_bytes = WIRE_DIGEST_BYTES;
 }
 
+static void push_key(struct replica *r, struct entry *e, struct actions *a);
+
+/* The member compares a record with its keys, so no other offer may change them first (Q-OFFER). */
+static void start_pushing(struct replica *r, struct actions *a)
+{
+	struct reconcile *c = &hermes_of(r)->reconcile;
+	struct reconcile_pass *p = c->pass;
+
+	c->phase = RECONCILE_PUSHING;
+	if (p->record && p->differs[digest_key_hash(p->record) % p->buckets])
+		push_key(r, p->record, a);
+}
+
 static void compare_sums(struct replica *r, const struct wire_message *m, struct actions *a)
 {
 	struct reconcile *c = &hermes_of(r)->reconcile;
@@ -306,7 +322,7 @@ static void compare_sums(struct replica *r, const struct wire_message *m, struct
 	if (p->to_compare != 0)
 		request_sums(r, a);
 	else if (p->cursor != WALK_END)
-		c->phase = RECONCILE_PUSHING;
+		start_pushing(r, a);
 	else
 		finish_pass(r);
 }
@@ -318,6 +334,8 @@ void reconcile_on_digest(struct replica *r, const struct event *ev, struct actio
 
 	if (c->phase < RECONCILE_COMPARING)
 		return; /* the sums are not ready; the peer retransmits */
+	if (r->limits.awaits_record && is_shadow(r, ev->header->from))
+		return; /* shard 0 takes its offers first (Q-OFFER) */
 	if (m->value_bytes == 0)
 		send_sums(r, ev, a);
 	else if (m->value_bytes != WIRE_DIGEST_BYTES)
@@ -349,6 +367,26 @@ static uint8_t part_targets(const struct replica *r)
 	return r->config.shard == 0 || is_shadow(r, r->config.node) ? 0 : partners(r);
 }
 
+/* An RMW without a base may be a part, unless a client's request has written it. */
+static bool may_be_part(const struct entry *e)
+{
+	return e->base == 0 && (e->flags & ENTRY_RMW) &&
+	       (e->outcome == 0 || e->outcome >= ENTRY_PENDING);
+}
+
+/*
+ * A shadow has discarded its sessions, so an offer names no client. Anonymous INVs also never take
+ * the fast path. The request number holds what the shadow can prove about the update.
+ */
+static struct request_id offer_request_id(const struct replica *r, const struct entry *e)
+{
+	if (may_be_part(e))
+		return (struct request_id) { 0, sequence_committed_tag(r, e) };
+	if (entry_exists(e) && !(e->base & BASE_COMBINED) && generation_keeps_missed_deletes(r))
+		return (struct request_id) { 0, OFFER_NOT_DELETED };
+	return (struct request_id) { 0, 0 };
+}
+
 /*
  * send_push: the INV is flagged as a replay and belongs to no op. Unlike a replay it validates
  * nothing, so it also completes in a read-only view.
@@ -359,9 +397,8 @@ static void send_push(struct replica *r, const struct reconcile_push *push, stru
 	a->list[a->count - 1].message.flags |= WIRE_REPLAY;
 	if (entry_is_pending(push->entry))
 		a->list[a->count - 1].message.flags |= WIRE_OVERTAKEN; /* not to be adopted */
-	/* A shadow has discarded its sessions. Anonymous INVs also never take the fast path. */
 	if (is_shadow(r, r->config.node))
-		a->list[a->count - 1].message.request_id = (struct request_id) { 0, 0 };
+		a->list[a->count - 1].message.request_id = offer_request_id(r, push->entry);
 }
 
 static void push_key(struct replica *r, struct entry *e, struct actions *a)
@@ -396,26 +433,54 @@ static bool was_never_excluded(const struct replica *r, uint32_t writer)
 /*
  * If the update's coordinator was excluded, the client may have retried the request elsewhere. The
  * update must then descend from this member's version of the key, which rules that out. Otherwise
- * the higher timestamp wins, as it does between members.
+ * the higher timestamp wins, as it does between members and for a committed part (Q-COMMITTED).
  */
 static bool accepts_offer(const struct replica *r, const struct event *ev)
 {
 	const struct wire_message *m = ev->message;
 	const struct entry *e = ev->entry;
 	struct op_ts base = entry_base_ts(m->flags, m->ts.version, m->prior);
+	const struct reconcile_verdict *v =
+		&hermes_of(r)->reconcile.pass->verdicts[ev->header->from];
 
 	if (!hermes_of(r)->reconcile.unverified)
 		return false;
-	if (was_never_excluded(r, m->ts.writer))
+	if (was_never_excluded(r, m->ts.writer) || sequence_is_part(r, m))
 		return e->version == 0 ? m->ts.version > r->floor
 				       : op_ts_compare(m->ts, entry_ts(e)) > 0;
 	/* The keys of such a record may have changed since, without a change of the record. */
 	if (sequence_is_key(m->key, m->key_bytes))
-		return false;
+		return op_ts_same(base, entry_ts(e)) && op_ts_same(v->ts, m->ts) && v->is_admitted;
+	/* A retry would have left its value here, or the tombstone of a later delete. */
+	if (e->version == 0 && m->request_id.request == OFFER_NOT_DELETED)
+		return true;
 	/* The base of a new key is its coordinator's floor. A retry may have used a lower one. */
 	if (base.writer == 0 && base.version > r->view.versions_above)
 		return false;
 	return e->version == 0 ? base.version >= r->floor : op_ts_compare(base, entry_ts(e)) >= 0;
+}
+
+bool reconcile_postpones_offer(struct replica *r, const struct event *ev)
+{
+	const struct reconcile *c = &hermes_of(r)->reconcile;
+	const struct wire_message *m = ev->message;
+	uint8_t from = ev->header->from;
+	struct reconcile_offer *o;
+
+	if (!c->unverified || m->type != WIRE_INV || (m->id & WIRE_OP_NONE) != WIRE_OP_NONE ||
+	    !is_shadow(r, from) || !r->limits.has_sequencer ||
+	    !sequence_is_key(m->key, m->key_bytes) || was_never_excluded(r, m->ts.writer) ||
+	    !op_ts_same(entry_base_ts(m->flags, m->ts.version, m->prior), entry_ts(ev->entry)) ||
+	    op_ts_same(c->pass->verdicts[from].ts, m->ts))
+		return false;
+	o = &c->pass->offer;
+	if (o->ts.version == 0) {
+		*o = (struct reconcile_offer) {
+			m->ts, from, m->flags & ENTRY_FLAGS, m->value_bytes, { 0 }
+		};
+		memcpy(o->value, m->value, m->value_bytes);
+	}
+	return true;
 }
 
 bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev)
@@ -494,6 +559,8 @@ bool reconcile_wants_entries(const struct replica *r)
 {
 	const struct reconcile *c = &hermes_of(r)->reconcile;
 
+	if (c->pass->push_count != 0 && c->pass->push[0].entry == c->pass->record)
+		return false;
 	return c->phase != RECONCILE_COMPARING && c->pass->cursor != WALK_END &&
 	       c->pass->push_count + WALK_MAX <= RECONCILE_WINDOW;
 }
@@ -508,6 +575,8 @@ void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions
 
 		if (e->version == 0)
 			continue;
+		if (is_shadow(r, r->config.node) && sequence_is_key(e->blob, e->key_bytes))
+			p->record = e;
 		if (c->phase == RECONCILE_HASHING)
 			add_key(p, e);
 		else if (p->differs[digest_key_hash(e) % p->buckets])

@@ -42,6 +42,19 @@ struct reconcile_push {
 	uint8_t missing;     /* bitmap: nodes that have not acknowledged it */
 };
 
+/* A shadow's sequence record, while the workers compare its parts with their keys (Q-OFFER). */
+struct reconcile_offer {
+	struct op_ts ts; /* {0, 0}: none */
+	uint8_t from, flags;
+	uint16_t bytes;
+	uint8_t value[FIELD_BYTES_MAX];
+};
+
+struct reconcile_verdict {
+	struct op_ts ts; /* of the record that the shadow has offered */
+	bool is_admitted;
+};
+
 /* Working memory of a pass. */
 struct reconcile_pass {
 	uint64_t sums[RECONCILE_BUCKETS];
@@ -59,6 +72,9 @@ struct reconcile_pass {
 	uint64_t resend_ns, progress_ns;
 	struct reconcile_push push[RECONCILE_WINDOW];
 	uint8_t reply[WIRE_DIGEST_BYTES];
+	struct entry *record; /* a shadow's sequence record, which it offers first; or NULL */
+	struct reconcile_offer offer;
+	struct reconcile_verdict verdicts[NODES_MAX];
 };
 
 struct reconcile {
@@ -102,6 +118,12 @@ bool reconcile_reveals_gap(const struct replica *r, const struct event *ev);
  * offers may not restore the committed batches that this member has lost (Q-GAP).
  */
 bool reconcile_gap_loses_parts(const struct replica *r, const struct event *ev);
+
+/*
+ * Returns whether the message offers a sequence record that has no verdict yet (Q-OFFER). The
+ * caller then drops the message, and the shadow retransmits it.
+ */
+bool reconcile_postpones_offer(struct replica *r, const struct event *ev);
 
 /*
  * reconcile_has_pushed_update: this INV is a push, and this replica already has the update or a

@@ -7,13 +7,12 @@ static uint32_t recover_update(struct replica *r, const struct entry *e,
 {
 	/* Compaction may have dropped a tombstone that this update replaced (Q-RANK). */
 	r->deleted_version = max_u64(r->deleted_version, m->ts.version);
-	/* The parts of shard 0 follow their record in the same log. */
-	if (!moved && r->config.shard != 0 && sequence_is_part(r, m))
-		hermes_of(r)->sequence.missing = m->request_id.request;
 	if (manifest_is_named(m))
 		manifest_recover_update(r, m);
 	if (e && op_ts_compare(m->ts, entry_ts(e)) > 0)
 		outcome_settle_by(r, e, m);
+	if (!moved && sequence_is_part(r, m))
+		return sequence_recover_part(r, m);
 	/*
 	 * Whose it is was not known then, and is not now: it may be anybody's. What was only
 	 * written again had been forgotten in order.

@@ -2,6 +2,7 @@
 /* A node loses the tail of a log that holds sequence records or their parts. */
 #include "dataplane/client/core/txn/txn_program.h"
 #include "replication/core/number.h"
+#include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/sequencer_rig.h"
 
 static char keys[4][2]; /* of shards 0, 1, 0 and 1 */
@@ -9,6 +10,9 @@ static char keys[4][2]; /* of shards 0, 1, 0 and 1 */
 #define B keys[1]
 #define C keys[2]
 #define D keys[3]
+
+#define ALL_WORKERS 0x3u
+#define WORKER_1    0x2u
 
 static bool is_running;
 
@@ -27,14 +31,10 @@ static void run_for(uint64_t ns)
 }
 
 /* Runs a transaction until it commits or times out. */
-static void increment(const char *first, const char *second, uint64_t timeout_ns)
+static void run_ops(const struct cairn_txn_op *ops, uint32_t count, uint64_t timeout_ns)
 {
-	const struct cairn_txn_op ops[] = {
-		{ .kind = CAIRN_TXN_INCR, .key = { first, 1 }, .delta = 1 },
-		{ .kind = CAIRN_TXN_INCR, .key = { second, 1 }, .delta = 1 },
-	};
 	const struct cairn_txn_request request = { .then_ops = ops,
-						   .then_count = ARRAY_LEN(ops),
+						   .then_count = count,
 						   .timeout_ns = timeout_ns };
 	struct cairn_txn_result result = { 0 };
 
@@ -47,20 +47,42 @@ static void increment(const char *first, const char *second, uint64_t timeout_ns
 	cairn_txn_result_free(&result);
 }
 
-static int64_t get(uint8_t node, const char *key)
+static void increment(const char *first, const char *second, uint64_t timeout_ns)
 {
-	const struct client_op op = {
-		.type = WIRE_GET, .server = node, .key = (const uint8_t *)key, .key_bytes = 1
+	const struct cairn_txn_op ops[] = {
+		{ .kind = CAIRN_TXN_INCR, .key = { first, 1 }, .delta = 1 },
+		{ .kind = CAIRN_TXN_INCR, .key = { second, 1 }, .delta = 1 },
 	};
+
+	run_ops(ops, ARRAY_LEN(ops), timeout_ns);
+}
+
+/* Sends a single-key request. Returns the number in the response, or 0 without one. */
+static int64_t request(uint8_t node, enum wire_type type, const char *key, const char *value)
+{
+	const struct client_op op = { .type = type,
+				      .server = node,
+				      .key = (const uint8_t *)key,
+				      .key_bytes = 1,
+				      .value = (const uint8_t *)value,
+				      .value_bytes = (uint32_t)strlen(value) };
 	struct client_completion done;
 	int64_t number = 0;
 
 	assert_int_equal(client_core_submit(client.core, &op, rig.now_ns), STATUS_OK);
 	while (!client_core_complete(client.core, &done))
 		sequencer_rig_turn();
+	if (type == WIRE_GET && done.status == STATUS_NOT_FOUND)
+		return 0;
 	assert_int_equal(done.status, STATUS_OK);
-	assert_true(number_parse(done.value, (uint16_t)done.value_bytes, &number));
+	if (type == WIRE_GET)
+		assert_true(number_parse(done.value, (uint16_t)done.value_bytes, &number));
 	return number;
+}
+
+static int64_t get(uint8_t node, const char *key)
+{
+	return request(node, WIRE_GET, key, "");
 }
 
 /* A and B start as 1. */
@@ -98,33 +120,88 @@ static void restart_with(uint8_t nodes)
 	run_for(200 * MS);
 }
 
-/* Node 0 loses two committed batches, and then resumes with only node 1 as its shadow. */
-static void lose_two_batches(void)
+/* From here on, these logs of node 0 write to a volatile cache. */
+static void start_caching(uint8_t workers)
 {
 	struct membership_command copies = { .verb = VERB_COPIES, .value = 2 };
 
 	(void)control_command(&rig.node[0].control, &copies);
 	run_for(20 * MS);
 	for (uint8_t w = 0; w < WORKERS; w++)
-		sim_disk_keep(rig.node[0].disk[w]);
-	for (uint32_t i = 0; i < 2; i++) {
-		increment(A, i == 0 ? B : C, 0);
-	}
+		if (workers >> w & 1)
+			sim_disk_keep(rig.node[0].disk[w]);
+}
+
+/* The power fails, and node 1 is excluded before node 0 has reconciled with node 2. */
+static void lose_cache(uint8_t workers)
+{
 	stop(0);
 	for (uint8_t w = 0; w < WORKERS; w++)
-		sim_disk_put_back(rig.node[0].disk[w]);
-	rig.loses = WIRE_DIGEST; /* node 1 is excluded before node 0 has reconciled */
+		if (workers >> w & 1)
+			sim_disk_put_back(rig.node[0].disk[w]);
+	rig.loses = WIRE_DIGEST;
 	restart_with(0x05);
 	assert_int_equal(view_write_set(membership_installed(service(0))), 0x05);
 	rig.loses = 0;
+}
+
+/* Node 0 resumes alone, and node 1 joins it. */
+static void resume_with_shadow(void)
+{
 	restart_with(0x03);
+	(void)await(0x03);
+	assert_int_equal(rig.node[0].restarts, 0);
+}
+
+static void expect(const char *key, int64_t number)
+{
+	assert_int_equal(get(0, key), number);
+	assert_int_equal(get(1, key), number);
+}
+
+static uint32_t delayed_digests;
+
+static bool delays_shard_0(uint8_t to, const struct netdev_buf *buf)
+{
+	(void)to;
+	if (delayed_digests == 0 || !sequencer_rig_has_message(buf, 0, WIRE_DIGEST))
+		return false;
+	delayed_digests--;
+	return true;
+}
+
+static bool drops_digest_of_shard_1(uint8_t to, const struct netdev_buf *buf)
+{
+	(void)to;
+	return sequencer_rig_has_message(buf, 1, WIRE_DIGEST);
+}
+
+static bool is_verified(uint8_t node)
+{
+	for (uint16_t shard = 0; shard < SHARDS; shard++)
+		if (!replica_status(worker_replica(rig.node[node].worker[shard], shard)).linked)
+			return false;
+	return true;
+}
+
+static bool drops_hello_once_verified(uint8_t to, const struct netdev_buf *buf)
+{
+	for (uint16_t shard = 0; shard < SHARDS; shard++)
+		if (sequencer_rig_has_message(buf, shard, WIRE_HELLO))
+			return replica_status(worker_replica(rig.node[to].worker[shard], shard))
+				.linked;
+	return false;
 }
 
 /* Q-GAP */
 static void a_member_that_has_lost_a_batch_waits_for_a_standby(void **state)
 {
 	(void)state;
-	lose_two_batches();
+	start_caching(ALL_WORKERS);
+	increment(A, B, 0);
+	increment(A, C, 0);
+	lose_cache(ALL_WORKERS);
+	restart_with(0x03);
 	assert_false(settled(0x03));
 	start(2, 0);
 	(void)await(ALL_NODES);
@@ -132,6 +209,143 @@ static void a_member_that_has_lost_a_batch_waits_for_a_standby(void **state)
 		assert_int_equal(get(n, A), 3);
 		assert_int_equal(get(n, B), 2);
 	}
+}
+
+/* Q-OFFER. The record is large enough to have a body. */
+static void a_shadow_restores_the_last_batch(void **state)
+{
+	static const char text[800];
+	const struct cairn_txn_op ops[] = {
+		{ .kind = CAIRN_TXN_INCR, .key = { A, 1 }, .delta = 1 },
+		{ .kind = CAIRN_TXN_INCR, .key = { B, 1 }, .delta = 1 },
+		{ .kind = CAIRN_TXN_INCR, .key = { D, 1 }, .delta = 1 },
+		{ .kind = CAIRN_TXN_PUT, .key = { "x", 1 }, .value = { text, sizeof(text) } },
+		{ .kind = CAIRN_TXN_PUT, .key = { "y", 1 }, .value = { text, sizeof(text) } },
+	};
+
+	(void)state;
+	start_caching(ALL_WORKERS);
+	run_ops(ops, ARRAY_LEN(ops), 0);
+	lose_cache(ALL_WORKERS);
+	resume_with_shadow();
+	expect(A, 2);
+	expect(B, 2);
+	expect(D, 1);
+}
+
+/* Q-OFFER: the offers of the later writes must not make the batch look obsolete. */
+static void a_shadow_restores_a_batch_whose_keys_were_overwritten(void **state)
+{
+	const struct cairn_txn_op ops[] = {
+		{ .kind = CAIRN_TXN_INCR, .key = { A, 1 }, .delta = 1 },
+		{ .kind = CAIRN_TXN_INCR, .key = { B, 1 }, .delta = 1 },
+		{ .kind = CAIRN_TXN_INCR, .key = { D, 1 }, .delta = 1 },
+	};
+
+	(void)state;
+	start_caching(ALL_WORKERS);
+	run_ops(ops, ARRAY_LEN(ops), 0);
+	(void)request(0, WIRE_PUT, A, "7");
+	(void)request(0, WIRE_PUT, B, "8");
+	lose_cache(ALL_WORKERS);
+	rig.drops = delays_shard_0;
+	delayed_digests = 3;
+	resume_with_shadow();
+	expect(A, 7);
+	expect(B, 8);
+	expect(D, 1);
+}
+
+/* Q-COMMITTED: node 0 keeps both records, and loses the part that the first one wrote to B. */
+static void a_shadow_restores_a_committed_part(void **state)
+{
+	(void)state;
+	start_caching(WORKER_1);
+	increment(A, B, 0);
+	increment(A, C, 0);
+	lose_cache(WORKER_1);
+	resume_with_shadow();
+	expect(A, 3);
+	expect(B, 2);
+	expect(C, 1);
+}
+
+/* The version floor is above 0, and node 0 loses the creation of two keys. */
+static void a_shadow_restores_new_keys(void **state)
+{
+	(void)state;
+	(void)request(0, WIRE_DEL, B, "");
+	run_for(100 * MS);
+	assert_null(sequencer_rig_entry(0, B, 1));
+	start_caching(ALL_WORKERS);
+	(void)request(0, WIRE_PUT, B, "5");
+	(void)request(1, WIRE_PUT, D, "6");
+	lose_cache(ALL_WORKERS);
+	resume_with_shadow();
+	expect(B, 5);
+	expect(D, 6);
+}
+
+/* A batch on A and `key` reaches only node 1, and node 0 crashes before it has logged it. */
+static void abandon_batch(const char *key)
+{
+	start_caching(ALL_WORKERS);
+	rig.node[2].cut = 0x03;
+	increment(A, key, 2 * MS);
+	rig.node[2].cut = 0;
+	assert_true(entry_is_pending(sequencer_rig_entry(1, key, 1)));
+	lose_cache(ALL_WORKERS);
+}
+
+/* Commits a write without node 1, and stops before the generations show that node 1 is behind. */
+static void write_without_node_1(const char *key, const char *value)
+{
+	rig.drops = drops_hello_once_verified;
+	while (!is_verified(0) || !is_verified(2))
+		sequencer_rig_turn();
+	(void)request(0, WIRE_PUT, key, value);
+	rig.drops = NULL;
+}
+
+/* Q-OFFER */
+static void a_batch_does_not_overwrite_a_later_write(void **state)
+{
+	(void)state;
+	abandon_batch(B);
+	write_without_node_1(B, "9");
+	resume_with_shadow();
+	expect(A, 1);
+	expect(B, 9);
+}
+
+/* Q-OFFER */
+static void a_batch_does_not_overwrite_a_key_created_later(void **state)
+{
+	(void)state;
+	abandon_batch(D);
+	write_without_node_1(D, "9");
+	resume_with_shadow();
+	expect(A, 1);
+	expect(D, 9);
+}
+
+/* Q-COMMITTED: node 1 copies the older record, and restarts with a part of the abandoned batch. */
+static void a_part_of_an_abandoned_batch_is_not_restored(void **state)
+{
+	(void)state;
+	(void)request(0, WIRE_DEL, B, ""); /* shard 1 logs its generation */
+	run_for(100 * MS);
+	abandon_batch(D);
+	write_without_node_1(A, "9");
+	rig.drops = drops_digest_of_shard_1;
+	restart_with(0x03);
+	assert_int_equal(sequencer_rig_entry(1, A, 1)->version,
+			 sequencer_rig_entry(0, A, 1)->version);
+	assert_non_null(sequencer_rig_entry(1, D, 1));
+	rig.drops = NULL;
+	resume_with_shadow();
+	expect(A, 9);
+	expect(D, 0);
 }
 
 static bool drops_digest_of_shard_0(uint8_t to, const struct netdev_buf *buf)
@@ -186,6 +400,13 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_member_that_has_lost_a_batch_waits_for_a_standby),
+		TEST(a_shadow_restores_the_last_batch),
+		TEST(a_shadow_restores_a_batch_whose_keys_were_overwritten),
+		TEST(a_shadow_restores_a_committed_part),
+		TEST(a_shadow_restores_new_keys),
+		TEST(a_batch_does_not_overwrite_a_later_write),
+		TEST(a_batch_does_not_overwrite_a_key_created_later),
+		TEST(a_part_of_an_abandoned_batch_is_not_restored),
 		TEST(a_lost_part_is_restored_although_its_record_is_superseded),
 		TEST(a_member_that_awaits_a_record_is_not_excluded),
 	};

@@ -289,6 +289,35 @@ static void shadow_does_not_revive_a_retried_write(void **state)
 	end_rig();
 }
 
+/* As above, but node 0 has collected the tombstone, so only the generations show the delete. */
+static void shadow_does_not_revive_a_write_whose_tombstone_is_gone(void **state)
+{
+	(void)state;
+	start_cluster(1);
+	put("hot", "v");
+	assert_int_equal(call(1, WIRE_DEL, "hot", ""), STATUS_OK);
+	turn(COLLECT_NS);
+	rig.node[0].cut = rig.node[1].cut = 0x4;
+	assert_int_equal(call(2, WIRE_PUT, "{hot}lock", "v"), NO_ANSWER);
+	stop(2);
+	rig.node[0].cut = rig.node[1].cut = 0;
+	await(0x3);
+	put("{hot}lock", "v");
+	assert_int_equal(call(1, WIRE_DEL, "{hot}lock", ""), STATUS_OK);
+	turn(COLLECT_NS);
+	assert_null(stored(0, "{hot}lock"));
+	rig.node[2].config.join_bytes_per_s = 100;
+	for (uint32_t i = 0; i < 100; i++)
+		put(key("old", i), "w");
+	return_as_shadow();
+	rig.node[2].config.join_bytes_per_s = SLOW_JOIN;
+	assert_true(entry_exists(stored(2, "{hot}lock")));
+	start_caching();
+	resume_without_node_1();
+	expect(0, "{hot}lock", NULL);
+	end_rig();
+}
+
 /* Node 0 keeps its own write, and loses the concurrent one that superseded it. */
 static void shadow_restores_a_concurrent_write(void **state)
 {
@@ -526,6 +555,7 @@ int main(void)
 		cmocka_unit_test(stale_push_does_not_roll_back_a_shadow),
 		cmocka_unit_test(shadow_restores_what_the_only_member_lost),
 		cmocka_unit_test(shadow_does_not_revive_a_retried_write),
+		cmocka_unit_test(shadow_does_not_revive_a_write_whose_tombstone_is_gone),
 		cmocka_unit_test(shadow_restores_a_concurrent_write),
 		cmocka_unit_test(shadow_exposes_a_stale_member_after_a_restart),
 		cmocka_unit_test(tombstones_do_not_fail_a_join),
