@@ -12,6 +12,26 @@
 #define RETURN_ELECTIONS 200u
 #define RETURN_COPIES	 15u
 
+#define OUTCOME_BYTES 32u  /* of one request in a snapshot's session table */
+#define ENTRY_MIN_NS  250u /* clients commit no more than one Raft entry in this time */
+
+/*
+ * Duration of a rate-limited Raft snapshot transfer. Each pass fetches the sessions and the keys.
+ * The throttle halves the commit rate after every second pass, until a pass spans at most half of
+ * the log in memory. Three more passes come before the first halving and after the last.
+ */
+static uint64_t throttled_transfer_ns(const struct plan *p)
+{
+	uint64_t bytes = (uint64_t)p->ballast * VALUE_BYTES_MAX +
+			 (uint64_t)p->clients * p->worker.session_window * OUTCOME_BYTES;
+	uint64_t pass_ns = bytes * SECOND_NS / p->worker.join_bytes_per_s;
+	uint64_t passes = 3;
+
+	for (uint64_t span = pass_ns / ENTRY_MIN_NS; span > p->service.entries_max / 2; span /= 2)
+		passes += 2;
+	return passes * pass_ns;
+}
+
 void plan_busy(struct plan *p, uint64_t seed, struct plan_choice choice)
 {
 	struct rng rng = rng_make(seed, 17), *r = &rng;
@@ -44,6 +64,8 @@ void plan_busy(struct plan *p, uint64_t seed, struct plan_choice choice)
 	p->worker.held_max = 1024;
 	p->worker.sessions_max = 32;
 	p->worker.join_bytes_per_s = RNG_PICK(r, 0, 1, 4) * COPY_BYTES_PER_S;
-	p->return_ns = RETURN_ELECTIONS * v->election_ns +
-		       RETURN_COPIES * SECOND_NS * p->ballast * VALUE_BYTES_MAX / COPY_BYTES_PER_S;
+	p->return_ns = RETURN_COPIES * SECOND_NS * p->ballast * VALUE_BYTES_MAX / COPY_BYTES_PER_S;
+	if (v->engine == ENGINE_RAFT && p->worker.join_bytes_per_s != 0)
+		p->return_ns = max_u64(p->return_ns, throttled_transfer_ns(p));
+	p->return_ns += RETURN_ELECTIONS * v->election_ns;
 }
