@@ -116,6 +116,8 @@ if sim_long
     'scripted_all': [['--profile', 'scripted', '--seeds', '2000', '--from', '1001'], 900],
     'compaction': [['--profile', 'compaction', '--seeds', '60'], 600],
     'replay': [['--seeds', '300', '--check-replay'], 600],
+    # While a node's move is pending, the final availability check cannot start.
+    'replay_moves': [['--only', 'move', '--seeds', '60', '--check-replay'], 600],
     'busy': [['--profile', 'busy', '--seeds', '200'], 600],
     'disasters': [['--disaster', '--seeds', '1000', '--from', '1001'], 900],
     'failover': [['--failover', '200', '--nodes', '3'], 900],

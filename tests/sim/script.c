@@ -65,7 +65,7 @@ void script_copy(struct script *to, const struct script *from, const uint8_t *ke
 
 static uint32_t stream_of(const struct script_event *e)
 {
-	if (e->kind == SCRIPT_op)
+	if (e->kind == SCRIPT_op || e->kind == SCRIPT_wake)
 		return script_op_stream(e->node, e->other);
 	if (e->kind <= SCRIPT_misdeliver)
 		return script_link_stream(e->node, e->other);
@@ -137,6 +137,8 @@ static bool in_range(const struct script_event *e, const struct plan *p)
 		       e->more < SIM_KINDS && (e->length_ns & 0xff) < p->nodes &&
 		       (e->more == CHECK_INCR || e->arg <= SIM_LARGE_MAX) &&
 		       (e->length_ns >> 8 & 0xffff) <= VALUE_BYTES_MAX;
+	if (e->kind == SCRIPT_wake)
+		return e->node < p->clients && e->other < p->slots;
 	if (e->kind == SCRIPT_misdeliver && (e->arg & 0xff) >= ports)
 		return false;
 	if (e->kind <= SCRIPT_misdeliver ||

@@ -43,7 +43,9 @@
 	X(lost_tail)  /* node, which must be down; other: worker; n: number of writes */           \
 	X(availability)	   /* starts a check; arg: bitmap of the nodes that stay down */           \
 	X(unsafe_recovery) /* length: of the outage; arg: random bits; more: 1: by salvage */      \
-	X(worker_change)   /* arg: fate of open writes; n: selects the new count */
+	X(worker_change)   /* arg: fate of open writes; n: selects the new count */                \
+	X(wake)		   /* node: client, other: slot; its timer outlasts the faults */          \
+	X(barrier)	   /* the next faults wait for all other events of this instant */
 
 enum script_kind {
 #define SCRIPT_KIND(name) SCRIPT_##name,

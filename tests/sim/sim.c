@@ -327,8 +327,10 @@ static void next_phase(struct sim *s)
 {
 	if (s->phase == PHASE_FAULTS && sim_fault_final_check(s))
 		return;
-	if (s->phase == PHASE_FAULTS && s->record)
+	if (s->phase == PHASE_FAULTS && s->record) {
 		s->record->end_ns = s->now_ns;
+		sim_load_record_timers(s);
+	}
 	s->phase++;
 	s->phase_end_ns = all_ready_ns(s) + sim_recovery_bound_ns(s);
 	/* A large write may wait for memory that an abandoned upload holds until it times out. */
@@ -478,6 +480,8 @@ static void run(struct sim *s)
 			sim_verify_step(s);
 			sim_return_look(s);
 		}
+		if (sim_fault_at_barrier(s) && next_due(s).ns > s->now_ns)
+			sim_fault_pass_barrier(s);
 		/* A recording has times only, so faults end after the last event of an instant. */
 		while (phase_over(s) && (s->phase != PHASE_FAULTS || next_due(s).ns > s->now_ns))
 			next_phase(s);

@@ -411,6 +411,9 @@ void sim_load_start(struct sim *s);
 void sim_load_arrival(struct sim *s, const struct sim_delivery *delivery);
 void sim_load_turn(struct sim *s, uint32_t client);
 void sim_load_final(struct sim *s, uint32_t count); /* starts handing out final operations */
+
+/* Records the slot timers that outlast the faults. They submit nothing, but wake their clients. */
+void sim_load_record_timers(struct sim *s);
 void sim_load_history(struct sim *s);
 void sim_load_send(struct sim *s, struct sim_client *c); /* what its core has to say */
 

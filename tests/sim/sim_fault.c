@@ -85,7 +85,7 @@ static void fault_schedule(struct sim *s)
 
 	if (s->follow && s->phase == PHASE_FAULTS)
 		e = script_peek(s->follow, SCRIPT_FAULTS);
-	if (e)
+	if (e && !sim_fault_at_barrier(s))
 		due_ns = min_u64(due_ns, max_u64(e->ns, s->now_ns));
 	for (uint32_t f = 0; f < FAULT_COUNT; f++)
 		due_ns = min_u64(due_ns, s->fault_ns[f]);
@@ -805,10 +805,25 @@ static void follow(struct sim *s)
 	const struct script_event *e;
 
 	while (s->phase == PHASE_FAULTS && !s->violated &&
-	       (e = script_peek(s->follow, SCRIPT_FAULTS)) != NULL && e->ns <= s->now_ns) {
+	       (e = script_peek(s->follow, SCRIPT_FAULTS)) != NULL && e->ns <= s->now_ns &&
+	       e->kind != SCRIPT_barrier) {
 		script_take(s->follow, SCRIPT_FAULTS);
 		inject(s, e);
 	}
+}
+
+bool sim_fault_at_barrier(const struct sim *s)
+{
+	const struct script_event *e = s->follow ? script_peek(s->follow, SCRIPT_FAULTS) : NULL;
+
+	return s->phase == PHASE_FAULTS && e && e->kind == SCRIPT_barrier && e->ns <= s->now_ns;
+}
+
+void sim_fault_pass_barrier(struct sim *s)
+{
+	script_take(s->follow, SCRIPT_FAULTS);
+	follow(s);
+	fault_schedule(s);
 }
 
 void sim_fault_turn(struct sim *s)
@@ -852,11 +867,14 @@ bool sim_fault_final_check(struct sim *s)
 	if (!s->plan.final_check || s->follow || s->injected[SCRIPT_availability] != 0)
 		return false;
 	node = victim(s);
+	if (s->record)
+		script_add(s->record,
+			   &(struct script_event) { .ns = s->now_ns, .kind = SCRIPT_barrier });
 	sim_fault_happen(s, (struct script_event) { .kind = SCRIPT_crash, .node = node });
 	sim_fault_happen(
 		s, (struct script_event) { .kind = SCRIPT_availability, .arg = sim_bit(node) });
 	fault_schedule(s);
-	return s->availability.active;
+	return true;
 }
 
 void sim_fault_heal(struct sim *s)

@@ -49,7 +49,15 @@ void sim_fault_heal(struct sim *s);
 /* Test whether faults must spare the node, because another node's disk is damaged. */
 bool sim_fault_precious(struct sim *s, uint8_t node);
 
-/* Start the check of plan.final_check if it is still due. Returns true if it started. */
+/*
+ * Inject the crash and the check of plan.final_check if they are still due. Returns true if it did.
+ * Even if the check cannot start, the events that are now due must run before the faults end, as
+ * they do in a replay.
+ */
 bool sim_fault_final_check(struct sim *s);
+
+/* In a replay: test whether a SCRIPT_barrier is due, and inject the faults that wait for it. */
+bool sim_fault_at_barrier(const struct sim *s);
+void sim_fault_pass_barrier(struct sim *s);
 
 #endif

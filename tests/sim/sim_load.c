@@ -303,7 +303,10 @@ static void submit_scripted(struct sim *s, uint32_t client, uint32_t slot)
 	struct script_event e = *script_peek(s->follow, stream);
 
 	script_take(s->follow, stream);
-	submit_event(s, &e);
+	if (e.kind == SCRIPT_wake)
+		s->client[client].slot_ns[slot] = scripted_ns(s, client, slot);
+	else
+		submit_event(s, &e);
 }
 
 /* final_bytes: half of the last values are large, where there were any. */
@@ -354,6 +357,21 @@ static void stop_slots(struct sim *s)
 		for (uint32_t slot = 0; slot < s->plan.slots; slot++)
 			s->client[i].slot_ns[slot] = SIM_NEVER;
 		s->client[i].due_ns = s->now_ns;
+	}
+}
+
+void sim_load_record_timers(struct sim *s)
+{
+	for (uint8_t i = 0; i < s->plan.clients; i++) {
+		for (uint8_t slot = 0; slot < s->plan.slots; slot++) {
+			struct script_event e = { .ns = s->client[i].slot_ns[slot],
+						  .kind = SCRIPT_wake,
+						  .node = i,
+						  .other = slot };
+
+			if (e.ns != SIM_NEVER)
+				script_add(s->record, &e);
+		}
 	}
 }
 
