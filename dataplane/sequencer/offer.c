@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Decides whether the only member may adopt a record that a shadow offers (Q-OFFER). The record may
- * never have committed, so every worker checks that its keys are still as the batch read them.
+ * never have committed, so every worker checks that its keys are still as the batch read them, and
+ * that it has space for its parts.
  */
 #include "dataplane/sequencer/sequencer_priv.h"
 
 #include "replication/core/slot.h"
+#include "replication/core/value_meta.h"
 #include "replication/replica_inspect.h"
 
 static void post(struct sequencer *q)
@@ -29,8 +31,21 @@ static void post(struct sequencer *q)
 		       sequencer_word((b->offer_order >> STAGE_BITS) + 1, OFFER_COMPARE));
 }
 
-static bool keys_are_unchanged(struct sequencer *q)
+/*
+ * The member cannot serve, and so cannot delete, until it has installed the parts. Like updates in
+ * flight, they may use half of the reserve, so a batch that was admitted on this store fits.
+ */
+static bool fits(const struct shards *s, uint64_t keys, uint64_t bytes)
 {
+	struct store_usage u = store_usage(s->store);
+
+	return s->log->fill != LOG_OVERFULL && u.keys_max - u.keys >= keys + s->low_keys / 2 &&
+	       u.blob_bytes - u.blob_used + s->log->bodies->loose_bytes >= bytes + s->low_blob / 2;
+}
+
+static bool admits_parts(struct sequencer *q)
+{
+	uint64_t new_keys = 0, bytes = 0;
 	struct sequence_head head;
 	const uint8_t *in = sequence_get_head(q->board->offer, &head);
 
@@ -48,8 +63,13 @@ static bool keys_are_unchanged(struct sequencer *q)
 			       part.key_bytes);
 		if (!replica_sequence_admits(r, e, &part, head.writer))
 			return false;
+		if (e && e->version == part.version)
+			continue;
+		new_keys += !e;
+		bytes += part.key_bytes +
+			 value_length(part.value.flags, part.value.data, part.value.bytes);
 	}
-	return true;
+	return bytes == 0 || fits(q->shards, new_keys, bytes);
 }
 
 static void compare(struct sequencer *q)
@@ -66,9 +86,8 @@ static void compare(struct sequencer *q)
 			return;
 		}
 	}
-	sequencer_post(
-		q, report,
-		sequencer_word(serial, keys_are_unchanged(q) ? OFFER_COMPARE : OFFER_OBSOLETE));
+	sequencer_post(q, report,
+		       sequencer_word(serial, admits_parts(q) ? OFFER_COMPARE : OFFER_OBSOLETE));
 }
 
 static void decide(struct sequencer *q)

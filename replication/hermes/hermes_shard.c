@@ -143,7 +143,8 @@ static enum step_next take_anonymous(struct replica *r, const struct event *ev, 
 	struct wire_message m = *ev->message;
 	struct event anonymous = *ev;
 
-	m.request_id = (struct request_id) { 0, 0 };
+	if (m.request_id.client != 0 || manifest_is_named(&m)) /* an offer keeps its mark */
+		m.request_id = (struct request_id) { 0, 0 };
 	anonymous.message = &m;
 	return on_inv(r, &anonymous, a);
 }

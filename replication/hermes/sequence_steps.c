@@ -284,13 +284,15 @@ bool replica_sequence_admits(const struct replica *r, const struct entry *e,
 			     const struct sequence_part *part, uint32_t writer)
 {
 	struct op_ts held = e ? entry_ts(e) : (struct op_ts) { 0, 0 };
+	bool is_absent = !(e && entry_exists(e));
 
 	if (op_ts_same(held, (struct op_ts) { part->version, writer }))
 		return true;
-	/* The key was absent. The part must still outrank any node's creation of it (Q-RANK). */
+	/* Any node may have started to create the key from its own floor (Q-RANK). */
+	if (is_absent && part->version <= max_u64(r->floor, r->deleted_version) + STEP_BLIND)
+		return false;
 	if (part->base.version == 0)
-		return !(e && entry_exists(e)) &&
-		       part->version > max_u64(r->floor, r->deleted_version) + STEP_BLIND;
+		return is_absent;
 	return held.version == 0 ? part->base.version >= r->floor
 				 : op_ts_compare(held, part->base) <= 0;
 }

@@ -85,6 +85,17 @@ static int64_t get(uint8_t node, const char *key)
 	return request(node, WIRE_GET, key, "");
 }
 
+/* Fills `names` with one-byte keys of shard 1, other than B and D. */
+static void name_keys(char (*names)[2], uint32_t count)
+{
+	for (uint32_t i = 0, name = 1; i < count; name++) {
+		names[i][0] = (char)name;
+		names[i][1] = 0;
+		i += slot_shard_of_key((const uint8_t *)names[i], 1, SHARDS) == 1 &&
+		     names[i][0] != B[0] && names[i][0] != D[0];
+	}
+}
+
 /* A and B start as 1. */
 static int set_up(void **state)
 {
@@ -256,6 +267,20 @@ static void a_shadow_restores_a_batch_whose_keys_were_overwritten(void **state)
 	expect(D, 1);
 }
 
+/* Q-OFFER: the sequencer's own writes of B must not make the creation of D look obsolete. */
+static void a_shadow_restores_a_batch_beside_a_hot_key(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 80; i++)
+		(void)request(0, WIRE_PUT, B, "1");
+	start_caching(ALL_WORKERS);
+	increment(A, D, 0);
+	lose_cache(ALL_WORKERS);
+	resume_with_shadow();
+	expect(A, 2);
+	expect(D, 1);
+}
+
 /* Q-COMMITTED: node 0 keeps both records, and loses the part that the first one wrote to B. */
 static void a_shadow_restores_a_committed_part(void **state)
 {
@@ -283,6 +308,23 @@ static void a_shadow_restores_new_keys(void **state)
 	lose_cache(ALL_WORKERS);
 	resume_with_shadow();
 	expect(B, 5);
+	expect(D, 6);
+}
+
+/* Only node 0 has raised its floor, so the last write of the new key has a base below it. */
+static void a_shadow_restores_a_new_key_that_was_overwritten(void **state)
+{
+	(void)state;
+	rig.node[1].config.sweep_ns = UINT64_MAX;
+	restart_with(ALL_NODES);
+	(void)request(0, WIRE_DEL, B, "");
+	run_for(100 * MS);
+	assert_null(sequencer_rig_entry(0, B, 1));
+	start_caching(ALL_WORKERS);
+	(void)request(1, WIRE_PUT, D, "5");
+	(void)request(1, WIRE_PUT, D, "6");
+	lose_cache(ALL_WORKERS);
+	resume_with_shadow();
 	expect(D, 6);
 }
 
@@ -348,6 +390,87 @@ static void a_part_of_an_abandoned_batch_is_not_restored(void **state)
 	expect(D, 0);
 }
 
+static bool drops_hello_of_shard_0(uint8_t to, const struct netdev_buf *buf)
+{
+	return sequencer_rig_has_message(buf, 0, WIRE_HELLO) && drops_hello_once_verified(to, buf);
+}
+
+/* Nodes 0 and 2 serve, but the generation of shard 0 does not show that node 1 is behind. */
+static void serve_without_node_1(void)
+{
+	rig.drops = drops_hello_of_shard_0;
+	while (!is_verified(0) || !is_verified(2))
+		sequencer_rig_turn();
+}
+
+/* Q-OFFER: the store has filled since the batch was abandoned. */
+static void a_batch_that_does_not_fit_is_declined(void **state)
+{
+	struct cairn_txn_op ops[12];
+	char names[ARRAY_LEN(ops) + 56][2];
+
+	(void)state;
+	name_keys(names, ARRAY_LEN(names));
+	for (uint32_t i = 0; i < ARRAY_LEN(ops); i++)
+		ops[i] = (struct cairn_txn_op) { .kind = CAIRN_TXN_INCR, .key = { names[i], 1 } };
+	for (uint8_t n = 0; n < rig.count; n++)
+		rig.node[n].config.store.keys_max = 64;
+	restart_with(ALL_NODES);
+	increment(A, B, 0);
+	start_caching(ALL_WORKERS);
+	rig.node[2].cut = 0x03;
+	run_ops(ops, ARRAY_LEN(ops), 2 * MS);
+	rig.node[2].cut = 0;
+	assert_true(entry_is_pending(sequencer_rig_entry(1, names[0], 1)));
+	lose_cache(ALL_WORKERS);
+	serve_without_node_1();
+	for (uint32_t i = ARRAY_LEN(ops); i < ARRAY_LEN(names); i++)
+		(void)request(0, WIRE_PUT, names[i], "1");
+	rig.drops = NULL;
+	resume_with_shadow();
+	expect(names[0], 0);
+	expect(B, 2);
+}
+
+/* Q-OFFER: node 2 has collected B's tombstone, and creates B from a floor above the batch. */
+static void a_batch_must_outrank_the_creation_of_a_deleted_key(void **state)
+{
+	const struct client_op add = { .type = WIRE_INCR,
+				       .server = 2,
+				       .key = (const uint8_t *)B,
+				       .key_bytes = 1,
+				       .delta = 5,
+				       .timeout_ns = 2 * MS };
+	struct client_completion done;
+
+	(void)state;
+	rig.node[0].config.sweep_ns = UINT64_MAX;
+	restart_with(ALL_NODES);
+	(void)request(0, WIRE_DEL, B, "");
+	increment(A, C, 0);
+	abandon_batch(B);
+	serve_without_node_1();
+	for (uint32_t i = 0; i < 80; i++)
+		(void)request(2, WIRE_PUT, D, "1");
+	(void)request(2, WIRE_DEL, D, "");
+	while (sequencer_rig_entry(2, B, 1) || sequencer_rig_entry(2, D, 1))
+		sequencer_rig_turn();
+	rig.node[0].cut = 0x04;
+	assert_int_equal(client_core_submit(client.core, &add, rig.now_ns), STATUS_OK);
+	while (!client_core_complete(client.core, &done))
+		sequencer_rig_turn();
+	rig.node[0].cut = 0;
+	rig.drops = NULL;
+	rig.loses = WIRE_FETCH;
+	restart_with(0x03);
+	start(2, 0);
+	run_for(100 * MS);
+	rig.loses = 0;
+	(void)await(ALL_NODES);
+	expect(B, 5);
+	expect(A, 2);
+}
+
 static bool drops_digest_of_shard_0(uint8_t to, const struct netdev_buf *buf)
 {
 	(void)to;
@@ -402,11 +525,15 @@ int main(void)
 		TEST(a_member_that_has_lost_a_batch_waits_for_a_standby),
 		TEST(a_shadow_restores_the_last_batch),
 		TEST(a_shadow_restores_a_batch_whose_keys_were_overwritten),
+		TEST(a_shadow_restores_a_batch_beside_a_hot_key),
 		TEST(a_shadow_restores_a_committed_part),
 		TEST(a_shadow_restores_new_keys),
+		TEST(a_shadow_restores_a_new_key_that_was_overwritten),
 		TEST(a_batch_does_not_overwrite_a_later_write),
 		TEST(a_batch_does_not_overwrite_a_key_created_later),
 		TEST(a_part_of_an_abandoned_batch_is_not_restored),
+		TEST(a_batch_that_does_not_fit_is_declined),
+		TEST(a_batch_must_outrank_the_creation_of_a_deleted_key),
 		TEST(a_lost_part_is_restored_although_its_record_is_superseded),
 		TEST(a_member_that_awaits_a_record_is_not_excluded),
 	};
