@@ -15,6 +15,28 @@
 #define LOG_CLOCKS_MIN_NS 500000000ull
 #define LOG_CLOCKS_MAX_NS 10000000000ull
 
+static void detect_clock_jump(struct shards *s, uint16_t shard)
+{
+	struct clocks_seen *seen = &s->clocks_seen[shard];
+	struct clocks_seen now;
+
+	now.wall_offset_ms =
+		(int64_t)replica_wall_ms(s->base->replica[shard], s->base->now_ns, &now.news) -
+		(int64_t)(s->base->now_ns / MS);
+	seen->wall_offset_ms = min_i64(seen->wall_offset_ms, now.wall_offset_ms);
+	if (now.news == seen->news && now.wall_offset_ms - seen->wall_offset_ms <= CLOCKS_JUMP_MS)
+		return;
+	*seen = now;
+	s->recheck = 2;
+}
+
+static bool has_date(const struct entry *e)
+{
+	struct deadline d;
+
+	return value_deadline(value_of_entry(e), &d) && d.clock == 0;
+}
+
 int64_t expiry_check(struct shards *s, struct entry *e)
 {
 	struct event ev = { .kind = EVENT_EXPIRE, .entry = e };
@@ -29,6 +51,9 @@ int64_t expiry_check(struct shards *s, struct entry *e)
 	if (!s->base->replica[shard] || s->base->apart)
 		return 0;
 	left_ms = replica_left_ms(s->base->replica[shard], value_of_entry(e), s->base->now_ns);
+	/* The key will sleep based on this reading, which housekeeping may never see. */
+	if (left_ms > CLOCKS_JUMP_MS && has_date(e))
+		detect_clock_jump(s, shard);
 	if (left_ms <= 0 && !fence_has(&s->fence, e->hash)) {
 		integrity_check(s->log, e);
 		shards_step(s, shard, &ev);
@@ -77,21 +102,6 @@ static void log_clocks(struct shards *s, uint16_t index)
 		*last = now;
 }
 
-static void detect_clock_jump(struct shards *s, uint16_t index)
-{
-	struct clocks_seen *seen = &s->clocks_seen[index];
-	struct clocks_seen now;
-
-	now.wall_offset_ms =
-		(int64_t)replica_wall_ms(s->base->own[index], s->base->now_ns, &now.news) -
-		(int64_t)(s->base->now_ns / MS);
-	seen->wall_offset_ms = min_i64(seen->wall_offset_ms, now.wall_offset_ms);
-	if (now.news == seen->news && now.wall_offset_ms - seen->wall_offset_ms <= CLOCKS_JUMP_MS)
-		return;
-	*seen = now;
-	s->recheck = 2;
-}
-
 void expiry_housekeep(struct shards *s)
 {
 	const struct worker_config *c = &s->base->config;
@@ -109,7 +119,7 @@ void expiry_housekeep(struct shards *s)
 
 		limits->has_wall = true;
 		limits->wall_offset_ms = offset_ms;
-		detect_clock_jump(s, i);
+		detect_clock_jump(s, s->base->shard[i]);
 		if (!s->base->apart && !s->base->failed && s->stalled == 0)
 			log_clocks(s, i);
 	}

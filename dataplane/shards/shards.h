@@ -99,7 +99,7 @@ struct shards {
 	struct clocks_seen {
 		int64_t wall_offset_ms; /* lowest offset from local time since the last jump */
 		uint32_t news;
-	} clocks_seen[SHARDS_MAX]; /* indexed like base.own */
+	} clocks_seen[SHARDS_MAX]; /* by shard number */
 
 	struct {
 		uint64_t lease_ns, reader_ns; /* simultaneous readings of both clocks */

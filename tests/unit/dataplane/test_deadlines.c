@@ -276,6 +276,30 @@ static void the_sweep_follows_clock_jumps(void **state)
 	end();
 }
 
+/* Shifts the wall clock that every replica uses until its next housekeeping. */
+static void shift_replica_walls(int64_t ms)
+{
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		worker_replica(rig.node[n].worker, 0)->limits.wall_offset_ms += ms;
+	rig_turn(100 * MS);
+}
+
+/* The majority's time falls back and recovers between two housekeeping runs. */
+static void the_sweep_follows_a_brief_clock_setback(void **state)
+{
+	begin(state);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig.node[n].worker->housekeeping_ns = rig.now_ns + 400 * MS;
+	shift_replica_walls(-60000);
+	assert_int_equal(put_for("date", EDIT_AT, TODAY_MS), STATUS_OK);
+	rig_turn(100 * MS);
+	assert_true(is_held(0, "date"));
+	shift_replica_walls(60000);
+	rig_turn(200 * MS);
+	assert_false(is_held(0, "date"));
+	end();
+}
+
 /* A rate limit: one more increment is always on its way, and still the window ends. */
 static void a_busy_key_expires(void **state)
 {
@@ -616,6 +640,7 @@ int main(void)
 		BOTH(concurrent_expiry_counts_once),
 		BOTH(the_sweep_visits_only_due_keys),
 		BOTH(the_sweep_follows_clock_jumps),
+		BOTH(the_sweep_follows_a_brief_clock_setback),
 		BOTH(a_busy_key_expires),
 		BOTH(a_lock),
 		BOTH(wall_clocks_jump),
