@@ -433,6 +433,20 @@ static bool may_start_alone(const struct membership *m, uint8_t consenting)
 }
 
 /*
+ * While the voters change, a quorum may need two stale disks. Nodes that have lost their logs may
+ * not know each other's addresses, so a stale voter also starts with the consent of a blocking set
+ * (raft/old_copy.c). Every grant and every decision has involved a node of that set.
+ */
+static bool has_blocking_consent(const struct membership *m, const struct raft_conf *conf,
+				 uint8_t consenting)
+{
+	uint8_t self = membership_bit(m->config.node), rest = (uint8_t)~consenting | self;
+
+	return m->self.forgot && ((conf->voters | conf->voters_old) & self) &&
+	       !raft_is_majority(rest, conf->voters) && !raft_is_majority(rest, conf->voters_old);
+}
+
+/*
  * vouched: by the newest voters that it was told of. It knows nothing against itself. Those that
  * have just started know little of others: then all who might know more get their time, from the
  * first answer on, for ways between nodes open late. A disk that knows no voters may be a copy of
@@ -462,7 +476,8 @@ static bool vouched(const struct membership *m)
 		return true;
 	if (raft_conf_quorum(conf, sure))
 		return waited_ns >= ASK_BEATS * m->config.heartbeat_ns;
-	return raft_conf_quorum(conf, set) && waited_ns >= m->config.detect_ns;
+	return (raft_conf_quorum(conf, set) || has_blocking_consent(m, conf, set)) &&
+	       waited_ns >= m->config.detect_ns;
 }
 
 static void move(struct membership *m, enum membership_self to)

@@ -193,6 +193,67 @@ static void test_learner_relays_the_end_of_a_joint_configuration(void **state)
 	rig_destroy(r);
 }
 
+static bool is_joint(struct rig *r, uint32_t node)
+{
+	return raft_conf(membership_raft(r->node[node].service))->voters_old != 0;
+}
+
+static void restart_without_log(struct rig *r, uint8_t node)
+{
+	r->node[node].records = 0;
+	r->node[node].forgot = r->node[node].joining = true;
+	rig_start(r, node);
+}
+
+/* Stops all nodes while the voters change from nodes 0 and 1 to nodes 0 and 2. */
+static struct rig *stop_during_replacement(void)
+{
+	struct rig *r = start_with_identities(2, ENGINE_HERMES);
+	struct membership_command replace = rig_add_command(2, WANT_DATA);
+
+	rig_new_disk(r, 2);
+	rig_start(r, 2);
+	replace.replaces = 2; /* node 1 */
+	assert_int_equal(rig_command(r, 0, replace), COMMAND_DONE);
+	assert_true(rig_until(r, is_joint, 2, 4 * SECOND));
+	rig_isolate(r, 2, true);
+	rig_run(r, RIG_MS);
+	for (uint8_t n = 0; n < 3; n++)
+		if (r->node[n].up)
+			rig_kill(r, n);
+	rig_run(r, 10 * RIG_MS);
+	rig_isolate(r, 2, false);
+	return r;
+}
+
+/* Nodes 1 and 2 know only the address of node 0, which belongs to every majority. */
+static void test_two_voters_lose_their_logs_during_a_replacement(void **state)
+{
+	struct rig *r = stop_during_replacement();
+
+	(void)state;
+	rig_start(r, 0);
+	assert_true(is_joint(r, 0));
+	restart_without_log(r, 1);
+	restart_without_log(r, 2);
+	assert_true(rig_until(r, rig_voters, 0x5, 8 * SECOND));
+	rig_destroy(r);
+}
+
+static void test_stale_voter_needs_the_consent_of_both_sets_of_voters(void **state)
+{
+	struct rig *r = stop_during_replacement();
+
+	(void)state;
+	rig_start(r, 2);
+	assert_true(is_joint(r, 2));
+	restart_without_log(r, 1);
+	rig_run(r, 2 * SECOND);
+	assert_int_equal(r->node[1].service->self.verdict[2], VERDICT_WELL);
+	assert_int_equal(membership_self(r->node[1].service), LIFE_ASKS);
+	rig_destroy(r);
+}
+
 /* Starts to remove node 1 of two data nodes and a witness. The shards keep all three voters. */
 static struct rig *start_removal(void)
 {
@@ -302,6 +363,8 @@ int main(void)
 		cmocka_unit_test(test_removal_leaves_no_majority_of_stale_disks),
 		cmocka_unit_test(test_raft_node_repairs_its_disk_without_being_a_member),
 		cmocka_unit_test(test_learner_relays_the_end_of_a_joint_configuration),
+		cmocka_unit_test(test_two_voters_lose_their_logs_during_a_replacement),
+		cmocka_unit_test(test_stale_voter_needs_the_consent_of_both_sets_of_voters),
 		cmocka_unit_test(test_voters_follow_the_shards),
 		cmocka_unit_test(test_shards_with_different_tiebreakers),
 		cmocka_unit_test(test_view_names_drained_members),
