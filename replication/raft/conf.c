@@ -66,12 +66,25 @@ uint64_t raft_wants_compact(const struct raft *r)
 	return since > r->base ? since : 0;
 }
 
+/*
+ * A node gets no snapshot until the entry that added it is known to be committed. If it has become
+ * a voter and lost its log, a new leader may need it to commit anything. However, any later conf
+ * proves that the entry is committed, because no leader appends a conf while one is uncommitted.
+ */
+static void commit_additions(struct raft *r)
+{
+	for (uint8_t i = 0; i < NODES_MAX; i++)
+		if (r->peers[i].since < r->conf_index)
+			r->commit = max_u64(r->commit, r->peers[i].since);
+}
+
 void raft_conf_lead(struct raft *r)
 {
 	uint64_t index = r->conf_index;
 	uint8_t had = 0;
 
 	raft_conf_since(r);
+	commit_additions(r);
 	r->leaving = 0;
 	if (r->conf_index <= r->base)
 		return;

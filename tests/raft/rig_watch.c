@@ -543,6 +543,13 @@ static void watch_quorum(struct rig *rig, struct rig_node *n, uint64_t index)
 	}
 }
 
+/* Whether the entry is a conf that was committed earlier, as a later conf in this log proves. */
+static bool is_superseded_conf(const struct rig *rig, const struct rig_mirror *m, uint64_t index)
+{
+	return index <= rig->commit_max && m->log[index].conf_index == index &&
+	       m->log[m->last].conf_index > index;
+}
+
 static void watch_commit(struct rig *rig, struct rig_node *n, uint64_t commit)
 {
 	const struct rig_mirror *m = &n->mirror;
@@ -559,7 +566,7 @@ static void watch_commit(struct rig *rig, struct rig_node *n, uint64_t commit)
 	if (leads && commit > rig->commit_max)
 		watch_quorum(rig, n, commit);
 	if (leads && raft_leader(n->raft) == n->node && commit > n->told_index &&
-	    m->log[commit].term != raft_term(n->raft))
+	    m->log[commit].term != raft_term(n->raft) && !is_superseded_conf(rig, m, commit))
 		watch_older(rig, n, commit);
 	for (uint64_t i = max_u64(n->commit, m->base) + 1; i <= commit && !rig->failed; i++) {
 		struct rig_committed *c = &rig->committed[i];

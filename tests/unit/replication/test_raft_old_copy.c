@@ -477,6 +477,43 @@ static void two_intact_voters_of_four_suffice(void **state)
 	assert_false(raft_lacks_vote(core(1)));
 }
 
+/*
+ * Node 2 is replacing node 1 when it loses its log. After a restart, node 0 does not know that the
+ * entry that added node 2 is committed, and cannot commit anything until node 2 has a snapshot.
+ */
+static void new_voter_that_lost_its_log_gets_a_snapshot(void **state)
+{
+	struct raft_conf two = { .voters = 3 };
+	uint64_t added;
+
+	(void)state;
+	rig_start(3, &two);
+	rig_pass(4 * ELECTION);
+	rig_lead(1);
+	rig_run(4 * HEARTBEAT);
+	added = rig_configure(1, (struct raft_conf) { .voters = 3, .learners = 4 });
+	rig_run(4 * HEARTBEAT);
+	rig_compact(1, added, "state");
+	rig_run(4 * ELECTION);
+	rig_isolate(2);
+	assert_int_not_equal(rig_configure(1, (struct raft_conf) { .voters = 5 }), 0);
+	rig_run(HEARTBEAT);
+	for (uint8_t n = 0; n < 3; n++)
+		rig_crash(n);
+	rig.node[2].records_count = 0;
+	rig.node[2].config.forgot = true;
+	rig_heal();
+	for (uint8_t n = 0; n < 3; n++) {
+		rig.node[n].config.passive = n == 1;
+		rig_restart(n);
+	}
+	assert_true(raft_commit(core(0)) < added);
+	rig_run(20 * ELECTION);
+	assert_int_equal(rig_leader(), 0);
+	assert_false(raft_configuring(core(0)));
+	assert_false(raft_lacks_vote(core(2)));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -491,6 +528,7 @@ int main(void)
 		cmocka_unit_test_teardown(of_two_that_are_three, done),
 		cmocka_unit_test_teardown(of_two_that_are_becoming_a_pair, done),
 		cmocka_unit_test_teardown(of_two_that_are_becoming_three, done),
+		cmocka_unit_test_teardown(new_voter_that_lost_its_log_gets_a_snapshot, done),
 		cmocka_unit_test_teardown(makes_room, done),
 		cmocka_unit_test(starts_without_entries),
 		cmocka_unit_test(reads_on_without_a_beginning),
