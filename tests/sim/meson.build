@@ -102,6 +102,9 @@ if not meson.is_cross_build()
   # A large write waits for the memory of two uploads whose sessions were evicted.
   test('sim_abandoned_upload', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--profile', 'scripted', '--seed', '2836'])
+  # A cluster that seemed lost recovers, and a log client is still at work after the final reads.
+  test('sim_late_recovery', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '9315949049'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

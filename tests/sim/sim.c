@@ -270,6 +270,15 @@ static void deliver(struct sim *s)
 		sim_load_arrival(s, &delivery);
 }
 
+/*
+ * A cluster that seems lost leaves PHASE_DRAIN early (review_recovery) and may still recover, so
+ * the final checks wait for this condition as well.
+ */
+static bool is_drained(const struct sim *s)
+{
+	return s->ops_open == 0 && !s->scan.running && sim_view_whole(s) && !sim_logs_unfinished(s);
+}
+
 static bool phase_over(const struct sim *s)
 {
 	switch (s->phase) {
@@ -284,8 +293,7 @@ static bool phase_over(const struct sim *s)
 			return s->now_ns >= s->follow->end_ns && s->follow->ops_left == 0;
 		return s->op_count >= s->plan.ops || s->now_ns >= s->plan.safety_ns;
 	case PHASE_DRAIN:
-		return s->ops_open == 0 && !s->scan.running && sim_view_whole(s) &&
-		       !sim_logs_unfinished(s);
+		return is_drained(s);
 	case PHASE_READ:
 	case PHASE_WRITE:
 	case PHASE_READ_AGAIN:
@@ -370,7 +378,7 @@ static void look_quiet(struct sim *s)
 	sim_fault_turn(s);
 	s->fault_due_ns = min_u64(s->fault_due_ns, s->now_ns + QUIET_LOOK_NS / 2);
 	/* Who has no operation may have said VAL just now: rest is when nothing is on its way. */
-	if (s->violated || s->probe.callback || !sim_view_whole(s) ||
+	if (s->violated || s->probe.callback || !is_drained(s) ||
 	    s->now_ns - s->talked_ns < QUIET_LOOK_NS || !sim_edits_gone(s) ||
 	    sim_lease_remains(s) || !sim_txn_resolved(s))
 		return;
