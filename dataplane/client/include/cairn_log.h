@@ -256,6 +256,7 @@ void cairn_log_snapshot_abort(struct cairn_log *log);
  * a log opened with CAIRN_LOG_FROM_NOWHERE, and also finishes an interrupted deletion. It
  * deletes only the log that this handle last saw. If it finds one that was created or restored
  * since then, it leaves that log intact and returns CAIRN_CONFLICT. Another call deletes that log.
+ * Only the pins remain, until their followers remove them or they expire.
  *
  * Both work in a full cluster, but a trim waits while even its reserve is exhausted. They return
  * CAIRN_OK, or BUSY after the timeout. The work then continues, and the next call waits for it.

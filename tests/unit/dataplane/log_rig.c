@@ -285,6 +285,17 @@ struct cairn_bytes log_rig_read(void *unused, struct clog_key key)
 	return (struct cairn_bytes) { value, done.value_bytes };
 }
 
+void log_rig_lose_entry(uint64_t token, uint64_t number)
+{
+	const struct clog_key entry = { CLOG_KEY_ENTRY, .token = token, .number = number };
+	uint8_t key[CLOG_KEY_BYTES];
+	const struct client_op op = { .type = WIRE_DEL,
+				      .key = key,
+				      .key_bytes = clog_key_write(LOG_NAME, entry, key) };
+
+	assert_int_equal(log_rig_call(op), STATUS_OK);
+}
+
 uint32_t log_rig_keys(enum clog_key_kind kind)
 {
 	return log_rig_list(kind, NULL, 0);

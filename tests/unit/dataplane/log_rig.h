@@ -67,6 +67,9 @@ void log_rig_fill_store(void);
 /* Returns the value of one of the log's keys, which is empty if it is absent. */
 struct cairn_bytes log_rig_read(void *unused, struct clog_key key);
 
+/* Deletes an entry's key without changing the head. */
+void log_rig_lose_entry(uint64_t token, uint64_t number);
+
 /* Counts the log's keys of one kind on node 0. log_rig_list also returns up to `capacity`. */
 uint32_t log_rig_keys(enum clog_key_kind kind);
 uint32_t log_rig_list(enum clog_key_kind kind, struct clog_key *ret, uint32_t capacity);

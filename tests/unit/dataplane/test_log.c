@@ -306,6 +306,26 @@ static void l7_a_reader_pins_before_it_chooses_its_snapshot(void **state)
 	assert_int_equal(b->snapshot_bytes, 10);
 }
 
+static void l7_a_sweep_keeps_a_pin_that_precedes_the_log(void **state)
+{
+	(void)state;
+	log_rig_open(b, pinning, CLOG_FOR_APPLICATION);
+	AWAIT(b->synced && status(b).pinned);
+	log_rig_run(5 * MS); /* for the other replicas */
+	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
+	await_trim(c);
+	AWAIT(clog_delete(c->log) == CAIRN_OK);
+	log_rig_take_over(a);
+	log_rig_commit(a, "one");
+	expect_records(b, "one ");
+	b->paused = true;
+	log_rig_commit(a, "two");
+	log_rig_snapshot(a, 0);
+	await_trim(a);
+	b->paused = false;
+	expect_records(b, "one two ");
+}
+
 static void l8_a_log_stops_when_its_handle_moves_to_a_recovered_cluster(void **state)
 {
 	(void)state;
@@ -652,17 +672,6 @@ static void a_reset_stops_followers_and_a_foreign_claim_fails(void **state)
 	log_rig_commit(a, "one");
 }
 
-static void lose_entry(uint64_t token, uint64_t number)
-{
-	const struct clog_key entry = { CLOG_KEY_ENTRY, .token = token, .number = number };
-	uint8_t key[CLOG_KEY_BYTES];
-	const struct client_op op = { .type = WIRE_DEL,
-				      .key = key,
-				      .key_bytes = clog_key_write(LOG_NAME, entry, key) };
-
-	assert_int_equal(log_rig_call(op), STATUS_OK);
-}
-
 static void a_missing_entry_is_reported_and_can_be_cut_off(void **state)
 {
 	(void)state;
@@ -675,7 +684,7 @@ static void a_missing_entry_is_reported_and_can_be_cut_off(void **state)
 	clog_set_note(a->log, cairn_text("note"));
 	AWAIT(status(a).note_bytes == 4);
 	AWAIT(clog_release(a->log, NULL) == CAIRN_OK);
-	lose_entry(token, 1);
+	log_rig_lose_entry(token, 1);
 	log_rig_open(b, (struct cairn_log_options) { 0 }, CLOG_FOR_APPLICATION);
 	expect_stop(b, CAIRN_LOG_DAMAGED);
 	log_rig_open(b, (struct cairn_log_options) { 0 }, CLOG_FOR_REPAIR);
@@ -707,7 +716,7 @@ static void lose_next_link(void)
 	new_writer("end");
 	await_trim(a);
 	AWAIT(clog_release(a->log, NULL) == CAIRN_OK);
-	lose_entry(token, number);
+	log_rig_lose_entry(token, number);
 }
 
 /* Stores the record "bad" as a fenced writer would. */
@@ -763,11 +772,11 @@ static void a_repair_keeps_the_writers_before_the_first_missing_link(void **stat
 
 	new_writer("four");
 	lose_next_link();
-	lose_entry(third, 2);
+	log_rig_lose_entry(third, 2);
 	repair_and_read();
 	assert_string_equal(c->text, "one two new ");
 	lose_next_link();
-	lose_entry(first, 0);
+	log_rig_lose_entry(first, 0);
 	repair_and_read();
 	assert_string_equal(c->text, "new ");
 }
@@ -795,7 +804,7 @@ static void l10_a_repair_ends_a_segment_where_a_later_one_started(void **state)
 
 	log_rig_commit(a, "six");
 	lose_next_link();
-	lose_entry(second, 1);
+	log_rig_lose_entry(second, 1);
 	write_late(first, (struct clog_place) { 1, 3 }, NULL);
 	repair_and_read();
 	assert_string_equal(c->text, "one new ");
@@ -809,7 +818,7 @@ static void l10_a_repair_continues_a_snapshot_only_with_its_own_history(void **s
 	log_rig_snapshot(a, 10);
 	log_rig_commit(a, "six");
 	lose_next_link();
-	lose_entry(second, 2);
+	log_rig_lose_entry(second, 2);
 	write_late(first, (struct clog_place) { 2, 6 }, NULL);
 	repair_and_read();
 	assert_string_equal(c->text, "new ");
@@ -825,7 +834,7 @@ static void l10_a_repair_does_not_complete_a_record_with_that_of_a_rival(void **
 	log_rig_upload(a, 4, 10);
 	AWAIT(clog_snapshot_publish(a->log) == CAIRN_OK);
 	lose_next_link();
-	lose_entry(second, 1);
+	log_rig_lose_entry(second, 1);
 	write_late(1ull << 63, (struct clog_place) { 1, 3 }, &first);
 	repair_and_read();
 	assert_int_equal(c->start.position, 4);
@@ -859,7 +868,7 @@ static void a_repair_keeps_a_snapshot_that_ends_inside_the_lost_entry(void **sta
 	log_rig_upload(a, 3, 10);
 	AWAIT(clog_snapshot_publish(a->log) == CAIRN_OK);
 	AWAIT(clog_release(a->log, NULL) == CAIRN_OK);
-	lose_entry(token, 0);
+	log_rig_lose_entry(token, 0);
 	repair_and_read();
 	assert_int_equal(c->start.position, 3);
 	assert_int_equal(c->snapshot_bytes, 10);
@@ -952,6 +961,7 @@ int main(int argc, char **argv)
 		CASE(l6_trimming_stays_below_the_snapshot_which_only_advances),
 		CASE(l7_a_pin_keeps_the_snapshot_that_is_being_loaded),
 		CASE(l7_a_reader_pins_before_it_chooses_its_snapshot),
+		CASE(l7_a_sweep_keeps_a_pin_that_precedes_the_log),
 		CASE(l8_a_log_stops_when_its_handle_moves_to_a_recovered_cluster),
 		CASE(small_records_share_entries),
 		CASE(an_idle_follower_is_woken_and_sends_few_requests),

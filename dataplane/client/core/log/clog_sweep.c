@@ -54,6 +54,9 @@ static enum verdict judge(struct clog *log, struct clog_key key)
 	const struct clog_head *h = &log->view.head;
 	const struct clog_segment *segment;
 
+	/* L7: a pin may belong to a reader that waits for the log's creation. */
+	if (key.kind == CLOG_KEY_PIN)
+		return VERDICT_LIVE;
 	if (!log->view.exists)
 		return key.kind == CLOG_KEY_HEAD ? VERDICT_LIVE : VERDICT_GARBAGE;
 	if (h->phase == CLOG_RESTORING)
@@ -177,11 +180,10 @@ static void delete_batch(struct clog *log, struct clog_sweep *s)
 
 		if (verdict == VERDICT_LATER)
 			return;
-		/* A pin may belong to a reader that waits for the log's creation. */
-		if (verdict == VERDICT_LIVE || (suspect->key.kind == CLOG_KEY_PIN && op.only_left))
+		if (verdict == VERDICT_LIVE)
 			continue;
 		/* The writer of a deleted log may not have noticed yet. */
-		s->again |= !log->view.exists && suspect->key.kind != CLOG_KEY_PIN;
+		s->again |= !log->view.exists;
 		s->pending++;
 		clog_submit((struct clog_request) { log, on_deleted, .number = op.type },
 			    (struct clog_key) { .kind = CLOG_KEY_OTHER }, op);
