@@ -13,6 +13,9 @@
  * committed entry. It needs the votes of a quorum like any candidate, and its own does not count.
  * A learner of the view service may likewise be the last node with the entry that ends a joint
  * configuration. Without that entry, the voters need a majority of the outgoing voters too.
+ *
+ * An initial member that was formatted to join does not know the voters, and sends no pre-vote. A
+ * shard's witness therefore also relays on a timeout if its log is uncompacted and has no data.
  */
 #include "replication/raft/raft_priv.h"
 
@@ -38,7 +41,14 @@ static uint64_t data_index(const struct raft *r)
 		return 0;
 	while (index > r->base && raft_log_slot(r, index)->kind != RAFT_ENTRY_DATA)
 		index--;
-	return index;
+	/* The bootstrap snapshot (term 1) holds no data. */
+	return index == r->base && r->base_term == 1 ? 0 : index;
+}
+
+static bool is_witness_with_whole_log(const struct raft *r)
+{
+	return r->config.strip && (raft_voters(r) & r->conf.witnesses & raft_bit(r->config.node)) &&
+	       data_index(r) == 0;
 }
 
 void raft_relay_on_shorter_log(struct raft *r, const struct raft_message *pre_vote)
@@ -57,12 +67,16 @@ void raft_relay_on_shorter_log(struct raft *r, const struct raft_message *pre_vo
 		r->relay_ns = r->now_ns + RELAY_ELECTIONS * r->config.election_ns;
 }
 
-/* A learner receives no pre-votes, so it goes by the time without a leader. Voters relay first. */
+/* These nodes may get no pre-vote, so they go by the time without a leader. Others relay first. */
 void raft_relay_on_timeout(struct raft *r)
 {
-	if (!r->config.relays || r->relay_ns != 0 || !is_data_learner(r))
+	if (!r->config.relays || r->relay_ns != 0)
+		return;
+	if (!is_data_learner(r) && !is_witness_with_whole_log(r))
 		return;
 	r->relay_ns = r->now_ns + 2 * r->config.election_ns * RELAY_ELECTIONS;
+	if (!is_data_learner(r))
+		return;
 	/* All voters may have restarted while this node kept running (cold_start.c). */
 	r->cold = r->config.restart_wait_ns != 0;
 	r->cold_outranked = false;

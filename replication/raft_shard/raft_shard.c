@@ -168,6 +168,19 @@ void raft_shard_note(struct replica *r, enum raft_shard_record kind, uint64_t in
 	persist(r, record, a);
 }
 
+/* The bootstrap snapshot is empty, so a new disk needs no transfer. The sender may be a witness. */
+static void skip_empty_transfer(struct replica *r, const struct raft_message *snapshot)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+
+	if (snapshot->log_term != 1 || snapshot->index != r->view.versions_above + 1)
+		return;
+	if (rs->applied != 0 || rs->is_void || raft_lacks_vote(rs->raft))
+		return;
+	rs->applied = snapshot->index;
+	effects_discard(rs);
+}
+
 uint64_t raft_shard_step_raft(struct replica *r, struct raft_event *ev, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
@@ -195,6 +208,7 @@ uint64_t raft_shard_step_raft(struct replica *r, struct raft_event *ev, struct a
 			shard_read_on_index(r, x->id, x->index);
 			break;
 		case RAFT_ACTION_RESTORE:
+			skip_empty_transfer(r, &x->message);
 			rs->restore = x->message.index;
 			rs->more = true;
 			break;

@@ -381,6 +381,47 @@ static void joining_founder_votes(void **state)
 	rig_end();
 }
 
+static void only_node_0_joins(struct replica_config *c)
+{
+	c->witness = c->node == 2;
+	c->founders = c->node == 0 ? 0 : 7;
+	c->witnesses = c->founders & 4;
+}
+
+/* Node 1 fails before it contacts node 0, so only the witness knows the initial voters. */
+static void witness_bootstraps_a_joining_founder(void **state)
+{
+	(void)state;
+	rig_adjust = only_node_0_joins;
+	for (int elected = 0; elected <= 1; elected++) {
+		struct view v = { .epoch = 1,
+				  .members = 3,
+				  .witnesses = 4,
+				  .homes = 3,
+				  .first_disk = true,
+				  .versions_above = elected ? 1000 : 0,
+				  .incarnation = { 1, 1, 1 } };
+
+		rig_begin(3, 26, 7);
+		rig_cut(0, 1, true);
+		rig.view = v;
+		rig_view(&v);
+		if (elected)
+			RUN_UNTIL(raft_last(raft(2)) > v.versions_above + 1);
+		rig_crash(1);
+		assert_int_equal(raft_last(raft(0)), 0);
+		rig_run(2000);
+		assert_int_equal(rig_leader(), 0);
+		put(0, 0);
+		rig_crash(0);
+		rig_start(0, 0);
+		rig_run(1000);
+		put(0, 1);
+		rig_end();
+	}
+	rig_adjust = NULL;
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -394,6 +435,7 @@ int main(void)
 		cmocka_unit_test(tiebreaker_gives_up_its_vote_among_even_voters),
 		cmocka_unit_test(initial_member_keeps_its_vote_until_it_starts),
 		cmocka_unit_test(joining_founder_votes),
+		cmocka_unit_test(witness_bootstraps_a_joining_founder),
 		cmocka_unit_test(new_node_completes_the_quorum),
 		cmocka_unit_test(quorum_does_not_grow_and_learners_do_not_vote),
 		cmocka_unit_test(reused_id_elects_no_outdated_node),
