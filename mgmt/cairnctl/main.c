@@ -515,7 +515,7 @@ static const struct ctl_command commands[] = {
 	 "Disaster recovery can lose entries in the middle of a log. This command discards\n"
 	 "the records after them and restarts all followers. An intact log is unchanged.",
 	 options_log_repair, log_command_repair, 1, 1, CTL_CHANGES},
-	{"log delete", "NAME", "Delete a log and all its keys",
+	{"log delete", "NAME", "Delete a log and all its data",
 	 "Also finishes an interrupted deletion. Works in a full cluster.",
 	 options_log_delete, log_command_delete, 1, 1, CTL_CHANGES},
 	{"backup", "TO|-", "Back up all keys and values while the cluster is serving",
