@@ -164,7 +164,7 @@ struct client_completion {
 	uint8_t node;
 	struct op_ts ts; /* the key's version; {0,0} when nothing is known */
 	int64_t number;	 /* INCR, EDIT: edit.h; GET: OK: ms left, 0: no deadline; TOO_LARGE: bytes,
-			    if known */
+			    if known; TXN: OK: the WIRE_KNOWS_* bits of the responding node */
 	uint32_t value_bytes; /* GET; SCAN: scan.h */
 	bool is_body;	      /* GET: the value is where the operation had room for it */
 	uint8_t value[VALUE_BYTES_MAX];

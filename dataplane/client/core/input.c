@@ -232,7 +232,8 @@ static void result_take(struct client_core *c, struct op *op, const struct wire_
 {
 	op->ts = m->ts;
 	op->durability = m->durability;
-	op->number = left_ms;
+	/* The session may end before the caller interprets a program's result. */
+	op->number = op->type == WIRE_TXN ? c->sessions[session].knows : left_ms;
 	op->value_bytes = 0;
 	if (op->counts && m->status == STATUS_OK) {
 		op->number = (int64_t)load_u64(m->value);

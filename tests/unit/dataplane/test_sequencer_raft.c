@@ -276,6 +276,44 @@ static void another_node_answers_a_retry_in_full(void **state)
 	assert_int_equal(stored(second, A), 2);
 }
 
+/* Ends the session of the next response, before the coordinator sees it. Returns its summary. */
+static uint64_t lose_session_after_response(void)
+{
+	struct client_core *core = client.core;
+	struct op *op;
+
+	while (core->txn_done.head == NONE)
+		sequencer_rig_turn();
+	op = &core->ops[core->txn_done.head];
+	assert_int_equal(op->status, STATUS_OK);
+	session_move(core, op_session(core, op), SESSION_CLOSED);
+	return load_u64(op_blob(core, op));
+}
+
+static void versions_survive_a_lost_session(void **state)
+{
+	(void)state;
+	begin(0, add(A), add(C));
+	assert_int_not_equal(lose_session_after_response(), PROGRAM_NOT_RUN);
+	finish();
+	assert_int_equal(number_of(0, 1), 2);
+	assert_int_equal(results[0].items[1].version.number,
+			 sequencer_rig_entry(first, C, 1)->version);
+}
+
+/* The next leader declines the retry through its log, because it writes a key twice. */
+static void a_declined_retry_survives_a_lost_session(void **state)
+{
+	(void)state;
+	stop(first);
+	begin(0, add(A), add(A));
+	assert_int_equal(lose_session_after_response(), PROGRAM_NOT_RUN);
+	finish();
+	run_for(5 * MS);
+	assert_int_equal(number_of(0, 1), 3);
+	assert_int_equal(stored(second, A), 3);
+}
+
 /* Sends a program that increments the key as the rig's own client, and returns the status. */
 static uint8_t send_program(const char *key, uint8_t flags, uint32_t prior)
 {
@@ -580,6 +618,8 @@ int main(void)
 		TEST(reads_pass_an_undecided_group),
 		TEST(a_prefix_has_no_effect),
 		TEST(another_node_answers_a_retry_in_full),
+		TEST(versions_survive_a_lost_session),
+		TEST(a_declined_retry_survives_a_lost_session),
 		TEST(a_retry_that_may_have_run_is_refused),
 		TEST(only_the_log_declines_a_retry),
 		TEST(writes_appear_in_the_topic_of_locks),

@@ -262,9 +262,8 @@ static void number_writes(struct txn_job *j, uint64_t summary)
 
 static void program_result(struct txn_job *j, uint32_t index, const struct client_completion *done)
 {
-	const struct client_core *core = j->client->config.core;
+	bool by_shard = (done->number & WIRE_KNOWS_SHARD_TXN) != 0;
 	struct op_ts version;
-	bool by_shard;
 
 	(void)index;
 	j->error = done->status;
@@ -278,8 +277,6 @@ static void program_result(struct txn_job *j, uint32_t index, const struct clien
 	if (j->is_hold)
 		return;
 	j->hold = 0;
-	by_shard = core->sessions[done->server * core->shards_max + j->shard].knows &
-		   WIRE_KNOWS_SHARD_TXN;
 	if (by_shard && load_u64(done->value) == PROGRAM_NOT_RUN) {
 		j->error = PROGRAM_DECLINED;
 		return;
