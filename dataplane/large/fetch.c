@@ -425,9 +425,9 @@ void large_receive(struct large *l, const struct frame_info *info, const struct 
 
 /*
  * Raft engine: returns whether the leader has dropped the body after applying a newer value. The
- * entry is then accepted without it, since the key cannot be read until this node has applied the
- * newer value too. Only the leader's report counts: a body that another node lacks may still be
- * needed.
+ * entry or snapshot key is then accepted without it, since the key cannot be read until this node
+ * has applied the newer value too. Only the leader's report counts: a body that another node lacks
+ * may still be needed.
  */
 static bool has_gone(const struct large *l, struct op_ts name, uint8_t from, uint32_t term)
 {
@@ -506,6 +506,18 @@ static void defer_if_too_large(struct large *l, const struct frame_info *info,
 	(void)deliver_late(l->shards, info, h, &refused);
 }
 
+/*
+ * Returns the term in which a COPY of a Raft snapshot may be accepted without its body, or 0. A new
+ * leader may need this receiver to commit the entry that overwrites the key, so waiting for a newer
+ * COPY could stall the shard.
+ */
+static uint32_t snapshot_term(const struct large *l, uint16_t shard, const struct wire_message *m)
+{
+	const struct raft *raft = replica_raft(l->base->replica[shard]);
+
+	return raft && m->type == WIRE_COPY ? raft_term(raft) : 0;
+}
+
 static bool peer_awaits(struct large *l, const struct frame_info *info, const struct wire_header *h,
 			const struct wire_message *m, const struct reference *r)
 {
@@ -519,7 +531,7 @@ static bool peer_awaits(struct large *l, const struct frame_info *info, const st
 		return true;
 	if (m->type == WIRE_INV && awaits_sweep(l, h->shard))
 		return true;
-	if (large_ensure(l, info, h, r, 0))
+	if (large_ensure(l, info, h, r, snapshot_term(l, h->shard, m)))
 		return false;
 	t = transfer_of(l, r->name);
 	if (!t)

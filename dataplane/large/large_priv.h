@@ -32,7 +32,7 @@ uint64_t transfer_memory_needed(const struct large *l, uint32_t bytes, enum need
 
 /*
  * Return whether a message that refers to this body can be delivered. If not, large_ensure also
- * requests the body. `term` is the sender's term for a Raft entry, and 0 for other messages.
+ * requests the body. `term` is the leader's term for a Raft entry or snapshot key, otherwise 0.
  */
 bool large_is_available(struct large *l, const struct wire_header *h, const struct reference *r,
 			uint32_t term);

@@ -64,7 +64,7 @@ struct transfer {
 	struct frame_addr source;
 	uint64_t request;
 	uint32_t turn; /* attempt number; responses to earlier attempts are ignored */
-	uint32_t term; /* the leader's term if fetched for a Raft entry, otherwise 0 */
+	uint32_t term; /* the leader's term for a Raft entry or snapshot key, otherwise 0 */
 	uint8_t message[WIRE_MESSAGE_BYTES + WIRE_REQUEST_ID_BYTES + UPDATE_BYTES_MAX];
 	struct pieces pieces;
 };

@@ -631,6 +631,47 @@ static void a_joiner_gets_them(void **state)
 	end();
 }
 
+/*
+ * The restarted leader has freed a key's body, but no longer knows that the entry which overwrites
+ * the key is committed. It can commit that entry only with a node that first needs a snapshot.
+ */
+static void snapshot_refers_to_freed_body(void **state)
+{
+	struct view v = { .epoch = 2, .members = 7 };
+	struct client_op small = op_of(WIRE_PUT, "other");
+	uint64_t written, overwritten;
+
+	(void)state;
+	begin_at(3, ENGINE_RAFT, 4);
+	rig_stop(2);
+	for (uint32_t i = 0; i < 2 * rig.node[0].config.raft.entries_max; i++)
+		assert_int_equal(run(&small)->status, STATUS_OK);
+	assert_int_equal(put("k", 1, 20000), STATUS_OK);
+	written = done.ts.version;
+	assert_int_equal(put("pad", 0, SMALL_RIG), STATUS_OK); /* the node logs its effects */
+	assert_int_equal(put("k", 2, 2000), STATUS_OK);
+	overwritten = done.ts.version;
+	rig_turn(1100000000);
+	assert_int_equal(run(&small)->status, STATUS_OK); /* flushes the record of the drop */
+	rig_stop(0);
+	rig_stop(1);
+	rig_start(0);
+	rig_start(2);
+	for (uint8_t n = 0; n < 3; n++) {
+		v.incarnation[n] = rig.node[n].sb.incarnation;
+		v.since[n] = n == 1 ? 1 : 2;
+	}
+	assert_int_equal(store_bodies(worker_store(rig.node[0].worker))->count, 2);
+	assert_in_range(raft_shard_applied(worker_replica(rig.node[0].worker, 0)), written,
+			overwritten - 1);
+	rig_install(&v);
+	rig_turn(200000000);
+	assert_true(raft_shard_applied(worker_replica(rig.node[2].worker, 0)) >= overwritten);
+	expect(0, "k", 2, 2000);
+	expect(2, "k", 2, 2000);
+	end();
+}
+
 /* fill_logs: all nodes are sent the largest values at once, until none takes any more. */
 static void fill_logs(uint32_t bytes)
 {
@@ -825,6 +866,7 @@ int main(void)
 		cmocka_unit_test(while_one_is_away),
 		cmocka_unit_test(a_joiner_gets_them),
 		cmocka_unit_test_prestate(a_joiner_gets_them, &raft),
+		cmocka_unit_test(snapshot_refers_to_freed_body),
 		cmocka_unit_test(a_joiner_of_full_logs),
 		cmocka_unit_test_prestate(a_joiner_of_full_logs, &raft),
 	};
