@@ -486,6 +486,13 @@ static bool first_result(struct client_core *c, struct op *op, enum status statu
 	return !elsewhere(c, op);
 }
 
+/* A Raft leader may still run a copy of the program, unless its log has declined it (G-DECLINE). */
+static bool awaits_log(const struct client_core *c, const struct op *op, uint8_t server)
+{
+	return op->type == WIRE_TXN &&
+	       (c->sessions[op_session_at(c, op, server)].knows & WIRE_KNOWS_SHARD_TXN);
+}
+
 /* other_result: of a server asked before the retrier: the home, mostly. */
 static bool other_result(struct client_core *c, struct op *op, uint8_t server, enum status status)
 {
@@ -493,6 +500,9 @@ static bool other_result(struct client_core *c, struct op *op, uint8_t server, e
 		return false;
 	if (server == op->home && home_lives(c, op) && op->copies == 0 && !op->scattered &&
 	    status != STATUS_UNKNOWN) {
+		/* The home gets retries too, and runs them despite its earlier refusal. */
+		if (status != STATUS_EVICTED && awaits_log(c, op, server))
+			return false;
 		op->prior = 0; /* nobody but the home was asked after all */
 		op_move(c, op, OP_RESEND, op_session_at(c, op, server));
 		return first_result(c, op, status);
@@ -516,17 +526,10 @@ static bool nobody_knows(const struct client_core *c, const struct op *op)
 	return server_after(c, op->retrier, out) == SERVER_NONE;
 }
 
-/* A Raft leader may still run a copy of the program, unless its log has declined it (G-DECLINE). */
-static bool awaits_log(const struct client_core *c, const struct op *op)
-{
-	return op->type == WIRE_TXN &&
-	       (c->sessions[op_session_at(c, op, op->retrier)].knows & WIRE_KNOWS_SHARD_TXN);
-}
-
 static bool retrier_result(struct client_core *c, struct op *op, enum status *status)
 {
 	bool refused = *status == STATUS_BUSY || *status == STATUS_NO_SPACE ||
-		       *status == STATUS_NOT_SERVING || awaits_log(c, op);
+		       *status == STATUS_NOT_SERVING || awaits_log(c, op, op->retrier);
 
 	if (*status == STATUS_EVICTED || *status == STATUS_UNKNOWN) {
 		/* Only the sequencer says this twice of a program, and no other node can decide. */

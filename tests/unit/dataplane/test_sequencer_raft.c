@@ -355,6 +355,48 @@ static void only_the_log_declines_a_retry(void **state)
 	assert_int_equal(stored(first, B), 1);
 }
 
+static uint8_t delayed[NETDEV_FRAME_MAX];
+static uint32_t delayed_bytes;
+
+/* Keeps the leader's first response, and drops all others. */
+static void delay_response(uint8_t from, const uint8_t *payload, uint32_t bytes)
+{
+	if (from != first || delayed_bytes != 0)
+		return;
+	memcpy(delayed, payload, bytes);
+	delayed_bytes = bytes;
+}
+
+/* G-DECLINE: the only node that the client reaches refuses a program, and then runs its retry. */
+static void a_late_refusal_repeats_nothing(void **state)
+{
+	void (*receive)(uint8_t, const uint8_t *, uint32_t) = rig.to_client;
+	struct replica *leader = rig.node[first].worker[0]->base.replica[0];
+
+	(void)state;
+	for (uint32_t i = 0; i < client.core->session_count; i++) {
+		struct server_session *ss = &client.core->sessions[i];
+
+		if (ss->server != first && ss->state == SESSION_OPEN)
+			session_move(client.core, ss, SESSION_CLOSED);
+	}
+	client.core->config.servers_unused = server_bit(third);
+	delayed_bytes = 0;
+	rig.to_client = delay_response;
+	leader->view.read_only = true;
+	begin(0, add(A), add(C));
+	run_for(MS / 2);
+	assert_int_not_equal(delayed_bytes, 0);
+	leader->view.read_only = false;
+	run_for(30 * MS);
+	assert_int_equal(stored(first, A), 2);
+	rig.to_client = receive;
+	receive(first, delayed, delayed_bytes);
+	finish();
+	assert_int_equal(number_of(0, 0), 2);
+	assert_int_equal(stored(first, A), 2);
+}
+
 /* G-BACKUP */
 static void writes_appear_in_the_topic_of_locks(void **state)
 {
@@ -622,6 +664,7 @@ int main(void)
 		TEST(a_declined_retry_survives_a_lost_session),
 		TEST(a_retry_that_may_have_run_is_refused),
 		TEST(only_the_log_declines_a_retry),
+		TEST(a_late_refusal_repeats_nothing),
 		TEST(writes_appear_in_the_topic_of_locks),
 		TEST(waiting_transactions_share_their_locks),
 		TEST(unrelated_transactions_share_a_commit),
