@@ -105,6 +105,9 @@ if not meson.is_cross_build()
   # A cluster that seemed lost recovers, and a log client is still at work after the final reads.
   test('sim_late_recovery', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '9315949049'])
+  # A salvage moves an update that the only member logged but never sent to another node.
+  test('sim_salvaged_update', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '12714'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

@@ -207,6 +207,14 @@ void sim_ledger_commit(struct sim *s, uint32_t key, struct op_ts ts)
 
 /* ---- seeing updates -------------------------------------------------------------------------- */
 
+void sim_ledger_logged(struct sim *s, uint32_t key, struct op_ts ts)
+{
+	struct sim_update *u = find(ledger_of(s), key, ts);
+
+	if (u->ts.version == 0)
+		add(ledger_of(s), u, key, ts);
+}
+
 /* check_new: who made this ts? Only its writer can be the first to have it. */
 static void check_new(struct sim *s, uint8_t node, const struct sim_update *u)
 {

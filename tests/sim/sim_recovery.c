@@ -83,6 +83,28 @@ static bool recover_in_place(struct sim *s, struct rng *r, uint8_t survivors)
 	return true;
 }
 
+/*
+ * A Hermes node may log an update and stop before it sends it. A salvage then moves the update to
+ * `node` without any message. The writer's disk must confirm the update, unless it is unreadable.
+ */
+static void see_salvaged_updates(struct sim *s, uint8_t node, uint8_t sources)
+{
+	const struct sim_image *merged = sim_image_read(s, node);
+
+	for (uint32_t key = 0; key < s->plan.keys; key++) {
+		struct op_ts ts = merged->key[key].stored;
+		uint8_t writer = writer_node(ts.writer);
+		const struct sim_image *source;
+
+		if (ts.version == 0 || writer == node || !(sources & sim_bit(writer)))
+			continue;
+		source = sim_image_of(s, writer);
+		if (!source->readable || source->in_doubt ||
+		    op_ts_same(source->key[key].stored, ts))
+			sim_ledger_logged(s, key, ts);
+	}
+}
+
 /* Merge the logs of `sources`, and of any corrupt disk, into new logs of `node`. */
 static bool salvage(struct sim *s, uint8_t node, uint8_t sources)
 {
@@ -105,6 +127,8 @@ static bool salvage(struct sim *s, uint8_t node, uint8_t sources)
 	s->service.node[node].disk_id = sim_survivor_state()->node[node].disk_id;
 	s->overlaps.salvages++;
 	sim_watch_lied(s, node);
+	if (!sim_is_raft(s))
+		see_salvaged_updates(s, node, sources);
 	return true;
 }
 

@@ -55,6 +55,9 @@ struct sim_update *sim_ledger_see(struct sim *s, uint8_t node, const struct sim_
 struct sim_update *sim_ledger_see_entry(struct sim *s, uint8_t node, uint32_t key,
 					const struct entry *e);
 
+/* Record that the update's writer has logged it. Any node may then be the first to hold it. */
+void sim_ledger_logged(struct sim *s, uint32_t key, struct op_ts ts);
+
 /* sim_ledger_seen: somebody held or sent it. */
 bool sim_ledger_seen(struct sim *s, uint32_t key, struct op_ts ts);
 
