@@ -108,6 +108,9 @@ if not meson.is_cross_build()
   # A salvage moves an update that the only member logged but never sent to another node.
   test('sim_salvaged_update', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '12714'])
+  # A Hermes learner loses its log tail, catches up, and is not promoted during the check.
+  test('sim_damaged_learner', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '13451'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

@@ -125,14 +125,29 @@ static bool is_served(struct sim *s, enum status status)
 	return status == STATUS_OK || status == STATUS_NOT_FOUND;
 }
 
+/* A Hermes learner that has caught up remains a shadow until the operator promotes it. */
+static bool awaits_promotion(struct sim *s, uint8_t node)
+{
+	if (sim_is_raft(s) || !(s->service.newest.node[node].flags & MEMBER_LEARNER) ||
+	    !sim_node_is_rejoining(s, node))
+		return false;
+	for (uint16_t shard = 0; shard < s->plan.shards; shard++) {
+		struct replica_status status = replica_status(sim_node_replica(s, node, shard));
+
+		if (!status.joined || status.retired)
+			return false;
+	}
+	return true;
+}
+
 /* A node that is drained, or whose new disk has yet to be added, needs the operator to recover. */
-static bool is_awaiting(const struct sim *s)
+static bool is_awaiting(struct sim *s)
 {
 	const struct sim_node *n = s->availability.awaited;
 	const struct membership_node *m = n ? &s->service.newest.node[n->number] : NULL;
 
 	return n && n->lost_state && !(m->flags & MEMBER_DRAINED) &&
-	       m->disk_id == s->service.node[n->number].disk_id;
+	       m->disk_id == s->service.node[n->number].disk_id && !awaits_promotion(s, n->number);
 }
 
 void sim_availability_completed(struct sim *s, const struct client_completion *done)
