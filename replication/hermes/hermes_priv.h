@@ -111,6 +111,7 @@ struct join {
 	uint32_t sweep_at;
 	uint32_t timeouts; /* of requests, since a walk last advanced */
 	uint32_t walk; /* number of the current walk; entry->period of the keys that it deferred */
+	uint32_t walk_chunk; /* streams.chunk when that walk began */
 	bool complete; /* the donor's session table is */
 	uint64_t persist_seq; /* of the last merge */
 	uint64_t proof_seq;   /* of the record that began the join: a proof rests on it */

@@ -230,6 +230,7 @@ void join_begin_walk(struct replica *r)
 	j->stubs |= r->config.join_delta && j->streams.chunk != 0;
 	j->whole = 0;
 	j->walk++;
+	j->walk_chunk = j->streams.chunk;
 	if (!compare_begin(r))
 		join_fetch_keys(r);
 }

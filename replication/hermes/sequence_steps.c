@@ -192,13 +192,17 @@ bool replica_sequence_is_fetching(const struct replica *r)
  */
 static void leave_to_walk(struct replica *r, struct entry *e)
 {
+	struct join *j = &hermes_of(r)->join;
+
 	if (e->op != OP_NONE || e->wait != OP_NONE)
 		return; /* a member has sent this key, so no later delete was missed */
 	e->persist_seq = 0;
 	e->period = 0;
-	hermes_of(r)->join.guard |= GUARD_UNPROVEN;
+	j->guard |= GUARD_UNPROVEN;
 	view_set_closed(r, true);
-	join_begin_walk(r);
+	/* Restarts count as a stall (prune.c), and a walk that has sent no request needs none. */
+	if (j->streams.chunk != j->walk_chunk)
+		join_begin_walk(r);
 }
 
 /* An unverified member, or a shadow that has fetched all keys, leaves the part to a replay. */

@@ -6,6 +6,7 @@
 #include "dataplane/worker_priv.h"
 #include "replication/core/absent.h"
 #include "replication/core/number.h"
+#include "replication/core/prune.h"
 #include "replication/core/replica_common.h"
 #include "replication/hermes/hermes_priv.h"
 #include "replication/replica_inspect.h"
@@ -607,7 +608,7 @@ static void leave_a_record(void)
 }
 
 /* Node 2 returns and applies the record, but cannot fetch B yet. */
-static void copy_the_record(bool join_delta)
+static void copy_the_record(bool join_delta, uint32_t parts)
 {
 	rig.drops = drops_fetch_of_shard_1;
 	rig.node[2].config.join_delta = join_delta;
@@ -616,7 +617,42 @@ static void copy_the_record(bool join_delta)
 		assert_true(i < 1000);
 		run_for(MS);
 	}
-	assert_int_equal(rig.node[2].worker[0]->sequencer->record.parts, 2);
+	assert_int_equal(rig.node[2].worker[0]->sequencer->record.parts, parts);
+}
+
+static void a_copied_record_restarts_the_walk_once(void **state)
+{
+	struct cairn_txn_op ops[12];
+	const struct cairn_txn_request request = { .then_ops = ops, .then_count = ARRAY_LEN(ops) };
+	char names[ARRAY_LEN(ops)];
+	const struct replica *r;
+
+	(void)state;
+	stop(2);
+	(void)await(0x03);
+	for (uint32_t i = 0, name = '0'; i < ARRAY_LEN(ops); name++) {
+		names[i] = (char)name;
+		ops[i] = add(&names[i]);
+		i += slot_shard_of_key((const uint8_t *)&names[i], 1, SHARDS) == 1;
+	}
+	cairn_txn_result_free(&results[0]);
+	running++;
+	assert_int_equal(
+		txn_start(client.txns, txn_program_create(&request, &results[0]), 0, 0, rig.now_ns),
+		STATUS_OK);
+	finish();
+	rig.node[0].worker[0]->sequencer->leader.began_ns = UINT64_MAX / 2;
+	copy_the_record(true, ARRAY_LEN(ops));
+	run_for(MS);
+	r = rig.node[2].worker[1]->base.replica[1];
+	for (uint32_t i = 0; i < ARRAY_LEN(ops); i++)
+		assert_true(join_unproven(r, sequencer_rig_entry(2, &names[i], 1)));
+	/* The record on the node's own disk may cause one more restart. */
+	assert_in_range(hermes_of(r)->join.walk, 2, 3);
+	assert_false(prune_is_stalled(r));
+	rig.drops = NULL;
+	(void)await(ALL_NODES);
+	assert_int_equal(get(2, &names[ARRAY_LEN(ops) - 1]), 1);
 }
 
 /* Q-JOIN: the members collect the tombstone of B before the shadow's walk reaches it. */
@@ -631,7 +667,7 @@ static void delete_before_a_join(bool join_delta, enum hermes_state record_state
 	(void)complete();
 	for (uint8_t n = 0; n < 2; n++) /* a lost VAL or a restart leaves it Invalid */
 		sequencer_record(rig.node[n].worker[0]->sequencer)->state = (uint8_t)record_state;
-	copy_the_record(join_delta);
+	copy_the_record(join_delta, 2);
 	run_for(10 * MS);
 	rig.node[0].worker[0]->sequencer->leader.began_ns = 0;
 	for (uint32_t i = 0; sequencer_rig_entry(0, B, 1) || sequencer_rig_entry(1, B, 1); i++) {
@@ -679,7 +715,7 @@ static void a_copied_record_does_not_replace_a_later_write(void **state)
 	written = sequencer_rig_entry(2, B, 1)->version;
 	stop(2);
 	(void)await(0x03);
-	copy_the_record(true);
+	copy_the_record(true, 2);
 	assert_int_equal(sequencer_rig_entry(2, B, 1)->version, written);
 	rig.drops = NULL;
 	(void)await(ALL_NODES);
@@ -710,7 +746,7 @@ static void a_pending_part_replaces_a_later_write_that_never_committed(void **st
 		part->state = HERMES_INVALID;
 		part->outcome = ENTRY_PENDING;
 	}
-	copy_the_record(true);
+	copy_the_record(true, 2);
 	assert_true(entry_is_pending(part));
 	assert_true(sequencer_rig_entry(2, B, 1)->version > part->version);
 	rig.drops = NULL;
@@ -940,6 +976,7 @@ int main(void)
 		TEST(large_values_need_no_locks),
 		TEST(a_stalled_worker_does_not_keep_other_keys_fenced),
 		TEST(a_shadow_validates_the_parts_of_a_new_record),
+		TEST(a_copied_record_restarts_the_walk_once),
 		TEST(a_copied_record_does_not_undo_a_delete),
 		TEST(a_replayed_record_does_not_undo_a_delete),
 		TEST(a_replayed_record_does_not_undo_a_delete_in_an_empty_store),
