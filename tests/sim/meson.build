@@ -111,6 +111,9 @@ if not meson.is_cross_build()
   # A Hermes learner loses its log tail, catches up, and is not promoted during the check.
   test('sim_damaged_learner', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '13451'])
+  # After the final restart, delayed frames point a node to a peer's former MAC address.
+  test('sim_former_mac', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '13535'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

@@ -230,14 +230,38 @@ static void slow_passes_down(struct sim *s, const struct plant *p)
 	}
 }
 
+static bool hears(struct sim *s, const struct plant *p, uint8_t node, uint8_t peer)
+{
+	const struct replica *r = worker_replica(worker_of(s, p, node), p->shard);
+	uint8_t recent = replica_hears(r, r->now_ns, 2 * r->config.hello_ns);
+
+	return (replica_progress(r).peers & recent & sim_bit(peer)) != 0;
+}
+
+/*
+ * Frames that were delayed across the final restart can point a node to a peer's former MAC
+ * address. ARP corrects that within several HELLO intervals, which can outlast all attempts.
+ */
+static bool driver_is_connected(struct sim *s, const struct plant *p)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if ((p->nodes >> n & 1) && n != p->driver &&
+		    !(hears(s, p, p->driver, n) && hears(s, p, n, p->driver)))
+			return false;
+	return true;
+}
+
 static void check_planted(struct sim *s, struct plant *p)
 {
 	uint32_t attempts = 0;
 
 	p->suspects = __builtin_popcount(p->nodes) == 2 ? p->nodes : sim_bit(p->victim);
-	while (!check_run(s, p) && !is_over(s, p))
+	while (!check_run(s, p) && !is_over(s, p)) {
 		if (++attempts == ATTEMPTS_MAX)
 			sim_violation(s, "V-FOUND: node %u completes no pass", p->driver);
+		if (!run_until(s, p, driver_is_connected))
+			sim_violation(s, "V-FOUND: node %u stays cut off from a peer", p->driver);
+	}
 	if (!run_until(s, p, all_name_suspects))
 		sim_violation(s, "V-SHARED: not every node names nodes %#x", p->suspects);
 	remove_planted(s, p);
