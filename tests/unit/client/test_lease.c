@@ -480,6 +480,59 @@ static void a_client_reaches_only_its_own_records(void **state)
 	free(k);
 }
 
+/* ---- servers --------------------------------------------------------------------------------- */
+
+static void grant_once(struct lease_task *t)
+{
+	lease_grant(t, TTL_NS / LEASE_MS, lease_task_end);
+}
+
+static void renew_once(struct lease_task *t)
+{
+	t->deadline_ns = lease_now(t) + LEASE_MS;
+	lease_renew(t, 1, lease_task_end);
+}
+
+/* Lets a transaction and another task time out at server 0 of 2. Returns the next server. */
+static uint8_t server_after_timeouts(lease_step *other)
+{
+	const struct client_core_config config = { .seed = 1,
+						   .cluster = 1,
+						   .retransmit_ns = LEASE_MS,
+						   .timeout_ns = 20 * LEASE_MS,
+						   .ops_max = 16,
+						   .shard_count = 1,
+						   .server_count = 2 };
+	struct client_core *core = client_core_init(
+		aligned_alloc(64, round_up(client_core_size(&config), 64)), &config);
+	struct txn_client *txns = txn_client_create(
+		&(struct txn_client_config) { .core = core, .ops_max = 8, .done = on_txn_done });
+	struct lease_client *c =
+		lease_client_create(&(struct lease_client_config) { core, txns, .ops_max = 2 });
+	uint8_t server;
+
+	assert_non_null(lease_task_create(c, sizeof(struct lease_task), grant_once));
+	assert_non_null(lease_task_create(c, sizeof(struct lease_task), other));
+	for (uint64_t now_ns = LEASE_MS; !LIST_EMPTY(&c->all); now_ns += LEASE_MS) {
+		assert_true(now_ns < TTL_NS);
+		client_core_tick(core, now_ns);
+		lease_client_poll(c, now_ns);
+	}
+	server = c->config.server;
+	txn_client_destroy(txns);
+	lease_client_destroy(c);
+	free(core);
+	return server;
+}
+
+static void a_late_failure_does_not_return_to_a_silent_server(void **state)
+{
+	(void)state;
+	assert_int_equal(server_after_timeouts(lease_task_end), 1);
+	assert_int_equal(server_after_timeouts(renew_once), 1);
+	assert_int_equal(server_after_timeouts(grant_once), 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -500,6 +553,7 @@ int main(void)
 		TEST(a_repeated_enqueue_keeps_its_lock_timeout),
 		TEST(a_repeated_check_keeps_its_lock_timeout),
 		cmocka_unit_test(a_client_reaches_only_its_own_records),
+		cmocka_unit_test(a_late_failure_does_not_return_to_a_silent_server),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -123,6 +123,13 @@ static uint8_t first_server(struct lease_client *c)
 	return c->config.server;
 }
 
+/* Another task may have left that server already, and a second step could lead back to it. */
+static void leave_server(struct lease_client *c, uint8_t failed)
+{
+	if (failed == c->config.server)
+		next_server(c);
+}
+
 /* Returns false if the task's deadline has passed. */
 static bool get_timeout(const struct lease_task *t, uint64_t *ret_ns)
 {
@@ -199,8 +206,8 @@ static void on_completion(struct lease_client *c, const struct client_completion
 	c->requests--;
 	if (done->status != STATUS_NOT_SERVING && done->status != STATUS_UNKNOWN)
 		c->config.server = done->server;
-	else if (done->server == c->config.server)
-		next_server(c);
+	else
+		leave_server(c, done->server);
 	t->version = done->ts;
 	t->number = (uint64_t)done->number;
 	t->head = done->value_bytes >= sizeof(t->head) ? load_u64(done->value) : 0;
@@ -257,13 +264,14 @@ void lease_transact(struct lease_task *t, lease_decide *decide, lease_step *next
 	t->decide = decide;
 	t->txn.decide = decide_for_task;
 	t->txn.earlier_aborts = t->aborts;
+	t->txn_server = first_server(c);
 	if (t->deadline_ns == 0)
 		t->txn.timeout_ns = min_u64(lease_timers(t)->timeout_ns, UINT32_MAX * LEASE_MS)
 				    << t->doublings;
 	if (t->deadline_ns != 0 && !get_timeout(t, &t->txn.timeout_ns))
 		status = STATUS_NOT_SERVING;
 	else if (t->keys.data)
-		status = txn_start(c->config.txns, &t->txn, 0, first_server(c), c->now_ns);
+		status = txn_start(c->config.txns, &t->txn, 0, t->txn_server, c->now_ns);
 	if (status != STATUS_OK)
 		finish(t, status);
 }
@@ -275,7 +283,7 @@ bool lease_client_takes(struct txn *t)
 	if (t->decide != decide_for_task)
 		return false;
 	if (t->status == STATUS_NOT_SERVING || t->status == STATUS_UNKNOWN)
-		next_server(task->client);
+		leave_server(task->client, task->txn_server);
 	task->doublings += lease_may_retry(t->status) && task->doublings < LEASE_DOUBLINGS_MAX;
 	if (lease_may_retry(t->status))
 		task->aborts = t->aborts;

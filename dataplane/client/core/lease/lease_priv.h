@@ -62,6 +62,7 @@ struct lease_task {
 	uint32_t names_at;
 	struct lease_buffer list; /* a copy of a lease's list */
 	struct lease_buffer new_list;
+	uint8_t txn_server; /* at which it has started */
 
 	/* See lease_transact_listed. */
 	lease_step *start, *finish;
