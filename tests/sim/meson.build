@@ -114,6 +114,9 @@ if not meson.is_cross_build()
   # After the final restart, delayed frames point a node to a peer's former MAC address.
   test('sim_former_mac', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '13535'])
+  # An evicted shadow rolls back an uncommitted update whose version exceeds a later write's.
+  test('sim_abandoned_update', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '14950'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

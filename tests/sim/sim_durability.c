@@ -20,7 +20,7 @@ void sim_durability_excuse(struct sim *s, uint8_t node)
 	for (uint32_t key = 0; key < sim_acked_keys(s); key++) {
 		if (d->required[key].version != 0)
 			d->before_fault[key] = d->required[key];
-		d->required[key] = (struct op_ts) { 0, 0 };
+		d->required[key] = d->stored[key] = (struct op_ts) { 0, 0 };
 	}
 }
 
@@ -97,6 +97,22 @@ static void check_discard(struct sim *s, uint8_t node, uint32_t key, uint32_t lo
 		(unsigned long long)sim_image_of(s, node)->key[key].stored.version, copies, needed);
 }
 
+/*
+ * A Hermes node outside the membership may hold an update that never committed. That update does
+ * not supersede a write with a lower timestamp that the members acknowledge later, and a rejoin
+ * may roll it back before the node has received that write.
+ */
+static bool may_be_abandoned(const struct sim *s, uint8_t node, uint32_t key)
+{
+	const struct sim_image_key *found = &sim_image_of(s, node)->key[key];
+	const struct view *view = sim_view_latest(s);
+
+	return s->plan.service.engine == ENGINE_HERMES && view &&
+	       !(view->members & sim_bit(node)) &&
+	       op_ts_compare(found->stored, found->proven) > 0 &&
+	       op_ts_compare(found->stored, s->node[node].durability.stored[key]) == 0;
+}
+
 static void compare(struct sim *s, uint8_t node)
 {
 	struct sim_durability *d = &s->node[node].durability;
@@ -117,8 +133,10 @@ static void compare(struct sim *s, uint8_t node)
 			check_discard(s, node, key, lost);
 			d->required[key] = (struct op_ts) { 0, 0 };
 		}
-		if (op_ts_compare(found->proven, d->required[key]) > 0)
+		if (op_ts_compare(found->proven, d->required[key]) > 0 &&
+		    !may_be_abandoned(s, node, key))
 			d->required[key] = found->proven;
+		d->stored[key] = found->stored;
 	}
 }
 

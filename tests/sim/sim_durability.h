@@ -24,6 +24,7 @@ struct sim_durability {
 	bool low_space; /* at some time since the last audit, or during this rejoin */
 	struct op_ts required[SIM_ACKED_KEYS];
 	struct op_ts before_fault[SIM_ACKED_KEYS]; /* what was required until fault_ns */
+	struct op_ts stored[SIM_ACKED_KEYS];	   /* what the last audit found */
 };
 
 void sim_durability_reset(struct sim *s);
