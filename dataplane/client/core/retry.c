@@ -284,7 +284,7 @@ static void retry_again(struct client_core *c, struct op *op)
 		seek_sequencer(c, op);
 	if (retry_can_move(c, op) && retrier_free(op) && (op->turns >= TURNS_MAX || unsent))
 		retrier_change(c, op);
-	if (home && op->session / c->shards_max == op->retrier)
+	if (home && op->session / c->shards_max != op->home)
 		visit(c, op, op_session_at(c, op, op->home));
 	else
 		visit(c, op, op_session_at(c, op, op->retrier));

@@ -230,6 +230,20 @@ static void test_retry_restarted_retrier(void **state)
 	expect(r, 1, STATUS_OK);
 }
 
+/* The home loses the first attempt, and no other node can be reached. */
+static void test_retry_returns_to_home(void **state)
+{
+	struct rig *r = *state;
+
+	r->dead = 6;
+	submit(r, WIRE_PUT, "k", 1);
+	do
+		assert_true(next_request(r, 40 * RETRANSMIT));
+	while (r->seen[0].prior == 0);
+	say(r, 0, 1, STATUS_OK);
+	expect(r, 1, STATUS_OK);
+}
+
 /* scatter: the retrier says WAIT so often that another one is asked. */
 static void scatter(struct rig *r, enum wire_type type)
 {
@@ -954,6 +968,7 @@ int main(void)
 		TEST(test_retry_after_restart),
 		TEST(test_retry_silent_retrier),
 		TEST(test_retry_restarted_retrier),
+		TEST(test_retry_returns_to_home),
 		TEST(test_retry_third_server),
 		TEST(test_retry_third_server_did_it),
 		TEST(test_evicted),
