@@ -11,6 +11,7 @@ struct version {
 	struct op_ts ts;
 	uint32_t older;
 	bool is_delete;
+	uint8_t write_set; /* of the latest view when the client got the response */
 };
 
 struct sim_acked {
@@ -80,7 +81,8 @@ static uint32_t *seek(struct sim_acked *acked, uint32_t key, struct op_ts ts)
 	return link;
 }
 
-static void insert(struct sim_acked *acked, uint32_t key, struct op_ts ts, bool is_delete)
+static void insert(struct sim_acked *acked, uint32_t key, struct op_ts ts, bool is_delete,
+		   uint8_t write_set)
 {
 	struct sim_acked_key *k = &acked->key[key];
 	uint32_t *link;
@@ -93,7 +95,7 @@ static void insert(struct sim_acked *acked, uint32_t key, struct op_ts ts, bool 
 	link = seek(acked, key, ts);
 	if (op_ts_compare(acked->version[*link].ts, ts) == 0)
 		return;
-	acked->version[acked->count] = (struct version) { ts, *link, is_delete };
+	acked->version[acked->count] = (struct version) { ts, *link, is_delete, write_set };
 	*link = acked->count++;
 	k->newest = acked->version[acked->head[key]].ts;
 	if (is_delete && op_ts_compare(ts, k->deleted) > 0)
@@ -108,15 +110,27 @@ void sim_acked_delete_sent(struct sim *s, uint32_t key)
 void sim_acked_completed(struct sim *s, uint32_t key, bool is_delete,
 			 const struct client_completion *done)
 {
+	const struct view *view = sim_view_latest(s);
+
 	if (is_delete && done->status != STATUS_UNKNOWN && done->status != STATUS_EVICTED)
 		s->acked->key[key].open_deletes--;
 	if (done->status == STATUS_OK)
-		insert(s->acked, key, done->ts, is_delete);
+		insert(s->acked, key, done->ts, is_delete, view ? view_write_set(view) : 0);
 }
 
 struct op_ts sim_acked_up_to(const struct sim *s, uint32_t key, struct op_ts ts)
 {
 	return s->acked->version[*seek(s->acked, key, ts)].ts;
+}
+
+struct op_ts sim_acked_with_node(const struct sim *s, uint32_t key, struct op_ts ts, uint8_t node)
+{
+	const struct version *version = s->acked->version;
+	uint32_t i = *seek(s->acked, key, ts);
+
+	while (i != 0 && !(version[i].write_set & sim_bit(node)))
+		i = version[i].older;
+	return version[i].ts;
 }
 
 struct op_ts sim_acked_deleted_up_to(const struct sim *s, uint32_t key, uint64_t floor)

@@ -40,6 +40,9 @@ const struct sim_acked_key *sim_acked_key(const struct sim *s, uint32_t key);
 /* Return the newest acknowledged version that is not above ts, or version 0. */
 struct op_ts sim_acked_up_to(const struct sim *s, uint32_t key, struct op_ts ts);
 
+/* The same, among the versions that were acknowledged while the node was in the write set. */
+struct op_ts sim_acked_with_node(const struct sim *s, uint32_t key, struct op_ts ts, uint8_t node);
+
 /*
  * Return the newest acknowledged version that a missing entry accounts for, on a node that has
  * garbage-collected tombstones up to floor: a delete, or a value that an open delete may have

@@ -99,8 +99,8 @@ static void check_discard(struct sim *s, uint8_t node, uint32_t key, uint32_t lo
 
 /*
  * A Hermes node outside the membership may hold an update that never committed. That update does
- * not supersede a write with a lower timestamp that the members acknowledge later, and a rejoin
- * may roll it back before the node has received that write.
+ * not supersede a write with a lower timestamp that commits without the node, and a rejoin may
+ * roll it back before the node has received that write.
  */
 static bool may_be_abandoned(const struct sim *s, uint8_t node, uint32_t key)
 {
@@ -128,14 +128,16 @@ static void compare(struct sim *s, uint8_t node)
 	}
 	for (uint32_t key = 0; key < sim_acked_keys(s); key++) {
 		const struct sim_image_key *found = &image->key[key];
+		struct op_ts proven = may_be_abandoned(s, node, key)
+					      ? sim_acked_with_node(s, key, found->stored, node)
+					      : found->proven;
 
 		if (!is_recoverable(s, node, key, d->required[key])) {
 			check_discard(s, node, key, lost);
 			d->required[key] = (struct op_ts) { 0, 0 };
 		}
-		if (op_ts_compare(found->proven, d->required[key]) > 0 &&
-		    !may_be_abandoned(s, node, key))
-			d->required[key] = found->proven;
+		if (op_ts_compare(proven, d->required[key]) > 0)
+			d->required[key] = proven;
 		d->stored[key] = found->stored;
 	}
 }
