@@ -267,6 +267,21 @@ static void review_recovery(struct sim *s)
 	}
 }
 
+/* Returns the most entries that any running worker's key table has held. */
+static uint64_t largest_key_table(const struct sim *s)
+{
+	uint64_t entries = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		for (uint16_t w = 0; s->node[n].up && w < s->plan.workers; w++) {
+			const struct store *store = worker_store(s->node[n].worker[w].worker);
+
+			entries = max_u64(entries, store_usage(store).keys_end);
+		}
+	}
+	return entries;
+}
+
 /*
  * Returns how long the rate limit can delay a Hermes join. Clients continue during a check, so
  * their tombstones may fill the key table. A fetch returns a full chunk, however short its range.
@@ -274,7 +289,7 @@ static void review_recovery(struct sim *s)
 static uint64_t join_scans_ns(const struct sim *s)
 {
 	const struct worker_config *c = &s->plan.worker;
-	uint64_t stubs = c->store.keys_max;
+	uint64_t stubs = largest_key_table(s);
 
 	if (sim_is_raft(s) || c->join_bytes_per_s == 0)
 		return 0;
