@@ -13,8 +13,10 @@ from pathlib import Path
 
 from guest import DATA_PORT, MANAGEMENT_SLOT, Guest
 from guest_cluster import TIMERS, Cluster, Failed, enter, expect, note, run, until
+from time_service import TimeService
 
 BOOT_SECS = 1800
+DESK = "192.168.77.254"  # this machine, on the management network
 # ssh runs this instead of prompting. The prompt starts with "(USER@ADDRESS)".
 ASKPASS = """#!/bin/sh
 address=${1#*@}
@@ -33,6 +35,7 @@ class Fresh(Cluster):
         key = base64.b64encode(Path(self.path("key.pub")).read_bytes()).decode()
         self.guests[2].options += ["-smbios", f"type=11,value=cairn.operators={key}"]
         run("ip", "address", "flush", "dev", "data")
+        self.time_service = TimeService(DESK)
         self.serve_dhcp()
         Path(self.path("askpass")).write_text(ASKPASS)
         os.chmod(self.path("askpass"), 0o755)
@@ -48,7 +51,7 @@ class Fresh(Cluster):
                          f"{self.management(node)}\n" for node in range(3))
         Path(self.path("dhcp.conf")).write_text(
             "interface management\nstart 192.168.77.100\nend 192.168.77.200\nmax_leases 10\n"
-            f"option subnet 255.255.255.0\nlease_file {self.path('leases')}\n"
+            f"option subnet 255.255.255.0\noption dns {DESK}\nlease_file {self.path('leases')}\n"
             f"pidfile {self.path('dhcp.pid')}\n{leases}")
         self.children.append(subprocess.Popen(["busybox", "udhcpd", "-f", self.path("dhcp.conf")],
                                               stderr=subprocess.DEVNULL))
@@ -83,6 +86,13 @@ def boot(c):
         code = c.console(node, r"One-time code: +(\S+) ")[1]
         Path(c.path(f"code-{c.management(node)}")).write_text(code + "\n")
     note("passed: the consoles show progress and a code, and a wrong code is refused")
+
+
+def check_clocks(c):
+    """The firmware's clock counts whole seconds, which is too coarse for a hosted database."""
+    until(lambda: c.time_service.clients == {c.management(node) for node in range(3)}, BOOT_SECS,
+          "every appliance asks for the time")
+    note("passed: the appliances find a time server")
 
 
 def create(c):
@@ -154,6 +164,7 @@ def main():
     try:
         with Fresh(os.path.abspath(sys.argv[1]), sys.argv[2]) as c:
             boot(c)
+            check_clocks(c)
             create(c)
             check_secured(c)
             create_hosted(c)
