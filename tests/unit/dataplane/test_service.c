@@ -510,6 +510,61 @@ static void shards_follow_no_leader_that_is_down(void **state)
 	end_rig();
 }
 
+static void make_raft_cluster(uint8_t witnesses, uint8_t joining)
+{
+	make_rig_of(ENGINE_RAFT, 3, witnesses, 1, false);
+	for (uint8_t n = 0; n < 3; n++) {
+		if (!(joining & 1u << n))
+			continue;
+		sim_disk_destroy(rig.node[n].disk[0]);
+		make_node(n, SUPERBLOCK_JOINING);
+	}
+	start_all(3);
+}
+
+static uint32_t shard_leaders(void)
+{
+	uint32_t leaders = 0;
+
+	for (uint8_t n = 0; n < 3; n++)
+		for (uint16_t shard = 0; shard < SHARDS && rig.node[n].worker[0]; shard++)
+			leaders += raft_ready(
+				raft_shard_raft(worker_replica(rig.node[n].worker[0], shard)));
+	return leaders;
+}
+
+/* Node 0 was formatted to join. Node 1 is lost before any shard has held an election. */
+static void new_shards_survive_the_loss_of_an_initial_member(void **state)
+{
+	(void)state;
+	for (uint8_t witnesses = 0; witnesses <= 0x4; witnesses += 0x4) {
+		make_raft_cluster(witnesses, 0x1);
+		while (membership_installed(service(1))->epoch == 0) {
+			turn(TURN_NS);
+			assert_true(rig.now_ns < 500 * MS);
+		}
+		assert_int_equal(shard_leaders(), 0);
+		stop(1);
+		for (uint32_t ms = 0; shard_leaders() != SHARDS; ms++, turn(MS))
+			assert_true(ms < 2000);
+		end_rig();
+	}
+}
+
+/*
+ * Nodes that were formatted to join elect no first leader of the view service. Every majority of a
+ * new cluster therefore includes a node that can bootstrap the shards.
+ */
+static void joining_majority_gets_no_view(void **state)
+{
+	(void)state;
+	make_raft_cluster(0, 0x3);
+	turn(300 * MS);
+	for (uint8_t n = 0; n < 3; n++)
+		assert_int_equal(membership_installed(service(n))->epoch, 0);
+	end_rig();
+}
+
 /*
  * M-LEASE-GAP: a round that began before a pause reads what came in during it: what it promises
  * counts from after the frames came in.
@@ -555,6 +610,8 @@ int main(void)
 		cmocka_unit_test(a_witness_votes_and_holds_nothing),
 		cmocka_unit_test(engine_raft_serves_through_deaths),
 		cmocka_unit_test(shards_follow_no_leader_that_is_down),
+		cmocka_unit_test(new_shards_survive_the_loss_of_an_initial_member),
+		cmocka_unit_test(joining_majority_gets_no_view),
 		cmocka_unit_test(promises_count_from_after_the_frames),
 	};
 
