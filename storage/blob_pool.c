@@ -14,6 +14,7 @@
 #define OWNER_NONE	 0x80000000u /* free slot; the low half links to the next one */
 #define PAGES_EXAMINED	 32u	     /* pages examined to find a sparse one */
 #define OWNERS_AHEAD	 8u	     /* prefetch distance during evacuation */
+#define PAGES_KEPT	 2u /* stay free during a loan, for the key that will own the value */
 
 _Static_assert(ENTRY_BYTES_MAX % BLOB_UNIT == 0, "the largest class is exact");
 
@@ -29,10 +30,19 @@ static uint64_t page_count(uint64_t blob_bytes)
 	return (round_up(blob_bytes, 1ull << shift) >> shift) + 1;
 }
 
-/* Includes the pages for overdrawing. */
+/* A value may take 1/16 of the pool. The loan may also have to cover overdrawn pages. */
+static uint32_t spare_pages(uint64_t blob_bytes)
+{
+	uint64_t value_bytes = min_u64(blob_bytes / 16, BODY_BYTES_MAX);
+	uint64_t pages = (value_bytes * 9 / 8 >> page_shift(blob_bytes)) + BLOB_CLASSES_MAX;
+
+	return (uint32_t)min_u64(pages + PAGES_KEPT, page_count(blob_bytes) / 4);
+}
+
+/* Includes the pages for borrowing and overdrawing. */
 static uint64_t arena_pages(uint64_t blob_bytes)
 {
-	return page_count(blob_bytes) + BLOB_CLASSES_MAX;
+	return page_count(blob_bytes) + spare_pages(blob_bytes) + BLOB_CLASSES_MAX;
 }
 
 static uint64_t arena_bytes(uint64_t blob_bytes)
@@ -97,6 +107,7 @@ void blob_pool_init(struct blob_pool *p, void *mem, uint64_t blob_bytes, struct 
 				  .arena = arena,
 				  .page_shift = page_shift(blob_bytes),
 				  .page_count = (uint32_t)page_count(blob_bytes),
+				  .spare = spare_pages(blob_bytes),
 				  .empty = PAGE_NONE };
 	init_classes(p);
 }
@@ -251,6 +262,41 @@ static void page_open(struct blob_pool *p, struct blob_class *c, uint8_t class_i
 	page_link(p, c, page);
 }
 
+/* ---- spare pages ----------------------------------------------------------------------------- */
+
+/* Returns the smallest page_count that leaves PAGES_KEPT pages and the reserve page free. */
+static uint32_t pages_retained(const struct blob_pool *p)
+{
+	return p->needed + PAGES_KEPT + 1;
+}
+
+uint64_t blob_pool_borrow_limit(const struct blob_pool *p)
+{
+	uint32_t pages = p->page_count + p->spare;
+
+	return (uint64_t)(pages - min_u32(pages, pages_retained(p))) << p->page_shift;
+}
+
+void blob_pool_borrow(struct blob_pool *p, uint64_t bytes)
+{
+	uint64_t wanted = pages_retained(p) + (bytes >> p->page_shift);
+
+	if (bytes > blob_pool_borrow_limit(p))
+		return;
+	for (; p->page_count < wanted && p->spare != 0; p->page_count++) {
+		p->spare--;
+		p->borrowed++;
+	}
+}
+
+static void repay(struct blob_pool *p)
+{
+	for (; p->borrowed != 0 && p->page_count > pages_retained(p); p->page_count--) {
+		p->borrowed--;
+		p->spare++;
+	}
+}
+
 /* ---- slots ----------------------------------------------------------------------------------- */
 
 int64_t blob_pool_unused(const struct blob_pool *p)
@@ -284,8 +330,13 @@ uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bo
 	struct blob_class *c = &p->classes[class_index];
 	bool has_page = blob_pool_left(p) != 0 || (last && p->needed < p->page_count);
 
-	if (!has_page && !may_overdraw(p, c, last))
-		return NULL;
+	if (!has_page && !may_overdraw(p, c, last)) {
+		if (!p->recovering || !p->borrows)
+			return NULL;
+		blob_pool_borrow(p, 0);
+		if (blob_pool_left(p) == 0)
+			return NULL;
+	}
 	if (c->first == PAGE_NONE)
 		page_open(p, c, class_index);
 	p->needed += c->over == 0;
@@ -318,4 +369,5 @@ void blob_pool_give(struct blob_pool *p, const uint8_t *blob)
 	c->over--;
 	p->needed -= c->over == 0;
 	c->needed -= c->over == 0;
+	repay(p);
 }

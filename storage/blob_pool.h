@@ -43,12 +43,14 @@ struct blob_pool {
 	struct blob_page *pages;
 	uint8_t *arena;
 	uint32_t page_shift; /* log2 of the page size */
-	uint32_t page_count;
+	uint32_t page_count; /* includes the borrowed pages */
+	uint32_t borrowed;   /* see blob_pool_borrow */
+	uint32_t spare;	     /* pages that can still be borrowed */
 	uint32_t page_begun; /* pages from here on have never been touched */
 	uint32_t empty;	     /* head of the list of empty pages */
 	uint32_t needed;     /* sum over all classes */
 	uint32_t class_count;
-	bool overdraws, recovering; /* see blob_pool_take */
+	bool overdraws, recovering, borrows; /* see blob_pool_take */
 	struct blob_class classes[BLOB_CLASSES_MAX];
 	uint8_t class_of[ENTRY_BYTES_MAX / BLOB_UNIT + 1]; /* smallest class for i units */
 
@@ -58,7 +60,8 @@ struct blob_pool {
 
 /*
  * Returns the size of the 64-byte-aligned memory that blob_pool_init needs. blob_bytes is rounded
- * up to whole pages. One reserve page is added, and one for each class (see blob_pool_take).
+ * up to whole pages. One reserve page is added, one for each class (see blob_pool_take), and the
+ * spare pages (see blob_pool_borrow).
  */
 uint64_t blob_pool_size(uint64_t blob_bytes);
 void blob_pool_init(struct blob_pool *p, void *mem, uint64_t blob_bytes, struct entry *entries);
@@ -73,9 +76,18 @@ void blob_pool_share(struct blob_pool *p, uint8_t **others);
  *
  * With `overdraws`, the pool is full only when the slots in use add up to its size, however many
  * partial pages they take. `recovering` implies that, and lets them fill the reserve page too.
+ * If `borrows` is set as well, a full pool borrows spare pages.
  */
 uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bool last,
 			uint16_t *ret_capacity);
+
+/*
+ * Spare pages hold one large value of maximum size while the value that it replaces still exists.
+ * blob_pool_borrow enlarges the pool until more than `bytes` are free. It does nothing if `bytes`
+ * exceeds blob_pool_borrow_limit. The pool shrinks again as slots are freed.
+ */
+void blob_pool_borrow(struct blob_pool *p, uint64_t bytes);
+uint64_t blob_pool_borrow_limit(const struct blob_pool *p);
 
 /* Points an owner at `blob`, which is a finished copy or NULL, before its old slot is reused. */
 static inline void blob_pool_move(struct blob_pool *p, uint32_t number, uint8_t **pointer,

@@ -488,15 +488,31 @@ static bool belongs_to_other_key(struct large *l, struct op_ts name, const struc
 }
 
 /*
- * If a copied body does not fit beside the value that it replaces, a pruning shadow receives the
- * COPY without it and defers the key. Unreferenced bodies will soon be gone and count as free.
+ * A shadow keeps a key's old body until the new one is complete, so it borrows spare memory if both
+ * do not fit. While space is low, a COPY that enlarges the data gets here only after the sweep. If
+ * the store is too small for it, the join then fails instead of waiting forever.
+ */
+static void borrow_for_copy(struct large *l, const struct wire_message *m,
+			    const struct reference *r)
+{
+	if (m->type == WIRE_COPY && l->base->sb.engine == ENGINE_HERMES &&
+	    l->base->count.space != SPACE_OK && body_find(l->bodies, r->name) == BODY_NONE &&
+	    transfer_has_slot(l, NEED_NOW))
+		blob_pool_borrow(l->bodies->pool, transfer_memory_needed(l, r->bytes, NEED_NOW));
+}
+
+/*
+ * If a copied body does not fit even with the spare memory, a pruning shadow receives the COPY
+ * without it and defers the key. Unreferenced bodies will soon be gone and count as free.
  */
 static void defer_if_too_large(struct large *l, const struct frame_info *info,
 			       const struct wire_header *h, const struct wire_message *m,
 			       const struct reference *r)
 {
 	struct store_usage u = store_usage(l->log->store);
-	uint64_t available = u.blob_bytes - u.blob_used + l->bodies->loose_bytes;
+	uint64_t available =
+		max_u64(u.blob_bytes - u.blob_used, blob_pool_borrow_limit(l->bodies->pool)) +
+		l->bodies->loose_bytes;
 	struct wire_message refused = prune_refused_copy(m);
 
 	if (m->type != WIRE_COPY || l->base->sb.engine != ENGINE_HERMES ||
@@ -531,6 +547,7 @@ static bool peer_awaits(struct large *l, const struct frame_info *info, const st
 		return true;
 	if (m->type == WIRE_INV && awaits_sweep(l, h->shard))
 		return true;
+	borrow_for_copy(l, m, r);
 	if (large_ensure(l, info, h, r, snapshot_term(l, h->shard, m)))
 		return false;
 	t = transfer_of(l, r->name);

@@ -142,7 +142,7 @@ static void to_client(const struct netdev_buf *buf)
 		assert_int_equal(
 			wire_message_decode(info.payload, info.payload_bytes, h.kind, &offset, &m),
 			WIRE_OK);
-		if (m.type == WIRE_RESULT && m.id != rig.asked)
+		if (m.type == WIRE_WANT || (m.type == WIRE_RESULT && m.id != rig.asked))
 			continue;
 		rig.status = m.status;
 		rig.number = h.session;

@@ -12,10 +12,12 @@
 #define SMALL_BYTES  8u
 #define INLINE_BYTES 800u
 #define LARGE_BYTES  (6 * PIECE_BYTES)
+#define STORE_BYTES  (1u << 20)
+#define MAX_BYTES    (48 * PIECE_BYTES) /* just below the limit of such a store */
 
 static uint8_t away; /* the node that becomes the shadow */
 static bool hides_low_space, loses_values;
-static uint8_t value[LARGE_BYTES];
+static uint8_t value[MAX_BYTES];
 
 static const char *key(const char *prefix, uint32_t i)
 {
@@ -35,8 +37,8 @@ static const struct view *view(void)
 	return replica_view(worker_replica(rig.node[0].worker[0], 0));
 }
 
-/* Sends the fragments of the next request's value to node 0. */
-static void push(uint16_t shard, uint32_t bytes)
+/* Sends the fragments of a request's value to node 0. */
+static void push(uint16_t shard, uint64_t request, uint32_t bytes)
 {
 	const struct wire_header h = { .kind = WIRE_REQUEST,
 				       .cluster = rig.cluster,
@@ -49,7 +51,7 @@ static void push(uint16_t shard, uint32_t bytes)
 		uint8_t frame[NETDEV_FRAME_MAX], *payload = frame + FRAME_HEADERS_BYTES;
 		const struct wire_message m = { .type = WIRE_PIECE,
 						.id = offset,
-						.ts = { rig.asked + 1, 0 },
+						.ts = { request, 0 },
 						.value = value + offset,
 						.value_bytes = PIECE_BYTES };
 		uint32_t length = WIRE_HEADER_BYTES + wire_message_bytes(&m);
@@ -69,6 +71,7 @@ static uint8_t try_put(const char *name, uint32_t bytes)
 				  .key_bytes = (uint16_t)strlen(name),
 				  .value = value,
 				  .value_bytes = (uint16_t)bytes };
+	uint16_t shard = slot_shard_of_key(m.key, m.key_bytes, SHARDS);
 
 	if (bytes > VALUE_BYTES_MAX) {
 		reference_encode(
@@ -76,9 +79,14 @@ static uint8_t try_put(const char *name, uint32_t bytes)
 		m.flags = WIRE_META;
 		m.value = meta;
 		m.value_bytes = sizeof(meta);
-		push(slot_shard_of_key(m.key, m.key_bytes, SHARDS), bytes);
 	}
-	return call_with(0, m);
+	if (bytes == LARGE_BYTES)
+		push(shard, rig.asked + 1, bytes);
+	if (call_with(0, m) == NO_ANSWER && bytes == MAX_BYTES) { /* too large to be pushed */
+		push(shard, rig.asked, bytes);
+		turn(20 * MS);
+	}
+	return rig.status;
 }
 
 static void put_keys(const char *prefix, uint32_t count, uint32_t bytes)
@@ -260,6 +268,7 @@ static void fill_memory(uint32_t bytes)
 	fall_behind(60, LARGE_BYTES, 20, bytes);
 	rig.loses = WIRE_FETCH;
 	block_an_update(bytes);
+	store_bodies(store_of(away))->pool->spare = 0; /* as if the values exceeded it */
 	rig.loses = 0;
 	await_update();
 	await_join();
@@ -275,6 +284,70 @@ static void no_memory_for_an_inline_value(void **state)
 {
 	(void)state;
 	fill_memory(INLINE_BYTES);
+}
+
+static uint64_t free_bytes(uint8_t n)
+{
+	struct store_usage u = store_usage(store_of(n));
+
+	return u.blob_bytes - u.blob_used;
+}
+
+/*
+ * Stops the future shadow with two maximum-size values and no space for a third. It has too much
+ * free space to count as full. Returns that space.
+ */
+static uint64_t stop_nearly_full(void)
+{
+	uint64_t bytes;
+
+	make_cluster(3, 0);
+	rig.node[away].config.store.blob_bytes = STORE_BYTES;
+	rig.node[away].config.space_low_permille = 50;
+	rig.node[away].config.join_bytes_per_s = 0;
+	start_all(rig.count);
+	await(0x7);
+	put_keys("kept", 12, SMALL_BYTES);
+	for (uint32_t i = 0; free_bytes(away) > 3 * MAX_BYTES - LARGE_BYTES; i++)
+		assert_int_equal(try_put(key("filler", i), LARGE_BYTES), STATUS_OK);
+	hides_low_space = true;
+	put_keys("big", 2, MAX_BYTES);
+	hides_low_space = false;
+	bytes = free_bytes(away);
+	assert_in_range(bytes, rig.node[away].worker[0]->shards.low_blob / 2, MAX_BYTES);
+	stop(away);
+	await(0x3);
+	return bytes;
+}
+
+static void values_do_not_fit_beside_their_old_versions(void **state)
+{
+	uint64_t before = stop_nearly_full();
+
+	(void)state;
+	put_keys("big", 2, MAX_BYTES);
+	start(away, 0);
+	await(0x7);
+	turn(20 * MS);
+	assert_int_equal(free_bytes(away), before);
+
+	/* Recovery also holds both versions for a while. */
+	stop(away);
+	await(0x3);
+	start(away, 0);
+	assert_int_equal(free_bytes(away), before);
+	await_join();
+}
+
+static void value_that_can_never_fit_fails_the_join(void **state)
+{
+	(void)state;
+	(void)stop_nearly_full();
+	put_keys("new", 1, MAX_BYTES);
+	start(away, 0);
+	for (uint32_t ms = 0; !rig.node[away].worker[0]->base.failed; ms++, turn(MS))
+		assert_true(ms < 1000);
+	end_rig();
 }
 
 static void enlarge_log(uint8_t n)
@@ -358,6 +431,8 @@ int main(void)
 		cmocka_unit_test(unverified_member),
 		cmocka_unit_test(no_memory_for_a_body),
 		cmocka_unit_test(no_memory_for_an_inline_value),
+		cmocka_unit_test(values_do_not_fit_beside_their_old_versions),
+		cmocka_unit_test(value_that_can_never_fit_fails_the_join),
 		cmocka_unit_test(no_log_space_for_a_body),
 		cmocka_unit_test(no_log_space_for_an_inline_value),
 		cmocka_unit_test(stalled_shadow_is_excluded),

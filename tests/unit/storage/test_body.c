@@ -276,12 +276,42 @@ static void bodies_come_loose_and_back(void **state)
 	rig_free(rig);
 }
 
+/* A full store can borrow the memory for one value of maximum size, and repays it. */
+static void a_full_store_borrows_for_one_body(void **state)
+{
+	struct rig *rig = rig_new(5);
+	struct blob_pool *pool = rig->bodies->pool;
+	struct reference r = { .name = { 1, WRITER }, .bytes = BODY_BYTES_MAX / 2 };
+	uint32_t old = body_make(rig->bodies, &r), pages = pool->page_count;
+	uint64_t needed = r.bytes + r.bytes / 16;
+
+	(void)state;
+	for (struct reference small = { .name = { 10, WRITER }, .bytes = 900 };
+	     body_make(rig->bodies, &small) != BODY_NONE;)
+		small.name.version++;
+	for (r.name.version = 2; r.name.version < 6; r.name.version++) {
+		uint32_t body;
+
+		blob_pool_borrow(pool, needed);
+		body = body_make(rig->bodies, &r);
+		assert_int_not_equal(body, BODY_NONE);
+		assert_true(blob_pool_borrow_limit(pool) < needed);
+		body_free(rig->bodies, old);
+		assert_in_range(pool->page_count, pages, pages + 2);
+		old = body;
+	}
+	body_free(rig->bodies, old);
+	assert_int_equal(pool->page_count, pages);
+	rig_free(rig);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(sizes_shift),
 		cmocka_unit_test(any_mix_fills_the_store),
 		cmocka_unit_test(short_last_pieces),
+		cmocka_unit_test(a_full_store_borrows_for_one_body),
 		cmocka_unit_test(bodies_come_loose_and_back),
 	};
 
