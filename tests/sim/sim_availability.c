@@ -52,8 +52,16 @@ void sim_availability_start(struct sim *s, uint8_t absent)
 
 void sim_availability_restart_all(struct sim *s, uint8_t damaged)
 {
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		s->node[n].restart_ns = s->now_ns + s->plan.service.election_ns;
+	for (uint8_t node = 0; node < s->plan.nodes; node++) {
+		struct sim_node *n = &s->node[node];
+
+		n->restart_ns = s->now_ns + s->plan.service.election_ns;
+		/* A faulty clock or a slow disk could keep a node out of the first election. */
+		if (n->clock_end_ns != SIM_NEVER)
+			n->clock_end_ns = min_u64(n->clock_end_ns, n->restart_ns);
+		for (uint16_t w = 0; w < s->plan.workers; w++)
+			sim_disk_slow(n->worker[w].disk, 1, 0);
+	}
 	sim_availability_start(s, 0);
 	s->availability.awaited = &s->node[damaged];
 }

@@ -13,7 +13,7 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
 
-#define START_ELECTIONS 4u /* election timeouts in which any node can read its logs and speak */
+#define START_ELECTIONS 4u /* election timeouts that recover_ns needs for a joint restart */
 
 /* The node no longer has to hold what it acknowledged to its peers. */
 static void release_promises(struct sim *s, uint8_t node)
@@ -98,7 +98,8 @@ static void flip_bit(struct sim *s, const struct script_event *e)
 
 /*
  * A rollback that some majority would not notice is still survivable if all nodes return from a
- * power failure within recover_ns of each other, because they can then compare all disks.
+ * power failure within recover_ns of each other, because they can then compare all disks. Only
+ * an availability check keeps other faults away meanwhile, so one must be able to start.
  */
 static bool can_restart_together(const struct sim *s)
 {
@@ -106,7 +107,7 @@ static bool can_restart_together(const struct sim *s)
 		if (s->node[n].up)
 			return false;
 	return s->plan.service.recover_ns >= START_ELECTIONS * s->plan.service.election_ns &&
-	       !s->availability.in_flight;
+	       !s->availability.in_flight && !sim_move_is_pending(s);
 }
 
 static void lose_tail(struct sim *s, const struct script_event *e)
