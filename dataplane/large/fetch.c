@@ -6,6 +6,7 @@
  * than a small value would.
  */
 #include "dataplane/large/large_priv.h"
+#include "dataplane/shards/offers.h"
 #include "replication/core/crc.h"
 #include "replication/core/prune.h"
 #include "replication/replica_inspect.h"
@@ -504,20 +505,25 @@ static void borrow_for_copy(struct large *l, const struct wire_message *m,
 /*
  * If a copied body does not fit even with the spare memory, a pruning shadow receives the COPY
  * without it and defers the key. Unreferenced bodies will soon be gone and count as free.
+ *
+ * Likewise, a member receives an offer without its body. It can then decline the offer, but cannot
+ * adopt it.
  */
 static void defer_if_too_large(struct large *l, const struct frame_info *info,
 			       const struct wire_header *h, const struct wire_message *m,
 			       const struct reference *r)
 {
 	struct store_usage u = store_usage(l->log->store);
-	uint64_t available =
-		max_u64(u.blob_bytes - u.blob_used, blob_pool_borrow_limit(l->bodies->pool)) +
-		l->bodies->loose_bytes;
+	uint64_t limit = m->type == WIRE_COPY ? blob_pool_borrow_limit(l->bodies->pool) : 0;
+	uint64_t available = max_u64(u.blob_bytes - u.blob_used, limit) + l->bodies->loose_bytes;
 	struct wire_message refused = prune_refused_copy(m);
 
-	if (m->type != WIRE_COPY || l->base->sb.engine != ENGINE_HERMES ||
-	    !prune_is_running(l->base->replica[h->shard]) ||
+	if (l->base->sb.engine != ENGINE_HERMES ||
 	    available > transfer_memory_needed(l, r->bytes, NEED_NOW))
+		return;
+	if (offers_is_offer(l->shards, h, m))
+		refused.flags |= WIRE_OVERTAKEN;
+	else if (m->type != WIRE_COPY || !prune_is_running(l->base->replica[h->shard]))
 		return;
 	(void)deliver_late(l->shards, info, h, &refused);
 }

@@ -6,6 +6,7 @@
  */
 #include "dataplane/sequencer/sequencer_priv.h"
 
+#include "dataplane/shards/offers.h"
 #include "replication/core/slot.h"
 #include "replication/core/value_meta.h"
 #include "replication/replica_inspect.h"
@@ -31,18 +32,6 @@ static void post(struct sequencer *q)
 		       sequencer_word((b->offer_order >> STAGE_BITS) + 1, OFFER_COMPARE));
 }
 
-/*
- * The member cannot serve, and so cannot delete, until it has installed the parts. Like updates in
- * flight, they may use half of the reserve, so a batch that was admitted on this store fits.
- */
-static bool fits(const struct shards *s, uint64_t keys, uint64_t bytes)
-{
-	struct store_usage u = store_usage(s->store);
-
-	return s->log->fill != LOG_OVERFULL && u.keys_max - u.keys >= keys + s->low_keys / 2 &&
-	       u.blob_bytes - u.blob_used + s->log->bodies->loose_bytes >= bytes + s->low_blob / 2;
-}
-
 static bool admits_parts(struct sequencer *q)
 {
 	uint64_t new_keys = 0, bytes = 0;
@@ -53,6 +42,7 @@ static bool admits_parts(struct sequencer *q)
 		struct sequence_part part;
 		const struct replica *r;
 		const struct entry *e;
+		uint64_t length;
 
 		in = sequence_get_part(in, &part);
 		r = q->base->replica[slot_shard_of_key(part.key, part.key_bytes,
@@ -63,13 +53,14 @@ static bool admits_parts(struct sequencer *q)
 			       part.key_bytes);
 		if (!replica_sequence_admits(r, e, &part, head.writer))
 			return false;
-		if (e && e->version == part.version)
+		length = value_length(part.value.flags, part.value.data, part.value.bytes);
+		if (e && (e->version == part.version ||
+			  max_u64(length, part.value.bytes) <= e->value_bytes))
 			continue;
 		new_keys += !e;
-		bytes += part.key_bytes +
-			 value_length(part.value.flags, part.value.data, part.value.bytes);
+		bytes += part.key_bytes + length;
 	}
-	return bytes == 0 || fits(q->shards, new_keys, bytes);
+	return bytes == 0 || offers_fit(q->shards, new_keys, bytes);
 }
 
 static void compare(struct sequencer *q)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Delivers each message to its replica, together with the store entries that it needs. */
 #include "dataplane/log/integrity.h"
+#include "dataplane/shards/offers.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/prune.h"
 #include "replication/core/slot.h"
@@ -84,9 +85,23 @@ static __attribute__((noinline)) bool awaits_sweep(struct shards *s, uint16_t sh
 	       replica_takes_value(r, entry_of(s, in), &in->m);
 }
 
+/* Returns whether the message is an offer that would add or enlarge a key without space for it. */
+static __attribute__((noinline)) bool overfills(struct shards *s, const struct wire_header *h,
+						const struct keyed_message *in)
+{
+	const struct wire_message *m = &in->m;
+	uint64_t length = value_length(m->flags, m->value, m->value_bytes);
+	const struct entry *e = entry_of(s, in);
+
+	if (e && length <= value_length(e->flags, entry_value(e), e->value_bytes))
+		return false;
+	return offers_is_offer(s, h, m) && !offers_fit(s, !e, m->key_bytes + length);
+}
+
 /*
  * Prepares the event for any message but ACK and VAL. Returns false if space is lacking. A COPY
- * that a pruning shadow cannot store is replaced by *refused, which defers its key.
+ * that a pruning shadow cannot store is replaced by *refused, which defers its key. An offer that
+ * overfills the store is replaced too, so that the member can decline it.
  */
 static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message *in,
 		    struct event *ev, struct wire_message *refused)
@@ -110,6 +125,11 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 		ev->entry = entry_for_copy(s, in);
 		if (!replica_takes_value(s->base->replica[shard], ev->entry, m))
 			return true; /* stubs and deferred keys need no space */
+	}
+	if (m->type == WIRE_INV && (m->flags & WIRE_REPLAY) && overfills(s, ev->header, in)) {
+		*refused = *m;
+		refused->status = STATUS_NO_SPACE;
+		ev->message = refused;
 	}
 	if (m->type == WIRE_FETCH)
 		walk(s, shard, ev);

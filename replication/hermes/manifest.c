@@ -3,10 +3,9 @@
 
 #include "replication/hermes/hermes_priv.h"
 
-#define STAGED_MAX     64u
-#define ATTACHED_MAX   256u
-#define ATTACH_PROBES  16u
-#define TAG_COUNT_MASK 0xffull /* these bits of a tag hold the number of requests */
+#define STAGED_MAX    64u
+#define ATTACHED_MAX  256u
+#define ATTACH_PROBES 16u
 
 _Static_assert(STAGED_MAX >= ACTIONS_MAX, "a step does not overwrite a manifest that it sends");
 _Static_assert(COMBINE_MAX + ACTIONS_PER_EVENT <= ACTIONS_MAX, "one step logs a manifest");
@@ -49,7 +48,7 @@ static uint64_t tag_of(const struct manifest *f)
 			return 0;
 		hash = mix(mix(mix(hash, id->client), id->request), (uint64_t)f->item[i].number);
 	}
-	return f->ts.version > COMBINE_MAX ? (hash & ~TAG_COUNT_MASK) | f->count : 0;
+	return f->ts.version > COMBINE_MAX ? (hash & ~MANIFEST_COUNT_MASK) | f->count : 0;
 }
 
 const struct manifest *manifest_stage(struct replica *r, struct op_ts ts, const void *items,
@@ -148,7 +147,7 @@ void manifest_recover_note(struct replica *r, const struct wire_message *note)
 void manifest_recover_update(struct replica *r, const struct wire_message *update)
 {
 	const struct manifests *t = &hermes_of(r)->manifests;
-	uint32_t count = (uint32_t)(update->request_id.request & TAG_COUNT_MASK);
+	uint32_t count = (uint32_t)(update->request_id.request & MANIFEST_COUNT_MASK);
 	struct manifest_item items[COMBINE_MAX];
 
 	if (count == 0 || count > COMBINE_MAX)

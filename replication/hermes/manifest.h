@@ -55,11 +55,14 @@ const struct manifest *manifest_stage(struct replica *r, struct op_ts ts, const 
 				      uint32_t count);
 void manifest_on_message(struct replica *r, const struct event *ev, struct actions *a);
 
+/* These bits of a tag hold the number of requests. They are 0 in a shadow's offer. */
+#define MANIFEST_COUNT_MASK 0xffull
+
 /* Returns whether an INV or a recovered record refers to a manifest. */
 static inline bool manifest_is_named(const struct wire_message *m)
 {
 	return (m->prior & BASE_COMBINED) && m->request_id.client == 0 &&
-	       m->request_id.request != 0;
+	       (m->request_id.request & MANIFEST_COUNT_MASK) != 0;
 }
 
 /* Returns the staged manifest that the message refers to, or NULL. */

@@ -6,8 +6,9 @@
 #define CHUNK_BUCKETS	(WIRE_DIGEST_BYTES / 8u)
 #define KEYS_PER_BUCKET 4u
 
-/* The request number of an offer for which generation_keeps_missed_deletes holds. */
-#define OFFER_NOT_DELETED 1u
+/* The request number of an offer. It never resembles the tag of a manifest or a part. */
+#define OFFER_NOT_DELETED 0x100u /* generation_keeps_missed_deletes holds */
+#define OFFER_EPOCH_SHIFT 16u	 /* an epoch in which the shadow held the update, or 0 */
 
 _Static_assert(2 * RECONCILE_WINDOW + ACTIONS_PER_EVENT <= ACTIONS_MAX,
 	       "one step resends a window, including manifests");
@@ -376,15 +377,21 @@ static bool may_be_part(const struct entry *e)
 
 /*
  * A shadow has discarded its sessions, so an offer names no client. Anonymous INVs also never take
- * the fast path. The request number holds what the shadow can prove about the update.
+ * the fast path. The request number holds what the shadow can prove about the update. Release 0.2.0
+ * would wait for a manifest with that tag.
  */
 static struct request_id offer_request_id(const struct replica *r, const struct entry *e)
 {
+	const struct peer *member = &r->peers[__builtin_ctz(r->view.members)];
+	uint64_t epoch = e->persist_seq != 0 ? r->view.epoch : generation_logged_epoch(e);
+	uint64_t mark = generation_keeps_missed_deletes(r, e) ? OFFER_NOT_DELETED : 0;
+
 	if (may_be_part(e))
 		return (struct request_id) { 0, sequence_committed_tag(r, e) };
-	if (entry_exists(e) && !(e->base & BASE_COMBINED) && generation_keeps_missed_deletes(r))
-		return (struct request_id) { 0, OFFER_NOT_DELETED };
-	return (struct request_id) { 0, 0 };
+	if (!entry_exists(e) || sequence_is_key(e->blob, e->key_bytes) ||
+	    !(member->knows & WIRE_KNOWS_VERIFY))
+		return (struct request_id) { 0, 0 };
+	return (struct request_id) { 0, epoch << OFFER_EPOCH_SHIFT | mark };
 }
 
 /*
@@ -431,6 +438,18 @@ static bool was_never_excluded(const struct replica *r, uint32_t writer)
 }
 
 /*
+ * Returns whether the member's entry is a tombstone from before the offered update. No retry can
+ * commit while a node of the write set holds the update, and none has reached this member since.
+ */
+static bool precedes_offer(const struct entry *e, const struct wire_message *m)
+{
+	uint32_t epoch = generation_logged_epoch(e);
+
+	return !entry_exists(e) && epoch != 0 &&
+	       epoch <= m->request_id.request >> OFFER_EPOCH_SHIFT;
+}
+
+/*
  * If the update's coordinator was excluded, the client may have retried the request elsewhere. The
  * update must then descend from this member's version of the key, which rules that out. Otherwise
  * the higher timestamp wins, as it does between members and for a committed part (Q-COMMITTED).
@@ -442,21 +461,26 @@ static bool accepts_offer(const struct replica *r, const struct event *ev)
 	struct op_ts base = entry_base_ts(m->flags, m->ts.version, m->prior);
 	const struct reconcile_verdict *v =
 		&hermes_of(r)->reconcile.pass->verdicts[ev->header->from];
+	bool is_new_key = e->version == 0 && !sequence_is_part(r, m) &&
+			  (m->request_id.request & OFFER_NOT_DELETED);
 
 	if (!hermes_of(r)->reconcile.unverified)
 		return false;
 	if (was_never_excluded(r, m->ts.writer) || sequence_is_part(r, m))
-		return e->version == 0 ? m->ts.version > r->floor
+		return e->version == 0 ? is_new_key || m->ts.version > r->floor
 				       : op_ts_compare(m->ts, entry_ts(e)) > 0;
 	/* The keys of such a record may have changed since, without a change of the record. */
 	if (sequence_is_key(m->key, m->key_bytes))
 		return op_ts_same(base, entry_ts(e)) && op_ts_same(v->ts, m->ts) && v->is_admitted;
+	/* Other updates may have used the space since this one was abandoned. */
+	if (m->status == STATUS_NO_SPACE)
+		return false;
 	/* A retry would have left its value here, or the tombstone of a later delete. */
-	if (e->version == 0 && m->request_id.request == OFFER_NOT_DELETED)
+	if (is_new_key)
 		return true;
 	/* The base of a new key is its coordinator's floor. A retry may have used a lower one. */
 	if (base.writer == 0 && base.version > r->view.versions_above)
-		return false;
+		return precedes_offer(e, m) && base.version >= e->version;
 	return e->version == 0 ? base.version >= r->floor : op_ts_compare(base, entry_ts(e)) >= 0;
 }
 

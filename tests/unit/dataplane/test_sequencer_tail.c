@@ -13,6 +13,7 @@ static char keys[4][2]; /* of shards 0, 1, 0 and 1 */
 
 #define ALL_WORKERS 0x3u
 #define WORKER_1    0x2u
+#define LARGE_BYTES (32u << 10)
 
 static bool is_running;
 
@@ -328,6 +329,23 @@ static void a_shadow_restores_a_new_key_that_was_overwritten(void **state)
 	expect(D, 6);
 }
 
+/* Node 1 has collected the tombstone of B, and node 0 still holds it. */
+static void a_shadow_restores_a_key_that_was_created_again(void **state)
+{
+	(void)state;
+	rig.node[0].config.sweep_ns = UINT64_MAX;
+	restart_with(ALL_NODES);
+	(void)request(0, WIRE_DEL, B, "");
+	run_for(100 * MS);
+	assert_null(sequencer_rig_entry(1, B, 1));
+	assert_non_null(sequencer_rig_entry(0, B, 1));
+	start_caching(ALL_WORKERS);
+	(void)request(1, WIRE_PUT, B, "5");
+	lose_cache(ALL_WORKERS);
+	resume_with_shadow();
+	expect(B, 5);
+}
+
 /* A batch on A and `key` reaches only node 1, and node 0 crashes before it has logged it. */
 static void abandon_batch(const char *key)
 {
@@ -432,6 +450,105 @@ static void a_batch_that_does_not_fit_is_declined(void **state)
 	expect(B, 2);
 }
 
+/* Sends PUTs to node 0 at the same time. Returns how many have succeeded. */
+static uint32_t put_all(char (*names)[2], uint32_t count, uint32_t bytes, uint64_t timeout_ns)
+{
+	static uint8_t value[LARGE_BYTES];
+	struct client_completion done;
+	uint32_t succeeded = 0;
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct client_op op = { .type = WIRE_PUT,
+					.key = (const uint8_t *)names[i],
+					.key_bytes = 1,
+					.value = value,
+					.timeout_ns = timeout_ns };
+
+		op.body = bytes > VALUE_BYTES_MAX ? value : NULL;
+		*(op.body ? &op.body_bytes : &op.value_bytes) = bytes;
+		assert_int_equal(client_core_submit(client.core, &op, rig.now_ns), STATUS_OK);
+	}
+	for (uint32_t i = 0; i < count; i++) {
+		while (!client_core_complete(client.core, &done))
+			sequencer_rig_turn();
+		succeeded += done.status == STATUS_OK;
+	}
+	return succeeded;
+}
+
+static bool drops_inv_to_node_2(uint8_t to, const struct netdev_buf *buf)
+{
+	return to == 2 && sequencer_rig_has_message(buf, 1, WIRE_INV);
+}
+
+/* The PUTs reach only node 1, and node 0 crashes before it has logged them. */
+static void abandon_puts(char (*names)[2], uint32_t count, uint32_t bytes)
+{
+	start_caching(ALL_WORKERS);
+	rig.drops = drops_inv_to_node_2;
+	assert_int_equal(put_all(names, count, bytes, 10 * MS), 0);
+	rig.drops = NULL;
+	assert_non_null(sequencer_rig_entry(1, names[count - 1], 1));
+	lose_cache(ALL_WORKERS);
+	rig.drops = drops_hello_once_verified;
+	while (!is_verified(0) || !is_verified(2))
+		sequencer_rig_turn();
+}
+
+/* The store has filled since the writes were abandoned. */
+static void writes_that_do_not_fit_are_declined(void **state)
+{
+	char names[12 + 56][2];
+
+	(void)state;
+	name_keys(names, ARRAY_LEN(names));
+	for (uint8_t n = 0; n < rig.count; n++)
+		rig.node[n].config.store.keys_max = 64;
+	restart_with(ALL_NODES);
+	abandon_puts(names, 12, 1);
+	for (uint32_t i = 12; i < ARRAY_LEN(names); i++)
+		(void)request(0, WIRE_PUT, names[i], "1");
+	rig.drops = NULL;
+	resume_with_shadow();
+	expect(B, 1);
+	assert_true(store_usage(worker_store(rig.node[0].worker[1])).keys < 64);
+}
+
+/* Node 0 restarts with too little free memory to fetch the payload of the abandoned write. */
+static void a_large_value_that_does_not_fit_is_declined(void **state)
+{
+	char names[21][2];
+
+	(void)state;
+	name_keys(names, ARRAY_LEN(names));
+	abandon_puts(names, 1, LARGE_BYTES);
+	for (uint32_t i = 1; i < ARRAY_LEN(names); i++)
+		assert_int_equal(put_all(&names[i], 1, LARGE_BYTES, 0), 1);
+	rig.drops = NULL;
+	rig.node[0].config.store.blob_bytes =
+		store_usage(worker_store(rig.node[0].worker[1])).blob_used + LARGE_BYTES;
+	resume_with_shadow();
+	expect(names[0], 0);
+}
+
+/* Q-OFFER: node 0 restarts with less free space than half of its reserve. */
+static void a_batch_that_enlarges_no_key_needs_no_space(void **state)
+{
+	char names[56][2];
+
+	(void)state;
+	name_keys(names, ARRAY_LEN(names));
+	assert_int_equal(put_all(names, ARRAY_LEN(names), 1, 0), ARRAY_LEN(names));
+	start_caching(ALL_WORKERS);
+	increment(A, B, 0);
+	lose_cache(ALL_WORKERS);
+	rig.node[0].config.store.keys_max = 64;
+	rig.node[0].config.space_low_permille = 400;
+	resume_with_shadow();
+	expect(A, 2);
+	expect(B, 2);
+}
+
 /* Q-OFFER: node 2 has collected B's tombstone, and creates B from a floor above the batch. */
 static void a_batch_must_outrank_the_creation_of_a_deleted_key(void **state)
 {
@@ -529,10 +646,14 @@ int main(void)
 		TEST(a_shadow_restores_a_committed_part),
 		TEST(a_shadow_restores_new_keys),
 		TEST(a_shadow_restores_a_new_key_that_was_overwritten),
+		TEST(a_shadow_restores_a_key_that_was_created_again),
 		TEST(a_batch_does_not_overwrite_a_later_write),
 		TEST(a_batch_does_not_overwrite_a_key_created_later),
 		TEST(a_part_of_an_abandoned_batch_is_not_restored),
 		TEST(a_batch_that_does_not_fit_is_declined),
+		TEST(writes_that_do_not_fit_are_declined),
+		TEST(a_large_value_that_does_not_fit_is_declined),
+		TEST(a_batch_that_enlarges_no_key_needs_no_space),
 		TEST(a_batch_must_outrank_the_creation_of_a_deleted_key),
 		TEST(a_lost_part_is_restored_although_its_record_is_superseded),
 		TEST(a_member_that_awaits_a_record_is_not_excluded),

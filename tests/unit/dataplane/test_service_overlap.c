@@ -2,6 +2,7 @@
 /* Hermes under overlapping faults: lost log tails, and a second failure during a rejoin. */
 #include "tests/unit/dataplane/service_rig.h"
 
+#include "dataplane/worker_priv.h"
 #include "replication/replica_inspect.h"
 
 #define ALL	   0x7u
@@ -204,6 +205,19 @@ static void stale_push_does_not_roll_back_a_shadow(void **state)
 	end_rig();
 }
 
+/* Node 2 is excluded, and learns of that view before the power fails. */
+static void exclude_node_2(void)
+{
+	stop(2);
+	await(0x3);
+	start(2, 0);
+	for (uint32_t i = 0; membership_installed(service(2))->members != 0x3; i++) {
+		assert_true(i < 10000);
+		turn(TURN_NS);
+	}
+	turn(MS);
+}
+
 /* Node 0 resumes alone, and its lost tail reaches back to before node 2 was excluded. */
 static void shadow_restores_what_the_only_member_lost(void **state)
 {
@@ -213,14 +227,7 @@ static void shadow_restores_what_the_only_member_lost(void **state)
 	start_caching();
 	put("changed", "new");
 	put("created", "v");
-	stop(2);
-	await(0x3);
-	start(2, 0);
-	for (uint32_t i = 0; membership_installed(service(2))->members != 0x3; i++) {
-		assert_true(i < 10000);
-		turn(TURN_NS);
-	}
-	turn(MS);
+	exclude_node_2();
 	cut_power();
 	start(0, 0);
 	start(2, 0);
@@ -316,6 +323,165 @@ static void shadow_does_not_revive_a_write_whose_tombstone_is_gone(void **state)
 	resume_without_node_1();
 	expect(0, "{hot}lock", NULL);
 	end_rig();
+}
+
+/* Node 1 collects no tombstones, so it creates keys below the version floor of node 0. */
+static void start_with_low_floor(void)
+{
+	make_cluster(1, 2);
+	rig.node[1].config.sweep_ns = UINT64_MAX;
+	start_all(3);
+	await(ALL);
+	for (uint32_t i = 0; i < STEP_COMBINED; i++)
+		put("hot", "v");
+	assert_int_equal(call(1, WIRE_DEL, "hot", ""), STATUS_OK);
+	turn(COLLECT_NS);
+	assert_null(stored(0, "hot"));
+}
+
+/* The last write of the second key is a combined update. */
+static void shadow_restores_new_keys_from_a_standby(void **state)
+{
+	(void)state;
+	start_with_low_floor();
+	start_caching();
+	put("{hot}new", "v");
+	ask(1, WIRE_PUT, "{hot}combined", "first");
+	ask(1, WIRE_PUT, "{hot}combined", "second");
+	put("{hot}combined", "third");
+	assert_true(stored(2, "{hot}combined")->base & BASE_COMBINED);
+	exclude_node_2();
+	resume_without_node_1();
+	expect(0, "{hot}new", "v");
+	expect(0, "{hot}combined", "third");
+	end_rig();
+}
+
+static bool is_kind(const struct netdev_buf *buf, uint8_t kind)
+{
+	struct wire_header h;
+
+	return buf->bytes > FRAME_HEADERS_BYTES &&
+	       wire_header_decode(buf->data + FRAME_HEADERS_BYTES, buf->bytes - FRAME_HEADERS_BYTES,
+				  &h) == WIRE_OK &&
+	       h.kind == kind;
+}
+
+/* The other nodes do not learn how long a log has become. */
+static bool drops_heartbeats(uint8_t to, const struct netdev_buf *buf)
+{
+	(void)to;
+	return is_kind(buf, WIRE_RAFT);
+}
+
+static bool drops_peer_frames_to_node_0(uint8_t to, const struct netdev_buf *buf)
+{
+	return to == 0 && is_kind(buf, WIRE_PEER);
+}
+
+/* Node 2 acknowledges a new key while it catches up, and node 0 only caches that write. */
+static void create_key_during_a_join(void)
+{
+	start_with_low_floor();
+	stop(2);
+	await(0x3);
+	turn(COLLECT_NS);
+	rig.loses = WIRE_FETCH;
+	return_as_shadow();
+	start_caching();
+	rig.drops = drops_heartbeats;
+	put("{hot}new", "v");
+	rig.drops = NULL;
+}
+
+/* Node 2 restarts twice, because the first comparison does not finish. */
+static void shadow_restores_a_new_key_from_its_last_join(void **state)
+{
+	(void)state;
+	create_key_during_a_join();
+	cut_power();
+	rig.loses = WIRE_DIGEST;
+	start(0, 0);
+	start(2, 0);
+	await_view(2, 0x1, 0x4);
+	turn(COLLECT_NS / 4);
+	rig.loses = 0;
+	stop(2);
+	start(2, 0);
+	await(0x5);
+	expect(0, "{hot}new", "v");
+	end_rig();
+}
+
+/* Node 0 returns as a standby, and node 1 fails before they have compared their disks. */
+static void running_shadow_restores_a_new_key(void **state)
+{
+	(void)state;
+	create_key_during_a_join();
+	stop(0);
+	sim_disk_put_back(rig.node[0].disk[0]);
+	await_view(2, 0x2, 0x4);
+	rig.drops = drops_peer_frames_to_node_0;
+	start(0, 0);
+	await_view(2, 0x3, 0x4);
+	stop(1);
+	assert_null(stored(0, "{hot}new"));
+	rig.drops = NULL;
+	rig.loses = 0;
+	await(0x5);
+	assert_int_equal(rig.node[2].restarts, 0);
+	expect(0, "{hot}new", "v");
+	end_rig();
+}
+
+/* Node 2 misses a delete whose tombstone is then collected. Its next join copies nothing. */
+static void miss_a_delete(void)
+{
+	start_cluster(1);
+	put("gone", "v");
+	stop(2);
+	await(0x3);
+	assert_int_equal(call(1, WIRE_DEL, "gone", ""), STATUS_OK);
+	turn(COLLECT_NS);
+	assert_null(stored(0, "gone"));
+	rig.loses = WIRE_FETCH;
+	return_as_shadow();
+}
+
+static void expect_delete_to_last(void)
+{
+	assert_true(entry_exists(stored(2, "gone")));
+	rig.loses = 0;
+	start_caching();
+	resume_without_node_1();
+	expect(0, "gone", NULL);
+	end_rig();
+}
+
+static void shadow_does_not_revive_a_key_from_before_its_join(void **state)
+{
+	(void)state;
+	miss_a_delete();
+	expect_delete_to_last();
+	miss_a_delete();
+	put("{gone}other", "v");
+	expect_delete_to_last();
+}
+
+/* Compaction logs the obsolete value again, among the updates of the join. */
+static void shadow_does_not_revive_a_relocated_key(void **state)
+{
+	char value[801] = { 0 };
+
+	(void)state;
+	memset(value, 'v', sizeof(value) - 1);
+	miss_a_delete();
+	for (uint32_t i = 0; wal_first(rig.node[2].worker[0]->log.wal) <= 1; i++) {
+		assert_true(i < 20000);
+		put("{gone}other", value);
+	}
+	turn(COLLECT_NS / 4);
+	expect_delete_to_last();
 }
 
 /* Node 0 keeps its own write, and loses the concurrent one that superseded it. */
@@ -556,6 +722,11 @@ int main(void)
 		cmocka_unit_test(shadow_restores_what_the_only_member_lost),
 		cmocka_unit_test(shadow_does_not_revive_a_retried_write),
 		cmocka_unit_test(shadow_does_not_revive_a_write_whose_tombstone_is_gone),
+		cmocka_unit_test(shadow_restores_new_keys_from_a_standby),
+		cmocka_unit_test(shadow_restores_a_new_key_from_its_last_join),
+		cmocka_unit_test(running_shadow_restores_a_new_key),
+		cmocka_unit_test(shadow_does_not_revive_a_key_from_before_its_join),
+		cmocka_unit_test(shadow_does_not_revive_a_relocated_key),
 		cmocka_unit_test(shadow_restores_a_concurrent_write),
 		cmocka_unit_test(shadow_exposes_a_stale_member_after_a_restart),
 		cmocka_unit_test(tombstones_do_not_fail_a_join),
