@@ -35,7 +35,7 @@ declare -A dependencies=(
 		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=- mmdebstrap"
 	[container]="debian-archive-keyring=-"
 	[runtime]="runc umoci"
-	[boards]="qemu-system-arm=qemu-system-aarch64"
+	[boards]="qemu-system-arm=qemu-system-aarch64 qemu-efi-aarch64=-"
 	[libraft]="libraft-dev=raft.pc libuv1-dev=libuv.pc"
 	[etcd]="golang-go=go golang-etcd-server-dev=-"
 	[caches]="redis-tools=redis-cli libevent-2.1-7=- libsasl2-2=-"
