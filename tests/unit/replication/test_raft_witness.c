@@ -38,12 +38,13 @@ static void who_leaves_has_no_more(void **state)
 	rig_end();
 }
 
-static void start_with_relay(bool strip)
+/* Node 2 is the witness, and node 1 leads. */
+static void start_with_relay(uint8_t nodes, bool strip)
 {
-	struct raft_conf conf = { .voters = 7, .witnesses = 4 };
+	struct raft_conf conf = { .voters = (uint8_t)(raft_bit(nodes) - 1), .witnesses = 4 };
 
-	rig_start(3, &conf);
-	for (uint8_t n = 0; n < 3; n++) {
+	rig_start(nodes, &conf);
+	for (uint8_t n = 0; n < nodes; n++) {
 		rig.node[n].config.strip = strip;
 		rig.node[n].config.relays = true;
 		rig_crash(n);
@@ -58,7 +59,7 @@ static uint8_t leader_after_loss(bool strip, bool misses_data)
 {
 	uint8_t leader;
 
-	start_with_relay(strip);
+	start_with_relay(3, strip);
 	assert_int_not_equal(rig_propose(1, "on both"), 0);
 	rig_run(ELECTION);
 	rig_crash(1);
@@ -96,7 +97,7 @@ static void witness_relays_across_seals(void **state)
 						.id = 1 };
 		struct raft_message noop = { .type = RAFT_APPEND, .id = 1 };
 
-		start_with_relay(true);
+		start_with_relay(3, true);
 		request.index = noop.index = rig_propose(1, "on all");
 		rig_run(ELECTION);
 		rig_crash(0);
@@ -153,10 +154,41 @@ static void learner_relays_a_snapshot(void **state)
 	rig_end();
 }
 
+/*
+ * Of four voters, nodes 0 and 3 are down while the leader appends a write. The leader is then lost.
+ * A witness that held the write would refuse both survivors the vote that they need.
+ */
+static void witness_gets_no_write_that_lacks_a_quorum(void **state)
+{
+	uint64_t index;
+
+	(void)state;
+	start_with_relay(4, true);
+	rig_run(ELECTION);
+	rig_crash(0);
+	rig_crash(3);
+	rig_run(ELECTION - HEARTBEAT / 2); /* they count as unreachable, but node 1 still leads */
+	assert_int_not_equal(rig_propose(1, "on the leader"), 0);
+	rig_settle();
+	rig_crash(1);
+	rig_restart(0);
+	rig_restart(3);
+	rig_run(20 * ELECTION);
+	assert_int_not_equal(rig_leader(), RAFT_NODE_NONE);
+	assert_true(raft_ready(rig.node[rig_leader()].raft));
+
+	/* The witness still completes the quorum of the two survivors. */
+	index = rig_propose(rig_leader(), "on both survivors");
+	rig_settle();
+	assert_int_equal(raft_commit(rig.node[rig_leader()].raft), index);
+	rig_end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(learner_relays_a_snapshot),
+		cmocka_unit_test(witness_gets_no_write_that_lacks_a_quorum),
 		cmocka_unit_test(witness_relays_across_seals),
 		cmocka_unit_test(witness_relays_the_entries_that_it_has_in_full),
 		cmocka_unit_test(who_leaves_has_no_more),
