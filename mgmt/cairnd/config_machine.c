@@ -18,6 +18,7 @@
 #include "storage/superblock.h"
 
 #define BYTES_OF_A_KEY 84u /* what each of keys_max takes (storage/store.h) */
+#define TABLES_SHARE 32u /* the store's page and body tables add up to 1/32 of value_bytes */
 
 /* MiB of a worker besides keys and values; of frame buffers, and for each worker's. */
 #define WORKER_MIB	   32u
@@ -327,7 +328,8 @@ static uint64_t buffers_mib(const struct config *c)
 
 uint64_t config_machine_pages(const struct config *c, uint64_t page_bytes)
 {
-	uint64_t bytes = c->memory_value_bytes + c->memory_keys_max * BYTES_OF_A_KEY;
+	uint64_t bytes = c->memory_value_bytes + c->memory_value_bytes / TABLES_SHARE +
+			 c->memory_keys_max * BYTES_OF_A_KEY;
 	uint64_t store = (c->node_witness ? 0 : bytes / c->cpu_workers >> 20) << 20;
 	uint64_t rest = (uint64_t)(WORKER_MIB + (c->cluster_keys[0] ? CHANNELS_MIB : 0)) << 20;
 	/* Each worker has its own mapping, and so its own partly used page. */
