@@ -4,7 +4,8 @@
 
 dataplane_core_sources = files(
   'base/tapping.c',
-  'large/fetch.c', 'large/from_client.c', 'large/local_body.c', 'large/pushed.c', 'large/raft_hold.c',
+  'large/copy_space.c', 'large/fetch.c', 'large/from_client.c', 'large/local_body.c',
+  'large/pushed.c', 'large/raft_hold.c',
   'large/serve.c', 'large/transfer.c', 'large/transfer_queue.c',
   'links/arp.c', 'links/links.c', 'links/neighbour.c', 'links/path.c',
   'log/integrity.c',

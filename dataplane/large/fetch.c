@@ -489,43 +489,23 @@ static bool belongs_to_other_key(struct large *l, struct op_ts name, const struc
 }
 
 /*
- * A shadow keeps a key's old body until the new one is complete, so it borrows spare memory if both
- * do not fit. While space is low, a COPY that enlarges the data gets here only after the sweep. If
- * the store is too small for it, the join then fails instead of waiting forever.
- */
-static void borrow_for_copy(struct large *l, const struct wire_message *m,
-			    const struct reference *r)
-{
-	if (m->type == WIRE_COPY && l->base->sb.engine == ENGINE_HERMES &&
-	    l->base->count.space != SPACE_OK && body_find(l->bodies, r->name) == BODY_NONE &&
-	    transfer_has_slot(l, NEED_NOW))
-		blob_pool_borrow(l->bodies->pool, transfer_memory_needed(l, r->bytes, NEED_NOW));
-}
-
-/*
- * If a copied body does not fit even with the spare memory, a pruning shadow receives the COPY
- * without it and defers the key. Unreferenced bodies will soon be gone and count as free.
- *
- * Likewise, a member receives an offer without its body. It can then decline the offer, but cannot
- * adopt it.
+ * If an offer's body does not fit, a member receives the offer without it. It can then decline the
+ * offer, but cannot adopt it. Unreferenced bodies will soon be gone and count as free.
  */
 static void defer_if_too_large(struct large *l, const struct frame_info *info,
 			       const struct wire_header *h, const struct wire_message *m,
 			       const struct reference *r)
 {
 	struct store_usage u = store_usage(l->log->store);
-	uint64_t limit = m->type == WIRE_COPY ? blob_pool_borrow_limit(l->bodies->pool) : 0;
-	uint64_t available = max_u64(u.blob_bytes - u.blob_used, limit) + l->bodies->loose_bytes;
+	uint64_t available = u.blob_bytes - u.blob_used + l->bodies->loose_bytes;
 	struct wire_message refused = prune_refused_copy(m);
 
 	if (l->base->sb.engine != ENGINE_HERMES ||
 	    available > transfer_memory_needed(l, r->bytes, NEED_NOW))
 		return;
+	refused.flags |= WIRE_OVERTAKEN;
 	if (offers_is_offer(l->shards, h, m))
-		refused.flags |= WIRE_OVERTAKEN;
-	else if (m->type != WIRE_COPY || !prune_is_running(l->base->replica[h->shard]))
-		return;
-	(void)deliver_late(l->shards, info, h, &refused);
+		(void)deliver_late(l->shards, info, h, &refused);
 }
 
 /*
@@ -545,6 +525,7 @@ static bool peer_awaits(struct large *l, const struct frame_info *info, const st
 {
 	uint64_t hash = store_hash(l->log->store, m->key, m->key_bytes);
 	const struct entry *e = store_find(l->log->store, hash, m->key, m->key_bytes);
+	uint32_t term = snapshot_term(l, h->shard, m);
 	struct transfer *t;
 
 	if (!replica_takes_value(l->base->replica[h->shard], e, m))
@@ -553,8 +534,10 @@ static bool peer_awaits(struct large *l, const struct frame_info *info, const st
 		return true;
 	if (m->type == WIRE_INV && awaits_sweep(l, h->shard))
 		return true;
-	borrow_for_copy(l, m, r);
-	if (large_ensure(l, info, h, r, snapshot_term(l, h->shard, m)))
+	if (m->type == WIRE_COPY && !large_is_available(l, h, r, term) &&
+	    !copy_space_admits(l, info, h, e, m, r))
+		return true;
+	if (large_ensure(l, info, h, r, term))
 		return false;
 	t = transfer_of(l, r->name);
 	if (!t)

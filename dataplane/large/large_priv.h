@@ -39,6 +39,14 @@ bool large_is_available(struct large *l, const struct wire_header *h, const stru
 bool large_ensure(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		  const struct reference *r, uint32_t term);
 
+/*
+ * Makes space for the missing body of a COPY, and returns whether to request that body. Otherwise
+ * the COPY has been dropped or its key deferred, or the worker has failed. `e` is the key, or NULL.
+ */
+bool copy_space_admits(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		       const struct entry *e, const struct wire_message *m,
+		       const struct reference *r);
+
 /* Logs a fragment that has been copied into the body. */
 void large_log_piece(struct large *l, const struct transfer *t, uint32_t piece);
 

@@ -6,6 +6,7 @@
  */
 #include "dataplane/large/large_priv.h"
 
+#include "replication/core/starvation.h"
 #include "replication/replica_storage.h"
 
 #define IDLE_TIMEOUT_NS 1000000000ull
@@ -82,13 +83,15 @@ bool large_holds(struct large *l, const struct frame_info *info, const struct wi
 {
 	bool behind = m->entry.index != 0 && l->held_count[h->shard] != 0;
 	struct reference r;
+	bool missing = replica_reference(l->base->replica[h->shard], m, &r) &&
+		       !large_ensure(l, info, h, &r, term_of(m));
 
-	if ((!replica_reference(l->base->replica[h->shard], m, &r) ||
-	     large_ensure(l, info, h, &r, term_of(m))) &&
-	    !behind) {
+	if (!missing && !behind) {
 		end_transfer(l, m);
 		return false;
 	}
+	if (missing && m->type == RAFT_APPEND)
+		starvation_note(l->base->replica[h->shard], l->base->now_ns);
 	hold(l, info, h, m);
 	return true;
 }

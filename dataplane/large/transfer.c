@@ -94,6 +94,26 @@ uint64_t transfer_memory_needed(const struct large *l, uint32_t bytes, enum need
 }
 
 /*
+ * Concurrent transfers could fill the log with fragments before any of them completes and releases
+ * an old body. If the log cannot hold them all, the peers' bodies are fetched one at a time.
+ */
+static bool log_holds_another(const struct large *l, uint32_t bytes)
+{
+	uint64_t total = body_log_bytes(bytes);
+	bool fetching = false;
+
+	for (uint32_t i = 0; i < l->end; i++) {
+		const struct transfer *t = &l->transfers[i];
+
+		if (t->state == TRANSFER_NONE || t->from == WIRE_NODE_CLIENT)
+			continue;
+		total += body_log_bytes(t->reference.bytes);
+		fetching |= t->state == TRANSFER_FETCHING;
+	}
+	return !fetching || log_live(l->log) + total <= log_usable(l->log);
+}
+
+/*
  * Fragments take log space too. The log's quota is twice the store's, so that a value of maximum
  * size still fits if the log is the smaller of the two.
  */
@@ -115,6 +135,8 @@ static bool has_capacity(struct large *l, const struct wire_header *h, uint32_t 
 	struct store_usage u;
 
 	if (need != NEED_NOW && transfer_over_limit(l, h, bytes))
+		return false;
+	if (need == NEED_NOW && !log_holds_another(l, bytes))
 		return false;
 	if (l->bodies->loose_bytes + bytes > limit || !log_has_space(l, bytes, need))
 		log_body_collect(l->log, 0, need == NEED_NOW ? 0 : STAGED_NS);

@@ -173,8 +173,8 @@ static uint32_t allocate(struct log *l, uint16_t shard, const struct reference *
 {
 	uint32_t body, old;
 
-	/* A shadow may have borrowed memory to copy this body (large/fetch.c). */
-	l->bodies->pool->borrows = l->base->sb.engine == ENGINE_HERMES;
+	/* The node may have borrowed memory to copy this body (large/copy_space.c). */
+	l->bodies->pool->borrows = true;
 	while ((body = body_make(l->bodies, r)) == BODY_NONE &&
 	       (old = oldest_unneeded(l)) != BODY_NONE) {
 		/* Either its drop was not logged, or the update that refers to it comes later. */

@@ -198,6 +198,12 @@ static void too_small(const struct totals *t, struct problem *p)
 		    (unsigned long long)t->keys_max, (unsigned long long)t->blob_bytes);
 }
 
+/* Call for a failure without a disk error. One large value may not fit a store that is not low. */
+static bool blames_store(const struct totals *t)
+{
+	return t->store_low || t->log_permille < LOG_TIGHT;
+}
+
 bool api_too_small(const struct api_view *view, struct problem *p)
 {
 	const struct stats_region *r = view->region;
@@ -211,9 +217,9 @@ bool api_too_small(const struct api_view *view, struct problem *p)
 	if (!failed || disk)
 		return false;
 	totals_sum(r, &totals);
-	if (totals.store_low)
+	if (blames_store(&totals))
 		too_small(&totals, p);
-	return totals.store_low;
+	return blames_store(&totals);
 }
 
 /* A worker fails without an error of its disk when what it must hold does not fit. */
@@ -229,7 +235,7 @@ static void warn_failed(const struct stats_region *r, const struct totals *t, js
 		warn(list, PROBLEM_DISK_FAILED, "the log of worker %u failed: %s", i,
 		     strerror(-r->worker[i].disk_error));
 	}
-	if (!disk && t->store_low) {
+	if (!disk && blames_store(t)) {
 		too_small(t, &p);
 		must(json_array_append_new(list, api_problem(&p)) == 0);
 	}

@@ -25,7 +25,7 @@ bool prune_is_stalled(const struct replica *r);
 void prune_request_wait(struct replica *r, bool wait);
 
 /*
- * Marks a COPY whose value does not fit. If prune_is_running, the replica accepts the result
+ * Marks a COPY whose value does not fit. A pruning shadow or a Raft replica accepts the result
  * without space or a body, and defers the key. A peer's message always has status 0.
  */
 static inline struct wire_message prune_refused_copy(const struct wire_message *copy)

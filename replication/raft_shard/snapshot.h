@@ -78,6 +78,11 @@ struct snapshot_receive {
 
 	struct snapshot_backlog backlog;
 	struct snapshot_deletes deletes;
+
+	/* The next entry, and when APPENDs were first and last held for it (starvation.h). */
+	struct starvation {
+		uint64_t index, first_ns, last_ns;
+	} starved;
 };
 
 /* The pass that a donor is serving. Its session table as of `start` is preserved copy-on-write. */

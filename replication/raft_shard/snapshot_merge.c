@@ -62,7 +62,7 @@ static int64_t growth(const struct entry *e, const struct wire_message *m)
 bool raft_shard_takes_copy(const struct replica *r, const struct entry *e,
 			   const struct wire_message *m)
 {
-	return m->ts.version > (e ? e->version : 0) &&
+	return m->ts.version > (e ? e->version : 0) && m->status != STATUS_NO_SPACE &&
 	       !((r->limits.defer_growth || snapshot_backlog_goes_first(r, m)) && growth(e, m) > 0);
 }
 

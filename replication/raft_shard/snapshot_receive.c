@@ -9,6 +9,7 @@
  * so that a long transfer does not hold up compaction. If tombstones accumulate meanwhile, the
  * receiver fetches them separately, so that both nodes can collect them (snapshot_deletes.c).
  */
+#include "replication/core/starvation.h"
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -109,6 +110,38 @@ static void install(struct replica *r, uint64_t start, uint64_t floor, uint64_t 
 		rs->size_to[i] = rs->size;
 }
 
+static uint64_t next_index(const struct raft_shard *rs)
+{
+	return max_u64(raft_last(rs->raft), rs->applied) + 1;
+}
+
+/* Returns whether the log has not advanced since an APPEND was held, and the leader still tries. */
+static bool awaits_body(const struct replica *r, uint64_t now_ns)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+
+	return rs->receive.starved.index == next_index(rs) &&
+	       now_ns < rs->receive.starved.last_ns + snapshot_send_timeout_ns(r);
+}
+
+void starvation_note(struct replica *r, uint64_t now_ns)
+{
+	struct raft_shard *rs = raft_shard_of(r);
+
+	if (!awaits_body(r, now_ns)) {
+		rs->receive.starved.index = next_index(rs);
+		rs->receive.starved.first_ns = now_ns;
+	}
+	rs->receive.starved.last_ns = now_ns;
+}
+
+static bool is_starved(const struct replica *r)
+{
+	const struct starvation *s = &raft_shard_of(r)->receive.starved;
+
+	return s->last_ns - s->first_ns >= snapshot_send_timeout_ns(r) && awaits_body(r, r->now_ns);
+}
+
 /* needs: the log in memory does not lead on from what this node has applied. */
 static bool needs(const struct replica *r)
 {
@@ -116,7 +149,7 @@ static bool needs(const struct replica *r)
 
 	return !r->config.witness &&
 	       (rs->is_void || rs->restore > rs->applied || raft_shard_is_blocked(r) ||
-		(rs->applied < raft_base(rs->raft) && rs->started));
+		is_starved(r) || (rs->applied < raft_base(rs->raft) && rs->started));
 }
 
 /* session_places: of a range: each stream gets one when the table is full, and one answer has it.
@@ -145,6 +178,7 @@ static void begin(struct replica *r)
 					 .donor = RAFT_NODE_NONE,
 					 .streams = p->streams,
 					 .mark = p->mark + 1,
+					 .starved = p->starved,
 					 .exhausted = p->exhausted && !p->active,
 					 .deletes = { .released = p->deletes.released,
 						      .synced = p->deletes.synced,

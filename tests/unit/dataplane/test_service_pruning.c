@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A Hermes shadow that is full of obsolete keys cannot store an update, and must still join. */
+/* A returning node lacks the space for an update or a copied value, and must still catch up. */
 #include "dataplane/worker_priv.h"
 #include "replication/core/crc.h"
 #include "replication/core/prune.h"
@@ -8,16 +8,17 @@
 #include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/service_rig.h"
 
-#define SLOW_NS	     (50 * MS) /* until a node that blocks updates is excluded */
-#define SMALL_BYTES  8u
-#define INLINE_BYTES 800u
-#define LARGE_BYTES  (6 * PIECE_BYTES)
-#define STORE_BYTES  (1u << 20)
-#define MAX_BYTES    (48 * PIECE_BYTES) /* just below the limit of such a store */
+#define SLOW_NS	       (50 * MS) /* until a node that blocks updates is excluded */
+#define SMALL_BYTES    8u
+#define INLINE_BYTES   800u
+#define LARGE_BYTES    (6 * PIECE_BYTES)
+#define STORE_BYTES    (1u << 20)
+#define MAX_BYTES      (48 * PIECE_BYTES) /* just below the limit of such a store */
+#define HALF_MIB_BYTES (385 * PIECE_BYTES)
 
 static uint8_t away; /* the node that becomes the shadow */
 static bool hides_low_space, loses_values;
-static uint8_t value[MAX_BYTES];
+static uint8_t value[BODY_BYTES_MAX];
 
 static const char *key(const char *prefix, uint32_t i)
 {
@@ -82,9 +83,10 @@ static uint8_t try_put(const char *name, uint32_t bytes)
 	}
 	if (bytes == LARGE_BYTES)
 		push(shard, rig.asked + 1, bytes);
-	if (call_with(0, m) == NO_ANSWER && bytes == MAX_BYTES) { /* too large to be pushed */
-		push(shard, rig.asked, bytes);
-		turn(20 * MS);
+	(void)call_with(0, m);
+	for (uint32_t i = 0; i < 100 && rig.status == NO_ANSWER && bytes > LARGE_BYTES; i++) {
+		push(shard, rig.asked, bytes); /* node 0 has requested the fragments by now */
+		turn(5 * MS);
 	}
 	return rig.status;
 }
@@ -116,9 +118,9 @@ static bool is_lost(uint8_t to, const struct netdev_buf *buf)
 }
 
 /* The last data node becomes the shadow. The others have much more space. */
-static void make_cluster(uint8_t nodes, uint8_t witnesses)
+static void make_cluster_of(uint8_t engine, uint8_t nodes, uint8_t witnesses)
 {
-	make_rig(nodes, witnesses, 1, false);
+	make_rig_of(engine, nodes, witnesses, 1, false);
 	rig.drops = is_lost;
 	hides_low_space = loses_values = false;
 	away = (uint8_t)(nodes - 1 - __builtin_popcount(witnesses));
@@ -132,6 +134,11 @@ static void make_cluster(uint8_t nodes, uint8_t witnesses)
 		c->join_bytes_per_s = 8000;
 		c->sweep_ns = 2000 * MS;
 	}
+}
+
+static void make_cluster(uint8_t nodes, uint8_t witnesses)
+{
+	make_cluster_of(ENGINE_HERMES, nodes, witnesses);
 }
 
 /* The shadow misses the deletes of `count` keys, and new values of `changed` other keys. */
@@ -350,6 +357,166 @@ static void value_that_can_never_fit_fails_the_join(void **state)
 	end_rig();
 }
 
+/* Returns a key of the given shard. */
+static const char *key_in(uint16_t shard, const char *prefix, uint32_t number)
+{
+	for (uint32_t i = 0;; i++) {
+		const char *name = key(prefix, i);
+
+		if (slot_shard_of_key((const uint8_t *)name, (uint32_t)strlen(name), SHARDS) ==
+			    shard &&
+		    number-- == 0)
+			return name;
+	}
+}
+
+static void start_cluster(void)
+{
+	start_all(rig.count);
+	await(0x7);
+	turn(100 * MS);
+	put_keys("kept", 12, SMALL_BYTES);
+}
+
+static void start_with_stores(uint8_t engine, uint64_t peer_bytes, uint64_t away_bytes)
+{
+	make_cluster_of(engine, 3, 0);
+	for (uint8_t n = 0; n < 3; n++) {
+		rig.node[n].config.store.blob_bytes = n == away ? away_bytes : peer_bytes;
+		rig.node[n].config.space_low_permille = 50;
+		rig.node[n].config.join_bytes_per_s = 0;
+	}
+	start_cluster();
+}
+
+static void leave(void)
+{
+	turn(20 * MS);
+	stop(away);
+	turn(300 * MS);
+}
+
+/* Raft: pushes the entries that the absent node needs out of the leaders' memory. */
+static void force_snapshots(void)
+{
+	for (uint32_t i = 0; i < 300 * SHARDS; i++)
+		assert_int_equal(try_put(key_in(i % SHARDS, "kept", 0), SMALL_BYTES), STATUS_OK);
+}
+
+static bool has_caught_up(void)
+{
+	for (uint16_t i = 0; i < SHARDS && rig.engine == ENGINE_RAFT; i++)
+		if (raft_shard_applied(worker_replica(rig.node[away].worker[0], i)) !=
+		    raft_shard_applied(worker_replica(rig.node[0].worker[0], i)))
+			return false;
+	return settled(0x7);
+}
+
+static void await_catch_up(void)
+{
+	for (uint32_t ms = 0; !has_caught_up(); ms++, turn(MS))
+		assert_true(ms < 2000);
+}
+
+static void return_and_fail(void)
+{
+	start(away, 0);
+	for (uint32_t ms = 0; !rig.node[away].worker[0]->base.failed; ms++, turn(MS))
+		assert_true(ms < 2000);
+	end_rig();
+}
+
+/* The node must also be able to recover the log that it has written meanwhile. */
+static void return_and_catch_up(void)
+{
+	for (uint32_t starts = 0; starts < 2; starts++) {
+		start(away, 0);
+		await_catch_up();
+		assert_contained(away, 0);
+		assert_contained(0, away);
+		leave();
+	}
+	end_rig();
+}
+
+/* Fills the stores with maximum-size values of one shard. Returns their number. */
+static uint32_t fill_stores(uint16_t shard, const char *prefix)
+{
+	uint32_t count = 0;
+
+	while (try_put(key_in(shard, prefix, count), MAX_BYTES) == STATUS_OK)
+		count++;
+	assert_int_equal(rig.status, STATUS_NO_SPACE);
+	return count;
+}
+
+static void delete_keys(uint16_t shard, const char *prefix, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		assert_int_equal(call(0, WIRE_DEL, key_in(shard, prefix, i), ""), STATUS_OK);
+	turn(20 * MS);
+}
+
+/* All nodes have the same store. The others replace its contents with values of the same size. */
+static void replace_values(const char *prefix)
+{
+	uint32_t count;
+
+	start_with_stores(ENGINE_RAFT, STORE_BYTES, STORE_BYTES);
+	count = fill_stores(0, "old");
+	leave();
+	delete_keys(0, "old", count);
+	force_snapshots();
+	assert_int_equal(fill_stores(0, prefix), count);
+	return_and_catch_up();
+}
+
+static void snapshot_values_replace_their_old_versions(void **state)
+{
+	(void)state;
+	replace_values("old");
+}
+
+static void snapshot_value_does_not_fit_beside_obsolete_keys(void **state)
+{
+	(void)state;
+	replace_values("new");
+}
+
+/* The follower's next entry overwrites a value. Only a larger store could hold both versions. */
+static void entry_does_not_fit_beside_its_old_version(void **state)
+{
+	(void)state;
+	start_with_stores(ENGINE_RAFT, 16 * STORE_BYTES, STORE_BYTES);
+	(void)fill_stores(0, "old");
+	assert_true(free_bytes(away) < MAX_BYTES);
+	leave();
+	assert_int_equal(try_put(key_in(0, "old", 0), MAX_BYTES), STATUS_OK);
+	return_and_catch_up();
+}
+
+/* The value exceeds the absent node's limit, and its free memory, which does not count as low. */
+static void fail_on_oversized_value(uint8_t engine)
+{
+	start_with_stores(engine, 16 * STORE_BYTES, 16 * STORE_BYTES);
+	leave();
+	rig.node[away].config.store.blob_bytes = STORE_BYTES / 4;
+	assert_int_equal(try_put("huge", 4 * MAX_BYTES), STATUS_OK);
+	return_and_fail();
+}
+
+static void oversized_value_fails_the_join(void **state)
+{
+	(void)state;
+	fail_on_oversized_value(ENGINE_HERMES);
+}
+
+static void oversized_value_fails_the_follower(void **state)
+{
+	(void)state;
+	fail_on_oversized_value(ENGINE_RAFT);
+}
+
 static void enlarge_log(uint8_t n)
 {
 	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
@@ -386,6 +553,43 @@ static void no_log_space_for_an_inline_value(void **state)
 {
 	(void)state;
 	fill_log(INLINE_BYTES);
+}
+
+/* Writes `count` values to a cluster in which the last node has a quarter of the others' log. */
+static void start_with_small_log(uint8_t engine, uint32_t count, uint32_t bytes)
+{
+	make_cluster_of(engine, 3, 0);
+	for (uint8_t n = 0; n < away; n++) {
+		enlarge_log(n);
+		enlarge_log(n);
+	}
+	rig.node[away].config.join_bytes_per_s = 0;
+	start_cluster();
+	leave();
+	put_keys("big", count, bytes);
+	start(away, 0);
+	await_catch_up();
+}
+
+/* The log can hold one new value beside the old ones, but not the first halves of all of them. */
+static void concurrent_copies_do_not_fit_the_log(void **state)
+{
+	(void)state;
+	start_with_small_log(ENGINE_RAFT, 9, HALF_MIB_BYTES);
+	leave();
+	put_keys("big", 9, HALF_MIB_BYTES);
+	force_snapshots();
+	return_and_catch_up();
+}
+
+/* The value exceeds 1/16 of the log, which is nearly full. */
+static void oversized_value_does_not_fit_the_log(void **state)
+{
+	(void)state;
+	start_with_small_log(ENGINE_HERMES, 9, HALF_MIB_BYTES);
+	leave();
+	put_keys("big", 1, 2 * HALF_MIB_BYTES);
+	return_and_fail();
 }
 
 /* The donor responds with stubs, but no value arrives. */
@@ -433,6 +637,13 @@ int main(void)
 		cmocka_unit_test(no_memory_for_an_inline_value),
 		cmocka_unit_test(values_do_not_fit_beside_their_old_versions),
 		cmocka_unit_test(value_that_can_never_fit_fails_the_join),
+		cmocka_unit_test(snapshot_values_replace_their_old_versions),
+		cmocka_unit_test(snapshot_value_does_not_fit_beside_obsolete_keys),
+		cmocka_unit_test(entry_does_not_fit_beside_its_old_version),
+		cmocka_unit_test(oversized_value_fails_the_join),
+		cmocka_unit_test(oversized_value_fails_the_follower),
+		cmocka_unit_test(concurrent_copies_do_not_fit_the_log),
+		cmocka_unit_test(oversized_value_does_not_fit_the_log),
 		cmocka_unit_test(no_log_space_for_a_body),
 		cmocka_unit_test(no_log_space_for_an_inline_value),
 		cmocka_unit_test(stalled_shadow_is_excluded),

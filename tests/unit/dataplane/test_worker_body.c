@@ -455,8 +455,7 @@ static void a_start_with_less_memory(void **state)
 	put_rest(session, "a", 2, request);
 	rig_stop(0);
 	enough = rig.node[0].config.store.blob_bytes;
-	/* With Hermes, the spare pages make up the difference. */
-	rig.node[0].config.store.blob_bytes = (*state ? 164u : 132u) << 10;
+	rig.node[0].config.store.blob_bytes = 132u << 10; /* the spare pages add a quarter */
 	assert_int_equal(rig_read(0), -ENOSPC);
 	rig_stop(0);
 	rig.node[0].config.store.blob_bytes = enough;

@@ -727,6 +727,7 @@ static void a_failed_disk_is_named(void **state)
 	region.worker[1].state = DATAPLANE_DISK_FAILED;
 	assert_false(api_too_small(&view, &small));
 	region.worker[1].disk_error = 0; /* no error of the disk: what it copied did not fit */
+	assert_true(api_too_small(&view, &small)); /* one large value */
 	region.worker[1].store_keys = 980;
 	h = api_health(&view);
 	expect_warnings(at(h, "reasons"), "CAIRN-0205 CAIRN-0111 CAIRN-0103");

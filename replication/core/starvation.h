@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A Raft follower cannot append an entry without its large value. If it lacks the space for that
+ * value, the deletes that would free space may come later in the log. Such a follower is *starved*,
+ * and fetches a snapshot instead (docs/internals/large-values.md, Lack of space).
+ */
+#ifndef CAIRN_REPLICATION_CORE_STARVATION_H
+#define CAIRN_REPLICATION_CORE_STARVATION_H
+
+#include <stdint.h>
+
+struct replica;
+
+/* Call whenever an APPEND is held back because its body is missing. */
+void starvation_note(struct replica *r, uint64_t now_ns);
+
+#endif
