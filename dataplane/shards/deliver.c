@@ -3,6 +3,7 @@
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/offers.h"
 #include "dataplane/shards/shards.h"
+#include "replication/core/logged_epoch.h"
 #include "replication/core/prune.h"
 #include "replication/core/slot.h"
 #include "replication/replica_inspect.h"
@@ -93,15 +94,29 @@ static __attribute__((noinline)) bool overfills(struct shards *s, const struct w
 	uint64_t length = value_length(m->flags, m->value, m->value_bytes);
 	const struct entry *e = entry_of(s, in);
 
+	if (s->base->sb.engine != ENGINE_HERMES || !offers_is_offer(s, h, m))
+		return false;
+	if (m->status == STATUS_NO_SPACE)
+		return true; /* its large value could not be fetched */
 	if (e && length <= value_length(e->flags, entry_value(e), e->value_bytes))
 		return false;
-	return offers_is_offer(s, h, m) && !offers_fit(s, !e, m->key_bytes + length);
+	return !offers_fit(s, !e, m->key_bytes + length);
+}
+
+/* Returns whether the store is no newer than the offered update, which was thus admitted on it. */
+static __attribute__((noinline)) bool may_have_lost(const struct shards *s,
+						    const struct wire_message *offer)
+{
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		if (!replica_may_have_lost(s->base->own[i], offer))
+			return false;
+	return true;
 }
 
 /*
  * Prepares the event for any message but ACK and VAL. Returns false if space is lacking. A COPY
  * that a pruning shadow cannot store is replaced by *refused, which defers its key. An offer that
- * overfills the store is replaced too, so that the member can decline it.
+ * overfills the store is replaced too. Its status tells the member whether to decline it.
  */
 static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message *in,
 		    struct event *ev, struct wire_message *refused)
@@ -128,7 +143,7 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 	}
 	if (m->type == WIRE_INV && (m->flags & WIRE_REPLAY) && overfills(s, ev->header, in)) {
 		*refused = *m;
-		refused->status = STATUS_NO_SPACE;
+		refused->status = may_have_lost(s, m) ? STATUS_OK : STATUS_NO_SPACE;
 		ev->message = refused;
 	}
 	if (m->type == WIRE_FETCH)

@@ -2,7 +2,7 @@
 /*
  * Limits the space that the only member gives to a shadow's offers (docs/internals/hermes.md,
  * Offers from shadows). The member cannot serve, and so cannot delete, until it has responded to
- * them all. Like updates in flight, offers may use half of the reserve.
+ * them all. Like updates in flight, offers that may be abandoned can use half of the reserve.
  */
 #ifndef CAIRN_DATAPLANE_SHARDS_OFFERS_H
 #define CAIRN_DATAPLANE_SHARDS_OFFERS_H

@@ -47,7 +47,8 @@ void generation_unpack(struct replica *r, uint64_t packed)
 }
 
 /* A recovered entry is Invalid, so it needs no period until it is validated or replaced. */
-void replica_note_logged_epoch(struct replica *r, struct entry *e, uint32_t epoch)
+void replica_note_logged_epoch(struct replica *r, struct entry *e, const struct wire_message *m,
+			       uint32_t epoch)
 {
 	struct generation *g = &hermes_of(r)->generation;
 
@@ -55,6 +56,15 @@ void replica_note_logged_epoch(struct replica *r, struct entry *e, uint32_t epoc
 		e->period = EPOCH_BIT | epoch;
 	if (!g->stay.is_open)
 		g->stay = (struct generation_stay) { epoch, g->logged, true };
+	/* Adopted offers are anonymous. They must not count if the member restarts among them. */
+	if (m->request_id.client != 0 || manifest_is_named(m) || sequence_is_part(r, m))
+		g->update_epoch = max_u32(g->update_epoch, epoch);
+}
+
+void generation_on_update(struct replica *r)
+{
+	if (!r->view.read_only)
+		hermes_of(r)->generation.update_epoch = r->view.epoch;
 }
 
 uint32_t generation_logged_epoch(const struct entry *e)

@@ -34,6 +34,7 @@ struct generation_stay {
 
 struct generation {
 	struct generation_stay stay; /* the last one in which an update was logged */
+	uint32_t update_epoch;	     /* the last one with a new update; exact while unverified */
 	uint64_t logged, durable;
 	uint64_t before_join;	  /* a shadow's highest generation before the current view */
 	uint64_t last_complete;	  /* the last one in the recovered log outside a join */
@@ -70,6 +71,9 @@ enum generation_lead {
 	GENERATION_AHEAD,  /* the member has lost durable records */
 };
 enum generation_lead generation_lead(const struct replica *r);
+
+/* Call for an update that is neither a replay nor an offer, at least while unverified. */
+void generation_on_update(struct replica *r);
 
 /* Returns the epoch in which an earlier incarnation logged this update, or 0 if it is unknown. */
 uint32_t generation_logged_epoch(const struct entry *e);

@@ -173,6 +173,8 @@ static APART enum step_next examine(struct replica *r, const struct event *ev, s
 		return STEP_DONE;
 	if (reconcile_postpones_offer(r, ev))
 		return STEP_DONE;
+	if (ev->message->type == WIRE_INV && !(ev->message->flags & WIRE_REPLAY))
+		generation_on_update(r);
 	if (!reconcile_reveals_gap(r, ev))
 		return take(r, ev, a);
 	if (!reconcile_gap_loses_parts(r, ev))

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/hermes/reconcile.h"
 
+#include "replication/core/logged_epoch.h"
 #include "replication/hermes/hermes_priv.h"
 
 #define CHUNK_BUCKETS	(WIRE_DIGEST_BYTES / 8u)
@@ -9,6 +10,10 @@
 /* The request number of an offer. It never resembles the tag of a manifest or a part. */
 #define OFFER_NOT_DELETED 0x100u /* generation_keeps_missed_deletes holds */
 #define OFFER_EPOCH_SHIFT 16u	 /* an epoch in which the shadow held the update, or 0 */
+
+/* A shadow skips offers after this many retransmission intervals. Each walk doubles the wait. */
+#define SKIP_INTERVALS 8u
+#define SKIP_SHIFT_MAX 12u
 
 _Static_assert(2 * RECONCILE_WINDOW + ACTIONS_PER_EVENT <= ACTIONS_MAX,
 	       "one step resends a window, including manifests");
@@ -449,6 +454,15 @@ static bool precedes_offer(const struct entry *e, const struct wire_message *m)
 	       epoch <= m->request_id.request >> OFFER_EPOCH_SHIFT;
 }
 
+/* The mark rules out later updates whose epoch compaction or a join has erased. */
+bool replica_may_have_lost(const struct replica *r, const struct wire_message *offer)
+{
+	uint64_t proof = offer->request_id.request;
+
+	return (proof & OFFER_NOT_DELETED) &&
+	       proof >> OFFER_EPOCH_SHIFT >= hermes_of(r)->generation.update_epoch;
+}
+
 /*
  * If the update's coordinator was excluded, the client may have retried the request elsewhere. The
  * update must then descend from this member's version of the key, which rules that out. Otherwise
@@ -523,6 +537,20 @@ bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev
 	return op_ts_compare(entry_ts(ev->entry), m->ts) >= 0;
 }
 
+/* Call when the walk has ended and no push is in flight. */
+static void finish_pushing(struct replica *r)
+{
+	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
+
+	if (!p->has_skipped) {
+		finish_pass(r);
+		return;
+	}
+	p->has_skipped = false;
+	p->rewalks++;
+	p->cursor = 0;
+}
+
 void reconcile_on_ack(struct replica *r, const struct event *ev)
 {
 	const struct reconcile *c = &hermes_of(r)->reconcile;
@@ -541,7 +569,7 @@ void reconcile_on_ack(struct replica *r, const struct event *ev)
 		note_progress(r);
 	p->push_count = kept;
 	if (kept == 0 && p->cursor == WALK_END)
-		finish_pass(r);
+		finish_pushing(r);
 }
 
 bool reconcile_reveals_gap(const struct replica *r, const struct event *ev)
@@ -612,7 +640,7 @@ void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions
 	if (c->phase == RECONCILE_HASHING)
 		start_comparing(r, a);
 	else if (p->push_count == 0)
-		finish_pass(r);
+		finish_pushing(r);
 }
 
 /*
@@ -634,7 +662,27 @@ static void update_pending_pushes(struct replica *r)
 			p->push[p->push_count++] = p->push[i];
 	}
 	if (count != 0 && p->push_count == 0 && p->cursor == WALK_END)
-		finish_pass(r);
+		finish_pushing(r);
+}
+
+/*
+ * The member drops offers that it must not decline and cannot store. Later offers may free the
+ * space, so the shadow continues its walk and then repeats it. The record stays first (Q-OFFER).
+ */
+static void skip_blocked_offers(struct replica *r)
+{
+	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
+	uint64_t wait_ns = SKIP_INTERVALS * r->config.retransmit_ns
+			   << min_u32(p->rewalks, SKIP_SHIFT_MAX);
+
+	if (p->push_count == 0 || !is_shadow(r, r->config.node) || p->push[0].entry == p->record ||
+	    r->peers[__builtin_ctz(r->view.members)].space == SPACE_OK ||
+	    r->now_ns - p->progress_ns < wait_ns)
+		return;
+	p->push_count = 0;
+	p->has_skipped = true;
+	if (p->cursor == WALK_END)
+		finish_pushing(r);
 }
 
 bool reconcile_tick(struct replica *r, struct actions *a)
@@ -649,6 +697,7 @@ bool reconcile_tick(struct replica *r, struct actions *a)
 	if (c->phase == RECONCILE_COMPARING)
 		request_sums(r, a);
 	update_pending_pushes(r);
+	skip_blocked_offers(r);
 	for (uint32_t i = 0; i < p->push_count; i++)
 		send_push(r, &p->push[i], a);
 	return p->push_count != 0;

@@ -69,6 +69,8 @@ struct reconcile_pass {
 	uint32_t cursor;     /* of the walk through the store */
 	uint32_t push_count; /* unacknowledged, oldest first */
 	uint32_t attempts;   /* retransmissions since the last progress */
+	uint32_t rewalks;    /* walks that were repeated for skipped offers */
+	bool has_skipped;    /* in the current walk */
 	uint64_t resend_ns, progress_ns;
 	struct reconcile_push push[RECONCILE_WINDOW];
 	uint8_t reply[WIRE_DIGEST_BYTES];

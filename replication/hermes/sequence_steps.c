@@ -175,6 +175,7 @@ static enum step_next install(struct replica *r, const struct event *ev, struct 
 	    hermes_validate_committed(r, e, a))
 		return STEP_SAME;
 	outcome_settle_from(r, e, part->base);
+	generation_on_update(r);
 	hermes_adopt_part(r, e, &inv, a);
 	return op_left(r);
 }

@@ -514,6 +514,35 @@ static void writes_that_do_not_fit_are_declined(void **state)
 	assert_true(store_usage(worker_store(rig.node[0].worker[1])).keys < 64);
 }
 
+/* As above, but node 0 takes the later writes while it is unverified, and does not restart. */
+static void writes_that_no_longer_fit_a_standby_are_declined(void **state)
+{
+	char names[15 + 50][2];
+
+	(void)state;
+	name_keys(names, ARRAY_LEN(names));
+	for (uint8_t n = 0; n < rig.count; n++)
+		rig.node[n].config.store.keys_max = 64;
+	restart_with(ALL_NODES);
+	abandon_puts(names, 15, 1);
+	stop(0);
+	rig.drops = drops_digest_of_shard_1;
+	start(0, 0);
+	run_for(200 * MS);
+	for (uint32_t i = 15; i < ARRAY_LEN(names); i++)
+		(void)request(2, WIRE_PUT, names[i], "1");
+	stop(2);
+	run_for(100 * MS);
+	assert_false(is_verified(0));
+	start(1, 0);
+	while (membership_installed(service(0))->members != 0x01)
+		sequencer_rig_turn();
+	rig.drops = NULL;
+	(void)await(0x03);
+	expect(B, 1);
+	assert_true(store_usage(worker_store(rig.node[0].worker[1])).keys < 64);
+}
+
 /* Node 0 restarts with too little free memory to fetch the payload of the abandoned write. */
 static void a_large_value_that_does_not_fit_is_declined(void **state)
 {
@@ -652,6 +681,7 @@ int main(void)
 		TEST(a_part_of_an_abandoned_batch_is_not_restored),
 		TEST(a_batch_that_does_not_fit_is_declined),
 		TEST(writes_that_do_not_fit_are_declined),
+		TEST(writes_that_no_longer_fit_a_standby_are_declined),
 		TEST(a_large_value_that_does_not_fit_is_declined),
 		TEST(a_batch_that_enlarges_no_key_needs_no_space),
 		TEST(a_batch_must_outrank_the_creation_of_a_deleted_key),

@@ -484,6 +484,76 @@ static void shadow_does_not_revive_a_relocated_key(void **state)
 	expect_delete_to_last();
 }
 
+#define RESIZED_KEYS 400u /* their long values exceed the reserve */
+
+static const char *long_value(void)
+{
+	static char value[801];
+
+	return memset(value, 'v', sizeof(value) - 1);
+}
+
+/* Node 2 writes the keys. They share one shard, whose walk finds them in the order of creation. */
+static void put_keys(const char *prefix, const char *value)
+{
+	for (uint32_t i = 0; i < RESIZED_KEYS; i++)
+		assert_int_equal(call(2, WIRE_PUT, key(prefix, i), value), STATUS_OK);
+}
+
+static void expect_keys(const char *prefix, const char *value)
+{
+	for (uint32_t i = 0; i < RESIZED_KEYS; i++)
+		assert_int_equal(stored(0, key(prefix, i))->value_bytes, strlen(value));
+}
+
+/* The store is nearly full, with short values under "{a}" and long ones under "{a}long". */
+static void start_nearly_full(void)
+{
+	uint32_t count = 0;
+
+	make_cluster(1, 2);
+	for (uint8_t n = 0; n < 3; n++) {
+		rig.node[n].config.store.keys_max = 2048;
+		rig.node[n].config.join_bytes_per_s = 100 * SLOW_JOIN;
+	}
+	start_all(3);
+	await(ALL);
+	put_keys("{a}", "v");
+	put_keys("{a}long", long_value());
+	while (call(2, WIRE_PUT, key("{a}fill", count), long_value()) == STATUS_OK)
+		count++;
+	assert_int_equal(rig.status, STATUS_NO_SPACE);
+	for (uint32_t i = 0; i < 20; i++)
+		assert_int_equal(call(2, WIRE_DEL, key("{a}fill", i), ""), STATUS_OK);
+	turn(COLLECT_NS);
+}
+
+/* The lost tail frees space and uses it. Node 0 restarts again after adopting some of it. */
+static void shadow_restores_writes_whose_space_the_lost_tail_had_freed(void **state)
+{
+	(void)state;
+	start_nearly_full();
+	start_caching();
+	put_keys("{a}long", "v");
+	put_keys("{a}", long_value());
+	exclude_node_2();
+	cut_power();
+	start(0, 0);
+	start(2, 0);
+	for (uint32_t i = 0; stored(0, "{a}30")->value_bytes == 1; i++) {
+		assert_true(i < 100000);
+		turn(TURN_NS);
+	}
+	stop(0);
+	stop(2);
+	start(0, 0);
+	start(2, 0);
+	await(0x5);
+	expect_keys("{a}", long_value());
+	expect_keys("{a}long", "v");
+	end_rig();
+}
+
 /* Node 0 keeps its own write, and loses the concurrent one that superseded it. */
 static void shadow_restores_a_concurrent_write(void **state)
 {
@@ -727,6 +797,7 @@ int main(void)
 		cmocka_unit_test(running_shadow_restores_a_new_key),
 		cmocka_unit_test(shadow_does_not_revive_a_key_from_before_its_join),
 		cmocka_unit_test(shadow_does_not_revive_a_relocated_key),
+		cmocka_unit_test(shadow_restores_writes_whose_space_the_lost_tail_had_freed),
 		cmocka_unit_test(shadow_restores_a_concurrent_write),
 		cmocka_unit_test(shadow_exposes_a_stale_member_after_a_restart),
 		cmocka_unit_test(tombstones_do_not_fail_a_join),
