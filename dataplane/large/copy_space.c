@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Finds space for the body of a COPY (docs/internals/large-values.md, Lack of space).
+ * Finds space for the body of a COPY, or of a Raft entry that cannot commit without this node
+ * (docs/internals/large-values.md, Lack of space).
  *
  * A node that is catching up keeps a key's old body until the new one is complete. The store and
  * the log each have spare space for one body of maximum size, so that both versions fit.
@@ -95,6 +96,15 @@ static bool is_hopeless(const struct large *l, uint16_t shard, uint32_t bytes)
 	if (l->base->sb.engine == ENGINE_HERMES && !(shadows & 1u << l->base->sb.node))
 		return false;
 	return body_log_bytes(bytes) > l->log->body_bytes_max && !expects_space(l, shard);
+}
+
+void copy_space_for_entry(struct large *l, uint16_t shard, const struct reference *r)
+{
+	if (body_find(l->bodies, r->name) != BODY_NONE || l->base->failed ||
+	    !transfer_has_slot(l, NEED_NOW))
+		return;
+	if (!make_space(l, shard, NULL, r->bytes) && is_hopeless(l, shard, r->bytes))
+		shards_fail(l->shards);
 }
 
 bool copy_space_admits(struct large *l, const struct frame_info *info, const struct wire_header *h,

@@ -47,6 +47,9 @@ bool copy_space_admits(struct large *l, const struct frame_info *info, const str
 		       const struct entry *e, const struct wire_message *m,
 		       const struct reference *r);
 
+/* Makes space for the missing body of a Raft entry, or fails the worker if it can never fit. */
+void copy_space_for_entry(struct large *l, uint16_t shard, const struct reference *r);
+
 /* Logs a fragment that has been copied into the body. */
 void large_log_piece(struct large *l, const struct transfer *t, uint32_t piece);
 

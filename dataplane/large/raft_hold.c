@@ -78,20 +78,31 @@ static void end_transfer(struct large *l, const struct raft_message *m)
 		transfer_move(l, t, TRANSFER_NONE);
 }
 
+/* Like large_ensure, but an entry that cannot commit without this node may use spare space. */
+static bool ensure(struct large *l, const struct frame_info *info, const struct wire_header *h,
+		   const struct raft_message *m, const struct reference *r)
+{
+	if (m->type == RAFT_APPEND &&
+	    starvation_blocks_commit(l->base->replica[h->shard], m->entry.index) &&
+	    !large_is_available(l, h, r, m->term))
+		copy_space_for_entry(l, h->shard, r);
+	return large_ensure(l, info, h, r, term_of(m));
+}
+
 bool large_holds(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		 const struct raft_message *m)
 {
 	bool behind = m->entry.index != 0 && l->held_count[h->shard] != 0;
 	struct reference r;
-	bool missing = replica_reference(l->base->replica[h->shard], m, &r) &&
-		       !large_ensure(l, info, h, &r, term_of(m));
+	bool missing =
+		replica_reference(l->base->replica[h->shard], m, &r) && !ensure(l, info, h, m, &r);
 
 	if (!missing && !behind) {
 		end_transfer(l, m);
 		return false;
 	}
 	if (missing && m->type == RAFT_APPEND)
-		starvation_note(l->base->replica[h->shard], l->base->now_ns);
+		starvation_note(l->base->replica[h->shard], m->commit, l->base->now_ns);
 	hold(l, info, h, m);
 	return true;
 }

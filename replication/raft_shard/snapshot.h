@@ -82,6 +82,7 @@ struct snapshot_receive {
 	/* The next entry, and when APPENDs were first and last held for it (starvation.h). */
 	struct starvation {
 		uint64_t index, first_ns, last_ns;
+		uint64_t commit; /* the leader's, from the last of those APPENDs */
 	} starved;
 };
 

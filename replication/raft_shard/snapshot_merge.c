@@ -271,11 +271,29 @@ static uint8_t snapshot_holders(const struct replica *r)
 	return holders & (uint8_t)~r->view.witnesses;
 }
 
+static bool is_any_body(struct op_ts name, void *context)
+{
+	(void)name;
+	(void)context;
+	return true;
+}
+
+/* Whether a pass has failed for lack of space while unapplied entries retain large values. */
+static bool bodies_keep_snapshot_out(const struct replica *r)
+{
+	const struct snapshot_receive *p = &raft_shard_of(r)->receive;
+
+	return !p->active && p->exhausted && p->deferred != 0 && !r->limits.defer_growth &&
+	       raft_shard_visit_bodies(r, is_any_body, NULL);
+}
+
 bool snapshot_merge_drops_log(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 
-	return r->limits.log_exhausted && raft_shard_unapplied(r) != 0 &&
-	       raft_last(rs->raft) > raft_base(rs->raft) && r->linked &&
+	if (!r->limits.log_exhausted && !bodies_keep_snapshot_out(r))
+		return false;
+	return raft_shard_unapplied(r) != 0 && raft_last(rs->raft) > raft_base(rs->raft) &&
+	       r->linked &&
 	       (rs->receive.backlog.superseded || are_enough_disks(r, snapshot_holders(r)));
 }

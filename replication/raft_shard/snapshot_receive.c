@@ -124,7 +124,7 @@ static bool awaits_body(const struct replica *r, uint64_t now_ns)
 	       now_ns < rs->receive.starved.last_ns + snapshot_send_timeout_ns(r);
 }
 
-void starvation_note(struct replica *r, uint64_t now_ns)
+void starvation_note(struct replica *r, uint64_t commit, uint64_t now_ns)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 
@@ -133,6 +133,7 @@ void starvation_note(struct replica *r, uint64_t now_ns)
 		rs->receive.starved.first_ns = now_ns;
 	}
 	rs->receive.starved.last_ns = now_ns;
+	rs->receive.starved.commit = commit;
 }
 
 static bool is_starved(const struct replica *r)
@@ -149,7 +150,16 @@ static bool needs(const struct replica *r)
 
 	return !r->config.witness &&
 	       (rs->is_void || rs->restore > rs->applied || raft_shard_is_blocked(r) ||
-		is_starved(r) || (rs->applied < raft_base(rs->raft) && rs->started));
+		(is_starved(r) && rs->receive.starved.commit > rs->applied) ||
+		(rs->applied < raft_base(rs->raft) && rs->started));
+}
+
+bool starvation_blocks_commit(const struct replica *r, uint64_t index)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+
+	return is_starved(r) && rs->receive.starved.commit <= rs->applied &&
+	       index <= next_index(rs) && !needs(r);
 }
 
 /* session_places: of a range: each stream gets one when the table is full, and one answer has it.

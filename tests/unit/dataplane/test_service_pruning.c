@@ -592,6 +592,122 @@ static void oversized_value_does_not_fit_the_log(void **state)
 	return_and_fail();
 }
 
+static bool is_raft_response(uint8_t to, const struct netdev_buf *buf)
+{
+	struct wire_header h;
+
+	return to == 0 && buf->bytes > FRAME_HEADERS_BYTES &&
+	       wire_header_decode(buf->data + FRAME_HEADERS_BYTES, buf->bytes - FRAME_HEADERS_BYTES,
+				  &h) == WIRE_OK &&
+	       h.kind == WIRE_RAFT;
+}
+
+static const struct raft *raft_at(uint8_t n)
+{
+	return replica_raft(worker_replica(rig.node[n].worker[0], 0));
+}
+
+/* Node 0 leads shard 0, and keeps leading for a second without any response. */
+static void start_with_patient_leader(uint64_t away_bytes)
+{
+	make_cluster_of(ENGINE_RAFT, 3, 0);
+	for (uint8_t n = 0; n < 3; n++) {
+		enlarge_log(n);
+		enlarge_log(n);
+		rig.node[n].config.space_low_permille = 50;
+		rig.node[n].config.join_bytes_per_s = 0;
+	}
+	rig.node[0].config.raft.election_ns = 1000 * MS;
+	rig.node[away].config.store.blob_bytes = away_bytes;
+	start_cluster();
+	for (uint32_t ms = 0; raft_role(raft_at(0)) != RAFT_LEADER; ms++, turn(MS))
+		assert_true(ms < 5000);
+	turn(20 * MS);
+}
+
+/* The followers receive these writes to shard 0, but the leader cannot commit them. */
+static void put_uncommitted(uint32_t count, uint32_t bytes)
+{
+	uint8_t meta[META_REFERENCE_BYTES];
+
+	reference_encode(meta, &(struct reference) { .bytes = bytes, .crc = crc32c(value, bytes) });
+	rig.drops = is_raft_response;
+	for (uint32_t i = 0; i < count; i++) {
+		const char *name = key_in(0, "late", i);
+		uint64_t last = raft_last(raft_at(0));
+
+		(void)call_with(0, (struct wire_message) { .type = WIRE_PUT,
+							   .flags = WIRE_META,
+							   .key = (const uint8_t *)name,
+							   .key_bytes = (uint16_t)strlen(name),
+							   .value = meta,
+							   .value_bytes = sizeof(meta) });
+		for (uint32_t tries = 0; raft_last(raft_at(0)) == last; tries++, turn(5 * MS)) {
+			assert_true(tries < 100);
+			push(0, rig.asked, bytes);
+		}
+	}
+	assert_int_equal(raft_last(raft_at(0)) - raft_commit(raft_at(0)), count);
+}
+
+/* The leader needs the smaller node to commit a write, and the deletes that follow it. */
+static void uncommitted_entry_does_not_fit(void **state)
+{
+	uint32_t count;
+
+	(void)state;
+	start_with_patient_leader(STORE_BYTES);
+	count = fill_stores(0, "old");
+	assert_true(free_bytes(away) < MAX_BYTES);
+	leave();
+	put_uncommitted(1, MAX_BYTES);
+	stop(1);
+	rig.drops = is_lost;
+	start(away, 0);
+	for (uint32_t ms = 0; raft_commit(raft_at(0)) != raft_last(raft_at(0)); ms++, turn(MS))
+		assert_true(ms < 2000);
+	stop(away); /* its recovery needs the spare pages too */
+	start(away, 0);
+	turn(300 * MS);
+	delete_keys(0, "old", count);
+	assert_contained(away, 0);
+	assert_contained(0, away);
+	end_rig();
+}
+
+static void oversized_uncommitted_entry_fails_the_follower(void **state)
+{
+	(void)state;
+	start_with_patient_leader(16 * STORE_BYTES);
+	leave();
+	rig.node[away].config.store.blob_bytes = STORE_BYTES / 4;
+	put_uncommitted(1, 4 * MAX_BYTES);
+	stop(1);
+	rig.drops = is_lost;
+	return_and_fail();
+}
+
+/* The follower cannot tell that its last entries committed, and their values are obsolete. */
+static void snapshot_does_not_fit_beside_unapplied_entries(void **state)
+{
+	(void)state;
+	start_with_patient_leader(STORE_BYTES);
+	put_uncommitted(8, MAX_BYTES);
+	turn(20 * MS);
+	assert_int_equal(raft_last(raft_at(away)), raft_last(raft_at(0)));
+	stop(away);
+	stop(0);
+	rig.drops = is_lost;
+	rig.node[0].config.raft.election_ns = rig.node[1].config.raft.election_ns;
+	start(0, 0);
+	turn(500 * MS);
+	delete_keys(0, "late", 8);
+	for (uint32_t i = 0; i < 12; i++)
+		assert_int_equal(try_put(key_in(0, "new", i), MAX_BYTES), STATUS_OK);
+	force_snapshots();
+	return_and_catch_up();
+}
+
 /* The donor responds with stubs, but no value arrives. */
 static void stalled_shadow_is_excluded(void **state)
 {
@@ -644,6 +760,9 @@ int main(void)
 		cmocka_unit_test(oversized_value_fails_the_follower),
 		cmocka_unit_test(concurrent_copies_do_not_fit_the_log),
 		cmocka_unit_test(oversized_value_does_not_fit_the_log),
+		cmocka_unit_test(uncommitted_entry_does_not_fit),
+		cmocka_unit_test(oversized_uncommitted_entry_fails_the_follower),
+		cmocka_unit_test(snapshot_does_not_fit_beside_unapplied_entries),
 		cmocka_unit_test(no_log_space_for_a_body),
 		cmocka_unit_test(no_log_space_for_an_inline_value),
 		cmocka_unit_test(stalled_shadow_is_excluded),
