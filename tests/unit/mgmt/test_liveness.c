@@ -12,13 +12,13 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
 #include "mgmt/common/liveness.h"
+#include "tests/unit/mgmt/robust_lists.h"
 
 #define WORKERS	 3u
 #define BALLAST	 (256u << 20) /* for the kernel to take down when the threads are gone */
@@ -96,15 +96,6 @@ static void reap(pid_t pid)
 {
 	kill(pid, SIGKILL);
 	assert_int_equal(waitpid(pid, NULL, 0), pid);
-}
-
-/* has_robust_lists: a program that emulates another machine's kernel has none. */
-static bool has_robust_lists(void)
-{
-	void *head = NULL;
-	size_t bytes;
-
-	return syscall(SYS_get_robust_list, 0, &head, &bytes) == 0 && head != NULL;
 }
 
 static void a_killed_process_is_told_of(void **state)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include <cmocka.h>
+#include <linux/futex.h>
 #include <unistd.h>
 
 #include "mgmt/common/liveness.h"
@@ -14,6 +15,7 @@
 #include "replication/core/sequence.h"
 #include "replication/core/slot.h"
 #include "storage/store.h"
+#include "tests/unit/mgmt/robust_lists.h"
 
 #define WORKERS 2u
 #define SHARDS	4u
@@ -114,6 +116,8 @@ static void a_dead_worker_is_not_read(void **state)
 	(void)state;
 	assert_int_equal(pthread_create(&worker, NULL, hold_and_die, &while_alive), 0);
 	pthread_join(worker, NULL);
+	if (!has_robust_lists()) /* mark the mutex as the kernel would */
+		control.liveness.worker[1].__data.__lock = FUTEX_OWNER_DIED;
 	assert_int_equal(while_alive, BACKEND_DIRECT_OK);
 	assert_int_equal(read_shards(2), BACKEND_DIRECT_UNAVAILABLE);
 	assert_int_equal(read_shards(1), BACKEND_DIRECT_OK);
