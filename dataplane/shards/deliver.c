@@ -191,6 +191,9 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 	made = ev.entry;
 	done = shards_step(s, h->shard, &ev);
 	shards_drop_unused(s, made);
+	/* The sweep would return a declined offer's space too late for the offers that follow. */
+	if (ev.message == &refused && made && made->blob && entry_can_shrink(made))
+		store_fit(s->store, made);
 	return done;
 }
 

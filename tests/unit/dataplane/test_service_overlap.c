@@ -493,17 +493,21 @@ static const char *long_value(void)
 	return memset(value, 'v', sizeof(value) - 1);
 }
 
-/* Node 2 writes the keys. They share one shard, whose walk finds them in the order of creation. */
+/* Node 2 writes the keys, which share one shard. */
 static void put_keys(const char *prefix, const char *value)
 {
 	for (uint32_t i = 0; i < RESIZED_KEYS; i++)
 		assert_int_equal(call(2, WIRE_PUT, key(prefix, i), value), STATUS_OK);
 }
 
-static void expect_keys(const char *prefix, const char *value)
+/* Counts the keys for which node 0 holds a value of this length. */
+static uint32_t count_keys(const char *prefix, const char *value)
 {
+	uint32_t count = 0;
+
 	for (uint32_t i = 0; i < RESIZED_KEYS; i++)
-		assert_int_equal(stored(0, key(prefix, i))->value_bytes, strlen(value));
+		count += stored(0, key(prefix, i))->value_bytes == strlen(value);
+	return count;
 }
 
 /* The store is nearly full, with short values under "{a}" and long ones under "{a}long". */
@@ -540,17 +544,19 @@ static void shadow_restores_writes_whose_space_the_lost_tail_had_freed(void **st
 	cut_power();
 	start(0, 0);
 	start(2, 0);
-	for (uint32_t i = 0; stored(0, "{a}30")->value_bytes == 1; i++) {
+	for (uint32_t i = 0; count_keys("{a}", long_value()) < 50; i++) {
 		assert_true(i < 100000);
 		turn(TURN_NS);
 	}
+	/* The offers that free space must still be ahead. */
+	assert_int_equal(count_keys("{a}long", "v"), 0);
 	stop(0);
 	stop(2);
 	start(0, 0);
 	start(2, 0);
 	await(0x5);
-	expect_keys("{a}", long_value());
-	expect_keys("{a}long", "v");
+	assert_int_equal(count_keys("{a}", long_value()), RESIZED_KEYS);
+	assert_int_equal(count_keys("{a}long", "v"), RESIZED_KEYS);
 	end_rig();
 }
 
