@@ -170,6 +170,9 @@ static bool is_deleted_elsewhere(const struct salvage *s, const struct salvage_r
 
 		if (!is_raft(s) && r->current && may_be_uncommitted(s, v))
 			covered = UINT64_MAX;
+		/* The version's own log would have any delete up to its applied index. */
+		if (is_raft(s) && is_confirmed(v) && covered <= v->replica->raft.applied)
+			continue;
 		if (r->gap_at == 0 && v->ts.version <= covered &&
 		    !salvage_keys_find(r, row->key, (uint16_t)row->key_bytes))
 			return true;

@@ -21,7 +21,8 @@ struct salvage_raft {
 	uint64_t applied, snapshot, last; /* indexes */
 	uint64_t intact_from; /* no gap follows this entry; 0 if a gap may hide the last entries */
 	uint64_t suspect_below; /* a gap may hide that a new leader replaced the entries below it */
-	uint32_t last_term, sealed_term;
+	uint64_t copied_from;	/* a received snapshot skipped the entries from here on, or 0 */
+	uint32_t last_term, sealed_term, snapshot_term;
 	struct salvage_txn *group; /* of the last entry that was applied, or NULL */
 	bool erased; /* a reset discarded the keys, and no snapshot has replaced them */
 };

@@ -10,6 +10,7 @@
 
 #include "mgmt/cairnutil/plan.h"
 #include "mgmt/cairnutil/salvage_priv.h"
+#include "replication/core/raft_wire.h"
 #include "replication/core/session.h"
 #include "replication/raft_shard/offline.h"
 #include "replication/raft_shard/raft_shard.h"
@@ -337,16 +338,19 @@ static void append(struct salvage_replica *r, const struct raft_entry *e)
 static void replay_snapshot(struct salvage_raft *raft, const struct raft_entry *e)
 {
 	const struct raft_entry *known = pending_at(raft, e->index);
+	struct raft_entry first = { .index = raft->applied + 1, .term = e->term };
 
-	/* Entries that do not lead up to the snapshot may never have been committed. */
-	if (known ? known->term != e->term : e->term > raft->last_term) {
-		const struct raft_entry first = { .index = raft->applied + 1, .term = e->term };
-
-		truncate_log(raft, &first);
+	if (raft->copied_from != 0 && raft->copied_from <= e->index) {
+		first.index = raft->copied_from;
+		raft->copied_from = 0;
 	}
+	/* Entries that do not lead up to the snapshot may never have been committed. */
+	if (known ? known->term != e->term : e->term > raft->last_term)
+		truncate_log(raft, &first);
 	if (e->index > raft->last && raft->intact_from != 0)
 		raft->intact_from = e->index + 1;
 	raft->snapshot = max_u64(raft->snapshot, e->index);
+	raft->snapshot_term = max_u32(raft->snapshot_term, e->term);
 	if (e->term == 1) /* the bootstrap snapshot, which has no keys */
 		skip_to(raft, e->index);
 	note_last(raft, e);
@@ -368,6 +372,8 @@ static void replay_user(struct salvage_replica *r, const struct record *record,
 		    e->bytes == RAFT_SHARD_END_BYTES)
 			apply_to(r, load_u64(e->data + 16), NULL);
 		r->raft.erased = false;
+		if (r->raft.copied_from == 0 && e->index > r->raft.applied)
+			r->raft.copied_from = r->raft.applied + 1;
 		skip_to(&r->raft, e->index);
 	}
 }
@@ -415,11 +421,36 @@ void salvage_raft_free(struct salvage_raft *raft)
 
 /* ---- the end of the log ---------------------------------------------------------------------- */
 
+/*
+ * An unsafe recovery appends a configuration to a lagging survivor's log (append_follower). No
+ * leader created that entry, so other logs may have a write with the same index and term.
+ */
+static void drop_recovery_entries(struct salvage_replica *r)
+{
+	struct salvage_raft *raft = &r->raft;
+	struct raft_conf conf;
+
+	while (raft->count != 0) {
+		const struct raft_entry e = raft->pending[raft->count - 1];
+
+		if (e.index != raft->last || e.kind != RAFT_ENTRY_CONF ||
+		    e.bytes < RAFT_CONF_BYTES || !raft_conf_decode(e.data, &conf) ||
+		    raft_bits(conf.voters) != 1 ||
+		    ((conf.voters | conf.voters_old | conf.learners) >> r->source->scan.sb.node &
+		     1))
+			return;
+		truncate_log(raft, &e);
+		raft->last = e.index - 1;
+	}
+}
+
 /* By log matching, `newest` contains an entry if it contains a later one of the same term. */
 static bool contains(const struct salvage_raft *newest, const struct raft_entry *e)
 {
 	const uint64_t *end = salvage_table_find(&newest->term_end, &e->term, sizeof(e->term));
 
+	if (e->index <= newest->snapshot && e->term > newest->snapshot_term)
+		return false; /* the snapshot replaced it */
 	return end && e->index <= *end;
 }
 
@@ -546,7 +577,7 @@ static const struct salvage_raft *newest_log(const struct salvage *s, uint16_t s
 	return newest;
 }
 
-void salvage_raft_finish(struct salvage *s, uint16_t shard)
+static void finish_replicas(struct salvage *s, uint16_t shard)
 {
 	const struct salvage_raft *newest = newest_log(s, shard);
 	struct salvage_source *source;
@@ -581,4 +612,11 @@ void salvage_raft_finish(struct salvage *s, uint16_t shard)
 		r->current =
 			member && salvage_has_shard(source, shard) && r->raft.applied >= needed;
 	}
+}
+
+void salvage_raft_finish(struct salvage *s, uint16_t shard)
+{
+	for (struct salvage_source *source = s->sources; source; source = source->next)
+		drop_recovery_entries(&source->replica[shard]);
+	finish_replicas(s, shard);
 }

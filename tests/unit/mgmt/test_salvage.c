@@ -11,6 +11,7 @@
 
 #include "mgmt/cairnutil/survivor.h"
 #include "replication/core/part_tag.h"
+#include "replication/core/raft_wire.h"
 #include "replication/core/sequence.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -345,7 +346,8 @@ static void retry_of_skipped_entry(void **state)
 	end_rig();
 }
 
-static void append_put(struct raft_record *entry, uint64_t client, uint8_t flags, const char *value)
+static void append_put_to(uint8_t node, struct raft_record *entry, uint64_t client, uint8_t flags,
+			  const char *value)
 {
 	uint8_t command[RAFT_ENTRY_BYTES_MAX];
 	const struct command put = { .type = WIRE_PUT,
@@ -363,7 +365,12 @@ static void append_put(struct raft_record *entry, uint64_t client, uint8_t flags
 	next.entry.bytes = (uint16_t)shard_apply_encode(command, &put);
 	next.entry.data = command;
 	record_of_raft(&record, slot_shard_of_key(put.key, put.key_bytes, SHARDS), &next);
-	append_batch(0, &record, 1);
+	append_batch(node, &record, 1);
+}
+
+static void append_put(struct raft_record *entry, uint64_t client, uint8_t flags, const char *value)
+{
+	append_put_to(0, entry, client, flags, value);
 }
 
 /* Without effects, either entry of a request may have executed: before another write, or after. */
@@ -445,6 +452,132 @@ static void group_without_effects(void **state)
 		salvage_destroy(s);
 		end_rig();
 	}
+}
+
+/* ---- logs that conflict ---------------------------------------------------------------------- */
+
+static uint16_t shard_of_key0(void)
+{
+	return slot_shard_of_key((const uint8_t *)"key0", 4, SHARDS);
+}
+
+/* Stops a new cluster. Returns a data entry with the position of the last entry of key0's shard. */
+static struct raft_record stop_idle_cluster(void)
+{
+	struct raft_record end = { .kind = RAFT_RECORD_ENTRY, .entry.kind = RAFT_ENTRY_DATA };
+	struct salvage *s;
+
+	start_cluster(ENGINE_RAFT, 0);
+	for (uint8_t n = 0; n < REPLICAS; n++)
+		stop(n);
+	restore_images();
+	s = merge(3, true);
+	end.entry.index = s->sources->replica[shard_of_key0()].raft.last;
+	end.entry.term = s->sources->replica[shard_of_key0()].raft.last_term;
+	salvage_destroy(s);
+	return end;
+}
+
+static void append_raft(uint8_t node, uint8_t kind, struct raft_entry entry)
+{
+	struct record record;
+
+	record_of_raft(&record, shard_of_key0(),
+		       &(struct raft_record) { .kind = kind, .entry = entry });
+	append_batch(node, &record, 1);
+}
+
+static void expect_committed(void)
+{
+	snprintf(expected[0], TEXT_BYTES, "committed");
+	restore_images();
+	salvage_destroy(merge(3, true));
+	end_rig();
+}
+
+/* Both nodes are to catch up from node 2 after an unsafe recovery. Only one has the last write. */
+static void entry_of_recovery_hides_no_write(void **state)
+{
+	uint8_t conf[RAFT_CONF_BYTES];
+
+	(void)state;
+	raft_conf_encode(conf, &(struct raft_conf) { .voters = 4 });
+	for (uint8_t ahead = 0; ahead < 2; ahead++) {
+		const struct raft_record end = stop_idle_cluster();
+
+		for (uint8_t n = 0; n < 2; n++) {
+			struct raft_record last = end;
+
+			if (n == ahead)
+				append_put_to(n, &last, 77, 0, "committed");
+			append_raft(n, RAFT_RECORD_ENTRY,
+				    (struct raft_entry) { .index = last.entry.index + 1,
+							  .term = last.entry.term,
+							  .kind = RAFT_ENTRY_CONF,
+							  .data = conf,
+							  .bytes = sizeof(conf) });
+		}
+		expect_committed();
+	}
+}
+
+/* Node 1 receives the keys of a snapshot of the two entries after `end`. */
+static void receive_keys(const struct raft_entry *end)
+{
+	static const uint8_t zeros[RAFT_SHARD_END_BYTES_SHORT];
+	struct record update = update_of("key0", end->index + 1);
+
+	update.shard = shard_of_key0();
+	update.value = (const uint8_t *)"committed";
+	update.value_bytes = 9;
+	append_batch(1, &update, 1);
+	append_raft(1, RAFT_RECORD_USER,
+		    (struct raft_entry) { .index = end->index + 2,
+					  .term = RAFT_SHARD_RECORD_END,
+					  .data = zeros,
+					  .bytes = sizeof(zeros) });
+}
+
+/* Both nodes have uncommitted writes, of an earlier or a later term than node 1's snapshot. */
+static void snapshot_replaces_entries(void **state)
+{
+	uint8_t conf[RAFT_CONF_BYTES];
+
+	(void)state;
+	raft_conf_encode(conf, &(struct raft_conf) { .voters = 7 });
+	for (uint32_t later = 0; later < 2; later++) {
+		const struct raft_record end = stop_idle_cluster();
+
+		for (uint8_t n = 0; n < 2; n++) {
+			struct raft_record last = end;
+
+			last.entry.term += 2 * later;
+			append_put_to(n, &last, 77, 0, "uncommitted");
+			append_put_to(n, &last, 78, 0, "uncommitted");
+		}
+		receive_keys(&end.entry);
+		append_raft(1, RAFT_RECORD_SNAPSHOT,
+			    (struct raft_entry) { .index = end.entry.index + 2,
+						  .term = end.entry.term + 1,
+						  .data = conf,
+						  .bytes = sizeof(conf) });
+		append_raft(1, RAFT_RECORD_ENTRY,
+			    (struct raft_entry) { .index = end.entry.index + 3,
+						  .term = end.entry.term + 3 });
+		expect_committed();
+	}
+}
+
+/* Node 1 stops before it logs the snapshot's term, so nothing refutes the entries of node 0. */
+static void unverified_entry_deletes_no_key(void **state)
+{
+	const struct raft_entry end = stop_idle_cluster().entry;
+
+	(void)state;
+	append_raft(0, RAFT_RECORD_ENTRY,
+		    (struct raft_entry) { .index = end.index + 1, .term = end.term });
+	receive_keys(&end);
+	expect_committed();
 }
 
 /* ---- incomplete transactions ----------------------------------------------------------------- */
@@ -798,6 +931,9 @@ int main(int argc, char **argv)
 		cmocka_unit_test(retry_of_skipped_entry),
 		cmocka_unit_test(retry_without_effects),
 		cmocka_unit_test(group_without_effects),
+		cmocka_unit_test(entry_of_recovery_hides_no_write),
+		cmocka_unit_test(snapshot_replaces_entries),
+		cmocka_unit_test(unverified_entry_deletes_no_key),
 		cmocka_unit_test(group_is_kept_whole),
 		cmocka_unit_test(orphans_are_rolled_back),
 		cmocka_unit_test(earlier_record_supplies_a_lost_part),
