@@ -360,7 +360,7 @@ class Redis(KeyValue):
 
 class Valkey(Redis):
     """Measured by default only if valkey-server is installed."""
-    name, server = "valkey", "valkey-server"
+    name, server, protocol = "valkey", "valkey-server", "redis"
     note = "valkey: configured like redis."
 
 
