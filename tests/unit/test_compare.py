@@ -251,6 +251,12 @@ class Command(unittest.TestCase):
                          ["raft, af_packet", "raft, udp", "raft, af_xdp", "raft, memif"])
         self.assertEqual(systems("valkey", Network()), ["valkey", "valkey, pipelined"])
 
+    def test_valkey_gets_the_same_load_as_redis(self):
+        def loads(name):
+            made = next(s for s in SYSTEMS if s.name == name)(Setting(self.folder, None, 1))
+            return [made.load(r) for r in made.rows(False)]
+        self.assertEqual(loads("valkey"), loads("redis"))
+
     def test_names(self):
         names = [s.name for s in SYSTEMS]
         self.assertEqual(len(set(names)), len(names))
