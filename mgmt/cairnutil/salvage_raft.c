@@ -168,6 +168,11 @@ static void redo(struct salvage_replica *r, const struct raft_entry *entry,
 static bool is_complete(const struct salvage_replica *r, const struct raft_entry *write,
 			const struct salvage_raft *newest);
 
+static bool is_unverified(const struct salvage_raft *raft, uint64_t index)
+{
+	return raft->unverified_from != 0 && index >= raft->unverified_from;
+}
+
 /* The entry belongs to the log `newest`, or to the replica's own if that is NULL. */
 static void execute(struct salvage_replica *r, const struct raft_entry *entry,
 		    const struct salvage_raft *newest)
@@ -183,7 +188,7 @@ static void execute(struct salvage_replica *r, const struct raft_entry *entry,
 	if (!offline_decode(entry, &c) || (c.is_grouped && !is_complete(r, entry, newest)))
 		return;
 	note_write(r, &c, entry->index);
-	guessed = may_be_refused(r, &c, entry->index);
+	guessed = may_be_refused(r, &c, entry->index) || is_unverified(&r->raft, entry->index);
 	old = salvage_keys_find(r, c.key, c.key_bytes);
 	is_retry = !note_request(r, c.request_id, entry->index, guessed);
 	if ((is_retry && !is_retry_of_guess(r, c.request_id)) ||
@@ -233,6 +238,17 @@ static const struct raft_entry *pending_at(const struct salvage_raft *raft, uint
 	return i < raft->count && raft->pending[i].index == index ? &raft->pending[i] : NULL;
 }
 
+/* Returns the term of a pending or skipped entry, or 0 if there is none. */
+static uint32_t term_at(const struct salvage_raft *raft, uint64_t index)
+{
+	const struct raft_entry *e = pending_at(raft, index);
+	const uint32_t *skipped = salvage_table_find(&raft->skipped, &index, sizeof(index));
+
+	if (e)
+		return e->term;
+	return skipped ? *skipped : 0;
+}
+
 static void drop_pending(struct salvage_raft *raft, size_t from, size_t to)
 {
 	if (from == to)
@@ -248,6 +264,28 @@ static void skip_to(struct salvage_raft *raft, uint64_t index)
 {
 	drop_pending(raft, 0, count_below(raft, index + 1));
 	raft->applied = max_u64(raft->applied, index);
+}
+
+/* A later record may still replace a skipped entry, and with it the entries that stay pending. */
+static void skip_to_snapshot(struct salvage_raft *raft, uint64_t index)
+{
+	for (size_t i = 0; i < raft->count && raft->pending[i].index <= index; i++) {
+		const struct raft_entry *e = &raft->pending[i];
+		uint32_t *term = salvage_table_get(&raft->skipped, &e->index, sizeof(e->index),
+						   sizeof(*term));
+
+		*term = e->term;
+	}
+	if (raft->copied_from == 0 && index > raft->applied)
+		raft->copied_from = raft->applied + 1;
+	raft->copied_to = index;
+	skip_to(raft, index);
+}
+
+static void note_committed(struct salvage_raft *raft, const struct raft_entry *e)
+{
+	if (e->index > raft->committed.index)
+		raft->committed = (struct raft_entry) { .index = e->index, .term = e->term };
 }
 
 /*
@@ -269,6 +307,7 @@ static void apply_to(struct salvage_replica *r, uint64_t index, const struct raf
 		else if (!raft->erased)
 			execute(r, entry, NULL);
 		raft->applied = entry->index;
+		note_committed(raft, entry);
 	}
 	if (raft->applied < index && r->gap_at != 0)
 		mark_gap(r);
@@ -301,6 +340,7 @@ static void note_last(struct salvage_raft *raft, const struct raft_entry *e)
 static void truncate_log(struct salvage_raft *raft, const struct raft_entry *e)
 {
 	drop_pending(raft, count_below(raft, e->index), raft->count);
+	salvage_table_free(&raft->skipped);
 	for (const struct salvage_row *row = raft->term_end.first; row; row = row->next) {
 		uint64_t *end = row->item;
 
@@ -312,11 +352,18 @@ static void truncate_log(struct salvage_raft *raft, const struct raft_entry *e)
 static void append(struct salvage_replica *r, const struct raft_entry *e)
 {
 	struct salvage_raft *raft = &r->raft;
-	const struct raft_entry *known = pending_at(raft, e->index);
+	const uint32_t known = term_at(raft, e->index);
 	struct raft_entry *added;
 
-	if (e->index <= raft->applied || (known && known->term == e->term)) {
-		note_last(raft, e); /* relocated by compaction */
+	/* A leader sent this entry, and has thereby checked the log before it. */
+	if (known != 0 ? known != e->term : e->index > raft->last) {
+		salvage_table_free(&raft->skipped);
+		raft->copied_to = 0;
+	}
+	if (e->index <= raft->applied && known != 0 && known != e->term)
+		truncate_log(raft, e);
+	if (e->index <= raft->applied || known == e->term) {
+		note_last(raft, e); /* relocated by compaction, or covered by a snapshot */
 		return;
 	}
 	if (raft->intact_from == 0 && r->gap_at != 0 && e->term != raft->last_term)
@@ -337,7 +384,7 @@ static void append(struct salvage_replica *r, const struct raft_entry *e)
 
 static void replay_snapshot(struct salvage_raft *raft, const struct raft_entry *e)
 {
-	const struct raft_entry *known = pending_at(raft, e->index);
+	const uint32_t known = term_at(raft, e->index);
 	struct raft_entry first = { .index = raft->applied + 1, .term = e->term };
 
 	if (raft->copied_from != 0 && raft->copied_from <= e->index) {
@@ -345,7 +392,7 @@ static void replay_snapshot(struct salvage_raft *raft, const struct raft_entry *
 		raft->copied_from = 0;
 	}
 	/* Entries that do not lead up to the snapshot may never have been committed. */
-	if (known ? known->term != e->term : e->term > raft->last_term)
+	if (known != 0 ? known != e->term : e->term > raft->last_term)
 		truncate_log(raft, &first);
 	if (e->index > raft->last && raft->intact_from != 0)
 		raft->intact_from = e->index + 1;
@@ -353,6 +400,7 @@ static void replay_snapshot(struct salvage_raft *raft, const struct raft_entry *
 	raft->snapshot_term = max_u32(raft->snapshot_term, e->term);
 	if (e->term == 1) /* the bootstrap snapshot, which has no keys */
 		skip_to(raft, e->index);
+	note_committed(raft, e);
 	note_last(raft, e);
 }
 
@@ -372,9 +420,7 @@ static void replay_user(struct salvage_replica *r, const struct record *record,
 		    e->bytes == RAFT_SHARD_END_BYTES)
 			apply_to(r, load_u64(e->data + 16), NULL);
 		r->raft.erased = false;
-		if (r->raft.copied_from == 0 && e->index > r->raft.applied)
-			r->raft.copied_from = r->raft.applied + 1;
-		skip_to(&r->raft, e->index);
+		skip_to_snapshot(&r->raft, e->index);
 	}
 }
 
@@ -399,6 +445,7 @@ void salvage_raft_replay(struct salvage_replica *r, const struct record *record)
 	} else if (record->kind == RECORD_RAFT_SNAPSHOT) {
 		replay_snapshot(&r->raft, &raft.entry);
 	} else if (record->kind == RECORD_RAFT_HARD) {
+		r->raft.term = raft.term;
 		r->raft.sealed_term = raft.sealed_term;
 	} else if (record->kind == RECORD_RAFT_USER) {
 		replay_user(r, record, &raft.entry);
@@ -417,6 +464,7 @@ void salvage_raft_free(struct salvage_raft *raft)
 	drop_pending(raft, 0, raft->count);
 	free(raft->pending);
 	salvage_table_free(&raft->term_end);
+	salvage_table_free(&raft->skipped);
 }
 
 /* ---- the end of the log ---------------------------------------------------------------------- */
@@ -512,6 +560,8 @@ static void execute_tail(struct salvage_replica *r, const struct salvage_raft *n
 			mark_gap(r);
 		execute(r, entry, newest);
 		raft->applied = entry->index;
+		if (is_unverified(raft, entry->index))
+			mark_gap(r); /* the entry that replaced it may have changed any key */
 	}
 	if (r->gap_at != 0 && raft->intact_from == 0)
 		mark_gap(r);
@@ -577,9 +627,34 @@ static const struct salvage_raft *newest_log(const struct salvage *s, uint16_t s
 	return newest;
 }
 
+/*
+ * A snapshot brings committed keys without their entries, so it may stem from a leader that
+ * replaced the end of `newest`. Returns the first index at which that is possible, or 0 if `newest`
+ * is known to contain everything that the sources show to be committed.
+ */
+static uint64_t first_unverified(const struct salvage *s, uint16_t shard,
+				 const struct salvage_raft *newest)
+{
+	uint64_t verified = newest->snapshot, committed = 0;
+
+	for (const struct salvage_source *source = s->sources; source; source = source->next) {
+		const struct salvage_raft *raft = &source->replica[shard].raft;
+
+		if (contains(newest, &raft->committed))
+			verified = max_u64(verified, raft->committed.index);
+		committed = max_u64(committed, raft->copied_to);
+		/* An unfinished snapshot leaves only its keys and the term of its sender. */
+		if (raft->term > max_u32(newest->last_term, newest->sealed_term))
+			committed =
+				max_u64(committed, max_u64(raft->applied, s->version_max[shard]));
+	}
+	return committed > verified ? verified + 1 : 0;
+}
+
 static void finish_replicas(struct salvage *s, uint16_t shard)
 {
 	const struct salvage_raft *newest = newest_log(s, shard);
+	const uint64_t unverified_from = first_unverified(s, shard, newest);
 	struct salvage_source *source;
 	/* The keys of an unfinished snapshot can be newer than any log. */
 	uint64_t needed = max_u64(newest->last, s->version_max[shard]);
@@ -592,6 +667,7 @@ static void finish_replicas(struct salvage *s, uint16_t shard)
 
 		if (!salvage_has_shard(source, shard))
 			continue;
+		r->raft.unverified_from = unverified_from;
 		execute_tail(r, newest);
 		if (awaits_snapshot)
 			execute_unverified(r, newest->snapshot);
