@@ -77,7 +77,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'log', 'worker_watch', 'integrity', '
   'service_workers', 'session', 'session_copy', 'shm', 'slow', 'store', 'superblock', 'survivor',
   'tombstone', 'trace', 'view', 'wal', 'wal_ring', 'wal_unreadable', 'worker',
   'worker_body', 'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',
-  'local_reads', 'local_store', 'store_reader',
+  'local_reads', 'local_store', 'store_reader', 'salvage_conflicts',
 ]
 # Patched sources that a test needs in addition to mutant_core.
 mutant_extra_sources = {
@@ -109,7 +109,8 @@ foreach name : mutant_units
     link_args: '-Wl,--wrap=main', override_options: unit_options,
     c_args: '-DSOURCE_ROOT="' + repo_dir + '"', dependencies: [mutant_dep, cmocka_dep,
       liburing_dep, dependency('threads'), name in ['slow', 'trace'] ? telemetry_dep : [],
-      name in ['key_sync', 'local_store', 'salvage', 'service_survivors', 'survivor'] ? mgmt_after_dep : []])
+      name in ['key_sync', 'local_store', 'salvage', 'salvage_conflicts', 'service_survivors',
+        'survivor'] ? mgmt_after_dep : []])
 endforeach
 # The gateway tests use the unpatched core that libcairn contains.
 foreach name : ['redis', 'redis_atomic', 'redis_roster', 'redis_random']

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/mgmt/salvage_rig.h"
 
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "mgmt/cairnutil/survivor.h"
+#include "replication/core/raft_wire.h"
+#include "replication/raft_shard/raft_shard_priv.h"
 
 struct image images[REPLICAS][WORKERS];
 char expected[KEYS][TEXT_BYTES];
@@ -269,5 +272,75 @@ void serve(const struct salvage *s)
 		if (verdict != SALVAGE_CERTAIN)
 			assert_true(store_find(store, store_hash(store, name, bytes), name, bytes)
 					    ->version > UINT32_MAX);
+	}
+}
+
+void append_batch(uint8_t node, const struct record *records, uint32_t count)
+{
+	static struct survivor survivor;
+	void *memory = aligned_alloc(BLOCK_BYTES, survivor_log_bytes());
+	const uint16_t stream = records->shard % rig.workers;
+	struct blockdev *disk = rig.node[node].disk[stream];
+	struct wal *wal;
+
+	survivor = (struct survivor) { 0 };
+	for (uint16_t w = 0; w <= stream; w++)
+		assert_int_equal(survivor_read(&survivor, w, rig.node[node].disk[w], memory), 0);
+	wal = survivor.stream[stream].wal;
+	wal_begin(wal, wal_first(wal));
+	for (uint32_t i = 0; i <= count; i++) {
+		(void)wal_append(
+			wal, i < count ? &records[i]
+				       : &(struct record) { .kind = RECORD_NOTE, .shard = stream });
+		while (i + 1 >= count && wal_busy(wal)) {
+			assert_int_equal(wal_submit(wal, 0), 0);
+			blockdev_wait(disk);
+			(void)wal_poll(wal);
+		}
+	}
+	free(memory);
+}
+
+struct record update_of(const char *key, uint64_t version)
+{
+	return (struct record) { .key = (const uint8_t *)key,
+				 .key_bytes = (uint16_t)strlen(key),
+				 .ts = { version, 1 } };
+}
+
+void append_put_to(uint8_t node, struct raft_record *entry, uint64_t client, uint8_t flags,
+		   const char *value)
+{
+	uint8_t command[RAFT_ENTRY_BYTES_MAX];
+	const struct command put = { .type = WIRE_PUT,
+				     .flags = flags,
+				     .request_id = { client, 1 },
+				     .seen = (uint32_t)entry->entry.index,
+				     .key = (const uint8_t *)"key0",
+				     .key_bytes = 4,
+				     .value = (const uint8_t *)value,
+				     .value_bytes = (uint16_t)strlen(value) };
+	struct raft_record next = *entry;
+	struct record record;
+
+	next.entry.index = ++entry->entry.index;
+	next.entry.bytes = (uint16_t)shard_apply_encode(command, &put);
+	next.entry.data = command;
+	record_of_raft(&record, slot_shard_of_key(put.key, put.key_bytes, SHARDS), &next);
+	append_batch(node, &record, 1);
+}
+
+void append_put(struct raft_record *entry, uint64_t client, uint8_t flags, const char *value)
+{
+	append_put_to(0, entry, client, flags, value);
+}
+
+void create_images(void)
+{
+	for (uint32_t i = 0; i < REPLICAS * WORKERS; i++) {
+		struct image *image = &images[i % REPLICAS][i / REPLICAS];
+
+		image->fd = memfd_create("log", MFD_CLOEXEC);
+		snprintf(image->path, sizeof(image->path), "/proc/self/fd/%d", image->fd);
 	}
 }

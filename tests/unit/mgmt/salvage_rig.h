@@ -4,6 +4,7 @@
 #define CAIRN_TESTS_UNIT_MGMT_SALVAGE_RIG_H
 
 #include "mgmt/cairnutil/salvage_priv.h"
+#include "replication/core/raft_wire.h"
 #include "tests/unit/dataplane/service_rig.h"
 
 #define REPLICAS   3u
@@ -63,5 +64,18 @@ void recover(const struct salvage *s);
 
 /* Node 0 starts on the salvaged logs, serves every key and issues only new versions. */
 void serve(const struct salvage *s);
+
+/* Appends the records to a stopped node's log as one batch, and then a later batch. */
+void append_batch(uint8_t node, const struct record *records, uint32_t count);
+
+struct record update_of(const char *key, uint64_t version);
+
+/* Appends a PUT of "key0" after `entry`, whose index advances. append_put uses node 0. */
+void append_put_to(uint8_t node, struct raft_record *entry, uint64_t client, uint8_t flags,
+		   const char *value);
+void append_put(struct raft_record *entry, uint64_t client, uint8_t flags, const char *value);
+
+/* Creates the files for `images`. Call it before the first test. */
+void create_images(void);
 
 #endif

@@ -6,7 +6,6 @@
  */
 #include "tests/unit/mgmt/salvage_rig.h"
 
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "mgmt/cairnutil/survivor.h"
@@ -145,40 +144,6 @@ static void gap_hides_raft_tail(void **state)
 	assert_int_equal(s->summary.in_doubt, s->summary.keys);
 	salvage_destroy(s);
 	end_rig();
-}
-
-/* Appends the records to a stopped node's log as one batch, and then a later batch. */
-static void append_batch(uint8_t node, const struct record *records, uint32_t count)
-{
-	static struct survivor survivor;
-	void *memory = aligned_alloc(BLOCK_BYTES, survivor_log_bytes());
-	const uint16_t stream = records->shard % rig.workers;
-	struct blockdev *disk = rig.node[node].disk[stream];
-	struct wal *wal;
-
-	survivor = (struct survivor) { 0 };
-	for (uint16_t w = 0; w <= stream; w++)
-		assert_int_equal(survivor_read(&survivor, w, rig.node[node].disk[w], memory), 0);
-	wal = survivor.stream[stream].wal;
-	wal_begin(wal, wal_first(wal));
-	for (uint32_t i = 0; i <= count; i++) {
-		(void)wal_append(
-			wal, i < count ? &records[i]
-				       : &(struct record) { .kind = RECORD_NOTE, .shard = stream });
-		while (i + 1 >= count && wal_busy(wal)) {
-			assert_int_equal(wal_submit(wal, 0), 0);
-			blockdev_wait(disk);
-			(void)wal_poll(wal);
-		}
-	}
-	free(memory);
-}
-
-static struct record update_of(const char *key, uint64_t version)
-{
-	return (struct record) { .key = (const uint8_t *)key,
-				 .key_bytes = (uint16_t)strlen(key),
-				 .ts = { version, 1 } };
 }
 
 /* A key from an unfinished snapshot proves that the node's other keys may be stale. */
@@ -346,33 +311,6 @@ static void retry_of_skipped_entry(void **state)
 	end_rig();
 }
 
-static void append_put_to(uint8_t node, struct raft_record *entry, uint64_t client, uint8_t flags,
-			  const char *value)
-{
-	uint8_t command[RAFT_ENTRY_BYTES_MAX];
-	const struct command put = { .type = WIRE_PUT,
-				     .flags = flags,
-				     .request_id = { client, 1 },
-				     .seen = (uint32_t)entry->entry.index,
-				     .key = (const uint8_t *)"key0",
-				     .key_bytes = 4,
-				     .value = (const uint8_t *)value,
-				     .value_bytes = (uint16_t)strlen(value) };
-	struct raft_record next = *entry;
-	struct record record;
-
-	next.entry.index = ++entry->entry.index;
-	next.entry.bytes = (uint16_t)shard_apply_encode(command, &put);
-	next.entry.data = command;
-	record_of_raft(&record, slot_shard_of_key(put.key, put.key_bytes, SHARDS), &next);
-	append_batch(node, &record, 1);
-}
-
-static void append_put(struct raft_record *entry, uint64_t client, uint8_t flags, const char *value)
-{
-	append_put_to(0, entry, client, flags, value);
-}
-
 /* Without effects, either entry of a request may have executed: before another write, or after. */
 static void retry_without_effects(void **state)
 {
@@ -452,253 +390,6 @@ static void group_without_effects(void **state)
 		salvage_destroy(s);
 		end_rig();
 	}
-}
-
-/* ---- logs that conflict ---------------------------------------------------------------------- */
-
-static uint16_t shard_of_key0(void)
-{
-	return slot_shard_of_key((const uint8_t *)"key0", 4, SHARDS);
-}
-
-/* Stops a new cluster. Returns a data entry with the position of the last entry of key0's shard. */
-static struct raft_record stop_idle_cluster(void)
-{
-	struct raft_record end = { .kind = RAFT_RECORD_ENTRY, .entry.kind = RAFT_ENTRY_DATA };
-	struct salvage *s;
-
-	start_cluster(ENGINE_RAFT, 0);
-	for (uint8_t n = 0; n < REPLICAS; n++)
-		stop(n);
-	restore_images();
-	s = merge(3, true);
-	end.entry.index = s->sources->replica[shard_of_key0()].raft.last;
-	end.entry.term = s->sources->replica[shard_of_key0()].raft.last_term;
-	salvage_destroy(s);
-	return end;
-}
-
-static void append_raft(uint8_t node, uint8_t kind, struct raft_entry entry)
-{
-	struct record record;
-
-	record_of_raft(&record, shard_of_key0(),
-		       &(struct raft_record) { .kind = kind, .entry = entry });
-	append_batch(node, &record, 1);
-}
-
-static void expect_committed(void)
-{
-	snprintf(expected[0], TEXT_BYTES, "committed");
-	restore_images();
-	salvage_destroy(merge(3, true));
-	end_rig();
-}
-
-/* Both nodes are to catch up from node 2 after an unsafe recovery. Only one has the last write. */
-static void entry_of_recovery_hides_no_write(void **state)
-{
-	uint8_t conf[RAFT_CONF_BYTES];
-
-	(void)state;
-	raft_conf_encode(conf, &(struct raft_conf) { .voters = 4 });
-	for (uint8_t ahead = 0; ahead < 2; ahead++) {
-		const struct raft_record end = stop_idle_cluster();
-
-		for (uint8_t n = 0; n < 2; n++) {
-			struct raft_record last = end;
-
-			if (n == ahead)
-				append_put_to(n, &last, 77, 0, "committed");
-			append_raft(n, RAFT_RECORD_ENTRY,
-				    (struct raft_entry) { .index = last.entry.index + 1,
-							  .term = last.entry.term,
-							  .kind = RAFT_ENTRY_CONF,
-							  .data = conf,
-							  .bytes = sizeof(conf) });
-		}
-		expect_committed();
-	}
-}
-
-/* Node 1 receives the key that the entry after `end` wrote. */
-static void receive_key(const struct raft_entry *end)
-{
-	struct record update = update_of("key0", end->index + 1);
-
-	update.shard = shard_of_key0();
-	update.value = (const uint8_t *)"committed";
-	update.value_bytes = 9;
-	append_batch(1, &update, 1);
-}
-
-/* Node 1 has received all keys of a snapshot of the two entries after `end`. */
-static void end_snapshot(const struct raft_entry *end)
-{
-	static const uint8_t zeros[RAFT_SHARD_END_BYTES_SHORT];
-
-	append_raft(1, RAFT_RECORD_USER,
-		    (struct raft_entry) { .index = end->index + 2,
-					  .term = RAFT_SHARD_RECORD_END,
-					  .data = zeros,
-					  .bytes = sizeof(zeros) });
-}
-
-static void receive_keys(const struct raft_entry *end)
-{
-	receive_key(end);
-	end_snapshot(end);
-}
-
-static void append_snapshot(uint64_t index, uint32_t term)
-{
-	uint8_t conf[RAFT_CONF_BYTES];
-
-	raft_conf_encode(conf, &(struct raft_conf) { .voters = 7 });
-	append_raft(1, RAFT_RECORD_SNAPSHOT,
-		    (struct raft_entry) {
-			    .index = index, .term = term, .data = conf, .bytes = sizeof(conf) });
-}
-
-static void append_empty(uint8_t node, uint64_t index, uint32_t term)
-{
-	append_raft(node, RAFT_RECORD_ENTRY, (struct raft_entry) { .index = index, .term = term });
-}
-
-static void append_uncommitted(uint8_t node, struct raft_record last, uint32_t term, uint32_t count)
-{
-	last.entry.term = term;
-	for (uint32_t i = 0; i < count; i++)
-		append_put_to(node, &last, 77 + i, 0, "uncommitted");
-}
-
-/* Both nodes have uncommitted writes, of an earlier or a later term than node 1's snapshot. */
-static void snapshot_replaces_entries(void **state)
-{
-	(void)state;
-	for (uint32_t later = 0; later < 2; later++) {
-		const struct raft_record end = stop_idle_cluster();
-
-		for (uint8_t n = 0; n < 2; n++)
-			append_uncommitted(n, end, end.entry.term + 2 * later, 2);
-		receive_keys(&end.entry);
-		append_snapshot(end.entry.index + 2, end.entry.term + 1);
-		append_empty(1, end.entry.index + 3, end.entry.term + 3);
-		expect_committed();
-	}
-}
-
-/* The uncommitted write has a later term than the committed entries, which only node 2 has. */
-static void snapshot_replaces_shorter_log(void **state)
-{
-	const struct raft_record end = stop_idle_cluster();
-
-	(void)state;
-	for (uint8_t n = 0; n < 2; n++) {
-		append_uncommitted(n, end, end.entry.term + 2, 1);
-		append_empty(2, end.entry.index + 1 + n, end.entry.term + 1);
-	}
-	end_snapshot(&end.entry);
-	append_snapshot(end.entry.index + 2, end.entry.term + 1);
-	append_empty(1, end.entry.index + 3, end.entry.term + 3);
-	restore_images();
-	salvage_destroy(merge(7, true));
-	end_rig();
-}
-
-/* Node 1's uncommitted writes reach beyond its snapshot. A Raft snapshot or an entry refutes them.
- */
-static void entries_after_snapshot_are_replaced(void **state)
-{
-	(void)state;
-	for (uint32_t by_entry = 0; by_entry < 2; by_entry++) {
-		const struct raft_record end = stop_idle_cluster();
-
-		append_uncommitted(1, end, end.entry.term + (by_entry ? 0 : 2), 4);
-		receive_keys(&end.entry);
-		for (uint32_t i = 1; by_entry && i <= 3; i++)
-			append_empty(1, end.entry.index + i, end.entry.term + 1);
-		if (!by_entry)
-			append_snapshot(end.entry.index + 2, end.entry.term + 1);
-		expect_committed();
-	}
-}
-
-/* Node 1 stops before it logs the snapshot's term, so nothing refutes the entries of node 0. */
-static void snapshot_without_term_overrules_entries(void **state)
-{
-	const struct raft_record end = stop_idle_cluster();
-
-	(void)state;
-	append_uncommitted(0, end, end.entry.term, 2);
-	receive_keys(&end.entry);
-	expect_committed();
-}
-
-/* The keys are newer than the Raft snapshot. The entries that follow show their term. */
-static void entry_after_snapshot_is_certain(void **state)
-{
-	struct raft_record last = stop_idle_cluster();
-
-	(void)state;
-	end_snapshot(&last.entry);
-	append_snapshot(++last.entry.index, last.entry.term);
-	append_empty(1, ++last.entry.index, last.entry.term);
-	append_put_to(1, &last, 77, 0, "committed");
-	expect_committed();
-}
-
-static void expect_in_doubt(void)
-{
-	enum salvage_verdict verdict;
-	struct salvage *s;
-
-	restore_images();
-	s = merge_unchecked(3);
-	(void)salvaged(s, 0, &verdict);
-	assert_int_equal(verdict, SALVAGE_IN_DOUBT);
-	assert_int_equal(s->summary.incomplete_shards, 1);
-	salvage_destroy(s);
-	end_rig();
-}
-
-/* No log shows whether the last write of node 0 follows the snapshot or was replaced. */
-static void entry_after_snapshot_without_term_is_reported(void **state)
-{
-	const struct raft_record end = stop_idle_cluster();
-
-	(void)state;
-	append_uncommitted(0, end, end.entry.term, 3);
-	receive_keys(&end.entry);
-	expect_in_doubt();
-}
-
-/* Node 1 stops while it receives a snapshot from the leader of a term that no entry has. */
-static void entry_during_snapshot_is_reported(void **state)
-{
-	const struct raft_record end = stop_idle_cluster();
-	struct record record;
-
-	(void)state;
-	append_uncommitted(0, end, end.entry.term, 2);
-	record_of_raft(&record, shard_of_key0(),
-		       &(struct raft_record) { .kind = RAFT_RECORD_HARD,
-					       .term = end.entry.term + 1,
-					       .vote = RAFT_NODE_NONE });
-	append_batch(1, &record, 1);
-	receive_key(&end.entry);
-	expect_in_doubt();
-}
-
-/* Node 1 has one key of a snapshot, and nothing refutes the entry of node 0 with the same index. */
-static void unverified_entry_deletes_no_key(void **state)
-{
-	const struct raft_entry end = stop_idle_cluster().entry;
-
-	(void)state;
-	append_empty(0, end.index + 1, end.term);
-	receive_key(&end);
-	expect_committed();
 }
 
 /* ---- incomplete transactions ----------------------------------------------------------------- */
@@ -1052,15 +743,6 @@ int main(int argc, char **argv)
 		cmocka_unit_test(retry_of_skipped_entry),
 		cmocka_unit_test(retry_without_effects),
 		cmocka_unit_test(group_without_effects),
-		cmocka_unit_test(entry_of_recovery_hides_no_write),
-		cmocka_unit_test(snapshot_replaces_entries),
-		cmocka_unit_test(snapshot_replaces_shorter_log),
-		cmocka_unit_test(entries_after_snapshot_are_replaced),
-		cmocka_unit_test(snapshot_without_term_overrules_entries),
-		cmocka_unit_test(entry_after_snapshot_without_term_is_reported),
-		cmocka_unit_test(entry_during_snapshot_is_reported),
-		cmocka_unit_test(entry_after_snapshot_is_certain),
-		cmocka_unit_test(unverified_entry_deletes_no_key),
 		cmocka_unit_test(group_is_kept_whole),
 		cmocka_unit_test(orphans_are_rolled_back),
 		cmocka_unit_test(earlier_record_supplies_a_lost_part),
@@ -1078,11 +760,6 @@ int main(int argc, char **argv)
 
 	seeds = argc > 1 ? (uint32_t)strtoul(argv[1], NULL, 10) : seeds;
 	from = argc > 2 ? (uint32_t)strtoul(argv[2], NULL, 10) : from;
-	for (uint32_t i = 0; i < REPLICAS * WORKERS; i++) {
-		struct image *image = &images[i % REPLICAS][i / REPLICAS];
-
-		image->fd = memfd_create("log", MFD_CLOEXEC);
-		snprintf(image->path, sizeof(image->path), "/proc/self/fd/%d", image->fd);
-	}
+	create_images();
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
