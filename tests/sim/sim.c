@@ -493,6 +493,8 @@ static void run(struct sim *s)
 		/* A recording has times only, so faults end after the last event of an instant. */
 		while (phase_over(s) && (s->phase != PHASE_FAULTS || next_due(s).ns > s->now_ns))
 			next_phase(s);
+		if (s->phase == PHASE_QUIET && s->now_ns > s->phase_end_ns && sim_edits_gone(s))
+			s->phase_end_ns += sim_txn_take_extra_ns(s);
 		if (s->phase != PHASE_FAULTS && s->phase != PHASE_DONE &&
 		    s->now_ns > s->phase_end_ns)
 			stuck(s);

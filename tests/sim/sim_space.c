@@ -53,13 +53,18 @@ bool sim_space_is_used(struct sim *s)
 	return false;
 }
 
+uint64_t sim_space_pass_ns(const struct sim *s, uint64_t keys)
+{
+	uint64_t ns = s->plan.worker.sweep_ns;
+
+	return (ns != 0 ? ns : SWEEP_PASS_NS) / (keys + SWEEP_PASS_LEAST) * keys;
+}
+
 /* An idle worker sweeps in steps of SWEEP_IDLE_NS. Hermes also waits for rounds of HELLOs. */
 static uint64_t bound_ns(const struct sim *s)
 {
 	const struct worker_config *c = &s->plan.worker;
-	uint64_t keys = c->store.keys_max;
-	uint64_t pass_ns =
-		(c->sweep_ns != 0 ? c->sweep_ns : SWEEP_PASS_NS) / (keys + SWEEP_PASS_LEAST) * keys;
+	uint64_t pass_ns = sim_space_pass_ns(s, c->store.keys_max);
 
 	return PASSES * (max_u64(pass_ns, SWEEP_IDLE_NS) + c->housekeeping_ns) + 10 * c->hello_ns;
 }

@@ -21,4 +21,7 @@ void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker);
 /* Test whether live data takes at least half of the space of some running node. */
 bool sim_space_is_used(struct sim *s);
 
+/* Return the nominal duration of one pass of the sweep over `keys` store entries. */
+uint64_t sim_space_pass_ns(const struct sim *s, uint64_t keys);
+
 #endif

@@ -8,6 +8,7 @@
 #include "replication/core/slot.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
+#include "tests/sim/sim_space.h"
 
 #define US	1000ull
 #define LOOK_NS (500 * US)
@@ -19,6 +20,7 @@ struct sim_txn {
 	uint64_t think_ns;  /* mean pause of a slot */
 	uint64_t due_ns[TXN_LOAD_SLOTS];
 	uint64_t look_ns; /* the stores are not searched for locks again before this time */
+	bool took_extra;  /* see sim_txn_take_extra_ns */
 	struct txn_client *client[SIM_CLIENTS_MAX];
 	struct txn_load load;
 	struct sim_feed feed;
@@ -101,6 +103,7 @@ void sim_txn_reset(struct sim *s)
 	t->rng = rng_make(s->seed, 72);
 	t->death_ppm = (uint32_t)RNG_PICK(&t->rng, 0, 500, 3000);
 	t->look_ns = 0;
+	t->took_extra = false;
 	options.long_keys = s->plan.net.mtu_seed == 0 && rng_chance(&t->rng, 300000);
 	options.large_values = rng_chance(&t->rng, 400000);
 	options.ttl_ms = (uint32_t)RNG_PICK(&t->rng, 0, 2, 10);
@@ -202,12 +205,9 @@ static bool watches_agree(struct sim *s, uint32_t index)
 	return true;
 }
 
-bool sim_txn_resolved(struct sim *s)
+/* Returns a store that contains a lock or record, or NULL. */
+static struct store *find_locked_store(struct sim *s)
 {
-	if (!s->txn->sim)
-		return true;
-	if (s->now_ns < s->txn->look_ns)
-		return false;
 	for (uint32_t i = 0; i < s->plan.nodes * (uint32_t)s->plan.workers; i++) {
 		uint8_t node = (uint8_t)(i / s->plan.workers);
 		struct store *store =
@@ -215,12 +215,36 @@ bool sim_txn_resolved(struct sim *s)
 				? worker_store(s->node[node].worker[i % s->plan.workers].worker)
 				: NULL;
 
-		for (uint32_t k = store ? store_usage(store).keys_end : 0; k-- > 0;) {
-			if (store_entry(store, k) && entry_is_locked(store_entry(store, k))) {
-				s->txn->look_ns = s->now_ns + LOOK_NS;
-				return false;
-			}
-		}
+		for (uint32_t k = store ? store_usage(store).keys_end : 0; k-- > 0;)
+			if (store_entry(store, k) && entry_is_locked(store_entry(store, k)))
+				return store;
+	}
+	return NULL;
+}
+
+uint64_t sim_txn_take_extra_ns(struct sim *s)
+{
+	struct store *store;
+
+	if (!s->txn->sim || s->txn->took_extra || s->plan.worker.sweep_ns == 0)
+		return 0;
+	store = find_locked_store(s);
+	if (!store)
+		return 0;
+	s->txn->took_extra = true;
+	/* Each step of the sweep is rounded down to whole entries, which can halve its rate. */
+	return 2 * sim_space_pass_ns(s, store_usage(store).keys_end);
+}
+
+bool sim_txn_resolved(struct sim *s)
+{
+	if (!s->txn->sim)
+		return true;
+	if (s->now_ns < s->txn->look_ns)
+		return false;
+	if (find_locked_store(s)) {
+		s->txn->look_ns = s->now_ns + LOOK_NS;
+		return false;
 	}
 	for (uint32_t i = 0; s->plan.watches && i < SIM_FEED_KEYS; i++) {
 		if (!watches_agree(s, i)) {
