@@ -111,13 +111,29 @@ static bool fits_without_tombstones(struct shards *s, struct store_usage u)
 }
 
 /*
+ * Returns whether a Raft shadow is catching up from the log and has space for another entry. Its
+ * store reflects an earlier index than the members' free space does, and later entries may delete
+ * keys.
+ */
+static bool is_replaying(const struct shards *s, const struct store_usage *u)
+{
+	if (s->base->sb.engine != ENGINE_RAFT || s->log->fill == LOG_OVERFULL ||
+	    u->keys == u->keys_max || store_updates_left(s->store) == 0)
+		return false;
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		if (replica_status(s->base->own[i]).copying)
+			return false;
+	return true;
+}
+
+/*
  * A shadow may receive tombstones faster than it can collect them. That must not fail the node,
  * which would also stop voting. A Hermes shadow blocks all updates, so it restarts and joins again.
  * A Raft shadow waits for the sweep.
  */
 static void handle_full_shadow(struct shards *s, const struct store_usage *u)
 {
-	if (s->base->now_ns < s->shadow_check_ns)
+	if (s->base->now_ns < s->shadow_check_ns || is_replaying(s, u))
 		return;
 	if (!fits_without_tombstones(s, *u)) {
 		shards_fail(s);

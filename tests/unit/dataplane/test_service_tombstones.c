@@ -261,11 +261,8 @@ static void new_keys_wait_for_a_long_reconciliation(void **state)
 	end_rig();
 }
 
-/*
- * A learner has the smallest table and a slow sweep. It replays more deletes than the table holds,
- * while the members report free space.
- */
-static void raft_shadow_waits_for_the_sweep(void **state)
+/* Adds a Raft learner with the smallest table and a slow sweep, then disconnects it. */
+static struct node *add_small_learner(void)
 {
 	const uint8_t learner = 3;
 	struct node *node = &rig.node[learner];
@@ -275,10 +272,7 @@ static void raft_shadow_waits_for_the_sweep(void **state)
 					  .member_flags = MEMBER_LEARNER,
 					  .ip = 0x0a000003,
 					  .name = "new" };
-	bool was_full = false;
 
-	(void)state;
-	churned = BULK * DELETE_GAP; /* there are no bulk keys to delete */
 	make_rig_of(ENGINE_RAFT, 3, 0, 1, true);
 	node->config.store.keys_max = 32;
 	node->config.sweep_ns = 200000 * MS;
@@ -290,15 +284,65 @@ static void raft_shadow_waits_for_the_sweep(void **state)
 	assert_true(worker_joined(node->worker[0]));
 	assert_int_equal(replica_view(shard(learner, 0))->shadows, 1u << learner);
 	node->cut = 0x7;
+	return node;
+}
+
+/* The learner replays more deletes than its table holds, while the members report free space. */
+static void raft_shadow_waits_for_the_sweep(void **state)
+{
+	struct node *node = add_small_learner();
+	bool was_full = false;
+
+	(void)state;
+	churned = BULK * DELETE_GAP; /* there are no bulk keys to delete */
 	churn_keys(40);
 	node->cut = 0;
 	for (uint32_t ms = 0; ms < 30; ms++, turn(MS))
-		was_full |= store_usage(store_of(learner)).keys == 32;
+		was_full |= store_usage(worker_store(node->worker[0])).keys == 32;
 	assert_true(was_full);
 	turn(200 * MS);
 	assert_int_not_equal(node->stats[0].state, DATAPLANE_DISK_FAILED);
 	assert_true(worker_joined(node->worker[0]));
 	assert_int_equal(node->restarts, 0);
+	end_rig();
+}
+
+/* In one shard, the learner misses 100 writes to `keys` keys, and then some deletes. */
+static struct node *replay_peak(uint32_t keys, uint32_t deleted)
+{
+	struct node *node = add_small_learner();
+
+	memset(value, 'v', VALUE_BYTES);
+	for (uint32_t i = 0; i < 100; i++)
+		update(WIRE_PUT, key("{peak}", i % keys), value);
+	for (uint32_t i = 0; i < deleted; i++)
+		update(WIRE_DEL, key("{peak}", i), "");
+	node->cut = 0;
+	turn(30 * MS);
+	for (uint32_t ms = 0; !worker_joined(node->worker[0]); ms++, turn(MS)) {
+		if (node->stats[0].state == DATAPLANE_DISK_FAILED)
+			break;
+		assert_true(ms < 5000);
+	}
+	return node;
+}
+
+static void raft_shadow_survives_a_past_peak(void **state)
+{
+	struct node *node = replay_peak(31, 20);
+
+	(void)state;
+	assert_int_not_equal(node->stats[0].state, DATAPLANE_DISK_FAILED);
+	assert_int_equal(node->restarts, 0);
+	end_rig();
+}
+
+static void raft_shadow_fails_if_current_data_does_not_fit(void **state)
+{
+	struct node *node = replay_peak(40, 0);
+
+	(void)state;
+	assert_int_equal(node->stats[0].state, DATAPLANE_DISK_FAILED);
 	end_rig();
 }
 
@@ -313,6 +357,8 @@ int main(void)
 		cmocka_unit_test(raft_collects_expired_keys),
 		cmocka_unit_test(new_keys_wait_for_a_long_reconciliation),
 		cmocka_unit_test(raft_shadow_waits_for_the_sweep),
+		cmocka_unit_test(raft_shadow_survives_a_past_peak),
+		cmocka_unit_test(raft_shadow_fails_if_current_data_does_not_fit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
