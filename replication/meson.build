@@ -23,6 +23,7 @@ raft_sources = files('raft/append.c', 'raft/cold_start.c', 'raft/conf.c',
   'raft/reorder.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',
   'raft/raft.c', 'raft/read.c', 'raft/relay.c', 'raft/seal.c', 'raft/snapshot.c')
 membership_sources = files('membership/command.c', 'membership/copies.c', 'membership/shard_voters.c',
+  'membership/version.c',
   'membership/data_peers.c', 'membership/usage.c', 'membership/lease.c',
   'membership/identity.c', 'membership/stall.c', 'membership/log.c', 'membership/membership.c', 'membership/address.c',
   'membership/plan.c', 'membership/restart.c', 'membership/split_brain.c', 'membership/state.c', 'membership/watch.c', 'membership/wire.c')

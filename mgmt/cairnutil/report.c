@@ -57,9 +57,9 @@ json_t *report_state(const struct survivor *s)
 {
 	uint8_t bytes[MEMBERSHIP_STATE_BYTES];
 	char text[2 * MEMBERSHIP_STATE_BYTES + 1] = "";
+	size_t count = membership_state_encode(bytes, &s->state);
 
-	membership_state_encode(bytes, &s->state);
-	for (size_t i = 0; i < sizeof(bytes); i++) {
+	for (size_t i = 0; i < count; i++) {
 		text[2 * i] = HEX_DIGITS[bytes[i] >> 4];
 		text[2 * i + 1] = HEX_DIGITS[bytes[i] & 15];
 	}
@@ -95,18 +95,19 @@ static uint64_t parse_number(const json_t *j, const char *name, int base, bool *
 
 static bool state_decode(const char *text, struct membership_state *ret_state)
 {
-	uint8_t bytes[MEMBERSHIP_STATE_BYTES];
+	uint8_t bytes[MEMBERSHIP_STATE_BYTES] = { 0 };
+	size_t digits = text ? strlen(text) : 0;
 
-	if (!text || strlen(text) != 2 * sizeof(bytes))
+	if (digits % 2 != 0 || digits > 2 * sizeof(bytes))
 		return false;
-	for (size_t i = 0; i < 2 * sizeof(bytes); i++) {
+	for (size_t i = 0; i < digits; i++) {
 		const char *digit = strchr(HEX_DIGITS, text[i]);
 
 		if (!digit)
 			return false;
 		bytes[i / 2] = (uint8_t)(bytes[i / 2] << 4 | (uint8_t)(digit - HEX_DIGITS));
 	}
-	return membership_state_decode(bytes, sizeof(bytes), ret_state);
+	return membership_state_decode(bytes, (uint32_t)(digits / 2), ret_state);
 }
 
 /* Converts an array of node IDs to a bitmap. */

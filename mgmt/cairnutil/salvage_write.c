@@ -99,19 +99,19 @@ static void write_snapshot(struct writer *w, uint16_t shard, uint64_t index,
 	const struct raft_conf conf = { .voters = (uint8_t)(1u << s->own.node) };
 	const uint32_t term = max_u32(state ? s->view.term : s->term_max, 1) + 1;
 	uint8_t data[RAFT_CONF_BYTES + MEMBERSHIP_STATE_BYTES];
+	const uint16_t state_bytes =
+		state ? membership_state_encode(data + RAFT_CONF_BYTES, state) : 0;
 	const struct raft_record raft[] = {
 		{ .kind = RAFT_RECORD_HARD, .term = term, .vote = RAFT_NODE_NONE },
 		{ .kind = RAFT_RECORD_SNAPSHOT,
 		  .entry = { .index = max_u64(index, 1),
 			     .term = term,
 			     .data = data,
-			     .bytes = state ? sizeof(data) : RAFT_CONF_BYTES } },
+			     .bytes = RAFT_CONF_BYTES + state_bytes } },
 	};
 	struct record record;
 
 	raft_conf_encode(data, &conf);
-	if (state)
-		membership_state_encode(data + RAFT_CONF_BYTES, state);
 	for (size_t i = 0; i < ARRAY_LEN(raft); i++) {
 		record_of_raft(&record, shard, &raft[i]);
 		append(w, &record);

@@ -174,7 +174,7 @@ static int append_group(const struct survivor *s, struct survivor_stream *at, ui
 			   .term = g->term + 1,
 			   .kind = RAFT_ENTRY_NOOP,
 			   .data = data,
-			   .bytes = view ? sizeof(data) : RAFT_CONF_BYTES },
+			   .bytes = RAFT_CONF_BYTES },
 	};
 	int rc = reserve_space(at);
 
@@ -182,7 +182,7 @@ static int append_group(const struct survivor *s, struct survivor_stream *at, ui
 		return rc;
 	raft_conf_encode(data, &conf);
 	if (view)
-		membership_state_encode(data + RAFT_CONF_BYTES, &s->state);
+		record.entry.bytes += membership_state_encode(data + RAFT_CONF_BYTES, &s->state);
 	add(at, shard, &hard);
 	if (!view)
 		add_jump(at, shard, g->last, record.entry.index);

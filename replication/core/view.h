@@ -14,6 +14,7 @@
 #ifndef CAIRN_REPLICATION_CORE_VIEW_H
 #define CAIRN_REPLICATION_CORE_VIEW_H
 
+#include "replication/core/release.h"
 #include "replication/core/types.h"
 
 /* Always set in membership_health.raft_voters by the Raft engine since release 0.2.0. */
@@ -49,6 +50,7 @@ struct view {
 	/* Of the node that installs it: nobody else ever had its number, on any other disk. */
 	bool first_disk;
 	bool closed; /* its data are still to be restored: for WIRE_KNOWS_CLOSED alone */
+	uint8_t version; /* the cluster version, for release_supports */
 	uint64_t versions_above; /* in all views the same: where the versions of all keys begin */
 };
 
@@ -67,7 +69,8 @@ static inline bool view_same(const struct view *a, const struct view *b)
 	       a->witnesses == b->witnesses && a->slow == b->slow && a->homes == b->homes &&
 	       a->read_only == b->read_only && a->copies_min == b->copies_min &&
 	       a->first_disk == b->first_disk && a->versions_above == b->versions_above &&
-	       a->closed == b->closed && a->may_vote == b->may_vote && a->drained == b->drained;
+	       a->closed == b->closed && a->may_vote == b->may_vote && a->drained == b->drained &&
+	       a->version == b->version;
 }
 
 #endif

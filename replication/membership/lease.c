@@ -195,6 +195,7 @@ static void fill_report(struct membership *m, struct membership_report *r)
 		.heard = m->health.heard,
 		.raft_nodes = m->health.raft_nodes,
 		.raft_voters = m->health.raft_voters,
+		.release = version_own_release(m),
 	};
 	r->flags |= m->giving_up && m->health.unleased ? REPORT_GAVE_UP : 0;
 	r->flags |= !m->giving_up && may_ask(m) ? REPORT_ASK : 0;
@@ -224,6 +225,7 @@ static void keep_report(struct membership *m, uint8_t node, uint32_t incarnation
 	p->disk_ns = r->disk_ns;
 	p->heard = r->heard;
 	p->stuck = r->stuck;
+	p->release = r->release;
 	p->joined = (r->flags & REPORT_JOINED) != 0;
 	p->failed = (r->flags & REPORT_FAILED) != 0;
 	p->progress = (r->flags & REPORT_PROGRESS) != 0;
@@ -249,6 +251,19 @@ static void consider_giving_up(struct membership *m, struct membership_actions *
 	lease->epoch = m->view.epoch;
 }
 
+static void send_report(struct membership *m, uint8_t to, const struct membership_report *r,
+			struct membership_actions *a)
+{
+	struct raft_message *message;
+
+	if (to == 0)
+		return;
+	membership_report_encode(m->report_out, r);
+	message = membership_send(a, to, MEMBERSHIP_REPORT, m->report_out, MEMBERSHIP_REPORT_BYTES);
+	message->index = r->raft_voters;
+	message->id = r->release;
+}
+
 /* report_to: makes the next report; this node's own vote counts at once. */
 static void report_to(struct membership *m, uint8_t to, struct membership_actions *a)
 {
@@ -266,10 +281,7 @@ static void report_to(struct membership *m, uint8_t to, struct membership_action
 	}
 	if (r.flags & REPORT_GAVE_UP)
 		m->promise[m->config.node].incarnation = 0;
-	membership_report_encode(m->report_out, &r);
-	if (to != 0)
-		membership_send(a, to, MEMBERSHIP_REPORT, m->report_out, MEMBERSHIP_REPORT_BYTES)
-			->index = r.raft_voters;
+	send_report(m, to, &r, a);
 	m->counters.reports_sent++;
 }
 
@@ -296,11 +308,7 @@ void lease_send_end(struct membership *m, struct membership_actions *a)
 
 	fill_report(m, &r);
 	r.flags = REPORT_ENDED;
-	membership_report_encode(m->report_out, &r);
-	if (m->reach != 0)
-		membership_send(a, m->reach, MEMBERSHIP_REPORT, m->report_out,
-				MEMBERSHIP_REPORT_BYTES)
-			->index = r.raft_voters;
+	send_report(m, m->reach, &r, a);
 }
 
 /* Whatever was promised to the last one is void: it can answer nobody. */
@@ -309,6 +317,7 @@ void lease_newer_life(struct membership *m, uint8_t node, uint32_t incarnation)
 	m->life[node].life = 0;
 	m->peer[node].incarnation = incarnation;
 	m->peer[node].rtt_ns = 0;
+	m->peer[node].release = RELEASE_UNKNOWN;
 	m->peer_seq[node] = 0;
 	if (m->promise[node].incarnation < incarnation)
 		m->promise[node].incarnation = 0;
@@ -402,6 +411,7 @@ void lease_on_report(struct membership *m, const struct membership_event *ev,
 	if (!membership_report_decode(ev->message->payload, ev->message->payload_bytes, &r))
 		return;
 	r.raft_voters = (uint8_t)ev->message->index;
+	r.release = (uint8_t)max_u32((uint8_t)ev->message->id, RELEASE_0_3_0);
 	if (may_be_former(m, ev)) {
 		answer_report(m, ev, &r, a); /* a new disk starts anew, above the floor */
 		return;

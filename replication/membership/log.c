@@ -129,10 +129,9 @@ static void compact(struct membership *m, struct membership_actions *a)
 		.kind = RAFT_EVENT_COMPACT,
 		.index = m->applied,
 		.data = state,
-		.bytes = sizeof(state),
+		.bytes = membership_state_encode(state, &m->agreed),
 	};
 
-	membership_state_encode(state, &m->agreed);
 	membership_give(m, &ev, a);
 }
 
@@ -153,11 +152,7 @@ static bool changes_view(const struct membership_state *now, const struct member
 static void propose(struct membership *m, struct membership_actions *a)
 {
 	struct membership_pending *p = &m->pending;
-	struct raft_event ev = {
-		.kind = RAFT_EVENT_PROPOSE,
-		.data = m->entry_out,
-		.bytes = MEMBERSHIP_STATE_BYTES,
-	};
+	struct raft_event ev = { .kind = RAFT_EVENT_PROPOSE, .data = m->entry_out };
 	int32_t asked = p->asked;
 
 	p->propose = false;
@@ -166,7 +161,7 @@ static void propose(struct membership *m, struct membership_actions *a)
 		p->state.epoch = MEMBERSHIP_SELF;
 		restart_track_standbys(&m->agreed, &p->state);
 	}
-	membership_state_encode(m->entry_out, &p->state);
+	ev.bytes = membership_state_encode(m->entry_out, &p->state);
 	m->proposed = membership_give(m, &ev, a);
 	m->proposed_term = raft_term(m->raft);
 	if (asked >= 0) {
@@ -240,9 +235,7 @@ bool membership_has_pending(const struct membership *m)
 static void recover_apply(struct membership *m, uint64_t upto)
 {
 	uint8_t state[MEMBERSHIP_STATE_BYTES];
-	struct raft_event ev = {
-		.kind = RAFT_EVENT_COMPACT, .index = upto, .data = state, .bytes = sizeof(state)
-	};
+	struct raft_event ev = { .kind = RAFT_EVENT_COMPACT, .index = upto, .data = state };
 
 	for (uint64_t i = max_u64(m->applied, raft_base(m->raft)) + 1; i <= upto; i++) {
 		struct membership_state s;
@@ -253,7 +246,7 @@ static void recover_apply(struct membership *m, uint64_t upto)
 			m->agreed = s;
 		m->applied = i;
 	}
-	membership_state_encode(state, &m->agreed);
+	ev.bytes = membership_state_encode(state, &m->agreed);
 	raft_step(m->raft, &ev, &m->raft_actions);
 	must(m->raft_actions.count == 0);
 }

@@ -572,8 +572,7 @@ void membership_start(struct membership *m, const struct membership_state *first
 				conf.witnesses |= membership_bit(n);
 		}
 		must(first->revision == 1 && first->members == 0);
-		membership_state_encode(state, first);
-		raft_bootstrap(m->raft, &conf, state, sizeof(state));
+		raft_bootstrap(m->raft, &conf, state, membership_state_encode(state, first));
 		m->agreed = *first;
 		m->applied = 1;
 	}

@@ -469,6 +469,14 @@ void copies_follow(const struct membership *m, const struct membership_state *be
 void copies_choose(const struct membership *m, struct membership_state *s, uint8_t copies);
 bool copies_plan(struct membership *m);
 
+/* version.c */
+uint8_t version_own_release(const struct membership *m);
+/*
+ * Raises the cluster version if every node allows it, in the pending proposal if there is one.
+ * Returns whether a proposal is pending.
+ */
+bool version_plan(struct membership *m);
+
 /* command.c */
 void command_on_event(struct membership *m, const struct membership_event *ev,
 		      struct membership_actions *a);

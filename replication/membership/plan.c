@@ -484,7 +484,7 @@ static bool relieve_slow_leaders(struct membership *m)
 /* ---- identities, voters ---------------------------------------------------------------------- */
 
 /* identify: from now on only that very disk counts as this node. */
-static bool identify(struct membership *m)
+static void identify(struct membership *m)
 {
 	struct membership_state *s = NULL;
 
@@ -498,7 +498,6 @@ static bool identify(struct membership *m)
 		s = s ? s : plan_edit(m);
 		s->node[n].disk_id = disk_id;
 	}
-	return s != NULL;
 }
 
 static bool caught_up(const struct membership *m, uint8_t node)
@@ -707,7 +706,8 @@ void plan_next(struct membership *m)
 		return;
 	if (m->now_ns < m->hand_over_ns && m->hand_overs < HAND_OVERS_MAX)
 		return;
-	if (identify(m) || address_plan(m))
+	identify(m);
+	if (version_plan(m) || address_plan(m))
 		return;
 	if ((hermes || anew) && recover(m))
 		return;

@@ -5,11 +5,13 @@
 #define NODE_OFFSET    32u
 #define NODE_BYTES     40u
 #define VERSION_OFFSET (NODE_OFFSET + NODES_MAX * NODE_BYTES)
+/* The long encoding adds the cluster version. The bytes after it are reserved for new fields. */
+#define LONG_OFFSET MEMBERSHIP_STATE_SHORT_BYTES
 
-_Static_assert(VERSION_OFFSET + 8 <= MEMBERSHIP_STATE_BYTES, "all fits");
+_Static_assert(VERSION_OFFSET + 8 <= MEMBERSHIP_STATE_SHORT_BYTES, "all fits");
 _Static_assert(MEMBERSHIP_STATE_BYTES <= RAFT_ENTRY_BYTES_MAX, "a state is one entry");
 
-void membership_state_encode(uint8_t *out, const struct membership_state *s)
+uint16_t membership_state_encode(uint8_t *out, const struct membership_state *s)
 {
 	memset(out, 0, MEMBERSHIP_STATE_BYTES);
 	store_u64(out, s->revision);
@@ -40,6 +42,10 @@ void membership_state_encode(uint8_t *out, const struct membership_state *s)
 		store_u32(p + 36, node->floor);
 	}
 	store_u64(out + VERSION_OFFSET, s->versions_above);
+	if (!membership_supports(s, FEATURE_CLUSTER_VERSION))
+		return MEMBERSHIP_STATE_SHORT_BYTES;
+	out[LONG_OFFSET] = s->version;
+	return MEMBERSHIP_STATE_BYTES;
 }
 
 static bool node_decode(const uint8_t *p, struct membership_node *ret)
@@ -67,7 +73,11 @@ bool membership_state_decode(const uint8_t *in, uint32_t bytes, struct membershi
 	uint8_t again[MEMBERSHIP_STATE_BYTES];
 	uint8_t all = (uint8_t)((1u << NODES_MAX) - 1);
 
-	if (bytes != MEMBERSHIP_STATE_BYTES)
+	if (bytes != MEMBERSHIP_STATE_BYTES && bytes != MEMBERSHIP_STATE_SHORT_BYTES)
+		return false;
+	if (bytes == MEMBERSHIP_STATE_BYTES)
+		s.version = in[LONG_OFFSET];
+	if (s.version > RELEASE_CURRENT)
 		return false;
 	s.revision = load_u64(in);
 	s.epoch = load_u32(in + 8);
@@ -95,8 +105,7 @@ bool membership_state_decode(const uint8_t *in, uint32_t bytes, struct membershi
 		if (membership_has(s.members | s.shadows, n) && s.node[n].incarnation == 0)
 			return false;
 	/* One state, one encoding: what lies between the fields is zero. */
-	membership_state_encode(again, &s);
-	if (memcmp(again, in, sizeof(again)) != 0)
+	if (membership_state_encode(again, &s) != bytes || memcmp(again, in, bytes) != 0)
 		return false;
 	*ret_state = s;
 	return true;
@@ -137,6 +146,7 @@ void membership_view(const struct membership_state *s, struct view *ret_view)
 
 	if (s->members != 0) {
 		v.epoch = s->epoch;
+		v.version = membership_version(s);
 		v.members = s->members;
 		v.shadows = s->shadows;
 		v.recovered = s->recovered;

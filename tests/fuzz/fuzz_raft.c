@@ -25,8 +25,7 @@ static void check_payload(const uint8_t *data, uint32_t bytes)
 		return;
 	}
 	fuzz_accepted++;
-	membership_state_encode(again, &state);
-	must(bytes == sizeof(again) && memcmp(again, data, sizeof(again)) == 0);
+	must(membership_state_encode(again, &state) == bytes && memcmp(again, data, bytes) == 0);
 }
 
 static void check_message(const uint8_t *payload, uint32_t bytes, uint32_t from, uint32_t to,

@@ -198,6 +198,7 @@ static void raft_corpus(void)
 						       .since = 2,
 						       .name = "n" };
 	}
+	s.version = RELEASE_CURRENT;
 	memcpy(snapshot, conf, sizeof(conf));
 	membership_state_encode(snapshot + RAFT_CONF_BYTES, &s);
 	append.entry = (struct raft_entry) { .index = 6,

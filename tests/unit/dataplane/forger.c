@@ -303,6 +303,7 @@ static uint32_t draft_state(struct forger *f, uint8_t to, uint8_t *out)
 {
 	struct membership_state s = *membership_state(service(to)), again;
 	uint8_t bytes[MEMBERSHIP_STATE_BYTES];
+	uint32_t count;
 
 	s.revision += rng_below(&f->rng, 4);
 	for (uint64_t n = rng_range(&f->rng, 1, 4); n > 0; n--) {
@@ -338,11 +339,11 @@ static uint32_t draft_state(struct forger *f, uint8_t to, uint8_t *out)
 			s.versions_above = number(f);
 		}
 	}
-	membership_state_encode(bytes, &s);
-	if (!membership_state_decode(bytes, sizeof(bytes), &again))
-		membership_state_encode(bytes, membership_state(service(to)));
-	memcpy(out, bytes, sizeof(bytes));
-	return MEMBERSHIP_STATE_BYTES;
+	count = membership_state_encode(bytes, &s);
+	if (!membership_state_decode(bytes, count, &again))
+		count = membership_state_encode(bytes, membership_state(service(to)));
+	memcpy(out, bytes, count);
+	return count;
 }
 
 static void draft_conf(struct forger *f, uint8_t *out)

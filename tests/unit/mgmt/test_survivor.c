@@ -62,10 +62,8 @@ static void put_group(struct wal *w, uint16_t shard, const struct membership_sta
 	struct raft_record entry = { .entry = { .term = TERM } };
 
 	raft_conf_encode(data, &three);
-	if (state) {
-		membership_state_encode(data + RAFT_CONF_BYTES, state);
-		snapshot.entry.bytes = sizeof(data);
-	}
+	if (state)
+		snapshot.entry.bytes += membership_state_encode(data + RAFT_CONF_BYTES, state);
 	put(w, shard, &hard);
 	put(w, shard, &snapshot);
 	for (uint64_t i = LAST - 1; i <= LAST; i++) {
@@ -359,7 +357,7 @@ static void live(const struct membership_state *state)
 	put(at->wal, RECORD_SHARD_VIEW, &hard);
 	if (state) {
 		entry.entry.index = at->group[SURVIVOR_VIEW].last + 1;
-		membership_state_encode(data, state);
+		entry.entry.bytes = membership_state_encode(data, state);
 		put(at->wal, RECORD_SHARD_VIEW, &entry);
 	}
 	write_all(at->wal, disk[0]);

@@ -80,6 +80,12 @@ static void states_are_read_with_care(void **state)
 	(void)state;
 	for (uint8_t n = 0; n < 3; n++)
 		s.node[n] = (struct membership_node) { .want = WANT_DATA, .incarnation = 1 + n };
+	assert_int_equal(membership_state_encode(good, &s), MEMBERSHIP_STATE_SHORT_BYTES);
+	assert_true(membership_state_decode(good, MEMBERSHIP_STATE_SHORT_BYTES, &out));
+	assert_false(membership_state_decode(good, sizeof(good), &out));
+	s.version = RELEASE_CURRENT + 1;
+	assert_false(membership_state_decode(bad, membership_state_encode(bad, &s), &out));
+	s.version = RELEASE_CURRENT;
 	membership_state_encode(good, &s);
 	assert_true(membership_state_decode(good, sizeof(good), &out));
 	assert_false(membership_state_decode(good, sizeof(good) - 1, &out));
