@@ -4,7 +4,6 @@
 
 #include <errno.h>
 
-#include "replication/core/logged_epoch.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
@@ -48,8 +47,6 @@ static int recover_update(struct worker *w, struct replica *r, const struct reco
 
 	if (rc == 1)
 		e->outcome = link;
-	if (rc == 1 && !record->moved && w->base.sb.engine == ENGINE_HERMES)
-		replica_note_logged_epoch(r, e, &m, record->epoch);
 	if (rc < 0 || !e || op_ts_compare(entry_ts(e), record->ts) != 0)
 		return rc < 0 ? rc : 0;
 	rc = log_body_recover_entry(&w->log, record->shard, e);

@@ -6,7 +6,6 @@
  * than a small value would.
  */
 #include "dataplane/large/large_priv.h"
-#include "dataplane/shards/offers.h"
 #include "replication/core/crc.h"
 #include "replication/core/prune.h"
 #include "replication/replica_inspect.h"
@@ -489,26 +488,6 @@ static bool belongs_to_other_key(struct large *l, struct op_ts name, const struc
 }
 
 /*
- * If an offer's body does not fit, a member receives the offer without it. It can then decline the
- * offer, but cannot adopt it. Unreferenced bodies will soon be gone and count as free.
- */
-static void defer_if_too_large(struct large *l, const struct frame_info *info,
-			       const struct wire_header *h, const struct wire_message *m,
-			       const struct reference *r)
-{
-	struct store_usage u = store_usage(l->log->store);
-	uint64_t available = u.blob_bytes - u.blob_used + l->bodies->loose_bytes;
-	struct wire_message refused = prune_refused_copy(m);
-
-	if (l->base->sb.engine != ENGINE_HERMES ||
-	    available > transfer_memory_needed(l, r->bytes, NEED_NOW))
-		return;
-	refused.flags |= WIRE_OVERTAKEN;
-	if (offers_is_offer(l->shards, h, m))
-		(void)deliver_late(l->shards, info, h, &refused);
-}
-
-/*
  * Returns the term in which a COPY of a Raft snapshot may be accepted without its body, or 0. A new
  * leader may need this receiver to commit the entry that overwrites the key, so waiting for a newer
  * COPY could stall the shard.
@@ -540,9 +519,7 @@ static bool peer_awaits(struct large *l, const struct frame_info *info, const st
 	if (large_ensure(l, info, h, r, term))
 		return false;
 	t = transfer_of(l, r->name);
-	if (!t)
-		defer_if_too_large(l, info, h, m, r);
-	else if (t->from != WIRE_NODE_CLIENT)
+	if (t && t->from != WIRE_NODE_CLIENT)
 		large_save_message(t, info, h, m);
 	return true;
 }

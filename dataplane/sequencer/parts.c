@@ -54,11 +54,8 @@ static void mark(struct sequencer *q)
 
 		p->lacks |= !replica_sequence_mark(q->base->replica[own->shard], e, ts);
 	}
-	for (uint16_t i = 0; i < q->base->shard_count; i++) {
+	for (uint16_t i = 0; i < q->base->shard_count; i++)
 		replica_sequence_note_record(q->base->own[i], q->board->record_version, false);
-		replica_sequence_note_base(q->base->own[i], q->board->record_version,
-					   q->board->record_base);
-	}
 }
 
 /*

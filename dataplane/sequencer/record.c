@@ -10,6 +10,8 @@
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
+#define RECORD_UNREADABLE UINT32_MAX
+
 static bool all_report(const struct sequencer *q, enum record_stage stage)
 {
 	for (uint16_t w = 0; w < q->base->config.worker_count; w++)
@@ -39,8 +41,10 @@ static void drop_old_body(struct sequencer *q)
 	q->record.body_name = (struct op_ts) { 0, 0 };
 }
 
-uint32_t record_copy(struct sequencer *q, struct value value, uint8_t *out, struct op_ts *ret_body)
+/* Copies a record to the board. Returns its length, 0 if it is none, or RECORD_UNREADABLE. */
+static uint32_t record_copy(struct sequencer *q, struct value value)
 {
+	uint8_t *out = q->board->record;
 	const struct bodies *bodies = q->shards->log->bodies;
 	struct reference r;
 	uint32_t body;
@@ -59,7 +63,7 @@ uint32_t record_copy(struct sequencer *q, struct value value, uint8_t *out, stru
 		memcpy(out + (size_t)piece * PIECE_BYTES, body_piece(bodies, body, piece),
 		       piece_length(r.bytes, piece));
 	}
-	*ret_body = r.name;
+	q->record.body_name = r.name;
 	return r.bytes;
 }
 
@@ -90,7 +94,7 @@ static void publish(struct sequencer *q, const struct entry *e, bool trusted)
 	if (c->body_name.version != 0)
 		drop_old_body(q);
 	integrity_check(q->shards->log, e);
-	bytes = record_copy(q, value_of_entry(e), q->board->record, &c->body_name);
+	bytes = record_copy(q, value_of_entry(e));
 	if (bytes == RECORD_UNREADABLE && replica_view(shard)->members != 1u << q->base->sb.node) {
 		if (trusted)
 			replica_retire(shard);
@@ -102,7 +106,6 @@ static void publish(struct sequencer *q, const struct entry *e, bool trusted)
 	q->board->is_live = replica_sequence_is_live(shard, entry_ts(e));
 	keep_results(q, sequence_get_head(q->board->record, &head), &head);
 	q->board->record_version = e->version;
-	q->board->record_base = entry_base_ts(e->flags, e->version, e->base);
 	c->ts = entry_ts(e);
 	c->serial++;
 	c->applied = false;

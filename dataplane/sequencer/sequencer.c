@@ -187,7 +187,6 @@ static void run(struct sequencer *q)
 		record_poll(q);
 	else
 		parts_poll(q);
-	offer_poll(q);
 	keys_poll(q);
 	if (f->parked_count != 0)
 		fence_release(q->shards);

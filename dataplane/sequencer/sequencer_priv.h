@@ -149,7 +149,6 @@ struct sequencer {
 	struct parts parts;
 	struct keys keys;
 	struct record_follower record;
-	bool has_offer; /* worker 0: the workers are comparing board->offer */
 	struct queue queue;
 	struct leader leader;
 	bool is_raft;
@@ -198,20 +197,9 @@ struct entry *sequencer_reserve(struct sequencer *q, uint64_t hash, const uint8_
 void parts_poll(struct sequencer *q);
 void keys_poll(struct sequencer *q);
 void record_poll(struct sequencer *q);
-void offer_poll(struct sequencer *q);
 void leader_poll(struct sequencer *q);
 void upload_poll(struct sequencer *q);
 void groups_poll(struct sequencer *q);
-
-/* record.c */
-
-#define RECORD_UNREADABLE UINT32_MAX
-
-/*
- * Copies the record that `value` holds or refers to. Returns its length, 0 if it is none, or
- * RECORD_UNREADABLE. Sets *ret_body only if it has read a body.
- */
-uint32_t record_copy(struct sequencer *q, struct value value, uint8_t *out, struct op_ts *ret_body);
 
 /* keys.c */
 

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Delivers each message to its replica, together with the store entries that it needs. */
 #include "dataplane/log/integrity.h"
-#include "dataplane/shards/offers.h"
 #include "dataplane/shards/shards.h"
-#include "replication/core/logged_epoch.h"
 #include "replication/core/prune.h"
 #include "replication/core/slot.h"
 #include "replication/replica_inspect.h"
@@ -86,37 +84,9 @@ static __attribute__((noinline)) bool awaits_sweep(struct shards *s, uint16_t sh
 	       replica_takes_value(r, entry_of(s, in), &in->m);
 }
 
-/* Returns whether the message is an offer that would add or enlarge a key without space for it. */
-static __attribute__((noinline)) bool overfills(struct shards *s, const struct wire_header *h,
-						const struct keyed_message *in)
-{
-	const struct wire_message *m = &in->m;
-	uint64_t length = value_length(m->flags, m->value, m->value_bytes);
-	const struct entry *e = entry_of(s, in);
-
-	if (s->base->sb.engine != ENGINE_HERMES || !offers_is_offer(s, h, m))
-		return false;
-	if (m->status == STATUS_NO_SPACE)
-		return true; /* its large value could not be fetched */
-	if (e && length <= value_length(e->flags, entry_value(e), e->value_bytes))
-		return false;
-	return !offers_fit(s, !e, m->key_bytes + length);
-}
-
-/* Returns whether the store is no newer than the offered update, which was thus admitted on it. */
-static __attribute__((noinline)) bool may_have_lost(const struct shards *s,
-						    const struct wire_message *offer)
-{
-	for (uint16_t i = 0; i < s->base->shard_count; i++)
-		if (!replica_may_have_lost(s->base->own[i], offer))
-			return false;
-	return true;
-}
-
 /*
  * Prepares the event for any message but ACK and VAL. Returns false if space is lacking. A COPY
- * that a pruning shadow cannot store is replaced by *refused, which defers its key. An offer that
- * overfills the store is replaced too. Its status tells the member whether to decline it.
+ * that a pruning shadow cannot store is replaced by *refused, which defers its key.
  */
 static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message *in,
 		    struct event *ev, struct wire_message *refused)
@@ -140,11 +110,6 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 		ev->entry = entry_for_copy(s, in);
 		if (!replica_takes_value(s->base->replica[shard], ev->entry, m))
 			return true; /* stubs and deferred keys need no space */
-	}
-	if (m->type == WIRE_INV && (m->flags & WIRE_REPLAY) && overfills(s, ev->header, in)) {
-		*refused = *m;
-		refused->status = may_have_lost(s, m) ? STATUS_OK : STATUS_NO_SPACE;
-		ev->message = refused;
 	}
 	if (m->type == WIRE_FETCH)
 		walk(s, shard, ev);
@@ -191,9 +156,6 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 	made = ev.entry;
 	done = shards_step(s, h->shard, &ev);
 	shards_drop_unused(s, made);
-	/* The sweep would return a declined offer's space too late for the offers that follow. */
-	if (ev.message == &refused && made && made->blob && entry_can_shrink(made))
-		store_fit(s->store, made);
 	return done;
 }
 

@@ -31,25 +31,19 @@ enum keys_stage {
 	KEYS_FREE,	/* stop postponing, once the record's parts are installed */
 };
 
-/* What the workers do with the parts of a record that a shadow offers. */
-enum offer_stage {
-	OFFER_COMPARE = 1, /* compare them with the keys. As a report: the keys are unchanged. */
-	OFFER_OBSOLETE,	   /* only as a report: a key has changed */
-};
-
 #define HOLDS_MAX    16u
 #define HOLD_BUCKETS 4096u
 #define HOLD_TICKET  0xffffu
 
 struct sequence_report {
-	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t record, keys, offer;
+	_Alignas(THREAD_LINE_BYTES) _Atomic uint64_t record, keys;
 	uint64_t deleted;  /* with KEYS_FENCE: as in struct sequence_terms, for all its shards */
 	uint64_t headroom; /* with KEYS_FENCE: see commit_space_headroom */
 };
 
 struct sequence_board {
 	_Atomic uint64_t changes; /* counts all orders and reports */
-	_Atomic uint64_t record_order, keys_order, offer_order;
+	_Atomic uint64_t record_order, keys_order;
 	_Atomic uint64_t record_version; /* of `record`, or 0 */
 	_Atomic uint32_t epoch;		 /* of shard 0's view */
 	_Atomic bool awaits_record;	 /* as in struct replica_limits */
@@ -67,11 +61,9 @@ struct sequence_board {
 	struct sequence_report reports[WORKERS_MAX];
 
 	/* The rest need not be zeroed. */
-	uint32_t keys_epoch, key_count, offer_epoch;
-	struct op_ts record_base;
+	uint32_t keys_epoch, key_count;
 	uint8_t record[SEQUENCE_BYTES_MAX]; /* always valid */
 	struct batch_key keys[SEQUENCE_PARTS_MAX];
-	uint8_t offer[SEQUENCE_BYTES_MAX];
 };
 
 static inline uint32_t sequence_board_bucket(const uint8_t *key, uint32_t key_bytes)

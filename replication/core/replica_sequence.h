@@ -55,20 +55,6 @@ bool replica_sequence_mark(struct replica *r, struct entry *e, struct op_ts ts);
  */
 void replica_sequence_note_record(struct replica *r, uint64_t version, bool is_reconciled);
 
-/* Reports the base of the record at `version`, after that record's parts have been marked. */
-void replica_sequence_note_base(struct replica *r, uint64_t version, struct op_ts base);
-
-/*
- * Shard 0: returns whether a shadow's record awaits a comparison of its parts with this node's keys
- * (Q-OFFER). The offer stays the same until it is decided or the view changes.
- */
-bool replica_sequence_offer(const struct replica *r, struct value *ret_value);
-void replica_sequence_decide_offer(struct replica *r, bool is_admitted);
-
-/* Returns whether the part's key is unchanged since its batch read it. `e` may be NULL. */
-bool replica_sequence_admits(const struct replica *r, const struct entry *e,
-			     const struct sequence_part *part, uint32_t writer);
-
 /* Returns whether the shard is still checking a part that it has recovered without its record. */
 bool replica_sequence_lacks_record(const struct replica *r);
 

@@ -2,15 +2,11 @@
 #include "replication/hermes/generation.h"
 
 #include "replication/core/crc.h"
-#include "replication/core/logged_epoch.h"
 #include "replication/hermes/hermes_priv.h"
 
 #define ROUND_GENERATIONS 3u
 #define STALE_GENERATIONS 2u
 #define TAG_COMPLETE	  1u
-
-/* In entry->period, this bit distinguishes an epoch from a digest's mark and a walk's number. */
-#define EPOCH_BIT (1u << 30)
 
 /*
  * An unfinished join is tagged with the cluster ID. Unsafe recovery changes that ID, and thereby
@@ -36,42 +32,6 @@ void generation_unpack(struct replica *r, uint64_t packed)
 
 	g->logged = g->durable = packed & GENERATION_MAX;
 	g->incomplete = packed >> GENERATION_BITS == incomplete_tag(r);
-	/* An unfinished join does not erase the evidence against a stale member. */
-	if (g->incomplete)
-		g->before_join = max_u64(g->before_join, g->logged);
-	else if (packed != 0)
-		g->before_join = g->last_complete = g->logged;
-	g->stay.is_open &= packed != 0;
-	if (g->stay.is_open)
-		g->stay.generation = g->logged;
-}
-
-/* A recovered entry is Invalid, so it needs no period until it is validated or replaced. */
-void replica_note_logged_epoch(struct replica *r, struct entry *e, const struct wire_message *m,
-			       uint32_t epoch)
-{
-	struct generation *g = &hermes_of(r)->generation;
-
-	if (epoch < EPOCH_BIT)
-		e->period = EPOCH_BIT | epoch;
-	if (!g->stay.is_open)
-		g->stay = (struct generation_stay) { epoch, g->logged, true };
-	/* Adopted offers are anonymous. They must not count if the member restarts among them. */
-	if (m->request_id.client != 0 || manifest_is_named(m) || sequence_is_part(r, m))
-		g->update_epoch = max_u32(g->update_epoch, epoch);
-}
-
-void generation_on_update(struct replica *r)
-{
-	if (!r->view.read_only)
-		hermes_of(r)->generation.update_epoch = r->view.epoch;
-}
-
-uint32_t generation_logged_epoch(const struct entry *e)
-{
-	bool is_recovered = e->persist_seq == 0 && e->state != HERMES_VALID;
-
-	return is_recovered && e->period / EPOCH_BIT == 1 ? e->period - EPOCH_BIT : 0;
 }
 
 /* The record is a floor note. Releases before 0.2.0 ignore its request field. */
@@ -103,8 +63,6 @@ void generation_on_view(struct replica *r)
 
 	memset(g->peer, 0, sizeof(g->peer));
 	g->heard = g->legacy = 0;
-	/* A shadow that stays in the view has as much to offer as one that restarts. */
-	g->before_join = max_u64(g->before_join, g->logged);
 	/* Leave excluded disks behind, in case one later loses the records of its rejoin. */
 	if (r->view.homes & ~r->view.members)
 		g->validated |= ENTRY_TOMBSTONE;
@@ -135,39 +93,6 @@ void generation_on_report(struct replica *r, uint8_t from, uint64_t generation)
 	g->peer[from] = max_u64(g->peer[from], generation);
 	if (g->logged != GENERATION_UNKNOWN && generation >= g->logged + STALE_GENERATIONS)
 		view_retire(r);
-}
-
-enum generation_lead generation_lead(const struct replica *r)
-{
-	const struct generation *g = &hermes_of(r)->generation;
-	uint64_t member = g->peer[__builtin_ctz(r->view.members)];
-
-	if (member == GENERATION_UNKNOWN || g->before_join == GENERATION_UNKNOWN)
-		return GENERATION_LEVEL;
-	if (member >= g->before_join + STALE_GENERATIONS)
-		return GENERATION_BEHIND;
-	return g->before_join >= member + STALE_GENERATIONS ? GENERATION_AHEAD : GENERATION_LEVEL;
-}
-
-/*
- * A shadow misses no delete of a key for the rest of the stay in which it receives the key.
- * However, an unverified member may have pushed a value whose delete it had lost. That tombstone is
- * collected in a generation that the shadow has not reached, so the member must not be ahead.
- */
-bool generation_keeps_missed_deletes(const struct replica *r, const struct entry *e)
-{
-	const struct generation *g = &hermes_of(r)->generation;
-	uint64_t member = g->peer[__builtin_ctz(r->view.members)];
-	uint32_t epoch = generation_logged_epoch(e);
-
-	if (member == GENERATION_UNKNOWN)
-		return false;
-	if (e->persist_seq != 0)
-		return true; /* this incarnation has received it, and is still in the write set */
-	if (epoch != 0 && epoch >= g->stay.first_epoch && member <= g->stay.generation)
-		return true;
-	return g->last_complete != GENERATION_UNKNOWN &&
-	       member < g->last_complete + STALE_GENERATIONS;
 }
 
 bool generation_is_checked(const struct replica *r)

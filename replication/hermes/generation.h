@@ -25,19 +25,8 @@
 #define GENERATION_BITS	   40u
 #define GENERATION_MAX	   ((1ull << GENERATION_BITS) - 1)
 
-/* An uninterrupted stay in the write set, as the recovered log shows it. A join starts one. */
-struct generation_stay {
-	uint32_t first_epoch; /* of its first update */
-	uint64_t generation;  /* the last one that was logged during it */
-	bool is_open;	      /* recovery has not passed its end */
-};
-
 struct generation {
-	struct generation_stay stay; /* the last one in which an update was logged */
-	uint32_t update_epoch;	     /* the last one with a new update; exact while unverified */
 	uint64_t logged, durable;
-	uint64_t before_join;	  /* a shadow's highest generation before the current view */
-	uint64_t last_complete;	  /* the last one in the recovered log outside a join */
 	uint64_t persist_seq;	  /* of the record that is not durable yet; 0: none */
 	uint64_t peer[NODES_MAX]; /* durable generations reported in this epoch */
 	uint8_t heard;		  /* bitmap: peers that have sent a HELLO in this epoch */
@@ -63,26 +52,6 @@ void generation_tick(struct replica *r, struct actions *a);
 
 /* generation_begin_join: logs that this disk is no longer a complete replica. */
 void generation_begin_join(struct replica *r, struct actions *a);
-
-/* generation_lead: a shadow's disk before this view, relative to the view's only member. */
-enum generation_lead {
-	GENERATION_BEHIND, /* the member's log continues past the end of the shadow's */
-	GENERATION_LEVEL,  /* at most 1 apart, or unknown */
-	GENERATION_AHEAD,  /* the member has lost durable records */
-};
-enum generation_lead generation_lead(const struct replica *r);
-
-/* Call for an update that is neither a replay nor an offer, at least while unverified. */
-void generation_on_update(struct replica *r);
-
-/* Returns the epoch in which an earlier incarnation logged this update, or 0 if it is unknown. */
-uint32_t generation_logged_epoch(const struct entry *e);
-
-/*
- * For a shadow. Returns whether the view's only member still holds the tombstone of every delete of
- * this key that the shadow may have missed (rules 1 and 2).
- */
-bool generation_keeps_missed_deletes(const struct replica *r, const struct entry *e);
 
 /* generation_is_checked: every other member has reported, and none is too far ahead. */
 bool generation_is_checked(const struct replica *r);

@@ -197,8 +197,6 @@ WITHIN void hermes_replicate(struct replica *r, struct entry *e, struct op *op,
 		tombstone_note_delete(r, e);
 	e->version = op->ts.version;
 	e->writer = op->ts.writer;
-	/* Recovery counts this version too, and a batch must still exceed it then (Q-OFFER). */
-	r->deleted_version = max_u64(r->deleted_version, e->version);
 	op->began_ns = r->now_ns;
 	hermes_move(e, HERMES_WRITE);
 	replica_persist(r, e, request_id, a);

@@ -143,8 +143,7 @@ static enum step_next take_anonymous(struct replica *r, const struct event *ev, 
 	struct wire_message m = *ev->message;
 	struct event anonymous = *ev;
 
-	if (m.request_id.client != 0 || manifest_is_named(&m)) /* an offer keeps its mark */
-		m.request_id = (struct request_id) { 0, 0 };
+	m.request_id = (struct request_id) { 0, 0 };
 	anonymous.message = &m;
 	return on_inv(r, &anonymous, a);
 }
@@ -171,16 +170,7 @@ static APART enum step_next examine(struct replica *r, const struct event *ev, s
 	}
 	if ((hermes_of(r)->closed && join_guards(r, ev, a)) || !view_accepts(r, ev))
 		return STEP_DONE;
-	if (reconcile_postpones_offer(r, ev))
-		return STEP_DONE;
-	if (ev->message->type == WIRE_INV && !(ev->message->flags & WIRE_REPLAY))
-		generation_on_update(r);
-	if (!reconcile_reveals_gap(r, ev))
-		return take(r, ev, a);
-	if (!reconcile_gap_loses_parts(r, ev))
-		return take_anonymous(r, ev, a);
-	view_retire(r);
-	return STEP_TICK;
+	return reconcile_reveals_gap(r, ev) ? take_anonymous(r, ev, a) : take(r, ev, a);
 }
 
 /* is_usual: nearly all frames between members are: examine would find nothing wrong. */

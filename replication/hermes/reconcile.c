@@ -1,19 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/hermes/reconcile.h"
 
-#include "replication/core/logged_epoch.h"
 #include "replication/hermes/hermes_priv.h"
 
 #define CHUNK_BUCKETS	(WIRE_DIGEST_BYTES / 8u)
 #define KEYS_PER_BUCKET 4u
-
-/* The request number of an offer. It never resembles the tag of a manifest or a part. */
-#define OFFER_NOT_DELETED 0x100u /* generation_keeps_missed_deletes holds */
-#define OFFER_EPOCH_SHIFT 16u	 /* an epoch in which the shadow held the update, or 0 */
-
-/* A shadow skips offers after this many retransmission intervals. Each walk doubles the wait. */
-#define SKIP_INTERVALS 8u
-#define SKIP_SHIFT_MAX 12u
 
 _Static_assert(2 * RECONCILE_WINDOW + ACTIONS_PER_EVENT <= ACTIONS_MAX,
 	       "one step resends a window, including manifests");
@@ -49,20 +40,36 @@ static uint32_t in_flight_bitmap(const struct reconcile_pass *p, uint32_t first,
 
 /* ---- bulk validation ------------------------------------------------------------------------- */
 
-/*
- * members_decide: no node but those compared can hold a competing update. A standby could, and so
- * could a shadow that received INVs in an earlier epoch.
- */
+/* A shadow that received INVs in an earlier epoch could hold a competing update. */
 static bool members_decide(const struct replica *r)
 {
 	for (uint8_t n = 0; n < r->config.node_count; n++)
 		if ((r->view.shadows & replica_bit(n)) && r->view.since[n] != r->view.epoch)
 			return false;
-	return !r->view.read_only && !(r->view.members & hermes_of(r)->generation.legacy);
+	return !(r->view.members & hermes_of(r)->generation.legacy);
 }
 
-static void start_validating(struct reconcile *c)
+/* Returns whether a member has resumed from a disk that the last pass did not compare. */
+static bool has_uncompared_member(const struct replica *r)
 {
+	const struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
+
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if ((r->view.recovered & replica_bit(n)) && r->view.since[n] > p->epoch)
+			return true;
+	return false;
+}
+
+/*
+ * A standby could hold a competing update. The result of a pass in a read-only view is therefore
+ * kept for the first writable view, which has no standbys. No update can start in between.
+ */
+static void try_validate(struct replica *r)
+{
+	struct reconcile *c = &hermes_of(r)->reconcile;
+
+	if (!c->pass->may_validate || r->view.read_only || has_uncompared_member(r))
+		return;
 	c->validating = true;
 	c->pass->may_validate = false;
 	c->pass->cursor = 0;
@@ -104,24 +111,6 @@ static bool is_shadow(const struct replica *r, uint8_t node)
 	return (r->view.shadows & replica_bit(node)) != 0;
 }
 
-/* needs_offers: the only member is unverified, and must wait for shadows before it can serve. */
-static bool needs_offers(const struct replica *r)
-{
-	const struct reconcile *c = &hermes_of(r)->reconcile;
-
-	return r->view.read_only && __builtin_popcount(r->view.members) == 1 &&
-	       (c->unverified || c->peers_unverified != 0);
-}
-
-static bool awaits_offers(const struct replica *r)
-{
-	const struct hermes_shard *h = hermes_of(r);
-
-	return needs_offers(r) &&
-	       (r->view.shadows == 0 ||
-		(r->view.shadows & ~(h->reconcile.peers_done | h->generation.legacy)));
-}
-
 static void note_progress(struct replica *r)
 {
 	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
@@ -137,9 +126,8 @@ static void try_verify(struct replica *r)
 
 	if (c->phase != RECONCILE_DONE || (partners(r) & ~c->peers_done))
 		return;
-	if (c->pass->may_validate)
-		start_validating(c);
-	if (!c->unverified || awaits_offers(r) || r->limits.awaits_record)
+	try_validate(r);
+	if (!c->unverified || r->limits.awaits_record)
 		return;
 	c->unverified = false;
 	r->member = r->linked = true;
@@ -162,10 +150,9 @@ static void try_start(struct replica *r)
 {
 	struct reconcile *c = &hermes_of(r)->reconcile;
 	const struct sequence *s = &hermes_of(r)->sequence;
-	bool shadow = is_shadow(r, r->config.node);
 
 	if (c->phase != RECONCILE_IDLE || (!c->unverified && c->peers_unverified == 0) ||
-	    (shadow && !needs_offers(r)) || !generation_is_checked(r))
+	    is_shadow(r, r->config.node) || !generation_is_checked(r))
 		return;
 	if (c->unverified && s->missing != 0) {
 		if (s->is_orphaned)
@@ -174,11 +161,11 @@ static void try_start(struct replica *r)
 	}
 	memset(c->pass, 0, sizeof(*c->pass));
 	c->pass->buckets = CHUNK_BUCKETS;
+	c->pass->epoch = r->view.epoch;
 	c->pass->may_validate = members_decide(r);
 	c->validating = false;
 	c->phase = RECONCILE_HASHING;
-	if (shadow ? generation_lead(r) != GENERATION_LEVEL || s->missing != 0
-		   : partners(r) == 0 && !awaits_offers(r))
+	if (partners(r) == 0)
 		finish_pass(r);
 }
 
@@ -193,6 +180,11 @@ void reconcile_on_view(struct replica *r)
 	struct hermes_shard *h = hermes_of(r);
 	struct reconcile *c = &h->reconcile;
 
+	if (!r->config.reconcile)
+		return;
+	if (reconcile_is_running(c) || !r->member)
+		c->pass->may_validate = false;
+	try_validate(r);
 	c->phase = RECONCILE_IDLE;
 	c->peers_unverified = c->peers_done = 0;
 	if (c->unverified && h->generation.incomplete)
@@ -200,22 +192,31 @@ void reconcile_on_view(struct replica *r)
 	try_start(r);
 }
 
+/*
+ * In release 0.3.0, the shadows of a lone, unverified member push their keys to it, and the member
+ * waits for them. A lone member therefore never reports that state, and a shadow reports DONE.
+ */
+static uint8_t pass_flags(const struct replica *r)
+{
+	const struct reconcile *c = &hermes_of(r)->reconcile;
+	bool is_alone = r->view.members == replica_bit(r->config.node);
+	bool is_done = c->phase == RECONCILE_DONE || is_shadow(r, r->config.node);
+
+	return (c->unverified && !is_alone ? WIRE_PASS_UNVERIFIED : 0) |
+	       (is_done ? WIRE_PASS_DONE : 0);
+}
+
 void reconcile_fill_hello(struct replica *r)
 {
 	const struct hermes_shard *h = hermes_of(r);
 	/* Until its join starts, a shadow still has the generation of its previous membership. */
 	bool valid = h->write_set != 0 && !(h->join.guard & GUARD_RESET);
-	uint64_t generation = h->generation.durable;
 
 	if (!r->config.reconcile)
 		return;
-	if (is_shadow(r, r->config.node) && needs_offers(r) &&
-	    generation_lead(r) == GENERATION_AHEAD)
-		generation = h->generation.before_join; /* makes the stale member retire */
-	store_u64(r->hello + 8, r->hello[8] | (valid ? generation << 8 : 0));
+	store_u64(r->hello + 8, r->hello[8] | (valid ? h->generation.durable << 8 : 0));
 	r->hello[WIRE_HELLO_KNOWS] |= WIRE_KNOWS_DIGEST;
-	r->hello[WIRE_HELLO_PASS] = (h->reconcile.unverified ? WIRE_PASS_UNVERIFIED : 0) |
-				    (h->reconcile.phase == RECONCILE_DONE ? WIRE_PASS_DONE : 0);
+	r->hello[WIRE_HELLO_PASS] = pass_flags(r);
 }
 
 void reconcile_on_hello(struct replica *r, const struct event *ev)
@@ -263,10 +264,6 @@ static void start_comparing(struct replica *r, struct actions *a)
 	struct reconcile *c = &hermes_of(r)->reconcile;
 	struct reconcile_pass *p = c->pass;
 
-	if (partners(r) == 0) {
-		finish_pass(r); /* only shadows need these sums */
-		return;
-	}
 	c->phase = RECONCILE_COMPARING;
 	p->to_compare = partners(r);
 	while (p->buckets < min_u32(p->keys / KEYS_PER_BUCKET, RECONCILE_BUCKETS))
@@ -295,19 +292,6 @@ static void send_sums(struct replica *r, const struct event *ev, struct actions 
 	m->value_bytes = WIRE_DIGEST_BYTES;
 }
 
-static void push_key(struct replica *r, struct entry *e, struct actions *a);
-
-/* The member compares a record with its keys, so no other offer may change them first (Q-OFFER). */
-static void start_pushing(struct replica *r, struct actions *a)
-{
-	struct reconcile *c = &hermes_of(r)->reconcile;
-	struct reconcile_pass *p = c->pass;
-
-	c->phase = RECONCILE_PUSHING;
-	if (p->record && p->differs[digest_key_hash(p->record) % p->buckets])
-		push_key(r, p->record, a);
-}
-
 static void compare_sums(struct replica *r, const struct wire_message *m, struct actions *a)
 {
 	struct reconcile *c = &hermes_of(r)->reconcile;
@@ -328,7 +312,7 @@ static void compare_sums(struct replica *r, const struct wire_message *m, struct
 	if (p->to_compare != 0)
 		request_sums(r, a);
 	else if (p->cursor != WALK_END)
-		start_pushing(r, a);
+		c->phase = RECONCILE_PUSHING;
 	else
 		finish_pass(r);
 }
@@ -340,8 +324,6 @@ void reconcile_on_digest(struct replica *r, const struct event *ev, struct actio
 
 	if (c->phase < RECONCILE_COMPARING)
 		return; /* the sums are not ready; the peer retransmits */
-	if (r->limits.awaits_record && is_shadow(r, ev->header->from))
-		return; /* shard 0 takes its offers first (Q-OFFER) */
 	if (m->value_bytes == 0)
 		send_sums(r, ev, a);
 	else if (m->value_bytes != WIRE_DIGEST_BYTES)
@@ -370,33 +352,7 @@ static uint8_t push_targets(const struct replica *r)
  */
 static uint8_t part_targets(const struct replica *r)
 {
-	return r->config.shard == 0 || is_shadow(r, r->config.node) ? 0 : partners(r);
-}
-
-/* An RMW without a base may be a part, unless a client's request has written it. */
-static bool may_be_part(const struct entry *e)
-{
-	return e->base == 0 && (e->flags & ENTRY_RMW) &&
-	       (e->outcome == 0 || e->outcome >= ENTRY_PENDING);
-}
-
-/*
- * A shadow has discarded its sessions, so an offer names no client. Anonymous INVs also never take
- * the fast path. The request number holds what the shadow can prove about the update. Release 0.2.0
- * would wait for a manifest with that tag.
- */
-static struct request_id offer_request_id(const struct replica *r, const struct entry *e)
-{
-	const struct peer *member = &r->peers[__builtin_ctz(r->view.members)];
-	uint64_t epoch = e->persist_seq != 0 ? r->view.epoch : generation_logged_epoch(e);
-	uint64_t mark = generation_keeps_missed_deletes(r, e) ? OFFER_NOT_DELETED : 0;
-
-	if (may_be_part(e))
-		return (struct request_id) { 0, sequence_committed_tag(r, e) };
-	if (!entry_exists(e) || sequence_is_key(e->blob, e->key_bytes) ||
-	    !(member->knows & WIRE_KNOWS_VERIFY))
-		return (struct request_id) { 0, 0 };
-	return (struct request_id) { 0, epoch << OFFER_EPOCH_SHIFT | mark };
+	return r->config.shard == 0 ? 0 : partners(r);
 }
 
 /*
@@ -409,8 +365,6 @@ static void send_push(struct replica *r, const struct reconcile_push *push, stru
 	a->list[a->count - 1].message.flags |= WIRE_REPLAY;
 	if (entry_is_pending(push->entry))
 		a->list[a->count - 1].message.flags |= WIRE_OVERTAKEN; /* not to be adopted */
-	if (is_shadow(r, r->config.node))
-		a->list[a->count - 1].message.request_id = offer_request_id(r, push->entry);
 }
 
 static void push_key(struct replica *r, struct entry *e, struct actions *a)
@@ -428,99 +382,6 @@ static void push_key(struct replica *r, struct entry *e, struct actions *a)
 	send_push(r, push, a);
 }
 
-/*
- * Whether the writer is known to have been a member for as long as updates could commit. That holds
- * for a standby, and for the previous incarnation of this member.
- */
-static bool was_never_excluded(const struct replica *r, uint32_t writer)
-{
-	uint8_t node = writer_node(writer);
-
-	if (node == r->config.node)
-		return writer_incarnation(writer) + 1 == r->config.incarnation;
-	return node < r->config.node_count && r->view.since[node] == r->view.epoch &&
-	       writer_incarnation(writer) == r->view.incarnation[node];
-}
-
-/*
- * Returns whether the member's entry is a tombstone from before the offered update. No retry can
- * commit while a node of the write set holds the update, and none has reached this member since.
- */
-static bool precedes_offer(const struct entry *e, const struct wire_message *m)
-{
-	uint32_t epoch = generation_logged_epoch(e);
-
-	return !entry_exists(e) && epoch != 0 &&
-	       epoch <= m->request_id.request >> OFFER_EPOCH_SHIFT;
-}
-
-/* The mark rules out later updates whose epoch compaction or a join has erased. */
-bool replica_may_have_lost(const struct replica *r, const struct wire_message *offer)
-{
-	uint64_t proof = offer->request_id.request;
-
-	return (proof & OFFER_NOT_DELETED) &&
-	       proof >> OFFER_EPOCH_SHIFT >= hermes_of(r)->generation.update_epoch;
-}
-
-/*
- * If the update's coordinator was excluded, the client may have retried the request elsewhere. The
- * update must then descend from this member's version of the key, which rules that out. Otherwise
- * the higher timestamp wins, as it does between members and for a committed part (Q-COMMITTED).
- */
-static bool accepts_offer(const struct replica *r, const struct event *ev)
-{
-	const struct wire_message *m = ev->message;
-	const struct entry *e = ev->entry;
-	struct op_ts base = entry_base_ts(m->flags, m->ts.version, m->prior);
-	const struct reconcile_verdict *v =
-		&hermes_of(r)->reconcile.pass->verdicts[ev->header->from];
-	bool is_new_key = e->version == 0 && !sequence_is_part(r, m) &&
-			  (m->request_id.request & OFFER_NOT_DELETED);
-
-	if (!hermes_of(r)->reconcile.unverified)
-		return false;
-	if (was_never_excluded(r, m->ts.writer) || sequence_is_part(r, m))
-		return e->version == 0 ? is_new_key || m->ts.version > r->floor
-				       : op_ts_compare(m->ts, entry_ts(e)) > 0;
-	/* The keys of such a record may have changed since, without a change of the record. */
-	if (sequence_is_key(m->key, m->key_bytes))
-		return op_ts_same(base, entry_ts(e)) && op_ts_same(v->ts, m->ts) && v->is_admitted;
-	/* Other updates may have used the space since this one was abandoned. */
-	if (m->status == STATUS_NO_SPACE)
-		return false;
-	/* A retry would have left its value here, or the tombstone of a later delete. */
-	if (is_new_key)
-		return true;
-	/* The base of a new key is its coordinator's floor. A retry may have used a lower one. */
-	if (base.writer == 0 && base.version > r->view.versions_above)
-		return precedes_offer(e, m) && base.version >= e->version;
-	return e->version == 0 ? base.version >= r->floor : op_ts_compare(base, entry_ts(e)) >= 0;
-}
-
-bool reconcile_postpones_offer(struct replica *r, const struct event *ev)
-{
-	const struct reconcile *c = &hermes_of(r)->reconcile;
-	const struct wire_message *m = ev->message;
-	uint8_t from = ev->header->from;
-	struct reconcile_offer *o;
-
-	if (!c->unverified || m->type != WIRE_INV || (m->id & WIRE_OP_NONE) != WIRE_OP_NONE ||
-	    !is_shadow(r, from) || !r->limits.has_sequencer ||
-	    !sequence_is_key(m->key, m->key_bytes) || was_never_excluded(r, m->ts.writer) ||
-	    !op_ts_same(entry_base_ts(m->flags, m->ts.version, m->prior), entry_ts(ev->entry)) ||
-	    op_ts_same(c->pass->verdicts[from].ts, m->ts))
-		return false;
-	o = &c->pass->offer;
-	if (o->ts.version == 0) {
-		*o = (struct reconcile_offer) {
-			m->ts, from, m->flags & ENTRY_FLAGS, m->value_bytes, { 0 }
-		};
-		memcpy(o->value, m->value, m->value_bytes);
-	}
-	return true;
-}
-
 bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev)
 {
 	const struct wire_message *m = ev->message;
@@ -529,26 +390,12 @@ bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev
 	    (m->id & WIRE_OP_NONE) != WIRE_OP_NONE)
 		return false;
 	if (is_shadow(r, ev->header->from))
-		return !accepts_offer(r, ev);
+		return true; /* a shadow's disk is never a source */
 	/* Collected tombstones could fill the store again, and a pass collects none. */
 	if (ev->entry->version == 0)
 		return (m->flags & WIRE_TOMBSTONE) && m->ts.version <= r->floor &&
 		       !hermes_of(r)->join.active;
 	return op_ts_compare(entry_ts(ev->entry), m->ts) >= 0;
-}
-
-/* Call when the walk has ended and no push is in flight. */
-static void finish_pushing(struct replica *r)
-{
-	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
-
-	if (!p->has_skipped) {
-		finish_pass(r);
-		return;
-	}
-	p->has_skipped = false;
-	p->rewalks++;
-	p->cursor = 0;
 }
 
 void reconcile_on_ack(struct replica *r, const struct event *ev)
@@ -569,7 +416,7 @@ void reconcile_on_ack(struct replica *r, const struct event *ev)
 		note_progress(r);
 	p->push_count = kept;
 	if (kept == 0 && p->cursor == WALK_END)
-		finish_pushing(r);
+		finish_pass(r);
 }
 
 bool reconcile_reveals_gap(const struct replica *r, const struct event *ev)
@@ -579,16 +426,6 @@ bool reconcile_reveals_gap(const struct replica *r, const struct event *ev)
 
 	return hermes_of(r)->reconcile.unverified && m->type == WIRE_INV && m->prior != 0 &&
 	       op_ts_compare(base, entry_ts(ev->entry)) > 0;
-}
-
-/* Parts have no base, so the member adopts only those of a sequencer that was never excluded. */
-bool reconcile_gap_loses_parts(const struct replica *r, const struct event *ev)
-{
-	const struct wire_message *m = ev->message;
-
-	return is_shadow(r, ev->header->from) && sequence_is_key(m->key, m->key_bytes) &&
-	       (m->id & WIRE_OP_NONE) == WIRE_OP_NONE &&
-	       (m->ts.writer != ev->entry->writer || !was_never_excluded(r, m->ts.writer));
 }
 
 uint64_t reconcile_lowest_open(const struct replica *r)
@@ -611,8 +448,6 @@ bool reconcile_wants_entries(const struct replica *r)
 {
 	const struct reconcile *c = &hermes_of(r)->reconcile;
 
-	if (c->pass->push_count != 0 && c->pass->push[0].entry == c->pass->record)
-		return false;
 	return c->phase != RECONCILE_COMPARING && c->pass->cursor != WALK_END &&
 	       c->pass->push_count + WALK_MAX <= RECONCILE_WINDOW;
 }
@@ -627,8 +462,6 @@ void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions
 
 		if (e->version == 0)
 			continue;
-		if (is_shadow(r, r->config.node) && sequence_is_key(e->blob, e->key_bytes))
-			p->record = e;
 		if (c->phase == RECONCILE_HASHING)
 			add_key(p, e);
 		else if (p->differs[digest_key_hash(e) % p->buckets])
@@ -640,7 +473,7 @@ void reconcile_on_walk(struct replica *r, const struct event *ev, struct actions
 	if (c->phase == RECONCILE_HASHING)
 		start_comparing(r, a);
 	else if (p->push_count == 0)
-		finish_pushing(r);
+		finish_pass(r);
 }
 
 /*
@@ -662,27 +495,7 @@ static void update_pending_pushes(struct replica *r)
 			p->push[p->push_count++] = p->push[i];
 	}
 	if (count != 0 && p->push_count == 0 && p->cursor == WALK_END)
-		finish_pushing(r);
-}
-
-/*
- * The member drops offers that it must not decline and cannot store. Later offers may free the
- * space, so the shadow continues its walk and then repeats it. The record stays first (Q-OFFER).
- */
-static void skip_blocked_offers(struct replica *r)
-{
-	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
-	uint64_t wait_ns = SKIP_INTERVALS * r->config.retransmit_ns
-			   << min_u32(p->rewalks, SKIP_SHIFT_MAX);
-
-	if (p->push_count == 0 || !is_shadow(r, r->config.node) || p->push[0].entry == p->record ||
-	    r->peers[__builtin_ctz(r->view.members)].space == SPACE_OK ||
-	    r->now_ns - p->progress_ns < wait_ns)
-		return;
-	p->push_count = 0;
-	p->has_skipped = true;
-	if (p->cursor == WALK_END)
-		finish_pushing(r);
+		finish_pass(r);
 }
 
 bool reconcile_tick(struct replica *r, struct actions *a)
@@ -697,7 +510,6 @@ bool reconcile_tick(struct replica *r, struct actions *a)
 	if (c->phase == RECONCILE_COMPARING)
 		request_sums(r, a);
 	update_pending_pushes(r);
-	skip_blocked_offers(r);
 	for (uint32_t i = 0; i < p->push_count; i++)
 		send_push(r, &p->push[i], a);
 	return p->push_count != 0;

@@ -14,11 +14,8 @@
  * of them held. A view change restarts the pass. Releases before 0.2.0 do not take part.
  * generation.h covers deletes whose tombstones have been collected.
  *
- * The only member of a read-only view has no other member to compare with. Its shadows run the pass
- * instead. Their INVs are offers, which the member adopts unless they may be obsolete.
- *
  * Recovered keys are Invalid. A bucket that is identical on all members needs no replays, so each
- * member validates its keys in the background after the pass.
+ * member validates its keys in the background after the pass, once the view is writable.
  */
 #ifndef CAIRN_REPLICATION_HERMES_RECONCILE_H
 #define CAIRN_REPLICATION_HERMES_RECONCILE_H
@@ -42,26 +39,14 @@ struct reconcile_push {
 	uint8_t missing;     /* bitmap: nodes that have not acknowledged it */
 };
 
-/* A shadow's sequence record, while the workers compare its parts with their keys (Q-OFFER). */
-struct reconcile_offer {
-	struct op_ts ts; /* {0, 0}: none */
-	uint8_t from, flags;
-	uint16_t bytes;
-	uint8_t value[FIELD_BYTES_MAX];
-};
-
-struct reconcile_verdict {
-	struct op_ts ts; /* of the record that the shadow has offered */
-	bool is_admitted;
-};
-
 /* Working memory of a pass. */
 struct reconcile_pass {
 	uint64_t sums[RECONCILE_BUCKETS];
 	bool differs[RECONCILE_BUCKETS];
 	bool in_flight[RECONCILE_BUCKETS]; /* holds a key that is neither Valid nor recovered */
 	bool peer_in_flight[RECONCILE_BUCKETS]; /* at another member; indexed like `differs` */
-	bool may_validate;			/* once all members are DONE */
+	bool may_validate;			/* the sums allow it, and it has not started */
+	uint32_t epoch;				/* in which the pass started */
 	uint32_t keys;				/* hashed so far */
 	uint32_t buckets;    /* compared; fewer than RECONCILE_BUCKETS for a small shard */
 	uint32_t bucket;     /* first of the chunk that is requested */
@@ -69,14 +54,9 @@ struct reconcile_pass {
 	uint32_t cursor;     /* of the walk through the store */
 	uint32_t push_count; /* unacknowledged, oldest first */
 	uint32_t attempts;   /* retransmissions since the last progress */
-	uint32_t rewalks;    /* walks that were repeated for skipped offers */
-	bool has_skipped;    /* in the current walk */
 	uint64_t resend_ns, progress_ns;
 	struct reconcile_push push[RECONCILE_WINDOW];
 	uint8_t reply[WIRE_DIGEST_BYTES];
-	struct entry *record; /* a shadow's sequence record, which it offers first; or NULL */
-	struct reconcile_offer offer;
-	struct reconcile_verdict verdicts[NODES_MAX];
 };
 
 struct reconcile {
@@ -116,20 +96,8 @@ void reconcile_on_ack(struct replica *r, const struct event *ev);
 bool reconcile_reveals_gap(const struct replica *r, const struct event *ev);
 
 /*
- * For an INV that reveals a gap. Returns whether it is a shadow's offer of a sequence record, and
- * offers may not restore the committed batches that this member has lost (Q-GAP).
- */
-bool reconcile_gap_loses_parts(const struct replica *r, const struct event *ev);
-
-/*
- * Returns whether the message offers a sequence record that has no verdict yet (Q-OFFER). The
- * caller then drops the message, and the shadow retransmits it.
- */
-bool reconcile_postpones_offer(struct replica *r, const struct event *ev);
-
-/*
  * reconcile_has_pushed_update: this INV is a push, and this replica already has the update or a
- * successor, or declines a shadow's offer. It acknowledges in any state of the key, because such an
+ * successor, or the sender is a shadow. It acknowledges in any state of the key, because such an
  * ACK commits nothing.
  */
 bool reconcile_has_pushed_update(const struct replica *r, const struct event *ev);

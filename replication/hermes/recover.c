@@ -11,8 +11,9 @@ static uint32_t recover_update(struct replica *r, const struct entry *e,
 		manifest_recover_update(r, m);
 	if (e && op_ts_compare(m->ts, entry_ts(e)) > 0)
 		outcome_settle_by(r, e, m);
-	if (!moved && sequence_is_part(r, m))
-		return sequence_recover_part(r, m);
+	/* The parts of shard 0 follow their record in the same log. */
+	if (!moved && r->config.shard != 0 && sequence_is_part(r, m))
+		hermes_of(r)->sequence.missing = m->request_id.request;
 	/*
 	 * Whose it is was not known then, and is not now: it may be anybody's. What was only
 	 * written again had been forgotten in order.

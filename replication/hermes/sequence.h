@@ -7,15 +7,9 @@
 
 struct op;
 
-/* In place of an outcome: the log holds this update as a part, with its record's version. */
-#define SEQUENCE_RECOVERED_PART (ENTRY_PENDING + 1)
-
 struct sequence {
 	uint64_t missing; /* the tag of a recovered part whose record this node lacks, or 0 */
 	bool is_orphaned; /* no member has that record */
-	uint64_t highest; /* the highest tag of a recovered part, or 0 */
-	/* A committed record. Its writer's recovered parts are committed too, unless pending. */
-	struct op_ts committed;
 
 	/* The rest is used in shard 0 only. */
 	struct op_ts applied; /* the latest record whose parts are durable on this node */
@@ -30,12 +24,6 @@ enum step_next sequence_on(struct replica *r, const struct event *ev, struct act
 
 /* Returns whether the update is a part that this cluster has logged with its record's version. */
 bool sequence_is_part(const struct replica *r, const struct wire_message *m);
-
-/* Notes a part that recovery has read. Returns the value for entry->outcome. */
-uint32_t sequence_recover_part(struct replica *r, const struct wire_message *m);
-
-/* Returns the tag for offering `e` as a committed part, or 0 if it is not known to be one. */
-uint64_t sequence_committed_tag(const struct replica *r, const struct entry *e);
 
 /* Returns whether `e` is a record that this node may neither acknowledge nor commit yet. */
 bool sequence_is_unapplied(const struct replica *r, const struct entry *e);

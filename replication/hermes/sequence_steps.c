@@ -78,37 +78,6 @@ bool sequence_is_part(const struct replica *r, const struct wire_message *m)
 	return part_tag_of(r->config.cluster, m->request_id, m->prior) != 0;
 }
 
-uint32_t sequence_recover_part(struct replica *r, const struct wire_message *m)
-{
-	struct sequence *s = &hermes_of(r)->sequence;
-	uint64_t tag = m->request_id.request;
-
-	/* The parts of shard 0 follow their record in the same log. */
-	if (r->config.shard != 0)
-		s->missing = tag;
-	if (part_tag_is_after(tag, s->highest))
-		s->highest = tag;
-	return SEQUENCE_RECOVERED_PART;
-}
-
-/* A join may have replaced an uncommitted record with its base, and left the record's parts. */
-void replica_sequence_note_base(struct replica *r, uint64_t version, struct op_ts base)
-{
-	struct sequence *s = &hermes_of(r)->sequence;
-
-	if (base.writer != 0 && !part_tag_is_after(s->highest, version))
-		s->committed = base;
-}
-
-uint64_t sequence_committed_tag(const struct replica *r, const struct entry *e)
-{
-	struct op_ts record = hermes_of(r)->sequence.committed;
-
-	if (e->outcome != SEQUENCE_RECOVERED_PART || e->writer != record.writer)
-		return 0;
-	return part_tag(r->config.cluster, record.version);
-}
-
 void replica_sequence_note_record(struct replica *r, uint64_t version, bool is_reconciled)
 {
 	struct sequence *s = &hermes_of(r)->sequence;
@@ -175,7 +144,6 @@ static enum step_next install(struct replica *r, const struct event *ev, struct 
 	    hermes_validate_committed(r, e, a))
 		return STEP_SAME;
 	outcome_settle_from(r, e, part->base);
-	generation_on_update(r);
 	hermes_adopt_part(r, e, &inv, a);
 	return op_left(r);
 }
@@ -269,45 +237,6 @@ static void replay(struct replica *r, struct entry *e, struct actions *a)
 	if (e->state == HERMES_INVALID && e->op == OP_NONE && e->wait == OP_NONE &&
 	    has_record_op(r))
 		op_visit(r, e, a);
-}
-
-/* ---- a shadow's offer of a record (Q-OFFER) -------------------------------------------------- */
-
-bool replica_sequence_offer(const struct replica *r, struct value *ret_value)
-{
-	const struct reconcile *c = &hermes_of(r)->reconcile;
-	const struct reconcile_offer *o;
-
-	if (!c->unverified || c->phase == RECONCILE_IDLE)
-		return false;
-	o = &c->pass->offer;
-	*ret_value = (struct value) { o->value, o->bytes, o->flags };
-	return o->ts.version != 0;
-}
-
-bool replica_sequence_admits(const struct replica *r, const struct entry *e,
-			     const struct sequence_part *part, uint32_t writer)
-{
-	struct op_ts held = e ? entry_ts(e) : (struct op_ts) { 0, 0 };
-	bool is_absent = !(e && entry_exists(e));
-
-	if (op_ts_same(held, (struct op_ts) { part->version, writer }))
-		return true;
-	/* Any node may have started to create the key from its own floor (Q-RANK). */
-	if (is_absent && part->version <= max_u64(r->floor, r->deleted_version) + STEP_BLIND)
-		return false;
-	if (part->base.version == 0)
-		return is_absent;
-	return held.version == 0 ? part->base.version >= r->floor
-				 : op_ts_compare(held, part->base) <= 0;
-}
-
-void replica_sequence_decide_offer(struct replica *r, bool is_admitted)
-{
-	struct reconcile_pass *p = hermes_of(r)->reconcile.pass;
-
-	p->verdicts[p->offer.from] = (struct reconcile_verdict) { p->offer.ts, is_admitted };
-	p->offer.ts = (struct op_ts) { 0, 0 };
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */

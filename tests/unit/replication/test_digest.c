@@ -323,6 +323,82 @@ static void read_only_view_validates_nothing(void **state)
 	assert_int_equal(valid_keys(0), 0);
 }
 
+/* These members restart, and reconcile in a read-only view. */
+static void reconcile_read_only(uint8_t members)
+{
+	restart(ALL);
+	view.read_only = true;
+	next_view(members, 0);
+	rig_run(40);
+	assert_false(replica_status(rig_nodes[0].r).unverified);
+	view.read_only = false;
+}
+
+static void writable_view_validates_without_another_pass(void **state)
+{
+	(void)state;
+	for (uint8_t members = 0x1; members <= ALL; members = (uint8_t)(members << 1 | 1)) {
+		reconcile_read_only(members);
+		next_view(members, 0);
+		rig_run(40);
+		for (uint8_t n = 0; members >> n & 1; n++) {
+			assert_int_equal(hermes_of(rig_nodes[n].r)->reconcile.phase,
+					 RECONCILE_IDLE);
+			assert_int_equal(valid_keys(n), KEYS);
+			assert_int_equal(rig_counters(n)->inv_sent, 0);
+		}
+	}
+}
+
+/* The standby holds a different update, and its return makes the view writable. */
+static void returning_standby_is_compared_before_validation(void **state)
+{
+	(void)state;
+	rig_put(1, KEY, 200, "only at the standby");
+	reconcile_read_only(0x1);
+	next_view(0x3, 0);
+	rig_tick(0, 1);
+	assert_int_equal(valid_keys(0), 0);
+	rig_run(40);
+	rig_holds(0, KEY, HERMES_INVALID, 4, "only at the standby");
+	assert_in_range(valid_keys(0), KEYS - 6, KEYS - 1);
+}
+
+/* Node 0 still serves when the view changes, and has not received the sums of node 1. */
+static void unfinished_pass_validates_nothing(void **state)
+{
+	(void)state;
+	reconcile_read_only(0x1);
+	view.read_only = true;
+	next_view(0x3, 0);
+	rig_tick(1, 1);
+	rig_deliver(WIRE_HELLO, 1, 0);
+	assert_true(reconcile_is_running(&hermes_of(rig_nodes[0].r)->reconcile));
+	view.read_only = false;
+	next_view(0x3, 0);
+	rig_tick(0, 1);
+	assert_int_equal(valid_keys(0), 0);
+}
+
+static uint8_t reported_pass(uint8_t from, uint8_t to)
+{
+	rig_tick(from, 1);
+	return rig_find(WIRE_HELLO, from, to)->m.value[WIRE_HELLO_PASS];
+}
+
+/* A node of release 0.3.0 must neither push a shadow's keys nor wait for them. */
+static void lone_member_and_shadow_report_no_pass(void **state)
+{
+	(void)state;
+	restart(ALL);
+	replica_limits(rig_nodes[0].r)->awaits_record = true;
+	view.read_only = true;
+	next_view(0x1, 0x4);
+	assert_true(replica_status(rig_nodes[0].r).unverified);
+	assert_int_equal(reported_pass(0, 2), WIRE_PASS_DONE);
+	assert_int_equal(reported_pass(2, 0), WIRE_PASS_DONE);
+}
+
 static void shadow_of_an_earlier_epoch_prevents_validation(void **state)
 {
 	(void)state;
@@ -410,6 +486,10 @@ int main(void)
 		TEST(identical_keys_are_validated_without_replays),
 		TEST(differing_key_is_not_validated),
 		TEST(read_only_view_validates_nothing),
+		TEST(writable_view_validates_without_another_pass),
+		TEST(returning_standby_is_compared_before_validation),
+		TEST(unfinished_pass_validates_nothing),
+		TEST(lone_member_and_shadow_report_no_pass),
 		TEST(shadow_of_an_earlier_epoch_prevents_validation),
 		LEGACY_TEST(legacy_member_prevents_validation),
 		TEST(update_in_flight_is_not_validated),
