@@ -19,7 +19,7 @@ from lab import Failed, expect, note, until  # noqa: E402
 def read_page():
     """(its commands, the data port)"""
     with open(os.path.join(HERE, "../../docs/operations/appliance.md"), encoding="utf-8") as f:
-        part = f.read().partition("### In QEMU")[2].partition("\n## ")[0]
+        part = f.read().partition("## In QEMU")[2].partition("\n## ")[0]
     device = re.search(r'`device = "pci:([0-9a-f:.]+)"`', part)
     commands = "\n".join(line[4:] for line in part.splitlines() if line.startswith("    "))
     expect(device and "qemu-system-x86_64 " in commands, f"the page has both: {part}")
