@@ -198,12 +198,20 @@ static void open_gates(struct batch *b)
 
 /* ---- running the tasks ---- */
 
-/* Only the cluster can decide whether an expiry time that an earlier task has set has passed. */
+/*
+ * Return true if the task can run on the uncommitted changes of earlier tasks. Only the cluster can
+ * assign a version to those changes, or decide whether an expiry time that they set has passed.
+ */
 static bool may_follow(const struct task *t)
 {
-	for (const struct task_key *k = t->keys; k && k->gate; k = k->next)
-		if (item_seems_expired(&k->gate->item, t->executor->queues->alarms->unix_us / 1000))
+	for (const struct task_key *k = t->keys; k && k->gate; k = k->next) {
+		const struct item *item = &k->gate->item;
+
+		if (t->needs_version && item->changes > 0)
 			return false;
+		if (item_seems_expired(item, t->executor->queues->alarms->unix_us / 1000))
+			return false;
+	}
 	return true;
 }
 

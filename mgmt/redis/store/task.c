@@ -130,7 +130,9 @@ void task_start(struct task *t)
 		task_run(t);
 		t->done(t, OUTCOME_OK);
 	} else if (!t->keys->next && !t->proves_absence) {
-		t->job = (struct job) { .run = job_run, .done = job_done };
+		t->job = (struct job) { .run = job_run,
+					.done = job_done,
+					.needs_version = t->needs_version };
 		queue_add(t->executor->queues, t->keys->key, &t->job);
 	} else {
 		executor_add(t->executor, t);

@@ -52,6 +52,7 @@ struct task {
 	size_t (*run)(struct task *t);
 	void (*done)(struct task *t, enum outcome outcome);
 	bool proves_absence; /* `run` needs each key's `absence` */
+	bool needs_version;  /* run only on unmodified items, as in struct job */
 
 	struct executor *executor;
 	struct account *account;

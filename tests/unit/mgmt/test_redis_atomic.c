@@ -359,6 +359,25 @@ static void test_watch_notices_an_absent_key_that_existed_meanwhile(void **state
 	talk(&a, "multi;set x 1;exec", "+OK;+QUEUED;*1 +OK");
 }
 
+/* The WATCH finds the key absent, and its second read shares a transaction with the creation. */
+static void test_watch_of_a_key_that_is_being_created(void **state)
+{
+	struct rig_client slow;
+
+	(void)state;
+	rig_open(&slow, rig, 0, CONNECTION_OPERATOR);
+	rig->lock_wait_ns = 50 * ALARM_MS;
+	say(&slow, "msetnx draft 1 other 1");
+	rig_run(rig, 5);
+	say(&neighbour, "rename draft job");
+	rig_run(rig, 5);
+	talk(&a, "watch job", "+OK");
+	hears(&slow, ":1");
+	hears(&neighbour, "+OK");
+	talk(&a, "get job;multi;set job 2;exec", "$1 1;+OK;+QUEUED;*1 +OK");
+	rig_close(&slow);
+}
+
 static void test_small_edits_of_large_values_are_atomic(void **state)
 {
 	(void)state;
@@ -394,6 +413,7 @@ int main(void)
 		TEST(test_a_timeout_stops_writes_that_are_still_in_the_socket),
 		TEST(test_blind_writes_do_not_wait_for_each_other),
 		TEST(test_watch_notices_an_absent_key_that_existed_meanwhile),
+		TEST(test_watch_of_a_key_that_is_being_created),
 		TEST(test_small_edits_of_large_values_are_atomic),
 	};
 

@@ -138,6 +138,7 @@ static void watch_done(struct job *j, enum outcome outcome)
 	w->task.run = absence_run;
 	w->task.done = absence_done;
 	w->task.proves_absence = true;
+	w->task.needs_version = true;
 	task_start(&w->task);
 }
 
