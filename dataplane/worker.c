@@ -95,9 +95,6 @@ uint32_t worker_poll(struct worker *w, uint64_t now_ns)
 	shards_sweep(&w->shards);
 	did += compaction_poll(&w->log);
 	send_and_write(w);
-	if (w->base.config.disk_blocks)
-		w->service.busy_ns +=
-			base_clock_ns(&w->base) - min_u64(now_ns, base_clock_ns(&w->base));
 	w->base.count.polls++;
 	w->base.count.polls_idle += did == 0;
 	return did;

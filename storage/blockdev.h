@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * blockdev.h: the seam between storage and the disk. A block device is a fixed-size array of
- * blocks. Two sides implement it, chosen at link time: storage/blockdev_file.c (io_uring, or system
- * calls where it has no use) and tests/sim/sim_disk.c (virtual time, torn and lost writes). One
+ * blocks. Two sides implement it, chosen at link time: storage/blockdev_file.c (io_uring, or an
+ * I/O thread without it) and tests/sim/sim_disk.c (virtual time, torn and lost writes). One
  * thread owns a device.
  *
  * A write is durable when its completion arrives with result == bytes, and not before: there is no

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* blockdev_file.c: files and block devices through io_uring or pwritev2. */
+/* blockdev_file.c: files and block devices through io_uring or an I/O thread. */
 #include "storage/blockdev_file.h"
 
 #include <errno.h>
@@ -11,9 +11,10 @@
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "storage/io_thread.h"
 
 #define RING_ENTRIES 16u
 #define PAUSE_MAX_NS 1000000u
@@ -25,15 +26,8 @@ _Static_assert(RING_ENTRIES > BLOCKDEV_DEPTH, "a submission entry is always free
 enum backend {
 	BACKEND_UNDECIDED, /* no transfer yet: the ring belongs to the thread of the first one */
 	BACKEND_URING,
-	BACKEND_SYNC,
-};
-
-struct transfer {
-	uint64_t token;
-	void *data;
-	uint64_t offset;
-	uint32_t bytes;
-	bool write;
+	BACKEND_THREAD,
+	BACKEND_INLINE, /* a file in memory: a transfer is a copy, and waits for no disk */
 };
 
 struct blockdev {
@@ -46,8 +40,8 @@ struct blockdev {
 	bool proven;	    /* a write has become durable, so this way of writing works here */
 	int error;	    /* of the first write that failed: all later ones fail with it */
 	uint64_t paused_ns; /* shared: end of the last pause */
-	int event;	    /* blockdev_file_event; -1: nobody has asked */
-	bool no_dsync_flag; /* pwrite and fdatasync: the medium or the kernel has no use for it */
+	_Atomic int event;  /* blockdev_file_event; -1: nobody has asked */
+	bool no_dsync_flag; /* write and fdatasync: the medium has no use for RWF_DSYNC */
 	enum backend backend;
 	uint32_t in_flight;
 	uint32_t finished_count; /* transfers not yet polled */
@@ -58,9 +52,12 @@ struct blockdev {
 	 * that could not be written the kernel tells once, whoever asks first, so that of two
 	 * flushes one could take the other's error.
 	 */
-	struct transfer slot[BLOCKDEV_DEPTH];
+	struct io_transfer slot[BLOCKDEV_DEPTH];
 	uint32_t running, written, flushing;
 	struct io_uring ring;
+	bool has_thread; /* BACKEND_THREAD starts it at the first transfer */
+	cpu_set_t avoided_cores;
+	struct io_thread thread;
 };
 
 /* drop_direct: the file system may refuse O_DIRECT at open, or only at the first transfer. */
@@ -145,6 +142,8 @@ int blockdev_file_open(const char *path, const struct blockdev_file_options *opt
 	memset(dev, 0, sizeof(*dev));
 	dev->read_only = options != NULL && options->read_only;
 	dev->shared = options != NULL && options->shared;
+	if (options != NULL)
+		dev->avoided_cores = options->avoided_cores;
 	dev->event = -1;
 	rc = open_locked(dev, path);
 	if (rc == 0)
@@ -166,13 +165,13 @@ int blockdev_file_open(const char *path, const struct blockdev_file_options *opt
 	/* Pages that could not be written count as clean: rather read what the disk has. */
 	if (dev->medium.sync == MEDIUM_FLUSH)
 		(void)posix_fadvise(dev->fd, 0, 0, POSIX_FADV_DONTNEED);
-	/*
-	 * Buffered writes would go to kernel helper threads, which starve beside polling ones; into
-	 * memory it is a copy.
-	 */
-	if (!dev->direct || dev->medium.sync == MEDIUM_MEMORY ||
-	    (options != NULL && options->uring_disabled))
-		dev->backend = BACKEND_SYNC;
+	/* io_uring gives buffered writes to kernel threads that starve beside polling ones. */
+	if (!dev->direct)
+		dev->backend = BACKEND_THREAD;
+	if (dev->medium.sync == MEDIUM_MEMORY)
+		dev->backend = BACKEND_INLINE;
+	if (options != NULL && options->uring_disabled)
+		dev->backend = BACKEND_THREAD;
 	*ret_dev = dev;
 	return 0;
 }
@@ -189,6 +188,8 @@ void blockdev_file_close(struct blockdev *dev)
 	}
 	if (dev->backend == BACKEND_URING)
 		io_uring_queue_exit(&dev->ring);
+	if (dev->has_thread)
+		io_thread_stop(&dev->thread);
 	/*
 	 * The kernel lets go of a ring's files a little later; the lock must not linger with them.
 	 */
@@ -221,7 +222,9 @@ bool blockdev_cached(const struct blockdev *dev)
 
 const char *blockdev_file_backend(const struct blockdev *dev)
 {
-	return dev->backend == BACKEND_SYNC ? "pwritev2" : "io_uring";
+	bool calls = dev->backend == BACKEND_THREAD || dev->backend == BACKEND_INLINE;
+
+	return calls ? "pwritev2" : "io_uring";
 }
 
 uint64_t blockdev_bytes(const struct blockdev *dev)
@@ -244,12 +247,12 @@ static void start_ring(struct blockdev *dev)
 		params = (struct io_uring_params) { 0 };
 		rc = io_uring_queue_init_params(RING_ENTRIES, &dev->ring, &params);
 	}
-	dev->backend = rc < 0 ? BACKEND_SYNC : BACKEND_URING;
+	dev->backend = rc < 0 ? BACKEND_THREAD : BACKEND_URING;
 	if (rc == 0 &&
 	    (io_uring_register_files(&dev->ring, &dev->fd, 1) < 0 ||
 	     (dev->event >= 0 && io_uring_register_eventfd(&dev->ring, dev->event) < 0))) {
 		io_uring_queue_exit(&dev->ring);
-		dev->backend = BACKEND_SYNC;
+		dev->backend = BACKEND_THREAD;
 	}
 }
 
@@ -274,7 +277,7 @@ int blockdev_file_event(struct blockdev *dev)
 }
 
 /* end_transfer: the caller may take it. An error is final: a later flush would not tell of it. */
-static void end_transfer(struct blockdev *dev, const struct transfer *t, int32_t result)
+static void end_transfer(struct blockdev *dev, const struct io_transfer *t, int32_t result)
 {
 	if (result == -ENODATA) /* the kernel's word for a place that the disk cannot read */
 		result = -EIO;
@@ -289,15 +292,15 @@ static void end_transfer(struct blockdev *dev, const struct transfer *t, int32_t
 
 /*
  * refused_direct: a file system may take O_DIRECT, reads with it, and refuse the first write: then
- * all goes through the page cache. true: try again.
+ * all goes through the page cache. true: try *t again, which has been changed to suit that.
  */
-static bool refused_direct(struct blockdev *dev, const struct transfer *t, int error)
+static bool refused_direct(struct blockdev *dev, struct io_transfer *t, int error)
 {
-	if (!t->write || dev->proven || !dev->direct || (error != EINVAL && error != EOPNOTSUPP))
+	if (!t->write || dev->proven || !t->direct || (error != EINVAL && error != EOPNOTSUPP))
 		return false;
 	drop_direct(dev->fd);
-	dev->direct = false;
-	dev->no_dsync_flag = true;
+	dev->direct = t->direct = false;
+	dev->no_dsync_flag = t->needs_flush = true;
 	dev->medium.sync = MEDIUM_FLUSH;
 	return true;
 }
@@ -315,7 +318,7 @@ static int uring_enter(struct blockdev *dev)
 	return rc == 1 ? 0 : -EIO;
 }
 
-static int uring_submit(struct blockdev *dev, const struct transfer *t)
+static int uring_submit(struct blockdev *dev, const struct io_transfer *t)
 {
 	struct io_uring_sqe *sqe = io_uring_get_sqe(&dev->ring);
 	uint32_t slot = (uint32_t)__builtin_ctz(~(dev->running | dev->written | dev->flushing));
@@ -338,37 +341,43 @@ static int uring_submit(struct blockdev *dev, const struct transfer *t)
 	return 0;
 }
 
-static ssize_t write_durable(struct blockdev *dev, const struct transfer *t)
+static void run_inline(struct blockdev *dev, struct io_transfer *t)
 {
-	struct iovec part = { .iov_base = t->data, .iov_len = t->bytes };
-	ssize_t n;
-
-	if (!dev->no_dsync_flag) {
-		n = pwritev2(dev->fd, &part, 1, (off_t)t->offset, RWF_DSYNC);
-		if (n >= 0 || (errno != ENOSYS && errno != EOPNOTSUPP && errno != EINVAL))
-			return n;
-		dev->no_dsync_flag = true;
-	}
-	n = pwrite(dev->fd, t->data, t->bytes, (off_t)t->offset);
-	if (n >= 0 && fdatasync(dev->fd) < 0)
-		return -1;
-	return n;
-}
-
-static void sync_transfer(struct blockdev *dev, const struct transfer *t)
-{
-	ssize_t n;
-
-	do {
-		n = t->write ? write_durable(dev, t)
-			     : pread(dev->fd, t->data, t->bytes, (off_t)t->offset);
-	} while (n < 0 && (errno == EINTR || refused_direct(dev, t, errno)));
-	end_transfer(dev, t, n < 0 ? -errno : (int32_t)n);
+	io_thread_run_inline(dev->fd, t);
+	if (refused_direct(dev, t, -t->result))
+		io_thread_run_inline(dev->fd, t);
+	end_transfer(dev, t, t->result);
 	if (dev->event >= 0)
 		(void)eventfd_write(dev->event, 1);
 }
 
-static int start(struct blockdev *dev, const struct transfer *t)
+static int thread_submit(struct blockdev *dev, const struct io_transfer *t)
+{
+	if (!dev->has_thread) {
+		int rc = io_thread_start(&dev->thread, dev->fd, &dev->event, &dev->avoided_cores);
+
+		if (rc < 0)
+			return rc;
+		dev->has_thread = true;
+	}
+	io_thread_submit(&dev->thread, t);
+	return 0;
+}
+
+/* Takes the transfers that the thread has finished. With `wait`, it waits for the first. */
+static void thread_reap(struct blockdev *dev, bool wait)
+{
+	struct io_transfer t;
+
+	for (; io_thread_take(&dev->thread, wait, &t); wait = false) {
+		if (refused_direct(dev, &t, -t.result))
+			io_thread_submit(&dev->thread, &t);
+		else
+			end_transfer(dev, &t, t.result);
+	}
+}
+
+static int start(struct blockdev *dev, struct io_transfer *t)
 {
 	int rc = 0;
 
@@ -376,6 +385,8 @@ static int start(struct blockdev *dev, const struct transfer *t)
 	must(t->bytes > 0 && t->bytes <= BLOCKDEV_TRANSFER_MAX && t->bytes % BLOCK_BYTES == 0);
 	must(t->offset % BLOCK_BYTES == 0 && (uintptr_t)t->data % BLOCK_BYTES == 0);
 	must(t->offset <= dev->bytes && t->bytes <= dev->bytes - t->offset);
+	t->direct = dev->direct;
+	t->needs_flush = dev->no_dsync_flag;
 	if (dev->backend == BACKEND_UNDECIDED)
 		start_ring(dev);
 	if (dev->backend == BACKEND_URING) {
@@ -387,8 +398,10 @@ static int start(struct blockdev *dev, const struct transfer *t)
 			rc = dev->backend == BACKEND_URING ? uring_submit(dev, t) : 0;
 		}
 	}
-	if (rc == 0 && dev->backend == BACKEND_SYNC)
-		sync_transfer(dev, t);
+	if (dev->backend == BACKEND_THREAD)
+		rc = thread_submit(dev, t);
+	else if (dev->backend == BACKEND_INLINE)
+		run_inline(dev, t);
 	if (rc == 0)
 		dev->in_flight++;
 	return rc;
@@ -399,7 +412,7 @@ int blockdev_write(struct blockdev *dev, uint64_t token, const void *data, uint3
 {
 	if (dev->read_only)
 		return -EROFS;
-	return start(dev, &(struct transfer) { .token = token,
+	return start(dev, &(struct io_transfer) { .token = token,
 					       .data = (void *)(uintptr_t)data,
 					       .bytes = bytes,
 					       .offset = offset,
@@ -429,7 +442,7 @@ int blockdev_read(struct blockdev *dev, uint64_t token, void *data, uint32_t byt
 {
 	if (dev->shared)
 		pause_reading(dev);
-	return start(dev, &(struct transfer) {
+	return start(dev, &(struct io_transfer) {
 				  .token = token, .data = data, .bytes = bytes, .offset = offset });
 }
 
@@ -463,14 +476,14 @@ static void begin_flush(struct blockdev *dev)
 
 static void take_transfer(struct blockdev *dev, uint32_t slot, int32_t result)
 {
-	const struct transfer *t = &dev->slot[slot];
+	struct io_transfer *t = &dev->slot[slot];
 
 	must(slot < BLOCKDEV_DEPTH && (dev->running >> slot & 1) != 0);
 	dev->running &= ~(1u << slot);
 	if (t->write && result == (int32_t)t->bytes && dev->no_dsync_flag)
 		dev->written |= 1u << slot;
 	else if (result < 0 && dev->in_flight == 1 && refused_direct(dev, t, -result))
-		dev->backend = BACKEND_SYNC;
+		dev->backend = BACKEND_THREAD;
 	else
 		end_transfer(dev, t, result);
 }
@@ -491,9 +504,12 @@ static void uring_reap(struct blockdev *dev)
 		dev->flushing = 0;
 	}
 	io_uring_cq_advance(&dev->ring, n);
-	if (dev->backend == BACKEND_SYNC) {
+	if (dev->backend == BACKEND_THREAD) {
 		io_uring_queue_exit(&dev->ring);
-		sync_transfer(dev, &dev->slot[slot]);
+		int rc = thread_submit(dev, &dev->slot[slot]);
+
+		if (rc < 0)
+			end_transfer(dev, &dev->slot[slot], rc);
 	} else if (dev->written != 0 && dev->flushing == 0) {
 		begin_flush(dev);
 	}
@@ -507,6 +523,8 @@ uint32_t blockdev_poll(struct blockdev *dev, struct blockdev_completion *out, ui
 		return 0;
 	if (dev->backend == BACKEND_URING)
 		uring_reap(dev);
+	else if (dev->has_thread)
+		thread_reap(dev, false);
 	n = dev->finished_count < max ? dev->finished_count : max;
 	memcpy(out, dev->finished, n * sizeof(*out));
 	dev->finished_count -= n;
@@ -523,6 +541,10 @@ void blockdev_wait(struct blockdev *dev)
 
 	must(dev->in_flight > 0);
 	while (dev->finished_count == 0) {
+		if (dev->has_thread) {
+			thread_reap(dev, true);
+			continue;
+		}
 		do {
 			rc = io_uring_wait_cqe(&dev->ring, &cqe);
 		} while (rc == -EINTR);

@@ -3,7 +3,8 @@
  * blockdev_file.h: the real side of blockdev.h: a regular file (pre-written with zeros) or a block
  * device, opened past the page cache. A write is made durable in the way that its file system keeps
  * (medium.h): by a flag on the write, or by a flush after it. io_uring where the kernel has it and
- * direct I/O works; otherwise one system call or two, over before blockdev_write returns.
+ * direct I/O works; otherwise a thread makes the system calls (io_thread.h), so the caller never
+ * waits for a disk. Only a file in memory (tmpfs) is written before blockdev_write returns.
  *
  * One thread uses a device at a time; it may be opened on one thread and then handed to another
  * while nothing is in flight.
@@ -11,14 +12,17 @@
 #ifndef CAIRN_STORAGE_BLOCKDEV_FILE_H
 #define CAIRN_STORAGE_BLOCKDEV_FILE_H
 
+#include <sched.h>
+
 #include "storage/blockdev.h"
 #include "storage/medium.h"
 
 struct blockdev_file_options {
-	bool uring_disabled; /* use pwritev2 even if there is io_uring */
+	bool uring_disabled; /* always use the I/O thread */
 	bool read_only;	     /* blockdev_write gives -EROFS; several may do so at once */
 	bool shared;	     /* others use the disk, too: blockdev_read first sleeps for a quarter
 			      * of what the last one and its use took, 1 ms at most */
+	cpu_set_t avoided_cores; /* polling cores, which the I/O thread avoids if it can */
 };
 
 /*
@@ -71,7 +75,7 @@ void blockdev_file_hurry(struct blockdev *dev);
 /*
  * blockdev_file_event: an eventfd that is readable when a transfer has ended since it was last
  * emptied, for a thread that sleeps. -1: there is none to be had. The thread that uses the device
- * asks.
+ * asks. It may also become readable just after the transfer has been polled.
  */
 int blockdev_file_event(struct blockdev *dev);
 
@@ -81,7 +85,7 @@ const struct medium *blockdev_file_medium(const struct blockdev *dev);
 /* blockdev_file_direct: false: no direct I/O on this file system; the page cache is used. */
 bool blockdev_file_direct(const struct blockdev *dev);
 
-/* blockdev_file_backend: "io_uring" or "pwritev2"; known after the first transfer. */
+/* blockdev_file_backend: "io_uring", or else "pwritev2"; known after the first transfer. */
 const char *blockdev_file_backend(const struct blockdev *dev);
 
 #endif

@@ -137,8 +137,6 @@ struct worker_config {
 	/* Ends the process because stored data at `address` is damaged. If NULL, must() fails. */
 	void (*on_memory_damage)(const void *context, const void *address);
 	const void *damage_context;
-	/* The disk does not use io_uring, so each write blocks the thread. */
-	bool disk_blocks;
 	/* The key file's contents, or NULL. The seed must be random for each worker and process. */
 	const struct key_board *keys;
 	uint8_t key_seed[32];

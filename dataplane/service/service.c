@@ -347,22 +347,17 @@ static bool carry_out(struct view_service *s)
 
 /* ---- health ---------------------------------------------------------------------------------- */
 
-/*
- * look_late: was there no round since the last look, though there should have been? Where writes
- * block, whatever happens in a round may be the disk's fault, and only the time between them tells.
- */
+/* look_late: was there no round since the last look, though there should have been? */
 static uint8_t look_late(struct view_service *s)
 {
 	struct stall *late = &s->late;
 	uint64_t now_ns = s->round_ns; /* the time in this round is none between two */
 	uint64_t past_ns = now_ns - min_u64(late->sampled_ns, now_ns);
-	uint64_t idle_ns = past_ns - min_u64(s->busy_ns, past_ns);
-	bool stood = idle_ns > LOOK_BEATS * s->base->config.membership.heartbeat_ns;
+	bool stood = past_ns > LOOK_BEATS * s->base->config.membership.heartbeat_ns;
 
-	s->busy_ns = 0;
 	if (s->base->count.polls !=
 	    0) /* before the first round others may still be reading their logs */
-		stall_sample(late, now_ns, stood ? idle_ns : 0,
+		stall_sample(late, now_ns, stood ? past_ns : 0,
 			     1 + s->base->config.membership.slow_ns / 2);
 	return stall_encode(late);
 }

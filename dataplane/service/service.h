@@ -29,7 +29,6 @@ struct view_service {
 	uint64_t began;	    /* wal_extent at startup */
 	struct stall late;  /* stalls of this worker */
 	uint64_t round_ns;  /* start of this poll iteration */
-	uint64_t busy_ns;   /* with disk_blocks: time spent polling since the last sample */
 
 	/* Worker 0 only. */
 	bool waiting;	      /* some worker has not confirmed the newest order yet */

@@ -316,13 +316,11 @@ static void warn_disk(const struct stats_region *r, json_t *list)
 			     "stream-N.wal in its data directory: touch new; chattr +C new; cat "
 			     "stream-N.wal > new; mv new stream-N.wal");
 		add_problem(list, &p);
-	} else if (!(r->disk_uring && r->disk_direct)) {
+	} else if (!r->disk_direct) {
 		warn(list, PROBLEM_DISK_BACKEND,
-		     "the log on %.20s is written with %s%s, which is slower than io_uring with "
+		     "the log on %.20s is written through the page cache, which is slower than "
 		     "direct I/O",
-		     r->disk_type[0] ? r->disk_type : "its disk",
-		     r->disk_uring ? "io_uring" : "pwritev2",
-		     r->disk_direct ? "" : " through the page cache");
+		     r->disk_type[0] ? r->disk_type : "its disk");
 	}
 }
 

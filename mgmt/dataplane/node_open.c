@@ -219,9 +219,13 @@ static int check_owner(struct node_worker *w, const char *path)
  */
 static int open_patiently(const char *path, struct node_worker *w, bool read_only)
 {
-	const struct blockdev_file_options options = { .shared = w->node->idle != IDLE_SPIN,
-						       .read_only = read_only };
+	struct blockdev_file_options options = { .shared = w->node->idle != IDLE_SPIN,
+						 .read_only = read_only };
+	const struct config *c = w->node->config;
 	struct timespec pause = { .tv_nsec = 10000000 };
+
+	for (uint32_t i = 0; i < c->cpu_cores.count; i++)
+		CPU_SET(c->cpu_cores.core[i], &options.avoided_cores);
 	int rc = blockdev_file_open(path, &options, &w->disk);
 
 	for (int i = 0; rc == -EBUSY && i < NODE_BUSY_TRIES && !w->node->stop; i++) {
@@ -519,7 +523,6 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.housekeeping_ns = NODE_HOUSEKEEPING_NS,
 		.lazy_ns = w->node->idle == IDLE_WAIT ? NODE_LAZY_NS : 0,
 		.scrub_ns = c->storage_scrub_hours * 3600 * 1000000000u,
-		.disk_blocks = strcmp(blockdev_file_backend(w->disk), "io_uring") != 0,
 		.store = { .keys_max = (uint32_t)min_u64(keys, STORE_KEYS_MAX),
 			   .blob_bytes = c->memory_value_bytes / c->cpu_workers,
 			   .seed = seed[1] },

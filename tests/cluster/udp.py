@@ -176,7 +176,8 @@ def container():
                        env=lab.env, preexec_fn=confine, check=True)
         expect_no_capabilities(lab)
         expect({n["dataplane"]["disk"] for n in lab.nodes()} == {"pwritev2"}, "the disk backend")
-        expect("CAIRN-0110" in lab.ctl("status").err, "the status explains the slower backend")
+        direct = lab.nodes()[0]["dataplane"]["direct"]
+        expect(("CAIRN-0110" in lab.ctl("status").err) != direct, "only the page cache is reported")
         expect_redis(lab, "greeting", "hello")
         local = {"CAIRN_LAB_DIR": lab.path("none"), "CAIRN_SOCKET": lab.socket(1)[1]}
         ports = lab.nodes()[1]["local"]["ports"]

@@ -82,7 +82,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'log', 'worker_watch', 'integrity', '
 # Patched sources that a test needs in addition to mutant_core.
 mutant_extra_sources = {
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
-    '../../storage/medium.c'),
+    '../../storage/io_thread.c', '../../storage/medium.c'),
   'local_store': files('../../mgmt/redis/server/local_store.c', '../../mgmt/common/liveness.c'),
   'log': files('../../mgmt/kv/log_segments.c'),
   'key_sync': files('../../mgmt/dataplane/key_sync.c', '../../mgmt/common/key_history.c'),

@@ -14,7 +14,7 @@ programs += executable('watch_api', 'clients/watch_api.c', dependencies: cairn_d
 programs += [cairn_example_election,
   executable('lease_api', 'clients/lease_api.c', dependencies: [cairn_dep, dependency('threads')])]
 # Fault injection through LD_PRELOAD.
-foreach name : ['last_write', 'unreadable']
+foreach name : ['last_write', 'paused_disk', 'unreadable']
   programs += shared_library(name, 'storage' / name + '.c', dependencies: dependency('dl'))
 endforeach
 
@@ -47,6 +47,7 @@ smoke_tests = {
     'kill_import': {'timeout': 200, 'args': ['--rounds', '6']},
     'laps': {'timeout': 240, 'engines': ['hermes']},
     'memory_damage': {'timeout': 400},
+    'paused_disk': {'timeout': 180},
     'rebuilt': {'timeout': 120},
     'reclaim': {'timeout': 180},
     'recovery': {'timeout': 120, 'short': ['hermes']},

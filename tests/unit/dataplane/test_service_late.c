@@ -61,39 +61,6 @@ static void one_late_worker_is_enough(void **state)
 	}
 }
 
-static uint64_t ahead_ns;
-
-static uint64_t clock_ahead(void *context)
-{
-	return *(const uint64_t *)context + ahead_ns;
-}
-
-/* Without io_uring a round lasts as long as its write: that is no lack of processor time. */
-static void who_waits_for_its_disk_is_not_late(void **state)
-{
-	(void)state;
-	for (uint32_t blocks = 0; blocks < 2; blocks++) {
-		uint8_t flags = blocks ? 0 : MEMBER_LEFT_OUT | MEMBER_LATE;
-
-		make_rig_of(ENGINE_RAFT, 3, 0, 2, false);
-		for (uint8_t n = 0; n < 3; n++)
-			set_timers(n);
-		rig.node[2].config.disk_blocks = blocks != 0;
-		rig.node[2].config.clock_ns = clock_ahead;
-		start_all(3);
-		await(0x7);
-		turn(100 * MS);
-		for (uint32_t i = 0; i < 30; i++) {
-			ahead_ns = 12 * MS;
-			turn(TURN_NS);
-			ahead_ns = 0;
-			stand_still(1u << 2, 1, 1);
-		}
-		assert_int_equal(flags_of(2), flags);
-		end_rig();
-	}
-}
-
 /*
  * doze: the second workers go round only when they have something to do, or their deadline has
  * come; that node's wakes some time after it.
@@ -172,7 +139,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_late_worker_is_enough),
-		cmocka_unit_test(who_waits_for_its_disk_is_not_late),
 		cmocka_unit_test(who_sleeps_is_not_late),
 		cmocka_unit_test(who_wakes_late_comes_back),
 		cmocka_unit_test(one_slow_write_is_no_slow_disk),

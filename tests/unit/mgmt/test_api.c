@@ -707,7 +707,7 @@ static void the_disk_backend_is_told(void **state)
 	s = api_status(&view);
 	expect_text(s, "dataplane.disk", "pwritev2");
 	assert_true(json_is_true(at(s, "healthy")));
-	expect_warnings(at(s, "warnings"), "CAIRN-0110");
+	expect_warnings(at(s, "warnings"), "");
 	json_decref(s);
 }
 

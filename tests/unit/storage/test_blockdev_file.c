@@ -6,14 +6,18 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -26,6 +30,39 @@
 static char folder[200];
 static char path[256];
 static _Alignas(BLOCK_BYTES) uint8_t out[4 * BLOCK_BYTES], in[4 * BLOCK_BYTES];
+static struct blockdev_file_options backend;
+
+/* The disk as the I/O thread sees it. While `gated`, each write call waits for `resume`. */
+static struct {
+	atomic_bool gated;
+	sem_t entered, resume;
+	pthread_t owner;
+	bool owner_wrote;
+	int parts, error, policy;
+	cpu_set_t cores;
+} disk;
+
+ssize_t pwritev2(int fd, const struct iovec *parts, int count, off_t offset, int flags)
+{
+	if (disk.gated && pthread_equal(pthread_self(), disk.owner)) {
+		disk.owner_wrote = true;
+	} else if (disk.gated) {
+		disk.parts = count;
+		disk.policy = sched_getscheduler(0);
+		sched_getaffinity(0, sizeof(disk.cores), &disk.cores);
+		sem_post(&disk.entered);
+		sem_wait(&disk.resume);
+		errno = disk.error;
+		if (errno != 0)
+			return -1;
+	}
+	return syscall(SYS_pwritev2, fd, parts, count, offset, 0, flags);
+}
+
+ssize_t pwritev(int fd, const struct iovec *parts, int count, off_t offset)
+{
+	return pwritev2(fd, parts, count, offset, 0);
+}
 
 static int set_up(void **state)
 {
@@ -96,12 +133,12 @@ static void open_refuses(void **state)
 	assert_int_equal(blockdev_file_open("/nonexistent", NULL, &dev), -ENOENT);
 	assert_int_equal(blockdev_file_open("/dev/null", NULL, &dev), -ENOTBLK);
 	assert_null(dev);
-	assert_int_equal(blockdev_file_open(path, NULL, &dev), 0);
+	assert_int_equal(blockdev_file_open(path, &backend, &dev), 0);
 	assert_int_equal(blockdev_file_open(path, NULL, &second), -EBUSY);
 	assert_null(second);
 	round_trip(dev, 1);
 	blockdev_file_close(dev);
-	assert_int_equal(blockdev_file_open(path, NULL, &dev), 0); /* at once */
+	assert_int_equal(blockdev_file_open(path, &backend, &dev), 0); /* at once */
 	blockdev_file_close(dev);
 }
 
@@ -130,7 +167,7 @@ static void many_in_flight(void **state)
 	uint32_t seen = 0;
 
 	(void)state;
-	assert_int_equal(blockdev_file_open(path, NULL, &dev), 0);
+	assert_int_equal(blockdev_file_open(path, &backend, &dev), 0);
 	for (uint64_t round = 0; round < 10; round++) {
 		for (uint64_t i = 0; i < BLOCKDEV_DEPTH; i++)
 			assert_int_equal(blockdev_write(dev, i, out, BLOCK_BYTES, i * BLOCK_BYTES),
@@ -158,7 +195,8 @@ static void told(struct blockdev *dev, uint8_t fill)
 
 	assert_true(event.fd >= 0);
 	(void)!read(event.fd, &count, sizeof(count));
-	assert_int_equal(poll(&event, 1, 0), 0);
+	if (strcmp(blockdev_file_backend(dev), "io_uring") == 0) /* a thread may signal late */
+		assert_int_equal(poll(&event, 1, 0), 0);
 	assert_int_equal(blockdev_write(dev, 1, out, BLOCK_BYTES, 0), 0);
 	assert_int_equal(poll(&event, 1, 10000), 1);
 	assert_int_equal(finish(dev, 1), BLOCK_BYTES);
@@ -205,7 +243,7 @@ static void handed_over(void **state)
 	pthread_t thread;
 
 	(void)state;
-	assert_int_equal(blockdev_file_open(path, NULL, &dev), 0);
+	assert_int_equal(blockdev_file_open(path, &backend, &dev), 0);
 	round_trip(dev, 8);
 	assert_int_equal(pthread_create(&thread, NULL, other_thread, dev), 0);
 	assert_int_equal(pthread_join(thread, NULL), 0);
@@ -245,7 +283,8 @@ static void without_io_uring(void **state)
 /* Who shares the disk reads the same, and has paused. */
 static void shared(void **state)
 {
-	struct blockdev_file_options options = { .shared = true };
+	struct blockdev_file_options options = { .shared = true,
+						 .uring_disabled = backend.uring_disabled };
 	struct timespec began, ended;
 	struct blockdev *dev;
 
@@ -265,7 +304,8 @@ static void shared(void **state)
 
 static void read_only(void **state)
 {
-	struct blockdev_file_options options = { .read_only = true };
+	struct blockdev_file_options options = { .read_only = true,
+						 .uring_disabled = backend.uring_disabled };
 	struct blockdev *dev, *second = NULL;
 
 	(void)state;
@@ -294,7 +334,7 @@ static void holes(void **state)
 	assert_int_equal(ftruncate(fd, FILE_BYTES), 0);
 	assert_int_equal(fstat(fd, &st), 0);
 	assert_true(st.st_blocks * 512 < (int64_t)FILE_BYTES);
-	assert_int_equal(blockdev_file_open(copy, NULL, &dev), 0);
+	assert_int_equal(blockdev_file_open(copy, &backend, &dev), 0);
 	assert_int_equal(fstat(fd, &st), 0);
 	assert_true(st.st_blocks * 512 >= (int64_t)FILE_BYTES);
 	round_trip(dev, 7);
@@ -320,6 +360,143 @@ static void without_direct_io(void **state)
 	unlink(name);
 }
 
+/* ---- the I/O thread -------------------------------------------------------------------------- */
+
+static void write_block(struct blockdev *dev, uint64_t token, uint64_t block)
+{
+	assert_int_equal(blockdev_write(dev, token, out + token % 4 * BLOCK_BYTES, BLOCK_BYTES,
+					block * BLOCK_BYTES), 0);
+}
+
+/* Returns a device whose thread is held in a write with token 0. */
+static struct blockdev *open_paused(const cpu_set_t *avoided)
+{
+	struct blockdev_file_options options = { .uring_disabled = true,
+						 .avoided_cores = *avoided };
+	struct blockdev *dev;
+
+	sem_init(&disk.entered, 0, 0);
+	sem_init(&disk.resume, 0, 0);
+	disk.owner = pthread_self();
+	disk.error = 0;
+	disk.gated = true;
+	assert_int_equal(blockdev_file_open(path, &options, &dev), 0);
+	write_block(dev, 0, 0);
+	assert_false(disk.owner_wrote);
+	sem_wait(&disk.entered);
+	return dev;
+}
+
+/* Lets the held call return, and waits for the next. Returns how many writes that one has. */
+static int next_call(void)
+{
+	sem_post(&disk.resume);
+	sem_wait(&disk.entered);
+	return disk.parts;
+}
+
+static void resume(void)
+{
+	disk.gated = false;
+	sem_post(&disk.resume);
+}
+
+/* The owner never waits for a paused disk. Queued writes share a call only if they are adjacent. */
+static void paused_disk(void **state)
+{
+	static const uint64_t blocks[] = { 0, 1, 2, 4 };
+	struct blockdev_completion c;
+	struct blockdev *dev;
+
+	(void)state;
+	for (uint32_t i = 0; i < sizeof(out); i++)
+		out[i] = (uint8_t)(0x40 + i / BLOCK_BYTES);
+	dev = open_paused(&(cpu_set_t) { 0 });
+	for (uint64_t i = 1; i < 4; i++)
+		write_block(dev, i, blocks[i]);
+	assert_int_equal(blockdev_poll(dev, &c, 1), 0);
+	assert_int_equal(next_call(), 2);
+	assert_int_equal(finish(dev, 0), BLOCK_BYTES);
+	assert_int_equal(blockdev_poll(dev, &c, 1), 0);
+	assert_int_equal(next_call(), 1);
+	resume();
+	for (uint64_t i = 1; i < 4; i++)
+		assert_int_equal(finish(dev, i), BLOCK_BYTES);
+	for (uint64_t i = 0; i < 4; i++) {
+		assert_int_equal(blockdev_read(dev, i, in, BLOCK_BYTES, blocks[i] * BLOCK_BYTES),
+				 0);
+		assert_int_equal(finish(dev, i), BLOCK_BYTES);
+		assert_memory_equal(in, out + i * BLOCK_BYTES, BLOCK_BYTES);
+	}
+	blockdev_file_close(dev);
+}
+
+/* A failed call fails all its writes, and those behind them, although the disk takes these. */
+static void failure_is_final(void **state)
+{
+	struct blockdev *dev = open_paused(&(cpu_set_t) { 0 });
+
+	(void)state;
+	write_block(dev, 1, 1);
+	write_block(dev, 2, 2);
+	write_block(dev, 3, 4);
+	assert_int_equal(next_call(), 2);
+	disk.error = ENOSPC;
+	resume();
+	assert_int_equal(finish(dev, 0), BLOCK_BYTES);
+	for (uint64_t i = 1; i < 4; i++)
+		assert_int_equal(finish(dev, i), -ENOSPC);
+	blockdev_file_close(dev);
+}
+
+/* An owner that sleeps on the event is woken for every completion. */
+static void no_wakeup_is_lost(void **state)
+{
+	struct blockdev_completion c;
+	struct pollfd event = { .events = POLLIN };
+	struct blockdev *dev;
+	uint64_t count;
+
+	(void)state;
+	assert_int_equal(blockdev_file_open(path, &backend, &dev), 0);
+	event.fd = blockdev_file_event(dev);
+	for (uint32_t i = 0; i < 500; i++) {
+		assert_int_equal(blockdev_read(dev, i, in, BLOCK_BYTES, 0), 0);
+		while (blockdev_poll(dev, &c, 1) == 0) {
+			assert_int_equal(poll(&event, 1, 60000), 1);
+			(void)!read(event.fd, &count, sizeof(count));
+		}
+		assert_int_equal(c.token, i);
+	}
+	blockdev_file_close(dev);
+}
+
+static void *open_from_polling_thread(void *core)
+{
+	assert_int_equal(sched_setaffinity(0, sizeof(cpu_set_t), core), 0);
+	assert_int_equal(sched_setscheduler(0, SCHED_BATCH, &(struct sched_param) { 0 }), 0);
+	return open_paused(core);
+}
+
+static void thread_leaves_the_polling_core(void **state)
+{
+	cpu_set_t expected, polling = { 0 };
+	pthread_t thread;
+	void *dev;
+
+	(void)state;
+	assert_int_equal(sched_getaffinity(0, sizeof(expected), &expected), 0);
+	CPU_SET(sched_getcpu(), &polling);
+	if (CPU_COUNT(&expected) > 1)
+		CPU_XOR(&expected, &expected, &polling);
+	assert_int_equal(pthread_create(&thread, NULL, open_from_polling_thread, &polling), 0);
+	assert_int_equal(pthread_join(thread, &dev), 0);
+	resume();
+	blockdev_file_close(dev); /* waits for the write */
+	assert_true(CPU_EQUAL(&disk.cores, &expected));
+	assert_int_equal(disk.policy, SCHED_OTHER);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -328,8 +505,23 @@ int main(void)
 		cmocka_unit_test(handed_over),	  cmocka_unit_test(without_io_uring),
 		cmocka_unit_test(read_only),	  cmocka_unit_test(without_direct_io),
 		cmocka_unit_test(shared),	  cmocka_unit_test(events),
-		cmocka_unit_test(holes),
+		cmocka_unit_test(holes),	  cmocka_unit_test(no_wakeup_is_lost),
 	};
+	const struct CMUnitTest thread_tests[] = {
+		cmocka_unit_test(create_refuses),
+		cmocka_unit_test(open_refuses),
+		cmocka_unit_test(many_in_flight),
+		cmocka_unit_test(handed_over),
+		cmocka_unit_test(read_only),
+		cmocka_unit_test(shared),
+		cmocka_unit_test(holes),
+		cmocka_unit_test(no_wakeup_is_lost),
+		cmocka_unit_test(paused_disk),
+		cmocka_unit_test(failure_is_final),
+		cmocka_unit_test(thread_leaves_the_polling_core),
+	};
+	int failed = cmocka_run_group_tests(tests, set_up, tear_down);
 
-	return cmocka_run_group_tests(tests, set_up, tear_down);
+	backend.uring_disabled = true;
+	return failed + cmocka_run_group_tests(thread_tests, set_up, tear_down);
 }

@@ -92,6 +92,11 @@ static void direct_writes_refused(void **state)
 
 		memset(data, 0x30 + i, sizeof(data));
 		assert_int_equal(blockdev_write(dev, 1, data, sizeof(data), BLOCK_BYTES), 0);
+		if (i == 1) { /* the I/O thread repeats every write that was refused */
+			assert_int_equal(
+				blockdev_write(dev, 3, data, sizeof(data), 8 * BLOCK_BYTES), 0);
+			assert_int_equal(next(dev).result, sizeof(data));
+		}
 		assert_int_equal(next(dev).result, sizeof(data));
 		assert_memory_equal(rig->durable + BLOCK_BYTES, data, sizeof(data));
 		assert_false(blockdev_file_direct(dev));
