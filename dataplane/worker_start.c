@@ -30,6 +30,8 @@ static struct replica_config replica_config_of(const struct worker_config *c,
 	}
 	raft.restart_wait_ns = c->membership.recover_ns;
 	raft.forgot = c->membership.forgot;
+	raft.suspect = c->membership.suspect;
+	raft.lossy_disk = c->membership.lossy_disk;
 	return (struct replica_config) {
 		.cluster = sb->cluster,
 		.before = sb->before,

@@ -76,7 +76,7 @@ cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
 # Node start-up, shared with the benchmarks.
 node_lib = static_library('node',
   'dataplane/node.c', 'dataplane/node_damage.c', 'dataplane/node_life.c', 'dataplane/node_local.c',
-  'dataplane/node_shm.c', 'dataplane/node_store.c', 'dataplane/node_timers.c',
+  'dataplane/node_shm.c', 'dataplane/node_store.c', 'dataplane/node_timers.c', 'dataplane/node_trust.c',
   'dataplane/node_log.c', 'dataplane/node_open.c', 'dataplane/node_regions.c',
   'dataplane/node_ports.c', 'dataplane/port_restart.c', 'dataplane/node_keys.c', 'dataplane/node_workers.c',
   'dataplane/node_resolver.c', 'dataplane/key_sync.c',

@@ -104,6 +104,12 @@ void replica_set_patience(struct replica *r, uint64_t pause_ns)
 		raft_shard_set_patience(r, pause_ns);
 }
 
+void replica_trust_disk(struct replica *r)
+{
+	if (is_raft(r))
+		raft_shard_trust_disk(r);
+}
+
 void replica_fail(struct replica *r)
 {
 	r->failed = true;

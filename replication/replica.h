@@ -53,6 +53,7 @@ void replica_retire(struct replica *r);
  * send anything again: who followed it stands at the next TICK.
  */
 void replica_set_patience(struct replica *r, uint64_t pause_ns);
+void replica_trust_disk(struct replica *r); /* raft_trust */
 void replica_peer_down(struct replica *r, uint8_t node, uint32_t incarnation, uint64_t now_ns);
 
 /* replica_fail: the disk failed. No more promises: every request gets NOT_SERVING from here on. */

@@ -6,6 +6,7 @@
 #include "dataplane/service/service.h"
 
 #include "dataplane/base/key_board.h"
+#include "replication/membership/trust.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
@@ -212,6 +213,9 @@ static bool step(struct view_service *s, struct membership_event *ev)
 	s->order.pause_ns = membership_pause_ns(s->membership);
 	if (!s->order.current && membership_is_current(s->membership))
 		ordered = s->order.current = true;
+	if (s->base->config.membership.suspect && !s->order.trusted &&
+	    !(membership_suspects(s->membership) & 1u << s->base->sb.node))
+		ordered = s->order.trusted = true;
 	if (ordered)
 		post(s);
 	return true;
@@ -330,6 +334,8 @@ static bool carry_out(struct view_service *s)
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		replica_limits(s->base->own[i])->old_view = !s->order.current;
 		replica_limits(s->base->own[i])->stale_disk = s->order.stale_disk;
+		if (s->order.trusted)
+			replica_trust_disk(s->base->own[i]);
 		for (uint8_t n = 0; n < NODES_MAX; n++)
 			replica_peer_down(s->base->own[i], n, s->order.peer_down[n],
 					  s->base->now_ns);
@@ -387,6 +393,7 @@ static struct view_board_health own_health(struct view_service *s)
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica *r = s->base->own[i];
 		struct replica_status status = replica_status(r);
+		const struct raft *raft = replica_raft(r);
 
 		h.retired |= status.retired;
 		h.unverified |= status.unverified;
@@ -394,7 +401,7 @@ static struct view_board_health own_health(struct view_service *s)
 			replica_heard(r, s->base->now_ns, HEARD_HELLOS * s->base->config.hello_ns);
 		h.raft_nodes |= status.raft_nodes;
 		voter_summary_add(&h.voters, voter_summary_of(status.raft_voters));
-		h.lacks_vote |= replica_raft(r) && raft_lacks_vote(replica_raft(r));
+		h.lacks_vote |= raft && (raft_lacks_vote(raft) || raft_is_suspect(raft));
 		h.stuck |= replica_stuck(r, s->base->config.membership.detect_ns);
 	}
 	return h;

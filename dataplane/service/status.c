@@ -4,6 +4,7 @@
  * and the messages about the key file (key_board.h).
  */
 #include "dataplane/service/service.h"
+#include "replication/membership/trust.h"
 
 #include "dataplane/base/key_board.h"
 
@@ -149,6 +150,8 @@ static void publish(struct view_service *s)
 		.self = (uint8_t)membership_self(m),
 		.forgot = membership_forgot(m),
 		.rivals = rivals_of(m),
+		.suspects = membership_suspects(m),
+		.awaited = membership_awaited(m),
 	};
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)

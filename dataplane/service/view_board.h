@@ -28,6 +28,7 @@ struct view_board_order {
 	bool known;   /* this process is the node: its workers may speak, and listen */
 	bool whole;   /* and its disk lacks nothing any more that it had promised */
 	bool stale_disk; /* membership_health.stale_disk of the whole node */
+	bool trusted; /* the disk was suspect, and no longer is (membership/trust.h) */
 	bool current; /* the view is none from before this node began */
 	uint32_t peer_down[NODES_MAX]; /* incarnations up to this one have ended; 0: none known */
 	uint64_t pause_ns;	       /* membership_pause_ns */

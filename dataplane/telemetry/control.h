@@ -62,6 +62,7 @@ struct control_status {
 	 * one does not found. It was padding, and zero, in releases of the same format.
 	 */
 	uint8_t rivals;
+	uint8_t suspects, awaited; /* bitmaps: see membership/trust.h */
 };
 
 struct control_event {

@@ -124,6 +124,21 @@ int cluster_copies(const struct ctl_call *call)
 	return rc ? rc : change_report(call, "agreed on", started);
 }
 
+int cluster_resume(const struct ctl_call *call)
+{
+	uint64_t started = clock_now_ms();
+	json_t *answer;
+	int rc = ask_cluster(call, &answer);
+
+	if (rc)
+		return rc;
+	rc = change_confirm(call, answer, "writes that only the missing nodes have will be lost");
+	if (!rc)
+		rc = ask_command(call, answer, "verb=resume");
+	json_decref(answer);
+	return rc ? rc : change_report(call, "resumed", started);
+}
+
 int cluster_open(const struct ctl_call *call)
 {
 	uint64_t started = clock_now_ms();

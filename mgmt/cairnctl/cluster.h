@@ -10,6 +10,7 @@
 /* Handlers of the command table. */
 int cluster_init(const struct ctl_call *call);
 int cluster_info(const struct ctl_call *call);
+int cluster_resume(const struct ctl_call *call);
 int cluster_copies(const struct ctl_call *call);
 
 /* cluster_open: lets programs in where a backup was to be restored first. */

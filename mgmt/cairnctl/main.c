@@ -116,6 +116,12 @@ static const struct ctl_command commands[] = {
 	 "backup has been fully restored. Use this command to skip the restore or to\n"
 	 "accept a partial one.",
 	 options_change, cluster_open, 0, 0, CTL_CHANGES},
+	{"cluster resume", "", "Stop waiting for missing nodes after a power failure",
+	 "After its machines have stopped uncleanly, the cluster waits for missing nodes:\n"
+	 "for a minute, or indefinitely with lossy_disks = 1. This command trusts the disks\n"
+	 "of the running nodes instead. If one of them has lost flushed writes, those writes\n"
+	 "are lost. Exits with 5 unless a majority of the voters is running.",
+	 options_resume, cluster_resume, 0, 0, CTL_CHANGES},
 	{"cluster restart", "", "Perform a rolling restart of all dataplanes",
 	 "Validates every node's configuration file and takes a cluster-wide lock.\n"
 	 "Restarts one node at a time and waits until all nodes are healthy before\n"

@@ -216,6 +216,12 @@ static const struct ctl_option options_init[] = {
 static const struct ctl_option options_change[] = {
 	OPTION_DIR, OPTION_SOCKET, OPTIONS_CHANGE, OPTIONS_DANGER, {0},
 };
+static const struct ctl_option options_resume[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"timeout", "TIME", "time to wait for the node's response (default 10s)", 't'},
+	{"yes", NULL, "do not ask for confirmation", 'y'},
+	{0},
+};
 static const struct ctl_option options_add[] = {
 	OPTION_DIR, OPTION_SOCKET, OPTIONS_CHANGE,
 	{"address", "ADDRESS", "IPv4 address of the new node ([net] address)", 'a'},

@@ -59,6 +59,9 @@ static const struct {
 			     "the path MTU to %s is too small for an update of %llu bytes "
 			     "including headers",
 			     true, true },
+	[NOTE_STOPPED_WAITING] = { "stopped_waiting",
+				   "no longer waiting for %s: this node's disk is now trusted",
+				   true, false },
 	[NOTE_STRAY] = { "stray", "no other address claims to be %s any more", true, false },
 };
 
@@ -111,7 +114,7 @@ const char *cluster_note_text(const struct membership_state *state, const struct
 	else if (e->note == NOTE_COMMAND)
 		snprintf(out, bytes, "operator command applied: %s %s",
 			 command_name((uint8_t)value),
-			 value == VERB_COPIES || value == VERB_OPEN ? "" : node);
+			 value == VERB_COPIES || value >= VERB_OPEN ? "" : node);
 	else if ((e->note == NOTE_MOVED || e->note == NOTE_STRAY) && value != 0)
 		place_text(e, node, out, bytes);
 	else if (e->note == NOTE_DEAD && value != 0)

@@ -10,6 +10,7 @@
 
 #define FIND_OUT	4u /* silences that are noticed and told of one after the other */
 #define FIND_OUT_HELLOS 8u
+#define NODE_NAMES_BYTES (NODES_MAX * (NODE_TEXT_BYTES + 2))
 
 struct reasons {
 	cluster_warn *warn;
@@ -174,6 +175,35 @@ static void tell_disconnected(const struct cluster_look *look, const struct reas
 			     cluster_node_text(cluster_agreed(look), n, other));
 }
 
+static const char *node_names(const struct cluster_look *look, uint8_t nodes,
+			      char out[NODE_NAMES_BYTES])
+{
+	char name[NODE_TEXT_BYTES];
+	size_t at = 0;
+
+	out[0] = 0;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (cluster_in(nodes, n))
+			at += (size_t)snprintf(out + at, NODE_NAMES_BYTES - at, "%s%s",
+					       at ? ", " : "",
+					       cluster_node_text(cluster_agreed(look), n, name));
+	return out;
+}
+
+static void tell_awaited(const struct cluster_look *look, const struct reasons *r)
+{
+	char awaited[NODE_NAMES_BYTES], suspects[NODE_NAMES_BYTES], limit[48];
+
+	snprintf(limit, sizeof(limit), "for up to %llu s",
+		 (unsigned long long)max_u64(CONFIG_SUSPECT_WAIT_MS,
+					     look->config->timers_recover_ms) / 1000);
+	tell(r, PROBLEM_AWAITING_NODES,
+	     "waiting for %s %s: %s stopped uncleanly and may have lost acknowledged writes",
+	     node_names(look, look->service->awaited, awaited),
+	     look->config->cluster_lossy_disks ? "without a time limit (lossy_disks = 1)" : limit,
+	     node_names(look, look->service->suspects, suspects));
+}
+
 static void tell_whole(const struct cluster_look *look, const struct reasons *r)
 {
 	const struct membership_state *s = cluster_agreed(look);
@@ -181,7 +211,9 @@ static void tell_whole(const struct cluster_look *look, const struct reasons *r)
 	const char *state = cluster_status(look);
 	bool led = look->service->leader < NODES_MAX;
 
-	if (strcmp(state, CTL_CLUSTER_NO_QUORUM) == 0)
+	if (look->service->awaited != 0)
+		tell_awaited(look, r);
+	else if (strcmp(state, CTL_CLUSTER_NO_QUORUM) == 0)
 		tell(r, PROBLEM_NO_QUORUM, "no quorum: this node can reach %u of %u voters%s%s",
 		     raft_bits(voters & cluster_heard_set(look)), raft_bits(voters),
 		     led ? "" : " and knows no leader",
@@ -208,15 +240,9 @@ static void tell_whole(const struct cluster_look *look, const struct reasons *r)
 /* tell_rivals: two clusters have this id: one with data, and one that began without them. */
 static void tell_rivals(const struct cluster_look *look, const struct reasons *r)
 {
-	char names[NODES_MAX * (NODE_TEXT_BYTES + 2)] = "", name[NODE_TEXT_BYTES];
-	size_t at = 0;
+	char names[NODE_NAMES_BYTES];
 
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (cluster_in(look->service->rivals, n))
-			at += (size_t)snprintf(names + at, sizeof(names) - at, "%s%s",
-					       at ? ", " : "",
-					       cluster_node_text(cluster_agreed(look), n, name));
-	if (at == 0)
+	if (node_names(look, look->service->rivals, names)[0] == 0)
 		return;
 	if (look->service->rivals & CONTROL_WAITS)
 		tell(r, PROBLEM_TWO_CLUSTERS,

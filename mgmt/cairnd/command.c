@@ -13,6 +13,7 @@ static const char *const verbs[] = {
 	[VERB_ADD] = "add",	    [VERB_PROMOTE] = "promote", [VERB_DRAIN] = "drain",
 	[VERB_UNDRAIN] = "undrain", [VERB_REMOVE] = "remove",	[VERB_TRANSFER] = "transfer",
 	[VERB_COPIES] = "copies",   [VERB_ADDRESS] = "address", [VERB_OPEN] = "open",
+	[VERB_RESUME] = "resume",
 };
 
 const char *command_name(uint8_t verb)
@@ -90,11 +91,12 @@ int command_read(const struct http_request *request, const struct config *config
 		c.verb++;
 	if (c.verb == ARRAY_LEN(verbs))
 		return bad(p, "verb", verb,
-			   "add, promote, drain, undrain, remove, transfer, copies, address, open");
+			   "add, promote, drain, undrain, remove, transfer, copies, address, open, "
+			   "resume");
 	c.flags = flag(request, "force") ? COMMAND_FORCE : 0;
 	if (c.verb == VERB_TRANSFER && (!node || strcmp(node, "any") == 0))
 		c.node = RAFT_NODE_ANY;
-	else if (c.verb != VERB_COPIES && c.verb != VERB_OPEN &&
+	else if (c.verb != VERB_COPIES && c.verb != VERB_OPEN && c.verb != VERB_RESUME &&
 		 !small_number(node, NODES_MAX - 1, &c.node))
 		return bad(p, "node", node, "a node ID from 0 to 6");
 	if (c.verb == VERB_COPIES && !small_number(value, NODES_MAX, &c.value))

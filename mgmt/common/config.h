@@ -64,6 +64,9 @@ struct config_peer {
 };
 
 /* Numbers are 64 bits wide whatever their range: the table reads and checks them all alike. */
+/* With lossy_disks = 0, the least time for which a node with a suspect disk waits for its peers. */
+#define CONFIG_SUSPECT_WAIT_MS 60000u
+
 struct config {
 	char file[CONFIG_PATH_BYTES]; /* where it was read from; "" for text */
 
@@ -79,6 +82,7 @@ struct config {
 	uint64_t cluster_shards;	      /* 0: as formatted */
 	uint64_t cluster_engine;	      /* enum config_engine */
 	uint64_t cluster_copies_min;	      /* 0: see config_founding */
+	uint64_t cluster_lossy_disks;
 	uint64_t cluster_reads;		      /* enum config_reads */
 
 	uint64_t cpu_workers;

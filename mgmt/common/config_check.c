@@ -290,6 +290,11 @@ static int check_cluster(const struct config_check *k)
 				  "every node is a witness");
 		return problem_cure(k->p, "at least one node must hold data");
 	}
+	if (c->cluster_lossy_disks != 0 && c->cluster_copies_min == 1) {
+		config_check_fail(k, "cluster.lossy_disks", PROBLEM_CONFIG_CONFLICT,
+				  "\"lossy_disks\" = 1 needs two replicas, but copies_min is 1");
+		return problem_cure(k->p, "set copies_min to 2 or more, or lossy_disks to 0");
+	}
 	if (c->cluster_copies_min > data && data != 0) {
 		config_check_fail(k, "cluster.copies_min", PROBLEM_CONFIG_CONFLICT,
 				  "\"copies_min\" = %u, but only %u nodes hold data",

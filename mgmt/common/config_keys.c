@@ -51,6 +51,11 @@ const struct config_key config_keys[] = {
 		  "Applies only at bootstrap; change it later with \"cairnctl cluster copies\".\n"
 		  "0 selects a majority of the data nodes, or 1 for two data nodes and a\n"
 		  "witness." },
+	{ "cluster", "lossy_disks", CONFIG_NUMBER, AT(cluster_lossy_disks), .max = 1, .value = "0",
+	  .help = "Number of disks that may lose flushed writes in a power failure. Must be the\n"
+		  "same on every node. With 0, the cluster waits a minute for missing nodes after\n"
+		  "an unclean stop of its machines. With 1, it waits until they return or you run\n"
+		  "\"cairnctl cluster resume\", and needs a copies_min of at least 2." },
 	{ "cluster", "reads", CONFIG_CHOICE, AT(cluster_reads), .value = "\"lease\"",
 	  .choices = "lease confirmed",
 	  .help = "How a node ensures that a read is not stale. Must be the same on every node.\n"

@@ -57,8 +57,7 @@
 	  "check CPU load and core pinning. If the polling thread stays stalled, run: cairnctl "   \
 	  "node restart")                                                                          \
 	X(DISK_BACKEND, 110,                                                                       \
-	  "enable io_uring (check sysctl kernel.io_uring_disabled and the container's seccomp "    \
-	  "profile), and use a file system that supports O_DIRECT")                                \
+	  "use a file system that supports O_DIRECT, such as ext4 or XFS")                         \
 	X(NODE_OUT, 111,                                                                           \
 	  "the node rejoins automatically after its hold-down period. Check its disk, its "        \
 	  "network link and cairnctl events. If it is excluded repeatedly, check that its log "    \
@@ -188,6 +187,11 @@
 	X(VERIFY_INCOMPLETE, 171,                                                                  \
 	  "retry when cairnctl status shows that all nodes serve and run release 0.3.0 or later")  \
 	X(VERIFY_RUNNING, 173, "wait for it to finish")                                            \
+	X(AWAITING_NODES, 176,                                                                     \
+	  "start the missing nodes. To continue without them, and lose any writes that only "      \
+	  "their disks have, run: cairnctl cluster resume")                                        \
+	X(LOSSY_SINGLE_COPY, 177,                                                                  \
+	  "run 'cairnctl cluster copies 2', or set [cluster] lossy_disks = 0")                     \
 	X(HOSTED_NO_SERVER, 180, "install the package valkey-tools or redis-tools")                \
 	X(HOSTED_SERVER_FAILED, 181,                                                               \
 	  "check the cairnd log for the server's messages; it is restarted automatically")         \

@@ -424,6 +424,7 @@ static int bring_up(struct node *node, struct problem *p)
 	if (rc == 0) {
 		node_workers_plan(node);
 		node_life_begin(node);
+		node_trust_begin(node);
 		node_store_await_release(node);
 	}
 	if (rc == 0)
@@ -497,6 +498,7 @@ bool node_watch(struct node *node, uint32_t *ret_state)
 
 	node_ports_watch(node);
 	node_damage_watch(node);
+	node_trust_watch(node);
 	node_store_serve(node);
 	node_keys_watch(node);
 	*ret_state = state;
@@ -570,6 +572,8 @@ void node_stop(struct node *node)
 	for (uint16_t i = 0; i < node->worker_count; i++)
 		if (node->worker[i].thread_started)
 			pthread_join(node->worker[i].thread, NULL);
+	if (node->step == NODE_STEP_RUN && node->should_stop())
+		node_trust_end(node);
 	node_workers_end(node);
 	node_store_close(node);
 	node_shm_stop(node);

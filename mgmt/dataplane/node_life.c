@@ -15,10 +15,10 @@
 #include "mgmt/dataplane/node_priv.h"
 
 #define BOOT_FILE  "/proc/sys/kernel/random/boot_id"
-#define BOOT_BYTES 40u
+#define BOOT_BYTES NODE_BOOT_BYTES
 
 /* "" when the kernel does not say: then no process is known to have been here. */
-static void boot_name(char out[BOOT_BYTES])
+void node_boot_name(char out[BOOT_BYTES])
 {
 	FILE *f = fopen(BOOT_FILE, "re");
 
@@ -47,7 +47,7 @@ void node_life_begin(struct node *node)
 	char path[CONFIG_PATH_BYTES + 32], boot[BOOT_BYTES];
 
 	config_runtime_path(node->config, CTL_FILE_LIFE, path);
-	boot_name(boot);
+	node_boot_name(boot);
 	node->previous_life = read_heir(path, boot);
 	must(getrandom(&node->life, sizeof(node->life), 0) == sizeof(node->life));
 	node->life = membership_life(node->life);

@@ -424,6 +424,8 @@ static void membership_settings(const struct config *c, struct membership_config
 	m->lease_ns = c->timers_lease_us * 1000u;
 	m->detect_ns = c->timers_detect_us * 1000u;
 	m->recover_ns = c->timers_recover_ms * 1000000u;
+	m->suspect_wait_ns = max_u64(CONFIG_SUSPECT_WAIT_MS, c->timers_recover_ms) * 1000000u;
+	m->lossy_disk = c->cluster_lossy_disks != 0;
 	m->holddown_ns = c->timers_holddown_ms * 1000000u;
 	m->slow_ns = c->timers_slow_ms * 1000000u;
 	m->slow_floor_ns = c->timers_slow_floor_us * 1000u;
@@ -460,6 +462,8 @@ static void service_settings(const struct node_worker *w, struct worker_config *
 	raft_settings(node->config, &ret->raft);
 	ret->membership.seed = ret->seed;
 	ret->membership.disk_id = worker_disk_id(first);
+	ret->membership.suspect = node->is_suspect;
+	ret->membership.clean_mark = node->clean_mark;
 	ret->membership.life = node->life;
 	ret->membership.previous_life = node->previous_life;
 	ret->membership.forgot = first->forgot || node->forgot;

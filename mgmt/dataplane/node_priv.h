@@ -97,6 +97,8 @@ struct node {
 	uint32_t incarnation;
 	uint32_t life, previous_life; /* of this process and of the one before; 0: not known */
 	bool forgot; /* the one before was told that its disk lacks what it had promised */
+	bool is_suspect, is_trust_recorded; /* node_trust.c */
+	uint64_t clean_mark;
 	bool quarantine_checked;
 	bool marker_failed;	  /* the last update of the sole-data-node marker must be retried */
 	uint64_t marked_revision; /* membership state that the sole-data-node marker reflects */
@@ -178,6 +180,15 @@ void node_floor_write(const struct node *node, uint32_t floor, bool forgot);
 /* node_keys_start loads the key file and returns 0, or -EINVAL and *p. _watch reloads it. */
 int node_keys_start(struct node *node, struct problem *p);
 void node_keys_watch(struct node *node);
+
+/* node_trust.c. node_trust_begin() needs the incarnation, and node_trust_end() stopped workers. */
+void node_trust_begin(struct node *node);
+void node_trust_watch(struct node *node);
+void node_trust_end(struct node *node);
+
+/* Returns the kernel's boot ID, or "". */
+#define NODE_BOOT_BYTES 40u
+void node_boot_name(char out[NODE_BOOT_BYTES]);
 
 /* node_life_begin: draws node->life, finds node->previous_life. With both locks held. */
 void node_life_begin(struct node *node);

@@ -96,6 +96,8 @@ enum raft_type {
 #define RAFT_SEAL 0x20u
 /* PRE_VOTE_ACK: the voter has known no leader since it started (raft/cold_start.c). */
 #define RAFT_COLD 0x40u
+/* PRE_VOTE_ACK, VOTE_ACK, HEARTBEAT_ACK: the sender's disk is suspect (raft/suspect.c). */
+#define RAFT_SUSPECT 0x80u
 
 struct raft_message {
 	uint8_t type; /* enum raft_type, or the user's */
@@ -133,6 +135,8 @@ struct raft_config {
 	bool relays;  /* as a witness it may lead briefly, even if passive (raft/relay.c) */
 	bool passive; /* never stands for election (a node that only learns) */
 	bool forgot;  /* its disk may lack what it promised: it earns its vote (raft/old_copy.c) */
+	bool suspect; /* its machine has stopped uncleanly (raft/suspect.c) */
+	bool lossy_disk; /* one suspect disk of the group may have lost flushed writes */
 };
 
 enum raft_record_kind {

@@ -5,6 +5,7 @@
  * quorum, and answers when the change is agreed on.
  */
 #include "replication/membership/membership_priv.h"
+#include "replication/membership/trust.h"
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
@@ -283,6 +284,7 @@ static uint8_t carry_out(struct membership *m, struct membership_state *s,
 	case VERB_TRANSFER:
 	case VERB_COPIES:
 	case VERB_OPEN:
+	case VERB_RESUME:
 		break;
 	}
 	return COMMAND_BAD;
@@ -376,6 +378,10 @@ void command_on_event(struct membership *m, const struct membership_event *ev,
 		return;
 	uint32_t revision = seen(m);
 	k = asked_take(m, m->config.node, ev->command);
+	if (k && k->command.verb == VERB_RESUME) {
+		asked_answer(m, k, trust_resume(m), a);
+		return;
+	}
 	if (k) {
 		k->command.flags &= (uint8_t)~COMMAND_AGAIN;
 		k->command.seen = revision;

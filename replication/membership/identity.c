@@ -22,6 +22,7 @@
  */
 #include "replication/membership/membership_priv.h"
 #include "replication/membership/split_brain.h"
+#include "replication/membership/trust.h"
 
 #define ASK_BEATS  2u  /* heartbeats it waits for those who have not answered, if a quorum has */
 #define TWIN_WORDS 8u  /* so often somebody else has spoken: no late frame does that */
@@ -242,6 +243,7 @@ static void accept(struct membership *m, const struct membership_event *ev,
 	}
 	l->mark = max_u64(l->mark, q->mark);
 	l->forgot = (q->flags & QUESTION_FORGOT) != 0;
+	l->suspect = (q->flags & QUESTION_SUSPECT) != 0;
 }
 
 /* tell_rival: it is no node of this cluster, and never was, as far as this one knows. */
@@ -345,6 +347,7 @@ void identity_start(struct membership *m)
 {
 	m->self.state = m->config.life != 0 ? LIFE_ASKS : LIFE_KNOWN;
 	m->self.forgot = m->config.forgot;
+	m->self.suspect = m->config.suspect;
 	m->self.asked_ns = UINT64_MAX;
 }
 
@@ -390,6 +393,7 @@ void identity_send(struct membership *m, struct membership_actions *a)
 		return;
 	q.flags = (uint8_t)((identity_is_known(m) ? 0 : QUESTION_ASKS) |
 			    (identity_is_stale(m, m->config.node) ? QUESTION_FORGOT : 0) |
+			    (m->self.suspect ? QUESTION_SUSPECT : 0) |
 			    (split_brain_has_data(m) ? QUESTION_DATA : 0));
 	question_encode(m->question_out, &q);
 	membership_send(a, to, MEMBERSHIP_QUESTION, m->question_out, MEMBERSHIP_QUESTION_BYTES);
@@ -505,6 +509,7 @@ void identity_turn(struct membership *m, struct membership_actions *a)
 	if (m->self.state == LIFE_PROVES && raft_renewed(m->raft)) {
 		move(m, LIFE_KNOWN);
 		m->self.settled = m->self.count;
+		m->self.known_ns = m->now_ns;
 		m->report_ns = m->now_ns;
 		membership_act(a, MEMBERSHIP_ACTION_KNOWN);
 	}
@@ -669,6 +674,7 @@ void identity_on_health(struct membership *m, struct membership_actions *a)
 		m->self.counted = true;
 		m->self.began = m->health.began;
 		m->self.wrote = m->health.wrote;
+		trust_on_start(m);
 	}
 	/* A shard has found that its data is stale. A shadow only copied it from a stale donor. */
 	if (m->health.retired && membership_has(view_write_set(&m->view), m->config.node) &&

@@ -46,6 +46,8 @@ static bool is_voter(const struct membership *m)
 /* may_promise: nothing this voter knows of, agreed on or not, excludes that member. */
 static bool may_promise(const struct membership *m, uint8_t node, uint32_t incarnation)
 {
+	if (raft_withholds_promises(m->raft))
+		return false; /* its disk may have lost the entry that excludes the member */
 	return is_voter(m) && incarnation > m->peer_down[node] &&
 	       is_member(&m->agreed, node, incarnation) && is_member(&m->latest, node, incarnation);
 }
@@ -539,6 +541,10 @@ void lease_update(struct membership *m, struct membership_actions *a)
 	if (since_ns == 0 || until_ns <= m->now_ns ||
 	    !membership_has(m->view.members, m->config.node) ||
 	    m->view.incarnation[m->config.node] != m->config.incarnation)
+		return;
+	/* The node starts to serve reads and writes together, one round later. */
+	if (m->view.read_only && membership_is_restart_view(&m->agreed) &&
+	    membership_supports(&m->agreed, FEATURE_RECONCILED_RESTART))
 		return;
 	/* A little longer is not worth a message to every worker. */
 	little_ns = min_u64(m->config.lease_ns / 16u, (until_ns - m->now_ns) / 2u);

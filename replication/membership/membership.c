@@ -2,8 +2,9 @@
 /* The door of the view service, and what follows from agreed states. */
 #include "replication/membership/membership_priv.h"
 #include "replication/membership/split_brain.h"
+#include "replication/membership/trust.h"
 
-_Static_assert(RAFT_ACTIONS_MAX + 16 + NODES_MAX <= MEMBERSHIP_ACTIONS_MAX, "a step fits");
+_Static_assert(RAFT_ACTIONS_MAX + 16 + 2 * NODES_MAX <= MEMBERSHIP_ACTIONS_MAX, "a step fits");
 
 /* ---- small things ---------------------------------------------------------------------------- */
 
@@ -54,7 +55,7 @@ static void tell_view(struct membership *m)
 		return;
 	m->view_untold = false;
 	membership_note(m, NOTE_VIEW, m->config.node, m->view.epoch);
-	if (m->view.read_only)
+	if (raft_bits(m->view.members) < m->agreed.copies_min)
 		membership_note(m, NOTE_READ_ONLY, m->config.node, raft_bits(m->view.members));
 }
 
@@ -392,6 +393,9 @@ static void on_message(struct membership *m, const struct membership_event *ev,
 	case MEMBERSHIP_CONTACT:
 		address_on_contact(m, ev);
 		break;
+	case MEMBERSHIP_RESUME:
+		trust_on_message(m, ev);
+		break;
 	default:
 		m->counters.foreign++;
 	}
@@ -401,6 +405,7 @@ static void on_message(struct membership *m, const struct membership_event *ev,
 static void look_around(struct membership *m, struct membership_actions *a)
 {
 	m->report_ns = m->now_ns + m->config.heartbeat_ns;
+	trust_look(m, a);
 	if (m->agreed.revision != 0)
 		lease_send_report(m, a);
 	lease_look_at_log(m);
@@ -535,6 +540,8 @@ static struct raft_config raft_config_of(const struct membership_config *c)
 		.node = c->node,
 		.relays = true,
 		.forgot = c->forgot,
+		.suspect = c->suspect,
+		.lossy_disk = c->lossy_disk,
 	};
 }
 

@@ -62,6 +62,11 @@ struct membership_config {
 	 */
 	uint32_t life, previous_life;
 	bool forgot;
+	/* trust.h. suspect: the machine may have stopped uncleanly since the disk was trusted. */
+	bool suspect;
+	bool lossy_disk;	  /* one suspect disk of the cluster may have lost flushed writes */
+	uint64_t clean_mark;	  /* health.mark at the previous stop if it was clean, or 0 */
+	uint64_t suspect_wait_ns; /* without lossy_disk, the disk is trusted after this time */
 };
 
 /* What the workers of this node say about the data path; a whole one with every event HEALTH. */
@@ -82,7 +87,7 @@ struct membership_health {
 	uint64_t mark;		 /* how much the logs hold durably; never falls, over restarts */
 	uint64_t began;		 /* mark, before anything was written in this life */
 	uint32_t wrote;		 /* newest incarnation that wrote to the log before this start */
-	bool lacks_vote;	 /* this node has no vote in some raft shard yet */
+	bool lacks_vote;	 /* it is stale or suspect in some Raft shard */
 	bool stale_disk;	 /* a log is still marked as stale on the disk */
 	uint8_t space;		 /* enum space; this and keys are for people to see */
 	uint8_t late;		 /* stall_encode of the workers' rounds */
@@ -98,6 +103,7 @@ enum membership_type {
 	MEMBERSHIP_CONTACT, /* to the leader: what a node is called, or where it was found */
 	MEMBERSHIP_QUESTION = RAFT_TYPE_USER + 16, /* to all: is it all right that this is me? */
 	MEMBERSHIP_VERDICT,
+	MEMBERSHIP_RESUME = RAFT_TYPE_USER + 24, /* id: the instance that is to trust its disk */
 };
 
 /* Commands of operators (cairnctl member ..., leader ...). */
@@ -111,6 +117,7 @@ enum membership_verb {
 	VERB_COPIES = 7,   /* value: copies_min */
 	VERB_ADDRESS = 8,  /* node, ip: it is there; older leaders say COMMAND_BAD */
 	VERB_OPEN = 9,	   /* the backup is restored: programs may come */
+	VERB_RESUME = 10,  /* trust the disks of the running nodes (trust.h); never forwarded */
 };
 
 #define COMMAND_FORCE 0x01u /* do it although it leaves fewer copies than copies_min */
@@ -167,6 +174,7 @@ enum membership_note {
 	NOTE_OLD_COPY,	  /* node's disk knows less than it had promised */
 	NOTE_RIVAL,	  /* node has data of another cluster with this id */
 	NOTE_LATE,	  /* leader: node is slow: it stands still for `value` ms of each second */
+	NOTE_STOPPED_WAITING, /* this node trusts its suspect disk although node is missing */
 	NOTE_COUNT
 };
 

@@ -88,6 +88,8 @@ struct membership_life {
 	uint64_t next_ns;
 	uint64_t mark; /* its logs are at least so long */
 	bool forgot;   /* it is still making up for what its disk had forgotten */
+	bool suspect;  /* trust.h */
+	uint32_t resumed; /* the life whose disk an operator has accepted */
 	uint32_t twin; /* the last one refused, and what it said */
 	uint32_t twin_count, twin_words;
 	uint64_t twin_ns; /* it surely lived then; 0: never */
@@ -104,7 +106,8 @@ struct membership_rival {
 struct membership_own_life {
 	enum membership_self state;
 	bool counted; /* began, wrote are known */
-	bool forgot;
+	bool forgot, suspect;
+	uint64_t known_ns; /* when the state became LIFE_KNOWN */
 	uint32_t wrote, count;
 	uint32_t settled; /* count when it was known: answers to older questions are late */
 	uint64_t began;
@@ -458,6 +461,10 @@ uint8_t restart_candidates(const struct membership *m);
  * members. survivors: the unverified members that still run. Returns true if it proposed or waits.
  */
 bool restart_plan(struct membership *m, uint8_t survivors);
+/* Whether these members are sure to have every acknowledged write once they have reconciled. */
+bool restart_may_continue(const struct membership *m, uint8_t members);
+/* Proposes the view that follows a restart view, once its members have reconciled. */
+bool restart_finish(struct membership *m);
 
 /*
  * copies.c. copies_follow: s was made from `before`, and has other nodes: copies_min, too, if it

@@ -280,10 +280,11 @@ static bool exclude(struct membership *m)
 
 	if (gone == 0)
 		return false;
-	if ((m->agreed.members & ~gone) == 0) {
+	if ((m->agreed.members & ~gone) == 0 ||
+	    !restart_may_continue(m, m->agreed.members & (uint8_t)~gone)) {
 		/*
-		 * A member that is only unwanted or in the way stays while there is nobody else. A
-		 * shadow goes: as a member it would be one more that nobody can do without.
+		 * A member that is only unwanted or in the way stays while no other member is sure
+		 * to have every write. A shadow goes, or it would become another such member.
 		 */
 		gone = dead | (gone & m->agreed.shadows);
 		alive_gone = gone & (uint8_t)~dead;
@@ -345,6 +346,11 @@ static bool bring_back(struct membership *m)
 			continue;
 		if (!plan_has_restarted(m, n) ||
 		    membership_has(membership_write_set(&m->agreed), n) || !watch_may_return(m, n))
+			continue;
+		/* A shadow would have no donor yet, and would prevent bulk validation. */
+		if (membership_is_restart_view(&m->agreed) &&
+		    membership_supports(&m->agreed, FEATURE_RECONCILED_RESTART) &&
+		    !membership_has(restart_candidates(m), n))
 			continue;
 		if (!s) {
 			s = plan_edit(m);
@@ -715,8 +721,9 @@ void plan_next(struct membership *m)
 		return;
 	if (m->agreed.engine == ENGINE_RAFT && !anew && (follow(m) || relieve_slow_leaders(m)))
 		return;
-	if (command_plan(m) || hold_down_returned(m) || promote(m) || copies_plan(m) ||
-	    bring_back(m) || swap_witnesses(m) || set_voters(m) || clear_slots(m) || give_way(m))
+	if (restart_finish(m) || command_plan(m) || hold_down_returned(m) || promote(m) ||
+	    copies_plan(m) || bring_back(m) || swap_witnesses(m) || set_voters(m) ||
+	    clear_slots(m) || give_way(m))
 		return;
 	m->hand_overs = 0;
 }

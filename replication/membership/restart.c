@@ -3,14 +3,18 @@
  * Decides which nodes resume as members from their disks, without a state transfer. A node
  * qualifies if no write can have committed without it: it is a member of the newest view, or a
  * standby (membership_standbys). Bootstrap takes the same path.
+ *
+ * The restart view is read-only until a second view records that its members have reconciled. The
+ * absent nodes therefore stay standbys until a member is known to have every write.
  */
 #include "replication/membership/membership_priv.h"
+#include "replication/membership/trust.h"
 
 void restart_track_standbys(const struct membership_state *before, struct membership_state *next)
 {
 	uint8_t current = before->members | membership_standbys(before);
 
-	if (next->engine != ENGINE_HERMES || raft_bits(next->members) >= next->copies_min)
+	if (next->engine != ENGINE_HERMES || !membership_is_read_only(next))
 		return;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (membership_has(current & (uint8_t)~membership_write_set(next), n))
@@ -78,6 +82,20 @@ static void resume(struct membership *m, uint8_t survivors, uint8_t restarted)
 	membership_note(m, NOTE_RECOVERED, m->config.node, raft_bits(s->members));
 }
 
+bool restart_may_continue(const struct membership *m, uint8_t members)
+{
+	return (members & m->agreed.members & ~membership_unverified(m)) != 0 ||
+	       trust_is_witnessed(m, restart_candidates(m), members);
+}
+
+bool restart_finish(struct membership *m)
+{
+	if (!membership_is_restart_view(&m->agreed) || membership_unverified(m) != 0)
+		return false;
+	plan_edit(m)->recovered = 0;
+	return true;
+}
+
 bool restart_plan(struct membership *m, uint8_t survivors)
 {
 	uint8_t awaited = restart_candidates(m) & (uint8_t)~survivors;
@@ -90,6 +108,7 @@ bool restart_plan(struct membership *m, uint8_t survivors)
 	if (m->all_gone_ns == 0)
 		m->all_gone_ns = m->now_ns;
 	if ((survivors | present) == 0 ||
+	    (!bootstrap && !restart_may_continue(m, survivors | present)) ||
 	    (present != awaited && m->now_ns - m->all_gone_ns < m->config.recover_ns)) {
 		/* An absent member may need an operator to announce its new address. */
 		if (!bootstrap)

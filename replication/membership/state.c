@@ -123,6 +123,18 @@ bool membership_state_is_whole(const struct membership_state *s)
 	return true;
 }
 
+bool membership_is_restart_view(const struct membership_state *s)
+{
+	return s->engine == ENGINE_HERMES && s->members != 0 && s->recovered == s->members;
+}
+
+bool membership_is_read_only(const struct membership_state *s)
+{
+	return raft_bits(s->members) < s->copies_min ||
+	       (membership_is_restart_view(s) &&
+		membership_supports(s, FEATURE_RECONCILED_RESTART));
+}
+
 /*
  * A standby has been excluded from read-only views only, and its `since` equals the epoch. A leader
  * of a release before 0.2.0 does not maintain that, so its next view safely ends the status.
@@ -131,7 +143,7 @@ uint8_t membership_standbys(const struct membership_state *s)
 {
 	uint8_t set = 0;
 
-	if (s->engine != ENGINE_HERMES || s->members == 0 || raft_bits(s->members) >= s->copies_min)
+	if (s->engine != ENGINE_HERMES || s->members == 0 || !membership_is_read_only(s))
 		return 0;
 	/* An incarnation at or below the floor belongs to a disk that has been removed. */
 	for (uint8_t n = 0; n < NODES_MAX; n++)
@@ -150,7 +162,7 @@ void membership_view(const struct membership_state *s, struct view *ret_view)
 		v.members = s->members;
 		v.shadows = s->shadows;
 		v.recovered = s->recovered;
-		v.read_only = raft_bits(s->members) < s->copies_min;
+		v.read_only = membership_is_read_only(s);
 		v.copies_min = s->engine == ENGINE_RAFT ? s->copies_min : 0;
 	}
 	for (uint8_t n = 0; n < NODES_MAX; n++) {

@@ -97,6 +97,13 @@ uint8_t membership_usual_copies(const struct membership_state *s);
  * by an operator. If neither of two follows from the other, they are of two foundings.
  */
 bool membership_follows(const struct membership_state *before, const struct membership_state *s);
+/*
+ * Whether all members of this Hermes view have resumed from their disks, and no later view records
+ * that they have reconciled.
+ */
+bool membership_is_restart_view(const struct membership_state *s);
+/* Whether no write can commit in this view. */
+bool membership_is_read_only(const struct membership_state *s);
 /* membership_standbys: bitmap of the excluded Hermes nodes that have missed no write. */
 uint8_t membership_standbys(const struct membership_state *s);
 /* membership_view: the view that a state means. */

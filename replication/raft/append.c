@@ -38,7 +38,7 @@ void raft_append_fresh(struct raft *r, uint8_t node)
 
 	p->match = 0;
 	p->next = r->last + 1;
-	p->round = 0;
+	p->round = p->suspect_round = 0;
 	p->window = r->config.inflight_max;
 	p->rewind_ns = r->now_ns;
 	p->acked_ns = p->progress_ns = r->now_ns;
@@ -672,7 +672,9 @@ bool raft_append_pump_follower(struct raft *r, struct raft_actions *a)
 		raft_send(r, a, r->stale_to, RAFT_APPEND_ACK)->flags = RAFT_REJECT;
 		r->stale_to = 0;
 	}
-	if (r->role != RAFT_FOLLOWER || r->leader == RAFT_NODE_NONE || raft_old_copy_silent(r))
+	if (r->role != RAFT_FOLLOWER || r->leader == RAFT_NODE_NONE)
 		return false;
+	if (raft_old_copy_silent(r))
+		return raft_suspect_pump(r, a);
 	return raft_append_acks(r, raft_bit(r->leader), a);
 }

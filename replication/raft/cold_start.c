@@ -5,8 +5,9 @@
  * a leader that lacks committed entries although a third node holds them.
  *
  * A candidate therefore waits for the pre-vote of every voter, which only the most complete log
- * receives. After config.restart_wait_ns it settles for a quorum. The wait does not apply once the
- * candidate or one of its supporters has known a leader since it started.
+ * receives. After config.restart_wait_ns it settles for a quorum, unless too many of those disks
+ * are suspect (suspect.c). The wait does not apply once the candidate or one of its supporters has
+ * known a leader since it started.
  */
 #include "replication/raft/raft_priv.h"
 
@@ -32,5 +33,7 @@ bool raft_cold_start_waits(struct raft *r)
 		r->cold_until_ns =
 			r->now_ns + r->config.restart_wait_ns +
 			(r->cold_outranked ? HEAD_START_ELECTIONS * r->config.election_ns : 0);
+	if (!raft_suspect_votes_suffice(r))
+		return true;
 	return r->now_ns < r->cold_until_ns;
 }

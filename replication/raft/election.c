@@ -28,7 +28,7 @@ void raft_election_move(struct raft *r, enum raft_role to)
 {
 	must(raft_moves[r->role] & 1u << to);
 	r->role = to;
-	r->votes = 0;
+	r->votes = r->suspect_votes = 0;
 }
 
 void raft_election_rearm(struct raft *r, uint64_t least_ns)
@@ -309,6 +309,13 @@ void raft_peer_down(struct raft *r, uint8_t node, uint64_t now_ns)
 	r->election_at_ns = r->now_ns;
 }
 
+static void count_vote(struct raft *r, uint8_t from, const struct raft_message *m)
+{
+	r->votes |= raft_bit(from);
+	if (m->flags & RAFT_SUSPECT)
+		r->suspect_votes |= raft_bit(from);
+}
+
 /* Answers: a promise of a vote is not a vote. */
 void raft_election_on_vote_ack(struct raft *r, uint8_t from, const struct raft_message *m)
 {
@@ -321,9 +328,9 @@ void raft_election_on_vote_ack(struct raft *r, uint8_t from, const struct raft_m
 		 */
 		mine &= !r->lacks_vote || m->id == r->config.incarnation;
 		if (mine)
-			r->votes |= raft_bit(from);
+			count_vote(r, from, m);
 	} else if (r->role == RAFT_CANDIDATE && m->term == r->term) {
-		r->votes |= raft_bit(from);
+		count_vote(r, from, m);
 	}
 }
 
@@ -343,7 +350,7 @@ static void raft_election_lead(struct raft *r)
 {
 	raft_election_move(r, RAFT_LEADER);
 	r->leader = r->config.node;
-	r->cold = r->lacks_vote = false;
+	r->cold = r->lacks_vote = r->suspect = false;
 	r->leader_down = false;
 	r->counters.leaderships++;
 	raft_append_lead(r);
@@ -355,6 +362,8 @@ static void raft_election_lead(struct raft *r)
 
 static bool raft_election_won(const struct raft *r)
 {
+	if (r->config.lossy_disk && !raft_suspect_votes_suffice(r))
+		return false;
 	return r->lacks_vote ? raft_old_copy_is_elected(r) : raft_conf_quorum(&r->conf, r->votes);
 }
 
@@ -381,6 +390,7 @@ static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actio
 		m = raft_send(r, a, raft_bit(node), RAFT_PRE_VOTE_ACK);
 		m->flags = (uint8_t)(yes ? 0 : RAFT_REJECT);
 		m->flags |= r->cold ? RAFT_COLD : 0;
+		m->flags |= raft_suspect_flag(r);
 		m->id = p->pre_vote_id;
 		if (yes)
 			m->term = p->pre_vote_term;
@@ -388,7 +398,7 @@ static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actio
 	}
 	if (p->vote != RAFT_OWED_NOTHING) {
 		m = raft_send(r, a, raft_bit(node), RAFT_VOTE_ACK);
-		m->flags = (uint8_t)(p->vote == RAFT_OWED_YES ? 0 : RAFT_REJECT);
+		m->flags = (uint8_t)(p->vote == RAFT_OWED_YES ? raft_suspect_flag(r) : RAFT_REJECT);
 		p->vote = RAFT_OWED_NOTHING;
 	}
 	r->asked_by &= (uint8_t)~raft_bit(node);

@@ -114,7 +114,7 @@ bool raft_lacks_vote(const struct raft *r)
  */
 void raft_old_copy_told(struct raft *r, uint64_t index)
 {
-	if (!r->lacks_vote || index == 0 || r->leader == RAFT_NODE_NONE)
+	if (!(r->lacks_vote || r->suspect) || index == 0 || r->leader == RAFT_NODE_NONE)
 		return;
 	/* The leader before may have had more, which was never committed. */
 	r->regain_index = index;
@@ -147,7 +147,8 @@ static bool is_followed(const struct raft *r, uint8_t node, uint64_t round)
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (n != node && r->peers[n].round >= round)
 			followers |= raft_bit(n);
-	return round <= r->round && is_blocking_set(r, followers);
+	return round <= r->round &&
+	       (is_blocking_set(r, followers) || raft_suspect_confirms(r, followers, round));
 }
 
 void raft_old_copy_pump(struct raft *r, struct raft_actions *a)
@@ -192,5 +193,5 @@ void raft_old_copy_settle(struct raft *r)
 		r->regain_asked = r->read_tail;
 	if (r->regain_index != 0 && !r->is_void && r->restoring == 0 &&
 	    min_u64(r->durable, r->matched) >= r->regain_index && has_reached_term(r))
-		r->lacks_vote = false;
+		r->lacks_vote = r->suspect = false;
 }

@@ -59,6 +59,7 @@ struct raft *raft_init(void *mem, const struct raft_config *config)
 	r->config = *config;
 	r->random = config->seed ^ (uint64_t)config->node << 56;
 	r->lacks_vote = config->forgot;
+	r->suspect = config->suspect;
 	r->regain_pair = RAFT_NODE_NONE;
 	r->vote = RAFT_NODE_NONE;
 	r->leader = r->told_leader = RAFT_NODE_NONE;
@@ -355,7 +356,10 @@ static void raft_on_current(struct raft *r, uint8_t from, const struct raft_mess
 		raft_append_on_ack(r, from, m);
 		return;
 	case RAFT_HEARTBEAT_ACK:
-		raft_read_on_heartbeat_ack(r, from, m);
+		if (m->flags & RAFT_SUSPECT)
+			raft_suspect_on_heartbeat_ack(r, from, m);
+		else
+			raft_read_on_heartbeat_ack(r, from, m);
 		return;
 	case RAFT_READ:
 		raft_read_on_read(r, from, m);
@@ -559,7 +563,7 @@ static void raft_settle(struct raft *r, struct raft_actions *a)
 		raft_conf_settle(r, a);
 		raft_read_settle(r);
 	}
-	if (r->lacks_vote)
+	if (r->lacks_vote || r->suspect)
 		raft_old_copy_settle(r);
 	if (r->hard_dirty)
 		raft_persist_hard(r, a);

@@ -166,6 +166,13 @@ void raft_set_first_disk(struct raft *r);
 /* raft_lacks_vote: config.forgot, and it has not earned its vote yet. */
 bool raft_lacks_vote(const struct raft *r);
 
+/* Whether config.suspect still holds (suspect.c). raft_trust() accepts the disk as it is. */
+bool raft_is_suspect(const struct raft *r);
+void raft_trust(struct raft *r);
+
+/* Whether the node must promise nothing that relies on its log, because of config.lossy_disk. */
+bool raft_withholds_promises(const struct raft *r);
+
 /* raft_renew: the next step writes term and vote once more, whether they changed or not. */
 void raft_renew(struct raft *r);
 /* raft_renewed: term and vote are durable as they are. */
@@ -280,6 +287,22 @@ static inline bool raft_conf_quorum(const struct raft_conf *conf, uint8_t set)
 {
 	return raft_is_majority(set, conf->voters) &&
 	       (conf->voters_old == 0 || raft_is_majority(set, conf->voters_old));
+}
+
+/* Whether the nodes in `present` witness every majority of `voters` (suspect.c). */
+static inline bool raft_majorities_are_witnessed(uint8_t voters, uint8_t present, uint8_t suspects)
+{
+	uint32_t absent = raft_bits(voters & (uint8_t)~present);
+
+	return absent == 0 ||
+	       absent + ((voters & present & suspects) != 0) <= raft_bits(voters) / 2;
+}
+
+static inline bool raft_conf_is_witnessed(const struct raft_conf *conf, uint8_t present,
+					  uint8_t suspects)
+{
+	return raft_majorities_are_witnessed(conf->voters, present, suspects) &&
+	       raft_majorities_are_witnessed(conf->voters_old, present, suspects);
 }
 
 /* Discards matching data entries that were received out of order. The leader resends them. */

@@ -74,6 +74,7 @@ struct raft_peer {
 	bool awaited_state;    /* it has reported a log that reaches `since`, but no state for it */
 	uint64_t regain_id;    /* its question (old_copy.c), answered when a quorum has answered */
 	uint64_t regain_round; /* this round; 0: it has not asked */
+	uint64_t suspect_round; /* newest round that it answered as a suspect (suspect.c) */
 };
 
 /* Whether the peer can vote, but cannot acknowledge entries until it has received a snapshot. */
@@ -105,6 +106,7 @@ struct raft {
 	uint64_t now_ns;
 	bool started, failed, is_void;
 	bool lacks_vote;       /* it came back with less than it had promised (old_copy.c) */
+	bool suspect;	       /* suspect.c */
 	uint64_t regain_index; /* trusted once it holds the log up to there; 0: it asks */
 	uint32_t regain_term;  /* in which it was told that; 0: never */
 	uint64_t regain_asked; /* position behind the question under way */
@@ -166,6 +168,7 @@ struct raft {
 	uint64_t patience_ns; /* raft_set_patience */
 	uint64_t retry_ns;    /* candidates: ask again */
 	uint8_t votes;	      /* bitmap: of the role this node is in */
+	uint8_t suspect_votes; /* the subset of votes that came from suspect peers */
 	uint8_t asked_by;     /* bitmap: who waits for an answer to a vote or a pre-vote */
 	bool by_transfer;     /* candidate: the leader asked for it */
 	bool leader_down;     /* the last leader is down, and there is none yet */
@@ -361,6 +364,13 @@ bool raft_election_pump_resign(struct raft *r, struct raft_actions *a);
 void raft_cold_start_on_pre_vote_ack(struct raft *r, const struct raft_message *m);
 bool raft_cold_start_waits(struct raft *r);
 
+/* suspect.c. raft_suspect_pump() is for a follower that acknowledges nothing. */
+uint8_t raft_suspect_flag(const struct raft *r);
+bool raft_suspect_votes_suffice(const struct raft *r);
+bool raft_suspect_pump(struct raft *r, struct raft_actions *a);
+void raft_suspect_on_heartbeat_ack(struct raft *r, uint8_t from, const struct raft_message *m);
+bool raft_suspect_confirms(const struct raft *r, uint8_t followers, uint64_t round);
+
 /* relay.c */
 void raft_relay_on_shorter_log(struct raft *r, const struct raft_message *pre_vote);
 void raft_relay_on_timeout(struct raft *r);
@@ -430,7 +440,8 @@ bool raft_read_ask(struct raft *r, uint64_t id);
  */
 static inline bool raft_old_copy_silent(const struct raft *r)
 {
-	return r->lacks_vote && r->regain_index == 0 && r->regain_pair != r->leader;
+	return (r->lacks_vote || (r->suspect && r->config.lossy_disk)) && r->regain_index == 0 &&
+	       r->regain_pair != r->leader;
 }
 
 bool raft_old_copy_has_no_vote(const struct raft *r, uint8_t to, const struct raft_message *m);

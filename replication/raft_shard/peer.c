@@ -211,6 +211,12 @@ void raft_shard_set_patience(struct replica *r, uint64_t pause_ns)
 	raft_set_patience(raft_shard_of(r)->raft, pause_ns);
 }
 
+void raft_shard_trust_disk(struct replica *r)
+{
+	r->config.raft.suspect = false;
+	raft_trust(raft_shard_of(r)->raft);
+}
+
 bool raft_shard_carried(const struct raft_message *m, struct wire_message *ret_update)
 {
 	bool entry = m->entry.index != 0 && m->entry.kind == RAFT_ENTRY_DATA;

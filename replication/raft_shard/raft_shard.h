@@ -58,6 +58,7 @@ void raft_shard_peer_down(struct replica *r, uint8_t node, uint32_t incarnation,
 
 /* raft_shard_set_patience: raft_set_patience. */
 void raft_shard_set_patience(struct replica *r, uint64_t pause_ns);
+void raft_shard_trust_disk(struct replica *r);
 
 /* raft_shard_set_room: the store has room for so many new keys; UINT32_MAX: for any number. */
 void raft_shard_set_room(struct replica *r, uint32_t keys);

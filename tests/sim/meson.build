@@ -59,6 +59,7 @@ sim_rig_sources = files(
   'sim_stores.c',
   'sim_survivor.c',
   'sim_trace.c',
+  'sim_trust.c',
   'sim_txn.c',
   'sim_verify.c',
   'sim_view.c',

@@ -222,6 +222,8 @@ static const struct field fields[] = {
 	FAULT(unsafe_recovery),
 	FAULT(worker_change),
 	FIELD(fatal_damage),
+	FIELD(power_ppm),
+	FIELD(lossy_disks),
 	FIELD(keeps_damaged),
 	FIELD(audit_batches),
 	FIELD(final_check),

@@ -472,6 +472,17 @@ static void destroy_too_much(struct plan *p, struct rng *r)
 		misplace_writes(p, r);
 }
 
+static void cut_power(struct plan *p, struct rng *r)
+{
+	p->power_ppm = PICK32(r, 300000, 1000000);
+}
+
+static void distrust_flushes(struct plan *p, struct rng *r)
+{
+	p->lossy_disks = true;
+	cut_power(p, r);
+}
+
 /* A state transfer outlasts several sweeps, while every transaction leaves a tombstone. */
 static void slow_joins_down(struct plan *p, struct rng *r)
 {
@@ -588,6 +599,10 @@ const struct plan_switch plan_switches[] = {
 	  "crashes and disk damage while other nodes recover" },
 	{ "fatal", 10, SWITCH_FAULT | SWITCH_SERVICE, destroy_too_much, BY(overlaps.damaged_disks),
 	  "disk faults even if the cluster cannot survive them" },
+	{ "power", 50, SWITCH_SERVICE, cut_power, BY(overlaps.suspect_starts),
+	  "crashes stop the machine, so that its disk is suspect" },
+	{ "lossy", 35, SWITCH_SERVICE, distrust_flushes, BY(overlaps.suspect_starts),
+	  "as power, with lossy_disks = 1" },
 	{ "slowjoin", 4, SWITCH_FAULT | SWITCH_SERVICE, slow_joins_down, BY(crashes),
 	  "long state transfers, with transactions and a small key table" },
 	{ "recovery", 15, SWITCH_FAULT | SWITCH_SERVICE, recover_unsafely,

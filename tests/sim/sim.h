@@ -97,6 +97,7 @@ struct sim_node {
 	uint32_t tried_incarnation;
 	bool damaged;	 /* its disk holds something wrong; until it is formatted */
 	bool corrupt;	 /* a bit of a log was flipped, and the node has not started since */
+	bool suspect;	 /* sim_trust.h */
 	bool lost_state; /* it lost a log or its tail, and has not recovered yet */
 	bool blank;	 /* formatted since it was a member last */
 	/* Its processes (membership/identity.c), and an older copy of its disks (sim_copy.c). */

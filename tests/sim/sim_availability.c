@@ -5,6 +5,7 @@
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
+#include "tests/sim/sim_trust.h"
 
 #define REVIEW_ELECTIONS 6u /* election timeouts before the first review */
 
@@ -346,6 +347,9 @@ static void review_check(struct sim *s)
 		++*counters[exemption];
 		sim_trace_nodes(s);
 		finish(s, sim_exemption_text(exemption));
+	} else if (sim_trust_must_wait(s)) {
+		s->overlaps.exempt_awaiting_nodes++;
+		finish(s, "a disk has lost writes, and the cluster waits for missing nodes");
 	} else {
 		check_deadlines(s);
 	}

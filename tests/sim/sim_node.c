@@ -11,6 +11,7 @@
 #include "replication/replica_inspect.h"
 #include "tests/mutants/mutant.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_trust.h"
 #include "tests/sim/sim_adversary.h"
 #include "tests/sim/sim_compare.h"
 #include "tests/sim/sim_retention.h"
@@ -165,6 +166,7 @@ static void service_config(const struct sim *s, uint8_t node, struct worker_conf
 		.previous_life = n->previous_life,
 		.forgot = n->forgot,
 	};
+	sim_trust_configure(s, node, &c->membership);
 }
 
 struct worker_config sim_node_config(const struct sim *s, uint8_t node, uint16_t worker)
@@ -442,6 +444,7 @@ static int start_workers(struct sim *s, uint8_t node)
 	n->tried_incarnation = n->incarnation + 1;
 	n->previous_life = n->life;
 	n->life = membership_life((uint32_t)rng_mix(s->seed + 1000ull * node + n->lives++));
+	sim_trust_on_start(s, node);
 	merge_superblocks(s, n);
 	view_board_init(n->board);
 	memset(&n->confirm, 0, sizeof(n->confirm));
@@ -572,6 +575,7 @@ void sim_node_crash(struct sim *s, uint8_t node)
 	must(n->up);
 	if (s->plan.service.on && !s->is_disaster)
 		sim_verify_resets(s, node);
+	sim_trust_on_crash(s, node);
 	n->up = false;
 	for (uint16_t i = 0; i < s->plan.workers; i++) {
 		sim_disk_advance(n->worker[i].disk, s->now_ns);

@@ -6,6 +6,7 @@
  */
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_service.h"
+#include "tests/sim/sim_trust.h"
 
 #define TURN_NS	    400000ull
 #define LOST_NS	    1000000000ull
@@ -146,6 +147,10 @@ void sim_operator_turn(struct sim *s)
 	uint8_t asked = (uint8_t)(s->service.turn++ % s->plan.nodes);
 
 	s->service.operator_ns = s->now_ns + TURN_NS;
+	if (can_ask(s, asked) && sim_trust_may_resume(s, asked)) {
+		s->overlaps.resumes++;
+		ask(s, asked, &(struct membership_command) { .verb = VERB_RESUME });
+	}
 	if (s->availability.active)
 		return;
 	for (uint8_t n = 0; n < s->plan.nodes && !s->violated; n++)

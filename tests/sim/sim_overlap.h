@@ -41,6 +41,7 @@ enum sim_overlap_state {
 	X(served_with_nodes_down) X(exempt_no_quorum) X(exempt_no_shard_quorum)                    \
 	X(exempt_data_missing) X(exempt_unprovable) X(exempt_few_copies) X(unsafe_recoveries)      \
 	X(salvages) X(worker_changes) X(laps) X(replays_by_read) X(final_restarts)                 \
+	X(suspect_starts) X(resumes) X(exempt_awaiting_nodes)                                      \
 	X(polls_awaiting_shadow)
 /* clang-format on */
 

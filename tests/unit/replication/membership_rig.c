@@ -461,6 +461,7 @@ static void give_health(struct rig *r, uint8_t node)
 		.raft_voters = n->raft_voters,
 		.late = n->late,
 		.stale_disk = n->stale_disk,
+		.unverified = n->unverified,
 		.disk_ns = n->disk_ns + r->now_ns / r->config.heartbeat_ns % 2,
 	};
 	struct membership_event ev = { .kind = MEMBERSHIP_EVENT_HEALTH, .health = &h };

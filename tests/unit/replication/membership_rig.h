@@ -59,7 +59,7 @@ struct rig_node {
 	/* With rig.lives: of this process, and the one before it on this machine. */
 	uint32_t life, previous_life;
 	bool forgot;
-	bool stale_disk; /* as in membership_health */
+	bool stale_disk, unverified; /* as in membership_health */
 	uint8_t plays; /* number + 1 of the node whose disk it has a copy of; 0: its own */
 	uint32_t records;
 	struct rig_record *record;

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/membership/trust.h"
+
+#include "replication/membership/membership_priv.h"
+
+static uint8_t running(const struct membership *m)
+{
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		set |= watch_alive(m, n) ? membership_bit(n) : 0;
+	return set;
+}
+
+uint8_t membership_suspects(const struct membership *m)
+{
+	uint8_t set = m->self.suspect ? membership_bit(m->config.node) : 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != m->config.node && m->life[n].suspect && watch_alive(m, n))
+			set |= membership_bit(n);
+	return set;
+}
+
+bool trust_is_witnessed(const struct membership *m, uint8_t nodes, uint8_t present)
+{
+	present &= nodes;
+	return present == nodes || raft_bits(present) >= 2 || (present & ~membership_suspects(m));
+}
+
+/* The voters that an election needs. Raft shards have their own elections among the same nodes. */
+static uint8_t awaited_voters(const struct membership *m, uint8_t present)
+{
+	const struct raft_conf *conf = raft_conf(m->raft);
+	bool may_wait = raft_leader(m->raft) == RAFT_NODE_NONE ||
+			(m->config.lossy_disk && m->agreed.engine == ENGINE_RAFT);
+
+	if (!may_wait || !raft_conf_quorum(conf, present) ||
+	    raft_conf_is_witnessed(conf, present, membership_suspects(m)))
+		return 0;
+	return (conf->voters | conf->voters_old) & (uint8_t)~present;
+}
+
+static uint8_t awaited_members(const struct membership *m, uint8_t present)
+{
+	uint8_t candidates = restart_candidates(m);
+
+	if (m->agreed.engine != ENGINE_HERMES || (candidates & present) == 0 ||
+	    raft_leader(m->raft) == RAFT_NODE_NONE || trust_is_witnessed(m, candidates, present))
+		return 0;
+	return candidates & (uint8_t)~present;
+}
+
+uint8_t membership_awaited(const struct membership *m)
+{
+	uint8_t present = running(m);
+
+	return identity_is_known(m) ? awaited_voters(m, present) | awaited_members(m, present) : 0;
+}
+
+static void trust(struct membership *m)
+{
+	m->self.suspect = false;
+	raft_trust(m->raft);
+}
+
+/* Trusts the disk without proof. The event log records which nodes the cluster gave up on. */
+static void stop_waiting(struct membership *m)
+{
+	uint8_t awaited = membership_awaited(m);
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (membership_has(awaited, n))
+			membership_note(m, NOTE_STOPPED_WAITING, n, 0);
+	trust(m);
+}
+
+void trust_on_start(struct membership *m)
+{
+	if (m->config.clean_mark != 0 && m->health.began >= m->config.clean_mark)
+		trust(m);
+}
+
+/* Whether the node has regained from its peers whatever its disk may have lost. */
+static bool has_recovered(const struct membership *m)
+{
+	const struct membership_node *self = &m->agreed.node[m->config.node];
+
+	if (raft_is_suspect(m->raft) || m->health.lacks_vote)
+		return false;
+	if (m->config.engine == ENGINE_RAFT || self->want == WANT_WITNESS)
+		return true;
+	return (membership_has(m->agreed.members, m->config.node) ||
+		(membership_has(m->agreed.shadows, m->config.node) && m->health.joined)) &&
+	       self->incarnation == m->config.incarnation && m->health.epoch >= self->since &&
+	       m->health.joined && !m->health.unverified && !m->health.retired;
+}
+
+void trust_look(struct membership *m, struct membership_actions *a)
+{
+	if (m->self.suspect && has_recovered(m))
+		trust(m);
+	if (m->self.suspect && !m->config.lossy_disk &&
+	    m->now_ns - m->self.known_ns >= m->config.suspect_wait_ns)
+		stop_waiting(m);
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (m->life[n].suspect && m->life[n].resumed == m->life[n].life &&
+		    m->life[n].life != 0 && watch_alive(m, n))
+			membership_send(a, membership_bit(n), MEMBERSHIP_RESUME, NULL, 0)->id =
+				m->life[n].life;
+}
+
+/* The command covers the processes that run now, so it cannot affect a later power failure. */
+uint8_t trust_resume(struct membership *m)
+{
+	if (!identity_is_known(m) || !raft_conf_quorum(raft_conf(m->raft), running(m)))
+		return COMMAND_QUORUM;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (watch_alive(m, n))
+			m->life[n].resumed = m->life[n].life;
+	membership_note(m, NOTE_COMMAND, m->config.node, VERB_RESUME);
+	stop_waiting(m);
+	return COMMAND_DONE;
+}
+
+void trust_on_message(struct membership *m, const struct membership_event *ev)
+{
+	if (m->self.suspect && ev->message->id == m->config.life)
+		stop_waiting(m);
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Whether a node's disk is trusted or suspect (docs/internals/membership.md, Suspect disks). Each
+ * node decides this for its own disk, and reports it to its peers.
+ *
+ *   SUSPECT ---> TRUSTED   when the log is as long as it was at a clean stop,
+ *                          when the node has caught up or reconciled,
+ *                          when an operator accepts the risk (VERB_RESUME),
+ *                          or, without config.lossy_disk, after config.suspect_wait_ns
+ */
+#ifndef CAIRN_REPLICATION_MEMBERSHIP_TRUST_H
+#define CAIRN_REPLICATION_MEMBERSHIP_TRUST_H
+
+#include "replication/membership/membership.h"
+
+/* Returns the bitmap of the running nodes, including this one, whose disks are suspect. */
+uint8_t membership_suspects(const struct membership *m);
+
+/* Returns the bitmap of the missing nodes for which the cluster waits because of suspect disks. */
+uint8_t membership_awaited(const struct membership *m);
+
+/* The remaining functions are internal to the view service. */
+
+/*
+ * Whether `present` has every write that all of `nodes` acknowledged, even if one suspect disk has
+ * lost writes. It is also true if none of `nodes` is missing, since waiting would gain nothing.
+ */
+bool trust_is_witnessed(const struct membership *m, uint8_t nodes, uint8_t present);
+
+/* For the first health report, which has the length of the recovered log. */
+void trust_on_start(struct membership *m);
+
+/* For every heartbeat once the node's identity is accepted. */
+void trust_look(struct membership *m, struct membership_actions *a);
+
+/* Executes VERB_RESUME, which needs no leader. Returns an enum membership_result_code. */
+uint8_t trust_resume(struct membership *m);
+void trust_on_message(struct membership *m, const struct membership_event *ev);
+
+#endif

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A disk is suspect after an unclean stop of its machine: it may have lost its last flushed writes
+ * without a trace. If at most one disk does so, a set of nodes is witnessed by one of its trusted
+ * disks or by two of its suspect disks. Once every majority is witnessed, the responding nodes
+ * know every committed entry and every term that had a leader.
+ *
+ * A suspect node votes, but flags its vote. With config.lossy_disk, every election needs votes that
+ * witness every majority. Without it, only the first election after a full restart does
+ * (cold_start.c), and the user ends that wait with raft_trust().
+ *
+ * The node stops being suspect like a stale one (old_copy.c): the leader confirms that it is
+ * current, and the node obtains the leader's log. With config.lossy_disk it acknowledges nothing
+ * before that confirmation, because it may have lost the term that deposed this leader. It only
+ * reports which heartbeat it has received, so that suspect nodes can confirm a leader together.
+ */
+#include "replication/raft/raft_priv.h"
+
+bool raft_is_suspect(const struct raft *r)
+{
+	return r->suspect;
+}
+
+void raft_trust(struct raft *r)
+{
+	r->suspect = false;
+}
+
+bool raft_withholds_promises(const struct raft *r)
+{
+	return r->config.lossy_disk && (r->suspect || r->lacks_vote);
+}
+
+uint8_t raft_suspect_flag(const struct raft *r)
+{
+	return r->suspect || raft_withholds_promises(r) ? RAFT_SUSPECT : 0;
+}
+
+bool raft_suspect_votes_suffice(const struct raft *r)
+{
+	uint8_t self = raft_suspect_flag(r) ? raft_bit(r->config.node) : 0;
+
+	return raft_conf_is_witnessed(&r->conf, r->votes, r->suspect_votes | self);
+}
+
+bool raft_suspect_pump(struct raft *r, struct raft_actions *a)
+{
+	struct raft_message *m;
+
+	if (!r->beat_ack_due || !r->config.lossy_disk)
+		return false;
+	if (!raft_room(a))
+		return true;
+	/* Release 0.3.0 ignores a response with RAFT_REJECT instead of counting it. */
+	m = raft_send(r, a, raft_bit(r->leader), RAFT_HEARTBEAT_ACK);
+	m->flags = RAFT_REJECT | RAFT_SUSPECT;
+	m->id = r->beat_round;
+	r->beat_ack_due = false;
+	return false;
+}
+
+void raft_suspect_on_heartbeat_ack(struct raft *r, uint8_t from, const struct raft_message *m)
+{
+	if (r->role == RAFT_LEADER && m->id <= r->round)
+		r->peers[from].suspect_round = max_u64(r->peers[from].suspect_round, m->id);
+}
+
+bool raft_suspect_confirms(const struct raft *r, uint8_t followers, uint64_t round)
+{
+	uint8_t suspects = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (r->peers[n].suspect_round >= round)
+			suspects |= raft_bit(n);
+	suspects &= (uint8_t)~followers;
+	return suspects != 0 && raft_conf_is_witnessed(&r->conf, followers | suspects, suspects);
+}

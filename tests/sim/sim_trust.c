@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/sim/sim_trust.h"
+
+#include "replication/membership/trust.h"
+#include "tests/sim/sim.h"
+
+#define WAIT_RECOVERS 4u /* the wait for missing nodes, in multiples of recover_ns */
+
+void sim_trust_on_crash(struct sim *s, uint8_t node)
+{
+	struct sim_node *n = &s->node[node];
+	struct rng r = rng_make(s->seed ^ n->tear, node);
+
+	if (s->plan.power_ppm == 0 || !s->plan.service.on)
+		return;
+	n->suspect = membership_suspects(sim_node_service(s, node)) & sim_bit(n->number);
+	if (n->damaged || rng_chance(&r, s->plan.power_ppm))
+		n->life = 0; /* the runtime directory is gone */
+}
+
+void sim_trust_on_start(struct sim *s, uint8_t node)
+{
+	struct sim_node *n = &s->node[node];
+
+	n->suspect = s->plan.power_ppm != 0 && n->incarnation != 0 &&
+		     (n->suspect || n->previous_life == 0);
+	s->overlaps.suspect_starts += n->suspect;
+}
+
+void sim_trust_configure(const struct sim *s, uint8_t node, struct membership_config *config)
+{
+	config->suspect = s->node[node].suspect;
+	config->lossy_disk = s->plan.lossy_disks;
+	config->suspect_wait_ns = WAIT_RECOVERS * s->plan.service.recover_ns;
+}
+
+static uint8_t awaited_by(struct sim *s, uint8_t node)
+{
+	return s->plan.lossy_disks && s->node[node].up
+		       ? membership_awaited(sim_node_service(s, node))
+		       : 0;
+}
+
+/* The nodes that are down, or that run on a disk which the cluster has not registered. */
+static uint8_t missing_nodes(const struct sim *s)
+{
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (!s->node[n].up ||
+		    s->service.newest.node[n].disk_id != s->service.node[n].disk_id)
+			set |= sim_bit(n);
+	return set;
+}
+
+static bool has_running_loser(const struct sim *s)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (s->node[n].up && s->node[n].lost_state)
+			return true;
+	return false;
+}
+
+bool sim_trust_may_resume(struct sim *s, uint8_t node)
+{
+	/* A node that starts before the command is executed would be covered by it too. */
+	return (awaited_by(s, node) & missing_nodes(s)) != 0 && !has_running_loser(s);
+}
+
+bool sim_trust_must_wait(struct sim *s)
+{
+	for (uint8_t n = 0; n < s->plan.nodes && has_running_loser(s); n++)
+		if (awaited_by(s, n) & missing_nodes(s))
+			return true;
+	return false;
+}

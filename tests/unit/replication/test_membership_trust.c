@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The view service after a power failure: suspect disks and the read-only restart view. */
+#include "replication/membership/trust.h"
+#include "tests/unit/replication/membership_rig.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#define RECOVER	     (100 * RIG_MS)
+#define SUSPECT_WAIT (1000 * RIG_MS)
+#define SOON	     (500 * RIG_MS)
+
+static const struct membership_command resume = { .verb = VERB_RESUME };
+
+static bool is_writable(struct rig *r, uint32_t members)
+{
+	return rig_members(r, members) && rig_leased(r, members) &&
+	       !membership_is_read_only(rig_newest(r));
+}
+
+static struct rig *create(uint32_t nodes, bool lossy)
+{
+	struct rig *r = rig_prepare(nodes, 0, ENGINE_HERMES);
+
+	r->lives = true;
+	r->config.recover_ns = RECOVER;
+	r->config.suspect_wait_ns = SUSPECT_WAIT;
+	r->config.lossy_disk = lossy;
+	rig_found(r);
+	assert_true(rig_until(r, is_writable, (1u << nodes) - 1, SOON));
+	return r;
+}
+
+static void kill_all(struct rig *r)
+{
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		if (r->node[n].up)
+			rig_kill(r, n);
+}
+
+static void boot(struct rig *r, uint8_t nodes)
+{
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		if (!(nodes & 1u << n))
+			continue;
+		r->node[n].life = 0;
+		r->config.suspect = true;
+		rig_start(r, n);
+		r->config.suspect = false;
+	}
+}
+
+static void process_restart_waits_only_for_recover_ns(void **state)
+{
+	struct rig *r = create(3, true);
+
+	(void)state;
+	kill_all(r);
+	rig_start(r, 0);
+	rig_start(r, 2);
+	assert_true(rig_until(r, is_writable, 5, SOON));
+	rig_destroy(r);
+}
+
+static void clean_stop_is_trusted_only_with_the_whole_log(void **state)
+{
+	(void)state;
+	for (uint32_t lost = 0; lost < 2; lost++) {
+		struct rig *r = create(3, true);
+
+		kill_all(r);
+		rig_start(r, 0);
+		r->config.clean_mark = r->node[2].records + lost;
+		boot(r, 4);
+		assert_int_equal(rig_until(r, is_writable, 5, SOON), !lost);
+		rig_destroy(r);
+	}
+}
+
+static void default_waits_once_and_then_resumes(void **state)
+{
+	struct rig *r = create(3, false);
+
+	(void)state;
+	kill_all(r);
+	boot(r, 5);
+	assert_false(rig_until(r, rig_led, 0, SUSPECT_WAIT));
+	assert_int_equal(membership_awaited(r->node[0].service), 2);
+	assert_true(rig_until(r, is_writable, 5, SOON));
+	assert_int_equal(membership_awaited(r->node[0].service), 0);
+	assert_int_not_equal(r->node[0].notes[NOTE_STOPPED_WAITING], 0);
+	rig_destroy(r);
+}
+
+static void lossy_waits_for_the_missing_node(void **state)
+{
+	struct rig *r = create(3, true);
+
+	(void)state;
+	kill_all(r);
+	boot(r, 5);
+	assert_false(rig_until(r, rig_led, 0, 3 * SUSPECT_WAIT));
+	assert_int_equal(membership_awaited(r->node[2].service), 2);
+	assert_int_equal(membership_suspects(r->node[2].service), 5);
+	boot(r, 2);
+	assert_true(rig_until(r, is_writable, 7, SOON));
+	rig_run(r, RECOVER);
+	assert_int_equal(membership_suspects(r->node[2].service), 0);
+	rig_destroy(r);
+}
+
+static void resume_covers_only_the_running_processes(void **state)
+{
+	struct rig *r = create(3, true);
+
+	(void)state;
+	kill_all(r);
+	boot(r, 1);
+	rig_run(r, RECOVER);
+	assert_int_equal(rig_command(r, 0, resume), COMMAND_QUORUM);
+	boot(r, 4);
+	rig_run(r, SOON);
+	assert_int_equal(rig_command(r, 0, resume), COMMAND_DONE);
+	assert_true(rig_until(r, is_writable, 5, SOON));
+	rig_kill(r, 2);
+	r->replay = true;
+	boot(r, 4);
+	rig_run(r, 2 * SUSPECT_WAIT);
+	assert_int_equal(membership_suspects(r->node[2].service), 4);
+	assert_int_equal(membership_awaited(r->node[0].service), 2);
+	rig_destroy(r);
+}
+
+/* The voters are witnessed, but only nodes 0 and 1 were members. */
+static void lone_suspect_member_does_not_resume(void **state)
+{
+	struct rig *r = create(5, true);
+
+	(void)state;
+	for (uint8_t n = 2; n < 5; n++) {
+		struct membership_command drain = { .verb = VERB_DRAIN, .node = n };
+
+		assert_int_equal(rig_command(r, 0, drain), COMMAND_DONE);
+	}
+	assert_true(rig_until(r, is_writable, 3, SOON));
+	rig_kill(r, 0);
+	rig_kill(r, 1);
+	rig_run(r, RECOVER);
+	boot(r, 1);
+	assert_false(rig_until(r, rig_members, 1, 3 * SUSPECT_WAIT));
+	assert_int_equal(membership_awaited(r->node[3].service), 2);
+	boot(r, 2);
+	assert_true(rig_until(r, is_writable, 3, SOON));
+	rig_destroy(r);
+}
+
+/* Node 1 has lost the view that excluded node 0, which has kept running. */
+static void suspect_voter_grants_no_lease(void **state)
+{
+	struct rig *r = create(3, true);
+	struct rig_copy copy = rig_copy(r, 1);
+
+	(void)state;
+	rig_isolate(r, 0, true);
+	assert_true(rig_until(r, is_writable, 6, SOON));
+	rig_kill(r, 1);
+	rig_kill(r, 2);
+	rig_put_back(r, 1, copy, true);
+	rig_isolate(r, 0, false);
+	boot(r, 2);
+	assert_false(rig_until(r, rig_leased, 1, SUSPECT_WAIT));
+	rig_destroy(r);
+}
+
+static void restart_view_keeps_absent_members_as_standbys(void **state)
+{
+	struct rig *r = create(3, false);
+
+	(void)state;
+	kill_all(r);
+	r->node[0].unverified = r->node[2].unverified = true;
+	rig_start(r, 0);
+	rig_start(r, 2);
+	assert_true(rig_until(r, rig_members, 5, SOON));
+	assert_true(r->node[0].view.read_only);
+	assert_int_equal(membership_standbys(rig_newest(r)), 2);
+	rig_start(r, 1);
+	assert_true(rig_until(r, rig_members, 7, SOON));
+	assert_int_equal(r->node[1].notes[NOTE_SHADOW] + r->node[0].notes[NOTE_SHADOW] +
+				 r->node[2].notes[NOTE_SHADOW],
+			 0);
+	r->node[0].unverified = r->node[2].unverified = false;
+	assert_true(rig_until(r, is_writable, 7, SOON));
+	rig_destroy(r);
+}
+
+/* Node 1 may be the only intact disk, so it stays until node 0 has reconciled with it. */
+static void drain_waits_for_reconciliation(void **state)
+{
+	struct membership_command drain = { .verb = VERB_DRAIN, .node = 2, .flags = COMMAND_FORCE };
+	struct rig *r = create(3, true);
+
+	(void)state;
+	assert_int_equal(rig_command(r, 0, drain), COMMAND_DONE);
+	assert_true(rig_until(r, is_writable, 3, SOON));
+	kill_all(r);
+	r->node[0].unverified = r->node[1].unverified = true;
+	boot(r, 7);
+	rig_run(r, SOON);
+	drain.node = 1;
+	assert_int_equal(rig_command(r, 0, drain), COMMAND_DONE);
+	assert_false(rig_until(r, rig_members, 1, SOON));
+	r->node[0].unverified = r->node[1].unverified = false;
+	assert_true(rig_until(r, rig_members, 1, SOON));
+	rig_destroy(r);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(process_restart_waits_only_for_recover_ns),
+		cmocka_unit_test(clean_stop_is_trusted_only_with_the_whole_log),
+		cmocka_unit_test(default_waits_once_and_then_resumes),
+		cmocka_unit_test(lossy_waits_for_the_missing_node),
+		cmocka_unit_test(resume_covers_only_the_running_processes),
+		cmocka_unit_test(lone_suspect_member_does_not_resume),
+		cmocka_unit_test(suspect_voter_grants_no_lease),
+		cmocka_unit_test(restart_view_keeps_absent_members_as_standbys),
+		cmocka_unit_test(drain_waits_for_reconciliation),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
