@@ -230,6 +230,10 @@ static bool append_writes(struct sequencer *q, struct turn *t, const struct requ
 		in = program_get_statement(in, &s);
 		if (i < skipped || s.kind <= PROGRAM_GET)
 			continue;
+		/* G-TAIL and G-EXPIRED: the entry finds the key as the program has seen it. */
+		must_dbg(key_of(q, r, &s)->access == BATCH_READY);
+		must_dbg(key_of(q, r, &s)->ts.version <= t->terms.applied);
+		must_dbg(!key_of(q, r, &s)->expired);
 		write.verb = SEQUENCE_WRITE;
 		write.statement = &s;
 		write.part = &(struct sequence_part) { .key = key_of(q, r, &s)->blob,
@@ -250,6 +254,8 @@ static bool append_group(struct sequencer *q, struct turn *t, const struct reque
 				      .value = { response, 8, 0 }, .requests = &r->engine };
 	struct sequence_result result;
 
+	must_dbg(t->terms.may_start);  /* G-ONCE: all earlier results are applied */
+	must_dbg(!rewrites_key(q, r)); /* G-FINAL: it writes each key once */
 	store_u64(response, r->engine.summary);
 	if (program_is_detailed(r->engine.summary)) {
 		(void)sequence_get_result(stored, &result);

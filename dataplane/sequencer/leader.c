@@ -143,6 +143,8 @@ static void start_batch(struct sequencer *q)
 				      .value = { q->buffers->record, (uint16_t)l->record_bytes,
 						 0 } };
 
+	must_dbg(l->epoch == epoch_of(q));	/* Q-EPOCH: the keys were copied in this view */
+	must_dbg(l->barrier_epoch == l->epoch); /* Q-BARRIER: no earlier record is in flight */
 	if (!may_start(q, false))
 		return;
 	if (l->record_bytes > inline_bytes_max(q)) {
@@ -249,8 +251,14 @@ static void evaluate(struct sequencer *q)
 	struct leader *l = &q->leader;
 
 	batch_begin(batch, q->board->keys, q->board->key_count, &limits);
-	for (uint32_t i = 0; i < l->request_count; i++)
+	/* Q-FENCE: every key was copied behind its worker's fence. */
+	for (uint32_t i = 0; i < q->board->key_count; i++)
+		must_dbg(q->board->keys[i].access != BATCH_WAITING);
+	for (uint32_t i = 0; i < l->request_count; i++) {
+		/* Q-ONCE: the engine has ended every retry that had run before. */
+		must_dbg(sequencer_is_open(q, l->requests[i]));
 		l->requests[i]->status = leader_run_request(q, l->requests[i]);
+	}
 	l->body_name = batch->limits.body_name;
 	l->body_name.version += WORKERS_MAX;
 	large_use_names(q->large, l->body_name);

@@ -77,6 +77,8 @@ static struct entry *adopt(struct sequencer *q, const struct own_part *own,
 	struct reference r;
 	struct entry *e;
 
+	/* Q-RECORD-FIRST: the record precedes the part in this log, or is durable in worker 0's. */
+	must_dbg(q->buffers || (q->board->record_order & STAGE_MASK) >= RECORD_INSTALL);
 	if (part->body && reference_decode(part->value.data, &r) &&
 	    !large_store(q->large, own->shard, &r, part->body))
 		return NULL;

@@ -35,6 +35,12 @@ bool sequencer_receive(struct sequencer *q, const struct frame_info *info,
 uint32_t sequencer_poll(struct sequencer *q);
 uint64_t sequencer_deadline_ns(const struct sequencer *q);
 
+/*
+ * Asserts the invariants. Tests call it after worker_poll. It reads the memory that the node's
+ * workers share, so none of them may be running.
+ */
+void sequencer_check(const struct sequencer *q);
+
 /* Returns whether the store has an entry for the sequence record, which is not a user's key. */
 bool sequencer_has_record(const struct sequencer *q);
 

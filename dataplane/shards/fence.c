@@ -335,6 +335,7 @@ void fence_on_view(struct shards *s, const struct view *view)
 {
 	if (!s->fence.board)
 		return;
+	must_dbg(!s->fence.blocks_views); /* Q-HANDOVER: the record's parts are installed */
 	s->fence.board->epoch = view->epoch;
 	s->fence.board->changes++;
 	s->base->news |= s->base->config.worker_count > 1;

@@ -365,6 +365,8 @@ uint32_t batch_encode(const struct batch *b, uint8_t *out)
 		if (b->values[i].part_bytes == 0)
 			continue;
 		part = part_of(b, i, room);
+		/* Q-RANK and Q-REWRITE: even a key that was only read gets a higher version. */
+		must_dbg(part.version > part.base.version);
 		end = sequence_put_part(end, &part);
 		head.parts++;
 	}

@@ -51,4 +51,7 @@ uint16_t replica_group_key_at(const struct replica *r, uint64_t index, const uin
 /* Returns whether the latest update that the shard has applied is a group's write of this key. */
 bool replica_group_wrote(const struct replica *r, const struct entry *e);
 
+/* Asserts the invariants of the shard's groups, for sequencer_check. */
+void replica_group_check(const struct replica *r);
+
 #endif

@@ -30,6 +30,8 @@ bool shard_group_decide(struct raft_shard *rs, uint64_t limit)
 	enum group_link link = GROUP_CONTINUES;
 	struct raft_entry write, next;
 
+	/* G-WHOLE: a new leader may replace uncommitted entries, so they decide nothing. */
+	must_dbg(rs->recovering || limit <= raft_commit(rs->raft));
 	if (index >= g->decided_from && index <= g->decided_to)
 		return true;
 	raft_entry(rs->raft, index, &write);
@@ -86,4 +88,20 @@ uint16_t replica_group_key_at(const struct replica *r, uint64_t index, const uin
 bool replica_group_wrote(const struct replica *r, const struct entry *e)
 {
 	return e->version == raft_shard_of(r)->group.written;
+}
+
+void replica_group_check(const struct replica *r)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+	const struct group *g = &rs->group;
+
+	/* The sequencer has taken every request that the engine has admitted. */
+	must(g->admitted == 0);
+	must(g->decided_from <= g->decided_to);
+	must(g->awaited <= g->undecided_to);
+	/* A write is applied only once the end of its group is known (G-AWAIT). */
+	must(g->awaited <= g->decided_to || g->written < g->awaited);
+	/* A leader keeps the results that it has appended in its term (G-ONCE). */
+	must(g->term == 0 || g->term != raft_term(rs->raft) || !raft_shard_leads(rs) ||
+	     g->appended <= raft_last(rs->raft));
 }

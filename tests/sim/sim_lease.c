@@ -222,6 +222,7 @@ uint64_t sim_lease_turn(struct sim *s, uint32_t client)
 		for (uint32_t i = 0; i < l->host_count; i++)
 			l->host[i].is_wanted = true;
 	lease_client_poll(h->client, s->now_ns);
+	lease_check(h->client);
 	if (h->expirer && h->is_wanted && lease_expirer_is_dormant(h->expirer)) {
 		h->is_wanted = false;
 		lease_expirer_wake(h->expirer);

@@ -195,8 +195,10 @@ static void grant(struct lease_task *task)
 	struct lease_tenant *t = tenant_of(task);
 
 	t->is_over = sim_lease_is_ending(t->sim) || t->name[0][2] == '0' + GENERATIONS_MAX;
-	if (t->is_over)
+	if (t->is_over) {
+		lease_sleep(task, LEASE_NEVER, grant);
 		return;
+	}
 	t->ttl_ns = sim_lease_draw_ttl(t->sim->lease);
 	t->renewals = (uint32_t)rng_below(rng_of(t), 6);
 	t->is_attached = t->is_detached = t->is_revoked = false;

@@ -510,6 +510,7 @@ uint64_t sim_logs_turn(struct sim *s, uint32_t client)
 		l->committed = 0;
 	}
 	clog_client_poll(a->client, s->now_ns);
+	clog_check(a->client);
 	if (a->log)
 		observe(s, a);
 	if (s->now_ns >= a->due_ns) {
@@ -526,6 +527,7 @@ uint64_t sim_logs_turn(struct sim *s, uint32_t client)
 	if (a->log)
 		continue_work(s, a);
 	clog_client_poll(a->client, s->now_ns);
+	clog_check(a->client);
 	if (a->log && a->awake_ns == 0)
 		observe(s, a);
 	return faults || a->log || (client == 0 && l->ending != END_DONE) ? a->due_ns : SIM_NEVER;

@@ -162,6 +162,7 @@ uint64_t sim_txn_turn(struct sim *s, uint32_t client)
 		if (t->due_ns[i] <= s->now_ns)
 			start_slot(s, client, i);
 	txn_client_poll(t->client[client], s->now_ns);
+	txn_client_check(t->client[client]);
 	if (client == 0)
 		due_ns = sim_feed_turn(s, &t->feed);
 	for (uint32_t i = client; i < TXN_LOAD_SLOTS; i += s->plan.clients)

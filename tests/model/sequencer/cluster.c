@@ -2,6 +2,7 @@
 /* The nodes, their settings and their network ports. */
 #include <stdlib.h>
 
+#include "dataplane/worker_priv.h"
 #include "replication/replica_inspect.h"
 #include "tests/model/sequencer/model.h"
 
@@ -280,6 +281,7 @@ uint32_t cluster_poll(uint8_t id, uint8_t worker, uint8_t *frame, uint32_t bytes
 
 	port->received = (struct netdev_buf) { .data = frame, .bytes = bytes };
 	work = worker_poll(w, now_ns);
+	sequencer_check(w->sequencer);
 	events_free_frame(port->received.data); /* a worker that takes no frames loses it */
 	port->received.data = NULL;
 	history_observe(id, worker);

@@ -176,6 +176,7 @@ static void transmit(void)
 	uint32_t bytes;
 
 	txn_client_poll(c.txns, now_ns);
+	txn_client_check(c.txns);
 	while ((bytes = client_core_output(c.core, frame + FRAME_HEADERS_BYTES, &node, &shard,
 					   now_ns)) != 0) {
 		const struct frame_addr target = cluster_address(node, shard);

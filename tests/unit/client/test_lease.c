@@ -41,6 +41,7 @@ static void step(void)
 	rig->txns[0]->many[0] =
 		(struct txn_many_server) { .unreadable = 1, .retry_ns = UINT64_MAX };
 	lease_client_poll(client, rig->now_ns);
+	lease_check(client);
 	txn_rig_step(rig);
 }
 
@@ -297,6 +298,14 @@ static void an_unknown_enqueue_is_fenced(void **state)
 #define TICK_NS (10 * LEASE_MS)
 #define DAY_NS	(864000 * TICK_NS)
 
+/* Makes the expirer active, but postpones its next probe indefinitely. */
+static void stop_probes(struct lease_expirer *x)
+{
+	x->is_active = true;
+	x->is_dormant = false;
+	lease_sleep(&x->task, LEASE_NEVER - 1, probe);
+}
+
 static void check_once(struct lease_expirer *x, struct tracked *l)
 {
 	l->due_ns = 0;
@@ -320,6 +329,7 @@ static void a_revoked_lease_waits_for_its_holder_without_writing(void **state)
 	lease_record_key(key, LEASE_RECORD_LIST, s->id);
 	store_u64(list, s->id);
 	store_u64(list + 8, s->ttl_ns / LEASE_MS);
+	stop_probes(x);
 	assert_true(track(x, &(struct cairn_event) { .kind = CAIRN_EVENT_PUT,
 						     .key = { key, sizeof(key) },
 						     .value = { list, sizeof(list) } }));
@@ -344,7 +354,7 @@ static struct lease_expirer *take_over_after(uint64_t outage_ns)
 	lease_expirer_wake(x);
 	RUN_UNTIL(x->calm_ns != 0 && old->task.on == &client->sleeping &&
 		  x->task.on == &client->sleeping && txn_rig_is_settled(rig));
-	lease_sleep(&old->task, LEASE_NEVER, probe);
+	stop_probes(old);
 	rig->now_ns += outage_ns;
 	RUN_UNTIL(x->is_active);
 	return x;
@@ -422,6 +432,7 @@ static void a_repeated_check_keeps_its_lock_timeout(void **state)
 	lease_record_key(key, LEASE_RECORD_LIST, s->id);
 	store_u64(list, s->id);
 	store_u64(list + 8, s->ttl_ns / LEASE_MS);
+	stop_probes(x);
 	assert_true(track(x, &(struct cairn_event) { .kind = CAIRN_EVENT_PUT,
 						     .key = { key, sizeof(key) },
 						     .value = { list, sizeof(list) } }));
@@ -517,6 +528,7 @@ static uint8_t server_after_timeouts(lease_step *other)
 		assert_true(now_ns < TTL_NS);
 		client_core_tick(core, now_ns);
 		lease_client_poll(c, now_ns);
+		lease_check(c);
 	}
 	server = c->config.server;
 	txn_client_destroy(txns);

@@ -199,6 +199,7 @@ static void run_client(struct txn_rig *r, uint32_t client)
 
 	client_core_tick(r->core[client], r->now_ns);
 	txn_client_poll(r->txns[client], r->now_ns);
+	txn_client_check(r->txns[client]);
 	while ((bytes = client_core_output(r->core[client], payload, &server, &shard, r->now_ns))) {
 		for (uint32_t offset = WIRE_HEADER_BYTES; offset < bytes;) {
 			must(wire_message_decode(payload, bytes, WIRE_REQUEST, &offset, &m) ==

@@ -88,8 +88,10 @@ static void run(struct process *p)
 
 	if (client_core_deadline_ns(p->core) <= rig.now_ns) {
 		client_core_tick(p->core, rig.now_ns);
-		if (!p->paused)
+		if (!p->paused) {
 			clog_client_poll(p->client, rig.now_ns);
+			clog_check(p->client);
+		}
 	}
 	while (p->log && p->reading && !p->paused && clog_read(p->log, &e) == CAIRN_OK)
 		on_event(p, e);

@@ -63,6 +63,7 @@ void sequencer_rig_turn(void)
 
 	client_core_tick(client.core, rig.now_ns);
 	txn_client_poll(client.txns, rig.now_ns);
+	txn_client_check(client.txns);
 	while ((bytes = client_core_output(client.core, frame + FRAME_HEADERS_BYTES, &node, &shard,
 					   rig.now_ns)) != 0)
 		from_client(node, shard, frame, bytes);

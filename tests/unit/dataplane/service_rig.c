@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/dataplane/service_rig.h"
 
+#include "dataplane/worker_priv.h"
 #include "replication/replica_inspect.h"
 
 struct rig rig;
@@ -356,6 +357,7 @@ void turn(uint64_t ns)
 				continue;
 			sim_disk_advance(node->disk[w], rig.now_ns);
 			worker_poll(node->worker[w], rig.now_ns);
+			sequencer_check(node->worker[w]->sequencer);
 			if (w == 0 && worker_wants_restart(node->worker[0], &above)) {
 				node->restarts++;
 				node->forgot = worker_has_forgotten(node->worker[0]);

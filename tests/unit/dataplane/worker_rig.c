@@ -9,6 +9,8 @@
 
 #include <cmocka.h>
 
+#include "dataplane/worker_priv.h"
+
 #define PORT 4420u
 
 struct rig rig;
@@ -329,6 +331,7 @@ void rig_turn(uint64_t ns)
 				continue;
 			sim_disk_advance(rig.node[n].disk, rig.now_ns);
 			worker_poll(rig.node[n].worker, rig.now_ns);
+			sequencer_check(rig.node[n].worker->sequencer);
 		}
 	}
 }

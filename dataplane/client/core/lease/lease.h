@@ -47,6 +47,9 @@ bool lease_client_takes(struct txn *t);
  */
 void lease_client_poll(struct lease_client *c, uint64_t now_ns);
 
+/* Asserts its invariants and the coordinator's. Tests call it directly after lease_client_poll. */
+void lease_check(const struct lease_client *c);
+
 /* Returns whether a request outside a transaction or watch is in flight. */
 bool lease_client_has_requests(const struct lease_client *c);
 

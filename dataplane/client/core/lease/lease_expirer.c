@@ -9,7 +9,7 @@
  * The active expirer learns the leases from a watch on their lists. It reads a lease's timer only
  * when the lease could be due, so renewals cost it nothing.
  */
-#include "dataplane/client/core/lease/lease_expirer.h"
+#include "dataplane/client/core/lease/lease_expirer_priv.h"
 
 #include <stdlib.h>
 
@@ -27,44 +27,8 @@
 #define GRACE_MAX_TICKS	  36000u /* after a shorter outage or a takeover */
 #define CALM_TICKS	  600u
 
-#define CHECKS_MAX  32u /* in flight */
 #define DRIFT_SHARE 500u
 #define ROUNDING_NS (2 * LEASE_MS)
-
-/* What the expirer knows of one lease. */
-struct tracked {
-	struct tracked *next; /* in its bucket */
-	TAILQ_ENTRY(tracked) link;
-	uint64_t id, ttl_ns, due_ns;
-	uint64_t gone_ns; /* when its timer was first found absent, or 0 */
-	uint8_t aborts;	  /* passed from each check's task to the next */
-	bool is_queued, is_checked;
-	bool has_expired; /* this expirer has deleted its timer, or tried to */
-	bool is_overdue;  /* its holder knows that it has lost its locks */
-};
-
-struct lease_expirer {
-	struct lease_task task; /* probes, or stands by */
-	struct lease_task *watcher;
-	uint64_t tick_ns, idle_ns;
-	uint32_t id;
-	uint8_t record[8], next_record[8]; /* as last written, and in the probe in flight */
-	bool is_dormant, is_active, is_synced;
-
-	struct op_ts seen;    /* the record's version, as a standby has last read it */
-	uint64_t seen_ns;     /* since when it has had that version */
-	uint64_t sent_ns;     /* of the probe in flight */
-	uint64_t probed_ns;   /* when the last successful probe was sent */
-	uint64_t answered_ns; /* for a standby: a time before the last probe that it has seen */
-	uint64_t calm_ns;     /* from the last long outage to that probe, or less */
-	uint64_t stall_ns, outage_ns; /* the end of the last one */
-	uint64_t busy_ns;	      /* when it last had a lease */
-
-	struct tracked **buckets;
-	uint32_t bucket_count, checks;
-	TAILQ_HEAD(, tracked) due;
-	struct lease_expirer_counts counts;
-};
 
 /* The watcher, or the check of one lease. The table may drop that lease at any time. */
 struct helper {
@@ -171,11 +135,12 @@ static void start_checks(struct lease_expirer *x)
 {
 	struct tracked *l;
 
-	while (x->checks < CHECKS_MAX && (l = TAILQ_FIRST(&x->due)) != NULL) {
+	while (x->checks < LEASE_CHECKS_MAX && (l = TAILQ_FIRST(&x->due)) != NULL) {
 		struct helper *h = lease_task_create(x->task.client, sizeof(*h), check_timer);
 
 		if (!h)
 			return;
+		h->task.kind = LEASE_TASK_CHECK;
 		h->expirer = x;
 		h->id = l->id;
 		h->task.uses_reserve = true;
@@ -598,6 +563,7 @@ struct lease_expirer *lease_expirer_create(struct lease_client *c, uint64_t tick
 	}
 	watcher->expirer = x;
 	x->watcher = &watcher->task;
+	x->task.kind = LEASE_TASK_EXPIRER;
 	x->task.cleanup = drop_all;
 	x->tick_ns = tick_ns;
 	x->idle_ns = idle_ns;

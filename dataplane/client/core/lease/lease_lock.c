@@ -7,31 +7,11 @@
  * A request that ends before it holds the lock goes straight to `remove`. While a request lingers,
  * the session's next one for the same name takes over its waiter record, and the rest is skipped.
  */
-#include "dataplane/client/core/lease/lease_queue.h"
+#include "dataplane/client/core/lease/lease_lock.h"
 
 #define LINGER_RETRANSMITS 5u
 #define FULL_RETRANSMITS   50u /* between attempts to enter a full queue */
 #define FRESH_SHARE	   3u  /* a new holder has at least this share of the TTL left */
-
-struct lease_lock {
-	struct lease_queue queue; /* once enqueued, it ends with `self` */
-	struct lease_session *session;
-	LIST_ENTRY(lease_lock) link;
-	struct lease_entry self;
-	struct lease_lock_report report;
-	uint64_t verified_until_ns; /* the session's until_ns before the check in flight */
-	uint32_t earlier_serial;    /* of the request whose waiter record this one took over */
-	bool only_try, is_cancelled, is_closed;
-	bool has_record; /* the waiter record may exist */
-	bool is_unsure;	 /* an attempt to enqueue may still take effect */
-	bool is_first;	 /* all earlier entries are dead */
-	bool is_lingering;
-	bool saw_predecessor, has_tidied;
-	uint32_t key_bytes, value_bytes;
-	uint8_t key[KEY_BYTES_MAX];
-	uint8_t value[LEASE_WAITER_HEAD_BYTES + CAIRN_LOCK_VALUE_BYTES_MAX];
-	uint8_t handed_over[LEASE_WAITER_HEAD_BYTES];
-};
 
 static void enqueue(struct lease_task *t);
 static void follow(struct lease_task *t);

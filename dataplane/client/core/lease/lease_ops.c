@@ -352,6 +352,7 @@ enum status lease_submit(struct lease_client *c, const struct cairn_lease_op *op
 	}
 	timeout_ns = timeout_ns != 0 ? timeout_ns : c->config.core->config.timeout_ns;
 	o->task.deadline_ns = now_ns + min_u64(timeout_ns, UINT64_MAX / 4);
+	o->task.kind = LEASE_TASK_OPERATION;
 	o->task.cleanup = abandon;
 	o->op = *op;
 	o->done = done;

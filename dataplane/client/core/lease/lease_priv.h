@@ -11,6 +11,7 @@
  *   lease_lock.c      acquires and releases a lock
  *   lease_observer.c  follows the holder of a lock
  *   lease_expirer.c   ends leases, on a node
+ *   lease_check.c     asserts the invariants
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_LEASE_PRIV_H
 #define CAIRN_DATAPLANE_CLIENT_LEASE_PRIV_H
@@ -36,10 +37,20 @@ struct lease_buffer {
 
 TAILQ_HEAD(lease_tasks, lease_task);
 
+/* Tells lease_check which larger structure a task starts. */
+enum lease_task_kind {
+	LEASE_TASK_OTHER,
+	LEASE_TASK_OPERATION,
+	LEASE_TASK_SESSION,
+	LEASE_TASK_EXPIRER,
+	LEASE_TASK_CHECK,
+};
+
 /* The first member of a larger structure, which lease_task_create allocates. */
 struct lease_task {
 	struct txn txn; /* first, so that the pointers convert */
 	struct lease_client *client;
+	enum lease_task_kind kind;
 	LIST_ENTRY(lease_task) all;
 	TAILQ_ENTRY(lease_task) link;
 	struct lease_tasks *on; /* the list that `link` is on, or NULL */

@@ -95,6 +95,7 @@ struct lease_session *lease_session_create(struct lease_client *c, uint64_t ttl_
 
 	if (!s)
 		return NULL;
+	s->task.kind = LEASE_TASK_SESSION;
 	s->ttl_ns = (ttl_ns + LEASE_MS - 1) / LEASE_MS * LEASE_MS;
 	s->status = STATUS_NOT_SERVING;
 	LIST_INIT(&s->locks);

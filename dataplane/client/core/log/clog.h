@@ -49,6 +49,9 @@ void clog_client_destroy(struct clog_client *c);
  */
 void clog_client_poll(struct clog_client *c, uint64_t now_ns);
 
+/* Asserts the invariants of all its logs. Tests call it directly after clog_client_poll. */
+void clog_check(const struct clog_client *c);
+
 enum cairn_status clog_open(struct clog_client *c, const struct clog_config *config,
 			    struct clog **ret);
 void clog_close(struct clog *log);

@@ -160,6 +160,9 @@ void txn_resolve(struct txn_client *c, const struct abandoned_lock *lock, uint8_
 /* Processes completed requests and submits new ones. Call it before client_core_output. */
 void txn_client_poll(struct txn_client *c, uint64_t now_ns);
 
+/* Asserts the coordinator's invariants. Tests call it directly after txn_client_poll. */
+void txn_client_check(const struct txn_client *c);
+
 /* Returns false if a transaction that starts now would go straight to locks. */
 bool txn_client_is_sequenced(const struct txn_client *c);
 

@@ -39,6 +39,9 @@ static const struct txn_phase delete_phase = { delete_request, txn_note, delete_
 
 void txn_delete_records(struct txn_job *j)
 {
+	/* T-KEEP-RECORD: a coordinator deletes a committed record only after all unlocks. */
+	for (uint32_t i = 0; i < j->count; i++)
+		must_dbg(!j->committed || j->reported || j->items[i].lock == ITEM_FREE);
 	txn_run(j, &delete_phase, 0, 1u + j->split);
 }
 
@@ -279,6 +282,12 @@ void txn_decide(struct txn_job *j)
 	bool writes;
 	enum status status = txn_evaluate(j, &writes);
 
+	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
+		/* T-LOCK-ALL: a transaction that takes locks holds them on all of its keys. */
+		must_dbg(j->id == 0 || item->lock == ITEM_HELD);
+		/* Q-GUARD: each key that it reads has a version to compare. */
+		must_dbg(item->is_read || !txn_item_is_wanted(item));
+	}
 	if (status != STATUS_OK || !writes)
 		txn_conclude(j, status, false);
 	else if (j->id == 0)

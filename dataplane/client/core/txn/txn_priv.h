@@ -14,6 +14,7 @@
  *   txn_resolve.c  finishes the transactions of other clients
  *   txn_combine.c  queues and combines the jobs that need the same locks
  *   txn_consult.c  reads a key past another transaction's lock
+ *   txn_check.c    asserts the invariants
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_TXN_PRIV_H
 #define CAIRN_DATAPLANE_CLIENT_TXN_PRIV_H
@@ -328,6 +329,9 @@ bool txn_consult_for_job(struct txn_job *j, uint32_t index, const struct client_
 void txn_consult_for_core(struct txn_client *c);
 void txn_consult_end(struct txn_job *j);
 void txn_consult_free(struct txn_job *j);
+
+/* Returns whether such a job reads for another job, and not for the core. */
+bool txn_consult_has_parent(const struct txn_job *j);
 
 /* txn_read.c. Describes the GET of a snapshot's item that was last sent. */
 void txn_read_describe(struct txn_job *j, uint32_t index, struct client_op *op);

@@ -8,60 +8,18 @@
  *
  * Claims only order the jobs. The carrier's locks provide the isolation.
  */
+#include "dataplane/client/core/txn/locks/txn_combine.h"
+
 #include <stdlib.h>
 
 #include "dataplane/client/core/core_priv.h"
-#include "dataplane/client/core/txn/txn_priv.h"
 #include "replication/core/crc.h"
 
-#define BUCKETS		  8192u /* keys that share one are claimed together */
-#define MEMBERS_MAX	  64u
-#define CARRIER_KEYS_MAX  511u
 #define CARRIER_BYTES_MAX TXN_SPLIT_BYTES /* of its members' records */
 #define MEMBER_BYTES_MAX  (CARRIER_BYTES_MAX / 2)
 #define BUSY_KEYS	  32u /* with this many claimed, further jobs wait and are combined */
 #define MIXED_WAIT_FACTOR \
 	2u /* of retransmit_ns, for which one locked key may delay unrelated jobs */
-
-struct bucket {
-	struct txn_job *owner;
-	uint32_t waiting; /* number of jobs */
-	uint16_t carried; /* while a carrier is built: the index of its latest key here */
-	bool is_carried;
-	uint32_t skipped; /* the latest pass in which a job had to keep waiting for it */
-};
-
-struct txn_claims {
-	TAILQ_HEAD(, txn_job) waiting; /* in order of arrival */
-	uint64_t due_ns;	       /* of the next pass */
-	uint64_t busy_end_ns;	       /* a job with free keys waits until then at most */
-	uint32_t keys;		       /* of the jobs that hold claims */
-	uint32_t pass;
-	struct bucket buckets[BUCKETS];
-};
-
-enum member_fate {
-	MEMBER_POSTPONED, /* it waits for another turn */
-	MEMBER_DECIDED,	  /* it writes nothing, and has read only committed values */
-	MEMBER_WRITES,
-};
-
-struct member {
-	struct txn_job *job;
-	enum member_fate fate;
-	enum status status;
-};
-
-struct txn_carrier {
-	struct txn txn; /* first, so that the pointers convert */
-	struct txn_job *job;
-	bool is_mixed;
-	uint32_t member_count;
-	struct member members[MEMBERS_MAX];
-	struct txn_key keys[CARRIER_KEYS_MAX];
-	struct op_ts versions[CARRIER_KEYS_MAX];   /* of each key's latest write in `decide` */
-	struct txn_key *writers[CARRIER_KEYS_MAX]; /* the member's key that made it */
-};
 
 /* ---- claims ---------------------------------------------------------------------------------- */
 
@@ -246,6 +204,8 @@ static void add_writes(struct txn_carrier *carrier, const struct txn_job *j, uin
 
 		if (item->write.change == TXN_UNCHANGED)
 			continue;
+		/* G-REPLACE: the member has seen the result of the write that it replaces. */
+		must_dbg(before.change == TXN_UNCHANGED || is_plain(&before));
 		*w = item->write;
 		if (w->timing == EDIT_KEEP && before.change != TXN_UNCHANGED) {
 			w->timing = before.timing;
@@ -294,6 +254,11 @@ static enum status decide(struct txn *t)
 	return STATUS_OK;
 }
 
+const struct txn_carrier *txn_carrier_of(const struct txn_job *j)
+{
+	return j->txn && j->txn->decide == decide ? (const struct txn_carrier *)j->txn : NULL;
+}
+
 /* ---- results --------------------------------------------------------------------------------- */
 
 static void set_versions(const struct txn_carrier *carrier, uint32_t position)
@@ -317,6 +282,8 @@ static void set_versions(const struct txn_carrier *carrier, uint32_t position)
  */
 static void end_carrier(struct txn_carrier *carrier, enum status status)
 {
+	/* G-NO-RERUN: after any other status, the members that have written run again. */
+	must_dbg(!carrier->job->committed || status == STATUS_OK || status == STATUS_UNKNOWN);
 	for (uint32_t i = carrier->member_count; i-- > 0;) {
 		struct member *m = &carrier->members[i];
 

@@ -134,6 +134,11 @@ void txn_consult_end(struct txn_job *j)
 	txn_deliver(q->parent, q->index, &q->result);
 }
 
+bool txn_consult_has_parent(const struct txn_job *j)
+{
+	return j->consult->parent != NULL;
+}
+
 void txn_consult_free(struct txn_job *j)
 {
 	if (j->consult)

@@ -59,6 +59,8 @@ static bool lock_request(struct txn_job *j, uint32_t index, struct client_op *op
 {
 	const struct txn_item *item = &j->items[index];
 
+	must_dbg(j->id != 0);		   /* T-OPEN-FIRST: the record exists */
+	must_dbg(item->lock == ITEM_FREE); /* T-LOCK-ONCE: no earlier request can still lock it */
 	txn_op_item(item, op);
 	txn_op_edit(j, EDIT_IF_ANY,
 		    item->user->access & TXN_WRITE ? EDIT_LOCK_WRITE : EDIT_LOCK_READ, op);
@@ -210,6 +212,9 @@ void txn_open(struct txn_job *j)
 
 void txn_attempt(struct txn_job *j)
 {
+	/* Q-NO-RERUN: no earlier attempt has taken effect, or still can. */
+	must_dbg(!j->committed);
+	must_dbg(!txn_is_unknown(j->outcome));
 	for (uint32_t i = 0; i < j->count; i++)
 		j->items[i].lock = ITEM_FREE;
 	j->id = 0;
