@@ -28,14 +28,11 @@ bool trust_is_witnessed(const struct membership *m, uint8_t nodes, uint8_t prese
 	return present == nodes || raft_bits(present) >= 2 || (present & ~membership_suspects(m));
 }
 
-/* The voters that an election needs. Raft shards have their own elections among the same nodes. */
 static uint8_t awaited_voters(const struct membership *m, uint8_t present)
 {
 	const struct raft_conf *conf = raft_conf(m->raft);
-	bool may_wait = raft_leader(m->raft) == RAFT_NODE_NONE ||
-			(m->config.lossy_disk && m->agreed.engine == ENGINE_RAFT);
 
-	if (!may_wait || !raft_conf_quorum(conf, present) ||
+	if (raft_leader(m->raft) != RAFT_NODE_NONE || !raft_conf_quorum(conf, present) ||
 	    raft_conf_is_witnessed(conf, present, membership_suspects(m)))
 		return 0;
 	return (conf->voters | conf->voters_old) & (uint8_t)~present;
@@ -51,11 +48,27 @@ static uint8_t awaited_members(const struct membership *m, uint8_t present)
 	return candidates & (uint8_t)~present;
 }
 
+/* A Raft shard may have other voters than the view service, so it may need any of the nodes. */
+static uint8_t awaited_by_shards(const struct membership *m, uint8_t present)
+{
+	uint8_t set = 0;
+
+	if (m->agreed.engine != ENGINE_RAFT || raft_leader(m->raft) == RAFT_NODE_NONE ||
+	    membership_suspects(m) == 0)
+		return 0;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		set |= m->agreed.node[n].want != WANT_NONE ? membership_bit(n) : 0;
+	return set & (uint8_t)~present;
+}
+
 uint8_t membership_awaited(const struct membership *m)
 {
 	uint8_t present = running(m);
 
-	return identity_is_known(m) ? awaited_voters(m, present) | awaited_members(m, present) : 0;
+	if (!identity_is_known(m))
+		return 0;
+	return awaited_voters(m, present) | awaited_members(m, present) |
+	       awaited_by_shards(m, present);
 }
 
 static void trust(struct membership *m)
@@ -93,7 +106,7 @@ static bool has_recovered(const struct membership *m)
 	return (membership_has(m->agreed.members, m->config.node) ||
 		(membership_has(m->agreed.shadows, m->config.node) && m->health.joined)) &&
 	       self->incarnation == m->config.incarnation && m->health.epoch >= self->since &&
-	       m->health.joined && !m->health.unverified && !m->health.retired;
+	       !m->health.unverified && !m->health.retired;
 }
 
 void trust_look(struct membership *m, struct membership_actions *a)

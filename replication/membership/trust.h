@@ -16,7 +16,10 @@
 /* Returns the bitmap of the running nodes, including this one, whose disks are suspect. */
 uint8_t membership_suspects(const struct membership *m);
 
-/* Returns the bitmap of the missing nodes for which the cluster waits because of suspect disks. */
+/*
+ * Returns the bitmap of the missing nodes for which the cluster waits because of suspect disks.
+ * With the Raft engine, the result matters only while some group has no leader.
+ */
 uint8_t membership_awaited(const struct membership *m);
 
 /* The remaining functions are internal to the view service. */

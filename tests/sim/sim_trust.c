@@ -41,36 +41,38 @@ static uint8_t awaited_by(struct sim *s, uint8_t node)
 		       : 0;
 }
 
-/* The nodes that are down, or that run on a disk which the cluster has not registered. */
+/* The nodes that are down, or whose disk or address the cluster has not registered. */
 static uint8_t missing_nodes(const struct sim *s)
 {
 	uint8_t set = 0;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		if (!s->node[n].up ||
+		if (!s->node[n].up || s->service.newest.node[n].ip != s->move.ip[n] ||
 		    s->service.newest.node[n].disk_id != s->service.node[n].disk_id)
 			set |= sim_bit(n);
 	return set;
 }
 
-static bool has_running_loser(const struct sim *s)
+/* Whether a node that has lost writes would take part if the wait ended now. */
+static bool has_running_loser(const struct sim *s, uint8_t awaited)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		if (s->node[n].up && s->node[n].lost_state)
+		if (s->node[n].lost_state && !(awaited & missing_nodes(s) & sim_bit(n)))
 			return true;
 	return false;
 }
 
 bool sim_trust_may_resume(struct sim *s, uint8_t node)
 {
-	/* A node that starts before the command is executed would be covered by it too. */
-	return (awaited_by(s, node) & missing_nodes(s)) != 0 && !has_running_loser(s);
+	uint8_t awaited = awaited_by(s, node);
+
+	return (awaited & missing_nodes(s)) != 0 && !has_running_loser(s, awaited);
 }
 
 bool sim_trust_must_wait(struct sim *s)
 {
-	for (uint8_t n = 0; n < s->plan.nodes && has_running_loser(s); n++)
-		if (awaited_by(s, n) & missing_nodes(s))
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if ((awaited_by(s, n) & missing_nodes(s)) && !sim_trust_may_resume(s, n))
 			return true;
 	return false;
 }

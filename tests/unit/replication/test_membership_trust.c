@@ -151,7 +151,8 @@ static void lone_suspect_member_does_not_resume(void **state)
 	rig_kill(r, 1);
 	rig_run(r, RECOVER);
 	boot(r, 1);
-	assert_false(rig_until(r, rig_members, 1, 3 * SUSPECT_WAIT));
+	rig_run(r, 3 * SUSPECT_WAIT);
+	assert_int_not_equal(rig_newest(r)->node[0].incarnation, r->node[0].incarnation);
 	assert_int_equal(membership_awaited(r->node[3].service), 2);
 	boot(r, 2);
 	assert_true(rig_until(r, is_writable, 3, SOON));
