@@ -34,15 +34,17 @@ struct ballast_key {
 
 struct ballast_slot {
 	uint64_t due_ns;
+	uint64_t submitted_ns;
 	uint32_t key; /* that it works on, or SIM_NONE */
 };
 
 struct sim_ballast {
 	struct rng rng;
-	uint32_t first;	   /* keys that somebody has begun with */
-	uint32_t again;	   /* writes of keys that have been written before */
-	uint32_t active;   /* slots with a key */
-	uint64_t burst_ns; /* the next one does not begin before */
+	uint32_t first;			   /* keys that somebody has begun with */
+	uint32_t again;			   /* writes of keys that have been written before */
+	uint32_t active;		   /* slots with a key */
+	uint64_t burst_ns;		   /* the next one does not begin before */
+	uint64_t short_ns[SIM_QUEUES_MAX]; /* by worker: when a refusal was last justified */
 	struct ballast_key key[SIM_BALLAST_MAX];
 	struct ballast_slot slot[SIM_CLIENTS_MAX][SIM_BALLAST_SLOTS_MAX];
 	uint8_t body[SIM_CLIENTS_MAX][SIM_BALLAST_LARGE_MAX]; /* each slot has its part */
@@ -65,6 +67,7 @@ void sim_ballast_reset(struct sim *s)
 	b->rng = rng_make(s->seed, STREAM);
 	b->first = b->again = b->active = 0;
 	b->burst_ns = 0;
+	memset(b->short_ns, 0, sizeof(b->short_ns));
 	memset(b->key, 0, sizeof(b->key));
 	for (uint32_t c = 0; c < SIM_CLIENTS_MAX; c++) {
 		for (uint32_t i = 0; i < SIM_BALLAST_SLOTS_MAX; i++) {
@@ -223,6 +226,7 @@ static void submit(struct sim *s, uint32_t client, uint32_t index)
 		sim_acked_delete_sent(s, s->plan.keys + slot->key);
 	must(client_core_submit(s->client[client].core, &op, s->now_ns) == STATUS_OK);
 	slot->due_ns = SIM_NEVER;
+	slot->submitted_ns = s->now_ns;
 	s->ops_open++;
 }
 
@@ -292,12 +296,9 @@ static bool remembers_shortage(const struct sim *s, const struct replica *r)
  * values of which nobody knows any more also count here, as they do there. Each node leaves room
  * for what all may have begun.
  */
-static bool has_room(const struct sim *s, uint32_t key)
+static bool has_room(const struct sim *s, uint16_t shard)
 {
 	uint64_t large = s->plan.nodes * body_log_bytes(s->plan.ballast_large_max);
-	char name[SIM_BALLAST_NAME_BYTES];
-	uint32_t bytes = sim_ballast_name(key, name);
-	uint16_t shard = slot_shard_of_key((const uint8_t *)name, bytes, s->plan.shards);
 	uint32_t under_way = 2u * s->plan.nodes * s->plan.clients * s->plan.ballast_slots;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
@@ -321,13 +322,28 @@ static bool has_room(const struct sim *s, uint32_t key)
 	return true;
 }
 
-/* refused: X-SPACE: for want of room: there must be little, and deletes make some. */
-static void refused(struct sim *s, uint32_t key, bool deletes)
+void sim_ballast_note_shortage(struct sim *s, uint16_t worker)
 {
+	/* A worker's shards share its store and log, and the first of them has its number. */
+	if (s->plan.ballast != 0 && worker < s->plan.shards && !has_room(s, worker))
+		s->ballast->short_ns[worker] = s->now_ns;
+}
+
+/*
+ * X-SPACE: space must have been short at some time during the operation. It may have been freed
+ * while the response was in the network.
+ */
+static void refused(struct sim *s, const struct ballast_slot *slot, bool deletes)
+{
+	char name[SIM_BALLAST_NAME_BYTES];
+	uint32_t key = slot->key, bytes = sim_ballast_name(key, name);
+	uint16_t shard = slot_shard_of_key((const uint8_t *)name, bytes, s->plan.shards);
+
 	s->ballast_refused++;
 	if (deletes)
 		sim_violation(s, "X-SPACE: the delete of key b%u is refused for want of room", key);
-	else if (has_room(s, key))
+	else if (s->ballast->short_ns[shard % s->plan.workers] < slot->submitted_ns &&
+		 has_room(s, shard))
 		sim_violation(s,
 			      "X-SPACE: a write of key b%u is refused for want of room, and less "
 			      "than half of it is taken",
@@ -350,7 +366,7 @@ void sim_ballast_done(struct sim *s, const struct client_completion *done)
 	if (done->status == STATUS_UNKNOWN || done->status == STATUS_EVICTED)
 		k->open[k->open_count++] = k->begun;
 	if (done->status == STATUS_NO_SPACE)
-		refused(s, slot->key, deletes);
+		refused(s, slot, deletes);
 	sim_event(s, done->tag ^ (uint64_t)done->status << 32 ^ done->ts.version);
 	sim_trace_detail(s, "c%llu b%u write %u ends %s",
 			 (unsigned long long)(done->tag >> 8 & 0xff), slot->key, k->begun,

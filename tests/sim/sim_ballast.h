@@ -46,6 +46,9 @@ uint64_t sim_ballast_due_ns(const struct sim *s, uint32_t client);
 bool sim_ballast_filled(const struct sim *s);
 bool sim_ballast_over(const struct sim *s);
 
+/* Call after each poll iteration of a worker that is short of space. */
+void sim_ballast_note_shortage(struct sim *s, uint16_t worker);
+
 /*
  * sim_ballast_quiet: B-KEPT: every node has what was acknowledged last, to the byte, or what an
  * update of unknown outcome has made of it since, and all have the same.
