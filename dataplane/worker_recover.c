@@ -20,6 +20,8 @@ static struct recover_result replay(struct replica *r, enum recovered_kind kind,
 				  .value = record->value,
 				  .value_bytes = record->value_bytes };
 
+	if (kind == RECOVER_FORGET && record->epoch == RECORD_FORGET_HARMLESS)
+		m.flags |= FORGET_HARMLESS;
 	return replica_recover(r, &(struct recovered) { kind, .message = &m, .goes_on = goes_on });
 }
 

@@ -50,6 +50,9 @@
 _Static_assert(RAFT_ENTRY_BYTES_MAX >= KEY_BYTES_MAX + VALUE_BYTES_MAX, "an entry is the largest");
 _Static_assert(RECORD_BYTES_MAX % 8 == 0, "records stay 8-byte aligned");
 
+/* Raft: the `epoch` of a FORGET record that cannot affect the shard's unapplied entries. */
+#define RECORD_FORGET_HARMLESS UINT32_MAX
+
 enum record_kind {
 	RECORD_UPDATE = 0, /* the key has this value now, if ts is its newest */
 	RECORD_NOTE = 1,  /* no value: the update of `request_id` was seen at ts, overtaken already;

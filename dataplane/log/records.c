@@ -96,6 +96,14 @@ static void announce_pruning(struct log *l)
 	l->pruning_seq = UINT64_MAX;
 }
 
+/* Earlier releases reject unknown flags, but ignore the epoch of a FORGET record. */
+static void set_forget_flags(struct record *record, uint8_t flags)
+{
+	record->flags = flags & (uint8_t)~FORGET_HARMLESS;
+	if (flags & FORGET_HARMLESS)
+		record->epoch = RECORD_FORGET_HARMLESS;
+}
+
 void log_void(struct log *l, uint16_t shard, const struct action *a)
 {
 	struct record record = {
@@ -104,10 +112,10 @@ void log_void(struct log *l, uint16_t shard, const struct action *a)
 		.epoch = replica_view(l->base->replica[shard])->epoch,
 		.key_bytes = a->message.key_bytes,
 		.shard = shard,
-		.flags = a->message.flags,
 		.kind = RECORD_FORGET,
 	};
 
+	set_forget_flags(&record, a->message.flags);
 	if (a->entry)
 		integrity_check(l, a->entry);
 	if (l->base->sb.engine == ENGINE_RAFT)
@@ -169,7 +177,7 @@ void log_collect(struct log *l, uint16_t shard, struct entry *e)
 
 	integrity_check(l, e);
 	compaction_log_effects(l, shard);
-	record.flags = replica_collect(l->base->replica[shard], e);
+	set_forget_flags(&record, replica_collect(l->base->replica[shard], e));
 	if (replica_is_void(l->base->replica[shard]))
 		announce_pruning(l);
 	wal_append(l->wal, &record);

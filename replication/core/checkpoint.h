@@ -103,4 +103,7 @@ struct recover_result {
 	const struct wire_message *apply;
 };
 
+/* Raft: flag of a removed key that unapplied entries do not need. The log stores it separately. */
+#define FORGET_HARMLESS ENTRY_META
+
 #endif

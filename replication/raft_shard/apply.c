@@ -493,7 +493,7 @@ static bool apply(struct replica *r, const struct command *c, struct entry *e, s
 		effects_replay(r, c, e, index);
 		return true;
 	}
-	if (!rs->started && !rs->pruned_ahead && index <= r->floor &&
+	if (!rs->started && !rs->pruned_ahead && rs->pruned_input && index <= r->floor &&
 	    (!e || e->version == 0 || e->outcome == VALUE_UNKNOWN)) {
 		recover_unknown(r, c, e, a);
 		return true;

@@ -557,7 +557,7 @@ enum tombstone raft_shard_tombstone(const struct replica *r, const struct entry 
 	if (snapshot_deletes_pins(r, e))
 		return TOMBSTONE_PINNED;
 	if (rs->is_void)
-		return TOMBSTONE_GOES;
+		return snapshot_backlog_keeps(r, e) ? TOMBSTONE_STAYS : TOMBSTONE_GOES;
 	if (e->version > rs->applied)
 		return TOMBSTONE_STAYS;
 	/* A returning node needs a full pass if it has missed a collected tombstone. */

@@ -170,7 +170,8 @@ struct raft_shard {
 	bool is_void;	   /* entries and sessions are not those of `applied`: nothing is applied */
 	bool erased;	   /* void because of a RESET record, which only release 0.1.0 writes */
 	bool pruned_ahead; /* the floor may exceed `applied` although the state is not void */
-	bool pruned_lock;  /* a pruned key may have been locked at `applied` */
+	bool pruned_input; /* an unapplied entry may depend on a pruned key */
+	bool pruned_lock;  /* such a key may have been locked at `applied` */
 	bool started, recovered;	  /* recovered: the log had something for this shard */
 	bool more;			  /* there is something to do at once */
 	bool failure_told;		  /* to raft: the disk failed */

@@ -151,6 +151,7 @@ static void recover_reset(struct replica *r)
 #define STATE_BLANK    0x04u	    /* the shard has no records and may still bootstrap */
 #define STATE_AHEAD    0x08u	    /* raft_shard.pruned_ahead */
 #define STATE_LOCK     0x10u	    /* raft_shard.pruned_lock */
+#define STATE_HARMLESS 0x20u	    /* !raft_shard.pruned_input; releases before 0.4.0 write 0 */
 #define AT_ENTRIES     (1ull << 61) /* cursor base of entries, which follow the headers */
 #define AT_SESSIONS    (1ull << 62) /* cursor base of sessions: slot << 16 | outcome */
 
@@ -169,6 +170,7 @@ static void checkpoint_state(const struct raft_shard *rs, struct checkpoint_part
 				  (rs->sessions.complete ? STATE_COMPLETE : 0) |
 				  (rs->pruned_ahead ? STATE_AHEAD : 0) |
 				  (rs->pruned_lock ? STATE_LOCK : 0) |
+				  (rs->pruned_input ? 0 : STATE_HARMLESS) |
 				  (is_untouched(rs) ? STATE_BLANK : 0));
 	ret->kind = CHECKPOINT_STATE;
 	ret->bytes = STATE_BYTES;
@@ -325,6 +327,7 @@ static bool recover_state(struct replica *r, const uint8_t *data, uint32_t bytes
 	rs->is_void = rs->erased = raft_shard_state_is_void(data, bytes);
 	rs->pruned_ahead = (data[24] & STATE_AHEAD) != 0;
 	rs->pruned_lock = (data[24] & STATE_LOCK) != 0;
+	rs->pruned_input = (data[24] & STATE_HARMLESS) == 0;
 	jump_to(rs, load_u64(data));
 	r->floor = load_u64(data + 8);
 	rs->dropped = load_u64(data + 16);

@@ -124,7 +124,10 @@ void snapshot_merge_update_void(struct replica *r);
 /* Decides whether pruning voids the state. Returns false if the pass must be repeated later. */
 bool snapshot_merge_begin_prune(struct replica *r);
 
-/* Tracks raft_shard.pruned_ahead. Called for each record of a removed key, also in recovery. */
+/* Returns the flags of the FORGET record of a key that is removed above the applied index. */
+uint8_t snapshot_merge_forget_flags(const struct replica *r, const struct entry *e);
+
+/* Tracks raft_shard.pruned_*. Called for each record of a removed key, also in recovery. */
 void snapshot_merge_on_forget(struct replica *r, const struct wire_message *forget);
 
 /* Marks the state void until the current pass ends. */
@@ -156,7 +159,18 @@ bool snapshot_deletes_on_response(struct replica *r, const struct event *ev, str
 
 /* ---- snapshot_backlog.c ---------------------------------------------------------------------- */
 
-/* Collects the keys of the unapplied entries at the start of a pass. */
+/*
+ * Collects the keys of the unapplied entries, and returns whether there are any. Call when the
+ * state becomes void, and when a pass starts on a void state. The log of a void state takes no
+ * entries.
+ */
+bool snapshot_backlog_add_keys(struct replica *r);
+
+/* Void state: whether an unapplied entry may name the key, and whether its tombstone must stay. */
+bool snapshot_backlog_may_use(const struct snapshot_receive *p, const struct entry *e);
+bool snapshot_backlog_keeps(const struct replica *r, const struct entry *e);
+
+/* Call at the start of a pass. With a witness, lets those keys go first. */
 void snapshot_backlog_begin(struct replica *r);
 
 /* Whether this COPY must leave the free space to those keys. */

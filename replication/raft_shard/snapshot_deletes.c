@@ -45,11 +45,11 @@ bool snapshot_deletes_pins(const struct replica *r, const struct entry *e)
 
 uint8_t raft_shard_collect(struct replica *r, const struct entry *e)
 {
-	struct wire_message forget = { .flags = ENTRY_TOMBSTONE | FORGET_LOCKED,
-				       .ts = entry_ts(e) };
+	struct wire_message forget = { .ts = entry_ts(e) };
 
 	if (e->version <= raft_shard_of(r)->applied)
 		return e->flags;
+	forget.flags = snapshot_merge_forget_flags(r, e);
 	snapshot_merge_on_forget(r, &forget);
 	return forget.flags;
 }

@@ -33,19 +33,28 @@ static void set_void(struct raft_shard *rs, bool is_void)
 	raft_set_void(rs->raft, is_void);
 }
 
+/* Pruning matters only to the entries up to the floor. */
+static void expire_pruning(struct replica *r)
+{
+	if (!raft_shard_is_below_floor(r))
+		raft_shard_of(r)->pruned_input = raft_shard_of(r)->pruned_lock = false;
+}
+
 void snapshot_merge_update_void(struct replica *r)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	bool has_gap = rs->applied < raft_base(rs->raft) ||
 		       (raft_shard_is_below_floor(r) && !rs->pruned_ahead);
 
-	rs->pruned_lock &= raft_shard_is_below_floor(r);
+	expire_pruning(r);
 	set_void(rs, rs->erased || (has_gap && !r->config.witness));
 }
 
 void snapshot_merge_set_void(struct replica *r)
 {
 	r->emptied++; /* invalidates the cursors of scans */
+	if (!raft_shard_of(r)->is_void)
+		snapshot_backlog_add_keys(r);
 	set_void(raft_shard_of(r), true);
 }
 
@@ -208,9 +217,23 @@ void snapshot_merge_on_forget(struct replica *r, const struct wire_message *forg
 {
 	struct raft_shard *rs = raft_shard_of(r);
 
-	if (forget->ts.version > rs->applied)
-		rs->pruned_ahead = (forget->flags & FORGET_AHEAD) != 0;
-	rs->pruned_lock |= forget->ts.version > rs->applied && (forget->flags & FORGET_LOCKED);
+	expire_pruning(r);
+	if (forget->ts.version <= rs->applied)
+		return;
+	rs->pruned_ahead = (forget->flags & FORGET_AHEAD) != 0;
+	rs->pruned_input |= !(forget->flags & FORGET_HARMLESS);
+	rs->pruned_lock |= (forget->flags & FORGET_LOCKED) != 0;
+}
+
+uint8_t snapshot_merge_forget_flags(const struct replica *r, const struct entry *e)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+
+	if (!rs->is_void || !snapshot_backlog_may_use(&rs->receive, e))
+		return ENTRY_TOMBSTONE | FORGET_HARMLESS;
+	if (entry_is_locked(e) || e->version > rs->applied)
+		return ENTRY_TOMBSTONE | FORGET_LOCKED;
+	return ENTRY_TOMBSTONE;
 }
 
 /* The key is logged as a collected tombstone at the floor, so recovery raises the floor too. */
@@ -223,13 +246,12 @@ static void remove_key(struct replica *r, struct entry *e, struct actions *a)
 	struct action *action = replica_action(a, ACTION_VOID);
 
 	action->entry = e;
-	action->message =
-		(struct wire_message) { .flags = ENTRY_TOMBSTONE | (ahead ? FORGET_AHEAD : 0),
-					.key_bytes = e->key_bytes,
-					.ts = { floor, RAFT_SHARD_WRITER },
-					.key = e->blob };
-	if (entry_is_locked(e) || e->version > rs->applied)
-		action->message.flags |= FORGET_LOCKED;
+	action->message = (struct wire_message) { .flags = snapshot_merge_forget_flags(r, e),
+						  .key_bytes = e->key_bytes,
+						  .ts = { floor, RAFT_SHARD_WRITER },
+						  .key = e->blob };
+	if (ahead)
+		action->message.flags |= FORGET_AHEAD;
 	action->persist_seq = r->persist_next++;
 	snapshot_merge_on_forget(r, &action->message);
 	r->floor = max_u64(r->floor, floor);

@@ -104,6 +104,7 @@ static void install(struct replica *r, uint64_t start, uint64_t floor, uint64_t 
 	r->floor = r->floor > start ? floor : max_u64(r->floor, floor);
 	rs->applied = start;
 	rs->pruned_ahead = r->floor > start;
+	rs->pruned_input = rs->pruned_lock = false;
 	rs->is_void = rs->erased = false;
 	raft_set_void(rs->raft, false);
 	for (uint32_t i = 0; i < rs->entries_max; i++)
@@ -194,6 +195,8 @@ static void begin(struct replica *r)
 						      .synced = p->deletes.synced,
 						      .streams = p->deletes.streams } };
 	snapshot_merge_update_void(r);
+	if (rs->is_void)
+		snapshot_backlog_add_keys(r);
 	fetch_streams_begin(&p->streams, r->config.join_streams, session_places(r));
 	if (leader >= r->config.node_count || leader == r->config.node) {
 		p->streams.list[0].ask_ns = r->now_ns + r->config.retransmit_ns;

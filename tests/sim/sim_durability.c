@@ -38,15 +38,35 @@ static uint64_t highest_floor(const struct sim *s, uint16_t shard)
  * A missing entry is a valid successor of a write if a delete may have followed the write, and some
  * node has collected a newer tombstone.
  */
-static bool is_recoverable(const struct sim *s, uint8_t node, uint32_t key, struct op_ts ts)
+static bool may_be_deleted(const struct sim *s, uint32_t key, struct op_ts ts)
 {
-	const struct sim_image *image = sim_image_of(s, node);
 	const struct sim_acked_key *k = sim_acked_key(s, key);
 
-	if (op_ts_compare(image->key[key].held, ts) >= 0)
-		return true;
-	return image->key[key].stored.version == 0 && highest_floor(s, k->shard) >= ts.version &&
+	return highest_floor(s, k->shard) >= ts.version &&
 	       (k->open_deletes != 0 || op_ts_compare(k->deleted, ts) >= 0);
+}
+
+static bool is_recoverable(const struct sim *s, uint8_t node, uint32_t key, struct op_ts ts)
+{
+	const struct sim_image_key *found = &sim_image_of(s, node)->key[key];
+
+	return op_ts_compare(found->held, ts) >= 0 ||
+	       (found->stored.version == 0 && may_be_deleted(s, key, ts));
+}
+
+/* An entry in the Raft log is of no use after a disaster unless unsafe recovery executes it. */
+static void check_stranded(struct sim *s, uint8_t node, uint32_t key)
+{
+	const struct sim_image_key *found = &sim_image_of(s, node)->key[key];
+	const struct sim_acked_key *k = sim_acked_key(s, key);
+
+	if (found->stranded && !s->node[node].durability.pruned_for_space &&
+	    !may_be_deleted(s, key, found->proven))
+		sim_violation(s,
+			      "DURABILITY: node %u has space to spare, but unsafe recovery could "
+			      "skip entry %llu of its log, an acknowledged write of %.*s",
+			      node, (unsigned long long)found->proven.version,
+			      (int)min_u32(k->bytes, 16), (const char *)k->text);
 }
 
 /*
@@ -132,6 +152,7 @@ static void compare(struct sim *s, uint8_t node)
 					      ? sim_acked_with_node(s, key, found->stored, node)
 					      : found->proven;
 
+		check_stranded(s, node, key);
 		if (!is_recoverable(s, node, key, d->required[key])) {
 			check_discard(s, node, key, lost);
 			d->required[key] = (struct op_ts) { 0, 0 };
@@ -167,6 +188,14 @@ static void note_floors(struct sim *s, uint8_t node)
 		floor[shard] = max_u64(floor[shard], sim_node_replica(s, node, shard)->floor);
 }
 
+static bool has_stranded_write(const struct sim *s, const struct sim_image *image)
+{
+	for (uint32_t key = 0; key < sim_acked_keys(s); key++)
+		if (image->key[key].stranded)
+			return true;
+	return false;
+}
+
 void sim_durability_audit(struct sim *s, uint8_t node)
 {
 	struct sim_durability *d = &s->node[node].durability;
@@ -184,6 +213,7 @@ void sim_durability_audit(struct sim *s, uint8_t node)
 	compare(s, node);
 	d->audit_ns = s->now_ns;
 	d->low_space &= d->rejoining;
+	d->pruned_for_space &= d->rejoining || has_stranded_write(s, image);
 }
 
 void sim_durability_poll(struct sim *s, uint8_t node)
@@ -199,6 +229,7 @@ void sim_durability_poll(struct sim *s, uint8_t node)
 	rejoining = sim_node_is_rejoining(s, node);
 	batches = durable_batches(s, node);
 	d->low_space |= sim_node_is_full(s, node);
+	d->pruned_for_space |= rejoining && d->low_space;
 	if (!rejoining)
 		interval *= STEADY_FACTOR;
 	if (rejoining != d->rejoining)

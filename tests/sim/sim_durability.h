@@ -21,7 +21,8 @@ struct sim_durability {
 	uint64_t floor[SIM_GROUPS_MAX];	  /* by shard: the highest that the node ever had */
 	uint64_t rejoin_ns;		  /* when `rejoining` last changed */
 	bool rejoining;
-	bool low_space; /* at some time since the last audit, or during this rejoin */
+	bool low_space;	       /* at some time since the last audit, or during this rejoin */
+	bool pruned_for_space; /* the same, until the log has no stranded write (sim_image.h) */
 	struct op_ts required[SIM_ACKED_KEYS];
 	struct op_ts before_fault[SIM_ACKED_KEYS]; /* what was required until fault_ns */
 	struct op_ts stored[SIM_ACKED_KEYS];	   /* what the last audit found */

@@ -66,8 +66,17 @@ static void read_group(const struct sim *s, uint32_t group, const struct raft *r
 		g->matched--;
 }
 
-static void read_key(struct sim *s, struct store *store, uint32_t key, struct sim_image *image)
+/* Whether unsafe recovery would treat an absent key as unknown at this entry (apply.c). */
+static bool is_stranded(const struct replica *r, uint64_t index)
 {
+	const struct raft_shard *rs = raft_shard_of(r);
+
+	return rs->pruned_input && !rs->pruned_ahead && index > rs->applied && index <= r->floor;
+}
+
+static void read_key(struct sim *s, struct worker *w, uint32_t key, struct sim_image *image)
+{
+	struct store *store = worker_store(w);
 	const struct sim_acked_key *k = sim_acked_key(s, key);
 	const struct sim_image_group *g = &image->group[k->shard + 1];
 	const struct entry *e =
@@ -82,8 +91,11 @@ static void read_key(struct sim *s, struct store *store, uint32_t key, struct si
 		found->held = sim_acked_deleted_up_to(s, key, image->floor[k->shard]);
 	found->proven = sim_acked_up_to(s, key, found->stored);
 	/* With the Raft engine a version is a log index, and the entry need not be applied yet. */
-	if (logged.version > g->base && op_ts_compare(logged, found->proven) > 0)
+	if (logged.version > g->base && op_ts_compare(logged, found->proven) > 0) {
 		found->proven = logged;
+		found->stranded = sim_is_raft(s) && found->stored.version == 0 &&
+				  is_stranded(worker_replica(w, k->shard), logged.version);
+	}
 	if (op_ts_compare(found->proven, found->held) > 0)
 		found->held = found->proven;
 }
@@ -111,7 +123,7 @@ static void read_worker(struct sim *s, uint8_t node, struct worker *w, struct si
 	}
 	for (uint32_t key = 0; sim_view_holds(s, node) && key < sim_acked_keys(s); key++)
 		if (worker_replica(w, sim_acked_key(s, key)->shard))
-			read_key(s, worker_store(w), key, image);
+			read_key(s, w, key, image);
 }
 
 static int read_log(struct sim *s, uint8_t node, uint16_t log, struct sim_image *image)

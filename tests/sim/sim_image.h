@@ -25,6 +25,7 @@ struct sim_image_key {
 	struct op_ts stored; /* version 0: the store has no entry */
 	struct op_ts proven; /* the newest acknowledged write that a record holds or supersedes */
 	struct op_ts held;   /* the same, counting tombstones that were garbage-collected */
+	bool stranded;	     /* `proven` is a Raft entry that unsafe recovery may not execute */
 };
 
 struct sim_image {

@@ -199,6 +199,7 @@ static void log_forget(uint8_t n, uint8_t key)
 	*rec = (struct rig_record) {
 		.kind = ACTION_VOID, .key = key, .version = node->e[key].version, .data = malloc(1)
 	};
+	rec->flags = replica_collect(node->r, &node->e[key]);
 	node->forgotten++;
 }
 
@@ -808,7 +809,6 @@ static void sweep(uint8_t n)
 	if (replica_tombstone(node->r, &node->e[key]) == TOMBSTONE_GOES) {
 		log_effects(n);
 		log_forget(n, key);
-		replica_collect(node->r, &node->e[key]);
 		node->present[key] = false;
 	}
 }

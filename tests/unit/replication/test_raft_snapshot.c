@@ -301,16 +301,16 @@ static int64_t recover_put(const struct edit *applied, const struct edit *before
 		append_command(&last, applied);
 	begin.entry.index = last.index; /* apply the log, so that there are keys to prune */
 	rig_record(AWAY, &begin);
-	rig_start(AWAY, 0);
-	replica_limits(rig.node[AWAY].r)->defer_growth = true;
-	RUN_UNTIL(rig.node[AWAY].r->floor > last.index);
-	rig_run(5);
-	rig_crash(AWAY);
 	if (before)
 		append_command(&last, before);
 	append_command(&last, NULL);
 	if (after)
 		append_command(&last, after);
+	rig_start(AWAY, 0);
+	replica_limits(rig.node[AWAY].r)->defer_growth = true;
+	RUN_UNTIL(rig.node[AWAY].r->floor > last.index);
+	rig_run(5);
+	rig_crash(AWAY);
 	begin.entry.index = last.index;
 	rig_record(AWAY, &begin);
 	rig_start(AWAY, 0);

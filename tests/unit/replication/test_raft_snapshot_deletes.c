@@ -117,12 +117,83 @@ static void later_passes_stay_incremental(void **state)
 	}
 }
 
-/* The key may have been locked at the applied index, which unsafe recovery needs to know. */
+/* Keys of AWAY's unapplied entries. A pass reaches the last two late. */
+#define DELETED 1
+#define PUT	(HOT - 1)
+#define COUNTED (HOT - 2)
+
+/* AWAY acknowledges writes that create three keys, and returns unaware that they have committed. */
+static void return_with_backlog(void)
+{
+	request = 0;
+	rig_adjust = slow_transfer;
+	rig_begin(3, 1, 0);
+	rig.greedy = true;
+	RUN_UNTIL(rig_leader() == LEADER);
+	update(WIRE_PUT, DELETED);
+	update(WIRE_PUT, PUT);
+	update(WIRE_INCR, COUNTED);
+	rig_run(5);
+	rig_crash(AWAY);
+	restart(LEADER);
+	RUN_UNTIL(rig_leader() == LEADER);
+	for (uint32_t i = 0; i < 300; i++)
+		update(WIRE_PUT, (uint8_t)(i % COUNTED));
+	rig.in_order = true;
+	rig.delay_max_us = 100;
+	rig_start(AWAY, 0);
+	RUN_UNTIL(rig_value(AWAY, 2) == 7);
+	update(WIRE_DEL, DELETED);
+	update(WIRE_DEL, 2);
+}
+
+/* Runs until AWAY has collected the key's tombstone, and then recovers from its disk alone. */
+static void recover_after_collecting(uint8_t key, bool is_full)
+{
+	struct raft_record begin = { .kind = RAFT_RECORD_USER,
+				     .entry.term = RAFT_SHARD_RECORD_BEGIN };
+
+	for (uint32_t ms = 0, after = 0; after < 20; ms++) {
+		assert_true(ms < 300);
+		replica_limits(rig.node[AWAY].r)->defer_growth = is_full;
+		step(LEADER);
+		after += !rig.node[AWAY].present[key];
+	}
+	assert_true(shard(AWAY)->is_void);
+	assert_false(rig.node[AWAY].present[PUT] || rig.node[AWAY].present[COUNTED]);
+	begin.entry.index = raft_last(shard(AWAY)->raft);
+	rig_crash(AWAY);
+	rig_record(AWAY, &begin);
+	rig_start(AWAY, 0);
+	assert_int_equal(shard(AWAY)->applied, begin.entry.index);
+}
+
+/* Unsafe recovery dropped the unapplied writes of all absent keys after any such collection. */
+static void unsafe_recovery_keeps_the_backlog(void **state)
+{
+	(void)state;
+	return_with_backlog();
+	recover_after_collecting(2, false);
+	assert_int_equal(rig_value(AWAY, PUT), 7);
+	assert_int_equal(rig_value(AWAY, COUNTED), 7);
+	assert_int_equal(rig_value(AWAY, DELETED), 0);
+	rig_end();
+}
+
+/* The key may have been locked at the applied index, so its unapplied PUT may have been refused. */
 static void collecting_is_recorded_like_pruning(void **state)
 {
 	(void)state;
+	return_with_backlog();
+	recover_after_collecting(DELETED, true);
+	assert_int_equal(rig_value(AWAY, DELETED), 0);
+	rig_end();
+}
+
+static void collecting_voids_the_state_on_disk(void **state)
+{
+	(void)state;
 	delete_during_pass(false, LEADER);
-	assert_true(shard(AWAY)->pruned_lock);
 	rig_run(20);
 	restart(AWAY);
 	rig_run(1);
@@ -234,7 +305,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(later_passes_stay_incremental),
+		cmocka_unit_test(unsafe_recovery_keeps_the_backlog),
 		cmocka_unit_test(collecting_is_recorded_like_pruning),
+		cmocka_unit_test(collecting_voids_the_state_on_disk),
 		cmocka_unit_test(delayed_copy_resurrects_nothing),
 		cmocka_unit_test(sessions_do_not_delay_collection),
 		cmocka_unit_test(crashed_receiver_pins_until_timeout),
