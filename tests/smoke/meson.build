@@ -48,6 +48,8 @@ smoke_tests = {
     'laps': {'timeout': 240, 'engines': ['hermes']},
     'memory_damage': {'timeout': 400},
     'paused_disk': {'timeout': 180},
+    'power_failure': {'timeout': 180},
+    'power_failure_default': {'timeout': 240, 'script': 'power_failure', 'args': ['default']},
     'rebuilt': {'timeout': 120},
     'reclaim': {'timeout': 180},
     'recovery': {'timeout': 120, 'short': ['hermes']},

@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""power_failure.py BUILD_DIR [default]: the wait for missing nodes after machines have stopped.
+
+A machine's restart is simulated by emptying the node's runtime directory. Without `default`, the
+cluster has lossy_disks = 1. With it, the test also sits out the one-minute wait."""
+import glob
+import os
+import re
+import shutil
+import signal
+import sys
+import time
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lab import Lab, expect, main, note, until  # noqa: E402
+
+BLOCK = 4096
+WAITING = "CAIRN-0176"
+
+
+def config(lab, node):
+    return os.path.join(lab.dir, f"node{node}", "node.toml")
+
+
+def runtime(lab, node):
+    with open(config(lab, node)) as f:
+        return re.search(r'^runtime *= *"(.*)"', f.read(), re.M)[1]
+
+
+def await_trust(lab, *nodes):
+    for node in nodes:
+        until(lambda: os.path.exists(os.path.join(runtime(lab, node), "dataplane.trusted")), 30,
+              f"node {node} trusts its disk")
+
+
+def reboot_all(lab):
+    lab.ctl("lab", "kill", "all", code=0)
+    for node in range(3):
+        for path in glob.glob(os.path.join(runtime(lab, node), "*")):
+            shutil.rmtree(path) if os.path.isdir(path) else os.unlink(path)
+
+
+def start(lab, *nodes):
+    for node in nodes:
+        started = lab.ctl("lab", "start", node, "-w", "100ms")
+        expect(started.code == 0 or "CAIRN-0518" in started.err, f"it runs: {started}")
+
+
+def lose_tail(lab, node, value):
+    with open(os.path.join(lab.dir, f"node{node}", "data", "stream-0.wal"), "r+b") as log:
+        log.seek(log.read().index(value.encode()) // BLOCK * BLOCK)
+        log.write(bytes(256 * BLOCK))
+
+
+def await_write(lab, value, seconds=30):
+    until(lambda: lab.ctl("kv", "put", "k", value, "--timeout", "1s").code == 0, seconds,
+          f"the cluster accepts {value}")
+
+
+def await_wait(lab, text):
+    def reason():
+        health = lab.ctl("health", *lab.socket(0))
+        return next((line for line in (health.out + health.err).splitlines() if WAITING in line),
+                    None)
+
+    line = until(reason, 30, "health reports the wait")
+    expect(re.search(f"waiting for node1.*{text}", line), f"health names node 1: {line}")
+    expect(lab.ctl("kv", "get", "k", "--node", 0, "--timeout", "3s").code not in (0, 3),
+           "no read is served during the wait")
+
+
+def lossy(lab):
+    for node in range(3):
+        with open(config(lab, node), "r+") as f:
+            text = f.read().replace("[cluster]\n", "[cluster]\nlossy_disks = 1\n")
+            f.seek(0)
+            f.write(text)
+    lab.ctl("lab", "kill", "all", code=0)
+    start(lab, 0, 1)
+    await_write(lab, "after a restart of the processes")
+    await_write(lab, "ACKNOWLEDGED")
+
+    note("node 0 loses that write, and node 1 returns last")
+    reboot_all(lab)
+    lose_tail(lab, 0, "ACKNOWLEDGED")
+    start(lab, 0, 2)
+    await_wait(lab, "without a time limit")
+    start(lab, 1)
+    lab.serving()
+    for node in range(3):
+        got = lab.ctl("kv", "get", "k", "--node", node, code=0).out
+        expect(got.strip() == "ACKNOWLEDGED", f"node {node} has the write: {got!r}")
+
+    note("a clean stop and a reboot cause no wait")
+    await_trust(lab, 0, 1, 2)
+    for pid in [lab.pid("cairnd", node) for node in range(3)]:
+        os.kill(pid, signal.SIGTERM)
+    until(lambda: not any(lab.pid("cairnd", node) for node in range(3)), 30, "the nodes stop")
+    reboot_all(lab)
+    start(lab, 0, 2)
+    await_write(lab, "after a clean reboot")
+
+    note("the operator ends the wait")
+    reboot_all(lab)
+    start(lab, 0, 2)
+    await_wait(lab, "without a time limit")
+    lab.error("CAIRN-0606", 2, "cluster", "resume", *lab.socket(0), data="")
+    lab.ctl("cluster", "resume", "--yes", *lab.socket(0), code=0)
+    await_write(lab, "after resume")
+    await_trust(lab, 0, 2)
+
+
+def default(lab):
+    await_write(lab, "before")
+    reboot_all(lab)
+    began = time.monotonic()
+    start(lab, 0, 2)
+    await_wait(lab, "for up to 60 s")
+    await_write(lab, "after", 100)
+    expect(time.monotonic() - began >= 60, "the cluster waits for a minute")
+    expect("no longer waiting for node1" in "".join(
+        lab.ctl("events", *lab.socket(node), code=0).out for node in (0, 2)), "an event records it")
+
+
+def test(build, args):
+    with Lab(build) as lab:
+        lab.up("--wal-bytes", "16MiB", "--keys", "20000")
+        (default if args == ["default"] else lossy)(lab)
+
+
+main(test)
