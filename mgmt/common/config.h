@@ -13,6 +13,9 @@
 #include "mgmt/common/toml.h"
 #include "replication/membership/membership.h"
 
+/* With lossy_disks = 0, the least time for which a node with a suspect disk waits for its peers. */
+#define CONFIG_SUSPECT_WAIT_MS 60000u
+
 #define CONFIG_PATH_BYTES	 256u
 #define CONFIG_NAME_BYTES	 MEMBERSHIP_NAME_BYTES
 #define CONFIG_DEVICE_BYTES	 64u /* as NETDEV_DEVICE_BYTES */
@@ -64,9 +67,6 @@ struct config_peer {
 };
 
 /* Numbers are 64 bits wide whatever their range: the table reads and checks them all alike. */
-/* With lossy_disks = 0, the least time for which a node with a suspect disk waits for its peers. */
-#define CONFIG_SUSPECT_WAIT_MS 60000u
-
 struct config {
 	char file[CONFIG_PATH_BYTES]; /* where it was read from; "" for text */
 

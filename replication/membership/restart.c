@@ -85,7 +85,7 @@ static void resume(struct membership *m, uint8_t survivors, uint8_t restarted)
 bool restart_may_continue(const struct membership *m, uint8_t members)
 {
 	return (members & m->agreed.members & ~membership_unverified(m)) != 0 ||
-	       trust_is_witnessed(m, restart_candidates(m), members);
+	       trust_covers(m, restart_candidates(m), members);
 }
 
 bool restart_finish(struct membership *m)
@@ -108,7 +108,7 @@ bool restart_plan(struct membership *m, uint8_t survivors)
 	if (m->all_gone_ns == 0)
 		m->all_gone_ns = m->now_ns;
 	if ((survivors | present) == 0 ||
-	    (!bootstrap && !restart_may_continue(m, survivors | present)) ||
+	    (!bootstrap && !trust_covers(m, restart_candidates(m), survivors | present)) ||
 	    (present != awaited && m->now_ns - m->all_gone_ns < m->config.recover_ns)) {
 		/* An absent member may need an operator to announce its new address. */
 		if (!bootstrap)

@@ -22,7 +22,7 @@ uint8_t membership_suspects(const struct membership *m)
 	return set;
 }
 
-bool trust_is_witnessed(const struct membership *m, uint8_t nodes, uint8_t present)
+bool trust_covers(const struct membership *m, uint8_t nodes, uint8_t present)
 {
 	present &= nodes;
 	return present == nodes || raft_bits(present) >= 2 || (present & ~membership_suspects(m));
@@ -43,7 +43,7 @@ static uint8_t awaited_members(const struct membership *m, uint8_t present)
 	uint8_t candidates = restart_candidates(m);
 
 	if (m->agreed.engine != ENGINE_HERMES || (candidates & present) == 0 ||
-	    raft_leader(m->raft) == RAFT_NODE_NONE || trust_is_witnessed(m, candidates, present))
+	    raft_leader(m->raft) == RAFT_NODE_NONE || trust_covers(m, candidates, present))
 		return 0;
 	return candidates & (uint8_t)~present;
 }

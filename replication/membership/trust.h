@@ -28,7 +28,7 @@ uint8_t membership_awaited(const struct membership *m);
  * Whether `present` has every write that all of `nodes` acknowledged, even if one suspect disk has
  * lost writes. It is also true if none of `nodes` is missing, since waiting would gain nothing.
  */
-bool trust_is_witnessed(const struct membership *m, uint8_t nodes, uint8_t present);
+bool trust_covers(const struct membership *m, uint8_t nodes, uint8_t present);
 
 /* For the first health report, which has the length of the recovered log. */
 void trust_on_start(struct membership *m);

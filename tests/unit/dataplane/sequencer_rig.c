@@ -36,6 +36,8 @@ void sequencer_rig_begin_with(uint8_t engine, txn_done *done)
 		rig.node[n].config.wall_ms = engine == ENGINE_RAFT ? wall_ms : NULL;
 	}
 	start_all(3);
+	if (engine == ENGINE_HERMES)
+		await(7); /* a client that finds no sequencer takes locks for a while */
 	rig.to_client = receive;
 	client.core = client_core_init(aligned_alloc(64, round_up(client_core_size(&config), 64)),
 				       &config);
