@@ -162,6 +162,31 @@ static void a_member_that_awaits_a_record_is_not_excluded(void **state)
 	assert_int_equal(get(1, D), 1);
 }
 
+/* The record cannot commit until the shadow's promotion has made the view writable. */
+static void a_shadow_joins_a_read_only_view_with_pending_parts(void **state)
+{
+	struct membership_command copies = { .verb = VERB_COPIES, .value = 2 };
+
+	(void)state;
+	(void)control_command(&rig.node[0].control, &copies);
+	run_for(20 * MS);
+	stop(2);
+	(void)await(0x03);
+	increment(A, C, 0); /* commits the barrier of this view */
+	rig.node[1].cut = 0x01;
+	increment(A, B, 2 * MS);
+	rig.node[1].cut = 0;
+	rig.loses = WIRE_FETCH;
+	restart_with(0x05);
+	assert_true(membership_installed(service(0))->read_only);
+	assert_int_equal(membership_installed(service(0))->shadows, 0x04);
+	assert_true(entry_is_pending(sequencer_rig_entry(0, B, 1)));
+	rig.loses = 0;
+	(void)await(0x05);
+	assert_int_equal(get(2, A), 3);
+	assert_int_equal(get(2, B), 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -169,6 +194,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_lost_part_is_restored_although_its_record_is_superseded),
 		TEST(a_member_that_awaits_a_record_is_not_excluded),
+		TEST(a_shadow_joins_a_read_only_view_with_pending_parts),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
