@@ -19,11 +19,12 @@
 struct salvage;
 
 struct salvage_summary {
-	uint64_t keys;		    /* that will be written */
-	uint64_t in_doubt;	    /* of those: a lost record may have changed or deleted them */
-	uint64_t omitted;	    /* keys that are reported but not written */
-	uint64_t rolled_back;	    /* keys whose last transaction had lost other writes */
-	uint64_t partial;	    /* likewise, but their transaction could not be rolled back */
+	uint64_t keys;	      /* that will be written */
+	uint64_t in_doubt;    /* of those: a lost record may have changed or deleted them */
+	uint64_t omitted;     /* keys that are reported but not written */
+	uint64_t executed;    /* in doubt or omitted only because a Raft entry was executed again */
+	uint64_t rolled_back; /* keys whose last transaction had lost other writes */
+	uint64_t partial;     /* likewise, but their transaction could not be rolled back */
 	uint64_t gaps, repaired;    /* corrupt ranges: lost, and restored from another log */
 	uint32_t incomplete_shards; /* keys may be missing from them without being reported */
 	uint32_t outdated_shards;   /* not in the log of any member of the newest view */

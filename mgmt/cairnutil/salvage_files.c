@@ -144,6 +144,10 @@ static void print_summary(const struct salvage_summary *sum, uint16_t shards)
 	       "shards that may lack other keys: %u of %u\n",
 	       sum->repaired, sum->gaps, sum->keys, sum->in_doubt, sum->omitted,
 	       sum->incomplete_shards, shards);
+	if (sum->executed != 0)
+		printf("keys reported only because no log has the result of their last command: "
+		       "%" PRIu64 "\n",
+		       sum->executed);
 	if (sum->rolled_back + sum->partial != 0)
 		printf("keys of incomplete transactions: %" PRIu64 " rolled back, %" PRIu64
 		       " damaged\n",

@@ -125,6 +125,15 @@ static bool may_be_uncommitted(const struct salvage *s, const struct salvage_ver
 	       (!is_confirmed(v) && v->epoch < s->view.state.node[r->source->scan.sb.node].since);
 }
 
+/*
+ * Returns the index up to which a Raft log without gaps overrules `v`. The entries at the end of
+ * the log may have been replaced, so they overrule only what was computed from damaged logs.
+ */
+static uint64_t overruled_to(const struct salvage_raft *raft, const struct salvage_version *v)
+{
+	return v->executed && !is_confirmed(v) ? raft->applied : raft->committed_to;
+}
+
 /* `confirmed` is the best confirmed version of the same key, or NULL. */
 static bool is_eligible(const struct salvage *s, const struct salvage_version *v,
 			const struct salvage_version *confirmed)
@@ -134,11 +143,20 @@ static bool is_eligible(const struct salvage *s, const struct salvage_version *v
 	/* Keys from before a reset are of use only if the catch-up after it did not finish. */
 	if (v->position < r->reset_at && (is_raft(s) ? !r->raft.erased : r->current))
 		return false;
-	if (!confirmed || is_confirmed(v))
+	if (!confirmed || (is_confirmed(v) && !v->executed))
 		return true;
 	if (is_raft(s))
-		return v->ts.version > confirmed->replica->raft.applied;
+		return v->ts.version > overruled_to(&confirmed->replica->raft, v);
 	return !may_be_uncommitted(s, v);
+}
+
+/* Returns whether the Raft log of `a` reaches further, or has more results, than that of `b`. */
+static bool is_ahead(const struct salvage_version *a, const struct salvage_version *b)
+{
+	const struct salvage_raft *x = &a->replica->raft, *y = &b->replica->raft;
+
+	return x->applied != y->applied ? x->applied > y->applied
+					: x->committed_to > y->committed_to;
 }
 
 static const struct salvage_version *choose(const struct salvage *s, const struct salvage_key *key)
@@ -146,15 +164,16 @@ static const struct salvage_version *choose(const struct salvage *s, const struc
 	const struct salvage_version *v, *confirmed = NULL, *best;
 
 	for (v = key->versions; v; v = v->next)
-		if (is_confirmed(v) &&
-		    (!confirmed || v->replica->raft.applied > confirmed->replica->raft.applied))
+		if (is_confirmed(v) && (!confirmed || is_ahead(v, confirmed)))
 			confirmed = v;
 	best = confirmed;
 	for (v = key->versions; v; v = v->next) {
 		int order = best ? op_ts_compare(v->ts, best->ts) : 1;
+		bool is_certain = is_confirmed(v) && !v->executed &&
+				  v->replica->raft.applied == confirmed->replica->raft.applied;
 
 		if (is_eligible(s, v, confirmed) &&
-		    (order > 0 || (order == 0 && (best->guessed || is_confirmed(v)))))
+		    (order > 0 || (order == 0 && (best->guessed || is_certain))))
 			best = v;
 	}
 	return best;
@@ -166,7 +185,9 @@ static bool is_deleted_elsewhere(const struct salvage *s, const struct salvage_r
 {
 	for (const struct salvage_source *source = s->sources; source; source = source->next) {
 		const struct salvage_replica *r = &source->replica[v->replica->shard];
-		uint64_t covered = is_raft(s) ? r->raft.applied : r->current ? r->floor : 0;
+		uint64_t covered = is_raft(s)	? overruled_to(&r->raft, v)
+				   : r->current ? r->floor
+						: 0;
 
 		if (!is_raft(s) && r->current && may_be_uncommitted(s, v))
 			covered = UINT64_MAX;
@@ -234,6 +255,13 @@ static void merge_key(struct salvage *s, const struct salvage_row *row)
 	if (!v)
 		return;
 	key->verdict = judge(s, row, v);
+	/* No client can check the record of a transaction. */
+	if (v->executed && !lock_is_record(row->key, row->key_bytes) &&
+	    (key->verdict == SALVAGE_CERTAIN || key->verdict == SALVAGE_ABSENT)) {
+		key->verdict = key->verdict == SALVAGE_CERTAIN ? SALVAGE_IN_DOUBT
+							       : SALVAGE_PRESUMED_DELETED;
+		s->summary.executed++;
+	}
 	if (key->verdict != SALVAGE_CERTAIN && key->verdict != SALVAGE_IN_DOUBT) {
 		s->summary.omitted += key->verdict != SALVAGE_ABSENT;
 		return;

@@ -24,7 +24,7 @@ struct salvage_raft {
 	uint64_t suspect_below; /* a gap may hide that a new leader replaced the entries below it */
 	uint64_t copied_from;	/* a received snapshot skipped the entries from here on, or 0 */
 	uint64_t copied_to;	/* a received snapshot that no new entry has followed, or 0 */
-	uint64_t unverified_from;    /* entries from here on may have been replaced, or 0 */
+	uint64_t committed_to;	/* `applied` before the end of the log was executed */
 	struct raft_entry committed; /* the last applied entry whose term is known; no data */
 	uint32_t term, last_term, sealed_term, snapshot_term;
 	struct salvage_txn *group; /* of the last entry that was applied, or NULL */
@@ -84,6 +84,8 @@ struct salvage_version {
 	uint64_t position;
 	uint32_t epoch;
 	bool guessed;	/* from an orphan record, or computed from a value that may be stale */
+	bool executed;	/* a Raft entry without an effects record wrote it, or may have replaced it
+			 */
 	bool collected; /* a tombstone that the node had garbage-collected */
 };
 
@@ -196,13 +198,6 @@ void salvage_sequence_dissolve(struct salvage *s, const struct salvage_version *
 
 /* salvage_read: finds the gaps, repairs what it can, and replays every source. */
 void salvage_read(struct salvage *s);
-
-/*
- * Whether the record makes the replay execute the pending entries. Such a record must be skipped if
- * a segment has been freed since it was written, because the values that the entries read may be
- * gone. Update records later in the log then hold the results.
- */
-bool salvage_raft_is_begin(const struct record *record);
 
 /* salvage_raft_replay: takes every record of the shard, in log order. */
 void salvage_raft_replay(struct salvage_replica *r, const struct record *record);

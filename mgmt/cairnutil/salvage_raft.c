@@ -3,8 +3,8 @@
  * salvage_raft.c: turns the Raft entries of a source into versions of keys.
  *
  * An entry is a command, not a value. If an effects record covers it, its result is known whatever
- * else was lost. Otherwise the command is executed again, and the result counts as a guess if the
- * value that it read may be stale.
+ * else was lost. Otherwise the command is executed again, and its key is in doubt: the replicas
+ * may have skipped the entry, or a leader may have replaced it.
  */
 #include <stdlib.h>
 
@@ -15,12 +15,8 @@
 #include "replication/raft_shard/offline.h"
 #include "replication/raft_shard/raft_shard.h"
 
-/* A session is evicted only after at least this many entries of other clients. */
-#define EVICTION_ENTRIES 128u
-
 struct executed {
 	uint64_t request, index;
-	bool guessed; /* the shard may have skipped that entry, and executed a retry instead */
 };
 
 static void mark_gap(struct salvage_replica *r)
@@ -30,35 +26,22 @@ static void mark_gap(struct salvage_replica *r)
 
 /* ---- retried requests ------------------------------------------------------------------------ */
 
-/* Slots mirror the window of a session. Slot SESSION_WINDOW holds the client's latest request. */
-static struct executed *slot_of(const struct salvage_replica *r, uint64_t client, uint64_t slot)
+/*
+ * Returns false if an earlier entry executed this request, or displaced it from the window. The
+ * slots mirror the window of a session.
+ */
+static bool note_request(const struct salvage_replica *r, struct request_id id, uint64_t index)
 {
-	const uint64_t name[] = { client, slot * SHARDS_MAX + r->shard };
-
-	return salvage_table_get(&r->source->requests, name, sizeof(name), sizeof(struct executed));
-}
-
-/* Returns false if an earlier entry executed this request, or displaced it from the window. */
-static bool note_request(const struct salvage_replica *r, struct request_id id, uint64_t index,
-			 bool guessed)
-{
+	const uint64_t name[] = { id.client, id.request % SESSION_WINDOW * SHARDS_MAX + r->shard };
 	struct executed *slot;
 
 	if (id.client == 0)
 		return true;
-	*slot_of(r, id.client, SESSION_WINDOW) = (struct executed) { id.request, index, false };
-	slot = slot_of(r, id.client, id.request % SESSION_WINDOW);
+	slot = salvage_table_get(&r->source->requests, name, sizeof(name), sizeof(*slot));
 	if (slot->request >= id.request)
 		return slot->index >= index;
-	*slot = (struct executed) { id.request, index, guessed };
+	*slot = (struct executed) { id.request, index };
 	return true;
-}
-
-static bool is_retry_of_guess(const struct salvage_replica *r, struct request_id id)
-{
-	const struct executed *slot = slot_of(r, id.client, id.request % SESSION_WINDOW);
-
-	return slot->request == id.request && slot->guessed;
 }
 
 static void note_session(const struct salvage_replica *r, const struct record *record)
@@ -68,24 +51,14 @@ static void note_session(const struct salvage_replica *r, const struct record *r
 
 	for (uint32_t i = 0; offline_outcome(record->value, record->value_bytes, i, &id, &version);
 	     i++)
-		(void)note_request(r, id, version, false);
-}
-
-/* Replicas refuse a request whose session was evicted. Evictions are not reconstructed here. */
-static bool may_be_refused(const struct salvage_replica *r, const struct offline_command *c,
-			   uint64_t index)
-{
-	if (c->request_id.client == 0)
-		return false;
-	return c->predates_session ||
-	       (c->age > EVICTION_ENTRIES &&
-		index - slot_of(r, c->request_id.client, SESSION_WINDOW)->index > EVICTION_ENTRIES);
+		(void)note_request(r, id, version);
 }
 
 /* ---- applying an entry ----------------------------------------------------------------------- */
 
-static void set_key(const struct salvage_replica *r, const struct offline_command *c,
-		    uint64_t index, struct value value, bool guessed)
+static struct salvage_version *set_key(const struct salvage_replica *r,
+				       const struct offline_command *c, uint64_t index,
+				       struct value value)
 {
 	const struct record update = { .key = c->key,
 				       .key_bytes = c->key_bytes,
@@ -94,7 +67,7 @@ static void set_key(const struct salvage_replica *r, const struct offline_comman
 				       .flags = value.flags,
 				       .ts = offline_timestamp(index) };
 
-	salvage_keys_set(r, &update)->guessed = guessed;
+	return salvage_keys_set(r, &update);
 }
 
 /* ---- groups ---------------------------------------------------------------------------------- */
@@ -155,12 +128,12 @@ static void redo(struct salvage_replica *r, const struct raft_entry *entry,
 	note_write(r, &c, entry->index);
 	effect = offline_redo(entry, effects, &result);
 	if (effect != OFFLINE_SKIPPED)
-		(void)note_request(r, c.request_id, entry->index, false);
+		(void)note_request(r, c.request_id, entry->index);
 	old = salvage_keys_find(r, c.key, c.key_bytes);
 	if (old && old->ts.version >= entry->index)
 		return;
 	if (effect == OFFLINE_WRITTEN)
-		set_key(r, &c, entry->index, result.value, false);
+		(void)set_key(r, &c, entry->index, result.value);
 	else if (effect == OFFLINE_SEPARATE && r->gap_at != 0)
 		mark_gap(r); /* the update record is lost */
 }
@@ -168,35 +141,32 @@ static void redo(struct salvage_replica *r, const struct raft_entry *entry,
 static bool is_complete(const struct salvage_replica *r, const struct raft_entry *write,
 			const struct salvage_raft *newest);
 
-static bool is_unverified(const struct salvage_raft *raft, uint64_t index)
-{
-	return raft->unverified_from != 0 && index >= raft->unverified_from;
-}
-
 /* The entry belongs to the log `newest`, or to the replica's own if that is NULL. */
 static void execute(struct salvage_replica *r, const struct raft_entry *entry,
 		    const struct salvage_raft *newest)
 {
 	struct entry before = { 0 };
-	struct salvage_version *old;
+	struct salvage_version *old, *written;
 	struct offline_command c;
 	struct edit_result result;
 	uint8_t blob[KEY_BYTES_MAX + FIELD_BYTES_MAX];
-	bool guessed, is_retry;
+	bool guessed = false, is_retry;
 
 	track_group(r, entry);
 	if (!offline_decode(entry, &c) || (c.is_grouped && !is_complete(r, entry, newest)))
 		return;
 	note_write(r, &c, entry->index);
-	guessed = may_be_refused(r, &c, entry->index) || is_unverified(&r->raft, entry->index);
 	old = salvage_keys_find(r, c.key, c.key_bytes);
-	is_retry = !note_request(r, c.request_id, entry->index, guessed);
-	if ((is_retry && !is_retry_of_guess(r, c.request_id)) ||
-	    (old && old->ts.version >= entry->index))
+	is_retry = !note_request(r, c.request_id, entry->index);
+	if (old && old->ts.version >= entry->index)
+		return;
+	if (old)
+		old->executed = true; /* even if the command seems to change nothing */
+	if (is_retry)
 		return;
 	/* A lock can refuse any command. */
 	if (c.reads_key || (r->source->scan.sb.features & FEATURE_LOCKS))
-		guessed |= old ? old->guessed || old->position < r->gap_at : r->gap_at != 0;
+		guessed = old ? old->guessed || old->position < r->gap_at : r->gap_at != 0;
 	before.blob = memcpy(blob, c.key, c.key_bytes);
 	before.blob_capacity = sizeof(blob);
 	before.key_bytes = c.key_bytes;
@@ -207,10 +177,9 @@ static void execute(struct salvage_replica *r, const struct raft_entry *entry,
 	}
 	if (!offline_execute(entry, &before, &result))
 		return;
-	if (is_retry && old)
-		old->guessed = true;
-	else
-		set_key(r, &c, entry->index, result.value, guessed || is_retry);
+	written = set_key(r, &c, entry->index, result.value);
+	written->executed = true;
+	written->guessed = guessed;
 }
 
 /* ---- pending entries ------------------------------------------------------------------------- */
@@ -424,16 +393,6 @@ static void replay_user(struct salvage_replica *r, const struct record *record,
 	}
 }
 
-bool salvage_raft_is_begin(const struct record *record)
-{
-	struct raft_record raft;
-
-	if (record->kind != RECORD_RAFT_USER)
-		return false;
-	record_to_raft(record, &raft);
-	return raft.entry.term == RAFT_SHARD_RECORD_BEGIN;
-}
-
 void salvage_raft_replay(struct salvage_replica *r, const struct record *record)
 {
 	struct raft_record raft = { 0 };
@@ -548,7 +507,9 @@ static const struct raft_entry *next_entry(const struct salvage_replica *r,
 	return next;
 }
 
-static void execute_tail(struct salvage_replica *r, const struct salvage_raft *newest)
+/* Entries from index `unverified` on may have been replaced, unless it is 0. */
+static void execute_tail(struct salvage_replica *r, const struct salvage_raft *newest,
+			 uint64_t unverified)
 {
 	struct salvage_raft *raft = &r->raft;
 	const struct raft_entry *entry;
@@ -560,7 +521,7 @@ static void execute_tail(struct salvage_replica *r, const struct salvage_raft *n
 			mark_gap(r);
 		execute(r, entry, newest);
 		raft->applied = entry->index;
-		if (is_unverified(raft, entry->index))
+		if (unverified != 0 && entry->index >= unverified)
 			mark_gap(r); /* the entry that replaced it may have changed any key */
 	}
 	if (r->gap_at != 0 && raft->intact_from == 0)
@@ -667,8 +628,8 @@ static void finish_replicas(struct salvage *s, uint16_t shard)
 
 		if (!salvage_has_shard(source, shard))
 			continue;
-		r->raft.unverified_from = unverified_from;
-		execute_tail(r, newest);
+		r->raft.committed_to = r->raft.applied;
+		execute_tail(r, newest, unverified_from);
 		if (awaits_snapshot)
 			execute_unverified(r, newest->snapshot);
 		member |= source->member;

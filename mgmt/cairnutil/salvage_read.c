@@ -148,6 +148,7 @@ static void visit_copies(void *context, const struct wal_scan_item *item)
 
 /* ---- replay ---------------------------------------------------------------------------------- */
 
+/* A logged value replaces a computed one, whose input compaction may have removed. */
 static void replay_update(struct salvage_replica *r, const struct record *record, bool orphan)
 {
 	const struct salvage_version *old = salvage_keys_find(r, record->key, record->key_bytes);
@@ -155,7 +156,7 @@ static void replay_update(struct salvage_replica *r, const struct record *record
 
 	*epoch = max_u32(*epoch, record->epoch);
 	if (!old || op_ts_compare(record->ts, old->ts) >= 0 ||
-	    (!orphan && (old->guessed || old->collected))) {
+	    (!orphan && (old->guessed || old->executed || old->collected))) {
 		salvage_sequence_check(r, record);
 		salvage_keys_set(r, record)->guessed = orphan;
 	}
@@ -230,8 +231,6 @@ static void visit_replay(void *context, const struct wal_scan_item *item)
 	const struct record *record = &item->record;
 
 	source->compacted = item->compacted;
-	if (item->compacted && salvage_raft_is_begin(record))
-		return;
 	if (item->kind == WAL_SCAN_GAP)
 		replay_gap(source, item);
 	else if (record->kind == RECORD_BODY && record->value_bytes != 0)

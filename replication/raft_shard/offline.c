@@ -29,7 +29,6 @@ bool offline_decode(const struct raft_entry *entry, struct offline_command *ret_
 		.key_bytes = c.key_bytes,
 		.request_id = c.type == WIRE_EXPIRE ? (struct request_id) { 0 } : c.request_id,
 		.age = (uint32_t)entry->index - c.seen,
-		.predates_session = (c.flags & (RAFT_SHARD_OLD | RAFT_SHARD_BELOW)) != 0,
 		.is_grouped = command_is_group_write(&c),
 		.ends_group = command_is_group_result(&c),
 		.reads_key = c.type != WIRE_PUT && c.type != WIRE_DEL,

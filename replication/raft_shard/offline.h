@@ -10,11 +10,10 @@ struct offline_command {
 	const uint8_t *key;
 	uint16_t key_bytes;
 	struct request_id request_id; /* no client in an expiry or a group's write */
-	uint32_t age; /* entries appended between the request's submission and this entry */
-	bool predates_session; /* a replica refuses it unless the session table is complete */
-	bool is_grouped;       /* it takes effect only if its group is complete */
-	bool ends_group;       /* a result; like a write's, its `age` leads to before the group */
-	bool reads_key;	       /* the result depends on the previous value */
+	uint32_t age;	 /* entries appended between the request's submission and this entry */
+	bool is_grouped; /* it takes effect only if its group is complete */
+	bool ends_group; /* a result; like a write's, its `age` leads to before the group */
+	bool reads_key;	 /* the result depends on the previous value */
 };
 
 /* offline_decode: false if the entry has no command. The functions below require one. */

@@ -56,6 +56,7 @@ struct sim_salvage {
 /*
  * Run `cairnutil recover --unsafe --salvage` and replace the logs of `own` with the result. Returns
  * false, and changes nothing, if the tool refuses or reports that a key may be missing or outdated.
+ * Keys whose Raft entries it has executed again are accepted, so the checks cover those results.
  */
 bool sim_survivor_salvage(const struct sim_logs *own, const struct sim_salvage *job,
 			  uint64_t *ret_cluster);

@@ -353,7 +353,9 @@ def salvage(build):
                 f.write(b"X")
         night.leads("Damaged disks")
         output = night.type("Salvaging damaged logs")
-        expect("keys in doubt: 0 " in output, f"the logs repair each other: {output}")
+        expect(", 0 skipped" in output, f"the logs repair each other: {output}")
+        expect(("no log has the result" if RAFT else "keys in doubt: 0 ") in output,
+               f"only the keys of the last Raft entries are in doubt: {output}")
         night.left = "left=node0\n"
         write_id(night, told_id(output))
         new_disk(night, 1)

@@ -220,8 +220,10 @@ struct salvage *merge(uint32_t nodes, bool exact)
 				 expected[k]);
 		}
 	}
-	if (exact && !s->tail_lost[0] && !s->tail_lost[1])
-		assert_int_equal(s->summary.in_doubt + s->summary.incomplete_shards, 0);
+	if (exact && !s->tail_lost[0] && !s->tail_lost[1]) {
+		assert_true(s->summary.in_doubt <= s->summary.executed);
+		assert_int_equal(s->summary.incomplete_shards, 0);
+	}
 	return s;
 }
 

@@ -83,7 +83,7 @@ static void logs_repair_each_other(void **state)
 		}
 		s = merge(1, false);
 		assert_int_equal(s->summary.keys, KEYS - 1);
-		assert_in_range(s->summary.in_doubt, 1, 5);
+		assert_in_range(s->summary.in_doubt - s->summary.executed, 1, 5);
 		salvage_destroy(s);
 		s = merge(7, true);
 		assert_int_equal(s->summary.repaired, REPLICAS);
@@ -255,7 +255,8 @@ static void gap_hides_lock(void **state)
 		flip(image, image->record[before] + 8);
 		s = merge(1, false);
 		assert_string_equal(salvaged(s, 0, &verdict), "last");
-		assert_int_equal(verdict, locks ? SALVAGE_IN_DOUBT : SALVAGE_CERTAIN);
+		assert_int_equal(verdict, SALVAGE_IN_DOUBT);
+		assert_int_equal(s->summary.executed, !locks);
 		salvage_destroy(s);
 	}
 	end_rig();
@@ -309,39 +310,6 @@ static void retry_of_skipped_entry(void **state)
 	snprintf(expected[0], TEXT_BYTES, "retried");
 	salvage_destroy(merge(1, true));
 	end_rig();
-}
-
-/* Without effects, either entry of a request may have executed: before another write, or after. */
-static void retry_without_effects(void **state)
-{
-	const uint16_t shard = slot_shard_of_key((const uint8_t *)"key0", 4, SHARDS);
-
-	(void)state;
-	for (uint32_t may_be_skipped = 0; may_be_skipped < 2; may_be_skipped++) {
-		struct raft_record entry = { .kind = RAFT_RECORD_ENTRY,
-					     .entry.kind = RAFT_ENTRY_DATA };
-		enum salvage_verdict verdict;
-		struct salvage *s;
-
-		start_cluster(ENGINE_RAFT, 0);
-		stop(0);
-		restore_images();
-		s = merge(1, true);
-		entry.entry.index = s->sources->replica[shard].raft.last;
-		entry.entry.term = s->sources->replica[shard].raft.last_term;
-		salvage_destroy(s);
-
-		append_put(&entry, 77, may_be_skipped ? RAFT_SHARD_OLD : 0, "retried");
-		append_put(&entry, 78, 0, "other");
-		append_put(&entry, 77, 0, "retried");
-		restore_images();
-		snprintf(expected[0], TEXT_BYTES, "other");
-		s = merge(1, false);
-		assert_string_equal(salvaged(s, 0, &verdict), "other");
-		assert_int_equal(verdict, may_be_skipped ? SALVAGE_IN_DOUBT : SALVAGE_CERTAIN);
-		salvage_destroy(s);
-		end_rig();
-	}
 }
 
 /* The write of a transaction counts only if the log also has its result. */
@@ -741,7 +709,6 @@ int main(int argc, char **argv)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(every_recovery_finds_the_same_keys),
 		cmocka_unit_test(retry_of_skipped_entry),
-		cmocka_unit_test(retry_without_effects),
 		cmocka_unit_test(group_without_effects),
 		cmocka_unit_test(group_is_kept_whole),
 		cmocka_unit_test(orphans_are_rolled_back),

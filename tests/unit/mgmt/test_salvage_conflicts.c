@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Salvages Raft logs that hold different entries at the same index. */
+/* Salvages Raft logs that disagree about the entry at an index, or about its result. */
 #include "tests/unit/mgmt/salvage_rig.h"
 
 #include "mgmt/cairnutil/survivor.h"
@@ -138,6 +138,21 @@ static void snapshot_replaces_entries(void **state)
 	}
 }
 
+/* The snapshot lacks the key that the replaced entries would have created. */
+static void replaced_entries_create_no_key(void **state)
+{
+	const struct raft_record end = stop_idle_cluster();
+
+	(void)state;
+	for (uint8_t n = 0; n < 2; n++)
+		append_uncommitted(n, end, end.entry.term, 2);
+	end_snapshot(&end.entry);
+	append_snapshot(end.entry.index + 2, end.entry.term + 1);
+	restore_images();
+	salvage_destroy(merge(3, true));
+	end_rig();
+}
+
 /* The uncommitted write has a later term than the committed entries, which only node 2 has. */
 static void snapshot_replaces_shorter_log(void **state)
 {
@@ -186,7 +201,7 @@ static void snapshot_without_term_overrules_entries(void **state)
 }
 
 /* The keys are newer than the Raft snapshot. The entries that follow show their term. */
-static void entry_after_snapshot_is_certain(void **state)
+static void entry_after_snapshot_is_trusted(void **state)
 {
 	struct raft_record last = stop_idle_cluster();
 
@@ -240,15 +255,147 @@ static void entry_during_snapshot_is_reported(void **state)
 	expect_in_doubt();
 }
 
-/* Node 1 has one key of a snapshot, and nothing refutes the entry of node 0 with the same index. */
+static void expect_key0(uint32_t nodes, const char *value, enum salvage_verdict wanted)
+{
+	enum salvage_verdict verdict;
+	struct salvage *s;
+
+	restore_images();
+	s = merge_unchecked(nodes);
+	assert_string_equal(salvaged(s, 0, &verdict), value);
+	assert_int_equal(verdict, wanted);
+	salvage_destroy(s);
+}
+
+/* Logs the effects of the entries up to `last`. The last one may have been skipped. */
+static void append_effects(uint8_t node, uint64_t first, uint64_t last, bool is_skipped)
+{
+	enum { EFFECT_FORGOTTEN = 5 }; /* as stored; see effects.c */
+	uint8_t data[24] = { 0 };
+
+	store_u64(data, first);
+	store_u16(data + 8, (uint16_t)(last - first));
+	store_u16(data + 10, EFFECT_FORGOTTEN);
+	append_raft(node, RAFT_RECORD_USER,
+		    (struct raft_entry) { .index = last,
+					  .term = RAFT_SHARD_RECORD_EFFECTS,
+					  .data = data,
+					  .bytes = is_skipped ? sizeof(data) : 8 });
+}
+
+/* Node 1 has one key of a snapshot. Node 0 has, and may have applied, another entry at its index.
+ */
 static void unverified_entry_deletes_no_key(void **state)
 {
-	const struct raft_entry end = stop_idle_cluster().entry;
+	(void)state;
+	for (uint32_t is_applied = 0; is_applied < 2; is_applied++) {
+		const struct raft_entry end = stop_idle_cluster().entry;
+
+		append_empty(0, end.index + 1, end.term);
+		append_empty(1, end.index + 1, end.term);
+		if (is_applied)
+			append_effects(0, end.index + 1, end.index + 1, false);
+		receive_key(&end);
+		expect_committed();
+	}
+}
+
+/* Both nodes have two writes. Only one node has their effects, which may differ from the guess. */
+static void entry_is_in_doubt_until_a_log_has_its_effects(void **state)
+{
+	(void)state;
+	for (uint32_t variant = 0; variant < 4; variant++) {
+		const struct raft_record end = stop_idle_cluster();
+		const bool is_skipped = variant & 2;
+
+		for (uint8_t n = 0; n < 2; n++) {
+			struct raft_record last = end;
+
+			append_put_to(n, &last, 77, 0, "first");
+			append_put_to(n, &last, 78, 0, "second");
+		}
+		expect_key0(3, "second", SALVAGE_IN_DOUBT);
+		append_effects(variant & 1, end.entry.index + 1, end.entry.index + 2, is_skipped);
+		expect_key0(3, is_skipped ? "first" : "second", SALVAGE_CERTAIN);
+		end_rig();
+	}
+}
+
+/* The last entry looks like a retry of the first, so executing it changes nothing. */
+static void retry_without_effects_is_in_doubt(void **state)
+{
+	struct raft_record last = stop_idle_cluster();
 
 	(void)state;
-	append_empty(0, end.index + 1, end.term);
-	receive_key(&end);
-	expect_committed();
+	append_put(&last, 77, 0, "retried");
+	append_put(&last, 78, 0, "other");
+	append_effects(0, last.entry.index - 1, last.entry.index, false);
+	expect_key0(1, "other", SALVAGE_CERTAIN);
+	append_put(&last, 77, 0, "retried");
+	expect_key0(1, "other", SALVAGE_IN_DOUBT);
+	end_rig();
+}
+
+static void delete_without_effects_is_reported(void **state)
+{
+	struct raft_record last = stop_idle_cluster();
+	struct command del = { .type = WIRE_DEL,
+			       .request_id = { 78, 1 },
+			       .key = (const uint8_t *)"key0",
+			       .key_bytes = 4 };
+	uint8_t data[RAFT_ENTRY_BYTES_MAX];
+
+	(void)state;
+	append_put(&last, 77, 0, "deleted");
+	del.seen = (uint32_t)last.entry.index++;
+	last.entry.bytes = (uint16_t)shard_apply_encode(data, &del);
+	last.entry.data = data;
+	append_raft(0, RAFT_RECORD_ENTRY, last.entry);
+	expect_key0(1, "", SALVAGE_PRESUMED_DELETED);
+	append_effects(0, last.entry.index - 1, last.entry.index, false);
+	expect_key0(1, "", SALVAGE_ABSENT);
+	end_rig();
+}
+
+/* Node 1 stops while it receives a snapshot, and no log records the term of its sender. */
+static void entry_over_snapshot_key_is_reported(void **state)
+{
+	const struct raft_record end = stop_idle_cluster();
+
+	(void)state;
+	append_uncommitted(0, end, end.entry.term, 2);
+	receive_key(&end.entry);
+	expect_key0(3, "uncommitted", SALVAGE_IN_DOUBT);
+	end_rig();
+}
+
+/* As above, but the replaced entry does not name the key, and a gap follows the key. */
+static void replaced_entry_hides_no_snapshot_key(void **state)
+{
+	const struct image *image = &images[1][0];
+
+	(void)state;
+	for (uint32_t has_older = 0; has_older < 2; has_older++) {
+		struct raft_record last = stop_idle_cluster();
+		enum salvage_verdict verdict;
+		struct salvage *s;
+
+		if (has_older) {
+			append_put(&last, 77, 0, "older");
+			append_effects(0, last.entry.index, last.entry.index, false);
+		}
+		append_empty(0, last.entry.index + 1, last.entry.term);
+		receive_key(&last.entry);
+		append_empty(1, last.entry.index + 9, 1000);
+		index_images();
+		for (uint32_t i = image->count - 2; i < image->count; i++)
+			flip(image, image->record[i] + 8);
+		s = merge_unchecked(3);
+		assert_string_equal(salvaged(s, 0, &verdict), "committed");
+		assert_int_equal(verdict, SALVAGE_IN_DOUBT);
+		salvage_destroy(s);
+		end_rig();
+	}
 }
 
 int main(void)
@@ -256,13 +403,19 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(entry_of_recovery_hides_no_write),
 		cmocka_unit_test(snapshot_replaces_entries),
+		cmocka_unit_test(replaced_entries_create_no_key),
 		cmocka_unit_test(snapshot_replaces_shorter_log),
 		cmocka_unit_test(entries_after_snapshot_are_replaced),
 		cmocka_unit_test(snapshot_without_term_overrules_entries),
-		cmocka_unit_test(entry_after_snapshot_is_certain),
+		cmocka_unit_test(entry_after_snapshot_is_trusted),
 		cmocka_unit_test(entry_after_snapshot_without_term_is_reported),
 		cmocka_unit_test(entry_during_snapshot_is_reported),
 		cmocka_unit_test(unverified_entry_deletes_no_key),
+		cmocka_unit_test(entry_is_in_doubt_until_a_log_has_its_effects),
+		cmocka_unit_test(retry_without_effects_is_in_doubt),
+		cmocka_unit_test(delete_without_effects_is_reported),
+		cmocka_unit_test(entry_over_snapshot_key_is_reported),
+		cmocka_unit_test(replaced_entry_hides_no_snapshot_key),
 	};
 
 	create_images();
