@@ -158,7 +158,8 @@ static void a_member_that_awaits_a_record_is_not_excluded(void **state)
 	assert_null(sequencer_rig_entry(1, D, 1));
 	rig.drops = NULL;
 	(void)await(ALL_NODES);
-	assert_int_equal(membership_installed(service(0))->epoch, epoch);
+	/* The only new view is the one that ends the restart. */
+	assert_int_equal(membership_installed(service(0))->epoch, epoch + 1);
 	assert_int_equal(get(1, D), 1);
 }
 
