@@ -77,7 +77,7 @@ struct replica_client replica_client(struct replica *r, uint64_t number)
 	uint64_t slot = (number & 0xffff) - 1;
 
 	if (s)
-		return (struct replica_client) { true, false, s->knows, s->opened_ip, s->client };
+		return (struct replica_client) { true, false, s->release, s->opened_ip, s->client };
 	return (struct replica_client) { .moved = slot < r->sessions.count &&
 						  r->sessions.list[slot].id != number &&
 						  (uint32_t)r->sessions.list[slot].id ==
@@ -148,26 +148,23 @@ static bool others_have_room(const struct replica *r)
 	return true;
 }
 
-static uint32_t values_of(const struct replica *r, uint8_t *ret_old)
+static uint32_t values_of(const struct replica *r)
 {
 	uint8_t others =
 		(r->view.members | r->view.shadows) & (uint8_t)~replica_bit(r->config.node);
 	uint8_t least = r->limits.values;
 	bool known = true;
 
-	*ret_old = least == 0 ? r->config.node : RAFT_NODE_NONE;
 	for (; others != 0 && least != 0; others &= others - 1) {
 		uint8_t n = (uint8_t)__builtin_ctz(others);
 		const struct peer *p = &r->peers[n];
 
 		if (p->told == 0 || p->told != p->incarnation) {
-			/* Who is away stays a member there, and gets no reference if it is old. */
+			/* Who is away stays a member there. */
 			known &= is_raft(r) && !peer_is_heard(r, p);
 			continue;
 		}
 		least = (uint8_t)min_u32(least, p->values);
-		if (least == 0)
-			*ret_old = n;
 	}
 	if (least == 0)
 		return VALUE_BYTES_MAX;
@@ -182,7 +179,7 @@ struct replica_status replica_status(const struct replica *r)
 				    .suspects = r->suspects,
 				    .floor = r->floor };
 
-	s.value_bytes = values_of(r, &s.old_node);
+	s.value_bytes = values_of(r);
 	(is_raft(r) ? raft_shard_status : hermes_shard_status)(r, &s);
 	return s;
 }
@@ -308,21 +305,6 @@ void replica_on_body_dropped(struct replica *r, struct op_ts name)
 {
 	if (is_raft(r))
 		raft_shard_on_body_dropped(r, name);
-}
-
-uint8_t replica_old_node(const struct replica *r, uint8_t capability)
-{
-	return deadlines_node_without(r, capability);
-}
-
-uint8_t replica_push_peers(const struct replica *r)
-{
-	uint8_t peers = 0;
-
-	for (uint8_t n = 0; n < r->config.node_count; n++)
-		if (r->peers[n].knows & WIRE_KNOWS_PUSH)
-			peers |= replica_bit(n);
-	return peers;
 }
 
 bool replica_reference(const struct replica *r, const struct raft_message *m, struct reference *ret)

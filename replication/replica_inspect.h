@@ -27,12 +27,6 @@ uint8_t replica_heard(const struct replica *r, uint64_t now_ns, uint64_t within_
  */
 uint8_t replica_stuck(struct replica *r, uint64_t older_ns);
 
-/* Returns 1 + the ID of a node whose release lacks the capability (WIRE_KNOWS_*), or 0. */
-uint8_t replica_old_node(const struct replica *r, uint8_t capability);
-
-/* Returns the bitmap of peers that accept pushed fragments. */
-uint8_t replica_push_peers(const struct replica *r);
-
 /* Returns what the replica has observed of transactions. The caller may clear it between steps. */
 struct lock_activity *replica_lock_activity(struct replica *r);
 
@@ -44,10 +38,9 @@ void replica_check(const struct replica *r);
 struct replica_progress {
 	/* Its keys are those of a member, and not a mix of old data and a state transfer. */
 	bool comparable;
-	uint8_t peers;	   /* bitmap of the peers heard recently that support verification */
-	uint8_t old_peers; /* likewise, of those that do not */
-	uint64_t index;	   /* Raft engine: the applied index */
-	uint64_t copies;   /* changes whenever a state transfer may have changed keys */
+	uint8_t peers;	 /* bitmap of the peers heard recently */
+	uint64_t index;	 /* Raft engine: the applied index */
+	uint64_t copies; /* changes whenever a state transfer may have changed keys */
 };
 
 struct replica_progress replica_progress(const struct replica *r);

@@ -26,12 +26,8 @@ struct replica_progress replica_progress(const struct replica *r)
 	for (uint8_t n = 0; n < r->config.node_count; n++) {
 		const struct peer *p = &r->peers[n];
 
-		if (n == r->config.node || !peer_is_heard(r, p) || p->told != p->incarnation)
-			continue;
-		if (p->knows & WIRE_KNOWS_VERIFY)
+		if (n != r->config.node && peer_is_heard(r, p) && p->told == p->incarnation)
 			progress.peers |= replica_bit(n);
-		else
-			progress.old_peers |= replica_bit(n);
 	}
 	return progress;
 }

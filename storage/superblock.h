@@ -77,9 +77,12 @@ struct superblock {
 #define FEATURE_PRUNING	 0x20u /* temporary: an unfinished Raft snapshot has pruned keys */
 #define FEATURE_SEQUENCE 0x100u /* there may be a sequence record, whose parts a start must apply */
 #define FEATURE_LOCKS	 0x80u /* there may be locks, and steps of transactions in a Raft log */
+#define FEATURE_RAISED                                      \
+	0x200u /* the cluster version may be 0.4.0 or later \
+		*/
 #define FEATURES_KNOWN                                                                       \
 	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS | \
-	 FEATURE_LOCKS | FEATURE_PRUNING | FEATURE_SEQUENCE)
+	 FEATURE_LOCKS | FEATURE_PRUNING | FEATURE_SEQUENCE | FEATURE_RAISED)
 
 /* superblock_segment_bytes: a good size of segments for a log file of so many bytes. */
 uint32_t superblock_segment_bytes(uint64_t device_bytes);

@@ -206,6 +206,7 @@ unit_tests = [
   {'name': 'sequencer_tail', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'service_wait', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_late', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'service_release', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_versions', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_workers', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_survivors', 'deps': [survivor_dep, dataplane_core_dep, sim_disk_dep], 'rigs': ['service']},

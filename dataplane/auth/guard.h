@@ -57,7 +57,7 @@ struct outbound {
 #define GUARD_SILENT_OFFERS                                                                       \
 	3u			/* after this many unanswered OFFERs, a peer may have no key file \
 				 */
-#define GUARD_REPLICATES 0x100u /* in an ACCEPT to a peer: this node replicates the key file */
+#define GUARD_REPLICATES 0x100u /* in every ACCEPT to a peer; only release 0.3.0 reads it */
 
 struct guard {
 	struct guard_config config;
@@ -66,7 +66,6 @@ struct guard {
 	uint32_t keys_version;
 	uint8_t flags; /* CHANNEL_ENCRYPTED or 0 */
 	bool outdated; /* the cluster may have newer keys, so only local clients get a response */
-	uint8_t old_peers;     /* bitmap: their last ACCEPT lacked GUARD_REPLICATES */
 	uint8_t keyless_peers; /* bitmap: they send unsealed frames and accept no handshake */
 	struct inbound *inbound;
 	uint32_t inbound_count, inbound_max, clock_hand;

@@ -132,8 +132,6 @@ static __attribute__((noinline)) enum guard_verdict on_handshake(struct guard *g
 		out->grant = g->keys->node.grant[secret];
 		g->config.stats->unsealed_peers &= (uint8_t) ~(1u << n);
 		g->keyless_peers &= (uint8_t) ~(1u << n);
-		g->old_peers &= (uint8_t) ~(1u << n);
-		g->old_peers |= (uint8_t)(!(h.flags & GUARD_REPLICATES) << n);
 	}
 	return GUARD_DROP;
 }

@@ -28,8 +28,8 @@ struct key_exchange {
 	struct key_mailbox out[NODES_MAX];
 	/* Written by worker 0. */
 	struct key_mailbox in[NODES_MAX];
-	uint32_t sent[NODES_MAX];		  /* the last relayed version of `out` */
-	_Atomic uint8_t old_peers, keyless_peers; /* see struct guard */
+	uint32_t sent[NODES_MAX];      /* the last relayed version of `out` */
+	_Atomic uint8_t keyless_peers; /* see struct guard */
 	/* See guard_config.old_uses. The managing thread resets the entries to 0. */
 	_Atomic uint64_t old_uses[KEYRING_CLIENTS_MAX];
 };

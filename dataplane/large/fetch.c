@@ -465,8 +465,7 @@ bool large_ensure(struct large *l, const struct frame_info *info, const struct w
 	t->term = term;
 	/* A Raft leader passes the body of a forwarded update on to the other followers. */
 	if (h->kind == WIRE_RAFT && term == 0 && r->bytes <= PUSH_BYTES_MAX)
-		body_at(l->bodies, t->body)->push_to =
-			replica_push_peers(l->base->replica[h->shard]) & (uint8_t) ~(1u << h->from);
+		body_at(l->bodies, t->body)->push_to = (uint8_t) ~(1u << h->from);
 	if (pushed_take(l, h, r->name, r, &value) && pushed_store(l, t, &value)) {
 		transfer_move(l, t, TRANSFER_NONE);
 		return true;

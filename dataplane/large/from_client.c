@@ -56,8 +56,7 @@ static enum status check_promises(const struct large *l, const struct wire_messa
  * the reply must not be final.
  */
 static enum status refusal(const struct large *l, const struct replica *r,
-			   const struct wire_message *m, uint32_t bytes, uint32_t limit,
-			   uint8_t old)
+			   const struct wire_message *m, uint32_t bytes, uint32_t limit)
 {
 	enum status promises = check_promises(l, m, bytes);
 	bool fits = bytes <= limit;
@@ -68,9 +67,7 @@ static enum status refusal(const struct large *l, const struct replica *r,
 		return STATUS_WAIT;
 	if (fits && promises != STATUS_OK)
 		return promises;
-	if (fits)
-		return STATUS_NO_SPACE;
-	return old != RAFT_NODE_NONE ? STATUS_OLD_RELEASE : STATUS_TOO_LARGE;
+	return fits ? STATUS_NO_SPACE : STATUS_TOO_LARGE;
 }
 
 /* Writes the body's new name into the saved message. */
@@ -123,10 +120,10 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 	/* The client will retry. Do not deliver it: the replica might accept it a moment later. */
 	if (judgement == JUDGED_DROPPED || status.value_bytes == 0)
 		return OUTCOME_TAKEN;
-	answer.status = (uint8_t)(judgement == JUDGED_WAITS
-					  ? STATUS_WAIT
-					  : refusal(l, l->base->replica[h->shard], m, r->bytes,
-						    status.value_bytes, status.old_node));
+	answer.status =
+		(uint8_t)(judgement == JUDGED_WAITS ? STATUS_WAIT
+						    : refusal(l, l->base->replica[h->shard], m,
+							      r->bytes, status.value_bytes));
 	if (answer.status == STATUS_WAIT) {
 		tx_reply(l->tx, h->shard, h->session, &info->source, &answer);
 		return OUTCOME_TAKEN;

@@ -73,5 +73,5 @@ uint8_t pushed_peers(const struct large *l, const struct transfer *t)
 		    l->shards->low_blob / 2 + bytes * log_coordinators(l->log) ||
 	    !log_admits_body(l->log, t->reference.bytes, false, l->shards->upload_bytes + bytes))
 		return 0;
-	return replica_push_peers(l->base->replica[t->shard]);
+	return UINT8_MAX;
 }

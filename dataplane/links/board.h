@@ -37,13 +37,13 @@ struct links_board {
 static inline uint64_t links_path_word(const struct links_path *path)
 {
 	return path->size | (uint32_t)path->carries << 16 | (uint64_t)path->sure << 32 |
-	       (uint64_t)path->knows << 48 | (uint64_t)path->silent << 49;
+	       (uint64_t)path->knows << 48;
 }
 
 static inline struct links_path links_path_of(uint64_t word)
 {
 	return (struct links_path) { (uint16_t)word, (uint16_t)(word >> 16), (uint16_t)(word >> 32),
-				     (word >> 48 & 1) != 0, (word >> 49 & 1) != 0 };
+				     (word >> 48 & 1) != 0 };
 }
 
 #endif

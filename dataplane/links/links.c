@@ -20,6 +20,8 @@
 #define PROBE_REQUEST 1u
 #define PROBE_ANSWER  2u
 
+#define REFUSAL_HELLOS 20u /* an outdated peer is refused for this long after its last HELLO */
+
 _Static_assert(PATH_PROBE_MIN == WIRE_HEADER_BYTES + 16, "the smallest ask is its body");
 
 /* ---- probes ---------------------------------------------------------------------------------- */
@@ -106,7 +108,7 @@ static uint32_t unfragmented(const struct links *l, uint32_t bytes)
 	return mtu == 0 ? bytes : min_u32(bytes, max_u32(mtu, FRAGMENT_MTU_MIN) - PATH_HEADERS);
 }
 
-static void poll_path(struct links *l, uint8_t node, bool heard)
+static void poll_path(struct links *l, uint8_t node)
 {
 	struct path *p = &l->path[node];
 	struct links_path path;
@@ -115,7 +117,6 @@ static void poll_path(struct links *l, uint8_t node, bool heard)
 	if (node == l->base->sb.node || !l->tx->peer_known[node])
 		return;
 	path_set_port(p, l->tx->port_bytes, l->base->now_ns);
-	path_heard(p, heard, l->base->now_ns);
 	if (path_tick(p, l->base->now_ns, &probes)) {
 		struct frame_addr to = l->tx->peer[node];
 
@@ -125,7 +126,7 @@ static void poll_path(struct links *l, uint8_t node, bool heard)
 	}
 	path = (struct links_path) { fill_bytes(l, unfragmented(l, p->size)),
 				     (uint16_t)path_carries(p), (uint16_t)path_sure(p),
-				     path_knows(p), path_silent(p) };
+				     path_knows(p) };
 	links_put(l, &l->board->path[node], links_path_word(&path));
 }
 
@@ -180,7 +181,7 @@ static uint32_t update_bytes_to(const struct links *l, uint8_t node, bool sure)
 
 	if (carries >= FRAME_PAYLOAD_MAX)
 		return ENTRY_BYTES_MAX;
-	if (path->knows || (!sure && !path->silent))
+	if (path->knows || !sure)
 		headers -= raft ? SQUEEZE_APPEND_SAVES : SQUEEZE_PEER_SAVES;
 	return carries > headers ? min_u32(carries - headers, ENTRY_BYTES_MAX) : 0;
 }
@@ -242,28 +243,46 @@ static void limit_updates(struct links *l)
 		l->measured_ns = l->base->now_ns;
 }
 
-/* Returns the peers that any local shard has heard from recently. */
-static uint8_t heard(const struct links *l)
-{
-	uint8_t nodes = 0;
+static void copy_routes(struct links *l);
 
-	for (uint16_t i = 0; i < l->base->shard_count; i++)
-		nodes |= replica_status(l->base->own[i]).there;
-	return nodes;
+bool links_on_hello(struct links *l, uint8_t from, const struct wire_message *hello)
+{
+	uint8_t release = wire_release(hello);
+
+	if (release >= RELEASE_OLDEST_PEER)
+		return true;
+	if (!links_refuses(l, from) && l->base->config.worker_index == 0 && l->base->config.control)
+		control_note(l->base->config.control, base_shown_ns(l->base), NOTE_OUTDATED, from,
+			     release);
+	l->outdated |= (uint8_t)(1u << from);
+	l->outdated_release[from] = release;
+	l->outdated_ns[from] = l->base->now_ns;
+	l->tx->peer_known[from] = false;
+	return false;
+}
+
+static void end_refusals(struct links *l)
+{
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		if (!links_refuses(l, n) ||
+		    l->base->now_ns - l->outdated_ns[n] < REFUSAL_HELLOS * l->base->config.hello_ns)
+			continue;
+		l->outdated &= (uint8_t) ~(1u << n);
+		copy_routes(l);
+	}
 }
 
 void links_housekeep(struct links *l)
 {
 	struct netdev_link link = netdev_link(l->base->net);
 
+	end_refusals(l);
 	l->tx->port_bytes = (uint16_t)(link.mtu - PATH_HEADERS);
 	if (l->base->config.worker_index == 0) {
-		uint8_t there = heard(l);
-
 		arp_housekeep(l, &link);
 		links_refresh(l);
 		for (uint8_t n = 0; n < NODES_MAX; n++)
-			poll_path(l, n, there >> n & 1);
+			poll_path(l, n);
 		links_refresh(l);
 		for (uint8_t n = 0; n < NODES_MAX && l->base->config.control; n++)
 			note(l, n);
@@ -285,8 +304,8 @@ static void copy_routes(struct links *l)
 
 		store_u64(mac, number);
 		memcpy(l->tx->peer[n].mac, mac, sizeof(l->tx->peer[n].mac));
-		l->tx->peer_known[n] =
-			number != 0 && l->base->config.ip[n] != 0 && n != l->base->sb.node;
+		l->tx->peer_known[n] = number != 0 && l->base->config.ip[n] != 0 &&
+				       n != l->base->sb.node && !links_refuses(l, n);
 		if (path != 0)
 			l->tx->path[n] = links_path_of(path);
 	}
@@ -334,9 +353,8 @@ void links_init(struct links *l, struct tx *tx, struct links_board *board)
 		neighbour_init(&l->neighbour[i], l->base->config.hello_ns);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		path_init(&l->path[n], l->base->config.hello_ns);
-		l->tx->path[n] =
-			(struct links_path) { fill_bytes(l, bytes), bytes,
-					      (uint16_t)path_sure(&l->path[n]), false, false };
+		l->tx->path[n] = (struct links_path) { fill_bytes(l, bytes), bytes,
+						       (uint16_t)path_sure(&l->path[n]), false };
 		l->tx->peer[n].ip = l->base->config.ip[n];
 	}
 }

@@ -18,6 +18,11 @@ struct links {
 	uint64_t measured_ns;	      /* last time that all needed path MTUs were known */
 	struct links_board own_board; /* used if the node has only one worker */
 
+	/* Peers that run a release before RELEASE_OLDEST_PEER, and their last HELLOs. */
+	uint8_t outdated; /* bitmap */
+	uint8_t outdated_release[NODES_MAX];
+	uint64_t outdated_ns[NODES_MAX];
+
 	/* Worker 0 only. */
 	struct neighbour neighbour[LINKS_COUNT];
 	struct path path[NODES_MAX];
@@ -47,6 +52,17 @@ void links_put(struct links *l, _Atomic uint64_t *word, uint64_t value);
 
 /* Handles a WIRE_PATH frame. */
 void links_receive(struct links *l, const struct frame_info *info, const struct wire_header *h);
+
+/*
+ * Checks the release in a peer's HELLO, and returns whether it is supported. Otherwise this worker
+ * refuses the peer: it exchanges no frames with it for as long as such HELLOs arrive.
+ */
+bool links_on_hello(struct links *l, uint8_t from, const struct wire_message *hello);
+
+static inline bool links_refuses(const struct links *l, uint8_t node)
+{
+	return l->outdated >> node & 1;
+}
 
 /* Worker 0: returns the path MTU to the node, or 0 if it is unrestricted. */
 uint16_t links_mtu(const struct links *l, uint8_t node);

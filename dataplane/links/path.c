@@ -9,8 +9,6 @@
 #define FORGET	  100u
 
 /* Heard of for so long, beats and time, without a word about frames: a busy node takes its time. */
-#define OLD    30u
-#define OLD_NS 1000000000ull
 
 #define SAFE	      548u /* IPv4 lets no path be narrower than 576 bytes */
 #define MISSES_MAX    3u
@@ -79,18 +77,7 @@ void path_told(struct path *p, uint32_t bytes, uint64_t now_ns)
 		p->due_ns = min_u64(p->due_ns, now_ns + p->wait_ns);
 	}
 	p->peer = within(bytes);
-	p->silent = false;
 	follow(p, before, now_ns);
-}
-
-void path_heard(struct path *p, bool heard, uint64_t now_ns)
-{
-	if (!heard)
-		p->heard_ns = 0;
-	else if (p->heard_ns == 0)
-		p->heard_ns = now_ns;
-	p->silent =
-		heard && p->peer == 0 && now_ns >= p->heard_ns + max_u64(OLD * p->beat_ns, OLD_NS);
 }
 
 /* ---- rounds ---------------------------------------------------------------------------------- */

@@ -6,7 +6,7 @@
  * carries.
  *
  * A path is taken to carry what the two ports do until it shows otherwise: small probes are
- * answered and large ones are not. So a peer that never answers, of an older release, is sent what
+ * answered and large ones are not. So a peer that never answers is sent what
  * our own port carries. What was learned is looked at every tenth beat (a HELLO's interval), and
  * now and then whether more goes through again.
  */
@@ -26,7 +26,6 @@ struct path {
 	uint64_t wait_ns;     /* for answers */
 	uint64_t idle_ns;     /* between rounds, while nobody answers */
 	uint64_t answered_ns; /* last answer; 0: none, or too long ago to mean anything */
-	uint64_t heard_ns;    /* it has been heard of since; 0: it is not */
 	uint64_t raise_ns;    /* when to try again whether more goes through */
 	uint64_t raise_wait_ns;
 	uint32_t round;	     /* number of the last one */
@@ -38,7 +37,6 @@ struct path {
 	uint8_t probe_count;
 	uint8_t misses; /* rounds in which only the small one was answered */
 	uint8_t proofs; /* searches that found no more than `size` */
-	bool silent;	/* it is heard of, and neither probes nor answers */
 	bool known;	/* size has been seen to get through, or nobody answers */
 	bool asking;	/* a round is under way */
 	bool searching;
@@ -55,9 +53,6 @@ void path_init(struct path *p, uint64_t beat_ns);
 /* path_set_port: what our port carries now. path_told: what the peer says of its own. */
 void path_set_port(struct path *p, uint32_t bytes, uint64_t now_ns);
 void path_told(struct path *p, uint32_t bytes, uint64_t now_ns);
-
-/* path_heard: whether the peer is heard of at all, by frames of any kind. Before each path_tick. */
-void path_heard(struct path *p, bool heard, uint64_t now_ns);
 
 /* path_tick: true: send these. Call whenever due_ns has come. */
 bool path_tick(struct path *p, uint64_t now_ns, struct path_probes *ret_probes);
@@ -83,19 +78,10 @@ static inline bool path_answers(const struct path *p)
 	return p->answered_ns != 0;
 }
 
-/* path_knows: the peer is of a release that knows these probes: it has sent some, or answers. */
+/* path_knows: the peer has sent probes, or answers ours. */
 static inline bool path_knows(const struct path *p)
 {
 	return p->peer != 0;
-}
-
-/*
- * path_silent: it is of an older one: heard of for long, it has neither asked nor answered. Neither
- * this nor path_knows: that is not known yet. A few lost frames say nothing, nor does a dead node.
- */
-static inline bool path_silent(const struct path *p)
-{
-	return p->silent;
 }
 
 #endif

@@ -33,7 +33,8 @@ static bool accept_header(struct rx *rx, const struct frame_info *info, const st
 	if (h->kind == WIRE_REQUEST)
 		return true;
 	if (h->kind != WIRE_PEER || h->from >= rx->base->sb.node_count ||
-	    h->from == rx->base->sb.node || info->source.ip != rx->base->config.ip[h->from]) {
+	    h->from == rx->base->sb.node || info->source.ip != rx->base->config.ip[h->from] ||
+	    links_refuses(rx->links, h->from)) {
 		rx->base->count.drop_unknown_peer++;
 		return false;
 	}
@@ -97,7 +98,7 @@ static bool accept_raft(struct rx *rx, const struct frame_info *info, const stru
 		return false;
 	}
 	if (h->cluster != rx->base->sb.cluster || h->from >= rx->base->sb.node_count ||
-	    h->from == rx->base->sb.node ||
+	    h->from == rx->base->sb.node || links_refuses(rx->links, h->from) ||
 	    (!view && info->source.ip != rx->base->config.ip[h->from])) {
 		rx->base->count.drop_unknown_peer++;
 		return false;
@@ -262,7 +263,7 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN |      \
 	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT | 1ull << WIRE_CHANGES | 1ull << WIRE_PAUSE |  \
 	 1ull << WIRE_COPY | 1ull << WIRE_COPIED | 1ull << WIRE_WAITING | 1ull << WIRE_VERIFY | \
-	 1ull << WIRE_GET_MANY | 1ull << WIRE_TXN)
+	 1ull << WIRE_GET_MANY | 1ull << WIRE_TXN | 1ull << WIRE_HELLO)
 
 /* Handles RARE types and messages with metadata. Returns false to request normal delivery. */
 static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_frame *f,
@@ -270,6 +271,9 @@ static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_
 					      const struct wire_message *m,
 					      const struct inbound *named)
 {
+	if (m->type == WIRE_HELLO)
+		return f->header.cluster == rx->base->sb.cluster &&
+		       !links_on_hello(rx->links, f->header.from, m);
 	if ((m->type == WIRE_TXN || m->type == WIRE_PIECE) &&
 	    sequencer_receive(rx->sequencer, &f->info, &f->header, m, named))
 		return true;
@@ -342,6 +346,27 @@ static void skip_messages(struct rx *rx)
 		;
 }
 
+/*
+ * Discards a frame that no shard accepts. A HELLO in it still shows its sender's release, which
+ * matters to a witness, to a node that is starting, and to one that already refuses the sender.
+ */
+static __attribute__((noinline)) void discard_frame(struct rx *rx, const struct burst_frame *f)
+{
+	const struct wire_header *h = &f->header;
+	uint32_t offset = WIRE_HEADER_BYTES;
+	struct wire_message m;
+
+	skip_messages(rx);
+	if (h->kind != WIRE_PEER || h->cluster != rx->base->sb.cluster || h->from >= NODES_MAX ||
+	    h->from == rx->base->sb.node || f->info.source.ip != rx->base->config.ip[h->from])
+		return;
+	while (offset < f->info.payload_bytes &&
+	       wire_message_decode(f->info.payload, f->info.payload_bytes, WIRE_PEER, &offset,
+				   &m) == WIRE_OK)
+		if (m.type == WIRE_HELLO)
+			(void)links_on_hello(rx->links, h->from, &m);
+}
+
 /* Handles a request frame on a node with a key file. */
 static __attribute__((noinline)) void on_guarded(struct rx *rx, struct burst_frame *f)
 {
@@ -368,7 +393,7 @@ static void on_udp(struct rx *rx, struct burst_frame *f)
 	else if (f->header.kind == WIRE_RAFT)
 		on_raft(rx, &f->info, &f->header);
 	else if (!accept_header(rx, &f->info, &f->header) || rx->base->apart)
-		skip_messages(rx);
+		discard_frame(rx, f);
 	else if (rx->base->guard && f->header.kind == WIRE_REQUEST)
 		on_guarded(rx, f);
 	else if (accept_session(rx, f))

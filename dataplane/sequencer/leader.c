@@ -59,7 +59,7 @@ static void free_keys(struct sequencer *q)
 
 /*
  * Returns whether the previous record is finished, and this node may replace it now. A
- * barrier that `unpins` tombstones is an ordinary update, which release 0.2.0 understands too.
+ * barrier that `unpins` tombstones is an ordinary update, which need not wait for every HELLO.
  */
 static bool may_start(struct sequencer *q, bool unpins)
 {
@@ -123,8 +123,7 @@ static bool store_record(struct sequencer *q, uint8_t *reference)
 	if (!large_store(q->large, 0, &r, q->buffers->record))
 		return false;
 	if (r.bytes <= STAGE_BYTES_MAX)
-		body_at(bodies, body_find(bodies, r.name))->push_to =
-			replica_push_peers(shard_of(q));
+		body_at(bodies, body_find(bodies, r.name))->push_to = UINT8_MAX;
 	reference_encode(reference, &r);
 	return true;
 }
@@ -382,8 +381,6 @@ static void prune(struct sequencer *q)
 
 	if (!replica_sequence_role(shard_of(q)).leads)
 		status = PROGRAM_REDIRECTED;
-	else if (replica_old_node(shard_of(q), WIRE_KNOWS_VERIFY) != 0)
-		status = PROGRAM_DECLINED;
 	for (uint32_t i = q->queue.count; i-- > 0;) {
 		struct request *r = q->queue.order[i];
 

@@ -7,6 +7,7 @@
 
 #include "dataplane/base/key_board.h"
 #include "replication/membership/trust.h"
+#include "replication/membership/version.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
@@ -93,12 +94,20 @@ static bool order_peer_down(struct view_service *s, uint8_t node, uint32_t incar
 	return true;
 }
 
+/* Release 0.3.0 would skip a raised state, so it must refuse the log before one is written. */
+static void announce_version(struct view_service *s, uint8_t version)
+{
+	if (release_supports(version, FEATURE_CLUSTER_VERSION))
+		wal_announce(s->log->wal, FEATURE_RAISED);
+}
+
 /* execute: returns true when there is a new order for all workers. */
 static bool execute(struct view_service *s)
 {
 	uint64_t first = wal_seq_next(s->log->wal);
 	bool ordered = false;
 
+	announce_version(s, version_logged(s->membership));
 	for (uint32_t i = 0; i < s->actions.count; i++) {
 		const struct membership_action *a = &s->actions.list[i];
 
@@ -328,6 +337,7 @@ static bool carry_out(struct view_service *s)
 	if (s->done == s->version)
 		return false;
 	links_set_peers(s->links, s->order.ip);
+	announce_version(s, s->order.view.version);
 	s->base->apart = !s->order.known;
 	if (s->order.whole)
 		wal_clear_forgot(s->log->wal);

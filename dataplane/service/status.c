@@ -7,6 +7,7 @@
 #include "replication/membership/trust.h"
 
 #include "dataplane/base/key_board.h"
+#include "replication/membership/version.h"
 
 static struct key_exchange *key_exchange_of(const struct view_service *s)
 {
@@ -110,6 +111,9 @@ static struct control_peer control_peer_of(const struct view_service *s, uint8_t
 		.twin = membership_has_twin(m, node),
 		.unverified = s->base->sb.engine == ENGINE_HERMES &&
 			      (membership_unverified(m) >> node & 1),
+		.release = links_refuses(s->links, node) ? s->links->outdated_release[node]
+							 : version_release_of(m, node),
+		.outdated = links_refuses(s->links, node) || version_refuses(m, node),
 		.usage = p->usage,
 	};
 }

@@ -42,7 +42,7 @@ enum status admission_of_edit(struct shards *s, uint16_t shard, const struct wir
 	if (!edit_locks(&edit) || m->ts.version == 0 || m->prior != 0)
 		return STATUS_OK;
 	status = replica_status(s->base->replica[shard]);
-	if (status.value_bytes == 0 || status.old_node != RAFT_NODE_NONE)
+	if (status.value_bytes == 0)
 		return STATUS_OK;
 	return m->ts.version > status.value_bytes ? STATUS_TOO_LARGE : STATUS_OK;
 }

@@ -77,10 +77,10 @@ static bool is_paused(const struct watchers *w, const struct wire_message *m, ui
 
 static void pause_all_nodes(struct shards *s, uint16_t shard)
 {
-	uint32_t peers = replica_push_peers(s->base->replica[shard]) & ~(1u << s->base->sb.node);
+	uint32_t peers = s->nodes & ~(1u << s->base->sb.node);
 
 	request_pause(s);
-	tx_peers(s->tx, shard, peers & s->nodes, &(struct wire_message) { .type = WIRE_PAUSE });
+	tx_peers(s->tx, shard, peers, &(struct wire_message) { .type = WIRE_PAUSE });
 }
 
 /* ---- responses ------------------------------------------------------------------------------- */
@@ -192,7 +192,6 @@ static struct wire_message refusal(struct shards *s, const struct wire_header *h
 				   const struct wire_message *m)
 {
 	struct replica *r = s->base->replica[h->shard];
-	uint8_t old_node = replica_old_node(r, WIRE_KNOWS_CHANGES);
 
 	if (!replica_client(r, h->session).known)
 		return (struct wire_message) { .status = STATUS_NO_SESSION };
@@ -200,9 +199,6 @@ static struct wire_message refusal(struct shards *s, const struct wire_header *h
 		return (struct wire_message) { .status = STATUS_BAD_REQUEST };
 	if (s->base->failed)
 		return (struct wire_message) { .status = STATUS_NOT_SERVING };
-	if (old_node != 0 && !(m->flags & CHANGES_LOCKS))
-		return (struct wire_message) { .status = STATUS_OLD_RELEASE,
-					       .ts = { old_node, 0 } };
 	return (struct wire_message) { .status = STATUS_OK };
 }
 

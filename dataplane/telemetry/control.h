@@ -14,7 +14,7 @@
 #include "replication/membership/membership.h"
 
 #define CONTROL_MAGIC  0x4c54434e52494143ull
-#define CONTROL_FORMAT 7u
+#define CONTROL_FORMAT 8u
 #define CONTROL_EVENTS 1024u /* the last so many are kept */
 #define CONTROL_NEVER  UINT64_MAX
 
@@ -32,6 +32,8 @@ struct control_peer {
 	uint16_t refused_bytes; /* a message so large was not sent there lately; 0: none */
 	bool twin;		/* somebody else with its disk wants to be it, and is refused */
 	bool unverified; /* a Hermes member that is still comparing its disk with the others */
+	uint8_t release; /* enum release that it last announced */
+	bool outdated;	 /* it is refused because of that release */
 	struct membership_usage usage;
 };
 

@@ -112,7 +112,7 @@ void push_before_reply(struct tx *tx, uint16_t shard, const struct action *a)
 		return;
 	g->bytes = 0;
 	client = replica_client(tx->base->replica[shard], a->session);
-	if (!(client.knows & WIRE_KNOWS_PUSH) || client.ip != a->client.ip)
+	if (!release_supports(client.release, FEATURE_PUSHED_VALUES) || client.ip != a->client.ip)
 		return;
 	body = body_find(tx->bodies, r.name);
 	if (body == BODY_NONE || !body_is_whole(tx->bodies, body))

@@ -74,7 +74,6 @@ static void adopt_keys(struct tx *tx)
 	guard_publish(g);
 	if (!x || tx->base->config.worker_index != 0)
 		return;
-	atomic_store_explicit(&x->old_peers, g->old_peers, memory_order_relaxed);
 	atomic_store_explicit(&x->keyless_peers, g->keyless_peers, memory_order_relaxed);
 }
 

@@ -428,9 +428,13 @@ static __attribute__((noinline)) void fit(struct tx *tx, uint16_t shard, uint64_
 	int64_t left_ms = replica_ttl_ms(r, v, tx->base->now_ns);
 	struct deadline left = { .due_ms = (uint64_t)max_i64(left_ms, 1) }; /* it is not gone yet */
 	bool has_meta = (v.flags & WIRE_META) != 0;
-	bool known = value_plain(v).flags == 0 || (client.knows & WIRE_KNOWS_BODIES);
+	bool known =
+		value_plain(v).flags == 0 || release_supports(client.release, FEATURE_LARGE_VALUES);
 
-	v = value_with(v, left_ms != INT64_MAX && (client.knows & WIRE_KNOWS_EDIT) ? &left : NULL,
+	v = value_with(v,
+		       left_ms != INT64_MAX && release_supports(client.release, FEATURE_TTLS)
+			       ? &left
+			       : NULL,
 		       tx->fitted);
 	m->value = v.data;
 	m->value_bytes = v.bytes;

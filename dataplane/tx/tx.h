@@ -48,8 +48,7 @@ struct links_path {
 	uint16_t size;	  /* current working size; frames are filled up to it */
 	uint16_t carries; /* upper bound */
 	uint16_t sure;	  /* lower bound, whatever further probes find */
-	bool knows;	  /* the peer supports header compression (squeeze.h) */
-	bool silent;	  /* the peer does not; both are false until this is known */
+	bool knows;	  /* the peer has probed or answered, so headers may be compressed */
 };
 
 struct tx {

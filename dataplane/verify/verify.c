@@ -169,7 +169,6 @@ static void end_requested_pass(struct verify *v, enum pass_end end)
 	run->undecided += p->undecided;
 	run->unfinished += end != PASS_FINISHED;
 	run->omitted |= (uint8_t)~p->round.nodes | p->waiting;
-	run->old |= replica_progress(v->base->replica[p->shard]).old_peers;
 	run->suspects |= p->suspects;
 	v->run_keys += p->compared;
 	v->run_index++;

@@ -183,7 +183,7 @@ static int fail_unconfirmed(const char *text)
 	return output_fail(
 		CTL_EXIT_UNKNOWN, "CAIRN-0638",
 		"run the command on a running node that reaches a majority, or repeat it "
-		"when the cluster is healthy; nodes that run 0.2.0 need a copy of the file",
+		"when the cluster is healthy",
 		"%s", text);
 }
 
@@ -304,7 +304,7 @@ int key_edit_require_agreement(const struct key_edit *e)
 		return CTL_EXIT_OK;
 	return output_fail(
 		CTL_EXIT_CONFLICT, "CAIRN-0631",
-		"start those nodes, and install the key file on any that run 0.2.0, or pass "
+		"start those nodes, or pass "
 		"--force",
 		"nothing was changed, because this would cut off the nodes that do not use %s yet: "
 		"%s",

@@ -128,6 +128,9 @@ static void emit_cluster(struct scrape *s)
 	emit_value(s, "cairn_cluster_copies_min", c != NULL, c ? c->state.copies_min : 0);
 	emit_value(s, "cairn_cluster_single_replica", c != NULL, cluster_is_down_to_one(&s->look));
 	emit_value(s, "cairn_cluster_epoch", c != NULL, c ? c->state.epoch : 0);
+	exposition_begin(&s->e, "cairn_cluster_version");
+	if (c && c->state.revision != 0)
+		exposition_sample(&s->e, LABELS(release_name(membership_version(&c->state))), 1);
 	emit_value(s, "cairn_server_has_leader", !s->view->foreign, c && c->leader < NODES_MAX);
 	emit_value(s, "cairn_server_is_leader", !s->view->foreign, c && c->leader == c->node);
 	emit_value(s, "cairn_server_is_learner", c != NULL,
@@ -150,6 +153,10 @@ static void emit_members(struct scrape *s)
 		exposition_sample(&s->e, LABELS(MEMBER(s, n)),
 				  is_state(s, n, CTL_STATE_SERVING) ||
 					  is_state(s, n, CTL_NODE_VOTING));
+	exposition_begin(&s->e, "cairn_member_holds_back_version");
+	NODES_FOREACH (n, s->nodes)
+		exposition_sample(&s->e, LABELS(MEMBER(s, n)),
+				  cluster_version_holders(&s->look) >> n & 1);
 	exposition_begin(&s->e, "cairn_member_slow");
 	NODES_FOREACH (n, s->nodes)
 		for (enum slow_cause cause = SLOW_DISK; cause < SLOW_CAUSES; cause++)

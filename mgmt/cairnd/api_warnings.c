@@ -450,6 +450,7 @@ json_t *api_notices(const struct api_view *view)
 			     "lossy_disks is 1, but copies_min is 1, so a write may be on the lossy "
 			     "disk alone");
 		cluster_pauses(&look, warn_text, list);
+		cluster_version_notice(&look, warn_text, list);
 		api_auth_notices(view, list);
 	}
 	return list;

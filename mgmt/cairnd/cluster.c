@@ -334,6 +334,9 @@ static void member_measures(const struct cluster_look *look, uint8_t node, json_
 	set(o, "disk_us", disk_ns == 0 ? json_null() : time_json(disk_ns, 1000));
 	set(o, "holddown_ms", time_json(peer->holddown_ns, 1000000));
 	set(o, "slow", json_boolean(peer->slow));
+	set(o, "release",
+	    peer->release == RELEASE_UNKNOWN ? json_null()
+					     : json_string(release_name(peer->release)));
 	set(o, "joined", json_boolean(self ? s->health.joined : peer->joined));
 	set(o, "epoch", json_integer(self ? s->health.epoch : peer->epoch));
 	/* What the view leader knows of its log there; nobody else knows. */
@@ -420,6 +423,33 @@ static bool is_changing(const struct cluster_look *look)
 	return false;
 }
 
+uint8_t cluster_version_holders(const struct cluster_look *look)
+{
+	uint8_t nodes = 0;
+
+	if (!cluster_known(look) || membership_version(cluster_agreed(look)) >= RELEASE_CURRENT)
+		return 0;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (cluster_agreed(look)->node[n].want != WANT_NONE &&
+		    (!cluster_heard(look, n) || look->service->peer[n].release < RELEASE_CURRENT))
+			nodes |= (uint8_t)(1u << n);
+	return nodes;
+}
+
+static void set_version(const struct cluster_look *look, json_t *o)
+{
+	json_t *holders = json_array();
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (cluster_in(cluster_version_holders(look), n))
+			json_array_append_new(holders, json_integer(n));
+	set(o, "version",
+	    cluster_known(look)
+		    ? json_string(release_name(membership_version(cluster_agreed(look))))
+		    : json_null());
+	set(o, "version_held_by", holders);
+}
+
 json_t *cluster_json(const struct cluster_look *look)
 {
 	static const struct control_status nothing = { .leader = RAFT_NODE_NONE };
@@ -450,5 +480,6 @@ json_t *cluster_json(const struct cluster_look *look)
 	set(o, "changing", json_boolean(is_changing(look)));
 	set(o, "lease_ms", json_integer((json_int_t)(s->lease_left_ns / 1000000)));
 	set(o, "commit", text_u64(s->commit));
+	set_version(look, o);
 	return o;
 }

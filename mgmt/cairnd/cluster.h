@@ -43,6 +43,9 @@ void cluster_other_engine_text(const struct cluster_look *look, char out[PROBLEM
 /* cluster_quorum: a majority of the voters was heard, and leads or gives leases. */
 bool cluster_quorum(const struct cluster_look *look);
 
+/* Returns the bitmap of the nodes that keep the cluster version below this node's release. */
+uint8_t cluster_version_holders(const struct cluster_look *look);
+
 /* cluster_few_copies: copies_min is less than this usual number, for which there are members; or 0.
  */
 uint32_t cluster_few_copies(const struct cluster_look *look);
@@ -73,5 +76,8 @@ const char *cluster_note_name(uint8_t note);
 /* cluster_result_problem: what a command's answer means; PROBLEM_NONE: it is done. */
 enum problem_id cluster_result_problem(uint8_t code);
 const char *cluster_result_text(uint8_t code);
+
+/* Reports the nodes of cluster_version_holders, if there are any. */
+void cluster_version_notice(const struct cluster_look *look, cluster_warn *warn, void *context);
 
 #endif

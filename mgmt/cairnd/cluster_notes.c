@@ -52,6 +52,8 @@ static const struct {
 			 false },
 	[NOTE_LEFT_OUT] = { "left_out", "%s was excluded from the view and is restarting", true,
 			    false },
+	[NOTE_VERSION] = { .name = "version" },
+	[NOTE_OUTDATED] = { .name = "outdated" },
 	[NOTE_MOVED] = { "moved", "%s has a new address", true, false },
 	[NOTE_NAMED] = { "named", "%s has a new name", true, false },
 	[NOTE_FRAMES] = { "frames", "the path MTU to %s is %llu bytes", true, true },
@@ -111,6 +113,13 @@ const char *cluster_note_text(const struct membership_state *state, const struct
 		snprintf(out, bytes, "note %u about %s: %llu", e->note, node, value);
 	else if (e->note == NOTE_VIEW && value == state->epoch)
 		view_text(state, out, bytes);
+	else if (e->note == NOTE_VERSION)
+		snprintf(out, bytes, "the cluster version is now %s", release_name((uint8_t)value));
+	else if (e->note == NOTE_OUTDATED)
+		snprintf(out, bytes, "refusing %s, which runs release %s: %s", node,
+			 release_name((uint8_t)value),
+			 value < RELEASE_OLDEST_PEER ? "stop all nodes and upgrade them together"
+						     : "upgrade that node");
 	else if (e->note == NOTE_COMMAND)
 		snprintf(out, bytes, "operator command applied: %s %s",
 			 command_name((uint8_t)value),

@@ -276,12 +276,49 @@ static void tell_copies(const struct cluster_look *look, const struct reasons *r
 		     "the node will vote again after catching up");
 }
 
+static void tell_outdated(const struct cluster_look *look, const struct reasons *r)
+{
+	const struct membership_state *s = cluster_agreed(look);
+	char name[NODE_TEXT_BYTES];
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		const struct control_peer *p = &look->service->peer[n];
+
+		if (!p->outdated || (s->revision != 0 && s->node[n].want == WANT_NONE))
+			continue;
+		tell(r, PROBLEM_OUTDATED_NODE,
+		     "%s is refused: it runs release %s, but %s or later is required",
+		     cluster_node_text(s, n, name), release_name(p->release),
+		     release_name(p->release < RELEASE_OLDEST_PEER ? membership_version(s)
+								   : RELEASE_CURRENT));
+	}
+}
+
+void cluster_version_notice(const struct cluster_look *look, cluster_warn *warn, void *context)
+{
+	char names[NODES_MAX * (NODE_TEXT_BYTES + 2)] = "", name[NODE_TEXT_BYTES];
+	struct reasons r = { warn, context };
+	size_t at = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (cluster_in(cluster_version_holders(look), n))
+			at += (size_t)snprintf(names + at, sizeof(names) - at, "%s%s",
+					       at ? ", " : "",
+					       cluster_node_text(cluster_agreed(look), n, name));
+	if (at != 0)
+		tell(&r, PROBLEM_UPGRADE_UNFINISHED,
+		     "the cluster version stays at %s until these nodes run release %s: %s",
+		     release_name(membership_version(cluster_agreed(look))),
+		     release_name(RELEASE_CURRENT), names);
+}
+
 void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *context)
 {
 	struct reasons r = { warn, context };
 
 	if (!look->service)
 		return;
+	tell_outdated(look, &r);
 	if (cluster_agreed(look)->revision == 0 && look->service->forgot) {
 		tell(&r, PROBLEM_LOG_BEGUN_ANEW,
 		     "this node's log was damaged; the node is waiting for a majority of the other "
@@ -329,7 +366,8 @@ void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *
 	tell_copies(look, &r);
 	tell_rivals(look, &r);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		if (cluster_agreed(look)->node[n].want != WANT_NONE)
+		if (cluster_agreed(look)->node[n].want != WANT_NONE &&
+		    !look->service->peer[n].outdated)
 			tell_node(look, &r, n);
 		tell_disconnected(look, &r, n);
 		tell_frames(look, &r, n);

@@ -65,14 +65,6 @@ static unsigned get_command(struct daemon *d, const struct http_request *request
 	enum problem_id id = done ? cluster_result_problem(answer.code) : PROBLEM_NONE;
 	if (id != PROBLEM_NONE) {
 		problem_set(&p, id, "%s", cluster_result_text(answer.code));
-		if (answer.code == COMMAND_BAD && d->service.command_verb == VERB_ADDRESS) {
-			problem_set(&p, id,
-				    "refused: the leader runs an older release that does not "
-				    "support this command");
-			problem_cure(&p,
-				     "move leadership to an upgraded node with cairnctl leader "
-				     "transfer");
-		}
 		return refuse(&p, 409, body);
 	}
 	body->json = api_command(number, done, answer.index);

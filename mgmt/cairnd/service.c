@@ -247,7 +247,6 @@ uint32_t service_command(struct service *s, const struct membership_command *com
 		return 0;
 	}
 	s->command = control_command(s->region, command);
-	s->command_verb = command->verb;
 	s->command_ns = now_ns;
 	return s->command;
 }

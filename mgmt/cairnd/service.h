@@ -20,7 +20,6 @@ struct service {
 	bool foreign; /* that is of another release, whose region this one cannot read */
 	uint8_t unsafe;
 	uint32_t command;     /* number of the last command, 0: none */
-	uint8_t command_verb; /* of it */
 	uint64_t command_ns;
 	/*
 	 * Since when the first has not heard the second; and, bitmaps, for longer than is normal.

@@ -221,7 +221,7 @@ static uint8_t replicas_of(const struct api_view *view)
 	return nodes;
 }
 
-static json_t *omitted_json(const struct api_view *view, uint8_t nodes, uint8_t old)
+static json_t *omitted_json(const struct api_view *view, uint8_t nodes)
 {
 	struct cluster_look look = api_look(view);
 	json_t *list = nodes_json(view, nodes), *item;
@@ -232,9 +232,7 @@ static json_t *omitted_json(const struct api_view *view, uint8_t nodes, uint8_t 
 		uint8_t n = (uint8_t)json_integer_value(json_object_get(item, "node"));
 		const char *state = cluster_node_state(&look, n);
 
-		if (cluster_in(old, n))
-			api_set(item, "reason", json_string("it runs a release before 0.3.0"));
-		else if (strcmp(state, CTL_STATE_SERVING) != 0)
+		if (strcmp(state, CTL_STATE_SERVING) != 0)
 			api_set(item, "reason", json_sprintf("its state is %s", state));
 		else
 			api_set(item, "reason",
@@ -247,7 +245,7 @@ static void add_result(json_t *object, const struct api_view *view, const struct
 {
 	json_t *differences = json_array();
 	uint64_t differing = 0, undecided = 0, unfinished = 0;
-	uint8_t omitted = 0, old = 0, suspects = 0, missed;
+	uint8_t omitted = 0, suspects = 0, missed;
 	bool complete;
 
 	for (uint32_t i = 0; i < r->worker_count; i++) {
@@ -257,7 +255,6 @@ static void add_result(json_t *object, const struct api_view *view, const struct
 		undecided += run->undecided;
 		unfinished += run->unfinished;
 		omitted |= run->omitted;
-		old |= run->old;
 		suspects |= run->suspects;
 		for (uint32_t k = 0; k < min_u32(run->listed, VERIFY_LISTED_MAX); k++)
 			json_array_append_new(differences,
@@ -271,7 +268,7 @@ static void add_result(json_t *object, const struct api_view *view, const struct
 	api_set(object, "undecided", api_number(undecided));
 	api_set(object, "unfinished_shards", api_number(unfinished));
 	api_set(object, "compared", nodes_json(view, (uint8_t)~omitted));
-	api_set(object, "not_compared", omitted_json(view, missed, old));
+	api_set(object, "not_compared", omitted_json(view, missed));
 	api_set(object, "suspects", nodes_json(view, suspects));
 	api_set(object, "differences", differences);
 }

@@ -194,6 +194,8 @@ int salvage_write(const struct salvage *s, uint16_t stream, struct blockdev *dev
 	struct record none;
 	uint64_t offset;
 
+	if (membership_supports(&s->view.state, FEATURE_CLUSTER_VERSION))
+		sb.features |= FEATURE_RAISED;
 	sb.stream = stream;
 	sb.disk_id = disk_id;
 	w.error = memory ? format(s, dev, &sb) : -ENOMEM;

@@ -354,6 +354,8 @@ static int begin(struct survivor *s)
 		sb->cluster = s->cluster;
 		sb->fingerprint = superblock_shape(sb);
 		sb->features |= FEATURE_BEGUN;
+		if (membership_supports(&s->state, FEATURE_CLUSTER_VERSION))
+			sb->features |= FEATURE_RAISED;
 		sb->forgot = false; /* there is no longer a peer to catch up from */
 		rc = superblock_advance(s->stream[i].dev, scratch, sb, incarnation);
 		if (rc == 0)

@@ -35,7 +35,7 @@ struct key_status {
 	bool outdated;		      /* the node has been refusing named clients for some time */
 	bool unsaved;		      /* the revision cannot be written to the data directory */
 	uint8_t lacking;	      /* bitmap: nodes that are not known to have the revision */
-	uint8_t manual;		      /* bitmap: nodes that run 0.2.0 or have no key file */
+	uint8_t manual;		      /* bitmap: nodes that have no key file */
 	uint32_t use_count;
 	struct key_use use[KEYRING_CLIENTS_MAX];
 };

@@ -56,8 +56,7 @@
 	X(DATAPLANE_STALLED, 109,                                                                  \
 	  "check CPU load and core pinning. If the polling thread stays stalled, run: cairnctl "   \
 	  "node restart")                                                                          \
-	X(DISK_BACKEND, 110,                                                                       \
-	  "use a file system that supports O_DIRECT, such as ext4 or XFS")                         \
+	X(DISK_BACKEND, 110, "use a file system that supports O_DIRECT, such as ext4 or XFS")      \
 	X(NODE_OUT, 111,                                                                           \
 	  "the node rejoins automatically after its hold-down period. Check its disk, its "        \
 	  "network link and cairnctl events. If it is excluded repeatedly, check that its log "    \
@@ -171,6 +170,9 @@
 	X(REDIS_DIVIDED, 153,                                                                      \
 	  "send fewer keys or smaller values per command, and keep KEYS and FLUSHDB out of "       \
 	  "MULTI; set [redis] exec = \"atomic\" to refuse such commands")                          \
+	X(OUTDATED_NODE, 154,                                                                      \
+	  "upgrade that node; to upgrade from a release before 0.3.0, stop all nodes first")       \
+	X(UPGRADE_UNFINISHED, 155, "upgrade and start those nodes, or remove them")                \
 	X(UNAUTHENTICATED, 160, "enable authentication; cairnctl help keys new lists the steps")   \
 	X(KEYS_MISMATCH, 161,                                                                      \
 	  "copy the cluster's key file to the node that lacks it, and name it in [cluster] keys")  \

@@ -83,24 +83,6 @@ uint8_t key_sync_manual(const struct key_sync *s)
 	return (uint8_t)nodes;
 }
 
-/*
- * Returns the bitmap of the manual peers that have no change that `k` lacks. `k` is this node's
- * revision or a successor of it. The history cannot show this, because removing a client may
- * restore an earlier fingerprint.
- */
-static uint32_t manual_behind(const struct key_sync *s, const struct keyring *k)
-{
-	uint32_t nodes = s->cluster.keyless;
-
-	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		uint64_t theirs = s->cluster.fingerprint[n];
-
-		if (theirs == k->fingerprint || theirs == s->peer[n].shared_fingerprint)
-			nodes |= 1u << n;
-	}
-	return nodes & key_sync_manual(s);
-}
-
 /* Returns true if a majority is running, but too few of its nodes take part in this protocol. */
 static bool is_manual(const struct key_sync *s)
 {
@@ -247,7 +229,7 @@ void key_sync_init(struct key_sync *s, uint8_t node, const struct keyring *keys,
 
 void key_sync_begin(struct key_sync *s, const struct key_cluster *cluster, uint64_t now_ns)
 {
-	uint32_t manual = cluster->peers & cluster->alive & (cluster->old | cluster->keyless);
+	uint32_t manual = cluster->peers & cluster->alive & cluster->keyless;
 	/* After a pause, the peers' silence was this process's own. */
 	bool first = s->now_ns == 0 || now_ns - s->now_ns >= QUIET_NS;
 
@@ -546,11 +528,6 @@ static void renew_lease(struct key_sync *s)
 			p->confirmed_ns = max_u64(p->confirmed_ns, p->echo_ns);
 		if (!(s->cluster.alive >> n & 1))
 			continue;
-		/* A peer that runs 0.2.0 shows its key file only in the handshake. */
-		if ((s->cluster.old >> n & 1) && s->cluster.fingerprint[n] == s->keys.fingerprint) {
-			p->shared_fingerprint = s->keys.fingerprint;
-			p->confirmed_ns = s->now_ns;
-		}
 		if ((s->cluster.keyless >> n & 1) && !s->keys.nodes_required)
 			p->confirmed_ns = s->now_ns;
 	}
@@ -580,8 +557,7 @@ static const struct keyring *consider(struct key_sync *s, const struct keyring *
 		return NULL;
 	else if (credential_common_secrets(&file->node.credential, &s->keys.node.credential) == 0)
 		restart_from(s, file);
-	else if (is_manual(s) && s->fetch.digest == 0 &&
-		 is_quorum(s, reachable(s) | manual_behind(s, file)))
+	else if (is_manual(s) && s->fetch.digest == 0)
 		accept_file(s, next_ballot(s), file);
 	else
 		return file;
@@ -594,7 +570,7 @@ static bool is_committed(const struct key_sync *s)
 	uint32_t votes = votes_for(s, s->own.accepted, true);
 
 	if (is_manual(s) && !s->unsaved)
-		votes |= 1u << s->node | manual_behind(s, &s->keys);
+		votes |= 1u << s->node | key_sync_manual(s);
 	return s->own.accepted != 0 && is_quorum(s, votes);
 }
 

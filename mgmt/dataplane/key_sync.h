@@ -20,7 +20,6 @@ struct key_cluster {
 	uint8_t voters, voters_old;	 /* voters_old is 0 unless the voters are changing */
 	uint8_t peers;			 /* the other nodes of the cluster */
 	uint8_t alive;			 /* peers from which the view service is receiving */
-	uint8_t old;			 /* peers whose handshake shows that they run 0.2.0 */
 	uint8_t keyless;		 /* peers that have no key file */
 	uint64_t fingerprint[NODES_MAX]; /* of each peer's key file in its last handshake, or 0 */
 };
@@ -37,8 +36,7 @@ struct key_peer {
 	uint64_t echo_ns;	  /* `state` is from no earlier than this */
 	uint64_t confirmed_ns;	  /* it had no newer revision at that time */
 	uint64_t heard_ns, sent_ns;
-	uint64_t manual_since_ns;    /* it has been running without this protocol since then */
-	uint64_t shared_fingerprint; /* 0.2.0: of its file when that last equalled this node's */
+	uint64_t manual_since_ns; /* it has been running without this protocol since then */
 	uint32_t wanted_offset, use_cursor;
 	uint8_t secret[CRYPTO_SECRET_BYTES]; /* under which its latest message arrived */
 	bool speaks;			     /* it takes part in this protocol */
@@ -104,7 +102,7 @@ void key_sync_receive(struct key_sync *s, uint8_t from, const struct key_mail *m
 void key_sync_advance(struct key_sync *s, const struct keyring *file);
 bool key_sync_output(struct key_sync *s, uint8_t to, struct key_mail *ret_mail);
 
-/* Returns the bitmap of the running peers that do not take part, such as those of 0.2.0. */
+/* Returns the bitmap of the running peers that do not take part, because they have no key file. */
 uint8_t key_sync_manual(const struct key_sync *s);
 
 /* Records a request to this node under a client's previous secret. */

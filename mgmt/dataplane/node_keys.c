@@ -198,7 +198,6 @@ static void observe_cluster(const struct node *node, struct key_cluster *c)
 	*c = (struct key_cluster) { .voters = status.conf.voters,
 				    .voters_old = status.conf.voters_old };
 	c->keyless = atomic_load_explicit(&x->keyless_peers, memory_order_relaxed);
-	c->old = atomic_load_explicit(&x->old_peers, memory_order_relaxed) & (uint8_t)~c->keyless;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (n == status.node || (status.state.node[n].want == WANT_NONE &&
 					 !((c->voters | c->voters_old) >> n & 1)))

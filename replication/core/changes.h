@@ -36,6 +36,4 @@ static inline bool changes_read_yields(const struct wire_message *m, uint32_t op
 	return m->type == WIRE_GET && m->ts.writer == WIRE_READ_WATCH && ops > ops_max / 2;
 }
 
-#define WIRE_KNOWS_CHANGES WIRE_KNOWS_PUSH
-
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Expiry logic shared by both engines: the wall-clock quorum, clock gossip and upgrade checks. */
+/* Expiry logic shared by both engines: the wall-clock quorum and clock gossip. */
 #include "replication/core/lease_record.h"
 #include "replication/core/replica_common.h"
 
@@ -75,48 +75,6 @@ int64_t deadlines_ttl_ms(struct replica *r, struct value v, uint64_t now_ns)
 	return left_ms - most_ms <= WALL_AGREES_MS ? min_i64(left_ms, most_ms) : left_ms;
 }
 
-static uint8_t others_of(const struct replica *r)
-{
-	return (view_write_set(&r->view) | present(r) | r->view.homes) &
-	       (uint8_t)~replica_bit(r->config.node);
-}
-
-/* Return 1 + the ID of a node that last lacked the capability, even if it is now down, or 0. */
-static uint8_t old_among(const struct replica *r, uint8_t nodes, uint8_t capability)
-{
-	for (uint8_t left = nodes; left != 0; left &= left - 1) {
-		const struct peer *p = &r->peers[__builtin_ctz(left)];
-
-		if (p->told != 0 && !(p->knows & capability))
-			return (uint8_t)(__builtin_ctz(left) + 1);
-	}
-	return 0;
-}
-
-uint8_t deadlines_node_without(const struct replica *r, uint8_t capability)
-{
-	return old_among(r, others_of(r), capability);
-}
-
-uint8_t deadlines_old_node(const struct replica *r, const struct wire_message *m)
-{
-	struct edit edit = edit_of(m);
-	bool locks = edit_locks(&edit) || edit.change == EDIT_RECORD;
-
-	/* The resolvers of earlier releases would drop such a transaction's writes. */
-	if (edit.change == EDIT_RECORD && m->key[m->key_bytes - 1] >= LOCK_RECORD_MORE)
-		return old_among(r, others_of(r), WIRE_KNOWS_VERIFY);
-	/* Their nodes end no leases. Existing ones can still be renewed and ended. */
-	if (locks && lease_record_of(m->key, m->key_bytes) == LEASE_RECORD_LIST)
-		return old_among(r, others_of(r), WIRE_KNOWS_VERIFY);
-	return old_among(r, others_of(r), locks ? WIRE_KNOWS_LOCKS : WIRE_KNOWS_EDIT);
-}
-
-bool deadlines_reach_all(const struct replica *r)
-{
-	return old_among(r, view_write_set(&r->view) & others_of(r), WIRE_KNOWS_EDIT) == 0;
-}
-
 bool deadlines_may_begin(const struct replica *r)
 {
 	return r->clocks.generation != 0 || wall_ms(r, present(r), r->now_ns) != 0;
@@ -126,14 +84,6 @@ enum status deadlines_refusal(const struct replica *r, const struct wire_message
 {
 	struct edit edit = edit_of(m);
 
-	if (deadlines_old_node(r, m) != 0)
-		return STATUS_OLD_RELEASE;
-	for (uint8_t left = others_of(r); left != 0; left &= left - 1) {
-		const struct peer *p = &r->peers[__builtin_ctz(left)];
-
-		if (p->told != p->incarnation && peer_is_heard(r, p))
-			return STATUS_BUSY;
-	}
 	return edit_is_relative(&edit) && !deadlines_may_begin(r) ? STATUS_BUSY : STATUS_OK;
 }
 
@@ -141,10 +91,7 @@ void deadlines_send_clocks(struct replica *r, uint8_t to, struct actions *a)
 {
 	struct wire_message *m;
 
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (!(r->peers[n].knows & WIRE_KNOWS_EDIT) ||
-		    r->peers[n].told != r->peers[n].incarnation)
-			to &= (uint8_t)~replica_bit(n);
+	to &= replica_introduced(r);
 	if (to == 0 || !r->limits.has_wall)
 		return;
 	m = replica_send(r, a, to, WIRE_CLOCKS);

@@ -12,16 +12,32 @@
 
 enum release {
 	RELEASE_UNKNOWN = 0,
-	RELEASE_0_1_0 = 1, /* and the builds before it */
-	RELEASE_0_2_0 = 2,
-	RELEASE_0_3_0 = 3,
-	RELEASE_0_4_0 = 4,
+	RELEASE_B6A775A = 1, /* the first three releases share the version 0.1.0 */
+	RELEASE_A5A34E5 = 2,
+	RELEASE_F2941333 = 3,
+	RELEASE_0_2_0 = 4,
+	RELEASE_0_3_0 = 5,
+	RELEASE_0_4_0 = 6,
 };
 
 #define RELEASE_CURRENT	    RELEASE_0_4_0
 #define RELEASE_OLDEST_PEER RELEASE_0_3_0 /* a node refuses older nodes */
 
 enum feature {
+	/* Between clients and nodes, which may be of any release. */
+	FEATURE_SCANS,
+	FEATURE_LARGE_VALUES,
+	FEATURE_TTLS,	       /* and EDIT requests */
+	FEATURE_PUSHED_VALUES, /* fragments may precede their message */
+	FEATURE_TRANSACTIONS,  /* with locks */
+	FEATURE_WATCHES,
+	FEATURE_SCAN_EXCEPT,
+	FEATURE_READS_PAST_LOCKS,
+	FEATURE_GET_MANY,
+	FEATURE_HIDDEN_KEYS,
+	FEATURE_BUNDLES,
+	FEATURE_RELEASE_NUMBERS, /* OPENED may carry the node's release */
+	/* Between nodes. These start when the cluster version allows them. */
 	FEATURE_CLUSTER_VERSION,    /* the long encoding of the cluster state */
 	FEATURE_RECONCILED_RESTART, /* a restart view is read-only until its members reconcile */
 	FEATURE_LOSS_EVIDENCE,	    /* nodes record and keep evidence of lost writes */
@@ -32,12 +48,36 @@ enum feature {
 static inline bool release_supports(uint8_t release, enum feature feature)
 {
 	static const uint8_t since[FEATURE_COUNT] = {
+		[FEATURE_SCANS] = RELEASE_A5A34E5,
+		[FEATURE_LARGE_VALUES] = RELEASE_A5A34E5,
+		[FEATURE_TTLS] = RELEASE_F2941333,
+		[FEATURE_PUSHED_VALUES] = RELEASE_0_2_0,
+		[FEATURE_TRANSACTIONS] = RELEASE_0_2_0,
+		[FEATURE_WATCHES] = RELEASE_0_2_0,
+		[FEATURE_SCAN_EXCEPT] = RELEASE_0_2_0,
+		[FEATURE_READS_PAST_LOCKS] = RELEASE_0_3_0,
+		[FEATURE_GET_MANY] = RELEASE_0_3_0,
+		[FEATURE_HIDDEN_KEYS] = RELEASE_0_3_0,
+		[FEATURE_BUNDLES] = RELEASE_0_3_0,
+		[FEATURE_RELEASE_NUMBERS] = RELEASE_0_4_0,
 		[FEATURE_CLUSTER_VERSION] = RELEASE_0_4_0,
 		[FEATURE_RECONCILED_RESTART] = RELEASE_0_4_0,
 		[FEATURE_LOSS_EVIDENCE] = RELEASE_0_4_0,
 	};
 
 	return release >= since[feature];
+}
+
+static inline const char *release_name(uint8_t release)
+{
+	static const char *const names[RELEASE_CURRENT + 1] = {
+		[RELEASE_UNKNOWN] = "unknown", [RELEASE_B6A775A] = "0.1.0",
+		[RELEASE_A5A34E5] = "0.1.0",   [RELEASE_F2941333] = "0.1.0",
+		[RELEASE_0_2_0] = "0.2.0",     [RELEASE_0_3_0] = "0.3.0",
+		[RELEASE_0_4_0] = "0.4.0",
+	};
+
+	return release <= RELEASE_CURRENT ? names[release] : "newer";
 }
 
 #endif

@@ -166,7 +166,7 @@ static struct session *open_session(struct replica *r, const struct event *ev)
 		return NULL;
 	s->addr = ev->from;
 	s->opened_ip = ev->from.ip;
-	s->knows = ev->message->value[WIRE_OPEN_KNOWS];
+	s->release = wire_release(ev->message);
 	return s;
 }
 
@@ -200,6 +200,8 @@ void replica_on_open(struct replica *r, const struct event *ev, struct actions *
 	if (r->sessions.complete || !r->config.confirm_reads)
 		m.ts.version = session_remembers_ns(&r->sessions, r->now_ns);
 	m.ts.writer = wire_origin(r->view.versions_above);
+	if (release_supports(s->release, FEATURE_RELEASE_NUMBERS))
+		m.prior = RELEASE_CURRENT;
 	store_u64(value, s->id);
 	store_u32(value + 8, r->config.incarnation);
 	store_u16(value + 12, r->config.shard_count);
@@ -211,11 +213,10 @@ void replica_on_open(struct replica *r, const struct event *ev, struct actions *
 	store_u16(value + WIRE_OPENED_PAYLOAD, r->limits.payload_bytes);
 	if (ev->message->value[WIRE_OPEN_ASKS] <= NODES_MAX) /* who sends this adds the address */
 		value[WIRE_OPENED_PEER] = ev->message->value[WIRE_OPEN_ASKS];
-	value[WIRE_OPENED_KNOWS] =
-		WIRE_KNOWS_SCAN | WIRE_KNOWS_EDIT | WIRE_KNOWS_V3 |
-		(r->limits.values != 0 ? WIRE_KNOWS_BODIES | WIRE_KNOWS_PUSH : 0) |
-		(r->limits.has_sequencer ? knows_txn : 0) |
-		(r->view.closed ? WIRE_KNOWS_CLOSED : 0);
+	value[WIRE_OPENED_KNOWS] = WIRE_KNOWS_SCAN | WIRE_KNOWS_EDIT | WIRE_KNOWS_V3 |
+				   WIRE_KNOWS_BODIES | WIRE_KNOWS_PUSH |
+				   (r->limits.has_sequencer ? knows_txn : 0) |
+				   (r->view.closed ? WIRE_KNOWS_CLOSED : 0);
 	replica_reply(a, s->id, &ev->from, &m);
 }
 
@@ -254,12 +255,11 @@ static void fill_hello(struct replica *r)
 	r->headroom_sent = r->headroom;
 	r->hello[8] = r->space;
 	r->hello[WIRE_HELLO_VALUES] = r->limits.values;
-	r->hello[WIRE_HELLO_KNOWS] =
-		WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH | WIRE_KNOWS_VERIFY | reserve_level(r);
+	r->hello[WIRE_HELLO_KNOWS] = WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH | WIRE_KNOWS_VERIFY |
+				     WIRE_KNOWS_RELEASE | reserve_level(r);
+	r->hello[WIRE_HELLO_RELEASE] = RELEASE_CURRENT;
 	if (r->space != SPACE_OK && r->admits_hosted)
 		r->hello[WIRE_HELLO_HEARD] = WIRE_HELLO_HOSTED;
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		store_u32(r->hello + 16 + 4 * n, r->peers[n].incarnation);
 }
 
 uint8_t replica_send_hellos(struct replica *r, struct actions *a)
@@ -293,10 +293,20 @@ void replica_told(struct replica *r, const struct event *hello)
 	struct peer *p = &r->peers[hello->header->from];
 
 	p->values = hello->message->value[WIRE_HELLO_VALUES];
-	p->knows = hello->message->value[WIRE_HELLO_KNOWS];
+	p->reserve = hello->message->value[WIRE_HELLO_KNOWS] & WIRE_HELLO_RESERVE;
 	p->admits_hosted = hello->message->value[WIRE_HELLO_HEARD] & WIRE_HELLO_HOSTED;
 	p->headroom = hello->message->ts.writer;
 	p->told = hello->header->from_incarnation;
+}
+
+uint8_t replica_introduced(const struct replica *r)
+{
+	uint8_t nodes = 0;
+
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if (r->peers[n].told != 0 && r->peers[n].told == r->peers[n].incarnation)
+			nodes |= replica_bit(n);
+	return nodes;
 }
 
 uint8_t replica_hears(const struct replica *r, uint64_t now_ns, uint64_t within_ns)

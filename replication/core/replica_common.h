@@ -28,8 +28,8 @@ struct peer {
 	uint64_t heard_ns;
 	uint64_t hello_ns;  /* when the next HELLO is due */
 	uint8_t space;	    /* enum space it announced */
-	uint8_t values;	    /* log2 of the largest value it takes; 0: of an earlier release */
-	uint8_t knows;	    /* WIRE_KNOWS_EDIT */
+	uint8_t values;	    /* log2 of the largest value it takes */
+	uint8_t reserve;    /* enum reserve_level */
 	bool admits_hosted; /* WIRE_HELLO_HOSTED */
 	uint32_t told;	    /* the incarnation that said so */
 	uint32_t headroom;  /* its replica.headroom */
@@ -242,16 +242,8 @@ static inline bool replica_in_doubt(const struct replica *r, const struct wire_m
 
 /* ---- deadlines (deadlines.c) ----------------------------------------------------------------- */
 
-/*
- * deadlines_refusal: why this node takes no EDIT now: OLD_RELEASE; BUSY: it has just begun, and has
- * not heard enough of the others. deadlines_old_node: whose release that is, + 1; 0: nobody's.
- */
+/* Returns BUSY for an EDIT that sets a TTL before the clock may start, and otherwise OK. */
 enum status deadlines_refusal(const struct replica *r, const struct wire_message *m);
-uint8_t deadlines_old_node(const struct replica *r, const struct wire_message *m);
-uint8_t deadlines_node_without(const struct replica *r, uint8_t capability);
-
-/* deadlines_reach_all: who must acknowledge an update now knows what an expiry is. */
-bool deadlines_reach_all(const struct replica *r);
 
 /* deadlines_may_begin: its clock can go on from what the others know, so no key is late by it. */
 bool deadlines_may_begin(const struct replica *r);
@@ -266,8 +258,7 @@ static inline bool deadlines_passed(struct replica *r, const struct entry *e)
 	return (e->flags & ENTRY_META) && deadlines_left_ms(r, value_of_entry(e), r->now_ns) <= 0;
 }
 
-/* deadlines_send_clocks: the clocks, to those of these nodes that know them. _told: such a message.
- */
+/* Sends the clocks to these nodes, and merges the clocks that a peer has sent. */
 void deadlines_send_clocks(struct replica *r, uint8_t to, struct actions *a);
 void deadlines_on_clocks(struct replica *r, const struct event *ev);
 
@@ -306,6 +297,12 @@ uint8_t replica_send_hellos(struct replica *r, struct actions *a);
 
 /* replica_told: what its sender takes and knows, as this HELLO says. */
 void replica_told(struct replica *r, const struct event *hello);
+
+/*
+ * Returns the peers whose current incarnation has sent a HELLO. Any other peer may still turn out
+ * to run a refused release, so it must not receive updates that such a release would misapply.
+ */
+uint8_t replica_introduced(const struct replica *r);
 
 /* replica_hears: replica_heard (replica.h). */
 uint8_t replica_hears(const struct replica *r, uint64_t now_ns, uint64_t within_ns);

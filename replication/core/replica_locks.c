@@ -96,7 +96,7 @@ bool locks_wants_proof(struct replica *r, uint64_t session, struct op_ts request
 	if (request.writer != WIRE_READ_HELD || lock_is_query(request))
 		return lock_is_snapshot_read(request);
 	s = session_find(&r->sessions, session);
-	return s && wire_is_v3(s->knows);
+	return s && release_supports(s->release, FEATURE_READS_PAST_LOCKS);
 }
 
 void locks_prove_absence(struct action *reply, const struct absence *absence)

@@ -64,7 +64,6 @@ struct replica_status {
 	uint8_t suspects;     /* nodes found to disagree on the value of one version of a key */
 	uint8_t raft_nodes;   /* nodes that a Raft shard may still rely on; not yet removable */
 	uint8_t raft_voters;  /* committed voters of a Raft shard; 0: not known */
-	uint8_t old_node;     /* a node without large-value support, or RAFT_NODE_NONE */
 	uint32_t value_bytes; /* largest value that the whole view accepts; 0 until all report */
 	uint64_t unapplied;   /* Raft engine: unapplied log entries */
 	uint64_t floor;	      /* upper bound on the versions of collected tombstones */
@@ -72,9 +71,9 @@ struct replica_status {
 
 /* The result of looking up a session ID. */
 struct replica_client {
-	bool known;    /* the session exists, so its requests may allocate memory */
-	bool moved;    /* only the ID's upper half differs: the client's address has changed */
-	uint8_t knows; /* WIRE_KNOWS_* */
+	bool known;	 /* the session exists, so its requests may allocate memory */
+	bool moved;	 /* only the ID's upper half differs: the client's address has changed */
+	uint8_t release; /* enum release */
 	/*
 	 * Address that opened the session. Only it gets large responses, to prevent amplification.
 	 */

@@ -98,7 +98,7 @@ static enum reserve_level lowest_level(const struct replica *r)
 
 	for (uint8_t n = 0; n < r->config.node_count; n++)
 		if (is_replica(r, n))
-			level = min_u32(level, r->peers[n].knows & WIRE_HELLO_RESERVE);
+			level = min_u32(level, r->peers[n].reserve);
 	return (enum reserve_level)level;
 }
 

@@ -14,7 +14,7 @@
 
 /* What a node's reserve still allows. Each level includes the previous ones. */
 enum reserve_level {
-	RESERVE_NONE,	   /* also announced by releases before 0.2.0 */
+	RESERVE_NONE,
 	RESERVE_COMMITTED, /* the writes of committed transactions */
 	RESERVE_REPLACE,   /* updates that do not enlarge a key, and changes to Redis users */
 	RESERVE_TTL,	   /* adding a TTL, which takes META_TIMED_BYTES */

@@ -59,7 +59,7 @@ struct session {
 	uint64_t widened;	 /* wide: its newest request then; else when it last came round */
 	uint32_t running;	 /* outcomes that run here */
 	uint32_t opened_ip;	 /* where its client surely receives */
-	uint8_t knows;		 /* opened here: what its client knows (wire.h) */
+	uint8_t release;	 /* opened here: its client's (enum release) */
 	bool told : 1;		 /* session_was_told */
 	uint8_t narrowed : 5;	 /* counts how often it has lost its window */
 	uint16_t wide;		 /* its window is this one, less 1; 0: its own places have to do */

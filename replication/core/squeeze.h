@@ -7,7 +7,7 @@
  * wrongly, for the frame was for another one, does not pass. docs/internals/wire-format.md shows
  * the bytes.
  *
- * Only what does not fit otherwise travels like this: a node of an older release drops it.
+ * Only what does not fit otherwise travels like this.
  */
 #ifndef CAIRN_REPLICATION_CORE_SQUEEZE_H
 #define CAIRN_REPLICATION_CORE_SQUEEZE_H

@@ -122,7 +122,7 @@ enum status {
 	STATUS_EVICTED = 13,	  /* sent before, and the node has forgotten: applied or not */
 	STATUS_WAIT = 14,	  /* sent before; the node asked then may still do it: ask again */
 	STATUS_OLD_RELEASE = 15,  /* a node that decides does not know the request yet */
-	STATUS_COUNT /* 16 is kept for MOVED: to clients that say WIRE_KNOWS_MOVED alone */
+	STATUS_COUNT		  /* 16 is reserved for MOVED */
 };
 
 /* status_name: "OK", "NOT_FOUND", ...; "INVALID" outside the enum. Static storage. */

@@ -90,7 +90,7 @@ static const struct shape shapes[] = {
 	[WIRE_VERIFY] = { PEER, 0, true, NO_KEY, VALUE },
 	[WIRE_PAUSE] = { PEER, 0, false, NO_KEY, EXACTLY(0) },
 	[WIRE_WAITING] = { PEER, 0, false, KEY, EXACTLY(0) },
-	[WIRE_OPENED] = { REPLY, 0, false, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
+	[WIRE_OPENED] = { REPLY, 0, true, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
 	[WIRE_TXN] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
 	[WIRE_RESULT] = { REPLY, WIRE_META, false, NO_KEY, VALUE },
 	[WIRE_GET_MANY] = { REQUEST, 0, false, KEY, 1, UPDATE_BYTES_MAX },
@@ -205,6 +205,37 @@ enum wire_verdict wire_header_parse(const uint8_t *payload, uint32_t bytes,
 				    struct wire_header *ret_header)
 {
 	return header_decode(payload, bytes, false, ret_header);
+}
+
+static uint8_t release_of_bits(uint8_t bits, uint8_t bit_of_0_3_0, bool has_large_values)
+{
+	if (bits & bit_of_0_3_0)
+		return RELEASE_0_3_0;
+	if (bits & WIRE_KNOWS_PUSH)
+		return RELEASE_0_2_0;
+	if (bits & WIRE_KNOWS_EDIT)
+		return RELEASE_F2941333;
+	return has_large_values ? RELEASE_A5A34E5 : RELEASE_B6A775A;
+}
+
+uint8_t wire_release(const struct wire_message *m)
+{
+	const uint8_t *v = m->value;
+	bool open = m->type == WIRE_OPEN;
+	uint8_t announced, bits;
+
+	if (m->type == WIRE_HELLO) {
+		bits = v[WIRE_HELLO_KNOWS];
+		return bits & WIRE_KNOWS_RELEASE ? v[WIRE_HELLO_RELEASE]
+						 : release_of_bits(bits, WIRE_KNOWS_VERIFY,
+								   v[WIRE_HELLO_VALUES] != 0);
+	}
+	announced = open ? v[WIRE_OPEN_RELEASE] : (uint8_t)m->prior;
+	bits = v[open ? WIRE_OPEN_KNOWS : WIRE_OPENED_KNOWS];
+	return announced != RELEASE_UNKNOWN
+		       ? announced
+		       : release_of_bits(bits, WIRE_KNOWS_V3,
+					 bits & (WIRE_KNOWS_SCAN | WIRE_KNOWS_BODIES));
 }
 
 /* delv_encode: out holds the message as it is, and becomes what travels. */

@@ -32,11 +32,13 @@
  * prior. INV, COPY: writer of the version the update was made from, 0 unknown; that version is the
  * message's less a step (entry.h), and an INV that names it says that it is committed, like a VAL.
  * Updates from clients: 0, or the writer word (node, incarnation) of the node this request was sent
- * to before, which may have executed it.
+ * to before, which may have executed it. OPENED: the node's release, if the client announced its
+ * own.
  */
 #ifndef CAIRN_REPLICATION_CORE_WIRE_H
 #define CAIRN_REPLICATION_CORE_WIRE_H
 
+#include "replication/core/release.h"
 #include "replication/core/types.h"
 
 #define WIRE_MAGIC	      0x4e43u
@@ -98,7 +100,7 @@ enum __attribute__((packed)) wire_type {
 	WIRE_CASV = 22, /* key, value: expected value, then the new one; version: bytes expected */
 	WIRE_DELV = 23, /* key, version+writer to delete; travels as a CAS: see WIRE_DELV_BYTES */
 	WIRE_SCAN = 24, /* key: a prefix, or none; version+writer: cursor. Which keys are there?
-			 * scan.h; only to nodes that know it: WIRE_OPENED_KNOWS */
+			 * scan.h; needs FEATURE_SCANS */
 	WIRE_EDIT = 25, /* key, value: edit.h; only to nodes that know it */
 	WIRE_EDIT_DEL = 26, /* the same, if it deletes: it needs no room */
 	WIRE_EXPIRE = 27,   /* in a Raft log alone: deletes a key whose deadline has passed */
@@ -188,16 +190,13 @@ enum wire_walk {
 /*
  * WIRE_HELLO value: u64 fingerprint of the cluster's shape, u8 space (enum space), 7 bytes (zero;
  * engine raft: u56, from the leader: the index up to which everybody has the log),
- * then for each of NODES_MAX nodes the u32 incarnation the sender knows of it, u8 whom it hears
- * (engine raft; else zero), 3 zero bytes.
+ * u8 the sender's release, 27 bytes that no release reads, u8 whom it hears (engine raft; else
+ * zero), and the three bytes below.
  */
 #define WIRE_HELLO_BYTES 48u
-/*
- * Of the zero bytes one says how large values may be that the sender takes: log2; 0: as many bytes
- * as a message holds, since it is of an earlier release.
- */
-#define WIRE_HELLO_VALUES 45u
-#define WIRE_HELLO_KNOWS  46u /* and one what else it knows: WIRE_KNOWS_EDIT */
+#define WIRE_HELLO_RELEASE 16u /* only with WIRE_KNOWS_RELEASE */
+#define WIRE_HELLO_VALUES  45u /* log2 of the largest value that the sender accepts */
+#define WIRE_HELLO_KNOWS   46u /* WIRE_KNOWS_* */
 /* These bits of that byte hold the sender's enum reserve_level. */
 #define WIRE_HELLO_RESERVE 0x03u
 /*
@@ -207,7 +206,7 @@ enum wire_walk {
 #define WIRE_HELLO_HEARD  44u
 #define WIRE_HELLO_HOSTED 0x80u
 _Static_assert(NODES_MAX < 8, "the top bit is no node's");
-/* Hermes, with WIRE_KNOWS_DIGEST: bytes 9 to 13 hold the sender's generation, and this its pass. */
+/* Hermes: bytes 9 to 13 hold the sender's generation, and this its pass. */
 #define WIRE_HELLO_PASS	     47u
 #define WIRE_PASS_UNVERIFIED 0x01u
 #define WIRE_PASS_DONE	     0x02u
@@ -218,40 +217,39 @@ _Static_assert(NODES_MAX < 8, "the top bit is no node's");
  * u8 its number + 1 (0: nothing is told), then in any case u8 what this release of the node knows.
  * WIRE_OPEN carries as many, so that its answer is never larger than the question: u64 the first
  * request id this client has not used yet (> 0), u16 payload bytes that the client can receive (0:
- * not told), u8 the node whose address it asks for + 1 (0: no one's), then zero bytes. Its id is
- * the client's number. The version of OPENED: of the updates that
+ * not told), u8 the node whose address it asks for + 1 (0: no one's), u8 WIRE_KNOWS_*, u8 its
+ * release (0 before 0.4.0), then zero bytes. Its id is the client's number.
+ * The version of OPENED: of the updates that
  * the node has seen in the last so many ns it has forgotten none; 0: it does not tell.
  */
 #define WIRE_OPEN_BYTES	      32u
 #define WIRE_OPEN_PAYLOAD     8u
 #define WIRE_OPEN_ASKS	      10u
 #define WIRE_OPEN_KNOWS	      11u /* what the client knows */
+#define WIRE_OPEN_RELEASE     12u
 #define WIRE_OPENED_PAYLOAD   22u
 #define WIRE_OPENED_PEER_IP   24u
 #define WIRE_OPENED_PEER_PORT 28u
 #define WIRE_OPENED_PEER      30u
 #define WIRE_OPENED_KNOWS     31u
-#define WIRE_KNOWS_SCAN	      0x01u /* releases before it say 0 */
-#define WIRE_KNOWS_BODIES     0x02u /* references in PUT, CAS, CASV and RESULT */
-#define WIRE_KNOWS_CLOSED     0x04u /* data are still to be restored; OPEN: by this client */
-#define WIRE_KNOWS_VERIFY     0x04u /* HELLO: VERIFY */
-#define WIRE_KNOWS_EDIT	      0x08u /* and deadlines; OPEN: a RESULT may tell the time left */
-#define WIRE_KNOWS_MOVED      0x10u /* kept for clients that follow a key to other nodes */
-#define WIRE_KNOWS_DIGEST     0x20u /* HELLO: DIGEST, COMPARE, generations and session ranges */
-#define WIRE_KNOWS_V3	      0x20u /* OPEN, OPENED: see wire_is_v3 */
-#define WIRE_KNOWS_COMBINE    0x40u /* HELLO: combined updates */
-#define WIRE_KNOWS_TXN	      0x40u /* OPENED: WIRE_TXN */
-#define WIRE_KNOWS_PUSH	      0x80u /* fragments may precede their message (piece_stage.h) */
-#define WIRE_KNOWS_LOCKS      WIRE_KNOWS_PUSH /* transactions (lock.h) */
+
+/* These bits describe the node or the request. */
+#define WIRE_KNOWS_CLOSED 0x04u /* data are still to be restored; OPEN: by this client */
+#define WIRE_KNOWS_TXN	  0x40u /* OPENED: the node has a sequencer, and accepts WIRE_TXN */
 
 /*
- * Returns whether the sender of an OPEN or OPENED with these capabilities runs release 0.3.0 or
- * later. Between nodes, WIRE_KNOWS_VERIFY in a HELLO has that meaning.
+ * These bits identify the releases before 0.4.0, which still read them. Only wire_release reads
+ * them here. A new feature gets a line in release.h instead of a bit.
  */
-static inline bool wire_is_v3(uint8_t knows)
-{
-	return (knows & WIRE_KNOWS_V3) != 0;
-}
+#define WIRE_KNOWS_SCAN	   0x01u /* OPENED */
+#define WIRE_KNOWS_BODIES  0x02u /* OPEN, OPENED */
+#define WIRE_KNOWS_VERIFY  0x04u /* HELLO */
+#define WIRE_KNOWS_EDIT	   0x08u
+#define WIRE_KNOWS_RELEASE 0x10u /* HELLO: WIRE_HELLO_RELEASE is set */
+#define WIRE_KNOWS_DIGEST  0x20u /* HELLO, Hermes */
+#define WIRE_KNOWS_V3	   0x20u /* OPEN, OPENED */
+#define WIRE_KNOWS_COMBINE 0x40u /* HELLO, Hermes */
+#define WIRE_KNOWS_PUSH	   0x80u
 
 /*
  * DELV is for nodes of every release. It travels as a CAS that expects {WIRE_NEVER, WIRE_NEVER_BY},
@@ -302,8 +300,6 @@ static inline bool wire_is_v3(uint8_t knows)
 #define WIRE_SUMS   0x02u /* SCAN: with checksums of the values */
 #define WIRE_EXCEPT 0x04u /* SCAN: selects the keys that do not have the prefix */
 
-#define WIRE_KNOWS_EXCEPT WIRE_KNOWS_PUSH
-
 /* Why a payload was refused; each is counted under this name and the frame dropped. */
 enum wire_verdict {
 	WIRE_OK = 0,
@@ -351,6 +347,12 @@ struct wire_message {
 	const uint8_t *key;
 	const uint8_t *value;
 };
+
+/*
+ * Returns the release (enum release) of the sender of a HELLO, OPEN or OPENED. Releases before
+ * 0.4.0 announce none, so theirs is derived from their bits.
+ */
+uint8_t wire_release(const struct wire_message *m);
 
 /* wire_header_encode: writes 32 bytes; the checksum is left to wire_seal. */
 void wire_header_encode(uint8_t *payload, const struct wire_header *header);

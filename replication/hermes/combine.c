@@ -3,53 +3,9 @@
 
 #include "replication/hermes/execute.h"
 
-/* ---- peers ----------------------------------------------------------------------------------- */
-
-/* Returns the peers whose current incarnation has announced support (or the lack of it). */
-static uint8_t peers_with_support(const struct replica *r, bool supported)
-{
-	uint8_t found = 0;
-
-	for (uint8_t n = 0; n < r->config.node_count; n++) {
-		const struct peer *p = &r->peers[n];
-
-		if (p->told == p->incarnation && !!(p->knows & WIRE_KNOWS_COMBINE) == supported)
-			found |= replica_bit(n);
-	}
-	return found & replica_others(r);
-}
-
 bool combine_is_supported(const struct replica *r)
 {
-	return peers_with_support(r, true) == replica_others(r);
-}
-
-uint8_t combine_legacy_peers(const struct replica *r)
-{
-	return peers_with_support(r, false);
-}
-
-uint8_t combine_unknown_peers(const struct replica *r)
-{
-	return replica_others(r) &
-	       (uint8_t) ~(peers_with_support(r, true) | combine_legacy_peers(r));
-}
-
-bool combine_ack_is_unsafe(const struct replica *r, const struct op *op, uint8_t from,
-			   struct op_ts held)
-{
-	uint64_t base = op->ts.version - (op->combined != 0 ? STEP_COMBINED : STEP_BLIND);
-
-	return held.version == base + STEP_EXCLUSIVE &&
-	       op->entry->version <= base + STEP_COMBINED &&
-	       !(peers_with_support(r, true) & replica_bit(from));
-}
-
-/* The downgraded node joined after the update started, and this node acknowledged the base. */
-bool combine_may_follow(const struct op *op, struct op_ts unbased)
-{
-	return op->spans_views && unbased.version >= op->ts.version + STEP_EXCLUSIVE &&
-	       unbased.version <= op->entry->version + STEP_EXCLUSIVE;
+	return (replica_others(r) & ~replica_introduced(r)) == 0;
 }
 
 /* ---- the requests of an update --------------------------------------------------------------- */
@@ -178,28 +134,15 @@ bool combine_start(struct replica *r, struct entry *e, struct op *op, struct act
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
-/*
- * A downgraded node can join while a combined update is in flight. It receives the update without
- * a base, which makes it treat an exclusive update as an unbased RMW. It also receives the update
- * last, so that the other peers do not learn that form from it.
- */
 void combine_send(struct replica *r, const struct entry *e, struct actions *a)
 {
 	struct action *last = &a->list[a->count - 1];
 	struct wire_message inv = last->message;
-	uint8_t to = last->to & (uint8_t)~combine_legacy_peers(r);
+	uint8_t to = last->to;
 	const struct manifest *f = op_ts_same(inv.ts, entry_ts(e)) ? manifest_of(r, e) : NULL;
 	const struct op *front = e->op != OP_NONE ? &hermes_of(r)->ops[e->op] : NULL;
 
 	last->message.request_id = (struct request_id) { 0, 0 };
-	if (to == 0) {
-		last->message.prior = 0;
-		return;
-	}
-	to &= (uint8_t)~combine_unknown_peers(r);
-	last->to = to;
-	if (to == 0) /* the update is retransmitted after their HELLO */
-		return;
 	if (!f && front && front->combined != 0 && op_ts_same(inv.ts, front->ts))
 		f = build_manifest(r, front);
 	if (!f)

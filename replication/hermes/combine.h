@@ -10,7 +10,7 @@
 
 #include "replication/hermes/hermes_priv.h"
 
-/* Returns whether the entire write set has announced that it supports combining. */
+/* Returns whether the entire write set has sent a HELLO (replica_introduced). */
 bool combine_is_supported(const struct replica *r);
 
 /* Returns whether the front op of this Valid key should start through combine_start. */
@@ -38,28 +38,9 @@ void combine_reply(struct replica *r, struct op *op, struct actions *a);
 /* Returns the last request of the op's update, which may be the op itself. */
 const struct op *combine_last(const struct replica *r, const struct op *op);
 
-/* Returns the peers that are known to run a release without combining. */
-uint8_t combine_legacy_peers(const struct replica *r);
-
-/* Returns the peers whose release is not known yet. They must not receive combined updates. */
-uint8_t combine_unknown_peers(const struct replica *r);
-
-/*
- * Returns whether a peer that acknowledged the op's blind write with `held` may be a downgraded
- * node that holds a concurrent exclusive update. Such a node does not know that it must reject it.
- */
-bool combine_ack_is_unsafe(const struct replica *r, const struct op *op, uint8_t from,
-			   struct op_ts held);
-
-/*
- * Returns whether an unbased RMW may really be an exclusive update that follows the op's blind
- * write and lost its base at a downgraded node. The write may then have taken effect.
- */
-bool combine_may_follow(const struct op *op, struct op_ts unbased);
-
 /*
  * Completes the last action, which sends an INV of a combined update of this key, by inserting the
- * manifest before it. Peers of unknown release are removed from its recipients.
+ * manifest before it.
  */
 void combine_send(struct replica *r, const struct entry *e, struct actions *a);
 

@@ -123,12 +123,6 @@ void compare_request(struct replica *r, struct fetch_stream *stream, struct acti
 	uint8_t *sums = h->sums[stream - j->streams.list];
 	struct wire_message *m;
 
-	if (r->peers[j->donor].told != j->donor_incarnation)
-		return; /* its release is unknown until a HELLO arrives; retry as after a loss */
-	if (!join_donor_is_current(r)) {
-		give_up(r);
-		return;
-	}
 	m = replica_send(r, a, replica_bit(j->donor), WIRE_COMPARE);
 	m->id = id;
 	if (!has_sums(&j->compare, stream->cursor))

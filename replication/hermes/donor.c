@@ -29,9 +29,6 @@ static void send_copy(struct replica *r, uint8_t to, const struct entry *e, uint
 		.value = entry_value(e),
 	};
 
-	/* As in combine_send: an older release rejects concurrent writes only without the base. */
-	if ((e->base & BASE_COMBINED) && (combine_legacy_peers(r) & replica_bit(to)))
-		m.prior = 0;
 	r->counters.copies_sent++;
 	*replica_send(r, a, replica_bit(to), m.type) = m;
 }
@@ -157,21 +154,12 @@ static void send_sessions(struct replica *r, const struct event *ev, struct acti
 	send_copied(r, ev, cursor, count, a);
 }
 
-/* The form of a combined update depends on the shadow's release. The shadow repeats its FETCH. */
-static bool awaits_hello(const struct replica *r, const struct event *ev)
-{
-	for (uint32_t i = 0; i < ev->walk_count; i++)
-		if (ev->walk[i]->base & BASE_COMBINED)
-			return (combine_unknown_peers(r) & replica_bit(ev->header->from)) != 0;
-	return false;
-}
-
 void join_on_fetch(struct replica *r, const struct event *ev, struct actions *a)
 {
 	if (!r->member || !(r->view.shadows & replica_bit(ev->header->from)))
 		return;
 	if (walk_kind(ev->message) == WIRE_WALK_SESSIONS)
 		send_sessions(r, ev, a);
-	else if (!awaits_hello(r, ev))
+	else
 		send_keys(r, ev, a);
 }

@@ -12,8 +12,7 @@ bool expiry_start(struct replica *r, struct entry *e, struct op *op, struct acti
 {
 	const struct request_id nobody = { 0, 0 };
 
-	if (!deadlines_passed(r, e) || execute_is_spent(r, e) || !request_may_delete(r) ||
-	    !deadlines_reach_all(r))
+	if (!deadlines_passed(r, e) || execute_is_spent(r, e) || !request_may_delete(r))
 		return false;
 	outcome_settle_valid(r, e);
 	digest_on_change(r, e);
@@ -54,7 +53,6 @@ void expiry_on(struct replica *r, const struct event *ev, struct actions *a)
 	struct entry *e = ev->entry;
 
 	if (e->op == OP_NONE && e->wait == OP_NONE && sweeps(r, e) &&
-	    hermes_of(r)->ops_open <= r->config.ops_max / 4 && op_room(r) &&
-	    request_may_delete(r) && deadlines_reach_all(r))
+	    hermes_of(r)->ops_open <= r->config.ops_max / 4 && op_room(r) && request_may_delete(r))
 		op_visit(r, e, a);
 }

@@ -62,7 +62,7 @@ void generation_on_view(struct replica *r)
 	struct generation *g = &hermes_of(r)->generation;
 
 	memset(g->peer, 0, sizeof(g->peer));
-	g->heard = g->legacy = 0;
+	g->heard = 0;
 	/* Leave excluded disks behind, in case one later loses the records of its rejoin. */
 	if (r->view.homes & ~r->view.members)
 		g->validated |= ENTRY_TOMBSTONE;
@@ -88,8 +88,6 @@ void generation_on_report(struct replica *r, uint8_t from, uint64_t generation)
 	if (!(g->heard & replica_bit(from)) || generation > g->peer[from])
 		g->due_ns = 0;
 	g->heard |= replica_bit(from);
-	if (!(r->peers[from].knows & WIRE_KNOWS_DIGEST))
-		g->legacy |= replica_bit(from);
 	g->peer[from] = max_u64(g->peer[from], generation);
 	if (g->logged != GENERATION_UNKNOWN && generation >= g->logged + STALE_GENERATIONS)
 		view_retire(r);
@@ -107,8 +105,7 @@ bool generation_covers(const struct replica *r, const struct entry *e)
 {
 	const struct generation *g = &hermes_of(r)->generation;
 
-	return !r->config.reconcile || g->legacy != 0 ||
-	       (int32_t)(g->covered_period - e->period) > 0;
+	return !r->config.reconcile || (int32_t)(g->covered_period - e->period) > 0;
 }
 
 static uint64_t newest_generation(const struct generation *g)
@@ -127,7 +124,7 @@ static bool may_advance(const struct replica *r)
 
 	if (g->incomplete && g->logged == GENERATION_UNKNOWN)
 		return false; /* only a member can start the first generation */
-	if (g->legacy != 0 || g->heard != replica_others(r))
+	if (g->heard != replica_others(r))
 		return false;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if ((g->heard & replica_bit(n)) && g->peer[n] < g->logged)

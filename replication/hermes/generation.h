@@ -12,8 +12,7 @@
  *    replica logged the delete before generation g + 2.
  * 3. A replica that is 2 or more behind a peer has lost durable records. It retires and rejoins.
  *
- * Generations advance only after deletes and view changes. They stand still while the write set
- * includes a release before 0.2.0, and rule 2 is then suspended.
+ * Generations advance only after deletes and view changes.
  */
 #ifndef CAIRN_REPLICATION_HERMES_GENERATION_H
 #define CAIRN_REPLICATION_HERMES_GENERATION_H
@@ -30,7 +29,6 @@ struct generation {
 	uint64_t persist_seq;	  /* of the record that is not durable yet; 0: none */
 	uint64_t peer[NODES_MAX]; /* durable generations reported in this epoch */
 	uint8_t heard;		  /* bitmap: peers that have sent a HELLO in this epoch */
-	uint8_t legacy;		  /* bitmap: those of them that have no generations */
 	bool incomplete;	  /* the log holds an unfinished join */
 	uint64_t due_ns;	  /* next call of generation_tick */
 

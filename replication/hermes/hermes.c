@@ -521,12 +521,6 @@ static APART enum step_next on_odd_ack(struct replica *r, const struct event *ev
 		r->counters.ack_unmatched++; /* late, duplicate, or for what a replay replaced */
 		return STEP_DONE;
 	}
-	if (op_started(op) && !gives_way(op) &&
-	    combine_ack_is_unsafe(r, op, ev->header->from, m->ts)) {
-		hermes_move(op->entry, HERMES_INVALID);
-		hermes_abandon(r, op->entry, a);
-		return op_left(r);
-	}
 	op->newer |= order > 0;
 	return count_ack(r, ev, op, a);
 }
@@ -659,11 +653,6 @@ static APART void make_way(struct replica *r, struct entry *e, const struct wire
 	bool unbased = entry_is_unbased(m->flags, m->ts.version, m->prior);
 	bool excluded = op && splits_exclusive(op->ts, m->flags, m->ts.version, m->prior);
 
-	if (unbased && op && op_started(op) && !gives_way(op) && combine_may_follow(op, m->ts)) {
-		hermes_move(e, HERMES_INVALID);
-		hermes_abandon(r, e, a);
-		return;
-	}
 	switch ((enum hermes_state)e->state) {
 	case HERMES_WRITE:
 		save_value(r, op);

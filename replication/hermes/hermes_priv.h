@@ -67,7 +67,6 @@ struct op {
 	uint8_t losses;	  /* attempts aborted by a combined update, or as a blind write */
 	bool exclusive;	  /* has been part of an exclusive update, and keeps RMW rules */
 	bool finished;	  /* its combined update has ended with `status`; only the reply is left */
-	bool spans_views; /* has been in flight during a view change */
 	uint8_t status;
 	uint32_t wheel_next, wheel_prev;
 	uint32_t next; /* free list, or the key's queue (circular) */
@@ -106,7 +105,6 @@ struct join {
 	uint32_t donor_incarnation;
 	struct fetch_streams streams;
 	struct compare compare;
-	bool session_ranges; /* sessions are fetched in ranges, not pack by pack */
 	uint32_t whole; /* chunks to ask for without stubs, since stubs were of no use lately */
 	uint32_t sweep_at;
 	uint32_t timeouts; /* of requests, since a walk last advanced */
@@ -439,8 +437,6 @@ void join_view(struct replica *r, bool from_nothing);
 void join_begin_walk(struct replica *r);
 /* join_fetch_keys: starts the fetch streams once the comparison has ended. */
 void join_fetch_keys(struct replica *r);
-/* join_donor_is_current: the donor has announced WIRE_KNOWS_DIGEST. */
-bool join_donor_is_current(const struct replica *r);
 /* join_key_sum: checksum of a key at its position in a chunk. */
 uint32_t join_key_sum(uint32_t index, const uint8_t *key, uint32_t key_bytes);
 void join_on_fetch(struct replica *r, const struct event *ev, struct actions *a); /* donor.c */

@@ -184,18 +184,10 @@ static void ask(struct replica *r, struct fetch_stream *stream, struct actions *
 		m->ts.writer = stream->wanted;
 		m->prior = stream->want_sum;
 	}
-	if (j->sessions && j->session_ranges)
+	if (j->sessions)
 		m->ts.writer = stream->end;
 	if (!j->sessions && j->compare.phase == COMPARE_DONE)
 		m->ts.version |= WIRE_WALK_FILTERED;
-}
-
-bool join_donor_is_current(const struct replica *r)
-{
-	const struct join *j = &hermes_of(r)->join;
-	const struct peer *donor = &r->peers[j->donor];
-
-	return donor->told == j->donor_incarnation && (donor->knows & WIRE_KNOWS_DIGEST);
 }
 
 static void begin_sessions(struct replica *r)
@@ -206,9 +198,7 @@ static void begin_sessions(struct replica *r)
 	uint32_t streams = min_u32(share / range, SESSION_STREAMS);
 
 	j->sessions = j->complete = true;
-	j->session_ranges = join_donor_is_current(r);
-	fetch_streams_begin(&j->streams, min_u32(r->config.join_streams, streams),
-			    j->session_ranges ? range << 16 : WALK_END);
+	fetch_streams_begin(&j->streams, min_u32(r->config.join_streams, streams), range << 16);
 }
 
 void join_fetch_keys(struct replica *r)

@@ -3,7 +3,7 @@
 
 #include "replication/hermes/hermes_priv.h"
 
-#define HELLO_PRUNING 0x04u /* in WIRE_HELLO_PASS; releases before 0.3.0 ignore it */
+#define HELLO_PRUNING 0x04u /* in WIRE_HELLO_PASS */
 
 /* Enough to get past a few donors that do not respond, and a few view changes. */
 #define TIMEOUTS_MAX 32u

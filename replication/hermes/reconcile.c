@@ -46,7 +46,7 @@ static bool members_decide(const struct replica *r)
 	for (uint8_t n = 0; n < r->config.node_count; n++)
 		if ((r->view.shadows & replica_bit(n)) && r->view.since[n] != r->view.epoch)
 			return false;
-	return !(r->view.members & hermes_of(r)->generation.legacy);
+	return true;
 }
 
 /* Returns whether a member has resumed from a disk that the last pass did not compare. */
@@ -95,7 +95,7 @@ void reconcile_validate(struct replica *r, const struct event *ev)
 
 static uint8_t partners(const struct replica *r)
 {
-	return r->view.members & replica_others(r) & (uint8_t)~hermes_of(r)->generation.legacy;
+	return r->view.members & replica_others(r);
 }
 
 bool reconcile_pins_tombstones(const struct replica *r)
@@ -342,8 +342,7 @@ static uint8_t push_targets(const struct replica *r)
 	uint8_t members = r->view.members & replica_others(r);
 	bool has_donor = r->member || (members & ~c->peers_unverified);
 
-	return (members | (has_donor ? r->view.shadows : 0)) &
-	       (uint8_t)~hermes_of(r)->generation.legacy;
+	return members | (has_donor ? r->view.shadows : 0);
 }
 
 /*

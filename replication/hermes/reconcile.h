@@ -11,7 +11,7 @@
  *            into buckets    members' sums        key in a differing bucket
  *
  * A member is verified when all members are DONE, because it then holds the newest update that any
- * of them held. A view change restarts the pass. Releases before 0.2.0 do not take part.
+ * of them held. A view change restarts the pass.
  * generation.h covers deletes whose tombstones have been collected.
  *
  * Recovered keys are Invalid. A bucket that is identical on all members needs no replays, so each

@@ -160,10 +160,7 @@ static APART void turn_down(struct replica *r, const struct event *ev, uint32_t 
 	r->counters.not_linked += status == STATUS_NOT_SERVING;
 	if (retry) /* nothing final can be said now */
 		m.status = STATUS_WAIT;
-	if (m.status == STATUS_OLD_RELEASE)
-		m.ts.version = deadlines_old_node(r, ev->message);
-	if (ev->message->type == WIRE_TXN &&
-	    (m.status == STATUS_OLD_RELEASE || m.status == PROGRAM_REDIRECTED))
+	if (ev->message->type == WIRE_TXN && m.status == PROGRAM_REDIRECTED)
 		(void)sequence_refusal(r, &m.ts);
 	fill_op(r, &refused, ev);
 	answer_op(r, a, &refused, &m, false);

@@ -36,26 +36,12 @@ static void send_own(struct replica *r, const struct op *op, uint8_t to, struct 
 		combine_send(r, e, a);
 }
 
-/*
- * A downgraded node can neither record the requests of a superseded combined update, nor order a
- * superseded write before an exclusive update.
- */
-static bool cannot_commit(const struct replica *r, const struct op *op)
-{
-	const struct entry *e = op->entry;
-
-	return e->state == HERMES_TRANS &&
-	       (op->combined != 0 || entry_is_exclusive(e->flags, e->base)) &&
-	       (combine_legacy_peers(r) & ~op->acks) != 0;
-}
-
 void hermes_on_epoch(struct replica *r, struct op *op)
 {
 	bool waits = op->target.version == 0;
 
 	if (waits && (op->entry->op != op->index || !view_orphan(r, op->entry)))
 		return;
-	op->spans_views = true;
 	op->acks = 0;
 	op->newer = false;
 	op->attempts = 0;
@@ -66,11 +52,6 @@ void hermes_on_timer(struct replica *r, struct op *op, struct actions *a)
 {
 	struct entry *e = op->entry;
 
-	if (cannot_commit(r, op)) {
-		hermes_move(e, HERMES_INVALID);
-		hermes_abandon(r, e, a);
-		return;
-	}
 	switch ((enum hermes_state)e->state) {
 	case HERMES_WRITE:
 	case HERMES_TRANS:

@@ -30,16 +30,6 @@ struct sequence_role replica_sequence_role(const struct replica *r)
 	};
 }
 
-/* A node of an earlier release would acknowledge a record without installing its parts. */
-static bool is_understood(const struct replica *r)
-{
-	for (uint8_t n = 0; n < r->config.node_count; n++)
-		if ((replica_others(r) & replica_bit(n)) &&
-		    r->peers[n].told != r->peers[n].incarnation)
-			return false;
-	return deadlines_node_without(r, WIRE_KNOWS_VERIFY) == 0;
-}
-
 static bool has_record_op(const struct replica *r)
 {
 	return hermes_of(r)->ops_open < r->config.ops_max;
@@ -54,7 +44,7 @@ struct sequence_terms replica_sequence_terms(struct replica *r)
 		.may_start = may_start,
 		.has_space = space == SPACE_OK && !(reconcile_pins_tombstones(r) &&
 						    (r->limits.crowded || r->limits.tight)),
-		.is_understood = is_understood(r),
+		.is_understood = combine_is_supported(r),
 		.may_time = deadlines_may_begin(r),
 		.requests_max = combine_requests_max(r),
 		.deleted = max_u64(r->floor, r->deleted_version),
@@ -255,11 +245,7 @@ bool replica_sequence_is_open(const struct replica *r, uint64_t request)
 
 enum status sequence_refusal(const struct replica *r, struct op_ts *ret_hint)
 {
-	uint8_t old = deadlines_node_without(r, WIRE_KNOWS_VERIFY);
-
-	*ret_hint = (struct op_ts) { old != 0 ? old : sequencer_of(r) + 1u, 0 };
-	if (old != 0)
-		return STATUS_OLD_RELEASE;
+	*ret_hint = (struct op_ts) { sequencer_of(r) + 1u, 0 };
 	return sequencer_of(r) == r->config.node ? STATUS_OK : PROGRAM_REDIRECTED;
 }
 

@@ -14,8 +14,7 @@
  * fetch requests that were in flight at its start have been answered or given up.
  *
  * A tombstone can be collected once a full period has passed since it became Valid. A view change
- * ends two periods, because frames of the previous view are rejected. If a peer's release does not
- * support the probe, only view changes end periods.
+ * ends two periods, because frames of the previous view are rejected.
  */
 #include "replication/core/crc.h"
 #include "replication/hermes/hermes_priv.h"

@@ -401,8 +401,6 @@ static bool accept_transmission(struct membership *m, const struct membership_ev
 	struct command_stamp *last = &m->command_accepted[ev->from];
 	struct command_stamp stamp = { ev->message->term, ev->message->id };
 
-	if (stamp.term == 0) /* from a release before 0.2.0 */
-		return true;
 	if (stamp.term != raft_term(m->raft) ||
 	    (stamp.term == last->term && stamp.seq <= last->seq))
 		return false;
@@ -434,8 +432,7 @@ static void on_command(struct membership *m, const struct membership_event *ev,
 /* A former leader's refusal is not final, because its successor may execute a retransmission. */
 static bool is_from_current_leader(const struct membership *m, const struct membership_event *ev)
 {
-	return ev->from == raft_leader(m->raft) &&
-	       (ev->message->term == 0 || ev->message->term == raft_term(m->raft));
+	return ev->from == raft_leader(m->raft) && ev->message->term == raft_term(m->raft);
 }
 
 static void on_result(struct membership *m, const struct membership_event *ev,

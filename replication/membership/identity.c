@@ -17,8 +17,6 @@
  *   FORGOT  that is over, but the disk knows less than was said: an incarnation that took part is
  *           newer than the last one that wrote to this log, or the log was longer
  * Who has forgotten begins anew, and says so: it copies, and earns its votes (raft/old_copy.c).
- *
- * Releases without lives answer none of this. Their reports, which name no life, count as consent.
  */
 #include "replication/membership/membership_priv.h"
 #include "replication/membership/split_brain.h"
@@ -312,7 +310,7 @@ bool identity_speaks(const struct membership *m, const struct membership_event *
 {
 	uint32_t life = (uint32_t)(seq >> MEMBERSHIP_LIFE_SHIFT);
 
-	if (life < MEMBERSHIP_LIFE_MIN) /* of a release without lives */
+	if (life < MEMBERSHIP_LIFE_MIN) /* it does not introduce itself (tests) */
 		return m->life[ev->from].life == 0 ||
 		       ev->incarnation > m->peer[ev->from].incarnation;
 	return life == m->life[ev->from].life && ev->incarnation == m->peer[ev->from].incarnation;
@@ -454,7 +452,7 @@ static bool has_blocking_consent(const struct membership *m, const struct raft_c
  * vouched: by the newest voters that it was told of. It knows nothing against itself. Those that
  * have just started know little of others: then all who might know more get their time, from the
  * first answer on, for ways between nodes open late. A disk that knows no voters may be a copy of
- * before it joined: only somebody who knows them can tell, or, of a release without lives, nobody.
+ * before it joined: only somebody who knows them can tell.
  */
 static bool vouched(const struct membership *m)
 {
@@ -472,8 +470,7 @@ static bool vouched(const struct membership *m)
 		sure |= m->self.voter_asks[n] ? 0 : membership_bit(n);
 	}
 	if (conf->voters == 0)
-		return m->self.old_release_ns != 0 &&
-		       m->now_ns - m->self.old_release_ns >= ASK_BEATS * m->config.heartbeat_ns;
+		return false;
 	if (all == 0)
 		return may_start_alone(m, set);
 	if ((all & ~sure) == 0)
@@ -621,16 +618,8 @@ static void overhear_state(struct membership *m, const struct membership_event *
 static void overhear(struct membership *m, const struct membership_event *ev,
 		     struct membership_actions *a)
 {
-	struct membership_report r;
 	struct membership_grant g;
 
-	if (ev->message->type == MEMBERSHIP_REPORT &&
-	    membership_report_decode(ev->message->payload, ev->message->payload_bytes, &r) &&
-	    r.seq >> MEMBERSHIP_LIFE_SHIFT < MEMBERSHIP_LIFE_MIN) {
-		consent(m, ev->from);
-		if (m->self.old_release_ns == 0)
-			m->self.old_release_ns = m->now_ns;
-	}
 	if (ev->message->type == MEMBERSHIP_GRANT &&
 	    membership_grant_decode(ev->message->payload, ev->message->payload_bytes, &g) &&
 	    (g.flags & GRANT_STATE))

@@ -197,7 +197,6 @@ static void fill_report(struct membership *m, struct membership_report *r)
 		.heard = m->health.heard,
 		.raft_nodes = m->health.raft_nodes,
 		.raft_voters = m->health.raft_voters,
-		.release = version_own_release(m),
 	};
 	r->flags |= m->giving_up && m->health.unleased ? REPORT_GAVE_UP : 0;
 	r->flags |= !m->giving_up && may_ask(m) ? REPORT_ASK : 0;
@@ -227,7 +226,7 @@ static void keep_report(struct membership *m, uint8_t node, uint32_t incarnation
 	p->disk_ns = r->disk_ns;
 	p->heard = r->heard;
 	p->stuck = r->stuck;
-	p->release = r->release;
+	p->release = version_release_of(m, node);
 	p->joined = (r->flags & REPORT_JOINED) != 0;
 	p->failed = (r->flags & REPORT_FAILED) != 0;
 	p->progress = (r->flags & REPORT_PROGRESS) != 0;
@@ -263,7 +262,6 @@ static void send_report(struct membership *m, uint8_t to, const struct membershi
 	membership_report_encode(m->report_out, r);
 	message = membership_send(a, to, MEMBERSHIP_REPORT, m->report_out, MEMBERSHIP_REPORT_BYTES);
 	message->index = r->raft_voters;
-	message->id = r->release;
 }
 
 /* report_to: makes the next report; this node's own vote counts at once. */
@@ -413,7 +411,6 @@ void lease_on_report(struct membership *m, const struct membership_event *ev,
 	if (!membership_report_decode(ev->message->payload, ev->message->payload_bytes, &r))
 		return;
 	r.raft_voters = (uint8_t)ev->message->index;
-	r.release = (uint8_t)max_u32((uint8_t)ev->message->id, RELEASE_0_3_0);
 	if (may_be_former(m, ev)) {
 		answer_report(m, ev, &r, a); /* a new disk starts anew, above the floor */
 		return;

@@ -200,6 +200,7 @@ static void forget_owner(struct membership *m, const struct membership_state *ne
 		memset(&m->last[n], 0, sizeof(m->last[n]));
 		memset(&m->watch[n], 0, sizeof(m->watch[n]));
 		m->peer_seq[n] = 0;
+		m->announced[n] = RELEASE_UNKNOWN;
 		m->peer_disk_id[n] = 0;
 		m->peer_down[n] = 0;
 		m->address[n].incarnation = 0;
@@ -235,6 +236,8 @@ void membership_adopt(struct membership *m, const struct membership_state *s,
 		      struct membership_actions *a)
 {
 	must(s->revision > m->agreed.revision);
+	if (m->agreed.members != 0 && s->version > m->agreed.version)
+		membership_note(m, NOTE_VERSION, m->config.node, s->version);
 	see_evictions(m, s);
 	m->peers_changed |= !membership_same_peers(&m->agreed, s);
 	forget_owner(m, s);
@@ -361,7 +364,7 @@ static void on_message(struct membership *m, const struct membership_event *ev,
 		.message = ev->message,
 	};
 
-	if (identity_on_message(m, ev, a))
+	if (!version_admits(m, ev) || identity_on_message(m, ev, a))
 		return;
 	if (m->hold != m->hold_wanted)
 		return; /* the first TICK has not been: as if lost on the way */
@@ -503,6 +506,7 @@ bool membership_step(struct membership *m, const struct membership_event *event,
 	if (!m->current)
 		look_whether_current(m);
 	tell_notes(m, actions);
+	version_finish_step(m, actions);
 	if (membership_has_wrong_engine(m))
 		mute(actions, UINT8_MAX);
 	if (!identity_is_known(m))

@@ -115,7 +115,7 @@ enum membership_verb {
 	VERB_REMOVE = 5,   /* node: for good */
 	VERB_TRANSFER = 6, /* node: leads from now on; RAFT_NODE_ANY */
 	VERB_COPIES = 7,   /* value: copies_min */
-	VERB_ADDRESS = 8,  /* node, ip: it is there; older leaders say COMMAND_BAD */
+	VERB_ADDRESS = 8,  /* node, ip: it is there */
 	VERB_OPEN = 9,	   /* the backup is restored: programs may come */
 	VERB_RESUME = 10,  /* trust the disks of the running nodes (trust.h); never forwarded */
 };
@@ -175,6 +175,8 @@ enum membership_note {
 	NOTE_RIVAL,	  /* node has data of another cluster with this id */
 	NOTE_LATE,	  /* leader: node is slow: it stands still for `value` ms of each second */
 	NOTE_STOPPED_WAITING, /* this node trusts its suspect disk although node is missing */
+	NOTE_VERSION,	      /* the cluster version was raised to `value` */
+	NOTE_OUTDATED,	      /* node is refused, because it runs the release `value` */
 	NOTE_COUNT
 };
 
@@ -381,9 +383,8 @@ struct membership_usage {
 	uint64_t keys;
 	uint32_t up_s;
 	uint8_t space;	 /* enum space */
-	bool known;	 /* false: it has not said yet, or is of an earlier release */
+	bool known;	 /* false: it has not said yet */
 	uint8_t late;	 /* stall.h */
-	bool tells_late; /* false: of release a5a34e5, which does not say: late is 0 */
 };
 
 /* What a node's last report said; for the status screen. Leader and voters know; others do not. */

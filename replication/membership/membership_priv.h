@@ -12,6 +12,7 @@
 
 #include "replication/core/raft_wire.h"
 #include "replication/membership/membership.h"
+#include "replication/membership/version.h"
 #include "replication/membership/wire.h"
 
 #define MEMBERSHIP_SELF UINT32_MAX /* in an entry, epoch and since: the entry's own index */
@@ -82,7 +83,7 @@ struct membership_usage_parts {
 
 /* life: the process that counts as the node of that number. */
 struct membership_life {
-	uint32_t life;	  /* 0: none was heard of, or one of a release without lives */
+	uint32_t life;	  /* 0: none was heard of */
 	uint32_t disk_id; /* of its disk */
 	uint32_t next;	  /* has asked, and may begin; 0: nobody */
 	uint64_t next_ns;
@@ -114,8 +115,6 @@ struct membership_own_life {
 	uint64_t asked_ns, answered_ns; /* first */
 	uint64_t conf_index;		/* newest conf that it was told of */
 	struct raft_conf conf;
-	uint64_t
-		old_release_ns; /* a node of a release without lives was first heard; 0: none was */
 	uint8_t verdict[NODES_MAX]; /* enum membership_verdict */
 	uint64_t verdict_ns[NODES_MAX];
 	uint32_t voter[NODES_MAX];    /* the incarnation that said it */
@@ -205,6 +204,7 @@ struct membership {
 	struct membership_usage_parts hearing[NODES_MAX];
 	uint8_t usage_out[USAGE_BYTES];
 	uint64_t peer_seq[NODES_MAX];
+	uint8_t announced[NODES_MAX]; /* see version_release_of */
 	uint32_t peer_disk_id[NODES_MAX];
 	uint32_t peer_down[NODES_MAX];		  /* incarnations up to it are known to be over */
 	struct membership_report last[NODES_MAX]; /* reports, as they came */
@@ -475,14 +475,6 @@ void copies_follow(const struct membership *m, const struct membership_state *be
 		   struct membership_state *s);
 void copies_choose(const struct membership *m, struct membership_state *s, uint8_t copies);
 bool copies_plan(struct membership *m);
-
-/* version.c */
-uint8_t version_own_release(const struct membership *m);
-/*
- * Raises the cluster version if every node allows it, in the pending proposal if there is one.
- * Returns whether a proposal is pending.
- */
-bool version_plan(struct membership *m);
 
 /* command.c */
 void command_on_event(struct membership *m, const struct membership_event *ev,

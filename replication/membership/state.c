@@ -135,10 +135,7 @@ bool membership_is_read_only(const struct membership_state *s)
 		membership_supports(s, FEATURE_RECONCILED_RESTART));
 }
 
-/*
- * A standby has been excluded from read-only views only, and its `since` equals the epoch. A leader
- * of a release before 0.2.0 does not maintain that, so its next view safely ends the status.
- */
+/* A standby has been excluded from read-only views only, and its `since` equals the epoch. */
 uint8_t membership_standbys(const struct membership_state *s)
 {
 	uint8_t set = 0;

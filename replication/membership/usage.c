@@ -4,14 +4,13 @@
  * has three bytes left that earlier releases send as zeros and do not read. Four reports in a row
  * carry a whole, so it costs neither a message nor a byte; a lost one costs a turn.
  *
- *   0  u8 1 + space; 0: not told    1  u48 keys    7  u8 late (stall.h; a5a34e5: zero, not read)
+ *   0  u8 1 + space; 0: not told    1  u48 keys    7  u8 late (stall.h)
  *   8  u32 seconds since it started
  */
 #include "replication/membership/membership_priv.h"
 
 #define PARTS (USAGE_BYTES / USAGE_PART)
-#define NEVER_LATE \
-	0xf0u /* no stall_encode is that, and 0 is what those say who do not know of it */
+#define NEVER_LATE 0xf0u /* stands for 0, which release 0.3.0 reads as "not reported" */
 
 _Static_assert(USAGE_BYTES % USAGE_PART == 0 && PARTS <= 8, "a bitmap has room for them");
 
@@ -47,5 +46,4 @@ void usage_hear(struct membership *m, uint8_t node, const struct membership_repo
 	whole->keys = load_u64(h->bytes) >> 8 & 0xffffffffffffu;
 	whole->up_s = load_u32(h->bytes + 8);
 	whole->late = h->bytes[7] != NEVER_LATE ? h->bytes[7] : 0;
-	whole->tells_late = h->bytes[7] != 0;
 }

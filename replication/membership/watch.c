@@ -149,8 +149,8 @@ static uint64_t usual_pause_ns(const struct membership *m)
 
 /*
  * looks_late: it stands still for half of the time or more, and most of the others do not. Where
- * they do, too, nobody goes for that: without it they would be no faster. An older release does not
- * say: its node may be as late. A limit that lets it run now and then makes the share go up and
+ * they do, too, nobody goes for that: without it they would be no faster.
+ * A limit that lets it run now and then makes the share go up and
  * down: whoever was late is so until it is clearly less.
  */
 static bool looks_late(const struct membership *m, uint8_t node)
@@ -165,7 +165,7 @@ static bool looks_late(const struct membership *m, uint8_t node)
 		const struct membership_usage *u = &m->peer[n].usage;
 
 		if (n != node && membership_has(m->agreed.members, n) && watch_alive(m, n))
-			list[count++] = u->tells_late ? stall_share(u->late) : STALL_HIGH;
+			list[count++] = stall_share(u->late);
 	}
 	return count != 0 && middle(list, count, true) <= STALL_LOW;
 }

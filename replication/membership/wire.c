@@ -7,7 +7,7 @@
  *  36  u32 rtt_us, by node           64  u8 flags (REPORT_*)  65 seen  66 stuck  67 heard
  *  68  raft_nodes   69  part, 3 bytes (usage.c)
  *  The index field of the Raft message holds raft_voters, and its id field holds the sender's
- *  release. Release 0.3.0 sends zero there, and ignores the field.
+ *  release. Release 0.3.0 sends zero there, and ignores the field. So does a QUESTION.
  * GRANT (40 bytes, plus the state if there is one)
  *   0  u64 seq     8  u64 sent_ns    16  u64 conf_index      24  u32 floor   28  conf, 4 bytes
  *  32  u8 flags (GRANT_*)            33  3 zero bytes        36  u32 lease_us
@@ -16,10 +16,10 @@
  *   0  u64 id      8  u8 verb, node, flags, want, member flags, replaces, value, zero
  *  16  u32 ip     20  name, 16 bytes 36  u32 seen
  *  The Raft message holds the sender's term, and in its id field a number that grows with each
- *  transmission. Both are zero before 0.2.0.
+ *  transmission.
  * RESULT (24 bytes)
  *   0  u64 id      8  u64 index      16  u8 code  17  7 zero bytes
- *  The Raft message holds the sender's term, or zero before 0.2.0.
+ *  The Raft message holds the sender's term.
  * CONTACT (32 bytes; address.c)
  *   0  u8 node     1  3 zero bytes    4  u32 ip    8  8 zero bytes   16  name, 16 bytes
  */

@@ -32,7 +32,6 @@ struct membership_report {
 	uint8_t seen; /* bitmap of nodes whose reports arrive */
 	uint8_t stuck, heard, raft_nodes;
 	uint8_t raft_voters;	  /* sent in the message's index field */
-	uint8_t release;	  /* sent in the message's id field */
 	uint8_t part[USAGE_PART]; /* see usage.c */
 };
 #define MEMBERSHIP_REPORT_BYTES 72u
@@ -40,7 +39,7 @@ struct membership_report {
 #define GRANT_GIVEN 0x01u
 #define GRANT_STATE 0x02u /* the requester's state is stale; the newest one follows */
 #define GRANT_LOW   0x04u /* the requester must restart with an incarnation above `floor` */
-/* The sender is the leader, so no newer state exists. Not every release sets this flag. */
+/* The sender is the leader, so no newer state exists. */
 #define GRANT_LEADS 0x08u
 
 struct membership_grant {
@@ -82,7 +81,7 @@ enum membership_verdict {
 	VERDICT_TWIN,
 	VERDICT_FORGOT,
 	VERDICT_LOW,   /* the incarnation is not above `floor` */
-	VERDICT_RIVAL, /* foreign disk (split_brain.c); ignored by releases up to a5a34e5 */
+	VERDICT_RIVAL, /* foreign disk (split_brain.c) */
 };
 
 struct membership_answer {
@@ -100,7 +99,7 @@ struct membership_answer {
 
 /*
  * A report's sequence is life << MEMBERSHIP_LIFE_SHIFT | counter. An upper part below
- * MEMBERSHIP_LIFE_MIN comes from a release without instance IDs and is the incarnation or zero.
+ * MEMBERSHIP_LIFE_MIN is the incarnation of a node without an instance ID, as in tests.
  */
 #define MEMBERSHIP_LIFE_SHIFT 40u
 

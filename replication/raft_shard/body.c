@@ -81,24 +81,13 @@ uint8_t raft_shard_recipients(const struct replica *r, uint8_t to, const struct 
 {
 	const uint8_t *data = m->type == RAFT_SHARD_FORWARD ? m->payload : m->entry.data;
 	uint32_t bytes = m->type == RAFT_SHARD_FORWARD ? m->payload_bytes : m->entry.bytes;
-	uint8_t recipients = 0, needs;
 
 	if ((m->type != RAFT_SHARD_FORWARD &&
 	     (m->type != RAFT_APPEND || m->entry.kind != RAFT_ENTRY_DATA)) ||
 	    bytes == 0 ||
 	    !(data[0] & (RAFT_SHARD_META << 4 | RAFT_ENTRY_EDITS | RAFT_ENTRY_GROUPED)))
 		return to;
-	needs = m->type == RAFT_APPEND && (data[0] & RAFT_ENTRY_GROUPED) ? WIRE_KNOWS_VERIFY : 0;
-	for (; to != 0; to &= to - 1) {
-		const struct peer *p = &r->peers[__builtin_ctz(to)];
-
-		if (p->told == p->incarnation && (p->knows & needs) == needs &&
-		    ((p->knows & WIRE_KNOWS_LOCKS) || !raft_shard_is_txn(data, bytes)) &&
-		    (p->values != 0 || !(data[0] >> 4 & RAFT_SHARD_META)) &&
-		    ((p->knows & WIRE_KNOWS_EDIT) || !(data[0] & RAFT_ENTRY_EDITS)))
-			recipients |= to & -to;
-	}
-	return recipients;
+	return to & replica_introduced(r);
 }
 
 bool raft_shard_reference(const struct raft_message *m, struct reference *ret)

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/raft_shard/cancel.h"
 
-#define KNOWS_CANCEL WIRE_KNOWS_PUSH
-
-static bool all_support_cancel(const struct replica *r)
+static bool all_are_reachable(const struct replica *r)
 {
 	const struct raft_conf *c = raft_conf(raft_shard_of(r)->raft);
 	uint8_t nodes = c->voters | c->voters_old | c->learners;
@@ -15,7 +13,7 @@ static bool all_support_cancel(const struct replica *r)
 		if (!peer_is_heard(r, p) || p->told != p->incarnation)
 			return false;
 	}
-	return deadlines_node_without(r, KNOWS_CANCEL) == 0;
+	return true;
 }
 
 void cancel_update(struct replica *r, struct pending_request *k)
@@ -24,7 +22,7 @@ void cancel_update(struct replica *r, struct pending_request *k)
 	uint8_t key[KEY_BYTES_MAX];
 	struct command c;
 
-	if (!all_support_cancel(r) || !shard_apply_decode(data, k->bytes, &c))
+	if (!all_are_reachable(r) || !shard_apply_decode(data, k->bytes, &c))
 		return;
 	c.type = WIRE_CAS;
 	c.flags &= RAFT_SHARD_OLD | RAFT_SHARD_BELOW;

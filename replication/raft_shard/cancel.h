@@ -22,7 +22,7 @@ static inline bool command_is_cancellation(const struct command *c)
 
 /*
  * Replaces the update's entry with its cancellation. Does nothing unless all data nodes are
- * reachable and run 0.2.0 or later, because an earlier release would report CONFLICT to a retry.
+ * reachable.
  */
 void cancel_update(struct replica *r, struct pending_request *k);
 

@@ -9,18 +9,6 @@
 
 #define MEMORY_SHARE 4u /* of a follower's log in memory, which must hold a whole group */
 
-/* An earlier release would skip the writes. A node that is down may still run one. */
-static bool is_understood(const struct replica *r)
-{
-	const struct raft_conf *c = raft_conf(raft_shard_of(r)->raft);
-	uint8_t nodes = c->voters | c->voters_old | c->learners;
-
-	for (nodes &= (uint8_t)~replica_bit(r->config.node); nodes != 0; nodes &= nodes - 1)
-		if (!(r->peers[__builtin_ctz(nodes)].knows & WIRE_KNOWS_VERIFY))
-			return false;
-	return deadlines_node_without(r, WIRE_KNOWS_VERIFY) == 0;
-}
-
 /* Returns whether no unapplied entry can be the result of a queued request (G-ONCE). */
 static bool is_current(const struct replica *r)
 {
@@ -51,8 +39,7 @@ struct group_terms replica_group_terms(const struct replica *r)
 	    (rs->throttle.gap_ns != 0 && shard_throttle_is_backlogged(r)))
 		return t;
 	t.may_start = true;
-	t.has_space =
-		shard_request_space(r) == SPACE_OK && !r->limits.backlogged && is_understood(r);
+	t.has_space = shard_request_space(r) == SPACE_OK && !r->limits.backlogged;
 	t.may_time = deadlines_may_begin(r);
 	t.entries_max =
 		(uint32_t)min_u64(left_of(raft_shard_open_max(&r->config), t.last - t.applied),
@@ -73,7 +60,7 @@ enum status shard_group_refusal(const struct replica *r, const struct wire_messa
 	enum status status = r->linked ? PROGRAM_REDIRECTED : STATUS_BUSY;
 
 	if (raft_shard_leads(raft_shard_of(r)))
-		status = is_understood(r) ? STATUS_OK : STATUS_OLD_RELEASE;
+		status = STATUS_OK;
 	return status != STATUS_OK && m->prior != 0 ? STATUS_BUSY : status;
 }
 
@@ -223,7 +210,7 @@ static void answer(struct replica *r, struct pending_request *k, const struct se
 		pending_release(rs, k);
 	} else if (!k->is_retry && !k->sent) {
 		shard_request_give_up(r, k, step->status, a);
-	} else if (!step->resolved || !is_understood(r) ||
+	} else if (!step->resolved ||
 		   !append_result(r, k, raft_last(rs->raft) + 1,
 				  (struct value) { declined, sizeof(declined), 0 }, a)) {
 		shard_request_give_up(r, k, STATUS_BUSY, a);

@@ -23,7 +23,7 @@ static bool is_old_client(struct replica *r, const struct pending_request *k)
 {
 	const struct session *s = session_find(&r->sessions, k->session);
 
-	return s && !(s->knows & WIRE_KNOWS_LOCKS);
+	return s && !release_supports(s->release, FEATURE_TRANSACTIONS);
 }
 
 bool lock_wait_start(struct replica *r, struct pending_request *k)

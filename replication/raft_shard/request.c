@@ -58,8 +58,6 @@ static void refuse(struct replica *r, const struct event *ev, enum status status
 
 	if (status == PROGRAM_REDIRECTED)
 		m.ts.version = raft_leader(raft_shard_of(r)->raft) + 1u;
-	if (status == STATUS_OLD_RELEASE && ev->message->type != WIRE_TXN)
-		m.ts.version = deadlines_old_node(r, ev->message);
 	if (status == STATUS_BUSY && ev->entry && lock_is_futile(ev)) {
 		m.ts = entry_visible_ts(ev->entry);
 		locks_note_blocking(r, ev->entry);
@@ -650,7 +648,8 @@ static void on_read(struct replica *r, struct session *s, const struct event *ev
 		return;
 	}
 	if (status == STATUS_OK && shard_read_has_lease(r) && !shard_expiry_due(r, ev->entry) &&
-	    ((s->knows & WIRE_KNOWS_LOCKS) || !ev->entry || !entry_is_locked(ev->entry))) {
+	    (release_supports(s->release, FEATURE_TRANSACTIONS) || !ev->entry ||
+	     !entry_is_locked(ev->entry))) {
 		/* Only what an answer needs: the whole is large. */
 		at_once.session = s->id;
 		at_once.addr = ev->from;

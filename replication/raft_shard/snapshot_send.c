@@ -7,9 +7,6 @@
 
 #define STALLS_MAX 16u
 
-/* The peer can install a snapshot whose floor is above its start index. */
-#define KNOWS_PRUNED_AHEAD WIRE_KNOWS_PUSH
-
 static void pack_outcome(uint8_t *out, const struct session_outcome *o)
 {
 	memset(out, 0, PACK_ONE);
@@ -152,8 +149,6 @@ static bool admit(struct replica *r, const struct wire_header *h, uint32_t chunk
 	bool same = v->active && v->to == h->from && v->to_incarnation == h->from_incarnation;
 
 	if (!raft_shard_leads(rs))
-		return false;
-	if (raft_shard_is_below_floor(r) && !(r->peers[h->from].knows & KNOWS_PRUNED_AHEAD))
 		return false;
 	if (has_to_wait(r, h->from)) {
 		shard_throttle_on_wait(r, h->from);

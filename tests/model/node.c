@@ -481,15 +481,13 @@ static uint16_t edit_value(const struct model_op *mo, uint8_t op, uint8_t *out)
 	       (mo->keeps ? 0 : print_value(out + EDIT_HEAD_BYTES, model_put_value(op)));
 }
 
-/* tell_time: what HELLOs would have: all know EDIT; late: and all clocks are past the deadline. */
+/* tell_time: what HELLOs would have; late: all clocks are past the deadline. */
 static void tell_time(struct replica *r, bool late)
 {
 	r->limits.has_wall = late;
 	r->limits.wall_offset_ms = late ? DEADLINE_MS : 0;
 	r->clocks.reported = late ? UINT8_MAX : 0;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		r->peers[n].told = r->peers[n].incarnation;
-		r->peers[n].knows |= WIRE_KNOWS_EDIT;
 		r->clocks.reported_ns[n] = late ? r->now_ns : 0;
 		r->clocks.wall_offset_ms[n] = r->limits.wall_offset_ms;
 	}
@@ -579,12 +577,8 @@ static void install_view(struct model *m, struct raw *w, uint32_t arg, struct mo
 			       .lease_end_ns = LEASE_NS };
 
 	run(m, w, &view, o);
-	for (uint8_t n = 0; n < m->nodes && m->config->combine; n++) {
-		struct peer *p = &raw_replica(w)->peers[n];
-
-		p->told = p->incarnation;
-		p->knows |= WIRE_KNOWS_COMBINE;
-	}
+	for (uint8_t n = 0; n < m->nodes && m->config->combine; n++)
+		raw_replica(w)->peers[n].told = raw_replica(w)->peers[n].incarnation;
 	if (arg & 1)
 		run(m, w, &lease, o);
 }

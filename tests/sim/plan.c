@@ -224,6 +224,7 @@ static const struct field fields[] = {
 	FIELD(fatal_damage),
 	FIELD(power_ppm),
 	FIELD(lossy_disks),
+	FIELD(upgrade),
 	FIELD(keeps_damaged),
 	FIELD(audit_batches),
 	FIELD(final_check),

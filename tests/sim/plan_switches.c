@@ -477,6 +477,12 @@ static void cut_power(struct plan *p, struct rng *r)
 	p->power_ppm = PICK32(r, 300000, 1000000);
 }
 
+static void start_outdated(struct plan *p, struct rng *r)
+{
+	(void)r;
+	p->upgrade = true;
+}
+
 static void distrust_flushes(struct plan *p, struct rng *r)
 {
 	p->lossy_disks = true;
@@ -603,6 +609,8 @@ const struct plan_switch plan_switches[] = {
 	  "crashes stop the machine, so that its disk is suspect" },
 	{ "lossy", 35, SWITCH_SERVICE, distrust_flushes, BY(overlaps.suspect_starts),
 	  "as power, with lossy_disks = 1" },
+	{ "upgrade", 15, SWITCH_SERVICE, start_outdated, BY(overlaps.upgrades),
+	  "nodes report 0.3.0 until they restart (not with lossy)" },
 	{ "slowjoin", 4, SWITCH_FAULT | SWITCH_SERVICE, slow_joins_down, BY(crashes),
 	  "long state transfers, with transactions and a small key table" },
 	{ "recovery", 15, SWITCH_FAULT | SWITCH_SERVICE, recover_unsafely,

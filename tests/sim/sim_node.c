@@ -128,6 +128,12 @@ uint32_t sim_node_ip(uint8_t node)
 }
 
 /* service_config: who joins knows nobody but itself, until a move is told to all (sim_move.h). */
+bool sim_node_is_outdated(const struct sim *s, uint8_t node)
+{
+	return s->plan.upgrade && !s->plan.lossy_disks && node < s->plan.service.founders &&
+	       s->node[node].lives <= 1;
+}
+
 static void service_config(const struct sim *s, uint8_t node, struct worker_config *c)
 {
 	const struct plan_service *p = &s->plan.service;
@@ -165,6 +171,7 @@ static void service_config(const struct sim *s, uint8_t node, struct worker_conf
 		.life = n->life,
 		.previous_life = n->previous_life,
 		.forgot = n->forgot,
+		.release = sim_node_is_outdated(s, node) ? RELEASE_0_3_0 : RELEASE_CURRENT,
 	};
 	sim_trust_configure(s, node, &c->membership);
 }
@@ -703,6 +710,7 @@ static bool round_of(struct sim *s, uint8_t node, uint16_t worker, uint32_t *ret
 		return false;
 	}
 	*ret_did = worker_poll(n->worker[worker].worker, now_ns);
+	sequencer_check(n->worker[worker].worker->sequencer);
 	s->stepping = false;
 	return true;
 }

@@ -42,7 +42,7 @@ enum sim_overlap_state {
 	X(exempt_data_missing) X(exempt_unprovable) X(exempt_few_copies) X(unsafe_recoveries)      \
 	X(salvages) X(worker_changes) X(laps) X(replays_by_read) X(final_restarts)                 \
 	X(suspect_starts) X(resumes) X(exempt_awaiting_nodes)                                      \
-	X(polls_awaiting_shadow)
+	X(polls_awaiting_shadow) X(upgrades)
 /* clang-format on */
 
 /* Counters of one seed, or their sums. */

@@ -152,7 +152,9 @@ static void check_node(struct sim *s, uint8_t node, const struct view *v, const 
 			      "M-INCARN: view %u has node %u in incarnation %u, in which it was "
 			      "left out before",
 			      v->epoch, node, v->incarnation[node]);
-	if (in && !lived(s, node, v->incarnation[node], s->service.newest.node[node].disk_id))
+	/* Unsafe recovery writes an incarnation that never runs, and later views may repeat it. */
+	if (in && !(was && v->incarnation[node] == before->incarnation[node]) &&
+	    !lived(s, node, v->incarnation[node], s->service.newest.node[node].disk_id))
 		sim_violation(s,
 			      "M-IDENT: view %u has node %u in incarnation %u, which never ran "
 			      "on the disk agreed on",
@@ -187,6 +189,18 @@ static void publish(struct sim *s, const struct view *v)
 	service->up_to_date = v->members | (v->read_only ? service->up_to_date : 0);
 	sim_edits_view(s, v);
 	sim_service_copies(s);
+}
+
+static void see_version(struct sim *s, const struct membership_state *state)
+{
+	if (state->version < s->service.newest.version)
+		sim_violation(s, "M-VERSION: the cluster version has fallen");
+	if (state->version == s->service.newest.version)
+		return;
+	s->overlaps.upgrades += s->plan.upgrade;
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (state->node[n].want != WANT_NONE && sim_node_is_outdated(s, n))
+			sim_violation(s, "M-VERSION: raised before node %u was upgraded", n);
 }
 
 void sim_service_recovered(struct sim *s, const struct membership_state *state)
@@ -363,6 +377,7 @@ static void see_state(struct sim *s, uint8_t node, const struct membership *m)
 	if (state->revision > s->service.newest.revision) {
 		uint32_t before = s->service.newest.epoch;
 
+		see_version(s, state);
 		see_evictions(s, state);
 		see_names(s, state);
 		see_free(s, state);

@@ -56,7 +56,7 @@ static bool may_bundle(const struct client_core *core, const struct client_datag
 {
 	const struct server_session *ss = &core->sessions[d->server * core->shards_max + d->shard];
 
-	return ss->state == SESSION_OPEN && wire_is_v3(ss->knows) &&
+	return ss->state == SESSION_OPEN && release_supports(ss->release, FEATURE_BUNDLES) &&
 	       bundle_may_contain(d->payload, d->bytes) && load_u64(d->payload + SESSION_AT) != 0;
 }
 

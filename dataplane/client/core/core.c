@@ -154,7 +154,7 @@ static void session_reset(struct server_session *ss)
 	ss->ping_ns = ss->pinged_ns = 0;
 	ss->ask = 0;
 	ss->attempts = 0;
-	ss->knows = 0;
+	ss->knows = ss->release = 0;
 	ss->open_due = false;
 }
 
@@ -689,6 +689,7 @@ static uint32_t output_open(struct client_core *c, struct server_session *ss, ui
 	value[WIRE_OPEN_ASKS] = peers_wanted(c, ss);
 	value[WIRE_OPEN_KNOWS] = WIRE_KNOWS_BODIES | WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH |
 				 WIRE_KNOWS_V3 | (c->restores ? WIRE_KNOWS_CLOSED : 0);
+	value[WIRE_OPEN_RELEASE] = RELEASE_CURRENT;
 	wire_message_encode(payload + WIRE_HEADER_BYTES, &m);
 	if (ss->first == 0)
 		ss->first = s->id_next;
@@ -772,23 +773,21 @@ static struct op *next_op(const struct client_core *c, const struct server_sessi
 static bool is_known(const struct client_core *c, const struct server_session *ss,
 		     const struct op *op)
 {
-	if (op->many)
-		return wire_is_v3(ss->knows);
-	if (op->poll)
-		return (ss->knows & WIRE_KNOWS_CHANGES) != 0;
+	if (op->many || op->poll)
+		return release_supports(ss->release, op->many ? FEATURE_GET_MANY : FEATURE_WATCHES);
 	if (op->type == WIRE_TXN)
 		return (ss->knows & WIRE_KNOWS_TXN) != 0;
 	if (op->txn && locked_reads_need_v3(c, op))
-		return wire_is_v3(ss->knows);
+		return release_supports(ss->release, FEATURE_READS_PAST_LOCKS);
 	if (op->txn && op->read != WIRE_READ_SNAPSHOT)
-		return (ss->knows & WIRE_KNOWS_LOCKS) != 0;
+		return release_supports(ss->release, FEATURE_TRANSACTIONS);
 	if (op->type >= WIRE_EDIT)
-		return (ss->knows & WIRE_KNOWS_EDIT) != 0;
+		return release_supports(ss->release, FEATURE_TTLS);
 	if (op->flags & WIRE_META)
-		return (ss->knows & WIRE_KNOWS_BODIES) != 0;
+		return release_supports(ss->release, FEATURE_LARGE_VALUES);
 	if (op->type == WIRE_SCAN && (op->flags & WIRE_EXCEPT))
-		return (ss->knows & WIRE_KNOWS_EXCEPT) != 0;
-	return op->type != WIRE_SCAN || (ss->knows & WIRE_KNOWS_SCAN) != 0;
+		return release_supports(ss->release, FEATURE_SCAN_EXCEPT);
+	return op->type != WIRE_SCAN || release_supports(ss->release, FEATURE_SCANS);
 }
 
 /* refuse_unknown: they go to a newer node, or end. */
@@ -806,7 +805,8 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 
 	while (!c->push.op && session_wants(c, ss)) {
 		struct op *op = next_op(c, ss);
-		bool push = op->body && op->state == OP_WAITING && (ss->knows & WIRE_KNOWS_PUSH);
+		bool push = op->body && op->state == OP_WAITING &&
+			    release_supports(ss->release, FEATURE_PUSHED_VALUES);
 		struct wire_message m = {
 			.type = op->poll ? WIRE_CHANGES : (enum wire_type)op->type,
 			.flags = op->flags,
@@ -823,15 +823,15 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 
 		if (!datagram_max_fits(c, ss, op, offset) || !is_known(c, ss, op))
 			break;
-		if (op->many) { /* a retransmission asks for one datagram, which is lost less often
-				 */
+		if (op->many) { /* a retransmission asks for one datagram, which is rarely lost */
 			m.type = WIRE_GET_MANY;
 			m.ts = (struct op_ts) { op->state == OP_RESEND ? 0 : op->many->bytes_max,
 						0 };
 		}
-		if (wire_is_v3(ss->knows))
+		if (release_supports(ss->release, FEATURE_READS_PAST_LOCKS))
 			locked_reads_mark(&c->locked_reads, &m);
-		if (op->poll && (m.flags & CHANGES_LOCKS) && wire_is_v3(ss->knows))
+		if (op->poll && (m.flags & CHANGES_LOCKS) &&
+		    release_supports(ss->release, FEATURE_HIDDEN_KEYS))
 			m.flags |= CHANGES_HIDDEN;
 		op_sent(c, ss, op);
 		m.id = op->id;

@@ -125,7 +125,8 @@ struct server_session {
 	uint8_t node;	  /* that answered here last: who a session is with, and was */
 	uint8_t ask;	  /* bitmap of nodes that the OPEN due is still to be addressed to */
 	uint8_t attempts; /* OPENs sent */
-	uint8_t knows;	  /* OPEN: WIRE_KNOWS_* of the node's release */
+	uint8_t knows;	  /* OPEN: the node's WIRE_KNOWS_* */
+	uint8_t release;  /* OPEN: the node's (enum release) */
 	bool open_due;
 	bool ready;
 	struct op_list updates, reads; /* waiting; separate, so that neither blocks the other */

@@ -202,6 +202,7 @@ static void on_opened(struct client_core *c, struct server_session *ss, uint8_t 
 	c->origin = m->ts.writer ? m->ts.writer : c->origin;
 	session_opened(c, ss, m, incarnation);
 	ss->knows = m->value[WIRE_OPENED_KNOWS];
+	ss->release = wire_release(m);
 	retry_opened(c, ss, was);
 	s->window = (uint32_t)min_u64(window, s->window);
 	if (!c->shard_count)
@@ -295,7 +296,7 @@ static void on_locked(struct client_core *c, struct server_session *ss, struct o
 		op_give_up(c, op);
 	else if (op->txn || !retry_locked(c, op))
 		result_take(c, op, m, 0, session_index(c, ss));
-	else if (op->type == WIRE_GET && wire_is_v3(ss->knows))
+	else if (op->type == WIRE_GET && release_supports(ss->release, FEATURE_READS_PAST_LOCKS))
 		locked_reads_offer(c, op);
 }
 

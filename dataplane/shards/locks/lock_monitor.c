@@ -96,8 +96,8 @@ bool lock_monitor_defers(struct shards *s, const struct wire_header *h,
 	struct replica_client client = replica_client(s->base->replica[h->shard], h->session);
 	const struct entry *e;
 
-	if (!client.known || (client.knows & WIRE_KNOWS_LOCKS) || m->key_bytes == 0 ||
-	    lock_is_step(m))
+	if (!client.known || release_supports(client.release, FEATURE_TRANSACTIONS) ||
+	    m->key_bytes == 0 || lock_is_step(m))
 		return false;
 	if (replica_lock_activity(s->base->replica[h->shard])->wait_slots != 0)
 		return false; /* the Raft engine lets the request wait for the unlock */

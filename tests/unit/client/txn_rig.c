@@ -160,7 +160,7 @@ static void accept_session(struct txn_rig *r, uint32_t client, uint64_t id)
 	/* Session 1, incarnation 1, one shard, one node, a window of 256. */
 	static const uint8_t opened[WIRE_OPEN_BYTES] = {
 		[0] = 1,  [8] = 1,  [12] = 1,
-		[14] = 1, [17] = 1, [WIRE_OPENED_KNOWS] = WIRE_KNOWS_EDIT | WIRE_KNOWS_LOCKS
+		[14] = 1, [17] = 1, [WIRE_OPENED_KNOWS] = WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH
 	};
 
 	post(r, client,

@@ -595,41 +595,6 @@ static void one_clock_is_no_majority(void **state)
 	end();
 }
 
-/* Between two HELLOs the others are made to believe it; tests/upgrade has real ones. */
-static void an_older_release(void **state)
-{
-	begin(state);
-	assert_int_equal(get("k"), STATUS_NOT_FOUND);
-	for (uint8_t n = 0; n < 2; n++)
-		worker_replica(rig.node[n].worker, 0)->peers[2].knows = 0;
-	assert_int_equal(put_for("k", EDIT_IN, 1000), STATUS_OLD_RELEASE);
-	assert_int_equal(done.node, 2);
-	rig_turn(100 * MS);
-	assert_int_equal(get("k"), STATUS_NOT_FOUND);
-	assert_int_equal(put_for("k", EDIT_IN, 1000), STATUS_OK);
-	end();
-}
-
-/* One that is down, and was last heard with an older release, keeps no lock from ending. */
-static void an_older_node_that_is_away(void **state)
-{
-	struct view v = { .epoch = 2, .members = 3, .homes = 7, .since = { 1, 1 } };
-
-	begin(state);
-	assert_int_equal(put_for("k", EDIT_IN, 50), STATUS_OK);
-	rig_stop(2);
-	rig_turn(MS);
-	for (uint8_t n = 0; n < RIG_NODES; n++)
-		v.incarnation[n] = rig.node[n].sb.incarnation;
-	rig_install(&v);
-	for (uint8_t n = 0; n < 2; n++)
-		worker_replica(rig.node[n].worker, 0)->peers[2].knows = 0;
-	rig_turn(100 * MS);
-	assert_int_equal(put_for("other", EDIT_IN, 1000), STATUS_OLD_RELEASE);
-	assert_int_equal(get("k"), STATUS_NOT_FOUND);
-	end();
-}
-
 int main(void)
 {
 	static int raft = 1;
@@ -654,8 +619,6 @@ int main(void)
 		BOTH(narrow_links),
 		cmocka_unit_test(one_clock_is_no_majority),
 		BOTH(no_more_time_than_given),
-		BOTH(an_older_release),
-		cmocka_unit_test(an_older_node_that_is_away),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

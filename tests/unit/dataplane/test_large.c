@@ -472,46 +472,6 @@ static void who_lags_catches_up(void **state)
 }
 
 /*
- * A cluster with one node of an older release takes small values only, and says so. Engine raft: a
- * node that comes back with an older release gets nothing that it would take for something else.
- */
-static void an_older_release(void **state)
-{
-	struct view v = { .epoch = 2, .members = 7 };
-	struct replica *r;
-
-	begin_at(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 4);
-	replica_limits(worker_replica(rig.node[2].worker, 0))->values = 0;
-	rig_turn(100000000);
-	assert_int_equal(put("k", 1, 20000), STATUS_OLD_RELEASE);
-	assert_int_equal(put("k", 2, 500), STATUS_OK);
-	replica_limits(worker_replica(rig.node[2].worker, 0))->values = 20;
-	rig_turn(100000000);
-	assert_int_equal(put("k", 3, 20000), STATUS_OK);
-	if (!*state) {
-		end();
-		return;
-	}
-	rig_stop(2);
-	assert_int_equal(put("k", 4, 20000), STATUS_OK);
-	rig_start(2);
-	r = worker_replica(rig.node[2].worker, 0);
-	replica_limits(r)->values = 0;
-	for (uint8_t n = 0; n < 3; n++) {
-		v.incarnation[n] = rig.node[n].sb.incarnation;
-		v.since[n] = n == 2 ? 2 : 1;
-	}
-	rig_install(&v);
-	rig_turn(1000000000);
-	assert_true(raft_shard_applied(r) <
-		    raft_shard_applied(worker_replica(rig.node[0].worker, 0)));
-	replica_limits(r)->values = 20;
-	rig_turn(1000000000);
-	expect(2, "k", 4, 20000);
-	end();
-}
-
-/*
  * Engine raft: who starts while another node is away never hears what that one takes. That makes it
  * no older release.
  */
@@ -861,7 +821,6 @@ int main(void)
 		cmocka_unit_test_prestate(all_start_again, &raft),
 		cmocka_unit_test(body_reuses_memory_of_raft_entries),
 		cmocka_unit_test(shard_reuses_memory_of_another),
-		cmocka_unit_test(an_older_release),
 		cmocka_unit_test_prestate(an_older_release, &raft),
 		cmocka_unit_test(while_one_is_away),
 		cmocka_unit_test(a_joiner_gets_them),

@@ -71,7 +71,7 @@ static void receive(uint8_t from, const uint8_t *payload, uint32_t bytes)
 
 	memcpy(copy, payload, bytes);
 	if (net.old_release && first[0] == WIRE_OPENED)
-		first[WIRE_MESSAGE_BYTES + WIRE_OPENED_KNOWS] &= (uint8_t)~WIRE_KNOWS_V3;
+		store_u32(first + 20, RELEASE_0_2_0);
 	if (net.forges_parts && first[0] == WIRE_VALUES && load_u32(first + 16) != 0) {
 		first[15] ^= 1; /* another execution, with another value */
 		copy[bytes - 1] ^= 1;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The size of frames to one peer, over ways that shrink, grow, lose frames, and lead to old nodes.
+ * The size of frames to one peer, over ways that shrink, grow, lose frames, and lead nowhere.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,7 +18,7 @@ static struct way {
 	uint64_t now_ns;
 	uint32_t carries; /* payload */
 	uint32_t loss_permille, random;
-	bool silent; /* dead, or of an older release */
+	bool silent; /* dead */
 	bool dead;
 	uint64_t frames, bytes; /* asked */
 	uint64_t rtt_ns;
@@ -45,7 +45,6 @@ static void go_on(uint64_t ms)
 		struct path_probes probes;
 
 		way.now_ns += 5 * MS;
-		path_heard(&way.path, !way.dead, way.now_ns);
 		if (!path_tick(&way.path, way.now_ns, &probes))
 			continue;
 		assert_in_range(probes.count, 1, PATH_PROBES);
@@ -162,29 +161,24 @@ static void ports(void **state)
 	assert_int_equal(way.path.size, PATH_PROBE_MIN);
 }
 
-/* An old node answers nothing: it gets what our port carries, and is asked less and less. */
-static void old_node(void **state)
+/* A peer that answers nothing gets what our port carries, and is asked less and less. */
+static void silent_peer(void **state)
 {
 	(void)state;
 	make_way(FRAME_PAYLOAD_MAX);
 	way.silent = true;
-	go_on(1450); /* not known yet: many asks may get lost */
-	assert_false(path_knows(&way.path) || path_silent(&way.path));
-	go_on(100);
-	assert_true(path_silent(&way.path));
 	go_on(60000);
-	assert_true(path_silent(&way.path));
+	assert_false(path_knows(&way.path));
 	assert_int_equal(way.path.size, FRAME_PAYLOAD_MAX);
 	assert_in_range(way.frames, 10, 40);
 	path_set_port(&way.path, 1432, way.now_ns);
 	assert_int_equal(way.path.size, 1432);
 	path_set_port(&way.path, 1472, way.now_ns);
 	assert_int_equal(way.path.size, 1472);
-	/* It is brought up to date, and asks us in its turn. */
+	/* It starts, and asks us in its turn. */
 	way.silent = false;
 	path_told(&way.path, FRAME_PAYLOAD_MAX, way.now_ns);
 	assert_true(path_knows(&way.path));
-	assert_false(path_silent(&way.path));
 	go_on(50);
 	assert_true(path_answers(&way.path));
 	/* And back again: what was learned of the way of then means nothing any more. */
@@ -195,24 +189,6 @@ static void old_node(void **state)
 	go_on(10000);
 	assert_false(path_answers(&way.path) || path_knows(&way.path));
 	assert_int_equal(path_carries(&way.path), FRAME_PAYLOAD_MAX);
-}
-
-/* A dead node answers nothing either; when it is back, that says nothing of its release. */
-static void dead_node(void **state)
-{
-	(void)state;
-	make_way(FRAME_PAYLOAD_MAX);
-	way.silent = way.dead = true;
-	go_on(60000);
-	assert_false(path_silent(&way.path));
-	way.dead = false;
-	go_on(1000);
-	assert_false(path_knows(&way.path) || path_silent(&way.path));
-	way.silent = false;
-	path_told(&way.path, FRAME_PAYLOAD_MAX, way.now_ns);
-	go_on(2000);
-	assert_true(path_knows(&way.path));
-	assert_false(path_silent(&way.path));
 }
 
 /* A way that loses one frame in five: no update is refused for it, and the size is mostly right. */
@@ -259,9 +235,9 @@ static void far(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(whole), cmocka_unit_test(smaller),  cmocka_unit_test(changes),
-		cmocka_unit_test(ports), cmocka_unit_test(old_node), cmocka_unit_test(dead_node),
-		cmocka_unit_test(lossy), cmocka_unit_test(far),	     cmocka_unit_test(sure),
+		cmocka_unit_test(whole), cmocka_unit_test(smaller),	cmocka_unit_test(changes),
+		cmocka_unit_test(ports), cmocka_unit_test(silent_peer), cmocka_unit_test(lossy),
+		cmocka_unit_test(far),	 cmocka_unit_test(sure),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -84,7 +84,7 @@ static void send_all(void)
 
 		assert_true(bytes <= datagram_max_bytes(core, server));
 		if (net.old_client && first[0] == WIRE_OPEN) {
-			first[WIRE_MESSAGE_BYTES + WIRE_OPEN_KNOWS] &= (uint8_t)~WIRE_KNOWS_PUSH;
+			first[WIRE_MESSAGE_BYTES + WIRE_OPEN_RELEASE] = RELEASE_F2941333;
 			wire_seal(payload, bytes);
 		}
 		buf.bytes = frame_udp_finish(data, bytes, &net.source, &to);
@@ -301,16 +301,12 @@ static void small_datagrams(void **state)
 	assert_pushed(PIECE_PARTS * PUSH_PIECES_MAX);
 }
 
-static void old_releases_pull(void **state)
+static void old_clients_pull(void **state)
 {
 	begin(state);
-	replica_of(2)->peers[0].hello_ns = UINT64_MAX;
-	rig_turn(2 * RIG_TURN_NS);
-	replica_of(0)->peers[2].knows &= (uint8_t)~WIRE_KNOWS_PUSH;
-	core->sessions[0].knows &= (uint8_t)~WIRE_KNOWS_PUSH;
+	core->sessions[0].release = RELEASE_F2941333;
 	run(WIRE_PUT, 0, 1, 1024);
-	assert_int_equal(net.sent[WIRE_OFFER], 2);
-	assert_int_equal(net.sent[WIRE_WANT], 3 + 2); /* requests and confirmations */
+	assert_int_equal(net.sent[WIRE_WANT], 1);
 	assert_int_equal(net.sent[WIRE_PIECE], 3);
 	net.old_client = true;
 	run(WIRE_GET, 1, 1, 1024);
@@ -378,36 +374,6 @@ static void refused_update_stays_refused(void **state)
 	rig_turn(5 * MS);
 	submit(WIRE_GET, 0, 1, 1100);
 	assert_int_equal(next_status(), STATUS_NOT_FOUND);
-}
-
-/* With an older peer, pushed updates hold slots. New ones arrive just as those become free. */
-static void pushed_updates_do_not_starve_the_queue(void **state)
-{
-	const uint32_t slots = TRANSFERS_CLIENTS + TRANSFERS_PUSHED;
-	uint32_t started = 0;
-	struct large *l;
-
-	begin(state);
-	l = &rig.node[0].worker->large;
-	rig.node[2].net.down = true;
-	rig_turn(2 * RIG_TURN_NS);
-	replica_of(0)->peers[2].knows &= (uint8_t)~WIRE_KNOWS_PUSH;
-	for (uint32_t key = 0; key <= slots; key++)
-		submit(WIRE_PUT, 0, key, key < slots ? 1024 : BYTES_MAX);
-	send_all();
-	rig_turn(MS / 2);
-	assert_int_equal(l->queue.count, 1);
-	for (uint32_t i = 0; i < slots; i++) {
-		transfer_drop(l, &l->transfers[i]);
-		submit(WIRE_PUT, 0, slots + 1 + i, 1024);
-	}
-	send_all();
-	rig_turn(MS / 2);
-	for (uint32_t i = 0; i < l->end; i++)
-		started += l->transfers[i].reference.bytes == BYTES_MAX;
-	assert_int_equal(started, 1);
-	rig.node[2].net.down = false;
-	finish();
 }
 
 static uint64_t last_entry(uint8_t node)
@@ -532,12 +498,11 @@ int main(void)
 		HERMES(lost_fragments_are_requested),
 		RAFT(lost_fragments_are_requested),
 		HERMES(small_datagrams),
-		HERMES(old_releases_pull),
+		HERMES(old_clients_pull),
 		HERMES(other_address_gets_no_fragments),
 		HERMES(timeout_between_datagrams),
 		HERMES(refused_update_stays_refused),
 		RAFT(refused_update_stays_refused),
-		HERMES(pushed_updates_do_not_starve_the_queue),
 		RAFT(reordered_entry_loses_its_body),
 		cmocka_unit_test(stage_rejects_wrong_fragments),
 		cmocka_unit_test(stage_assembles_the_largest_value),

@@ -70,7 +70,7 @@ static void open_session(uint8_t n)
 	session[n] = 0;
 	assert_int_equal(call(n, m)->status, STATUS_OK);
 	assert_true(rig.reply[0].value[WIRE_OPENED_KNOWS] & WIRE_KNOWS_SCAN);
-	assert_true(wire_is_v3(rig.reply[0].value[WIRE_OPENED_KNOWS]));
+	assert_true(rig.reply[0].value[WIRE_OPENED_KNOWS] & WIRE_KNOWS_V3);
 	session[n] = rig.reply[0].session;
 }
 

@@ -514,18 +514,6 @@ static void a_tombstone_stays_until_the_record_is_replaced(void **state)
 	assert_true(fence_admits_collection(s, &tombstone));
 }
 
-static void an_old_node_does_not_pin_tombstones(void **state)
-{
-	(void)state;
-	begin(0, add(A), add(B), 0);
-	finish();
-	rig.loses = WIRE_HELLO;
-	run_for(MS / 2);
-	worker_replica(rig.node[0].worker[0], 0)->peers[2].knows &= (uint8_t)~WIRE_KNOWS_VERIFY;
-	run_for(7 * MS);
-	assert_int_equal(rig.node[0].worker[0]->shards.fence.board->pinned, UINT64_MAX);
-}
-
 static void a_backup_pauses_the_sequencer_from_any_worker(void **state)
 {
 	const struct wire_header header = { .kind = WIRE_PEER, .shard = 1 };
@@ -971,7 +959,6 @@ int main(void)
 		TEST(a_part_whose_record_is_lost_everywhere_is_discarded),
 		TEST(a_part_waits_for_its_record_from_another_node),
 		TEST(a_tombstone_stays_until_the_record_is_replaced),
-		TEST(an_old_node_does_not_pin_tombstones),
 		TEST(a_backup_pauses_the_sequencer_from_any_worker),
 		TEST(large_values_need_no_locks),
 		TEST(a_stalled_worker_does_not_keep_other_keys_fenced),

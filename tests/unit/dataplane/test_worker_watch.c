@@ -29,7 +29,7 @@ static void receive(uint8_t from, const uint8_t *payload, uint32_t bytes)
 {
 	client_core_input(core, from, payload, bytes, rig.now_ns);
 	for (uint32_t i = 0; acts_as_old && i < RIG_NODES * core->shards_max; i++)
-		core->sessions[i].knows &= (uint8_t)~WIRE_KNOWS_V3;
+		core->sessions[i].release = RELEASE_0_2_0;
 }
 
 /* Like an application, the client runs only after input or at the core's deadline. */
@@ -275,7 +275,7 @@ static void watches_that_cannot_wait_stay_at_their_node(void **state)
 	assert_int_equal(watch_gaps(w), gaps);
 }
 
-/* Without WIRE_KNOWS_V3 in its sessions, the client sends what release 0.2.0 does. */
+/* With that release in its sessions, the client sends what release 0.2.0 does. */
 static enum status first_status(uint8_t kind, bool is_old)
 {
 	const struct watch_event *e;

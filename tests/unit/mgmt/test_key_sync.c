@@ -207,7 +207,6 @@ static struct node {
 	uint16_t editing; /* the client that `file` adds or removes, or 0 */
 	uint32_t paused;  /* for this many ticks */
 	bool side, disk_full;
-	bool old; /* it runs 0.2.0, with `stored` as its key file */
 } node[NODES];
 
 static enum { UNUSED, IN_DOUBT, ADDED, REMOVED } client[PRINCIPALS];
@@ -279,7 +278,6 @@ static void step(uint8_t n)
 
 	for (uint8_t peer = 0; peer < node_count; peer++) {
 		cluster.alive |= (uint8_t)((peer != n && node[peer].side == x->side) << peer);
-		cluster.old |= (uint8_t)(node[peer].old << peer);
 		cluster.fingerprint[peer] = node[peer].stored.fingerprint;
 	}
 	key_sync_begin(&x->sync, &cluster, now_ns);
@@ -330,7 +328,7 @@ static void run(uint32_t ticks)
 		for (uint8_t n = 0; n < node_count; n++) {
 			if (node[n].paused != 0)
 				node[n].paused--;
-			else if (!node[n].old)
+			else
 				step(n);
 			check(&node[n].sync);
 		}
@@ -452,32 +450,6 @@ static void rotation_reaches_a_node_that_was_down(void **state)
 	assert_int_equal(credential_common_secrets(c, &node[2].sync.keys.node.credential), 2);
 }
 
-static void outdated_node_cannot_commit_during_an_upgrade(void **state)
-{
-	(void)state;
-	start(3, 1);
-	node[2].old = true;
-	run(3 * SECOND);
-	node[1].side = true;
-	for (uint16_t c = 1; c <= 2; c++) { /* the second change precedes the copy of the first */
-		begin_edit(&node[0], c);
-		run(8 * SECOND);
-		assert_int_equal(client[c], REMOVED);
-	}
-	node[2].stored = node[0].stored;
-	node[0].side = true;
-	node[1].side = false;
-	boot(1);
-	begin_edit(&node[1], next_client++);
-	run(8 * SECOND);
-	assert_int_equal(client[3], IN_DOUBT);
-	assert_false(node[1].sync.committed);
-	node[0].side = false;
-	run(8 * SECOND);
-	assert_null(keyring_find(&node[1].sync.keys, 1));
-	assert_true(node[1].sync.committed && now_ns < node[1].sync.current_until_ns);
-}
-
 static void slow_peer_is_not_manual(void **state)
 {
 	(void)state;
@@ -540,7 +512,6 @@ int main(void)
 		cmocka_unit_test_setup(new_file_is_not_obsolete, setup),
 		cmocka_unit_test_setup(file_wins_only_after_a_downgrade_or_in_a_new_cluster, setup),
 		cmocka_unit_test_setup(saving_needs_no_free_space, setup),
-		cmocka_unit_test_setup(outdated_node_cannot_commit_during_an_upgrade, setup),
 		cmocka_unit_test_setup(slow_peer_is_not_manual, setup),
 		cmocka_unit_test_setup(equal_ballots_converge, setup),
 		cmocka_unit_test_setup(delayed_proposal_keeps_a_revocation, setup),

@@ -110,10 +110,6 @@ static void rig_send(struct rig *r, uint8_t from, uint8_t to, const struct raft_
 		p->bytes = raft_message_bytes(m);
 		must(p->bytes <= sizeof(p->data));
 		raft_message_encode(p->data, m);
-		/* Byte 7 of what usage.c tells in four reports. */
-		if (r->node[from].old && m->type == MEMBERSHIP_REPORT &&
-		    load_u64(m->payload) % 4 == 2)
-			p->data[p->bytes - 2] = 0;
 		if (!r->replay)
 			r->old[r->olds++ % RIG_OLD] = *p;
 	}

@@ -55,7 +55,6 @@ struct rig_node {
 	bool unleased;
 	uint8_t stuck, raft_nodes, raft_voters;
 	uint8_t late; /* stall_encode */
-	bool old;     /* of a release that does not say how late it is */
 	/* With rig.lives: of this process, and the one before it on this machine. */
 	uint32_t life, previous_life;
 	bool forgot;

@@ -105,12 +105,6 @@ static void restart_all(void)
 		rig_open(n, CLIENT, FIRST_ID + 1);
 }
 
-static void downgrade(uint8_t node)
-{
-	for (uint8_t n = 0; n < 3; n++)
-		rig_nodes[n].r->peers[node].knows &= (uint8_t)~WIRE_KNOWS_COMBINE;
-}
-
 static void each_request_has_its_own_version_and_result(void **state)
 {
 	(void)state;
@@ -301,44 +295,6 @@ static void an_ack_of_an_aborted_attempt_does_not_count(void **state)
 	assert_int_equal(rig_answers[3], 0);
 }
 
-static void an_older_release_prevents_combining(void **state)
-{
-	(void)state;
-	downgrade(2);
-	start_two_incrs();
-	rig_settle();
-	assert_sum(1, BASE + 1, 101);
-	assert_sum(2, BASE + 2, 102);
-}
-
-static void a_downgraded_node_gets_an_anonymous_update(void **state)
-{
-	(void)state;
-	start_two_incrs();
-	rig_drop_all();
-	downgrade(2);
-	rig_run(60);
-	assert_sum(2, EXCLUSIVE, 102);
-	assert_int_equal(rig_entry(2, KEY)->base, 0);
-	assert_int_equal(hermes_of(rig_nodes[2].r)->manifests.staged_next, 0);
-}
-
-static void a_downgraded_node_cannot_commit_superseded_requests(void **state)
-{
-	uint8_t winner = rig_newer(0, 1, COMBINED), loser = !winner;
-
-	(void)state;
-	for (uint64_t id = 1; id <= 4; id++)
-		rig_put(id <= 2 ? loser : winner, KEY, id, "x");
-	release_key();
-	rig_drop_all();
-	downgrade(2);
-	rig_run(100);
-	rig_answered(1, STATUS_UNKNOWN, 0);
-	rig_answered(2, STATUS_UNKNOWN, 0);
-	rig_answered(4, STATUS_OK, COMBINED);
-}
-
 /*
  * Fails a coordinator whose combined update has reached only node 0. Returns the other survivor,
  * which loses a tie at `version` against the coordinator if `loses` is true.
@@ -384,117 +340,6 @@ static void a_retry_recognizes_the_first_put_of_a_full_update(void **state)
 	rig_answered(1, STATUS_OK, BASE + STEP_BLIND);
 }
 
-static void a_put_is_not_rerun_after_an_update_that_lost_its_base(void **state)
-{
-	struct view v = *replica_view(rig_nodes[0].r);
-	struct rig_packet inv;
-
-	(void)state;
-	/* Node 1 commits node 0's PUT with a replay and increments the value. */
-	incr(1, 1);
-	incr(1, 2);
-	rig_drop_all();
-	for (int ms = 0; ms < 100 && !rig_find(WIRE_INV, 1, 0); ms++)
-		rig_tick(1, 1);
-	deliver_all(WIRE_INV, 1, -1);
-	deliver_all(WIRE_ACK, -1, 1);
-	rig_holds(1, KEY, HERMES_WRITE, EXCLUSIVE, "102");
-	inv = *rig_find(WIRE_INV, 1, 0);
-	/* Node 0 learns of the increments from a downgraded node. */
-	inv.epoch = ++v.epoch;
-	inv.from = 2;
-	inv.m.prior = 0;
-	inv.m.request_id = (struct request_id) { 0, 0 };
-	v.recovered = 0;
-	rig_install(&v);
-	rig_give(&inv);
-	rig_run(100);
-	rig_holds(0, KEY, HERMES_VALID, EXCLUSIVE, "102");
-	rig_answered(FIRST_ID, STATUS_UNKNOWN, 0);
-}
-
-static void a_downgraded_node_cannot_order_a_put_before_an_exclusive_update(void **state)
-{
-	(void)state;
-	release_key();
-	downgrade(2);
-	rig_put(0, KEY, 1, "7");
-	for (uint8_t n = 0; n < 3; n++)
-		deliver_update(0, n);
-	rig_find(WIRE_ACK, 2, 0)->m.ts = (struct op_ts) { EXCLUSIVE, writer_make(2, 1) };
-	deliver_all(WIRE_ACK, -1, 0);
-	rig_answered(1, STATUS_UNKNOWN, 0);
-}
-
-static void a_superseded_put_ends_if_a_peer_lacks_the_winners_base(void **state)
-{
-	uint8_t winner = rig_newer(0, 1, BASE + STEP_BLIND), loser = !winner;
-
-	(void)state;
-	release_key();
-	rig_put(loser, KEY, 1, "7");
-	rig_drop_all();
-	rig_put(winner, KEY, 2, "8");
-	incr(winner, 3);
-	incr(winner, 4);
-	rig_settle();
-	rig_holds(loser, KEY, HERMES_TRANS, EXCLUSIVE + STEP_BLIND, "10");
-	rig_entry(2, KEY)->base = 0; /* as if received from a downgraded node */
-	rig_get(loser, KEY, 5);
-	rig_run(100);
-	rig_answered(1, STATUS_UNKNOWN, 0);
-	rig_answered(5, STATUS_OK, EXCLUSIVE + STEP_BLIND);
-}
-
-static void a_downgraded_node_copies_an_exclusive_update_as_unbased(void **state)
-{
-	struct view v = *replica_view(rig_nodes[0].r);
-	const struct wire_message *copy;
-	struct rig_packet fetch;
-
-	(void)state;
-	fetch = *rig_find(WIRE_ACK, 2, 0);
-	start_two_incrs();
-	rig_drop_all();
-	downgrade(2);
-	rig_nodes[0].r->view.shadows = replica_bit(2);
-	fetch.m = (struct wire_message) { .type = WIRE_FETCH };
-	rig_give(&fetch);
-	rig_nodes[0].r->view = v;
-	assert_non_null(rig_find(WIRE_COPY, 0, 2));
-	copy = &rig_find(WIRE_COPY, 0, 2)->m;
-	assert_int_equal(copy->ts.version, EXCLUSIVE);
-	assert_true(entry_is_unbased(copy->flags, copy->ts.version, copy->prior));
-}
-
-static void a_node_of_unknown_release_gets_no_combined_update(void **state)
-{
-	struct rig_packet fetch = *rig_find(WIRE_ACK, 2, 0), put;
-	struct replica *r = rig_nodes[0].r;
-
-	(void)state;
-	start_two_incrs();
-	put = fetch;
-	put.bytes[0] = 'k' + KEY;
-	put.m = (struct wire_message) { .type = WIRE_INV,
-					.key_bytes = 1,
-					.id = hermes_no_op_id(rig_nodes[2].r),
-					.ts = { EXCLUSIVE - STEP_EXCLUSIVE + STEP_BLIND,
-						writer_make(2, 1) } };
-	fetch.m = (struct wire_message) { .type = WIRE_FETCH };
-	for (int announced = 0; announced < 2; announced++) {
-		rig_drop_all();
-		r->peers[2].told = announced ? r->peers[2].incarnation : 0;
-		rig_give(&put);
-		r->view.shadows = replica_bit(2);
-		rig_give(&fetch);
-		r->view.shadows = 0;
-		assert_int_equal(rig_find(WIRE_INV, 0, 2) != NULL, announced);
-		assert_int_equal(rig_find(WIRE_COPY, 0, 2) != NULL, announced);
-		assert_null(rig_find(WIRE_ACK, 0, 2));
-	}
-}
-
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -512,16 +357,8 @@ int main(void)
 		CASE(concurrent_puts_commit_in_one_round),
 		CASE(single_updates_do_not_starve),
 		CASE(an_ack_of_an_aborted_attempt_does_not_count),
-		CASE(an_older_release_prevents_combining),
-		CASE(a_downgraded_node_copies_an_exclusive_update_as_unbased),
-		CASE(a_node_of_unknown_release_gets_no_combined_update),
-		CASE(a_downgraded_node_gets_an_anonymous_update),
-		CASE(a_downgraded_node_cannot_commit_superseded_requests),
 		CASE(a_retry_with_a_queue_recognizes_its_original),
 		CASE(a_retry_recognizes_the_first_put_of_a_full_update),
-		CASE(a_put_is_not_rerun_after_an_update_that_lost_its_base),
-		CASE(a_downgraded_node_cannot_order_a_put_before_an_exclusive_update),
-		CASE(a_superseded_put_ends_if_a_peer_lacks_the_winners_base),
 	};
 
 	return cmocka_run_group_tests_name("combine", tests, NULL, NULL);

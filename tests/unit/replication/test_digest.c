@@ -9,13 +9,12 @@
 
 static struct view view;
 static uint64_t request;
-static uint8_t legacy; /* bitmap: nodes that behave like a release before 0.2.0 */
 
 static void configure(struct replica_config *c)
 {
 	c->join_delta = true;
 	c->join_streams = 4;
-	c->reconcile = !(legacy & 1u << c->node);
+	c->reconcile = true;
 	c->keys_max = 20000u >> c->node; /* the digests differ in size */
 	c->session_window = 4;
 	c->hello_ns = 4 * MS;
@@ -81,16 +80,9 @@ static int setup(void **state)
 	return 0;
 }
 
-static int setup_legacy(void **state)
-{
-	legacy = 0x1;
-	return setup(state);
-}
-
 static int teardown(void **state)
 {
 	(void)state;
-	legacy = 0;
 	rig_free();
 	return 0;
 }
@@ -244,17 +236,6 @@ static void repeated_view_changes_lead_to_a_full_walk(void **state)
 	next_view(0x3, 0x4);
 	expect_joined();
 	assert_int_equal(rig_counters(0)->stubs_sent, KEYS);
-}
-
-static void legacy_donor_receives_no_new_requests(void **state)
-{
-	(void)state;
-	leave();
-	next_view(0x3, 0x4);
-	expect_joined();
-	assert_int_equal(rig_counters(0)->stubs_sent, KEYS);
-	assert_int_equal(rig_counters(0)->bad_request, 0);
-	assert_false(join()->session_ranges);
 }
 
 static void malformed_requests_are_rejected(void **state)
@@ -413,16 +394,6 @@ static void shadow_of_an_earlier_epoch_prevents_validation(void **state)
 	rig_holds(0, KEY, HERMES_INVALID, 2, "v");
 }
 
-static void legacy_member_prevents_validation(void **state)
-{
-	(void)state;
-	restart(ALL);
-	next_view(ALL, 0);
-	rig_run(40);
-	assert_false(replica_status(rig_nodes[1].r).unverified);
-	assert_int_equal(valid_keys(1), 0);
-}
-
 /* Node 1 has recovered an update that its coordinator has not yet written to disk. */
 static void update_in_flight_is_not_validated(void **state)
 {
@@ -442,8 +413,7 @@ static void update_in_flight_is_not_validated(void **state)
 	rig_holds(1, KEY, HERMES_INVALID, 4, "in flight");
 }
 
-#define TEST(name)	  cmocka_unit_test_setup_teardown(name, setup, teardown)
-#define LEGACY_TEST(name) cmocka_unit_test_setup_teardown(name, setup_legacy, teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 static void expect_silent_peer_reported(void)
 {
@@ -481,7 +451,6 @@ int main(void)
 		TEST(delayed_inv_does_not_remove_a_matched_key),
 		TEST(view_change_restarts_the_comparison),
 		TEST(repeated_view_changes_lead_to_a_full_walk),
-		LEGACY_TEST(legacy_donor_receives_no_new_requests),
 		TEST(malformed_requests_are_rejected),
 		TEST(identical_keys_are_validated_without_replays),
 		TEST(differing_key_is_not_validated),
@@ -491,7 +460,6 @@ int main(void)
 		TEST(unfinished_pass_validates_nothing),
 		TEST(lone_member_and_shadow_report_no_pass),
 		TEST(shadow_of_an_earlier_epoch_prevents_validation),
-		LEGACY_TEST(legacy_member_prevents_validation),
 		TEST(update_in_flight_is_not_validated),
 		TEST(silent_peer_is_reported_for_exclusion),
 	};

@@ -331,11 +331,6 @@ static void delayed_duplicate_does_not_repeat_a_command(void **state)
 	assert_int_equal(rig_leader(r), transfer.node);
 	deliver_again(r, packet);
 	assert_int_equal(rig_newest(r)->copies_min, 2);
-
-	/* Earlier releases send no term, and their commands must still run. */
-	store_u32(packet.data + 4, 0);
-	deliver_again(r, packet);
-	assert_int_equal(rig_newest(r)->copies_min, 1);
 	rig_destroy(r);
 }
 

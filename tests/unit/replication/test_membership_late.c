@@ -112,25 +112,6 @@ static void all_or_most_of_them_stay(void **state)
 	}
 }
 
-/* Three of five run a release that does not say how late they are; all five are, more or less. */
-static void who_says_so_is_no_later_than_the_silent(void **state)
-{
-	struct rig *r = rig_served(5, 0);
-	uint8_t leader = rig_leader(r);
-	uint32_t epoch;
-
-	(void)state;
-	for (uint8_t n = 0; n < 5; n++)
-		r->node[n].old = n != leader && n != (leader + 1) % 5;
-	rig_run(r, SECOND);
-	epoch = rig_newest(r)->epoch;
-	for (uint8_t n = 0; n < 5; n++)
-		r->node[n].late = n == leader ? THIRD : FIFTH;
-	rig_run(r, 5 * SECOND);
-	assert_int_equal(rig_newest(r)->epoch, epoch);
-	rig_destroy(r);
-}
-
 /* 55 of each 100 ms, as a container's limit has it: the share goes up and down. */
 static void half_is_enough(void **state)
 {
@@ -648,7 +629,6 @@ int main(void)
 		cmocka_unit_test(the_latest_thread_counts),
 		cmocka_unit_test(one_of_three_is_left_out),
 		cmocka_unit_test(all_or_most_of_them_stay),
-		cmocka_unit_test(who_says_so_is_no_later_than_the_silent),
 		cmocka_unit_test(half_is_enough),
 		cmocka_unit_test(who_is_late_again_stays_out_for_longer),
 		cmocka_unit_test(who_copies_in_vain_stays_out_for_longer),

@@ -144,6 +144,7 @@ static void odd(struct rig *r, uint8_t node, uint8_t type, uint8_t *payload, uin
 {
 	static struct membership_actions actions;
 	struct raft_message m = { .type = type,
+				  .id = RELEASE_CURRENT,
 				  .payload = payload,
 				  .payload_bytes = (uint16_t)bytes };
 	uint8_t from = (uint8_t)((node + 1) % 3);

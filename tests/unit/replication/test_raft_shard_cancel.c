@@ -124,20 +124,6 @@ static void update_waits_while_a_node_is_down(void **state)
 	rig_end();
 }
 
-static void update_waits_beside_an_old_node(void **state)
-{
-	struct replica *r = rig.node[follower].r;
-	struct raft_shard *rs = raft_shard_of(r);
-
-	(void)state;
-	put(follower, ID);
-	r->peers[third].knows &= (uint8_t)~WIRE_KNOWS_PUSH;
-	cancel_update(r, &rs->pending[rs->newest]);
-	assert_int_equal(shard_apply_type(pending_data(rs, &rs->pending[rs->newest])), WIRE_PUT);
-	expect_result(STATUS_OK);
-	rig_end();
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -145,7 +131,6 @@ int main(void)
 		cmocka_unit_test_setup(appended_update_wins, setup),
 		cmocka_unit_test_setup(retry_after_failover_ends, setup),
 		cmocka_unit_test_setup(update_waits_while_a_node_is_down, setup),
-		cmocka_unit_test_setup(update_waits_beside_an_old_node, setup),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

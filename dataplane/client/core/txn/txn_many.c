@@ -37,7 +37,7 @@ static bool group_shards(const struct txn_job *j, struct plan *p)
 
 		p->group[shard] = NO_GROUP;
 		p->open[shard] = NO_BATCH;
-		if (ss->state != SESSION_OPEN || !wire_is_v3(ss->knows) ||
+		if (ss->state != SESSION_OPEN || !release_supports(ss->release, FEATURE_GET_MANY) ||
 		    (j->client->now_ns < known->retry_ns && (known->unreadable >> shard & 1)))
 			continue;
 		p->group[shard] = (uint8_t)(known->workers != 0 ? shard % known->workers : shard);

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The cluster version: the newest release whose replicated features the cluster may use. It never
+ * falls. The leader raises it once every registered node runs a newer release. An absent node holds
+ * it back, because that node may return with an older release than it last reported.
+ *
+ * A node that is older than the version could not decode the cluster state, so the view service
+ * refuses it. Such a node gets no verdict on its identity, and therefore never starts to serve.
+ */
+#ifndef CAIRN_REPLICATION_MEMBERSHIP_VERSION_H
+#define CAIRN_REPLICATION_MEMBERSHIP_VERSION_H
+
+#include "replication/membership/membership.h"
+
+/* Returns the release in the node's last probe or report, or RELEASE_UNKNOWN. */
+uint8_t version_release_of(const struct membership *m, uint8_t node);
+
+/* Returns the newest version in this node's state or log, whether or not it is committed. */
+uint8_t version_logged(const struct membership *m);
+
+/* Returns whether the node's release is older than version_logged. */
+bool version_refuses(const struct membership *m, uint8_t node);
+
+/* ---- for the view service -------------------------------------------------------------------- */
+
+/* Notes the release that the message announces. Returns false if its sender is refused. */
+bool version_admits(struct membership *m, const struct membership_event *ev);
+
+/* Adds this node's release to its probes and reports, and sends refused nodes no Raft messages. */
+void version_finish_step(const struct membership *m, struct membership_actions *a);
+
+/*
+ * Raises the cluster version if every node allows it, in the pending proposal if there is one.
+ * Returns whether a proposal is pending.
+ */
+bool version_plan(struct membership *m);
+
+#endif
