@@ -8,7 +8,7 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 				      .alarms = &g->alarms,
 				      .timeout_ns = g->settings.timeout_ms * ALARM_MS,
 				      .by_name.seed = seed };
-	queue_init(&g->queues);
+	queue_init_all(&g->queues);
 	executor_init(&g->executor, &g->queues);
 	acl_init(&g->acl, seed);
 	pubsub_init(&g->pubsub, &g->queues, seed);
@@ -47,7 +47,7 @@ void gateway_free(struct gateway *g)
 	pubsub_free(&g->pubsub);
 	acl_free(&g->acl);
 	executor_free(&g->executor);
-	queue_free(&g->queues);
+	queue_free_all(&g->queues);
 }
 
 static size_t eviction_rank(const struct connection *c)

@@ -56,7 +56,7 @@ static void transact(struct queue *q);
 
 /* ---- queue lifecycle ---- */
 
-void queue_init(struct queues *all)
+void queue_init_all(struct queues *all)
 {
 	list_init(&all->ready);
 	list_init(&all->urgent);
@@ -84,7 +84,7 @@ static void return_buffer(struct queues *all, void *buffer, size_t bytes)
 	all->spare_buffers = buffer;
 }
 
-void queue_free(struct queues *all)
+void queue_free_all(struct queues *all)
 {
 	while (all->spare_buffers)
 		buffer_release(NULL, take_buffer(all, BACKEND_SHORT_BYTES), 0);

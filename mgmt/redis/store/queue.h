@@ -80,10 +80,10 @@ struct queues {
 };
 
 /* The caller first sets backend, alarms, timeout_ns and by_name.seed, and zeroes the rest. */
-void queue_init(struct queues *all);
+void queue_init_all(struct queues *all);
 
 /* Frees all memory. No job may be queued. */
-void queue_free(struct queues *all);
+void queue_free_all(struct queues *all);
 
 /*
  * The key's text must remain valid until the job completes. queue_add_named() takes the key's name
