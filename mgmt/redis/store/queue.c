@@ -665,9 +665,12 @@ static void run(struct queue *q, struct item *item)
 	if (q->rewrites && item_differs(item) && !item->new_value && item_type(item) != ITEM_NONE)
 		item->new_value = true;
 	bool differs = item_differs(item);
+	/* If one job does both, only a transaction can leave a tombstone for the absent key. */
+	bool needs_tombstone = item->new_value && !item->exists && !item->existed;
 
-	if (item->relied > ITEM_EXISTENCE &&
-	    (differs || (item->relied > item->known && q->first->may_write)) && needs_txn(q))
+	if ((needs_tombstone && may_transact(q)) ||
+	    (item->relied > ITEM_EXISTENCE &&
+	     (differs || (item->relied > item->known && q->first->may_write)) && needs_txn(q)))
 		transact(q);
 	else if (item->relied > item->known && !(item->relied == ITEM_EXISTENCE && differs))
 		read_item(q, item->relied);

@@ -265,6 +265,8 @@ static void apply(struct rig *r, const struct txn_key *k)
 	if (w->change == TXN_PUT)
 		buffer_add(&o.value, (struct text) { w->value, w->value_bytes });
 	must(update(r, &o, rig_find(r, name_of(k))) == CAIRN_OK || w->change == TXN_DELETE);
+	if (k->was_put && w->change == TXN_DELETE) /* even an absent key gets a tombstone */
+		r->deleted[text_hash(name_of(k), 0) % RIG_DELETED_SLOTS] = ++r->last_version;
 	buffer_free(&o.key);
 	buffer_free(&o.value);
 }

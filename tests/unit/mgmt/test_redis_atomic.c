@@ -359,6 +359,24 @@ static void test_watch_notices_an_absent_key_that_existed_meanwhile(void **state
 	talk(&a, "multi;set x 1;exec", "+OK;+QUEUED;*1 +OK");
 }
 
+static void test_watch_notices_a_key_that_one_operation_creates_and_deletes(void **state)
+{
+	static const char *const others[][2] = {
+		{ "multi;set lock 1;del lock;exec", QUEUED_2 "*2 +OK :1" },
+		{ "multi;hset lock f 1;hdel lock f;exec", QUEUED_2 "*2 :1 :1" },
+		{ "eval redis.call('set',KEYS[1],1)redis.call('del',KEYS[1]) 1 lock", "$-1" },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+		talk(&a, "watch lock", "+OK");
+		talk(&b, others[i][0], others[i][1]);
+		talk(&a, "multi;set x 1;exec;exists x lock", "+OK;+QUEUED;*-1;:0");
+	}
+	rig->lacks_txns = true;
+	talk(&b, others[0][0], others[0][1]);
+}
+
 /* The WATCH finds the key absent, and its second read shares a transaction with the creation. */
 static void test_watch_of_a_key_that_is_being_created(void **state)
 {
@@ -413,6 +431,7 @@ int main(void)
 		TEST(test_a_timeout_stops_writes_that_are_still_in_the_socket),
 		TEST(test_blind_writes_do_not_wait_for_each_other),
 		TEST(test_watch_notices_an_absent_key_that_existed_meanwhile),
+		TEST(test_watch_notices_a_key_that_one_operation_creates_and_deletes),
 		TEST(test_watch_of_a_key_that_is_being_created),
 		TEST(test_small_edits_of_large_values_are_atomic),
 	};
