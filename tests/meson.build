@@ -349,7 +349,7 @@ foreach t : unit_tests
   endif
 endforeach
 
-foreach directory : ['raft', 'replay', 'model', 'fuzz', 'smoke', 'guests', 'image', 'cluster', 'upgrade',
+foreach directory : ['raft', 'replay', 'model', 'gateway', 'fuzz', 'smoke', 'guests', 'image', 'cluster', 'upgrade',
     'provision', 'redis', 'hosted']
   subdir(directory)
 endforeach

@@ -13,7 +13,7 @@ of cairn-model, or of cairn-sequencer-model if NAME starts with seq_ or group_, 
 violated. Rigs of the Raft core alone: raft_fuzz (seeds, until one is violated), raft_reorder (the
 same with --reorder) and raft_script (like replay, in tests/raft). Any other rig: the unit test of
 that name, until one of its cases fails. The rig named traces replays the mutant's file in
-tests/sim/traces.
+tests/sim/traces. Rig gateway: seeds of cairn-gateway-sim, until one fails.
 
 Prints one line per mutant, and fails when one survives, when a script does not fail on a mutant it
 names, when a rig fails without any mutant (then a kill would prove nothing), or when an entry does
@@ -44,6 +44,8 @@ SIM_OPTIONS = {'races': ['--only', 'surges,loss,duplicates,delay'], 'only': ['--
                'three': ['--nodes', '3'],
                **{name: ['--profile', name]
                   for name in ('swarm', 'scripted', 'compaction', 'busy')}}
+# It takes its mutant from the environment, as the unit tests do, and has no --jobs.
+GATEWAY_SIM = 'cairn-gateway-sim-mutants'
 PROGRAMS = {'replay': 'cairn-replay-mutants', 'raft_script': 'cairn-raft-script-mutants'}
 
 
@@ -86,7 +88,7 @@ def claims():
 def unbuilt(table):
     """Describes each unit test and each patched source in mgmt that the mutant build omits."""
     build = apply.read(os.path.join(apply.HERE, 'meson.build'))
-    others = {*SCRIPTS, 'raft_fuzz', 'raft_reorder', 'traces'}
+    others = {*SCRIPTS, 'raft_fuzz', 'raft_reorder', 'traces', 'gateway'}
     rigs = {rig for _, _, rig, _ in table if not rig.startswith(('sim_', 'model_'))} - others
     paths = {place.path for entry in apply.all_entries() for place in entry.places
              if re.fullmatch(r'mgmt/(?!cairnutil/).*\.c', place.path)}
@@ -132,8 +134,9 @@ def run_unit(command, mutant):
 @functools.cache
 def first_violation(program, mutant, first, count):
     """The first failing seed and its violation, or None."""
+    options = [] if program[0].endswith(GATEWAY_SIM) else ['--mutant', str(mutant), '--jobs', '1']
     for start in range(first, first + count, SEEDS_PER_RUN):
-        command = [*program, '--mutant', str(mutant), '--jobs', '1', '--from', str(start),
+        command = [*program, *options, '--from', str(start),
                    '--seeds', str(min(SEEDS_PER_RUN, first + count - start))]
         done = run(command, mutant)
         found = re.search(r'seed (\d+): VIOLATION(?: after \d+ events)?: ([^\n]*)', done.stderr)
@@ -166,6 +169,8 @@ class Rigs:
             return self.seeds_of([self.program('cairn-raft-fuzz-mutants')] + about, mutant)
         if rig == 'traces':
             return self.trace(mutant)
+        if rig == 'gateway':
+            return self.seeds_of([self.program(GATEWAY_SIM)], mutant)
         if rig.startswith('sim_'):
             return self.sim(rig[len('sim_'):], mutant)
         if rig.startswith('model_'):

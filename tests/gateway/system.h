@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * system.h: replaces the clocks, the random numbers and the scripts' CPU timer of the operating
+ * system. The linker redirects the product's calls (--wrap).
+ */
+#ifndef CAIRN_TESTS_GATEWAY_SYSTEM_H
+#define CAIRN_TESTS_GATEWAY_SYSTEM_H
+
+#include "tests/gateway/run.h"
+
+void system_begin(void);
+
+/* What the monotonic clocks and the wall clock show. The argument is ignored. */
+uint64_t system_uptime_ns(void *unused);
+uint64_t system_unix_ms(void *unused);
+
+#endif
