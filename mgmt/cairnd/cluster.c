@@ -166,7 +166,8 @@ const char *cluster_status(const struct cluster_look *look)
 	uint8_t alive = cluster_living(look);
 	if (!cluster_quorum(look))
 		return CTL_CLUSTER_NO_QUORUM;
-	if (alive == 0 || s->closed || membership_is_restart_view(s))
+	if (alive == 0 || s->closed ||
+	    (membership_is_restart_view(s) && membership_supports(s, FEATURE_RECONCILED_RESTART)))
 		return CTL_CLUSTER_RECOVERING;
 	if (cluster_copies(look) < s->copies_min)
 		return CTL_CLUSTER_READ_ONLY;

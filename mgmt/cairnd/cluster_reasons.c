@@ -211,7 +211,7 @@ static void tell_whole(const struct cluster_look *look, const struct reasons *r)
 	const char *state = cluster_status(look);
 	bool led = look->service->leader < NODES_MAX;
 
-	if (look->service->awaited != 0)
+	if (look->service->awaited != 0 && (s->engine != ENGINE_RAFT || !led || look->leaderless))
 		tell_awaited(look, r);
 	else if (strcmp(state, CTL_CLUSTER_NO_QUORUM) == 0)
 		tell(r, PROBLEM_NO_QUORUM, "no quorum: this node can reach %u of %u voters%s%s",

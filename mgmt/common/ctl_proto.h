@@ -38,8 +38,7 @@
 #define CTL_FILE_LIFE	 "dataplane.life"    /* runtime: number of the last process, this boot */
 #define CTL_FILE_TIMERS	 "dataplane.timers"  /* runtime: lease_us and election_us of that process */
 #define CTL_FILE_ERROR	 "dataplane.error" /* runtime: last start error: "CAIRN-0nnn\ttext\tcure" */
-#define CTL_FILE_TRUSTED "dataplane.trusted" /* runtime: see dataplane/node_trust.c */
-#define CTL_FILE_CLEAN_STOP "clean-stop" /* data: likewise */
+#define CTL_FILE_TRUSTED "trusted" /* data: see mgmt/dataplane/node_trust.c */
 #define CTL_FILE_STREAM	 "stream-%u.wal"   /* data: log of worker %u */
 
 #define CTL_FILE_CREDENTIAL "client.key" /* runtime: credential of the node's own clients */

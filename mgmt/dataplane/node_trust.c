@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Carries the trust in the disk (replication/membership/trust.h) from one process to the next. A
- * disk is suspect unless one of two files vouches for it, so a file that is lost or torn costs only
- * time:
+ * process whose disk is trusted writes "DISK_ID INCARNATION BOOT_ID MARK" to a file in the data
+ * directory. The mark is 0 until the process stops cleanly, and then the length of its logs.
  *
- * - The runtime directory has "DISK_ID BOOT_ID" if the disk was trusted since the machine booted.
- * - The data directory has "DISK_ID INCARNATION MARK" if that incarnation stopped cleanly with a
- *   trusted disk. The mark is the length of its logs, which the next start must find again.
+ * The next process trusts the disk if the machine has not booted since, or if it finds logs of that
+ * length. In any other case the disk is suspect, so the file needs no flush.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,87 +15,69 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/dataplane/node_priv.h"
 
-#define LINE_BYTES 96u
+struct trust_file {
+	uint64_t disk_id, incarnation, mark;
+	char boot[NODE_BOOT_BYTES];
+};
 
-static void read_line(const char *path, char out[LINE_BYTES])
+static FILE *open_file(const struct node *node, const char *mode)
 {
-	FILE *f = fopen(path, "re");
+	char path[CONFIG_PATH_BYTES + 32];
 
-	if (!f || !fgets(out, LINE_BYTES, f))
-		out[0] = 0;
-	if (f)
-		(void)fclose(f);
+	snprintf(path, sizeof(path), "%s/%s", node->config->node_data, CTL_FILE_TRUSTED);
+	return fopen(path, mode);
 }
 
-static void write_line(const char *path, const char *line)
+static bool read_file(const struct node *node, struct trust_file *ret_file)
 {
-	FILE *f = fopen(path, "we");
+	FILE *f = open_file(node, "re");
+	char line[128] = "", *at;
+	size_t bytes;
 
 	if (!f)
-		return;
-	(void)fputs(line, f);
+		return false;
+	at = fgets(line, sizeof(line), f);
 	(void)fclose(f);
+	if (!at)
+		return false;
+	ret_file->disk_id = strtoull(at, &at, 16);
+	ret_file->incarnation = strtoull(at, &at, 10);
+	at += strspn(at, " ");
+	bytes = strcspn(at, " ");
+	snprintf(ret_file->boot, sizeof(ret_file->boot), "%.*s", (int)bytes, at);
+	ret_file->mark = strtoull(at + bytes, &at, 10);
+	return *at == '\n';
 }
 
-/* Returns false if the kernel provides no boot ID. */
-static bool boot_line(const struct node *node, char out[LINE_BYTES])
+static void write_file(struct node *node, uint64_t mark)
 {
+	FILE *f = open_file(node, "we");
 	char boot[NODE_BOOT_BYTES];
 
-	node_boot_name(boot);
-	snprintf(out, LINE_BYTES, "%016" PRIx64 " %s\n", node->worker[0].sb.disk_id, boot);
-	return boot[0] != 0;
-}
-
-static void clean_stop_path(const struct node *node, char out[CONFIG_PATH_BYTES + 32])
-{
-	snprintf(out, CONFIG_PATH_BYTES + 32, "%s/%s", node->config->node_data,
-		 CTL_FILE_CLEAN_STOP);
-}
-
-/* Returns the length of the text, which the mark follows. */
-static size_t clean_stop_prefix(const struct node *node, uint32_t incarnation, char out[LINE_BYTES])
-{
-	return (size_t)snprintf(out, LINE_BYTES, "%016" PRIx64 " %" PRIu32 " ",
-				node->worker[0].sb.disk_id, incarnation);
-}
-
-static uint64_t read_clean_mark(const struct node *node, uint32_t incarnation)
-{
-	char path[CONFIG_PATH_BYTES + 32], prefix[LINE_BYTES], line[LINE_BYTES], *end;
-	size_t bytes = clean_stop_prefix(node, incarnation, prefix);
-	uint64_t mark;
-
-	clean_stop_path(node, path);
-	read_line(path, line);
-	if (strncmp(line, prefix, bytes) != 0)
-		return 0;
-	mark = strtoull(line + bytes, &end, 10);
-	return *end == '\n' ? mark : 0;
-}
-
-static void record_trust(struct node *node)
-{
-	char path[CONFIG_PATH_BYTES + 32], line[LINE_BYTES];
-
 	node->is_trust_recorded = true;
-	config_runtime_path(node->config, CTL_FILE_TRUSTED, path);
-	if (boot_line(node, line))
-		write_line(path, line);
+	if (!f)
+		return;
+	node_boot_name(boot);
+	fprintf(f, "%016" PRIx64 " %" PRIu32 " %s %" PRIu64 "\n", node->worker[0].sb.disk_id,
+		node->incarnation, boot[0] ? boot : "unknown", mark);
+	(void)fclose(f);
 }
 
 void node_trust_begin(struct node *node)
 {
-	char path[CONFIG_PATH_BYTES + 32], expected[LINE_BYTES], line[LINE_BYTES];
-	uint32_t previous = node->incarnation - 1;
+	const struct superblock *sb = &node->worker[0].sb;
+	char boot[NODE_BOOT_BYTES];
+	struct trust_file file;
+	/* A later incarnation than the file's was suspect, or its file has been lost. */
+	bool is_current = read_file(node, &file) && file.disk_id == sb->disk_id &&
+			  file.incarnation >= sb->incarnation;
+	bool is_new = node->incarnation == 1;
 
-	config_runtime_path(node->config, CTL_FILE_TRUSTED, path);
-	read_line(path, line);
-	node->is_trust_recorded = boot_line(node, expected) && strcmp(line, expected) == 0;
-	if (previous == 0) /* a new disk has nothing to lose */
-		record_trust(node);
-	node->is_suspect = !node->is_trust_recorded;
-	node->clean_mark = node->is_suspect ? read_clean_mark(node, previous) : 0;
+	node_boot_name(boot);
+	node->is_suspect = !is_new && !(is_current && strcmp(file.boot, boot) == 0);
+	node->clean_mark = is_current ? file.mark : 0;
+	if (!node->is_suspect)
+		write_file(node, 0);
 }
 
 void node_trust_watch(struct node *node)
@@ -105,13 +86,11 @@ void node_trust_watch(struct node *node)
 
 	if (!node->is_trust_recorded && control_status(node->control, &status) &&
 	    !(status.suspects & 1u << status.node))
-		record_trust(node);
+		write_file(node, 0);
 }
 
 void node_trust_end(struct node *node)
 {
-	char path[CONFIG_PATH_BYTES + 32], line[LINE_BYTES];
-	size_t bytes = clean_stop_prefix(node, node->incarnation, line);
 	uint64_t mark = 0;
 
 	node_trust_watch(node);
@@ -119,7 +98,5 @@ void node_trust_end(struct node *node)
 		return;
 	for (uint16_t i = 0; i < node->worker_count; i++)
 		mark += wal_extent(worker_wal(node->worker[i].worker));
-	snprintf(line + bytes, sizeof(line) - bytes, "%" PRIu64 "\n", mark);
-	clean_stop_path(node, path);
-	write_line(path, line);
+	write_file(node, mark);
 }

@@ -87,7 +87,7 @@ struct membership_health {
 	uint64_t mark;		 /* how much the logs hold durably; never falls, over restarts */
 	uint64_t began;		 /* mark, before anything was written in this life */
 	uint32_t wrote;		 /* newest incarnation that wrote to the log before this start */
-	bool lacks_vote;	 /* it is stale or suspect in some Raft shard */
+	bool lacks_vote;	 /* a Raft shard has this node as stale or suspect */
 	bool stale_disk;	 /* a log is still marked as stale on the disk */
 	uint8_t space;		 /* enum space; this and keys are for people to see */
 	uint8_t late;		 /* stall_encode of the workers' rounds */

@@ -33,7 +33,7 @@ static uint8_t awaited_voters(const struct membership *m, uint8_t present)
 	const struct raft_conf *conf = raft_conf(m->raft);
 
 	if (raft_leader(m->raft) != RAFT_NODE_NONE || !raft_conf_quorum(conf, present) ||
-	    raft_conf_is_witnessed(conf, present, membership_suspects(m)))
+	    raft_conf_is_covered(conf, present, membership_suspects(m)))
 		return 0;
 	return (conf->voters | conf->voters_old) & (uint8_t)~present;
 }

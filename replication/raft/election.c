@@ -28,7 +28,7 @@ void raft_election_move(struct raft *r, enum raft_role to)
 {
 	must(raft_moves[r->role] & 1u << to);
 	r->role = to;
-	r->votes = r->suspect_votes = 0;
+	r->votes = r->suspect_votes = r->abstentions = 0;
 }
 
 void raft_election_rearm(struct raft *r, uint64_t least_ns)
@@ -382,13 +382,14 @@ void raft_election_settle(struct raft *r)
 static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actions *a)
 {
 	struct raft_peer *p = &r->peers[node];
+	uint8_t refusal = RAFT_REJECT | raft_suspect_abstention(r);
 	struct raft_message *m;
 
 	if (p->pre_vote != RAFT_OWED_NOTHING) {
 		bool yes = p->pre_vote == RAFT_OWED_YES && p->pre_vote_term > r->term;
 
 		m = raft_send(r, a, raft_bit(node), RAFT_PRE_VOTE_ACK);
-		m->flags = (uint8_t)(yes ? 0 : RAFT_REJECT);
+		m->flags = (uint8_t)(yes ? 0 : refusal);
 		m->flags |= r->cold ? RAFT_COLD : 0;
 		m->flags |= raft_suspect_flag(r);
 		m->id = p->pre_vote_id;
@@ -398,7 +399,7 @@ static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actio
 	}
 	if (p->vote != RAFT_OWED_NOTHING) {
 		m = raft_send(r, a, raft_bit(node), RAFT_VOTE_ACK);
-		m->flags = (uint8_t)(p->vote == RAFT_OWED_YES ? raft_suspect_flag(r) : RAFT_REJECT);
+		m->flags = (uint8_t)(p->vote == RAFT_OWED_YES ? raft_suspect_flag(r) : refusal);
 		p->vote = RAFT_OWED_NOTHING;
 	}
 	r->asked_by &= (uint8_t)~raft_bit(node);

@@ -398,6 +398,8 @@ static void raft_on_message(struct raft *r, uint8_t from, const struct raft_mess
 		return;
 	if (m->type == RAFT_PRE_VOTE_ACK && r->cold)
 		raft_cold_start_on_pre_vote_ack(r, m);
+	if ((m->type == RAFT_PRE_VOTE_ACK || m->type == RAFT_VOTE_ACK) && (m->flags & RAFT_REJECT))
+		raft_suspect_on_refusal(r, from, m);
 	if (m->type == RAFT_PRE_VOTE) {
 		raft_election_on_pre_vote(r, from, m);
 	} else if (m->type == RAFT_VOTE) {

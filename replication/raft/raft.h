@@ -289,8 +289,8 @@ static inline bool raft_conf_quorum(const struct raft_conf *conf, uint8_t set)
 	       (conf->voters_old == 0 || raft_is_majority(set, conf->voters_old));
 }
 
-/* Whether the nodes in `present` witness every majority of `voters` (suspect.c). */
-static inline bool raft_majorities_are_witnessed(uint8_t voters, uint8_t present, uint8_t suspects)
+/* Whether the nodes in `present` cover every majority of `voters` (suspect.c). */
+static inline bool raft_covers_majorities(uint8_t voters, uint8_t present, uint8_t suspects)
 {
 	uint32_t absent = raft_bits(voters & (uint8_t)~present);
 
@@ -298,11 +298,11 @@ static inline bool raft_majorities_are_witnessed(uint8_t voters, uint8_t present
 	       absent + ((voters & present & suspects) != 0) <= raft_bits(voters) / 2;
 }
 
-static inline bool raft_conf_is_witnessed(const struct raft_conf *conf, uint8_t present,
+static inline bool raft_conf_is_covered(const struct raft_conf *conf, uint8_t present,
 					  uint8_t suspects)
 {
-	return raft_majorities_are_witnessed(conf->voters, present, suspects) &&
-	       raft_majorities_are_witnessed(conf->voters_old, present, suspects);
+	return raft_covers_majorities(conf->voters, present, suspects) &&
+	       raft_covers_majorities(conf->voters_old, present, suspects);
 }
 
 /* Discards matching data entries that were received out of order. The leader resends them. */

@@ -169,6 +169,7 @@ struct raft {
 	uint64_t retry_ns;    /* candidates: ask again */
 	uint8_t votes;	      /* bitmap: of the role this node is in */
 	uint8_t suspect_votes; /* the subset of votes that came from suspect peers */
+	uint8_t abstentions;   /* witnesses that can neither vote nor relay (suspect.c) */
 	uint8_t asked_by;     /* bitmap: who waits for an answer to a vote or a pre-vote */
 	bool by_transfer;     /* candidate: the leader asked for it */
 	bool leader_down;     /* the last leader is down, and there is none yet */
@@ -367,6 +368,8 @@ bool raft_cold_start_waits(struct raft *r);
 /* suspect.c. raft_suspect_pump() is for a follower that acknowledges nothing. */
 uint8_t raft_suspect_flag(const struct raft *r);
 bool raft_suspect_votes_suffice(const struct raft *r);
+uint8_t raft_suspect_abstention(const struct raft *r);
+void raft_suspect_on_refusal(struct raft *r, uint8_t from, const struct raft_message *m);
 bool raft_suspect_pump(struct raft *r, struct raft_actions *a);
 void raft_suspect_on_heartbeat_ack(struct raft *r, uint8_t from, const struct raft_message *m);
 bool raft_suspect_confirms(const struct raft *r, uint8_t followers, uint64_t round);

@@ -2,10 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """power_failure.py BUILD_DIR [default]: the wait for missing nodes after machines have stopped.
 
-A machine's restart is simulated by emptying the node's runtime directory. Without `default`, the
-cluster has lossy_disks = 1. With it, the test also sits out the one-minute wait."""
+A machine's restart is simulated by emptying the node's runtime directory and changing the boot ID
+that it has recorded. Without `default`, the cluster has lossy_disks = 1. With it, the test sits out
+the one-minute wait."""
 import glob
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -16,6 +18,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lab import Lab, expect, main, note, until  # noqa: E402
 
 BLOCK = 4096
+BOOT = pathlib.Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 WAITING = "CAIRN-0176"
 
 
@@ -28,15 +31,19 @@ def runtime(lab, node):
         return re.search(r'^runtime *= *"(.*)"', f.read(), re.M)[1]
 
 
+def trust_file(lab, node):
+    return pathlib.Path(lab.dir, f"node{node}", "data", "trusted")
+
+
 def await_trust(lab, *nodes):
     for node in nodes:
-        until(lambda: os.path.exists(os.path.join(runtime(lab, node), "dataplane.trusted")), 30,
-              f"node {node} trusts its disk")
+        until(lambda: BOOT in trust_file(lab, node).read_text(), 30, f"node {node} trusts its disk")
 
 
 def reboot_all(lab):
     lab.ctl("lab", "kill", "all", code=0)
     for node in range(3):
+        trust_file(lab, node).write_text(trust_file(lab, node).read_text().replace(BOOT, "earlier"))
         for path in glob.glob(os.path.join(runtime(lab, node), "*")):
             shutil.rmtree(path) if os.path.isdir(path) else os.unlink(path)
 

@@ -172,9 +172,42 @@ static void stale_disk_counts_as_a_suspect(void **state)
 		assert_false(raft_withholds_promises(core(n)));
 }
 
+/* Only the witness still has an entry, without its data. No node is missing, so none is awaited. */
+static void witness_with_a_lost_entry_abstains(void **state)
+{
+	uint32_t records;
+
+	(void)state;
+	rig_start(3, &(struct raft_conf) { .voters = 7, .witnesses = 4 });
+	for (uint8_t n = 0; n < 3; n++) {
+		rig.node[n].config.strip = core(n)->config.strip = true;
+		rig.node[n].config.relays = rig.node[n].config.suspect = true;
+		rig.node[n].config.lossy_disk = true;
+	}
+	rig.node[2].config.passive = true;
+	rig_pass(4 * ELECTION);
+	rig_lead(0);
+	rig_run(4 * HEARTBEAT);
+	records = rig.node[0].records_count;
+	raft_set_copies(core(0), 2);
+	rig_isolate(1);
+	rig_propose(0, "never committed");
+	rig_run(8 * HEARTBEAT);
+	assert_true(raft_last(core(2)) > raft_last(core(1)));
+	for (uint8_t n = 0; n < 3; n++)
+		rig_crash(n);
+	rig.node[0].records_count = records;
+	rig_heal();
+	for (uint8_t n = 0; n < 3; n++)
+		rig_restart(n);
+	rig_run(LONG_TIME);
+	assert_in_range(rig_leader(), 0, 1);
+	assert_true(raft_ready(core(rig_leader())));
+}
+
 /* Compares the formula with the definition, for all voters, responses and suspects of five nodes.
  */
-static void witnessed_matches_its_definition(void **state)
+static void covering_matches_its_definition(void **state)
 {
 	(void)state;
 	for (uint32_t all = 0; all < 32 * 32 * 32; all++) {
@@ -189,7 +222,7 @@ static void witnessed_matches_its_definition(void **state)
 			    raft_bits(here) < 2)
 				expected = false;
 		}
-		assert_int_equal(raft_majorities_are_witnessed(voters, present, suspects),
+		assert_int_equal(raft_covers_majorities(voters, present, suspects),
 				 expected || (voters & ~present) == 0);
 	}
 }
@@ -203,7 +236,8 @@ int main(void)
 		cmocka_unit_test(running_voter_waits_only_with_a_lossy_disk),
 		cmocka_unit_test_teardown(deposed_leader_gets_no_acknowledgement, done),
 		cmocka_unit_test_teardown(stale_disk_counts_as_a_suspect, done),
-		cmocka_unit_test(witnessed_matches_its_definition),
+		cmocka_unit_test_teardown(witness_with_a_lost_entry_abstains, done),
+		cmocka_unit_test(covering_matches_its_definition),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
