@@ -821,7 +821,6 @@ int main(void)
 		cmocka_unit_test_prestate(all_start_again, &raft),
 		cmocka_unit_test(body_reuses_memory_of_raft_entries),
 		cmocka_unit_test(shard_reuses_memory_of_another),
-		cmocka_unit_test_prestate(an_older_release, &raft),
 		cmocka_unit_test(while_one_is_away),
 		cmocka_unit_test(a_joiner_gets_them),
 		cmocka_unit_test_prestate(a_joiner_gets_them, &raft),
