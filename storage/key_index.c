@@ -75,9 +75,11 @@ static __attribute__((noinline)) struct entry *search(const struct key_index *x,
 static inline struct entry *fetch(const struct key_index *x, const struct key_bucket *b,
 				  uint64_t slots)
 {
-	struct entry *e = &x->entries[b->entry[slot_of(slots)]];
+	uintptr_t number = b->entry[slot_of(slots)];
+	struct entry *e = &x->entries[number];
 
 	__builtin_prefetch(e);
+	__builtin_prefetch((const void *)(x->checksums + number * sizeof(uint64_t)));
 	return e;
 }
 

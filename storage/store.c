@@ -19,6 +19,7 @@
 
 #define LINE_BYTES	64u
 #define SHARD_NONE	UINT8_MAX
+#define CANDIDATES_MAX	8u
 #define SEGMENTS_A_LOOK 16u /* a line of them */
 
 /*
@@ -100,6 +101,7 @@ static void describe(struct store *s, uint64_t seed)
 	l->entries_at = (uintptr_t)s->entries - l->address;
 	l->entry_count = s->keys_max;
 	l->moves_at = (uintptr_t)s->pool.moves - l->address;
+	l->seals_at = (uintptr_t)s->seals - l->address;
 }
 
 struct store *store_init(void *mem, const struct store_config *config)
@@ -119,6 +121,7 @@ struct store *store_init(void *mem, const struct store_config *config)
 	s->segments = (uint32_t *)(void *)p;
 	p += segments_bytes(config);
 	s->seals = (struct data_crc *)(void *)p;
+	s->index.checksums = (uintptr_t)p;
 	p += seals_bytes(config);
 	s->shards = p;
 	p += round_up(config->keys_max, LINE_BYTES);
@@ -385,14 +388,10 @@ uint32_t store_drop_shard(struct store *s, uint16_t shard)
 	return before - s->keys;
 }
 
-static inline uint32_t crc_of_update(uint32_t data_crc, const struct entry *e)
-{
-	return crc32c_u8(crc32c_u32(crc32c_u64(data_crc, e->version), e->writer), e->flags);
-}
-
 static uint32_t crc_of_entry(uint32_t crc, const struct entry *e)
 {
-	return crc_of_update(crc32c_update(crc, e->blob, (size_t)e->key_bytes + e->value_bytes), e);
+	crc = crc32c_update(crc, e->blob, (size_t)e->key_bytes + e->value_bytes);
+	return store_layout_seal(crc, e);
 }
 
 /* Makes the entry's count of changes even. The entry is the store's own, so it is writable. */
@@ -415,7 +414,8 @@ void store_seal_logged(struct store *s, const struct entry *e, const uint8_t *en
 {
 	struct data_crc crc = record_data_crc(encoded);
 
-	s->seals[e - s->entries] = (struct data_crc) { crc.before, crc_of_update(crc.after, e) };
+	crc.after = store_layout_seal(crc.after, e);
+	s->seals[e - s->entries] = crc;
 	end_change(e);
 }
 
@@ -423,10 +423,24 @@ bool store_is_intact(const struct store *s, const struct entry *e)
 {
 	const struct data_crc *seal = &s->seals[e - s->entries];
 
-	if (e->version == 0 && s->segments[e - s->entries] == 0)
+	if (e->key_bytes + e->value_bytes <= e->blob_capacity &&
+	    crc_of_entry(seal->before, e) == seal->after)
 		return true;
-	return e->key_bytes + e->value_bytes <= e->blob_capacity &&
-	       crc_of_entry(seal->before, e) == seal->after;
+	return e->version == 0 && s->segments[e - s->entries] == 0;
+}
+
+const struct entry *store_find_damaged(const struct store *s, uint64_t hash)
+{
+	uint32_t numbers[CANDIDATES_MAX];
+	uint32_t count = key_index_candidates(&s->index, hash, numbers, CANDIDATES_MAX);
+
+	for (uint32_t i = 0; i < count; i++) {
+		const struct entry *e = &s->entries[numbers[i]];
+
+		if (e->hash == hash && !store_is_intact(s, e))
+			return e;
+	}
+	return NULL;
 }
 
 static bool same_update(const struct entry *e, const struct record *r)

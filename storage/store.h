@@ -172,6 +172,9 @@ void store_seal(struct store *s, const struct entry *e);
 void store_seal_logged(struct store *s, const struct entry *e, const uint8_t *encoded);
 bool store_is_intact(const struct store *s, const struct entry *e);
 
+/* store_find misses an entry whose key is damaged. This finds it by its hash, or returns NULL. */
+const struct entry *store_find_damaged(const struct store *s, uint64_t hash);
+
 /*
  * store_bodies: of large values (body.h). store_settle: after each change of an entry's value: a
  * body that it refers to, returned if there is one, is its own; one that it referred to is loose.

@@ -6,6 +6,7 @@
 #ifndef CAIRN_STORAGE_STORE_LAYOUT_H
 #define CAIRN_STORAGE_STORE_LAYOUT_H
 
+#include "replication/core/crc.h"
 #include "storage/key_index.h"
 
 /* Constant after store_init. The offsets count from the start of the store's memory. */
@@ -15,12 +16,19 @@ struct store_layout {
 	uint64_t buckets_at, bucket_count;
 	uint64_t entries_at, entry_count;
 	uint64_t moves_at; /* blob_pool.moves */
+	uint64_t seals_at; /* a struct data_crc for each entry */
 };
 
 struct store_head {
 	struct store_layout layout;
 	_Alignas(64) uint64_t readable_until_ns[SHARDS_MAX]; /* see store_allow_readers */
 };
+
+/* Completes an entry's checksum, given the CRC32C register after its key and value. */
+static inline uint32_t store_layout_seal(uint32_t data_crc, const struct entry *e)
+{
+	return crc32c_u8(crc32c_u32(crc32c_u64(data_crc, e->version), e->writer), e->flags);
+}
 
 static inline uint64_t store_layout_mix(uint64_t a, uint64_t b)
 {

@@ -8,6 +8,7 @@
 
 #include "replication/core/value_meta.h"
 #include "storage/blob_pool.h"
+#include "storage/record.h"
 
 #define CANDIDATES_MAX 8u
 #define SHAPE_AT       offsetof(struct entry, key_bytes)
@@ -29,6 +30,7 @@ bool store_reader_init(struct store_reader *r, const void *memory, uint64_t byte
 	l = ((const struct store_head *)memory)->layout;
 	if (!holds(bytes, l.buckets_at, l.bucket_count, sizeof(struct key_bucket)) ||
 	    !holds(bytes, l.entries_at, l.entry_count, sizeof(struct entry)) ||
+	    !holds(bytes, l.seals_at, l.entry_count, sizeof(struct data_crc)) ||
 	    !holds(bytes, l.moves_at, BLOB_MOVE_COUNTERS, sizeof(uint32_t)))
 		return false;
 	*r = (struct store_reader) {
@@ -61,11 +63,19 @@ static const struct entry *likely_entry(const struct store_reader *r, uint64_t h
 	return &r->index.entries[number];
 }
 
+static const struct data_crc *seal_of(const struct store_reader *r, const struct entry *e)
+{
+	return (const struct data_crc *)(const void *)(r->memory + r->layout.seals_at) +
+	       (e - r->index.entries);
+}
+
 const struct entry *store_reader_prefetch_entry(const struct store_reader *r, uint64_t hash)
 {
 	const struct entry *e = likely_entry(r, hash);
 
 	__builtin_prefetch(e);
+	if (e)
+		__builtin_prefetch(seal_of(r, e));
 	return e;
 }
 
@@ -113,6 +123,16 @@ static uint64_t load_shape(const struct entry *e)
 	return __atomic_load_n((const uint64_t *)(const void *)&e->key_bytes, __ATOMIC_ACQUIRE);
 }
 
+/* Checks the reader's own copy, so that the checksum also covers the copying. */
+static bool is_intact(const struct data_crc *seal, const struct entry *seen, const uint8_t *key,
+		      const uint8_t *value)
+{
+	uint32_t crc = __atomic_load_n(&seal->before, __ATOMIC_RELAXED);
+
+	crc = crc32c_update(crc32c_update(crc, key, seen->key_bytes), value, seen->value_bytes);
+	return store_layout_seal(crc, seen) == __atomic_load_n(&seal->after, __ATOMIC_RELAXED);
+}
+
 /* Of all metadata, only the version that a transaction has left behind is harmless. */
 static enum store_read skip_metadata(struct store_copy *copy)
 {
@@ -140,6 +160,7 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	if (!e)
 		return STORE_READ_UNSUPPORTED;
 	store_reader_prefetch_blob(r, e);
+	__builtin_prefetch(seal_of(r, e));
 	mark->entry = e;
 	mark->move_counter = &moves[(size_t)(e - r->index.entries) % BLOB_MOVE_COUNTERS];
 	mark->moves = __atomic_load_n(mark->move_counter, __ATOMIC_ACQUIRE);
@@ -148,6 +169,7 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	memcpy((uint8_t *)&seen + SHAPE_AT, &mark->shape, sizeof(mark->shape));
 	seen.op = __atomic_load_n(&e->op, __ATOMIC_RELAXED);
 	seen.version = mark->ts.version;
+	seen.writer = mark->ts.writer;
 	if ((seen.sequence & ENTRY_CHANGING) || !entry_is_settled(&seen))
 		return STORE_READ_CHANGING;
 	if (!entry_exists(&seen))
@@ -159,6 +181,8 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	if (seen.key_bytes != key_bytes || !key_index_same(r->memory + at, key, key_bytes))
 		return STORE_READ_CHANGING;
 	memcpy(buffer, r->memory + at + key_bytes, seen.value_bytes);
+	if (!is_intact(seal_of(r, e), &seen, key, buffer))
+		return STORE_READ_CHANGING; /* or damaged, which the worker will detect */
 	ret->value = buffer;
 	ret->value_bytes = seen.value_bytes;
 	return seen.flags & ENTRY_META ? skip_metadata(ret) : STORE_READ_OK;

@@ -4,7 +4,7 @@
  * (docs/internals/direct-reads.md). The reader writes nothing, never waits, and checks every offset
  * against the size of its mapping. A read has three stages:
  *
- *   1. store_reader_copy copies each key's value.
+ *   1. store_reader_copy copies each key's value and verifies its checksum.
  *   2. The caller checks store_reader_until_ns of each key's shard against its clock, and checks
  *      that each worker is alive.
  *   3. store_reader_is_unchanged confirms each copy.
@@ -40,7 +40,7 @@ struct store_copy {
 
 enum store_read {
 	STORE_READ_OK,
-	STORE_READ_CHANGING,	/* an update of the key is in flight, or the key is locked */
+	STORE_READ_CHANGING,	/* the key is being updated, is locked or fails its checksum */
 	STORE_READ_UNSUPPORTED, /* the key is absent, has a TTL or has a large value */
 };
 

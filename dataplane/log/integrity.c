@@ -3,6 +3,8 @@
 
 #include "replication/core/crc.h"
 
+#define SAMPLE_NS_PER_BYTE 12u /* about 100 times what the checksum takes */
+
 static void require(const struct log *l, bool memory_is_intact, const void *address)
 {
 	const struct worker_config *config = &l->base->config;
@@ -12,9 +14,21 @@ static void require(const struct log *l, bool memory_is_intact, const void *addr
 	must(memory_is_intact);
 }
 
-void integrity_check(const struct log *l, const struct entry *e)
+void integrity_check_absent(const struct log *l, uint64_t hash)
 {
-	require(l, store_is_intact(l->store, e), e->blob);
+	const struct entry *damaged = store_find_damaged(l->store, hash);
+
+	require(l, !damaged, damaged ? damaged->blob : NULL);
+}
+
+void integrity_fail(const struct log *l, const struct entry *e)
+{
+	require(l, false, e->blob);
+}
+
+void integrity_check_name(const struct log *l, const struct entry *e)
+{
+	require(l, store_hash(l->store, e->blob, e->key_bytes) == e->hash, e->blob);
 }
 
 void integrity_check_key(const struct log *l, const uint8_t *key, uint32_t key_bytes)
@@ -36,6 +50,17 @@ void integrity_check_body(const struct log *l, uint32_t body)
 {
 	if (is_checkable(l, body))
 		require(l, body_is_intact(l->bodies, body), body_at(l->bodies, body));
+}
+
+void integrity_sample_body(struct log *l, const struct entry *e)
+{
+	struct reference r;
+
+	if (l->base->now_ns < l->body_check_ns || !(e->flags & ENTRY_META) ||
+	    !reference_decode(entry_value(e), &r))
+		return;
+	l->body_check_ns = l->base->now_ns + (uint64_t)r.bytes * SAMPLE_NS_PER_BYTE;
+	integrity_check_body(l, body_find(l->bodies, r.name));
 }
 
 static uint32_t crc_after(const struct log *l, uint32_t body, uint32_t piece)

@@ -43,7 +43,8 @@ struct log {
 		struct op_ts name;		 /* of the body */
 		uint32_t before[PIECES_MAX + 1]; /* its CRC32C register before each fragment */
 	} piece_crcs;				 /* see integrity_check_piece */
-	uint64_t body_bytes_max;		 /* log space taken by the largest allowed value */
+	uint64_t body_check_ns;	 /* when a read may next check a whole large value */
+	uint64_t body_bytes_max; /* log space taken by the largest allowed value */
 
 	/* Used during recovery. */
 	struct body_copy copies[BODY_COPIES];

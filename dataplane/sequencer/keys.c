@@ -72,6 +72,8 @@ static bool copy(struct sequencer *q, const struct own_key *own, const struct se
 		k->clock = replica_sequence_clock(r, q->base->now_ns);
 	if (e)
 		keys_copy_entry(q, k, e);
+	else
+		integrity_check_absent(q->shards->log, own->hash);
 	if (e && entry_is_locked(e)) {
 		k->access = BATCH_LOCKED;
 		replica_sequence_blocked(r, e);

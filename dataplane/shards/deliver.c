@@ -12,6 +12,12 @@ static inline struct entry *entry_of(struct shards *s, const struct keyed_messag
 	return store_find_likely(s->store, in->likely, in->hash, in->m.key, in->m.key_bytes);
 }
 
+/* The result of a client's request depends on the entry, so that must be intact. */
+static inline struct entry *checked_entry_of(struct shards *s, const struct keyed_message *in)
+{
+	return integrity_check_found(s->log, in->hash, entry_of(s, in));
+}
+
 /* Returns the key's entry, sized for the update's result. A new entry consumes *key_budget. */
 static struct entry *reserve_entry(struct shards *s, const struct keyed_message *in,
 				   uint32_t *key_budget)
@@ -149,6 +155,8 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 		return true;
 	if (m->type == WIRE_VAL) {
 		ev.entry = entry_of(s, in);
+		if (ev.entry && !(ev.entry->op == OP_NONE && ev.entry->wait == OP_NONE))
+			integrity_check(s->log, ev.entry); /* the waiting requests run now */
 		return shards_step(s, h->shard, &ev);
 	}
 	if (!prepare(s, h->shard, in, &ev, &refused))
@@ -157,22 +165,6 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 	done = shards_step(s, h->shard, &ev);
 	shards_drop_unused(s, made);
 	return done;
-}
-
-/*
- * Checks an entry from which a Hermes request may derive an update, by editing or expiring it. The
- * Raft engine derives updates when it applies them (shards_apply).
- */
-static __attribute__((noinline)) void check_operand(const struct shards *s, struct replica *r,
-						    const struct event *ev)
-{
-	const struct entry *e = ev->entry;
-
-	if (s->base->sb.engine != ENGINE_HERMES)
-		return;
-	if (ev->message->type >= WIRE_CAS ||
-	    replica_left_ms(r, value_of_entry(e), s->base->now_ns) <= 0)
-		integrity_check(s->log, e);
 }
 
 bool deliver_request(struct shards *s, const struct client_addr *from, const struct wire_header *h,
@@ -205,13 +197,14 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	    m->type == WIRE_EDIT_DEL) {
 		if (m->ts.version != 0 && m->type == WIRE_GET)
 			push_grant(s->tx, h, m);
-		ev.entry = entry_of(s, in);
+		ev.entry = checked_entry_of(s, in);
 	} else if (s->base->sb.engine == ENGINE_RAFT || crowded) {
 		/* Create no entry for an uncommitted or refused update, but check for expiry. */
-		ev.entry = m->type >= WIRE_CAS && !crowded ? entry_of(s, in) : NULL;
+		ev.entry = m->type >= WIRE_CAS && !crowded ? checked_entry_of(s, in) : NULL;
 	} else if (m->type != WIRE_OPEN && replica_client(r, h->session).known) {
 		bool none = s->key_budget == 0;
 
+		(void)checked_entry_of(s, in);
 		ev.entry = reserve_entry(s, in, &s->key_budget);
 		if (!ev.entry && none && s->base->count.space == SPACE_OK)
 			return false; /* until the updates in flight complete */
@@ -220,9 +213,9 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	}
 	if (m->type >= WIRE_PUT)
 		sampler_request(&s->base->sampler, s->base->now_ns, h->session, m);
-	if (ev.entry && (m->type >= WIRE_CAS || (ev.entry->flags & ENTRY_META))) {
-		check_operand(s, r, &ev);
-		if (m->type == WIRE_GET && lock_is_query(m->ts))
+	if (ev.entry && (ev.entry->flags & ENTRY_META) && m->type == WIRE_GET) {
+		integrity_sample_body(s->log, ev.entry);
+		if (lock_is_query(m->ts))
 			lock_monitor_on_query(s, r, ev.entry);
 	}
 	ev.crowded = crowded;

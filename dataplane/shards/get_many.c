@@ -7,6 +7,7 @@
 #include "replication/core/get_many.h"
 
 #include "dataplane/base/lease_board.h"
+#include "dataplane/log/integrity.h"
 #include "dataplane/shards/locks/excerpt.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/absent.h"
@@ -113,7 +114,9 @@ static uint32_t encode_item(const struct shards *s, const struct lookup *l, stru
 		return 0;
 	if (lock_is_record(l->key.data, l->key.bytes)) /* holds other clients' data */
 		return 0;
-	e = store_find_likely(s->store, l->likely, l->hash, l->key.data, l->key.bytes);
+	e = integrity_check_found(
+		s->log, l->hash,
+		store_find_likely(s->store, l->likely, l->hash, l->key.data, l->key.bytes));
 	if (e && !entry_is_settled(e))
 		return 0;
 	if (e && entry_exists(e))

@@ -8,15 +8,17 @@
  */
 #include "dataplane/shards/shards.h"
 
+#include "dataplane/log/integrity.h"
 #include "replication/core/hidden.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
-#define SLICE_KEYS 512u /* about 10 us */
-#define BATCH_KEYS 64u	/* prefetched together */
-#define MS	   1000000ull
-#define PARKED_NS  (5 * MS) /* well below the interval at which clients retransmit */
-#define SLICES_MAX 4096u    /* per response, so that its 32-bit totals cannot overflow */
+#define SLICE_KEYS  512u /* about 10 us */
+#define BATCH_KEYS  64u	 /* prefetched together */
+#define VISIT_BYTES 128u /* checking this much of a value takes as long as visiting a key */
+#define MS	    1000000ull
+#define PARKED_NS   (5 * MS) /* well below the interval at which clients retransmit */
+#define SLICES_MAX  4096u    /* per response, so that its 32-bit totals cannot overflow */
 
 _Static_assert(SCAN_END == STORE_END, "the store's cursor is the protocol's");
 _Static_assert(SLICES_MAX <= UINT32_MAX / SLICE_KEYS / KEY_BYTES_MAX, "total key bytes");
@@ -47,8 +49,12 @@ static bool scan_batch(struct shards *s, struct scan_request *q, uint32_t max, u
 		const struct entry *e = batch[i];
 		bool overdue;
 
-		if (!matches(&q->message, e))
+		if (!matches(&q->message, e)) {
+			integrity_check_name(s->log, e); /* damage must not hide a key */
 			continue;
+		}
+		integrity_check(s->log, e);
+		*budget -= min_u32(*budget, e->value_bytes / VISIT_BYTES);
 		overdue = (e->flags & ENTRY_META) &&
 			  replica_left_ms(r, value_of_entry(e), s->base->now_ns) <= 0;
 		if (!scan_add(&q->answer, e, store_index(s->store, e) + 1, overdue)) {

@@ -238,8 +238,8 @@ void shards_apply(struct shards *s, struct event *ev)
 	struct entry *e = store_find(s->store, hash, m->key, m->key_bytes);
 
 	must(s->actions.count == 0); /* as in entry_with_room (deliver.c) */
-	if (m->type != WIRE_PUT && e)
-		integrity_check(s->log, e);
+	if (m->type != WIRE_PUT)
+		integrity_check_found(s->log, hash, e);
 	if (m->type != WIRE_GET && e)
 		e = store_reserve(s->store, e, edit_room(m, e)) ? e : NULL;
 	else if (m->type != WIRE_GET)

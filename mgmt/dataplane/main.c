@@ -8,6 +8,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <time.h>
 #include <unistd.h>
@@ -22,11 +23,26 @@
 #define WATCH_NS      10000000
 #define WATCH_CALM_NS 50000000 /* while it serves: an idle node is to cost little */
 
+static struct config node_config;
 static sigset_t stop_signals;
 static int stop_signal;
 
+/* Protocol code has no callbacks, so it reports a failed checksum as an assertion. */
+static void report_damage(void)
+{
+	struct problem p;
+
+	problem_set(&p, PROBLEM_MEMORY_DAMAGED,
+		    "an entry of a Raft log in memory fails its checksum");
+	log_problem(LOG_LEVEL_ERROR, "memory_damaged", &p);
+	node_leave_error(&node_config, &p);
+	_exit(CTL_EXIT_FAILED);
+}
+
 void must_failed(const char *expression, const char *file, int line)
 {
+	if (strcmp(expression, "memory_is_intact") == 0)
+		report_damage();
 	log_event(LOG_LEVEL_ERROR, "abort", "expression=\"%s\" file=%s line=%d", expression, file,
 		  line);
 	abort();
@@ -144,7 +160,6 @@ static const char *parse_options(int argc, char **argv, int *ret_exit)
 
 int main(int argc, char **argv)
 {
-	static struct config config;
 	struct problem problem;
 	int exit_code;
 
@@ -152,7 +167,7 @@ int main(int argc, char **argv)
 	if (!file)
 		return exit_code;
 	log_start("cairn-dataplane");
-	if (config_load(file, &config, &problem) < 0) {
+	if (config_load(file, &node_config, &problem) < 0) {
 		log_problem(LOG_LEVEL_ERROR, "bad_config", &problem);
 		return CTL_EXIT_USAGE;
 	}
@@ -163,5 +178,5 @@ int main(int argc, char **argv)
 	sigaddset(&stop_signals, SIGTERM);
 	sigaddset(&stop_signals, SIGINT);
 	sigprocmask(SIG_BLOCK, &stop_signals, NULL);
-	return run(&config);
+	return run(&node_config);
 }

@@ -4,13 +4,16 @@
  * is known by the sequence of its own record, not by its index: what was durable and then
  * overwritten is not durable until the new record is.
  */
+#include "replication/core/crc.h"
 #include "replication/raft/raft_priv.h"
 
 #define RECORD_ROOM 64u /* in the log on disk, beside the data of an entry */
+#define CRC_BYTES   4u	/* for each slot, stored after the ring of bytes */
 
 uint64_t raft_log_size(const struct raft_config *config)
 {
-	return (uint64_t)config->entries_max * sizeof(struct raft_slot) + config->bytes_max;
+	return (uint64_t)config->entries_max * (sizeof(struct raft_slot) + CRC_BYTES) +
+	       config->bytes_max;
 }
 
 uint64_t raft_log_below(const struct raft *r, uint64_t index, uint32_t term)
@@ -40,6 +43,18 @@ static uint8_t *raft_log_data(const struct raft *r, uint64_t offset)
 	uint64_t lap = offset >= r->data_lap ? r->data_lap : r->data_lap - r->config.bytes_max;
 
 	return r->data + (offset - lap);
+}
+
+static uint8_t *raft_log_crc_at(const struct raft *r, const struct raft_slot *s)
+{
+	return r->data + r->config.bytes_max + (size_t)(s - r->slots) * CRC_BYTES;
+}
+
+static uint32_t raft_log_crc(const struct raft_slot *s, const uint8_t *data)
+{
+	uint64_t head = (uint64_t)s->term << 16 | (uint64_t)s->kind << 8 | s->flags;
+
+	return crc32c_update(crc32c_u64(~0u, head), data, s->bytes);
 }
 
 /* raft_log_end: data_tail moves, by less than a round. */
@@ -93,6 +108,7 @@ void raft_log_append(struct raft *r, const struct raft_entry *e, struct raft_act
 	data = raft_log_data(r, offset);
 	if (e->bytes)
 		memcpy(data, e->data, e->bytes);
+	store_u32(raft_log_crc_at(r, s), raft_log_crc(s, data));
 	r->last++;
 	if (e->flags & RAFT_STRIPPED)
 		r->stripped++;
@@ -202,18 +218,24 @@ void raft_log_durable(struct raft *r)
 		r->durable++;
 }
 
+/* An entry may stay here for days before a returning follower needs it, so it has a checksum. */
 void raft_entry(const struct raft *r, uint64_t index, struct raft_entry *ret_entry)
 {
 	const struct raft_slot *s = raft_log_slot(r, index);
+	const uint8_t *data;
+	bool memory_is_intact;
 
 	must(index > r->base);
 	must(index <= r->last);
+	data = raft_log_data(r, s->offset);
+	memory_is_intact = raft_log_crc(s, data) == load_u32(raft_log_crc_at(r, s));
+	must(memory_is_intact); /* the dataplane reports this expression as damaged memory */
 	*ret_entry = (struct raft_entry) { .index = index,
 					   .term = s->term,
 					   .kind = s->kind,
 					   .flags = s->flags,
 					   .bytes = s->bytes,
-					   .data = raft_log_data(r, s->offset) };
+					   .data = data };
 }
 
 void raft_hold_log(struct raft *r, bool hold)

@@ -20,14 +20,14 @@ struct source {
 static bool open_record(struct shards *s, const struct wire_message *m, struct source *ret)
 {
 	const struct bodies *bodies = s->log->bodies;
-	const struct entry *e = store_find(s->store, store_hash(s->store, m->key, m->key_bytes),
-					   m->key, m->key_bytes);
+	uint64_t hash = store_hash(s->store, m->key, m->key_bytes);
+	const struct entry *e = integrity_check_found(
+		s->log, hash, store_find(s->store, hash, m->key, m->key_bytes));
 	struct reference r;
 	struct value v;
 
 	if (!e || !entry_exists(e) || !value_is_record(e->flags, entry_value(e)))
 		return false;
-	integrity_check(s->log, e);
 	v = value_plain(value_of_entry(e));
 	*ret = (struct source) { .log = s->log, .data = v.data, .bytes = v.bytes };
 	if (v.flags == 0)

@@ -83,6 +83,19 @@ def increment(lab, count=3):
            f"the nodes serve {found}; the increment was acknowledged: {acknowledged}")
 
 
+def read(lab):
+    """A client that may use any node gets the intact value, whichever node is damaged."""
+    start(lab, 3)
+    for node in range(3):
+        flip_bit(lab, node)
+        result = lab.ctl("kv", "get", KEY, code=0)
+        expect(int(result.out) == BALANCE, f"the read: {result}")
+        result = lab.ctl("kv", "get", KEY, "--node", node, "--timeout", "1s")
+        expect(result.code != 0 or int(result.out) == BALANCE, f"the damaged node: {result}")
+        until(lambda node=node: exits(lab, node), 60, f"node {node} exits")
+        lab.serving(60)
+
+
 def alone(lab):
     """A single node needs no peer to recover."""
     increment(lab, 1)
@@ -92,7 +105,7 @@ def test(build, args):
     # With Yama, a process may write only to the memory of its descendants. This keeps the lab's
     # daemons among them.
     expect(ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1)) == 0, "prctl")
-    for case in (idle, increment, alone):
+    for case in (idle, increment, read, alone):
         if not args or case.__name__ in args:
             with Lab(build) as lab:
                 case(lab)

@@ -152,16 +152,109 @@ static void increment_stops(void **state)
 	const int64_t one = 1;
 	struct wire_message m = message(WIRE_INCR, 100, KEY, "");
 
-	begin(1, 1, *(uint8_t *)*state);
 	m.value = (const uint8_t *)&one;
 	m.value_bytes = sizeof(one);
-	damage(0, IN_VALUE);
-	assert_stops(call(0, session, &m));
-	rig_stop(0);
-	start(0);
-	install(1, 0, 1);
-	/* The Raft engine had logged the increment before it stopped. */
-	expect_get(0, open_session(0, 2, 1), KEY, rig_engine == ENGINE_RAFT ? "1001" : VALUE);
+	begin(2, 2, *(uint8_t *)*state);
+	/* With the Raft engine, every replica computes the result from its own copy. */
+	damage(rig_engine == ENGINE_RAFT, IN_VALUE);
+	assert_stops((call(0, session, &m), rig_turn(100 * MS)));
+	rig_end();
+}
+
+static void assert_damage_stops(uint8_t engine, enum damage where, struct wire_message *m)
+{
+	begin(1, 1, engine);
+	if (m->type == WIRE_SCAN) { /* the first response only issues a cursor */
+		m->id = ++request;
+		m->ts = (struct op_ts) { 0, 0 };
+		m->ts = call(0, session, m)->ts;
+	}
+	damage(0, where);
+	m->id = ++request;
+	rig.replies = 0;
+	assert_stops(call(0, session, m));
+	assert_int_equal(rig.replies, 0);
+	assert_restart_repairs_single_node();
+}
+
+/* The request stops the node for each kind of damage, including a key that no lookup finds. */
+static void assert_request_stops(uint8_t engine, struct wire_message m)
+{
+	for (enum damage where = 0; where < DAMAGE_COUNT; where++)
+		assert_damage_stops(engine, where, &m);
+}
+
+static void read_stops(void **state)
+{
+	assert_request_stops(*(uint8_t *)*state, message(WIRE_GET, 0, KEY, ""));
+}
+
+static void multi_get_stops(void **state)
+{
+	static const char list[] = "\7\0" KEY;
+	struct wire_message m = message(WIRE_GET_MANY, 0, "route", "");
+
+	m.value = (const uint8_t *)list;
+	m.value_bytes = sizeof(list) - 1;
+	assert_request_stops(*(uint8_t *)*state, m);
+}
+
+/* The damaged key no longer matches the prefix. */
+static void scan_stops(void **state)
+{
+	assert_request_stops(*(uint8_t *)*state, message(WIRE_SCAN, 0, "acc", ""));
+}
+
+/* A damaged version or key would give the write a timestamp that the peers ignore. */
+static void overwrite_stops(void **state)
+{
+	(void)state;
+	assert_request_stops(ENGINE_HERMES, message(WIRE_PUT, 0, KEY, "new"));
+}
+
+/* The value is damaged only after the read has arrived and begun to wait. */
+static void waiting_read_stops(void **state)
+{
+	struct wire_message update = message(WIRE_PUT, 100, KEY, "2000");
+	struct wire_message get = message(WIRE_GET, 1, KEY, "");
+	uint64_t reader;
+
+	(void)state;
+	begin(2, 2, ENGINE_HERMES);
+	reader = open_session(1, 2, 1);
+	ask(0, session, &update, 1);
+	while (find(1, KEY)->state == HERMES_VALID)
+		rig_turn(RIG_TURN_NS);
+	ask(1, reader, &get, 1);
+	rig_turn(RIG_TURN_NS);
+	assert_int_not_equal(find(1, KEY)->op, OP_NONE);
+	damage(1, IN_VALUE);
+	assert_stops(rig_turn(10 * MS));
+	rig_end();
+}
+
+/* Flips a bit in the newest entry of the node's Raft log. */
+static void damage_raft_log(uint8_t n)
+{
+	const struct raft *raft = replica_raft(worker_replica(rig.node[n].worker, 0));
+	struct raft_entry e;
+
+	raft_entry(raft, raft_last(raft), &e);
+	((uint8_t *)(uintptr_t)e.data)[e.bytes - 1] ^= 8;
+}
+
+static void catch_up_from_the_raft_log_stops(void **state)
+{
+	(void)state;
+	begin(3, 3, ENGINE_RAFT);
+	rig_stop(2);
+	put("missed", VALUE);
+	rig_turn(10 * MS);
+	damage_raft_log(0);
+	damage_raft_log(1);
+	start(2);
+	assert_stops((install(7, 0, 0), rig_turn(1000 * MS)));
+	assert_null(find(2, "missed"));
 	rig_end();
 }
 
@@ -296,6 +389,15 @@ int main(void)
 		cmocka_unit_test_prestate(compaction_stops, &raft),
 		cmocka_unit_test_prestate(increment_stops, &hermes),
 		cmocka_unit_test_prestate(increment_stops, &raft),
+		cmocka_unit_test_prestate(read_stops, &hermes),
+		cmocka_unit_test_prestate(read_stops, &raft),
+		cmocka_unit_test_prestate(multi_get_stops, &hermes),
+		cmocka_unit_test_prestate(multi_get_stops, &raft),
+		cmocka_unit_test_prestate(scan_stops, &hermes),
+		cmocka_unit_test_prestate(scan_stops, &raft),
+		cmocka_unit_test(overwrite_stops),
+		cmocka_unit_test(waiting_read_stops),
+		cmocka_unit_test(catch_up_from_the_raft_log_stops),
 		cmocka_unit_test_prestate(donor_stops, &hermes),
 		cmocka_unit_test_prestate(donor_stops, &raft),
 		cmocka_unit_test(joiner_stops),

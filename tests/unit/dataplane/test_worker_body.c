@@ -716,6 +716,27 @@ static void compaction_stops_at_a_damaged_body(void **state)
 	rig_end();
 }
 
+/* The client rejects the payload, and would repeat its read until its timeout. */
+static void read_stops_at_a_damaged_body(void **state)
+{
+	uint64_t session;
+
+	begin(1, *state ? ENGINE_RAFT : ENGINE_HERMES);
+	session = open_session(0);
+	assert_int_equal(put(0, session, "cold", 1, 5000), STATUS_OK);
+	expect(0, session, "cold", 1, 5000);
+	damage_body(5000);
+	rig_expect_stop();
+	expect_assert_failure(expect(0, session, "cold", 1, 5000));
+	assert_string_equal(global_last_failed_assert, "memory_is_intact");
+	rig_stop(0);
+	rig_start(0);
+	rig_serve();
+	rig_turn(100000000);
+	expect(0, open_session(0), "cold", 1, 5000);
+	rig_end();
+}
+
 static void donor_stops_at_a_damaged_body(void **state)
 {
 	struct view v = { .epoch = 1, .first_disk = true, .members = 1, .recovered = 1 };
@@ -851,6 +872,8 @@ int main(void)
 		cmocka_unit_test(all_places_are_taken),
 		cmocka_unit_test(compaction_stops_at_a_damaged_body),
 		cmocka_unit_test_prestate(compaction_stops_at_a_damaged_body, &midway),
+		cmocka_unit_test(read_stops_at_a_damaged_body),
+		cmocka_unit_test_prestate(read_stops_at_a_damaged_body, &rig),
 		cmocka_unit_test(donor_stops_at_a_damaged_body),
 		cmocka_unit_test(corrupt_body_in_the_log_stops_no_node),
 		cmocka_unit_test(raft_stops_at_a_damaged_uncommitted_body),

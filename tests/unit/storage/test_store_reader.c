@@ -123,7 +123,10 @@ static void a_value_is_unreadable_until_it_is_sealed(void **state)
 	e->version = 1;
 	assert_int_equal(read_key(1), STORE_READ_CHANGING);
 	put(1, "one", 3, 0);
-	e->version++;
+	expect_read(1, "one");
+	entry_set_value(e, (const uint8_t *)"one", 3, 0); /* the checksum still matches */
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+	store_seal(store, e);
 	expect_read(1, "one");
 	entry_set_value(e, (const uint8_t *)"two", 3, 0);
 	assert_false(store_reader_is_unchanged(&copy));
@@ -221,6 +224,22 @@ static void offsets_are_checked(void **state)
 	assert_false(store_reader_init(&other, store, store_bytes));
 }
 
+/* A damaged entry is left to the worker, whose own check restarts the node. */
+static void damaged_values_are_not_read(void **state)
+{
+	struct entry *e = put(1, "one", 3, 0);
+	uint8_t *fields[] = { e->blob + e->key_bytes, (uint8_t *)&e->value_bytes, &e->flags,
+			      (uint8_t *)&e->version + 1, (uint8_t *)&e->writer };
+
+	(void)state;
+	for (uint32_t i = 0; i < ARRAY_LEN(fields); i++) {
+		*fields[i] ^= 1;
+		assert_int_equal(read_key(1), STORE_READ_CHANGING);
+		*fields[i] ^= 1;
+		expect_read(1, "one");
+	}
+}
+
 static atomic_bool writer_done;
 
 /* A value repeats one byte, which depends on its key and its length. */
@@ -276,6 +295,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		TEST(only_settled_plain_values_are_read),
+		TEST(damaged_values_are_not_read),
 		TEST(a_value_is_unreadable_until_it_is_sealed),
 		TEST(a_wrapped_sequence_is_detected),
 		TEST(a_reused_entry_is_detected),
