@@ -89,6 +89,17 @@ static uint8_t living(const struct membership *m)
 }
 
 /*
+ * A command that takes a member out may rely on a leaving node as the last resort. That node must
+ * then stay. If every member were leaving, each would wait for another to take over its data.
+ */
+static void keep_last_resorts(const struct membership *m, struct membership_state *s, uint8_t node)
+{
+	for (uint8_t n = 0; n < NODES_MAX && membership_has(s->members, node); n++)
+		if (n != node && membership_has(s->members, n) && plan_is_last_resort(m, n))
+			s->node[n].flags &= (uint8_t) ~(MEMBER_DRAINED | MEMBER_LEAVING);
+}
+
+/*
  * leaves_enough: what becomes of the copies when this node takes no part any more. Who is to go
  * itself, and still waits for another one to lead first, keeps none.
  */
@@ -98,8 +109,7 @@ static uint8_t leaves_enough(const struct membership *m, const struct membership
 	uint8_t left = s->members & living(m) & (uint8_t)~membership_bit(c->node);
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if ((s->node[n].flags & (MEMBER_DRAINED | MEMBER_LEAVING)) &&
-		    !plan_is_last_resort(m, n))
+		if (s->node[n].flags & (MEMBER_DRAINED | MEMBER_LEAVING))
 			left &= (uint8_t)~membership_bit(n);
 	if (!membership_has(s->members, c->node))
 		return COMMAND_DONE;
@@ -183,10 +193,12 @@ static bool raft_shards_live(const struct membership *m, const struct membership
 static uint8_t do_drain(const struct membership *m, struct membership_state *s,
 			const struct membership_command *c)
 {
-	uint8_t code = leaves_enough(m, s, c);
+	uint8_t code;
 
 	if (s->node[c->node].want != WANT_DATA)
 		return COMMAND_BAD;
+	keep_last_resorts(m, s, c->node);
+	code = leaves_enough(m, s, c);
 	if (code != COMMAND_DONE)
 		return code;
 	if (membership_has(s->members, c->node) && !raft_shards_live(m, s, c->node))
@@ -206,6 +218,7 @@ static uint8_t do_remove(const struct membership *m, struct membership_state *s,
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (s->node[n].replaces == c->node + 1)
 			s->node[n].replaces = 0;
+	keep_last_resorts(m, s, c->node);
 	copies_follow(m, &m->agreed, s);
 	code = leaves_enough(m, s, c);
 	if (code != COMMAND_DONE)

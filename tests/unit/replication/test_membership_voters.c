@@ -307,7 +307,27 @@ static void test_leaving_node_returns_until_a_lost_member_is_replaced(void **sta
 	rig_new_disk(r, 0);
 	rig_start(r, 0);
 	assert_int_equal(rig_command(r, 1, rig_add_command(0, WANT_DATA)), COMMAND_DONE);
-	assert_true(rig_until(r, rig_members, 0x1, 5 * SECOND));
+	assert_true(rig_until(r, rig_members, 0x3, 5 * SECOND));
+	assert_int_equal(rig_newest(r)->node[1].flags & MEMBER_LEAVING, 0);
+	rig_destroy(r);
+}
+
+/* Both members were leaving, and each stayed as the other's last resort. */
+static void test_removal_ends_although_the_lost_member_returns(void **state)
+{
+	struct rig *r = start_removal();
+	struct membership_command remove = { .verb = VERB_REMOVE, .node = 0 };
+
+	(void)state;
+	rig_kill(r, 0);
+	assert_true(rig_until(r, node_1_serves, 0x3, 5 * SECOND));
+	rig_run(r, SECOND);
+	assert_int_equal(rig_command(r, 1, remove), COMMAND_DONE);
+	rig_start(r, 0);
+	rig_run(r, 3 * SECOND);
+	assert_true(node_1_serves(r, 0x2));
+	report_shard_voters(r, 0x6);
+	assert_true(rig_until(r, rig_voters, 0x6, 2 * SECOND));
 	rig_destroy(r);
 }
 
@@ -370,6 +390,7 @@ int main(void)
 		cmocka_unit_test(test_view_names_drained_members),
 		cmocka_unit_test(test_leaving_node_stays_while_no_other_member_is_alive),
 		cmocka_unit_test(test_leaving_node_returns_until_a_lost_member_is_replaced),
+		cmocka_unit_test(test_removal_ends_although_the_lost_member_returns),
 		cmocka_unit_test(test_leaving_voter_is_a_data_peer),
 		cmocka_unit_test(test_cancelled_replacement_removes_no_member),
 	};
