@@ -444,11 +444,11 @@ json_t *api_notices(const struct api_view *view)
 			warn(list, PROBLEM_SINGLE_REPLICA,
 			     "the cluster is down to one replica, so the only copy of each new "
 			     "write is on one disk");
-		if (look.config->cluster_lossy_disks != 0 && cluster_known(&look) &&
-		    look.service->state.copies_min < 2)
+		if (look.config->cluster_lossy_disks != 0 && look.service &&
+		    look.service->state.copies_min == 1)
 			warn(list, PROBLEM_LOSSY_SINGLE_COPY,
-			     "lossy_disks is 1, but copies_min is 1, so a write may be on the lossy "
-			     "disk alone");
+			     "lossy_disks is 1, but copies_min is 1, so a write may be on the "
+			     "lossy disk alone");
 		cluster_pauses(&look, warn_text, list);
 		cluster_version_notice(&look, warn_text, list);
 		api_auth_notices(view, list);
