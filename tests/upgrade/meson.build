@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Rolling upgrades under load from each release in releases.txt, and an upgrade by Debian packages.
+# Upgrades from each release in releases.txt, and an upgrade by Debian packages.
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   upgrade_programs = [cairn_check, cairnctl, cairnd, cairn_dataplane, cairn_recorder, cairn_switch,
     cairnutil]
@@ -14,6 +14,10 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     test('upgrade_full_log_' + engine, python, args: [files('full_log.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine],
       is_parallel: false, timeout: 900, depends: upgrade_programs)
+    test('upgrade_stored_log_' + engine, python,
+      args: [files('stored_log.py'), meson.project_build_root()], suite: ['smoke', 'upgrade'],
+      env: ['CAIRN_SMOKE_ENGINE=' + engine], is_parallel: false, timeout: 120,
+      depends: upgrade_programs)
     test('upgrade_secure_' + engine, python, args: [files('secure.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
       is_parallel: false, timeout: 300, depends: [upgrade_programs, cairn_redis, cairn_shared])

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """packages.py BUILD_DIR: the Debian packages, as an operator uses them: three machines with
-systemd, the first release installed on each, a cluster, data, a power cut; the upgrade to this
+systemd, the last release installed on each, a cluster, data, a power cut; the upgrade to this
 release, node by node; one machine is lost, and a fourth takes its place; removal and purge. Needs
 root."""
 import glob
@@ -65,25 +65,21 @@ def make_packages(build, folder):
     return {os.path.basename(p).split("_")[0]: p for p in glob.glob(folder + "/*.deb")}
 
 
-def first_release(packages, build, folder):
-    """Packages with the programs of the first release; that did not speak with systemd yet."""
-    commit = release.releases()[0][0]
-    programs = os.path.join(release.build(commit, build), "mgmt")
+def last_release(packages, build, folder):
+    """Packages with the programs of the last release."""
+    commit = release.releases()[-1][0]
+    old = release.build(commit, build)
+    run("ninja", "-C", old, "mgmt/cairn-host", "mgmt/cairn-redis", stdout=subprocess.DEVNULL)
+    programs = os.path.join(old, "mgmt")
     made = {}
     for name in ("cairn-tools", "cairn"):
         tree = os.path.join(folder, name)
         os.makedirs(tree)
         run("dpkg-deb", "-R", packages[name], tree)
         for program in os.listdir(tree + "/usr/bin"):
-            if program in ("cairn-host", "cairn-redis"):  # that release has neither
-                os.unlink(os.path.join(tree, "usr/bin", program))
-            else:
-                shutil.copy(os.path.join(programs, program), tree + "/usr/bin")
+            shutil.copy(os.path.join(programs, program), tree + "/usr/bin")
         run("sed", "-i", "-E", r"s/^Version: .*/Version: 0.0.1/; s/\(= [^)]*\)/(= 0.0.1)/",
             tree + "/DEBIAN/control")
-        if name == "cairn":
-            run("sed", "-i", "s/^Type=notify/Type=exec/",
-                tree + "/lib/systemd/system/cairn.service")
         made[name] = f"{folder}/{name}_0.0.1.deb"
         run("dpkg-deb", "-Zgzip", "-z1", "-b", tree, made[name], stdout=subprocess.DEVNULL)
     return made
@@ -256,12 +252,12 @@ def licences(machine):
 
 def test(build, folder, machines, new):
     packages = make_packages(build, folder + "/new")
-    old = first_release(packages, build, folder + "/old")
+    old = last_release(packages, build, folder + "/old")
     note("packages made")
     with ThreadPoolExecutor(3) as pool:
         list(pool.map(lambda machine: found(machine, old), machines))
     healthy(machines)
-    note("a cluster of the first release")
+    note("a cluster of the last release")
     records = dpkg_records(6000)
     put(machines[1], records[:3000])
     power_cut(machines, records[3000:])

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""revocation.py BUILD_DIR [BUILD_DIR_OF_0.2.0]: a revoked client stays revoked through a rolling
-upgrade from 0.2.0, restarts, a partition, stale copies, a downgrade, a restore, an unsafe recovery
-and a node replacement. Each node has its own key file, as on separate machines."""
+"""revocation.py BUILD_DIR [BUILD_DIR_OF_0.2.0]: a revoked client stays revoked through an
+upgrade from 0.2.0, restarts, a partition, stale copies, a restore, an unsafe recovery and a node
+replacement. Each node has its own key file, as on separate machines."""
 import os
 import re
 import shutil
@@ -10,7 +10,6 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
@@ -84,14 +83,14 @@ class Cluster(Lab):
 
 
 def upgrade(lab, build):
-    """Node 2 is down during a revocation under 0.2.0, and returns as the first upgraded node."""
+    """Node 2 is down during a revocation under 0.2.0, and is upgraded with its outdated file."""
     for node in lab.live:
         shutil.copy(Path(lab.dir, "cluster.keys"), lab.file(node))
         config = lab.config(node)
         config.write_text(config.read_text().replace(f"{lab.dir}/cluster.keys",
                                                      str(lab.file(node))))
     lab.restart("all")
-    for name in ("good", "before", "during", "downgraded", "down", "apart", "restored", "recovered",
+    for name in ("good", "before", "added", "down", "apart", "restored", "recovered",
                  "replaced"):
         lab.add(0, name)
     for node in 1, 2:
@@ -102,35 +101,10 @@ def upgrade(lab, build):
     lab.at(0, "client", "remove", "before")
     lab.at(1, "keys", "install", lab.file(0))
     lab.revoked.append("before")
+    lab.ctl("lab", "kill", "all", code=0)
     lab.ctl_path = os.path.join(build, "mgmt", "cairnctl")
-    lab.ctl("lab", "start", 2, code=0)
-    until(lambda: "CAIRN-0162" in lab.warnings(2), 30, "node 2 reports its outdated file")
-    expect(lab.put("good", 2) != 0, "an outdated node serves no named client")
-    lab.restart(1)
-    lab.verify("two nodes upgraded")
-    expect("do not use it yet: 0" in lab.at(1, "client", "remove", "during").err, "a reminder")
-    lab.at(0, "keys", "install", lab.file(1))
-    lab.revoked.append("during")
-    lab.restart(0)
+    lab.ctl("lab", "start", code=0)
     lab.verify("upgrade")
-
-
-def downgrade(lab, old):
-    new = lab.ctl_path
-    lab.ctl("lab", "kill", "all", code=0)
-    time.sleep(1)  # the manual requires this pause
-    lab.ctl_path = os.path.join(old, "mgmt", "cairnctl")
-    lab.ctl("lab", "start", code=0)
-    lab.at(0, "client", "remove", "downgraded")
-    lab.add(0, "added")
-    for node in 1, 2:
-        lab.at(node, "keys", "install", lab.file(0))
-    lab.ctl("lab", "kill", "all", code=0)
-    lab.revoked.append("downgraded")
-    lab.ctl_path = new
-    lab.ctl("lab", "start", code=0)
-    lab.verify("a downgrade and a second upgrade")
-    until(lambda: lab.put("added", 0) == 0, 20, "the client that 0.2.0 added is served")
 
 
 def restarts(lab):
@@ -255,7 +229,6 @@ def test(build, args):
         prober.start()
         try:
             upgrade(lab, build)
-            downgrade(lab, old)
             for part in (restarts, partition, second_administrator, restore, unsafe_recovery,
                          replacement, missed_rotation, stopped_node):
                 part(lab)

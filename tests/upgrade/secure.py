@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""secure.py BUILD_DIR: a cluster of f2941333 is upgraded, secured, encrypted and rotated, one node
-at a time, as docs/operations/authentication.md describes. Clients increment a counter throughout.
-No request may fail, and the counter must equal the number of requests."""
+"""secure.py BUILD_DIR: a cluster of the last release is upgraded, secured, encrypted and rotated,
+one node at a time, as docs/operations/authentication.md describes. Clients increment a counter
+throughout. No request may fail, and the counter must equal the number of requests."""
 import ctypes
 import os
 import signal
@@ -74,7 +74,7 @@ class Cluster(Lab):
 
 def test(build, _args):
     build = os.path.abspath(build)
-    old = release.build("f2941333", build)
+    old = release.build(release.releases()[-1][0], build)
     for target in "dataplane/client/cairn-example", "mgmt/cairn-redis":
         if not os.path.exists(os.path.join(old, target)):
             subprocess.run(["ninja", "-C", old, target], check=True, capture_output=True)

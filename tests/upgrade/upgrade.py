@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""upgrade.py BUILD_DIR [--engine E] [--release COMMIT] [--build-only]: a running cluster of an
-earlier release is upgraded to this one, node by node, as docs/operations/upgrades.md describes
-it, under load from programs that use the old and the new libcairn; the last one's cairnd before
-its dataplane. Nothing acknowledged is lost, every history is linearizable, and writes never stop
-for longer than the node that is upgraded needs to come back. From 0.2.0, transfers through old and
-new clients and gateways also keep their total."""
+"""upgrade.py BUILD_DIR [--engine E] [--release COMMIT] [--build-only]: a cluster of an earlier
+release is upgraded to this one, as docs/operations/upgrades.md describes it.
+
+From the last release, that happens node by node, under load from programs that use the old and the
+new libcairn; the last node's cairnd before its dataplane. Nothing acknowledged is lost, every
+history is linearizable, transfers keep their total, and writes never stop for longer than the node
+that is upgraded needs to come back. The cluster version rises only at the end.
+
+An older cluster refuses a single upgraded node, and keeps its data when all nodes are upgraded."""
 import argparse
 import os
 import signal
@@ -15,37 +18,41 @@ import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "cluster"), os.path.join(HERE, "..", "smoke")]
-import old_history  # noqa: E402
 import release  # noqa: E402
 from rig import MS, WRITES, Failed, Rig, expect, gap, note, read_history, until  # noqa: E402
 from txn_steps import Coordinator  # noqa: E402
 from mixed_transfers import MixedTransfers  # noqa: E402
 
 RECORDS, RATE = 3000, 400
-OTHER_FORMAT = ["b6a775a"]  # what dataplane and cairnd share has changed since
-BEFORE_TTL = ["b6a775a", "a5a34e5"]  # these also lack tracing and do not report their version
-BEFORE_TXN = [*BEFORE_TTL, "f2941333"]
+OLD, NEW = "0.3.0", "0.4.0"  # cluster versions
+BEFORE_TXN = ["b6a775a", "a5a34e5", "f2941333"]
 
 
 class Cluster(Rig):
-    """Begins with the programs of the old release. Histories are judged by the old checker: as
-    long as old nodes coordinate updates, they follow the old rules."""
+    """Begins with the programs of the old release."""
 
     def __init__(self, old, new, engine):
         super().__init__(old, engine=engine)
         self.old, self.new = old, new
-        self.before_ttl = any(f"/{commit}/" in old for commit in BEFORE_TTL)
-        self.before_txn = any(f"/{commit}/" in old for commit in BEFORE_TXN)
         self.recorder_path = os.path.join(old, release.recorder(old))
 
     def use_new_ctl(self):
         self.bin = os.path.join(self.new, "mgmt")
         self.ctl_path = os.path.join(self.bin, "cairnctl")
 
-    def check_history(self):
-        note(f"  deletes of one version: {old_history.check_deletes(self.parts)}")
-        self.parts = [old_history.translated(part) for part in self.parts]
-        return super().check_history()
+    def version(self, node):
+        """The cluster version, and the nodes that hold it back, as an upgraded node shows them."""
+        cluster = self.ctl("cluster", "info", "-o", "json", *self.socket(node)).json()["cluster"]
+        return cluster["version"], cluster["version_held_by"]
+
+    def stop(self, node):
+        pid = self.own(self.pids()["cairnd", node])
+        os.kill(pid, signal.SIGTERM)
+        until(lambda: pid not in self.processes(), 20, f"node {node} has stopped")
+
+    def old_ctl(self, *words):
+        return subprocess.run([os.path.join(self.old, "mgmt", "cairnctl"), *map(str, words)],
+                              env=self.env, capture_output=True, text=True, timeout=90, check=False)
 
     def program(self, name, node):
         """The file that this process of a node runs."""
@@ -57,9 +64,7 @@ class Cluster(Rig):
 
     def upgrade(self, node):
         """Stopped in good order, and started with the new programs."""
-        pid = self.own(self.pids()["cairnd", node])
-        os.kill(pid, signal.SIGTERM)
-        until(lambda: pid not in self.processes(), 20, f"node {node} has stopped")
+        self.stop(node)
         self.ctl("lab", "start", node, code=0)
         for name in ("cairnd", "cairn-dataplane"):
             expect(self.program(name, node) == self.new_path(name),
@@ -76,19 +81,10 @@ class Cluster(Rig):
                "the old dataplane has gone on")
         status = self.status(*self.socket(node))["nodes"][0]
         expect(status["state"] == "SERVING", f"it serves: {status['state']}")
-        told = "CAIRN-0132" in [w["id"] for w in status["warnings"]]
-        expect(told == any(f"/{commit}/" in self.old for commit in OTHER_FORMAT),
-               f"a warning says why little is known, if so: {status['warnings']}")
+        expect("CAIRN-0132" in [w["id"] for w in status["warnings"]],
+               f"a warning says why little is known: {status['warnings']}")
         expect('cairn_node_state{state="SERVING"} 1' in
                self.ctl("metrics", *self.socket(node), code=0).out, "it has metrics of it")
-        if self.before_ttl:
-            expect("not support" in self.ctl("trace", *self.socket(node), code=1).err, "no trace")
-        else:
-            self.ctl("trace", "--for", "100ms", *self.socket(node), code=0)
-        other = self.socket((node + 1) % 3)
-        until(lambda: [m["version"] is None for m in self.status(*other)["members"]] ==
-              [self.before_ttl and n == node for n in range(3)], 20,
-              "the upgraded ones know each other's versions")
         self.ctl("node", "restart", *self.socket(node), code=0)
         new = self.new_path("cairn-dataplane")
         until(lambda: self.program("cairn-dataplane", node) == new, 20, "the new dataplane runs")
@@ -114,32 +110,8 @@ def old_node_returns(cluster, node):
     cluster.kill_node(node, "cairn-dataplane")
 
 
-def no_deadlines_yet(cluster, old):
-    """At every node: refused by name, and nothing is changed."""
-    for node in range(3):
-        said = cluster.error("CAIRN-0429", 1, "kv", "put", "timed", "x", "--ttl", "1h",
-                             "--node", node).err
-        expect(any(f"upgrade node {n} first" in said for n in old), f"it names one: {said}")
-    cluster.ctl("kv", "ttl", "timed", code=3)
-
-
-def no_transactions_yet(cluster, old):
-    for node in range(3):
-        error = cluster.error("CAIRN-0429", 1, "kv", "txn", "-", "--node", node,
-                              data="put timed-txn x").err
-        expect(f"upgrade node {old} first" in error, f"the error names another node: {error}")
-    cluster.ctl("kv", "get", "timed-txn", code=3)
-    error = cluster.error("CAIRN-0429", 1, "kv", "watch", "timed-txn").err
-    expect(f"upgrade node {old} first" in error, f"the error names another node: {error}")
-    cluster.ctl("backup", "-", code=0, text=False)
-
-
-def no_leases_yet(cluster):
-    cluster.error("CAIRN-0429", 1, "lease", "grant", "5s")
-
-
 def redis_commands(cluster, node):
-    """Multi-key commands work at an upgraded gateway, with or without transactions."""
+    """Multi-key commands work at an upgraded gateway."""
     def redis(command):
         return cluster.ctl("redis", *cluster.socket(node), *command.split(), code=0).out.strip()
 
@@ -176,18 +148,48 @@ def deadlines(cluster):
     expect(done.stdout == "x\n", f"the old cairnctl reads it: {done}")
 
 
-def no_verification_yet(cluster, new, old):
-    """The upgraded nodes compare their replicas, and send the old node nothing that it rejects."""
-    def compared():
-        done = cluster.ctl("cluster", "verify", "-o", "json", *cluster.socket(new))
-        expect(done.code == 6, f"the comparison is incomplete and finds no difference: {done}")
-        return done.out and len(done.json()["compared"]) == 2 and done
+def downgrade_and_return(cluster, node):
+    """The old release opens an upgraded node's logs while the cluster version is its own."""
+    cluster.stop(node)
+    done = cluster.old_ctl("lab", "start", node)
+    expect(done.returncode == 0, f"the old release starts: {done}")
+    cluster.healthy()
+    expect(cluster.program("cairnd", node) != cluster.new_path("cairnd"), "the old cairnd runs")
+    cluster.upgrade(node)
 
-    done = until(compared, 30, "two replicas are compared")
-    expect(f"node{old} was not compared: it runs a release before 0.3.0" in done.err, f"{done}")
-    if "/b6a775a/" not in cluster.old:  # that release also rejects the probes of the path MTU
-        expect(not cluster.counters_of(old).get("wire.bad_kind"),
-               "the old node knows every message")
+
+def no_way_back(cluster, node):
+    cluster.stop(node)
+    done = cluster.old_ctl("lab", "start", node, "--wait", "3s")
+    text = done.stderr + cluster.old_ctl("status", *cluster.socket(node)).stderr
+    expect("CAIRN-0212" in text, f"the old release refuses the log: {text}")
+    cluster.ctl("lab", "kill", node)
+    cluster.ctl("lab", "start", node, code=0)
+    cluster.healthy()
+
+
+def stop_all(cluster):
+    cluster.start_lab()
+    cluster.healthy()
+    cluster.load_records(RECORDS, 100, "before")
+    cluster.use_new_ctl()
+    cluster.stop(2)
+    cluster.ctl("lab", "start", 2, "--wait", "1s")
+    until(lambda: "CAIRN-0154" in cluster.ctl("health", *cluster.socket(2)).err, 30,
+          "the upgraded node reports that it refuses its peers")
+    until(lambda: "stop all nodes" in cluster.ctl("events", *cluster.socket(2)).out, 30,
+          "its events name the fix")
+    cluster.load_records(RECORDS, 100, "during", nodes=(0, 1))
+    for node in range(3):
+        cluster.stop(node)
+    cluster.start_nodes()
+    cluster.healthy()
+    for node in range(3):
+        cluster.check_records("before", node)
+        cluster.check_records("during", node)
+    until(lambda: cluster.version(0) == (NEW, []), 20, "the version has risen")
+    done = cluster.old_ctl("kv", "put", "old", "client")
+    expect(done.returncode == 0, f"the old client writes: {done}")
 
 
 def run(cluster):
@@ -198,7 +200,7 @@ def run(cluster):
              for seed, build in ((1, cluster.old), (2, cluster.new))]
     for load in loads:
         load.more(200)
-    transfers = [] if cluster.before_txn else [MixedTransfers(cluster)]
+    transfers = [MixedTransfers(cluster)]
     working = loads + transfers
     leader = cluster.view_leader()
     first, second, third = leader, *(n for n in range(3) if n != leader)
@@ -207,19 +209,16 @@ def run(cluster):
              step(cluster, f"old node {third} killed",
                   lambda: old_node_returns(cluster, third), working),
              step(cluster, f"node {second} upgraded", lambda: cluster.upgrade(second), working)]
-    if cluster.before_txn:
-        no_transactions_yet(cluster, third)
-    else:
-        transactions(cluster)
-    no_leases_yet(cluster)
-    no_verification_yet(cluster, first, third)
-    if cluster.before_ttl:
-        no_deadlines_yet(cluster, [third])
-    else:
-        deadlines(cluster)
-        redis_commands(cluster, first)
+    steps.append(step(cluster, f"node {second} downgraded and upgraded",
+                      lambda: downgrade_and_return(cluster, second), working))
+    expect(cluster.version(first) == (OLD, [third]), f"held back: {cluster.version(first)}")
+    expect("CAIRN-0155" in cluster.ctl("status", *cluster.socket(first)).err, "a notice says so")
+    transactions(cluster)
+    deadlines(cluster)
+    redis_commands(cluster, first)
     steps.append(step(cluster, f"node {third} upgraded",
                       lambda: cluster.upgrade_daemon_first(third), working))
+    until(lambda: cluster.version(first) == (NEW, []), 20, "the version has risen")
     for load in transfers:
         load.check()
     deadlines(cluster)
@@ -269,16 +268,21 @@ def main():
         releases = releases[-1:] if args.release == "last" else [(args.release, "")]
     for commit, what in releases:
         old = release.build(commit, args.build)
-        if commit not in BEFORE_TXN:  # its labs start the gateway
+        gateway = os.path.join(old, "mgmt", "cairn-redis")
+        if commit not in BEFORE_TXN and not os.path.exists(gateway):  # its labs start it
             subprocess.run(["ninja", "-C", old, "mgmt/cairn-redis"], check=True,
                            capture_output=True)
         if args.build_only:
             continue
         note(f"from {commit} ({what}), engine {args.engine}")
         with Cluster(old, os.path.abspath(args.build), args.engine) as cluster:
+            if commit != release.releases()[-1][0]:
+                stop_all(cluster)
+                continue
             steps, operations = run(cluster)
             judge(cluster, steps, operations)
             restart_all(cluster)
+            no_way_back(cluster, 0)
 
 
 try:
