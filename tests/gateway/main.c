@@ -40,6 +40,7 @@ static uint64_t number_of(const char *option, const char *text)
 
 static void report_signal(int number)
 {
+	/* NOLINTNEXTLINE(bugprone-signal-handler): the process is about to die anyway. */
 	run_violation("the process received signal %d", number);
 }
 

@@ -102,6 +102,17 @@ static void add_command(struct op *op)
 		add_step(op, op->kind == OP_PLAIN);
 }
 
+/* Create and delete one key, which leaves nothing for WATCH to compare. */
+static void add_brief_key(struct op *op)
+{
+	struct step created = { VERB_SET_NX, { (uint8_t)below(plan.keys) }, .key_count = 1 };
+
+	created.number = ++workload.last_number;
+	op->step[0] = op->step[1] = created;
+	op->step[1].verb = VERB_DEL;
+	op->step_count = 2;
+}
+
 void workload_draw(struct op *op, bool is_watching)
 {
 	workload.only_key = below(4) == 0 ? (uint8_t)(1 + below(plan.keys)) : 0;
@@ -111,6 +122,9 @@ void workload_draw(struct op *op, bool is_watching)
 		draw_keys(op->step, 2);
 	} else if (is_watching && below(20) == 0) {
 		op->kind = OP_UNWATCH;
+	} else if (plan.watches && below(30) == 0) {
+		op->kind = OP_EXEC;
+		add_brief_key(op);
 	} else if (below(is_watching ? 2 : 8) == 0) {
 		op->kind = OP_EXEC;
 		for (uint32_t count = (uint32_t)RNG_PICK(&workload.rng, 0, 1, 1, 1, 2, 2, 3, 4);
