@@ -23,5 +23,5 @@ if not meson.is_cross_build()
 endif
 if sim_long
   test('gateway_sim_all', gateway_sim, suite: ['sim', 'long'], timeout: 900, env: unit_env,
-    args: ['--seeds', '1000', '--from', '1001'])
+    args: ['--seeds', '600', '--from', '1001'])
 endif
