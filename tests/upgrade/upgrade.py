@@ -190,6 +190,9 @@ def stop_all(cluster):
     until(lambda: cluster.version(0) == (NEW, []), 20, "the version has risen")
     done = cluster.old_ctl("kv", "put", "old", "client")
     expect(done.returncode == 0, f"the old client writes: {done}")
+    deadlines(cluster)
+    transactions(cluster)
+    old_client_waits(cluster)
 
 
 def run(cluster):
@@ -223,7 +226,6 @@ def run(cluster):
         load.check()
     deadlines(cluster)
     transactions(cluster)
-    old_client_waits(cluster)
     cluster.load_records(RECORDS, 100, "after")
     until(lambda: cluster.ctl("cluster", "verify").code == 0, 30, "the replicas are equal")
     for load in loads:
