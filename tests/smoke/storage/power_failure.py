@@ -72,7 +72,7 @@ def await_wait(lab, text):
                     None)
 
     line = until(reason, 30, "health reports the wait")
-    expect(re.search(f"waiting for node1.*{text}", line), f"health names node 1: {line}")
+    expect(re.search(f"waiting for node 1 .*{text}", line), f"health names node 1: {line}")
     expect(lab.ctl("kv", "get", "k", "--node", 0, "--timeout", "3s").code not in (0, 3),
            "no read is served during the wait")
 
@@ -126,7 +126,7 @@ def default(lab):
     await_wait(lab, "for up to 60 s")
     await_write(lab, "after", 100)
     expect(time.monotonic() - began >= 60, "the cluster waits for a minute")
-    expect("no longer waiting for node1" in "".join(
+    expect("no longer waiting for node 1" in "".join(
         lab.ctl("events", *lab.socket(node), code=0).out for node in (0, 2)), "an event records it")
 
 
