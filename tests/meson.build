@@ -2,6 +2,7 @@
 # A test's Meson suites decide when it runs (see runner/parts.py):
 #
 #   neither `long` nor `smoke`   the short suite; needs no root, network or Git history
+#   `lint`                       the part `lint`
 #   `long`                       the long suite; slow or privileged
 #   `smoke`                      the long suite; starts real nodes
 #   `smoke` and `short`          the short suite; starts real nodes as an ordinary user
@@ -29,7 +30,7 @@ if not meson.is_cross_build()
     'flake8': [], 'mypy': [], 'gofmt': [], 'go-vet': [], 'headers': cc.cmd_array()}
   foreach tool, arguments : tools
     test('style_' + tool.underscorify(), python, args: [files('lint.py'), tool, arguments],
-      suite: 'style', timeout: 300)
+      suite: ['style', 'lint'], timeout: 300)
   endforeach
 endif
 

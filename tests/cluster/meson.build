@@ -20,7 +20,8 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   foreach name, options : cluster_tests
     test('cluster_' + name, python,
       args: [files('run.py'), meson.project_build_root(), '--class', 'short_' + name] + options,
-      suite: ['smoke', name == 'kill' ? 'short' : 'cluster'], is_parallel: false, timeout: 240,
+      suite: ['smoke', name == 'kill' ? 'short' : 'cluster'], timeout: 240,
+      is_parallel: name == 'kill', priority: name == 'kill' ? 2 : 0,
       env: name == 'kill' ? tolerant_env : [],
       depends: cluster_programs)
   endforeach

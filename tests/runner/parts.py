@@ -18,6 +18,8 @@ class Part:
 
 def part_of(name, suites):
     """The part that runs a test of the release build."""
+    if "lint" in suites:
+        return "lint"
     if "short" in suites or not suites & {"long", "smoke"}:
         return "short"
     if "sim" in suites and name != "sim_all":
@@ -94,7 +96,10 @@ def deployment(runner):
 
 
 PARTS = {
-    "short": Part("the short suite", "clang lint lab", after=short_sanitizers),
+    "short": Part("the short suite", "lab"),
+    "lint": Part("the linters and type checkers", "lint"),
+    "short-sanitizers": Part("the short suite's unit tests under ASan and UBSan", "clang", build="",
+                             after=short_sanitizers),
     "unit": Part("slow and privileged unit tests, instruction counts", "cost", root=True,
                  after=cost),
     "sim": Part("thousands of simulator seeds"),

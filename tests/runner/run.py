@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the short test suite, or parts of the long suite."""
+"""Runs the short test suite, some of its tests, or parts of the long suite."""
 import argparse
 import contextlib
 import fcntl
@@ -16,6 +16,7 @@ import time
 import cleanup
 from parts import PARTS, part_of
 from progress import Progress
+from selection import select
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 LOG_DIR = ".build/log"
@@ -88,14 +89,15 @@ class Runner:
         report(f"{self.part}: {name}")
         return self.count(name, self.start(shell(script)).wait() == 0)
 
-    def build_and_test(self, kind, selected, **env):
+    def build_and_test(self, kind, selected, everything=True, **env):
         """Builds and runs the Meson tests for which selected(name, suites) is true."""
         directory = ".build/" + ("release" if kind == "mutants" else kind)
         if not self.check(f"configure ({kind})", f"build {kind} build.ninja"):
             return
         tests = [t for t in introspect(directory, "tests") if selected(t["name"], suites_of(t))]
         targets = []  # everything, because scripts run programs that they do not declare
-        if kind != "release":
+        scripted = any(not test["cmd"][0].startswith(os.path.realpath(directory)) for test in tests)
+        if kind != "release" or not (everything or scripted):
             needed = {target for test in tests for target in test["depends"]}
             targets = [os.path.relpath(t["filename"][0], os.path.realpath(directory))
                        for t in introspect(directory, "targets") if t["id"] in needed]
@@ -137,6 +139,21 @@ class Runner:
         self.meson_pid = None
         return meson.wait()
 
+    def run_selection(self, words):
+        directory, self.part = ".build/release", "selection"
+        if not self.check("configure (release)", "build release build.ninja"):
+            return
+        tests, targets = introspect(directory, "tests"), introspect(directory, "targets")
+        short = {t["name"] for t in tests if part_of(t["name"], suites_of(t)) == "short"}
+        names = set()
+        for word in words:
+            found = select(word, tests, targets, short)
+            if not found:
+                sys.exit(f"No test matches '{word}'. Give a source directory, part of the name of "
+                         "a test in the short suite, or the full name of any test.")
+            names |= found
+        self.build_and_test("release", lambda name, _: name in names, everything=False)
+
     def run_part(self, name):
         part = PARTS[name]
         self.part = name
@@ -175,6 +192,8 @@ class Runner:
 def parse_arguments():
     parser = argparse.ArgumentParser(prog="./quickstart test", description=__doc__)
     group = parser.add_mutually_exclusive_group()
+    group.add_argument("words", nargs="*", default=[], metavar="DIRECTORY|NAME",
+                       help="run only the tests of this source directory or feature")
     group.add_argument("--part", action="append", choices=PARTS, metavar="NAME",
                        help="run this part (may be repeated)")
     group.add_argument("--all", action="store_true",
@@ -205,7 +224,7 @@ def main():
     args = parse_arguments()
     if args.list:
         for name, part in PARTS.items():
-            print(f"{name:13} {part.summary}{' (needs root)' if part.root else ''}")
+            print(f"{name:16} {part.summary}{' (needs root)' if part.root else ''}")
         return 0
     names = list(PARTS) if args.all else args.part or ["short"]
     os.chdir(ROOT)
@@ -221,7 +240,10 @@ def main():
         prepare(names)
         runner = Runner(ROOT)
         try:
-            runner.run_parts(names, Progress(ROOT), resume=args.all)
+            if args.words:
+                runner.run_selection(args.words)
+            else:
+                runner.run_parts(names, Progress(ROOT), resume=args.all)
         finally:
             runner.sweep()
     runner.summarize()

@@ -13,8 +13,10 @@ from pathlib import Path
 import run
 from parts import PARTS, part_of
 from progress import Progress
+from selection import select
 
-TESTS = run.introspect(sys.argv.pop(1), "tests")
+BUILD = sys.argv.pop(1)
+TESTS, TARGETS = run.introspect(BUILD, "tests"), run.introspect(BUILD, "targets")
 ROOT = Path(run.ROOT)
 
 
@@ -26,6 +28,14 @@ class Selection(unittest.TestCase):
                 part = part_of("x", {kind, suite})
                 self.assertTrue(PARTS[part].build)
                 self.assertEqual(part == "short", suite == "short")
+
+    def test_words_select_by_directory_or_name(self):
+        short = {"wal", "wal_ring", "membership", "smoke_cluster"}
+        os.chdir(ROOT)
+        for word, expected in (("storage/", {"wal", "wal_ring"}), ("ring", {"wal_ring"}),
+                               ("tests/smoke", {"smoke_cluster"}), ("sim_all", {"sim_all"}),
+                               ("no such test", set())):
+            self.assertEqual(select(word, TESTS, TARGETS, short), expected)
 
     def test_names_are_unique(self):
         names = [test["name"] for test in TESTS]

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests with real processes. Each creates its own lab under /var/tmp and removes it afterwards.
-# They run one at a time because the nodes poll.
+# The long suite runs them one at a time. The labs of the short suite tolerate a busy machine.
 if meson.is_cross_build() or get_option('b_sanitize') != 'none'
   subdir_done()
 endif
@@ -137,8 +137,8 @@ foreach part, entries : smoke_tests
         args: [files(part / t.get('script', name) + '.py'), meson.project_build_root(),
           t.get(engine + '_args', t.get('args', []))],
         suite: ['smoke', short ? 'short' : part], depends: programs,
-        env: ['CAIRN_SMOKE_ENGINE=' + engine] + (short ? tolerant_env : []), is_parallel: false,
-        timeout: t['timeout'])
+        env: ['CAIRN_SMOKE_ENGINE=' + engine] + (short ? tolerant_env : []), is_parallel: short,
+        priority: short ? 2 : 0, timeout: t['timeout'])
     endforeach
   endforeach
 endforeach
