@@ -14,6 +14,9 @@ static uint32_t complete(struct worker *w)
 
 	if (wal_failed(w->log.wal) != 0 && !w->base.failed)
 		shards_fail(&w->shards);
+	if (durable != w->log.durable && w->base.config.extent)
+		atomic_store_explicit(w->base.config.extent, wal_extent(w->log.wal),
+				      memory_order_relaxed);
 	w->log.durable = durable;
 	sampler_durable(&w->base.sampler, w->base.now_ns, durable);
 	if (w->base.tap.want == TAP_ALL)

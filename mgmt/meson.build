@@ -75,7 +75,8 @@ cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
 
 # Node start-up, shared with the benchmarks.
 node_lib = static_library('node',
-  'dataplane/node.c', 'dataplane/node_damage.c', 'dataplane/node_life.c', 'dataplane/node_local.c',
+  'dataplane/node.c', 'dataplane/node_damage.c', 'dataplane/node_evidence.c',
+  'dataplane/node_life.c', 'dataplane/node_local.c',
   'dataplane/node_shm.c', 'dataplane/node_store.c', 'dataplane/node_timers.c', 'dataplane/node_trust.c',
   'dataplane/node_log.c', 'dataplane/node_open.c', 'dataplane/node_regions.c',
   'dataplane/node_ports.c', 'dataplane/port_restart.c', 'dataplane/node_keys.c', 'dataplane/node_workers.c',
@@ -157,7 +158,7 @@ survivor_dep = declare_dependency(link_with: survivor_lib, dependencies: [mgmt_d
 cairnutil = executable('cairnutil',
   'cairnutil/backup.c', 'cairnutil/chain.c', 'cairnutil/check.c', 'cairnutil/compare.c', 'cairnutil/device.c',
   'cairnutil/format.c', 'cairnutil/rollback.c', 'cairnutil/main.c', 'cairnutil/recover.c',
-  'cairnutil/report.c', 'cairnutil/salvage_files.c',
+  'cairnutil/report.c', 'cairnutil/rejoin.c', 'cairnutil/salvage_files.c',
   dependencies: [mgmt_dep, survivor_dep, blockdev_file_dep, jansson_dep], install: true,
   override_options: mgmt_options)
 

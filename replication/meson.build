@@ -19,12 +19,12 @@ replication_other_sources = files('core/fetch_stream.c', 'core/pieces.c', 'core/
   'hermes/compare.c', 'hermes/digest.c', 'hermes/walk.c', 'hermes/combine.c', 'hermes/manifest.c',
   'core/batch.c', 'core/sequence.c', 'hermes/sequence_steps.c',
   'hermes/prune.c', 'hermes/reconcile.c', 'hermes/recover.c', 'replica_progress.c', 'replica_read.c')
-raft_sources = files('raft/append.c', 'raft/cold_start.c', 'raft/conf.c',
+raft_sources = files('raft/append.c', 'raft/cold_start.c', 'raft/conf.c', 'raft/divergence.c',
   'raft/reorder.c', 'raft/old_copy.c', 'raft/election.c', 'raft/log.c',
   'raft/raft.c', 'raft/read.c', 'raft/relay.c', 'raft/seal.c', 'raft/snapshot.c',
   'raft/suspect.c')
 membership_sources = files('membership/command.c', 'membership/copies.c', 'membership/shard_voters.c',
-  'membership/version.c',
+  'membership/version.c', 'membership/evidence.c', 'membership/resumption.c',
   'membership/data_peers.c', 'membership/trust.c', 'membership/usage.c', 'membership/lease.c',
   'membership/identity.c', 'membership/stall.c', 'membership/log.c', 'membership/membership.c', 'membership/address.c',
   'membership/plan.c', 'membership/restart.c', 'membership/split_brain.c', 'membership/state.c', 'membership/watch.c', 'membership/wire.c')

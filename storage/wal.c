@@ -446,6 +446,11 @@ void wal_announce(struct wal *w, uint32_t features)
 	w->announcing = true;
 }
 
+bool wal_is_announcing(const struct wal *w)
+{
+	return w->announcing && w->failed == 0;
+}
+
 void wal_retract(struct wal *w, uint32_t features)
 {
 	if ((w->sb.features & features) == 0)

@@ -211,6 +211,9 @@ bool wal_is_stale(const struct wal *w);
  */
 void wal_announce(struct wal *w, uint32_t features);
 
+/* Whether the superblock still lacks a feature that was announced. */
+bool wal_is_announcing(const struct wal *w);
+
 /* Clears features that a reader of the durable log no longer needs. */
 void wal_retract(struct wal *w, uint32_t features);
 

@@ -95,8 +95,9 @@ struct worker_config {
 	/* Latency histograms per write stage and per operation. Set both or neither. */
 	struct latency_worker *latency;
 	struct latency_ops *latency_ops;
-	struct worker_extra *extra;   /* where to publish these statistics, or NULL */
-	struct tap_ring *tap;	      /* this worker's ring, or NULL */
+	struct worker_extra *extra; /* where to publish these statistics, or NULL */
+	_Atomic uint64_t *extent; /* receives wal_extent before a write is acknowledged, or NULL */
+	struct tap_ring *tap;	  /* this worker's ring, or NULL */
 	struct gossip_region *gossip; /* worker 0 only, requires `control`; or NULL */
 	/*
 	 * If set, a majority confirms each read (confirm.h). If NULL, reads rely on leases.

@@ -8,6 +8,7 @@
 #include "dataplane/base/key_board.h"
 #include "replication/membership/trust.h"
 #include "replication/membership/version.h"
+#include "replication/membership/evidence.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
@@ -36,6 +37,7 @@ static void persist(struct view_service *s, const struct membership_action *a)
 	if (s->base->failed)
 		return;
 	record_of_raft(&record, RECORD_SHARD_VIEW, &a->record);
+	s->positions += a->record.kind == RAFT_RECORD_USER;
 	if (record_is_seal(&record))
 		wal_announce(s->log->wal, FEATURE_SEALS);
 	must(wal_append(s->log->wal, &record) == a->persist_seq);
@@ -101,6 +103,15 @@ static void announce_version(struct view_service *s, uint8_t version)
 		wal_announce(s->log->wal, FEATURE_RAISED);
 }
 
+/* A node that was running stops serving at once. It restarts when the evidence is durable. */
+static void keep_evidence(struct view_service *s, bool was_running)
+{
+	wal_announce(s->log->wal, FEATURE_EVIDENCE);
+	s->stopping = was_running;
+	s->order.known = false;
+	s->order.lease_end_ns = 0;
+}
+
 /* execute: returns true when there is a new order for all workers. */
 static bool execute(struct view_service *s)
 {
@@ -154,6 +165,10 @@ static bool execute(struct view_service *s)
 		case MEMBERSHIP_ACTION_WHOLE:
 			wal_clear_forgot(s->log->wal);
 			s->order.whole = true;
+			ordered = true;
+			break;
+		case MEMBERSHIP_ACTION_EVIDENCE:
+			keep_evidence(s, a->code != 0);
 			ordered = true;
 			break;
 		case MEMBERSHIP_ACTION_PEER_DOWN:
@@ -217,6 +232,7 @@ static bool step(struct view_service *s, struct membership_event *ev)
 		ev->kind = MEMBERSHIP_EVENT_TICK;
 	} while (more && room(s) && s->base->failed == s->failed);
 	s->more = more;
+	s->has_positions = membership_has_positions(s->membership);
 	ordered |= order_owners(s);
 	ordered |= s->order.pause_ns != membership_pause_ns(s->membership);
 	s->order.pause_ns = membership_pause_ns(s->membership);
@@ -378,6 +394,19 @@ static uint8_t look_late(struct view_service *s)
 	return stall_encode(late);
 }
 
+/* Positions do not advance the mark, or idle nodes would log each other's positions for ever. */
+static uint64_t look_mark(struct view_service *s)
+{
+	uint64_t next = wal_seq_next(s->log->wal);
+
+	if (next - s->positions != s->marked) {
+		s->mark = wal_extent(s->log->wal);
+		if (s->log->durable + 1 >= next)
+			s->marked = next - s->positions;
+	}
+	return s->mark;
+}
+
 static struct view_board_health own_health(struct view_service *s)
 {
 	struct view_board_health h = {
@@ -392,7 +421,8 @@ static struct view_board_health own_health(struct view_service *s)
 		.disk_ns = wal_latency_ns(s->log->wal, s->base->now_ns),
 		.rounds = s->base->count.polls,
 		.began = s->began,
-		.mark = wal_extent(s->log->wal),
+		.mark = look_mark(s),
+		.entries = s->entries,
 		.stale_disk = wal_is_stale(s->log->wal),
 		.told = true,
 		.space = (uint8_t)s->base->count.space,
@@ -412,6 +442,8 @@ static struct view_board_health own_health(struct view_service *s)
 		h.raft_nodes |= status.raft_nodes;
 		voter_summary_add(&h.voters, voter_summary_of(status.raft_voters));
 		h.lacks_vote |= raft && (raft_lacks_vote(raft) || raft_is_suspect(raft));
+		h.diverged |= raft && raft_has_diverged(raft);
+		h.committed += raft ? (uint32_t)raft_commit(raft) : 0;
 		h.stuck |= replica_stuck(r, s->base->config.membership.detect_ns);
 	}
 	return h;
@@ -452,6 +484,9 @@ static void add_worker(struct view_service *s, uint16_t index, struct membership
 	sum->progress_count += h->rounds;
 	sum->began += h->began;
 	sum->mark += h->mark;
+	sum->entries += h->entries;
+	sum->committed += h->committed;
+	sum->diverged |= h->diverged;
 	sum->lacks_vote |= h->lacks_vote;
 	sum->stale_disk |= h->stale_disk;
 	sum->space = h->space > sum->space ? h->space : sum->space;
@@ -499,6 +534,9 @@ static void report_health(struct view_service *s)
 		.progress_count = own.rounds,
 		.began = own.began,
 		.mark = own.mark,
+		.entries = own.entries,
+		.committed = own.committed,
+		.diverged = own.diverged,
 		.wrote = wal_last_incarnation(s->log->wal),
 		.lacks_vote = own.lacks_vote,
 		.stale_disk = own.stale_disk,
@@ -582,6 +620,8 @@ static void give_events(struct view_service *s)
 	struct membership_event tick = { .kind = MEMBERSHIP_EVENT_TICK };
 	struct membership_event ask = { .kind = MEMBERSHIP_EVENT_ASK };
 
+	if (s->stopping && !wal_is_announcing(s->log->wal))
+		restart(s, s->base->sb.incarnation);
 	tell_failed(s);
 	tell_peers_down(s);
 	if (s->durable != s->log->durable && step(s, &durable))
@@ -594,6 +634,9 @@ static void give_events(struct view_service *s)
 		(void)step(s, &tick);
 	if (ask_due(s))
 		(void)step(s, &ask);
+	if (s->has_positions &&
+	    wal_padding(s->log->wal) >= RECORD_HEAD_BYTES + round_up(EVIDENCE_POSITIONS_BYTES, 8))
+		(void)step(s, &(struct membership_event) { .kind = MEMBERSHIP_EVENT_WRITING });
 }
 
 uint32_t view_service_poll(struct view_service *s)
@@ -668,6 +711,7 @@ void view_service_init(struct view_service *s, struct shards *shards, struct lin
 	if (s->base->config.first)
 		s->first = *s->base->config.first;
 	memcpy(s->base->config.membership.ip, s->base->config.ip, sizeof(s->base->config.ip));
+	s->base->config.membership.has_evidence = (s->base->sb.features & FEATURE_EVIDENCE) != 0;
 	s->membership = s->log->service = membership_init(mem, &s->base->config.membership);
 }
 
@@ -690,6 +734,9 @@ void view_service_start(struct view_service *s, uint64_t extent)
 		return;
 	s->base->apart = true;
 	s->began = extent;
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		if (replica_raft(s->base->own[i]))
+			s->entries += (uint32_t)raft_last(replica_raft(s->base->own[i]));
 	if (!hosted(s)) {
 		tell_board(s, true);
 		return;

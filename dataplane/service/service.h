@@ -27,10 +27,16 @@ struct view_service {
 	uint32_t done;	    /* last version carried out completely */
 	uint64_t health_ns; /* when this worker's next health report is due */
 	uint64_t began;	    /* wal_extent at startup */
+	uint32_t entries;   /* this worker's part of membership_health.entries */
+	uint64_t mark;	    /* and of membership_health.mark */
+	uint64_t marked;    /* number of records, other than positions, that the mark covers */
+	uint64_t positions; /* number of records that held only positions (evidence.h) */
 	struct stall late;  /* stalls of this worker */
 	uint64_t round_ns;  /* start of this poll iteration */
 
 	/* Worker 0 only. */
+	bool has_positions;   /* membership_has_positions */
+	bool stopping;	      /* a restart follows once the superblock records the evidence */
 	bool waiting;	      /* some worker has not confirmed the newest order yet */
 	bool more;	      /* the service has more output but the log lacked space */
 	bool failed;	      /* the service was notified of the disk failure */

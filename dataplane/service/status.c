@@ -4,6 +4,7 @@
  * and the messages about the key file (key_board.h).
  */
 #include "dataplane/service/service.h"
+#include "replication/membership/evidence.h"
 #include "replication/membership/trust.h"
 
 #include "dataplane/base/key_board.h"
@@ -154,6 +155,7 @@ static void publish(struct view_service *s)
 		.self = (uint8_t)membership_self(m),
 		.forgot = membership_forgot(m),
 		.rivals = rivals_of(m),
+		.evidence = membership_evidence(m),
 		.suspects = membership_suspects(m),
 		.awaited = membership_awaited(m),
 	};

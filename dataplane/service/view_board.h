@@ -44,6 +44,8 @@ struct view_board_health {
 	uint64_t disk_ns;
 	uint64_t rounds;      /* grows while it goes round */
 	uint64_t began, mark; /* wal_extent: when this life began; now */
+	uint32_t entries, committed; /* as in membership_health */
+	bool diverged;
 	bool lacks_vote;      /* as in membership_health */
 	bool stale_disk;      /* likewise */
 	bool told;	      /* false: nothing was ever written here */

@@ -64,6 +64,7 @@ struct control_status {
 	 * one does not found. It was padding, and zero, in releases of the same format.
 	 */
 	uint8_t rivals;
+	uint8_t evidence; /* membership_evidence */
 	uint8_t suspects, awaited; /* bitmaps: see membership/trust.h */
 };
 

@@ -124,6 +124,7 @@ static void emit_cluster(struct scrape *s)
 	exposition_begin(&s->e, "cairn_cluster_state");
 	exposition_sample(&s->e, LABELS(cluster_status(&s->look)), 1);
 	emit_value(s, "cairn_cluster_has_quorum", !s->view->foreign, cluster_quorum(&s->look));
+	emit_value(s, "cairn_cluster_writes_lost", c != NULL, c && c->evidence != 0);
 	emit_value(s, "cairn_cluster_members", c != NULL, c ? raft_bits(c->state.members) : 0);
 	emit_value(s, "cairn_cluster_copies_min", c != NULL, c ? c->state.copies_min : 0);
 	emit_value(s, "cairn_cluster_single_replica", c != NULL, cluster_is_down_to_one(&s->look));

@@ -173,7 +173,7 @@ const char *cluster_status(const struct cluster_look *look)
 		return CTL_CLUSTER_READ_ONLY;
 	if ((expected(s) & ~alive) != 0 ||
 	    (wanted(s, WANT_WITNESS) & ~cluster_heard_set(look)) != 0 || any_disconnected(look) ||
-	    look->leaderless)
+	    look->leaderless || look->service->evidence != 0)
 		return CTL_CLUSTER_DEGRADED;
 	return CTL_CLUSTER_HEALTHY;
 }
@@ -263,6 +263,8 @@ const char *cluster_node_state(const struct cluster_look *look, uint8_t node)
 		return CTL_NODE_ENGINE;
 	if (node == look->service->node && look->service->self == LIFE_REFUSED)
 		return CTL_NODE_TWIN;
+	if (cluster_in(look->service->evidence, node))
+		return CTL_NODE_EVIDENCE;
 	if (node == look->service->node && cluster_is_apart(look))
 		return CTL_NODE_APART;
 	if (n->want == WANT_NONE || (node == look->service->node && cluster_is_of_another(look)))

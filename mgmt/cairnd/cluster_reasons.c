@@ -312,6 +312,22 @@ void cluster_version_notice(const struct cluster_look *look, cluster_warn *warn,
 		     release_name(RELEASE_CURRENT), names);
 }
 
+static void tell_evidence(const struct cluster_look *look, const struct reasons *r)
+{
+	char name[NODE_TEXT_BYTES];
+	bool is_needed = !cluster_in(look->service->evidence, look->service->node) &&
+			 (!cluster_quorum(look) ||
+			  cluster_copies(look) < cluster_agreed(look)->copies_min);
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (cluster_in(look->service->evidence, n))
+			tell(r, PROBLEM_WRITES_LOST,
+			     "a disk lost acknowledged writes, and the cluster resumed without "
+			     "them. %s still holds them, so it neither serves nor votes%s",
+			     cluster_node_text(cluster_agreed(look), n, name),
+			     is_needed ? ". Without it, the cluster cannot accept writes" : "");
+}
+
 void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *context)
 {
 	struct reasons r = { warn, context };
@@ -319,6 +335,9 @@ void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *
 	if (!look->service)
 		return;
 	tell_outdated(look, &r);
+	tell_evidence(look, &r);
+	if (cluster_in(look->service->evidence, look->service->node))
+		return; /* what it knows of the others is out of date */
 	if (cluster_agreed(look)->revision == 0 && look->service->forgot) {
 		tell(&r, PROBLEM_LOG_BEGUN_ANEW,
 		     "this node's log was damaged; the node is waiting for a majority of the other "
@@ -367,7 +386,7 @@ void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *
 	tell_rivals(look, &r);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (cluster_agreed(look)->node[n].want != WANT_NONE &&
-		    !look->service->peer[n].outdated)
+		    !look->service->peer[n].outdated && !cluster_in(look->service->evidence, n))
 			tell_node(look, &r, n);
 		tell_disconnected(look, &r, n);
 		tell_frames(look, &r, n);

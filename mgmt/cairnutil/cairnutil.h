@@ -56,6 +56,7 @@ int cairnutil_format(const struct cairnutil_options *o);
 int cairnutil_inspect(const struct cairnutil_options *o);
 int cairnutil_verify(const struct cairnutil_options *o);
 int cairnutil_recover(const struct cairnutil_options *o);
+int cairnutil_rejoin(const struct cairnutil_options *o);
 
 /*
  * cairnutil_check_device: it may become a log: a block device that nobody uses, and that holds

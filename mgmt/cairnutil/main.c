@@ -56,6 +56,10 @@ static const struct command commands[] = {
 	  "Form a new cluster after a majority of the disks is lost or damaged. It consists of\n"
 	  "      this node, or of all survivors if a REPORT on each is given. Writes may be lost.",
 	  cairnutil_recover },
+	{ "rejoin", "cairnutil rejoin --config FILE",
+	  "Let a node that holds lost writes (CAIRN-0178) rejoin the cluster. The node, which may\n"
+	  "      be running, keeps its logs in a subdirectory and catches up from its peers.",
+	  cairnutil_rejoin },
 };
 
 _Noreturn void must_failed(const char *expression, const char *file, int line)

@@ -179,7 +179,7 @@ static int format(const struct salvage *s, struct blockdev *dev, struct superblo
 	sb->blank_from = sb->moved = 0;
 	sb->fingerprint = superblock_shape(sb);
 	sb->flags |= SUPERBLOCK_JOINING;
-	sb->features &= ~FEATURE_BEGUN;
+	sb->features &= ~(FEATURE_BEGUN | FEATURE_EVIDENCE);
 	rc = superblock_format(dev, scratch, sb);
 	if (rc == 0)
 		rc = superblock_read(dev, scratch, sb);

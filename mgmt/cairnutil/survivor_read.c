@@ -74,6 +74,8 @@ static void read_raft(struct survivor *s, struct survivor_stream *stream,
 	struct raft_record raft;
 
 	record_to_raft(record, &raft);
+	if (view && raft.kind == RAFT_RECORD_USER)
+		return; /* positions (replication/membership/evidence.h) */
 	g->voters = 0;
 	if (raft.kind == RAFT_RECORD_USER) {
 		g->copying &= raft.entry.term != RAFT_SHARD_RECORD_END;

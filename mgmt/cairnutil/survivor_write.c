@@ -357,6 +357,7 @@ static int begin(struct survivor *s)
 		if (membership_supports(&s->state, FEATURE_CLUSTER_VERSION))
 			sb->features |= FEATURE_RAISED;
 		sb->forgot = false; /* there is no longer a peer to catch up from */
+		sb->features &= ~FEATURE_EVIDENCE;
 		rc = superblock_advance(s->stream[i].dev, scratch, sb, incarnation);
 		if (rc == 0)
 			wal_go_on(s->stream[i].wal, sb);

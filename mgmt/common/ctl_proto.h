@@ -36,6 +36,9 @@
 #define CTL_FILE_VERIFY	 "verify" /* runtime: struct verify_region */
 #define CTL_FILE_RESTART "dataplane.restart" /* runtime: this incarnation must end; the floor */
 #define CTL_FILE_LIFE	 "dataplane.life"    /* runtime: number of the last process, this boot */
+#define CTL_FILE_EXTENTS "dataplane.extents" /* runtime: durable length of each log */
+#define CTL_FILE_EVIDENCE "dataplane.evidence" /* runtime: exists while the node has evidence */
+#define CTL_FILE_REJOIN "rejoin" /* data: an operator wants the logs set aside */
 #define CTL_FILE_TIMERS	 "dataplane.timers"  /* runtime: lease_us and election_us of that process */
 #define CTL_FILE_ERROR	 "dataplane.error" /* runtime: last start error: "CAIRN-0nnn\ttext\tcure" */
 #define CTL_FILE_TRUSTED "trusted" /* data: see mgmt/dataplane/node_trust.c */
@@ -149,6 +152,7 @@
 #define CTL_NODE_MOVED	 "OTHER_ADDRESS" /* than the cluster knows, and it hears no majority */
 #define CTL_NODE_ENGINE	 "OTHER_ENGINE"	 /* it is formatted for another engine than the cluster's */
 #define CTL_NODE_TWIN	 "TWIN"	  /* another process has the same disk: this one is refused */
+#define CTL_NODE_EVIDENCE "EVIDENCE" /* its logs hold writes that the cluster has lost */
 #define CTL_NODE_APART	 "APART"  /* another cluster has this id: somebody has to decide */
 #define CTL_NODE_VOTING	 "VOTING" /* a witness at work */
 #define CTL_NODE_SILENT	 "SILENT" /* in the view, not heard */

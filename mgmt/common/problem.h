@@ -194,6 +194,11 @@
 	  "their disks have, run: cairnctl cluster resume")                                        \
 	X(LOSSY_SINGLE_COPY, 177,                                                                  \
 	  "run 'cairnctl cluster copies 2', or set [cluster] lossy_disks = 0")                     \
+	X(WRITES_LOST, 178,                                                                        \
+	  "start all nodes. If the alarm remains, export the writes from a copy of that node's "   \
+	  "logs, as in docs/operations/disaster-recovery.md#acknowledged-writes-were-lost. "       \
+	  "Then run on that node: cairnutil rejoin --config FILE")                                 \
+	X(NO_EVIDENCE, 179, "run the command on the node that CAIRN-0178 names")                   \
 	X(HOSTED_NO_SERVER, 180, "install the package valkey-tools or redis-tools")                \
 	X(HOSTED_SERVER_FAILED, 181,                                                               \
 	  "check the cairnd log for the server's messages; it is restarted automatically")         \

@@ -85,6 +85,19 @@ static bool is_copy(const char *path, const char *name)
 	return same;
 }
 
+int quarantine_add_as(const char *path, const char *name)
+{
+	struct stat log;
+
+	if (lstat(name, &log) == 0)
+		return 0;
+	if (lstat(path, &log) < 0)
+		return -errno;
+	if (S_ISREG(log.st_mode))
+		return link(path, name) < 0 ? -errno : 0;
+	return copy_log(path, name);
+}
+
 int quarantine_add(const char *data, const char *path, char ret_name[STREAMS_PATH_BYTES])
 {
 	struct stat log, other;
@@ -101,10 +114,7 @@ int quarantine_add(const char *data, const char *path, char ret_name[STREAMS_PAT
 	}
 	if (errno != ENOENT)
 		return -errno;
-	if (S_ISREG(log.st_mode))
-		rc = link(path, ret_name) < 0 ? -errno : 0;
-	else
-		rc = copy_log(path, ret_name);
+	rc = quarantine_add_as(path, ret_name);
 	return rc == 0 ? streams_sync(data) : rc;
 }
 

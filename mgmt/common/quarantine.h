@@ -16,6 +16,10 @@
  */
 int quarantine_add(const char *data, const char *path, char ret_name[STREAMS_PATH_BYTES]);
 
+/* Like quarantine_add, but as `name`. Does nothing if that exists. The caller syncs its directory.
+ */
+int quarantine_add_as(const char *path, const char *name);
+
 /*
  * quarantine_next: replaces `path`, initially "", with the next quarantined log in name order.
  * Returns false if there is none.

@@ -153,7 +153,9 @@ static int recover(struct node_worker *w)
 	int rc;
 
 	stats->state = DATAPLANE_RECOVERING;
-	rc = begin_life(w);
+	rc = node_evidence_set_aside(w);
+	if (rc == 0)
+		rc = begin_life(w);
 	if (rc < 0)
 		return rc;
 	idle_init(&idle, node->idle);
@@ -170,7 +172,7 @@ static int recover(struct node_worker *w)
 	}
 	idle_background(&idle, false);
 	w->recovery_ns = idle_clock_ns() - start_ns;
-	if (rc == 0)
+	if (rc == 0 && !node->has_evidence)
 		rc = renew(w);
 	if (rc < 0)
 		return rc;
@@ -377,6 +379,8 @@ static int recover_all(struct node *node, struct problem *p)
 	int rc = gather(node, p);
 	if (rc == 0)
 		rc = node_workers_commit(node, p);
+	if (rc == 0)
+		rc = node_evidence_recovered(node, p);
 	if (rc < 0)
 		return rc;
 	for (uint16_t i = 0; i < node->worker_count; i++) {
@@ -419,6 +423,8 @@ static int bring_up(struct node *node, struct problem *p)
 	node->first.closed = node->first.versions_above != 0;
 	if (rc == 0)
 		rc = choose_incarnation(node, p);
+	if (rc == 0)
+		rc = node_evidence_begin(node, p);
 	if (rc == 0)
 		rc = node_keys_start(node, p);
 	if (rc == 0) {
@@ -498,6 +504,7 @@ bool node_watch(struct node *node, uint32_t *ret_state)
 
 	node_ports_watch(node);
 	node_damage_watch(node);
+	node_evidence_watch(node);
 	node_trust_watch(node);
 	node_store_serve(node);
 	node_keys_watch(node);
@@ -512,7 +519,8 @@ bool node_must_restart(struct node *node)
 {
 	uint32_t above = 0;
 
-	if (!worker_wants_restart(node->worker[0].worker, &above) && !node->port_lost)
+	if (!worker_wants_restart(node->worker[0].worker, &above) && !node->port_lost &&
+	    !node->must_rejoin)
 		return false;
 	node_floor_write(node, above > node->incarnation ? above : node->incarnation,
 			 worker_has_forgotten(node->worker[0].worker));
@@ -574,6 +582,7 @@ void node_stop(struct node *node)
 			pthread_join(node->worker[i].thread, NULL);
 	if (node->step == NODE_STEP_RUN && node->should_stop())
 		node_trust_end(node);
+	node_evidence_end(node);
 	node_workers_end(node);
 	node_store_close(node);
 	node_shm_stop(node);

@@ -96,11 +96,11 @@ static bool has_data_peers(const struct node *node, bool if_unknown)
  * force until both copies are overwritten.
  */
 static int replace_device(const struct node_worker *w, const char *path, struct superblock *sb,
-			  char kept[STREAMS_PATH_BYTES])
+			  char *kept)
 {
 	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
 	uint32_t mask;
-	int rc = quarantine_add(w->node->config->node_data, path, kept);
+	int rc = kept ? quarantine_add(w->node->config->node_data, path, kept) : 0;
 
 	if (rc < 0)
 		return rc;
@@ -114,7 +114,7 @@ static int replace_device(const struct node_worker *w, const char *path, struct 
 }
 
 static int replace_file(const struct node_worker *w, const char *path, struct superblock *sb,
-			char kept[STREAMS_PATH_BYTES])
+			char *kept)
 {
 	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
 	char next[CONFIG_PATH_BYTES + 40];
@@ -126,7 +126,7 @@ static int replace_file(const struct node_worker *w, const char *path, struct su
 	if (rc == 0)
 		rc = superblock_advance(disk, scratch, sb, w->sb.incarnation);
 	blockdev_file_close(disk);
-	if (rc == 0)
+	if (rc == 0 && kept)
 		rc = quarantine_add(w->node->config->node_data, path, kept);
 	if (rc == 0)
 		rc = blockdev_file_replace(next, path);
@@ -135,18 +135,26 @@ static int replace_file(const struct node_worker *w, const char *path, struct su
 	return rc;
 }
 
+int node_damage_empty_log(const struct node_worker *w, const char *path, char *ret_kept)
+{
+	struct superblock sb = w->sb;
+
+	sb.forgot = true;
+	sb.flags |= SUPERBLOCK_JOINING; /* an empty log must not bootstrap a cluster */
+	sb.features &= ~FEATURE_EVIDENCE;
+	return node_log_is_device(path) ? replace_device(w, path, &sb, ret_kept)
+					: replace_file(w, path, &sb, ret_kept);
+}
+
 int node_damage_replace_log(const struct node_worker *w, const char *path, uint64_t offset)
 {
 	const bool device = node_log_is_device(path);
 	char kept[STREAMS_PATH_BYTES];
-	struct superblock sb = w->sb;
 	int rc;
 
-	if (is_marked_sole(w->node) || !has_data_peers(w->node, false))
+	if (w->node->has_evidence || is_marked_sole(w->node) || !has_data_peers(w->node, false))
 		return -EBADMSG;
-	sb.forgot = true;
-	sb.flags |= SUPERBLOCK_JOINING; /* an empty log must not bootstrap a cluster */
-	rc = device ? replace_device(w, path, &sb, kept) : replace_file(w, path, &sb, kept);
+	rc = node_damage_empty_log(w, path, kept);
 	if (rc < 0)
 		log_event(LOG_LEVEL_ERROR, "damaged_log_stays",
 			  "file=\"%s\" error=\"%s\" meaning=\"the node cannot keep the damaged log "
@@ -163,6 +171,27 @@ int node_damage_replace_log(const struct node_worker *w, const char *path, uint6
 	return rc;
 }
 
+/* Flushed writes have vanished although the machine has not stopped (node_evidence.c). */
+static int check_extent(const struct node_worker *w, const char *path)
+{
+	uint64_t missing = node_evidence_missing_batches(w);
+	bool peers;
+
+	if (missing == 0 || w->sb.forgot || w->node->forgot)
+		return 0;
+	peers = has_data_peers(w->node, true);
+	log_event(peers ? LOG_LEVEL_WARNING : LOG_LEVEL_ERROR, "log_shortened",
+		  "file=\"%s\" batches=%llu meaning=\"the log lacks writes that the previous "
+		  "process had flushed\" action=\"%s\" cure=\"check the disk\"",
+		  path, (unsigned long long)missing,
+		  peers ? "restarting to catch up from the other nodes"
+			: "continuing without them, because there is no other data node");
+	if (!peers)
+		return 0;
+	node_floor_write(w->node, w->node->incarnation, true);
+	return -ERESTART;
+}
+
 int node_damage_check_tail(const struct node_worker *w, const char *path)
 {
 	uint64_t offset = wal_recovered_doubt(worker_wal(w->worker));
@@ -170,7 +199,7 @@ int node_damage_check_tail(const struct node_worker *w, const char *path)
 	bool forgot = w->sb.forgot || w->node->forgot, peers;
 
 	if (offset == 0)
-		return 0;
+		return check_extent(w, path);
 	peers = has_data_peers(w->node, true);
 	if (peers)
 		action = forgot ? "catching up from the other nodes"

@@ -470,6 +470,7 @@ static void service_settings(const struct node_worker *w, struct worker_config *
 	/* A log that took the place of a damaged one founds nothing. */
 	ret->first = (first->flags | w->sb.flags) & SUPERBLOCK_JOINING ? NULL : &node->first;
 	ret->board = node->board;
+	ret->extent = node_evidence_extent(w);
 	if (node->config->cluster_reads == CONFIG_READS_CONFIRMED)
 		ret->confirm = &node->confirm;
 	ret->control = w->index == 0 ? node->control : NULL;

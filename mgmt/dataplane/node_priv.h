@@ -99,6 +99,9 @@ struct node {
 	bool forgot; /* the one before was told that its disk lacks what it had promised */
 	bool is_suspect, is_trust_recorded; /* node_trust.c */
 	uint64_t clean_mark;
+	struct node_extent *extents; /* node_evidence.c: by worker; NULL if unavailable */
+	bool has_evidence; /* as the superblock recorded at startup */
+	bool is_alarmed, must_rejoin;
 	bool quarantine_checked;
 	bool marker_failed;	  /* the last update of the sole-data-node marker must be retried */
 	uint64_t marked_revision; /* membership state that the sole-data-node marker reflects */
@@ -189,6 +192,22 @@ void node_trust_end(struct node *node);
 /* Returns the kernel's boot ID, or "". */
 #define NODE_BOOT_BYTES 40u
 void node_boot_name(char out[NODE_BOOT_BYTES]);
+
+/*
+ * node_evidence.c. Call node_evidence_begin() once the superblocks have been read, and
+ * node_evidence_recovered() once the logs have. node_evidence_set_aside() returns -ERESTART if it
+ * has replaced the worker's log. node_evidence_end() needs stopped workers.
+ */
+int node_evidence_begin(struct node *node, struct problem *p);
+int node_evidence_set_aside(struct node_worker *w);
+int node_evidence_recovered(struct node *node, struct problem *p);
+void node_evidence_watch(struct node *node);
+void node_evidence_end(struct node *node);
+_Atomic uint64_t *node_evidence_extent(const struct node_worker *w);
+uint64_t node_evidence_missing_batches(const struct node_worker *w);
+
+/* Replaces a log with an empty, stale one. It is quarantined first, unless ret_kept is NULL. */
+int node_damage_empty_log(const struct node_worker *w, const char *path, char *ret_kept);
 
 /* node_life_begin: draws node->life, finds node->previous_life. With both locks held. */
 void node_life_begin(struct node *node);

@@ -39,6 +39,7 @@ static void question_encode(uint8_t *out, const struct membership_question *q)
 	store_u32(out + 32, q->wrote);
 	store_u32(out + 36, q->count);
 	out[40] = q->flags;
+	store_u32(out + 44, q->entries);
 }
 
 static bool question_decode(const struct raft_message *m, struct membership_question *ret)
@@ -56,6 +57,7 @@ static bool question_decode(const struct raft_message *m, struct membership_ques
 		.wrote = load_u32(in + 32),
 		.count = load_u32(in + 36),
 		.flags = in[40],
+		.entries = load_u32(in + 44),
 	};
 	return true;
 }
@@ -84,7 +86,7 @@ static bool answer_decode(const struct raft_message *m, struct membership_answer
 	const uint8_t *in = m->payload;
 	struct membership_answer v = { 0 };
 
-	if (m->payload_bytes != MEMBERSHIP_ANSWER_BYTES || in[20] > VERDICT_RIVAL)
+	if (m->payload_bytes < MEMBERSHIP_ANSWER_BYTES || in[20] > VERDICT_RIVAL)
 		return false;
 	v.life = load_u32(in);
 	v.floor = load_u32(in + 4);
@@ -271,7 +273,7 @@ static void on_question(struct membership *m, const struct membership_event *ev,
 				       .conf_index = raft_conf_index(m->raft),
 				       .asks = !identity_is_known(m) };
 
-	if (!question_decode(ev->message, &q))
+	if (!question_decode(ev->message, &q) || m->evidence.is_final)
 		return;
 	if (split_brain_is_suspect(m, ev, (q.flags & QUESTION_DATA) != 0) &&
 	    membership_is_known(m, ev)) {
@@ -296,14 +298,14 @@ static void on_question(struct membership *m, const struct membership_event *ev,
 		accept(m, ev, &q);
 	else if (v.verdict == VERDICT_TWIN)
 		note_twin(m, ev->from, &q);
+	evidence_on_question(m, ev, &q);
 	if (v.verdict == VERDICT_WELL && !(q.flags & QUESTION_ASKS))
 		return;
 	/* Its disk may know the others by addresses, and disks, that they had before. */
 	if (q.flags & QUESTION_ASKS)
 		membership_show(m, ev, q.revision, a);
 	answer_encode(m->answer_out, &v);
-	membership_send(a, membership_bit(ev->from), MEMBERSHIP_VERDICT, m->answer_out,
-			MEMBERSHIP_ANSWER_BYTES);
+	evidence_send_answer(m, ev->from, (q.flags & QUESTION_ASKS) != 0, a);
 }
 
 bool identity_speaks(const struct membership *m, const struct membership_event *ev, uint64_t seq)
@@ -345,6 +347,7 @@ void identity_start(struct membership *m)
 {
 	m->self.state = m->config.life != 0 ? LIFE_ASKS : LIFE_KNOWN;
 	m->self.forgot = m->config.forgot;
+	m->evidence.is_final = m->config.has_evidence;
 	m->self.suspect = m->config.suspect;
 	m->self.asked_ns = UINT64_MAX;
 }
@@ -384,6 +387,7 @@ void identity_send(struct membership *m, struct membership_actions *a)
 		/* Who is known has written since. */
 		.wrote = identity_is_known(m) ? m->config.incarnation : m->self.wrote,
 		.count = ++m->self.count,
+		.entries = m->health.entries,
 	};
 
 	m->strangers = 0;
@@ -392,6 +396,7 @@ void identity_send(struct membership *m, struct membership_actions *a)
 	q.flags = (uint8_t)((identity_is_known(m) ? 0 : QUESTION_ASKS) |
 			    (identity_is_stale(m, m->config.node) ? QUESTION_FORGOT : 0) |
 			    (m->self.suspect ? QUESTION_SUSPECT : 0) |
+			    (m->evidence.alarms >> m->config.node & 1 ? QUESTION_EVIDENCE : 0) |
 			    (split_brain_has_data(m) ? QUESTION_DATA : 0));
 	question_encode(m->question_out, &q);
 	membership_send(a, to, MEMBERSHIP_QUESTION, m->question_out, MEMBERSHIP_QUESTION_BYTES);
@@ -461,7 +466,7 @@ static bool vouched(const struct membership *m)
 	uint8_t set = membership_bit(m->config.node), sure = set;
 	uint64_t waited_ns = m->now_ns - m->self.answered_ns;
 
-	if (split_brain_must_wait(m))
+	if (split_brain_must_wait(m) || m->evidence.is_final)
 		return false;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (m->self.verdict[n] != VERDICT_WELL)
@@ -550,7 +555,7 @@ static void on_answer(struct membership *m, const struct membership_event *ev,
 		overhear_twin(m, &v);
 		return;
 	}
-	if (split_brain_on_answer(m, ev, &v))
+	if (split_brain_on_answer(m, ev, &v) || evidence_on_answer(m, ev, a))
 		return;
 	if (v.count <= m->self.settled)
 		return; /* to a question of before it was known: it is in views by now */

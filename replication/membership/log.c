@@ -157,6 +157,7 @@ static void propose(struct membership *m, struct membership_actions *a)
 
 	p->propose = false;
 	p->asked = -1;
+	resumption_track(m, &p->state);
 	if (changes_view(&m->agreed, &p->state)) {
 		p->state.epoch = MEMBERSHIP_SELF;
 		restart_track_standbys(&m->agreed, &p->state);
@@ -256,6 +257,10 @@ void membership_recover(struct membership *m, const struct raft_record *record)
 	uint64_t upto;
 
 	must(!m->started);
+	if (record->kind == RAFT_RECORD_USER) {
+		evidence_recover(m, record);
+		return;
+	}
 	/* A gap means that a crash interrupted a checkpoint. A complete one follows. */
 	m->partly |= record->kind == RAFT_RECORD_ENTRY && raft_last(m->raft) != 0 &&
 		     record->entry.index > raft_last(m->raft) + 1;
@@ -293,7 +298,7 @@ bool membership_restate(const struct membership *m, uint64_t *cursor, struct che
 		return at == 1 || ret->raft.entry.index != 0;
 	}
 	if (index > raft_last(raft))
-		return false;
+		return index == raft_last(raft) + 1 && evidence_restate(m, &ret->raft);
 	ret->raft = (struct raft_record) { .kind = RAFT_RECORD_ENTRY };
 	raft_entry(raft, index, &ret->raft.entry);
 	return true;

@@ -172,7 +172,7 @@ static void install(struct membership *m, struct membership_actions *a)
 	struct view v;
 
 	membership_view(&m->agreed, &v);
-	if (v.epoch <= m->view.epoch || !is_this(m))
+	if (!is_this(m) || evidence_refuses_view(m, a) || v.epoch <= m->view.epoch)
 		return;
 	m->view = v;
 	/* Who comes under a number that was in use begins above a floor. */
@@ -207,6 +207,7 @@ static void forget_owner(struct membership *m, const struct membership_state *ne
 		memset(m->called[n], 0, sizeof(m->called[n]));
 		memset(&m->life[n], 0, sizeof(m->life[n]));
 		memset(&m->rival[n], 0, sizeof(m->rival[n]));
+		m->evidence.alarms &= (uint8_t)~membership_bit(n);
 	}
 }
 
@@ -419,6 +420,7 @@ static void look_around(struct membership *m, struct membership_actions *a)
 		(m->applied - raft_base(m->raft) > MEMBERSHIP_COMPACT ||
 		 (raft_wants_compact(m->raft) != 0 && raft_wants_compact(m->raft) <= m->applied));
 	watch_look(m);
+	evidence_look(m, a);
 	plan_look(m);
 	address_look(m, a);
 	if (membership_leads(m) && m->proposed == 0 && !m->pending.propose)
@@ -452,17 +454,11 @@ static void mute(struct membership_actions *a, uint8_t from_type)
 	a->count = kept;
 }
 
-bool membership_step(struct membership *m, const struct membership_event *event,
+static void on_event(struct membership *m, const struct membership_event *event,
 		     struct membership_actions *actions)
 {
 	struct raft_event ev = { .kind = RAFT_EVENT_FAIL };
 
-	must(m->started && event->now_ns >= m->now_ns);
-	actions->count = 0;
-	if (m->report_ns != 0 && event->now_ns > m->report_ns + m->config.detect_ns / 2u)
-		watch_was_away(m, event->now_ns - max_u64(m->report_ns, m->now_ns));
-	m->now_ns = event->now_ns;
-	m->persist_next = event->persist_seq_next;
 	switch (event->kind) {
 	case MEMBERSHIP_EVENT_TICK:
 		on_tick(m, actions);
@@ -493,11 +489,28 @@ bool membership_step(struct membership *m, const struct membership_event *event,
 		if (identity_is_known(m))
 			lease_ask_voters(m, actions);
 		break;
+	case MEMBERSHIP_EVENT_WRITING:
+		evidence_log(m, actions);
+		break;
 	case MEMBERSHIP_EVENT_FAIL:
 		m->failed = true;
 		membership_give(m, &ev, actions);
 		break;
 	}
+}
+
+bool membership_step(struct membership *m, const struct membership_event *event,
+		     struct membership_actions *actions)
+{
+	must(m->started && event->now_ns >= m->now_ns);
+	actions->count = 0;
+	if (evidence_has_stopped(m))
+		return false;
+	if (m->report_ns != 0 && event->now_ns > m->report_ns + m->config.detect_ns / 2u)
+		watch_was_away(m, event->now_ns - max_u64(m->report_ns, m->now_ns));
+	m->now_ns = event->now_ns;
+	m->persist_next = event->persist_seq_next;
+	on_event(m, event, actions);
 	if (!identity_is_known(m))
 		identity_turn(m, actions);
 	if (m->peers_changed)
@@ -505,6 +518,7 @@ bool membership_step(struct membership *m, const struct membership_event *event,
 	m->peers_changed = false;
 	if (!m->current)
 		look_whether_current(m);
+	evidence_after_step(m, actions);
 	tell_notes(m, actions);
 	version_finish_step(m, actions);
 	if (membership_has_wrong_engine(m))
@@ -516,7 +530,7 @@ bool membership_step(struct membership *m, const struct membership_event *event,
 
 uint64_t membership_deadline_ns(const struct membership *m)
 {
-	if (!m->started)
+	if (!m->started || evidence_has_stopped(m))
 		return UINT64_MAX;
 	if (m->self.state == LIFE_ASKS)
 		return m->report_ns; /* the core knows nothing of time yet */

@@ -62,6 +62,7 @@ struct membership_config {
 	 */
 	uint32_t life, previous_life;
 	bool forgot;
+	bool has_evidence; /* its superblock records evidence of lost writes (evidence.h) */
 	/* trust.h. suspect: the machine may have stopped uncleanly since the disk was trusted. */
 	bool suspect;
 	bool lossy_disk;	  /* one suspect disk of the cluster may have lost flushed writes */
@@ -84,9 +85,12 @@ struct membership_health {
 	bool unverified;	 /* a shard awaits reconciliation (hermes/reconcile.h) */
 	uint64_t disk_ns;	 /* a durable write takes so long, now */
 	uint64_t progress_count; /* anything that only grows while the workers go round */
-	uint64_t mark;		 /* how much the logs hold durably; never falls, over restarts */
+	uint64_t mark;		 /* durable length of the logs up to their last data; never falls */
 	uint64_t began;		 /* mark, before anything was written in this life */
 	uint32_t wrote;		 /* newest incarnation that wrote to the log before this start */
+	/* Sums over the Raft shards, modulo 2^32: last index at startup, and commit index now. */
+	uint32_t entries, committed;
+	bool diverged;		 /* raft_has_diverged, in some shard */
 	bool lacks_vote;	 /* a Raft shard has this node as stale or suspect */
 	bool stale_disk;	 /* a log is still marked as stale on the disk */
 	uint8_t space;		 /* enum space; this and keys are for people to see */
@@ -177,6 +181,7 @@ enum membership_note {
 	NOTE_STOPPED_WAITING, /* this node trusts its suspect disk although node is missing */
 	NOTE_VERSION,	      /* the cluster version was raised to `value` */
 	NOTE_OUTDATED,	      /* node is refused, because it runs the release `value` */
+	NOTE_EVIDENCE, /* node has evidence that the cluster has lost writes */
 	NOTE_COUNT
 };
 
@@ -200,6 +205,7 @@ enum membership_event_kind {
 	 */
 	MEMBERSHIP_EVENT_END,
 	MEMBERSHIP_EVENT_ASK, /* reads wait to be confirmed: see membership_confirmed */
+	MEMBERSHIP_EVENT_WRITING, /* a log write is about to start, and has space for positions */
 };
 
 struct membership_event {
@@ -228,6 +234,7 @@ enum membership_action_kind {
 	MEMBERSHIP_ACTION_KNOWN,     /* this is the node of its number: its workers may speak */
 	MEMBERSHIP_ACTION_WHOLE,     /* it has made up for what its disk had forgotten */
 	MEMBERSHIP_ACTION_PEER_DOWN, /* node's incarnations up to `value` have ended */
+	MEMBERSHIP_ACTION_EVIDENCE, /* record it in the superblock; code 1: stop serving, restart */
 };
 
 struct membership_action {

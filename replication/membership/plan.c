@@ -723,7 +723,8 @@ void plan_next(struct membership *m)
 		return;
 	if (restart_finish(m) || command_plan(m) || hold_down_returned(m) || promote(m) ||
 	    copies_plan(m) || bring_back(m) || swap_witnesses(m) || set_voters(m) ||
-	    clear_slots(m) || give_way(m))
+	    clear_slots(m) ||
+	    resumption_plan(m) || give_way(m))
 		return;
 	m->hand_overs = 0;
 }

@@ -5,10 +5,11 @@
 #define NODE_OFFSET    32u
 #define NODE_BYTES     40u
 #define VERSION_OFFSET (NODE_OFFSET + NODES_MAX * NODE_BYTES)
-/* The long encoding adds the cluster version. The bytes after it are reserved for new fields. */
+/* The long encoding adds the cluster version and the resumption. */
 #define LONG_OFFSET MEMBERSHIP_STATE_SHORT_BYTES
 
 _Static_assert(VERSION_OFFSET + 8 <= MEMBERSHIP_STATE_SHORT_BYTES, "all fits");
+_Static_assert(LONG_OFFSET + 1 + RESUMPTION_BYTES <= MEMBERSHIP_STATE_BYTES, "so does the rest");
 _Static_assert(MEMBERSHIP_STATE_BYTES <= RAFT_ENTRY_BYTES_MAX, "a state is one entry");
 
 uint16_t membership_state_encode(uint8_t *out, const struct membership_state *s)
@@ -45,6 +46,7 @@ uint16_t membership_state_encode(uint8_t *out, const struct membership_state *s)
 	if (!membership_supports(s, FEATURE_CLUSTER_VERSION))
 		return MEMBERSHIP_STATE_SHORT_BYTES;
 	out[LONG_OFFSET] = s->version;
+	resumption_encode(out + LONG_OFFSET + 1, &s->resumption);
 	return MEMBERSHIP_STATE_BYTES;
 }
 
@@ -75,8 +77,10 @@ bool membership_state_decode(const uint8_t *in, uint32_t bytes, struct membershi
 
 	if (bytes != MEMBERSHIP_STATE_BYTES && bytes != MEMBERSHIP_STATE_SHORT_BYTES)
 		return false;
-	if (bytes == MEMBERSHIP_STATE_BYTES)
+	if (bytes == MEMBERSHIP_STATE_BYTES) {
 		s.version = in[LONG_OFFSET];
+		resumption_decode(in + LONG_OFFSET + 1, &s.resumption);
+	}
 	if (s.version > RELEASE_CURRENT)
 		return false;
 	s.revision = load_u64(in);

@@ -36,6 +36,20 @@ struct membership_node {
 	char name[MEMBERSHIP_NAME_BYTES];
 };
 
+/* The logs from which nodes resumed while others were absent (resumption.c). */
+struct membership_resumption {
+	uint8_t awaited;  /* bitmap of the data nodes that have yet to compare it */
+	uint8_t sources;  /* bitmap of the nodes that resumed */
+	uint8_t absent;	  /* Raft engine: bitmap of the nodes that were missing */
+	bool is_open;	  /* Hermes engine: no view has accepted writes since */
+	uint32_t entries; /* Raft engine: the highest membership_health.entries of a source */
+	struct membership_source {
+		uint64_t mark;	 /* the length of its logs, modulo 2^40 */
+		uint16_t before; /* the incarnation that the view named until then, modulo 2^16 */
+		uint8_t span;	 /* the new incarnation minus that one; 0: the mark is unknown */
+	} source[NODES_MAX];
+};
+
 /*
  * membership_state: what the log agrees on; each DATA entry is a whole one. members, shadows,
  * recovered, epoch: see view.h.
@@ -67,6 +81,7 @@ struct membership_state {
 	 * exist only in the long encoding, and must be zero until then.
 	 */
 	uint8_t version;
+	struct membership_resumption resumption;
 };
 
 enum membership_engine { ENGINE_HERMES = 0, ENGINE_RAFT = 1 };

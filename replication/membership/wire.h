@@ -57,8 +57,8 @@ struct membership_grant {
 /*
  * QUESTION (48 bytes)
  *   0  u32 life    4  u32 previous   8  u64 began  16  u64 mark  24  u64 revision
- *  32  u32 wrote  36  u32 count     40  u8 flags   41  7 zero bytes
- * VERDICT (32 bytes)
+ *  32  u32 wrote  36  u32 count     40  u8 flags   41  3 zero bytes   44  u32 entries
+ * VERDICT (32 bytes; a state may follow, and the commit field is then the last committed revision)
  *   0  u32 life    4  u32 floor      8  u64 conf_index  16  conf, 4 bytes  20  u8 verdict
  *  21  u8 flags       22  2 zero bytes   24  u32 count   28  4 zero bytes
  */
@@ -67,13 +67,15 @@ struct membership_question {
 	uint64_t began, mark; /* health.mark at process start, and now */
 	uint64_t revision;
 	uint32_t wrote;
-	uint32_t count; /* incremented with each probe */
+	uint32_t entries; /* membership_health.entries */
+	uint32_t count;	  /* incremented with each probe */
 	uint8_t flags;
 };
-#define QUESTION_ASKS	 0x01u /* requests a verdict; the sender is not participating yet */
-#define QUESTION_FORGOT	 0x02u /* the sender knows that its disk has lost data */
-#define QUESTION_DATA	 0x04u /* the sender's disk has belonged to a cluster with a view */
-#define QUESTION_SUSPECT 0x80u /* the sender's disk is suspect (trust.h) */
+#define QUESTION_ASKS	  0x01u /* requests a verdict; the sender is not participating yet */
+#define QUESTION_FORGOT	  0x02u /* the sender knows that its disk has lost data */
+#define QUESTION_DATA	  0x04u /* the sender's disk has belonged to a cluster with a view */
+#define QUESTION_EVIDENCE 0x08u /* the sender has evidence of lost writes (evidence.h) */
+#define QUESTION_SUSPECT  0x80u /* the sender's disk is suspect (trust.h) */
 
 enum membership_verdict {
 	VERDICT_NONE = 0, /* neither accepted nor rejected */

@@ -147,7 +147,7 @@ static bool raft_election_may(const struct raft *r)
 
 static bool raft_election_can_stand(const struct raft *r)
 {
-	if (r->failed || r->term >= RAFT_TERM_MAX || r->now_ns < r->silent_ns)
+	if (r->failed || r->diverged || r->term >= RAFT_TERM_MAX || r->now_ns < r->silent_ns)
 		return false;
 	if ((r->config.passive || !raft_election_may(r) || r->stripped != 0) &&
 	    !raft_relay_is_due(r))

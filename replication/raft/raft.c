@@ -394,7 +394,7 @@ static void raft_on_message(struct raft *r, uint8_t from, const struct raft_mess
 	if (r->lacks_vote)
 		raft_old_copy_hear(r, from, m);
 	r->peers[from].heard_ns = r->now_ns;
-	if (r->failed || m->type == 0 || m->type > RAFT_READ_ACK)
+	if (r->failed || r->diverged || m->type == 0 || m->type > RAFT_READ_ACK)
 		return;
 	if (m->type == RAFT_PRE_VOTE_ACK && r->cold)
 		raft_cold_start_on_pre_vote_ack(r, m);

@@ -166,6 +166,9 @@ void raft_set_first_disk(struct raft *r);
 /* raft_lacks_vote: config.forgot, and it has not earned its vote yet. */
 bool raft_lacks_vote(const struct raft *r);
 
+/* Whether a leader has contradicted this node's committed entries (divergence.c). */
+bool raft_has_diverged(const struct raft *r);
+
 /* Whether config.suspect still holds (suspect.c). raft_trust() accepts the disk as it is. */
 bool raft_is_suspect(const struct raft *r);
 void raft_trust(struct raft *r);

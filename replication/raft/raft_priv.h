@@ -104,7 +104,7 @@ struct raft {
 	struct raft_counters counters;
 	uint64_t random;
 	uint64_t now_ns;
-	bool started, failed, is_void;
+	bool started, failed, is_void, diverged;
 	bool lacks_vote;       /* it came back with less than it had promised (old_copy.c) */
 	bool suspect;	       /* suspect.c */
 	uint64_t regain_index; /* trusted once it holds the log up to there; 0: it asks */
@@ -313,6 +313,8 @@ static inline uint32_t raft_log_term(const struct raft *r, uint64_t index)
 	return index == r->base ? r->base_term : raft_log_slot(r, index)->term;
 }
 
+/* Call with an APPEND or SNAPSHOT of this term's leader. If it returns true, drop the message. */
+bool raft_divergence_check(struct raft *r, const struct raft_message *m);
 uint64_t raft_log_size(const struct raft_config *config);
 /* raft_log_below: the highest index <= index whose term is <= term; base - 1: none known. */
 uint64_t raft_log_below(const struct raft *r, uint64_t index, uint32_t term);

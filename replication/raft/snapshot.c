@@ -165,7 +165,7 @@ void raft_snapshot_on_snapshot(struct raft *r, uint8_t from, const struct raft_m
 	    !raft_conf_decode(m->payload, &conf))
 		return;
 	if (!raft_election_heard_leader(r, from, m->id) ||
-	    (r->restoring != 0 && m->index <= r->restoring))
+	    (r->restoring != 0 && m->index <= r->restoring) || raft_divergence_check(r, m))
 		return;
 	if (m->index <= r->commit ||
 	    (m->index <= r->last && raft_log_term(r, m->index) == m->log_term)) {

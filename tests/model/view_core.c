@@ -234,6 +234,7 @@ static void act(const struct membership_action *a, struct explore_out *out)
 	case MEMBERSHIP_ACTION_RESULT:
 	case MEMBERSHIP_ACTION_NOTE:
 	case MEMBERSHIP_ACTION_PEERS:
+	case MEMBERSHIP_ACTION_EVIDENCE:
 	case MEMBERSHIP_ACTION_PEER_DOWN:
 	case MEMBERSHIP_ACTION_KNOWN:
 	case MEMBERSHIP_ACTION_WHOLE:

@@ -60,6 +60,7 @@ sim_rig_sources = files(
   'sim_survivor.c',
   'sim_trace.c',
   'sim_trust.c',
+  'sim_loss.c',
   'sim_txn.c',
   'sim_verify.c',
   'sim_view.c',

@@ -26,7 +26,7 @@ _Noreturn void must_failed(const char *expression, const char *file, int line)
 		fprintf(stderr, "%s:%d: assertion failed: %s\n", file, line, expression);
 		abort();
 	}
-	running->is_disaster = false; /* that counts always */
+	running->is_disaster = running->loss.is_exposed = false; /* that counts always */
 	sim_violation(running, "assertion failed: %s (%s:%d)", expression, file, line);
 	longjmp(running->escape, 1);
 }
@@ -35,7 +35,7 @@ void sim_violation(struct sim *s, const char *format, ...)
 {
 	va_list args;
 
-	if (s->violated || s->is_disaster)
+	if (s->violated || s->is_disaster || sim_loss_explains_any(s))
 		return;
 	s->violated = true;
 	va_start(args, format);
@@ -179,6 +179,7 @@ static void reset(struct sim *s, uint64_t seed)
 	s->ballast_ops = s->ballast_refused = s->edits_ops = 0;
 	s->violated = s->returned = s->abandoned = s->is_disaster = false;
 	s->disasters = (struct sim_disasters) { 0 };
+	memset(&s->loss, 0, offsetof(struct sim_loss, lost));
 	s->violation[0] = '\0';
 	if (s->follow)
 		s->plan = s->follow->plan;
@@ -266,6 +267,8 @@ static void deliver(struct sim *s)
 	sim_trace_frame(s, &delivery);
 	if (delivery.to < s->plan.nodes)
 		sim_node_arrival(s, &delivery);
+	else if (s->loss.has_begun)
+		sim_net_release(s->net, &delivery);
 	else
 		sim_load_arrival(s, &delivery);
 }
@@ -454,6 +457,8 @@ void sim_pass(struct sim *s, uint64_t until_ns)
 			sim_node_poll(s, (uint8_t)d.index, (uint16_t)d.worker);
 		else if (d.kind == DUE_CLIENT)
 			sim_asker_turn(s, d.index);
+		else if (s->loss.has_begun)
+			s->fault_due_ns = SIM_NEVER;
 		else
 			sim_machines_turn(s);
 	}
@@ -467,7 +472,7 @@ static void run(struct sim *s)
 				      ? min_u64(s->follow->events_max, EVENTS_MAX)
 				      : EVENTS_MAX;
 
-	while (s->phase != PHASE_DONE && !s->violated) {
+	while (s->phase != PHASE_DONE && !s->violated && !s->loss.has_begun) {
 		struct due d = next_due(s);
 
 		must(d.ns != SIM_NEVER && d.ns >= s->now_ns);
@@ -483,6 +488,8 @@ static void run(struct sim *s)
 			look_quiet(s);
 		else
 			sim_fault_turn(s);
+		if (s->loss.has_begun)
+			return;
 		if (s->events >= s->verify_at && !s->abandoned) {
 			s->verify_at = s->events + VERIFY_EVENTS;
 			sim_verify_step(s);
@@ -501,6 +508,10 @@ static void run(struct sim *s)
 		if (s->events > events_max)
 			sim_violation(s, "livelock: %llu events", (unsigned long long)s->events);
 	}
+}
+
+static void check_end(struct sim *s)
+{
 	if (!s->violated && !s->abandoned)
 		sim_verify_step(s);
 	if (!s->violated)
@@ -509,6 +520,8 @@ static void run(struct sim *s)
 		sim_edits_verify(s);
 	if (!s->violated)
 		sim_txn_verify(s);
+	if (s->loss.has_begun)
+		return;
 	if (!s->violated && !s->abandoned && !s->ends_badly)
 		sim_compare_plant(s);
 	if (s->ends_badly && s->plan.service.on && !s->violated && !s->abandoned)
@@ -606,6 +619,10 @@ bool sim_run(struct sim *s, uint64_t seed, struct sim_totals *totals)
 	if (setjmp(s->escape) == 0) {
 		reset(s, seed);
 		run(s);
+		if (!s->loss.has_begun)
+			check_end(s);
+		if (s->loss.has_begun && !s->violated)
+			sim_loss_check(s);
 		if (s->violated)
 			sim_trace_nodes(s);
 	}

@@ -31,6 +31,7 @@
 #include "tests/sim/sim_large.h"
 #include "tests/sim/sim_logs.h"
 #include "tests/sim/sim_lease.h"
+#include "tests/sim/sim_loss.h"
 #include "tests/sim/sim_move.h"
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_overlap.h"
@@ -285,6 +286,7 @@ struct sim {
 	uint64_t disturbed_ns; /* end of the last fault of a link, a disk, a clock or a process */
 	bool at_risk;	       /* disk faults may have destroyed more than the cluster survives */
 	struct sim_burst burst;
+	struct sim_loss loss;
 	struct sim_overlaps overlaps;
 	jmp_buf step;  /* where a node lands that crashes in the middle of a round */
 	bool stepping; /* stepping_node is in the middle of a round */

@@ -9,10 +9,6 @@
 
 #define REVIEW_ELECTIONS 6u /* election timeouts before the first review */
 
-/* A Hermes shard that is short of space scans once more if another shard prunes later. */
-#define JOIN_SCANS 3u
-#define STUB_BYTES 128u /* charged to the rate limit for each key of a scan */
-
 void sim_availability_reset(struct sim *s)
 {
 	s->availability =
@@ -49,22 +45,6 @@ void sim_availability_start(struct sim *s, uint8_t absent)
 	sim_fault_heal(s);
 	schedule_review(s);
 	s->client[0].due_ns = s->now_ns;
-}
-
-void sim_availability_restart_all(struct sim *s, uint8_t damaged)
-{
-	for (uint8_t node = 0; node < s->plan.nodes; node++) {
-		struct sim_node *n = &s->node[node];
-
-		n->restart_ns = s->now_ns + s->plan.service.election_ns;
-		/* A faulty clock or a slow disk could keep a node out of the first election. */
-		if (n->clock_end_ns != SIM_NEVER)
-			n->clock_end_ns = min_u64(n->clock_end_ns, n->restart_ns);
-		for (uint16_t w = 0; w < s->plan.workers; w++)
-			sim_disk_slow(n->worker[w].disk, 1, 0);
-	}
-	sim_availability_start(s, 0);
-	s->availability.awaited = &s->node[damaged];
 }
 
 static void finish(struct sim *s, const char *outcome)
@@ -134,31 +114,6 @@ static bool is_served(struct sim *s, enum status status)
 	return status == STATUS_OK || status == STATUS_NOT_FOUND;
 }
 
-/* A Hermes learner that has caught up remains a shadow until the operator promotes it. */
-static bool awaits_promotion(struct sim *s, uint8_t node)
-{
-	if (sim_is_raft(s) || !(s->service.newest.node[node].flags & MEMBER_LEARNER) ||
-	    !sim_node_is_rejoining(s, node))
-		return false;
-	for (uint16_t shard = 0; shard < s->plan.shards; shard++) {
-		struct replica_status status = replica_status(sim_node_replica(s, node, shard));
-
-		if (!status.joined || status.retired)
-			return false;
-	}
-	return true;
-}
-
-/* A node that is drained, or whose new disk has yet to be added, needs the operator to recover. */
-static bool is_awaiting(struct sim *s)
-{
-	const struct sim_node *n = s->availability.awaited;
-	const struct membership_node *m = n ? &s->service.newest.node[n->number] : NULL;
-
-	return n && n->lost_state && !(m->flags & MEMBER_DRAINED) &&
-	       m->disk_id == s->service.node[n->number].disk_id && !awaits_promotion(s, n->number);
-}
-
 void sim_availability_completed(struct sim *s, const struct client_completion *done)
 {
 	struct sim_availability *a = &s->availability;
@@ -174,9 +129,6 @@ void sim_availability_completed(struct sim *s, const struct client_completion *d
 		a->canary_ns += s->plan.service.heartbeat_ns;
 	} else if (a->step + 1 < 2u * s->plan.shards) {
 		a->step++;
-	} else if (is_awaiting(s)) {
-		a->served_ns = s->now_ns;
-		a->canary_ns += s->plan.service.heartbeat_ns;
 	} else {
 		s->overlaps.served++;
 		s->overlaps.served_with_nodes_down += a->absent != 0;
@@ -276,54 +228,6 @@ static void review_recovery(struct sim *s)
 	}
 }
 
-/* Returns the most entries that any running worker's key table has held. */
-static uint64_t largest_key_table(const struct sim *s)
-{
-	uint64_t entries = 0;
-
-	for (uint8_t n = 0; n < s->plan.nodes; n++) {
-		for (uint16_t w = 0; s->node[n].up && w < s->plan.workers; w++) {
-			const struct store *store = worker_store(s->node[n].worker[w].worker);
-
-			entries = max_u64(entries, store_usage(store).keys_end);
-		}
-	}
-	return entries;
-}
-
-/*
- * Returns how long the rate limit can delay a Hermes join. Clients continue during a check, so
- * their tombstones may fill the key table. A fetch returns a full chunk, however short its range.
- */
-static uint64_t join_scans_ns(const struct sim *s)
-{
-	const struct worker_config *c = &s->plan.worker;
-	uint64_t stubs = largest_key_table(s);
-
-	if (sim_is_raft(s) || c->join_bytes_per_s == 0)
-		return 0;
-	if (c->join_places != 0)
-		stubs += stubs * WALK_STUBS_MAX / c->join_places;
-	return JOIN_SCANS * stubs * STUB_BYTES * 1000000000ull / c->join_bytes_per_s;
-}
-
-static void check_deadlines(struct sim *s)
-{
-	const struct sim_availability *a = &s->availability;
-	uint64_t bound_ns = sim_recovery_bound_ns(s);
-	char state[768];
-
-	if (s->now_ns - max_u64(a->start_ns, a->served_ns) > bound_ns) {
-		report(s);
-	} else if (s->now_ns - a->start_ns > bound_ns + join_scans_ns(s) && is_awaiting(s)) {
-		sim_service_explain(s, state, sizeof(state));
-		sim_violation(s,
-			      "AVAILABILITY: the cluster serves, but node %u has not recovered its "
-			      "lost state since faults ended at %llu ns%s",
-			      a->awaited->number, (unsigned long long)a->start_ns, state);
-	}
-}
-
 static void review_check(struct sim *s)
 {
 	uint64_t *const counters[] = {
@@ -350,8 +254,11 @@ static void review_check(struct sim *s)
 	} else if (sim_trust_must_wait(s)) {
 		s->overlaps.exempt_awaiting_nodes++;
 		finish(s, "a disk has lost writes, and the cluster waits for missing nodes");
-	} else {
-		check_deadlines(s);
+	} else if (sim_loss_has_alarm(s) && s->availability.absent != 0) {
+		s->overlaps.exempt_evidence++;
+		finish(s, "a node has evidence of a loss, and waits for an absent standby");
+	} else if (s->now_ns - s->availability.start_ns > sim_recovery_bound_ns(s)) {
+		report(s);
 	}
 }
 

@@ -18,11 +18,9 @@
 struct sim_availability {
 	bool reads_only; /* fewer than copies_min nodes can store a write */
 	bool active;
-	uint8_t absent;			/* bitmap of the nodes that stay down */
-	const struct sim_node *awaited; /* must also recover from its lost state; may be NULL */
-	bool reading_last;		/* a cluster that cannot recover is being read once more */
+	uint8_t absent;	   /* bitmap of the nodes that stay down */
+	bool reading_last; /* a cluster that cannot recover is being read once more */
 	uint64_t start_ns;
-	uint64_t served_ns; /* when the last shard last served its read; 0: not yet */
 	uint64_t review_ns; /* when to read the disks next; SIM_NEVER: no review is pending */
 
 	uint64_t canary_ns; /* when to send the next request; SIM_NEVER: none is due */
@@ -38,9 +36,6 @@ void sim_availability_reset(struct sim *s);
 
 /* Start a check. Those nodes of `absent` that are down now stay down until it ends. */
 void sim_availability_start(struct sim *s, uint8_t absent);
-
-/* With all nodes down: start them together, in a check that lasts until `damaged` recovers. */
-void sim_availability_restart_all(struct sim *s, uint8_t damaged);
 
 /*
  * Test whether disk faults have destroyed more than the cluster can recover from. That is accepted

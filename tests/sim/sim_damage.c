@@ -3,8 +3,8 @@
  * Faults that destroy data on a disk, whatever state the other nodes are in. If the disks' contents
  * show that the cluster could not survive a fault (sim_quorum.h), it is injected only in seeds with
  * plan.fatal_damage. The cluster may then refuse to serve, but every response must still be right.
- * No protocol can achieve that after a silent rollback that a majority cannot know of, so this one
- * fault is always withheld.
+ * Only a silent rollback can break that promise (sim_loss.h). It is always injected, unless it
+ * would exceed what plan.lossy_disks tolerates.
  */
 #include <errno.h>
 
@@ -12,8 +12,6 @@
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_quorum.h"
-
-#define START_ELECTIONS 4u /* election timeouts that recover_ns needs for a joint restart */
 
 /* The node no longer has to hold what it acknowledged to its peers. */
 static void release_promises(struct sim *s, uint8_t node)
@@ -34,7 +32,7 @@ bool sim_damage_is_latent(const struct sim *s)
 
 bool sim_damage_is_silent(struct sim *s, uint8_t node)
 {
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
+	for (uint8_t n = 0; s->plan.lossy_disks && n < s->plan.nodes; n++)
 		if (n != node && s->node[n].lost_state && !sim_image_read(s, n)->forgot)
 			return true;
 	return false;
@@ -51,15 +49,13 @@ static bool survives_loss(const struct sim *s, uint8_t node)
 	return exemption == EXEMPT_NONE || exemption == EXEMPT_FEW_COPIES;
 }
 
-/* The disk may hold the only evidence of another node's silent rollback. */
 static bool may_lose(struct sim *s, uint8_t node)
 {
 	if (survives_loss(s, node))
 		return true;
 	if (!s->plan.fatal_damage || sim_damage_is_silent(s, node)) {
 		sim_trace(s, "withheld: the other nodes could not continue without node %u", node);
-		s->overlaps.withheld_losses += !s->plan.fatal_damage;
-		s->overlaps.withheld_tails += s->plan.fatal_damage;
+		s->overlaps.withheld_losses++;
 		return false;
 	}
 	sim_trace(s, "the other nodes cannot continue without node %u", node);
@@ -96,54 +92,50 @@ static void flip_bit(struct sim *s, const struct script_event *e)
 	sim_durability_excuse(s, e->node);
 }
 
-/*
- * A rollback that some majority would not notice is still survivable if all nodes return from a
- * power failure within recover_ns of each other, because they can then compare all disks. Only
- * an availability check keeps other faults away meanwhile, so one must be able to start.
- */
-static bool can_restart_together(const struct sim *s)
+/* lossy_disks = 1 tolerates one lossy disk at a time, and needs a second copy of every write. */
+static bool exceeds_tolerance(struct sim *s, uint8_t node)
 {
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		if (s->node[n].up)
-			return false;
-	return s->plan.service.recover_ns >= START_ELECTIONS * s->plan.service.election_ns &&
-	       !s->availability.in_flight && !sim_move_is_pending(s);
+	if (!s->plan.lossy_disks ||
+	    (!sim_damage_is_silent(s, node) && survives_loss(s, node) &&
+	     (s->service.newest.copies_min >= 2 && !sim_quorum_may_be_sole_member(s, node))))
+		return false;
+	sim_trace(s, "withheld: lossy_disks = 1 does not cover a rollback of node %u", node);
+	s->overlaps.withheld_losses++;
+	return true;
+}
+
+/* Call after the disk has gone back from `before` to its present contents. */
+static void roll_back(struct sim *s, uint8_t node, const struct sim_image *before)
+{
+	/* Undoing a compaction can bring back a corrupt segment, which recovery reports. */
+	const struct sim_image *image = sim_image_read(s, node);
+	bool is_noticed = !image->readable || image->in_doubt ||
+			  sim_quorum_survives_rollback(s, node, before);
+
+	s->overlaps.unnoticed_tails += !is_noticed;
+	sim_loss_rollback(s, node, is_noticed);
+	release_promises(s, node);
 }
 
 static void lose_tail(struct sim *s, const struct script_event *e)
 {
 	struct sim_node *n = &s->node[e->node];
-	struct blockdev *disk = n->worker[e->other].disk;
 	const struct sim_image *before = sim_image_save(s, e->node);
 	uint32_t missing = sim_quorum_missing_keys(s, sim_bit(e->node)), writes;
-	bool survivable = survives_loss(s, e->node) && !sim_quorum_may_be_sole_member(s, e->node);
-	bool noticed;
+	bool survivable = survives_loss(s, e->node);
 
-	if (n->up || !before->readable || !may_lose(s, e->node))
+	if (n->up || !before->readable || exceeds_tolerance(s, e->node))
 		return;
 	n->copy_ns = SIM_NEVER; /* a disk keeps only one copy */
-	sim_disk_keep(disk);
-	writes = sim_disk_undo(disk, e->n);
+	writes = sim_disk_undo(n->worker[e->other].disk, e->n);
 	if (writes == 0)
 		return;
-	/* Undoing a compaction can bring back a corrupt segment, which recovery reports. */
-	noticed = !sim_image_read(s, e->node)->readable ||
-		  sim_quorum_survives_rollback(s, e->node, before);
-	if (!noticed && !(survivable && can_restart_together(s))) {
-		sim_trace(s, "withheld: a majority would not know what node %u lost", e->node);
-		s->overlaps.withheld_tails++;
-		sim_disk_put_back(disk);
-		return;
-	}
+	s->at_risk |= !survivable;
+	sim_overlap_count(s, OVERLAP_LOST_TAIL, e->node);
+	roll_back(s, e->node, before);
 	sim_trace(s, "log %u of node %u loses its last %u writes; outdated keys: %u, before: %u",
 		  e->other, e->node, writes, sim_quorum_missing_keys(s, sim_bit(e->node)), missing);
-	sim_overlap_count(s, OVERLAP_LOST_TAIL, e->node);
-	release_promises(s, e->node);
 	n->life = 0; /* the power failure has also cleared the runtime directory */
-	if (noticed)
-		return;
-	s->overlaps.restarts_together++;
-	sim_availability_restart_all(s, e->node);
 }
 
 void sim_damage_inject(struct sim *s, const struct script_event *e)
@@ -195,16 +187,14 @@ void sim_damage_classify(struct sim *s, uint8_t node)
 	if (!can_start(s, node))
 		return;
 	if (image->readable && !image->in_doubt &&
-	    !sim_quorum_survives_rollback(s, node, sim_image_memory(s, node))) {
-		sim_trace(s, "withheld: a majority would not know what node %u lost", node);
-		s->overlaps.withheld_tails++;
+	    !sim_quorum_survives_rollback(s, node, sim_image_memory(s, node)) &&
+	    exceeds_tolerance(s, node))
 		return;
-	}
 	sim_trace(s, "node %u keeps its damaged disk", node);
 	s->overlaps.damaged_starts++;
 	n->damaged = false;
 	n->corrupt = !image->readable;
-	release_promises(s, node);
+	roll_back(s, node, sim_image_memory(s, node));
 }
 
 bool sim_damage_is_pending(struct sim *s, uint8_t node, uint16_t shard)

@@ -53,6 +53,7 @@ static void read_group(const struct sim *s, uint32_t group, const struct raft *r
 	*g = (struct sim_image_group) {
 		.base = raft_base(r),
 		.last = raft_last(r),
+		.commit = raft_commit(r),
 		.matched = min_u64(raft_last(r), sim_raft_committed(s->rafts, group)),
 		.last_write = find_last_write(r),
 		.term = raft_term(r),

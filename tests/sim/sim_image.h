@@ -14,6 +14,7 @@
 struct sim_image_group {
 	uint64_t base, last; /* the log holds the entries after base, up to last */
 	uint64_t matched;    /* the entries up to this index are committed ones */
+	uint64_t commit;     /* the disk shows that they are, up to this index */
 	uint64_t last_write; /* the newest entry that may be a client's write */
 	uint32_t term, last_term, last_write_term;
 	uint8_t vote;

@@ -388,7 +388,7 @@ static int start_worker(struct sim *s, uint8_t node, uint16_t index)
 	int rc;
 
 	rc = superblock_read(w->disk, s->scratch, &sb);
-	if (rc == 0 && s->is_disaster)
+	if (rc == 0 && s->is_disaster && !s->loss.has_begun)
 		rc = sim_machine_owns(s, node, index, &sb);
 	sb.forgot = n->forgot;
 	if (rc == 0)
@@ -489,35 +489,6 @@ static void refuse(struct sim *s, uint8_t node, int rc)
 	s->fault_due_ns = min_u64(s->fault_due_ns, n->restart_ns);
 }
 
-/*
- * After sim_availability_restart_all(), every node must take part in the first election. Reading a
- * log can take longer than recover_ns, so nodes that would be ready too early are delayed. The
- * other half of recover_ns leaves the last node time to stand, and no review ends the check before.
- */
-static void limit_start_skew(struct sim *s)
-{
-	struct sim_availability *a = &s->availability;
-	uint64_t skew_ns = s->plan.service.recover_ns / 2, last_ns = 0;
-
-	if (!a->active || !a->awaited || s->now_ns > a->start_ns + s->plan.service.election_ns)
-		return;
-	for (uint8_t node = 0; node < s->plan.nodes; node++)
-		if (s->node[node].up)
-			last_ns = max_u64(last_ns, s->node[node].ready_ns);
-	a->review_ns = max_u64(a->review_ns, last_ns + s->plan.service.recover_ns);
-	for (uint8_t node = 0; node < s->plan.nodes; node++) {
-		struct sim_node *n = &s->node[node];
-
-		if (!n->up || n->ready_ns + skew_ns >= last_ns)
-			continue;
-		n->ready_ns = last_ns - skew_ns;
-		for (uint16_t i = 0; i < s->plan.workers; i++)
-			n->worker[i].due_ns = n->worker[i].polled_ns = n->ready_ns;
-		sim_trace(s, "node %u is delayed until %llu ns", node,
-			  (unsigned long long)n->ready_ns);
-	}
-}
-
 void sim_node_start(struct sim *s, uint8_t node)
 {
 	struct sim_node *n = &s->node[node];
@@ -554,7 +525,6 @@ void sim_node_start(struct sim *s, uint8_t node)
 	sim_event(s, node);
 	sim_trace(s, "node %u starts, incarnation %u, ready at %llu ns%s", node, n->incarnation,
 		  (unsigned long long)n->ready_ns, n->forgot ? ", marked forgot" : "");
-	limit_start_skew(s);
 	if (n->incarnation <= before)
 		sim_violation(s, "M-INCARN: node %u starts as incarnation %u after %u", node,
 			      n->incarnation, before);
@@ -730,8 +700,10 @@ static void look_service(struct sim *s, uint8_t node, uint16_t worker)
 	for (uint16_t i = 0; i < s->plan.workers; i++)
 		if (i != worker)
 			schedule(s, node, i);
+	sim_loss_poll(s, node);
 	sim_service_look(s, node);
-	sim_damage_poll(s, node);
+	if (!s->loss.has_begun)
+		sim_damage_poll(s, node);
 }
 
 /* Peers assume that an incarnation which wrote to its log had passed their check for old disks. */

@@ -6,6 +6,8 @@
 #define BURST_MAX      4u
 #define WAIT_ELECTIONS 5u /* election timeouts for which a fault waits for a rejoin */
 #define WAIT_POLL_NS   100000ull
+#define LATE_RECOVERS  5u /* with LATE_ELECTIONS, longer than the wait for missing nodes */
+#define LATE_ELECTIONS 8u
 
 static uint8_t rejoining_nodes(struct sim *s)
 {
@@ -93,6 +95,27 @@ static void draw_fault(struct sim *s, uint8_t victim)
 		damage(s, SCRIPT_disk_loss, victim);
 }
 
+/* The power fails, and one disk loses its tail. An intact minority returns too late to help. */
+static void draw_blackout(struct sim *s, uint8_t victim)
+{
+	const struct plan_service *timers = &s->plan.service;
+	uint64_t late_ns =
+		LATE_RECOVERS * timers->recover_ns + LATE_ELECTIONS * timers->election_ns;
+	uint32_t late = (s->plan.nodes - 1u) / 2;
+
+	for (uint8_t i = 0; i < s->plan.nodes; i++) {
+		uint8_t node = (uint8_t)((victim + i) % s->plan.nodes);
+		bool is_late = i != 0 && late != 0 && s->node[node].up;
+
+		late -= is_late;
+		crash(s, node, is_late ? late_ns : timers->election_ns);
+	}
+	/* A long tail gives the late nodes the time to record what it held. */
+	sim_fault_happen(s, (struct script_event) { .kind = SCRIPT_lost_tail,
+						    .node = victim,
+						    .n = SIM_DISK_UNDO_MAX });
+}
+
 /* Keep a minority down, usually including the last victim. */
 static void draw_check(struct sim *s, uint8_t victim)
 {
@@ -120,6 +143,20 @@ uint64_t sim_overlap_draw(struct sim *s)
 		return s->now_ns + 1 + rng_exponential(r, election_ns / RNG_PICK(r, 1, 4));
 	}
 	victim = draw_victim(s);
+	if (b->has_blackout) {
+		b->has_blackout = false;
+		draw_blackout(s, victim);
+		return SIM_NEVER;
+	}
+	if (b->faults_left == 0 && rng_chance(r, s->plan.overlap.lost_tail_ppm / 2)) {
+		uint64_t ahead_ns = election_ns * rng_range(r, 5, 12);
+
+		/* The writes until the blackout miss a minority, unless the victim is a witness. */
+		for (uint8_t i = 0; i < (s->plan.nodes - 1u) / 2; i++)
+			crash(s, (uint8_t)((victim + i) % s->plan.nodes), ahead_ns + election_ns);
+		b->has_blackout = true;
+		return s->now_ns + ahead_ns;
+	}
 	if (b->faults_left == 0 && rng_chance(r, 400000)) { /* a node returns far behind */
 		b->faults_left = (uint32_t)rng_range(r, 2, BURST_MAX);
 		crash(s, victim, election_ns * rng_range(r, 4, 9));

@@ -37,11 +37,13 @@ enum sim_overlap_state {
 /* clang-format off */
 #define SIM_OVERLAPS(X)                                                                            \
 	X(disks_read) X(discards_for_space) X(logs_set_aside) X(damaged_disks) X(damaged_starts)   \
-	X(fatal_losses) X(withheld_losses) X(withheld_tails) X(restarts_together) X(served)        \
+	X(fatal_losses) X(withheld_losses) X(unnoticed_tails) X(needless_alarms) X(served)         \
 	X(served_with_nodes_down) X(exempt_no_quorum) X(exempt_no_shard_quorum)                    \
 	X(exempt_data_missing) X(exempt_unprovable) X(exempt_few_copies) X(unsafe_recoveries)      \
 	X(salvages) X(worker_changes) X(laps) X(replays_by_read) X(final_restarts)                 \
 	X(suspect_starts) X(resumes) X(exempt_awaiting_nodes)                                      \
+	X(losses_alarmed) X(losses_restored) X(losses_kept) X(losses_alarmed_early)                \
+	X(losses_unprovable) X(losses_inferred) X(exempt_evidence)                                 \
 	X(polls_awaiting_shadow) X(upgrades)
 /* clang-format on */
 
@@ -56,6 +58,7 @@ struct sim_overlaps {
 /* The burst in progress. */
 struct sim_burst {
 	uint32_t faults_left;
+	bool has_blackout;    /* the next fault is a power failure with late nodes */
 	uint64_t wait_end_ns; /* the next fault waits for a rejoin until then */
 };
 
@@ -81,7 +84,7 @@ void sim_damage_inject(struct sim *s, const struct script_event *e);
 /* Test whether some disk has damage that its node has not met yet. */
 bool sim_damage_is_latent(const struct sim *s);
 
-/* Test whether some node other than this one may have lost writes without knowing it. */
+/* Test whether plan.lossy_disks forbids a fault, because another node has silently lost writes. */
 bool sim_damage_is_silent(struct sim *s, uint8_t node);
 
 /*

@@ -171,7 +171,8 @@ static void see_committed(struct sim *s, uint8_t node, uint32_t group, const str
 		kept->term = e.term;
 	if (kept->hash == 0 && !(e.flags & RAFT_STRIPPED))
 		kept->hash = hash_of(&e);
-	if (kept->term != e.term || (!(e.flags & RAFT_STRIPPED) && kept->hash != hash_of(&e)))
+	if ((kept->term != e.term || (!(e.flags & RAFT_STRIPPED) && kept->hash != hash_of(&e))) &&
+	    !sim_loss_explains(s, node, group))
 		sim_violation(s,
 			      "R-STATE-SAFE: %s: node %u has committed another entry at index "
 			      "%llu (term %u, was %u)",
@@ -298,6 +299,8 @@ static void look_complete(struct sim *s, uint8_t node, uint32_t group, const str
 	while (due > g->first && entry_of(g, due).decided >= raft_term(r))
 		due--;
 	if (raft_last(r) < due) {
+		if (sim_loss_explains(s, node, group))
+			return;
 		sim_violation(s,
 			      "R-LEADER-COMPLETE: %s: node %u leads in term %u with entries up "
 			      "to %llu, %llu are committed",
@@ -308,7 +311,7 @@ static void look_complete(struct sim *s, uint8_t node, uint32_t group, const str
 	if (due <= raft_base(r) || entry_of(g, due).term == 0)
 		return;
 	raft_entry(r, due, &e);
-	if (e.term != entry_of(g, due).term)
+	if (e.term != entry_of(g, due).term && !sim_loss_explains(s, node, group))
 		sim_violation(s,
 			      "R-LEADER-COMPLETE: %s: node %u leads in term %u with another "
 			      "entry at %llu",
@@ -328,7 +331,7 @@ static void look_leader(struct sim *s, uint8_t node, uint32_t group, const struc
 		g->elections++;
 		sim_trace(s, "%s: node %u leads in term %u", group_name(group, name), node, term);
 	}
-	if ((*leader & 0xff) != node)
+	if ((*leader & 0xff) != node && !sim_loss_explains(s, node, group))
 		sim_violation(s, "R-ONE-LEADER: %s: nodes %u and %u lead in term %u",
 			      group_name(group, name), (uint32_t)(*leader & 0xff), node, term);
 	look_complete(s, node, group, r);

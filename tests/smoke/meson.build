@@ -46,6 +46,7 @@ smoke_tests = {
     'devices': {'timeout': 120},
     'kill_import': {'timeout': 200, 'args': ['--rounds', '6']},
     'laps': {'timeout': 240, 'engines': ['hermes']},
+    'lost_writes': {'timeout': 400},
     'memory_damage': {'timeout': 400},
     'paused_disk': {'timeout': 180},
     'power_failure': {'timeout': 180},

@@ -225,6 +225,7 @@ static void execute(struct rig *r, uint8_t node, const struct membership_actions
 			break;
 		case MEMBERSHIP_ACTION_PEERS:
 		case MEMBERSHIP_ACTION_KNOWN:
+		case MEMBERSHIP_ACTION_EVIDENCE:
 		case MEMBERSHIP_ACTION_PEER_DOWN:
 			break;
 		}

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A node's own part in evidence.h: it logs its peers' positions, and stops if it has evidence. */
+#include "replication/membership/membership_priv.h"
+#include "replication/membership/split_brain.h"
+
+_Static_assert(sizeof(((struct evidence *)0)->answer_out) ==
+		       MEMBERSHIP_ANSWER_BYTES + MEMBERSHIP_STATE_BYTES,
+	       "a verdict and a state fit");
+
+/* ---- positions ------------------------------------------------------------------------------- */
+
+static void encode(uint8_t *out, const struct evidence_positions *p)
+{
+	memset(out, 0, EVIDENCE_POSITIONS_BYTES);
+	store_u32(out, p->committed);
+	out[4] = p->holders;
+	out[5] = p->unsafe;
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		store_u64(out + 8 + 12 * n, p->mark[n]);
+		store_u32(out + 16 + 12 * n, p->incarnation[n]);
+	}
+}
+
+void evidence_recover(struct membership *m, const struct raft_record *record)
+{
+	struct evidence_positions *p = &m->evidence.known;
+	const uint8_t *in = record->entry.data;
+
+	if (record->entry.bytes != EVIDENCE_POSITIONS_BYTES)
+		return;
+	memcpy(m->evidence.logged, in, EVIDENCE_POSITIONS_BYTES);
+	p->committed = load_u32(in);
+	p->holders = in[4];
+	p->unsafe = in[5];
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		p->mark[n] = load_u64(in + 8 + 12 * n);
+		p->incarnation[n] = load_u32(in + 16 + 12 * n);
+	}
+}
+
+bool evidence_restate(const struct membership *m, struct raft_record *ret)
+{
+	*ret = (struct raft_record) {
+		.kind = RAFT_RECORD_USER,
+		.entry = { .data = m->evidence.logged, .bytes = EVIDENCE_POSITIONS_BYTES },
+	};
+	return m->evidence.logged[4] != 0;
+}
+
+bool membership_has_positions(const struct membership *m)
+{
+	return m->evidence.changed_ns != 0;
+}
+
+void evidence_log(struct membership *m, struct membership_actions *a)
+{
+	struct membership_action *persist;
+
+	m->evidence.changed_ns = 0;
+	if (m->failed)
+		return;
+	encode(m->evidence.logged, &m->evidence.known);
+	persist = membership_act(a, MEMBERSHIP_ACTION_PERSIST);
+	/* The Raft core may have numbered records of its own in this step. */
+	persist->persist_seq = m->persist_next;
+	for (const struct membership_action *b = a->list; b < persist; b++)
+		persist->persist_seq += b->kind == MEMBERSHIP_ACTION_PERSIST;
+	(void)evidence_restate(m, &persist->record);
+}
+
+/* Whether this incarnation is a member of a view that accepts writes, and has peers to observe. */
+static bool is_observer(const struct membership *m)
+{
+	const struct view *v = &m->view;
+
+	return membership_supports(&m->agreed, FEATURE_LOSS_EVIDENCE) && m->config.life != 0 &&
+	       m->reach != 0 && v->epoch == m->agreed.epoch && !v->read_only &&
+	       membership_has(v->members, m->config.node) &&
+	       v->incarnation[m->config.node] == m->config.incarnation;
+}
+
+static void observe(struct membership *m)
+{
+	struct evidence_positions *p = &m->evidence.known;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		uint32_t incarnation = m->view.incarnation[n];
+
+		if (p->incarnation[n] != incarnation || p->unsafe != m->agreed.unsafe)
+			p->mark[n] = 0;
+		p->incarnation[n] = incarnation;
+		if (m->life[n].life != 0 && m->peer[n].incarnation == incarnation)
+			p->mark[n] = max_u64(p->mark[n], m->life[n].mark);
+	}
+	p->committed = m->health.committed;
+	p->holders = view_write_set(&m->view);
+	p->unsafe = m->agreed.unsafe;
+}
+
+void evidence_look(struct membership *m, struct membership_actions *a)
+{
+	struct evidence *e = &m->evidence;
+	uint8_t known[EVIDENCE_POSITIONS_BYTES];
+
+	if (is_observer(m))
+		observe(m);
+	encode(known, &e->known);
+	if (e->changed_ns == 0 && memcmp(known, e->logged, sizeof(known)) != 0)
+		e->changed_ns = m->now_ns;
+	if (e->changed_ns != 0 &&
+	    m->now_ns - e->changed_ns >= EVIDENCE_TRAIL_BEATS * m->config.heartbeat_ns)
+		evidence_log(m, a);
+}
+
+/* ---- the alarm ------------------------------------------------------------------------------- */
+
+uint8_t membership_evidence(const struct membership *m)
+{
+	return m->evidence.alarms;
+}
+
+static void set_alarm(struct membership *m, uint8_t node, bool is_on)
+{
+	if (is_on && !membership_has(m->evidence.alarms, node))
+		membership_note(m, NOTE_EVIDENCE, node, 0);
+	m->evidence.alarms &= (uint8_t)~membership_bit(node);
+	m->evidence.alarms |= is_on ? membership_bit(node) : 0;
+}
+
+static void make_final(struct membership *m, struct membership_actions *a)
+{
+	set_alarm(m, m->config.node, true);
+	if (m->evidence.is_final)
+		return;
+	m->evidence.is_final = true;
+	membership_act(a, MEMBERSHIP_ACTION_EVIDENCE)->code = m->self.state != LIFE_ASKS;
+}
+
+bool evidence_has_stopped(const struct membership *m)
+{
+	return m->evidence.is_final && m->self.state != LIFE_ASKS;
+}
+
+void evidence_after_step(struct membership *m, struct membership_actions *a)
+{
+	if (m->evidence.is_final || m->health.diverged || raft_has_diverged(m->raft))
+		make_final(m, a);
+	else if (m->evidence.alarms != 0 && identity_is_known(m))
+		set_alarm(m, m->config.node, false);
+}
+
+static bool has_evidence(const struct membership *m, const struct membership_state *s)
+{
+	return resumption_is_contradicted(s, m->config.node, &m->evidence.known,
+					  raft_conf(m->raft)->voters);
+}
+
+bool evidence_refuses_view(struct membership *m, struct membership_actions *a)
+{
+	const struct membership_state *s = &m->agreed;
+
+	if (m->evidence.is_final)
+		return true;
+	/* A state that names an earlier incarnation is history, which a later one may correct. */
+	if (s->node[m->config.node].incarnation != m->config.incarnation || !has_evidence(m, s))
+		return false;
+	if (s->resumption.is_open)
+		membership_want_restart(m, m->config.incarnation, a);
+	else
+		make_final(m, a);
+	return true;
+}
+
+/* ---- identity probes ------------------------------------------------------------------------- */
+
+void evidence_on_question(struct membership *m, const struct membership_event *ev,
+			  const struct membership_question *q)
+{
+	if (ev->incarnation < m->peer[ev->from].incarnation)
+		return;
+	set_alarm(m, ev->from, (q->flags & QUESTION_EVIDENCE) != 0);
+	if (q->life != m->life[ev->from].life)
+		return;
+	m->evidence.began[ev->from] = q->began;
+	m->evidence.entries[ev->from] = q->entries;
+}
+
+void evidence_send_answer(struct membership *m, uint8_t to, bool asks, struct membership_actions *a)
+{
+	uint8_t *out = m->evidence.answer_out;
+	uint32_t bytes = MEMBERSHIP_ANSWER_BYTES;
+
+	memcpy(out, m->answer_out, bytes);
+	/* After a restart, this node cannot know that the end of its log is committed. */
+	if (asks && membership_has(m->latest.resumption.awaited, to))
+		bytes += membership_state_encode(out + bytes, &m->latest);
+	membership_send(a, membership_bit(to), MEMBERSHIP_VERDICT, out, bytes)->commit =
+		bytes == MEMBERSHIP_ANSWER_BYTES ? 0 : split_brain_proof(m)->revision;
+}
+
+bool evidence_on_answer(struct membership *m, const struct membership_event *ev,
+			struct membership_actions *a)
+{
+	const struct raft_message *answer = ev->message;
+	struct membership_state s;
+
+	if (m->evidence.is_final)
+		return true;
+	if (m->self.state != LIFE_ASKS || answer->payload_bytes == MEMBERSHIP_ANSWER_BYTES ||
+	    !membership_state_decode(answer->payload + MEMBERSHIP_ANSWER_BYTES,
+				     answer->payload_bytes - MEMBERSHIP_ANSWER_BYTES, &s) ||
+	    s.node[m->config.node].disk_id != m->config.disk_id || !has_evidence(m, &s))
+		return false;
+	m->self.verdict[ev->from] = VERDICT_NONE;
+	set_alarm(m, m->config.node, true);
+	if (!s.resumption.is_open && answer->commit >= s.revision)
+		make_final(m, a);
+	return true;
+}

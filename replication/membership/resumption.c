@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The cluster state's record of the logs from which the cluster resumed (evidence.h). There is one
+ * record. It is kept while the nodes that it awaits are absent, however often the others restart.
+ * It is replaced only when the cluster resumes without a further node.
+ *
+ * Encoding:  0  u8 awaited   1  u8 sources   2  u8 absent | is_open << 7   3  u32 entries
+ *            7  for each node: u64 mark | before << 40 | span << 56
+ */
+#include "replication/membership/membership_priv.h"
+
+#define MARK_MASK ((1ull << 40) - 1)
+#define ALL_NODES ((1u << NODES_MAX) - 1)
+
+_Static_assert(NODES_MAX <= 7, "is_open shares a byte with a bitmap");
+
+void resumption_encode(uint8_t *out, const struct membership_resumption *r)
+{
+	out[0] = r->awaited;
+	out[1] = r->sources;
+	out[2] = (uint8_t)(r->absent | r->is_open << 7);
+	store_u32(out + 3, r->entries);
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		const struct membership_source *source = &r->source[n];
+
+		store_u64(out + 7 + 8 * n, (source->mark & MARK_MASK) |
+						   (uint64_t)source->before << 40 |
+						   (uint64_t)source->span << 56);
+	}
+}
+
+void resumption_decode(const uint8_t *in, struct membership_resumption *ret)
+{
+	ret->awaited = in[0] & ALL_NODES;
+	ret->sources = in[1] & ALL_NODES;
+	ret->absent = in[2] & ALL_NODES;
+	ret->is_open = in[2] >> 7;
+	ret->entries = load_u32(in + 3);
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		uint64_t word = load_u64(in + 7 + 8 * n);
+
+		ret->source[n].mark = word & MARK_MASK;
+		ret->source[n].before = (uint16_t)(word >> 40);
+		ret->source[n].span = (uint8_t)(word >> 56);
+	}
+}
+
+/* ---- comparing ------------------------------------------------------------------------------- */
+
+/* Whether no view admitted the node between the observed incarnation and the one that resumed. */
+static bool is_comparable(const struct membership_source *source, uint32_t incarnation)
+{
+	return (uint16_t)(incarnation - source->before) < source->span;
+}
+
+static bool is_shorter(const struct membership_source *source, uint64_t mark)
+{
+	uint64_t lost = (mark - source->mark) & MARK_MASK;
+
+	return mark != 0 && lost != 0 && lost <= MARK_MASK / 2;
+}
+
+bool resumption_is_contradicted(const struct membership_state *s, uint8_t node,
+				const struct evidence_positions *p, uint8_t voters)
+{
+	const struct membership_resumption *r = &s->resumption;
+	uint8_t comparable = 0, shorter = 0;
+
+	if (!membership_has(r->awaited, node) || p->holders == 0 || p->unsafe != s->unsafe)
+		return false;
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		if (!membership_has(r->sources, n) ||
+		    !is_comparable(&r->source[n], p->incarnation[n]))
+			continue;
+		comparable |= membership_bit(n);
+		shorter |= is_shorter(&r->source[n], p->mark[n]) ? membership_bit(n) : 0;
+	}
+	/* Entries can have been committed without any intact source, and none has that many. */
+	if (s->engine == ENGINE_RAFT)
+		return shorter != 0 && raft_is_majority(r->absent | shorter, voters) &&
+		       (int32_t)(p->committed - r->entries) > 0;
+	/* A standby returns as a member, and restores its writes itself. */
+	if (membership_has(s->members | membership_standbys(s), node))
+		return false;
+	/* A source outside the write set shows that the view which excluded it was lost too. */
+	return r->sources != 0 && (r->sources & ~(shorter | (comparable & ~p->holders))) == 0;
+}
+
+/* ---- recording ------------------------------------------------------------------------------- */
+
+static uint8_t data_nodes(const struct membership_state *s)
+{
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (s->node[n].want == WANT_DATA && s->node[n].incarnation > s->node[n].floor)
+			set |= membership_bit(n);
+	return set;
+}
+
+static uint8_t admitted(const struct membership_state *before, const struct membership_state *next)
+{
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (next->node[n].incarnation != before->node[n].incarnation)
+			set |= membership_bit(n);
+	return set;
+}
+
+/* A node that is already a source keeps its first position. */
+static void add_sources(const struct membership *m, struct membership_state *next, uint8_t nodes)
+{
+	struct membership_resumption *r = &next->resumption;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		bool is_self = n == m->config.node;
+		uint32_t incarnation = next->node[n].incarnation;
+		uint32_t before = min_u32(m->agreed.node[n].incarnation, incarnation - 1);
+		uint32_t entries = is_self ? m->health.entries : m->evidence.entries[n];
+		bool is_heard =
+			is_self ? m->config.incarnation == incarnation
+				: m->peer[n].incarnation == incarnation && m->life[n].life != 0;
+
+		if (!membership_has(nodes & (uint8_t)~r->sources, n))
+			continue;
+		if (r->sources == 0 || (int32_t)(entries - r->entries) > 0)
+			r->entries = entries;
+		r->sources |= membership_bit(n);
+		r->source[n] = (struct membership_source) {
+			.mark = (is_self ? m->self.began : m->evidence.began[n]) & MARK_MASK,
+			.before = (uint16_t)before,
+			.span = is_heard ? (uint8_t)min_u32(incarnation - before, UINT8_MAX) : 0,
+		};
+	}
+}
+
+/* The record is open from a restart view until the next view that accepts writes. */
+static void track_hermes(const struct membership *m, struct membership_state *next)
+{
+	struct membership_resumption *r = &next->resumption;
+	uint8_t outside = data_nodes(next) & (uint8_t)~next->members;
+
+	if (membership_is_restart_view(next)) {
+		/* Also if no node is outside: a member may leave before it has reconciled. */
+		if (!r->is_open && (r->awaited == 0 || (outside & ~r->awaited) != 0))
+			*r = (struct membership_resumption) { .is_open = true };
+		if (r->is_open)
+			r->sources &= next->members;
+	}
+	if (!r->is_open) {
+		r->awaited &= outside;
+		return;
+	}
+	add_sources(m, next, next->recovered);
+	r->awaited = outside;
+	r->is_open = membership_is_read_only(next);
+}
+
+/* Raft engine: the awaited nodes that have installed the newest view, and so have compared. */
+static uint8_t compared(const struct membership *m)
+{
+	const struct membership_state *s = &m->agreed;
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		bool is_current = n == m->config.node || m->last[n].revision == s->revision;
+
+		if (watch_alive(m, n) && is_current &&
+		    !(membership_has(membership_write_set(s), n) && plan_has_restarted(m, n)))
+			set |= membership_bit(n);
+	}
+	return set & s->resumption.awaited;
+}
+
+static void track_raft(const struct membership *m, struct membership_state *next)
+{
+	struct membership_resumption *r = &next->resumption;
+	uint8_t resumed = admitted(&m->agreed, next), absent = 0;
+
+	r->awaited &= data_nodes(next) & (uint8_t)~compared(m);
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		absent |= watch_alive(m, n) ? 0 : membership_bit(n);
+		/* A stale disk has no say until it has caught up. */
+		if (identity_is_stale(m, n) || membership_has(r->awaited, n))
+			resumed &= (uint8_t)~membership_bit(n);
+	}
+	if (resumed == 0)
+		return;
+	if ((absent & data_nodes(next) & ~r->awaited) != 0)
+		*r = (struct membership_resumption) { .awaited = absent & data_nodes(next) };
+	r->absent |= absent;
+	add_sources(m, next, resumed);
+}
+
+void resumption_track(const struct membership *m, struct membership_state *next)
+{
+	if (!membership_supports(&m->agreed, FEATURE_LOSS_EVIDENCE) || m->agreed.members == 0)
+		return;
+	if (next->engine == ENGINE_RAFT)
+		track_raft(m, next);
+	else
+		track_hermes(m, next);
+	if (next->resumption.awaited == 0 && !next->resumption.is_open)
+		next->resumption = (struct membership_resumption) { 0 };
+}
+
+bool resumption_plan(struct membership *m)
+{
+	if (m->agreed.engine != ENGINE_RAFT || compared(m) == 0)
+		return false;
+	(void)plan_edit(m);
+	return true;
+}

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What must hold if the cluster resumes without something that a disk has silently lost. With
+ * lossy_disks = 1 that never happens. Otherwise the usual invariants end at that moment, and the
+ * seed checks EVIDENCE instead: a node that can prove the loss raises the alarm, serves nothing and
+ * keeps the writes. Until then, NO-ALARM requires a disk that has lost flushed writes.
+ */
+#ifndef CAIRN_TESTS_SIM_SIM_LOSS_H
+#define CAIRN_TESTS_SIM_SIM_LOSS_H
+
+#include "tests/sim/sim_acked.h"
+
+/* What a serving member had in its memory at one time. */
+struct sim_loss_memory {
+	uint64_t mark[NODES_MAX];
+	uint32_t incarnation[NODES_MAX];
+	uint64_t committed; /* sum over the Raft shards */
+	uint32_t disk;	    /* sim_node.disks */
+	uint8_t holders;
+};
+
+struct sim_loss_node {
+	/* `pending` becomes `settled` once the node has had the time to make it durable. */
+	struct sim_loss_memory pending, settled;
+	uint64_t pending_ns, pending_seq;
+	uint32_t pending_beat, pending_incarnation;
+	/* By the node that rolled back: this node's settled mark, and its own incarnation, then. */
+	uint64_t proof[NODES_MAX];
+	uint32_t proof_incarnation[NODES_MAX];
+	uint32_t rolled_back; /* its incarnation at its own rollback */
+};
+
+struct sim_loss {
+	bool has_rolled_back; /* some disk has lost flushed writes in this seed */
+	bool is_possible;     /* a majority may be unaware of an outstanding rollback */
+	bool is_exposed;      /* Hermes has served from rolled-back disks alone */
+	bool has_begun;
+	uint32_t exposed_epoch;
+	uint32_t group;	 /* the Raft group that showed the loss; SIM_NONE: none did */
+	uint8_t resumed; /* bitmap of the nodes from which the cluster resumed; 0: unknown */
+	struct sim_loss_node node[NODES_MAX];
+	struct op_ts lost[SIM_ACKED_KEYS]; /* what only the witness holds; version 0: nothing */
+};
+
+/* Call when a disk loses flushed writes. is_noticed: every majority still has them. */
+void sim_loss_rollback(struct sim *s, uint8_t node, bool is_noticed);
+
+/* Call after each poll iteration. */
+void sim_loss_poll(struct sim *s, uint8_t node);
+
+/*
+ * Call when `node` contradicts a committed entry or a vote of the group. Returns true, and ends the
+ * usual invariants, if an outstanding rollback explains that.
+ */
+bool sim_loss_explains(struct sim *s, uint8_t node, uint32_t group);
+
+/* The same for any other violation, which only an exposed rollback explains. */
+bool sim_loss_explains_any(struct sim *s);
+
+/* Test whether a running node stays out because it has evidence. */
+bool sim_loss_has_alarm(const struct sim *s);
+
+/* Run the rest of a seed in which the loss has begun. */
+void sim_loss_check(struct sim *s);
+
+#endif
