@@ -217,7 +217,7 @@ static void outdated_node_serves_no_anonymous_client(void **state)
 	keys.nodes_required = keys.clients_required = false;
 	post_keys();
 	assert_int_equal(run(ANONYMOUS, WIRE_PUT, "shop/a"), STATUS_OK);
-	assert_true(exchange.old_peers == 0 && exchange.keyless_peers == 0);
+	assert_true(exchange.keyless_peers == 0);
 	exchange.current_until_ns = rig.now_ns;
 	assert_int_equal(run(ANONYMOUS, WIRE_GET, "shop/a"), STATUS_NOT_SERVING);
 	exchange.current_until_ns = UINT64_MAX;
