@@ -12,6 +12,8 @@ version_c = vcs_tag(input: 'common/version.c.in', output: 'version.c', fallback:
 version_lib = static_library('version', version_c, include_directories: root,
   c_args: '-DCAIRN_RELEASE="@0@"'.format(meson.project_version()))
 
+subdir('os')
+
 # Code shared by the executables. It needs only libc.
 mgmt_lib = static_library('mgmt',
   'backup/file/format.c', 'backup/file/chain.c', 'backup/file/output.c', 'backup/file/key_set.c',
@@ -27,7 +29,7 @@ mgmt_lib = static_library('mgmt',
   'common/hosted_catalog.c',
   include_directories: root, dependencies: storage_dep,
   override_options: mgmt_options)
-mgmt_dep = declare_dependency(link_with: [mgmt_lib, version_lib], include_directories: root,
+mgmt_dep = declare_dependency(link_with: [mgmt_lib, os_lib, version_lib], include_directories: root,
   dependencies: auth_dep)
 
 jansson_dep = dependency('jansson', include_type: 'system')
@@ -167,7 +169,7 @@ switch_lib = static_library('switch', 'lab/switch.c', 'lab/switch_control.c', 'l
   include_directories: root, dependencies: dataplane_core_dep)
 switch_dep = declare_dependency(link_with: switch_lib, include_directories: root)
 cairn_switch = executable('cairn-switch', 'lab/switch_main.c', 'lab/switch_bypass.c',
-  dependencies: [switch_dep, dataplane_links_dep], install: true)
+  dependencies: [switch_dep, dataplane_links_dep, os_dep], install: true)
 
 # The import and export formats.
 kv_text_lib = static_library('kv_text', 'formats/kv_ambiguous.c', 'formats/csv.c', 'formats/kv_json.c',

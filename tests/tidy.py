@@ -35,7 +35,7 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                         "large": ["shards"], "service": ["links", "shards"],
                         "verify": ["shards"], "sequencer": ["large", "service"],
                         "rx": ["sequencer", "verify"], "local": ["service"]},
-          "mgmt": {"common": [], "backup/file": [], "formats": ["common"],
+          "mgmt": {"os": [], "common": ["os"], "backup/file": ["os"], "formats": ["common"],
                    "cli": ["common", "backup/file"],
                    "lab": ["common", "cli"],
                    "telemetry": ["common"],

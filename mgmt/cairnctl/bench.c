@@ -6,12 +6,12 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "mgmt/cli/process.h"
 #include "mgmt/kv/kv_endpoints.h"
+#include "mgmt/os/process.h"
 #include "replication/core/base.h"
 
 #define EXIT_NOT_STARTED 127
@@ -79,18 +79,15 @@ static void set_environment(const struct ctl_call *call)
 	unsetenv("CAIRN_HOST");
 }
 
-_Noreturn static void become_bench(const struct bench_command *c, pid_t parent, int out, int error)
+/* If memory runs out, the kernel must kill the benchmark rather than the node. */
+static int raise_oom_score(const void *unused)
 {
 	int score = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
 
-	/* If memory runs out, the kernel must kill the benchmark rather than the node. */
+	(void)unused;
 	if (score >= 0)
 		(void)!write(score, "1000", 4);
-	/* The load must stop when the user interrupts cairnctl or the connection breaks. */
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent &&
-	    dup2(out, STDOUT_FILENO) >= 0 && dup2(error, STDERR_FILENO) >= 0)
-		execvp(c->program, (char *const *)c->argv);
-	_exit(EXIT_NOT_STARTED);
+	return 0;
 }
 
 /* With --host, only the stdio streams reach the user, so the child cannot inherit descriptors. */
@@ -122,15 +119,18 @@ static void relay(int out, int error)
 /* Returns the wait status, or a negative errno. */
 static int run_child(const struct bench_command *c)
 {
-	int out[2] = { -1, -1 }, error[2] = { -1, -1 }, status = 0;
-	pid_t parent = getpid(), child = -1;
+	/* The load must stop when the user interrupts cairnctl or the connection breaks. */
+	struct process_options options = { .program = c->program,
+					   .death_signal = SIGKILL,
+					   .prepare = raise_oom_score };
+	int out[2] = { -1, -1 }, error[2] = { -1, -1 }, status;
+	pid_t child;
 
-	if (pipe2(out, O_CLOEXEC) == 0 && pipe2(error, O_CLOEXEC) == 0)
-		child = fork();
-	if (child == 0)
-		become_bench(c, parent, out[1], error[1]);
-	if (child < 0)
-		status = -errno;
+	if (pipe2(out, O_CLOEXEC) < 0 || pipe2(error, O_CLOEXEC) < 0)
+		child = -errno;
+	else
+		child = process_start(c->argv, (int[]) { STDIN_FILENO, out[1], error[1] }, options);
+	status = child;
 	close(out[1]);
 	close(error[1]);
 	if (child > 0) {
@@ -154,6 +154,10 @@ int bench_start(const struct ctl_call *call)
 	set_environment(call);
 	int status = run_child(&c);
 
+	if (status == -ENOENT || status == -EACCES ||
+	    (status >= 0 && process_exit_code(status) == EXIT_NOT_STARTED))
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914", "install the package cairn-lab",
+				   "cannot run '%s'", c.program);
 	if (status < 0)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914", NULL,
 				   "cannot run cairn-bench: %s", strerror(-status));
@@ -161,8 +165,5 @@ int bench_start(const struct ctl_call *call)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914",
 				   "if memory ran out, reduce --secs, --keys or the rate",
 				   "cairn-bench was terminated by signal %d", WTERMSIG(status));
-	if (WEXITSTATUS(status) == EXIT_NOT_STARTED)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914", "install the package cairn-lab",
-				   "cannot run '%s'", c.program);
 	return WEXITSTATUS(status) != 0 ? WEXITSTATUS(status) : output_flush();
 }

@@ -9,6 +9,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
 #define ANSWER_MS 3000u
@@ -136,14 +137,6 @@ static json_t *gather(struct sources *s, uint64_t since_ns)
 	return sorted(events, since_ns);
 }
 
-static uint64_t unix_ns(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_REALTIME, &now);
-	return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
-
 int events_show(const struct ctl_call *call)
 {
 	bool follow = args_option(call, "follow") != NULL;
@@ -158,7 +151,7 @@ int events_show(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	if (since_ns)
-		since_ns = unix_ns() - since_ns;
+		since_ns = clock_unix_ns() - since_ns;
 	s.count = json_array_size(s.sockets);
 	s.count = s.count < ARRAY_LEN(s.after) ? s.count : ARRAY_LEN(s.after);
 	do {

@@ -12,6 +12,7 @@
 
 #include "dataplane/port/hugepage.h"
 #include "dataplane/port/nic_ids.h"
+#include "mgmt/os/file.h"
 #include "replication/core/base.h"
 
 #define CLASS_NETWORK 0x02u  /* of PCI: the upper byte */
@@ -46,15 +47,7 @@ static bool exists(struct path path)
 /* The first line without its end; false, and "": there is none, or the kernel refuses it. */
 static bool read_line(struct path path, char *text, size_t bytes)
 {
-	FILE *f = fopen(path.text, "re");
-	bool good = f && fgets(text, (int)bytes, f);
-
-	if (f)
-		fclose(f);
-	if (!good)
-		text[0] = 0;
-	text[strcspn(text, "\n")] = 0;
-	return good;
+	return file_read_line(path.text, text, bytes);
 }
 
 static int64_t read_number(struct path path, int64_t other)

@@ -20,6 +20,7 @@
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/import/redis/redis_url.h"
+#include "mgmt/os/process.h"
 #include "replication/core/base.h"
 
 #define COLUMNS	     80u
@@ -63,22 +64,31 @@ const char *remote_host(const struct ctl_call *call)
 
 /* ---- ssh ------------------------------------------------------------------------------------- */
 
-/* become_ssh: in the child. It shares our terminal, and asks there for what it needs to know. */
-static void become_ssh(const char *host, int in, int out)
+/* Runs in the child, and restores the signal mask in `context`. */
+static int prepare_ssh(const void *context)
 {
+	signal(SIGINT, SIG_IGN); /* ours; ssh leaves it so */
+	signal(SIGQUIT, SIG_IGN);
+	sigprocmask(SIG_SETMASK, context, NULL);
+	return 0;
+}
+
+/* ssh shares the terminal, so that it can prompt for passwords. */
+static pid_t spawn_ssh(const char *host, int in, int out, const sigset_t *mask)
+{
+	struct process_options options = { .prepare = prepare_ssh, .context = mask };
 	const char *ssh = getenv("CAIRN_SSH");
 	char *text = NULL;
 
-	signal(SIGINT, SIG_IGN); /* ours; ssh leaves it so */
-	signal(SIGQUIT, SIG_IGN);
-	if (dup2(in, STDIN_FILENO) < 0 || dup2(out, STDOUT_FILENO) < 0)
-		_exit(126);
-	if (ssh && *ssh && asprintf(&text, "exec %s \"$@\"", ssh) > 0)
-		execl("/bin/sh", "sh", "-c", text, "ssh", "-T", "--", host, REMOTE_FRAME_COMMAND,
-		      (char *)NULL);
-	else
-		execlp("ssh", "ssh", "-T", "--", host, REMOTE_FRAME_COMMAND, (char *)NULL);
-	_exit(127);
+	if (ssh && *ssh && asprintf(&text, "exec %s \"$@\"", ssh) < 0)
+		return -ENOMEM;
+	const char *argv[] = { "/bin/sh", "-c", text, "ssh", "-T", "--", host,
+			       REMOTE_FRAME_COMMAND, NULL };
+	const int stdio[] = { in, out, STDERR_FILENO };
+	pid_t pid = process_start(text ? argv : argv + 3, stdio, options);
+
+	free(text);
+	return pid;
 }
 
 static int start_ssh(struct remote *r)
@@ -96,14 +106,9 @@ static int start_ssh(struct remote *r)
 	r->signals = signalfd(-1, &set, SFD_CLOEXEC);
 	if (r->signals < 0 || pipe2(in, O_CLOEXEC) < 0 || pipe2(out, O_CLOEXEC) < 0)
 		return -errno;
-	r->ssh = fork();
+	r->ssh = spawn_ssh(r->host, in[0], out[1], &old);
 	if (r->ssh < 0)
-		return -errno;
-	if (r->ssh == 0) {
-		signal(SIGPIPE, SIG_DFL);
-		sigprocmask(SIG_SETMASK, &old, NULL);
-		become_ssh(r->host, in[0], out[1]);
-	}
+		return r->ssh;
 	close(in[0]);
 	close(out[1]);
 	r->to = in[1];
@@ -594,6 +599,8 @@ int remote_run(const struct ctl_call *call, const char *host)
 				   "the command line for '%s' exceeds %u bytes", host,
 				   REMOTE_FRAME_WORDS_MAX);
 	rc = start_ssh(&r);
+	if (rc == -ENOENT || rc == -EACCES)
+		return fail_start(&r, W_EXITCODE(127, 0));
 	if (rc)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0903", NULL, "ssh: %s", strerror(-rc));
 	rc = greet(&r);

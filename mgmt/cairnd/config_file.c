@@ -7,8 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
+
+#include "mgmt/os/file.h"
 
 static int fail(struct problem *p, const char *path, int error)
 {
@@ -64,47 +65,29 @@ int config_file_lock(struct config_file *f, struct problem *p)
 
 char *config_file_read(const char *path, struct problem *p)
 {
-	FILE *in = fopen(path, "re");
-	char *text = in ? malloc(CONFIG_FILE_BYTES_MAX + 2) : NULL;
-	size_t bytes = text ? fread(text, 1, CONFIG_FILE_BYTES_MAX + 1, in) : 0;
-	const char *why = !text || ferror(in) ? strerror(errno) : NULL;
+	char *text = malloc(CONFIG_FILE_BYTES_MAX + 2);
+	ssize_t bytes = text ? file_read_text(path, text, CONFIG_FILE_BYTES_MAX + 2) : -ENOMEM;
 
-	if (in)
-		fclose(in);
-	if (!why && (bytes > CONFIG_FILE_BYTES_MAX || memchr(text, 0, bytes)))
-		why = "it is too large or not a text file";
-	if (why || !text) {
-		free(text);
-		problem_set(p, PROBLEM_CONFIG_UNREADABLE, "%.300s: cannot read: %s", path, why);
-		return NULL;
-	}
-	text[bytes] = '\0';
-	return text;
+	if (bytes >= 0 && bytes <= CONFIG_FILE_BYTES_MAX && strlen(text) == (size_t)bytes)
+		return text;
+	free(text);
+	problem_set(p, PROBLEM_CONFIG_UNREADABLE, "%.300s: cannot read: %s", path,
+		    bytes < 0 ? strerror((int)-bytes) : "it is too large or not a text file");
+	return NULL;
 }
 
 /* The new file gets the configuration file's mode and, if this process may, its owner. */
 static int put(const struct config_file *f, const char *path, const char *text, struct problem *p)
 {
 	char temporary[PATH_MAX + 16];
-	struct stat st;
+	struct file_options options = { .like = f->path,
+					.like_mask = 0666,
+					.temporary = temporary };
 
 	snprintf(temporary, sizeof(temporary), "%s.tmp", f->path);
-	unlink(temporary);
-	int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	bool done = fd >= 0 && stat(f->path, &st) == 0 && fchmod(fd, st.st_mode & 0666) == 0;
+	int rc = file_replace(path, text, options);
 
-	if (done)
-		(void)!fchown(fd, st.st_uid, st.st_gid);
-	done = done && dprintf(fd, "%s", text) == (int)strlen(text) && fsync(fd) == 0 &&
-	       rename(temporary, path) == 0 && fsync(f->directory) == 0;
-	int error = errno;
-
-	if (fd >= 0)
-		close(fd);
-	if (done)
-		return 0;
-	unlink(temporary);
-	return fail(p, path, error);
+	return rc < 0 ? fail(p, path, -rc) : 0;
 }
 
 int config_file_write(const struct config_file *f, const char *text, const char *previous,

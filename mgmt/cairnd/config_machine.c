@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <net/if.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -15,6 +16,7 @@
 #include "mgmt/common/key_file.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/common/streams.h"
+#include "mgmt/os/file.h"
 #include "storage/superblock.h"
 
 #define BYTES_OF_A_KEY 84u /* what each of keys_max takes (storage/store.h) */
@@ -147,14 +149,10 @@ static int check_memory(const struct config_check *k)
 
 static uint64_t reserved_pages(void)
 {
-	FILE *f = fopen("/proc/sys/vm/nr_hugepages", "re");
-	unsigned long long pages = 0;
+	char line[32];
 
-	if (f && fscanf(f, "%llu", &pages) != 1)
-		pages = 0;
-	if (f)
-		fclose(f);
-	return pages;
+	file_read_line("/proc/sys/vm/nr_hugepages", line, sizeof(line));
+	return strtoull(line, NULL, 10);
 }
 
 /* Huge pages do not count towards a control group's limit. */

@@ -21,23 +21,18 @@
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
+#include "mgmt/os/clock.h"
 
 #define DAEMON_LOCK "cairnd.lock"
 
 uint64_t daemon_now_ns(void)
 {
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+	return clock_now_ns();
 }
 
 uint64_t daemon_unix_ns(void)
 {
-	struct timespec now;
-
-	clock_gettime(CLOCK_REALTIME, &now);
-	return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+	return clock_unix_ns();
 }
 
 void daemon_add_event(struct daemon *d, const char *name, const char *text)

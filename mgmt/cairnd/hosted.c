@@ -12,6 +12,7 @@
 #include "mgmt/cairnd/monitor.h"
 #include "mgmt/cairnd/region.h"
 #include "mgmt/common/machine.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/crc.h"
 
 #define GAP_MAX_NS 1000000000u /* after a longer gap, the whole machine may have been paused */
@@ -391,17 +392,14 @@ static void note_role(struct host *host, const struct api_view *view, struct eve
 {
 	bool is_owner = host->pid != 0 && host->seq != 0 && host->report.role == HOSTED_ROLE_OWNER;
 	char text[EVENTS_TEXT_BYTES];
-	struct timespec now;
 
 	if (is_owner == host->was_owner)
 		return;
 	host->was_owner = is_owner;
-	clock_gettime(CLOCK_REALTIME, &now);
 	snprintf(text, sizeof(text), "%s %s the hosted database %s", api_name(view),
 		 is_owner ? "now owns" : "no longer owns", host->supervisor.database);
-	events_add(events, (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec,
-		   is_owner ? "hosted_acquired" : "hosted_released", (int)view->config->node_id,
-		   text);
+	events_add(events, clock_unix_ns(), is_owner ? "hosted_acquired" : "hosted_released",
+		   (int)view->config->node_id, text);
 	events_log(events);
 }
 

@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mgmt/os/file.h"
+
 #define PATH_BYTES (CONFIG_PATH_BYTES + 32)
 
 /* The writer thread owns the path and the line while the result is -EBUSY. */
@@ -27,15 +29,10 @@ static const char *record_path(const struct config *c, char path[PATH_BYTES])
 uint64_t last_backup_load(const struct config *c)
 {
 	char path[PATH_BYTES], line[64], *rest;
-	FILE *f = fopen(record_path(c, path), "re");
-	uint64_t unix_s = 0;
 
-	if (!f)
+	if (!file_read_line(record_path(c, path), line, sizeof(line)))
 		return 0;
-	if (fgets(line, sizeof(line), f) && strtoull(line, &rest, 16) == c->cluster_id)
-		unix_s = strtoull(rest, NULL, 10);
-	fclose(f);
-	return unix_s;
+	return strtoull(line, &rest, 16) == c->cluster_id ? strtoull(rest, NULL, 10) : 0;
 }
 
 /* Overwrite in place, because truncating would lose the previous record on a full disk. */

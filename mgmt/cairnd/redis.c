@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "mgmt/cairnd/region.h"
+#include "mgmt/os/clock.h"
 
 #define POLL_NS 100000000u
 /* After a longer gap between polls, the whole machine may have been paused. */
@@ -12,19 +13,9 @@
 #define START_NS    1000000000u /* a dataplane normally opens its disks and ports sooner */
 #define PROGRESS_NS 100000000u	/* more CPU time than idle event loops use in REDIS_HUNG_NS */
 
-static uint64_t read_cpu_ns(int pid)
-{
-	struct timespec t;
-	clockid_t clock;
-
-	if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &t) < 0)
-		return 0;
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
-
 void redis_init(struct redis *r, const struct config *config, uint64_t now_ns)
 {
-	*r = (struct redis) { .read_cpu_ns = read_cpu_ns };
+	*r = (struct redis) { .read_cpu_ns = clock_cpu_ns };
 	supervise_init_as(&r->supervisor, SUPERVISE_REDIS, config, "");
 	supervise_attach(&r->supervisor, now_ns);
 }

@@ -17,6 +17,7 @@
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/report.h"
+#include "mgmt/os/file.h"
 
 extern char **environ;
 
@@ -311,17 +312,12 @@ bool supervise_last_words(const struct supervisor *s, struct problem *ret_proble
 	unsigned id = 0;
 
 	runtime_path(s, FILE_ERROR, path);
-	FILE *f = fopen(path, "re");
-	if (!f)
-		return false;
-	char *got = fgets(line, sizeof(line), f);
-	fclose(f);
-	char *text = got ? strchr(line, '\t') : NULL;
+	file_read_line(path, line, sizeof(line));
+	char *text = strchr(line, '\t');
 	char *cure = text ? strchr(text + 1, '\t') : NULL;
 	if (!cure || sscanf(line, "CAIRN-%4u\t", &id) != 1)
 		return false;
 	*text++ = *cure++ = 0;
-	cure[strcspn(cure, "\n")] = 0;
 	problem_set(ret_problem, (enum problem_id)id, "%s", text);
 	problem_cure(ret_problem, "%s", cure);
 	return true;

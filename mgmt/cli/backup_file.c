@@ -10,6 +10,7 @@
 
 #include "mgmt/backup/file/chain.h"
 #include "mgmt/backup/file/versions.h"
+#include "mgmt/os/clock.h"
 
 int backup_file_fail(const char *path, const struct backup_reader *r, int rc)
 {
@@ -25,7 +26,6 @@ int backup_file_fail(const char *path, const struct backup_reader *r, int rc)
 static int read_floor(struct backup_reader *r, uint64_t *ret_floor)
 {
 	struct backup_record record;
-	struct timespec now;
 	uint64_t now_ms, random;
 	int rc = 1;
 
@@ -35,8 +35,7 @@ static int read_floor(struct backup_reader *r, uint64_t *ret_floor)
 		return rc;
 	if (getrandom(&random, sizeof(random), 0) != sizeof(random))
 		return -EIO;
-	clock_gettime(CLOCK_REALTIME, &now);
-	now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+	now_ms = clock_unix_ms();
 	if (!backup_clock_is_plausible(r->head.begun_ms, now_ms))
 		output_note(
 			"warning: this machine's clock or the backup's date is wrong. If the backup"

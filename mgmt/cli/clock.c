@@ -9,14 +9,6 @@
 #define PAUSE_MAX_MS 250u
 #define PAUSE_SHARE  32u
 
-uint64_t clock_now_ms(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 void clock_sleep_ms(uint64_t ms)
 {
 	struct timespec t = { .tv_sec = (time_t)(ms / 1000),

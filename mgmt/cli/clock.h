@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * clock.h: the monotonic clock, and waiting for what others do.
+ * clock.h: sleeping between polls.
  */
 #ifndef CAIRN_MGMT_CLI_CLOCK_H
 #define CAIRN_MGMT_CLI_CLOCK_H
 
 #include <stdint.h>
 
-/* clock_now_ms: milliseconds of it. clock_sleep_ms: waits between two looks. */
-uint64_t clock_now_ms(void);
+#include "mgmt/os/clock.h"
+
 void clock_sleep_ms(uint64_t ms);
 
 /*

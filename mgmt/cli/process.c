@@ -6,7 +6,6 @@
 #include <linux/securebits.h>
 #include <sched.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -15,6 +14,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/clock.h"
+#include "mgmt/os/process.h"
 
 #define TAIL_LINES 8u
 
@@ -32,72 +32,34 @@ static int enter_netns(const char *netns)
 	return rc;
 }
 
-/* The child: never returns. A failure before exec goes through error_fd. */
-static _Noreturn void child(const struct spawn *spawn, int error_fd)
+/* Runs in the child. */
+static int prepare(const void *context)
 {
-	const char *log = spawn->log ? spawn->log : "/dev/null";
-	int rc = 0, null_fd, log_fd;
-	ssize_t written;
-	sigset_t none;
+	const struct spawn *spawn = context;
+	int rc = spawn->netns ? enter_netns(spawn->netns) : 0;
 
-	setsid();
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
-	signal(SIGPIPE, SIG_DFL);
-	null_fd = open("/dev/null", O_RDONLY);
-	log_fd = open(log, O_WRONLY | O_CREAT | O_APPEND, 0644);
-	if (null_fd < 0 || log_fd < 0 || dup2(null_fd, 0) < 0)
-		rc = -errno;
-	if (!rc && !spawn->inherit && (dup2(log_fd, 1) < 0 || dup2(log_fd, 2) < 0))
-		rc = -errno;
-	if (!rc && dup2(error_fd, 3) < 0)
-		rc = -errno;
-	/* Files the caller left open (pipes of a test, say) must not live as long as the lab. */
-	if (!rc && (close_range(4, ~0u, 0) < 0 || fcntl(3, F_SETFD, FD_CLOEXEC) < 0))
-		rc = -errno;
-	if (!rc)
-		error_fd = 3;
-	if (!rc && spawn->netns)
-		rc = enter_netns(spawn->netns);
 	if (!rc && spawn->unprivileged &&
 	    prctl(PR_SET_SECUREBITS, SECBIT_NOROOT | SECBIT_NOROOT_LOCKED) < 0)
 		rc = -errno;
-	if (!rc) {
-		execv(spawn->argv[0], (char *const *)spawn->argv);
-		rc = -errno;
-	}
-	written = write(error_fd, &rc, sizeof(rc));
-	_exit(written == sizeof(rc) ? 127 : 126);
+	return rc;
 }
 
 int process_spawn(const struct spawn *spawn, pid_t *ret_pid)
 {
-	int fds[2], rc = 0;
-	ssize_t bytes;
+	/* Files the caller left open (pipes of a test, say) must not live as long as the lab. */
+	struct process_options options = { .detached = true, .prepare = prepare, .context = spawn };
+	int log = open(spawn->log ? spawn->log : "/dev/null",
+		       O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+	int stdio[] = { PROCESS_NULL, spawn->inherit ? STDOUT_FILENO : log,
+			spawn->inherit ? STDERR_FILENO : log };
 	pid_t pid;
 
-	if (pipe2(fds, O_CLOEXEC) < 0)
+	if (log < 0)
 		return -errno;
-	pid = fork();
-	if (pid < 0) {
-		rc = -errno;
-		close(fds[0]);
-		close(fds[1]);
-		return rc;
-	}
-	if (pid == 0) {
-		close(fds[0]);
-		child(spawn, fds[1]);
-	}
-	close(fds[1]);
-	do
-		bytes = read(fds[0], &rc, sizeof(rc));
-	while (bytes < 0 && errno == EINTR);
-	close(fds[0]);
-	if (bytes == sizeof(rc)) {
-		waitpid(pid, NULL, 0);
-		return rc;
-	}
+	pid = process_start(spawn->argv, stdio, options);
+	close(log);
+	if (pid < 0)
+		return pid;
 	*ret_pid = pid;
 	return 0;
 }
@@ -105,14 +67,9 @@ int process_spawn(const struct spawn *spawn, pid_t *ret_pid)
 int process_run(const struct spawn *spawn)
 {
 	pid_t pid;
-	int status, rc = process_spawn(spawn, &pid);
+	int rc = process_spawn(spawn, &pid);
 
-	if (rc)
-		return rc;
-	while (waitpid(pid, &status, 0) < 0)
-		if (errno != EINTR)
-			return -errno;
-	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+	return rc ? rc : process_wait(pid);
 }
 
 /* reap: as process_run. */
@@ -130,29 +87,19 @@ static int reap(pid_t pid, uint64_t timeout_ms)
 		waitpid(pid, NULL, 0);
 		return -ETIMEDOUT;
 	}
-	return ended < 0	   ? -errno
-	       : WIFEXITED(status) ? WEXITSTATUS(status)
-				   : 128 + WTERMSIG(status);
+	return ended < 0 ? -errno : process_exit_code(status);
 }
 
 int process_capture(const char *const *argv, uint64_t timeout_ms, FILE **ret_out,
 		    char error[PROCESS_ERROR_BYTES])
 {
 	int out = memfd_create("out", MFD_CLOEXEC), err = memfd_create("err", MFD_CLOEXEC);
-	int rc = out < 0 || err < 0 ? -EMFILE : 0;
-	posix_spawn_file_actions_t files;
+	int stdio[] = { PROCESS_NULL, out, err };
+	pid_t pid = out < 0 || err < 0 ? -EMFILE
+				       : process_start(argv, stdio, (struct process_options) { 0 });
+	int rc = pid < 0 ? pid : reap(pid, timeout_ms);
 	ssize_t n;
-	pid_t pid;
 
-	posix_spawn_file_actions_init(&files);
-	posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-	posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO);
-	posix_spawn_file_actions_adddup2(&files, err, STDERR_FILENO);
-	if (rc == 0)
-		rc = -posix_spawnp(&pid, argv[0], &files, NULL, (char *const *)argv, environ);
-	if (rc == 0)
-		rc = reap(pid, timeout_ms);
-	posix_spawn_file_actions_destroy(&files);
 	n = pread(err, error, PROCESS_ERROR_BYTES - 1, 0);
 	error[n > 0 ? n : 0] = '\0';
 	error[strcspn(error, "\r\n")] = '\0';

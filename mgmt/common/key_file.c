@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "dataplane/auth/secret_file.h"
+#include "mgmt/os/file.h"
 
 #define BALLOTS	       "# Maintained by the node. Do not edit or copy. Ballots:"
 #define SPARE	       ".spare"
@@ -125,39 +126,6 @@ void key_file_add_secret(struct credential *c)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* Fills the temporary file for `path`. Returns false and sets errno on failure. */
-static bool fill(int fd, const char *path, const char *text, mode_t mode)
-{
-	struct stat old;
-	bool exists = stat(path, &old) == 0;
-
-	if (exists) {
-		mode = old.st_mode & (S_IRWXU | S_IRWXG);
-		/* Never grant access to a different group. */
-		if (fchown(fd, (uid_t)-1, old.st_gid) < 0)
-			mode &= S_IRWXU;
-	}
-	if (fchmod(fd, mode) < 0)
-		return false;
-	/* Last, because the service may not change the mode of another user's file. */
-	if (exists && fchown(fd, old.st_uid, (gid_t)-1) < 0 && errno != EPERM && errno != EINVAL)
-		return false;
-	return dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
-}
-
-static void sync_directory(const char *path)
-{
-	char copy[PATH_MAX + 8];
-	int fd;
-
-	snprintf(copy, sizeof(copy), "%s", path);
-	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0)
-		return;
-	(void)fsync(fd);
-	close(fd);
-}
-
 static int write_problem(const char *name, int error, struct problem *p)
 {
 	problem_set(p, PROBLEM_KEY_FILE, "cannot write %s: %s", name, strerror(error));
@@ -170,22 +138,14 @@ static int write_problem(const char *name, int error, struct problem *p)
 
 static int save(const char *name, const char *text, mode_t mode, bool replace, struct problem *p)
 {
-	char resolved[PATH_MAX], temporary[PATH_MAX + 8];
+	char resolved[PATH_MAX];
 	const char *path = realpath(name, resolved) ? resolved : name;
-	int fd, error = 0;
+	struct file_options options = {
+		.mode = mode, .like = path, .like_mask = S_IRWXU | S_IRWXG, .exclusive = !replace
+	};
+	int rc = file_replace(path, text, options);
 
-	snprintf(temporary, sizeof(temporary), "%s.XXXXXX", path);
-	fd = mkostemp(temporary, O_CLOEXEC);
-	if (fd < 0 || !fill(fd, path, text, mode))
-		error = errno;
-	else if (renameat2(AT_FDCWD, temporary, AT_FDCWD, path, replace ? 0 : RENAME_NOREPLACE) < 0)
-		error = errno == EINVAL && link(temporary, path) == 0 ? 0 : errno; /* for NFS */
-	if (fd >= 0) {
-		close(fd);
-		unlink(temporary);
-		sync_directory(temporary);
-	}
-	return error == 0 ? 0 : write_problem(name, error, p);
+	return rc == 0 ? 0 : write_problem(name, -rc, p);
 }
 
 int key_file_save(const char *path, struct keyring *k, bool replace, struct problem *p)
@@ -243,16 +203,19 @@ int key_file_save_state(const char *path, const struct keyring *k, struct key_ba
 
 	bytes += keyring_format(k, text + bytes);
 	snprintf(spare, sizeof(spare), "%s" SPARE, path);
-	sync_directory(path); /* a previous process may have ended right after its exchange */
-	error = fill_spare(spare, text, bytes);
+	/* A previous process may have ended right after its exchange. */
+	error = -file_sync_parent(path);
+	if (error == 0)
+		error = fill_spare(spare, text, bytes);
 	release(text, KEYRING_TEXT_BYTES);
 	/* There is nothing to exchange at first, and some file systems do not support it. */
 	if (error == 0 && renameat2(AT_FDCWD, spare, AT_FDCWD, path, RENAME_EXCHANGE) < 0 &&
 	    rename(spare, path) < 0)
 		error = errno;
+	if (error == 0)
+		error = -file_sync_parent(path);
 	if (error != 0)
 		return write_problem(path, error, p);
-	sync_directory(path);
 	fd = open_spare(spare, bytes);
 	if (fd >= 0)
 		close(fd);

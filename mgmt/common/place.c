@@ -10,6 +10,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "mgmt/os/file.h"
+
 #define BOOT_FILE  "/proc/sys/kernel/random/boot_id"
 #define SPACE_FILE "/proc/thread-self/ns/net"
 
@@ -17,14 +19,10 @@ void place_name(char out[PLACE_BYTES])
 {
 	char boot[40] = "", space[32] = "?";
 	ssize_t n = readlink(SPACE_FILE, space, sizeof(space) - 1);
-	FILE *f = fopen(BOOT_FILE, "re");
 	uint64_t lot = 0;
 
 	space[n > 0 ? n : 1] = 0;
-	if (f && fgets(boot, sizeof(boot), f))
-		boot[strcspn(boot, "\n")] = 0;
-	if (f)
-		fclose(f);
+	file_read_line(BOOT_FILE, boot, sizeof(boot));
 	/* Where the kernel does not say, the name is nobody else's, and the sign alone counts. */
 	if (!boot[0] && getrandom(&lot, sizeof(lot), 0) == sizeof(lot))
 		snprintf(boot, sizeof(boot), "%016llx", (unsigned long long)lot);

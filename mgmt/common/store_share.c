@@ -4,6 +4,8 @@
 #include <sys/mman.h>
 #include <time.h>
 
+#include "mgmt/os/clock.h"
+
 bool store_share_address(const struct config *config, struct sockaddr_un *ret)
 {
 	char path[CONFIG_PATH_BYTES + 32];
@@ -42,9 +44,6 @@ void *store_share_map(int fd, uint64_t bytes, int protection)
 
 uint64_t store_share_clock_ns(void *unused)
 {
-	struct timespec t;
-
 	(void)unused;
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+	return clock_read_ns(CLOCK_BOOTTIME);
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/os/file.h"
 
 #define FILE_NEXT  CTL_FILE_STREAM ".next"
 #define FILE_COUNT "streams-%u.next"
@@ -58,14 +59,7 @@ void streams_path(const char *data, uint32_t stream, char out[STREAMS_PATH_BYTES
 
 int streams_sync(const char *data)
 {
-	int fd = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = 0;
-
-	if (fd < 0)
-		return -errno;
-	if (fsync(fd) < 0)
-		rc = -errno;
-	close(fd);
-	return rc;
+	return file_sync_directory(data);
 }
 
 static int remove_file(const char *path)

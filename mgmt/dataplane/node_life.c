@@ -13,6 +13,7 @@
 
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/dataplane/node_priv.h"
+#include "mgmt/os/file.h"
 
 #define BOOT_FILE  "/proc/sys/kernel/random/boot_id"
 #define BOOT_BYTES NODE_BOOT_BYTES
@@ -20,25 +21,16 @@
 /* "" when the kernel does not say: then no process is known to have been here. */
 void node_boot_name(char out[BOOT_BYTES])
 {
-	FILE *f = fopen(BOOT_FILE, "re");
-
-	out[0] = 0;
-	if (f && fgets(out, BOOT_BYTES, f))
-		out[strcspn(out, "\n")] = 0;
-	if (f)
-		fclose(f);
+	file_read_line(BOOT_FILE, out, BOOT_BYTES);
 }
 
 static uint32_t read_heir(const char *path, const char *boot)
 {
 	char line[BOOT_BYTES + 16] = "", named[BOOT_BYTES] = "";
-	FILE *f = fopen(path, "re");
 	unsigned life = 0;
 
-	if (f && fgets(line, sizeof(line), f) && sscanf(line, "%u %39s", &life, named) != 2)
+	if (file_read_line(path, line, sizeof(line)) && sscanf(line, "%u %39s", &life, named) != 2)
 		life = 0;
-	if (f)
-		fclose(f);
 	return boot[0] && strcmp(named, boot) == 0 && life <= INCARNATION_MAX ? life : 0;
 }
 

@@ -19,6 +19,7 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/dataplane/node_priv.h"
+#include "mgmt/os/file.h"
 
 #define GRANT_US_MAX 60000000u /* the limit of lease_us and election_us */
 #define MARGIN_SHARE 64u       /* covers the clock drift that a grant allows for */
@@ -31,14 +32,10 @@ struct grants {
 /* A new container has an empty runtime directory, so assume the longest automatic timers. */
 static struct grants read_grants(const char *path)
 {
-	char line[64] = "", *end;
-	FILE *f = fopen(path, "re");
+	char line[64], *end;
 	struct grants g;
 
-	if (f) {
-		(void)!fgets(line, sizeof(line), f);
-		fclose(f);
-	}
+	file_read_text(path, line, sizeof(line));
 	g.lease_us = strtoull(line, &end, 10);
 	g.election_us = strtoull(end, &end, 10);
 	if (*end != '\n' || max_u64(g.lease_us, g.election_us) > GRANT_US_MAX)

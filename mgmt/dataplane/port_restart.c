@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mgmt/os/file.h"
+
 #define FILE_NAME "dataplane.backoff"
 #define SECOND_NS 1000000000ull
 
@@ -21,16 +23,11 @@ enum port_condition port_restart_condition(const char *device,
 void port_restart_init(struct port_restart *r, const char *runtime_directory)
 {
 	char text[16];
-	FILE *f;
 
 	*r = (struct port_restart) { 0 };
 	snprintf(r->path, sizeof(r->path), "%s/" FILE_NAME, runtime_directory);
-	f = fopen(r->path, "re");
-	if (!f)
-		return;
-	if (fgets(text, sizeof(text), f))
+	if (file_read_line(r->path, text, sizeof(text)))
 		r->delay_s = (uint32_t)min_u64(strtoul(text, NULL, 10), PORT_RESTART_MAX_S);
-	fclose(f);
 }
 
 static void save_next_delay(const struct port_restart *r)

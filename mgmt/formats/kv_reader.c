@@ -8,6 +8,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "mgmt/os/clock.h"
+
 #define PAUSE_MS 300  /* a pipe that is silent for so long has said enough to begin with */
 #define BEGIN_MS 1000 /* and so has one that drips */
 
@@ -64,14 +66,6 @@ static void mark_read(struct kv_reader *r)
 	r->at = r->first;
 }
 
-static uint64_t now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 /* begin: what there is of a file or pipe to look at. */
 static void begin(struct kv_reader *r)
 {
@@ -80,8 +74,8 @@ static void begin(struct kv_reader *r)
 	r->start = lseek(r->fd, 0, SEEK_CUR);
 	if (!fill(r)) /* this waits for the first word */
 		return;
-	end_ms = now_ms() + BEGIN_MS;
-	while ((r->start >= 0 || (now_ms() < end_ms && !would_wait(r, PAUSE_MS))) && fill(r))
+	end_ms = clock_now_ms() + BEGIN_MS;
+	while ((r->start >= 0 || (clock_now_ms() < end_ms && !would_wait(r, PAUSE_MS))) && fill(r))
 		;
 }
 

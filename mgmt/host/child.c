@@ -19,6 +19,7 @@
 #include "mgmt/common/log.h"
 #include "mgmt/host/confine.h"
 #include "mgmt/host/users.h"
+#include "mgmt/os/clock.h"
 
 #define SOCKET_NAME	"server.sock"
 #define SYSTEM_PATH	"/usr/local/bin:/usr/bin:/bin"
@@ -284,12 +285,7 @@ bool child_open_link(const struct child *c, struct link *l)
 
 uint64_t child_cpu_ns(const struct child *c)
 {
-	struct timespec t;
-	clockid_t clock;
-
-	if (clock_getcpuclockid(c->pid, &clock) != 0 || clock_gettime(clock, &t) < 0)
-		return 0;
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+	return clock_cpu_ns(c->pid);
 }
 
 bool child_is_outdated(const struct child *c)

@@ -13,6 +13,7 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/redis/server/batch_io.h"
 #include "mgmt/redis/server/sandbox.h"
 
@@ -23,17 +24,9 @@
 #define LAST_WORDS_MS 100u
 #define OWN_FILES     128u /* descriptors for uses other than connections */
 
-static uint64_t read_clock_ns(clockid_t clock)
-{
-	struct timespec t;
-
-	clock_gettime(clock, &t);
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
-
 uint64_t host_unix_ms(void)
 {
-	return read_clock_ns(CLOCK_REALTIME) / HOST_MS;
+	return clock_unix_ms();
 }
 
 enum hosted_role host_role(const struct host *h)
@@ -247,7 +240,7 @@ _Noreturn static void loop(struct host *h)
 		}
 		step(h);
 		socket_poll(h->poll, min_u64(timeout_ns(h), tick_ns - h->now_ns), &h->relay.ready);
-		h->now_ns = read_clock_ns(CLOCK_MONOTONIC);
+		h->now_ns = clock_read_ns(CLOCK_MONOTONIC);
 	}
 }
 
@@ -290,7 +283,7 @@ void host_run(const struct config *config, const char *name)
 
 	h->config = config;
 	h->name = name;
-	h->now_ns = read_clock_ns(CLOCK_MONOTONIC);
+	h->now_ns = clock_read_ns(CLOCK_MONOTONIC);
 	h->poll = epoll_create1(EPOLL_CLOEXEC);
 	h->status.error_file = -1;
 	h->admin.link.socket.fd = h->standby.feed.socket.fd = h->snapshot.link.socket.fd = -1;

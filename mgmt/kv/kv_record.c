@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
 #define LINE_BYTES	 4096u /* a key of 512 bytes may take three times as many */
@@ -15,10 +16,7 @@
 
 uint64_t kv_record_now(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+	return clock_now_ns();
 }
 
 static int fail(const struct ctl_call *call, int error)

@@ -3,6 +3,8 @@
 
 #include <time.h>
 
+#include "mgmt/os/clock.h"
+
 #define NS_PER_S 1000000000ull
 
 /* The time zone is mandatory, because the nodes may be in a different one from this machine. */
@@ -47,8 +49,5 @@ int kv_ttl_options(const struct ctl_call *call, struct cairn_op *op)
 
 uint64_t kv_ttl_now_ms(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_REALTIME, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+	return clock_unix_ms();
 }

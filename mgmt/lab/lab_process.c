@@ -12,6 +12,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "mgmt/os/file.h"
+
 static const char *const program_names[LAB_PROGRAM_COUNT] = { "cairn-switch", "cairnd",
 							      "cairn-dataplane", "cairn-redis",
 							      "cairn-host" };
@@ -68,17 +70,11 @@ static bool arguments_inside(const char *pid, const char *dir, int *node)
 	char path[64], text[4096];
 	bool inside = false;
 	ssize_t bytes;
-	int fd;
 
 	snprintf(path, sizeof(path), "/proc/%s/cmdline", pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	bytes = read(fd, text, sizeof(text) - 1);
-	close(fd);
+	bytes = file_read_text(path, text, sizeof(text));
 	if (bytes <= 0)
 		return false;
-	text[bytes] = '\0';
 	*node = LAB_NODE_NONE;
 	for (char *a = text; a < text + bytes; a += strlen(a) + 1)
 		inside = argument_inside(a, dir, node) || inside;

@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/os/file.h"
+
 #define BYTES_PER_KEY 384u /* room for key and value of an average record */
 
 void lab_state_path(const struct lab *lab, const char *file, char out[LAB_PATH_BYTES])
@@ -195,18 +197,21 @@ json_t *lab_state_json(const struct lab *lab)
 int lab_state_save(const struct lab *lab)
 {
 	char path[LAB_PATH_BYTES], next[LAB_PATH_BYTES];
+	struct file_options options = { .temporary = next, .transient = true };
 	json_t *o = lab_state_json(lab);
+	char *text = json_dumps(o, JSON_INDENT(2));
 	int rc;
 
 	lab_state_path(lab, "lab.json", path);
 	lab_state_path(lab, "lab.json.next", next);
-	rc = json_dump_file(o, next, JSON_INDENT(2));
+	rc = text ? file_replace(path, text, options) : -ENOMEM;
+	free(text);
 	json_decref(o);
-	if (rc == 0 && rename(next, path) == 0)
+	if (rc == 0)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0503",
 			   "check the directory's permissions and free space",
-			   "cannot write '%s': %s", path, strerror(errno));
+			   "cannot write '%s': %s", path, strerror(-rc));
 }
 
 static void copy_text(const json_t *o, const char *name, char *out, size_t bytes)

@@ -14,6 +14,7 @@
 #include "mgmt/lab/switch.h"
 #include "mgmt/lab/switch_bypass.h"
 #include "mgmt/lab/switch_control.h"
+#include "mgmt/os/file.h"
 
 #define EXIT_USAGE	  2
 #define LAB_NETWORK	  0x0a4d0000u /* 10.77.0.0/24 */
@@ -265,17 +266,14 @@ static void json_string(FILE *f, const char *text)
 static int write_ready(const struct running *r)
 {
 	const char *path = r->set.ready_file;
-	char temporary[4096];
+	char *text = NULL;
+	size_t bytes;
 
 	if (!path)
 		return 0;
-	snprintf(temporary, sizeof(temporary), "%s.tmp", path);
-	FILE *f = fopen(temporary, "we");
+	FILE *f = open_memstream(&text, &bytes);
 
-	if (!f) {
-		fprintf(stderr, "cairn-switch: cannot write %s: %s\n", temporary, strerror(errno));
-		return EXIT_FAILURE;
-	}
+	must(f != NULL);
 	fprintf(f, "{\"pid\": %d, \"socket\": ", getpid());
 	json_string(f, r->set.socket);
 	fprintf(f, ", \"nodes\": %u, \"clients\": %u, \"port_base\": %u, \"memory\": \"%s\", ",
@@ -286,8 +284,12 @@ static int write_ready(const struct running *r)
 	fprintf(f, "], \"control\": ");
 	json_string(f, r->set.control ? r->set.control : "");
 	fprintf(f, "}\n");
-	if (fclose(f) != 0 || rename(temporary, path) != 0) {
-		fprintf(stderr, "cairn-switch: cannot write %s: %s\n", path, strerror(errno));
+	must(fclose(f) == 0);
+	int rc = file_replace(path, text, (struct file_options) { .transient = true });
+
+	free(text);
+	if (rc < 0) {
+		fprintf(stderr, "cairn-switch: cannot write %s: %s\n", path, strerror(-rc));
 		return EXIT_FAILURE;
 	}
 	return 0;

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "mgmt/os/clock.h"
+
 _Noreturn void must_failed(const char *expression, const char *file, int line)
 {
 	fprintf(stderr, "%s:%d: must(%s) failed\n", file, line, expression);
@@ -15,10 +17,7 @@ _Noreturn void must_failed(const char *expression, const char *file, int line)
 
 uint64_t outcome_clock_ns(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC_RAW, &t);
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+	return clock_read_ns(CLOCK_MONOTONIC_RAW);
 }
 
 void outcome_print(const struct histogram *latency, uint64_t begin_ns, uint64_t end_ns)

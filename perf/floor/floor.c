@@ -5,10 +5,10 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "mgmt/os/process.h"
 #include "perf/cli/cairn_bench.h"
 #include "perf/floor/floor_priv.h"
 #include "perf/load/target.h"
@@ -52,14 +52,10 @@ bool floor_receive(const struct netdev_buf *buf, uint32_t self, struct floor_mes
 /* Runs this very program again with a hidden command; it must not outlive us. */
 static pid_t spawn(char *const argv[])
 {
-	pid_t parent = getpid(), pid = fork();
+	struct process_options options = { .program = "/proc/self/exe", .death_signal = SIGKILL };
+	const int stdio[] = { STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO };
 
-	if (pid != 0)
-		return pid;
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() == parent)
-		execv("/proc/self/exe", argv);
-	_exit(127);
+	return process_start((const char *const *)argv, stdio, options);
 }
 
 int floor_start(struct floor *f, const char *dir, uint32_t value_bytes, enum idle_policy idle)

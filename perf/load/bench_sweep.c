@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "mgmt/os/clock.h"
 #include "perf/cli/cairn_bench.h"
 #include "perf/load/run_context.h"
 #include "perf/load/sweep_plan.h"
@@ -19,10 +20,7 @@ struct sweep {
 
 static double clock_secs(clockid_t clock)
 {
-	struct timespec now;
-
-	must(clock_gettime(clock, &now) == 0);
-	return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+	return (double)clock_read_ns(clock) / 1e9;
 }
 
 static void start_result(struct sweep *w)

@@ -2,7 +2,6 @@
 #include "perf/qualify/qualify.h"
 
 #include <stdarg.h>
-#include <time.h>
 
 const char *qualify_result_name(enum qualify_result result)
 {
@@ -43,12 +42,4 @@ void qualify_flag(struct qualify *q, enum qualify_result result, const char *for
 void qualify_figure(struct qualify *q, const char *name, uint64_t value)
 {
 	set(q, name, json_integer((json_int_t)value));
-}
-
-uint64_t qualify_now_ns(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "dataplane/port/disk_yield.h"
+#include "mgmt/os/clock.h"
 #include "perf/load/histogram.h"
 #include "perf/qualify/qualify.h"
 #include "storage/blockdev_file.h"
@@ -42,7 +43,7 @@ static void await_write(struct blockdev *disk, enum qualify_wait wait,
 	struct disk_yield y = { 0 };
 
 	while (blockdev_poll(disk, ret_done, 1) == 0) {
-		uint64_t now_ns = qualify_now_ns();
+		uint64_t now_ns = clock_now_ns();
 
 		if (wait == QUALIFY_SLEEP)
 			blockdev_wait(disk);
@@ -50,7 +51,7 @@ static void await_write(struct blockdev *disk, enum qualify_wait wait,
 		    !disk_yield_wanted(&y, now_ns, true))
 			continue;
 		sched_yield();
-		disk_yield_done(&y, now_ns, qualify_now_ns());
+		disk_yield_done(&y, now_ns, clock_now_ns());
 	}
 }
 
@@ -60,13 +61,13 @@ static int write_block(struct blockdev *disk, enum qualify_wait wait, struct his
 	struct blockdev_completion done;
 
 	memset(block, (int)(h->count % 255) + 1, sizeof(block));
-	uint64_t start_ns = qualify_now_ns();
+	uint64_t start_ns = clock_now_ns();
 	int rc = blockdev_write(disk, 0, block, BLOCK_BYTES, h->count * BLOCK_BYTES % FILE_BYTES);
 
 	if (rc < 0)
 		return rc;
 	await_write(disk, wait, &done);
-	histogram_record(h, qualify_now_ns() - start_ns);
+	histogram_record(h, clock_now_ns() - start_ns);
 	if (done.result < 0)
 		return done.result;
 	return done.result == (int32_t)BLOCK_BYTES ? 0 : -EIO;
@@ -88,12 +89,12 @@ int qualify_time_writes(const struct qualify *q, enum qualify_wait wait, double 
 	unlink(path);
 	if (rc < 0)
 		return rc;
-	uint64_t end_ns = qualify_now_ns() + (uint64_t)(secs * 1e9);
+	uint64_t end_ns = clock_now_ns() + (uint64_t)(secs * 1e9);
 
 	histogram_init(&h);
 	do
 		rc = write_block(disk, wait, &h);
-	while (rc == 0 && qualify_now_ns() < end_ns);
+	while (rc == 0 && clock_now_ns() < end_ns);
 	blockdev_file_close(disk);
 	*ret_times = (struct qualify_times) { h.count, histogram_percentile(&h, 50) / 1000,
 					      histogram_percentile(&h, 99) / 1000 };

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/os/clock.h"
 #include "perf/load/histogram.h"
 #include "perf/qualify/qualify.h"
 
@@ -43,7 +44,7 @@ static bool ping_once(int fd, bool raw, uint16_t sequence, uint64_t end_ns)
 
 	if (send(fd, &echo, sizeof(echo), MSG_DONTWAIT) < 0)
 		return false;
-	while ((now_ns = qualify_now_ns()) < end_ns &&
+	while ((now_ns = clock_now_ns()) < end_ns &&
 	       poll(&readable, 1, (int)((end_ns - now_ns) / 1000000) + 1) > 0) {
 		ssize_t bytes = recv(fd, packet, sizeof(packet), MSG_DONTWAIT);
 		size_t offset = raw ? (size_t)(packet[0] & 15) * 4 : 0;
@@ -61,7 +62,7 @@ static int64_t ping(uint32_t ip)
 {
 	struct sockaddr_in to = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(ip) };
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, IPPROTO_ICMP);
-	uint64_t end_ns = qualify_now_ns() + PING_NS;
+	uint64_t end_ns = clock_now_ns() + PING_NS;
 	static struct histogram h;
 	bool raw = fd < 0;
 
@@ -73,10 +74,10 @@ static int64_t ping(uint32_t ip)
 
 	histogram_init(&h);
 	while (rc == 0 && h.count < PINGS) {
-		uint64_t start_ns = qualify_now_ns();
+		uint64_t start_ns = clock_now_ns();
 
 		if (ping_once(fd, raw, (uint16_t)h.count, end_ns))
-			histogram_record(&h, qualify_now_ns() - start_ns);
+			histogram_record(&h, clock_now_ns() - start_ns);
 		else
 			rc = -ETIMEDOUT;
 	}

@@ -70,6 +70,4 @@ struct qualify_times qualify_stage(const struct qualify *q, const char *stage);
 /* Compare the median write latency with its floor, in the latest finding. */
 void qualify_ratio(struct qualify *q, uint64_t p50_us, uint64_t floor_us, const char *advice);
 
-uint64_t qualify_now_ns(void);
-
 #endif

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/os/file.h"
+
 struct sysfs_line sysfs_read(const char *format, ...)
 {
 	struct sysfs_line line;
@@ -17,13 +19,7 @@ struct sysfs_line sysfs_read(const char *format, ...)
 	va_start(args, format);
 	vsnprintf(path, sizeof(path), format, args);
 	va_end(args);
-	FILE *f = fopen(path, "re");
-
-	if (!f || !fgets(line.text, sizeof(line.text), f))
-		line.text[0] = '\0';
-	if (f)
-		fclose(f);
-	line.text[strcspn(line.text, "\n")] = '\0';
+	file_read_line(path, line.text, sizeof(line.text));
 	return line;
 }
 

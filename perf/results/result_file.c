@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mgmt/os/file.h"
 #include "perf/cli/cairn_bench.h"
 
 #define JSON_FLAGS   (JSON_INDENT(2) | JSON_REAL_PRECISION(9))
@@ -49,23 +50,22 @@ int result_file_check(const char *name)
 /* Writes the chart of the results, or the JSON of the first one. */
 static int replace(const char *path, const struct result *results, size_t count, bool chart)
 {
-	char temporary[PATH_MAX + SUFFIX_BYTES];
+	char *text = NULL;
+	size_t bytes;
+	FILE *f = open_memstream(&text, &bytes);
 
-	snprintf(temporary, sizeof(temporary), "%s.%d.tmp", path, (int)getpid());
-	FILE *f = fopen(temporary, "wxe");
-
-	if (!f)
-		return bench_fail(BENCH_EXIT_FAILED, "cannot write '%s': %s", path,
-				  strerror(errno));
+	must(f != NULL);
 	bool ok = chart ? result_chart_write(f, results, count)
 			: json_dumpf(results->json, f, JSON_FLAGS) == 0 && fputc('\n', f) != EOF;
 
 	ok = ok && !ferror(f);
-	if (fclose(f) == 0 && ok && rename(temporary, path) == 0)
-		return BENCH_EXIT_OK;
-	bench_fail(0, "cannot write '%s': %s", path, strerror(errno));
-	unlink(temporary);
-	return BENCH_EXIT_FAILED;
+	int rc = fclose(f) == 0 && ok ? file_replace(path, text, (struct file_options) { 0 })
+				      : -ENOMEM;
+
+	free(text);
+	if (rc < 0)
+		return bench_fail(BENCH_EXIT_FAILED, "cannot write '%s': %s", path, strerror(-rc));
+	return BENCH_EXIT_OK;
 }
 
 int result_file_save_chart(const char *path, const struct result *results, size_t count)

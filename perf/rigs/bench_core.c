@@ -17,6 +17,7 @@
 #include "dataplane/base/key_board.h"
 #include "dataplane/port/frame.h"
 #include "dataplane/port/idle.h"
+#include "mgmt/os/clock.h"
 #include "perf/cli/bench_options.h"
 #include "perf/load/histogram.h"
 #include "perf/load/target.h"
@@ -101,11 +102,7 @@ struct core {
 
 static struct spent read_usage(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-	return (struct spent) { (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec,
-				idle_clock_ns() };
+	return (struct spent) { clock_read_ns(CLOCK_PROCESS_CPUTIME_ID), idle_clock_ns() };
 }
 
 /* Adds the time since the last call to `to`, or discards it if `to` is NULL. */

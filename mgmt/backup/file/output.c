@@ -3,13 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "mgmt/backup/file/format.h"
+#include "mgmt/os/file.h"
 
 #define PART	  ".partial"
 #define NAMES_MAX 100u /* alternative names to try if the final name is taken */
@@ -109,47 +109,11 @@ int backup_output_open(struct backup_output *o, const char *path)
 	return rc;
 }
 
-/* Rename without replacing, with fallbacks for file systems that lack RENAME_NOREPLACE or links. */
-static int rename_noreplace(const char *from, const char *to)
-{
-	int fd;
-
-	if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0)
-		return 0;
-	if (errno != EINVAL && errno != ENOSYS)
-		return -errno;
-	if (link(from, to) == 0)
-		return unlink(from) < 0 ? -errno : 0;
-	if (errno == EEXIST)
-		return -EEXIST;
-	fd = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (fd < 0)
-		return -errno;
-	close(fd);
-	return rename(from, to) < 0 ? -errno : 0;
-}
-
-/* Make a rename durable by syncing the parent directory. */
-static int sync_directory(const char *path)
-{
-	char directory[PATH_MAX];
-	int dir, rc = 0;
-
-	snprintf(directory, sizeof(directory), "%s", path);
-	dir = open(dirname(directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (dir < 0)
-		return -errno;
-	if (fsync(dir) < 0 && errno != EINVAL)
-		rc = -errno;
-	close(dir);
-	return rc;
-}
-
 int backup_output_rename(const char *from, const char *to)
 {
-	int rc = rename_noreplace(from, to);
+	int rc = file_rename_exclusive(from, to);
 
-	return rc ? rc : sync_directory(to);
+	return rc ? rc : file_sync_parent(to);
 }
 
 static int sync_file(struct backup_output *o)
@@ -165,18 +129,18 @@ int backup_output_keep(struct backup_output *o)
 
 	snprintf(path, sizeof(path), "%s", o->path);
 	if (!rc)
-		rc = rename_noreplace(o->part, path);
+		rc = file_rename_exclusive(o->part, path);
 	for (unsigned i = 1; rc == -EEXIST && i < NAMES_MAX; i++) {
 		other = true;
 		if (snprintf(path, sizeof(path), "%s.%u", o->path, i) >= PATH_MAX)
 			return -ENAMETOOLONG;
-		rc = rename_noreplace(o->part, path);
+		rc = file_rename_exclusive(o->part, path);
 	}
 	if (rc)
 		return rc;
 	o->part[0] = '\0';
 	memcpy(o->path, path, PATH_MAX);
-	rc = sync_directory(path);
+	rc = file_sync_parent(path);
 	return rc ? rc : other ? -EEXIST : 0;
 }
 
@@ -189,7 +153,7 @@ int backup_output_replace(struct backup_output *o, const char *path)
 	if (rc)
 		return rc;
 	o->part[0] = '\0';
-	return sync_directory(path);
+	return file_sync_parent(path);
 }
 
 void backup_output_close(struct backup_output *o)

@@ -13,6 +13,7 @@
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
+#include "mgmt/os/file.h"
 
 #define CLIENT		"admin"
 #define CLIENT_NUMBER	1u
@@ -66,37 +67,20 @@ int access_make_keys(bool encrypt, const char **ret_keys)
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
-static const char *read_file(const char *path)
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	const char *text = fd < 0 ? NULL : pool_read(fd);
-
-	if (fd >= 0)
-		close(fd);
-	return text;
-}
-
 /* Creates a file that only its owner can read. An existing file must have the same contents. */
 static int create_file(const char *path, const char *text)
 {
-	const char *existing = read_file(path);
-	char temporary[] = ".cairn-XXXXXX";
-	int fd, error = 0;
+	const char *existing = pool_read_file(path);
+	int rc;
 
 	if (existing)
 		return strcmp(existing, text) == 0 ? CTL_EXIT_OK : fail_exists(path);
-	fd = mkostemp(temporary, O_CLOEXEC);
-	if (fd < 0 || dprintf(fd, "%s", text) < 0 || fsync(fd) < 0 || rename(temporary, path) < 0)
-		error = errno;
-	if (fd >= 0) {
-		close(fd);
-		unlink(temporary);
-	}
-	if (error == 0)
+	rc = file_replace(path, text, (struct file_options) { .mode = 0600 });
+	if (rc == 0)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0927",
 			   "run the command again in a directory that you can write to",
-			   "cannot write %s: %s", path, strerror(error));
+			   "cannot write %s: %s", path, strerror(-rc));
 }
 
 static const char *shell_quoted(const char *text)
@@ -181,11 +165,11 @@ int access_secure_redis(const struct fleet_host *host, const char *name)
 	if (rc || !strstr(c.output, REDIS_UNSECURED))
 		return rc;
 	/* The file comes first, so that an interruption cannot lose the password. */
-	if (!read_file(path)) {
+	if (!pool_read_file(path)) {
 		rc = redis(host, (const char *[]) { "redis", "acl", "genpass", NULL }, &c);
 		rc = rc ? rc : create_file(path, pool_text("%s\n", c.output));
 	}
-	c.input = read_file(path);
+	c.input = pool_read_file(path);
 	return rc ? rc
 		  : redis(host,
 			  (const char *[]) { "redis", "--password-file", "-", "acl", "setuser",

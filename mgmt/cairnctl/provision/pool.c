@@ -2,6 +2,7 @@
 #include "mgmt/cairnctl/provision/pool.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -54,6 +55,16 @@ const char *pool_read(int fd)
 	}
 	errno = EFBIG;
 	return NULL;
+}
+
+const char *pool_read_file(const char *path)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	const char *text = fd < 0 ? NULL : pool_read(fd);
+
+	if (fd >= 0)
+		close(fd);
+	return text;
 }
 
 const char *pool_dump(const json_t *value)

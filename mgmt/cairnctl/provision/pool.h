@@ -12,6 +12,7 @@ const char *pool_text(const char *format, ...) __attribute__((format(printf, 1, 
 
 /* Returns the rest of the input, or NULL and errno if it is unreadable or larger than 4 MiB. */
 const char *pool_read(int fd);
+const char *pool_read_file(const char *path);
 
 /* Returns the value as one line of JSON. */
 const char *pool_dump(const json_t *value);

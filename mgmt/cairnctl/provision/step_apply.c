@@ -18,6 +18,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/common/key_file.h"
 #include "mgmt/common/streams.h"
+#include "mgmt/os/file.h"
 
 #define PENDING_CONFIG	"/etc/cairn/node.toml.staged"
 #define PAGES_FILE	"/etc/sysctl.d/cairn.conf"
@@ -33,14 +34,9 @@ static json_t *fail(const char *text)
 	return step_error(CTL_EXIT_FAILED, "CAIRN-0925", RETRY, text);
 }
 
-static int sync_parent(const char *path)
-{
-	return streams_sync(pool_text("%.*s", (int)(strrchr(path, '/') - path), path));
-}
-
 static json_t *rename_durably(const char *from, const char *to)
 {
-	int rc = rename(from, to) < 0 ? -errno : sync_parent(to);
+	int rc = file_rename(from, to);
 
 	return rc < 0 ? fail(pool_text("cannot write %s: %s", to, strerror(-rc))) : NULL;
 }
@@ -48,34 +44,16 @@ static json_t *rename_durably(const char *from, const char *to)
 /* Replaces a file atomically and durably. Returns NULL or an error response. */
 static json_t *put_file(const char *path, const char *text, mode_t mode)
 {
-	const char *temporary = pool_text("%s.new", path);
-	int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-	bool ok =
-		fd >= 0 && fchmod(fd, mode) == 0 && dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
-	int error = errno;
+	struct file_options options = { .mode = mode, .temporary = pool_text("%s.new", path) };
+	int rc = file_replace(path, text, options);
 
-	if (fd >= 0)
-		close(fd);
-	if (ok)
-		return rename_durably(temporary, path);
-	unlink(temporary);
-	return fail(pool_text("cannot write %s: %s", path, strerror(error)));
+	return rc < 0 ? fail(pool_text("cannot write %s: %s", path, strerror(-rc))) : NULL;
 }
 
 static void remove_file(const char *path)
 {
 	if (unlink(path) == 0)
-		(void)sync_parent(path);
-}
-
-static const char *read_file(const char *path)
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	const char *text = fd < 0 ? NULL : pool_read(fd);
-
-	if (fd >= 0)
-		close(fd);
-	return text;
+		(void)file_sync_parent(path);
 }
 
 static json_t *run(const char *const *argv)
@@ -132,7 +110,7 @@ json_t *step_stage(struct step_machine *m, const json_t *request)
 /* Returns the value of a HugePages_ line in /proc/meminfo. */
 static uint64_t huge_pages(const char *kind)
 {
-	const char *meminfo = read_file("/proc/meminfo");
+	const char *meminfo = pool_read_file("/proc/meminfo");
 	const char *name = pool_text("HugePages_%s:", kind);
 	const char *line = meminfo ? strstr(meminfo, name) : NULL;
 
@@ -387,8 +365,9 @@ static json_t *check_unused(const struct step_machine *m)
 static json_t *unconfigure(const struct step_machine *m)
 {
 	bool active = !run((const char *[]) { "systemctl", "is-active", "cairn", NULL });
-	json_t *plan = pool_keep(json_pack("{s:s, s:s*, s:b}", "config", read_file(m->config_path),
-					   "keys", read_file(m->keys_path), "join", true));
+	json_t *plan =
+		pool_keep(json_pack("{s:s, s:s*, s:b}", "config", pool_read_file(m->config_path),
+				    "keys", pool_read_file(m->keys_path), "join", true));
 	json_t *error = plan ? run((const char *[]) { "systemctl", "stop", "cairn", NULL })
 			     : fail(pool_text("cannot read %s", m->config_path));
 

@@ -5,14 +5,12 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "mgmt/os/clock.h"
 #include "mgmt/redis/data/hashes.h"
 
 int64_t redis_entry_now_ms(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return t.tv_sec * 1000 + t.tv_nsec / 1000000;
+	return (int64_t)(clock_read_ns(CLOCK_BOOTTIME) / 1000000);
 }
 
 void redis_entry_mark(struct redis_entry *e, enum redis_status status, const char *format, ...)

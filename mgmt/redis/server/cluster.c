@@ -5,6 +5,7 @@
 
 #include "dataplane/client/handle/direct.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/os/clock.h"
 
 #define REFRESH_NS  (50 * ALARM_MS)   /* interval for rereading the node's files while busy */
 #define CLEANUP_NS  (2000 * ALARM_MS) /* after a transaction's timeout */
@@ -16,10 +17,7 @@ _Static_assert(NODES_MAX == 7 && CAIRN_SERVERS_MAX == NODES_MAX, "node n is serv
 
 void cluster_read_clocks(struct alarms *alarms)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	alarms->now_ns = (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+	alarms->now_ns = clock_now_ns();
 }
 
 int cluster_open(struct backend *b, const struct config *config, uint32_t thread,

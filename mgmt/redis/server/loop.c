@@ -7,6 +7,7 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "mgmt/os/clock.h"
 #include "mgmt/redis/server/stream.h"
 
 #define EVENTS_MAX 256
@@ -24,11 +25,8 @@ void loop_watch(const struct loop *l, int fd, uint32_t events, uint64_t tag)
 
 static void read_clocks(struct alarms *alarms)
 {
-	struct timespec t;
-
 	cluster_read_clocks(alarms);
-	clock_gettime(CLOCK_REALTIME, &t);
-	alarms->unix_us = t.tv_sec * 1000000 + t.tv_nsec / 1000;
+	alarms->unix_us = (int64_t)(clock_unix_ns() / 1000);
 }
 
 /* Read from or write to every notified connection that is ready, in batches. */
