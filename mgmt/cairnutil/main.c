@@ -14,6 +14,7 @@
 
 #include "mgmt/common/config.h"
 #include "mgmt/common/problem.h"
+#include "mgmt/common/size.h"
 
 #define WAL_BYTES_DEFAULT (1ull << 30)
 
@@ -122,32 +123,13 @@ static void usage(FILE *out)
 	      out);
 }
 
-/* parse_number: all of text, with an optional binary unit; false: not such a number. */
-static bool parse_number(const char *text, int base, uint64_t *ret)
+static bool parse_hex(const char *text, uint64_t *ret)
 {
-	static const char units[] = "KMGT";
-	const char *unit;
 	char *end;
-	uint64_t n;
 
 	errno = 0;
-	n = strtoull(text, &end, base);
-	if (end == text || errno != 0 || text[0] == '-' || text[0] == '+' || text[0] == ' ')
-		return false;
-	if (*end != 0 && base == 10) {
-		unit = strchr(units, *end & ~0x20);
-		if (unit == NULL || (end[1] != 0 && strcmp(end + 1, "iB") != 0))
-			return false;
-		for (int64_t i = 0; i <= unit - units; i++) {
-			if (n > UINT64_MAX / 1024)
-				return false;
-			n *= 1024;
-		}
-	} else if (*end != 0) {
-		return false;
-	}
-	*ret = n;
-	return true;
+	*ret = strtoull(text, &end, 16);
+	return end != text && *end == 0 && errno == 0 && !strchr("-+ ", text[0]);
 }
 
 enum option_id {
@@ -231,7 +213,7 @@ static int set_number(struct cairnutil_options *o, int id, const char *text)
 	for (size_t i = 0; i < ARRAY_LEN(table); i++) {
 		if (table[i].id != id)
 			continue;
-		if (!parse_number(text, id == OPTION_CLUSTER ? 16 : 10, table[i].value) ||
+		if (!(id == OPTION_CLUSTER ? parse_hex : size_parse)(text, table[i].value) ||
 		    *table[i].value < table[i].min || *table[i].value > table[i].max)
 			return fail_number(table[i].name, text, table[i].min, table[i].max,
 					   id == OPTION_CLUSTER);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/common/size.h"
 #include "replication/core/base.h"
 
 static const struct ctl_option common_options[] = {
@@ -303,19 +304,9 @@ struct suffix {
 };
 
 static const struct suffix suffix_none[] = { { "", 1 }, { 0 } };
+/* Only for printing limits. size_parse defines the accepted units. */
 static const struct suffix suffix_bytes[] = {
-	{ "", 1 },
-	{ "B", 1 },
-	{ "KiB", 1024 },
-	{ "MiB", 1024 * 1024 },
-	{ "GiB", 1ull << 30 },
-	{ "K", 1024 },
-	{ "M", 1024 * 1024 },
-	{ "G", 1ull << 30 },
-	{ "KB", 1000 },
-	{ "MB", 1000000 },
-	{ "GB", 1000000000 },
-	{ 0 },
+	{ "", 1 }, { "KiB", 1024 }, { "MiB", 1024 * 1024 }, { "GiB", 1ull << 30 }, { 0 },
 };
 static const struct suffix suffix_time[] = {
 	{ "us", 1000 },
@@ -332,6 +323,8 @@ static bool parse_suffixed(const char *text, const struct suffix *suffixes, uint
 	size_t digits = strspn(text, "0123456789");
 	uint64_t value;
 
+	if (suffixes == suffix_bytes)
+		return size_parse(text, ret_value);
 	if (digits == 0 || digits > 19)
 		return false;
 	errno = 0;

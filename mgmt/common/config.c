@@ -13,6 +13,7 @@
 #include "mgmt/common/config_timers.h"
 
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/size.h"
 
 /* One parse: where we are in the file and what has been seen. */
 struct parse {
@@ -150,32 +151,6 @@ static bool parse_address(const char *text, struct config_net_address *ret)
 
 /* parse_endpoint: "a.b.c.d:port"; "" is none. */
 
-static bool parse_size(const char *text, uint64_t *ret_bytes)
-{
-	static const struct {
-		const char *name;
-		uint32_t shift;
-	} units[] = { { "", 0 },     { "B", 0 },  { "KiB", 10 }, { "MiB", 20 },
-		      { "GiB", 30 }, { "K", 10 }, { "M", 20 },	 { "G", 30 } };
-	char *end;
-
-	if (*text < '0' || *text > '9')
-		return false;
-	errno = 0;
-	uint64_t number = strtoull(text, &end, 10);
-	if (errno != 0)
-		return false;
-	for (size_t i = 0; i < ARRAY_LEN(units); i++) {
-		if (strcmp(end, units[i].name) != 0)
-			continue;
-		if (number > UINT64_MAX >> units[i].shift)
-			return false;
-		*ret_bytes = number << units[i].shift;
-		return true;
-	}
-	return false;
-}
-
 static bool parse_base(const char *text, int base, uint64_t *ret)
 {
 	size_t n = strlen(text);
@@ -258,7 +233,7 @@ static int set_word(struct parse *s, const struct config_key *key, const struct 
 
 	switch (key->kind) {
 	case CONFIG_SIZE:
-		return parse_size(text, ret)
+		return size_parse(text, ret)
 			       ? 0
 			       : bad_text(s, item, "a size such as \"64MiB\" (KiB, MiB, GiB)");
 	case CONFIG_HEX:

@@ -23,9 +23,12 @@ directories and backup files, [`cairnd`](#cairnd) runs a node, and [`cairn-bench
 measures a cluster or a machine. The same text is available from `cairnctl help COMMAND`, `--help`
 and the man pages. See also the [exit codes](error-codes.md#exit-codes).
 
-A `TIME` is a number with a unit, such as `500ms`, `30s`, `10m` or `2h`. A `SIZE` is a byte count,
-optionally followed by `KiB`, `MiB` or `GiB`. Where an option names an environment variable in
-parentheses, that variable supplies its default."""
+A `TIME` is a number with a unit, such as `500ms`, `30s`, `10m` or `2h`. Where an option names an
+environment variable in parentheses, that variable supplies its default.
+
+A `SIZE` is a number of bytes with an optional unit, such as `4096`, `1.5GiB` or `2GB`. `KiB`,
+`MiB`, `GiB` and `TiB` are powers of 1,024, as are `K`, `M`, `G` and `T` in either case. `KB`, `MB`,
+`GB` and `TB` are powers of 1,000. In `cairn-bench`, `k` and `m` mean 1,000 and 1,000,000."""
 
 CONFIGURATION_INTRODUCTION = """\
 Each node reads one configuration file, `/etc/cairn/node.toml` in a packaged installation. The file
@@ -40,8 +43,10 @@ restarts (`cairnctl node restart`).
 
 The syntax is a subset of TOML: tables, `[[peer]]` blocks, single-line strings, integers, booleans
 and flat arrays. Dotted or quoted names, inline tables, floating-point numbers and dates are not
-supported. A size is a byte count or a string such as `"64MiB"`. Settings that end in `_us` are
-in microseconds, and those that end in `_ms` are in milliseconds."""
+supported. A size is a byte count or a string such as `"64MiB"`, with the units of the
+[command line](cli.md). Releases before 0.4.0 accept only integers with `B`, `K`, `M`, `G`, `KiB`,
+`MiB` or `GiB`. Settings that end in `_us` are in microseconds, and those that end in `_ms` are in
+milliseconds."""
 
 
 def output(*command: str) -> str:

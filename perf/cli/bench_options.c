@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "perf/cli/bench_options.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#include "mgmt/common/size.h"
 
 bool bench_number(const char *option, const char *text, double min, double max, double *ret_value)
 {
@@ -34,6 +37,23 @@ bool bench_size(const char *option, const char *text, uint64_t min, uint64_t max
 		return false;
 	}
 	*ret_value = (uint64_t)v;
+	return true;
+}
+
+bool bench_bytes(const char *option, const char *text, uint64_t min, uint64_t max,
+		 uint64_t *ret_bytes)
+{
+	char *unit;
+	uint64_t bytes;
+
+	(void)strtod(text, &unit);
+	if (unit != text && (!*unit || strcmp(unit, "k") == 0 || strcmp(unit, "m") == 0))
+		return bench_size(option, text, min, max, ret_bytes);
+	if (!size_parse(text, &bytes) || bytes < min || bytes > max)
+		return bench_fail(
+			0, "--%s '%s': expected a size from %" PRIu64 " to %" PRIu64 " bytes",
+			option, text, min, max);
+	*ret_bytes = bytes;
 	return true;
 }
 

@@ -15,6 +15,10 @@ bool bench_number(const char *option, const char *text, double min, double max, 
 bool bench_size(const char *option, const char *text, uint64_t min, uint64_t max,
 		uint64_t *ret_value);
 
+/* Parses a size as size_parse does, except that k and m stand for 1,000 and 1,000,000. */
+bool bench_bytes(const char *option, const char *text, uint64_t min, uint64_t max,
+		 uint64_t *ret_bytes);
+
 /* Accepts either of two keywords. */
 bool bench_word(const char *option, const char *text, const char *a, const char *b, bool *ret_is_b);
 

@@ -51,7 +51,7 @@ static bool parse_option(int option, const char *text, void *settings)
 	case 's':
 		return bench_number("secs", text, 0.05, 3600, &s->secs);
 	case 'v':
-		return bench_size("value", text, LOAD_VALUE_MIN, VALUE_BYTES_MAX, &s->value);
+		return bench_bytes("value", text, LOAD_VALUE_MIN, VALUE_BYTES_MAX, &s->value);
 	case 'd':
 		s->dir = text;
 		return true;

@@ -116,7 +116,8 @@ static bool parse_option(int option, const char *text, void *settings)
 	case 'k':
 		return bench_size("keys", text, 1, 100000000, &s->keys);
 	case 'v':
-		return bench_size("value", text, VALUE_MIN, CAIRN_VALUE_BYTES_MAX, &s->value_bytes);
+		return bench_bytes("value", text, VALUE_MIN, CAIRN_VALUE_BYTES_MAX,
+				   &s->value_bytes);
 	case 'W':
 		return bench_word("wait", text, "sleep", "poll", &s->poll);
 	case 'a':

@@ -208,7 +208,7 @@ static bool parse_number_option(int option, const char *text, struct run_setting
 		return bench_number("zipf", text, 0, ZIPF_MAX, &s->load.skew);
 	case 'v':
 		s->value_given = true;
-		ok = bench_size("value", text, LOAD_VALUE_MIN, BODY_BYTES_MAX, &size);
+		ok = bench_bytes("value", text, LOAD_VALUE_MIN, BODY_BYTES_MAX, &size);
 		s->load.value_bytes = (uint32_t)size;
 		return ok;
 	case 's':
