@@ -26,7 +26,7 @@ mgmt_lib = static_library('mgmt',
   'common/logged_view.c', 'common/quarantine.c', 'common/streams.c', 'common/toml.c',
   'common/wal_scan.c', 'common/config_endpoint.c', 'common/config_ports.c',
   'common/config_edit.c', 'common/config_timers.c', 'common/machine.c',
-  'common/hosted_catalog.c', 'common/size.c',
+  'common/hosted_catalog.c', 'common/options.c', 'common/size.c',
   include_directories: root, dependencies: storage_dep,
   override_options: mgmt_options)
 mgmt_dep = declare_dependency(link_with: [mgmt_lib, os_lib, version_lib], include_directories: root,

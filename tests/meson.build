@@ -251,6 +251,7 @@ unit_tests = [
     '-Wl,--wrap=open64,--wrap=fchmod,--wrap=fchown,--wrap=write,--wrap=fsync,--wrap=close',
     '-Wl,--wrap=rename,--wrap=renameat2,--wrap=link'])]},
   {'name': 'os_process', 'deps': os_dep},
+  {'name': 'options', 'deps': mgmt_dep},
   {'name': 'size', 'deps': mgmt_dep},
   {'name': 'toml', 'deps': mgmt_dep},
   {'name': 'backup', 'deps': mgmt_dep},

@@ -3,7 +3,6 @@
 #include "mgmt/cairnutil/cairnutil.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <signal.h>
@@ -13,6 +12,7 @@
 #include <string.h>
 
 #include "mgmt/common/config.h"
+#include "mgmt/common/options.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/common/size.h"
 
@@ -133,7 +133,7 @@ static bool parse_hex(const char *text, uint64_t *ret)
 }
 
 enum option_id {
-	OPTION_CLUSTER = 256,
+	OPTION_CLUSTER = 1, /* not letters, so that they cannot collide with the short options */
 	OPTION_NODE,
 	OPTION_SHARDS,
 	OPTION_STREAMS,
@@ -153,29 +153,29 @@ enum option_id {
 	OPTION_MERGE,
 };
 
-static const struct option long_options[] = {
-	{ "config", required_argument, NULL, 'c' },
-	{ "data", required_argument, NULL, 'd' },
-	{ "output", required_argument, NULL, 'o' },
-	{ "help", no_argument, NULL, 'h' },
-	{ "cluster", required_argument, NULL, OPTION_CLUSTER },
-	{ "node", required_argument, NULL, OPTION_NODE },
-	{ "shards", required_argument, NULL, OPTION_SHARDS },
-	{ "streams", required_argument, NULL, OPTION_STREAMS },
-	{ "wal-bytes", required_argument, NULL, OPTION_WAL_BYTES },
-	{ "engine", required_argument, NULL, OPTION_ENGINE },
-	{ "join", no_argument, NULL, OPTION_JOIN },
-	{ "witness", no_argument, NULL, OPTION_WITNESS },
-	{ "unsafe", no_argument, NULL, OPTION_UNSAFE },
-	{ "confirm", required_argument, NULL, OPTION_CONFIRM },
-	{ "yes", no_argument, NULL, OPTION_YES },
-	{ "outdated", no_argument, NULL, OPTION_OUTDATED },
-	{ "no-copy", no_argument, NULL, OPTION_NO_COPY },
-	{ "device", required_argument, NULL, OPTION_DEVICE },
-	{ "versions-above", required_argument, NULL, OPTION_VERSIONS_ABOVE },
-	{ "restore", no_argument, NULL, OPTION_RESTORE },
-	{ "salvage", no_argument, NULL, OPTION_SALVAGE },
-	{ "merge", required_argument, NULL, OPTION_MERGE },
+static const struct ctl_option long_options[] = {
+	{ "config", "VALUE", NULL, 'c' },
+	{ "data", "VALUE", NULL, 'd' },
+	{ "output", "VALUE", NULL, 'o' },
+	{ "help", NULL, NULL, 'h' },
+	{ "cluster", "VALUE", NULL, OPTION_CLUSTER },
+	{ "node", "VALUE", NULL, OPTION_NODE },
+	{ "shards", "VALUE", NULL, OPTION_SHARDS },
+	{ "streams", "VALUE", NULL, OPTION_STREAMS },
+	{ "wal-bytes", "VALUE", NULL, OPTION_WAL_BYTES },
+	{ "engine", "VALUE", NULL, OPTION_ENGINE },
+	{ "join", NULL, NULL, OPTION_JOIN },
+	{ "witness", NULL, NULL, OPTION_WITNESS },
+	{ "unsafe", NULL, NULL, OPTION_UNSAFE },
+	{ "confirm", "VALUE", NULL, OPTION_CONFIRM },
+	{ "yes", NULL, NULL, OPTION_YES },
+	{ "outdated", NULL, NULL, OPTION_OUTDATED },
+	{ "no-copy", NULL, NULL, OPTION_NO_COPY },
+	{ "device", "VALUE", NULL, OPTION_DEVICE },
+	{ "versions-above", "VALUE", NULL, OPTION_VERSIONS_ABOVE },
+	{ "restore", NULL, NULL, OPTION_RESTORE },
+	{ "salvage", NULL, NULL, OPTION_SALVAGE },
+	{ "merge", "VALUE", NULL, OPTION_MERGE },
 	{ 0 },
 };
 
@@ -272,27 +272,31 @@ static bool set_option(struct cairnutil_options *o, int c, const char *text)
 
 static int parse(int argc, char **argv, struct cairnutil_options *o)
 {
-	int c, rc = 0;
+	struct options in = { .argc = argc, .argv = argv, .lists = { long_options },
+			      .letters = "cdoh", .abbreviated = true };
+	enum options_result result;
+	int at = 1, rc = 0;
 
-	opterr = 0;
-	while (rc == 0 && (c = getopt_long(argc, argv, ":c:d:o:h", long_options, NULL)) != -1) {
+	while (rc == 0 && (result = options_next(&in)) != OPTIONS_END) {
+		int c = result == OPTIONS_FOUND ? in.option->letter : '?';
+
 		if (c == 'h') {
 			usage(stdout);
 			exit(CAIRNUTIL_DONE);
 		} else if (c == 'o') {
-			o->json = strcmp(optarg, "json") == 0;
-			if (!o->json && strcmp(optarg, "table") != 0)
+			o->json = strcmp(in.value, "json") == 0;
+			if (!o->json && strcmp(in.value, "table") != 0)
 				rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0801",
 						    "use table or json",
-						    "-o \"%s\": unknown output format", optarg);
-		} else if (c == '?' || c == ':') {
+						    "-o \"%s\": unknown output format", in.value);
+		} else if (c == '?') {
 			rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil --help",
-					    c == ':' ? "%s needs a value" : "%s: unknown option",
-					    argv[optind - 1]);
-		} else if (!set_option(o, c, optarg)) {
-			rc = set_number(o, c, optarg);
+					    "%s %s", in.word, options_error(result));
+		} else if (!set_option(o, c, in.value)) {
+			rc = set_number(o, c, in.value);
 		}
 	}
+	argc = 1 + in.argument_count;
 	if (rc == 0 && o->engine && strcmp(o->engine, "hermes") != 0 &&
 	    strcmp(o->engine, "raft") != 0)
 		rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0801", "use hermes or raft",
@@ -301,25 +305,25 @@ static int parse(int argc, char **argv, struct cairnutil_options *o)
 		rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "pass --data only once",
 				    "%s takes one data directory, but %u were given", argv[0],
 				    o->folder_count);
-	if (rc == 0 && o->restore && (argv[0][0] != 'v' || optind == argc))
+	if (rc == 0 && o->restore && (argv[0][0] != 'v' || at == argc))
 		rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802",
 				    "cairnutil verify --restore BACKUP",
 				    "--restore requires the verify command and a backup");
 	if (rc == 0 && (o->restore || argv[0][0] == 'j' || argv[0][0] == 'g')) {
-		o->name = (const char *const *)argv + optind;
-		o->name_count = (uint32_t)(argc - optind);
+		o->name = (const char *const *)argv + at;
+		o->name_count = (uint32_t)(argc - at);
 		return 0;
 	}
-	if (rc == 0 && optind + 1 == argc && (argv[0][0] == 'i' || argv[0][0] == 'v'))
-		o->backup = argv[optind];
-	while (rc == 0 && optind < argc && (argv[0][0] == 'i' || argv[0][0] == 'r') &&
+	if (rc == 0 && at + 1 == argc && (argv[0][0] == 'i' || argv[0][0] == 'v'))
+		o->backup = argv[at];
+	while (rc == 0 && at < argc && (argv[0][0] == 'i' || argv[0][0] == 'r') &&
 	       o->file_count <= NODES_MAX)
-		o->file[o->file_count++] = argv[optind++];
+		o->file[o->file_count++] = argv[at++];
 	if (rc == 0 && o->backup)
 		return 0;
-	if (rc == 0 && optind < argc)
+	if (rc == 0 && at < argc)
 		rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "cairnutil --help",
-				    "\"%s\": unexpected argument", argv[optind]);
+				    "\"%s\": unexpected argument", argv[at]);
 	return rc;
 }
 

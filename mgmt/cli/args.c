@@ -102,22 +102,6 @@ static bool group_exists(const struct ctl_command *table, const char *group)
 	return false;
 }
 
-static const struct ctl_option *option_find(const struct ctl_command *command, const char *name,
-					    size_t name_bytes, char letter)
-{
-	const struct ctl_option *lists[] = { command ? command->options : NULL, common_options };
-
-	for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
-		for (const struct ctl_option *o = lists[l]; o && o->name; o++) {
-			if (letter ? o->letter == letter
-				   : strlen(o->name) == name_bytes &&
-					     strncmp(o->name, name, name_bytes) == 0)
-				return o;
-		}
-	}
-	return NULL;
-}
-
 static int fail_option(const struct ctl_command *command, const char *word)
 {
 	const char *near = nearest_option(command, word + strspn(word, "-"));
@@ -156,30 +140,25 @@ static bool is_argument(const char *word)
 /* One option at argv[*index]; moves *index past its value. */
 static int parse_option(struct ctl_call *call, int argc, char **argv, int *index)
 {
-	const char *word = argv[*index];
-	bool is_long = word[1] == '-';
-	const char *name = word + (is_long ? 2 : 1);
-	const char *equals = is_long ? strchr(name, '=') : NULL;
-	size_t name_bytes = equals ? (size_t)(equals - name) : strlen(name);
-	const struct ctl_option *o;
-	const char *value = equals ? equals + 1 : NULL;
+	const struct ctl_option *own = call->command ? call->command->options : NULL;
+	struct options o = {
+		.argc = argc, .argv = argv, .lists = { own, common_options }, .index = *index
+	};
+	enum options_result result = options_read(&o);
 
-	o = is_long || name_bytes == 1
-		    ? option_find(call->command, name, name_bytes, is_long ? 0 : name[0])
-		    : NULL;
-	if (!o)
-		return fail_option(call->command, word);
-	if (o->value && !value && *index + 1 < argc)
-		value = argv[++*index];
-	if (!o->value == !!value)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0703", NULL, "option --%s %s%s", o->name,
-				   o->value ? "needs a value: " : "takes no value",
-				   o->value ? o->value : "");
+	*index = o.index;
+	if (!o.option)
+		return fail_option(call->command, o.word);
+	if (result != OPTIONS_FOUND)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0703", NULL, "option --%s %s%s%s",
+				   o.option->name, options_error(result),
+				   o.option->value ? ": " : "",
+				   o.option->value ? o.option->value : "");
 	if (call->option_count == CTL_OPTIONS_MAX)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0703", "specify each option only once",
 				   "more than %u options", CTL_OPTIONS_MAX);
-	call->option[call->option_count] = o;
-	call->value[call->option_count++] = value ? value : "";
+	call->option[call->option_count] = o.option;
+	call->value[call->option_count++] = o.value;
 	return CTL_EXIT_OK;
 }
 

@@ -14,16 +14,10 @@
 #include <stdio.h>
 
 #include "mgmt/cli/output.h"
+#include "mgmt/common/options.h"
 
 #define CTL_OPTIONS_MAX	  24u	/* of one command, the common ones included */
 #define CTL_ARGUMENTS_MAX 1000u /* a folder of backups */
-
-struct ctl_option {
-	const char *name;  /* long name without dashes; NULL ends a list */
-	const char *value; /* name of its value in help; NULL: a flag */
-	const char *help;
-	char letter; /* 0: none */
-};
 
 struct ctl_call;
 

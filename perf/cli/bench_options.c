@@ -75,21 +75,35 @@ bool bench_target(const char *text, const char **ret_lab_dir)
 	return true;
 }
 
-int bench_options_parse(int argc, char **argv, const struct bench_options *o, void *settings)
+int bench_options_read(int argc, char **argv, const struct bench_options *o, void *settings)
 {
-	int option;
+	struct options in = { .argc = argc,
+			      .argv = argv,
+			      .lists = { o->options },
+			      .letters = "oh",
+			      .abbreviated = true };
+	enum options_result result;
 
-	while ((option = getopt_long(argc, argv, "o:h", o->options, NULL)) != -1) {
-		if (option == 'h') {
+	while ((result = options_next(&in)) == OPTIONS_FOUND) {
+		if (in.option->letter == 'h') {
 			fputs(o->help, stdout);
 			exit(BENCH_EXIT_OK);
 		}
-		if (option == '?' || !o->parse(option, optarg, settings))
-			return bench_fail(BENCH_EXIT_USAGE, "see cairn-bench %s --help", argv[0]);
+		if (!o->parse(in.option->letter, in.value, settings))
+			break;
 	}
-	if (optind < argc)
-		return bench_fail(BENCH_EXIT_USAGE,
-				  "unexpected argument '%s': this command takes only options",
-				  argv[optind]);
-	return BENCH_EXIT_OK;
+	if (result == OPTIONS_END)
+		return in.argument_count;
+	if (result != OPTIONS_FOUND)
+		bench_fail(0, "'%s' %s", in.word, options_error(result));
+	return bench_fail(-1, "see cairn-bench %s --help", argv[0]);
+}
+
+int bench_options_parse(int argc, char **argv, const struct bench_options *o, void *settings)
+{
+	int count = bench_options_read(argc, argv, o, settings);
+
+	if (count > 0)
+		bench_fail(0, "unexpected argument '%s': this command takes only options", argv[1]);
+	return count == 0 ? BENCH_EXIT_OK : BENCH_EXIT_USAGE;
 }

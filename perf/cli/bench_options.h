@@ -6,8 +6,7 @@
 #ifndef CAIRN_PERF_BENCH_OPTIONS_H
 #define CAIRN_PERF_BENCH_OPTIONS_H
 
-#include <getopt.h>
-
+#include "mgmt/common/options.h"
 #include "perf/cli/cairn_bench.h"
 
 /* Parse a number in min..max with an optional k or m suffix. bench_size requires an integer. */
@@ -27,11 +26,17 @@ bool bench_target(const char *text, const char **ret_lab_dir);
 
 struct bench_options {
 	const char *help; /* printed by --help */
-	const struct option *options;
+	const struct ctl_option *options;
 	bool (*parse)(int option, const char *text, void *settings); /* handles one option */
 };
 
-/* Parses a command's arguments. Returns BENCH_EXIT_OK or BENCH_EXIT_USAGE. */
+/*
+ * Parses a command's options, and moves its other arguments to argv[1] and onwards. Returns their
+ * number, or -1 after printing an error. Only -o and -h are short options.
+ */
+int bench_options_read(int argc, char **argv, const struct bench_options *o, void *settings);
+
+/* Likewise, for a command that takes only options. Returns BENCH_EXIT_OK or BENCH_EXIT_USAGE. */
 int bench_options_parse(int argc, char **argv, const struct bench_options *o, void *settings);
 
 #endif

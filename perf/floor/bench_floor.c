@@ -75,13 +75,13 @@ static bool parse_option(int option, const char *text, void *settings)
 
 static int parse_options(int argc, char **argv, struct settings *s)
 {
-	static const struct option options[] = {
-		{ "secs", 1, NULL, 's' },   { "value", 1, NULL, 'v' },
-		{ "dir", 1, NULL, 'd' },    { "output", 1, NULL, 'o' },
-		{ "help", 0, NULL, 'h' },   { "idle", 1, NULL, 'i' },
-		{ "target", 1, NULL, 't' }, { "slices", 1, NULL, 'n' },
-		{ "client", 1, NULL, 'j' }, { "max-ratio", 1, NULL, 'm' },
-		{ NULL, 0, NULL, 0 },
+	static const struct ctl_option options[] = {
+		{ "secs", "V", NULL, 's' },   { "value", "V", NULL, 'v' },
+		{ "dir", "V", NULL, 'd' },    { "output", "V", NULL, 'o' },
+		{ "help", NULL, NULL, 'h' },   { "idle", "V", NULL, 'i' },
+		{ "target", "V", NULL, 't' }, { "slices", "V", NULL, 'n' },
+		{ "client", "V", NULL, 'j' }, { "max-ratio", "V", NULL, 'm' },
+		{ 0 },
 	};
 	const struct bench_options o = { s->help, options, parse_option };
 

@@ -129,15 +129,22 @@ static bool parse_option(int option, const char *text, void *settings)
 
 static int parse_options(int argc, char **argv, struct settings *s)
 {
-	static const struct option options[] = {
-		{ "target", 1, NULL, 't' },   { "endpoints", 1, NULL, 'e' },
-		{ "op", 1, NULL, 'm' },	      { "inflight", 1, NULL, 'n' },
-		{ "requests", 1, NULL, 'r' }, { "take", 1, NULL, 'T' },
-		{ "warmup", 1, NULL, 'w' },   { "keys", 1, NULL, 'k' },
-		{ "value", 1, NULL, 'v' },    { "servers", 1, NULL, 'a' },
-		{ "output", 1, NULL, 'o' },   { "help", 0, NULL, 'h' },
-		{ "wait", 1, NULL, 'W' },     { "batch", 1, NULL, 'b' },
-		{ NULL, 0, NULL, 0 },
+	static const struct ctl_option options[] = {
+		{ "target", "V", NULL, 't' },
+		{ "endpoints", "V", NULL, 'e' },
+		{ "op", "V", NULL, 'm' },
+		{ "inflight", "V", NULL, 'n' },
+		{ "requests", "V", NULL, 'r' },
+		{ "take", "V", NULL, 'T' },
+		{ "warmup", "V", NULL, 'w' },
+		{ "keys", "V", NULL, 'k' },
+		{ "value", "V", NULL, 'v' },
+		{ "servers", "V", NULL, 'a' },
+		{ "output", "V", NULL, 'o' },
+		{ "help", NULL, NULL, 'h' },
+		{ "wait", "V", NULL, 'W' },
+		{ "batch", "V", NULL, 'b' },
+		{ 0 },
 	};
 	const struct bench_options o = { help, options, parse_option };
 

@@ -34,14 +34,15 @@
 	"  -o table|json        output format (default table)\n"
 
 #define OPTIONS_SHARED \
-	{ "target", 1, NULL, 't' }, { "endpoints", 1, NULL, 'e' }, { "transport", 1, NULL, 'x' }, \
-	{ "op", 1, NULL, 'm' }, { "mix", 1, NULL, 'm' }, { "workload", 1, NULL, 'y' }, \
-	{ "zipf", 1, NULL, 'z' }, { "keys", 1, NULL, 'k' }, { "value", 1, NULL, 'v' }, \
-	{ "preload", 1, NULL, 'p' }, { "cleanup", 0, NULL, 'C' }, { "secs", 1, NULL, 's' }, \
-	{ "warmup", 1, NULL, 'w' }, { "servers", 1, NULL, 'a' }, { "seed", 1, NULL, 'S' }, \
-	{ "timeout", 1, NULL, 'T' }, { "failover", 1, NULL, 'F' }, { "client", 1, NULL, 'j' }, \
-	{ "idle", 1, NULL, 'i' }, { "label", 1, NULL, 'L' }, { "save", 1, NULL, 'W' }, \
-	{ "output", 1, NULL, 'o' }, { "help", 0, NULL, 'h' }
+	{ "target", "V", NULL, 't' }, { "endpoints", "V", NULL, 'e' }, \
+	{ "transport", "V", NULL, 'x' }, { "op", "V", NULL, 'm' }, { "mix", "V", NULL, 'm' }, \
+	{ "workload", "V", NULL, 'y' }, { "zipf", "V", NULL, 'z' }, { "keys", "V", NULL, 'k' }, \
+	{ "value", "V", NULL, 'v' }, { "preload", "V", NULL, 'p' }, \
+	{ "cleanup", NULL, NULL, 'C' }, { "secs", "V", NULL, 's' }, \
+	{ "warmup", "V", NULL, 'w' }, { "servers", "V", NULL, 'a' }, { "seed", "V", NULL, 'S' }, \
+	{ "timeout", "V", NULL, 'T' }, { "failover", "V", NULL, 'F' }, \
+	{ "client", "V", NULL, 'j' }, { "idle", "V", NULL, 'i' }, { "label", "V", NULL, 'L' }, \
+	{ "save", "V", NULL, 'W' }, { "output", "V", NULL, 'o' }, { "help", NULL, NULL, 'h' }
 
 static const char run_help[] =
 	"usage: cairn-bench run [options]\n\n"
@@ -62,11 +63,11 @@ static const char run_help[] =
 	"  --halt               pause between load and verification until SIGCONT\n"
 	HELP_SHARED;
 
-static const struct option run_options[] = {
-	{ "rate", 1, NULL, 'R' }, { "closed", 0, NULL, 'c' }, { "inflight", 1, NULL, 'n' },
-	{ "interval", 1, NULL, 'I' }, { "record", 1, NULL, 'f' }, { "result", 0, NULL, 'r' },
-	{ "halt", 0, NULL, 'H' }, { "versions", 0, NULL, 'V' }, OPTIONS_SHARED,
-	{ NULL, 0, NULL, 0 },
+static const struct ctl_option run_options[] = {
+	{ "rate", "V", NULL, 'R' }, { "closed", NULL, NULL, 'c' }, { "inflight", "V", NULL, 'n' },
+	{ "interval", "V", NULL, 'I' }, { "record", "V", NULL, 'f' }, { "result", NULL, NULL, 'r' },
+	{ "halt", NULL, NULL, 'H' }, { "versions", NULL, NULL, 'V' }, OPTIONS_SHARED,
+	{ 0 },
 };
 
 static const char sweep_help[] =
@@ -85,10 +86,10 @@ static const char sweep_help[] =
 	"  --no-save            write no files\n"
 	HELP_SHARED;
 
-static const struct option sweep_options[] = {
-	{ "from", 1, NULL, 'B' }, { "to", 1, NULL, 'E' }, { "factor", 1, NULL, 'G' },
-	{ "max-p99", 1, NULL, 'P' }, { "no-save", 0, NULL, 'N' }, OPTIONS_SHARED,
-	{ NULL, 0, NULL, 0 },
+static const struct ctl_option sweep_options[] = {
+	{ "from", "V", NULL, 'B' }, { "to", "V", NULL, 'E' }, { "factor", "V", NULL, 'G' },
+	{ "max-p99", "V", NULL, 'P' }, { "no-save", NULL, NULL, 'N' }, OPTIONS_SHARED,
+	{ 0 },
 };
 /* clang-format on */
 

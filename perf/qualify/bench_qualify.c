@@ -160,10 +160,14 @@ static void run_checks(struct qualify *q, const struct settings *s)
 
 int bench_qualify(int argc, char **argv)
 {
-	static const struct option options[] = {
-		{ "config", 1, NULL, 'c' }, { "dir", 1, NULL, 'd' },	{ "secs", 1, NULL, 's' },
-		{ "lab", 1, NULL, 'l' },    { "output", 1, NULL, 'o' }, { "help", 0, NULL, 'h' },
-		{ NULL, 0, NULL, 0 },
+	static const struct ctl_option options[] = {
+		{ "config", "V", NULL, 'c' },
+		{ "dir", "V", NULL, 'd' },
+		{ "secs", "V", NULL, 's' },
+		{ "lab", "V", NULL, 'l' },
+		{ "output", "V", NULL, 'o' },
+		{ "help", NULL, NULL, 'h' },
+		{ 0 },
 	};
 	static struct config config;
 	struct qualify q = { .config = &config, .root = "", .secs = 2 };

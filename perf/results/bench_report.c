@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `cairn-bench report`: compares result files in a table and one chart. */
-#include <getopt.h>
 
+#include "perf/cli/bench_options.h"
 #include "perf/cli/cairn_bench.h"
 #include "perf/results/result_file.h"
 
@@ -41,31 +41,33 @@ static void print_table(const struct result *results, size_t count)
 	}
 }
 
-static int parse_options(int argc, char **argv, const char **chart, bool *wants_help)
+static bool set_chart(int option, const char *text, void *chart)
 {
-	static const struct option options[] = { { "chart", 1, NULL, 'c' },
-						 { "help", 0, NULL, 'h' },
-						 { NULL, 0, NULL, 0 } };
-	int option;
+	(void)option;
+	*(const char **)chart = text;
+	return true;
+}
 
-	while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		if (option == '?')
-			return bench_fail(BENCH_EXIT_USAGE, "see cairn-bench report --help");
-		if (option == 'h') {
-			*wants_help = true;
-			return BENCH_EXIT_OK;
-		}
-		*chart = optarg;
-	}
+static int parse_options(int argc, char **argv, const char **chart, int *ret_files)
+{
+	static const struct ctl_option options[] = { { "chart", "V", NULL, 'c' },
+						     { "help", NULL, NULL, 'h' },
+						     { 0 } };
+	const struct bench_options o = { help, options, set_chart };
+	int files = bench_options_read(argc, argv, &o, chart);
+
+	if (files < 0)
+		return BENCH_EXIT_USAGE;
 	const char *extension = strrchr(*chart, '.');
 
 	/* This also protects a result file that was given in place of the chart's name. */
 	if (!extension || strcmp(extension, ".svg") != 0)
 		return bench_fail(BENCH_EXIT_USAGE, "--chart '%s': expected a name ending in .svg",
 				  *chart);
-	if (optind == argc || argc - optind > (int)RESULT_CHART_MAX)
+	if (files == 0 || files > (int)RESULT_CHART_MAX)
 		return bench_fail(BENCH_EXIT_USAGE, "expected 1 to %u result files, but got %d",
-				  RESULT_CHART_MAX, argc - optind);
+				  RESULT_CHART_MAX, files);
+	*ret_files = files;
 	return BENCH_EXIT_OK;
 }
 
@@ -73,15 +75,11 @@ int bench_report(int argc, char **argv)
 {
 	struct result results[RESULT_CHART_MAX] = { 0 };
 	const char *chart = "report.svg";
-	bool wants_help = false;
+	int files = 0;
 	size_t count = 0;
-	int rc = parse_options(argc, argv, &chart, &wants_help);
+	int rc = parse_options(argc, argv, &chart, &files);
 
-	if (wants_help) {
-		fputs(help, stdout);
-		return BENCH_EXIT_OK;
-	}
-	for (int i = optind; rc == 0 && i < argc; i++)
+	for (int i = 1; rc == 0 && i <= files; i++)
 		rc = result_file_load(argv[i], &results[count++]);
 	if (rc == 0) {
 		print_table(results, count);

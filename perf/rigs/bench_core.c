@@ -504,14 +504,14 @@ static bool parse_option(int option, const char *text, void *settings)
 
 static int parse_options(int argc, char **argv, struct settings *s)
 {
-	static const struct option options[] = {
-		{ "engine", 1, NULL, 'e' },   { "op", 1, NULL, 'p' },
-		{ "keys", 1, NULL, 'k' },     { "log", 1, NULL, 'l' },
-		{ "dir", 1, NULL, 'd' },      { "clients", 1, NULL, 'c' },
-		{ "inflight", 1, NULL, 'n' }, { "turns", 1, NULL, 't' },
-		{ "requests", 1, NULL, 'r' }, { "secs", 1, NULL, 's' },
-		{ "output", 1, NULL, 'o' },   { "help", 0, NULL, 'h' },
-		{ "auth", 0, NULL, 'a' },     { NULL, 0, NULL, 0 },
+	static const struct ctl_option options[] = {
+		{ "engine", "V", NULL, 'e' },	{ "op", "V", NULL, 'p' },
+		{ "keys", "V", NULL, 'k' },	{ "log", "V", NULL, 'l' },
+		{ "dir", "V", NULL, 'd' },	{ "clients", "V", NULL, 'c' },
+		{ "inflight", "V", NULL, 'n' }, { "turns", "V", NULL, 't' },
+		{ "requests", "V", NULL, 'r' }, { "secs", "V", NULL, 's' },
+		{ "output", "V", NULL, 'o' },	{ "help", NULL, NULL, 'h' },
+		{ "auth", NULL, NULL, 'a' },	{ 0 },
 	};
 	const struct bench_options o = { help, options, parse_option };
 
