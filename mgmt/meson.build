@@ -187,7 +187,7 @@ cli_lib = static_library('cli',
   'cli/add_node.c', 'cli/args.c', 'cli/ask.c', 'cli/backup_file.c', 'cli/change.c',
   'cli/clock.c', 'cli/local_node.c', 'cli/hosts.c',
   'cli/http_client.c', 'cli/lab_file.c', 'cli/members.c', 'cli/output.c', 'cli/process.c',
-  'cli/user.c',
+  'cli/ssh.c', 'cli/user.c',
   dependencies: cli_deps,
   override_options: mgmt_options)
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_deps)

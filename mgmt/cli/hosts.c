@@ -4,11 +4,19 @@
 #include <errno.h>
 #include <string.h>
 
+#include "mgmt/cli/ssh.h"
 #include "replication/core/types.h"
 
-#define PREFIX	  "ssh:"
-#define WORDS_MAX 8u
-#define SSH_MS	  7000u
+#define PREFIX "ssh:"
+#define SSH_MS 7000u
+
+static void share_connections(const json_t *sockets)
+{
+	for (size_t i = 0; i < json_array_size(sockets); i++)
+		if (!ssh_may_share(hosts_name(json_string_value(json_array_get(sockets, i)))))
+			return;
+	ssh_share();
+}
 
 int hosts_sockets(const char *list, json_t **ret_sockets)
 {
@@ -29,6 +37,7 @@ int hosts_sockets(const char *list, json_t **ret_sockets)
 		}
 		at += bytes;
 	} while (*at++ == ',');
+	share_connections(sockets);
 	*ret_sockets = sockets;
 	return CTL_EXIT_OK;
 }
@@ -41,12 +50,9 @@ const char *hosts_name(const char *socket)
 int hosts_run(const char *host, const char *const *words, uint64_t timeout_ms, FILE **ret_out,
 	      char error[PROCESS_ERROR_BYTES])
 {
-	const char *argv[WORDS_MAX + 4] = { "/proc/self/exe", "--host", host };
+	const char *argv[SSH_ARGV_MAX];
 
-	for (uint32_t i = 0; words[i]; i++) {
-		must(i < WORDS_MAX);
-		argv[3 + i] = words[i];
-	}
+	ssh_command("/proc/self/exe", host, words, argv);
 	return process_capture(argv, SSH_MS + timeout_ms, ret_out, error);
 }
 

@@ -10,14 +10,17 @@
 #include "mgmt/cli/args.h"
 #include "mgmt/cli/process.h"
 
-/* Parse the option into a new array. On error, print it and return the exit code. */
+/*
+ * Parse the option into a new array, and share the SSH connections if that is safe (ssh.h). On
+ * error, print it and return the exit code.
+ */
 int hosts_sockets(const char *list, json_t **ret_sockets);
 
 /* Return HOST for "ssh:HOST", otherwise NULL. */
 const char *hosts_name(const char *socket);
 
 /*
- * Run cairnctl on the host with up to 8 arguments; see process_capture for the results. Time for
+ * Run cairnctl on the host with up to 16 arguments; see process_capture for the results. Time for
  * the SSH connection is added to timeout_ms.
  */
 int hosts_run(const char *host, const char *const *words, uint64_t timeout_ms, FILE **ret_out,

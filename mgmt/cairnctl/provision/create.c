@@ -15,6 +15,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
+#include "mgmt/cli/ssh.h"
 
 #define NAME_DEFAULT "cairn"
 
@@ -233,7 +234,7 @@ int provision_create(const struct ctl_call *call)
 
 	if (rc)
 		return rc;
-	fleet_open();
+	ssh_share();
 	rc = inspect_and_plan(&c);
 	if (rc)
 		return rc;

@@ -17,6 +17,7 @@
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/ssh.h"
 
 #define POLL_MS 500u
 
@@ -464,7 +465,7 @@ static int extend(const struct ctl_call *call, const char *old, const char *host
 		rc = plan_read_overrides(call, e.overrides);
 	if (rc)
 		return rc;
-	fleet_open();
+	ssh_share();
 	rc = inspect_and_plan(&e);
 	if (rc)
 		return rc;

@@ -1,59 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnctl/provision/fleet.h"
 
-#include <glob.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
+#include "mgmt/cli/ssh.h"
 
-#define WORDS_MAX   16u
 #define POLL_MS	    500u
 #define HINT_MS	    30000u
 #define WARNINGS_MS 10000u
-
-static char directory[] = "/tmp/cairn-ssh-XXXXXX";
-
-static void close_connections(void)
-{
-	struct child ssh = { 0 };
-	glob_t sockets;
-
-	if (glob(pool_text("%s/*", directory), 0, NULL, &sockets) == 0) {
-		for (size_t i = 0; i < sockets.gl_pathc; i++) {
-			child_run(&ssh, (const char *[]) { "ssh", "-F", "none", "-O", "exit", "-S",
-							   sockets.gl_pathv[i], "unused", NULL });
-			unlink(sockets.gl_pathv[i]);
-		}
-		globfree(&sockets);
-	}
-}
-
-static void clean_up(void)
-{
-	close_connections();
-	rmdir(directory);
-}
-
-void fleet_open(void)
-{
-	const char *ssh = getenv("CAIRN_SSH");
-
-	if (!mkdtemp(directory))
-		return;
-	(void)atexit(clean_up);
-	/* ssh uses the first value of an option, so those in CAIRN_SSH take precedence. */
-	setenv("CAIRN_SSH",
-	       pool_text("%s -o ControlMaster=auto -o ControlPath=%s/%%C -o ControlPersist=60 "
-			 "-o ConnectTimeout=60 -o ServerAliveInterval=20",
-			 ssh && *ssh ? ssh : "ssh", directory),
-	       1);
-}
 
 const char *fleet_name(const struct fleet_host *host)
 {
@@ -62,17 +21,9 @@ const char *fleet_name(const struct fleet_host *host)
 
 static void start(const struct fleet_host *host, const char *const *words, struct child *c)
 {
-	const char *argv[WORDS_MAX + 4] = { step_program("cairnctl") };
-	size_t n = 1;
+	const char *argv[SSH_ARGV_MAX];
 
-	if (host->name) {
-		argv[n++] = "--host";
-		argv[n++] = host->name;
-	}
-	for (size_t i = 0; words[i]; i++) {
-		must(i < WORDS_MAX);
-		argv[n++] = words[i];
-	}
+	ssh_command(step_program("cairnctl"), host->name, words, argv);
 	child_start(c, argv);
 }
 
@@ -179,7 +130,7 @@ int fleet_apply(struct fleet_host *hosts, size_t count, const char *cluster)
 
 	for (size_t i = 0; i < count; i++)
 		if (json_is_true(json_object_get(hosts[i].response, "new_group")))
-			close_connections();
+			ssh_disconnect();
 	return rc;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Runs cairnctl on other machines through `cairnctl --host`, with one SSH connection per machine.
+ * Performs the provisioning steps on other machines, through mgmt/cli/ssh.h.
  * Functions that return an exit code have printed its error.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_PROVISION_FLEET_H
@@ -22,9 +22,6 @@ struct fleet_host {
 
 	json_t *request, *response; /* of fleet_step */
 };
-
-/* Makes ssh share its connections until this process exits. */
-void fleet_open(void);
 
 const char *fleet_name(const struct fleet_host *host);
 

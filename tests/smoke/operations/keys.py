@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """keys.py BUILD_DIR [PART...]: an SSH key whose forced command is `cairnctl remote` opens cairnctl
 and nothing else: viewers look, operators change things and are on record, others do not come in."""
+import contextlib
 import json
 import os
 import shutil
@@ -9,9 +10,10 @@ import struct
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import expect, main, note
+from lab import expect, main, note, until
 from operators import play
 from remote import Remote, play_parts
 
@@ -212,6 +214,38 @@ exec {sshd} -i -e -f {dir}/sshd_config 2>> {dir}/sshd.log
 """
 
 
+def shared_connections(lab, home, ssh):
+    """--hosts logs in once per host and leaves nothing behind, unless the user shares already."""
+    logins = Path(home, "logins")
+    start = Path(home, "start")
+    start.write_text(f"echo $$ >> {logins}\n{start.read_text()}")
+    hosts = "--hosts", "root@a,root@b"
+
+    def count_logins(ssh_command):
+        logins.write_text("")
+        lab.ctl("top", "--count", 2, *hosts, code=0, env={"CAIRN_SSH": ssh_command})
+        return len(logins.read_text().split())
+
+    def connected():
+        states = (Path("/proc", pid, "cmdline") for pid in logins.read_text().split())
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            return any(state.exists() and state.read_bytes() for state in states)
+        return True
+
+    expect(count_logins(ssh) == 2, "one login per host")
+    until(lambda: not connected(), 10, "the connections close with the command")
+    expect(count_logins(f"env {ssh}") > 2, "another command gets no options")
+    expect(count_logins(f"{ssh} -o ControlPath={home}/mine") > 2, "the user's setup is kept")
+
+    logins.write_text("")
+    with subprocess.Popen([lab.ctl_path, "top", "--count", "1000", *hosts],
+                          stdout=subprocess.PIPE, env=dict(lab.env, CAIRN_SSH=ssh)) as top:
+        top.stdout.readline()
+        expect(connected(), "top keeps its connections")
+        top.kill()
+    until(lambda: not connected(), 10, "the connections close after a signal")
+
+
 def real(lab):
     """The same through OpenSSH: no port is opened, ssh talks to sshd through a pipe."""
     sshd = shutil.which("sshd", path=os.environ["PATH"] + ":/usr/sbin:/sbin")
@@ -227,7 +261,8 @@ def real(lab):
         f.write(f"root:x:0:0::{home}:/bin/sh\nsshd:x:100:65534::/run/sshd:/usr/sbin/nologin\n")
     with open(f"{home}/allowed", "w") as f:
         for name, role in (("vera", VIEWER), ("otto", OPERATOR)):
-            role = f"CAIRN_LAB_DIR={lab.dir} {lab.path('bin')}/{role}"
+            role = (f"CAIRN_LAB_DIR={lab.dir} CAIRN_SOCKET={lab.socket(0)[1]} "
+                    f"{lab.path('bin')}/{role}")
             with open(f"{home}/{name}.pub") as key:
                 f.write(f'restrict,command="{role}" {key.read()}')
     with open(f"{home}/sshd_config", "w") as f:
@@ -253,6 +288,7 @@ def real(lab):
     data = "".join(f"real/{i}\t{i:0600}\n" for i in range(3000))
     lab.ctl("--host", "root@node", "kv", "import", "-", data=data, code=0, env=ssh("otto"))
     expect(lab.ctl("kv", "export", "--keys", "-", data=data, code=0).out == data, "an import")
+    shared_connections(lab, home, ssh("vera")["CAIRN_SSH"])
     for asked in (["-t", "id"], ["-s", "sftp"]):
         done = subprocess.run(["ssh", *options, "-i", f"{home}/otto", "root@node", *asked],
                               stdin=subprocess.DEVNULL, capture_output=True, timeout=30,

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cli/ssh.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cli/output.h"
+#include "mgmt/cli/process.h"
+#include "mgmt/os/process.h"
+#include "replication/core/base.h"
+
+#define CONFIG_MS 5000u
+
+/* Shell commands for the control sockets in the directory $0. */
+#define DISCONNECT                                                                      \
+	"for s in \"$0\"/*; do [ -S \"$s\" ] && ssh -F none -O exit -S \"$s\" unused; " \
+	"rm -f \"$s\"; done"
+#define CLEAN_UP_AT_EOF "read -r _; " DISCONNECT "; rmdir \"$0\""
+
+static struct {
+	char directory[32];
+	pid_t cleaner; /* 0 before ssh_share, and negative if that failed */
+	int lifeline;  /* the cleaner's input, which ends with this process */
+} shared = { .directory = "/tmp/cairn-ssh-XXXXXX" };
+
+static const char *user_command(void)
+{
+	const char *ssh = getenv("CAIRN_SSH");
+
+	return ssh && *ssh ? ssh : "ssh";
+}
+
+void ssh_command(const char *cairnctl, const char *host, const char *const *words,
+		 const char *argv[SSH_ARGV_MAX])
+{
+	size_t n = 0;
+
+	argv[n++] = cairnctl;
+	if (host) {
+		argv[n++] = "--host";
+		argv[n++] = host;
+	}
+	for (size_t i = 0; words[i]; i++) {
+		must(i < SSH_WORDS_MAX);
+		argv[n++] = words[i];
+	}
+	argv[n] = NULL;
+}
+
+bool ssh_may_share(const char *host)
+{
+	const char *ssh = user_command();
+	const char *argv[] = {
+		"/bin/sh", "-c", "eval \"exec $0\" '-G -- \"$1\"'", ssh, host, NULL
+	};
+	char error[PROCESS_ERROR_BYTES], line[256];
+	bool has_no_master = false, has_path = false;
+	FILE *config;
+
+	if (strcmp(ssh, "ssh") != 0 && strncmp(ssh, "ssh ", 4) != 0)
+		return false;
+	if (process_capture(argv, CONFIG_MS, &config, error) < 0)
+		return false;
+	while (fgets(line, sizeof(line), config)) {
+		has_no_master |= strcmp(line, "controlmaster false\n") == 0;
+		has_path |= strncmp(line, "controlpath ", 12) == 0;
+	}
+	fclose(config);
+	return has_no_master && !has_path;
+}
+
+static pid_t start_script(const char *script, int input)
+{
+	const char *argv[] = { "/bin/sh", "-c", script, shared.directory, NULL };
+
+	return process_start(argv, (int[]) { input, PROCESS_NULL, PROCESS_NULL },
+			     (struct process_options) { .detached = true });
+}
+
+static void await_cleaner(void)
+{
+	close(shared.lifeline);
+	(void)process_wait(shared.cleaner);
+}
+
+void ssh_share(void)
+{
+	char *command;
+	int ends[2];
+
+	if (shared.cleaner != 0 || !mkdtemp(shared.directory))
+		return;
+	shared.cleaner = -1;
+	if (pipe2(ends, O_CLOEXEC) == 0) {
+		shared.cleaner = start_script(CLEAN_UP_AT_EOF, ends[0]);
+		shared.lifeline = ends[1];
+		close(ends[0]);
+	}
+	if (shared.cleaner < 0) {
+		rmdir(shared.directory);
+		return;
+	}
+	(void)atexit(await_cleaner);
+	/* ssh uses the first value of an option, so those in CAIRN_SSH take precedence. */
+	if (asprintf(&command,
+		     "%s -o ControlMaster=auto -o ControlPath=%s/%%C -o ControlPersist=60 "
+		     "-o ConnectTimeout=60 -o ServerAliveInterval=20",
+		     user_command(), shared.directory) < 0)
+		output_no_memory();
+	setenv("CAIRN_SSH", command, 1);
+	free(command);
+}
+
+void ssh_disconnect(void)
+{
+	pid_t pid = shared.cleaner > 0 ? start_script(DISCONNECT, PROCESS_NULL) : 0;
+
+	if (pid > 0)
+		(void)process_wait(pid);
+}
