@@ -48,6 +48,12 @@ void sim_loss_rollback(struct sim *s, uint8_t node, bool is_noticed)
 	struct sim_loss *loss = &s->loss;
 
 	loss->has_rolled_back = true;
+	loss->is_cold = true;
+	loss->cold_ns = SIM_NEVER;
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		loss->is_cold &= !s->node[n].up;
+	for (uint32_t group = 0; group < SIM_GROUPS_MAX; group++)
+		loss->cold_elections[group] = sim_raft_elections_of(s->rafts, group);
 	loss->is_possible |= !is_noticed && !s->plan.lossy_disks;
 	loss->node[node] = (struct sim_loss_node) { .rolled_back = s->node[node].incarnation };
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
@@ -105,6 +111,21 @@ static bool is_possible(const struct sim *s)
 				       s->loss.has_rolled_back && rolled_back(s) != 0);
 }
 
+/*
+ * After a power failure, the first election and a Hermes restart wait for the other nodes. A loss
+ * within that wait is a violation, unless no intact disk was left or a clock ran wrong.
+ */
+static bool is_too_early(const struct sim *s, uint32_t group)
+{
+	const struct sim_loss *loss = &s->loss;
+
+	if (!loss->is_cold || s->at_risk || s->injected[SCRIPT_clock] != 0 ||
+	    s->now_ns - min_u64(s->now_ns, loss->cold_ns) >= s->plan.service.recover_ns / 10 * 9)
+		return false;
+	return group == SIM_NONE ||
+	       sim_raft_elections_of(s->rafts, group) <= loss->cold_elections[group] + 1;
+}
+
 static void begin(struct sim *s, uint32_t group, uint8_t resumed, const char *why)
 {
 	sim_trace(s, "the usual invariants end: %s", why);
@@ -115,7 +136,7 @@ static void begin(struct sim *s, uint32_t group, uint8_t resumed, const char *wh
 
 bool sim_loss_explains(struct sim *s, uint8_t node, uint32_t group)
 {
-	if (is_possible(s) && !s->loss.has_begun && !s->violated)
+	if (is_possible(s) && !s->loss.has_begun && !s->violated && !is_too_early(s, group))
 		begin(s, group, sim_bit(node),
 		      "a Raft group continues without a lost entry or vote");
 	return s->loss.has_begun;
@@ -132,7 +153,7 @@ static void look_exposure(struct sim *s, uint8_t node, const struct view *v)
 		return;
 	for (uint16_t shard = 0; shard < s->plan.shards; shard++)
 		is_verified |= !sim_damage_is_pending(s, node, shard);
-	if (!is_verified)
+	if (!is_verified || is_too_early(s, SIM_NONE))
 		return;
 	s->loss.is_exposed = true;
 	s->loss.exposed_epoch = v->epoch;
@@ -158,6 +179,7 @@ void sim_loss_poll(struct sim *s, uint8_t node)
 
 	if (s->is_disaster)
 		return;
+	loss->cold_ns = min_u64(loss->cold_ns, s->now_ns);
 	track_memory(s, node, m);
 	look_exposure(s, node, &m->view);
 	loss->is_possible &= rolled_back(s) != 0;

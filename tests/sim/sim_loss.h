@@ -9,6 +9,7 @@
 #define CAIRN_TESTS_SIM_SIM_LOSS_H
 
 #include "tests/sim/sim_acked.h"
+#include "tests/sim/sim_raft.h"
 
 /* What a serving member had in its memory at one time. */
 struct sim_loss_memory {
@@ -36,6 +37,10 @@ struct sim_loss {
 	bool is_exposed;      /* Hermes has served from rolled-back disks alone */
 	bool has_begun;
 	uint32_t exposed_epoch;
+	/* After a rollback with all nodes down: the first poll since, and the elections until then.
+	 */
+	bool is_cold;
+	uint64_t cold_ns, cold_elections[SIM_GROUPS_MAX];
 	uint32_t group;	 /* the Raft group that showed the loss; SIM_NONE: none did */
 	uint8_t resumed; /* bitmap of the nodes from which the cluster resumed; 0: unknown */
 	struct sim_loss_node node[NODES_MAX];

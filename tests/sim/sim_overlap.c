@@ -148,7 +148,8 @@ uint64_t sim_overlap_draw(struct sim *s)
 		draw_blackout(s, victim);
 		return SIM_NEVER;
 	}
-	if (b->faults_left == 0 && rng_chance(r, s->plan.overlap.lost_tail_ppm / 2)) {
+	if (b->faults_left == 0 && membership_supports(&s->service.newest, FEATURE_LOSS_EVIDENCE) &&
+	    rng_chance(r, s->plan.overlap.lost_tail_ppm)) {
 		uint64_t ahead_ns = election_ns * rng_range(r, 5, 12);
 
 		/* The writes until the blackout miss a minority, unless the victim is a witness. */

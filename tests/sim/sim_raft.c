@@ -118,6 +118,11 @@ uint64_t sim_raft_elections(const struct sim_rafts *rafts)
 	return sum;
 }
 
+uint64_t sim_raft_elections_of(const struct sim_rafts *rafts, uint32_t group)
+{
+	return rafts->group[group].elections;
+}
+
 uint32_t sim_raft_counts_on(const struct sim_rafts *rafts, uint8_t node)
 {
 	for (uint32_t i = SIM_GROUP_VIEW + 1; i < rafts->count; i++) {

@@ -112,5 +112,6 @@ uint32_t sim_raft_term(const struct sim_rafts *rafts, uint32_t group, uint64_t i
 uint64_t sim_raft_held(const struct sim_rafts *rafts, uint32_t group, uint8_t node);
 uint64_t sim_raft_committed(const struct sim_rafts *rafts, uint32_t group);
 uint64_t sim_raft_elections(const struct sim_rafts *rafts);
+uint64_t sim_raft_elections_of(const struct sim_rafts *rafts, uint32_t group);
 
 #endif

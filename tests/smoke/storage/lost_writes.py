@@ -6,8 +6,8 @@ follows "Acknowledged writes were lost" in docs/operations/disaster-recovery.md.
 import glob
 import os
 import pathlib
-import re
 import shutil
+import socket
 import subprocess
 import sys
 import time
@@ -66,7 +66,7 @@ def start(lab, *nodes):
 
 def cut_power(lab):
     """A reboot changes the boot ID, and empties the runtime directories."""
-    runtimes = [os.path.dirname(socket) for socket in lab.description()["control"]]
+    runtimes = [os.path.dirname(control) for control in lab.description()["control"]]
     lab.ctl("lab", "kill", "all", code=0)
     boot = pathlib.Path("/proc/sys/kernel/random/boot_id").read_text().strip()
     for node, runtime in enumerate(runtimes):
@@ -98,11 +98,17 @@ def lose_tail(lab, node, marker):
 
 def await_alarm(lab):
     for node in range(3):
-        until(lambda: ALARM in lab.ctl("health", *lab.socket(node)).out, 60,
+        until(lambda: ALARM in lab.ctl("health", *lab.socket(node)).err, 60,
               f"node {node} reports the alarm")
         expect(lab.ctl("health", *lab.socket(node)).code != 0, f"node {node} is not healthy")
     until(lambda: lab.state(1) == "EVIDENCE", 30, "status shows the node")
     expect(lab.metric("cairn_cluster_writes_lost") == 1, "the metric is set")
+
+
+def free_port():
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
+        s.bind(("127.0.0.1", 0))
+        return s.getsockname()[1]
 
 
 def export_copy(lab, logs):
@@ -112,8 +118,8 @@ def export_copy(lab, logs):
     for log in logs.glob("stream-*.wal"):
         shutil.copy(log, copy / "data")
     config, cluster = copy / "node.toml", lab.description()["cluster"]
-    port = re.search(r"^port = (\d+)", path(lab, 1, "node.toml").read_text(), re.M)[1]
-    config.write_text(COPY_CONFIG.format(copy=copy, cluster=cluster, port=int(port) + 64))
+    port = free_port()
+    config.write_text(COPY_CONFIG.format(copy=copy, cluster=cluster, port=port))
     util(lab, "recover", "--unsafe", "--outdated", "--no-copy", "--yes", "--config", config, code=0)
     with open(copy / "data" / "stream-0.wal", "rb") as f:
         recovered = f"{int.from_bytes(f.read(32)[24:], 'little'):016x}"
@@ -121,10 +127,14 @@ def export_copy(lab, logs):
     with open(copy / "cairnd.log", "w") as log:
         daemon = subprocess.Popen([os.path.join(lab.bin, "cairnd"), "-c", config], stderr=log)
     try:
-        socket = ("--socket", copy / "run" / "cairnd.sock")
-        until(lambda: lab.ctl("kv", "count", *socket).code == 0, 60, "the copy serves")
-        return subprocess.run([lab.ctl_path, "kv", "export", *socket], capture_output=True,
-                              text=True, timeout=60, check=True).stdout
+        control = ("--socket", copy / "run" / "cairnd.sock")
+        until(lambda: daemon.poll() is not None or lab.ctl("health", *control).code in (0, 8), 60,
+              "the copy serves")
+        expect(daemon.poll() is None, f"the copy runs: {(copy / 'cairnd.log').read_text()}")
+        done = subprocess.run([lab.ctl_path, "kv", "export", "--endpoints", f"127.0.0.1:{port}"],
+                              capture_output=True, text=True, timeout=60, check=False)
+        expect(done.returncode == 0, f"the export: {done}")
+        return done.stdout
     finally:
         daemon.terminate()
         daemon.wait()
@@ -149,7 +159,7 @@ def lose_writes(lab):
 
 def test(build, _):
     with Lab(build) as lab:
-        lab.up("--wal-bytes", "16MiB", "--keys", 20000, "--workers", 1)
+        lab.up("--wal-bytes", "16MiB", "--keys", 20000, "--workers", 1, "--shards", 1)
         config, log = path(lab, 1, "node.toml"), path(lab, 1, "data", "stream-0.wal")
         expect("CAIRN-0179" in util(lab, "rejoin", "--config", config, code=5), "no rejoin yet")
         lose_writes(lab)

@@ -510,6 +510,56 @@ static void lost_tail_is_given_again(void **state)
 	assert_int_equal(raft_match(core(0), 1), raft_last(core(0)));
 }
 
+/* Commits three entries, and returns the last index. Node 1 then hears only from the test. */
+static uint64_t commit_and_isolate(void)
+{
+	start_three();
+	rig_lead(0);
+	for (uint32_t i = 0; i < 3; i++)
+		rig_propose(0, "x");
+	rig_run(2 * HEARTBEAT);
+	rig_isolate(1);
+	assert_int_equal(raft_commit(core(1)), raft_last(core(1)));
+	return raft_last(core(1));
+}
+
+/* A later leader has another entry at a committed index: the follower keeps its log, and stops. */
+static void contradicted_follower_stops(void **state)
+{
+	uint64_t last = commit_and_isolate();
+	uint32_t term = raft_term(core(1));
+
+	(void)state;
+	entry(1, 2, term + 1, last - 2, term, term); /* a retransmission contradicts nothing */
+	assert_false(raft_has_diverged(core(1)));
+	entry(1, 2, term + 1, last - 2, term, term + 1);
+	assert_true(raft_has_diverged(core(1)));
+	entry(1, 2, term + 1, last, term, term + 1);
+	rig_heal();
+	rig_crash(0);
+	rig_run(8 * ELECTION);
+	assert_int_equal(raft_last(core(1)), last);
+	assert_int_equal(rig_leader(), RAFT_NODE_NONE); /* it neither votes nor stands */
+}
+
+static void contradicting_snapshot_stops(void **state)
+{
+	uint64_t last = commit_and_isolate();
+	uint8_t conf[RAFT_CONF_BYTES];
+	struct raft_message m = { .type = RAFT_SNAPSHOT,
+				  .term = raft_term(core(1)) + 1,
+				  .index = last - 1,
+				  .log_term = raft_term(core(1)) + 1,
+				  .id = ++round_next,
+				  .payload = conf,
+				  .payload_bytes = sizeof(conf) };
+
+	(void)state;
+	raft_conf_encode(conf, raft_conf(core(1)));
+	rig_message(1, 2, &m);
+	assert_true(raft_has_diverged(core(1)));
+}
+
 /*
  * R30: a voter that has lost what its log goes on from elects who has everything; it does not
  * stand, and what it would take is no copy.
@@ -893,6 +943,8 @@ int main(void)
 		cmocka_unit_test_teardown(append_aba, done),
 		cmocka_unit_test_teardown(backtracks_by_terms, done),
 		cmocka_unit_test_teardown(lost_tail_is_given_again, done),
+		cmocka_unit_test_teardown(contradicted_follower_stops, done),
+		cmocka_unit_test_teardown(contradicting_snapshot_stops, done),
 		cmocka_unit_test_teardown(void_voter_votes, done),
 		cmocka_unit_test_teardown(void_voter_tells, done),
 		cmocka_unit_test_teardown(void_candidate_gives_up, done),
