@@ -133,6 +133,7 @@ unit_tests = [
   {'name': 'membership_address', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_confirm', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_change', 'deps': replication_dep, 'rigs': ['membership']},
+  {'name': 'membership_version', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_voters', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'txn', 'deps': client_core_dep, 'rigs': ['txn']},
   {'name': 'lease', 'deps': client_core_dep, 'rigs': ['txn']},

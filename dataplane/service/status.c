@@ -115,6 +115,7 @@ static struct control_peer control_peer_of(const struct view_service *s, uint8_t
 		.release = links_refuses(s->links, node) ? s->links->outdated_release[node]
 							 : version_release_of(m, node),
 		.outdated = links_refuses(s->links, node) || version_refuses(m, node),
+		.version_logged = version_logged_at(m, node),
 		.usage = p->usage,
 	};
 }

@@ -34,6 +34,7 @@ struct control_peer {
 	bool unverified; /* a Hermes member that is still comparing its disk with the others */
 	uint8_t release; /* enum release that it last announced */
 	bool outdated;	 /* it is refused because of that release */
+	uint8_t version_logged; /* see version_logged_at */
 	struct membership_usage usage;
 };
 

@@ -324,6 +324,23 @@ static void set(json_t *object, const char *name, json_t *value)
 	must(json_object_set_new(object, name, value) == 0);
 }
 
+const char *cluster_release_text(const struct cluster_look *look, uint8_t node)
+{
+	const struct membership_state *s = cluster_agreed(look);
+	uint8_t release = look->service->peer[node].release;
+
+	/* Only a HELLO identifies an older release, and a Hermes witness sends none. */
+	if (release == RELEASE_0_3_0 && s->engine == ENGINE_HERMES &&
+	    s->node[node].want == WANT_WITNESS)
+		return "0.3.0 or earlier";
+	return release_name(release);
+}
+
+static json_t *version_json(uint8_t version)
+{
+	return version == RELEASE_UNKNOWN ? json_null() : json_string(release_name(version));
+}
+
 static void member_measures(const struct cluster_look *look, uint8_t node, json_t *o)
 {
 	const struct control_status *s = look->service;
@@ -339,7 +356,8 @@ static void member_measures(const struct cluster_look *look, uint8_t node, json_
 	set(o, "slow", json_boolean(peer->slow));
 	set(o, "release",
 	    peer->release == RELEASE_UNKNOWN ? json_null()
-					     : json_string(release_name(peer->release)));
+					     : json_string(cluster_release_text(look, node)));
+	set(o, "version_logged", version_json(peer->version_logged));
 	set(o, "joined", json_boolean(self ? s->health.joined : peer->joined));
 	set(o, "epoch", json_integer(self ? s->health.epoch : peer->epoch));
 	/* What the view leader knows of its log there; nobody else knows. */
@@ -442,14 +460,18 @@ uint8_t cluster_version_holders(const struct cluster_look *look)
 static void set_version(const struct cluster_look *look, json_t *o)
 {
 	json_t *holders = json_array();
+	uint8_t logged = RELEASE_UNKNOWN;
 
-	for (uint8_t n = 0; n < NODES_MAX; n++)
+	for (uint8_t n = 0; n < NODES_MAX && cluster_known(look); n++) {
 		if (cluster_in(cluster_version_holders(look), n))
 			json_array_append_new(holders, json_integer(n));
+		logged = (uint8_t)max_u32(logged, look->service->peer[n].version_logged);
+	}
 	set(o, "version",
 	    cluster_known(look)
 		    ? json_string(release_name(membership_version(cluster_agreed(look))))
 		    : json_null());
+	set(o, "version_logged", version_json(logged));
 	set(o, "version_held_by", holders);
 }
 

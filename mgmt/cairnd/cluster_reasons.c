@@ -288,7 +288,7 @@ static void tell_outdated(const struct cluster_look *look, const struct reasons 
 			continue;
 		tell(r, PROBLEM_OUTDATED_NODE,
 		     "%s is refused: it runs release %s, but %s or later is required",
-		     cluster_node_text(s, n, name), release_name(p->release),
+		     cluster_node_text(s, n, name), cluster_release_text(look, n),
 		     release_name(p->release < RELEASE_OLDEST_PEER ? membership_version(s)
 								   : RELEASE_CURRENT));
 	}

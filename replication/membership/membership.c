@@ -311,6 +311,7 @@ void membership_show_state(struct membership *m, const struct membership_event *
 	}
 	g.conf = *raft_conf(m->raft);
 	g.state = *s;
+	version_adapt_state(ev->message, &g.state);
 	membership_send(a, membership_bit(ev->from), MEMBERSHIP_GRANT, m->grant_out,
 			membership_grant_encode(m->grant_out, &g));
 }

@@ -205,6 +205,7 @@ struct membership {
 	uint8_t usage_out[USAGE_BYTES];
 	uint64_t peer_seq[NODES_MAX];
 	uint8_t announced[NODES_MAX]; /* see version_release_of */
+	uint8_t logged[NODES_MAX];    /* see version_logged_at */
 	uint32_t peer_disk_id[NODES_MAX];
 	uint32_t peer_down[NODES_MAX];		  /* incarnations up to it are known to be over */
 	struct membership_report last[NODES_MAX]; /* reports, as they came */

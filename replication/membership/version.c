@@ -3,6 +3,8 @@
 
 #include "replication/membership/membership_priv.h"
 
+#define LOGGED_SHIFT 8u /* of the sender's version_logged in a message ID */
+
 uint8_t membership_version(const struct membership_state *s)
 {
 	return s->version != 0 ? s->version : RELEASE_0_3_0;
@@ -20,9 +22,21 @@ uint8_t version_logged(const struct membership *m)
 	return (uint8_t)max_u32(membership_version(&m->agreed), membership_version(&m->latest));
 }
 
+uint8_t version_logged_at(const struct membership *m, uint8_t node)
+{
+	if (node == m->config.node)
+		return version_logged(m);
+	return m->announced[node] != RELEASE_UNKNOWN ? m->logged[node] : RELEASE_UNKNOWN;
+}
+
+static bool is_older(const struct membership *m, uint8_t node, uint8_t version)
+{
+	return m->announced[node] != RELEASE_UNKNOWN && m->announced[node] < version;
+}
+
 bool version_refuses(const struct membership *m, uint8_t node)
 {
-	return m->announced[node] != RELEASE_UNKNOWN && m->announced[node] < version_logged(m);
+	return is_older(m, node, version_logged(m));
 }
 
 static bool carries_release(const struct raft_message *message)
@@ -30,43 +44,81 @@ static bool carries_release(const struct raft_message *message)
 	return message->type == MEMBERSHIP_QUESTION || message->type == MEMBERSHIP_REPORT;
 }
 
+/* The message ID holds two releases. Release 0.3.0 sends zero for both. */
+static uint8_t release_in(const struct raft_message *message, uint32_t shift)
+{
+	return (uint8_t)max_u32((uint8_t)(message->id >> shift), RELEASE_0_3_0);
+}
+
 /*
- * The latest message decides, whatever its incarnation, because a reformatted disk starts again at
- * 1. But an outdated stranger, clone or delayed message must not get a running node refused.
+ * Returns the oldest release that may send or receive the message. Raft messages pass until a raise
+ * is committed, because an older leader may have to truncate it. A node that never receives the
+ * long state never acknowledges it, and cannot be elected once it is committed.
+ */
+static uint8_t release_needed(const struct membership *m, const struct raft_message *message)
+{
+	uint32_t bytes =
+		message->type == RAFT_APPEND ? message->entry.bytes : message->payload_bytes;
+
+	if (message->type < RAFT_TYPE_USER && bytes < MEMBERSHIP_STATE_BYTES)
+		return membership_version(&m->agreed);
+	return version_logged(m);
+}
+
+/*
+ * The latest message decides the sender's release, whatever its incarnation, because a reformatted
+ * disk starts again at 1. If the node is alive with a current release, a message with an older one
+ * is delayed or comes from a clone, and changes nothing.
  */
 bool version_admits(struct membership *m, const struct membership_event *ev)
 {
-	uint8_t from = ev->from,
-		release = (uint8_t)max_u32((uint8_t)ev->message->id, RELEASE_0_3_0);
+	uint8_t from = ev->from, release = release_in(ev->message, 0);
 	bool outdated = release < version_logged(m);
 	bool runs = watch_alive(m, from) && m->peer[from].release >= version_logged(m);
 
 	if (!carries_release(ev->message))
-		return !version_refuses(m, from);
-	if (membership_is_known(m, ev) && !(outdated && runs)) {
+		return !is_older(m, from, release_needed(m, ev->message));
+	if (!membership_is_known(m, ev))
+		return true; /* it takes no part, but may have to learn of its removal */
+	if (!(outdated && runs)) {
 		if (outdated && !version_refuses(m, from))
 			membership_note(m, NOTE_OUTDATED, from, release);
 		m->announced[from] = release;
+		m->logged[from] = release_in(ev->message, LOGGED_SHIFT);
 	}
 	return !outdated;
+}
+
+void version_adapt_state(const struct raft_message *request, struct membership_state *s)
+{
+	if (!release_supports(release_in(request, 0), FEATURE_CLUSTER_VERSION))
+		s->version = 0;
+}
+
+static uint8_t nodes_older_than(const struct membership *m, uint8_t version)
+{
+	uint8_t nodes = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		nodes |= is_older(m, n, version) ? membership_bit(n) : 0;
+	return nodes;
 }
 
 /* Probes and reports still go out, because a node that joins speaks only after it is addressed. */
 void version_finish_step(const struct membership *m, struct membership_actions *a)
 {
-	uint8_t refused = 0;
 	uint32_t kept = 0;
 
-	for (uint8_t n = 0; n < NODES_MAX && a->count != 0; n++)
-		refused |= version_refuses(m, n) ? membership_bit(n) : 0;
 	for (uint32_t i = 0; i < a->count; i++) {
 		struct membership_action *action = &a->list[i];
+		struct raft_message *message = &action->message;
 		bool sends = action->kind == MEMBERSHIP_ACTION_SEND;
 
-		if (sends && carries_release(&action->message))
-			action->message.id = version_release_of(m, m->config.node);
+		if (sends && carries_release(message))
+			message->id = version_release_of(m, m->config.node) |
+				      (uint64_t)version_logged(m) << LOGGED_SHIFT;
 		else if (sends)
-			action->to &= (uint8_t)~refused;
+			action->to &= (uint8_t)~nodes_older_than(m, release_needed(m, message));
 		if (sends && action->to == 0)
 			continue;
 		if (kept != i)

@@ -18,15 +18,21 @@ uint8_t version_release_of(const struct membership *m, uint8_t node);
 /* Returns the newest version in this node's state or log, whether or not it is committed. */
 uint8_t version_logged(const struct membership *m);
 
+/* Returns the version_logged in the node's last probe or report, or RELEASE_UNKNOWN. */
+uint8_t version_logged_at(const struct membership *m, uint8_t node);
+
 /* Returns whether the node's release is older than version_logged. */
 bool version_refuses(const struct membership *m, uint8_t node);
 
 /* ---- for the view service -------------------------------------------------------------------- */
 
-/* Notes the release that the message announces. Returns false if its sender is refused. */
+/* Notes the release that the message announces. Returns false if the message is refused. */
 bool version_admits(struct membership *m, const struct membership_event *ev);
 
-/* Adds this node's release to its probes and reports, and sends refused nodes no Raft messages. */
+/* Reduces a state to what the sender of this probe or report can decode. */
+void version_adapt_state(const struct raft_message *request, struct membership_state *s);
+
+/* Adds this node's release to its probes and reports, and withholds messages from refused nodes. */
 void version_finish_step(const struct membership *m, struct membership_actions *a);
 
 /*

@@ -6,8 +6,9 @@
  *   0  u64 seq     8  u64 revision   16  u64 sent_ns   24  u64 disk_ns   32  u32 epoch
  *  36  u32 rtt_us, by node           64  u8 flags (REPORT_*)  65 seen  66 stuck  67 heard
  *  68  raft_nodes   69  part, 3 bytes (usage.c)
- *  The index field of the Raft message holds raft_voters, and its id field holds the sender's
- *  release. Release 0.3.0 sends zero there, and ignores the field. So does a QUESTION.
+ *  The index field of the Raft message holds raft_voters. In a REPORT and in a QUESTION, the low
+ *  byte of the id field holds the sender's release, and the next byte its version_logged. Release
+ *  0.3.0 sends zero in that field and ignores it.
  * GRANT (40 bytes, plus the state if there is one)
  *   0  u64 seq     8  u64 sent_ns    16  u64 conf_index      24  u32 floor   28  conf, 4 bytes
  *  32  u8 flags (GRANT_*)            33  3 zero bytes        36  u32 lease_us

@@ -68,7 +68,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'log', 'worker_watch', 'integrity', '
   'netdev_memif', 'pace', 'pieces', 'plan', 'raft', 'raft_conf', 'raft_crowded',
   'raft_lease', 'raft_old_copy', 'raft_order', 'raft_shard', 'raft_shard_delete',
   'raft_shard_session', 'raft_shard_story', 'raft_shard_void', 'raft_snapshot', 'raft_throttle',
-  'raft_tiebreaker', 'membership_voters', 'membership_trust', 'raft_suspect',
+  'raft_tiebreaker', 'membership_version', 'membership_voters', 'membership_trust', 'raft_suspect',
   'service_release',
   'raft_snapshot_deletes',
   'raft_witness', 'record', 'replica', 'salvage', 'scan', 'scrub', 'service', 'service_late',

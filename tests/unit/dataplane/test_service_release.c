@@ -59,12 +59,14 @@ static void version_waits_for_every_node(void **state)
 	turn(1000 * MS);
 	assert_int_equal(version(1), RELEASE_0_3_0); /* node 0 may have been downgraded since */
 	assert_int_equal(marked_logs(1) + marked_logs(2), 0);
+	assert_int_equal(seen_by(1, 2).version_logged, RELEASE_0_3_0);
 	start(0, 0);
 	await(0x7);
 	turn(100 * MS);
 	for (uint8_t n = 0; n < 3; n++) {
 		assert_int_equal(version(n), RELEASE_CURRENT);
 		assert_int_equal(membership_installed(service(n))->version, RELEASE_CURRENT);
+		assert_int_equal(seen_by(1, n).version_logged, RELEASE_CURRENT);
 		assert_int_equal(marked_logs(n), rig.workers);
 		expect_all(n, "x");
 	}

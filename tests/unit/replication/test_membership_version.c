@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Nodes of release 0.3.0 around a raise of the cluster version. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "replication/membership/version.h"
+#include "tests/unit/replication/membership_rig.h"
+
+#define SECOND (1000 * RIG_MS)
+
+static void start_as(struct rig *r, uint8_t node, uint8_t release)
+{
+	r->config.release = release;
+	rig_start(r, node);
+	r->config.release = RELEASE_CURRENT;
+}
+
+static uint8_t after(uint32_t node)
+{
+	return (uint8_t)((node + 1) % 3);
+}
+
+static struct rig *start_old_cluster(enum membership_engine engine)
+{
+	struct rig *r = rig_prepare(3, 0, engine);
+
+	r->lives = true;
+	r->config.release = RELEASE_0_3_0;
+	rig_found(r);
+	assert_true(rig_until(r, rig_members, 0x7, 5 * SECOND));
+	return r;
+}
+
+static void upgrade(struct rig *r, uint8_t node)
+{
+	rig_stop(r, node);
+	start_as(r, node, RELEASE_CURRENT);
+}
+
+static uint8_t logged(const struct rig *r, uint8_t node)
+{
+	return version_logged(r->node[node].service);
+}
+
+static bool leader_logged_raise(struct rig *r, uint32_t unused)
+{
+	(void)unused;
+	return rig_leader(r) != RAFT_NODE_NONE && logged(r, rig_leader(r)) == RELEASE_CURRENT;
+}
+
+static bool has_started(struct rig *r, uint32_t node)
+{
+	return membership_self(r->node[node].service) == LIFE_KNOWN;
+}
+
+/*
+ * Only the leader logs the raise, and the node after it is then downgraded. All links are left cut,
+ * except from that node to the leader. Returns the leader.
+ */
+static uint8_t interrupt_raise(struct rig *r)
+{
+	uint8_t raiser, old;
+
+	for (uint8_t n = 0; n < 3; n++)
+		upgrade(r, n);
+	assert_true(rig_until(r, leader_logged_raise, 0, 5 * SECOND));
+	raiser = rig_leader(r);
+	old = after(raiser);
+	r->packets = 0;
+	rig_isolate(r, raiser, true);
+	r->cut[old][raiser] = false;
+	rig_kill(r, old);
+	start_as(r, old, RELEASE_0_3_0);
+	assert_true(rig_until(r, has_started, old, SECOND));
+	rig_isolate(r, after(old), true);
+	rig_run(r, SECOND);
+	assert_true(version_refuses(r->node[raiser].service, old));
+	return raiser;
+}
+
+static void old_leader_truncates_an_uncommitted_raise(void **state)
+{
+	struct rig *r = start_old_cluster(ENGINE_RAFT);
+	uint8_t raiser = interrupt_raise(r), old = after(raiser);
+	struct membership_command lead = { .verb = VERB_TRANSFER, .node = old };
+
+	(void)state;
+	rig_cut(r, old, after(old), false);
+	rig_run(r, SECOND);
+	assert_int_equal(rig_command(r, old, lead), COMMAND_DONE);
+	rig_run(r, SECOND);
+	rig_cut(r, raiser, old, false);
+	rig_run(r, SECOND);
+	assert_int_equal(rig_leader(r), old);
+	assert_int_equal(raft_leader(membership_raft(r->node[raiser].service)), old);
+	assert_int_equal(logged(r, raiser), RELEASE_0_3_0);
+	rig_destroy(r);
+}
+
+static bool follows_raiser(struct rig *r, uint32_t raiser)
+{
+	return raft_leader(membership_raft(r->node[after(raiser)].service)) == raiser;
+}
+
+static void old_follower_never_receives_the_raise(void **state)
+{
+	struct rig *r = start_old_cluster(ENGINE_RAFT);
+	uint8_t raiser = interrupt_raise(r), old = after(raiser);
+
+	(void)state;
+	rig_cut(r, raiser, old, false);
+	assert_true(rig_until(r, follows_raiser, raiser, 5 * SECOND));
+	rig_run(r, SECOND);
+	assert_int_equal(logged(r, raiser), RELEASE_CURRENT);
+	assert_int_equal(logged(r, old), RELEASE_0_3_0);
+	assert_int_equal(version_logged_at(r->node[old].service, raiser), RELEASE_CURRENT);
+	rig_destroy(r);
+}
+
+static void old_node_learns_of_its_removal(void **state)
+{
+	struct rig *r = start_old_cluster(ENGINE_HERMES);
+	struct membership_command remove = { .verb = VERB_REMOVE, .node = 2 };
+
+	(void)state;
+	for (uint8_t n = 0; n < 2; n++) {
+		upgrade(r, n);
+		rig_run(r, 3 * SECOND);
+	}
+	rig_kill(r, 2);
+	assert_true(rig_until(r, rig_members, 0x3, 5 * SECOND));
+	assert_int_equal(rig_command(r, 0, remove), COMMAND_DONE);
+	rig_run(r, SECOND);
+	assert_int_equal(membership_version(rig_newest(r)), RELEASE_CURRENT);
+	start_as(r, 2, RELEASE_0_3_0);
+	rig_run(r, SECOND);
+	assert_int_equal(membership_state(r->node[2].service)->node[2].want, WANT_NONE);
+	assert_int_equal(logged(r, 2), RELEASE_0_3_0); /* it got the short encoding */
+	rig_destroy(r);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(old_leader_truncates_an_uncommitted_raise),
+		cmocka_unit_test(old_follower_never_receives_the_raise),
+		cmocka_unit_test(old_node_learns_of_its_removal),
+	};
+
+	return cmocka_run_group_tests_name("membership_version", tests, NULL, NULL);
+}
