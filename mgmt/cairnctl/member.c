@@ -49,6 +49,12 @@ static bool is_to_go_out(const json_t *member)
 	       json_is_true(json_object_get(member, "drained"));
 }
 
+/* Releases before 0.4.0 do not report the field, so only an explicit false counts. */
+static bool is_to_be_removed(const json_t *member)
+{
+	return !json_is_false(json_object_get(member, "leaving"));
+}
+
 /* ---- commands -------------------------------------------------------------------------------- */
 
 struct change {
@@ -131,7 +137,7 @@ int member_undrain(const struct ctl_call *call)
 
 int member_remove(const struct ctl_call *call)
 {
-	static const struct change removal = { "remove", is_gone, NULL,
+	static const struct change removal = { "remove", is_gone, is_to_be_removed,
 					       "node '%s' will be removed permanently", "removed" };
 	int rc = change_node(call, &removal);
 

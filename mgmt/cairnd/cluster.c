@@ -423,6 +423,7 @@ json_t *cluster_members_json(const struct cluster_look *look)
 			      (node->flags & MEMBER_DRAINED) != 0, "leader",
 			      look->service->leader == n);
 		set(o, "incarnation", text_u64(incarnation_of(look, n)));
+		set(o, "leaving", json_boolean(node->flags & MEMBER_LEAVING));
 		set(o, "pending", json_boolean(is_pending(look, n)));
 		set(o, "changing", json_boolean(is_node_changing(look, n)));
 		set(o, "evictions", json_integer(node->evictions));

@@ -67,6 +67,9 @@ static const struct {
 	[NOTE_STOPPED_WAITING] = { "stopped_waiting",
 				   "no longer waiting for %s: this node's disk is now trusted",
 				   true, false },
+	[NOTE_REMOVAL_CANCELLED] = { "removal_cancelled",
+				     "the removal of %s was cancelled: no other member is alive",
+				     true, false },
 	[NOTE_STRAY] = { "stray", "no other address claims to be %s any more", true, false },
 };
 

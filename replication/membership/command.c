@@ -324,6 +324,16 @@ static bool asked_before(const struct membership *m, struct membership_asked *k)
 	return again && s->asked_from != 0 && s->asked_at >= k->command.seen;
 }
 
+/* Notes the command, and each removal that keep_last_resorts has cancelled for it. */
+static void note_command(struct membership *m, const struct membership_state *s,
+			 const struct membership_command *c)
+{
+	membership_note(m, NOTE_COMMAND, c->node, c->verb);
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != c->node && (m->agreed.node[n].flags & ~s->node[n].flags & MEMBER_LEAVING))
+			membership_note(m, NOTE_REMOVAL_CANCELLED, n, 0);
+}
+
 bool command_plan(struct membership *m)
 {
 	for (uint32_t i = 0; i < MEMBERSHIP_COMMANDS; i++) {
@@ -340,7 +350,7 @@ bool command_plan(struct membership *m)
 		code = k->command.verb == VERB_TRANSFER ? do_transfer(m, &k->command)
 							: carry_out(m, &s, &k->command);
 		if (code == COMMAND_DONE)
-			membership_note(m, NOTE_COMMAND, k->command.node, k->command.verb);
+			note_command(m, &s, &k->command);
 		if (code != COMMAND_DONE || k->command.verb == VERB_TRANSFER) {
 			k->decided = true; /* told at the next heartbeat */
 			k->code = code;

@@ -182,6 +182,7 @@ enum membership_note {
 	NOTE_VERSION,	      /* the cluster version was raised to `value` */
 	NOTE_OUTDATED,	      /* node is refused, because it runs the release `value` */
 	NOTE_EVIDENCE, /* node has evidence that the cluster has lost writes */
+	NOTE_REMOVAL_CANCELLED, /* leader: node stays, because another command relies on it */
 	NOTE_COUNT
 };
 

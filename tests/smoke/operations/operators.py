@@ -164,6 +164,16 @@ def countermanded(lab):
     lab.error("CAIRN-0610", 5, "member", "undrain", 2, "--wait", "100s")
     played.close()
 
+    played = play(lab)
+
+    def kept(p):  # a last resort goes on serving while it is leaving
+        p.members[2] = dict(member(2), leaving=p.looks <= 2)
+        p.revision = 6 + (p.looks > 2)
+
+    played.story = kept
+    lab.error("CAIRN-0610", 5, "member", "remove", 2, "--yes", "--wait", "100s")
+    played.close()
+
     for last in ("gone", "LEAVING"):
         played = play(lab)
 

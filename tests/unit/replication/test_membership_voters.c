@@ -322,7 +322,9 @@ static void test_removal_ends_although_the_lost_member_returns(void **state)
 	rig_kill(r, 0);
 	assert_true(rig_until(r, node_1_serves, 0x3, 5 * SECOND));
 	rig_run(r, SECOND);
+	assert_int_equal(r->node[1].notes[NOTE_REMOVAL_CANCELLED], 0);
 	assert_int_equal(rig_command(r, 1, remove), COMMAND_DONE);
+	assert_int_equal(r->node[1].notes[NOTE_REMOVAL_CANCELLED], 1);
 	rig_start(r, 0);
 	rig_run(r, 3 * SECOND);
 	assert_true(node_1_serves(r, 0x2));
