@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <linux/futex.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -51,6 +53,28 @@ bool liveness_is_held(const struct control_liveness *l, uint16_t worker, int32_t
 void liveness_revoke(struct control_liveness *l)
 {
 	atomic_store(&l->held, 0);
+}
+
+/*
+ * All formats share the fields up to started_ns. A gateway compares that field with its store's at
+ * every read, so clearing it also stops the gateway of another release.
+ */
+void liveness_revoke_file(int fd)
+{
+	struct control_region *old;
+	struct stat st;
+
+	if (fstat(fd, &st) < 0 || st.st_size < (off_t)offsetof(struct control_region, status_seq))
+		return;
+	old = mmap(NULL, sizeof(*old), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	if (old == MAP_FAILED)
+		return;
+	if (old->format == CONTROL_FORMAT && old->bytes == sizeof(*old) &&
+	    st.st_size == (off_t)sizeof(*old))
+		liveness_revoke(&old->liveness);
+	else
+		__atomic_store_n(&old->started_ns, 0, __ATOMIC_SEQ_CST);
+	munmap(old, sizeof(*old));
 }
 
 bool liveness_retire(struct control_liveness *l, atomic_uint *retired)

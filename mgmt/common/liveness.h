@@ -50,6 +50,9 @@ bool liveness_is_held(const struct control_liveness *l, uint16_t worker, int32_t
 /* Makes liveness_is_held return false. Call it before announcing that the dataplane has ended. */
 void liveness_revoke(struct control_liveness *l);
 
+/* Stops the direct reads that rely on the control region in this file, whatever its format. */
+void liveness_revoke_file(int fd);
+
 /* ---- cairnd ---------------------------------------------------------------------------------- */
 
 /* One owner, but for the two flags. */

@@ -39,23 +39,15 @@ static void report(const char *reason)
 
 void node_store_revoke_previous(const struct node *node)
 {
-	struct control_region *old = MAP_FAILED;
 	char path[CONFIG_PATH_BYTES + 32];
-	struct stat st;
 
 	config_runtime_path(node->config, CTL_FILE_CONTROL, path);
 	int fd = open(path, O_RDWR | O_CLOEXEC);
 
 	if (fd < 0)
 		return;
-	if (fstat(fd, &st) == 0 && st.st_size >= (off_t)sizeof(*old))
-		old = mmap(NULL, sizeof(*old), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	liveness_revoke_file(fd);
 	close(fd);
-	if (old == MAP_FAILED)
-		return;
-	if (control_valid(old))
-		liveness_revoke(&old->liveness);
-	munmap(old, sizeof(*old));
 }
 
 static bool has_reserved_huge_pages(void)

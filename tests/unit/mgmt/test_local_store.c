@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 #include <linux/futex.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "mgmt/common/liveness.h"
@@ -139,6 +140,31 @@ static void a_replaced_dataplane_is_not_read(void **state)
 	assert_int_equal(read_shards(1), BACKEND_DIRECT_UNAVAILABLE);
 }
 
+/* The file is a copy of the region, so its mutex looks as if the kernel had not released it. */
+static void assert_revocation_stops_reads(uint32_t format, off_t file_bytes)
+{
+	struct text key = { (const uint8_t *)names[0], 1 };
+	int fd = memfd_create("control", MFD_CLOEXEC);
+
+	control.format = format;
+	control.bytes = (uint32_t)file_bytes;
+	control.started_ns = mapping.offer.started_ns = 7;
+	assert_int_equal(local_store_read(&local, &control, &key, 1), BACKEND_DIRECT_OK);
+	assert_int_equal(write(fd, &control, (size_t)file_bytes), file_bytes);
+	liveness_revoke_file(fd);
+	assert_int_equal(pread(fd, &control, (size_t)file_bytes, 0), file_bytes);
+	assert_int_equal(local_store_read(&local, &control, &key, 1), BACKEND_DIRECT_UNAVAILABLE);
+	close(fd);
+}
+
+static void the_next_dataplane_revokes_any_format(void **state)
+{
+	(void)state;
+	assert_revocation_stops_reads(CONTROL_FORMAT - 1, sizeof(control));
+	assert_revocation_stops_reads(CONTROL_FORMAT - 1, sizeof(control) / 2);
+	assert_revocation_stops_reads(CONTROL_FORMAT, sizeof(control));
+}
+
 /* Both workers still hold their mutexes, as if they had been descheduled. */
 static void a_node_that_announces_its_end_is_not_read(void **state)
 {
@@ -172,6 +198,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_replaced_dataplane_is_not_read, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(a_node_that_announces_its_end_is_not_read, set_up,
+						tear_down),
+		cmocka_unit_test_setup_teardown(the_next_dataplane_revokes_any_format, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(the_sequence_record_is_not_read, set_up, tear_down),
 	};
