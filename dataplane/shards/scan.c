@@ -34,6 +34,15 @@ static bool matches(const struct wire_message *m, const struct entry *e)
 			      hidden_prefix_bytes(e->blob, e->key_bytes) <= m->key_bytes);
 }
 
+/*
+ * One checksum covers the value and the timestamp. A count reports neither, and reads the value
+ * only for its metadata.
+ */
+static bool depends_on_value(const struct wire_message *m, const struct entry *e)
+{
+	return !(m->flags & WIRE_COUNT) || (e->flags & ENTRY_META);
+}
+
 /* Examines up to `max` keys and reduces *budget. Returns false if the response is full. */
 static bool scan_batch(struct shards *s, struct scan_request *q, uint32_t max, uint32_t *budget)
 {
@@ -53,8 +62,12 @@ static bool scan_batch(struct shards *s, struct scan_request *q, uint32_t max, u
 			integrity_check_name(s->log, e); /* damage must not hide a key */
 			continue;
 		}
-		integrity_check(s->log, e);
-		*budget -= min_u32(*budget, e->value_bytes / VISIT_BYTES);
+		if (depends_on_value(&q->message, e)) {
+			integrity_check(s->log, e);
+			*budget -= min_u32(*budget, e->value_bytes / VISIT_BYTES);
+		} else {
+			integrity_check_name(s->log, e);
+		}
 		overdue = (e->flags & ENTRY_META) &&
 			  replica_left_ms(r, value_of_entry(e), s->base->now_ns) <= 0;
 		if (!scan_add(&q->answer, e, store_index(s->store, e) + 1, overdue)) {

@@ -281,9 +281,10 @@ static uint64_t raft_append_copied(const struct raft *r, const uint64_t value[NO
 			upto = max_u64(upto, value[i]);
 	}
 	for (; upto < quorum; upto++) {
-		raft_entry(r, upto + 1, &e);
+		raft_peek(r, upto + 1, &e);
 		if (e.kind == RAFT_ENTRY_DATA)
 			break;
+		raft_verify_entry(r, &e);
 	}
 	return min_u64(upto, quorum);
 }

@@ -218,24 +218,33 @@ void raft_log_durable(struct raft *r)
 		r->durable++;
 }
 
-/* An entry may stay here for days before a returning follower needs it, so it has a checksum. */
-void raft_entry(const struct raft *r, uint64_t index, struct raft_entry *ret_entry)
+void raft_peek(const struct raft *r, uint64_t index, struct raft_entry *ret_entry)
 {
 	const struct raft_slot *s = raft_log_slot(r, index);
-	const uint8_t *data;
-	bool memory_is_intact;
 
 	must(index > r->base);
 	must(index <= r->last);
-	data = raft_log_data(r, s->offset);
-	memory_is_intact = raft_log_crc(s, data) == load_u32(raft_log_crc_at(r, s));
-	must(memory_is_intact); /* the dataplane reports this expression as damaged memory */
 	*ret_entry = (struct raft_entry) { .index = index,
 					   .term = s->term,
 					   .kind = s->kind,
 					   .flags = s->flags,
 					   .bytes = s->bytes,
-					   .data = data };
+					   .data = raft_log_data(r, s->offset) };
+}
+
+/* An entry may stay here for days before a returning follower needs it, so it has a checksum. */
+void raft_verify_entry(const struct raft *r, const struct raft_entry *peeked)
+{
+	const struct raft_slot *s = raft_log_slot(r, peeked->index);
+	bool memory_is_intact = raft_log_crc(s, peeked->data) == load_u32(raft_log_crc_at(r, s));
+
+	must(memory_is_intact); /* the dataplane reports this expression as damaged memory */
+}
+
+void raft_entry(const struct raft *r, uint64_t index, struct raft_entry *ret_entry)
+{
+	raft_peek(r, index, ret_entry);
+	raft_verify_entry(r, ret_entry);
 }
 
 void raft_hold_log(struct raft *r, bool hold)

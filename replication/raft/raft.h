@@ -211,6 +211,13 @@ uint64_t raft_wants_compact(const struct raft *r);
 void raft_entry(const struct raft *r, uint64_t index, struct raft_entry *ret_entry);
 uint64_t raft_entry_seq(const struct raft *r, uint64_t index);
 
+/*
+ * raft_entry verifies the entry's checksum. A search uses raft_peek, which does not, and calls
+ * raft_verify_entry for the entries that it acts on.
+ */
+void raft_peek(const struct raft *r, uint64_t index, struct raft_entry *ret_entry);
+void raft_verify_entry(const struct raft *r, const struct raft_entry *peeked);
+
 /* raft_bytes_after: what the records of all entries above index take in the log, at most. */
 uint64_t raft_bytes_after(const struct raft *r, uint64_t index);
 

@@ -58,10 +58,14 @@ bool raft_shard_visit_bodies(const struct replica *r, body_visitor *visit, void 
 	const struct raft_shard *rs = raft_shard_of(r);
 	uint64_t from = max_u64(rs->applied, raft_base(rs->raft)) + 1;
 	struct raft_entry re;
+	struct reference own;
 
 	for (uint64_t i = from; i <= raft_last(rs->raft); i++) {
-		raft_entry(rs->raft, i, &re);
-		if (re.kind == RAFT_ENTRY_DATA && visit_body(re.data, re.bytes, visit, context))
+		raft_peek(rs->raft, i, &re);
+		if (re.kind != RAFT_ENTRY_DATA || !reference_of(re.data, re.bytes, &own))
+			continue;
+		raft_verify_entry(rs->raft, &re);
+		if (visit(own.name, context))
 			return true;
 	}
 	for (uint32_t i = rs->oldest; i != OP_NONE; i = rs->pending[i].after) {

@@ -131,11 +131,13 @@ static uint64_t ahead(const struct raft_shard *rs, const struct entry *e,
 	struct command c;
 
 	for (uint64_t i = rs->applied + 1; i <= raft_last(rs->raft); i++) {
-		raft_entry(rs->raft, i, &re);
+		raft_peek(rs->raft, i, &re);
 		if (re.kind == RAFT_ENTRY_DATA && shard_apply_decode(re.data, re.bytes, &c) &&
 		    c.key_bytes == claim->key_bytes &&
-		    memcmp(c.key, claim->key, c.key_bytes) == 0 && shard_apply_may_change(e, &c))
+		    memcmp(c.key, claim->key, c.key_bytes) == 0 && shard_apply_may_change(e, &c)) {
+			raft_verify_entry(rs->raft, &re);
 			return i;
+		}
 	}
 	return 0;
 }

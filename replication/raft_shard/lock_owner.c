@@ -56,9 +56,11 @@ bool lock_owner_admits(struct raft_shard *rs, const uint8_t *data, uint32_t byte
 
 		if (index <= raft_base(rs->raft))
 			return false;
-		raft_entry(rs->raft, index, &entry);
-		if (takes_lock(&entry, &c))
+		raft_peek(rs->raft, index, &entry);
+		if (takes_lock(&entry, &c)) {
+			raft_verify_entry(rs->raft, &entry);
 			return false;
+		}
 	}
 	return true;
 }

@@ -62,7 +62,7 @@ bool lock_wait_is_locked(const struct raft_shard *rs, const struct entry *e,
 		struct raft_entry entry;
 		struct command c;
 
-		raft_entry(rs->raft, index, &entry);
+		raft_peek(rs->raft, index, &entry);
 		if (entry.kind != RAFT_ENTRY_DATA ||
 		    !shard_apply_decode(entry.data, entry.bytes, &c) ||
 		    !command_has_key(&c, update->key, update->key_bytes))
@@ -75,6 +75,9 @@ bool lock_wait_is_locked(const struct raft_shard *rs, const struct entry *e,
 			holder = id;
 		else if (holder == id && edit.guard == EDIT_IF_HOLDER)
 			holder = 0;
+		else
+			continue;
+		raft_verify_entry(rs->raft, &entry);
 	}
 	return holder != 0;
 }

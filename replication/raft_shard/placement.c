@@ -285,7 +285,7 @@ static bool yield(struct replica *r, struct actions *a)
 
 	if (next > raft_last(rs->raft) || next <= raft_base(rs->raft))
 		return false;
-	raft_entry(rs->raft, next, &e);
+	raft_peek(rs->raft, next, &e);
 	if (e.bytes <= r->limits.carry_bytes + RAFT_ENTRY_BYTES_MAX - UPDATE_BYTES_MAX)
 		return false;
 	for (uint8_t n = 0; n < r->config.node_count; n++)

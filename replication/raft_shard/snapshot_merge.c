@@ -180,11 +180,12 @@ static uint64_t tombstone_index(const struct raft_shard *rs, const struct entry 
 		struct raft_entry entry;
 		struct command c;
 
-		raft_entry(rs->raft, index, &entry);
+		raft_peek(rs->raft, index, &entry);
 		if (entry.kind != RAFT_ENTRY_DATA ||
 		    !shard_apply_decode(entry.data, entry.bytes, &c) ||
 		    c.key_bytes != e->key_bytes || memcmp(c.key, e->blob, e->key_bytes) != 0)
 			continue;
+		raft_verify_entry(rs->raft, &entry);
 		if (index > limit && shard_apply_may_change(NULL, &c))
 			break;
 		creates |= shard_apply_may_change(NULL, &c);

@@ -205,6 +205,22 @@ static void scan_stops(void **state)
 	assert_request_stops(*(uint8_t *)*state, message(WIRE_SCAN, 0, "acc", ""));
 }
 
+static void count_checks_only_the_key(void **state)
+{
+	struct wire_message m = message(WIRE_SCAN, ++request, "", "");
+
+	m.flags = WIRE_COUNT;
+	assert_damage_stops(*(uint8_t *)*state, IN_KEY, &m);
+	begin(1, 1, *(uint8_t *)*state);
+	m.id = ++request;
+	m.ts = (struct op_ts) { 0, 0 };
+	m.ts = call(0, session, &m)->ts;
+	damage(0, IN_VALUE);
+	m.id = ++request;
+	assert_int_equal(load_u32(call(0, session, &m)->value), 1);
+	rig_end();
+}
+
 /* A damaged version or key would give the write a timestamp that the peers ignore. */
 static void overwrite_stops(void **state)
 {
@@ -395,6 +411,8 @@ int main(void)
 		cmocka_unit_test_prestate(multi_get_stops, &raft),
 		cmocka_unit_test_prestate(scan_stops, &hermes),
 		cmocka_unit_test_prestate(scan_stops, &raft),
+		cmocka_unit_test_prestate(count_checks_only_the_key, &hermes),
+		cmocka_unit_test_prestate(count_checks_only_the_key, &raft),
 		cmocka_unit_test(overwrite_stops),
 		cmocka_unit_test(waiting_read_stops),
 		cmocka_unit_test(catch_up_from_the_raft_log_stops),
