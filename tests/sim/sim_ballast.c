@@ -292,40 +292,41 @@ static bool remembers_shortage(const struct sim *s, const struct replica *r)
 }
 
 /*
- * has_room: less than half of what there may be is in the store, and in the log, of every node:
+ * has_room_at: less than half of what there may be is in the store, and in the log, of the worker:
  * values of which nobody knows any more also count here, as they do there. Each node leaves room
  * for what all may have begun.
  */
-static bool has_room(const struct sim *s, uint16_t shard)
+static bool has_room_at(const struct sim *s, struct worker *w)
 {
 	uint64_t large = s->plan.nodes * body_log_bytes(s->plan.ballast_large_max);
 	uint32_t under_way = 2u * s->plan.nodes * s->plan.clients * s->plan.ballast_slots;
+	struct store_usage u = store_usage(worker_store(w));
+	uint64_t logged =
+		u.blob_used + (uint64_t)u.keys * RECORD_HEAD_BYTES + told(w, &s->plan) + large;
 
+	return u.keys_max - u.keys >= under_way &&
+	       store_updates_left(worker_store(w)) >= under_way &&
+	       2 * logged <= plan_log_holds(&s->plan) * 85 / 100 &&
+	       2 * u.blob_used <= u.blob_bytes && 2 * u.keys <= u.keys_max;
+}
+
+static bool has_room(const struct sim *s, uint16_t shard)
+{
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		struct worker *w = s->node[n].worker[shard % s->plan.workers].worker;
-		struct store_usage u;
-		uint64_t logged;
 
 		if (!sim_node_holds(s, n))
 			return false; /* perhaps that one had none */
-		if (remembers_shortage(s, worker_replica(w, shard)))
-			return false;
-		u = store_usage(worker_store(w));
-		logged = u.blob_used + (uint64_t)u.keys * RECORD_HEAD_BYTES + told(w, &s->plan) +
-			 large;
-		if (u.keys_max - u.keys < under_way ||
-		    store_updates_left(worker_store(w)) < under_way ||
-		    2 * logged > plan_log_holds(&s->plan) * 85 / 100 ||
-		    2 * u.blob_used > u.blob_bytes || 2 * u.keys > u.keys_max)
+		if (remembers_shortage(s, worker_replica(w, shard)) || !has_room_at(s, w))
 			return false;
 	}
 	return true;
 }
 
-void sim_ballast_note_shortage(struct sim *s, uint16_t worker)
+/* Only the worker's own store and log can justify its shortage, whatever state its peers are in. */
+void sim_ballast_note_shortage(struct sim *s, uint8_t node, uint16_t worker)
 {
-	/* A worker's shards share its store and log, and the first of them has its number. */
-	if (s->plan.ballast != 0 && worker < s->plan.shards && !has_room(s, worker))
+	if (s->plan.ballast != 0 && !has_room_at(s, s->node[node].worker[worker].worker))
 		s->ballast->short_ns[worker] = s->now_ns;
 }
 

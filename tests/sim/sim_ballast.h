@@ -47,7 +47,7 @@ bool sim_ballast_filled(const struct sim *s);
 bool sim_ballast_over(const struct sim *s);
 
 /* Call after each poll iteration of a worker that is short of space. */
-void sim_ballast_note_shortage(struct sim *s, uint16_t worker);
+void sim_ballast_note_shortage(struct sim *s, uint8_t node, uint16_t worker);
 
 /*
  * sim_ballast_quiet: B-KEPT: every node has what was acknowledged last, to the byte, or what an

@@ -143,7 +143,7 @@ void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker)
 
 	s->overlaps.polls_awaiting_shadow += awaits_shadow(s, w->worker);
 	if (w->worker->base.count.space != SPACE_OK)
-		sim_ballast_note_shortage(s, worker);
+		sim_ballast_note_shortage(s, node, worker);
 	if (is_queue_due(s, node))
 		sim_probe_create(s, 0, s->probe.queued, on_created);
 	if (w->worker->base.count.space == SPACE_OK || !can_collect(s, node) || w->short_ns == 0) {
