@@ -160,7 +160,7 @@ static uint32_t values_of(const struct replica *r)
 		const struct peer *p = &r->peers[n];
 
 		if (p->told == 0 || p->told != p->incarnation) {
-			/* Who is away stays a member there. */
+			/* An unreachable Raft node stays a member, and must not block writes. */
 			known &= is_raft(r) && !peer_is_heard(r, p);
 			continue;
 		}

@@ -77,9 +77,7 @@ struct superblock {
 #define FEATURE_PRUNING	 0x20u /* temporary: an unfinished Raft snapshot has pruned keys */
 #define FEATURE_SEQUENCE 0x100u /* there may be a sequence record, whose parts a start must apply */
 #define FEATURE_LOCKS	 0x80u /* there may be locks, and steps of transactions in a Raft log */
-#define FEATURE_RAISED                                      \
-	0x200u /* the cluster version may be 0.4.0 or later \
-		*/
+#define FEATURE_RAISED	 0x200u /* the cluster version may be 0.4.0 or later */
 #define FEATURE_EVIDENCE 0x400u /* the log holds writes that the cluster has lost: leave it alone */
 #define FEATURES_KNOWN                                                                       \
 	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS | \

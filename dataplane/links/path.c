@@ -8,8 +8,6 @@
 #define IDLE_MAX  160u
 #define FORGET	  100u
 
-/* Heard of for so long, beats and time, without a word about frames: a busy node takes its time. */
-
 #define SAFE	      548u /* IPv4 lets no path be narrower than 576 bytes */
 #define MISSES_MAX    3u
 #define PROOFS_ENOUGH 3u

@@ -379,7 +379,7 @@ static bool carry_out(struct view_service *s)
 
 /* ---- health ---------------------------------------------------------------------------------- */
 
-/* look_late: was there no round since the last look, though there should have been? */
+/* Counts the time since the last sample as a stall if no poll iteration ran when one was due. */
 static uint8_t look_late(struct view_service *s)
 {
 	struct stall *late = &s->late;

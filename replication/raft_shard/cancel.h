@@ -22,7 +22,8 @@ static inline bool command_is_cancellation(const struct command *c)
 
 /*
  * Replaces the update's entry with its cancellation. Does nothing unless all data nodes are
- * reachable.
+ * reachable. A node's release is unknown until its HELLO arrives, and a release before 0.2.0 would
+ * report CONFLICT to a retry.
  */
 void cancel_update(struct replica *r, struct pending_request *k);
 
