@@ -105,6 +105,7 @@ unit_tests = [
   {'name': 'view', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'tombstone', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'join', 'deps': replication_dep, 'rigs': ['replica']},
+  {'name': 'join_churn', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'digest', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'replica', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'combine', 'deps': replication_dep, 'rigs': ['replica']},

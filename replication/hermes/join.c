@@ -471,6 +471,15 @@ static bool chunk_done(struct join *j, struct fetch_stream *stream)
 
 	if (stream->stubbed && stream->miss == (1u << stream->expected) - 1)
 		j->whole = WHOLE_CHUNKS;
+	/*
+	 * The donor sent stubs again because the chunk's keys have changed. While clients create
+	 * and delete keys, a bitmap may never match, so request all of the chunk's values.
+	 */
+	if (stream->wanted != 0 && stream->miss != 0) {
+		j->whole = max_u32(j->whole, WALK_STUBS_MAX / WALK_MAX);
+		stream->want = 0;
+		return false;
+	}
 	stream->want = seen ? stream->miss : stream->want & ~stream->wanted;
 	if (seen)
 		stream->want_sum = stream->miss_sum;
