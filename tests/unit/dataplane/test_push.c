@@ -139,7 +139,7 @@ static void run(enum wire_type type, uint8_t server, uint32_t keys, uint32_t byt
 			must(buffer[key][at] == byte_of(key, bytes, at));
 }
 
-static void begin(void **state)
+static void begin_with_memory(void **state, uint32_t blob_bytes)
 {
 	struct client_core_config config = { .seed = 5,
 					     .cluster = RIG_CLUSTER,
@@ -159,7 +159,7 @@ static void begin(void **state)
 				&config);
 	for (uint8_t n = 0; n < 3; n++) {
 		rig.node[n].config.store.keys_max = 4096;
-		rig.node[n].config.store.blob_bytes = 16 << 20;
+		rig.node[n].config.store.blob_bytes = blob_bytes;
 		rig.node[n].config.wal.batch_bytes_max = 1 << 20;
 		rig.node[n].config.session_window = SESSION_WINDOW;
 		rig_format(n, 1, 2 * RIG_DISK_BYTES);
@@ -168,6 +168,11 @@ static void begin(void **state)
 	rig_serve();
 	rig_turn(250 * MS); /* until Raft leadership has moved to the preferred node */
 	run(WIRE_PUT, 0, 1, 4096);
+}
+
+static void begin(void **state)
+{
+	begin_with_memory(state, 16 << 20);
 }
 
 static int end(void **state)
@@ -376,6 +381,40 @@ static void refused_update_stays_refused(void **state)
 	assert_int_equal(next_status(), STATUS_NOT_FOUND);
 }
 
+/* Behind a stalled peer, pushed updates hold slots. New ones arrive just as those become free. */
+static void pushed_updates_do_not_starve_the_queue(void **state)
+{
+	const uint32_t slots = TRANSFERS_CLIENTS + TRANSFERS_PUSHED;
+	uint32_t key = 0, started = 0;
+	struct large *l;
+
+	begin_with_memory(state, 2 << 20);
+	client_core_buffers(core, 2 * OPS);
+	l = &rig.node[0].worker->large;
+	rig.node[2].net.down = true;
+	while (l->clients < slots) { /* until the updates in flight make the node offer values */
+		assert_in_range(key, 0, OPS - slots - 2);
+		submit(WIRE_PUT, 0, key++, 1024);
+		send_all();
+		rig_turn(RIG_TURN_NS);
+	}
+	submit(WIRE_PUT, 0, key++, BYTES_MAX);
+	send_all();
+	rig_turn(MS / 2);
+	assert_int_equal(l->queue.count, 1);
+	for (uint32_t i = 0; i < slots; i++) {
+		transfer_drop(l, &l->transfers[i]);
+		submit(WIRE_PUT, 0, key++, 1024);
+	}
+	send_all();
+	rig_turn(MS / 2);
+	for (uint32_t i = 0; i < l->end; i++)
+		started += l->transfers[i].reference.bytes == BYTES_MAX;
+	assert_int_equal(started, 1);
+	rig.node[2].net.down = false;
+	finish();
+}
+
 static uint64_t last_entry(uint8_t node)
 {
 	return raft_last(replica_raft(replica_of(node)));
@@ -503,6 +542,7 @@ int main(void)
 		HERMES(timeout_between_datagrams),
 		HERMES(refused_update_stays_refused),
 		RAFT(refused_update_stays_refused),
+		HERMES(pushed_updates_do_not_starve_the_queue),
 		RAFT(reordered_entry_loses_its_body),
 		cmocka_unit_test(stage_rejects_wrong_fragments),
 		cmocka_unit_test(stage_assembles_the_largest_value),

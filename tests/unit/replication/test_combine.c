@@ -340,6 +340,26 @@ static void a_retry_recognizes_the_first_put_of_a_full_update(void **state)
 	rig_answered(1, STATUS_OK, BASE + STEP_BLIND);
 }
 
+static void a_superseded_put_ends_if_a_peer_lacks_the_winners_base(void **state)
+{
+	uint8_t winner = rig_newer(0, 1, BASE + STEP_BLIND), loser = !winner;
+
+	(void)state;
+	release_key();
+	rig_put(loser, KEY, 1, "7");
+	rig_drop_all();
+	rig_put(winner, KEY, 2, "8");
+	incr(winner, 3);
+	incr(winner, 4);
+	rig_settle();
+	rig_holds(loser, KEY, HERMES_TRANS, EXCLUSIVE + STEP_BLIND, "10");
+	rig_entry(2, KEY)->base = 0; /* as logged by a release before 0.2.0 */
+	rig_get(loser, KEY, 5);
+	rig_run(100);
+	rig_answered(1, STATUS_UNKNOWN, 0);
+	rig_answered(5, STATUS_OK, EXCLUSIVE + STEP_BLIND);
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -355,6 +375,7 @@ int main(void)
 		CASE(outcomes_survive_a_restart),
 		CASE(notes_without_their_update_have_no_effect),
 		CASE(concurrent_puts_commit_in_one_round),
+		CASE(a_superseded_put_ends_if_a_peer_lacks_the_winners_base),
 		CASE(single_updates_do_not_starve),
 		CASE(an_ack_of_an_aborted_attempt_does_not_count),
 		CASE(a_retry_with_a_queue_recognizes_its_original),
