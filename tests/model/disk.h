@@ -11,7 +11,7 @@
 
 #define DISK_LOG	21u /* indexes 1..20 */
 #define DISK_PENDING	16u
-#define DISK_DATA_BYTES 328u
+#define DISK_DATA_BYTES 392u /* a configuration and a cluster state */
 
 struct disk_record {
 	uint32_t term; /* of the entry; or HARD's */

@@ -14,13 +14,15 @@ def sources_of(test, targets):
 
 
 def concerns(path, directory):
-    """Whether the file is in the directory, or includes one of its headers."""
+    """Whether the file is in the directory, or includes one of its headers, also through a rig."""
     if path.startswith(directory + "/"):
         return True
-    if not path.endswith(".c"):
+    if not path.endswith((".c", ".h")) or not os.path.isfile(path):
         return False
     with open(path, encoding="utf-8") as f:
-        return bool(re.search(f'^#include "{re.escape(directory)}/', f.read(), re.M))
+        headers = re.findall(r'^#include "(.*)"', f.read(), re.M)
+    return any(header.startswith(directory + "/") or
+               (header.endswith("_rig.h") and concerns(header, directory)) for header in headers)
 
 
 def select(word, tests, targets, short):

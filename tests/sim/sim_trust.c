@@ -57,7 +57,8 @@ static uint8_t missing_nodes(const struct sim *s)
 static bool has_running_loser(const struct sim *s, uint8_t awaited)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		if (s->node[n].lost_state && !(awaited & missing_nodes(s) & sim_bit(n)))
+		if (s->node[n].lost_state && s->service.newest.node[n].want != WANT_NONE &&
+		    !(awaited & missing_nodes(s) & sim_bit(n)))
 			return true;
 	return false;
 }

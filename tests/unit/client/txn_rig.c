@@ -145,8 +145,13 @@ static void serve(struct txn_rig *r, const struct txn_rig_message *in)
 		serve_read(r, in->client, &m);
 		return;
 	}
-	edit = edit_of(&m);
 	reply.id = m.id;
+	if (m.type == WIRE_CHANGES || m.type == WIRE_SCAN) { /* the store has neither */
+		reply.status = STATUS_OLD_RELEASE;
+		post(r, in->client, &reply);
+		return;
+	}
+	edit = edit_of(&m);
 	reply.status = (uint8_t)txn_rig_edit(r, m.key, m.key_bytes, &edit);
 	e = txn_rig_find(r, m.key, m.key_bytes);
 	if (e)
