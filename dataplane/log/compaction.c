@@ -621,12 +621,19 @@ static uint32_t repair(struct log *l)
 	return damaged < wal_segment(l->wal) ? wal_damaged(l->wal) : 0;
 }
 
+uint64_t compaction_other_records(const struct log *l)
+{
+	const struct wal_counters *c = wal_counters(l->wal);
+
+	return c->records - c->segments - l->ring.records - l->ring.positions;
+}
+
 /* Adds compaction work in proportion to the bytes written since the last poll iteration. */
 static void account(struct log *l)
 {
 	const struct wal_counters *c = wal_counters(l->wal);
 	struct ring *ring = &l->ring;
-	uint64_t others = c->records - c->segments - ring->records;
+	uint64_t others = compaction_other_records(l);
 	uint64_t counts = space_retained(l);
 
 	ring->due += (int64_t)((c->bytes - ring->written) * ring->rate / RATE_UNIT);

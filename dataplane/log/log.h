@@ -209,6 +209,9 @@ bool compaction_recover_state(struct log *l, const struct record *record);
 /* Call once the whole log has been replayed. */
 void compaction_recovered(struct log *l);
 
+/* Counts the records since startup that are neither compaction's own nor the peers' positions. */
+uint64_t compaction_other_records(const struct log *l);
+
 /* Writes all live data from segments up to `last` of another log into this one. Blocks. */
 int compaction_migrate(struct log *l, uint32_t last, struct blockdev *disk);
 

@@ -25,6 +25,7 @@ struct ring {
 	uint64_t written;	  /* bytes written to the log at the last check */
 	uint64_t moved;		  /* bytes written by compaction */
 	uint64_t records;	  /* records written by compaction */
+	uint64_t positions;	  /* records of the peers' positions (membership/evidence.h) */
 	uint64_t others;	  /* records from other writers at the last check */
 	uint64_t counted;	  /* retained bytes at the last check */
 	uint64_t moved_idle;	  /* bytes moved since `others` grew or `counted` shrank */

@@ -37,7 +37,7 @@ static void persist(struct view_service *s, const struct membership_action *a)
 	if (s->base->failed)
 		return;
 	record_of_raft(&record, RECORD_SHARD_VIEW, &a->record);
-	s->positions += a->record.kind == RAFT_RECORD_USER;
+	s->log->ring.positions += a->record.kind == RAFT_RECORD_USER;
 	if (record_is_seal(&record))
 		wal_announce(s->log->wal, FEATURE_SEALS);
 	must(wal_append(s->log->wal, &record) == a->persist_seq);
@@ -394,15 +394,18 @@ static uint8_t look_late(struct view_service *s)
 	return stall_encode(late);
 }
 
-/* Positions do not advance the mark, or idle nodes would log each other's positions for ever. */
+/*
+ * Positions, and the compaction that fills their batches, do not advance the mark. Otherwise idle
+ * nodes would log each other's marks for ever.
+ */
 static uint64_t look_mark(struct view_service *s)
 {
-	uint64_t next = wal_seq_next(s->log->wal);
+	uint64_t records = compaction_other_records(s->log);
 
-	if (next - s->positions != s->marked) {
+	if (records != s->marked || s->mark == 0) {
 		s->mark = wal_extent(s->log->wal);
-		if (s->log->durable + 1 >= next)
-			s->marked = next - s->positions;
+		if (s->log->durable + 1 >= wal_seq_next(s->log->wal))
+			s->marked = records;
 	}
 	return s->mark;
 }

@@ -29,8 +29,7 @@ struct view_service {
 	uint64_t began;	    /* wal_extent at startup */
 	uint32_t entries;   /* this worker's part of membership_health.entries */
 	uint64_t mark;	    /* and of membership_health.mark */
-	uint64_t marked;    /* number of records, other than positions, that the mark covers */
-	uint64_t positions; /* number of records that held only positions (evidence.h) */
+	uint64_t marked;    /* compaction_other_records that the mark covers */
 	struct stall late;  /* stalls of this worker */
 	uint64_t round_ns;  /* start of this poll iteration */
 

@@ -182,10 +182,12 @@ static int check_extent(const struct node_worker *w, const char *path)
 	peers = has_data_peers(w->node, true);
 	log_event(peers ? LOG_LEVEL_WARNING : LOG_LEVEL_ERROR, "log_shortened",
 		  "file=\"%s\" batches=%llu meaning=\"the log lacks writes that the previous "
-		  "process had flushed\" action=\"%s\" cure=\"check the disk\"",
+		  "process had flushed\" action=\"%s\" cure=\"check the disk. To restore older "
+		  "copies of all nodes' logs, first delete %s/" CTL_FILE_EXTENTS " on each node\"",
 		  path, (unsigned long long)missing,
 		  peers ? "restarting to catch up from the other nodes"
-			: "continuing without them, because there is no other data node");
+			: "continuing without them, because there is no other data node",
+		  w->node->config->node_runtime);
 	if (!peers)
 		return 0;
 	node_floor_write(w->node, w->node->incarnation, true);

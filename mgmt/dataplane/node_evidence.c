@@ -5,8 +5,8 @@
  * - Each worker publishes the durable length of its log in the runtime directory, before it
  *   acknowledges a write. After a crash of the process, a shorter log is known to be stale.
  * - When an operator requests a rejoin, the next start moves the logs to a subdirectory and
- * replaces them with empty ones. The request is removed last, so an interrupted start repeats the
- * work. The node never deletes that subdirectory.
+ *   replaces them with empty ones. The request is removed last, so an interrupted start repeats
+ *   the work. The node never deletes that subdirectory.
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 /*
  * The cluster state's record of the logs from which the cluster resumed (evidence.h). There is one
  * record. It is kept while the nodes that it awaits are absent, however often the others restart.
- * It is replaced only when the cluster resumes without a further node.
+ * It is replaced only when the cluster resumes while a further node is absent.
  *
  * Encoding:  0  u8 awaited   1  u8 sources   2  u8 absent | is_open << 7   3  u32 entries
  *            7  for each node: u64 mark | before << 40 | span << 56
@@ -98,6 +98,15 @@ static uint8_t data_nodes(const struct membership_state *s)
 	return set;
 }
 
+static uint8_t absent_nodes(const struct membership *m)
+{
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		set |= watch_alive(m, n) ? 0 : membership_bit(n);
+	return set;
+}
+
 static uint8_t admitted(const struct membership_state *before, const struct membership_state *next)
 {
 	uint8_t set = 0;
@@ -143,7 +152,8 @@ static void track_hermes(const struct membership *m, struct membership_state *ne
 
 	if (membership_is_restart_view(next)) {
 		/* Also if no node is outside: a member may leave before it has reconciled. */
-		if (!r->is_open && (r->awaited == 0 || (outside & ~r->awaited) != 0))
+		if (!r->is_open &&
+		    (r->awaited == 0 || (outside & absent_nodes(m) & ~r->awaited) != 0))
 			*r = (struct membership_resumption) { .is_open = true };
 		if (r->is_open)
 			r->sources &= next->members;
@@ -176,11 +186,12 @@ static uint8_t compared(const struct membership *m)
 static void track_raft(const struct membership *m, struct membership_state *next)
 {
 	struct membership_resumption *r = &next->resumption;
-	uint8_t resumed = admitted(&m->agreed, next), absent = 0;
+	/* A node outside the write set may have replaced its log without the view's knowledge. */
+	uint8_t resumed = admitted(&m->agreed, next) & membership_write_set(&m->agreed);
+	uint8_t absent = absent_nodes(m);
 
 	r->awaited &= data_nodes(next) & (uint8_t)~compared(m);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		absent |= watch_alive(m, n) ? 0 : membership_bit(n);
 		/* A stale disk has no say until it has caught up. */
 		if (identity_is_stale(m, n) || membership_has(r->awaited, n))
 			resumed &= (uint8_t)~membership_bit(n);

@@ -35,7 +35,7 @@ void sim_violation(struct sim *s, const char *format, ...)
 {
 	va_list args;
 
-	if (s->violated || s->is_disaster || sim_loss_explains_any(s))
+	if (s->violated || s->is_disaster || sim_loss_explains_any(s, format))
 		return;
 	s->violated = true;
 	va_start(args, format);

@@ -109,11 +109,12 @@ static void roll_back(struct sim *s, uint8_t node, const struct sim_image *befor
 {
 	/* Undoing a compaction can bring back a corrupt segment, which recovery reports. */
 	const struct sim_image *image = sim_image_read(s, node);
-	bool is_noticed = !image->readable || image->in_doubt ||
-			  sim_quorum_survives_rollback(s, node, before);
+	bool is_silent = image->readable && !image->in_doubt;
+	bool is_noticed = !is_silent || sim_quorum_survives_rollback(s, node, before);
 
 	s->overlaps.unnoticed_tails += !is_noticed;
-	sim_loss_rollback(s, node, is_noticed);
+	if (is_silent)
+		sim_loss_rollback(s, node, is_noticed);
 	release_promises(s, node);
 }
 

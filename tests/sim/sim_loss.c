@@ -47,7 +47,7 @@ void sim_loss_rollback(struct sim *s, uint8_t node, bool is_noticed)
 {
 	struct sim_loss *loss = &s->loss;
 
-	loss->has_rolled_back = true;
+	loss->silent |= sim_bit(node);
 	loss->is_cold = true;
 	loss->cold_ns = SIM_NEVER;
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
@@ -55,13 +55,15 @@ void sim_loss_rollback(struct sim *s, uint8_t node, bool is_noticed)
 	for (uint32_t group = 0; group < SIM_GROUPS_MAX; group++)
 		loss->cold_elections[group] = sim_raft_elections_of(s->rafts, group);
 	loss->is_possible |= !is_noticed && !s->plan.lossy_disks;
-	loss->node[node] = (struct sim_loss_node) { .rolled_back = s->node[node].incarnation };
+	loss->node[node] = (struct sim_loss_node) { .rolled_back = s->node[node].incarnation,
+						    .suspects = loss->silent };
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		struct sim_loss_node *l = &loss->node[n];
 		bool is_current = l->settled.incarnation[node] == s->node[node].incarnation;
 
 		l->proof[node] = is_current ? l->settled.mark[node] : 0;
 		l->proof_incarnation[node] = s->node[n].incarnation;
+		l->suspects |= sim_bit(node);
 	}
 }
 
@@ -100,6 +102,9 @@ static void track_memory(struct sim *s, uint8_t node, const struct membership *m
 			l->pending_seq = wal_seq_next(worker_wal(w));
 	} else if (w->log.durable + 1 >= l->pending_seq) {
 		l->settled = l->pending;
+		for (uint8_t n = 0; n < s->plan.nodes; n++)
+			if (l->settled.incarnation[n] > s->loss.node[n].rolled_back)
+				l->suspects &= (uint8_t)~sim_bit(n);
 		remember(s, node, m);
 	}
 }
@@ -107,8 +112,8 @@ static void track_memory(struct sim *s, uint8_t node, const struct membership *m
 /* The disks that held what a node has lost may have been destroyed since. */
 static bool is_possible(const struct sim *s)
 {
-	return s->loss.is_possible || (s->at_risk && !s->plan.lossy_disks &&
-				       s->loss.has_rolled_back && rolled_back(s) != 0);
+	return s->loss.is_possible ||
+	       (s->at_risk && !s->plan.lossy_disks && s->loss.silent != 0 && rolled_back(s) != 0);
 }
 
 /*
@@ -147,7 +152,7 @@ static void look_exposure(struct sim *s, uint8_t node, const struct view *v)
 {
 	bool is_verified = false;
 
-	if (sim_is_raft(s) || s->plan.lossy_disks || !s->loss.has_rolled_back ||
+	if (sim_is_raft(s) || s->plan.lossy_disks || s->loss.silent == 0 ||
 	    s->loss.exposed_epoch == v->epoch || !is_member(s, node, v) ||
 	    (v->members & ~rolled_back(s)) != 0)
 		return;
@@ -163,13 +168,51 @@ static void look_exposure(struct sim *s, uint8_t node, const struct view *v)
 		begin(s, SIM_NONE, v->members, "the members lack an acknowledged write");
 }
 
-bool sim_loss_explains_any(struct sim *s)
+bool sim_loss_explains_any(struct sim *s, const char *violation)
 {
+	/* A lost write causes no stall, no alarm without a cause, and no fault of the view service.
+	 */
+	static const char *const unrelated[] = { "stuck", "livelock", "AVAILABILITY", "NO-ALARM",
+						 "M-",	  "R-",	      "node " };
+
+	for (uint32_t i = 0; i < ARRAY_LEN(unrelated); i++)
+		if (strncmp(violation, unrelated[i], strlen(unrelated[i])) == 0)
+			return false;
 	if (!s->loss.is_exposed)
 		return false;
 	begin(s, SIM_NONE, 0, "the cluster lacks a write that the simulator does not track");
 	s->overlaps.losses_inferred++;
 	return true;
+}
+
+/* The node has raised the alarm, although the simulator has seen no loss. */
+static void check_cause(struct sim *s, uint8_t node, bool is_final)
+{
+	uint8_t others = (uint8_t)~sim_bit(node);
+
+	/* An older copy of a disk that no peer has noticed is a silent rollback too. */
+	if ((s->loss.node[node].suspects & others) == 0 && s->copies == 0) {
+		sim_violation(s, "NO-ALARM: node %u reports lost writes, but no peer has lost any",
+			      node);
+		return;
+	}
+	if (!is_final)
+		return;
+	if (s->plan.lossy_disks) {
+		sim_violation(s, "NO-ALARM: node %u reports lost writes with lossy_disks = 1",
+			      node);
+		return;
+	}
+	sim_image_read_all(s);
+	if (sim_quorum_missing_keys(s, others) != 0) {
+		begin(s, SIM_NONE, others, "only a node with evidence holds an acknowledged write");
+		return;
+	}
+	/* The node cannot tell which records a shorter log has lost. */
+	sim_trace(s, "node %u raises the alarm, but no acknowledged write is missing", node);
+	s->overlaps.needless_alarms++;
+	s->abandoned = true;
+	s->phase = PHASE_DONE;
 }
 
 void sim_loss_poll(struct sim *s, uint8_t node)
@@ -183,19 +226,8 @@ void sim_loss_poll(struct sim *s, uint8_t node)
 	track_memory(s, node, m);
 	look_exposure(s, node, &m->view);
 	loss->is_possible &= rolled_back(s) != 0;
-	if (!is_alarmed(s, node) || loss->has_begun)
-		return;
-	if (!loss->has_rolled_back && s->copies == 0) {
-		sim_violation(s, "NO-ALARM: node %u reports lost writes, but no disk has lost any",
-			      node);
-	} else if (m->evidence.is_final) {
-		/* The node cannot tell which records a shorter log has lost. */
-		sim_trace(s, "node %u raises the alarm, but no acknowledged write is missing",
-			  node);
-		s->overlaps.needless_alarms++;
-		s->abandoned = true;
-		s->phase = PHASE_DONE;
-	}
+	if (is_alarmed(s, node) && !loss->has_begun)
+		check_cause(s, node, m->evidence.is_final);
 }
 
 /* ---- who has evidence ------------------------------------------------------------------------ */
@@ -294,7 +326,7 @@ static bool knows_positions(struct sim *s, uint8_t node)
 }
 
 /* Returns a node that must notice the loss, or SIM_NONE. Leaves its writes in loss.lost. */
-static uint32_t find_witness(struct sim *s)
+static uint32_t find_holder(struct sim *s)
 {
 	sim_image_read_all(s);
 	for (uint8_t n = 0; s->loss.resumed != 0 && n < s->plan.nodes; n++)
@@ -386,7 +418,7 @@ static void check_alarm(struct sim *s, uint8_t node)
 	}
 }
 
-static void check_witness(struct sim *s, uint8_t node)
+static void check_holder(struct sim *s, uint8_t node)
 {
 	const struct membership *m = sim_node_service(s, node);
 
@@ -412,17 +444,17 @@ static void check_witness(struct sim *s, uint8_t node)
 
 void sim_loss_check(struct sim *s)
 {
-	uint32_t witness = find_witness(s);
+	uint32_t holder = find_holder(s);
 
-	sim_trace(s, "node %d must notice the loss", (int)witness);
+	sim_trace(s, "node %d must notice the loss", (int)holder);
 	end_faults(s);
 	settle(s);
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (!s->node[n].up)
 			restart(s, n);
 	settle(s);
-	if (witness != SIM_NONE)
-		check_witness(s, (uint8_t)witness);
+	if (holder != SIM_NONE)
+		check_holder(s, (uint8_t)holder);
 	else if (sim_loss_has_alarm(s))
 		s->overlaps.losses_alarmed_early++;
 	else

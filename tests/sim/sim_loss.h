@@ -3,7 +3,7 @@
  * What must hold if the cluster resumes without something that a disk has silently lost. With
  * lossy_disks = 1 that never happens. Otherwise the usual invariants end at that moment, and the
  * seed checks EVIDENCE instead: a node that can prove the loss raises the alarm, serves nothing and
- * keeps the writes. Until then, NO-ALARM requires a disk that has lost flushed writes.
+ * keeps the writes. Until then, NO-ALARM requires a peer that has lost flushed writes.
  */
 #ifndef CAIRN_TESTS_SIM_SIM_LOSS_H
 #define CAIRN_TESTS_SIM_SIM_LOSS_H
@@ -29,12 +29,13 @@ struct sim_loss_node {
 	uint64_t proof[NODES_MAX];
 	uint32_t proof_incarnation[NODES_MAX];
 	uint32_t rolled_back; /* its incarnation at its own rollback */
+	uint8_t suspects;     /* bitmap of the peers whose rollback its records could show */
 };
 
 struct sim_loss {
-	bool has_rolled_back; /* some disk has lost flushed writes in this seed */
-	bool is_possible;     /* a majority may be unaware of an outstanding rollback */
-	bool is_exposed;      /* Hermes has served from rolled-back disks alone */
+	uint8_t silent;	  /* bitmap of the nodes that have silently rolled back in this seed */
+	bool is_possible; /* a majority may be unaware of an outstanding rollback */
+	bool is_exposed;  /* Hermes has served from rolled-back disks alone */
 	bool has_begun;
 	uint32_t exposed_epoch;
 	/* After a rollback with all nodes down: the first poll since, and the elections until then.
@@ -44,10 +45,10 @@ struct sim_loss {
 	uint32_t group;	 /* the Raft group that showed the loss; SIM_NONE: none did */
 	uint8_t resumed; /* bitmap of the nodes from which the cluster resumed; 0: unknown */
 	struct sim_loss_node node[NODES_MAX];
-	struct op_ts lost[SIM_ACKED_KEYS]; /* what only the witness holds; version 0: nothing */
+	struct op_ts lost[SIM_ACKED_KEYS]; /* what only the holder holds; version 0: nothing */
 };
 
-/* Call when a disk loses flushed writes. is_noticed: every majority still has them. */
+/* Call when a disk silently loses flushed writes. is_noticed: every majority still has them. */
 void sim_loss_rollback(struct sim *s, uint8_t node, bool is_noticed);
 
 /* Call after each poll iteration. */
@@ -59,8 +60,8 @@ void sim_loss_poll(struct sim *s, uint8_t node);
  */
 bool sim_loss_explains(struct sim *s, uint8_t node, uint32_t group);
 
-/* The same for any other violation, which only an exposed rollback explains. */
-bool sim_loss_explains_any(struct sim *s);
+/* The same for a violation that concerns data, which only an exposed rollback explains. */
+bool sim_loss_explains_any(struct sim *s, const char *violation);
 
 /* Test whether a running node stays out because it has evidence. */
 bool sim_loss_has_alarm(const struct sim *s);
