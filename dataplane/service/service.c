@@ -424,7 +424,8 @@ static struct view_board_health own_health(struct view_service *s)
 		.disk_ns = wal_latency_ns(s->log->wal, s->base->now_ns),
 		.rounds = s->base->count.polls,
 		.began = s->began,
-		.mark = look_mark(s),
+		/* Before the first poll, the open log may be an old one of another worker. */
+		.mark = s->base->count.polls == 0 ? s->began : look_mark(s),
 		.entries = s->entries,
 		.stale_disk = wal_is_stale(s->log->wal),
 		.told = true,

@@ -3,6 +3,7 @@
  * test_service_workers.c: nodes that go on with another number of workers: each of these reads all
  * logs there were, and writes one of its own.
  */
+#include "replication/membership/membership_priv.h"
 #include "tests/unit/dataplane/service_rig.h"
 
 static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
@@ -188,11 +189,75 @@ static void a_cluster_is_founded_later(void **state)
 	founders_that_never_served(ENGINE_RAFT, 50 * MS);
 }
 
+/* Give the next process of node n an instance ID. Peers check its disk only if it has one. */
+static void next_instance(uint8_t n)
+{
+	struct membership_config *c = &rig.node[n].config.membership;
+
+	c->previous_life = c->life;
+	c->life = c->life == 0 ? MEMBERSHIP_LIFE_MIN + n : c->life + NODES;
+}
+
+/* The longest log of node n that another node has been told of. */
+static uint64_t highest_mark(uint8_t n)
+{
+	uint64_t mark = 0;
+
+	for (uint8_t peer = 0; peer < rig.count; peer++)
+		mark = max_u64(mark, service(peer)->life[n].mark);
+	return mark;
+}
+
+/*
+ * Every new worker reads all old logs, but their length must be counted once. Otherwise the peers
+ * expect a longer log than the node has, and treat its disk as an old copy at the next start.
+ * Worker 1 of node 0 is held back, so its report from before the first poll reaches the peers.
+ */
+static void check_reported_length(uint8_t engine)
+{
+	make_rig_of(engine, 3, 0, 1, false);
+	start_all(3);
+	await(0x7);
+	turn(60 * MS);
+	fill(0, "one");
+	for (uint8_t n = 0; n < 3; n++)
+		stop(n);
+	for (uint8_t n = 0; n < 3; n++) {
+		next_instance(n);
+		change(n, 1, 2);
+	}
+	rig.workers = 2;
+	rig.node[0].frozen[1] = true;
+	for (uint32_t i = 0; i < 1000 && highest_mark(0) == 0; i++)
+		turn(MS);
+	assert_in_range(highest_mark(0), 1, known_of(0, 2).extent);
+	rig.node[0].frozen[1] = false;
+	await(0x7);
+	turn(60 * MS);
+	for (uint8_t n = 0; n < 3; n++)
+		assert_in_range(highest_mark(n), 1, known_of(n, 2).extent);
+	stop(0);
+	next_instance(0);
+	start(0, 0);
+	await(0x7);
+	assert_false(rig.node[0].forgot);
+	expect_all(0, "one");
+	end_rig();
+}
+
+static void old_logs_are_counted_once(void **state)
+{
+	(void)state;
+	check_reported_length(ENGINE_HERMES);
+	check_reported_length(ENGINE_RAFT);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(shards_go_to_other_workers),
 		cmocka_unit_test(a_cluster_is_founded_later),
+		cmocka_unit_test(old_logs_are_counted_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
