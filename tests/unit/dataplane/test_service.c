@@ -25,6 +25,54 @@ static void a_cluster_founds_itself(void **state)
 	}
 }
 
+static uint64_t batches_written(void)
+{
+	uint64_t batches = 0;
+
+	for (uint8_t n = 0; n < 3; n++)
+		batches += wal_counters(worker_wal(rig.node[n].worker[0]))->batches;
+	return batches;
+}
+
+/* Nodes log each other's marks, and compaction fills those batches. That must come to an end. */
+static void idle_cluster_with_full_logs_stops_writing(void **state)
+{
+	char key[16], value[VALUE_BYTES_MAX] = "";
+	uint64_t batches;
+	uint32_t keys = 0;
+	uint8_t status;
+
+	(void)state;
+	memset(value, 'v', sizeof(value) - 1);
+	make_rig(3, 0, 1, false);
+	for (uint8_t n = 0; n < 3; n++) {
+		rig.node[n].config.membership.life = membership_life(n); /* marks need probes */
+		rig.node[n].config.store.keys_max = 8192;
+		rig.node[n].config.store.blob_bytes = 2 * DISK_BYTES;
+	}
+	start_all(3);
+	await(0x7);
+	turn(50 * MS);
+	do
+		snprintf(key, sizeof(key), "key%u", keys++);
+	while ((status = call(0, WIRE_PUT, key, value)) == STATUS_OK);
+	assert_int_equal(status, STATUS_NO_SPACE);
+	for (uint32_t i = 0; i < keys / 8; i++) {
+		snprintf(key, sizeof(key), "key%u", 8 * i);
+		assert_int_equal(call(0, WIRE_DEL, key, ""), STATUS_OK);
+	}
+	/* Compaction's pace depends on where the log ends, so try many positions. */
+	for (uint32_t round = 0; round < 16; round++) {
+		for (uint32_t i = 0; i < 100; i++)
+			assert_int_equal(call(0, WIRE_PUT, "key1", value), STATUS_OK);
+		turn(50 * MS);
+		batches = batches_written();
+		turn(50 * MS);
+		assert_int_equal(batches_written(), batches);
+	}
+	end_rig();
+}
+
 /* Whoever dies is left out after detection and lease; it comes back, and has missed nothing. */
 static void a_dead_node_is_replaced_by_its_next_life(void **state)
 {
@@ -594,6 +642,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_cluster_founds_itself),
+		cmocka_unit_test(idle_cluster_with_full_logs_stops_writing),
 		cmocka_unit_test(a_dead_node_is_replaced_by_its_next_life),
 		cmocka_unit_test(who_is_down_is_left_out_at_once),
 		cmocka_unit_test(a_leader_that_is_down_is_followed_at_once),
