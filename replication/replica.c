@@ -6,7 +6,7 @@
 #include "replication/replica.h"
 
 #include "replication/core/replica_common.h"
-#include "replication/core/scan.h"
+#include "replication/core/wire/scan.h"
 #include "replication/hermes/hermes_shard.h"
 #include "replication/membership/membership.h"
 #include "replication/raft_shard/raft_shard.h"

@@ -13,7 +13,7 @@
 
 #include "replication/core/replica_config.h"
 #include "replication/core/replica_query.h"
-#include "replication/core/reserve.h"
+#include "replication/core/space/reserve.h"
 #include "replication/core/step.h"
 
 struct replica;

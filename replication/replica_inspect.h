@@ -3,9 +3,9 @@
 #ifndef CAIRN_REPLICATION_REPLICA_INSPECT_H
 #define CAIRN_REPLICATION_REPLICA_INSPECT_H
 
-#include "replication/core/lock.h"
 #include "replication/core/replica_query.h"
 #include "replication/core/step.h"
+#include "replication/core/txn/lock.h"
 
 struct replica;
 

@@ -7,8 +7,8 @@
 #define CAIRN_REPLICATION_REPLICA_STORAGE_H
 
 #include "replication/core/checkpoint.h"
-#include "replication/core/clocks.h"
 #include "replication/core/edit.h"
+#include "replication/core/expiry/clocks.h"
 #include "replication/core/replica_query.h"
 
 struct replica;

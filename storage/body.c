@@ -2,7 +2,7 @@
 #include "storage/body.h"
 
 #include "replication/core/crc.h"
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 #include "storage/record.h"
 
 /*

@@ -2,9 +2,9 @@
 /* record.c: encoding and checking of what the log consists of. Every check comes before the use. */
 #include "storage/record.h"
 
-#include "replication/core/clocks.h"
+#include "replication/core/expiry/clocks.h"
 #include "replication/core/crc.h"
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 
 /* A batch this size or smaller adds at most one block per record; wal_can_append counts on it. */
 _Static_assert(BATCH_HEAD_BYTES + RECORD_BYTES_MAX <= BLOCK_BYTES, "one record, one block");

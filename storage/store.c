@@ -9,8 +9,8 @@
 #include <errno.h>
 
 #include "replication/core/hidden_data.h"
-#include "replication/core/hosted_space.h"
-#include "replication/core/lock.h"
+#include "replication/core/space/hosted_space.h"
+#include "replication/core/txn/lock.h"
 #include "replication/core/slot.h"
 #include "storage/blob_pool.h"
 #include "storage/body.h"

@@ -43,7 +43,7 @@ sim_disk_lib = static_library('sim_disk', 'sim/sim_disk.c', include_directories:
 sim_disk_dep = declare_dependency(link_with: sim_disk_lib)
 
 redis_rig_dep = declare_dependency(dependencies: redis_dep, link_whole: static_library('redis_rig',
-  'unit/mgmt/redis_rig.c', include_directories: root, dependencies: redis_dep))
+  'unit/redis/redis_rig.c', include_directories: root, dependencies: redis_dep))
 
 worker_deps = [dataplane_core_dep, sim_disk_dep]
 
@@ -63,11 +63,11 @@ rig_sources = {
   'raft_shard': files('unit/replication/raft_shard_rig.c'),
   'salvage': files('unit/mgmt/salvage_rig.c'),
   'replica': files('unit/replication/replica_rig.c'),
-  'sequencer': files('unit/dataplane/sequencer_rig.c'),
+  'sequencer': files('unit/txn/sequencer_rig.c'),
   'service': files('unit/dataplane/service_rig.c'),
-  'txn': files('unit/client/txn_rig.c', 'sim/txn_load.c', 'check/check_txn.c'),
+  'txn': files('unit/txn/txn_rig.c', 'sim/txn_load.c', 'check/check_txn.c'),
   'wal': files('unit/storage/wal_rig.c'),
-  'log': files('unit/dataplane/log_rig.c'),
+  'log': files('unit/client/log_rig.c'),
   'worker': files('unit/dataplane/worker_rig.c'),
   'worker_client': files('unit/dataplane/worker_client.c'),
 }
@@ -168,11 +168,11 @@ unit_tests = [
     'sources': files('../dataplane/port/hugepage.c', '../dataplane/port/netdev_device.c',
       '../dataplane/port/netdev_plan.c')},
   {'name': 'nic', 'deps': [nic_ids_dep, replication_dep, os_dep],
-    'sources': files('../mgmt/cairnctl/nic.c', '../dataplane/port/hugepage.c')},
+    'sources': files('../mgmt/cairnctl/nic/nic.c', '../dataplane/port/hugepage.c')},
   {'name': 'confirm', 'deps': replication_dep},
   {'name': 'latency', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'latency_verdict', 'deps': replication_dep,
-    'sources': files('../mgmt/cairnctl/latency_verdict.c')},
+    'sources': files('../mgmt/cairnctl/monitoring/latency_verdict.c')},
   {'name': 'control', 'deps': [dataplane_core_dep, dependency('threads')]},
   {'name': 'worker', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'judge', 'deps': worker_deps, 'rigs': ['worker']},
@@ -181,8 +181,8 @@ unit_tests = [
   {'name': 'worker_ring', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_reserve', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'worker_txn', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker', 'worker_client']},
-  {'name': 'log', 'sample': true, 'deps': [worker_deps, client_core_dep], 'rigs': ['log', 'worker'],
-    'sources': files('../mgmt/kv/log_segments.c')},
+  {'name': 'replicated_log', 'sample': true, 'deps': [worker_deps, client_core_dep],
+    'rigs': ['log', 'worker'], 'sources': files('../mgmt/kv/log/log_segments.c')},
   {'name': 'worker_watch', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'worker_seal', 'deps': worker_deps, 'rigs': ['worker']},
   {'name': 'worker_clients', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
@@ -262,7 +262,7 @@ unit_tests = [
   {'name': 'config', 'deps': mgmt_dep},
   {'name': 'config_edit', 'deps': cairnd_dep},
   {'name': 'config_machine', 'deps': cairnd_dep},
-  {'name': 'key_sync', 'deps': mgmt_dep, 'sources': files('../mgmt/dataplane/key_sync.c')},
+  {'name': 'key_sync', 'deps': mgmt_dep, 'sources': files('../mgmt/credentials/key_sync.c')},
   {'name': 'down_notice', 'deps': cairnd_dep},
   {'name': 'api', 'deps': cairnd_dep},
   {'name': 'regions', 'deps': cairnd_dep},
@@ -330,7 +330,8 @@ unit_env = ['GLIBC_TUNABLES=glibc.malloc.mmap_max=0:glibc.malloc.trim_threshold=
 unit_sources = {}
 unit_rigs = {}
 foreach t : unit_tests
-  foreach directory : ['replication', 'storage', 'dataplane', 'client', 'mgmt']
+  foreach directory : ['replication', 'storage', 'dataplane', 'client', 'txn', 'mgmt', 'redis',
+      'hosted']
     source = 'unit' / directory / 'test_' + t['name'] + '.c'
     if fs.is_file(source)
       unit_sources += {t['name']: files(source)}

@@ -36,24 +36,37 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                         "verify": ["shards"], "sequencer": ["large", "service"],
                         "rx": ["sequencer", "verify"], "local": ["service"]},
           "mgmt": {"os": [], "common": ["os"], "backup/file": ["os"], "formats": ["common"],
+                   "credentials": ["common"],
                    "cli": ["common", "backup/file"],
-                   "lab": ["common", "cli"],
+                   "lab": ["credentials", "common", "cli"],
                    "telemetry": ["common"],
-                   "hosted": ["common"], "cairnd": ["hosted", "telemetry"],
-                   "cairnutil": ["common", "backup/file"], "dataplane": ["common"],
+                   "hosted": ["common"], "cairnd": ["credentials", "hosted", "telemetry"],
+                   "cairnutil": ["credentials", "common", "backup/file"],
+                   "dataplane": ["credentials", "common"],
                    "redis/resp": [], "redis/data": ["redis/resp"], "redis/store": ["redis/data"],
                    "redis/script": ["redis/resp"],
                    "redis/gateway": ["hosted", "redis/store", "redis/script"],
                    "redis/server": ["redis/gateway"],
-                   "host": ["hosted", "redis/server"],
-                   "kv": ["formats", "lab"], "backup": ["kv"],
+                   "hosted/host": ["hosted", "redis/server"],
+                   "kv": ["formats", "lab"], "backup": ["hosted", "kv"],
                    "import/redis": ["kv", "redis/store"], "import": ["import/redis"],
                    "cairnctl": ["backup", "hosted", "import", "telemetry"]},
           "perf": {"cli": [], "results": ["cli"], "load": ["results"], "floor": ["load"],
                    "rigs": ["load"], "qualify": ["load"], "compare": ["load"]}}
 # Subdirectories that share their parent's state, and so its position in INSIDE. Each names the
 # sibling directories that it may include.
-PARTS = {"mgmt/cairnctl": {"hosted": [], "provision": []},
+PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "txn"],
+                              "transfer": ["wire"], "txn": ["expiry"], "wire": ["expiry", "txn"]},
+         "mgmt/cairnctl": {"cluster": ["credentials", "monitoring"], "config": ["cluster"],
+                           "credentials": [], "hosted": [], "monitoring": [], "nic": [],
+                           "provision": ["credentials", "nic"], "remote": []},
+         "mgmt/cairnd": {"api": ["cluster", "config", "monitoring", "supervision"],
+                         "cluster": ["api", "config", "http", "monitoring"], "config": ["api"],
+                         "http": ["api", "config", "monitoring"],
+                         "monitoring": ["api", "cluster", "supervision"],
+                         "supervision": ["api", "monitoring"]},
+         "mgmt/cairnutil": {"salvage": []},
+         "mgmt/kv": {"lease": [], "log": []},
          "dataplane/client/core/txn": {"locks": []}, "dataplane/shards": {"locks": []},
          "mgmt/redis/gateway": {"acl": ["admin", "connection"], "pubsub": ["admin"],
                                 "execution": ["admin", "connection"],
@@ -62,7 +75,7 @@ PARTS = {"mgmt/cairnctl": {"hosted": [], "provision": []},
 # What the folders above may include of replication/, besides replica*.h.
 OPEN = {"core", "membership"}
 # They read and write the records of raft shards without a replica.
-MAY_ENTER = {f"mgmt/cairnutil/{name}.c"
+MAY_ENTER = {f"mgmt/cairnutil/salvage/{name}.c"
              for name in ("salvage_raft", "survivor_read", "survivor_write")}
 CORE_HEADERS = {"stdint.h", "stdbool.h", "stddef.h", "string.h"}
 SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"

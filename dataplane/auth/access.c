@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/auth/access.h"
 
-#include "replication/core/get_many.h"
-#include "replication/core/lease_record.h"
-#include "replication/core/lock.h"
+#include "replication/core/expiry/lease_record.h"
+#include "replication/core/txn/get_many.h"
+#include "replication/core/txn/lock.h"
 
 #define READ_WRITE     (KEYRING_READ | KEYRING_WRITE)
 #define NEVER	       0x80u /* a right that no rule grants */

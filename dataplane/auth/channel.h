@@ -11,7 +11,7 @@
 #define CAIRN_DATAPLANE_AUTH_CHANNEL_H
 
 #include "dataplane/auth/crypto.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define CHANNEL_SEALED	     0x80u
 #define CHANNEL_FRAME_MIN    (WIRE_HEADER_BYTES + FRAME_TAG_BYTES)

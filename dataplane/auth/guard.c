@@ -2,7 +2,7 @@
 /* The guard's memory, keys, outbound channels and per-client records. */
 #include "dataplane/auth/guard.h"
 
-#include "replication/core/session_id.h"
+#include "replication/core/session/session_id.h"
 
 #define CACHED_KEYS 256u
 

@@ -2,7 +2,7 @@
 /* Responds to handshakes and opens sealed frames. */
 #include "dataplane/auth/guard.h"
 
-#include "replication/core/squeeze.h"
+#include "replication/core/wire/squeeze.h"
 
 #define FROM_AT	    offsetof(struct handshake, from)
 #define SHARD_AT    offsetof(struct handshake, shard)

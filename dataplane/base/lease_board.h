@@ -6,7 +6,7 @@
 
 #include <stdatomic.h>
 
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 struct lease_board {
 	/* Leases may exist. Workers set it, and the thread clears it before it looks for them. */

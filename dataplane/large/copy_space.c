@@ -7,7 +7,7 @@
  * the log each have spare space for one body of maximum size, so that both versions fit.
  */
 #include "dataplane/large/large_priv.h"
-#include "replication/core/prune.h"
+#include "replication/core/space/prune.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 

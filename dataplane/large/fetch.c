@@ -7,7 +7,7 @@
  */
 #include "dataplane/large/large_priv.h"
 #include "replication/core/crc.h"
-#include "replication/core/prune.h"
+#include "replication/core/space/prune.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 

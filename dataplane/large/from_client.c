@@ -5,7 +5,7 @@
  */
 #include "dataplane/large/large_priv.h"
 
-#include "replication/core/reserve.h"
+#include "replication/core/space/reserve.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 

@@ -9,7 +9,7 @@
 
 #include "dataplane/large/transfer.h"
 #include "dataplane/shards/shards.h"
-#include "replication/core/piece_stage.h"
+#include "replication/core/transfer/piece_stage.h"
 
 #define RAFT_HELD_MAX 256u /* a power of two; excess messages are dropped and later resent */
 

@@ -6,7 +6,7 @@
  */
 #include "dataplane/large/large_priv.h"
 
-#include "replication/core/starvation.h"
+#include "replication/core/space/starvation.h"
 #include "replication/replica_storage.h"
 
 #define IDLE_TIMEOUT_NS 1000000000ull

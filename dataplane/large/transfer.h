@@ -15,9 +15,9 @@
 
 #include "dataplane/large/transfer_queue.h"
 #include "dataplane/port/frame.h"
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 #include "replication/core/value_meta.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define TRANSFERS_MAX	    128u
 #define TRANSFERS_CLIENTS   32u /* slots for bodies from clients */

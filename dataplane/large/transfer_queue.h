@@ -8,7 +8,7 @@
 #define CAIRN_DATAPLANE_LARGE_TRANSFER_QUEUE_H
 
 #include "dataplane/port/frame.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define QUEUE_MAX   1024u /* updates; beyond this they are dropped and clients retry */
 #define QUEUE_LANES 64u	  /* one bit each in a word; clients may share a lane */

@@ -4,7 +4,7 @@
  * Every worker copies them into its routes and its replicas' limits.
  */
 #include "dataplane/links/links.h"
-#include "replication/core/squeeze.h"
+#include "replication/core/wire/squeeze.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 

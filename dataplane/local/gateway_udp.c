@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define BATCH	      32u
 #define SHARD_OFFSET  30u /* in the wire header */

@@ -9,7 +9,7 @@
  */
 #include "dataplane/log/log_priv.h"
 
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 
 /*
  * Returns the oldest segment of the first `pieces` fragments, counting the log's first segment as

@@ -11,7 +11,7 @@
 
 #include "dataplane/base/base.h"
 #include "dataplane/log/ring.h"
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 #include "storage/body.h"
 
 #define BODY_COPIES 129u /* concurrent body transfers, plus one body being compacted */

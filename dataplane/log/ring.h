@@ -3,7 +3,7 @@
 #ifndef CAIRN_DATAPLANE_LOG_RING_H
 #define CAIRN_DATAPLANE_LOG_RING_H
 
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 #include "storage/wal.h"
 
 #define RATE_UNIT      1024u

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/port/bundle.h"
 
-#include "replication/core/session_id.h"
+#include "replication/core/session/session_id.h"
 
 #define KIND_MASK	0x7fu /* without the bit that marks a sealed frame */
 #define SEARCH_PROBES	25u   /* intervals between searches for a larger size */

@@ -12,7 +12,7 @@
 #ifndef CAIRN_DATAPLANE_PORT_BUNDLE_H
 #define CAIRN_DATAPLANE_PORT_BUNDLE_H
 
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define BUNDLE_BYTES_MAX 8972u /* UDP payload of a 9,000-byte MTU */
 #define BUNDLE_BURST	 64u   /* items per call */

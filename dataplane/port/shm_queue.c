@@ -5,7 +5,7 @@
 
 #include "dataplane/port/frame.h"
 #include "dataplane/shm/handshake.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define ETH_TYPE_AT  12u
 #define IP_TARGET_AT 30u

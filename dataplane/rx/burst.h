@@ -12,7 +12,7 @@
 #define CAIRN_DATAPLANE_RX_BURST_H
 
 #include "dataplane/shards/shards.h"
-#include "replication/core/squeeze.h"
+#include "replication/core/wire/squeeze.h"
 
 /* A CPU sustains about 20 outstanding cache misses. A key's stages take 1, 1 and 2-3 lines. */
 #define BURST_GROUP  8u

@@ -5,8 +5,8 @@
 
 #include "dataplane/sequencer/sequencer.h"
 #include "dataplane/shards/sequence_board.h"
-#include "replication/core/replica_group.h"
-#include "replication/core/replica_sequence.h"
+#include "replication/core/txn/replica_group.h"
+#include "replication/core/txn/replica_sequence.h"
 
 #define REQUESTS_MAX	   256u
 #define LARGE_PROGRAMS_MAX 8u /* of more than PUSH_BYTES_MAX */

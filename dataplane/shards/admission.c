@@ -2,8 +2,8 @@
 /* Admission control: limits new updates by the free space in the store and the log. */
 #include "dataplane/shards/shards.h"
 
-#include "replication/core/prune.h"
-#include "replication/core/reserve.h"
+#include "replication/core/space/prune.h"
+#include "replication/core/space/reserve.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
@@ -263,7 +263,7 @@ static bool fits_committed(const struct shards *s, const struct store_usage *u, 
 	return store_updates_left(s->store) > in_flight || !store_below(u, 0, s->low_blob / 4);
 }
 
-/* Decides what the reserve still allows while space is low (replication/core/reserve.h). */
+/* Decides what the reserve still allows while space is low (replication/core/space/reserve.h). */
 static void limit_reserve(struct shards *s, const struct store_usage *u, bool admits_hosted)
 {
 	uint64_t left = min_u64(u->keys_max - u->keys, store_updates_left(s->store));

@@ -2,8 +2,8 @@
 /* Delivers each message to its replica, together with the store entries that it needs. */
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
-#include "replication/core/prune.h"
 #include "replication/core/slot.h"
+#include "replication/core/space/prune.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 

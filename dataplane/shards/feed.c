@@ -2,7 +2,7 @@
 #include "dataplane/shards/watchers.h"
 
 #include "replication/core/hidden.h"
-#include "replication/core/lock.h"
+#include "replication/core/txn/lock.h"
 
 #define CHANGES_PER_TOPIC    2u
 #define NAME_BYTES_PER_TOPIC 64u

@@ -12,8 +12,8 @@
 
 #include <sys/queue.h>
 
-#include "replication/core/changes.h"
 #include "replication/core/step.h"
+#include "replication/core/wire/changes.h"
 #include "storage/store.h"
 
 #define FEED_SHARE_BITS 11u

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/shards/sequence_board.h"
 #include "dataplane/shards/shards.h"
-#include "replication/core/replica_sequence.h"
+#include "replication/core/txn/replica_sequence.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 

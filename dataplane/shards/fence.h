@@ -8,8 +8,8 @@
 #ifndef CAIRN_DATAPLANE_SHARDS_FENCE_H
 #define CAIRN_DATAPLANE_SHARDS_FENCE_H
 
-#include "replication/core/sequence.h"
 #include "replication/core/step.h"
+#include "replication/core/txn/sequence.h"
 
 #define FENCE_BITS	 16384u /* keys that share a bit are fenced together */
 #define FENCE_PARKED_MAX 64u	/* further messages are dropped, and later retransmitted */

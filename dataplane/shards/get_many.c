@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Serves a multi-get (replication/core/get_many.h). No step runs between two keys, so the items
+ * Serves a multi-get (replication/core/txn/get_many.h). No step runs between two keys, so the items
  * form a snapshot. A key that would have to wait, or whose value is large, is left to an ordinary
  * GET.
  */
-#include "replication/core/get_many.h"
+#include "replication/core/txn/get_many.h"
 
 #include "dataplane/base/lease_board.h"
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/locks/excerpt.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/absent.h"
-#include "replication/core/lock.h"
 #include "replication/core/slot.h"
+#include "replication/core/txn/lock.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 

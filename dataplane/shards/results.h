@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The details of recent transactions' results (replication/core/program.h). Every node keeps them,
- * so that a new sequencer can answer a retry in full. The oldest are overwritten.
+ * The details of recent transactions' results (replication/core/txn/program.h). Every node keeps
+ * them, so that a new sequencer can answer a retry in full. The oldest are overwritten.
  */
 #ifndef CAIRN_DATAPLANE_SHARDS_RESULTS_H
 #define CAIRN_DATAPLANE_SHARDS_RESULTS_H
 
-#include "replication/core/sequence.h"
 #include "replication/core/step.h"
+#include "replication/core/txn/sequence.h"
 
 struct shards;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/shards/shards.h"
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 #include "replication/replica_inspect.h"
 
 static uint64_t mix(uint64_t hash, uint64_t word)

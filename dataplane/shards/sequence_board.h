@@ -9,8 +9,8 @@
 
 #include <stdatomic.h>
 
-#include "replication/core/batch.h"
 #include "replication/core/crc.h"
+#include "replication/core/txn/batch.h"
 
 /* An order or a report is a serial number, shifted by this many bits, plus a stage. */
 #define STAGE_BITS 3u

@@ -15,7 +15,7 @@
 #include "dataplane/shards/sample.h"
 #include "dataplane/shards/watchers.h"
 #include "dataplane/tx/tx.h"
-#include "replication/core/scan.h"
+#include "replication/core/wire/scan.h"
 
 _Static_assert(SHARDS_MAX <= 64, "stalled is one word");
 

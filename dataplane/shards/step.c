@@ -3,7 +3,7 @@
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
 
-#include "replication/core/replica_group.h"
+#include "replication/core/txn/replica_group.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_tail.h"

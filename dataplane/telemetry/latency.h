@@ -7,7 +7,7 @@
 #ifndef CAIRN_DATAPLANE_WATCH_LATENCY_H
 #define CAIRN_DATAPLANE_WATCH_LATENCY_H
 
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define LATENCY_MAGIC	 0x3154414c4e524143ull
 #define LATENCY_SUB_BITS 3u  /* relative bucket width of at most 12.5% (buckets.h) */

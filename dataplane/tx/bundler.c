@@ -2,7 +2,7 @@
 #include "dataplane/tx/bundler.h"
 
 #include "dataplane/tx/tx.h"
-#include "replication/core/session_id.h"
+#include "replication/core/session/session_id.h"
 #include "replication/replica_inspect.h"
 
 #define IP_UDP_BYTES  28u

@@ -5,7 +5,7 @@
  * receiver requests any body that it lacks.
  */
 #include "dataplane/tx/tx.h"
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 

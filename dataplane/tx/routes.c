@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Next hops, payload limits and address validation. */
 #include "dataplane/tx/seal.h"
-#include "replication/core/session_id.h"
+#include "replication/core/session/session_id.h"
 
 _Static_assert((SESSION_MASKS & (SESSION_MASKS - 1)) == 0, "a mask");
 

@@ -3,8 +3,8 @@
 
 #include "dataplane/auth/guard.h"
 #include "dataplane/base/key_board.h"
-#include "replication/core/squeeze.h"
 #include "replication/core/value_meta.h"
+#include "replication/core/wire/squeeze.h"
 
 #define OFFERS_PER_HELLO 4u
 #define TO_AT		 offsetof(struct handshake, to)

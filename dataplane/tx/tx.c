@@ -2,7 +2,7 @@
 /* Messages are gathered into frames, frames into bursts; leases are checked last. */
 #include "dataplane/tx/tx.h"
 #include "dataplane/tx/seal.h"
-#include "replication/core/squeeze.h"
+#include "replication/core/wire/squeeze.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 

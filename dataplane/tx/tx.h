@@ -10,7 +10,7 @@
 #include "dataplane/base/base.h"
 #include "dataplane/tx/bundler.h"
 #include "dataplane/tx/confirm.h"
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 #include "storage/body.h"
 
 #define PEER_LANES    8u    /* frames of each kind open to one peer, for different shards */

@@ -7,7 +7,7 @@
 #ifndef CAIRN_MGMT_BACKUP_BACKUP_LOGS_H
 #define CAIRN_MGMT_BACKUP_BACKUP_LOGS_H
 
-#include "mgmt/kv/log_access.h"
+#include "mgmt/kv/log/log_access.h"
 
 /* Set access.client, access.name and access.patience_ns, and zero the rest. */
 struct backup_log {

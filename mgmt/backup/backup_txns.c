@@ -9,7 +9,7 @@
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
 #include "replication/core/crc.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 #define NS_PER_MS	1000000u
 #define WAIT_NS		1000000000ull

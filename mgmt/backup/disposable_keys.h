@@ -11,8 +11,8 @@
 
 #include "dataplane/client/include/cairn.h"
 #include "replication/core/base.h"
+#include "replication/core/expiry/lease_record.h"
 #include "replication/core/hidden.h"
-#include "replication/core/lease_record.h"
 
 #define RESTORE_MARKER_PREFIX ".redis/restore/"
 

@@ -31,10 +31,10 @@
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/kv/kv_ttl.h"
-#include "mgmt/kv/log_access.h"
+#include "mgmt/kv/log/log_access.h"
 #include "mgmt/kv/redis_users.h"
 #include "replication/core/base.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 #define WINDOW	   256u
 #define NAMED_MAX  10u

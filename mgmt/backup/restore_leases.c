@@ -9,7 +9,7 @@
 #include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_signal.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 #define NS_PER_MS 1000000u
 #define RETRY_MS  20u

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "mgmt/kv/kv_record.h"
-#include "mgmt/kv/log_access.h"
-#include "replication/core/hosted_space.h"
+#include "mgmt/kv/log/log_access.h"
+#include "replication/core/space/hosted_space.h"
 
 #define RETRY_NS 20000000
 

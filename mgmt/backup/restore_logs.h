@@ -8,7 +8,7 @@
 #define CAIRN_MGMT_BACKUP_RESTORE_LOGS_H
 
 #include "mgmt/backup/file/chain.h"
-#include "mgmt/common/hosted_catalog.h"
+#include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/kv/kv_pipe.h"
 
 /* Set `pipe`, `force` and `verified`, and zero the rest. */

@@ -4,7 +4,7 @@
 #define CAIRN_MGMT_BACKUP_RESTORE_SPACE_H
 
 #include "mgmt/backup/file/format.h"
-#include "mgmt/common/hosted_catalog.h"
+#include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/kv/kv.h"
 
 /* Set the first four fields, and zero the rest. */

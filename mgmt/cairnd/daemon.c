@@ -12,10 +12,10 @@
 #include <unistd.h>
 
 #include "dataplane/port/netdev_device.h"
-#include "mgmt/cairnd/last_backup.h"
-#include "mgmt/cairnd/region.h"
-#include "mgmt/cairnd/routes.h"
-#include "mgmt/cairnd/totals.h"
+#include "mgmt/cairnd/monitoring/last_backup.h"
+#include "mgmt/cairnd/monitoring/region.h"
+#include "mgmt/cairnd/http/routes.h"
+#include "mgmt/cairnd/monitoring/totals.h"
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"

@@ -6,19 +6,19 @@
 #ifndef CAIRN_MGMT_CAIRND_DAEMON_H
 #define CAIRN_MGMT_CAIRND_DAEMON_H
 
-#include "mgmt/cairnd/api.h"
-#include "mgmt/cairnd/capture.h"
-#include "mgmt/cairnd/config_trial.h"
-#include "mgmt/cairnd/down_sender.h"
-#include "mgmt/cairnd/hosted.h"
-#include "mgmt/cairnd/http.h"
-#include "mgmt/cairnd/log_sync.h"
-#include "mgmt/cairnd/monitor.h"
-#include "mgmt/cairnd/notify.h"
-#include "mgmt/cairnd/redis.h"
-#include "mgmt/cairnd/restart_guard.h"
-#include "mgmt/cairnd/service.h"
-#include "mgmt/cairnd/verification.h"
+#include "mgmt/cairnd/api/api.h"
+#include "mgmt/cairnd/monitoring/capture.h"
+#include "mgmt/cairnd/config/config_trial.h"
+#include "mgmt/cairnd/cluster/down_sender.h"
+#include "mgmt/cairnd/supervision/hosted.h"
+#include "mgmt/cairnd/http/http.h"
+#include "mgmt/cairnd/monitoring/log_sync.h"
+#include "mgmt/cairnd/monitoring/monitor.h"
+#include "mgmt/cairnd/supervision/notify.h"
+#include "mgmt/cairnd/supervision/redis.h"
+#include "mgmt/cairnd/cluster/restart_guard.h"
+#include "mgmt/cairnd/cluster/service.h"
+#include "mgmt/cairnd/cluster/verification.h"
 
 enum daemon_command { DAEMON_NONE, DAEMON_START, DAEMON_STOP, DAEMON_RESTART };
 

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "dataplane/port/hugepage.h"
-#include "mgmt/cairnd/config_machine.h"
+#include "mgmt/cairnd/config/config_machine.h"
 #include "mgmt/cairnd/daemon.h"
 #include "mgmt/common/config_edit.h"
 #include "mgmt/common/ctl_proto.h"

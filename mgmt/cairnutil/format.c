@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cairnutil format: creates a node's logs. */
 #include "mgmt/cairnutil/cairnutil.h"
-#include "mgmt/common/key_file.h"
 #include "mgmt/common/streams.h"
+#include "mgmt/credentials/key_file.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -21,8 +21,8 @@
 #define DEVICE_BYTES_MAX (LOG_OFFSET + SEGMENTS_MAX * (2ull << 30))
 
 /*
- * Log space for one Raft shard's session checkpoint (core/session.h): the results of 128 busy
- * clients, plus headroom. It counts as live data.
+ * Log space for one Raft shard's session checkpoint (core/session/session.h): the results of 128
+ * busy clients, plus headroom. It counts as live data.
  */
 #define CLIENTS_BYTES (1536ull << 10)
 

@@ -11,7 +11,7 @@
 #include <jansson.h>
 
 #include "mgmt/cairnutil/cairnutil.h"
-#include "mgmt/cairnutil/survivor.h"
+#include "mgmt/cairnutil/salvage/survivor.h"
 
 /* report_u64: a JSON string of 16 hexadecimal digits if `format` is "x", otherwise decimal. */
 json_t *report_u64(const char *format, uint64_t value);

@@ -7,8 +7,8 @@
 #define CAIRN_MGMT_CAIRNUTIL_SALVAGE_FILES_H
 
 #include "mgmt/cairnutil/cairnutil.h"
-#include "mgmt/cairnutil/salvage.h"
-#include "mgmt/cairnutil/survivor.h"
+#include "mgmt/cairnutil/salvage/salvage.h"
+#include "mgmt/cairnutil/salvage/survivor.h"
 #include "mgmt/common/config.h"
 
 #define SALVAGE_FILES_REPORT "salvage-report.txt" /* in the directory of the original logs */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The --hosts option. Each remote daemon is reached through `cairnctl --host`
- * (mgmt/cairnctl/remote.h) with the permissions of the user's SSH key. In socket lists (ask.h) it
- * appears as "ssh:HOST".
+ * (mgmt/cairnctl/remote/remote.h) with the permissions of the user's SSH key. In socket lists
+ * (ask.h) it appears as "ssh:HOST".
  */
 #ifndef CAIRN_MGMT_CLI_HOSTS_H
 #define CAIRN_MGMT_CLI_HOSTS_H

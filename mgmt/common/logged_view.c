@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/common/logged_view.h"
 
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 
 bool logged_view_add(struct logged_view *view, const struct record *record)
 {

@@ -12,9 +12,9 @@
 
 #include "dataplane/auth/secret_file.h"
 #include "mgmt/common/ctl_proto.h"
-#include "mgmt/common/key_history.h"
 #include "mgmt/common/log.h"
-#include "mgmt/dataplane/key_sync.h"
+#include "mgmt/credentials/key_history.h"
+#include "mgmt/credentials/key_sync.h"
 #include "mgmt/dataplane/node_priv.h"
 
 #define ALIVE_NS    1000000000ull  /* a peer that was heard this recently is running */

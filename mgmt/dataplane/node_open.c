@@ -16,7 +16,7 @@
 #include "mgmt/common/log.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/dataplane/node_priv.h"
-#include "replication/core/fetch_stream.h"
+#include "replication/core/transfer/fetch_stream.h"
 #include "storage/blockdev_file.h"
 
 #define HUGE_PAGE_BYTES (2ull << 20)

@@ -13,7 +13,7 @@
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_guard.h"
-#include "mgmt/kv/kv_lease.h"
+#include "mgmt/kv/lease/kv_lease.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_record.h"

@@ -12,7 +12,7 @@
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/kv/kv_ttl.h"
 #include "replication/core/base.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 #define RESULTS_MAX    64u
 #define RING_FACTOR    4u  /* records kept behind a slow one, in windows */

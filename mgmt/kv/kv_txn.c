@@ -7,8 +7,8 @@
 
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_guard.h"
-#include "mgmt/kv/kv_lease.h"
 #include "mgmt/kv/kv_print.h"
+#include "mgmt/kv/lease/kv_lease.h"
 #include "mgmt/kv/txn_script.h"
 
 #define INPUT_BYTES_MAX (32u << 20) /* leaves space for escapes, and for both branches */

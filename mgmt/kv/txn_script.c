@@ -3,7 +3,7 @@
 
 #include "mgmt/cli/args.h"
 #include "mgmt/formats/kv_text.h"
-#include "mgmt/kv/lease_id.h"
+#include "mgmt/kv/lease/lease_id.h"
 #include "replication/core/number.h"
 
 #define WORDS_MAX 6u

@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mgmt/common/key_file.h"
+#include "mgmt/credentials/key_file.h"
 
 int lab_keys_create(const struct ctl_call *call, const struct lab *lab)
 {

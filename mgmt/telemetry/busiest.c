@@ -6,7 +6,7 @@
 
 #include "mgmt/telemetry/display.h"
 #include "replication/core/crc.h"
-#include "replication/core/get_many.h"
+#include "replication/core/txn/get_many.h"
 
 #define WAYS		  8u /* associativity of the hash tables */
 #define TALLY_SETS	  1024u

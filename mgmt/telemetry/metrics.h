@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The table of exported metrics. GET /metrics (mgmt/cairnd/api_metrics.c), the reference page, the
- * alert rules and the dashboard are all generated from it.
+ * The table of exported metrics. GET /metrics (mgmt/cairnd/api/api_metrics.c), the reference page,
+ * the alert rules and the dashboard are all generated from it.
  *
  * A metric with an etcd equivalent uses etcd's name with the prefix cairn_, unless that name refers
  * to a component that only etcd has. Label values are constants or node names, never client data.

@@ -4,7 +4,7 @@
 #define CAIRN_MGMT_TELEMETRY_PACKET_H
 
 #include "dataplane/telemetry/tap.h"
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 
 /* The node that the tap belongs to. */
 struct packet_owner {

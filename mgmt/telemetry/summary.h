@@ -10,7 +10,7 @@
 
 #include "dataplane/telemetry/gossip.h"
 #include "dataplane/telemetry/latency.h"
-#include "replication/core/hosted_space.h"
+#include "replication/core/space/hosted_space.h"
 
 /*
  * Times are in microseconds, or 0 if not measured. `followed` counts sampled writes. See

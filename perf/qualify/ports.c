@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "dataplane/port/udp_socket.h"
-#include "mgmt/cairnctl/nic.h"
+#include "mgmt/cairnctl/nic/nic.h"
 #include "perf/qualify/cpus.h"
 #include "perf/qualify/sysfs.h"
 

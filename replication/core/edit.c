@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/edit.h"
 
-#include "replication/core/expiry_later.h"
-#include "replication/core/lock.h"
+#include "replication/core/expiry/expiry_later.h"
 #include "replication/core/number.h"
+#include "replication/core/txn/lock.h"
 
 _Static_assert(EDIT_HEAD_BYTES + VALUE_BYTES_MAX <= FIELD_BYTES_MAX, "any value fits an EDIT");
 _Static_assert(META_TIMED_BYTES <= EDIT_HEAD_BYTES, "and what that leaves fits an INV");

@@ -16,7 +16,7 @@
 #ifndef CAIRN_REPLICATION_CORE_EDIT_H
 #define CAIRN_REPLICATION_CORE_EDIT_H
 #include "replication/core/value_meta.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define EDIT_HEAD_BYTES	     32u
 #define EDIT_VALUE_BYTES_MAX (EDIT_HEAD_BYTES + VALUE_BYTES_MAX)

@@ -7,8 +7,8 @@
 #ifndef CAIRN_REPLICATION_CORE_HIDDEN_DATA_H
 #define CAIRN_REPLICATION_CORE_HIDDEN_DATA_H
 
-#include "replication/core/hosted_space.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
+#include "replication/core/space/hosted_space.h"
 
 /* With CHANGES_LOCKS: the client's backup includes hidden keys. Earlier releases reject it. */
 #define CHANGES_HIDDEN 0x10u

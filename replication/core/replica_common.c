@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/replica_common.h"
 
-#include "replication/core/program.h"
+#include "replication/core/txn/program.h"
 
-#include "replication/core/fetch_stream.h"
-#include "replication/core/scan.h"
+#include "replication/core/transfer/fetch_stream.h"
+#include "replication/core/wire/scan.h"
 
 _Static_assert(META_TIMED_BYTES <= META_LOCKED_BYTES, "see edit_travels");
 

@@ -8,12 +8,12 @@
 #ifndef CAIRN_REPLICATION_CORE_REPLICA_COMMON_H
 #define CAIRN_REPLICATION_CORE_REPLICA_COMMON_H
 
-#include "replication/core/clocks.h"
+#include "replication/core/expiry/clocks.h"
 #include "replication/core/edit.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/replica_query.h"
-#include "replication/core/reserve.h"
-#include "replication/core/session.h"
+#include "replication/core/space/reserve.h"
+#include "replication/core/session/session.h"
 #include "replication/core/step.h"
 
 /* A peer silent for this many HELLO intervals makes updates fail fast instead of hanging. */

@@ -8,11 +8,11 @@
 #define CAIRN_REPLICATION_CORE_STEP_H
 
 #include "replication/core/entry.h"
-#include "replication/core/lock.h"
+#include "replication/core/txn/lock.h"
 #include "replication/core/number.h"
 #include "replication/core/raft_types.h"
 #include "replication/core/view.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 /* client_addr: where a session's replies go; opaque here, filled and read by the worker. */
 struct client_addr {

@@ -13,8 +13,8 @@
 #ifndef CAIRN_REPLICATION_HERMES_COMPARE_H
 #define CAIRN_REPLICATION_HERMES_COMPARE_H
 
-#include "replication/core/fetch_stream.h"
 #include "replication/core/replica_common.h"
+#include "replication/core/transfer/fetch_stream.h"
 
 #define COMPARE_BUCKETS (WIRE_COMPARE_BYTES / 8u) /* per request */
 

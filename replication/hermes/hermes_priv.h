@@ -7,9 +7,9 @@
 #ifndef CAIRN_REPLICATION_HERMES_HERMES_PRIV_H
 #define CAIRN_REPLICATION_HERMES_HERMES_PRIV_H
 
-#include "replication/core/fetch_stream.h"
+#include "replication/core/transfer/fetch_stream.h"
 #include "replication/core/replica_common.h"
-#include "replication/core/sequence.h"
+#include "replication/core/txn/sequence.h"
 #include "replication/hermes/compare.h"
 #include "replication/hermes/sequence.h"
 #include "replication/hermes/digest.h"

@@ -5,7 +5,7 @@
  */
 #include "replication/hermes/hermes_shard.h"
 
-#include "replication/core/prune.h"
+#include "replication/core/space/prune.h"
 #include "replication/core/value_meta.h"
 #include "replication/hermes/hermes_priv.h"
 

@@ -18,7 +18,7 @@
  * log at one index, while here every key is right by itself, whenever it comes.
  */
 #include "replication/core/crc.h"
-#include "replication/core/replica_sequence.h"
+#include "replication/core/txn/replica_sequence.h"
 #include "replication/core/value_meta.h"
 #include "replication/hermes/hermes_priv.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "replication/core/prune.h"
+#include "replication/core/space/prune.h"
 
 #include "replication/hermes/hermes_priv.h"
 

@@ -6,8 +6,8 @@
  * before waits until that node can finish nothing any more; a raft shard hands it to its leader,
  * whose log tells whether it was done (raft_shard/request.c).
  */
-#include "replication/core/changes.h"
-#include "replication/core/replica_sequence.h"
+#include "replication/core/wire/changes.h"
+#include "replication/core/txn/replica_sequence.h"
 #include "replication/hermes/execute.h"
 #include "replication/hermes/hermes_priv.h"
 

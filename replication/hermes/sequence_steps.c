@@ -5,8 +5,8 @@
  * client's transaction is an operation on that key, which waits outside the key's queue until the
  * sequencer includes it in a record.
  */
-#include "replication/core/part_tag.h"
-#include "replication/core/replica_sequence.h"
+#include "replication/core/txn/part_tag.h"
+#include "replication/core/txn/replica_sequence.h"
 #include "replication/hermes/combine.h"
 #include "replication/hermes/execute.h"
 

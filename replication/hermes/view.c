@@ -2,7 +2,7 @@
 /*
  * Who takes part: views as they are installed; leases; and whose frames count.
  */
-#include "replication/core/prune.h"
+#include "replication/core/space/prune.h"
 #include "replication/hermes/hermes_priv.h"
 
 /* ---- a new epoch ----------------------------------------------------------------------------- */

@@ -10,7 +10,7 @@
 #ifndef CAIRN_REPLICATION_MEMBERSHIP_MEMBERSHIP_PRIV_H
 #define CAIRN_REPLICATION_MEMBERSHIP_MEMBERSHIP_PRIV_H
 
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/membership/evidence.h"
 #include "replication/membership/version.h"
 #include "replication/membership/wire.h"

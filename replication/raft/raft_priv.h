@@ -12,7 +12,7 @@
 #ifndef CAIRN_REPLICATION_RAFT_RAFT_PRIV_H
 #define CAIRN_REPLICATION_RAFT_RAFT_PRIV_H
 
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/raft/raft.h"
 
 #define RAFT_ROUNDS 64u /* heartbeat rounds whose begin is remembered; a power of two */

@@ -2,7 +2,7 @@
 /* Decides whether a group's writes take effect. Only the committed log determines that. */
 #include "replication/raft_shard/group.h"
 
-#include "replication/core/replica_group.h"
+#include "replication/core/txn/replica_group.h"
 
 static bool decode(const struct raft_entry *entry, struct command *ret)
 {

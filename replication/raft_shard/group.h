@@ -12,7 +12,7 @@
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_GROUP_H
 #define CAIRN_REPLICATION_RAFT_SHARD_GROUP_H
 
-#include "replication/core/sequence.h"
+#include "replication/core/txn/sequence.h"
 #include "replication/raft_shard/offline.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 

@@ -3,7 +3,7 @@
  * The leader's side of groups. A client's program is a pending request that is never forwarded. The
  * sequencer evaluates it on keys that no unapplied entry names, and has its group appended here.
  */
-#include "replication/core/replica_group.h"
+#include "replication/core/txn/replica_group.h"
 #include "replication/raft_shard/expiry.h"
 #include "replication/raft_shard/group.h"
 

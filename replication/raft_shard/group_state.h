@@ -4,7 +4,7 @@
 #define CAIRN_REPLICATION_RAFT_SHARD_GROUP_STATE_H
 
 #include "replication/core/raft_types.h"
-#include "replication/core/session.h"
+#include "replication/core/session/session.h"
 
 /* A flag of an entry. It shares its bit with RAFT_SHARD_WAITS, which is never in the log. */
 #define RAFT_SHARD_GROUPED (RAFT_ENTRY_GROUPED >> 4)

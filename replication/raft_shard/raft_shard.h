@@ -13,7 +13,7 @@
 #define CAIRN_REPLICATION_RAFT_SHARD_RAFT_SHARD_H
 
 #include "replication/core/checkpoint.h"
-#include "replication/core/lock.h"
+#include "replication/core/txn/lock.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/replica_query.h"
 #include "replication/core/value_meta.h"

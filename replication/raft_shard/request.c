@@ -6,7 +6,7 @@
  * read is answered at once by a leader with a lease, else at a read index, one for all that came
  * meanwhile.
  */
-#include "replication/core/changes.h"
+#include "replication/core/wire/changes.h"
 #include "replication/raft_shard/cancel.h"
 #include "replication/raft_shard/delete.h"
 #include "replication/raft_shard/expiry.h"

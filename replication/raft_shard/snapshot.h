@@ -3,8 +3,8 @@
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_SNAPSHOT_H
 #define CAIRN_REPLICATION_RAFT_SHARD_SNAPSHOT_H
 
-#include "replication/core/fetch_stream.h"
 #include "replication/core/replica_common.h"
+#include "replication/core/transfer/fetch_stream.h"
 
 #define BACKLOG_FILTER_BITS 131072u
 

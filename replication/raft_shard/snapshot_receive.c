@@ -9,7 +9,7 @@
  * so that a long transfer does not hold up compaction. If tombstones accumulate meanwhile, the
  * receiver fetches them separately, so that both nodes can collect them (snapshot_deletes.c).
  */
-#include "replication/core/starvation.h"
+#include "replication/core/space/starvation.h"
 #include "replication/raft_shard/effects.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 

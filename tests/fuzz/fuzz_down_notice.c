@@ -4,7 +4,7 @@
  * repaired. One that is accepted is of a node and an incarnation there can be, and encodes to the
  * very same bytes; whatever it says, only what is known by itself is believed.
  */
-#include "mgmt/cairnd/down_notice.h"
+#include "mgmt/cairnd/cluster/down_notice.h"
 #include "replication/core/crc.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -4,7 +4,7 @@
  * It then runs twice in one batch, whose record must be valid: nodes ignore the parts of a
  * malformed record, although its clients have been told that it has committed.
  */
-#include "replication/core/batch.h"
+#include "replication/core/txn/batch.h"
 #include "tests/fuzz/fuzz.h"
 
 #define VERSION 1000u

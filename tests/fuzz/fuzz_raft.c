@@ -4,7 +4,7 @@
  * repaired. A message that is accepted encodes to the very same bytes; what it carries is given to
  * the decoders of configurations and of the view service's states.
  */
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/membership/membership.h"
 #include "tests/fuzz/fuzz.h"
 

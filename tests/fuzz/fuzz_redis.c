@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/mgmt/redis_rig.h"
+#include "tests/unit/redis/redis_rig.h"
 
 #define QUERY_BYTES 4096u
 

@@ -3,7 +3,7 @@
  * The sequence record, as a node reads it from a peer or from its log. An accepted record must
  * encode back to the same bytes, and each of its parts must fit an entry.
  */
-#include "replication/core/sequence.h"
+#include "replication/core/txn/sequence.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_part(const struct sequence_part *part, const struct sequence_head *head)

@@ -4,9 +4,9 @@
  * behind the checksum are reached. What is accepted must encode to the very same bytes. Packed
  * sessions are unpacked, too.
  */
-#include "replication/core/scan.h"
-#include "replication/core/session.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/scan.h"
+#include "replication/core/session/session.h"
+#include "replication/core/wire/wire.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_header(const uint8_t *payload, const struct wire_header *header)

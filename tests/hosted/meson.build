@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Hosted databases in a lab. The unit tests of cairn-host are in unit/mgmt/test_host.c.
+# Hosted databases in a lab. The unit tests of cairn-host are in unit/hosted/test_host.c.
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   hosted_programs = programs + [shared_library('skew', 'skew.c')]
   # name: [timeout, the pairs of engine and server with which it runs]

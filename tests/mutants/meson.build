@@ -59,7 +59,7 @@ test('model_kills', python, suite: ['mutants', 'long'], timeout: 900, is_paralle
   args: [files('../model/kills.py'), core_model_mutants, files('../model/kills.txt')])
 
 # The unit tests that a mutant table names. mutant_main.c selects the mutant before main() runs.
-mutant_units = ['bundle', 'judge', 'feed', 'log', 'worker_watch', 'integrity', 'auth', 'auth_worker', 'key_sync',
+mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'worker_watch', 'integrity', 'auth', 'auth_worker', 'key_sync',
   'service_overlap', 'worker_reserve', 'txn', 'lease',
   'blob_pool', 'blockdev_file', 'body', 'burst', 'client_core', 'client_retry', 'clocks', 'combine',
   'confirm', 'deadlines', 'digest', 'hermes', 'join', 'large', 'membership', 'membership_address',
@@ -85,8 +85,8 @@ mutant_extra_sources = {
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
     '../../storage/io_thread.c', '../../storage/medium.c'),
   'local_store': files('../../mgmt/redis/server/local_store.c', '../../mgmt/common/liveness.c'),
-  'log': files('../../mgmt/kv/log_segments.c'),
-  'key_sync': files('../../mgmt/dataplane/key_sync.c', '../../mgmt/common/key_history.c'),
+  'replicated_log': files('../../mgmt/kv/log/log_segments.c'),
+  'key_sync': files('../../mgmt/credentials/key_sync.c', '../../mgmt/credentials/key_history.c'),
   'netdev_memif': files('../../dataplane/port/netdev_memif.c'),
   'shm': files('../../dataplane/client/handle/shm_link.c', '../../dataplane/port/shm_queue.c',
     '../../dataplane/local/shm_server.c'),
@@ -132,13 +132,14 @@ foreach name : ['redis', 'redis_atomic', 'redis_roster', 'redis_random']
     dependencies: [redis_rig_dep, cmocka_dep], include_directories: root)
 endforeach
 mutant_rigs += executable('test_host_mutants', 'mutant_main.c', '../unit/must.c',
-  unit_sources['host'], mutant_sources.process('../../mgmt/host/changes.c',
-    '../../mgmt/host/dialog.c', '../../mgmt/host/hold.c', '../../mgmt/host/users.c',
+  unit_sources['host'], mutant_sources.process('../../mgmt/hosted/host/changes.c',
+    '../../mgmt/hosted/host/dialog.c', '../../mgmt/hosted/host/hold.c', '../../mgmt/hosted/host/users.c',
     preserve_path_from: repo_dir),
   link_args: '-Wl,--wrap=main', c_args: '-DCAIRN_MUTANTS', dependencies: [host_dep, cmocka_dep],
   include_directories: root)
 gateway_mutants = executable('cairn-redis-mutants', 'mutant_main.c',
-  mutant_sources.process(redis_server_sources, preserve_path_from: repo_dir),
+  mutant_sources.process(redis_server_sources, redis_shared_sources,
+    preserve_path_from: repo_dir),
   link_args: '-Wl,--wrap=main', c_args: '-DCAIRN_MUTANTS', dependencies: redis_server_deps,
   include_directories: root)
 test('redis_direct_mutants', python, suite: ['mutants', 'long'], timeout: 900, is_parallel: false,

@@ -9,7 +9,7 @@
 #ifndef CAIRN_TESTS_RAFT_RIG_H
 #define CAIRN_TESTS_RAFT_RIG_H
 
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/raft/raft.h"
 #include "tests/sim/rng.h"
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Real Redis clients against a lab. The gateway's unit tests are unit/mgmt/test_redis*.c.
+# Real Redis clients against a lab. The gateway's unit tests are unit/redis/test_redis*.c.
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   test('redis_checker', python, args: files('linearizable.py'), suite: 'unit')
   # name: [timeout, whether it also runs with the Raft engine]

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the world says: messages, replies, states of keys, as text and in the digest. */
 #include "replication/core/crc.h"
-#include "replication/core/session.h"
+#include "replication/core/session/session.h"
 #include "replication/hermes/hermes.h"
 #include "tests/replay/world.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Seeds in which the logs are full. What is small in others is so here, too, but for the timers. */
-#include "replication/core/pieces.h"
 #include "replication/core/step.h"
+#include "replication/core/transfer/pieces.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/sim_ballast.h"
 #include "tests/sim/sim_large.h"

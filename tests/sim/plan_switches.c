@@ -5,7 +5,7 @@
 #include <stddef.h>
 
 #include "replication/core/crc.h"
-#include "replication/core/squeeze.h"
+#include "replication/core/wire/squeeze.h"
 #include "tests/sim/sim.h"
 
 #define US     1000ull

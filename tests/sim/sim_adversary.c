@@ -9,7 +9,7 @@
 #include "dataplane/shards/shards.h"
 #include "dataplane/tx/seal.h"
 #include "replication/core/crc.h"
-#include "replication/core/squeeze.h"
+#include "replication/core/wire/squeeze.h"
 
 #define RECORDED   256u
 #define UNSENT_MAX 128u /* frames that can be sealed before their burst is sent */

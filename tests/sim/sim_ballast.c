@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "replication/core/crc.h"
-#include "replication/core/pieces.h"
 #include "replication/core/replica_common.h"
 #include "replication/core/slot.h"
+#include "replication/core/transfer/pieces.h"
 #include "replication/hermes/hermes.h"
 #include "replication/replica_storage.h"
 #include "storage/body.h"

@@ -2,7 +2,7 @@
 #include "tests/sim/sim_large.h"
 
 #include "replication/core/crc.h"
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 #include "storage/body.h"
 #include "tests/sim/sim.h"
 

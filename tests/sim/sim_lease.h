@@ -17,7 +17,7 @@
 #ifndef CAIRN_TESTS_SIM_SIM_LEASE_H
 #define CAIRN_TESTS_SIM_SIM_LEASE_H
 
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 #define SIM_LEASE_OPS	 32u /* that a client's core needs for this workload */
 #define SIM_LEASE_KEYS	 150u

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "replication/core/crc.h"
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/core/replica_common.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 

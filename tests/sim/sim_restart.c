@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "replication/core/sequence.h"
+#include "replication/core/txn/sequence.h"
 #include "replication/core/value_meta.h"
 #include "tests/sim/sim.h"
 

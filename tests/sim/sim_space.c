@@ -2,7 +2,7 @@
 #include "tests/sim/sim_space.h"
 
 #include "dataplane/worker_priv.h"
-#include "replication/core/prune.h"
+#include "replication/core/space/prune.h"
 #include "replication/hermes/hermes_priv.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica_inspect.h"

@@ -4,9 +4,9 @@
 #include <ctype.h>
 
 #include "replication/core/crc.h"
-#include "replication/core/pieces.h"
 #include "replication/core/replica_common.h"
 #include "replication/core/slot.h"
+#include "replication/core/transfer/pieces.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica_inspect.h"
 #include "storage/body.h"

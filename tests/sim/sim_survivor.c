@@ -6,8 +6,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "mgmt/cairnutil/salvage.h"
-#include "mgmt/cairnutil/survivor.h"
+#include "mgmt/cairnutil/salvage/salvage.h"
+#include "mgmt/cairnutil/salvage/survivor.h"
 #include "mgmt/common/config.h"
 #include "tests/sim/rng.h"
 

@@ -2,7 +2,7 @@
 /* What happens, one line per event, for people who replay a seed. */
 #include <stdarg.h>
 
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/core/replica_common.h"
 #include "replication/membership/membership.h"
 #include "replication/replica_inspect.h"

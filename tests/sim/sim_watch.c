@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "replication/core/crc.h"
-#include "replication/core/squeeze.h"
+#include "replication/core/wire/squeeze.h"
 #include "replication/hermes/manifest.h"
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"

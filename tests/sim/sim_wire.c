@@ -4,7 +4,7 @@
 #include "dataplane/auth/channel.h"
 #include "dataplane/port/bundle.h"
 #include "dataplane/port/frame.h"
-#include "replication/core/squeeze.h"
+#include "replication/core/wire/squeeze.h"
 
 #define ETHERTYPE_OFFSET 12u
 #define IP_OFFSET	 14u

@@ -3,7 +3,7 @@
 #ifndef CAIRN_DATAPLANE_CLIENT_BODY_H
 #define CAIRN_DATAPLANE_CLIENT_BODY_H
 
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 #include "replication/core/value_meta.h"
 
 /* body_want: a node asks for pieces of an update's value. */

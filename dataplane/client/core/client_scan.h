@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The I/O-free state of a scan, which builds requests and interprets responses
- * (replication/core/scan.h). Shards are scanned in order. If a different node responds, the current
- * shard restarts, so keys may repeat but none is missed.
+ * (replication/core/wire/scan.h). Shards are scanned in order. If a different node responds, the
+ * current shard restarts, so keys may repeat but none is missed.
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_CLIENT_SCAN_H
 #define CAIRN_DATAPLANE_CLIENT_CLIENT_SCAN_H
 
 #include "dataplane/client/core/core.h"
-#include "replication/core/scan.h"
+#include "replication/core/wire/scan.h"
 
 struct client_scan_sum {
 	uint64_t keys, key_bytes, value_bytes;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/client/core/owners.h"
-#include "replication/core/changes.h"
+#include "replication/core/wire/changes.h"
 #include "replication/core/crc.h"
 #include "replication/core/hidden_data.h"
 #include "replication/core/slot.h"

@@ -11,7 +11,7 @@
 #include "dataplane/client/core/core.h"
 #include "dataplane/client/core/locked_reads.h"
 #include "dataplane/client/core/wheel.h"
-#include "replication/core/piece_stage.h"
+#include "replication/core/transfer/piece_stage.h"
 #include "replication/core/value_meta.h"
 
 #define NONE	    UINT32_MAX

@@ -2,7 +2,7 @@
 #include "dataplane/client/core/locked_reads.h"
 
 #include "dataplane/client/core/core_priv.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 #define WAITER_REFUSALS 3u /* the record helps a waiting read only if the holder is stuck */
 

@@ -8,7 +8,7 @@
 
 #include "dataplane/client/core/core.h"
 #include "replication/core/hidden.h"
-#include "replication/core/lock.h"
+#include "replication/core/txn/lock.h"
 
 #define LOCKED_READS_MAX 256u /* further reads are offered after their next refusal */
 

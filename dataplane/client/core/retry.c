@@ -31,7 +31,7 @@
  * request id.
  */
 #include "dataplane/client/core/core_priv.h"
-#include "replication/core/program.h"
+#include "replication/core/txn/program.h"
 
 #define AVOID_FACTOR	 8u  /* in failover_ns: how long new operations avoid a silent server */
 #define TURNS_MAX	 16u /* times a retrier may say WAIT before another one is asked */

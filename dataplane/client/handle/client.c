@@ -4,7 +4,7 @@
 #include "dataplane/client/core/lease/lease.h"
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 #include <errno.h>
 #include <stdio.h>

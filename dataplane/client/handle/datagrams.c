@@ -7,7 +7,7 @@
  */
 #include "dataplane/auth/channel.h"
 #include "dataplane/client/handle/client_priv.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,7 +5,7 @@
 #include "dataplane/client/core/lease/lease_priv.h"
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 _Static_assert(sizeof(struct cairn_lease_op) == 96, "interface");
 

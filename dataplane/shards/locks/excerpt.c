@@ -7,8 +7,8 @@
 
 #include "dataplane/auth/guard.h"
 #include "dataplane/log/integrity.h"
-#include "replication/core/excerpt.h"
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
+#include "replication/core/txn/excerpt.h"
 
 /* The value of a record in this worker's store. */
 struct source {

@@ -7,7 +7,7 @@
 #ifndef CAIRN_DATAPLANE_SHARDS_LOCK_MONITOR_H
 #define CAIRN_DATAPLANE_SHARDS_LOCK_MONITOR_H
 
-#include "replication/core/lock.h"
+#include "replication/core/txn/lock.h"
 
 #define LOCK_SUSPECTS_MAX 256u
 

@@ -7,7 +7,7 @@
 #ifndef CAIRN_MGMT_CAIRNCTL_HOSTED_MANAGER_H
 #define CAIRN_MGMT_CAIRNCTL_HOSTED_MANAGER_H
 
-#include "mgmt/common/hosted_catalog.h"
+#include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/hosted/owner.h"
 #include "mgmt/kv/kv.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/cairnctl/key_edit.h"
+#include "mgmt/cairnctl/credentials/key_edit.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"

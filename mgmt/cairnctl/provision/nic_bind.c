@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/cairnctl/nic.h"
+#include "mgmt/cairnctl/nic/nic.h"
 #include "mgmt/cairnctl/provision/child.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"

@@ -17,7 +17,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/cli/user.h"
-#include "mgmt/common/key_file.h"
+#include "mgmt/credentials/key_file.h"
 #include "replication/core/base.h"
 
 #define APPLIANCE_SETUP	 "/usr/lib/cairn/setup"

@@ -16,8 +16,8 @@
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/common/key_file.h"
 #include "mgmt/common/streams.h"
+#include "mgmt/credentials/key_file.h"
 #include "mgmt/os/file.h"
 
 #define PENDING_CONFIG	"/etc/cairn/node.toml.staged"

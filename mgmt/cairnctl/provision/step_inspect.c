@@ -13,15 +13,15 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "mgmt/cairnctl/nic.h"
+#include "mgmt/cairnctl/nic/nic.h"
 #include "mgmt/cairnctl/provision/child.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/common/key_file.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/common/streams.h"
 #include "mgmt/common/version.h"
+#include "mgmt/credentials/key_file.h"
 
 static bool exists(const char *path)
 {

@@ -12,7 +12,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "mgmt/cairnctl/nic.h"
+#include "mgmt/cairnctl/nic/nic.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/data/item.h"
 
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 static void rely(struct item *i, enum item_knowledge on)
 {

@@ -11,8 +11,8 @@
 
 #include "mgmt/common/liveness.h"
 #include "mgmt/common/version.h"
-#include "replication/core/lock.h"
 #include "replication/core/slot.h"
+#include "replication/core/txn/lock.h"
 
 struct local_key {
 	const struct store_reader *reader;

@@ -12,7 +12,7 @@
 #include "dataplane/client/include/cairn.h"
 #include "mgmt/redis/resp/list.h"
 #include "mgmt/redis/resp/text.h"
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 
 #define BACKEND_OPERATIONS_MAX 1024u
 #define BACKEND_TXNS_MAX       512u	      /* transactions in flight, in addition */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "mgmt/redis/store/executor.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 #define PAUSE_NS (4 * ALARM_MS) /* maximum random backoff after a conflict */
 

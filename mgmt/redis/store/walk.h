@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * walk.h: iterates over the cluster's keys one page at a time (replication/core/scan.h). The cursor
- * fits in 53 bits, for JavaScript clients, and any gateway can resume from it:
+ * walk.h: iterates over the cluster's keys one page at a time (replication/core/wire/scan.h).
+ * The cursor fits in 53 bits, for JavaScript clients, and any gateway can resume from it:
  *    0..31  position in the node's store
  *   32..37  shard
  *   38..40  node + 1, or 0 at the start of a shard

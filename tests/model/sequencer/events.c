@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The pending events, virtual time, and the effect of each deviation. */
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 #include "tests/model/sequencer/model.h"
 
 #define EVENTS_MAX 1024u

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/include/cairn_lease.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 #define SECOND	   1000000000ull
 #define LONG_NS	   (600 * SECOND)

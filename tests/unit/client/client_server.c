@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "replication/core/scan.h"
+#include "replication/core/wire/scan.h"
 
 void server_open(struct server *s, uint8_t node)
 {

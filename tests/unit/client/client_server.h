@@ -12,7 +12,7 @@
 #include <netinet/in.h>
 
 #include "dataplane/client/include/cairn.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define KEYS_MAX 32u
 #define NS_PER_S 1000000000ull

@@ -25,7 +25,7 @@
 #include "dataplane/client/handle/endpoint.h"
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 #include "tests/unit/client/client_server.h"
 
 static void check_async(const char *prefix)

@@ -12,7 +12,7 @@
 #include "dataplane/client/core/lease/lease_expirer.c" /* NOLINT(bugprone-suspicious-include) */
 #include "dataplane/client/core/lease/lease_queue.h"
 #include "dataplane/client/core/txn/txn_priv.h"
-#include "tests/unit/client/txn_rig.h"
+#include "tests/unit/txn/txn_rig.h"
 
 #define TTL_NS	  (300 * LEASE_MS)
 #define STEPS_MAX 100000u

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/dataplane/forger.h"
 
-#include "replication/core/raft_wire.h"
 #include "replication/core/value_meta.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/membership/wire.h"
 #include "replication/replica_inspect.h"
 

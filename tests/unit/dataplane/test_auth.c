@@ -12,8 +12,8 @@
 #include "dataplane/auth/guard.h"
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
-#include "replication/core/lock.h"
-#include "replication/core/squeeze.h"
+#include "replication/core/txn/lock.h"
+#include "replication/core/wire/squeeze.h"
 
 #define SECRET "secret 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
 #define CLIENTS                                      \

@@ -14,7 +14,7 @@
 #include "dataplane/client/core/secure.h"
 #include "dataplane/client/core/txn/txn.h"
 #include "dataplane/worker_priv.h"
-#include "replication/core/excerpt.h"
+#include "replication/core/txn/excerpt.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_client.h"

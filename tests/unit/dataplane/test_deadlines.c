@@ -12,7 +12,7 @@
 #include "dataplane/client/core/core.h"
 #include "dataplane/client/include/cairn.h"
 #include "dataplane/worker_priv.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 #include "replication/core/replica_common.h"
 #include "tests/unit/dataplane/worker_rig.h"
 

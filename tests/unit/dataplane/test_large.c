@@ -13,8 +13,8 @@
 #include <cmocka.h>
 
 #include "dataplane/client/core/core.h"
-#include "replication/core/pieces.h"
 #include "replication/core/slot.h"
+#include "replication/core/transfer/pieces.h"
 #include "replication/raft_shard/raft_shard.h"
 #include "replication/replica.h"
 #include "storage/body.h"

@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "dataplane/local/local.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define QUEUE	 16u
 #define BASE	 7400u

@@ -2,7 +2,7 @@
 /* A returning node lacks the space for an update or a copied value, and must still catch up. */
 #include "dataplane/worker_priv.h"
 #include "replication/core/crc.h"
-#include "replication/core/prune.h"
+#include "replication/core/space/prune.h"
 #include "replication/core/value_meta.h"
 #include "replication/hermes/hermes_priv.h"
 #include "replication/replica_inspect.h"

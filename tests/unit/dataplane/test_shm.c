@@ -12,7 +12,7 @@
 #include "dataplane/local/shm_server.h"
 #include "dataplane/port/frame.h"
 #include "dataplane/shm/handshake.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define WORKERS 2u
 

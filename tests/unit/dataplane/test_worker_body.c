@@ -17,7 +17,7 @@
 #include "dataplane/log/log_priv.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/crc.h"
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 #include "storage/body.h"
 #include "tests/unit/dataplane/worker_rig.h"
 

@@ -9,8 +9,8 @@
 #include <cmocka.h>
 
 #include "dataplane/worker_priv.h"
-#include "replication/core/hosted_space.h"
-#include "replication/core/lock.h"
+#include "replication/core/space/hosted_space.h"
+#include "replication/core/txn/lock.h"
 #include "tests/unit/dataplane/worker_client.h"
 
 #define VALUE "a value of 24 characters"

@@ -4,8 +4,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "mgmt/cairnutil/survivor.h"
-#include "replication/core/raft_wire.h"
+#include "mgmt/cairnutil/salvage/survivor.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 struct image images[REPLICAS][WORKERS];

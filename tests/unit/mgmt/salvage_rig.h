@@ -3,8 +3,8 @@
 #ifndef CAIRN_TESTS_UNIT_MGMT_SALVAGE_RIG_H
 #define CAIRN_TESTS_UNIT_MGMT_SALVAGE_RIG_H
 
-#include "mgmt/cairnutil/salvage_priv.h"
-#include "replication/core/raft_wire.h"
+#include "mgmt/cairnutil/salvage/salvage_priv.h"
+#include "replication/core/wire/raft_wire.h"
 #include "tests/unit/dataplane/service_rig.h"
 
 #define REPLICAS   3u

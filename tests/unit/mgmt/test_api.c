@@ -11,9 +11,9 @@
 #include <cmocka.h>
 
 #include "dataplane/telemetry/verify_region.h"
-#include "mgmt/cairnd/api.h"
-#include "mgmt/cairnd/events.h"
-#include "mgmt/cairnd/region.h"
+#include "mgmt/cairnd/api/api.h"
+#include "mgmt/cairnd/monitoring/events.h"
+#include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/common/ctl_proto.h"
 
 static const char settings[] =

@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/api.h"
-#include "mgmt/cairnd/region.h"
+#include "mgmt/cairnd/api/api.h"
+#include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/common/ctl_proto.h"
 
 static struct config config = { .node_id = 4 };

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/api.h"
+#include "mgmt/cairnd/api/api.h"
 
 static const char settings[] =
 	"[node]\nid = 0\ndata = \"/d\"\n[cluster]\nid = \"1\"\n"

@@ -18,7 +18,7 @@
 #include "mgmt/backup/file/versions.h"
 #include "replication/core/base.h"
 #include "replication/core/crc.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define RECORDS 40u
 

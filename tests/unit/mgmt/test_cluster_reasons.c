@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/cluster.h"
+#include "mgmt/cairnd/cluster/cluster.h"
 #include "mgmt/common/ctl_proto.h"
 
 static char told[PROBLEM_TEXT_BYTES];

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/config_change.h"
+#include "mgmt/cairnd/config/config_change.h"
 #include "mgmt/common/config_edit.h"
 
 #define BASE                                                                     \

@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/config_machine.h"
+#include "mgmt/cairnd/config/config_machine.h"
 #include "storage/superblock.h"
 
 static char folder[] = "/tmp/cairn-machine-XXXXXX";

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/down_notice.h"
+#include "mgmt/cairnd/cluster/down_notice.h"
 
 #define CLUSTER 0xc0ffeeull
 

@@ -11,8 +11,8 @@
 
 #include <cmocka.h>
 
-#include "mgmt/common/key_history.h"
-#include "mgmt/dataplane/key_sync.h"
+#include "mgmt/credentials/key_history.h"
+#include "mgmt/credentials/key_sync.h"
 
 #define TICK_NS	   20000000ull
 #define SECOND	   50u /* in ticks */

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnctl/latency_verdict.h"
+#include "mgmt/cairnctl/monitoring/latency_verdict.h"
 
 static struct latency_node node[NODES_MAX];
 

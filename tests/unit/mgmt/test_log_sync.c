@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/log_sync.h"
+#include "mgmt/cairnd/monitoring/log_sync.h"
 
 static char path[64];
 static int journal;

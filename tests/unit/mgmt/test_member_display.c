@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/cluster.h"
+#include "mgmt/cairnd/cluster/cluster.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
 

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/monitor.h"
+#include "mgmt/cairnd/monitoring/monitor.h"
 #include "mgmt/telemetry/display.h"
 #include "mgmt/telemetry/metrics.h"
 

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "dataplane/port/nic_ids.h"
-#include "mgmt/cairnctl/nic.h"
+#include "mgmt/cairnctl/nic/nic.h"
 #include "replication/core/base.h"
 
 static char root[] = "/tmp/cairn-nic-XXXXXX";

@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/notify.h"
+#include "mgmt/cairnd/supervision/notify.h"
 
 static int manager;
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnutil/plan.h"
+#include "mgmt/cairnutil/salvage/plan.h"
 
 #define SHARDS 3u
 

@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/region.h"
-#include "mgmt/cairnd/service.h"
+#include "mgmt/cairnd/cluster/service.h"
+#include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/common/ctl_proto.h"
 
 static struct config config = { .cluster_id = 7 };

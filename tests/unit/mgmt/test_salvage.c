@@ -8,10 +8,10 @@
 
 #include <unistd.h>
 
-#include "mgmt/cairnutil/survivor.h"
-#include "replication/core/part_tag.h"
-#include "replication/core/raft_wire.h"
-#include "replication/core/sequence.h"
+#include "mgmt/cairnutil/salvage/survivor.h"
+#include "replication/core/txn/part_tag.h"
+#include "replication/core/txn/sequence.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 static _Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];

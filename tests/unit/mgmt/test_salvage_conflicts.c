@@ -2,8 +2,8 @@
 /* Salvages Raft logs that disagree about the entry at an index, or about its result. */
 #include "tests/unit/mgmt/salvage_rig.h"
 
-#include "mgmt/cairnutil/survivor.h"
-#include "replication/core/raft_wire.h"
+#include "mgmt/cairnutil/salvage/survivor.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 static uint16_t shard_of_key0(void)

@@ -8,7 +8,7 @@
  */
 #include "tests/unit/dataplane/service_rig.h"
 
-#include "mgmt/cairnutil/survivor.h"
+#include "mgmt/cairnutil/salvage/survivor.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 #define KEYS	 12u

@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/supervise.h"
+#include "mgmt/cairnd/supervision/supervise.h"
 #include "mgmt/common/ctl_proto.h"
 #include "replication/core/base.h"
 

@@ -14,8 +14,8 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnutil/survivor.h"
-#include "replication/core/raft_wire.h"
+#include "mgmt/cairnutil/salvage/survivor.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/raft_shard/raft_shard.h"
 #include "tests/sim/sim_disk.h"
 

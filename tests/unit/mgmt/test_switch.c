@@ -14,7 +14,7 @@
 
 #include "mgmt/lab/switch.h"
 #include "mgmt/lab/switch_control.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 #define QUEUE 256u
 #define PORTS 3u

@@ -12,8 +12,8 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/last_backup.h"
-#include "mgmt/cairnd/restart_guard.h"
+#include "mgmt/cairnd/cluster/restart_guard.h"
+#include "mgmt/cairnd/monitoring/last_backup.h"
 #include "mgmt/common/ctl_proto.h"
 
 #define STEP_NS 250000000ull

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 
 #define JOIN_NS	   (3 * RIG_MS)
 #define RESTART_NS (2 * RIG_MS)

@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "replication/core/session.h"
+#include "replication/core/session/session.h"
 
 #define COUNT  4u
 #define WINDOW 8u

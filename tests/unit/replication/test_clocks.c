@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "replication/core/clocks.h"
+#include "replication/core/expiry/clocks.h"
 
 #define MS    1000000ull
 #define S     (1000 * MS)

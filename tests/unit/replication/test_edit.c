@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "replication/core/lock.h"
+#include "replication/core/txn/lock.h"
 
 #define TXN 0x0007000000000128ll
 

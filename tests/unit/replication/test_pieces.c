@@ -13,7 +13,7 @@
 
 #include "replication/core/crc.h"
 #include "replication/core/entry.h"
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 #include "replication/core/value_meta.h"
 
 #define LINE_MAX 512u

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "replication/core/raft_wire.h"
+#include "replication/core/wire/raft_wire.h"
 
 #define ROOM (RAFT_HEAD_BYTES + RAFT_PAYLOAD_MAX)
 

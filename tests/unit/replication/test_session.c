@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sessions: an update takes effect once, however often and wherever its request arrives. */
-#include "replication/core/session_id.h"
+#include "replication/core/session/session_id.h"
 #include "tests/unit/replication/session_rig.h"
 
 /* ---- sessions -------------------------------------------------------------------------------- */

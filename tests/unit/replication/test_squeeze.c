@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "replication/core/squeeze.h"
+#include "replication/core/wire/squeeze.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 #define HEADERS 28u /* IPv4 and UDP */

@@ -9,7 +9,7 @@
 
 #include "replication/core/slot.h"
 #include "replication/core/value_meta.h"
-#include "replication/core/wire.h"
+#include "replication/core/wire/wire.h"
 
 static uint32_t build(uint8_t *p)
 {

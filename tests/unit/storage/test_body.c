@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "replication/core/pieces.h"
+#include "replication/core/transfer/pieces.h"
 #include "storage/body.h"
 #include "storage/store.h"
 

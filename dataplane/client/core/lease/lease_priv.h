@@ -20,7 +20,7 @@
 
 #include "dataplane/client/core/lease/lease.h"
 #include "dataplane/client/core/owners.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 #define LEASE_MS	    1000000ull
 #define LEASE_NEVER	    UINT64_MAX

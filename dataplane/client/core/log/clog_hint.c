@@ -5,7 +5,7 @@
  * but never correctness. A reader of a busy log does not poll.
  */
 #include "dataplane/client/core/log/clog_priv.h"
-#include "replication/core/changes.h"
+#include "replication/core/wire/changes.h"
 
 #define HOLD_SPANS 12u
 

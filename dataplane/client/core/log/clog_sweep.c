@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/log/clog_priv.h"
-#include "replication/core/scan.h"
+#include "replication/core/wire/scan.h"
 
 #define SCANS_MAX 4u
 #define BATCH_MAX 512u

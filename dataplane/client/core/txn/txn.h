@@ -12,8 +12,8 @@
 #define CAIRN_DATAPLANE_CLIENT_TXN_H
 
 #include "dataplane/client/core/core.h"
-#include "replication/core/lock.h"
-#include "replication/core/program.h"
+#include "replication/core/txn/lock.h"
+#include "replication/core/txn/program.h"
 
 #define TXN_KEYS_MAX  1024u
 #define TXN_BYTES_MAX BODY_BYTES_MAX /* total size of the values written */

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Reads a snapshot's keys with one multi-get per worker (replication/core/get_many.h). It is only a
- * shortcut: whatever a multi-get cannot read, for whatever reason, is read with a GET.
+ * Reads a snapshot's keys with one multi-get per worker (replication/core/txn/get_many.h). It is
+ * only a shortcut: whatever a multi-get cannot read, for whatever reason, is read with a GET.
  */
 #include <stdlib.h>
 
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
-#include "replication/core/get_many.h"
+#include "replication/core/txn/get_many.h"
 
 #define UNREADABLE_NS 1000000000ull /* how long a shard that cannot read locally gets only GETs */
 #define NO_GROUP      UINT8_MAX

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/include/cairn_lease.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 #include "replication/core/number.h"
 
 #define NS_PER_MS 1000000u

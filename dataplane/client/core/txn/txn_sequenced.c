@@ -10,7 +10,7 @@
  */
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
-#include "replication/core/sequence.h"
+#include "replication/core/txn/sequence.h"
 
 #define HOLDS_PER_JOB	   2u
 #define REDIRECTS_MAX	   3u

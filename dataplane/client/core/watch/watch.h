@@ -8,7 +8,7 @@
 
 #include "dataplane/client/core/core.h"
 #include "dataplane/client/include/cairn.h"
-#include "replication/core/changes.h"
+#include "replication/core/wire/changes.h"
 
 struct watch_client;
 struct watch;

@@ -7,7 +7,7 @@
 
 #include "dataplane/client/core/watch/watch_priv.h"
 #include "replication/core/crc.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/lease_record.h"
 
 #define BUCKETS_MIN 4u
 #define NS_PER_MS   1000000u

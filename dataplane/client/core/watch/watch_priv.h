@@ -11,7 +11,7 @@
 
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/watch/watch.h"
-#include "replication/core/scan.h"
+#include "replication/core/wire/scan.h"
 
 #define WATCH_EVENTS_MAX 64u /* reads in flight plus events that have not been taken */
 

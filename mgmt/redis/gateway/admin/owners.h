@@ -7,7 +7,7 @@
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_ADMIN_OWNERS_H
 #define CAIRN_MGMT_REDIS_GATEWAY_ADMIN_OWNERS_H
 
-#include "mgmt/common/hosted_catalog.h"
+#include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/hosted/owner.h"
 #include "mgmt/redis/store/bus.h"
 

@@ -13,9 +13,9 @@
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/locked_reads.h"
 #include "dataplane/client/core/txn/txn_priv.h"
-#include "replication/core/excerpt.h"
-#include "replication/core/expiry_later.h"
-#include "replication/core/lease_record.h"
+#include "replication/core/expiry/expiry_later.h"
+#include "replication/core/expiry/lease_record.h"
+#include "replication/core/txn/excerpt.h"
 
 struct txn_consult {
 	/* The reader is request `index` of another job's phase, or else a GET of the core. */

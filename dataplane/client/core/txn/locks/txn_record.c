@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/txn/txn_priv.h"
-#include "replication/core/excerpt.h"
+#include "replication/core/txn/excerpt.h"
 
 #define FORMAT	     1u
 #define HEADER_BYTES TXN_RECORD_HEAD_BYTES

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/cluster/cluster.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/backup_file.h"
+#include "mgmt/cli/change.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/process.h"
+#include "replication/core/types.h"
+
+#define ARGUMENTS_MAX 14u
+
+int cluster_init(const struct ctl_call *call)
+{
+	const char *config = args_option(call, "config");
+	const char *engine = args_option(call, "engine");
+	const char *argv[ARGUMENTS_MAX] = { NULL, "format", "--config", config };
+	struct spawn spawn = { .argv = argv };
+	char program[512], above[24];
+	uint64_t versions_above;
+	unsigned n = 4;
+	int rc;
+
+	if (!config)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0609",
+				   "create a file (see cairnd --print-config-reference) and pass "
+				   "it with --config",
+				   "no configuration file was specified");
+	if (process_sibling("cairnutil", program) != 0)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0514",
+				   "install it in the same directory as cairnctl",
+				   "cannot find 'cairnutil' at '%s'", program);
+	argv[0] = program;
+	rc = backup_file_above(call, &versions_above, NULL);
+	if (rc)
+		return rc;
+	snprintf(above, sizeof(above), "%" PRIu64, versions_above);
+	if (versions_above != 0) {
+		argv[n++] = "--versions-above";
+		argv[n++] = above;
+	}
+	if (engine) {
+		argv[n++] = "--engine";
+		argv[n++] = engine;
+	}
+	if (args_option(call, "join"))
+		argv[n++] = "--join";
+	if (args_option(call, "witness"))
+		argv[n++] = "--witness";
+	argv[n] = NULL;
+	spawn.inherit = true;
+	rc = process_run(&spawn);
+	bool packaged = strcmp(config, CTL_CONFIG_PACKAGED) == 0;
+	const char *then = "; repeat on every initial member, then run: cairnctl status";
+	if (args_option(call, "join"))
+		then = "; then, on an existing node: cairnctl member add";
+	else if (args_option(call, "for-backup"))
+		then = "; repeat on every initial member, then run on one of them: cairnctl "
+		       "restore";
+	if (rc == 0)
+		output_note("next, on this node: %s%s%s",
+			    packaged ? "systemctl start cairn" : "cairnd --config ",
+			    packaged ? "" : config, then);
+	return rc < 0 ? CTL_EXIT_FAILED : rc;
+}
+
+int cluster_info(const struct ctl_call *call)
+{
+	static const char *const columns[] = { "NAME", "VALUE", NULL };
+	json_t *answer, *rows, *value;
+	const char *name;
+	int rc = ask_cluster(call, &answer);
+
+	if (rc)
+		return rc;
+	if (call->format == CTL_JSON) {
+		rc = output_json("cairn.cluster/1",
+				 json_pack("{s:O, s:O, s:O*}", CTL_FIELD_CLUSTER,
+					   json_object_get(answer, CTL_FIELD_CLUSTER),
+					   CTL_FIELD_MEMBERS,
+					   json_object_get(answer, CTL_FIELD_MEMBERS), "leaders",
+					   json_object_get(answer, "leaders")));
+	} else {
+		rows = json_array();
+		json_object_foreach(json_object_get(answer, CTL_FIELD_CLUSTER), name, value)
+		{
+			json_array_append_new(
+				rows, json_pack("{s:s, s:O}", "NAME", name, "VALUE", value));
+		}
+		output_rows(call->format, call->no_header, columns, rows);
+		json_decref(rows);
+		rc = output_flush();
+	}
+	json_decref(answer);
+	return rc;
+}
+
+int cluster_copies(const struct ctl_call *call)
+{
+	uint64_t copies, started = clock_now_ms();
+	char arguments[64];
+	json_t *answer;
+	int rc;
+
+	if (!args_u64(call->argument[0], &copies) || copies < 1 || copies > NODES_MAX)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", NULL,
+				   "'%s' is not a number from 1 to %u", call->argument[0],
+				   NODES_MAX);
+	rc = change_options(call);
+	if (!rc)
+		rc = ask_cluster(call, &answer);
+	if (rc)
+		return rc;
+	if (args_option(call, "force"))
+		rc = change_confirm(call, answer, "--force");
+	snprintf(arguments, sizeof(arguments), "verb=copies&value=%u%s", (unsigned)copies,
+		 args_option(call, "force") ? "&force=1" : "");
+	if (!rc)
+		rc = ask_command(call, answer, arguments);
+	json_decref(answer);
+	return rc ? rc : change_report(call, "agreed on", started);
+}
+
+int cluster_resume(const struct ctl_call *call)
+{
+	uint64_t started = clock_now_ms();
+	json_t *answer;
+	int rc = ask_cluster(call, &answer);
+
+	if (rc)
+		return rc;
+	rc = change_confirm(call, answer, "writes that only the missing nodes have will be lost");
+	if (!rc)
+		rc = ask_command(call, answer, "verb=resume");
+	json_decref(answer);
+	return rc ? rc : change_report(call, "resumed", started);
+}
+
+int cluster_open(const struct ctl_call *call)
+{
+	uint64_t started = clock_now_ms();
+	json_t *answer;
+	int rc = change_options(call);
+
+	if (!rc)
+		rc = ask_cluster(call, &answer);
+	if (rc)
+		return rc;
+	rc = ask_command(call, answer, "verb=open");
+	json_decref(answer);
+	return rc ? rc : change_report(call, "open for programs", started);
+}

@@ -1,0 +1,297 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/cluster/member.h"
+
+#include <arpa/inet.h>
+#include <string.h>
+
+#include "mgmt/cairnctl/credentials/keys.h"
+#include "mgmt/cairnctl/monitoring/status.h"
+#include "mgmt/cli/add_node.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/change.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/members.h"
+#include "mgmt/common/config.h"
+#include "replication/core/types.h"
+
+static bool is_member(const struct change_goal *goal, const json_t *answer)
+{
+	return members_state_is(members_at(answer, goal->node), CTL_STATE_SERVING) &&
+	       members_node_settled(answer, goal->node);
+}
+
+/*
+ * A member that is left out starts anew, and votes again only then: a second drain before that
+ * could cost the majority.
+ */
+static bool is_drained(const struct change_goal *goal, const json_t *answer)
+{
+	const json_t *member = members_at(answer, goal->node);
+
+	return member && strcmp(ask_text(member, "role", ""), "out") == 0 &&
+	       (!goal->alive || (members_state_is(member, CTL_NODE_DRAINED) &&
+				 members_incarnation(member) > goal->incarnation));
+}
+
+static bool is_heard(const struct change_goal *goal, const json_t *answer)
+{
+	return json_is_true(json_object_get(members_at(answer, goal->node), "heard"));
+}
+
+static bool is_gone(const struct change_goal *goal, const json_t *answer)
+{
+	return !members_at(answer, goal->node) && members_node_settled(answer, goal->node);
+}
+
+static bool is_to_go_out(const json_t *member)
+{
+	return member && !members_state_is(member, CTL_NODE_LEAVING) &&
+	       json_is_true(json_object_get(member, "drained"));
+}
+
+/* Releases before 0.4.0 do not report the field, so only an explicit false counts. */
+static bool is_to_be_removed(const json_t *member)
+{
+	return !json_is_false(json_object_get(member, "leaving"));
+}
+
+/* ---- commands -------------------------------------------------------------------------------- */
+
+struct change {
+	const char *verb;
+	bool (*reached)(const struct change_goal *goal, const json_t *answer);
+	bool (*wanted)(const json_t *member);
+	const char *danger; /* "removes %s ...": asks for confirmation; NULL: harmless */
+	const char *done;
+};
+
+/* refuse_change: what cannot be, said more clearly than the cluster's answer would. */
+static int refuse_change(const struct change *change, const json_t *member)
+{
+	if (strcmp(change->verb, "drain") != 0 ||
+	    strcmp(ask_text(member, "role", ""), "witness") != 0)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0320",
+			   "for maintenance, stop the witness while all data nodes are healthy. To "
+			   "remove it permanently, run: cairnctl member remove NODE",
+			   "'%s' is a witness: it holds no data and cannot be drained",
+			   ask_text(member, "name", "?"));
+}
+
+/* A command about one node that exists. */
+static int change_node(const struct ctl_call *call, const struct change *change)
+{
+	bool force = args_option(call, "force") != NULL;
+	uint64_t started = clock_now_ms();
+	char arguments[ASK_PATH_BYTES], what[160];
+	const json_t *member;
+	json_t *answer;
+	int rc = change_options(call);
+
+	if (!rc)
+		rc = ask_cluster(call, &answer);
+	if (rc)
+		return rc;
+	member = members_find(answer, call->argument[0]);
+	if (!member)
+		rc = members_fail(answer, call->argument[0]);
+	else
+		rc = refuse_change(change, member);
+	snprintf(what, sizeof(what), change->danger ? change->danger : "--force: %s",
+		 call->argument[0]);
+	if (!rc && (change->danger || force))
+		rc = change_confirm(call, answer, what);
+	struct change_goal goal = { .node = member ? members_number(member) : 0,
+				    .reached = change->reached,
+				    .wanted = change->wanted,
+				    .other = NODES_MAX,
+				    .alive = members_state_is(member, CTL_STATE_SERVING),
+				    .incarnation = members_incarnation(member) };
+	snprintf(arguments, sizeof(arguments), "verb=%s&node=%u%s", change->verb,
+		 (unsigned)goal.node, force ? "&force=1" : "");
+	if (!rc)
+		rc = ask_command(call, answer, arguments);
+	json_decref(answer);
+	if (!rc)
+		rc = change_await(call, &goal);
+	return rc ? rc : change_report(call, change->done, started);
+}
+
+int member_promote(const struct ctl_call *call)
+{
+	return change_node(call, &(struct change) { "promote", is_member, members_is_wanted, NULL,
+						    "promoted" });
+}
+
+int member_drain(const struct ctl_call *call)
+{
+	return change_node(call,
+			   &(struct change) { "drain", is_drained, is_to_go_out, NULL, "drained" });
+}
+
+int member_undrain(const struct ctl_call *call)
+{
+	return change_node(call, &(struct change) { "undrain", is_member, members_is_wanted, NULL,
+						    "a member again" });
+}
+
+int member_remove(const struct ctl_call *call)
+{
+	static const struct change removal = { "remove", is_gone, is_to_be_removed,
+					       "node '%s' will be removed permanently", "removed" };
+	int rc = change_node(call, &removal);
+
+	return rc ? rc : keys_offer_rotation(call);
+}
+
+/* check_address: text is one that a node can have. name: of where it was given. */
+static int check_address(const char *name, const char *text)
+{
+	struct in_addr ip;
+
+	if (inet_pton(AF_INET, text, &ip) != 1)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608", "use an address such as 10.77.0.4",
+				   "%s '%s' is not an IPv4 address", name, text);
+	if (!config_ip_is_host(ntohl(ip.s_addr)))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608", "use the node's [net] address",
+				   "%s '%s' is not a host address", name, text);
+	return CTL_EXIT_OK;
+}
+
+static int read_add(const struct ctl_call *call, const char *name, struct new_node *add)
+{
+	int rc = change_options(call);
+
+	if (rc)
+		return rc;
+	*add = (struct new_node) { .name = name, .node = NODES_MAX, .replaces = -1 };
+	rc = args_number(call, "id", (struct ctl_range) { 0, NODES_MAX - 1 }, &add->node);
+	add->address = args_option(call, "address");
+	add->witness = args_option(call, "witness") != NULL;
+	add->learner = args_option(call, "learner") != NULL;
+	if (rc)
+		return rc;
+	if (!add->address)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608", "add --address ADDRESS",
+				   "no address was specified for node '%s'", name);
+	rc = check_address("--address", add->address);
+	if (rc)
+		return rc;
+	if (!*name || !config_name_ok(name))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608",
+				   "use 1 to 15 letters, digits, '-', '_' or '.', including at "
+				   "least one non-digit",
+				   "'%s' is not a valid node name", name);
+	return CTL_EXIT_OK;
+}
+
+int member_add(const struct ctl_call *call)
+{
+	uint64_t started = clock_now_ms();
+	struct new_node add;
+	int rc = read_add(call, call->argument[0], &add);
+
+	if (!rc)
+		rc = add_node(call, &add);
+	return rc ? rc : change_report(call, "added", started);
+}
+
+int member_replace(const struct ctl_call *call)
+{
+	uint64_t started = clock_now_ms();
+	struct new_node add;
+	const json_t *member;
+	char what[160];
+	json_t *answer;
+	int rc = read_add(call, call->argument[1], &add);
+
+	if (!rc)
+		rc = ask_cluster(call, &answer);
+	if (rc)
+		return rc;
+	member = members_find(answer, call->argument[0]);
+	if (!member)
+		rc = members_fail(answer, call->argument[0]);
+	snprintf(what, sizeof(what), "node '%s' will be removed permanently once '%s' is a member",
+		 call->argument[0], call->argument[1]);
+	if (!rc)
+		rc = change_confirm(call, answer, what);
+	add.replaces = member ? (int)members_number(member) : -1;
+	add.witness |= strcmp(ask_text(member, "role", ""), "witness") == 0;
+	json_decref(answer);
+	if (!rc)
+		rc = add_node(call, &add);
+	if (!rc)
+		rc = change_report(call, "replaced", started);
+	return rc ? rc : keys_offer_rotation(call);
+}
+
+/* refuse_address: it is heard, so that is where it is. */
+static int refuse_address(const json_t *member, const char *address)
+{
+	const char *now = ask_text(member, "address", "");
+
+	if (!json_is_true(json_object_get(member, "heard")) || strcmp(now, address) == 0)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
+			   "to move the node, stop it, change its [net] address and start it; the "
+			   "cluster adopts the new address automatically",
+			   "node %u (%s) is responding at %s, not at %s",
+			   (unsigned)members_number(member), ask_text(member, "name", "-"), now,
+			   address);
+}
+
+int member_address(const struct ctl_call *call)
+{
+	const char *address = call->argument[1];
+	uint64_t started = clock_now_ms();
+	char arguments[ASK_PATH_BYTES];
+	const json_t *member;
+	json_t *answer;
+	int rc = check_address("ADDRESS", address);
+
+	if (!rc)
+		rc = change_options(call);
+	if (!rc)
+		rc = ask_cluster(call, &answer);
+	if (rc)
+		return rc;
+	member = members_find(answer, call->argument[0]);
+	rc = member ? refuse_address(member, address) : members_fail(answer, call->argument[0]);
+	struct change_goal goal = { .node = member ? members_number(member) : 0,
+				    .reached = is_heard,
+				    .other = NODES_MAX };
+	snprintf(arguments, sizeof(arguments), "verb=address&node=%u&address=%s",
+		 (unsigned)goal.node, address);
+	if (!rc)
+		rc = ask_command(call, answer, arguments);
+	json_decref(answer);
+	if (!rc)
+		rc = change_await(call, &goal);
+	return rc ? rc : change_report(call, "found there", started);
+}
+
+int member_list(const struct ctl_call *call)
+{
+	static const char *const columns[] = { "NODE",	"ID",	       "ROLE",	  "STATE", "HEARD",
+					       "EPOCH", "INCARNATION", "ADDRESS", NULL };
+	json_t *answer, *one, *rows;
+	int rc = ask_cluster(call, &answer);
+
+	if (rc)
+		return rc;
+	if (call->format == CTL_JSON) {
+		rc = output_json("cairn.members/1",
+				 json_pack("{s:O}", CTL_FIELD_MEMBERS,
+					   json_object_get(answer, CTL_FIELD_MEMBERS)));
+	} else {
+		one = json_pack("[O]", answer);
+		rows = status_rows(one);
+		output_rows(call->format, call->no_header, columns, rows);
+		json_decref(rows);
+		json_decref(one);
+		rc = output_flush();
+	}
+	json_decref(answer);
+	return rc;
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Rolling restarts of the dataplanes, for `cairnctl cluster restart` and `cairnctl config`. */
+#ifndef CAIRN_MGMT_CAIRNCTL_CLUSTER_RESTART_H
+#define CAIRN_MGMT_CAIRNCTL_CLUSTER_RESTART_H
+
+#include "mgmt/cairnctl/cluster/restart_lock.h"
+
+#define RESTART_TEXT_BYTES 160u
+
+struct restart {
+	json_t *sockets;
+	json_t *answers; /* latest status from each socket */
+	json_t *plan;	 /* the first cluster status that any node reported, or NULL */
+	struct restart_lock lock;
+	uint64_t wait_ms;
+	bool force;
+	uint32_t nodes; /* bitmap of the nodes to restart; initially all */
+	/* Replaces the plain restart request unless it is NULL. Returns an exit code. */
+	int (*act)(struct restart *r, uint64_t node);
+};
+
+/*
+ * Reads --wait and --force, and queries the daemons. This and the other functions that return an
+ * int print their error and return an exit code. Call restart_close even after an error.
+ */
+int restart_open(const struct ctl_call *call, struct restart *r);
+
+/* Releases the lock and all memory. If a signal was caught (kv_signal.h), raises it. */
+void restart_close(struct restart *r);
+
+void restart_refresh(struct restart *r);
+
+/* Returns the latest status from the node's own daemon, or NULL if it did not respond. */
+const json_t *restart_own_status(const struct restart *r, uint64_t node);
+
+/* Returns whether every node is in service. If not, `text` gives the reason. */
+bool restart_all_healthy(const struct restart *r, char text[RESTART_TEXT_BYTES]);
+
+/* Checks that the cluster is healthy and can spare a node, or has --force confirmed. */
+int restart_check(const struct ctl_call *call, struct restart *r);
+
+/* Restarts r->nodes one at a time, skipping drained nodes. The caller must hold the lock. */
+int restart_all(struct restart *r);
+
+/* Command handler. */
+int restart_cluster(const struct ctl_call *call);
+
+#endif

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/cluster/restart_lock.h"
+
+#include <inttypes.h>
+#include <sys/random.h>
+
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/hosts.h"
+#include "replication/core/base.h"
+
+#define ANSWER_MS 3000ull
+#define RENEW_MS  (CTL_RESTART_LOCK_MS / 3)
+
+void restart_lock_init(struct restart_lock *l)
+{
+	uint32_t owner;
+
+	must(getrandom(&owner, sizeof(owner), 0) == sizeof(owner));
+	*l = (struct restart_lock) { .sockets = json_array() };
+	snprintf(l->owner, sizeof(l->owner), "%" PRIu32, owner | 1);
+}
+
+/* POST to a local daemon, or run the equivalent command, `words`, on a remote host. */
+static int post(const struct restart_lock *l, const char *socket, const char *route,
+		const char *const *words, char error[HTTP_CLIENT_ERROR_BYTES])
+{
+	char path[ASK_PATH_BYTES];
+	json_t *body;
+	long status;
+	FILE *out;
+
+	if (hosts_name(socket)) {
+		int rc = hosts_run(hosts_name(socket), words, 4 * ANSWER_MS, &out, error);
+
+		if (rc >= 0)
+			fclose(out);
+		return rc == CTL_EXIT_OK || rc == CTL_EXIT_CONFLICT ? rc : CTL_EXIT_FAILED;
+	}
+	snprintf(path, sizeof(path), "%s?owner=%s", route, l->owner);
+	if (http_client_request(socket, path, true, ANSWER_MS, &status, &body, error) < 0)
+		return CTL_EXIT_FAILED;
+	snprintf(error, HTTP_CLIENT_ERROR_BYTES, "%s",
+		 ask_trouble(body) ? ask_trouble(body) : "refused");
+	json_decref(body);
+	if (status == 409)
+		return CTL_EXIT_CONFLICT;
+	return status < 400 ? CTL_EXIT_OK : CTL_EXIT_FAILED;
+}
+
+static const char *socket_at(const struct restart_lock *l, size_t index)
+{
+	return json_string_value(json_array_get(l->sockets, index));
+}
+
+int restart_lock_hold(struct restart_lock *l, char error[HTTP_CLIENT_ERROR_BYTES])
+{
+	const char *const words[] = { "node", "lock", "--owner", l->owner, NULL };
+	uint64_t now_ms = clock_now_ms();
+
+	if (l->renewed_ms != 0 && now_ms - l->renewed_ms < RENEW_MS)
+		return CTL_EXIT_OK;
+	for (size_t i = 0; i < json_array_size(l->sockets); i++) {
+		int rc = post(l, socket_at(l, i), CTL_PATH_LOCK, words, error);
+
+		l->requested = max_u64(l->requested, i + 1);
+		if (rc)
+			return rc;
+	}
+	l->renewed_ms = now_ms;
+	return CTL_EXIT_OK;
+}
+
+int restart_lock_restart(const struct restart_lock *l, const char *socket,
+			 char error[HTTP_CLIENT_ERROR_BYTES])
+{
+	bool locked = false;
+
+	for (size_t i = 0; i < json_array_size(l->sockets); i++)
+		locked |= strcmp(socket_at(l, i), socket) == 0;
+	/* Release 0.1.0 has neither the lock nor the option. */
+	const char *const words[] = {
+		"node", "restart", "--wait", "0s", locked ? "--owner" : NULL, l->owner, NULL
+	};
+
+	return post(l, socket, CTL_PATH_RESTART, words, error);
+}
+
+void restart_lock_release(struct restart_lock *l)
+{
+	const char *const words[] = { "node", "lock", "--release", "--owner", l->owner, NULL };
+	char error[HTTP_CLIENT_ERROR_BYTES];
+
+	while (l->requested > 0) /* a lease that cannot be released expires */
+		(void)post(l, socket_at(l, --l->requested), CTL_PATH_UNLOCK, words, error);
+	json_decref(l->sockets);
+}

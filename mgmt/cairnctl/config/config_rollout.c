@@ -1,0 +1,574 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/config/config_rollout.h"
+
+#include <string.h>
+
+#include "mgmt/cairnctl/cluster/restart.h"
+#include "mgmt/cairnctl/config/config_node.h"
+#include "mgmt/cli/change.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/members.h"
+#include "mgmt/common/problem.h"
+#include "mgmt/kv/kv_signal.h"
+#include "replication/core/base.h"
+#include "replication/core/types.h"
+
+#define ANSWER_MS 3000u
+#define GRACE_MS  10000u /* for a cluster that is about to become healthy */
+#define REVERT_MS 90000u /* added to twice --wait: the longest a trial and its rollback take */
+#define UNCHANGED "; nothing was changed"
+
+struct target {
+	json_t *status; /* when the command started; NULL if the node is not a target */
+	const char *name, *socket;
+	json_t *plan; /* the node's response to the validation */
+	bool pending; /* it has changes that this command has not started yet */
+};
+
+struct rollout {
+	struct restart restart; /* first, so that restart_with_settings can find the rest */
+	const struct ctl_call *call;
+	json_t *settings;
+	struct target node[NODES_MAX];
+	uint32_t changed; /* number of nodes that have adopted the settings */
+};
+
+static uint64_t id_of(const json_t *status)
+{
+	return ask_number(json_object_get(status, CTL_FIELD_NODE), "id");
+}
+
+bool config_rollout_is_node(const json_t *status, const char *name)
+{
+	const json_t *node = json_object_get(status, CTL_FIELD_NODE);
+	uint64_t id;
+
+	return node && (strcmp(ask_text(node, "name", ""), name) == 0 ||
+			(args_u64(name, &id) && id == id_of(status)));
+}
+
+static bool needs(const struct target *t, const char *action)
+{
+	return strcmp(ask_text(t->plan, "action", ""), action) == 0;
+}
+
+static bool needs_restart(const struct target *t)
+{
+	return t->pending && needs(t, "restart");
+}
+
+static bool is_down(const struct target *t)
+{
+	return json_is_true(json_object_get(t->plan, "down"));
+}
+
+/* ---- choosing and locking the nodes ---- */
+
+static int fail_unreachable(const char *name)
+{
+	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+			   "start cairnd, list all machines with --hosts root@a,root@b,root@c, or "
+			   "select one node with --node",
+			   "cannot reach cairnd on %s" UNCHANGED, name);
+}
+
+static int choose_targets(struct rollout *o)
+{
+	struct restart *r = &o->restart;
+	const char *only = args_option(o->call, "node");
+	json_t *own[NODES_MAX] = { 0 }, *status;
+	uint32_t count = 0;
+	size_t i;
+
+	json_array_foreach(r->answers, i, status)
+	{
+		json_t **slot = &own[id_of(status) % NODES_MAX];
+
+		if (!json_object_get(status, CTL_FIELD_NODE) && !r->plan && !only)
+			return fail_unreachable(ask_text(status, "socket", "?"));
+		if (!json_object_get(status, CTL_FIELD_NODE))
+			continue;
+		if (*slot)
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0612",
+					   "list each machine of one cluster once with --hosts",
+					   "%s and %s have the same node ID" UNCHANGED,
+					   ask_text(*slot, "socket", "?"),
+					   ask_text(status, "socket", "?"));
+		*slot = status;
+	}
+	for (uint64_t n = 0; n < NODES_MAX; n++) {
+		const json_t *member = members_at(r->plan, n);
+
+		if (r->plan && own[n] != restart_own_status(r, n))
+			own[n] = NULL; /* it belongs to another cluster */
+		if (!only && member && !own[n])
+			return fail_unreachable(ask_text(member, "name", "?"));
+		if (own[n])
+			json_array_append(r->lock.sockets, json_object_get(own[n], "socket"));
+		if (!own[n] || (only ? !config_rollout_is_node(own[n], only) : r->plan && !member))
+			continue;
+		o->node[n] = (struct target) {
+			.status = json_incref(own[n]),
+			.name = ask_text(json_object_get(own[n], CTL_FIELD_NODE), "name", "?"),
+			.socket = ask_text(own[n], "socket", ""),
+		};
+		count++;
+	}
+	if (count == 0 && only && r->plan && !members_find(r->plan, only))
+		return members_fail(r->plan, only);
+	return count > 0 ? CTL_EXIT_OK : only ? fail_unreachable(only) : ask_fail_silent(o->call);
+}
+
+static int fail_interrupted(void)
+{
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0642", "run the command again to complete it",
+			   "interrupted by a signal");
+}
+
+/* A command that was killed leaves its lock behind, so wait until that would have expired. */
+static int take_lock(struct rollout *o)
+{
+	char error[HTTP_CLIENT_ERROR_BYTES];
+	uint64_t began_ms = clock_now_ms();
+	int rc = restart_lock_hold(&o->restart.lock, error);
+
+	if (rc == CTL_EXIT_CONFLICT)
+		output_note("waiting for the restart lock, which another command holds");
+	while (rc == CTL_EXIT_CONFLICT && !kv_signal_caught() &&
+	       clock_now_ms() - began_ms < CTL_RESTART_LOCK_MS + ANSWER_MS) {
+		clock_sleep_ms(1000);
+		rc = restart_lock_hold(&o->restart.lock, error);
+	}
+	if (kv_signal_caught())
+		return fail_interrupted();
+	if (rc == CTL_EXIT_CONFLICT)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
+				   problem_default_cure(PROBLEM_RESTART_LOCKED),
+				   "another rolling restart is in progress" UNCHANGED);
+	if (rc)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0620",
+				   "check that you can run cairnctl as an operator on every node",
+				   "cannot take the restart lock: %s" UNCHANGED, error);
+	return CTL_EXIT_OK;
+}
+
+/* Pauses between two polls, and renews the lock. */
+static int pause_locked(struct rollout *o, uint64_t began_ms)
+{
+	char error[HTTP_CLIENT_ERROR_BYTES];
+
+	clock_pause(began_ms);
+	if (kv_signal_caught())
+		return fail_interrupted();
+	if (restart_lock_hold(&o->restart.lock, error) != CTL_EXIT_CONFLICT)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0642", "run the command again when it has ended",
+			   "another rolling restart has taken over the lock");
+}
+
+/* Waits until the node has no change on trial. Sets *ret_trial to its report, a new reference. */
+static int await_trial(struct rollout *o, const struct target *t, json_t **ret_trial)
+{
+	uint64_t began_ms = clock_now_ms();
+	int rc = CTL_EXIT_OK;
+
+	while (!rc) {
+		char error[HTTP_CLIENT_ERROR_BYTES] = "a change is still on trial";
+		json_t *body = NULL;
+		long status;
+		bool responded = http_client_request(t->socket, CTL_PATH_CONFIG, false, ANSWER_MS,
+						     &status, &body, error) == 0;
+		json_t *trial = json_incref(json_object_get(body, "trial"));
+
+		json_decref(body);
+		if (responded && !json_is_true(json_object_get(trial, "running"))) {
+			*ret_trial = trial;
+			return CTL_EXIT_OK;
+		}
+		json_decref(trial);
+		if (clock_now_ms() - began_ms >= 2 * o->restart.wait_ms + REVERT_MS)
+			return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0642",
+					   "check cairnctl status, then run the command again",
+					   "stopped at %s: %s", t->name, error);
+		rc = pause_locked(o, began_ms);
+	}
+	return rc;
+}
+
+/* ---- validation ---- */
+
+/* With `allow` NULL, the node only validates. */
+static json_t *post(const struct rollout *o, const struct target *t, const char *allow,
+		    char error[HTTP_CLIENT_ERROR_BYTES])
+{
+	json_t *request = json_pack("{s:O, s:s*}", "settings", o->settings, "allow", allow), *body;
+	uint64_t owner = 0;
+
+	if (allow && args_u64(o->restart.lock.owner, &owner)) {
+		json_object_set_new(request, "owner", json_integer((json_int_t)owner));
+		json_object_set_new(request, "wait_ms",
+				    json_integer((json_int_t)o->restart.wait_ms));
+	}
+	body = config_node_post(o->call, t->socket, request, error);
+	json_decref(request);
+	return body;
+}
+
+static int fail_refused(const struct target *t, const json_t *body, const char *outcome)
+{
+	const json_t *error = json_object_get(body, CTL_FIELD_ERROR);
+	const char *id = ask_text(error, CTL_FIELD_ID, "CAIRN-0303");
+	enum ctl_exit code = strncmp(id, "CAIRN-00", 8) == 0 ? CTL_EXIT_USAGE : CTL_EXIT_CONFLICT;
+
+	if (strcmp(id, "CAIRN-0302") == 0)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0640",
+				   "upgrade that node to release 0.3.0 or later",
+				   "cairnd on %s is too old to change its settings%s", t->name,
+				   outcome);
+	return output_fail(strcmp(id, "CAIRN-0310") == 0 ? CTL_EXIT_DENIED : code, id,
+			   ask_text(error, CTL_FIELD_CURE, NULL), "%s: %s%s", t->name,
+			   ask_text(error, CTL_FIELD_TEXT, "refused"), outcome);
+}
+
+static bool must_match(const char *name)
+{
+	static const char *const names[] = {
+		"cluster.name",		"cluster.reads",      "timers.heartbeat_us",
+		"timers.election_us",	"timers.lease_us",    "timers.detect_us",
+		"timers.recover_ms",	"timers.holddown_ms", "timers.slow_ms",
+		"timers.slow_floor_us", "timers.slow_factor",
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		if (strcmp(name, names[i]) == 0)
+			return true;
+	return false;
+}
+
+static int check_scope(const struct rollout *o, const struct target *t)
+{
+	bool one = args_option(o->call, "node") != NULL;
+	const char *name;
+	json_t *change;
+
+	if (json_array_size(json_object_get(o->restart.plan, CTL_FIELD_MEMBERS)) < 2 &&
+	    json_array_size(o->restart.sockets) < 2)
+		return CTL_EXIT_OK;
+	json_object_foreach(json_object_get(t->plan, "changes"), name, change)
+	{
+		if (one && must_match(name))
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0641", "omit --node",
+					   "%s would change from %s to %s only on %s, but must be "
+					   "the same on every node" UNCHANGED,
+					   name, ask_text(change, "from", "?"),
+					   ask_text(change, "to", "?"), t->name);
+		if (!one && json_is_string(json_object_get(o->settings, name)) &&
+		    (strcmp(name, "node.name") == 0 || strcmp(name, "net.address") == 0))
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0641",
+					   "select one node with --node",
+					   "%s must be different on every node" UNCHANGED, name);
+	}
+	return CTL_EXIT_OK;
+}
+
+static int validate(struct rollout *o, struct target *t)
+{
+	char error[HTTP_CLIENT_ERROR_BYTES] = "";
+
+	t->plan = post(o, t, NULL, error);
+	if (!t->plan)
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0640",
+				   "check that the node runs release 0.3.0 or later, and that you "
+				   "can run cairnctl there as an operator",
+				   "cannot validate the settings on %s: %s" UNCHANGED, t->name,
+				   error);
+	if (json_object_get(t->plan, CTL_FIELD_ERROR))
+		return fail_refused(t, t->plan, UNCHANGED);
+	t->pending = !needs(t, "none");
+	return check_scope(o, t);
+}
+
+static json_t *list_changes(const struct rollout *o)
+{
+	json_t *rows = json_array(), *change;
+	const char *name;
+
+	for (const struct target *t = o->node; t < o->node + NODES_MAX; t++) {
+		json_object_foreach(json_object_get(t->plan, "changes"), name, change)
+		{
+			json_array_append_new(rows, json_pack("{s:s, s:s, s:s, s:s, s:s}", "NODE",
+							      t->name, "SETTING", name, "FROM",
+							      ask_text(change, "from", "?"), "TO",
+							      ask_text(change, "to", "?"), "ACTION",
+							      ask_text(t->plan, "action", "?")));
+		}
+	}
+	return rows;
+}
+
+static int show_plan(const struct rollout *o)
+{
+	static const char *const columns[] = { "NODE", "SETTING", "FROM", "TO", "ACTION", NULL };
+	json_t *rows = list_changes(o), *nodes = json_array();
+
+	if (o->call->format != CTL_JSON && json_array_size(rows) > 0)
+		output_rows(o->call->format, o->call->no_header, columns, rows);
+	json_decref(rows);
+	for (const struct target *t = o->node; t < o->node + NODES_MAX; t++)
+		if (t->plan)
+			json_array_append_new(
+				nodes, json_pack("{s:s, s:O?, s:O?}", "name", t->name, "action",
+						 json_object_get(t->plan, "action"), "changes",
+						 json_object_get(t->plan, "changes")));
+	if (o->call->format == CTL_JSON && args_option(o->call, "dry-run"))
+		return output_json("cairn.config-plan/1", json_pack("{s:o}", "nodes", nodes));
+	json_decref(nodes);
+	return output_flush();
+}
+
+/* ---- changing the nodes ---- */
+
+static int begin(struct rollout *o, struct target *t)
+{
+	char error[HTTP_CLIENT_ERROR_BYTES] = "";
+	int rc = pause_locked(o, clock_now_ms());
+	json_t *body = rc ? NULL : post(o, t, needs(t, "restart") ? "restart" : "reload", error);
+
+	t->pending = false;
+	if (!rc && !body)
+		rc = output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0642", "run the command again",
+				 "stopped at %s, which may or may not have the new settings: %s",
+				 t->name, error);
+	else if (json_object_get(body, CTL_FIELD_ERROR))
+		rc = fail_refused(t, body, "");
+	json_decref(body);
+	return rc;
+}
+
+static int finish(struct rollout *o, const struct target *t)
+{
+	json_t *trial = NULL;
+	int rc = await_trial(o, t, &trial);
+	const json_t *error = json_object_get(trial, CTL_FIELD_ERROR);
+	const char *id = ask_text(error, CTL_FIELD_ID, "");
+
+	if (error)
+		rc = output_fail(CTL_EXIT_FAILED, id, ask_text(error, CTL_FIELD_CURE, NULL),
+				 "%s %s: %s", t->name,
+				 strcmp(id, "CAIRN-0309") == 0 ? "rolled back"
+							       : "could not roll back",
+				 ask_text(error, CTL_FIELD_TEXT, "?"));
+	else if (!rc && !json_is_true(json_object_get(trial, "started")))
+		rc = output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0642", "run the command again",
+				 "stopped at %s, whose cairnd restarted and may have rolled back",
+				 t->name);
+	o->changed += !rc;
+	json_decref(trial);
+	return rc;
+}
+
+static int change_one(struct rollout *o, struct target *t)
+{
+	int rc = begin(o, t);
+
+	return rc ? rc : finish(o, t);
+}
+
+static int restart_with_settings(struct restart *r, uint64_t node)
+{
+	struct rollout *o = (struct rollout *)r;
+
+	return change_one(o, &o->node[node]);
+}
+
+/* Waits until a node that was down has read its log, so that a repeated failure is reported. */
+static int await_start(struct rollout *o, const struct target *t)
+{
+	uint64_t began_ms = clock_now_ms();
+	int rc = CTL_EXIT_OK;
+
+	while (!rc) {
+		const json_t *status = NULL, *answer;
+		size_t i;
+
+		restart_refresh(&o->restart);
+		json_array_foreach(o->restart.answers, i, answer)
+		{
+			if (strcmp(ask_text(answer, "socket", ""), t->socket) == 0)
+				status = answer;
+		}
+		const char *state = ask_text(status, CTL_FIELD_STATE, ASK_UNREACHABLE);
+		bool starting = strcmp(state, ASK_UNREACHABLE) == 0 ||
+				members_state_is(status, CTL_STATE_STOPPING) ||
+				members_state_is(status, CTL_STATE_STARTING) ||
+				members_state_is(status, CTL_STATE_RECOVERING);
+
+		if (members_state_is(status, CTL_STATE_FAILED) ||
+		    (starting && clock_now_ms() - began_ms >= o->restart.wait_ms))
+			return output_fail(CTL_EXIT_FAILED, "CAIRN-0642",
+					   "run cairnctl status to see the cause",
+					   "%s has the new settings, but is still %s", t->name,
+					   state);
+		if (!starting)
+			return CTL_EXIT_OK;
+		rc = pause_locked(o, began_ms);
+	}
+	return rc;
+}
+
+/* Nodes that are out of service may need each other to return, so they restart together. */
+static int change_together(struct rollout *o, uint32_t nodes)
+{
+	int rc = CTL_EXIT_OK;
+
+	for (uint32_t n = 0; !rc && n < NODES_MAX; n++) {
+		if (!(nodes >> n & 1))
+			continue;
+		output_note("%s: not in service, changing it immediately", o->node[n].name);
+		rc = begin(o, &o->node[n]);
+	}
+	for (uint32_t n = 0; !rc && n < NODES_MAX; n++)
+		if (nodes >> n & 1)
+			rc = finish(o, &o->node[n]);
+	for (uint32_t n = 0; !rc && n < NODES_MAX; n++)
+		if ((nodes >> n & 1) && is_down(&o->node[n]))
+			rc = await_start(o, &o->node[n]);
+	return rc;
+}
+
+static uint32_t to_restart(const struct rollout *o)
+{
+	uint32_t nodes = 0;
+
+	for (uint32_t n = 0; n < NODES_MAX; n++)
+		nodes |= (uint32_t)needs_restart(&o->node[n]) << n;
+	return nodes;
+}
+
+/* Waits for at most `ms`. The caller checks the outcome. */
+static int await_health(struct rollout *o, uint64_t ms)
+{
+	char text[RESTART_TEXT_BYTES];
+	uint64_t began_ms = clock_now_ms();
+	int rc = CTL_EXIT_OK;
+
+	for (restart_refresh(&o->restart);
+	     !rc && !restart_all_healthy(&o->restart, text) && clock_now_ms() - began_ms < ms;
+	     restart_refresh(&o->restart))
+		rc = pause_locked(o, began_ms);
+	return rc;
+}
+
+/* Returns the nodes that need a restart and are running, but do not serve. */
+static uint32_t find_unhealthy(const struct rollout *o)
+{
+	const json_t *status;
+	uint32_t nodes = 0;
+	size_t i;
+
+	json_array_foreach(o->restart.answers, i, status)
+	{
+		if (json_is_false(json_object_get(status, CTL_FIELD_HEALTHY)) &&
+		    !members_state_is(status, CTL_NODE_DRAINED) &&
+		    !members_state_is(status, CTL_NODE_LEARNER))
+			nodes |= 1u << id_of(status) % NODES_MAX;
+	}
+	return nodes & to_restart(o);
+}
+
+/* Changes the nodes that are out of service, then checks that the others can restart safely. */
+static int prepare_restarts(struct rollout *o)
+{
+	struct restart *r = &o->restart;
+	uint32_t down = 0, starting = 0, unhealthy = 0;
+
+	for (uint32_t n = 0; n < NODES_MAX; n++) {
+		const struct target *t = &o->node[n];
+
+		down |= (uint32_t)(needs_restart(t) && is_down(t)) << n;
+		starting |= (down >> n & 1) && !members_state_is(t->status, CTL_STATE_STOPPED);
+	}
+	int rc = change_together(o, down);
+
+	if (!rc && to_restart(o))
+		rc = await_health(o, starting ? r->wait_ms : GRACE_MS);
+	if (!rc && (r->force || args_option(o->call, "node")))
+		unhealthy = find_unhealthy(o);
+	if (unhealthy && !args_option(o->call, "node"))
+		rc = change_confirm(o->call, r->plan,
+				    "--force: all unhealthy nodes will restart together");
+	if (!rc)
+		rc = change_together(o, unhealthy);
+	if (!rc && unhealthy && to_restart(o))
+		rc = await_health(o, GRACE_MS);
+	r->nodes = 0;
+	for (uint32_t n = 0; n < NODES_MAX; n++)
+		if (needs_restart(&o->node[n]) && members_is_wanted(members_at(r->plan, n)))
+			r->nodes |= 1u << n;
+	return rc || !to_restart(o) ? rc : restart_check(o->call, r);
+}
+
+static int change_all(struct rollout *o)
+{
+	int rc = prepare_restarts(o);
+
+	o->restart.act = restart_with_settings;
+	if (!rc)
+		rc = restart_all(&o->restart);
+	for (uint32_t n = 0; !rc && n < NODES_MAX; n++) {
+		struct target *t = &o->node[n];
+
+		if (!t->pending)
+			continue;
+		if (!needs(t, "write"))
+			output_note("%s: %s", t->name,
+				    needs(t, "reload") ? "reloading" : "restarting");
+		rc = change_one(o, t);
+	}
+	if (rc && o->changed > 0)
+		output_note("%u node%s the new settings; cairnctl config get shows which",
+			    o->changed, o->changed == 1 ? " keeps" : "s keep");
+	return rc;
+}
+
+static int prepare(struct rollout *o, bool dry_run)
+{
+	int rc = restart_open(o->call, &o->restart);
+
+	if (!rc)
+		rc = choose_targets(o);
+	kv_signal_catch();
+	if (!rc && !dry_run)
+		rc = take_lock(o);
+	/* An interrupted command may have left a trial running. */
+	for (uint32_t n = 0; !rc && !dry_run && n < NODES_MAX; n++) {
+		json_t *trial = NULL;
+
+		if (o->node[n].status)
+			rc = await_trial(o, &o->node[n], &trial);
+		json_decref(trial);
+	}
+	for (uint32_t n = 0; !rc && n < NODES_MAX; n++)
+		if (o->node[n].status)
+			rc = validate(o, &o->node[n]);
+	return rc ? rc : show_plan(o);
+}
+
+int config_rollout(const struct ctl_call *call, json_t *settings)
+{
+	struct rollout o = { .call = call, .settings = settings };
+	bool dry_run = args_option(call, "dry-run") != NULL;
+	uint64_t began_ms = clock_now_ms();
+	int rc = prepare(&o, dry_run);
+
+	if (!rc && !dry_run)
+		rc = change_all(&o);
+	for (uint32_t n = 0; n < NODES_MAX; n++) {
+		json_decref(o.node[n].status);
+		json_decref(o.node[n].plan);
+	}
+	restart_close(&o.restart);
+	if (rc || dry_run)
+		return rc;
+	return change_report(call, o.changed ? "applied" : "nothing to change", began_ms);
+}

@@ -1,0 +1,655 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/monitoring/status.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/members.h"
+#include "mgmt/common/problem.h"
+#include "replication/core/base.h"
+
+const char *const status_columns[] = { "NODE", "ID",	  "ROLE",    "STATE", "HEARD",
+				       "RTT",  "DISK",	  "LAG",     "EPOCH", "INCARNATION",
+				       "KEYS", "SPACE",	  "MEM",     "LOG",   "UP",
+				       "PID",  "ADDRESS", "VERSION", "PATH",  NULL };
+/*
+ * Without a heading line above the table the cluster status is in every row. New columns come last.
+ */
+static const char *const plain_columns[] = { "NODE",	"ID",	 "ROLE", "STATE", "HEARD",
+					     "RTT",	"DISK",	 "LAG",	 "EPOCH", "INCARNATION",
+					     "KEYS",	"SPACE", "UP",	 "PID",	  "ADDRESS",
+					     "CLUSTER", NULL };
+
+static json_t *group(const json_t *answer, const char *name, const char *field)
+{
+	return json_object_get(json_object_get(answer, name), field);
+}
+
+static void set_text(json_t *row, const char *column, const char *format, uint64_t n)
+{
+	char text[32];
+
+	snprintf(text, sizeof(text), format, n);
+	json_object_set_new(row, column, json_string(text));
+}
+
+static void set_us(json_t *row, const char *column, const json_t *us)
+{
+	uint64_t n = (uint64_t)json_integer_value(us);
+
+	if (json_is_integer(us))
+		set_text(row, column, n < 10000 ? "%" PRIu64 "us" : "%" PRIu64 "ms",
+			 n < 10000 ? n : n / 1000);
+}
+
+static void set_uptime(json_t *row, const json_t *ms)
+{
+	uint64_t s = (uint64_t)json_integer_value(ms) / 1000;
+	char text[32];
+
+	if (s >= 86400)
+		snprintf(text, sizeof(text), "%" PRIu64 "d%02" PRIu64 "h", s / 86400,
+			 s / 3600 % 24);
+	else if (s >= 3600)
+		snprintf(text, sizeof(text), "%" PRIu64 "h%02" PRIu64 "m", s / 3600, s / 60 % 60);
+	else
+		snprintf(text, sizeof(text), "%" PRIu64 "m%02" PRIu64 "s", s / 60, s % 60);
+	json_object_set_new(row, "UP", json_string(text));
+}
+
+static bool works(const char *state)
+{
+	return strcmp(state, CTL_STATE_SERVING) == 0 || strcmp(state, CTL_NODE_VOTING) == 0;
+}
+
+/* What only the node itself knows. */
+static void add_own(json_t *row, const json_t *answer)
+{
+	const char *state = ask_text(answer, CTL_FIELD_STATE, NULL);
+
+	/*
+	 * A process that does not run is more than a silence; that it serves, or votes, is for the
+	 * others to say: they know when nobody hears it.
+	 */
+	if (state && (!works(state) || !json_object_get(row, "STATE")))
+		json_object_set_new(row, "STATE", json_string(state));
+	json_object_set(row, "KEYS", group(answer, CTL_FIELD_STORE, "keys"));
+	json_object_set(row, "SPACE", group(answer, CTL_FIELD_STORE, "space"));
+	if (json_is_integer(group(answer, CTL_FIELD_STORE, "percent")))
+		set_text(row, "MEM", "%" PRIu64 "%%",
+			 (uint64_t)json_integer_value(group(answer, CTL_FIELD_STORE, "percent")));
+	if (json_is_integer(group(answer, CTL_FIELD_LOG, "percent")))
+		set_text(row, "LOG", "%" PRIu64 "%%",
+			 (uint64_t)json_integer_value(group(answer, CTL_FIELD_LOG, "percent")));
+	json_object_set(row, "PID", group(answer, CTL_FIELD_DATAPLANE, "pid"));
+	json_object_set(row, "PATH", group(answer, CTL_FIELD_DATAPLANE, "path"));
+	set_uptime(row, group(answer, CTL_FIELD_DATAPLANE, "uptime_ms"));
+	if (json_is_string(group(answer, CTL_FIELD_DATAPLANE, "version")))
+		json_object_set(row, "VERSION", group(answer, CTL_FIELD_DATAPLANE, "version"));
+}
+
+static const json_t *answer_of(const json_t *answers, const json_t *id)
+{
+	const json_t *answer;
+	size_t i;
+
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		if (json_equal(group(answer, CTL_FIELD_NODE, "id"), (json_t *)id))
+			return answer;
+	}
+	return NULL;
+}
+
+/*
+ * lag_of: updates that a node lacks; NULL: not known. Engine hermes: members lack none. Engine
+ * raft: the most that the leader of any shard says.
+ */
+static json_t *lag_of(const json_t *answers, const json_t *member)
+{
+	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
+	json_int_t node = json_integer_value(json_object_get(member, "node")), most = 0;
+	const json_t *leader;
+	size_t i;
+
+	if (strcmp(ask_text(cluster, "engine", ""), "raft") != 0)
+		return strcmp(ask_text(member, "role", ""), "member") == 0 ? json_integer(0) : NULL;
+	json_array_foreach(json_object_get(ask_best(answers), "leaders"), i, leader)
+	{
+		const json_t *says = json_object_get(answer_of(answers, leader), "lag");
+		const json_t *lag = json_array_get(says, (size_t)node);
+
+		if (!json_is_integer(lag))
+			return NULL;
+		most = json_integer_value(lag) > most ? json_integer_value(lag) : most;
+	}
+	return json_integer(most);
+}
+
+static json_t *member_row(const json_t *member, const json_t *own, const json_t *answers)
+{
+	json_t *row = json_object();
+	const json_t *heard = json_object_get(member, "heard_ms");
+	const json_t *load = json_object_get(member, "load");
+
+	json_object_set(row, "NODE", json_object_get(member, "name"));
+	json_object_set(row, "ID", json_object_get(member, "node"));
+	json_object_set(row, "ADDRESS", json_object_get(member, "address"));
+	json_object_set_new(
+		row, "ROLE",
+		json_sprintf("%s%s", members_display_role(member),
+			     json_is_true(json_object_get(member, "leader")) ? "*" : ""));
+	json_object_set_new(row, "STATE", json_string(members_display_state(member)));
+	if (json_is_integer(heard))
+		set_text(row, "HEARD", "%" PRIu64 "ms", (uint64_t)json_integer_value(heard));
+	set_us(row, "RTT", json_object_get(member, "rtt_us"));
+	set_us(row, "DISK", json_object_get(member, "disk_us"));
+	json_object_set_new(row, "LAG", lag_of(answers, member));
+	json_object_set(row, "VERSION", json_object_get(member, "version"));
+	json_object_set(row, "EPOCH", json_object_get(member, "epoch"));
+	json_object_set(row, "INCARNATION", json_object_get(member, "incarnation"));
+	/* What it tells the others; its own cairnd, where that is asked, knows it better. */
+	json_object_set(row, "KEYS", json_object_get(member, "keys"));
+	json_object_set(row, "SPACE", json_object_get(member, "space"));
+	if (ask_number(load, "memory_permille") != 0)
+		set_text(row, "MEM", "%" PRIu64 "%%", ask_number(load, "memory_permille") / 10);
+	if (json_is_object(load))
+		set_text(row, "LOG", "%" PRIu64 "%%", ask_number(load, "log_percent"));
+	if (json_is_integer(json_object_get(member, "uptime_ms")))
+		set_uptime(row, json_object_get(member, "uptime_ms"));
+	if (own)
+		add_own(row, own);
+	return row;
+}
+
+/* A node that no cluster knows, or whose cluster nobody knows. */
+static json_t *stranger_row(const json_t *answer)
+{
+	json_t *row = json_object();
+	json_t *name = group(answer, CTL_FIELD_NODE, "name");
+
+	json_object_set(row, "NODE", name ? name : json_object_get(answer, "socket"));
+	json_object_set(row, "ID", group(answer, CTL_FIELD_NODE, "id"));
+	json_object_set(row, "ADDRESS", group(answer, CTL_FIELD_NODE, "address"));
+	json_object_set(row, "INCARNATION", group(answer, CTL_FIELD_NODE, "incarnation"));
+	if (name)
+		add_own(row, answer);
+	else
+		json_object_set(row, "STATE", json_object_get(answer, CTL_FIELD_STATE));
+	return row;
+}
+
+static bool is_member(const json_t *members, const json_t *id)
+{
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach((json_t *)members, i, member)
+	{
+		if (json_equal(json_object_get(member, "node"), (json_t *)id))
+			return true;
+	}
+	return false;
+}
+
+json_t *status_rows(const json_t *answers)
+{
+	json_t *members = json_object_get(ask_best(answers), CTL_FIELD_MEMBERS);
+	const json_t *member, *answer;
+	json_t *rows = json_array();
+	size_t i;
+
+	json_array_foreach(members, i, member)
+	{
+		const json_t *own = answer_of(answers, json_object_get(member, "node"));
+
+		json_array_append_new(rows, member_row(member, own, answers));
+	}
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		const json_t *id = group(answer, CTL_FIELD_NODE, "id");
+
+		if (members && (!id || is_member(members, id)))
+			continue;
+		json_array_append_new(rows, stranger_row(answer));
+	}
+	return rows;
+}
+
+/*
+ * ---- the cluster status
+ * ---------------------------------------------------------------------------------
+ */
+
+/* If every node of the cluster responded, any silent socket belongs to a removed node. */
+static bool all_responded(const json_t *answers)
+{
+	json_t *members = json_object_get(ask_best(answers), CTL_FIELD_MEMBERS);
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach(members, i, member)
+	{
+		if (!answer_of(answers, json_object_get(member, "node")))
+			return false;
+	}
+	return json_array_size(members) > 0;
+}
+
+static bool any_warning(const json_t *answers)
+{
+	const json_t *answer;
+	size_t i;
+
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		if (json_array_size(json_object_get(answer, CTL_FIELD_WARNINGS)) > 0 ||
+		    (json_object_get(answer, "reason") && !all_responded(answers)))
+			return true;
+	}
+	return false;
+}
+
+/* Nobody knows the cluster: the most hopeful state there is. */
+static const char *status_of_strangers(const json_t *answers)
+{
+	static const char *const order[] = { CTL_STATE_SERVING,	   CTL_STATE_RECOVERING,
+					     CTL_STATE_STARTING,   CTL_STATE_WAITING,
+					     CTL_STATE_STALLED,	   CTL_STATE_STOPPING,
+					     CTL_STATE_STOPPED,	   CTL_STATE_FAILED,
+					     CTL_STATE_DISK_FAILED };
+	const json_t *answer;
+	size_t i;
+
+	for (size_t o = 0; o < ARRAY_LEN(order); o++)
+		json_array_foreach((json_t *)answers, i, answer)
+		{
+			if (strcmp(ask_text(answer, CTL_FIELD_STATE, ""), order[o]) == 0)
+				return order[o];
+		}
+	return ASK_UNREACHABLE;
+}
+
+/*
+ * unserved: engine raft: some shard has no leader that any of the nodes asked can reach. Data nodes
+ * go on SERVING during an election; a witness at work says nothing of shards but whom it follows,
+ * and that may be nobody for a moment: asked alone it does not know.
+ */
+static bool unserved(const json_t *answers)
+{
+	size_t shards = json_array_size(json_object_get(ask_best(answers), "leaders")), i;
+	const json_t *answer;
+
+	for (size_t s = 0; s < shards; s++) {
+		bool served = false, asked = false;
+
+		json_array_foreach((json_t *)answers, i, answer)
+		{
+			const char *state = ask_text(answer, CTL_FIELD_STATE, "");
+
+			asked |= strcmp(state, CTL_NODE_VOTING) != 0;
+			served |= strcmp(state, CTL_STATE_SERVING) == 0 ||
+				  json_is_integer(
+					  json_array_get(json_object_get(answer, "leaders"), s));
+		}
+		if (asked && !served)
+			return true;
+	}
+	return false;
+}
+
+/* idle_member: a member that says itself that it does not do its part, before others notice. */
+static bool idle_member(const json_t *answers)
+{
+	const json_t *member, *own;
+	const char *role;
+	size_t i;
+
+	json_array_foreach(json_object_get(ask_best(answers), CTL_FIELD_MEMBERS), i, member)
+	{
+		role = ask_text(member, "role", "");
+		own = answer_of(answers, json_object_get(member, "node"));
+		if (own && !works(ask_text(own, CTL_FIELD_STATE, "")) &&
+		    (strcmp(role, "member") == 0 || strcmp(role, "witness") == 0))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * stands: its log takes no new records, nor do updates that it has a part in get done. Engine raft:
+ * those of the shards that it leads.
+ */
+static bool stands(const json_t *own)
+{
+	return json_is_integer(group(own, CTL_FIELD_LOG, "waits_ms")) &&
+	       (!json_object_get(own, "leaders") || json_object_get(own, "lag"));
+}
+
+/* starved: a member without room is enough: all of them refuse updates then. */
+static bool starved(const json_t *answers)
+{
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach(json_object_get(ask_best(answers), CTL_FIELD_MEMBERS), i, member)
+	{
+		const json_t *own = answer_of(answers, json_object_get(member, "node"));
+		const char *told = json_string_value(json_object_get(member, "space"));
+		const char *space =
+			own ? json_string_value(group(own, CTL_FIELD_STORE, "space")) : told;
+		const char *state = ask_text(own ? own : member, CTL_FIELD_STATE, "");
+
+		if (((space && strcmp(space, "OK") != 0) || stands(own)) &&
+		    strcmp(ask_text(member, "role", ""), "member") == 0 &&
+		    (strcmp(state, CTL_STATE_SERVING) == 0 || strcmp(state, CTL_NODE_JOINING) == 0))
+			return true;
+	}
+	return false;
+}
+
+/* other_cluster: an answer of another cluster than the best informed one's; NULL: none. */
+static const json_t *other_cluster(const json_t *answers)
+{
+	const char *own = json_string_value(group(ask_best(answers), CTL_FIELD_CLUSTER, "id"));
+	const json_t *answer;
+	size_t i;
+
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		const char *id = json_string_value(group(answer, CTL_FIELD_CLUSTER, "id"));
+
+		if (own && id && strcmp(id, own) != 0)
+			return answer;
+	}
+	return NULL;
+}
+
+/* None of the cluster's: what it knows of the others counts for nothing. */
+static bool is_stranger(const char *state)
+{
+	return strcmp(state, CTL_NODE_REMOVED) == 0 || strcmp(state, CTL_NODE_OTHER) == 0 ||
+	       strcmp(state, CTL_NODE_ENGINE) == 0 || strcmp(state, CTL_NODE_TWIN) == 0 ||
+	       strcmp(state, CTL_NODE_APART) == 0;
+}
+
+static bool replicas_differ(const json_t *answers)
+{
+	const json_t *answer, *warning;
+	char code[16];
+	size_t i, k;
+
+	problem_code(PROBLEM_REPLICAS_DIFFER, code);
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), k, warning)
+		{
+			if (strcmp(ask_text(warning, CTL_FIELD_ID, ""), code) == 0)
+				return true;
+		}
+	}
+	return false;
+}
+
+const char *status_word(const json_t *answers)
+{
+	const json_t *best = ask_best(answers);
+	const json_t *cluster = json_object_get(best, CTL_FIELD_CLUSTER);
+	const char *status = ask_text(cluster, CTL_FIELD_STATE, "");
+
+	if (!best)
+		return status_of_strangers(answers);
+	if (json_array_size(answers) == 1 && is_stranger(ask_text(best, CTL_FIELD_STATE, "")))
+		return ask_text(best, CTL_FIELD_STATE, "");
+	if (json_array_size(answers) == 1 && !works(ask_text(best, CTL_FIELD_STATE, "")) &&
+	    strcmp(status, CTL_CLUSTER_NO_QUORUM) != 0 &&
+	    strcmp(status, CTL_CLUSTER_RECOVERING) != 0)
+		return ask_text(best, CTL_FIELD_STATE, CTL_CLUSTER_UNKNOWN);
+	if ((strcmp(status, CTL_CLUSTER_HEALTHY) == 0 ||
+	     strcmp(status, CTL_CLUSTER_DEGRADED) == 0) &&
+	    unserved(answers))
+		return CTL_CLUSTER_NO_QUORUM;
+	if ((strcmp(status, CTL_CLUSTER_HEALTHY) == 0 ||
+	     strcmp(status, CTL_CLUSTER_DEGRADED) == 0) &&
+	    starved(answers))
+		return CTL_CLUSTER_READ_ONLY;
+	if ((strcmp(status, CTL_CLUSTER_HEALTHY) == 0 ||
+	     strcmp(status, CTL_CLUSTER_DEGRADED) == 0) &&
+	    replicas_differ(answers))
+		return CTL_CLUSTER_INCONSISTENT;
+	if (strcmp(status, CTL_CLUSTER_HEALTHY) == 0 && idle_member(answers))
+		return CTL_CLUSTER_DEGRADED;
+	if (strcmp(status, CTL_CLUSTER_HEALTHY) == 0 &&
+	    (any_warning(answers) || other_cluster(answers)))
+		return CTL_CLUSTER_WARNINGS;
+	return status;
+}
+
+/* Said by several nodes, it is printed once. */
+static void print_reason(const json_t *answer, const json_t *reason, json_t *said)
+{
+	const char *text = ask_text(reason, CTL_FIELD_TEXT, "");
+	const char *name = json_string_value(group(answer, CTL_FIELD_NODE, "name"));
+
+	if (json_object_get(said, text))
+		return;
+	json_object_set_new(said, text, json_true());
+	output_note("%s: %s %s\n  fix: %s", name ? name : "-", ask_text(reason, CTL_FIELD_ID, "-"),
+		    text, ask_text(reason, CTL_FIELD_CURE, "-"));
+}
+
+/* Only a full node warns about its space, so name those whose warnings are not among `answers`. */
+static void print_full_members(const json_t *answers)
+{
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach(json_object_get(ask_best(answers), CTL_FIELD_MEMBERS), i, member)
+	{
+		if (answer_of(answers, json_object_get(member, "node")) ||
+		    strcmp(ask_text(member, "space", "OK"), "OK") == 0 ||
+		    strcmp(ask_text(member, "role", ""), "member") != 0)
+			continue;
+		output_note(
+			"%s: CAIRN-0637 the node's store or log is full, so writes that need "
+			"space are rejected and transactions may keep their keys locked\n"
+			"  fix: delete keys, or run cairnctl health on that node to see which "
+			"setting to raise",
+			ask_text(member, "name", "-"));
+	}
+}
+
+/* Scripts run `health` regularly, so only `status` prints the notice about authentication. */
+static void print_reasons(const json_t *answers, bool all)
+{
+	const json_t *answer, *reason, *best = ask_best(answers);
+	const json_t *other = other_cluster(answers);
+	json_t *said = json_object();
+	size_t i, j;
+
+	if (other)
+		output_note(
+			"%s: CAIRN-0611 nodes of two clusters responded, with IDs %s and %s\n"
+			"  fix: stop the nodes of the unwanted cluster, and keep clients away from "
+			"it",
+			ask_text(json_object_get(other, CTL_FIELD_NODE), "name", "-"),
+			json_string_value(group(best, CTL_FIELD_CLUSTER, "id")),
+			json_string_value(group(other, CTL_FIELD_CLUSTER, "id")));
+	json_array_foreach(json_object_get(best, CTL_FIELD_WARNINGS), j, reason)
+	{
+		print_reason(best, reason, said);
+	}
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		const char *text = ask_text(answer, "reason", NULL);
+		const char *id;
+
+		if (text && !all_responded(answers))
+			output_note("%s: cairnd is not responding: %s",
+				    ask_text(answer, "socket", "?"), text);
+		json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), j, reason)
+		{
+			id = ask_text(reason, CTL_FIELD_ID, "");
+			/* What another node knows less well than the best informed. */
+			if (best &&
+			    (strcmp(id, "CAIRN-0102") == 0 || strcmp(id, "CAIRN-0119") == 0 ||
+			     (strcmp(id, "CAIRN-0111") >= 0 && strcmp(id, "CAIRN-0116") <= 0)))
+				continue;
+			print_reason(answer, reason, said);
+		}
+		json_array_foreach(json_object_get(answer, CTL_FIELD_NOTICES), j, reason)
+		{
+			if (all || strcmp(ask_text(reason, CTL_FIELD_ID, ""), "CAIRN-0160") != 0)
+				print_reason(answer, reason, said);
+		}
+	}
+	print_full_members(answers);
+	json_decref(said);
+}
+
+void status_say_slow(const json_t *answer)
+{
+	const json_t *slow;
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, CTL_FIELD_SLOW), i, slow)
+	{
+		output_note("%s", ask_text(slow, CTL_FIELD_TEXT, ""));
+	}
+}
+
+static void print_heading(const json_t *answers)
+{
+	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
+
+	printf(" %s  %s", ask_text(cluster, "name", "-"), status_word(answers));
+	if (cluster)
+		printf("   %s   epoch %" JSON_INTEGER_FORMAT "   %s, %" JSON_INTEGER_FORMAT
+		       " of %" JSON_INTEGER_FORMAT " voters up   %" JSON_INTEGER_FORMAT
+		       " of %" JSON_INTEGER_FORMAT
+		       " members   leader %s, term %" JSON_INTEGER_FORMAT,
+		       ask_text(cluster, "engine", "-"),
+		       json_integer_value(json_object_get(cluster, "epoch")),
+		       json_is_true(json_object_get(cluster, "quorum")) ? "quorum" : "NO QUORUM",
+		       json_integer_value(json_object_get(cluster, "voters_heard")),
+		       json_integer_value(json_object_get(cluster, "voters")),
+		       json_integer_value(json_object_get(cluster, "members")),
+		       json_integer_value(json_object_get(cluster, "members_wanted")),
+		       ask_text(cluster, "leader_name", "none"),
+		       json_integer_value(json_object_get(cluster, "term")));
+	putchar('\n');
+}
+
+static json_t *whole_json(const json_t *answers)
+{
+	json_t *best = ask_best(answers);
+
+	return json_pack("{s:s, s:O?, s:O?, s:O}", CTL_FIELD_STATE, status_word(answers),
+			 CTL_FIELD_CLUSTER, json_object_get(best, CTL_FIELD_CLUSTER),
+			 CTL_FIELD_MEMBERS, json_object_get(best, CTL_FIELD_MEMBERS), "nodes",
+			 answers);
+}
+
+static void print_rows(const struct ctl_call *call, const json_t *answers)
+{
+	json_t *rows = status_rows(answers);
+	json_t *row;
+	size_t i;
+
+	if (call->format == CTL_TABLE && !call->no_header)
+		print_heading(answers);
+	json_array_foreach(rows, i, row)
+	{
+		json_object_set_new(row, "CLUSTER", json_string(status_word(answers)));
+	}
+	output_rows(call->format, call->no_header,
+		    call->format == CTL_TABLE ? status_columns : plain_columns, rows);
+	json_decref(rows);
+}
+
+int status_show(const struct ctl_call *call)
+{
+	json_t *sockets, *answers;
+	uint32_t answered;
+	int rc = ask_sockets(call, &sockets);
+
+	if (rc)
+		return rc;
+	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+	json_decref(sockets);
+	if (call->format == CTL_JSON) {
+		rc = output_json("cairn.cluster-status/1", whole_json(answers));
+	} else {
+		print_rows(call, answers);
+		rc = output_flush();
+		print_reasons(answers, true);
+	}
+	json_decref(answers);
+	if (answered > 0)
+		return rc;
+	return ask_fail_silent(call);
+}
+
+static int health_exit(const char *status, bool full)
+{
+	if (strcmp(status, CTL_CLUSTER_HEALTHY) == 0)
+		return CTL_EXIT_OK;
+	/* A dataplane of another release serves, and its cairnd knows no more. */
+	if (strcmp(status, CTL_CLUSTER_WARNINGS) == 0 || strcmp(status, CTL_STATE_SERVING) == 0)
+		return CTL_EXIT_WARNINGS;
+	if (strcmp(status, CTL_CLUSTER_DEGRADED) == 0)
+		return full ? CTL_EXIT_FAILED : CTL_EXIT_WARNINGS;
+	return strcmp(status, ASK_UNREACHABLE) == 0 ? CTL_EXIT_UNREACHABLE : CTL_EXIT_FAILED;
+}
+
+/* is_missing: a node is silent, or no member yet: that may pass. Warnings stay until somebody acts.
+ */
+static bool is_missing(const json_t *answers, uint32_t answered)
+{
+	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
+
+	return strcmp(status_word(answers), CTL_CLUSTER_DEGRADED) == 0 ||
+	       (answered < json_array_size(answers) && !all_responded(answers)) ||
+	       json_integer_value(json_object_get(cluster, "members")) <
+		       json_integer_value(json_object_get(cluster, "members_wanted"));
+}
+
+int status_health(const struct ctl_call *call)
+{
+	bool full = args_option(call, "full") != NULL;
+	json_t *sockets, *answers = NULL;
+	uint64_t wait_ns = 0, began = clock_now_ms(), end;
+	uint32_t answered;
+	const char *status;
+	int rc = args_duration(call, "wait", (struct ctl_range) { 0, 3600000000000ull }, &wait_ns);
+
+	if (!rc)
+		rc = ask_sockets(call, &sockets);
+	if (rc)
+		return rc;
+	end = began + wait_ns / 1000000;
+	for (;;) {
+		json_decref(answers);
+		answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
+		status = status_word(answers);
+		rc = health_exit(status, full);
+		if (rc == CTL_EXIT_OK ||
+		    (rc == CTL_EXIT_WARNINGS && !is_missing(answers, answered)) ||
+		    clock_now_ms() >= end)
+			break;
+		clock_pause(began);
+	}
+	json_decref(sockets);
+	print_reasons(answers, false);
+	if (call->format == CTL_JSON) {
+		output_json("cairn.cluster-health/1", whole_json(answers));
+	} else {
+		printf("%s\n", status);
+		output_flush();
+	}
+	json_decref(answers);
+	return rc;
+}

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The overview behind the status page and `top`, and the monitoring fields of the status. */
+#include "mgmt/cairnd/api/api_priv.h"
+
+#include "mgmt/cairnd/monitoring/events.h"
+#include "mgmt/cairnd/monitoring/monitor.h"
+#include "mgmt/telemetry/display.h"
+
+#define EVENTS_SHOWN 40u
+
+static uint8_t node_of(const json_t *member)
+{
+	return (uint8_t)json_integer_value(json_object_get(member, "node"));
+}
+
+static json_t *slow_json(const struct api_view *view, uint8_t node)
+{
+	const struct slow_finding *f = &view->monitor->slow.node[node];
+	const struct membership_state *s = &view->service->state;
+	bool pair = f->other != SLOW_NO_PEER;
+	char text[128];
+
+	slow_text(f, s->node[node].name, pair ? s->node[f->other].name : "", text);
+	return json_pack("{s:i, s:s, s:o, s:I, s:o}", "node", node, "cause",
+			 slow_cause_name(f->cause), "other",
+			 pair ? json_integer(f->other) : json_null(), "us", (json_int_t)f->us,
+			 "text", api_text(text));
+}
+
+void api_add_monitored(const struct api_view *view, json_t *status)
+{
+	const struct monitor *m = view->monitor;
+	json_t *slow = json_array(), *member;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, CTL_FIELD_MEMBERS), i, member)
+	{
+		uint8_t n = node_of(member);
+		const char *version = monitor_version(m, view, n);
+
+		api_set(member, "version", version ? api_text(version) : json_null());
+		api_set(member, "load",
+			m && m->node[n].incarnation != 0 ? summary_json(&m->node[n]) : json_null());
+		if (m && m->slow.node[n].cause != SLOW_NONE)
+			json_array_append_new(slow, slow_json(view, n));
+	}
+	api_set(status, CTL_FIELD_SLOW, slow);
+}
+
+/* Whether node a receives from node b, as far as this node knows. */
+static bool receives_from(const struct api_view *view, uint8_t a, uint8_t b)
+{
+	struct cluster_look look = api_look(view);
+	bool has_summary = view->monitor->node[a].incarnation != 0;
+
+	if (a == view->service->node)
+		return cluster_heard(&look, b);
+	if (has_summary) /* a reports no RTT for unreachable nodes, nor for non-voters */
+		return view->monitor->node[a].rtt_us[b] != 0 ||
+		       (cluster_heard(&look, b) && !(view->service->conf.voters >> b & 1));
+	return cluster_heard(&look, a) && cluster_heard(&look, b);
+}
+
+static json_t *link_json(const struct api_view *view, uint8_t a, uint8_t b)
+{
+	uint32_t there = view->monitor->node[a].rtt_us[b], back = view->monitor->node[b].rtt_us[a];
+	uint32_t us = there != 0 && back != 0 ? min_u32(there, back) : there + back;
+
+	return json_pack("{s:i, s:i, s:b, s:o}", "a", a, "b", b, "up",
+			 receives_from(view, a, b) && receives_from(view, b, a), "rtt_us",
+			 us != 0 ? json_integer(us) : json_null());
+}
+
+static json_t *links_json(const struct api_view *view, const json_t *members)
+{
+	json_t *links = json_array();
+
+	for (size_t i = 0; i < json_array_size(members); i++)
+		for (size_t k = 0; k < i; k++)
+			json_array_append_new(links,
+					      link_json(view, node_of(json_array_get(members, k)),
+							node_of(json_array_get(members, i))));
+	return links;
+}
+
+static json_t *newest_events(const struct events *events, bool redacted)
+{
+	json_t *all = events_json(events, events->count - min_u64(events->count, EVENTS_SHOWN));
+	json_t *list = json_incref(json_object_get(all, "events")), *event;
+	char text[DISPLAY_REDACTED_BYTES];
+	size_t i;
+
+	json_decref(all);
+	json_array_foreach(list, i, event)
+	{
+		if (redacted &&
+		    strcmp(json_string_value(json_object_get(event, "event")), "operator") == 0)
+			api_set(event, "text",
+				json_string(display_redacted(
+					json_string_value(json_object_get(event, "text")), text)));
+	}
+	return list;
+}
+
+json_t *api_overview(const struct api_view *view, const struct events *events, uint64_t after,
+		     bool redacted)
+{
+	json_t *object = api_answer(CTL_SCHEMA_OVERVIEW), *status = api_status(view);
+
+	if (redacted) /* the revision lists the addresses of clients that use an old secret */
+		json_object_del(json_object_get(status, "authentication"), "revision");
+	api_set(object, "status", status);
+	api_set(object, "links", links_json(view, json_object_get(status, CTL_FIELD_MEMBERS)));
+	api_set(object, "samples", history_json(&view->monitor->history, after));
+	api_set(object, "events", newest_events(events, redacted));
+	return object;
+}

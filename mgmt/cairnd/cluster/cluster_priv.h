@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * cluster_priv.h: what the sources of cluster.h share.
+ */
+#ifndef CAIRN_MGMT_CAIRND_CLUSTER_PRIV_H
+#define CAIRN_MGMT_CAIRND_CLUSTER_PRIV_H
+
+#include "mgmt/cairnd/cluster/cluster.h"
+
+#define NODE_TEXT_BYTES 40u
+
+static inline const struct membership_state *cluster_agreed(const struct cluster_look *look)
+{
+	return &look->service->state;
+}
+
+static inline bool cluster_in(uint8_t set, uint8_t node)
+{
+	return set >> node & 1;
+}
+
+/* cluster_known: the view service runs, and some cluster is agreed on. */
+bool cluster_known(const struct cluster_look *look);
+
+/* cluster_heard_age_ns: since that node was heard last; CONTROL_NEVER. */
+uint64_t cluster_heard_age_ns(const struct cluster_look *look, uint8_t node);
+
+/*
+ * Sets of nodes: those that were heard lately; living members; and living members that a living
+ * member has not heard for a while, because a link is cut.
+ */
+uint8_t cluster_heard_set(const struct cluster_look *look);
+uint8_t cluster_living(const struct cluster_look *look);
+uint8_t cluster_disconnected_from(const struct cluster_look *look, uint8_t node);
+
+/* cluster_copies: how many members hold what is acknowledged; engine raft: dead ones do not. */
+uint32_t cluster_copies(const struct cluster_look *look);
+
+/* cluster_is_of_another: this node's number was given to another disk since this one had it. */
+bool cluster_is_of_another(const struct cluster_look *look);
+
+/* cluster_is_apart: another cluster has this id, and this node takes no part in either. */
+bool cluster_is_apart(const struct cluster_look *look);
+
+/* cluster_node_text: "node 2 (name)". Returns out. */
+const char *cluster_node_text(const struct membership_state *s, uint8_t node,
+			      char out[NODE_TEXT_BYTES]);
+
+#endif

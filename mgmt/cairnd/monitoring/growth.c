@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnd/monitoring/growth.h"
+
+#include "mgmt/cairnd/monitoring/totals.h"
+
+#define STEP	   10u /* permille; smaller changes are noise */
+#define LEFT_S_MAX (5ull * 365 * 86400)
+
+void growth_sample(struct growth *g, uint32_t permille, uint64_t now_ns)
+{
+	g->now = permille;
+	if (g->since_ns == 0 || permille + STEP <= g->from) {
+		*g = (struct growth) { .since_ns = now_ns, .from = permille, .now = permille };
+		return;
+	}
+	if (permille < g->from + STEP)
+		return;
+	g->step_ns = (now_ns - g->since_ns) / (permille - g->from) * STEP;
+	g->since_ns = now_ns;
+	g->from = permille;
+}
+
+uint64_t growth_left_s(const struct growth *g, uint64_t now_ns)
+{
+	uint64_t step_ns = max_u64(g->step_ns, now_ns - g->since_ns); /* growth may have slowed */
+	uint64_t left_s =
+		(LOG_REFUSES - min_u64(g->now, LOG_REFUSES)) * (step_ns / 1000000) / (STEP * 1000);
+
+	return g->step_ns == 0 || left_s > LEFT_S_MAX ? 0 : left_s;
+}

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* salvage_write.c: writes the merged keys and the membership state to a new log. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "mgmt/cairnutil/salvage/salvage_priv.h"
+#include "replication/core/transfer/pieces.h"
+#include "replication/core/wire/raft_wire.h"
+#include "storage/wal.h"
+
+/*
+ * Clients use versions as fencing tokens, so the versions of lost writes must not be issued again.
+ * Hermes versions skip ahead by this much. For Raft, the unsafe recovery skips log indexes.
+ */
+#define VERSION_JUMP (1ull << 40)
+
+static const struct wal_config wal_config = { .batch_bytes_max = BLOCKDEV_TRANSFER_MAX,
+					      .batches_in_flight_max = 1 };
+
+struct writer {
+	const struct salvage *salvage;
+	struct blockdev *dev;
+	struct wal *wal;
+	int error; /* the first one; nothing is written after it */
+};
+
+static void flush(struct writer *w)
+{
+	while (w->error == 0 && wal_busy(w->wal)) {
+		w->error = wal_submit(w->wal, 0);
+		if (w->error != 0)
+			return;
+		blockdev_wait(w->dev);
+		(void)wal_poll(w->wal);
+		w->error = wal_failed(w->wal);
+	}
+}
+
+static void append(struct writer *w, const struct record *record)
+{
+	if (!wal_can_append(w->wal, 1))
+		flush(w);
+	if (w->error == 0 && !wal_can_append(w->wal, 1)) {
+		if (wal_can_begin(w->wal, wal_first(w->wal)))
+			wal_begin(w->wal, wal_first(w->wal));
+		else
+			w->error = -ENOSPC;
+	}
+	if (w->error == 0)
+		(void)wal_append(w->wal, record);
+}
+
+static void copy_record(struct writer *w, const struct salvage_source *source, uint64_t offset)
+{
+	uint8_t data[RECORD_BYTES_MAX];
+	struct record record;
+	uint32_t at = 0;
+
+	(void)wal_scan_read(&source->scan, data, sizeof(data), offset);
+	if (record_decode(data, sizeof(data), &at, &record) == RECORD_OK)
+		append(w, &record);
+	else
+		w->error = -EIO;
+}
+
+static void write_key(struct writer *w, const struct salvage_row *row)
+{
+	const struct salvage *s = w->salvage;
+	const struct salvage_key *key = row->item;
+	const struct salvage_version *v = key->chosen;
+	struct record record = { .kind = RECORD_UPDATE,
+				 .key = row->key,
+				 .key_bytes = (uint16_t)row->key_bytes,
+				 .value = v->value->data,
+				 .value_bytes = v->value->bytes,
+				 .flags = v->value->flags,
+				 .ts = v->ts,
+				 .epoch = s->view.state.epoch,
+				 .shard = v->replica->shard,
+				 .moved = true };
+	struct reference large;
+
+	if ((record.flags & ENTRY_META) && reference_decode(record.value, &large)) {
+		const struct salvage_fragment *fragments = salvage_keys_fragments(s, &large);
+
+		for (uint32_t i = 0; i < pieces_of(large.bytes); i++)
+			copy_record(w, fragments[i].source, fragments[i].offset);
+	}
+	if (s->own.engine == ENGINE_HERMES && key->verdict == SALVAGE_IN_DOUBT)
+		record.ts.version = s->version_max[record.shard] + VERSION_JUMP;
+	append(w, &record);
+}
+
+/* Starts a Raft log with this node as the only voter. `state` is NULL except for the view. */
+static void write_snapshot(struct writer *w, uint16_t shard, uint64_t index,
+			   const struct membership_state *state)
+{
+	const struct salvage *s = w->salvage;
+	const struct raft_conf conf = { .voters = (uint8_t)(1u << s->own.node) };
+	const uint32_t term = max_u32(state ? s->view.term : s->term_max, 1) + 1;
+	uint8_t data[RAFT_CONF_BYTES + MEMBERSHIP_STATE_BYTES];
+	const uint16_t state_bytes =
+		state ? membership_state_encode(data + RAFT_CONF_BYTES, state) : 0;
+	const struct raft_record raft[] = {
+		{ .kind = RAFT_RECORD_HARD, .term = term, .vote = RAFT_NODE_NONE },
+		{ .kind = RAFT_RECORD_SNAPSHOT,
+		  .entry = { .index = max_u64(index, 1),
+			     .term = term,
+			     .data = data,
+			     .bytes = RAFT_CONF_BYTES + state_bytes } },
+	};
+	struct record record;
+
+	raft_conf_encode(data, &conf);
+	for (size_t i = 0; i < ARRAY_LEN(raft); i++) {
+		record_of_raft(&record, shard, &raft[i]);
+		append(w, &record);
+	}
+}
+
+static void write_shard_state(struct writer *w, uint16_t shard)
+{
+	const struct salvage *s = w->salvage;
+
+	/* A node merges the clock records that it reads, so each source contributes its last. */
+	for (const struct salvage_source *source = s->sources; source; source = source->next)
+		if (source->replica[shard].clocks_offset != 0)
+			copy_record(w, source, source->replica[shard].clocks_offset);
+	if (s->own.engine == ENGINE_RAFT) {
+		write_snapshot(w, shard, s->version_max[shard], NULL);
+		return;
+	}
+	append(w, &(struct record) { .kind = RECORD_NOTE,
+				     .shard = shard,
+				     .ts.version = s->version_max[shard] + VERSION_JUMP });
+	/* Sessions are not salvaged. Without this record the node would execute a retry again. */
+	append(w, &(struct record) { .kind = RECORD_RESET,
+				     .shard = shard,
+				     .ts.version = RECORD_RESET_CLIENTS });
+}
+
+static void write_records(struct writer *w, const struct superblock *sb)
+{
+	const struct salvage *s = w->salvage;
+	struct membership_state state = s->view.state;
+
+	for (const struct salvage_row *row = s->keys.first; row && w->error == 0; row = row->next) {
+		const struct salvage_key *key = row->item;
+
+		if (key->chosen && key->chosen->replica->shard % sb->stream_count == sb->stream)
+			write_key(w, row);
+	}
+	for (uint16_t shard = sb->stream; shard < sb->shard_count; shard += sb->stream_count)
+		write_shard_state(w, shard);
+	if (sb->stream == 0) {
+		state.node[sb->node].disk_id = superblock_disk(sb->disk_id);
+		state.asked_id = 0; /* the cluster ID here would mark the recovery as finished */
+		write_snapshot(w, RECORD_SHARD_VIEW, s->view.index, &state);
+	}
+	flush(w);
+}
+
+uint64_t salvage_bytes(const struct salvage *s, uint16_t stream)
+{
+	uint64_t bytes = 0;
+
+	for (uint16_t shard = stream; shard < s->own.shard_count; shard += s->own.stream_count)
+		bytes += s->bytes[shard];
+	return bytes;
+}
+
+static int format(const struct salvage *s, struct blockdev *dev, struct superblock *sb)
+{
+	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
+	int rc;
+
+	sb->device_bytes = blockdev_bytes(dev);
+	sb->segment_bytes = 0;
+	sb->blank_from = sb->moved = 0;
+	sb->fingerprint = superblock_shape(sb);
+	sb->flags |= SUPERBLOCK_JOINING;
+	sb->features &= ~(FEATURE_BEGUN | FEATURE_EVIDENCE);
+	rc = superblock_format(dev, scratch, sb);
+	if (rc == 0)
+		rc = superblock_read(dev, scratch, sb);
+	return rc == 0 ? superblock_advance(dev, scratch, sb, s->own.incarnation + 1) : rc;
+}
+
+int salvage_write(const struct salvage *s, uint16_t stream, struct blockdev *dev, uint64_t disk_id)
+{
+	void *memory = aligned_alloc(BLOCK_BYTES, round_up(wal_size(&wal_config), BLOCK_BYTES));
+	struct writer w = { .salvage = s, .dev = dev };
+	struct superblock sb = s->own;
+	struct record none;
+	uint64_t offset;
+
+	if (membership_supports(&s->view.state, FEATURE_CLUSTER_VERSION))
+		sb.features |= FEATURE_RAISED;
+	sb.stream = stream;
+	sb.disk_id = disk_id;
+	w.error = memory ? format(s, dev, &sb) : -ENOMEM;
+	if (w.error == 0) {
+		w.wal = wal_init(memory, &wal_config, dev, &sb);
+		w.error = wal_recover_next(w.wal, &none, &offset);
+		must(w.error <= 0);
+	}
+	if (w.error == 0)
+		write_records(&w, &sb);
+	free(memory);
+	return w.error;
+}

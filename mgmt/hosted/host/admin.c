@@ -1,0 +1,321 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/hosted/host/admin.h"
+
+#include <stdio.h>
+
+#include "mgmt/hosted/host/host.h"
+
+#define INFO_NS	    (250 * HOST_MS)
+#define STARTING_NS (10 * HOST_MS)   /* interval for INFO until the server is ready */
+#define HUNG_NS	    (3000 * HOST_MS) /* without a reply and without using the CPU */
+#define GAP_MAX_NS  (200 * HOST_MS)  /* after a longer gap, the host itself was paused */
+#define REPLY_BYTES (16u << 20)
+#define VALUE_BYTES (512ull << 20) /* the server's usual limit */
+#define UNREAD_S    10u		   /* for which a client may leave many replies in the server */
+
+/* ---- INFO ---- */
+
+static uint64_t number_of(struct text t)
+{
+	int64_t number = 0;
+
+	return text_integer(t, &number) && number > 0 ? (uint64_t)number : 0;
+}
+
+static uint32_t version_of(struct text t)
+{
+	uint32_t version = 0;
+
+	for (int i = 0; i < 3; i++)
+		version = version << 8 | (uint32_t)min_u64(number_of(text_split(&t, '.')), 255);
+	return version;
+}
+
+struct admin_info admin_parse_info(struct text text)
+{
+	struct admin_info info = { 0 };
+	uint32_t version[ADMIN_FAMILIES] = { 0 };
+	uint64_t not_counted = 0;
+
+	while (text.bytes > 0) {
+		struct text line = text_split(&text, '\n'), value = text_split(&line, '\r');
+		struct text name = text_split(&value, ':');
+
+		if (text_is(name, "redis_version"))
+			version[ADMIN_REDIS] = version_of(value);
+		else if (text_is(name, "valkey_version"))
+			version[ADMIN_VALKEY] = version_of(value);
+		else if (text_is(name, "used_memory"))
+			info.memory_bytes = number_of(value);
+		else if (text_is(name, "mem_not_counted_for_evict"))
+			not_counted = number_of(value);
+		else if (text_is(name, "used_memory_rss"))
+			info.resident_bytes = number_of(value);
+		else if (text_is(name, "blocked_clients"))
+			info.blocked = number_of(value);
+		else if (text_is(name, "master_link_status"))
+			info.has_loaded = text_is(value, "up");
+		else if (text_is(name, "slave_repl_offset"))
+			info.offset = number_of(value);
+		else if (text_is(name, "unexpected_error_replies"))
+			info.rejections = number_of(value);
+		else if (text_is(name, "errorstat_wrongtype") && text_split(&value, '=').bytes > 0)
+			info.wrong_types = number_of(text_split(&value, ','));
+		else if (text_begins(name, text_of("db")) &&
+			 text_is(text_split(&value, '='), "keys"))
+			info.keys += number_of(text_split(&value, ','));
+	}
+	info.memory_bytes -= min_u64(not_counted, info.memory_bytes);
+	info.family = version[ADMIN_VALKEY] != 0 ? ADMIN_VALKEY : ADMIN_REDIS;
+	info.version = version[info.family];
+	/* Valkey reports the Redis release from which it was forked. */
+	info.release = (uint64_t)version[ADMIN_REDIS] << 32 | version[ADMIN_VALKEY];
+	snprintf(info.server, sizeof(info.server), "%s %u.%u.%u",
+		 info.family == ADMIN_VALKEY ? "valkey" : "redis", info.version >> 16,
+		 info.version >> 8 & 255, info.version & 255);
+	return info;
+}
+
+/* ---- starting jobs ---- */
+
+static uint64_t memory_limit(const struct host *h)
+{
+	return snapshot_is_failing(h) ? ADMIN_NO_MEMORY : h->definition.memory_bytes;
+}
+
+/*
+ * Clients' buffers count towards maxmemory, so unread replies take memory from the data. Their
+ * limit exceeds the largest value and its allocator overhead, so that a slow client can read a
+ * popped job.
+ */
+static void start_limits(struct host *h)
+{
+	struct admin *a = &h->admin;
+	unsigned long long budget = h->definition.memory_bytes;
+	unsigned long long value = min_u64(budget / 4, VALUE_BYTES);
+
+	a->next_memory_bytes = memory_limit(h);
+	buffer_printf(&a->link.out,
+		      "CONFIG SET maxmemory %llu maxmemory-clients %llu proto-max-bulk-len %llu "
+		      "client-query-buffer-limit %llu repl-timeout 2147483647 "
+		      "client-output-buffer-limit \"normal 0 %llu %u\"\r\n",
+		      (unsigned long long)a->next_memory_bytes, budget, value, 2 * value,
+		      budget / 8 * 3, UNREAD_S);
+}
+
+static bool has_new_users(const struct host *h)
+{
+	const struct admin *a = &h->admin;
+
+	return h->cluster.has_users &&
+	       (a->has_next || !a->has_users ||
+		!text_equal(buffer_text(&a->installed), buffer_text(&h->cluster.users)));
+}
+
+static void end_users(struct admin *a)
+{
+	struct buffer old = a->installed;
+
+	a->installed = a->next;
+	a->next = old;
+	a->has_users = true;
+	a->has_next = false;
+	a->has_password = users_have_password(buffer_text(&a->installed));
+}
+
+/* A change that was applied in part is completed first, because the next one builds on it. */
+static bool start_users(struct host *h)
+{
+	struct admin *a = &h->admin;
+	struct text installed = buffer_text(&a->installed);
+
+	if (!a->has_next) {
+		a->next.bytes = 0;
+		buffer_add(&a->next, buffer_text(&h->cluster.users));
+		a->has_next = true;
+	}
+	a->problem.id = PROBLEM_NONE;
+	a->names.bytes = a->names_at = 0;
+	a->users.needs_password = listeners_need_password(h->config);
+	users_change(&a->users, a->has_users ? &installed : NULL, buffer_text(&a->next),
+		     &a->link.out, &a->names);
+	if (a->names.bytes == 0)
+		end_users(a);
+	return a->names.bytes > 0;
+}
+
+static enum admin_job start_job(struct host *h)
+{
+	struct admin *a = &h->admin;
+
+	if (a->users.commands.bytes == 0) {
+		buffer_add(&a->link.out, text_of("COMMAND LIST\r\nACL CAT admin\r\n"));
+		return ADMIN_NAMES;
+	}
+	/* While a script is running, only INFO is tried. */
+	if (!a->was_refused && a->wants_freeze && !a->is_frozen) {
+		buffer_add(&a->link.out, text_of("CLIENT PAUSE 3600000 WRITE\r\n"));
+		return ADMIN_FREEZE;
+	}
+	if (!a->was_refused && a->info.has_loaded && a->memory_bytes != memory_limit(h)) {
+		start_limits(h);
+		return ADMIN_LIMITS;
+	}
+	if (!a->was_refused && has_new_users(h) && start_users(h))
+		return ADMIN_USERS;
+	if (h->now_ns < a->info_ns)
+		return ADMIN_IDLE;
+	a->info_ns = h->now_ns + (a->info.has_loaded ? INFO_NS : STARTING_NS);
+	buffer_add(&a->link.out, text_of("INFO\r\n"));
+	return ADMIN_INFO;
+}
+
+static void start_next(struct host *h)
+{
+	struct admin *a = &h->admin;
+
+	a->job = start_job(h);
+	if (a->job == ADMIN_IDLE)
+		return;
+	a->was_refused = false;
+	a->waiting_ns = a->waiting_ns ? a->waiting_ns : h->now_ns;
+}
+
+/* ---- replies ---- */
+
+/* A rejected change leaves the user's old rules in effect, which may be too generous. */
+static bool take_user_reply(struct admin *a, struct text reply)
+{
+	struct text rest = text_from(buffer_text(&a->names), a->names_at), name;
+
+	must(buffer_take_field(&rest, &name));
+	a->names_at = a->names.bytes - rest.bytes;
+	if (reply.data[0] == '-' && !a->was_refused && name.bytes > 0) {
+		problem_set(&a->problem, PROBLEM_HOSTED_USER, "the user %.*s is disabled: %.*s",
+			    TEXT_SHOWN(name),
+			    TEXT_SHOWN(((struct text) { reply.data + 1, reply.bytes - 3 })));
+		for (uint32_t count = users_disable(name, &a->link.out); count > 0; count--)
+			buffer_add_field(&a->names, text_of(""));
+	}
+	if (a->names_at < a->names.bytes)
+		return false;
+	if (!a->was_refused)
+		end_users(a);
+	return true;
+}
+
+static bool take_names(struct host *h, struct text reply)
+{
+	struct admin *a = &h->admin;
+
+	if (a->reply.bytes == 0) {
+		buffer_add(&a->reply, reply);
+		return false;
+	}
+	if (!users_init(&a->users, buffer_text(&a->reply), reply))
+		host_fail(h, PROBLEM_HOSTED_NO_SERVER,
+			  "%s does not list its commands; release 7.0 or later is required",
+			  h->child.program);
+	buffer_free(&a->reply);
+	return true;
+}
+
+/* Returns true if the job has ended. */
+static bool take_reply(struct host *h, struct text reply)
+{
+	struct admin *a = &h->admin;
+	bool had_loaded = a->info.has_loaded;
+
+	a->was_refused |= text_begins(reply, text_of("-BUSY"));
+	if (a->job == ADMIN_USERS)
+		return take_user_reply(a, reply);
+	if (a->job == ADMIN_NAMES)
+		return take_names(h, reply);
+	if (a->was_refused)
+		return true;
+	if (reply.data[0] == '-' || a->job == ADMIN_IDLE)
+		host_fail(h, PROBLEM_HOSTED_SERVER_FAILED, "the server replied '%.*s'",
+			  TEXT_SHOWN(((struct text) { reply.data, reply.bytes - 2 })));
+	if (a->job == ADMIN_FREEZE)
+		a->is_frozen = true;
+	else if (a->job == ADMIN_LIMITS)
+		a->memory_bytes = a->next_memory_bytes;
+	else
+		a->info = admin_parse_info(reply);
+	a->info.has_loaded |= had_loaded;
+	return true;
+}
+
+void admin_step(struct host *h)
+{
+	struct admin *a = &h->admin;
+	struct text reply;
+
+	if (!link_is_open(&a->link))
+		return;
+	link_receive(&a->link, REPLY_BYTES);
+	while (link_take(&a->link, &reply)) {
+		a->idle_ns = 0;
+		if (!take_reply(h, reply))
+			continue;
+		if (!a->was_refused)
+			a->waiting_ns = 0;
+		start_next(h);
+	}
+	link_flush(&a->link);
+	if (a->link.is_broken)
+		host_lose_server(h, PROBLEM_HOSTED_SERVER_FAILED, "the server closed a connection");
+}
+
+/* ---- supervision ---- */
+
+/* A server that uses the CPU is only slow, and its successor would run the same script or fork. */
+static void detect_hang(struct host *h)
+{
+	struct admin *a = &h->admin;
+	uint64_t elapsed_ns = min_u64(h->now_ns - a->tick_ns, GAP_MAX_NS);
+
+	a->tick_ns = h->now_ns;
+	if ((link_is_open(&a->link) && a->job == ADMIN_IDLE) || standby_starves_server(h)) {
+		a->idle_ns = 0;
+		return;
+	}
+	uint64_t cpu_ns = child_cpu_ns(&h->child);
+
+	a->idle_ns = cpu_ns == a->cpu_ns ? a->idle_ns + elapsed_ns : 0;
+	a->cpu_ns = cpu_ns;
+	if (a->idle_ns >= HUNG_NS)
+		host_fail(h, PROBLEM_HOSTED_SERVER_FAILED, "the server stopped responding");
+}
+
+void admin_tick(struct host *h)
+{
+	struct admin *a = &h->admin;
+
+	detect_hang(h);
+	if (!link_is_open(&a->link) && !child_open_link(&h->child, &a->link))
+		return;
+	if (a->job == ADMIN_IDLE)
+		start_next(h);
+}
+
+void admin_hurry(struct host *h)
+{
+	struct admin *a = &h->admin;
+
+	if (a->job != ADMIN_IDLE)
+		return;
+	a->info_ns = 0;
+	start_next(h);
+	link_flush(&a->link);
+}
+
+bool admin_is_ready(const struct admin *a)
+{
+	return a->info.has_loaded && a->memory_bytes != 0 && a->has_users;
+}
+
+uint64_t admin_busy_ns(const struct host *h)
+{
+	return h->admin.waiting_ns ? h->now_ns - h->admin.waiting_ns : 0;
+}

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * admin.h: the connection on which the host monitors its server, and keeps the server's memory
+ * limits and users up to date.
+ */
+#ifndef CAIRN_MGMT_HOSTED_HOST_ADMIN_H
+#define CAIRN_MGMT_HOSTED_HOST_ADMIN_H
+
+#include "mgmt/common/problem.h"
+#include "mgmt/hosted/host/link.h"
+#include "mgmt/hosted/host/users.h"
+#include "mgmt/hosted/owner.h"
+
+#define ADMIN_NO_MEMORY 1u /* a memory limit at which the server refuses all new data */
+
+struct host;
+
+enum admin_family { ADMIN_REDIS, ADMIN_VALKEY, ADMIN_FAMILIES };
+
+/* From the latest reply to INFO. */
+struct admin_info {
+	char server[HOSTED_SERVER_BYTES]; /* empty before the first reply */
+	enum admin_family family;
+	uint32_t version; /* one byte each for major, minor and patch */
+	uint64_t release; /* orders the servers of both families by the data that they can load */
+	uint64_t memory_bytes, resident_bytes, keys, blocked;
+	bool has_loaded;      /* it has finished loading the snapshot */
+	uint64_t offset;      /* what it has applied as a replica */
+	uint64_t rejections;  /* commands from the log that failed */
+	uint64_t wrong_types; /* those that failed with WRONGTYPE */
+};
+
+enum admin_job { ADMIN_IDLE, ADMIN_INFO, ADMIN_NAMES, ADMIN_LIMITS, ADMIN_USERS, ADMIN_FREEZE };
+
+struct admin {
+	struct link link;
+	struct admin_info info;
+	enum admin_job job;
+	bool was_refused;	      /* the job met a running script, and must be repeated */
+	uint64_t info_ns;	      /* when the next INFO is due */
+	uint64_t waiting_ns;	      /* since when the server has not served a job, or 0 */
+	bool wants_freeze, is_frozen; /* a frozen server does not change its data */
+	uint64_t idle_ns, tick_ns, cpu_ns;
+
+	uint64_t memory_bytes, next_memory_bytes; /* the limit in effect, or 0, and the job's */
+	struct users users;
+	struct buffer reply;	       /* ADMIN_NAMES: the first one */
+	struct buffer installed, next; /* values of USERS_KEY */
+	bool has_users, has_next;      /* those values are valid */
+	bool has_password;	       /* users_have_password(installed) */
+	struct buffer names; /* ADMIN_USERS: a field per command, empty if it cannot fail */
+	size_t names_at;
+	struct problem problem; /* about a user */
+};
+
+/* Connect once the server listens, start jobs, and fail if the server hangs. */
+void admin_tick(struct host *h);
+void admin_step(struct host *h);
+
+/* Start the next job without waiting for a tick, and INFO if no other is due. */
+void admin_hurry(struct host *h);
+
+/* Return true if the server has loaded its snapshot and has its limits and users. */
+bool admin_is_ready(const struct admin *a);
+
+/* Return for how long a command or script has kept the server from serving the host. */
+uint64_t admin_busy_ns(const struct host *h);
+
+/* Parse the text of a reply to INFO. */
+struct admin_info admin_parse_info(struct text text);
+
+#endif

@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/hosted/host/cluster.h"
+
+#include <errno.h>
+
+#include "dataplane/client/handle/direct.h"
+#include "mgmt/common/ctl_proto.h"
+#include "mgmt/hosted/host/host.h"
+
+#define READ_NS	      (100 * HOST_MS)
+#define TIMEOUT_NS    (1000 * HOST_MS)
+#define RECOUNT_NS    (200 * HOST_MS)
+#define RESULTS_MAX   16u
+#define CATALOG_BYTES (HOSTED_MAX * HOSTED_RECORD_BYTES)
+
+static void take_catalog(struct host *h, struct cluster_request *r,
+			 const struct cairn_result *result)
+{
+	struct hosted_catalog catalog = { 0 };
+	const struct hosted_definition *old = &h->definition;
+
+	(void)r;
+	if (result->status != CAIRN_OK && result->status != CAIRN_NOT_FOUND)
+		return;
+	h->cluster.contact_ns = h->now_ns;
+	if (result->status == CAIRN_OK &&
+	    !hosted_catalog_decode(h->cluster.catalog_value, result->value_bytes, &catalog))
+		return;
+	const struct hosted_definition *d = hosted_catalog_find(&catalog, h->name);
+
+	if (!d || d->phase == HOSTED_DELETING)
+		host_exit(h, CTL_EXIT_OK, "deleted");
+	if (old->id != 0 && (d->id != old->id || d->phase != HOSTED_READY))
+		host_exit(h, CTL_EXIT_RESTART, "replaced");
+	if (d->phase != HOSTED_READY)
+		return;
+	h->definition = *d;
+	if (d->handover_instance == h->instance)
+		handover_start(h, d->handover_node, CTL_EXIT_RESTART);
+}
+
+static void take_users(struct host *h, struct cluster_request *r, const struct cairn_result *result)
+{
+	struct host_cluster *c = &h->cluster;
+
+	(void)r;
+	if (result->status != CAIRN_OK && result->status != CAIRN_NOT_FOUND)
+		return;
+	c->has_users = true;
+	c->users.bytes = 0;
+	if (result->status == CAIRN_OK)
+		buffer_add(&c->users, (struct text) { c->users_value, result->value_bytes });
+}
+
+static int open_handle(struct host *h, struct cluster_handle *handle, struct problem *p)
+{
+	char error[CAIRN_ERROR_BYTES], credential[CONFIG_PATH_BYTES + 32];
+	struct cairn_options options = { .endpoints = LOCAL_NODE_PLACEHOLDERS,
+					 .preferred_server = (uint32_t)h->config->node_id,
+					 .error = error };
+
+	config_runtime_path(h->config, CTL_FILE_CREDENTIAL, credential);
+	if (direct_connect(&options, credential, &handle->cairn) < 0)
+		return problem_set(p, PROBLEM_HOSTED_FAILED, "%s", error);
+	socket_watch(&handle->socket, h->poll, cairn_fd(handle->cairn));
+	return 0;
+}
+
+int cluster_start(struct host *h, struct problem *p)
+{
+	struct host_cluster *c = &h->cluster;
+
+	c->contact_ns = h->now_ns;
+	c->catalog_request.done = take_catalog;
+	c->users_request.done = take_users;
+	c->catalog_value = buffer_alloc(NULL, CATALOG_BYTES);
+	c->users_value = buffer_alloc(NULL, CAIRN_LARGE_BYTES_MAX);
+	if (open_handle(h, &c->log, p) < 0 || open_handle(h, &c->keys, p) < 0)
+		return -EINVAL;
+	return local_node_init(&c->node, h->config, p);
+}
+
+static void submit(struct host *h, struct cluster_request *r, struct cairn_op *op, void *value,
+		   size_t bytes)
+{
+	struct cairn *keys = h->cluster.keys.cairn;
+
+	if (h->cluster.data_nodes == 0)
+		return;
+	op->server = CAIRN_ANY_SERVER;
+	op->timeout_ns = TIMEOUT_NS;
+	op->tag = (uintptr_t)r;
+	r->is_open = (value ? cairn_submit_read(keys, op, value, bytes) : cairn_submit(keys, op)) ==
+		     CAIRN_OK;
+	h->cluster.keys.socket.readable = true;
+}
+
+void cluster_submit(struct host *h, struct cluster_request *r, struct cairn_op op,
+		    uint64_t interval_ns)
+{
+	must(!r->is_open);
+	r->due_ns = h->now_ns + interval_ns;
+	submit(h, r, &op, NULL, 0);
+}
+
+static void read_key(struct host *h, struct cluster_request *r, const char *key, void *value,
+		     size_t bytes)
+{
+	if (!cluster_is_due(r, h->now_ns))
+		return;
+	r->due_ns = h->now_ns + READ_NS;
+	submit(h, r, &(struct cairn_op) { .kind = CAIRN_GET, .key = cairn_text(key) }, value,
+	       bytes);
+}
+
+/* The exact number is unknown for a moment whenever the node is late in renewing its read lease. */
+static void count_replicas(struct host *h)
+{
+	struct host_cluster *c = &h->cluster;
+	struct backend_facts facts = local_node_facts(&c->node, 0, h->now_ns);
+
+	if (facts.exact)
+		c->counted_ns = h->now_ns;
+	if (facts.exact || h->now_ns - c->counted_ns >= RECOUNT_NS)
+		h->relay.dialogs.replicas = (uint8_t)(min_u32(facts.disks, NODES_MAX) - 1);
+}
+
+void cluster_tick(struct host *h)
+{
+	struct host_cluster *c = &h->cluster;
+	struct endpoint endpoints[NODES_MAX];
+
+	local_node_endpoints(&c->node, endpoints);
+	if (direct_places(c->log.cairn, endpoints) && direct_places(c->keys.cairn, endpoints)) {
+		c->data_nodes = 0;
+		for (uint32_t node = 0; node < NODES_MAX; node++)
+			c->data_nodes |= (uint8_t)((endpoints[node].ip != 0) << node);
+	}
+	if (h->standby.is_writer)
+		count_replicas(h);
+	if (cairn_other_cluster(c->keys.cairn) != 0)
+		host_exit(h, CTL_EXIT_RESTART, "other_cluster");
+	read_key(h, &c->catalog_request, HOSTED_CATALOG_KEY, c->catalog_value, CATALOG_BYTES);
+	read_key(h, &c->users_request, USERS_KEY, c->users_value, CAIRN_LARGE_BYTES_MAX);
+}
+
+static bool has_work(const struct cluster_handle *handle)
+{
+	return handle->socket.readable || cairn_sleep_ns(handle->cairn) == 0;
+}
+
+void cluster_poll_log(struct host *h)
+{
+	h->cluster.log.socket.readable = false;
+	cairn_poll(h->cluster.log.cairn, NULL, 0);
+}
+
+void cluster_step(struct host *h)
+{
+	struct cluster_handle *keys = &h->cluster.keys;
+	struct cairn_result results[RESULTS_MAX];
+
+	if (has_work(&h->cluster.log))
+		cluster_poll_log(h);
+	if (!has_work(keys))
+		return;
+	uint32_t count = cairn_poll(keys->cairn, results, RESULTS_MAX);
+
+	keys->socket.readable = count == RESULTS_MAX;
+	for (uint32_t i = 0; i < count; i++) {
+		struct cluster_request *r = (struct cluster_request *)(uintptr_t)results[i].tag;
+
+		r->is_open = false;
+		r->done(h, r, &results[i]);
+	}
+}
+
+uint64_t cluster_timeout_ns(const struct host *h)
+{
+	const struct host_cluster *c = &h->cluster;
+
+	if (c->keys.socket.readable)
+		return 0;
+	return min_u64(cairn_sleep_ns(c->log.cairn), cairn_sleep_ns(c->keys.cairn));
+}

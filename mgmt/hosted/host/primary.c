@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/hosted/host/primary.h"
+
+#include "mgmt/hosted/host/host.h"
+
+#define STREAM_BYTES	  (1u << 20) /* per step */
+#define TRANSACTION_BYTES (CAIRN_LOG_RECORD_BYTES_MAX - 4 * STREAM_BYTES)
+#define BACKLOG_BYTES	  (1u << 20) /* that the log has not accepted, at which commands wait */
+/*
+ * Commands wait while the cluster is silent or commits nothing. This limits the pops that a
+ * successor repeats, and those that commit after their clients have timed out.
+ */
+#define SILENT_NS (500 * HOST_MS)
+#define SLOW_NS	  (1000 * HOST_MS) /* after which the server may be in a long script */
+
+/* The transaction has not committed, so it ends with this server. */
+_Noreturn static void discard_transaction(struct host *h)
+{
+	host_fail(h, PROBLEM_HOSTED_SERVER_FAILED,
+		  "a transaction or script wrote more than the log can hold, and was discarded");
+}
+
+/* A script can write far more than its database's reserved space, and than a node has free. */
+static bool is_stuck(struct host *h)
+{
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+
+	return log->error == CAIRN_NO_SPACE && !log->trimming &&
+	       log->position - log->committed > 2 * hosted_log_bytes_max(&h->definition);
+}
+
+void primary_tick(struct host *h)
+{
+	struct primary *p = &h->primary;
+
+	if (!link_is_open(&p->stream))
+		child_open_link(&h->child, &p->stream);
+	else if (!link_is_open(&p->barrier))
+		child_open_link(&h->child, &p->barrier);
+	if (p->is_attached && is_stuck(h))
+		discard_transaction(h);
+	/* Subscribers wait for the end of a long script, and is_busy must follow its course. */
+	if (p->hold.released_all < p->hold.released || p->is_busy ||
+	    (p->is_attached && admin_busy_ns(h) >= SLOW_NS))
+		hold_request(&p->hold);
+}
+
+/* FAILOVER promotes and attaches in one step, so the server cannot expire a key in between. */
+void primary_promote(struct host *h, uint64_t position)
+{
+	struct primary *p = &h->primary;
+
+	p->is_promoted = true;
+	changes_init(&p->changes, position);
+	snapshot_start(h);
+	buffer_printf(&p->stream.out, "PSYNC " HOST_REPLICATION_ID " %llu FAILOVER\r\n",
+		      (unsigned long long)position + 1);
+	link_flush(&p->stream);
+}
+
+static void attach(struct host *h)
+{
+	struct primary *p = &h->primary;
+	struct text line;
+
+	if (!link_take_line(&p->stream, &line))
+		return;
+	if (!text_begins(line, text_of("+CONTINUE")))
+		host_fail(h, PROBLEM_HOSTED_SERVER_FAILED, "the server refused to take over: %.*s",
+			  TEXT_SHOWN(line));
+	p->is_attached = true;
+	link_close(&h->standby.feed);
+	/* No WAIT need block for this replica, because its reply is held anyway. */
+	buffer_printf(&p->stream.out, "REPLCONF ACK %lld\r\n", (long long)INT64_MAX);
+	link_flush(&p->stream);
+	cluster_tick(h);
+	listeners_tick(h);
+	peers_tick(h);
+}
+
+static void take_stream(struct host *h)
+{
+	struct primary *p = &h->primary;
+
+	link_receive(&p->stream, STREAM_BYTES);
+	struct text input = link_input(&p->stream);
+
+	if (input.bytes > 0 && !changes_add(&p->changes, input))
+		host_fail(h, PROBLEM_HOSTED_SERVER_FAILED, "the replication stream is invalid");
+	link_skip(&p->stream, input.bytes);
+	if (p->changes.received - p->changes.complete >= TRANSACTION_BYTES)
+		discard_transaction(h);
+}
+
+static void append(struct host *h)
+{
+	struct primary *p = &h->primary;
+
+	if (changes_gate(&p->changes, h->relay.dialogs.pops > 0))
+		hold_request(&p->hold);
+	uint64_t limit = relay_append_limit(&h->relay);
+
+	for (struct text record;
+	     p->changes.taken < limit && (record = changes_peek(&p->changes)).bytes > 0;) {
+		record.bytes = min_u64(record.bytes, limit - p->changes.taken);
+		enum cairn_status status = cairn_log_append(
+			h->log, (struct cairn_bytes) { record.data, record.bytes }, 0, NULL);
+
+		if (status != CAIRN_OK)
+			return;
+		changes_take(&p->changes, record.bytes);
+		p->appended_bytes += record.bytes;
+		p->is_dirty = true;
+	}
+}
+
+/* ---- barriers ---- */
+
+static void send_barrier(struct primary *p)
+{
+	buffer_add(&p->barrier.out, text_of("*1\r\n$4\r\nROLE\r\n"));
+}
+
+static uint64_t offset_of(struct host *h, struct text reply)
+{
+	const struct text start = text_of("*3\r\n$6\r\nmaster\r\n:");
+	struct text rest = text_from(reply, min_u64(start.bytes, reply.bytes));
+	int64_t offset = -1;
+
+	if (!text_begins(reply, start) || !text_integer(text_split(&rest, '\r'), &offset) ||
+	    offset < 0)
+		host_fail(h, PROBLEM_HOSTED_SERVER_FAILED, "the server is no longer a primary");
+	return (uint64_t)offset;
+}
+
+static void take_barrier(struct host *h, struct text reply)
+{
+	struct primary *p = &h->primary;
+	bool is_busy = text_begins(reply, text_of("-BUSY"));
+
+	p->is_busy = is_busy;
+	if (is_busy) {
+		p->stream.socket.readable = true;
+		take_stream(h);
+		if (!hold_busy(&p->hold, p->changes.received)) {
+			send_barrier(p);
+			return;
+		}
+	}
+	uint64_t position = is_busy ? p->changes.received : offset_of(h, reply);
+
+	changes_barrier_answered(&p->changes);
+	append(h);
+	hold_answered(&p->hold, position, cairn_log_confirm(h->log), is_busy);
+	p->is_dirty = true;
+}
+
+static void take_replies(struct host *h)
+{
+	struct primary *p = &h->primary;
+	struct text reply;
+
+	link_receive(&p->barrier, STREAM_BYTES);
+	while (link_take(&p->barrier, &reply))
+		take_barrier(h, reply);
+}
+
+/* ---- the step ---- */
+
+static void release(struct host *h)
+{
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+
+	if (hold_advance(&h->primary.hold, log->committed, log->confirmed))
+		relay_release(&h->relay);
+}
+
+/* A full node refuses entries but accepts heartbeats, so contact does not imply progress. */
+static bool is_overdue(struct host *h)
+{
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+	struct primary *p = &h->primary;
+
+	if (log->committed >= p->awaited) {
+		p->awaited = log->position;
+		p->awaited_ns = h->now_ns;
+	}
+	return h->now_ns - p->awaited_ns >= SILENT_NS;
+}
+
+/* During a long script, the server refuses snapshots and writes, but needs SCRIPT KILL. */
+static bool is_congested(struct host *h)
+{
+	const struct changes *c = &h->primary.changes;
+
+	return ((is_overdue(h) || snapshot_blocks_commands(h)) && !h->primary.is_busy) ||
+	       c->complete - c->taken >= BACKLOG_BYTES ||
+	       cairn_log_status(h->log)->contact_ns >= SILENT_NS;
+}
+
+static void serve(struct host *h)
+{
+	struct primary *p = &h->primary;
+
+	release(h);
+	h->relay.dialogs.early_pops = h->definition.pops == HOSTED_POPS_AT_LEAST_ONCE;
+	h->relay.admitted = p->changes.admitted;
+	if (!handover_has_started(&h->handover))
+		relay_set_mode(&h->relay, is_congested(h) ? RELAY_PAUSED : RELAY_SERVING);
+	relay_step(&h->relay, h->now_ns); /* sends early replies, so it must precede append() */
+	take_stream(h);
+	take_replies(h);
+	append(h);
+	if (hold_start_round(&p->hold)) {
+		changes_barrier_sent(&p->changes);
+		send_barrier(p);
+	}
+	link_flush(&p->barrier);
+	if (!p->is_dirty)
+		return;
+	p->is_dirty = false;
+	cluster_poll_log(h);
+	release(h);
+}
+
+void primary_step(struct host *h)
+{
+	struct primary *p = &h->primary;
+
+	if (!p->is_attached) {
+		link_receive(&p->stream, STREAM_BYTES);
+		link_receive(&p->barrier, STREAM_BYTES);
+		if (p->is_promoted)
+			attach(h);
+	}
+	if (p->is_attached)
+		serve(h);
+	if (p->stream.is_broken || p->barrier.is_broken)
+		host_lose_server(h, PROBLEM_HOSTED_SERVER_FAILED, "the server closed a connection");
+}

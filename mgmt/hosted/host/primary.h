@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * primary.h: the owner's write path. The host poses as its server's replica, appends the
+ * replication stream to the log, and runs the rounds of hold.h.
+ */
+#ifndef CAIRN_MGMT_HOSTED_HOST_PRIMARY_H
+#define CAIRN_MGMT_HOSTED_HOST_PRIMARY_H
+
+#include "mgmt/hosted/host/changes.h"
+#include "mgmt/hosted/host/hold.h"
+#include "mgmt/hosted/host/link.h"
+
+struct host;
+
+struct primary {
+	struct link stream, barrier;
+	bool is_promoted; /* the server has been told to become a primary */
+	bool is_attached; /* it has done so */
+	struct changes changes;
+	struct hold hold;
+	bool is_dirty; /* the log has something to send */
+	bool is_busy;  /* a long script made the server refuse the latest barrier */
+	uint64_t appended_bytes;
+	uint64_t awaited, awaited_ns; /* the log's end at a sampled time, until it has committed */
+};
+
+/* Open the links before they are needed, so that a takeover need not wait for them. */
+void primary_tick(struct host *h);
+
+/* Make the server a primary. It must have applied exactly the log, which ends at `position`. */
+void primary_promote(struct host *h, uint64_t position);
+
+/* Serve the clients and the log. */
+void primary_step(struct host *h);
+
+#endif

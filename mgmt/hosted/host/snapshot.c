@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/hosted/host/snapshot.h"
+
+#include "mgmt/common/log.h"
+#include "mgmt/hosted/host/host.h"
+
+#define READ_BYTES	(256u << 10)
+#define LOG_BYTES_LEAST (32u << 20) /* a shorter log is not worth a fork */
+#define RETRY_NS	(1000 * HOST_MS)
+#define PINS_NS		(10000 * HOST_MS) /* how long a backup or standby may make clients wait */
+#define FAILURES_MAX	2u
+#define VALKEY_9	0x090000u
+
+/* ---- the log's size ---- */
+
+static void measure(struct snapshot *s, const struct cairn_log_status *log)
+{
+	if (log->trimming) {
+		s->deleting_entries += s->entries - min_u64(log->entries, s->entries);
+	} else {
+		s->deleting_entries = 0;
+		s->oldest = log->trimmed;
+	}
+	s->entries = log->entries;
+}
+
+/* A new writer's first sweep visits every key in the store, so commands must not wait for it. */
+void snapshot_start(struct host *h)
+{
+	h->snapshot.oldest = cairn_log_status(h->log)->trimmed;
+}
+
+static uint64_t stored_entries(const struct snapshot *s)
+{
+	return s->entries + s->deleting_entries;
+}
+
+/* The limit is twice the size at which a snapshot is due. */
+static bool lacks_space(struct host *h)
+{
+	struct snapshot *s = &h->snapshot;
+
+	measure(s, cairn_log_status(h->log));
+	return h->primary.changes.received - s->oldest >=
+		       2 * hosted_log_bytes_max(&h->definition) ||
+	       stored_entries(s) >= 2 * hosted_entries_max(&h->definition);
+}
+
+bool snapshot_is_failing(const struct host *h)
+{
+	return h->snapshot.failures >= FAILURES_MAX && h->snapshot.full_ns != 0;
+}
+
+bool snapshot_blocks_commands(struct host *h)
+{
+	const struct snapshot *s = &h->snapshot;
+
+	return lacks_space(h) && (h->primary.changes.received >= s->grace.position ||
+				  stored_entries(s) >= s->grace.entries);
+}
+
+/*
+ * The grace is a quarter of the limit. It starts at the log's end once the server refuses new data,
+ * because the script that made the snapshots too large may have taken the log far beyond its limit.
+ */
+static void update_grace(struct host *h)
+{
+	struct snapshot *s = &h->snapshot;
+	struct snapshot_grace *g = &s->grace;
+
+	if (!snapshot_is_failing(h) || h->admin.memory_bytes != ADMIN_NO_MEMORY) {
+		*g = (struct snapshot_grace) { 0 };
+	} else if (g->round == 0) {
+		g->round = hold_request(&h->primary.hold);
+	} else if (g->position == 0 && h->primary.hold.released_all >= g->round) {
+		g->position =
+			h->primary.changes.received + hosted_log_bytes_max(&h->definition) / 2;
+		g->entries = stored_entries(s) + hosted_entries_max(&h->definition) / 2;
+	}
+}
+
+/* The previous snapshot must be gone first, because there is space for only two. */
+static bool is_due(struct host *h)
+{
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+	uint64_t bytes = log->committed - min_u64(log->trimmed, log->committed);
+	uint64_t budget = h->definition.memory_bytes;
+
+	if (log->committed <= log->snapshot_position || log->trimming || log->trim_pending)
+		return false;
+	/* Deletions add little to the log, but a lowered budget needs the old snapshot's space. */
+	if (log->snapshot_bytes > budget && h->admin.info.memory_bytes <= budget)
+		return true;
+	return bytes >= min_u64(max_u64(log->snapshot_bytes, LOG_BYTES_LEAST),
+				hosted_log_bytes_max(&h->definition)) ||
+	       log->entries >= hosted_entries_max(&h->definition);
+}
+
+static void limit_wait(struct host *h)
+{
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+	struct snapshot *s = &h->snapshot;
+	bool is_pinned = !log->trimming && log->trim_pending;
+
+	if (!lacks_space(h))
+		s->full_ns = 0;
+	else if (s->full_ns == 0)
+		s->full_ns = h->now_ns;
+	else if (snapshot_blocks_commands(h))
+		s->throttled_ns += h->now_ns - s->tick_ns;
+	s->tick_ns = h->now_ns;
+	if (!s->overrides_pins && is_pinned && s->full_ns != 0 &&
+	    h->now_ns - s->full_ns >= PINS_NS) {
+		log_event(LOG_LEVEL_WARNING, "pins_ignored", "position=%llu",
+			  (unsigned long long)log->snapshot_position);
+		s->overrides_pins = true;
+	}
+	if (s->overrides_pins)
+		s->overrides_pins = cairn_log_trim(h->log, CAIRN_LOG_IGNORE_PINS, 0) == CAIRN_BUSY;
+}
+
+/* ---- taking a snapshot ---- */
+
+void snapshot_abort(struct host *h)
+{
+	if (h->snapshot.stage >= SNAPSHOT_MARK)
+		cairn_log_snapshot_abort(h->log);
+	link_close(&h->snapshot.link);
+	h->snapshot.stage = SNAPSHOT_IDLE;
+	h->snapshot.has_more = false;
+}
+
+/* This is normal during a long script, and after FLUSHALL, which kills the server's child. */
+static void postpone(struct host *h, struct text reason)
+{
+	log_event(LOG_LEVEL_INFO, "snapshot_postponed", "reason=\"%.*s\"", TEXT_SHOWN(reason));
+	snapshot_abort(h);
+	h->snapshot.failures += !h->primary.is_busy;
+	h->snapshot.retry_ns = h->now_ns + RETRY_NS;
+}
+
+/*
+ * Valkey assumes that a replica without a version needs the format of Redis 7.2, and aborts if the
+ * data does not fit that format. Redis and the first Valkey releases reject the option.
+ */
+static void greet(struct link *l, const struct admin_info *info)
+{
+	buffer_add(&l->out, text_of("REPLCONF capa eof rdb-only 1"));
+	if (info->family == ADMIN_VALKEY && info->version >= VALKEY_9)
+		buffer_printf(&l->out, " version %u.%u.%u", info->version >> 16,
+			      info->version >> 8 & 255, info->version & 255);
+	buffer_add(&l->out, text_of("\r\n"));
+	l->greetings++;
+}
+
+void snapshot_tick(struct host *h)
+{
+	struct snapshot *s = &h->snapshot;
+
+	limit_wait(h);
+	update_grace(h);
+	if (s->stage != SNAPSHOT_IDLE || h->now_ns < s->retry_ns || !is_due(h) ||
+	    !child_open_link(&h->child, &s->link))
+		return;
+	greet(&s->link, &h->admin.info);
+	s->stage = SNAPSHOT_GREETING;
+	s->started_ns = h->now_ns;
+}
+
+static void take_offset(struct host *h, struct text line)
+{
+	struct text rest = line;
+	bool is_start = text_is(text_split(&rest, ' '), "+fullresync");
+	int64_t offset = 0;
+
+	text_split(&rest, ' ');
+	if (!is_start || !text_integer(rest, &offset) ||
+	    cairn_log_snapshot_begin(h->log, (uint64_t)offset, 0) != CAIRN_OK)
+		postpone(h, line);
+	else
+		h->snapshot.stage = SNAPSHOT_MARK;
+}
+
+static void take_mark(struct host *h, struct text line)
+{
+	const struct text start = text_of("$EOF:");
+
+	if (!text_begins(line, start) || line.bytes != start.bytes + SNAPSHOT_MARK_BYTES) {
+		postpone(h, line);
+		return;
+	}
+	memcpy(h->snapshot.mark, line.data + start.bytes, SNAPSHOT_MARK_BYTES);
+	h->snapshot.stage = SNAPSHOT_DATA;
+}
+
+/* Only the mark proves that the file is complete. Returns false if the log's buffer is full. */
+static bool copy(struct host *h)
+{
+	struct snapshot *s = &h->snapshot;
+	struct text input = link_input(&s->link);
+	size_t bytes = input.bytes - min_u64(input.bytes, SNAPSHOT_MARK_BYTES), copied = 0;
+	enum cairn_status status = CAIRN_OK;
+
+	if (bytes > 0)
+		status = cairn_log_snapshot_write(
+			h->log, (struct cairn_bytes) { input.data, bytes }, 0, &copied);
+	link_skip(&s->link, copied);
+	if (status != CAIRN_OK && status != CAIRN_BUSY)
+		postpone(h, text_of(cairn_status_name(status)));
+	else if (text_equal(link_input(&s->link), (struct text) { s->mark, SNAPSHOT_MARK_BYTES }))
+		s->stage = SNAPSHOT_PUBLISH;
+	if (copied > 0) {
+		cluster_poll_log(h);
+		s->has_more = s->stage != SNAPSHOT_IDLE;
+	}
+	return status == CAIRN_OK;
+}
+
+static void publish(struct host *h)
+{
+	struct snapshot *s = &h->snapshot;
+	enum cairn_status status = cairn_log_snapshot_publish(h->log, 0);
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+
+	link_close(&s->link);
+	if (status == CAIRN_BUSY)
+		return;
+	if (status != CAIRN_OK) {
+		postpone(h, text_of(cairn_status_name(status)));
+		return;
+	}
+	s->stage = SNAPSHOT_IDLE;
+	s->count++;
+	s->failures = 0;
+	s->time_s = host_unix_ms() / 1000;
+	log_event(LOG_LEVEL_INFO, "snapshot", "position=%llu bytes=%llu ms=%llu",
+		  (unsigned long long)log->snapshot_position,
+		  (unsigned long long)log->snapshot_bytes,
+		  (unsigned long long)((h->now_ns - s->started_ns) / HOST_MS));
+}
+
+void snapshot_step(struct host *h)
+{
+	struct snapshot *s = &h->snapshot;
+	struct text line;
+
+	s->has_more = false;
+	if (s->stage == SNAPSHOT_IDLE)
+		return;
+	link_receive(&s->link, READ_BYTES);
+	if (s->stage == SNAPSHOT_GREETING && s->link.greetings == 0 && !s->link.is_broken) {
+		buffer_add(&s->link.out, text_of("PSYNC ? -1\r\n"));
+		s->stage = SNAPSHOT_OFFSET;
+	}
+	link_flush(&s->link);
+	if (s->stage == SNAPSHOT_OFFSET && link_take_line(&s->link, &line))
+		take_offset(h, line);
+	if (s->stage == SNAPSHOT_MARK && link_take_line(&s->link, &line))
+		take_mark(h, line);
+	if (s->stage == SNAPSHOT_DATA && !copy(h))
+		return;
+	if (s->stage == SNAPSHOT_PUBLISH)
+		publish(h);
+	else if (s->link.is_broken)
+		postpone(h, text_of("the server refused or ended the transfer"));
+}

@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/hosted/host/standby.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <openssl/crypto.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "mgmt/common/log.h"
+#include "mgmt/hosted/host/host.h"
+
+#define APPLICATION	"cairn-host"
+#define FEED_BYTES	(256u << 10) /* queued for the server */
+#define HANDSHAKE_BYTES 4096u
+#define PIN_NS		(3000 * HOST_MS)
+#define BATCH_NS	(20 * HOST_MS) /* between reads; a takeover reads the rest anyway */
+#define LAG_MAX_NS	(1500 * HOST_MS)
+
+/* How long the owner may be silent. */
+#define PREFERRED_NS (1000 * HOST_MS)
+#define OTHERS_NS    (1400 * HOST_MS)
+#define UNFIT_NS     (86400000 * HOST_MS)
+
+/* ---- the server's handshake ---- */
+
+int standby_listen(struct host *h)
+{
+	struct sockaddr_in address = { .sin_family = AF_INET,
+				       .sin_addr = { htonl(INADDR_LOOPBACK) } };
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), on = 1;
+	socklen_t bytes = sizeof(address);
+
+	if (fd < 0 || setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) < 0 ||
+	    bind(fd, (struct sockaddr *)&address, bytes) < 0 || listen(fd, 8) < 0 ||
+	    getsockname(fd, (struct sockaddr *)&address, &bytes) < 0)
+		return -errno;
+	socket_watch(&h->standby.listener, h->poll, fd);
+	return ntohs(address.sin_port);
+}
+
+static bool is_password(const struct host *h, struct text given)
+{
+	return given.bytes == CHILD_SECRET_BYTES - 1 &&
+	       CRYPTO_memcmp(given.data, h->child.feed_password, given.bytes) == 0;
+}
+
+/* Any local process can connect. It gets no data without the password, and the server retries. */
+static void shake_hands(struct host *h)
+{
+	struct standby *s = &h->standby;
+	int fd = s->listener.readable
+			 ? accept4(s->listener.fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK)
+			 : -1;
+	struct text command;
+
+	s->listener.readable = false;
+	if (fd >= 0) {
+		link_close(&s->feed);
+		link_open(&s->feed, h->poll, fd);
+	}
+	link_receive(&s->feed, HANDSHAKE_BYTES);
+	while (!s->wants_data && link_take(&s->feed, &command)) {
+		struct text name = framer_word(&s->feed.framer, 0);
+
+		if (text_is(name, "auth") && is_password(h, framer_word(&s->feed.framer, 1))) {
+			s->is_authenticated = true;
+			socket_close(&s->listener);
+		}
+		s->wants_data = s->is_authenticated && text_is(name, "psync");
+		if (!s->wants_data)
+			buffer_add(&s->feed.out,
+				   text_of(text_is(name, "ping") ? "+PONG\r\n" : "+OK\r\n"));
+	}
+	link_flush(&s->feed);
+	if (!s->is_authenticated &&
+	    (s->feed.is_broken ||
+	     link_input(&s->feed).bytes + link_unsent(&s->feed) >= HANDSHAKE_BYTES))
+		link_close(&s->feed);
+}
+
+/* ---- following ---- */
+
+static void open_log(struct host *h)
+{
+	char name[HOSTED_TEXT_BYTES], instance[16];
+	struct cairn_log_options options = { .name = hosted_log_name(h->name, name),
+					     .instance = instance,
+					     .application = APPLICATION,
+					     .pin_ns = PIN_NS,
+					     .batch_ns = BATCH_NS };
+
+	snprintf(instance, sizeof(instance), STANDBY_INSTANCE, (unsigned)h->config->node_id);
+	enum cairn_status status = cairn_log_open(h->cluster.log.cairn, &options, &h->log);
+
+	if (status != CAIRN_OK)
+		host_fail(h, PROBLEM_HOSTED_FAILED, "cannot open the log: %s",
+			  cairn_status_name(status));
+	cluster_poll_log(h);
+}
+
+static void start_feed(struct standby *s, const struct cairn_log_event *event)
+{
+	/* An RDB file without keys, whose checksum of zero is not verified. */
+	static const uint8_t empty[18] = "REDIS0009\xff";
+
+	s->position = event->position;
+	s->has_snapshot = event->snapshot_bytes == 0;
+	buffer_printf(
+		&s->feed.out, "+FULLRESYNC " HOST_REPLICATION_ID " %llu\r\n$%llu\r\n",
+		(unsigned long long)event->position,
+		(unsigned long long)(s->has_snapshot ? sizeof(empty) : event->snapshot_bytes));
+	if (s->has_snapshot)
+		buffer_add(&s->feed.out, (struct text) { empty, sizeof(empty) });
+	log_event(LOG_LEVEL_INFO, "loading", "position=%llu snapshot_bytes=%llu",
+		  (unsigned long long)event->position, (unsigned long long)event->snapshot_bytes);
+}
+
+static void take_event(struct standby *s, const struct cairn_log_event *event)
+{
+	struct text data = { event->data.data, event->data.bytes };
+
+	switch (event->kind) {
+	case CAIRN_LOG_EVENT_START:
+		start_feed(s, event);
+		break;
+	case CAIRN_LOG_EVENT_SNAPSHOT:
+		buffer_add(&s->feed.out, data);
+		s->has_snapshot = event->snapshot_bytes == 0;
+		break;
+	case CAIRN_LOG_EVENT_RECORD:
+		buffer_add(&s->feed.out, data);
+		s->position = event->position + data.bytes;
+		break;
+	case CAIRN_LOG_EVENT_SYNCED:
+		break;
+	case CAIRN_LOG_EVENT_WRITER:
+		s->is_writer = true;
+		break;
+	}
+}
+
+static void follow(struct host *h)
+{
+	struct standby *s = &h->standby;
+	const struct cairn_log_event *event;
+	bool has_read = false;
+
+	while (link_unsent(&s->feed) < FEED_BYTES &&
+	       cairn_log_read(h->log, 0, &event) == CAIRN_OK) {
+		take_event(s, event);
+		has_read = true;
+	}
+	bool is_full = link_unsent(&s->feed) >= FEED_BYTES;
+
+	link_flush(&s->feed);
+	if (has_read)
+		cluster_poll_log(h);
+	s->has_more = (has_read || is_full) && link_unsent(&s->feed) < FEED_BYTES;
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+
+	if (log->caught_up && s->has_snapshot)
+		s->caught_up_ns = h->now_ns - min_u64(log->contact_ns, h->now_ns - 1);
+}
+
+/* ---- server releases ---- */
+
+static bool has_newer_writer(const struct host *h)
+{
+	const struct admin_info *info = &h->admin.info;
+	const uint32_t *newest = h->standby.newest;
+
+	return newest[!info->family] != 0 || newest[info->family] > info->version;
+}
+
+static void update_note(struct host *h)
+{
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+	const struct admin_info *info = &h->admin.info;
+	uint32_t *newest = h->standby.newest;
+	uint8_t note[4 * ADMIN_FAMILIES];
+
+	for (size_t i = 0; i < ADMIN_FAMILIES; i++) {
+		if (log->note_bytes >= sizeof(note))
+			newest[i] = max_u32(newest[i], load_u32(log->note + 4 * i));
+		store_u32(note + 4 * i, max_u32(newest[i], i == info->family ? info->version : 0));
+	}
+	cairn_log_set_note(h->log, (struct cairn_bytes) { note, sizeof(note) });
+}
+
+/*
+ * A replica skips a command that fails. If another release wrote it, it is probably unknown here,
+ * and taking over would lose it. Otherwise a script has changed the owner's data without
+ * replicating the change, and stopping would leave the database without any standby.
+ */
+static void check_rejections(struct host *h)
+{
+	const struct admin_info *info = &h->admin.info;
+
+	if (info->rejections == h->standby.rejections)
+		return;
+	update_note(h);
+	if (info->rejections > info->wrong_types && has_newer_writer(h))
+		host_fail(h, PROBLEM_HOSTED_INCOMPATIBLE,
+			  "%s cannot apply a command that another server release wrote",
+			  info->server);
+	log_event(LOG_LEVEL_WARNING, "diverged", "failed_commands=%llu",
+		  (unsigned long long)info->rejections);
+	h->standby.rejections = info->rejections;
+}
+
+/* ---- taking over ---- */
+
+static bool is_fit(const struct host *h)
+{
+	return admin_is_ready(&h->admin) && admin_busy_ns(h) < LAG_MAX_NS &&
+	       h->primary.stream.greetings + h->primary.barrier.greetings == 0 &&
+	       link_is_open(&h->primary.barrier) && !handover_has_started(&h->handover);
+}
+
+bool standby_is_ready(const struct host *h)
+{
+	return is_fit(h) && h->standby.caught_up_ns != 0 &&
+	       h->now_ns - h->standby.caught_up_ns < LAG_MAX_NS;
+}
+
+bool standby_starves_server(const struct host *h)
+{
+	const struct standby *s = &h->standby;
+
+	return s->wants_data && !s->has_snapshot && link_unsent(&s->feed) == 0;
+}
+
+void standby_tick(struct host *h)
+{
+	if (!h->log) {
+		if (h->standby.wants_data && h->definition.id != 0)
+			open_log(h);
+		return;
+	}
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+
+	if (log->known && !log->exists && !log->restoring)
+		host_fail(h, PROBLEM_HOSTED_DAMAGED, "its log does not exist");
+	if (h->standby.is_writer)
+		return;
+	update_note(h);
+	if (is_fit(h))
+		cairn_log_claim(h->log, peers_prefer_self(h) ? PREFERRED_NS : OTHERS_NS);
+	else if (log->role == CAIRN_LOG_CANDIDATE)
+		cairn_log_claim(h->log, UNFIT_NS);
+}
+
+void standby_step(struct host *h)
+{
+	struct standby *s = &h->standby;
+
+	if (!s->wants_data)
+		shake_hands(h);
+	if (s->wants_data) {
+		link_receive(&s->feed, FEED_BYTES); /* acknowledgements */
+		link_skip(&s->feed, link_input(&s->feed).bytes);
+	}
+	if (h->log)
+		follow(h);
+	if (s->feed.is_broken && h->log && !h->admin.info.has_loaded)
+		host_lose_server(h, PROBLEM_HOSTED_INCOMPATIBLE,
+				 "the server cannot load the snapshot");
+	if (s->feed.is_broken)
+		host_lose_server(h, PROBLEM_HOSTED_SERVER_FAILED, "the server stopped replicating");
+	check_rejections(h);
+	if (!s->is_writer)
+		return;
+	if (h->admin.info.offset == s->position) {
+		s->has_more = false;
+		primary_promote(h, s->position);
+	} else {
+		admin_hurry(h);
+	}
+}

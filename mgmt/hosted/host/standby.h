@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * standby.h: follows the log, and takes it over when its writer has left. The host poses as its
+ * server's primary, because only a replica applies commands exactly as they were executed: it
+ * expires no keys and ignores the memory limit.
+ */
+#ifndef CAIRN_MGMT_HOSTED_HOST_STANDBY_H
+#define CAIRN_MGMT_HOSTED_HOST_STANDBY_H
+
+#include "mgmt/hosted/host/admin.h"
+
+#define STANDBY_INSTANCE "node-%u" /* a host's name in the log */
+
+struct host;
+
+struct standby {
+	struct socket listener; /* open until the server has asked for the data */
+	struct link feed;
+	bool is_authenticated, wants_data;
+	bool has_snapshot; /* all of it has been queued for the server */
+	bool is_writer;	   /* all records have been queued, and the log is ours */
+	bool has_more;	   /* standby_step() stopped before the last event */
+	uint64_t position;
+	uint64_t caught_up_ns; /* when the end of the log was last reached, or 0 */
+	uint64_t rejections;   /* those that have been logged */
+	/* The log's note: the newest version of each family that has ever written to the log. */
+	uint32_t newest[ADMIN_FAMILIES];
+};
+
+/* Listen for the server on the loopback interface. Returns the port, or a negative errno. */
+int standby_listen(struct host *h);
+
+void standby_tick(struct host *h);
+void standby_step(struct host *h);
+
+/* Return true if this host could take over without delay. */
+bool standby_is_ready(const struct host *h);
+
+/* Return true if the server may be blocked in a read, waiting for more of the snapshot. */
+bool standby_starves_server(const struct host *h);
+
+#endif

@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/hosted/host/users.h"
+
+#define DEFAULT_USER "user default on nopass ~* &* +@all"
+
+#define ENTRY_FOREACH(field, list) \
+	for (struct text rest_ = buffer_text(list), field; buffer_take_field(&rest_, &field);)
+
+#define RULE_FOREACH(rule, line) \
+	for (struct text rest_ = rules_of(line), rule; (rule = text_split(&rest_, ' ')).bytes > 0;)
+
+/* MONITOR is absent, because it would show the host's barriers, each of which causes another. */
+static const char *const harmless[] = {
+	"acl|dryrun",  "acl|getuser",	 "acl|list",	 "acl|log",    "acl|users",
+	"client|list", "client|unblock", "commandlog|*", "config|get", "config|resetstat",
+	"lastsave",    "latency|*",	 "module|list",	 "role",       "slowlog|*",
+};
+
+/* These are not administrative, but open connections, fork or suspend the server. */
+static const char *const harmful[] = { "migrate", "script|debug" };
+
+/* ---- the server's commands ---- */
+
+static bool take_line(struct text *rest, uint8_t type, int64_t *ret_number)
+{
+	struct text line = text_split(rest, '\n');
+
+	return line.bytes > 2 && line.data[0] == type &&
+	       text_integer((struct text) { line.data + 1, line.bytes - 2 }, ret_number) &&
+	       *ret_number >= 0;
+}
+
+static bool take_strings(struct text reply, struct buffer *out)
+{
+	int64_t count, bytes;
+
+	if (!take_line(&reply, '*', &count))
+		return false;
+	for (int64_t i = 0; i < count; i++) {
+		if (!take_line(&reply, '$', &bytes) || (uint64_t)bytes + 2 > reply.bytes)
+			return false;
+		buffer_add_field(out, (struct text) { reply.data, (size_t)bytes });
+		reply = text_from(reply, (size_t)bytes + 2);
+	}
+	return count > 0;
+}
+
+static bool has_field(const struct buffer *list, struct text wanted)
+{
+	ENTRY_FOREACH (field, list) {
+		size_t same = 0;
+
+		while (field.bytes == wanted.bytes && same < field.bytes &&
+		       text_lower(field.data[same]) == text_lower(wanted.data[same]))
+			same++;
+		if (same == field.bytes && same == wanted.bytes)
+			return true;
+	}
+	return false;
+}
+
+static void deny(struct users *u, struct text name)
+{
+	store_u32(buffer_reserve(&u->denials, 4), (uint32_t)name.bytes + 1);
+	u->denials.bytes += 4;
+	buffer_add(&u->denials, text_of("-"));
+	buffer_add(&u->denials, name);
+}
+
+static bool is_harmless(struct text name)
+{
+	for (size_t i = 0; i < ARRAY_LEN(harmless); i++)
+		if (text_matches(text_of(harmless[i]), name))
+			return true;
+	return false;
+}
+
+bool users_init(struct users *u, struct text commands, struct text administrative)
+{
+	struct buffer names = { 0 };
+	bool is_valid =
+		take_strings(commands, &u->commands) && take_strings(administrative, &names);
+
+	ENTRY_FOREACH (name, &names)
+		if (!is_harmless(name))
+			deny(u, name);
+	for (size_t i = 0; i < ARRAY_LEN(harmful); i++)
+		if (has_field(&u->commands, text_of(harmful[i])))
+			deny(u, text_of(harmful[i]));
+	buffer_free(&names);
+	return is_valid;
+}
+
+void users_free(struct users *u)
+{
+	buffer_free(&u->commands);
+	buffer_free(&u->denials);
+}
+
+/* ---- commands ---- */
+
+static void add_words(struct buffer *words, const char *text)
+{
+	for (struct text rest = text_of(text); rest.bytes > 0;)
+		buffer_add_field(words, text_split(&rest, ' '));
+}
+
+/* Append the words as a command, and free them. */
+static void emit(struct buffer *words, struct buffer *out)
+{
+	size_t count = 0;
+
+	ENTRY_FOREACH (word, words)
+		count++;
+	buffer_printf(out, "*%zu\r\n", count);
+	ENTRY_FOREACH (word, words) {
+		buffer_printf(out, "$%zu\r\n", word.bytes);
+		buffer_add(out, word);
+		buffer_add(out, text_of("\r\n"));
+	}
+	buffer_free(words);
+}
+
+static void emit_named(const char *start, struct text name, const char *end, struct buffer *out)
+{
+	struct buffer words = { 0 };
+
+	add_words(&words, start);
+	buffer_add_field(&words, name);
+	add_words(&words, end);
+	emit(&words, out);
+}
+
+uint32_t users_disable(struct text name, struct buffer *out)
+{
+	emit_named("ACL SETUSER", name, "reset", out);
+	emit_named("CLIENT KILL USER", name, "", out);
+	return 2;
+}
+
+/* ---- the stored users: "user NAME RULE..." per line, as user_write() formats them ---- */
+
+static struct text name_of(struct text line)
+{
+	return text_is(text_split(&line, ' '), "user") ? text_split(&line, ' ') : text_of("");
+}
+
+static struct text rules_of(struct text line)
+{
+	text_split(&line, ' ');
+	text_split(&line, ' ');
+	return line;
+}
+
+static bool has_rule(struct text line, struct text wanted)
+{
+	RULE_FOREACH (rule, line)
+		if (text_equal(rule, wanted))
+			return true;
+	return false;
+}
+
+/* As in the gateway, an unknown rule disables its user. A selector would escape the denials. */
+static bool is_on(struct text line)
+{
+	RULE_FOREACH (rule, line)
+		if (!memchr("#~%&+-", rule.data[0], 6) && !text_is(rule, "on") &&
+		    !text_is(rule, "nopass"))
+			return false;
+	return has_rule(line, text_of("on"));
+}
+
+static bool is_enabled(const struct users *u, struct text line)
+{
+	return is_on(line) && !(u->needs_password && has_rule(line, text_of("nopass")));
+}
+
+static void add_rules(const struct users *u, struct text line, struct buffer *words)
+{
+	const struct text all_keys = text_of("~*"), all_channels = text_of("&*");
+	bool has_all_keys = has_rule(line, all_keys),
+	     has_all_channels = has_rule(line, all_channels);
+
+	RULE_FOREACH (rule, line) {
+		struct text rest = text_from(rule, 1);
+		uint8_t sign = rule.data[0];
+
+		/* The server rejects other patterns after one that matches everything. */
+		if ((has_all_keys && (sign == '~' || sign == '%') && !text_equal(rule, all_keys)) ||
+		    (has_all_channels && sign == '&' && !text_equal(rule, all_channels)))
+			continue;
+		/* It also rejects a command that only later releases have. */
+		if ((sign == '+' || sign == '-') && !text_begins(rest, text_of("@")) &&
+		    !has_field(&u->commands, rest))
+			continue;
+		buffer_add_field(words, rule);
+	}
+	buffer_add(words, buffer_text(&u->denials));
+}
+
+static void emit_user(const struct users *u, struct text line, struct buffer *out)
+{
+	struct buffer words = { 0 };
+
+	add_words(&words, "ACL SETUSER");
+	buffer_add_field(&words, name_of(line));
+	add_words(&words, "reset");
+	if (is_enabled(u, line))
+		add_rules(u, line, &words);
+	emit(&words, out);
+}
+
+/* As in the gateway, the first line for a name counts. The result is empty if there is none. */
+static struct text find_line(struct text stored, struct text name)
+{
+	while (stored.bytes > 0) {
+		struct text line = text_split(&stored, '\n');
+
+		if (text_equal(name_of(line), name))
+			return line;
+	}
+	return text_of(text_equal(name, text_of("default")) ? DEFAULT_USER : "");
+}
+
+/* The server does not report which password a client used, so any removal counts. */
+static bool revokes(const struct users *u, struct text before, struct text after)
+{
+	if (!is_enabled(u, before))
+		return false;
+	if (!is_enabled(u, after) || has_rule(after, text_of("nopass")))
+		return !is_enabled(u, after);
+	RULE_FOREACH (rule, before)
+		if ((rule.data[0] == '#' || text_is(rule, "nopass")) && !has_rule(after, rule))
+			return true;
+	return false;
+}
+
+/* A line is empty if the user does not exist. */
+static void change_user(const struct users *u, struct text before, struct text after,
+			struct buffer *out, struct buffer *names)
+{
+	struct text name = name_of(after.bytes > 0 ? after : before);
+
+	if (text_equal(before, after) || name.bytes == 0 ||
+	    text_equal(name, text_of(USERS_INTERNAL)))
+		return;
+	if (after.bytes > 0)
+		emit_user(u, after, out);
+	else
+		emit_named("ACL DELUSER", name, "", out);
+	buffer_add_field(names, name);
+	if (after.bytes > 0 && revokes(u, before, after)) {
+		emit_named("CLIENT KILL USER", name, "", out);
+		buffer_add_field(names, name);
+	}
+}
+
+void users_change(const struct users *u, const struct text *before, struct text after,
+		  struct buffer *out, struct buffer *names)
+{
+	const struct text none = text_of(""), usual = text_of("default");
+
+	change_user(u, before ? find_line(*before, usual) : none, find_line(after, usual), out,
+		    names);
+	for (struct text rest = after; rest.bytes > 0;) {
+		struct text line = text_split(&rest, '\n'), name = name_of(line);
+
+		if (!text_equal(name, usual) && find_line(after, name).data == line.data)
+			change_user(u, before ? find_line(*before, name) : none, line, out, names);
+	}
+	for (struct text rest = before ? *before : none; rest.bytes > 0;) {
+		struct text line = text_split(&rest, '\n');
+
+		if (find_line(after, name_of(line)).bytes == 0)
+			change_user(u, line, none, out, names);
+	}
+}
+
+bool users_have_password(struct text stored)
+{
+	while (stored.bytes > 0) {
+		struct text line = text_split(&stored, '\n');
+
+		RULE_FOREACH (rule, line)
+			if (rule.data[0] == '#' && is_on(line))
+				return true;
+	}
+	return false;
+}

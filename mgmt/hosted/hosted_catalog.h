@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The definitions of all hosted databases. They share the key HOSTED_CATALOG_KEY, so that one
+ * compare-and-set keeps their names, ports and reserved space consistent. Only `cairnctl hosted`
+ * writes it. The key is absent while there is no database.
+ */
+#ifndef CAIRN_MGMT_HOSTED_HOSTED_CATALOG_H
+#define CAIRN_MGMT_HOSTED_HOSTED_CATALOG_H
+
+#include "mgmt/common/announce.h"
+#include "mgmt/common/config.h"
+#include "replication/core/space/hosted_space.h"
+
+#define HOSTED_NAME_BYTES 32u /* with the terminator */
+#define HOSTED_TEXT_BYTES 64u /* of a log name or key that is derived from a name */
+#define HOSTED_MEMORY_MIN (16ull << 20)
+#define HOSTED_MEMORY_MAX (64ull << 30)
+#define HOSTED_ANY_NODE	  0xffu
+
+#define HOSTED_APPLICATION "cairn-host" /* of the databases' logs */
+
+/*
+ *     (absent) ---> CREATING ---> READY ---> DELETING ---> (absent)
+ *                       |                       ^
+ *                       +-----------------------+
+ *
+ * Hosts run only while a database is READY. Its space is reserved in every phase.
+ */
+enum hosted_phase { HOSTED_CREATING = 1, HOSTED_READY = 2, HOSTED_DELETING = 3 };
+
+enum hosted_pops { HOSTED_POPS_AT_LEAST_ONCE = 0, HOSTED_POPS_HELD = 1 };
+
+/* This structure is the stored format, little-endian. Writers preserve `spare`. */
+struct hosted_definition {
+	uint64_t reserved_bytes, reserved_keys; /* on every node; see hosted_set_memory */
+	char name[HOSTED_NAME_BYTES];
+	uint64_t id;	       /* random; a database that is created again gets another */
+	uint64_t memory_bytes; /* the server's maxmemory */
+	uint64_t created_s;    /* Unix time; while DELETING, the start of that */
+	/*
+	 * The owner with this instance ID hands over to handover_node, or to the best standby if
+	 * that is HOSTED_ANY_NODE.
+	 */
+	uint64_t handover_instance;
+	uint16_t port, tls_port; /* 0: no such listener */
+	uint8_t handover_node;
+	uint8_t phase; /* enum hosted_phase */
+	uint8_t pops;  /* enum hosted_pops */
+	uint8_t spare[9];
+};
+
+_Static_assert(sizeof(struct hosted_definition) == HOSTED_RECORD_BYTES, "the stored format");
+
+/* The stored value is database[0..count). */
+struct hosted_catalog {
+	uint32_t count;
+	struct hosted_definition database[HOSTED_MAX];
+};
+
+/* Returns false, and leaves the result unchanged, if the value is malformed. It may be empty. */
+bool hosted_catalog_decode(const void *value, size_t bytes, struct hosted_catalog *ret_catalog);
+
+/* Returns the definition, or NULL. Like strchr, it returns a pointer into its argument. */
+struct hosted_definition *hosted_catalog_find(const struct hosted_catalog *c, const char *name);
+
+/* A name has 1 to 31 lowercase letters, digits, '-' and '_', and starts with a letter. */
+bool hosted_name_is_valid(const char *name);
+
+/* Returns `out`, filled with "hosted.NAME". */
+const char *hosted_log_name(const char *name, char out[HOSTED_TEXT_BYTES]);
+
+/*
+ * The reserved space holds two snapshots of memory_bytes, and twice the following amounts of
+ * untrimmed log. The owner starts a snapshot before the log exceeds either amount, and delays
+ * writes at twice the amount.
+ */
+uint64_t hosted_log_bytes_max(const struct hosted_definition *d);
+uint64_t hosted_entries_max(const struct hosted_definition *d);
+
+/* Sets memory_bytes and the space that it reserves. */
+void hosted_set_memory(struct hosted_definition *d, uint64_t memory_bytes);
+
+/*
+ * Returns the address on which this node serves `port`: [hosted] listen, or else the gateway's
+ * address. If that is 127.0.0.1 or there is no gateway, node N uses 127.0.0.(N + 1), so that the
+ * nodes of a lab do not compete for the port.
+ */
+struct config_endpoint hosted_listen_address(const struct config *c, uint16_t port);
+
+/*
+ * Returns `out`, filled with the host name or address at which clients reach this node: the host in
+ * [redis] tls_announce or announce, or else the listen address. A wildcard is replaced with the
+ * first non-loopback address among [control] listen, a udp: device and the interfaces that are up.
+ */
+const char *hosted_announced_host(const struct config *c, bool tls, char out[ANNOUNCE_HOST_BYTES]);
+
+/*
+ * Finds [hosted] server, or else valkey-server or redis-server in PATH and the system's
+ * directories. Returns 0, or a negative errno with *p filled.
+ */
+int hosted_find_server(const struct config *c, char out[CONFIG_PATH_BYTES], struct problem *p);
+
+#endif

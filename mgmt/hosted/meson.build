@@ -1,0 +1,3 @@
+# SPDX-License-Identifier: Apache-2.0
+mgmt_sources += files('hosted_catalog.c', 'owner.c')
+subdir('host')

@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+cairnctl_sources += files('kv_elect.c', 'kv_lease.c', 'kv_lock.c', 'lock_job.c')

@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+redis_sources += files('bits.c', 'call.c', 'hashes.c', 'item.c', 'keys.c', 'lcs.c', 'strings.c')

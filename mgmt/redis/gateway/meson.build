@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+redis_sources += files('command.c', 'command_table.c', 'gateway.c', 'group.c', 'request.c')
+subdir('acl')
+subdir('admin')
+subdir('connection')
+subdir('execution')
+subdir('pubsub')

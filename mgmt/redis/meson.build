@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+subdir('data')
+subdir('gateway')
+subdir('resp')
+subdir('script')
+subdir('server')
+subdir('store')

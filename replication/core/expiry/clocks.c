@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/core/expiry/clocks.h"
+
+#define MS	    1000000ull
+#define PPM	    1000000ull
+#define LINEAGE_MAX 64u /* older generations are assumed to be in the lineage */
+#define SLACK_MS    100 /* an older clock that leads its successor by less is not worth a slot */
+
+/*
+ * Return a lower bound of a clock's reading. Any clock but this process's own is slowed by twice
+ * the drift, because it may run slow while the local clock runs fast.
+ */
+static uint64_t reading_ns(const struct clocks *c, uint8_t node, const struct steady_clock *s,
+			   uint64_t now_ns)
+{
+	uint64_t passed = c->base_ns != 0 && now_ns > c->base_ns ? now_ns - c->base_ns : 0;
+	uint64_t ppm = node == c->node && s->generation == c->generation
+			       ? 0
+			       : min_u64(2 * c->drift_ppm, PPM);
+
+	passed -= passed / PPM * ppm + (passed % PPM * ppm + PPM - 1) / PPM;
+	return min_u64(s->ns + passed, DEADLINE_MS_MAX * MS);
+}
+
+static void advance(struct clocks *c, uint64_t now_ns)
+{
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		for (uint32_t i = 0; i < CLOCKS_PER_NODE && c->steady[n][i].generation != 0; i++)
+			c->steady[n][i].ns = reading_ns(c, n, &c->steady[n][i], now_ns);
+	c->base_ns = max_u64(c->base_ns, now_ns);
+}
+
+/* Return true if the newer clock measures every TTL that the older one does, and as closely. */
+static bool supersedes(const struct steady_clock *newer, const struct steady_clock *older)
+{
+	uint32_t back = newer->generation - older->generation;
+
+	return (back >= LINEAGE_MAX || (older->lineage << back & ~newer->lineage) == 0) &&
+	       newer->ns + SLACK_MS * MS >= older->ns;
+}
+
+/* Store the newest of the `count` sorted clocks, omitting those that are superseded. */
+static void retain(struct steady_clock *kept, const struct steady_clock *all, uint32_t count)
+{
+	uint32_t used = 0;
+
+	memset(kept, 0, CLOCKS_PER_NODE * sizeof(*kept));
+	for (uint32_t i = 0; i < count && all[i].generation != 0 && used < CLOCKS_PER_NODE; i++) {
+		bool needed = true;
+
+		for (uint32_t j = 0; j < used; j++)
+			needed &= !supersedes(&kept[j], &all[i]);
+		if (needed)
+			kept[used++] = all[i];
+	}
+}
+
+/* Merge a lower bound of one of the node's clocks. Call advance() first. */
+static void learn(struct clocks *c, uint8_t node, const struct steady_clock *bound)
+{
+	struct steady_clock all[CLOCKS_PER_NODE + 1] = { 0 }, *s = all;
+
+	memcpy(all, c->steady[node], sizeof(c->steady[node]));
+	while (s->generation > bound->generation)
+		s++;
+	if (s == all)
+		c->revision +=
+			bound->generation > s->generation || (bound->lineage & ~s->lineage) != 0;
+	if (bound->generation > s->generation) {
+		memmove(s + 1, s, (size_t)(all + CLOCKS_PER_NODE - s) * sizeof(*s));
+		*s = *bound;
+	}
+	c->revision += bound->ns > s->ns + CLOCKS_JUMP_MS * MS;
+	s->ns = max_u64(s->ns, bound->ns);
+	s->lineage |= bound->lineage;
+	s->first_ms = min_u64(s->first_ms, bound->first_ms);
+	retain(c->steady[node], all, ARRAY_LEN(all));
+}
+
+/* Start this process's clock from the node's newest known one. Call advance() first. */
+static void begin_generation(struct clocks *c)
+{
+	struct steady_clock *s = c->steady[c->node];
+	uint32_t generation = min_u32(max_u32(s->generation + 1, c->incarnation), INCARNATION_MAX);
+
+	s->lineage = (generation - s->generation < LINEAGE_MAX
+			      ? s->lineage << (generation - s->generation)
+			      : 0) |
+		     1;
+	s->first_ms = s->ns / MS + 1;
+	s->generation = c->generation = generation;
+	c->revision++;
+}
+
+struct deadline clocks_begin(struct clocks *c, uint64_t ms, uint64_t now_ns)
+{
+	const struct steady_clock *s = c->steady[c->node];
+
+	advance(c, now_ns);
+	if (c->generation == 0 || s->generation != c->generation)
+		begin_generation(c);
+	return (struct deadline) { .due_ms = min_u64(s->ns / MS + 1 + ms, DEADLINE_MS_MAX),
+				   .began_ms = s->ns / MS,
+				   .clock = writer_make(c->node, c->generation) };
+}
+
+int64_t clocks_left_ms(struct clocks *c, const struct deadline *d, uint64_t now_ns)
+{
+	uint8_t node = writer_node(d->clock);
+	uint32_t generation = writer_incarnation(d->clock);
+	const struct steady_clock *s = c->steady[node];
+	int64_t slack_ms = s->generation > generation ? SLACK_MS : 0;
+	/* Two lower bounds of the key's clock: from the stored clocks, and from the key itself. */
+	int64_t stored_ms = -1, derived_ms = (int64_t)d->began_ms;
+
+	for (uint32_t i = 0; i < CLOCKS_PER_NODE && s[i].generation >= max_u32(generation, 1);
+	     i++) {
+		int64_t now_ms = (int64_t)(reading_ns(c, node, &s[i], now_ns) / MS);
+		uint32_t back = s[i].generation - generation;
+		bool continued = back >= LINEAGE_MAX || (s[i].lineage >> back & 1);
+
+		if (continued)
+			stored_ms = max_i64(stored_ms, now_ms);
+		if (back != 0) /* the TTL was set before this clock started */
+			derived_ms = max_i64(derived_ms, (int64_t)d->began_ms + now_ms -
+								 (int64_t)s[i].first_ms);
+	}
+	derived_ms = min_i64(derived_ms, DEADLINE_MS_MAX);
+	/* Store a better bound, or the TTL would start over with each restart of that node. */
+	if (c->base_ns == 0 || stored_ms < 0 || derived_ms > stored_ms + slack_ms) {
+		advance(c, now_ns);
+		learn(c, node,
+		      &(struct steady_clock) { generation, (uint64_t)derived_ms * MS, 1,
+					       d->began_ms + 1 });
+	}
+	return (int64_t)d->due_ms - max_i64(stored_ms, derived_ms);
+}
+
+uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, uint64_t within_ns,
+			uint64_t now_ns)
+{
+	uint64_t ms[NODES_MAX] = { 0 }, best = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		if (!(nodes >> n & 1))
+			continue;
+		if (n == c->node)
+			ms[n] = own_ms;
+		else if ((c->reported >> n & 1) && now_ns - c->reported_ns[n] < within_ns)
+			ms[n] = (uint64_t)max_i64((int64_t)(now_ns / MS) + c->wall_offset_ms[n], 1);
+	}
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		int reached = 0;
+
+		for (uint8_t other = 0; other < NODES_MAX; other++)
+			reached += ms[other] >= ms[n];
+		if (2 * reached > __builtin_popcount(nodes))
+			best = max_u64(best, ms[n]);
+	}
+	return best;
+}
+
+uint16_t clocks_pack(struct clocks *c, uint64_t wall_ms, uint64_t now_ns, uint8_t *out)
+{
+	uint16_t bytes = CLOCKS_HEAD_BYTES;
+
+	advance(c, now_ns);
+	store_u64(out, wall_ms);
+	/* The newest clock of every node comes first; older ones fill the remaining space. */
+	for (uint32_t i = 0; i < CLOCKS_PER_NODE * NODES_MAX && bytes < CLOCKS_BYTES_MAX; i++) {
+		uint8_t n = (uint8_t)(i % NODES_MAX);
+		const struct steady_clock *s = &c->steady[n][i / NODES_MAX];
+
+		if (s->generation == 0)
+			continue;
+		store_u32(out + bytes, writer_make(n, s->generation));
+		store_u64(out + bytes + 4, s->ns);
+		store_u64(out + bytes + 12, s->lineage);
+		store_u64(out + bytes + 20, s->first_ms);
+		bytes += CLOCKS_ONE_BYTES;
+	}
+	return bytes;
+}
+
+static bool is_well_formed(const uint8_t *in, uint32_t bytes)
+{
+	if (bytes % CLOCKS_ONE_BYTES != CLOCKS_HEAD_BYTES || load_u64(in) > DEADLINE_MS_MAX)
+		return false;
+	for (uint32_t at = CLOCKS_HEAD_BYTES; at < bytes; at += CLOCKS_ONE_BYTES)
+		if (writer_node(load_u32(in + at)) >= NODES_MAX ||
+		    load_u64(in + at + 4) > DEADLINE_MS_MAX * MS ||
+		    load_u64(in + at + 20) > DEADLINE_MS_MAX + 1)
+			return false;
+	return true;
+}
+
+bool clocks_merge(struct clocks *c, uint8_t from, const uint8_t *in, uint32_t bytes,
+		  uint64_t now_ns)
+{
+	if (!is_well_formed(in, bytes))
+		return false;
+	advance(c, now_ns);
+	for (uint32_t at = CLOCKS_HEAD_BYTES; at < bytes; at += CLOCKS_ONE_BYTES)
+		learn(c, writer_node(load_u32(in + at)),
+		      &(struct steady_clock) { writer_incarnation(load_u32(in + at)),
+					       load_u64(in + at + 4), load_u64(in + at + 12),
+					       load_u64(in + at + 20) });
+	c->reported |= (uint8_t)(1u << from);
+	c->reported_ns[from] = now_ns;
+	c->wall_offset_ms[from] = (int64_t)load_u64(in) - (int64_t)(now_ns / MS) - 1;
+	return true;
+}

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * clocks.h: decides when a key is due to expire (docs/internals/expiry.md). Clocks determine only
+ * when a node proposes the deletion, which is then replicated like any other update.
+ *
+ * An absolute expiry time is compared with the wall-clock time that a majority of nodes has
+ * reached.
+ *
+ * A TTL is measured on a steady clock of the node that set it. Every node keeps a lower bound of
+ * every such clock: the last reading received, advanced at the slowest rate that drift allows.
+ * Message delay, message loss and downtime can therefore only postpone an expiry.
+ *
+ * A restarted node resumes its clock from the bound that it knows, under a new generation number.
+ * The new clock is a lower bound of the generation it resumed and of all that this one resumed,
+ * which form its lineage. Any other earlier generation is known only to have ended before it
+ * started.
+ */
+#ifndef CAIRN_REPLICATION_CORE_EXPIRY_CLOCKS_H
+#define CAIRN_REPLICATION_CORE_EXPIRY_CLOCKS_H
+#include "replication/core/value_meta.h"
+
+/*
+ * Encoding: u64 wall clock in ms; then per clock u32 node and generation, u64 ns, u64 lineage and
+ * u64 first_ms.
+ */
+#define CLOCKS_HEAD_BYTES 8u
+#define CLOCKS_ONE_BYTES  28u
+#define CLOCKS_BYTES_MAX  (CLOCKS_HEAD_BYTES + NODES_MAX * CLOCKS_ONE_BYTES)
+
+/* A clock has jumped if it gains more than this on local time. */
+#define CLOCKS_JUMP_MS 500
+
+/* An older clock is kept until a newer one is known to continue it. */
+#define CLOCKS_PER_NODE 4u
+
+struct steady_clock {
+	uint32_t generation; /* 0 in an unused slot */
+	uint64_t ns;	     /* lower bound of the reading at clocks.base_ns */
+	uint64_t lineage;    /* bit i is set if this clock continues generation - i */
+	uint64_t first_ms;   /* upper bound of the reading when the clock started */
+};
+
+struct clocks {
+	uint8_t node;
+	uint32_t incarnation;
+	uint32_t drift_ppm;  /* maximum rate error of any node's clock */
+	uint32_t generation; /* of this process's clock; 0 until it sets a TTL */
+	uint32_t revision;   /* counts jumps, and changes of a newest generation or its lineage */
+	uint64_t base_ns;    /* local time that the bounds refer to; 0 during recovery */
+	struct steady_clock steady[NODES_MAX][CLOCKS_PER_NODE]; /* newest first */
+	uint8_t reported;		   /* bitmap of the nodes that have reported their clocks */
+	uint64_t reported_ns[NODES_MAX];   /* local time of each node's last report */
+	int64_t wall_offset_ms[NODES_MAX]; /* each node's wall clock minus local time */
+};
+
+/*
+ * now_ns is local monotonic time, read after the data being passed in was received. It is 0 during
+ * log recovery.
+ */
+
+/* Return the expiry for a TTL of ms that starts now, on this node's clock. */
+struct deadline clocks_begin(struct clocks *c, uint64_t ms, uint64_t now_ns);
+
+/* Return the remaining TTL, rounded up. The key is due if the result is 0 or less. */
+int64_t clocks_left_ms(struct clocks *c, const struct deadline *d, uint64_t now_ns);
+
+/*
+ * Return the wall-clock time that a majority of `nodes` has reached, or 0 if too few have reported
+ * within the last within_ns. own_ms is this node's wall clock.
+ */
+uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, uint64_t within_ns,
+			uint64_t now_ns);
+
+/* clocks_pack() returns the encoded size. clocks_merge() returns false for malformed input. */
+uint16_t clocks_pack(struct clocks *c, uint64_t wall_ms, uint64_t now_ns, uint8_t *out);
+bool clocks_merge(struct clocks *c, uint8_t from, const uint8_t *in, uint32_t bytes,
+		  uint64_t now_ns);
+
+#endif

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Expiry logic shared by both engines: the wall-clock quorum and clock gossip. */
+#include "replication/core/expiry/lease_record.h"
+#include "replication/core/replica_common.h"
+
+#define MS		1000000u
+#define WALL_ROUNDED_MS 2   /* maximum rounding lag of own_wall_ms() */
+#define WALL_AGREES_MS	100 /* a clock further ahead of the majority is considered wrong */
+
+/* Return the nodes that report wall clocks. Witnesses do so only with the Raft engine. */
+static uint8_t present(const struct replica *r)
+{
+	return r->view.members | (r->config.engine != 0 ? r->view.witnesses : 0);
+}
+
+static uint64_t own_wall_ms(const struct replica *r, uint64_t now_ns)
+{
+	int64_t ms = (int64_t)(now_ns / MS) + r->limits.wall_offset_ms;
+
+	return r->limits.has_wall ? min_u64((uint64_t)max_i64(ms, 1), DEADLINE_MS_MAX) : 0;
+}
+
+static uint64_t wall_ms(const struct replica *r, uint8_t nodes, uint64_t now_ns)
+{
+	return clocks_wall_ms(&r->clocks, nodes, own_wall_ms(r, now_ns), r->silent_ns, now_ns);
+}
+
+uint64_t deadlines_wall_ms(const struct replica *r, uint64_t now_ns)
+{
+	uint64_t majority_ms = wall_ms(r, present(r) | r->view.homes, now_ns);
+
+	return majority_ms != 0 ? majority_ms : own_wall_ms(r, now_ns);
+}
+
+static int64_t left_by_clock_ms(struct replica *r, struct value v, uint64_t now_ns)
+{
+	struct deadline d;
+	uint64_t now_ms;
+
+	if (!value_deadline(v, &d))
+		return INT64_MAX;
+	if (d.clock != 0)
+		return clocks_left_ms(&r->clocks, &d, now_ns);
+	if (lease_is_mark(d.due_ms))
+		return (int64_t)d.due_ms;
+	/* Count absent nodes too, or a sole survivor would be a majority by itself. */
+	now_ms = wall_ms(r, present(r) | r->view.homes, now_ns);
+	if (now_ms == 0) /* without a majority, estimate the time left but never expire */
+		return max_i64((int64_t)d.due_ms - (int64_t)own_wall_ms(r, now_ns), 1);
+	return (int64_t)d.due_ms - (int64_t)now_ms;
+}
+
+/* A locked key expires only after it is unlocked (T-EXCLUDE). */
+int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns)
+{
+	int64_t left_ms = left_by_clock_ms(r, v, now_ns);
+
+	return value_lock_bits(v.flags, v.data) & META_HELD ? max_i64(left_ms, 1) : left_ms;
+}
+
+/*
+ * Expiry times are rounded up and remote clocks lag, so that no key expires early. Remove that
+ * margin from the reported TTL, which must not exceed what the client requested.
+ */
+int64_t deadlines_ttl_ms(struct replica *r, struct value v, uint64_t now_ns)
+{
+	int64_t left_ms = deadlines_left_ms(r, v, now_ns), most_ms;
+	struct deadline d;
+
+	if (!value_deadline(v, &d) || (d.clock == 0 && lease_is_mark(d.due_ms)))
+		return left_ms;
+	if (d.clock != 0)
+		return min_i64(left_ms, (int64_t)(d.due_ms - d.began_ms) - 1);
+	most_ms = (int64_t)d.due_ms - (int64_t)own_wall_ms(r, now_ns) - WALL_ROUNDED_MS;
+	return left_ms - most_ms <= WALL_AGREES_MS ? min_i64(left_ms, most_ms) : left_ms;
+}
+
+bool deadlines_may_begin(const struct replica *r)
+{
+	return r->clocks.generation != 0 || wall_ms(r, present(r), r->now_ns) != 0;
+}
+
+enum status deadlines_refusal(const struct replica *r, const struct wire_message *m)
+{
+	struct edit edit = edit_of(m);
+
+	return edit_is_relative(&edit) && !deadlines_may_begin(r) ? STATUS_BUSY : STATUS_OK;
+}
+
+void deadlines_send_clocks(struct replica *r, uint8_t to, struct actions *a)
+{
+	struct wire_message *m;
+
+	to &= replica_introduced(r);
+	if (to == 0 || !r->limits.has_wall)
+		return;
+	m = replica_send(r, a, to, WIRE_CLOCKS);
+	m->value = r->packed_clocks;
+	m->value_bytes =
+		clocks_pack(&r->clocks, own_wall_ms(r, r->now_ns), r->now_ns, r->packed_clocks);
+}
+
+void deadlines_on_clocks(struct replica *r, const struct event *ev)
+{
+	const struct wire_header *h = ev->header;
+
+	if (h->from_incarnation != r->peers[h->from].incarnation)
+		r->counters.stale_incarnation++;
+	else if (!clocks_merge(&r->clocks, h->from, ev->message->value, ev->message->value_bytes,
+			       r->now_ns))
+		r->counters.bad_request++;
+}

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "replication/core/space/reserve.h"
+
+#include "replication/core/expiry/lease_record.h"
+#include "replication/core/replica_common.h"
+#include "replication/core/space/hosted_space.h"
+#include "replication/core/txn/lock.h"
+
+static bool is_essential_key(const struct wire_message *m)
+{
+	static const char users[] = ".redis/users";
+
+	if (m->key_bytes == LEASE_HEAD_BYTES)
+		return lease_record_of(m->key, m->key_bytes) == LEASE_RECORD_EXPIRER;
+	return m->key_bytes == sizeof(users) - 1 && memcmp(m->key, users, m->key_bytes) == 0;
+}
+
+static bool is_hosted(const struct wire_message *m)
+{
+	return (m->type == WIRE_PUT || m->type == WIRE_CAS || m->type == WIRE_CASV ||
+		m->type == WIRE_INCR || m->type == WIRE_EDIT) &&
+	       hosted_owns_key(m->key, m->key_bytes);
+}
+
+static bool is_general_candidate(const struct wire_message *m)
+{
+	if (m->type != WIRE_CAS && m->type != WIRE_CASV && m->type != WIRE_EDIT)
+		return m->type == WIRE_UNLOCK;
+	struct edit edit = edit_of(m);
+
+	if (edit.change != EDIT_PUT)
+		return edit.change == EDIT_NONE || reserve_is_cleanup(m);
+	return edit.guard == EDIT_IF_ABSENT ? is_essential_key(m) : edit.guard != EDIT_IF_ANY;
+}
+
+bool reserve_is_cleanup(const struct wire_message *m)
+{
+	uint64_t id = 0;
+
+	return m->type == WIRE_EDIT && lock_access_of(m, &id) != LOCK_ACCESS_NONE &&
+	       lock_owner(id) == RESERVE_TXN_OWNER;
+}
+
+bool reserve_is_candidate(const struct wire_message *m)
+{
+	return is_general_candidate(m) || is_hosted(m);
+}
+
+uint8_t reserve_level(const struct replica *r)
+{
+	return r->space == SPACE_OK ? RESERVE_TTL : r->limits.reserve;
+}
+
+static void announce_now(struct replica *r)
+{
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		r->peers[n].hello_ns = min_u64(r->peers[n].hello_ns, r->now_ns);
+}
+
+void reserve_admit_hosted(struct replica *r, bool admits)
+{
+	if (r->admits_hosted != admits)
+		announce_now(r);
+	r->admits_hosted = admits;
+}
+
+void reserve_set_headroom(struct replica *r, uint64_t bytes, bool urgent)
+{
+	uint32_t sent = r->headroom_sent;
+
+	r->headroom = r->config.witness ? 0 : (uint32_t)min_u64((bytes >> 10) + 1, UINT32_MAX);
+	if (!urgent || max_u32(r->headroom, sent) - min_u32(r->headroom, sent) <= sent / 8)
+		return;
+	r->headroom_sent = r->headroom;
+	announce_now(r);
+}
+
+/* A Hermes node outside the write set receives no updates, so its space does not matter. */
+static bool is_replica(const struct replica *r, uint8_t node)
+{
+	return node != r->config.node && peer_is_heard(r, &r->peers[node]) &&
+	       (r->config.engine != 0 || (view_write_set(&r->view) & replica_bit(node)));
+}
+
+uint64_t reserve_peer_headroom(const struct replica *r)
+{
+	uint64_t bytes = UINT64_MAX;
+
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if (r->peers[n].headroom != 0 && is_replica(r, n))
+			bytes = min_u64(bytes, (uint64_t)(r->peers[n].headroom - 1) << 10);
+	return bytes;
+}
+
+static enum reserve_level lowest_level(const struct replica *r)
+{
+	uint32_t level = reserve_level(r);
+
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if (is_replica(r, n))
+			level = min_u32(level, r->peers[n].reserve);
+	return (enum reserve_level)level;
+}
+
+static bool fits_hosted_space(const struct replica *r, const struct wire_message *m)
+{
+	if (!is_hosted(m) || (r->space != SPACE_OK && !r->admits_hosted))
+		return false;
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if (is_replica(r, n) && r->peers[n].space != SPACE_OK && !r->peers[n].admits_hosted)
+			return false;
+	return true;
+}
+
+/* Leases end only while renewals and probes are possible, and their end frees space. */
+static enum reserve_level level_for(const struct wire_message *m)
+{
+	return lock_is_step(m) || lease_record_of(m->key, m->key_bytes) != LEASE_RECORD_NONE
+		       ? RESERVE_COMMITTED
+		       : RESERVE_REPLACE;
+}
+
+bool reserve_is_open(const struct replica *r, const struct wire_message *m)
+{
+	if (fits_hosted_space(r, m))
+		return true;
+	return is_general_candidate(m) && lowest_level(r) >= level_for(m);
+}
+
+static uint32_t client_length(struct value v)
+{
+	return value_length(v.flags, v.data, v.bytes);
+}
+
+bool reserve_admits(const struct replica *r, const struct wire_message *m, const struct entry *e)
+{
+	if (fits_hosted_space(r, m))
+		return true;
+	if (!reserve_is_open(r, m))
+		return false;
+	if (lock_is_step(m))
+		return true; /* the write of a committed transaction, or the end of a lease */
+	/* An update of an absent key changes nothing, and its client needs to learn why. */
+	if (is_essential_key(m) || !e || !entry_exists(e))
+		return true;
+	struct edit edit = edit_of(m);
+	struct value old = value_of_entry(e);
+
+	if (edit.change == EDIT_PUT && client_length(edit.value) > client_length(old))
+		return edit.value.flags == 0 && !edit_may(&edit, e) &&
+		       lowest_level(r) >= RESERVE_TTL;
+	/* The key may have a TTL already, or a large value that dwarfs one. */
+	if (value_is_timed(old.flags, old.data) || value_plain(old).flags != 0 ||
+	    (!edit_is_relative(&edit) && edit.timing != EDIT_AT))
+		return true;
+	return lowest_level(r) >= RESERVE_TTL;
+}

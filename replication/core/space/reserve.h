@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The updates that a nearly full cluster (SPACE_LOW) accepts besides deletes. They draw on the
+ * reserve, which is the space that remains when ordinary writes are first refused.
+ *
+ * A node judges an update by its own copy of the key, which may change before the update runs. That
+ * judgement is only policy. Overflow is prevented by the level that each node announces in HELLO,
+ * and by replica_limits.reserve_updates.
+ */
+#ifndef CAIRN_REPLICATION_CORE_SPACE_RESERVE_H
+#define CAIRN_REPLICATION_CORE_SPACE_RESERVE_H
+
+#include "replication/core/edit.h"
+
+/* What a node's reserve still allows. Each level includes the previous ones. */
+enum reserve_level {
+	RESERVE_NONE,
+	RESERVE_COMMITTED, /* the writes of committed transactions */
+	RESERVE_REPLACE,   /* updates that do not enlarge a key, and changes to Redis users */
+	RESERVE_TTL,	   /* adding a TTL, which takes META_TIMED_BYTES */
+};
+
+struct replica;
+
+/* Returns this node's enum reserve_level. */
+uint8_t reserve_level(const struct replica *r);
+
+/*
+ * Sets the space for transactions that this node announces in HELLO. If `urgent`, a change of more
+ * than an eighth is announced immediately.
+ */
+void reserve_set_headroom(struct replica *r, uint64_t bytes, bool urgent);
+
+/* Sets whether this node, while it is low on space, accepts the updates of hosted databases. */
+void reserve_admit_hosted(struct replica *r, bool admits);
+
+/* Returns the least space that a reachable replica has announced, or UINT64_MAX. */
+uint64_t reserve_peer_headroom(const struct replica *r);
+
+/*
+ * The owner in the ID of a transaction that cleans up after a lease. No credential has this number,
+ * so only unrestricted clients can use it.
+ */
+#define RESERVE_TXN_OWNER 0xffffu
+
+/* Returns whether the request is a step of such a transaction. */
+bool reserve_is_cleanup(const struct wire_message *m);
+
+/*
+ * Returns whether the request is of a kind that may use the reserve: it cannot create its key, it
+ * serves to end leases, it is a conditional update of .redis/users, so that an operator can lock
+ * out a client, or it belongs to a hosted database (hosted_space.h).
+ */
+bool reserve_is_candidate(const struct wire_message *m);
+
+/* Returns whether the request is a candidate and every reachable node has reserve for it. */
+bool reserve_is_open(const struct replica *r, const struct wire_message *m);
+
+/* Like reserve_is_open, but also checks the effect on `e`, which is NULL for an absent key. */
+bool reserve_admits(const struct replica *r, const struct wire_message *m, const struct entry *e);
+
+#endif

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * CHANGES requests and responses, with which a client polls a shard for the names of changed keys
+ * (docs/internals/watches.md).
+ *
+ * The request's key is the watched prefix or key, and its timestamp is the cursor from the previous
+ * response, or {0, 0}. If nothing has changed, the node may hold the request for its `patience_ms`.
+ *
+ * The response's timestamp is the next cursor. Its value is a byte of flags, followed by a u16
+ * length and the name of each changed key.
+ */
+#ifndef CAIRN_REPLICATION_CORE_WIRE_CHANGES_H
+#define CAIRN_REPLICATION_CORE_WIRE_CHANGES_H
+
+#include "replication/core/wire/wire.h"
+
+/* Flags of the request. */
+#define CHANGES_KEY   0x01u /* watches a single key, whose changes are reported as gaps */
+#define CHANGES_LOCKS 0x04u /* reports write locks instead of changes; the prefix must be empty */
+#define CHANGES_PAUSE 0x08u /* with CHANGES_LOCKS: briefly keeps new transactions from starting */
+
+/* Flags of the response. */
+#define CHANGES_GAP  0x01u /* any watched key may have changed before the new cursor */
+#define CHANGES_MORE 0x02u /* further names did not fit */
+
+#define CHANGES_HOLD_MS_MAX 250u
+
+/*
+ * The `writer` of a watch's GET, in addition to enum wire_read. Such reads may take only a share of
+ * a shard's operations, so that they cannot crowd out writes. The rest are refused as if locked.
+ */
+#define WIRE_READ_WATCH 3u
+
+static inline bool changes_read_yields(const struct wire_message *m, uint32_t ops, uint32_t ops_max)
+{
+	return m->type == WIRE_GET && m->ts.writer == WIRE_READ_WATCH && ops > ops_max / 2;
+}
+
+#endif

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * SCAN requests and responses, with which a client lists the keys of a shard.
+ *
+ * The first request obtains a cursor. As for a read, the node issues one only when it is sure to
+ * hold everything committed before the request. Later requests walk the store a few keys at a time
+ * and need no such check: the node's data never regresses, and a key keeps its slot until it is
+ * deleted. Every key that exists throughout the scan is therefore returned.
+ *
+ * A cursor is encoded as a timestamp. The upper half of the version counts the shard's resets in
+ * this incarnation, the lower half is a store position, and the writer identifies the issuer. Any
+ * other node or incarnation responds with a fresh cursor, and the client restarts the shard.
+ *
+ * The value of a response that issues a cursor is either empty or a u64, above which the cluster's
+ * versions start (view.h). Any other response has this header:
+ *
+ *    0  u32 keys found   4  u32 total key bytes   8  u64 total value bytes
+ *
+ * One item follows for each listed key:
+ *
+ *    0  u8 1 if possibly deleted (check with GET; not in the totals)   1  u16 key bytes
+ *    3  u32 value bytes   7  u64 version   15  u32 writer   19  u32 position after the key
+ *   23  u32 CRC32C of the value with WIRE_SUMS, otherwise 0   27  the key
+ */
+#ifndef CAIRN_REPLICATION_CORE_WIRE_SCAN_H
+#define CAIRN_REPLICATION_CORE_WIRE_SCAN_H
+
+#include "replication/core/entry.h"
+
+#define SCAN_BYTES_MAX	848u
+#define SCAN_HEAD_BYTES 16u
+#define SCAN_ITEM_BYTES 27u
+#define SCAN_SUMS_MAX	65536u	   /* value bytes checksummed per request */
+#define SCAN_END	UINT32_MAX /* the position after the last key */
+#define SCAN_ITEMS_MAX	((SCAN_BYTES_MAX - SCAN_HEAD_BYTES) / (SCAN_ITEM_BYTES + 1u))
+
+struct scan_answer {
+	uint32_t place; /* position at which the next request resumes */
+	uint32_t bytes, bytes_max;
+	uint32_t summed; /* value bytes checksummed */
+	uint8_t flags;	 /* from the request: WIRE_COUNT, WIRE_SUMS */
+	bool read_only;	 /* of the view, in which no GET could settle an update in flight */
+	uint8_t value[SCAN_BYTES_MAX];
+};
+
+struct scan_item {
+	const uint8_t *key;
+	struct op_ts ts;
+	uint64_t value_bytes;
+	uint32_t place;
+	uint32_t crc;
+	uint16_t key_bytes;
+	bool unsure; /* possibly deleted; only the key and `place` are valid */
+};
+
+static inline uint32_t scan_place(struct op_ts cursor)
+{
+	return (uint32_t)cursor.version;
+}
+
+/* Starts a response of at most bytes_max. The first key is included even if it exceeds that. */
+void scan_begin(struct scan_answer *a, uint8_t flags, uint32_t bytes_max);
+
+/*
+ * Adds an entry, or returns false if the response is full. `place` is the position after the entry.
+ * `overdue` means that the key has expired, so a GET may delete it.
+ */
+bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool overdue);
+
+/* Decodes the item at *offset (initially SCAN_HEAD_BYTES) and advances. False at the end. */
+bool scan_item_read(const uint8_t *value, uint32_t bytes, uint32_t *offset,
+		    struct scan_item *ret_item);
+
+#endif

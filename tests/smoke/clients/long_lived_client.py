@@ -1,0 +1,126 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""long_lived_client.py BUILD_DIR [REPLACEMENTS [SECONDS]]: a program connects once, to two nodes,
+and counts. It is stopped for longer than an operation may take, all nodes are replaced, one after
+the other, and the cluster is built anew from a backup. What it was told is there, and nothing
+counts twice. Needs root."""
+import ctypes
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from ctypes import byref
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import libcairn  # noqa: E402
+from lab import ENGINE, Failed, Lab, expect, main, note, until  # noqa: E402
+
+INCR, ANY_SERVER = 5, 0xff
+NODES, NUMBERS = 3, 7
+ROUNDS = 5
+STOPPED = 8  # seconds; an operation has 5
+
+
+def program(build, endpoints, path):
+    """Says after each operation how many were OK, and how many may or may not have been done."""
+    lib = libcairn.library(build)
+    handle, result = ctypes.c_void_p(), libcairn.Outcome()
+    expect(lib.cairn_connect(byref(libcairn.Options(endpoints.encode())), byref(handle)) == 0,
+           "cairn_connect")
+    one = libcairn.Op(INCR, ANY_SERVER, libcairn.Key(b"count", 5), delta=1)
+    told, unsure = 0, 0
+    while not os.path.exists(path + ".end"):
+        status = lib.cairn_call(handle, byref(one), byref(result))
+        told += status == libcairn.OK
+        unsure += status in (libcairn.UNKNOWN, libcairn.EVICTED)
+        with open(path + ".new", "w") as f:
+            f.write(f"{told} {unsure}")
+        os.rename(path + ".new", path)
+    lib.cairn_close(handle)
+
+
+def counts(path):
+    with open(path) as f:
+        return list(map(int, f.read().split()))
+
+
+def goes_on(path, what):
+    told = counts(path)[0]
+    began = time.monotonic()
+    until(lambda: counts(path)[0] > told + 10, 60, f"the program goes on: {what}")
+    note(f"{what}: {time.monotonic() - began:.1f} s")
+
+
+def set_up_again(lab, node):
+    """The machine of one that was replaced, with an empty disk."""
+    home = os.path.join(lab.dir, f"node{node}")
+    shutil.rmtree(os.path.join(home, "data"))
+    os.mkdir(os.path.join(home, "data"))
+    lab.ctl("cluster", "init", "--join", "--engine", ENGINE, "--config",
+            os.path.join(home, "node.toml"), code=0)
+    lab.ctl("lab", "start", node, "-w", "1s")
+
+
+def replace(lab, turn):
+    """The oldest member goes. Numbers come round again."""
+    node, new = turn % NUMBERS, (turn + NODES) % NUMBERS
+    lab.ctl("lab", "kill", node, code=0)
+    lab.await_state(node, "DEAD", "SILENT")
+    if turn + NODES < NUMBERS:
+        lab.ctl("lab", "add", "--replaces", node, code=0)
+    else:
+        set_up_again(lab, new)
+        lab.ctl("member", "replace", node, f"node{new}", "--id", new, "--address",
+                f"10.77.0.{new + 1}", "--yes", code=0)
+    until(lambda: node not in lab.members() and
+          all(m["state"] == "SERVING" for m in lab.members().values()), 60, f"{node} is replaced")
+
+
+def rebuild(lab, child):
+    """The program goes on while the new cluster is still empty: it must not begin at 0."""
+    child.send_signal(signal.SIGSTOP)  # what is written after a backup is lost with the cluster
+    lab.ctl("backup", lab.path("backup"), code=0)
+    lab.ctl("lab", "down", code=0)
+    lab.up("--links", "veth", "--for-backup", lab.path("backup"))
+    child.send_signal(signal.SIGCONT)
+    time.sleep(STOPPED)
+    expect(lab.word() == "RECOVERING", f"an empty cluster says {lab.word()}")
+    lab.ctl("restore", lab.path("backup"), code=0)
+
+
+def test(build, args):
+    if args[:1] == ["program"]:
+        program(build, *args[1:])
+        return
+    if os.geteuid() != 0:
+        raise Failed("needs root: programs find nodes only where these have addresses")
+    rounds = int(args[0]) if args else ROUNDS
+    with Lab(build) as lab:
+        path = lab.path("told")
+        lab.up("--links", "veth", "--spare", min(rounds, NUMBERS - NODES))
+        child = subprocess.Popen([sys.executable, __file__, build, "program",
+                                  "10.77.0.1:7400,10.77.0.2:7400", path], env=lab.env)
+        lab.children.append(child)
+        until(lambda: os.path.exists(path) and counts(path)[0] > 10, 60, "it counts")
+        child.send_signal(signal.SIGSTOP)
+        time.sleep(int(args[1]) if args[1:] else STOPPED)
+        child.send_signal(signal.SIGCONT)
+        goes_on(path, "stopped")
+        expect(counts(path)[1] == 0, f"what was under way is found out: {counts(path)}")
+        for turn in range(rounds):
+            replace(lab, turn)
+            goes_on(path, f"replacement {turn + 1}")
+        rebuild(lab, child)
+        goes_on(path, "the cluster is built anew")
+        with open(path + ".end", "w"):
+            child.wait(60)
+        told, unsure = counts(path)
+        address = lab.members()[min(lab.members())]["address"]
+        count = int(lab.ctl("kv", "get", "count", "-e", f"{address}:7400", code=0).out)
+        expect(told <= count <= told + unsure, f"{told} OK, {unsure} unsure: {count}")
+        note(f"lives: {told} told, {unsure} unsure, {count} counted")
+
+
+main(test)

@@ -1,0 +1,257 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""scheduled_backups.py BUILD_DIR: backups as operators have them: every night into one folder,
+beside another one, while the cluster is away for a while; and a restore while programs write
+already."""
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lab import Lab, expect, main, note, until  # noqa: E402
+
+NIGHTS, KEEP = 5, 2
+RECORDS = 3000
+PATIENCE = "--timeout", "300ms"
+UNIT = os.path.join(os.path.dirname(os.path.abspath(__file__)),
+                    "../../../mgmt/packaging/cairn-backup.service.in")
+
+
+def util(lab, *args, code=0):
+    done = subprocess.run([os.path.join(lab.bin, "cairnutil"), *args], capture_output=True,
+                          text=True, timeout=60, check=False)
+    expect(done.returncode == code, f"cairnutil {args}: {done}")
+    return done.stdout + done.stderr
+
+
+def fill(lab):
+    with open(lab.path("records"), "w") as f:
+        f.writelines(f"key{i}\t{i:0200}\n" for i in range(RECORDS))
+    lab.ctl("kv", "import", lab.path("records"), code=0)
+
+
+def wanted():
+    return sorted(f"key{i}\t{i:0200}" for i in range(RECORDS))
+
+
+def away(lab, child=None):
+    """The cluster is away for longer than a request may take; whoever has begun goes on, and who
+    begins meanwhile (child None: a backup) waits."""
+    lab.ctl("lab", "kill", "all", code=0)
+    child = child or lab.spawn("backup", lab.path("late"), *PATIENCE)
+    lab.error("CAIRN-0430", 6, "kv", "count", *PATIENCE)
+    lab.error("CAIRN-0430", 6, "kv", "count", *PATIENCE)
+    expect(child.poll() is None, "it waits")
+    lab.ctl("lab", "start", "all", code=0)
+    expect(child.wait(100) == 0, "it has gone on")
+
+
+def outage(lab):
+    child = lab.spawn("backup", lab.path("long"), "--rate", "200KiB", *PATIENCE)
+    until(lambda: os.path.exists(lab.path("long.partial")), 30, "it has begun")
+    away(lab, child)
+    # What was looked at before is looked at again, since the node is another one.
+    text = util(lab, "verify", "--restore", "-o", "json", lab.path("long"))
+    expect(json.loads(text)["values"] >= RECORDS, f"all of it: {text}")
+    # Whoever reads slowly makes it last.
+    with open(lab.path("text"), "wb") as f:
+        child = lab.spawn("kv", "export", "key", "--window", "1", *PATIENCE,
+                          stdout=subprocess.PIPE)
+        f.write(child.stdout.read(1000))
+        lab.ctl("lab", "kill", "all", code=0)
+        lab.error("CAIRN-0430", 6, "kv", "count", *PATIENCE)
+        lab.ctl("lab", "start", "all", code=0)
+        f.write(child.stdout.read())
+    expect(child.wait(100) == 0, "the export has gone on")
+    with open(lab.path("text")) as f:
+        expect(sorted(set(f.read().splitlines())) == wanted(), "nothing is missing")
+    away(lab)
+
+
+def outage_of_scan(lab):
+    """The cluster goes away while the next keys are looked for, not while a value is read."""
+    lab.ctl("kv", "import", "-", data="".join(f"more{i}\t\n" for i in range(20000)), code=0)
+    lab.ctl("backup", lab.path("more"), code=0)
+    for command in (("backup", "-", "--since", lab.path("more")),
+                    ("kv", "export", "more", "--window", 1024)):
+        with open(lab.path("said"), "w+") as said, ThreadPoolExecutor(1) as pool:
+            child = lab.spawn(*command, *PATIENCE, stdout=subprocess.PIPE, stderr=said)
+            child.stdout.read(1000)  # it cannot end before the rest is read
+            lab.ctl("lab", "kill", "all", code=0)
+            pool.submit(child.stdout.read)
+            lab.error("CAIRN-0430", 6, "kv", "count", "--timeout", "2s")
+            lab.ctl("lab", "start", "all", code=0)
+            code = child.wait(100)
+            said.seek(0)
+            expect(code == 0, f"{command} has gone on: {code} {said.read()}")
+    lab.ctl("kv", "del", "--prefix", "more", "--yes", code=0)
+
+
+def given_up(lab):
+    """An export that ends because nobody answers any more never says that this was all."""
+    child = lab.spawn("kv", "export", "key", "--window", "2", "--patience", "10s", *PATIENCE,
+                      stdout=subprocess.PIPE)
+    child.stdout.read(1000)
+    lab.ctl("lab", "kill", "all", code=0)
+    text = child.stdout.read().decode()
+    expect(len(text.splitlines()) < RECORDS - 100, "it was not all")
+    expect(child.wait(100) in (1, 6), f"and it says so: exit {child.returncode}")
+    lab.ctl("lab", "start", "all", code=0)
+
+
+def one_name(lab):
+    """Two backups to one name; then something else gets the name meanwhile."""
+    path = lab.path("name")
+    child = lab.spawn("backup", path, "--rate", "500KiB")
+    until(lambda: os.path.exists(path + ".partial"), 30, "it has begun")
+    lab.error("CAIRN-0431", 5, "backup", path)
+    with open(path, "w") as f:
+        f.write("theirs")
+    expect(child.wait(60) == 5, "the name is taken")
+    with open(path) as f:
+        expect(f.read() == "theirs", "what got the name has it still")
+    util(lab, "verify", path + ".1")
+    expect(not os.path.exists(path + ".partial"), "nothing else is left")
+
+
+def nights(lab):
+    """Each builds on the one before; the oldest are joined, and the last ones stay."""
+    folder, names = lab.path("nights"), []
+    os.mkdir(folder)
+    lab.error("CAIRN-0432", 1, "backup", lab.path("none"), "--keep", KEEP)
+    with open(os.path.join(folder, "cairn-2001-01-01T000000Z.partial"), "w") as f:
+        f.write("CAIRNBAK")
+    for night in range(1, NIGHTS + 1):
+        lab.ctl("kv", "put", "night", night, code=0)
+        result = lab.ctl("backup", folder, "--keep", KEEP, code=0)
+        expect((night == 1) == (" 0 unchanged" in result.err), str(result))
+        names.append(os.path.basename(result.out.strip()))
+        there = sorted(os.listdir(folder))
+        expect(min(night, KEEP) <= len(there) < 2 * KEEP and there == names[-len(there):],
+               f"night {night}: {there} of {names}")
+    text = util(lab, "verify", "--restore", folder)
+    expect(f"restores {RECORDS + 1} values" in text, text)
+    os.mkdir(lab.path("alone"))
+    util(lab, "join", lab.path("alone", "joined"), os.path.join(folder, names[-1]))
+    text = util(lab, "verify", "--restore", lab.path("alone", "joined"))
+    expect(f"restores {RECORDS + 1} values" in text, f"it needs no other file: {text}")
+    return folder
+
+
+def timer(lab, folder):
+    """What the timer of the packages starts, with a command of the operator's."""
+    far = lab.path("far")
+    os.mkdir(far)
+    env = dict(lab.env, FOLDER=folder, KEEP=str(KEEP), THEN=f'cp "$FOLDER"/* {far}')
+    with open(UNIT) as f:
+        commands = [line.partition("=")[2].split() for line in f if line.startswith("ExecStart=")]
+    for command in commands:
+        words = [env.get(word.strip("${}"), word) for word in command]
+        words[0] = words[0].replace("@bindir@", lab.bin)
+        subprocess.run(words, env=env, check=True, timeout=60)
+    util(lab, "verify", "--restore", far)
+
+
+def damaged(lab, folder):
+    """The next backup builds on nothing, and can be restored."""
+    with open(os.path.join(folder, sorted(os.listdir(folder))[-2]), "r+b") as f:
+        f.seek(200)
+        f.write(b"damaged")
+    util(lab, "verify", "--restore", folder, code=1)
+    result = lab.ctl("backup", folder, "--keep", 10, code=0)
+    expect(" 0 unchanged" in result.err and "taking a full backup" in result.err, str(result))
+    return result.out.strip()
+
+
+def beside_writers(lab, folder, newest):
+    """Programs are let in before the restore ends: what they are told OK is newer, and stays."""
+    lab.ctl("lab", "down", code=0)
+    lab.up("--nodes", 1, "--for-backup", folder)
+    with open(newest, "rb") as f:
+        data = f.read()
+    child = lab.spawn("restore", "-", "--missing", stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+    child.stdin.write(data[:1000])
+    child.stdin.flush()
+    lab.ctl("cluster", "open", code=0)
+    lab.ctl("kv", "put", "key7", "new", code=0)
+    lab.ctl("kv", "put", "key8", "new", code=0)
+    err = child.communicate(data[1000:], timeout=100)[1].decode()
+    expect(child.returncode == 0 and "2 keys have a newer" in err, err)
+    expect(lab.ctl("kv", "get", "key7", code=0).out == "new\n", "told OK, and gone")
+    lab.ctl("kv", "del", "key9", code=0)
+    lab.error("CAIRN-0434", 5, "restore", folder)
+    err = lab.ctl("restore", folder, "--missing", code=0).err
+    expect("1 keys restored" in err, err)
+    expect(lab.ctl("kv", "get", "key7", code=0).out == "new\n", "it was there")
+    lab.ctl("restore", folder, "--force", code=0)
+    text = lab.ctl("kv", "export", "key", code=0).out
+    expect(sorted(text.splitlines()) == wanted(), "as it was")
+    lab.histories.clear()  # they do not have what restore has written
+
+
+def half_forced(lab, data):
+    """A restore --force whose pipe has given the first half, and pauses: it, and the last key."""
+    first, *_, last = (f"key{int(n[:-200])}" for n in re.findall(rb"key(\d{201,})", data))
+    lab.ctl("kv", "put", first, "wrong", code=0)
+    child = lab.spawn("restore", "-", "--force", stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+    child.stdin.write(data[:len(data) // 2])
+    child.stdin.flush()
+    until(lambda: lab.ctl("kv", "get", first).out != "wrong\n", 30, "it has begun to write")
+    return child, last
+
+
+def forced(lab, newest):
+    """--force writes over what was there when it began, and no more. A signal ends it while its
+    pipe is silent, and it says what is to be done."""
+    with open(newest, "rb") as f:
+        data = f.read()
+    child, last = half_forced(lab, data)
+    lab.ctl("kv", "put", last, "new", code=0)
+    err = child.communicate(data[len(data) // 2:], timeout=100)[1].decode()
+    expect(child.returncode == 0 and "1 keys have a newer" in err, err)
+    expect(lab.ctl("kv", "get", last, code=0).out == "new\n", "told OK, and gone")
+    child, _ = half_forced(lab, data)
+    child.terminate()
+    expect(child.wait(30) == -signal.SIGTERM, f"it ends by the signal: {child.returncode}")
+    err = child.communicate()[1].decode()
+    expect("keys restored" in err and "CAIRN-0425" in err and "again with --force" in err, err)
+    lab.ctl("restore", newest, "--force", "--window", 1024, code=0)
+    lab.histories.clear()
+
+
+def too_large(lab):
+    """A new cluster with smaller logs takes all but what is too large for it."""
+    lab.ctl("kv", "put", "large", "-", data="x" * 900000, code=0)
+    lab.ctl("backup", lab.path("large"), code=0)
+    lab.ctl("lab", "down", code=0)
+    lab.up("--nodes", 1, "--wal-bytes", "8MiB", "--keys", 20000)
+    err = lab.error("CAIRN-0436", 1, "restore", lab.path("large")).err
+    expect("'large': the value (900000 bytes)" in err, f"it is named: {err}")
+    text = lab.ctl("kv", "export", "key", code=0).out
+    expect(sorted(text.splitlines()) == wanted(), "all others are there")
+    lab.histories.clear()
+
+
+def test(build, _):
+    with Lab(build) as lab:
+        lab.up("--nodes", 1)
+        fill(lab)
+        for case in (outage, outage_of_scan, given_up, one_name):
+            note(case.__name__)
+            case(lab)
+        note("nights")
+        folder = nights(lab)
+        note("timer")
+        timer(lab, folder)
+        note("beside writers")
+        newest = damaged(lab, folder)
+        beside_writers(lab, folder, newest)
+        forced(lab, newest)
+        too_large(lab)
+
+
+main(test)

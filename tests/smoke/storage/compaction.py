@@ -1,0 +1,229 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""compaction.py BUILD_DIR [SEED]: however a log is filled and written over, it never stands still:
+writes are done all the time while it goes round, and every record is there, also after all nodes
+were killed. Draws some points anew each time, with small logs.
+
+compaction.py BUILD_DIR measure COUNT [SEED]: so many points, with logs of up to 1 GiB; first the
+corners.
+compaction.py BUILD_DIR point NAME=VALUE..: one again; its line begins with what to give here."""
+import dataclasses
+import itertools
+import json
+import os
+import random
+import shutil
+import statistics
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lab import Failed, Lab, expect, main, note  # noqa: E402
+from libcairn import PLACES, Load  # noqa: E402
+
+MIB = 1 << 20
+ENGINES = "hermes", "raft"
+LAPS = 3
+ALLOWED = 0.85  # of the log, as the status counts it: what is stored may be so much
+READ_KEYS, READ_BYTES = 3000, 64 * MIB
+# Of a slow machine; alone: one under way. They decide only what is drawn.
+DISK_BYTES_S, WRITES_S, WRITES_S_ALONE = 100e6, 20000, 800
+FILL_BYTES = 16 * MIB  # under way at once
+QUICK_SECS = 35  # no further point is begun then
+PATIENT_SECS = 240
+# (log, live, value, inflight), and nodes
+CORNERS = (((1024, 50, MIB, 16), 1), ((256, 90, MIB, 4), 3), ((16, 90, 8, 4096), 3),
+           ((160, 40, 900, 4096), 3))  # the smallest values that come in pieces
+
+
+@dataclasses.dataclass
+class Point:
+    engine: str = "hermes"
+    nodes: int = 1
+    log: int = 64  # MiB
+    live: int = 50  # percent of what is allowed
+    value: int = 200  # bytes
+    inflight: int = 64
+    over: float = 1.0  # part of the keys that is written over
+    secs: int = 30  # for the laps; a slow machine does fewer
+    seed: int = 1
+
+    def __str__(self):
+        return " ".join(f"{name}={value}" for name, value in dataclasses.asdict(self).items())
+
+    def keys(self):
+        """About as many as make up what is live."""
+        return int(self.log * MIB * ALLOWED * self.live / 100 / (self.value * 1.1 + 64)) + 1
+
+
+def room(point):
+    """Keys that the lab is made for: for each it takes 384 bytes of memory. A quarter of the log is
+    what the manual gives to the store."""
+    stored = point.keys() * (point.value + 32) * 3 // 2
+    return max(point.keys() * 5 // 4 + 4096, max(stored, point.log * MIB // 4) // 384)
+
+
+def pace(seconds):
+    """Of the writes done in each second."""
+    seconds = seconds or [0]
+    median, least = statistics.median(seconds), min(seconds)
+    text = f"{median:.0f} writes a second, {least} in the slowest: {least / max(median, 1):.2f}"
+    return text + (f", none in {seconds.count(0)} of {len(seconds)}" if least == 0 else "")
+
+
+def filled(lab):
+    """The part of its log that counts, of the node where it is largest."""
+    return max(node["log"]["bytes"] / node["log"]["bytes_max"] for node in lab.nodes())
+
+
+def fill(lab, load, point):
+    """New keys until so much is live: how many."""
+    wanted, keys, more = ALLOWED * point.live / 100, 0, point.keys() // 4 + 1
+    load.in_flight = min(1024, FILL_BYTES // point.value + 1)
+    while more:
+        load.write(iter(range(keys, keys + more)))
+        keys += more
+        share = max(filled(lab), 0.001)  # it is told in thousandths
+        more = min(int(keys * (wanted / share - 1)), 2 * keys) if share < 0.98 * wanted else 0
+    return keys
+
+
+def write_over(lab, load, point, keys):
+    """Some keys, side by side as they were written, until the log has gone round: how often it did,
+    and the writes of each second."""
+    rng, count = random.Random(point.seed), max(int(keys * point.over), 1)
+    first = rng.randrange(keys)
+    begun, end = lab.logged(), time.monotonic() + point.secs
+
+    def drawn():
+        while True:
+            key = int(rng.random() * count)
+            while (first + key) % keys in load.busy:
+                key = (key + 1) % count
+            yield (first + key) % keys
+
+    def laps():
+        return (lab.logged() - begun) / point.log / MIB
+
+    load.in_flight = min(point.inflight, count)
+    seconds = load.write(drawn(), lambda: laps() >= LAPS or time.monotonic() > end)
+    return laps(), seconds
+
+
+def check(lab, load, keys):
+    """All records are there, and some thousands are right."""
+    found = lab.ctl("kv", "count", "-o", "json", code=0).json()["keys"]
+    expect(found == keys, f"{keys} keys were written, {found} are there")
+    count = min(keys, READ_KEYS, READ_BYTES // load.value_bytes)
+    load.check(random.sample(range(keys), count))
+
+
+def keep(lab, folder):
+    """Logs and counters, for whoever looks for the reason."""
+    shutil.rmtree(folder, ignore_errors=True)
+    os.makedirs(folder)
+    with open(os.path.join(folder, "counters.json"), "w") as f:
+        json.dump({"status": lab.status(), "counters": lab.counters()}, f, indent=1)
+    for path, _, names in os.walk(lab.dir):
+        for name in names:
+            if name.endswith(".log"):
+                shutil.copy(os.path.join(path, name),
+                            os.path.join(folder, f"{os.path.basename(path)}-{name}"))
+
+
+def run(build, point):
+    """One point in a lab of its own. False: it failed, which is told."""
+    noise = random.Random(point.seed).randbytes(PLACES + point.value)
+    with Lab(build) as lab:
+        lab.ctl("lab", "up", "--engine", point.engine, "--nodes", point.nodes, "--wal-bytes",
+                f"{point.log}MiB", "--keys", room(point), code=0)
+        load = Load(lab, point.value, noise)
+        told = str(point)
+        try:
+            keys = fill(lab, load, point)
+            told += f": {keys} keys"
+            laps, seconds = write_over(lab, load, point, keys)
+            told += f", {laps:.1f} laps, {pace(seconds)}"
+            check(lab, load, keys)
+            lab.ctl("lab", "kill", "all", code=0)
+            lab.ctl("lab", "start", code=0)
+            lab.serving()
+            check(lab, load, keys)
+            load.write(iter(random.sample(range(keys), min(keys, 1000))))
+            note(told + (f", refused {load.refusals()}" if load.refused else ""))
+            return True
+        except (Failed, subprocess.SubprocessError) as failure:
+            folder = os.path.join(os.path.abspath(build), "laps", str(point.seed))
+            keep(lab, folder)
+            taken = lab.logged() / point.log / MIB
+            note(f"{told}: FAILED: {failure}; log taken {taken:.1f} times; see {folder}")
+            return False
+        finally:
+            load.close()
+
+
+def again(words):
+    """A point as its line gives it."""
+    point = Point()
+    for name, _, value in (word.partition("=") for word in words):
+        setattr(point, name, type(getattr(point, name))(value))
+    return point
+
+
+def log_max(point):
+    """MiB that can go round in time."""
+    record = max(point.value + 64, 4096 / point.inflight)  # a batch has whole blocks
+    written = min(WRITES_S_ALONE * point.inflight, WRITES_S) * record
+    written /= 1 - ALLOWED * point.live / 100  # with what is written again
+    return int(point.secs * min(written, DISK_BYTES_S / point.nodes) / LAPS / MIB)
+
+
+def draw(seed, quick):
+    """A point of the grid. Its log is no larger than can go round in time, and what is under way is
+    little beside it."""
+    rng = random.Random(seed)
+    while True:
+        point = Point(rng.choice(ENGINES), rng.choice((1, 3)), 0, rng.randint(10, 90),
+                      int(8 * 2 ** rng.uniform(0, 17)), int(2 ** rng.uniform(0, 12)),
+                      round(rng.choice((1, 0.01, rng.random())), 3), 8 if quick else 30, seed)
+        most = min(log_max(point), 64 if quick else 1024)
+        point.log = int(16 * (most / 16) ** rng.random()) if most >= 16 else 0
+        if point.keys() > 4 and point.inflight * point.value <= point.log * MIB / 32:
+            return point
+
+
+def many(build, count, seed):
+    """The corners of the grid, which are seldom drawn, then drawn points. Each gets the time for
+    all its laps, also where the machine is slower than was thought."""
+    corners = [Point(engine, nodes, *corner) for corner, nodes in CORNERS for engine in ENGINES]
+    points = itertools.chain(corners, (draw(seed + i, False) for i in itertools.count()))
+    return sum(not run(build, dataclasses.replace(point, secs=PATIENT_SECS))
+               for point in itertools.islice(points, count))
+
+
+def few(build, seed):
+    """Where a log once filled up for good, then as many others as fit the time, at least one. The
+    engines take turns."""
+    end, failed = time.monotonic() + QUICK_SECS, 0
+    for i in itertools.count():
+        if i > 1 and time.monotonic() > end:
+            return failed
+        point = draw(seed + i, True) if i else Point(log=64, live=75, value=200, inflight=1024,
+                                                     over=0.01, secs=8, seed=seed)
+        point.engine = ENGINES[(seed + i) % len(ENGINES)]
+        failed += not run(build, point)
+
+
+def test(build, args):
+    if args[:1] == ["point"]:
+        failed = not run(build, again(args[1:]))
+    elif args[:1] == ["measure"]:
+        first = int(args[2]) if args[2:] else random.randrange(1 << 20)
+        failed = many(build, int(args[1]), first)
+    else:
+        failed = few(build, int(args[0]) if args else random.randrange(1 << 20))
+    expect(not failed, f"{failed} points")
+
+
+main(test)

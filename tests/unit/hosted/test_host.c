@@ -1,0 +1,604 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_host.c: the parsers, the holding logic and the users of cairn-host. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "mgmt/hosted/host/changes.h"
+#include "mgmt/hosted/host/dialog.h"
+#include "mgmt/hosted/host/hold.h"
+#include "mgmt/hosted/host/users.h"
+#include "mgmt/hosted/owner.h"
+
+#define POPPED "*2\r\n$1\r\nq\r\n$3\r\njob\r\n"
+
+/* Append commands, which are separated by semicolons and consist of words. */
+static void encode(struct buffer *out, const char *commands)
+{
+	for (struct text rest = text_of(commands); rest.bytes > 0;) {
+		struct text command = text_split(&rest, ';');
+		size_t count = 0;
+
+		for (struct text words = command; words.bytes > 0; count++)
+			text_split(&words, ' ');
+		buffer_printf(out, "*%zu\r\n", count);
+		while (command.bytes > 0) {
+			struct text word = text_split(&command, ' ');
+
+			buffer_printf(out, "$%zu\r\n%.*s\r\n", word.bytes, (int)word.bytes,
+				      word.data);
+		}
+	}
+}
+
+static void expect_text(struct text got, struct text wanted)
+{
+	if (!text_equal(got, wanted))
+		fail_msg("got '%.*s', wanted '%.*s'", (int)got.bytes, got.data, (int)wanted.bytes,
+			 wanted.data);
+}
+
+static void expect_commands(struct text got, const char *commands)
+{
+	struct buffer wanted = { 0 };
+
+	encode(&wanted, commands);
+	expect_text(got, buffer_text(&wanted));
+	buffer_free(&wanted);
+}
+
+/* ---- framer ---- */
+
+static void values_end_exactly_however_they_are_split(void **state)
+{
+	static const char *const values[] = {
+		"+OK\r\n",
+		"-ERR $5\r\n",
+		":-7\r\n",
+		"_\r\n",
+		"#t\r\n",
+		",1.5\r\n",
+		"(12\r\n",
+		"$-1\r\n",
+		"*-1\r\n",
+		"*0\r\n",
+		"$0\r\n\r\n",
+		"$6\r\n\r\n*1\r\n\r\n",
+		"=5\r\ntxt:a\r\n",
+		"*3\r\n*0\r\n*2\r\n$-1\r\n*1\r\n:1\r\n+x\r\n",
+		"%2\r\n+a\r\n:1\r\n+b\r\n~1\r\n:2\r\n",
+		">2\r\n$10\r\ninvalidate\r\n_\r\n",
+	};
+	struct framer f = { 0 };
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(values); i++) {
+		for (size_t cut = 0; cut < strlen(values[i]); cut++) {
+			char both[128];
+
+			snprintf(both, sizeof(both), "%s+next", values[i]);
+			struct text rest = text_from(text_of(both), cut);
+
+			assert_int_equal(framer_scan(&f, &(struct text) { (uint8_t *)both, cut }),
+					 FRAMER_MORE);
+			assert_int_equal(framer_scan(&f, &rest), FRAMER_COMPLETE);
+			expect_text(rest, text_of("+next"));
+			assert_int_equal(f.bytes, strlen(values[i]));
+			assert_int_equal(f.type, values[i][0]);
+		}
+	}
+}
+
+static void words_are_collected_byte_by_byte(void **state)
+{
+	struct buffer data = { 0 };
+	struct framer f = { 0 };
+
+	(void)state;
+	encode(&data, "Client 123456789012345678901234567890123 x");
+	for (size_t i = 0; i < data.bytes; i++)
+		assert_int_equal(framer_scan(&f, &(struct text) { data.data + i, 1 }),
+				 i + 1 < data.bytes ? FRAMER_MORE : FRAMER_COMPLETE);
+	assert_int_equal(f.count, 3);
+	expect_text(framer_word(&f, 0), text_of("Client"));
+	expect_text(framer_word(&f, 1), text_of(""));
+	buffer_free(&data);
+}
+
+static void invalid_values_are_rejected(void **state)
+{
+	static const char *const values[] = {
+		"PING\r\n", "*\r\n",	"$1x\r\n",
+		"*1\n",	    "*1\rx",	"*--1\r\n",
+		"*1\r\n?",  "*1-1\r\n", "$9999999999999999999999\r\n"
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(values); i++) {
+		struct text input = text_of(values[i]);
+
+		assert_int_equal(framer_scan(&(struct framer) { 0 }, &input), FRAMER_BAD);
+	}
+}
+
+/* ---- dialog ---- */
+
+static void client_sends(struct dialog *d, const char *commands)
+{
+	struct buffer input = { 0 };
+
+	encode(&input, commands);
+	assert_int_equal(dialog_input(d, &input, 0), 0);
+	buffer_free(&input);
+}
+
+static size_t early_bytes(struct dialog *d, const char *output)
+{
+	uint8_t data[128];
+
+	memcpy(data, output, strlen(output) + 1);
+	return dialog_output(d, data, strlen(output));
+}
+
+static void only_replies_to_blocking_pops_are_early(void **state)
+{
+	static const struct {
+		const char *commands, *output, *early;
+	} cases[] = {
+		{ "BRPOP q 0", POPPED, POPPED },
+		{ "blpop q 0;BZPOPMIN z 1;LPUSH q x", POPPED "*-1\r\n:1\r\n", POPPED "*-1\r\n" },
+		{ "LPUSH q x;BRPOP q 0", ":1\r\n" POPPED, "" },
+		{ "RPOP q", "$3\r\njob\r\n", "" },
+		{ "BLMOVE a b LEFT RIGHT 0", "$3\r\njob\r\n", "" },
+		{ "BRPOP q 0", ">2\r\n+invalidate\r\n_\r\n" POPPED, "" },
+		{ "MULTI;BRPOP q 0;EXEC", "+OK\r\n+QUEUED\r\n*1\r\n" POPPED, "" },
+		{ "BRPOP q 0;SUBSCRIBE c", POPPED "*3\r\n+subscribe\r\n+c\r\n:1\r\n", POPPED },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct dialog_shared shared = { .early_pops = true };
+		struct dialog d = { .shared = &shared };
+
+		client_sends(&d, cases[i].commands);
+		assert_int_equal(early_bytes(&d, cases[i].output), strlen(cases[i].early));
+		assert_int_equal(shared.pops, 0);
+		dialog_free(&d);
+	}
+}
+
+static void held_pops_are_not_early(void **state)
+{
+	struct dialog_shared shared = { 0 };
+	struct dialog d = { .shared = &shared };
+
+	(void)state;
+	client_sends(&d, "BRPOP q 0");
+	assert_false(dialog_is_complete(&d));
+	assert_int_equal(early_bytes(&d, POPPED), 0);
+	assert_true(dialog_is_complete(&d));
+}
+
+/* Each prefix yields a number of replies other than its number of commands. */
+static void a_write_is_not_mistaken_for_a_pop(void **state)
+{
+	static const struct {
+		const char *commands, *output;
+	} cases[] = {
+		{ "SUBSCRIBE a b;RESET", "*1\r\n+a\r\n*1\r\n+b\r\n+RESET\r\n" },
+		{ "punsubscribe a b", "*1\r\n+a\r\n*1\r\n+b\r\n" },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct dialog_shared shared = { .early_pops = true };
+		struct dialog d = { .shared = &shared };
+
+		client_sends(&d, cases[i].commands);
+		client_sends(&d, "LPUSH q x;BRPOP r 0");
+		early_bytes(&d, cases[i].output);
+		assert_int_equal(early_bytes(&d, ":1\r\n"), 0);
+		dialog_free(&d);
+	}
+	struct dialog_shared shared = { .early_pops = true };
+	struct dialog d = { .shared = &shared };
+
+	client_sends(&d, "CLIENT REPLY SKIP;PING;PING;BRPOP r 0;LPUSH q x;LPUSH q y");
+	early_bytes(&d, "+PONG\r\n*-1\r\n:1\r\n");
+	assert_int_equal(early_bytes(&d, ":2\r\n"), 0);
+	dialog_free(&d);
+}
+
+static void inline_and_empty_commands_are_counted_safely(void **state)
+{
+	struct dialog_shared shared = { .early_pops = true };
+	struct dialog d = { .shared = &shared };
+	struct buffer input = { 0 };
+
+	(void)state;
+	buffer_add(&input, text_of("*0\r\n*-1\r\n"));
+	encode(&input, "BRPOP q 0;BRPOP q 0");
+	buffer_add(&input, text_of("LPUSH q x\r\n"));
+	encode(&input, "BRPOP q 0");
+	assert_int_equal(dialog_input(&d, &input, 0), 0);
+	assert_int_equal(shared.pops, 2);
+	assert_int_equal(early_bytes(&d, POPPED), strlen(POPPED));
+	assert_int_equal(early_bytes(&d, "*2\r\n$1"), 6);
+	assert_int_equal(shared.pops, 1);
+	dialog_free(&d);
+	assert_int_equal(shared.pops, 0);
+	buffer_free(&input);
+}
+
+static void wait_is_rewritten_however_it_is_split(void **state)
+{
+	struct buffer whole = { 0 };
+
+	(void)state;
+	encode(&whole, "INCR a;wait 2 1000;WAIT 12 0;INCR a");
+	for (size_t cut = 0; cut < whole.bytes; cut++) {
+		struct dialog_shared shared = { .replicas = 2 };
+		struct dialog d = { .shared = &shared };
+		struct buffer input = { 0 }, forwarded = { 0 };
+		uint8_t output[] = ":1\r\n:1\r\n:1\r\n:1\r\n";
+		size_t first = cut % sizeof(output);
+
+		buffer_add(&input, (struct text) { whole.data, cut });
+		size_t kept = dialog_input(&d, &input, 0);
+
+		buffer_add(&forwarded, (struct text) { input.data, cut - kept });
+		input.bytes = 0;
+		buffer_add(&input, text_from(buffer_text(&whole), cut - kept));
+		assert_int_equal(dialog_input(&d, &input, kept), 0);
+		buffer_add(&forwarded, buffer_text(&input));
+		expect_commands(buffer_text(&forwarded), "INCR a;wait 0 1000;WAIT 12 0;INCR a");
+		assert_int_equal(dialog_output(&d, output, first), 0);
+		assert_int_equal(dialog_output(&d, output + first, sizeof(output) - 1 - first), 0);
+		assert_string_equal(output, ":1\r\n:2\r\n:1\r\n:1\r\n");
+		dialog_free(&d);
+		buffer_free(&input);
+		buffer_free(&forwarded);
+	}
+	buffer_free(&whole);
+}
+
+static void an_invalid_length_reaches_the_server(void **state)
+{
+	static const char *const starts[] = {
+		"*3000000000\r\n",
+		"*3\r\n$3\r\nSET\r\n$1\r\nx\r\n$2000000000\r\n",
+		"*3\r\n$4\r\nWAIT\r\n$1\r\n2\r\n$2000000000\r\n",
+		"*3\r\n$-1\r\n",
+		"*3\r\n+WAIT\r\n",
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(starts); i++) {
+		struct dialog_shared shared = { 0 };
+		struct dialog d = { .shared = &shared };
+		struct buffer input = { 0 };
+
+		buffer_add(&input, text_of(starts[i]));
+		assert_int_equal(dialog_input(&d, &input, 0), 0);
+		dialog_free(&d);
+		buffer_free(&input);
+	}
+}
+
+/* ---- hold ---- */
+
+static uint64_t ready_after(struct hold *h, struct hold_queue *q, uint64_t committed,
+			    uint64_t confirmed)
+{
+	hold_advance(h, committed, confirmed);
+	hold_release(h, q, false);
+	return q->ready;
+}
+
+static void output_waits_for_a_later_barrier_the_commit_and_the_ticket(void **state)
+{
+	struct hold_queue q = { 0 };
+	struct hold h = { 0 };
+
+	(void)state;
+	assert_false(hold_start_round(&h));
+	hold_add(&h, &q, 5, 0);
+	assert_int_equal(ready_after(&h, &q, 1000, 1000), 0);
+	assert_true(hold_start_round(&h));
+	hold_add(&h, &q, 7, 0);
+	assert_false(hold_start_round(&h));
+	hold_answered(&h, 100, 3, false);
+	assert_int_equal(ready_after(&h, &q, 99, 3), 0);
+	assert_int_equal(ready_after(&h, &q, 100, 2), 0);
+	assert_int_equal(ready_after(&h, &q, 100, 3), 5);
+	assert_true(hold_start_round(&h));
+	hold_answered(&h, 100, 4, false);
+	assert_int_equal(ready_after(&h, &q, 100, 3), 5);
+	assert_int_equal(ready_after(&h, &q, 100, 4), 12);
+	assert_false(hold_start_round(&h));
+}
+
+static void early_output_does_not_pass_held_output(void **state)
+{
+	struct hold_queue q = { 0 };
+	struct hold h = { 0 };
+
+	(void)state;
+	hold_add(&h, &q, 4, 4);
+	assert_int_equal(q.ready, 4);
+	assert_false(hold_start_round(&h));
+	hold_add(&h, &q, 10, 3);
+	hold_add(&h, &q, 6, 6);
+	assert_int_equal(q.ready, 7);
+}
+
+static void merged_rounds_are_late_but_never_early(void **state)
+{
+	enum { ROUNDS = 3 * HOLD_ROUNDS_MAX };
+	struct hold_queue q = { 0 };
+	struct hold h = { 0 };
+
+	(void)state;
+	for (uint64_t i = 1; i <= ROUNDS; i++) {
+		hold_add(&h, &q, 1, 0);
+		assert_true(hold_start_round(&h));
+		hold_answered(&h, i, i, false);
+	}
+	for (uint64_t i = 1; i <= ROUNDS; i++)
+		assert_in_range(ready_after(&h, &q, i, i), 1, i);
+	assert_int_equal(q.ready, ROUNDS);
+}
+
+static void a_busy_server_releases_only_replies_after_a_quiet_stream(void **state)
+{
+	struct hold_queue client = { 0 }, subscriber = { 0 };
+	struct hold h = { 0 };
+
+	(void)state;
+	hold_add(&h, &client, 5, 0);
+	hold_add(&h, &subscriber, 5, 0);
+	assert_true(hold_start_round(&h));
+	assert_false(hold_busy(&h, 10));
+	assert_false(hold_busy(&h, 10));
+	assert_false(hold_busy(&h, 20));
+	assert_false(hold_busy(&h, 20));
+	assert_true(hold_busy(&h, 20));
+	hold_answered(&h, 20, 1, true);
+	assert_int_equal(ready_after(&h, &client, 20, 1), 5);
+	hold_release(&h, &subscriber, true);
+	assert_int_equal(subscriber.ready, 0);
+	hold_request(&h);
+	assert_true(hold_start_round(&h));
+	assert_false(hold_busy(&h, 20));
+	hold_answered(&h, 30, 2, false);
+	hold_advance(&h, 30, 2);
+	hold_release(&h, &subscriber, true);
+	assert_int_equal(subscriber.ready, 5);
+}
+
+/* ---- changes ---- */
+
+static void server_streams(struct changes *c, const char *commands)
+{
+	struct buffer data = { 0 };
+
+	encode(&data, commands);
+	assert_true(changes_add(c, buffer_text(&data)));
+	buffer_free(&data);
+}
+
+static void expect_record(struct changes *c, const char *commands)
+{
+	struct text record = changes_peek(c);
+
+	expect_commands(record, commands);
+	if (record.bytes > 0)
+		changes_take(c, record.bytes);
+}
+
+static void records_end_outside_commands_and_transactions(void **state)
+{
+	struct changes c;
+
+	(void)state;
+	changes_init(&c, 1000);
+	server_streams(&c, "SET multi exec;MULTI;DEL exec");
+	assert_true(changes_add(&c, text_of("*1\r\n$4\r\nEXE")));
+	changes_gate(&c, false);
+	expect_record(&c, "SET multi exec");
+	expect_record(&c, "");
+	assert_true(changes_add(&c, text_of("C\r\n*2\r\n$3\r\nDEL\r\n")));
+	changes_gate(&c, false);
+	expect_record(&c, "MULTI;DEL exec;EXEC");
+	assert_int_equal(c.received - c.taken, strlen("*2\r\n$3\r\nDEL\r\n"));
+	assert_false(changes_add(&c, text_of("PING\r\n")));
+	changes_free(&c);
+}
+
+static void a_backlog_becomes_records_of_bounded_size(void **state)
+{
+	const size_t command = strlen("*2\r\n$4\r\nINCR\r\n$1\r\na\r\n");
+	struct changes c;
+
+	(void)state;
+	changes_init(&c, 7);
+	while (c.received < 3 * CHANGES_RECORD_BYTES)
+		server_streams(&c, "INCR a");
+	changes_gate(&c, false);
+	for (struct text record; (record = changes_peek(&c)).bytes > 0;
+	     changes_take(&c, record.bytes)) {
+		assert_int_equal(record.bytes % command, 0);
+		assert_true(record.bytes < CHANGES_RECORD_BYTES + command);
+	}
+	assert_int_equal(c.taken, c.received);
+	changes_free(&c);
+}
+
+static void changes_wait_for_the_replies_to_pops(void **state)
+{
+	struct changes c;
+
+	(void)state;
+	changes_init(&c, 0);
+	server_streams(&c, "RPOP a");
+	assert_true(changes_gate(&c, true));
+	changes_barrier_sent(&c);
+	assert_false(changes_gate(&c, true));
+	expect_record(&c, "");
+	server_streams(&c, "RPOP b");
+	changes_barrier_answered(&c);
+	assert_true(changes_gate(&c, true));
+	expect_record(&c, "RPOP a");
+	assert_true(changes_gate(&c, false));
+	changes_barrier_sent(&c);
+	changes_barrier_answered(&c);
+	expect_record(&c, "RPOP b");
+	server_streams(&c, "DEL c");
+	assert_false(changes_gate(&c, false));
+	expect_record(&c, "DEL c");
+	changes_free(&c);
+}
+
+/* The server answers a barrier, streams a pop and dies, which closes the pop's connection. */
+static void a_pop_whose_server_died_is_not_appended(void **state)
+{
+	struct changes c;
+
+	(void)state;
+	changes_init(&c, 0);
+	changes_gate(&c, true);
+	changes_barrier_sent(&c);
+	server_streams(&c, "RPOP a");
+	changes_gate(&c, false);
+	changes_barrier_answered(&c);
+	assert_true(changes_gate(&c, false));
+	changes_barrier_sent(&c);
+	changes_gate(&c, false);
+	expect_record(&c, "");
+	changes_free(&c);
+}
+
+/* ---- users ---- */
+
+#define DENIALS	    " -config|set -future -migrate"
+#define DEFAULT_OFF "user default off\n"
+
+static void expect_change(bool needs_password, const char *before, const char *after,
+			  const char *commands)
+{
+	struct buffer known = { 0 }, administrative = { 0 }, out = { 0 }, names = { 0 };
+	struct users u = { .needs_password = needs_password };
+	struct text old = text_of(before ? before : ""), field;
+	size_t count = *commands != 0;
+
+	encode(&known, "get config config|get config|set future migrate slowlog|get");
+	encode(&administrative, "config|get config|set slowlog|get future");
+	assert_true(users_init(&u, buffer_text(&known), buffer_text(&administrative)));
+	users_change(&u, before ? &old : NULL, text_of(after), &out, &names);
+	expect_commands(buffer_text(&out), commands);
+	for (const char *at = commands; *at; at++)
+		count += *at == ';';
+	for (struct text rest = buffer_text(&names); buffer_take_field(&rest, &field);)
+		count--;
+	assert_int_equal(count, 0);
+	users_free(&u);
+	buffer_free(&known);
+	buffer_free(&administrative);
+	buffer_free(&out);
+	buffer_free(&names);
+}
+
+static void users_lose_dangerous_commands(void **state)
+{
+	(void)state;
+	expect_change(false, NULL, "", "ACL SETUSER default reset on nopass ~* &* +@all" DENIALS);
+	expect_change(true, NULL, "", "ACL SETUSER default reset");
+	expect_change(true, DEFAULT_OFF,
+		      DEFAULT_OFF "user a on #1 ~* %R~x &c &* -@all +GET +hexpire",
+		      "ACL SETUSER a reset on #1 ~* &* -@all +GET" DENIALS);
+	expect_change(false, "",
+		      "user a on #1 (+@all)\nuser a on #2\nuser cairn-host off\nnonsense",
+		      "ACL SETUSER a reset");
+	assert_false(
+		users_init(&(struct users) { 0 }, text_of("-ERR unknown\r\n"), text_of("*0\r\n")));
+}
+
+static void revoked_credentials_end_connections(void **state)
+{
+	(void)state;
+	expect_change(false, "user a on #1", "user a on #1", "");
+	expect_change(false, "user a on #1", "user a on #1 #2",
+		      "ACL SETUSER a reset on #1 #2" DENIALS);
+	expect_change(false, "user a on #1 #2", "user a on #2",
+		      "ACL SETUSER a reset on #2" DENIALS ";CLIENT KILL USER a");
+	expect_change(false, "user a on #1", "user a off #1",
+		      "ACL SETUSER a reset;CLIENT KILL USER a");
+	expect_change(false, "user a on #1", "", "ACL DELUSER a");
+	expect_change(false, "", "user default on #1",
+		      "ACL SETUSER default reset on #1" DENIALS ";CLIENT KILL USER default");
+	assert_true(users_have_password(text_of(DEFAULT_OFF "user a on #1")));
+	assert_false(users_have_password(text_of("user a off #1\nuser b on nopass")));
+}
+
+/* ---- the owner record ---- */
+
+static void owner_records_survive_encoding(void **state)
+{
+	struct hosted_owner decoded, owner = { 1,
+					       2,
+					       3,
+					       4,
+					       5,
+					       HOSTED_ROLE_OWNER,
+					       6,
+					       7,
+					       8,
+					       6390,
+					       6391,
+					       "valkey 9.1.0",
+					       "node0.example.com" };
+	uint8_t value[HOSTED_OWNER_BYTES], again[HOSTED_OWNER_BYTES];
+
+	(void)state;
+	hosted_owner_encode(&owner, value);
+	assert_true(hosted_owner_decode(value, sizeof(value), &decoded));
+	assert_string_equal(decoded.host, owner.host);
+	assert_int_equal(decoded.tls_port, 6391);
+	hosted_owner_encode(&decoded, again);
+	assert_memory_equal(value, again, sizeof(value));
+	assert_false(hosted_owner_decode(value, sizeof(value) - 1, &decoded));
+	memset(value + 48, 'x', sizeof(value) - 48);
+	assert_false(hosted_owner_decode(value, sizeof(value), &decoded));
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(values_end_exactly_however_they_are_split),
+		cmocka_unit_test(words_are_collected_byte_by_byte),
+		cmocka_unit_test(invalid_values_are_rejected),
+		cmocka_unit_test(only_replies_to_blocking_pops_are_early),
+		cmocka_unit_test(held_pops_are_not_early),
+		cmocka_unit_test(a_write_is_not_mistaken_for_a_pop),
+		cmocka_unit_test(inline_and_empty_commands_are_counted_safely),
+		cmocka_unit_test(wait_is_rewritten_however_it_is_split),
+		cmocka_unit_test(an_invalid_length_reaches_the_server),
+		cmocka_unit_test(output_waits_for_a_later_barrier_the_commit_and_the_ticket),
+		cmocka_unit_test(early_output_does_not_pass_held_output),
+		cmocka_unit_test(merged_rounds_are_late_but_never_early),
+		cmocka_unit_test(a_busy_server_releases_only_replies_after_a_quiet_stream),
+		cmocka_unit_test(records_end_outside_commands_and_transactions),
+		cmocka_unit_test(a_backlog_becomes_records_of_bounded_size),
+		cmocka_unit_test(changes_wait_for_the_replies_to_pops),
+		cmocka_unit_test(a_pop_whose_server_died_is_not_appended),
+		cmocka_unit_test(users_lose_dangerous_commands),
+		cmocka_unit_test(revoked_credentials_end_connections),
+		cmocka_unit_test(owner_records_survive_encoding),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
