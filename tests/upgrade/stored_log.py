@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""stored_log.py BUILD_DIR [--write]: a stored log whose cluster version is 0.4.0 opens with its
-keys and its version. --write replaces the stored log with one of this build."""
+"""stored_log.py BUILD_DIR [--write]: the stored logs of three nodes whose cluster version is 0.4.0
+open with their keys and their version. The logs include the records of the peers' marks. --write
+replaces the stored logs with those of this build."""
 import lzma
 import os
 import struct
@@ -13,9 +14,10 @@ from lab import ENGINE, Lab, expect, main  # noqa: E402
 
 FIXTURE = Path(__file__).parent / "fixtures" / f"raised-{ENGINE}.wal.xz"
 FEATURE_RAISED = 0x200
+NODES = 3
 
 
-class OneNode(Lab):
+class StoredLab(Lab):
     def recorded(self, args):
         """The stored log has its own history."""
         return list(map(str, args))
@@ -30,21 +32,28 @@ def cluster_id(log):
 
 
 def test(build, args):
-    with OneNode(build) as lab:
-        lab.up("--nodes", 1, "--wal-bytes", "8MiB")
-        log = next(Path(lab.dir).glob("node0/**/stream-0.wal"))
-        lab.ctl("kv", "put", "key", "stored" if args else "new", code=0)
+    with StoredLab(build) as lab:
+        lab.up("--nodes", NODES, "--wal-bytes", "8MiB")
+        nodes = [Path(lab.dir, f"node{n}") for n in range(NODES)]
+        logs = [node / "data" / "stream-0.wal" for node in nodes]
+        for _ in range(50 if args else 1):  # long enough for the nodes to log the marks
+            lab.ctl("kv", "put", "key", "stored" if args else "new", code=0)
         lab.ctl("lab", "kill", "all", code=0)
-        own = log.read_bytes()
+        own = b"".join(log.read_bytes() for log in logs)
         if args:
             FIXTURE.write_bytes(lzma.compress(own))
         stored = lzma.decompress(FIXTURE.read_bytes())
         expect(features(own) & features(stored) & FEATURE_RAISED, "the feature bit is not set")
-        for path in Path(lab.dir, "lab.json"), Path(lab.dir, "node0", "node.toml"):
+        for path in Path(lab.dir, "lab.json"), *(node / "node.toml" for node in nodes):
             path.write_text(path.read_text().replace(cluster_id(own), cluster_id(stored)))
-        log.write_bytes(stored)
+        size = len(stored) // NODES
+        for n, log in enumerate(logs):
+            log.write_bytes(stored[n * size:(n + 1) * size])
+            Path(lab.description()["control"][n]).with_name("dataplane.extents").unlink()
         lab.ctl("lab", "start", code=0)
-        expect(lab.ctl("kv", "get", "key", code=0).out == "stored\n", "the stored value")
+        lab.serving()
+        for n in range(NODES):
+            expect(lab.ctl("kv", "get", "key", "--node", n, code=0).out == "stored\n", "the value")
         version = lab.ctl("cluster", "info", "-o", "json", code=0).json()["cluster"]["version"]
         expect(version == "0.4.0", f"the cluster version is {version}")
 
