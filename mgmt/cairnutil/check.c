@@ -249,6 +249,7 @@ static json_t *report_json(const struct stream_report *r)
 	json_object_set_new(j, "joining", json_boolean(r->sb.flags & SUPERBLOCK_JOINING));
 	json_object_set_new(j, "witness", json_boolean(r->sb.flags & SUPERBLOCK_WITNESS));
 	json_object_set_new(j, "old_copy", json_boolean(r->sb.forgot));
+	json_object_set_new(j, "evidence", json_boolean(r->sb.features & FEATURE_EVIDENCE));
 	json_object_set_new(j, "recovery_begun", json_boolean(r->sb.features & FEATURE_BEGUN));
 	if (r->sb.before != 0)
 		json_object_set_new(j, "cluster_before", report_u64("x", r->sb.before));
@@ -349,6 +350,8 @@ static void print_report(const struct stream_report *r)
 	if (r->sb.forgot)
 		printf("  stale        a log was rolled back or replaced, and the node has not "
 		       "caught up\n");
+	if (r->sb.features & FEATURE_EVIDENCE)
+		printf("  evidence     holds writes that the cluster has lost (CAIRN-0178)\n");
 	printf("  log          %" PRIu64 " records in %" PRIu64 " of %" PRIu64 " bytes\n",
 	       r->records, r->bytes, r->sb.device_bytes - LOG_OFFSET);
 	print_service(r);

@@ -98,10 +98,17 @@ static const char *cell_text(const json_t *row, const char *column, char *buffer
 		return json_string_value(value);
 	if (json_is_boolean(value))
 		return json_is_true(value) ? "yes" : "no";
-	if (json_is_integer(value))
+	if (json_is_array(value)) {
+		size_t used = json_dumpb(value, buffer, bytes - 1, JSON_COMPACT | JSON_EMBED);
+
+		if (used == 0 || used >= bytes)
+			return used == 0 ? "-" : "...";
+		buffer[used] = 0;
+	} else if (json_is_integer(value)) {
 		snprintf(buffer, bytes, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
-	else
+	} else {
 		snprintf(buffer, bytes, "%.3f", json_number_value(value));
+	}
 	return buffer;
 }
 

@@ -193,7 +193,8 @@
 	  "start the missing nodes. To continue without them, and lose any writes that only "      \
 	  "their disks have, run: cairnctl cluster resume")                                        \
 	X(LOSSY_SINGLE_COPY, 177,                                                                  \
-	  "run 'cairnctl cluster copies 2', or set [cluster] lossy_disks = 0")                     \
+	  "set [cluster] lossy_disks = 0 or, with two or more data nodes, run 'cairnctl cluster "  \
+	  "copies 2'")                                                                             \
 	X(WRITES_LOST, 178,                                                                        \
 	  "start all nodes. If the alarm remains, export the writes from a copy of that node's "   \
 	  "logs, as in docs/operations/disaster-recovery.md#acknowledged-writes-were-lost. "       \

@@ -127,12 +127,23 @@ int cluster_copies(const struct ctl_call *call)
 int cluster_resume(const struct ctl_call *call)
 {
 	uint64_t started = clock_now_ms();
+	const json_t *cluster;
+	unsigned heard, voters;
 	json_t *answer;
 	int rc = ask_cluster(call, &answer);
 
 	if (rc)
 		return rc;
-	rc = change_confirm(call, answer, "writes that only the missing nodes have will be lost");
+	cluster = json_object_get(answer, CTL_FIELD_CLUSTER);
+	heard = (unsigned)ask_number(cluster, "voters_heard");
+	voters = (unsigned)ask_number(cluster, "voters");
+	if (heard <= voters / 2)
+		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0176", "start a majority of the voters",
+				 "cannot resume: only %u of %u voters are running", heard, voters);
+	if (!rc)
+		rc = change_confirm(call, answer,
+				    "if a disk has lost writes that only the missing nodes have, "
+				    "they stay lost");
 	if (!rc)
 		rc = ask_command(call, answer, "verb=resume");
 	json_decref(answer);

@@ -445,11 +445,18 @@ static bool is_changing(const struct cluster_look *look)
 	return false;
 }
 
+/* A node that has restarted does not yet know whether the raise in its log is committed. */
+static bool knows_version(const struct cluster_look *look)
+{
+	return cluster_known(look) && look->service->peer[look->service->node].version_logged <=
+					      membership_version(cluster_agreed(look));
+}
+
 uint8_t cluster_version_holders(const struct cluster_look *look)
 {
 	uint8_t nodes = 0;
 
-	if (!cluster_known(look) || membership_version(cluster_agreed(look)) >= RELEASE_CURRENT)
+	if (!knows_version(look) || membership_version(cluster_agreed(look)) >= RELEASE_CURRENT)
 		return 0;
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (cluster_agreed(look)->node[n].want != WANT_NONE &&
@@ -469,7 +476,7 @@ static void set_version(const struct cluster_look *look, json_t *o)
 		logged = (uint8_t)max_u32(logged, look->service->peer[n].version_logged);
 	}
 	set(o, "version",
-	    cluster_known(look)
+	    knows_version(look)
 		    ? json_string(release_name(membership_version(cluster_agreed(look))))
 		    : json_null());
 	set(o, "version_logged", version_json(logged));
@@ -502,6 +509,7 @@ json_t *cluster_json(const struct cluster_look *look)
 	set(o, "members", json_integer(raft_bits(m->members)));
 	set(o, "members_wanted", json_integer(raft_bits(expected(m))));
 	set(o, "copies_min", json_integer(m->copies_min));
+	set(o, "lossy_disks", json_integer((json_int_t)look->config->cluster_lossy_disks));
 	set(o, "unsafe_recoveries", json_integer(m->unsafe));
 	set(o, "changing", json_boolean(is_changing(look)));
 	set(o, "lease_ms", json_integer((json_int_t)(s->lease_left_ns / 1000000)));

@@ -198,7 +198,7 @@ static void tell_awaited(const struct cluster_look *look, const struct reasons *
 		 (unsigned long long)max_u64(CONFIG_SUSPECT_WAIT_MS,
 					     look->config->timers_recover_ms) / 1000);
 	tell(r, PROBLEM_AWAITING_NODES,
-	     "waiting for %s %s: %s stopped uncleanly and may have lost acknowledged writes",
+	     "waiting for %s %s: %s may have stopped uncleanly and lost acknowledged writes",
 	     node_names(look, look->service->awaited, awaited),
 	     look->config->cluster_lossy_disks ? "without a time limit (lossy_disks = 1)" : limit,
 	     node_names(look, look->service->suspects, suspects));

@@ -110,7 +110,12 @@ def lossy(lab):
 
     note("the operator ends the wait")
     reboot_all(lab)
-    start(lab, 0, 2)
+    start(lab, 0)
+    until(lambda: "only 1 of 3" in lab.ctl("cluster", "resume", "--yes", *lab.socket(0)).err, 30,
+          "resume needs a majority")
+    info = lab.ctl("cluster", "info", "-H", *lab.socket(0), code=0).out
+    expect("version_held_by\t-\n" in info and "0.3.0" not in info, f"no old version: {info}")
+    start(lab, 2)
     await_wait(lab, "without a time limit")
     lab.error("CAIRN-0606", 2, "cluster", "resume", *lab.socket(0), data="")
     lab.ctl("cluster", "resume", "--yes", *lab.socket(0), code=0)
