@@ -12,7 +12,9 @@ static void check_items(const struct txn_job *j)
 {
 	uint64_t read_bytes = 0;
 
-	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
+	for (uint32_t i = 0; i < j->count; i++) {
+		const struct txn_item *item = &j->items[i];
+
 		/* No key is locked without a record (T-OPEN-FIRST). */
 		must(j->id != 0 || item->lock == ITEM_FREE);
 		read_bytes += item->value.bytes;
