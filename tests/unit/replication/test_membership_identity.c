@@ -356,6 +356,20 @@ static void copies_of_the_first_days(void **state)
 	}
 }
 
+/* The node knows that its disk is stale, so it cannot be sure that it is still the only voter. */
+static void stale_only_voter_keeps_asking(void **state)
+{
+	struct rig *r = served(1, ENGINE_RAFT);
+
+	(void)state;
+	rig_kill(r, 0);
+	r->node[0].forgot = true;
+	rig_start(r, 0);
+	rig_run(r, 3 * SECOND);
+	assert_int_equal(self(r, 0), LIFE_ASKS);
+	rig_destroy(r);
+}
+
 /*
  * After a restart, the log does not show that the addition was committed. The cluster may have
  * grown since, so the only voter must wait longer than the detection time for the new node.
@@ -824,6 +838,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(restarts_are_no_copies),
 		cmocka_unit_test(only_voter_waits_for_a_node_that_it_was_adding),
+		cmocka_unit_test(stale_only_voter_keeps_asking),
 		cmocka_unit_test(incarnation_was_used),
 		cmocka_unit_test(last_life_went_on),
 		cmocka_unit_test(all_restart_with_a_copy),

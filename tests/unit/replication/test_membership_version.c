@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "replication/membership/membership_priv.h"
 #include "replication/membership/version.h"
 #include "tests/unit/replication/membership_rig.h"
 
@@ -143,12 +144,61 @@ static void old_node_learns_of_its_removal(void **state)
 	rig_destroy(r);
 }
 
+/* The absent node last announced the current release, but may have been downgraded since. */
+static void raise_waits_for_an_absent_node(void **state)
+{
+	struct rig *r = start_old_cluster(ENGINE_RAFT);
+	struct membership_command lead = { .verb = VERB_TRANSFER, .node = 0 };
+
+	(void)state;
+	for (uint8_t n = 0; n < 2; n++) {
+		upgrade(r, n);
+		rig_run(r, 3 * SECOND);
+	}
+	assert_int_equal(rig_command(r, 0, lead), COMMAND_DONE);
+	rig_run(r, SECOND);
+	rig_kill(r, 1);
+	rig_run(r, SECOND);
+	upgrade(r, 2);
+	rig_run(r, 3 * SECOND);
+	assert_int_equal(rig_leader(r), 0);
+	assert_int_equal(r->node[0].service->peer[1].release, RELEASE_CURRENT);
+	assert_int_equal(logged(r, 0), RELEASE_0_3_0);
+	rig_start(r, 1);
+	assert_true(rig_until(r, leader_logged_raise, 0, 5 * SECOND));
+	rig_destroy(r);
+}
+
+static void outdated_node_is_not_considered_alive(void **state)
+{
+	struct rig *r = start_old_cluster(ENGINE_HERMES);
+
+	(void)state;
+	for (uint8_t n = 0; n < 3; n++) {
+		upgrade(r, n);
+		rig_run(r, 3 * SECOND);
+	}
+	assert_int_equal(membership_version(rig_newest(r)), RELEASE_CURRENT);
+	rig_kill(r, 2);
+	assert_true(rig_until(r, rig_members, 0x3, 5 * SECOND));
+	rig_run(r, SECOND);
+	start_as(r, 2, RELEASE_0_3_0);
+	rig_run(r, 3 * SECOND);
+	assert_true(version_refuses(r->node[0].service, 2));
+	assert_false(watch_alive(r->node[0].service, 2));
+	assert_int_equal(membership_self(r->node[2].service), LIFE_ASKS);
+	assert_true(rig_members(r, 0x3));
+	rig_destroy(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(old_leader_truncates_an_uncommitted_raise),
 		cmocka_unit_test(old_follower_never_receives_the_raise),
 		cmocka_unit_test(old_node_learns_of_its_removal),
+		cmocka_unit_test(raise_waits_for_an_absent_node),
+		cmocka_unit_test(outdated_node_is_not_considered_alive),
 	};
 
 	return cmocka_run_group_tests_name("membership_version", tests, NULL, NULL);
