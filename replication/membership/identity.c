@@ -454,10 +454,10 @@ static bool has_blocking_consent(const struct membership *m, const struct raft_c
 }
 
 /*
- * vouched: by the newest voters that it was told of. It knows nothing against itself. Those that
- * have just started know little of others: then all who might know more get their time, from the
- * first answer on, for ways between nodes open late. A disk that knows no voters may be a copy of
- * before it joined: only somebody who knows them can tell.
+ * Returns whether the newest known voters have accepted this disk. Voters that have just started
+ * know little about their peers, so the node then waits for further answers, counted from the first
+ * one, because paths may open late. A disk that names no voters may be a copy from before the node
+ * joined, so the node needs an answer from a peer that knows the voters.
  */
 static bool vouched(const struct membership *m)
 {

@@ -21,7 +21,7 @@ enum membership_want {
 /* Release a5a34e5 passes these on, and makes nothing of them. */
 #define MEMBER_UNCOUNTED   0x10u /* was no member yet: copies_min does not reckon with it */
 #define MEMBER_COPIES_KEPT 0x20u /* at all nodes: copies_min was chosen, and does not follow */
-#define MEMBER_LATE	   0x40u /* with LEFT_OUT: for want of processor time (stall.h) */
+#define MEMBER_LATE	   0x40u /* with LEFT_OUT: the node lacked CPU time (stall.h) */
 
 struct membership_node {
 	uint8_t want;	  /* enum membership_want */

@@ -40,7 +40,7 @@ struct ballast_slot {
 
 struct sim_ballast {
 	struct rng rng;
-	uint32_t first;			   /* keys that somebody has begun with */
+	uint32_t first;			   /* keys whose first write has started */
 	uint32_t again;			   /* writes of keys that have been written before */
 	uint32_t active;		   /* slots with a key */
 	uint64_t burst_ns;		   /* the next one does not begin before */
