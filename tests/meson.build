@@ -286,7 +286,7 @@ unit_tests = [
   {'name': 'redis_random', 'deps': redis_rig_dep},
   {'name': 'redis_scripts', 'deps': redis_rig_dep},
   {'name': 'host', 'deps': host_dep},
-  {'name': 'redis_transfer', 'sources': files('../mgmt/redis/server/batch_io.c'),
+  {'name': 'redis_transfer', 'sources': files('../mgmt/redis/net/batch_io.c'),
     'deps': [mgmt_dep, liburing_dep]},
   {'name': 'notify', 'deps': cairnd_dep},
   {'name': 'log_sync', 'deps': cairnd_dep},

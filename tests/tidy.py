@@ -46,7 +46,8 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "redis/resp": [], "redis/data": ["redis/resp"], "redis/store": ["redis/data"],
                    "redis/script": ["redis/resp"],
                    "redis/gateway": ["hosted", "redis/store", "redis/script"],
-                   "redis/server": ["redis/gateway"],
+                   "redis/net": ["common", "redis/resp"],
+                   "redis/server": ["redis/gateway", "redis/net"],
                    "hosted/host": ["hosted", "redis/server"],
                    "kv": ["formats", "lab"], "backup": ["hosted", "kv"],
                    "import/redis": ["kv", "redis/store"], "import": ["import/redis"],
@@ -82,7 +83,7 @@ SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
                        for part in ("bond", "dpdk", "flow", "pool", "probe", "queue", "setup",
                                     "udp", "wake")]
               + ["tests/unit/dataplane/test_netdev_flow.c"],
-              "liburing.h": ["storage/blockdev_file.c", "mgmt/redis/server/batch_io.c"]}
+              "liburing.h": ["storage/blockdev_file.c", "mgmt/redis/net/batch_io.c"]}
 LINE_MAX = 100
 FUNCTION, FUNCTION_EXCEPTION, EXCEPTIONS_MAX = (50, 70), 120, 6
 SOURCE, HEADER = (600, 1000), (300, 500)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 subdir('data')
 subdir('gateway')
+subdir('net')
 subdir('resp')
 subdir('script')
 subdir('server')

@@ -7,7 +7,7 @@
 #define CAIRN_MGMT_HOSTED_HOST_CLUSTER_H
 
 #include "dataplane/client/include/cairn.h"
-#include "mgmt/hosted/host/socket.h"
+#include "mgmt/redis/net/socket.h"
 #include "mgmt/redis/resp/buffer.h"
 #include "mgmt/redis/server/local_node.h"
 

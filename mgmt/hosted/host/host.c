@@ -14,7 +14,7 @@
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
 #include "mgmt/os/clock.h"
-#include "mgmt/redis/server/batch_io.h"
+#include "mgmt/redis/net/batch_io.h"
 #include "mgmt/redis/server/sandbox.h"
 
 #define TICK_NS	      (50 * HOST_MS)

@@ -4,7 +4,7 @@
 #define CAIRN_MGMT_HOSTED_HOST_LINK_H
 
 #include "mgmt/hosted/host/framer.h"
-#include "mgmt/hosted/host/socket.h"
+#include "mgmt/redis/net/socket.h"
 #include "mgmt/redis/resp/buffer.h"
 
 struct link {

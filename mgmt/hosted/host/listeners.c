@@ -18,10 +18,7 @@ void listeners_init(struct listeners *l, const struct config *config)
 {
 	for (size_t kind = 0; kind < LISTENERS_KINDS; kind++)
 		l->socket[kind].fd = -1;
-	/* tls_reload() does nothing for a configuration without a TLS port. */
-	l->tls_config = *config;
-	l->tls_config.redis_tls_listen.port = config->redis_tls_cert[0] != 0;
-	l->tls.config = &l->tls_config;
+	l->tls.config = config;
 	tls_reload(&l->tls); /* while the process may still read other users' files */
 }
 

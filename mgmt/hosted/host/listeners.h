@@ -6,8 +6,8 @@
 #ifndef CAIRN_MGMT_HOSTED_HOST_LISTENERS_H
 #define CAIRN_MGMT_HOSTED_HOST_LISTENERS_H
 
-#include "mgmt/hosted/host/socket.h"
-#include "mgmt/redis/server/tls.h"
+#include "mgmt/redis/net/socket.h"
+#include "mgmt/redis/net/tls.h"
 
 struct host;
 
@@ -21,7 +21,6 @@ struct listeners {
 	uint64_t failing_ns; /* since when no port could be opened, or 0 */
 	uint64_t reload_ns;
 	struct tls tls;
-	struct config tls_config;
 };
 
 void listeners_init(struct listeners *l, const struct config *config);

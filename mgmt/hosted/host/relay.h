@@ -9,11 +9,10 @@
 #ifndef CAIRN_MGMT_HOSTED_HOST_RELAY_H
 #define CAIRN_MGMT_HOSTED_HOST_RELAY_H
 
-#include <openssl/ssl.h>
-
 #include "mgmt/hosted/host/child.h"
 #include "mgmt/hosted/host/dialog.h"
 #include "mgmt/hosted/host/hold.h"
+#include "mgmt/redis/net/stream.h"
 
 enum relay_mode {
 	RELAY_SERVING,
@@ -30,12 +29,13 @@ struct relay {
 	enum relay_mode mode;
 	uint64_t now_ns;
 	uint64_t admitted; /* the caller's changes.admitted; set it before relay_step() */
-	struct list all, holding, handshakes;
+	struct list all, holding;
 	struct list delivering; /* with an early reply that is partly sent, oldest first */
 	struct list ready;	/* relay_step() has work; pass this list to socket_poll() */
 	struct list parked;	/* examined again at the next tick */
-	uint64_t count, count_max, handshake_count;
+	uint64_t count, count_max;
 	uint64_t accepted, rejected, bytes_in, bytes_out;
+	struct stream_handshakes handshakes;
 	uint8_t *buffers;
 };
 

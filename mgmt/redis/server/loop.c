@@ -8,13 +8,12 @@
 #include <time.h>
 
 #include "mgmt/os/clock.h"
-#include "mgmt/redis/server/stream.h"
 
 #define EVENTS_MAX 256
 
 _Static_assert(CONFIG_REDIS_THREADS_MAX == BACKEND_THREADS_MAX, "each thread has a loop");
 
-enum { WAKEUP = LOOP_CALLER_TAGS, FIRST_HANDLE, FIRST_STREAM = FIRST_HANDLE + CLUSTER_HANDLES };
+enum { WAKEUP = LOOP_CALLER_TAGS, FIRST_HANDLE, FIRST_SOCKET = FIRST_HANDLE + CLUSTER_HANDLES };
 
 void loop_watch(const struct loop *l, int fd, uint32_t events, uint64_t tag)
 {
@@ -29,53 +28,14 @@ static void read_clocks(struct alarms *alarms)
 	alarms->unix_us = (int64_t)(clock_unix_ns() / 1000);
 }
 
-/* Read from or write to every notified connection that is ready, in batches. */
-static void move_bytes(struct gateway *g, bool (*can)(const struct stream *s),
-		       void (*move)(struct stream *const *streams, uint32_t count))
-{
-	struct stream *streams[TRANSFERS_MAX];
-	uint32_t count = 0;
-
-	LIST_FOREACH (link, &g->notified) {
-		streams[count] = CONTAINER(link, struct connection, notified)->owner;
-		count += can(streams[count]);
-		if (count == TRANSFERS_MAX) {
-			move(streams, count);
-			count = 0;
-		}
-	}
-	move(streams, count);
-}
-
-/* Close finished connections. Those with more to read or write stay on the list. */
-static void reap_notified(struct gateway *g)
-{
-	struct list notified, *link;
-
-	list_init(&notified);
-	list_join(&notified, &g->notified);
-	while ((link = list_take(&notified))) {
-		struct connection *c = CONTAINER(link, struct connection, notified);
-
-		if (connection_is_over(c))
-			stream_close(c->owner);
-		else if (stream_can_read(c->owner) || stream_can_write(c->owner))
-			list_add(&g->notified, &c->notified);
-	}
-}
-
 static uint32_t take_event(struct loop *l, const struct epoll_event *event)
 {
 	uint64_t tag = event->data.u64;
 
-	if (tag >= FIRST_STREAM) {
-		struct stream *stream = event->data.ptr;
-
-		stream_note(stream, event->events);
-		list_add(&l->gateway.notified, &stream->connection->notified);
-	} else if (tag >= FIRST_HANDLE) {
+	if (tag >= FIRST_SOCKET)
+		socket_record(event->data.ptr, event->events, &l->gateway.notified);
+	else if (tag >= FIRST_HANDLE)
 		l->backend.readable[tag - FIRST_HANDLE] = true;
-	}
 	return tag < LOOP_CALLER_TAGS ? 1u << tag : 0;
 }
 
@@ -115,12 +75,11 @@ uint32_t loop_iterate(struct loop *l, uint64_t limit_ns)
 	read_clocks(&g->alarms);
 	for (int i = 0; i < count; i++)
 		tags |= take_event(l, &events[i]);
-	move_bytes(g, stream_can_read, stream_read);
+	clients_read(&l->clients);
 	cluster_receive(&l->backend);
 	gateway_run(g);
 	cluster_send(&l->backend, count > 0);
-	move_bytes(g, stream_can_write, stream_write);
-	reap_notified(g);
+	clients_write(&l->clients);
 	gateway_evict(g);
 	return tags;
 }
@@ -152,7 +111,6 @@ static void *run_thread(void *argument)
 	struct loop *l = argument;
 
 	batch_io_open();
-	stream_init_thread();
 	lock_shared(l->all);
 	for (;;)
 		loop_iterate(l, UINT64_MAX);
@@ -184,6 +142,7 @@ int loop_open_all(struct loops *all, const struct config *config, const struct s
 		l->gateway.settings = *settings;
 		read_clocks(&l->gateway.alarms);
 		gateway_init(&l->gateway, &l->backend, seed);
+		clients_init(&l->clients, &l->gateway, l->poll, (uint32_t)config->redis_threads);
 		group_join(&all->group, &l->gateway);
 	}
 	return 0;
@@ -192,7 +151,6 @@ int loop_open_all(struct loops *all, const struct config *config, const struct s
 int loop_start_all(struct loops *all, struct redis_report_region *reports, struct problem *p)
 {
 	command_named(text_of("")); /* builds the index that the threads share */
-	stream_init_thread();
 	lock_shared(all);
 	for (uint32_t i = 0; i < all->group.count; i++) {
 		struct loop *l = &all->loop[i];

@@ -11,6 +11,7 @@
 
 #include <pthread.h>
 
+#include "mgmt/redis/server/client.h"
 #include "mgmt/redis/server/cluster.h"
 #include "mgmt/redis/server/report.h"
 
@@ -20,6 +21,7 @@
 struct loop {
 	_Alignas(THREAD_LINE_BYTES) struct gateway gateway;
 	struct backend backend;
+	struct clients clients;
 	struct reporter reporter;
 	struct loops *all;
 	int poll, wakeup;

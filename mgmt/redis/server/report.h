@@ -5,8 +5,8 @@
 
 #include "mgmt/common/redis_report.h"
 #include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/net/tls.h"
 #include "mgmt/redis/server/listener.h"
-#include "mgmt/redis/server/tls.h"
 
 struct reporter {
 	struct redis_report_slot *slot;

@@ -16,11 +16,10 @@
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
 #include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/net/tls.h"
 #include "mgmt/redis/server/listener.h"
 #include "mgmt/redis/server/loop.h"
 #include "mgmt/redis/server/sandbox.h"
-#include "mgmt/redis/server/stream.h"
-#include "mgmt/redis/server/tls.h"
 
 #define ACCEPTS_MAX  32u  /* per loop iteration, so that existing clients are not starved */
 #define OWN_FILES    128u /* descriptors per thread for uses other than connections */
@@ -138,8 +137,6 @@ static void update_listeners(struct server *s)
 
 static void accept_some(struct server *s, const struct listener *l)
 {
-	static const char full[] = "-ERR max number of clients reached\r\n";
-
 	group_lock(s->gateway);
 	for (uint32_t i = 0; i < ACCEPTS_MAX && l->fd >= 0; i++) {
 		int fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
@@ -149,16 +146,11 @@ static void accept_some(struct server *s, const struct listener *l)
 		/* Operators get a few extra connections, to diagnose why the limit was reached. */
 		struct gateway *g = group_admit(s->gateway, l->kind == LISTENER_OPERATOR ? 4 : 0);
 
-		if (!g) {
-			(void)send(fd, full, sizeof(full) - 1, MSG_NOSIGNAL);
-			close(fd);
-			continue;
-		}
-		struct stream *stream = stream_open(
-			g, fd, l->kind == LISTENER_TLS ? s->tls.context : NULL, l->origin);
-
-		loop_watch(CONTAINER(g, struct loop, gateway), fd,
-			   EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, (uintptr_t)stream);
+		if (g)
+			clients_accept(&CONTAINER(g, struct loop, gateway)->clients, fd,
+				       l->kind == LISTENER_TLS ? s->tls.context : NULL, l->origin);
+		else
+			stream_refuse(fd);
 	}
 	group_unlock(s->gateway);
 }

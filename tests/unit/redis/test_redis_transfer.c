@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/redis/server/batch_io.h"
+#include "mgmt/redis/net/batch_io.h"
 
 /* What the other end of socket i does: i % PEERS. */
 enum peer { SPEAKS, IS_STUCK, HAS_LEFT, PEERS };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/redis/server/tls.h"
+#include "mgmt/redis/net/tls.h"
 
 #include <openssl/err.h>
 #include <sys/stat.h>
@@ -109,7 +109,7 @@ void tls_reload(struct tls *t)
 	int64_t now = time(NULL);
 	bool retry = t->retry_at != 0 && now >= t->retry_at;
 
-	if (c->redis_tls_listen.port == 0 || (stamp == t->stamp && !retry))
+	if (c->redis_tls_cert[0] == 0 || (stamp == t->stamp && !retry))
 		return;
 	SSL_CTX *context = SSL_CTX_new(TLS_server_method());
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tls.h: the gateway's TLS certificate, which is reloaded when its files change. */
-#ifndef CAIRN_MGMT_REDIS_SERVER_TLS_H
-#define CAIRN_MGMT_REDIS_SERVER_TLS_H
+/* tls.h: the server's TLS certificate, which is reloaded when its files change. */
+#ifndef CAIRN_MGMT_REDIS_NET_TLS_H
+#define CAIRN_MGMT_REDIS_NET_TLS_H
 
 #include <openssl/ssl.h>
 #include <stdbool.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/hosted/host/socket.h"
+#include "mgmt/redis/net/socket.h"
 
 #include <errno.h>
 #include <sys/epoll.h>
@@ -34,7 +34,7 @@ void socket_close(struct socket *s)
 	*s = (struct socket) { .fd = -1 };
 }
 
-static void record(struct socket *s, uint32_t events, struct list *ready)
+void socket_record(struct socket *s, uint32_t events, struct list *ready)
 {
 	s->hung_up |= (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
 	s->readable |= (events & EPOLLIN) || s->hung_up;
@@ -55,7 +55,7 @@ void socket_poll(int poll, uint64_t timeout_ns, struct list *ready)
 	int count = epoll_wait(poll, events, EVENTS_MAX, timeout_ms);
 
 	for (int i = 0; i < count; i++)
-		record(events[i].data.ptr, events[i].events, ready);
+		socket_record(events[i].data.ptr, events[i].events, ready);
 }
 
 bool socket_is_transient(ssize_t result)

@@ -3,8 +3,8 @@
  * batch_io.h: recv() or send() on many sockets with one io_uring call, or with one system call each
  * if io_uring is unavailable. Nothing blocks, and the kernel retains no buffer afterwards.
  */
-#ifndef CAIRN_MGMT_REDIS_SERVER_BATCH_IO_H
-#define CAIRN_MGMT_REDIS_SERVER_BATCH_IO_H
+#ifndef CAIRN_MGMT_REDIS_NET_BATCH_IO_H
+#define CAIRN_MGMT_REDIS_NET_BATCH_IO_H
 
 #include <stdbool.h>
 #include <stdint.h>

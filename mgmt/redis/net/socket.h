@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* socket.h: a non-blocking descriptor in the host's epoll set, and what is known of its readiness.
- */
-#ifndef CAIRN_MGMT_HOSTED_HOST_SOCKET_H
-#define CAIRN_MGMT_HOSTED_HOST_SOCKET_H
+/* socket.h: a non-blocking descriptor in an epoll set, and what is known of its readiness. */
+#ifndef CAIRN_MGMT_REDIS_NET_SOCKET_H
+#define CAIRN_MGMT_REDIS_NET_SOCKET_H
 
 #include <sys/types.h>
 
@@ -25,6 +24,9 @@ void socket_watch(struct socket *s, int poll, int fd);
 
 /* Wait for events, and record them. */
 void socket_poll(int poll, uint64_t timeout_ns, struct list *ready);
+
+/* For a caller with its own epoll_wait(). An event's `data.ptr` is the socket. */
+void socket_record(struct socket *s, uint32_t events, struct list *ready);
 
 /* Record the result of a transfer of up to `bytes`, which is a byte count or a negative errno. */
 void socket_received(struct socket *s, ssize_t result, size_t bytes);

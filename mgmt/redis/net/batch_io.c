@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/redis/server/batch_io.h"
+#include "mgmt/redis/net/batch_io.h"
 
 #include <errno.h>
 #include <liburing.h>

@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+redis_shared_sources += files('batch_io.c', 'socket.c', 'stream.c', 'tls.c')
