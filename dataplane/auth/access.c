@@ -135,6 +135,28 @@ static uint32_t rights_granted(const struct keyring *k, const struct keyring_ide
 	}
 }
 
+/*
+ * The owner of a lease needs no rule to revoke it or to withdraw from a lock. Reading a waiter
+ * record does need one, so that a holder whose rule is revoked loses the lock.
+ */
+static bool cleans_up_lease(const struct keyring_identity *client, const struct wire_message *m)
+{
+	uint8_t record = lease_record_of(m->key, m->key_bytes);
+	struct edit edit;
+
+	if (record == LEASE_RECORD_NONE || !owns_lease(client, m))
+		return false;
+	if (m->type == WIRE_GET)
+		return record == LEASE_RECORD_LIST;
+	if (!wire_is_edit(m->type) || edit_needs(m) != KEYRING_WRITE)
+		return false;
+	edit = edit_of(m);
+	if (record == LEASE_RECORD_LIST) /* a touch, which notifies the expirer */
+		return edit.change == EDIT_NONE && edit.timing == EDIT_KEEP;
+	return edit.change == EDIT_DELETE &&
+	       (record == LEASE_RECORD_TIMER || record == LEASE_RECORD_WAITER);
+}
+
 /* A record has no prefix to check. Its writes take effect only under the owner's write locks. */
 static bool allows_txn_step(const struct keyring *k, const struct keyring_identity *client,
 			    const struct wire_message *m, enum lock_access access)
@@ -190,5 +212,6 @@ bool access_allows(const struct keyring *k, const struct keyring_identity *clien
 	if (access != LOCK_ACCESS_NONE)
 		return lock_owner(id) == client->credential.principal &&
 		       allows_txn_step(k, client, m, access);
-	return (rights_needed(m) & ~rights_granted(k, client, scope_of(m))) == 0;
+	return (rights_needed(m) & ~rights_granted(k, client, scope_of(m))) == 0 ||
+	       cleans_up_lease(client, m);
 }

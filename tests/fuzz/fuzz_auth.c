@@ -7,6 +7,7 @@
 
 #include "dataplane/auth/access.h"
 #include "dataplane/auth/guard.h"
+#include "replication/core/expiry/lease_record.h"
 #include "tests/fuzz/fuzz.h"
 
 static void parse_files(const char *text, size_t bytes)
@@ -62,7 +63,7 @@ static enum guard_verdict receive(struct guard *g, uint8_t *frame, uint32_t byte
 	return verdict;
 }
 
-/* A client without rules may send nothing that names a key. */
+/* A client without rules may send nothing that names a key, except to end its own leases. */
 static void check_requests(const struct keyring *keys, const uint8_t *frame, uint32_t bytes)
 {
 	static const struct keyring_identity nobody = { .credential.principal = 1 };
@@ -70,7 +71,8 @@ static void check_requests(const struct keyring *keys, const uint8_t *frame, uin
 	struct wire_message m;
 
 	while (at < bytes && wire_message_decode(frame, bytes, WIRE_REQUEST, &at, &m) == WIRE_OK)
-		must(!access_allows(keys, &nobody, &m) || !wire_is_operation(m.type));
+		must(!access_allows(keys, &nobody, &m) || !wire_is_operation(m.type) ||
+		     lease_record_of(m.key, m.key_bytes) != LEASE_RECORD_NONE);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)

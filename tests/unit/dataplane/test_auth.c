@@ -12,6 +12,7 @@
 #include "dataplane/auth/guard.h"
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
+#include "replication/core/hidden.h"
 #include "replication/core/txn/lock.h"
 #include "replication/core/wire/squeeze.h"
 
@@ -324,6 +325,30 @@ static void permissions(void **state)
 	assert_false(allows(8, WIRE_EDIT, "key", (struct edit) { .change = 15 }));
 }
 
+/* Client 7 has no rule for the lock's name, and client 9 has no rule at all. */
+static void cleanup_needs_no_rule(void **state)
+{
+	static const char waiter[] = HIDDEN_LEASES "w00070000000000010000name",
+			  timer[] = HIDDEN_LEASES "t0009000000000001",
+			  list[] = HIDDEN_LEASES "l0009000000000000";
+	const struct edit delete = { EDIT_IF_VERSION, .change = EDIT_DELETE },
+			  put = { .change = EDIT_PUT }, touch = { 0 },
+			  renew = { .timing = EDIT_IN };
+
+	(void)state;
+	assert_null(keyring_add_client(&keys, "none", 9));
+	assert_true(allows(7, WIRE_EDIT_DEL, waiter, delete));
+	assert_false(allows(9, WIRE_EDIT_DEL, waiter, delete));
+	assert_false(allows(7, WIRE_EDIT_DEL, waiter,
+			    (struct edit) { EDIT_IF_VALUE, .change = EDIT_DELETE }));
+	assert_false(allows(7, WIRE_EDIT, waiter, put) || allows(7, WIRE_GET, waiter, touch));
+	assert_true(allows(9, WIRE_EDIT_DEL, timer, delete));
+	assert_false(allows(7, WIRE_EDIT_DEL, timer, delete) || allows(9, WIRE_EDIT, timer, renew));
+	assert_true(allows(9, WIRE_EDIT, list, touch) && allows(9, WIRE_GET, list, touch));
+	assert_false(allows(9, WIRE_EDIT, list, put) || allows(9, WIRE_EDIT, list, renew));
+	assert_false(allows(9, WIRE_EDIT_DEL, list, delete));
+}
+
 static void transaction_permissions(void **state)
 {
 	struct edit edit = { .change = EDIT_LOCK_READ, .number = 7ll << LOCK_OWNER_SHIFT | 8 };
@@ -440,6 +465,7 @@ int main(void)
 		cmocka_unit_test_setup(keys_wear_out_and_never_restart, setup),
 		cmocka_unit_test_setup(inbound_channels, setup),
 		cmocka_unit_test_setup(permissions, setup),
+		cmocka_unit_test_setup(cleanup_needs_no_rule, setup),
 		cmocka_unit_test_setup(transaction_permissions, setup),
 		cmocka_unit_test_setup(key_file_round_trips, setup),
 		cmocka_unit_test_setup(key_file_errors, setup),

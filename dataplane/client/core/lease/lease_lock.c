@@ -376,7 +376,7 @@ static void tidy(struct lease_task *t)
 	lease_queue_tidy(&lock_of(t)->queue, on_tidied);
 }
 
-/* If the credential no longer permits the removal, it is left to the end of the lease. */
+/* If the credential itself has been revoked, the removal is left to the end of the lease. */
 static void retry_leaving(struct lease_task *t, lease_step *step)
 {
 	if (t->status == STATUS_DENIED && lock_of(t)->session->status != STATUS_OK)
@@ -385,24 +385,33 @@ static void retry_leaving(struct lease_task *t, lease_step *step)
 		lease_retry(t, step);
 }
 
+static void delete_record(struct lease_task *t);
+
 static void on_removed(struct lease_task *t)
 {
 	if (t->status == STATUS_OK || t->status == STATUS_NOT_FOUND)
 		tidy(t);
+	else if (t->status == STATUS_CONFLICT && t->version.version != 0)
+		delete_record(t);
 	else
 		retry_leaving(t, remove_record);
 }
 
 /* The guard keeps a late delete away from the next request that uses this record. */
-static void on_record(struct lease_task *t)
+static void delete_record(struct lease_task *t)
 {
-	if (t->status != STATUS_OK) {
-		on_removed(t);
-		return;
-	}
 	lease_op_edit(t, EDIT_IF_VERSION, EDIT_DELETE);
 	t->op.expected = t->version;
 	lease_request(t, on_removed);
+}
+
+/* An owner that may no longer read its record learns the version from the failed delete. */
+static void on_record(struct lease_task *t)
+{
+	if (t->status == STATUS_OK || t->status == STATUS_DENIED)
+		delete_record(t);
+	else
+		on_removed(t);
 }
 
 static void remove_record(struct lease_task *t)
