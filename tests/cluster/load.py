@@ -1,13 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """load.py: one cairn-recorder at work: its process, its history, and how far it is."""
 import json
-import os
 import signal
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
-from lab import expect, until  # noqa: E402
+from harness.lab import expect, until
 
 
 class Load:

@@ -17,15 +17,13 @@ import signal
 import socket
 import struct
 import subprocess
-import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
-from isolation import isolate, limit_writes  # noqa: E402
-from lab import Failed, Lab, Result, Skipped, expect, note, until, version  # noqa: E402
-from load import Load  # noqa: E402
-from router import Router  # noqa: E402
+from harness.isolation import isolate, limit_writes
+from harness.lab import Failed, Lab, Result, Skipped, expect, note, until, version
+from load import Load
+from router import Router
 
 MS = 1_000_000
 BACK_S = 6  # with one member slow, lab timers, the others are back within 2 x after so many seconds

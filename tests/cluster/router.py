@@ -4,7 +4,6 @@
 forwards the packets in place of the router's kernel."""
 import collections
 import contextlib
-import ctypes
 import heapq
 import itertools
 import os
@@ -16,15 +15,15 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-CLONE_NEWNET, ETH_P_IP = 0x40000000, 0x0800
+from harness.namespaces import enter_network
+
+ETH_P_IP = 0x0800
 UDP_LENGTH, UDP_CHECKSUM, PAYLOAD = 24, 26, 28  # offsets in an IP packet
 
 
 def open_in(namespace):
     """Moves the calling thread to the namespace, and opens what the router needs there."""
-    with open(f"/run/netns/{namespace}", "rb") as f:
-        if ctypes.CDLL(None, use_errno=True).setns(f.fileno(), CLONE_NEWNET) != 0:
-            raise OSError(ctypes.get_errno(), f"cannot enter {namespace}")
+    enter_network(f"/run/netns/{namespace}")
     incoming = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ETH_P_IP))
     return (incoming, socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW),
             os.open("/proc/sys/net/ipv4/ip_forward", os.O_WRONLY))

@@ -12,15 +12,14 @@ import os
 import re
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 
-TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path.insert(0, os.path.join(TESTS, "smoke"))
-from lab import Failed, expect, main, note, until  # noqa: E402
+from harness import ROOT
+from harness.lab import Failed, expect, main, note, until
+from harness.namespaces import isolate
 
-with open(os.path.join(TESTS, "../mgmt/container/kubernetes.yaml")) as manifest:
+with open(ROOT / "mgmt/container/kubernetes.yaml") as manifest:
     MANIFEST = manifest.read()
 NAMES = re.search(r"CAIRN_NODES\n *value: (.*)", MANIFEST)[1]
 PROBE = re.search(r"command: \[(.*)\]", MANIFEST)[1].split(", ")
@@ -60,8 +59,6 @@ class Host:
         tag = run("umoci", "list", "--layout", self.path("layout")).strip()
         run("umoci", "unpack", "--image", f"{self.path('layout')}:{tag}", self.path("bundle"))
         os.chmod(self.path("bundle"), 0o755)
-        os.makedirs("/run/netns", exist_ok=True)
-        run("mount", "-t", "tmpfs", "none", "/run/netns")
         run("ip", "link", "add", "bridge0", "type", "bridge")
         run("ip", "address", "add", NETWORK + "254/24", "dev", "bridge0")
         run("ip", "link", "set", "bridge0", "up")
@@ -328,7 +325,5 @@ def test(archive, names):
                     container.stop()
 
 
-if os.environ.get("CAIRN_CONTAINER_TEST") != "isolated":
-    os.execvpe("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv],
-               dict(os.environ, CAIRN_CONTAINER_TEST="isolated"))
+isolate()
 main(test)

@@ -3,7 +3,7 @@
 """bond.py BUILD_DIR active-backup|lacp: cuts each link of a bond while clients write.
 
 Node 2 of a veth lab moves into a QEMU guest with two virtio NICs (see bond_init.sh). No write may
-be lost and no node excluded. Needs root, and tests/smoke in PYTHONPATH."""
+be lost and no node excluded. Needs root."""
 import http.client
 import pathlib
 import re
@@ -13,8 +13,9 @@ import subprocess
 import time
 
 import initrd
-from cabling import config, enable_jumbo, epoch, isolate, load, run
-from lab import Lab, expect, main, note, until
+from harness.cabling import config, enable_jumbo, epoch, load, run
+from harness.lab import Lab, expect, main, note, until
+from harness.namespaces import isolate
 
 HERE = pathlib.Path(__file__).resolve().parent
 MEMBERS = "pci:0000:00:06.0", "pci:0000:00:07.0"

@@ -14,10 +14,9 @@ from pathlib import Path
 from broken import SUM_BYTES, break_system
 from guest import DATA_SLOT, MANAGEMENT_SLOT
 from guest_cluster import Cluster, enter, expect, note, run, until
+from harness.upgrade import release
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "tests/upgrade"))
-import release  # noqa: E402
 
 SCRIPTS = ROOT / "mgmt/image"
 BOOT_SECS = 1800

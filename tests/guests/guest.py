@@ -7,11 +7,9 @@ import re
 import shutil
 import socket
 import subprocess
-import sys
 from dataclasses import dataclass
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
-from lab import Failed, expect, note, until  # noqa: E402
+from harness.lab import Failed, expect, note, until
 
 MANAGEMENT_SLOT, DATA_SLOT = 3, 16
 DATA_PORT = f"0000:00:{DATA_SLOT:02x}.0"

@@ -7,13 +7,11 @@ if host_machine.cpu_family() == 'x86_64' and get_option('b_sanitize') == 'none'
   foreach mode : ['active-backup', 'lacp']
     test('smoke_bond_' + mode.underscorify(), python, suite: ['smoke', 'appliance'],
       args: [files('bond.py'), meson.project_build_root(), mode], is_parallel: false, timeout: 600,
-      env: {'PYTHONPATH': meson.project_source_root() / 'tests/smoke'},
       depends: lab_programs + [cairn_check])
   endforeach
   foreach name : ['matrix', 'reset']
     test('smoke_pci_' + name, python, suite: ['smoke', 'appliance'],
       args: [files('pci.py'), meson.project_build_root(), name], is_parallel: false, timeout: 900,
-      env: {'PYTHONPATH': meson.project_source_root() / 'tests/smoke'},
       depends: lab_programs)
   endforeach
 endif

@@ -4,15 +4,15 @@
 
 Node 2 of a secure veth lab moves into an arm64 guest. It runs first with the CPU's cryptographic
 instructions and then without them (see mixed_init.sh). User-mode emulation over memif cannot do
-this, because DPDK aligns the rings to each architecture's cache line size. Needs root, and
-tests/smoke in PYTHONPATH."""
+this, because DPDK aligns the rings to each architecture's cache line size. Needs root."""
 import pathlib
 import re
 import subprocess
 
 import initrd
-from cabling import config, isolate, run
-from lab import Lab, expect, main, note, until
+from harness.cabling import config, run
+from harness.lab import Lab, expect, main, note, until
+from harness.namespaces import isolate
 
 HERE = pathlib.Path(__file__).resolve().parent
 MODULES = ("virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci failover "

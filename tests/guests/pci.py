@@ -6,7 +6,7 @@ matrix: cycles the frame buffers with and without huge pages, with one and sever
 reset:  resets each NIC while a client writes. The node must serve again within RECOVERY_SECONDS,
         with every acknowledged write, and must not keep restarting while idle or unplugged.
 
-Needs root, and tests/smoke in PYTHONPATH."""
+Needs root."""
 import concurrent.futures
 import contextlib
 import json
@@ -18,10 +18,11 @@ import subprocess
 import time
 
 import initrd
-from buffers import POOL_CYCLES, cycle_buffers
-from cabling import isolate, run
-from isolation import prefer
-from lab import Lab, Skipped, expect, main, note, until
+from harness.buffers import POOL_CYCLES, cycle_buffers
+from harness.cabling import run
+from harness.isolation import prefer
+from harness.lab import Lab, Skipped, expect, main, note, until
+from harness.namespaces import isolate
 
 HERE = pathlib.Path(__file__).resolve().parent
 MODULES = "irqbypass vfio_virqfd vfio vfio_iommu_type1 vfio-pci-core vfio-pci".split()

@@ -7,8 +7,8 @@ import socket
 import ssl
 import subprocess
 
+from harness.resp import answers
 from rig import SERVER, Client, Error, Lab, expect, free_port, labs, until
-from resp import answers
 
 DENIED = ["CONFIG SET appendonly yes", "CONFIG SET dir .", "CONFIG REWRITE", "SHUTDOWN NOSAVE",
           "REPLICAOF NO ONE", "SLAVEOF NO ONE", "FAILOVER", "SYNC", "PSYNC ? -1",

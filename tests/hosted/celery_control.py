@@ -12,9 +12,9 @@ import socket
 import threading
 import time
 
+from harness import reference
 from queues import Application, await_all, await_backlog, await_progress, example, install
 from rig import Client, Lab, expect, labs, note
-import reference
 
 OUTAGE_S = 1
 POPPED = b"*2\r\n$6\r\ncelery\r\n"  # the start of a reply to BRPOP that contains a job

@@ -8,9 +8,9 @@ import select
 import socket
 import time
 
-from rig import Client, Error, Lab, expect, labs, note, until
+from harness.resp import encode
 from proxy import Proxy
-from resp import encode
+from rig import Client, Error, Lab, expect, labs, note, until
 
 QUIET_S = 0.25
 

@@ -10,9 +10,9 @@ import socket
 import struct
 import time
 
-from rig import Client, Error, Lab, expect, free_port, labs, note, until
+from harness.resp import answers, encode
 from proxy import HEAD_UPDATES, SCANS, Proxy
-from resp import answers, encode
+from rig import Client, Error, Lab, expect, free_port, labs, note, until
 
 MIB = 1 << 20
 BUDGET, LOG_MIB = 16 * MIB, 20

@@ -25,10 +25,10 @@ import sys
 import threading
 import time
 
+from harness import fetched
+from harness.redis.program import DEBIAN_PYTHON
 from isolation import Lab
 from rig import expect, free_port, is_running, labs, note, until
-import fetched
-from program import DEBIAN_PYTHON
 
 HERE = pathlib.Path(__file__).resolve().parent
 DOCS = HERE.parent.parent / "docs" / "clients"

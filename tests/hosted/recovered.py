@@ -8,8 +8,8 @@ import shutil
 import signal
 import subprocess
 
+from harness.resp import answers
 from rig import Client, Lab, expect, is_running, labs, until
-from resp import answers
 
 
 def outage(lab, database):

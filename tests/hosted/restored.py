@@ -5,8 +5,8 @@ and completes their logs in a cluster that is full for other keys."""
 import random
 from pathlib import Path
 
+from harness.backup_file import backup_chunks, backup_records
 from rig import Database, Lab, expect, labs, until
-from backup_file import backup_chunks, backup_records
 
 
 def expect_no_database(lab):

@@ -11,23 +11,19 @@
 CAIRN_HOSTED_SERVER selects the server: "redis" (the default), "valkey" or a path.
 """
 import collections
-import contextlib
 import hashlib
 import os
-import random
 import shutil
 import signal
 import socket
 import struct
-import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "redis"))
-import fetched  # noqa: E402
-import resp  # noqa: E402
-from resp import Client, Error, labs  # noqa: E402, F401
-from lab import expect, note, until  # noqa: E402, F401
+from harness import fetched, lab as labs, resp
+from harness.lab import expect, note, until  # noqa: F401
+from harness.ports import free_port
+from harness.resp import Client, Error  # noqa: F401
 
 SERVER = os.environ.get("CAIRN_HOSTED_SERVER", "redis")
 SPACE = "--wal-bytes", "512MiB"  # makes the store large enough for a budget of 24 MiB
@@ -49,17 +45,6 @@ def is_running(pid):
             return f.read().rpartition(") ")[2][0] not in "ZX"
     except OSError:
         return False
-
-
-def free_port():
-    """Only the owner listens, so the port must be one that the kernel gives to no other socket."""
-    with open("/proc/sys/net/ipv4/ip_local_port_range") as f:
-        low, high = map(int, f.read().split())
-    ports = [*range(1024, low), *range(high + 1, 65536)] or [0]
-    while True:
-        with socket.socket() as s, contextlib.suppress(OSError):
-            s.bind(("0.0.0.0", random.choice(ports)))
-            return s.getsockname()[1]
 
 
 def relay_socket():

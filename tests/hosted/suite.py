@@ -10,9 +10,8 @@ import concurrent.futures
 import queue
 import re
 
+from harness import reference, upstream
 from rig import Lab, expect, labs, note, until
-import reference
-import upstream
 
 PASSED_MIN = 1695  # 1,702 pass, but a few can fail on the unrestricted server of a slow machine
 ATTEMPTS = 3

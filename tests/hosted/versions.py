@@ -5,8 +5,8 @@ and a server that cannot apply the log or load the snapshot never takes over."""
 import os
 import signal
 
+from harness.resp import answers
 from rig import Lab, expect, labs, until
-from resp import answers
 
 
 def hand_over(database, node):

@@ -9,7 +9,7 @@ import sys
 import tempfile
 
 from machine import ROOT, Machine, enter, run
-from lab import Failed, expect, note
+from harness.lab import Failed, expect, note
 
 ORIGIN = "sys/firmware/efi/efivars/LoaderDevicePartUUID-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
 IMAGE_ID = "0CA1126A-0000-4000-8000-000000000002"

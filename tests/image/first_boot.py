@@ -12,8 +12,8 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 from machine import CARD, PLAYED, Machine, Menu, enter, make_ports, run
-from lab import Failed, expect, note, until
-from operations.operators import Played
+from harness.lab import Failed, expect, note, until
+from harness.smoke.operations.operators import Played
 
 CONFIG = """[node]
 id = 0

@@ -15,8 +15,7 @@ import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
-sys.path.insert(0, os.path.join(HERE, "..", "smoke"))
-from lab import Failed, expect  # noqa: E402
+from harness.lab import Failed, expect
 
 PATH = "/test/bin:/test/build/mgmt:/usr/sbin:/usr/bin:/sbin:/bin"
 CARD = "sys/bus/pci/devices/0000:03:00.0"

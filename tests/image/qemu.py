@@ -11,9 +11,10 @@ import subprocess
 import sys
 import tempfile
 
+from harness.lab import Failed, expect, note, until
+from harness.ports import free_port
+
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "smoke"))
-from lab import Failed, expect, note, until  # noqa: E402
 
 
 def read_page():
@@ -24,12 +25,6 @@ def read_page():
     commands = "\n".join(line[4:] for line in part.splitlines() if line.startswith("    "))
     expect(device and "qemu-system-x86_64 " in commands, f"the page has both: {part}")
     return commands, device[1]
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
 
 
 def ask(folder, command):

@@ -17,11 +17,9 @@ import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
-for folder in ("smoke", "upgrade"):  # whose machine.py is meant, not this folder's
-    sys.path.insert(0, os.path.join(HERE, "..", folder))
-from lab import Failed, Result, expect, note, until  # noqa: E402
-from machine import Machine, Network, run  # noqa: E402
-from operations.operators import Played, member  # noqa: E402
+from harness.lab import Failed, Result, expect, note, until
+from harness.upgrade.machine import Machine, Network, run
+from harness.smoke.operations.operators import Played, member
 
 SYSTEMS = "/boot/EFI/Linux"
 PROCESSORS = {"x86_64": 0x8664, "aarch64": 0xaa64}

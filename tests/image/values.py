@@ -8,13 +8,12 @@ import json
 import os
 import re
 import subprocess
-import sys
 import tempfile
+
+from harness.lab import expect, main, note
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SCRIPTS = os.path.join(HERE, "..", "..", "mgmt", "image", "files", "usr", "lib", "cairn")
-sys.path.insert(0, os.path.join(HERE, "..", "smoke"))
-from lab import expect, main, note  # noqa: E402
 
 PLACES = r"(?<![\w}/])/(?=(?:sys|run|proc|data|dev/disk|etc|var/lib/cairn|usr/lib/cairn)\b)"
 PLAYED = ("ip", "systemctl", "modprobe", "mount", "umount", "udevadm", "lsblk", "cairnutil",

@@ -6,12 +6,10 @@ import json
 import os
 import sys
 import tempfile
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/image"))
-from machine import Machine, enter, make_ports, run  # noqa: E402
-from lab import expect, note  # noqa: E402
+from harness.image.machine import Machine, enter, make_ports, run
+from harness.lab import expect, note
+
 
 CLUSTER = "0000000000c0ffee"
 CONFIG = """[node]

@@ -11,11 +11,11 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from harness.lab import Failed, expect, note, until
+from harness.upgrade.machine import Machine, Network, run
+from openssh import fetch_openssh, install_openssh
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests/smoke"), str(ROOT / "tests/upgrade")]
-from lab import Failed, expect, note, until  # noqa: E402
-from machine import Machine, Network, run  # noqa: E402
-from openssh import fetch_openssh, install_openssh  # noqa: E402
 
 SSHD_UNIT = """[Service]
 ExecStart=/usr/sbin/sshd -D -f /dev/null -o UsePAM=no

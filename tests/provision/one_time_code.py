@@ -8,11 +8,11 @@ import sys
 import tempfile
 from pathlib import Path
 
+from harness.image.machine import Machine, enter, run
+from harness.lab import expect, note, until
+from openssh import fetch_openssh, install_openssh
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests/image"))
-from machine import Machine, enter, run  # noqa: E402
-from openssh import fetch_openssh, install_openssh  # noqa: E402
-from lab import expect, note, until  # noqa: E402
 
 
 def start_sshd(machine):

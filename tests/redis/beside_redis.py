@@ -4,9 +4,9 @@
 pipelines of any length. A gateway and Debian's Redis must reply the same."""
 import random
 
-import reference
-from resp import Client, Error, Lab, labs
-from lab import expect, note
+from harness import lab as labs, reference
+from harness.lab import expect, note
+from harness.resp import Client, Error, Lab
 
 # K: a key, V: a value, F: a field, N: a small number, T: a time that does not pass, [..]: perhaps.
 FORMS = """get K; mget K K K; set K V [nx|xx] [get] [keepttl|ex T|px T000|ex N|bad]; setnx K V;

@@ -19,10 +19,10 @@ import tempfile
 import threading
 import time
 
-import faults
+from harness import gateway_faults, lab as labs
+from harness.lab import expect, note, until
+from harness.resp import Client, Error, Lab
 from linearizable import Op, is_linearizable
-from resp import Client, Error, Lab, labs
-from lab import expect, note, until
 
 WORKERS = 2
 LAB = "--shards", "4", "--workers", str(WORKERS), "--wal-bytes", "64MiB"
@@ -181,7 +181,7 @@ class Load:
             if not isinstance(reply, Error):
                 self.history[key].append(Op(start, time.monotonic(), words, reply))
                 self.writes += 1
-            elif not reply.startswith(faults.UNCHANGED):
+            elif not reply.startswith(gateway_faults.UNCHANGED):
                 self.history[key].append(Op(start, math.inf, words, None))
 
     def read(self, client, key):

@@ -5,8 +5,9 @@ and affects no other client."""
 import ssl
 import subprocess
 
-from resp import Client, Lab, answers, encode, labs
-from lab import expect, until
+from harness import lab as labs
+from harness.lab import expect, until
+from harness.resp import Client, Lab, answers, encode
 
 
 def send_and_leave(lab, where, tls, key):

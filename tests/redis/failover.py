@@ -7,14 +7,14 @@ import contextlib
 import os
 import re
 import subprocess
-import sys
 import threading
 import time
 
-import fetched
 import program
-from resp import Lab, answers, labs
-from lab import expect, note, until
+from harness import fetched, lab as labs
+from harness.lab import expect, note, until
+from harness.namespaces import isolate
+from harness.resp import Lab, answers
 
 LIMIT_S = 5
 DOCS = os.path.join(program.HERE, "..", "..", "docs", "clients")
@@ -156,11 +156,8 @@ def survive(lab, failure):
 
 def test(build, _):
     modules = fetched.npm(build, "node-failover-1", ["ioredis@6.2.0", "redis@6.4.0"])
-    if "CAIRN_TEST_UNSHARED" not in os.environ:
-        os.execvpe("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv],
-                   dict(os.environ, CAIRN_TEST_UNSHARED="1", RESOLV_MULTI="on",
-                        NODE_PATH=os.path.join(modules, "node_modules")))
-    ip("link set lo up")
+    os.environ.update(RESOLV_MULTI="on", NODE_PATH=os.path.join(modules, "node_modules"))
+    isolate()
     with Lab(build) as lab:
         lab.up("--links", "veth", "--wal-bytes", "32MiB")
         add_client_network(lab)

@@ -5,8 +5,9 @@ import re
 import subprocess
 
 import program
-from resp import PATIENT_MS, Client, Error, Lab, labs
-from lab import expect
+from harness import lab as labs
+from harness.lab import expect
+from harness.resp import PATIENT_MS, Client, Error, Lab
 
 
 def with_cli(lab, line):

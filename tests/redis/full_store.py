@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """full_store.py BUILD_DIR: every gateway can free space and revoke users in a full cluster."""
-from resp import Client, Error, Lab, labs
-from lab import expect
+from harness import lab as labs
+from harness.lab import expect
+from harness.resp import Client, Error, Lab
 
 
 def test(build, _):

@@ -10,10 +10,10 @@ import random
 import threading
 import time
 
-import faults
+from harness import gateway_faults, lab as labs
+from harness.lab import expect, note, until
+from harness.resp import Client, Error, Lab, encode
 from linearizable import Op, is_linearizable
-from resp import Client, Error, Lab, encode, labs
-from lab import expect, note, until
 
 CLIENTS = 6
 OPS_OF_A_KEY = 40  # then the next key is used: the search is for short histories
@@ -50,7 +50,7 @@ class Load:
             self.history[key].append(Op(start, time.monotonic(), words, reply))
         elif kind in ("UNKNOWN", "BROKEN") and words != ("get",):
             self.history[key].append(Op(start, math.inf, words, None))
-        elif kind not in (*faults.UNCHANGED, "BROKEN"):
+        elif kind not in (*gateway_faults.UNCHANGED, "BROKEN"):
             self.wrong.append((key, words, reply))
 
     def ask(self, client, batch):
@@ -85,13 +85,14 @@ class Load:
 
 
 def test(build, args):
-    count, seed = int(args[0]) if args else len(faults.KINDS), int(args[1]) if args[1:] else 1
+    count = int(args[0]) if args else len(gateway_faults.KINDS)
+    seed = int(args[1]) if args[1:] else 1
     rng = random.Random(seed)
     with Lab(build) as lab:
         lab.up("--shards", "2", "--wal-bytes", "64MiB")
         load = Load([lab.redis(node) for node in range(3)], seed)
-        for fault in itertools.islice(itertools.cycle(faults.KINDS), count):
-            faults.inject(lab, load, fault, rng.randrange(3))
+        for fault in itertools.islice(itertools.cycle(gateway_faults.KINDS), count):
+            gateway_faults.inject(lab, load, fault, rng.randrange(3))
         load.stops = True
         for thread in load.threads:
             thread.join()

@@ -6,8 +6,9 @@ import random
 import resource
 import threading
 
-from resp import Client, Error, Lab, answers, dial, encode, labs
-from lab import expect, note, until
+from harness import lab as labs
+from harness.lab import expect, note, until
+from harness.resp import Client, Error, Lab, answers, dial, encode
 
 MIB = 1 << 20
 SILENT = 10000

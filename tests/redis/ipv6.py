@@ -7,22 +7,11 @@ import os
 import pathlib
 import re
 import signal
-import subprocess
-import sys
 
-from resp import Client, Lab, answers, labs
-from lab import Skipped, expect, until
-
-
-def isolate():
-    """Continue in a new network namespace, where wildcard addresses and fixed ports are safe."""
-    if not os.environ.get("CAIRN_TEST_ISOLATED"):
-        if (not os.path.exists("/proc/net/if_inet6") or
-                subprocess.run(["unshare", "--net", "true"], check=False).returncode):
-            raise Skipped("needs IPv6 and network namespaces")
-        os.environ["CAIRN_TEST_ISOLATED"] = "1"
-        os.execvp("unshare", ["unshare", "--net", sys.executable, *sys.argv])
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+from harness import lab as labs
+from harness.lab import expect, until
+from harness.namespaces import isolate
+from harness.resp import Client, Lab, answers
 
 
 def move_to_ipv6(lab):
@@ -44,6 +33,7 @@ def is_healthy(address):
 
 
 def test(build, _):
+    expect(os.path.exists("/proc/net/if_inet6"), "the kernel has no IPv6")
     isolate()
     with Lab(build) as lab:
         lab.up("--wal-bytes", "16MiB")

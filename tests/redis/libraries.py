@@ -10,11 +10,10 @@ import os
 import re
 import subprocess
 
-import fetched
 import program
-import reference
-from resp import Client, Lab, labs
-from lab import expect, note
+from harness import fetched, lab as labs, reference
+from harness.lab import expect, note
+from harness.resp import Client, Lab
 
 NPM_PACKAGES = """ioredis@6.2.0 redis@6.4.0 connect-redis@9.0.0 express-session@1.19.0
     redlock4@npm:redlock@4.2.0 redlock5@npm:redlock@5.0.0-beta.2 redis-semaphore@5.8.0

@@ -4,9 +4,9 @@
 import concurrent.futures
 import time
 
-import reference
-from resp import Client, Error, Lab, labs
-from lab import expect, note
+from harness import lab as labs, reference
+from harness.lab import expect, note
+from harness.resp import Client, Error, Lab
 
 REDLOCK_RENEW = "aed6f382e410db8ba7926d4e5e9aab410bf2a78a"
 REDLOCK_RELEASE = "e4612211c9f8f51c257e26e056b0a654b3187242"

@@ -15,9 +15,11 @@ import threading
 import time
 from pathlib import Path
 
-from migration_rig import LOGIN, PASSWORD, Source, Target, free_port, lost_replies, proxy
-from resp import Client, answers, labs
-from lab import expect
+from harness import lab as labs
+from harness.lab import expect
+from harness.ports import free_port
+from harness.resp import Client, answers
+from migration_rig import LOGIN, PASSWORD, Source, Target, lost_replies, proxy
 
 MIB = 1 << 20
 HEADER = b"\xff\xfeRedish" + bytes(8)

@@ -9,18 +9,12 @@ import tempfile
 import threading
 import time
 
-import fetched
-from resp import Client, Error, Lab, answers, labs
-from lab import expect
+from harness import fetched, lab as labs
+from harness.lab import expect
+from harness.resp import Client, Error, Lab, answers
 
 PASSWORD = "s3cret@/%"
 LOGIN = "reader:s3cret%40%2F%25@"
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
 
 
 class Target(Lab):

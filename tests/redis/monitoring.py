@@ -12,9 +12,11 @@ import ssl
 import subprocess
 import time
 
-from resp import Client, Lab, answers, labs
-from lab import expect, until
-from operations.remote import play_parts
+
+from harness import lab as labs
+from harness.lab import expect, until
+from harness.resp import Client, Lab, answers
+from harness.smoke.operations.remote import play_parts
 
 DAY = 86400
 AUTHORITY = """[ca]

@@ -8,14 +8,10 @@ import socket
 import ssl
 import subprocess
 
-from resp import Client, Error, Lab, answers, labs
-from lab import expect, until
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("0.0.0.0", 0))
-        return s.getsockname()[1]
+from harness import lab as labs
+from harness.lab import expect, until
+from harness.ports import free_port
+from harness.resp import Client, Error, Lab, answers
 
 
 def warns(lab, code):

@@ -3,7 +3,7 @@
 import os
 import subprocess
 
-from resp import labs
+from harness import lab as labs
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 DEBIAN_PYTHON = "/usr/bin/python3"

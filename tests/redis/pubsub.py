@@ -7,15 +7,12 @@ import os
 import signal
 import statistics
 import subprocess
-import sys
 import time
 
-import fetched
-from resp import Client, Error, Lab, labs
-from lab import expect, note, until
-
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "upgrade"))
-import release  # noqa: E402
+from harness import fetched, lab as labs
+from harness.lab import expect, note, until
+from harness.resp import Client, Error, Lab
+from harness.upgrade import release
 
 POLLING_RELEASE = "f2941333"
 POLLING_READS_MIN = 30  # per second and gateway; a polling thread makes about 100

@@ -7,8 +7,9 @@ import signal
 import ssl
 import subprocess
 
-from resp import Client, Lab, labs
-from lab import expect, until
+from harness import lab as labs
+from harness.lab import expect, until
+from harness.resp import Client, Lab
 
 
 class NamedTls:

@@ -6,10 +6,9 @@ First they run against a Redis that has only the commands below: what passes the
 implementation of these commands passes. The gateway must pass all of that, but for the tests of
 suite_excused.txt; and those must fail, so that the list stays true.
 """
-import reference
-import upstream
-from resp import Client, Lab, labs
-from lab import expect, note
+from harness import lab as labs, reference, upstream
+from harness.lab import expect, note
+from harness.resp import Client, Lab
 
 PASSED_MIN = 425
 # This excused test passes whenever the expiry time happens to shift by less than a millisecond.

@@ -6,9 +6,11 @@ import pathlib
 import re
 from concurrent.futures import ThreadPoolExecutor
 
-from resp import Client, Lab, answers, encode, labs
-from lab import expect, until
-from operations.remote import play_parts
+
+from harness import lab as labs
+from harness.lab import expect, until
+from harness.resp import Client, Lab, answers, encode
+from harness.smoke.operations.remote import play_parts
 
 THREADS, CLIENTS = 4, 8
 

@@ -10,9 +10,9 @@ import threading
 import time
 import traceback
 
-import faults
-from resp import Client, Error, Lab, answers, encode, labs
-from lab import expect, note, until
+from harness import gateway_faults, lab as labs
+from harness.lab import expect, note, until
+from harness.resp import Client, Error, Lab, answers, encode
 
 ACCOUNTS, BALANCE = [f"account:{i}" for i in range(24)], 1000
 STEPS = 8  # writes per pipeline
@@ -37,7 +37,7 @@ Transfer = collections.namedtuple("Transfer", "source target receipt amount")
 def outcome_of(reply):
     if not isinstance(reply, Error):
         return "ABORTED" if reply is None else "OK"
-    expect(reply.split()[0] in ("UNKNOWN", *faults.UNCHANGED), f"unexpected error: {reply}")
+    expect(reply.split()[0] in ("UNKNOWN", *gateway_faults.UNCHANGED), f"unexpected error: {reply}")
     return reply.split()[0]
 
 
@@ -212,7 +212,7 @@ class Load:
 
 
 def test(build, args):
-    kinds = *faults.KINDS, "redis", "node", "redis", "node"
+    kinds = *gateway_faults.KINDS, "redis", "node", "redis", "node"
     count, seed = int(args[0]) if args else len(kinds), int(args[1]) if args[1:] else 1
     bank, pipelines, rng = Bank(), Pipelines(), random.Random(seed)
     with Lab(build) as lab:
@@ -225,7 +225,7 @@ def test(build, args):
         load.goes_on("before any fault")
         for fault in itertools.islice(itertools.cycle(kinds), count):
             start = time.monotonic()
-            faults.inject(lab, load, fault, rng.randrange(3))
+            gateway_faults.inject(lab, load, fault, rng.randrange(3))
             note(f"{fault}: {time.monotonic() - start:.1f} s, {dict(load.outcomes)}")
         load.stop()
         for node in range(3):

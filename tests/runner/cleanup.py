@@ -2,7 +2,7 @@
 """Removes the processes and labs that an interrupted or timed-out test leaves behind.
 
 Lab processes are daemons, so no process group contains them. Instead, every process of a test run
-inherits CAIRN_TEST_RUN=ID, and tests/smoke/lab.py includes the ID in its directory names.
+inherits CAIRN_TEST_RUN=ID, and tests/harness/lab.py includes the ID in its directory names.
 """
 import base64
 import contextlib

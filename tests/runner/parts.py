@@ -60,8 +60,8 @@ def arm64(runner):
     runner.check("the simulator digest is the same on x86-64 and arm64",
                  "build release tests/sim/cairn-sim && logged digest tests/cross/digest.sh")
     runner.check("x86-64 and arm64 nodes form an encrypted cluster",
-                 "build release product tests/check/cairn-check && run env PYTHONPATH=tests/smoke "
-                 "tests/guests/mixed.py .build/release .build/arm64")
+                 "build release product tests/check/cairn-check && "
+                 "run tests/guests/mixed.py .build/release .build/arm64")
 
 
 def prometheus(runner):

@@ -18,7 +18,7 @@ foreach name : ['last_write', 'paused_disk', 'unreadable']
   programs += shared_library(name, 'storage' / name + '.c', dependencies: dependency('dl'))
 endforeach
 
-tolerant_env = ['CAIRN_SMOKE_TOLERANT=1'] # see lab.py
+tolerant_env = ['CAIRN_SMOKE_TOLERANT=1'] # see ../harness/lab.py
 
 # Grouped by part of the long suite. An entry runs PART/NAME.py as smoke_NAME with the Hermes engine
 # and as smoke_NAME_raft with the Raft engine. The optional keys are:

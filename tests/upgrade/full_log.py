@@ -9,11 +9,10 @@ import shutil
 import struct
 import sys
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "smoke"))
-import release  # noqa: E402
-from storage.devices import Device, run, text_of  # noqa: E402
-from lab import Lab, crc32c, expect, main, note, until, version  # noqa: E402
+import release
+from harness.lab import Lab, crc32c, expect, main, note, until, version
+from harness.smoke.storage.devices import Device, run, text_of
+
 
 RELEASE = "a5a34e5"
 KEYS, HOT, ROUNDS, ATTEMPTS = 140000, 1000, 8, 10

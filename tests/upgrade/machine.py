@@ -6,11 +6,9 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "smoke"))
-from lab import Failed, expect, until  # noqa: E402
+from harness.lab import Failed, expect, until
 
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C.UTF-8"}
 

@@ -2,12 +2,10 @@
 """Bank transfers during an upgrade, through every node's gateway and both releases' libcairn."""
 import os
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "redis"))
-from resp import Client, answers  # noqa: E402
-from transfers import ACCOUNTS, BALANCE, Bank, Load, Pipelines, Transfer  # noqa: E402
-from lab import expect, note, until  # noqa: E402
+from harness.lab import expect, note, until
+from harness.redis.transfers import ACCOUNTS, BALANCE, Bank, Load, Pipelines, Transfer
+from harness.resp import Client, answers
 
 
 class MixedLoad(Load):

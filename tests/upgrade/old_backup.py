@@ -3,11 +3,9 @@
 """old_backup.py BUILD_DIR [BUILD_DIR_OF_0.2.0]: the backup of release 0.2.0 fails while the cluster
 has a lease or a log, which it would omit. Other commands keep working."""
 import os
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
-import release  # noqa: E402
-from lab import Lab, expect, main  # noqa: E402
+import release
+from harness.lab import Lab, expect, main
 
 
 def test(build, args):

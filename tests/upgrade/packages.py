@@ -18,12 +18,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
-sys.path.insert(0, os.path.join(HERE, "..", "smoke"))
-import release  # noqa: E402
-from lab import Failed, dpkg_records, expect, until  # noqa: E402
-from lab import note as say  # noqa: E402
-from machine import Machine, Network, run  # noqa: E402
-from replace import replace  # noqa: E402
+import release
+from harness.lab import Failed, dpkg_records, expect, until
+from harness.lab import note as say
+from machine import Machine, Network, run
+from replace import replace
 
 CONFIG = """[node]
 id = {number}

@@ -5,7 +5,7 @@ line by line."""
 import os
 import re
 
-from lab import expect
+from harness.lab import expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PAGE = os.path.join(HERE, "..", "..", "docs/operations/membership.md")

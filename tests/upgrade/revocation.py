@@ -8,13 +8,11 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import threading
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
-import release  # noqa: E402
-from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
+import release
+from harness.lab import ENGINE, Lab, expect, main, note, until
 
 
 class Cluster(Lab):

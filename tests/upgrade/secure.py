@@ -3,24 +3,18 @@
 """secure.py BUILD_DIR: a cluster of the last release is upgraded, secured, encrypted and rotated,
 one node at a time, as docs/operations/authentication.md describes. Clients increment a counter
 throughout. No request may fail, and the counter must equal the number of requests."""
-import ctypes
 import os
 import signal
 import subprocess
-import sys
 import threading
 from collections import Counter
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
-import release  # noqa: E402
-from lab import Lab, expect, main, note, until  # noqa: E402
+import release
+from harness import libcairn
+from harness.lab import Lab, expect, main, note, until
 
 NODES = range(3)
-
-
-class Bytes(ctypes.Structure):
-    _fields_ = [("data", ctypes.c_char_p), ("bytes", ctypes.c_size_t)]
 
 
 class Client(threading.Thread):
@@ -28,18 +22,16 @@ class Client(threading.Thread):
 
     def __init__(self, lab, build, credential=""):
         super().__init__(daemon=True)
-        self.lib = ctypes.CDLL(os.path.join(build, "dataplane", "client", "libcairn.so"))
-        self.handle, self.statuses, self.done = ctypes.c_void_p(), Counter(), threading.Event()
-        endpoints = ",".join("gw:" + e for e in lab.description()["gateway"]).encode()
+        self.lib = libcairn.library(build)
+        self.statuses, self.done = Counter(), threading.Event()
         os.environ["CAIRN_KEY"] = credential
-        options = (ctypes.c_char_p * 7)(endpoints)
-        expect(self.lib.cairn_connect(options, ctypes.byref(self.handle)) == 0, "cairn_connect")
+        self.handle = libcairn.connect(self.lib, libcairn.endpoints_of(lab))
         self.start()
 
     def run(self):
-        result = ctypes.create_string_buffer(1024)
+        result = libcairn.Outcome()
         while not self.done.wait(0.001):
-            status = self.lib.cairn_incr(self.handle, Bytes(b"app/n", 5), ctypes.c_int64(1), result)
+            status = self.lib.cairn_incr(self.handle, libcairn.Key(b"app/n", 5), 1, result)
             self.statuses[status] += 1
 
     def stop(self):

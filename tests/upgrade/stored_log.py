@@ -4,13 +4,10 @@
 open with their keys and their version. The logs include the records of the peers' marks. --write
 replaces the stored logs with those of this build."""
 import lzma
-import os
 import struct
-import sys
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
-from lab import ENGINE, Lab, expect, main  # noqa: E402
+from harness.lab import ENGINE, Lab, expect, main
 
 FIXTURE = Path(__file__).parent / "fixtures" / f"raised-{ENGINE}.wal.xz"
 FEATURE_RAISED = 0x200

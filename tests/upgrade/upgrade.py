@@ -17,10 +17,10 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "cluster"), os.path.join(HERE, "..", "smoke")]
+sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 import release  # noqa: E402
 from rig import MS, WRITES, Failed, Rig, expect, gap, note, read_history, until  # noqa: E402
-from txn_steps import Coordinator  # noqa: E402
+from harness.txn_steps import Coordinator  # noqa: E402
 from mixed_transfers import MixedTransfers  # noqa: E402
 
 RECORDS, RATE = 3000, 400

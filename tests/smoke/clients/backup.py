@@ -8,12 +8,11 @@ import glob
 import os
 import signal
 import subprocess
-import sys
 from statistics import median
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, expect, main, note, until, version  # noqa: E402
-from operations.remote import Remote  # noqa: E402
+
+from harness.lab import ENGINE, expect, main, note, until, version
+from harness.smoke.operations.remote import Remote
 
 RECORDS = 30000
 PAIRS, PAIRS_MAX = 5, 15

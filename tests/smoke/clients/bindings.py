@@ -14,8 +14,7 @@ import threading
 import zipfile
 from pathlib import Path
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note  # noqa: E402
+from harness.lab import Lab, expect, main, note
 
 CASES = Path(__file__).resolve().parent / "bindings"
 ROOT = CASES.parents[3]

@@ -5,10 +5,8 @@ a program compiled against that installation works with a cluster."""
 import os
 import shutil
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main  # noqa: E402
+from harness.lab import Lab, expect, main
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
 

@@ -8,11 +8,9 @@ import json
 import os
 import signal
 import socket
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until
+from harness.lab import Lab, expect, main, note, until
 
 VALUES = {
     b"plain": b"C:\\new\\table", b"empty": b"", b"json": b'{"a": "b, c"}',

@@ -8,13 +8,11 @@ deadline is an hour away. What is checked is that none goes early."""
 import os
 import statistics
 import subprocess
-import sys
 import time
-from ctypes import byref, c_void_p
+from ctypes import byref
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import libcairn  # noqa: E402
-from lab import ENGINE, Lab, expect, main, note, spent_ns, until  # noqa: E402
+from harness import libcairn
+from harness.lab import ENGINE, Lab, expect, main, note, spent_ns, until
 
 HOUR_MS = 3600000
 LARGE = "x" * 100000
@@ -123,10 +121,9 @@ def backup(lab):
 
 def fill(lab, ns_of):
     """KEYS keys; ns_of(i) is the time that each is given."""
-    lib, handle = libcairn.library(os.path.dirname(lab.bin)), c_void_p()
-    options = libcairn.Options(",".join("gw:" + e for e in lab.description()["gateway"]).encode(),
-                               timeout_ns=60 * 10**9, operations_max=128)
-    expect(lib.cairn_connect(byref(options), byref(handle)) == 0, "cairn_connect")
+    lib = libcairn.library(os.path.dirname(lab.bin))
+    handle = libcairn.connect(lib, libcairn.endpoints_of(lab), timeout_ns=60 * 10**9,
+                              operations_max=128)
     op = libcairn.Edit(EDIT, libcairn.SPREAD, change=CHANGE_PUT, expiry=EXPIRY_IN)
     results, sent, done = (libcairn.Outcome * 128)(), 0, 0
     while done < KEYS:

@@ -9,12 +9,10 @@ import selectors
 import signal
 import socket
 import subprocess
-import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.lab import Lab, expect, main, note, until
 
 TTL_SECS = 3
 # The writer is a grandchild of cairnctl and survives SIGTERM, so only SIGKILL of the whole process

@@ -7,11 +7,9 @@ import os
 import pty
 import signal
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.lab import Lab, expect, main, note, until
 
 RED = "\x1b[31mred\x1b]0;title\x07\u009b2J"
 

@@ -2,13 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """large.py BUILD_DIR [measure]: values of up to 1 MiB, through loss, from every node, while a node
 dies, after all were killed, and in a backup. `measure`: small reads beside them, through loss."""
-import os
 import random
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, Lab, expect, main, note  # noqa: E402
+from harness.lab import ENGINE, Lab, expect, main, note
 
 MIB = 1 << 20
 SIZES = (849, 1360, 1361, 5000, 100000, MIB - 1, MIB)

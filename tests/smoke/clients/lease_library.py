@@ -3,10 +3,8 @@
 """lease_library.py BUILD_DIR [PART...]: the leases and locks of libcairn, through lease_api.c."""
 import os
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.lab import Lab, expect, main, note, until
 
 
 def endpoints(lab):

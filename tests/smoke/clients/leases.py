@@ -8,12 +8,10 @@ import select
 import signal
 import socket
 import subprocess
-import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.lab import Lab, expect, main, note, until
 
 UNKNOWN_LEASE = "00000000000000ff"
 

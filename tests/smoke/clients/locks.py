@@ -3,17 +3,15 @@
 """locks.py BUILD_DIR [PART...]: readers and updates that meet the locks of transactions."""
 import os
 import signal
-import sys
 import time
-from ctypes import byref, c_uint64, c_void_p
+from ctypes import byref, c_uint64
 
-TESTS = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[:0] = [os.path.join(TESTS, "smoke"), os.path.join(TESTS, "redis")]
-import libcairn  # noqa: E402
-from lab import ENGINE, expect, main, note, until  # noqa: E402
-from resp import Client, Lab, encode  # noqa: E402
-from txn_steps import (KIND_TXN, LONGEST_TIMEOUT, TXN_GET, TXN_PUT, Coordinator,  # noqa: E402
-                       TxnOp, TxnRequest)
+from harness import libcairn
+from harness.lab import ENGINE, expect, main, note, until
+from harness.resp import Client, Lab, encode
+from harness.txn_steps import (KIND_TXN, LONGEST_TIMEOUT, TXN_GET, TXN_PUT, Coordinator, TxnOp,
+                               TxnRequest)
+
 
 KEYS = "changed", "created", "unwritten", "kept", "absent"
 VALUES = [b"new", b"n" * 700, b"old", b"old", None]
@@ -91,9 +89,7 @@ def passed_by(lab, lib, value):
     """Returns the most transactions that commit while one update of their shared key waits."""
     endpoints = ",".join(row["ENDPOINT"] for row in lab.ctl("lab", "status", "-o", "json").json()[
         "processes"] if row["PROGRAM"] == "cairn-dataplane")
-    handle, done = c_void_p(), libcairn.Outcome()
-    options = libcairn.Options(endpoints.encode(), timeout_ns=60 * 10**9)
-    expect(lib.cairn_connect(byref(options), byref(handle)) == 0, "cairn_connect failed")
+    handle, done = libcairn.connect(lib, endpoints, timeout_ns=60 * 10**9), libcairn.Outcome()
     results = [(c_uint64 * 4)() for _ in range(WRITERS)]
 
     def transact(tag):

@@ -5,12 +5,10 @@ import json
 import os
 import signal
 import subprocess
-import sys
 from pathlib import Path
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from backup_file import backup_chunks, backup_records  # noqa: E402
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.backup_file import backup_chunks, backup_records
+from harness.lab import Lab, expect, main, note, until
 
 MIB = 1 << 20
 FENCED, REPLACED = "stop 1", "stop 3"

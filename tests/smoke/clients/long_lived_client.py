@@ -4,7 +4,6 @@
 and counts. It is stopped for longer than an operation may take, all nodes are replaced, one after
 the other, and the cluster is built anew from a backup. What it was told is there, and nothing
 counts twice. Needs root."""
-import ctypes
 import os
 import shutil
 import signal
@@ -13,9 +12,8 @@ import sys
 import time
 from ctypes import byref
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import libcairn  # noqa: E402
-from lab import ENGINE, Failed, Lab, expect, main, note, until  # noqa: E402
+from harness import libcairn
+from harness.lab import ENGINE, Failed, Lab, expect, main, note, until
 
 INCR, ANY_SERVER = 5, 0xff
 NODES, NUMBERS = 3, 7
@@ -26,9 +24,7 @@ STOPPED = 8  # seconds; an operation has 5
 def program(build, endpoints, path):
     """Says after each operation how many were OK, and how many may or may not have been done."""
     lib = libcairn.library(build)
-    handle, result = ctypes.c_void_p(), libcairn.Outcome()
-    expect(lib.cairn_connect(byref(libcairn.Options(endpoints.encode())), byref(handle)) == 0,
-           "cairn_connect")
+    handle, result = libcairn.connect(lib, endpoints), libcairn.Outcome()
     one = libcairn.Op(INCR, ANY_SERVER, libcairn.Key(b"count", 5), delta=1)
     told, unsure = 0, 0
     while not os.path.exists(path + ".end"):

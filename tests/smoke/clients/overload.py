@@ -7,11 +7,9 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
+from harness.lab import ENGINE, Lab, expect, main, note, until
 
 CLIENTS, UNDER_WAY = 3, 4096
 SHARDS = 64  # a client has 256 requests under way in each

@@ -5,14 +5,12 @@ counters once a second, and a node is killed meanwhile. Nothing that they are to
 only what was under way at that node may be unsure."""
 import os
 import random
-import sys
 import time
 from collections import Counter
-from ctypes import byref, c_void_p
+from ctypes import byref
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import libcairn  # noqa: E402
-from lab import ENGINE, Lab, expect, main, note  # noqa: E402
+from harness import libcairn
+from harness.lab import ENGINE, Lab, expect, main, note
 
 INCR = 5
 COUNTERS = 20
@@ -24,13 +22,9 @@ GONE_SECS = 2  # by then it has died
 class Programs:
     def __init__(self, lab, count):
         self.lib = libcairn.library(os.path.dirname(lab.bin))
-        endpoints = ",".join("gw:" + e for e in lab.description()["gateway"]).encode()
-        self.handles = []
-        for i in range(count):
-            handle = c_void_p()
-            options = libcairn.Options(endpoints, operations_max=4, preferred_server=i % 3)
-            expect(self.lib.cairn_connect(byref(options), byref(handle)) == 0, "cairn_connect")
-            self.handles.append(handle)
+        endpoints = libcairn.endpoints_of(lab)
+        self.handles = [libcairn.connect(self.lib, endpoints, operations_max=4,
+                                         preferred_server=i % 3) for i in range(count)]
         self.due = [random.random() for _ in range(count)]
         self.asked = [0.0] * count  # when; 0: nothing is under way
         self.told = [Counter() for _ in range(COUNTERS)]

@@ -2,11 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """restore_full.py BUILD_DIR: the backup of a full store fits a cluster with the same settings,
 whether the key table, the value memory or the log was the limit."""
-import os
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note  # noqa: E402
+from harness.lab import Lab, expect, main, note
 
 
 def load(lab, prefix, count, value_bytes):

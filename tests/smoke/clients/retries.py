@@ -3,12 +3,9 @@
 """retries.py BUILD_DIR: nodes are killed and started again while clients increment a counter. Each
 increment counts exactly once, those of the killed nodes too: the client library asks again,
 elsewhere or when the node is back."""
-import os
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note
+from harness.lab import Lab, expect, main, note
 
 CLIENTS = 8
 ROUNDS = 12  # all clients together stay below the 128 sessions of a shard: nothing is evicted

@@ -6,13 +6,11 @@ import os
 import random
 import select
 import signal
-import sys
 import traceback
-from ctypes import byref, c_uint64, c_void_p
+from ctypes import byref, c_uint64
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import libcairn  # noqa: E402
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness import libcairn
+from harness.lab import Lab, expect, main, note, until
 
 INCR, BATCH, SECOND = 5, 16, 10**9
 
@@ -30,10 +28,9 @@ class Client:
     def __init__(self, lab, key, **options):
         self.lib = libcairn.library(os.path.dirname(lab.bin))
         self.lib.cairn_counter.restype = ctypes.c_char_p
-        self.handle, self.key, self.sums = c_void_p(), key.encode(), []
-        endpoints = ",".join("gw:" + e for e in lab.description()["gateway"]).encode()
-        options = libcairn.Options(endpoints, timeout_ns=60 * SECOND, **options)
-        expect(self.lib.cairn_connect(byref(options), byref(self.handle)) == 0, "cairn_connect")
+        self.key, self.sums = key.encode(), []
+        self.handle = libcairn.connect(self.lib, libcairn.endpoints_of(lab),
+                                       timeout_ns=60 * SECOND, **options)
 
     def counter(self, wanted):
         value, index = c_uint64(), 0

@@ -2,11 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """An encrypted channel is bound to the client's address, which changes with the transport."""
 import os
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, main, note  # noqa: E402
-from shared_memory import event_loop, fallback  # noqa: E402
+from harness.lab import Lab, main, note
+from shared_memory import event_loop, fallback
 
 
 def test(build, _):

@@ -7,13 +7,12 @@ import os
 import random
 import resource
 import subprocess
-import sys
 import threading
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "redis"))
-from resp import Client, Lab, labs  # noqa: E402
+from harness import lab as labs
+from harness.resp import Client, Lab
 
 expect, note, until = labs.expect, labs.note, labs.until
 KIB, MIB = 1 << 10, 1 << 20

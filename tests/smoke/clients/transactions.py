@@ -12,17 +12,15 @@ import resource
 import signal
 import struct
 import subprocess
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from ctypes import byref, c_uint64, c_void_p
+from ctypes import byref, c_uint64
 from pathlib import Path
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import libcairn  # noqa: E402
-from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
-from txn_steps import (KIND_TXN, LONGEST_TIMEOUT, TXN_INCR, TXN_PUT, Coordinator,  # noqa: E402
-                       TxnOp, TxnRequest)
+from harness import libcairn
+from harness.lab import ENGINE, Lab, expect, main, note, until
+from harness.txn_steps import (KIND_TXN, LONGEST_TIMEOUT, TXN_INCR, TXN_PUT, Coordinator, TxnOp,
+                               TxnRequest)
 
 FIXTURE = Path(__file__).parent / "fixtures" / f"locks-{ENGINE}.wal.xz"
 SEQUENCE_FIXTURE = FIXTURE.with_name("sequence-hermes.wal.xz")
@@ -139,9 +137,8 @@ def contention(lab):
 
 def asynchronous(lab):
     """Asynchronous transactions finish while all nodes continuously overwrite one of their keys."""
-    lib, handle = libcairn.library(os.path.dirname(lab.bin)), c_void_p()
-    options = libcairn.Options(example_of(lab)[1].encode(), timeout_ns=60 * 10**9)
-    expect(lib.cairn_connect(byref(options), byref(handle)) == 0, "cairn_connect failed")
+    lib = libcairn.library(os.path.dirname(lab.bin))
+    handle = libcairn.connect(lib, example_of(lab)[1], timeout_ns=60 * 10**9)
     ops = (TxnOp * 2)(TxnOp(TXN_PUT, (b"hot", 3)), TxnOp(TXN_INCR, (b"sum", 3), delta=1))
     request, done = TxnRequest(then_ops=ops, then_count=2), libcairn.Outcome()
     results = {tag: (c_uint64 * 4)() for tag in range(40)}
@@ -268,8 +265,8 @@ def count_with_locks(lab):
     """Runs in a child process until that is killed."""
     try:
         os.environ.update(lab.env)
-        lib, handle = libcairn.library(os.path.dirname(lab.bin)), c_void_p()
-        lib.cairn_connect(byref(libcairn.Options(example_of(lab)[1].encode())), byref(handle))
+        lib = libcairn.library(os.path.dirname(lab.bin))
+        handle = libcairn.connect(lib, example_of(lab)[1])
         ops = (TxnOp * 3)(TxnOp(TXN_PUT, (b"example/z", 9), (NEEDS_LOCKS.encode(), 70000)),
                           *(TxnOp(TXN_INCR, (key, 9), delta=1)
                             for key in (b"example/x", b"example/y")))

@@ -6,12 +6,10 @@ import json
 import os
 import signal
 import subprocess
-import sys
 from pathlib import Path
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from backup_file import backup_chunks  # noqa: E402
-from lab import Lab, expect, main, note, until, version  # noqa: E402
+from harness.backup_file import backup_chunks
+from harness.lab import Lab, expect, main, note, until, version
 
 ACCOUNTS, BALANCE = 150, 1000
 MARKER = ".redis/restore/0000000000000001"  # of an unfinished restore of backup_chunks()

@@ -3,11 +3,8 @@
 """addresses.py BUILD_DIR: a node comes back with its disk under a new address; then the whole
 cluster moves to another subnet. All are members again by themselves, with all data; and what a
 node calls itself in its configuration is what the others call it."""
-import os
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until
+from harness.lab import Lab, expect, main, note, until
 
 
 def edit(lab, node, old, new):

@@ -5,12 +5,11 @@ import itertools
 import os
 import signal
 import socket
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from cabling import add_setting, enable_jumbo, epoch, isolate, load, run  # noqa: E402
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.cabling import add_setting, enable_jumbo, epoch, load, run
+from harness.lab import Lab, expect, main, note, until
+from harness.namespaces import isolate
 
 OPTIONS = ("--shards", 2, "--workers", 2, "--keys", 50000, "--wal-bytes", "32MiB", "--timers",
            "election_us=1000000,detect_us=1500000,lease_us=2000000,recover_ms=2000,slow_factor=0")

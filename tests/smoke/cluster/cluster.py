@@ -7,12 +7,10 @@ import os
 import signal
 import socket
 import subprocess
-import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, TIMERS, Lab, expect, main, note, until, version
+from harness.lab import ENGINE, TIMERS, Lab, expect, main, note, until, version
 
 
 def values(lab):

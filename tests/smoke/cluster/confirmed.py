@@ -2,11 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """confirmed.py BUILD_DIR: [cluster] reads = "confirmed", set at one node after the other while
 the cluster is in use. Reads are right at each step; a node that is cut off answers none."""
-import os
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note
+from harness.lab import Lab, expect, main, note
 
 
 def confirm(lab, node):

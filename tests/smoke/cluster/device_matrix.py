@@ -12,12 +12,11 @@ import pathlib
 import re
 import signal
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from buffers import POOL_CYCLES, cycle_buffers  # noqa: E402
-from cabling import config, isolate, run  # noqa: E402
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.buffers import POOL_CYCLES, cycle_buffers
+from harness.cabling import config, run
+from harness.lab import Lab, expect, main, note, until
+from harness.namespaces import isolate
 
 LINKS = {"memif": "memif", "udp": "udp", "af_packet": "veth", "af_xdp": "veth"}  # by device type
 HUGE_PAGES = pathlib.Path("/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages")

@@ -3,15 +3,12 @@
 """faults.py BUILD_DIR: an import and its read-back while the switch loses, repeats, delays,
 damages, cuts and replays frames; a node cut off by a partition; nothing is lost or made up. A slow
 network is named as what writes wait for."""
-import os
 import re
-import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from isolation import isolate
-from lab import ENGINE, Lab, dpkg_records, expect, main, note, until
+from harness.isolation import isolate
+from harness.lab import ENGINE, Lab, dpkg_records, expect, main, note, until
 
 FAULTS = "seed=11,drop=2%,dup=2%,delay=5%,hold=50-1000,corrupt=1%,truncate=1%,replay=1%"
 

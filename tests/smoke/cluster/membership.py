@@ -11,12 +11,10 @@ import shutil
 import signal
 import struct
 import subprocess
-import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, Lab, crc32c, expect, main, note, until, version
+from harness.lab import ENGINE, Lab, crc32c, expect, main, note, until, version
 
 
 RAFT = ENGINE == "raft"

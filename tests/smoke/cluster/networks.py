@@ -10,8 +10,7 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Failed, Lab, expect, main, note, until
+from harness.lab import Failed, Lab, expect, main, note, until
 
 LARGEST = 848
 ETH_P_ALL, SOL_PACKET, PACKET_AUXDATA = 3, 263, 8

@@ -5,11 +5,9 @@ has no way through the data port: from each to every node, with nothing configur
 import os
 import signal
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Failed, Lab, Result, expect, main, note, until
-from clients.shared_memory import rings
+from harness.lab import Failed, Lab, Result, expect, main, note, until
+from harness.smoke.clients.shared_memory import rings
 
 RECORDS = 3000
 # Whoever else uses this machine: no node is to be left out for being late.

@@ -6,10 +6,8 @@ all queues of the interface, the next one does. Needs root."""
 import json
 import os
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, Failed, Lab, expect, main, note, until
+from harness.lab import ENGINE, Failed, Lab, expect, main, note, until
 
 CONFIG = """[node]
 id = 0

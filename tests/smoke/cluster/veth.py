@@ -7,10 +7,8 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Failed, Lab, dpkg_records, expect, main, note, until
+from harness.lab import Failed, Lab, dpkg_records, expect, main, note, until
 
 
 def names():

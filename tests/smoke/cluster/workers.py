@@ -7,10 +7,8 @@ import os
 import re
 import signal
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.lab import Lab, expect, main, note, until
 
 RECORDS = 4000
 KILLS = 3

@@ -2,13 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """alerts.py BUILD_DIR: promtool evaluates the alert rules on synthetic series."""
 import json
-import os
 import shutil
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, Skipped, expect, main  # noqa: E402
+from harness.lab import Lab, Skipped, expect, main
 
 PEER = 'exported_node="node2",member="node2",node="host-a"'  # the target has a label `node`
 HEALTHY = {'cairn_node_info{node="node0"}': 1, "cairn_cluster_has_quorum{}": 1,

@@ -13,10 +13,8 @@ import shutil
 import socket
 import struct
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, crc32c, expect, main, note, until
+from harness.lab import Lab, crc32c, expect, main, note, until
 
 MIB = 1 << 20
 

@@ -8,8 +8,7 @@ import re
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect  # noqa: E402
+from harness.lab import Lab, expect
 
 
 def bench(lab, options, code=0):

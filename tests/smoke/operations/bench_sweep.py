@@ -8,10 +8,9 @@ import subprocess
 import sys
 import xml.etree.ElementTree as ET
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from keys import OPERATOR, VIEWER  # noqa: E402
-from lab import ENGINE, expect, main, until  # noqa: E402
-from remote import Remote, play_parts  # noqa: E402
+from harness.lab import ENGINE, expect, main, until
+from keys import OPERATOR, VIEWER
+from remote import Remote, play_parts
 
 BRIEF = "--keys 20 --secs 0.5 --warmup 0.2"
 

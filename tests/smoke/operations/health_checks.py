@@ -5,11 +5,9 @@ go."""
 import json
 import os
 import subprocess
-import sys
 import threading
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, until  # noqa: E402
+from harness.lab import Lab, expect, main, until
 
 
 def ask(lab, path, *args):

@@ -12,8 +12,7 @@ import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import expect, main, note, until
+from harness.lab import expect, main, note, until
 from operators import play
 from remote import Remote, play_parts
 

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """limits.py BUILD_DIR: a node respects the limits of its control group. The test supplies the
 group's files in a private mount namespace, which needs root."""
-import ctypes
 import os
 import pathlib
 import re
@@ -10,9 +9,9 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from isolation import CGROUPS, CLONE_NEWNS, run, write  # noqa: E402
-from lab import Lab, expect, until  # noqa: E402
+from harness.isolation import CGROUPS, run, write
+from harness.lab import Lab, expect, until
+from harness.namespaces import new_mounts
 
 
 def configure(lab, pattern, replacement):
@@ -64,9 +63,10 @@ def memory_limit(lab):
     expect(check(lab).returncode == 0 and restart(lab).code == 0, "the node fits a higher limit")
 
 
-if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
+try:
+    new_mounts()
+except PermissionError:
     sys.exit(77)
-run("mount", "--make-rprivate", "/")
 run("mount", "-t", "tmpfs", "tmpfs", CGROUPS)
 with Lab(sys.argv[1]) as node:
     node.up("--nodes", 1, "--links", "udp", "--wal-bytes", "16MiB", "--timers",

@@ -2,16 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """mistakes.py BUILD_DIR [PART...]: routine operations catch an operator's mistakes."""
 import contextlib
-import os
 import pathlib
 import re
 import signal
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, until  # noqa: E402
-from remote import play_parts  # noqa: E402
+from harness.lab import Lab, expect, main, until
+from remote import play_parts
 
 
 def pids(lab):

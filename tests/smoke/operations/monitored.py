@@ -13,15 +13,13 @@ import os
 import shutil
 import statistics
 import subprocess
-import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from browser import Browser  # noqa: E402
-from isolation import isolate, limit_cpu, limit_writes  # noqa: E402
-from lab import Lab, Skipped, expect, main, note, spent_ns, until  # noqa: E402
-from remote import play_parts  # noqa: E402
+from browser import Browser
+from harness.isolation import isolate, limit_cpu, limit_writes
+from harness.lab import Lab, Skipped, expect, main, note, spent_ns, until
+from remote import play_parts
 
 EVIL = "<img src=x onerror=alert(1)>"
 PATIENCE = 120

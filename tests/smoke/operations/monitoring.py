@@ -11,11 +11,9 @@ import re
 import signal
 import socket
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, expect, main, until  # noqa: E402
-from remote import Remote, play_parts  # noqa: E402
+from harness.lab import ENGINE, expect, main, until
+from remote import Remote, play_parts
 
 EVIL = "<img src=x onerror=alert(1)>\x1b[2J"
 HOSTS = "--hosts", "0,1,2"

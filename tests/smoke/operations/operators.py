@@ -16,8 +16,7 @@ import threading
 import time
 from urllib.parse import parse_qs, urlparse
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until
+from harness.lab import Lab, expect, main, note, until
 
 
 def member(node, state="SERVING", role="member", **more):

@@ -9,8 +9,7 @@ import signal
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, note, until  # noqa: E402
+from harness.lab import Lab, expect, note, until
 
 
 def command(lab):

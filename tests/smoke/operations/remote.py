@@ -12,8 +12,7 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, Lab, expect, main, note, until
+from harness.lab import ENGINE, Lab, expect, main, note, until
 
 SSH = r"""#!/bin/bash
 # ssh -T -- HOST COMMAND: as sshd would, in a session of its own, read by the user's shell.

@@ -9,12 +9,11 @@ import re
 import signal
 import socket
 import subprocess
-import sys
 import threading
 import urllib.parse
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
+from harness.lab import ENGINE, Lab, expect, main, note, until
+from harness.ports import free_port
 
 NODES = range(3)
 HOSTS = "--hosts", "0,1,2"
@@ -59,12 +58,6 @@ def dataplanes(lab):
 def values(lab, name):
     nodes = lab.ctl("config", "get", name, "-o", "json", code=0).json()["nodes"]
     return [node["settings"][name] for node in nodes]
-
-
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
 
 
 def prepare(lab):

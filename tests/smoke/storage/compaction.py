@@ -15,12 +15,10 @@ import random
 import shutil
 import statistics
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Failed, Lab, expect, main, note  # noqa: E402
-from libcairn import PLACES, Load  # noqa: E402
+from harness.lab import Failed, Lab, expect, main, note
+from harness.write_load import PLACES, Load
 
 MIB = 1 << 20
 ENGINES = "hermes", "raft"

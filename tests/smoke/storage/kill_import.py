@@ -13,11 +13,9 @@ import argparse
 import os
 import random
 import signal
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Failed, Lab, dpkg_records, expect, main, note, until, version
+from harness.lab import Failed, Lab, dpkg_records, expect, main, note, until, version
 
 
 class Truth:

@@ -7,13 +7,11 @@ import glob
 import os
 import pathlib
 import shutil
-import socket
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.lab import Lab, expect, main, note, until
+from harness.ports import free_port
 
 ALARM = "CAIRN-0178"
 BLOCK = 4096
@@ -103,12 +101,6 @@ def await_alarm(lab):
         expect(lab.ctl("health", *lab.socket(node)).code != 0, f"node {node} is not healthy")
     until(lambda: lab.state(1) == "EVIDENCE", 30, "status shows the node")
     expect(lab.metric("cairn_cluster_writes_lost") == 1, "the metric is set")
-
-
-def free_port():
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
 
 
 def export_copy(lab, logs):

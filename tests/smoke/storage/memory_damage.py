@@ -4,10 +4,8 @@
 once with CAIRN-0172, recovers the value from its log, and passes the damage to no other node."""
 import ctypes
 import os
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.lab import Lab, expect, main, note, until
 
 KEY = "account"
 BALANCE = 7300001000

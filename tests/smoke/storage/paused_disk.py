@@ -4,10 +4,8 @@
 during the pause, the waiting writes complete after it, and the missing io_uring is no warning."""
 import os
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.lab import Lab, expect, main, note, until
 
 NODES = range(3)
 

@@ -11,11 +11,9 @@ import pathlib
 import re
 import shutil
 import signal
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.lab import Lab, expect, main, note, until
 
 BLOCK = 4096
 BOOT = pathlib.Path("/proc/sys/kernel/random/boot_id").read_text().strip()

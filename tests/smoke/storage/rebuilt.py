@@ -6,19 +6,16 @@ brings them back, or gives them up.
 
 rebuilt.py BUILD_DIR measure [COUNT]: the same with 3, 4 and 5 nodes, each number of lost disks, a
 witness and none, short and long histories, in any order; or so many of these, drawn."""
-import ctypes
 import itertools
 import os
 import random
 import re
 import shutil
 import subprocess
-import sys
 from ctypes import byref
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-import libcairn  # noqa: E402
-from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
+from harness import libcairn
+from harness.lab import ENGINE, Lab, expect, main, note, until
 
 KEYS = 20
 ANY_SERVER = 0xff
@@ -92,10 +89,8 @@ def alone(lab, node):
 def program(lab):
     """One that is connected: it reads a key, and says how that ended."""
     lib = libcairn.library(os.path.dirname(lab.bin))
-    handle, result = ctypes.c_void_p(), libcairn.Outcome()
-    options = libcairn.Options(",".join("gw:" + e for e in lab.description()["gateway"]).encode(),
-                               timeout_ns=10**9)
-    expect(lib.cairn_connect(byref(options), byref(handle)) == 0, "cairn_connect")
+    handle = libcairn.connect(lib, libcairn.endpoints_of(lab), timeout_ns=10**9)
+    result = libcairn.Outcome()
     read = libcairn.Op(libcairn.GET, ANY_SERVER, libcairn.Key(b"key1", 4))
     return lambda: lib.cairn_call(handle, byref(read), byref(result))
 

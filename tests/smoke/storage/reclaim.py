@@ -3,11 +3,8 @@
 """reclaim.py BUILD_DIR [measure]: a cluster whose logs are three times as large as what is live
 takes twenty times their size in writes: none is refused, and every record is there, also after all
 nodes were killed. `measure`: what that costs beside a log that never reclaims, in bytes and p99."""
-import os
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, Lab, expect, main, note  # noqa: E402
+from harness.lab import ENGINE, Lab, expect, main, note
 
 LOG = 16 << 20
 ROUNDS = 20

@@ -6,11 +6,9 @@ back by itself each time, and never has a wrong value."""
 import os
 import random
 import struct
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note  # noqa: E402
+from harness.lab import Lab, expect, main, note
 
 NODE = 1
 KEYS = 400

@@ -6,11 +6,9 @@ import glob
 import os
 import re
 import subprocess
-import sys
 from pathlib import Path
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, until  # noqa: E402
+from harness.lab import Lab, expect, main, until
 
 ROWS = {f"key{i}": f"value-{i:03}" for i in range(60)}
 ROWS["timed"] = "expires"

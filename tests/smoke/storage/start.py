@@ -4,11 +4,9 @@
 serves, beside dd reading the same file from the same disk."""
 import os
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
+from harness.lab import ENGINE, Lab, expect, main, note, until
 
 KEYS, LOG_MIB = 50000, 64
 VALUE = 200

@@ -7,10 +7,8 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
+from harness.lab import ENGINE, Lab, expect, main, note, until
 
 RAFT = ENGINE == "raft"
 KEYS = [f"key{i}" for i in range(100)]

@@ -5,10 +5,8 @@ so, copies from the others what it may lack, and serves; alone it goes on with w
 import json
 import os
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import Lab, expect, main, note, until  # noqa: E402
+from harness.lab import Lab, expect, main, note, until
 
 SUPERBLOCKS = 8192
 

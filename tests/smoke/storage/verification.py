@@ -6,10 +6,8 @@ import glob
 import os
 import shutil
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lab import ENGINE, Lab, expect, main, note, until  # noqa: E402
+from harness.lab import ENGINE, Lab, expect, main, note, until
 
 # Adding the CRC32C polynomial to any five bytes changes no checksum of the log.
 POLYNOMIAL = bytes.fromhex("f176ec0501")

@@ -1,19 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """reference.py: a Redis of Debian's, to compare with."""
 import contextlib
-import socket
 import subprocess
 
-import fetched
-from resp import answers, labs
+from harness import fetched, lab as labs
+from harness.ports import free_port
+from harness.resp import answers
 
 
 @contextlib.contextmanager
 def redis(folder, *settings):
     """Yields ADDRESS:PORT."""
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
+    port = free_port()
     with subprocess.Popen([fetched.redis_server(folder), "-"], cwd=folder, text=True,
                           stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as server:
         try:

@@ -4,8 +4,8 @@ import socket
 import struct
 from ctypes import POINTER, Structure, c_int, c_int64, c_size_t, c_uint64, c_void_p
 
-import libcairn
-from lab import Failed, crc32c, expect
+from harness import libcairn
+from harness.lab import Failed, crc32c, expect
 
 OPEN, EDIT = 16, 25
 LOCK_WRITE, COMMIT = 6 << 4, 6 | 8 << 4  # guard | change << 4

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Traffic that exposes frame buffers which a device loses or cannot reach."""
-from lab import expect
+from harness.lab import expect
 
 RECORDS = 4000
 POOL_CYCLES = 3

@@ -2,7 +2,7 @@
 """backup_file.py: makes backups whose records are in an order that is hard to provoke."""
 import struct
 
-from lab import crc32c
+from harness.lab import crc32c
 
 
 def backup_chunks(records):

@@ -4,15 +4,14 @@
 Cairn finds a slow node by comparing it with the other nodes. If unrelated processes slow down the
 machine, an injected fault no longer stands out, so tests of that comparison isolate their lab."""
 import contextlib
-import ctypes
 import os
 import subprocess
 import tempfile
 
-from lab import Skipped, note, until
+from harness.lab import Skipped, note, until
+from harness.namespaces import new_mounts
 
 CGROUPS = "/sys/fs/cgroup"
-CLONE_NEWNS = 0x20000
 
 
 def write(directory, name, value):
@@ -85,9 +84,10 @@ def run(*command):
 def memory_disk(path):
     """Mounts ext4 on a loop device in memory. Unlike tmpfs, it can be throttled. The mounts are in
     a private namespace, so they do not outlive the test's processes."""
-    if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
-        raise Skipped("mounting needs root")
-    run("mount", "--make-rprivate", "/")
+    try:
+        new_mounts()
+    except (OSError, subprocess.CalledProcessError) as error:
+        raise Skipped(str(error)) from error
     image = os.path.join(path, "disk.img")
     with contextlib.ExitStack() as cleanup:
         run("mount", "-t", "tmpfs", "tmpfs", path)

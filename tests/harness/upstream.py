@@ -8,8 +8,7 @@ import re
 import shutil
 import subprocess
 
-import fetched
-from resp import labs
+from harness import fetched, lab as labs
 
 
 def copy(build, directory):

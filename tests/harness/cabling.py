@@ -1,25 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Helpers for tests that rewire a veth lab inside a private network namespace."""
 import contextlib
-import os
 import pathlib
 import subprocess
-import sys
 import threading
 
-from lab import expect, until
-
-
-def isolate():
-    """Restarts the test in new network and mount namespaces."""
-    expect(os.geteuid() == 0, "namespaces and veth need root")
-    if "CAIRN_ISOLATED" not in os.environ:
-        os.environ["CAIRN_ISOLATED"] = "1"
-        os.execvp("unshare", ["unshare", "-nm", "--propagation", "private", sys.executable,
-                              *sys.argv])
-    os.makedirs("/run/netns", exist_ok=True)
-    run("mount -t tmpfs none /run/netns")
-    run("ip link set lo up")
+from harness.lab import expect, until
 
 
 def run(command):

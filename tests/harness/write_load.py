@@ -1,17 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""libcairn.py: a closed loop of writes over libcairn, for values of any size. It remembers what it
-wrote, counts what was done in each second, and reads it back."""
+"""A closed loop of writes through libcairn, for values of any size. It counts the writes of each
+second, and can read the values back."""
 import ctypes
 import os
 import time
-from ctypes import POINTER, byref, c_int, c_int64, c_size_t, c_uint32, c_uint64, c_void_p
+from ctypes import byref, c_void_p
 
-from lab import Failed, expect
+from harness.lab import Failed, expect
+from harness.libcairn import (BEGIN_AT, EVICTED, GET, OK, PUT, SPREAD, UNKNOWN, Bytes, Key, Op,
+                              Outcome, connect, endpoints_of, library)
 
-OK, UNKNOWN, EVICTED = 0, 8, 13  # enum cairn_status
-GET, PUT = 1, 2  # enum cairn_kind
-BEGIN_AT, SPREAD = 0x100, 0x200
-SMALL = 848  # CAIRN_VALUE_BYTES_MAX
 IN_FLIGHT_MAX = 4096
 ROOMS = 4  # reads at once
 TAKEN = 256  # results at once
@@ -22,65 +20,14 @@ TURN = 0.1  # seconds to wait for an answer before the clock is looked at
 PAUSE = 0.01  # after a refusal
 
 
-class Bytes(ctypes.Structure):
-    _fields_ = [("data", c_void_p), ("bytes", c_size_t)]
-
-
-class Key(ctypes.Structure):
-    _fields_ = [("data", ctypes.c_char_p), ("bytes", c_size_t)]
-
-
-class Version(ctypes.Structure):
-    _fields_ = [("number", c_uint64), ("node", c_uint32), ("incarnation", c_uint32)]
-
-
-class Op(ctypes.Structure):
-    _fields_ = [("kind", c_int), ("server", c_uint32), ("key", Key), ("value", Bytes),
-                ("compare", Bytes), ("expected", Version), ("delta", c_int64),
-                ("timeout_ns", c_uint64), ("tag", c_uint64)]
-
-
-class Edit(Op):
-    """What the kind EDIT reads behind the fields of earlier releases."""
-    _fields_ = [("guard", c_int), ("change", c_int), ("expiry", c_int), ("offset", c_uint32),
-                ("time_ns", c_uint64)]
-
-
-class Outcome(ctypes.Structure):
-    _fields_ = [("tag", c_uint64), ("kind", c_int), ("status", c_int), ("durability", c_int),
-                ("server", c_uint32), ("version", Version), ("number", c_int64),
-                ("value_bytes", c_uint32), ("value", ctypes.c_uint8 * SMALL), ("node", c_uint32)]
-
-
-class Options(ctypes.Structure):
-    _fields_ = [("endpoints", ctypes.c_char_p), ("cluster", c_uint64), ("timeout_ns", c_uint64),
-                ("retransmit_ns", c_uint64), ("failover_ns", c_uint64),
-                ("operations_max", c_uint32), ("preferred_server", c_uint32), ("error", c_void_p)]
-
-
-def library(build):
-    lib = ctypes.CDLL(os.path.join(build, "dataplane", "client", "libcairn.so"))
-    lib.cairn_connect.argtypes = [POINTER(Options), POINTER(c_void_p)]
-    lib.cairn_close.argtypes = [c_void_p]
-    lib.cairn_submit.argtypes = [c_void_p, POINTER(Op)]
-    lib.cairn_submit_read.argtypes = [c_void_p, POINTER(Op), c_void_p, c_size_t]
-    lib.cairn_wait.argtypes = [c_void_p, c_uint64]
-    lib.cairn_poll.argtypes = [c_void_p, POINTER(Outcome), c_uint32]
-    lib.cairn_status_name.restype = ctypes.c_char_p
-    return lib
-
-
 class Load:
     """Keys are numbers. Of each only one write is under way at a time, so the last one counts."""
 
     def __init__(self, lab, value_bytes, noise):
         self.lib = library(os.path.dirname(lab.bin))
-        endpoints = lab.description()["gateway"]
-        self.servers = len(endpoints)
-        self.handle = c_void_p()
-        options = Options(",".join("gw:" + e for e in endpoints).encode(),
-                          timeout_ns=60 * 10**9, operations_max=IN_FLIGHT_MAX)
-        expect(self.lib.cairn_connect(byref(options), byref(self.handle)) == 0, "cairn_connect")
+        self.servers = len(lab.description()["gateway"])
+        self.handle = connect(self.lib, endpoints_of(lab), timeout_ns=60 * 10**9,
+                              operations_max=IN_FLIGHT_MAX)
         self.value_bytes, self.in_flight = value_bytes, 64
         self.noise = noise  # PLACES + value_bytes bytes
         self.noise_at = ctypes.cast(noise, c_void_p).value

@@ -2,10 +2,8 @@
 """resp.py: the least client of Redis that tests need. It never sends anything again."""
 import os
 import socket
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
-import lab as labs  # noqa: E402
+from harness import lab as labs
 
 PATIENT_MS = 20000
 

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""faults.py: injects faults into a lab of three nodes while Redis clients run."""
+"""Injects faults into a lab of three nodes while Redis clients run."""
 import os
 import signal
 
-from resp import labs
+from harness import lab as labs
 
 KINDS = "redis", "dataplane", "node", "cut", "stopped", "all", "lossy", "apart"
 UNCHANGED = "TRYAGAIN", "CLUSTERDOWN", "LOADING", "EXECABORT"  # errors that promise no effect

@@ -18,7 +18,7 @@ import sys
 import tempfile
 import time
 
-import evidence
+from harness import evidence
 
 KV = {"get", "put", "del", "cas", "incr", "import", "export"}
 ENGINE = os.environ.get("CAIRN_SMOKE_ENGINE", "hermes")
