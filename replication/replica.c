@@ -375,6 +375,13 @@ uint64_t replica_wall_ms(const struct replica *r, uint64_t now_ns, uint32_t *ret
 	return deadlines_wall_ms(r, now_ns);
 }
 
+void replica_clocks_bound(const struct replica *r, uint64_t at_ns, uint64_t now_ns,
+			  struct clocks_bound *ret)
+{
+	clocks_bound(&r->clocks, at_ns, ret);
+	ret->wall_ms = deadlines_wall_ms(r, now_ns) + (at_ns - now_ns) / 1000000 + 1;
+}
+
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news)
 {
 	*ret_news = r->clocks.revision;

@@ -55,6 +55,10 @@ int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns);
  */
 uint16_t replica_clocks(struct replica *r, uint64_t now_ns, uint8_t *out, uint32_t *ret_news);
 
+/* Returns what the clocks will read at at_ns, unless they jump. */
+void replica_clocks_bound(const struct replica *r, uint64_t at_ns, uint64_t now_ns,
+			  struct clocks_bound *ret);
+
 /*
  * Returns the Unix time from which replica_left_ms counts to an expiry date. *ret_news is as in
  * replica_clocks.

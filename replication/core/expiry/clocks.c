@@ -136,6 +136,40 @@ int64_t clocks_left_ms(struct clocks *c, const struct deadline *d, uint64_t now_
 	return (int64_t)d->due_ms - max_i64(stored_ms, derived_ms);
 }
 
+void clocks_bound(const struct clocks *c, uint64_t at_ns, struct clocks_bound *ret)
+{
+	memset(ret, 0, sizeof(*ret));
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		const struct steady_clock *s = c->steady[n];
+
+		for (uint32_t i = 0; i < CLOCKS_PER_NODE && s[i].generation != 0; i++) {
+			uint64_t ms = reading_ns(c, n, &s[i], at_ns) / MS;
+
+			ret->steady[n][i] =
+				(struct steady_bound) { s[i].generation, ms,
+							ms - min_u64(ms, s[i].first_ms) };
+		}
+	}
+}
+
+/* Like clocks_left_ms, but assumes that every later clock continues the key's. */
+bool clocks_bound_precedes(const struct clocks_bound *b, const struct deadline *d)
+{
+	uint32_t generation = max_u32(writer_incarnation(d->clock), 1), i = 0;
+
+	if (d->clock == 0)
+		return d->due_ms > b->wall_ms;
+	if (writer_node(d->clock) >= NODES_MAX)
+		return false;
+	const struct steady_bound *s = b->steady[writer_node(d->clock)];
+
+	for (; i < CLOCKS_PER_NODE && s[i].generation >= generation; i++)
+		if (d->due_ms <= s[i].ms ||
+		    (s[i].generation != generation && d->due_ms <= d->began_ms + s[i].age_ms))
+			return false;
+	return i != 0 && d->due_ms > d->began_ms;
+}
+
 uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, uint64_t within_ns,
 			uint64_t now_ns)
 {

@@ -64,6 +64,21 @@ struct deadline clocks_begin(struct clocks *c, uint64_t ms, uint64_t now_ns);
 /* Return the remaining TTL, rounded up. The key is due if the result is 0 or less. */
 int64_t clocks_left_ms(struct clocks *c, const struct deadline *d, uint64_t now_ns);
 
+/* Upper bounds of what a node takes the clocks to read up to some time. */
+struct clocks_bound {
+	uint64_t wall_ms;
+	struct steady_bound {
+		uint32_t generation;
+		uint64_t ms, age_ms; /* the reading, and the time since the clock started */
+	} steady[NODES_MAX][CLOCKS_PER_NODE];
+};
+
+/* Set ret->steady for the time up to at_ns. */
+void clocks_bound(const struct clocks *c, uint64_t at_ns, struct clocks_bound *ret);
+
+/* Return true if the key is certainly not due. Any deadline and any bound may be passed. */
+bool clocks_bound_precedes(const struct clocks_bound *b, const struct deadline *d);
+
 /*
  * Return the wall-clock time that a majority of `nodes` has reached, or 0 if too few have reported
  * within the last within_ns. own_ms is this node's wall clock.
