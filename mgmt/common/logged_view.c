@@ -20,8 +20,7 @@ bool logged_view_add(struct logged_view *view, const struct record *record)
 		return false;
 	if (e->bytes < skip || !membership_state_decode(e->data + skip, e->bytes - skip, &state))
 		return false;
-	if (state.epoch == UINT32_MAX) /* stands for the index of the entry itself */
-		state.epoch = (uint32_t)e->index;
+	membership_state_resolve(&state, (uint32_t)e->index);
 	*view = (struct logged_view) { e->index, e->term, state };
 	return true;
 }

@@ -118,11 +118,7 @@ bool membership_entry_state(const struct raft_entry *e, const struct membership_
 	if (s.revision != before->revision || e->index >= UINT32_MAX)
 		return false;
 	s.revision = e->index;
-	if (s.epoch == MEMBERSHIP_SELF)
-		s.epoch = (uint32_t)e->index;
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (s.node[n].since == MEMBERSHIP_SELF)
-			s.node[n].since = (uint32_t)e->index;
+	membership_state_resolve(&s, (uint32_t)e->index);
 	if (!membership_state_is_whole(&s))
 		return false;
 	*ret_state = s;

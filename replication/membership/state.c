@@ -127,6 +127,15 @@ bool membership_state_is_whole(const struct membership_state *s)
 	return true;
 }
 
+void membership_state_resolve(struct membership_state *s, uint32_t index)
+{
+	if (s->epoch == MEMBERSHIP_SELF)
+		s->epoch = index;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (s->node[n].since == MEMBERSHIP_SELF)
+			s->node[n].since = index;
+}
+
 bool membership_is_restart_view(const struct membership_state *s)
 {
 	return s->engine == ENGINE_HERMES && s->members != 0 && s->recovered == s->members;

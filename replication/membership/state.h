@@ -100,6 +100,8 @@ static inline bool membership_supports(const struct membership_state *s, enum fe
 uint16_t membership_state_encode(uint8_t *out, const struct membership_state *s);
 /* false: malformed (lengths, overlaps, unknown values). */
 bool membership_state_decode(const uint8_t *in, uint32_t bytes, struct membership_state *ret_state);
+/* Replaces the placeholders for the entry's own index in a state decoded from a log entry. */
+void membership_state_resolve(struct membership_state *s, uint32_t index);
 /*
  * membership_copies: copies_min of a cluster that was not told another one: the majority of its
  * data nodes; 1 with two of them and a witness, or one's death would stop updates all the same.

@@ -92,6 +92,32 @@ static void logs_repair_each_other(void **state)
 	}
 }
 
+/* An unresolved `since` would turn a shadow into a standby in the next view. */
+static void logged_view_resolves_its_index(void **state)
+{
+	struct membership_state proposed = { .epoch = UINT32_MAX, .members = 1, .shadows = 2 };
+	uint8_t data[MEMBERSHIP_STATE_BYTES];
+	struct raft_record entry = {
+		.kind = RAFT_RECORD_ENTRY,
+		.entry = { .index = 9, .term = 2, .kind = RAFT_ENTRY_DATA, .data = data },
+	};
+	struct logged_view view = { 0 };
+	struct record record;
+
+	(void)state;
+	proposed.copies_min = 1;
+	for (uint8_t n = 0; n < 2; n++)
+		proposed.node[n] = (struct membership_node) { .want = WANT_DATA, .incarnation = 1 };
+	proposed.node[0].since = 4;
+	proposed.node[1].since = UINT32_MAX;
+	entry.entry.bytes = membership_state_encode(data, &proposed);
+	record_of_raft(&record, RECORD_SHARD_VIEW, &entry);
+	assert_true(logged_view_add(&view, &record));
+	assert_int_equal(view.state.epoch, 9);
+	assert_int_equal(view.state.node[0].since, 4);
+	assert_int_equal(view.state.node[1].since, 9);
+}
+
 static void corrupt_new_views(void *context, const struct wal_scan_item *item)
 {
 	struct logged_view view = { 0 };
@@ -715,6 +741,7 @@ int main(int argc, char **argv)
 		cmocka_unit_test(earlier_record_supplies_a_lost_part),
 		cmocka_unit_test(lost_unlock_restores_the_record),
 		cmocka_unit_test(logs_repair_each_other),
+		cmocka_unit_test(logged_view_resolves_its_index),
 		cmocka_unit_test(gap_hides_exclusion),
 		cmocka_unit_test(gap_hides_raft_tail),
 		cmocka_unit_test(unfinished_snapshot),
