@@ -89,13 +89,15 @@ void address_start(struct membership *m)
 /* ---- who speaks from where ------------------------------------------------------------------- */
 
 /*
- * is_proven: it names the disk agreed on; or none is yet, and the configuration says that it is
- * there; or one that asks hears nobody from there. Who knows nobody yet believes everybody.
+ * Whether the sender names the registered disk. If this node knows of no registered disk, the sender
+ * must use the configured address, unless that address is silent and no leader can supply a newer
+ * one. A node that knows no state yet accepts every sender.
  */
 static bool is_proven(const struct membership *m, const struct membership_sender *from)
 {
 	uint32_t disk_id = membership_disk_id_of(m, from->node);
-	bool lost = !identity_is_known(m) && membership_is_quiet(m, from->node);
+	bool is_unguided = !identity_is_known(m) || raft_leader(m->raft) == RAFT_NODE_NONE;
+	bool lost = is_unguided && membership_is_quiet(m, from->node);
 	bool expected = disk_id == 0 && (from->ip == m->config.ip[from->node] || lost);
 
 	return membership_believes_all(m) || expected ||

@@ -427,6 +427,29 @@ static void third_node_introduces_them(void **state)
 	}
 }
 
+/* Node 0 stops before the disk of node 1 is registered. Node 1 then moves, and node 2 is lost. */
+static void lagging_node_accepts_a_moved_peer(void **state)
+{
+	struct rig *r = rig_prepare(3, 0, ENGINE_RAFT);
+
+	(void)state;
+	rig_found(r);
+	rig_kill(r, 1);
+	assert_true(rig_until(r, rig_members, 5, 5 * SECOND));
+	rig_kill(r, 0);
+	rig_start(r, 1);
+	assert_true(rig_until(r, rig_led, 0, 5 * SECOND));
+	rig_run(r, 2 * SECOND);
+	rig_kill(r, 1);
+	rig_kill(r, 2);
+	r->node[1].ip = MOVED;
+	rig_start(r, 0);
+	rig_start(r, 1);
+	assert_int_equal(membership_disk_id_of(r->node[0].service, 1), 0);
+	assert_true(rig_until(r, is_agreed, 1, 20 * SECOND));
+	rig_destroy(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -436,6 +459,7 @@ int main(void)
 		cmocka_unit_test(one_after_the_other),
 		cmocka_unit_test(the_witness_tells),
 		cmocka_unit_test(third_node_introduces_them),
+		cmocka_unit_test(lagging_node_accepts_a_moved_peer),
 		cmocka_unit_test(clones_are_not_heard),
 		cmocka_unit_test(strangers_are_not_heard),
 		cmocka_unit_test(an_operator_corrects),

@@ -187,6 +187,13 @@ static void outdated_node_is_not_considered_alive(void **state)
 	assert_true(version_refuses(r->node[0].service, 2));
 	assert_false(watch_alive(r->node[0].service, 2));
 	assert_int_equal(membership_self(r->node[2].service), LIFE_ASKS);
+	assert_int_equal(r->node[0].notes[NOTE_OUTDATED], 1);
+	/* A node that has passed its identity check sends reports, which must not count either. */
+	rig_kill(r, 2);
+	r->lives = false;
+	start_as(r, 2, RELEASE_0_3_0);
+	rig_run(r, 3 * SECOND);
+	assert_false(watch_alive(r->node[0].service, 2));
 	assert_true(rig_members(r, 0x3));
 	rig_destroy(r);
 }
