@@ -117,24 +117,29 @@ static uint8_t admitted(const struct membership_state *before, const struct memb
 	return set;
 }
 
+static uint32_t entries_of(const struct membership *m, uint8_t node)
+{
+	return node == m->config.node ? m->health.entries : m->evidence.entries[node];
+}
+
 /* A node that is already a source keeps its first position. */
 static void add_sources(const struct membership *m, struct membership_state *next, uint8_t nodes)
 {
 	struct membership_resumption *r = &next->resumption;
+	uint8_t earlier = r->sources;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		bool is_self = n == m->config.node;
 		uint32_t incarnation = next->node[n].incarnation;
 		uint32_t before = min_u32(m->agreed.node[n].incarnation, incarnation - 1);
-		uint32_t entries = is_self ? m->health.entries : m->evidence.entries[n];
 		bool is_heard =
 			is_self ? m->config.incarnation == incarnation
 				: m->peer[n].incarnation == incarnation && m->life[n].life != 0;
 
 		if (!membership_has(nodes & (uint8_t)~r->sources, n))
 			continue;
-		if (r->sources == 0 || (int32_t)(entries - r->entries) > 0)
-			r->entries = entries;
+		if (r->sources == 0)
+			r->entries = entries_of(m, n);
 		r->sources |= membership_bit(n);
 		r->source[n] = (struct membership_source) {
 			.mark = (is_self ? m->self.began : m->evidence.began[n]) & MARK_MASK,
@@ -142,6 +147,11 @@ static void add_sources(const struct membership *m, struct membership_state *nex
 			.span = is_heard ? (uint8_t)min_u32(incarnation - before, UINT8_MAX) : 0,
 		};
 	}
+	/* An earlier source may have caught up from a new one before that one lost writes. */
+	for (uint8_t n = 0; n < NODES_MAX && r->sources != earlier; n++)
+		if (membership_has(r->sources, n) && watch_alive(m, n) &&
+		    (int32_t)(entries_of(m, n) - r->entries) > 0)
+			r->entries = entries_of(m, n);
 }
 
 /* The record is open from a restart view until the next view that accepts writes. */
