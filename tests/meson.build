@@ -238,6 +238,7 @@ unit_tests = [
     'sources': files('../dataplane/client/handle/shm_link.c', '../dataplane/port/shm_queue.c', '../dataplane/local/shm_server.c')},
   {'name': 'client_core', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_retry', 'deps': client_core_dep, 'rigs': ['client']},
+  {'name': 'client_route', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_scan', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client', 'deps': [cairn_dep, replication_dep, dependency('threads')], 'rigs': ['client_server']},
   {'name': 'gso', 'deps': [cairn_dep, replication_dep], 'rigs': ['client_server']},

@@ -471,6 +471,22 @@ static __attribute__((noinline)) bool begin_client(struct tx *tx, struct tx_fram
 	return frame_open(tx, f, &header);
 }
 
+/* Names the Raft leader in a frame's first message, so that the client can send requests there. */
+static __attribute__((noinline)) void add_leader_hint(const struct tx *tx, struct tx_frame *f,
+						      const struct wire_message *m)
+{
+	struct replica *r = tx->base->replica[f->shard];
+	uint8_t leader = raft_leader(replica_raft(r));
+	uint32_t hint = leader < NODES_MAX ? leader + 1u : WIRE_LEADER_UNKNOWN;
+	uint8_t release = m->type == WIRE_OPENED ? (uint8_t)m->prior : RELEASE_UNKNOWN;
+
+	if (m->type == WIRE_RESULT)
+		release = replica_client(r, f->session).release;
+	if (release_supports(release, FEATURE_LEADER_HINTS))
+		store_u32(frame_payload(f) + f->bytes + WIRE_PRIOR_AT,
+			  m->prior | hint << WIRE_LEADER_SHIFT);
+}
+
 void tx_client(struct tx *tx, uint16_t shard, const struct action *a)
 {
 	uint32_t bytes_max = routes_client_bytes(tx, a->client.ip);
@@ -503,6 +519,8 @@ void tx_client(struct tx *tx, uint16_t shard, const struct action *a)
 		encode_opened(tx, frame_payload(f) + f->bytes, a);
 	else
 		wire_message_encode(frame_payload(f) + f->bytes, m);
+	if (f->messages == 1 && tx->base->sb.engine == ENGINE_RAFT)
+		add_leader_hint(tx, f, m);
 	f->bytes += bytes;
 	tx->base->count.tx_messages++;
 }

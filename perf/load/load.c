@@ -50,7 +50,6 @@ struct load {
 	struct load_values values;
 	uint64_t random;
 	uint32_t weight_sum;
-	uint32_t server_next;
 	struct load_result *result;
 	uint64_t measure_ns, end_ns; /* the measured part */
 	double next_ns;		     /* open loop: when the next operation should be sent */
@@ -129,6 +128,7 @@ static bool allocate(struct load *l)
 		.server_count = l->config.target->node_count,
 		.shard_count = l->config.target->shard_count,
 		.servers_unused = (uint16_t)l->skipped,
+		.follow_leaders = true,
 	};
 
 	l->seen = calloc(l->key_count, sizeof(*l->seen));
@@ -247,16 +247,6 @@ static enum check_kind draw_kind(struct load *l)
 	return (enum check_kind)i;
 }
 
-static uint8_t draw_server(struct load *l)
-{
-	if (l->config.server >= 0)
-		return (uint8_t)l->config.server;
-	do
-		l->server_next = (l->server_next + 1) % l->config.target->node_count;
-	while (l->skipped >> l->server_next & 1);
-	return (uint8_t)l->server_next;
-}
-
 /* What the request needs besides its key; value and compare have room for any value. */
 static void fill_update(struct load *l, struct check_op *op, struct client_op *request,
 			uint8_t *value, uint8_t *compare)
@@ -302,16 +292,12 @@ static bool submit(struct load *l, enum check_kind kind, uint64_t key, bool put_
 	char text[64];
 	struct client_op request = {
 		.type = types[kind],
-		.server = draw_server(l),
+		.server = l->config.server < 0 ? CLIENT_SPREAD : (uint8_t)l->config.server,
 		.any = l->config.server < 0,
 		.key = (const uint8_t *)text,
 		.key_bytes = load_key_text(l, key, text),
 	};
 
-	if (request.any && request.type > WIRE_DEL) /* as with CAIRN_SPREAD */
-		request.server = client_core_home(
-			l->core, request.key, request.key_bytes,
-			(uint16_t)(((1u << l->config.target->node_count) - 1) & ~l->skipped));
 	tag.record = (uint32_t)l->record_count;
 	tag.put_follows = put_follows;
 	if (has_large_values(l)) {
@@ -323,7 +309,6 @@ static bool submit(struct load *l, enum check_kind kind, uint64_t key, bool put_
 
 	*op = (struct check_op) { .key = key,
 				  .start_ns = now_ns,
-				  .client = request.server,
 				  .kind = (uint8_t)kind,
 				  .outcome = STATUS_UNKNOWN };
 	fill_update(l, op, &request, value, compare);
@@ -406,6 +391,7 @@ static void finish(struct load *l, uint64_t now_ns)
 	uint64_t intended_ns = l->intended_ns[tag.record];
 	const uint8_t *value = c->is_body ? l->values.buffer[tag.buffer] : c->value;
 
+	op->client = c->server;
 	op->end_ns = now_ns;
 	op->outcome = (uint8_t)c->status;
 	op->version = c->ts.version;

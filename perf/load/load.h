@@ -42,7 +42,7 @@ struct load_config {
 	 * waits; 0: it waits for one of LOAD_OPS_OPEN places.
 	 */
 	uint32_t in_flight;
-	int32_t server;	 /* the only node asked, or -1: all in turn */
+	int32_t server;	 /* the only node asked, or -1: CLIENT_SPREAD */
 	uint32_t client; /* distinguishes loads that run at the same time */
 	uint64_t seed;
 	uint64_t timeout_ns;

@@ -307,6 +307,8 @@ static const struct field fields[] = {
 	FIELD(worker.verify.timeout_ns),
 	FIELD(failover_ns),
 	FIELD(any_ppm),
+	FIELD(routes),
+	FIELD(merges),
 	FIELD(hasty_ppm),
 	FIELD(renew_ppm),
 	FIELD(hasty_ns),

@@ -129,6 +129,8 @@ struct plan {
 	struct plan_fault surge; /* if set, clients start operations only during these periods */
 	uint64_t failover_ns; /* a silent server is left after this; 0: never */
 	uint32_t any_ppm;     /* operations that another server may do */
+	bool routes;	      /* clients spread those, and follow Raft leaders */
+	bool merges;	      /* clients merge reads */
 	uint32_t renew_ppm;   /* completions after which an idle client gives way to a new one */
 	uint32_t hasty_ppm;   /* operations whose client gives up after about hasty_ns */
 	uint64_t hasty_ns;

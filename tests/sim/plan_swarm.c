@@ -121,6 +121,7 @@ static void draw_load(struct plan *p, struct rng *r)
 		p->failover_ns = PICK(r, 500 * US, 1 * MS, 3 * MS);
 		p->any_ppm = PICK32(r, 300000, 800000, 1000000);
 	}
+	p->routes = p->merges = true;
 	plan_spread_load(p);
 }
 

@@ -187,11 +187,8 @@ static void reset(struct sim *s, uint64_t seed)
 		draw_plan(s, seed);
 	if (s->follow)
 		script_rewind(s->follow);
-	if (s->failover) {
-		s->plan.safety_ns = s->failover->at_ns + s->failover->window_ns;
-		s->plan.think_ns =
-			s->plan.safety_ns * s->plan.clients * s->plan.slots / s->plan.ops;
-	}
+	if (s->failover)
+		sim_failover_plan(s);
 	if (s->record)
 		script_clear(s->record, seed, &s->plan);
 	s->authority.epoch = 0;

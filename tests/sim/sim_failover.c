@@ -91,6 +91,7 @@ static uint32_t victim_of(struct sim *s)
 	case FAILOVER_SHARD_LEADER:
 	case FAILOVER_PROCESS_SHARD_LEADER:
 	case FAILOVER_CUT_LINK:
+	case FAILOVER_ROUTED:
 		return shard_leader(s, 0);
 	case FAILOVER_MEMBER:
 	case FAILOVER_PROCESS_MEMBER:
@@ -129,6 +130,19 @@ bool sim_failover_is_told(enum failover_kind kind)
 {
 	return kind == FAILOVER_PROCESS_VIEW_LEADER || kind == FAILOVER_PROCESS_MEMBER ||
 	       kind == FAILOVER_PROCESS_SHARD_LEADER;
+}
+
+void sim_failover_plan(struct sim *s)
+{
+	struct plan *p = &s->plan;
+
+	p->safety_ns = s->failover->at_ns + s->failover->window_ns;
+	p->think_ns = p->safety_ns * p->clients * p->slots / p->ops;
+	if (s->failover->kind != FAILOVER_ROUTED)
+		return;
+	p->routes = true;
+	p->any_ppm = 1000000;
+	p->failover_ns = 7 * p->retransmit_ns; /* libcairn's default */
 }
 
 void sim_failover_turn(struct sim *s)
@@ -302,7 +316,7 @@ static bool is_slow(enum failover_kind kind)
 static bool of_raft_only(enum failover_kind kind)
 {
 	return kind == FAILOVER_SHARD_LEADER || kind == FAILOVER_PROCESS_SHARD_LEADER ||
-	       kind == FAILOVER_CUT_LINK;
+	       kind == FAILOVER_CUT_LINK || kind == FAILOVER_ROUTED;
 }
 
 static uint64_t window_of(enum failover_kind kind)
@@ -546,6 +560,7 @@ static const char *const kind_names[FAILOVER_KINDS] = {
 	[FAILOVER_SLOW_LINK] = "a member's links 100 x slower",
 	[FAILOVER_LATE] = "a member gets a fifth of its processor time",
 	[FAILOVER_CUT_LINK] = "the link between a shard's leader and a member cut",
+	[FAILOVER_ROUTED] = "leader of a shard killed while clients send to it",
 };
 
 static void *shared(uint64_t bytes)

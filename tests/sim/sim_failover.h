@@ -27,6 +27,7 @@ enum failover_kind {
 	FAILOVER_SLOW_LINK, /* likewise all links of a member */
 	FAILOVER_LATE,	    /* a member gets a fifth of its processor time, and it stays so */
 	FAILOVER_CUT_LINK,  /* that between shard 0's leader and another one (raft engine) */
+	FAILOVER_ROUTED,    /* killed: shard 0's leader, to which all clients send its requests */
 	FAILOVER_KINDS
 };
 
@@ -42,6 +43,9 @@ struct sim_failover {
 
 /* sim_failover_is_told: the others hear at once that the victim's dataplane has ended. */
 bool sim_failover_is_told(enum failover_kind kind);
+
+/* Adapts the production plan to the fault. */
+void sim_failover_plan(struct sim *s);
 
 /* sim_failover_turn: with the other faults; does it when it is time. */
 void sim_failover_turn(struct sim *s);

@@ -42,6 +42,12 @@ static uint64_t scripted_ns(const struct sim *s, uint32_t client, uint32_t slot)
 	return e ? max_u64(e->ns, s->now_ns) : SIM_NEVER;
 }
 
+/* Every third client keeps to the server that it has drawn, like those of release 0.3.0. */
+static bool routes(const struct sim *s, uint32_t client)
+{
+	return s->plan.routes && (s->failover || client % 3 != 1);
+}
+
 static void start_client(struct sim *s, uint32_t index)
 {
 	struct sim_client *c = &s->client[index];
@@ -58,6 +64,7 @@ static void start_client(struct sim *s, uint32_t index)
 			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 3: scan and checks */
 		.server_count = s->plan.nodes,
 		.shard_count = s->plan.shards,
+		.follow_leaders = routes(s, index),
 		.servers_unused = s->plan.service.witness == 0
 					  ? 0
 					  : (uint8_t)(1u << (s->plan.service.witness - 1)),
@@ -143,6 +150,8 @@ static void submit(struct sim *s, uint32_t index)
 		.tag = index,
 	};
 
+	if (op.any && routes(s, more->client) && more->client % 3 == 2)
+		op.server = CLIENT_SPREAD;
 	if (o->kind == CHECK_DEL && o->base_writer != 0)
 		op.type = WIRE_DELV;
 	if (o->kind == CHECK_CASV) {

@@ -3,7 +3,6 @@
 #include "replication/core/wire/changes.h"
 #include "replication/core/crc.h"
 #include "replication/core/hidden_data.h"
-#include "replication/core/slot.h"
 
 #define RETRY_BACKOFF_MAX 2u
 
@@ -401,6 +400,8 @@ void op_finish_at(struct client_core *c, struct op *op, enum status status, uint
 		op->value_bytes = 0; /* its list of keys is no result */
 	op->status = (uint8_t)status;
 	c->counters.outcomes_unknown += status == STATUS_UNKNOWN;
+	if (op->spread_to)
+		route_finished(c, op, c->sessions[session].server);
 	op_move(c, op, OP_DONE, session);
 	if (op->id)
 		op_forget_id(c, op);
@@ -424,23 +425,6 @@ void op_give_up(struct client_core *c, struct op *op)
 		op_finish(c, op, STATUS_DENIED);
 	else
 		op_finish(c, op, unknown ? STATUS_UNKNOWN : STATUS_NOT_SERVING);
-}
-
-uint32_t op_shard_of(const struct client_core *c, const uint8_t *key, uint32_t key_bytes)
-{
-	return c->shard_count > 1 ? slot_shard_of_key(key, key_bytes, (uint16_t)c->shard_count) : 0;
-}
-
-/* Returns whether the caller chooses the shard of such a request, regardless of its key. */
-static bool names_shard(enum wire_type type)
-{
-	return type == WIRE_SCAN || type == WIRE_TXN;
-}
-
-uint32_t op_shard_index(const struct client_core *c, const struct op *op)
-{
-	return names_shard(op->type) ? op->session % c->shards_max
-				     : op_shard_of(c, op_blob(c, op), op->key_bytes);
 }
 
 /* value_bytes: of the request's value. */
@@ -477,7 +461,7 @@ static uint32_t value_bytes_max(const struct client_op *op)
 static enum status submit_check(const struct client_core *c, const struct client_op *op)
 {
 	if ((!wire_is_operation(op->type) && op->type != WIRE_TXN) || op->type == WIRE_EDIT_DEL ||
-	    op->server >= c->config.server_count)
+	    (op->server >= c->config.server_count && !(op->server == CLIENT_SPREAD && op->any)))
 		return STATUS_BAD_REQUEST;
 	if (names_shard(op->type) ? op->shard >= max_u32(c->shard_count, 1) : op->key_bytes == 0)
 		return STATUS_BAD_REQUEST;
@@ -576,8 +560,8 @@ enum status client_core_submit(struct client_core *c, const struct client_op *su
 		memcpy(op_blob(c, op), submitted->key, submitted->key_bytes);
 	if (op->value_bytes)
 		value_copy(op_blob(c, op) + op->key_bytes, submitted);
-	op_move(c, op, OP_WAITING, retry_begins_at(c, submitted, shard) * c->shards_max + shard);
-	op->silent_ns = op_again_at(c, op, c->config.failover_ns);
+	op_move(c, op, OP_WAITING, route_server(c, submitted, shard, op) * c->shards_max + shard);
+	op->silent_ns = op_again_at(c, op, retry_patience_ns(c, op));
 	op_arm(c, op, op->any && c->config.failover_ns ? op->silent_ns : op->deadline_ns);
 	if (submitted->delay_ns != 0) {
 		op_move(c, op, OP_PAUSED, op->session);
@@ -607,6 +591,7 @@ bool core_complete(struct client_core *c, const struct op_list *list,
 	ret_completion->node = c->answered & server_bit(ret_completion->server)
 				       ? c->sessions[op->session].node
 				       : CLIENT_NODE_UNKNOWN;
+	ret_completion->to_leader = op->to_leader;
 	ret_completion->durability = (enum durability)op->durability;
 	ret_completion->ts = op->ts;
 	if (op->status == STATUS_OLD_RELEASE) {
@@ -731,7 +716,7 @@ static void op_sent(struct client_core *c, struct server_session *ss, struct op 
 		op->attempts = 0;
 		op->home = server;
 		op->sent_ns = c->now_ns;
-		op->silent_ns = op_again_at(c, op, c->config.failover_ns);
+		op->silent_ns = op_again_at(c, op, retry_patience_ns(c, op));
 	}
 	if (op->prior) {
 		op->attempts = op->attempts < RETRY_BACKOFF_MAX ? op->attempts : RETRY_BACKOFF_MAX;
@@ -743,7 +728,7 @@ static void op_sent(struct client_core *c, struct server_session *ss, struct op 
 	wait_ns = backoff_ns(c, &op->attempts);
 	/* Soon enough to find out that it is silent, and no later than when it has been. */
 	if (op->prior == 0 && retry_can_move(c, op)) {
-		wait_ns = min_u64(wait_ns, max_u64(c->config.failover_ns / 2, 1));
+		wait_ns = min_u64(wait_ns, max_u64(retry_patience_ns(c, op) / 2, 1));
 		if (op->silent_ns > c->now_ns)
 			wait_ns = min_u64(wait_ns, op->silent_ns - c->now_ns);
 	}
@@ -895,6 +880,7 @@ uint32_t client_core_output(struct client_core *c, uint8_t *payload, uint8_t *re
 	uint32_t bytes;
 
 	c->now_ns = now_ns;
+	c->route.candidates = 0;
 	if (c->secure)
 		return secure_output(c, payload, ret_server, ret_shard);
 	bytes = core_output(c, payload, ret_server, ret_shard);

@@ -36,6 +36,13 @@
 #define CLIENT_OPS_MAX	    (65536u + CLIENT_POOLS * CLIENT_POOL_OPS_MAX)
 #define CLIENT_NODE_UNKNOWN 0xffu
 
+/*
+ * As the server of an operation with `any`: the operations submitted between two calls of
+ * client_core_output start at one server, which has the fewest in flight. A read-modify-write
+ * starts at a node that depends on its key, because updates from different nodes abort each other.
+ */
+#define CLIENT_SPREAD 0xfeu
+
 struct client_core;
 
 /*
@@ -79,6 +86,7 @@ struct client_core_config {
 	uint32_t shard_count;	 /* of the cluster; 0: learn it from the first OPENED */
 	uint16_t servers_unused; /* bitmap: servers that no operation may go to by itself */
 	bool find_peers;	 /* ask the nodes for each other's addresses: client_core_peer */
+	bool follow_leaders;	 /* start operations with `any` at their shard's Raft leader */
 	/*
 	 * A timer that runs out so late shows that the program was stopped, or the machine asleep:
 	 * an operation whose time ended meanwhile gets what was left of it, once. 0: it does not.
@@ -112,6 +120,7 @@ struct client_op {
 	enum wire_type type; /* WIRE_GET .. WIRE_EDIT, or WIRE_UNLOCK */
 	uint8_t server;	     /* which server coordinates it */
 	bool any;	     /* or another one, if failover_ns allows */
+	bool starts_there;   /* even if another server is the shard's leader */
 	const uint8_t *key;
 	uint32_t key_bytes;
 	const uint8_t *value;
@@ -160,6 +169,7 @@ struct client_completion {
 	enum status status;
 	enum durability durability;
 	uint8_t server; /* that answered, or was asked last */
+	bool to_leader; /* it started at its shard's leader, whatever client_op.server said */
 	/* which node that is; CLIENT_NODE_UNKNOWN: it never answered; OLD_RELEASE: whose that is */
 	uint8_t node;
 	struct op_ts ts; /* the key's version; {0,0} when nothing is known */
@@ -184,14 +194,6 @@ struct client_core *client_core_init(void *mem, const struct client_core_config 
  * whose two values together are over the limit of one.
  */
 enum status client_core_submit(struct client_core *c, const struct client_op *op, uint64_t now_ns);
-
-/*
- * Returns the server, among those in the nonempty bitmap, for read-modify-writes of this key. All
- * clients choose the same node, which can then combine their updates. Updates that start at
- * different nodes abort each other.
- */
-uint8_t client_core_home(const struct client_core *c, const uint8_t *key, uint32_t key_bytes,
-			 uint16_t servers);
 
 /* client_core_restores, _unrestored: see cairn.h. */
 void client_core_restores(struct client_core *c);

@@ -10,6 +10,8 @@
 #include "dataplane/client/core/body.h"
 #include "dataplane/client/core/core.h"
 #include "dataplane/client/core/locked_reads.h"
+#include "dataplane/client/core/retry.h"
+#include "dataplane/client/core/route.h"
 #include "dataplane/client/core/wheel.h"
 #include "replication/core/transfer/piece_stage.h"
 #include "replication/core/value_meta.h"
@@ -73,6 +75,8 @@ struct op {
 	uint8_t retrier; /* with prior: the server asked to find out or do it */
 	uint8_t pauses;	 /* BUSY was said so often, and it waited */
 	bool any;	 /* any server will do */
+	bool to_leader;	 /* it started at its shard's leader */
+	uint8_t spread_to; /* 1 + the server that CLIENT_SPREAD chose, or 0 */
 	bool told;	 /* at least one of `refused` said so */
 	bool rejected;	 /* one of them rejected the credential */
 	bool scattered;	 /* more than one server may have got the retry */
@@ -153,6 +157,9 @@ struct shard {
 	uint32_t window; /* the smallest a server told */
 	bool held;	 /* some session waits for the window */
 	uint8_t turn;	 /* the server whose session is told first when it opens */
+	uint8_t leader_hint;   /* 1 + the Raft leader that a node named last, or 0 */
+	uint8_t leader_server; /* where that node was found last */
+	uint64_t probe_ns;     /* earliest time of the next search for it */
 	uint32_t ring[3 * SESSION_WINDOW]; /* id_slot -> operation */
 };
 
@@ -244,6 +251,7 @@ struct client_core {
 	uint64_t fetch_turn;
 	struct body_fetch fetches[BODY_FETCHES];
 	struct client_counters counters;
+	struct client_route route;
 	struct client_push push;
 	struct locked_reads locked_reads;
 	struct client_secure *secure; /* NULL without a credential */
@@ -287,6 +295,12 @@ static inline bool op_is_update(const struct op *op)
 	return op->type != WIRE_GET && op->type != WIRE_SCAN;
 }
 
+/* Returns whether the caller chooses the shard of such a request, regardless of its key. */
+static inline bool names_shard(enum wire_type type)
+{
+	return type == WIRE_SCAN || type == WIRE_TXN;
+}
+
 /* op_again_at: a time from now, but not behind the operation's deadline. */
 static inline uint64_t op_again_at(const struct client_core *c, const struct op *op, uint64_t ns)
 {
@@ -322,10 +336,8 @@ bool core_complete(struct client_core *c, const struct op_list *list,
 uint64_t core_random(struct client_core *c);
 void client_shards_init(struct client_core *c);
 
-/* op_finish_at: op_finish, by an answer in that session. op_shard_of: where a key belongs. */
+/* op_finish_at: op_finish, by an answer in that session. */
 void op_finish_at(struct client_core *c, struct op *op, enum status status, uint32_t session);
-uint32_t op_shard_of(const struct client_core *c, const uint8_t *key, uint32_t key_bytes);
-uint32_t op_shard_index(const struct client_core *c, const struct op *op);
 
 /* session_move: the only writer of a session's state. */
 void session_move(struct client_core *c, struct server_session *ss, enum server_session_state to);
@@ -424,45 +436,6 @@ uint32_t datagram_max_bytes(const struct client_core *c, uint8_t server);
 /* core.c: the header of a datagram in an open session. */
 void header_write(const struct client_core *c, const struct server_session *ss, uint8_t to,
 		  uint8_t *payload);
-
-/* retry.c: */
-
-/* retry_timer: the time of an operation (not DONE, not past its deadline) has come. */
-void retry_timer(struct client_core *c, struct op *op);
-
-/*
- * retry_lost: op was asked in this session, which is lost; was, is: the server's incarnation then
- * and now.
- */
-void retry_lost(struct client_core *c, struct op *op, struct server_session *ss, uint32_t was,
-		uint32_t is);
-
-/*
- * retry_opened: the session is open: the server may tell now what became of updates whose session
- * it had lost. was: the life that was asked for them; 0: it was another node.
- */
-void retry_opened(struct client_core *c, struct server_session *ss, uint32_t was);
-
-/* retry_other_node: another node than before is about to answer in this session. */
-void retry_other_node(struct client_core *c, const struct server_session *ss);
-
-/* retry_refused: a server does not open a session now; the operation waits for that. */
-void retry_refused(struct client_core *c, struct op *op, enum status status);
-
-/*
- * retry_result: what an answer of server means for this open operation. true: it ends the
- * operation with *status, which may have become another one; false: dealt with.
- */
-bool retry_result(struct client_core *c, struct op *op, uint8_t server, enum status *status);
-
-/* Schedules a retry after a lock has refused the operation. Returns false if time is up. */
-bool retry_locked(struct client_core *c, struct op *op);
-
-/* retry_can_move: op may be asked for at another server. */
-bool retry_can_move(const struct client_core *c, const struct op *op);
-
-/* retry_begins_at: the server a new operation for `server` goes to. */
-uint8_t retry_begins_at(struct client_core *c, const struct client_op *op, uint32_t shard);
 
 /* client_core_output and client_core_input without authentication. */
 uint32_t core_output(struct client_core *c, uint8_t *payload, uint8_t *ret_server,

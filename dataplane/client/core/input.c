@@ -138,7 +138,7 @@ static void note_time(struct client_core *c, uint8_t server, const struct op *op
 {
 	uint64_t took_ns = min_u64(c->now_ns - op->sent_ns, c->config.retransmit_ns << SLOW_MAX);
 
-	if (op->prior == 0 && !op->poll)
+	if ((op->prior == 0 || (op->to_leader && server == op->home)) && !op->poll)
 		c->answer_ns[server] += took_ns / 8 - c->answer_ns[server] / 8;
 }
 
@@ -168,8 +168,10 @@ static void on_opened(struct client_core *c, struct server_session *ss, uint8_t 
 	uint16_t shards = load_u16(m->value + 12);
 	uint16_t window = load_u16(m->value + 16);
 
-	if (m->id == s->client && m->status == STATUS_OK)
+	if (m->id == s->client && m->status == STATUS_OK) {
 		datagram_max_told(c, ss, m->value);
+		route_on_hint(c, ss, m->prior);
+	}
 	if (ss->state == SESSION_OPEN && ss->pinged_ns != 0 && m->id == s->client) {
 		on_pong(c, ss, node, m->status, incarnation);
 		if (ss->state == SESSION_OPEN && ss->node == node && m->status == STATUS_OK)
@@ -311,6 +313,8 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
 		c->counters.drop_session++;
 		return;
 	}
+	if (m->prior != 0 && m->type == WIRE_RESULT)
+		route_on_hint(c, ss, m->prior);
 	op = index == NONE ? NULL : &c->ops[index];
 	if (!op || op->id != m->id || (op->asked & server_bit(ss->server)) == 0) {
 		c->counters.drop_unmatched++;

@@ -8,7 +8,6 @@
  * What the addresses are good for the caller decides.
  */
 #include "dataplane/client/core/core_priv.h"
-#include "replication/core/crc.h"
 
 #define TRIES_MAX 4u
 
@@ -182,27 +181,4 @@ uint16_t client_core_used(const struct client_core *c)
 bool client_core_is(const struct client_core *c, uint8_t server, uint8_t node)
 {
 	return (c->answered & server_bit(server)) != 0 && c->node[server] == node;
-}
-
-/*
- * Rendezvous hashing over node IDs. The choice does not depend on the order of a client's
- * endpoints, and a node that becomes unavailable moves only its own keys.
- */
-uint8_t client_core_home(const struct client_core *c, const uint8_t *key, uint32_t key_bytes,
-			 uint16_t servers)
-{
-	uint64_t hash = crc32c(key, key_bytes), best_weight = 0;
-	uint8_t best = (uint8_t)__builtin_ctz(servers);
-
-	for (uint32_t left = servers; left != 0; left &= left - 1) {
-		uint8_t server = (uint8_t)__builtin_ctz(left);
-		uint64_t weight = (hash << 8 | c->node[server]) * 0x9e3779b97f4a7c15ull;
-
-		weight = (weight ^ weight >> 32) * 0xbf58476d1ce4e5b9ull;
-		if (weight > best_weight) {
-			best_weight = weight;
-			best = server;
-		}
-	}
-	return best;
 }

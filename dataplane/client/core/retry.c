@@ -101,12 +101,12 @@ static void avoid(struct client_core *c, struct server_session *ss)
 }
 
 /* Whether a silent one is back an OPEN finds out, no operation: they would hold up the window. */
-uint8_t retry_begins_at(struct client_core *c, const struct client_op *op, uint32_t shard)
+uint8_t retry_begins_at(struct client_core *c, uint8_t first, uint32_t shard)
 {
-	uint32_t server = op->server;
+	uint32_t server = first;
 
-	if (!op->any || c->config.failover_ns == 0)
-		return op->server;
+	if (c->config.failover_ns == 0)
+		return first;
 	for (uint32_t i = 0; i < c->config.server_count; i++) {
 		struct server_session *ss = &c->sessions[server * c->shards_max + shard];
 
@@ -118,12 +118,20 @@ uint8_t retry_begins_at(struct client_core *c, const struct client_op *op, uint3
 		}
 		server = (server + 1) % c->config.server_count;
 	}
-	return op->server;
+	return first;
+}
+
+/* A large value takes time to upload, and would have to be sent again. */
+uint64_t retry_patience_ns(const struct client_core *c, const struct op *op)
+{
+	if (!op->to_leader || op->refused != 0 || op->prior != 0 || (op->flags & WIRE_META))
+		return c->config.failover_ns;
+	return route_leader_patience_ns(c, c->sessions[op->session].server);
 }
 
 static uint64_t failover_ns(const struct client_core *c, const struct op *op)
 {
-	return c->config.failover_ns ? c->config.failover_ns : op->deadline_ns;
+	return c->config.failover_ns ? retry_patience_ns(c, op) : op->deadline_ns;
 }
 
 /* visit: the operation is to be sent in this session. */
@@ -297,12 +305,14 @@ static void retry_again(struct client_core *c, struct op *op)
 static void home_silent(struct client_core *c, struct op *op)
 {
 	struct server_session *ss = op_session(c, op);
-	uint64_t start_ns = op->silent_ns - min_u64(c->config.failover_ns, op->silent_ns);
-	bool alive = ss->ping_ns == 0 || c->now_ns < ss->ping_ns + c->config.failover_ns / 2;
+	uint64_t patience_ns = retry_patience_ns(c, op);
+	uint64_t start_ns = op->silent_ns - min_u64(patience_ns, op->silent_ns);
+	bool alive = ss->ping_ns == 0 || c->now_ns < ss->ping_ns + patience_ns / 2;
 	uint8_t retrier = retrier_after(c, op, op->home, server_bit(op->home));
 
 	if (retrier == SERVER_NONE ||
-	    (alive && c->now_ns < start_ns + (op->deadline_ns - start_ns) / 2)) {
+	    (alive && !route_is_deposed(c, op) &&
+	     c->now_ns < start_ns + (op->deadline_ns - start_ns) / 2)) {
 		session_ping(c, ss);
 		visit(c, op, op->session);
 		return;

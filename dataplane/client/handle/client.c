@@ -19,7 +19,6 @@
 #define RETRANSMIT_DEFAULT_NS (NS_PER_S / 50)
 #define FAILOVER_RETRANSMITS  7u /* three requests: after 0, 1 and 3 times the first wait */
 #define OPERATIONS_DEFAULT    256u
-#define POOR_NS		      NS_PER_S	     /* who did not serve gets nothing more for so long */
 #define AWAY_NS		      (NS_PER_S / 4) /* longer than a busy machine holds a program up */
 #define OWN_BYTES	      4096u
 
@@ -262,6 +261,7 @@ int direct_connect(const struct cairn_options *options, const char *local_creden
 	config.failover_ns = failover_ns(options, config.retransmit_ns);
 	c->short_timeouts = config.failover_ns != 0 && config.failover_ns < NS_PER_S / 10;
 	config.away_ns = AWAY_NS;
+	config.follow_leaders = true;
 	config.find_peers = may_find(c, config.failover_ns);
 	c->place_count = c->server_count + (config.find_peers ? NODES_MAX : 0);
 	config.server_count = c->place_count;
@@ -398,54 +398,8 @@ static struct edit edit_of_op(const struct cairn_op *op)
 	return edit;
 }
 
-/*
- * least_used: the server with the fewest operations under way; among equals the next one in turn.
- * Who answers many at once gets as many new ones, in one datagram. One that cannot serve answers
- * fastest of all, and is left out for a while.
- */
-static uint32_t least_used(struct cairn *c)
-{
-	uint32_t best = NONE, place = c->spread;
-	bool best_poor = true;
-
-	for (uint32_t i = 0; i < c->place_count; i++) {
-		bool poor;
-
-		place = place + 1 < c->place_count ? place + 1 : 0;
-		if ((c->used & 1u << place) == 0)
-			continue;
-		poor = c->now_ns < c->avoid_until_ns[place];
-		if (best != NONE && (poor != best_poor ? poor : c->begun[place] >= c->begun[best]))
-			continue;
-		best = place;
-		best_poor = poor;
-	}
-	c->spread = best;
-	return best;
-}
-
-static bool is_read_modify_write(const struct cairn_op *op)
-{
-	return op->kind == CAIRN_INCR || op->kind == CAIRN_CAS || op->kind == CAIRN_CAS_VALUE ||
-	       op->kind == CAIRN_DEL_VERSION || op->kind == CAIRN_EDIT;
-}
-
-/* Returns the server at which an operation with CAIRN_SPREAD starts. */
-static uint32_t spread_place(struct cairn *c, const struct cairn_op *op)
-{
-	uint16_t serving = 0;
-
-	if (!is_read_modify_write(op) || op->key.bytes == 0 || op->key.bytes > KEY_BYTES_MAX)
-		return least_used(c);
-	for (uint32_t i = 0; i < c->place_count; i++)
-		serving |= (uint16_t)((c->now_ns >= c->avoid_until_ns[i]) << i);
-	if ((serving & c->used) == 0)
-		return least_used(c);
-	return client_core_home(c->core, op->key.data, (uint32_t)op->key.bytes, serving & c->used);
-}
-
 /* place_of: where the operation begins; *ret_any: another server will do, too. NONE: no server. */
-static uint32_t place_of(struct cairn *c, const struct cairn_op *op, bool *ret_any)
+static uint32_t place_of(const struct cairn *c, const struct cairn_op *op, bool *ret_any)
 {
 	uint32_t place = op->server & 0xff;
 
@@ -453,7 +407,7 @@ static uint32_t place_of(struct cairn *c, const struct cairn_op *op, bool *ret_a
 	if (op->server == CAIRN_ANY_SERVER)
 		return c->current;
 	if (op->server == CAIRN_SPREAD)
-		return spread_place(c, op);
+		return CLIENT_SPREAD;
 	*ret_any = op->server >> 8 != 0;
 	return op->server <= CAIRN_BEGIN_AT(0xffu) && place < c->server_count &&
 			       c->server[place].ip != 0
@@ -498,15 +452,13 @@ uint32_t client_begin(struct cairn *c, struct client_op *op, uint64_t tag, enum 
 {
 	uint32_t slot = c->slot_free;
 	struct slot *s = &c->slots[slot];
-	uint8_t place = op->server;
 
 	client_check_fork(c);
 	op->tag = slot;
 	look_at_clock(c, op->timeout_ns ? op->timeout_ns : c->timeout_ns);
 	must(client_core_submit(c->core, op, c->now_ns) == STATUS_OK);
 	c->slot_free = s->next;
-	*s = (struct slot) { .tag = tag, .kind = (uint8_t)kind, .place = place };
-	c->begun[place]++;
+	*s = (struct slot) { .tag = tag, .kind = (uint8_t)kind };
 	c->open++;
 	c->unsent = true;
 	return slot;
@@ -536,6 +488,7 @@ static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void
 		.type = wire_types[op->kind],
 		.server = (uint8_t)place,
 		.any = any,
+		.starts_there = op->server >> 8 == CAIRN_BEGIN_AT(0) >> 8,
 		.key = op->key.data,
 		.key_bytes = (uint32_t)op->key.bytes,
 		.value = op->value.data,
@@ -643,13 +596,6 @@ static void prefer(struct cairn *c)
 		c->current = next_server(c, c->current);
 }
 
-/* passed_on: why it did not end well where it began is that server's affair. */
-static bool passed_on(const struct slot *s, const struct client_completion *done)
-{
-	return done->server != s->place || done->status == STATUS_BUSY ||
-	       done->status == STATUS_NOT_SERVING || done->status == STATUS_UNKNOWN;
-}
-
 /* take: the next result of the core; *ret_slot says whose. false: none is there. */
 static bool take(struct cairn *c, struct cairn_result *result, uint32_t *ret_slot)
 {
@@ -658,11 +604,8 @@ static bool take(struct cairn *c, struct cairn_result *result, uint32_t *ret_slo
 	if (!client_core_complete(c->core, &c->completion))
 		return false;
 	s = &c->slots[c->completion.tag];
-	if (s->any)
+	if (s->any && !c->completion.to_leader)
 		prefer(c);
-	c->begun[s->place]--;
-	if (passed_on(s, &c->completion))
-		c->avoid_until_ns[s->place] = c->now_ns + POOR_NS;
 	result_fill(c, result, s, &c->completion);
 	free(s->copy);
 	s->copy = NULL;

@@ -28,10 +28,9 @@ struct slot {
 	uint64_t tag;
 	uint32_t next; /* free list */
 	uint8_t kind;
-	uint8_t place; /* index of the first server tried */
-	bool any;      /* CAIRN_ANY_SERVER: the outcome updates `current` */
-	void *copy;    /* private copy of a large value being written, or NULL */
-	void *room;    /* the caller's read buffer, or NULL to use the result */
+	bool any;   /* CAIRN_ANY_SERVER: the outcome updates `current` */
+	void *copy; /* private copy of a large value being written, or NULL */
+	void *room; /* the caller's read buffer, or NULL to use the result */
 	size_t room_bytes;
 };
 
@@ -66,11 +65,7 @@ struct cairn {
 	uint64_t asked_ns;  /* time of the last discovery request */
 	uint64_t asked_for; /* requests sent by that time */
 	uint32_t current;   /* first server for CAIRN_ANY_SERVER */
-	uint32_t spread;    /* server last chosen by CAIRN_SPREAD */
-	/* Per server: operations started there, and until when CAIRN_SPREAD avoids it. */
-	uint32_t begun[CLIENT_SERVERS_MAX];
-	uint64_t avoid_until_ns[CLIENT_SERVERS_MAX];
-	int fd; /* -1 if the socket could not be opened */
+	int fd;		    /* -1 if the socket could not be opened */
 	uint64_t fd_device, fd_inode;
 	struct rings *rings;
 	enum gso_mode gso;

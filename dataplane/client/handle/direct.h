@@ -39,7 +39,7 @@ enum cairn_status direct_scan(struct cairn *c, const struct client_scan *s,
 			      const struct cairn_op *op);
 uint32_t direct_shard_count(const struct cairn *c);
 
-/* Makes later transactions and watches start at this configured endpoint. */
+/* Makes this configured endpoint the current server, until an operation fails over. */
 void direct_prefer(struct cairn *c, uint32_t server);
 
 /* Like cairn_submit_txn, for a transaction that computes its own writes. */

@@ -297,12 +297,15 @@ void cairn_close(struct cairn *c);
  *   failover_ns or cannot serve. The next node first determines what the silent node did, and
  *   executes an update only once that node no longer can. If the timeout expires first, the result
  *   is CAIRN_UNKNOWN. The node that responds becomes the current server.
- * - CAIRN_SPREAD does the same, but starts at the server with the fewest operations from this
- *   handle. This improves throughput when many operations are in flight. Increments, conditional
- *   updates and edits instead start at a node that depends on the key and is the same for all
- *   clients, so that concurrent updates of one key do not abort each other.
+ * - CAIRN_SPREAD does the same, but starts each batch at the server with the fewest operations from
+ *   this handle. This balances the load across the nodes. Increments, conditional updates and edits
+ *   instead start at a node that depends on the key and is the same for all clients, so that
+ *   concurrent updates of one key do not abort each other.
  * - CAIRN_BEGIN_AT(server) does the same, but starts at the given server.
  * - A plain index keeps the operation on that server, even if the server restarts.
+ * With the Raft engine, the first two start at the leader of the key's shard once the handle has a
+ * session with it, unless failover is disabled. A leader that is silent for retransmit_ns, and for
+ * four times its usual response time, causes a failover.
  */
 enum cairn_status cairn_submit(struct cairn *c, const struct cairn_op *op);
 

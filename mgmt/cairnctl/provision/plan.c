@@ -181,6 +181,9 @@ void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t 
 	default_number(settings, "memory.keys_max", min_u64(values, VALUES_MAX) / BYTES_PER_KEY);
 	default_size(settings, "storage.wal_bytes",
 		     max_u64(values * LOG_FACTOR / workers / MIB * MIB, LOG_FACTOR * VALUES_MIN));
+	/* With Raft, a transaction that spans shards needs locks, so spare shards are expensive. */
+	if (parsed(settings)->cluster_engine == CONFIG_ENGINE_RAFT)
+		shards = workers;
 	default_number(settings, "cluster.shards", shards);
 }
 

@@ -55,9 +55,11 @@ static bool refresh(struct backend *b)
 	b->refreshed_ns = b->alarms->now_ns;
 	local_node_endpoints(&b->node, endpoints);
 	local_store_follow(&b->store, b->node.control);
-	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++)
+	for (enum cluster_handle h = 0; h < CLUSTER_HANDLES; h++) {
 		b->has_endpoints = direct_places(b->handle[h], endpoints);
-	b->server = endpoints[own].ip != 0 ? CAIRN_BEGIN_AT(own) : CAIRN_ANY_SERVER;
+		if (endpoints[own].ip != 0)
+			direct_prefer(b->handle[h], own);
+	}
 	return b->has_endpoints;
 }
 
@@ -89,7 +91,7 @@ void backend_submit(struct backend *b, struct cairn_op *op, void *buf, size_t bu
 	enum cairn_status status = CAIRN_NOT_SERVING;
 
 	if (refresh(b)) {
-		op->server = b->server;
+		op->server = CAIRN_ANY_SERVER;
 		op->tag = (uintptr_t)w;
 		status = buf ? cairn_submit_read(b->handle[h], op, buf, buf_bytes)
 			     : cairn_submit(b->handle[h], op);
@@ -103,8 +105,6 @@ void backend_txn(struct backend *b, struct txn *t, bool is_short_read, struct ba
 	enum cairn_status status = CAIRN_NOT_SERVING;
 
 	if (refresh(b)) {
-		if (b->server != CAIRN_ANY_SERVER)
-			direct_prefer(b->handle[h], (uint32_t)b->node.config->node_id);
 		b->cleanup_ns[h] = max_u64(b->cleanup_ns[h], b->alarms->now_ns + t->timeout_ns +
 								     t->extension_ns + CLEANUP_NS);
 		status = direct_txn(b->handle[h], t, (uintptr_t)w);
@@ -127,7 +127,7 @@ void backend_scan(struct backend *b, const struct client_scan *s, uint32_t node,
 	if (b->open[CLUSTER_LONG] >= BACKEND_OPERATIONS_MAX) {
 		status = CAIRN_BUSY;
 	} else if (refresh(b)) {
-		op.server = node == CAIRN_ANY_SERVER ? b->server : node;
+		op.server = node;
 		status = direct_scan(b->handle[CLUSTER_LONG], s, &op);
 	}
 	submitted(b, CLUSTER_LONG, status, w);

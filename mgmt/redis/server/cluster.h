@@ -26,7 +26,6 @@ struct backend {
 	struct local_store store;
 	uint32_t thread;
 	uint64_t refreshed_ns;
-	uint32_t server; /* the node to try first: the local one, if it holds data */
 	bool has_endpoints;
 	uint64_t cleanup_ns[CLUSTER_HANDLES]; /* finished transactions may need timers until then */
 	struct cairn *handle[CLUSTER_HANDLES];

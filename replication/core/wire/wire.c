@@ -92,7 +92,7 @@ static const struct shape shapes[] = {
 	[WIRE_WAITING] = { PEER, 0, false, KEY, EXACTLY(0) },
 	[WIRE_OPENED] = { REPLY, 0, true, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
 	[WIRE_TXN] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
-	[WIRE_RESULT] = { REPLY, WIRE_META, false, NO_KEY, VALUE },
+	[WIRE_RESULT] = { REPLY, WIRE_META, true, NO_KEY, VALUE },
 	[WIRE_GET_MANY] = { REQUEST, 0, false, KEY, 1, UPDATE_BYTES_MAX },
 	[WIRE_VALUES] = { REPLY, 0, true, NO_KEY, 1, PIECE_BYTES },
 };

@@ -33,7 +33,7 @@
  * message's less a step (entry.h), and an INV that names it says that it is committed, like a VAL.
  * Updates from clients: 0, or the writer word (node, incarnation) of the node this request was sent
  * to before, which may have executed it. OPENED: the node's release, if the client announced its
- * own.
+ * own. OPENED, RESULT: see WIRE_LEADER_SHIFT.
  */
 #ifndef CAIRN_REPLICATION_CORE_WIRE_H
 #define CAIRN_REPLICATION_CORE_WIRE_H
@@ -46,6 +46,7 @@
 #define WIRE_HEADER_BYTES     32u
 #define WIRE_KIND_AT	      3u
 #define WIRE_MESSAGE_BYTES    32u
+#define WIRE_PRIOR_AT	      20u /* in a message */
 #define WIRE_REQUEST_ID_BYTES 16u
 #define WIRE_NODE_CLIENT      0xffu
 #define WIRE_SHARD_VIEW	      0xffffu /* the view service; comes to the port of shard 0 */
@@ -136,6 +137,13 @@ enum wire_read {
 #define WIRE_READ_CONSULTS 0x100u
 
 #define WIRE_GRANT_BITS 16u
+
+/*
+ * FEATURE_LEADER_HINTS: this byte of `prior` in an OPENED or RESULT is 1 + the shard's Raft leader,
+ * WIRE_LEADER_UNKNOWN, or 0 for no information.
+ */
+#define WIRE_LEADER_SHIFT   8u
+#define WIRE_LEADER_UNKNOWN 0xffu
 
 #define WIRE_MANIFEST_ITEM_BYTES 24u
 

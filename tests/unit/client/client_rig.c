@@ -13,6 +13,7 @@ void rig_make(struct rig *r, uint32_t ops_max, uint32_t shard_count, uint64_t fa
 		.server_count = SERVERS,
 		.shard_count = shard_count,
 		.failover_ns = failover_ns,
+		.follow_leaders = true,
 	};
 
 	memset(r, 0, sizeof(*r));
@@ -117,6 +118,7 @@ struct wire_message opened(const struct rig *r, uint8_t value[WIRE_OPEN_BYTES], 
 		.type = WIRE_OPENED,
 		.id = nonce,
 		.ts.version = r->remembers_ns,
+		.prior = (uint32_t)r->leader_hint << WIRE_LEADER_SHIFT,
 		.value = value,
 		.value_bytes = WIRE_OPEN_BYTES,
 	};
@@ -234,6 +236,7 @@ void say(struct rig *r, uint8_t server, uint64_t id, enum status status)
 					.id = id,
 					.status = (uint8_t)status,
 					.durability = DURABILITY_ALL,
+					.prior = (uint32_t)r->leader_hint << WIRE_LEADER_SHIFT,
 					.ts = { version_for(status), writer_make(server, 3) } });
 }
 

@@ -48,6 +48,7 @@ struct rig {
 	uint64_t sessions[SERVERS];
 	uint16_t carries[SERVERS]; /* bytes of a datagram, as each server says; 0: it does not */
 	uint8_t knows[SERVERS];	   /* WIRE_KNOWS_* of each server's release */
+	uint8_t leader_hint;	   /* what all servers say (WIRE_LEADER_SHIFT) */
 	uint64_t remembers_ns;	   /* OPENED tells it */
 	uint64_t client;	   /* from the last OPEN */
 	uint64_t first;

@@ -391,8 +391,8 @@ static void submit_some(struct cairn *c, const struct cairn_op *op, uint32_t cou
 }
 
 /*
- * Each server gets its part; who has answered gets the next ones, in one datagram. One that refuses
- * has the fewest under way, too, and is avoided: for a second, which a machine may stall.
+ * Each flush goes to one server, which has the fewest operations in flight. A server that refuses
+ * has the fewest too, and is avoided for a second. The machine may stall for that long.
  */
 static void test_spread(void **state)
 {
@@ -407,11 +407,16 @@ static void test_spread(void **state)
 	for (uint8_t i = 0; i < 3; i++)
 		server_open(&s[i], i);
 	c = connect_to(s, 3, "gw:", 60 * NS_PER_S);
-	submit_some(c, &op, 9);
-	run(c, s, 3, r, 9);
-	assert_true(s[0].requests == 3 && s[1].requests == 3 && s[2].requests == 3);
+	for (uint32_t i = 0; i < 3; i++) {
+		submit_some(c, &op, 3);
+		run(c, s, 3, r, 3);
+		assert_int_equal(s[(i + 1) % 3].requests, 3);
+	}
 	s[1].mute = s[2].mute = true;
-	submit_some(c, &op, 6);
+	for (uint32_t i = 0; i < 3; i++) {
+		submit_some(c, &op, 2);
+		assert_int_equal(cairn_poll(c, NULL, 0), 0);
+	}
 	run(c, s, 3, r, 2);
 	datagrams = s[0].datagrams;
 	s[0].requests = 0;
@@ -420,16 +425,16 @@ static void test_spread(void **state)
 	assert_int_equal(s[0].datagrams, datagrams + 1);
 	assert_int_equal(s[0].requests, 2);
 	s[1].mute = s[2].mute = false;
-	s[1].not_serving = true;
+	s[0].not_serving = true;
 	do {
 		start = time(NULL);
 		submit_some(c, &op, 3);
 		run(c, s, 3, r, 3);
-		s[1].requests = 0;
+		s[0].requests = 0;
 		submit_some(c, &op, 8);
 		run(c, s, 3, r, 8);
 	} while (time(NULL) != start);
-	assert_int_equal(s[1].requests, 0);
+	assert_int_equal(s[0].requests, 0);
 	cairn_close(c);
 	for (uint32_t i = 0; i < 3; i++)
 		close(s[i].fd);

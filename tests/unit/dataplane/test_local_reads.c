@@ -448,15 +448,14 @@ static void all_clients_choose_one_home(void **state)
 		const uint8_t *key = (const uint8_t *)&i;
 
 		memcpy(core->node, (const uint8_t[]) { 0, 1, 2 }, 3);
-		uint8_t node = client_core_home(core, key, 4, 7);
+		uint8_t node = route_home(core, key, 4, 7);
 
 		keys_at[node]++;
-		assert_int_not_equal(client_core_home(core, key, 4, 7 & ~server_bit(node)), node);
-		assert_int_equal(client_core_home(core, key, 4, 7 & ~server_bit((node + 1u) % 3)),
-				 node);
+		assert_int_not_equal(route_home(core, key, 4, 7 & ~server_bit(node)), node);
+		assert_int_equal(route_home(core, key, 4, 7 & ~server_bit((node + 1u) % 3)), node);
 		memcpy(core->node, (const uint8_t[]) { 2, 0, 1 },
 		       3); /* another order of endpoints */
-		assert_int_equal(core->node[client_core_home(core, key, 4, 7)], node);
+		assert_int_equal(core->node[route_home(core, key, 4, 7)], node);
 	}
 	for (uint8_t n = 0; n < RIG_NODES; n++)
 		assert_in_range(keys_at[n], 240, 360);

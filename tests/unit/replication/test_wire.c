@@ -316,7 +316,7 @@ static const struct shape {
 	{ WIRE_PAUSE, WIRE_PEER, 0, 0, 0, 0, 0, false, false },
 	{ WIRE_WAITING, WIRE_PEER, 1, 512, 0, 0, 0, false, false },
 	{ WIRE_OPENED, WIRE_REPLY, 0, 0, 32, 32, 0, true, false },
-	{ WIRE_RESULT, WIRE_REPLY, 0, 0, 0, 848, 0, false, false },
+	{ WIRE_RESULT, WIRE_REPLY, 0, 0, 0, 848, 0, true, false },
 };
 
 static struct wire_message smallest(const struct shape *s)

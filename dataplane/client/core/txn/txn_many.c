@@ -16,7 +16,7 @@
 /* ---- planning -------------------------------------------------------------------------------- */
 
 struct plan {
-	uint8_t group[SHARDS_MAX]; /* by shard: its worker, or NO_GROUP */
+	uint8_t group[SHARDS_MAX]; /* by shard: the first with its server and worker, or NO_GROUP */
 	uint16_t open[SHARDS_MAX]; /* by group: the batch being filled, or NO_BATCH */
 	uint32_t request_bytes_max;
 };
@@ -26,21 +26,26 @@ static bool group_shards(const struct txn_job *j, struct plan *p)
 {
 	const struct client_op any = { .server = j->server, .any = true };
 	struct client_core *core = j->client->config.core;
+	uint8_t servers[SHARDS_MAX];
 	bool found = false;
 
 	p->request_bytes_max = UPDATE_BYTES_MAX;
 	for (uint32_t shard = 0; shard < core->shard_count; shard++) {
-		uint8_t server = retry_begins_at(core, &any, shard);
+		uint8_t server = route_server(core, &any, shard, NULL);
 		const struct server_session *ss =
 			&core->sessions[server * core->shards_max + shard];
 		const struct txn_many_server *known = &j->client->many[server];
 
+		servers[shard] = SERVER_NONE;
 		p->group[shard] = NO_GROUP;
 		p->open[shard] = NO_BATCH;
 		if (ss->state != SESSION_OPEN || !release_supports(ss->release, FEATURE_GET_MANY) ||
 		    (j->client->now_ns < known->retry_ns && (known->unreadable >> shard & 1)))
 			continue;
+		servers[shard] = server;
 		p->group[shard] = (uint8_t)(known->workers != 0 ? shard % known->workers : shard);
+		while (p->group[shard] < shard && servers[p->group[shard]] != server)
+			p->group[shard] += known->workers;
 		p->request_bytes_max = min_u32(p->request_bytes_max,
 					       datagram_max_bytes(core, server) -
 						       WIRE_HEADER_BYTES - WIRE_MESSAGE_BYTES);
