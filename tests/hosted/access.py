@@ -136,7 +136,7 @@ def missing_server(lab, database):
     with open(broken, "w") as f:
         f.write("#!/bin/sh\necho Bad directive\nexit 1\n")
     os.chmod(broken, 0o755)
-    for program, wanted in ((lab.path("none"), ["CAIRN-0180", "valkey-server"]),
+    for program, wanted in ((lab.path("none"), ["CAIRN-0180", "valkey-tools"]),
                             (broken, ["CAIRN-0181", "Bad directive"])):
         lab.set_hosted(0, server=program)
         until(lambda: all(text in database.problem(0) for text in wanted), 60, f"{wanted}")
