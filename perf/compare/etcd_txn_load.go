@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // The etcd counterpart of txn_load.c and lease_load.c, with the same arguments, workloads and output.
+// The lock workloads use the client library's Mutex or, with the suffix -service, the server's lock
+// service, which needs fewer round trips.
 package main
 
 import (
@@ -19,6 +21,7 @@ import (
 
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/clientv3/concurrency"
+	"go.etcd.io/etcd/etcdserver/api/v3lock/v3lockpb"
 	pb "go.etcd.io/etcd/etcdserver/etcdserverpb"
 )
 
@@ -138,20 +141,75 @@ func watches(count int) {
 	}
 }
 
+type locker interface {
+	Lock(context.Context) error
+	Unlock(context.Context) error
+}
+
+type serviceLock struct {
+	service v3lockpb.LockClient
+	request v3lockpb.LockRequest
+	key     []byte
+}
+
+func (l *serviceLock) Lock(ctx context.Context) error {
+	response, err := l.service.Lock(ctx, &l.request)
+	l.key = response.GetKey()
+	return err
+}
+
+func (l *serviceLock) Unlock(ctx context.Context) error {
+	_, err := l.service.Unlock(ctx, &v3lockpb.UnlockRequest{Key: l.key})
+	return err
+}
+
+func newSession() *concurrency.Session {
+	session, err := concurrency.NewSession(connect(), concurrency.WithTTL(10))
+	check(session, err)
+	return session
+}
+
+func newLocker(session *concurrency.Session, name string) locker {
+	if !strings.HasSuffix(os.Args[2], "-service") {
+		return concurrency.NewMutex(session, name)
+	}
+	return &serviceLock{service: v3lockpb.NewLockClient(session.Client().ActiveConnection()),
+		request: v3lockpb.LockRequest{Name: []byte(name), Lease: int64(session.Lease())}}
+}
+
+func differentLocks(count int) {
+	var running sync.WaitGroup
+	session := newSession()
+	defer session.Close()
+	start()
+	running.Add(count)
+	for i := 0; i < count; i++ {
+		go func(mutex locker) {
+			defer running.Done()
+			for sent := clock(); sent < end; sent = clock() {
+				check(nil, mutex.Lock(ctx))
+				check(nil, mutex.Unlock(ctx))
+				record(sent)
+			}
+		}(newLocker(session, fmt.Sprintf("locks/%08d", i)))
+	}
+	running.Wait()
+}
+
 func handovers(contenders int) {
 	var running sync.WaitGroup
 	var holders int32
 	var previous atomic.Value
-	mutexes := make([]*concurrency.Mutex, contenders)
+	mutexes := make([]locker, contenders)
 	for i := range mutexes {
-		session, err := concurrency.NewSession(connect(), concurrency.WithTTL(10))
-		check(session, err)
-		mutexes[i] = concurrency.NewMutex(session, "lock")
+		session := newSession()
+		defer session.Close()
+		mutexes[i] = newLocker(session, "lock")
 	}
 	start()
 	running.Add(contenders)
 	for _, mutex := range mutexes {
-		go func(mutex *concurrency.Mutex) {
+		go func(mutex locker) {
 			defer running.Done()
 			for sent := clock(); sent < end; sent = clock() {
 				check(nil, mutex.Lock(ctx))
@@ -218,13 +276,15 @@ func renewals(count int) {
 
 func main() {
 	if len(os.Args) != 6 {
-		check(nil, fmt.Errorf("usage: etcd_txn_load ENDPOINT txn|hot|watch|lock|renew COUNT WARMUP SECS"))
+		check(nil, fmt.Errorf("usage: etcd_txn_load ENDPOINT txn|hot|watch|lock|locks|renew COUNT WARMUP SECS"))
 	}
-	switch count := int(number(3)); os.Args[2] {
+	switch count := int(number(3)); strings.TrimSuffix(os.Args[2], "-service") {
 	case "watch":
 		watches(count)
 	case "lock":
 		handovers(count)
+	case "locks":
+		differentLocks(count)
 	case "renew":
 		renewals(count)
 	default:

@@ -3,16 +3,16 @@
  * kv_load redis|redis-wait|gateway|memcached [ADDRESS:]PORT|/SOCKET REQUEST IN_FLIGHT VALUE_BYTES
  * WARMUP SECS [PIPELINED]
  *
- * A closed-loop load generator with one connection per request in flight. For Redis, a put is a
- * SET sent together with a WAIT for two replicas. Cairn's gateway needs no WAIT. Each reply is
- * compared with the expected bytes, and a mismatch is fatal.
+ * A closed-loop load generator. Each connection sends PIPELINED requests together (default 1), and
+ * waits for all their replies. With redis-wait, a pipeline that writes ends with one WAIT for the
+ * replicas. Each reply is compared with the expected bytes, and a mismatch is fatal.
  *
- * REQUEST is put, get, "ycsb a" or "ycsb b". "hot put" and "hot get" use one key. PIPELINED is the
- * number of requests that each connection sends together, in which case a put is a plain SET.
- * With redis-wait, a pipeline that contains a SET ends with one WAIT for two replicas.
- * For Redis, "multi put" wraps these requests in MULTI and EXEC, and "mget" and "mset" send them as
- * one command. With "queue", each connection alternates LPUSH and RPOP on its own list.
- * KV_LOAD_KEYS and KV_LOAD_SEED in the environment replace the number of keys and the random seed.
+ * REQUEST is put, get, "ycsb a" or "ycsb b". "hot put" and "hot get" use one key. For Redis,
+ * "multi put" wraps a pipeline in MULTI and EXEC, and "mget" and "mset" send it as one command.
+ * With "queue", each connection alternates LPUSH and RPOP on its own list.
+ *
+ * The environment may set KV_LOAD_KEYS (default 10,000), KV_LOAD_SEED, KV_LOAD_REPLICAS (the number
+ * that WAIT requires, default 2) and KV_LOAD_TTL (the seconds that each SET gives its key).
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -31,23 +31,24 @@
 #define KEYS	      10000u
 #define KEY_BYTES     12u
 #define IN_FLIGHT_MAX 1024u
-#define PIPELINED_MAX 64u
+#define PIPELINED_MAX IN_FLIGHT_MAX
 #define VALUE_MAX     1024u
 #define TEXT_MAX      (VALUE_MAX + 256u)
 #define SILENCE_MS    6000 /* longer than the WAIT timeout */
-#define WAIT_TEXT     "*3\r\n$4\r\nWAIT\r\n$1\r\n2\r\n$4\r\n5000\r\n"
 
 struct connection {
 	int socket;
 	bool has_pushed;
+	bool waits; /* the reply ends with that of a WAIT */
 	uint64_t sent_ns;
 	uint32_t reply_bytes, got_bytes;
 	char *reply; /* expected bytes; TEXT_MAX per pipelined request */
 };
 
 struct kv_load {
-	bool redis, alone; /* `alone` omits the WAIT */
-	bool multi, mget, mset, queue, final_wait;
+	bool redis, multi, mget, mset, queue;
+	uint32_t replicas; /* that each pipeline waits for; 0 omits the WAIT */
+	char ttl[16];	   /* in seconds, or empty */
 	struct zipf keys;
 	uint32_t put_percent, connection_count, pipelined, value_bytes;
 	double warmup, secs;
@@ -105,9 +106,14 @@ static int put_text(const struct kv_load *l, const char *key, struct connection 
 	if (l->mset)
 		return snprintf(request, TEXT_MAX, "$%u\r\n%s\r\n$%u\r\n%s\r\n", KEY_BYTES, key,
 				l->value_bytes, l->value);
-	expect(c, l->multi ? "+QUEUED\r\n" : l->alone ? "+OK\r\n" : "+OK\r\n:2\r\n");
-	return snprintf(request, TEXT_MAX, "*3\r\n$3\r\nSET\r\n$%u\r\n%s\r\n$%u\r\n%s\r\n%s",
-			KEY_BYTES, key, l->value_bytes, l->value, l->alone ? "" : WAIT_TEXT);
+	expect(c, l->multi ? "+QUEUED\r\n" : "+OK\r\n");
+	if (l->ttl[0])
+		return snprintf(request, TEXT_MAX,
+				"*5\r\n$3\r\nSET\r\n$%u\r\n%s\r\n$%u\r\n%s\r\n"
+				"$2\r\nEX\r\n$%zu\r\n%s\r\n",
+				KEY_BYTES, key, l->value_bytes, l->value, strlen(l->ttl), l->ttl);
+	return snprintf(request, TEXT_MAX, "*3\r\n$3\r\nSET\r\n$%u\r\n%s\r\n$%u\r\n%s\r\n",
+			KEY_BYTES, key, l->value_bytes, l->value);
 }
 
 /* Formats request i of a pipeline. For memcached, the pipeline is one multi-key get. */
@@ -145,18 +151,22 @@ static int opening_text(const struct kv_load *l, struct connection *c, char *req
 	return snprintf(request, TEXT_MAX, "*%u\r\n$4\r\nMGET\r\n", l->pipelined + 1);
 }
 
-static int closing_text(const struct kv_load *l, bool wrote, struct connection *c, char *request)
+static int closing_text(const struct kv_load *l, struct connection *c, char *request)
 {
-	if (l->final_wait && wrote) {
-		expect(c, ":2\r\n");
-		return snprintf(request, TEXT_MAX, WAIT_TEXT);
-	}
 	if (!l->multi)
 		return 0;
 	expect(c, "*%u\r\n", l->pipelined);
 	for (uint32_t i = 0; i < l->pipelined; i++)
 		expect(c, "+OK\r\n");
 	return snprintf(request, TEXT_MAX, "*1\r\n$4\r\nEXEC\r\n");
+}
+
+static int wait_text(const struct kv_load *l, struct connection *c, char *request)
+{
+	c->waits = true;
+	expect(c, ":%u\r\n", l->replicas);
+	return snprintf(request, TEXT_MAX, "*3\r\n$4\r\nWAIT\r\n$1\r\n%u\r\n$4\r\n5000\r\n",
+			l->replicas);
 }
 
 static void send_next(struct kv_load *l, struct connection *c)
@@ -166,6 +176,7 @@ static void send_next(struct kv_load *l, struct connection *c)
 	int bytes = 0;
 
 	c->got_bytes = c->reply_bytes = 0;
+	c->waits = false;
 	bytes += opening_text(l, c, request);
 	for (uint32_t i = 0; i < l->pipelined; i++) {
 		char key[16];
@@ -179,7 +190,9 @@ static void send_next(struct kv_load *l, struct connection *c)
 		bytes += put ? put_text(l, key, c, request + bytes)
 			     : get_text(l, key, i, c, request + bytes);
 	}
-	bytes += closing_text(l, wrote, c, request + bytes);
+	bytes += closing_text(l, c, request + bytes);
+	if (wrote && l->replicas > 0)
+		bytes += wait_text(l, c, request + bytes);
 	c->sent_ns = outcome_clock_ns();
 	if (!fill && l->end_ns == UINT64_MAX) {
 		l->begin_ns = c->sent_ns + (uint64_t)(l->warmup * 1e9);
@@ -189,16 +202,27 @@ static void send_next(struct kv_load *l, struct connection *c)
 		outcome_fail("send: %s", strerror(errno));
 }
 
+/* WAIT may report more replicas than it required. Its reply is a colon, a digit and CRLF. */
+static void accept_more_replicas(struct connection *c, const char *text, uint32_t bytes)
+{
+	uint32_t digit = c->reply_bytes - 3;
+
+	if (c->waits && digit >= c->got_bytes && digit - c->got_bytes < bytes &&
+	    text[digit - c->got_bytes] > c->reply[digit] && text[digit - c->got_bytes] <= '9')
+		c->reply[digit] = text[digit - c->got_bytes];
+}
+
 /* Returns the current time if the reply is now complete, otherwise 0. */
 static uint64_t receive(struct kv_load *l, struct connection *c)
 {
-	static char text[PIPELINED_MAX * TEXT_MAX];
+	static char text[(PIPELINED_MAX + 2) * TEXT_MAX];
 	ssize_t bytes = recv(c->socket, text, c->reply_bytes - c->got_bytes, 0);
 	uint64_t now_ns;
 
 	if (bytes <= 0)
 		outcome_fail("the server closed the connection: %s",
 			     strerror(bytes < 0 ? errno : 0));
+	accept_more_replicas(c, text, (uint32_t)bytes);
 	if (memcmp(text, c->reply + c->got_bytes, (size_t)bytes) != 0)
 		outcome_fail("incorrect response: %.*s", (int)bytes, text);
 	c->got_bytes += (uint32_t)bytes;
@@ -313,11 +337,11 @@ static uint32_t put_percent(const char *request)
 		request);
 }
 
-static uint32_t setting(const char *variable, uint32_t standard)
+static uint32_t setting(const char *variable, uint32_t standard, double max)
 {
 	const char *text = getenv(variable);
 
-	return text ? (uint32_t)outcome_number(text, 1, 1e8) : standard;
+	return text ? (uint32_t)outcome_number(text, 1, max) : standard;
 }
 
 int main(int argc, char **argv)
@@ -333,21 +357,20 @@ int main(int argc, char **argv)
 	if (!l.redis && strcmp(argv[1], "memcached") != 0)
 		outcome_fail("'%s' is not a system; use redis, redis-wait, gateway or memcached",
 			     argv[1]);
-	l.random = setting("KV_LOAD_SEED", 1);
+	l.random = setting("KV_LOAD_SEED", 1, 1e8);
 	l.put_percent = put_percent(argv[3]);
-	l.keys = zipf_make(strstr(argv[3], "hot") ? 1 : setting("KV_LOAD_KEYS", KEYS),
+	l.keys = zipf_make(strstr(argv[3], "hot") ? 1 : setting("KV_LOAD_KEYS", KEYS, 1e8),
 			   strstr(argv[3], "ycsb") ? ZIPF_YCSB : 0);
 	l.to_fill = l.put_percent == 100 ? 0 : (uint32_t)l.keys.count;
-	l.alone = argc == 9 || strcmp(argv[1], "gateway") == 0;
-	l.final_wait = argc == 9 && strcmp(argv[1], "redis-wait") == 0;
+	l.replicas = strcmp(argv[1], "redis-wait") == 0 ? setting("KV_LOAD_REPLICAS", 2, 9) : 0;
+	if (getenv("KV_LOAD_TTL"))
+		snprintf(l.ttl, sizeof(l.ttl), "%u", setting("KV_LOAD_TTL", 0, 1e8));
 	l.multi = strcmp(argv[3], "multi put") == 0;
 	l.mget = strcmp(argv[3], "mget") == 0;
 	l.mset = strcmp(argv[3], "mset") == 0;
 	l.queue = strcmp(argv[3], "queue") == 0;
-	if (l.queue && (!l.redis || argc != 9))
-		outcome_fail("'queue' needs redis, redis-wait or gateway, and PIPELINED");
-	if ((l.multi || l.mget || l.mset) && (!l.redis || l.final_wait || argc != 9))
-		outcome_fail("'%s' needs redis or gateway, and PIPELINED", argv[3]);
+	if ((l.queue || l.multi || l.mget || l.mset) && !l.redis)
+		outcome_fail("'%s' needs redis, redis-wait or gateway", argv[3]);
 	l.pipelined = argc == 9 ? (uint32_t)outcome_number(argv[8], 1, PIPELINED_MAX) : 1;
 	l.connection_count = (uint32_t)outcome_number(argv[4], l.pipelined, IN_FLIGHT_MAX);
 	l.connection_count /= l.pipelined;

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lease_load ENDPOINTS lock|renew COUNT WARMUP SECS
+ * lease_load ENDPOINTS lock|locks|renew COUNT WARMUP SECS
  *
  * lock   COUNT threads, each with its own session, acquire and release one lock. Counts the changes
  *        of holder, and measures each wait.
+ * locks  COUNT threads share one session, and each acquires and releases its own lock. Counts the
+ *        acquisitions, and measures each together with its release.
  * renew  COUNT leases with a TTL of 3 s and one key each. Renews each once a second, evenly spaced,
  *        and reports how many keys are missing at the end.
  */
@@ -42,11 +44,14 @@ static struct {
 	atomic_uint holders;
 	const struct cairn_session *previous;
 	uint64_t token;
+	/* locks */
+	struct cairn_session *session;
+	pthread_mutex_t latency_mutex;
 	/* renew */
 	struct cairn *client;
 	uint32_t started, ready;
 	struct lease leases[LEASES_MAX];
-} load;
+} load = { .latency_mutex = PTHREAD_MUTEX_INITIALIZER };
 
 static void check(enum cairn_status status)
 {
@@ -66,6 +71,17 @@ static void record(uint64_t sent_ns)
 
 	if (now_ns >= load.begin_ns && now_ns < load.end_ns)
 		histogram_record(&load.latency, now_ns - sent_ns);
+}
+
+static struct cairn_session *open_session(void)
+{
+	struct cairn_session *session;
+	uint64_t id;
+
+	if (cairn_session_open(&load.options, 0, &session) != 0)
+		outcome_fail("%s", load.error);
+	check(cairn_session_lease(session, TIMEOUT_NS, &id));
+	return session;
 }
 
 /* ---- lock handovers -------------------------------------------------------------------------- */
@@ -93,20 +109,50 @@ static void run_handovers(void)
 {
 	static struct cairn_session *sessions[CONTENDERS_MAX];
 	static pthread_t threads[CONTENDERS_MAX];
-	uint64_t id;
 
-	for (uint32_t i = 0; i < load.count; i++) {
-		if (cairn_session_open(&load.options, 0, &sessions[i]) != 0)
-			outcome_fail("%s", load.error);
-		check(cairn_session_lease(sessions[i], TIMEOUT_NS, &id));
-	}
+	for (uint32_t i = 0; i < load.count; i++)
+		sessions[i] = open_session();
 	start();
 	for (uint32_t i = 0; i < load.count; i++)
 		must(pthread_create(&threads[i], NULL, contend, sessions[i]) == 0);
-	for (uint32_t i = 0; i < load.count; i++) {
+	for (uint32_t i = 0; i < load.count; i++)
 		pthread_join(threads[i], NULL);
+	for (uint32_t i = 0; i < load.count; i++)
 		cairn_session_close(sessions[i]);
+	outcome_print(&load.latency, load.begin_ns, load.end_ns);
+}
+
+/* ---- different locks ------------------------------------------------------------------------- */
+
+static void *cycle(void *name)
+{
+	for (uint64_t sent_ns; (sent_ns = outcome_clock_ns()) < load.end_ns;) {
+		struct cairn_lock *lock;
+
+		check(cairn_lock_acquire(load.session, cairn_text(name), cairn_text(""), TIMEOUT_NS,
+					 &lock));
+		check(cairn_lock_release(lock, TIMEOUT_NS));
+		pthread_mutex_lock(&load.latency_mutex);
+		record(sent_ns);
+		pthread_mutex_unlock(&load.latency_mutex);
 	}
+	return NULL;
+}
+
+static void run_different_locks(void)
+{
+	static char names[CONTENDERS_MAX][32];
+	static pthread_t threads[CONTENDERS_MAX];
+
+	load.session = open_session();
+	start();
+	for (uint32_t i = 0; i < load.count; i++) {
+		snprintf(names[i], sizeof(names[i]), "locks/%08u", i);
+		must(pthread_create(&threads[i], NULL, cycle, names[i]) == 0);
+	}
+	for (uint32_t i = 0; i < load.count; i++)
+		pthread_join(threads[i], NULL);
+	cairn_session_close(load.session);
 	outcome_print(&load.latency, load.begin_ns, load.end_ns);
 }
 
@@ -198,20 +244,23 @@ static void run_renewals(void)
 
 int main(int argc, char **argv)
 {
-	bool locks = argc == 6 && strcmp(argv[2], "lock") == 0;
+	const char *workload = argc == 6 ? argv[2] : "";
+	bool renews = strcmp(workload, "renew") == 0, contends = strcmp(workload, "lock") == 0;
 
-	if (argc != 6 || (!locks && strcmp(argv[2], "renew") != 0))
-		outcome_fail("usage: lease_load ENDPOINTS lock|renew COUNT WARMUP SECS");
+	if (!renews && !contends && strcmp(workload, "locks") != 0)
+		outcome_fail("usage: lease_load ENDPOINTS lock|locks|renew COUNT WARMUP SECS");
 	load.options = (struct cairn_options) { .endpoints = argv[1],
 						.timeout_ns = TIMEOUT_NS,
 						.error = load.error };
-	load.count = (uint32_t)outcome_number(argv[3], 2, locks ? CONTENDERS_MAX : LEASES_MAX);
+	load.count = (uint32_t)outcome_number(argv[3], 2, renews ? LEASES_MAX : CONTENDERS_MAX);
 	load.warmup_ns = (uint64_t)(outcome_number(argv[4], 0, 600) * 1e9);
 	load.run_ns = (uint64_t)(outcome_number(argv[5], 0.1, 600) * 1e9);
 	histogram_init(&load.latency);
-	if (locks)
+	if (renews)
+		run_renewals();
+	else if (contends)
 		run_handovers();
 	else
-		run_renewals();
+		run_different_locks();
 	return 0;
 }

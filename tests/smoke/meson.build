@@ -143,7 +143,7 @@ foreach part, entries : smoke_tests
     endforeach
   endforeach
 endforeach
-test('smoke_bindings_benchmark', python, args: [files('../../perf/bindings.py'),
+test('smoke_bindings_benchmark', python, args: [files('../../perf/scenarios/bindings.py'),
     meson.project_build_root(), '--pairs', '1', '--secs', '0.1'],
   suite: ['smoke', 'clients'], depends: programs, is_parallel: false, timeout: 120)
 test('smoke_bad_node', bash, args: [files('operations/bad_node.sh'), meson.project_build_root() / 'mgmt'],

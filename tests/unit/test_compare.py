@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""./quickstart compare without measuring: what loads print is read and judged, turns become
-medians, a table and a picture, and what was started ends with the command."""
+"""The benchmark scripts, without measuring: parsing of load generators' output, paired ratios,
+tables and charts, and cleanup. Needs perf/scenarios in PYTHONPATH."""
+import argparse
 import contextlib
 import io
 import json
@@ -16,16 +17,16 @@ import unittest
 from unittest import mock
 from xml.etree import ElementTree
 
-FOLDER = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", "perf", "compare")
-sys.path.insert(0, FOLDER)
-sys.dont_write_bytecode = True
-
-import compare  # noqa: E402
-from network import Network  # noqa: E402
-from picture import LEFT, PLOT, picture  # noqa: E402
-from workspace import Failed, Mark, Workspace, core_sample, outcome, sample  # noqa: E402
-from result import Result, Row, Sample, cores, load, ratios, table, text  # noqa: E402
-from systems import SYSTEMS, Setting  # noqa: E402
+import compare
+from benchlib import paired
+from benchlib.network import Network
+from benchlib.rounds import interleave
+from benchlib.servers import ALL, MAJORITY, Redis, Server
+from benchlib.workspace import Failed, Mark, Sample, Workspace, core_sample, outcome, sample
+from survey import run as survey
+from survey.picture import LEFT, PLOT, picture
+from survey.result import Result, Row, cores, load, ratios, table, text
+from survey.systems import SYSTEMS, Setting
 
 S = 1_000_000_000
 SVG = "{http://www.w3.org/2000/svg}"
@@ -183,8 +184,8 @@ class Command(unittest.TestCase):
         self.folder = folder.name
 
     def run_command(self, *arguments):
-        return subprocess.run([sys.executable, os.path.join(FOLDER, "compare.py"), self.folder,
-                               *arguments], capture_output=True, text=True, check=False)
+        return subprocess.run([sys.executable, compare.__file__, self.folder, *arguments],
+                              capture_output=True, text=True, check=False)
 
     def test_stored_figures(self):
         result = stored()
@@ -201,7 +202,8 @@ class Command(unittest.TestCase):
             result.samples.pop(row("etcd"), None)
 
     def test_wrong_arguments(self):
-        for wrong in (["--only", "oracle"], ["--turns", "0"], ["--secs", "0.1"]):
+        for wrong in (["--only", "oracle"], ["--turns", "0"], ["--secs", "0.1"],
+                      ["--rows", "put-65"], ["--rows", "raft-get-64"], ["--baseline", self.folder]):
             self.assertEqual(self.run_command(*wrong).returncode, 2)
 
     def test_a_failing_system(self):
@@ -226,25 +228,25 @@ class Command(unittest.TestCase):
         system = Broken()
         result.samples = {r: [] for r in system.rows(False)}
         with contextlib.redirect_stderr(io.StringIO()):
-            compare.run_system(system, result, False)
+            survey.run_system(system, result, False)
         self.assertEqual(result.faults, {row("broken"): "it fell over"})
         self.assertEqual(result.missing(), [row("broken")])
         self.assertEqual(system.starts, 4, "two starts, two stops")
 
     def test_an_interrupted_run_prints_its_samples(self):
-        def measure(_, result):
+        def measure(_args, _net, result):
             result.samples = {row("redis"): [Sample(1234, 1, 1, 1, 1, 0)], row("etcd"): []}
             sys.exit(128 + signal.SIGINT)
-        with mock.patch.object(compare, "measure", measure), mock.patch("signal.signal"), \
-                mock.patch("sys.argv", ["compare", self.folder]), \
+        args = argparse.Namespace(build=self.folder, picture=None, stored=None, rounds=5, secs=1)
+        with mock.patch.object(survey, "measure", measure), \
                 contextlib.redirect_stdout(io.StringIO()) as out, self.assertRaises(SystemExit):
-            compare.main()
+            survey.report(args, Network())
         self.assertRegex(out.getvalue(), r"(?s)redis .* 1,234 .*etcd .*not measured.*interrupted")
 
     def test_rows_follow_the_network(self):
         def systems(name, network):
             kind = next(s for s in SYSTEMS if s.name == name)
-            made = kind(Setting(self.folder, None, 1, network))
+            made = kind(Setting(None, 1, network))
             return list(dict.fromkeys(r.system for r in made.rows(False)))
         self.assertEqual(systems("hermes", Network()), ["hermes, udp", "hermes, memif"])
         self.assertEqual(systems("raft", Network("veth")),
@@ -253,7 +255,7 @@ class Command(unittest.TestCase):
 
     def test_valkey_gets_the_same_load_as_redis(self):
         def loads(name):
-            made = next(s for s in SYSTEMS if s.name == name)(Setting(self.folder, None, 1))
+            made = next(s for s in SYSTEMS if s.name == name)(Setting(Workspace(self.folder), 1))
             return [made.load(r) for r in made.rows(False)]
         self.assertEqual(loads("valkey"), loads("redis"))
 
@@ -262,7 +264,7 @@ class Command(unittest.TestCase):
         self.assertEqual(len(set(names)), len(names))
         with Workspace(self.folder) as work:
             for system in SYSTEMS:
-                made = system(Setting(self.folder, work, 1))
+                made = system(Setting(work, 1))
                 puts = [r for r in made.rows(False) if r.request == "put"]
                 self.assertTrue(made.rows(False), system.name)
                 self.assertEqual(bool(made.rows(True)), bool(puts), system.name)
@@ -270,10 +272,93 @@ class Command(unittest.TestCase):
                 self.assertTrue(system.note and len(system.note) <= 100, system.name)
 
 
+def side(name, rates, is_peer=False, server=""):
+    """Invented figures, in which p99 is the inverse of the rate."""
+    found = iter(rates)
+
+    def take(_):
+        rate = next(found)
+        if isinstance(rate, Failed):
+            raise rate
+        return Sample(rate, 1, 1000 / rate, 2, 100 / rate, 0)
+    return paired.Side(name, server, take, is_peer)
+
+
+def measured(rows, rounds=3, servers=None):
+    result = paired.Table(rounds, 1, "veth")
+    with contextlib.redirect_stderr(io.StringIO()):
+        paired.measure(result, rows, servers or {})
+    return result
+
+
+class Paired(unittest.TestCase):
+    def test_no_side_keeps_its_position(self):
+        calls = []
+        samples = interleave([lambda n=n: calls.append(n) or n for n in range(3)], 6)
+        self.assertEqual(samples, [[n] * 6 for n in range(3)])
+        for position in range(3):
+            self.assertEqual(sorted(calls[position::3]), [0, 0, 1, 1, 2, 2])
+
+    def test_the_peer_with_the_best_median_is_the_baseline(self):
+        for figure, wanted in ("rate", [2, 0.5, 2]), ("server_us", [0.5, 2, 0.5]):
+            result = measured([paired.Row("r", "Row", ALL, [
+                side("Cairn", (2, 4, 10)), side("lucky", (1, 2, 100), True),
+                side("steady", (1, 8, 5), True)], figure)])
+            found = result.rows[0]
+            self.assertEqual(found.best_peer().name, "steady")
+            self.assertEqual(found.ratios(found.series[0]), wanted)
+        self.assertRegex(paired.text(result), r"Cairn +4 .* 0.50 \(0.50 to 2.00\) +0.50\n")
+
+    def test_servers_run_only_for_their_rows(self):
+        events = []
+
+        def server(name):
+            events.append(f"start {name}")
+            return mock.Mock(Server, version=name, stop=lambda: events.append(f"stop {name}"))
+        rows = [paired.Row("r", "Row", "", [side("Cairn", [rate], False, name),
+                                            side("peer", [1], True)])
+                for name, rate in (("a", 1), ("a", Failed("it fell over")), ("a", 1), ("b", 1))]
+        result = measured(rows, 1, {"a": lambda: server("a"), "b": lambda: server("b")})
+        self.assertEqual(events, ["start a", "stop a", "start a", "stop a", "start b", "stop b"])
+        self.assertEqual([r.fault for r in result.rows], ["", "it fell over", "", ""])
+        self.assertIn("not measured: it fell over", paired.text(result))
+
+    def test_result_file(self):
+        result = measured([paired.Row("r", "Row", "", [side("a", (1, 2, 4)),
+                                                       side("b", (5, 8, 10), True)])])
+        with tempfile.NamedTemporaryFile("w") as f:
+            print(result.dump(), file=f, flush=True)
+            self.assertEqual(paired.load(f.name), result)
+            print("damage", file=f, flush=True)
+            self.assertRaisesRegex(Failed, "is not a result", paired.load, f.name)
+
+    def test_peers_get_the_same_load_and_durability(self):
+        def command(which):
+            """Return what a side passes to its server's load generator."""
+            system = mock.Mock()
+            which.take(system)
+            return system.kv_load.call_args or system.closed_loop.call_args
+
+        redis = mock.Mock(Redis, work=Workspace("/build"), pids=[1, 2, 3], address="a:1")
+        for found in compare.Plan(1, list(compare.PEERS)).rows():
+            if found.name.startswith("libcairn"):
+                continue
+            loads = set()
+            for which in found.sides:
+                args, more = command(which)
+                loads.add((args[0], args[1] * (args[2] if len(args) == 5 else 1), args[-2:]))
+                if which.server in compare.PEERS and found.disks:
+                    words = Redis.kv_load(redis, *args, **more)
+                    self.assertIn("redis-wait", words)
+                    self.assertIn(f"KV_LOAD_REPLICAS={int(found.disks[0]) - 1}", words)
+            self.assertEqual(len(loads), 1, found.name)
+            is_raft = found.sides[0].server.startswith("raft")
+            self.assertEqual(found.disks, "" if args[0] == "get" else MAJORITY if is_raft else ALL)
+
+
 KILLED = """
-import sys, time
-sys.path.insert(0, sys.argv[1])
-from workspace import Workspace
+import time
+from benchlib.workspace import Workspace
 with Workspace("/nowhere") as work:
     print(work.dir, work.spawn("sleep", ["sleep", "600"]).pid, flush=True)
     time.sleep(600)
@@ -283,8 +368,7 @@ with Workspace("/nowhere") as work:
 class Ending(unittest.TestCase):
     def test_nothing_is_left_behind(self):
         """Not even after a signal that cannot be caught."""
-        victim = subprocess.Popen([sys.executable, "-c", KILLED, FOLDER], text=True,
-                                  stdout=subprocess.PIPE)
+        victim = subprocess.Popen([sys.executable, "-c", KILLED], text=True, stdout=subprocess.PIPE)
         folder, pid = re.fullmatch(r"(\S+) (\d+)\n", victim.stdout.readline()).groups()
         self.assertTrue(os.path.isdir(folder))
         victim.send_signal(signal.SIGKILL)

@@ -1,12 +1,12 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Results of `./quickstart compare`: rows, their medians over all runs, and the text tables."""
+"""Results of the survey: rows, their medians over all runs, and the text tables."""
 import json
 import statistics
 from dataclasses import asdict, astuple, dataclass, field
 from typing import Any
 
-DISTURBED = 0.25  # warn if other processes used more cores than this
+from benchlib.paired import warning
+from benchlib.workspace import Sample
 
 
 @dataclass(frozen=True)
@@ -18,17 +18,6 @@ class Row:
     value_bytes: int
     durable: str  # where a put is stored when it is acknowledged
     core: bool = False  # measures throughput per core
-
-
-@dataclass(frozen=True)
-class Sample:
-    """One run of a row. CPU times are per request."""
-    rate: float
-    p50_us: float
-    p99_us: float
-    cpu_us: float  # all processes, including the client
-    server_us: float | None  # excluding the client; None if one process is both
-    others: float  # cores used by unrelated processes
 
 
 @dataclass
@@ -92,12 +81,6 @@ def caption(result: Result) -> str:
     if result.interrupted:
         turns = "interrupted: medians of the completed runs"
     return f"{turns} of {result.secs:g} s; {result.machine}"
-
-
-def warning(result: Result) -> str:
-    others = result.others()
-    return "" if others <= DISTURBED else (
-        f"Other processes used up to {others:.1f} cores. Repeat the benchmark on an idle machine.")
 
 
 def table(result: Result) -> str:
@@ -181,6 +164,6 @@ def text(result: Result) -> str:
         caption(result) + ".",
         "CPU: CPU time per request over all processes; servers: the same without the client.",
         *result.notes]) + "\n"]
-    if warning(result):
-        parts.append(warning(result) + "\n")
+    if warning(result.others()):
+        parts.append(warning(result.others()) + "\n")
     return "\n".join(part for part in parts if part)

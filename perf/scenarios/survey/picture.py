@@ -1,11 +1,12 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Draws the results of `./quickstart compare` as SVG, with one panel per workload: a line from p50
-to p99 for one request in flight, and a throughput bar for several."""
+"""Draws the results of the survey as SVG, with one panel per workload: a line from p50 to p99
+for one request in flight, and a throughput bar for several."""
 import math
 from xml.sax.saxutils import escape
 
-from result import Result, Row, Sample, caption, warning
+from benchlib.paired import warning
+from benchlib.workspace import Sample
+from survey.result import Result, Row, caption
 
 WIDTH, LEFT, RIGHT = 900, 220, 215  # the names are on the left, the figures on the right
 PLOT = WIDTH - LEFT - RIGHT
@@ -78,7 +79,7 @@ def picture(result: Result) -> str:
         top += HEAD + LINE * len(rows)
     sizes = sorted({row.value_bytes for row in result.samples})
     for line in (f"Blue: Cairn; pale: not durable. Values of {' and '.join(map(str, sizes))} "
-                 f"bytes; {caption(result)}.", warning(result)):
+                 f"bytes; {caption(result)}.", warning(result.others())):
         top += 18
         body.append(words(12, top, line, PALE, ' font-size="11"'))
     height = top + 12

@@ -1,24 +1,23 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The workspace of `./quickstart compare`: a temporary directory, child processes that exit with
-it, and their CPU accounting."""
+"""A temporary directory, child processes that exit with it, and their CPU accounting."""
 import json
 import os
+import select
 import shutil
 import socket
 import subprocess
+import tempfile
 import time
 from dataclasses import dataclass
 from typing import Any
 
-from result import Sample
-
 TICKS = os.sysconf("SC_CLK_TCK")
 START_SECS = 20  # timeout for starting a server
 EXTRA_SECS = 40  # time allowed to a load generator beyond its measurement
-SAMPLE_SECS = 0.1
-# Removes the lab and the directory however compare.py exits. flock waits for any command that is
-# still creating the lab.
+SAMPLE_SECS = 0.08
+DISTURBED = 0.25  # a result is unreliable if other processes used more cores than this
+# Removes the labs and the directory however the script exits. flock waits for any command that is
+# still creating a lab.
 GUARD = """cat
 for lab in "$1"/lab*; do [ ! -d "$lab" ] || { flock "$lab" true; "$2" lab down --dir "$lab"; }; done
 rm -rf -- "$1" """
@@ -31,14 +30,27 @@ class Failed(Exception):
     """A failed measurement. The message appears in the table."""
 
 
-def free_ports(count: int) -> list[int]:
-    sockets = [socket.socket() for _ in range(count)]
-    for s in sockets:
-        s.bind(("127.0.0.1", 0))
-    ports: list[int] = [s.getsockname()[1] for s in sockets]
-    for s in sockets:
-        s.close()
-    return ports
+@dataclass(frozen=True)
+class Sample:
+    """One run of a load. CPU times are per request."""
+    rate: float
+    p50_us: float
+    p99_us: float
+    cpu_us: float  # all processes, including the client
+    server_us: float | None  # excluding the client; None if it was not measured separately
+    others: float  # cores used by unrelated processes
+
+
+def run(*command: object, lines: str = "", **env: str) -> str:
+    """Run a command and return its output. It has its own session, so that a signal from the
+    terminal cannot leave its work half done."""
+    words = [str(word) for word in command]
+    child = subprocess.Popen(words, env=os.environ | env, text=True, stdin=subprocess.PIPE,
+                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True)
+    out, errors = child.communicate(lines, timeout=900)
+    if child.returncode != 0:
+        raise Failed(f"{' '.join(words)}: {errors.strip()[:400]}")
+    return out
 
 
 def clock_ns() -> int:
@@ -53,12 +65,8 @@ def tree(pid: int) -> list[int]:
 
 
 def cpu_secs(pids: list[int]) -> float:
-    total = 0
-    for pid in pids:
-        with open(f"/proc/{pid}/stat", encoding="utf-8", errors="replace") as f:
-            fields = f.read().rpartition(")")[2].split()
-        total += int(fields[11]) + int(fields[12])
-    return total / TICKS
+    """Sum the processes' CPU clocks, whose IDs are those of clock_getcpuclockid(3)."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
 @dataclass(frozen=True)
@@ -86,6 +94,10 @@ class Outcome:
     begin_ns: int
     end_ns: int
     durability: str | None  # reported only by Cairn
+
+    @property
+    def rate(self) -> float:
+        return self.requests * 1e9 / (self.end_ns - self.begin_ns)
 
 
 def outcome(text: str) -> Outcome:
@@ -117,7 +129,7 @@ def sample(found: Outcome, marks: list[Mark], own_servers: bool) -> Sample:
     first, last = within[0], within[-1]
     secs = (last.at_ns - first.at_ns) / 1e9
     load, servers = last.load - first.load, last.servers - first.servers
-    rate = found.requests / ((found.end_ns - found.begin_ns) / 1e9)
+    rate = found.rate
     others = (last.machine - first.machine - load - servers) / secs
     return Sample(rate, found.p50_us, found.p99_us, (load + servers) / secs / rate * 1e6,
                   servers / secs / rate * 1e6 if own_servers else None, max(0.0, others))
@@ -142,17 +154,16 @@ def core_sample(text: str, marks: list[Mark]) -> tuple[Outcome, Sample]:
 class Workspace:
     """Servers started here exit on stop() or with this process."""
 
-    def __init__(self, build: str) -> None:
-        self.ctl = os.path.join(build, "mgmt", "cairnctl")
+    def __init__(self, build: str, parent: str = "") -> None:
+        self.build, self.parent = build, parent or os.environ.get("TMPDIR", "/var/tmp")
         self.dir = ""
         self.running: list[subprocess.Popen[bytes]] = []
 
     def __enter__(self) -> "Workspace":
-        base = os.environ.get("TMPDIR", "/var/tmp")
-        self.dir = os.path.join(base, f"cairn-compare-{os.getpid()}")
-        os.mkdir(self.dir, 0o700)
+        self.dir = os.path.realpath(tempfile.mkdtemp(prefix="cairn-bench-", dir=self.parent))
+        ctl = os.path.join(self.build, "mgmt", "cairnctl")
         self.guard = subprocess.Popen(
-            ["sh", "-c", GUARD, "guard", self.dir, self.ctl], stdin=subprocess.PIPE,
+            ["sh", "-c", GUARD, "guard", self.dir, ctl], stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
         return self
 
@@ -164,6 +175,9 @@ class Workspace:
 
     def path(self, name: str) -> str:
         return os.path.join(self.dir, name)
+
+    def tool(self, name: str) -> str:
+        return os.path.join(self.build, "perf", name)
 
     def fresh(self, name: str) -> str:
         shutil.rmtree(self.path(name), ignore_errors=True)
@@ -180,7 +194,7 @@ class Workspace:
         return process
 
     def serve(self, name: str, command: list[str], port: int, address: str = "127.0.0.1") -> int:
-        """Starts a server and waits until it listens. Returns its process id."""
+        """Start a server, wait until it listens, and return its process ID."""
         process, end = self.spawn(name, command), time.monotonic() + START_SECS
         while time.monotonic() < end and process.poll() is None:
             try:
@@ -198,41 +212,46 @@ class Workspace:
                 return lines[-1]
         return "no output"
 
-    def stop(self) -> None:
-        """Terminate all processes started here."""
-        for process in self.running:
+    def stop(self, pids: list[int] | None = None) -> None:
+        """Terminate these processes, or all that were started here."""
+        chosen = [process for process in self.running if pids is None or process.pid in pids]
+        for process in chosen:
             process.terminate()
-        for process in self.running:
+        for process in chosen:
             try:
                 process.wait(timeout=5)
             except subprocess.TimeoutExpired:
                 process.kill()
                 process.wait()
-        self.running.clear()
+            self.running.remove(process)
 
     def watch(self, command: list[str], servers: list[int],
               secs: float) -> tuple[str, list[Mark]]:
-        """Run a load generator and return its output and CPU marks. After Failed, call stop()."""
+        """Run a load generator and return its output and CPU marks."""
         load = self.spawn("load", command)
         marks: list[Mark] = []
-        end = time.monotonic() + secs + EXTRA_SECS
-        while load.poll() is None:
-            if time.monotonic() > end:
-                raise Failed(f"no result after {secs + EXTRA_SECS:.0f} s")
-            try:
-                marks.append(mark(load.pid, servers))
-            except (OSError, IndexError) as e:
-                if any(not os.path.exists(f"/proc/{pid}") for pid in servers):
-                    raise Failed("a server exited under load") from e
-            try:
-                load.wait(timeout=SAMPLE_SECS)
-            except subprocess.TimeoutExpired:
-                pass
-        self.running.remove(load)
+        end, exited = time.monotonic() + secs + EXTRA_SECS, os.pidfd_open(load.pid)
+        try:
+            while load.poll() is None:
+                if time.monotonic() > end:
+                    raise Failed(f"no result after {secs + EXTRA_SECS:.0f} s")
+                try:
+                    marks.append(mark(load.pid, servers))
+                except OSError as e:
+                    if any(not os.path.exists(f"/proc/{pid}") for pid in servers):
+                        raise Failed("a server exited under load") from e
+                select.select([exited], [], [], SAMPLE_SECS)
+        finally:
+            os.close(exited)
+            self.stop([load.pid])
         if load.returncode != 0:
             raise Failed(self.last_output("load"))
         with open(self.path("load.out"), encoding="utf-8") as f:
             return f.read(), marks
+
+    def rate(self, command: list[str]) -> float:
+        """Run a load generator without CPU accounting, and return its requests per second."""
+        return outcome(run(*command)).rate
 
     def measure(self, command: list[str], servers: list[int],
                 secs: float) -> tuple[Outcome, Sample]:

@@ -4,61 +4,45 @@
 three-node lab. Each ratio is the median of alternating pairs of samples."""
 import argparse
 import ctypes
+import itertools
 import json
-import os
-import signal
 import statistics
-import subprocess
-import sys
 import time
-import tomllib
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from compare import machine, on_signal
-from result import Sample
-from workspace import Failed, Workspace, cpu_secs
+from benchlib import command, servers
+from benchlib.rounds import interleave, ratios, spread
+from benchlib.workspace import Failed, Sample, Workspace, cpu_secs
+from harness import libcairn
 
 MISSED_WRITES = 1000
 IDLE_CORES = 0.1  # below this CPU use, a lab has finished its background work
 
 
-class Lab:
-    def __init__(self, work: Workspace, args: argparse.Namespace, keys: int, name: str = "lab"):
-        self.work, self.args, self.dir = work, args, work.path(name)
-        self.ctl("lab", "up", "--engine", args.engine, "--shards", "4", "--keys",
-                 str(keys * 5 // 4 + 200_000), "--wal-bytes", f"{max(1024, keys // 2500)}MiB")
-
-    def ctl(self, *arguments: str) -> str:
-        done = subprocess.run([self.work.ctl, *arguments], capture_output=True, text=True,
-                              env={"CAIRN_LAB_DIR": self.dir}, check=False, timeout=900)
-        if done.returncode != 0:
-            raise Failed(f"cairnctl {' '.join(arguments)}: {done.stderr.strip()}")
-        return done.stdout
+class Lab(servers.Lab):
+    def __init__(self, work: Workspace, args: argparse.Namespace, keys: int) -> None:
+        super().__init__(work, "--engine", args.engine, "--shards", 4, "--keys",
+                         keys * 5 // 4 + 200_000, "--wal-bytes", f"{max(1024, keys // 2500)}MiB")
+        self.args = args
 
     def counter(self, node: int, name: str) -> int:
-        with open(os.path.join(self.dir, f"node{node}", "node.toml"), "rb") as f:
-            runtime = tomllib.load(f)["node"]["runtime"]
-        found = json.loads(self.ctl("api", "/v1/counters", "--socket", f"{runtime}/cairnd.sock"))
-        return int(found["counters"][name])
-
-    def dataplanes(self) -> list[int]:
-        processes = json.loads(self.ctl("lab", "status", "-o", "json"))["processes"]
-        return [p["PID"] for p in processes if "dataplane" in p["PROGRAM"]]
+        found = self.ctl("api", "/v1/counters", "--socket", self.description["control"][node])
+        return int(json.loads(found)["counters"][name])
 
     def command(self, options: str) -> list[str]:
-        return [os.path.join(self.args.build, "perf", "cairn-bench"), "run", "--target",
-                f"lab:{self.dir}", "--closed", "--value", "32", "--warmup", "0.2", "--secs",
-                str(self.args.secs), "-o", "json", *options.split()]
+        return self.bench("run", f"--closed --value 32 --warmup 0.2 --secs {self.args.secs} "
+                          + options)
 
     def preload(self, keys: int) -> None:
         self.work.watch(self.command(f"--preload only --inflight 512 --keys {keys}"), [], 900)
 
     def run(self, options: str) -> Sample:
-        return self.work.measure(self.command(options), self.dataplanes(), self.args.secs)[1]
+        pids = list(self.dataplanes().values())
+        return self.work.measure(self.command(options), pids, self.args.secs)[1]
 
     def wait_until_idle(self) -> None:
-        pids = self.dataplanes()
+        pids = list(self.dataplanes().values())
         for _ in range(120):
             before = cpu_secs(pids)
             time.sleep(1)
@@ -71,7 +55,7 @@ class Lab:
         self.ctl("lab", "kill", "2")
         self.work.watch(self.command(f"--preload only --servers 0 --keys {MISSED_WRITES}"), [], 60)
         start = time.monotonic()
-        self.ctl("lab", "start", "2", "--wait", "600s")
+        self.start(2)
         return time.monotonic() - start
 
 
@@ -81,12 +65,16 @@ def show(title: str, figure: str) -> None:
 
 def ratio(title: str, field: str, a: tuple[Lab, str], b: tuple[Lab, str]) -> None:
     """Compare one Sample field between two loads. Both loads of a pair use the same seed."""
-    pairs = [[getattr(lab.run(f"--seed {turn + 1} {options}"), field) for lab, options in (a, b)]
-             for turn in range(a[0].args.turns)]
-    ratios = [first / second for first, second in pairs]
-    first, second = (statistics.median(column) for column in zip(*pairs))
-    show(title, f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f}); "
-         f"{first:,.0f} / {second:,.0f}")
+    def turn(lab: Lab, options: str) -> Callable[[], float]:
+        seeds = itertools.count(1)
+        return lambda: float(getattr(lab.run(f"--seed {next(seeds)} {options}"), field))
+
+    show_pairs(title, *interleave([turn(*a), turn(*b)], a[0].args.rounds))
+
+
+def show_pairs(title: str, first: list[float], second: list[float]) -> None:
+    show(title, f"{spread(ratios(first, second))}; {statistics.median(first):,.0f} / "
+         f"{statistics.median(second):,.0f}")
 
 
 def skew(work: Workspace, args: argparse.Namespace) -> Lab:
@@ -129,49 +117,39 @@ def scan(lab: Lab) -> None:
 
 
 def store(work: Workspace, args: argparse.Namespace) -> Lab:
-    lab, empty = Lab(work, args, args.keys), Lab(work, args, 0, "lab-empty")
+    lab, empty = Lab(work, args, args.keys), Lab(work, args, 0)
     lab.preload(args.keys)
     lab.wait_until_idle()
     load = "--op put --inflight 1 --keys 1000"
     ratio(f"CPU us per lone PUT, {args.keys:,} keys / empty store", "server_us",
           (lab, load), (empty, load))
-    empty.ctl("lab", "down")
+    empty.stop()
     scan(lab)
     secs = lab.rejoin_secs()
     lab.wait_until_idle()
     show(f"received to rejoin after {MISSED_WRITES:,} missed writes",
          f"{lab.counter(2, 'port.rx_bytes') / 1e6:.2f} MB; serving after {secs:.1f} s")
     lab.ctl("lab", "kill", "all")
-    lab.ctl("lab", "start", "all", "--wait", "600s")
-    pids = lab.dataplanes()
+    lab.start()
+    pids = list(lab.dataplanes().values())
     show("restart, CPU seconds per node and million keys",
          f"{cpu_secs(pids) / len(pids) / args.keys * 1e6:.2f}")
     lab.wait_until_idle()
     load = f"--op get --preload no --inflight 1 --warmup 0 --keys {args.keys}"
-    ratio("first / second read after a restart, p50 in us", "p50_us", (lab, load), (lab, load))
+    times = [lab.run(f"--seed {n // 2 + 1} {load}").p50_us for n in range(2 * args.rounds)]
+    show_pairs("first / second read after a restart, p50 in us", times[::2], times[1::2])
     return lab
-
-
-class Options(ctypes.Structure):
-    """struct cairn_options, with defaults for everything but the endpoints."""
-    _fields_ = [("endpoints", ctypes.c_char_p), ("defaults", ctypes.c_uint64 * 16)]
-
-
-class Bytes(ctypes.Structure):
-    _fields_ = [("data", ctypes.c_char_p), ("bytes", ctypes.c_size_t)]
 
 
 def clients(work: Workspace, args: argparse.Namespace) -> Lab:
     lab = Lab(work, args, 0)
-    library = ctypes.CDLL(os.path.join(args.build, "dataplane", "client", "libcairn.so"))
-    with open(os.path.join(lab.dir, "lab.json"), encoding="utf-8") as f:
-        options = Options(f"gw:{json.load(f)['gateway'][0]}".encode())
+    library = libcairn.library(args.build)
+    options = libcairn.Options(lab.endpoints().split(",")[0].encode())
 
     def write_once(number: int) -> None:
-        handle, result = ctypes.c_void_p(), ctypes.create_string_buffer(4096)
-        key = Bytes(b"k%02d" % (number % 100), 3)
-        status = (library.cairn_connect(ctypes.byref(options), ctypes.byref(handle))
-                  or library.cairn_put(handle, key, key, result))
+        handle, key = ctypes.c_void_p(), libcairn.Key(b"k%02d" % (number % 100), 3)
+        status = (library.cairn_connect(options, handle)
+                  or library.cairn_put(handle, key, key, libcairn.Outcome()))
         library.cairn_close(handle)
         if status != 0:
             raise Failed(f"client {number} failed with status {status}")
@@ -194,32 +172,19 @@ PARTS: dict[str, Callable[[Workspace, argparse.Namespace], Lab]] = {
     "skew": skew, "values": values, "store": store, "clients": clients}
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(prog="./quickstart workloads", description=__doc__)
-    parser.add_argument("build", metavar="BUILD_DIR", help="supplied by quickstart")
-    parser.add_argument("--engine", choices=("hermes", "raft"), default="hermes")
+def main() -> None:
+    parser = command.parser(__doc__, 5, 1, 0.3, "workloads")
+    parser.add_argument("--engine", choices=servers.DISKS, default="hermes")
     parser.add_argument("--only", choices=PARTS, action="append", help="may be repeated")
-    parser.add_argument("--keys", type=int, default=5_000_000,
+    parser.add_argument("--keys", type=command.at_least(5000), default=5_000_000,
                         help="size of the large store (default 5000000); skew uses a fifth")
-    parser.add_argument("--clients", type=int, default=16_000, help="default 16000")
-    parser.add_argument("--turns", type=int, default=5, help="pairs per ratio (default 5)")
-    parser.add_argument("--secs", type=float, default=1, help="seconds per sample (default 1)")
+    parser.add_argument("--clients", type=command.at_least(1), default=16_000, help="default 16000")
     args = parser.parse_args()
-    args.build = os.path.realpath(args.build)
-    if args.turns < 1 or args.secs < 0.5 or args.keys < 5000:
-        parser.error("the minimums are --turns 1, --secs 0.5 and --keys 5000")
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, on_signal)
-    print(f"{args.engine}; {machine()}", flush=True)
-    try:
-        with Workspace(args.build) as work:
-            for name in args.only or PARTS:
-                PARTS[name](work, args).ctl("lab", "down")
-    except (Failed, OSError, subprocess.SubprocessError) as e:
-        print(f"workloads: FAILED: {e}", file=sys.stderr)
-        return 1
-    return 0
+    print(f"{args.engine}; {command.machine()}", flush=True)
+    with Workspace(args.build, args.dir) as work:
+        for name in args.only or PARTS:
+            PARTS[name](work, args).stop()
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    command.execute(main)

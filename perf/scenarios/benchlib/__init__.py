@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the measurement scripts in perf/scenarios share.
+
+  command    common options, signal handling and error reporting
+  workspace  a temporary directory, child processes and their CPU time
+  network    veth links between network namespaces
+  servers    Cairn labs, Redis, Valkey and etcd, and their load generators
+  rounds     interleaved samples, medians and paired ratios
+  paired     tables of paired comparisons, and their result files
+"""
