@@ -293,6 +293,20 @@ static inline struct session_outcome *first_place(const struct replica *r, const
 	return session_free_place(&r->sessions, s, m->id);
 }
 
+/*
+ * A node that has lost its lease still responds to pings, so the client would keep waiting for it.
+ * WAIT makes the client ask other nodes too. The update continues, because the lease may return. A
+ * retry gets no WAIT, which would let the client choose a second node to execute it.
+ */
+static void on_running(struct replica *r, const struct event *ev, struct actions *a)
+{
+	uint8_t space = SPACE_OK;
+
+	r->counters.duplicate_requests++;
+	if (ev->message->prior == 0 && r->now_ns >= r->lease_end_ns && !others_fit(r, &space))
+		refuse(a, ev, STATUS_WAIT);
+}
+
 static void on_update(struct replica *r, const struct event *ev, struct session *s,
 		      struct actions *a)
 {
@@ -324,6 +338,8 @@ static void on_update(struct replica *r, const struct event *ev, struct session 
 		answer_again(r, s, o, a);
 		return;
 	case SESSION_RUNNING:
+		on_running(r, ev, a);
+		return;
 	case SESSION_OLD:
 	case SESSION_FULL:
 		r->counters.duplicate_requests++;

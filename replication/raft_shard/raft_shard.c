@@ -132,8 +132,10 @@ static void look(struct replica *r)
 	r->linked = leader != RAFT_NODE_NONE;
 	if (r->linked)
 		rs->leader_ns = r->now_ns;
-	if (leader == r->config.node)
+	if (leader == r->config.node) {
 		rs->leader_commit = max_u64(rs->leader_commit, raft_commit(rs->raft));
+		rs->led_term = raft_term(rs->raft);
+	}
 	if (leader == rs->leader)
 		return;
 	shard_placement_led(r);

@@ -85,6 +85,7 @@ bool raft_shard_copy_waits(const struct replica *r, uint64_t *ret_bytes);
 
 /* Bodies (body.c). */
 bool raft_shard_is_new_request(const struct replica *r, uint64_t client, uint64_t request);
+bool raft_shard_is_in_doubt(const struct replica *r); /* it may have lost any outcome */
 bool raft_shard_visit_bodies(const struct replica *r, body_visitor *visit, void *context);
 void raft_shard_on_body_dropped(struct replica *r, struct op_ts name);
 bool raft_shard_reference(const struct raft_message *m, struct reference *ret);

@@ -182,7 +182,7 @@ struct raft_shard {
 	uint64_t leader_commit;	 /* highest that any leader has spoken of */
 	uint8_t leader;		 /* as last seen */
 	uint64_t leader_ns;	 /* when this node last knew of a leader */
-	uint64_t led_ns;	 /* leading since */
+	uint64_t led_ns, led_term; /* leading since; the last term in which it led, or 0 */
 	uint32_t vain_transfers; /* hand-overs in a row that came to nothing, or not for long */
 	uint64_t preferred_ns;	 /* the preferred leader is fit since; 0: it is not */
 	uint64_t tiebreaker_ns;	 /* when a ready tiebreaker started to wait for an earlier one */

@@ -120,6 +120,11 @@ static bool in_doubt(const struct raft_shard *rs)
 	return rs->applied < rs->knew;
 }
 
+bool raft_shard_is_in_doubt(const struct replica *r)
+{
+	return in_doubt(raft_shard_of(r));
+}
+
 /* give_up: an update or a read that this node waits for no more. */
 static void give_up(struct replica *r, struct pending_request *k, enum status status,
 		    struct actions *a)
@@ -255,10 +260,17 @@ static bool read_only(const struct replica *r)
 	return there < r->view.copies_min;
 }
 
-/* leaderless: for so long that waiting any longer is no use. */
+/*
+ * Returns whether clients should stop waiting for this node. A leader that has stepped down within
+ * its term has lost its quorum, and the other nodes are probably electing a successor.
+ */
 static bool leaderless(const struct replica *r)
 {
-	return replica_silent(r, raft_shard_of(r)->leader_ns, 4 * r->config.raft.election_ns);
+	const struct raft_shard *rs = raft_shard_of(r);
+
+	if (!r->linked && rs->led_term != 0 && rs->led_term == raft_term(rs->raft))
+		return true;
+	return replica_silent(r, rs->leader_ns, 4 * r->config.raft.election_ns);
 }
 
 bool shard_request_is_writable(const struct replica *r)

@@ -298,6 +298,19 @@ static void retry_again(struct client_core *c, struct op *op)
 		visit(c, op, op_session_at(c, op, op->retrier));
 }
 
+/* Starts to ask another node, in turn with the home. Returns false if there is none. */
+static bool leave_home(struct client_core *c, struct op *op)
+{
+	const struct server_session *ss = op_session(c, op);
+	uint8_t retrier = retrier_after(c, op, op->home, server_bit(op->home));
+
+	if (retrier == SERVER_NONE)
+		return false;
+	retry_begin(c, op, op->forgotten ? ss->newest_incarnation : ss->incarnation, retrier);
+	visit(c, op, op_session_at(c, op, retrier));
+	return true;
+}
+
 /*
  * home_silent: the first attempt has no answer: ask somebody else. But a home that shows life has
  * half of the operation's time: while it is in the view nobody else may execute the update anyway.
@@ -308,19 +321,15 @@ static void home_silent(struct client_core *c, struct op *op)
 	uint64_t patience_ns = retry_patience_ns(c, op);
 	uint64_t start_ns = op->silent_ns - min_u64(patience_ns, op->silent_ns);
 	bool alive = ss->ping_ns == 0 || c->now_ns < ss->ping_ns + patience_ns / 2;
-	uint8_t retrier = retrier_after(c, op, op->home, server_bit(op->home));
+	bool waits = alive && !route_is_deposed(c, op) &&
+		     c->now_ns < start_ns + (op->deadline_ns - start_ns) / 2;
 
-	if (retrier == SERVER_NONE ||
-	    (alive && !route_is_deposed(c, op) &&
-	     c->now_ns < start_ns + (op->deadline_ns - start_ns) / 2)) {
+	if (waits || !leave_home(c, op)) {
 		session_ping(c, ss);
 		visit(c, op, op->session);
-		return;
-	}
-	if (!alive)
+	} else if (!alive) {
 		avoid(c, ss);
-	retry_begin(c, op, op->forgotten ? ss->newest_incarnation : ss->incarnation, retrier);
-	visit(c, op, op_session_at(c, op, retrier));
+	}
 }
 
 /* ---- events ---- */
@@ -480,8 +489,9 @@ static bool first_result(struct client_core *c, struct op *op, enum status statu
 {
 	if (status == STATUS_UNKNOWN)
 		return first_unknown(c, op);
-	if (status == STATUS_WAIT) {
-		ask_later(c, op);
+	if (status == STATUS_WAIT) { /* the home is cut off, or cannot decide yet */
+		if (!retry_can_move(c, op) || !leave_home(c, op))
+			ask_later(c, op);
 		return false;
 	}
 	if (status == STATUS_BUSY)

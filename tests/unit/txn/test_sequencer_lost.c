@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A client loses the sequencer, and failover does not move its program to another node. */
+/* A client loses the sequencer, or the sequencer loses its peers. */
 #include "dataplane/client/core/txn/txn_priv.h"
 #include "dataplane/client/core/txn/txn_program.h"
 #include "tests/unit/txn/sequencer_rig.h"
@@ -16,12 +16,12 @@ static void on_done(void *context, struct txn *t, uint64_t tag)
 }
 
 /* Runs one increment for a caller that has chosen node 2. */
-static enum cairn_status transact_at_node_2(void)
+static enum cairn_status transact_within(uint64_t timeout_ns)
 {
 	const struct cairn_txn_op op = { .kind = CAIRN_TXN_INCR, .key = { "a", 1 }, .delta = 1 };
 	const struct cairn_txn_request request = { .then_ops = &op,
 						   .then_count = 1,
-						   .timeout_ns = 30 * MS };
+						   .timeout_ns = timeout_ns };
 
 	cairn_txn_result_free(&result);
 	is_running = true;
@@ -31,6 +31,11 @@ static enum cairn_status transact_at_node_2(void)
 	while (is_running)
 		sequencer_rig_turn();
 	return result.status;
+}
+
+static enum cairn_status transact_at_node_2(void)
+{
+	return transact_within(30 * MS);
 }
 
 static int set_up(void **state)
@@ -112,6 +117,42 @@ static void a_client_without_failover_locks_while_the_sequencer_is_unreachable(v
 	assert_int_equal(client.txns->locked_ns, locked_ns);
 }
 
+/* Node 0 still responds to the client, which would wait for half of its timeout. */
+static void leave_a_cut_off_node(uint64_t limit_ns)
+{
+	const struct client_op put = { WIRE_PUT, .key = (const uint8_t *)"b", .key_bytes = 1,
+				       .any = true };
+	uint64_t start_ns = rig.now_ns;
+	uint8_t lost = client.txns->sequencer[slot_shard_of_key((const uint8_t *)"a", 1, SHARDS) *
+					      (rig.engine == ENGINE_RAFT)];
+	struct client_completion done;
+
+	for (uint8_t n = 0; n < rig.count; n++)
+		rig.node[n].cut = (uint8_t)(n == lost ? ALL_NODES : 1u << lost);
+	assert_int_equal(client_core_submit(client.core, &put, rig.now_ns), STATUS_OK);
+	assert_int_equal(transact_within(1000 * MS), CAIRN_OK);
+	assert_int_equal(result.items[0].number, 2);
+	while (!client_core_complete(client.core, &done))
+		sequencer_rig_turn();
+	assert_int_equal(done.status, STATUS_OK);
+	assert_in_range(rig.now_ns - start_ns, 0, limit_ns);
+}
+
+static void a_node_without_its_lease_releases_its_clients(void **state)
+{
+	(void)state;
+	leave_a_cut_off_node(2 * config_of(0).membership.lease_ns);
+}
+
+static void a_leader_without_its_quorum_releases_its_clients(void **state)
+{
+	(void)state;
+	sequencer_rig_end();
+	sequencer_rig_begin_with(ENGINE_RAFT, on_done);
+	assert_int_equal(transact_within(1000 * MS), CAIRN_OK);
+	leave_a_cut_off_node(4 * config_of(0).raft.election_ns);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -121,6 +162,8 @@ int main(void)
 		TEST(a_client_with_slow_failover_finds_the_successor),
 		TEST(a_client_without_failover_starts_at_its_own_node),
 		TEST(a_client_without_failover_locks_while_the_sequencer_is_unreachable),
+		TEST(a_node_without_its_lease_releases_its_clients),
+		TEST(a_leader_without_its_quorum_releases_its_clients),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
