@@ -4,6 +4,7 @@
 #include "dataplane/auth/access.h"
 #include "dataplane/auth/guard.h"
 #include "dataplane/tx/seal.h"
+#include "replication/replica_deny.h"
 #include "replication/replica_inspect.h"
 
 static void respond(struct rx *rx, struct netdev_buf *buf, const struct frame_info *info)
@@ -143,6 +144,7 @@ static __attribute__((noinline)) void deny(struct rx *rx, const struct burst_fra
 {
 	struct wire_message reply = { .type = WIRE_RESULT, .status = STATUS_DENIED, .id = m->id };
 
+	reply.ts.writer = replica_deny(rx->base->replica[f->header.shard], &f->header, m);
 	if (m->type == WIRE_WANT) /* report the payload as gone, so that the read is repeated */
 		reply = (struct wire_message) { .type = WIRE_PIECE, .ts = m->ts };
 	guard_reject(rx->base->guard, GUARD_denied, f->info.source.ip);

@@ -302,6 +302,16 @@ static void on_locked(struct client_core *c, struct server_session *ss, struct o
 		locked_reads_offer(c, op);
 }
 
+/* The node marks a denial if it has executed no copy. That decides unless others were asked. */
+static enum status status_of_denial(const struct client_core *c, const struct op *op,
+				    struct wire_message *m)
+{
+	bool is_final = m->ts.writer != 0 && op->prior == 0;
+
+	m->ts = (struct op_ts) { 0, 0 };
+	return is_final || secure_denial_is_final(c, op) ? STATUS_DENIED : STATUS_UNKNOWN;
+}
+
 static void on_result(struct client_core *c, struct server_session *ss, const struct wire_header *h,
 		      struct wire_message *m)
 {
@@ -339,7 +349,7 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
 		return;
 	}
 	if (status == STATUS_DENIED && c->secure)
-		status = secure_denial_is_final(c, op) ? status : STATUS_UNKNOWN;
+		status = status_of_denial(c, op, m);
 	else if (!retry_result(c, op, ss->server, &status))
 		return;
 	if (m->flags & WIRE_META) {

@@ -369,6 +369,35 @@ static void executed_update_is_never_denied(void **state)
 	}
 }
 
+/* The first copy meets the closed channel, so the client sends the update twice. */
+static void first_update_after_a_revocation_is_denied(void **state)
+{
+	(void)state;
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	keyring_remove_client(&keys, &keys.client[0]);
+	add_client("shop", SHOP, "elsewhere/");
+	post_keys();
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/b"), STATUS_DENIED);
+	assert_int_equal(done.ts.writer, 0);
+	assert_null(find(0, "shop/b"));
+}
+
+/* A copy that arrives when the update is permitted must find the earlier denial. */
+static void denied_update_is_never_executed(void **state)
+{
+	(void)state;
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	lose_replies = true;
+	submit(SHOP, "later/a", (struct client_op) { .type = WIRE_PUT });
+	step();
+	keyring_remove_client(&keys, &keys.client[0]);
+	add_client("shop", SHOP, "later/");
+	post_keys();
+	lose_replies = false;
+	(void)finish();
+	assert_null(find(0, "later/a"));
+}
+
 static void encryption_reaches_open_channels(void **state)
 {
 	(void)state;
@@ -630,6 +659,9 @@ int main(void)
 		cmocka_unit_test_setup_teardown(upload_survives_a_new_channel, setup, teardown),
 		cmocka_unit_test_setup_teardown(revocation_reaches_open_sessions, setup, teardown),
 		cmocka_unit_test_setup_teardown(executed_update_is_never_denied, setup, teardown),
+		cmocka_unit_test_setup_teardown(first_update_after_a_revocation_is_denied, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(denied_update_is_never_executed, setup, teardown),
 		cmocka_unit_test_setup_teardown(encryption_reaches_open_channels, setup, teardown),
 		cmocka_unit_test_setup_teardown(client_distrusts_its_old_secret, setup, teardown),
 		cmocka_unit_test_setup_teardown(only_the_owner_unlocks, setup, teardown),
