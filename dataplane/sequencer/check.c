@@ -169,7 +169,7 @@ static void check_leader(const struct sequencer *q)
 	for (uint32_t i = 0; i < l->request_count; i++) {
 		const struct request *r = l->requests[i];
 
-		/* Its requests stay queued, in order of arrival, until they are answered. */
+		/* Its requests stay queued, in the same order, until they are answered. */
 		must(r ? !r->is_uploading : l->state == LEADER_ANSWERING);
 		position = r ? position_after(&q->queue, r, position) : position;
 	}

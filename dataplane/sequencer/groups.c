@@ -10,10 +10,9 @@
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
-#define FENCE_RETRANSMITS   2u	/* for which a batch may wait for earlier entries */
-#define BACKLOG_RETRANSMITS 10u /* for which a program waits for space behind other entries */
-#define BACKLOG_SHARE	    32u /* of retransmit_ns, between its attempts */
-#define RAFT_WRITER	    writer_make(0, 1)
+#define FENCE_RETRANSMITS 2u  /* for which a batch may wait for earlier entries */
+#define BACKLOG_SHARE	  32u /* of retransmit_ns, between the attempts to find log space */
+#define RAFT_WRITER	  writer_make(0, 1)
 
 /* A batch of one shard, from its selection to its last entry. */
 struct turn {
@@ -198,7 +197,7 @@ static enum status check_writes(const struct sequencer *q, const struct turn *t,
 		return STATUS_OK;
 	if (q->buffers->batch.program_count != 0)
 		return STATUS_WAIT;
-	if (q->base->now_ns - r->arrived_ns > BACKLOG_RETRANSMITS * retransmit_ns)
+	if (queue_has_stalled(q, r))
 		return PROGRAM_DECLINED;
 	r->retry_ns = q->base->now_ns + retransmit_ns / BACKLOG_SHARE + 1;
 	return STATUS_WAIT;

@@ -46,6 +46,21 @@ static uint32_t slot_of(const struct sequencer *q, uint64_t owner)
 	return slot;
 }
 
+bool holds_have_slot(const struct sequencer *q, const struct request *r)
+{
+	uint32_t used = 0, own = 0;
+
+	for (uint32_t i = 0; i < HOLDS_MAX; i++) {
+		bool is_used = q->board->holds[i] > q->base->now_ns;
+
+		if (q->leader.hold_owners[i] == r->head.hold)
+			return true;
+		used += is_used;
+		own += is_used && q->leader.hold_clients[i] == r->client;
+	}
+	return used < HOLDS_SHARED || share_admits(own, HOLDS_MAX - used);
+}
+
 static void announce(struct sequencer *q)
 {
 	uint64_t end_ns = 0;
@@ -63,12 +78,13 @@ bool holds_grant(struct sequencer *q, const struct request *r)
 	uint32_t slot = slot_of(q, r->head.hold);
 	uint16_t key_bytes, ticket;
 
-	if (slot == HOLDS_MAX || holds_block(q, r))
+	if (!holds_have_slot(q, r) || holds_block(q, r))
 		return false;
 	ticket = (uint16_t)(++q->leader.hold_serial * HOLDS_MAX + slot);
 	if (q->leader.hold_owners[slot] == r->head.hold)
 		ticket = (uint16_t)q->board->holds[slot];
 	q->leader.hold_owners[slot] = r->head.hold;
+	q->leader.hold_clients[slot] = r->client;
 	q->board->holds[slot] =
 		round_up(q->base->now_ns + holds_duration_ns(q), HOLD_TICKET + 1) | ticket;
 	for (uint32_t i = 0; i < r->head.keys; i++) {

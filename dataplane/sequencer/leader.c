@@ -6,12 +6,11 @@
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
-#define IDLE_HELLOS	   2u  /* without a batch, before a barrier unpins the tombstones */
-#define FENCE_HOLDS	   2u  /* for which a batch may wait for its keys */
-#define LOCKED_RETRANSMITS 10u /* for which a request waits for a lock before it is declined */
-#define LOCKED_SHARE	   32u /* of retransmit_ns, between its attempts */
-#define HEADROOM_SHARE	   8u  /* the record and its parts both need space, with overheads */
-#define VERSION_STEP	   (STEP_EXCLUSIVE + 1)
+#define IDLE_HELLOS    2u  /* without a batch, before a barrier unpins the tombstones */
+#define FENCE_HOLDS    2u  /* for which a batch may wait for its keys */
+#define LOCKED_SHARE   32u /* of retransmit_ns, between the attempts on a locked key */
+#define HEADROOM_SHARE 8u  /* the record and its parts both need space, with overheads */
+#define VERSION_STEP   (STEP_EXCLUSIVE + 1)
 
 #define TO(state) (1u << (state))
 
@@ -199,8 +198,7 @@ static enum status check_keys(struct sequencer *q, struct request *r)
 
 		if (access == BATCH_READY)
 			continue;
-		if (access == BATCH_UNFIT ||
-		    now_ns - r->arrived_ns > LOCKED_RETRANSMITS * retransmit_ns)
+		if (access == BATCH_UNFIT || queue_has_stalled(q, r))
 			return PROGRAM_DECLINED;
 		r->retry_ns = now_ns + retransmit_ns / LOCKED_SHARE;
 		return STATUS_WAIT;
@@ -310,7 +308,7 @@ static void limit_fence(struct sequencer *q)
 		if (!is_starting && !lacks_key(q, r))
 			continue;
 		r->retry_ns = now_ns + retransmit_ns;
-		if (now_ns - r->arrived_ns > LOCKED_RETRANSMITS * retransmit_ns)
+		if (queue_has_stalled(q, r))
 			r->status = PROGRAM_DECLINED;
 	}
 }

@@ -4,30 +4,66 @@
 
 #include "dataplane/auth/access.h"
 #include "dataplane/auth/guard.h"
+#include "replication/replica_deny.h"
 #include "replication/replica_storage.h"
 
-#define MS 1000000ull
+#define MS		  1000000ull
+#define STALL_RETRANSMITS 10u
+#define COMMIT_SHARE	  4u /* of the slots that are not shared, for the commits of holds */
 
-void queue_init(struct sequencer *q, struct request *requests, uint32_t capacity)
+void queue_init(struct sequencer *q, struct request *requests, uint32_t shared)
 {
-	q->queue.capacity = capacity;
-	for (uint32_t i = 0; i < capacity; i++)
+	q->queue.shared = shared;
+	q->queue.capacity = queue_capacity(shared);
+	for (uint32_t i = 0; i < q->queue.capacity; i++)
 		q->queue.order[i] = &requests[i];
 }
 
-/* Returns a request with a buffer of that size, or NULL. */
-static struct request *add(struct sequencer *q, uint32_t bytes)
+/* Returns the number of the client's requests whose programs have at least that size. */
+static uint32_t count_of(const struct queue *queue, uint32_t client, uint32_t bytes_min)
 {
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < queue->count; i++)
+		count += queue->order[i]->client == client && queue->order[i]->bytes >= bytes_min;
+	return count;
+}
+
+static bool has_large_buffer(const struct queue *queue, uint32_t client)
+{
+	uint32_t used = (uint32_t)__builtin_popcount(queue->large_used);
+
+	return used < LARGE_PROGRAMS_SHARED ||
+	       share_admits(count_of(queue, client, PUSH_BYTES_MAX + 1), LARGE_PROGRAMS_MAX - used);
+}
+
+/*
+ * Returns whether a request that has just been added may stay. One that ends a hold always may,
+ * because the others may be waiting for that hold.
+ */
+static bool may_stay(const struct queue *queue, const struct request *r)
+{
+	uint32_t others = queue->count - 1, kept = (queue->capacity - queue->shared) / COMMIT_SHARE;
+
+	return others < queue->shared || (r->head.hold != 0 && r->head.mode != PROGRAM_HOLD) ||
+	       share_admits(count_of(queue, r->client, 0) - 1 + kept, queue->capacity - others);
+}
+
+/* Returns a request with a buffer of that size, or NULL. */
+static struct request *add(struct sequencer *q, const struct wire_header *h, uint32_t bytes)
+{
+	uint32_t client = (uint32_t)h->shard << 16 | (uint16_t)h->session;
 	struct queue *queue = &q->queue;
 	uint32_t large = (uint32_t)__builtin_ctz(~queue->large_used);
 	struct request *r;
 
 	if (queue->count == queue->capacity ||
-	    (bytes > PUSH_BYTES_MAX && large == LARGE_PROGRAMS_MAX))
+	    (bytes > PUSH_BYTES_MAX && !has_large_buffer(queue, client)))
 		return NULL;
 	r = queue->order[queue->count++];
 	memset(r, 0, offsetof(struct request, pieces));
 	r->bytes = bytes;
+	r->client = client;
 	r->data = r->small;
 	if (bytes > PUSH_BYTES_MAX) {
 		r->data = q->buffers->large[large];
@@ -62,6 +98,13 @@ bool queue_answer(struct sequencer *q, struct request *r, enum status status, bo
 		return false;
 	queue_remove(q, r);
 	return true;
+}
+
+bool queue_has_stalled(const struct sequencer *q, struct request *r)
+{
+	if (r->blocked_ns == 0)
+		r->blocked_ns = q->base->now_ns;
+	return q->base->now_ns - r->blocked_ns > STALL_RETRANSMITS * q->base->config.retransmit_ns;
 }
 
 /* ---- permissions ----------------------------------------------------------------------------- */
@@ -131,8 +174,9 @@ static void deliver(struct sequencer *q, const struct frame_addr *source,
 
 static void deny(struct sequencer *q, const struct request *r, const struct inbound *named)
 {
+	bool is_final = replica_deny(q->base->replica[r->header.shard], &r->header, &r->message);
 	const struct wire_message reply = { WIRE_RESULT, .status = STATUS_DENIED,
-					    .id = r->message.id };
+					    .ts = { 0, is_final }, .id = r->message.id };
 
 	guard_reject(q->base->guard, GUARD_denied, r->source.ip);
 	q->base->extra.auth.denied_principal = named->principal;
@@ -142,15 +186,16 @@ static void deny(struct sequencer *q, const struct request *r, const struct inbo
 void queue_admit(struct sequencer *q, struct request *r, const struct inbound *named)
 {
 	struct replica *shard = q->base->replica[r->header.shard];
-	bool is_valid = program_is_valid(r->data, r->bytes);
+	enum status status = STATUS_BAD_REQUEST;
 
-	if (is_valid)
+	if (program_is_valid(r->data, r->bytes)) {
 		(void)program_get_head(r->data, &r->head);
-	if (is_valid && named && !is_permitted(q, r, named))
+		status = may_stay(&q->queue, r) ? STATUS_OK : STATUS_BUSY;
+	}
+	if (status != STATUS_BAD_REQUEST && named && !is_permitted(q, r, named))
 		deny(q, r, named);
 	else
-		deliver(q, &r->source, &r->header, r->message,
-			is_valid ? STATUS_OK : STATUS_BAD_REQUEST);
+		deliver(q, &r->source, &r->header, r->message, status);
 	r->engine.id =
 		q->is_raft ? replica_group_admitted(shard) : replica_sequence_admitted(shard);
 	if (r->engine.id == 0) {
@@ -188,7 +233,7 @@ static void on_txn(struct sequencer *q, const struct frame_info *info, const str
 	struct reference program = { .bytes = m->value_bytes };
 	bool is_large = (m->flags & WIRE_META) && reference_decode(m->value, &program);
 	enum status status = refusal(q, h, m, program.bytes);
-	struct request *r = status == STATUS_OK ? add(q, program.bytes) : NULL;
+	struct request *r = status == STATUS_OK ? add(q, h, program.bytes) : NULL;
 
 	if (!r) {
 		/* A large program waits for a buffer by being retransmitted. */

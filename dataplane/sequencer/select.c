@@ -1,10 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Chooses the requests of the next batch, in order of arrival, and lists their distinct keys. */
+/* Chooses the requests of the next batch, with clients taking turns, and lists their distinct keys.
+ */
 #include "dataplane/sequencer/sequencer_priv.h"
 
 #include "replication/core/slot.h"
 
 #define RECHECK_SHARE 8u /* of a hold's duration */
+#define CLIENT_SLOTS  512u
+
+_Static_assert(CLIENT_SLOTS > REQUESTS_MAX, "the table of clients has a free slot");
+
+/* What one selection has learned about the queue. */
+struct selection {
+	uint16_t shard;
+	uint64_t claimed[HOLD_BUCKETS / 64]; /* bitmap of the keys that get no new hold */
+	struct client_turns {
+		uint16_t session, count; /* the slot is free if the count is 0 */
+	} clients[CLIENT_SLOTS];
+};
 
 /* Returns the key's slot in the hash table, or else the free slot for it. */
 static uint16_t *slot_of(struct sequencer *q, const uint8_t *key, uint16_t key_bytes)
@@ -78,20 +91,62 @@ static bool fits(const struct sequencer *q, const struct request *r)
 	       q->leader.record_bytes + r->bytes <= SEQUENCE_BYTES_MAX;
 }
 
+/* ---- requests that must wait ----------------------------------------------------------------- */
+
+static void claim_keys(struct selection *s, const struct request *r)
+{
+	const uint8_t *in = r->data + PROGRAM_HEAD_BYTES, *key;
+	uint16_t key_bytes;
+
+	for (uint32_t i = 0; i < r->head.keys; i++) {
+		uint32_t bucket;
+
+		in = program_get_key(in, &key, &key_bytes);
+		bucket = sequence_board_bucket(key, key_bytes);
+		s->claimed[bucket / 64] |= 1ull << bucket % 64;
+	}
+}
+
+static bool has_claimed_key(const struct selection *s, const struct request *r)
+{
+	const uint8_t *in = r->data + PROGRAM_HEAD_BYTES, *key;
+	uint16_t key_bytes;
+
+	for (uint32_t i = 0; i < r->head.keys; i++) {
+		uint32_t bucket;
+
+		in = program_get_key(in, &key, &key_bytes);
+		bucket = sequence_board_bucket(key, key_bytes);
+		if (s->claimed[bucket / 64] >> bucket % 64 & 1)
+			return true;
+	}
+	return false;
+}
+
+static bool is_candidate(const struct selection *s, const struct request *r)
+{
+	return !r->is_uploading && r->header.shard == s->shard;
+}
+
+static bool lacks_slot(const struct sequencer *q, const struct request *r)
+{
+	return r->head.mode == PROGRAM_HOLD && !holds_have_slot(q, r);
+}
+
 /*
- * Returns whether the request must let later ones pass. Once one has waited for longer than a hold
- * lasts, *starving keeps later requests from getting new holds.
+ * Returns whether the request must let later ones pass. Once it has waited for longer than a hold
+ * lasts, later requests get no new holds on its keys.
  */
-static bool is_postponed(struct sequencer *q, const struct request *r, bool *starving)
+static bool is_postponed(struct sequencer *q, struct selection *s, const struct request *r)
 {
 	uint64_t now_ns = q->base->now_ns, hold_ns = holds_duration_ns(q);
-	uint64_t again_ns = r->retry_ns;
+	uint64_t again_ns = now_ns + hold_ns / RECHECK_SHARE + 1;
 
 	if (holds_block(q, r)) {
-		*starving |= now_ns - r->arrived_ns > hold_ns;
-		again_ns = now_ns + hold_ns / RECHECK_SHARE + 1;
-	} else if (*starving && r->head.mode == PROGRAM_HOLD) {
-		again_ns = now_ns + hold_ns / RECHECK_SHARE + 1;
+		if (now_ns - r->arrived_ns > hold_ns)
+			claim_keys(s, r);
+	} else if (r->head.mode != PROGRAM_HOLD || !(has_claimed_key(s, r) || lacks_slot(q, r))) {
+		again_ns = r->retry_ns;
 	}
 	if (now_ns >= again_ns)
 		return false;
@@ -99,18 +154,72 @@ static bool is_postponed(struct sequencer *q, const struct request *r, bool *sta
 	return true;
 }
 
+/* ---- turns ----------------------------------------------------------------------------------- */
+
+/* Returns how many earlier requests of its client can run. Those that must wait use no turn. */
+static uint8_t turn_of(struct sequencer *q, struct selection *s, const struct request *r)
+{
+	uint16_t session = (uint16_t)r->client, turn;
+	uint32_t at = session % CLIENT_SLOTS;
+
+	while (s->clients[at].count != 0 && s->clients[at].session != session)
+		at = (at + 1) % CLIENT_SLOTS;
+	turn = s->clients[at].count;
+	if (turn < SEQUENCE_REQUESTS_MAX && q->base->now_ns >= r->retry_ns && !holds_block(q, r) &&
+	    !lacks_slot(q, r))
+		s->clients[at] = (struct client_turns) { session, turn + 1 };
+	return (uint8_t)turn;
+}
+
+/*
+ * Sorts the queue by turn. The sort is stable and the order persists, so a client that a full batch
+ * has left out comes first in the next one.
+ */
+static void take_turns(struct sequencer *q, struct selection *s)
+{
+	uint16_t starts[SEQUENCE_REQUESTS_MAX + 2] = { 0 };
+	struct request *sorted[REQUESTS_MAX];
+	struct queue *queue = &q->queue;
+	uint8_t turns[REQUESTS_MAX];
+
+	for (uint32_t i = 0; i < queue->count; i++) {
+		turns[i] = is_candidate(s, queue->order[i]) ? turn_of(q, s, queue->order[i]) : 0;
+		starts[turns[i] + 1]++;
+	}
+	if (starts[1] == queue->count)
+		return;
+	for (uint32_t turn = 1; turn < ARRAY_LEN(starts); turn++)
+		starts[turn] += starts[turn - 1];
+	for (uint32_t i = 0; i < queue->count; i++)
+		sorted[starts[turns[i]]++] = queue->order[i];
+	memcpy(queue->order, sorted, queue->count * sizeof(struct request *));
+}
+
+/* A hold may lapse during a slow batch. The next one must not overtake its queued commit. */
+static void claim_commits(const struct queue *queue, struct selection *s)
+{
+	for (uint32_t i = 0; i < queue->count; i++) {
+		const struct request *r = queue->order[i];
+
+		if (is_candidate(s, r) && r->head.hold != 0 && r->head.mode == PROGRAM_RUN)
+			claim_keys(s, r);
+	}
+}
+
 bool select_batch(struct sequencer *q, uint16_t shard, uint32_t requests_max)
 {
+	struct selection s = { .shard = shard };
 	struct leader *l = &q->leader;
-	bool starving = false;
 
 	l->request_count = l->use_count = l->record_bytes = q->board->key_count = 0;
 	l->select_ns = UINT64_MAX;
+	take_turns(q, &s);
+	claim_commits(&q->queue, &s);
 	for (uint32_t i = 0; i < q->queue.count && l->request_count < requests_max; i++) {
 		struct request *r = q->queue.order[i];
 		const struct sequence_step resolve = { SEQUENCE_RESOLVE, .requests = &r->engine };
 
-		if (r->is_uploading || r->header.shard != shard || is_postponed(q, r, &starving))
+		if (!is_candidate(&s, r) || is_postponed(q, &s, r))
 			continue;
 		if (!fits(q, r))
 			break;
@@ -118,8 +227,11 @@ bool select_batch(struct sequencer *q, uint16_t shard, uint32_t requests_max)
 			l->select_ns = 0;
 			break;
 		}
-		if (sequencer_is_open(q, r))
-			include(q, r);
+		if (!sequencer_is_open(q, r))
+			continue;
+		include(q, r);
+		if (r->head.mode == PROGRAM_HOLD)
+			claim_keys(&s, r);
 	}
 	return l->request_count != 0;
 }

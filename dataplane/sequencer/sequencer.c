@@ -16,14 +16,19 @@ static bool has_sequencer(const struct worker_config *c, const struct superblock
 }
 
 /* Each queued request takes one of the engine's operations. */
+static uint32_t shared_requests_of(const struct worker_config *c)
+{
+	return max_u32(min_u32(c->ops_max / 4, REQUESTS_SHARED), 1);
+}
+
 static uint32_t requests_of(const struct worker_config *c)
 {
-	return max_u32(min_u32(c->ops_max / 4, REQUESTS_MAX), 1);
+	return queue_capacity(shared_requests_of(c));
 }
 
 static uint32_t results_of(const struct worker_config *c)
 {
-	return SEQUENCE_REQUESTS_MAX * requests_of(c);
+	return SEQUENCE_REQUESTS_MAX * shared_requests_of(c);
 }
 
 uint64_t sequencer_size(const struct worker_config *config, const struct superblock *sb)
@@ -50,7 +55,7 @@ static void *init_queue(struct sequencer *q)
 	requests = (struct request *)(q->buffers + 1);
 	memset(&q->buffers->board, 0, offsetof(struct sequence_board, keys_epoch));
 	q->buffers->board.pinned = UINT64_MAX;
-	queue_init(q, requests, requests_of(c));
+	queue_init(q, requests, shared_requests_of(c));
 	q->record_hash = store_hash(q->store, (const uint8_t *)SEQUENCE_KEY, SEQUENCE_KEY_BYTES);
 	return requests + requests_of(c);
 }

@@ -8,9 +8,23 @@
 #include "replication/core/txn/replica_group.h"
 #include "replication/core/txn/replica_sequence.h"
 
-#define REQUESTS_MAX	   256u
-#define LARGE_PROGRAMS_MAX 8u /* of more than PUSH_BYTES_MAX */
-#define KEY_USES_MAX	   (4 * PROGRAM_KEYS_MAX)
+/* Any client may use the shared part of each limit. share_admits guards the rest. */
+#define REQUESTS_SHARED	      256u
+#define REQUESTS_MAX	      (REQUESTS_SHARED + REQUESTS_SHARED / 4)
+#define LARGE_PROGRAMS_SHARED 8u /* of more than PUSH_BYTES_MAX */
+#define LARGE_PROGRAMS_MAX    10u
+#define HOLDS_SHARED	      24u
+#define KEY_USES_MAX	      (4 * PROGRAM_KEYS_MAX)
+
+/*
+ * Returns whether a client that has `own` units of a resource may take one of the `free` ones, once
+ * the shared part is used up. No client can therefore take the last one from a client that has
+ * none.
+ */
+static inline bool share_admits(uint32_t own, uint32_t free)
+{
+	return own < free;
+}
 
 /* ---- every worker ---------------------------------------------------------------------------- */
 
@@ -62,11 +76,13 @@ struct request {
 	struct frame_addr source;
 	uint8_t *data;
 	uint32_t bytes;
+	uint32_t client; /* the shard, and the slot of the session there */
 	bool is_uploading;
 	bool is_fenced;	      /* Raft engine: its keys are in the fence */
 	bool is_granted;      /* Raft engine: a hold that is answered before the next batch */
 	uint64_t locked_hash; /* Raft engine: of a locked key, fenced against the next lock; or 0 */
 	uint64_t arrived_ns, expires_ns, retry_ns;
+	uint64_t blocked_ns; /* see queue_has_stalled; 0 if never */
 
 	struct sequence_request engine;
 	struct program_head head;
@@ -79,9 +95,9 @@ struct request {
 };
 
 struct queue {
-	uint32_t capacity, count, uploads;
+	uint32_t shared, capacity, count, uploads;
 	uint32_t large_used; /* bitmap */
-	/* The first `count` are in use, in order of arrival. */
+	/* The first `count` are in use. Those of one client are in order of arrival. */
 	struct request *order[REQUESTS_MAX];
 };
 
@@ -113,6 +129,7 @@ struct leader {
 	struct request *requests[SEQUENCE_REQUESTS_MAX];
 	uint16_t hold_serial;
 	uint64_t hold_owners[HOLDS_MAX];
+	uint32_t hold_clients[HOLDS_MAX]; /* as in struct request */
 };
 
 /* Raft engine: the state of one shard between batches. */
@@ -207,7 +224,13 @@ void keys_copy_entry(struct sequencer *q, struct batch_key *k, const struct entr
 
 /* queue.c */
 
-void queue_init(struct sequencer *q, struct request *requests, uint32_t capacity);
+/* Returns the capacity of a queue whose shared part has that size. */
+static inline uint32_t queue_capacity(uint32_t shared)
+{
+	return shared + shared / 4;
+}
+
+void queue_init(struct sequencer *q, struct request *requests, uint32_t shared);
 
 /* Passes a complete program to the engine, or refuses it. */
 void queue_admit(struct sequencer *q, struct request *r, const struct inbound *named);
@@ -215,6 +238,13 @@ void queue_remove(struct sequencer *q, struct request *r);
 
 /* Responds and removes the request. Returns false if the shard cannot take a step now. */
 bool queue_answer(struct sequencer *q, struct request *r, enum status status, bool resolved);
+
+/*
+ * Notes that a lock or other updates have kept the request from running. Returns whether that first
+ * happened so long ago that it is declined. The time that it has waited for its turn does not
+ * count.
+ */
+bool queue_has_stalled(const struct sequencer *q, struct request *r);
 
 /* upload.c: fetches a program that did not arrive with its request. */
 
@@ -225,7 +255,7 @@ void upload_on_piece(struct sequencer *q, struct request *r, const struct wire_m
 
 /* select.c */
 
-/* Fills leader.requests and the board's keys from the queue. Returns false if nothing can run. */
+/* Reorders the queue, and fills leader.requests and the board's keys. False if nothing can run. */
 bool select_batch(struct sequencer *q, uint16_t shard, uint32_t requests_max);
 
 /* Returns the selected batch's copy of a key, or NULL. */
@@ -237,6 +267,9 @@ uint64_t holds_duration_ns(const struct sequencer *q);
 
 /* Returns whether another client holds a key of the request. */
 bool holds_block(struct sequencer *q, const struct request *r);
+
+/* Returns whether the request's hold has a slot, or its client may take another one. */
+bool holds_have_slot(const struct sequencer *q, const struct request *r);
 
 /* Starts or renews the hold that the request asks for. Returns false if it must wait. */
 bool holds_grant(struct sequencer *q, const struct request *r);

@@ -31,7 +31,7 @@ enum keys_stage {
 	KEYS_FREE,	/* stop postponing, once the record's parts are installed */
 };
 
-#define HOLDS_MAX    16u
+#define HOLDS_MAX    32u
 #define HOLD_BUCKETS 4096u
 #define HOLD_TICKET  0xffffu
 
