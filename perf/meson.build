@@ -66,10 +66,12 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
 endif
 
 # Load generators for `./quickstart compare`, which itself builds those that need other systems.
+load_generators = []
 foreach name : ['kv_load', 'udp_floor']
   generator = executable(name,
     ['compare' / name + '.c', 'compare/outcome.c', 'load/histogram.c', 'load/zipf.c'],
     include_directories: root, dependencies: cc.find_library('m'))
+  load_generators += generator
   if name == 'kv_load' and not meson.is_cross_build()
     test('kv_load_unknown_name', find_program('sh'), suite: 'unit', args: ['-c',
       '"$0" gateway /absent set 1 64 0 1 2>&1 | grep "is not a load"', generator])
@@ -80,3 +82,9 @@ foreach name : ['txn_load', 'lease_load']
     include_directories: root, link_with: cairn_shared,
     dependencies: [cc.find_library('m'), dependency('threads')])
 endforeach
+
+# The load generator of the per-core benchmark.
+load_generators += executable('packet_load',
+  ['packets/link.c', 'packets/packet_load.c', 'packets/sessions.c', 'compare/outcome.c',
+   'load/histogram.c'],
+  include_directories: root, dependencies: [dataplane_links_dep, cc.find_library('m')])

@@ -53,7 +53,8 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "import/redis": ["kv", "redis/store"], "import": ["import/redis"],
                    "cairnctl": ["backup", "hosted", "import", "telemetry"]},
           "perf": {"cli": [], "results": ["cli"], "load": ["results"], "floor": ["load"],
-                   "rigs": ["load"], "qualify": ["load"], "compare": ["load"]}}
+                   "rigs": ["load"], "qualify": ["load"], "compare": ["load"],
+                   "packets": ["compare"]}}
 # Subdirectories that share their parent's state, and so its position in INSIDE. Each names the
 # sibling directories that it may include.
 PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "txn"],

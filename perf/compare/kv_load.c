@@ -30,7 +30,7 @@
 
 #define KEYS	      10000u
 #define KEY_BYTES     12u
-#define IN_FLIGHT_MAX 1024u
+#define IN_FLIGHT_MAX 2048u
 #define PIPELINED_MAX IN_FLIGHT_MAX
 #define VALUE_MAX     1024u
 #define TEXT_MAX      (VALUE_MAX + 256u)

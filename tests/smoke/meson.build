@@ -146,5 +146,11 @@ endforeach
 test('smoke_bindings_benchmark', python, args: [files('../../perf/scenarios/bindings.py'),
     meson.project_build_root(), '--pairs', '1', '--secs', '0.1'],
   suite: ['smoke', 'clients'], depends: programs, is_parallel: false, timeout: 120)
+if build_benchmarks
+  test('smoke_bench_per_core', python,
+    args: [files('operations/bench_per_core.py'), meson.project_build_root()],
+    suite: ['smoke', 'operations'], depends: programs + load_generators, is_parallel: false,
+    timeout: 240)
+endif
 test('smoke_bad_node', bash, args: [files('operations/bad_node.sh'), meson.project_build_root() / 'mgmt'],
   suite: ['smoke', 'operations'], depends: programs, is_parallel: false, timeout: 120)

@@ -104,6 +104,7 @@ class Lab(Server):
         self.build, self.host, self.dir = build or work.build, host, work.path(f"lab{Lab.count}")
         super().__init__(work, "Cairn " + version_of(f"{self.build}/mgmt/cairnctl"))
         self.env: dict[str, str] = {}  # of its clients
+        self.members: list[tuple[str, int]] = []  # the membership that check_members expects
         self.ctl("lab", "up", *options)
         self.description: dict[str, Any] = json.loads(Path(self.dir, "lab.json").read_text())
         self.gateways: list[str] = self.description["redis"]
@@ -139,6 +140,14 @@ class Lab(Server):
             path = Path(self.dir, f"node{node}", "node.toml")
             path.write_text(edit(node, path.read_text()))
         self.start()
+
+    def membership(self) -> list[tuple[str, int]]:
+        return [(m["role"], m["evictions"]) for m in self.json("status")["members"]]
+
+    def check_members(self) -> None:
+        """Hermes writes to fewer disks while a node is excluded, which invalidates a sample."""
+        if self.membership() != self.members:
+            raise Failed("a node was excluded during the sample; repeat it on an idle machine")
 
     def await_gateways(self) -> None:
         disks = 3 if self.description["engine"] == "hermes" else 2
@@ -208,14 +217,9 @@ class Cluster(Lab):
             return text.replace("af_packet:eth0", "udp:").replace(f"{own}/24", own)
         return text.replace("af_packet:eth0", f"{device}:eth0")
 
-    def membership(self) -> list[tuple[str, int]]:
-        return [(m["role"], m["evictions"]) for m in self.json("status")["members"]]
-
     def measure(self, command: list[str], secs: float) -> Sample:
-        """Hermes writes to fewer disks while a node is excluded, which invalidates the sample."""
         sample = super().measure(command, secs)
-        if self.membership() != self.members:
-            raise Failed("a node was excluded during the sample; repeat it on an idle machine")
+        self.check_members()
         return sample
 
     def kv_load(self, request: str, connections: int, depth: int, warmup: float, secs: float,

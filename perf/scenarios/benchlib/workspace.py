@@ -8,6 +8,7 @@ import socket
 import subprocess
 import tempfile
 import time
+from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Any
 
@@ -78,10 +79,10 @@ class Mark:
     machine: float  # all processes on this machine
 
 
-def mark(load: int, servers: list[int]) -> Mark:
+def mark(load: int, servers: list[int], helpers: Collection[int] = ()) -> Mark:
     with open("/proc/stat", encoding="ascii") as f:
         user, nice, system = f.readline().split()[1:4]
-    return Mark(clock_ns(), cpu_secs(tree(load)), cpu_secs(servers),
+    return Mark(clock_ns(), cpu_secs([*tree(load), *helpers]), cpu_secs(servers),
                 (int(user) + int(nice) + int(system)) / TICKS - time.process_time())
 
 
@@ -225,9 +226,10 @@ class Workspace:
                 process.wait()
             self.running.remove(process)
 
-    def watch(self, command: list[str], servers: list[int],
-              secs: float) -> tuple[str, list[Mark]]:
-        """Run a load generator and return its output and CPU marks."""
+    def watch(self, command: list[str], servers: list[int], secs: float,
+              helpers: Collection[int] = ()) -> tuple[str, list[Mark]]:
+        """Run a load generator and return its output and CPU marks. The time of the helper
+        processes counts as the load's."""
         load = self.spawn("load", command)
         marks: list[Mark] = []
         end, exited = time.monotonic() + secs + EXTRA_SECS, os.pidfd_open(load.pid)
@@ -236,9 +238,9 @@ class Workspace:
                 if time.monotonic() > end:
                     raise Failed(f"no result after {secs + EXTRA_SECS:.0f} s")
                 try:
-                    marks.append(mark(load.pid, servers))
+                    marks.append(mark(load.pid, servers, helpers))
                 except OSError as e:
-                    if any(not os.path.exists(f"/proc/{pid}") for pid in servers):
+                    if any(not os.path.exists(f"/proc/{pid}") for pid in (*servers, *helpers)):
                         raise Failed("a server exited under load") from e
                 select.select([exited], [], [], SAMPLE_SECS)
         finally:
