@@ -28,7 +28,7 @@
 #define TICK_NS	      1000000u
 #define SILENCE_NS    20000000000ull
 
-_Static_assert(KEYS / SESSIONS_MAX >= PUTS_MAX, "a batch of writes has distinct keys");
+_Static_assert(KEYS / SESSIONS_COUNT_MAX >= PUTS_MAX, "a batch of writes has distinct keys");
 
 struct client {
 	uint64_t first_id; /* of the batch; the others follow */
@@ -53,7 +53,7 @@ struct load {
 	uint32_t client_count, active;
 	uint64_t now_ns, random;
 	struct histogram latency;
-	struct client client[SESSIONS_MAX];
+	struct client client[SESSIONS_COUNT_MAX];
 	struct {
 		char name[KEY_BYTES + 1];
 		uint64_t stamp; /* determines the value that was written last */
@@ -245,7 +245,7 @@ int main(int argc, char **argv)
 	if (*end || cluster == 0)
 		outcome_fail("'%s' is not a hexadecimal cluster ID", argv[3]);
 	timed.type = strcmp(argv[5], "get") == 0 ? WIRE_GET : WIRE_PUT;
-	l.client_count = (uint32_t)outcome_number(argv[6], 1, SESSIONS_MAX);
+	l.client_count = (uint32_t)outcome_number(argv[6], 1, SESSIONS_COUNT_MAX);
 	timed.batch =
 		(uint32_t)outcome_number(argv[7], 1, timed.type == WIRE_GET ? GETS_MAX : PUTS_MAX);
 	timed.begin_ns = (uint64_t)(outcome_number(argv[8], 0, 3600) * 1e9);

@@ -10,7 +10,7 @@
 
 #define RETRY_NS   100000000u
 #define TIMEOUT_NS 30000000000ull
-#define SLOTS	   (4 * SESSIONS_MAX)
+#define SLOTS	   (4 * SESSIONS_COUNT_MAX)
 
 struct session {
 	struct initiator initiator;
@@ -30,7 +30,7 @@ struct sessions {
 	uint8_t *payload; /* of the datagram in progress */
 	uint32_t count, open_count;
 	struct session *by_channel[SLOTS]; /* open addressing */
-	struct session session[SESSIONS_MAX];
+	struct session session[SESSIONS_COUNT_MAX];
 };
 
 static struct session **slot_of(struct sessions *s, uint32_t channel)

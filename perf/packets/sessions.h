@@ -9,8 +9,8 @@
 #include "dataplane/auth/handshake.h"
 #include "perf/packets/link.h"
 
-#define SESSIONS_MAX	  512u
-#define SESSIONS_FIRST_ID 1u /* of each session's requests */
+#define SESSIONS_COUNT_MAX 512u
+#define SESSIONS_FIRST_ID  1u /* of each session's requests */
 
 struct sessions;
 
