@@ -106,7 +106,8 @@ BANNED = {"strcpy": "use memcpy with a checked length", "strcat": "use snprintf"
 MAY_ALLOC = {"dataplane/client/handle/credential_file.c",
              "storage/blockdev_file.c", "dataplane/port/netdev_dpdk.c",
              "dataplane/local/gateway_udp.c",
-             "dataplane/client/handle/client.c", "dataplane/client/handle/scan.c"}
+             "dataplane/client/handle/client.c", "dataplane/client/handle/scan.c",
+             "dataplane/client/handle/lock_list.c"}
 MAY_ALLOC |= {f"dataplane/client/core/txn/txn{part}.c"
               for part in ("", "_many", "_program")}
 MAY_ALLOC |= {f"dataplane/client/core/txn/locks/txn_{part}.c"

@@ -20,6 +20,7 @@ declare -A dependencies=(
 	[network]="iproute2=ip iputils-ping=ping mount tcpdump openssh-client=ssh
 		dropbear-bin=dropbear systemd=systemctl"
 	[bindings]="golang-go=go python3-venv=ensurepip.py python3-hiredis=hiredis.py
+		python3-gevent=gevent.py python3-eventlet=eventlet.py
 		golang-gopkg-redis.v5-dev=- golang-github-gomodule-redigo-dev=-"
 	[browser]="chromium fonts-dejavu-core=-"
 	[redis]="haproxy ca-certificates=- tcl=tclsh openssl xz-utils=xz python3-asgiref=asgiref.py

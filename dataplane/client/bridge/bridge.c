@@ -5,18 +5,19 @@
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/epoll.h>
 #include <sys/eventfd.h>
 
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/credential_file.h"
 #include "dataplane/client/handle/direct.h"
+#include "dataplane/client/handle/local_limit.h"
 
 #define NS_PER_S	   1000000000ull
 #define TIMEOUT_DEFAULT_NS (5 * NS_PER_S)
 #define RESULTS_MAX	   64u
+
+_Static_assert(BRIDGE_RUNNING_MAX == 256, "an error message names it");
 
 /* ---- calls ----------------------------------------------------------------------------------- */
 
@@ -30,18 +31,46 @@ uint64_t bridge_time_left_ns(const struct cairn_bridge *b, const struct bridge_c
 	return timeout_ns > age_ns ? timeout_ns - age_ns : 1;
 }
 
-void bridge_respond(struct cairn_bridge *b, struct bridge_call *call, enum cairn_status status)
+static void finish(struct cairn_bridge *b, struct bridge_call *call, enum cairn_status status)
 {
-	/* A transaction has been executed by then, and BUSY would deny that. */
-	if (call->out_of_memory)
-		status = call->response.kind == CAIRN_MESSAGE_TXN ? CAIRN_UNKNOWN : CAIRN_BUSY;
 	call->response.code = (uint16_t)status;
-	if (status != CAIRN_OK) {
-		call->response.bytes = sizeof(call->response);
-		call->response.value_bytes = 0;
-	}
 	b->running_count -= call->limited;
 	TAILQ_INSERT_TAIL(&b->finished, call, link);
+}
+
+void bridge_fail(struct cairn_bridge *b, struct bridge_call *call, enum cairn_status status,
+		 const char *text)
+{
+	call->response.bytes = sizeof(call->response);
+	call->response.value_bytes = 0;
+	if (bridge_body_reserve(call, strlen(text)))
+		bridge_set_value(call, cairn_text(text));
+	finish(b, call, status);
+}
+
+void bridge_fail_memory(struct cairn_bridge *b, struct bridge_call *call)
+{
+	char error[CAIRN_ERROR_BYTES];
+
+	local_limit_describe(error, "a response", -ENOMEM);
+	/* A transaction has been executed by then, and BUSY would deny that. */
+	bridge_fail(b, call, call->response.kind == CAIRN_MESSAGE_TXN ? CAIRN_UNKNOWN : CAIRN_BUSY,
+		    error);
+}
+
+void bridge_respond(struct cairn_bridge *b, struct bridge_call *call, enum cairn_status status)
+{
+	if (call->out_of_memory)
+		bridge_fail_memory(b, call);
+	else if (status != CAIRN_OK)
+		bridge_fail(b, call, status, "");
+	else
+		finish(b, call, status);
+}
+
+enum cairn_status bridge_status_of(int error)
+{
+	return local_limit_is_cause(error) ? CAIRN_BUSY : CAIRN_NOT_SERVING;
 }
 
 void bridge_await(struct cairn_bridge *b, struct bridge_call *call, enum cairn_status status)
@@ -54,8 +83,7 @@ void bridge_await(struct cairn_bridge *b, struct bridge_call *call, enum cairn_s
 
 /* ---- threads --------------------------------------------------------------------------------- */
 
-/* Starts a detached thread that receives no signals. Returns 0 or a negative errno. */
-static int spawn(void *(*function)(void *), void *argument)
+int bridge_spawn(void *(*function)(void *), void *argument)
 {
 	sigset_t all, old;
 	pthread_t thread;
@@ -79,26 +107,13 @@ static void wake_and_unlock(struct cairn_bridge *b)
 	pthread_mutex_unlock(&b->mutex);
 }
 
-static void *run_job(void *argument)
+void bridge_scanner_return(struct bridge_scanner *scanner)
 {
-	struct bridge_job *job = argument;
-	struct cairn_bridge *b = job->bridge;
+	struct cairn_bridge *b = scanner->bridge;
 
-	job->work(job);
 	pthread_mutex_lock(&b->mutex);
-	TAILQ_INSERT_TAIL(&b->worked, job, link);
+	SLIST_INSERT_HEAD(&b->worked, scanner, link);
 	wake_and_unlock(b);
-	return NULL;
-}
-
-void bridge_job_start(struct cairn_bridge *b, struct bridge_job *job)
-{
-	job->bridge = b;
-	b->job_count++;
-	b->delaying_count += job->delays_close;
-	/* A release must not fail for lack of a thread. */
-	if (spawn(run_job, job) != 0)
-		run_job(job);
 }
 
 /* ---- the bridge's thread --------------------------------------------------------------------- */
@@ -148,23 +163,22 @@ static void dispatch(struct cairn_bridge *b, struct bridge_call *call)
 static sem_t *take_submitted(struct cairn_bridge *b)
 {
 	struct bridge_calls calls = TAILQ_HEAD_INITIALIZER(calls);
-	struct bridge_jobs jobs = TAILQ_HEAD_INITIALIZER(jobs);
+	struct bridge_scanner *scanner;
+	struct bridge_scanners worked;
 	struct bridge_call *call;
-	struct bridge_job *job;
 	sem_t *closed;
 
 	pthread_mutex_lock(&b->mutex);
 	TAILQ_CONCAT(&calls, &b->submitted, link);
-	TAILQ_CONCAT(&jobs, &b->worked, link);
+	worked = b->worked;
+	SLIST_INIT(&b->worked);
 	b->sleeping = false;
 	closed = b->closed;
 	b->closed = NULL;
 	pthread_mutex_unlock(&b->mutex);
-	while ((job = TAILQ_FIRST(&jobs))) {
-		TAILQ_REMOVE(&jobs, job, link);
-		b->job_count--;
-		b->delaying_count -= job->delays_close;
-		job->finish(job);
+	while ((scanner = SLIST_FIRST(&worked))) {
+		SLIST_REMOVE_HEAD(&worked, link);
+		bridge_scanner_finish(scanner);
 	}
 	while ((call = TAILQ_FIRST(&calls))) {
 		TAILQ_REMOVE(&calls, call, link);
@@ -182,7 +196,10 @@ static void start_queued(struct cairn_bridge *b)
 		call->limited = true;
 		b->running_count++;
 		if (bridge_time_left_ns(b, call) == 1)
-			bridge_respond(b, call, CAIRN_BUSY);
+			bridge_fail(
+				b, call, CAIRN_BUSY,
+				"the timeout passed before the request was sent, because a client "
+				"has at most 256 in flight; send fewer, or check cairnctl health");
 		else
 			handlers[call->request.header.kind].start(b, call);
 	}
@@ -205,7 +222,7 @@ static void poll_handle(struct cairn_bridge *b)
 static void publish_and_wait(struct cairn_bridge *b, uint64_t sleep_ns)
 {
 	struct pollfd fds[] = { { .fd = b->wake_fd, .events = POLLIN },
-				{ .fd = b->streams_fd, .events = POLLIN },
+				{ .fd = b->leases ? cairn_fd(b->leases) : -1, .events = POLLIN },
 				{ .fd = b->c ? cairn_fd(b->c) : -1, .events = POLLIN } };
 	struct timespec timeout = { (time_t)min_u64(sleep_ns / NS_PER_S, INT32_MAX),
 				    (long)(sleep_ns % NS_PER_S) };
@@ -216,20 +233,23 @@ static void publish_and_wait(struct cairn_bridge *b, uint64_t sleep_ns)
 	notify = TAILQ_EMPTY(&b->ready) && !TAILQ_EMPTY(&b->finished);
 	TAILQ_CONCAT(&b->ready, &b->finished, link);
 	sleeping = b->sleeping = sleep_ns != 0 && TAILQ_EMPTY(&b->submitted) &&
-				 TAILQ_EMPTY(&b->worked) && !b->closed;
+				 SLIST_EMPTY(&b->worked) && !b->closed;
 	pthread_mutex_unlock(&b->mutex);
 	if (notify)
 		eventfd_write(b->ready_fd, 1);
-	if (sleeping && ppoll(fds, ARRAY_LEN(fds), &timeout, NULL) > 0 && fds[0].revents)
+	if (!sleeping)
+		timeout = (struct timespec) { 0 };
+	if ((sleeping || b->leases) && ppoll(fds, ARRAY_LEN(fds), &timeout, NULL) > 0 &&
+	    fds[0].revents)
 		eventfd_read(b->wake_fd, &ignored);
-	if (sleeping ? fds[1].revents != 0 : b->waiting_count != 0)
-		bridge_streams_poll(b);
+	b->leases_have_input = fds[1].revents != 0;
 }
 
 static void bridge_free(struct cairn_bridge *b)
 {
 	cairn_close(b->c);
-	cairn_close(b->spare);
+	for (size_t i = 0; i < ARRAY_LEN(b->scanners); i++)
+		cairn_close(b->scanners[i].c);
 	bridge_calls_free(&b->queued);
 	bridge_calls_free(&b->awaiting);
 	bridge_calls_free(&b->finished);
@@ -238,37 +258,44 @@ static void bridge_free(struct cairn_bridge *b)
 		close(b->wake_fd);
 	if (b->ready_fd >= 0)
 		close(b->ready_fd);
-	if (b->streams_fd >= 0)
-		close(b->streams_fd);
 	pthread_mutex_destroy(&b->mutex);
 	free(b->endpoints);
 	free(b->credential);
 	free(b);
 }
 
-static void await_jobs(struct cairn_bridge *b, const uint32_t *count)
+static void end_leases(struct cairn_bridge *b)
 {
-	while (*count != 0) {
-		publish_and_wait(b, CAIRN_NEVER);
+	bridge_sessions_trim(b, NULL);
+	bridge_monitors_wake(b);
+	for (bridge_monitors_poll(b); bridge_monitors_have_deadline(b); bridge_monitors_poll(b)) {
+		publish_and_wait(b, bridge_monitors_sleep_ns(b));
 		take_submitted(b);
 	}
+	bridge_sessions_free(b);
+	cairn_close(b->leases);
+	b->leases = NULL;
 }
 
 static void shut_down(struct cairn_bridge *b, sem_t *closed)
 {
+	b->is_closing = true;
 	bridge_streams_close(b);
-	bridge_sessions_trim(b, NULL);
+	bridge_scanners_cancel(b);
 	cairn_close(b->c);
 	b->c = NULL;
-	await_jobs(b, &b->delaying_count);
-	if (b->job_count == 0) {
+	end_leases(b);
+	if (b->scanning_count == 0) {
 		bridge_free(b);
 		sem_post(closed);
 		return;
 	}
 	/* A scan cannot be interrupted, and may take long. */
 	sem_post(closed);
-	await_jobs(b, &b->job_count);
+	while (b->scanning_count != 0) {
+		publish_and_wait(b, CAIRN_NEVER);
+		take_submitted(b);
+	}
 	bridge_free(b);
 }
 
@@ -283,8 +310,11 @@ static void *run(void *argument)
 
 		start_queued(b);
 		poll_handle(b);
+		bridge_monitors_poll(b);
 		can_start = b->running_count < BRIDGE_RUNNING_MAX && !TAILQ_EMPTY(&b->queued);
-		publish_and_wait(b, can_start ? 0 : cairn_sleep_ns(b->c));
+		publish_and_wait(
+			b,
+			can_start ? 0 : min_u64(cairn_sleep_ns(b->c), bridge_monitors_sleep_ns(b)));
 	}
 	shut_down(b, closed);
 	return NULL;
@@ -300,13 +330,13 @@ int bridge_connect(const struct cairn_bridge *b, uint32_t operations_max, char *
 					 .operations_max = operations_max,
 					 .preferred_server = (uint32_t)strspn(b->endpoints, ","),
 					 .error = error };
-	struct cairn *c;
+	struct cairn *c = NULL;
 	int status = direct_connect(&options, b->credential_is_local ? b->credential : "", &c);
 
-	if (status != 0)
-		return status;
-	if (!b->credential_is_local)
+	if (status == 0 && !b->credential_is_local)
 		status = credential_file_use(c, b->credential, false, error);
+	if (local_limit_is_cause(status))
+		local_limit_describe(error, "a handle", status);
 	if (status == 0)
 		*ret = c;
 	else
@@ -314,7 +344,8 @@ int bridge_connect(const struct cairn_bridge *b, uint32_t operations_max, char *
 	return status;
 }
 
-/* Scans connect later, when the environment and the working directory may have changed. */
+/* Scans and leases connect later, when the environment and the working directory may have changed.
+ */
 static int copy_options(struct cairn_bridge *b, const struct cairn_bridge_options *options)
 {
 	const char *path = options->credential;
@@ -345,20 +376,19 @@ int cairn_bridge_open(const struct cairn_bridge_options *options, struct cairn_b
 	pthread_mutex_init(&b->mutex, NULL);
 	TAILQ_INIT(&b->submitted);
 	TAILQ_INIT(&b->ready);
-	TAILQ_INIT(&b->worked);
 	TAILQ_INIT(&b->queued);
 	TAILQ_INIT(&b->awaiting);
 	TAILQ_INIT(&b->finished);
+	bridge_scanners_init(b);
 	b->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	b->ready_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	b->streams_fd = epoll_create1(EPOLL_CLOEXEC);
-	status = b->wake_fd < 0 || b->ready_fd < 0 || b->streams_fd < 0 ? -errno : 0;
+	status = b->wake_fd < 0 || b->ready_fd < 0 ? -errno : 0;
 	if (status == 0)
 		status = copy_options(b, options);
 	if (status == 0)
 		status = bridge_connect(b, BRIDGE_OPERATIONS_MAX, error, &b->c);
 	if (status == 0)
-		status = spawn(run, b);
+		status = bridge_spawn(run, b);
 	if (status == 0) {
 		*ret = b;
 		return 0;
@@ -366,7 +396,7 @@ int cairn_bridge_open(const struct cairn_bridge_options *options, struct cairn_b
 	bridge_free(b);
 describe:
 	if (!error[0])
-		snprintf(error, CAIRN_ERROR_BYTES, "cannot create a client: %s", strerror(-status));
+		local_limit_describe(error, "a client", status);
 	return status;
 }
 

@@ -4,84 +4,100 @@
 
 #include <stdlib.h>
 
+#include "dataplane/client/handle/client_priv.h"
+
 struct lock_stream {
 	struct bridge_stream stream;
+	struct bridge_monitor monitor;
 	struct bridge_session *session;
-	struct cairn_lock *lock; /* changed under the bridge's mutex while the stream is listed */
-	bool granted;		 /* a response has reported the token */
-	uint32_t flags;
+	struct lease_lock *lock;
+	bool granted; /* a response has reported the token */
+	bool only_try;
 	uint64_t ttl_ns;
 	struct cairn_bytes name, value;
-	struct bridge_job releaser;
+	struct bridge_call *closer; /* waits for the release */
 	uint8_t data[];
 };
 
-static const struct bridge_stream_type lock_type;
-
-/* Queues for the lock, replacing any earlier request. */
-static enum cairn_status request(struct cairn_bridge *b, struct lock_stream *s)
+static void withdraw(struct cairn_bridge *b, struct lock_stream *s)
 {
-	struct cairn_lock *lock, *old = s->lock;
-	struct bridge_session *session;
-	enum cairn_status status = bridge_session_share(b, s->ttl_ns, &session);
+	lease_lock_close(s->lock);
+	bridge_session_release(b, s->session);
+	bridge_monitors_wake(b);
+}
 
-	if (status != CAIRN_OK)
-		return status;
-	status = cairn_lock_start(session->session, s->name, s->value, s->flags, &lock);
-	if (status != CAIRN_OK) {
+/* Queues for the lock, replacing any earlier request. On failure, responds to the call. */
+static bool request(struct cairn_bridge *b, struct lock_stream *s, struct bridge_call *call)
+{
+	struct bridge_session *session = bridge_session_share(b, call, s->ttl_ns);
+	struct lease_lock *lock;
+
+	if (!session)
+		return false;
+	lock = lease_lock_start(session->session, s->name, s->value, s->only_try);
+	if (!lock) {
 		bridge_session_release(b, session);
-		return status;
+		bridge_fail_memory(b, call);
+		return false;
 	}
-	pthread_mutex_lock(&b->mutex);
+	if (s->lock)
+		withdraw(b, s);
 	s->lock = lock;
-	pthread_mutex_unlock(&b->mutex);
-	if (old) {
-		cairn_lock_release(old, 0);
-		bridge_session_release(b, s->session);
-	}
 	s->session = session;
-	return CAIRN_OK;
+	return true;
+}
+
+static void examine_open(struct cairn_bridge *b, struct bridge_monitor *m, uint64_t now_ns)
+{
+	struct lock_stream *s = BRIDGE_OWNER(m, struct lock_stream);
+	struct lease_lock_report r = lease_lock_report(s->lock, now_ns);
+	struct bridge_call *call = s->stream.waiting;
+	bool is_held = r.stage == CAIRN_LOCK_HELD;
+
+	if (s->granted) {
+		is_held = bridge_stream_publish(b, &s->stream, is_held ? r.until_ns : 0);
+		if (call && !is_held)
+			bridge_stream_respond(b, &s->stream, CAIRN_NOT_FOUND);
+		return;
+	}
+	if (!call || r.stage == CAIRN_LOCK_WAITING)
+		return;
+	if (is_held) {
+		s->granted = true;
+		bridge_stream_publish(b, &s->stream, r.until_ns);
+		call->response.number = (int64_t)r.token;
+	}
+	/* If the lease has ended before the application held the lock, it is still waiting. */
+	if (r.status != STATUS_NOT_FOUND)
+		bridge_stream_respond(b, &s->stream, (enum cairn_status)r.status);
+	else if (!request(b, s, call))
+		s->stream.waiting = NULL;
 }
 
 static void lock_stream_next(struct cairn_bridge *b, struct bridge_stream *stream,
 			     struct bridge_call *call)
 {
-	struct lock_stream *s = (struct lock_stream *)stream;
-	enum cairn_lock_state state = cairn_lock_poll(s->lock);
-	enum cairn_status status = CAIRN_OK;
-
-	if (state == CAIRN_LOCK_HELD && !s->granted) {
-		s->granted = true;
-		call->response.number = (int64_t)cairn_lock_token(s->lock);
-		bridge_respond(b, call, CAIRN_OK);
-		return;
-	}
-	if (state == CAIRN_LOCK_ENDED)
-		status = cairn_lock_wait(s->lock, 0);
-	/* The application has never held the lock, so it is still waiting for it. */
-	if (status == CAIRN_NOT_FOUND && !s->granted)
-		status = request(b, s);
-	if (status == CAIRN_OK)
-		bridge_stream_wait(b, stream, call, cairn_lock_fd(s->lock));
-	else
-		bridge_respond(b, call, status);
+	stream->waiting = call;
+	examine_open(b, &((struct lock_stream *)stream)->monitor, client_clock_ns());
 }
 
-static void release_work(struct bridge_job *job)
+/* The session continues a release that is not complete. */
+static void lock_free(struct cairn_bridge *b, struct lock_stream *s)
 {
-	job->status =
-		cairn_lock_release(((struct lock_stream *)job->context)->lock,
-				   job->call ? bridge_time_left_ns(job->bridge, job->call) : 0);
-}
-
-static void release_finish(struct bridge_job *job)
-{
-	struct lock_stream *s = job->context;
-
-	if (job->call)
-		bridge_respond(job->bridge, job->call, job->status);
-	bridge_session_release(job->bridge, s->session);
+	withdraw(b, s);
+	LIST_REMOVE(&s->monitor, link);
 	free(s);
+}
+
+static void examine_closing(struct cairn_bridge *b, struct bridge_monitor *m, uint64_t now_ns)
+{
+	struct lock_stream *s = BRIDGE_OWNER(m, struct lock_stream);
+	bool is_released = lease_lock_report(s->lock, now_ns).is_released;
+
+	if (!is_released && now_ns < m->deadline_ns)
+		return;
+	bridge_respond(b, s->closer, is_released ? CAIRN_OK : CAIRN_UNKNOWN);
+	lock_free(b, s);
 }
 
 static void lock_stream_close(struct cairn_bridge *b, struct bridge_stream *stream,
@@ -89,48 +105,55 @@ static void lock_stream_close(struct cairn_bridge *b, struct bridge_stream *stre
 {
 	struct lock_stream *s = (struct lock_stream *)stream;
 
-	cairn_lock_cancel(s->lock);
-	s->releaser = (struct bridge_job) { .work = release_work,
-					    .finish = release_finish,
-					    .delays_close = true,
-					    .context = s,
-					    .call = call };
-	bridge_job_start(b, &s->releaser);
+	if (!call) {
+		lock_free(b, s);
+		return;
+	}
+	s->closer = call;
+	s->monitor.examine = examine_closing;
+	s->monitor.deadline_ns = client_clock_ns() + bridge_time_left_ns(b, call);
+	lease_lock_cancel(s->lock);
+	bridge_monitors_wake(b);
 }
 
-static const struct bridge_stream_type lock_type = { lock_stream_next, lock_stream_close };
+bool bridge_lock_check(struct cairn_bridge *b, struct bridge_call *call)
+{
+	const struct bridge_part *r = &call->request;
+
+	if (r->key.bytes == 0)
+		bridge_respond(b, call, CAIRN_BAD_REQUEST);
+	else if (r->key.bytes > CAIRN_LOCK_NAME_BYTES_MAX ||
+		 r->value.bytes > CAIRN_LOCK_VALUE_BYTES_MAX)
+		bridge_respond(b, call, CAIRN_TOO_LARGE);
+	else
+		return true;
+	return false;
+}
 
 void bridge_lock_open(struct cairn_bridge *b, struct bridge_call *call)
 {
+	static const struct bridge_stream_type type = { lock_stream_next, lock_stream_close,
+							.can_recover = false };
 	const struct bridge_part *r = &call->request;
-	struct lock_stream *s = calloc(1, sizeof(*s) + r->key.bytes + r->value.bytes);
-	enum cairn_status status = CAIRN_BUSY;
-
-	if (s) {
-		memcpy(s->data, r->key.data, r->key.bytes + r->value.bytes);
-		s->name = (struct cairn_bytes) { s->data, r->key.bytes };
-		s->value = (struct cairn_bytes) { s->data + r->key.bytes, r->value.bytes };
-		s->flags = r->header.code & CAIRN_MESSAGE_TRY ? CAIRN_LOCK_TRY : 0;
-		s->ttl_ns = r->header.ttl_ns ? r->header.ttl_ns : CAIRN_SESSION_TTL_NS;
-		status = request(b, s);
-	}
-	if (status == CAIRN_OK)
-		bridge_stream_add(b, &s->stream, &lock_type, call);
-	else
-		free(s);
-	bridge_respond(b, call, status);
-}
-
-uint64_t cairn_bridge_held_ns(struct cairn_bridge *b, uint64_t stream)
-{
 	struct lock_stream *s;
-	uint64_t held_ns;
 
-	if (!b)
-		return 0;
-	pthread_mutex_lock(&b->mutex);
-	s = (struct lock_stream *)bridge_stream_find(b, stream, &lock_type);
-	held_ns = s ? cairn_lock_remaining_ns(s->lock) : bridge_session_remaining_ns(b, stream);
-	pthread_mutex_unlock(&b->mutex);
-	return held_ns;
+	if (!bridge_lock_check(b, call))
+		return;
+	s = calloc(1, sizeof(*s) + r->key.bytes + r->value.bytes);
+	if (!s) {
+		bridge_fail_memory(b, call);
+		return;
+	}
+	memcpy(s->data, r->key.data, r->key.bytes + r->value.bytes);
+	s->name = (struct cairn_bytes) { s->data, r->key.bytes };
+	s->value = (struct cairn_bytes) { s->data + r->key.bytes, r->value.bytes };
+	s->only_try = r->header.code & CAIRN_MESSAGE_TRY;
+	s->ttl_ns = r->header.ttl_ns ? r->header.ttl_ns : CAIRN_SESSION_TTL_NS;
+	if (!request(b, s, call)) {
+		free(s);
+		return;
+	}
+	bridge_monitor_add(b, &s->monitor, examine_open);
+	bridge_stream_add(b, &s->stream, &type, call);
+	bridge_respond(b, call, CAIRN_OK);
 }

@@ -4,99 +4,115 @@
 
 #include <stdlib.h>
 
+#include "dataplane/client/handle/client_priv.h"
+
+/* A LEADER request uses this too, but its stream is not listed. */
 struct observer_stream {
 	struct bridge_stream stream;
-	struct bridge_session *session;
-	struct cairn_observer *observer;
+	struct bridge_monitor monitor;
+	struct lease_observer *observer;
+	uint64_t returned; /* the number of the last change that was returned */
 };
+
+/* On failure, responds to the call and returns NULL. */
+static struct observer_stream *observer_create(struct cairn_bridge *b, struct bridge_call *call,
+					       bridge_examine *examine)
+{
+	struct lease_client *leases = bridge_lock_check(b, call) ? bridge_leases(b, call) : NULL;
+	struct observer_stream *s;
+
+	if (!leases)
+		return NULL;
+	s = calloc(1, sizeof(*s));
+	if (s)
+		s->observer = lease_observer_start(leases, call->request.key);
+	if (!s || !s->observer) {
+		free(s);
+		bridge_fail_memory(b, call);
+		return NULL;
+	}
+	bridge_monitor_add(b, &s->monitor, examine);
+	return s;
+}
+
+static void observer_free(struct cairn_bridge *b, struct observer_stream *s)
+{
+	lease_observer_close(s->observer);
+	LIST_REMOVE(&s->monitor, link);
+	bridge_monitors_wake(b);
+	free(s);
+}
+
+static void examine_stream(struct cairn_bridge *b, struct bridge_monitor *m, uint64_t now_ns)
+{
+	struct observer_stream *s = BRIDGE_OWNER(m, struct observer_stream);
+	const struct lease_observer_report *r = lease_observer_report(s->observer);
+
+	(void)now_ns;
+	if (!s->stream.waiting || r->status == STATUS_NOT_SERVING ||
+	    (r->status == STATUS_OK && r->changes == s->returned))
+		return;
+	s->returned = r->changes;
+	bridge_add_part(s->stream.waiting,
+			(struct cairn_message) { .kind = CAIRN_MESSAGE_LEADER,
+						 .number = (int64_t)r->leader.token,
+						 .lease = r->leader.lease },
+			(struct cairn_bytes) { 0 },
+			(struct cairn_bytes) { r->leader.value, r->leader.value_bytes });
+	bridge_stream_respond(b, &s->stream, (enum cairn_status)r->status);
+}
 
 static void observer_stream_next(struct cairn_bridge *b, struct bridge_stream *stream,
 				 struct bridge_call *call)
 {
-	struct observer_stream *s = (struct observer_stream *)stream;
-	struct cairn_leader leader;
-	enum cairn_status status = cairn_observer_next(s->observer, 0, &leader);
-
-	if (status == CAIRN_BUSY) {
-		bridge_stream_wait(b, stream, call, cairn_observer_fd(s->observer));
-		return;
-	}
-	if (status == CAIRN_OK)
-		bridge_add_part(call,
-				(struct cairn_message) { .kind = CAIRN_MESSAGE_LEADER,
-							 .number = (int64_t)leader.token,
-							 .lease = leader.lease },
-				(struct cairn_bytes) { 0 },
-				(struct cairn_bytes) { leader.value, leader.value_bytes });
-	bridge_respond(b, call, status);
+	stream->waiting = call;
+	examine_stream(b, &((struct observer_stream *)stream)->monitor, client_clock_ns());
 }
 
 static void observer_stream_close(struct cairn_bridge *b, struct bridge_stream *stream,
 				  struct bridge_call *call)
 {
-	struct observer_stream *s = (struct observer_stream *)stream;
-
-	cairn_observer_close(s->observer);
-	bridge_session_release(b, s->session);
-	free(s);
+	observer_free(b, (struct observer_stream *)stream);
 	if (call)
 		bridge_respond(b, call, CAIRN_OK);
 }
 
 void bridge_observer_open(struct cairn_bridge *b, struct bridge_call *call)
 {
-	static const struct bridge_stream_type type = { observer_stream_next,
-							observer_stream_close };
-	struct observer_stream *s = calloc(1, sizeof(*s));
-	enum cairn_status status = s ? bridge_session_share(b, 0, &s->session) : CAIRN_BUSY;
+	static const struct bridge_stream_type type = { .next = observer_stream_next,
+							.close = observer_stream_close };
+	struct observer_stream *s = observer_create(b, call, examine_stream);
 
-	if (status == CAIRN_OK) {
-		status = cairn_observe(s->session->session, call->request.key, &s->observer);
-		if (status != CAIRN_OK)
-			bridge_session_release(b, s->session);
-	}
-	if (status == CAIRN_OK)
-		bridge_stream_add(b, &s->stream, &type, call);
-	else
-		free(s);
-	bridge_respond(b, call, status);
-}
-
-static void get_work(struct bridge_job *job)
-{
-	const struct bridge_session *s = job->context;
-	struct bridge_call *call = job->call;
-	struct cairn_leader leader;
-
-	job->status = cairn_leader_get(s->session, call->request.key,
-				       bridge_time_left_ns(job->bridge, call), &leader);
-	if (job->status != CAIRN_OK)
+	if (!s)
 		return;
-	call->response.number = (int64_t)leader.token;
-	call->response.lease = leader.lease;
-	bridge_set_value(call, (struct cairn_bytes) { leader.value, leader.value_bytes });
+	bridge_stream_add(b, &s->stream, &type, call);
+	bridge_respond(b, call, CAIRN_OK);
 }
 
-static void get_finish(struct bridge_job *job)
+static void examine_get(struct cairn_bridge *b, struct bridge_monitor *m, uint64_t now_ns)
 {
-	bridge_respond(job->bridge, job->call, job->status);
-	bridge_session_release(job->bridge, job->context);
-	free(job);
+	struct observer_stream *s = BRIDGE_OWNER(m, struct observer_stream);
+	const struct lease_observer_report *r = lease_observer_report(s->observer);
+	struct bridge_call *call = s->stream.waiting;
+	enum cairn_status status = (enum cairn_status)r->status;
+
+	if (status == CAIRN_NOT_SERVING && now_ns < m->deadline_ns && !b->is_closing)
+		return;
+	if (status == CAIRN_OK && r->leader.token == 0)
+		status = CAIRN_NOT_FOUND;
+	call->response.number = (int64_t)r->leader.token;
+	call->response.lease = r->leader.lease;
+	bridge_set_value(call, (struct cairn_bytes) { r->leader.value, r->leader.value_bytes });
+	bridge_respond(b, call, status);
+	observer_free(b, s);
 }
 
 void bridge_observer_get(struct cairn_bridge *b, struct bridge_call *call)
 {
-	struct bridge_job *job = malloc(sizeof(*job));
-	struct bridge_session *s = NULL;
-	enum cairn_status status = job ? bridge_session_share(b, 0, &s) : CAIRN_BUSY;
+	struct observer_stream *s = observer_create(b, call, examine_get);
 
-	if (status != CAIRN_OK) {
-		free(job);
-		bridge_respond(b, call, status);
+	if (!s)
 		return;
-	}
-	*job = (struct bridge_job) {
-		.work = get_work, .finish = get_finish, .context = s, .call = call
-	};
-	bridge_job_start(b, job);
+	s->stream.waiting = call;
+	s->monitor.deadline_ns = client_clock_ns() + bridge_time_left_ns(b, call);
 }

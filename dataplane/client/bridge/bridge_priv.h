@@ -6,15 +6,18 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <sys/queue.h>
 #include <sys/types.h>
 
+#include "dataplane/client/core/lease/lease_session.h"
 #include "dataplane/client/include/cairn_bridge.h"
 
 #define BRIDGE_RUNNING_MAX    256u  /* reads, writes and transactions in flight */
 #define BRIDGE_OPERATIONS_MAX 1024u /* those, and the waits of streams */
 #define BRIDGE_BUCKETS	      256u
 #define BRIDGE_BATCH_BYTES    65536u /* a response to NEXT takes no further item at this size */
+#define BRIDGE_SCANNERS	      4u     /* for scans, and as many for counts and lists */
 
 /* A message or part, with pointers into the request that contains it. */
 struct bridge_part {
@@ -22,7 +25,7 @@ struct bridge_part {
 	struct cairn_bytes key, value, parts;
 };
 
-/* A request and its response. One list, job or stream owns it at a time. */
+/* A request and its response. One list, scanner or stream owns it at a time. */
 struct bridge_call {
 	TAILQ_ENTRY(bridge_call) link;
 	struct bridge_part request;
@@ -42,19 +45,34 @@ struct bridge_call {
 
 TAILQ_HEAD(bridge_calls, bridge_call);
 
-/* A blocking call of libcairn, which runs on a short-lived thread. */
-struct bridge_job {
-	TAILQ_ENTRY(bridge_job) link;
+struct bridge_scan;
+
+/* A handle for blocking calls, which run one at a time, each on a short-lived thread. */
+struct bridge_scanner {
 	struct cairn_bridge *bridge;
-	void (*work)(struct bridge_job *job);	/* runs on that thread */
-	void (*finish)(struct bridge_job *job); /* then runs on the bridge's thread */
-	bool delays_close;			/* cairn_bridge_close waits for it */
-	void *context;
-	struct bridge_call *call;
-	enum cairn_status status;
+	struct cairn *c;	     /* NULL until it is needed; that thread owns it */
+	struct bridge_scan *running; /* or NULL */
+	TAILQ_HEAD(, bridge_scan) queued;
+	uint32_t user_count;
+	SLIST_ENTRY(bridge_scanner) link; /* in `worked` */
 };
 
-TAILQ_HEAD(bridge_jobs, bridge_job);
+SLIST_HEAD(bridge_scanners, bridge_scanner);
+
+/*
+ * A member of each session, lock and observer. `examine` runs whenever their handle has been
+ * polled, and at the deadline. It may remove its own monitor, and add others.
+ */
+struct bridge_monitor;
+typedef void bridge_examine(struct cairn_bridge *b, struct bridge_monitor *m, uint64_t now_ns);
+
+struct bridge_monitor {
+	LIST_ENTRY(bridge_monitor) link;
+	bridge_examine *examine;
+	uint64_t deadline_ns; /* or CAIRN_NEVER; cairn_bridge_close waits while there is one */
+};
+
+#define BRIDGE_OWNER(m, type) ((type *)(void *)((char *)(m)-offsetof(type, monitor)))
 
 struct bridge_stream;
 struct bridge_session;
@@ -64,6 +82,7 @@ struct bridge_stream_type {
 	void (*next)(struct cairn_bridge *b, struct bridge_stream *s, struct bridge_call *call);
 	/* Frees the stream, which is already unlisted. Responds to `call` unless that is NULL. */
 	void (*close)(struct cairn_bridge *b, struct bridge_stream *s, struct bridge_call *call);
+	bool can_recover; /* a renewal counts even after cairn_bridge_held_ns has returned 0 */
 };
 
 /* The first member of each kind of stream. */
@@ -71,8 +90,9 @@ struct bridge_stream {
 	LIST_ENTRY(bridge_stream) link;
 	const struct bridge_stream_type *type;
 	uint64_t tag;
-	struct bridge_call *waiting; /* see bridge_stream_wait; or NULL */
-	int fd;
+	struct bridge_call *waiting; /* a NEXT that waits for a monitor, or NULL */
+	uint64_t until_ns; /* see bridge_stream_publish; changed under the bridge's mutex */
+	bool has_lapsed;   /* protected by that mutex */
 };
 
 struct cairn_bridge {
@@ -81,15 +101,13 @@ struct cairn_bridge {
 	bool credential_is_local;
 	uint64_t timeout_ns;
 	int wake_fd, ready_fd; /* eventfds for the bridge's thread and for the collector */
-	int streams_fd;	       /* an epoll descriptor for the streams that are waiting */
 	pid_t pid;
 
 	pthread_mutex_t mutex; /* protects this group */
 	struct bridge_calls submitted, ready;
-	struct bridge_jobs worked; /* waiting for `finish` */
-	bool sleeping;		   /* the next submitter must signal wake_fd */
-	sem_t *closed;		   /* set by cairn_bridge_close, which waits for it */
-	struct cairn *spare;	   /* an idle handle for scans, or NULL */
+	struct bridge_scanners worked; /* whose threads have finished */
+	bool sleeping;		       /* the next submitter must signal wake_fd */
+	sem_t *closed;		       /* set by cairn_bridge_close, which waits for it */
 	/* The bridge's thread changes these, and may read them without the mutex. */
 	LIST_HEAD(, bridge_stream) streams[BRIDGE_BUCKETS];
 
@@ -98,10 +116,17 @@ struct cairn_bridge {
 	struct bridge_calls awaiting; /* waiting for a result from the handle */
 	struct bridge_calls finished; /* about to move to `ready` */
 	uint32_t running_count;
-	uint32_t waiting_count; /* streams in streams_fd */
-	uint32_t job_count;
-	uint32_t delaying_count;	      /* jobs with delays_close */
-	LIST_HEAD(, bridge_session) sessions; /* those that new locks and observers may share */
+	uint32_t watch_count;
+	bool is_closing;
+
+	struct bridge_scanner scanners[2 * BRIDGE_SCANNERS];
+	uint32_t scanning_count; /* scanners that have a thread */
+
+	struct cairn *leases; /* the handle of the monitors; NULL until it is needed */
+	bool leases_have_input;
+	uint64_t monitors_due_ns;
+	LIST_HEAD(, bridge_monitor) monitors;
+	LIST_HEAD(, bridge_session) sessions; /* those that new locks may share */
 };
 
 /* ---- bridge.c ---- */
@@ -110,14 +135,25 @@ struct cairn_bridge {
 int bridge_connect(const struct cairn_bridge *b, uint32_t operations_max, char *error,
 		   struct cairn **ret);
 
-/* Starts a job, whose memory must stay valid until its `finish` is called. */
-void bridge_job_start(struct cairn_bridge *b, struct bridge_job *job);
+/* Returns the status with which a request fails after this negative errno. */
+enum cairn_status bridge_status_of(int error);
+
+/* Starts a detached thread that receives no signals. Returns 0 or a negative errno. */
+int bridge_spawn(void *(*function)(void *), void *argument);
+
+/* The last call of a scanner's thread. The bridge's thread then calls bridge_scanner_finish. */
+void bridge_scanner_return(struct bridge_scanner *scanner);
 
 /* Returns the time that the call has left. It is at least 1, because 0 selects the default. */
 uint64_t bridge_time_left_ns(const struct cairn_bridge *b, const struct bridge_call *call);
 
 /* Completes the call. */
 void bridge_respond(struct cairn_bridge *b, struct bridge_call *call, enum cairn_status status);
+
+/* Complete a call that has failed for a local reason. `text` may be empty. */
+void bridge_fail(struct cairn_bridge *b, struct bridge_call *call, enum cairn_status status,
+		 const char *text);
+void bridge_fail_memory(struct cairn_bridge *b, struct bridge_call *call);
 
 /*
  * Takes the status of submitting an operation with the tag bridge_tag(call). After CAIRN_OK,
@@ -140,36 +176,77 @@ void bridge_stream_add(struct cairn_bridge *b, struct bridge_stream *s,
 struct bridge_stream *bridge_stream_find(struct cairn_bridge *b, uint64_t tag,
 					 const struct bridge_stream_type *type);
 
-/* Repeats the stream's `next` with this call when `fd`, which may be an errno, is readable. */
-void bridge_stream_wait(struct cairn_bridge *b, struct bridge_stream *s, struct bridge_call *call,
-			int fd);
+/* Completes s->waiting. */
+void bridge_stream_respond(struct cairn_bridge *b, struct bridge_stream *s,
+			   enum cairn_status status);
 
-/* Continues the waiting streams whose descriptors are readable. */
-void bridge_streams_poll(struct cairn_bridge *b);
+/*
+ * Sets the time until which cairn_bridge_held_ns reports a lock or lease as held, or 0. Returns
+ * false for 0, and if the application has already been told that the lock is lost.
+ */
+bool bridge_stream_publish(struct cairn_bridge *b, struct bridge_stream *s, uint64_t until_ns);
+
 void bridge_streams_close(struct cairn_bridge *b);
+
+/* ---- bridge_monitor.c ---- */
+
+/* Returns the client for sessions, locks and observers, or responds with the error and NULL. */
+struct lease_client *bridge_leases(struct cairn_bridge *b, struct bridge_call *call);
+
+/* Lists a monitor without a deadline, and calls bridge_monitors_wake. */
+void bridge_monitor_add(struct cairn_bridge *b, struct bridge_monitor *m, bridge_examine *examine);
+
+/* Call this after starting or ending something on the lease client, or setting a deadline. */
+void bridge_monitors_wake(struct cairn_bridge *b);
+
+/* Polls the handle and examines the monitors, if there is input or a timer is due. */
+void bridge_monitors_poll(struct cairn_bridge *b);
+uint64_t bridge_monitors_sleep_ns(const struct cairn_bridge *b);
+bool bridge_monitors_have_deadline(const struct cairn_bridge *b);
 
 /* ---- bridge_session.c ---- */
 
-/* A session of libcairn, which its locks, observers and jobs keep open. */
+/* A lease that is renewed automatically. Either it is a stream, or its locks keep it open. */
 struct bridge_session {
+	struct bridge_stream stream;
+	struct bridge_monitor monitor;
 	LIST_ENTRY(bridge_session) link;
-	struct cairn_session *session;
-	uint64_t ttl_ns; /* 0 for a session that only observes */
+	struct lease_session *session;
+	uint64_t ttl_ns;
 	uint32_t user_count;
-	bool shared; /* it is in b->sessions */
-	struct bridge_job closer;
+	bool shared;		    /* it is in b->sessions */
+	bool granted;		    /* a response has reported the lease */
+	struct bridge_call *closer; /* waits for the revocation; or NULL */
 };
 
-/* Like cairn_bridge_held_ns, for a SESSION stream. The caller holds the bridge's mutex. */
-uint64_t bridge_session_remaining_ns(struct cairn_bridge *b, uint64_t stream);
-
-/* Takes a reference to a shared session with this TTL. Opens one if all are full or have ended. */
-enum cairn_status bridge_session_share(struct cairn_bridge *b, uint64_t ttl_ns,
-				       struct bridge_session **ret);
+/*
+ * Takes a reference to a shared session with this TTL, and opens one if all are full or have ended.
+ * On failure, responds to the call and returns NULL.
+ */
+struct bridge_session *bridge_session_share(struct cairn_bridge *b, struct bridge_call *call,
+					    uint64_t ttl_ns);
 void bridge_session_release(struct cairn_bridge *b, struct bridge_session *s);
 
-/* Stops sharing the other idle sessions with a lease or, if `kept` is NULL, all sessions. */
+/* Stops sharing the other idle sessions or, if `kept` is NULL, all sessions. */
 void bridge_sessions_trim(struct cairn_bridge *b, const struct bridge_session *kept);
+
+/* Frees the sessions whose revocations have missed their deadlines. No other monitor may remain. */
+void bridge_sessions_free(struct cairn_bridge *b);
+
+/* ---- bridge_lock.c ---- */
+
+/* Returns whether the request has a valid name and value. If not, responds to it. */
+bool bridge_lock_check(struct cairn_bridge *b, struct bridge_call *call);
+
+/* ---- bridge_scan.c ---- */
+
+void bridge_scanners_init(struct cairn_bridge *b);
+
+/* Responds to the request that has run, and starts the next one. */
+void bridge_scanner_finish(struct bridge_scanner *scanner);
+
+/* Fails all requests that have not started. */
+void bridge_scanners_cancel(struct cairn_bridge *b);
 
 /* ---- bridge_message.c ---- */
 

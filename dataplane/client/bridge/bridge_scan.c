@@ -1,55 +1,44 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A bridge's scans, counts and lists of leases. These calls of libcairn block, so each scan has its
- * own handle, and each of its requests is a job.
+ * A bridge's scans, counts and lists of leases. These calls of libcairn block, so they run on
+ * scanners. A scan stays with one scanner, whose handle it refers to. Counts and lists have their
+ * own scanners, because one request can take as long as a whole scan.
  */
 #include "dataplane/client/bridge/bridge_priv.h"
 
 #include <stdlib.h>
 
+#include "dataplane/client/handle/local_limit.h"
+
 #define SCAN_OPERATIONS_MAX 64u
 
-struct scan_stream {
+struct bridge_scan {
 	struct bridge_stream stream;
-	bool busy;   /* the job is running, and owns the fields below `closed` */
-	bool closed; /* free the scan when the job ends */
-	struct bridge_job job;
-	struct cairn *c;
+	TAILQ_ENTRY(bridge_scan) link;
+	struct bridge_scanner *scanner;
+	struct bridge_call *call; /* is queued or running; or NULL */
+	bool closed;		  /* free the scan when the call ends */
+
+	/* While the call is running, the scanner's thread owns these. */
+	enum cairn_status status;
+	char reason[CAIRN_ERROR_BYTES]; /* of a local failure, or empty */
 	struct cairn_scan *scan;
 	enum cairn_status error; /* has ended the scan, or OK */
 	struct cairn_scan_options options;
 	uint8_t prefix[CAIRN_KEY_BYTES_MAX];
 };
 
-/* Exchanges `c`, which may be NULL, for the bridge's spare handle. */
-static struct cairn *swap_spare(struct cairn_bridge *b, struct cairn *c)
-{
-	struct cairn *spare;
-
-	pthread_mutex_lock(&b->mutex);
-	spare = b->spare;
-	b->spare = c;
-	pthread_mutex_unlock(&b->mutex);
-	return spare;
-}
-
-static void scan_free(struct scan_stream *s)
-{
-	cairn_scan_close(s->scan);
-	if (s->c)
-		cairn_close(swap_spare(s->job.bridge, s->c));
-	free(s);
-}
-
-/* ---- the job's thread ------------------------------------------------------------------------ */
+/* ---- the scanner's thread -------------------------------------------------------------------- */
 
 /* An error that follows items is returned for the next request. */
-static enum cairn_status fetch_items(struct scan_stream *s, struct bridge_call *call)
+static enum cairn_status fetch_items(struct bridge_scan *s, struct bridge_call *call)
 {
 	const struct cairn_found *found;
 
-	if (!s->scan && cairn_scan_open(s->c, &s->options, &s->scan) != 0)
+	if (!s->scan && cairn_scan_open(s->scanner->c, &s->options, &s->scan) != 0) {
+		call->out_of_memory = true;
 		return CAIRN_BUSY;
+	}
 	while (s->error == CAIRN_OK && call->response.bytes < BRIDGE_BATCH_BYTES) {
 		s->error = cairn_scan_next(s->scan, &found);
 		if (s->error == CAIRN_OK)
@@ -63,12 +52,12 @@ static enum cairn_status fetch_items(struct scan_stream *s, struct bridge_call *
 	return call->response.bytes > sizeof(call->response) ? CAIRN_OK : s->error;
 }
 
-static enum cairn_status list_leases(struct scan_stream *s, struct bridge_call *call)
+static enum cairn_status list_leases(struct bridge_scan *s, struct bridge_call *call)
 {
 	const struct cairn_bytes none = { 0 };
 	uint64_t *ids = NULL;
 	size_t count = 0;
-	enum cairn_status status = cairn_lease_list(s->c, &ids, &count);
+	enum cairn_status status = cairn_lease_list(s->scanner->c, &ids, &count);
 
 	for (size_t i = 0; i < count; i++)
 		bridge_add_part(call, (struct cairn_message) { .lease = ids[i] }, none, none);
@@ -76,79 +65,184 @@ static enum cairn_status list_leases(struct scan_stream *s, struct bridge_call *
 	return status;
 }
 
-static enum cairn_status execute(struct scan_stream *s, struct bridge_call *call)
+static enum cairn_status execute(struct bridge_scan *s, struct bridge_call *call)
 {
-	char error[CAIRN_ERROR_BYTES];
+	struct bridge_scanner *scanner = s->scanner;
 	struct cairn_sum sum = { 0 };
 	enum cairn_status status;
+	int error = 0;
 
-	if (!s->c)
-		s->c = swap_spare(s->job.bridge, NULL);
-	if (!s->c && bridge_connect(s->job.bridge, SCAN_OPERATIONS_MAX, error, &s->c) != 0)
-		return CAIRN_NOT_SERVING;
+	if (!scanner->c)
+		error = bridge_connect(scanner->bridge, SCAN_OPERATIONS_MAX, s->reason,
+				       &scanner->c);
+	if (error != 0)
+		return bridge_status_of(error);
 	if (call->request.header.kind == CAIRN_MESSAGE_NEXT)
 		return fetch_items(s, call);
 	if (call->request.header.kind == CAIRN_MESSAGE_LEASES)
 		return list_leases(s, call);
-	status = cairn_count(s->c, s->options.prefix, &sum);
+	status = cairn_count(s->scanner->c, s->options.prefix, &sum);
 	call->response.number = (int64_t)sum.keys;
 	return status;
 }
 
-static void work(struct bridge_job *job)
+static void *work(void *argument)
 {
-	job->status = execute(job->context, job->call);
+	struct bridge_scan *s = argument;
+
+	s->status = execute(s, s->call);
+	bridge_scanner_return(s->scanner);
+	return NULL;
 }
 
 /* ---- the bridge's thread --------------------------------------------------------------------- */
 
-static void finish(struct bridge_job *job)
+/* The first scanner of each kind keeps its handle. */
+static void scan_free(struct bridge_scan *s)
 {
-	struct scan_stream *s = job->context;
+	struct bridge_scanner *scanner = s->scanner;
 
-	bridge_respond(job->bridge, job->call, job->status);
-	s->busy = false;
+	cairn_scan_close(s->scan);
+	free(s);
+	if (--scanner->user_count == 0 &&
+	    (size_t)(scanner - scanner->bridge->scanners) % BRIDGE_SCANNERS != 0) {
+		cairn_close(scanner->c);
+		scanner->c = NULL;
+	}
+}
+
+static void end_call(struct bridge_scan *s, enum cairn_status status)
+{
+	if (s->reason[0])
+		bridge_fail(s->scanner->bridge, s->call, status, s->reason);
+	else
+		bridge_respond(s->scanner->bridge, s->call, status);
+	s->reason[0] = '\0';
+	s->call = NULL;
 	if (s->closed)
 		scan_free(s);
+}
+
+static void fail_queued(struct bridge_scanner *scanner, enum cairn_status status)
+{
+	struct bridge_scan *next;
+
+	for (struct bridge_scan *s = TAILQ_FIRST(&scanner->queued); s; s = next) {
+		next = TAILQ_NEXT(s, link);
+		end_call(s, status);
+	}
+	TAILQ_INIT(&scanner->queued);
+}
+
+/* The bridge's timeout limits each step of a scan, but a caller's own limits the whole request. */
+static bool is_abandoned(const struct cairn_bridge *b, const struct bridge_call *call)
+{
+	return call->request.header.timeout_ns != 0 && bridge_time_left_ns(b, call) == 1;
+}
+
+static void start(struct bridge_scan *s)
+{
+	struct bridge_scanner *scanner = s->scanner;
+	int error;
+
+	if (is_abandoned(scanner->bridge, s->call)) {
+		end_call(s, CAIRN_BUSY);
+		return;
+	}
+	error = bridge_spawn(work, s);
+	if (error != 0) {
+		local_limit_describe(s->reason, "a scan", error);
+		end_call(s, CAIRN_BUSY);
+		return;
+	}
+	scanner->running = s;
+	scanner->bridge->scanning_count++;
+}
+
+void bridge_scanner_finish(struct bridge_scanner *scanner)
+{
+	struct bridge_scan *s = scanner->running, *next;
+
+	scanner->running = NULL;
+	scanner->bridge->scanning_count--;
+	/* During an outage, each request would otherwise add a timeout to the wait of the next. */
+	if (s->status == CAIRN_NOT_SERVING)
+		fail_queued(scanner, CAIRN_NOT_SERVING);
+	end_call(s, s->status);
+	for (s = TAILQ_FIRST(&scanner->queued); s && !scanner->running; s = next) {
+		next = TAILQ_NEXT(s, link);
+		TAILQ_REMOVE(&scanner->queued, s, link);
+		start(s);
+	}
+}
+
+void bridge_scanners_init(struct cairn_bridge *b)
+{
+	for (size_t i = 0; i < ARRAY_LEN(b->scanners); i++) {
+		b->scanners[i].bridge = b;
+		TAILQ_INIT(&b->scanners[i].queued);
+	}
+}
+
+void bridge_scanners_cancel(struct cairn_bridge *b)
+{
+	for (size_t i = 0; i < ARRAY_LEN(b->scanners); i++)
+		fail_queued(&b->scanners[i], CAIRN_NOT_SERVING);
 }
 
 static void scan_stream_next(struct cairn_bridge *b, struct bridge_stream *stream,
 			     struct bridge_call *call)
 {
-	struct scan_stream *s = (struct scan_stream *)stream;
+	struct bridge_scan *s = (struct bridge_scan *)stream;
 
-	if (s->busy || s->error != CAIRN_OK) {
-		bridge_respond(b, call, s->busy ? CAIRN_BUSY : s->error);
+	if (s->call || s->error != CAIRN_OK) {
+		bridge_respond(b, call, s->call ? CAIRN_BUSY : s->error);
 		return;
 	}
-	s->busy = true;
-	s->job = (struct bridge_job) { .work = work, .finish = finish, .context = s, .call = call };
-	bridge_job_start(b, &s->job);
+	s->call = call;
+	if (s->scanner->running)
+		TAILQ_INSERT_TAIL(&s->scanner->queued, s, link);
+	else
+		start(s);
 }
 
 static void scan_stream_close(struct cairn_bridge *b, struct bridge_stream *stream,
 			      struct bridge_call *call)
 {
-	struct scan_stream *s = (struct scan_stream *)stream;
+	struct bridge_scan *s = (struct bridge_scan *)stream;
 
 	s->closed = true;
-	if (!s->busy)
+	if (!s->call) {
 		scan_free(s);
+	} else if (s != s->scanner->running) {
+		TAILQ_REMOVE(&s->scanner->queued, s, link);
+		end_call(s, CAIRN_NOT_FOUND);
+	}
 	if (call)
 		bridge_respond(b, call, CAIRN_OK);
 }
 
-/* On failure, responds to the call and returns NULL. */
-static struct scan_stream *scan_create(struct cairn_bridge *b, struct bridge_call *call)
+/* Takes the least used of BRIDGE_SCANNERS. On failure, responds to the call and returns NULL. */
+static struct bridge_scan *scan_create(struct cairn_bridge *b, struct bridge_call *call,
+				       struct bridge_scanner *scanners)
 {
 	struct cairn_bytes prefix = call->request.key;
-	struct scan_stream *s = prefix.bytes <= CAIRN_KEY_BYTES_MAX ? calloc(1, sizeof(*s)) : NULL;
+	struct bridge_scan *s;
 
-	if (!s) {
-		bridge_respond(b, call,
-			       prefix.bytes <= CAIRN_KEY_BYTES_MAX ? CAIRN_BUSY : CAIRN_TOO_LARGE);
+	if (prefix.bytes > CAIRN_KEY_BYTES_MAX) {
+		bridge_respond(b, call, CAIRN_TOO_LARGE);
 		return NULL;
 	}
+	s = calloc(1, sizeof(*s));
+	if (!s) {
+		bridge_fail_memory(b, call);
+		return NULL;
+	}
+	s->scanner = scanners;
+	for (uint32_t i = 1; i < BRIDGE_SCANNERS; i++)
+		if (scanners[i].user_count < s->scanner->user_count)
+			s->scanner = &scanners[i];
+	s->scanner->user_count++;
 	memcpy(s->prefix, prefix.data, prefix.bytes);
 	s->options.prefix = (struct cairn_bytes) { s->prefix, prefix.bytes };
 	s->options.values = !(call->request.header.code & CAIRN_MESSAGE_KEYS_ONLY);
@@ -157,8 +251,9 @@ static struct scan_stream *scan_create(struct cairn_bridge *b, struct bridge_cal
 
 void bridge_scan_open(struct cairn_bridge *b, struct bridge_call *call)
 {
-	static const struct bridge_stream_type type = { scan_stream_next, scan_stream_close };
-	struct scan_stream *s = scan_create(b, call);
+	static const struct bridge_stream_type type = { .next = scan_stream_next,
+							.close = scan_stream_close };
+	struct bridge_scan *s = scan_create(b, call, b->scanners);
 
 	if (!s)
 		return;
@@ -168,7 +263,7 @@ void bridge_scan_open(struct cairn_bridge *b, struct bridge_call *call)
 
 void bridge_scan_all(struct cairn_bridge *b, struct bridge_call *call)
 {
-	struct scan_stream *s = scan_create(b, call);
+	struct bridge_scan *s = scan_create(b, call, b->scanners + BRIDGE_SCANNERS);
 
 	if (!s)
 		return;

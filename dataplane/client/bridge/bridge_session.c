@@ -1,57 +1,93 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A bridge's sessions: those that locks and observers share, and those that are streams. */
+/* A bridge's sessions: those that locks share, and those that are streams. */
 #include "dataplane/client/bridge/bridge_priv.h"
 
 #include <stdlib.h>
 
-#include "dataplane/client/handle/direct.h"
+#include "dataplane/client/core/lease/lease_queue.h"
+#include "dataplane/client/handle/client_priv.h"
 
 /* Per session. The rest of the lease's keys is for the records of released locks. */
-#define LOCKS_MAX (CAIRN_LEASE_KEYS_MAX / 2)
+#define LOCKS_MAX	   (CAIRN_LEASE_KEYS_MAX / 2)
+#define CLOSE_UNGRANTED_NS 250000000u
 
-static enum cairn_status session_create(struct cairn_bridge *b, uint64_t ttl_ns,
-					struct bridge_session **ret)
+/* On failure, responds to the call and returns NULL. */
+static struct bridge_session *session_create(struct cairn_bridge *b, struct bridge_call *call,
+					     uint64_t ttl_ns, bridge_examine *examine)
 {
-	char error[CAIRN_ERROR_BYTES];
+	struct lease_client *leases;
 	struct bridge_session *s;
-	struct cairn *c;
 
-	if (ttl_ns != 0 && (ttl_ns < CAIRN_LEASE_TTL_MIN_NS || ttl_ns > CAIRN_LEASE_TTL_MAX_NS))
-		return CAIRN_BAD_REQUEST;
-	if (bridge_connect(b, 0, error, &c) != 0)
-		return CAIRN_NOT_SERVING;
+	if (ttl_ns < CAIRN_LEASE_TTL_MIN_NS || ttl_ns > CAIRN_LEASE_TTL_MAX_NS) {
+		bridge_respond(b, call, CAIRN_BAD_REQUEST);
+		return NULL;
+	}
+	leases = bridge_leases(b, call);
+	if (!leases)
+		return NULL;
 	s = calloc(1, sizeof(*s));
-	if (!s || direct_session_adopt(c, ttl_ns, &s->session) != 0) {
-		cairn_close(c);
+	if (s)
+		s->session = lease_session_create(leases, ttl_ns);
+	if (!s || !s->session) {
 		free(s);
-		return CAIRN_BUSY;
+		bridge_fail_memory(b, call);
+		return NULL;
 	}
 	s->ttl_ns = ttl_ns;
-	*ret = s;
-	return CAIRN_OK;
+	lease_session_start(s->session);
+	bridge_monitor_add(b, &s->monitor, examine);
+	return s;
 }
 
-static void close_work(struct bridge_job *job)
+static enum status status_of(const struct bridge_session *s)
 {
-	cairn_session_close(((struct bridge_session *)job->context)->session);
+	uint64_t id;
+
+	return lease_session_status(s->session, &id);
 }
 
-static void close_finish(struct bridge_job *job)
+/* After the deadline, nothing waits for the revocation any longer, but it continues. */
+static void examine_closing(struct cairn_bridge *b, struct bridge_monitor *m, uint64_t now_ns)
 {
-	if (job->call)
-		bridge_respond(job->bridge, job->call, CAIRN_OK);
-	free(job->context);
+	struct bridge_session *s = BRIDGE_OWNER(m, struct bridge_session);
+	bool is_closed = lease_session_is_closed(s->session);
+
+	if (!is_closed && now_ns < m->deadline_ns)
+		return;
+	if (s->closer)
+		bridge_respond(b, s->closer, CAIRN_OK);
+	s->closer = NULL;
+	m->deadline_ns = CAIRN_NEVER;
+	if (!is_closed)
+		return;
+	lease_task_end(&s->session->task);
+	LIST_REMOVE(m, link);
+	free(s);
 }
 
 static void session_close(struct cairn_bridge *b, struct bridge_session *s,
 			  struct bridge_call *call)
 {
-	s->closer = (struct bridge_job) { .work = close_work,
-					  .finish = close_finish,
-					  .delays_close = true,
-					  .context = s,
-					  .call = call };
-	bridge_job_start(b, &s->closer);
+	uint64_t wait_ns = status_of(s) == STATUS_NOT_SERVING ? CLOSE_UNGRANTED_NS : s->ttl_ns;
+
+	s->closer = call;
+	s->monitor.examine = examine_closing;
+	s->monitor.deadline_ns =
+		client_clock_ns() +
+		min_u64(wait_ns, call ? bridge_time_left_ns(b, call) : b->timeout_ns);
+	lease_session_close(s->session);
+	bridge_monitors_wake(b);
+}
+
+void bridge_sessions_free(struct cairn_bridge *b)
+{
+	struct bridge_monitor *next;
+
+	for (struct bridge_monitor *m = LIST_FIRST(&b->monitors); m; m = next) {
+		next = LIST_NEXT(m, link);
+		must(m->examine == examine_closing);
+		free(BRIDGE_OWNER(m, struct bridge_session));
+	}
 }
 
 /* ---- shared sessions ------------------------------------------------------------------------- */
@@ -66,45 +102,44 @@ static void stop_sharing(struct cairn_bridge *b, struct bridge_session *s)
 
 static bool has_ended(const struct bridge_session *s)
 {
-	uint64_t lease;
-	enum cairn_status status =
-		s->ttl_ns ? cairn_session_lease(s->session, 0, &lease) : CAIRN_OK;
-
-	return status != CAIRN_OK && status != CAIRN_NOT_SERVING;
+	return status_of(s) != STATUS_OK && status_of(s) != STATUS_NOT_SERVING;
 }
 
-enum cairn_status bridge_session_share(struct cairn_bridge *b, uint64_t ttl_ns,
-				       struct bridge_session **ret)
+static void examine_shared(struct cairn_bridge *b, struct bridge_monitor *m, uint64_t now_ns)
+{
+	struct bridge_session *s = BRIDGE_OWNER(m, struct bridge_session);
+
+	(void)now_ns;
+	if (s->shared && has_ended(s))
+		stop_sharing(b, s);
+}
+
+struct bridge_session *bridge_session_share(struct cairn_bridge *b, struct bridge_call *call,
+					    uint64_t ttl_ns)
 {
 	struct bridge_session *s = LIST_FIRST(&b->sessions);
 
-	while (s && (s->ttl_ns != ttl_ns || (ttl_ns != 0 && s->user_count >= LOCKS_MAX)))
+	while (s && (s->ttl_ns != ttl_ns || s->user_count >= LOCKS_MAX || has_ended(s)))
 		s = LIST_NEXT(s, link);
-	if (s && has_ended(s)) {
-		stop_sharing(b, s);
-		s = NULL;
-	}
 	if (!s) {
-		enum cairn_status status = session_create(b, ttl_ns, &s);
-
-		if (status != CAIRN_OK)
-			return status;
+		s = session_create(b, call, ttl_ns, examine_shared);
+		if (!s)
+			return NULL;
 		s->shared = true;
 		LIST_INSERT_HEAD(&b->sessions, s, link);
 	}
 	s->user_count++;
-	*ret = s;
-	return CAIRN_OK;
+	return s;
 }
 
-/* One idle session with a lease stays open for the next lock, and one without for observers. */
+/* One idle session stays open for the next lock. */
 void bridge_sessions_trim(struct cairn_bridge *b, const struct bridge_session *kept)
 {
 	struct bridge_session *next;
 
 	for (struct bridge_session *s = LIST_FIRST(&b->sessions); s; s = next) {
 		next = LIST_NEXT(s, link);
-		if (!kept || (s != kept && s->user_count == 0 && s->ttl_ns != 0))
+		if (!kept || (s != kept && s->user_count == 0))
 			stop_sharing(b, s);
 	}
 }
@@ -113,61 +148,53 @@ void bridge_session_release(struct cairn_bridge *b, struct bridge_session *s)
 {
 	if (--s->user_count != 0)
 		return;
-	if (!s->shared)
-		session_close(b, s, NULL);
-	else if (s->ttl_ns != 0)
+	if (s->shared)
 		bridge_sessions_trim(b, s);
+	else
+		session_close(b, s, NULL);
 }
 
 /* ---- streams --------------------------------------------------------------------------------- */
 
-struct session_stream {
-	struct bridge_stream stream;
-	struct bridge_session *session;
-	bool granted; /* a response has reported the lease */
-};
+static void examine_stream(struct cairn_bridge *b, struct bridge_monitor *m, uint64_t now_ns)
+{
+	struct bridge_session *s = BRIDGE_OWNER(m, struct bridge_session);
+	uint64_t id = 0;
+	enum status status = lease_session_status(s->session, &id);
+
+	(void)now_ns;
+	bridge_stream_publish(b, &s->stream, lease_session_until_ns(s->session));
+	if (!s->stream.waiting || status == STATUS_NOT_SERVING ||
+	    (status == STATUS_OK && s->granted))
+		return;
+	s->granted = true;
+	s->stream.waiting->response.lease = id;
+	bridge_stream_respond(b, &s->stream, (enum cairn_status)status);
+}
 
 static void session_stream_next(struct cairn_bridge *b, struct bridge_stream *stream,
 				struct bridge_call *call)
 {
-	struct session_stream *s = (struct session_stream *)stream;
-	struct cairn_session *session = s->session->session;
-	enum cairn_status status = cairn_session_lease(session, 0, &call->response.lease);
-
-	if (status == CAIRN_NOT_SERVING || (status == CAIRN_OK && s->granted)) {
-		bridge_stream_wait(b, stream, call, cairn_session_fd(session));
-		return;
-	}
-	s->granted = true;
-	bridge_respond(b, call, status);
+	stream->waiting = call;
+	examine_stream(b, &((struct bridge_session *)stream)->monitor, client_clock_ns());
 }
 
 static void session_stream_close(struct cairn_bridge *b, struct bridge_stream *stream,
 				 struct bridge_call *call)
 {
-	session_close(b, ((struct session_stream *)stream)->session, call);
-	free(stream);
-}
-
-static const struct bridge_stream_type session_type = { session_stream_next, session_stream_close };
-
-uint64_t bridge_session_remaining_ns(struct cairn_bridge *b, uint64_t stream)
-{
-	const struct session_stream *s =
-		(struct session_stream *)bridge_stream_find(b, stream, &session_type);
-
-	return s ? cairn_session_remaining_ns(s->session->session) : 0;
+	session_close(b, (struct bridge_session *)stream, call);
 }
 
 void bridge_session_open(struct cairn_bridge *b, struct bridge_call *call)
 {
-	struct session_stream *s = calloc(1, sizeof(*s));
-	enum cairn_status status =
-		s ? session_create(b, call->request.header.ttl_ns, &s->session) : CAIRN_BUSY;
+	static const struct bridge_stream_type type = { session_stream_next, session_stream_close,
+							.can_recover = true };
+	uint64_t ttl_ns = call->request.header.ttl_ns;
+	struct bridge_session *s =
+		session_create(b, call, ttl_ns ? ttl_ns : CAIRN_SESSION_TTL_NS, examine_stream);
 
-	if (status == CAIRN_OK)
-		bridge_stream_add(b, &s->stream, &session_type, call);
-	else
-		free(s);
-	bridge_respond(b, call, status);
+	if (!s)
+		return;
+	bridge_stream_add(b, &s->stream, &type, call);
+	bridge_respond(b, call, CAIRN_OK);
 }

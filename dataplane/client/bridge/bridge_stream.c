@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The table of a bridge's streams, and their waits for descriptors. */
+/* The table of a bridge's streams, and the validity of those that are locks or leases. */
 #include "dataplane/client/bridge/bridge_priv.h"
 
-#include <sys/epoll.h>
-
-#define EVENTS_MAX 32
+#include "dataplane/client/handle/client_priv.h"
 
 void bridge_stream_add(struct cairn_bridge *b, struct bridge_stream *s,
 		       const struct bridge_stream_type *type, const struct bridge_call *call)
@@ -26,40 +24,38 @@ struct bridge_stream *bridge_stream_find(struct cairn_bridge *b, uint64_t tag,
 	return s && (!type || s->type == type) ? s : NULL;
 }
 
-void bridge_stream_wait(struct cairn_bridge *b, struct bridge_stream *s, struct bridge_call *call,
-			int fd)
+void bridge_stream_respond(struct cairn_bridge *b, struct bridge_stream *s,
+			   enum cairn_status status)
 {
-	struct epoll_event event = { .events = EPOLLIN, .data.ptr = s };
-
-	if (fd < 0 || epoll_ctl(b->streams_fd, EPOLL_CTL_ADD, fd, &event) != 0) {
-		bridge_respond(b, call, CAIRN_BUSY);
-		return;
-	}
-	s->waiting = call;
-	s->fd = fd;
-	b->waiting_count++;
-}
-
-static struct bridge_call *stop_waiting(struct cairn_bridge *b, struct bridge_stream *s)
-{
-	struct bridge_call *call = s->waiting;
-
-	epoll_ctl(b->streams_fd, EPOLL_CTL_DEL, s->fd, NULL);
+	bridge_respond(b, s->waiting, status);
 	s->waiting = NULL;
-	b->waiting_count--;
-	return call;
 }
 
-void bridge_streams_poll(struct cairn_bridge *b)
+bool bridge_stream_publish(struct cairn_bridge *b, struct bridge_stream *s, uint64_t until_ns)
 {
-	struct epoll_event events[EVENTS_MAX];
-	int count = epoll_wait(b->streams_fd, events, EVENTS_MAX, 0);
-
-	for (int i = 0; i < count; i++) {
-		struct bridge_stream *s = events[i].data.ptr;
-
-		s->type->next(b, s, stop_waiting(b, s));
+	if (until_ns != s->until_ns) {
+		pthread_mutex_lock(&b->mutex);
+		s->until_ns = s->has_lapsed ? 0 : until_ns;
+		pthread_mutex_unlock(&b->mutex);
 	}
+	return s->until_ns != 0;
+}
+
+uint64_t cairn_bridge_held_ns(struct cairn_bridge *b, uint64_t stream)
+{
+	struct bridge_stream *s;
+	uint64_t held_ns = 0;
+
+	if (!b)
+		return 0;
+	pthread_mutex_lock(&b->mutex);
+	s = bridge_stream_find(b, stream, NULL);
+	if (s && s->until_ns != 0) {
+		held_ns = s->until_ns - min_u64(client_clock_ns(), s->until_ns);
+		s->has_lapsed = held_ns == 0 && !s->type->can_recover; /* K-LAPSE */
+	}
+	pthread_mutex_unlock(&b->mutex);
+	return held_ns;
 }
 
 void bridge_stream_next(struct cairn_bridge *b, struct bridge_call *call)
@@ -78,7 +74,7 @@ static void close_stream(struct cairn_bridge *b, struct bridge_stream *s, struct
 	LIST_REMOVE(s, link);
 	pthread_mutex_unlock(&b->mutex);
 	if (s->waiting)
-		bridge_respond(b, stop_waiting(b, s), CAIRN_NOT_FOUND);
+		bridge_stream_respond(b, s, CAIRN_NOT_FOUND);
 	s->type->close(b, s, call);
 }
 

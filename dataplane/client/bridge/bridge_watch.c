@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+_Static_assert(CAIRN_WATCHES_MAX == 256, "an error message names it");
+
 struct watch_stream {
 	struct bridge_stream stream;
 	struct cairn_watcher *watcher;
@@ -80,12 +82,14 @@ static void watch_stream_close(struct cairn_bridge *b, struct bridge_stream *s,
 			       struct bridge_call *call)
 {
 	cairn_watch_close(((struct watch_stream *)s)->watcher);
+	b->watch_count--;
 	free(s);
 	if (call)
 		bridge_respond(b, call, CAIRN_OK);
 }
 
-static const struct bridge_stream_type watch_type = { watch_stream_next, watch_stream_close };
+static const struct bridge_stream_type watch_type = { .next = watch_stream_next,
+						      .close = watch_stream_close };
 
 void bridge_watch_open(struct cairn_bridge *b, struct bridge_call *call)
 {
@@ -96,11 +100,20 @@ void bridge_watch_open(struct cairn_bridge *b, struct bridge_call *call)
 	struct watch_stream *w = calloc(1, sizeof(*w));
 	enum cairn_status status = w ? cairn_watch(b->c, &options, &w->watcher) : CAIRN_BUSY;
 
-	if (status == CAIRN_OK)
+	if (status == CAIRN_OK) {
 		bridge_stream_add(b, &w->stream, &watch_type, call);
-	else
+		b->watch_count++;
+	} else {
 		free(w);
-	bridge_respond(b, call, status);
+	}
+	if (status != CAIRN_BUSY)
+		bridge_respond(b, call, status);
+	else if (b->watch_count < CAIRN_WATCHES_MAX)
+		bridge_fail_memory(b, call);
+	else
+		bridge_fail(b, call, status,
+			    "this client has reached its limit of 256 watches; close one, watch a "
+			    "common prefix, or create another client");
 }
 
 void bridge_watch_sync(struct cairn_bridge *b, struct bridge_call *call)

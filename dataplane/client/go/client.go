@@ -67,7 +67,8 @@ type Client struct {
 	closing chan struct{} // closed when no further response will be delivered
 	once    sync.Once
 
-	bridgeMutex sync.RWMutex
+	// Goroutines wait here, because each one that waited in C would occupy a thread.
+	bridgeMutex sync.Mutex
 	bridge      *C.struct_cairn_bridge // nil once the client is closed
 
 	callsMutex sync.Mutex
@@ -89,7 +90,7 @@ func Connect(options Options) (*Client, error) {
 	fd, err := C.duplicate(C.cairn_bridge_fd(bridge))
 	if fd < 0 {
 		C.cairn_bridge_close(bridge)
-		return nil, fmt.Errorf("cairn: cannot create a client: %w", err)
+		return nil, fmt.Errorf("cairn: cannot create a client: %w; raise the limit (ulimit -n, LimitNOFILE)", err)
 	}
 	c := &Client{
 		timeout: options.Timeout,
@@ -208,8 +209,8 @@ func (c *Client) submit(request *message) error {
 	if err != nil {
 		return err
 	}
-	c.bridgeMutex.RLock()
-	defer c.bridgeMutex.RUnlock()
+	c.bridgeMutex.Lock()
+	defer c.bridgeMutex.Unlock()
 	if c.bridge == nil {
 		return ErrClosed
 	}
@@ -220,8 +221,8 @@ func (c *Client) submit(request *message) error {
 }
 
 func (c *Client) heldFor(stream uint64) time.Duration {
-	c.bridgeMutex.RLock()
-	defer c.bridgeMutex.RUnlock()
+	c.bridgeMutex.Lock()
+	defer c.bridgeMutex.Unlock()
 	return time.Duration(C.cairn_bridge_held_ns(c.bridge, C.uint64_t(stream)))
 }
 

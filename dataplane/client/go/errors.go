@@ -52,6 +52,15 @@ var statusErrors = map[uint16]error{
 	C.CAIRN_OLD_RELEASE:  ErrOldRelease,
 }
 
+// A localError matches the error of its status, but its message names a cause in this process.
+type localError struct {
+	status error
+	reason string
+}
+
+func (e localError) Error() string { return "cairn: " + e.reason }
+func (e localError) Unwrap() error { return e.status }
+
 type interruptedUpdate struct{ cause error }
 
 func (e interruptedUpdate) Error() string        { return fmt.Sprintf("%v (%v)", ErrUnknownOutcome, e.cause) }
@@ -75,6 +84,8 @@ func (response *message) outcome(request *message) error {
 		return interrupted(request, ErrClosed)
 	case response.code == C.CAIRN_NOT_FOUND && (request.lease != 0 || request.kind == kindTxn):
 		return ErrLeaseEnded
+	case len(response.value) != 0:
+		return localError{statusErrors[response.code], string(response.value)}
 	case statusErrors[response.code] != nil:
 		return statusErrors[response.code]
 	}

@@ -4,6 +4,7 @@
 #include "dataplane/client/core/lease/lease.h"
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
+#include "dataplane/client/handle/local_limit.h"
 #include "replication/core/expiry/lease_record.h"
 
 #include <errno.h>
@@ -277,8 +278,7 @@ int direct_connect(const struct cairn_options *options, const char *local_creden
 		status = credential_file_open(c, local_credential, error);
 	if (status) {
 		if (!error[0])
-			snprintf(error, CAIRN_ERROR_BYTES, "cannot create a handle: errno %d",
-				 -status);
+			local_limit_describe(error, "a handle", status);
 		goto fail;
 	}
 	own_begin(c);

@@ -21,8 +21,8 @@ struct cairn_session;
 int direct_session_open(const struct cairn_options *options, const char *local_credential,
 			uint64_t ttl_ns, struct cairn_session **ret);
 
-/* Opens a session on a handle that has not been used. After success, the session owns it. */
-int direct_session_adopt(struct cairn *c, uint64_t ttl_ns, struct cairn_session **ret);
+/* Prepares a handle without leases for sessions and observers. Returns NULL without memory. */
+struct lease_client *direct_sessions(struct cairn *c);
 
 /*
  * Replaces the address of each configured endpoint; ip 0 disables one. Updates in flight continue
@@ -57,6 +57,17 @@ void direct_report_marks(struct cairn *c, bool enabled);
 /* Gets the ID and TTL of the lease with the slot of `id`. It reads no attached key and no timer. */
 enum cairn_status direct_lease_in_slot(struct cairn *c, uint64_t id, uint64_t *ret_id,
 				       uint64_t *ret_ttl_ns);
+
+/*
+ * Visits the requests for the locks of cairn_lease.h whose names have this prefix, of at most
+ * CAIRN_LOCK_NAME_BYTES_MAX. Names are sorted, and each holder precedes its waiters, which are in
+ * the order of the queue. The list is not a snapshot. Fails like cairn_scan_next.
+ */
+struct cairn_leader;
+typedef void direct_lock_visit(void *context, struct cairn_bytes name,
+			       const struct cairn_leader *request, bool is_holder);
+enum cairn_status direct_lock_list(struct cairn *c, struct cairn_bytes prefix,
+				   direct_lock_visit *visit, void *context);
 
 /* Open a lock watch, and reach its functions in watch.h. Its events are struct watch_event. */
 enum cairn_status direct_watch_locks(struct cairn *c, struct cairn_watcher **ret);

@@ -15,6 +15,7 @@
 #include "dataplane/client/core/lease/lease_session.h"
 #include "dataplane/client/handle/client_priv.h"
 #include "dataplane/client/handle/direct.h"
+#include "dataplane/client/handle/local_limit.h"
 
 #define NS_PER_S	   1000000000ull
 #define SLEEP_MAX_NS	   (NS_PER_S / 4) /* sleeps do not count the time of a suspension */
@@ -245,13 +246,19 @@ static void destroy(struct cairn_session *s)
 	free(s);
 }
 
-int direct_session_adopt(struct cairn *c, uint64_t ttl_ns, struct cairn_session **ret)
+struct lease_client *direct_sessions(struct cairn *c)
+{
+	if (!c->watches)
+		c->watches = watch_client_create(c->core, client_reserved_ops(c->slot_count));
+	return c->watches ? client_leases(c) : NULL;
+}
+
+/* After success, the session owns the handle. */
+static int adopt(struct cairn *c, uint64_t ttl_ns, struct cairn_session **ret)
 {
 	struct cairn_session *s;
 	int rc = -ENOMEM;
 
-	if (!is_valid_ttl(ttl_ns) || c->leases)
-		return -EINVAL;
 	s = calloc(1, sizeof(*s));
 	if (!s)
 		return -ENOMEM;
@@ -260,9 +267,7 @@ int direct_session_adopt(struct cairn *c, uint64_t ttl_ns, struct cairn_session 
 	s->returned = STATUS_NOT_SERVING;
 	pthread_mutex_init(&s->mutex, NULL);
 	notice_init(&s->notice);
-	if (!c->watches)
-		c->watches = watch_client_create(c->core, client_reserved_ops(c->slot_count));
-	if (c->watches && client_leases(c))
+	if (direct_sessions(c))
 		s->session = lease_session_create(c->leases, s->ttl_ns);
 	if (s->session)
 		rc = start_thread(s);
@@ -288,9 +293,9 @@ int direct_session_open(const struct cairn_options *options, const char *local_c
 	rc = direct_connect(options, local_credential, &c);
 	if (rc)
 		return rc;
-	rc = direct_session_adopt(c, ttl_ns, ret);
+	rc = adopt(c, ttl_ns, ret);
 	if (rc) {
-		snprintf(error, CAIRN_ERROR_BYTES, "cannot create a session: errno %d", -rc);
+		local_limit_describe(error, "a session", rc);
 		cairn_close(c);
 	}
 	return rc;

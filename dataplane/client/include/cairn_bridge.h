@@ -10,7 +10,10 @@
  * runtime is busy.
  *
  * Every request has exactly one response, with the request's tag and kind. Responses arrive in any
- * order. A failed response has no parts.
+ * order. A failed response has no parts. If it has a value, that is a message which explains a
+ * local cause, such as the limit on open files.
+ *
+ * Locks, leases and observers need no threads or descriptors of their own.
  */
 #ifndef CAIRN_BRIDGE_H
 #define CAIRN_BRIDGE_H

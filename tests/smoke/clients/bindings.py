@@ -4,6 +4,8 @@
 
 `short` runs the Python cases that need no fault. The others run all cases of their language, and
 then its election example while the leader and a node are killed."""
+import importlib.util
+import itertools
 import os
 import queue
 import re
@@ -34,14 +36,22 @@ def fault_env(lab):
     return {"TEST_CREDENTIAL": lab.path("reader.key"), "TEST_FAULTS": "1"}
 
 
+def python_with(module):
+    """Debian installs its packages only for its own interpreter."""
+    return sys.executable if importlib.util.find_spec(module) else "/usr/bin/python3"
+
+
 def python(lab, library, short):
     wheel = run(lab, ROOT / "mgmt/packaging/python_wheel.py", library, lab.tmp)
     shutil.copy(CASES / "python_cases.py", lab.tmp)
+    with zipfile.ZipFile(wheel) as archive:
+        archive.extractall(lab.tmp if short else lab.path("unpacked"))
     if short:
-        with zipfile.ZipFile(wheel) as archive:
-            archive.extractall(lab.tmp)
         note(run(lab, sys.executable, "-Werror", "python_cases.py"))
         return None
+    for threads, mode in itertools.product(("gevent", "eventlet"), ("all", "threads", "late")):
+        run(lab, python_with(threads), CASES / "green_cases.py", threads, mode,
+            PYTHONPATH=lab.path("unpacked"))
     run(lab, sys.executable, "-m", "venv", "venv")
     run(lab, lab.path("venv/bin/pip"), "install", "--no-index", wheel)
     interpreter = lab.path("venv/bin/python")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
-import select
+import os
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Generic, TypeVar
@@ -12,12 +12,17 @@ from typing import Generic, TypeVar
 from . import _messages as m
 from . import _native, txn
 from ._bridge import BaseClient, Bridge, abandoned, lapse_pauses, when_collected
-from ._errors import CLOSED, CONFLICT, NOT_FOUND, NOT_SERVING, OK, ClosedError, error_for
+from ._errors import (CLOSED, CONFLICT, NOT_FOUND, NOT_SERVING, OK, ClosedError, ConnectError,
+                      error_for)
+from ._threads import waiter_for
 from ._types import (AnyLease, Data, Duration, Entry, Event, Leader, LeaseInfo, TxnResult, Version)
 from .txn import Comparison, Operation
 
 T = TypeVar("T")
 S = TypeVar("S")
+
+_DELIVERY_SECONDS = 0.5  # for a response that libcairn has produced at the timeout
+_UNDELIVERED = "no response was delivered in time; another thread or greenlet may not be yielding"
 
 
 class _Call:
@@ -25,8 +30,8 @@ class _Call:
 
     __slots__ = "request", "response", "_latch"
 
-    def __init__(self, request: bytes) -> None:
-        self.request, self.response, self._latch = request, b"", threading.Lock()
+    def __init__(self, request: bytes, latch: threading.Lock) -> None:
+        self.request, self.response, self._latch = request, b"", latch
         self._latch.acquire()
 
     def complete(self, response: bytes) -> None:
@@ -45,16 +50,31 @@ class _ThreadBridge(Bridge):
     def __init__(self, options: _native.Options) -> None:
         super().__init__(options)
         self._calls: dict[int, _Call] = {}
+        self._timeout = min(options.timeout_ns / 10**9, threading.TIMEOUT_MAX)
+        self._new_latch = threading.Lock
         self._stop_tag = self.new_tag()
-        self._thread = threading.Thread(target=self._deliver, name="cairn", daemon=True)
-        self._thread.start()
+        self._thread = threading.Thread(target=self._deliver, args=[waiter_for(self.fd)],
+                                        name="cairn", daemon=True)
+        try:
+            self._thread.start()
+        except RuntimeError as error:
+            self.detach()
+            self.free()
+            raise ConnectError(f"cannot create a client: {error}; check the limits on processes "
+                               "(ulimit -u, TasksMax) and on memory (ulimit -v)") from None
 
-    def _deliver(self) -> None:
-        poll, stopping = select.poll(), False
-        poll.register(self.fd, select.POLLIN)
+    def is_outdated(self) -> bool:
+        # After monkey patching, callers are greenlets, which a native thread cannot wake.
+        return self.pid != os.getpid() or self._new_latch is not threading.Lock
+
+    def _deliver(self, await_responses: Callable[[], object]) -> None:
+        """As a green thread, this also runs in a forked child, where it only ends the calls."""
+        stopping = False
         try:
             while not stopping:
-                poll.poll()
+                await_responses()
+                if self.pid != os.getpid():
+                    break
                 for tag, response in self.collect():
                     stopping |= tag == self._stop_tag
                     call = self._calls.pop(tag, None)
@@ -69,13 +89,22 @@ class _ThreadBridge(Bridge):
 
     def start(self, request: bytes, tag: int = 0) -> _Call:
         tag = tag or self.new_tag()
-        call = self._calls[tag] = _Call(request)
+        call = self._calls[tag] = _Call(request, self._new_latch())
         try:
             self.submit(m.TAG.pack(tag) + request)
         except (ClosedError, OSError):
             del self._calls[tag]
             raise
         return call
+
+    def finish(self, call: _Call) -> bytes:
+        """Waits for a response that is due within the timeout. The second wait is separate, so
+        that the delivering thread gets its turn after a pause of the whole process."""
+        return (call.wait(self._timeout) or call.wait(_DELIVERY_SECONDS) or
+                abandoned(call.request, NOT_SERVING, _UNDELIVERED))
+
+    def call(self, request: bytes, tag: int = 0) -> bytes:
+        return self.finish(self.start(request, tag))
 
     def stop(self, wait: bool) -> None:
         with self._mutex, contextlib.suppress(ClosedError):
@@ -97,7 +126,7 @@ class _Channel:
         self.abandon = when_collected(self, self.bridge.close_stream, self.tag)
 
     def open(self, request: bytes) -> None:
-        m.decode(self.bridge.start(request, self.tag).wait())
+        m.decode(self.bridge.call(request, self.tag))
 
     def peek(self, timeout: float | None) -> bytes:
         """Returns the next response, or an empty string after the timeout."""
@@ -146,7 +175,7 @@ class _Channel:
         except ClosedError:
             return False
         self.abandon.detach()
-        return m.status_of(call.wait()) == OK
+        return m.status_of(self.bridge.finish(call)) == OK
 
 
 class Stream(Generic[T]):
@@ -195,7 +224,7 @@ class Watch(Stream[Event]):
 
     def sync(self) -> None:
         """Requests another SYNCED event, which covers all writes before this call."""
-        self._channel.bridge.start(m.encode(m.SYNC, stream=self._channel.tag)).wait()
+        self._channel.bridge.call(m.encode(m.SYNC, stream=self._channel.tag))
 
 
 class Lease:
@@ -303,11 +332,15 @@ class Lock:
 
 
 class Client(BaseClient[_ThreadBridge]):
-    """A blocking client. Threads may share it, and a forked child may keep using it."""
+    """A blocking client. Threads or greenlets may share it, and a forked child may use it."""
 
     _bridge_type = _ThreadBridge
 
     def _call(self, request: bytes) -> bytes:
+        return self._bridge().call(request)
+
+    def _scan_all(self, request: bytes) -> bytes:
+        """The timeout limits each of the requests that libcairn sends for this one."""
         return self._bridge().start(request).wait()
 
     def close(self) -> None:
@@ -385,7 +418,7 @@ class Client(BaseClient[_ThreadBridge]):
 
     def count(self, prefix: Data = b"") -> int:
         """Counts the keys with a prefix."""
-        return m.decode(self._call(m.encode(m.COUNT, prefix))).number
+        return m.decode(self._scan_all(m.encode(m.COUNT, prefix))).number
 
     def watch(self, key: Data, *, prefix: bool = False, values: bool = True) -> Watch:
         """Watches a key or, with prefix=True, all keys that start with it."""
@@ -414,7 +447,7 @@ class Client(BaseClient[_ThreadBridge]):
 
     def list_leases(self) -> list[int]:
         """Returns the IDs of the leases that the credential may inspect."""
-        return [part.lease for part in m.decode_parts(self._call(m.encode(m.LEASES)))]
+        return [part.lease for part in m.decode_parts(self._scan_all(m.encode(m.LEASES)))]
 
     def lock(self, name: Data, *, ttl: Duration = 10) -> Lock:
         """Returns a lock, without acquiring it. If its holder fails, it is free after `ttl`."""

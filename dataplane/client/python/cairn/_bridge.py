@@ -40,9 +40,9 @@ def _default_endpoints() -> tuple[str, str]:
     return found["endpoints"], found["local_credential"] or ""
 
 
-def abandoned(request: bytes) -> bytes:
-    """Returns the response to a request that was in flight when its client closed."""
-    return m.failure(UNKNOWN if m.kind_of(request) in m.UPDATES else CLOSED)
+def abandoned(request: bytes, status: int = CLOSED, reason: str = "") -> bytes:
+    """Returns the response to a request that is in flight, but whose own will not arrive."""
+    return m.failure(UNKNOWN if m.kind_of(request) in m.UPDATES else status, reason)
 
 
 def when_collected(owner: object, function: Callable[..., None], *arguments: object) -> Any:
@@ -83,6 +83,10 @@ class Bridge:
     @property
     def usable(self) -> bool:
         return self.pid == os.getpid() and bool(self._handle)
+
+    def is_outdated(self) -> bool:
+        """Returns whether new calls need another bridge."""
+        return self.pid != os.getpid()
 
     def submit(self, requests: bytes) -> None:
         if self.pid != os.getpid():
@@ -166,14 +170,18 @@ class BaseClient(Generic[B]):
                                         os.fsencode(local), timeout_ns)
         self._timeout = timeout_ns / 10**9
         self._closed = False
+        self._reopening: dict[int, threading.RLock] = {}
         self._bridges = [self._bridge_type(self._options)]
         when_collected(self, _stop_all, self._bridges, False)
 
     def _bridge(self) -> B:
         if self._closed:
             raise error_for(CLOSED)
-        if self._bridges[-1].pid != os.getpid():
-            self._bridges.append(self._bridge_type(self._options))
+        if self._bridges[-1].is_outdated():
+            # A fork can copy a mutex that is locked, so each process has its own.
+            with self._reopening.setdefault(os.getpid(), threading.RLock()):
+                if self._bridges[-1].is_outdated():
+                    self._bridges.append(self._bridge_type(self._options))
         return self._bridges[-1]
 
     def _mark_closed(self) -> list[B]:

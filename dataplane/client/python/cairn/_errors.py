@@ -15,7 +15,7 @@ class UnknownOutcomeError(Error):
 
 
 class ConnectError(Error):
-    """The endpoints or the credential file are missing or unusable."""
+    """The endpoints or the credential file are unusable, or a local limit is reached."""
 
 
 class ClosedError(Error):
@@ -27,7 +27,7 @@ class NotServingError(Error):
 
 
 class BusyError(Error):
-    """The cluster or the client is overloaded, or the key stayed locked."""
+    """The cluster or client is overloaded, the key stayed locked, or a local limit is reached."""
 
 
 class NoSpaceError(Error):
@@ -83,6 +83,7 @@ _STATUSES: dict[int, tuple[type[Error], str]] = {
 }
 
 
-def error_for(status: int) -> Error:
+def error_for(status: int, reason: str = "") -> Error:
+    """`reason` replaces the status's usual message."""
     kind, text = _STATUSES.get(status, (Error, f"libcairn returned the status {status}"))
-    return kind(text)
+    return kind(reason or text)

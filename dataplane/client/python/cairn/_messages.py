@@ -110,9 +110,9 @@ def kind_of(request: bytes) -> int:
     return int(_AFTER_TAG.unpack_from(request)[1])
 
 
-def failure(status: int) -> bytes:
+def failure(status: int, reason: str = "") -> bytes:
     """Returns a response that has this status."""
-    return bytes(TAG.size) + encode(0, code=status)
+    return bytes(TAG.size) + encode(0, value=reason, code=status)
 
 
 class Message(NamedTuple):
@@ -147,7 +147,7 @@ def decode(response: bytes) -> Message:
     """Raises the response's error, if it has one."""
     message = _decode_at(response, 0)
     if message.status != OK:
-        raise error_for(message.status)
+        raise error_for(message.status, message.value.decode(errors="replace"))
     return message
 
 
@@ -163,9 +163,7 @@ def decode_value(response: bytes) -> bytes | None:
     status = status_of(response)
     if status == OK:
         return response[_HEADER_BYTES:]
-    if status == NOT_FOUND:
-        return None
-    raise error_for(status)
+    return None if status == NOT_FOUND else decode(response).value
 
 
 def decode_found(response: bytes) -> Message | None:

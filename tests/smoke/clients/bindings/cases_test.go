@@ -14,6 +14,8 @@ import (
 	"os"
 	"os/exec"
 	"reflect"
+	"runtime"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -334,4 +336,33 @@ func TestOutage(t *testing.T) {
 	}()
 	lock.Unlock(ctx)
 	equal(t, must(c.Lock(after(t, wait), k, long)).Token() > lock.Token(), true)
+}
+
+func TestThreadsAndDescriptorsAreFixed(t *testing.T) {
+	count := func(kind string) int { return len(must(os.ReadDir("/proc/self/" + kind))) }
+	c, k := start(t)
+	must(c.Lock(ctx, k, long))
+	threads, descriptors := count("task"), count("fd")
+	parallel(400, func(i int) {
+		must(c.NewLease(ctx, long))
+		if i%4 == 0 {
+			must(c.Lock(ctx, fmt.Sprint(k, i), long))
+			is(t, errOf(c.Lock(after(t, 10*time.Millisecond), k, long)), context.DeadlineExceeded)
+		}
+	})
+	// The runtime starts its own threads on demand.
+	if count("task") > threads+runtime.GOMAXPROCS(0)+8 || count("fd") > descriptors+2 {
+		t.Fatalf("%d threads and %d descriptors, after %d and %d", count("task"), count("fd"), threads, descriptors)
+	}
+}
+
+func TestErrorsNameLocalLimits(t *testing.T) {
+	c, _ := start(t)
+	var limit syscall.Rlimit
+	is(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit), nil)
+	defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
+	is(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 3, Max: limit.Max}), nil)
+	_, err := c.NewLease(ctx, long)
+	is(t, err, cairn.ErrBusy)
+	equal(t, strings.Contains(err.Error(), "limit of 3 open files"), true)
 }

@@ -54,6 +54,11 @@ def paused_cluster():
             client.put("resumed", "")
 
 
+def resources():
+    """Returns the numbers of threads and descriptors."""
+    return len(os.listdir("/proc/self/task")), len(os.listdir("/proc/self/fd"))
+
+
 class Shared:
     """The cases for both clients."""
 
@@ -308,6 +313,25 @@ class Blocking(Operations, unittest.IsolatedAsyncioTestCase):
         subprocess.run([sys.executable, "-c", program], check=True)
         self.assertTrue(self.c.lock(self.k).acquire(WAIT))
 
+    def test_errors_name_local_limits(self):
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        client = self.connect(endpoints := cairnctl("kv", "endpoints").strip())
+        resource.setrlimit(resource.RLIMIT_NOFILE, (3, limits[1]))
+        try:
+            for call in client.lease, client.lock(self.k).acquire, client.count:
+                self.assertRaisesRegex(cairn.BusyError, "limit of 3 open files", call)
+            self.assertRaisesRegex(cairn.ConnectError, "limit of 3 open", cairn.Client, endpoints)
+        finally:
+            resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+        watches = [self.c.watch(self.k) for _ in range(256)]
+        self.assertRaisesRegex(cairn.BusyError, f"{len(watches)} watches", self.c.watch, self.k)
+
+    def test_timeout_without_delivery(self):
+        client, resume = self.connect(timeout=0.01), threading.Event()
+        self.addCleanup(resume.set)
+        with mock.patch.object(cairn._bridge.Bridge, "collect", lambda _: resume.wait() and []):
+            self.assertRaisesRegex(cairn.UnknownOutcomeError, "delivered", client.put, self.k, "")
+
     def test_garbage_collection(self):
         before = set(threading.enumerate())
         client = cairn.Client(cairnctl("kv", "endpoints").strip().split(","))
@@ -326,6 +350,27 @@ class Asyncio(Operations, unittest.IsolatedAsyncioTestCase):
     async def test_more_requests_than_slots(self):
         sums = await asyncio.gather(*[self.c.incr(self.k) for _ in range(1500)])
         self.assertEqual(sorted(sums), list(range(1, 1501)))
+
+    async def test_threads_and_descriptors_are_fixed(self):
+        c, k = self.c, self.k
+        await c.lock(k, ttl=1000).acquire()
+        before = resources()
+        attempts = [asyncio.ensure_future(c.lock(k, ttl=1000 + i).acquire()) for i in range(10)]
+        await asyncio.gather(*[c.lease(1000) for _ in range(40)],
+                             *[c.lock(f"{k}/{i}", ttl=1000).acquire() for i in range(10)],
+                             *[c.observe(k).next() for _ in range(10)])
+        for attempt in attempts:
+            attempt.cancel()
+        await asyncio.gather(*attempts, c.leader(k), return_exceptions=True)
+        self.assertLessEqual(resources()[0], before[0])
+        self.assertLessEqual(resources()[1], before[1] + 2)  # a handle may attach to shared memory
+
+    async def test_more_scans_than_scanners(self):
+        await self.c.put(self.k, "v")
+        found = await asyncio.gather(*[drain(self.c.scan(self.k)) for _ in range(12)],
+                                     *[self.c.count(self.k) for _ in range(12)])
+        self.assertEqual([{e.value for e in f} for f in found[:12]] + found[12:],
+                         [{b"v"}] * 12 + [1] * 12)
 
     async def test_large_comparisons_are_atomic(self):
         async def append():
@@ -444,9 +489,23 @@ if "TEST_FAULTS" in os.environ:
                 self.assertEqual(list(map(type, await calls)),
                                  [cairn.UnknownOutcomeError, cairn.ClosedError, cairn.ClosedError])
 
+        async def test_abandoned_calls_in_an_outage(self):
+            c = self.connect(timeout=1)
+            locks = [c.lock(f"{self.k}/{i}", ttl=1000) for i in range(30)]
+            for lock in locks:
+                await lock.acquire()
+            with paused_cluster():
+                before, start = resources()[0], time.monotonic()
+                calls = asyncio.gather(*[f() for lock in locks for f in (
+                    lock.release, c.count, c.lease, lambda: c.leader(self.k))],
+                    return_exceptions=True)
+                await asyncio.sleep(0.3)
+                self.assertLessEqual(resources()[0], before + 4)
+                self.assertEqual(set(map(type, await calls)), {bool, cairn.NotServingError})
+                self.assertLess(time.monotonic() - start, 6)  # not one timeout after another
+            self.assertTrue(await self.c.lock(self.k + "/0").acquire(WAIT))
+
         async def test_more_locks_than_a_lease_has_keys(self):
-            limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-            resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
             for i in range(1030):
                 self.assertTrue(await self.c.lock(str(i), ttl=1000).acquire(WAIT))
 
