@@ -479,19 +479,23 @@ static const struct ctl_command commands[] = {
 	 "after one TTL. Exits with 3 if the lease has already ended.",
 	 options_nodes, kv_lease_revoke, 1, 1, CTL_CHANGES},
 	{"lock", "NAME [-- COMMAND...]", "Run a command while holding a lock",
-	 "Waits for the lock, in the order of the requests. COMMAND runs in its own process\n"
-	 "group, with the fencing token in CAIRN_LOCK_TOKEN. It receives the signals sent\n"
+	 "Waits for the lock, in the order of the requests, and holds it until COMMAND and\n"
+	 "all its descendants have ended. Options must precede COMMAND, which gets all later\n"
+	 "arguments, and the fencing token in CAIRN_LOCK_TOKEN. It receives the signals sent\n"
 	 "to cairnctl, which exits with its exit code.\n"
-	 "If the lease cannot be renewed, the process group gets SIGTERM and then SIGKILL\n"
-	 "before another client can acquire the lock. It is also killed when COMMAND ends\n"
-	 "or cairnctl dies.\n"
+	 "If the lease cannot be renewed, all these processes get SIGTERM and then SIGKILL\n"
+	 "before another client can acquire the lock. If cairnctl dies, they get SIGKILL.\n"
 	 "Without COMMAND, prints the token and holds the lock until interrupted.\n"
 	 "Exits with 5 if the lock stayed taken for --wait, or 7 if it was lost.",
-	 options_lock, kv_lock, 1, CTL_ARGUMENTS_MAX, CTL_HERE},
+	 options_lock, kv_lock, 1, CTL_ARGUMENTS_PROGRAM, CTL_HERE},
+	{"locks", "[PREFIX]", "List locks and elections with their holders and waiters",
+	 "Prints each holder, followed by its waiters in the order in which they will get the\n"
+	 "lock. The value of cairnctl lock is HOST:PID.",
+	 options_nodes, kv_locks, 0, 1, CTL_LOOKS},
 	{"elect campaign", "NAME VALUE [-- COMMAND...]", "Become the leader of an election",
 	 "Works like cairnctl lock, and publishes VALUE, such as this candidate's address,\n"
 	 "while it leads.",
-	 options_lock, kv_lock_campaign, 2, CTL_ARGUMENTS_MAX, CTL_HERE},
+	 options_lock, kv_lock_campaign, 2, CTL_ARGUMENTS_PROGRAM, CTL_HERE},
 	{"elect show", "NAME", "Show the leader of an election or the holder of a lock",
 	 "Prints TOKEN<TAB>VALUE. The value of cairnctl lock is HOST:PID. Exits with 3 if\n"
 	 "there is no leader; --follow prints the line 'none' instead. With --follow and\n"

@@ -400,6 +400,8 @@ static const struct ctl_option options_lock[] = {
 	{"wait", "TIME", "give up after this time; 0s tries once (default: no limit)", 'w'},
 	{"ttl", "TIME", "TTL of the lock's lease, at least 1s (default 10s)", 0},
 	{"grace", "TIME", "time from SIGTERM to SIGKILL (default 10% of the TTL, at most 40%)", 0},
+	{"min-hold", "TIME", "hold the lock at least this long, even if COMMAND ends sooner", 0},
+	{"leave-running", NULL, "release the lock when COMMAND exits, despite its descendants", 0},
 	OPTIONS_NODES, {0},
 };
 static const struct ctl_option options_elect_show[] = {

@@ -207,11 +207,18 @@ static int check_count(const struct ctl_call *call, unsigned count)
 		return CTL_EXIT_OK;
 	snprintf(cure, sizeof(cure), "usage: cairnctl %s%s%s", c->path, *c->arguments ? " " : "",
 		 c->arguments);
-	if (c->argument_max != c->argument_min)
+	if (c->argument_max == CTL_ARGUMENTS_PROGRAM)
+		snprintf(most, sizeof(most), " or more");
+	else if (c->argument_max != c->argument_min)
 		snprintf(most, sizeof(most), " to %u", c->argument_max);
 	return output_fail(CTL_EXIT_USAGE, "CAIRN-0705", cure,
 			   "%s got %u argument%s, expected %u%s", c->path, count,
 			   count == 1 ? "" : "s", c->argument_min, most);
+}
+
+static bool starts_program(const struct ctl_command *c, unsigned count)
+{
+	return c && c->argument_max == CTL_ARGUMENTS_PROGRAM && count == c->argument_min;
 }
 
 int args_parse(const struct ctl_command *table, int argc, char **argv, struct ctl_call *ret_call)
@@ -241,6 +248,9 @@ int args_parse(const struct ctl_command *table, int argc, char **argv, struct ct
 			rc = parse_option(call, argc, argv, &i);
 			if (rc)
 				return rc;
+		} else if (starts_program(call->command, count)) {
+			call->program = &argv[i];
+			break;
 		} else {
 			if (count < CTL_ARGUMENTS_MAX)
 				call->argument[count] = argv[i];
@@ -406,8 +416,12 @@ static void help_options(const struct ctl_option *options, FILE *out)
 
 static void help_command(const struct ctl_command *c, FILE *out)
 {
-	fprintf(out, "usage: cairnctl %s%s%s [OPTIONS]\n\n%s.\n", c->path, *c->arguments ? " " : "",
-		c->arguments, c->summary);
+	if (c->argument_max == CTL_ARGUMENTS_PROGRAM)
+		fprintf(out, "usage: cairnctl %s [OPTIONS] %s\n", c->path, c->arguments);
+	else
+		fprintf(out, "usage: cairnctl %s%s%s [OPTIONS]\n", c->path,
+			*c->arguments ? " " : "", c->arguments);
+	fprintf(out, "\n%s.\n", c->summary);
 	if (c->help)
 		fprintf(out, "\n%s\n", c->help);
 	fprintf(out, "\noptions:\n");

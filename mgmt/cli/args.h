@@ -19,6 +19,9 @@
 #define CTL_OPTIONS_MAX	  24u	/* of one command, the common ones included */
 #define CTL_ARGUMENTS_MAX 1000u /* a folder of backups */
 
+/* As argument_max: argument_min arguments may be followed by a program, which ends the options. */
+#define CTL_ARGUMENTS_PROGRAM 0x7fffffffu
+
 struct ctl_call;
 
 /* Whom a command is for (remote_scope.h). */
@@ -46,6 +49,7 @@ struct ctl_call {
 	const struct ctl_command *command;
 	const char *argument[CTL_ARGUMENTS_MAX];
 	unsigned argument_count;
+	char *const *program; /* the rest of argv (CTL_ARGUMENTS_PROGRAM), or NULL */
 	enum ctl_format format;
 	bool no_header;
 	bool help;

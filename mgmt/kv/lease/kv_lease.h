@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* `cairnctl lease`, `lock` and `elect`. Functions that return an int return an exit code. */
+/* `cairnctl lease`, `lock`, `locks` and `elect`. Functions that return an int return an exit code.
+ */
 #ifndef CAIRN_MGMT_KV_LEASE_KV_LEASE_H
 #define CAIRN_MGMT_KV_LEASE_KV_LEASE_H
 
@@ -16,6 +17,7 @@ int kv_lease_list(const struct ctl_call *call);
 int kv_lease_revoke(const struct ctl_call *call);
 int kv_lock(const struct ctl_call *call);
 int kv_lock_campaign(const struct ctl_call *call);
+int kv_locks(const struct ctl_call *call);
 int kv_elect_show(const struct ctl_call *call);
 
 /* Parses a lease ID from the command line. */

@@ -4,8 +4,10 @@
  *
  *   90% of the TTL, minus --grace   the command gets SIGTERM
  *   90%                             libcairn reports the loss, and the command gets SIGKILL
- *   95%                             the kernel kills cairnctl and the command (lock_job.h)
+ *   95%                             the kernel kills the keeper, and the relay kills the command
  *   100%                            another client can acquire the lock
+ *
+ * With a command, this code runs in the keeper (lock_relay.h).
  */
 #include <errno.h>
 #include <limits.h>
@@ -14,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/lease/kv_lease.h"
 #include "mgmt/kv/lease/lock_job.h"
@@ -21,6 +24,9 @@
 
 #define NS_PER_MS	     1000000u
 #define RECHECK_NS	     10000000u
+#define STOPPED_RECHECK_MS   100u
+#define LINGER_NOTE_NS	     5000000000ull
+#define WATCHDOG_SHARE	     20u /* of the TTL */
 #define EXIT_CANNOT_EXECUTE  126 /* as in the shell */
 #define EXIT_NO_SUCH_COMMAND 127
 #define EXIT_SIGNAL	     128
@@ -28,14 +34,19 @@
 struct holder {
 	const struct ctl_call *call;
 	struct cairn_bytes name, value;
-	const char *argv[CTL_ARGUMENTS_MAX + 1]; /* empty if there is no command */
-	uint64_t ttl_ns, grace_ns, wait_ns;
+	uint8_t name_copy[CAIRN_LOCK_NAME_BYTES_MAX]; /* lock_job_start overwrites the arguments */
+	uint64_t ttl_ns, grace_ns, wait_ns, min_hold_ns;
+	bool leave_running;
 	struct kv_target target;
 	struct cairn_lock *lock;
-	sigset_t blocked, original_mask;
-	int signals;	  /* a signalfd for `blocked` */
-	int fatal_signal; /* ends this process after the release, unless it is 0 */
+	struct lock_relay relay; /* only with a command */
+	int signals;		 /* a signalfd */
+	int fatal_signal;	 /* ends cairnctl after the release, unless it is 0 */
+	bool is_interrupted;	 /* a signal has asked cairnctl to end */
+	uint64_t until_ns;	 /* the job must have ended by then */
 };
+
+static const int endings[] = { SIGINT, SIGTERM, SIGHUP, SIGQUIT };
 
 int kv_lock_name(const char *text, struct cairn_bytes *ret_name)
 {
@@ -64,36 +75,119 @@ static int fail_lost(const struct holder *h)
 	return fail(h, CTL_EXIT_UNKNOWN,
 		    (struct kv_reason) {
 			    "CAIRN-0454",
-			    h->argv[0]
+			    h->call->program
 				    ? "the lease was revoked or could not be renewed in time, so "
 				      "the command was stopped"
 				    : "the lease was revoked or could not be renewed in time",
 			    "check cairnctl health; a longer --ttl tolerates longer outages" });
 }
 
-/* Routes these signals to h->signals. A signal that the parent process ignores stays ignored. */
-static int catch_signals(struct holder *h, const int *numbers, size_t count)
-{
-	struct sigaction old;
+/* ---- signals --------------------------------------------------------------------------------- */
 
-	for (size_t i = 0; i < count; i++)
-		if (sigaction(numbers[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN)
-			sigaddset(&h->blocked, numbers[i]);
-	sigprocmask(SIG_BLOCK, &h->blocked, NULL);
-	h->signals = signalfd(h->signals, &h->blocked, SFD_CLOEXEC | SFD_NONBLOCK);
+/* A signal that the caller ignores stays ignored. */
+static bool is_ignored(int number)
+{
+	struct sigaction action;
+
+	return sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
+}
+
+static bool is_ending(int number)
+{
+	for (size_t i = 0; i < ARRAY_LEN(endings); i++)
+		if (number == endings[i])
+			return !is_ignored(number);
+	return number == SIGKILL;
+}
+
+static bool is_stopping(int number)
+{
+	return number == SIGTSTP || number == SIGTTIN || number == SIGTTOU;
+}
+
+/* Takes a signal's default action while there is no command. Returns whether that ends cairnctl. */
+static bool act_on(struct holder *h, int number)
+{
+	if (number == 0 || number == SIGCONT || number == SIGWINCH || number == SIGURG ||
+	    is_ignored(number))
+		return false;
+	if (is_stopping(number))
+		lock_relay_stop(&h->relay, number);
+	else
+		h->fatal_signal = number;
+	return h->fatal_signal != 0;
+}
+
+static int start_relay(struct holder *h)
+{
+	int rc;
+
+	if (!process_tree_is_visible())
+		return output_fail(EXIT_CANNOT_EXECUTE, "CAIRN-0455",
+				   "mount /proc for this PID namespace",
+				   "cannot run '%s': its processes would not be visible in /proc",
+				   h->call->program[0]);
+	rc = lock_relay_start(&h->relay, h->call->program);
+	return rc ? fail_system(h, -rc) : CTL_EXIT_OK;
+}
+
+static int catch_signals(struct holder *h)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	for (size_t i = 0; i < ARRAY_LEN(endings); i++)
+		if (is_ending(endings[i]))
+			sigaddset(&set, endings[i]);
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	if (h->call->program)
+		sigfillset(&set);
+	h->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 	return h->signals < 0 ? fail_system(h, errno) : CTL_EXIT_OK;
 }
 
-/* Waits for a change of the lock's state, a signal or the deadline. Returns the signal, or 0. */
-static int await(struct holder *h, uint64_t deadline_ns)
+static struct lock_relay_signal next_signal(struct holder *h)
 {
-	struct pollfd fds[] = { { h->signals, POLLIN, 0 }, { cairn_lock_fd(h->lock), POLLIN, 0 } };
-	uint64_t now_ns = lock_job_now_ns(), left_ns = max_u64(deadline_ns, now_ns) - now_ns;
 	struct signalfd_siginfo info;
+	int number = read(h->signals, &info, sizeof(info)) > 0 ? (int)info.ssi_signo : 0;
+
+	if (!h->call->program)
+		return (struct lock_relay_signal) { .number = number };
+	/* A command that signals its parent means cairnctl. */
+	if (number != 0 && number != SIGCHLD && number != SIGPIPE && number != SIGCONT &&
+	    !is_stopping(number) && getppid() == h->relay.pid)
+		kill(h->relay.pid, number);
+	return lock_relay_receive(&h->relay);
+}
+
+/* Waits for a change of the lock or the job, a signal for cairnctl, or the deadline. */
+static struct lock_relay_signal await(struct holder *h, uint64_t deadline_ns)
+{
+	struct pollfd fds[] = { { h->signals, POLLIN, 0 },
+				{ h->relay.fd, POLLIN, 0 },
+				{ cairn_lock_fd(h->lock), POLLIN, 0 } };
+	uint64_t now_ns = lock_job_now_ns(), left_ns = max_u64(deadline_ns, now_ns) - now_ns;
+	struct lock_relay_signal signal;
 
 	poll(fds, ARRAY_LEN(fds), (int)min_u64(left_ns / NS_PER_MS + 1, INT_MAX));
 	(void)cairn_lock_poll(h->lock);
-	return read(h->signals, &info, sizeof(info)) == sizeof(info) ? (int)info.ssi_signo : 0;
+	signal = next_signal(h);
+	h->is_interrupted |= is_ending(signal.number);
+	return signal;
+}
+
+static void die_by(const struct holder *h, int number)
+{
+	sigset_t set;
+
+	if (h->call->program) {
+		lock_relay_die_by(&h->relay, number);
+		return;
+	}
+	sigemptyset(&set);
+	sigaddset(&set, number);
+	sigprocmask(SIG_UNBLOCK, &set, NULL);
+	(void)raise(number);
 }
 
 /* ---- acquiring ------------------------------------------------------------------------------- */
@@ -129,6 +223,16 @@ static int fail_acquire(const struct holder *h, enum cairn_status status)
 	return fail(h, kv_exit(status), kv_lease_reason(status));
 }
 
+/* While cairnctl is stopped, it neither starts a command nor blocks the other waiters. */
+static int enqueue_again(struct holder *h)
+{
+	release(h);
+	while (lock_relay_is_stopped(&h->relay))
+		clock_sleep_ms(STOPPED_RECHECK_MS);
+	output_note("the lease has ended; joining the queue again");
+	return enqueue(h);
+}
+
 /* Without --wait, only a cluster that has never accepted the request is a reason to give up. */
 static int acquire(struct holder *h)
 {
@@ -141,22 +245,22 @@ static int acquire(struct holder *h)
 		enum cairn_status status = cairn_lock_wait(h->lock, 0);
 		bool waiting = status == CAIRN_BUSY || status == CAIRN_NOT_SERVING;
 
+		if (status == CAIRN_OK && lock_relay_is_stopped(&h->relay))
+			status = CAIRN_NOT_FOUND;
 		if (status == CAIRN_OK && cairn_lock_remaining_ns(h->lock) > h->grace_ns)
 			return CTL_EXIT_OK;
 		if (patient && (status == CAIRN_BUSY || status == CAIRN_NOT_FOUND))
 			deadline_ns = CAIRN_NEVER;
 		if (status == CAIRN_NOT_FOUND) {
-			output_note("the lease has ended; joining the queue again");
-			release(h);
-			rc = enqueue(h);
+			rc = enqueue_again(h);
 		} else if (status != CAIRN_OK && (!waiting || lock_job_now_ns() >= deadline_ns)) {
 			rc = fail_acquire(h, status);
 		} else {
 			/* If the lock is held, a command would be stopped unless a renewal
 			 * succeeds. */
-			h->fatal_signal =
-				await(h, waiting ? deadline_ns : lock_job_now_ns() + RECHECK_NS);
-			rc = h->fatal_signal ? CTL_EXIT_FAILED : CTL_EXIT_OK;
+			uint64_t wake_ns = waiting ? deadline_ns : lock_job_now_ns() + RECHECK_NS;
+
+			rc = act_on(h, await(h, wake_ns).number) ? CTL_EXIT_FAILED : CTL_EXIT_OK;
 		}
 	}
 	return rc;
@@ -175,7 +279,7 @@ static int hold(struct holder *h, const struct cairn_leader *self)
 		rc = output_flush();
 	}
 	while (!rc && cairn_lock_held(h->lock))
-		if (await(h, CAIRN_NEVER) != 0)
+		if (await(h, CAIRN_NEVER).number != 0)
 			return CTL_EXIT_OK;
 	return rc ? rc : fail_lost(h);
 }
@@ -188,86 +292,133 @@ static uint64_t held_until(const struct holder *h)
 	return now_ns + cairn_lock_remaining_ns(h->lock);
 }
 
-static uint64_t watchdog_margin(const struct holder *h)
+/* Moves the job's deadline, and the watchdog's, as far as the lock permits. */
+static void extend(struct holder *h, struct lock_job *job)
 {
-	return h->ttl_ns / 20;
+	h->until_ns = max_u64(h->until_ns, held_until(h));
+	lock_job_extend(job, h->until_ns + h->ttl_ns / WATCHDOG_SHARE);
 }
 
-/* Returns true if the job has ended while the lock was safe. *until_ns follows held_until. */
-static bool supervise(struct holder *h, struct lock_job *job, uint64_t *until_ns)
+static void note_lingering(const struct holder *h)
 {
-	while (!lock_job_reap(job)) {
-		*until_ns = max_u64(*until_ns, held_until(h));
+	struct process_tree tree = process_tree_find(0);
+	char text[PROCESS_TREE_TEXT_BYTES];
+
+	if (process_tree_describe(&tree, text) != 0)
+		output_note(
+			"the command has exited; holding the lock '%s' until these processes "
+			"end (see --leave-running): %s",
+			kv_text_show(h->name), text);
+	process_tree_free(&tree);
+}
+
+enum outcome { JOB_ENDED, LOCK_LOST, RELAY_KILLED };
+
+static enum outcome supervise(struct holder *h, struct lock_job *job)
+{
+	uint64_t note_ns = 0;
+
+	while (!lock_job_reap(job) && !(job->exited && h->leave_running)) {
+		if (!lock_job_is_unattended(job))
+			extend(h, job);
 		uint64_t now_ns = lock_job_now_ns();
 
-		if (!cairn_lock_held(h->lock) || now_ns + h->grace_ns >= *until_ns)
-			return false;
-		lock_job_extend(job, *until_ns + watchdog_margin(h));
-		int number = await(h, min_u64(*until_ns - h->grace_ns, now_ns + h->ttl_ns / 20));
+		if (!cairn_lock_held(h->lock) || now_ns + h->grace_ns >= h->until_ns)
+			return LOCK_LOST;
+		if (job->exited && note_ns == 0)
+			note_ns = now_ns + LINGER_NOTE_NS;
+		if (job->exited && now_ns >= note_ns) {
+			note_lingering(h);
+			note_ns = CAIRN_NEVER;
+		}
+		uint64_t wake_ns = now_ns + min_u64(h->ttl_ns / WATCHDOG_SHARE, LINGER_NOTE_NS);
+		struct lock_relay_signal signal =
+			await(h, min_u64(h->until_ns - h->grace_ns, wake_ns));
 
-		if (number != 0 && number != SIGCHLD)
-			lock_job_signal(job, number);
+		if (signal.number == SIGKILL)
+			return RELAY_KILLED;
+		if (signal.number != 0)
+			lock_job_forward(job, signal);
 	}
-	return true;
+	return JOB_ENDED;
 }
 
-/* If a process cannot be killed, the watchdog ends this one without releasing the lock. */
-static void stop(struct holder *h, struct lock_job *job, uint64_t until_ns)
+/* If a process cannot be killed, the lock is kept until the watchdog ends this process. */
+static void stop(struct holder *h, struct lock_job *job, uint64_t grace_ns)
 {
-	uint64_t kill_ns = min_u64(until_ns, lock_job_now_ns() + h->grace_ns);
+	uint64_t kill_ns = min_u64(h->until_ns, lock_job_now_ns() + grace_ns);
+	uint64_t pause_ns = NS_PER_MS;
 
-	lock_job_signal(job, SIGTERM);
-	lock_job_signal(job, SIGCONT);
+	if (grace_ns != 0)
+		lock_job_terminate();
 	while (!lock_job_reap(job)) {
+		extend(h, job);
 		if (lock_job_now_ns() >= kill_ns) {
-			lock_job_signal(job, SIGKILL);
-			kill_ns = CAIRN_NEVER;
+			lock_job_kill(job);
+			kill_ns = lock_job_now_ns() + pause_ns;
+			pause_ns = min_u64(2 * pause_ns, h->ttl_ns / WATCHDOG_SHARE);
 		}
 		await(h, kill_ns);
 	}
 }
 
-static int start(struct holder *h, const struct cairn_leader *self, struct lock_job *job,
-		 uint64_t until_ns)
+static int start(struct holder *h, const struct cairn_leader *self, struct lock_job *job)
 {
-	static const int more[] = { SIGCHLD, SIGUSR1, SIGUSR2, SIGWINCH, SIGTSTP, SIGTTOU };
 	char token[48], lease[48], name[32 + CAIRN_LOCK_NAME_BYTES_MAX];
-	const struct lock_job_command command = { (char *const *)h->argv,
-						  (char *const[]) { token, lease, name, NULL },
-						  &h->original_mask };
 	int rc;
 
 	snprintf(token, sizeof(token), "CAIRN_LOCK_TOKEN=%" PRIu64, self->token);
 	snprintf(lease, sizeof(lease), "CAIRN_LOCK_LEASE=" LEASE_ID_FORMAT, self->lease);
 	snprintf(name, sizeof(name), "CAIRN_LOCK_NAME=%.*s", (int)h->name.bytes,
 		 (const char *)h->name.data);
-	(void)signal(SIGCHLD, SIG_DFL);
-	rc = catch_signals(h, more, ARRAY_LEN(more));
-	if (rc)
-		return rc;
-	rc = lock_job_start(job, &command, until_ns + watchdog_margin(h));
+	h->until_ns = held_until(h);
+	if (!cairn_lock_held(h->lock))
+		return fail_lost(h);
+	rc = lock_job_start(job, &h->relay, (char *const[]) { token, lease, name, NULL },
+			    h->until_ns + h->ttl_ns / WATCHDOG_SHARE);
 	if (rc == 0)
 		return CTL_EXIT_OK;
 	return output_fail(rc == -ENOENT ? EXIT_NO_SUCH_COMMAND : EXIT_CANNOT_EXECUTE, "CAIRN-0455",
 			   "name a program and its arguments; for a shell command, use sh -c '...'",
-			   "cannot run '%s': %s", h->argv[0], strerror(-rc));
+			   "cannot run '%s': %s", h->call->program[0], strerror(-rc));
+}
+
+static void hold_until(struct holder *h, uint64_t end_ns)
+{
+	while (!h->is_interrupted && lock_job_now_ns() < end_ns) {
+		if (!cairn_lock_held(h->lock)) {
+			output_note(
+				"warning: the lock '%s' was lost after the command had ended, "
+				"but before the end of --min-hold",
+				kv_text_show(h->name));
+			return;
+		}
+		int number = await(h, end_ns).number;
+
+		if (is_stopping(number))
+			lock_relay_stop(&h->relay, number);
+	}
 }
 
 static int run_command(struct holder *h, const struct cairn_leader *self)
 {
-	uint64_t until_ns = held_until(h);
-	struct lock_job job;
-	int rc = cairn_lock_held(h->lock) ? start(h, self, &job, until_ns) : fail_lost(h);
+	uint64_t start_ns = lock_job_now_ns();
+	struct lock_job job = { 0 };
+	int rc = start(h, self, &job);
 
 	if (rc)
 		return rc;
-	bool completed = supervise(h, &job, &until_ns);
+	enum outcome outcome = supervise(h, &job);
 
-	if (!completed)
-		stop(h, &job, until_ns);
+	if (outcome != JOB_ENDED)
+		stop(h, &job, outcome == LOCK_LOST ? h->grace_ns : 0);
 	lock_job_close(&job);
-	if (!completed)
-		return fail_lost(h);
+	if (job.killed[0])
+		output_note("%ssent SIGKILL to %s",
+			    outcome == RELAY_KILLED ? "cairnctl was killed; " : "", job.killed);
+	if (outcome != JOB_ENDED)
+		return outcome == LOCK_LOST ? fail_lost(h) : CTL_EXIT_FAILED;
+	hold_until(h, start_ns + h->min_hold_ns);
 	if (WIFEXITED(job.status))
 		return WEXITSTATUS(job.status);
 	/* A shell leaves its loop after Ctrl-C only if its child has died from the signal. */
@@ -284,7 +435,7 @@ static int use_lock(struct holder *h)
 	memcpy(self.value, h->value.data, h->value.bytes);
 	if (cairn_session_lease(h->target.session, 0, &self.lease) != CAIRN_OK)
 		return fail_lost(h);
-	return h->argv[0] ? run_command(h, &self) : hold(h, &self);
+	return h->call->program ? run_command(h, &self) : hold(h, &self);
 }
 
 static int read_options(struct holder *h)
@@ -301,38 +452,43 @@ static int read_options(struct holder *h)
 	if (!rc)
 		rc = args_duration(h->call, "wait", (struct ctl_range) { 0, CAIRN_TIME_MAX },
 				   &h->wait_ns);
+	if (!rc)
+		rc = args_duration(h->call, "min-hold", (struct ctl_range) { 0, CAIRN_TIME_MAX },
+				   &h->min_hold_ns);
+	h->leave_running = args_option(h->call, "leave-running") != NULL;
+	if (!rc && !h->call->program && (h->min_hold_ns != 0 || h->leave_running))
+		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0705",
+				 "add a command, or remove the option", "--%s needs a command",
+				 h->leave_running ? "leave-running" : "min-hold");
 	h->grace_ns = h->ttl_ns / 10;
 	return rc ? rc
 		  : args_duration(h->call, "grace", (struct ctl_range) { 0, h->ttl_ns / 5 * 2 },
 				  &h->grace_ns);
 }
 
-/* The command starts at argument number `first`. */
-static int run(const struct ctl_call *call, const char *value, unsigned first)
+static int run(const struct ctl_call *call, const char *value)
 {
-	static const int endings[] = { SIGINT, SIGTERM, SIGHUP, SIGQUIT };
 	struct holder h = { .call = call,
 			    .value = cairn_text(value),
 			    .ttl_ns = CAIRN_SESSION_TTL_NS,
 			    .wait_ns = CAIRN_NEVER,
-			    .signals = -1 };
+			    .relay = { .fd = -1 } };
 	int rc = read_options(&h);
 
-	for (unsigned i = first; i < call->argument_count; i++)
-		h.argv[i - first] = call->argument[i];
-	sigemptyset(&h.blocked);
-	sigprocmask(SIG_BLOCK, NULL, &h.original_mask);
+	if (rc)
+		return rc;
+	h.name.data = memcpy(h.name_copy, h.name.data, h.name.bytes);
+	if (call->program)
+		rc = start_relay(&h);
 	if (!rc)
-		rc = catch_signals(&h, endings, ARRAY_LEN(endings));
+		rc = catch_signals(&h);
 	if (!rc)
 		rc = acquire(&h);
 	if (!rc)
 		rc = use_lock(&h);
 	release(&h);
-	if (h.fatal_signal != 0) {
-		sigprocmask(SIG_SETMASK, &h.original_mask, NULL);
-		(void)raise(h.fatal_signal);
-	}
+	if (h.fatal_signal != 0)
+		die_by(&h, h.fatal_signal);
 	return rc;
 }
 
@@ -342,10 +498,12 @@ int kv_lock(const struct ctl_call *call)
 
 	gethostname(host, sizeof(host) - 1);
 	snprintf(value, sizeof(value), "%s:%d", host, (int)getpid());
-	return run(call, value, 1);
+	if (!call->program && strcmp(call->argument[0], "list") == 0)
+		output_note("acquiring the lock named 'list'; to list locks, run cairnctl locks");
+	return run(call, value);
 }
 
 int kv_lock_campaign(const struct ctl_call *call)
 {
-	return run(call, call->argument[1], 2);
+	return run(call, call->argument[1]);
 }

@@ -28,144 +28,133 @@ void lock_job_extend(struct lock_job *job, uint64_t deadline_ns)
 	must(timer_settime(job->watchdog, TIMER_ABSTIME, &at, NULL) == 0);
 }
 
-/*
- * When one end of a pipe is closed, the kernel signals the owner of the other end. Both ends are
- * armed because a dying process closes them in no defined order. Unlike PR_SET_PDEATHSIG, this
- * reaches a whole process group, and unlike a helper process, it cannot be killed first.
- */
-static bool arm_tether(const struct lock_job *job)
+static _Noreturn void become_command(const struct lock_relay *relay, char *const *variables,
+				     int report)
 {
-	for (size_t i = 0; i < ARRAY_LEN(job->tether); i++)
-		if (fcntl(job->tether[i], F_SETOWN, -getpid()) < 0 ||
-		    fcntl(job->tether[i], F_SETSIG, SIGKILL) < 0 ||
-		    fcntl(job->tether[i], F_SETFL, O_ASYNC) < 0)
-			return false;
-	return true;
-}
+	/* This is the last defence if the keeper and the relay are killed together. */
+	bool ready = prctl(PR_SET_PDEATHSIG, SIGKILL) == 0;
 
-/* The child shares the tether until it executes the command, so no moment is unprotected. */
-static _Noreturn void become_command(const struct lock_job *job,
-				     const struct lock_job_command *command, int report)
-{
-	bool ready = setpgid(0, 0) == 0 && arm_tether(job);
-
-	for (char *const *variable = command->variables; *variable; variable++)
-		ready = ready && putenv(*variable) == 0;
-	if (ready && sigprocmask(SIG_SETMASK, command->mask, NULL) == 0)
-		execvp(command->argv[0], command->argv);
+	for (; *variables; variables++)
+		ready = ready && putenv(*variables) == 0;
+	if (ready && sigaction(SIGCHLD, &relay->original_sigchld, NULL) == 0 &&
+	    sigprocmask(SIG_SETMASK, &relay->original_mask, NULL) == 0)
+		execvp(relay->arguments[0], relay->arguments);
 	int error = errno;
 
 	_exit(write(report, &error, sizeof(error)) < 0 ? 126 : 127);
 }
 
-static int spawn(struct lock_job *job, const struct lock_job_command *command)
+static int spawn(struct lock_job *job, char *const *variables)
 {
 	int report[2], error = 0;
 
 	if (pipe2(report, O_CLOEXEC) < 0)
 		return -errno;
-	job->group = fork();
-	if (job->group == 0)
-		become_command(job, command, report[1]);
-	if (job->group < 0)
+	job->first = fork();
+	if (job->first == 0)
+		become_command(job->relay, variables, report[1]);
+	if (job->first < 0)
 		error = errno;
 	close(report[1]);
 	if (read(report[0], &error, sizeof(error)) > 0)
-		waitpid(job->group, NULL, 0);
+		waitpid(job->first, NULL, 0);
 	close(report[0]);
 	return -error;
 }
 
-int lock_job_start(struct lock_job *job, const struct lock_job_command *command,
+int lock_job_start(struct lock_job *job, const struct lock_relay *relay, char *const *variables,
 		   uint64_t deadline_ns)
 {
 	struct sigevent fatal = { .sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL };
 	int rc;
 
-	*job = (struct lock_job) { .terminal = -1 };
-	/* As a subreaper, this process can wait for the command's orphaned descendants. */
+	*job = (struct lock_job) { .relay = relay };
 	if (prctl(PR_SET_CHILD_SUBREAPER, 1) < 0 ||
 	    timer_create(CLOCK_BOOTTIME, &fatal, &job->watchdog) < 0)
 		return -errno;
-	if (pipe2(job->tether, O_CLOEXEC) < 0) {
-		rc = -errno;
-		timer_delete(job->watchdog);
-		return rc;
-	}
 	lock_job_extend(job, deadline_ns);
-	rc = spawn(job, command);
+	rc = spawn(job, variables);
 	if (rc)
 		lock_job_close(job);
 	else
-		job->terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
+		lock_relay_detach(relay);
 	return rc;
 }
 
-void lock_job_signal(const struct lock_job *job, int number)
+static void forward_to(const struct lock_job *job, pid_t pid, struct lock_relay_signal signal)
 {
-	kill(-job->group, number);
+	if (!signal.for_group || getpgid(pid) != job->relay->group)
+		kill(pid, signal.number);
 }
 
-static bool pass_terminal(const struct lock_job *job, pid_t from, pid_t to)
+void lock_job_forward(const struct lock_job *job, struct lock_relay_signal signal)
 {
-	return job->terminal >= 0 && tcgetpgrp(job->terminal) == from &&
-	       tcsetpgrp(job->terminal, to) == 0;
-}
+	struct process_tree tree;
 
-/*
- * Stops like any other job, so that the shell regains control, and returns true after SIGCONT.
- * Returns false immediately in an orphaned process group, which job control cannot stop.
- */
-static bool suspend(pid_t target, int number)
-{
-	sigset_t set, old;
-
-	sigfillset(&set);
-	sigdelset(&set, number);
-	sigprocmask(SIG_SETMASK, &set, &old);
-	kill(target, number);
-	sigpending(&set);
-	sigprocmask(SIG_SETMASK, &old, NULL);
-	return sigismember(&set, SIGCONT);
-}
-
-static void on_stop(const struct lock_job *job, int number)
-{
-	if (number == SIGSTOP)
+	if (!job->exited) {
+		forward_to(job, job->first, signal);
 		return;
-	if (number == SIGTSTP)
-		suspend(pass_terminal(job, job->group, getpgrp()) ? 0 : getpid(), number);
-	else if (!pass_terminal(job, getpgrp(), job->group) && !suspend(0, number))
-		lock_job_signal(job, SIGHUP); /* it can never get the terminal */
-	lock_job_signal(job, SIGCONT);
+	}
+	tree = process_tree_find(0);
+	for (size_t i = 0; i < tree.count; i++)
+		if (tree.entries[i].parent == getpid())
+			forward_to(job, tree.entries[i].pid, signal);
+	process_tree_free(&tree);
+}
+
+void lock_job_terminate(void)
+{
+	struct process_tree tree = process_tree_find(0);
+
+	process_tree_signal(&tree, SIGTERM);
+	process_tree_signal(&tree, SIGCONT);
+	process_tree_free(&tree);
+}
+
+void lock_job_kill(struct lock_job *job)
+{
+	struct process_tree tree = process_tree_find(0);
+
+	process_tree_signal(&tree, SIGKILL);
+	if (!job->killed[0])
+		process_tree_describe(&tree, job->killed);
+	process_tree_free(&tree);
+}
+
+/* A shell regains control only when its own child, the relay, stops. */
+static void imitate(struct lock_job *job, pid_t pid, int status)
+{
+	if (WIFSTOPPED(status) && (pid == job->first || job->exited)) {
+		job->stopped = pid;
+		lock_relay_stop(job->relay, WSTOPSIG(status));
+	} else if (pid == job->stopped) {
+		job->stopped = 0;
+		lock_relay_continue(job->relay);
+	}
 }
 
 bool lock_job_reap(struct lock_job *job)
 {
-	siginfo_t info;
 	int status;
+	pid_t pid;
 
-	for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
-		if (pid != job->group)
-			continue;
-		if (WIFSTOPPED(status)) {
-			on_stop(job, WSTOPSIG(status));
-			continue;
+	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED | WCONTINUED | __WALL)) > 0) {
+		imitate(job, pid, status);
+		if (!job->exited && pid == job->first &&
+		    (WIFEXITED(status) || WIFSIGNALED(status))) {
+			job->exited = true;
+			job->status = status;
 		}
-		job->exited = true;
-		job->status = status;
-		lock_job_signal(job, SIGKILL);
 	}
-	return job->exited &&
-	       waitid(P_PGID, (id_t)job->group, &info, WEXITED | WNOHANG | WNOWAIT) < 0;
+	return pid < 0;
+}
+
+bool lock_job_is_unattended(const struct lock_job *job)
+{
+	return job->stopped == 0 && lock_relay_is_stopped(job->relay);
 }
 
 void lock_job_close(struct lock_job *job)
 {
-	close(job->tether[0]);
-	close(job->tether[1]);
 	timer_delete(job->watchdog);
-	pass_terminal(job, job->group, getpgrp());
-	if (job->terminal >= 0)
-		close(job->terminal);
 }

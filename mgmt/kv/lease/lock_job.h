@@ -1,58 +1,60 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Runs the command of `cairnctl lock` in its own process group. The kernel kills that group when
- * cairnctl dies, and kills cairnctl when it misses a deadline. The command therefore cannot outlive
- * its lock, even if cairnctl is stopped or killed with SIGKILL.
- *
- * The command gets the terminal when it first needs it. If job control stops the command, cairnctl
- * stops too. A process can have only one job.
+ * Runs the command of `cairnctl lock`, in the keeper (lock_relay.h). The job consists of the
+ * command's first process and all its descendants. The kernel kills the keeper when it misses a
+ * deadline, and the relay then kills the job. A process can have only one job.
  */
 #ifndef CAIRN_MGMT_KV_LEASE_LOCK_JOB_H
 #define CAIRN_MGMT_KV_LEASE_LOCK_JOB_H
 
-#include <signal.h>
-#include <stdbool.h>
-#include <stdint.h>
 #include <time.h>
 
-struct lock_job {
-	pid_t group;
-	int tether[2]; /* a pipe whose closing kills the group */
-	int terminal;  /* the controlling terminal, or -1 */
-	timer_t watchdog;
-	bool exited; /* the command's first process has ended */
-	int status;  /* its wait status */
-};
+#include "mgmt/kv/lease/lock_relay.h"
+#include "mgmt/kv/lease/process_tree.h"
 
-struct lock_job_command {
-	char *const *argv;	/* the program is searched for in PATH */
-	char *const *variables; /* NAME=VALUE, added to the environment; ends with NULL */
-	const sigset_t *mask;
+struct lock_job {
+	const struct lock_relay *relay;
+	pid_t first;
+	pid_t stopped; /* the process whose stop the relay has imitated, or 0 */
+	timer_t watchdog;
+	bool exited; /* the first process has ended */
+	int status;  /* its wait status */
+
+	/* The processes that lock_job_kill found first, or an empty string. */
+	char killed[PROCESS_TREE_TEXT_BYTES];
 };
 
 /*
- * The caller must have blocked SIGCHLD and SIGTTOU, and must not ignore SIGCHLD. `deadline_ns` is
- * as for lock_job_extend. Returns 0 or a negative errno.
+ * Starts relay->arguments, whose program is searched for in PATH, and calls lock_relay_detach.
+ * `variables` has the form NAME=VALUE, ends with NULL, and is added to the environment.
+ * `deadline_ns` is as for lock_job_extend. Returns 0 or a negative errno.
  */
-int lock_job_start(struct lock_job *job, const struct lock_job_command *command,
+int lock_job_start(struct lock_job *job, const struct lock_relay *relay, char *const *variables,
 		   uint64_t deadline_ns);
 
 /* Reads the clock of the deadlines, which also runs while the machine is suspended. */
 uint64_t lock_job_now_ns(void);
 
-/* Sets the time at which the kernel kills this process and the job. */
+/* Sets the time at which the kernel kills this process. */
 void lock_job_extend(struct lock_job *job, uint64_t deadline_ns);
 
-/* Sends a signal to all processes of the job. */
-void lock_job_signal(const struct lock_job *job, int number);
-
 /*
- * Call this after SIGCHLD. When the first process has ended, it kills the remaining ones. Returns
- * true once all have ended.
+ * Passes a signal to the first process or, once that has ended, to the orphans that it has left. A
+ * process that has already received it through its group is skipped.
  */
+void lock_job_forward(const struct lock_job *job, struct lock_relay_signal signal);
+
+/* Send SIGTERM and SIGKILL to all processes. Repeat the latter, because it can miss a new one. */
+void lock_job_terminate(void);
+void lock_job_kill(struct lock_job *job);
+
+/* Call this after SIGCHLD. Returns true once all processes have ended. */
 bool lock_job_reap(struct lock_job *job);
 
-/* Kills any remaining process, cancels the deadline and takes the terminal back. */
+/* Returns whether the relay is stopped although the job is not, as after a SIGSTOP for cairnctl. */
+bool lock_job_is_unattended(const struct lock_job *job);
+
+/* Cancels the deadline. */
 void lock_job_close(struct lock_job *job);
 
 #endif

@@ -15,12 +15,13 @@ import time
 from harness.lab import Lab, expect, main, note, until
 
 TTL_SECS = 3
-# The writer is a grandchild of cairnctl and survives SIGTERM, so only SIGKILL of the whole process
-# group stops it.
+# The writer is a grandchild of cairnctl and survives SIGTERM, so only SIGKILL of all descendants
+# stops it. It is known by the PID of cairnctl, which is the parent of the command's parent.
 COMMAND = """
-trap : TERM; trap 'exit 0' USR2
-(trap 'echo lost $PPID $CAIRN_LOCK_TOKEN' TERM
- while :; do echo write $PPID $CAIRN_LOCK_TOKEN; sleep 0.02; done) 2> /dev/null &
+trap : TERM; trap 'kill -KILL $!; exit 0' USR2
+read -r _ _ _ holder _ < /proc/$PPID/stat
+(trap 'echo lost $holder $CAIRN_LOCK_TOKEN' TERM
+ while :; do echo write $holder $CAIRN_LOCK_TOKEN; sleep 0.02; done) 2> /dev/null &
 while :; do wait; done
 """
 
@@ -148,7 +149,7 @@ class Contest:
 
     def learns(self, holder):
         """Resource.receive checks that the notice precedes the successor."""
-        until(lambda: holder.pid in self.resource.lost or holder.poll() == -signal.SIGKILL, 60,
+        until(lambda: holder.pid in self.resource.lost or holder.poll() == 7, 60,
               "the holder learns of its loss")
 
 
@@ -167,7 +168,7 @@ def pause_holder(contest, holder):
     if holder.shell:
         holder.send_signal(signal.SIGSTOP)
         contest.successor(holder)
-        expect(holder.poll() == -signal.SIGKILL, "the paused cairnctl has survived its lock")
+        expect(holder.wait(60) == 7, "the paused cairnctl has not reported its loss")
         return
     contest.resource.paused.add(holder.pid)
     holder.send_signal(signal.SIGUSR1)

@@ -8,12 +8,22 @@ import select
 import signal
 import socket
 import subprocess
+import sys
 import time
 from pathlib import Path
 
 from harness.lab import Lab, expect, main, note, until
 
 UNKNOWN_LEASE = "00000000000000ff"
+SHELL = "lock", "job", "--ttl", "1m", "--", "sh", "-c"
+# Prints its PID, and then the name of each signal that it receives.
+SIGNAL_PRINTER = """
+import os, signal
+signal.pthread_sigmask(signal.SIG_BLOCK, wanted := {signal.SIGINT, signal.SIGUSR1, signal.SIGTERM})
+print(os.getpid(), flush=True)
+while (number := signal.sigwait(wanted)) != signal.SIGTERM:
+    print(number.name, flush=True)
+"""
 
 
 class LeaseLab(Lab):
@@ -33,16 +43,16 @@ class LeaseLab(Lab):
         self.out("client", "add", name, *rules, "--out", self.path(name))
         return {"env": {"CAIRN_KEY": self.path(name)}}
 
-    def background(self, *args):
+    def background(self, *args, **more):
         """Returns the process. Its lines() are the complete lines of its output so far."""
         path = Path(self.path(f"output{len(self.children)}"))
         with path.open("w") as out:
-            process = self.spawn(*args, stdout=out)
+            process = self.spawn(*args, stdout=out, **more)
         process.lines = lambda: path.read_text().split("\n")[:-1]
         return process
 
-    def started(self, *args):
-        process = self.background(*args)
+    def started(self, *args, **more):
+        process = self.background(*args, **more)
         until(process.lines, 60, f"the first line of {args}")
         return process
 
@@ -56,11 +66,15 @@ class LeaseLab(Lab):
             "locks"] for lease in self.out("lease", "list").split()), 60, f"{count} lock requests")
 
 
-def is_running(pid):
+def state_of(pid):
     try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
     except OSError:
-        return False
+        return "Z"
+
+
+def is_running(pid):
+    return state_of(pid) != "Z"
 
 
 def lease_commands(lab):
@@ -87,11 +101,37 @@ def lease_commands(lab):
     expect(lab.keys() == ["b", "e"], "a write with an ended lease has taken effect")
 
 
+def listing(lab, leader):
+    def rows(*prefix):
+        return [line.split("\t") for line in lab.out("locks", "-H", *prefix).splitlines()]
+
+    others = [lab.started("elect", "campaign", "a\n", "", "--ttl", "1m")]
+    for value in "left", "second":
+        others.append(lab.background("elect", "campaign", "job", value, "--ttl", "1m"))
+        until(lambda: rows()[-1][4] == value, 60, "the waiter is listed")
+    expect([(r[0], r[1], r[4]) for r in rows()] == [
+        ("a\\n", "holder", "-"), ("job", "holder", "first"), ("job", "waiter", "left"),
+        ("job", "waiter", "second")], rows())
+    others[1].terminate()
+    others[1].wait(60)
+    lock, = json.loads(lab.out("locks", "j", "-o", "json"))["locks"]
+    expect((lock["name"], lock["holder"]["token"], [w["value"] for w in lock["waiters"]]) ==
+           ("job", leader.lines()[0], ["second"]) and rows("x") == [], lock)
+    for other in others:
+        other.terminate()
+        other.wait(60)
+
+
 def lock_commands(lab):
     script = 'echo "$CAIRN_LOCK_NAME $CAIRN_LOCK_TOKEN $(cat)"; exit 42'
     name, token, text = lab.ctl("lock", "job", "--ttl", "1m", "--", "sh", "-c", script, data="in",
                                 code=42).out.split()
     expect((name, text) == ("job", "in"), "the command's environment and input")
+    words = ["-n", "0", "--ttl", "x", "--", "-o", "json", "--help", *map(str, range(1500))]
+    for start in ["lock", "job", "-w", "1m"], ["elect", "campaign", "job", "v", "--"]:
+        expect(lab.out(*start, "echo", "", *words).split() == words, "the command's arguments")
+    lab.out(*SHELL, f"(sleep 0.1; setsid touch {lab.path('late')}) > /dev/null 2>&1 &")
+    expect(os.path.exists(lab.path("late")), "cairnctl has not waited for a descendant")
     lab.error("CAIRN-0455", 127, "lock", "job", "--", lab.path("missing"))
     lab.error("CAIRN-0456", 3, "elect", "show", "job")
     observer = lab.started("elect", "show", "job", "--follow")
@@ -104,6 +144,7 @@ def lock_commands(lab):
         lab.ctl("lock", "job", "--wait", wait, "--", "touch", lab.path("ran"))
     lab.error("CAIRN-0453", 5, "lock", "job", "--wait", "0s")
     expect(not os.path.exists(lab.path("ran")), "a command has run without the lock")
+    listing(lab, leader)
     leader.terminate()
     expect(leader.wait(60) == 0, "the leader resigns")
     until(lambda: observer.lines()[-1] == "none", 60, "the observer sees the resignation")
@@ -118,7 +159,8 @@ def bad_input(lab):
     lab.error("CAIRN-0424", 2, "kv", "put", "a", 1, "--lease", UNKNOWN_LEASE, "--ttl", "1s")
     lab.error("only one lease", 2, "kv", "txn", "-",
               data=f"attach a {UNKNOWN_LEASE}\nattach b {'1' * 16}")
-    for args in [""], ["n" * 449], ["n", "--ttl", "10ms"], ["n", "--grace", "5s"]:
+    for args in ([], [""], ["n" * 449], ["n", "--ttl", "10ms"], ["n", "--grace", "5s"],
+                 ["n", "--min-hold", "1s"]):
         lab.ctl("lock", *args, code=2)
     lab.error("CAIRN-0406", 2, "elect", "campaign", "n", "v" * 513)
 
@@ -130,34 +172,98 @@ def commands(lab):
     bad_input(lab)
 
 
+def signals(lab):
+    """Each signal reaches the command once, and its children only if it was sent to the group."""
+    lab.start("--nodes", 1)
+    lab.ctl(*SHELL, "kill -KILL $$", code=137)
+    lab.ctl(*SHELL, "trap 'kill $!; exit 9' HUP; sleep 600 & kill -HUP $PPID; wait", code=9)
+    state = "grep", "-E", "^Sig(Blk|Ign)", "/proc/self/status"
+    ignoring = "env", "--ignore-signal=HUP,CHLD", "--block-signal=USR2"
+    plain, locked = (subprocess.check_output([*ignoring, *wrapper, *state], env=lab.env)
+                     for wrapper in ([], [lab.ctl_path, "lock", "job"]))
+    expect(plain == locked, f"the command's signal state is {locked}, not {plain}")
+    holder = lab.background(*SHELL, '"$0" -c "$1" & exec "$0" -c "$1"', sys.executable,
+                            SIGNAL_PRINTER, start_new_session=True)
+    until(lambda: len(holder.lines()) == 2, 60, "both processes start")
+    pids = holder.lines()
+    os.killpg(holder.pid, signal.SIGINT)
+    holder.send_signal(signal.SIGUSR1)
+    until(lambda: len(holder.lines()) >= 5, 60, "the signals arrive")
+    holder.terminate()
+    until(lambda: sum(map(is_running, pids)) == 1, 60, "SIGTERM ends only the first process")
+    lab.error("CAIRN-0453", 5, "lock", "job", "--wait", "0s")
+    holder.terminate()
+    expect(holder.wait(60) == 0 and sorted(holder.lines()[2:]) == ["SIGINT", "SIGINT", "SIGUSR1"],
+           holder.lines())
+
+
+def descendants(lab):
+    """A process in another session ends before the lock passes on, and its death is reported."""
+    def revoke(holder):
+        lab.background("lease", "revoke", holder.lines()[0].split()[2], "--timeout", "60s")
+
+    def kill_keeper(holder):
+        os.kill(int(holder.lines()[0].split()[1]), signal.SIGKILL)
+
+    def stop_all(holder):
+        os.killpg(holder.pid, signal.SIGSTOP)
+        os.kill(int(holder.lines()[0].split()[1]), signal.SIGSTOP)
+
+    lab.start("--nodes", 1)
+    step = "trap '' TERM; echo $$ $0 $CAIRN_LOCK_LEASE; exec sleep 600"
+    for fault, code in ((revoke, 7), (kill_keeper, 7), (stop_all, 7), (subprocess.Popen.kill, -9),
+                        (lambda holder: holder.send_signal(signal.SIGSTOP), 7),
+                        (lambda holder: os.killpg(holder.pid, signal.SIGKILL), -9)):
+        holder = lab.started("lock", "job", "--ttl", "3s", "sh", "-c",
+                             '(setsid sh -c "$0" $PPID &); exec sleep 600', step,
+                             stderr=subprocess.PIPE, text=True, start_new_session=True)
+        pid = holder.lines()[0].split()[0]
+        fault(holder)
+        lab.out("lock", "job", "sh", "-c", f"! grep -s '^State:.[^Z]' /proc/{pid}/status")
+        errors = holder.communicate(timeout=60)[1]
+        expect(holder.returncode == code and "SIGKILL" in errors and f"({pid})" in errors,
+               f"{fault}: exit {holder.returncode}, {errors}")
+    pid = int(lab.out("lock", "job", "--leave-running", "sh", "-c",
+                      "sleep 600 > /dev/null 2>&1 & echo $!"))
+    lab.out("lock", "job", "--wait", "0s", "true")
+    expect(is_running(pid), "--leave-running has not left the process running")
+    os.kill(pid, signal.SIGKILL)
+
+
+def minimum_hold(lab):
+    lab.start("--nodes", 1)
+    start = time.monotonic()
+    lab.ctl("lock", "job", "--min-hold", "1s", "sh", "-c", "exit 3", code=3)
+    expect(time.monotonic() - start >= 1, "the lock was released early")
+    holder = lab.started("lock", "job", "--min-hold", "1h", "sh", "-c", "echo $$; exit 4")
+    until(lambda: not is_running(holder.lines()[0]), 60, "the command ends")
+    lab.error("CAIRN-0453", 5, "lock", "job", "--wait", "0s", "true")
+    holder.terminate()
+    expect(holder.wait(60) == 4, "a signal does not end the hold with the command's exit code")
+    lab.out("lock", "job", "--wait", "0s", "true")
+
+
 def processes(lab):
-    """Signals reach the command, and none of its processes outlives the lock or cairnctl."""
+    """Commands run in the order of their requests, but a stopped waiter loses its place."""
     lab.start()
-    lock = "lock", "job", "--ttl", "1m", "--", "sh", "-c"
-    expect(not is_running(int(lab.out(*lock, "sleep 600 & echo $!"))), "a process remains")
-    lab.ctl(*lock, "kill -KILL $$", code=137)
-    for name in "TERM", "HUP", "USR1":
-        holder = lab.started(*lock, f"trap 'exit 9' {name}; sleep 600 & echo; wait")
-        holder.send_signal(getattr(signal, "SIG" + name))
-        expect(holder.wait(60) == 9, f"SIG{name} has not reached the command")
     holder, waiters = lab.started("lock", "job", "--ttl", "1m"), []
     for number in range(5):
-        waiters.append(lab.background(*lock, f"echo {number} >> {lab.path('order')}"))
+        waiters.append(lab.background(*SHELL, f"echo {number} >> {lab.path('order')}"))
         lab.await_requests(number + 2)
     waiters[2].terminate()
     expect(waiters[2].wait(60) == -signal.SIGTERM, "a waiter has ignored SIGTERM")
     lab.error("CAIRN-0453", 5, "lock", "job", "--wait", "2s")
+    waiters[0].send_signal(signal.SIGSTOP)
     holder.terminate()
+    waiters[4].wait(60)
+    waiters[0].send_signal(signal.SIGCONT)
     expect([w.wait(60) for w in waiters].count(0) == 4, "the waiters' exit codes")
-    expect(Path(lab.path("order")).read_text().split() == list("0134"), "the waiters' order")
+    expect(Path(lab.path("order")).read_text().split() == list("1340"), "the waiters' order")
     expect(lab.out("lease", "list") == "", "a lease remains")
     holder = lab.started("lock", "job", "--ttl", "3s", "--", "sh", "-c", """
         trap 'echo stopping; exit' TERM; sleep 600 & echo $CAIRN_LOCK_LEASE; wait""")
     lab.out("lease", "revoke", holder.lines()[0], "--timeout", "60s")
     expect(holder.wait(60) == 7 and holder.lines()[1:] == ["stopping"], "a revoked holder")
-    holder = lab.started(*lock, "sleep 600 & echo $$ $!; wait")
-    holder.kill()
-    until(lambda: not any(map(is_running, holder.lines()[0].split())), 20, "the command dies")
     lab.ctl("lab", "kill", "all", code=0)
     lab.error("CAIRN-0405", 6, "lock", "job", "--timeout", "300ms", "--", "true")
     lab.error("CAIRN-0405", 6, "elect", "show", "job", "--timeout", "300ms", "--follow")
@@ -184,6 +290,14 @@ def terminal(lab):
         converse("fg\n2a\n", "2b")
         converse("\x03", "prompt>")
         converse("echo code $?\n", "code 130")
+        # Another member of the pipeline reads the terminal while the command runs.
+        converse(f"{lock} sh -c 'read l < /dev/tty; echo x$l; exec yes' | "
+                 "(head -1; read l < /dev/tty; echo y$l) \n1\n2\n", "y2")
+        converse(f"{lab.ctl_path} lock job --ttl 3s sed -u s/a/b/\n3a\n", "3b")
+        converse("\x1a", "Stopped")
+        lab.error("CAIRN-0453", 5, "lock", "job", "--wait", "4s")  # a suspended job keeps the lock
+        converse("fg\n4a\n", "4b")
+        converse("\x04echo code $?\n", "code 0")
         converse(f"{lock} sh -c 'echo $((6 * 7))up; exec sleep 600'\n", "42up")
         converse("\x1a", "Stopped")
         converse("kill %%; fg\n", "prompt>")
@@ -342,6 +456,10 @@ def permissions(lab):
     for who in other, viewer:
         lab.error("CAIRN-0407", 4, "lock", "shop/leader", "--", "true", **who)
     lab.error("CAIRN-0407", 4, "elect", "show", "shop/leader", **other)
+    lab.error("CAIRN-0407", 4, "locks", **viewer)
+    listed = lab.out("lock", "shop/job", "env", "CAIRN_KEY=" + lab.path("viewer"), lab.ctl_path,
+                     "locks", "-H", "shop/", **shop)
+    expect(listed.startswith("shop/job\tholder"), f"a reader lists its prefix: {listed}")
     lab.out("lease", "revoke", lease, **shop)
     lab.out("kv", "put", "shop/b", 1, "--lease", lab.out("lease", "grant", "3s", **shop), **shop)
     lab.out("client", "remove", "shop")
@@ -398,8 +516,8 @@ def many_keys(lab):
     until(lambda: existing() == 0, 60, "the lease expires")
 
 
-PARTS = (commands, processes, terminal, outage, quiet_renewals, backup, live_restore, gateway,
-         permissions, limited_credentials, full_store, many_keys)
+PARTS = (commands, signals, descendants, minimum_hold, processes, terminal, outage, quiet_renewals,
+         backup, live_restore, gateway, permissions, limited_credentials, full_store, many_keys)
 
 
 def test(build, args):

@@ -19,7 +19,7 @@ from remote import Remote, play_parts
 VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
                     for role, name in (("viewer", "vera"), ("operator", "otto@laptop")))
 # A new command belongs into one of the three, or is not for other machines.
-LOOK = {"lease show", "lease list", "elect show", "log list", "log info", "log tail",
+LOOK = {"lease show", "lease list", "locks", "elect show", "log list", "log info", "log tail",
         "hosted list", "hosted status",
         "cluster info", "member list", "leader show", "events", "status", "health", "latency",
         "top", "trace", "metrics", "support", "api", "nic status",
@@ -109,7 +109,7 @@ def table(lab):
             refused(raw(lab, VIEWER, path, "/tmp/x"), "CAIRN-0904", 2)
         elif path in ("keys status", "client list"):
             refused(raw(lab, VIEWER, *words, "--file", lab.path("keys")), "CAIRN-0905", 4)
-        elif path.startswith(("lease ", "elect ", "log ", "hosted ")):  # no real node responds
+        elif path.startswith(("lease ", "locks", "elect ", "log ", "hosted ")):  # no node responds
             briefly = ["--timeout", "1ms"] * any(o["name"] == "timeout" for o in c["options"])
             expect(b"CAIRN-090" not in raw(lab, VIEWER, *words, *briefly).err, path)
         elif path == "api":
