@@ -141,6 +141,7 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 		&w->log, &w->base, wal_init(wal_mem, &config->wal, disk, sb),
 		store_init(config->store_memory ? config->store_memory : p, &w->base.config.store));
 	p += own_store_bytes(config);
+	w->tx.store = w->log.store;
 	w->tx.bodies = w->log.bodies;
 	shards_init(&w->shards, &w->tx, &w->log);
 	watchers_init(&w->shards, p);

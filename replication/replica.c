@@ -357,6 +357,11 @@ bool replica_entry_is_txn(const uint8_t *data, uint32_t bytes)
 	return raft_shard_is_txn(data, bytes);
 }
 
+bool replica_entry_is_long(const uint8_t *data, uint32_t bytes)
+{
+	return raft_shard_is_long(data, bytes);
+}
+
 /* ---- deadlines ------------------------------------------------------------------------------- */
 
 int64_t replica_left_ms(struct replica *r, struct value v, uint64_t now_ns)

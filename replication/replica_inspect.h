@@ -102,6 +102,9 @@ uint32_t replica_entry_key(const uint8_t *data, uint32_t bytes, const uint8_t **
 /* Returns whether the data of an entry is a step of a transaction. */
 bool replica_entry_is_txn(const uint8_t *data, uint32_t bytes);
 
+/* Returns whether the data of an entry needs FEATURE_LONG_VALUES. */
+bool replica_entry_is_long(const uint8_t *data, uint32_t bytes);
+
 /*
  * Finds the key and request ID of the client update that a message carries to or from the leader.
  * Returns false if it carries none.

@@ -347,6 +347,17 @@ uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bo
 	return slot_alloc(p, c, number);
 }
 
+uint32_t blob_pool_owner(const struct blob_pool *p, const uint8_t *address)
+{
+	uint64_t offset = (uintptr_t)address - (uintptr_t)p->arena, page = offset >> p->page_shift;
+
+	if (page >= p->page_begun)
+		return BLOB_SHARED;
+	offset -= page << p->page_shift;
+	return *owner_at(p, (uint32_t)page,
+			 (uint32_t)offset / p->classes[p->pages[page].class_index].bytes);
+}
+
 void blob_pool_give(struct blob_pool *p, const uint8_t *blob)
 {
 	uint64_t offset = (uint64_t)(blob - p->arena);

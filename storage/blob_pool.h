@@ -100,6 +100,9 @@ static inline void blob_pool_move(struct blob_pool *p, uint32_t number, uint8_t 
 	__atomic_thread_fence(__ATOMIC_RELEASE);
 }
 
+/* Returns the owner of the slot in use that contains `address`, or BLOB_SHARED outside the pool. */
+uint32_t blob_pool_owner(const struct blob_pool *p, const uint8_t *address);
+
 /* Frees a slot. */
 void blob_pool_give(struct blob_pool *p, const uint8_t *blob);
 

@@ -4,6 +4,7 @@
 
 #include "replication/core/expiry/clocks.h"
 #include "replication/core/crc.h"
+#include "replication/core/edit.h"
 #include "replication/core/transfer/pieces.h"
 
 /* A batch this size or smaller adds at most one block per record; wal_can_append counts on it. */
@@ -174,7 +175,7 @@ static bool update_fields_ok(const uint8_t *p)
 		return false;
 	if (p[22] & FLAG_META
 		    ? !value_meta_ok(p + RECORD_HEAD_BYTES + load_u16(p + 4), load_u16(p + 6))
-		    : load_u16(p + 6) > VALUE_BYTES_MAX)
+		    : load_u16(p + 6) > EDIT_BYTES_MAX)
 		return false;
 	return !(p[22] & ENTRY_TOMBSTONE) || load_u16(p + 6) == 0;
 }

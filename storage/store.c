@@ -149,6 +149,18 @@ void store_allow_readers(struct store *s, uint16_t shard, uint64_t until_ns)
 	__atomic_thread_fence(__ATOMIC_SEQ_CST);
 }
 
+void store_allow_timed_readers(struct store *s, uint16_t shard, const struct clocks_bound *bound,
+			       uint64_t until_ns)
+{
+	struct store_clocks *c = &s->head.clocks[shard];
+
+	__atomic_store_n(&c->sequence, c->sequence + 1, __ATOMIC_RELAXED);
+	__atomic_thread_fence(__ATOMIC_RELEASE);
+	c->until_ns = until_ns;
+	c->bound = *bound;
+	__atomic_store_n(&c->sequence, c->sequence + 1, __ATOMIC_RELEASE);
+}
+
 void store_prefetch(const struct store *s, uint64_t hash)
 {
 	const struct key_bucket *home = key_index_home(&s->index, hash);
@@ -568,6 +580,11 @@ struct entry *store_entry(struct store *s, uint32_t index)
 uint32_t store_index(const struct store *s, const struct entry *e)
 {
 	return (uint32_t)(e - s->entries);
+}
+
+uint32_t store_index_of(const struct store *s, const uint8_t *address)
+{
+	return blob_pool_owner(&s->pool, address);
 }
 
 struct schedule *store_schedule(struct store *s)

@@ -64,6 +64,11 @@ uint64_t store_hash(const struct store *s, const uint8_t *key, uint32_t key_byte
  */
 void store_allow_readers(struct store *s, uint16_t shard, uint64_t until_ns);
 
+/* Lets them read, until this time, the shard's keys that expire after `bound`. */
+struct clocks_bound;
+void store_allow_timed_readers(struct store *s, uint16_t shard, const struct clocks_bound *bound,
+			       uint64_t until_ns);
+
 /* store_prefetch: touch what store_find(hash) will read, a burst ahead of it. */
 void store_prefetch(const struct store *s, uint64_t hash);
 
@@ -205,6 +210,9 @@ uint64_t store_updates_left(const struct store *s);
  */
 struct entry *store_entry(struct store *s, uint32_t index);
 uint32_t store_index(const struct store *s, const struct entry *e);
+
+/* Returns the index of the entry whose value contains `address`, or else one beyond keys_end. */
+uint32_t store_index_of(const struct store *s, const uint8_t *address);
 
 /*
  * Returns the sweep's schedule. The store adds an entry when its blob may have become too large,

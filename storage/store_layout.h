@@ -7,6 +7,7 @@
 #define CAIRN_STORAGE_STORE_LAYOUT_H
 
 #include "replication/core/crc.h"
+#include "replication/core/expiry/clocks.h"
 #include "storage/key_index.h"
 
 /* Constant after store_init. The offsets count from the start of the store's memory. */
@@ -19,9 +20,17 @@ struct store_layout {
 	uint64_t seals_at; /* a struct data_crc for each entry */
 };
 
+/* See store_allow_timed_readers. */
+struct store_clocks {
+	_Alignas(64) uint64_t sequence; /* odd while the rest changes */
+	uint64_t until_ns;
+	struct clocks_bound bound;
+};
+
 struct store_head {
 	struct store_layout layout;
 	_Alignas(64) uint64_t readable_until_ns[SHARDS_MAX]; /* see store_allow_readers */
+	struct store_clocks clocks[SHARDS_MAX];
 };
 
 /* Completes an entry's checksum, given the CRC32C register after its key and value. */

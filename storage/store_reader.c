@@ -133,7 +133,7 @@ static bool is_intact(const struct data_crc *seal, const struct entry *seen, con
 	return store_layout_seal(crc, seen) == __atomic_load_n(&seal->after, __ATOMIC_RELAXED);
 }
 
-/* Of all metadata, only the version that a transaction has left behind is harmless. */
+/* Of all metadata, only a TTL and the version that a transaction has left behind are allowed. */
 static enum store_read skip_metadata(struct store_copy *copy)
 {
 	const uint8_t *meta = copy->value;
@@ -141,7 +141,8 @@ static enum store_read skip_metadata(struct store_copy *copy)
 	if (copy->value_bytes < META_HEAD_BYTES || meta[0] > copy->value_bytes ||
 	    (meta[META_LOCK_AT] & ~META_VERSION))
 		return STORE_READ_CHANGING;
-	if (meta[1] != 0 || meta[2] != 0)
+	copy->is_timed = value_deadline((struct value) { meta, 0, ENTRY_META }, &copy->deadline);
+	if (meta[1] & (copy->is_timed ? ~(META_DEADLINE | META_CLOCK) : ~0u))
 		return STORE_READ_UNSUPPORTED;
 	copy->value += meta[0];
 	copy->value_bytes -= meta[0];
@@ -184,6 +185,7 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	if (!is_intact(seal_of(r, e), &seen, key, buffer))
 		return STORE_READ_CHANGING; /* or damaged, which the worker will detect */
 	ret->value = buffer;
+	ret->is_timed = false;
 	ret->value_bytes = seen.value_bytes;
 	return seen.flags & ENTRY_META ? skip_metadata(ret) : STORE_READ_OK;
 }
@@ -194,6 +196,19 @@ uint64_t store_reader_until_ns(const struct store_reader *r, uint16_t shard)
 
 	__atomic_thread_fence(__ATOMIC_ACQUIRE);
 	return __atomic_load_n(&head->readable_until_ns[shard], __ATOMIC_ACQUIRE);
+}
+
+bool store_reader_is_live(const struct store_reader *r, uint16_t shard, const struct deadline *d,
+			  uint64_t now_ns)
+{
+	const struct store_clocks *c =
+		&((const struct store_head *)(const void *)r->memory)->clocks[shard];
+	uint64_t sequence = __atomic_load_n(&c->sequence, __ATOMIC_ACQUIRE);
+	bool is_live = now_ns < c->until_ns && clocks_bound_precedes(&c->bound, d);
+
+	__atomic_thread_fence(__ATOMIC_ACQUIRE);
+	return is_live && sequence % 2 == 0 &&
+	       __atomic_load_n(&c->sequence, __ATOMIC_RELAXED) == sequence;
 }
 
 bool store_reader_is_unchanged(const struct store_copy *copy)

@@ -6,7 +6,7 @@
  *
  *   1. store_reader_copy copies each key's value and verifies its checksum.
  *   2. The caller checks store_reader_until_ns of each key's shard against its clock, and checks
- *      that each worker is alive.
+ *      that each worker is alive. For a key with a TTL, it also calls store_reader_is_live.
  *   3. store_reader_is_unchanged confirms each copy.
  *
  * If all succeed, the values are intact and were all current at one instant during the read.
@@ -36,12 +36,14 @@ struct store_copy {
 	struct store_mark mark;
 	const uint8_t *value; /* points into the caller's buffer */
 	uint32_t value_bytes;
+	bool is_timed;
+	struct deadline deadline; /* if is_timed */
 };
 
 enum store_read {
 	STORE_READ_OK,
 	STORE_READ_CHANGING,	/* the key is being updated, is locked or fails its checksum */
-	STORE_READ_UNSUPPORTED, /* the key is absent, has a TTL or has a large value */
+	STORE_READ_UNSUPPORTED, /* the key is absent or has a large value */
 };
 
 /* `memory` must be 64-byte aligned. Returns false if it does not start with a valid layout. */
@@ -60,6 +62,10 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 
 /* Stage 2: returns the time given to store_allow_readers. */
 uint64_t store_reader_until_ns(const struct store_reader *r, uint16_t shard);
+
+/* Stage 2: returns true if the key has certainly not expired at now_ns, on that same clock. */
+bool store_reader_is_live(const struct store_reader *r, uint16_t shard, const struct deadline *d,
+			  uint64_t now_ns);
 
 /* Stage 3. */
 bool store_reader_is_unchanged(const struct store_copy *copy);

@@ -79,9 +79,11 @@ struct superblock {
 #define FEATURE_LOCKS	 0x80u /* there may be locks, and steps of transactions in a Raft log */
 #define FEATURE_RAISED	 0x200u /* the cluster version may be 0.4.0 or later */
 #define FEATURE_EVIDENCE 0x400u /* the log holds writes that the cluster has lost: leave it alone */
-#define FEATURES_KNOWN                                                                       \
-	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS | \
-	 FEATURE_EVIDENCE | FEATURE_LOCKS | FEATURE_PRUNING | FEATURE_SEQUENCE | FEATURE_RAISED)
+#define FEATURE_LONG	 0x800u /* there may be inline values above VALUE_BYTES_MAX */
+#define FEATURES_KNOWN                                                                            \
+	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS |      \
+	 FEATURE_EVIDENCE | FEATURE_LOCKS | FEATURE_PRUNING | FEATURE_SEQUENCE | FEATURE_RAISED | \
+	 FEATURE_LONG)
 
 /* superblock_segment_bytes: a good size of segments for a log file of so many bytes. */
 uint32_t superblock_segment_bytes(uint64_t device_bytes);

@@ -189,6 +189,13 @@ static __attribute__((noinline)) uint32_t features_of(const struct record *r)
 	       (value_lock_bits(r->flags, r->value) != 0 ? FEATURE_LOCKS : 0);
 }
 
+static __attribute__((noinline)) void announce_long_value(struct wal *w, const struct record *r)
+{
+	if (r->kind == RECORD_UPDATE &&
+	    value_is_long((struct value) { r->value, r->value_bytes, r->flags }))
+		wal_announce(w, FEATURE_LONG);
+}
+
 uint64_t wal_append(struct wal *w, const struct record *record)
 {
 	struct wal_batch *b = w->batch;
@@ -197,6 +204,8 @@ uint64_t wal_append(struct wal *w, const struct record *record)
 	must(w->mode == WAL_WRITABLE && w->failed == 0);
 	if (record->kind >= RECORD_BODY || (record->flags & (ENTRY_META | ENTRY_EXPIRED)))
 		wal_announce(w, features_of(record));
+	if (record->value_bytes > VALUE_BYTES_MAX)
+		announce_long_value(w, record);
 	if (b->used + bytes > w->config.batch_bytes_max) {
 		close_open(w);
 		b = w->batch;

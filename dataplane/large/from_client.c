@@ -6,6 +6,7 @@
 #include "dataplane/large/large_priv.h"
 
 #include "replication/core/space/reserve.h"
+#include "replication/replica.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
@@ -165,6 +166,26 @@ static bool may_bypass(const struct large *l)
 	for (uint32_t i = 0; i < l->end; i++)
 		held += l->transfers[i].state != TRANSFER_NONE && l->transfers[i].bypassed;
 	return l->dequeue_ns == 0 && held < TRANSFERS_PUSHED;
+}
+
+bool large_make_inline(struct large *l, const struct wire_header *h, struct wire_message *m)
+{
+	uint32_t before = edit_written_at(m);
+	struct reference r;
+
+	if (h->kind != WIRE_REQUEST || m->type == WIRE_TXN ||
+	    lock_is_record(m->key, m->key_bytes) || !reference_decode(m->value + before, &r) ||
+	    r.name.writer != 0 || r.bytes <= VALUE_BYTES_MAX)
+		return false;
+	if (!edit_fits_inline(m->key_bytes, before, r.bytes,
+			      replica_limits(l->base->replica[h->shard])->long_bytes) ||
+	    transfer_of_request(l, h, m->id) ||
+	    !large_take_pushed(l, h, m->id, &r, l->inlined + before))
+		return false;
+	m->value = memcpy(l->inlined, m->value, before);
+	m->value_bytes = (uint16_t)(before + r.bytes);
+	m->flags &= (uint8_t)~WIRE_META;
+	return true;
 }
 
 bool large_client_awaits(struct large *l, const struct frame_info *info,

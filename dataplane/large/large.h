@@ -61,9 +61,16 @@ struct large {
 	struct transfer transfers[TRANSFERS_MAX];
 	struct transfer_queue queue;
 	struct piece_stage stage;
+	uint8_t inlined[UPDATE_BYTES_MAX]; /* see large_make_inline */
 };
 
 void large_init(struct large *l, struct shards *shards, struct large_messages *messages);
+
+/*
+ * For a message with metadata: if it is a client's update whose pushed value may be stored inline,
+ * replaces the reference with that value and returns true. The value is valid until the next call.
+ */
+bool large_make_inline(struct large *l, const struct wire_header *h, struct wire_message *m);
 
 /*
  * For a message with metadata and a Raft message respectively: return true if the message was held

@@ -41,11 +41,9 @@ static void send(struct large *l, const struct piece_want *want, const struct wi
 }
 
 /* Sends one fragment, split into parts if the path MTU requires it. */
-static void send_piece(struct large *l, const struct piece_want *want, uint32_t body,
-		       uint32_t piece)
+static void send_piece(struct large *l, const struct piece_want *want, uint32_t piece,
+		       const uint8_t *data, uint32_t length)
 {
-	struct bodies *b = l->bodies;
-	uint32_t length = piece_length(body_at(b, body)->reference.bytes, piece);
 	uint32_t payload = want->to == WIRE_NODE_CLIENT
 				   ? routes_client_bytes(l->tx, want->client.ip)
 				   : l->tx->path[want->to].size;
@@ -54,7 +52,7 @@ static void send_piece(struct large *l, const struct piece_want *want, uint32_t 
 
 	for (uint32_t at = 0; part != 0 && at < length; at += part) {
 		m.id = piece * PIECE_BYTES + at;
-		m.value = body_piece(b, body, piece) + at;
+		m.value = data + at;
 		m.value_bytes = (uint16_t)min_u32(part, length - at);
 		send(l, want, &m);
 	}
@@ -94,7 +92,13 @@ static bool serve(struct large *l, struct piece_want *want)
 {
 	struct bodies *b = l->bodies;
 	uint32_t body = body_find(b, want->name), piece;
+	struct value v;
 
+	if (want->to == WIRE_NODE_CLIENT && long_value_find(l->tx, want->name, &v)) {
+		if (want->first == 0 && (want->wanted & 1))
+			send_piece(l, want, 0, v.data, v.bytes);
+		return false;
+	}
 	if (body == BODY_NONE) {
 		send_gone(l, want);
 		return false;
@@ -107,7 +111,8 @@ static bool serve(struct large *l, struct piece_want *want)
 		return false;
 	if (piece == 0 && want->to != WIRE_NODE_CLIENT)
 		check_for_peer(l, want, body);
-	send_piece(l, want, body, piece);
+	send_piece(l, want, piece, body_piece(b, body, piece),
+		   piece_length(body_at(b, body)->reference.bytes, piece));
 	return want->wanted != 0;
 }
 

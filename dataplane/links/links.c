@@ -212,6 +212,26 @@ static uint32_t quorum_bytes(const struct links *l, uint8_t others, uint32_t wan
 }
 
 /*
+ * A body crosses any path in parts, so a value is stored inline only if it reaches every node that
+ * holds data. The path to an absent node is unknown until a probe has failed.
+ */
+static uint16_t long_bytes(const struct links *l, const struct view *view,
+			   struct replica_status status)
+{
+	uint32_t peers = (status.holders | view->homes) & ~(1u << l->base->sb.node);
+	uint32_t bytes = UPDATE_BYTES_MAX;
+
+	if (!release_supports(view->version, FEATURE_LONG_VALUES))
+		return 0;
+	for (; peers != 0; peers &= peers - 1) {
+		uint8_t n = (uint8_t)__builtin_ctz(peers);
+
+		bytes = min_u32(bytes, update_bytes_to(l, n, status.there >> n & 1));
+	}
+	return (uint16_t)bytes;
+}
+
+/*
  * An update that may not fit waits for MTU discovery, which takes a few round trips. After
  * DOUBT_NS, unresponsive peers no longer delay it.
  */
@@ -236,6 +256,7 @@ static void limit_updates(struct links *l)
 		sure = quorum_bytes(l, there, majority, true);
 		doubt |= sure < perhaps;
 		limits->payload_bytes = l->tx->port_bytes;
+		limits->long_bytes = long_bytes(l, replica_view(l->base->own[i]), status);
 		limits->carry_bytes = (uint16_t)perhaps;
 		limits->sure_bytes = (uint16_t)(patient ? min_u32(sure, perhaps) : perhaps);
 	}

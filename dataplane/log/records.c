@@ -156,6 +156,10 @@ void log_raft(struct log *l, uint16_t shard, const struct action *a)
 	    (record.value[0] & (RAFT_ENTRY_EDITS | RAFT_ENTRY_GROUPED)) &&
 	    record.kind == RECORD_RAFT_ENTRY && a->record->entry.kind == RAFT_ENTRY_DATA)
 		announce_entry(l, &record);
+	if (record.value_bytes > VALUE_BYTES_MAX && record.kind == RECORD_RAFT_ENTRY &&
+	    a->record->entry.kind == RAFT_ENTRY_DATA &&
+	    replica_entry_is_long(record.value, record.value_bytes))
+		wal_announce(l->wal, FEATURE_LONG);
 	if (record.kind == RECORD_RAFT_USER &&
 	    replica_status(l->base->replica[shard]).floor > a->record->entry.index)
 		announce_pruning(l); /* the snapshot's donor had pruned ahead */

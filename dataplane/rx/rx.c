@@ -268,8 +268,7 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 /* Handles RARE types and messages with metadata. Returns false to request normal delivery. */
 static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_frame *f,
 					      const struct client_addr *from,
-					      const struct wire_message *m,
-					      const struct inbound *named)
+					      struct wire_message *m, const struct inbound *named)
 {
 	if (m->type == WIRE_HELLO)
 		return f->header.cluster == rx->base->sb.cluster &&
@@ -303,7 +302,10 @@ static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_
 	    (f->header.kind == WIRE_PEER && !(m->flags & WIRE_STUB) &&
 	     value_is_timed(m->flags, m->value)))
 		time_burst(rx); /* otherwise a TTL could start before its request arrived */
-	return (m->flags & WIRE_META) && large_awaits(rx->large, &f->info, &f->header, m);
+	if (m->type == WIRE_CLOCKS)
+		rx->shards->clocks_changed |= 1ull << f->header.shard;
+	return (m->flags & WIRE_META) && !large_make_inline(rx->large, &f->header, m) &&
+	       large_awaits(rx->large, &f->info, &f->header, m);
 }
 
 /* `named` is the client whose permissions apply, or NULL. Inlining removes that test. */
@@ -328,7 +330,7 @@ static inline __attribute__((always_inline)) void on_messages(struct rx *rx, str
 		if (named && !unseal_permits(rx, f, named, in))
 			continue;
 		if (((RARE >> m->type & 1) || (m->flags & WIRE_META)) &&
-		    on_rare(rx, f, &from, m, named))
+		    on_rare(rx, f, &from, &in->m, named))
 			continue;
 		if (h->kind == WIRE_PEER ? !deliver_peer(rx->shards, h, in)
 					 : !deliver_request(rx->shards, &from, h, in,

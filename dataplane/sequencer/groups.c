@@ -184,7 +184,9 @@ static enum status check_writes(const struct sequencer *q, const struct turn *t,
 			continue;
 		bytes = key_of(q, r, &s)->key_bytes + s.value_bytes +
 			(group_write_is_edit(&s) ? EDIT_HEAD_BYTES : 0);
-		if (s.value_bytes > VALUE_BYTES_MAX ||
+		if ((s.value_bytes > VALUE_BYTES_MAX &&
+		     !edit_fits_inline(key_of(q, r, &s)->key_bytes, 0, s.value_bytes,
+				       replica_limits(t->replica)->long_bytes)) ||
 		    bytes > min_u32(sure_bytes, UPDATE_BYTES_MAX))
 			return PROGRAM_DECLINED;
 		*ret_bytes += GROUP_ENTRY_BYTES + bytes;
@@ -293,6 +295,7 @@ static void evaluate(struct sequencer *q, struct turn *t)
 		.writer = RAFT_WRITER,
 		.record_bytes = UINT32_MAX,
 		.update_bytes = sure_bytes,
+		.long_bytes = replica_limits(t->replica)->long_bytes,
 		.wall_ms = replica_wall_ms(t->replica, q->base->now_ns, &news),
 		.logs_writes = true,
 	};

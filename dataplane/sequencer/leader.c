@@ -171,6 +171,7 @@ static struct batch_limits limits_of(struct sequencer *q)
 					? min_u32(value_bytes, SEQUENCE_BYTES_MAX)
 					: inline_bytes_max(q),
 		.update_bytes = replica_limits(shard_of(q))->sure_bytes,
+		.long_bytes = replica_limits(shard_of(q))->long_bytes,
 		.body_name = large_last_name(q->large),
 		.wall_ms = replica_wall_ms(shard_of(q), q->base->now_ns, &news),
 	};

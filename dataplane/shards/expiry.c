@@ -117,6 +117,7 @@ void expiry_housekeep(struct shards *s)
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica_limits *limits = replica_limits(s->base->own[i]);
 
+		s->clocks_changed |= 1ull << s->base->shard[i];
 		limits->has_wall = true;
 		limits->wall_offset_ms = offset_ms;
 		detect_clock_jump(s, s->base->shard[i]);

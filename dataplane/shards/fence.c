@@ -187,13 +187,11 @@ void fence_release(struct shards *s)
 		const struct parked_message *p = &f->parked[i];
 		struct keyed_message in = { .hash = p->hash };
 		const struct raft_message forward = forward_of(p);
-		uint32_t offset = 0;
 
 		if (p->header.kind == WIRE_RAFT)
 			must(replica_carried(&forward, &in.m));
 		else
-			must(wire_message_decode(p->data, p->bytes, p->header.kind, &offset,
-						 &in.m) == WIRE_OK);
+			wire_message_restore(p->data, p->header.kind, &in.m);
 		if (is_fenced(s, p->hash, &in.m)) {
 			if (kept++ != i)
 				f->parked[kept - 1] = *p;

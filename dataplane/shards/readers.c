@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Publishes each shard's read lease to the processes that read the store (store_reader.h). */
+/* Publishes each shard's read lease and clocks to the processes that read the store. */
 #include "dataplane/shards/shards.h"
 #include "replication/replica_inspect.h"
+#include "replication/replica_storage.h"
 
-#define RESAMPLE_NS 10000000u
+#define RESAMPLE_NS	10000000u
+#define CLOCKS_VALID_NS 250000000ull
 
 /*
  * Converts a time to the readers' clock, rounding down. That clock is read first, so a pause
@@ -34,8 +36,23 @@ void readers_update(struct shards *s, uint16_t shard)
 	store_allow_readers(s->store, shard, reader_time_ns(s, end_ns));
 }
 
+/* The bound reaches twice as far as it is valid, to cover clocks that step between two updates. */
+static void publish_clocks(struct shards *s, uint16_t shard)
+{
+	uint64_t now_ns = s->base->now_ns;
+	struct clocks_bound bound;
+
+	replica_clocks_bound(s->base->replica[shard], now_ns + 2 * CLOCKS_VALID_NS, now_ns, &bound);
+	store_allow_timed_readers(s->store, shard, &bound,
+				  reader_time_ns(s, now_ns + CLOCKS_VALID_NS));
+}
+
 void readers_update_all(struct shards *s)
 {
-	for (uint16_t i = 0; s->base->config.reader_ns && i < s->base->shard_count; i++)
+	if (!s->base->config.reader_ns)
+		return;
+	for (; s->clocks_changed != 0; s->clocks_changed &= s->clocks_changed - 1)
+		publish_clocks(s, (uint16_t)__builtin_ctzll(s->clocks_changed));
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		readers_update(s, s->base->shard[i]);
 }

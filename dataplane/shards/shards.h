@@ -104,6 +104,7 @@ struct shards {
 	struct {
 		uint64_t lease_ns, reader_ns; /* simultaneous readings of both clocks */
 	} reader_clock;
+	uint64_t clocks_changed; /* bitmap of the shards whose readers need a new clocks_bound */
 	uint64_t get_many_count; /* multi-gets executed since startup */
 
 	struct watchers watchers;

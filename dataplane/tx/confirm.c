@@ -58,6 +58,8 @@ void confirm_hold(struct tx *tx, uint16_t shard, const struct action *a)
 	struct confirm *c = &tx->confirm;
 	struct confirm_held *h = held_at(tx, c->tail), full;
 
+	if (long_value_redirect(tx, shard, a, confirm_hold))
+		return;
 	if (c->tail - c->head == HELD_MAX)
 		h = &full;
 	h->since_ns = tx->base->now_ns;

@@ -12,13 +12,11 @@
 #define HEADER_BYTES (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
 
 /*
- * Advances `m`, which starts zeroed, to the next part of the body that fits a frame of `payload`
- * bytes. Returns false at the end.
+ * Advances `m`, which starts zeroed, to the next part of the value that fits a frame of `payload`
+ * bytes. Returns false at the end. The caller sets m->value.
  */
-static bool next_part(const struct bodies *b, uint32_t body, uint32_t payload,
-		      struct wire_message *m)
+static bool advance(const struct reference *r, uint32_t payload, struct wire_message *m)
 {
-	const struct reference *r = &body_at(b, body)->reference;
 	uint32_t part = piece_part_bytes(payload - min_u32(payload, HEADER_BYTES));
 	uint32_t at = (uint32_t)m->id + m->value_bytes;
 
@@ -27,8 +25,16 @@ static bool next_part(const struct bodies *b, uint32_t body, uint32_t payload,
 	m->type = WIRE_PIECE;
 	m->ts = r->name;
 	m->id = at;
-	m->value = body_piece(b, body, at / PIECE_BYTES) + at % PIECE_BYTES;
 	m->value_bytes = (uint16_t)min_u32(part, r->bytes - at);
+	return true;
+}
+
+static bool next_part(const struct bodies *b, uint32_t body, uint32_t payload,
+		      struct wire_message *m)
+{
+	if (!advance(&body_at(b, body)->reference, payload, m))
+		return false;
+	m->value = body_piece(b, body, (uint32_t)m->id / PIECE_BYTES) + m->id % PIECE_BYTES;
 	return true;
 }
 
@@ -105,8 +111,9 @@ void push_before_reply(struct tx *tx, uint16_t shard, const struct action *a)
 	uint16_t tag;
 	struct push_grant *g = grant_of(tx, shard, a->session, a->message.id, &tag);
 	struct replica_client client;
+	uint32_t payload = routes_client_bytes(tx, a->client.ip), body;
 	struct reference r;
-	uint32_t body;
+	struct value v;
 
 	if (g->tag != tag || !reference_decode(a->message.value, &r) || r.bytes > g->bytes)
 		return;
@@ -114,9 +121,16 @@ void push_before_reply(struct tx *tx, uint16_t shard, const struct action *a)
 	client = replica_client(tx->base->replica[shard], a->session);
 	if (!release_supports(client.release, FEATURE_PUSHED_VALUES) || client.ip != a->client.ip)
 		return;
+	if (long_value_find(tx, r.name, &v)) {
+		while (advance(&r, payload, &piece.message)) {
+			piece.message.value = v.data + piece.message.id;
+			tx_client(tx, shard, &piece);
+		}
+		return;
+	}
 	body = body_find(tx->bodies, r.name);
 	if (body == BODY_NONE || !body_is_whole(tx->bodies, body))
 		return;
-	while (next_part(tx->bodies, body, routes_client_bytes(tx, a->client.ip), &piece.message))
+	while (next_part(tx->bodies, body, payload, &piece.message))
 		tx_client(tx, shard, &piece);
 }

@@ -495,6 +495,8 @@ void tx_client(struct tx *tx, uint16_t shard, const struct action *a)
 	struct wire_message fitted;
 	struct tx_frame *f;
 
+	if (m->value_bytes > VALUE_BYTES_MAX && long_value_redirect(tx, shard, a, tx_client))
+		return;
 	if (m->value_bytes != 0 &&
 	    ((m->flags & WIRE_META) || WIRE_HEADER_BYTES + bytes > bytes_max)) {
 		fitted = *m;

@@ -10,6 +10,7 @@
 #include "dataplane/base/base.h"
 #include "dataplane/tx/bundler.h"
 #include "dataplane/tx/confirm.h"
+#include "dataplane/tx/long_value.h"
 #include "replication/core/wire/raft_wire.h"
 #include "storage/body.h"
 
@@ -87,6 +88,7 @@ struct tx {
 		uint32_t head, numbered, tail;
 	} confirm;
 
+	struct store *store;
 	struct bodies *bodies; /* owned by the store */
 	struct push_grant {
 		uint16_t tag; /* further bits of the hash that selects this element */
@@ -103,6 +105,7 @@ struct tx {
 	} opening;
 
 	struct bundler bundler;
+	struct long_value long_values[LONG_VALUES_CACHED];
 };
 
 /* As for every component, *tx must be zeroed first. `held` has confirm_size() bytes. */

@@ -128,9 +128,8 @@ uint32_t edit_room_of_any(const struct wire_message *m, const struct entry *e)
 		bytes = now;
 	if (edit_is_txn(&edit)) /* it adds either a lock or a TTL */
 		return min_u32(bytes + max_u32(META_LOCKED_BYTES, META_TIMED_BYTES),
-			       min_u32(FIELD_BYTES_MAX, ENTRY_BYTES_MAX - m->key_bytes));
-	return min_u32(bytes + META_TIMED_BYTES,
-		       min_u32(EDIT_VALUE_BYTES_MAX, UPDATE_BYTES_MAX - m->key_bytes));
+			       ENTRY_BYTES_MAX - m->key_bytes);
+	return min_u32(bytes + META_TIMED_BYTES, UPDATE_BYTES_MAX - m->key_bytes);
 }
 
 /* ---- execution ------------------------------------------------------------------------------- */
@@ -170,7 +169,8 @@ static struct value copy(struct value v, struct edit_result *r)
 /* In add and splice, `old` comes from value_plain. Its data is NULL if the key does not exist. */
 static enum status add(const struct edit *edit, struct value old, struct edit_result *r)
 {
-	if (old.data && (old.flags != 0 || !number_parse(old.data, old.bytes, &r->number)))
+	if (old.data && (old.flags != 0 || value_is_long(old) ||
+			 !number_parse(old.data, old.bytes, &r->number)))
 		return STATUS_NOT_A_NUMBER;
 	if (__builtin_add_overflow(r->number, edit->number, &r->number))
 		return STATUS_OVERFLOW;

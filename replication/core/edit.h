@@ -103,6 +103,16 @@ static inline bool edit_is_relative(const struct edit *edit)
 	return edit->timing == EDIT_IN || edit->timing == EDIT_FIRST;
 }
 
+/*
+ * Returns whether a value above VALUE_BYTES_MAX may be stored inline. `before` is the length of
+ * what precedes it in the update's value. The entry keeps enough space for a TTL.
+ */
+static inline bool edit_fits_inline(uint32_t key_bytes, uint32_t before, uint32_t value_bytes,
+				    uint32_t long_bytes)
+{
+	return key_bytes + max_u32(before, EDIT_HEAD_BYTES) + value_bytes <= long_bytes;
+}
+
 /* Validates the structure of an update's value. Does not check value metadata. */
 bool edit_ok(const struct wire_message *m);
 

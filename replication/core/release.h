@@ -43,6 +43,7 @@ enum feature {
 	FEATURE_CLUSTER_VERSION,    /* the long encoding of the cluster state */
 	FEATURE_RECONCILED_RESTART, /* a restart view is read-only until its members reconcile */
 	FEATURE_LOSS_EVIDENCE,	    /* nodes record and keep evidence of lost writes */
+	FEATURE_LONG_VALUES, /* inline values above 848 bytes; also in responses to clients */
 	FEATURE_COUNT
 };
 
@@ -67,6 +68,7 @@ static inline bool release_supports(uint8_t release, enum feature feature)
 		[FEATURE_CLUSTER_VERSION] = RELEASE_0_4_0,
 		[FEATURE_RECONCILED_RESTART] = RELEASE_0_4_0,
 		[FEATURE_LOSS_EVIDENCE] = RELEASE_0_4_0,
+		[FEATURE_LONG_VALUES] = RELEASE_0_4_0,
 	};
 
 	return release >= since[feature];

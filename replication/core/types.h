@@ -11,8 +11,7 @@
 /* Limits. */
 #define NODES_MAX	  7u	     /* replicas of one shard */
 #define KEY_BYTES_MAX	  512u	     /* keys are 1..512 bytes */
-#define VALUE_BYTES_MAX	  848u	     /* in a message, beside its key; what is larger is a body */
-#define FIELD_BYTES_MAX	  896u	     /* the same with its metadata */
+#define VALUE_BYTES_MAX	  848u	     /* in a request; a client sends a larger value as a body */
 #define BODY_BYTES_MAX	  (1u << 20) /* docs/internals/large-values.md */
 #define PIECE_BYTES	  1360u	     /* of a body, in a message, in memory, in the log */
 #define UPDATE_BYTES_MAX  (KEY_BYTES_MAX + VALUE_BYTES_MAX)
@@ -29,6 +28,11 @@
 #define VERSION_MAX	  (UINT64_MAX >> 1) /* of a key; at 10 M updates/s in 29,000 years */
 /* A stored key and value, including a lock (value_meta.h). */
 #define ENTRY_BYTES_MAX (UPDATE_BYTES_MAX + 24u)
+/*
+ * Nodes store a body inline, as a long value, if it fits a message with its key. FIELD_BYTES_MAX
+ * bounds any inline value with its metadata.
+ */
+#define FIELD_BYTES_MAX ENTRY_BYTES_MAX
 /* What a cluster's versions may begin above: 56 bits name one in a Raft entry (CAS). */
 #define VERSIONS_ABOVE_MAX (1ull << 55)
 /* A restored cluster derives its version floor from the wall clock, with this base and rate. */

@@ -2,8 +2,9 @@
 #include "replication/core/value_meta.h"
 
 #include "replication/core/crc.h"
+#include "replication/core/edit.h"
 
-_Static_assert(META_TIMED_BYTES + META_LOCKED_BYTES + VALUE_BYTES_MAX <= FIELD_BYTES_MAX,
+_Static_assert(META_TIMED_BYTES + META_LOCKED_BYTES + EDIT_BYTES_MAX <= FIELD_BYTES_MAX,
 	       "any value may have a TTL and a lock");
 _Static_assert(UPDATE_BYTES_MAX + META_LOCKED_BYTES <= ENTRY_BYTES_MAX, "any key can be locked");
 
@@ -84,7 +85,7 @@ bool value_meta_ok(const uint8_t *value, uint32_t bytes)
 	if (value[0] < least || !deadline_ok(value))
 		return false;
 	if (!(value[1] & META_BODY))
-		return bytes - value[0] <= VALUE_BYTES_MAX;
+		return bytes - value[0] <= EDIT_BYTES_MAX;
 	length = load_u32(value + 4);
 	return value[0] == bytes && length >= 1 && length <= BODY_BYTES_MAX;
 }

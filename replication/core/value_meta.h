@@ -94,6 +94,12 @@ static inline bool value_is_timed(uint8_t flags, const uint8_t *value)
 	return (flags & ENTRY_META) && value[2] != 0;
 }
 
+/* Returns whether an inline value needs FEATURE_LONG_VALUES. */
+static inline bool value_is_long(struct value v)
+{
+	return v.bytes > VALUE_BYTES_MAX + (v.flags & ENTRY_META ? v.data[0] : 0u);
+}
+
 /* Strips the metadata and flags. A body reference is returned unchanged. */
 struct value value_plain(struct value v);
 

@@ -62,6 +62,14 @@ bool raft_shard_is_txn(const uint8_t *data, uint32_t bytes)
 	return lock_is_step(&m);
 }
 
+bool raft_shard_is_long(const uint8_t *data, uint32_t bytes)
+{
+	struct command c;
+
+	return shard_apply_decode(data, bytes, &c) &&
+	       c.value_bytes > (wire_is_edit(c.type) ? EDIT_VALUE_BYTES_MAX : VALUE_BYTES_MAX);
+}
+
 static struct edit edit_of_command(const struct command *c)
 {
 	struct wire_message m = shard_apply_update(c);
@@ -74,7 +82,7 @@ static bool value_ok(const struct command *c)
 	struct wire_message m;
 	uint32_t skip;
 
-	if (c->value_bytes > (wire_is_edit(c->type) ? EDIT_VALUE_BYTES_MAX : VALUE_BYTES_MAX))
+	if (c->value_bytes > (wire_is_edit(c->type) ? UPDATE_BYTES_MAX : EDIT_BYTES_MAX))
 		return false;
 	if (c->type == WIRE_PUT && !(c->flags & RAFT_SHARD_META))
 		return true;

@@ -156,7 +156,7 @@ static void append_write(struct replica *r, const struct sequence_step *step, st
 			     .request_id = { 0, step->index },
 			     .key = step->part->key,
 			     .value = s->value };
-	uint8_t value[EDIT_VALUE_BYTES_MAX];
+	uint8_t value[UPDATE_BYTES_MAX];
 
 	if (group_write_is_edit(s)) {
 		edit_encode(value, &edit);

@@ -97,8 +97,9 @@ bool raft_shard_state_is_void(const uint8_t *data, uint32_t bytes);
 /* raft_shard_applied: the index up to which this node has applied the log. For tests. */
 uint64_t raft_shard_applied(const struct replica *r);
 
-/* See replica_entry_is_txn. */
+/* See replica_entry_is_txn and replica_entry_is_long. */
 bool raft_shard_is_txn(const uint8_t *data, uint32_t bytes);
+bool raft_shard_is_long(const uint8_t *data, uint32_t bytes);
 
 /* Returns whether this node leads the shard under a lease and has applied all committed entries. */
 bool raft_shard_reads_locally(const struct replica *r);

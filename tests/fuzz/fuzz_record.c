@@ -160,7 +160,7 @@ static void check_lengths(const struct record *r)
 	}
 	must(r->shard < SHARDS_MAX);
 	must(r->key_bytes >= 1 || r->kind != RECORD_UPDATE);
-	must(r->value_bytes <= (r->kind == RECORD_UPDATE ? VALUE_BYTES_MAX : 0));
+	must(r->value_bytes <= (r->kind == RECORD_UPDATE ? FIELD_BYTES_MAX : 0));
 }
 
 /* check_raft: what the log keeps of a Raft record is all there is of it. */

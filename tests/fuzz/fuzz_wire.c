@@ -66,7 +66,7 @@ static void check_message(const uint8_t *payload, uint32_t bytes, uint32_t from,
 
 	must(to > from && to <= bytes);
 	must(m->key_bytes <= KEY_BYTES_MAX);
-	must(m->value_bytes <= (m->type == WIRE_PIECE ? PIECE_BYTES : VALUE_BYTES_MAX));
+	must(m->key_bytes + m->value_bytes <= ENTRY_BYTES_MAX);
 	must(wire_message_bytes(m) == to - from);
 	wire_message_encode(again, m);
 	must(memcmp(again, payload + from, to - from) == 0);

@@ -84,9 +84,15 @@ def commands(lab):
         counts("direct_reads", [b"1", None, b"x" * 848], "MGET", key, table, text)
         counts("direct_reads", Error("WRONGTYPE"), "GET", table)
         counts("direct_fallbacks_unsupported", [b"1", None], "MGET", key, f"{{{key}}}absent")
-        for value, *options in (b"x" * 849,), (b"timed", "EX", 1000):
+        client.says("OK", "SET", text, b"x" * 1400)
+        counts("direct_fallbacks_unsupported", b"x" * 1400, "GET", text)
+        for value, *options in ((b"x" * 1024,), (b"y" * 1024, "EX", 1000), (b"timed", "EX", 1000),
+                                (b"dated", "EXAT", 4000000000)):
             client.says("OK", "SET", text, value, *options)
-            counts("direct_fallbacks_unsupported", value, "GET", text)
+            counts("direct_reads", value, "GET", text)
+        expect(client.many([("TTL", text)])[0] > 0, "TTL does not use a direct read")
+        client.many([("SET", name, name[-1] * 1024) for name in (text, text + "2") * 8])
+        counts("direct_reads", [b"t" * 1024, b"2" * 1024], "MGET", text, text + "2")
         replies = client.many([words for i in range(200)
                                for words in (("SET", text, i), ("GET", text), ("MGET", key, text))])
         expect(replies == [reply for i in range(200)

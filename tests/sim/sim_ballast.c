@@ -396,10 +396,9 @@ static bool holds(struct worker *w, const struct entry *e, const uint8_t *value,
 	struct reference r;
 	uint32_t body;
 
-	if (!sim_is_large(bytes))
-		return !(e->flags & ENTRY_META) && e->value_bytes == bytes &&
-		       memcmp(entry_value(e), value, bytes) == 0;
-	if (!(e->flags & ENTRY_META) || !reference_decode(entry_value(e), &r) || r.bytes != bytes)
+	if (!(e->flags & ENTRY_META))
+		return e->value_bytes == bytes && memcmp(entry_value(e), value, bytes) == 0;
+	if (!sim_is_large(bytes) || !reference_decode(entry_value(e), &r) || r.bytes != bytes)
 		return false;
 	body = body_find(bodies, r.name);
 	if (body == BODY_NONE || !body_is_whole(bodies, body))

@@ -16,6 +16,7 @@
 #define OPS_MAX	    160u /* of one key */
 #define OPEN_MAX    3u	 /* of those with an unknown outcome, beside what is under way then */
 #define LARGE_BYTES 3000u
+#define LONG_BYTES  1000u
 #define NAME_MAX    8u
 
 _Static_assert(OPS_MAX + SIM_EDITS_SLOTS + 1 <= CHECK_EDIT_OPS_MAX, "the checker takes them");
@@ -177,7 +178,7 @@ static void draw_value(struct sim *s, struct edits_key *k, struct check_edit *o)
 		return;
 	}
 	if (o->change == EDIT_PUT && o->guard != EDIT_IF_VALUE && rng_chance(r, 100000))
-		bytes = s->plan.large_ppm != 0 ? LARGE_BYTES
+		bytes = s->plan.large_ppm != 0 ? (k->count % 2 ? LONG_BYTES : LARGE_BYTES)
 					       : VALUE_BYTES_MAX - (uint32_t)rng_below(r, 6);
 	fill(data, k->count, min_u32(bytes, VALUE_BYTES_MAX));
 	o->value = (struct check_text) { data, bytes };
@@ -271,10 +272,10 @@ static void submit(struct sim *s, uint32_t client, uint32_t index)
 				   .reads = rng_chance(&e->rng, 650000) };
 	if (!o->reads)
 		draw_edit(s, k, o, &op);
-	if (o->reads || op.value_bytes == LARGE_BYTES) {
-		fill(slot->body, k->count, o->reads ? 0 : LARGE_BYTES);
+	if (o->reads || op.value_bytes > VALUE_BYTES_MAX) {
+		fill(slot->body, k->count, o->reads ? 0 : op.value_bytes);
 		op.body = slot->body;
-		op.body_bytes = LARGE_BYTES;
+		op.body_bytes = o->reads ? LARGE_BYTES : op.value_bytes;
 		op.value_bytes = 0;
 	}
 	slot->op = k->count++;

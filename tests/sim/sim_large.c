@@ -19,6 +19,8 @@ uint32_t sim_large_draw(const struct sim *s)
 	bytes = (uint32_t)rng_range(&r, VALUE_BYTES_MAX + 1, most);
 	if (bytes >= PIECE_BYTES && rng_chance(&r, 200000))
 		bytes -= bytes % PIECE_BYTES;
+	if (rng_chance(&r, 400000)) /* around the sizes that nodes store inline */
+		bytes = (uint32_t)rng_range(&r, VALUE_BYTES_MAX + 1, PIECE_BYTES);
 	return bytes;
 }
 

@@ -65,6 +65,7 @@ static void start_client(struct sim *s, uint32_t index)
 		.server_count = s->plan.nodes,
 		.shard_count = s->plan.shards,
 		.follow_leaders = routes(s, index),
+		.release = index == 1 && s->plan.large_ppm != 0 ? RELEASE_0_3_0 : RELEASE_CURRENT,
 		.servers_unused = s->plan.service.witness == 0
 					  ? 0
 					  : (uint8_t)(1u << (s->plan.service.witness - 1)),

@@ -766,14 +766,16 @@ static bool listens(const struct sim *s, const struct sim_node *n)
 bool sim_node_install(struct sim *s, uint8_t node, const struct view *view)
 {
 	struct sim_node *n = &s->node[node];
+	struct view current = *view;
 	bool all = true;
 
 	if (!listens(s, n))
 		return false;
+	current.version = RELEASE_CURRENT;
 	n->stale_ns = 0;
 	for (uint16_t i = 0; i < s->plan.workers; i++) {
 		sim_disk_advance(n->worker[i].disk, s->now_ns);
-		all &= worker_install_view(n->worker[i].worker, view, sim_node_clock(s, node));
+		all &= worker_install_view(n->worker[i].worker, &current, sim_node_clock(s, node));
 		schedule(s, node, i);
 	}
 	sim_event(s, (uint64_t)view->epoch << 8 | node);

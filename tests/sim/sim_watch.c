@@ -574,9 +574,18 @@ static bool is_about_body(const struct wire_message *m)
 	return m->type == WIRE_WANT || m->type == WIRE_PIECE;
 }
 
+static bool has_long_value(const struct wire_message *m)
+{
+	return wire_has_request_id(m->type) && m->value_bytes > VALUE_BYTES_MAX &&
+	       value_is_long((struct value) { m->value, m->value_bytes, m->flags });
+}
+
 static void message(struct sim *s, uint16_t port, const struct wire_header *h,
 		    const struct wire_message *m)
 {
+	if (has_long_value(m) && h->kind == WIRE_PEER && sim_node_is_outdated(s, h->to) &&
+	    s->node[h->to].incarnation == h->to_incarnation)
+		sim_violation(s, "M-VERSION: node %u of release 0.3.0 is sent a long value", h->to);
 	switch (h->kind) {
 	case WIRE_PEER:
 		peer_frame(s, (uint8_t)port, h, m);

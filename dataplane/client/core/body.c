@@ -207,6 +207,19 @@ void body_begin(struct client_core *c, struct server_session *ss, struct op *op,
 	op_arm(c, op, op->deadline_ns);
 }
 
+/* To the caller, a long value in the response is a large value like any other. */
+void body_take_inline(struct client_core *c, struct op *op, const struct wire_message *m,
+		      uint32_t session)
+{
+	if (m->value_bytes > op->body_bytes) {
+		op->number = m->value_bytes;
+		op_finish_at(c, op, STATUS_TOO_LARGE, session);
+		return;
+	}
+	memcpy(op->body, m->value, m->value_bytes);
+	succeed(c, op, m->value_bytes, session);
+}
+
 void body_end(struct client_core *c, struct op *op)
 {
 	struct body_fetch *f = fetch_of(c, (uint32_t)(op - c->ops));

@@ -674,7 +674,8 @@ static uint32_t output_open(struct client_core *c, struct server_session *ss, ui
 	value[WIRE_OPEN_ASKS] = peers_wanted(c, ss);
 	value[WIRE_OPEN_KNOWS] = WIRE_KNOWS_BODIES | WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH |
 				 WIRE_KNOWS_V3 | (c->restores ? WIRE_KNOWS_CLOSED : 0);
-	value[WIRE_OPEN_RELEASE] = RELEASE_CURRENT;
+	value[WIRE_OPEN_RELEASE] =
+		c->config.release != RELEASE_UNKNOWN ? c->config.release : RELEASE_CURRENT;
 	wire_message_encode(payload + WIRE_HEADER_BYTES, &m);
 	if (ss->first == 0)
 		ss->first = s->id_next;
@@ -790,8 +791,7 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 
 	while (!c->push.op && session_wants(c, ss)) {
 		struct op *op = next_op(c, ss);
-		bool push = op->body && op->state == OP_WAITING &&
-			    release_supports(ss->release, FEATURE_PUSHED_VALUES);
+		bool push = op->body && push_is_wanted(ss, op);
 		struct wire_message m = {
 			.type = op->poll ? WIRE_CHANGES : (enum wire_type)op->type,
 			.flags = op->flags,

@@ -218,6 +218,8 @@ static bool result_fits(const struct op *op, const struct wire_message *m)
 	if (!op_is_update(op) && (m->status == STATUS_UNKNOWN || m->status == STATUS_WAIT ||
 				  m->status == STATUS_EVICTED))
 		return false;
+	if (m->value_bytes > VALUE_BYTES_MAX)
+		return op->type == WIRE_GET && !op->many && m->status == STATUS_OK;
 	if (op->many)
 		return m->value_bytes == 0 && m->flags == 0 &&
 		       (m->status == STATUS_OK) == (m->type == WIRE_VALUES);
@@ -241,6 +243,10 @@ static void result_take(struct client_core *c, struct op *op, const struct wire_
 	if (op->counts && m->status == STATUS_OK) {
 		op->number = (int64_t)load_u64(m->value);
 	} else if (m->value_bytes && (!op->only_left || m->status == STATUS_NOT_FOUND)) {
+		if (m->value_bytes > VALUE_BYTES_MAX) {
+			body_take_inline(c, op, m, session);
+			return;
+		}
 		op->value_bytes = m->value_bytes;
 		memcpy(op_blob(c, op), m->value, m->value_bytes);
 	}

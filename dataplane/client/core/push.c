@@ -119,6 +119,15 @@ static bool begin_update(struct client_core *c, struct op *op)
 	return true;
 }
 
+/* A retransmission stays small, but a node can store a value inline only if it is pushed. */
+bool push_is_wanted(const struct server_session *ss, const struct op *op)
+{
+	if (op->state == OP_WAITING)
+		return release_supports(ss->release, FEATURE_PUSHED_VALUES);
+	return (op->flags & WIRE_META) && op->body_bytes <= PIECE_BYTES && op->prior == 0 &&
+	       release_supports(ss->release, FEATURE_LONG_VALUES);
+}
+
 uint32_t push_request(struct client_core *c, struct op *op, struct wire_message *m,
 		      uint8_t *payload, uint32_t used)
 {

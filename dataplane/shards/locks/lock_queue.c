@@ -192,10 +192,8 @@ uint32_t lock_queue_poll(struct shards *s)
 	for (uint32_t i = 0; i < count; i++) {
 		const struct lock_waiter *w = &q->waiters[i];
 		struct keyed_message in = { .hash = w->hash };
-		uint32_t offset = 0;
 
-		must(wire_message_decode(w->data, w->bytes, WIRE_REQUEST, &offset, &in.m) ==
-		     WIRE_OK);
+		wire_message_restore(w->data, WIRE_REQUEST, &in.m);
 		if (!may_run(s, w, &in.m)) {
 			if (kept++ != i)
 				q->waiters[kept - 1] = *w;

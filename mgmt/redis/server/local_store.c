@@ -16,6 +16,7 @@
 
 struct local_key {
 	const struct store_reader *reader;
+	uint16_t shard;
 	uint64_t hash;
 	const struct entry *likely;
 	struct store_copy copy;
@@ -229,6 +230,7 @@ static uint64_t locate(const struct local_mapping *m, const struct text *keys, u
 		uint16_t shard = slot_shard_of_key(keys[i].data, bytes, m->offer.shard_count);
 
 		shards |= 1ull << shard;
+		located[i].shard = shard;
 		located[i].reader = &m->reader[shard % m->count];
 		located[i].hash = store_reader_hash(located[i].reader, keys[i].data, bytes);
 	}
@@ -297,8 +299,9 @@ enum backend_direct local_store_read(struct local_store *s, const struct control
 	uint64_t shards = locate(m, keys, count, located);
 	enum store_read result = copy_values(s->scratch, keys, count);
 	uint64_t end_ns = lease_end_ns(m, shards, &workers);
+	uint64_t now_ns = store_share_clock_ns(NULL);
 
-	if (store_share_clock_ns(NULL) >= end_ns)
+	if (now_ns >= end_ns)
 		return BACKEND_DIRECT_UNAVAILABLE;
 	if (!are_alive(m, control, workers))
 		return BACKEND_DIRECT_UNAVAILABLE;
@@ -306,9 +309,14 @@ enum backend_direct local_store_read(struct local_store *s, const struct control
 		return result == STORE_READ_CHANGING ? BACKEND_DIRECT_CHANGING
 						     : BACKEND_DIRECT_UNSUPPORTED;
 	for (uint32_t i = 0; i < count; i++) {
-		if (!store_reader_is_unchanged(&located[i].copy))
+		const struct local_key *k = &located[i];
+
+		if (k->copy.is_timed &&
+		    !store_reader_is_live(k->reader, k->shard, &k->copy.deadline, now_ns))
+			return BACKEND_DIRECT_UNSUPPORTED;
+		if (!store_reader_is_unchanged(&k->copy))
 			return BACKEND_DIRECT_CHANGING;
-		keys[i] = (struct text) { located[i].copy.value, located[i].copy.value_bytes };
+		keys[i] = (struct text) { k->copy.value, k->copy.value_bytes };
 	}
 	return BACKEND_DIRECT_OK;
 }

@@ -177,7 +177,8 @@ static struct edit edit_of_statement(struct batch *b, const struct batch_key *k,
 		edit.deadline = k->clock;
 		edit.deadline.due_ms = min_u64(k->clock.due_ms + s->extra, DEADLINE_MS_MAX);
 	}
-	if (s->value_bytes > VALUE_BYTES_MAX) {
+	if (s->value_bytes > VALUE_BYTES_MAX &&
+	    !edit_fits_inline(k->key_bytes, 0, s->value_bytes, b->limits.long_bytes)) {
 		b->limits.body_name.version += WORKERS_MAX;
 		reference_encode(reference,
 				 &(struct reference) { b->limits.body_name, s->value_bytes,
@@ -238,7 +239,7 @@ static enum status change(struct run *run, const struct program_statement *s,
 	v->version = run->version + run->write_count;
 	v->ttl_ms = s->kind == PROGRAM_DELETE ? 0 : ttl_after(b, s, v->ttl_ms);
 	if (s->kind != PROGRAM_TOUCH)
-		v->body = s->value_bytes > VALUE_BYTES_MAX ? s->value : NULL;
+		v->body = edit.value.flags != 0 ? s->value : NULL;
 	d->number = result.number;
 	return STATUS_OK;
 }

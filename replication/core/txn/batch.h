@@ -51,6 +51,7 @@ struct batch_limits {
 	uint32_t writer;	/* of the sequencer */
 	uint32_t record_bytes;	/* at most SEQUENCE_BYTES_MAX */
 	uint32_t update_bytes;	/* key and value that every path between nodes can carry */
+	uint32_t long_bytes;	/* see replica_limits */
 	struct op_ts body_name; /* the last one used; its version grows by WORKERS_MAX */
 	uint64_t wall_ms;
 	/*

@@ -2,6 +2,7 @@
 #include "replication/core/txn/sequence.h"
 
 #include "replication/core/crc.h"
+#include "replication/core/edit.h"
 
 #define FORMAT 1u
 
@@ -103,7 +104,7 @@ static bool value_is_valid(struct value v)
 	if (v.flags == ENTRY_TOMBSTONE || v.flags == SEQUENCE_STILL_ABSENT)
 		return v.bytes == 0;
 	if (v.flags != ENTRY_META)
-		return v.flags == 0 && v.bytes <= VALUE_BYTES_MAX;
+		return v.flags == 0 && v.bytes <= EDIT_BYTES_MAX;
 	return v.bytes <= FIELD_BYTES_MAX && value_meta_ok(v.data, v.bytes) &&
 	       !(value_lock_bits(v.flags, v.data) & META_HELD);
 }

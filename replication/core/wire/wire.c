@@ -37,6 +37,7 @@ struct shape {
 #define KEY	     1, KEY_BYTES_MAX
 #define NO_KEY	     0, 0
 #define VALUE	     0, VALUE_BYTES_MAX
+#define LONG_VALUE   0, EDIT_BYTES_MAX
 #define EXACTLY(n)   n, n
 #define MANIFEST_MAX (COMBINE_MAX * WIRE_MANIFEST_ITEM_BYTES)
 #define INV_FLAGS    (ENTRY_FLAGS | WIRE_REPLAY | WIRE_OVERTAKEN)
@@ -56,12 +57,12 @@ _Static_assert(WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES + PIECE_BYTES + FRAME_TAG_
 	       "PIECE");
 
 static const struct shape shapes[] = {
-	[WIRE_INV] = { PEER, INV_FLAGS, true, KEY, VALUE },
+	[WIRE_INV] = { PEER, INV_FLAGS, true, KEY, LONG_VALUE },
 	[WIRE_ACK] = { PEER, 0, false, NO_KEY, EXACTLY(0) },
 	[WIRE_VAL] = { PEER, 0, false, KEY, EXACTLY(0) },
 	[WIRE_HELLO] = { PEER, 0, false, NO_KEY, EXACTLY(WIRE_HELLO_BYTES) },
 	[WIRE_FETCH] = { PEER, 0, true, NO_KEY, EXACTLY(0) },
-	[WIRE_COPY] = { PEER, COPY_FLAGS, true, KEY, VALUE },
+	[WIRE_COPY] = { PEER, COPY_FLAGS, true, KEY, LONG_VALUE },
 	[WIRE_COPY_SESSION] = { PEER, 0, false, NO_KEY, VALUE },
 	[WIRE_COPIED] = { PEER, 0, false, NO_KEY, EXACTLY(WIRE_COPIED_BYTES) },
 	[WIRE_OFFER] = { PEER, 0, false, NO_KEY, EXACTLY(WIRE_OFFER_BYTES) },
@@ -92,7 +93,7 @@ static const struct shape shapes[] = {
 	[WIRE_WAITING] = { PEER, 0, false, KEY, EXACTLY(0) },
 	[WIRE_OPENED] = { REPLY, 0, true, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
 	[WIRE_TXN] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
-	[WIRE_RESULT] = { REPLY, WIRE_META, true, NO_KEY, VALUE },
+	[WIRE_RESULT] = { REPLY, WIRE_META, true, NO_KEY, LONG_VALUE },
 	[WIRE_GET_MANY] = { REQUEST, 0, false, KEY, 1, UPDATE_BYTES_MAX },
 	[WIRE_VALUES] = { REPLY, 0, true, NO_KEY, 1, PIECE_BYTES },
 };
@@ -358,6 +359,11 @@ static inline void fill(struct wire_message *m, const uint8_t *in, enum wire_kin
 		if (m->type == WIRE_CAS)
 			delv_decode(m);
 	}
+}
+
+void wire_message_restore(const uint8_t *in, enum wire_kind kind, struct wire_message *ret_message)
+{
+	fill(ret_message, in, kind);
 }
 
 /* decode_any: wire_message_decode, for whatever may come. */

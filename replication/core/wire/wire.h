@@ -432,4 +432,7 @@ void wire_message_encode(uint8_t *out, const struct wire_message *m);
 enum wire_verdict wire_message_decode(const uint8_t *payload, uint32_t bytes, enum wire_kind kind,
 				      uint32_t *offset, struct wire_message *ret_message);
 
+/* Decodes a message that this node encoded itself. Unlike a client's, it may have a long value. */
+void wire_message_restore(const uint8_t *in, enum wire_kind kind, struct wire_message *ret_message);
+
 #endif

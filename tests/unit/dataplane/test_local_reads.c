@@ -12,6 +12,7 @@
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn.h"
 #include "dataplane/worker_priv.h"
+#include "replication/core/slot.h"
 #include "replication/core/txn/get_many.h"
 #include "replication/core/txn/sequence.h"
 #include "replication/raft_shard/raft_shard_priv.h"
@@ -408,6 +409,62 @@ static void every_replica_has_readable_values(void **state)
 	}
 }
 
+static bool is_live(uint8_t node, uint8_t key)
+{
+	struct store_reader reader = reader_of(node);
+	uint8_t buffer[FIELD_BYTES_MAX];
+	struct store_copy copy;
+
+	return store_reader_copy(&reader, store_reader_hash(&reader, &key, 1), &key, 1, buffer,
+				 &copy) == STORE_READ_OK &&
+	       copy.is_timed &&
+	       store_reader_is_live(&reader, slot_shard_of_key(&key, 1, SHARDS), &copy.deadline,
+				    reader_ns(NULL));
+}
+
+static void a_ttl_is_readable_until_shortly_before_it_ends(void **state)
+{
+	(void)state;
+	put(5, 10, 700);
+	put(6, 10, 60000);
+	rig_turn(50 * MS);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		assert_true(is_live(n, 5));
+	rig_turn(200 * MS);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		assert_true(!is_live(n, 5) && is_live(n, 6));
+	rig.ahead_ns = 250 * MS; /* the workers are paused, but their leases have no end */
+	assert_false(is_live(0, 6));
+}
+
+/* Compares the bound with the node's own decision, across restarts of the clock's owner. */
+static void the_clocks_bound_never_hides_an_expiry(void **state)
+{
+	uint32_t live = 0;
+	uint64_t random = 1;
+
+	(void)state;
+	for (uint32_t i = 0; i < 20000; i++) {
+		struct clocks c = { .base_ns = 1 };
+		struct clocks_bound bound;
+		uint64_t n[10];
+
+		for (uint32_t j = 0; j < ARRAY_LEN(n); j++)
+			n[j] = (random = random * 6364136223846793005ull + 1) >> 54;
+		for (uint32_t j = 0; j < 2; j++)
+			c.steady[1][j] = (struct steady_clock) { 4 - 2 * j, n[j] * MS, n[2 + j] | 1,
+								 n[4 + j] };
+		struct deadline d = { n[6] + n[7], n[6], writer_make(1, 1 + (uint32_t)n[8] % 5) };
+
+		clocks_bound(&c, 1 + n[9] * MS, &bound);
+		if (!clocks_bound_precedes(&bound, &d))
+			continue;
+		live++;
+		assert_true(clocks_left_ms(&c, &d, 1 + n[9] * MS) > 0);
+	}
+	assert_true(live > 2000);
+}
+
 static void the_published_lease_ends_first(void **state)
 {
 	struct view next = *replica_view(worker_replica(rig.node[0].worker, 0));
@@ -478,6 +535,9 @@ int main(void)
 		cmocka_unit_test(malformed_key_lists_are_rejected),
 		HERMES(every_replica_has_readable_values),
 		RAFT(every_replica_has_readable_values),
+		HERMES(a_ttl_is_readable_until_shortly_before_it_ends),
+		RAFT(a_ttl_is_readable_until_shortly_before_it_ends),
+		cmocka_unit_test(the_clocks_bound_never_hides_an_expiry),
 		HERMES(the_published_lease_ends_first),
 		RAFT(only_a_current_raft_leader_is_readable),
 		HERMES(all_clients_choose_one_home),

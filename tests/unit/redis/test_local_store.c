@@ -190,9 +190,32 @@ static void the_sequence_record_is_not_read(void **state)
 	liveness_drop(&control.liveness, 1);
 }
 
+static void a_key_that_may_have_expired_is_not_read(void **state)
+{
+	const uint8_t *key = (const uint8_t *)names[0];
+	struct entry *e = store_find(stores[0], store_hash(stores[0], key, 1), key, 1);
+	uint8_t room[FIELD_BYTES_MAX];
+	struct value v = value_with((struct value) { key, 1, 0 },
+				    &(struct deadline) { .due_ms = 100 }, room);
+
+	(void)state;
+	assert_true(store_reserve(stores[0], e, v.bytes));
+	entry_set_value(e, v.data, v.bytes, v.flags);
+	store_seal(stores[0], e);
+	assert_int_equal(read_shards(1), BACKEND_DIRECT_UNSUPPORTED);
+	store_allow_timed_readers(stores[0], 0, &(struct clocks_bound) { .wall_ms = 99 },
+				  UINT64_MAX);
+	assert_int_equal(read_shards(1), BACKEND_DIRECT_OK);
+	store_allow_timed_readers(stores[0], 0, &(struct clocks_bound) { .wall_ms = 100 },
+				  UINT64_MAX);
+	assert_int_equal(read_shards(1), BACKEND_DIRECT_UNSUPPORTED);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_key_that_may_have_expired_is_not_read, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(every_shard_needs_its_lease, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_dead_worker_is_not_read, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_replaced_dataplane_is_not_read, set_up,

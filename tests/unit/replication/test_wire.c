@@ -295,12 +295,12 @@ static const struct shape {
 	uint8_t flags;
 	bool prior, version; /* version: must not be 0 */
 } shapes[] = {
-	{ WIRE_INV, WIRE_PEER, 1, 512, 0, 848, 23, true, true },
+	{ WIRE_INV, WIRE_PEER, 1, 512, 0, 1328, 23, true, true },
 	{ WIRE_ACK, WIRE_PEER, 0, 0, 0, 0, 0, false, false },
 	{ WIRE_VAL, WIRE_PEER, 1, 512, 0, 0, 0, false, false },
 	{ WIRE_HELLO, WIRE_PEER, 0, 0, 48, 48, 0, false, false },
 	{ WIRE_FETCH, WIRE_PEER, 0, 0, 0, 0, 0, true, false },
-	{ WIRE_COPY, WIRE_PEER, 1, 512, 0, 848, 91, true, true },
+	{ WIRE_COPY, WIRE_PEER, 1, 512, 0, 1328, 91, true, true },
 	{ WIRE_COPY_SESSION, WIRE_PEER, 0, 0, 0, 848, 0, false, false },
 	{ WIRE_COPIED, WIRE_PEER, 0, 0, 16, 16, 0, false, false },
 	{ WIRE_COMPARE, WIRE_PEER, 0, 0, 0, 512, 1, false, false },
@@ -316,7 +316,7 @@ static const struct shape {
 	{ WIRE_PAUSE, WIRE_PEER, 0, 0, 0, 0, 0, false, false },
 	{ WIRE_WAITING, WIRE_PEER, 1, 512, 0, 0, 0, false, false },
 	{ WIRE_OPENED, WIRE_REPLY, 0, 0, 32, 32, 0, true, false },
-	{ WIRE_RESULT, WIRE_REPLY, 0, 0, 0, 848, 0, true, false },
+	{ WIRE_RESULT, WIRE_REPLY, 0, 0, 0, 1328, 0, true, false },
 };
 
 static struct wire_message smallest(const struct shape *s)
@@ -354,7 +354,9 @@ static void lengths_are_checked(void **state)
 		uint32_t k = s->key_min, v = s->value_min;
 
 		assert_int_equal(decode_lengths(s, s->key_min, v), WIRE_OK);
-		assert_int_equal(decode_lengths(s, s->key_max, s->value_max), WIRE_OK);
+		assert_int_equal(decode_lengths(s, k, s->value_max), WIRE_OK);
+		assert_int_equal(decode_lengths(s, s->key_max, min_u32(s->value_max, 848)),
+				 WIRE_OK);
 		assert_int_equal(decode_lengths(s, s->key_max + 1, v), WIRE_BAD_LENGTH);
 		assert_int_equal(decode_lengths(s, k, s->value_max + 1), WIRE_BAD_LENGTH);
 		if (k > 0)

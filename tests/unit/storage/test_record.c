@@ -184,7 +184,7 @@ static void fields_under_a_good_checksum(void **state)
 	} cases[] = {
 		{ 4, 0, RECORD_BAD_LENGTH },
 		{ 5, 3, RECORD_BAD_LENGTH },
-		{ 7, 4, RECORD_BAD_LENGTH },
+		{ 7, 6, RECORD_BAD_LENGTH },
 		{ 20, SHARDS_MAX, RECORD_BAD_FIELD },
 		{ 21, 1, RECORD_BAD_FIELD },
 		{ 22, 4, RECORD_BAD_FIELD },

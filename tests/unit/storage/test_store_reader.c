@@ -107,7 +107,7 @@ static void only_settled_plain_values_are_read(void **state)
 	expect_read(1, "one");
 	v = value_with(plain, &(struct deadline) { .due_ms = 5 }, room);
 	put(1, v.data, v.bytes, v.flags);
-	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
+	expect_read(1, "one");
 	reference_encode(room, &(struct reference) { .bytes = 5000 });
 	put(1, room, META_REFERENCE_BYTES, ENTRY_META);
 	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);

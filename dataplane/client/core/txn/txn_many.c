@@ -187,10 +187,12 @@ static bool decode_item(const struct client_many *response, uint32_t *at,
 		if (kind == GET_MANY_TIMED)
 			ret->number = (int64_t)load_u64(item + GET_MANY_PLAIN_BYTES);
 	}
-	if (ret->value_bytes > min_u32(left - head, VALUE_BYTES_MAX))
+	if (ret->value_bytes > left - head)
 		return false;
-	memcpy(ret->value, item + head, ret->value_bytes);
 	*at -= left - head - ret->value_bytes;
+	if (ret->value_bytes > VALUE_BYTES_MAX)
+		return false; /* it needs a GET with a buffer */
+	memcpy(ret->value, item + head, ret->value_bytes);
 	return true;
 }
 

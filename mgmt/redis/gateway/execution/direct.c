@@ -9,13 +9,16 @@
 
 #define PREFETCH_KEYS_MAX 16u
 
-/* These take little time on a small value. Others rely on their queue's limit on work. */
+/*
+ * These take little time on a small value. Others rely on their queue's limit on work. A direct
+ * read does not return the remaining TTL.
+ */
 static bool is_cheap(call_function *run)
 {
 	static call_function *const cheap[] = {
 		strings_get, strings_mget,  strings_strlen, strings_getrange, hashes_get,
 		hashes_mget, hashes_exists, hashes_strlen,  hashes_length,    hashes_all,
-		keys_exists, keys_type,	    keys_ttl,	    bits_get,	      bits_count,
+		keys_exists, keys_type,	    bits_get,	    bits_count,
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(cheap); i++)
