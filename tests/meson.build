@@ -307,7 +307,7 @@ if not meson.is_cross_build()
   unit_tests += {'name': 'netdev_udp', 'deps': [dataplane_links_dep,
     declare_dependency(link_args: '-Wl,--wrap=sendmmsg,--wrap=recvmmsg')]}
   unit_tests += {'name': 'udp_socket', 'long': true, 'deps': replication_dep,
-    'sources': files('../dataplane/port/udp_socket.c')}
+    'sources': files('../dataplane/port/gso.c', '../dataplane/port/udp_socket.c')}
   unit_tests += {'name': 'netdev_look', 'deps': [dataplane_links_dep,
     declare_dependency(link_args: '-Wl,--wrap=netdev_setup_look')]}
   unit_tests += {'name': 'netdev_watch', 'long': true, 'deps': [dataplane_links_dep,

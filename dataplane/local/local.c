@@ -115,12 +115,11 @@ static void narrow_packet(uint8_t *payload, uint32_t bytes, uint16_t carries)
 {
 	while (bytes >= WIRE_HEADER_BYTES) {
 		uint16_t mark = load_u16(payload);
-		uint32_t first = bundle_split(payload, bytes);
+		uint32_t first = bundle_split(payload, &bytes);
 
 		narrow(payload, first, carries);
 		store_u16(payload, mark);
 		payload += first;
-		bytes -= first;
 	}
 }
 

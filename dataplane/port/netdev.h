@@ -45,6 +45,7 @@ struct netdev_link {
 		fragment_mtu; /* if not 0, larger packets travel as IP fragments, which is slower */
 	bool up;
 	uint8_t failovers; /* changes when a bond moves the address to another link */
+	bool offload;	   /* it sends terminated packets and train probes as trains (bundle.h) */
 };
 
 /* netdev_link: as last seen by housekeeping. Costs two loads; any thread may ask. */

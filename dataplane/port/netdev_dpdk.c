@@ -418,8 +418,14 @@ int netdev_dpdk_open(const struct netdev_dpdk_port *wanted, struct netdev **ret_
 	if (port_is_memif(port))
 		netdev_memif_add(&port->memif, port->device.name, device.id,
 				 device.kind == NETDEV_MEMIF_SERVER);
-	r = port_open(port, ret_error);
+	if (port_is_udp(port))
+		port->udp.reader = calloc(port->queue_count, sizeof(*port->udp.reader));
+	if (port_is_udp(port) && !port->udp.reader)
+		r = netdev_fail(ret_error, -ENOMEM, "no memory for %s", wanted->device);
+	else
+		r = port_open(port, ret_error);
 	if (r < 0) {
+		free(port->udp.reader);
 		/* The program ends; DPDK's half of it goes with the process, and memif's. */
 		if (!port_is_memif(port))
 			free(port);

@@ -23,7 +23,8 @@ struct netdev_link netdev_link(const struct netdev *dev)
 	struct netdev_link link = { .mtu = (uint16_t)(identity >> IDENTITY_MTU_SHIFT),
 				    .fragment_mtu = port->fragment_mtu,
 				    .up = port->queue[0].link_up,
-				    .failovers = port->bond.failovers };
+				    .failovers = port->bond.failovers,
+				    .offload = port->udp.offload };
 
 	memcpy(link.mac, &identity, sizeof(link.mac));
 	return link;
@@ -233,7 +234,9 @@ static void keep(struct netdev *dev, struct rte_mbuf *frame)
 static uint32_t queue_receive(struct netdev *dev, struct netdev *via, struct netdev_buf *bufs,
 			      uint32_t room)
 {
-	bool shared = dev->port->queue_count > 1 || is_listening(dev->port);
+	/* The sockets of a udp: port deliver each frame to its own worker. */
+	bool shared =
+		(dev->port->queue_count > 1 || is_listening(dev->port)) && !port_is_udp(dev->port);
 	struct rte_mbuf *frames[NETDEV_BURST];
 	uint32_t count = 0, others = 0;
 
@@ -333,7 +336,8 @@ static uint32_t wire_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t 
 bool netdev_dpdk_settled(const struct netdev *dev)
 {
 	return !dev->busy && (!dev->inbox || rte_ring_empty(dev->inbox)) &&
-	       (!dev->outbox || rte_ring_empty(dev->outbox));
+	       (!dev->outbox || rte_ring_empty(dev->outbox)) &&
+	       (!port_is_udp(dev->port) || !netdev_udp_is_pending(dev));
 }
 
 bool netdev_alloc(struct netdev *dev, struct netdev_buf *ret_buf)

@@ -65,8 +65,10 @@ static int open_sockets(struct port *port, struct netdev_error *error)
 		uint16_t number = (uint16_t)(port->port_base + s);
 		int rc = udp_socket_open(&port->udp.socket[s], port->wanted.ip, number);
 
-		if (rc == 0)
+		if (rc == 0) {
+			gso_receive_trains(port->udp.socket[s].fd[0]);
 			continue;
+		}
 		while (s > 0)
 			udp_socket_close(&port->udp.socket[--s]);
 		return netdev_fail(error, rc, "cannot open UDP port %s:%u: %s",
@@ -99,6 +101,7 @@ int netdev_udp_open(struct port *port, struct netdev_error *error)
 	port->device_queues = port->queue_count;
 	port->carrier = true;
 	port->steered = true;
+	port->udp.offload = gso_is_supported();
 	snprintf(port->driver, sizeof(port->driver), "socket");
 	netdev_udp_refresh(port);
 	return 0;
@@ -128,87 +131,78 @@ void netdev_udp_refresh(struct port *port)
 
 /* ---- receive --------------------------------------------------------------------------------- */
 
-static void stash_fill(struct netdev *dev, struct udp_stash *stash)
+/* Copies a packet into a new frame. Returns NULL if the packet must be dropped. */
+static struct rte_mbuf *frame_make(struct netdev *dev, const struct gso_packet *packet)
 {
-	uint32_t missing = NETDEV_BURST - stash->count;
-
-	if (missing == 0)
-		return;
-	if (rte_pktmbuf_alloc_bulk(dev->pool, stash->frame + stash->count, missing) == 0)
-		stash->count = NETDEV_BURST;
-	else
-		dev->counters.alloc_failed++;
-}
-
-/* Adds the headers to a received datagram. Returns false if the datagram must be dropped. */
-static bool frame_make(struct netdev *dev, uint16_t shard, const struct mmsghdr *message,
-		       struct rte_mbuf *frame)
-{
-	const struct sockaddr_in *from = message->msg_hdr.msg_name;
-	struct frame_addr source =
-		address_of(kernel_mac, ntohl(from->sin_addr.s_addr), ntohs(from->sin_port));
-	struct frame_addr target =
-		address_of(own_mac, dev->port->wanted.ip, (uint16_t)(dev->port->port_base + shard));
+	uint32_t payload_max = max_u32(netdev_process.jumbo_mtu, NETDEV_MTU_MAX) - IP_UDP_BYTES;
+	struct frame_addr source = address_of(kernel_mac, ntohl(packet->from->sin_addr.s_addr),
+					      ntohs(packet->from->sin_port));
+	struct frame_addr target = address_of(own_mac, dev->port->wanted.ip,
+					      (uint16_t)(dev->port->port_base + packet->tag));
+	struct rte_mbuf *frame = NULL;
 
 	/* A local user can bind the loopback addresses that stand for shared-memory clients. */
-	if ((message->msg_hdr.msg_flags & MSG_TRUNC) || (source.ip & SHM_NETMASK) == SHM_NETWORK) {
+	if (packet->bytes <= payload_max && (source.ip & SHM_NETMASK) != SHM_NETWORK)
+		frame = rte_pktmbuf_alloc(dev->pool);
+	if (!frame) {
 		dev->counters.rx_no_buffer++;
-		return false;
+		return NULL;
 	}
-	frame->pkt_len = frame_udp_finish(rte_pktmbuf_mtod(frame, uint8_t *), message->msg_len,
-					  &source, &target);
+	uint8_t *data = rte_pktmbuf_mtod(frame, uint8_t *);
+
+	memcpy(data + FRAME_HEADERS_BYTES, packet->payload, packet->bytes);
+	frame->pkt_len = frame_udp_finish(data, packet->bytes, &source, &target);
 	frame->data_len = (uint16_t)frame->pkt_len;
-	return true;
+	return frame;
 }
 
-static uint16_t receive_shard(struct netdev *dev, uint16_t shard, struct rte_mbuf **frames,
-			      uint32_t max)
+/* Fills the worker's empty reader. Returns whether a socket may hold more. */
+static bool read_sockets(struct netdev *dev, struct gso_reader *reader)
 {
-	struct udp_stash *stash = &dev->port->udp.stash[dev->index];
-	size_t payload_max = max_u32(netdev_process.jumbo_mtu, NETDEV_MTU_MAX) - IP_UDP_BYTES;
-	struct mmsghdr messages[NETDEV_BURST];
-	struct sockaddr_in from[NETDEV_BURST];
-	struct iovec parts[NETDEV_BURST];
-	uint16_t count = 0;
+	struct epoll_event ready[GSO_READS];
+	uint32_t space = GSO_READS;
+	bool more = false;
+	int n = 1;
 
-	stash_fill(dev, stash);
-	max = min_u32(max, stash->count);
-	for (uint32_t i = 0; i < max; i++) {
-		uint8_t *data = rte_pktmbuf_mtod(stash->frame[stash->count - 1 - i], uint8_t *);
-
-		parts[i] = (struct iovec) { data + FRAME_HEADERS_BYTES, payload_max };
-		messages[i].msg_hdr = (struct msghdr) { .msg_name = &from[i],
-							.msg_namelen = sizeof(from[i]),
-							.msg_iov = &parts[i],
-							.msg_iovlen = 1 };
-	}
-	int n = recvmmsg(dev->port->udp.socket[shard].fd[0], messages, max, MSG_DONTWAIT, NULL);
-
+	ready[0].data.u32 = dev->index;
+	if (!has_one_shard(dev->port, dev->index))
+		n = epoll_wait(dev->event, ready, GSO_READS, 0);
+	/* Every ready socket gets a share of the reader, so a busy one cannot delay heartbeats. */
 	for (int i = 0; i < n; i++) {
-		struct rte_mbuf *frame = stash->frame[--stash->count];
+		uint16_t shard = (uint16_t)ready[i].data.u32;
+		uint32_t share = space / (uint32_t)(n - i);
+		int count = gso_read(reader, dev->port->udp.socket[shard].fd[0], share,
+				     MSG_DONTWAIT, shard);
 
-		if (frame_make(dev, shard, &messages[i], frame))
-			frames[count++] = frame;
-		else
-			rte_pktmbuf_free(frame);
+		space -= count > 0 ? (uint32_t)count : 0;
+		more |= count == (int)share;
 	}
-	return count;
+	return more;
 }
 
 uint16_t netdev_udp_receive(struct netdev *dev, struct rte_mbuf **frames, uint16_t max)
 {
-	struct epoll_event ready[NETDEV_BURST];
+	struct gso_reader *reader = &dev->port->udp.reader[dev->index];
+	struct gso_packet packet;
+	/* The limit keeps a flood of packets that are dropped from holding up the worker. */
+	uint32_t reads = NETDEV_BURST / GSO_READS;
 	uint16_t count = 0;
 
-	if (has_one_shard(dev->port, dev->index))
-		return receive_shard(dev, dev->index, frames, max);
-	int n = epoll_wait(dev->event, ready, max, 0);
-
-	/* Every ready socket gets a share of the burst, so a busy shard cannot delay heartbeats. */
-	for (int i = 0; i < n; i++)
-		count += receive_shard(dev, (uint16_t)ready[i].data.u32, frames + count,
-				       (uint32_t)((max - count) / (n - i)));
+	while (count < max) {
+		if (reads > 0 && !gso_is_pending(reader))
+			reads = read_sockets(dev, reader) ? reads - 1 : 0;
+		if (!gso_next(reader, &packet))
+			break;
+		frames[count] = frame_make(dev, &packet);
+		if (frames[count])
+			count++;
+	}
 	return count;
+}
+
+bool netdev_udp_is_pending(const struct netdev *dev)
+{
+	return dev->has_queue && gso_is_pending(&dev->port->udp.reader[dev->index]);
 }
 
 /* ---- send ------------------------------------------------------------------------------------ */

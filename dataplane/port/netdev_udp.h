@@ -10,27 +10,23 @@
 #ifndef CAIRN_DATAPLANE_PORT_NETDEV_UDP_H
 #define CAIRN_DATAPLANE_PORT_NETDEV_UDP_H
 
+#include "dataplane/port/gso.h"
 #include "dataplane/port/netdev_dpdk.h"
 #include "dataplane/port/udp_socket.h"
 
 struct port;
 struct rte_mbuf;
 
-/* Empty buffers for the next receive. One worker owns them. */
-struct udp_stash {
-	_Alignas(THREAD_LINE_BYTES) uint32_t count;
-	struct rte_mbuf *frame[NETDEV_BURST];
-};
-
 struct udp_port {
 	struct udp_socket socket[SHARDS_MAX];
-	struct udp_stash stash[WORKERS_MAX];
+	struct gso_reader *reader; /* one per worker, which owns it */
+	bool offload;		   /* the kernel supports trains */
 	/* Only the thread that calls netdev_udp_refresh uses these. */
 	uint32_t drops;
 	uint64_t refresh_ns;
 };
 
-/* Opens the sockets. Returns 0, or a negative errno with *error set. */
+/* Opens the sockets, given zeroed readers. Returns 0, or a negative errno with *error set. */
 int netdev_udp_open(struct port *port, struct netdev_error *error);
 
 /* Updates the link state, the MTU and the drop count. Never call it from a polling thread. */
@@ -38,6 +34,9 @@ void netdev_udp_refresh(struct port *port);
 
 /* Returns up to `max` frames from the worker's sockets. */
 uint16_t netdev_udp_receive(struct netdev *dev, struct rte_mbuf **frames, uint16_t max);
+
+/* Returns whether packets have left the sockets, but netdev_udp_receive has not returned them. */
+bool netdev_udp_is_pending(const struct netdev *dev);
 
 /* Returns how many frames it consumed, and moves the others to the end of `frames`. */
 uint16_t netdev_udp_send(struct netdev *dev, struct rte_mbuf **frames, uint16_t count);

@@ -5,6 +5,8 @@
 #include <linux/sock_diag.h>
 #include <unistd.h>
 
+#include "dataplane/port/gso.h"
+
 #define SEND_BYTES 212992 /* the default of net.core.wmem_max; the kernel doubles it */
 
 static int set_option(int fd, int name, int value)
@@ -64,26 +66,18 @@ void udp_socket_close(struct udp_socket *s)
 uint64_t udp_socket_send(struct udp_socket *s, struct mmsghdr *messages, uint32_t count)
 {
 	uint32_t lane = atomic_load_explicit(&s->lane, memory_order_relaxed);
-	uint32_t done = 0, full_lanes = 0;
-	uint64_t refused = 0;
+	uint64_t pending = count == 0 ? 0 : UINT64_MAX >> (64 - count), refused = 0;
+	enum gso_mode mode = GSO_CONFIRMED;
 
-	must_dbg(count <= 64);
-	while (done < count && full_lanes < UDP_SOCKET_LANES) {
-		int sent = sendmmsg(s->fd[lane], messages + done, count - done, MSG_DONTWAIT);
-
-		if (sent > 0) {
-			done += (uint32_t)sent;
-		} else if (errno == EAGAIN) {
-			full_lanes++;
-			lane = (lane + 1) % UDP_SOCKET_LANES;
-			atomic_store_explicit(&s->lane, lane, memory_order_relaxed);
-		} else {
-			refused |= 1ull << done++;
-		}
+	must_dbg(count <= GSO_PACKETS_MAX);
+	for (uint32_t full_lanes = 0; full_lanes < UDP_SOCKET_LANES; full_lanes++) {
+		refused |= gso_send(s->fd[lane], messages, &pending, &mode);
+		if (pending == 0)
+			break;
+		lane = (lane + 1) % UDP_SOCKET_LANES;
+		atomic_store_explicit(&s->lane, lane, memory_order_relaxed);
 	}
-	while (done < count)
-		refused |= 1ull << done++;
-	return refused;
+	return refused | pending;
 }
 
 uint32_t udp_socket_drops(const struct udp_socket *s)

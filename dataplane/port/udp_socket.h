@@ -37,8 +37,8 @@ int udp_socket_open(struct udp_socket *s, uint32_t ip, uint16_t port);
 void udp_socket_close(struct udp_socket *s);
 
 /*
- * Sends up to 64 datagrams in order, normally with one system call. Returns a bit for each one that
- * the kernel refused, for example because it has no route or all lanes are full.
+ * Sends up to 64 datagrams like gso_send, normally with one system call. Returns a bit for each one
+ * that the kernel refused, for example because it has no route or all lanes are full.
  */
 uint64_t udp_socket_send(struct udp_socket *s, struct mmsghdr *messages, uint32_t count);
 

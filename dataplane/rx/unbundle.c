@@ -34,9 +34,8 @@ static uint32_t extract(struct unbundle *u, struct base *base, struct netdev_buf
 {
 	struct frame_info info = u->rest;
 
-	info.payload_bytes = bundle_split(info.payload, info.payload_bytes);
+	info.payload_bytes = bundle_split(info.payload, &u->rest.payload_bytes);
 	u->rest.payload += info.payload_bytes;
-	u->rest.payload_bytes -= info.payload_bytes;
 	bool valid = readdress(base, &info);
 
 	if (u->rest.payload_bytes == 0) { /* the last datagram reuses the bundle's buffer */
@@ -63,8 +62,7 @@ static uint32_t open_frame(struct unbundle *u, struct tx *tx, struct netdev_buf 
 	struct frame_info info;
 	bool parsed = !is_ordinary(buf) &&
 		      frame_parse(buf->data, buf->bytes, &base->self, &info) == FRAME_UDP;
-	bool is_bundle = parsed &&
-			 bundle_first_bytes(info.payload, info.payload_bytes) != info.payload_bytes;
+	bool is_bundle = parsed && bundle_marked_bytes(info.payload, info.payload_bytes) != 0;
 
 	if (is_bundle && bundler_admits(tx, &info)) {
 		u->rest = info;

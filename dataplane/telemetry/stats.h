@@ -136,6 +136,8 @@ struct worker_extra {
 	uint64_t frames_saved; /* datagrams that were sent in another datagram's bundle */
 	uint64_t leases, leases_expired, leases_revoked; /* worker 0; see struct lease_board */
 	struct hosted_stats hosted;
+	uint64_t offload_frames;      /* sent on paths that carry trains (bundle.h) */
+	uint64_t offload_suspensions; /* times that this worker found trains to be lost */
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

@@ -7,6 +7,7 @@
 
 #define IP_UDP_BYTES  28u
 #define IP_TARGET_AT  30u
+#define UDP_SOURCE_AT 34u
 #define UDP_TARGET_AT 36u
 #define TO_AT	      29u /* in the wire header */
 #define SECRET_LABEL  0x62756e646c650000ull
@@ -34,6 +35,7 @@ void bundler_housekeep(struct tx *tx)
 	if (link.fragment_mtu != 0)
 		mtu = min_u32(mtu, link.fragment_mtu);
 	b->bytes_max = (uint16_t)(mtu - IP_UDP_BYTES);
+	b->offload = link.offload;
 	b->capable = base->shard_count == 0 ? 0 : replica_progress(base->own[0]).peers;
 }
 
@@ -46,7 +48,7 @@ static struct bundle_route peer_route(struct tx *tx, uint8_t node, uint16_t shar
 	if (carries < FRAME_PAYLOAD_MAX && carries < bytes_max)
 		bytes_max = carries;
 	return (struct bundle_route) { &tx->bundler.peer[node][shard], tx->peer[node].ip, shard,
-				       bytes_max };
+				       bytes_max, tx->bundler.offload };
 }
 
 /* The route has no path yet. A client's port is never 0, so its `remote` is not a peer's. */
@@ -54,7 +56,7 @@ static struct bundle_route client_route(const struct tx *tx, uint32_t ip, uint16
 					uint16_t shard)
 {
 	return (struct bundle_route) { NULL, (uint64_t)port << 32 | ip, shard,
-				       tx->bundler.bytes_max };
+				       tx->bundler.bytes_max, tx->bundler.offload };
 }
 
 static uint64_t client_id(const struct bundle_route *route)
@@ -69,17 +71,33 @@ static struct bundler_client *client_slot(struct bundler *b, const struct bundle
 	return &b->client[(hash + route->shard) & (BUNDLER_CLIENTS - 1)];
 }
 
+/* Returns the client's path for a shard, or NULL if it has none. */
+static struct bundle_path *client_path(struct bundler *b, struct bundle_route route, uint16_t shard)
+{
+	route.shard = shard;
+	struct bundler_client *slot = client_slot(b, &route);
+
+	return slot->id == client_id(&route) ? &slot->path : NULL;
+}
+
 bool bundler_admits(struct tx *tx, const struct frame_info *info)
 {
 	uint16_t shard = (uint16_t)(info->target.port - tx->base->config.port_base);
 	struct bundle_route route = client_route(tx, info->source.ip, info->source.port, shard);
 	struct bundler *b = &tx->bundler;
+	struct bundle_path *path = client_path(b, route, shard);
 
-	if (client_slot(b, &route)->id == client_id(&route))
+	if (path) {
+		path->trains.received++;
 		return true;
-	for (uint32_t n = 0; n < NODES_MAX; n++)
-		if (tx->peer[n].ip == info->source.ip)
-			return true;
+	}
+	for (uint32_t n = 0; n < NODES_MAX; n++) {
+		if (tx->peer[n].ip != info->source.ip)
+			continue;
+		if (shard < SHARDS_MAX)
+			b->peer[n][shard].trains.received++;
+		return true;
+	}
 	if (b->unproven_bytes >= BUNDLER_UNPROVEN_BYTES)
 		return false;
 	b->unproven_bytes += info->payload_bytes;
@@ -113,6 +131,31 @@ static void send_control(struct tx *tx, const struct bundle_control *c,
 		netdev_send(tx->base->net, &buf, 1);
 }
 
+/* Passes a control datagram to its path. Returns true if *ret_response must be sent. */
+static bool control_receive(struct tx *tx, const struct bundle_route *route,
+			    const struct bundle_control *c, struct bundle_control *ret_response)
+{
+	const struct bundle_trains *trains = &route->path->trains;
+	struct bundle_path *paths[SHARDS_MAX];
+	struct bundler *b = &tx->bundler;
+	uint64_t now_ns = tx->base->now_ns, resume_ns = trains->resume_ns;
+	bool respond = bundle_control_receive(&b->end, route, c, now_ns, ret_response);
+
+	tx->base->extra.offload_suspensions += trains->resume_ns != resume_ns;
+	if (c->kind == BUNDLE_PROBE || !b->offload)
+		return respond;
+	for (uint16_t s = 0; s < SHARDS_MAX; s++) {
+		if (!tx->base->replica[s])
+			paths[s] = NULL;
+		else if (c->from == WIRE_NODE_CLIENT)
+			paths[s] = client_path(b, *route, s);
+		else
+			paths[s] = &b->peer[c->from][s];
+	}
+	bundle_elect(&b->end, paths, route->shard, now_ns);
+	return respond;
+}
+
 /* A client gets a slot only after it has proved that it receives at its address. */
 static bool from_client(struct tx *tx, const struct frame_addr *source,
 			const struct bundle_control *c, struct bundle_control *ret_response)
@@ -125,7 +168,7 @@ static bool from_client(struct tx *tx, const struct frame_addr *source,
 	route.path = slot->id == client_id(&route) ? &slot->path : &fresh;
 	if (route.path == &fresh && now_ns < slot->path.valid_ns)
 		return false;
-	bool respond = bundle_control_receive(&tx->bundler.end, &route, c, now_ns, ret_response);
+	bool respond = control_receive(tx, &route, c, ret_response);
 
 	if (fresh.valid_ns != 0)
 		*slot = (struct bundler_client) { client_id(&route), fresh };
@@ -150,8 +193,7 @@ void bundler_receive(struct tx *tx, const struct frame_info *info)
 		   tx->peer[c.from].ip == target.ip) {
 		struct bundle_route route = peer_route(tx, c.from, c.shard);
 
-		respond = bundle_control_receive(&tx->bundler.end, &route, &c, base->now_ns,
-						 &response);
+		respond = control_receive(tx, &route, &c, &response);
 	} else {
 		base->count.drop_unknown_peer++;
 	}
@@ -181,11 +223,14 @@ static struct bundle_item item_of(struct tx *tx, const struct netdev_buf *buf)
 	if (to == WIRE_NODE_CLIENT) {
 		port = __builtin_bswap16(load_u16(buf->data + UDP_TARGET_AT));
 		item.route = client_route(tx, ip, port, shard);
-		struct bundler_client *slot = client_slot(&tx->bundler, &item.route);
-
-		item.route.path = slot->id == client_id(&item.route) ? &slot->path : NULL;
+		item.route.path = client_path(&tx->bundler, item.route, shard);
+		if (item.route.path && item.route.offload)
+			item.lead =
+				client_path(&tx->bundler, item.route, item.route.path->trains.lead);
 	} else if (to < NODES_MAX && (tx->bundler.capable >> to & 1) && tx->peer[to].ip == ip) {
 		item.route = peer_route(tx, to, shard);
+		if (item.route.offload)
+			item.lead = &tx->bundler.peer[to][item.route.path->trains.lead];
 	}
 	return item;
 }
@@ -193,7 +238,7 @@ static struct bundle_item item_of(struct tx *tx, const struct netdev_buf *buf)
 static void probe_peer(struct tx *tx, const struct bundle_item *items, uint32_t count,
 		       uint32_t index)
 {
-	struct bundle_control probes[2];
+	struct bundle_control probes[BUNDLE_PROBES_MAX];
 	uint32_t n = bundle_probe(&tx->bundler.end, items, count, index, tx->base->now_ns, probes);
 
 	for (uint32_t i = 0; i < n; i++) {
@@ -202,6 +247,16 @@ static void probe_peer(struct tx *tx, const struct bundle_item *items, uint32_t 
 		target.port = (uint16_t)(tx->base->config.port_base + probes[i].shard);
 		send_control(tx, &probes[i], &target);
 	}
+}
+
+/* Gives a frame the ports of the item's path. Frames have no UDP checksum. */
+static void set_ports(const struct tx *tx, struct netdev_buf *buf, const struct bundle_item *item)
+{
+	uint16_t port = (uint16_t)(tx->base->config.port_base + item->route.shard);
+
+	store_u16(buf->data + UDP_SOURCE_AT, __builtin_bswap16(port));
+	if (item->payload[TO_AT] != WIRE_NODE_CLIENT)
+		store_u16(buf->data + UDP_TARGET_AT, __builtin_bswap16(port));
 }
 
 /* Returns the number of frames that remain. */
@@ -215,7 +270,7 @@ static __attribute__((noinline)) uint32_t pack(struct tx *tx, struct netdev_buf 
 		items[i] = item_of(tx, &bufs[i]);
 		with_path += items[i].route.path != NULL;
 	}
-	if (with_path < 2)
+	if (with_path < (tx->bundler.offload ? 1u : 2u))
 		return count;
 	for (uint32_t i = 0; i < count; i++)
 		if (items[i].route.path && items[i].payload[TO_AT] != WIRE_NODE_CLIENT)
@@ -229,6 +284,10 @@ static __attribute__((noinline)) uint32_t pack(struct tx *tx, struct netdev_buf 
 		}
 		if (FRAME_HEADERS_BYTES + items[i].bytes != bufs[i].bytes)
 			bufs[i].bytes = frame_udp_resize(bufs[i].data, items[i].bytes);
+		if (items[i].terminated) {
+			set_ports(tx, &bufs[i], &items[i]);
+			tx->base->extra.offload_frames++;
+		}
 		bufs[kept++] = bufs[i];
 	}
 	return kept;
@@ -236,7 +295,8 @@ static __attribute__((noinline)) uint32_t pack(struct tx *tx, struct netdev_buf 
 
 void bundler_send(struct tx *tx, struct netdev_buf *bufs, uint32_t count)
 {
-	if (count > 1 && tx->bundler.bytes_max != 0)
+	/* A lone datagram follows the trains to their port, so that it cannot overtake them. */
+	if ((count > 1 || tx->bundler.offload) && tx->bundler.bytes_max != 0)
 		count = pack(tx, bufs, count);
 	netdev_send(tx->base->net, bufs, count);
 }

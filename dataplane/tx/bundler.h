@@ -21,6 +21,7 @@ struct bundler {
 	struct bundle_end end;
 	uint16_t bytes_max; /* of the local port */
 	uint8_t capable;    /* bitmap of the peers that understand probes */
+	bool offload;	    /* the local port supports trains */
 	uint32_t unproven_bytes;
 	struct bundle_path peer[NODES_MAX][SHARDS_MAX];
 	struct bundler_client {
@@ -39,7 +40,7 @@ void bundler_send(struct tx *tx, struct netdev_buf *bufs, uint32_t count);
  * Returns whether to unpack a received bundle. Each of its datagrams may cause a reply with its own
  * IP header, which would amplify traffic to a forged source. Bundles from addresses that have not
  * confirmed a probe are therefore rate limited. A real client sends those only briefly, after its
- * confirmation was lost or the node restarted.
+ * confirmation was lost or the node restarted. Also counts the packet for its path.
  */
 bool bundler_admits(struct tx *tx, const struct frame_info *info);
 

@@ -257,6 +257,14 @@ const struct metric metrics[] = {
 	{ NULL, "cairn_network_sent_bytes_total", METRIC_COUNTER, "bytes", "", "Sent",
 	  "Bytes sent on the dataplane port.",
 	  "etcd_network_peer_sent_bytes_total, etcd_network_client_grpc_sent_bytes_total" },
+	{ NULL, "cairn_network_offload_frames_total", METRIC_COUNTER, "", "", NULL,
+	  "Frames sent on paths that use UDP segmentation offload. Only busy paths of udp: devices "
+	  "do.",
+	  NULL },
+	{ NULL, "cairn_network_offload_suspensions_total", METRIC_COUNTER, "", "", NULL,
+	  "Times that this node suspended segmentation offload on a path because incoming frames "
+	  "were lost.",
+	  NULL },
 	{ NULL, "cairn_network_dropped_total", METRIC_COUNTER, "", "reason", "Dropped frames",
 	  "Frames dropped by this node, by reason: no_buffer, queue_full, no_room, damaged.",
 	  "etcd_network_peer_sent_failures_total" },

@@ -9,6 +9,8 @@
 #include <unistd.h>
 
 #include "dataplane/client/handle/endpoint.h"
+#include "dataplane/client/handle/gso.h"
+#include "dataplane/client/include/cairn.h"
 #include "dataplane/port/idle.h"
 #include "dataplane/port/netdev_dpdk.h"
 #include "dataplane/port/udp_socket.h"
@@ -18,12 +20,13 @@
 #define CLIENT_PORT 7399u
 #define BATCH	    32u /* datagrams per system call, as in libcairn */
 
-/* Used in turn for sending and for receiving. */
 struct port_batch {
+	enum gso_mode gso;
 	struct mmsghdr header[BATCH];
 	struct iovec part[BATCH];
 	struct sockaddr_in address[BATCH];
 	uint8_t data[BATCH][BUNDLE_BYTES_MAX];
+	struct gso_reader reader;
 };
 
 void port_device(const struct target *target, uint32_t client, char *out)
@@ -73,6 +76,7 @@ int port_memif(struct port *p, const struct target *target, uint32_t client)
 int port_udp(struct port *p, const struct target *target)
 {
 	int size = 4 << 20;
+	char error[CAIRN_ERROR_BYTES];
 
 	*p = (struct port) { .target = target, .batch = calloc(1, sizeof(*p->batch)) };
 	p->socket = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -80,6 +84,10 @@ int port_udp(struct port *p, const struct target *target)
 		return bench_fail(-errno, "UDP socket: %s", strerror(errno));
 	if (setsockopt(p->socket, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof(size)) < 0)
 		(void)setsockopt(p->socket, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
+	if (gso_init(&p->batch->gso, error) < 0)
+		return bench_fail(-EINVAL, "%s", error);
+	if (p->batch->gso != GSO_OFF)
+		gso_receive_trains(p->socket);
 	client_bundler_init(&p->bundler, BUNDLE_TIMING);
 	for (uint32_t i = 0; i < target->node_count; i++) {
 		const struct target_server *s = &target->udp[i];
@@ -88,6 +96,7 @@ int port_udp(struct port *p, const struct target *target)
 		p->bundler.bytes_max[i] = (uint16_t)min_u32(
 			endpoint_carries(&(struct endpoint) { .ip = s->ip, .port = s->port }),
 			direct ? BUNDLE_BYTES_MAX : FRAME_PAYLOAD_MAX);
+		p->bundler.offload |= (uint16_t)((direct && p->batch->gso != GSO_OFF) << i);
 	}
 	return 0;
 }
@@ -164,20 +173,23 @@ static uint32_t node_of(const struct target *t, const struct sockaddr_in *from)
 
 static uint32_t receive_udp(struct port *p, struct client_core *core, uint64_t now_ns)
 {
-	struct port_batch *b = p->batch;
+	struct gso_packet packet;
+	uint32_t count = 0;
 
-	for (uint32_t i = 0; i < BATCH; i++)
-		batch_set(b, i, (struct iovec) { b->data[i], sizeof(b->data[i]) });
-	int count = recvmmsg(p->socket, b->header, BATCH, 0, NULL);
+	(void)gso_read(&p->batch->reader, p->socket, GSO_READS, 0, 0);
+	for (; gso_next(&p->batch->reader, &packet); count++) {
+		uint32_t node = node_of(p->target, packet.from);
 
-	for (int i = 0; i < count; i++) {
-		uint32_t node = node_of(p->target, &b->address[i]);
+		if (node == NODES_MAX)
+			continue;
+		uint16_t shard =
+			(uint16_t)(ntohs(packet.from->sin_port) - p->target->udp[node].port);
+		struct client_datagram d = { packet.payload, packet.bytes, shard, (uint8_t)node };
 
-		if (node != NODES_MAX)
-			client_bundler_input(&p->bundler, core, (uint8_t)node, b->data[i],
-					     b->header[i].msg_len, now_ns);
+		client_bundler_count(&p->bundler, core, &d, now_ns);
+		client_bundler_input(&p->bundler, core, d.server, d.payload, d.bytes, now_ns);
 	}
-	return count > 0 ? (uint32_t)count : 0;
+	return count;
 }
 
 uint32_t port_receive(struct port *p, struct client_core *core, uint64_t now_ns)
@@ -241,12 +253,10 @@ static uint32_t send_udp(struct port *p, struct client_core *core, uint64_t now_
 		b->address[kept] = udp_socket_address(s->ip, (uint16_t)(s->port + add));
 		batch_set(b, kept++, (struct iovec) { d[i].payload, d[i].bytes });
 	}
-	for (uint32_t done = 0; done < kept;) {
-		int sent = sendmmsg(p->socket, b->header + done, kept - done, 0);
+	uint64_t pending = (1ull << kept) - 1;
+	uint64_t refused = gso_send(p->socket, b->header, &pending, &b->gso);
 
-		p->tx_dropped += sent <= 0;
-		done += sent > 0 ? (uint32_t)sent : 1;
-	}
+	p->tx_dropped += (uint32_t)__builtin_popcountll(refused | pending);
 	return count;
 }
 

@@ -611,7 +611,7 @@ static void watch(struct sim_net *net, uint16_t port, const uint8_t *data, uint3
 
 	net->wire.counters.bundles++;
 	while (rest.payload_bytes != 0) {
-		uint32_t first = bundle_split(rest.payload, rest.payload_bytes);
+		uint32_t first = bundle_split(rest.payload, &rest.payload_bytes);
 		uint16_t shift = (uint16_t)(load_u16(rest.payload + BUNDLE_SHARD_AT) - first_shard);
 		uint8_t kind = rest.payload[WIRE_KIND_AT] & (uint8_t)~CHANNEL_SEALED;
 		struct frame_addr source = rest.source, target = rest.target;
@@ -625,7 +625,6 @@ static void watch(struct sim_net *net, uint16_t port, const uint8_t *data, uint3
 		net->watcher(net->watcher_context, port, single,
 			     frame_udp_finish(single, first, &source, &target));
 		rest.payload += first;
-		rest.payload_bytes -= first;
 	}
 }
 

@@ -191,11 +191,10 @@ void sim_trace_frame(struct sim *s, const struct sim_delivery *delivery)
 	bytes = bytes < 8 || bytes - 8 + FRAME_HEADERS_BYTES > delivery->bytes ? 0 : bytes - 8;
 	memcpy(copy, delivery->data + FRAME_HEADERS_BYTES, bytes);
 	do {
-		uint32_t first = bundle_split(payload, bytes);
+		uint32_t first = bundle_split(payload, &bytes);
 
 		trace_datagram(s, delivery, payload, first);
 		payload += first;
-		bytes -= first;
 	} while (bytes != 0);
 }
 

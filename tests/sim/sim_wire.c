@@ -57,14 +57,19 @@ uint32_t sim_wire_class(const uint8_t *data, uint32_t bytes)
 
 	if (!sim_wire_is_ip(data, bytes))
 		return SIM_CLASS_OTHER;
-	do {
-		uint32_t first =
-			bundle_first_bytes(data + FRAME_HEADERS_BYTES, bytes - FRAME_HEADERS_BYTES);
+	const uint8_t *payload = data + FRAME_HEADERS_BYTES;
 
-		classes |= datagram_class(data, FRAME_HEADERS_BYTES + first);
-		data += first;
+	bytes -= FRAME_HEADERS_BYTES;
+	do {
+		uint32_t first = bundle_marked_bytes(payload, bytes);
+
+		if (first == 0)
+			first = bytes;
+		classes |=
+			datagram_class(payload - FRAME_HEADERS_BYTES, FRAME_HEADERS_BYTES + first);
+		payload += first;
 		bytes -= first;
-	} while (bytes > FRAME_HEADERS_BYTES);
+	} while (!bundle_is_padding(payload, bytes));
 	return classes;
 }
 

@@ -18,6 +18,14 @@ static struct bundle_end end_of(const struct client_bundler *b, const struct cli
 	return (struct bundle_end) { { core->config.seed }, b->timing, WIRE_NODE_CLIENT };
 }
 
+static bool supports(const struct client_core *core, uint8_t server, uint16_t shard,
+		     enum feature feature)
+{
+	const struct server_session *ss = &core->sessions[server * core->shards_max + shard];
+
+	return ss->state == SESSION_OPEN && release_supports(ss->release, feature);
+}
+
 static struct bundle_route route_of(struct client_bundler *b, const struct client_core *core,
 				    uint8_t server, uint16_t shard)
 {
@@ -27,8 +35,9 @@ static struct bundle_route route_of(struct client_bundler *b, const struct clien
 	/* The core knows about small MTUs at the node and at a relay, but not about large ones. */
 	if (known < FRAME_PAYLOAD_MAX)
 		bytes_max = min_u32(bytes_max, known);
-	return (struct bundle_route) { &b->path[server][shard], server, shard,
-				       (uint16_t)bytes_max };
+	return (struct bundle_route) { &b->path[server][shard], server, shard, (uint16_t)bytes_max,
+				       (b->offload >> server & 1) &&
+					       supports(core, server, shard, FEATURE_BUNDLES) };
 }
 
 static void enqueue(struct client_bundler *b, uint8_t server, const struct bundle_control *c)
@@ -47,6 +56,8 @@ bool client_bundler_control(struct client_bundler *b, struct client_datagram *d)
 
 	d->server = b->queue[at].server;
 	d->shard = b->queue[at].control.shard;
+	/* Trains may have left since the datagram was queued. */
+	b->queue[at].control.sent = b->path[d->server][d->shard].trains.sent;
 	d->bytes = bundle_control_encode(&b->queue[at].control, d->payload);
 	return true;
 }
@@ -54,9 +65,7 @@ bool client_bundler_control(struct client_bundler *b, struct client_datagram *d)
 /* An OPEN has no session, and travels alone, because the node may have been replaced. */
 static bool may_bundle(const struct client_core *core, const struct client_datagram *d)
 {
-	const struct server_session *ss = &core->sessions[d->server * core->shards_max + d->shard];
-
-	return ss->state == SESSION_OPEN && release_supports(ss->release, FEATURE_BUNDLES) &&
+	return supports(core, d->server, d->shard, FEATURE_BUNDLES) &&
 	       bundle_may_contain(d->payload, d->bytes) && load_u64(d->payload + SESSION_AT) != 0;
 }
 
@@ -66,25 +75,34 @@ void client_bundler_pack(struct client_bundler *b, const struct client_core *cor
 	struct bundle_end end = end_of(b, core);
 	struct bundle_item items[BUNDLE_BURST];
 
-	if (count < 2)
+	/* A lone datagram follows the trains to their port, so that it cannot overtake them. */
+	if (count == 0 ||
+	    (count == 1 && (b->offload == 0 || now_ns >= b->path[d->server][d->shard].valid_ns)))
 		return;
 	must(count <= BUNDLE_BURST);
 	for (uint32_t i = 0; i < count; i++) {
-		items[i] = (struct bundle_item) { route_of(b, core, d[i].server, d[i].shard),
-						  d[i].payload, d[i].bytes };
+		struct bundle_route route = route_of(b, core, d[i].server, d[i].shard);
+
+		items[i] = (struct bundle_item) { .route = route,
+						  .payload = d[i].payload,
+						  .bytes = d[i].bytes };
 		if (!may_bundle(core, &d[i]))
 			items[i].route.path = NULL;
+		else if (route.offload)
+			items[i].lead = &b->path[d[i].server][route.path->trains.lead];
 	}
 	for (uint32_t i = 0; i < count; i++) {
-		struct bundle_control probes[2];
+		struct bundle_control probes[BUNDLE_PROBES_MAX];
 		uint32_t n = bundle_probe(&end, items, count, i, now_ns, probes);
 
 		for (uint32_t k = 0; k < n; k++)
 			enqueue(b, d[i].server, &probes[k]);
 	}
 	bundle_pack(items, count, now_ns);
-	for (uint32_t i = 0; i < count; i++)
+	for (uint32_t i = 0; i < count; i++) {
 		d[i].bytes = items[i].bytes;
+		d[i].shard = items[i].route.shard;
+	}
 }
 
 uint32_t client_bundler_output(struct client_bundler *b, struct client_core *core,
@@ -106,20 +124,61 @@ uint32_t client_bundler_output(struct client_bundler *b, struct client_core *cor
 	return count;
 }
 
+/* A single request may have many replies, so packets that arrive together make a path busy too. */
+void client_bundler_count(struct client_bundler *b, const struct client_core *core,
+			  const struct client_datagram *d, uint64_t now_ns)
+{
+	bool has_company = b->received_ns == now_ns;
+
+	if (!(b->offload >> d->server & 1) || bundle_is_control(d->payload, d->bytes))
+		return;
+	b->received_ns = now_ns;
+	if (d->shard < core->shards_max && bundle_marked_bytes(d->payload, d->bytes) != 0)
+		b->path[d->server][d->shard].trains.received++;
+	if (!has_company || d->bytes < WIRE_HEADER_BYTES)
+		return;
+	uint16_t shard = load_u16(d->payload + BUNDLE_SHARD_AT);
+
+	if (shard >= core->shards_max ||
+	    now_ns < b->path[d->server][shard].probed_ns + b->timing.probe_ns)
+		return;
+	struct bundle_route route = route_of(b, core, d->server, shard);
+	struct bundle_control probes[BUNDLE_PROBES_MAX];
+	struct bundle_end end = end_of(b, core);
+	uint32_t count = route.offload ? bundle_want(&end, &route, now_ns, probes) : 0;
+
+	for (uint32_t i = 0; i < count; i++)
+		enqueue(b, d->server, &probes[i]);
+}
+
+static void receive_answer(struct client_bundler *b, const struct client_core *core, uint8_t server,
+			   const struct bundle_control *c, uint64_t now_ns)
+{
+	struct bundle_route route = route_of(b, core, server, c->shard);
+	struct bundle_path *paths[SHARDS_MAX] = { 0 };
+	struct bundle_end end = end_of(b, core);
+	struct bundle_control response;
+
+	if (!bundle_control_receive(&end, &route, c, now_ns, &response))
+		return;
+	enqueue(b, server, &response);
+	if (!route.offload)
+		return;
+	for (uint32_t s = 0; s < core->shards_max; s++)
+		paths[s] = &b->path[server][s];
+	bundle_elect(&end, paths, c->shard, now_ns);
+}
+
 bool client_bundler_receive(struct client_bundler *b, const struct client_core *core,
 			    uint8_t server, const uint8_t *payload, uint32_t bytes, uint64_t now_ns)
 {
-	struct bundle_control c, response;
+	struct bundle_control c;
 
 	/* A client answers no probes, so that its bundler stays idle unless it has work. */
 	if (!bundle_control_decode(payload, bytes, &c) || c.kind != BUNDLE_ANSWER ||
 	    server >= core->config.server_count || c.shard >= core->shards_max)
 		return false;
-	struct bundle_route route = route_of(b, core, server, c.shard);
-	struct bundle_end end = end_of(b, core);
-
-	if (bundle_control_receive(&end, &route, &c, now_ns, &response))
-		enqueue(b, server, &response);
+	receive_answer(b, core, server, &c, now_ns);
 	return true;
 }
 
@@ -129,13 +188,12 @@ void client_bundler_input(struct client_bundler *b, struct client_core *core, ui
 	if (client_bundler_receive(b, core, server, payload, bytes, now_ns))
 		return;
 	do {
-		uint32_t first = bundle_split(payload, bytes);
+		uint32_t first = bundle_split(payload, &bytes);
 
 		if (first > FRAME_PAYLOAD_MAX)
 			core->counters.drop_wire[WIRE_BAD_LENGTH]++;
 		else
 			client_core_input(core, server, payload, first, now_ns);
 		payload += first;
-		bytes -= first;
 	} while (bytes != 0);
 }

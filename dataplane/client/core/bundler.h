@@ -19,7 +19,10 @@ struct client_bundler {
 	 * change it from its initial value, FRAME_PAYLOAD_MAX, to at most BUNDLE_BYTES_MAX.
 	 */
 	uint16_t bytes_max[CLIENT_SERVERS_MAX];
-	uint32_t head, tail; /* free running */
+	/* The owner sets a bit for each server with which the transport can exchange trains. */
+	uint16_t offload;
+	uint64_t received_ns; /* when the last packet from such a server arrived */
+	uint32_t head, tail;  /* free running */
 	struct {
 		struct bundle_control control;
 		uint8_t server;
@@ -30,7 +33,7 @@ struct client_bundler {
 struct client_datagram {
 	uint8_t *payload; /* has space for the largest of bytes_max, and for FRAME_PAYLOAD_MAX */
 	uint32_t bytes;
-	uint16_t shard;
+	uint16_t shard; /* selects the port */
 	uint8_t server;
 };
 
@@ -46,7 +49,7 @@ static inline bool client_bundler_has_control(const struct client_bundler *b)
 
 /*
  * Bundles up to BUNDLE_BURST datagrams in place. Those that it appends to others get 0 bytes. The
- * caller sends the rest in order.
+ * caller sends the rest in order, to the port of their `shard`, which may have changed.
  */
 void client_bundler_pack(struct client_bundler *b, const struct client_core *core,
 			 struct client_datagram *d, uint32_t count, uint64_t now_ns);
@@ -54,6 +57,11 @@ void client_bundler_pack(struct client_bundler *b, const struct client_core *cor
 /* Fills `d` with the bundler's and the core's output, and packs it. Returns the number filled. */
 uint32_t client_bundler_output(struct client_bundler *b, struct client_core *core,
 			       struct client_datagram *d, uint32_t max, uint64_t now_ns);
+
+/* A transport with `offload` calls this first for each packet, with the shard of its source port.
+ */
+void client_bundler_count(struct client_bundler *b, const struct client_core *core,
+			  const struct client_datagram *d, uint64_t now_ns);
 
 /* Handles a control datagram. Returns false for any other packet, which needs bundle_split. */
 bool client_bundler_receive(struct client_bundler *b, const struct client_core *core,

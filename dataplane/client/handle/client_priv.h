@@ -19,9 +19,8 @@
 #include "dataplane/client/handle/rings.h"
 #include "dataplane/client/include/cairn.h"
 
-#define BATCH	       32u   /* datagrams per system call */
-#define DATAGRAM_BYTES 9024u /* above the largest valid size, to detect truncation */
-#define NONE	       UINT32_MAX
+#define BATCH 32u /* datagrams per system call */
+#define NONE  UINT32_MAX
 
 /* Per-operation state that the core does not need. The index is the operation's tag in the core. */
 struct slot {
@@ -44,9 +43,9 @@ struct batch {
 	struct mmsghdr header[BATCH];
 	struct iovec part[BATCH];
 	struct sockaddr_in address[BATCH];
-	uint8_t data[BATCH][DATAGRAM_BYTES];
-	uint32_t count; /* datagrams filled */
-	uint32_t done;	/* datagrams sent */
+	uint8_t data[BATCH][BUNDLE_BYTES_MAX];
+	uint32_t count;	  /* datagrams filled */
+	uint64_t pending; /* a bit for each one that is yet to be sent */
 };
 
 struct cairn {
@@ -105,7 +104,8 @@ struct cairn {
 	} credential;
 	struct client_completion completion; /* the most recent completion */
 	struct client_bundler bundler;
-	struct batch out, in;
+	struct batch out;
+	struct gso_reader in; /* empty between calls */
 };
 
 uint64_t client_clock_ns(void);

@@ -26,14 +26,11 @@
 #define UDP_ACTIVE_NS	    100000000u /* after a send, poll the socket as well as the rings */
 #define SLEEP_MIN_NS	    1000000    /* no suspend and resume is shorter */
 
-_Static_assert(DATAGRAM_BYTES > BUNDLE_BYTES_MAX, "larger ones are noticed");
-_Static_assert(BATCH <= BUNDLE_BURST, "a batch is packed in one call");
+_Static_assert(BATCH < BUNDLE_BURST, "a batch is packed in one call, and fits a bit set");
 
 static void batch_init(struct batch *b)
 {
 	for (uint32_t i = 0; i < BATCH; i++) {
-		b->part[i].iov_base = b->data[i];
-		b->part[i].iov_len = DATAGRAM_BYTES;
 		b->header[i].msg_hdr = (struct msghdr) {
 			.msg_name = &b->address[i],
 			.msg_namelen = sizeof(b->address[i]),
@@ -66,8 +63,8 @@ int datagrams_open(struct cairn *c)
 	struct sockaddr_in any = { .sin_family = AF_INET };
 
 	client_bundler_init(&c->bundler, BUNDLE_TIMING);
+	c->mtu_checked_ns = 0; /* that check also configures the bundler */
 	batch_init(&c->out);
-	batch_init(&c->in);
 	c->fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (c->fd < 0 || fstat(c->fd, &st) != 0)
 		return -errno;
@@ -79,6 +76,8 @@ int datagrams_open(struct cairn *c)
 	if (getsockopt(c->fd, SOL_SOCKET, SO_RCVBUF, &size, &length) == 0)
 		client_core_buffers(c->core,
 				    min_u32((uint32_t)size / DATAGRAM_COST, rings_capacity(c)));
+	if (c->gso != GSO_OFF)
+		gso_receive_trains(c->fd);
 	nap_set(c);
 	return bind(c->fd, (const struct sockaddr *)&any, sizeof(any)) < 0 ? -errno : 0;
 }
@@ -103,7 +102,7 @@ void datagrams_reopen(struct cairn *c)
 {
 	int number = owns_fd(c) ? c->fd : -1;
 
-	c->out.count = c->out.done = 0;
+	c->out.count = 0;
 	rings_close(c->rings, true);
 	(void)datagrams_open(c); /* on failure datagrams_send retries */
 	if (number < 0)
@@ -123,19 +122,13 @@ static void flush(struct cairn *c)
 {
 	struct batch *b = &c->out;
 
-	while (b->done < b->count) {
-		int sent = gso_send(c->fd, b, &c->gso);
-
-		if (sent > 0) {
-			b->done += (uint32_t)sent;
-			continue;
-		}
-		if (errno == EAGAIN || errno == EINTR)
-			return;
-		b->done++; /* unreachable; treat it as packet loss */
-		c->send_errors++;
-	}
-	b->count = b->done = 0;
+	if (b->count == 0)
+		return;
+	/* A refusal means that the server is unreachable. Treat it as packet loss. */
+	c->send_errors +=
+		(uint32_t)__builtin_popcountll(gso_send(c->fd, b->header, &b->pending, &c->gso));
+	if (b->pending == 0)
+		b->count = 0;
 }
 
 /* Takes the next datagram for the socket. Returns false if there is none. */
@@ -176,6 +169,7 @@ static bool fill(struct cairn *c)
 			.sin_port = htons((uint16_t)(e->port + (e->gateway ? 0 : d[i].shard))),
 		};
 	}
+	b->pending = (1ull << b->count) - 1;
 	return count == BATCH || client_bundler_has_control(&c->bundler);
 }
 
@@ -245,50 +239,55 @@ void datagrams_input(struct cairn *c, uint8_t server, uint8_t *payload, uint32_t
 	client_core_input(c->core, server, payload, bytes, c->now_ns);
 }
 
-static void packet_input(struct cairn *c, uint8_t server, uint8_t *payload, uint32_t bytes)
+static void packet_input(struct cairn *c, uint8_t server, const struct gso_packet *packet)
 {
-	if (client_bundler_receive(&c->bundler, c->core, server, payload, bytes, c->now_ns))
+	struct client_datagram d = {
+		.payload = packet->payload,
+		.bytes = packet->bytes,
+		.shard = (uint16_t)(ntohs(packet->from->sin_port) - c->server[server].port),
+		.server = server,
+	};
+
+	client_bundler_count(&c->bundler, c->core, &d, c->now_ns);
+	if (client_bundler_receive(&c->bundler, c->core, server, d.payload, d.bytes, c->now_ns))
 		return;
 	do {
-		uint32_t first = bundle_split(payload, bytes);
+		uint32_t first = bundle_split(d.payload, &d.bytes);
 
 		if (first > FRAME_PAYLOAD_MAX)
 			c->oversized++;
 		else
-			datagrams_input(c, server, payload, first);
-		payload += first;
-		bytes -= first;
-	} while (bytes != 0);
+			datagrams_input(c, server, d.payload, first);
+		d.payload += first;
+	} while (d.bytes != 0);
 }
 
-/* Receives one batch with these recvmmsg flags. Returns the number of datagrams or -EINTR. */
+/* Receives one batch with these recvmmsg flags. Returns the number of messages or -EINTR. */
 static int receive(struct cairn *c, int flags)
 {
-	struct batch *b = &c->in;
-	int count = recvmmsg(c->fd, b->header, BATCH, flags, NULL);
-	int status = count < 0 && errno == EINTR ? -EINTR : 0;
+	int count = gso_read(&c->in, c->fd, GSO_READS, flags, 0);
+	struct gso_packet packet;
 
 	c->now_ns = client_clock_ns();
-	for (int i = 0; i < count; i++) {
-		uint32_t server = server_of(c, &b->address[i]);
+	while (gso_next(&c->in, &packet)) {
+		uint32_t server = server_of(c, packet.from);
 
-		b->header[i].msg_hdr.msg_namelen = sizeof(b->address[i]);
-		if (b->header[i].msg_len == 0 && c->rings->sent != 0)
+		if (packet.bytes == 0 && c->rings->sent != 0)
 			continue; /* a wakeup for the rings */
 		if (server == NONE)
 			c->foreign_source++;
-		else if (b->header[i].msg_len > BUNDLE_BYTES_MAX)
+		else if (packet.bytes > BUNDLE_BYTES_MAX)
 			c->oversized++;
 		else
-			packet_input(c, (uint8_t)server, b->data[i], b->header[i].msg_len);
+			packet_input(c, (uint8_t)server, &packet);
 	}
-	return count > 0 ? count : status;
+	return count > 0 || count == -EINTR ? count : 0;
 }
 
 /* Keeps receiving while batches are full. `count` is the size of the first batch. */
 static void receive_rest(struct cairn *c, int count, uint32_t rounds)
 {
-	while (--rounds > 0 && count == (int)BATCH)
+	while (--rounds > 0 && count == (int)GSO_READS)
 		count = receive(c, MSG_DONTWAIT);
 }
 

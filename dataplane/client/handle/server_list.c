@@ -19,13 +19,15 @@
 static void refresh_mtu(struct cairn *c)
 {
 	c->mtu_checked_ns = c->now_ns;
+	c->bundler.offload = 0;
 	for (uint32_t i = 0; i < c->place_count; i++) {
 		if (c->server[i].ip == 0)
 			continue;
 		uint32_t bytes = endpoint_carries(&c->server[i]);
 
 		client_core_carries(c->core, (uint8_t)i, bytes);
-		/* A relay forwards no jumbo frames. */
+		/* A relay forwards no jumbo frames and no trains. */
+		c->bundler.offload |= (uint16_t)((c->gso != GSO_OFF && !c->server[i].gateway) << i);
 		c->bundler.bytes_max[i] = (uint16_t)min_u32(
 			bytes, c->server[i].gateway ? FRAME_PAYLOAD_MAX : BUNDLE_BYTES_MAX);
 	}

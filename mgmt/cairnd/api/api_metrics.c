@@ -328,6 +328,8 @@ static void emit_network(struct scrape *s)
 		timed_peer(s, n, &s->stage[LATENCY_ACKED + n]);
 	counted(s, "cairn_network_received_bytes_total", port->rx_bytes);
 	counted(s, "cairn_network_sent_bytes_total", port->tx_bytes);
+	counted(s, "cairn_network_offload_frames_total", s->totals.extra.offload_frames);
+	counted(s, "cairn_network_offload_suspensions_total", s->totals.extra.offload_suspensions);
 	exposition_begin(&s->e, "cairn_network_dropped_total");
 	counted_as(s, "no_buffer", port->rx_no_buffer + s->sum.drop_no_buffer);
 	counted_as(s, "queue_full", port->tx_dropped);
