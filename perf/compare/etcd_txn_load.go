@@ -8,6 +8,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand"
 	"os"
 	"sort"
@@ -31,7 +32,8 @@ const leaseSecs, grantsInFlight = 3, 64
 var (
 	ctx        = context.Background()
 	value      = strings.Repeat("v", 64)
-	begin, end int64
+	begin, end atomic.Int64
+	acquired   atomic.Int64
 	lock       sync.Mutex
 	times      []int64
 	expired    int64
@@ -64,12 +66,12 @@ func connect() *clientv3.Client {
 }
 
 func start() {
-	begin = clock() + int64(number(4)*1e9)
-	end = begin + int64(number(5)*1e9)
+	begin.Store(clock() + int64(number(4)*1e9))
+	end.Store(begin.Load() + int64(number(5)*1e9))
 }
 
 func record(sent int64) {
-	if now := clock(); now >= begin && now < end {
+	if now := clock(); now >= begin.Load() && now < end.Load() {
 		lock.Lock()
 		times = append(times, now-sent)
 		lock.Unlock()
@@ -93,7 +95,7 @@ func transactions(clients int, hot bool) {
 	for i := 0; i < clients; i++ {
 		go func() {
 			defer running.Done()
-			for sent := clock(); sent < end; sent = clock() {
+			for sent := clock(); sent < end.Load(); sent = clock() {
 				a, b := key(rand.Intn(keys/2)), key(keys/2+rand.Intn(keys/2))
 				if hot {
 					a = key(0)
@@ -134,7 +136,7 @@ func watches(count int) {
 		}()
 	}
 	writer := connect()
-	for start(); clock() < end; time.Sleep(2 * time.Millisecond) {
+	for start(); clock() < end.Load(); time.Sleep(2 * time.Millisecond) {
 		waiting.Add(count)
 		check(writer.Put(ctx, "watched", fmt.Sprintf("%064d", clock())))
 		waiting.Wait()
@@ -177,17 +179,23 @@ func newLocker(session *concurrency.Session, name string) locker {
 		request: v3lockpb.LockRequest{Name: []byte(name), Lease: int64(session.Lease())}}
 }
 
+func acquire(mutex locker, count int) {
+	check(nil, mutex.Lock(ctx))
+	if acquired.Add(1) == int64(count) {
+		start()
+	}
+}
+
 func differentLocks(count int) {
 	var running sync.WaitGroup
 	session := newSession()
 	defer session.Close()
-	start()
 	running.Add(count)
 	for i := 0; i < count; i++ {
 		go func(mutex locker) {
 			defer running.Done()
-			for sent := clock(); sent < end; sent = clock() {
-				check(nil, mutex.Lock(ctx))
+			for sent := clock(); sent < end.Load(); sent = clock() {
+				acquire(mutex, count)
 				check(nil, mutex.Unlock(ctx))
 				record(sent)
 			}
@@ -206,13 +214,12 @@ func handovers(contenders int) {
 		defer session.Close()
 		mutexes[i] = newLocker(session, "lock")
 	}
-	start()
 	running.Add(contenders)
 	for _, mutex := range mutexes {
 		go func(mutex locker) {
 			defer running.Done()
-			for sent := clock(); sent < end; sent = clock() {
-				check(nil, mutex.Lock(ctx))
+			for sent := clock(); sent < end.Load(); sent = clock() {
+				acquire(mutex, contenders)
 				if atomic.AddInt32(&holders, 1) != 1 {
 					check(nil, fmt.Errorf("two clients hold the lock"))
 				}
@@ -268,7 +275,7 @@ func renewals(count int) {
 	}
 	granting.Wait()
 	start()
-	time.Sleep(time.Duration(end - clock()))
+	time.Sleep(time.Duration(end.Load() - clock()))
 	found, err := etcd.Get(ctx, "leased/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 	check(found, err)
 	expired = int64(count) - found.Count
@@ -278,6 +285,8 @@ func main() {
 	if len(os.Args) != 6 {
 		check(nil, fmt.Errorf("usage: etcd_txn_load ENDPOINT txn|hot|watch|lock|locks|renew COUNT WARMUP SECS"))
 	}
+	begin.Store(math.MaxInt64)
+	end.Store(math.MaxInt64)
 	switch count := int(number(3)); strings.TrimSuffix(os.Args[2], "-service") {
 	case "watch":
 		watches(count)
@@ -297,6 +306,6 @@ func main() {
 	sort.Slice(times, func(a, b int) bool { return times[a] < times[b] })
 	us := func(part float64) float64 { return float64(times[int(part*float64(len(times)-1))]) / 1e3 }
 	fmt.Printf("{\"requests\": %d, \"p50_us\": %.2f, \"p99_us\": %.2f, \"begin_ns\": %d, \"end_ns\": %d",
-		len(times), us(0.5), us(0.99), begin, end)
+		len(times), us(0.5), us(0.99), begin.Load(), end.Load())
 	fmt.Printf(", \"expired\": %d}\n", expired)
 }

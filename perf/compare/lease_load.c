@@ -8,6 +8,8 @@
  *        acquisitions, and measures each together with its release.
  * renew  COUNT leases with a TTL of 3 s and one key each. Renews each once a second, evenly spaced,
  *        and reports how many keys are missing at the end.
+ *
+ * For locks, the warm-up starts after COUNT acquisitions, when the initial burst has been queued.
  */
 #include <poll.h>
 #include <pthread.h>
@@ -38,7 +40,9 @@ static struct {
 	struct cairn_options options;
 	char error[CAIRN_ERROR_BYTES];
 	uint32_t count;
-	uint64_t warmup_ns, run_ns, begin_ns, end_ns;
+	uint64_t warmup_ns, run_ns;
+	_Atomic uint64_t begin_ns, end_ns; /* UINT64_MAX until start() */
+	atomic_uint acquisitions;
 	struct histogram latency;
 	/* lock: only the holder accesses `latency`, `previous` and `token`. */
 	atomic_uint holders;
@@ -51,7 +55,9 @@ static struct {
 	struct cairn *client;
 	uint32_t started, ready;
 	struct lease leases[LEASES_MAX];
-} load = { .latency_mutex = PTHREAD_MUTEX_INITIALIZER };
+} load = { .begin_ns = UINT64_MAX,
+	   .end_ns = UINT64_MAX,
+	   .latency_mutex = PTHREAD_MUTEX_INITIALIZER };
 
 static void check(enum cairn_status status)
 {
@@ -73,6 +79,16 @@ static void record(uint64_t sent_ns)
 		histogram_record(&load.latency, now_ns - sent_ns);
 }
 
+static struct cairn_lock *acquire(struct cairn_session *session, const char *name)
+{
+	struct cairn_lock *lock;
+
+	check(cairn_lock_acquire(session, cairn_text(name), cairn_text(""), TIMEOUT_NS, &lock));
+	if (++load.acquisitions == load.count)
+		start();
+	return lock;
+}
+
 static struct cairn_session *open_session(void)
 {
 	struct cairn_session *session;
@@ -89,10 +105,8 @@ static struct cairn_session *open_session(void)
 static void *contend(void *session)
 {
 	for (uint64_t sent_ns; (sent_ns = outcome_clock_ns()) < load.end_ns;) {
-		struct cairn_lock *lock;
+		struct cairn_lock *lock = acquire(session, "lock");
 
-		check(cairn_lock_acquire(session, cairn_text("lock"), cairn_text(""), TIMEOUT_NS,
-					 &lock));
 		if (load.holders++ != 0 || cairn_lock_token(lock) <= load.token)
 			outcome_fail("two clients hold the lock, or its token did not increase");
 		if (load.previous != session)
@@ -112,7 +126,6 @@ static void run_handovers(void)
 
 	for (uint32_t i = 0; i < load.count; i++)
 		sessions[i] = open_session();
-	start();
 	for (uint32_t i = 0; i < load.count; i++)
 		must(pthread_create(&threads[i], NULL, contend, sessions[i]) == 0);
 	for (uint32_t i = 0; i < load.count; i++)
@@ -127,11 +140,7 @@ static void run_handovers(void)
 static void *cycle(void *name)
 {
 	for (uint64_t sent_ns; (sent_ns = outcome_clock_ns()) < load.end_ns;) {
-		struct cairn_lock *lock;
-
-		check(cairn_lock_acquire(load.session, cairn_text(name), cairn_text(""), TIMEOUT_NS,
-					 &lock));
-		check(cairn_lock_release(lock, TIMEOUT_NS));
+		check(cairn_lock_release(acquire(load.session, name), TIMEOUT_NS));
 		pthread_mutex_lock(&load.latency_mutex);
 		record(sent_ns);
 		pthread_mutex_unlock(&load.latency_mutex);
@@ -145,7 +154,6 @@ static void run_different_locks(void)
 	static pthread_t threads[CONTENDERS_MAX];
 
 	load.session = open_session();
-	start();
 	for (uint32_t i = 0; i < load.count; i++) {
 		snprintf(names[i], sizeof(names[i]), "locks/%08u", i);
 		must(pthread_create(&threads[i], NULL, cycle, names[i]) == 0);
@@ -218,7 +226,7 @@ static void run_renewals(void)
 	load.options.operations_max = load.count + BATCH;
 	if (cairn_connect(&load.options, &load.client) != 0)
 		outcome_fail("%s", load.error);
-	while (load.end_ns == 0 || outcome_clock_ns() < load.end_ns) {
+	while (outcome_clock_ns() < load.end_ns) {
 		uint64_t due = (outcome_clock_ns() - first_ns) * load.count / NS_PER_S;
 		uint32_t count;
 

@@ -17,7 +17,6 @@ from benchlib.servers import DISKS, Cluster, Etcd, Server
 from benchlib.workspace import Failed, Sample, Workspace, outcome, sample
 
 WARMUP_SECS = 0.3
-RENEWAL_SECS = 7  # more than two TTLs, so that a missed renewal shows
 
 
 class Load(NamedTuple):
@@ -25,8 +24,10 @@ class Load(NamedTuple):
     workload: str  # as the load generators name it
     size: int
     figure: str = "rate"
+    secs_min: float = 0
 
 
+# A sample spans several waits for a lock, or more than two TTLs so that a missed renewal shows.
 # Renewals come last, because their leases all expire afterwards.
 LOADS = {
     "txn": Load("Two-key transactions, 64 in flight", "txn", 64),
@@ -34,9 +35,9 @@ LOADS = {
     "watch-1": Load("Write to event, 1 watcher", "watch", 1, "p50_us"),
     "watch-1000": Load("Write to event, 1,000 watchers", "watch", 1000, "p50_us"),
     "lock-16": Load("Lock handovers, 16 contenders", "lock", 16),
-    "lock-400": Load("Lock handovers, 400 contenders", "lock", 400),
-    "locks-1000": Load("1,000 different locks from one client", "locks", 1000),
-    "renew": Load("Renewal of 10,000 leases every second", "renew", 10000, "p50_us"),
+    "lock-400": Load("Lock handovers, 400 contenders", "lock", 400, secs_min=2),
+    "locks-1000": Load("1,000 different locks from one client", "locks", 1000, secs_min=2),
+    "renew": Load("Renewal of 10,000 leases every second", "renew", 10000, "p50_us", 7),
 }
 
 
@@ -62,8 +63,7 @@ def take_etcd(load: Load, workload: str, secs: float, etcd: Etcd) -> Sample:
 
 def row(name: str, engines: list[str], secs: float) -> Row:
     load, peers = LOADS[name], {"etcd": LOADS[name].workload}
-    if load.workload == "renew":
-        secs = max(secs, RENEWAL_SECS)
+    secs = max(secs, load.secs_min)
     if load.workload in ("lock", "locks"):
         peers = {"etcd, Mutex": load.workload, "etcd, lock service": f"{load.workload}-service"}
     return Row(name, load.title, "", [
