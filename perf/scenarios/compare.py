@@ -68,7 +68,7 @@ class Plan:
                           server_us=None, others=0)
 
         return Row("libcairn-get-64", "GET through libcairn, 64 in flight", "",
-                   [Side("Cairn", "hermes", take), *self.redis("get", 64, (1, 2))])
+                   [Side("Cairn", "hermes", take), *self.redis("get", 64, (1, 2, 4))])
 
     def gateway(self, name: str, title: str, request: str, connections: int, depth: int,
                 server: str = "hermes") -> Row:
@@ -78,14 +78,15 @@ class Plan:
                     *self.redis(request, connections * depth, (connections,), disks)])
 
     def rows(self) -> list[Row]:
+        """The peers do best with one or two connections, or with up to four if reads dominate."""
         return [
             self.native("put", 1, (1,)),
             self.native("put", 64, (1, 2)),
             self.native("put", 256, (1, 2)),
-            self.native("get", 64, (1, 2)),
+            self.native("get", 64, (1, 2, 4)),
             self.native("ycsb a", 64, (1, 2)),
             self.native("ycsb b", 64, (1, 2)),
-            self.native("ycsb b", 1024, (1, 2)),
+            self.native("ycsb b", 1024, (1, 2, 4)),
             self.library(),
             self.gateway("gateway-set", "Gateway: SET, 64 connections", "put", 64, 1),
             self.gateway("gateway-pipelines", "Gateway: SET, 16 pipelines of 16", "put", 16, 16),

@@ -14,11 +14,13 @@ import sys
 import tempfile
 import time
 import unittest
+from pathlib import Path
 from unittest import mock
 from xml.etree import ElementTree
 
 import compare
-from benchlib import paired
+import publish
+from benchlib import charts, paired
 from benchlib.network import Network
 from benchlib.rounds import interleave
 from benchlib.servers import ALL, MAJORITY, Redis, Server
@@ -354,6 +356,54 @@ class Paired(unittest.TestCase):
             self.assertEqual(len(loads), 1, found.name)
             is_raft = found.sides[0].server.startswith("raft")
             self.assertEqual(found.disks, "" if args[0] == "get" else MAJORITY if is_raft else ALL)
+
+
+class Publishing(unittest.TestCase):
+    PAGE = "Kept.\n<!-- generated: {} -->\nStale.\n<!-- end -->\nKept too.\n"
+
+    def setUp(self):
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.root = Path(directory.name)
+        (self.root / publish.RESULTS).mkdir(parents=True)
+        for page, block in zip(publish.PAGES, ("headlines", "comparison")):
+            (self.root / page).write_text(self.PAGE.format(block))
+        for name in publish.COMMANDS:
+            (self.root / f"{name}.json").write_text(measured([paired.Row(row, row.title(), "", [
+                side("memif", rates), side("Redis, 1 x 1", (1000, 1000, 1000), True)])
+                for row, rates in (("txn", (2000, 3000, 4000)), ("slow", (500, 500, 500)),
+                                   ("broken", [Failed("a < b")]))]).dump())
+
+    def generate(self, source):
+        with contextlib.redirect_stderr(io.StringIO()):
+            return publish.generate(self.root, source)
+
+    def test_pages_show_good_and_bad_results(self):
+        files = self.generate(self.root)
+        readme, benchmarks = (files[self.root / page] for page in publish.PAGES)
+        self.assertEqual(readme, self.PAGE.format("headlines").replace(
+            "Stale.", "\nCairn commits 3,000 two-key transactions per second, 3.0 times as many as "
+            "etcd.\n"))
+        self.assertIn("| Txn |  | 3,000 | 1,000 | Redis, 1 × 1 | 3.00 (2.00 to 4.00) |", benchmarks)
+        self.assertIn("| 0.50 (0.50 to 0.50) |", benchmarks)
+        self.assertIn("| Broken | Not measured: a < b |", benchmarks)
+
+    def test_bars_are_proportional(self):
+        files = self.generate(self.root)
+        for name, wanted in ("comparison", [6, 1]), ("per-core", [6, 2, 1, 2]):
+            svg = ElementTree.fromstring(files[self.root / publish.RESULTS / f"{name}.svg"])
+            bars = [float(r.get("width")) for r in svg.iter(SVG + "rect")][1:]
+            self.assertEqual([round(width / min(bars), 1) for width in bars], wanted)
+            for t in svg.iter(SVG + "text"):
+                self.assertLess(float(t.get("x")), charts.WIDTH)
+                self.assertLess(float(t.get("y")), float(svg.get("height")))
+
+    def test_stored_results_reproduce_every_file(self):
+        self.assertRaisesRegex(Failed, "run ./quickstart compare", self.generate, self.root / "no")
+        files = self.generate(self.root)
+        for path, contents in files.items():
+            path.write_text(contents, encoding="utf-8")
+        self.assertEqual(self.generate(self.root / publish.RESULTS), files)
 
 
 KILLED = """

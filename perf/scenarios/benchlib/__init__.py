@@ -7,4 +7,5 @@
   servers    Cairn labs, Redis, Valkey and etcd, and their load generators
   rounds     interleaved samples, medians and paired ratios
   paired     tables of paired comparisons, and their result files
+  charts     SVG charts of those tables
 """
