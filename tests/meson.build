@@ -59,6 +59,7 @@ endif
 rig_sources = {
   'client': files('unit/client/client_rig.c'),
   'client_server': files('unit/client/client_server.c'),
+  'flood': files('unit/txn/flood_rig.c'),
   'membership': files('unit/replication/membership_rig.c'),
   'raft': files('unit/replication/raft_rig.c'),
   'raft_shard': files('unit/replication/raft_shard_rig.c'),
@@ -205,6 +206,10 @@ unit_tests = [
   {'name': 'scan', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'service', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'sequencer', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
+  {'name': 'flood', 'deps': [worker_deps, client_core_dep], 'rigs': ['flood', 'service'],
+    'timeout': 240, 'sample': true},
+  {'name': 'lease_load', 'deps': [worker_deps, client_core_dep], 'rigs': ['flood', 'service']},
+  {'name': 'txn_route', 'deps': client_core_dep},
   {'name': 'sequencer_lost', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'sequencer_raft', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'sequencer_tail', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},

@@ -119,7 +119,7 @@ MAY_ALLOC |= {f"dataplane/client/core/log/clog{part}.c"
                            "_sweep")}
 MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("lease", "session")}
 MAY_ALLOC |= {f"dataplane/client/core/lease/lease{part}.c"
-              for part in ("", "_expirer", "_ops", "_queue")}
+              for part in ("", "_expirer", "_group", "_list", "_ops", "_queue")}
 MAY_ALLOC |= {f"dataplane/client/bridge/bridge{part}.c" for part in
               ("", "_lock", "_message", "_observer", "_scan", "_session", "_txn", "_watch")}
 MAY_PRINT = {"dataplane/client/examples/example.c",  # programs, for readers of cairn.h

@@ -60,7 +60,7 @@ test('model_kills', python, suite: ['mutants', 'long'], timeout: 900, is_paralle
 
 # The unit tests that a mutant table names. mutant_main.c selects the mutant before main() runs.
 mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'worker_watch', 'integrity', 'auth', 'auth_worker', 'key_sync',
-  'service_overlap', 'worker_reserve', 'txn', 'lease',
+  'service_overlap', 'worker_reserve', 'txn', 'lease', 'lease_load',
   'blob_pool', 'blockdev_file', 'body', 'burst', 'client_core', 'client_retry', 'clocks', 'combine',
   'confirm', 'deadlines', 'digest', 'hermes', 'join', 'large', 'membership', 'membership_address',
   'membership_change', 'membership_down', 'membership_identity', 'membership_late',

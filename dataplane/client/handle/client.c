@@ -908,8 +908,13 @@ const char *cairn_counter(const struct cairn *c, uint32_t index, uint64_t *ret_v
 		return wire_verdict_name((enum wire_verdict)(index + 1));
 	}
 	index -= WIRE_VERDICT_COUNT - 1;
-	if (index >= ARRAY_LEN(own))
+	if (index < ARRAY_LEN(own)) {
+		*ret_value = own[index].value;
+		return own[index].name;
+	}
+	index -= (uint32_t)ARRAY_LEN(own);
+	if (index >= TXN_REASONS)
 		return NULL;
-	*ret_value = own[index].value;
-	return own[index].name;
+	*ret_value = txn_client_routed(c->txns, (enum txn_reason)index);
+	return txn_reason_name((enum txn_reason)index);
 }

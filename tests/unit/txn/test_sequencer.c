@@ -10,6 +10,7 @@
 #include "replication/core/space/prune.h"
 #include "replication/hermes/hermes_priv.h"
 #include "replication/replica_inspect.h"
+#include "tests/unit/txn/rivals.h"
 #include "tests/unit/txn/sequencer_rig.h"
 
 #define JOBS 8u
@@ -216,6 +217,7 @@ static void holds_serialize_contending_clients(void **state)
 		txn[i] = (struct txn) { &key[i], 1, .decide = increment };
 		assert_int_equal(txn_start(client.txns, &txn[i], i, 0, rig.now_ns), STATUS_OK);
 	}
+	make_rivals(client.txns);
 	finish();
 	assert_int_equal(get(1, B), 1 + JOBS);
 	for (uint32_t i = 0; i < JOBS; i++)
@@ -263,6 +265,7 @@ static void holds_do_not_starve_a_large_update(void **state)
 			running++;
 			assert_int_equal(txn_start(client.txns, &txn[i], i, 0, rig.now_ns),
 					 STATUS_OK);
+			make_rivals(client.txns);
 		}
 		if (!is_submitted && rig.now_ns >= start_ns) {
 			submit_large_put(A);

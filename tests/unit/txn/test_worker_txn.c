@@ -14,6 +14,7 @@
 #include "dataplane/worker_priv.h"
 #include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_client.h"
+#include "tests/unit/txn/rivals.h"
 
 #define MS	 1000000ull
 #define MIB	 (1u << 20)
@@ -92,6 +93,8 @@ static void start_job(uint32_t index)
 	assert_int_equal(
 		txn_start(coordinator, &j->txn, index, (uint8_t)(index % RIG_NODES), rig.now_ns),
 		STATUS_OK);
+	if (load.hot)
+		make_rivals(coordinator);
 }
 
 static void turn(void)

@@ -28,6 +28,7 @@ void lease_client_destroy(struct lease_client *c)
 		next = LIST_NEXT(t, all);
 		lease_task_end(t);
 	}
+	free(c->new_list.data);
 	free(c);
 }
 
@@ -75,7 +76,6 @@ void lease_task_end(struct lease_task *t)
 	lease_unwatch(t);
 	free(t->keys.data);
 	free(t->list.data);
-	free(t->new_list.data);
 	free(t);
 }
 

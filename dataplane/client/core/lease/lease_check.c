@@ -32,6 +32,15 @@ static void check_holder(const struct lease_lock *l)
 	must(!has_no_timer(&l->queue.task));
 }
 
+static bool awaits_group(const struct lease_lock *l)
+{
+	const struct lease_entry ahead = { .lease = l->self.lease, .serial = l->awaited_serial };
+	const struct lease_lock *neighbour = lease_group_find(l->group, &ahead);
+
+	return l->is_arriving ? TAILQ_FIRST(&l->group->arriving) != l
+			      : neighbour && !neighbour->report.is_released;
+}
+
 static void check_lock(const struct lease_lock *l)
 {
 	const struct lease_task *t = &l->queue.task;
@@ -45,21 +54,23 @@ static void check_lock(const struct lease_lock *l)
 	must(!l->is_lingering || (l->has_record && l->report.is_released));
 	/* An enqueue in doubt may have written the record, which must be removed (K-FENCE). */
 	must(!l->is_unsure || l->has_record);
+	/* No other request may use the name of a record that may exist. */
+	must(!l->has_record || l->is_assigned);
 	if (l->report.stage == CAIRN_LOCK_HELD)
 		check_holder(l);
 	if (!has_no_timer(t))
 		return;
 	/* A cancelled request rests only when it is released, and only until it is closed. */
 	must(!l->is_cancelled || (l->report.is_released && !l->is_closed));
-	/* A waiting request awaits the grant, or else its predecessor or a renewal. */
+	/* A waiting request awaits the grant, or else its turn, its predecessor or a renewal. */
 	must(has_ended || session == STATUS_NOT_SERVING ||
-	     (session == STATUS_OK && (t->watch || l->is_first)));
+	     (session == STATUS_OK && (awaits_group(l) || t->watch || l->is_first)));
 }
 
 static void check_session(const struct lease_session *s)
 {
 	bool is_alive = s->status == STATUS_OK;
-	uint32_t serial = s->serial + 1;
+	uint32_t serial = s->serial + 1, records = 0, leaving = 0;
 	const struct lease_lock *l;
 
 	/* A live session has a lease, and it is valid for less than the TTL (K-SENT). */
@@ -78,7 +89,11 @@ static void check_session(const struct lease_session *s)
 		must((int32_t)(serial - l->self.serial) > 0);
 		serial = l->self.serial;
 		check_lock(l);
+		records += l->is_assigned;
+		leaving += l->is_assigned && l->is_cancelled;
 	}
+	/* The counts that make a request wait for a record are exact. */
+	must(records == s->records && leaving == s->leaving);
 }
 
 /* ---- the expirer ----------------------------------------------------------------------------- */

@@ -7,6 +7,8 @@
  * A large list is padded to the size of the record of the transaction that deletes its keys. A
  * cluster that has accepted the list therefore accepts that transaction.
  */
+#include <stdlib.h>
+
 #include "dataplane/client/core/lease/lease_priv.h"
 
 #define HEAD_BYTES 18u
@@ -78,12 +80,14 @@ struct builder {
 /* `limits` has the header, and upper bounds on the names. b->data is NULL without memory. */
 static struct builder begin(struct lease_task *t, const struct lease_list *limits)
 {
-	if (!lease_buffer_reset(&t->new_list, HEAD_BYTES + txn_record_bytes(limits->count,
-									    limits->name_bytes, 0)))
+	struct lease_buffer *list = &t->client->new_list;
+
+	if (!lease_buffer_reset(
+		    list, HEAD_BYTES + txn_record_bytes(limits->count, limits->name_bytes, 0)))
 		return (struct builder) { 0 };
-	store_u64(t->new_list.data, limits->id);
-	store_u64(t->new_list.data + 8, limits->ttl_ms);
-	return (struct builder) { .data = t->new_list.data };
+	store_u64(list->data, limits->id);
+	store_u64(list->data + 8, limits->ttl_ms);
+	return (struct builder) { .data = list->data };
 }
 
 static uint32_t bytes_of(const struct builder *b)
@@ -125,8 +129,8 @@ enum status lease_list_create(struct lease_task *t, struct txn_key *k, uint64_t 
 
 void lease_keys_add_lease(struct lease_task *t, uint64_t id)
 {
-	lease_keys_add_record(t, LEASE_RECORD_TIMER, id, TXN_STAT);
-	lease_keys_add_record(t, LEASE_RECORD_LIST, id, TXN_READ | TXN_WRITE);
+	lease_keys_add_record(t, LEASE_RECORD_TIMER, id, TXN_STAT | TXN_COMMON);
+	lease_keys_add_record(t, LEASE_RECORD_LIST, id, TXN_READ | TXN_WRITE | TXN_COMMON);
 }
 
 static struct cairn_bytes name_of(const struct txn_key *k)
@@ -205,6 +209,8 @@ enum status lease_attach(struct lease_task *t, uint64_t id, lease_name_test *is_
 	}
 	if (complete) /* L-LISTED */
 		return STATUS_OK;
+	if (list->is_tentative) /* once for the transactions that commit together is enough */
+		is_obsolete = NULL;
 	return lease_list_save(t, list) == STATUS_OK ? extend(t, l, is_obsolete) : STATUS_BUSY;
 }
 
@@ -239,13 +245,59 @@ static enum status decide_prune(struct lease_task *t)
 	return b.count < count ? end(&b, list) : STATUS_OK;
 }
 
+static void finish_listed(struct lease_task *t)
+{
+	free(t->list.data);
+	t->list = (struct lease_buffer) { 0 };
+	t->finish(t);
+}
+
 /* The caller's own transaction has not taken effect, so its outcome is never unknown. */
-static void on_pruned(struct lease_task *t)
+static void resume(struct lease_task *t)
 {
 	t->pruned = t->status == STATUS_OK;
 	if (lease_is_unknown(t->status))
 		t->status = STATUS_NOT_SERVING;
-	(t->pruned ? t->start : t->finish)(t);
+	(t->pruned ? t->start : finish_listed)(t);
+}
+
+static void on_pruned(struct lease_task *t)
+{
+	struct lease_task *other;
+
+	LIST_FOREACH (other, &t->client->all, all) {
+		if (other->awaits_prune != t->prunes)
+			continue;
+		other->awaits_prune = 0;
+		other->status = t->status;
+		lease_wake(other);
+	}
+	t->prunes = 0;
+	resume(t);
+}
+
+static void await_prune(struct lease_task *t)
+{
+	uint64_t end_ns = t->deadline_ns != 0 ? t->deadline_ns : LEASE_NEVER - 1;
+
+	if (t->awaits_prune != 0 && lease_now(t) < end_ns) {
+		lease_sleep(t, end_ns, await_prune);
+		return;
+	}
+	if (t->awaits_prune != 0)
+		t->status = STATUS_BUSY;
+	t->awaits_prune = 0;
+	resume(t);
+}
+
+static bool is_being_pruned(const struct lease_client *c, uint64_t id)
+{
+	const struct lease_task *t;
+
+	LIST_FOREACH (t, &c->all, all)
+		if (t->prunes == id)
+			return true;
+	return false;
 }
 
 static void on_listed(struct lease_task *t)
@@ -255,13 +307,17 @@ static void on_listed(struct lease_task *t)
 
 	t->pruned = false;
 	if (t->status != STATUS_TOO_LARGE || pruned ||
-	    !lease_list_decode(t->list.data, t->list.bytes, &l) || l.count == 0) {
-		t->finish(t);
-		return;
+	    !lease_list_decode(t->list.data, t->list.bytes, &l) || l.count == 0 || l.id == 0) {
+		finish_listed(t);
+	} else if (is_being_pruned(t->client, l.id)) {
+		t->awaits_prune = l.id;
+		await_prune(t);
+	} else {
+		t->prunes = l.id;
+		lease_list_keys(t, TXN_STAT);
+		lease_keys_add_record(t, LEASE_RECORD_LIST, l.id, TXN_READ | TXN_WRITE);
+		lease_transact(t, decide_prune, on_pruned);
 	}
-	lease_list_keys(t, TXN_STAT);
-	lease_keys_add_record(t, LEASE_RECORD_LIST, l.id, TXN_READ | TXN_WRITE);
-	lease_transact(t, decide_prune, on_pruned);
 }
 
 void lease_transact_listed(struct lease_task *t, lease_step *start, lease_decide *decide,

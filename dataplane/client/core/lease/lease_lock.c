@@ -2,7 +2,7 @@
 /*
  * One request for a lock. Its steps are:
  *
- *   enqueue -> follow the predecessor -> hold -> hand over -> linger -> remove -> tidy
+ *   await the turn -> enqueue -> follow -> hold -> hand over -> linger -> remove -> tidy
  *
  * A request that ends before it holds the lock goes straight to `remove`. While a request lingers,
  * the session's next one for the same name takes over its waiter record, and the rest is skipped.
@@ -12,8 +12,11 @@
 #define LINGER_RETRANSMITS 5u
 #define FULL_RETRANSMITS   50u /* between attempts to enter a full queue */
 #define FRESH_SHARE	   3u  /* a new holder has at least this share of the TTL left */
+#define SPACE_SHARE	   8u  /* of retransmit_ns, between attempts to get a record */
+#define SAMPLE_SHARE	   8u  /* of the requests that find a large queue try to shorten it */
 
 static void enqueue(struct lease_task *t);
+static void declare_enqueue(struct lease_task *t);
 static void follow(struct lease_task *t);
 static void survey(struct lease_task *t);
 static void hold(struct lease_task *t);
@@ -52,85 +55,97 @@ static bool gives_up(struct lease_task *t)
 
 /* ---- enqueuing ------------------------------------------------------------------------------- */
 
-enum { KEY_WAITER, KEY_QUEUE, KEY_COUNT };
+enum { KEY_WAITER, KEY_QUEUE, KEY_TIMER, KEY_LIST, KEY_COUNT };
 
 /* Returns whether the name is that of a waiter record that the session has removed. */
 static bool is_removed(struct lease_task *t, struct cairn_bytes name)
 {
-	const struct lease_lock *l;
-
-	if (lease_record_of(name.data, (uint32_t)name.bytes) != LEASE_RECORD_WAITER)
-		return false;
-	LIST_FOREACH (l, &lock_of(t)->session->locks, link)
-		if (l->key_bytes == name.bytes && memcmp(l->key, name.data, name.bytes) == 0)
-			return false;
-	return true;
+	return lease_record_of(name.data, (uint32_t)name.bytes) == LEASE_RECORD_WAITER &&
+	       !lease_group_has_record(lock_of(t)->session, name);
 }
 
-/* Returns the position of the session's entry with this serial, or q->count. */
-static uint32_t position_of(const struct lease_lock *l, uint32_t serial)
+/* Returns the number of entries up to and including this one, or 0 if it is not in the queue. */
+static uint32_t count_up_to(const struct lease_queue *q, uint64_t lease, uint32_t serial)
 {
-	const struct lease_entry wanted = { .lease = l->self.lease, .serial = serial };
-	uint32_t i = 0;
-
-	while (i < l->queue.count && !lease_entry_same(&l->queue.entries[i], &wanted))
-		i++;
-	return i;
+	for (uint32_t i = 0; i < q->count; i++)
+		if (q->entries[i].lease == lease && q->entries[i].serial == serial)
+			return i + 1;
+	return 0;
 }
 
 /* Returns the number of entries that remain. */
 static uint32_t drop_known_dead(struct lease_lock *l)
 {
 	struct lease_queue *q = &l->queue;
-	uint32_t earlier = position_of(l, l->earlier_serial), kept = 0;
+	uint32_t dead = max_u32(count_up_to(q, l->self.lease, l->earlier_serial),
+				count_up_to(q, q->passed.lease, q->passed.serial));
+	uint32_t kept = 0;
 
-	for (uint32_t i = earlier < q->count ? earlier + 1 : 0; i < q->count; i++)
+	for (uint32_t i = dead; i < q->count; i++)
 		if (q->entries[i].lease != l->self.lease || q->entries[i].index != l->self.index)
 			q->entries[kept++] = q->entries[i];
 	q->count = kept;
 	return kept;
 }
 
+/* With many contenders, most entries are dead, and a large value would slow all of them down. */
+static bool should_sample(const struct lease_lock *l)
+{
+	uint32_t count = l->queue.count;
+
+	return !l->has_sampled && count >= LEASE_SMALL_ENTRIES &&
+	       (count == LEASE_SMALL_ENTRIES ||
+		core_random(l->queue.task.client->config.core) % SAMPLE_SHARE == 0);
+}
+
+/* L-LISTED: the list names a record that is still attached, so it need not be read. */
+static enum status keep_attached(struct lease_lock *l, struct txn_key *keys)
+{
+	if (!keys[KEY_TIMER].exists) /* L-ALIVE */
+		return STATUS_NOT_FOUND;
+	l->is_listed = lease_is_attached(&keys[KEY_WAITER], l->self.lease);
+	keys[KEY_WAITER].write.ms = lease_mark(l->self.lease);
+	return l->is_listed ? STATUS_OK : STATUS_BUSY;
+}
+
+/* Returns WAIT to sample the queue first. */
 static enum status decide_enqueue(struct lease_task *t)
 {
 	struct lease_lock *l = lock_of(t);
 	struct lease_queue *q = &l->queue;
 	struct txn_key *keys = t->txn.keys;
 	enum status status = lease_queue_load(q, &keys[KEY_QUEUE]);
-	uint32_t position = position_of(l, l->self.serial);
+	uint32_t count = count_up_to(q, l->self.lease, l->self.serial);
 
+	t->txn.keeps_hold = false;
 	if (status != STATUS_OK)
 		return status;
-	if (position < q->count) { /* an earlier attempt has succeeded */
-		q->count = position + 1;
-		return keys[KEY_COUNT].exists ? STATUS_OK : STATUS_NOT_FOUND;
+	if (count != 0) { /* an earlier attempt has succeeded */
+		q->count = count;
+		return keys[KEY_TIMER].exists ? STATUS_OK : STATUS_NOT_FOUND;
 	}
 	if (drop_known_dead(l) == CAIRN_LOCK_WAITERS_MAX)
 		return l->only_try && l->has_tidied ? STATUS_CONFLICT : STATUS_OVERFLOW;
+	t->txn.keeps_hold = should_sample(l);
+	if (t->txn.keeps_hold)
+		return STATUS_WAIT;
 	q->entries[q->count++] = l->self;
 	keys[KEY_WAITER].write =
 		(struct txn_write) { TXN_PUT, EDIT_AT, l->value_bytes, .value = l->value };
 	status = lease_queue_store(q, &keys[KEY_QUEUE]);
 	if (status != STATUS_OK)
 		return status;
-	return lease_attach(t, l->self.lease, l->earlier_serial == 0 ? is_removed : NULL);
+	return t->txn.key_count == KEY_COUNT ? lease_attach(t, l->self.lease, is_removed)
+					     : keep_attached(l, keys);
 }
 
 static void await_place(struct lease_task *t)
 {
 	lock_of(t)->has_tidied = true;
+	for (struct lease_lock *l = lock_of(t); (l = TAILQ_NEXT(l, arriving)) != NULL;)
+		if (l->only_try)
+			lease_wake(&l->queue.task);
 	lease_sleep(t, lease_now(t) + FULL_RETRANSMITS * lease_timers(t)->retransmit_ns, enqueue);
-}
-
-/* Returns whether a closed request has a record, whose removal will make space in the list. */
-static bool expects_space(const struct lease_session *s)
-{
-	const struct lease_lock *l;
-
-	LIST_FOREACH (l, &s->locks, link)
-		if (l->is_closed && l->has_record)
-			return true;
-	return false;
 }
 
 static void on_enqueued(struct lease_task *t)
@@ -142,9 +157,15 @@ static void on_enqueued(struct lease_task *t)
 	l->has_record |= l->is_unsure || t->status == STATUS_OK;
 	if (t->status == STATUS_OK && q->entries[q->count - 1].token == 0) /* K-TOKEN */
 		q->entries[q->count - 1].token = t->txn.keys[KEY_QUEUE].written.version;
-	if (t->status == STATUS_OVERFLOW)
+	if (t->status == STATUS_OK && q->entries[q->count - 1].token != 0)
+		lease_group_pass_turn(l);
+	l->has_sampled |= t->status == STATUS_WAIT;
+	l->hold = t->txn.hold;
+	if (t->status == STATUS_WAIT)
+		lease_queue_sample(q, declare_enqueue);
+	else if (t->status == STATUS_OVERFLOW)
 		lease_queue_tidy(q, await_place);
-	else if (t->status == STATUS_TOO_LARGE && expects_space(l->session))
+	else if (t->status == STATUS_TOO_LARGE && l->session->leaving != 0 && !l->is_cancelled)
 		lease_retry(t, enqueue);
 	else if (t->status != STATUS_OK && !lease_may_retry(t->status))
 		fail(t, t->status);
@@ -160,27 +181,56 @@ static void declare_enqueue(struct lease_task *t)
 {
 	struct lease_lock *l = lock_of(t);
 
-	lease_keys_begin(t, KEY_COUNT + 2, l->key_bytes + l->queue.key_bytes + 2 * LEASE_KEY_BYTES);
-	lease_keys_add(t, l->key, l->key_bytes, TXN_WRITE);
+	lease_keys_begin(t, KEY_COUNT, l->key_bytes + l->queue.key_bytes + 2 * LEASE_KEY_BYTES);
+	lease_keys_add(t, l->key, l->key_bytes, l->is_listed ? TXN_STAT | TXN_WRITE : TXN_WRITE);
 	lease_keys_add(t, l->queue.key, l->queue.key_bytes, TXN_READ | TXN_WRITE);
-	lease_keys_add_lease(t, l->self.lease);
+	if (l->is_listed)
+		lease_keys_add_record(t, LEASE_RECORD_TIMER, l->self.lease, TXN_STAT | TXN_COMMON);
+	else
+		lease_keys_add_lease(t, l->self.lease);
 	t->txn.wants_hold = true; /* a conflict on the queue would waste a durable round */
+	t->txn.hold = l->hold;
+	l->hold = 0;
 	lease_transact_listed(t, declare_enqueue, decide_enqueue, on_enqueued);
+}
+
+/* Returns whether an earlier request of the session is known to hold the lock or to wait for it. */
+static bool is_taken_locally(const struct lease_lock *l)
+{
+	const struct lease_lock *other;
+
+	LIST_FOREACH (other, &l->group->assigned, assigned)
+		if (other != l && !other->only_try && other->report.stage == CAIRN_LOCK_WAITING
+			    ? !other->is_arriving || other->has_tidied
+			    : other->report.stage == CAIRN_LOCK_HELD)
+			return true;
+	return false;
 }
 
 static void enqueue(struct lease_task *t)
 {
 	struct lease_lock *l = lock_of(t);
+	enum status status = STATUS_OK;
 
 	if (gives_up(t))
 		return;
-	if (l->session->status != STATUS_OK) {
+	if (l->only_try && is_taken_locally(l)) {
+		fail(t, STATUS_CONFLICT);
+		return;
+	}
+	if (l->session->status != STATUS_OK || TAILQ_FIRST(&l->group->arriving) != l) {
 		lease_sleep(t, LEASE_NEVER, enqueue);
 		return;
 	}
-	l->self.lease = l->session->id;
-	l->key_bytes = lease_queue_waiter(&l->queue, &l->self, l->key);
-	declare_enqueue(t);
+	if (!l->is_assigned)
+		status = lease_group_assign(l);
+	if (status == STATUS_OK)
+		declare_enqueue(t);
+	else if (status == STATUS_BUSY)
+		lease_sleep(t, lease_now(t) + lease_timers(t)->retransmit_ns / SPACE_SHARE + 1,
+			    enqueue);
+	else
+		fail(t, status);
 }
 
 /* ---- waiting --------------------------------------------------------------------------------- */
@@ -237,13 +287,6 @@ static void become_first(struct lease_task *t)
 	hold(t);
 }
 
-/* Returns whether the waiter record shows that this entry has held the lock and released it. */
-static bool has_handed_over(const struct lease_entry *e, struct cairn_bytes waiter)
-{
-	return waiter.bytes >= LEASE_WAITER_HEAD_BYTES &&
-	       load_u32((const uint8_t *)waiter.data + 4) == e->serial;
-}
-
 static void on_predecessor(struct lease_task *t)
 {
 	struct lease_lock *l = lock_of(t);
@@ -261,7 +304,7 @@ static void on_predecessor(struct lease_task *t)
 		l->saw_predecessor = lease_entry_is_live(ahead, value.data, value.bytes);
 		if (l->saw_predecessor)
 			continue;
-		if (has_handed_over(ahead, value)) /* K-FIRST */
+		if (lease_entry_has_held(ahead, value.data, value.bytes)) /* K-FIRST */
 			become_first(t);
 		else
 			survey(t);
@@ -275,19 +318,40 @@ static void on_predecessor(struct lease_task *t)
 	lease_retry(t, survey);
 }
 
+/* set_released ends the wait for a request of the same group, so it needs no watch. */
+static void await_neighbour(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+
+	if (gives_up(t))
+		return;
+	if (l->awaited_serial != 0)
+		lease_sleep(t, LEASE_NEVER, await_neighbour);
+	else if (l->is_first)
+		become_first(t);
+	else
+		survey(t);
+}
+
 static void follow(struct lease_task *t)
 {
 	struct lease_lock *l = lock_of(t);
 	const struct lease_entry *ahead = predecessor(l);
+	const struct lease_lock *neighbour = ahead ? lease_group_find(l->group, ahead) : NULL;
 	uint8_t key[KEY_BYTES_MAX];
 
 	if (gives_up(t))
 		return;
-	if (!ahead) {
+	if (!ahead || (neighbour && neighbour->report.is_released)) { /* K-FIRST */
 		become_first(t);
 		return;
 	}
 	l->report.status = STATUS_BUSY;
+	if (neighbour) {
+		l->awaited_serial = ahead->serial;
+		await_neighbour(t);
+		return;
+	}
 	l->saw_predecessor = false;
 	lease_watch(t, key, lease_queue_waiter(&l->queue, ahead, key), CHANGES_KEY);
 	if (t->watch)
@@ -345,11 +409,26 @@ static void hold(struct lease_task *t)
 
 /* ---- leaving --------------------------------------------------------------------------------- */
 
+static void set_released(struct lease_lock *l)
+{
+	struct lease_lock *other;
+
+	if (l->report.is_released)
+		return;
+	l->report.is_released = true;
+	LIST_FOREACH (other, &l->group->assigned, assigned) {
+		if (other->awaited_serial != l->self.serial)
+			continue;
+		other->awaited_serial = 0;
+		other->is_first = l->is_lingering; /* K-FIRST */
+		lease_wake(&other->queue.task);
+	}
+}
+
 static void await_close(struct lease_task *t)
 {
 	struct lease_lock *l = lock_of(t);
 
-	l->report.is_released = true;
 	if (!l->is_closed) {
 		lease_sleep(t, LEASE_NEVER, await_close);
 		return;
@@ -372,15 +451,29 @@ static void on_tidied(struct lease_task *t)
 
 static void tidy(struct lease_task *t)
 {
-	lock_of(t)->report.is_released = true;
 	lease_queue_tidy(&lock_of(t)->queue, on_tidied);
+}
+
+/* The last request of the group to give up its record tidies the queue for all of them. */
+static void depart(struct lease_task *t)
+{
+	struct lease_lock *l = lock_of(t);
+
+	set_released(l);
+	lease_group_unassign(l);
+	if (!l->group->needs_tidy || !LIST_EMPTY(&l->group->assigned)) {
+		await_close(t);
+		return;
+	}
+	l->group->needs_tidy = false;
+	tidy(t);
 }
 
 /* If the credential itself has been revoked, the removal is left to the end of the lease. */
 static void retry_leaving(struct lease_task *t, lease_step *step)
 {
 	if (t->status == STATUS_DENIED && lock_of(t)->session->status != STATUS_OK)
-		await_close(t);
+		depart(t);
 	else
 		lease_retry(t, step);
 }
@@ -389,8 +482,11 @@ static void delete_record(struct lease_task *t);
 
 static void on_removed(struct lease_task *t)
 {
-	if (t->status == STATUS_OK || t->status == STATUS_NOT_FOUND)
-		tidy(t);
+	bool is_gone = t->status == STATUS_OK || t->status == STATUS_NOT_FOUND;
+
+	lock_of(t)->group->needs_tidy |= is_gone;
+	if (is_gone)
+		depart(t);
 	else if (t->status == STATUS_CONFLICT && t->version.version != 0)
 		delete_record(t);
 	else
@@ -426,7 +522,7 @@ static void linger(struct lease_task *t)
 
 	if (!l->has_record) {
 		await_close(t);
-	} else if (lease_now(t) < t->due_ns && !l->session->is_closing) {
+	} else if (lease_now(t) < t->due_ns && !l->session->is_closing && !l->session->is_crowded) {
 		lease_sleep(t, t->due_ns, linger);
 	} else {
 		l->is_lingering = false;
@@ -442,7 +538,8 @@ static void on_handed_over(struct lease_task *t)
 		remove_record(t);
 		return;
 	}
-	l->report.is_released = l->is_lingering = true;
+	l->is_lingering = true;
+	set_released(l);
 	t->due_ns = lease_now(t) + LINGER_RETRANSMITS * lease_timers(t)->retransmit_ns;
 	linger(t);
 }
@@ -476,6 +573,8 @@ static void leave(struct lease_task *t)
 	struct lease_lock *l = lock_of(t);
 
 	lease_unwatch(t);
+	lease_group_pass_turn(l);
+	l->awaited_serial = 0;
 	if (l->is_unsure)
 		lease_renew(t, l->self.lease, on_fenced);
 	else if (l->is_first)
@@ -483,52 +582,15 @@ static void leave(struct lease_task *t)
 	else if (l->has_record)
 		remove_record(t);
 	else
-		await_close(t);
+		depart(t);
 }
 
 /* ---- the caller's side ----------------------------------------------------------------------- */
 
-static bool same_name(const struct lease_lock *a, const struct lease_lock *b)
+static void clean_up(struct lease_task *t)
 {
-	return a->queue.key_bytes == b->queue.key_bytes &&
-	       memcmp(a->queue.key, b->queue.key, a->queue.key_bytes) == 0;
-}
-
-static void take_over(struct lease_lock *l, struct lease_lock *earlier)
-{
-	l->self = earlier->self;
-	l->earlier_serial = earlier->self.serial;
-	l->key_bytes = lease_queue_waiter(&l->queue, &l->self, l->key);
-	l->has_record = true;
-	earlier->has_record = earlier->is_lingering = false;
-	lease_wake(&earlier->queue.task);
-}
-
-static bool is_index_used(const struct lease_lock *l)
-{
-	const struct lease_lock *other;
-
-	LIST_FOREACH (other, &l->session->locks, link)
-		if (other->self.index == l->self.index && same_name(l, other))
-			return true;
-	return false;
-}
-
-/* Returns false if the session has no free index for this name. */
-static bool choose_record(struct lease_lock *l)
-{
-	struct lease_lock *other;
-
-	LIST_FOREACH (other, &l->session->locks, link) {
-		if (other->is_lingering && same_name(l, other)) {
-			take_over(l, other);
-			return true;
-		}
-	}
-	while (is_index_used(l))
-		if (++l->self.index == 0)
-			return false;
-	return true;
+	lease_group_leave(lock_of(t));
+	lease_queue_cleanup(t);
 }
 
 struct lease_lock *lease_lock_start(struct lease_session *s, struct cairn_bytes name,
@@ -540,17 +602,17 @@ struct lease_lock *lease_lock_start(struct lease_session *s, struct cairn_bytes 
 		return NULL;
 	must(value.bytes <= CAIRN_LOCK_VALUE_BYTES_MAX);
 	l->session = s;
-	if (!choose_record(l)) {
+	if (!lease_group_join(l, name)) {
 		lease_task_end(&l->queue.task);
 		return NULL;
 	}
+	l->queue.task.cleanup = clean_up;
 	s->serial = s->serial % UINT32_MAX + 1;
 	l->self.serial = s->serial;
 	l->only_try = only_try;
 	l->report.status = STATUS_NOT_SERVING;
 	l->value_bytes = LEASE_WAITER_HEAD_BYTES + (uint32_t)value.bytes;
 	store_u32(l->value, l->self.serial);
-	store_u32(l->value + 4, l->earlier_serial);
 	if (value.bytes != 0)
 		memcpy(l->value + LEASE_WAITER_HEAD_BYTES, value.data, value.bytes);
 	LIST_INSERT_HEAD(&s->locks, l, link);
@@ -568,6 +630,7 @@ struct lease_lock_report lease_lock_report(struct lease_lock *l, uint64_t now_ns
 void lease_lock_cancel(struct lease_lock *l)
 {
 	set_ended(l, STATUS_NOT_FOUND);
+	l->session->leaving += l->is_assigned && !l->is_cancelled;
 	l->is_cancelled = true;
 	lease_wake(&l->queue.task);
 }

@@ -9,6 +9,7 @@
  *   lease_session.c   keeps one lease alive
  *   lease_queue.c     encodes, surveys and tidies the queue of a lock
  *   lease_lock.c      acquires and releases a lock
+ *   lease_group.c     orders a session's requests for one name, and assigns their records
  *   lease_observer.c  follows the holder of a lock
  *   lease_expirer.c   ends leases, on a node
  *   lease_check.c     asserts the invariants
@@ -72,12 +73,12 @@ struct lease_task {
 	struct lease_buffer keys; /* struct txn_key, then the names */
 	uint32_t names_at;
 	struct lease_buffer list; /* a copy of a lease's list */
-	struct lease_buffer new_list;
-	uint8_t txn_server; /* at which it has started */
+	uint8_t txn_server;	  /* at which it has started */
 
 	/* See lease_transact_listed. */
 	lease_step *start, *finish;
 	bool pruned;
+	uint64_t prunes, awaits_prune; /* the lease whose list this task, or another one, prunes */
 
 	/* Without a deadline, each transaction that runs out of time doubles the next timeout. */
 	uint32_t doublings; /* up to LEASE_DOUBLINGS_MAX */
@@ -93,6 +94,7 @@ struct lease_client {
 	uint32_t requests; /* in flight */
 	LIST_HEAD(, lease_task) all;
 	struct lease_tasks ready, sleeping, unsent;
+	struct lease_buffer new_list; /* valid until `decide` returns */
 };
 
 /* ---- lease.c --------------------------------------------------------------------------------- */
@@ -193,6 +195,8 @@ enum status lease_list_create(struct lease_task *t, struct txn_key *k, uint64_t 
  * lease_attach. That returns OK, NOT_FOUND, TOO_LARGE or BUSY. Unless `is_obsolete` is NULL, it
  * drops the names for which that returns true. It then writes the list even if it has not changed,
  * which aborts any concurrent transaction that has found the attached keys obsolete.
+ *
+ * Both records are TXN_COMMON, so the coordinator commits concurrent changes of a lease together.
  */
 typedef bool lease_name_test(struct lease_task *t, struct cairn_bytes name);
 void lease_keys_add_lease(struct lease_task *t, uint64_t id);
@@ -200,7 +204,7 @@ enum status lease_attach(struct lease_task *t, uint64_t id, lease_name_test *is_
 
 /*
  * Runs such a transaction, whose keys `start` has declared. If the list is full, it removes the
- * keys that are no longer attached, and calls `start` once more.
+ * keys that are no longer attached, and calls `start` once more. Concurrent tasks share that work.
  */
 void lease_transact_listed(struct lease_task *t, lease_step *start, lease_decide *decide,
 			   lease_step *next);

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#define ENTRY_BYTES 22u
+#define SAMPLES_MAX 10u /* at distances from the end that double */
 
 _Static_assert(LEASE_NAME_AT + CAIRN_LOCK_NAME_BYTES_MAX <= KEY_BYTES_MAX, "a waiter's key");
 _Static_assert(KEY_BYTES_MAX + 2 * LEASE_WAITER_HEAD_BYTES + CAIRN_LOCK_VALUE_BYTES_MAX <=
@@ -49,16 +49,16 @@ uint32_t lease_queue_waiter(const struct lease_queue *q, const struct lease_entr
 
 enum status lease_queue_load(struct lease_queue *q, const struct txn_key *k)
 {
-	uint32_t count = min_u32(k->value_bytes / ENTRY_BYTES, CAIRN_LOCK_WAITERS_MAX);
+	uint32_t count = min_u32(k->value_bytes / LEASE_ENTRY_BYTES, CAIRN_LOCK_WAITERS_MAX);
 
 	free(q->entries);
 	q->entries = calloc(count + 1, sizeof(*q->entries));
 	q->count = 0;
 	q->version = k->version;
 	/* A token is a version number, so it must come from a version that the record has had. */
-	if (!q->entries || q->task.txn.is_tentative || k->version.writer == LOCK_PROVISIONAL_WRITER)
+	if (!q->entries || k->is_tentative || k->version.writer == LOCK_PROVISIONAL_WRITER)
 		return STATUS_BUSY;
-	for (const uint8_t *in = k->value; q->count < count; in += ENTRY_BYTES) {
+	for (const uint8_t *in = k->value; q->count < count; in += LEASE_ENTRY_BYTES) {
 		struct lease_entry *e = &q->entries[q->count++];
 
 		*e = (struct lease_entry) { .lease = load_u64(in),
@@ -75,7 +75,7 @@ enum status lease_queue_store(struct lease_queue *q, struct txn_key *k)
 {
 	uint32_t bytes = 0;
 
-	if (!lease_buffer_reset(&q->encoded, q->count * ENTRY_BYTES))
+	if (!lease_buffer_reset(&q->encoded, q->count * LEASE_ENTRY_BYTES))
 		return STATUS_BUSY;
 	for (const struct lease_entry *e = q->entries; e < q->entries + q->count; e++) {
 		if (e->is_dead)
@@ -84,7 +84,7 @@ enum status lease_queue_store(struct lease_queue *q, struct txn_key *k)
 		store_u64(q->encoded.data + bytes + 8, e->token);
 		store_u32(q->encoded.data + bytes + 16, e->serial);
 		store_u16(q->encoded.data + bytes + 20, e->index);
-		bytes += ENTRY_BYTES;
+		bytes += LEASE_ENTRY_BYTES;
 	}
 	k->write = (struct txn_write) { bytes != 0 ? TXN_PUT : TXN_DELETE, EDIT_CLEAR, bytes,
 					.value = q->encoded.data };
@@ -134,6 +134,35 @@ void lease_queue_survey(struct lease_queue *q, lease_step *next)
 			lease_keys_add(&q->task, key, lease_queue_waiter(q, e, key), TXN_READ);
 	}
 	lease_transact(&q->task, decide_survey, next);
+}
+
+/* Returns the entry of sample `i`, or NULL. */
+static const struct lease_entry *sampled(const struct lease_queue *q, uint32_t i)
+{
+	return i < SAMPLES_MAX && 2u << i <= q->count ? &q->entries[q->count - (2u << i)] : NULL;
+}
+
+static enum status decide_sample(struct lease_task *t)
+{
+	struct lease_queue *q = queue_of(t);
+
+	if (t->txn.is_tentative)
+		return STATUS_BUSY;
+	for (uint32_t i = t->txn.key_count; i-- > 0;)
+		if (lease_entry_has_held(sampled(q, i), t->txn.keys[i].value,
+					 t->txn.keys[i].value_bytes)) /* K-FIRST */
+			q->passed = *sampled(q, i);
+	return STATUS_OK;
+}
+
+void lease_queue_sample(struct lease_queue *q, lease_step *next)
+{
+	uint8_t key[KEY_BYTES_MAX];
+
+	lease_keys_begin(&q->task, SAMPLES_MAX, SAMPLES_MAX * (q->key_bytes + LEASE_NAME_AT));
+	for (uint32_t i = 0; sampled(q, i); i++)
+		lease_keys_add(&q->task, key, lease_queue_waiter(q, sampled(q, i), key), TXN_READ);
+	lease_transact(&q->task, decide_sample, next);
 }
 
 static enum status decide_read(struct lease_task *t)
@@ -193,11 +222,12 @@ static enum status decide_tidy(struct lease_task *t)
 static void on_surveyed(struct lease_task *t)
 {
 	struct lease_queue *q = queue_of(t);
-	bool some_dead = false;
+	uint32_t dead = 0;
 
 	for (uint32_t i = 0; i < q->count; i++)
-		some_dead |= q->entries[i].is_dead;
-	if (t->status != STATUS_OK || !some_dead) {
+		dead += q->entries[i].is_dead;
+	if (t->status != STATUS_OK || dead == 0 ||
+	    (dead < q->count && q->count <= LEASE_SMALL_ENTRIES)) {
 		q->after_tidy(t);
 		return;
 	}

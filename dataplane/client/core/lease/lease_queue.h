@@ -22,6 +22,9 @@
 #include "dataplane/client/core/lease/lease_session.h"
 
 #define LEASE_WAITER_HEAD_BYTES 8u
+#define LEASE_ENTRY_BYTES	22u
+#define LEASE_SMALL_ENTRIES	(VALUE_BYTES_MAX / LEASE_ENTRY_BYTES) /* more make a large value */
+#define LEASE_GROUP_BUCKETS	256u
 
 struct lease_entry {
 	uint64_t lease, token;
@@ -40,6 +43,7 @@ struct lease_queue {
 	struct op_ts version;
 	struct lease_buffer encoded;
 	struct cairn_leader first; /* the first live entry of the last survey */
+	struct lease_entry passed; /* it and all earlier entries are dead; its lease may be 0 */
 	bool has_changed;	   /* the survey has found another version of the queue */
 	lease_step *after_read, *after_tidy;
 };
@@ -63,6 +67,13 @@ static inline bool lease_entry_is_live(const struct lease_entry *e, const uint8_
 	return bytes >= LEASE_WAITER_HEAD_BYTES && load_u32(waiter) == e->serial;
 }
 
+/* Returns whether the waiter record shows that this entry has held the lock and released it. */
+static inline bool lease_entry_has_held(const struct lease_entry *e, const uint8_t *waiter,
+					size_t bytes)
+{
+	return bytes >= LEASE_WAITER_HEAD_BYTES && load_u32(waiter + 4) == e->serial;
+}
+
 /* For `decide`: replaces the entries, leaving space for one more. Returns OK or BUSY. */
 enum status lease_queue_load(struct lease_queue *q, const struct txn_key *k);
 
@@ -72,10 +83,16 @@ enum status lease_queue_store(struct lease_queue *q, struct txn_key *k);
 /* Marks the dead ones among the entries, at one instant. */
 void lease_queue_survey(struct lease_queue *q, lease_step *next);
 
+/* Reads a few waiter records, and sets q->passed to the latest entry that has held the lock. */
+void lease_queue_sample(struct lease_queue *q, lease_step *next);
+
 /* Reads the queue and surveys it. */
 void lease_queue_read(struct lease_queue *q, lease_step *next);
 
-/* Removes the dead entries from the record. It may fail, which leaves them for a later attempt. */
+/*
+ * Removes the dead entries from the record. It may fail, which leaves them for a later attempt. In
+ * a small queue with a live entry, it leaves them to that entry's owner.
+ */
 void lease_queue_tidy(struct lease_queue *q, lease_step *next);
 
 /* For the expirer: starts a task that tidies the queue to which this waiter record has belonged. */
@@ -91,6 +108,10 @@ struct lease_session {
 	uint32_t serial;   /* of the latest request */
 	bool is_wanted, is_closing, is_closed;
 	LIST_HEAD(, lease_lock) locks;
+	uint32_t records; /* the waiter records that are assigned to its requests */
+	uint32_t leaving; /* those of them whose requests are cancelled */
+	bool is_crowded;  /* a request waits for a record, so none lingers */
+	LIST_HEAD(, lease_group) groups[LEASE_GROUP_BUCKETS]; /* by the hash of the name */
 };
 
 /* lease_lock.c: makes all locks of the session examine it again. */

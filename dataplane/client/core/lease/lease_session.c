@@ -132,3 +132,9 @@ bool lease_session_is_closed(const struct lease_session *s)
 {
 	return s->is_closed;
 }
+
+void lease_session_free(struct lease_session *s)
+{
+	must(s->is_closed);
+	lease_task_end(&s->task);
+}

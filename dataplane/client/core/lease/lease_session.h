@@ -12,7 +12,7 @@ struct lease_session;
 struct lease_lock;
 struct lease_observer;
 
-/* Returns NULL if memory is exhausted. Only lease_client_destroy frees a session. */
+/* Returns NULL if memory is exhausted. lease_client_destroy frees every session. */
 struct lease_session *lease_session_create(struct lease_client *c, uint64_t ttl_ns);
 
 /* Requests the lease, as the first lock also does. */
@@ -27,6 +27,9 @@ uint64_t lease_session_until_ns(const struct lease_session *s);
 /* Revokes the lease once its locks, which must all be closed, are released. */
 void lease_session_close(struct lease_session *s);
 bool lease_session_is_closed(const struct lease_session *s);
+
+/* Frees a session that is closed. */
+void lease_session_free(struct lease_session *s);
 
 /* Returns NULL if memory is exhausted. The sizes must be within the limits of cairn_lease.h. */
 struct lease_lock *lease_lock_start(struct lease_session *s, struct cairn_bytes name,

@@ -51,6 +51,11 @@ uint64_t txn_client_resolved(const struct txn_client *c)
 	return c->resolved;
 }
 
+uint64_t txn_client_routed(const struct txn_client *c, enum txn_reason reason)
+{
+	return c ? c->routed[reason] : 0;
+}
+
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
 /* After fork(), the parent still owns the jobs and the records that were opened in advance. */
@@ -139,6 +144,7 @@ static enum status add_items(struct txn_job *j, const struct txn *t)
 		j->read_only &= !(k->access & TXN_WRITE);
 		k->written = (struct op_ts) { 0, 0 };
 		k->absence = (struct absence) { 0 };
+		k->is_tentative = false;
 	}
 	qsort(j->items, j->count, sizeof(*j->items), compare_items);
 	for (uint32_t i = 1; i < j->count; i++)
@@ -164,6 +170,7 @@ enum status txn_job_of(struct txn_client *c, struct txn *t, uint8_t server, stru
 	t->conflicts = 0;
 	t->is_tentative = false;
 	j->txn = t;
+	j->counted = TXN_REASONS;
 	for (uint32_t keys = j->count; keys >= LEVEL_KEYS; keys /= 4)
 		j->level++;
 	j->level = (uint8_t)min_u32(j->level + t->aborts, LOCK_LEVEL_MAX);

@@ -3,15 +3,16 @@
  * The transaction coordinator and resolver (docs/internals/transactions.md). They run on a client
  * core and, like it, perform no I/O and read no clock. They do allocate memory.
  *
- * The caller declares the keys. The coordinator locks and reads them, calls `decide`, and commits
- * the writes that `decide` has set. It retries after conflicts until the timeout. If no key has
- * TXN_WRITE, it first tries to read a snapshot without locks. If the cluster has a sequencer
- * (docs/internals/sequencer.md), the coordinator prefers that to locks.
+ * The caller declares the keys. The coordinator reads them, calls `decide`, and commits the writes
+ * that `decide` has set. It retries after conflicts until the timeout. txn_route.h lists the ways
+ * of doing so. Transactions that would conflict with each other wait in the coordinator, in order
+ * of arrival, and are committed together where possible.
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_TXN_H
 #define CAIRN_DATAPLANE_CLIENT_TXN_H
 
 #include "dataplane/client/core/core.h"
+#include "dataplane/client/core/txn/txn_route.h"
 #include "replication/core/txn/lock.h"
 #include "replication/core/txn/program.h"
 
@@ -25,6 +26,8 @@
 #define TXN_STAT  0x01u /* reads whether it exists, its version and its TTL */
 #define TXN_READ  0x02u /* reads those and the value */
 #define TXN_WRITE 0x04u /* may write it */
+/* Unrelated transactions use it too, and this one ignores its `version` and `written`. */
+#define TXN_COMMON 0x08u
 
 enum txn_change {
 	TXN_UNCHANGED,
@@ -45,10 +48,11 @@ struct txn_key {
 	/* Set by the caller. */
 	const uint8_t *key;
 	uint16_t key_bytes;
-	uint8_t access; /* TXN_STAT, TXN_READ, TXN_WRITE */
+	uint8_t access; /* TXN_STAT, TXN_READ, TXN_WRITE, TXN_COMMON */
 
 	/* The state before the transaction. `value` is valid only during `decide`. */
 	bool exists;
+	bool is_tentative; /* as in struct txn, for this key */
 	uint32_t value_bytes;
 	const uint8_t *value;
 	struct op_ts version;	/* {0, 0} if the key is absent */
@@ -96,13 +100,19 @@ struct txn {
 	bool has_lease;	     /* two records of a lease do not count against TXN_KEYS_MAX */
 	bool uses_reserve;   /* it enlarges no key, and runs in a full cluster too; see reserve.h */
 	bool wants_hold;     /* a conflict is likely, so the first read is made under a hold */
-	bool skips_versions; /* `written` may stay zero, so `done` need not wait for the unlocks */
+	bool skips_versions; /* `written` may stay zero, and a tentative version means nothing */
 	bool proves_absence; /* `absence` must hold until the commit, so writes take locks */
 	/*
 	 * Set before `decide`: the state includes writes that are committed together with this
 	 * transaction's. It has existed only if this is the last call, and the result is STATUS_OK.
 	 */
 	bool is_tentative;
+	/*
+	 * If `decide` sets keeps_hold and fails, `hold` receives the transaction's hold, or 0. A
+	 * transaction that starts with it, and with wants_hold, does not wait for another turn.
+	 */
+	bool keeps_hold;
+	uint64_t hold;
 	const struct txn_code *code; /* optional */
 	uint16_t statement_count, else_count;
 	uint8_t earlier_aborts; /* `aborts` of the transaction that this one repeats, or 0 */
@@ -168,6 +178,9 @@ bool txn_client_is_sequenced(const struct txn_client *c);
 
 /* Returns whether all work has ended, including the cleanup after `done`. */
 bool txn_client_is_idle(const struct txn_client *c);
+
+/* Returns how many transactions have taken a route for this reason. `c` may be NULL. */
+uint64_t txn_client_routed(const struct txn_client *c, enum txn_reason reason);
 
 /* Returns the number of locks that txn_resolve has removed. */
 uint64_t txn_client_resolved(const struct txn_client *c);

@@ -37,8 +37,8 @@ static void check_attempt(const struct txn_job *j)
 	must(!j->committed || j->outcome == STATUS_OK);
 	/* An attempt with an unknown outcome is the last one (Q-NO-RERUN). */
 	must(!j->retries || !txn_is_unknown(j->outcome));
-	/* Only a guarded commit uses a hold. */
-	must(j->hold == 0 || j->route == ROUTE_GUARDED);
+	/* A job ends its hold before it takes locks. */
+	must(j->hold == 0 || j->id == 0);
 	/* The lock timeout fits its bits of the transaction ID. */
 	must(j->level <= LOCK_LEVEL_MAX);
 }
@@ -57,8 +57,9 @@ static void check_claim(const struct txn_job *j)
 	for (uint32_t i = 0; i < j->count; i++) {
 		const struct bucket *b = &claims->buckets[j->items[i].bucket];
 
-		/* A job owns all buckets of its keys, or is counted as waiting in each. */
-		must(is_waiting ? b->waiting != 0 : b->owner == j);
+		/* A job is counted as waiting in each bucket, or owns those that cannot be taken.
+		 */
+		must(is_waiting ? b->waiting != 0 : b->owner == j || j->has_yielded);
 		/* A bucket has an owner only until that job's claim ends. */
 		must(!b->owner || b->owner->claim == CLAIM_HELD ||
 		     b->owner->claim == CLAIM_UNLOCKING);
@@ -76,9 +77,8 @@ static uint32_t count_members(const struct txn_job *j)
 
 	if (!carrier)
 		return 0;
-	/* A carrier takes locks, and has claimed their keys. */
+	/* A carrier has claimed its keys. */
 	must(carrier->job == j);
-	must(j->route == ROUTE_LOCKS);
 	must(j->claim == CLAIM_HELD);
 	for (uint32_t i = 0; i < carrier->member_count; i++) {
 		const struct txn_job *member = carrier->members[i].job;
@@ -106,7 +106,7 @@ static void count_job(const struct txn_job *j, struct census *n)
 	n->members += count_members(j);
 	n->pending += j->pending;
 	n->consults += j->consult && txn_consult_has_parent(j);
-	n->claimed_keys += j->claim == CLAIM_HELD ? j->count : 0;
+	n->claimed_keys += j->claim == CLAIM_HELD ? j->busy_keys : 0;
 }
 
 static void check_lists(const struct txn_client *c, struct census n)

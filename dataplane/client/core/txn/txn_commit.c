@@ -288,10 +288,14 @@ void txn_decide(struct txn_job *j)
 		/* Q-GUARD: each key that it reads has a version to compare. */
 		must_dbg(item->is_read || !txn_item_is_wanted(item));
 	}
+	if (status != STATUS_OK && j->txn->keeps_hold) {
+		j->txn->hold = j->hold;
+		j->hold = 0;
+	}
 	if (status != STATUS_OK || !writes)
 		txn_conclude(j, status, false);
 	else if (j->id == 0)
-		txn_sequenced_commit(j);
+		txn_commit_unlocked(j);
 	else if (j->split)
 		txn_run(j, &values_phase, LOCK_RECORD_VALUES, LOCK_RECORD_VALUES + 1);
 	else

@@ -5,6 +5,8 @@
  * parallel and waits for all results.
  *
  *   txn.c          schedules the requests of all jobs
+ *   txn_route.c    chooses a transaction's route
+ *   txn_attempt.c  gathers the facts for that choice, and starts the route
  *   txn_lock.c     opens the record and locks the keys
  *   txn_read.c     reads the keys, under locks or as a snapshot
  *   txn_many.c     combines a snapshot's reads into multi-gets
@@ -12,7 +14,7 @@
  *   txn_sequenced.c  commits through the sequencer instead
  *   txn_record.c   encodes the record
  *   txn_resolve.c  finishes the transactions of other clients
- *   txn_combine.c  queues and combines the jobs that need the same locks
+ *   txn_combine.c  queues and combines the jobs that need the same keys
  *   txn_consult.c  reads a key past another transaction's lock
  *   txn_check.c    asserts the invariants
  */
@@ -31,9 +33,6 @@
 
 enum item_lock { ITEM_FREE, ITEM_HELD, ITEM_UNSURE };
 
-/* How a job commits. It moves only to later routes. */
-enum txn_route { ROUTE_CODE, ROUTE_GUARDED, ROUTE_LOCKS };
-
 /* A job claims its keys among the client's jobs at most once. */
 enum txn_claim { CLAIM_NONE, CLAIM_WAITING, CLAIM_HELD, CLAIM_UNLOCKING, CLAIM_ENDED };
 
@@ -48,6 +47,7 @@ struct txn_item {
 	uint16_t key_bytes;
 	uint8_t lock; /* enum item_lock */
 	bool is_read;
+	bool has_grown;	     /* its buffer was enlarged in this read */
 	bool in_batch;	     /* a multi-get reads it in this phase */
 	bool needs_get;	     /* a multi-get has failed to read it */
 	uint16_t batch_next; /* the next item of its batch */
@@ -129,13 +129,19 @@ struct txn_job {
 	txn_fetched *fetched;
 	struct txn_consult *consult; /* NULL in other kinds of jobs */
 
+	/* Its route. */
+	uint32_t facts;	 /* that it has learned; see txn_route_choose */
+	uint8_t route;	 /* enum txn_route */
+	uint8_t counted; /* the enum txn_reason that was last counted, or TXN_REASONS */
+
 	/* Its use of the sequencer. */
-	uint8_t route;	/* enum txn_route */
 	uint16_t shard; /* that takes its programs */
-	uint8_t holds, redirects;
-	uint8_t redirect; /* the server that the last response named */
-	bool is_hold;	  /* `program` asks for a hold */
-	uint64_t hold;	  /* identifies its hold; 0 if it has none */
+	uint8_t holds;	/* that it was granted */
+	uint8_t redirects;
+	uint64_t asked_ns; /* since when it has been waiting for a hold, or 0 */
+	uint8_t redirect;  /* the server that the last response named */
+	bool is_hold;	   /* `program` asks for a hold */
+	uint64_t hold;	   /* identifies its hold; 0 if it has none */
 	struct txn_buffer program;
 
 	/* Its claim. While it waits, `runnable` links it to the other waiting jobs. */
@@ -143,7 +149,11 @@ struct txn_job {
 	bool is_single;	       /* it joins no carrier */
 	bool is_apart;	       /* it joins only jobs that need some of its keys */
 	bool is_mixed;	       /* in the first member: some members share no key */
-	uint64_t claim_end_ns; /* it waits until then at most */
+	bool has_yielded;      /* another job has taken over one of its common keys */
+	bool needs_versions;   /* in the first member: some member does */
+	uint32_t busy_keys;    /* its share of txn_claims.keys */
+	uint64_t claimed_ns;   /* since when it has held its claim */
+	uint64_t claim_end_ns; /* when it next checks whether it should stop waiting */
 	struct txn_job *next_member;
 	uint32_t member_count, member_keys, member_bytes; /* in the first member of a list */
 
@@ -178,7 +188,9 @@ struct txn_client {
 	bool by_shard;		       /* each shard has its own sequencer, as with Raft */
 	uint8_t sequencer[SHARDS_MAX]; /* the server that probably is the sequencer */
 	uint64_t sequencer_retry_ns;   /* jobs use locks until then */
-	uint64_t locked_ns;	       /* start of the latest attempt that took locks, or 0 */
+	uint8_t sequencer_lack;	       /* the enum txn_reason for that */
+	uint64_t routed[TXN_REASONS];
+	uint64_t locked_ns; /* start of the latest attempt that took locks, or 0 */
 	struct txn_spares spares[TXN_SPARE_LEVELS];
 	uint8_t record_key[LOCK_RECORD_KEY_BYTES]; /* of the request being built */
 	uint8_t key_list[UPDATE_BYTES_MAX];	   /* likewise */
@@ -266,21 +278,37 @@ static inline bool txn_item_is_wanted(const struct txn_item *item)
 	return (item->user->access & (TXN_STAT | TXN_READ)) != 0;
 }
 
-/* The steps of an attempt, in order. A snapshot omits txn_open. */
+/*
+ * txn_attempt.c. txn_attempt starts an attempt. txn_proceed continues one that holds no locks, on
+ * the route that the job's facts now lead to, and txn_reroute does so after adding a fact.
+ * txn_commit_unlocked commits the writes that were decided without locks, or takes locks instead.
+ */
 void txn_attempt(struct txn_job *j);
+void txn_proceed(struct txn_job *j);
+void txn_reroute(struct txn_job *j, enum txn_reason fact);
+void txn_commit_unlocked(struct txn_job *j);
+
+/* Lets the job use its extension, because it has met a conflict. */
+void txn_extend(struct txn_job *j);
+
+/* The steps of an attempt with locks, in order. The other routes omit txn_open. */
 void txn_open(struct txn_job *j);
 void txn_read(struct txn_job *j);
 void txn_decide(struct txn_job *j);
 void txn_unlock(struct txn_job *j);
 void txn_delete_records(struct txn_job *j);
 
+/* txn_sequenced.c. Returns the facts about the sequencer of the job's keys, and sets j->shard. */
+uint32_t txn_sequencer_facts(struct txn_job *j);
+
 /*
- * txn_sequenced.c. Those that return a bool return false, having started nothing, if the sequencer
- * cannot be used. txn_sequenced_hold reads the keys again under a hold.
+ * Sends the job's code or guarded commit, or asks for a hold and then reads the keys. Returns
+ * false, having started nothing, if the program is too large.
  */
-bool txn_sequenced_begin(struct txn_job *j);
-bool txn_sequenced_hold(struct txn_job *j);
-void txn_sequenced_commit(struct txn_job *j);
+bool txn_send_program(struct txn_job *j, enum program_mode mode);
+
+/* Ends the job's hold, which would delay its own lock requests, and calls txn_proceed. */
+void txn_free_hold(struct txn_job *j);
 
 /* Calls `decide`, and validates and copies its writes. */
 enum status txn_evaluate(struct txn_job *j, bool *ret_writes);
@@ -289,6 +317,9 @@ enum status txn_evaluate(struct txn_job *j, bool *ret_writes);
 bool txn_combine_waits(struct txn_job *j);
 void txn_combine_poll(struct txn_client *c);
 bool txn_combine_is_due(const struct txn_client *c);
+
+/* Returns the number of transactions that the job runs. */
+uint32_t txn_combine_count(const struct txn_job *j);
 
 /* Returns true if `t` was a carrier, whose members now have its result. */
 bool txn_combine_report(struct txn_job *j, struct txn *t);

@@ -6,7 +6,7 @@
  */
 #include "dataplane/client/core/txn/txn_priv.h"
 
-#define SNAPSHOT_TRIES 4u /* conflicts after which a snapshot read takes locks */
+#define SNAPSHOT_TRIES 4u /* conflicts after which a snapshot read changes its route */
 
 static void read_missing(struct txn_job *j);
 
@@ -45,7 +45,7 @@ static bool handle_failure(struct txn_job *j)
 	} else if (txn_is_late(j)) {
 		txn_abort(j, STATUS_BUSY);
 	} else if (j->id == 0 && (j->tries + 1 >= SNAPSHOT_TRIES || !j->read_only)) {
-		txn_open(j);
+		txn_reroute(j, TXN_CONFLICT);
 	} else {
 		txn_back_off(j);
 		read_missing(j);
@@ -142,7 +142,8 @@ static void read_result(struct txn_job *j, uint32_t index, const struct client_c
 			k->absence = absence_of(done);
 		item->is_read = true;
 	} else if (done->status == STATUS_TOO_LARGE && done->number != 0) {
-		j->conflict |= item->value.data != NULL; /* the value may keep growing */
+		j->conflict |= item->has_grown; /* the value may keep growing */
+		item->has_grown = true;
 		take_value(j, item, done);
 	} else if (done->status == STATUS_BUSY) {
 		j->conflict = true;
@@ -198,6 +199,6 @@ void txn_read_describe(struct txn_job *j, uint32_t index, struct client_op *op)
 void txn_read(struct txn_job *j)
 {
 	for (uint32_t i = 0; i < j->count; i++)
-		j->items[i].is_read = false;
+		j->items[i].is_read = j->items[i].has_grown = false;
 	read_missing(j);
 }

@@ -1,18 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * Commits a transaction through the sequencer (docs/internals/sequencer.md). A job takes the first
- * of these routes that works:
- *
- *   1. It sends the caller's code, which the sequencer evaluates.
- *   2. It reads a snapshot, decides, and sends the writes with a guard on each key that it read.
- *   3. After a conflict, it does the same under a hold.
- *   4. It takes locks (txn_lock.c).
- */
+/* Sends a job's code, guarded commit or request for a hold (docs/internals/sequencer.md). */
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
 #include "replication/core/txn/sequence.h"
 
-#define HOLDS_PER_JOB	   2u
 #define REDIRECTS_MAX	   3u
 #define UNREACHABLE_FACTOR 10u	/* of retransmit_ns, for which all jobs then use locks */
 #define OLD_RELEASE_FACTOR 100u /* likewise */
@@ -21,11 +12,11 @@ static void send_program(struct txn_job *j);
 
 /* ---- finding the sequencer ------------------------------------------------------------------- */
 
-bool txn_client_is_sequenced(const struct txn_client *c)
+static bool has_sequencer(const struct txn_client *c)
 {
 	const struct client_core *core = c->config.core;
 
-	if (!c->config.sequenced || c->now_ns < c->sequencer_retry_ns)
+	if (!c->config.sequenced)
 		return false;
 	for (uint32_t server = 0; server < core->config.server_count; server++) {
 		const struct server_session *ss = &core->sessions[server * core->shards_max];
@@ -37,6 +28,11 @@ bool txn_client_is_sequenced(const struct txn_client *c)
 		if (core->sessions[server * core->shards_max].state == SESSION_OPEN)
 			return false;
 	return true;
+}
+
+bool txn_client_is_sequenced(const struct txn_client *c)
+{
+	return c->now_ns >= c->sequencer_retry_ns && has_sequencer(c);
 }
 
 static bool is_by_shard(struct txn_client *c)
@@ -67,15 +63,26 @@ static bool find_shard(struct txn_job *j)
 	return true;
 }
 
-static bool may_sequence(struct txn_job *j)
+uint32_t txn_sequencer_facts(struct txn_job *j)
 {
-	return j->route != ROUTE_LOCKS && j->count <= PROGRAM_KEYS_MAX &&
-	       txn_client_is_sequenced(j->client) && find_shard(j);
+	const struct txn_client *c = j->client;
+
+	if (!has_sequencer(c))
+		return TXN_FACT(TXN_NO_SEQUENCER);
+	if (c->now_ns < c->sequencer_retry_ns)
+		return TXN_FACT(c->sequencer_lack);
+	return find_shard(j) ? 0 : TXN_FACT(TXN_SEVERAL_SHARDS);
 }
 
-static void suspend(struct txn_client *c, uint32_t factor)
+/* Makes this job take locks, and all others for a while. */
+static void suspend(struct txn_job *j, enum txn_reason lack, uint32_t factor)
 {
+	struct txn_client *c = j->client;
+
+	c->sequencer_lack = (uint8_t)lack;
 	c->sequencer_retry_ns = c->now_ns + factor * c->config.core->config.retransmit_ns;
+	j->hold = 0;
+	txn_reroute(j, lack);
 }
 
 /* Returns the node's server, or else one that has not answered yet, or SERVER_NONE. */
@@ -156,7 +163,7 @@ static bool guarded_statement(const struct txn_job *j, uint32_t index,
 
 static bool statement_of(const struct txn_job *j, uint32_t index, struct program_statement *ret)
 {
-	if (j->route == ROUTE_GUARDED)
+	if (j->route != TXN_ROUTE_CODE)
 		return guarded_statement(j, index, ret);
 	j->txn->code->statement(j->txn, index, ret);
 	return true;
@@ -167,7 +174,7 @@ static bool encode(struct txn_job *j, enum program_mode mode)
 {
 	const struct txn *t = j->txn;
 	struct program_head head = { (uint16_t)j->count, .hold = j->hold, .mode = (uint8_t)mode };
-	uint32_t count = j->route == ROUTE_GUARDED ? 2 * j->count : t->statement_count;
+	uint32_t count = j->route != TXN_ROUTE_CODE ? 2 * j->count : t->statement_count;
 	uint64_t bytes = PROGRAM_HEAD_BYTES;
 	struct program_statement s;
 	uint8_t *out;
@@ -186,7 +193,7 @@ static bool encode(struct txn_job *j, enum program_mode mode)
 	}
 	if (bytes > PROGRAM_BYTES_MAX || !txn_buffer_resize(&j->program, (uint32_t)bytes))
 		return false;
-	head.elses = count != 0 && j->route == ROUTE_CODE ? t->else_count : 0;
+	head.elses = count != 0 && j->route == TXN_ROUTE_CODE ? t->else_count : 0;
 	head.thens -= head.elses;
 	out = program_put_head(j->program.data, &head);
 	for (uint32_t i = 0; i < j->count; i++)
@@ -282,30 +289,19 @@ static void program_result(struct txn_job *j, uint32_t index, const struct clien
 		return;
 	}
 	version = (struct op_ts) { program_version(load_u64(done->value)), done->ts.writer };
-	j->outcome = j->route == ROUTE_CODE ? accept_code(j, done, version) : STATUS_OK;
-	j->conflict = j->route == ROUTE_GUARDED && !(load_u64(done->value) & 1);
-	for (uint32_t i = 0; i < j->count && j->route == ROUTE_GUARDED && !j->conflict; i++)
+	j->outcome = j->route == TXN_ROUTE_CODE ? accept_code(j, done, version) : STATUS_OK;
+	j->conflict = j->route != TXN_ROUTE_CODE && !(load_u64(done->value) & 1);
+	for (uint32_t i = 0; i < j->count && j->route != TXN_ROUTE_CODE && !j->conflict; i++)
 		if (j->items[i].write.change != TXN_UNCHANGED)
 			j->items[i].user->written = version;
 	if (by_shard)
 		number_writes(j, load_u64(done->value));
 }
 
-static void fall_back(struct txn_job *j, enum txn_route route)
-{
-	j->route = (uint8_t)route;
-	j->hold = 0;
-	if (route == ROUTE_LOCKS || !find_shard(j))
-		txn_open(j);
-	else
-		txn_read(j);
-}
-
 static void on_redirect(struct txn_job *j)
 {
 	if (j->redirect == SERVER_NONE || ++j->redirects > REDIRECTS_MAX) {
-		suspend(j->client, UNREACHABLE_FACTOR);
-		fall_back(j, ROUTE_LOCKS);
+		suspend(j, TXN_UNREACHABLE, UNREACHABLE_FACTOR);
 		return;
 	}
 	j->client->sequencer[j->shard] = j->redirect;
@@ -314,14 +310,27 @@ static void on_redirect(struct txn_job *j)
 
 static void on_answer(struct txn_job *j)
 {
-	if (j->is_hold)
+	if (j->is_hold) {
+		j->holds++;
+		j->asked_ns = 0;
 		txn_read(j);
-	else if (!j->conflict)
+	} else if (!j->conflict) {
 		txn_conclude(j, j->outcome, false);
-	else if (txn_is_late(j))
+	} else if (txn_is_late(j)) {
 		txn_abort(j, STATUS_BUSY);
+	} else {
+		txn_reroute(j, TXN_CONFLICT);
+	}
+}
+
+/* A refusal ends the hold. */
+static void on_refusal(struct txn_job *j)
+{
+	j->hold = 0;
+	if (j->error == STATUS_NO_SPACE)
+		txn_reroute(j, TXN_LOW_SPACE);
 	else
-		txn_open(j);
+		txn_reroute(j, j->route == TXN_ROUTE_CODE ? TXN_CODE_UNFIT : TXN_DECLINED);
 }
 
 static void program_finish(struct txn_job *j)
@@ -331,12 +340,9 @@ static void program_finish(struct txn_job *j)
 	} else if (j->error == PROGRAM_REDIRECTED) {
 		on_redirect(j);
 	} else if (j->error == STATUS_OLD_RELEASE) {
-		suspend(j->client, OLD_RELEASE_FACTOR);
-		fall_back(j, ROUTE_LOCKS);
-	} else if (j->error == PROGRAM_DECLINED && j->route == ROUTE_CODE) {
-		fall_back(j, ROUTE_GUARDED);
+		suspend(j, TXN_NO_SEQUENCER, OLD_RELEASE_FACTOR);
 	} else if (j->error == PROGRAM_DECLINED || j->error == STATUS_NO_SPACE) {
-		fall_back(j, ROUTE_LOCKS);
+		on_refusal(j);
 	} else if (txn_is_unknown(j->error) && !j->is_hold) {
 		txn_conclude(j, STATUS_UNKNOWN, false); /* Q-NO-RERUN */
 	} else {
@@ -352,60 +358,29 @@ static void send_program(struct txn_job *j)
 	txn_run(j, &program_phase, 0, 1);
 }
 
-/* ---- routes ---------------------------------------------------------------------------------- */
-
-static bool starts_with_hold(struct txn_job *j)
+bool txn_send_program(struct txn_job *j, enum program_mode mode)
 {
-	return !j->read_only && j->txn->wants_hold && txn_sequenced_hold(j);
-}
+	uint64_t held = j->hold;
 
-bool txn_sequenced_begin(struct txn_job *j)
-{
-	if (j->txn->proves_absence) /* a guard misses a key that was created and deleted again */
-		j->route = ROUTE_LOCKS;
-	if (j->route == ROUTE_CODE && (j->read_only || !j->txn->code))
-		j->route = ROUTE_GUARDED;
-	if (!may_sequence(j))
-		return false;
-	if (j->route == ROUTE_CODE && encode(j, PROGRAM_RUN))
-		send_program(j);
-	else if (!starts_with_hold(j))
-		fall_back(j, ROUTE_GUARDED);
-	return true;
-}
-
-/* In a Raft group, the delete of an absent key leaves no tombstone, but its unlock does (T-ABSENT).
- */
-static bool needs_tombstone(const struct txn_job *j)
-{
-	for (const struct txn_item *item = j->items; item < j->items + j->count; item++)
-		if (item->write.change == TXN_DELETE && item->user->was_put &&
-		    !(txn_item_is_wanted(item) && item->user->exists))
-			return j->client->by_shard;
-	return false;
-}
-
-void txn_sequenced_commit(struct txn_job *j)
-{
-	if (may_sequence(j) && !needs_tombstone(j) && encode(j, PROGRAM_RUN))
-		send_program(j);
-	else
-		fall_back(j, ROUTE_LOCKS);
-}
-
-bool txn_sequenced_hold(struct txn_job *j)
-{
-	if (j->route != ROUTE_GUARDED || !may_sequence(j) || j->holds == HOLDS_PER_JOB)
-		return false;
-	if (j->hold == 0)
+	if (mode == PROGRAM_HOLD && held == 0)
 		j->hold = core_random(j->client->config.core);
-	if (!encode(j, PROGRAM_HOLD))
+	if (!encode(j, mode)) {
+		j->hold = held;
 		return false;
-	if (j->txn->extension_ns != 0)
-		j->deadline_ns = j->started_ns + j->txn->timeout_ns + j->txn->extension_ns;
-	j->txn->conflicts++;
-	j->holds++;
-	j->tries = 0;
+	}
 	send_program(j);
 	return true;
+}
+
+static bool free_request(struct txn_job *j, uint32_t index, struct client_op *op)
+{
+	(void)index;
+	return txn_free_request(j, op);
+}
+
+static const struct txn_phase free_phase = { free_request, txn_note, txn_proceed, false };
+
+void txn_free_hold(struct txn_job *j)
+{
+	txn_run(j, &free_phase, 0, 1);
 }

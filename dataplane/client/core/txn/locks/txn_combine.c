@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Queues and combines one client's transactions that take locks in a Raft cluster
- * (docs/internals/sequencer.md). A job claims its keys before it locks them. It waits if they are
- * claimed, or while the client is busy with many other keys. The jobs that have waited become the
- * members of a carrier, which is one transaction that locks all their keys, lets each member decide
- * in turn, and commits the combined writes.
+ * Queues and combines one client's transactions (docs/internals/sequencer.md). A job claims its
+ * keys before it reads them for a commit, or asks for a hold or for locks. It waits if they are
+ * claimed, or if it needs locks while the client is busy with many others. The jobs that have
+ * waited become the members of a carrier, which is one transaction that reads all their keys, lets
+ * each member decide in turn, and commits the combined writes.
  *
- * Claims only order the jobs. The carrier's locks provide the isolation.
+ * Claims only order the jobs. The carrier's guards or locks provide the isolation.
  */
 #include "dataplane/client/core/txn/locks/txn_combine.h"
 
@@ -14,12 +14,14 @@
 
 #include "dataplane/client/core/core_priv.h"
 #include "replication/core/crc.h"
+#include "replication/core/expiry/lease_record.h"
 
 #define CARRIER_BYTES_MAX TXN_SPLIT_BYTES /* of its members' records */
 #define MEMBER_BYTES_MAX  (CARRIER_BYTES_MAX / 2)
 #define BUSY_KEYS	  32u /* with this many claimed, further jobs wait and are combined */
 #define MIXED_WAIT_FACTOR \
-	2u /* of retransmit_ns, for which one locked key may delay unrelated jobs */
+	2u	       /* of retransmit_ns, for which one locked key may delay unrelated jobs */
+#define STUCK_SHARE 4u /* of a job's timeout, for which one owner may keep it waiting */
 
 /* ---- claims ---------------------------------------------------------------------------------- */
 
@@ -34,10 +36,38 @@ static void find_buckets(struct txn_job *j)
 		item->bucket = (uint16_t)(crc32c(item->key, item->key_bytes) % BUCKETS);
 }
 
+static bool is_common(const struct txn_item *item)
+{
+	return (item->user->access & TXN_COMMON) != 0;
+}
+
+static uint64_t mixed_wait_ns(const struct txn_client *c)
+{
+	return MIXED_WAIT_FACTOR * c->config.core->config.retransmit_ns;
+}
+
+/* A job that waits long for a hold, as on a busy lock, lets others have its common keys. */
+static struct txn_job *owner_of(const struct txn_job *j, uint32_t index)
+{
+	struct txn_job *owner = bucket_of(j, index)->owner;
+
+	if (owner && is_common(&j->items[index]) && owner->claim == CLAIM_HELD &&
+	    owner->asked_ns != 0 && j->client->now_ns - owner->asked_ns >= mixed_wait_ns(j->client))
+		return NULL;
+	return owner;
+}
+
 static void claim(const struct txn_job *j, struct txn_job *owner)
 {
-	for (uint32_t i = 0; i < j->count; i++)
-		bucket_of(j, i)->owner = owner;
+	for (uint32_t i = 0; i < j->count; i++) {
+		struct bucket *b = bucket_of(j, i);
+
+		if (b->owner && b->owner != owner)
+			b->owner->has_yielded = true;
+		b->is_written &= b->owner == owner;
+		b->is_written |= (j->items[i].user->access & TXN_WRITE) != 0;
+		b->owner = owner;
+	}
 }
 
 static void hold(struct txn_job *j)
@@ -46,7 +76,12 @@ static void hold(struct txn_job *j)
 
 	claim(j, j);
 	j->claim = CLAIM_HELD;
-	c->claims->keys += j->count;
+	j->claimed_ns = c->now_ns;
+	j->has_yielded = false;
+	if (j->route != TXN_ROUTE_LOCKS)
+		return;
+	j->busy_keys = j->count;
+	c->claims->keys += j->busy_keys;
 	c->claims->busy_end_ns = c->now_ns + c->config.core->config.retransmit_ns / 2;
 }
 
@@ -55,15 +90,24 @@ static bool is_busy(const struct txn_client *c)
 	return c->claims->keys >= BUSY_KEYS && c->now_ns < c->claims->busy_end_ns;
 }
 
-static bool awaits_others(const struct txn_job *j)
+/* The sequencer combines unrelated transactions itself, so only those that take locks are mixed. */
+static bool may_mix(const struct txn_job *j)
 {
-	return !j->is_single && !j->is_apart && is_busy(j->client);
+	return j->route == TXN_ROUTE_LOCKS && !j->is_single && !j->is_apart;
 }
 
+static bool awaits_others(const struct txn_job *j)
+{
+	return may_mix(j) && is_busy(j->client);
+}
+
+/* Returns when a waiting job must be examined again, even if no claim ends. */
 static uint64_t due_ns_of(const struct txn_job *j)
 {
-	return min_u64(j->claim_end_ns,
-		       awaits_others(j) ? j->client->claims->busy_end_ns : UINT64_MAX);
+	const struct txn_client *c = j->client;
+
+	return min_u64(j->claim_end_ns, awaits_others(j) ? c->claims->busy_end_ns
+							 : c->now_ns + mixed_wait_ns(c) / 2);
 }
 
 static void release(const struct txn_job *j, const struct txn_job *owner)
@@ -111,14 +155,43 @@ static bool has_claims(struct txn_client *c)
 	return c->claims != NULL;
 }
 
-/* A job keeps half of its time for competing on its own, in case the owner of its keys is stuck. */
+static uint64_t left_ns(const struct txn_job *j)
+{
+	return max_u64(j->deadline_ns - min_u64(j->deadline_ns, j->client->now_ns), 1);
+}
+
+static uint64_t stuck_ns(const struct txn_job *j)
+{
+	return (j->deadline_ns - j->started_ns) / STUCK_SHARE + 1;
+}
+
+static void set_claim_end(struct txn_job *j)
+{
+	uint64_t wait_ns = min_u64(stuck_ns(j), left_ns(j));
+
+	if (j->txn->lock_wait_ns != 0)
+		wait_ns = min_u64(wait_ns, j->txn->lock_wait_ns);
+	j->claim_end_ns = j->client->now_ns + wait_ns;
+}
+
+/* Competing with a queue that moves would only slow it down, however long it is. */
+static bool should_compete(const struct txn_job *j)
+{
+	for (uint32_t i = 0; i < j->count; i++) {
+		const struct txn_job *owner = bucket_of(j, i)->owner;
+
+		if (owner && owner->claim != CLAIM_ENDED &&
+		    j->client->now_ns - owner->claimed_ns >= stuck_ns(j))
+			return true;
+	}
+	return j->txn->lock_wait_ns != 0;
+}
+
 bool txn_combine_waits(struct txn_job *j)
 {
-	struct txn_client *c = j->client;
 	bool is_free = true;
-	uint64_t wait_ns;
 
-	if (j->claim != CLAIM_NONE || !c->by_shard || !has_claims(c))
+	if (j->claim != CLAIM_NONE || !has_claims(j->client))
 		return false;
 	find_buckets(j);
 	for (uint32_t i = 0; i < j->count; i++)
@@ -129,12 +202,8 @@ bool txn_combine_waits(struct txn_job *j)
 		hold(j);
 		return false;
 	}
-	if (j->txn->extension_ns != 0)
-		j->deadline_ns = j->started_ns + j->txn->timeout_ns + j->txn->extension_ns;
-	wait_ns = (j->deadline_ns - min_u64(j->deadline_ns, c->now_ns)) / 2;
-	if (j->txn->lock_wait_ns != 0)
-		wait_ns = min_u64(wait_ns, j->txn->lock_wait_ns);
-	j->claim_end_ns = c->now_ns + wait_ns;
+	txn_extend(j);
+	set_claim_end(j);
 	enqueue(j, false);
 	return true;
 }
@@ -145,7 +214,8 @@ bool txn_combine_waits(struct txn_job *j)
 static bool is_plain(const struct txn_write *w)
 {
 	return w->change != TXN_TOUCH &&
-	       (w->timing == EDIT_CLEAR || w->timing == EDIT_KEEP || w->timing == EDIT_IN);
+	       (w->timing == EDIT_CLEAR || w->timing == EDIT_KEEP || w->timing == EDIT_IN ||
+		(w->timing == EDIT_AT && lease_is_mark(w->ms)));
 }
 
 /* Shows a member's key as the earlier members have left it. Returns false if that is unknown. */
@@ -157,14 +227,19 @@ static bool show(const struct txn_carrier *carrier, const struct txn_item *item)
 
 	if (w->change != TXN_UNCHANGED && !is_plain(w))
 		return false;
+	/* G-VERSIONS: a write that is replaced may have no version. */
+	if (w->change != TXN_UNCHANGED && !carrier->has_versions && !carrier->txn.skips_versions &&
+	    !(is_common(item) && (carrier->writers[item->carried]->access & TXN_COMMON)))
+		return false;
 	if (!txn_item_is_wanted(item))
 		return true;
+	k->is_tentative = w->change != TXN_UNCHANGED;
 	k->exists = w->change != TXN_UNCHANGED ? w->change == TXN_PUT : from->exists;
 	k->value = w->change != TXN_UNCHANGED ? w->value : from->value;
 	k->value_bytes = w->change != TXN_UNCHANGED ? w->value_bytes : from->value_bytes;
 	k->version = w->change != TXN_UNCHANGED ? carrier->versions[item->carried] : from->version;
 	k->ttl_ms = w->change == TXN_UNCHANGED || w->timing == EDIT_KEEP ? from->ttl_ms
-		    : w->timing == EDIT_IN				 ? max_u64(w->ms, 1)
+		    : w->timing != EDIT_CLEAR				 ? max_u64(w->ms, 1)
 									 : 0;
 	if (!k->exists)
 		k->version = (struct op_ts) { 0, 0 };
@@ -196,9 +271,11 @@ static bool follows(const struct txn_carrier *carrier, const struct txn_job *j, 
 	return true;
 }
 
-/* A write that is replaced gets the index of the key's lock, which no visible value has. */
-static void add_writes(struct txn_carrier *carrier, const struct txn_job *j, uint32_t position)
+/* Returns the size of the writes, without the values of common keys, which replace each other. */
+static uint32_t add_writes(struct txn_carrier *carrier, const struct txn_job *j, uint32_t position)
 {
+	uint32_t bytes = j->record[LOCK_RECORD_MAIN].bytes + j->record[LOCK_RECORD_VALUES].bytes;
+
 	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
 		struct txn_write *w = &carrier->keys[item->carried].write, before = *w;
 
@@ -207,6 +284,9 @@ static void add_writes(struct txn_carrier *carrier, const struct txn_job *j, uin
 		/* G-REPLACE: the member has seen the result of the write that it replaces. */
 		must_dbg(before.change == TXN_UNCHANGED || is_plain(&before));
 		*w = item->write;
+		bytes -= is_common(item) ? w->value_bytes : 0;
+		carrier->keys[item->carried].was_put |=
+			item->user->was_put || before.change == TXN_PUT;
 		if (w->timing == EDIT_KEEP && before.change != TXN_UNCHANGED) {
 			w->timing = before.timing;
 			w->ms = before.ms;
@@ -214,6 +294,7 @@ static void add_writes(struct txn_carrier *carrier, const struct txn_job *j, uin
 		carrier->versions[item->carried].writer = writer_make(0, 2 + position);
 		carrier->writers[item->carried] = item->user;
 	}
+	return bytes;
 }
 
 static void decide_member(struct txn_carrier *carrier, uint32_t position, uint32_t *bytes)
@@ -228,27 +309,33 @@ static void decide_member(struct txn_carrier *carrier, uint32_t position, uint32
 	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
 		if (*bytes > CARRIER_BYTES_MAX || !show(carrier, item))
 			return;
-		j->txn->is_tentative |= is_overwritten(carrier, item) && txn_item_is_wanted(item);
+		j->txn->is_tentative |= item->user->is_tentative;
 	}
 	m->status = txn_evaluate(j, &writes);
 	writes &= m->status == STATUS_OK;
 	if (!follows(carrier, j, writes))
 		return;
 	m->fate = writes ? MEMBER_WRITES : MEMBER_DECIDED;
-	if (!writes)
-		return;
-	*bytes += j->record[LOCK_RECORD_MAIN].bytes + j->record[LOCK_RECORD_VALUES].bytes;
-	add_writes(carrier, j, position);
+	if (writes)
+		*bytes += add_writes(carrier, j, position);
 }
 
+/*
+ * With Raft, a write that is replaced gets the index of the key's lock, which no visible value has.
+ * Otherwise its version only differs from the key's earlier ones, and is not reported.
+ */
 static enum status decide(struct txn *t)
 {
 	struct txn_carrier *carrier = (struct txn_carrier *)t;
 	const struct txn_job *j = carrier->job;
 	uint32_t bytes = 0;
 
-	for (const struct txn_item *item = j->items; item < j->items + j->count; item++)
-		carrier->versions[item->user - carrier->keys].version = item->lock_version;
+	carrier->has_versions = j->id != 0 && j->client->by_shard;
+	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
+		item->user->was_put = false;
+		carrier->versions[item->user - carrier->keys].version =
+			j->id != 0 ? item->lock_version : item->user->version.version + 1;
+	}
 	for (uint32_t i = 0; i < carrier->member_count; i++)
 		decide_member(carrier, i, &bytes);
 	return STATUS_OK;
@@ -257,6 +344,11 @@ static enum status decide(struct txn *t)
 const struct txn_carrier *txn_carrier_of(const struct txn_job *j)
 {
 	return j->txn && j->txn->decide == decide ? (const struct txn_carrier *)j->txn : NULL;
+}
+
+uint32_t txn_combine_count(const struct txn_job *j)
+{
+	return txn_carrier_of(j) ? txn_carrier_of(j)->member_count : 1;
 }
 
 /* ---- results --------------------------------------------------------------------------------- */
@@ -268,12 +360,21 @@ static void set_versions(const struct txn_carrier *carrier, uint32_t position)
 	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
 		if (item->write.change == TXN_UNCHANGED)
 			continue;
-		item->user->written = carrier->keys[item->carried].written;
-		if (carrier->writers[item->carried] != item->user)
+		if (carrier->writers[item->carried] == item->user)
+			item->user->written = carrier->keys[item->carried].written;
+		else if (carrier->has_versions)
 			item->user->written =
 				(struct op_ts) { carrier->versions[item->carried].version,
 						 writer_make(0, 2 + position) };
 	}
+}
+
+static void requeue(struct txn_job *j)
+{
+	j->txn->is_tentative = false;
+	for (uint32_t i = 0; i < j->count; i++)
+		j->items[i].user->is_tentative = false;
+	enqueue(j, true);
 }
 
 /*
@@ -294,8 +395,7 @@ static void end_carrier(struct txn_carrier *carrier, enum status status)
 		m->job->is_apart |= status != STATUS_OK;
 		m->job->is_single |=
 			status != STATUS_OK && !(status == STATUS_BUSY && carrier->is_mixed);
-		m->job->txn->is_tentative = false;
-		enqueue(m->job, true);
+		requeue(m->job);
 		m->job = NULL;
 	}
 	for (uint32_t i = 0; i < carrier->member_count; i++) {
@@ -319,7 +419,7 @@ bool txn_combine_report(struct txn_job *j, struct txn *t)
 	if (j->claim == CLAIM_HELD) {
 		struct txn_claims *claims = j->client->claims;
 
-		claims->keys -= j->count;
+		claims->keys -= j->busy_keys;
 		if (!TAILQ_EMPTY(&claims->waiting) && !is_busy(j->client))
 			claims->due_ns = 0;
 	}
@@ -339,11 +439,6 @@ void txn_combine_release(struct txn_job *j)
 }
 
 /* ---- starting the jobs whose turn has come --------------------------------------------------- */
-
-static uint64_t left_ns(const struct txn_job *j)
-{
-	return max_u64(j->deadline_ns - min_u64(j->deadline_ns, j->client->now_ns), 1);
-}
 
 /* Returns the carrier's key for the item, which it adds if necessary. */
 static struct txn_key *carry(struct txn *t, struct bucket *b, const struct txn_item *item)
@@ -372,6 +467,7 @@ static void add_member(struct txn_carrier *carrier, struct txn_job *j)
 	t->timeout_ns = min_u64(t->timeout_ns, left_ns(j));
 	t->earlier_aborts = (uint8_t)max_u32(t->earlier_aborts, j->txn->aborts);
 	t->skips_versions &= j->txn->skips_versions;
+	t->wants_hold |= j->txn->wants_hold;
 	if (j->txn->read_bytes_max != 0)
 		t->read_bytes_max = min_u64(t->read_bytes_max, j->txn->read_bytes_max);
 	if (j->txn->lock_wait_ns != 0)
@@ -394,8 +490,7 @@ static bool start_carrier(struct txn_job *first)
 				      .skips_versions = true };
 	carrier->is_mixed = first->is_mixed;
 	if (first->is_mixed)
-		carrier->txn.lock_wait_ns =
-			MIXED_WAIT_FACTOR * first->client->config.core->config.retransmit_ns;
+		carrier->txn.lock_wait_ns = mixed_wait_ns(first->client);
 	for (struct txn_job *j = first; j; j = j->next_member)
 		for (uint32_t i = 0; i < j->count; i++)
 			bucket_of(j, i)->is_carried = false;
@@ -406,9 +501,11 @@ static bool start_carrier(struct txn_job *first)
 		return false;
 	}
 	find_buckets(carrier->job);
+	for (const struct txn_job *j = first; j; j = j->next_member)
+		carrier->job->facts |= j->facts;
+	carrier->job->route = first->route;
 	hold(carrier->job);
-	carrier->job->route = ROUTE_LOCKS;
-	txn_open(carrier->job);
+	txn_proceed(carrier->job);
 	return true;
 }
 
@@ -423,7 +520,7 @@ static void start(struct txn_job *first)
 		enqueue(j, true);
 	}
 	hold(first);
-	txn_open(first);
+	txn_proceed(first);
 }
 
 static bool may_join(const struct txn_job *first, const struct txn_job *j)
@@ -437,6 +534,17 @@ static bool may_join(const struct txn_job *first, const struct txn_job *j)
 	return left_ns(j) / 2 <= left_ns(first) && left_ns(first) / 2 <= left_ns(j);
 }
 
+/* Returns whether the job could probably not follow the list's other jobs on this key. */
+static bool is_postponed(const struct txn_job *first, const struct txn_job *j, uint32_t index)
+{
+	const struct txn_item *item = &j->items[index];
+
+	if (first->route == TXN_ROUTE_LOCKS && j->client->by_shard)
+		return false;
+	return bucket_of(j, index)->is_written && !is_common(item) &&
+	       (first->needs_versions || !j->txn->skips_versions);
+}
+
 /*
  * Returns the job of this pass whose list `j` joins, `j` to start a list, or NULL if it must wait.
  * `open` is the latest list that takes unrelated jobs, or NULL.
@@ -446,18 +554,18 @@ static struct txn_job *list_for(struct txn_job *j, struct txn_job *open)
 	struct txn_job *first = j;
 
 	for (uint32_t i = 0; i < j->count; i++) {
-		const struct bucket *b = bucket_of(j, i);
+		struct txn_job *owner = owner_of(j, i);
 
-		if (b->skipped == j->client->claims->pass ||
-		    (b->owner && first != j && b->owner != first))
+		if (bucket_of(j, i)->skipped == j->client->claims->pass ||
+		    (owner && ((first != j && owner != first) || is_postponed(owner, j, i))))
 			return NULL;
-		first = b->owner ? b->owner : first;
+		first = owner ? owner : first;
 	}
 	if (first != j)
 		return may_join(first, j) ? first : NULL;
 	if (awaits_others(j))
 		return NULL;
-	if (!open || open->is_apart || j->is_apart || !may_join(open, j))
+	if (!open || open->is_apart || !may_mix(j) || !may_join(open, j))
 		return j;
 	open->is_mixed = true;
 	return open;
@@ -472,7 +580,7 @@ static void join(struct txn_job *first, struct txn_job *j)
 	j->next_member = NULL;
 	if (first == j) {
 		first->member_keys = first->member_bytes = 0;
-		first->is_mixed = false;
+		first->is_mixed = first->needs_versions = false;
 	}
 	while (*end)
 		end = &(*end)->next_member;
@@ -482,6 +590,38 @@ static void join(struct txn_job *first, struct txn_job *j)
 	first->member_keys += j->count;
 	first->member_bytes += j->txn->record_bytes;
 	first->is_apart |= j->is_apart;
+	first->needs_versions |= !j->txn->skips_versions;
+}
+
+/* Returns true if the job has left the queue. One from before a fork() ends in its first phase. */
+static bool stops_waiting(struct txn_job *j)
+{
+	const struct txn_client *c = j->client;
+	bool is_orphan = j->identity != c->identity;
+
+	if (!is_orphan && c->now_ns < j->claim_end_ns)
+		return false;
+	if (!is_orphan && !txn_is_late(j) && !should_compete(j)) {
+		set_claim_end(j);
+		return false;
+	}
+	dequeue(j);
+	if (txn_is_late(j))
+		txn_abort(j, STATUS_BUSY);
+	else
+		txn_proceed(j);
+	return true;
+}
+
+/* Later jobs must not pass it, except on its common keys. */
+static void keep_waiting(const struct txn_job *j)
+{
+	struct txn_claims *claims = j->client->claims;
+
+	for (uint32_t i = 0; i < j->count; i++)
+		if (!is_common(&j->items[i]))
+			bucket_of(j, i)->skipped = claims->pass;
+	claims->due_ns = min_u64(claims->due_ns, due_ns_of(j));
 }
 
 void txn_combine_poll(struct txn_client *c)
@@ -496,21 +636,18 @@ void txn_combine_poll(struct txn_client *c)
 	claims->pass = claims->pass % UINT32_MAX + 1;
 	for (struct txn_job *j = TAILQ_FIRST(&claims->waiting); j; j = next) {
 		next = TAILQ_NEXT(j, runnable);
-		/* A job from before a fork() ends in its first phase. */
-		if (c->now_ns >= j->claim_end_ns || j->identity != c->identity) {
-			dequeue(j);
-			txn_open(j);
-		} else if ((first = list_for(j, open)) != NULL) {
-			join(first, j);
-			if (first == j)
-				TAILQ_INSERT_TAIL(&ready, j, runnable);
-			if (first == j && !j->is_single && !j->is_apart)
-				open = j;
-		} else {
-			for (uint32_t i = 0; i < j->count; i++)
-				bucket_of(j, i)->skipped = claims->pass;
-			claims->due_ns = min_u64(claims->due_ns, due_ns_of(j));
+		if (stops_waiting(j))
+			continue;
+		first = list_for(j, open);
+		if (!first) {
+			keep_waiting(j);
+			continue;
 		}
+		join(first, j);
+		if (first == j)
+			TAILQ_INSERT_TAIL(&ready, j, runnable);
+		if (first == j && may_mix(j))
+			open = j;
 	}
 	while ((first = TAILQ_FIRST(&ready)) != NULL) {
 		TAILQ_REMOVE(&ready, first, runnable);

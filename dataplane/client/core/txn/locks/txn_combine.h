@@ -14,6 +14,7 @@ struct bucket {
 	uint32_t waiting; /* number of jobs */
 	uint16_t carried; /* while a carrier is built: the index of its latest key here */
 	bool is_carried;
+	bool is_written;  /* while a list is built: by one of its jobs */
 	uint32_t skipped; /* the latest pass in which a job had to keep waiting for it */
 };
 
@@ -21,7 +22,7 @@ struct txn_claims {
 	TAILQ_HEAD(, txn_job) waiting; /* in order of arrival */
 	uint64_t due_ns;	       /* of the next pass */
 	uint64_t busy_end_ns;	       /* a job with free keys waits until then at most */
-	uint32_t keys;		       /* of the jobs that hold claims */
+	uint32_t keys;		       /* of the jobs that hold claims and take locks */
 	uint32_t pass;
 	struct bucket buckets[BUCKETS];
 };
@@ -42,6 +43,7 @@ struct txn_carrier {
 	struct txn txn; /* first, so that the pointers convert */
 	struct txn_job *job;
 	bool is_mixed;
+	bool has_versions; /* for the writes that are replaced */
 	uint32_t member_count;
 	struct member members[MEMBERS_MAX];
 	struct txn_key keys[CARRIER_KEYS_MAX];

@@ -72,8 +72,7 @@ static void lock_result(struct txn_job *j, uint32_t index, const struct client_c
 {
 	if (done->status == STATUS_BUSY) {
 		j->conflict = true;
-		if (j->txn->extension_ns != 0)
-			j->deadline_ns = j->started_ns + j->txn->timeout_ns + j->txn->extension_ns;
+		txn_extend(j);
 		return;
 	}
 	j->items[index].lock_version = done->ts.version;
@@ -198,8 +197,6 @@ static uint64_t take_spare(struct txn_client *c, uint8_t server, uint8_t level)
 
 void txn_open(struct txn_job *j)
 {
-	if (txn_sequenced_hold(j) || txn_combine_waits(j))
-		return;
 	j->window = j->count;
 	j->id = j->level < TXN_SPARE_LEVELS && !j->txn->uses_reserve
 			? take_spare(j->client, j->server, j->level)
@@ -208,23 +205,4 @@ void txn_open(struct txn_job *j)
 		txn_run(j, &lock_phase, 0, j->count);
 	else
 		open_record(j, &open_phase);
-}
-
-void txn_attempt(struct txn_job *j)
-{
-	/* Q-NO-RERUN: no earlier attempt has taken effect, or still can. */
-	must_dbg(!j->committed);
-	must_dbg(!txn_is_unknown(j->outcome));
-	for (uint32_t i = 0; i < j->count; i++)
-		j->items[i].lock = ITEM_FREE;
-	j->id = 0;
-	j->locked = j->tries = 0;
-	j->split = 0;
-	j->retries = false;
-	if (txn_sequenced_begin(j))
-		return;
-	if (j->read_only || j->txn->proves_absence)
-		txn_read(j);
-	else
-		txn_open(j);
 }
