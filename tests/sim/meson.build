@@ -29,6 +29,7 @@ sim_rig_sources = files(
   'sim_failover.c',
   'sim_fault.c',
   'sim_feed.c',
+  'sim_flood.c',
   'sim_image.c',
   'sim_lap.c',
   'sim_large.c',

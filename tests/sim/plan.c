@@ -296,6 +296,7 @@ static const struct field fields[] = {
 	FIELD(txn_think_ns),
 	FIELD(lease_tick_ns),
 	FIELD(watches),
+	FIELD(flood_ops),
 	FIELD(logs),
 	FIELD(sequenced),
 	FIELD(no_transactions),

@@ -293,6 +293,19 @@ static void run_leases(struct plan *p, struct rng *r)
 		p->worker.store.keys_max += SIM_LEASE_KEYS;
 }
 
+/* Floods share the coordinators too. Some nodes have a production node's table of operations. */
+static void flood_nodes(struct plan *p, struct rng *r)
+{
+	p->no_transactions |= p->txn_think_ns == 0;
+	p->sequenced |= p->txn_think_ns == 0 && rng_chance(r, 850000);
+	run_transactions(p, r);
+	p->flood_ops = PICK32(r, 150, 300, SIM_FLOOD_OPS);
+	if (!(p->switches & plan_switches_named("tables")) && rng_chance(r, 400000)) {
+		p->worker.ops_max = 1024;
+		p->worker.held_max = 4 * p->worker.ops_max;
+	}
+}
+
 /* A slow sweep lets requests meet keys that have expired but are still stored. */
 static void run_edits(struct plan *p, struct rng *r)
 {
@@ -573,6 +586,8 @@ const struct plan_switch plan_switches[] = {
 	  "a replicated log with competing writers" },
 	{ "lease", 15, SWITCH_LOAD | SWITCH_SERVICE, run_leases, BY(lock_holders),
 	  "leases, locks and elections, with holders that pause or die" },
+	{ "flood", 6, SWITCH_LOAD, flood_nodes, BY(flood_ops),
+	  "clients with hundreds of open requests and transactions" },
 	{ "edits", 25, SWITCH_LOAD, run_edits, BY(edits), "EDITs, TTLs and wrong wall clocks" },
 
 	{ "loss", 35, SWITCH_FAULT, lose_frames, BY(lost), "lost frames" },

@@ -56,6 +56,7 @@ static void print_counters(const struct sim_totals *t)
 	print_count("sequenced", t->sequenced);
 	print_count("snapshot_reads", t->txn_snapshots);
 	print_count("locks_resolved", t->txn_resolved);
+	print_count("flood", t->flood_ops);
 	print_count("log_records", t->log_records);
 	print_count("log_takeovers", t->log_takeovers);
 	print_count("log_snapshots", t->log_snapshots);

@@ -59,6 +59,7 @@ struct sim *sim_create(void)
 	s->txn = sim_txn_create();
 	s->lease = sim_lease_create();
 	s->logs = sim_logs_create();
+	s->flood = sim_flood_create();
 	s->acked = sim_acked_create();
 	s->images = sim_images_create();
 	for (uint32_t w = 0; w < SIM_QUEUES_MAX; w++)
@@ -105,6 +106,7 @@ void sim_destroy(struct sim *s)
 	sim_ballast_destroy(s->ballast);
 	sim_edits_destroy(s->edits);
 	sim_logs_destroy(s->logs);
+	sim_flood_destroy(s->flood);
 	sim_acked_destroy(s->acked);
 	sim_images_destroy(s->images);
 	free(s->scratch);
@@ -219,6 +221,7 @@ static void reset(struct sim *s, uint64_t seed)
 	sim_load_start(s);
 	sim_txn_reset(s);
 	sim_logs_reset(s);
+	sim_flood_reset(s);
 	reset_disk_checks(s);
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		sim_node_start(s, n);
@@ -370,6 +373,7 @@ static void check_workloads(struct sim *s)
 	sim_ballast_quiet(s);
 	sim_edits_quiet(s);
 	sim_txn_quiet(s);
+	sim_flood_quiet(s);
 }
 
 /* look_quiet: in the last phase the fault timer looks whether every node has come to rest. */
@@ -555,6 +559,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	sim_txn_count(s, t);
 	sim_lease_count(s, t);
 	sim_logs_count(s, t);
+	sim_flood_count(s, t);
 	t->unknown += s->ops_unknown;
 	t->large += s->ops_large;
 	t->full += s->ballast_refused;

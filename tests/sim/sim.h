@@ -30,6 +30,7 @@
 #include "tests/sim/sim_lap.h"
 #include "tests/sim/sim_large.h"
 #include "tests/sim/sim_logs.h"
+#include "tests/sim/sim_flood.h"
 #include "tests/sim/sim_lease.h"
 #include "tests/sim/sim_loss.h"
 #include "tests/sim/sim_move.h"
@@ -297,6 +298,7 @@ struct sim {
 	uint32_t renewals;
 	struct sim_txn *txn;
 	struct sim_lease *lease;
+	struct sim_flood *flood;
 	struct sim_logs *logs;
 	struct sim_edits *edits;
 	uint32_t edits_ops;
@@ -343,7 +345,8 @@ static inline bool sim_is_aside(const struct sim *s, const uint8_t *key, uint32_
 	return sim_ballast_is(s, key, key_bytes) || sim_edits_is(s, key, key_bytes) ||
 	       lock_is_record(key, key_bytes) || sim_logs_is(key, key_bytes) ||
 	       sim_lease_is_key(key, key_bytes) ||
-	       (key_bytes != 0 && (key[0] == SIM_CANARY_PREFIX || key[0] == TXN_LOAD_PREFIX));
+	       (key_bytes != 0 && (key[0] == SIM_CANARY_PREFIX || key[0] == TXN_LOAD_PREFIX ||
+				   key[0] == SIM_FLOOD_PREFIX));
 }
 
 static inline uint8_t sim_bit(uint8_t node)

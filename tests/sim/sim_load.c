@@ -58,7 +58,7 @@ static void start_client(struct sim *s, uint32_t index)
 		.failover_ns = s->plan.failover_ns,
 		.ops_max = SIM_SLOTS_MAX + 3 + s->plan.ballast_slots +
 			   (s->plan.txn_think_ns ? SIM_TXN_OPS : 0) +
-			   (s->plan.logs ? SIM_LOGS_OPS : 0) +
+			   (s->plan.logs ? SIM_LOGS_OPS : 0) + 2 * sim_flood_ops(s, index) +
 			   (s->plan.lease_tick_ns ? SIM_LEASE_OPS : 0) +
 			   (s->plan.watches ? 2 * SIM_FEED_SLOTS : 0) +
 			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 3: scan and checks */
@@ -606,6 +606,8 @@ void sim_load_turn(struct sim *s, uint32_t client)
 			sim_availability_completed(s, &done);
 		else if (done.tag == SIM_PROBE_TAG)
 			sim_probe_completed(s, &done);
+		else if (done.tag & SIM_FLOOD_TAG)
+			sim_flood_done(s, &done);
 		else if (done.tag & TXN_LOAD_TAG)
 			sim_txn_done(s, &done);
 		else if (done.tag & SIM_EDITS_TAG)

@@ -5,6 +5,7 @@
 
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/lease/lease.h"
+#include "dataplane/client/core/txn/txn_program.h"
 #include "replication/core/slot.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
@@ -68,10 +69,16 @@ static void on_txn_done(void *context, struct txn *txn, uint64_t slot)
 {
 	struct sim_txn *t = context;
 
-	if (lease_client_takes(txn) || !t->sim)
+	if (lease_client_takes(txn))
 		return;
-	txn_load_end_txn(&t->load, (uint32_t)slot);
-	end_slot(t->sim, slot, txn->status);
+	if (t->sim && (slot & SIM_FLOOD_TAG)) {
+		sim_flood_txn_done(t->sim, txn, slot);
+	} else if (t->sim) {
+		txn_load_end_txn(&t->load, (uint32_t)slot);
+		end_slot(t->sim, slot, txn->status);
+	} else if (slot & SIM_FLOOD_TAG) {
+		txn_program_finish(txn);
+	}
 }
 
 void sim_txn_done(struct sim *s, const struct client_completion *done)
@@ -120,6 +127,7 @@ void sim_txn_reset(struct sim *s)
 						    .context = t };
 
 		config.ops_max = (uint32_t)RNG_PICK(&t->rng, 3, SIM_TXN_OPS - TXN_LOAD_SLOTS);
+		config.ops_max += sim_flood_ops(s, i);
 		config.split_bytes = (uint32_t)RNG_PICK(&t->rng, 0, 0, 100);
 		config.sequenced =
 			options.mostly_code || (options.code && rng_chance(&t->rng, 850000));
@@ -151,7 +159,7 @@ static void start_slot(struct sim *s, uint32_t client, uint32_t slot)
 uint64_t sim_txn_turn(struct sim *s, uint32_t client)
 {
 	struct sim_txn *t = s->txn;
-	uint64_t due_ns = SIM_NEVER;
+	uint64_t due_ns;
 
 	if (!t->sim)
 		return SIM_NEVER;
@@ -161,10 +169,11 @@ uint64_t sim_txn_turn(struct sim *s, uint32_t client)
 	for (uint32_t i = client; i < TXN_LOAD_SLOTS; i += s->plan.clients)
 		if (t->due_ns[i] <= s->now_ns)
 			start_slot(s, client, i);
+	due_ns = sim_flood_turn(s, client, t->client[client]);
 	txn_client_poll(t->client[client], s->now_ns);
 	txn_client_check(t->client[client]);
 	if (client == 0)
-		due_ns = sim_feed_turn(s, &t->feed);
+		due_ns = min_u64(due_ns, sim_feed_turn(s, &t->feed));
 	for (uint32_t i = client; i < TXN_LOAD_SLOTS; i += s->plan.clients)
 		due_ns = min_u64(due_ns, t->due_ns[i]);
 	return due_ns;
