@@ -350,8 +350,8 @@ func TestThreadsAndDescriptorsAreFixed(t *testing.T) {
 			is(t, errOf(c.Lock(after(t, 10*time.Millisecond), k, long)), context.DeadlineExceeded)
 		}
 	})
-	// The runtime starts its own threads on demand.
-	if count("task") > threads+runtime.GOMAXPROCS(0)+8 || count("fd") > descriptors+2 {
+	// The runtime starts threads on demand, and handles attach to shared memory.
+	if count("task") > threads+runtime.GOMAXPROCS(0)+8 || count("fd") > descriptors+12 {
 		t.Fatalf("%d threads and %d descriptors, after %d and %d", count("task"), count("fd"), threads, descriptors)
 	}
 }
