@@ -21,7 +21,7 @@ from benchlib.servers import ALL, DISKS, MAJORITY, Cluster, Etcd, Redis, Server
 from benchlib.workspace import Sample, Workspace
 from survey import run as survey
 
-WARMUP_SECS = 0.1
+WARMUP_SECS = 0.15  # long enough for a path to negotiate segmentation offload
 PEERS = {"Redis": "redis-server", "Valkey": "valkey-server"}
 LOADS = {"put": "PUT", "get": "GET", "ycsb a": "YCSB A", "ycsb b": "YCSB B"}
 
@@ -63,7 +63,8 @@ class Plan:
 
     def library(self) -> Row:
         def take(cluster: Cluster) -> Sample:
-            found = cluster.library_loop(f"--inflight 64 --requests {int(self.secs * 800_000)}")
+            found = cluster.library_loop(f"--inflight 64 --warmup {int(WARMUP_SECS * 1e6)} "
+                                         f"--requests {int(self.secs * 1e6)}")
             return Sample(found["ops_s"], found["p50_us"], found["p99_us"], found["cpu_us"],
                           server_us=None, others=0)
 

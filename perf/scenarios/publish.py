@@ -25,7 +25,7 @@ UNITS = {"rate": "per second", "p50_us": "p50 in µs", "server_us": "CPU µs per
 
 
 def caption(table: Table) -> str:
-    return (f"Medians of {table.rounds} rounds on {table.machine}. "
+    return (f"Medians of {table.rounds} rounds of about {table.secs:g} s on {table.machine}. "
             f"{', '.join(table.versions)}. {paired.warning(table.others())}").strip()
 
 

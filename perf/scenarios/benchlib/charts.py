@@ -2,6 +2,7 @@
 """Draws paired results as SVG bar charts. Every axis is linear and starts at zero."""
 import math
 import statistics
+import textwrap
 from xml.sax.saxutils import escape
 
 from benchlib.paired import Measured
@@ -32,6 +33,7 @@ def bar(x: float, y: float, width: float, fill: str) -> str:
 
 
 def svg(title: str, body: list[str], bottom: float, notes: list[str]) -> str:
+    notes = [part for note in notes for part in textwrap.wrap(note, 125)]
     height = bottom + 17 * len(notes) + MARGIN
     return "\n".join([
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height:g}" '
@@ -76,7 +78,7 @@ def ratio_chart(title: str, rows: list[Measured], notes: list[str]) -> str:
 
 def rate_chart(title: str, rows: list[Measured], notes: list[str]) -> str:
     """Draw a group of bars per row, with one bar per side, all on the same scale."""
-    left, plot, y = 200, 470, 32.0
+    left, plot, y = 200, 450, 32.0
     most = max((series.median("rate") for row in rows for series in row.series), default=1)
     body = []
     for row in rows:
