@@ -146,19 +146,23 @@ static void lock_many(void)
 	lock(false);
 }
 
+/* A handle has at most CAIRN_WATCHES_MAX watches, so the calls come in four parts. */
 static void watch(void)
 {
-	static struct cairn_watcher *watchers[CALLS];
+	struct cairn_watcher *watchers[CALLS / 4];
 	const struct cairn_event *event;
 
-	for (uint32_t i = 0; i < CALLS; i++)
-		check(cairn_watch(load.client,
-				  &(struct cairn_watch_options) { .key = cairn_text(load.keys[i]) },
-				  &watchers[i]));
-	for (uint32_t i = 0; i < CALLS; i++)
-		check(cairn_watch_next(watchers[i], TIMEOUT_NS, &event));
-	for (uint32_t i = 0; i < CALLS; i++)
-		cairn_watch_close(watchers[i]);
+	for (uint32_t first = 0; first < CALLS; first += ARRAY_LEN(watchers)) {
+		for (uint32_t i = 0; i < ARRAY_LEN(watchers); i++) {
+			struct cairn_watch_options o = { .key = cairn_text(load.keys[first + i]) };
+
+			check(cairn_watch(load.client, &o, &watchers[i]));
+		}
+		for (uint32_t i = 0; i < ARRAY_LEN(watchers); i++)
+			check(cairn_watch_next(watchers[i], TIMEOUT_NS, &event));
+		for (uint32_t i = 0; i < ARRAY_LEN(watchers); i++)
+			cairn_watch_close(watchers[i]);
+	}
 }
 
 static void open_log(void)
