@@ -83,8 +83,9 @@ struct absence replica_absence(const struct replica *r, const struct entry *e);
 /* Returns whether too few data nodes are in service for any update to commit. */
 bool replica_is_read_only(const struct replica *r);
 
-/* Accounts for a request that reads `keys` keys without a step. Returns false without a session. */
-bool replica_accept_reads(struct replica *r, const struct event *ev, uint32_t keys);
+/* For a request that reads keys without a step. The first returns false without a session. */
+bool replica_accept_reads(struct replica *r, const struct event *ev);
+void replica_count_reads(struct replica *r, uint32_t keys, uint32_t not_found);
 
 /* Returns the number of operations that are in flight or queued. */
 uint32_t replica_ops(const struct replica *r);

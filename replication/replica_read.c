@@ -25,10 +25,13 @@ struct absence replica_absence(const struct replica *r, const struct entry *e)
 	return r->config.engine == ENGINE_RAFT ? raft_shard_absence(r, e) : execute_absence(r, e);
 }
 
-bool replica_accept_reads(struct replica *r, const struct event *ev, uint32_t keys)
+bool replica_accept_reads(struct replica *r, const struct event *ev)
 {
-	if (!replica_session(r, ev))
-		return false;
+	return replica_session(r, ev) != NULL;
+}
+
+void replica_count_reads(struct replica *r, uint32_t keys, uint32_t not_found)
+{
 	r->counters.reads += keys;
-	return true;
+	r->counters.not_found += not_found;
 }

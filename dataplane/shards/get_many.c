@@ -24,6 +24,7 @@ struct lookup {
 
 struct response {
 	uint32_t bytes, bytes_max;
+	bool merged;	   /* GET_MANY_MERGED */
 	uint64_t readable; /* bitmap of the shards that can read locally */
 	bool takes_long;   /* the client has FEATURE_LONG_VALUES */
 	uint64_t end_ns;   /* when the first of their leases ends */
@@ -101,14 +102,33 @@ static uint32_t encode_value(const struct shards *s, struct replica *r, const st
 	return head + v.bytes;
 }
 
+static uint32_t encode_absence(const struct replica *r, const struct lookup *l,
+			       const struct entry *e, uint8_t *item)
+{
+	const struct entry absent = entry_absent(l->key.data, l->key.bytes);
+	struct absence absence = replica_absence(r, e ? e : &absent);
+
+	item[0] = GET_MANY_ABSENT;
+	memcpy(item + 1, &absence, sizeof(absence));
+	return 1 + sizeof(absence);
+}
+
+static uint32_t encode_not_found(const struct entry *e, uint8_t *item)
+{
+	item[0] = GET_MANY_NOT_FOUND;
+	store_u64(item + 1, e ? e->version : 0);
+	store_u32(item + 9, e ? e->writer : 0);
+	store_u16(item + 13, 0);
+	return GET_MANY_PLAIN_BYTES;
+}
+
 /* Like encode_value, for any key. */
 static uint32_t encode_item(const struct shards *s, const struct lookup *l, struct response *out)
 {
 	uint16_t shard = slot_shard_of_key(l->key.data, l->key.bytes, s->base->sb.shard_count);
 	struct replica *r = s->base->replica[shard];
 	uint8_t *item = out->data + out->bytes;
-	const struct entry absent = entry_absent(l->key.data, l->key.bytes), *e;
-	struct absence absence;
+	const struct entry *e;
 
 	lease_board_note(s->base->config.leases, l->key.data, l->key.bytes);
 	if (!(out->readable >> shard & 1))
@@ -124,10 +144,7 @@ static uint32_t encode_item(const struct shards *s, const struct lookup *l, stru
 		return 0;
 	if (e && entry_exists(e))
 		return encode_value(s, r, e, l->key.wants_value, item);
-	absence = replica_absence(r, e ? e : &absent);
-	item[0] = GET_MANY_ABSENT;
-	memcpy(item + 1, &absence, sizeof(absence));
-	return 1 + sizeof(absence);
+	return out->merged ? encode_not_found(e, item) : encode_absence(r, l, e, item);
 }
 
 static void add_items(const struct shards *s, const struct lookup *keys, uint32_t count,
@@ -142,6 +159,72 @@ static void add_items(const struct shards *s, const struct lookup *keys, uint32_
 			out->data[out->bytes++] = GET_MANY_SKIPPED;
 	}
 }
+
+/* ---- merged reads ---------------------------------------------------------------------------- */
+
+/* Sends the items up to `end`, the first of which is `part->ts.writer`, and starts the next part.
+ */
+static void send_part(struct shards *s, const struct event *ev, struct wire_message *part,
+		      struct response *out, uint32_t end)
+{
+	/* This thread may have been paused since now_ns, so check the leases after copying. */
+	if (base_clock_ns(s->base) >= out->end_ns) {
+		memset(out->data + GET_MANY_HEAD_BYTES, GET_MANY_SKIPPED, end - part->ts.writer);
+		out->bytes = GET_MANY_HEAD_BYTES + end - part->ts.writer;
+	}
+	part->value_bytes = (uint16_t)out->bytes;
+	tx_client(s->tx, ev->header->shard,
+		  &(struct action) { .kind = ACTION_REPLY,
+				     .session = ev->header->session,
+				     .message = *part,
+				     .client = ev->from });
+	part->ts.writer = end;
+	out->bytes = GET_MANY_HEAD_BYTES;
+}
+
+/* Here, out->bytes_max limits each part. */
+static void serve_merged(struct shards *s, const struct event *ev, const struct lookup *keys,
+			 uint32_t count, struct response *out)
+{
+	struct wire_message part = {
+		.type = WIRE_VALUES,
+		.durability =
+			s->base->sb.engine == ENGINE_RAFT ? DURABILITY_QUORUM : DURABILITY_ALL,
+		.id = ev->message->id,
+		.value = out->data,
+	};
+	uint32_t item_max = out->bytes_max - GET_MANY_HEAD_BYTES;
+	uint32_t budget = GET_MANY_BYTES_MAX, served = 0, absent = 0;
+
+	if (s->base->tap.want == TAP_ALL) { /* a trace follows single requests */
+		store_u64(out->data, UINT64_MAX);
+		out->readable = 0;
+	}
+	for (uint32_t i = 0; i < count; i++) {
+		uint8_t *item = out->data + out->bytes;
+		uint32_t bytes = encode_item(s, &keys[i], out);
+
+		if (bytes == 0 || bytes > min_u32(item_max, budget)) {
+			item[0] = GET_MANY_SKIPPED;
+			bytes = 1;
+		} else {
+			budget -= bytes;
+			served++;
+			absent += item[0] == GET_MANY_NOT_FOUND;
+		}
+		if (out->bytes + bytes > out->bytes_max) {
+			send_part(s, ev, &part, out, i);
+			memmove(out->data + out->bytes, item, bytes);
+		}
+		out->bytes += bytes;
+	}
+	send_part(s, ev, &part, out, count);
+	replica_count_reads(s->base->replica[ev->header->shard], served, absent);
+	part.status = served != 0 ? STATUS_OK : STATUS_NOT_SERVING;
+	sampler_reply(&s->base->sampler, s->base->now_ns, ev->header->session, &part);
+}
+
+/* ---- the request ----------------------------------------------------------------------------- */
 
 void shards_get_many(struct shards *s, const struct frame_addr *from, const struct wire_header *h,
 		     const struct wire_message *m)
@@ -158,7 +241,7 @@ void shards_get_many(struct shards *s, const struct frame_addr *from, const stru
 	uint32_t count = prefetch(s, m, keys);
 	struct response out;
 
-	if (!replica_accept_reads(s->base->replica[h->shard], &ev, count)) {
+	if (!replica_accept_reads(s->base->replica[h->shard], &ev)) {
 		tx_reply(s->tx, h->shard, h->session, from, &reply);
 		return;
 	}
@@ -168,6 +251,14 @@ void shards_get_many(struct shards *s, const struct frame_addr *from, const stru
 		release_supports(replica_client(s->base->replica[h->shard], h->session).release,
 				 FEATURE_LONG_VALUES);
 	begin_response(s, &out);
+	out.merged = m->flags & GET_MANY_MERGED;
+	if (out.merged) {
+		out.bytes_max = part_max;
+		out.takes_long = false;
+		serve_merged(s, &ev, keys, count, &out);
+		return;
+	}
+	replica_count_reads(s->base->replica[h->shard], count, 0);
 	if (lock_is_record(m->key, m->key_bytes)) {
 		out.bytes += excerpt_serve(s, m, out.data + out.bytes,
 					   out.bytes_max - min_u32(out.bytes_max, out.bytes));

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/telemetry/sampler.h"
 
+#include "replication/core/txn/get_many.h"
+
 void sampler_init(struct sampler *s, struct latency_worker *to, struct latency_ops *ops)
 {
 	uint64_t next_ns = to ? 0 : UINT64_MAX;
@@ -27,7 +29,8 @@ static uint64_t bit_of(const struct sampler_request *r)
 
 static bool is_read(const struct wire_message *m)
 {
-	return m->type == WIRE_GET || m->type == WIRE_SCAN;
+	return m->type == WIRE_GET || m->type == WIRE_SCAN ||
+	       (m->type == WIRE_GET_MANY && (m->flags & GET_MANY_MERGED));
 }
 
 static void count_op(struct sampler *s, const struct sampler_request *r, uint64_t now_ns)
@@ -43,7 +46,7 @@ void sampler_begin_request(struct sampler *s, uint64_t now_ns, uint64_t session,
 		.began_ns = now_ns,
 		.id = m->id,
 		.session = session,
-		.op = latency_op_of(m->type),
+		.op = latency_op_of(m->type == WIRE_GET_MANY ? WIRE_GET : m->type),
 	};
 	s->ids = bit_of(&s->request) | bit_of(&s->read);
 }

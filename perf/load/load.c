@@ -128,6 +128,7 @@ static bool allocate(struct load *l)
 		.server_count = l->config.target->node_count,
 		.shard_count = l->config.target->shard_count,
 		.servers_unused = (uint16_t)l->skipped,
+		.merge_reads = true,
 		.follow_leaders = true,
 	};
 

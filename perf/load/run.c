@@ -51,10 +51,10 @@ static int open_port(const struct run_settings *s, const struct target *t, struc
 	return port_memif(port, t, s->load.client);
 }
 
-/* The size of the history. A closed loop is assumed to reach a million operations per second. */
+/* The size of the history. A closed loop is assumed to stay below these rates. */
 static uint64_t records_for(const struct run_settings *s)
 {
-	double rate = s->closed ? 1e6 : s->load.rate;
+	double rate = s->closed ? (s->load.weight[CHECK_PUT] ? 1e6 : 3e6) : s->load.rate;
 	uint64_t keys = s->load.keys * (s->load.weight[CHECK_INCR] ? 2 : 1);
 
 	if (!s->closed && s->inflight_given && rate > SHED_RATE_MAX)

@@ -175,6 +175,7 @@ static void reset(struct sim *s, uint64_t seed)
 	s->copies = 0;
 	s->crashes = s->step_crashes = s->torn_writes = s->refused_starts = s->careless = 0;
 	s->op_count = s->ops_open = s->ops_unknown = s->ops_large = s->shown_count = 0;
+	s->ops_merged = 0;
 	memset(s->renewed_ns, 0, sizeof(s->renewed_ns));
 	s->renewals = 0;
 	s->combined = s->planted = 0;
@@ -562,6 +563,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	sim_flood_count(s, t);
 	t->unknown += s->ops_unknown;
 	t->large += s->ops_large;
+	t->merged += s->ops_merged;
 	t->full += s->ballast_refused;
 	t->combined += s->combined;
 	t->planted += s->planted;

@@ -293,7 +293,7 @@ struct sim {
 	bool stepping; /* stepping_node is in the middle of a round */
 	uint8_t stepping_node;
 
-	uint32_t op_count, ops_open, ops_unknown, ops_large;
+	uint32_t op_count, ops_open, ops_unknown, ops_large, ops_merged;
 	uint64_t renewed_ns[SIM_RENEWALS_KEPT];
 	uint32_t renewals;
 	struct sim_txn *txn;

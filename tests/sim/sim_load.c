@@ -64,6 +64,7 @@ static void start_client(struct sim *s, uint32_t index)
 			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 3: scan and checks */
 		.server_count = s->plan.nodes,
 		.shard_count = s->plan.shards,
+		.merge_reads = s->plan.merges && index % 4 != 3,
 		.follow_leaders = routes(s, index),
 		.release = index == 1 && s->plan.large_ppm != 0 ? RELEASE_0_3_0 : RELEASE_CURRENT,
 		.servers_unused = s->plan.service.witness == 0

@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "dataplane/client/core/merge.h"
 #include "replication/core/crc.h"
 #include "replication/core/wire/squeeze.h"
 #include "replication/hermes/manifest.h"
@@ -418,6 +419,26 @@ static void request_frame(struct sim *s, uint32_t client, const struct wire_head
 			      (unsigned long long)m->id);
 }
 
+/* The checks treat each key of a merged read as a GET with this request ID. */
+static uint64_t merged_id(uint64_t id, uint32_t index)
+{
+	return id ^ (index + 1ull) << 48;
+}
+
+static void merged_request(struct sim *s, uint32_t client, const struct wire_header *h,
+			   const struct wire_message *m)
+{
+	for (uint32_t i = 0, at = 0; at < m->value_bytes; i++) {
+		struct get_many_key key = get_many_next_key(m->value, &at);
+
+		request_frame(s, client, h,
+			      &(struct wire_message) { .type = WIRE_GET,
+						       .id = merged_id(m->id, i),
+						       .key = key.data,
+						       .key_bytes = key.bytes });
+	}
+}
+
 /* client_of: which client has this number at this shard; SIM_NONE: nobody. */
 static uint32_t client_of(const struct sim *s, uint16_t shard, uint64_t number)
 {
@@ -539,6 +560,32 @@ static void on_update_answer(struct sim *s, uint8_t node, struct request *q,
 	commit(s, node, q->key, m->ts, "acknowledges the update");
 }
 
+static void merged_reply(struct sim *s, uint8_t node, uint32_t client, uint16_t shard,
+			 const struct wire_message *m)
+{
+	for (uint32_t i = m->ts.writer, at = GET_MANY_HEAD_BYTES; at < m->value_bytes; i++) {
+		struct request q = *request_find(s, client, shard, merged_id(m->id, i));
+		struct wire_message result = { .type = WIRE_RESULT };
+		const uint8_t *item = m->value + at;
+
+		if (item[0] == GET_MANY_SKIPPED) {
+			at++;
+			continue;
+		}
+		at += item[0] == GET_MANY_TIMED ? GET_MANY_TIMED_BYTES : GET_MANY_PLAIN_BYTES;
+		result.status = item[0] == GET_MANY_NOT_FOUND ? STATUS_NOT_FOUND : STATUS_OK;
+		result.ts = (struct op_ts) { load_u64(item + 1), load_u32(item + 9) };
+		result.value = m->value + at;
+		result.value_bytes = load_u16(item + 13);
+		at += result.value_bytes;
+		s->ops_merged++;
+		if (q.id == 0)
+			continue; /* a key of another workload */
+		q.shard = (uint8_t)s->key[q.key].shard;
+		on_read(s, node, &q, &result);
+	}
+}
+
 /* reply_frame: it names the session; the address may be one that the wire has damaged. */
 static void reply_frame(struct sim *s, uint8_t node, const struct wire_header *h,
 			const struct wire_message *m)
@@ -553,6 +600,11 @@ static void reply_frame(struct sim *s, uint8_t node, const struct wire_header *h
 	}
 	if (owner->session != h->session || owner->client == SIM_NONE)
 		return;
+	if (m->id & MERGE_ID) {
+		if (m->type == WIRE_VALUES)
+			merged_reply(s, node, owner->client, h->shard, m);
+		return;
+	}
 	q = request_find(s, owner->client, h->shard, m->id);
 	if (q->id == 0 && (s->plan.ballast != 0 || s->plan.edits_ms != 0 || s->probe.count != 0 ||
 			   s->plan.txn_think_ns != 0 || s->availability.start_ns != 0 ||
@@ -593,7 +645,10 @@ static void message(struct sim *s, uint16_t port, const struct wire_header *h,
 	case WIRE_REQUEST:
 		if (is_about_body(m))
 			return;
-		request_frame(s, port - s->plan.nodes, h, m);
+		if (m->type == WIRE_GET_MANY && (m->flags & GET_MANY_MERGED))
+			merged_request(s, port - s->plan.nodes, h, m);
+		else
+			request_frame(s, port - s->plan.nodes, h, m);
 		return;
 	case WIRE_REPLY:
 		if (is_about_body(m))

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/client/core/owners.h"
 #include "replication/core/wire/changes.h"
-#include "replication/core/crc.h"
 #include "replication/core/hidden_data.h"
 
 #define RETRY_BACKOFF_MAX 2u
 
 static const uint8_t op_next[OP_STATE_COUNT] = {
-	[OP_FREE] = 1u << OP_WAITING,
+	[OP_FREE] = 1u << OP_WAITING | 1u << OP_PAUSED | 1u << OP_MERGED,
+	[OP_MERGED] = 1u << OP_WAITING | 1u << OP_DONE,
 	[OP_WAITING] = 1u << OP_SENT | 1u << OP_WAITING | 1u << OP_PAUSED | 1u << OP_DONE,
 	[OP_SENT] = 1u << OP_RESEND | 1u << OP_WAITING | 1u << OP_PAUSED | 1u << OP_QUEUED |
 		    1u << OP_DONE,
@@ -31,7 +31,7 @@ static uint32_t config_shards(const struct client_core_config *config)
 }
 
 /* layout: where the parts lie in mem; returns the total. */
-static uint64_t layout(const struct client_core_config *config, uint64_t part[5])
+static uint64_t layout(const struct client_core_config *config, uint64_t part[6])
 {
 	uint64_t sessions = (uint64_t)config->server_count * config_shards(config);
 	uint64_t at = round_up(sizeof(struct client_core), 64);
@@ -41,16 +41,18 @@ static uint64_t layout(const struct client_core_config *config, uint64_t part[5]
 	part[1] = at;
 	at += round_up(sessions * sizeof(struct server_session), 64);
 	part[2] = at;
-	at += round_up((config->ops_max + sessions) * sizeof(struct wheel_timer), 64);
+	at += round_up((config->ops_max + sessions + MERGES_MAX) * sizeof(struct wheel_timer), 64);
 	part[3] = at;
 	at += round_up(config_shards(config) * sizeof(struct shard), 64);
+	part[5] = at;
+	at += config->merge_reads ? round_up(sizeof(struct merges), 64) : 0;
 	part[4] = at;
 	return at + (uint64_t)config->ops_max * BLOB_BYTES;
 }
 
 uint64_t client_core_size(const struct client_core_config *config)
 {
-	uint64_t part[5];
+	uint64_t part[6];
 
 	return layout(config, part);
 }
@@ -113,6 +115,7 @@ static struct op_list *list_of(struct client_core *c, const struct op *op)
 		return &c->queued;
 	case OP_SENT:
 	case OP_PAUSED:
+	case OP_MERGED:
 	case OP_STATE_COUNT:
 		break;
 	}
@@ -195,7 +198,7 @@ void client_shards_init(struct client_core *c)
 struct client_core *client_core_init(void *mem, const struct client_core_config *config)
 {
 	struct client_core *c = mem;
-	uint64_t part[5];
+	uint64_t part[6];
 
 	config_check(config);
 	layout(config, part);
@@ -214,7 +217,10 @@ struct client_core *client_core_init(void *mem, const struct client_core_config 
 	c->free = c->done = c->queued = (struct op_list) { NONE, NONE };
 	owners_init(c);
 	wheel_init(&c->wheel, (struct wheel_timer *)((uint8_t *)mem + part[2]),
-		   config->ops_max + c->session_count, max_u64(config->retransmit_ns / 4, 1));
+		   config->ops_max + c->session_count + MERGES_MAX,
+		   max_u64(config->retransmit_ns / 4, 1));
+	if (config->merge_reads)
+		c->merges = memset((uint8_t *)mem + part[5], 0, sizeof(*c->merges));
 	memset(c->ops, 0, config->ops_max * sizeof(struct op));
 	for (uint32_t i = 0; i < config->ops_max; i++)
 		list_append(c, &c->free, i);
@@ -392,9 +398,13 @@ void op_forget_id(struct client_core *c, struct op *op)
 void op_finish_at(struct client_core *c, struct op *op, enum status status, uint32_t session)
 {
 	struct server_session *ss = op_session(c, op);
+	bool merged = op->state == OP_MERGED;
 
-	wheel_disarm(&c->wheel, (uint32_t)(op - c->ops));
-	if (op->body)
+	if (c->merges)
+		merge_finish(c, op);
+	if (!merged)
+		wheel_disarm(&c->wheel, (uint32_t)(op - c->ops));
+	if (op->body && !merged)
 		body_end(c, op);
 	if (op->many)
 		op->value_bytes = 0; /* its list of keys is no result */
@@ -405,7 +415,8 @@ void op_finish_at(struct client_core *c, struct op *op, enum status status, uint
 	op_move(c, op, OP_DONE, session);
 	if (op->id)
 		op_forget_id(c, op);
-	session_wake(c, ss);
+	if (!merged)
+		session_wake(c, ss);
 }
 
 void op_finish(struct client_core *c, struct op *op, enum status status)
@@ -425,151 +436,6 @@ void op_give_up(struct client_core *c, struct op *op)
 		op_finish(c, op, STATUS_DENIED);
 	else
 		op_finish(c, op, unknown ? STATUS_UNKNOWN : STATUS_NOT_SERVING);
-}
-
-/* value_bytes: of the request's value. */
-static uint64_t value_bytes(const struct client_op *op)
-{
-	uint32_t value = op->body_bytes != 0 ? META_REFERENCE_BYTES : op->value_bytes;
-
-	switch ((int)op->type) {
-	case WIRE_PUT:
-	case WIRE_CAS:
-	case WIRE_UNLOCK:
-	case WIRE_TXN:
-		return value;
-	case WIRE_CASV:
-		return (uint64_t)op->compare_bytes + value;
-	case WIRE_EDIT:
-		return (uint64_t)EDIT_HEAD_BYTES + op->compare_bytes + value;
-	case WIRE_INCR:
-		return 8;
-	default:
-		return op->many ? op->value_bytes : 0;
-	}
-}
-
-static uint32_t value_bytes_max(const struct client_op *op)
-{
-	if (op->many)
-		return UPDATE_BYTES_MAX - op->key_bytes;
-	return op->type == WIRE_EDIT
-		       ? min_u32(EDIT_VALUE_BYTES_MAX, UPDATE_BYTES_MAX - op->key_bytes)
-		       : VALUE_BYTES_MAX;
-}
-
-static enum status submit_check(const struct client_core *c, const struct client_op *op)
-{
-	if ((!wire_is_operation(op->type) && op->type != WIRE_TXN) || op->type == WIRE_EDIT_DEL ||
-	    (op->server >= c->config.server_count && !(op->server == CLIENT_SPREAD && op->any)))
-		return STATUS_BAD_REQUEST;
-	if (names_shard(op->type) ? op->shard >= max_u32(c->shard_count, 1) : op->key_bytes == 0)
-		return STATUS_BAD_REQUEST;
-	if (op->key_bytes > KEY_BYTES_MAX || value_bytes(op) > value_bytes_max(op) ||
-	    (op->type != WIRE_GET && op->body_bytes > BODY_BYTES_MAX))
-		return STATUS_TOO_LARGE;
-	return c->free.head == NONE ? STATUS_BUSY : STATUS_OK;
-}
-
-static void value_copy(uint8_t *out, const struct client_op *op)
-{
-	uint32_t compare_bytes = op->type >= WIRE_CASV ? op->compare_bytes : 0;
-
-	if (op->type == WIRE_INCR) {
-		store_u64(out, (uint64_t)op->delta);
-		return;
-	}
-	if (op->type == WIRE_EDIT) {
-		struct edit edit = op->edit;
-
-		edit.compare.bytes = (uint16_t)compare_bytes;
-		edit_encode(out, &edit);
-		out += EDIT_HEAD_BYTES;
-	}
-	if (compare_bytes)
-		memcpy(out, op->compare, compare_bytes);
-	if (op->body_bytes) {
-		struct reference r = { .bytes = op->body_bytes,
-				       .crc = crc32c(op->body, op->body_bytes) };
-
-		reference_encode(out + compare_bytes, &r);
-	} else if (op->value_bytes) {
-		memcpy(out + compare_bytes, op->value, op->value_bytes);
-	}
-}
-
-/* op_begin: field by field: a literal would be made elsewhere, and copied. */
-static void op_begin(struct op *op, const struct client_op *submitted)
-{
-	uint32_t next = op->next, prev = op->prev;
-
-	memset(op, 0, sizeof(*op));
-	op->next = next;
-	op->prev = prev;
-	op->tag = submitted->tag;
-	op->key_bytes = (uint16_t)submitted->key_bytes;
-	op->value_bytes = (uint16_t)value_bytes(submitted);
-	op->type = (uint8_t)submitted->type;
-	if (submitted->type == WIRE_EDIT && edit_shrinks(&submitted->edit))
-		op->type = WIRE_EDIT_DEL;
-	op->counts = submitted->type == WIRE_INCR ||
-		     (submitted->type == WIRE_EDIT && edit_counts(&submitted->edit));
-	op->only_left = submitted->only_left;
-	op->home = op->retrier = SERVER_NONE;
-	op->any = submitted->any;
-	op->flags = submitted->type == WIRE_SCAN ? submitted->flags : 0;
-	op->body = submitted->body;
-	op->body_bytes = submitted->body_bytes;
-	op->txn = submitted->txn;
-	op->watch = submitted->watch;
-	op->owner = submitted->owner;
-	op->poll = submitted->poll;
-	op->many = submitted->many;
-	op->hold_ms = submitted->hold_ms;
-	if ((op->txn || op->watch) && op->type == WIRE_GET) {
-		op->read = (uint8_t)submitted->expected.writer;
-		op->holder = submitted->expected.version;
-	}
-}
-
-enum status client_core_submit(struct client_core *c, const struct client_op *submitted,
-			       uint64_t now_ns)
-{
-	enum status status = submit_check(c, submitted);
-	uint64_t timeout_ns = submitted->timeout_ns ? submitted->timeout_ns : c->config.timeout_ns;
-	uint32_t shard, index = c->free.head;
-	struct op *op;
-
-	if (status != STATUS_OK)
-		return status;
-	c->now_ns = now_ns;
-	shard = names_shard(submitted->type) ? submitted->shard
-					     : op_shard_of(c, submitted->key, submitted->key_bytes);
-	op = &c->ops[index];
-	op_begin(op, submitted);
-	op->deadline_ns = timeout_ns > UINT64_MAX - now_ns ? UINT64_MAX : now_ns + timeout_ns;
-	if (submitted->type != WIRE_GET && submitted->body_bytes != 0)
-		op->flags = WIRE_META;
-	if (submitted->type == WIRE_CAS || submitted->type >= WIRE_DELV)
-		op->ts = submitted->expected;
-	if (submitted->type == WIRE_CAS && op->ts.version == WIRE_NEVER)
-		op->ts.version++; /* no key has that one either, and it is no DELV */
-	if (submitted->type == WIRE_CASV)
-		op->ts.version = submitted->compare_bytes;
-	if (op->key_bytes)
-		memcpy(op_blob(c, op), submitted->key, submitted->key_bytes);
-	if (op->value_bytes)
-		value_copy(op_blob(c, op) + op->key_bytes, submitted);
-	op_move(c, op, OP_WAITING, route_server(c, submitted, shard, op) * c->shards_max + shard);
-	op->silent_ns = op_again_at(c, op, retry_patience_ns(c, op));
-	op_arm(c, op, op->any && c->config.failover_ns ? op->silent_ns : op->deadline_ns);
-	if (submitted->delay_ns != 0) {
-		op_move(c, op, OP_PAUSED, op->session);
-		op_arm(c, op, op_again_at(c, op, submitted->delay_ns));
-	}
-	c->open++;
-	session_wake(c, op_session(c, op));
-	return STATUS_OK;
 }
 
 bool client_core_complete(struct client_core *c, struct client_completion *ret_completion)
@@ -717,7 +583,9 @@ static void op_sent(struct client_core *c, struct server_session *ss, struct op 
 		op->attempts = 0;
 		op->home = server;
 		op->sent_ns = c->now_ns;
-		op->silent_ns = op_again_at(c, op, retry_patience_ns(c, op));
+		if (!op->was_sent)
+			op->silent_ns = op_again_at(c, op, retry_patience_ns(c, op));
+		op->was_sent = false;
 	}
 	if (op->prior) {
 		op->attempts = op->attempts < RETRY_BACKOFF_MAX ? op->attempts : RETRY_BACKOFF_MAX;
@@ -737,6 +605,15 @@ static void op_sent(struct client_core *c, struct server_session *ss, struct op 
 	       op_again_at(c, op, patient_ns(c, server, wait_ns) + op->hold_ms * 1000000ull));
 	op->hold_ms = 0;
 	c->counters.requests_sent++;
+}
+
+uint64_t op_resend_at(const struct client_core *c, const struct op *op)
+{
+	uint64_t wait_ns = c->config.retransmit_ns;
+
+	if (retry_can_move(c, op))
+		wait_ns = min_u64(wait_ns, max_u64(retry_patience_ns(c, op) / 2, 1));
+	return op_again_at(c, op, patient_ns(c, c->sessions[op->session].server, wait_ns));
 }
 
 /* patience_ms: what is left until the deadline, rounded up; 0: it has none. */
@@ -839,34 +716,45 @@ static void note_asked(struct client_core *c)
 	c->asked_ns = c->now_ns;
 }
 
+/* Returns the next session that has something to send, or NULL. */
+static struct server_session *next_session(struct client_core *c)
+{
+	struct server_session *ss;
+
+	while ((ss = ready_take(c))) {
+		datagram_max_refuse(c, ss);
+		refuse_unknown(c, ss);
+		note_held(c, ss);	  /* others may have filled the window before its turn */
+		if (session_wants(c, ss)) /* its operations may have ended meanwhile */
+			break;
+	}
+	return ss;
+}
+
 uint32_t core_output(struct client_core *c, uint8_t *payload, uint8_t *ret_server,
 		     uint16_t *ret_shard)
 {
 	struct server_session *ss;
-	uint32_t bytes;
+	uint32_t bytes, session;
 
 	if (c->push.op && (bytes = push_output(c, payload, ret_server, ret_shard)) != 0)
 		return bytes;
-	do {
-		ss = ready_take(c);
-		if (!ss) { /* nothing small waits */
-			uint32_t session;
-
-			bytes = body_output(c, payload, &session);
-			*ret_server = (uint8_t)(bytes ? session / c->shards_max : 0);
-			*ret_shard = (uint16_t)(bytes ? session % c->shards_max : 0);
-			return bytes;
-		}
-		datagram_max_refuse(c, ss);
-		refuse_unknown(c, ss);
-		note_held(c, ss);	 /* others may have filled the window before its turn */
-	} while (!session_wants(c, ss)); /* its operations may have ended meanwhile */
-	header_write(c, ss, ss->open_due ? peers_open_to(c, ss) : ss->node, payload);
-	if (ss->open_due)
-		bytes = output_open(c, ss, payload);
-	else
-		bytes = output_requests(c, ss, payload);
-	session_wake(c, ss);
+	if (c->merges && c->merges->filling != 0)
+		merge_prepare_output(c);
+	ss = next_session(c);
+	if (ss) {
+		header_write(c, ss, ss->open_due ? peers_open_to(c, ss) : ss->node, payload);
+		bytes = ss->open_due ? output_open(c, ss, payload)
+				     : output_requests(c, ss, payload);
+		session_wake(c, ss);
+	} else if (c->merges && c->merges->unsent != 0) {
+		bytes = merge_output(c, payload, &ss);
+	} else { /* nothing small waits */
+		bytes = body_output(c, payload, &session);
+		*ret_server = (uint8_t)(bytes ? session / c->shards_max : 0);
+		*ret_shard = (uint16_t)(bytes ? session % c->shards_max : 0);
+		return bytes;
+	}
 	note_asked(c);
 	c->counters.datagrams_sent++;
 	*ret_server = ss->server;
@@ -904,7 +792,7 @@ static bool spared(struct client_core *c, struct op *op)
 	return true;
 }
 
-static void op_timer(struct client_core *c, struct op *op)
+void op_timer(struct client_core *c, struct op *op)
 {
 	must_dbg(op->state != OP_FREE && op->state != OP_DONE);
 	if (c->now_ns >= op->deadline_ns && !spared(c, op)) {
@@ -939,8 +827,10 @@ void client_core_tick(struct client_core *c, uint64_t now_ns)
 	while ((timer = wheel_take(&c->wheel)) != WHEEL_NONE) {
 		if (timer < c->config.ops_max)
 			op_timer(c, &c->ops[timer]);
-		else
+		else if (timer - c->config.ops_max < c->session_count)
 			session_timer_due(c, &c->sessions[timer - c->config.ops_max]);
+		else
+			merge_timer(c, timer - c->config.ops_max - c->session_count);
 	}
 }
 

@@ -73,6 +73,7 @@ struct client_counters {
 #undef CLIENT_COUNTER
 	uint64_t drop_wire[WIRE_VERDICT_COUNT];
 	uint64_t drop_unauthentic; /* unsealed, forged or replayed, if the core has a credential */
+	uint64_t reads_merged;	   /* GETs that a merged request has completed */
 };
 
 struct client_core_config {
@@ -87,6 +88,7 @@ struct client_core_config {
 	uint16_t servers_unused; /* bitmap: servers that no operation may go to by itself */
 	uint8_t release;	 /* to announce, if not RELEASE_UNKNOWN */
 	bool find_peers;	 /* ask the nodes for each other's addresses: client_core_peer */
+	bool merge_reads;	 /* send the GETs of a batch as one request (merge.h) */
 	bool follow_leaders;	 /* start operations with `any` at their shard's Raft leader */
 	/*
 	 * A timer that runs out so late shows that the program was stopped, or the machine asleep:

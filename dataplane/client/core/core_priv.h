@@ -10,6 +10,7 @@
 #include "dataplane/client/core/body.h"
 #include "dataplane/client/core/core.h"
 #include "dataplane/client/core/locked_reads.h"
+#include "dataplane/client/core/merge.h"
 #include "dataplane/client/core/retry.h"
 #include "dataplane/client/core/route.h"
 #include "dataplane/client/core/wheel.h"
@@ -43,6 +44,7 @@ enum op_state {
 	OP_PAUSED,  /* refused as BUSY: has no request id, and waits for the time to ask again */
 	OP_QUEUED,  /* the reference to its value is in its blob, behind the key */
 	OP_DONE,
+	OP_MERGED, /* a GET in a merge, until it is DONE or WAITING; it has no timer of its own */
 	OP_STATE_COUNT
 };
 
@@ -96,6 +98,10 @@ struct op {
 	bool watch, poll;   /* client_op */
 	uint8_t owner;	    /* client_op */
 	uint8_t hold_ms;    /* client_op; 0 once it has been sent */
+	uint8_t merge;	    /* 1 + the merge whose response can complete it, or 0 */
+	uint8_t merge_slot;
+	bool was_sent;	    /* in a merge that has timed out, which has set silent_ns */
+	uint16_t key_hash;  /* if the core merges reads */
 	uint32_t consult;   /* GET: its serial while it is offered (locked_reads.h), or 0 */
 	uint64_t holder;    /* WIRE_READ_HELD: the transaction ID */
 	struct client_many *many; /* client_op */
@@ -244,7 +250,7 @@ struct client_core {
 	struct shard *shards;
 	uint8_t *blobs; /* key, value of each operation; once DONE: the value read */
 	struct datagram_max datagram_max[CLIENT_SERVERS_MAX];
-	struct wheel wheel;		 /* timers: operations, then sessions */
+	struct wheel wheel;		 /* timers: operations, sessions, merges */
 	uint32_t wants_head, wants_tail; /* free running */
 	struct body_want wants[BODY_WANTS];
 	uint32_t fetch_count;
@@ -252,6 +258,7 @@ struct client_core {
 	struct body_fetch fetches[BODY_FETCHES];
 	struct client_counters counters;
 	struct client_route route;
+	struct merges *merges; /* NULL without config.merge_reads */
 	struct client_push push;
 	struct locked_reads locked_reads;
 	struct client_secure *secure; /* NULL without a credential */
@@ -322,6 +329,9 @@ static inline uint8_t *op_blob(const struct client_core *c, const struct op *op)
 /* op_move: the only writer of an operation's state; session is where it goes. */
 void op_move(struct client_core *c, struct op *op, enum op_state to, uint32_t session);
 void op_arm(struct client_core *c, const struct op *op, uint64_t at_ns);
+void op_start(struct client_core *c, struct op *op, uint32_t session); /* queues a new operation */
+void op_timer(struct client_core *c, struct op *op);
+uint64_t op_resend_at(const struct client_core *c, const struct op *op); /* for a first request */
 void op_forget_id(struct client_core *c, struct op *op);
 void op_finish(struct client_core *c, struct op *op, enum status status);
 void op_give_up(struct client_core *c, struct op *op);
@@ -348,6 +358,9 @@ void session_wake(struct client_core *c, struct server_session *ss);
  * request ID or, if none can, the oldest one.
  */
 struct op *session_next_waiting(const struct client_core *c, const struct server_session *ss);
+
+/* Updates the server's average response time with a request that was first sent at sent_ns. */
+void session_note_time(struct client_core *c, uint8_t server, uint64_t sent_ns);
 
 /* session_ping: asks the session's server for a sign of life. */
 void session_ping(struct client_core *c, struct server_session *ss);

@@ -12,6 +12,7 @@ static void restart_op(struct client_core *c, struct op *op)
 	uint32_t shard = c->shard_count ? op_shard_index(c, op) : 0;
 
 	op->id = 0;
+	op->merge = 0;
 	op->prior = 0;
 	op->home = op->retrier = SERVER_NONE;
 	op->asked = op->unknown_at = op->refused = 0;
@@ -20,10 +21,8 @@ static void restart_op(struct client_core *c, struct op *op)
 	op->told = op->rejected = op->scattered = op->denied = op->forgotten = false;
 	if (op->type == WIRE_GET)
 		op->ts = (struct op_ts) { 0 };
-	op_move(c, op, OP_WAITING, server * c->shards_max + shard);
-	op->silent_ns = op_again_at(c, op, c->config.failover_ns);
-	op_arm(c, op, op->any && c->config.failover_ns ? op->silent_ns : op->deadline_ns);
-	session_wake(c, op_session(c, op));
+	op->to_leader = op->was_sent = false;
+	op_start(c, op, server * c->shards_max + shard);
 }
 
 static void end(struct client_core *c, struct op *op, enum status status)
@@ -66,6 +65,8 @@ void client_core_reset_identity(struct client_core *c, uint64_t seed, bool copie
 	c->search = (struct peer_search) { 0 };
 	c->peers_new = 0;
 	body_init(c);
+	if (c->merges)
+		merge_reset(c);
 	client_shards_init(c);
 	for (uint32_t i = 0; i < c->config.ops_max; i++) {
 		struct op *op = &c->ops[i];

@@ -24,6 +24,8 @@ static void session_lost(struct client_core *c, struct server_session *ss, uint3
 	for (uint32_t slot = id_slot(ID_SPARE); slot < ARRAY_LEN(s->ring); slot++)
 		if (s->ring[slot] != NONE && (c->ops[s->ring[slot]].asked & bit))
 			retry_lost(c, &c->ops[s->ring[slot]], ss, was, incarnation);
+	if (c->merges)
+		merge_on_close(c, ss);
 	session_wake(c, ss);
 }
 
@@ -64,6 +66,8 @@ bool client_core_end_sessions(struct client_core *c, uint8_t server, uint64_t no
 			continue;
 		session_move(c, &sessions[i], SESSION_CLOSED);
 		resend_polls(c, &sessions[i]);
+		if (c->merges)
+			merge_on_close(c, &sessions[i]);
 		session_wake(c, &sessions[i]);
 	}
 	return true;
@@ -134,12 +138,11 @@ static void on_pong(struct client_core *c, struct server_session *ss, uint8_t no
 }
 
 /* Updates the moving average (weight 1/8) of the time from first transmission to response. */
-static void note_time(struct client_core *c, uint8_t server, const struct op *op)
+void session_note_time(struct client_core *c, uint8_t server, uint64_t sent_ns)
 {
-	uint64_t took_ns = min_u64(c->now_ns - op->sent_ns, c->config.retransmit_ns << SLOW_MAX);
+	uint64_t took_ns = min_u64(c->now_ns - sent_ns, c->config.retransmit_ns << SLOW_MAX);
 
-	if ((op->prior == 0 || (op->to_leader && server == op->home)) && !op->poll)
-		c->answer_ns[server] += took_ns / 8 - c->answer_ns[server] / 8;
+	c->answer_ns[server] += took_ns / 8 - c->answer_ns[server] / 8;
 }
 
 static void session_opened(struct client_core *c, struct server_session *ss,
@@ -263,6 +266,8 @@ static void on_meta(struct client_core *c, struct server_session *ss, struct op 
 	(void)value_deadline(v, &left);
 	v = value_plain(v);
 	if (v.flags != 0 && !op->only_left) {
+		if (c->merges)
+			merge_note_value(c, PIECE_BYTES);
 		body_begin(c, ss, op, m, (int64_t)left.due_ms);
 		return;
 	}
@@ -349,7 +354,10 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
 	}
 	c->counters.replies_received++;
 	heard(ss);
-	note_time(c, ss->server, op);
+	if ((op->prior == 0 || (op->to_leader && ss->server == op->home)) && !op->poll)
+		session_note_time(c, ss->server, op->sent_ns);
+	if (c->merges && op->type == WIRE_GET && !op->many)
+		merge_note_value(c, m->value_bytes);
 	if (status == STATUS_BUSY && m->ts.version != 0) {
 		on_locked(c, ss, op, m);
 		return;
@@ -399,6 +407,19 @@ static void on_values(struct client_core *c, struct server_session *ss, const st
 		m->value_bytes = 0;
 		on_result(c, ss, h, m);
 	}
+}
+
+static void on_merged(struct client_core *c, struct server_session *ss, const struct wire_header *h,
+		      const struct wire_message *m)
+{
+	if (ss->state != SESSION_OPEN || h->session != ss->id || h->from != ss->node)
+		c->counters.drop_session++;
+	else if (!c->merges || !merge_on_response(c, ss, m))
+		c->counters.drop_unmatched++;
+	else if (m->status == STATUS_NO_SESSION)
+		session_lost(c, ss, h->to_incarnation);
+	else
+		heard(ss);
 }
 
 /*
@@ -515,6 +536,8 @@ void input_frame(struct client_core *c, uint8_t server, const uint8_t *payload, 
 			on_opened(c, ss, h.from, &m);
 			if (!c->cluster && ss->state == SESSION_OPEN)
 				c->cluster = h.cluster;
+		} else if ((m.id & MERGE_ID) && (m.type == WIRE_RESULT || m.type == WIRE_VALUES)) {
+			on_merged(c, ss, &h, &m);
 		} else if (m.type == WIRE_RESULT) {
 			on_result(c, ss, &h, &m);
 		} else if (m.type == WIRE_VALUES) {

@@ -262,7 +262,7 @@ int direct_connect(const struct cairn_options *options, const char *local_creden
 	config.failover_ns = failover_ns(options, config.retransmit_ns);
 	c->short_timeouts = config.failover_ns != 0 && config.failover_ns < NS_PER_S / 10;
 	config.away_ns = AWAY_NS;
-	config.follow_leaders = true;
+	config.follow_leaders = config.merge_reads = true;
 	config.find_peers = may_find(c, config.failover_ns);
 	c->place_count = c->server_count + (config.find_peers ? NODES_MAX : 0);
 	config.server_count = c->place_count;
@@ -896,6 +896,7 @@ const char *cairn_counter(const struct cairn *c, uint32_t index, uint64_t *ret_v
 		{ "shm_wakeups_sent", c->rings->wakeups },
 		{ "shm_links_lost", c->rings->links_lost },
 		{ "drop_unauthentic", counters->drop_unauthentic },
+		{ "reads_merged", counters->reads_merged },
 	};
 
 	if (index < ARRAY_LEN(names)) {

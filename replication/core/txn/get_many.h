@@ -19,21 +19,35 @@
  *   GET_MANY_ABSENT   struct absence (lock.h)
  *   GET_MANY_PLAIN    u64 version, u32 writer, u16 length, the value
  *   GET_MANY_TIMED    the same, with the u64 remaining TTL in milliseconds before the value
+ *
+ * With the flag GET_MANY_MERGED (FEATURE_MERGED_READS), the keys are independent GETs and form no
+ * snapshot. The request's key and version are unused. Each VALUES message is complete in itself: it
+ * has the head above and whole items, `writer` is the index of its first key, and `durability` is
+ * that of a GET's result. Every key gets an item, and an absent one has this kind:
+ *   GET_MANY_NOT_FOUND  like PLAIN, with a length of 0
  */
 #ifndef CAIRN_REPLICATION_CORE_TXN_GET_MANY_H
 #define CAIRN_REPLICATION_CORE_TXN_GET_MANY_H
 
 #include "replication/core/types.h"
 
-#define GET_MANY_NO_VALUE     0x8000u
-#define GET_MANY_LENGTH_BYTES 2u
-#define GET_MANY_KEYS_MAX     128u
-#define GET_MANY_BYTES_MAX    (8u * PIECE_BYTES) /* of a response */
-#define GET_MANY_HEAD_BYTES   9u
-#define GET_MANY_PLAIN_BYTES  15u /* of an item, without its value */
-#define GET_MANY_TIMED_BYTES  23u
+#define GET_MANY_MERGED		  0x01u
+#define GET_MANY_MERGED_KEY_BYTES 1u /* too short for an excerpt, whose permissions differ */
+#define GET_MANY_NO_VALUE	  0x8000u
+#define GET_MANY_LENGTH_BYTES	  2u
+#define GET_MANY_KEYS_MAX	  128u
+#define GET_MANY_BYTES_MAX	  (8u * PIECE_BYTES) /* of a response */
+#define GET_MANY_HEAD_BYTES	  9u
+#define GET_MANY_PLAIN_BYTES	  15u /* of an item, without its value */
+#define GET_MANY_TIMED_BYTES	  23u
 
-enum get_many_kind { GET_MANY_SKIPPED, GET_MANY_ABSENT, GET_MANY_PLAIN, GET_MANY_TIMED };
+enum get_many_kind {
+	GET_MANY_SKIPPED,
+	GET_MANY_ABSENT,
+	GET_MANY_PLAIN,
+	GET_MANY_TIMED,
+	GET_MANY_NOT_FOUND
+};
 
 struct get_many_key {
 	const uint8_t *data;

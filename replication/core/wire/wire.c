@@ -94,7 +94,7 @@ static const struct shape shapes[] = {
 	[WIRE_OPENED] = { REPLY, 0, true, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
 	[WIRE_TXN] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
 	[WIRE_RESULT] = { REPLY, WIRE_META, true, NO_KEY, LONG_VALUE },
-	[WIRE_GET_MANY] = { REQUEST, 0, false, KEY, 1, UPDATE_BYTES_MAX },
+	[WIRE_GET_MANY] = { REQUEST, GET_MANY_MERGED, false, KEY, 1, UPDATE_BYTES_MAX },
 	[WIRE_VALUES] = { REPLY, 0, true, NO_KEY, 1, PIECE_BYTES },
 };
 
@@ -401,7 +401,8 @@ static __attribute__((noinline)) enum wire_verdict decode_any(const uint8_t *in,
 	fill(&m, in, kind);
 	if ((kind == WIRE_REQUEST && !edit_ok(&m)) || !meta_ok(&m, kind, shape->value_max))
 		return WIRE_BAD_FIELD;
-	if (m.type == WIRE_GET_MANY && !get_many_keys_ok(m.value, m.value_bytes))
+	if (m.type == WIRE_GET_MANY && (!get_many_keys_ok(m.value, m.value_bytes) ||
+					(m.flags != 0 && m.key_bytes != GET_MANY_MERGED_KEY_BYTES)))
 		return WIRE_BAD_FIELD;
 	*offset += head_bytes + key_bytes + value_bytes;
 	*ret_message = m;

@@ -77,6 +77,7 @@ static void make_client(uint16_t client)
 					     .timeout_ns = 60 * MS,
 					     .failover_ns = 7 * MS,
 					     .ops_max = 2,
+					     .merge_reads = true,
 					     .server_count = RIG_NODES,
 					     .shard_count = 1 };
 	const uint8_t seed[CRYPTO_SECRET_BYTES] = { (uint8_t)client, 1 };
@@ -194,6 +195,25 @@ static void permissions_apply(void **state)
 	assert_null(find(0, "shop/b"));
 	rig_turn(MS);
 	assert_int_equal(extra[0].auth.rejected[GUARD_denied], 4);
+}
+
+static void permissions_apply_to_each_merged_read(void **state)
+{
+	(void)state;
+	assert_int_equal(run(OTHER, WIRE_PUT, "other/a"), STATUS_OK);
+	assert_int_equal(run(SHOP, WIRE_PUT, "shop/a"), STATUS_OK);
+	for (uint32_t denied = 0; denied < 2; denied++) {
+		submit(SHOP, "shop/a", (struct client_op) { .type = WIRE_GET });
+		submit(SHOP, denied ? "other/a" : "shop/a",
+		       (struct client_op) { .type = WIRE_GET, .tag = denied });
+		for (uint32_t i = 0; i < 2; i++) {
+			enum status status = finish();
+
+			assert_int_equal(status, done.tag ? STATUS_DENIED : STATUS_OK);
+		}
+		if (rig_engine == ENGINE_HERMES) /* with Raft, the node may be a follower */
+			assert_int_equal(client_core_counters(core[SHOP])->reads_merged, 2);
+	}
 }
 
 static void outdated_node_serves_no_named_client(void **state)
@@ -646,6 +666,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(permissions_apply, setup, teardown),
+		cmocka_unit_test_setup_teardown(permissions_apply_to_each_merged_read, setup,
+						teardown),
 		cmocka_unit_test_setup_teardown(anonymous_requests_are_not_amplified, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(outdated_node_serves_no_named_client, setup,

@@ -31,8 +31,9 @@ static struct client_core *core;
 static struct txn_client *coordinator;
 
 static struct {
-	uint32_t gets, multi_gets;
-	bool old_release, cuts_node_2, forges_parts;
+	uint32_t gets, multi_gets, lost_bytes;
+	uint8_t lost[FRAME_PAYLOAD_MAX];
+	bool loses_part, old_release, cuts_node_2, forges_parts;
 } net;
 
 /* Key i is the number i. Its value repeats that byte. */
@@ -76,6 +77,10 @@ static void receive(uint8_t from, const uint8_t *payload, uint32_t bytes)
 	if (net.forges_parts && first[0] == WIRE_VALUES && load_u32(first + 16) != 0) {
 		first[15] ^= 1; /* another execution, with another value */
 		copy[bytes - 1] ^= 1;
+	}
+	if (net.loses_part && first[0] == WIRE_VALUES && load_u32(first + 16) == 0) {
+		memcpy(net.lost, payload, net.lost_bytes = bytes);
+		return;
 	}
 	wire_seal(copy, bytes);
 	client_core_input(core, from, copy, bytes, rig.now_ns);
@@ -188,6 +193,7 @@ static int set_up(void **state)
 						   .retransmit_ns = 5 * MS,
 						   .timeout_ns = 200 * MS,
 						   .ops_max = OPS + 1,
+						   .merge_reads = true,
 						   .server_count = RIG_NODES };
 
 	memset(&net, 0, sizeof(net));
@@ -494,6 +500,214 @@ static void only_a_current_raft_leader_is_readable(void **state)
 	}
 }
 
+/* ---- merged reads ---------------------------------------------------------------------------- */
+
+static struct client_completion results[KEYS];
+
+static void start_get(uint8_t key, uint64_t timeout_ns)
+{
+	static uint8_t buffers[KEYS][LARGE_BYTES];
+	struct client_op op = { .type = WIRE_GET,
+				.key = &key,
+				.key_bytes = 1,
+				.only_left = key % 10 == 9,
+				.body = key % 2 ? buffers[key] : NULL,
+				.body_bytes = key % 2 ? LARGE_BYTES : 0,
+				.timeout_ns = timeout_ns,
+				.tag = key };
+
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+}
+
+static void start_gets(uint32_t count)
+{
+	net.gets = net.multi_gets = 0;
+	for (uint32_t key = 0; key < count; key++)
+		start_get((uint8_t)key, 0);
+}
+
+/* Waits until only `left` operations are open. An update's result is stored as that of key 0. */
+static void await_results(uint32_t left)
+{
+	struct client_completion done;
+
+	while (client_core_open(core) > left) {
+		if (client_core_complete(core, &done))
+			results[done.tag] = done;
+		else
+			turn();
+	}
+}
+
+/* Compares the results with those of single GETs. */
+static void expect_single_results(uint32_t count)
+{
+	for (uint32_t key = 0; key < count; key++) {
+		const struct client_completion merged = results[key], *single = &results[key];
+
+		start_get((uint8_t)key, 0);
+		await_results(0);
+		assert_int_equal(merged.status, single->status);
+		assert_int_equal(merged.durability, single->durability);
+		assert_true(merged.node == single->node && op_ts_same(merged.ts, single->ts));
+		assert_in_range(merged.number, single->number, single->number * 101 / 100);
+		assert_int_equal(merged.is_body, single->is_body);
+		assert_int_equal(merged.value_bytes, single->value_bytes);
+		assert_memory_equal(merged.value, single->value,
+				    single->is_body ? 0 : single->value_bytes);
+	}
+}
+
+static void prepare_merges(void)
+{
+	for (uint8_t key = 0; key < 30; key++)
+		put(key, 100, key == 7 || key == 9 ? 60000 : 0);
+	start_gets(40);
+	await_results(0);
+}
+
+static void merged_reads_equal_single_ones(void **state)
+{
+	struct client_op delete = { .type = WIRE_DEL,
+				    .key = (const uint8_t *)"\5",
+				    .key_bytes = 1 };
+
+	prepare_merges();
+	start_gets(40);
+	await_results(0);
+	assert_true(net.multi_gets == 1 && (*state || net.gets == 0));
+	assert_in_range(client_core_counters(core)->reads_merged, 2, 80);
+	put(1, LARGE_BYTES, 0);
+	put(2, LARGE_BYTES, 0); /* its read has no buffer */
+	put(3, 10, 1);
+	put(6, 1000, 0);
+	put(11, 1000, 0);
+	rig_turn(5 * MS);
+	assert_int_equal(client_core_submit(core, &delete, rig.now_ns), STATUS_OK);
+	await_results(0);
+	start_gets(40);
+	await_results(0);
+	expect_single_results(40);
+}
+
+static void unexpectedly_large_values_are_all_read(void **state)
+{
+	(void)state;
+	prepare_merges();
+	for (uint8_t key = 0; key < 40; key++)
+		put(key, 800, 0);
+	start_gets(40);
+	await_results(0);
+	assert_true(net.multi_gets == 1 && net.gets > 10);
+	expect_single_results(40);
+	start_gets(40);
+	await_results(0);
+	assert_int_equal(net.multi_gets, 0);
+}
+
+static void a_merged_read_keeps_its_order_with_updates(void **state)
+{
+	(void)state;
+	prepare_merges();
+	start_gets(40);
+	start_put(3, 50, 0);
+	await_results(0);
+	assert_true(results[3].value_bytes == 100 && net.gets == 1);
+	start_put(3, 60, 0);
+	start_gets(40);
+	await_results(0);
+	assert_true(results[3].value_bytes == 60 && net.gets == 1);
+}
+
+static void a_lost_part_delays_only_its_reads(void **state)
+{
+	(void)state;
+	prepare_merges();
+	net.loses_part = true;
+	start_gets(40);
+	await_results(0);
+	assert_in_range(net.gets, 1, 20);
+	client_core_input(core, 0, net.lost, net.lost_bytes, rig.now_ns);
+	assert_int_equal(client_core_counters(core)->drop_unmatched, 1);
+	expect_single_results(40);
+}
+
+/* On a slow path, a read must not have to wait for the response to its retransmission. */
+static void a_late_part_still_counts(void **state)
+{
+	uint64_t merged;
+
+	(void)state;
+	prepare_merges();
+	net.loses_part = true;
+	start_gets(4);
+	while (net.lost_bytes == 0)
+		turn();
+	merged = client_core_counters(core)->reads_merged;
+	client_core_tick(core, rig.now_ns += 6 * MS);
+	assert_int_equal(client_core_counters(core)->retransmits, 4);
+	client_core_input(core, 0, net.lost, net.lost_bytes, rig.now_ns);
+	assert_int_equal(client_core_counters(core)->reads_merged, merged + 4);
+	await_results(0);
+	expect_single_results(4);
+}
+
+static void a_merged_read_keeps_its_timeout(void **state)
+{
+	uint64_t start_ns;
+
+	(void)state;
+	prepare_merges();
+	start_ns = rig.now_ns;
+	net.loses_part = true;
+	start_gets(3);
+	start_get(3, MS);
+	await_results(3);
+	assert_int_equal(results[3].status, STATUS_NOT_SERVING);
+	assert_in_range(rig.now_ns - start_ns, MS, 2 * MS);
+	await_results(0);
+	expect_single_results(3);
+}
+
+static void a_paused_worker_serves_no_merged_read(void **state)
+{
+	(void)state;
+	prepare_merges();
+	assert_true(worker_set_lease(rig.node[0].worker, 1, rig.now_ns + 50 * MS, rig.now_ns));
+	rig.ahead_ns = 50 * MS;
+	start_gets(40);
+	await_results(0);
+	for (uint32_t key = 0; key < 40; key++)
+		assert_int_equal(results[key].status, STATUS_NOT_SERVING);
+}
+
+static void merged_reads_cannot_name_a_record(void **state)
+{
+	uint8_t data[FRAME_PAYLOAD_MAX];
+	struct wire_message m = { .type = WIRE_GET_MANY,
+				  .flags = GET_MANY_MERGED,
+				  .key = (const uint8_t *)SEQUENCE_KEY,
+				  .key_bytes = SEQUENCE_KEY_BYTES,
+				  .value = (const uint8_t *)"\1\0k",
+				  .value_bytes = 3 };
+	uint32_t at = 0;
+
+	(void)state;
+	wire_message_encode(data, &m);
+	assert_int_equal(wire_message_decode(data, wire_message_bytes(&m), WIRE_REQUEST, &at, &m),
+			 WIRE_BAD_FIELD);
+}
+
+static void merged_reads_survive_a_fork(void **state)
+{
+	(void)state;
+	prepare_merges();
+	start_gets(40);
+	client_core_reset_identity(core, 77, true, rig.now_ns);
+	await_results(0);
+	expect_single_results(40);
+}
+
 /* ---- read-modify-writes ---------------------------------------------------------------------- */
 
 static void all_clients_choose_one_home(void **state)
@@ -540,6 +754,16 @@ int main(void)
 		cmocka_unit_test(the_clocks_bound_never_hides_an_expiry),
 		HERMES(the_published_lease_ends_first),
 		RAFT(only_a_current_raft_leader_is_readable),
+		HERMES(merged_reads_equal_single_ones),
+		RAFT(merged_reads_equal_single_ones),
+		HERMES(unexpectedly_large_values_are_all_read),
+		HERMES(a_merged_read_keeps_its_order_with_updates),
+		HERMES(a_lost_part_delays_only_its_reads),
+		HERMES(a_late_part_still_counts),
+		HERMES(a_merged_read_keeps_its_timeout),
+		HERMES(a_paused_worker_serves_no_merged_read),
+		HERMES(merged_reads_survive_a_fork),
+		cmocka_unit_test(merged_reads_cannot_name_a_record),
 		HERMES(all_clients_choose_one_home),
 	};
 
