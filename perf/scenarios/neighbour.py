@@ -52,6 +52,7 @@ def main() -> int:
     for engine in args.engines:
         for flood in args.floods * (args.rounds or 1):
             with Workspace(args.build, args.dir) as work, Cluster(work, net, engine) as cluster:
+                cluster.ctl("client", "grant", "bench", "--write-log", "flood")
                 idle = measure(cluster, args.secs / 4 + 0.1)
                 for call, (median, longest) in measure_during(flood, cluster, args.secs).items():
                     target = max(FACTOR * idle[call][0], FLOOR_MS)
