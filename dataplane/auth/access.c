@@ -199,8 +199,9 @@ static bool allows_consulting(const struct keyring *k, const struct keyring_iden
 	return lock_is_query(m->ts) && (rights_anywhere(k, client) & KEYRING_READ);
 }
 
-bool access_allows(const struct keyring *k, const struct keyring_identity *client,
-		   const struct wire_message *m)
+static __attribute__((noinline)) bool allows_request(const struct keyring *k,
+						     const struct keyring_identity *client,
+						     const struct wire_message *m)
 {
 	uint64_t id = 0;
 	enum lock_access access = lock_access_of(m, &id);
@@ -214,4 +215,19 @@ bool access_allows(const struct keyring *k, const struct keyring_identity *clien
 		       allows_txn_step(k, client, m, access);
 	return (rights_needed(m) & ~rights_granted(k, client, scope_of(m))) == 0 ||
 	       cleans_up_lease(client, m);
+}
+
+bool access_allows(const struct keyring *k, const struct keyring_identity *client,
+		   const struct wire_message *m)
+{
+	/* Most requests are ordinary reads that a rule allows. */
+	if (m->type == WIRE_GET && m->ts.writer != WIRE_READ_HELD) {
+		for (uint32_t at = client->rules_at; at < client->rules_end;) {
+			struct keyring_rule rule = keyring_next_rule(k, &at);
+
+			if (rule.right == KEYRING_READ && starts_with(m, rule.prefix, rule.bytes))
+				return true;
+		}
+	}
+	return allows_request(k, client, m);
 }

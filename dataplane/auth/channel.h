@@ -58,6 +58,13 @@ static inline bool channel_can_send(const struct channel *ch)
 	return ch->id != 0 && ch->sent < CHANNEL_FRAMES_MAX;
 }
 
+/* Prefetches the start of the channel's expanded key. */
+static inline void channel_prefetch(const struct channel *ch, const struct channel_cache *cache)
+{
+	for (size_t at = 0; at < 512; at += 64)
+		__builtin_prefetch(cache->entries + (size_t)ch->cached * cache->stride + at);
+}
+
 /* Seals a frame in place and returns its new length. Requires channel_can_send. */
 uint32_t channel_seal(struct channel *ch, struct channel_cache *cache, uint8_t *frame,
 		      uint32_t bytes, uint8_t flags);

@@ -111,6 +111,13 @@ enum guard_verdict {
 /* Handles a datagram that arrived on a shard's port. May change its payload and shorten it. */
 enum guard_verdict guard_receive(struct guard *g, uint32_t shard, struct frame_info *info);
 
+/*
+ * Prefetches what guard_receive will read for any datagram. Call the two functions in this order,
+ * with other work in between.
+ */
+void guard_prefetch_channel(const struct guard *g, const struct frame_info *info);
+void guard_prefetch_key(const struct guard *g, const struct frame_info *info);
+
 /* Returns the inbound channel, or NULL if it was evicted or revoked. */
 struct inbound *guard_inbound(struct guard *g, uint32_t id);
 

@@ -244,6 +244,31 @@ static enum guard_verdict on_plain(struct guard *g, uint32_t shard, const struct
 	return g->keys->nodes_required ? drop(g, GUARD_unauthenticated, info) : GUARD_PLAIN;
 }
 
+static const struct inbound *likely_inbound(const struct guard *g, const struct frame_info *info)
+{
+	if (info->payload_bytes < CHANNEL_FRAME_MIN)
+		return NULL;
+	uint16_t slot = (uint16_t)channel_trailer(info->payload, info->payload_bytes).id;
+
+	return slot < g->inbound_count ? &g->inbound[slot] : NULL;
+}
+
+void guard_prefetch_channel(const struct guard *g, const struct frame_info *info)
+{
+	const struct inbound *in = likely_inbound(g, info);
+
+	for (size_t at = 0; in && at < sizeof(*in); at += 64)
+		__builtin_prefetch((const uint8_t *)in + at);
+}
+
+void guard_prefetch_key(const struct guard *g, const struct frame_info *info)
+{
+	const struct inbound *in = likely_inbound(g, info);
+
+	if (in)
+		channel_prefetch(&in->channel, &g->cache);
+}
+
 enum guard_verdict guard_receive(struct guard *g, uint32_t shard, struct frame_info *info)
 {
 	uint8_t kind;

@@ -72,14 +72,12 @@ static uint32_t get_u32(const uint8_t *p)
 
 static void put_u16(uint8_t *p, uint32_t v)
 {
-	p[0] = (uint8_t)(v >> 8);
-	p[1] = (uint8_t)v;
+	store_u16(p, __builtin_bswap16((uint16_t)v));
 }
 
 static void put_u32(uint8_t *p, uint32_t v)
 {
-	put_u16(p, v >> 16);
-	put_u16(p + 2, v & 0xffff);
+	store_u32(p, __builtin_bswap32(v));
 }
 
 /* The Internet checksum, in machine order; 0 over a block that contains a right one. */
@@ -172,6 +170,21 @@ static enum frame_verdict parse_icmp(const uint8_t *data, uint32_t l4_bytes)
 	return FRAME_PING;
 }
 
+/* Stores the MAC address and port as one word, because a load cannot combine two pending stores. */
+static void set_address(struct frame_addr *a, const uint8_t *mac, uint16_t port, uint32_t ip)
+{
+	_Static_assert(offsetof(struct frame_addr, port) == 6, "the port follows the MAC address");
+	store_u64((uint8_t *)a, (load_u64(mac) << 16 >> 16) | (uint64_t)port << 48);
+	a->ip = ip;
+}
+
+static void set_addresses(const uint8_t *data, uint16_t source_port, uint16_t target_port,
+			  struct frame_info *info)
+{
+	set_address(&info->source, data + ETH_SOURCE, source_port, get_u32(data + IP_SOURCE));
+	set_address(&info->target, data + ETH_TARGET, target_port, get_u32(data + IP_TARGET));
+}
+
 static enum frame_verdict parse_udp(uint8_t *data, uint32_t l4_bytes, struct frame_info *info)
 {
 	if (l4_bytes < UDP_BYTES)
@@ -180,8 +193,7 @@ static enum frame_verdict parse_udp(uint8_t *data, uint32_t l4_bytes, struct fra
 
 	if (udp_bytes < UDP_BYTES || udp_bytes > l4_bytes)
 		return FRAME_BAD_UDP;
-	info->source.port = get_u16(data + UDP_SOURCE);
-	info->target.port = get_u16(data + UDP_TARGET);
+	set_addresses(data, get_u16(data + UDP_SOURCE), get_u16(data + UDP_TARGET), info);
 	info->payload = data + FRAME_HEADERS_BYTES;
 	info->payload_bytes = udp_bytes - UDP_BYTES;
 	return FRAME_UDP;
@@ -221,23 +233,21 @@ static enum frame_verdict parse_ip(uint8_t *data, uint32_t bytes, const struct f
 		return verdict;
 	uint32_t l4_bytes = get_u16(data + IP_LENGTH) - (uint32_t)IP_BYTES;
 
-	memcpy(info->source.mac, data + ETH_SOURCE, 6);
-	memcpy(info->target.mac, data + ETH_TARGET, 6);
-	info->source.ip = get_u32(data + IP_SOURCE);
-	info->target.ip = self->ip;
 	if (data[IP_PROTOCOL] == PROTOCOL_UDP)
 		return parse_udp(data, l4_bytes, info);
-	if (data[IP_PROTOCOL] == PROTOCOL_ICMP)
-		return parse_icmp(data, l4_bytes);
-	return FRAME_BAD_PROTOCOL;
+	if (data[IP_PROTOCOL] != PROTOCOL_ICMP)
+		return FRAME_BAD_PROTOCOL;
+	verdict = parse_icmp(data, l4_bytes);
+	if (verdict == FRAME_PING) {
+		*info = (struct frame_info) { 0 };
+		set_addresses(data, 0, 0, info);
+	}
+	return verdict;
 }
 
 enum frame_verdict frame_parse(uint8_t *data, uint32_t bytes, const struct frame_addr *self,
 			       struct frame_info *ret_info)
 {
-	struct frame_info info = { 0 };
-	enum frame_verdict verdict;
-
 	if (bytes < ETH_BYTES)
 		return FRAME_SHORT;
 	uint32_t type = get_u16(data + ETH_TYPE);
@@ -248,17 +258,16 @@ enum frame_verdict frame_parse(uint8_t *data, uint32_t bytes, const struct frame
 	if (type == TYPE_ARP) {
 		if (!ours && memcmp(data + ETH_TARGET, mac_broadcast, 6) != 0)
 			return FRAME_NOT_OURS;
-		verdict = parse_arp(data, bytes, self, &info);
-	} else if (!ours) {
-		return FRAME_NOT_OURS;
-	} else if (type == TYPE_IPV4) {
-		verdict = parse_ip(data, bytes, self, &info);
-	} else {
-		return FRAME_BAD_ETHERTYPE;
+		struct frame_info info = { 0 };
+		enum frame_verdict verdict = parse_arp(data, bytes, self, &info);
+
+		if (verdict <= FRAME_PING)
+			*ret_info = info;
+		return verdict;
 	}
-	if (verdict <= FRAME_PING)
-		*ret_info = info;
-	return verdict;
+	if (!ours)
+		return FRAME_NOT_OURS;
+	return type == TYPE_IPV4 ? parse_ip(data, bytes, self, ret_info) : FRAME_BAD_ETHERTYPE;
 }
 
 bool frame_is_udp(uint8_t *data, uint32_t bytes, struct frame_info *ret_info)
@@ -289,7 +298,13 @@ static void ip_checksum(uint8_t *data)
 uint32_t frame_udp_finish(uint8_t *data, uint32_t payload_bytes, const struct frame_addr *source,
 			  const struct frame_addr *target)
 {
+	/* Summing the stored header instead would wait until the stores have reached the cache. */
+	uint32_t sum = 0x4500 + IP_BYTES + UDP_BYTES + payload_bytes + FRAGMENT_DONT +
+		       (TTL << 8 | PROTOCOL_UDP) + (source->ip >> 16) + (source->ip & 0xffff) +
+		       (target->ip >> 16) + (target->ip & 0xffff);
+
 	must_dbg(payload_bytes < NETDEV_JUMBO_MTU_MAX);
+	sum = (sum & 0xffff) + (sum >> 16);
 	memcpy(data + ETH_TARGET, target->mac, 6);
 	memcpy(data + ETH_SOURCE, source->mac, 6);
 	put_u16(data + ETH_TYPE, TYPE_IPV4);
@@ -301,7 +316,7 @@ uint32_t frame_udp_finish(uint8_t *data, uint32_t payload_bytes, const struct fr
 	data[IP_PROTOCOL] = PROTOCOL_UDP;
 	put_u32(data + IP_SOURCE, source->ip);
 	put_u32(data + IP_TARGET, target->ip);
-	ip_checksum(data);
+	put_u16(data + IP_CHECKSUM, ~(sum + (sum >> 16)));
 	put_u16(data + UDP_SOURCE, source->port);
 	put_u16(data + UDP_TARGET, target->port);
 	put_u16(data + UDP_LENGTH, UDP_BYTES + payload_bytes);

@@ -12,7 +12,12 @@
 #include "dataplane/port/netdev_priv.h"
 #include "dataplane/port/netdev_setup.h"
 
-#define STANDARD_BUFFER_BYTES 2048u
+/*
+ * Of a memif slot. With an odd number of cache lines, the frames of a burst fall into different
+ * cache sets.
+ */
+#define STANDARD_BUFFER_BYTES 1600u
+_Static_assert(STANDARD_BUFFER_BYTES >= NETDEV_FRAME_MAX + 4, "a frame and its VLAN tag fit");
 
 static uint32_t buffer_bytes(void)
 {

@@ -46,12 +46,25 @@ uint32_t unseal_burst(struct rx *rx, uint32_t count)
 	if (count != 0)
 		seal_refresh(rx->tx);
 	for (uint32_t i = 0; i < count; i++) {
-		struct netdev_buf *buf = &b->bufs[i];
-		struct burst_frame *f = &b->frame[kept];
+		struct burst_frame *f = &b->frame[i];
 
-		f->verdict = frame_parse(buf->data, buf->bytes, &rx->base->self, &f->info);
-		if (f->verdict != FRAME_UDP || unseal(rx, buf, &f->info))
-			b->bufs[kept++] = *buf;
+		f->verdict =
+			frame_parse(b->bufs[i].data, b->bufs[i].bytes, &rx->base->self, &f->info);
+		if (f->verdict == FRAME_UDP)
+			guard_prefetch_channel(rx->base->guard, &f->info);
+	}
+	for (uint32_t i = 0; i < count; i++) {
+		struct burst_frame *f = &b->frame[i];
+
+		if (i + 1 < count && f[1].verdict == FRAME_UDP)
+			guard_prefetch_key(rx->base->guard, &f[1].info);
+		if (f->verdict == FRAME_UDP && !unseal(rx, &b->bufs[i], &f->info))
+			continue;
+		if (kept != i) {
+			b->frame[kept] = *f;
+			b->bufs[kept] = b->bufs[i];
+		}
+		kept++;
 	}
 	b->parsed = true;
 	return kept;

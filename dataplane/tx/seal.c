@@ -101,7 +101,7 @@ static void flush(struct sealed_burst *b)
 
 static inline void emit(struct sealed_burst *b, const struct netdev_buf *buf)
 {
-	b->bufs[b->count++] = *buf;
+	tx_copy_buf(&b->bufs[b->count++], buf);
 	if (b->count == NETDEV_BURST)
 		flush(b);
 }

@@ -103,7 +103,7 @@ static void transmit(struct tx *tx)
 
 void tx_buf(struct tx *tx, const struct netdev_buf *buf)
 {
-	tx->out[tx->out_count++] = *buf;
+	tx_copy_buf(&tx->out[tx->out_count++], buf);
 	if (tx->out_count == NETDEV_BURST)
 		transmit(tx);
 }
@@ -343,12 +343,15 @@ void tx_raft(struct tx *tx, uint16_t shard, uint8_t node, const struct raft_mess
 
 static void close_client(struct tx *tx, struct tx_frame *f)
 {
-	struct frame_addr target = { .port = f->client.port, .ip = f->client.ip };
+	struct frame_addr target;
+	const uint8_t *next_hop;
 
 	if (f->bytes == 0)
 		return;
-	memcpy(target.mac, f->client.mac, sizeof(target.mac));
-	memcpy(target.mac, routes_mac(tx, &target), sizeof(target.mac));
+	memcpy(&target, &f->client, sizeof(target));
+	next_hop = routes_mac(tx, &target);
+	if (next_hop != target.mac)
+		memcpy(target.mac, next_hop, sizeof(target.mac));
 	if (f->reads != 0)
 		tx->leased[tx->leased_count++] = (struct leased_frame) {
 			.target = target,

@@ -132,11 +132,22 @@ void tx_reply(struct tx *tx, uint16_t shard, uint64_t session, const struct fram
 void tx_buf(struct tx *tx, const struct netdev_buf *buf);
 void tx_flush(struct tx *tx);
 
+/* Copies each field, because a wider load would stall until the recent store to `bytes` is done. */
+static inline void tx_copy_buf(struct netdev_buf *to, const struct netdev_buf *from)
+{
+	*to = (struct netdev_buf) { from->data, from->bytes, from->handle };
+}
+
+_Static_assert(sizeof(struct client_addr) == sizeof(struct frame_addr) &&
+		       offsetof(struct client_addr, port) == offsetof(struct frame_addr, port) &&
+		       offsetof(struct client_addr, ip) == offsetof(struct frame_addr, ip),
+	       "one is copied to the other in whole words");
+
 static inline struct client_addr client_addr_of(const struct frame_addr *addr)
 {
-	struct client_addr client = { .port = addr->port, .ip = addr->ip };
+	struct client_addr client;
 
-	memcpy(client.mac, addr->mac, sizeof(client.mac));
+	memcpy(&client, addr, sizeof(client));
 	return client;
 }
 

@@ -91,6 +91,21 @@ static void udp_round_trip(void **state)
 	}
 }
 
+/* The second carry occurs only for a few addresses. */
+static void header_checksum_is_right_for_every_sum(void **state)
+{
+	(void)state;
+	struct frame_addr source = them, target = us;
+	uint8_t d[ROOM];
+
+	target.ip = 0xdfffffffu;
+	for (uint32_t low = 0; low <= 0xffff; low++) {
+		source.ip = 0xdfff0000u | low;
+		frame_udp_finish(d, FRAME_PAYLOAD_MAX, &source, &target);
+		assert_int_equal(ones_sum(d + 14, 20), 0xffff);
+	}
+}
+
 static void every_truncation_is_short(void **state)
 {
 	(void)state;
@@ -278,6 +293,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(udp_round_trip),
+		cmocka_unit_test(header_checksum_is_right_for_every_sum),
 		cmocka_unit_test(every_truncation_is_short),
 		cmocka_unit_test(every_flipped_header_bit_is_seen_or_harmless),
 		cmocka_unit_test(bad_headers),
