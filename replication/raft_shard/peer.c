@@ -150,11 +150,16 @@ void shard_peer_on(struct replica *r, const struct event *ev, struct actions *a)
 		snapshot_receive_on_copied(r, ev, a);
 }
 
-/* An empty disk ignores Raft messages until a view names it. */
+/*
+ * An empty disk ignores Raft messages until a view names it. An initial member that was drained
+ * before it first started is a voter too, although no view has admitted it.
+ */
 static bool is_unassigned(const struct replica *r)
 {
 	uint8_t named = r->view.members | r->view.shadows | r->view.witnesses;
 
+	if (r->view.incarnation[r->config.node] == 0)
+		named |= r->view.may_vote;
 	return (r->view.epoch == 0 || !(named & replica_bit(r->config.node))) &&
 	       raft_shard_is_blank(r);
 }

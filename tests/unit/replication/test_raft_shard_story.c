@@ -787,6 +787,29 @@ static void what_may_get_nowhere_waits(void **state)
 	rig_end();
 }
 
+/* An initial member is drained before its first start. It must still make up a majority. */
+static void node_drained_before_its_first_start_votes(void **state)
+{
+	(void)state;
+	rig_begin(3, 1, 0);
+	rig_wipe(2);
+	rig.view = (struct view) { .epoch = 2, .members = 3, .may_vote = 7, .homes = 3 };
+	rig_view(&rig.view);
+	rig.asked = 3;
+	rig_run(500);
+	rig_start(2, 0);
+	rig_run(500);
+	rig_wipe(1);
+	rig.asked = 1;
+	rig_run(500);
+	assert_int_equal(rig_leader(), 0);
+	rig_request(0, WIRE_PUT, RIG_COUNTERS, 100000, "1", (struct op_ts) { 0, 0 });
+	rig_run(20);
+	assert_int_equal(rig.result.id, 100000);
+	assert_int_equal(rig.result.status, STATUS_OK);
+	rig_end();
+}
+
 /* One node is drained and another is lost. The remaining two are a majority with every write. */
 static void drained_node_keeps_its_vote(void **state)
 {
@@ -823,6 +846,7 @@ static void drained_node_keeps_its_vote(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(node_drained_before_its_first_start_votes),
 		cmocka_unit_test(drained_node_keeps_its_vote),
 		cmocka_unit_test(state_before_its_index),
 		cmocka_unit_test(a_copy_holds_no_log),
