@@ -89,7 +89,7 @@ void address_start(struct membership *m)
 /* ---- who speaks from where ------------------------------------------------------------------- */
 
 /*
- * Whether the sender names the registered disk. If this node knows of no registered disk, the sender
+ * Whether the sender names the registered disk. If this node knows of no such disk, the sender
  * must use the configured address, unless that address is silent and no leader can supply a newer
  * one. A node that knows no state yet accepts every sender.
  */

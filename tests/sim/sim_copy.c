@@ -121,6 +121,13 @@ void sim_copy_look(struct sim *s, uint8_t node)
 	n->noticed |= membership_forgot(m);
 	if (membership_self(m) != LIFE_KNOWN || membership_forgot(m))
 		return;
+	/* The disk of a one-node cluster cannot wait for peers that it has never heard of. */
+	if (!n->noticed && m->reach == 0 && raft_conf(m->raft)->voters == sim_bit(n->number)) {
+		sim_trace(s, "node %u starts alone from a copy that predates its peers", node);
+		s->abandoned = true;
+		s->phase = PHASE_DONE;
+		return;
+	}
 	/* Who was left out, and starts anew, knows as little, and may be all that it reaches. */
 	if (!n->noticed && lives_of_others(s, node) == n->copy_lives)
 		sim_violation(s,
