@@ -11,8 +11,10 @@ static inline void make_rivals(struct txn_client *c)
 	struct txn_job *j;
 
 	LIST_FOREACH (j, &c->jobs, all) {
-		j->claimed_ns = c->now_ns - UINT64_MAX / 2;
-		j->claim_end_ns = c->now_ns;
+		if (j->kind != JOB_COORDINATOR)
+			continue;
+		j->claim.since_ns = c->now_ns - UINT64_MAX / 2;
+		j->claim.end_ns = c->now_ns;
 	}
 	if (c->claims)
 		c->claims->due_ns = 0;

@@ -39,7 +39,8 @@ void txn_client_destroy(struct txn_client *c)
 		return;
 	/* A carrier is newer than its members, so it comes first and may end them. */
 	while ((j = LIST_FIRST(&c->jobs)) != NULL) {
-		txn_consult_free(j);
+		if (j->kind == JOB_CONSULT)
+			txn_consult_free(j);
 		txn_job_end(j);
 	}
 	free(c->claims);
@@ -66,7 +67,8 @@ static void check_identity(struct txn_client *c)
 	c->identity = c->config.core->identity;
 }
 
-struct txn_job *txn_job_create(struct txn_client *c, uint8_t server, uint64_t timeout_ns)
+struct txn_job *txn_job_create(struct txn_client *c, enum txn_job_kind kind, uint8_t server,
+			       uint64_t timeout_ns)
 {
 	struct txn_job *j = calloc(1, sizeof(*j));
 
@@ -76,6 +78,7 @@ struct txn_job *txn_job_create(struct txn_client *c, uint8_t server, uint64_t ti
 	if (timeout_ns == 0)
 		timeout_ns = c->config.core->config.timeout_ns;
 	j->client = c;
+	j->kind = kind;
 	j->identity = c->identity;
 	j->server = server;
 	j->started_ns = c->now_ns;
@@ -98,23 +101,38 @@ void txn_report(struct txn_job *j, enum status status)
 		config->done(config->context, t, j->tag);
 }
 
+static void end_kind(struct txn_job *j)
+{
+	switch (j->kind) {
+	case JOB_COORDINATOR:
+		txn_report(j, STATUS_UNKNOWN);
+		txn_combine_release(j);
+		txn_many_free(j);
+		free(j->sequencing.program.data);
+		break;
+	case JOB_RESOLVER:
+		free(j->resolving.locks);
+		break;
+	case JOB_CONSULT:
+		if (j->consult)
+			txn_consult_end(j);
+		txn_consult_free(j);
+		break;
+	case JOB_SPARE:
+		break;
+	}
+}
+
 void txn_job_end(struct txn_job *j)
 {
-	txn_report(j, STATUS_UNKNOWN);
-	txn_combine_release(j);
+	end_kind(j);
 	LIST_REMOVE(j, all);
-	if (j->consult)
-		txn_consult_end(j);
-	txn_consult_free(j);
 	free(j->part.data);
 	for (uint32_t i = 0; i < j->count; i++)
 		free(j->items[i].value.data);
 	free(j->items);
-	txn_many_free(j);
 	free(j->record[LOCK_RECORD_MAIN].data);
 	free(j->record[LOCK_RECORD_VALUES].data);
-	free(j->program.data);
-	free(j->reported);
 	free(j);
 }
 
@@ -155,7 +173,7 @@ static enum status add_items(struct txn_job *j, const struct txn *t)
 
 enum status txn_job_of(struct txn_client *c, struct txn *t, uint8_t server, struct txn_job **ret)
 {
-	struct txn_job *j = txn_job_create(c, server, t->timeout_ns);
+	struct txn_job *j = txn_job_create(c, JOB_COORDINATOR, server, t->timeout_ns);
 	enum status status;
 
 	if (!j)
@@ -170,7 +188,7 @@ enum status txn_job_of(struct txn_client *c, struct txn *t, uint8_t server, stru
 	t->conflicts = 0;
 	t->is_tentative = false;
 	j->txn = t;
-	j->counted = TXN_REASONS;
+	j->routing.counted = TXN_REASONS;
 	for (uint32_t keys = j->count; keys >= LEVEL_KEYS; keys /= 4)
 		j->level++;
 	j->level = (uint8_t)min_u32(j->level + t->aborts, LOCK_LEVEL_MAX);
@@ -271,7 +289,7 @@ void txn_run(struct txn_job *j, const struct txn_phase *phase, uint32_t from, ui
 	j->error = STATUS_OK;
 	j->conflict = false;
 	/* Jobs that hold locks go first, because other jobs may be waiting for them. */
-	if (j->locked != 0 && j->delay_ns == 0)
+	if (j->kind == JOB_COORDINATOR && j->locked != 0 && j->delay_ns == 0)
 		TAILQ_INSERT_HEAD(&j->client->runnable, j, runnable);
 	else
 		TAILQ_INSERT_TAIL(&j->client->runnable, j, runnable);

@@ -13,7 +13,7 @@ static bool starts_as_snapshot(const struct txn_job *j)
 static uint32_t facts_of(struct txn_job *j)
 {
 	const struct txn *t = j->txn;
-	uint32_t facts = j->facts | txn_sequencer_facts(j);
+	uint32_t facts = j->routing.facts | txn_sequencer_facts(j);
 
 	if (t->proves_absence) /* a guard misses a key that was created and deleted again */
 		facts |= TXN_FACT(TXN_ABSENCE);
@@ -37,15 +37,15 @@ static bool reads(const struct txn_job *j)
 /* Returns whether the client's other jobs on the same keys would conflict with this one. */
 static bool needs_claim(const struct txn_job *j)
 {
-	if (j->route == TXN_ROUTE_SNAPSHOT || j->route == TXN_ROUTE_CODE)
+	if (j->routing.route == TXN_ROUTE_SNAPSHOT || j->routing.route == TXN_ROUTE_CODE)
 		return false;
-	return j->route != TXN_ROUTE_GUARDED || reads(j);
+	return j->routing.route != TXN_ROUTE_GUARDED || reads(j);
 }
 
 static bool ask_for_hold(struct txn_job *j)
 {
 	if (j->txn->hold != 0) {
-		j->hold = j->txn->hold;
+		j->sequencing.hold = j->txn->hold;
 		j->txn->hold = 0;
 		txn_read(j);
 		return true;
@@ -55,20 +55,20 @@ static bool ask_for_hold(struct txn_job *j)
 	txn_extend(j);
 	j->txn->conflicts++;
 	j->tries = 0;
-	if (j->asked_ns == 0)
-		j->asked_ns = j->client->now_ns;
+	if (j->sequencing.asked_ns == 0)
+		j->sequencing.asked_ns = j->client->now_ns;
 	return true;
 }
 
 /* Returns false if the route's program is too large. */
 static bool start_route(struct txn_job *j)
 {
-	if (j->route == TXN_ROUTE_HOLD)
+	if (j->routing.route == TXN_ROUTE_HOLD)
 		return ask_for_hold(j);
-	j->asked_ns = 0;
-	if (j->route == TXN_ROUTE_CODE)
+	j->sequencing.asked_ns = 0;
+	if (j->routing.route == TXN_ROUTE_CODE)
 		return txn_send_program(j, PROGRAM_RUN);
-	if (j->route == TXN_ROUTE_LOCKS)
+	if (j->routing.route == TXN_ROUTE_LOCKS)
 		txn_open(j);
 	else
 		txn_read(j);
@@ -81,8 +81,8 @@ void txn_proceed(struct txn_job *j)
 
 	for (;;) {
 		reason = txn_route_choose(facts_of(j));
-		j->route = (uint8_t)txn_route_of(reason);
-		if (j->hold != 0 && j->route != TXN_ROUTE_HOLD) {
+		j->routing.route = (uint8_t)txn_route_of(reason);
+		if (j->sequencing.hold != 0 && j->routing.route != TXN_ROUTE_HOLD) {
 			txn_free_hold(j);
 			return;
 		}
@@ -90,18 +90,19 @@ void txn_proceed(struct txn_job *j)
 			return;
 		if (start_route(j))
 			break;
-		j->facts |= TXN_FACT(j->route == TXN_ROUTE_CODE ? TXN_CODE_UNFIT : TXN_OVERSIZED);
+		j->routing.facts |= TXN_FACT(j->routing.route == TXN_ROUTE_CODE ? TXN_CODE_UNFIT
+										: TXN_OVERSIZED);
 	}
-	if (reason != j->counted)
+	if (reason != j->routing.counted)
 		j->client->routed[reason] += txn_combine_count(j);
-	j->counted = (uint8_t)reason;
+	j->routing.counted = (uint8_t)reason;
 }
 
 void txn_reroute(struct txn_job *j, enum txn_reason fact)
 {
-	j->facts |= TXN_FACT(fact);
-	if (fact == TXN_CONFLICT && j->holds >= HOLDS_PER_JOB)
-		j->facts |= TXN_FACT(TXN_HOLDS_LAPSED);
+	j->routing.facts |= TXN_FACT(fact);
+	if (fact == TXN_CONFLICT && j->sequencing.holds >= HOLDS_PER_JOB)
+		j->routing.facts |= TXN_FACT(TXN_HOLDS_LAPSED);
 	txn_proceed(j);
 }
 
@@ -117,7 +118,8 @@ void txn_attempt(struct txn_job *j)
 	j->split = 0;
 	j->retries = false;
 	if (starts_as_snapshot(j))
-		j->facts = (j->facts | TXN_FACT(TXN_READ_ONLY)) & ~TXN_FACT(TXN_CONFLICT);
+		j->routing.facts =
+			(j->routing.facts | TXN_FACT(TXN_READ_ONLY)) & ~TXN_FACT(TXN_CONFLICT);
 	txn_proceed(j);
 }
 
@@ -141,9 +143,9 @@ static uint32_t facts_of_raft_writes(const struct txn_job *j)
 
 void txn_commit_unlocked(struct txn_job *j)
 {
-	j->facts &= ~TXN_FACT(TXN_READ_ONLY);
+	j->routing.facts &= ~TXN_FACT(TXN_READ_ONLY);
 	if (j->client->by_shard)
-		j->facts |= facts_of_raft_writes(j);
+		j->routing.facts |= facts_of_raft_writes(j);
 	if (txn_route_of(txn_route_choose(facts_of(j))) == TXN_ROUTE_LOCKS)
 		txn_proceed(j);
 	else if (!txn_send_program(j, PROGRAM_RUN))

@@ -8,7 +8,7 @@ struct census {
 	uint32_t pending, consults, claimed_keys;
 };
 
-static void check_items(const struct txn_job *j)
+static void check_coordinator(const struct txn_job *j)
 {
 	uint64_t read_bytes = 0;
 
@@ -20,25 +20,25 @@ static void check_items(const struct txn_job *j)
 		read_bytes += item->value.bytes;
 	}
 	/* The limit on the values read counts exactly the items' buffers. */
-	must(read_bytes == j->read_bytes);
+	must(read_bytes == j->reading.bytes);
 	/* The locked prefix consists of items, and belongs to the current record. */
 	must(j->locked <= (j->id != 0 ? j->count : 0));
+	/* A job ends its hold before it takes locks. */
+	must(j->sequencing.hold == 0 || j->id == 0);
 }
 
 static void check_attempt(const struct txn_job *j)
 {
-	/* A job has at most one role: coordinator, reader past a lock, or resolver. */
-	must((j->txn != NULL) + (j->consult != NULL) + (j->reported != NULL) <= 1);
+	/* Only a coordinator has a caller, and further attempts. */
+	must(j->kind == JOB_COORDINATOR || (!j->txn && !j->retries));
 	/* A resolver ends with its last reported lock. */
-	must((j->reported != NULL) == (j->reported_count != 0));
+	must(j->kind != JOB_RESOLVER || j->resolving.count != 0);
 	/* Only a record commits locks, and a committed transaction never runs again. */
 	must(!j->committed || (j->id != 0 && !j->retries));
 	/* A committed transaction reports success. */
 	must(!j->committed || j->outcome == STATUS_OK);
 	/* An attempt with an unknown outcome is the last one (Q-NO-RERUN). */
 	must(!j->retries || !txn_is_unknown(j->outcome));
-	/* A job ends its hold before it takes locks. */
-	must(j->hold == 0 || j->id == 0);
 	/* The lock timeout fits its bits of the transaction ID. */
 	must(j->level <= LOCK_LEVEL_MAX);
 }
@@ -46,23 +46,23 @@ static void check_attempt(const struct txn_job *j)
 static void check_claim(const struct txn_job *j)
 {
 	const struct txn_claims *claims = j->client->claims;
-	bool is_waiting = j->claim == CLAIM_WAITING;
+	bool is_waiting = j->claim.stage == CLAIM_WAITING;
 
-	if (j->claim == CLAIM_NONE || j->claim == CLAIM_ENDED)
+	if (j->claim.stage == CLAIM_NONE || j->claim.stage == CLAIM_ENDED)
 		return;
 	/* A claim is unlocking exactly when its job has reported the result. */
-	must((j->claim == CLAIM_UNLOCKING) == (j->txn == NULL));
+	must((j->claim.stage == CLAIM_UNLOCKING) == (j->txn == NULL));
 	/* A waiting job has no record, and a pass is due before its wait ends. */
-	must(!is_waiting || (j->id == 0 && claims->due_ns <= j->claim_end_ns));
+	must(!is_waiting || (j->id == 0 && claims->due_ns <= j->claim.end_ns));
 	for (uint32_t i = 0; i < j->count; i++) {
 		const struct bucket *b = &claims->buckets[j->items[i].bucket];
 
 		/* A job is counted as waiting in each bucket, or owns those that cannot be taken.
 		 */
-		must(is_waiting ? b->waiting != 0 : b->owner == j || j->has_yielded);
+		must(is_waiting ? b->waiting != 0 : b->owner == j || j->claim.has_yielded);
 		/* A bucket has an owner only until that job's claim ends. */
-		must(!b->owner || b->owner->claim == CLAIM_HELD ||
-		     b->owner->claim == CLAIM_UNLOCKING);
+		must(!b->owner || b->owner->claim.stage == CLAIM_HELD ||
+		     b->owner->claim.stage == CLAIM_UNLOCKING);
 	}
 }
 
@@ -79,13 +79,13 @@ static uint32_t count_members(const struct txn_job *j)
 		return 0;
 	/* A carrier has claimed its keys. */
 	must(carrier->job == j);
-	must(j->claim == CLAIM_HELD);
+	must(j->claim.stage == CLAIM_HELD);
 	for (uint32_t i = 0; i < carrier->member_count; i++) {
 		const struct txn_job *member = carrier->members[i].job;
 
 		/* A member awaits its result, and sends no request of its own. */
 		must(member->txn);
-		must(member->claim == CLAIM_ENDED);
+		must(member->claim.stage == CLAIM_ENDED);
 		must(!is_running(member));
 	}
 	return carrier->member_count;
@@ -93,7 +93,8 @@ static uint32_t count_members(const struct txn_job *j)
 
 static void count_job(const struct txn_job *j, struct census *n)
 {
-	bool is_waiting = j->claim == CLAIM_WAITING;
+	uint8_t stage = j->kind == JOB_COORDINATOR ? j->claim.stage : CLAIM_NONE;
+	bool is_waiting = stage == CLAIM_WAITING;
 
 	/* A phase has at most one request in flight for each index that it has passed. */
 	must(j->pending <= j->next);
@@ -105,8 +106,8 @@ static void count_job(const struct txn_job *j, struct census *n)
 	n->parked += !is_waiting && !is_running(j);
 	n->members += count_members(j);
 	n->pending += j->pending;
-	n->consults += j->consult && txn_consult_has_parent(j);
-	n->claimed_keys += j->claim == CLAIM_HELD ? j->busy_keys : 0;
+	n->consults += j->kind == JOB_CONSULT && txn_consult_has_parent(j);
+	n->claimed_keys += stage == CLAIM_HELD ? j->claim.busy_keys : 0;
 }
 
 static void check_lists(const struct txn_client *c, struct census n)
@@ -125,7 +126,7 @@ static void check_lists(const struct txn_client *c, struct census n)
 		return;
 	/* The queue of claims has exactly the waiting jobs. */
 	for (j = TAILQ_FIRST(&c->claims->waiting); j; j = TAILQ_NEXT(j, runnable)) {
-		must(j->claim == CLAIM_WAITING);
+		must(j->claim.stage == CLAIM_WAITING);
 		must(n.waiting-- != 0);
 	}
 	must(n.waiting == 0);
@@ -155,10 +156,12 @@ void txn_client_check(const struct txn_client *c)
 	const struct txn_job *j;
 
 	LIST_FOREACH (j, &c->jobs, all) {
-		check_items(j);
 		check_attempt(j);
-		check_claim(j);
 		count_job(j, &n);
+		if (j->kind != JOB_COORDINATOR)
+			continue;
+		check_coordinator(j);
+		check_claim(j);
 	}
 	check_lists(c, n);
 	if (!LIST_EMPTY(&c->jobs))

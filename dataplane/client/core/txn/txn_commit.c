@@ -13,7 +13,7 @@ static bool delete_request(struct txn_job *j, uint32_t index, struct client_op *
 {
 	bool aborts = index == LOCK_RECORD_MAIN && j->outcome != STATUS_OK; /* nodes count these */
 
-	if (j->id == 0)
+	if (j->kind == JOB_COORDINATOR && j->id == 0)
 		return txn_free_request(j, op);
 	txn_op_record(j, (enum lock_record)index, op);
 	txn_op_edit(j, aborts ? EDIT_IF_PENDING : EDIT_IF_HOLDER, EDIT_RELEASE, op);
@@ -22,7 +22,7 @@ static bool delete_request(struct txn_job *j, uint32_t index, struct client_op *
 
 static void delete_finish(struct txn_job *j)
 {
-	if (j->reported) {
+	if (j->kind == JOB_RESOLVER) {
 		txn_release_reported(j);
 		return;
 	}
@@ -41,7 +41,7 @@ void txn_delete_records(struct txn_job *j)
 {
 	/* T-KEEP-RECORD: a coordinator deletes a committed record only after all unlocks. */
 	for (uint32_t i = 0; i < j->count; i++)
-		must_dbg(!j->committed || j->reported || j->items[i].lock == ITEM_FREE);
+		must_dbg(!j->committed || j->kind == JOB_RESOLVER || j->items[i].lock == ITEM_FREE);
 	txn_run(j, &delete_phase, 0, 1u + j->split);
 }
 
@@ -87,7 +87,7 @@ static void unlock_result(struct txn_job *j, uint32_t index, const struct client
 	}
 	item->lock = ITEM_FREE;
 	j->tries = 0;
-	if (done->status == STATUS_OK && j->reported)
+	if (done->status == STATUS_OK && j->kind == JOB_RESOLVER)
 		j->client->resolved++;
 	else if (done->status == STATUS_OK && j->txn && applies_write(j, item))
 		item->user->written = done->ts;
@@ -102,7 +102,8 @@ static void unlock_finish(struct txn_job *j)
 	}
 	if (!j->retries)
 		txn_report(j, j->outcome);
-	txn_combine_release(j);
+	if (j->kind == JOB_COORDINATOR)
+		txn_combine_release(j);
 	if (j->committed && j->error != STATUS_OK) /* T-KEEP-RECORD */
 		txn_job_end(j);
 	else
@@ -138,7 +139,7 @@ void txn_conclude(struct txn_job *j, enum status outcome, bool committed)
 {
 	j->outcome = outcome;
 	j->committed = committed;
-	if (committed && j->claim == CLAIM_HELD && j->txn->skips_versions && copy_keys(j))
+	if (committed && j->claim.stage == CLAIM_HELD && j->txn->skips_versions && copy_keys(j))
 		txn_report(j, outcome);
 	txn_unlock(j);
 }
@@ -289,8 +290,8 @@ void txn_decide(struct txn_job *j)
 		must_dbg(item->is_read || !txn_item_is_wanted(item));
 	}
 	if (status != STATUS_OK && j->txn->keeps_hold) {
-		j->txn->hold = j->hold;
-		j->hold = 0;
+		j->txn->hold = j->sequencing.hold;
+		j->sequencing.hold = 0;
 	}
 	if (status != STATUS_OK || !writes)
 		txn_conclude(j, status, false);

@@ -63,11 +63,11 @@ static void add_item(struct txn_job *j, struct plan *p, uint16_t index)
 
 	if (group == NO_GROUP)
 		return;
-	b = p->open[group] != NO_BATCH ? &j->batches[p->open[group]] : NULL;
+	b = p->open[group] != NO_BATCH ? &j->reading.batches[p->open[group]] : NULL;
 	if (!b || b->count == GET_MANY_KEYS_MAX ||
 	    b->request_bytes + bytes > p->request_bytes_max) {
-		p->open[group] = (uint16_t)j->batch_count;
-		b = &j->batches[j->batch_count++];
+		p->open[group] = (uint16_t)j->reading.batch_count;
+		b = &j->reading.batches[j->reading.batch_count++];
 		/* The first key also routes the request. */
 		*b = (struct txn_batch) { .first = index,
 					  .last = index,
@@ -85,30 +85,30 @@ static void allocate_responses(struct txn_job *j)
 {
 	uint32_t kept = 0;
 
-	for (uint32_t i = 0; i < j->batch_count; i++) {
-		struct txn_batch b = j->batches[i];
+	for (uint32_t i = 0; i < j->reading.batch_count; i++) {
+		struct txn_batch b = j->reading.batches[i];
 
 		b.response.bytes_max = min_u32(
 			GET_MANY_HEAD_BYTES + b.count * (GET_MANY_TIMED_BYTES + VALUE_BYTES_MAX),
 			GET_MANY_BYTES_MAX);
 		b.response.data = b.count > 1 ? malloc(b.response.bytes_max) : NULL;
 		if (b.response.data) {
-			j->batches[kept++] = b;
+			j->reading.batches[kept++] = b;
 			continue;
 		}
 		for (uint32_t at = b.first; b.count-- > 0; at = j->items[at].batch_next)
 			j->items[at].in_batch = false;
 	}
-	j->batch_count = kept;
+	j->reading.batch_count = kept;
 }
 
 void txn_many_free(struct txn_job *j)
 {
-	for (uint32_t i = 0; i < j->batch_count; i++)
-		free(j->batches[i].response.data);
-	free(j->batches);
-	j->batches = NULL;
-	j->batch_count = 0;
+	for (uint32_t i = 0; i < j->reading.batch_count; i++)
+		free(j->reading.batches[i].response.data);
+	free(j->reading.batches);
+	j->reading.batches = NULL;
+	j->reading.batch_count = 0;
 }
 
 uint32_t txn_many_plan(struct txn_job *j, bool unread_only)
@@ -116,13 +116,13 @@ uint32_t txn_many_plan(struct txn_job *j, bool unread_only)
 	struct plan p;
 
 	txn_many_free(j);
-	j->is_snapshot = false;
+	j->reading.is_snapshot = false;
 	for (uint32_t i = 0; i < j->count; i++)
 		j->items[i].in_batch = false;
 	if (j->id != 0 || j->count == 1 || !group_shards(j, &p))
 		return j->count;
-	j->batches = malloc(j->count * sizeof(*j->batches));
-	if (!j->batches)
+	j->reading.batches = malloc(j->count * sizeof(*j->reading.batches));
+	if (!j->reading.batches)
 		return j->count;
 	for (uint32_t i = 0; i < j->count; i++) {
 		const struct txn_item *item = &j->items[i];
@@ -131,12 +131,12 @@ uint32_t txn_many_plan(struct txn_job *j, bool unread_only)
 			add_item(j, &p, (uint16_t)i);
 	}
 	allocate_responses(j);
-	return j->count + j->batch_count;
+	return j->count + j->reading.batch_count;
 }
 
 void txn_many_request(struct txn_job *j, uint32_t index, bool with_values, struct client_op *op)
 {
-	struct txn_batch *b = &j->batches[index - j->count];
+	struct txn_batch *b = &j->reading.batches[index - j->count];
 	uint8_t *list = j->client->key_list;
 	uint32_t bytes = 0;
 
@@ -211,7 +211,7 @@ static void learn(struct txn_client *c, uint8_t server, const uint8_t *head)
 bool txn_many_result(struct txn_job *j, uint32_t index, const struct client_completion *done,
 		     txn_item_result *result)
 {
-	struct txn_batch *b = &j->batches[index - j->count];
+	struct txn_batch *b = &j->reading.batches[index - j->count];
 	uint32_t offset = GET_MANY_HEAD_BYTES;
 	struct client_completion one;
 	bool all = true;

@@ -34,7 +34,7 @@
 enum item_lock { ITEM_FREE, ITEM_HELD, ITEM_UNSURE };
 
 /* A job claims its keys among the client's jobs at most once. */
-enum txn_claim { CLAIM_NONE, CLAIM_WAITING, CLAIM_HELD, CLAIM_UNLOCKING, CLAIM_ENDED };
+enum txn_claim_stage { CLAIM_NONE, CLAIM_WAITING, CLAIM_HELD, CLAIM_UNLOCKING, CLAIM_ENDED };
 
 struct txn_buffer {
 	uint8_t *data;
@@ -90,36 +90,87 @@ struct txn_phase {
 	bool cleans_up; /* may run for a while after the deadline */
 };
 
+/* A coordinator's reads. */
+struct txn_reading {
+	uint64_t bytes;		   /* total size of the items' buffers */
+	struct txn_batch *batches; /* request `count + i` of a reading phase is batch i */
+	uint32_t batch_count;
+	bool is_snapshot; /* one multi-get has read all items */
+};
+
+struct txn_routing {
+	uint32_t facts;	 /* that the job has learned; see txn_route_choose */
+	uint8_t route;	 /* enum txn_route */
+	uint8_t counted; /* the enum txn_reason that was last counted, or TXN_REASONS */
+};
+
+/* A coordinator's use of the sequencer. */
+struct txn_sequencing {
+	uint16_t shard; /* that takes its programs */
+	uint8_t holds;	/* that it was granted */
+	uint8_t redirects;
+	uint8_t redirect;  /* the server that the last response named */
+	bool is_hold;	   /* `program` asks for a hold */
+	uint64_t hold;	   /* identifies its hold; 0 if it has none */
+	uint64_t asked_ns; /* since when it has been waiting for a hold, or 0 */
+	struct txn_buffer program;
+};
+
+/* While a coordinator waits for its claim, `runnable` links it to the other waiting jobs. */
+struct txn_claim {
+	uint8_t stage;	    /* enum txn_claim_stage */
+	bool is_single;	    /* it joins no carrier */
+	bool is_apart;	    /* it joins only jobs that need some of its keys */
+	bool has_yielded;   /* another job has taken over one of its common keys */
+	uint32_t busy_keys; /* its share of txn_claims.keys */
+	uint64_t since_ns;  /* since when it has held the claim */
+	uint64_t end_ns;    /* when it next checks whether it should stop waiting */
+};
+
+/* The future members of a carrier. All fields but `next` are valid only in the first one. */
+struct txn_list {
+	struct txn_job *next;
+	uint32_t count, keys, bytes;
+	bool is_mixed;	     /* some members share no key */
+	bool needs_versions; /* some member does */
+};
+
+/* The locks that a resolver releases once their transaction has ended. */
+struct txn_resolving {
+	struct abandoned_lock *locks;
+	uint32_t count;
+	uint32_t examined; /* how many of them were reported before the record was examined */
+};
+
+enum txn_job_kind {
+	JOB_COORDINATOR, /* runs a caller's transaction, or a carrier */
+	JOB_RESOLVER,
+	JOB_CONSULT, /* reads a key past a lock */
+	JOB_SPARE,   /* opens a record in advance, or deletes such a record */
+};
+
 struct txn_job {
 	struct txn_client *client;
 	LIST_ENTRY(txn_job) all;
 	TAILQ_ENTRY(txn_job) runnable;
 	struct txn *txn; /* NULL once the result has been reported, and in other kinds of jobs */
-	uint64_t tag;
 	uint64_t started_ns, deadline_ns, grace_ns;
 	uint32_t identity; /* of the core when the job started */
 	uint8_t server;
 	struct txn_item *items; /* in key order */
 	uint32_t count;
-	uint64_t read_bytes; /* total size of the items' buffers */
-	bool read_only;
-	uint8_t level; /* for the next transaction ID */
 
 	/* The current phase. */
 	const struct txn_phase *phase;
 	uint32_t next, end, pending;
+	uint32_t tries; /* consecutive rounds without progress */
 	uint64_t delay_ns;
-	enum status error;	   /* its first failure */
-	bool conflict;		   /* a key was locked or has changed */
-	struct txn_batch *batches; /* request `count + i` of a reading phase is batch i */
-	uint32_t batch_count;
-	bool is_snapshot; /* one multi-get has read all items */
+	enum status error; /* its first failure */
+	bool conflict;	   /* a key was locked or has changed */
 
-	/* The current attempt. */
-	uint64_t id;	 /* 0 while reading a snapshot */
-	uint32_t locked; /* all items below this index are locked */
-	uint32_t window; /* number of locks to request at a time */
-	uint32_t tries;	 /* consecutive rounds without progress */
+	/* The attempt that it runs, resolves or examines. */
+	uint64_t id;   /* 0 if it takes no locks */
+	uint8_t level; /* for the next ID */
 	enum status outcome;
 	bool committed;
 	bool retries;		     /* another attempt follows the cleanup */
@@ -127,40 +178,23 @@ struct txn_job {
 	struct txn_buffer record[2]; /* the main record, and those values */
 	struct txn_buffer part; /* the record being fetched, or the keys after an early report */
 	txn_fetched *fetched;
-	struct txn_consult *consult; /* NULL in other kinds of jobs */
 
-	/* Its route. */
-	uint32_t facts;	 /* that it has learned; see txn_route_choose */
-	uint8_t route;	 /* enum txn_route */
-	uint8_t counted; /* the enum txn_reason that was last counted, or TXN_REASONS */
-
-	/* Its use of the sequencer. */
-	uint16_t shard; /* that takes its programs */
-	uint8_t holds;	/* that it was granted */
-	uint8_t redirects;
-	uint64_t asked_ns; /* since when it has been waiting for a hold, or 0 */
-	uint8_t redirect;  /* the server that the last response named */
-	bool is_hold;	   /* `program` asks for a hold */
-	uint64_t hold;	   /* identifies its hold; 0 if it has none */
-	struct txn_buffer program;
-
-	/* Its claim. While it waits, `runnable` links it to the other waiting jobs. */
-	uint8_t claim;	       /* enum txn_claim */
-	bool is_single;	       /* it joins no carrier */
-	bool is_apart;	       /* it joins only jobs that need some of its keys */
-	bool is_mixed;	       /* in the first member: some members share no key */
-	bool has_yielded;      /* another job has taken over one of its common keys */
-	bool needs_versions;   /* in the first member: some member does */
-	uint32_t busy_keys;    /* its share of txn_claims.keys */
-	uint64_t claimed_ns;   /* since when it has held its claim */
-	uint64_t claim_end_ns; /* when it next checks whether it should stop waiting */
-	struct txn_job *next_member;
-	uint32_t member_count, member_keys, member_bytes; /* in the first member of a list */
-
-	/* A resolver's keys to release once the transaction has ended. */
-	struct abandoned_lock *reported;
-	uint32_t reported_count;
-	uint32_t examined; /* how many of them were reported before the record was examined */
+	enum txn_job_kind kind; /* selects the member of the union */
+	union {
+		struct {
+			uint64_t tag;
+			bool read_only;
+			uint32_t locked; /* all items below this index are locked */
+			uint32_t window; /* number of locks to request at a time */
+			struct txn_reading reading;
+			struct txn_routing routing;
+			struct txn_sequencing sequencing;
+			struct txn_claim claim;
+			struct txn_list list;
+		};
+		struct txn_resolving resolving;
+		struct txn_consult *consult;
+	};
 };
 
 struct txn_slot {
@@ -200,7 +234,8 @@ struct txn_client {
 };
 
 /* txn.c. txn_job_create returns NULL without memory. The job needs txn_run or txn_job_end. */
-struct txn_job *txn_job_create(struct txn_client *c, uint8_t server, uint64_t timeout_ns);
+struct txn_job *txn_job_create(struct txn_client *c, enum txn_job_kind kind, uint8_t server,
+			       uint64_t timeout_ns);
 void txn_job_end(struct txn_job *j);
 
 /* Creates the job of a transaction without starting it. Fails like txn_start. */
@@ -354,7 +389,7 @@ void txn_fetch_records(struct txn_job *j, txn_fetched *fetched);
 /*
  * txn_consult.c. txn_consult_for_job starts a job that delivers the result of a snapshot's refused
  * GET, or returns false. txn_consult_for_core starts one for each GET that the core offers.
- * txn_consult_end reports the result of such a job, and txn_consult_free makes it an ordinary one.
+ * txn_consult_end reports the result of such a job, and txn_consult_free makes it end without one.
  */
 bool txn_consult_for_job(struct txn_job *j, uint32_t index, const struct client_op *get);
 void txn_consult_for_core(struct txn_client *c);

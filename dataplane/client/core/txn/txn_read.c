@@ -116,12 +116,12 @@ static void take_value(struct txn_job *j, struct txn_item *item,
 {
 	uint64_t bytes = done->status == STATUS_OK ? done->value_bytes : (uint64_t)done->number;
 
-	j->read_bytes -= item->value.bytes;
-	if (j->txn->read_bytes_max != 0 && j->read_bytes + bytes > j->txn->read_bytes_max)
+	j->reading.bytes -= item->value.bytes;
+	if (j->txn->read_bytes_max != 0 && j->reading.bytes + bytes > j->txn->read_bytes_max)
 		j->error = STATUS_TOO_LARGE;
 	else if (!txn_buffer_take(&item->value, done))
 		j->error = STATUS_BUSY;
-	j->read_bytes += item->value.bytes;
+	j->reading.bytes += item->value.bytes;
 }
 
 static void read_result(struct txn_job *j, uint32_t index, const struct client_completion *done)
@@ -157,7 +157,7 @@ static void read_response(struct txn_job *j, uint32_t index, const struct client
 	if (index < j->count)
 		read_result(j, index, done);
 	else if (txn_many_result(j, index, done, read_result))
-		j->is_snapshot = j->batches[index - j->count].count == j->count;
+		j->reading.is_snapshot = j->reading.batches[index - j->count].count == j->count;
 }
 
 static void read_finish(struct txn_job *j)
@@ -173,7 +173,7 @@ static void read_finish(struct txn_job *j)
 	}
 	if (!complete)
 		read_missing(j);
-	else if (j->id == 0 && wanted > 1 && !j->is_snapshot)
+	else if (j->id == 0 && wanted > 1 && !j->reading.is_snapshot)
 		txn_run(j, &validate_phase, 0, txn_many_plan(j, false));
 	else
 		txn_decide(j);

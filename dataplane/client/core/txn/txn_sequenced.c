@@ -48,17 +48,18 @@ static bool is_by_shard(struct txn_client *c)
 	return c->by_shard;
 }
 
-/* Sets j->shard. Returns false if no single sequencer covers all keys. */
+/* Sets j->sequencing.shard. Returns false if no single sequencer covers all keys. */
 static bool find_shard(struct txn_job *j)
 {
 	const struct client_core *core = j->client->config.core;
 
-	j->shard = 0;
+	j->sequencing.shard = 0;
 	if (!is_by_shard(j->client))
 		return true;
-	j->shard = (uint16_t)op_shard_of(core, j->items[0].key, j->items[0].key_bytes);
+	j->sequencing.shard = (uint16_t)op_shard_of(core, j->items[0].key, j->items[0].key_bytes);
 	for (uint32_t i = 1; i < j->count; i++)
-		if (op_shard_of(core, j->items[i].key, j->items[i].key_bytes) != j->shard)
+		if (op_shard_of(core, j->items[i].key, j->items[i].key_bytes) !=
+		    j->sequencing.shard)
 			return false;
 	return true;
 }
@@ -81,7 +82,7 @@ static void suspend(struct txn_job *j, enum txn_reason lack, uint32_t factor)
 
 	c->sequencer_lack = (uint8_t)lack;
 	c->sequencer_retry_ns = c->now_ns + factor * c->config.core->config.retransmit_ns;
-	j->hold = 0;
+	j->sequencing.hold = 0;
 	txn_reroute(j, lack);
 }
 
@@ -107,14 +108,14 @@ static struct server_session *session_of(const struct txn_job *j, uint8_t server
 {
 	struct client_core *core = j->client->config.core;
 
-	return &core->sessions[server * core->shards_max + j->shard];
+	return &core->sessions[server * core->shards_max + j->sequencing.shard];
 }
 
 /* Returns the probable sequencer, or the job's own server until the former responds again. */
 static uint8_t choose_server(const struct txn_job *j)
 {
 	struct client_core *core = j->client->config.core;
-	uint8_t server = j->client->sequencer[j->shard];
+	uint8_t server = j->client->sequencer[j->sequencing.shard];
 
 	if (server == SERVER_NONE || (core->config.servers_unused & server_bit(server)))
 		return j->server;
@@ -127,9 +128,9 @@ static uint8_t choose_server(const struct txn_job *j)
 /* Failover may be disabled, or take longer than the timeout. The next job must still move on. */
 static void note_failure(const struct txn_job *j, uint8_t server)
 {
-	if (server != j->client->sequencer[j->shard])
+	if (server != j->client->sequencer[j->sequencing.shard])
 		return;
-	j->client->sequencer[j->shard] = SERVER_NONE;
+	j->client->sequencer[j->sequencing.shard] = SERVER_NONE;
 	if (server != j->server && session_of(j, server)->avoid_ns == 0)
 		session_of(j, server)->avoid_ns = max_u64(j->client->now_ns, 1);
 }
@@ -163,18 +164,19 @@ static bool guarded_statement(const struct txn_job *j, uint32_t index,
 
 static bool statement_of(const struct txn_job *j, uint32_t index, struct program_statement *ret)
 {
-	if (j->route != TXN_ROUTE_CODE)
+	if (j->routing.route != TXN_ROUTE_CODE)
 		return guarded_statement(j, index, ret);
 	j->txn->code->statement(j->txn, index, ret);
 	return true;
 }
 
-/* Builds j->program. Returns false if it is too large, or memory is exhausted. */
+/* Builds j->sequencing.program. Returns false if it is too large, or memory is exhausted. */
 static bool encode(struct txn_job *j, enum program_mode mode)
 {
 	const struct txn *t = j->txn;
-	struct program_head head = { (uint16_t)j->count, .hold = j->hold, .mode = (uint8_t)mode };
-	uint32_t count = j->route != TXN_ROUTE_CODE ? 2 * j->count : t->statement_count;
+	struct program_head head = { (uint16_t)j->count, .hold = j->sequencing.hold,
+				     .mode = (uint8_t)mode };
+	uint32_t count = j->routing.route != TXN_ROUTE_CODE ? 2 * j->count : t->statement_count;
 	uint64_t bytes = PROGRAM_HEAD_BYTES;
 	struct program_statement s;
 	uint8_t *out;
@@ -191,17 +193,18 @@ static bool encode(struct txn_job *j, enum program_mode mode)
 		else
 			head.thens++;
 	}
-	if (bytes > PROGRAM_BYTES_MAX || !txn_buffer_resize(&j->program, (uint32_t)bytes))
+	if (bytes > PROGRAM_BYTES_MAX ||
+	    !txn_buffer_resize(&j->sequencing.program, (uint32_t)bytes))
 		return false;
-	head.elses = count != 0 && j->route == TXN_ROUTE_CODE ? t->else_count : 0;
+	head.elses = count != 0 && j->routing.route == TXN_ROUTE_CODE ? t->else_count : 0;
 	head.thens -= head.elses;
-	out = program_put_head(j->program.data, &head);
+	out = program_put_head(j->sequencing.program.data, &head);
 	for (uint32_t i = 0; i < j->count; i++)
 		out = program_put_key(out, t->keys[i].key, t->keys[i].key_bytes);
 	for (uint32_t i = 0; i < count; i++)
 		if (statement_of(j, i, &s))
 			out = program_put_statement(out, &s);
-	j->is_hold = mode == PROGRAM_HOLD;
+	j->sequencing.is_hold = mode == PROGRAM_HOLD;
 	return true;
 }
 
@@ -209,22 +212,22 @@ static bool program_request(struct txn_job *j, uint32_t index, struct client_op 
 {
 	(void)index;
 	op->type = WIRE_TXN;
-	op->shard = j->shard;
+	op->shard = j->sequencing.shard;
 	op->server = choose_server(j);
 	op->key = (const uint8_t *)SEQUENCE_KEY;
 	op->key_bytes = SEQUENCE_KEY_BYTES;
-	txn_op_value(j->program.data, j->program.bytes, op);
+	txn_op_value(j->sequencing.program.data, j->sequencing.program.bytes, op);
 	return true;
 }
 
 bool txn_free_request(struct txn_job *j, struct client_op *op)
 {
-	const struct program_head head = { .hold = j->hold, .mode = PROGRAM_FREE };
+	const struct program_head head = { .hold = j->sequencing.hold, .mode = PROGRAM_FREE };
 
-	j->hold = 0;
-	if (head.hold == 0 || !txn_buffer_resize(&j->program, PROGRAM_HEAD_BYTES))
+	j->sequencing.hold = 0;
+	if (head.hold == 0 || !txn_buffer_resize(&j->sequencing.program, PROGRAM_HEAD_BYTES))
 		return false;
-	program_put_head(j->program.data, &head);
+	program_put_head(j->sequencing.program.data, &head);
 	return program_request(j, 0, op);
 }
 
@@ -249,7 +252,7 @@ static void number_writes(struct txn_job *j, uint64_t summary)
 {
 	uint64_t version = program_version(summary);
 	struct program_head head;
-	const uint8_t *in = program_get_head(j->program.data, &head), *key;
+	const uint8_t *in = program_get_head(j->sequencing.program.data, &head), *key;
 	uint32_t first = head.compares + (summary & 1 ? 0 : head.thens);
 	uint16_t key_bytes;
 
@@ -275,23 +278,24 @@ static void program_result(struct txn_job *j, uint32_t index, const struct clien
 	(void)index;
 	j->error = done->status;
 	if (done->status == PROGRAM_REDIRECTED)
-		j->redirect = server_of(j->client->config.core, done->ts.version - 1);
+		j->sequencing.redirect = server_of(j->client->config.core, done->ts.version - 1);
 	if (done->status == STATUS_UNKNOWN || done->status == STATUS_NOT_SERVING)
 		note_failure(j, done->server);
 	if (done->status != STATUS_OK)
 		return;
-	j->client->sequencer[j->shard] = done->server;
-	if (j->is_hold)
+	j->client->sequencer[j->sequencing.shard] = done->server;
+	if (j->sequencing.is_hold)
 		return;
-	j->hold = 0;
+	j->sequencing.hold = 0;
 	if (by_shard && load_u64(done->value) == PROGRAM_NOT_RUN) {
 		j->error = PROGRAM_DECLINED;
 		return;
 	}
 	version = (struct op_ts) { program_version(load_u64(done->value)), done->ts.writer };
-	j->outcome = j->route == TXN_ROUTE_CODE ? accept_code(j, done, version) : STATUS_OK;
-	j->conflict = j->route != TXN_ROUTE_CODE && !(load_u64(done->value) & 1);
-	for (uint32_t i = 0; i < j->count && j->route != TXN_ROUTE_CODE && !j->conflict; i++)
+	j->outcome = j->routing.route == TXN_ROUTE_CODE ? accept_code(j, done, version) : STATUS_OK;
+	j->conflict = j->routing.route != TXN_ROUTE_CODE && !(load_u64(done->value) & 1);
+	for (uint32_t i = 0; i < j->count && j->routing.route != TXN_ROUTE_CODE && !j->conflict;
+	     i++)
 		if (j->items[i].write.change != TXN_UNCHANGED)
 			j->items[i].user->written = version;
 	if (by_shard)
@@ -300,19 +304,19 @@ static void program_result(struct txn_job *j, uint32_t index, const struct clien
 
 static void on_redirect(struct txn_job *j)
 {
-	if (j->redirect == SERVER_NONE || ++j->redirects > REDIRECTS_MAX) {
+	if (j->sequencing.redirect == SERVER_NONE || ++j->sequencing.redirects > REDIRECTS_MAX) {
 		suspend(j, TXN_UNREACHABLE, UNREACHABLE_FACTOR);
 		return;
 	}
-	j->client->sequencer[j->shard] = j->redirect;
+	j->client->sequencer[j->sequencing.shard] = j->sequencing.redirect;
 	send_program(j);
 }
 
 static void on_answer(struct txn_job *j)
 {
-	if (j->is_hold) {
-		j->holds++;
-		j->asked_ns = 0;
+	if (j->sequencing.is_hold) {
+		j->sequencing.holds++;
+		j->sequencing.asked_ns = 0;
 		txn_read(j);
 	} else if (!j->conflict) {
 		txn_conclude(j, j->outcome, false);
@@ -326,11 +330,11 @@ static void on_answer(struct txn_job *j)
 /* A refusal ends the hold. */
 static void on_refusal(struct txn_job *j)
 {
-	j->hold = 0;
+	j->sequencing.hold = 0;
 	if (j->error == STATUS_NO_SPACE)
 		txn_reroute(j, TXN_LOW_SPACE);
 	else
-		txn_reroute(j, j->route == TXN_ROUTE_CODE ? TXN_CODE_UNFIT : TXN_DECLINED);
+		txn_reroute(j, j->routing.route == TXN_ROUTE_CODE ? TXN_CODE_UNFIT : TXN_DECLINED);
 }
 
 static void program_finish(struct txn_job *j)
@@ -343,7 +347,7 @@ static void program_finish(struct txn_job *j)
 		suspend(j, TXN_NO_SEQUENCER, OLD_RELEASE_FACTOR);
 	} else if (j->error == PROGRAM_DECLINED || j->error == STATUS_NO_SPACE) {
 		on_refusal(j);
-	} else if (txn_is_unknown(j->error) && !j->is_hold) {
+	} else if (txn_is_unknown(j->error) && !j->sequencing.is_hold) {
 		txn_conclude(j, STATUS_UNKNOWN, false); /* Q-NO-RERUN */
 	} else {
 		txn_abort(j, j->error);
@@ -360,12 +364,12 @@ static void send_program(struct txn_job *j)
 
 bool txn_send_program(struct txn_job *j, enum program_mode mode)
 {
-	uint64_t held = j->hold;
+	uint64_t held = j->sequencing.hold;
 
 	if (mode == PROGRAM_HOLD && held == 0)
-		j->hold = core_random(j->client->config.core);
+		j->sequencing.hold = core_random(j->client->config.core);
 	if (!encode(j, mode)) {
-		j->hold = held;
+		j->sequencing.hold = held;
 		return false;
 	}
 	send_program(j);

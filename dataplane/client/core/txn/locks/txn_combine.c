@@ -51,8 +51,9 @@ static struct txn_job *owner_of(const struct txn_job *j, uint32_t index)
 {
 	struct txn_job *owner = bucket_of(j, index)->owner;
 
-	if (owner && is_common(&j->items[index]) && owner->claim == CLAIM_HELD &&
-	    owner->asked_ns != 0 && j->client->now_ns - owner->asked_ns >= mixed_wait_ns(j->client))
+	if (owner && is_common(&j->items[index]) && owner->claim.stage == CLAIM_HELD &&
+	    owner->sequencing.asked_ns != 0 &&
+	    j->client->now_ns - owner->sequencing.asked_ns >= mixed_wait_ns(j->client))
 		return NULL;
 	return owner;
 }
@@ -63,7 +64,7 @@ static void claim(const struct txn_job *j, struct txn_job *owner)
 		struct bucket *b = bucket_of(j, i);
 
 		if (b->owner && b->owner != owner)
-			b->owner->has_yielded = true;
+			b->owner->claim.has_yielded = true;
 		b->is_written &= b->owner == owner;
 		b->is_written |= (j->items[i].user->access & TXN_WRITE) != 0;
 		b->owner = owner;
@@ -75,13 +76,13 @@ static void hold(struct txn_job *j)
 	struct txn_client *c = j->client;
 
 	claim(j, j);
-	j->claim = CLAIM_HELD;
-	j->claimed_ns = c->now_ns;
-	j->has_yielded = false;
-	if (j->route != TXN_ROUTE_LOCKS)
+	j->claim.stage = CLAIM_HELD;
+	j->claim.since_ns = c->now_ns;
+	j->claim.has_yielded = false;
+	if (j->routing.route != TXN_ROUTE_LOCKS)
 		return;
-	j->busy_keys = j->count;
-	c->claims->keys += j->busy_keys;
+	j->claim.busy_keys = j->count;
+	c->claims->keys += j->claim.busy_keys;
 	c->claims->busy_end_ns = c->now_ns + c->config.core->config.retransmit_ns / 2;
 }
 
@@ -93,7 +94,7 @@ static bool is_busy(const struct txn_client *c)
 /* The sequencer combines unrelated transactions itself, so only those that take locks are mixed. */
 static bool may_mix(const struct txn_job *j)
 {
-	return j->route == TXN_ROUTE_LOCKS && !j->is_single && !j->is_apart;
+	return j->routing.route == TXN_ROUTE_LOCKS && !j->claim.is_single && !j->claim.is_apart;
 }
 
 static bool awaits_others(const struct txn_job *j)
@@ -106,7 +107,7 @@ static uint64_t due_ns_of(const struct txn_job *j)
 {
 	const struct txn_client *c = j->client;
 
-	return min_u64(j->claim_end_ns, awaits_others(j) ? c->claims->busy_end_ns
+	return min_u64(j->claim.end_ns, awaits_others(j) ? c->claims->busy_end_ns
 							 : c->now_ns + mixed_wait_ns(c) / 2);
 }
 
@@ -133,7 +134,7 @@ static void enqueue(struct txn_job *j, bool first)
 		TAILQ_INSERT_TAIL(&claims->waiting, j, runnable);
 	for (uint32_t i = 0; i < j->count; i++)
 		bucket_of(j, i)->waiting++;
-	j->claim = CLAIM_WAITING;
+	j->claim.stage = CLAIM_WAITING;
 	claims->due_ns = first ? 0 : min_u64(claims->due_ns, due_ns_of(j));
 }
 
@@ -142,7 +143,7 @@ static void dequeue(struct txn_job *j)
 	TAILQ_REMOVE(&j->client->claims->waiting, j, runnable);
 	for (uint32_t i = 0; i < j->count; i++)
 		bucket_of(j, i)->waiting--;
-	j->claim = CLAIM_ENDED;
+	j->claim.stage = CLAIM_ENDED;
 }
 
 static bool has_claims(struct txn_client *c)
@@ -171,7 +172,7 @@ static void set_claim_end(struct txn_job *j)
 
 	if (j->txn->lock_wait_ns != 0)
 		wait_ns = min_u64(wait_ns, j->txn->lock_wait_ns);
-	j->claim_end_ns = j->client->now_ns + wait_ns;
+	j->claim.end_ns = j->client->now_ns + wait_ns;
 }
 
 /* Competing with a queue that moves would only slow it down, however long it is. */
@@ -180,8 +181,8 @@ static bool should_compete(const struct txn_job *j)
 	for (uint32_t i = 0; i < j->count; i++) {
 		const struct txn_job *owner = bucket_of(j, i)->owner;
 
-		if (owner && owner->claim != CLAIM_ENDED &&
-		    j->client->now_ns - owner->claimed_ns >= stuck_ns(j))
+		if (owner && owner->claim.stage != CLAIM_ENDED &&
+		    j->client->now_ns - owner->claim.since_ns >= stuck_ns(j))
 			return true;
 	}
 	return j->txn->lock_wait_ns != 0;
@@ -191,13 +192,14 @@ bool txn_combine_waits(struct txn_job *j)
 {
 	bool is_free = true;
 
-	if (j->claim != CLAIM_NONE || !has_claims(j->client))
+	if (j->claim.stage != CLAIM_NONE || !has_claims(j->client))
 		return false;
 	find_buckets(j);
 	for (uint32_t i = 0; i < j->count; i++)
 		is_free &= !bucket_of(j, i)->owner && bucket_of(j, i)->waiting == 0;
-	j->is_single = j->txn->proves_absence || j->txn->uses_reserve ||
-		       j->txn->record_bytes > MEMBER_BYTES_MAX || j->count > CARRIER_KEYS_MAX / 2;
+	j->claim.is_single = j->txn->proves_absence || j->txn->uses_reserve ||
+			     j->txn->record_bytes > MEMBER_BYTES_MAX ||
+			     j->count > CARRIER_KEYS_MAX / 2;
 	if (is_free && !awaits_others(j)) {
 		hold(j);
 		return false;
@@ -305,7 +307,8 @@ static void decide_member(struct txn_carrier *carrier, uint32_t position, uint32
 
 	m->fate = MEMBER_POSTPONED;
 	j->txn->is_tentative = false;
-	j->is_apart |= *bytes > CARRIER_BYTES_MAX; /* carriers would commit such jobs one by one */
+	j->claim.is_apart |=
+		*bytes > CARRIER_BYTES_MAX; /* carriers would commit such jobs one by one */
 	for (const struct txn_item *item = j->items; item < j->items + j->count; item++) {
 		if (*bytes > CARRIER_BYTES_MAX || !show(carrier, item))
 			return;
@@ -392,8 +395,8 @@ static void end_carrier(struct txn_carrier *carrier, enum status status)
 		if (status == STATUS_OK ? m->fate != MEMBER_POSTPONED
 					: status == STATUS_UNKNOWN && m->fate == MEMBER_WRITES)
 			continue; /* G-NO-RERUN */
-		m->job->is_apart |= status != STATUS_OK;
-		m->job->is_single |=
+		m->job->claim.is_apart |= status != STATUS_OK;
+		m->job->claim.is_single |=
 			status != STATUS_OK && !(status == STATUS_BUSY && carrier->is_mixed);
 		requeue(m->job);
 		m->job = NULL;
@@ -414,16 +417,16 @@ static void end_carrier(struct txn_carrier *carrier, enum status status)
 
 bool txn_combine_report(struct txn_job *j, struct txn *t)
 {
-	if (j->claim == CLAIM_WAITING)
+	if (j->claim.stage == CLAIM_WAITING)
 		dequeue(j);
-	if (j->claim == CLAIM_HELD) {
+	if (j->claim.stage == CLAIM_HELD) {
 		struct txn_claims *claims = j->client->claims;
 
-		claims->keys -= j->busy_keys;
+		claims->keys -= j->claim.busy_keys;
 		if (!TAILQ_EMPTY(&claims->waiting) && !is_busy(j->client))
 			claims->due_ns = 0;
 	}
-	j->claim = j->claim == CLAIM_HELD ? CLAIM_UNLOCKING : CLAIM_ENDED;
+	j->claim.stage = j->claim.stage == CLAIM_HELD ? CLAIM_UNLOCKING : CLAIM_ENDED;
 	if (t->decide != decide)
 		return false;
 	end_carrier((struct txn_carrier *)t, t->status);
@@ -432,10 +435,10 @@ bool txn_combine_report(struct txn_job *j, struct txn *t)
 
 void txn_combine_release(struct txn_job *j)
 {
-	if (j->claim != CLAIM_UNLOCKING)
+	if (j->claim.stage != CLAIM_UNLOCKING)
 		return;
 	release(j, j);
-	j->claim = CLAIM_ENDED;
+	j->claim.stage = CLAIM_ENDED;
 }
 
 /* ---- starting the jobs whose turn has come --------------------------------------------------- */
@@ -488,22 +491,22 @@ static bool start_carrier(struct txn_job *first)
 				      .read_bytes_max = UINT64_MAX,
 				      .decide = decide,
 				      .skips_versions = true };
-	carrier->is_mixed = first->is_mixed;
-	if (first->is_mixed)
+	carrier->is_mixed = first->list.is_mixed;
+	if (first->list.is_mixed)
 		carrier->txn.lock_wait_ns = mixed_wait_ns(first->client);
-	for (struct txn_job *j = first; j; j = j->next_member)
+	for (struct txn_job *j = first; j; j = j->list.next)
 		for (uint32_t i = 0; i < j->count; i++)
 			bucket_of(j, i)->is_carried = false;
-	for (struct txn_job *j = first; j; j = j->next_member)
+	for (struct txn_job *j = first; j; j = j->list.next)
 		add_member(carrier, j);
 	if (txn_job_of(first->client, &carrier->txn, first->server, &carrier->job) != STATUS_OK) {
 		free(carrier);
 		return false;
 	}
 	find_buckets(carrier->job);
-	for (const struct txn_job *j = first; j; j = j->next_member)
-		carrier->job->facts |= j->facts;
-	carrier->job->route = first->route;
+	for (const struct txn_job *j = first; j; j = j->list.next)
+		carrier->job->routing.facts |= j->routing.facts;
+	carrier->job->routing.route = first->routing.route;
 	hold(carrier->job);
 	txn_proceed(carrier->job);
 	return true;
@@ -512,10 +515,10 @@ static bool start_carrier(struct txn_job *first)
 /* `first` owns the keys of all jobs in its list. */
 static void start(struct txn_job *first)
 {
-	first->member_count = 0;
-	if (first->next_member && start_carrier(first))
+	first->list.count = 0;
+	if (first->list.next && start_carrier(first))
 		return;
-	for (struct txn_job *j = first->next_member; j; j = j->next_member) {
+	for (struct txn_job *j = first->list.next; j; j = j->list.next) {
 		release(j, first);
 		enqueue(j, true);
 	}
@@ -525,10 +528,10 @@ static void start(struct txn_job *first)
 
 static bool may_join(const struct txn_job *first, const struct txn_job *j)
 {
-	if (first->member_count == 0 || first->member_count == MEMBERS_MAX || first->is_single ||
-	    j->is_single || (j->is_apart && first->is_mixed) ||
-	    first->member_keys + j->count > CARRIER_KEYS_MAX ||
-	    first->member_bytes + j->txn->record_bytes > CARRIER_BYTES_MAX)
+	if (first->list.count == 0 || first->list.count == MEMBERS_MAX || first->claim.is_single ||
+	    j->claim.is_single || (j->claim.is_apart && first->list.is_mixed) ||
+	    first->list.keys + j->count > CARRIER_KEYS_MAX ||
+	    first->list.bytes + j->txn->record_bytes > CARRIER_BYTES_MAX)
 		return false;
 	/* The carrier ends with the earliest deadline, which must not cost the others too much. */
 	return left_ns(j) / 2 <= left_ns(first) && left_ns(first) / 2 <= left_ns(j);
@@ -539,10 +542,10 @@ static bool is_postponed(const struct txn_job *first, const struct txn_job *j, u
 {
 	const struct txn_item *item = &j->items[index];
 
-	if (first->route == TXN_ROUTE_LOCKS && j->client->by_shard)
+	if (first->routing.route == TXN_ROUTE_LOCKS && j->client->by_shard)
 		return false;
 	return bucket_of(j, index)->is_written && !is_common(item) &&
-	       (first->needs_versions || !j->txn->skips_versions);
+	       (first->list.needs_versions || !j->txn->skips_versions);
 }
 
 /*
@@ -565,32 +568,32 @@ static struct txn_job *list_for(struct txn_job *j, struct txn_job *open)
 		return may_join(first, j) ? first : NULL;
 	if (awaits_others(j))
 		return NULL;
-	if (!open || open->is_apart || !may_mix(j) || !may_join(open, j))
+	if (!open || open->claim.is_apart || !may_mix(j) || !may_join(open, j))
 		return j;
-	open->is_mixed = true;
+	open->list.is_mixed = true;
 	return open;
 }
 
 static void join(struct txn_job *first, struct txn_job *j)
 {
-	struct txn_job **end = &first->next_member;
+	struct txn_job **end = &first->list.next;
 
 	dequeue(j);
 	claim(j, first);
-	j->next_member = NULL;
+	j->list.next = NULL;
 	if (first == j) {
-		first->member_keys = first->member_bytes = 0;
-		first->is_mixed = first->needs_versions = false;
+		first->list.keys = first->list.bytes = 0;
+		first->list.is_mixed = first->list.needs_versions = false;
 	}
 	while (*end)
-		end = &(*end)->next_member;
+		end = &(*end)->list.next;
 	if (first != j)
 		*end = j;
-	first->member_count++;
-	first->member_keys += j->count;
-	first->member_bytes += j->txn->record_bytes;
-	first->is_apart |= j->is_apart;
-	first->needs_versions |= !j->txn->skips_versions;
+	first->list.count++;
+	first->list.keys += j->count;
+	first->list.bytes += j->txn->record_bytes;
+	first->claim.is_apart |= j->claim.is_apart;
+	first->list.needs_versions |= !j->txn->skips_versions;
 }
 
 /* Returns true if the job has left the queue. One from before a fork() ends in its first phase. */
@@ -599,7 +602,7 @@ static bool stops_waiting(struct txn_job *j)
 	const struct txn_client *c = j->client;
 	bool is_orphan = j->identity != c->identity;
 
-	if (!is_orphan && c->now_ns < j->claim_end_ns)
+	if (!is_orphan && c->now_ns < j->claim.end_ns)
 		return false;
 	if (!is_orphan && !txn_is_late(j) && !should_compete(j)) {
 		set_claim_end(j);

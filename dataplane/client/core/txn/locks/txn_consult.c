@@ -410,7 +410,7 @@ static const struct txn_phase holder_phase = { holder_request, holder_result, ho
 static struct txn_consult *start(struct txn_client *c, const struct client_op *get)
 {
 	struct txn_consult *q = calloc(1, sizeof(*q));
-	struct txn_job *j = q ? txn_job_create(c, get->server, get->timeout_ns) : NULL;
+	struct txn_job *j = q ? txn_job_create(c, JOB_CONSULT, get->server, get->timeout_ns) : NULL;
 
 	if (!j) {
 		free(q);

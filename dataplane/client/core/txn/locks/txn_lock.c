@@ -165,7 +165,7 @@ static void open_record(struct txn_job *j, const struct txn_phase *phase)
 
 static void delete_spare(struct txn_client *c, uint64_t id, uint8_t server)
 {
-	struct txn_job *j = txn_job_create(c, server, 0);
+	struct txn_job *j = txn_job_create(c, JOB_SPARE, server, 0);
 
 	if (!j)
 		return;
@@ -178,7 +178,7 @@ static uint64_t take_spare(struct txn_client *c, uint8_t server, uint8_t level)
 {
 	struct txn_spares *spares = &c->spares[level];
 	bool busy = c->locked_ns != 0 && c->now_ns - c->locked_ns < SPARE_INTERVAL_NS;
-	struct txn_job *replacement = busy ? txn_job_create(c, server, 0) : NULL;
+	struct txn_job *replacement = busy ? txn_job_create(c, JOB_SPARE, server, 0) : NULL;
 
 	c->locked_ns = c->now_ns;
 	if (replacement) {

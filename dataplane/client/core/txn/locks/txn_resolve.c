@@ -15,7 +15,7 @@
 /* The main record may have been absent only because its creation was still in flight. */
 static bool release_request(struct txn_job *j, uint32_t index, struct client_op *op)
 {
-	const struct abandoned_lock *lock = &j->reported[index];
+	const struct abandoned_lock *lock = &j->resolving.locks[index];
 
 	op->key = lock->key;
 	op->key_bytes = lock->key_bytes;
@@ -26,7 +26,7 @@ static bool release_request(struct txn_job *j, uint32_t index, struct client_op 
 
 static void release_result(struct txn_job *j, uint32_t index, const struct client_completion *done)
 {
-	const struct abandoned_lock *lock = &j->reported[index];
+	const struct abandoned_lock *lock = &j->resolving.locks[index];
 
 	j->client->resolved +=
 		done->status == STATUS_OK && !lock_is_record(lock->key, lock->key_bytes);
@@ -36,9 +36,10 @@ static void examine(struct txn_job *j);
 
 static void release_finish(struct txn_job *j)
 {
-	j->reported_count -= j->examined;
-	memmove(j->reported, j->reported + j->examined, j->reported_count * sizeof(*j->reported));
-	if (j->reported_count == 0 || j->committed)
+	j->resolving.count -= j->resolving.examined;
+	memmove(j->resolving.locks, j->resolving.locks + j->resolving.examined,
+		j->resolving.count * sizeof(*j->resolving.locks));
+	if (j->resolving.count == 0 || j->committed)
 		txn_job_end(j);
 	else
 		examine(j);
@@ -49,7 +50,7 @@ static const struct txn_phase release_phase = { release_request, release_result,
 
 void txn_release_reported(struct txn_job *j)
 {
-	txn_run(j, &release_phase, 0, j->examined);
+	txn_run(j, &release_phase, 0, j->resolving.examined);
 }
 
 /* ---- reading a committed transaction's records ----------------------------------------------- */
@@ -125,11 +126,11 @@ static void apply(struct txn_job *j, enum status status)
 /* Nodes count only EDIT_RELEASE as an abort. A record without locks is merely unused. */
 static bool abort_request(struct txn_job *j, uint32_t index, struct client_op *op)
 {
-	bool unused = lock_is_record(j->reported->key, j->reported->key_bytes);
+	bool unused = lock_is_record(j->resolving.locks->key, j->resolving.locks->key_bytes);
 
 	(void)index;
 	/* An absent record proves the end of a transaction only for locks that existed before. */
-	j->examined = j->reported_count;
+	j->resolving.examined = j->resolving.count;
 	txn_op_record(j, LOCK_RECORD_MAIN, op);
 	txn_op_edit(j, EDIT_IF_PENDING, unused ? EDIT_DELETE : EDIT_RELEASE, op);
 	return true;
@@ -158,17 +159,17 @@ static void add_report(struct txn_job *j, const struct abandoned_lock *lock)
 {
 	struct abandoned_lock *grown;
 
-	for (uint32_t i = 0; i < j->reported_count; i++)
-		if (j->reported[i].key_bytes == lock->key_bytes &&
-		    memcmp(j->reported[i].key, lock->key, lock->key_bytes) == 0)
+	for (uint32_t i = 0; i < j->resolving.count; i++)
+		if (j->resolving.locks[i].key_bytes == lock->key_bytes &&
+		    memcmp(j->resolving.locks[i].key, lock->key, lock->key_bytes) == 0)
 			return;
-	if (j->reported_count == TXN_KEYS_MAX)
+	if (j->resolving.count == TXN_KEYS_MAX)
 		return;
-	grown = realloc(j->reported, (j->reported_count + 1) * sizeof(*grown));
+	grown = realloc(j->resolving.locks, (j->resolving.count + 1) * sizeof(*grown));
 	if (!grown)
 		return;
-	j->reported = grown;
-	j->reported[j->reported_count++] = *lock;
+	j->resolving.locks = grown;
+	j->resolving.locks[j->resolving.count++] = *lock;
 }
 
 void txn_resolve(struct txn_client *c, const struct abandoned_lock *lock, uint8_t server,
@@ -179,17 +180,17 @@ void txn_resolve(struct txn_client *c, const struct abandoned_lock *lock, uint8_
 
 	c->now_ns = now_ns;
 	for (j = LIST_FIRST(&c->jobs); j; j = LIST_NEXT(j, all), jobs++) {
-		if (j->reported && j->id == lock->holder) {
+		if (j->kind == JOB_RESOLVER && j->id == lock->holder) {
 			add_report(j, lock);
 			return;
 		}
 	}
-	j = jobs < JOBS_MAX ? txn_job_create(c, server, 0) : NULL;
+	j = jobs < JOBS_MAX ? txn_job_create(c, JOB_RESOLVER, server, 0) : NULL;
 	if (!j)
 		return;
 	j->id = lock->holder;
 	add_report(j, lock);
-	if (j->reported)
+	if (j->resolving.locks)
 		examine(j);
 	else
 		txn_job_end(j);
