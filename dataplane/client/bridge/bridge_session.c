@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "dataplane/client/core/lease/lease_queue.h"
+#include "dataplane/client/core/lease/lease_session.h"
 #include "dataplane/client/handle/client_priv.h"
 
 /* Per session. The rest of the lease's keys is for the records of released locks. */
@@ -60,7 +60,7 @@ static void examine_closing(struct cairn_bridge *b, struct bridge_monitor *m, ui
 	m->deadline_ns = CAIRN_NEVER;
 	if (!is_closed)
 		return;
-	lease_task_end(&s->session->task);
+	lease_session_free(s->session);
 	LIST_REMOVE(m, link);
 	free(s);
 }

@@ -19,6 +19,7 @@
 
 #define NS_PER_S	   1000000000ull
 #define SLEEP_MAX_NS	   (NS_PER_S / 4) /* sleeps do not count the time of a suspension */
+#define LAPSE_CHECK_NS	   (SLEEP_MAX_NS / 8)
 #define CLOSE_UNGRANTED_NS (NS_PER_S / 4)
 
 /* How the application learns that a session, lock or observer has changed. */
@@ -50,7 +51,8 @@ struct cairn_session {
 	pthread_mutex_t mutex;
 	pthread_t thread;
 	int wake_fd;
-	uint64_t wake_ns; /* when the thread ends its sleep */
+	uint64_t wake_ns;    /* when the thread ends its sleep */
+	uint64_t checked_ns; /* when it last compared all locks with the clock */
 	bool is_stopping;
 	struct cairn *c;
 	struct lease_session *session;
@@ -136,6 +138,25 @@ static struct lease_lock_report examine_lock(struct cairn_lock *l, uint64_t now_
 	return r;
 }
 
+static void on_lock_changed(void *context)
+{
+	struct cairn_lock *l = context;
+
+	(void)examine_lock(l, l->session->c->now_ns);
+}
+
+/* After a suspension, a lock may have lapsed while it still waits for a response. */
+static void check_lapses(struct cairn_session *s)
+{
+	struct cairn_lock *l;
+
+	if (s->c->now_ns - s->checked_ns < LAPSE_CHECK_NS)
+		return;
+	s->checked_ns = s->c->now_ns;
+	LIST_FOREACH (l, &s->locks, link)
+		(void)examine_lock(l, s->c->now_ns);
+}
+
 /* Returns the result of cairn_observer_next without waiting, and announces it. */
 static enum status examine_observer(struct cairn_observer *o)
 {
@@ -162,11 +183,9 @@ static enum status examine_session(struct cairn_session *s, uint64_t *ret_id)
 static void examine_all(struct cairn_session *s)
 {
 	struct cairn_observer *o;
-	struct cairn_lock *l;
 	uint64_t id;
 
-	LIST_FOREACH (l, &s->locks, link)
-		(void)examine_lock(l, s->c->now_ns);
+	check_lapses(s);
 	LIST_FOREACH (o, &s->observers, link)
 		(void)examine_observer(o);
 	(void)examine_session(s, &id);
@@ -406,6 +425,7 @@ enum cairn_status cairn_lock_start(struct cairn_session *s, struct cairn_bytes n
 	l->lock = lease_lock_start(s->session, name, value, flags & CAIRN_LOCK_TRY);
 	if (l->lock) {
 		notice_init(&l->notice);
+		lease_lock_listen(l->lock, on_lock_changed, l);
 		LIST_INSERT_HEAD(&s->locks, l, link);
 		advance(s);
 	}

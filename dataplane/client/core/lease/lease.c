@@ -83,6 +83,8 @@ void lease_sleep(struct lease_task *t, uint64_t due_ns, lease_step *next)
 {
 	t->next = next;
 	t->due_ns = due_ns;
+	if (due_ns > lease_now(t))
+		t->client->due_ns = min_u64(t->client->due_ns, due_ns);
 	move(t, due_ns <= lease_now(t) ? &t->client->ready : &t->client->sleeping);
 }
 
@@ -320,20 +322,20 @@ void lease_unwatch(struct lease_task *t)
 
 /* ---- the poll -------------------------------------------------------------------------------- */
 
-/* Returns the time of the next timer that is not yet due. */
-static uint64_t wake_due(struct lease_client *c)
+static void wake_due(struct lease_client *c)
 {
-	uint64_t due_ns = LEASE_NEVER;
 	struct lease_task *next;
 
+	if (c->now_ns < c->due_ns)
+		return;
+	c->due_ns = LEASE_NEVER;
 	for (struct lease_task *t = TAILQ_FIRST(&c->sleeping); t; t = next) {
 		next = TAILQ_NEXT(t, link);
 		if (t->due_ns <= c->now_ns)
 			lease_wake(t);
 		else
-			due_ns = min_u64(due_ns, t->due_ns);
+			c->due_ns = min_u64(c->due_ns, t->due_ns);
 	}
-	return due_ns;
 }
 
 static void run_ready(struct lease_client *c)
@@ -350,7 +352,6 @@ void lease_client_poll(struct lease_client *c, uint64_t now_ns)
 {
 	struct client_core *core = c->config.core;
 	struct client_completion done;
-	uint64_t due_ns;
 
 	c->now_ns = now_ns;
 	while (core_complete(core, &core->owner_done[CLIENT_OWNER_LEASE], &done))
@@ -361,7 +362,7 @@ void lease_client_poll(struct lease_client *c, uint64_t now_ns)
 		txn_client_poll(c->config.txns, now_ns);
 		if (c->config.watches)
 			watch_client_poll(c->config.watches, now_ns);
-		due_ns = wake_due(c);
+		wake_due(c);
 	} while (!TAILQ_EMPTY(&c->ready));
-	core->owner_due_ns[CLIENT_OWNER_LEASE] = due_ns != LEASE_NEVER ? due_ns : 0;
+	core->owner_due_ns[CLIENT_OWNER_LEASE] = c->due_ns != LEASE_NEVER ? c->due_ns : 0;
 }

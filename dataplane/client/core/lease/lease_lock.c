@@ -28,11 +28,19 @@ static struct lease_lock *lock_of(struct lease_task *t)
 	return (struct lease_lock *)t;
 }
 
+static void announce(const struct lease_lock *l)
+{
+	if (l->changed && !l->is_closed)
+		l->changed(l->context);
+}
+
 static void set_ended(struct lease_lock *l, enum status reason)
 {
-	if (l->report.stage != CAIRN_LOCK_ENDED)
-		l->report.status = reason;
+	if (l->report.stage == CAIRN_LOCK_ENDED)
+		return;
+	l->report.status = reason;
 	l->report.stage = CAIRN_LOCK_ENDED;
+	announce(l);
 }
 
 static void fail(struct lease_task *t, enum status reason)
@@ -284,6 +292,7 @@ static void become_first(struct lease_task *t)
 	l->report.status = STATUS_OK;
 	l->report.token = l->queue.entries[l->queue.count - 1].token;
 	l->report.until_ns = s->until_ns;
+	announce(l);
 	hold(t);
 }
 
@@ -416,6 +425,7 @@ static void set_released(struct lease_lock *l)
 	if (l->report.is_released)
 		return;
 	l->report.is_released = true;
+	announce(l);
 	LIST_FOREACH (other, &l->group->assigned, assigned) {
 		if (other->awaited_serial != l->self.serial)
 			continue;
@@ -625,6 +635,12 @@ struct lease_lock_report lease_lock_report(struct lease_lock *l, uint64_t now_ns
 	if (l->report.stage == CAIRN_LOCK_HELD && now_ns >= l->report.until_ns) /* K-LAPSE */
 		set_ended(l, STATUS_NOT_FOUND);
 	return l->report;
+}
+
+void lease_lock_listen(struct lease_lock *l, void (*changed)(void *context), void *context)
+{
+	l->changed = changed;
+	l->context = context;
 }
 
 void lease_lock_cancel(struct lease_lock *l)

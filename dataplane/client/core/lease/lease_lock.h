@@ -29,6 +29,8 @@ struct lease_lock {
 	bool is_arriving, is_assigned;
 	struct lease_entry self;
 	struct lease_lock_report report;
+	void (*changed)(void *context); /* see lease_lock_listen */
+	void *context;
 	uint64_t verified_until_ns; /* the session's until_ns before the check in flight */
 	uint64_t hold;		    /* which it keeps while it samples the queue */
 	uint32_t earlier_serial;    /* of the request whose waiter record this one took over */

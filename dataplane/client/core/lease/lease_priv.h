@@ -91,6 +91,7 @@ struct lease_task {
 struct lease_client {
 	struct lease_client_config config;
 	uint64_t now_ns;
+	uint64_t due_ns;   /* no sleeping task is due earlier */
 	uint32_t requests; /* in flight */
 	LIST_HEAD(, lease_task) all;
 	struct lease_tasks ready, sleeping, unsent;

@@ -46,6 +46,9 @@ struct lease_lock_report {
 /* Evaluates the lock at now_ns. Once it has reported ENDED, it always does. */
 struct lease_lock_report lease_lock_report(struct lease_lock *l, uint64_t now_ns);
 
+/* Calls `changed` whenever `stage` or `is_released` changes, until the lock is closed. */
+void lease_lock_listen(struct lease_lock *l, void (*changed)(void *context), void *context);
+
 /* Both end the request and release it. After lease_lock_close, the lock frees itself. */
 void lease_lock_cancel(struct lease_lock *l);
 void lease_lock_close(struct lease_lock *l);
