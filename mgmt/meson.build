@@ -82,7 +82,7 @@ cairnd_lib = static_library('cairnd', cairnd_sources, '../dataplane/port/netdev_
   '../dataplane/port/hugepage.c', include_directories: root,
   dependencies: [telemetry_dep, microhttpd_dep], override_options: mgmt_options)
 cairnd_dep = declare_dependency(link_with: cairnd_lib, include_directories: root,
-  dependencies: [telemetry_dep, microhttpd_dep])
+  dependencies: [telemetry_dep, microhttpd_dep, client_core_dep])
 cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
   install: true)
 

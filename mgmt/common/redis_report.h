@@ -6,6 +6,7 @@
 #ifndef CAIRN_MGMT_COMMON_REDIS_REPORT_H
 #define CAIRN_MGMT_COMMON_REDIS_REPORT_H
 
+#include "dataplane/client/core/txn/txn_route.h"
 #include "dataplane/telemetry/seqlock.h"
 
 #define REDIS_REPORT_FILE      "redis.stats"
@@ -33,6 +34,7 @@ struct redis_report {
 #define REDIS_REPORT_FIELD(name) uint64_t name;
 	REDIS_REPORT_SUMS(REDIS_REPORT_FIELD)
 #undef REDIS_REPORT_FIELD
+	uint64_t routed[TXN_REASONS]; /* also summed */
 };
 
 _Static_assert(sizeof(struct redis_report) <= REDIS_REPORT_BYTES, "a report must fit its slot");

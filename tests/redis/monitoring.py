@@ -57,6 +57,7 @@ def statistics(lab):
         expect((info["keyspace_hits"], info["keyspace_misses"]) == ("4", "2"), f"INFO: {info}")
         until(lambda: c.info().get("db0", "").startswith("keys=2,"), 60, "INFO counts two keys")
         until(lambda: lab.metric('cairn_redis_lookups_total{result="hit"}') == 4 and
+              lab.metric('cairn_redis_txn_routes_total{reason="txn_snapshot"}') > 0 and
               lab.metric("cairn_redis_connections") == 1, 60, "the metrics agree")
 
 

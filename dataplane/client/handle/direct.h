@@ -48,6 +48,9 @@ enum cairn_status direct_txn(struct cairn *c, struct txn *t, uint64_t tag);
 /* Returns whether the handle has run a transaction, and expects the next to need no locks. */
 bool direct_is_sequenced(const struct cairn *c);
 
+/* Returns txn_client_routed for the handle's coordinator. */
+uint64_t direct_routed(const struct cairn *c, enum txn_reason reason);
+
 /* Makes all reads suitable for a backup (locked_reads.h). They are then not linearizable. */
 void direct_for_backup(struct cairn *c);
 

@@ -56,6 +56,11 @@ bool direct_is_sequenced(const struct cairn *c)
 	return c->txns && txn_client_is_sequenced(c->txns);
 }
 
+uint64_t direct_routed(const struct cairn *c, enum txn_reason reason)
+{
+	return txn_client_routed(c->txns, reason);
+}
+
 void direct_for_backup(struct cairn *c)
 {
 	locked_reads_of(c->core)->for_backup = true;

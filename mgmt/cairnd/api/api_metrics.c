@@ -300,6 +300,9 @@ static void emit_redis(struct scrape *s)
 	emit_value(s, "cairn_redis_unknown_writes_total", known, t.unknown);
 	emit_value(s, "cairn_redis_split_commands_total", known, t.split);
 	emit_value(s, "cairn_redis_split_chunks_total", known, t.chunks);
+	exposition_begin(&s->e, "cairn_redis_txn_routes_total");
+	for (enum txn_reason reason = 0; reason < TXN_REASONS; reason++)
+		emit_labelled(s, txn_reason_name(reason), known, t.routed[reason]);
 	exposition_begin(&s->e, "cairn_redis_lookups_total");
 	emit_labelled(s, "hit", known, t.hits);
 	emit_labelled(s, "miss", known, t.misses);

@@ -75,6 +75,8 @@ static void add_report(struct redis_report *total, const struct redis_report *re
 #define ADD(name) total->name += report->name;
 	REDIS_REPORT_SUMS(ADD)
 #undef ADD
+	for (uint32_t i = 0; i < TXN_REASONS; i++)
+		total->routed[i] += report->routed[i];
 	total->closed_listeners |= report->closed_listeners;
 	total->cut_off |= report->cut_off;
 	if (total->certificate_expires_s == 0)

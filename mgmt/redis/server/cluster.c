@@ -112,6 +112,15 @@ void backend_txn(struct backend *b, struct txn *t, bool is_short_read, struct ba
 	submitted(b, h, status, w);
 }
 
+uint64_t cluster_routed(const struct backend *b, enum txn_reason reason)
+{
+	uint64_t count = 0;
+
+	for (uint32_t h = 0; h < CLUSTER_HANDLES; h++)
+		count += b->handle[h] ? direct_routed(b->handle[h], reason) : 0;
+	return count;
+}
+
 bool backend_is_sequenced(const struct backend *b)
 {
 	return direct_is_sequenced(b->handle[CLUSTER_TXNS]);

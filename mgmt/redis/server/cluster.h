@@ -62,4 +62,7 @@ uint64_t cluster_sleep_ns(const struct backend *b);
 /* Update alarms->now_ns. */
 void cluster_read_clocks(struct alarms *alarms);
 
+/* Returns how many transactions have taken a route for this reason. */
+uint64_t cluster_routed(const struct backend *b, enum txn_reason reason);
+
 #endif

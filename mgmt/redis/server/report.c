@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "mgmt/common/log.h"
+#include "mgmt/redis/server/cluster.h"
 
 #define INTERVAL_NS (250 * ALARM_MS)
 
@@ -94,6 +95,8 @@ static void publish(struct alarm *t)
 	}
 	for (size_t i = 0; r->listeners && i < LISTENER_KINDS; i++)
 		report.closed_listeners += r->listeners[i].is_wanted && r->listeners[i].fd < 0;
+	for (enum txn_reason reason = 0; reason < TXN_REASONS; reason++)
+		report.routed[reason] = cluster_routed(g->queues.backend, reason);
 	seqlock_write(&r->slot->seq, r->slot->word, &report, sizeof(report));
 	log_refusals(&g->acl);
 	alarm_set(&g->alarms, t, INTERVAL_NS);
