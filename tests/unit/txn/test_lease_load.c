@@ -260,6 +260,34 @@ static void a_busy_lock_does_not_block_the_session(void **state)
 	end();
 }
 
+/* A transaction keeps the lock's queue locked for longer than the sequencer waits. */
+static void a_slow_transaction_does_not_spread_its_locks(void **state)
+{
+	static const char queue[] = HIDDEN_LEASES "qlock";
+	struct client_op op = {
+		.type = WIRE_EDIT,
+		.any = true,
+		.key = (const uint8_t *)queue,
+		.key_bytes = sizeof(queue) - 1,
+		.edit = { .change = EDIT_LOCK_WRITE, .timing = EDIT_CLEAR, .number = 0x1207 }
+	};
+	struct flood_client *slow, *c;
+	struct lease_lock *l;
+
+	flood_begin(flood_engine(state), FLOOD_FLUSH_NS);
+	slow = flood_add_client(OPS);
+	c = flood_add_client(OPS);
+	flood_call(slow, &op);
+	l = request(c, "lock", false);
+	run_for(c, 350 * MS);
+	op.edit.guard = EDIT_IF_HOLDER;
+	op.edit.change = EDIT_RELEASE;
+	flood_call(slow, &op);
+	RUN_UNTIL(c, report(l).stage == CAIRN_LOCK_HELD);
+	assert_int_equal(txn_client_routed(c->txns, TXN_DECLINED), 0);
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -270,6 +298,7 @@ int main(void)
 		FLOOD_TESTS(a_long_queue_keeps_its_order),
 		FLOOD_TESTS(a_lost_record_is_listed_again),
 		FLOOD_TESTS(released_locks_make_space_for_new_ones),
+		FLOOD_TESTS(a_slow_transaction_does_not_spread_its_locks),
 		cmocka_unit_test(a_busy_lock_does_not_block_the_session),
 	};
 

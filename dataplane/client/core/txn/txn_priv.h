@@ -112,6 +112,7 @@ struct txn_sequencing {
 	uint8_t redirect;  /* the server that the last response named */
 	bool is_hold;	   /* `program` asks for a hold */
 	uint64_t hold;	   /* identifies its hold; 0 if it has none */
+	uint64_t sent_ns;  /* of `program` */
 	uint64_t asked_ns; /* since when it has been waiting for a hold, or 0 */
 	struct txn_buffer program;
 };

@@ -7,6 +7,7 @@
 #define REDIRECTS_MAX	   3u
 #define UNREACHABLE_FACTOR 10u	/* of retransmit_ns, for which all jobs then use locks */
 #define OLD_RELEASE_FACTOR 100u /* likewise */
+#define WAITED_FACTOR	   2u	/* of retransmit_ns; a later refusal has waited for something */
 
 static void send_program(struct txn_job *j);
 
@@ -327,11 +328,27 @@ static void on_answer(struct txn_job *j)
 	}
 }
 
+/*
+ * The sequencer declines a hold that has waited long for a locked key. If all clients that wait
+ * then took locks, they would keep the key locked. A job therefore asks again for half of its time.
+ */
+static bool asks_again(const struct txn_job *j)
+{
+	const struct txn_client *c = j->client;
+
+	return j->sequencing.is_hold && j->error == PROGRAM_DECLINED &&
+	       c->now_ns - j->sequencing.sent_ns >=
+		       WAITED_FACTOR * c->config.core->config.retransmit_ns &&
+	       c->now_ns - j->started_ns < (j->deadline_ns - j->started_ns) / 2;
+}
+
 /* A refusal ends the hold. */
 static void on_refusal(struct txn_job *j)
 {
 	j->sequencing.hold = 0;
-	if (j->error == STATUS_NO_SPACE)
+	if (asks_again(j))
+		txn_proceed(j);
+	else if (j->error == STATUS_NO_SPACE)
 		txn_reroute(j, TXN_LOW_SPACE);
 	else
 		txn_reroute(j, j->routing.route == TXN_ROUTE_CODE ? TXN_CODE_UNFIT : TXN_DECLINED);
@@ -359,6 +376,7 @@ static const struct txn_phase program_phase = { program_request, program_result,
 
 static void send_program(struct txn_job *j)
 {
+	j->sequencing.sent_ns = j->client->now_ns;
 	txn_run(j, &program_phase, 0, 1);
 }
 
