@@ -50,6 +50,8 @@ struct load {
 	struct load_values values;
 	uint64_t random;
 	uint32_t weight_sum;
+	char key_prefix[24];
+	uint32_t key_prefix_bytes;
 	struct load_result *result;
 	uint64_t measure_ns, end_ns; /* the measured part */
 	double next_ns;		     /* open loop: when the next operation should be sent */
@@ -176,6 +178,8 @@ int load_create(const struct load_config *config, struct load **ret_load)
 		return bench_fail(-ENOMEM, "out of memory");
 	l->config = *config;
 	l->random = config->seed;
+	l->key_prefix_bytes = (uint32_t)snprintf(l->key_prefix, sizeof(l->key_prefix), "bench%u-",
+						 config->client);
 	l->skipped = config->target->witnesses;
 	l->zipf = zipf_make(config->keys, config->skew);
 	load_values_init(&l->values, config->value_bytes, mix64(idle_clock_ns()));
@@ -229,9 +233,18 @@ void load_destroy(struct load *l)
 uint32_t load_key_text(const struct load *l, uint64_t key, char out[64])
 {
 	bool counter = key >= l->config.keys;
+	uint32_t bytes = l->key_prefix_bytes + 2;
 
-	return (uint32_t)snprintf(out, 64, "bench%u-%c%" PRIu64, l->config.client,
-				  counter ? 'c' : 'k', counter ? key - l->config.keys : key);
+	/* snprintf would cost as much as the rest of a read. */
+	key -= counter ? l->config.keys : 0;
+	memcpy(out, l->key_prefix, sizeof(l->key_prefix));
+	out[l->key_prefix_bytes] = counter ? 'c' : 'k';
+	for (uint64_t rest = key; rest >= 10; rest /= 10)
+		bytes++;
+	out[bytes] = '\0';
+	for (uint32_t at = bytes; at > l->key_prefix_bytes + 1; key /= 10)
+		out[--at] = (char)('0' + key % 10);
+	return bytes;
 }
 
 static bool has_large_values(const struct load *l)

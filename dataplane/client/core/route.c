@@ -10,6 +10,8 @@
 
 #define SHUN_RETRANSMITS 50u /* for which CLIENT_SPREAD skips a server that has failed */
 #define SHUN_NS_MAX	 1000000000ull
+#define TURN_BATCHES	 256u
+#define TURN_NS_MAX	 20000000ull
 #define PROBE_FACTOR	 8u /* in failover_ns: between searches for a leader without a session */
 #define SLOW_FACTOR	 4u /* a leader may take this multiple of its usual response time */
 
@@ -49,7 +51,10 @@ uint8_t route_home(const struct client_core *c, const uint8_t *key, uint32_t key
 	return best;
 }
 
-/* Starts a batch at the server with the fewest operations in flight. Equals take turns. */
+/*
+ * A server keeps its turn for many batches, because one that has just worked is awake and has warm
+ * caches. The next turn goes to the server with the fewest operations in flight. Equals alternate.
+ */
 static void begin_batch(struct client_core *c)
 {
 	struct client_route *r = &c->route;
@@ -59,6 +64,13 @@ static void begin_batch(struct client_core *c)
 	for (uint32_t i = 0; i < c->config.server_count; i++)
 		r->candidates |= (uint16_t)((c->now_ns >= r->shunned_until_ns[i]) << i);
 	r->candidates = (uint16_t)((r->candidates & used) != 0 ? r->candidates & used : used);
+	if ((r->candidates & server_bit(server)) && c->now_ns < r->turn_end_ns &&
+	    r->turn_batches > 0) {
+		r->turn_batches--;
+		return;
+	}
+	r->turn_batches = TURN_BATCHES - 1;
+	r->turn_end_ns = c->now_ns + min_u64(c->config.retransmit_ns, TURN_NS_MAX);
 	for (uint32_t i = 0; i < c->config.server_count; i++) {
 		server = server + 1 < c->config.server_count ? server + 1 : 0;
 		if ((r->candidates & server_bit(server)) && r->in_flight[server] < fewest) {

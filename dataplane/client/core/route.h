@@ -12,6 +12,8 @@ struct server_session;
 struct client_route {
 	uint16_t candidates; /* bitmap of the servers for this batch; 0 between batches */
 	uint8_t batch_server;
+	uint32_t turn_batches; /* that batch_server may still get in its turn */
+	uint64_t turn_end_ns;
 	uint32_t in_flight[CLIENT_SERVERS_MAX];
 	uint64_t shunned_until_ns[CLIENT_SERVERS_MAX];
 };

@@ -79,7 +79,9 @@ static void op_begin(struct op *op, const struct client_op *submitted)
 {
 	uint32_t next = op->next, prev = op->prev;
 
-	memset(op, 0, sizeof(*op));
+	/* In pieces, because GCC would clear the whole with a slow string instruction. */
+	for (size_t at = 0; at < sizeof(*op); at += 64)
+		memset((uint8_t *)op + at, 0, min_u64(sizeof(*op) - at, 64));
 	op->next = next;
 	op->prev = prev;
 	op->tag = submitted->tag;

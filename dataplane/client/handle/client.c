@@ -471,7 +471,7 @@ static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void
 	enum cairn_status status = submit_check(c, op);
 	bool large = is_large(op), any;
 	uint32_t place = place_of(c, op, &any), slot;
-	struct client_op out;
+	struct client_op *out = &c->submitted;
 	void *copy = NULL;
 
 	if (place == NONE)
@@ -484,28 +484,26 @@ static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void
 			return CAIRN_BUSY;
 		memcpy(copy, op->value.data, op->value.bytes);
 	}
-	out = (struct client_op) {
-		.type = wire_types[op->kind],
-		.server = (uint8_t)place,
-		.any = any,
-		.starts_there = op->server >> 8 == CAIRN_BEGIN_AT(0) >> 8,
-		.key = op->key.data,
-		.key_bytes = (uint32_t)op->key.bytes,
-		.value = op->value.data,
-		.value_bytes = large || !writes(op) ? 0 : (uint32_t)op->value.bytes,
-		.body = large ? copy : room,
-		.body_bytes = (uint32_t)(large ? op->value.bytes : min_u64(bytes, BODY_BYTES_MAX)),
-		.compare = op->compare.data,
-		.compare_bytes = (uint32_t)compared(op),
-		.expected = { op->expected.number,
-			      writer_make((uint8_t)op->expected.node, op->expected.incarnation) },
-		.delta = op->delta,
-		.only_left = op->kind == CAIRN_TTL,
-		.timeout_ns = op->timeout_ns,
-	};
+	out->type = wire_types[op->kind];
+	out->server = (uint8_t)place;
+	out->any = any;
+	out->starts_there = op->server >> 8 == CAIRN_BEGIN_AT(0) >> 8;
+	out->key = op->key.data;
+	out->key_bytes = (uint32_t)op->key.bytes;
+	out->value = op->value.data;
+	out->value_bytes = large || !writes(op) ? 0 : (uint32_t)op->value.bytes;
+	out->body = large ? copy : room;
+	out->body_bytes = (uint32_t)(large ? op->value.bytes : min_u64(bytes, BODY_BYTES_MAX));
+	out->compare = op->compare.data;
+	out->compare_bytes = (uint32_t)compared(op);
+	out->expected = (struct op_ts) { op->expected.number,
+			      writer_make((uint8_t)op->expected.node, op->expected.incarnation) };
+	out->delta = op->delta;
+	out->only_left = op->kind == CAIRN_TTL;
+	out->timeout_ns = op->timeout_ns;
 	if (op->kind == CAIRN_EDIT)
-		out.edit = edit_of_op(op);
-	slot = client_begin(c, &out, op->tag, op->kind);
+		out->edit = edit_of_op(op);
+	slot = client_begin(c, out, op->tag, op->kind);
 	c->slots[slot].any = op->server == CAIRN_ANY_SERVER;
 	c->slots[slot].copy = copy;
 	c->slots[slot].room = room;

@@ -102,6 +102,7 @@ struct cairn {
 		uint64_t stamp, checked_ns;
 		char error[CAIRN_ERROR_BYTES]; /* why the last reload failed, or empty */
 	} credential;
+	struct client_op submitted; /* reused, because clearing it costs more than filling it */
 	struct client_completion completion; /* the most recent completion */
 	struct client_bundler bundler;
 	struct batch out;

@@ -297,8 +297,8 @@ void cairn_close(struct cairn *c);
  *   failover_ns or cannot serve. The next node first determines what the silent node did, and
  *   executes an update only once that node no longer can. If the timeout expires first, the result
  *   is CAIRN_UNKNOWN. The node that responds becomes the current server.
- * - CAIRN_SPREAD does the same, but starts each batch at the server with the fewest operations from
- *   this handle. This balances the load across the nodes. Increments, conditional updates and edits
+ * - CAIRN_SPREAD does the same, but the servers take turns, which balances their load. Each batch
+ *   starts at one server, whose turn lasts up to 20 ms. Increments, conditional updates and edits
  *   instead start at a node that depends on the key and is the same for all clients, so that
  *   concurrent updates of one key do not abort each other.
  * - CAIRN_BEGIN_AT(server) does the same, but starts at the given server.

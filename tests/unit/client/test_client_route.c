@@ -163,10 +163,46 @@ static void an_update_leaves_a_deposed_leader(void **state)
 	assert_true(time_to_leave(r, 2) <= 2 * RETRANSMIT);
 }
 
+static void spread_batches_take_turns(void **state)
+{
+	struct rig *r = *state;
+	uint32_t batches[SERVERS] = { 0 }, changes = 0;
+	uint8_t last = 0;
+
+	r->begin = CLIENT_SPREAD;
+	for (uint32_t i = 0; i < 60; i++) { /* each takes a quarter of a turn */
+		uint8_t server = run(r, WIRE_PUT);
+
+		batches[server]++;
+		changes += server != last;
+		last = server;
+	}
+	assert_true(batches[0] == 20 && batches[1] == 20 && batches[2] == 20 && changes == 15);
+}
+
+static void a_server_that_refuses_gets_no_turn(void **state)
+{
+	struct rig *r = *state;
+	uint8_t refusing;
+
+	r->begin = CLIENT_SPREAD;
+	submit(r, WIRE_GET, "k", 1);
+	assert_true(next_request(r, 0));
+	refusing = r->server;
+	say(r, refusing, r->seen[0].id, STATUS_NOT_SERVING);
+	assert_true(next_request(r, 0));
+	say(r, r->server, r->seen[0].id, STATUS_OK);
+	expect(r, 1, STATUS_OK);
+	for (uint32_t i = 0; i < 60; i++)
+		assert_int_not_equal(run(r, WIRE_GET), refusing);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
 	const struct CMUnitTest tests[] = {
+		TEST(spread_batches_take_turns),
+		TEST(a_server_that_refuses_gets_no_turn),
 		TEST(requests_follow_the_leader),
 		TEST(a_chosen_server_is_kept),
 		TEST(no_leader_is_followed_without_failover),
