@@ -12,12 +12,11 @@
 #include "dataplane/port/netdev_priv.h"
 #include "dataplane/port/netdev_setup.h"
 
-/*
- * Of a memif slot. With an odd number of cache lines, the frames of a burst fall into different
- * cache sets.
- */
-#define STANDARD_BUFFER_BYTES 1600u
-_Static_assert(STANDARD_BUFFER_BYTES >= NETDEV_FRAME_MAX + 4, "a frame and its VLAN tag fit");
+#define STANDARD_BUFFER_BYTES 2048u
+
+/* With an odd number of cache lines, the frames of a burst fall into different cache sets. */
+#define MEMIF_BUFFER_BYTES 1600u
+_Static_assert(MEMIF_BUFFER_BYTES >= NETDEV_FRAME_MAX + 4, "a frame and its VLAN tag fit");
 
 static uint32_t buffer_bytes(void)
 {
@@ -50,7 +49,8 @@ static void device_arguments(const struct port *port, uint16_t pair, char *args,
 		used = (size_t)snprintf(
 			args, size, "role=%s,id=%u,socket=%s,socket-abstract=yes,rsize=%u,bsize=%u",
 			device->kind == NETDEV_MEMIF ? "client" : "server", device->id,
-			device->name, log2, buffer_bytes());
+			device->name, log2,
+			netdev_process.jumbo_mtu != 0 ? buffer_bytes() : MEMIF_BUFFER_BYTES);
 		if (memcmp(m, none, sizeof(none)) != 0)
 			snprintf(args + used, size - used, ",mac=%02x:%02x:%02x:%02x:%02x:%02x",
 				 m[0], m[1], m[2], m[3], m[4], m[5]);
