@@ -17,7 +17,7 @@ declare -A dependencies=(
 	[clang]="clang llvm=llvm-symbolizer libclang-rt-dev=-"
 	[lint]="clang-format clang-tidy shellcheck flake8 mypy golang-go=go"
 	[lab]="curl gdb procps=ps util-linux=setsid redis-tools=redis-cli python3-redis=redis.py"
-	[network]="iproute2=ip iputils-ping=ping mount tcpdump openssh-client=ssh
+	[network]="iproute2=ip iputils-ping=ping mount nftables=nft tcpdump openssh-client=ssh
 		dropbear-bin=dropbear systemd=systemctl"
 	[bindings]="golang-go=go python3-venv=ensurepip.py python3-hiredis=hiredis.py
 		python3-gevent=gevent.py python3-eventlet=eventlet.py

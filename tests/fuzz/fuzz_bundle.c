@@ -2,7 +2,8 @@
 /*
  * Any UDP payload through the first stage of a worker's receive path. The resulting frames have the
  * standard size and contain no more than the payload, a response is no longer than the payload, no
- * path is confirmed without a token, and no buffer leaks.
+ * path is confirmed without a token, and no buffer leaks. Each payload arrives twice, like a train
+ * probe. Padding does not change what a terminated packet contains.
  */
 #include <stdlib.h>
 
@@ -18,7 +19,7 @@ static uint32_t sent_bytes, buffers;
 struct netdev_link netdev_link(const struct netdev *dev)
 {
 	(void)dev;
-	return (struct netdev_link) { .mtu = NETDEV_MTU_MAX, .up = true };
+	return (struct netdev_link) { .mtu = NETDEV_MTU_MAX, .up = true, .offload = true };
 }
 
 bool netdev_alloc(struct netdev *dev, struct netdev_buf *ret_buf)
@@ -68,7 +69,8 @@ static void start(struct tx *tx, struct base *base)
 	bundler_housekeep(tx);
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
+/* Returns the number of payload bytes in the resulting frames. */
+static uint32_t receive(const uint8_t *data, size_t bytes)
 {
 	static struct base base;
 	static struct tx tx;
@@ -76,8 +78,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 	struct unbundle u = { 0 };
 	uint32_t total = 0, frames = 0;
 
-	if (bytes > BUNDLE_BYTES_MAX)
-		return 0;
 	if (!tx.base)
 		start(&tx, &base);
 	arriving.data = malloc(max_u64(FRAME_HEADERS_BYTES + bytes, FRAME_BYTES_MIN));
@@ -102,7 +102,26 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
 	must(total + sent_bytes <= bytes);
 	must(buffers == 0);
 	for (uint32_t s = 0; s < SHARDS; s++)
-		must(tx.bundler.peer[1][s].valid_ns == 0);
+		must((tx.bundler.peer[1][s].valid_ns | tx.bundler.peer[1][s].trains.valid_ns) == 0);
 	fuzz_accepted += frames > 1 || sent_bytes != 0;
+	return total;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t bytes)
+{
+	static uint8_t padded[BUNDLE_BYTES_MAX];
+
+	if (bytes > BUNDLE_BYTES_MAX)
+		return 0;
+	uint32_t total = receive(data, bytes);
+
+	must(receive(data, bytes) == total);
+	if (!bundle_may_pad(data, (uint32_t)bytes))
+		return 0;
+	size_t padding = min_u64(data[bytes - 1], sizeof(padded) - bytes);
+
+	memcpy(padded, data, bytes);
+	memset(padded + bytes, 0, padding);
+	must(receive(padded, bytes + padding) == total);
 	return 0;
 }

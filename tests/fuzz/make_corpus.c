@@ -401,6 +401,14 @@ static void bundle_corpus(void)
 	control.kind = BUNDLE_CONFIRM;
 	control.from = 1;
 	save("bundle", "confirm", out, bundle_control_encode(&control, out));
+	control.kind = BUNDLE_PROBE;
+	control.flags = BUNDLE_OFFLOAD | BUNDLE_TRAIN;
+	save("bundle", "train-probe", out, bundle_control_encode(&control, out));
+	bytes = frame_of(out, WIRE_REQUEST, &get, 2);
+	store_u16(out, (uint16_t)(bytes | BUNDLE_MARK));
+	save("bundle", "terminated", out, bytes);
+	memset(out + bytes, 0, 40);
+	save("bundle", "padded", out, bytes + 40);
 }
 
 /* The keys "0" to "7" and "<" have each state that fuzz_program.c provides. */

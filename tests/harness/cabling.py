@@ -1,11 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Helpers for tests that rewire a veth lab inside a private network namespace."""
+import array
 import contextlib
+import fcntl
 import pathlib
+import socket
+import struct
 import subprocess
 import threading
 
 from harness.lab import expect, until
+
+SIOCETHTOOL, ETHTOOL_STXCSUM = 0x8946, 0x17
 
 
 def run(command):
@@ -28,6 +34,14 @@ def enable_jumbo(lab, node):
     run(f"ip -n {about['netns'][node]} link set eth0 mtu 9000")
     run(f"ip link set {about['bridge']}-v{node} mtu 9000")
     add_setting(lab, node, "[net]", "mtu = 9000")
+
+
+def enable_offload(bridge: str) -> None:
+    """A lab disables checksum offload on its bridge, for tcpdump. The kernel then segments or
+    refuses the trains of clients, unlike on other virtual links."""
+    value = array.array("I", [ETHTOOL_STXCSUM, 1])
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
+        fcntl.ioctl(s, SIOCETHTOOL, struct.pack("16sP16x", bridge.encode(), value.buffer_info()[0]))
 
 
 def epoch(lab):

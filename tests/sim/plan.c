@@ -151,6 +151,7 @@ static const struct field fields[] = {
 	FIELD(net.mtu_ns),
 	FIELD(net.nodes),
 	FIELD(net.new_mac),
+	FIELD(net.train_seed),
 	FIELD(key_bytes),
 	FIELD(attack_ppm),
 	FAULT(crash),

@@ -98,6 +98,13 @@ static void bundle_datagrams(struct plan *p, struct rng *r)
 	p->worker.bundle_timing.wanted_min = (uint16_t)PICK(r, 1, 1, 4);
 }
 
+static void send_trains(struct plan *p, struct rng *r)
+{
+	if (p->worker.bundle_mtu == 0)
+		bundle_datagrams(p, r);
+	p->net.train_seed = rng_next(r) | 1;
+}
+
 static void authenticate(struct plan *p, struct rng *r)
 {
 	p->attack_ppm = PICK32(r, 1000, 10000, 50000, 200000);
@@ -562,6 +569,8 @@ const struct plan_switch plan_switches[] = {
 	  "small session and operation tables, and clients that come and go" },
 	{ "mtu", 20, 0, lower_mtu, BY(ops), "links with a small or changing MTU" },
 	{ "bundles", 50, 0, bundle_datagrams, BY(bundles), "nodes and clients bundle datagrams" },
+	{ "trains", 30, 0, send_trains, BY(trains),
+	  "bundles, and segmentation offload on most ports" },
 	{ "auth", 15, SWITCH_LOAD, authenticate, BY(attacks),
 	  "authentication, rotating secrets and an adversary" },
 	{ "verify", 70, 0, verify_replicas, BY(planted),

@@ -536,6 +536,7 @@ static void add_net_totals(const struct sim_net_counters *net, struct sim_totals
 	t->duplicated += net->duplicated;
 	t->spiked += net->spiked;
 	t->bundles += net->bundles;
+	t->trains += net->trains;
 	t->corrupted += net->corrupted;
 	t->truncated += net->truncated;
 	t->misdelivered += net->misdelivered;

@@ -440,6 +440,8 @@ void sim_load_send(struct sim *s, struct sim_client *c)
 	bool bundles = s->plan.worker.bundle_mtu != 0 && (c - s->client) % 4 != 3;
 	uint32_t max = bundles ? ARRAY_LEN(d) : 1, count;
 
+	c->bundler.offload =
+		bundles && netdev_link(sim_net_queue(s->net, c->port, 0)).offload ? UINT16_MAX : 0;
 	for (uint32_t i = 0; i < max; i++)
 		d[i].payload = payload[i];
 	do {
@@ -650,9 +652,14 @@ void sim_load_arrival(struct sim *s, const struct sim_delivery *delivery)
 
 	if (!sim_lease_is_deaf(s, client) &&
 	    frame_parse(delivery->data, delivery->bytes, &c->addr, &info) == FRAME_UDP &&
-	    (info.source.ip & 0xffu) - 1u < s->plan.nodes && info.target.port == c->addr.port)
-		client_bundler_input(&c->bundler, c->core, (uint8_t)((info.source.ip & 0xffu) - 1u),
-				     info.payload, info.payload_bytes, s->now_ns);
+	    (info.source.ip & 0xffu) - 1u < s->plan.nodes && info.target.port == c->addr.port) {
+		uint16_t shard = (uint16_t)(info.source.port - s->plan.worker.port_base);
+		struct client_datagram d = { info.payload, info.payload_bytes, shard,
+					     (uint8_t)((info.source.ip & 0xffu) - 1u) };
+
+		client_bundler_count(&c->bundler, c->core, &d, s->now_ns);
+		client_bundler_input(&c->bundler, c->core, d.server, d.payload, d.bytes, s->now_ns);
+	}
 	sim_net_release(s->net, delivery);
 	sim_load_turn(s, client);
 }

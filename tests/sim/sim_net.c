@@ -49,6 +49,7 @@ struct port {
 	uint16_t queues, steer_base;
 	uint8_t ip[4];	/* as seen in what it sends */
 	uint32_t armed; /* frames until fire, 0: never */
+	uint32_t restarts;
 	void (*fire)(void *context);
 	void *context;
 	struct netdev queue[SIM_QUEUES_MAX];
@@ -72,6 +73,7 @@ struct sim_net {
 	struct sim_wire wire;
 	uint64_t order;
 	uint64_t offered; /* frames that might be remembered */
+	uint64_t train_seed; /* from the faults, and kept when they end */
 	uint32_t heap_count, first_free;
 	bool mtu_varies; /* by the plan, or because an availability check lifts its limit */
 	uint64_t mac[SIM_PORTS_MAX];   /* as mac_number says */
@@ -169,6 +171,8 @@ void sim_net_set_faults(struct sim_net *net, const struct sim_net_faults *faults
 {
 	net->mtu_varies |= faults->mtu_ns != 0 || faults->mtu_seed < net->wire.faults.mtu_seed;
 	net->wire.faults = *faults;
+	if (faults->train_seed != 0)
+		net->train_seed = faults->train_seed;
 	for (uint32_t i = 0; i < SIM_PORTS_MAX * SIM_PORTS_MAX; i++)
 		net->link[i / SIM_PORTS_MAX][i % SIM_PORTS_MAX].burst = false;
 }
@@ -262,6 +266,7 @@ static void renew(struct sim_net *net, uint16_t port)
 void sim_net_port_down(struct sim_net *net, uint16_t port)
 {
 	net->port[port].armed = 0;
+	net->port[port].restarts++;
 	if (net->wire.faults.new_mac)
 		renew(net, port);
 	/* Workers hold no frame between rounds, so almost always only the rings have some. */
@@ -401,6 +406,23 @@ static bool wire_carries(const struct sim_net *net, uint16_t from, uint16_t to, 
 	       bytes <= ETH_BYTES + sim_net_mtu(net, from, to);
 }
 
+static bool wire_drops_train(const struct sim_net *net, uint16_t from, uint16_t to,
+			     const uint8_t *data, uint32_t bytes)
+{
+	const uint8_t *payload = data + FRAME_HEADERS_BYTES;
+	const struct sim_net_faults *f = &net->wire.faults;
+
+	if (f->train_seed == 0 || !sim_wire_is_ip(data, bytes))
+		return false;
+	uint64_t fault = rng_mix(f->train_seed + from * 256u + to) % 8;
+
+	bytes -= FRAME_HEADERS_BYTES;
+	if (fault == 0)
+		return bundle_is_train_probe(payload, bytes);
+	return fault == 1 && f->loss_ppm != 0 && bundle_marked_bytes(payload, bytes) != 0 &&
+	       bytes == FRAME_PAYLOAD_MAX;
+}
+
 /* wire_copy: sends frame towards one queue. */
 static void wire_copy(struct sim_net *net, uint32_t frame, uint16_t to, uint16_t queue)
 {
@@ -418,7 +440,8 @@ static void wire_copy(struct sim_net *net, uint32_t frame, uint16_t to, uint16_t
 		net->wire.counters.cut++;
 		return;
 	}
-	if (!wire_carries(net, f->port, to, f->bytes)) {
+	if (!wire_carries(net, f->port, to, f->bytes) ||
+	    wire_drops_train(net, f->port, to, data, f->bytes)) {
 		net->wire.counters.oversized++;
 		return;
 	}
@@ -537,8 +560,10 @@ const struct sim_net_counters *sim_net_counters(const struct sim_net *net)
 
 struct netdev_link netdev_link(const struct netdev *dev)
 {
+	uint64_t seed = dev->net->train_seed, restarts = dev->net->port[dev->port].restarts;
 	struct netdev_link link = { .mtu = (uint16_t)sim_net_mtu(dev->net, dev->port, dev->port),
-				    .up = true };
+				    .up = true,
+.offload = seed != 0 && rng_mix(seed ^ (restarts << 8 | dev->port) << 32) % 5 != 0 };
 
 	memcpy(link.mac, dev->mac, sizeof(link.mac));
 	return link;
@@ -607,12 +632,16 @@ static void watch(struct sim_net *net, uint16_t port, const uint8_t *data, uint3
 	}
 	if (bundle_is_control(rest.payload, rest.payload_bytes))
 		return;
-	uint16_t first_shard = load_u16(rest.payload + BUNDLE_SHARD_AT);
+	bool is_request = (rest.payload[WIRE_KIND_AT] & (uint8_t)~CHANNEL_SEALED) == WIRE_REQUEST;
+	uint16_t node_port = is_request ? rest.target.port : rest.source.port;
+	/* Port 0 is a node, and all nodes have the same base. */
+	uint16_t port_shard = (uint16_t)(node_port - net->port[0].steer_base);
 
 	net->wire.counters.bundles++;
+	net->wire.counters.trains += port_shard != load_u16(rest.payload + BUNDLE_SHARD_AT);
 	while (rest.payload_bytes != 0) {
 		uint32_t first = bundle_split(rest.payload, &rest.payload_bytes);
-		uint16_t shift = (uint16_t)(load_u16(rest.payload + BUNDLE_SHARD_AT) - first_shard);
+		uint16_t shift = (uint16_t)(load_u16(rest.payload + BUNDLE_SHARD_AT) - port_shard);
 		uint8_t kind = rest.payload[WIRE_KIND_AT] & (uint8_t)~CHANNEL_SEALED;
 		struct frame_addr source = rest.source, target = rest.target;
 
@@ -626,6 +655,31 @@ static void watch(struct sim_net *net, uint16_t port, const uint8_t *data, uint3
 			     frame_udp_finish(single, first, &source, &target));
 		rest.payload += first;
 	}
+}
+
+/* Does what gso_send does to a train probe or a terminated packet, and sends the frame. */
+static void send_as_socket(struct netdev *dev, uint32_t index)
+{
+	struct sim_net *net = dev->net;
+	struct frame *f = &net->frame[index];
+	uint8_t *payload = net->data[index] + FRAME_HEADERS_BYTES;
+	uint32_t bytes = f->bytes - FRAME_HEADERS_BYTES;
+
+	if (net->train_seed == 0 || !sim_wire_is_ip(net->data[index], f->bytes)) {
+		/* an ordinary frame */
+	} else if (bundle_is_train_probe(payload, bytes)) {
+		wire_send(net, index);
+	} else if (bundle_may_pad(payload, bytes)) {
+		const uint32_t padding[] = { 0, 1, 2, WIRE_HEADER_BYTES, FRAME_PAYLOAD_MAX };
+		uint32_t pick = padding[rng_mix(net->wire.counters.sent) % ARRAY_LEN(padding)];
+		/* No link has a smaller MTU, so only the unpadded size decides whether it fits. */
+		uint32_t limit = net->wire.faults.mtu_seed != 0 ? 972 : FRAME_PAYLOAD_MAX;
+		uint32_t padded = max_u32(bytes, min_u32(bytes + pick, limit));
+
+		memset(payload + bytes, 0, padded - bytes);
+		f->bytes = frame_udp_resize(net->data[index], padded);
+	}
+	wire_send(net, index);
 }
 
 uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
@@ -645,7 +699,7 @@ uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count
 		dev->net->frame[index].bytes = bufs[i].bytes;
 		if (dev->net->watcher)
 			watch(dev->net, dev->port, dev->net->data[index], bufs[i].bytes);
-		wire_send(dev->net, index);
+		send_as_socket(dev, index);
 		frame_give(dev->net, index);
 		dev->counters.tx_frames++;
 		dev->counters.tx_bytes += bufs[i].bytes;

@@ -37,11 +37,17 @@ struct sim_net_faults {
 	uint64_t mtu_seed, mtu_ns;
 	uint32_t mtu_min, nodes;
 	bool new_mac; /* who was down comes back with another card */
+	/*
+	 * If not 0, selects the ports that support trains, after each restart, and the links that
+	 * drop them. While frames are lost, some links pass train probes but drop padded packets.
+	 */
+	uint64_t train_seed;
 };
 
 struct sim_net_counters {
 	uint64_t sent, delivered, lost, burst_lost, duplicated, spiked, corrupted, truncated;
 	uint64_t misdelivered, replayed, bundles;
+	uint64_t trains; /* packets that used the ports of another shard */
 	uint64_t cut;	    /* dropped by a partition */
 	uint64_t oversized; /* larger than a link carries */
 	uint64_t clogged;   /* came late because of a slow or clogged link */

@@ -36,6 +36,7 @@ smoke_tests = {
     'faults': {'timeout': 120},
     'membership': {'timeout': 240},
     'networks': {'timeout': 120},
+    'offload': {'timeout': 400},
     'own_machine': {'timeout': 120},
     'ports': {'timeout': 90, 'engines': ['hermes']},
     'veth': {'timeout': 90},

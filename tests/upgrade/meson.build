@@ -30,6 +30,10 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine, 'CAIRN_SMOKE_TOLERANT=1'],
       is_parallel: false, timeout: 600, depends: [upgrade_programs, cairn_redis])
   endforeach
+  test('upgrade_offload', python,
+    args: [files('../smoke/cluster/offload.py'), meson.project_build_root(), 'upgrade'],
+    suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 300,
+    depends: [upgrade_programs, cairn_bench])
   test('upgrade_packages', python, args: [files('packages.py'), meson.project_build_root()],
     suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 900,
     depends: product)

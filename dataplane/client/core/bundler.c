@@ -37,7 +37,7 @@ static struct bundle_route route_of(struct client_bundler *b, const struct clien
 		bytes_max = min_u32(bytes_max, known);
 	return (struct bundle_route) { &b->path[server][shard], server, shard, (uint16_t)bytes_max,
 				       (b->offload >> server & 1) &&
-					       supports(core, server, shard, FEATURE_BUNDLES) };
+					       supports(core, server, shard, FEATURE_TRAINS) };
 }
 
 static void enqueue(struct client_bundler *b, uint8_t server, const struct bundle_control *c)

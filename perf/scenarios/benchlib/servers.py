@@ -16,6 +16,7 @@ from typing import Any, TypeVar
 from benchlib import network
 from benchlib.network import Host, Network
 from benchlib.workspace import Failed, Sample, Workspace, run
+from harness.cabling import enable_offload
 from harness.ports import free_ports
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -195,6 +196,8 @@ class Cluster(Lab):
                          host=network.private_host() if veth else Host())
         if veth:
             self.reconfigure(lambda node, text: self.connect(node, text, device, net.mtu))
+            with network.visiting(self.host.namespace):  # like the bridge of the peers
+                enable_offload(self.description["bridge"])
         self.env = {"CAIRN_KEY": f"{self.dir}/bench.key", "CAIRN_TRANSPORT": "udp"}
         self.ctl("client", "add", "bench", "--read", "", "--write", "",
                  "--out", self.env["CAIRN_KEY"])

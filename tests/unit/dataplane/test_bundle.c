@@ -26,17 +26,20 @@ struct netdev {
 	struct unbundle unbundle;
 	struct netdev_buf queue[QUEUE];
 	uint32_t head, tail;
+	bool offload;
 };
 
 static struct netdev hosts[4];
 static uint32_t path_mtu, workers, data_frames, control_frames, arrived_count;
 static struct netdev_buf arrived[QUEUE];
 static unsigned seed;
+/* What the network does to trains. */
+static enum { TRAINS_PASS, TRAINS_LOST, TRAINS_CUT, LONG_TRAINS_LOST } train_fate;
+static uint64_t ports_used; /* a bit for each shard whose port has received data */
 
 struct netdev_link netdev_link(const struct netdev *dev)
 {
-	(void)dev;
-	return (struct netdev_link) { .mtu = NETDEV_MTU_MAX, .up = true };
+	return (struct netdev_link) { .mtu = NETDEV_MTU_MAX, .up = true, .offload = dev->offload };
 }
 
 bool netdev_alloc(struct netdev *dev, struct netdev_buf *ret_buf)
@@ -51,6 +54,31 @@ void netdev_free(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
 	(void)dev;
 	for (uint32_t i = 0; i < count; i++)
 		test_free(bufs[i].data);
+}
+
+/* Does what gso_send and the network do to a train. Returns false if the frame is lost. */
+static bool travel_in_train(struct netdev *to, struct netdev_buf *buf,
+			    const struct frame_info *info)
+{
+	struct netdev_buf copy;
+
+	if (bundle_may_pad(info->payload, info->payload_bytes)) {
+		uint32_t padded =
+			min_u32(info->payload_bytes + data_frames % 40, FRAME_PAYLOAD_MAX);
+
+		memset(info->payload + info->payload_bytes, 0, padded - info->payload_bytes);
+		buf->bytes = frame_udp_resize(buf->data, padded);
+		return train_fate == TRAINS_PASS;
+	}
+	if (!bundle_is_train_probe(info->payload, info->payload_bytes) || train_fate == TRAINS_CUT)
+		return true;
+	if (train_fate == TRAINS_LOST)
+		return false;
+	netdev_alloc(to, &copy);
+	memcpy(copy.data, buf->data, buf->bytes);
+	copy.bytes = buf->bytes;
+	to->queue[to->tail++ % QUEUE] = copy;
+	return true;
 }
 
 uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
@@ -68,7 +96,10 @@ uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count
 			to = &hosts[0];
 		if (info.target.ip == hosts[1].base.self.ip)
 			to = &hosts[1 + (info.target.port - PORT) % workers];
-		if (bufs[i].bytes <= path_mtu + ETHERNET_BYTES)
+		if (to != &hosts[CLIENT] && !bundle_is_control(info.payload, info.payload_bytes))
+			ports_used |= 1ull << (info.target.port - PORT);
+		if (bufs[i].bytes <= path_mtu + ETHERNET_BYTES &&
+		    travel_in_train(to, &bufs[i], &info))
 			to->queue[to->tail++ % QUEUE] = bufs[i];
 		else
 			netdev_free(dev, &bufs[i], 1);
@@ -98,6 +129,7 @@ static void start(uint16_t own_mtu, uint32_t mtu, uint32_t worker_count)
 	path_mtu = mtu;
 	workers = worker_count;
 	seed = 1;
+	train_fate = TRAINS_PASS;
 	for (uint32_t i = 0; i < ARRAY_LEN(hosts); i++) {
 		struct netdev *h = &hosts[i];
 		uint8_t node = i != 0;
@@ -258,10 +290,8 @@ static void heartbeats_travel_alone(void **state)
 }
 
 /* Two bursts exceed what one call of unbundle_receive returns. */
-static void frames_arrive_unchanged_and_in_order(void **state)
+static void check_contents_and_order(void)
 {
-	(void)state;
-	start(9000, 9000, 1);
 	warm_up(64);
 	for (uint32_t round = 0; round < 100; round++) {
 		uint32_t shard[2 * NETDEV_BURST], bytes[2 * NETDEV_BURST], next[SHARDS] = { 0 };
@@ -289,6 +319,13 @@ static void frames_arrive_unchanged_and_in_order(void **state)
 		}
 		netdev_free(NULL, arrived, arrived_count);
 	}
+}
+
+static void frames_arrive_unchanged_and_in_order(void **state)
+{
+	(void)state;
+	start(9000, 9000, 1);
+	check_contents_and_order();
 }
 
 static void malformed_parts_are_counted_and_dropped(void **state)
@@ -323,6 +360,155 @@ static void malformed_parts_are_counted_and_dropped(void **state)
 				 1);
 		netdev_free(NULL, arrived, arrived_count);
 	}
+}
+
+/* ---- trains ---------------------------------------------------------------------------------- */
+
+#define LARGE 1000u /* too large to share a bundle */
+
+static void set_offload(uint32_t host, bool offload)
+{
+	hosts[host].offload = offload;
+	bundler_housekeep(&hosts[host].tx);
+	hosts[host].tx.bundler.capable = 3;
+}
+
+static void start_with_offload(uint32_t worker_count)
+{
+	start(1500, 1500, worker_count);
+	for (uint32_t i = 0; i < CLIENT; i++)
+		set_offload(i, true);
+}
+
+/* Returns the number of ports that a burst for all shards uses. */
+static int port_count(void)
+{
+	ports_used = 0;
+	burst(SHARDS, LARGE);
+	return __builtin_popcountll(ports_used);
+}
+
+/* Returns how many of these bursts, a tenth of the probe interval apart, lose datagrams. */
+static uint32_t lossy_bursts(uint32_t count)
+{
+	uint32_t lossy = 0;
+
+	while (count-- > 0) {
+		advance(PROBE_NS / 10);
+		burst(SHARDS, LARGE);
+		lossy += arrived_count != COUNT;
+	}
+	return lossy;
+}
+
+static void trains_use_one_stable_port_per_worker(void **state)
+{
+	(void)state;
+	for (int count = 1; count <= 2; count++) {
+		start_with_offload((uint32_t)count);
+		assert_int_equal(port_count(), SHARDS);
+		warm_up(LARGE);
+		assert_int_equal(port_count(), count);
+		warm_up(LARGE);
+		for (uint32_t shard = 0; shard < SHARDS; shard++) {
+			struct netdev_buf lone = datagram(shard, 64, 0);
+
+			bundler_send(&hosts[0].tx, &lone, 1);
+			settle();
+			assert_int_equal(arrived_count, 1);
+			netdev_free(NULL, arrived, 1);
+		}
+		assert_int_equal(__builtin_popcountll(ports_used), count);
+	}
+}
+
+static void frames_in_trains_arrive_unchanged_and_in_order(void **state)
+{
+	(void)state;
+	start_with_offload(1);
+	check_contents_and_order();
+	assert_int_not_equal(hosts[0].base.extra.offload_frames, 0);
+}
+
+/* The two parts of a split frame must not use different ports. */
+static void a_datagram_that_cannot_move_keeps_its_path_together(void **state)
+{
+	(void)state;
+	start_with_offload(1);
+	warm_up(LARGE);
+	for (uint32_t shard = 0; shard < SHARDS; shard++) {
+		struct netdev_buf bufs[] = { datagram(shard, 64, 0), datagram(shard, 64, 1) };
+
+		bufs[1].data[FRAME_HEADERS_BYTES + WIRE_KIND_AT] = WIRE_PATH;
+		ports_used = 0;
+		bundler_send(&hosts[0].tx, bufs, ARRAY_LEN(bufs));
+		settle();
+		netdev_free(NULL, arrived, arrived_count);
+		assert_int_equal(ports_used, 1u << shard);
+	}
+}
+
+static void trains_need_both_ends_and_an_intact_probe(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 4; i++) {
+		start_with_offload(1);
+		if (i < 2)
+			set_offload(i, false);
+		else
+			train_fate = i == 2 ? TRAINS_LOST : TRAINS_CUT;
+		warm_up(LARGE);
+		warm_up(64);
+		assert_int_equal(hosts[0].base.extra.offload_frames, 0);
+		assert_int_equal(burst(SHARDS, 64), 1);
+	}
+}
+
+static void a_path_that_stops_carrying_trains_keeps_its_bundles(void **state)
+{
+	(void)state;
+	start_with_offload(1);
+	warm_up(LARGE);
+	train_fate = TRAINS_LOST;
+	assert_in_range(lossy_bursts(25), 1, 25);
+	for (uint32_t i = 0; i < 100; i++) {
+		assert_int_equal(lossy_bursts(1), 0);
+		assert_int_equal(burst(SHARDS, 64), 1);
+	}
+	train_fate = TRAINS_PASS;
+	lossy_bursts(600);
+	assert_int_equal(port_count(), 1);
+}
+
+/* The suspensions last 1, 2 and 4 seconds, and each attempt loses bursts for two intervals. */
+static void lost_trains_are_suspended_although_probes_pass(void **state)
+{
+	(void)state;
+	start_with_offload(1);
+	warm_up(LARGE);
+	assert_int_equal(hosts[1].base.extra.offload_suspensions, 0);
+	train_fate = LONG_TRAINS_LOST;
+	assert_in_range(lossy_bursts(1500), 1, 3 * 21);
+	assert_int_equal(hosts[1].base.extra.offload_suspensions, 3);
+	train_fate = TRAINS_PASS;
+	assert_int_equal(lossy_bursts(500), 0);
+	assert_int_equal(port_count(), 1);
+}
+
+static void a_peer_that_changes_is_negotiated_again(void **state)
+{
+	(void)state;
+	start_with_offload(1);
+	warm_up(LARGE);
+	workers = 2;
+	hosts[1].base.replica[1] = hosts[1].base.replica[3] = NULL;
+	lossy_bursts(11);
+	assert_int_equal(lossy_bursts(600), 0);
+	assert_int_equal(port_count(), 2);
+	set_offload(1, false);
+	set_offload(2, false);
+	assert_int_equal(lossy_bursts(11), 0);
+	assert_int_equal(port_count(), SHARDS);
 }
 
 /* ---- clients --------------------------------------------------------------------------------- */
@@ -466,6 +652,13 @@ int main(void)
 		cmocka_unit_test(heartbeats_travel_alone),
 		cmocka_unit_test(frames_arrive_unchanged_and_in_order),
 		cmocka_unit_test(malformed_parts_are_counted_and_dropped),
+		cmocka_unit_test(trains_use_one_stable_port_per_worker),
+		cmocka_unit_test(frames_in_trains_arrive_unchanged_and_in_order),
+		cmocka_unit_test(a_datagram_that_cannot_move_keeps_its_path_together),
+		cmocka_unit_test(trains_need_both_ends_and_an_intact_probe),
+		cmocka_unit_test(a_path_that_stops_carrying_trains_keeps_its_bundles),
+		cmocka_unit_test(lost_trains_are_suspended_although_probes_pass),
+		cmocka_unit_test(a_peer_that_changes_is_negotiated_again),
 		cmocka_unit_test(a_client_gets_bundles_only_after_confirming),
 		cmocka_unit_test(bundles_from_unconfirmed_addresses_are_limited),
 		cmocka_unit_test(the_group_depends_on_the_address_that_the_node_sees),
