@@ -38,7 +38,7 @@
 
 /*
  * As the server of an operation with `any`: the operations submitted between two calls of
- * client_core_output start at one server, which has the fewest in flight. A read-modify-write
+ * client_core_output start at one server, and the servers take turns. A read-modify-write
  * starts at a node that depends on its key, because updates from different nodes abort each other.
  */
 #define CLIENT_SPREAD 0xfeu
