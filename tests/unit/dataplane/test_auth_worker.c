@@ -11,6 +11,7 @@
 #include "dataplane/auth/handshake.h"
 #include "dataplane/base/key_board.h"
 #include "dataplane/client/core/core_priv.h"
+#include "dataplane/client/core/lease/lease_lock.h"
 #include "dataplane/client/core/secure.h"
 #include "dataplane/client/core/txn/txn.h"
 #include "dataplane/worker_priv.h"
@@ -33,6 +34,7 @@ static struct client_core *core[CLIENTS];
 static uint32_t active, reply_bytes, silent_nodes;
 static uint32_t deaf_ip; /* of a node that receives nothing from its peers, or 0 */
 static struct txn_client *consultant;
+static struct lease_client *leases; /* of SHOP, or NULL */
 static bool lose_replies, lose_fragments, plaintext_seen;
 
 static bool on_send(const struct netdev_buf *buf)
@@ -70,13 +72,13 @@ static void add_client(const char *name, uint16_t principal, const char *prefix)
 						       (const uint8_t *)prefix }));
 }
 
-static void make_client(uint16_t client)
+static void make_client(uint16_t client, uint32_t ops_max)
 {
 	struct client_core_config config = { .seed = 1,
 					     .retransmit_ns = MS,
 					     .timeout_ns = 60 * MS,
 					     .failover_ns = 7 * MS,
-					     .ops_max = 2,
+					     .ops_max = ops_max,
 					     .merge_reads = true,
 					     .server_count = RIG_NODES,
 					     .shard_count = 1 };
@@ -87,6 +89,12 @@ static void make_client(uint16_t client)
 		client_secure_init(core[client],
 				   malloc(client_secure_size(core[client], board.cipher)),
 				   board.cipher, &keyring_find(&keys, client)->credential, seed);
+}
+
+static uint64_t wall_ms(void *context)
+{
+	(void)context;
+	return 1700000000000ull + rig.now_ns / MS;
 }
 
 static void start(uint16_t mtu, uint32_t keyed_nodes)
@@ -108,6 +116,7 @@ static void start(uint16_t mtu, uint32_t keyed_nodes)
 		rig.node[n].config.keys = n < keyed_nodes ? &board : NULL;
 		rig.node[n].config.key_seed[0] = n;
 		rig.node[n].config.extra = &extra[n];
+		rig.node[n].config.wall_ms = wall_ms;
 		rig.node[n].config.store.blob_bytes = 4 << 20;
 		rig.node[n].net.link.mtu = mtu;
 		rig_start(n);
@@ -115,7 +124,7 @@ static void start(uint16_t mtu, uint32_t keyed_nodes)
 	rig_serve();
 	rig_turn(60 * MS);
 	for (uint16_t client = 0; client < CLIENTS; client++)
-		make_client(client);
+		make_client(client, 2);
 }
 
 static int setup(void **state)
@@ -145,6 +154,8 @@ static void step(void)
 	client_core_tick(core[active], rig.now_ns);
 	if (consultant)
 		txn_client_poll(consultant, rig.now_ns);
+	if (leases && active == SHOP)
+		lease_client_poll(leases, rig.now_ns);
 	while ((bytes = client_core_output(core[active], data + FRAME_HEADERS_BYTES, &server,
 					   &shard, rig.now_ns)) != 0) {
 		struct frame_addr target = rig_addr(server, shard);
@@ -418,6 +429,54 @@ static void denied_update_is_never_executed(void **state)
 	assert_null(find(0, "later/a"));
 }
 
+static void on_lease_txn(void *context, struct txn *t, uint64_t tag)
+{
+	(void)context;
+	(void)tag;
+	assert_true(lease_client_takes(t));
+}
+
+static struct lease_lock_report lock_after_a_while(struct lease_lock *l)
+{
+	active = SHOP;
+	for (uint64_t end_ns = rig.now_ns + 100 * MS; rig.now_ns < end_ns;)
+		step();
+	return lease_lock_report(l, rig.now_ns);
+}
+
+/* The owner cannot read its waiter record, which may or may not exist. */
+static void lock_is_released_without_a_rule(void **state)
+{
+	for (uint32_t is_gone = 0; is_gone < 2; is_gone++) {
+		struct txn_client *txns;
+		struct lease_lock *l;
+
+		setup(state);
+		free(core[SHOP]->secure);
+		free(core[SHOP]);
+		make_client(SHOP, 8);
+		txns = txn_client_create(&(struct txn_client_config) {
+			.core = core[SHOP], .ops_max = 4, .done = on_lease_txn });
+		leases = lease_client_create(&(struct lease_client_config) {
+			.core = core[SHOP], .txns = txns, .ops_max = 4 });
+		l = lease_lock_start(lease_session_create(leases, 10000 * MS), cairn_text("shop/a"),
+				     cairn_text(""), false);
+		assert_int_equal(lock_after_a_while(l).stage, CAIRN_LOCK_HELD);
+		if (is_gone)
+			assert_int_equal(run(LOCAL, WIRE_DEL, (const char *)l->key), STATUS_OK);
+		keyring_remove_client(&keys, &keys.client[0]);
+		add_client("shop", SHOP, "elsewhere/");
+		post_keys();
+		lease_lock_cancel(l);
+		assert_true(lock_after_a_while(l).is_released);
+		assert_int_equal(run(LOCAL, WIRE_GET, (const char *)l->key), STATUS_NOT_FOUND);
+		txn_client_destroy(txns);
+		lease_client_destroy(leases);
+		leases = NULL;
+		teardown(state);
+	}
+}
+
 static void encryption_reaches_open_channels(void **state)
 {
 	(void)state;
@@ -684,6 +743,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(first_update_after_a_revocation_is_denied, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(denied_update_is_never_executed, setup, teardown),
+		cmocka_unit_test(lock_is_released_without_a_rule),
 		cmocka_unit_test_setup_teardown(encryption_reaches_open_channels, setup, teardown),
 		cmocka_unit_test_setup_teardown(client_distrusts_its_old_secret, setup, teardown),
 		cmocka_unit_test_setup_teardown(only_the_owner_unlocks, setup, teardown),

@@ -490,14 +490,16 @@ static void retry_leaving(struct lease_task *t, lease_step *step)
 
 static void delete_record(struct lease_task *t);
 
+/* A guarded delete reports an absent record as a conflict without a version. */
 static void on_removed(struct lease_task *t)
 {
-	bool is_gone = t->status == STATUS_OK || t->status == STATUS_NOT_FOUND;
+	bool is_gone = t->status == STATUS_OK || t->status == STATUS_NOT_FOUND ||
+		       (t->status == STATUS_CONFLICT && t->version.version == 0);
 
 	lock_of(t)->group->needs_tidy |= is_gone;
 	if (is_gone)
 		depart(t);
-	else if (t->status == STATUS_CONFLICT && t->version.version != 0)
+	else if (t->status == STATUS_CONFLICT)
 		delete_record(t);
 	else
 		retry_leaving(t, remove_record);
