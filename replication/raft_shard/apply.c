@@ -82,10 +82,8 @@ static bool value_ok(const struct command *c)
 	struct wire_message m;
 	uint32_t skip;
 
-	if (c->value_bytes > (wire_is_edit(c->type) ? UPDATE_BYTES_MAX : EDIT_BYTES_MAX))
-		return false;
 	if (c->type == WIRE_PUT && !(c->flags & RAFT_SHARD_META))
-		return true;
+		return c->value_bytes <= EDIT_BYTES_MAX;
 	if (c->type == WIRE_DEL || c->type == WIRE_EXPIRE || c->type == WIRE_INCR)
 		return c->value_bytes == (c->type == WIRE_INCR ? 8 : 0) &&
 		       !(c->flags & RAFT_SHARD_META);
@@ -93,6 +91,8 @@ static bool value_ok(const struct command *c)
 	if (!edit_ok(&m))
 		return false;
 	skip = edit_written_at(&m);
+	if (m.value_bytes - skip > EDIT_BYTES_MAX)
+		return false;
 	return m.flags == 0 || (value_meta_ok(m.value + skip, m.value_bytes - skip) &&
 				!value_is_timed(m.flags, m.value + skip) &&
 				value_lock_bits(m.flags, m.value + skip) == 0);

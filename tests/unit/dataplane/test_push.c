@@ -521,6 +521,60 @@ static void stage_assembles_the_largest_value(void **state)
 	assert_memory_equal(copy, value, sizeof(value));
 }
 
+/* Replaces a value of `compared` bytes. Returns whether the new one is stored inline. */
+static bool swap(enum wire_type type, uint8_t server, uint32_t compared, uint32_t bytes)
+{
+	struct store *store = worker_store(rig.node[server].worker);
+	struct client_op op = { .type = WIRE_PUT,
+				.server = server,
+				.key = (const uint8_t *)"k",
+				.key_bytes = 1,
+				.value = buffer[0],
+				.value_bytes = compared };
+
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+	finish();
+	op.type = type;
+	op.edit = (struct edit) { .guard = EDIT_IF_VALUE, .change = EDIT_PUT };
+	op.compare = op.body = buffer[0];
+	op.compare_bytes = compared;
+	op.value_bytes = 0;
+	op.body_bytes = bytes;
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+	finish();
+	rig_turn(10 * MS);
+	struct value v = value_of_entry(store_find(store, store_hash(store, op.key, 1), op.key, 1));
+
+	assert_int_equal(value_length(v.flags, v.data, v.bytes), bytes);
+	assert_int_equal(value_crc(v.flags, v.data, v.bytes), crc32c(buffer[0], bytes));
+	return value_is_long(v);
+}
+
+/* The value that an update compares precedes the new one in the message and in the Raft entry. */
+static void inline_value_follows_compared_value(void **state)
+{
+	static const uint32_t sizes[] = { 1, EDIT_HEAD_BYTES + 1, 400 };
+
+	begin(state);
+	struct view v = *replica_view(worker_replica(rig.node[0].worker, 0));
+
+	v.epoch++;
+	v.version = RELEASE_0_4_0;
+	rig_install(&v);
+	rig_turn(100 * MS);
+	for (uint32_t i = 0; i < 3 * ARRAY_LEN(sizes); i++) {
+		uint32_t compared = sizes[i / 3], left = UPDATE_BYTES_MAX - 1;
+		uint32_t casv_max = left - max_u32(compared, EDIT_HEAD_BYTES);
+		uint32_t edit_max = left - compared - EDIT_HEAD_BYTES;
+		uint8_t server = (uint8_t)(i % 3);
+
+		assert_true(swap(WIRE_CASV, server, compared, casv_max));
+		assert_false(swap(WIRE_CASV, server, compared, casv_max + 1));
+		assert_true(swap(WIRE_EDIT, server, compared, edit_max));
+		assert_false(swap(WIRE_EDIT, server, compared, edit_max + 1));
+	}
+}
+
 #define HERMES(test) cmocka_unit_test_teardown(test, end)
 #define RAFT(test)   cmocka_unit_test_prestate_setup_teardown(test, NULL, end, &raft)
 
@@ -544,6 +598,8 @@ int main(void)
 		RAFT(refused_update_stays_refused),
 		HERMES(pushed_updates_do_not_starve_the_queue),
 		RAFT(reordered_entry_loses_its_body),
+		HERMES(inline_value_follows_compared_value),
+		RAFT(inline_value_follows_compared_value),
 		cmocka_unit_test(stage_rejects_wrong_fragments),
 		cmocka_unit_test(stage_assembles_the_largest_value),
 	};
