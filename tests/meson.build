@@ -104,6 +104,7 @@ unit_tests = [
   {'name': 'session', 'deps': replication_dep},
   {'name': 'session_copy', 'deps': replication_dep},
   {'name': 'hermes', 'deps': replication_dep, 'rigs': ['replica']},
+  {'name': 'previous', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'view', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'tombstone', 'deps': replication_dep, 'rigs': ['replica']},
   {'name': 'join', 'deps': replication_dep, 'rigs': ['replica']},

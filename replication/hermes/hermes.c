@@ -193,6 +193,8 @@ WITHIN void hermes_replicate(struct replica *r, struct entry *e, struct op *op,
 	must(op_ts_compare(op->ts, entry_ts(e)) > 0);
 	must_dbg(e->op == op->index);
 	digest_on_change(r, e);
+	if (previous_is_hot(&hermes_of(r)->previous, e))
+		previous_on_update(r, e, true);
 	if ((e->flags & ENTRY_TOMBSTONE) && !execute_is_release(r, e, op))
 		tombstone_note_delete(r, e);
 	e->version = op->ts.version;
@@ -387,6 +389,8 @@ static WITHIN void validate(struct replica *r, struct entry *e)
 	hermes_of(r)->generation.validated |= e->flags;
 	if (e->base & BASE_COMBINED)
 		outcome_commit_combined(r, e);
+	if (previous_is_hot(&hermes_of(r)->previous, e))
+		previous_on_valid(r, e);
 }
 
 void hermes_validate_idle(struct replica *r, struct entry *e)
@@ -807,6 +811,8 @@ static APART enum step_next adopt(struct replica *r, const struct event *ev, str
 	const struct manifest *f = manifest_staged(r, m);
 	struct entry *e = ev->entry;
 
+	if (e->state == HERMES_VALID && previous_is_hot(&hermes_of(r)->previous, e))
+		previous_on_update(r, e, false);
 	if (f)
 		manifest_log(r, f, a);
 	install(r, e, m, overtake(r, e, m, a), a);
@@ -889,6 +895,8 @@ WITHIN enum step_next hermes_on_inv(struct replica *r, const struct event *ev, s
 		outcome = outcome_succeed(r, e, m);
 	if (outcome == 0)
 		return on_odd_inv(r, ev, a);
+	if (previous_is_hot(&hermes_of(r)->previous, e))
+		previous_on_update(r, e, false);
 	hermes_move(e, HERMES_INVALID);
 	install(r, e, m, outcome, a);
 	promise_ack(r, ev->header->from, m->id, e, e->persist_seq, a);

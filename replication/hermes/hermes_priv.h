@@ -18,6 +18,7 @@
 #include "replication/hermes/hermes_shard.h"
 #include "replication/hermes/manifest.h"
 #include "replication/hermes/outcome.h"
+#include "replication/hermes/previous.h"
 #include "replication/hermes/reconcile.h"
 
 #define WHEEL_SLOTS	     256u
@@ -186,6 +187,8 @@ struct hermes_shard {
 	struct held *held;
 	uint64_t held_head, held_tail; /* free running */
 	uint64_t held_mask;	       /* to a place: their number less 1 */
+
+	struct previous previous;
 
 	/* Bytes that actions point at until they are executed. */
 	uint8_t stubs[WALK_STUBS_MAX][WIRE_STUB_BYTES];

@@ -27,6 +27,9 @@ static uint64_t layout(const struct replica_config *c, uint8_t *base, struct her
 	uint32_t buckets = c->reconcile ? digest_buckets_for(c->keys_max) : 0;
 	uint64_t *sums = replica_carve(base, &offset, buckets * sizeof(*sums));
 	uint8_t *flags = replica_carve(base, &offset, buckets);
+	uint32_t slots = previous_slot_count(c->ops_max);
+	const struct entry **hot = replica_carve(base, &offset, slots * sizeof(void *));
+	struct previous_slot *previous = replica_carve(base, &offset, slots * sizeof(*previous));
 
 	must(c->retransmit_ns >= TICKS_PER_RETRANSMIT);
 	must(c->replay_ns <= c->retransmit_ns << BACKOFF_SHIFT_MAX >> 1);
@@ -40,6 +43,7 @@ static uint64_t layout(const struct replica_config *c, uint8_t *base, struct her
 		h->held_mask = c->held_max - 1;
 		h->ready = ready;
 		manifest_init(&h->manifests, manifests, c->ops_max);
+		previous_init(&h->previous, hot, previous, slots);
 		h->reconcile.pass = pass;
 		h->digest = (struct digest) { .buckets = buckets, .sums = sums, .flags = flags };
 	}

@@ -30,6 +30,8 @@ WITHIN void promise_ack(struct replica *r, uint8_t to, uint64_t id, const struct
 	/* The promise is of the key's update: it rests on that record, or on a later one. */
 	must_dbg(persist_seq >= e->persist_seq);
 	must_dbg(persist_seq < r->persist_next);
+	if (e->state == HERMES_WRITE && previous_is_hot(&hermes_of(r)->previous, e))
+		previous_on_ack(r, e);
 	if (persist_seq <= r->durable_seq) {
 		send_ack(r, to, entry_ts(e), id, a);
 		return;

@@ -399,8 +399,23 @@ static void read_in_flight(struct replica *r, const struct event *ev, struct act
 	execute_read(r, &op, deadlines_passed(r, ev->entry) ? NULL : ev->entry, NULL, a);
 }
 
+/* H-READ-PREVIOUS */
+static bool read_previous(struct replica *r, const struct event *ev, struct actions *a)
+{
+	struct event earlier = *ev;
+
+	if (!(ev->message->flags & WIRE_PREVIOUS) || !ev->entry ||
+	    ev->entry->state == HERMES_VALID || ev->message->ts.writer == WIRE_READ_HELD)
+		return false;
+	earlier.entry = previous_find(r, ev->entry);
+	return earlier.entry && !deadlines_passed(r, earlier.entry) &&
+	       read_at_once(r, &earlier, ENTRY_TOMBSTONE, a);
+}
+
 static void on_get(struct replica *r, const struct event *ev, struct actions *a)
 {
+	if (read_previous(r, ev, a))
+		return;
 	if (reads_in_flight(r, ev))
 		read_in_flight(r, ev, a);
 	else if (!ev->entry || ev->message->ts.writer == WIRE_READ_HELD ||

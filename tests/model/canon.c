@@ -125,6 +125,21 @@ static void put_entry(struct writer *out, struct raw *w)
 	put(out, 0);
 }
 
+static void put_previous(struct writer *out, const struct replica *r)
+{
+	const struct previous *p = &hermes_of(r)->previous;
+	const struct previous_slot *slot = &p->slots[0];
+	bool has_copy = p->hot[0] && slot->copy.version != 0 && slot->view_count == r->view_count;
+
+	must(p->mask == 0);
+	put(out, has_copy);
+	if (!has_copy)
+		return;
+	put_ts(out, entry_ts(&slot->copy));
+	put_seq(out, r, slot->first_seq);
+	put(out, slot->is_own);
+}
+
 static bool same_held(const struct held *a, const struct held *b)
 {
 	return a->persist_seq == b->persist_seq && a->to == b->to && a->id == b->id &&
@@ -266,6 +281,7 @@ uint32_t canon_write(struct raw *w, uint8_t *out)
 	put_view(&to, r);
 	put_periods(&to, r);
 	put_entry(&to, w);
+	put_previous(&to, r);
 	put_held(&to, w);
 	put_join(&to, r);
 	put(&to, r->sessions.complete | (r->sessions.stray_ns != 0) << 1);

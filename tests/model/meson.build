@@ -7,7 +7,8 @@ cairn_model = executable('cairn-model', model_sources, include_directories: root
 
 # The short suite explores a representative sample of the configurations.
 test('model', cairn_model, args: ['--config', 'again', '--config', 'cas', '--config', 'old',
-  '--config', 'combine_retry', '--config', 'combine_exclusive', '--config', 'combine_puts'],
+  '--config', 'combine_retry', '--config', 'combine_exclusive', '--config', 'combine_puts',
+  '--config', 'hot_replay'],
   suite: 'model', timeout: 900, is_parallel: false)
 
 # cairn-core-model: the same for the Raft core and the view service.

@@ -73,6 +73,7 @@ struct model_config {
 	 * been issued in order, and the first has committed and is Valid everywhere.
 	 */
 	bool combine;
+	bool hot; /* the key is hot from the start, and reads accept its previous value */
 	bool keep_old;	     /* frames of old epochs stay in the inboxes for ever */
 	bool ci;	     /* part of the CI run; else long */
 	uint64_t states_max; /* of a bounded run; 0: must be complete */

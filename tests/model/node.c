@@ -519,6 +519,8 @@ static void request(struct model *m, struct raw *w, uint8_t op, uint32_t prior,
 	}
 	if (mo->type == WIRE_CAS && mo->expect != 0)
 		wm.ts = (struct op_ts) { mo->expect, writer_make(mo->expect_node, 1) };
+	if (mo->type == WIRE_GET && m->config->hot)
+		wm.flags = WIRE_PREVIOUS;
 	if (prior != 0 &&
 	    m->config->combine) /* it predates the session, as may anonymous updates */
 		wm.flags = WIRE_OLD;
@@ -647,6 +649,8 @@ static void restart(struct model *m, struct raw *w)
 	w->durable = 0;
 	c = node_config(m, w->node, w->incarnation);
 	must(replica_init(w->mem, &c) == raw_replica(w));
+	if (m->config->hot)
+		(void)previous_find(raw_replica(w), &w->entry);
 	for (uint32_t i = 0; i < w->records; i++) {
 		const struct raw_record *d = &w->record[i];
 

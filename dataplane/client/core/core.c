@@ -692,6 +692,9 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 		}
 		if (release_supports(ss->release, FEATURE_READS_PAST_LOCKS))
 			locked_reads_mark(&c->locked_reads, &m);
+		if (m.type == WIRE_GET && release_supports(ss->release, FEATURE_PREVIOUS_VALUES) &&
+		    locked_reads_accept_previous(c, op))
+			m.flags |= WIRE_PREVIOUS;
 		if (op->poll && (m.flags & CHANGES_LOCKS) &&
 		    release_supports(ss->release, FEATURE_HIDDEN_KEYS))
 			m.flags |= CHANGES_HIDDEN;

@@ -11,6 +11,12 @@ struct locked_reads *locked_reads_of(struct client_core *c)
 	return &c->locked_reads;
 }
 
+bool locked_reads_accept_previous(const struct client_core *c, const struct op *op)
+{
+	return op->type == WIRE_GET && !op->txn && !op->watch && !op->many &&
+	       op->owner == CLIENT_OWNER_NONE && !c->locked_reads.for_backup;
+}
+
 bool locked_reads_need_v3(const struct client_core *c, const struct op *op)
 {
 	const uint8_t *key = op_blob(c, op);

@@ -51,6 +51,12 @@ static inline void locked_reads_mark(const struct locked_reads *reads, struct wi
 }
 
 /*
+ * For the core: returns whether the request may carry WIRE_PREVIOUS. The library's own reads may
+ * not, because they follow a notice of an update and rely on waiting for it.
+ */
+bool locked_reads_accept_previous(const struct client_core *c, const struct op *op);
+
+/*
  * For the core: returns whether a coordinator's request queries a lock, writes LOCK_RECORD_MORE or
  * locks a lease's list.
  */

@@ -303,6 +303,8 @@ _Static_assert(NODES_MAX < 8, "the top bit is no node's");
 #define WIRE_SURE 0x10u
 /* GET: in a read-only view, return an update in flight instead of waiting for its outcome. */
 #define WIRE_LATEST 0x01u
+/* GET: the node need not wait for an update in flight that cannot have committed yet. */
+#define WIRE_PREVIOUS 0x02u
 /* SCAN: numbers are wanted, and only those keys that a GET has to settle. */
 #define WIRE_COUNT  0x01u
 #define WIRE_SUMS   0x02u /* SCAN: with checksums of the values */
