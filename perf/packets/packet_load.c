@@ -95,7 +95,7 @@ static void send_pending(struct load *l, uint32_t index)
 		out += WIRE_MESSAGE_BYTES + KEY_BYTES + m.value_bytes;
 	}
 	sessions_send(l->sessions, index, out);
-	c->resend_ns = l->now_ns + RESEND_NS;
+	c->resend_ns = l->now_ns + max_u64(RESEND_NS, 2 * (l->now_ns - c->sent_ns));
 }
 
 /* Returns the key of a client's next request, or KEYS at the end of a pass. */

@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Count a worker's user-space instructions per request, on the path of the per-core benchmark:
+memif, authentication and permissions. The cluster has one node, so a PUT is not replicated.
+The dataplane runs under Valgrind's callgrind."""
+import argparse
+import collections
+import re
+import shlex
+import shutil
+import time
+from pathlib import Path
+
+from benchlib import command
+from benchlib.servers import Lab
+from benchlib.workspace import Failed, Workspace, clock_ns, outcome, run
+from per_core import LOADS
+
+TIMERS = "election_us=1000000,detect_us=2000000,lease_us=2000000,recover_ms=3000,slow_factor=0"
+BLOCKS_PER_DUMP = 3_000_000
+SECS = 5
+
+
+def read_dump(path: Path) -> tuple[collections.Counter[str], collections.Counter[str]]:
+    """Return each function's own instructions, and the number of calls to it."""
+    own, calls = collections.Counter[str](), collections.Counter[str]()
+    function = callee = ""
+    lines = iter(path.read_text().splitlines())
+    for line in lines:
+        if line.startswith("fn="):
+            function = line[3:]
+        elif line.startswith("cfn="):
+            callee = line[4:]
+        elif line.startswith("calls="):
+            calls[callee] += int(line[6:].split()[0])
+            next(lines)  # the inclusive cost of these calls
+        elif found := re.fullmatch(r"\d+ (\d+)", line):
+            own[function] += int(found[1])
+    return own, calls
+
+
+def prepare(work: Workspace) -> Lab:
+    """Start a node from a copy of the programs, and then replace its dataplane by a wrapper."""
+    programs = Path(work.path("build/mgmt"))
+    programs.mkdir(parents=True)
+    for path in Path(work.build, "mgmt").glob("cairn*"):
+        if path.is_file():
+            shutil.copy(path, programs)
+    lab = Lab(work, "--nodes", 1, "--timers", TIMERS, "--keys", 20000, "--wal-bytes", "64MiB",
+              build=str(programs.parent))
+    lab.ctl("client", "add", "bench", "--read", "", "--write", "", "--out", work.path("key"))
+    wrapper, name = programs / "cairn-dataplane", lab.description["memif_socket"]
+    lab.ctl("lab", "kill", "all")
+    wrapper.unlink()
+    wrapper.write_text("#!/bin/sh\nexec " + shlex.join([
+        "valgrind", "--tool=callgrind", "--vgdb=no", "--compress-strings=no", "--compress-pos=no",
+        f"--dump-every-bb={BLOCKS_PER_DUMP}", f"--callgrind-out-file={work.fresh('dumps')}/dump",
+        f"{work.build}/mgmt/cairn-dataplane"]) + ' "$@"\n')
+    wrapper.chmod(0o755)
+    config = Path(lab.dir, "node0", "node.toml")
+    config.write_text(config.read_text().replace(f'"memif:{name}:0"', f'"memif:{name}-load:0"'))
+    lab.ctl("lab", "start", "all", "--wait", "60s")
+    return lab
+
+
+def count(lab: Lab, name: str, functions: int) -> None:
+    """Of the dumps that were written during the measurement interval, use the last."""
+    load, dumps = LOADS[name], Path(lab.work.path("dumps"))
+    offset_ns = time.time_ns() - clock_ns()
+    found = outcome(run(lab.work.tool("packet_load"),
+                        f"memif-server:{lab.description['memif_socket']}-load:0",
+                        "10.77.0.1:7400", lab.description["cluster"], lab.work.path("key"),
+                        load.request, load.clients, load.batch, 0, SECS))
+    within = sorted((at, path) for path in dumps.glob("dump.*")
+                    if found.begin_ns < (at := path.stat().st_mtime_ns - offset_ns) < found.end_ns)
+    if len(within) < 2:
+        raise Failed("the dataplane was too slow; repeat this on an idle machine")
+    own, calls = read_dump(within[-1][1])
+    requests = calls["deliver_request"]
+    if requests == 0:
+        raise Failed("the profile has no calls to deliver_request")
+    print(f"{name:10}{own.total() / requests:7,.0f} instructions per request", flush=True)
+    for function, instructions in own.most_common(functions):
+        print(f"{'':10}{instructions / requests:7,.0f} {function}")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", metavar="BUILD_DIR", type=command.real_path)
+    parser.add_argument("--functions", type=command.at_least(0), default=0, metavar="N",
+                        help="also list the N most expensive functions")
+    parser.add_argument("--rows", type=command.names("row", list(LOADS)), default=list(LOADS),
+                        metavar="NAMES", help=", ".join(LOADS))
+    args = parser.parse_args()
+    with Workspace(args.build) as work, prepare(work) as lab:
+        for name in args.rows:
+            count(lab, name, args.functions)
+
+
+if __name__ == "__main__":
+    command.execute(main)
