@@ -119,6 +119,13 @@ static void *contend(void *session)
 	return NULL;
 }
 
+/* Closing waits for the expirer, so hundreds of sessions in a row would take seconds. */
+static void *close_session(void *session)
+{
+	cairn_session_close(session);
+	return NULL;
+}
+
 static void run_handovers(void)
 {
 	static struct cairn_session *sessions[CONTENDERS_MAX];
@@ -131,7 +138,9 @@ static void run_handovers(void)
 	for (uint32_t i = 0; i < load.count; i++)
 		pthread_join(threads[i], NULL);
 	for (uint32_t i = 0; i < load.count; i++)
-		cairn_session_close(sessions[i]);
+		must(pthread_create(&threads[i], NULL, close_session, sessions[i]) == 0);
+	for (uint32_t i = 0; i < load.count; i++)
+		pthread_join(threads[i], NULL);
 	outcome_print(&load.latency, load.begin_ns, load.end_ns);
 }
 
