@@ -238,6 +238,30 @@ static void released_locks_make_space_for_new_ones(void **state)
 	end();
 }
 
+/* A session with few records removes one after five retransmission intervals. */
+static void many_records_linger_for_longer(void **state)
+{
+	struct lease_lock *locks[256];
+	struct flood_client *c;
+
+	flood_begin(flood_engine(state), FLOOD_FLUSH_NS);
+	c = flood_add_client(OPS);
+	for (uint32_t i = 0; i < ARRAY_LEN(locks); i++) {
+		char name[16];
+
+		snprintf(name, sizeof(name), "lock%u", i);
+		locks[i] = request(c, name, false);
+	}
+	for (uint32_t i = 0; i < ARRAY_LEN(locks); i++)
+		RUN_UNTIL(c, report(locks[i]).stage == CAIRN_LOCK_HELD);
+	lease_lock_close(locks[0]);
+	run_for(c, 10 * lease_timers(&c->session->task)->retransmit_ns);
+	assert_attached(c, 0, ARRAY_LEN(locks));
+	run_for(c, 10 * lease_timers(&c->session->task)->retransmit_ns);
+	assert_attached(c, 0, ARRAY_LEN(locks) - 1);
+	end();
+}
+
 /* One request waits for a hold behind those of many other clients. */
 static void a_busy_lock_does_not_block_the_session(void **state)
 {
@@ -298,6 +322,7 @@ int main(void)
 		FLOOD_TESTS(a_long_queue_keeps_its_order),
 		FLOOD_TESTS(a_lost_record_is_listed_again),
 		FLOOD_TESTS(released_locks_make_space_for_new_ones),
+		FLOOD_TESTS(many_records_linger_for_longer),
 		FLOOD_TESTS(a_slow_transaction_does_not_spread_its_locks),
 		cmocka_unit_test(a_busy_lock_does_not_block_the_session),
 	};

@@ -10,10 +10,11 @@
 #include "dataplane/client/core/lease/lease_lock.h"
 
 #define LINGER_RETRANSMITS 5u
-#define FULL_RETRANSMITS   50u /* between attempts to enter a full queue */
-#define FRESH_SHARE	   3u  /* a new holder has at least this share of the TTL left */
-#define SPACE_SHARE	   8u  /* of retransmit_ns, between attempts to get a record */
-#define SAMPLE_SHARE	   8u  /* of the requests that find a large queue try to shorten it */
+#define LINGER_RECORDS	   128u /* of the session add that time once more */
+#define FULL_RETRANSMITS   50u	/* between attempts to enter a full queue */
+#define FRESH_SHARE	   3u	/* a new holder has at least this share of the TTL left */
+#define SPACE_SHARE	   8u	/* of retransmit_ns, between attempts to get a record */
+#define SAMPLE_SHARE	   8u	/* of the requests that find a large queue try to shorten it */
 
 static void enqueue(struct lease_task *t);
 static void declare_enqueue(struct lease_task *t);
@@ -528,6 +529,13 @@ static void remove_record(struct lease_task *t)
 	lease_request(t, on_record);
 }
 
+/* A new record rewrites the lease's list, whose size grows with the number of records. */
+static uint64_t linger_ns(const struct lease_lock *l)
+{
+	return lease_timers(&l->queue.task)->retransmit_ns * LINGER_RETRANSMITS *
+	       (1 + l->session->records / LINGER_RECORDS);
+}
+
 static void linger(struct lease_task *t)
 {
 	struct lease_lock *l = lock_of(t);
@@ -552,7 +560,7 @@ static void on_handed_over(struct lease_task *t)
 	}
 	l->is_lingering = true;
 	set_released(l);
-	t->due_ns = lease_now(t) + LINGER_RETRANSMITS * lease_timers(t)->retransmit_ns;
+	t->due_ns = lease_now(t) + linger_ns(l);
 	linger(t);
 }
 
