@@ -305,7 +305,7 @@ static const struct shape {
 	{ WIRE_COPIED, WIRE_PEER, 0, 0, 16, 16, 0, false, false },
 	{ WIRE_COMPARE, WIRE_PEER, 0, 0, 0, 512, 1, false, false },
 	{ WIRE_OPEN, WIRE_REQUEST, 0, 0, 32, 32, 0, false, false },
-	{ WIRE_GET, WIRE_REQUEST, 1, 512, 0, 0, 1, false, false },
+	{ WIRE_GET, WIRE_REQUEST, 1, 512, 0, 0, 3, false, false },
 	{ WIRE_PUT, WIRE_REQUEST, 1, 512, 0, 848, 48, true, false },
 	{ WIRE_DEL, WIRE_REQUEST, 1, 512, 0, 0, 48, true, false },
 	{ WIRE_CAS, WIRE_REQUEST, 1, 512, 0, 848, 48, true, false },
