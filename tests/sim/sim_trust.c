@@ -53,11 +53,15 @@ static uint8_t missing_nodes(const struct sim *s)
 	return set;
 }
 
-/* Whether a node that has lost writes would take part if the wait ended now. */
+/*
+ * Whether a node that has lost writes would take part if the wait ended now. A disk that was never
+ * registered has acknowledged nothing.
+ */
 static bool has_running_loser(const struct sim *s, uint8_t awaited)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (s->node[n].lost_state && s->service.newest.node[n].want != WANT_NONE &&
+		    s->service.newest.node[n].disk_id != 0 &&
 		    !(awaited & missing_nodes(s) & sim_bit(n)))
 			return true;
 	return false;
