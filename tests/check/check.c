@@ -25,26 +25,12 @@ static bool parse_number(const uint8_t *text, uint32_t bytes, int64_t *ret_numbe
 
 /*
  * A multiply-and-rotate hash of 8 bytes at a time with the length mixed in; only equality counts.
+ * History files store it, and those of different releases are combined, so it cannot change.
  */
-static uint64_t hash_word(uint64_t h, uint64_t word)
-{
-	h = (h ^ word) * 0xd6e8feb86659fd93ull;
-	return h ^ h >> 32;
-}
-
 static uint64_t hash_bytes(const uint8_t *p, uint32_t bytes)
 {
 	uint64_t h = 0x9e3779b97f4a7c15ull ^ bytes;
 
-	if (bytes >= 256) { /* four independent chains, so that their multiplications overlap */
-		uint64_t lane[4] = { h, h + 1, h + 2, h + 3 };
-
-		for (; bytes >= sizeof(lane); bytes -= (uint32_t)sizeof(lane))
-			for (uint32_t i = 0; i < 4; i++, p += 8)
-				lane[i] = hash_word(lane[i], load_u64(p));
-		for (uint32_t i = 0; i < 4; i++)
-			h = hash_word(h, lane[i]);
-	}
 	while (bytes > 0) {
 		uint8_t block[8] = { 0 };
 		uint32_t n = bytes < 8 ? bytes : 8;
@@ -53,7 +39,8 @@ static uint64_t hash_bytes(const uint8_t *p, uint32_t bytes)
 			memcpy(block, p, sizeof(block));
 		else
 			memcpy(block, p, n);
-		h = hash_word(h, load_u64(block));
+		h = (h ^ load_u64(block)) * 0xd6e8feb86659fd93ull;
+		h ^= h >> 32;
 		p += n;
 		bytes -= n;
 	}
