@@ -20,6 +20,7 @@ from selection import select
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 LOG_DIR = ".build/log"
+WAITING_LABS = 2
 STOP_SIGNALS = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
 STARTED = time.monotonic()
 
@@ -126,8 +127,11 @@ class Runner:
             self.count(f"meson test exited with status {status}", False)
 
     def run_meson(self, directory, names, env):
+        # The short suite's labs mostly wait, so they should not keep other tests off the CPUs.
+        jobs = ["--num-processes", str(len(os.sched_getaffinity(0)) + WAITING_LABS)]
+        options = ["--logbase", self.part, *(jobs if self.part == "short" else [])]
         meson = self.start(["meson", "test", "-C", directory, "--no-rebuild", "--setup", "all",
-                            "--logbase", self.part, *names], env, stdout=subprocess.PIPE,
+                            *options, *names], env, stdout=subprocess.PIPE,
                            stderr=subprocess.STDOUT, text=True, errors="replace")
         self.meson_pid = meson.pid
         with open(f"{LOG_DIR}/test-{self.part}-{os.path.basename(directory)}.log", "w") as log:

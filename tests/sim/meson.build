@@ -145,7 +145,7 @@ if sim_long
       is_parallel: false)
   endforeach
   test('sim_failover_short', cairn_sim, args: ['--failover', '1', '--nodes', '3'], suite: 'sim',
-    timeout: 300, is_parallel: false)
+    timeout: 300)
 endif
 
 # Every trace once kept ends clean; tests/mutants shows that those of mutants still find them.
