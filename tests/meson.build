@@ -133,6 +133,7 @@ unit_tests = [
   {'name': 'membership_usage', 'deps': replication_dep},
   {'name': 'membership_late', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_lease', 'deps': replication_dep, 'rigs': ['membership']},
+  {'name': 'membership_resumption', 'deps': replication_dep},
   {'name': 'membership_odd', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_address', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_confirm', 'deps': replication_dep, 'rigs': ['membership']},

@@ -85,6 +85,6 @@ bool resumption_is_contradicted(const struct membership_state *s, uint8_t node,
 				const struct evidence_positions *p, uint8_t voters);
 void resumption_encode(uint8_t *out, const struct membership_resumption *r);
 void resumption_decode(const uint8_t *in, struct membership_resumption *ret);
-#define RESUMPTION_BYTES (7u + 8u * NODES_MAX)
+#define RESUMPTION_BYTES (3u + 13u * NODES_MAX)
 
 #endif

@@ -4,28 +4,27 @@
  * record. It is kept while the nodes that it awaits are absent, however often the others restart.
  * It is replaced only when the cluster resumes while a further node is absent.
  *
- * Encoding:  0  u8 awaited   1  u8 sources   2  u8 absent | is_open << 7   3  u32 entries
- *            7  for each node: u64 mark | before << 40 | span << 56
+ * Encoding:  0  u8 awaited   1  u8 sources   2  u8 is_open
+ *            3  for each node: u64 mark | before << 40 | span << 56, u32 entries, u8 absent
  */
 #include "replication/membership/membership_priv.h"
 
 #define MARK_MASK ((1ull << 40) - 1)
 #define ALL_NODES ((1u << NODES_MAX) - 1)
 
-_Static_assert(NODES_MAX <= 7, "is_open shares a byte with a bitmap");
-
 void resumption_encode(uint8_t *out, const struct membership_resumption *r)
 {
 	out[0] = r->awaited;
 	out[1] = r->sources;
-	out[2] = (uint8_t)(r->absent | r->is_open << 7);
-	store_u32(out + 3, r->entries);
+	out[2] = r->is_open;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const struct membership_source *source = &r->source[n];
+		uint8_t *p = out + 3 + 13 * n;
 
-		store_u64(out + 7 + 8 * n, (source->mark & MARK_MASK) |
-						   (uint64_t)source->before << 40 |
-						   (uint64_t)source->span << 56);
+		store_u64(p, (source->mark & MARK_MASK) | (uint64_t)source->before << 40 |
+				     (uint64_t)source->span << 56);
+		store_u32(p + 8, source->entries);
+		p[12] = source->absent;
 	}
 }
 
@@ -33,15 +32,18 @@ void resumption_decode(const uint8_t *in, struct membership_resumption *ret)
 {
 	ret->awaited = in[0] & ALL_NODES;
 	ret->sources = in[1] & ALL_NODES;
-	ret->absent = in[2] & ALL_NODES;
-	ret->is_open = in[2] >> 7;
-	ret->entries = load_u32(in + 3);
+	ret->is_open = in[2] != 0;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		uint64_t word = load_u64(in + 7 + 8 * n);
+		const uint8_t *p = in + 3 + 13 * n;
+		uint64_t word = load_u64(p);
 
-		ret->source[n].mark = word & MARK_MASK;
-		ret->source[n].before = (uint16_t)(word >> 40);
-		ret->source[n].span = (uint8_t)(word >> 56);
+		ret->source[n] = (struct membership_source) {
+			.mark = word & MARK_MASK,
+			.before = (uint16_t)(word >> 40),
+			.span = (uint8_t)(word >> 56),
+			.entries = load_u32(p + 8),
+			.absent = p[12] & ALL_NODES,
+		};
 	}
 }
 
@@ -60,6 +62,21 @@ static bool is_shorter(const struct membership_source *source, uint64_t mark)
 	return mark != 0 && lost != 0 && lost <= MARK_MASK / 2;
 }
 
+/*
+ * Raft engine: whether a node resumed from a shorter log when such nodes and the absent ones were a
+ * majority, and no running voter had as many entries as are known to be committed.
+ */
+static bool lacks_entries(const struct membership_resumption *r, uint8_t shorter,
+			  uint32_t committed, uint8_t voters)
+{
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (membership_has(shorter, n) &&
+		    raft_is_majority(r->source[n].absent | shorter, voters) &&
+		    (int32_t)(committed - r->source[n].entries) > 0)
+			return true;
+	return false;
+}
+
 bool resumption_is_contradicted(const struct membership_state *s, uint8_t node,
 				const struct evidence_positions *p, uint8_t voters)
 {
@@ -75,10 +92,8 @@ bool resumption_is_contradicted(const struct membership_state *s, uint8_t node,
 		comparable |= membership_bit(n);
 		shorter |= is_shorter(&r->source[n], p->mark[n]) ? membership_bit(n) : 0;
 	}
-	/* Entries can have been committed without any intact source, and none has that many. */
 	if (s->engine == ENGINE_RAFT)
-		return shorter != 0 && raft_is_majority(r->absent | shorter, voters) &&
-		       (int32_t)(p->committed - r->entries) > 0;
+		return lacks_entries(r, shorter, p->committed, voters);
 	/* A standby returns as a member, and restores its writes itself. */
 	if (membership_has(s->members | membership_standbys(s), node))
 		return false;
@@ -122,11 +137,23 @@ static uint32_t entries_of(const struct membership *m, uint8_t node)
 	return node == m->config.node ? m->health.entries : m->evidence.entries[node];
 }
 
+/* The highest number of entries among `node` and the running members that may vote. */
+static uint32_t most_entries(const struct membership *m, uint8_t members, uint8_t node)
+{
+	uint8_t voters = members & (uint8_t) ~(absent_nodes(m) | m->evidence.alarms);
+	uint32_t most = entries_of(m, node);
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (membership_has(voters, n) && !identity_is_stale(m, n) &&
+		    (int32_t)(entries_of(m, n) - most) > 0)
+			most = entries_of(m, n);
+	return most;
+}
+
 /* A node that is already a source keeps its first position. */
 static void add_sources(const struct membership *m, struct membership_state *next, uint8_t nodes)
 {
 	struct membership_resumption *r = &next->resumption;
-	uint8_t earlier = r->sources;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		bool is_self = n == m->config.node;
@@ -138,20 +165,15 @@ static void add_sources(const struct membership *m, struct membership_state *nex
 
 		if (!membership_has(nodes & (uint8_t)~r->sources, n))
 			continue;
-		if (r->sources == 0)
-			r->entries = entries_of(m, n);
 		r->sources |= membership_bit(n);
 		r->source[n] = (struct membership_source) {
 			.mark = (is_self ? m->self.began : m->evidence.began[n]) & MARK_MASK,
 			.before = (uint16_t)before,
 			.span = is_heard ? (uint8_t)min_u32(incarnation - before, UINT8_MAX) : 0,
+			.absent = absent_nodes(m),
+			.entries = most_entries(m, next->members, n),
 		};
 	}
-	/* An earlier source may have caught up from a new one before that one lost writes. */
-	for (uint8_t n = 0; n < NODES_MAX && r->sources != earlier; n++)
-		if (membership_has(r->sources, n) && watch_alive(m, n) &&
-		    (int32_t)(entries_of(m, n) - r->entries) > 0)
-			r->entries = entries_of(m, n);
 }
 
 /* The record is open from a restart view until the next view that accepts writes. */
@@ -210,7 +232,6 @@ static void track_raft(const struct membership *m, struct membership_state *next
 		return;
 	if ((absent & data_nodes(next) & ~r->awaited) != 0)
 		*r = (struct membership_resumption) { .awaited = absent & data_nodes(next) };
-	r->absent |= absent;
 	add_sources(m, next, resumed);
 }
 

@@ -38,15 +38,16 @@ struct membership_node {
 
 /* The logs from which nodes resumed while others were absent (resumption.c). */
 struct membership_resumption {
-	uint8_t awaited;  /* bitmap of the data nodes that have yet to compare it */
-	uint8_t sources;  /* bitmap of the nodes that resumed */
-	uint8_t absent;	  /* Raft engine: bitmap of the nodes that were missing */
-	bool is_open;	  /* Hermes engine: no view has accepted writes since */
-	uint32_t entries; /* Raft engine: the highest membership_health.entries of a source */
+	uint8_t awaited; /* bitmap of the data nodes that have yet to compare it */
+	uint8_t sources; /* bitmap of the nodes that resumed */
+	bool is_open;	 /* Hermes engine: no view has accepted writes since */
 	struct membership_source {
 		uint64_t mark;	 /* the length of its logs, modulo 2^40 */
 		uint16_t before; /* the incarnation that the view named until then, modulo 2^16 */
 		uint8_t span;	 /* the new incarnation minus that one; 0: the mark is unknown */
+		/* For the Raft engine, at the time when this node resumed: */
+		uint8_t absent;	  /* bitmap of the nodes that were missing */
+		uint32_t entries; /* the highest membership_health.entries of a running voter */
 	} source[NODES_MAX];
 };
 
@@ -94,7 +95,7 @@ static inline bool membership_supports(const struct membership_state *s, enum fe
 	return release_supports(membership_version(s), feature);
 }
 
-#define MEMBERSHIP_STATE_BYTES	     384u /* the long encoding, and the size of every buffer */
+#define MEMBERSHIP_STATE_BYTES	     448u /* the long encoding, and the size of every buffer */
 #define MEMBERSHIP_STATE_SHORT_BYTES 320u /* until the version is raised: what 0.3.0 accepts */
 /* Fills MEMBERSHIP_STATE_BYTES at `out`, and returns the length of the encoding. */
 uint16_t membership_state_encode(uint8_t *out, const struct membership_state *s);

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which resumptions of a Raft cluster are evidence of lost writes. The leader is node 0. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "replication/membership/membership_priv.h"
+
+#define NODES	    5u
+#define VOTERS	    0x1fu
+#define OBSERVER    4u
+#define MARK	    1000u
+#define COMMITTED   486u
+#define LAGGING	    389u
+#define ROLLED_BACK 454u
+
+static struct membership leader;
+static struct evidence_positions observed;
+
+static void set_running(uint8_t nodes)
+{
+	for (uint8_t n = 1; n < NODES; n++)
+		leader.peer[n].heard_ns = membership_has(nodes, n) ? leader.now_ns : 0;
+}
+
+/* Nodes 1, 3 and 4 hold the committed entries, and nodes 0 and 2 lag. */
+static int set_up(void **state)
+{
+	(void)state;
+	memset(&leader, 0, sizeof(leader));
+	leader.now_ns = 1;
+	leader.health.entries = LAGGING;
+	leader.agreed = (struct membership_state) {
+		.members = VOTERS, .engine = ENGINE_RAFT, .version = RELEASE_CURRENT, .revision = 4
+	};
+	observed = (struct evidence_positions) { .committed = COMMITTED, .holders = VOTERS };
+	leader.config.incarnation = 1;
+	for (uint8_t n = 0; n < NODES; n++) {
+		leader.agreed.node[n] =
+			(struct membership_node) { .want = WANT_DATA, .incarnation = 1 };
+		leader.peer[n].incarnation = observed.incarnation[n] = 1;
+		leader.life[n].life = 1;
+		leader.evidence.entries[n] = n == 2 ? LAGGING : COMMITTED;
+		observed.mark[n] = MARK;
+	}
+	return 0;
+}
+
+/* Admits a new incarnation of the node, and passes the state through its encoding. */
+static void resume(uint8_t node, uint64_t mark, uint32_t entries)
+{
+	struct membership_state next = leader.agreed;
+	uint8_t bytes[MEMBERSHIP_STATE_BYTES];
+
+	leader.peer[node].incarnation = ++next.node[node].incarnation;
+	leader.evidence.began[node] = mark;
+	leader.evidence.entries[node] = entries;
+	resumption_track(&leader, &next);
+	assert_true(membership_state_decode(bytes, membership_state_encode(bytes, &next),
+					    &leader.agreed));
+}
+
+static bool has_evidence(void)
+{
+	return resumption_is_contradicted(&leader.agreed, OBSERVER, &observed, VOTERS);
+}
+
+static void a_shorter_log_without_the_other_holders_is_evidence(void **state)
+{
+	(void)state;
+	set_running(0x07);
+	resume(1, MARK - 1, ROLLED_BACK);
+	assert_true(has_evidence());
+}
+
+static void an_intact_log_is_no_evidence(void **state)
+{
+	(void)state;
+	set_running(0x07);
+	resume(1, MARK, ROLLED_BACK);
+	assert_false(has_evidence());
+}
+
+static void a_running_voter_with_the_entries_prevents_the_loss(void **state)
+{
+	(void)state;
+	set_running(0x0b);
+	resume(1, MARK - 1, ROLLED_BACK);
+	assert_int_equal(leader.agreed.resumption.awaited, 0x14);
+	assert_false(has_evidence());
+}
+
+static void an_earlier_absence_does_not_count_against_a_later_resumption(void **state)
+{
+	(void)state;
+	set_running(0x07);
+	resume(2, MARK, LAGGING);
+	set_running(VOTERS);
+	resume(1, MARK - 1, ROLLED_BACK);
+	assert_int_equal(leader.agreed.resumption.awaited, 0x18);
+	assert_false(has_evidence());
+}
+
+static void a_later_resumption_does_not_hide_an_earlier_loss(void **state)
+{
+	(void)state;
+	set_running(0x07);
+	resume(1, MARK - 1, ROLLED_BACK);
+	resume(2, MARK, 2 * COMMITTED);
+	assert_true(has_evidence());
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup(a_shorter_log_without_the_other_holders_is_evidence, set_up),
+		cmocka_unit_test_setup(an_intact_log_is_no_evidence, set_up),
+		cmocka_unit_test_setup(a_running_voter_with_the_entries_prevents_the_loss, set_up),
+		cmocka_unit_test_setup(an_earlier_absence_does_not_count_against_a_later_resumption,
+				       set_up),
+		cmocka_unit_test_setup(a_later_resumption_does_not_hide_an_earlier_loss, set_up),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
