@@ -208,19 +208,27 @@ bool sim_damage_is_pending(struct sim *s, uint8_t node, uint16_t shard)
 	if (sim_is_raft(s))
 		return raft_match(replica_raft(r), node) <
 			       sim_raft_committed(s->rafts, shard + 1u) ||
-		       replica_status(r).copying;
+		       replica_status(r).copying ||
+		       sim_raft_lost_vote_matters(s->rafts, shard + 1u, node);
 	v = replica_view(r);
 	return !(v->members & sim_bit(node)) || v->incarnation[node] != s->node[node].incarnation ||
 	       replica_status(r).unverified || replica_status(r).retired;
 }
 
+bool sim_damage_has_views(const struct sim *s, uint8_t node)
+{
+	const struct membership *m = sim_node_service(s, node);
+
+	return m && membership_self(m) == LIFE_KNOWN && !membership_forgot(m) &&
+	       raft_commit(membership_raft(m)) >= sim_raft_committed(s->rafts, SIM_GROUP_VIEW) &&
+	       !sim_raft_lost_vote_matters(s->rafts, SIM_GROUP_VIEW, node);
+}
+
 void sim_damage_poll(struct sim *s, uint8_t node)
 {
 	struct sim_node *n = &s->node[node];
-	const struct membership *m = sim_node_service(s, node);
 
-	if (!n->lost_state || membership_self(m) != LIFE_KNOWN || membership_forgot(m) ||
-	    raft_commit(membership_raft(m)) < sim_raft_committed(s->rafts, SIM_GROUP_VIEW))
+	if (!n->lost_state || !sim_damage_has_views(s, node))
 		return;
 	for (uint16_t shard = 0; shard < s->plan.shards; shard++)
 		if (sim_damage_is_pending(s, node, shard))

@@ -96,6 +96,9 @@ void sim_damage_classify(struct sim *s, uint8_t node);
 /* Test whether the node has lost state and has not yet restored it in this shard. */
 bool sim_damage_is_pending(struct sim *s, uint8_t node, uint16_t shard);
 
+/* Test whether the node runs, and lacks nothing that it has promised to the view service. */
+bool sim_damage_has_views(const struct sim *s, uint8_t node);
+
 /* Call after each poll iteration. Clears lost_state once the node participates fully again. */
 void sim_damage_poll(struct sim *s, uint8_t node);
 

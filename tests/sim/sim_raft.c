@@ -60,7 +60,7 @@ static void clear(struct sim_group *g)
 		memset(g->log, 0, g->room * sizeof(g->log[0]));
 	g->first = g->committed = g->elections = 0;
 	g->conf = (struct raft_conf) { 0 };
-	g->conf_index = 0;
+	g->conf_index = g->leader_term = 0;
 	g->have_voted = g->awaited = 0;
 	memset(g->leader, 0, sizeof(g->leader));
 	memset(g->member, 0, sizeof(g->member));
@@ -334,6 +334,7 @@ static void look_leader(struct sim *s, uint8_t node, uint32_t group, const struc
 	if (*leader >> 8 != term) {
 		*leader = (uint64_t)term << 8 | node;
 		g->elections++;
+		g->leader_term = max_u32(g->leader_term, term);
 		sim_trace(s, "%s: node %u leads in term %u", group_name(group, name), node, term);
 	}
 	if ((*leader & 0xff) != node && !sim_loss_explains(s, node, group))
@@ -435,7 +436,15 @@ void sim_raft_lied(struct sim *s, uint8_t node)
 
 		memset(m, 0, sizeof(*m));
 		m->held = held;
+		m->forgotten_term = s->rafts->group[i].leader_term;
 	}
+}
+
+bool sim_raft_lost_vote_matters(const struct sim_rafts *rafts, uint32_t group, uint8_t node)
+{
+	const struct sim_group *g = &rafts->group[group];
+
+	return entry_of(g, g->committed).decided < g->member[node].forgotten_term;
 }
 
 uint8_t sim_raft_removed_voters(const struct sim *s)

@@ -33,6 +33,7 @@ struct sim_voters_wait {
 struct sim_raft_member {
 	uint64_t commit, acked; /* acked: to the leader of acked_term */
 	uint32_t term, acked_term, promised_term;
+	uint32_t forgotten_term; /* the group's leader_term when this member last lost writes */
 	struct sim_held { /* the furthest its log was ever durable, on any of its disks */
 		uint64_t index;
 		uint32_t term; /* of the entry there, or of the leader it said so to */
@@ -50,6 +51,7 @@ struct sim_group {
 	uint64_t committed;		 /* anywhere */
 	uint64_t leader[SIM_TERMS_KEPT]; /* term << 8 | node; 0: none */
 	uint64_t elections;
+	uint32_t leader_term;  /* the highest in which a leader was elected */
 	struct raft_conf conf; /* the newest that is committed anywhere */
 	uint64_t conf_index;
 	uint8_t awaited;    /* survivors of an unsafe recovery that have not been voters since */
@@ -82,6 +84,12 @@ void sim_raft_frame(struct sim *s, uint8_t node, const struct wire_header *h, ui
 /* sim_raft_started: a new life of the node; sim_raft_lied: on another disk. */
 void sim_raft_started(struct sim *s, uint8_t node, uint32_t group, const struct raft *r);
 void sim_raft_lied(struct sim *s, uint8_t node);
+
+/*
+ * Whether the node may have lost its vote for a leader whose term no committed entry has reached.
+ * That leader's log can still win an election, even if the node has caught up with another leader.
+ */
+bool sim_raft_lost_vote_matters(const struct sim_rafts *rafts, uint32_t group, uint8_t node);
 
 /* sim_raft_applied: the member's state after entry index was applied (C-EQUAL). */
 void sim_raft_applied(struct sim *s, uint8_t node, uint32_t group, uint64_t index, uint32_t digest);

@@ -53,6 +53,15 @@ static uint8_t missing_nodes(const struct sim *s)
 	return set;
 }
 
+/* A Hermes cluster does not resume from the data of a node that is neither member nor standby. */
+static bool is_loss_harmless(const struct sim *s, uint8_t node)
+{
+	const struct membership_state *state = &s->service.newest;
+
+	return !sim_is_raft(s) && sim_damage_has_views(s, node) &&
+	       !((state->members | membership_standbys(state)) & sim_bit(node));
+}
+
 /*
  * Whether a node that has lost writes would take part if the wait ended now. A disk that was never
  * registered has acknowledged nothing.
@@ -61,7 +70,7 @@ static bool has_running_loser(const struct sim *s, uint8_t awaited)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (s->node[n].lost_state && s->service.newest.node[n].want != WANT_NONE &&
-		    s->service.newest.node[n].disk_id != 0 &&
+		    s->service.newest.node[n].disk_id != 0 && !is_loss_harmless(s, n) &&
 		    !(awaited & missing_nodes(s) & sim_bit(n)))
 			return true;
 	return false;
