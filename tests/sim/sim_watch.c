@@ -491,6 +491,26 @@ static bool is_read_only(const struct sim *s, uint8_t node, uint16_t shard)
 }
 
 /*
+ * Whether every peer in the node's last writable view has acknowledged the update or a newer one.
+ * An overtaken write commits without a VAL, so no frame shows its commit if the reply was not sent.
+ */
+static bool was_replicated(struct sim *s, uint8_t node, const struct request *q, struct op_ts ts)
+{
+	for (uint32_t epoch = s->service.node[node].shard_epoch[q->shard]; epoch != 0; epoch--) {
+		const struct view *v = sim_view_of(s, epoch);
+		uint8_t peers = v ? view_write_set(v) & (uint8_t)~sim_bit(node) : 0;
+
+		if (!v || v->read_only)
+			continue;
+		for (uint8_t n = 0; n < s->plan.nodes; n++)
+			if ((peers & sim_bit(n)) && !promised(s, n, q->key, v->epoch, ts))
+				return false;
+		return peers != 0;
+	}
+	return false;
+}
+
+/*
  * is_late: a refusal that a majority has confirmed was true then. It may leave when its node is out
  * and another one has executed the request since: for clients it settles nothing (retry.c, rule 3).
  */
@@ -538,7 +558,8 @@ static void on_update_answer(struct sim *s, uint8_t node, struct request *q,
 	q->status[node] = m->status;
 	if (m->status != STATUS_OK || q->ok)
 		return;
-	if (is_read_only(s, node, q->shard) && !sim_ledger_committed(s, q->key, m->ts))
+	if (is_read_only(s, node, q->shard) && !sim_ledger_committed(s, q->key, m->ts) &&
+	    !was_replicated(s, node, q, m->ts))
 		sim_violation(s,
 			      "M-MIN-SIZE: node %u acknowledges an update of key %u while there "
 			      "are too few members",
