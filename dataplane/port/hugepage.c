@@ -99,7 +99,7 @@ static uint64_t read_number(const char *root, const char *folder, const char *fi
 	return v;
 }
 
-uint64_t hugepage_share_bytes(const char *root, uint32_t parts)
+uint64_t hugepage_available_bytes(const char *root)
 {
 	uint64_t page_bytes = hugepage_default_bytes(root);
 	char size[48];
@@ -110,7 +110,7 @@ uint64_t hugepage_share_bytes(const char *root, uint32_t parts)
 
 	idle -= min_u64(idle, read_number(root, size, "resv_hugepages"));
 	extra -= min_u64(extra, read_number(root, size, "surplus_hugepages"));
-	return (idle + min_u64(extra, UINT32_MAX)) / parts * page_bytes;
+	return (idle + min_u64(extra, UINT32_MAX)) * page_bytes;
 }
 
 /* The most of these pages that can be had, to a sixteenth of them. */

@@ -28,10 +28,10 @@ void *hugepage_map(uint64_t bytes, uint64_t page_bytes, int flags);
 void *hugepage_map_mixed(uint64_t bytes, uint64_t huge_bytes);
 
 /*
- * Divides the available huge pages of the default size into equal parts, and returns the size of
- * one. A control group may allow fewer. `root` is as for hugepage_default_bytes.
+ * Returns the total size of the available huge pages of the default size. A control group may allow
+ * fewer. `root` is as for hugepage_default_bytes.
  */
-uint64_t hugepage_share_bytes(const char *root, uint32_t parts);
+uint64_t hugepage_available_bytes(const char *root);
 
 /*
  * hugepage_free_bytes: of any size, that nobody has or has reserved, and that this process may

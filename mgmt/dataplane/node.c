@@ -107,12 +107,14 @@ static int abandon(struct node_worker *w, uint64_t offset)
 	return w->index == 0 ? node_damage_replace_log(&old, path, offset) : -EBADMSG;
 }
 
-/* unreadable: why, for people; or -ERESTART: an empty log has taken the place of a damaged one. */
+/* Reports why a log cannot be read, or returns -ERESTART if the next start may succeed. */
 static int unreadable(struct node_worker *w, int rc, uint64_t offset)
 {
 	const struct config *c = w->node->config;
 
 	if (rc == -EBADMSG && abandon(w, offset) == 0)
+		return -ERESTART;
+	if (rc == -ENOSPC && node_memory_equalize(w) < 0)
 		return -ERESTART;
 	node_log_problem(w, rc, "cannot recover");
 	if (rc == -ENOSPC)

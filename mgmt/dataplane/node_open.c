@@ -4,23 +4,17 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "dataplane/port/hugepage.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
-#include "mgmt/common/machine.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "replication/core/transfer/fetch_stream.h"
 #include "storage/blockdev_file.h"
-
-#define HUGE_PAGE_BYTES (2ull << 20)
-#define POPULATE_BYTES	(128ull << 10) /* a part of HUGE_PAGE_BYTES */
 
 /* Tables of each shard, log batches and timing that no one has needed to change yet. */
 #define NODE_OPS_MAX		1024u
@@ -38,8 +32,6 @@
 #define NODE_JOIN_QUESTIONS	64u
 #define NODE_RAFT_ENTRIES	8192u
 #define NODE_RAFT_BYTES		(4u << 20)
-#define NODE_WITNESS_KEYS	1024u
-#define NODE_WITNESS_BYTES	(1ull << 20)
 
 static int make_folders(const char *path)
 {
@@ -325,74 +317,6 @@ int node_disks_agree(const struct node *node, struct problem *p)
 	return one_is_new(node, p);
 }
 
-/* populate: bit by bit, for others may need the core. false: there is not so much memory. */
-static bool populate(const struct node *node, uint8_t *mem, uint64_t bytes, struct idle *idle)
-{
-	for (uint64_t at = 0; at < bytes && !node->stop; at += POPULATE_BYTES) {
-		if (madvise(mem + at, POPULATE_BYTES, MADV_POPULATE_WRITE) == 0)
-			idle_busy(idle);
-		else if (errno == EINVAL) /* before Linux 5.14 the first access does it */
-			break;
-		else if (errno != EAGAIN)
-			return false;
-	}
-	return true;
-}
-
-void node_memory_divide(struct node *node)
-{
-	bool huge = node->config->memory_hugepages == CONFIG_HUGEPAGES_AUTO;
-
-	node->memory_share = machine_memory_available("") / node->worker_count;
-	node->huge_share = huge ? hugepage_share_bytes("", node->worker_count) : 0;
-}
-
-/* Returns memory that starts with huge_bytes of reserved huge pages, or NULL. */
-static void *map_memory(const struct node *node, uint64_t bytes, uint64_t huge_bytes,
-			struct idle *idle)
-{
-	if (huge_bytes >= bytes)
-		return hugepage_map(bytes, 0, 0);
-	/* Better one clear error now than the kernel's out-of-memory killer later. */
-	if (bytes - huge_bytes > node->memory_share)
-		return NULL;
-	uint8_t *mem = hugepage_map_mixed(bytes, huge_bytes);
-
-	if (!mem)
-		return NULL;
-	/* Transparent huge pages make lookups faster. */
-	(void)madvise(mem + huge_bytes, bytes - huge_bytes, MADV_HUGEPAGE);
-	if (populate(node, mem + huge_bytes, bytes - huge_bytes, idle))
-		return mem;
-	munmap(mem, bytes);
-	return NULL;
-}
-
-void *node_memory(struct node_worker *w, uint64_t bytes, struct idle *idle, struct problem *p)
-{
-	struct node *node = w->node;
-	uint64_t huge_bytes = node->huge_share - (w->store.is_huge ? w->store.bytes : 0);
-	uint64_t available = node->memory_share;
-
-	bytes = round_up(bytes, HUGE_PAGE_BYTES);
-	void *mem = map_memory(node, bytes, huge_bytes, idle);
-
-	/* Only the store's page size matters for speed. */
-	if ((!mem || huge_bytes < bytes) && !w->store.is_huge)
-		node->memory_huge = false;
-	if (!mem && huge_bytes != 0)
-		mem = map_memory(node, bytes, 0, idle);
-	if (mem)
-		return mem;
-	problem_set(p, PROBLEM_NO_MEMORY,
-		    "a worker needs %llu MiB of memory, but only %llu MiB are available to it%s",
-		    (unsigned long long)(bytes >> 20), (unsigned long long)(available >> 20),
-		    machine_memory_limit("") == MACHINE_UNLIMITED
-			    ? ""
-			    : " under the control group's limit");
-	return NULL;
-}
-
 static uint64_t clock_ns(void *context)
 {
 	(void)context;
@@ -485,11 +409,6 @@ static void service_settings(const struct node_worker *w, struct worker_config *
 	ret->latency_ops = &node->latency->ops[w->index];
 	ret->extra = &node->region->extra[w->index].stats;
 	ret->tap = node->tap ? &node->tap->ring[w->index] : NULL;
-	/* A witness keeps nothing that would need room. */
-	if (first->flags & SUPERBLOCK_WITNESS) {
-		ret->store.keys_max = NODE_WITNESS_KEYS;
-		ret->store.blob_bytes = NODE_WITNESS_BYTES;
-	}
 }
 
 /* join_rate: of one shard, so that all of them together copy what the node may. */
@@ -511,7 +430,6 @@ static uint32_t join_streams(uint16_t shard_count)
 void node_worker_config(const struct node_worker *w, struct worker_config *ret_config)
 {
 	const struct config *c = w->node->config;
-	uint64_t keys = (c->memory_keys_max + c->cpu_workers - 1) / c->cpu_workers;
 	uint64_t seed[4];
 
 	/* Session ids and the key hash must not be predictable, nor repeat over restarts. */
@@ -528,9 +446,7 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.housekeeping_ns = NODE_HOUSEKEEPING_NS,
 		.lazy_ns = w->node->idle == IDLE_WAIT ? NODE_LAZY_NS : 0,
 		.scrub_ns = c->storage_scrub_hours * 3600 * 1000000000u,
-		.store = { .keys_max = (uint32_t)min_u64(keys, STORE_KEYS_MAX),
-			   .blob_bytes = c->memory_value_bytes / c->cpu_workers,
-			   .seed = seed[1] },
+		.store = node_memory_store(w),
 		.wal = { .batch_bytes_max = NODE_BATCH_BYTES,
 			 .batches_in_flight_max = NODE_BATCHES_IN_FLIGHT,
 			 .seal_ns = NODE_SEAL_NS,
@@ -558,6 +474,7 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.locks_resolved = &w->node->locks_resolved,
 		.leases = &w->node->leases,
 	};
+	ret_config->store.seed = seed[1];
 	must(getrandom(ret_config->key_seed, sizeof(ret_config->key_seed), 0) ==
 	     sizeof(ret_config->key_seed));
 	memcpy(ret_config->ip, c->ip, sizeof(c->ip));

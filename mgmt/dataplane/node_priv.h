@@ -42,6 +42,8 @@ struct node_worker {
 	struct worker *worker;
 	void *mem;
 	uint64_t mem_bytes;
+	uint64_t memory_share; /* bytes of normal pages available to this worker */
+	uint64_t huge_share;   /* the same for reserved huge pages */
 	struct node_store store;
 	int memory_node;      /* NUMA node of its core; -1: there is only one, or it has no core */
 	uint64_t recovery_ns; /* how long reading the log took */
@@ -85,8 +87,7 @@ struct node {
 	struct space_share space[WORKERS_MAX];
 	struct membership_state first; /* of founding nodes */
 	uint64_t locked_ns;	       /* no earlier process of this node has run since then */
-	uint64_t memory_share;	       /* bytes of normal pages available to each worker */
-	uint64_t huge_share;	       /* the same for reserved huge pages */
+	bool has_equal_stores;	       /* see node_memory_equalize */
 	bool net_started, memory_huge;
 	bool has_local; /* the port has a netdev for programs of this machine */
 	bool port_missing;
@@ -227,8 +228,18 @@ int node_disk_reopen(struct node_worker *w, const char *path, bool read_only);
 /* node_disks_agree: all log files are of one node and one format. 0 or -EINVAL and *p. */
 int node_disks_agree(const struct node *node, struct problem *p);
 
-/* Divides the machine's free memory equally among the workers. */
+/* Divides the machine's free memory among the workers, according to the sizes of their stores. */
 void node_memory_divide(struct node *node);
+
+/* Returns the size of the worker's store. */
+struct store_config node_memory_store(const struct node_worker *w);
+
+/*
+ * Call if the worker's log does not fit its store. Releases before 0.4.0 gave each worker the same
+ * memory. If that is more than this worker has, returns -ERESTART, and the next start divides
+ * memory as they did. Otherwise returns 0.
+ */
+int node_memory_equalize(const struct node_worker *w);
 
 /*
  * Returns zeroed memory, which is populated on Linux 5.14 and later. It uses what remains of the

@@ -158,12 +158,12 @@ void node_store_create(struct node_worker *w, struct idle *idle, struct worker_c
 
 	if (!config_has_redis(node->config) || (w->sb.flags & SUPERBLOCK_WITNESS))
 		return;
-	if (bytes <= node->huge_share)
+	if (bytes <= w->huge_share)
 		memory = allocate(w, bytes, true, idle);
 	if (!memory) {
 		/* Private memory can combine both page sizes. Otherwise node_memory fails. */
-		if (worker_size(config, &w->sb) > node->memory_share) {
-			if (node->huge_share != 0)
+		if (worker_size(config, &w->sb) > w->memory_share) {
+			if (w->huge_share != 0)
 				report("too few huge pages are reserved for the store");
 			return;
 		}

@@ -13,6 +13,7 @@
 
 #include "mgmt/common/log.h"
 #include "mgmt/common/streams.h"
+#include "mgmt/common/worker_share.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "storage/blockdev_file.h"
 
@@ -97,14 +98,20 @@ int node_workers_read(struct node_worker *w, uint16_t log)
 	return rc;
 }
 
-/* The size of a new log if the configured size does not fit: an equal share of the old total. */
-static uint64_t fallback_bytes(const struct node *node)
+/* Returns the minimum size of a new log. Each shard keeps its part of the log that held it. */
+static uint64_t fallback_bytes(const struct node_worker *w)
 {
+	const struct node *node = w->node;
+	uint32_t shards = node->old[0].shard_count;
 	uint64_t bytes = 0;
 
-	for (uint16_t i = 0; i < node->log_count; i++)
-		bytes += node->old[i].device_bytes;
-	return max_u64(bytes / node->worker_count / BLOCK_BYTES * BLOCK_BYTES, LOG_BYTES_MIN);
+	for (uint32_t shard = w->index; shard < shards; shard += node->worker_count) {
+		uint32_t log = shard % node->log_count;
+
+		bytes += node->old[log].device_bytes /
+			 worker_share_shards(shards, node->log_count, log);
+	}
+	return max_u64(round_up(bytes, BLOCK_BYTES), LOG_BYTES_MIN);
 }
 
 static int write_problem(struct node_worker *w, int rc, const struct superblock *sb)
@@ -140,7 +147,7 @@ int node_workers_write(struct node_worker *w)
 	sb.stream_count = node->worker_count;
 	sb.flags = w->sb.flags;
 	sb.forgot = w->sb.forgot;
-	sb.device_bytes = fallback_bytes(node);
+	sb.device_bytes = fallback_bytes(w);
 	/* Peers identify the node by the disk ID of stream 0, which must not change. */
 	if (w->index != 0 && getrandom(&sb.disk_id, sizeof(sb.disk_id), 0) != sizeof(sb.disk_id))
 		rc = -EIO;

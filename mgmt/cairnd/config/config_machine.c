@@ -16,6 +16,7 @@
 #include "mgmt/credentials/key_file.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/common/streams.h"
+#include "mgmt/common/worker_share.h"
 #include "mgmt/os/file.h"
 #include "storage/superblock.h"
 
@@ -324,14 +325,32 @@ static uint64_t buffers_mib(const struct config *c)
 	       (c->net_mtu > NETDEV_MTU_MAX ? JUMBO_FACTOR : 1);
 }
 
+static uint64_t store_bytes(const struct config *c, uint32_t worker)
+{
+	uint64_t shards = c->cluster_shards != 0 ? c->cluster_shards : CONFIG_SHARDS_DEFAULT;
+	struct store_config s =
+		worker_share_store(c, (uint32_t)max_u64(shards, c->cpu_workers), worker);
+	uint64_t bytes =
+		s.blob_bytes + s.blob_bytes / TABLES_SHARE + (uint64_t)s.keys_max * BYTES_OF_A_KEY;
+
+	return c->node_witness ? 0 : bytes >> 20 << 20;
+}
+
+/* Each worker has its own mapping. Pages are divided as in node_memory_divide. */
+static uint64_t workers_bytes(const struct config *c, uint64_t page_bytes)
+{
+	uint64_t rest = (uint64_t)(WORKER_MIB + (c->cluster_keys[0] ? CHANNELS_MIB : 0)) << 20;
+	uint64_t least = store_bytes(c, (uint32_t)c->cpu_workers - 1), bytes = 0;
+
+	for (uint32_t i = 0; i < c->cpu_workers; i++)
+		bytes += round_up(least + rest, page_bytes) +
+			 round_up(store_bytes(c, i) - least, page_bytes);
+	return bytes;
+}
+
 uint64_t config_machine_pages(const struct config *c, uint64_t page_bytes)
 {
-	uint64_t bytes = c->memory_value_bytes + c->memory_value_bytes / TABLES_SHARE +
-			 c->memory_keys_max * BYTES_OF_A_KEY;
-	uint64_t store = (c->node_witness ? 0 : bytes / c->cpu_workers >> 20) << 20;
-	uint64_t rest = (uint64_t)(WORKER_MIB + (c->cluster_keys[0] ? CHANNELS_MIB : 0)) << 20;
-	/* Each worker has its own mapping, and so its own partly used page. */
-	uint64_t workers = round_up(store + rest, page_bytes) * c->cpu_workers;
+	uint64_t workers = workers_bytes(c, page_bytes);
 	uint64_t buffers = round_up(buffers_mib(c) << 20, page_bytes);
 
 	if (c->memory_hugepages == CONFIG_HUGEPAGES_NEVER)

@@ -82,7 +82,35 @@ def damaged(lab, node):
     expect([name for name in logs(lab, node) if name.endswith(".wal")] == wanted, logs(lab, node))
 
 
+def stored(lab, node):
+    """Returns the store's fill level in percent and the node's total log size."""
+    own = lab.status(*lab.socket(node))["nodes"][0]
+    return own["store"]["percent"], own["log"]["bytes_max"]
+
+
+def memory_follows_shards(lab):
+    """Three workers for four shards hold as much as one, and skewed data of 0.3.0 still opens."""
+    lab.up("--shards", 4, "--keys", 8000, "--wal-bytes", "16MiB")
+    lab.ctl("kv", "import", "-", data="".join(f"key{i}\tv\n" for i in range(5200)), code=0)
+    change(lab, 1, 3)
+    expect(stored(lab, 1)[0] < 72, f"65% full with one worker, now {stored(lab, 1)}")
+    lab.ctl("lab", "down", code=0)
+
+    # The tag selects shard 1, whose worker has 2,000 keys by shards and 2,667 by workers.
+    lab.up("--shards", 4, "--keys", 8000, "--wal-bytes", "16MiB")
+    lab.ctl("kv", "import", "-", data="".join(f"{{c}}{i}\tv\n" for i in range(2300)), code=0)
+    lab.ctl("lab", "kill", 1, code=0)
+    set_workers(lab, 1, 3)
+    lab.ctl("lab", "start", 1, code=0)
+    lab.serving()
+    with open(os.path.join(lab.dir, "node1", "cairnd.log")) as f:
+        expect("store_uneven" in f.read(), "the node reports the old division")
+    expect(len(everything(lab, 1)) == 2300, "the node has every key")
+
+
 def test(build, _args):
+    with Lab(build) as lab:
+        memory_follows_shards(lab)
     with Lab(build) as lab:
         lab.up("--shards", 4, "--wal-bytes", "64MiB")
         with open(lab.path("records"), "w") as f:

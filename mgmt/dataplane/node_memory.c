@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Divides the machine's memory among the workers, and allocates it. */
+#include <errno.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "dataplane/port/hugepage.h"
+#include "mgmt/common/log.h"
+#include "mgmt/common/machine.h"
+#include "mgmt/common/worker_share.h"
+#include "mgmt/dataplane/node_priv.h"
+#include "mgmt/os/file.h"
+
+#define HUGE_PAGE_BYTES (2ull << 20)
+#define POPULATE_BYTES	(128ull << 10)	  /* divides HUGE_PAGE_BYTES */
+#define EQUAL_FILE	"dataplane.equal" /* in the runtime directory; see node_memory_equalize */
+#define WITNESS_KEYS	1024u
+#define WITNESS_BYTES	(1ull << 20)
+
+struct store_config node_memory_store(const struct node_worker *w)
+{
+	const struct node *node = w->node;
+
+	if (node->worker[0].sb.flags & SUPERBLOCK_WITNESS)
+		return (struct store_config) { .keys_max = WITNESS_KEYS,
+					       .blob_bytes = WITNESS_BYTES };
+	return worker_share_store(node->config,
+				  node->has_equal_stores ? node->worker_count : w->sb.shard_count,
+				  w->index);
+}
+
+int node_memory_equalize(const struct node_worker *w)
+{
+	const struct node *node = w->node;
+	char path[CONFIG_PATH_BYTES + 32];
+
+	if (node->has_equal_stores || w->index < w->sb.shard_count % node->worker_count ||
+	    w->sb.shard_count % node->worker_count == 0)
+		return 0;
+	config_runtime_path(node->config, EQUAL_FILE, path);
+	if (file_replace(path, "", (struct file_options) { .transient = true }) < 0)
+		return 0;
+	log_event(LOG_LEVEL_WARNING, "store_uneven",
+		  "worker=%u reason=\"its data exceeds the memory of its shards\" "
+		  "action=\"restarting with equal memory for each worker\" "
+		  "fix=\"raise [memory] keys_max and value_bytes\"",
+		  w->index);
+	node_floor_write(node, node->incarnation, node->forgot);
+	return -ERESTART;
+}
+
+/* Returns by how much the worker's store exceeds the smallest one, in whole pages. */
+static uint64_t excess_bytes(const struct node_worker *w, uint64_t page_bytes)
+{
+	struct store_config own = node_memory_store(w);
+	struct store_config least = node_memory_store(&w->node->worker[w->node->worker_count - 1]);
+
+	return round_up(store_size(&own) - store_size(&least), page_bytes);
+}
+
+/* Larger stores get their excess first, and the rest is divided equally. */
+static uint64_t share_of(const struct node_worker *w, uint64_t bytes, uint64_t page_bytes)
+{
+	const struct node *node = w->node;
+	uint64_t own = excess_bytes(w, page_bytes), all = 0;
+
+	for (uint16_t i = 0; i < node->worker_count; i++)
+		all += excess_bytes(&node->worker[i], page_bytes);
+	if (all > bytes)
+		own = all = 0;
+	return own + (bytes - all) / page_bytes / node->worker_count * page_bytes;
+}
+
+void node_memory_divide(struct node *node)
+{
+	bool huge = node->config->memory_hugepages == CONFIG_HUGEPAGES_AUTO;
+	uint64_t bytes = machine_memory_available("");
+	uint64_t huge_bytes = huge ? hugepage_available_bytes("") : 0;
+	char path[CONFIG_PATH_BYTES + 32];
+
+	config_runtime_path(node->config, EQUAL_FILE, path);
+	node->has_equal_stores = unlink(path) == 0;
+	for (struct node_worker *w = node->worker; w < node->worker + node->worker_count; w++) {
+		w->memory_share = share_of(w, bytes, BLOCK_BYTES);
+		w->huge_share = share_of(w, huge_bytes, hugepage_default_bytes(""));
+	}
+}
+
+/* Works in steps, because other processes may need the core. Returns false if memory runs out. */
+static bool populate(const struct node *node, uint8_t *mem, uint64_t bytes, struct idle *idle)
+{
+	for (uint64_t at = 0; at < bytes && !node->stop; at += POPULATE_BYTES) {
+		if (madvise(mem + at, POPULATE_BYTES, MADV_POPULATE_WRITE) == 0)
+			idle_busy(idle);
+		else if (errno == EINVAL) /* before Linux 5.14 the first access does it */
+			break;
+		else if (errno != EAGAIN)
+			return false;
+	}
+	return true;
+}
+
+/* Returns memory that starts with huge_bytes of reserved huge pages, or NULL. */
+static void *map_memory(const struct node_worker *w, uint64_t bytes, uint64_t huge_bytes,
+			struct idle *idle)
+{
+	if (huge_bytes >= bytes)
+		return hugepage_map(bytes, 0, 0);
+	/* Better one clear error now than the kernel's out-of-memory killer later. */
+	if (bytes - huge_bytes > w->memory_share)
+		return NULL;
+	uint8_t *mem = hugepage_map_mixed(bytes, huge_bytes);
+
+	if (!mem)
+		return NULL;
+	/* Transparent huge pages make lookups faster. */
+	(void)madvise(mem + huge_bytes, bytes - huge_bytes, MADV_HUGEPAGE);
+	if (populate(w->node, mem + huge_bytes, bytes - huge_bytes, idle))
+		return mem;
+	munmap(mem, bytes);
+	return NULL;
+}
+
+void *node_memory(struct node_worker *w, uint64_t bytes, struct idle *idle, struct problem *p)
+{
+	struct node *node = w->node;
+	uint64_t huge_bytes = w->huge_share - (w->store.is_huge ? w->store.bytes : 0);
+	uint64_t available = w->memory_share;
+
+	bytes = round_up(bytes, HUGE_PAGE_BYTES);
+	void *mem = map_memory(w, bytes, huge_bytes, idle);
+
+	/* Only the store's page size matters for speed. */
+	if ((!mem || huge_bytes < bytes) && !w->store.is_huge)
+		node->memory_huge = false;
+	if (!mem && huge_bytes != 0)
+		mem = map_memory(w, bytes, 0, idle);
+	if (mem)
+		return mem;
+	problem_set(p, PROBLEM_NO_MEMORY,
+		    "a worker needs %llu MiB of memory, but only %llu MiB are available to it%s",
+		    (unsigned long long)(bytes >> 20), (unsigned long long)(available >> 20),
+		    machine_memory_limit("") == MACHINE_UNLIMITED
+			    ? ""
+			    : " under the control group's limit");
+	return NULL;
+}
