@@ -21,19 +21,32 @@ static bool has_cable(const struct config *c)
 	return false;
 }
 
+/* Raises a timer that the file does not set. `limit` is what the other timers allow. */
+static void lengthen(struct config *c, uint64_t *timer, uint64_t wanted, uint64_t limit)
+{
+	for (uint32_t i = 0; i < config_keys_count; i++)
+		if ((char *)c + config_keys[i].offset == (char *)timer &&
+		    config_key_is_default(c, i))
+			*timer = min_u64(wanted, limit);
+}
+
 void config_timers_choose(struct config *c, const char *root)
 {
-	c->timers_source = sets_timers(c) ? CONFIG_TIMERS_CONFIGURED : CONFIG_TIMERS_DEDICATED;
-	if (c->timers_source == CONFIG_TIMERS_CONFIGURED || has_cable(c) ||
-	    (!machine_is_virtual(root) && machine_cpu_quota(root) == MACHINE_UNLIMITED))
+	bool shared = !has_cable(c) &&
+		      (machine_is_virtual(root) || machine_cpu_quota(root) != MACHINE_UNLIMITED);
+
+	c->timers_source = shared ? CONFIG_TIMERS_SHARED : CONFIG_TIMERS_DEDICATED;
+	if (sets_timers(c))
+		c->timers_source = CONFIG_TIMERS_CONFIGURED;
+	if (!shared)
 		return;
 	/* These outlast the 100 ms period for which the kernel suspends a group over its quota. */
-	c->timers_source = CONFIG_TIMERS_SHARED;
-	c->timers_election_us = CONFIG_SHARED_ELECTION_US;
-	c->timers_lease_us = CONFIG_SHARED_LEASE_US;
-	c->timers_detect_us = 200000;
-	c->timers_slow_ms = 2000;
-	c->timers_slow_floor_us = 50000;
+	lengthen(c, &c->timers_election_us, CONFIG_SHARED_ELECTION_US, UINT64_MAX);
+	lengthen(c, &c->timers_lease_us, CONFIG_SHARED_LEASE_US,
+		 min_u64(c->timers_recover_ms, c->timers_holddown_ms) * 1000);
+	lengthen(c, &c->timers_slow_ms, 2000, UINT64_MAX);
+	lengthen(c, &c->timers_detect_us, 200000, c->timers_slow_ms * 1000);
+	lengthen(c, &c->timers_slow_floor_us, 50000, UINT64_MAX);
 }
 
 const char *config_timers_name(const struct config *c)

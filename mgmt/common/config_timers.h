@@ -12,7 +12,7 @@
 #define CONFIG_SHARED_LEASE_US	  300000u
 #define CONFIG_SHARED_ELECTION_US 150000u
 
-/* Sets timers_source, and the timers if the file sets none. `root` is as in machine.h. */
+/* Sets timers_source, and the timers that the file does not set. `root` is as in machine.h. */
 void config_timers_choose(struct config *c, const char *root);
 
 /* Returns "dedicated", "shared" or "configured". */

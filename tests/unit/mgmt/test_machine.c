@@ -124,8 +124,17 @@ static void shared_machines_get_longer_timers(void **state)
 	assert_true(config.timers_lease_us > 100000 && config.timers_detect_us > 100000);
 	/* Peers that keep the short timeouts must hear from this node as often as before. */
 	assert_int_equal(config.timers_heartbeat_us, dedicated.timers_heartbeat_us);
-	assert_string_equal(timers_of(NODE "[timers]\nrecover_ms = 50\n"), "configured");
-	assert_int_equal(config.timers_lease_us, dedicated.timers_lease_us);
+	const struct config shared = config;
+
+	/* One setting leaves the other timers alone, unless they would contradict it. */
+	assert_string_equal(timers_of(NODE "[timers]\nrecover_ms = 5000\n"), "configured");
+	assert_int_equal(config.timers_lease_us, shared.timers_lease_us);
+	timers_of(NODE "[timers]\nlease_us = 40000\n");
+	assert_int_equal(config.timers_lease_us, 40000);
+	assert_int_equal(config.timers_detect_us, shared.timers_detect_us);
+	timers_of(NODE "[timers]\nrecover_ms = 50\nslow_ms = 60\n");
+	assert_int_equal(config.timers_lease_us, 50000);
+	assert_int_equal(config.timers_detect_us, 60000);
 	assert_string_equal(
 		timers_of(NODE "[[peer]]\nid = 1\naddr = \"10.0.0.2\"\ndevice = \"pci:2\"\n"),
 		"dedicated");
