@@ -227,11 +227,17 @@ static int check_control(const struct config_check *k, uint32_t index)
 	return 0;
 }
 
+/* [net] address overrides the node's own block, so that one setting moves the node. */
+static uint32_t peer_ip(const struct config *c, const struct config_peer *peer)
+{
+	return peer->id == c->node_id ? c->net_address.ip : peer->ip;
+}
+
 static int check_peer(const struct config_check *k, uint32_t index)
 {
 	const struct config *c = k->c;
 	const struct config_peer *peer = &c->peer[index];
-	uint32_t mask = net_mask(&c->net_address);
+	uint32_t mask = net_mask(&c->net_address), ip = peer_ip(c, peer);
 	bool self = peer->id == c->node_id;
 
 	if (!config_name_ok(peer->name))
@@ -240,13 +246,11 @@ static int check_peer(const struct config_check *k, uint32_t index)
 		return fail_peer(k, peer, "is this node, but witness differs from [node] witness");
 	if (self && peer->name[0] && c->node_name[0] && strcmp(peer->name, c->node_name) != 0)
 		return fail_peer(k, peer, "is this node, but name differs from [node] name");
-	if (self && peer->ip != c->net_address.ip)
-		return fail_peer(k, peer, "is this node, but addr differs from [net] address");
-	if (!self && peer->ip == c->net_address.ip)
+	if (!self && ip == c->net_address.ip)
 		return fail_peer(k, peer, "has this node's own address");
-	if (config_is_udp(c) && !config_is_node_ip(c, peer->ip))
+	if (config_is_udp(c) && !config_is_node_ip(c, ip))
 		return fail_peer(k, peer, "addr cannot be reached from [net] address");
-	if ((peer->ip & mask) != (c->net_address.ip & mask) && c->net_gateway == 0 &&
+	if ((ip & mask) != (c->net_address.ip & mask) && c->net_gateway == 0 &&
 	    !config_is_udp(c)) {
 		fail_peer(k, peer, "addr is outside the subnet of [net] address");
 		return problem_cure(k->p, "set [net] gateway to the router between the subnets");
@@ -254,7 +258,7 @@ static int check_peer(const struct config_check *k, uint32_t index)
 	for (uint32_t j = 0; j < index; j++) {
 		if (c->peer[j].id == peer->id)
 			return fail_peer(k, peer, "id is used twice");
-		if (c->peer[j].ip == peer->ip)
+		if (peer_ip(c, &c->peer[j]) == ip)
 			return fail_peer(k, peer, "addr is used twice");
 	}
 	return check_control(k, index);
@@ -490,7 +494,7 @@ void config_finish(struct config *c)
 	for (uint32_t i = 0; i < c->peer_count; i++) {
 		uint8_t bit = (uint8_t)(1u << c->peer[i].id % NODES_MAX);
 
-		c->ip[c->peer[i].id % NODES_MAX] = c->peer[i].ip;
+		c->ip[c->peer[i].id % NODES_MAX] = peer_ip(c, &c->peer[i]);
 		c->nodes |= bit;
 		c->witnesses |= c->peer[i].witness ? bit : 0;
 		if (c->peer[i].id == c->node_id && c->node_name[0] == 0)

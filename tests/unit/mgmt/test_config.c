@@ -137,6 +137,20 @@ static void checks_bonds_and_cables(void **state)
 }
 
 /* The founding state says the same whoever of the founders makes it. */
+/* Changing [net] address used to stop a node that has a [[peer]] block of its own. */
+static void own_peer_block_follows_the_address(void **state)
+{
+	const char *text = BASE "[[peer]]\nid = 0\naddr = \"10.99.0.2\"\n";
+	static struct config moved;
+	struct problem problem;
+
+	(void)state;
+	assert_int_equal(config_parse_text(text, strlen(text), "f", &moved, &problem), 0);
+	assert_int_equal(config_validate(&moved, "f", &problem), 0);
+	config_finish(&moved);
+	assert_int_equal(moved.ip[0], moved.net_address.ip);
+}
+
 static void founds_a_cluster(void **state)
 {
 	static const struct {
@@ -390,8 +404,6 @@ static const struct {
 	{ BASE "[timers]\nholddown_ms = 39\n", PROBLEM_CONFIG_OUT_OF_RANGE,
 	  "f:10:15: \"holddown_ms\" is too short: it must be at least lease_us (40000 us)",
 	  "raise holddown_ms, or lower the timer that it depends on" },
-	{ BASE "[[peer]]\nid = 0\naddr = \"10.77.0.2\"\n", PROBLEM_CONFIG_CONFLICT,
-	  "f:9:3: [[peer]] with id 0: is this node, but addr differs from [net] address", NULL },
 	{ BASE "[[peer]]\nid = 1\naddr = \"10.77.0.1\"\n", PROBLEM_CONFIG_CONFLICT,
 	  "f:9:3: [[peer]] with id 1: has this node's own address", NULL },
 	{ BASE "[[peer]]\nid = 1\naddr = \"10.78.0.1\"\n", PROBLEM_CONFIG_CONFLICT,
@@ -552,6 +564,7 @@ int main(void)
 		cmocka_unit_test(endpoints_have_one_canonical_form),
 		cmocka_unit_test(takes_everything),
 		cmocka_unit_test(founds_a_cluster),
+		cmocka_unit_test(own_peer_block_follows_the_address),
 		cmocka_unit_test(checks_bonds_and_cables),
 		cmocka_unit_test(checks_routed_and_udp_addresses),
 		cmocka_unit_test(refuses_in_clear_words),
