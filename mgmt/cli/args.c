@@ -224,7 +224,7 @@ static bool starts_program(const struct ctl_command *c, unsigned count)
 int args_parse(const struct ctl_command *table, int argc, char **argv, struct ctl_call *ret_call)
 {
 	struct ctl_call *call = ret_call;
-	bool options_end = false;
+	bool options_end = false, expects_program = false;
 	unsigned count = 0;
 	int i = 1, rc;
 
@@ -244,6 +244,7 @@ int args_parse(const struct ctl_command *table, int argc, char **argv, struct ct
 	for (; i < argc; i++) {
 		if (!options_end && strcmp(argv[i], "--") == 0) {
 			options_end = true;
+			expects_program = starts_program(call->command, count);
 		} else if (!options_end && !is_argument(argv[i])) {
 			rc = parse_option(call, argc, argv, &i);
 			if (rc)
@@ -260,6 +261,11 @@ int args_parse(const struct ctl_command *table, int argc, char **argv, struct ct
 	rc = parse_common(call);
 	if (rc || !call->command)
 		return rc;
+	/* An empty shell variable must not turn a job into a lock that is held for ever. */
+	if (expects_program && !call->program && !call->help)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0705",
+				   "add the command, or remove '--' to hold until interrupted",
+				   "%s got no command after '--'", call->command->path);
 	call->argument_count = count < CTL_ARGUMENTS_MAX ? count : CTL_ARGUMENTS_MAX;
 	return check_count(call, count);
 }

@@ -162,6 +162,8 @@ def bad_input(lab):
     for args in ([], [""], ["n" * 449], ["n", "--ttl", "10ms"], ["n", "--grace", "5s"],
                  ["n", "--min-hold", "1s"]):
         lab.ctl("lock", *args, code=2)
+    for start in ["lock", "n"], ["elect", "campaign", "n", "v"]:
+        lab.error("no command after '--'", 2, *start, "--")
     lab.error("CAIRN-0406", 2, "elect", "campaign", "n", "v" * 513)
 
 
