@@ -29,6 +29,7 @@
 #include "mgmt/cairnctl/system.h"
 #include "mgmt/cairnctl/monitoring/top.h"
 #include "mgmt/cairnctl/monitoring/trace.h"
+#include "mgmt/cli/hosts.h"
 #include "mgmt/common/version.h"
 #include "mgmt/kv/kv.h"
 #include "mgmt/kv/kv_endpoints.h"
@@ -633,6 +634,8 @@ int main(int argc, char **argv)
 	if (argc == 2 && strcmp(argv[1], "--version") == 0)
 		return run_version(&call);
 	rc = args_parse(commands, argc, argv, &call);
+	if (!rc && !call.help)
+		rc = hosts_normalize(&call);
 	if (rc)
 		return rc;
 	if (call.help || !call.command) {

@@ -14,11 +14,14 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_print.h"
+#include "mgmt/os/saved_text.h"
 
-#define TIMEOUT_S	   600 /* FLUSHALL can take minutes */
-#define DEPTH_MAX	   16u
-#define BYTES_MAX	   (64 << 20)
-#define PASSWORD_BYTES_MAX 1024u
+#define TIMEOUT_S	    600 /* FLUSHALL can take minutes */
+#define DEPTH_MAX	    16u
+#define BYTES_MAX	    (64 << 20)
+#define PASSWORD_BYTES_MAX  1024u
+#define PASSWORD_BYTES_TEXT "1024"
+#define PASSWORD_LINE_BYTES (PASSWORD_BYTES_MAX + 5) /* with a byte order mark and CRLF */
 
 struct answer {
 	FILE *in;
@@ -158,8 +161,24 @@ static ssize_t read_line(const char *path, char *line, size_t capacity)
 	return error ? -1 : (ssize_t)(bytes - (bytes > 0 && line[bytes - 1] == '\r'));
 }
 
+/* Removes a byte order mark. Returns NULL, or why the line is not the password that it shows. */
+static const char *check_password(char *line, size_t bytes)
+{
+	size_t mark = saved_text_mark_bytes(line);
+
+	if (saved_text_is_utf16(line, bytes))
+		return "the file is in UTF-16; save it as UTF-8";
+	bytes -= mark;
+	memmove(line, line + mark, bytes + 1);
+	if (bytes == 0 || bytes > PASSWORD_BYTES_MAX || strlen(line) != bytes)
+		return "the first line must be 1 to " PASSWORD_BYTES_TEXT " bytes of text";
+	if (saved_text_blank_bytes(line) != 0 || saved_text_trimmed_bytes(line) != bytes)
+		return "the password starts or ends with white space; remove it";
+	return strchr(line, '\r') ? "the first line contains a carriage return" : NULL;
+}
+
 /* Fills `password` from --password-file, or leaves it empty if that option is absent. */
-static int read_password(const struct ctl_call *call, char password[PASSWORD_BYTES_MAX + 3])
+static int read_password(const struct ctl_call *call, char password[PASSWORD_LINE_BYTES + 1])
 {
 	const char *path = args_option(call, "password-file");
 	ssize_t bytes;
@@ -170,25 +189,26 @@ static int read_password(const struct ctl_call *call, char password[PASSWORD_BYT
 	    strcasecmp(call->argument[1], "setuser") != 0)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0451", "omit the option",
 				   "--password-file applies only to 'acl setuser NAME'");
-	bytes = read_line(path, password, PASSWORD_BYTES_MAX + 2);
+	bytes = read_line(path, password, PASSWORD_LINE_BYTES);
 	if (bytes < 0)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0451",
 				   "specify a readable file, or - for standard input",
 				   "--password-file '%s': %s", path, strerror(errno));
 	password[bytes] = 0;
-	if (bytes == 0 || bytes > PASSWORD_BYTES_MAX || strlen(password) != (size_t)bytes)
-		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0451",
-			"generate a password with: cairnctl redis acl genpass",
-			"--password-file '%s': the first line must be 1 to %u bytes of text", path,
-			PASSWORD_BYTES_MAX);
+	const char *error = check_password(password, (size_t)bytes);
+
+	if (error)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0451",
+				   "correct the file, or generate a password with: cairnctl redis "
+				   "acl genpass",
+				   "--password-file '%s': %s", path, error);
 	return CTL_EXIT_OK;
 }
 
 int redis_run(const struct ctl_call *call)
 {
 	struct answer a = { .prints = call->format != CTL_JSON };
-	char password[PASSWORD_BYTES_MAX + 3] = "";
+	char password[PASSWORD_LINE_BYTES + 1] = "";
 	int fd = -1, rc = read_password(call, password);
 
 	if (!rc)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "mgmt/cli/ssh.h"
+#include "mgmt/os/saved_text.h"
 #include "replication/core/types.h"
 
 #define PREFIX "ssh:"
@@ -40,6 +41,63 @@ int hosts_sockets(const char *list, json_t **ret_sockets)
 	share_connections(sockets);
 	*ret_sockets = sockets;
 	return CTL_EXIT_OK;
+}
+
+static int check_encoding(const char *text)
+{
+	if (!saved_text_is_utf16(text, strlen(text)))
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0901", "save the file as UTF-8",
+			   "the list of hosts comes from a file in UTF-16");
+}
+
+/* The text is part of argv, and can only shrink. */
+static void join_with_commas(char *list)
+{
+	const char *from = saved_text_trim(list);
+	char *to = list;
+
+	while (*from) {
+		size_t blank = saved_text_blank_bytes(from);
+
+		from += blank;
+		if (blank == 0)
+			*to++ = *from++;
+		else if (to[-1] != ',' && *from != ',')
+			*to++ = ',';
+	}
+	*to = '\0';
+}
+
+int hosts_normalize(struct ctl_call *call)
+{
+	unsigned count = 0;
+	int rc = CTL_EXIT_OK;
+
+	for (unsigned i = 0; i < call->option_count && !rc; i++) {
+		const char *name = call->option[i]->name;
+
+		if (strcmp(name, "host") != 0 && strcmp(name, "hosts") != 0)
+			continue;
+		rc = check_encoding(call->value[i]);
+		call->value[i] = saved_text_trim((char *)call->value[i]);
+		if (strcmp(name, "hosts") == 0)
+			join_with_commas((char *)call->value[i]);
+	}
+	if (!call->command || !strstr(call->command->arguments, "HOST"))
+		return rc;
+	for (unsigned i = 0; i < call->argument_count && !rc; i++) {
+		bool was_empty = call->argument[i][0] == '\0';
+
+		rc = check_encoding(call->argument[i]);
+		call->argument[count] = saved_text_trim((char *)call->argument[i]);
+		count += was_empty || call->argument[count][0] != '\0';
+	}
+	if (!rc && count < call->argument_count && count < call->command->argument_min)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0901", "use [USER@]NAME, as for ssh",
+				   "the host name consists of white space");
+	call->argument_count = count;
+	return rc;
 }
 
 const char *hosts_name(const char *socket)

@@ -16,6 +16,13 @@
  */
 int hosts_sockets(const char *list, json_t **ret_sockets);
 
+/*
+ * Removes what a list of hosts inherits from a text file, as in `cluster create $(cat hosts)`: a
+ * byte order mark, carriage returns and empty lines. In --hosts, white space also separates hosts.
+ * Returns an exit code, and has printed any error.
+ */
+int hosts_normalize(struct ctl_call *call);
+
 /* Return HOST for "ssh:HOST", otherwise NULL. */
 const char *hosts_name(const char *socket);
 

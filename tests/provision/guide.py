@@ -44,6 +44,19 @@ def check_secured(desk, servers):
         server.shell("! test -e /etc/cairn/staged")
 
 
+def check_saved_files(desk):
+    """The variables work in systemd, and files survive an editor that adds a mark and CRLF."""
+    windows = r"sed '1s/^/\xef\xbb\xbf/; s/$/\r/'"
+    desk.shell(f"{windows} cairn.env > saved.env")
+    desk.shell(rf"printf 'root@node0\nroot@node1\nroot@node2\n\n' | {windows} > hosts")
+    for name in "cairn.env", "saved.env":
+        for load in f". ./{name};", f"systemd-run -qP -p EnvironmentFile=/root/{name}":
+            done = desk.shell(f"{load} env CAIRN_CONFIG_DIR=/nonexistent cairnctl kv get greeting")
+            expect(done.stdout == "hello\n", f"{load} {done}")
+    desk.shell('cairnctl config get memory --hosts "$(cat hosts)" && '
+               "cairnctl cluster create $(cat hosts) --dry-run")
+
+
 def members(desk):
     listed = desk.shell("cairnctl --host root@node0 member list -o json").stdout
     return {m["address"]: m["state"] for m in json.loads(listed)["members"]}
@@ -54,6 +67,7 @@ def test(build, _args):
         initial = servers[:3]
         follow_guide(desk, initial)
         check_secured(desk, initial)
+        check_saved_files(desk)
         note("passed: a secured write from a fourth machine")
 
         on_all(initial, Host.power_off)

@@ -80,13 +80,17 @@ static int load(struct cairn *c, char *error)
 	return rc;
 }
 
-/* Symbolic links are not resolved, because they may change. */
+/*
+ * Symbolic links are not resolved, because they may change. A shell that reads CAIRN_KEY from a
+ * file with CRLF line endings leaves a carriage return in it.
+ */
 char *credential_file_absolute(const char *path)
 {
 	char *directory = path[0] == '/' ? NULL : getcwd(NULL, 0);
 	char *copy;
 
-	if (asprintf(&copy, "%s%s%s", directory ? directory : "", directory ? "/" : "", path) < 0)
+	if (asprintf(&copy, "%s%s%.*s", directory ? directory : "", directory ? "/" : "",
+		     (int)strcspn(path, "\r"), path) < 0)
 		copy = NULL;
 	free(directory);
 	return copy;

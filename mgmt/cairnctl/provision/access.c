@@ -17,6 +17,7 @@
 
 #define CLIENT		"admin"
 #define CLIENT_NUMBER	1u
+#define INTERNAL	".redis/"
 #define REDIS_TRIES	60u
 #define REDIS_PAUSE_MS	500u
 #define REDIS_UNSECURED "user default on nopass"
@@ -58,6 +59,11 @@ int access_make_keys(bool encrypt, const char **ret_keys)
 		error = keyring_add_rule(&keys, (struct keyring_rule) { KEYRING_READ, 0, all });
 	if (!error)
 		error = keyring_add_rule(&keys, (struct keyring_rule) { KEYRING_WRITE, 0, all });
+	/* A restore writes the Redis users and the logs, which the empty prefix does not cover. */
+	if (!error)
+		error = keyring_add_rule(&keys,
+					 (struct keyring_rule) { KEYRING_WRITE, strlen(INTERNAL),
+								 (const uint8_t *)INTERNAL });
 	must(error == NULL);
 	key_file_add_secret(&keys.client[0].credential);
 	keyring_finish(&keys);
@@ -83,14 +89,31 @@ static int create_file(const char *path, const char *text)
 			   "cannot write %s: %s", path, strerror(-rc));
 }
 
+/* Docker takes quotation marks literally, so they are added only if a shell needs them. */
 static const char *shell_quoted(const char *text)
 {
 	const char *quoted = "";
 
+	if (!strpbrk(text, " \t\n\"#$&'()*;<>?[\\`|~"))
+		return text;
 	for (; *text; text++)
 		quoted = *text == '\'' ? pool_text("%s'\\''", quoted)
 				       : pool_text("%s%c", quoted, *text);
 	return pool_text("'%s'", quoted);
+}
+
+/*
+ * Docker and systemd accept only assignments, so the shell's export command is disguised as one.
+ * The comments absorb the byte order mark and the carriage return that an editor may add.
+ */
+static const char *environment_text(const char *endpoints, const char *credential)
+{
+	return pool_text(
+		"# For a shell, EnvironmentFile in systemd and --env-file in Docker.\n"
+		"CAIRN_ENDPOINTS=%s\n%s"
+		"CAIRN_EXPORT=1 export CAIRN_ENDPOINTS CAIRN_KEY # for a shell\n",
+		shell_quoted(endpoints),
+		credential ? pool_text("CAIRN_KEY=%s\n", shell_quoted(credential)) : "");
 }
 
 /* Sets *ret_path to NULL if the cluster does not have the client, which may have been revoked. */
@@ -132,9 +155,7 @@ int access_write(struct fleet_host *hosts, size_t count, const char *name, json_
 			endpoints =
 				pool_text("%s%s%s:%s", endpoints, h == hosts ? "" : ",", plan_ip(h),
 					  plan_text(h->settings, "net.port", "7400"));
-	text = pool_text("export CAIRN_ENDPOINTS=%s\n", shell_quoted(endpoints));
-	if (credential)
-		text = pool_text("%sexport CAIRN_KEY=%s\n", text, shell_quoted(credential));
+	text = environment_text(endpoints, credential);
 	json_object_set_new(report, "endpoints", json_string(endpoints));
 	json_object_set_new(report, "credential",
 			    credential ? json_string(credential) : json_null());

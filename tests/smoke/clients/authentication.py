@@ -104,7 +104,11 @@ def redis_access(lab):
     lab.ctl("health", code=8)
     setuser = "redis", "--password-file", "-", "acl", "setuser", "shop", "on", "~shop:*", "+get"
     lab.error("CAIRN-0451", 2, *setuser, data="\n")
-    lab.ctl(*setuser, data="hunter2\r\n", code=0)
+    for saved, cause in ((b"hunter2 \n", "white space"), (b"\xc2\xa0hunter2", "white space"),
+                         ("hunter2".encode("utf-16"), "UTF-16")):
+        refusal = lab.error("CAIRN-0451", 2, *setuser, data=saved, text=False)
+        expect(cause in refusal.err.decode(), refusal)
+    lab.ctl(*setuser, data="\ufeffhunter2\r\n", code=0)
     lab.ctl("redis", "acl", "setuser", "default", "off", code=0)
     until(lambda: "CAIRN-0163" not in reported(lab, "warnings"), 20, "the warning has cleared")
     replies = exchange(lab.description()["redis"][0],
