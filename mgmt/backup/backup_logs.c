@@ -3,8 +3,9 @@
 
 #include <stdlib.h>
 
-#define PIN_NS	     60000000000ull
-#define ATTEMPTS_MAX 5u
+#define PIN_NS	       60000000000ull
+#define ATTEMPTS_MAX   5u
+#define KEY_COST_BYTES 256u /* in the spool, in addition to the value */
 
 /* Returns CAIRN_OK at the SYNCED event, and NOT_FOUND if the log is not ready in time. */
 static enum cairn_status find_end(struct log_access *a)
@@ -38,6 +39,14 @@ static int fail_end(struct backup_log *l)
 			   l->access.name);
 }
 
+static uint64_t spool_bytes(const struct clog_range *range)
+{
+	const struct clog_head *h = &range->head;
+
+	return h->snapshot.bytes + h->committed.position - h->trimmed.position +
+	       clog_range_keys(range) * KEY_COST_BYTES;
+}
+
 int backup_log_begin(struct backup_log *l)
 {
 	const struct cairn_log_options options = { .instance = "backup",
@@ -62,9 +71,16 @@ int backup_log_begin(struct backup_log *l)
 	l->range = direct_log_range(l->access.log);
 	l->unlisted = l->range ? clog_range_keys(l->range) : 0;
 	l->listed = calloc(l->unlisted / 8 + 1, 1);
-	if (!l->listed)
+	if (!l->listed ||
+	    (l->range && backup_spool_open(&l->spool, l->directory, spool_bytes(l->range)) < 0))
 		output_no_memory();
 	return CTL_EXIT_OK;
+}
+
+bool backup_log_is_urgent(const struct backup_log *l)
+{
+	return l->attempts > 0 || cairn_log_status(l->access.log)->snapshot_position >
+					  l->range->head.snapshot.position;
 }
 
 bool backup_log_wants(struct backup_log *l, const struct cairn_found *found)
@@ -98,14 +114,18 @@ static int fail_incomplete(struct backup_log *l)
 	s = cairn_log_status(a->log);
 	if (rc || !s->exists)
 		return rc;
+	l->must_repeat = s->trimmed > position && !l->is_direct && l->attempts + 1 < ATTEMPTS_MAX;
+	if (l->must_repeat) {
+		output_note("log '%s' was trimmed during the backup; copying it again", a->name);
+		return CTL_EXIT_OK;
+	}
 	if (s->trimmed > position)
 		return output_fail(
 			CTL_EXIT_FAILED, "CAIRN-0464",
-			"run the backup again with a higher --rate and a credential that "
-			"may write the log",
-			"log '%s' was trimmed during the backup, whose pin had expired, "
-			"was ignored or could not be stored",
-			a->name);
+			l->is_direct
+				? "set TMPDIR to a directory with space for the whole log"
+				: "run the backup on a node, or when the log gets fewer writes",
+			"log '%s' was trimmed before the backup could copy it", a->name);
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0464",
 			   "run the backup again; if it fails again, run cairnctl log repair",
 			   "keys of log '%s' are missing", a->name);
@@ -119,9 +139,12 @@ int backup_log_finish(struct backup_log *l, struct cairn_event *ret_head)
 		return fail_incomplete(l);
 	if (l->head_version.number == 0)
 		return CTL_EXIT_OK;
+	l->head = l->range->head;
+	l->range = NULL;
+	log_access_close(&l->access);
 	*ret_head = (struct cairn_event) {
 		.key = { l->head_key, clog_key_write(l->access.name, key, l->head_key) },
-		.value = { &l->range->head, sizeof(l->range->head) },
+		.value = { &l->head, sizeof(l->head) },
 		.version = l->head_version,
 	};
 	return CTL_EXIT_OK;
@@ -130,5 +153,6 @@ int backup_log_finish(struct backup_log *l, struct cairn_event *ret_head)
 void backup_log_free(struct backup_log *l)
 {
 	log_access_close(&l->access);
+	backup_spool_close(&l->spool);
 	free(l->listed);
 }

@@ -142,9 +142,14 @@ static bool add_key(struct backup_spool *s, const struct backup_record *r, uint6
 	       backup_set_add(&s->index, r, ret_mark) == 0;
 }
 
+static uint32_t stored_bytes(const struct backup_record *r)
+{
+	return r->kind == BACKUP_VALUE ? r->value_bytes : 0;
+}
+
 bool backup_spool_put(struct backup_spool *s, const struct backup_record *r, uint32_t flags)
 {
-	const uint64_t bytes = sizeof(struct slot) + r->key_bytes + r->value_bytes;
+	const uint64_t bytes = sizeof(struct slot) + r->key_bytes + stored_bytes(r);
 	uint64_t *mark = find(s, r), previous = mark ? *mark : 0, offset = offset_of(previous);
 	const struct slot slot = {
 		/* A value that has grown once is likely to grow again. */
@@ -161,7 +166,7 @@ bool backup_spool_put(struct backup_spool *s, const struct backup_record *r, uin
 		return false;
 	memcpy(s->buffer, &slot, sizeof(slot));
 	memcpy(s->buffer + sizeof(slot), r->key, r->key_bytes);
-	if (r->value_bytes != 0)
+	if (stored_bytes(r) != 0)
 		memcpy(s->buffer + sizeof(slot) + r->key_bytes, r->value, r->value_bytes);
 	if (pwrite(s->fd, s->buffer, bytes, (off_t)offset) != (ssize_t)bytes)
 		return false;
@@ -198,7 +203,7 @@ static int read_slot(struct backup_spool *s, struct backup_record *r, uint32_t *
 	*r = slot.record;
 	if (slot.bytes == 0 || (uint64_t)r->key_bytes + r->value_bytes > BACKUP_CHUNK_MAX)
 		return -EIO;
-	rc = read_at(s, s->buffer, r->key_bytes + r->value_bytes, offset + sizeof(slot));
+	rc = read_at(s, s->buffer, r->key_bytes + stored_bytes(r), offset + sizeof(slot));
 	if (rc)
 		return rc;
 	s->next += slot.bytes;

@@ -64,7 +64,39 @@ static void add(struct backup *b, const struct backup_record *r)
 {
 	b->copied += r->kind == BACKUP_VALUE;
 	backup_txns_add(&b->txns, r);
-	b->error = b->txns.file_error;
+	b->error = b->error ? b->error : b->txns.file_error;
+}
+
+/* A log's key counts as seen only now, because an abandoned copy leaves it out of the backup. */
+static void add_of_log(struct backup *b, const struct backup_record *r)
+{
+	uint64_t *mark = b->base ? backup_set_find(&b->before, r->key, r->key_bytes) : NULL;
+
+	if (mark)
+		*mark |= MARK_SEEN;
+	add(b, r);
+}
+
+static void flush_log(struct backup *b, struct backup_log *log)
+{
+	struct backup_record r;
+	uint32_t flags;
+	int rc = 0;
+
+	while (!b->error && (rc = backup_spool_next(&log->spool, &r, &flags)) == 1)
+		add_of_log(b, &r);
+	b->error = rc < 0 ? rc : b->error;
+}
+
+static void add_scanned(struct backup *b, const struct backup_record *r)
+{
+	if (!b->log) {
+		add(b, r);
+	} else if (b->log->is_direct || !backup_spool_put(&b->log->spool, r, 0)) {
+		flush_log(b, b->log);
+		b->log->is_direct = true;
+		add_of_log(b, r);
+	}
 }
 
 /* If the base has the same value, write an UNCHANGED record and return true. */
@@ -82,10 +114,10 @@ static bool is_unchanged(struct backup *b, const struct cairn_found *f)
 	uint64_t *mark = b->base ? backup_set_find(&b->before, f->key.data, f->key.bytes) : NULL;
 	bool same = mark && (*mark & ~MARK_SEEN) == backup_set_value(&b->before, &r);
 
-	if (mark)
+	if (mark && !b->log)
 		*mark |= MARK_SEEN;
 	if (same)
-		add(b, &r);
+		add_scanned(b, &r);
 	return same;
 }
 
@@ -94,7 +126,7 @@ static void pace(struct backup *b, uint64_t bytes)
 {
 	uint64_t now = kv_record_now();
 
-	if (b->rate == 0)
+	if (b->rate == 0 || (b->log && backup_log_is_urgent(b->log)))
 		return;
 	b->pipe.due_ns = max_u64(b->pipe.due_ns, now - CREDIT_NS) + bytes * 1000000000 / b->rate;
 }
@@ -149,7 +181,7 @@ static bool backup_done_key(void *user, const struct kv_record *r,
 							   .version = result->version,
 							   .ttl_ns = (uint64_t)result->number });
 
-	add(b, &record);
+	add_scanned(b, &record);
 	return !b->error;
 }
 
@@ -301,36 +333,42 @@ static int verdict(const struct backup *b, const char *path)
 	return b->ended == CAIRN_NOT_FOUND ? CTL_EXIT_OK : kv_scan_fail(b->ended);
 }
 
-static void add_head(struct backup *b, const struct cairn_event *head)
+static int try_log(struct backup *b, struct backup_log *log, const char *path)
 {
-	const struct backup_record r = backup_txns_record(head);
-	uint64_t *mark = b->base ? backup_set_find(&b->before, r.key, r.key_bytes) : NULL;
+	struct cairn_event head = { 0 };
+	int rc = backup_log_begin(log);
 
-	if (mark)
-		*mark |= MARK_SEEN;
-	add(b, &r);
+	if (!rc && log->range) {
+		cairn_scan_close(b->scan);
+		b->scan = log_access_scan(b->pipe.target.client, log->access.name, b->base != 0);
+		b->log = log;
+		rc = kv_pipe_run(&b->pipe);
+		b->log = NULL;
+		rc = rc ? rc : verdict(b, path);
+		rc = rc ? rc : backup_log_finish(log, &head);
+	}
+	if (head.key.bytes != 0) {
+		const struct backup_record r = backup_txns_record(&head);
+
+		flush_log(b, log);
+		add_of_log(b, &r);
+	}
+	return rc;
 }
 
 static int copy_log(struct backup *b, const char *name, const char *path)
 {
-	struct backup_log log = { .access = { b->pipe.target.client, name,
-					      .patience_ns = b->pipe.record_ns } };
-	struct cairn_event head = { 0 };
-	int rc = backup_log_begin(&log);
+	for (uint32_t attempts = 0;; attempts++) {
+		struct backup_log log = { .access = { b->pipe.target.client, name,
+						      .patience_ns = b->pipe.record_ns },
+					  .directory = b->txns.directory,
+					  .attempts = attempts };
+		int rc = try_log(b, &log, path);
 
-	if (!rc && log.range) {
-		cairn_scan_close(b->scan);
-		b->scan = log_access_scan(b->pipe.target.client, name, b->base != 0);
-		b->log = &log;
-		rc = kv_pipe_run(&b->pipe);
-		b->log = NULL;
-		rc = rc ? rc : verdict(b, path);
-		rc = rc ? rc : backup_log_finish(&log, &head);
+		backup_log_free(&log);
+		if (rc || !log.must_repeat)
+			return rc;
 	}
-	if (head.key.bytes != 0)
-		add_head(b, &head);
-	backup_log_free(&log);
-	return rc;
 }
 
 /* Listing the logs after the scan finds those of all hosted databases that the scan has seen. */

@@ -14,6 +14,9 @@ const struct clog_range *direct_log_range(const struct cairn_log *log);
 void direct_log_assume(struct cairn_log *log, const struct clog_segment *segments, uint32_t count);
 bool direct_log_is_repaired(const struct cairn_log *log);
 
+/* Like clog_append_gradually. */
+enum cairn_status direct_log_append(struct cairn_log *log, struct cairn_bytes record);
+
 /* Performs I/O until the log's status may have changed, for at most timeout_ns. */
 void direct_log_step(struct cairn_log *log, uint64_t timeout_ns);
 

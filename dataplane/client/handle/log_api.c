@@ -76,6 +76,11 @@ bool direct_log_is_repaired(const struct cairn_log *log)
 	return clog_is_repaired(log->log);
 }
 
+enum cairn_status direct_log_append(struct cairn_log *log, struct cairn_bytes record)
+{
+	return clog_append_gradually(log->log, record);
+}
+
 void direct_log_step(struct cairn_log *log, uint64_t timeout_ns)
 {
 	log->c->now_ns = client_clock_ns();

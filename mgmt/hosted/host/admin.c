@@ -83,6 +83,11 @@ static uint64_t memory_limit(const struct host *h)
 	return snapshot_is_failing(h) ? ADMIN_NO_MEMORY : h->definition.memory_bytes;
 }
 
+uint64_t admin_value_bytes_max(const struct host *h)
+{
+	return min_u64(h->definition.memory_bytes / 4, VALUE_BYTES);
+}
+
 /*
  * Clients' buffers count towards maxmemory, so unread replies take memory from the data. Their
  * limit exceeds the largest value and its allocator overhead, so that a slow client can read a
@@ -92,7 +97,7 @@ static void start_limits(struct host *h)
 {
 	struct admin *a = &h->admin;
 	unsigned long long budget = h->definition.memory_bytes;
-	unsigned long long value = min_u64(budget / 4, VALUE_BYTES);
+	unsigned long long value = admin_value_bytes_max(h);
 
 	a->next_memory_bytes = memory_limit(h);
 	buffer_printf(&a->link.out,

@@ -66,6 +66,9 @@ bool admin_is_ready(const struct admin *a);
 /* Return for how long a command or script has kept the server from serving the host. */
 uint64_t admin_busy_ns(const struct host *h);
 
+/* Return the size of the largest value that the server accepts. */
+uint64_t admin_value_bytes_max(const struct host *h);
+
 /* Parse the text of a reply to INFO. */
 struct admin_info admin_parse_info(struct text text);
 

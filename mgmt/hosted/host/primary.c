@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/hosted/host/primary.h"
 
+#include "dataplane/client/handle/direct_log.h"
 #include "mgmt/hosted/host/host.h"
 
 #define STREAM_BYTES	  (1u << 20) /* per step */
@@ -26,7 +27,8 @@ static bool is_stuck(struct host *h)
 	const struct cairn_log_status *log = cairn_log_status(h->log);
 
 	return log->error == CAIRN_NO_SPACE && !log->trimming &&
-	       log->position - log->committed > 2 * hosted_log_bytes_max(&h->definition);
+	       log->position + h->primary.record_bytes - log->committed >
+		       2 * hosted_log_bytes_max(&h->definition);
 }
 
 void primary_tick(struct host *h)
@@ -102,14 +104,14 @@ static void append(struct host *h)
 
 	for (struct text record;
 	     p->changes.taken < limit && (record = changes_peek(&p->changes)).bytes > 0;) {
-		record.bytes = min_u64(record.bytes, limit - p->changes.taken);
-		enum cairn_status status = cairn_log_append(
-			h->log, (struct cairn_bytes) { record.data, record.bytes }, 0, NULL);
-
-		if (status != CAIRN_OK)
+		if (p->record_bytes == 0)
+			p->record_bytes = min_u64(record.bytes, limit - p->changes.taken);
+		if (direct_log_append(h->log, (struct cairn_bytes) { record.data,
+								     p->record_bytes }) != CAIRN_OK)
 			return;
-		changes_take(&p->changes, record.bytes);
-		p->appended_bytes += record.bytes;
+		changes_take(&p->changes, p->record_bytes);
+		p->appended_bytes += p->record_bytes;
+		p->record_bytes = 0;
 		p->is_dirty = true;
 	}
 }

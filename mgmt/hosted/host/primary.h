@@ -18,8 +18,9 @@ struct primary {
 	bool is_attached; /* it has done so */
 	struct changes changes;
 	struct hold hold;
-	bool is_dirty; /* the log has something to send */
-	bool is_busy;  /* a long script made the server refuse the latest barrier */
+	bool is_dirty;	       /* the log has something to send */
+	bool is_busy;	       /* a long script made the server refuse the latest barrier */
+	uint64_t record_bytes; /* of the record that the log is accepting, or 0 */
 	uint64_t appended_bytes;
 	uint64_t awaited, awaited_ns; /* the log's end at a sampled time, until it has committed */
 };

@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/hosted/host/snapshot.h"
 
+#include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
 
 #define READ_BYTES	(256u << 10)
 #define LOG_BYTES_LEAST (32u << 20) /* a shorter log is not worth a fork */
 #define RETRY_NS	(1000 * HOST_MS)
-#define PINS_NS		(10000 * HOST_MS) /* how long a backup or standby may make clients wait */
+#define PINS_NS		(400 * HOST_MS) /* for which pins are respected even if space is short */
+#define SILENT_NS	(5000 * HOST_MS)
+#define NS_PER_BYTE	30u		/* that the server may take to compress a value */
+#define GAP_MAX_NS	(200 * HOST_MS) /* after a longer gap, the host itself was paused */
 #define FAILURES_MAX	2u
 #define VALKEY_9	0x090000u
 
@@ -36,14 +40,19 @@ static uint64_t stored_entries(const struct snapshot *s)
 }
 
 /* The limit is twice the size at which a snapshot is due. */
-static bool lacks_space(struct host *h)
+static bool has_reached(struct host *h, uint32_t quarters_of_limit)
 {
 	struct snapshot *s = &h->snapshot;
 
 	measure(s, cairn_log_status(h->log));
 	return h->primary.changes.received - s->oldest >=
-		       2 * hosted_log_bytes_max(&h->definition) ||
-	       stored_entries(s) >= 2 * hosted_entries_max(&h->definition);
+		       quarters_of_limit * hosted_log_bytes_max(&h->definition) / 2 ||
+	       stored_entries(s) >= quarters_of_limit * hosted_entries_max(&h->definition) / 2;
+}
+
+static bool lacks_space(struct host *h)
+{
+	return has_reached(h, 4);
 }
 
 bool snapshot_is_failing(const struct host *h)
@@ -96,22 +105,33 @@ static bool is_due(struct host *h)
 	       log->entries >= hosted_entries_max(&h->definition);
 }
 
-static void limit_wait(struct host *h)
+static void count_wait(struct host *h, uint64_t elapsed_ns)
 {
-	const struct cairn_log_status *log = cairn_log_status(h->log);
 	struct snapshot *s = &h->snapshot;
-	bool is_pinned = !log->trimming && log->trim_pending;
 
 	if (!lacks_space(h))
 		s->full_ns = 0;
 	else if (s->full_ns == 0)
 		s->full_ns = h->now_ns;
 	else if (snapshot_blocks_commands(h))
-		s->throttled_ns += h->now_ns - s->tick_ns;
-	s->tick_ns = h->now_ns;
-	if (!s->overrides_pins && is_pinned && s->full_ns != 0 &&
-	    h->now_ns - s->full_ns >= PINS_NS) {
-		log_event(LOG_LEVEL_WARNING, "pins_ignored", "position=%llu",
+		s->throttled_ns += elapsed_ns;
+}
+
+/*
+ * The last quarter of the limit takes the writes that arrive during the sweep. The standby or
+ * backup that held the pin starts again from the new snapshot.
+ */
+static void override_pins(struct host *h)
+{
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+	struct snapshot *s = &h->snapshot;
+
+	if (!log->trim_pending)
+		s->pending_ns = 0;
+	else if (s->pending_ns == 0)
+		s->pending_ns = h->now_ns;
+	else if (!s->overrides_pins && h->now_ns - s->pending_ns >= PINS_NS && has_reached(h, 3)) {
+		log_event(LOG_LEVEL_INFO, "pins_ignored", "position=%llu",
 			  (unsigned long long)log->snapshot_position);
 		s->overrides_pins = true;
 	}
@@ -153,11 +173,37 @@ static void greet(struct link *l, const struct admin_info *info)
 	l->greetings++;
 }
 
-void snapshot_tick(struct host *h)
+/*
+ * The server starts no other snapshot while its child exists, and the host may not signal that
+ * child. Only the end of the process group removes it. Without a standby, that causes an outage,
+ * so it waits until the log is full.
+ */
+static void detect_hang(struct host *h, uint64_t elapsed_ns)
 {
 	struct snapshot *s = &h->snapshot;
 
-	limit_wait(h);
+	if (s->stage == SNAPSHOT_IDLE || s->stage == SNAPSHOT_PUBLISH ||
+	    admin_busy_ns(h) >= SILENT_NS / 5)
+		s->silent_ns = 0;
+	else
+		s->silent_ns += min_u64(elapsed_ns, GAP_MAX_NS);
+	if (s->silent_ns < SILENT_NS + NS_PER_BYTE * admin_value_bytes_max(h) ||
+	    (peers_standbys(h) == 0 && !lacks_space(h)))
+		return;
+	log_event(LOG_LEVEL_WARNING, "snapshot_hung", "ms=%llu",
+		  (unsigned long long)(s->silent_ns / HOST_MS));
+	handover_start(h, HOSTED_ANY_NODE, CTL_EXIT_RESTART);
+}
+
+void snapshot_tick(struct host *h)
+{
+	struct snapshot *s = &h->snapshot;
+	uint64_t elapsed_ns = h->now_ns - s->tick_ns;
+
+	s->tick_ns = h->now_ns;
+	count_wait(h, elapsed_ns);
+	override_pins(h);
+	detect_hang(h, elapsed_ns);
 	update_grace(h);
 	if (s->stage != SNAPSHOT_IDLE || h->now_ns < s->retry_ns || !is_due(h) ||
 	    !child_open_link(&h->child, &s->link))
@@ -201,9 +247,11 @@ static bool copy(struct host *h)
 	size_t bytes = input.bytes - min_u64(input.bytes, SNAPSHOT_MARK_BYTES), copied = 0;
 	enum cairn_status status = CAIRN_OK;
 
-	if (bytes > 0)
+	if (bytes > 0) {
+		s->silent_ns = 0;
 		status = cairn_log_snapshot_write(
 			h->log, (struct cairn_bytes) { input.data, bytes }, 0, &copied);
+	}
 	link_skip(&s->link, copied);
 	if (status != CAIRN_OK && status != CAIRN_BUSY)
 		postpone(h, text_of(cairn_status_name(status)));

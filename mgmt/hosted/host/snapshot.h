@@ -2,8 +2,9 @@
 /*
  * snapshot.h: keeps the owner's log within the database's reserved space. When the log has grown,
  * the server forks and streams an RDB file, which becomes the log's snapshot. The log is then
- * trimmed. If that does not keep up, commands wait. If snapshots keep failing, the server refuses
- * new data instead, so that clients can still delete what makes the snapshots too large.
+ * trimmed, regardless of pins if space is short. If that does not keep up, commands wait. If
+ * snapshots keep failing, the server refuses new data instead, so that clients can still delete
+ * what makes the snapshots too large.
  */
 #ifndef CAIRN_MGMT_HOSTED_HOST_SNAPSHOT_H
 #define CAIRN_MGMT_HOSTED_HOST_SNAPSHOT_H
@@ -35,12 +36,14 @@ struct snapshot {
 	uint8_t mark[SNAPSHOT_MARK_BYTES];
 	bool has_more; /* snapshot_step() stopped only to let other work proceed */
 	uint64_t started_ns, retry_ns;
+	uint64_t silent_ns; /* for which the snapshot has waited for a server that is not busy */
 	uint64_t count, time_s;
 	uint32_t failures; /* since the last snapshot, except during long scripts */
 
 	/* The log's keys that may still exist, including those that are being deleted. */
 	uint64_t oldest, entries, deleting_entries;
-	uint64_t full_ns; /* since when the log has been at its limit, or 0 */
+	uint64_t full_ns;    /* since when the log has been at its limit, or 0 */
+	uint64_t pending_ns; /* since when the log could have been trimmed, or 0 */
 	uint64_t tick_ns, throttled_ns;
 	bool overrides_pins;
 	struct snapshot_grace grace;

@@ -130,7 +130,7 @@ static void take_event(struct standby *s, const struct cairn_log_event *event)
 		s->has_snapshot = event->snapshot_bytes == 0;
 		break;
 	case CAIRN_LOG_EVENT_RECORD:
-		buffer_add(&s->feed.out, data);
+		s->unqueued = data;
 		s->position = event->position + data.bytes;
 		break;
 	case CAIRN_LOG_EVENT_SYNCED:
@@ -141,16 +141,28 @@ static void take_event(struct standby *s, const struct cairn_log_event *event)
 	}
 }
 
+/* Copying a large record in one step would delay the pin and a claimant's heartbeats. */
+static void queue_part(struct standby *s)
+{
+	size_t bytes = min_u64(s->unqueued.bytes, FEED_BYTES);
+
+	buffer_add(&s->feed.out, (struct text) { s->unqueued.data, bytes });
+	s->unqueued = text_from(s->unqueued, bytes);
+}
+
 static void follow(struct host *h)
 {
 	struct standby *s = &h->standby;
 	const struct cairn_log_event *event;
 	bool has_read = false;
 
-	while (link_unsent(&s->feed) < FEED_BYTES &&
-	       cairn_log_read(h->log, 0, &event) == CAIRN_OK) {
-		take_event(s, event);
-		has_read = true;
+	for (; link_unsent(&s->feed) < FEED_BYTES; has_read = true) {
+		if (s->unqueued.bytes > 0)
+			queue_part(s);
+		else if (cairn_log_read(h->log, 0, &event) == CAIRN_OK)
+			take_event(s, event);
+		else
+			break;
 	}
 	bool is_full = link_unsent(&s->feed) >= FEED_BYTES;
 

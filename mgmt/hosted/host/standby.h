@@ -17,9 +17,10 @@ struct standby {
 	struct socket listener; /* open until the server has asked for the data */
 	struct link feed;
 	bool is_authenticated, wants_data;
-	bool has_snapshot; /* all of it has been queued for the server */
-	bool is_writer;	   /* all records have been queued, and the log is ours */
-	bool has_more;	   /* standby_step() stopped before the last event */
+	bool has_snapshot;    /* all of it has been queued for the server */
+	bool is_writer;	      /* all records have been queued, and the log is ours */
+	bool has_more;	      /* standby_step() stopped before the last event */
+	struct text unqueued; /* the rest of the latest record */
 	uint64_t position;
 	uint64_t caught_up_ns; /* when the end of the log was last reached, or 0 */
 	uint64_t rejections;   /* those that have been logged */

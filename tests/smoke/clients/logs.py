@@ -256,8 +256,11 @@ def lost_pin(lab):
     lab.load("busy", "store", 0)
     lab.ctl("log", "trim", "busy", "--ignore-pins", code=0)
     backup.send_signal(signal.SIGCONT)
-    expect("CAIRN-0464" in backup.communicate(timeout=120)[1], "a backup that lost its pin fails")
-    expect(backup.returncode == 1 and not os.path.exists(lab.path("lost")), "and leaves no file")
+    said = backup.communicate(timeout=120)[1]
+    expect(backup.returncode == 0 and "copying it again" in said, f"after a lost pin: {said}")
+    end = lab.check("busy")["end"]
+    lab.ctl("restore", lab.path("lost"), "--force", code=0)
+    expect(lab.check("busy")["end"] == end, "the second copy is complete")
 
 
 def partial(lab):

@@ -70,6 +70,13 @@ enum cairn_status clog_set_note(struct clog *log, struct cairn_bytes note);
 enum cairn_status clog_append(struct clog *log, struct cairn_bytes record, uint64_t *ret_end);
 uint64_t clog_confirm(struct clog *log);
 
+/*
+ * Like clog_append, but copies only what the buffer has space for, so that a large record does not
+ * delay heartbeats. After CAIRN_BUSY, the next append must be this call with the same record. A
+ * release waits for it.
+ */
+enum cairn_status clog_append_gradually(struct clog *log, struct cairn_bytes record);
+
 enum cairn_status clog_snapshot_begin(struct clog *log, uint64_t position, uint32_t flags);
 enum cairn_status clog_snapshot_write(struct clog *log, struct cairn_bytes data, size_t *ret_bytes);
 enum cairn_status clog_snapshot_publish(struct clog *log);

@@ -56,40 +56,57 @@ static struct clog_entry *add_entry(struct clog *log, struct clog_part part)
 }
 
 /* A record that does not fit into the newest entry starts a new group. */
-static bool pack(struct clog *log, const uint8_t *data, size_t bytes)
+static struct clog_entry *start_record(struct clog *log, size_t bytes)
 {
 	struct clog_writer *w = &log->writer;
-	struct clog_part part = { .position = w->appended.position };
 	struct clog_entry *e = w->newest;
 
 	if (!e || e->sealed || e->bytes + CLOG_LENGTH_BYTES + bytes > entry_bytes_max(log))
-		e = add_entry(log, part);
+		e = add_entry(log, (struct clog_part) { .position = w->appended.position });
 	if (!e)
-		return false;
+		return NULL;
 	store_u32(e->data + e->bytes, (uint32_t)bytes);
 	e->bytes += CLOG_LENGTH_BYTES;
-	for (size_t at = 0;;) {
-		uint32_t count = (uint32_t)min_u64(bytes - at, entry_bytes_max(log) - e->bytes);
-
-		memcpy(e->data + e->bytes, data + at, count);
-		e->bytes += count;
-		at += count;
-		if (at == bytes)
-			break;
-		e->more = true;
-		store_u32(e->data + offsetof(struct clog_part, more), 1);
-		part.number++;
-		e = add_entry(log, part);
-		if (!e)
-			return false;
-	}
-	e->end = w->appended = (struct clog_place) { e->number + 1, part.position + bytes };
-	return true;
+	return e;
 }
 
-enum cairn_status clog_append(struct clog *log, struct cairn_bytes record, uint64_t *ret_end)
+/* Starts or continues a record. Pauses between two entries once buffer_bytes are buffered. */
+static enum cairn_status pack(struct clog *log, struct cairn_bytes record, uint64_t buffer_bytes)
 {
 	struct clog_writer *w = &log->writer;
+
+	while (w->packed_entries == 0 || w->buffered_bytes < buffer_bytes) {
+		const struct clog_part part = { w->appended.position, .number = w->packed_entries };
+		struct clog_entry *e =
+			part.number == 0 ? start_record(log, record.bytes) : add_entry(log, part);
+
+		if (!e) {
+			clog_stop(log, CAIRN_LOG_NO_MEMORY);
+			return clog_failure(log);
+		}
+		uint32_t count = (uint32_t)min_u64(record.bytes - w->packed_bytes,
+						   entry_bytes_max(log) - e->bytes);
+
+		memcpy(e->data + e->bytes, (const uint8_t *)record.data + w->packed_bytes, count);
+		e->bytes += count;
+		w->packed_bytes += count;
+		w->packed_entries++;
+		clog_wake(log);
+		if (w->packed_bytes == record.bytes) {
+			w->packed_bytes = w->packed_entries = 0;
+			e->end = w->appended =
+				(struct clog_place) { e->number + 1, part.position + record.bytes };
+			return CAIRN_OK;
+		}
+		e->more = e->sealed = true;
+		store_u32(e->data + offsetof(struct clog_part, more), 1);
+	}
+	return CAIRN_BUSY;
+}
+
+static enum cairn_status check_record(const struct clog *log, struct cairn_bytes record)
+{
+	const struct clog_writer *w = &log->writer;
 
 	if (clog_failure(log))
 		return clog_failure(log);
@@ -99,14 +116,34 @@ enum cairn_status clog_append(struct clog *log, struct cairn_bytes record, uint6
 		return CAIRN_TOO_LARGE;
 	if (w->buffered_bytes != 0 && w->buffered_bytes + record.bytes > log->options.buffer_bytes)
 		return CAIRN_BUSY;
-	if (!pack(log, record.data, record.bytes)) {
-		clog_stop(log, CAIRN_LOG_NO_MEMORY);
-		return clog_failure(log);
-	}
-	clog_wake(log);
-	if (ret_end)
-		*ret_end = w->appended.position;
 	return CAIRN_OK;
+}
+
+enum cairn_status clog_append(struct clog *log, struct cairn_bytes record, uint64_t *ret_end)
+{
+	enum cairn_status status = check_record(log, record);
+
+	must(log->writer.packed_entries == 0);
+	if (status == CAIRN_OK)
+		status = pack(log, record, UINT64_MAX);
+	if (status == CAIRN_OK && ret_end)
+		*ret_end = log->writer.appended.position;
+	return status;
+}
+
+enum cairn_status clog_append_gradually(struct clog *log, struct cairn_bytes record)
+{
+	enum cairn_status status =
+		log->writer.packed_entries == 0 ? check_record(log, record) : clog_failure(log);
+
+	return status == CAIRN_OK ? pack(log, record, log->options.buffer_bytes) : status;
+}
+
+bool clog_append_is_committed(const struct clog *log)
+{
+	const struct clog_writer *w = &log->writer;
+
+	return w->committed.entry == w->appended.entry && w->packed_entries == 0;
 }
 
 uint64_t clog_confirm(struct clog *log)

@@ -93,7 +93,10 @@ static void check_entries(const struct clog *log)
 	must(last == w->newest);
 	must(w->buffered_bytes == count * min_u32(log->claim.value_bytes, CLOG_ENTRY_BYTES_MAX));
 	/* The entries cover everything that is appended but not stored. */
-	must(is_same(last ? last->end : w->stored, w->appended));
+	if (last && w->packed_entries != 0)
+		must(last->number + 1 == w->appended.entry + w->packed_entries);
+	else
+		must(is_same(last ? last->end : w->stored, w->appended));
 	/* The oldest entry is in flight, or awaits a timer or a slot. */
 	must(!first || first->slot == SLOT_BUSY || log->client->now_ns < w->retry_ns ||
 	     !clog_has_slot(log, true));

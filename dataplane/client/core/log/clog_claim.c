@@ -165,7 +165,7 @@ static void give_up(struct clog *log, struct clog_head *h)
 {
 	const struct clog_writer *w = &log->writer;
 
-	if (w->active && (w->committed.entry != w->appended.entry || log->snapshots.current))
+	if (w->active && (!clog_append_is_committed(log) || log->snapshots.current))
 		return;
 	if (h->phase == CLOG_OPEN)
 		clog_head_seal(h, w->active ? w->committed : h->committed, 0);
@@ -193,7 +193,7 @@ void clog_claim_on_tenure(struct clog *log, bool was_mine)
 	if (clog_is_mine(log))
 		return;
 	log->claim.token = 0;
-	if (w->active && !log->claim.wanted && w->committed.entry == w->appended.entry) {
+	if (w->active && !log->claim.wanted && clog_append_is_committed(log)) {
 		w->active = false;
 		log->reader.position = w->committed.position;
 		clog_read_from(log, w->committed);

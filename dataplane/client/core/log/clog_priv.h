@@ -164,6 +164,9 @@ struct clog_writer {
 	STAILQ_HEAD(, clog_entry) entries; /* from the oldest that is not stored */
 	struct clog_entry *newest;
 	uint64_t buffered_bytes, retry_ns;
+	/* The bytes and entries that an unfinished clog_append_gradually has added after
+	 * `appended`. */
+	uint32_t packed_bytes, packed_entries;
 	uint32_t in_flight;
 	enum status error;
 };
@@ -331,6 +334,7 @@ void clog_append_run(struct clog *log);
 void clog_append_begin(struct clog *log);
 void clog_append_on_head(struct clog *log);
 void clog_append_free(struct clog *log);
+bool clog_append_is_committed(const struct clog *log);
 
 /* clog_snapshot.c */
 void clog_snapshot_run(struct clog *log);

@@ -1,0 +1,133 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""background.py BUILD_DIR [PART...]: backups and hung snapshots do not stop a database."""
+import contextlib
+import os
+import random
+import signal
+import subprocess
+import time
+
+from rig import Lab, Workers, expect, labs, note, until
+
+MIB = 1 << 20
+BUDGET_MIB = int(os.environ.get("CAIRN_HOSTED_MIB", 24))
+VALUE = random.Random(102).randbytes(100000)
+KEYS = BUDGET_MIB * 7  # with the allocator's overhead, they take more than 80% of the budget
+
+
+def value(number):
+    return b"%10d" % number + VALUE
+
+
+class Writer:
+    """Overwrites the keys in turn, so that the last number determines all the data."""
+
+    def __init__(self, client):
+        self.client, self.number = client, 0
+        self.write(KEYS)
+
+    def write(self, count):
+        for _ in range(count):
+            self.number += 1
+            replies = self.client.many([("MULTI",), ("SET", self.number % KEYS, value(self.number)),
+                                        ("SET", "last", self.number), ("EXEC",)])
+            expect(replies[-1] == ["OK", "OK"], f"{replies}")
+
+
+def expect_restored(lab, database, backup, least):
+    host = database.report(0).pid
+    lab.ctl("restore", backup, "--force", code=0, timeout=600)
+    until(lambda: (r := database.report(0)) and r.pid != host, 60, "the host restarts")
+    with database.connect() as client:
+        last = int(client("GET", "last"))
+        expect(last >= least, f"the backup ends at write {last}, before {least}")
+        for number in range(last - KEYS + 1, last + 1):
+            expect(client("GET", number % KEYS) == value(number), f"write {number} is restored")
+
+
+def start(lab):
+    lab.up("--nodes", 1, "--wal-bytes", f"{max(BUDGET_MIB * 20, 512)}MiB", "--keys",
+           BUDGET_MIB * 4096)
+    return lab.create("jobs", "--memory", BUDGET_MIB * MIB)
+
+
+def busy(lab):
+    """A nearly full database takes half of its peak rate of writes during default backups."""
+    database, waits = start(lab), []
+
+    def read(client, *_):
+        began = time.monotonic()
+        client.says(1, "EXISTS", "last")
+        waits.append(time.monotonic() - began)
+        time.sleep(0.02)
+
+    with database.connect() as client:
+        writer, began = Writer(client), time.monotonic()
+        writer.write(2 * KEYS)
+        interval = (time.monotonic() - began) / KEYS
+        with Workers(database, 1, read, timeout=60):
+            for name, *since in ("full",), ("next", "--since", lab.path("full")):
+                least, backup = writer.number, lab.spawn("backup", lab.path(name), *since)
+                while backup.poll() is None:
+                    due = time.monotonic() + interval
+                    writer.write(1)
+                    time.sleep(max(due - time.monotonic(), 0))
+                expect(backup.returncode == 0, f"the backup '{name}' succeeds")
+    note(f"{len(VALUE) / interval / MIB:.0f} MiB/s of writes; slowest read {max(waits):.3f} s")
+    expect_restored(lab, database, lab.path("next"), least)
+
+
+def suspended(lab):
+    """The owner trims the log under a suspended backup, which then copies the log again."""
+    database = start(lab)
+    with database.connect() as client:
+        writer = Writer(client)
+        lab.ctl("backup", lab.path("full"), "--rate", 0, code=0)
+        writer.write(KEYS // 4)
+        backup = lab.spawn("backup", lab.path("next"), "--since", lab.path("full"), "--rate",
+                           "64KiB", stderr=subprocess.PIPE, text=True)
+        until(lambda: any(pin["position"] and pin["instance"] == "backup" for pin in lab.ctl(
+            "log", "info", "hosted.jobs", "-o", "json").json()["pins"]), 60, "the backup's pin")
+        backup.send_signal(signal.SIGSTOP)
+        writer.write(3 * KEYS)
+        backup.send_signal(signal.SIGCONT)
+    said = backup.communicate(timeout=120)[1]
+    expect(backup.returncode == 0 and "copying it again" in said, said)
+    expect_restored(lab, database, lab.path("next"), writer.number)
+
+
+def hung(lab):
+    """The owner hands over if the process that writes a snapshot hangs."""
+    lab.up()
+    database = lab.create("jobs", "--memory", BUDGET_MIB * MIB)
+    owner = database.owner()
+    server, epoch = database.report(owner).server_pid, database.report(owner).epoch
+
+    def stop_child():
+        writer.write(2)
+        with open(f"/proc/{server}/task/{server}/children") as f:
+            for child in f.read().split():
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(int(child), signal.SIGSTOP)
+                    return True
+        return False
+
+    with database.connect() as client:
+        writer = Writer(client)
+        until(stop_child, 300, "the server's child is stopped")
+    database.await_takeover(epoch)
+    expect("snapshot_hung" in database.log(owner), "the owner has logged the reason")
+    with database.connect() as client:
+        client.says(b"%d" % writer.number, "GET", "last")
+        Writer(client).write(KEYS)
+
+
+def test(build, args):
+    for part in args or ("busy", "suspended", "hung"):
+        with Lab(build) as lab:
+            globals()[part](lab)
+            note(f"{part}: passed")
+
+
+labs.main(test)
