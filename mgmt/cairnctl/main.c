@@ -579,6 +579,12 @@ static const struct ctl_command commands[] = {
 	 "The owner completes its commands and closes its connections, and a standby takes\n"
 	 "over. Exits with 5 if no standby is ready.",
 	 options_hosted_handover, hosted_command_handover, 1, 2, CTL_CHANGES},
+	{"hosted snapshot", "NAME", "Store a new snapshot of a hosted database",
+	 "Standbys that start later load the snapshot instead of the earlier writes.\n"
+	 "--ignore-errors starts a database that no node can load (CAIRN-0182). Until the\n"
+	 "snapshot is stored, servers skip the commands that they cannot apply, which loses\n"
+	 "those writes, and Valkey tries to read the snapshot format of Redis 7.4 or later.",
+	 options_hosted_snapshot, hosted_command_snapshot, 1, 1, CTL_CHANGES},
 	{"hosted delete", "NAME", "Delete a hosted database and its data, after confirmation",
 	 "If the command is interrupted, run it again.",
 	 options_hosted_delete, hosted_command_delete, 1, 1, CTL_CHANGES},

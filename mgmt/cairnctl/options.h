@@ -381,6 +381,10 @@ static const struct ctl_option options_hosted_set[] = { OPTIONS_HOSTED, OPTIONS_
 static const struct ctl_option options_hosted_handover[] = {
 	{"force", NULL, "proceed even if no standby is ready", 0}, OPTIONS_HOSTED_WAIT, {0},
 };
+static const struct ctl_option options_hosted_snapshot[] = {
+	{"ignore-errors", NULL, "let servers skip the commands that they cannot apply", 0},
+	OPTIONS_HOSTED_WAIT, {0},
+};
 static const struct ctl_option options_hosted_delete[] = {
 	{"yes", NULL, "do not ask for confirmation", 'y'}, OPTION_SOCKET, OPTION_DIR, {0},
 };

@@ -44,9 +44,12 @@ struct hosted_definition {
 	uint64_t handover_instance;
 	uint16_t port, tls_port; /* 0: no such listener */
 	uint8_t handover_node;
-	uint8_t phase; /* enum hosted_phase */
-	uint8_t pops;  /* enum hosted_pops */
-	uint8_t spare[9];
+	uint8_t phase;		/* enum hosted_phase */
+	uint8_t pops;		/* enum hosted_pops */
+	uint8_t ignores_errors; /* 1: until outdated_snapshot is replaced, load whatever is possible
+				 */
+	uint32_t outdated_snapshot; /* the hosted_snapshot_tag() of one to be replaced, or 0 */
+	uint8_t spare[4];
 };
 
 _Static_assert(sizeof(struct hosted_definition) == HOSTED_RECORD_BYTES, "the stored format");
@@ -76,6 +79,12 @@ const char *hosted_log_name(const char *name, char out[HOSTED_TEXT_BYTES]);
  */
 uint64_t hosted_log_bytes_max(const struct hosted_definition *d);
 uint64_t hosted_entries_max(const struct hosted_definition *d);
+
+/* Identifies the snapshot at a position, or the absence of one at position 0. It is never 0. */
+static inline uint32_t hosted_snapshot_tag(uint64_t position)
+{
+	return (uint32_t)(position % UINT32_MAX) + 1;
+}
 
 /* Sets memory_bytes and the space that it reserves. */
 void hosted_set_memory(struct hosted_definition *d, uint64_t memory_bytes);

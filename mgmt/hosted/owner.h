@@ -37,7 +37,7 @@ struct hosted_owner {
 	uint64_t epoch;	   /* the log's term, which increases with every takeover */
 	uint64_t beat;	   /* increases with every write by this instance */
 	uint64_t time_ms;  /* the writer's Unix time */
-	uint64_t release;  /* of the server program; a lower value is older */
+	uint64_t release;  /* the server's redis_version << 32 | valkey_version, a byte per part */
 	enum hosted_role role;
 	uint8_t node;
 	uint8_t standbys;	 /* owner only: a bitmap of the nodes that are ready to take over */

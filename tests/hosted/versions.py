@@ -69,12 +69,16 @@ def upgrade(lab, database):
     database.expect_equal_servers()
 
 
-def unknown_command(lab, database):
+def without_sadd(lab):
     older = lab.path("older")
     with open(older, "w") as f:
         f.write(f'#!/bin/sh\nexec {lab.program("redis")} "$@" --rename-command sadd ""\n')
     os.chmod(older, 0o755)
-    replace_server(database, 2, older)
+    return older
+
+
+def unknown_command(lab, database):
+    replace_server(database, 2, without_sadd(lab))
     hand_over(database, 0)
     with database.connect() as client:
         client.says(1, "SADD", "set", "new")
@@ -97,7 +101,42 @@ def newer_snapshot(lab, database):
     database.expect_equal_servers()
 
 
+def failed_command(lab, database):
+    """A failed command that Valkey wrote is harmless, although Redis wrote earlier ones."""
+    with database.connect() as client:
+        client("EVAL", "redis.set_repl(redis.REPL_NONE) redis.call('SADD', 'scratch', 'x') "
+               "redis.set_repl(redis.REPL_ALL) redis.call('RENAME', 'scratch', 'result')", 0)
+    lab.ctl("lab", "kill", "all", code=0)
+    lab.ctl("lab", "start", "all", code=0)
+    database.settle()
+    for _ in range(2):  # the second finds no write since the first
+        before = snapshot_position(lab)
+        lab.ctl("hosted", "snapshot", "jobs", code=0)
+        expect(snapshot_position(lab) > before, "a requested snapshot is stored")
+
+
+def snapshot_position(lab):
+    return lab.ctl("log", "info", "hosted.jobs", "-o", "json", code=0).json()["snapshot_position"]
+
+
+def override(lab):
+    """After a downgrade, the operator can start the database without the unknown commands."""
+    lab.up("--nodes", 1, servers=["valkey"])
+    database = lab.create("jobs", "--memory", "16MiB")
+    with database.connect() as client:
+        client.many([("SET", "first", 1), ("SADD", "set", "new"), ("SET", "last", 2)])
+    lab.set_hosted(0, server=without_sadd(lab))
+    until(lambda: "--ignore-errors" in database.problem(0), 60, "the refusal names the override")
+    lab.ctl("hosted", "snapshot", "jobs", "--ignore-errors", code=0)
+    old = database.signal(0, signal.SIGKILL)
+    until(lambda: (r := database.report(0)) and r.pid != old, 60, "the host restarts")
+    with database.connect() as client:
+        client.says([b"1", None, b"2"], "MGET", "first", "set", "last")
+
+
 def test(build, _):
+    with Lab(build) as lab:
+        override(lab)
     with Lab(build) as lab:
         lab.up(servers=["redis"] * 3)
         database = lab.create("jobs", "--memory", "16MiB")
@@ -106,6 +145,7 @@ def test(build, _):
         upgrade(lab, database)
         unknown_command(lab, database)
         newer_snapshot(lab, database)
+        failed_command(lab, database)
 
 
 labs.main(test)

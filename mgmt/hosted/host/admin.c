@@ -34,7 +34,7 @@ static uint32_t version_of(struct text t)
 struct admin_info admin_parse_info(struct text text)
 {
 	struct admin_info info = { 0 };
-	uint32_t version[ADMIN_FAMILIES] = { 0 };
+	uint32_t redis = 0, valkey = 0;
 	uint64_t not_counted = 0;
 
 	while (text.bytes > 0) {
@@ -42,9 +42,9 @@ struct admin_info admin_parse_info(struct text text)
 		struct text name = text_split(&value, ':');
 
 		if (text_is(name, "redis_version"))
-			version[ADMIN_REDIS] = version_of(value);
+			redis = version_of(value);
 		else if (text_is(name, "valkey_version"))
-			version[ADMIN_VALKEY] = version_of(value);
+			valkey = version_of(value);
 		else if (text_is(name, "used_memory"))
 			info.memory_bytes = number_of(value);
 		else if (text_is(name, "mem_not_counted_for_evict"))
@@ -66,13 +66,10 @@ struct admin_info admin_parse_info(struct text text)
 			info.keys += number_of(text_split(&value, ','));
 	}
 	info.memory_bytes -= min_u64(not_counted, info.memory_bytes);
-	info.family = version[ADMIN_VALKEY] != 0 ? ADMIN_VALKEY : ADMIN_REDIS;
-	info.version = version[info.family];
-	/* Valkey reports the Redis release from which it was forked. */
-	info.release = (uint64_t)version[ADMIN_REDIS] << 32 | version[ADMIN_VALKEY];
-	snprintf(info.server, sizeof(info.server), "%s %u.%u.%u",
-		 info.family == ADMIN_VALKEY ? "valkey" : "redis", info.version >> 16,
-		 info.version >> 8 & 255, info.version & 255);
+	info.published_release = (uint64_t)redis << 32 | valkey;
+	info.release = writers_release_of(info.published_release);
+	snprintf(info.server, sizeof(info.server), "%s %u.%u.%u", valkey ? "valkey" : "redis",
+		 info.release >> 16 & 255, info.release >> 8 & 255, info.release & 255);
 	return info;
 }
 
@@ -245,7 +242,7 @@ static bool take_reply(struct host *h, struct text reply)
 		a->is_frozen = true;
 	else if (a->job == ADMIN_LIMITS)
 		a->memory_bytes = a->next_memory_bytes;
-	else
+	else if (a->job == ADMIN_INFO)
 		a->info = admin_parse_info(reply);
 	a->info.has_loaded |= had_loaded;
 	return true;
@@ -313,6 +310,18 @@ void admin_hurry(struct host *h)
 	a->info_ns = 0;
 	start_next(h);
 	link_flush(&a->link);
+}
+
+bool admin_send(struct host *h, const char *command)
+{
+	struct admin *a = &h->admin;
+
+	if (a->job != ADMIN_IDLE || a->was_refused || !link_is_open(&a->link))
+		return false;
+	buffer_printf(&a->link.out, "%s\r\n", command);
+	a->job = ADMIN_COMMAND;
+	a->waiting_ns = a->waiting_ns ? a->waiting_ns : h->now_ns;
+	return true;
 }
 
 bool admin_is_ready(const struct admin *a)

@@ -9,20 +9,18 @@
 #include "mgmt/common/problem.h"
 #include "mgmt/hosted/host/link.h"
 #include "mgmt/hosted/host/users.h"
+#include "mgmt/hosted/host/writers.h"
 #include "mgmt/hosted/owner.h"
 
 #define ADMIN_NO_MEMORY 1u /* a memory limit at which the server refuses all new data */
 
 struct host;
 
-enum admin_family { ADMIN_REDIS, ADMIN_VALKEY, ADMIN_FAMILIES };
-
 /* From the latest reply to INFO. */
 struct admin_info {
 	char server[HOSTED_SERVER_BYTES]; /* empty before the first reply */
-	enum admin_family family;
-	uint32_t version; /* one byte each for major, minor and patch */
-	uint64_t release; /* orders the servers of both families by the data that they can load */
+	uint32_t release;		  /* as in writers.h */
+	uint64_t published_release;	  /* as in struct hosted_owner */
 	uint64_t memory_bytes, resident_bytes, keys, blocked;
 	bool has_loaded;      /* it has finished loading the snapshot */
 	uint64_t offset;      /* what it has applied as a replica */
@@ -30,7 +28,15 @@ struct admin_info {
 	uint64_t wrong_types; /* those that failed with WRONGTYPE */
 };
 
-enum admin_job { ADMIN_IDLE, ADMIN_INFO, ADMIN_NAMES, ADMIN_LIMITS, ADMIN_USERS, ADMIN_FREEZE };
+enum admin_job {
+	ADMIN_IDLE,
+	ADMIN_INFO,
+	ADMIN_NAMES,
+	ADMIN_LIMITS,
+	ADMIN_USERS,
+	ADMIN_FREEZE,
+	ADMIN_COMMAND, /* of admin_send() */
+};
 
 struct admin {
 	struct link link;
@@ -59,6 +65,12 @@ void admin_step(struct host *h);
 
 /* Start the next job without waiting for a tick, and INFO if no other is due. */
 void admin_hurry(struct host *h);
+
+/*
+ * Send an inline command whose reply does not matter. Returns false if the connection is in use.
+ * The host fails if the server rejects the command, except during a long script.
+ */
+bool admin_send(struct host *h, const char *command);
 
 /* Return true if the server has loaded its snapshot and has its limits and users. */
 bool admin_is_ready(const struct admin *a);

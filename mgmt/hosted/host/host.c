@@ -80,6 +80,11 @@ void host_fail(struct host *h, enum problem_id id, const char *format, ...)
 	vsnprintf(text, sizeof(text), format, arguments);
 	va_end(arguments);
 	problem_set(&problem, id, "%s", text);
+	if (id == PROBLEM_HOSTED_INCOMPATIBLE)
+		problem_cure(&problem,
+			     "install the release that wrote the data, or load what is possible "
+			     "with: cairnctl hosted snapshot %s --ignore-errors",
+			     h->name);
 	fail(h, &problem);
 }
 

@@ -101,8 +101,11 @@ uint8_t peers_standbys(const struct host *h)
 
 static bool is_better(const struct peer *a, const struct peer *b)
 {
-	if (a->record.release != b->record.release)
-		return a->record.release < b->record.release;
+	uint64_t rank_a = writers_rank(writers_release_of(a->record.release));
+	uint64_t rank_b = writers_rank(writers_release_of(b->record.release));
+
+	if (rank_a != rank_b)
+		return rank_a < rank_b;
 	return llabs(skew_of(a)) <= HOSTED_SKEW_MS && llabs(skew_of(b)) > HOSTED_SKEW_MS;
 }
 
@@ -160,7 +163,7 @@ static void describe(struct host *h)
 	own->epoch = cairn_log_status(h->log)->term;
 	own->beat++;
 	own->time_ms = host_unix_ms();
-	own->release = h->admin.info.release;
+	own->release = h->admin.info.published_release;
 	own->role = host_role(h);
 	own->standbys = peers_standbys(h);
 	own->successor =

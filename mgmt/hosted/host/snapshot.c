@@ -13,7 +13,7 @@
 #define NS_PER_BYTE	30u		/* that the server may take to compress a value */
 #define GAP_MAX_NS	(200 * HOST_MS) /* after a longer gap, the host itself was paused */
 #define FAILURES_MAX	2u
-#define VALKEY_9	0x090000u
+#define VALKEY_9	(WRITERS_VALKEY | 0x090000u)
 
 /* ---- the log's size ---- */
 
@@ -88,6 +88,22 @@ static void update_grace(struct host *h)
 	}
 }
 
+bool snapshot_is_requested(const struct host *h)
+{
+	return h->definition.outdated_snapshot ==
+	       hosted_snapshot_tag(cairn_log_status(h->log)->snapshot_position);
+}
+
+/*
+ * A snapshot needs a later position than its predecessor. A WAIT that blocks adds REPLCONF GETACK
+ * to the replication stream, which changes no data.
+ */
+static void advance_log(struct host *h)
+{
+	if (h->primary.changes.received <= cairn_log_status(h->log)->snapshot_position)
+		admin_send(h, "WAIT 2 1");
+}
+
 /* The previous snapshot must be gone first, because there is space for only two. */
 static bool is_due(struct host *h)
 {
@@ -97,6 +113,8 @@ static bool is_due(struct host *h)
 
 	if (log->committed <= log->snapshot_position || log->trimming || log->trim_pending)
 		return false;
+	if (snapshot_is_requested(h))
+		return true;
 	/* Deletions add little to the log, but a lowered budget needs the old snapshot's space. */
 	if (log->snapshot_bytes > budget && h->admin.info.memory_bytes <= budget)
 		return true;
@@ -166,9 +184,9 @@ static void postpone(struct host *h, struct text reason)
 static void greet(struct link *l, const struct admin_info *info)
 {
 	buffer_add(&l->out, text_of("REPLCONF capa eof rdb-only 1"));
-	if (info->family == ADMIN_VALKEY && info->version >= VALKEY_9)
-		buffer_printf(&l->out, " version %u.%u.%u", info->version >> 16,
-			      info->version >> 8 & 255, info->version & 255);
+	if (info->release >= VALKEY_9)
+		buffer_printf(&l->out, " version %u.%u.%u", info->release >> 16 & 255,
+			      info->release >> 8 & 255, info->release & 255);
 	buffer_add(&l->out, text_of("\r\n"));
 	l->greetings++;
 }
@@ -205,6 +223,8 @@ void snapshot_tick(struct host *h)
 	override_pins(h);
 	detect_hang(h, elapsed_ns);
 	update_grace(h);
+	if (snapshot_is_requested(h))
+		advance_log(h);
 	if (s->stage != SNAPSHOT_IDLE || h->now_ns < s->retry_ns || !is_due(h) ||
 	    !child_open_link(&h->child, &s->link))
 		return;

@@ -56,6 +56,9 @@ void snapshot_tick(struct host *h);
 void snapshot_step(struct host *h);
 void snapshot_abort(struct host *h);
 
+/* Return true if an operator has asked to replace the latest snapshot. */
+bool snapshot_is_requested(const struct host *h);
+
 /* Return true if the log has no space for the effects of further commands. */
 bool snapshot_blocks_commands(struct host *h);
 

@@ -17,6 +17,7 @@
 #define PIN_NS		(3000 * HOST_MS)
 #define BATCH_NS	(20 * HOST_MS) /* between reads; a takeover reads the rest anyway */
 #define LAG_MAX_NS	(1500 * HOST_MS)
+#define VALKEY_8_1	(WRITERS_VALKEY | 0x080100u)
 
 /* How long the owner may be silent. */
 #define PREFERRED_NS (1000 * HOST_MS)
@@ -105,7 +106,7 @@ static void start_feed(struct standby *s, const struct cairn_log_event *event)
 	/* An RDB file without keys, whose checksum of zero is not verified. */
 	static const uint8_t empty[18] = "REDIS0009\xff";
 
-	s->position = event->position;
+	s->start = s->position = event->position;
 	s->has_snapshot = event->snapshot_bytes == 0;
 	buffer_printf(
 		&s->feed.out, "+FULLRESYNC " HOST_REPLICATION_ID " %llu\r\n$%llu\r\n",
@@ -178,48 +179,63 @@ static void follow(struct host *h)
 
 /* ---- server releases ---- */
 
-static bool has_newer_writer(const struct host *h)
-{
-	const struct admin_info *info = &h->admin.info;
-	const uint32_t *newest = h->standby.newest;
-
-	return newest[!info->family] != 0 || newest[info->family] > info->version;
-}
-
-static void update_note(struct host *h)
+static struct writers read_note(const struct host *h)
 {
 	const struct cairn_log_status *log = cairn_log_status(h->log);
-	const struct admin_info *info = &h->admin.info;
-	uint32_t *newest = h->standby.newest;
-	uint8_t note[4 * ADMIN_FAMILIES];
 
-	for (size_t i = 0; i < ADMIN_FAMILIES; i++) {
-		if (log->note_bytes >= sizeof(note))
-			newest[i] = max_u32(newest[i], load_u32(log->note + 4 * i));
-		store_u32(note + 4 * i, max_u32(newest[i], i == info->family ? info->version : 0));
-	}
-	cairn_log_set_note(h->log, (struct cairn_bytes) { note, sizeof(note) });
+	return writers_decode((struct text) { log->note, log->note_bytes });
+}
+
+/* The claim publishes the note, so it precedes this server's first record. */
+static void update_note(struct host *h)
+{
+	struct writers writers = read_note(h);
+	uint8_t note[WRITERS_NOTE_BYTES];
+
+	writers_open(&writers, h->admin.info.release, h->standby.position);
+	if (h->standby.is_writer)
+		writers_close_others(&writers, h->admin.info.release, h->standby.position);
+	cairn_log_set_note(h->log, (struct cairn_bytes) { note, writers_encode(&writers, note) });
 }
 
 /*
- * A replica skips a command that fails. If another release wrote it, it is probably unknown here,
- * and taking over would lose it. Otherwise a script has changed the owner's data without
- * replicating the change, and stopping would leave the database without any standby.
+ * A replica skips a command that fails. If a later release wrote it, it is probably unknown here,
+ * and taking over would lose it. Otherwise the owner has changed its data without replicating the
+ * change, and stopping would leave the database without any standby.
  */
 static void check_rejections(struct host *h)
 {
 	const struct admin_info *info = &h->admin.info;
+	struct admin_info *checked = &h->standby.checked;
+	uint64_t count = info->rejections - checked->rejections;
 
-	if (info->rejections == h->standby.rejections)
-		return;
-	update_note(h);
-	if (info->rejections > info->wrong_types && has_newer_writer(h))
-		host_fail(h, PROBLEM_HOSTED_INCOMPATIBLE,
-			  "%s cannot apply a command that another server release wrote",
-			  info->server);
-	log_event(LOG_LEVEL_WARNING, "diverged", "failed_commands=%llu",
-		  (unsigned long long)info->rejections);
-	h->standby.rejections = info->rejections;
+	if (count != 0) {
+		const struct writers writers = read_note(h);
+
+		if (count > info->wrong_types - checked->wrong_types &&
+		    !writers_are_known(&writers, info->release, checked->offset, info->offset) &&
+		    !(h->definition.ignores_errors && snapshot_is_requested(h)))
+			host_fail(h, PROBLEM_HOSTED_INCOMPATIBLE,
+				  "%s cannot apply a command that another server release wrote",
+				  info->server);
+		log_event(LOG_LEVEL_WARNING, "diverged", "failed_commands=%llu position=%llu",
+			  (unsigned long long)info->rejections, (unsigned long long)info->offset);
+	}
+	*checked = *info;
+	checked->offset = max_u64(info->offset, h->standby.start);
+}
+
+/* Returns true once the server is prepared for the snapshot, which is not known yet. */
+static bool relax(struct host *h)
+{
+	struct standby *s = &h->standby;
+
+	if (h->admin.info.release == 0)
+		return false;
+	if (!h->definition.ignores_errors || h->admin.info.release < VALKEY_8_1)
+		return true;
+	s->is_relaxed = s->is_relaxed || admin_send(h, "CONFIG SET rdb-version-check relaxed");
+	return s->is_relaxed && h->admin.job == ADMIN_IDLE;
 }
 
 /* ---- taking over ---- */
@@ -247,7 +263,7 @@ bool standby_starves_server(const struct host *h)
 void standby_tick(struct host *h)
 {
 	if (!h->log) {
-		if (h->standby.wants_data && h->definition.id != 0)
+		if (h->standby.wants_data && h->definition.id != 0 && relax(h))
 			open_log(h);
 		return;
 	}
@@ -281,11 +297,13 @@ void standby_step(struct host *h)
 				 "the server cannot load the snapshot");
 	if (s->feed.is_broken)
 		host_lose_server(h, PROBLEM_HOSTED_SERVER_FAILED, "the server stopped replicating");
-	check_rejections(h);
+	if (h->log)
+		check_rejections(h);
 	if (!s->is_writer)
 		return;
 	if (h->admin.info.offset == s->position) {
 		s->has_more = false;
+		update_note(h);
 		primary_promote(h, s->position);
 	} else {
 		admin_hurry(h);

@@ -12,6 +12,7 @@
 #include "mgmt/hosted/host/dialog.h"
 #include "mgmt/hosted/host/hold.h"
 #include "mgmt/hosted/host/users.h"
+#include "mgmt/hosted/host/writers.h"
 #include "mgmt/hosted/owner.h"
 
 #define POPPED "*2\r\n$1\r\nq\r\n$3\r\njob\r\n"
@@ -546,6 +547,62 @@ static void revoked_credentials_end_connections(void **state)
 
 /* ---- the owner record ---- */
 
+#define REDIS(series)  ((series) << 8 | 3u)
+#define VALKEY(series) (WRITERS_VALKEY | (series) << 8)
+
+static void take_over(struct writers *w, uint32_t release, uint64_t position)
+{
+	uint8_t note[WRITERS_NOTE_BYTES];
+
+	writers_open(w, release, position);
+	writers_close_others(w, release, position);
+	*w = writers_decode((struct text) { note, writers_encode(w, note) });
+}
+
+static void only_the_writer_of_a_position_makes_it_unknown(void **state)
+{
+	struct writers w = { 0 };
+
+	(void)state;
+	take_over(&w, REDIS(0x0700), 0);
+	take_over(&w, REDIS(0x0800), 100);
+	take_over(&w, VALKEY(0x0901), 200);
+	assert_true(writers_are_known(&w, VALKEY(0x0800), 0, 99));
+	assert_false(writers_are_known(&w, VALKEY(0x0901), 0, 100));
+	assert_false(writers_are_known(&w, VALKEY(0x0901), 199, 300));
+	assert_true(writers_are_known(&w, VALKEY(0x0901), 200, 300));
+	assert_false(writers_are_known(&w, VALKEY(0x0900), 200, 300));
+	assert_false(writers_are_known(&w, REDIS(0x0a00), 200, 300));
+	for (uint32_t i = 0; i < WRITERS_MAX; i++)
+		take_over(&w, VALKEY(0x0a00) + i, 300 + i);
+	assert_false(writers_are_known(&w, VALKEY(0x0a00), 150, 150));
+	assert_true(writers_are_known(&w, VALKEY(0x0a00), 302, 400));
+	assert_true(w.newest[0] == REDIS(0x0800) && w.newest[1] == 0x0a0005);
+}
+
+static void a_note_of_release_0_3_covers_all_positions(void **state)
+{
+	static const uint8_t note[8] = { 15, 0, 7, 0, 0, 1, 9, 0 };
+	struct writers w = writers_decode((struct text) { note, sizeof(note) });
+
+	(void)state;
+	assert_true(writers_are_known(&w, VALKEY(0x0901), 0, 1000));
+	assert_false(writers_are_known(&w, REDIS(0x0700), 1000, 1000));
+}
+
+static void releases_are_ordered_by_their_format(void **state)
+{
+	static const uint64_t published[] = {
+		0x07000f00000000, 0x07020900000000, 0x07020400080100,
+		0x07040000000000, 0x08080000000000, 0x07020400090100
+	};
+
+	(void)state;
+	for (size_t i = 1; i < ARRAY_LEN(published); i++)
+		assert_true(writers_rank(writers_release_of(published[i - 1])) <
+			    writers_rank(writers_release_of(published[i])));
+}
+
 static void owner_records_survive_encoding(void **state)
 {
 	struct hosted_owner decoded, owner = { 1,
@@ -597,6 +654,9 @@ int main(void)
 		cmocka_unit_test(a_pop_whose_server_died_is_not_appended),
 		cmocka_unit_test(users_lose_dangerous_commands),
 		cmocka_unit_test(revoked_credentials_end_connections),
+		cmocka_unit_test(only_the_writer_of_a_position_makes_it_unknown),
+		cmocka_unit_test(a_note_of_release_0_3_covers_all_positions),
+		cmocka_unit_test(releases_are_ordered_by_their_format),
 		cmocka_unit_test(owner_records_survive_encoding),
 	};
 
