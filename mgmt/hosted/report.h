@@ -44,9 +44,9 @@ struct hosted_report {
 	char server[HOSTED_SERVER_BYTES]; /* such as "valkey 9.1.0"; empty until it has started */
 	uint64_t epoch;			  /* the number of elections since creation */
 	int64_t skew_ms;		  /* this node's clock minus the owner's */
-	uint64_t lag_ms;		  /* standby: time since it last read the end of the log */
-	uint64_t busy_ms;		  /* how long a command or script has occupied the server */
-	uint64_t certificate_expires_s;	  /* Unix time, or 0 without TLS */
+	uint64_t lag_ms;  /* standby: age of the log's end that its server has applied */
+	uint64_t busy_ms; /* how long a command or script has occupied the server */
+	uint64_t certificate_expires_s; /* Unix time, or 0 without TLS */
 
 	/* Read from the server once per second. */
 	uint64_t memory_bytes, memory_bytes_max, resident_bytes, keys, blocked_connections;

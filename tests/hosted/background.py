@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""background.py BUILD_DIR [PART...]: backups and hung snapshots do not stop a database."""
+"""background.py BUILD_DIR [PART...]: backups, hung snapshots and slow replays do not stop a
+database."""
 import contextlib
 import os
 import random
@@ -123,8 +124,33 @@ def hung(lab):
         Writer(client).write(KEYS)
 
 
+def replay(lab):
+    """Unions are short in the log, but slow to execute again."""
+    def unite(client, seconds):
+        while int(client("INFO", "commandstats").split(b"sunionstore:")[-1].split(b",")[1]
+                  .partition(b"usec=")[2]) < seconds * 1e6:
+            client.many([("SUNIONSTORE", "union", "a", "b")] * 20)
+
+    lab.up("--nodes", 2)
+    database = lab.create("jobs", "--memory", BUDGET_MIB * MIB)
+    owner = database.owner()
+    with database.connect() as client:
+        client("EVAL", "for i = 1, 5000 do redis.call('SADD', 'a', 'a' .. i) "
+               "redis.call('SADD', 'b', 'b' .. i) end", 0)
+        client.says(10000, "SUNIONSTORE", "union", "a", "b")
+        unite(client, 2)
+        client.says("OK", "SET", "last", 1)
+        old = database.signal(1 - owner, signal.SIGKILL)
+        until(lambda: (r := database.report(1 - owner)) and r.pid != old and r.role == "standby",
+              120, "the standby returns")
+        with database.private(1 - owner) as standby:
+            standby.says(b"1", "GET", "last")
+        unite(client, 5.1)
+    until(lambda: database.report(owner).snapshots, 60, "a snapshot shortens the replay")
+
+
 def test(build, args):
-    for part in args or ("busy", "suspended", "hung"):
+    for part in args or ("busy", "suspended", "hung", "replay"):
         with Lab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

@@ -116,7 +116,7 @@ def failed_command(lab, database):
 
 
 def snapshot_position(lab):
-    return lab.ctl("log", "info", "hosted.jobs", "-o", "json", code=0).json()["snapshot_position"]
+    return lab.ctl("log", "info", "hosted.jobs", "-o", "json", code=0).json()["snapshot"]
 
 
 def override(lab):

@@ -31,7 +31,16 @@ static uint32_t version_of(struct text t)
 	return version;
 }
 
-struct admin_info admin_parse_info(struct text text)
+/* The line is "cmdstat_NAME:calls=N,usec=N,...". */
+static uint64_t write_us_of(const struct users *u, struct text name, struct text value)
+{
+	text_split(&name, '_');
+	text_split(&value, ',');
+	text_split(&value, '=');
+	return users_is_write(u, name) ? number_of(text_split(&value, ',')) : 0;
+}
+
+static struct admin_info parse_info(const struct users *u, struct text text)
 {
 	struct admin_info info = { 0 };
 	uint32_t redis = 0, valkey = 0;
@@ -61,6 +70,8 @@ struct admin_info admin_parse_info(struct text text)
 			info.rejections = number_of(value);
 		else if (text_is(name, "errorstat_wrongtype") && text_split(&value, '=').bytes > 0)
 			info.wrong_types = number_of(text_split(&value, ','));
+		else if (text_begins(name, text_of("cmdstat_")))
+			info.write_us += write_us_of(u, name, value);
 		else if (text_begins(name, text_of("db")) &&
 			 text_is(text_split(&value, '='), "keys"))
 			info.keys += number_of(text_split(&value, ','));
@@ -151,7 +162,8 @@ static enum admin_job start_job(struct host *h)
 	struct admin *a = &h->admin;
 
 	if (a->users.commands.bytes == 0) {
-		buffer_add(&a->link.out, text_of("COMMAND LIST\r\nACL CAT admin\r\n"));
+		buffer_add(&a->link.out,
+			   text_of("ACL CAT write\r\nCOMMAND LIST\r\nACL CAT admin\r\n"));
 		return ADMIN_NAMES;
 	}
 	/* While a script is running, only INFO is tried. */
@@ -168,7 +180,7 @@ static enum admin_job start_job(struct host *h)
 	if (h->now_ns < a->info_ns)
 		return ADMIN_IDLE;
 	a->info_ns = h->now_ns + (a->info.has_loaded ? INFO_NS : STARTING_NS);
-	buffer_add(&a->link.out, text_of("INFO\r\n"));
+	buffer_add(&a->link.out, text_of("INFO default commandstats\r\n"));
 	return ADMIN_INFO;
 }
 
@@ -210,6 +222,8 @@ static bool take_names(struct host *h, struct text reply)
 {
 	struct admin *a = &h->admin;
 
+	if (a->users.writes.bytes == 0 && users_set_writes(&a->users, reply))
+		return false;
 	if (a->reply.bytes == 0) {
 		buffer_add(&a->reply, reply);
 		return false;
@@ -222,11 +236,19 @@ static bool take_names(struct host *h, struct text reply)
 	return true;
 }
 
+static void take_info(struct admin *a, struct text reply)
+{
+	struct admin_info info = parse_info(&a->users, reply);
+
+	info.has_loaded |= a->info.has_loaded;
+	a->write_ns += (info.write_us - min_u64(a->info.write_us, info.write_us)) * 1000;
+	a->info = info;
+}
+
 /* Returns true if the job has ended. */
 static bool take_reply(struct host *h, struct text reply)
 {
 	struct admin *a = &h->admin;
-	bool had_loaded = a->info.has_loaded;
 
 	a->was_refused |= text_begins(reply, text_of("-BUSY"));
 	if (a->job == ADMIN_USERS)
@@ -243,8 +265,7 @@ static bool take_reply(struct host *h, struct text reply)
 	else if (a->job == ADMIN_LIMITS)
 		a->memory_bytes = a->next_memory_bytes;
 	else if (a->job == ADMIN_INFO)
-		a->info = admin_parse_info(reply);
-	a->info.has_loaded |= had_loaded;
+		take_info(a, reply);
 	return true;
 }
 

@@ -25,6 +25,7 @@ struct admin_info {
 	bool has_loaded;      /* it has finished loading the snapshot */
 	uint64_t offset;      /* what it has applied as a replica */
 	uint64_t rejections;  /* commands from the log that failed */
+	uint64_t write_us;    /* time in write commands, until a client resets the statistics */
 	uint64_t wrong_types; /* those that failed with WRONGTYPE */
 };
 
@@ -47,10 +48,11 @@ struct admin {
 	uint64_t waiting_ns;	      /* since when the server has not served a job, or 0 */
 	bool wants_freeze, is_frozen; /* a frozen server does not change its data */
 	uint64_t idle_ns, tick_ns, cpu_ns;
+	uint64_t write_ns; /* the total of info.write_us */
 
 	uint64_t memory_bytes, next_memory_bytes; /* the limit in effect, or 0, and the job's */
 	struct users users;
-	struct buffer reply;	       /* ADMIN_NAMES: the first one */
+	struct buffer reply;	       /* ADMIN_NAMES: the list of commands */
 	struct buffer installed, next; /* values of USERS_KEY */
 	bool has_users, has_next;      /* those values are valid */
 	bool has_password;	       /* users_have_password(installed) */
@@ -80,8 +82,5 @@ uint64_t admin_busy_ns(const struct host *h);
 
 /* Return the size of the largest value that the server accepts. */
 uint64_t admin_value_bytes_max(const struct host *h);
-
-/* Parse the text of a reply to INFO. */
-struct admin_info admin_parse_info(struct text text);
 
 #endif

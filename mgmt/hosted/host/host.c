@@ -190,6 +190,8 @@ static void tick(struct host *h)
 	cluster_tick(h);
 	admin_tick(h);
 	primary_tick(h);
+	if (h->log)
+		snapshot_observe(h);
 	if (!h->primary.is_promoted && !handover_has_started(&h->handover))
 		standby_tick(h);
 	if (h->primary.is_attached && !handover_has_started(&h->handover))

@@ -29,6 +29,11 @@ bool listeners_need_password(const struct config *config)
 	return !config_endpoint_is_loopback(&at) && !config->redis_open;
 }
 
+bool listeners_lack_certificate(const struct host *h)
+{
+	return h->definition.tls_port != 0 && !h->listeners.tls.context;
+}
+
 void listeners_close(struct listeners *l)
 {
 	for (size_t kind = 0; kind < LISTENERS_KINDS; kind++)
@@ -84,7 +89,8 @@ static void give_up_if_useless(struct host *h)
 {
 	struct listeners *l = &h->listeners;
 
-	if (l->socket[LISTENERS_PLAIN].fd >= 0 || l->socket[LISTENERS_TLS].fd >= 0)
+	if ((l->socket[LISTENERS_PLAIN].fd >= 0 || l->socket[LISTENERS_TLS].fd >= 0) &&
+	    !listeners_lack_certificate(h))
 		l->failing_ns = 0;
 	else if (l->failing_ns == 0)
 		l->failing_ns = h->now_ns;

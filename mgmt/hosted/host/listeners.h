@@ -30,6 +30,9 @@ void listeners_tick(struct host *h);
 
 /* Accept connections. */
 void listeners_step(struct host *h);
+/* Return true if the database has a TLS port that this host cannot open. */
+bool listeners_lack_certificate(const struct host *h);
+
 void listeners_close(struct listeners *l);
 
 /* Return true if other machines can reach the ports, and [redis] open is not set. */

@@ -5,15 +5,17 @@
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
 
-#define READ_BYTES	(256u << 10)
-#define LOG_BYTES_LEAST (32u << 20) /* a shorter log is not worth a fork */
-#define RETRY_NS	(1000 * HOST_MS)
-#define PINS_NS		(400 * HOST_MS) /* for which pins are respected even if space is short */
-#define SILENT_NS	(5000 * HOST_MS)
-#define NS_PER_BYTE	30u		/* that the server may take to compress a value */
-#define GAP_MAX_NS	(200 * HOST_MS) /* after a longer gap, the host itself was paused */
-#define FAILURES_MAX	2u
-#define VALKEY_9	(WRITERS_VALKEY | 0x090000u)
+#define READ_BYTES	   (256u << 10)
+#define LOG_BYTES_LEAST	   (32u << 20) /* a shorter log is not worth a fork */
+#define RETRY_NS	   (1000 * HOST_MS)
+#define PINS_NS		   (400 * HOST_MS) /* for which pins are respected even if space is short */
+#define SILENT_NS	   (5000 * HOST_MS)
+#define NS_PER_BYTE	   30u		   /* that the server may take to compress a value */
+#define GAP_MAX_NS	   (200 * HOST_MS) /* after a longer gap, the host itself was paused */
+#define REPLAY_NS	   (5000 * HOST_MS)
+#define REPLAY_NS_PER_BYTE 50u /* of the snapshot; a large one is worth a longer replay */
+#define FAILURES_MAX	   2u
+#define VALKEY_9	   (WRITERS_VALKEY | 0x090000u)
 
 /* ---- the log's size ---- */
 
@@ -104,6 +106,24 @@ static void advance_log(struct host *h)
 		admin_send(h, "WAIT 2 1");
 }
 
+void snapshot_observe(struct host *h)
+{
+	uint64_t position = cairn_log_status(h->log)->snapshot_position;
+	struct snapshot *s = &h->snapshot;
+
+	if (position != s->base_position)
+		s->base_write_ns = h->admin.write_ns;
+	s->base_position = position;
+}
+
+/* A short command, such as SUNIONSTORE, can take long. A standby executes each one again. */
+static bool is_slow_to_replay(const struct host *h, const struct cairn_log_status *log)
+{
+	return log->snapshot_position == h->snapshot.base_position &&
+	       h->admin.write_ns - h->snapshot.base_write_ns >=
+		       REPLAY_NS + log->snapshot_bytes * REPLAY_NS_PER_BYTE;
+}
+
 /* The previous snapshot must be gone first, because there is space for only two. */
 static bool is_due(struct host *h)
 {
@@ -113,7 +133,7 @@ static bool is_due(struct host *h)
 
 	if (log->committed <= log->snapshot_position || log->trimming || log->trim_pending)
 		return false;
-	if (snapshot_is_requested(h))
+	if (snapshot_is_requested(h) || is_slow_to_replay(h, log))
 		return true;
 	/* Deletions add little to the log, but a lowered budget needs the old snapshot's space. */
 	if (log->snapshot_bytes > budget && h->admin.info.memory_bytes <= budget)

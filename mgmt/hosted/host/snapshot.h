@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * snapshot.h: keeps the owner's log within the database's reserved space. When the log has grown,
+ * snapshot.h: bounds the size of the owner's log and the time to replay it. When the log has grown,
  * the server forks and streams an RDB file, which becomes the log's snapshot. The log is then
  * trimmed, regardless of pins if space is short. If that does not keep up, commands wait. If
  * snapshots keep failing, the server refuses new data instead, so that clients can still delete
@@ -38,6 +38,8 @@ struct snapshot {
 	uint64_t started_ns, retry_ns;
 	uint64_t silent_ns; /* for which the snapshot has waited for a server that is not busy */
 	uint64_t count, time_s;
+	/* The latest snapshot's position, and admin.write_ns when the host learned of it. */
+	uint64_t base_position, base_write_ns;
 	uint32_t failures; /* since the last snapshot, except during long scripts */
 
 	/* The log's keys that may still exist, including those that are being deleted. */
@@ -51,6 +53,9 @@ struct snapshot {
 
 /* Call this when the host has become the log's writer. */
 void snapshot_start(struct host *h);
+
+/* Call this regularly in every role, once the log is open. */
+void snapshot_observe(struct host *h);
 
 void snapshot_tick(struct host *h);
 void snapshot_step(struct host *h);

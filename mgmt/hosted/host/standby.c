@@ -20,9 +20,10 @@
 #define VALKEY_8_1	(WRITERS_VALKEY | 0x080100u)
 
 /* How long the owner may be silent. */
-#define PREFERRED_NS (1000 * HOST_MS)
-#define OTHERS_NS    (1400 * HOST_MS)
-#define UNFIT_NS     (86400000 * HOST_MS)
+#define PREFERRED_NS   (1000 * HOST_MS)
+#define OTHERS_NS      (1400 * HOST_MS)
+#define LAST_RESORT_NS (5000 * HOST_MS)
+#define UNFIT_NS       (86400000 * HOST_MS)
 
 /* ---- the server's handshake ---- */
 
@@ -171,10 +172,27 @@ static void follow(struct host *h)
 	if (has_read)
 		cluster_poll_log(h);
 	s->has_more = (has_read || is_full) && link_unsent(&s->feed) < FEED_BYTES;
-	const struct cairn_log_status *log = cairn_log_status(h->log);
+}
 
-	if (log->caught_up && s->has_snapshot)
-		s->caught_up_ns = h->now_ns - min_u64(log->contact_ns, h->now_ns - 1);
+/* The sockets can hold commands that take the server minutes, so only its offset counts. */
+static void measure_lag(struct host *h)
+{
+	const struct cairn_log_status *log = cairn_log_status(h->log);
+	const struct admin_info *info = &h->admin.info;
+	struct standby *s = &h->standby;
+
+	if (!info->has_loaded)
+		return;
+	if (s->awaited_ns != 0 && info->offset >= s->awaited) {
+		s->caught_up_ns = s->awaited_ns;
+		s->awaited_ns = 0;
+	}
+	if (!log->caught_up || s->awaited_ns != 0)
+		return;
+	s->awaited = s->position;
+	s->awaited_ns = h->now_ns - min_u64(log->contact_ns, h->now_ns - 1);
+	if (info->offset >= s->awaited)
+		s->caught_up_ns = s->awaited_ns;
 }
 
 /* ---- server releases ---- */
@@ -243,14 +261,21 @@ static bool relax(struct host *h)
 static bool is_fit(const struct host *h)
 {
 	return admin_is_ready(&h->admin) && admin_busy_ns(h) < LAG_MAX_NS &&
+	       h->standby.caught_up_ns != 0 && h->now_ns - h->standby.caught_up_ns < LAG_MAX_NS &&
 	       h->primary.stream.greetings + h->primary.barrier.greetings == 0 &&
 	       link_is_open(&h->primary.barrier) && !handover_has_started(&h->handover);
 }
 
 bool standby_is_ready(const struct host *h)
 {
-	return is_fit(h) && h->standby.caught_up_ns != 0 &&
-	       h->now_ns - h->standby.caught_up_ns < LAG_MAX_NS;
+	return is_fit(h) && !listeners_lack_certificate(h);
+}
+
+static uint64_t silence_ns(const struct host *h)
+{
+	if (listeners_lack_certificate(h))
+		return LAST_RESORT_NS;
+	return peers_prefer_self(h) ? PREFERRED_NS : OTHERS_NS;
 }
 
 bool standby_starves_server(const struct host *h)
@@ -275,7 +300,7 @@ void standby_tick(struct host *h)
 		return;
 	update_note(h);
 	if (is_fit(h))
-		cairn_log_claim(h->log, peers_prefer_self(h) ? PREFERRED_NS : OTHERS_NS);
+		cairn_log_claim(h->log, silence_ns(h));
 	else if (log->role == CAIRN_LOG_CANDIDATE)
 		cairn_log_claim(h->log, UNFIT_NS);
 }
@@ -297,8 +322,10 @@ void standby_step(struct host *h)
 				 "the server cannot load the snapshot");
 	if (s->feed.is_broken)
 		host_lose_server(h, PROBLEM_HOSTED_SERVER_FAILED, "the server stopped replicating");
-	if (h->log)
+	if (h->log) {
 		check_rejections(h);
+		measure_lag(h);
+	}
 	if (!s->is_writer)
 		return;
 	if (h->admin.info.offset == s->position) {

@@ -17,14 +17,15 @@ struct standby {
 	struct socket listener; /* open until the server has asked for the data */
 	struct link feed;
 	bool is_authenticated, wants_data;
-	bool has_snapshot;	   /* all of it has been queued for the server */
-	bool is_writer;		   /* all records have been queued, and the log is ours */
-	bool has_more;		   /* standby_step() stopped before the last event */
-	struct text unqueued;	   /* the rest of the latest record */
-	uint64_t start, position;  /* of the snapshot, and after the latest record */
-	uint64_t caught_up_ns;	   /* when the end of the log was last reached, or 0 */
-	struct admin_info checked; /* the latest INFO whose failed commands have been judged */
-	bool is_relaxed;	   /* the server tries to load snapshots of later releases */
+	bool has_snapshot;	  /* all of it has been queued for the server */
+	bool is_writer;		  /* all records have been queued, and the log is ours */
+	bool has_more;		  /* standby_step() stopped before the last event */
+	struct text unqueued;	  /* the rest of the latest record */
+	uint64_t start, position; /* of the snapshot, and after the latest record */
+	uint64_t caught_up_ns;	  /* the server has applied what was committed at this time, or 0 */
+	uint64_t awaited, awaited_ns; /* the log's end at a later time, until that is applied too */
+	struct admin_info checked;    /* the latest INFO whose failed commands have been judged */
+	bool is_relaxed;	      /* the server tries to load snapshots of later releases */
 };
 
 /* Listen for the server on the loopback interface. Returns the port, or a negative errno. */

@@ -91,8 +91,19 @@ bool users_init(struct users *u, struct text commands, struct text administrativ
 	return is_valid;
 }
 
+bool users_set_writes(struct users *u, struct text writes)
+{
+	return take_strings(writes, &u->writes);
+}
+
+bool users_is_write(const struct users *u, struct text command)
+{
+	return has_field(&u->writes, command);
+}
+
 void users_free(struct users *u)
 {
+	buffer_free(&u->writes);
 	buffer_free(&u->commands);
 	buffer_free(&u->denials);
 }

@@ -18,6 +18,7 @@
 struct users {
 	bool needs_password;	/* disable the users that have none */
 	struct buffer commands; /* the server's command names */
+	struct buffer writes;	/* the names of those that change data */
 	struct buffer denials;	/* the rules that end every user's list */
 };
 
@@ -27,6 +28,10 @@ struct users {
  * Returns false unless both are arrays of strings.
  */
 bool users_init(struct users *u, struct text commands, struct text administrative);
+
+/* Store the server's reply to ACL CAT write. Returns false unless it is an array of strings. */
+bool users_set_writes(struct users *u, struct text writes);
+bool users_is_write(const struct users *u, struct text command);
 void users_free(struct users *u);
 
 /*
