@@ -49,7 +49,7 @@ def expect_restored(lab, database, backup, least):
 
 def start(lab):
     lab.up("--nodes", 1, "--wal-bytes", f"{max(BUDGET_MIB * 20, 512)}MiB", "--keys",
-           BUDGET_MIB * 4096)
+           BUDGET_MIB * 20000)
     return lab.create("jobs", "--memory", BUDGET_MIB * MIB)
 
 
