@@ -174,11 +174,13 @@ def deletion(lab, jobs):
     with jobs.connect() as client:
         client.says(1, "LLEN", "queue")
     pids = [pid for n in jobs.nodes for pid in (jobs.report(n).pid, jobs.report(n).server_pid)]
+    lab.ctl("kv", "put", ".redis/log/hosted.jobs/p/1f", "a pin that has not expired", code=0)
     lab.ctl("hosted", "delete", "jobs", "--yes", code=0)
     until(lambda: not any(os.path.exists(f"/proc/{pid}/exe") for pid in pids), 30, "processes end")
     until(lambda: names(lab) == [], 30, "the list is empty")
     for prefix in ".redis/hosted", ".redis/log/":
-        expect(lab.ctl("kv", "list", prefix, code=0).out == "", f"keys remain under {prefix}")
+        keys = lab.ctl("kv", "list", prefix, code=0).out
+        expect(keys == "", f"keys remain: {keys}")
     with lab.create("jobs", *SMALL).connect() as client:
         client.says(0, "LLEN", "queue")
     note("deletion")

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <time.h>
 
+#include "dataplane/client/core/log/clog_format.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_pipe.h"
@@ -338,6 +339,27 @@ static bool is_deleting(const struct manager *m, uint64_t id)
 	return d ? d->id == id && d->phase == HOSTED_DELETING : id == 0;
 }
 
+/* A host that exits while it renews its pin leaves the pin to expire. */
+static enum cairn_status delete_pins(struct manager *m)
+{
+	char name[HOSTED_TEXT_BYTES];
+	uint8_t text[CLOG_KEY_BYTES];
+	struct cairn_result result;
+
+	for (uint32_t number = 0; number < CAIRN_LOG_PINS_MAX; number++) {
+		const struct clog_key pin = { CLOG_KEY_PIN, .number = number };
+		struct cairn_bytes key = { text, clog_key_write(hosted_log_name(m->name, name), pin,
+								text) };
+		enum cairn_status status = cairn_get(m->target.client, key, &result);
+
+		if (status == CAIRN_OK)
+			status = cairn_del(m->target.client, key, &result);
+		if (status != CAIRN_OK && status != CAIRN_NOT_FOUND)
+			return status;
+	}
+	return CAIRN_OK;
+}
+
 static int delete_keys(struct manager *m, struct cairn_log *log, uint64_t id)
 {
 	enum cairn_status status;
@@ -352,6 +374,8 @@ static int delete_keys(struct manager *m, struct cairn_log *log, uint64_t id)
 			return rc;
 		status = cairn_log_delete(log, max_u64(m->wait_ms, 60000) * 1000000);
 	} while (status == CAIRN_CONFLICT);
+	if (status == CAIRN_OK)
+		status = delete_pins(m);
 	for (uint32_t n = 0; n <= NODES_MAX && (status == CAIRN_OK || status == CAIRN_NOT_FOUND);
 	     n++) {
 		if (n < NODES_MAX)
