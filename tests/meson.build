@@ -187,6 +187,7 @@ unit_tests = [
   {'name': 'worker_txn', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker', 'worker_client']},
   {'name': 'replicated_log', 'sample': true, 'deps': [worker_deps, client_core_dep],
     'rigs': ['log', 'worker'], 'sources': files('../mgmt/kv/log/log_segments.c')},
+  {'name': 'log_writer', 'deps': [worker_deps, client_core_dep], 'rigs': ['log', 'worker']},
   {'name': 'worker_watch', 'deps': [worker_deps, client_core_dep], 'rigs': ['worker']},
   {'name': 'worker_seal', 'deps': worker_deps, 'rigs': ['worker']},
   {'name': 'worker_clients', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},

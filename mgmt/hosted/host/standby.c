@@ -299,6 +299,8 @@ void standby_tick(struct host *h)
 	if (h->standby.is_writer)
 		return;
 	update_note(h);
+	if (log->caught_up && h->standby.caught_up_ns == 0)
+		admin_hurry(h);
 	if (is_fit(h))
 		cairn_log_claim(h->log, silence_ns(h));
 	else if (log->role == CAIRN_LOG_CANDIDATE)

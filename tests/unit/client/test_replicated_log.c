@@ -420,31 +420,6 @@ static void large_records_and_snapshots_fit_a_store_with_small_values(void **sta
 	assert_int_equal(b->record_crc, record_crc);
 }
 
-static void a_gradual_append_stays_within_the_buffer_and_delays_a_release(void **state)
-{
-	static uint8_t data[300001];
-	const struct cairn_bytes record = { data, sizeof(data) };
-	const uint32_t buffer_bytes = 3 * CLOG_ENTRY_BYTES_MAX;
-
-	(void)state;
-	for (uint32_t i = 0; i < sizeof(data); i++)
-		data[i] = (uint8_t)(i + i / 253);
-	log_rig_open(a, (struct cairn_log_options) { .create = 1, .buffer_bytes = buffer_bytes },
-		     CLOG_FOR_APPLICATION);
-	log_rig_take_over(a);
-	assert_int_equal(clog_append_gradually(a->log, record), CAIRN_BUSY);
-	assert_int_equal(a->log->writer.buffered_bytes, buffer_bytes);
-	assert_int_equal(clog_release(a->log, NULL), CAIRN_BUSY);
-	log_rig_run(300 * MS);
-	assert_int_equal(status(a).role, CAIRN_LOG_WRITER);
-	assert_int_equal(status(a).committed, 0);
-	AWAIT(clog_append_gradually(a->log, record) == CAIRN_OK);
-	AWAIT(clog_release(a->log, NULL) == CAIRN_OK);
-	log_rig_follow(b);
-	assert_int_equal(b->records, 1);
-	assert_int_equal(b->record_crc, crc32c(data, sizeof(data)));
-}
-
 static void a_snapshot_streams_through_a_smaller_buffer(void **state)
 {
 	uint32_t crc;
@@ -992,7 +967,6 @@ int main(int argc, char **argv)
 		CASE(an_idle_follower_is_woken_and_sends_few_requests),
 		CASE(a_candidate_waits_for_silence_but_not_after_a_release),
 		CASE(large_records_and_snapshots_fit_a_store_with_small_values),
-		CASE(a_gradual_append_stays_within_the_buffer_and_delays_a_release),
 		CASE(a_snapshot_streams_through_a_smaller_buffer),
 		CASE(chunks_outlast_a_short_timeout_of_the_handle),
 		CASE(any_number_of_writers_can_follow_each_other),
