@@ -57,6 +57,19 @@ static void tell_wait(struct worker *w, struct worker_stats *c)
 	c->log_wait_ds = c->log_wait ? (uint16_t)min_u64(wait_ns / 100000000u, UINT16_MAX) : 0;
 }
 
+static void measure_catch_up(struct base *b)
+{
+	b->extra.catch_up_shards = b->extra.catch_up_left = 0;
+	for (uint16_t i = 0; i < b->shard_count; i++) {
+		uint16_t position;
+
+		if (!replica_catch_up(b->own[i], &position))
+			continue;
+		b->extra.catch_up_shards++;
+		b->extra.catch_up_left += WIRE_POSITION_END - position;
+	}
+}
+
 void worker_publish(struct worker *w)
 {
 	struct worker_stats *c = &w->base.count;
@@ -99,6 +112,7 @@ void worker_publish(struct worker *w)
 	c->wal_remaining_bytes = remaining(w);
 	c->wal_device_bytes = w->base.sb.device_bytes;
 	tell_wait(w, c);
+	measure_catch_up(&w->base);
 	c->wal = *wal_counters(w->log.wal);
 	c->netdev = *netdev_counters(w->base.net);
 	*w->stats = *c;

@@ -33,6 +33,12 @@ struct lock_activity *replica_lock_activity(struct replica *r);
 /* Asserts all invariants of the replica's tables. The simulator and the tests call it. */
 void replica_check(const struct replica *r);
 
+/*
+ * Returns whether the replica is in a state transfer. If so, *ret_position is how much of the
+ * donor's store the current pass has covered, up to WIRE_POSITION_END.
+ */
+bool replica_catch_up(const struct replica *r, uint16_t *ret_position);
+
 /* ---- replica verification -------------------------------------------------------------------- */
 
 struct replica_progress {

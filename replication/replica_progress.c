@@ -1,9 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What replica verification must know about a replica of either engine. */
+/* What status reports and replica verification must know about a replica of either engine. */
 #include "replication/hermes/hermes_priv.h"
 #include "replication/membership/membership.h"
-#include "replication/raft_shard/raft_shard.h"
+#include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica_inspect.h"
+
+static bool hermes_catch_up(const struct join *j, uint16_t *ret_position)
+{
+	if (j->active)
+		*ret_position = j->sessions ? WIRE_POSITION_END : j->streams.position;
+	return j->active;
+}
+
+static bool raft_catch_up(const struct snapshot_receive *p, uint16_t *ret_position)
+{
+	if (p->active)
+		*ret_position = p->phase > RECEIVE_KEYS ? WIRE_POSITION_END : p->streams.position;
+	return p->active;
+}
+
+bool replica_catch_up(const struct replica *r, uint16_t *ret_position)
+{
+	if (r->config.engine == ENGINE_RAFT)
+		return raft_catch_up(&raft_shard_of(r)->receive, ret_position);
+	return hermes_catch_up(&hermes_of(r)->join, ret_position);
+}
 
 static bool is_comparable(const struct replica *r, uint64_t applied)
 {

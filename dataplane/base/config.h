@@ -58,6 +58,7 @@ struct worker_config {
 	uint16_t session_window;		  /* as in replica_config */
 	bool join_delta;			  /* as in replica_config */
 	uint64_t join_bytes_per_s;		  /* as in replica_config, per shard */
+	uint64_t join_floor_bytes_per_s;	  /* likewise; ignored if there is a limit */
 	uint32_t join_streams, join_places;	  /* as in replica_config */
 	uint64_t sweep_ns;			  /* time to sweep a large store; 0 means 4 s */
 	uint32_t scan_keys;			  /* scanned per poll iteration; 0 means 512 */

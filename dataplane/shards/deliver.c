@@ -61,6 +61,7 @@ static __attribute__((noinline)) void walk(struct shards *s, uint16_t shard, str
 	ev->walk = s->walk;
 	ev->walk_count = 0;
 	ev->walk_next = (uint32_t)m->id;
+	ev->walk_end = store_usage(s->store).keys_end;
 	max = replica_walk(s->base->replica[shard], m, &above);
 	if (filter_end != 0)
 		walk_filtered(s, shard, ev, max, filter_end);

@@ -102,7 +102,7 @@ struct config {
 	uint64_t net_port;
 	uint64_t net_vlan;	 /* 0: none */
 	uint64_t net_gateway;	 /* host byte order; 0: none */
-	uint64_t net_join_mib_s; /* of the whole node; 0: no limit */
+	uint64_t net_join_mib_s; /* of the whole node; 0: adaptive */
 
 	uint64_t storage_wal_bytes;   /* of each stream; a file that is shorter grows */
 	uint64_t storage_durability;  /* enum durability */

@@ -134,10 +134,11 @@ const struct config_key config_keys[] = {
 	  .choices = "auto rss",
 	  .help = "With \"auto\", a NIC that supports flow rules delivers each shard's frames\n"
 		  "directly to its worker. \"rss\" installs no rules." },
-	{ "net", "join_mib_s", CONFIG_NUMBER, AT(net_join_mib_s), .max = 100000, .value = "64",
-	  .help = "Rate limit in MiB/s for catch-up when this node joins or rejoins. Data that\n"
-		  "is only compared, not transferred, counts at 25 percent of its size. 0\n"
-		  "removes the limit, which can increase client latency." },
+	{ "net", "join_mib_s", CONFIG_NUMBER, AT(net_join_mib_s), .max = 100000, .value = "0",
+	  .help = "Rate in MiB/s for catch-up when this node joins or rejoins. With 0, catch-up\n"
+		  "runs at full speed on an idle cluster, and slows down to as little as\n"
+		  "16 MiB/s when client latency rises. Any other value is a fixed limit, against\n"
+		  "which data that is only compared counts at 25 percent of its size." },
 
 	{ "storage", "wal_bytes", CONFIG_SIZE, AT(storage_wal_bytes), .min = MIB(8),
 	  .max = GIB(16384), .value = "\"1GiB\"",

@@ -30,6 +30,7 @@
 #define NODE_SPACE_LOW_PERMILLE 50u
 #define NODE_DRIFT_PPM		1000u /* crystals are ten times better, virtual clocks may not be */
 #define NODE_JOIN_QUESTIONS	64u
+#define NODE_JOIN_FLOOR		(16u << 20) /* bytes per second */
 #define NODE_RAFT_ENTRIES	8192u
 #define NODE_RAFT_BYTES		(4u << 20)
 
@@ -442,6 +443,7 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.hello_ns = c->timers_hello_us * 1000u,
 		.join_delta = true,
 		.join_bytes_per_s = join_rate(c, w->sb.shard_count),
+		.join_floor_bytes_per_s = NODE_JOIN_FLOOR / w->sb.shard_count,
 		.join_streams = join_streams(w->sb.shard_count),
 		.housekeeping_ns = NODE_HOUSEKEEPING_NS,
 		.lazy_ns = w->node->idle == IDLE_WAIT ? NODE_LAZY_NS : 0,

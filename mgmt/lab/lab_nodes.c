@@ -17,8 +17,7 @@
 #include "mgmt/lab/lab_process.h"
 
 #define POLL_MS	   10u
-#define JOIN_MIB_S 32u /* the nodes share their disk and their cores */
-#define ANSWER_MS  2000u
+#define ANSWER_MS 2000u
 
 static int need_program(const char *name, char out[512])
 {
@@ -56,9 +55,8 @@ static void write_net(const struct lab *lab, uint32_t node, FILE *f)
 		fprintf(f, "[net]\ndevice = \"memif:%s:%u\"\n", lab->memif_socket, node);
 	else
 		fprintf(f, "[net]\ndevice = \"%s\"\n", udp ? "udp:" : "af_packet:eth0");
-	fprintf(f, "address = \"%s%s\"\nport = %u\njoin_mib_s = %u\n\n",
-		lab_state_address(lab, node, address), udp ? "" : "/24", lab->port_base,
-		JOIN_MIB_S);
+	fprintf(f, "address = \"%s%s\"\nport = %u\njoin_mib_s = 0\n\n",
+		lab_state_address(lab, node, address), udp ? "" : "/24", lab->port_base);
 }
 
 static void write_settings(const struct lab *lab, uint32_t node, FILE *f)

@@ -10,6 +10,7 @@
 
 #include "dataplane/telemetry/gossip.h"
 #include "dataplane/telemetry/latency.h"
+#include "mgmt/telemetry/catch_up.h"
 #include "replication/core/space/hosted_space.h"
 
 /*
@@ -56,6 +57,7 @@ struct summary {
 #undef SUMMARY_FIELD
 	uint32_t suspects; /* bitmap of the nodes whose data differs */
 	struct summary_hosted hosted;
+	struct catch_up_summary catch_up;
 };
 
 _Static_assert(sizeof(struct summary) <= GOSSIP_BYTES, "it fits its slot");

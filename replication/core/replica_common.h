@@ -74,6 +74,8 @@ struct replica {
 	bool admits_hosted;		  /* see reserve_admit_hosted */
 	uint64_t deleted_version;	  /* Hermes: bounds all tombstones, also replaced ones */
 	uint64_t collected_seq; /* Hermes: the highest log sequence of a collected tombstone */
+	/* A donor's count of client operations at the last FETCH, and when that count last rose. */
+	uint64_t client_ops, client_ops_ns;
 	uint64_t deleted_before_lock[1024]; /* absence.deleted under placeholders, by hash */
 
 	/* Bytes that actions point at until they are executed. */

@@ -46,6 +46,7 @@ struct replica_config {
 	 */
 	bool join_delta;
 	uint64_t join_bytes_per_s;
+	uint64_t join_floor_bytes_per_s; /* lowest rate of the backoff; 0: it never backs off */
 	uint32_t join_streams, join_places;
 	/* Hermes: compare disks after a restart. Needs a view service to restart stale nodes. */
 	bool reconcile;

@@ -80,6 +80,7 @@ struct event {
 			struct entry *const *walk;
 			uint32_t walk_count;
 			uint32_t walk_next;
+			uint32_t walk_end; /* FETCH: the index after the store's last entry */
 		};
 		uint64_t durable_seq;		 /* DURABLE */
 		const struct view *view;	 /* VIEW, valid during the step */

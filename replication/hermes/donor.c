@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The member's side of a join (join.c): responds to FETCH. */
 #include "replication/core/crc.h"
+#include "replication/core/transfer/fetch_donor.h"
 #include "replication/hermes/combine.h"
 #include "replication/hermes/hermes_priv.h"
 
@@ -114,6 +115,7 @@ static void send_keys(struct replica *r, const struct event *ev, struct actions 
 		count++;
 	}
 	send_copied(r, ev, ev->walk_next, count, a);
+	fetch_donor_report(r, ev, true);
 }
 
 /* The slot of the session that session_pack has just packed, given the cursor that it left. */

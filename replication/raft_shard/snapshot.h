@@ -96,6 +96,7 @@ struct snapshot_send {
 	uint64_t start;
 	uint64_t needless;		    /* the receiver needs no tombstone up to this version */
 	uint64_t requests;		    /* served in this pass, without keepalives */
+	uint64_t keys;			    /* sent in this pass */
 	uint64_t until_ns;		    /* the pass ends if the receiver is silent until then */
 	uint64_t dropped;		    /* raft_shard.dropped as of `start` */
 	uint64_t frozen[SESSIONS_MAX / 64]; /* bitmap: slots saved in raft_shard.stage */

@@ -3,6 +3,7 @@
  * The donor of a snapshot (snapshot_receive.c). The leader serves one receiver at a time. It
  * preserves the session table as of the start of the pass by copying each slot before it changes.
  */
+#include "replication/core/transfer/fetch_donor.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 #define STALLS_MAX 16u
@@ -204,6 +205,15 @@ static void send_sessions(struct replica *r, const struct event *ev, bool whole,
 	r->copied[WIRE_COPIED_FLAGS] = whole ? WIRE_COPIED_WHOLE : 0;
 }
 
+/*
+ * The next pass must fetch the keys that change during this one. The receiver may back off only
+ * while that pass would be at most half as long, so that its backoff never causes a throttle.
+ */
+static bool is_gaining(const struct raft_shard *rs)
+{
+	return rs->send.keys >= 2 * (rs->applied - rs->send.start) && rs->throttle.gap_ns == 0;
+}
+
 static void send_keys(struct replica *r, const struct event *ev, struct actions *a)
 {
 	const struct wire_message *fetch = ev->message;
@@ -231,7 +241,9 @@ static void send_keys(struct replica *r, const struct event *ev, struct actions 
 		r->counters.copies_sent++;
 		*replica_send(r, a, replica_bit(raft_shard_of(r)->send.to), m.type) = m;
 	}
+	raft_shard_of(r)->send.keys += count;
 	send_copied(r, ev, ev->walk_next, count, a);
+	fetch_donor_report(r, ev, is_gaining(raft_shard_of(r)));
 }
 
 void snapshot_send_on_fetch(struct replica *r, const struct event *ev, struct actions *a)

@@ -257,6 +257,7 @@ static const struct field fields[] = {
 	FIELD(worker.session_window),
 	FIELD(worker.join_delta),
 	FIELD(worker.join_bytes_per_s),
+	FIELD(worker.join_floor_bytes_per_s),
 	FIELD(worker.join_streams),
 	FIELD(worker.join_places),
 	FIELD(clients),

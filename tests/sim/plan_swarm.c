@@ -85,6 +85,7 @@ static void draw_worker(struct plan *p, struct rng *r)
 	c->space_low_permille = 50;
 	c->join_delta = true;
 	c->join_bytes_per_s = PICK(r, 0, 0, 1000000);
+	c->join_floor_bytes_per_s = 8u << 20;
 	c->join_streams = PICK32(r, 1, 2, 4, 16);
 	p->segment_bytes = WORKER_SEGMENT_BYTES_MIN;
 	p->log_bytes = p->segment_bytes * PICK(r, 10, 16);

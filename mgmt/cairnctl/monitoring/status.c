@@ -9,6 +9,7 @@
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/common/problem.h"
+#include "mgmt/telemetry/catch_up.h"
 #include "replication/core/base.h"
 
 const char *const status_columns[] = { "NODE", "ID",	  "ROLE",    "STATE", "HEARD",
@@ -462,6 +463,19 @@ static void print_full_members(const json_t *answers)
 	}
 }
 
+static void print_catch_up(const json_t *answers)
+{
+	char text[CATCH_UP_TEXT_BYTES];
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach(json_object_get(ask_best(answers), CTL_FIELD_MEMBERS), i, member)
+	{
+		if (catch_up_text(json_object_get(member, "catch_up"), text))
+			output_note("%s: catching up, %s", ask_text(member, "name", "-"), text);
+	}
+}
+
 /* Scripts run `health` regularly, so only `status` prints the notice about authentication. */
 static void print_reasons(const json_t *answers, bool all)
 {
@@ -507,6 +521,7 @@ static void print_reasons(const json_t *answers, bool all)
 		}
 	}
 	print_full_members(answers);
+	print_catch_up(answers);
 	json_decref(said);
 }
 

@@ -41,6 +41,7 @@ void api_add_monitored(const struct api_view *view, json_t *status)
 		api_set(member, "version", version ? api_text(version) : json_null());
 		api_set(member, "load",
 			m && m->node[n].incarnation != 0 ? summary_json(&m->node[n]) : json_null());
+		api_set(member, "catch_up", m ? catch_up_json(m->node[n].catch_up) : json_null());
 		if (m && m->slow.node[n].cause != SLOW_NONE)
 			json_array_append_new(slow, slow_json(view, n));
 	}

@@ -90,6 +90,7 @@ static void publish_summary(struct monitor *m, const struct api_view *view)
 	s->suspects = view->verify ? view->verify->suspects : 0;
 	if (view->hosted)
 		s->hosted = view->hosted->summary;
+	s->catch_up = catch_up_measure(&m->catch_up, view->region, view->now_ns);
 	summary_measure(s, &m->before, &m->now);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (n == self || !cluster_heard(&look, n) || look.service->peer[n].rtt_ns == 0)

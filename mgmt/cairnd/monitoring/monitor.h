@@ -26,6 +26,7 @@ struct monitor {
 	struct summary node[NODES_MAX]; /* the summaries that are not stale */
 	struct history history;
 	struct slow slow;
+	struct catch_up catch_up;
 	struct latency rtt[NODES_MAX]; /* view service RTT, sampled once per second */
 	struct core_wait wait;	       /* at the last sample */
 	uint64_t leader_changes;

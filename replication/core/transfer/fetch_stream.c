@@ -8,6 +8,12 @@
 #define PATIENCE_MAX 16u /* and is at most so many times the first one */
 #define SECOND_NS    1000000000ull
 
+/* Unused time counts towards the rate, so that round trips and late timers do not lower it. */
+#define CREDIT_NS 100000000ull
+
+#define PAUSE_FACTOR  32u     /* a stream's pause, relative to the queueing delay */
+#define PAUSE_GRID_NS 250000u /* pauses end together, so that requests share packets */
+
 /* occupy: the stream walks the next range, if there is one. */
 static void occupy(struct fetch_streams *l, struct fetch_stream *stream)
 {
@@ -15,6 +21,7 @@ static void occupy(struct fetch_streams *l, struct fetch_stream *stream)
 
 	*stream = (struct fetch_stream) { .open = from != WALK_END,
 					  .cursor = from,
+					  .resume_ns = stream->resume_ns,
 					  .expected = UINT32_MAX };
 	if (stream->open)
 		stream->end = l->frontier =
@@ -27,6 +34,8 @@ void fetch_streams_begin(struct fetch_streams *l, uint32_t count, uint32_t place
 	l->places = places ? places : FETCH_STREAM_PLACES;
 	must(l->count <= FETCH_STREAMS_MAX);
 	l->frontier = 0;
+	l->position = 0;
+	l->least_ns = UINT64_MAX;
 	for (uint32_t i = 0; i < FETCH_STREAMS_MAX; i++)
 		l->list[i].open = false;
 	occupy(l, &l->list[0]);
@@ -73,15 +82,17 @@ struct fetch_stream *fetch_stream_due(struct fetch_streams *l, uint32_t *at, uin
 
 bool fetch_stream_may_ask(struct fetch_streams *l, struct fetch_stream *stream, uint64_t now_ns)
 {
-	stream->paced = l->paid_ns > now_ns;
+	uint64_t allowed_ns = max_u64(l->paid_ns, stream->resume_ns);
+
+	stream->paced = allowed_ns > now_ns;
 	if (stream->paced)
-		stream->ask_ns = l->paid_ns;
+		stream->ask_ns = allowed_ns;
 	return !stream->paced;
 }
 
 static void await(struct fetch_stream *stream)
 {
-	stream->got = stream->sum = stream->told_sum = 0;
+	stream->got = stream->sum = stream->told_sum = stream->bytes = 0;
 	stream->expected = UINT32_MAX;
 	stream->miss = stream->miss_sum = 0;
 	stream->stubbed = false;
@@ -134,6 +145,7 @@ bool fetch_stream_take(struct fetch_stream *stream, const struct wire_message *m
 		return false;
 	stream->got |= 1u << index;
 	stream->sum += fetch_stream_sum(m);
+	stream->bytes += WIRE_MESSAGE_BYTES + fetch_stream_bytes(m);
 	return true;
 }
 
@@ -146,7 +158,23 @@ bool fetch_stream_end(struct fetch_stream *stream, const struct wire_message *co
 	stream->expected = expected;
 	stream->next = (uint32_t)copied->id;
 	stream->told_sum = copied->ts.writer;
+	stream->position = load_u16(copied->value + WIRE_COPIED_POSITION);
+	stream->has_clients = (copied->value[WIRE_COPIED_FLAGS] & WIRE_COPIED_CLIENTS) != 0;
 	return true;
+}
+
+void fetch_stream_back_off(struct fetch_streams *l, struct fetch_stream *stream, uint64_t now_ns,
+			   uint64_t floor_bytes_per_s)
+{
+	uint64_t took_ns = now_ns - stream->asked_ns, cycle_ns, end_ns;
+
+	l->least_ns = min_u64(l->least_ns, took_ns);
+	if (!stream->has_clients || floor_bytes_per_s == 0)
+		return;
+	cycle_ns = stream->bytes * SECOND_NS / floor_bytes_per_s * l->count;
+	end_ns = min_u64(now_ns + PAUSE_FACTOR * (took_ns - l->least_ns),
+			 stream->asked_ns + cycle_ns);
+	stream->resume_ns = end_ns - end_ns % PAUSE_GRID_NS;
 }
 
 void fetch_stream_answered(struct fetch_streams *l, struct fetch_stream *stream, uint64_t now_ns)
@@ -156,6 +184,7 @@ void fetch_stream_answered(struct fetch_streams *l, struct fetch_stream *stream,
 	l->answer_ns = max_u64(took_ns, l->answer_ns - l->answer_ns / 8);
 	l->answered = (uint32_t)max_u64(l->answered, stream->chunk);
 	l->heard_ns = now_ns;
+	l->position = (uint16_t)max_u32(l->position, stream->position);
 	stream->silent = 0;
 	stream->chunk = 0;
 	stream->ask_ns = 0;
@@ -168,7 +197,9 @@ bool fetch_stream_advance(struct fetch_streams *l, struct fetch_stream *stream)
 	if (next == WALK_END)
 		l->frontier = WALK_END;
 	if (next < end)
-		*stream = (struct fetch_stream) { .open = true, .cursor = next, .end = end };
+		*stream = (struct fetch_stream) {
+			.open = true, .cursor = next, .end = end, .resume_ns = stream->resume_ns
+		};
 	else
 		occupy(l, stream);
 	await(stream);
@@ -189,7 +220,9 @@ uint32_t fetch_stream_bytes(const struct wire_message *m)
 void fetch_streams_pay(struct fetch_streams *l, uint64_t now_ns, uint64_t bytes,
 		       uint64_t bytes_per_s)
 {
+	uint64_t earliest_ns = now_ns - (l->paid_ns != 0 ? min_u64(now_ns, CREDIT_NS) : 0);
+
 	l->heard_ns = now_ns;
 	if (bytes_per_s != 0)
-		l->paid_ns = max_u64(l->paid_ns, now_ns) + bytes * SECOND_NS / bytes_per_s;
+		l->paid_ns = max_u64(l->paid_ns, earliest_ns) + bytes * SECOND_NS / bytes_per_s;
 }

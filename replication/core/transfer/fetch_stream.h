@@ -6,6 +6,11 @@
  * when no stream has anything left. It begins with one stream, and each of the first answers opens
  * another one, so a small store costs few questions. join.c and raft_shard/snapshot_receive.c know
  * what to ask for, and what the answers mean.
+ *
+ * A walk is paced by a fixed rate, or by the backoff, which leaves the nodes' time to clients. A
+ * request passes through the same queues as a client's, so its queueing delay, the response time
+ * above the walk's minimum, estimates the latency that clients see. While the donor reports
+ * clients, each stream pauses for a multiple of that delay before its next request.
  */
 #ifndef CAIRN_REPLICATION_CORE_FETCH_STREAM_H
 #define CAIRN_REPLICATION_CORE_FETCH_STREAM_H
@@ -26,6 +31,10 @@ struct fetch_stream {
 	uint32_t silent;	   /* times asked without an answer */
 	uint64_t asked_ns, ask_ns; /* ask_ns: when to ask again */
 	uint64_t patience_ns;	   /* how long the answer may take */
+	uint64_t resume_ns;	   /* end of the backoff */
+	uint32_t bytes;		   /* of this response so far */
+	uint16_t position;	   /* from COPIED: WIRE_COPIED_POSITION */
+	bool has_clients;	   /* from COPIED: WIRE_COPIED_CLIENTS */
 	/* Engine Hermes: of the chunk at the cursor (join.c) */
 	uint32_t want, want_sum; /* the values to ask for; its keys */
 	uint32_t wanted;	 /* of them, those that are asked for now */
@@ -42,6 +51,8 @@ struct fetch_streams {
 	uint64_t answer_ns; /* how long answers take, rather too much */
 	uint64_t heard_ns;  /* when something has come of any answer */
 	uint64_t paid_ns;   /* when what has come is paid for, at the rate */
+	uint64_t least_ns;  /* shortest response time of this walk */
+	uint16_t position;  /* furthest that this walk has reached, up to WIRE_POSITION_END */
 	struct fetch_stream list[FETCH_STREAMS_MAX];
 };
 
@@ -106,6 +117,13 @@ static inline bool fetch_stream_complete(const struct fetch_stream *stream)
  * chunk.
  */
 void fetch_stream_answered(struct fetch_streams *l, struct fetch_stream *stream, uint64_t now_ns);
+
+/*
+ * Call before fetch_stream_answered. Delays the stream's next request if the donor serves clients,
+ * but never so long that the walk falls below floor_bytes_per_s. A floor of 0 disables the backoff.
+ */
+void fetch_stream_back_off(struct fetch_streams *l, struct fetch_stream *stream, uint64_t now_ns,
+			   uint64_t floor_bytes_per_s);
 
 /* fetch_stream_advance: the chunk is done. False: so is the walk. */
 bool fetch_stream_advance(struct fetch_streams *l, struct fetch_stream *stream);
