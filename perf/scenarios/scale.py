@@ -1,0 +1,209 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Measure how long a three-node lab takes to restart, verify, back up, replace a node and restore,
+at several data sizes. Redis loads and replicates the same number of keys in the same run.
+
+A join lasts from the committed addition of a formatted node until that node is a member. At the
+smallest size, a second node joins under half of the peak write load. Ten million keys need 11 GiB
+of memory and 17 GiB of disk.
+"""
+import argparse
+import os
+import socket
+import statistics
+import time
+from collections.abc import Callable
+
+from benchlib import command, servers
+from benchlib.rounds import ratios, spread
+from benchlib.workspace import Failed, Workspace, cpu_secs, outcome, run
+
+VALUE_BYTES = 200
+KEY_PREFIX = "bench0-k"  # of cairn-bench, which appends the key's number
+LOG_BYTES_PER_KEY = 450  # the live data then fills 60% of the log
+OPERATIONS = ("restart", "join", "verify", "backup", "restore")
+IDLE_CORES = 0.2  # below this CPU use, a lab has finished its background work
+POLL_SECS = 0.05
+TIMEOUT_SECS = 900
+Times = dict[str, float]
+
+
+def timed(action: Callable[[], object]) -> float:
+    start = time.monotonic()
+    action()
+    return time.monotonic() - start
+
+
+def until(condition: Callable[[], bool], what: str) -> None:
+    end = time.monotonic() + TIMEOUT_SECS
+    while not condition():
+        if time.monotonic() > end:
+            raise Failed(f"timed out waiting for {what}")
+        time.sleep(POLL_SECS)
+
+
+class Redis(servers.Redis):
+    """DEBUG POPULATE pads values with zeros, so compression would shrink them unrealistically."""
+
+    def __init__(self, work: Workspace, *options: str) -> None:
+        super().__init__(work, options=(
+            "--enable-debug-command", "yes", "--rdbcompression", "no",
+            "--repl-diskless-sync-delay", "0", *options))
+
+    def call(self, request: str) -> str:
+        host, port = self.address.split(":")
+        with socket.create_connection((host, int(port)), TIMEOUT_SECS) as link:
+            link.sendall(f"{request}\r\n".encode())
+            return link.recv(65536).decode()
+
+    def await_keys(self, keys: int) -> None:
+        until(lambda: self.call("dbsize") == f":{keys}\r\n", "Redis to load its keys")
+
+
+def measure_redis(work: Workspace, keys: int) -> Times:
+    """A restart loads an RDB file from the page cache, which is the fastest way to start Redis."""
+    data = work.fresh("rdb")
+    with Redis(work, "--dir", data) as primary, Redis(work) as replica:
+        primary.call(f"debug populate {keys} {KEY_PREFIX[:-1]} {VALUE_BYTES}")
+        primary.call("save")
+        start = time.monotonic()
+        replica.call("replicaof " + primary.address.replace(":", " "))
+        replica.await_keys(keys)
+        times = {"join": time.monotonic() - start}
+    start = time.monotonic()
+    with Redis(work, "--dir", data) as restarted:
+        restarted.await_keys(keys)
+        times["restart"] = time.monotonic() - start
+    run("find", work.dir, "-name", "*.rdb", "-delete")
+    return times
+
+
+class Lab(servers.Lab):
+    def __init__(self, work: Workspace, engine: str, keys: int, *options: str) -> None:
+        super().__init__(work, "--engine", engine, "--links", "udp", "--wait", f"{TIMEOUT_SECS}s",
+                         "--shards", 4 if engine == "hermes" else 1, "--keys", keys * 11 // 10,
+                         "--wal-bytes", f"{128 + (keys * LOG_BYTES_PER_KEY >> 20)}MiB", *options)
+        self.keys, self.next_node = keys, 3
+
+    def load(self, options: str) -> list[str]:
+        return self.bench("run", f"--keys {self.keys} --value {VALUE_BYTES} {options}")
+
+    def wait_until_idle(self) -> None:
+        def is_idle() -> bool:
+            before = cpu_secs(self.pids)
+            time.sleep(0.25)
+            return cpu_secs(self.pids) - before < 0.25 * IDLE_CORES
+
+        until(is_idle, "the nodes to become idle")
+
+    def restart(self) -> float:
+        self.ctl("lab", "kill", "all")
+        return timed(self.start)
+
+    def verify(self) -> None:
+        """The command fails unless all replicas are equal."""
+        report = self.ctl("cluster", "verify")
+        if not any(word.isdigit() and int(word) >= self.keys for word in report.split()):
+            raise Failed(f"expected {self.keys} keys: {report.strip()}")
+
+    def begin_join(self) -> None:
+        """Replace the newest node."""
+        self.ctl("lab", "kill", self.next_node - 1)
+        self.ctl("lab", "add", "--replaces", self.next_node - 1, "--no-wait")
+        self.next_node += 1
+
+    def has_joined(self) -> bool:
+        return any(m["node"] == self.next_node - 1 and m["role"] == "member"
+                   for m in self.json("member", "list", "--socket",
+                                      self.description["control"][0])["members"])
+
+    def join(self) -> float:
+        self.begin_join()
+        return timed(lambda: until(self.has_joined, "the new node to join"))
+
+    def join_under_load(self, secs: float) -> Times:
+        """Compare the median p99 of the samples during the join with that of those around it."""
+        writes = f"--op put --preload no --servers 0 --warmup 0.1 --secs {secs}"
+        rate = self.work.rate(self.load(f"{writes} --closed --inflight 256")) / 2
+
+        def p99_us() -> float:
+            return outcome(run(*self.load(f"{writes} --rate {rate:.0f}"))).p99_us
+
+        around = [p99_us() for _ in range(3)]
+        self.begin_join()
+        start, during = time.monotonic(), [p99_us()]
+        while not self.has_joined():
+            during.append(p99_us())
+        took = time.monotonic() - start
+        around += [p99_us() for _ in range(3)]
+        return {"rate": rate, "loaded join": took, "p99 around": statistics.median(around),
+                "p99 during": statistics.median(during[:-1] or during)}
+
+
+def measure_cairn(work: Workspace, args: argparse.Namespace, engine: str, keys: int) -> Times:
+    backup, times = work.path("backup"), {}
+    with Lab(work, engine, keys) as lab:
+        run(*lab.load("--closed --inflight 1024 --preload only"))
+        times["restart"] = lab.restart()
+        lab.wait_until_idle()
+        times["backup"] = timed(lambda: lab.ctl("backup", backup, "--rate", 0))
+        times["join"] = lab.join()
+        times["verify"] = timed(lab.verify)
+        if keys == min(args.keys):
+            times |= lab.join_under_load(args.secs)
+    with Lab(work, engine, keys, "--for-backup", backup) as lab:
+        times["restore"] = timed(lambda: lab.ctl("restore", backup))
+    os.remove(backup)
+    return times
+
+
+def report(engine: str, sizes: list[int], results: dict[tuple[str, int], list[Times]]) -> None:
+    def column(system: str, keys: int, name: str) -> list[float]:
+        return [times[name] for times in results[system, keys] if name in times]
+
+    print(f"\n| {engine} | Keys | Seconds | Seconds per GiB | Time / Redis "
+          f"| Time / {sizes[0]:,} keys |\n|---|---|---|---|---|---|")
+    for name in OPERATIONS:
+        for keys in sizes:
+            secs, redis = column(engine, keys, name), column("redis", keys, name)
+            gib = keys * (len(f"{KEY_PREFIX}{keys - 1}") + VALUE_BYTES) / 2**30
+            growth = ratios(secs, column(engine, sizes[0], name))
+            print(f"| {name} | {keys:,} | {spread(secs, '.1f')} "
+                  f"| {statistics.median(secs) / gib:.1f} "
+                  f"| {spread(ratios(secs, redis)) if redis else ''} "
+                  f"| {spread(growth, '.1f') if keys != sizes[0] else ''} |")
+    rate, secs, during, around = (column(engine, sizes[0], name) for name in
+                                  ("rate", "loaded join", "p99 during", "p99 around"))
+    print(f"\nUnder {statistics.median(rate):,.0f} writes/s, a join took {spread(secs, '.1f')} s. "
+          f"Write p99 during / around it: {spread(ratios(during, around))}; "
+          f"{statistics.median(during):,.0f} / {statistics.median(around):,.0f} us")
+
+
+def key_counts(text: str) -> list[int]:
+    return sorted({int(command.at_least(10_000)(word)) for word in text.split(",")})
+
+
+def main() -> None:
+    parser = command.parser(__doc__, 1, 0.5, 0.1, "scale")
+    parser.add_argument("--engine", type=command.names("engine", list(servers.DISKS)),
+                        default=list(servers.DISKS), help="default hermes,raft")
+    parser.add_argument("--keys", type=key_counts, default=[1_000_000, 10_000_000],
+                        metavar="N,...", help="data sizes (default 1000000,10000000)")
+    args = parser.parse_args()
+    print(f"Redis {servers.version_of(servers.program('redis-server'))}; {VALUE_BYTES}-byte "
+          f"values; {command.machine()}", flush=True)
+    results: dict[tuple[str, int], list[Times]] = {}
+    with Workspace(args.build, args.dir) as work:
+        for keys in args.keys * args.rounds:
+            for system in "redis", *args.engine:
+                times = (measure_redis(work, keys) if system == "redis"
+                         else measure_cairn(work, args, system, keys))
+                results.setdefault((system, keys), []).append(times)
+                command.progress(f"{system}, {keys:,} keys: "
+                                 + ", ".join(f"{k} {v:.2f}" for k, v in times.items()))
+    for engine in args.engine:
+        report(engine, args.keys, results)
+
+
+if __name__ == "__main__":
+    command.execute(main)
