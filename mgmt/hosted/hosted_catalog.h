@@ -18,6 +18,7 @@
 #define HOSTED_ANY_NODE	  0xffu
 
 #define HOSTED_APPLICATION "cairn-host" /* of the databases' logs */
+#define HOSTED_USER_RULE   "hosted="	/* with a name, the ACL rule that limits a user to it */
 
 /*
  *     (absent) ---> CREATING ---> READY ---> DELETING ---> (absent)

@@ -69,6 +69,30 @@ def users(lab, database):
         expect(client.has_ended(), "and when its user is deleted")
 
 
+def limited_users(lab, database):
+    with database.connect() as client:
+        names = client("COMMAND", "LIST")
+    setuser(lab, "named", *(f"+{name.decode()}" for name in names))
+    lab.ctl("redis", "--", "acl", "setuser", "named", "-flushal", code=1)
+    lab.ctl("redis", "--", "acl", "setuser", "named", "hosted=No", code=1)
+    setuser(lab, "away", "on", ">one", "hosted=other", "~*", "+@all")
+    setuser(lab, "prefix", "on", ">one", "~shop:*", "+@all")
+    setuser(lab, "worker", "on", ">one", "hosted=jobs", "~*", "&*", "+@all", "-future")
+    with log_in(database, "worker", "one") as client, Client(lab.redis(0)) as gateway:
+        client.says(0, "DEL", "absent")
+        gateway.says("OK", "AUTH", "worker", "one")
+        for command in ("GET", "key"), ("FLUSHALL",), ("SUBSCRIBE", "news"), ("ACL", "LIST"):
+            gateway.says(Error("NOPERM"), *command)
+        gateway.says([b"subscribe", b"+switch-master", 1], "SUBSCRIBE", "+switch-master")
+        client.says(Error("WRONGPASS"), "AUTH", "away", "one")
+        client.says("OK", "AUTH", "prefix", "one")
+        for command in ("FLUSHDB",), ("FLUSHALL",), ("SWAPDB", 0, 1), ("KEYS", "*"), ("SCAN", 0):
+            client.says(Error("NOPERM"), *command)
+            expect(isinstance(client("EVAL", "return redis.call(unpack(ARGV))", 0, *command),
+                              Error), f"{command} in a script")
+    lab.ctl("redis", "acl", "deluser", "named", "away", "prefix", "worker", code=0)
+
+
 def tls(lab, database):
     path, port = lab.path("server.pem"), free_port()
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
@@ -152,6 +176,7 @@ def test(build, _):
         database = lab.create("jobs", "--memory", "24MiB")
         commands(database)
         users(lab, database)
+        limited_users(lab, database)
         tls(lab, database)
         other_machines(lab, database)
         confinement(lab, database)

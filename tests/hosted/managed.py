@@ -85,17 +85,19 @@ def sentinel(lab, jobs):
     new = (old + 1) % 3
     for node in jobs.nodes:
         with Client(lab.redis(node)) as client:
-            client.says(address(old), "SENTINEL", "get-master-addr-by-name", "hosted:jobs")
+            for name in "hosted:jobs", "jobs":
+                client.says(address(old), "SENTINEL", "get-master-addr-by-name", name)
             client.says(None, "SENTINEL", "get-master-addr-by-name", "hosted:other")
-            expect([m[1] for m in client("SENTINEL", "masters")] == [b"mymaster", b"hosted:jobs"],
-                   "SENTINEL MASTERS")
+            masters = [m[1] for m in client("SENTINEL", "masters")]
+            expect(masters == [b"mymaster", b"hosted:jobs", b"jobs"], f"{masters}")
             expect("hosted database" in client("LPUSH", "queue", "job"), "the gateway's error")
     with Client(lab.redis(old)) as client:
         client("SUBSCRIBE", "+switch-master")
         shown = lab.ctl("hosted", "handover", "jobs", f"node{new}", "-o", "json", code=0).json()
         expect(shown["owner"] == new, shown)
-        event = client.read()[2]
-        expect(event == b" ".join([b"hosted:jobs", *address(old), *address(new)]), event)
+        for name in b"hosted:jobs", b"jobs":
+            event = client.read()[2]
+            expect(event == b" ".join([name, *address(old), *address(new)]), event)
     jobs.settle()
     note("Sentinel")
 

@@ -149,6 +149,7 @@ static bool start_users(struct host *h)
 	}
 	a->problem.id = PROBLEM_NONE;
 	a->names.bytes = a->names_at = 0;
+	a->users.database = h->name;
 	a->users.needs_password = listeners_need_password(h->config);
 	users_change(&a->users, a->has_users ? &installed : NULL, buffer_text(&a->next),
 		     &a->link.out, &a->names);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/hosted/host/users.h"
 
+#include "mgmt/hosted/hosted_catalog.h"
+
 #define DEFAULT_USER "user default on nopass ~* &* +@all"
 
 #define ENTRY_FOREACH(field, list) \
@@ -18,6 +20,10 @@ static const char *const harmless[] = {
 
 /* These are not administrative, but open connections, fork or suspend the server. */
 static const char *const harmful[] = { "migrate", "script|debug" };
+
+/* The gateway applies these to the permitted keys, but the server ignores key patterns for them. */
+static const char *const read_all[] = { "-keys", "-scan", "-randomkey", "-clusterscan" };
+static const char *const write_all[] = { "-flushdb", "-flushall", "-swapdb" };
 
 /* ---- the server's commands ---- */
 
@@ -171,19 +177,47 @@ static bool has_rule(struct text line, struct text wanted)
 	return false;
 }
 
+static bool is_limit(struct text rule)
+{
+	return text_begins(rule, text_of(HOSTED_USER_RULE));
+}
+
+static bool may_use_database(const struct users *u, struct text line)
+{
+	bool is_limited = false;
+
+	RULE_FOREACH (rule, line) {
+		if (!is_limit(rule))
+			continue;
+		if (text_equal(text_from(rule, strlen(HOSTED_USER_RULE)), text_of(u->database)))
+			return true;
+		is_limited = true;
+	}
+	return !is_limited;
+}
+
 /* As in the gateway, an unknown rule disables its user. A selector would escape the denials. */
 static bool is_on(struct text line)
 {
 	RULE_FOREACH (rule, line)
 		if (!memchr("#~%&+-", rule.data[0], 6) && !text_is(rule, "on") &&
-		    !text_is(rule, "nopass"))
+		    !text_is(rule, "nopass") && !is_limit(rule))
 			return false;
 	return has_rule(line, text_of("on"));
 }
 
 static bool is_enabled(const struct users *u, struct text line)
 {
-	return is_on(line) && !(u->needs_password && has_rule(line, text_of("nopass")));
+	return is_on(line) && may_use_database(u, line) &&
+	       !(u->needs_password && has_rule(line, text_of("nopass")));
+}
+
+static void add_denials(const struct users *u, const char *const *rules, size_t count,
+			struct buffer *words)
+{
+	for (size_t i = 0; i < count; i++)
+		if (has_field(&u->commands, text_of(rules[i] + 1)))
+			buffer_add_field(words, text_of(rules[i]));
 }
 
 static void add_rules(const struct users *u, struct text line, struct buffer *words)
@@ -204,8 +238,13 @@ static void add_rules(const struct users *u, struct text line, struct buffer *wo
 		if ((sign == '+' || sign == '-') && !text_begins(rest, text_of("@")) &&
 		    !has_field(&u->commands, rest))
 			continue;
-		buffer_add_field(words, rule);
+		if (!is_limit(rule))
+			buffer_add_field(words, rule);
 	}
+	if (!has_all_keys)
+		add_denials(u, write_all, ARRAY_LEN(write_all), words);
+	if (!has_all_keys && !has_rule(line, text_of("%R~*")))
+		add_denials(u, read_all, ARRAY_LEN(read_all), words);
 	buffer_add(words, buffer_text(&u->denials));
 }
 

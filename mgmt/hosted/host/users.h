@@ -2,7 +2,8 @@
 /*
  * users.h: translates the gateway's users (redis/gateway/acl/acl.h) into ACL commands for the
  * server. Every user also loses the commands that reconfigure, stop, pause, debug or replicate from
- * the server. The server enforces that in scripts and transactions too.
+ * the server. A user with restricted keys loses those that list or delete all keys. The server
+ * enforces that in scripts and transactions too.
  */
 #ifndef CAIRN_MGMT_HOSTED_HOST_USERS_H
 #define CAIRN_MGMT_HOSTED_HOST_USERS_H
@@ -16,6 +17,7 @@
 
 /* Zero it first. Each list consists of fields (buffer_add_field). */
 struct users {
+	const char *database;	/* disable the users that are limited to others */
 	bool needs_password;	/* disable the users that have none */
 	struct buffer commands; /* the server's command names */
 	struct buffer writes;	/* the names of those that change data */

@@ -486,17 +486,18 @@ static void a_pop_whose_server_died_is_not_appended(void **state)
 /* ---- users ---- */
 
 #define DENIALS	    " -config|set -future -migrate"
+#define KEYLESS	    " -flushdb -scan" DENIALS
 #define DEFAULT_OFF "user default off\n"
 
 static void expect_change(bool needs_password, const char *before, const char *after,
 			  const char *commands)
 {
 	struct buffer known = { 0 }, administrative = { 0 }, out = { 0 }, names = { 0 };
-	struct users u = { .needs_password = needs_password };
+	struct users u = { .database = "jobs", .needs_password = needs_password };
 	struct text old = text_of(before ? before : ""), field;
 	size_t count = *commands != 0;
 
-	encode(&known, "get config config|get config|set future migrate slowlog|get");
+	encode(&known, "get config config|get config|set future migrate slowlog|get flushdb scan");
 	encode(&administrative, "config|get config|set slowlog|get future");
 	assert_true(users_init(&u, buffer_text(&known), buffer_text(&administrative)));
 	users_change(&u, before ? &old : NULL, text_of(after), &out, &names);
@@ -528,19 +529,32 @@ static void users_lose_dangerous_commands(void **state)
 		users_init(&(struct users) { 0 }, text_of("-ERR unknown\r\n"), text_of("*0\r\n")));
 }
 
+static void limited_users_reach_only_their_keys_and_databases(void **state)
+{
+	(void)state;
+	expect_change(false, "", "user a on #1 ~a:* +@all",
+		      "ACL SETUSER a reset on #1 ~a:* +@all" KEYLESS);
+	expect_change(false, "", "user a on #1 %R~* +@all",
+		      "ACL SETUSER a reset on #1 %R~* +@all -flushdb" DENIALS);
+	expect_change(false, "", "user a on #1 hosted=job hosted=jobs ~*",
+		      "ACL SETUSER a reset on #1 ~*" DENIALS);
+	expect_change(false, "user a on #1 ~*", "user a on #1 hosted=job ~*",
+		      "ACL SETUSER a reset;CLIENT KILL USER a");
+}
+
 static void revoked_credentials_end_connections(void **state)
 {
 	(void)state;
 	expect_change(false, "user a on #1", "user a on #1", "");
 	expect_change(false, "user a on #1", "user a on #1 #2",
-		      "ACL SETUSER a reset on #1 #2" DENIALS);
+		      "ACL SETUSER a reset on #1 #2" KEYLESS);
 	expect_change(false, "user a on #1 #2", "user a on #2",
-		      "ACL SETUSER a reset on #2" DENIALS ";CLIENT KILL USER a");
+		      "ACL SETUSER a reset on #2" KEYLESS ";CLIENT KILL USER a");
 	expect_change(false, "user a on #1", "user a off #1",
 		      "ACL SETUSER a reset;CLIENT KILL USER a");
 	expect_change(false, "user a on #1", "", "ACL DELUSER a");
 	expect_change(false, "", "user default on #1",
-		      "ACL SETUSER default reset on #1" DENIALS ";CLIENT KILL USER default");
+		      "ACL SETUSER default reset on #1" KEYLESS ";CLIENT KILL USER default");
 	assert_true(users_have_password(text_of(DEFAULT_OFF "user a on #1")));
 	assert_false(users_have_password(text_of("user a off #1\nuser b on nopass")));
 }
@@ -653,6 +667,7 @@ int main(void)
 		cmocka_unit_test(changes_wait_for_the_replies_to_pops),
 		cmocka_unit_test(a_pop_whose_server_died_is_not_appended),
 		cmocka_unit_test(users_lose_dangerous_commands),
+		cmocka_unit_test(limited_users_reach_only_their_keys_and_databases),
 		cmocka_unit_test(revoked_credentials_end_connections),
 		cmocka_unit_test(only_the_writer_of_a_position_makes_it_unknown),
 		cmocka_unit_test(a_note_of_release_0_3_covers_all_positions),

@@ -45,6 +45,7 @@ static void load_user(struct acl *a, struct text line)
 		user_free(u);
 		return;
 	}
+	user_confine(u);
 	table_add(&a->users, &u->entry);
 	a->open_users += u->is_on && u->needs_no_password &&
 			 (u->has_all_keys || u->list[USER_KEYS].bytes > 0);
@@ -438,14 +439,15 @@ void acl_deluser(struct request *r)
 
 static void reply_user(struct reply *reply, const struct user *u)
 {
-	static const char *const names[USER_LISTS] = { "passwords", "keys", "channels",
+	static const char *const names[USER_LISTS] = { "passwords", "hosted", "keys", "channels",
 						       "commands" };
 	struct text hashes = buffer_text(&u->list[USER_PASSWORDS]), hash;
 	struct reply passwords = reply_temporary(reply);
 	struct buffer rules = { 0 };
 	size_t count = 0;
+	enum user_list last = u->list[USER_HOSTED].bytes > 0 ? USER_HOSTED : USER_KEYS;
 
-	reply_map(reply, 2 + USER_LISTS);
+	reply_map(reply, 3 + USER_LISTS - last);
 	reply_string(reply, "flags");
 	reply_set(reply, 1u + u->needs_no_password);
 	reply_string(reply, u->is_on ? "on" : "off");
@@ -456,7 +458,7 @@ static void reply_user(struct reply *reply, const struct user *u)
 	reply_string(reply, names[USER_PASSWORDS]);
 	reply_array(reply, count);
 	reply_take(reply, &passwords);
-	for (enum user_list i = USER_COMMANDS; i > USER_PASSWORDS; i--, rules.bytes = 0) {
+	for (enum user_list i = USER_COMMANDS; i >= last; i--, rules.bytes = 0) {
 		user_write_list(u, i, &rules);
 		reply_string(reply, names[i]);
 		reply_bulk(reply, buffer_text(&rules));

@@ -4,6 +4,9 @@
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
 
+#include "mgmt/hosted/hosted_catalog.h"
+#include "mgmt/redis/gateway/acl/server_commands.h"
+
 #define NAME_BYTES_MAX 256u
 
 #define READ_ONLY "%R~"
@@ -107,6 +110,16 @@ static const char *apply_password(struct user *u, uint8_t sign, struct text give
 	return NULL;
 }
 
+/*
+ * A misspelt denial must not pass unnoticed. Only a later server can have other names, and they are
+ * accepted for a user that is limited to hosted databases.
+ */
+static bool is_known(const struct user *u, struct text name)
+{
+	return server_commands_has(name) ||
+	       (name.bytes > 0 && name.data[0] != '@' && u->list[USER_HOSTED].bytes > 0);
+}
+
 static const char *apply_commands(struct user *u, struct text rule)
 {
 	struct text name = text_from(rule, 1);
@@ -114,10 +127,12 @@ static const char *apply_commands(struct user *u, struct text rule)
 	enum command_category category = command_category_named(text_from(name, is_category));
 	const struct command *named = command_named(name), *c;
 
-	/* Accept the names of unsupported commands, so that ACLs written for Redis still load. */
-	if (is_category ? !all && category == COMMAND_CATEGORY_COUNT
-			: !named && !command_refusal(name))
-		return "Unknown command or category name in ACL";
+	if (is_category ? !all && category == COMMAND_CATEGORY_COUNT : !named) {
+		if (!is_known(u, name))
+			return "Unknown command or category name in ACL";
+		add(u, USER_COMMANDS, rule);
+		return NULL;
+	}
 	for (size_t i = 0; (c = command_at(i)); i++)
 		if (all || (is_category ? command_is(c, category)
 					: named && (c == named || command_is_subcommand(c, named))))
@@ -141,6 +156,8 @@ static bool apply_word(struct user *u, struct text rule)
 		{ "skip-sanitize-payload", "" },
 	};
 
+	if (text_is(rule, "reset"))
+		u->list[USER_HOSTED].bytes = 0;
 	for (size_t i = 0; i < ARRAY_LEN(same); i++) {
 		if (!text_is(rule, same[i][0]))
 			continue;
@@ -164,6 +181,18 @@ static bool apply_word(struct user *u, struct text rule)
 	return true;
 }
 
+static const char *apply_hosted(struct user *u, struct text rule)
+{
+	struct text given = text_from(rule, strlen(HOSTED_USER_RULE));
+	char name[HOSTED_NAME_BYTES + 1] = "";
+
+	memcpy(name, given.data, min_u64(given.bytes, HOSTED_NAME_BYTES));
+	if (!hosted_name_is_valid(name))
+		return "Not the name of a hosted database; see cairnctl hosted list";
+	add(u, USER_HOSTED, rule);
+	return NULL;
+}
+
 const char *user_apply(struct user *u, struct text rule)
 {
 	uint8_t sign = rule.bytes > 0 ? rule.data[0] : 0;
@@ -174,6 +203,8 @@ const char *user_apply(struct user *u, struct text rule)
 		return "Syntax error";
 	if (sign == '+' || sign == '-')
 		return apply_commands(u, rule);
+	if (text_begins(rule, text_of(HOSTED_USER_RULE)))
+		return apply_hosted(u, rule);
 	if (text_begins(rule, text_of("%RW~")))
 		rule = text_from(rule, 3);
 	if (rule.data[0] == '~' || text_begins(rule, text_of(READ_ONLY))) {
@@ -187,6 +218,16 @@ const char *user_apply(struct user *u, struct text rule)
 		return "Syntax error";
 	}
 	return NULL;
+}
+
+void user_confine(struct user *u)
+{
+	static const char rules[] =
+		"resetkeys resetchannels -@all +@connection -@admin -@dangerous "
+		"+subscribe +unsubscribe +psubscribe +punsubscribe";
+
+	for (struct text rest = text_of(rules); rest.bytes > 0 && u->list[USER_HOSTED].bytes > 0;)
+		user_apply(u, text_split(&rest, ' '));
 }
 
 void user_write_list(const struct user *u, enum user_list list, struct buffer *out)

@@ -12,7 +12,14 @@
 #define USER_HASH_BYTES 65u /* '#' followed by the SHA-256 in hexadecimal */
 
 /* Each list holds the text of its rules as fields (buffer_add_field). */
-enum user_list { USER_PASSWORDS, USER_KEYS, USER_CHANNELS, USER_COMMANDS, USER_LISTS };
+enum user_list {
+	USER_PASSWORDS,
+	USER_HOSTED, /* if there are any, the only databases that the user may use */
+	USER_KEYS,
+	USER_CHANNELS,
+	USER_COMMANDS,
+	USER_LISTS,
+};
 
 struct user {
 	struct table_entry entry; /* keyed by user name */
@@ -42,6 +49,9 @@ const char *user_apply(struct user *u, struct text rule);
  */
 void user_write(const struct user *u, struct buffer *out);
 struct user *user_read(struct text line);
+
+/* If the user is limited to hosted databases, remove all rights but those of a Sentinel client. */
+void user_confine(struct user *u);
 
 /* Write the rules of one list, separated by spaces. */
 void user_write_list(const struct user *u, enum user_list list, struct buffer *out);

@@ -93,6 +93,7 @@ static void catalog_done(struct job *j, enum outcome outcome)
 
 	if (outcome == OUTCOME_OK)
 		match_catalog(o);
+	o->has_catalog |= outcome == OUTCOME_OK;
 	for (uint32_t i = 0; outcome == OUTCOME_OK && i < HOSTED_MAX; i++) {
 		struct owner_entry *e = &o->entry[i];
 		char name[HOSTED_NAME_BYTES]; /* GCC cannot bound the length of e->name */
@@ -145,6 +146,14 @@ void owners_follow(struct owners *o)
 {
 	if (list_is_empty(&o->alarm.link))
 		start_round(o);
+}
+
+bool owners_has(const struct owners *o, struct text name)
+{
+	for (uint32_t i = 0; i < o->catalog.count; i++)
+		if (text_equal(name, text_of(o->catalog.database[i].name)))
+			return true;
+	return false;
 }
 
 const struct owner_entry *owners_find(const struct owners *o, struct text name)

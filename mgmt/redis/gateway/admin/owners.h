@@ -36,7 +36,8 @@ struct owners {
 	struct alarm alarm;
 	uint32_t pending; /* jobs of the current round */
 	enum outcome outcome;
-	bool has_failed; /* the last round did */
+	bool has_failed;  /* the last round did */
+	bool has_catalog; /* some round has read it */
 };
 
 /* Set `queues` and the callbacks, and zero the rest, first. No job may be queued when freeing. */
@@ -48,6 +49,9 @@ void owners_refresh(struct owners *o, struct bus_waiter *w);
 
 /* Start repeating rounds, until is_wanted() is false. */
 void owners_follow(struct owners *o);
+
+/* Return true if the last catalog that was read has this database, with or without an owner. */
+bool owners_has(const struct owners *o, struct text name);
 
 /* Return the entry of a database whose owner is known, or NULL. */
 const struct owner_entry *owners_find(const struct owners *o, struct text name);

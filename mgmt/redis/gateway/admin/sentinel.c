@@ -81,6 +81,17 @@ static bool take_name(struct text *rest, struct text *ret_name)
 	return false;
 }
 
+/* A hosted database also has its bare name, which fits into a URL, unless the gateway has that. */
+static bool is_of_gateway(const struct gateway *g, struct text service)
+{
+	struct text rest = text_of(g->settings.service_names), name;
+
+	while (take_name(&rest, &name))
+		if (text_equal(name, service))
+			return true;
+	return false;
+}
+
 /* ---- commands ---- */
 
 static void describe(struct reply *reply, struct text name, const struct address *a)
@@ -107,59 +118,44 @@ static void describe(struct reply *reply, struct text name, const struct address
 	}
 }
 
+/* Replies with the master of a service, or with none if `a` is NULL. */
+typedef void reply_function(struct reply *reply, struct text name, const struct address *a);
+
 struct lookup {
 	struct bus_waiter waiter;
 	struct request *request;
-	void (*reply)(struct request *r);
+	reply_function *reply;
 };
 
-static void refreshed(struct bus_waiter *w, enum outcome outcome)
-{
-	struct lookup *l = CONTAINER(w, struct lookup, waiter);
-	struct request *r = l->request;
-
-	l->reply(r);
-	buffer_release(&r->connection->account, l, sizeof(*l));
-	/* SENTINEL MASTERS also lists the gateway, which is right whatever the outcome. */
-	request_finish(r, r->argc == 2 ? OUTCOME_OK : outcome);
-}
-
-static void reply_after_refresh(struct request *r, void (*reply)(struct request *r))
+static struct bus_waiter *start_lookup(struct request *r, reply_function *reply,
+				       void (*done)(struct bus_waiter *w, enum outcome outcome))
 {
 	struct lookup *l = buffer_alloc(&r->connection->account, sizeof(*l));
 
-	*l = (struct lookup) { .waiter.done = refreshed, .request = r, .reply = reply };
-	owners_refresh(&r->gateway->owners, &l->waiter);
+	*l = (struct lookup) { .waiter.done = done, .request = r, .reply = reply };
+	return &l->waiter;
 }
 
-/* Find the owner of the hosted database in argv[2]. */
-static bool find_hosted(const struct request *r, struct address *a)
+static struct lookup end_lookup(struct bus_waiter *w)
 {
-	const struct owner_entry *e =
-		owners_find(&r->gateway->owners, text_from(r->argv[2], strlen(HOSTED_PREFIX)));
+	struct lookup *l = CONTAINER(w, struct lookup, waiter), copy = *l;
 
-	if (e)
-		address_of_owner(r->connection, &e->owner, a);
-	return e != NULL;
+	buffer_release(&l->request->connection->account, l, sizeof(*l));
+	return copy;
 }
 
 /* The address is correct even if the gateway could not join. */
 static void joined(struct bus_waiter *w, enum outcome outcome)
 {
-	struct lookup *l = CONTAINER(w, struct lookup, waiter);
-	struct request *r = l->request;
-
 	(void)outcome;
-	buffer_release(&r->connection->account, l, sizeof(*l));
-	request_finish(r, OUTCOME_OK);
+	request_finish(end_lookup(w).request, OUTCOME_OK);
 }
 
 /*
- * Find the master of the service in argv[2], which is this gateway for other names. The reply waits
- * for the roster, because the other gateways must notice if this one fails after naming itself.
+ * The reply waits for the roster, because the other gateways must notice if this one fails after
+ * naming itself.
  */
-static void look_up(struct request *r,
-		    void (*reply)(struct reply *reply, struct text name, const struct address *a))
+static void name_gateway(struct request *r, reply_function *reply)
 {
 	struct connection *c = r->connection;
 	struct address a;
@@ -172,54 +168,67 @@ static void look_up(struct request *r,
 	c->label[CONNECTION_SERVICE].bytes = 0;
 	if (r->argv[2].bytes <= NAME_BYTES_MAX)
 		buffer_add(&c->label[CONNECTION_SERVICE], r->argv[2]);
-	struct lookup *l = buffer_alloc(&c->account, sizeof(*l));
+	roster_join(&r->gateway->roster, start_lookup(r, NULL, joined));
+}
 
-	*l = (struct lookup) { .waiter.done = joined, .request = r };
-	roster_join(&r->gateway->roster, &l->waiter);
+/* Without a catalog, the gateway cannot tell whether a name belongs to a hosted database. */
+static void refreshed(struct bus_waiter *w, enum outcome outcome)
+{
+	struct lookup l = end_lookup(w);
+	struct request *r = l.request;
+	const struct owners *owners = &r->gateway->owners;
+	struct text service = r->argv[2];
+	const struct owner_entry *e = owners_find(
+		owners, text_from(service, is_hosted(service) ? strlen(HOSTED_PREFIX) : 0));
+	struct address a;
+
+	if (!is_hosted(service) && owners->has_catalog && !owners_has(owners, service)) {
+		name_gateway(r, l.reply);
+		return;
+	}
+	if (e)
+		address_of_owner(r->connection, &e->owner, &a);
+	l.reply(&r->reply, service, e ? &a : NULL);
+	request_finish(r, outcome);
+}
+
+/* Find the master of the service in argv[2], which is this gateway unless it is hosted. */
+static void look_up(struct request *r, reply_function *reply)
+{
+	if (!is_hosted(r->argv[2]) && is_of_gateway(r->gateway, r->argv[2]))
+		name_gateway(r, reply);
+	else
+		owners_refresh(&r->gateway->owners, start_lookup(r, reply, refreshed));
 }
 
 static void reply_address(struct reply *reply, struct text name, const struct address *a)
 {
 	(void)name;
+	if (!a) {
+		reply_null_array(reply);
+		return;
+	}
 	reply_array(reply, 2);
 	reply_bulk(reply, a->host);
 	reply_bulk(reply, a->port);
 }
 
-static void reply_hosted_address(struct request *r)
-{
-	struct address a;
-
-	if (find_hosted(r, &a))
-		reply_address(&r->reply, r->argv[2], &a);
-	else
-		reply_null_array(&r->reply);
-}
-
 void sentinel_address(struct request *r)
 {
-	if (is_hosted(r->argv[2]))
-		reply_after_refresh(r, reply_hosted_address);
-	else
-		look_up(r, reply_address);
+	look_up(r, reply_address);
 }
 
-static void reply_hosted_master(struct request *r)
+static void reply_master(struct reply *reply, struct text name, const struct address *a)
 {
-	struct address a;
-
-	if (find_hosted(r, &a))
-		describe(&r->reply, r->argv[2], &a);
+	if (a)
+		describe(reply, name, a);
 	else
-		reply_error(&r->reply, "ERR No such master with that name");
+		reply_error(reply, "ERR No such master with that name");
 }
 
 void sentinel_master(struct request *r)
 {
-	if (is_hosted(r->argv[2]))
-		reply_after_refresh(r, reply_hosted_master);
-	else
-		look_up(r, describe);
+	look_up(r, reply_master);
 }
 
 static void reply_masters(struct request *r)
@@ -235,7 +244,8 @@ static void reply_masters(struct request *r)
 	for (struct text rest = names; take_name(&rest, &name);)
 		count++;
 	for (uint32_t i = 0; i < HOSTED_MAX; i++)
-		count += entries[i].is_known;
+		if (entries[i].is_known)
+			count += 1u + !is_of_gateway(r->gateway, text_of(entries[i].name));
 	reply_array(&r->reply, count);
 	while (take_name(&names, &name))
 		describe(&r->reply, name, &a);
@@ -244,14 +254,26 @@ static void reply_masters(struct request *r)
 			continue;
 		address_of_owner(r->connection, &e->owner, &a);
 		describe(&r->reply, service_of(e, service), &a);
+		if (!is_of_gateway(r->gateway, text_of(e->name)))
+			describe(&r->reply, text_of(e->name), &a);
 	}
+}
+
+/* The list includes the gateway, which is right whatever the outcome. */
+static void masters_refreshed(struct bus_waiter *w, enum outcome outcome)
+{
+	struct request *r = end_lookup(w).request;
+
+	(void)outcome;
+	reply_masters(r);
+	request_finish(r, OUTCOME_OK);
 }
 
 /* A read-only cluster may block an owner record. That must not fail a load balancer's check. */
 void sentinel_masters(struct request *r)
 {
 	if (!r->gateway->owners.has_failed) {
-		reply_after_refresh(r, reply_masters);
+		owners_refresh(&r->gateway->owners, start_lookup(r, NULL, masters_refreshed));
 		return;
 	}
 	owners_follow(&r->gateway->owners);
@@ -361,7 +383,8 @@ static void announce_to(struct connection *c, const struct address *a)
 	struct text asked = buffer_text(&c->label[CONNECTION_SERVICE]);
 	struct buffer message = { 0 };
 
-	if (asked.bytes > 0)
+	if (asked.bytes > 0 &&
+	    (is_of_gateway(c->gateway, asked) || !owners_has(&c->gateway->owners, asked)))
 		send_switch(c, asked, a, a);
 	while (take_name(&names, &name))
 		if (!text_equal(name, asked))
@@ -397,6 +420,8 @@ static void moved(struct owners *owners, const struct owner_entry *e,
 		address_of_owner(c, old, &from);
 		address_of_owner(c, &e->owner, &to);
 		send_switch(c, service_of(e, service), &from, &to);
+		if (!is_of_gateway(c->gateway, text_of(e->name)))
+			send_switch(c, text_of(e->name), &from, &to);
 	}
 }
 
