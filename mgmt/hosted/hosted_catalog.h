@@ -50,7 +50,8 @@ struct hosted_definition {
 	uint8_t ignores_errors; /* 1: until outdated_snapshot is replaced, load whatever is possible
 				 */
 	uint32_t outdated_snapshot; /* the hosted_snapshot_tag() of one to be replaced, or 0 */
-	uint8_t spare[4];
+	uint8_t compare_request;    /* a change makes the owner compare its standbys */
+	uint8_t spare[3];
 };
 
 _Static_assert(sizeof(struct hosted_definition) == HOSTED_RECORD_BYTES, "the stored format");

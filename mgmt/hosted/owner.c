@@ -3,15 +3,18 @@
  *    0  u64 instance    8  u64 epoch   16  u64 beat       24  u64 time_ms   32  u64 release
  *   40  u8 role        41  u8 node     42  u8 standbys    43  u8 successor
  *   44  u16 port       46  u16 tls_port                   48  server        80  host
+ *  336  u64 position  344  u8 differs  345  struct hosted_comparison, a byte per field
+ *  349  u8 repairable
  */
 #include "mgmt/hosted/owner.h"
 
 #include "replication/core/base.h"
 
-#define AT_SERVER 48u
-#define AT_HOST	  (AT_SERVER + HOSTED_SERVER_BYTES)
+#define AT_SERVER   48u
+#define AT_HOST	    (AT_SERVER + HOSTED_SERVER_BYTES)
+#define AT_POSITION 336u
 
-_Static_assert(AT_HOST + ANNOUNCE_HOST_BYTES <= HOSTED_OWNER_BYTES, "the record must fit");
+_Static_assert(AT_HOST + ANNOUNCE_HOST_BYTES <= AT_POSITION, "the host must fit");
 
 void hosted_owner_encode(const struct hosted_owner *owner, uint8_t out[HOSTED_OWNER_BYTES])
 {
@@ -27,6 +30,13 @@ void hosted_owner_encode(const struct hosted_owner *owner, uint8_t out[HOSTED_OW
 	out[43] = owner->successor;
 	store_u16(out + 44, owner->port);
 	store_u16(out + 46, owner->tls_port);
+	store_u64(out + AT_POSITION, owner->position);
+	out[344] = owner->differs;
+	out[345] = owner->comparison.is_supported;
+	out[346] = owner->comparison.request;
+	out[347] = owner->comparison.compared;
+	out[348] = owner->comparison.differing;
+	out[349] = owner->repairable;
 	memcpy(out + AT_SERVER, owner->server, strnlen(owner->server, HOSTED_SERVER_BYTES - 1));
 	memcpy(out + AT_HOST, owner->host, strnlen(owner->host, ANNOUNCE_HOST_BYTES - 1));
 }
@@ -59,6 +69,10 @@ bool hosted_owner_decode(const void *value, size_t bytes, struct hosted_owner *r
 		.successor = in[43],
 		.port = load_u16(in + 44),
 		.tls_port = load_u16(in + 46),
+		.position = load_u64(in + AT_POSITION),
+		.differs = in[344] != 0,
+		.repairable = in[349],
+		.comparison = { in[345] != 0, in[346], in[347], in[348] },
 	};
 
 	if (owner.instance == 0 ||

@@ -32,6 +32,13 @@ enum hosted_role {
 	HOSTED_ROLE_LEAVING = 5, /* has stopped serving; a standby takes over without a timeout */
 };
 
+/* The result of the owner's latest comparison of the standbys with its own data. */
+struct hosted_comparison {
+	bool is_supported;	     /* false for release 0.3.0 */
+	uint8_t request;	     /* the definition's compare_request when it started */
+	uint8_t compared, differing; /* bitmaps of nodes */
+};
+
 struct hosted_owner {
 	uint64_t instance; /* random and nonzero; identifies the cairn-host process */
 	uint64_t epoch;	   /* the log's term, which increases with every takeover */
@@ -45,6 +52,14 @@ struct hosted_owner {
 	uint16_t port, tls_port; /* 0 if there is none */
 	char server[HOSTED_SERVER_BYTES]; /* such as "valkey 9.1.0" */
 	char host[ANNOUNCE_HOST_BYTES];	  /* for clients; an IPv6 address has no brackets */
+	/*
+	 * Standby: what its server has applied, or where it first differed from the owner. Owner:
+	 * the position of the snapshot that `repairable` can load.
+	 */
+	uint64_t position;
+	bool differs;	    /* standby only */
+	uint8_t repairable; /* owner only: a bitmap of the nodes that differ and must start again */
+	struct hosted_comparison comparison; /* owner only */
 };
 
 void hosted_owner_encode(const struct hosted_owner *owner, uint8_t out[HOSTED_OWNER_BYTES]);

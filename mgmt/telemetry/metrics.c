@@ -245,6 +245,8 @@ const struct metric metrics[] = {
 	  "Size of the latest snapshot.", NULL },
 	{ NULL, "cairn_hosted_snapshots_total", METRIC_COUNTER, "", "database", NULL,
 	  "Snapshots stored by this node.", NULL },
+	{ NULL, "cairn_hosted_repairs_total", METRIC_COUNTER, "", "database", NULL,
+	  "Times that this node has repaired standbys whose data differed.", NULL },
 	{ "Network and CPU", "cairn_network_peer_round_trip_time_seconds", METRIC_HISTOGRAM,
 	  "seconds", "node, member", "Round-trip time",
 	  "Mean round-trip time to the labelled node, recorded once per second.",

@@ -6,6 +6,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   hosted_tests = {
     'access': [300, ['hermes_redis', 'hermes_valkey']],
     'background': [900, ['hermes_redis', 'raft_valkey']],
+    'compared': [600, ['hermes_redis', 'raft_valkey']],
     'faults': [900, ['hermes_redis', 'raft_valkey']],
     'holding': [300, ['hermes_redis', 'hermes_valkey']],
     'imported': [600, ['hermes_redis', 'raft_valkey']],

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "mgmt/cairnctl/hosted/hosted.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
@@ -276,6 +277,57 @@ static int report(const struct ctl_call *call, const json_t *answer)
 			   names(json_object_get(answer, "suspects"), list));
 }
 
+/* ---- hosted databases ---- */
+
+static bool has_nodes(const json_t *database, const char *field)
+{
+	return json_array_size(json_object_get(database, field)) != 0;
+}
+
+static int report_hosted(const struct ctl_call *call, const json_t *database)
+{
+	const char *name = ask_text(database, "name", "");
+	char list[TEXT_BYTES], text[2 * TEXT_BYTES], code[16];
+
+	if (has_nodes(database, "differing"))
+		return output_fail(CTL_EXIT_FAILED, problem_code(PROBLEM_REPLICAS_DIFFER, code),
+				   "the standbys reload the owner's data automatically; run the "
+				   "command again to confirm that",
+				   "the hosted database %s differed from its owner on %s", name,
+				   names(json_object_get(database, "differing"), list));
+	if (has_nodes(database, "not_compared")) {
+		snprintf(text, sizeof(text), "the hosted database %.31s was not compared on %s",
+			 name, names(json_object_get(database, "not_compared"), list));
+		return fail(CTL_EXIT_UNREACHABLE, PROBLEM_VERIFY_INCOMPLETE, text);
+	}
+	if (call->format != CTL_JSON)
+		printf("the servers of the hosted database %s are equal on %s\n", name,
+		       names(json_object_get(database, "compared"), list));
+	return output_flush();
+}
+
+/* The owners take their requests from the catalog, which a viewer may not change. */
+static int report_all(const struct ctl_call *call, const struct run *run, bool has_hosted)
+{
+	json_t *hosted = has_hosted && !call->read_only ? hosted_verify(call, run->end_ms) : NULL;
+	const json_t *database;
+	size_t i;
+
+	if (hosted)
+		json_object_set_new(run->answer, "hosted", hosted);
+	else if (has_hosted)
+		output_note("hosted databases are not compared for a viewer");
+	int rc = report(call, run->answer);
+
+	json_array_foreach(hosted, i, database)
+	{
+		int own = report_hosted(call, database);
+
+		rc = rc == CTL_EXIT_OK || own == CTL_EXIT_FAILED ? own : rc;
+	}
+	return rc;
+}
+
 int cluster_verify(const struct ctl_call *call)
 {
 	struct run run = { .began_ms = clock_now_ms() };
@@ -298,7 +350,7 @@ int cluster_verify(const struct ctl_call *call)
 	run.end_ms = timeout_ns != 0 ? run.began_ms + timeout_ns / 1000000 : UINT64_MAX;
 	rc = node ? run_to_end(&run) : ask_fail_silent(call);
 	if (rc == 0)
-		rc = report(call, run.answer);
+		rc = report_all(call, &run, json_object_get(node, CTL_FIELD_HOSTED) != NULL);
 	json_decref(run.answer);
 	json_decref(answers);
 	return rc;

@@ -3,6 +3,8 @@
 #ifndef CAIRN_MGMT_CAIRNCTL_HOSTED_HOSTED_H
 #define CAIRN_MGMT_CAIRNCTL_HOSTED_HOSTED_H
 
+#include <jansson.h>
+
 #include "mgmt/cli/args.h"
 
 int hosted_command_create(const struct ctl_call *call);
@@ -12,5 +14,11 @@ int hosted_command_set(const struct ctl_call *call);
 int hosted_command_handover(const struct ctl_call *call);
 int hosted_command_snapshot(const struct ctl_call *call);
 int hosted_command_delete(const struct ctl_call *call);
+
+/*
+ * Has each database compare its standbys with its owner, until clock_now_ms() reaches end_ms at the
+ * latest. Returns a new array with the databases that have more than one data node.
+ */
+json_t *hosted_verify(const struct ctl_call *call, uint64_t end_ms);
 
 #endif

@@ -426,6 +426,7 @@ void api_hosted_metrics(const struct api_view *view, struct exposition *e)
 		{ "cairn_hosted_log_bytes", FIELD(log_bytes), 1 },
 		{ "cairn_hosted_snapshot_bytes", FIELD(snapshot_bytes), 1 },
 		{ "cairn_hosted_snapshots_total", FIELD(snapshots), 1 },
+		{ "cairn_hosted_repairs_total", FIELD(repairs), 1 },
 	};
 #undef FIELD
 

@@ -403,6 +403,21 @@ static void note_role(struct host *host, const struct api_view *view, struct eve
 	events_log(events);
 }
 
+static void note_repairs(struct host *host, const struct api_view *view, struct events *events)
+{
+	uint64_t before = host->repairs;
+	char text[EVENTS_TEXT_BYTES];
+
+	host->repairs = host->seq != 0 ? host->report.repairs : 0;
+	if (host->repairs <= before)
+		return;
+	snprintf(text, sizeof(text),
+		 "%s repairs a standby of the hosted database %s, whose data differs",
+		 api_name(view), host->supervisor.database);
+	events_add(events, clock_unix_ns(), "hosted_diverged", (int)view->config->node_id, text);
+	events_log(events);
+}
+
 static void time_outages(struct hosted *h, struct host *host, const struct api_view *view,
 			 uint64_t elapsed_ns)
 {
@@ -436,6 +451,7 @@ void hosted_poll(struct hosted *h, const struct api_view *view, struct events *e
 	HOSTS_FOREACH (host, h) {
 		examine(host, elapsed_ns);
 		note_role(host, view, events);
+		note_repairs(host, view, events);
 		time_outages(h, host, view, elapsed_ns);
 		if (must_stop(h, host, view))
 			supervise_stop(&host->supervisor, view->now_ns);

@@ -31,6 +31,7 @@ struct host {
 	uint64_t silent_ns;
 
 	bool was_owner;
+	uint64_t repairs;      /* of `report`, at the last poll */
 	uint64_t ownerless_ns; /* how long no owner has been known while this node serves */
 	uint64_t alone_ns;     /* how long this host has been the owner without a standby */
 };

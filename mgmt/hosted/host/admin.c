@@ -68,8 +68,10 @@ static struct admin_info parse_info(const struct users *u, struct text text)
 			info.offset = number_of(value);
 		else if (text_is(name, "unexpected_error_replies"))
 			info.rejections = number_of(value);
-		else if (text_is(name, "errorstat_wrongtype") && text_split(&value, '=').bytes > 0)
-			info.wrong_types = number_of(text_split(&value, ','));
+		else if ((text_is(name, "errorstat_wrongtype") ||
+			  text_is(name, "errorstat_diverged")) &&
+			 text_split(&value, '=').bytes > 0)
+			info.data_errors += number_of(text_split(&value, ','));
 		else if (text_begins(name, text_of("cmdstat_")))
 			info.write_us += write_us_of(u, name, value);
 		else if (text_begins(name, text_of("db")) &&

@@ -26,7 +26,7 @@ struct admin_info {
 	uint64_t offset;      /* what it has applied as a replica */
 	uint64_t rejections;  /* commands from the log that failed */
 	uint64_t write_us;    /* time in write commands, until a client resets the statistics */
-	uint64_t wrong_types; /* those that failed with WRONGTYPE */
+	uint64_t data_errors; /* those that failed with WRONGTYPE or DIVERGED */
 };
 
 enum admin_job {

@@ -11,10 +11,22 @@ void changes_free(struct changes *c)
 {
 	buffer_free(&c->data);
 	buffer_free(&c->cuts);
+	buffer_free(&c->marker);
+	buffer_free(&c->replacement);
+}
+
+static void replace_marker(struct changes *c, uint64_t end)
+{
+	uint8_t *start = c->data.data + c->data.bytes - (c->received - end) - c->framer.bytes;
+
+	if (c->marker.bytes != 0 && c->framer.bytes > c->marker.bytes &&
+	    memcmp(start, c->marker.data, c->marker.bytes) == 0)
+		memcpy(start, c->replacement.data, c->marker.bytes);
 }
 
 static void end_command(struct changes *c, uint64_t end)
 {
+	replace_marker(c, end);
 	if (c->framer.count == 1 && text_is(framer_word(&c->framer, 0), "multi"))
 		c->in_transaction = true;
 	else if (c->framer.count == 1 && text_is(framer_word(&c->framer, 0), "exec"))

@@ -32,6 +32,8 @@ struct changes {
 	struct buffer cuts; /* a u64 per boundary at which a record must end */
 	size_t cuts_at;
 	uint64_t last_cut;
+	/* A command that starts with `marker` gets this other start, which has the same length. */
+	struct buffer marker, replacement;
 	struct framer framer;
 	enum changes_gate gate;
 	bool in_transaction;

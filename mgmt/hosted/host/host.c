@@ -194,8 +194,10 @@ static void tick(struct host *h)
 		snapshot_observe(h);
 	if (!h->primary.is_promoted && !handover_has_started(&h->handover))
 		standby_tick(h);
-	if (h->primary.is_attached && !handover_has_started(&h->handover))
+	if (h->primary.is_attached && !handover_has_started(&h->handover)) {
+		compare_tick(h);
 		snapshot_tick(h);
+	}
 	/* The server is kept, because this host may still be the writer when the cluster returns.
 	 */
 	if (h->primary.is_attached && host_is_cut_off(h) && h->relay.mode != RELAY_CLOSING)
@@ -219,6 +221,7 @@ static void step(struct host *h)
 		standby_step(h);
 	listeners_step(h);
 	handover_step(h);
+	compare_step(h); /* requests barriers, which primary_step() sends */
 	primary_step(h);
 	snapshot_step(h);
 	peers_step(h);
@@ -227,7 +230,7 @@ static void step(struct host *h)
 static uint64_t timeout_ns(const struct host *h)
 {
 	if (!list_is_empty(&h->relay.ready) || h->standby.has_more || h->snapshot.has_more ||
-	    (h->primary.is_attached && h->primary.stream.socket.readable))
+	    compare_has_work(h) || (h->primary.is_attached && h->primary.stream.socket.readable))
 		return 0;
 	if (handover_has_started(&h->handover) && !h->handover.is_released)
 		return HOST_MS;
@@ -294,7 +297,8 @@ void host_run(const struct config *config, const char *name)
 	h->poll = epoll_create1(EPOLL_CLOEXEC);
 	h->status.error_file = -1;
 	h->admin.link.socket.fd = h->standby.feed.socket.fd = h->snapshot.link.socket.fd = -1;
-	h->primary.stream.socket.fd = h->primary.barrier.socket.fd = -1;
+	h->primary.stream.socket.fd = h->primary.barrier.socket.fd =
+		h->primary.compare.link.socket.fd = -1;
 	must(getrandom(&h->instance, sizeof(h->instance), 0) == sizeof(h->instance));
 	h->instance |= 1;
 	catch_signals(h);

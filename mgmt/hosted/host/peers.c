@@ -104,6 +104,8 @@ static bool is_better(const struct peer *a, const struct peer *b)
 	uint64_t rank_a = writers_rank(writers_release_of(a->record.release));
 	uint64_t rank_b = writers_rank(writers_release_of(b->record.release));
 
+	if (a->record.differs != b->record.differs)
+		return b->record.differs;
 	if (rank_a != rank_b)
 		return rank_a < rank_b;
 	return llabs(skew_of(a)) <= HOSTED_SKEW_MS && llabs(skew_of(b)) > HOSTED_SKEW_MS;
@@ -168,6 +170,12 @@ static void describe(struct host *h)
 	own->standbys = peers_standbys(h);
 	own->successor =
 		handover_has_started(&h->handover) ? h->handover.successor : peers_successor(h);
+	own->differs = h->standby.diverged != 0;
+	own->position = h->primary.is_attached ? h->primary.compare.repaired
+			: own->differs	       ? h->standby.diverged
+					       : h->standby.checked.offset;
+	own->repairable = h->primary.compare.repairable;
+	own->comparison = h->primary.compare.result;
 	own->port = h->definition.port;
 	own->tls_port = h->definition.tls_port;
 	memcpy(own->server, h->admin.info.server, sizeof(own->server));

@@ -55,6 +55,7 @@ void primary_promote(struct host *h, uint64_t position)
 	p->is_promoted = true;
 	changes_init(&p->changes, position);
 	snapshot_start(h);
+	compare_start(h);
 	buffer_printf(&p->stream.out, "PSYNC " HOST_REPLICATION_ID " %llu FAILOVER\r\n",
 		      (unsigned long long)position + 1);
 	link_flush(&p->stream);

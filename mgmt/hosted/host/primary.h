@@ -7,6 +7,7 @@
 #define CAIRN_MGMT_HOSTED_HOST_PRIMARY_H
 
 #include "mgmt/hosted/host/changes.h"
+#include "mgmt/hosted/host/compare.h"
 #include "mgmt/hosted/host/hold.h"
 #include "mgmt/hosted/host/link.h"
 
@@ -18,6 +19,7 @@ struct primary {
 	bool is_attached; /* it has done so */
 	struct changes changes;
 	struct hold hold;
+	struct compare compare;
 	bool is_dirty;	       /* the log has something to send */
 	bool is_busy;	       /* a long script made the server refuse the latest barrier */
 	uint64_t record_bytes; /* of the record that the log is accepting, or 0 */

@@ -133,7 +133,8 @@ static bool is_due(struct host *h)
 
 	if (log->committed <= log->snapshot_position || log->trimming || log->trim_pending)
 		return false;
-	if (snapshot_is_requested(h) || is_slow_to_replay(h, log))
+	if (snapshot_is_requested(h) || h->primary.compare.needed > log->snapshot_position ||
+	    is_slow_to_replay(h, log))
 		return true;
 	/* Deletions add little to the log, but a lowered budget needs the old snapshot's space. */
 	if (log->snapshot_bytes > budget && h->admin.info.memory_bytes <= budget)

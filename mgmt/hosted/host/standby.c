@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
 
@@ -20,10 +21,9 @@
 #define VALKEY_8_1	(WRITERS_VALKEY | 0x080100u)
 
 /* How long the owner may be silent. */
-#define PREFERRED_NS   (1000 * HOST_MS)
-#define OTHERS_NS      (1400 * HOST_MS)
-#define LAST_RESORT_NS (5000 * HOST_MS)
-#define UNFIT_NS       (86400000 * HOST_MS)
+#define PREFERRED_NS (1000 * HOST_MS)
+#define OTHERS_NS    (1400 * HOST_MS)
+#define UNFIT_NS     (86400000 * HOST_MS)
 
 /* ---- the server's handshake ---- */
 
@@ -230,12 +230,15 @@ static void check_rejections(struct host *h)
 	if (count != 0) {
 		const struct writers writers = read_note(h);
 
-		if (count > info->wrong_types - checked->wrong_types &&
+		if (count > info->data_errors - checked->data_errors &&
 		    !writers_are_known(&writers, info->release, checked->offset, info->offset) &&
 		    !(h->definition.ignores_errors && snapshot_is_requested(h)))
 			host_fail(h, PROBLEM_HOSTED_INCOMPATIBLE,
 				  "%s cannot apply a command that another server release wrote",
 				  info->server);
+	}
+	if (count != 0 && h->standby.diverged == 0) {
+		h->standby.diverged = max_u64(info->offset, h->standby.start + 1);
 		log_event(LOG_LEVEL_WARNING, "diverged", "failed_commands=%llu position=%llu",
 			  (unsigned long long)info->rejections, (unsigned long long)info->offset);
 	}
@@ -258,24 +261,13 @@ static bool relax(struct host *h)
 
 /* ---- taking over ---- */
 
-static bool is_fit(const struct host *h)
+bool standby_is_ready(const struct host *h)
 {
 	return admin_is_ready(&h->admin) && admin_busy_ns(h) < LAG_MAX_NS &&
 	       h->standby.caught_up_ns != 0 && h->now_ns - h->standby.caught_up_ns < LAG_MAX_NS &&
 	       h->primary.stream.greetings + h->primary.barrier.greetings == 0 &&
-	       link_is_open(&h->primary.barrier) && !handover_has_started(&h->handover);
-}
-
-bool standby_is_ready(const struct host *h)
-{
-	return is_fit(h) && !listeners_lack_certificate(h);
-}
-
-static uint64_t silence_ns(const struct host *h)
-{
-	if (listeners_lack_certificate(h))
-		return LAST_RESORT_NS;
-	return peers_prefer_self(h) ? PREFERRED_NS : OTHERS_NS;
+	       link_is_open(&h->primary.barrier) && !handover_has_started(&h->handover) &&
+	       !listeners_lack_certificate(h);
 }
 
 bool standby_starves_server(const struct host *h)
@@ -298,11 +290,16 @@ void standby_tick(struct host *h)
 		host_fail(h, PROBLEM_HOSTED_DAMAGED, "its log does not exist");
 	if (h->standby.is_writer)
 		return;
+	const struct hosted_owner *owner = peers_owner(h);
+
+	if (h->standby.diverged != 0 && owner && owner->position >= h->standby.diverged &&
+	    (owner->repairable >> h->config->node_id & 1))
+		host_exit(h, CTL_EXIT_RESTART, "repair");
 	update_note(h);
 	if (log->caught_up && h->standby.caught_up_ns == 0)
 		admin_hurry(h);
-	if (is_fit(h))
-		cairn_log_claim(h->log, silence_ns(h));
+	if (standby_is_ready(h))
+		cairn_log_claim(h->log, peers_prefer_self(h) ? PREFERRED_NS : OTHERS_NS);
 	else if (log->role == CAIRN_LOG_CANDIDATE)
 		cairn_log_claim(h->log, UNFIT_NS);
 }

@@ -24,8 +24,10 @@ struct standby {
 	uint64_t start, position; /* of the snapshot, and after the latest record */
 	uint64_t caught_up_ns;	  /* the server has applied what was committed at this time, or 0 */
 	uint64_t awaited, awaited_ns; /* the log's end at a later time, until that is applied too */
-	struct admin_info checked;    /* the latest INFO whose failed commands have been judged */
-	bool is_relaxed;	      /* the server tries to load snapshots of later releases */
+	uint64_t
+		diverged; /* the position at which the server first differed from the owner, or 0 */
+	struct admin_info checked; /* the latest INFO whose failed commands have been judged */
+	bool is_relaxed;	   /* the server tries to load snapshots of later releases */
 };
 
 /* Listen for the server on the loopback interface. Returns the port, or a negative errno. */

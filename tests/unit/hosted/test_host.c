@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "mgmt/hosted/host/changes.h"
+#include "mgmt/hosted/host/compare_script.h"
 #include "mgmt/hosted/host/dialog.h"
 #include "mgmt/hosted/host/hold.h"
 #include "mgmt/hosted/host/users.h"
@@ -420,6 +421,32 @@ static void records_end_outside_commands_and_transactions(void **state)
 	changes_free(&c);
 }
 
+static void only_a_marker_becomes_a_check_however_it_is_split(void **state)
+{
+	struct buffer channel = { 0 }, stream = { 0 };
+	struct changes c;
+
+	(void)state;
+	changes_init(&c, 100);
+	compare_script_prepare(7, &channel, &c.marker, &c.replacement);
+	buffer_printf(&stream, "*2\r\n$4\r\nECHO\r\n$%zu\r\n", c.marker.bytes);
+	buffer_add(&stream, buffer_text(&c.marker));
+	buffer_add(&stream, text_of("\r\n"));
+	size_t at = stream.bytes;
+
+	buffer_add(&stream, buffer_text(&c.marker));
+	buffer_add(&stream, text_of("$1\r\nx\r\n*1\r\n$4\r\nPING\r\n"));
+	for (size_t i = 0; i < stream.bytes; i += 7)
+		assert_true(changes_add(
+			&c, (struct text) { stream.data + i, min_u64(7, stream.bytes - i) }));
+	memcpy(stream.data + at, c.replacement.data, c.replacement.bytes);
+	changes_gate(&c, false);
+	expect_text(changes_peek(&c), buffer_text(&stream));
+	changes_free(&c);
+	buffer_free(&channel);
+	buffer_free(&stream);
+}
+
 static void a_backlog_becomes_records_of_bounded_size(void **state)
 {
 	const size_t command = strlen("*2\r\n$4\r\nINCR\r\n$1\r\na\r\n");
@@ -631,7 +658,11 @@ static void owner_records_survive_encoding(void **state)
 					       6390,
 					       6391,
 					       "valkey 9.1.0",
-					       "node0.example.com" };
+					       "node0.example.com",
+					       9,
+					       true,
+					       13,
+					       { true, 10, 11, 12 } };
 	uint8_t value[HOSTED_OWNER_BYTES], again[HOSTED_OWNER_BYTES];
 
 	(void)state;
@@ -663,6 +694,7 @@ int main(void)
 		cmocka_unit_test(merged_rounds_are_late_but_never_early),
 		cmocka_unit_test(a_busy_server_releases_only_replies_after_a_quiet_stream),
 		cmocka_unit_test(records_end_outside_commands_and_transactions),
+		cmocka_unit_test(only_a_marker_becomes_a_check_however_it_is_split),
 		cmocka_unit_test(a_backlog_becomes_records_of_bounded_size),
 		cmocka_unit_test(changes_wait_for_the_replies_to_pops),
 		cmocka_unit_test(a_pop_whose_server_died_is_not_appended),
