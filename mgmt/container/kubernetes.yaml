@@ -8,6 +8,7 @@ metadata:
   name: cairn
 spec:
   clusterIP: None
+  ipFamilies: [IPv4]
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: cairn
@@ -77,6 +78,9 @@ spec:
           env:
             - name: CAIRN_NODES
               value: cairn-0.cairn,cairn-1.cairn,cairn-2.cairn
+            - name: CAIRN_ADDRESS
+              valueFrom:
+                fieldRef: {fieldPath: status.podIP}
             - name: CAIRN_SETTINGS
               value: memory.value_bytes=256MiB storage.wal_bytes=1GiB
           ports:

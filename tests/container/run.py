@@ -197,6 +197,14 @@ def single(host):
     node.env["CAIRN_SETTINGS"] = "memory.keys_max=many"
     node.start(1)
     expect(node.wait() == 2 and '"many"' in node.log(), "an invalid setting was accepted")
+    node.env["CAIRN_SETTINGS"] = "memory.value_bytes=1024GiB"
+    node.start(1)
+    expect(node.wait() != 0, "a setting that does not fit the machine was accepted")
+    node.env["CAIRN_SETTINGS"] = "redis.listen=0.0.0.0:6380"
+    node.start(1)
+    node.await_ready()
+    expect(node.redis("changed", "GET greeting", 6380) == "hello", "the setting has no effect")
+    node.stop()
     node.env = {}
     node.start(1)
     node.await_ready()
@@ -271,6 +279,13 @@ def cluster(host):
     nodes[2].start(22)
     host.publish(*nodes)
     check("one-moved")
+
+    for node in nodes:
+        node.stop()
+    host.publish()
+    for node, number in zip(nodes, (10, 11, 22)):
+        node.start(number)
+    check("without-dns")
 
     # The first node starts while the others' names still have their old addresses.
     for node in nodes:
