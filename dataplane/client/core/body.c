@@ -296,6 +296,7 @@ bool body_timer(struct client_core *c, struct op *op)
 	}
 	if (f->pieces.asked_count != 0 && f->doublings < DOUBLINGS_MAX)
 		f->doublings_last = (uint8_t)min_u32(++f->doublings, DOUBLINGS_KEPT);
+	datagram_max_on_timeout(c, op);
 	pieces_timeout(&f->pieces);
 	f->due = true;
 	arm_timers(c, f);

@@ -3,7 +3,9 @@
 
 #include "dataplane/client/core/core_priv.h"
 
-#define SESSION_AT 16u /* in the wire header */
+#define SESSION_AT	 16u /* in the wire header */
+#define SIZE_PROBE_PAIRS 2u
+#define SIZE_PROBE_TOKEN 0u /* confirms no path for bundles */
 
 void client_bundler_init(struct client_bundler *b, struct bundle_timing timing)
 {
@@ -48,6 +50,27 @@ static void enqueue(struct client_bundler *b, uint8_t server, const struct bundl
 	b->queue[b->tail++ % CLIENT_BUNDLER_QUEUE].server = server;
 }
 
+/* Each small probe follows one of the full size, whose answer therefore normally arrives first. */
+static void enqueue_size_probes(struct client_bundler *b, struct client_core *core)
+{
+	for (; core->size_probes_due != 0; core->size_probes_due &= core->size_probes_due - 1) {
+		uint8_t server = (uint8_t)__builtin_ctz(core->size_probes_due);
+		uint16_t full = (uint16_t)(datagram_max_bytes(core, server) + core->trailer_bytes);
+		struct bundle_control probe = { .token = SIZE_PROBE_TOKEN,
+						.bytes_max = full,
+						.shard = core->datagram_max[server].probe_shard,
+						.kind = BUNDLE_PROBE,
+						.from = WIRE_NODE_CLIENT };
+
+		if (!supports(core, server, probe.shard, FEATURE_BUNDLES))
+			continue;
+		for (uint32_t i = 0; i < 2 * SIZE_PROBE_PAIRS; i++) {
+			probe.bytes = i % 2 == 0 ? full : DATAGRAM_NARROW_BYTES;
+			enqueue(b, server, &probe);
+		}
+	}
+}
+
 bool client_bundler_control(struct client_bundler *b, struct client_datagram *d)
 {
 	if (!client_bundler_has_control(b))
@@ -69,12 +92,13 @@ static bool may_bundle(const struct client_core *core, const struct client_datag
 	       bundle_may_contain(d->payload, d->bytes) && load_u64(d->payload + SESSION_AT) != 0;
 }
 
-void client_bundler_pack(struct client_bundler *b, const struct client_core *core,
+void client_bundler_pack(struct client_bundler *b, struct client_core *core,
 			 struct client_datagram *d, uint32_t count, uint64_t now_ns)
 {
 	struct bundle_end end = end_of(b, core);
 	struct bundle_item items[BUNDLE_BURST];
 
+	enqueue_size_probes(b, core);
 	/* A lone datagram follows the trains to their port, so that it cannot overtake them. */
 	if (count == 0 ||
 	    (count == 1 && (b->offload == 0 || now_ns >= b->path[d->server][d->shard].valid_ns)))
@@ -169,8 +193,8 @@ static void receive_answer(struct client_bundler *b, const struct client_core *c
 	bundle_elect(&end, paths, c->shard, now_ns);
 }
 
-bool client_bundler_receive(struct client_bundler *b, const struct client_core *core,
-			    uint8_t server, const uint8_t *payload, uint32_t bytes, uint64_t now_ns)
+bool client_bundler_receive(struct client_bundler *b, struct client_core *core, uint8_t server,
+			    const uint8_t *payload, uint32_t bytes, uint64_t now_ns)
 {
 	struct bundle_control c;
 
@@ -178,7 +202,10 @@ bool client_bundler_receive(struct client_bundler *b, const struct client_core *
 	if (!bundle_control_decode(payload, bytes, &c) || c.kind != BUNDLE_ANSWER ||
 	    server >= core->config.server_count || c.shard >= core->shards_max)
 		return false;
-	receive_answer(b, core, server, &c, now_ns);
+	if (c.echo == SIZE_PROBE_TOKEN)
+		datagram_max_on_probe_answer(core, server, c.bytes);
+	else
+		receive_answer(b, core, server, &c, now_ns);
 	return true;
 }
 

@@ -2,7 +2,8 @@
 /*
  * A client's side of bundles (bundle.h). It sits between a client core and its transport, and
  * performs no I/O. It probes only nodes of release 0.3.0 or later, and only while it is busy. A
- * transport that does not use it never receives a bundle.
+ * transport that does not use it never receives a bundle. The same probes detect a path that
+ * silently drops full-sized datagrams (datagram_max_on_timeout).
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_CORE_BUNDLER_H
 #define CAIRN_DATAPLANE_CLIENT_CORE_BUNDLER_H
@@ -51,7 +52,7 @@ static inline bool client_bundler_has_control(const struct client_bundler *b)
  * Bundles up to BUNDLE_BURST datagrams in place. Those that it appends to others get 0 bytes. The
  * caller sends the rest in order, to the port of their `shard`, which may have changed.
  */
-void client_bundler_pack(struct client_bundler *b, const struct client_core *core,
+void client_bundler_pack(struct client_bundler *b, struct client_core *core,
 			 struct client_datagram *d, uint32_t count, uint64_t now_ns);
 
 /* Fills `d` with the bundler's and the core's output, and packs it. Returns the number filled. */
@@ -64,9 +65,8 @@ void client_bundler_count(struct client_bundler *b, const struct client_core *co
 			  const struct client_datagram *d, uint64_t now_ns);
 
 /* Handles a control datagram. Returns false for any other packet, which needs bundle_split. */
-bool client_bundler_receive(struct client_bundler *b, const struct client_core *core,
-			    uint8_t server, const uint8_t *payload, uint32_t bytes,
-			    uint64_t now_ns);
+bool client_bundler_receive(struct client_bundler *b, struct client_core *core, uint8_t server,
+			    const uint8_t *payload, uint32_t bytes, uint64_t now_ns);
 
 /* Like client_core_input, but for any packet, which it may modify. */
 void client_bundler_input(struct client_bundler *b, struct client_core *core, uint8_t server,

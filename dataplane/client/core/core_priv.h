@@ -193,7 +193,14 @@ struct peer_search {
 struct datagram_max {
 	uint16_t relay; /* limit of a relay on an authenticated path, or 0 */
 	uint16_t ours, theirs;
+	/* Detection of a path that silently drops large datagrams: */
+	uint8_t probe_shard;
+	uint8_t small_answers; /* since a probe of the full size was last answered */
+	uint64_t probed_ns;
+	uint64_t narrow_ns; /* until when datagrams are limited to DATAGRAM_NARROW_BYTES, or 0 */
 };
+
+#define DATAGRAM_NARROW_BYTES 1252u /* the UDP payload at an MTU of 1280, which tunnels carry */
 
 #define PUSH_STAGE_SLOTS 64u
 #define PUSH_WINDOW	 128u /* fragments in flight in each direction, by default */
@@ -250,6 +257,7 @@ struct client_core {
 	struct shard *shards;
 	uint8_t *blobs; /* key, value of each operation; once DONE: the value read */
 	struct datagram_max datagram_max[CLIENT_SERVERS_MAX];
+	uint16_t size_probes_due; /* bitmap of servers; the bundler sends the probes */
 	struct wheel wheel;		 /* timers: operations, sessions, merges */
 	uint32_t wants_head, wants_tail; /* free running */
 	struct body_want wants[BODY_WANTS];
@@ -404,6 +412,13 @@ void datagram_max_told(struct client_core *c, const struct server_session *ss,
 bool datagram_max_fits(const struct client_core *c, const struct server_session *ss,
 		       const struct op *op, uint32_t used);
 void datagram_max_refuse(struct client_core *c, struct server_session *ss);
+
+/*
+ * A request that keeps timing out makes the client probe the path with datagrams of the full size
+ * and of DATAGRAM_NARROW_BYTES. If only the small probes return, it uses that size for ten minutes.
+ */
+void datagram_max_on_timeout(struct client_core *c, const struct op *op);
+void datagram_max_on_probe_answer(struct client_core *c, uint8_t server, uint32_t bytes);
 
 /*
  * body.c: large values. body_on_want, body_on_piece: a node's messages. body_begin: an answer

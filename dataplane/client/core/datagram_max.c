@@ -2,9 +2,14 @@
 /* datagram_max.c: how large a datagram to a server may be: what both ends can take. */
 #include "dataplane/client/core/core_priv.h"
 
+#define NARROW_NS	  (600 * 1000000000ull) /* as the raise timer of RFC 8899 */
+#define SMALL_ANSWERS_MIN 5u
+
 static uint16_t own_limit(const struct datagram_max *limits)
 {
-	return limits->relay != 0 && limits->relay < limits->ours ? limits->relay : limits->ours;
+	uint32_t bytes = limits->relay != 0 ? min_u32(limits->relay, limits->ours) : limits->ours;
+
+	return (uint16_t)(limits->narrow_ns != 0 ? min_u32(bytes, DATAGRAM_NARROW_BYTES) : bytes);
 }
 
 static uint32_t datagram_max(const struct client_core *c, uint8_t server)
@@ -53,6 +58,38 @@ void client_core_carries(struct client_core *c, uint8_t server, uint32_t bytes)
 	must(server < CLIENT_SERVERS_MAX);
 	c->datagram_max[server].ours =
 		(uint16_t)max_u64(min_u64(bytes, FRAME_PAYLOAD_MAX), WIRE_HEADER_BYTES * 4);
+	if (c->now_ns >= c->datagram_max[server].narrow_ns)
+		c->datagram_max[server].narrow_ns = 0;
+}
+
+void datagram_max_on_timeout(struct client_core *c, const struct op *op)
+{
+	struct server_session *ss = op_session(c, op);
+	struct datagram_max *limits = &c->datagram_max[ss->server];
+
+	if (op->state != OP_SENT || op->poll || ss->state != SESSION_OPEN)
+		return;
+	if (limits->narrow_ns != 0) {
+		session_ping(c, ss); /* the node may not know the limit yet */
+	} else if ((op->attempts > 1 || op->body) &&
+		   c->now_ns >= limits->probed_ns + c->config.retransmit_ns &&
+		   datagram_max(c, ss->server) + c->trailer_bytes > DATAGRAM_NARROW_BYTES) {
+		limits->probed_ns = c->now_ns;
+		limits->probe_shard = (uint8_t)ss->shard;
+		c->size_probes_due |= server_bit(ss->server);
+	}
+}
+
+void datagram_max_on_probe_answer(struct client_core *c, uint8_t server, uint32_t bytes)
+{
+	struct datagram_max *limits = &c->datagram_max[server];
+
+	if (bytes > DATAGRAM_NARROW_BYTES) {
+		limits->small_answers = 0;
+	} else if (++limits->small_answers == SMALL_ANSWERS_MIN) {
+		limits->small_answers = 0;
+		limits->narrow_ns = c->now_ns + NARROW_NS;
+	}
 }
 
 void datagram_max_tell(const struct client_core *c, const struct server_session *ss, uint8_t *value)

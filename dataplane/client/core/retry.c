@@ -344,6 +344,7 @@ void retry_timer(struct client_core *c, struct op *op)
 	 */
 	bool responds = ss->state == SESSION_OPEN && ss->avoid_ns == 0;
 
+	datagram_max_on_timeout(c, op);
 	if (op->state == OP_PAUSED) {
 		uint32_t server = op->session / c->shards_max;
 
