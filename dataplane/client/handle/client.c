@@ -96,14 +96,17 @@ static int options_check(const struct cairn_options *o, struct cairn *c, char *e
 	count = endpoint_parse(o->endpoints, c->server, error);
 	if (count < 0)
 		return count;
-	c->server_count = (uint32_t)count;
+	error[0] = '\0';
+	c->entry_count = (uint32_t)count;
 	snprintf(c->endpoints, sizeof(c->endpoints), "%s", o->endpoints);
-	for (uint32_t i = 0; i < c->server_count && strlen(o->endpoints) < ENDPOINTS_BYTES; i++)
+	for (uint32_t i = 0; i < c->entry_count; i++)
 		c->named |= c->server[i].named;
-	if (o->preferred_server >= c->server_count || c->server[o->preferred_server].ip == 0) {
+	c->server_count = c->named ? CAIRN_SERVERS_MAX : c->entry_count;
+	c->named &= strlen(o->endpoints) < ENDPOINTS_BYTES;
+	if (o->preferred_server >= c->entry_count || c->server[o->preferred_server].port == 0) {
 		snprintf(error, CAIRN_ERROR_BYTES,
 			 "preferred_server %u: no endpoint for it; %u entries given",
-			 o->preferred_server, c->server_count);
+			 o->preferred_server, c->entry_count);
 		return -EINVAL;
 	}
 	if (o->operations_max > CAIRN_OPERATIONS_MAX) {
@@ -120,8 +123,8 @@ static int options_check(const struct cairn_options *o, struct cairn *c, char *e
  */
 static bool may_find(const struct cairn *c, uint64_t failover_ns)
 {
-	for (uint32_t i = 0; i < c->server_count; i++) {
-		if (c->server[i].ip == 0 || c->server[i].gateway)
+	for (uint32_t i = 0; i < c->entry_count; i++) {
+		if (c->server[i].port == 0 || c->server[i].gateway)
 			return false;
 	}
 	return failover_ns != 0;
@@ -269,6 +272,8 @@ int direct_connect(const struct cairn_options *options, const char *local_creden
 	for (uint32_t i = 0; i < config.server_count; i++)
 		config.servers_unused |= (uint16_t)((c->server[i].ip == 0) << i);
 	c->current = options->preferred_server;
+	while (c->server[c->current].ip == 0)
+		c->current = (c->current + 1) % c->server_count;
 	status = getrandom(&config.seed, sizeof(config.seed), 0) < 0 ? -errno : 0;
 	if (!status)
 		status = memory_make(c, &config);
@@ -409,10 +414,11 @@ static uint32_t place_of(const struct cairn *c, const struct cairn_op *op, bool 
 	if (op->server == CAIRN_SPREAD)
 		return CLIENT_SPREAD;
 	*ret_any = op->server >> 8 != 0;
-	return op->server <= CAIRN_BEGIN_AT(0xffu) && place < c->server_count &&
-			       c->server[place].ip != 0
-		       ? place
-		       : NONE;
+	if (op->server > CAIRN_BEGIN_AT(0xffu) || place >= c->entry_count)
+		return NONE;
+	if (c->server[place].ip != 0)
+		return place;
+	return *ret_any && c->server[place].named ? c->current : NONE;
 }
 
 static enum cairn_status submit_check(const struct cairn *c, const struct cairn_op *op)
@@ -556,7 +562,7 @@ static void result_fill(const struct cairn *c, struct cairn_result *r, const str
 	r->kind = (enum cairn_kind)s->kind;
 	r->status = (enum cairn_status)done->status;
 	r->durability = (enum cairn_durability)done->durability;
-	r->server = done->server < c->server_count ? done->server : c->discovered_by[done->server];
+	r->server = c->server[done->server].entry;
 	r->node = done->node;
 	r->version = (struct cairn_version) { done->ts.version, writer_node(done->ts.writer),
 					      writer_incarnation(done->ts.writer) };

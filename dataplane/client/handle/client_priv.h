@@ -51,9 +51,9 @@ struct batch {
 struct cairn {
 	struct client_core *core;
 	struct endpoint server[CLIENT_SERVERS_MAX];
-	uint32_t server_count; /* configured endpoints */
-	uint32_t place_count;  /* those plus the discovered nodes, which follow by node ID */
-	uint8_t discovered_by[CLIENT_SERVERS_MAX]; /* configured endpoint that led to each node */
+	uint32_t entry_count;	 /* entries of the endpoint list */
+	uint32_t server_count;	 /* those plus, if any is a name, space for its further addresses */
+	uint32_t place_count;	 /* those plus the discovered nodes, which follow by node ID */
 	uint16_t used;		 /* bitmap of servers eligible for CAIRN_ANY_SERVER */
 	uint16_t unwanted;	 /* bitmap of endpoints disabled by direct_places */
 	bool directly_reachable; /* a node is reachable at its advertised address */

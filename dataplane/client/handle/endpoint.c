@@ -37,7 +37,12 @@ static uint16_t port_parse(const char *text, uint32_t max)
 	return (uint16_t)port;
 }
 
-static int host_resolve(const char *host, uint32_t *ret_ip, bool *ret_named)
+struct addresses {
+	uint32_t count;
+	uint32_t ip[CAIRN_SERVERS_MAX];
+};
+
+static int host_resolve(const char *host, struct addresses *ret, bool *ret_named)
 {
 	const struct addrinfo hints = { .ai_family = AF_INET, .ai_socktype = SOCK_DGRAM };
 	struct addrinfo *found = NULL;
@@ -46,16 +51,18 @@ static int host_resolve(const char *host, uint32_t *ret_ip, bool *ret_named)
 	int error;
 
 	if (inet_pton(AF_INET, host, &numeric) == 1) {
-		*ret_ip = ntohl(numeric.s_addr);
+		*ret = (struct addresses) { 1, { ntohl(numeric.s_addr) } };
 		return 0;
 	}
 	*ret_named = true;
 	error = getaddrinfo(host, NULL, &hints, &found);
 	if (error)
 		return error == EAI_AGAIN ? -EAGAIN : -ENOENT;
-	memcpy(&address, found->ai_addr, sizeof(address));
+	for (struct addrinfo *a = found; a && ret->count < CAIRN_SERVERS_MAX; a = a->ai_next) {
+		memcpy(&address, a->ai_addr, sizeof(address));
+		ret->ip[ret->count++] = ntohl(address.sin_addr.s_addr);
+	}
 	freeaddrinfo(found);
-	*ret_ip = ntohl(address.sin_addr.s_addr);
 	return 0;
 }
 
@@ -74,57 +81,74 @@ static const char *trim(const char *text, size_t *bytes)
 	return text;
 }
 
-static int entry_parse(const char *text, size_t bytes, struct endpoint *ret, char *error)
+/* Fills in `e` except for its address, even if the name has none. An empty entry keeps port 0. */
+static int entry_parse(const char *text, size_t bytes, struct endpoint *e, struct addresses *found,
+		       char *error)
 {
 	char entry[ITEM_BYTES_MAX], host[ITEM_BYTES_MAX];
-	struct endpoint e = { 0 };
 	char *colon;
 	int status;
 
 	text = trim(text, &bytes);
-	if (bytes == 0) {
-		*ret = e;
+	if (bytes == 0)
 		return 0;
-	}
 	snprintf(entry, sizeof(entry), "%.*s", (int)(bytes < sizeof(entry) ? bytes : 0), text);
 	if (bytes >= sizeof(entry))
 		return wrong(error, text, "too long; expected host:port", -EINVAL);
 	if (strpbrk(entry, blank))
 		return wrong(error, entry, "contains a space; separate endpoints with commas",
 			     -EINVAL);
-	e.gateway = strncmp(entry, "gw:", 3) == 0;
-	memcpy(host, entry + (e.gateway ? 3 : 0), strlen(entry) + 1 - (e.gateway ? 3 : 0));
+	e->gateway = strncmp(entry, "gw:", 3) == 0;
+	memcpy(host, entry + (e->gateway ? 3 : 0), strlen(entry) + 1 - (e->gateway ? 3 : 0));
 	colon = strrchr(host, ':');
 	if (!colon || colon == host)
 		return wrong(error, entry, "expected host:port or gw:host:port", -EINVAL);
 	*colon = '\0';
-	e.port = port_parse(colon + 1, e.gateway ? UINT16_MAX : UINT16_MAX - SHARDS_MAX + 1);
-	if (e.port == 0)
+	e->port = port_parse(colon + 1, e->gateway ? UINT16_MAX : UINT16_MAX - SHARDS_MAX + 1);
+	if (e->port == 0)
 		return wrong(error, entry,
-			     e.gateway ? "port must be 1..65535"
+			     e->gateway ? "port must be 1..65535"
 				       : "port must be 1..65472 (shard s is at port + s)",
 			     -EINVAL);
-	status = host_resolve(host, &e.ip, &e.named);
+	status = host_resolve(host, found, &e->named);
 	if (status == -EAGAIN)
 		return wrong(error, entry, "the name server did not respond; try again", status);
 	if (status)
 		return wrong(error, entry, "no IPv4 address for this name; check the spelling",
 			     status);
-	if (e.ip == 0)
+	if (found->ip[0] == 0)
 		return wrong(error, entry, "0.0.0.0 is not the address of a node", -EINVAL);
-	*ret = e;
 	return 0;
 }
 
-/* endpoint_repeated: the newest entry is the address of an earlier one. */
-static bool endpoint_repeated(const struct endpoint *list, uint32_t newest)
+/* Sets the endpoint to the first of the addresses that is not in the list yet, if there is one. */
+static bool take_address(const struct endpoint *list, const struct addresses *found,
+			 struct endpoint *e)
 {
-	for (uint32_t i = 0; i < newest; i++) {
-		if (list[i].ip != 0 && list[i].ip == list[newest].ip &&
-		    list[i].port == list[newest].port)
+	for (uint32_t a = 0; a < found->count; a++) {
+		bool is_free = found->ip[a] != 0;
+
+		for (uint32_t i = 0; i < CAIRN_SERVERS_MAX; i++)
+			is_free &= list[i].ip != found->ip[a] || list[i].port != e->port;
+		if (is_free) {
+			e->ip = found->ip[a];
 			return true;
+		}
 	}
 	return false;
+}
+
+static void add_further_addresses(struct endpoint *list, uint32_t count,
+				  const struct addresses *found)
+{
+	uint32_t next = count;
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct endpoint e = list[i];
+
+		while (next < CAIRN_SERVERS_MAX && take_address(list, &found[i], &e))
+			list[next++] = e;
+	}
 }
 
 bool endpoint_is_near(uint32_t first, uint32_t ip, uint16_t port)
@@ -137,9 +161,13 @@ bool endpoint_is_near(uint32_t first, uint32_t ip, uint16_t port)
 
 int endpoint_parse(const char *text, struct endpoint *list, char *error)
 {
+	struct addresses found[CAIRN_SERVERS_MAX] = { 0 };
+	const char *repeated = NULL;
 	uint32_t count = 0;
+	int failure = -EINVAL;
 	bool any = false;
 
+	memset(list, 0, CAIRN_SERVERS_MAX * sizeof(*list));
 	for (;;) {
 		size_t bytes = strcspn(text, ",");
 		int status;
@@ -149,24 +177,29 @@ int endpoint_parse(const char *text, struct endpoint *list, char *error)
 				 "endpoints: more than %u; list one per node", CAIRN_SERVERS_MAX);
 			return -EINVAL;
 		}
-		status = entry_parse(text, bytes, &list[count], error);
-		if (status)
+		list[count].entry = (uint8_t)count;
+		status = entry_parse(text, bytes, &list[count], &found[count], error);
+		if (status == -EINVAL)
 			return status;
-		if (endpoint_repeated(list, count))
-			return wrong(error, text, "given twice; list each node once", -EINVAL);
-		any = any || list[count].ip != 0;
+		if (status != 0)
+			failure = failure == -EAGAIN ? failure : status;
+		if (take_address(list, &found[count], &list[count]))
+			any = true;
+		else if (found[count].count != 0 && !repeated)
+			repeated = text;
 		count++;
 		if (text[bytes] == '\0')
 			break;
 		text += bytes + 1;
 	}
-	if (!any) {
+	add_further_addresses(list, count, found);
+	if (repeated)
+		return wrong(error, repeated, "given twice; list each node once", -EINVAL);
+	if (!any && failure == -EINVAL)
 		snprintf(error, CAIRN_ERROR_BYTES,
 			 "endpoints: empty; expected host:port,host:port,... with one entry per "
 			 "node");
-		return -EINVAL;
-	}
-	return (int)count;
+	return any ? (int)count : failure;
 }
 
 uint32_t endpoint_carries(const struct endpoint *e)

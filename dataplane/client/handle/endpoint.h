@@ -17,12 +17,17 @@ struct endpoint {
 	uint32_t ip;   /* host byte order; 0: this node is not used */
 	uint16_t port; /* of shard 0, or of the gateway */
 	bool gateway;  /* every shard at the same port */
-	bool named;    /* by a name, which may get another address */
+	bool named;    /* by a name, which may get another address, or currently has none */
+	uint8_t entry; /* index of the entry in the text from which it comes */
 };
 
 /*
- * endpoint_parse: fills list[CAIRN_SERVERS_MAX], returns how many entries (1..). Or -EINVAL,
- * -ENOENT, -EAGAIN with the reason, and what to write instead, in error (CAIRN_ERROR_BYTES).
+ * Fills all of list[CAIRN_SERVERS_MAX], and returns the number of entries in the text. Each entry
+ * has its first address at its own index. Further addresses of names follow, as far as they fit.
+ *
+ * Returns -ENOENT or -EAGAIN only if no entry has an address, and otherwise -EINVAL for a wrong
+ * text. It writes the reason to error[CAIRN_ERROR_BYTES], also for a name that it has skipped. If
+ * the only fault is an address that occurs twice, the list has all other addresses.
  */
 int endpoint_parse(const char *text, struct endpoint *list, char *error);
 

@@ -22,23 +22,12 @@ static void release(struct lookup *l)
 		munmap(l, sizeof(*l));
 }
 
-/* Resolves each entry separately, since some names may currently have no address. */
 static void *resolve(void *argument)
 {
-	struct endpoint found[CAIRN_SERVERS_MAX];
 	char error[CAIRN_ERROR_BYTES];
 	struct lookup *l = argument;
-	char *entry = l->endpoints;
 
-	for (uint32_t i = 0; entry && i < CAIRN_SERVERS_MAX; i++) {
-		char *comma = strchr(entry, ',');
-
-		if (comma)
-			*comma = '\0';
-		if (endpoint_parse(entry, found, error) == 1)
-			l->list[i] = found[0];
-		entry = comma ? comma + 1 : NULL;
-	}
+	(void)endpoint_parse(l->endpoints, l->list, error);
 	atomic_store(&l->done, true);
 	release(l);
 	return NULL;

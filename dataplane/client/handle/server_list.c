@@ -63,9 +63,9 @@ static void apply_peer(struct cairn *c, const struct client_peer *peer)
 	}
 	if (!is_at(&c->server[place], peer))
 		c->mtu_checked_ns = 0;
-	c->server[place] = (struct endpoint) { .ip = peer->ip, .port = peer->port };
-	c->discovered_by[place] =
-		peer->server < c->server_count ? peer->server : c->discovered_by[peer->server];
+	c->server[place] = (struct endpoint) { .ip = peer->ip,
+					       .port = peer->port,
+					       .entry = c->server[peer->server].entry };
 	client_core_use(c->core, place, peer->node);
 }
 
@@ -118,6 +118,21 @@ static void switch_cluster(struct cairn *c)
 		client_core_leave(c->core, (uint8_t)i);
 }
 
+/* Name servers rotate a name's addresses, so put each known address back at its index. */
+static void keep_order(const struct cairn *c, struct endpoint *list)
+{
+	for (uint32_t i = 0; i < c->server_count; i++)
+		for (uint32_t j = 0; j < c->server_count; j++) {
+			struct endpoint other = list[j];
+
+			if (other.ip == 0 || other.ip != c->server[i].ip || list[i].ip == 0 ||
+			    other.entry != list[i].entry)
+				continue;
+			list[j] = list[i];
+			list[i] = other;
+		}
+}
+
 /* Applies the result of a name resolution. */
 static void apply_names(struct cairn *c)
 {
@@ -127,10 +142,13 @@ static void apply_names(struct cairn *c)
 	c->lookup = NULL;
 	if (c->now_ns - c->looked_up_ns > STALE_NS)
 		return; /* the handle was idle and the result is stale */
+	keep_order(c, list);
 	for (uint8_t i = 0; i < c->server_count; i++) {
 		if (list[i].ip == 0 || list[i].ip == c->server[i].ip)
 			continue;
-		c->server[i].ip = list[i].ip;
+		if (c->server[i].ip == 0)
+			client_core_use(c->core, i, i);
+		c->server[i] = list[i];
 		c->mtu_checked_ns = 0;
 		client_core_moved(c->core, i);
 	}
@@ -142,6 +160,14 @@ static void resolve_names(struct cairn *c)
 		return;
 	c->looked_up_ns = c->now_ns;
 	c->lookup = lookup_begin(c->endpoints);
+}
+
+static bool lacks_address(const struct cairn *c)
+{
+	for (uint32_t i = 0; i < c->entry_count; i++)
+		if (c->server[i].named && c->server[i].ip == 0)
+			return true;
+	return false;
 }
 
 void server_list_poll(struct cairn *c)
@@ -156,7 +182,7 @@ void server_list_poll(struct cairn *c)
 		apply_names(c);
 	if (silent)
 		use_list(c);
-	if (silent && c->named)
+	if (c->named && (silent || (c->open != 0 && lacks_address(c))))
 		resolve_names(c);
 	if (silent && (client_core_successors(c->core) & listed) != 0)
 		switch_cluster(c);
@@ -178,6 +204,7 @@ bool direct_places(struct cairn *c, const struct endpoint *place)
 			client_core_moved(c->core, i);
 		}
 		c->server[i] = place[i];
+		c->server[i].entry = i;
 		if ((c->used & 1u << i) == 0)
 			client_core_use(c->core, i, i);
 	}

@@ -237,7 +237,9 @@ struct cairn_options {
 	/*
 	 * A comma-separated list of servers. `server` in operations and results is a zero-based
 	 * index into this list, not a node ID. An empty entry leaves its index unused. The host is
-	 * an IPv4 address or a name that resolves to one.
+	 * an IPv4 address or a name. The library uses every address of a name, up to
+	 * CAIRN_SERVERS_MAX in all. It skips a name that has none, and resolves it again later.
+	 * Until then, an operation that only this server may execute is a CAIRN_BAD_REQUEST.
 	 *
 	 *   host:port      a node; shard s listens on UDP port + s, so port <= 65472
 	 *   gw:host:port   a node's UDP gateway, which serves all shards on one port
@@ -272,8 +274,8 @@ struct cairn_options {
  *   -EINVAL   endpoints is missing, malformed or has more than CAIRN_SERVERS_MAX entries,
  *             preferred_server has no endpoint, operations_max is out of range, or
  *             the environment variable CAIRN_TRANSPORT or CAIRN_GSO is invalid
- *   -ENOENT   a host name has no IPv4 address
- *   -EAGAIN   a name server did not respond
+ *   -ENOENT   no entry has an IPv4 address
+ *   -EAGAIN   the same, because a name server did not respond
  *   -ENOMEM   out of memory
  *
  * If the environment variable CAIRN_KEY names a credential file, the handle authenticates with it.

@@ -23,8 +23,10 @@ int local_node_init(struct local_node *n, const struct config *config, struct pr
 	n->scratch = aligned_alloc(_Alignof(struct stats_region), sizeof(*n->scratch));
 	must(n->scratch != NULL);
 	memset(n->scratch, 0, STATS_HEAD);
+	/* The gateway resolves names only here, so it must not skip one. */
+	error[0] = '\0';
 	if (config->redis_endpoints[0] == 0 ||
-	    endpoint_parse(config->redis_endpoints, n->given, error) > 0)
+	    (endpoint_parse(config->redis_endpoints, n->given, error) > 0 && error[0] == '\0'))
 		return 0;
 	return problem_set(p, PROBLEM_REDIS_FAILED, "[redis] %s", error);
 }
@@ -111,8 +113,9 @@ void local_node_endpoints(struct local_node *n, struct endpoint ret_endpoint[NOD
 		else if (c->redis_endpoints[0] != 0)
 			ret_endpoint[i] = n->given[i];
 		else if (n->local.port[i] != 0 && (n->pid == n->local.pid || i == c->node_id))
-			ret_endpoint[i] =
-				(struct endpoint) { LOOPBACK, n->local.port[i], true, false };
+			ret_endpoint[i] = (struct endpoint) { .ip = LOOPBACK,
+							      .port = n->local.port[i],
+							      .gateway = true };
 		else if (i != c->node_id)
 			ret_endpoint[i] =
 				(struct endpoint) { .ip = is_known ? state->node[i].ip : c->ip[i],
