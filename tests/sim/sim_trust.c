@@ -53,11 +53,16 @@ static uint8_t missing_nodes(const struct sim *s)
 	return set;
 }
 
-/* A Hermes cluster does not resume from the data of a node that is neither member nor standby. */
+/*
+ * No cluster resumes from a disk that is known to be stale, and a Hermes cluster does not resume
+ * from the data of a node that is neither member nor standby.
+ */
 static bool is_loss_harmless(const struct sim *s, uint8_t node)
 {
 	const struct membership_state *state = &s->service.newest;
 
+	if (s->node[node].up && membership_forgot(sim_node_service(s, node)))
+		return true;
 	return !sim_is_raft(s) && sim_damage_has_views(s, node) &&
 	       !((state->members | membership_standbys(state)) & sim_bit(node));
 }
