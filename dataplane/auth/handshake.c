@@ -88,9 +88,9 @@ void handshake_accept(struct handshake *h, const uint8_t *secret,
 void initiator_offer(struct initiator *in, const struct credential *c,
 		     struct crypto_generator *generator, struct handshake *h)
 {
-	if (in->offers == 0) {
+	if (in->offers == 0 || in->is_rejected) {
 		crypto_generate(generator, in->challenge, sizeof(in->challenge));
-		in->renew = false;
+		in->renew = in->is_rejected = false;
 	}
 	if (in->offers < UINT8_MAX)
 		in->offers++;
@@ -112,8 +112,12 @@ int initiator_receive(struct initiator *in, const struct credential *c, const st
 	/* Accepting a response twice would restart the counter under the same key. */
 	if (in->offers == 0 || !crypto_tags_equal(h->initiator, in->challenge))
 		return -1;
-	if (h->kind == HANDSHAKE_REJECT && in->rejects < in->offers)
-		in->rejects++;
+	/* A REJECT is not authenticated, and may answer a damaged OFFER. Its copies must not count.
+	 */
+	if (h->kind == HANDSHAKE_REJECT && !in->is_rejected) {
+		in->is_rejected = true;
+		in->rejects = (uint8_t)min_u32(in->rejects + 1u, UINT8_MAX);
+	}
 	secret = h->kind == HANDSHAKE_ACCEPT ? handshake_verify(h, c) : -1;
 	if (secret < 0)
 		return -1;

@@ -69,9 +69,10 @@ struct initiator {
 	uint64_t offer_ns;	/* earliest time for the next OFFER */
 	uint64_t digest;	/* from the last ACCEPT */
 	uint8_t challenge[HANDSHAKE_RANDOM_BYTES];
-	uint8_t offers;	 /* sent with this challenge; 0 if no handshake is in progress */
-	uint8_t rejects; /* received for them */
-	bool renew;	 /* another handshake must start */
+	uint8_t offers;	  /* sent in this handshake; 0 if none is in progress */
+	uint8_t rejects;  /* challenges of this handshake that were rejected */
+	bool is_rejected; /* the current challenge is one of them, so the next OFFER replaces it */
+	bool renew;	  /* another handshake must start */
 };
 
 static inline bool initiator_due(const struct initiator *in, uint64_t now_ns)

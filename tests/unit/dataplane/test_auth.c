@@ -83,6 +83,26 @@ static struct handshake shake_hands(struct initiator *in, struct channel *respon
 	return h;
 }
 
+static void copies_of_a_rejection_count_once(void **state)
+{
+	struct crypto_generator generator = { 0 };
+	struct initiator in = { 0 };
+	struct handshake h = { 0 }, reject = { 0 };
+
+	(void)state;
+	for (uint32_t rejected = 1; rejected <= 2; rejected++) {
+		initiator_offer(&in, &keys.node.credential, &generator, &reject);
+		reject.kind = HANDSHAKE_REJECT;
+		for (uint32_t i = 0; i < 6; i++) {
+			assert_int_equal(initiator_receive(&in, &keys.node.credential, &reject),
+					 -1);
+			if (i % 2 == 1)
+				initiator_offer(&in, &keys.node.credential, &generator, &h);
+		}
+		assert_int_equal(in.rejects, rejected);
+	}
+}
+
 /* The pinned checksum makes every architecture and release produce the same frames. */
 static void libraries_interoperate(void **state)
 {
@@ -458,6 +478,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(known_answer, setup),
+		cmocka_unit_test_setup(copies_of_a_rejection_count_once, setup),
 		cmocka_unit_test_setup(libraries_interoperate, setup),
 		cmocka_unit_test_setup(every_bit_is_covered, setup),
 		cmocka_unit_test_setup(compressed_checksum_is_encrypted, setup),
