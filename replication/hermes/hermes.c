@@ -193,8 +193,10 @@ WITHIN void hermes_replicate(struct replica *r, struct entry *e, struct op *op,
 	must(op_ts_compare(op->ts, entry_ts(e)) > 0);
 	must_dbg(e->op == op->index);
 	digest_on_change(r, e);
-	if (previous_is_hot(&hermes_of(r)->previous, e))
+	if (previous_is_hot(&hermes_of(r)->previous, e)) {
 		previous_on_update(r, e, true);
+		previous_on_value(r, e, op->ts);
+	}
 	if ((e->flags & ENTRY_TOMBSTONE) && !execute_is_release(r, e, op))
 		tombstone_note_delete(r, e);
 	e->version = op->ts.version;
@@ -741,9 +743,11 @@ static inline void install(struct replica *r, struct entry *e, const struct wire
 	replica_persist(r, e, m->request_id, a);
 }
 
-static inline void install_value(struct entry *e, const struct wire_message *m)
+static inline void install_value(struct replica *r, struct entry *e, const struct wire_message *m)
 {
 	entry_set_value(e, m->value, m->value_bytes, m->flags & ENTRY_FLAGS);
+	if (previous_is_hot(&hermes_of(r)->previous, e))
+		previous_on_value(r, e, m->ts);
 }
 
 void hermes_adopt_part(struct replica *r, struct entry *e, const struct wire_message *m,
@@ -751,7 +755,7 @@ void hermes_adopt_part(struct replica *r, struct entry *e, const struct wire_mes
 {
 	(void)overtake(r, e, m, a);
 	install(r, e, m, ENTRY_PENDING, a);
-	install_value(e, m);
+	install_value(r, e, m);
 }
 
 void hermes_on_copy(struct replica *r, const struct event *ev, struct actions *a)
@@ -764,7 +768,7 @@ void hermes_on_copy(struct replica *r, const struct event *ev, struct actions *a
 		return; /* something newer came by itself */
 	if (order != 0) {
 		install(r, e, m, overtake(r, e, m, a), a);
-		install_value(e, m);
+		install_value(r, e, m);
 	} else {
 		compare_value(r, ev);
 	}
@@ -817,7 +821,7 @@ static APART enum step_next adopt(struct replica *r, const struct event *ev, str
 		manifest_log(r, f, a);
 	install(r, e, m, overtake(r, e, m, a), a);
 	acknowledge(r, ev, a);
-	install_value(e, m);
+	install_value(r, e, m);
 	return op_left(r);
 }
 
@@ -884,6 +888,19 @@ static APART enum step_next on_odd_inv(struct replica *r, const struct event *ev
 	return STEP_DONE;
 }
 
+static APART enum step_next on_hot_inv(struct replica *r, const struct event *ev, uint32_t outcome,
+				       struct actions *a)
+{
+	struct entry *e = ev->entry;
+
+	previous_on_update(r, e, false);
+	hermes_move(e, HERMES_INVALID);
+	install(r, e, ev->message, outcome, a);
+	promise_ack(r, ev->header->from, ev->message->id, e, e->persist_seq, a);
+	install_value(r, e, ev->message);
+	return STEP_DONE;
+}
+
 WITHIN enum step_next hermes_on_inv(struct replica *r, const struct event *ev, struct actions *a)
 {
 	const struct wire_message *m = ev->message;
@@ -896,10 +913,10 @@ WITHIN enum step_next hermes_on_inv(struct replica *r, const struct event *ev, s
 	if (outcome == 0)
 		return on_odd_inv(r, ev, a);
 	if (previous_is_hot(&hermes_of(r)->previous, e))
-		previous_on_update(r, e, false);
+		return on_hot_inv(r, ev, outcome, a);
 	hermes_move(e, HERMES_INVALID);
 	install(r, e, m, outcome, a);
 	promise_ack(r, ev->header->from, m->id, e, e->persist_seq, a);
-	install_value(e, m);
+	entry_set_value(e, m->value, m->value_bytes, m->flags & ENTRY_FLAGS);
 	return STEP_DONE; /* an INV for a Valid key comes only when nothing is left to do */
 }

@@ -41,7 +41,8 @@ static void empty(struct previous_slot *slot)
 
 static uint32_t crc_of(const struct entry *e)
 {
-	return crc32c(e->blob, (uint32_t)e->key_bytes + e->value_bytes);
+	return crc32c_update(~(e->flags & ENTRY_FLAGS), e->blob,
+			     (size_t)e->key_bytes + e->value_bytes);
 }
 
 /* A large value may be freed once it is replaced, and a lock needs the complete read path. */
@@ -53,19 +54,29 @@ static bool is_self_contained(const struct entry *e)
 	       !((e->flags & ENTRY_META) && reference_decode(entry_value(e), &reference));
 }
 
+/* A checksum taken only at the commit would cover any damage that the entry suffers until then. */
+void previous_on_value(struct replica *r, const struct entry *e, struct op_ts ts)
+{
+	struct previous_slot *slot = slot_of(r, e);
+
+	slot->next_ts = ts;
+	slot->next_crc = crc_of(e);
+}
+
 void previous_on_valid(struct replica *r, const struct entry *e)
 {
 	struct previous_slot *slot = slot_of(r, e);
 
 	empty(slot);
-	if (!is_self_contained(e))
+	if (!op_ts_same(slot->next_ts, entry_ts(e)) ||
+	    e->key_bytes + e->value_bytes > sizeof(slot->blob) || !is_self_contained(e))
 		return;
 	memcpy(slot->blob, e->blob, (size_t)e->key_bytes + e->value_bytes);
 	slot->copy = *e;
 	slot->copy.blob = slot->blob;
 	slot->copy.op = slot->copy.wait = OP_NONE;
 	slot->view_count = r->view_count;
-	slot->crc = crc_of(&slot->copy);
+	slot->crc = slot->next_crc;
 }
 
 void previous_on_update(struct replica *r, const struct entry *e, bool is_own)
@@ -95,6 +106,7 @@ struct entry *previous_find(struct replica *r, const struct entry *e)
 	if (!previous_is_hot(p, e)) {
 		p->hot[e->hash & p->mask] = e;
 		empty(slot);
+		previous_on_value(r, e, entry_ts(e));
 		return NULL;
 	}
 	/* An ACK leaves only when the key's newest record is durable. */

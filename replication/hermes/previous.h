@@ -22,7 +22,10 @@ struct previous_slot {
 	struct entry copy;  /* of the key when it was last Valid; version 0 while EMPTY */
 	uint64_t first_seq; /* REPLACED: every later record of the key has at least this sequence */
 	uint64_t view_count; /* of the copy */
-	uint32_t crc;	     /* of the copy's key and value */
+	uint32_t crc;	     /* of the copy, taken when its value was stored */
+	/* The key's newest update, and the checksum that its copy will get. */
+	struct op_ts next_ts;
+	uint32_t next_crc;
 	bool is_own; /* REPLACED: this node coordinates the update, and has promised no ACK */
 	uint8_t blob[ENTRY_BYTES_MAX];
 };
@@ -43,14 +46,19 @@ static inline bool previous_is_hot(const struct previous *p, const struct entry 
 	return __builtin_expect(p->hot[e->hash & p->mask] == e, 0);
 }
 
-/* These three require a hot key. Call previous_on_update before the entry's timestamp changes. */
+/*
+ * These four require a hot key. Call previous_on_update before the entry's timestamp changes, and
+ * previous_on_value in the same step, once the entry holds the value of the update `ts`.
+ */
 void previous_on_valid(struct replica *r, const struct entry *e);
 void previous_on_update(struct replica *r, const struct entry *e, bool is_own);
+void previous_on_value(struct replica *r, const struct entry *e, struct op_ts ts);
 void previous_on_ack(struct replica *r, const struct entry *e);
 
 /*
  * For a key with an update in flight, returns a Valid copy of its entry that is still current. The
- * copy lasts until the next step. If there is none, the key becomes hot and the result is NULL.
+ * copy lasts until the next step. If there is none, the key becomes hot and the result is NULL. The
+ * caller must have verified the entry's checksum.
  */
 struct entry *previous_find(struct replica *r, const struct entry *e);
 

@@ -121,6 +121,63 @@ static void view_change_discards_the_value(void **state)
 	expect_wait(0);
 }
 
+/* Damages the value of an update in flight, and then replaces it, so that only the copy is left. */
+static void expect_damage_to_stay_inside(uint8_t node, uint8_t *(*target)(struct entry *e))
+{
+	rig_put(0, KEY, 2, "old");
+	rig_deliver(WIRE_INV, 0, 1);
+	*target(rig_entry(node, KEY)) ^= ENTRY_RMW;
+	rig_deliver(WIRE_INV, 0, 2);
+	rig_settle();
+	rig_put(0, KEY, 3, "new");
+	rig_deliver(WIRE_INV, 0, 1);
+	expect_wait(node);
+	rig_settle();
+	rig_answered(next_read, STATUS_OK, 6);
+	assert_memory_equal(rig_value[next_read], "new", 3);
+}
+
+static uint8_t *value_of(struct entry *e)
+{
+	return e->blob + e->key_bytes;
+}
+
+static uint8_t *flags_of(struct entry *e)
+{
+	return &e->flags;
+}
+
+static void follower_serves_no_value_damaged_before_the_val(void **state)
+{
+	(void)state;
+	expect_damage_to_stay_inside(1, value_of);
+}
+
+static void coordinator_serves_no_value_damaged_before_the_commit(void **state)
+{
+	(void)state;
+	expect_damage_to_stay_inside(0, value_of);
+}
+
+static void damaged_flags_are_detected_too(void **state)
+{
+	(void)state;
+	expect_damage_to_stay_inside(1, flags_of);
+}
+
+static void successive_updates_each_leave_their_value(void **state)
+{
+	(void)state;
+	rig_put(0, KEY, 2, "mid");
+	rig_settle();
+	rig_put(0, KEY, 3, "new");
+	rig_deliver(WIRE_INV, 0, 1);
+	for (uint8_t n = 0; n < 2; n++) {
+		rig_answered(get(n), STATUS_OK, 4);
+		assert_memory_equal(rig_value[next_read], "mid", 3);
+	}
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, make_hot, finish)
@@ -131,6 +188,10 @@ int main(void)
 		TEST(second_update_does_not_extend_the_time),
 		TEST(read_without_the_flag_waits),
 		TEST(view_change_discards_the_value),
+		TEST(follower_serves_no_value_damaged_before_the_val),
+		TEST(coordinator_serves_no_value_damaged_before_the_commit),
+		TEST(damaged_flags_are_detected_too),
+		TEST(successive_updates_each_leave_their_value),
 	};
 
 	return cmocka_run_group_tests_name("previous", tests, NULL, NULL);
