@@ -128,6 +128,7 @@ unit_tests = [
   {'name': 'raft_throttle', 'deps': replication_dep, 'rigs': ['raft_shard']},
   {'name': 'membership', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_down', 'deps': replication_dep, 'rigs': ['membership']},
+  {'name': 'membership_idle', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_identity', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_rival', 'deps': replication_dep, 'rigs': ['membership'], 'timeout': 240, 'sample': true},
   {'name': 'membership_trust', 'deps': replication_dep, 'rigs': ['membership']},

@@ -33,6 +33,7 @@ struct links {
 	uint16_t reported_mtu[NODES_MAX];	  /* last reported path MTU; 0 if unrestricted */
 	uint8_t announced, failovers;
 	bool up;
+	bool is_idle; /* the cluster is idle, so probes are rarer */
 };
 
 /* `board` is shared by all workers, or NULL if there is only one. */

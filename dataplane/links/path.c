@@ -3,6 +3,7 @@
 
 /* In beats. */
 #define WATCH	  10u /* between two looks at a path that carries what it should */
+#define CALM	  60u /* the same in an idle cluster */
 #define WAIT_MAX  20u /* for answers; late ones make the wait longer */
 #define RAISE_MAX 100u
 #define IDLE_MAX  160u
@@ -166,6 +167,12 @@ static void end(struct path *p, uint64_t now_ns)
 		if (p->size < ceiling(p))
 			p->due_ns = min_u64(p->due_ns, max_u64(p->raise_ns, now_ns));
 	}
+}
+
+bool path_can_wait(const struct path *p, uint64_t now_ns)
+{
+	return !p->asking && !p->searching && p->misses == 0 && p->size == ceiling(p) &&
+	       path_answers(p) && now_ns < p->answered_ns + CALM * p->beat_ns;
 }
 
 bool path_tick(struct path *p, uint64_t now_ns, struct path_probes *ret_probes)

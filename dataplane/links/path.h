@@ -54,6 +54,9 @@ void path_init(struct path *p, uint64_t beat_ns);
 void path_set_port(struct path *p, uint32_t bytes, uint64_t now_ns);
 void path_told(struct path *p, uint32_t bytes, uint64_t now_ns);
 
+/* Returns whether an idle cluster may skip path_tick, because the path was recently proven. */
+bool path_can_wait(const struct path *p, uint64_t now_ns);
+
 /* path_tick: true: send these. Call whenever due_ns has come. */
 bool path_tick(struct path *p, uint64_t now_ns, struct path_probes *ret_probes);
 

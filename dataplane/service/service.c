@@ -6,6 +6,7 @@
 #include "dataplane/service/service.h"
 
 #include "dataplane/base/key_board.h"
+#include "replication/membership/cadence.h"
 #include "replication/membership/trust.h"
 #include "replication/membership/version.h"
 #include "replication/membership/evidence.h"
@@ -14,6 +15,7 @@
 
 #define HEARD_HELLOS   4u /* a peer silent on data frames for so many intervals is not heard */
 #define SILENT_ROUNDS  8u /* reports of ours in which another worker has not gone round */
+#define LAG_ROUNDS     2u /* the same, after which the node is not idle */
 #define TELLS_PER_BEAT 2u
 #define LATE_BEATS     1u /* the board hears of a worker without work so much later at most */
 #define SHARES	       2u /* of a beat: its timers are so late at most, to leave with others */
@@ -26,6 +28,11 @@ _Static_assert(LATE_BEATS + 3 <= LOOK_BEATS, "nor is it late, though it may wake
 static bool hosted(const struct view_service *s)
 {
 	return s->membership != NULL;
+}
+
+static uint64_t beat_ns(const struct view_service *s)
+{
+	return s->base->config.membership.heartbeat_ns + s->order.idle_ns;
 }
 
 /* ---- steps and their actions ----------------------------------------------------------------- */
@@ -236,6 +243,8 @@ static bool step(struct view_service *s, struct membership_event *ev)
 	ordered |= order_owners(s);
 	ordered |= s->order.pause_ns != membership_pause_ns(s->membership);
 	s->order.pause_ns = membership_pause_ns(s->membership);
+	ordered |= s->order.idle_ns != membership_idle_ns(s->membership);
+	s->order.idle_ns = membership_idle_ns(s->membership);
 	if (!s->order.current && membership_is_current(s->membership))
 		ordered = s->order.current = true;
 	if (s->base->config.membership.suspect && !s->order.trusted &&
@@ -355,11 +364,13 @@ static bool carry_out(struct view_service *s)
 	links_set_peers(s->links, s->order.ip);
 	announce_version(s, s->order.view.version);
 	s->base->apart = !s->order.known;
+	s->links->is_idle = s->order.idle_ns != 0;
 	if (s->order.whole)
 		wal_clear_forgot(s->log->wal);
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		replica_limits(s->base->own[i])->old_view = !s->order.current;
 		replica_limits(s->base->own[i])->stale_disk = s->order.stale_disk;
+		replica_limits(s->base->own[i])->idle_ns = s->order.idle_ns;
 		if (s->order.trusted)
 			replica_trust_disk(s->base->own[i]);
 		for (uint8_t n = 0; n < NODES_MAX; n++)
@@ -384,7 +395,8 @@ static uint8_t look_late(struct view_service *s)
 {
 	struct stall *late = &s->late;
 	uint64_t now_ns = s->round_ns; /* the time in this round is none between two */
-	uint64_t past_ns = now_ns - min_u64(late->sampled_ns, now_ns);
+	uint64_t asleep_ns = s->idle_ns != 0 ? s->idle_ns + s->base->config.lazy_ns : 0;
+	uint64_t past_ns = now_ns - min_u64(late->sampled_ns + asleep_ns, now_ns);
 	bool stood = past_ns > LOOK_BEATS * s->base->config.membership.heartbeat_ns;
 
 	if (s->base->count.polls !=
@@ -432,7 +444,11 @@ static struct view_board_health own_health(struct view_service *s)
 		.space = (uint8_t)s->base->count.space,
 		.late = look_late(s),
 		.keys = s->base->count.store_keys,
+		.reads = s->base->count.replica.reads,
 	};
+	/* The last HELLO of an idle time is older than usual. */
+	uint64_t heard_ns = (HEARD_HELLOS + (s->base->config.membership.idle_ns ? CALM_HELLOS : 0)) *
+			    s->base->config.hello_ns;
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica *r = s->base->own[i];
@@ -441,8 +457,7 @@ static struct view_board_health own_health(struct view_service *s)
 
 		h.retired |= status.retired;
 		h.unverified |= status.unverified;
-		h.heard &=
-			replica_heard(r, s->base->now_ns, HEARD_HELLOS * s->base->config.hello_ns);
+		h.heard &= replica_heard(r, s->base->now_ns, heard_ns);
 		h.raft_nodes |= status.raft_nodes;
 		voter_summary_add(&h.voters, voter_summary_of(status.raft_voters));
 		h.lacks_vote |= raft && (raft_lacks_vote(raft) || raft_is_suspect(raft));
@@ -481,6 +496,7 @@ static void add_worker(struct view_service *s, uint16_t index, struct membership
 	sum->unverified |= h->unverified;
 	sum->failed |= h->failed;
 	sum->progress &= s->silent[index] < SILENT_ROUNDS;
+	sum->lags |= s->silent[index] >= LAG_ROUNDS;
 	sum->heard &= h->heard;
 	sum->stuck |= h->stuck;
 	sum->raft_nodes |= h->raft_nodes;
@@ -496,6 +512,7 @@ static void add_worker(struct view_service *s, uint16_t index, struct membership
 	sum->space = h->space > sum->space ? h->space : sum->space;
 	sum->late = stall_worst(sum->late, h->late);
 	sum->keys += h->keys;
+	sum->reads += h->reads;
 }
 
 /* all_told: each worker has said how long its log was: the first sum must lack none. */
@@ -547,6 +564,7 @@ static void report_health(struct view_service *s)
 		.space = own.space,
 		.late = own.late,
 		.keys = own.keys,
+		.reads = own.reads,
 	};
 	struct membership_event ev = { .kind = MEMBERSHIP_EVENT_HEALTH, .health = &sum };
 
@@ -562,7 +580,8 @@ static void report_health(struct view_service *s)
 	}
 	if (!step(s, &ev))
 		return;
-	s->health_ns = s->base->now_ns + s->base->config.membership.heartbeat_ns;
+	s->health_ns = s->base->now_ns + beat_ns(s);
+	s->idle_ns = s->order.idle_ns;
 	s->waiting = !confirmed(s);
 }
 
@@ -573,8 +592,9 @@ static void tell_board(struct view_service *s, bool now)
 
 	if (!now && s->base->now_ns < s->health_ns)
 		return;
-	s->health_ns = s->base->now_ns + s->base->config.membership.heartbeat_ns / TELLS_PER_BEAT;
 	own = own_health(s);
+	s->health_ns = s->base->now_ns + beat_ns(s) / TELLS_PER_BEAT;
+	s->idle_ns = s->order.idle_ns;
 	view_board_tell(s->base->config.board, s->base->config.worker_index, &own);
 	s->base->news |= now;
 }
@@ -675,7 +695,7 @@ void view_service_end(struct view_service *s)
 
 uint64_t view_service_deadline_ns(const struct view_service *s)
 {
-	uint64_t late_ns = LATE_BEATS * s->base->config.membership.heartbeat_ns;
+	uint64_t late_ns = LATE_BEATS * beat_ns(s);
 
 	if (s->done != s->version)
 		return 0;
@@ -685,8 +705,7 @@ uint64_t view_service_deadline_ns(const struct view_service *s)
 			       : s->health_ns + min_u64(late_ns, s->base->config.lazy_ns);
 	if (s->more || s->commanded || (s->waiting && confirmed(s)) || ask_due(s))
 		return 0;
-	late_ns =
-		min_u64(s->base->config.membership.heartbeat_ns / SHARES, s->base->config.lazy_ns);
+	late_ns = min_u64(beat_ns(s) / SHARES, s->base->config.lazy_ns);
 	return min_u64(s->health_ns + s->base->config.lazy_ns,
 		       membership_deadline_ns(s->membership) + late_ns);
 }

@@ -26,6 +26,7 @@ struct view_service {
 	uint32_t version;   /* of `order` */
 	uint32_t done;	    /* last version carried out completely */
 	uint64_t health_ns; /* when this worker's next health report is due */
+	uint64_t idle_ns;   /* order.idle_ns when that report was scheduled */
 	uint64_t began;	    /* wal_extent at startup */
 	uint32_t entries;   /* this worker's part of membership_health.entries */
 	uint64_t mark;	    /* and of membership_health.mark */

@@ -32,6 +32,7 @@ struct view_board_order {
 	bool current; /* the view is none from before this node began */
 	uint32_t peer_down[NODES_MAX]; /* incarnations up to this one have ended; 0: none known */
 	uint64_t pause_ns;	       /* membership_pause_ns */
+	uint64_t idle_ns;	       /* membership_idle_ns */
 };
 
 /* How one worker is. */
@@ -51,7 +52,7 @@ struct view_board_health {
 	bool told;	      /* false: nothing was ever written here */
 	uint8_t space;	      /* enum space */
 	uint8_t late;	      /* as in membership_health */
-	uint64_t keys;
+	uint64_t keys, reads;
 };
 
 struct view_board_slot {

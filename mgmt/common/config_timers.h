@@ -2,7 +2,8 @@
 /*
  * The default timers assume that the node always gets a CPU within a few milliseconds. A hypervisor
  * or a CPU quota can withhold it for longer, so such a node chooses longer timeouts and leases.
- * Its heartbeat interval does not change, because its peers may use the short timeouts.
+ * Its heartbeat interval does not change, because its peers may use the short timeouts. It only
+ * offers them a longer one for idle times (replication/membership/cadence.h).
  */
 #ifndef CAIRN_MGMT_COMMON_CONFIG_TIMERS_H
 #define CAIRN_MGMT_COMMON_CONFIG_TIMERS_H
@@ -11,6 +12,7 @@
 
 #define CONFIG_SHARED_LEASE_US	  300000u
 #define CONFIG_SHARED_ELECTION_US 150000u
+#define CONFIG_SHARED_IDLE_US	  40000u
 
 /* Sets timers_source, and the timers that the file does not set. `root` is as in machine.h. */
 void config_timers_choose(struct config *c, const char *root);

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "mgmt/common/config_timers.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
@@ -345,6 +346,7 @@ static void membership_settings(const struct config *c, struct membership_config
 	if (c->node_named)
 		memcpy(m->name, c->node_name, sizeof(m->name));
 	m->heartbeat_ns = c->timers_heartbeat_us * 1000u;
+	m->idle_ns = c->timers_source == CONFIG_TIMERS_SHARED ? CONFIG_SHARED_IDLE_US * 1000u : 0;
 	m->election_ns = c->timers_election_us * 1000u;
 	m->lease_ns = c->timers_lease_us * 1000u;
 	m->detect_ns = c->timers_detect_us * 1000u;

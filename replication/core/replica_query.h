@@ -5,6 +5,8 @@
 
 #include "replication/core/types.h"
 
+#define CALM_HELLOS 3u /* intervals between the HELLOs of an idle cluster */
+
 /* Fields that the caller sets between steps. */
 struct replica_limits {
 	/*
@@ -19,6 +21,7 @@ struct replica_limits {
 	/* Wall clock minus now_ns, in ms. A node without one takes no part in timekeeping. */
 	bool has_wall;
 	int64_t wall_offset_ms;
+	uint64_t idle_ns; /* membership_idle_ns; call replica_set_patience after a change */
 	/* Memory is low. A Raft shard collects even tombstones that an offline node could use. */
 	bool tight;
 	/* Pinned tombstones take much of the space left for them. */

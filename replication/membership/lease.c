@@ -262,6 +262,7 @@ static void send_report(struct membership *m, uint8_t to, const struct membershi
 	membership_report_encode(m->report_out, r);
 	message = membership_send(a, to, MEMBERSHIP_REPORT, m->report_out, MEMBERSHIP_REPORT_BYTES);
 	message->index = r->raft_voters;
+	message->commit = m->cadence.offer_ns[m->config.node];
 }
 
 /* report_to: makes the next report; this node's own vote counts at once. */
@@ -319,6 +320,7 @@ void lease_newer_life(struct membership *m, uint8_t node, uint32_t incarnation)
 	m->peer[node].rtt_ns = 0;
 	m->peer[node].release = RELEASE_UNKNOWN;
 	m->peer_seq[node] = 0;
+	m->cadence.offer_ns[node] = 0;
 	if (m->promise[node].incarnation < incarnation)
 		m->promise[node].incarnation = 0;
 }
@@ -425,6 +427,7 @@ void lease_on_report(struct membership *m, const struct membership_event *ev,
 	m->peer_seq[ev->from] = r.seq;
 	m->peer_disk_id[ev->from] = ev->disk_id;
 	m->counters.reports_received++;
+	m->cadence.offer_ns[ev->from] = ev->message->commit;
 	keep_report(m, ev->from, ev->incarnation, &r);
 	if ((r.flags & REPORT_GAVE_UP) && m->promise[ev->from].incarnation <= ev->incarnation)
 		m->promise[ev->from].incarnation = 0;

@@ -405,7 +405,7 @@ static void on_message(struct membership *m, const struct membership_event *ev,
 /* look_around: every heartbeat: report, and, where this node leads, see to it that all is well. */
 static void look_around(struct membership *m, struct membership_actions *a)
 {
-	m->report_ns = m->now_ns + m->config.heartbeat_ns;
+	m->report_ns = m->now_ns + m->config.heartbeat_ns + m->cadence.delay_ns;
 	trust_look(m, a);
 	if (m->agreed.revision != 0)
 		lease_send_report(m, a);
@@ -516,6 +516,7 @@ bool membership_step(struct membership *m, const struct membership_event *event,
 	if (!m->current)
 		look_whether_current(m);
 	evidence_after_step(m, actions);
+	cadence_update(m);
 	tell_notes(m, actions);
 	version_finish_step(m, actions);
 	if (membership_has_wrong_engine(m))
@@ -574,6 +575,7 @@ struct membership *membership_init(void *mem, const struct membership_config *co
 
 	must(config->node < NODES_MAX && config->incarnation != 0 && config->heartbeat_ns != 0);
 	must(config->election_ns >= 2 * config->heartbeat_ns && config->lease_ns != 0);
+	must(config->election_ns >= 2 * config->idle_ns);
 	memset(m, 0, sizeof(*m));
 	m->config = *config;
 	m->pending.asked = -1;

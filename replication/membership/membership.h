@@ -34,6 +34,7 @@ static inline uint32_t membership_life(uint32_t random)
 struct membership_config {
 	uint64_t seed;
 	uint64_t heartbeat_ns;	/* interval of reports, lease requests and of Raft */
+	uint64_t idle_ns;	/* that interval in an idle cluster (cadence.h); 0: the same */
 	uint64_t election_ns;	/* as in raft_config */
 	uint64_t lease_ns;	/* a grant holds so long; > 2 election_ns is wise, see docs */
 	uint64_t detect_ns;	/* a node silent for so long is taken for dead */
@@ -95,7 +96,9 @@ struct membership_health {
 	bool stale_disk;	 /* a log is still marked as stale on the disk */
 	uint8_t space;		 /* enum space; this and keys are for people to see */
 	uint8_t late;		 /* stall_encode of the workers' rounds */
+	bool lags;		 /* a worker has not run since the last two of these events */
 	uint64_t keys;
+	uint64_t reads; /* served since the start */
 };
 
 /* Messages of its own in WIRE_RAFT frames; payloads: wire.c. */

@@ -11,6 +11,7 @@
 #define CAIRN_REPLICATION_MEMBERSHIP_MEMBERSHIP_PRIV_H
 
 #include "replication/core/wire/raft_wire.h"
+#include "replication/membership/cadence.h"
 #include "replication/membership/evidence.h"
 #include "replication/membership/version.h"
 #include "replication/membership/wire.h"
@@ -215,6 +216,7 @@ struct membership {
 	struct membership_life life[NODES_MAX];
 	struct membership_own_life self;
 	struct evidence evidence;
+	struct cadence cadence;
 	struct membership_rival rival[NODES_MAX];
 	uint8_t strangers; /* bitmap: they asked, and say that they have data: they are asked, too
 			    */

@@ -57,7 +57,7 @@ bool watch_alive(const struct membership *m, uint8_t node)
 	if (node == m->config.node)
 		return true;
 	return m->peer[node].heard_ns != 0 &&
-	       watch_silent_ns(m, node) <= watch_patience_ns(m, node) &&
+	       watch_silent_ns(m, node) <= watch_patience_ns(m, node) + cadence_grace_ns(m, node) &&
 	       m->peer[node].incarnation > m->peer_down[node];
 }
 

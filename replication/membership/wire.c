@@ -8,7 +8,8 @@
  *  68  raft_nodes   69  part, 3 bytes (usage.c)
  *  The index field of the Raft message holds raft_voters. In a REPORT and in a QUESTION, the low
  *  byte of the id field holds the sender's release, and the next byte its version_logged. Release
- *  0.3.0 sends zero in that field and ignores it.
+ *  0.3.0 sends zero in that field and ignores it. The same applies to a REPORT's commit field,
+ *  which holds the heartbeat interval that the sender offers, in nanoseconds (cadence.h).
  * GRANT (40 bytes, plus the state if there is one)
  *   0  u64 seq     8  u64 sent_ns    16  u64 conf_index      24  u32 floor   28  conf, 4 bytes
  *  32  u8 flags (GRANT_*)            33  3 zero bytes        36  u32 lease_us

@@ -414,7 +414,7 @@ static uint64_t quorum_with_witnesses(const struct raft *r)
 /* raft_append_shown: the last entry that a witness may see now. */
 static uint64_t raft_append_shown(const struct raft *r)
 {
-	uint64_t recent_ns = WITNESS_HEARTBEATS * r->config.heartbeat_ns;
+	uint64_t recent_ns = WITNESS_HEARTBEATS * r->config.heartbeat_ns + r->idle_ns;
 	uint64_t stall_ns = WITNESS_STALL_ELECTIONS * r->config.election_ns;
 	uint8_t heard = raft_bit(r->config.node);
 	uint64_t limit;

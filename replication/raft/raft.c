@@ -510,6 +510,22 @@ static bool raft_has_quorum(const struct raft *r)
 	return raft_conf_quorum(&r->conf, heard);
 }
 
+/* A heartbeat also repairs losses, so it is delayed only while nothing can have been lost. */
+static uint64_t raft_beat_ns(const struct raft *r)
+{
+	if (r->idle_ns == 0 || r->commit < r->last || r->read_head != r->read_tail ||
+	    r->transfer_to != RAFT_NODE_NONE)
+		return r->beat_ns;
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		const struct raft_peer *p = &r->peers[n];
+
+		if ((raft_targets(r) & raft_bit(n)) &&
+		    (p->match < r->last || p->acked_ns + r->idle_ns / 2 < r->beat_ns))
+			return r->beat_ns;
+	}
+	return r->beat_ns + r->idle_ns;
+}
+
 static void raft_tick(struct raft *r)
 {
 	if (r->failed)
@@ -524,7 +540,7 @@ static void raft_tick(struct raft *r)
 		r->counters.disk_step_downs++;
 		raft_election_resign(r);
 	}
-	if (r->role != RAFT_LEADER || r->now_ns < r->beat_ns)
+	if (r->role != RAFT_LEADER || r->now_ns < raft_beat_ns(r))
 		return;
 	if (!raft_has_quorum(r)) { /* check-quorum (6.2) */
 		r->counters.quorum_step_downs++;
@@ -541,7 +557,7 @@ uint64_t raft_deadline_ns(const struct raft *r)
 	if (!r->started || r->failed)
 		return ns;
 	if (r->role == RAFT_LEADER) {
-		ns = min_u64(r->beat_ns, min_u64(raft_disk_ns(r), raft_append_deadline_ns(r)));
+		ns = min_u64(raft_beat_ns(r), min_u64(raft_disk_ns(r), raft_append_deadline_ns(r)));
 		if (r->transfer_to != RAFT_NODE_NONE)
 			ns = min_u64(ns, r->transfer_ns);
 		ns = min_u64(ns, raft_conf_leaving_ns(r));
@@ -657,6 +673,11 @@ void raft_set_commit_max(struct raft *r, uint64_t index)
 void raft_set_patience(struct raft *r, uint64_t pause_ns)
 {
 	r->patience_ns = min_u64(pause_ns, PATIENCE_TIMES * r->config.election_ns);
+}
+
+void raft_set_idle(struct raft *r, uint64_t delay_ns)
+{
+	r->idle_ns = delay_ns;
 }
 
 void raft_set_first_disk(struct raft *r)

@@ -151,6 +151,12 @@ void raft_set_commit_max(struct raft *r, uint64_t index);
 void raft_set_patience(struct raft *r, uint64_t pause_ns);
 
 /*
+ * A leader delays each heartbeat by delay_ns if every follower holds the whole log and has just
+ * responded. The interval must stay well below the election timeout of every voter.
+ */
+void raft_set_idle(struct raft *r, uint64_t delay_ns);
+
+/*
  * Marks the state machine as incomplete until a snapshot is installed. A void node votes with its
  * log, but neither accepts nor acknowledges entries, because they would count as copies. It stands
  * for election only to relay its log (relay.c). A leader must not change the value.

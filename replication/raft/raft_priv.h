@@ -214,7 +214,7 @@ struct raft {
 	bool round_wanted;
 	uint8_t regaining;	      /* bitmap: whose regain_round is not 0 */
 	uint8_t beat_due, notice_due; /* bitmaps: heartbeat of this round, word of the commit */
-	uint64_t beat_ns;
+	uint64_t beat_ns, idle_ns;    /* the next round is due; raft_set_idle */
 	uint64_t lease_end_ns;
 	uint8_t leaving; /* bitmap: left the conf, and shall hear so */
 	uint64_t leaving_ns;

@@ -214,6 +214,7 @@ void shard_peer_on_raft(struct replica *r, const struct event *ev, struct action
 void raft_shard_set_patience(struct replica *r, uint64_t pause_ns)
 {
 	raft_set_patience(raft_shard_of(r)->raft, pause_ns);
+	raft_set_idle(raft_shard_of(r)->raft, r->limits.idle_ns);
 }
 
 void raft_shard_trust_disk(struct replica *r)

@@ -543,7 +543,8 @@ uint64_t raft_shard_deadline_ns(const struct replica *r)
 		if (n != r->config.node)
 			deadline = min_u64(deadline, r->peers[n].hello_ns);
 	if (raft_shard_leads(rs))
-		deadline = min_u64(deadline, min_u64(rs->duty_ns, shard_throttle_deadline_ns(r)));
+		deadline = min_u64(deadline, min_u64(rs->duty_ns + r->limits.idle_ns,
+						     shard_throttle_deadline_ns(r)));
 	return min_u64(deadline, raft_deadline_ns(rs->raft));
 }
 

@@ -56,7 +56,7 @@ enum tombstone raft_shard_tombstone(const struct replica *r, const struct entry 
 uint8_t raft_shard_collect(struct replica *r, const struct entry *e);
 void raft_shard_peer_down(struct replica *r, uint8_t node, uint32_t incarnation, uint64_t now_ns);
 
-/* raft_shard_set_patience: raft_set_patience. */
+/* Calls raft_set_patience, and raft_set_idle with replica_limits.idle_ns. */
 void raft_shard_set_patience(struct replica *r, uint64_t pause_ns);
 void raft_shard_trust_disk(struct replica *r);
 

@@ -197,6 +197,7 @@ static const struct field fields[] = {
 	FIELD(service.copies_min),
 	FIELD(service.confirmed),
 	FIELD(service.heartbeat_ns),
+	FIELD(service.idle_ns),
 	FIELD(service.election_ns),
 	FIELD(service.lease_ns),
 	FIELD(service.detect_ns),

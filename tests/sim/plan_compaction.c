@@ -111,6 +111,7 @@ static void slow_rounds(struct plan *p, uint64_t gap_ns)
 		p->failover_ns = max_u64(p->failover_ns, 20 * gap_ns);
 	times = ROUNDS_A_LEASE * gap_ns / v->election_ns + 1;
 	v->heartbeat_ns *= times;
+	v->idle_ns *= times;
 	v->election_ns *= times;
 	v->lease_ns *= times;
 	v->detect_ns *= times;

@@ -60,6 +60,12 @@ static void confirm_reads(struct plan *p, struct rng *r)
 	p->service.confirmed = true;
 }
 
+static void slow_idle_heartbeats(struct plan *p, struct rng *r)
+{
+	p->service.idle_ns = p->service.heartbeat_ns;
+	p->service.heartbeat_ns /= PICK(r, 2, 3);
+}
+
 static void add_shards(struct plan *p, struct rng *r)
 {
 	p->shards = (uint16_t)PICK(r, 2, 2, 2, 4);
@@ -564,6 +570,8 @@ const struct plan_switch plan_switches[] = {
 	  "the operator adds some nodes after the bootstrap" },
 	{ "onecopy", 20, SWITCH_SERVICE, allow_one_copy, BY(ops), "copies_min is 1" },
 	{ "confirmed", 20, SWITCH_SERVICE, confirm_reads, BY(ops), "confirmed reads" },
+	{ "idle", 15, SWITCH_SERVICE, slow_idle_heartbeats, BY(ops),
+	  "short heartbeat intervals, except while the cluster is idle" },
 	{ "shards", 30, 0, add_shards, BY(ops), "several shards, on one or two workers" },
 	{ "tables", 30, 0, shrink_tables, BY(ops),
 	  "small session and operation tables, and clients that come and go" },

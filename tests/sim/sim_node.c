@@ -158,6 +158,7 @@ static void service_config(const struct sim *s, uint8_t node, struct worker_conf
 	c->membership = (struct membership_config) {
 		.seed = rng_mix(c->seed + 2),
 		.heartbeat_ns = p->heartbeat_ns,
+		.idle_ns = sim_node_is_outdated(s, node) ? 0 : p->idle_ns,
 		.election_ns = p->election_ns,
 		.lease_ns = p->lease_ns,
 		.detect_ns = p->detect_ns,

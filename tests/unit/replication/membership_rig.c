@@ -457,6 +457,7 @@ static void give_health(struct rig *r, uint8_t node)
 		.raft_nodes = n->raft_nodes,
 		.raft_voters = n->raft_voters,
 		.late = n->late,
+		.reads = n->reads,
 		.stale_disk = n->stale_disk,
 		.unverified = n->unverified,
 		.disk_ns = n->disk_ns + r->now_ns / r->config.heartbeat_ns % 2,

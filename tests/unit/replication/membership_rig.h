@@ -50,6 +50,7 @@ struct rig_node {
 	uint64_t joined_ns;    /* when it will have copied everything */
 	uint64_t own_lease_ns; /* its timer; 0: as configured for all */
 	uint64_t health_ns;
+	uint64_t reads; /* as in membership_health */
 	struct view view;
 	uint64_t lease_ns;
 	bool unleased;
