@@ -22,12 +22,18 @@ void rx_init(struct rx *rx, struct large *large, struct sequencer *sequencer,
 	rx->burst.store = large->log->store;
 }
 
+/* A client that is unsure which node is at an address sends its OPEN to every node ID there. */
+static bool is_discovery(const struct rx *rx, const struct wire_header *h)
+{
+	return h->kind == WIRE_REQUEST && h->session == 0 && h->to != rx->base->sb.node;
+}
+
 /* Checks that the frame is for a local shard and that its source address matches its sender. */
 static bool accept_header(struct rx *rx, const struct frame_info *info, const struct wire_header *h)
 {
 	if (h->to != rx->base->sb.node || h->shard >= rx->base->sb.shard_count ||
 	    !rx->base->replica[h->shard]) {
-		rx->base->count.drop_shard++;
+		rx->base->count.drop_shard += !is_discovery(rx, h);
 		return false;
 	}
 	if (h->kind == WIRE_REQUEST)

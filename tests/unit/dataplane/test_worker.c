@@ -352,6 +352,40 @@ static void early_frames_need_the_lease_too(void **state)
 	rig_end();
 }
 
+/* Sends a frame for another node ID to node 0. */
+static void ask_as_if_node_1(uint64_t session, const struct wire_message *m)
+{
+	struct netdev *net = &rig.node[0].net;
+
+	ask(0, session, m, 1);
+	struct netdev_buf *buf = &net->queue[(net->tail - 1) % RIG_FRAMES_MAX];
+	uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
+
+	payload[29] = 1;
+	wire_seal(payload, buf->bytes - FRAME_HEADERS_BYTES);
+	rig.replies = 0;
+	rig_turn(5000000);
+	assert_int_equal(rig.replies, 0);
+}
+
+/* A client whose OPEN is answered late repeats it for every node ID. That is no routing error. */
+static void node_discovery_counts_as_no_drop(void **state)
+{
+	uint64_t session = one_member_with_keys();
+	const uint8_t value[WIRE_OPEN_BYTES] = { 1 };
+	const struct wire_message open = {
+		.type = WIRE_OPEN, .id = 2, .value = value, .value_bytes = sizeof(value)
+	};
+	const struct wire_message get = message(WIRE_GET, 100, "large", "");
+
+	(void)state;
+	ask_as_if_node_1(0, &open);
+	assert_int_equal(rig.node[0].stats.drop_shard, 0);
+	ask_as_if_node_1(session, &get);
+	assert_int_equal(rig.node[0].stats.drop_shard, 1);
+	rig_end();
+}
+
 /* Switches, and routers, learn a port's place from that: at the start, and when it returns. */
 static void a_port_says_where_it_is(void **state)
 {
@@ -858,6 +892,7 @@ int main(void)
 		cmocka_unit_test(compare_on_value_has_room),
 		cmocka_unit_test(reads_need_the_lease_at_the_end),
 		cmocka_unit_test(early_frames_need_the_lease_too),
+		cmocka_unit_test(node_discovery_counts_as_no_drop),
 		cmocka_unit_test(a_port_says_where_it_is),
 		cmocka_unit_test(a_shadow_begins_anew),
 		cmocka_unit_test(a_failed_disk_takes_views),
