@@ -220,6 +220,7 @@ unit_tests = [
   {'name': 'sequencer_raft', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'sequencer_tail', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'service_wait', 'deps': worker_deps, 'rigs': ['service']},
+  {'name': 'service_idle', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_late', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_release', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_versions', 'deps': worker_deps, 'rigs': ['service']},
