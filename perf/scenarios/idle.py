@@ -7,6 +7,7 @@ the three nodes. Traffic includes Ethernet headers. Disk writes are those of the
 """
 import collections
 import os
+import re
 import socket
 import struct
 import time
@@ -95,10 +96,10 @@ def main() -> None:
     host = network.private_host()
     with Workspace(args.build, args.dir) as work, network.visiting(host.namespace), \
             Lab(work, "--engine", args.engine, "--shards", args.shards, "--links", "udp",
-                "--timers", "production", "--wal-bytes", "192MiB") as lab:
+                "--wal-bytes", "192MiB") as lab:
+        hosted = f'\n[hosted]\nserver = "{program(args.hosted)}"\n' if args.hosted else ""
+        lab.reconfigure(lambda _, text: re.sub(r"\[timers\]\n[^[]*", "", text) + hosted)
         if args.hosted:
-            server = program(args.hosted)
-            lab.reconfigure(lambda _, text: text + f'\n[hosted]\nserver = "{server}"\n')
             lab.ctl("hosted", "create", "idle", "--port", free_port(), "--memory", "8MiB")
         time.sleep(SETTLE_S)
         lab.find_processes()

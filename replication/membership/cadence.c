@@ -5,6 +5,7 @@
 
 /* In idle intervals. */
 #define CALM_BEATS    2u /* without work, before a node is idle */
+#define PROBE_BEATS   4u /* between two identity probes */
 #define OVERDUE_BEATS 2u /* without a report, before a peer may have failed */
 
 #define READS_MAX 64u /* per idle interval; more are work */
@@ -12,6 +13,11 @@
 uint64_t membership_idle_ns(const struct membership *m)
 {
 	return m->cadence.delay_ns;
+}
+
+bool cadence_omits_probe(const struct membership *m)
+{
+	return m->cadence.delay_ns != 0 && m->report_seq % PROBE_BEATS != 0;
 }
 
 static uint64_t beyond_heartbeat(const struct membership *m, uint64_t interval_ns)

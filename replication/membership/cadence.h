@@ -25,6 +25,9 @@ uint64_t membership_idle_ns(const struct membership *m);
 /* The rest is internal to the view service. Call cadence_update after every event. */
 void cadence_update(struct membership *m);
 
+/* An identity probe carries no news while the cluster is idle, so most reports then go alone. */
+bool cadence_omits_probe(const struct membership *m);
+
 /* Returns how much later than usual the node's next report may come. */
 uint64_t cadence_grace_ns(const struct membership *m, uint8_t node);
 

@@ -288,7 +288,8 @@ static void report_to(struct membership *m, uint8_t to, struct membership_action
 
 void lease_send_report(struct membership *m, struct membership_actions *a)
 {
-	identity_send(m, a); /* before the report, which counts by it */
+	if (!cadence_omits_probe(m))
+		identity_send(m, a); /* before the report, which counts by it */
 	/* Who knows no cluster learns from its log which one this is, before it says anything. */
 	report_to(m, m->reach | (m->agreed.revision != 0 ? identity_others(m) : 0), a);
 }
