@@ -117,7 +117,8 @@ static void poll_path(struct links *l, uint8_t node)
 	if (node == l->base->sb.node || !l->tx->peer_known[node])
 		return;
 	path_set_port(p, l->tx->port_bytes, l->base->now_ns);
-	if (!(l->is_idle && path_can_wait(p, l->base->now_ns)) && path_tick(p, l->base->now_ns, &probes)) {
+	if (!(l->is_idle && path_can_wait(p, l->base->now_ns)) &&
+	    path_tick(p, l->base->now_ns, &probes)) {
 		struct frame_addr to = l->tx->peer[node];
 
 		to.port = l->base->config.port_base;

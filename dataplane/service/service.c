@@ -447,8 +447,7 @@ static struct view_board_health own_health(struct view_service *s)
 		.reads = s->base->count.replica.reads,
 	};
 	/* The last HELLO of an idle time is older than usual. */
-	uint64_t heard_ns = (HEARD_HELLOS + (s->base->config.membership.idle_ns ? CALM_HELLOS : 0)) *
-			    s->base->config.hello_ns;
+	uint32_t hellos = HEARD_HELLOS + (s->base->config.membership.idle_ns ? CALM_HELLOS : 0);
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica *r = s->base->own[i];
@@ -457,7 +456,7 @@ static struct view_board_health own_health(struct view_service *s)
 
 		h.retired |= status.retired;
 		h.unverified |= status.unverified;
-		h.heard &= replica_heard(r, s->base->now_ns, heard_ns);
+		h.heard &= replica_heard(r, s->base->now_ns, hellos * s->base->config.hello_ns);
 		h.raft_nodes |= status.raft_nodes;
 		voter_summary_add(&h.voters, voter_summary_of(status.raft_voters));
 		h.lacks_vote |= raft && (raft_lacks_vote(raft) || raft_is_suspect(raft));

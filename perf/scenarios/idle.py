@@ -61,7 +61,8 @@ def usage(lab: Lab) -> collections.Counter[tuple[str, str]]:
             total[name, "ns"] += int((task / "schedstat").read_text().split()[0])
             total[name, "wakes"] += int(status.split("\nvoluntary_ctxt_switches:")[1].split()[0])
         if process["PROGRAM"] == "cairn-dataplane":
-            total["", "written"] += int((root / "io").read_text().split("\nwrite_bytes:")[1].split()[0])
+            io = (root / "io").read_text()
+            total["", "written"] += int(io.split("\nwrite_bytes:")[1].split()[0])
     return total
 
 

@@ -18,7 +18,7 @@ static void begin(uint8_t engine, uint64_t idle_ns)
 		c->membership.idle_ns = idle_ns;
 	}
 	start_all(3);
-	turn(1000 * MS);
+	turn(3000 * MS); /* until the shards' leaders are in place */
 	await(0x7);
 	fill(0, "before");
 	turn(500 * MS);

@@ -43,7 +43,8 @@ static uint64_t beats_sent(const struct rig *r)
 static bool is_idle(struct rig *r, uint32_t nodes)
 {
 	for (uint8_t n = 0; n < NODES; n++)
-		if (r->node[n].up && (membership_idle_ns(r->node[n].service) != 0) != (nodes >> n & 1))
+		if (r->node[n].up &&
+		    (membership_idle_ns(r->node[n].service) != 0) != (nodes >> n & 1))
 			return false;
 	return true;
 }
@@ -61,7 +62,8 @@ static void idle_nodes_send_a_twentieth_and_keep_their_leases(void **state)
 	(void)state;
 	assert_false(rig_until(r, lacks_lease, ALL, SECOND));
 	/* Three reports and two heartbeats per interval. */
-	assert_in_range(beats_sent(r) - before, 5 * (SECOND / IDLE_NS - 1), 5 * (SECOND / IDLE_NS + 1));
+	assert_in_range(beats_sent(r) - before, 5 * (SECOND / IDLE_NS - 1),
+			5 * (SECOND / IDLE_NS + 1));
 	rig_destroy(r);
 }
 
