@@ -4,6 +4,7 @@ qualify_lib = static_library('qualify',
   'qualify/cpus.c', 'qualify/disks.c', 'qualify/findings.c', 'qualify/lab.c', 'qualify/latency.c',
   'qualify/peers.c', 'qualify/polling.c',
   'qualify/ports.c', 'qualify/sysfs.c', 'load/histogram.c', '../mgmt/cairnctl/nic/nic.c',
+  '../mgmt/cairnctl/nic/nic_use.c',
   '../dataplane/port/hugepage.c', dependencies: qualify_deps, override_options: mgmt_options)
 qualify_dep = declare_dependency(link_with: [qualify_lib, cli_lib], dependencies: qualify_deps)
 

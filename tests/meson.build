@@ -8,7 +8,7 @@
 #   `smoke` and `short`          the short suite; starts real nodes as an ordinary user
 #
 # Timeouts exist only to end a hung test, so they are multiplied generously.
-test_env = ['PYTHONDONTWRITEBYTECODE=1']
+test_env = ['PYTHONDONTWRITEBYTECODE=1', 'CAIRN_CONTEXT=', 'CAIRN_CONFIG_DIR=/dev/null']
 add_test_setup('fast', exclude_suites: ['long', 'smoke', 'style'], env: test_env,
   timeout_multiplier: 10, is_default: true)
 add_test_setup('all', env: test_env, timeout_multiplier: 10)
@@ -174,7 +174,8 @@ unit_tests = [
     'sources': files('../dataplane/port/hugepage.c', '../dataplane/port/netdev_device.c',
       '../dataplane/port/netdev_plan.c')},
   {'name': 'nic', 'deps': [nic_ids_dep, replication_dep, os_dep],
-    'sources': files('../mgmt/cairnctl/nic/nic.c', '../dataplane/port/hugepage.c')},
+    'sources': files('../mgmt/cairnctl/nic/nic.c', '../mgmt/cairnctl/nic/nic_use.c',
+      '../dataplane/port/hugepage.c')},
   {'name': 'confirm', 'deps': replication_dep},
   {'name': 'latency', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'latency_verdict', 'deps': replication_dep,

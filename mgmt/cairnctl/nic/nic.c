@@ -12,6 +12,7 @@
 
 #include "dataplane/port/hugepage.h"
 #include "dataplane/port/nic_ids.h"
+#include "mgmt/cairnctl/nic/nic_use.h"
 #include "mgmt/os/file.h"
 #include "replication/core/base.h"
 
@@ -149,9 +150,16 @@ static void carries(struct nic *nic, const char *root, const char *interface, un
 		return;
 	int n = names_of(path_of("%s/sys/class/net/%s", root, interface), &names);
 
-	for (int i = 0; i < n; i++)
-		if (strncmp(names[i]->d_name, "upper_", 6) == 0)
-			carries(nic, root, names[i]->d_name + 6, depth - 1);
+	for (int i = 0; i < n; i++) {
+		if (strncmp(names[i]->d_name, "upper_", 6) != 0)
+			continue;
+		const char *upper = names[i]->d_name + 6;
+
+		carries(nic, root, upper, depth - 1);
+		/* Hyper-V stacks its own device on a virtual function, which is no use of it. */
+		if (!exists(path_of("%s/sys/class/net/%s/device", root, upper)))
+			carry(nic, "bond, bridge or VLAN");
+	}
 	names_free(names, n);
 }
 
@@ -171,6 +179,12 @@ static void interface_read(struct nic *nic, const char *root)
 		nic->queues += strncmp(names[i]->d_name, "rx-", 3) == 0;
 	names_free(names, n);
 	carries(nic, root, name, UPPERS_MAX);
+	if (read_number(path_of("%s/sys/class/net/%s/device/sriov_numvfs", root, name), 0) > 0)
+		carry(nic, "SR-IOV functions");
+	const char *use = root[0] || nic->carries[0] ? NULL : nic_use_find(name);
+
+	if (use)
+		carry(nic, use);
 }
 
 /* ---- what is missing ---- */

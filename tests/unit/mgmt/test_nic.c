@@ -380,6 +380,19 @@ static void traffic_of_the_machine(void **state)
 	expect_lack(&nics[1], 0, "a port of its own", "default route");
 }
 
+static void uses_without_an_address(void **state)
+{
+	(void)state;
+	card("0000:03:00.0", "0x8086:0x1593", "ice");
+	interface("eth1", "pci0000:00/0000:03:00.0");
+	run("echo 4 > sys/class/net/eth1/device/sriov_numvfs");
+	assert_string_equal(only()->carries, "SR-IOV functions");
+	run("echo 0 > sys/class/net/eth1/device/sriov_numvfs");
+	assert_string_equal(only()->carries, "");
+	run("mkdir sys/class/net/br0; ln -s ../br0 sys/class/net/eth1/upper_br0");
+	assert_string_equal(only()->carries, "bond, bridge or VLAN");
+}
+
 static void ipv6_of_the_machine(void **state)
 {
 	(void)state;
@@ -414,6 +427,7 @@ int main(void)
 		CASE(two_ports_at_one_address),
 		CASE(traffic_of_the_machine),
 		CASE(ipv6_of_the_machine),
+		CASE(uses_without_an_address),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
