@@ -8,6 +8,8 @@
 #include "mgmt/cairnctl/cluster/cluster_verify.h"
 #include "mgmt/cairnctl/config/config.h"
 #include "mgmt/cairnctl/config/config_node.h"
+#include "mgmt/cairnctl/context/commands.h"
+#include "mgmt/cairnctl/context/route.h"
 #include "mgmt/cairnctl/monitoring/events.h"
 #include "mgmt/cairnctl/hosted/hosted.h"
 #include "mgmt/cairnctl/credentials/keys.h"
@@ -19,9 +21,9 @@
 #include "mgmt/cairnctl/nic/nic_status.h"
 #include "mgmt/cairnctl/cluster/node.h"
 #include "mgmt/cairnctl/options.h"
+#include "mgmt/cairnctl/options_admin.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/redis.h"
-#include "mgmt/cairnctl/remote/remote.h"
 #include "mgmt/cairnctl/remote/remote_serve.h"
 #include "mgmt/cairnctl/cluster/restart.h"
 #include "mgmt/cairnctl/monitoring/status.h"
@@ -87,19 +89,40 @@ static const struct ctl_command commands[] = {
 	 "Each HOST is root@NAME for a server with the package cairn, or cairn@ADDRESS for\n"
 	 "an appliance. The command inspects the machines and shows its plan. It then\n"
 	 "configures, formats and starts the nodes, and waits until the cluster is healthy.\n"
-	 "It saves a client credential as cairn.key, and the variables for connecting as\n"
-	 "cairn.env, in the current directory.\n"
+	 "It saves a context, which later commands use. For applications, it saves a\n"
+	 "credential as cairn.key and the variables for connecting as cairn.env.\n"
 	 "If the command is interrupted, run it again. It never formats over data, and\n"
 	 "exits with 5 if a machine has any.",
 	 options_create, provision_create, 1, NODES_MAX, CTL_HERE},
 	{"cluster add", "HOST", "Prepare a machine over SSH and add it to the cluster",
-	 "The new node gets the settings and the key file of the first healthy data node\n"
-	 "in --hosts. If the command is interrupted, run it again.",
+	 "The new node gets the settings, listeners, key file and TLS certificate of a\n"
+	 "healthy data node. Exits with 5 if it could not serve clients as that node does.\n"
+	 "If the command is interrupted, run it again.",
 	 options_cluster_add, provision_add, 1, 1, CTL_HERE},
 	{"cluster replace", "OLD HOST", "Prepare a machine over SSH and replace a node with it",
 	 "Works like cluster add, and then removes OLD, which is a node's name or ID. If\n"
 	 "OLD is down and HOST has its address, OLD is removed first.",
 	 options_cluster_replace, provision_replace, 2, 2, CTL_HERE},
+	{"cluster address", "NODE ADDRESS [HOST]", "Move a node to another IP address",
+	 "With the udp: device, give the machine the address first. Listeners on the old\n"
+	 "address move too. Pass HOST if SSH now reaches the machine under another name.",
+	 options_cluster_address, provision_address, 2, 3, CTL_HERE},
+	{"cluster tls", "CERT [KEY]", "Install a TLS certificate on all nodes",
+	 "CERT is a PEM file with the certificate, its chain and, without KEY, its private\n"
+	 "key. The Redis gateways then also accept TLS, and hosted databases can have a\n"
+	 "--tls-port. To renew the certificate, run the command again.",
+	 options_cluster_tls, provision_tls, 1, 2, CTL_HERE},
+	{"cluster upgrade", "FILE...", "Perform a rolling upgrade of all machines",
+	 "Each FILE is a .deb package for servers, or the .efi image for appliances. A\n"
+	 "server gets the packages that it already has. The command proceeds only while\n"
+	 "all nodes are healthy, and stops at the first failure with exit code 1. To\n"
+	 "resume after a failure or an interruption, run it again.",
+	 options_cluster_upgrade, provision_upgrade, 1, CTL_ARGUMENTS_MAX, CTL_HERE},
+	{"cluster destroy", "CONTEXT", "Delete a cluster and all its data, after confirmation",
+	 "Stops the nodes, deletes their data, secrets and configuration, and deletes the\n"
+	 "context. The machines can then join another cluster. Backups are kept. If the\n"
+	 "command is interrupted, run it again.",
+	 options_cluster_destroy, provision_destroy, 1, 1, CTL_HERE},
 	{"cluster init", "", "Format this node's data directory, for a setup by hand",
 	 "To bootstrap a cluster, run this once on each initial member, with the same\n"
 	 "[[peer]] blocks on all of them. To prepare a node for member add, pass --join\n"
@@ -126,8 +149,8 @@ static const struct ctl_command commands[] = {
 	{"cluster restart", "", "Perform a rolling restart of all dataplanes",
 	 "Validates every node's configuration file and takes a cluster-wide lock.\n"
 	 "Restarts one node at a time and waits until all nodes are healthy before\n"
-	 "continuing. Drained nodes are skipped. The command must reach every cairnd, so\n"
-	 "list the machines with --hosts. Exits with 5 if the restart is refused, or 1 if\n"
+	 "continuing. Drained nodes are skipped. The command must reach every cairnd,\n"
+	 "through a context or --hosts. Exits with 5 if the restart is refused, or 1 if\n"
 	 "it stopped because a node did not become healthy.",
 	 options_rolling, restart_cluster, 0, 0, CTL_CHANGES},
 	{"cluster verify", "", "Compare the keys, values, versions and TTLs of all replicas",
@@ -135,6 +158,23 @@ static const struct ctl_command commands[] = {
 	 "all replicas were compared and are equal, 1 if they differ, or 6 if a replica\n"
 	 "could not be compared. The cluster keeps serving meanwhile.",
 	 options_cluster_verify, cluster_verify, 0, 0, CTL_LOOKS},
+	{"context list", "", "List the saved clusters",
+	 "A command uses the current context unless an option or variable names a cluster,\n"
+	 "or this machine has a lab or a node. DATA shows how data commands travel.",
+	 NULL, context_command_list, 0, 0, CTL_HERE},
+	{"context use", "NAME", "Make a context the current one",
+	 NULL, NULL, context_command_use, 1, 1, CTL_HERE},
+	{"context set", "NAME [HOST...]", "Save how to reach a running cluster",
+	 "Each HOST is [USER@]NAME, as for --host. An existing context keeps its hosts\n"
+	 "for the other nodes. Without a credential, data commands run over SSH.",
+	 options_context_set, context_command_set, 1, NODES_MAX + 1, CTL_HERE},
+	{"context export", "[NAME]", "Print a context, including its credential",
+	 "A colleague reads the output with context import, and needs SSH access too.",
+	 options_context_export, context_command_export, 0, 1, CTL_HERE},
+	{"context import", "FILE|- [NAME]", "Save a context that was exported",
+	 NULL, options_context_import, context_command_import, 1, 2, CTL_HERE},
+	{"context delete", "NAME", "Delete a context without affecting its cluster",
+	 NULL, NULL, context_command_delete, 1, 1, CTL_HERE},
 	{"config get", "[SETTING|SECTION...]", "Show the settings in effect on each node",
 	 "Notes any edit of a node's file that is not in effect yet. Exits with 6 if a\n"
 	 "cairnd does not respond.",
@@ -143,8 +183,8 @@ static const struct ctl_command commands[] = {
 	 "Every node validates the change before any node applies it. The nodes then\n"
 	 "reload or restart one at a time. A node that does not return to service rolls\n"
 	 "back, and the command stops with exit code 1. To resume after an interruption,\n"
-	 "run it again. It must reach every cairnd, so list the machines with --hosts.\n"
-	 "  cairnctl config set memory.value_bytes=4GiB --hosts root@a,root@b,root@c",
+	 "run it again. It must reach every cairnd, through a context or --hosts.\n"
+	 "  cairnctl config set memory.value_bytes=4GiB",
 	 options_config, config_command_set, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
 	{"config unset", "SETTING...", "Return settings to their defaults on all nodes",
 	 "Removes the settings from the files and applies the result as config set does.",
@@ -180,7 +220,7 @@ static const struct ctl_command commands[] = {
 	 "permanently lost. OLD is a name or an ID; NEW is a name.",
 	 options_replace, member_replace, 2, 2, CTL_CHANGES},
 	{"node start", "[NODE]", "Start a stopped or failed dataplane",
-	 "The node's cairnd must be reachable from this machine. NODE is a name or an ID\n"
+	 "The node must be on this machine or in the context. NODE is a name or an ID\n"
 	 "and can be omitted if only one cairnd is reachable. Exits with 1 if the node\n"
 	 "fails or does not start within --wait.",
 	 options_node, node_start, 0, 1, CTL_CHANGES},
@@ -212,7 +252,7 @@ static const struct ctl_command commands[] = {
 	 "The cluster status is HEALTHY, WARNINGS, DEGRADED, INCONSISTENT, READ_ONLY,\n"
 	 "RECOVERING or NO_QUORUM. If only one node is queried and it is not in service,\n"
 	 "its own state is shown instead. An asterisk marks the view service leader.",
-	 options_status, status_show, 0, 0, CTL_LOOKS},
+	 options_support, status_show, 0, 0, CTL_LOOKS},
 	{"health", "", "Report cluster health through the exit code",
 	 "Exits with 0 if the cluster is healthy, 8 if it is serving but needs attention\n"
 	 "(WARNINGS or DEGRADED), 1 if it is unavailable, read-only or inconsistent, and 6\n"
@@ -444,9 +484,9 @@ static const struct ctl_command commands[] = {
 	 NULL, options_nodes, kv_count, 0, 1, CTL_LOOKS},
 	{"kv endpoints", "", "Print the endpoints that kv commands use by default",
 	 "These are the value of CAIRN_ENDPOINTS, or else the nodes of the lab, or else\n"
-	 "those of this machine's cluster. With -o json, also prints the path of the node's\n"
-	 "local credential, unless CAIRN_KEY is set. The Python and Go packages run this\n"
-	 "command if they are given no endpoints.",
+	 "those of this machine's cluster or of the current context. With -o json, also\n"
+	 "prints the path of a node's local credential, unless CAIRN_KEY is set. The Python\n"
+	 "and Go packages run this command if they are given no endpoints.",
 	 options_lab, kv_endpoints_print, 0, 0, CTL_HERE},
 	{"kv export", "[PREFIX]", "Export keys and values to standard output",
 	 "Prints KEY<TAB>VALUE lines. A record that cannot be represented that way is\n"
@@ -594,7 +634,7 @@ static const struct ctl_command commands[] = {
 	 "The key can then run only cairnctl. Changes made with an operator key are\n"
 	 "recorded under its name and appear in cairnctl events.",
 	 options_remote, remote_serve, 0, 0, CTL_HERE},
-	{"provision", "[STEP]", "Perform one step of cluster create, add or replace",
+	{"provision", "[STEP]", "Perform one step of a cluster command",
 	 "Those commands run this on each machine. Its input and output are not a stable\n"
 	 "interface.",
 	 NULL, provision_step, 0, 1, CTL_CHANGES},
@@ -629,7 +669,6 @@ static int run_version(const struct ctl_call *call)
 int main(int argc, char **argv)
 {
 	struct ctl_call call = { 0 };
-	const char *host;
 	int rc;
 
 	json_set_alloc_funcs(output_allocate, free);
@@ -652,6 +691,5 @@ int main(int argc, char **argv)
 		rc = args_help(commands, path, call.help ? stdout : stderr);
 		return rc || call.help ? rc : CTL_EXIT_USAGE;
 	}
-	host = call.command->run == run_help ? NULL : remote_host(&call);
-	return host ? remote_run(&call, host) : call.command->run(&call);
+	return call.command->run == run_help ? run_help(&call) : route_run(&call);
 }

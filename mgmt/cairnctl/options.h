@@ -30,50 +30,6 @@
 	{"force", NULL, "proceed even if too few members remain to accept writes", 0}, \
 	{"yes", NULL, "do not ask for confirmation", 'y'}
 
-#define OPTIONS_KEY_FILE \
-	{"file", "PATH", "key file (default: that of the local node)", 'f'}, \
-	OPTION_SOCKET, OPTION_DIR
-#define OPTIONS_KEY_SETTINGS \
-	{"nodes", "required|optional", "whether nodes must authenticate", 0}, \
-	{"clients", "required|optional", "whether clients must authenticate", 0}, \
-	{"encrypt", "yes|no", "whether authenticated traffic is encrypted", 0}
-#define OPTION_KEY_FORCE {"force", NULL, "proceed even if a node may be cut off", 0}
-#define OPTION_KEY_OUT {"out", "PATH|-", "credential file to create (default NAME.key)", 0}
-
-static const struct ctl_option options_key_file[] = { OPTIONS_KEY_FILE, {0} };
-static const struct ctl_option options_keys_new[] = { OPTIONS_KEY_SETTINGS, {0} };
-static const struct ctl_option options_keys_force[] = { OPTION_KEY_FORCE, OPTIONS_KEY_FILE, {0} };
-static const struct ctl_option options_keys_set[] = {
-	OPTIONS_KEY_SETTINGS, OPTION_KEY_FORCE, OPTIONS_KEY_FILE, {0},
-};
-static const struct ctl_option options_keys_rotate[] = {
-	{"all", NULL, "also rotate the secret of every client", 0},
-	{"out", "DIR|-", "directory for the new credentials (default credentials-SERIAL)", 0},
-	OPTIONS_KEY_FILE, {0},
-};
-static const struct ctl_option options_keys_retire[] = {
-	{"all", NULL, "also remove the previous secret of every client", 0},
-	OPTION_KEY_FORCE, OPTIONS_KEY_FILE, {0},
-};
-static const struct ctl_option options_client_retire[] = {
-	{"force", NULL, "proceed even if the previous secret is in use", 0}, OPTIONS_KEY_FILE, {0},
-};
-static const struct ctl_option options_client_rules[] = {
-	{"read", "PREFIX", "reads and scans of these keys; repeatable", 0},
-	{"write", "PREFIX", "updates and deletes of these keys; repeatable", 0},
-	{"read-log", "NAME", "following this log; repeatable", 0},
-	{"write-log", "NAME", "following, writing and deleting this log; repeatable", 0},
-	OPTIONS_KEY_FILE, {0},
-};
-static const struct ctl_option options_client_rotate[] = { OPTION_KEY_OUT, OPTIONS_KEY_FILE, {0} };
-static const struct ctl_option options_client_add[] = {
-	{"read", "PREFIX", "allow reads and scans of these keys; repeatable", 0},
-	{"write", "PREFIX", "allow updates and deletes of these keys; repeatable", 0},
-	{"read-log", "NAME", "allow following this log; repeatable", 0},
-	{"write-log", "NAME", "allow following, writing and deleting it; repeatable", 0},
-	OPTION_KEY_OUT, OPTIONS_KEY_FILE, {0},
-};
-
 static const struct ctl_option options_lab_up[] = {
 	OPTION_DIR, OPTION_WAIT,
 	{"nodes", "N", "number of nodes, 1 to 7 (default 3)", 0},
@@ -117,7 +73,7 @@ static const struct ctl_option options_redis[] = {
 	OPTION_DIR, OPTION_SOCKET, {0},
 };
 static const struct ctl_option options_health[] = {
-	OPTION_DIR, OPTION_SOCKET,
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
 	{"wait", "TIME", "time to wait for the cluster to become healthy, e.g. 30s", 'w'},
 	{"full", NULL, "treat DEGRADED (missing members) as a failure", 0},
 	{0},
@@ -182,11 +138,12 @@ static const struct ctl_option options_events[] = {
 };
 #define OPTIONS_PROVISION \
 	{"dry-run", NULL, "inspect and show the plan, but change nothing", 0}, \
-	{"device", "DEVICE", "[net] device (default: a spare NIC, otherwise udp:)", 0}, \
+	{"device", "DEVICE", "[net] device, or bypass for any spare NIC", 0}, \
 	{"set", "SETTING=VALUE", "override a setting, e.g. cpu.workers=2; repeatable", 0}, \
 	{"wait", "TIME", "time to wait for the nodes to serve (default 10m)", 'w'}
 #define OPTIONS_EXTEND \
-	{"hosts", "LIST", "existing nodes (default: CAIRN_HOST or this machine)", 0}, \
+	{"hosts", "LIST", "existing nodes (default: CAIRN_HOST, local node, context)", 0}, \
+	{"certificate", "PEM", "its own TLS certificate and private key", 0}, \
 	{"address", "ADDRESS", "[net] address of the new node (default: automatic)", 'a'}, \
 	OPTIONS_PROVISION
 static const struct ctl_option options_create[] = {

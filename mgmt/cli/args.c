@@ -14,6 +14,7 @@ static const struct ctl_option common_options[] = {
 	  "output format (default: table on a terminal, otherwise plain)", 'o' },
 	{ "no-header", NULL, "omit the header line", 'H' },
 	{ "host", "[USER@]NAME", "run the command on this host over SSH (CAIRN_HOST)", 0 },
+	{ "context", "NAME", "use this saved cluster (CAIRN_CONTEXT)", 0 },
 	{ "help", NULL, "show this help", 'h' },
 	{ 0 },
 };
@@ -137,6 +138,16 @@ static bool is_argument(const char *word)
 	return word[0] != '-' || word[1] == '\0' || (word[1] >= '0' && word[1] <= '9');
 }
 
+int args_add(struct ctl_call *call, const struct ctl_option *option, const char *value)
+{
+	if (call->option_count == CTL_OPTIONS_MAX)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0703", "specify each option only once",
+				   "more than %u options", CTL_OPTIONS_MAX);
+	call->option[call->option_count] = option;
+	call->value[call->option_count++] = value;
+	return CTL_EXIT_OK;
+}
+
 /* One option at argv[*index]; moves *index past its value. */
 static int parse_option(struct ctl_call *call, int argc, char **argv, int *index)
 {
@@ -154,12 +165,7 @@ static int parse_option(struct ctl_call *call, int argc, char **argv, int *index
 				   o.option->name, options_error(result),
 				   o.option->value ? ": " : "",
 				   o.option->value ? o.option->value : "");
-	if (call->option_count == CTL_OPTIONS_MAX)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0703", "specify each option only once",
-				   "more than %u options", CTL_OPTIONS_MAX);
-	call->option[call->option_count] = o.option;
-	call->value[call->option_count++] = o.value;
-	return CTL_EXIT_OK;
+	return args_add(call, o.option, o.value);
 }
 
 /* Finds the command from the leading words; *index is left at the first word after it. */

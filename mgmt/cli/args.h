@@ -69,6 +69,9 @@ int args_parse(const struct ctl_command *table, int argc, char **argv, struct ct
 /* args_option: the option's value, "" for a flag that is set, NULL when it was not given. */
 const char *args_option(const struct ctl_call *call, const char *name);
 
+/* Adds an option as if it ended the command line. Prints any error and returns an exit code. */
+int args_add(struct ctl_call *call, const struct ctl_option *option, const char *value);
+
 /*
  * args_number, _bytes, _duration: the option's value as a number (decimal; bytes take KiB, MiB,
  * GiB, KB, MB, GB; durations take us, ms, s, m and come back in ns). Absent: *value keeps what it

@@ -95,7 +95,8 @@ int ask_sockets(const struct ctl_call *call, json_t **ret_sockets)
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0601", word.cure, "%s", word.text);
 	return output_fail(
 		CTL_EXIT_UNREACHABLE, "CAIRN-0601",
-		"start cairnd, specify its --socket, or create a test cluster with cairnctl lab up",
+		"name a node with --host, save its cluster with cairnctl context set, specify a "
+		"--socket, or create a test cluster with cairnctl lab up",
 		"cannot find cairnd: no lab in '%s' and no socket in %s", dir, CTL_RUNTIME_DEFAULT);
 }
 

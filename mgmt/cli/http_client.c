@@ -108,8 +108,10 @@ static int perform(CURL *curl, long *ret_status, char *error)
 	return 0;
 }
 
-int http_client_text(const char *socket_path, const char *path, bool post, uint64_t timeout_ms,
-		     long *ret_status, char **ret_text, char error[HTTP_CLIENT_ERROR_BYTES])
+/* `body` is NULL for a GET. */
+static int exchange(const char *socket_path, const char *path, const char *body,
+		    uint64_t timeout_ms, long *ret_status, char **ret_text,
+		    char error[HTTP_CLIENT_ERROR_BYTES])
 {
 	static pthread_once_t loaded = PTHREAD_ONCE_INIT;
 	char url[HTTP_CLIENT_PATH_BYTES + 16], *text = NULL;
@@ -143,10 +145,8 @@ int http_client_text(const char *socket_path, const char *path, bool post, uint6
 	libcurl.setopt(curl, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
 	libcurl.setopt(curl, CURLOPT_WRITEFUNCTION, answer_append);
 	libcurl.setopt(curl, CURLOPT_WRITEDATA, answer);
-	if (post) {
-		libcurl.setopt(curl, CURLOPT_POST, 1L);
-		libcurl.setopt(curl, CURLOPT_POSTFIELDSIZE, 0L);
-	}
+	if (body)
+		libcurl.setopt(curl, CURLOPT_POSTFIELDS, body);
 	rc = perform(curl, ret_status, error);
 	libcurl.cleanup(curl);
 	must(fclose(answer) == 0);
@@ -155,6 +155,28 @@ int http_client_text(const char *socket_path, const char *path, bool post, uint6
 	else
 		free(text);
 	return rc;
+}
+
+int http_client_text(const char *socket_path, const char *path, bool post, uint64_t timeout_ms,
+		     long *ret_status, char **ret_text, char error[HTTP_CLIENT_ERROR_BYTES])
+{
+	return exchange(socket_path, path, post ? "" : NULL, timeout_ms, ret_status, ret_text,
+			error);
+}
+
+json_t *http_client_post(const char *socket_path, const char *path, const char *body,
+			 uint64_t timeout_ms, char error[HTTP_CLIENT_ERROR_BYTES])
+{
+	json_t *response;
+	long status;
+	char *text;
+
+	if (exchange(socket_path, path, body, timeout_ms, &status, &text, error) < 0)
+		return NULL;
+	response = json_loads(text, 0, NULL);
+	free(text);
+	snprintf(error, HTTP_CLIENT_ERROR_BYTES, "the response is not a JSON object");
+	return response;
 }
 
 int http_client_request(const char *socket_path, const char *path, bool post, uint64_t timeout_ms,

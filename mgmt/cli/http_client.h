@@ -28,6 +28,10 @@ int http_client_request(const char *socket_path, const char *path, bool post, ui
 int http_client_text(const char *socket_path, const char *path, bool post, uint64_t timeout_ms,
 		     long *ret_status, char **ret_text, char error[HTTP_CLIENT_ERROR_BYTES]);
 
+/* Sends a POST with a body to a UNIX socket. Returns a new reference, or NULL and sets error. */
+json_t *http_client_post(const char *socket_path, const char *path, const char *body,
+			 uint64_t timeout_ms, char error[HTTP_CLIENT_ERROR_BYTES]);
+
 #define HTTP_CLIENT_AT_ONCE 32 /* more are asked one after the other */
 
 struct http_client_question {

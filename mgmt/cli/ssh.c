@@ -21,15 +21,21 @@
 
 static struct {
 	char directory[32];
-	pid_t cleaner; /* 0 before ssh_share, and negative if that failed */
-	int lifeline;  /* the cleaner's input, which ends with this process */
+	const char *before; /* CAIRN_SSH before ssh_share changed it, or "" */
+	pid_t cleaner;	    /* 0 before ssh_share, and negative if that failed */
+	int lifeline;	    /* the cleaner's input, which ends with this process */
 } shared = { .directory = "/tmp/cairn-ssh-XXXXXX" };
+
+const char *ssh_user_command(void)
+{
+	const char *ssh = shared.before ? shared.before : getenv("CAIRN_SSH");
+
+	return ssh && *ssh ? ssh : NULL;
+}
 
 static const char *user_command(void)
 {
-	const char *ssh = getenv("CAIRN_SSH");
-
-	return ssh && *ssh ? ssh : "ssh";
+	return ssh_user_command() ? ssh_user_command() : "ssh";
 }
 
 void ssh_command(const char *cairnctl, const char *host, const char *const *words,
@@ -59,6 +65,8 @@ bool ssh_may_share(const char *host)
 	bool has_no_master = false, has_path = false;
 	FILE *config;
 
+	if (shared.cleaner != 0)
+		return false;
 	if (strcmp(ssh, "ssh") != 0 && strncmp(ssh, "ssh ", 4) != 0)
 		return false;
 	if (process_capture(argv, CONFIG_MS, &config, error) < 0)
@@ -109,6 +117,7 @@ void ssh_share(void)
 		     "-o ConnectTimeout=60 -o ServerAliveInterval=20",
 		     user_command(), shared.directory) < 0)
 		output_no_memory();
+	shared.before = strdup(ssh_user_command() ? ssh_user_command() : "");
 	setenv("CAIRN_SSH", command, 1);
 	free(command);
 }

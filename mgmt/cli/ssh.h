@@ -17,7 +17,7 @@ void ssh_command(const char *cairnctl, const char *host, const char *const *word
 
 /*
  * Returns true if ssh_share cannot disturb the user's setup for this host: the SSH command is
- * OpenSSH itself, and its configuration does not share connections already.
+ * OpenSSH itself, and neither its configuration nor ssh_share shares connections already.
  */
 bool ssh_may_share(const char *host);
 
@@ -26,6 +26,9 @@ bool ssh_may_share(const char *host);
  * close when this process ends, even by a signal. Further calls have no effect.
  */
 void ssh_share(void);
+
+/* Returns CAIRN_SSH without the options of ssh_share, or NULL if it is not set. */
+const char *ssh_user_command(void);
 
 /* Closes the shared connections, so that the next commands log in again. */
 void ssh_disconnect(void);

@@ -175,8 +175,8 @@ const struct config_key config_keys[] = {
 	  .max = 10000000, .value = "2000",
 	  .help = "Interval between view service messages: reports to the voters, read lease\n"
 		  "requests and leader heartbeats. If you set this or the following timers, use\n"
-		  "the same values on every node. If [timers] is empty, a node on a virtual\n"
-		  "machine or under a CPU quota replaces some defaults with longer ones; see\n"
+		  "the same values on every node. A node on a virtual machine or under a CPU\n"
+		  "quota replaces some defaults with longer ones; see\n"
 		  "docs/operations/timers.md." },
 	{ "timers", "election_us", CONFIG_NUMBER, AT(timers_election_us), .min = 1000,
 	  .max = 60000000, .value = "20000",

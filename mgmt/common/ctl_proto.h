@@ -103,6 +103,7 @@
 #define CTL_PATH_CHECK	  "/v1/config/check"
 #define CTL_PATH_VERIFY	  "/v1/verify"
 #define CTL_PATH_BACKUP	  "/v1/last-backup"
+#define CTL_PATH_KEY_FILE "/v1/key-file"
 
 #define CTL_PATH_HOSTED	       "/v1/hosted"
 #define CTL_PATH_HOSTED_HEALTH "/v1/hosted/health"

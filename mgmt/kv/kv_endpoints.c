@@ -10,6 +10,12 @@
 
 static bool other_namespace;
 static char credential[KV_ENDPOINTS_BYTES];
+static const char *preset;
+
+void kv_endpoints_preset(const char *endpoints)
+{
+	preset = endpoints;
+}
 
 const char *kv_endpoints_credential(void)
 {
@@ -84,6 +90,11 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 	struct lab lab;
 	size_t n = 0;
 	struct local_node_diagnosis word;
+
+	if (preset) {
+		snprintf(out, KV_ENDPOINTS_BYTES, "%s", preset);
+		return CTL_EXIT_OK;
+	}
 	int rc = lab_file_dir(call, dir);
 
 	if (!rc && !lab_file_exists(dir) && has_daemon())
@@ -93,8 +104,8 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 				   "no endpoints given, and %s", word.text);
 	if (!rc && !lab_file_exists(dir))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0412",
-				   "run cairnctl lab up, or specify the nodes with --endpoints or "
-				   "CAIRN_ENDPOINTS",
+				   "run cairnctl lab up, or specify the nodes with --endpoints, "
+				   "CAIRN_ENDPOINTS, --host or cairnctl context set",
 				   "no endpoints given, and there is no lab in '%s'", dir);
 	if (!rc)
 		rc = lab_state_load(dir, &lab);

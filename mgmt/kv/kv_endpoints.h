@@ -13,6 +13,9 @@
  */
 int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES]);
 
+/* Makes kv_endpoints return these endpoints, which must stay valid. */
+void kv_endpoints_preset(const char *endpoints);
+
 /* The handler of `kv endpoints`. */
 int kv_endpoints_print(const struct ctl_call *call);
 

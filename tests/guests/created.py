@@ -65,6 +65,7 @@ class Fresh(Cluster):
     def desk(self, command, code=0):
         """Run a command as the administrator. With code=None, accept any exit code."""
         env = {"PATH": f"{self.bin}:{os.environ['PATH']}", "CAIRN_SSH": self.ssh,
+               "CAIRN_CONFIG_DIR": self.path("contexts"),
                "SSH_ASKPASS": self.path("askpass"), "SSH_ASKPASS_REQUIRE": "force"}
         done = subprocess.run(["sh", "-c", command], cwd=self.path(""), env=env, text=True,
                               stdin=subprocess.DEVNULL, capture_output=True, timeout=BOOT_SECS,
@@ -98,7 +99,7 @@ def check_clocks(c):
 def create(c):
     hosts = " ".join(f"cairn@{c.management(node)}" for node in range(3))
     timers = " ".join(f"--set timers.{name}={value}" for name, value in TIMERS.items())
-    done = c.desk(f"cairnctl cluster create {hosts} {timers} --redis")
+    done = c.desk(f"cairnctl cluster create {hosts} {timers} --redis --device bypass")
     note(done.stderr + done.stdout)
     expect(done.stdout.count(f"pci:{DATA_PORT}") == 3, "the nodes bypass the kernel")
     expect("The cluster is HEALTHY" in done.stdout, "the cluster is healthy")

@@ -83,7 +83,8 @@ class Lab:
         run = os.environ.get("CAIRN_TEST_RUN", "smoke")  # see tests/runner/cleanup.py
         self.tmp = tempfile.mkdtemp(prefix=f"cairn-{run}-", dir="/var/tmp")
         self.dir = os.path.join(self.tmp, "lab")
-        self.env = dict(os.environ, CAIRN_LAB_DIR=self.dir)
+        self.env = dict(os.environ, CAIRN_LAB_DIR=self.dir, CAIRN_CONFIG_DIR=self.dir + ".contexts")
+        self.env.pop("CAIRN_CONTEXT", None)
         self.env.pop("CAIRN_ENDPOINTS", None)
         self.env.pop("CAIRN_SOCKET", None)
         self.children = []

@@ -30,6 +30,7 @@ SSH_CONFIG = "StrictHostKeyChecking accept-new\nLogLevel ERROR\n"
 TIMERS = " ".join(f"--set timers.{setting}" for setting in (
     "heartbeat_us=50000", "election_us=750000", "lease_us=1500000", "detect_us=1000000",
     "recover_ms=3000", "holddown_ms=1500", "slow_ms=4000", "slow_floor_us=500000"))
+SMALL = f"{TIMERS} --set memory.value_bytes=4MiB --set storage.wal_bytes=16MiB"
 
 
 def documented(page, heading):
@@ -76,6 +77,10 @@ class Host(Machine):
                    "-t ed25519 -f /etc/ssh/ssh_host_ed25519_key && "
                    "systemctl enable --now test-sshd")
 
+    def add_sudo_user(self, name):
+        self.shell(f"useradd -m -p '*' {name} && cp -r .ssh ~{name} && chown -R {name}: ~{name}")
+        self.write(f"/etc/sudoers.d/{name}", f"{name} ALL=NOPASSWD: ALL\n", "440")
+
     def wipe(self):
         """Leave the machine as it was after the packages were installed."""
         self.shell("systemctl stop cairn && ! pidof cairn-dataplane && "
@@ -88,8 +93,16 @@ class Host(Machine):
 
 
 def on_all(machines, action):
-    with ThreadPoolExecutor(len(machines)) as pool:
+    with ThreadPoolExecutor(len(machines) or 1) as pool:
         return list(pool.map(action, machines))
+
+
+def refused(desk, servers, command, code, text):
+    before = on_all(servers, Host.files)
+    done = desk.shell(command, code=code)
+    expect(text in done.stderr, f"{command}: {done.stderr}")
+    expect(on_all(servers, Host.files) == before, f"{command} changes nothing")
+    return done
 
 
 def make_packages(build, directory):

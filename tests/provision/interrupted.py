@@ -7,9 +7,9 @@ import itertools
 import json
 import os
 
-from hosts import TIMERS, Host, await_health, expect, install, machines, main, note, on_all, until
+from hosts import (SMALL, TIMERS, Host, await_health, expect, install, machines, main, note, on_all,
+                   refused, until)
 
-SMALL = f"{TIMERS} --set memory.value_bytes=4MiB --set storage.wal_bytes=16MiB"
 CREATE = f"cairnctl cluster create root@node0 root@node1 root@node2 {SMALL}"
 # Stands in for ssh. Kills the command instead of making its Nth distinct request.
 KILLER = r"""#!/bin/bash
@@ -97,15 +97,7 @@ def cut_power(desk, command, server, moment):
 
 def reset(desk, servers):
     on_all(servers, Host.wipe)
-    desk.shell("rm -f cairn.key cairn.env cairn.password")
-
-
-def refused(desk, servers, command, code, text):
-    before = on_all(servers, Host.files)
-    done = desk.shell(command, code=code)
-    expect(text in done.stderr, f"{command}: {done.stderr}")
-    expect(on_all(servers, Host.files) == before, f"{command} changes nothing")
-    return done
+    desk.shell("rm -rf cairn.key cairn.env cairn.password .config/cairn")
 
 
 def test_refusals(desk, servers):
@@ -336,17 +328,16 @@ def test_reused(desk, servers):
 
 
 def test_unsecured(desk, servers):
-    """A new node gets no key file if the cluster has none, and no address of the existing node."""
+    """A new node gets no key file if the cluster has none, and its own announced address."""
     servers[0].write("/etc/cairn/node.toml", UNSECURED.format(address=servers[0].address))
     servers[0].shell("cairnctl cluster init -c /etc/cairn/node.toml && systemctl start cairn")
     until(lambda: servers[0].shell("cairnctl kv put kept yes", code=None).returncode == 0, 120,
           "a write")
     command = f"{add(servers[1])} {TIMERS}"
     interrupt_at(desk, command, "member add")
-    done = desk.shell(f"{command} --set node.name=second")
-    expect("redis.announce is specific to root@node0" in done.stderr, done.stderr)
+    desk.shell(f"{command} --set node.name=second")
     config = servers[1].shell("cat /etc/cairn/node.toml").stdout
-    expect("[redis]" in config and "announce" not in config and "\nkeys =" not in config, config)
+    expect(f'announce = "{servers[1].address}:6379"' in config and "\nkeys =" not in config, config)
     servers[1].shell("test ! -e /etc/cairn/cluster.keys")
     check_copy(desk, servers[1])
 

@@ -61,7 +61,7 @@ struct change {
 	const char *verb;
 	bool (*reached)(const struct change_goal *goal, const json_t *answer);
 	bool (*wanted)(const json_t *member);
-	const char *danger; /* "removes %s ...": asks for confirmation; NULL: harmless */
+	const char *danger; /* to confirm, with the name and address; NULL: harmless */
 	const char *done;
 };
 
@@ -97,8 +97,8 @@ static int change_node(const struct ctl_call *call, const struct change *change)
 		rc = members_fail(answer, call->argument[0]);
 	else
 		rc = refuse_change(change, member);
-	snprintf(what, sizeof(what), change->danger ? change->danger : "--force: %s",
-		 call->argument[0]);
+	snprintf(what, sizeof(what), change->danger ? change->danger : "--force: '%s' at %s",
+		 ask_text(member, "name", "?"), ask_text(member, "address", "?"));
 	if (!rc && (change->danger || force))
 		rc = change_confirm(call, answer, what);
 	struct change_goal goal = { .node = member ? members_number(member) : 0,
@@ -138,7 +138,8 @@ int member_undrain(const struct ctl_call *call)
 int member_remove(const struct ctl_call *call)
 {
 	static const struct change removal = { "remove", is_gone, is_to_be_removed,
-					       "node '%s' will be removed permanently", "removed" };
+					       "node '%s' at %s will be removed permanently",
+					       "removed" };
 	int rc = change_node(call, &removal);
 
 	return rc ? rc : keys_offer_rotation(call);
@@ -212,8 +213,10 @@ int member_replace(const struct ctl_call *call)
 	member = members_find(answer, call->argument[0]);
 	if (!member)
 		rc = members_fail(answer, call->argument[0]);
-	snprintf(what, sizeof(what), "node '%s' will be removed permanently once '%s' is a member",
-		 call->argument[0], call->argument[1]);
+	snprintf(what, sizeof(what),
+		 "node '%s' at %s will be removed permanently once '%s' is a member",
+		 ask_text(member, "name", "?"), ask_text(member, "address", "?"),
+		 call->argument[1]);
 	if (!rc)
 		rc = change_confirm(call, answer, what);
 	add.replaces = member ? (int)members_number(member) : -1;
@@ -234,8 +237,8 @@ static int refuse_address(const json_t *member, const char *address)
 	if (!json_is_true(json_object_get(member, "heard")) || strcmp(now, address) == 0)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
-			   "to move the node, stop it, change its [net] address and start it; the "
-			   "cluster adopts the new address automatically",
+			   "to move the node, run cairnctl cluster address, or change its [net] "
+			   "address and restart it",
 			   "node %u (%s) is responding at %s, not at %s",
 			   (unsigned)members_number(member), ask_text(member, "name", "-"), now,
 			   address);

@@ -152,7 +152,7 @@ static int enlist(struct restart *r, const json_t *member)
 	return rc;
 }
 
-static int lock_cluster(struct restart *r)
+int restart_take_lock(struct restart *r)
 {
 	char text[HTTP_CLIENT_ERROR_BYTES];
 	int rc = CTL_EXIT_OK;
@@ -163,7 +163,7 @@ static int lock_cluster(struct restart *r)
 	if (rc)
 		return rc;
 	kv_signal_catch();
-	rc = restart_lock_hold(&r->lock, text);
+	rc = (r->waits_for_lock ? restart_lock_await : restart_lock_hold)(&r->lock, text);
 	if (rc == CTL_EXIT_CONFLICT)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
 				   problem_default_cure(PROBLEM_RESTART_LOCKED),
@@ -381,7 +381,7 @@ int restart_cluster(const struct ctl_call *call)
 		restart_refresh(&r);
 	}
 	if (!rc)
-		rc = lock_cluster(&r);
+		rc = restart_take_lock(&r);
 	if (!rc)
 		rc = restart_check(call, &r);
 	if (!rc)

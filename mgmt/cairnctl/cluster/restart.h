@@ -14,7 +14,8 @@ struct restart {
 	struct restart_lock lock;
 	uint64_t wait_ms;
 	bool force;
-	uint32_t nodes; /* bitmap of the nodes to restart; initially all */
+	bool waits_for_lock; /* see restart_lock_await */
+	uint32_t nodes;	     /* bitmap of the nodes to restart; initially all */
 	/* Replaces the plain restart request unless it is NULL. Returns an exit code. */
 	int (*act)(struct restart *r, uint64_t node);
 };
@@ -35,6 +36,9 @@ const json_t *restart_own_status(const struct restart *r, uint64_t node);
 
 /* Returns whether every node is in service. If not, `text` gives the reason. */
 bool restart_all_healthy(const struct restart *r, char text[RESTART_TEXT_BYTES]);
+
+/* Validates the configuration file of every node that is not drained, and locks those nodes. */
+int restart_take_lock(struct restart *r);
 
 /* Checks that the cluster is healthy and can spare a node, or has --force confirmed. */
 int restart_check(const struct ctl_call *call, struct restart *r);

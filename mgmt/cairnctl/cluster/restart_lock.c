@@ -6,6 +6,7 @@
 
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/hosts.h"
+#include "mgmt/kv/kv_signal.h"
 #include "replication/core/base.h"
 
 #define ANSWER_MS 3000ull
@@ -68,6 +69,21 @@ int restart_lock_hold(struct restart_lock *l, char error[HTTP_CLIENT_ERROR_BYTES
 	}
 	l->renewed_ms = now_ms;
 	return CTL_EXIT_OK;
+}
+
+int restart_lock_await(struct restart_lock *l, char error[HTTP_CLIENT_ERROR_BYTES])
+{
+	uint64_t began_ms = clock_now_ms();
+	int rc = restart_lock_hold(l, error);
+
+	if (rc == CTL_EXIT_CONFLICT)
+		output_note("waiting for the restart lock, which another command holds");
+	while (rc == CTL_EXIT_CONFLICT && !kv_signal_caught() &&
+	       clock_now_ms() - began_ms < CTL_RESTART_LOCK_MS + ANSWER_MS) {
+		clock_sleep_ms(1000);
+		rc = restart_lock_hold(l, error);
+	}
+	return rc;
 }
 
 int restart_lock_restart(const struct restart_lock *l, const char *socket,

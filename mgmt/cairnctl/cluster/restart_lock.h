@@ -26,6 +26,12 @@ void restart_lock_init(struct restart_lock *l);
  */
 int restart_lock_hold(struct restart_lock *l, char error[HTTP_CLIENT_ERROR_BYTES]);
 
+/*
+ * Like restart_lock_hold, but waits until the lock of a killed command would have expired, or until
+ * a signal is caught (kv_signal.h).
+ */
+int restart_lock_await(struct restart_lock *l, char error[HTTP_CLIENT_ERROR_BYTES]);
+
 /* Request a restart as the lock's holder. After CTL_EXIT_FAILED, the node may still restart. */
 int restart_lock_restart(const struct restart_lock *l, const char *socket,
 			 char error[HTTP_CLIENT_ERROR_BYTES]);

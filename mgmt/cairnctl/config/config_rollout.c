@@ -125,20 +125,11 @@ static int fail_interrupted(void)
 			   "interrupted by a signal");
 }
 
-/* A command that was killed leaves its lock behind, so wait until that would have expired. */
 static int take_lock(struct rollout *o)
 {
 	char error[HTTP_CLIENT_ERROR_BYTES];
-	uint64_t began_ms = clock_now_ms();
-	int rc = restart_lock_hold(&o->restart.lock, error);
+	int rc = restart_lock_await(&o->restart.lock, error);
 
-	if (rc == CTL_EXIT_CONFLICT)
-		output_note("waiting for the restart lock, which another command holds");
-	while (rc == CTL_EXIT_CONFLICT && !kv_signal_caught() &&
-	       clock_now_ms() - began_ms < CTL_RESTART_LOCK_MS + ANSWER_MS) {
-		clock_sleep_ms(1000);
-		rc = restart_lock_hold(&o->restart.lock, error);
-	}
 	if (kv_signal_caught())
 		return fail_interrupted();
 	if (rc == CTL_EXIT_CONFLICT)
@@ -201,7 +192,9 @@ static int await_trial(struct rollout *o, const struct target *t, json_t **ret_t
 static json_t *post(const struct rollout *o, const struct target *t, const char *allow,
 		    char error[HTTP_CLIENT_ERROR_BYTES])
 {
-	json_t *request = json_pack("{s:O, s:s*}", "settings", o->settings, "allow", allow), *body;
+	json_t *settings =
+		json_is_array(o->settings) ? json_array_get(o->settings, t - o->node) : o->settings;
+	json_t *request = json_pack("{s:O, s:s*}", "settings", settings, "allow", allow), *body;
 	uint64_t owner = 0;
 
 	if (allow && args_u64(o->restart.lock.owner, &owner)) {

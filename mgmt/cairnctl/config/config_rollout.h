@@ -9,7 +9,10 @@
 
 #include "mgmt/cli/args.h"
 
-/* `settings` maps names to strings, or to null for the default. Returns an exit code. */
+/*
+ * `settings` maps names to strings, or to null for the default. It may also be an array with such a
+ * map for each node ID. Returns an exit code.
+ */
 int config_rollout(const struct ctl_call *call, json_t *settings);
 
 /* Returns whether the status response is from the node with this name or ID. */

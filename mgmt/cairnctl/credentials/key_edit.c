@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnctl/credentials/key_edit.h"
 
+#include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
+#include "mgmt/cli/http_client.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/common/config.h"
 #include "mgmt/credentials/key_history.h"
+#include "mgmt/os/file.h"
 
 #define ADOPT_MS    3000u
 #define INSTALL_MS  5000u
@@ -111,7 +115,15 @@ static int ask_path(struct key_edit *e)
 		if (path[0] && strcmp(path, e->path) == 0)
 			json_array_append(e->sockets, json_array_get(sockets, i));
 	}
-	if (json_array_size(sockets) == 0)
+	if (json_array_size(sockets) == 0 && access(CTL_CONFIG_PACKAGED, F_OK) < 0 &&
+	    access(KEY_FILE_DEFAULT, F_OK) < 0 && errno == ENOENT &&
+	    strcmp(e->call->command->path, "keys install") != 0)
+		rc = output_fail(
+			CTL_EXIT_FAILED, "CAIRN-0630",
+			"name a node with --host, save its cluster with cairnctl context set, "
+			"or name a key file with --file",
+			"this machine has neither a node nor " KEY_FILE_DEFAULT);
+	else if (json_array_size(sockets) == 0)
 		read_paths(e);
 	else if (answered == 0)
 		rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0630",
@@ -140,14 +152,75 @@ int key_edit_locate(const struct ctl_call *call, struct key_edit **ret_edit)
 	return rc;
 }
 
-int key_edit_load(struct key_edit *e, struct problem *p)
+/* A member of the group cairn may use the control socket, but not the node's private files. */
+static bool needs_daemon(const struct key_edit *e)
+{
+	return json_array_size(e->sockets) > 0 && access(e->path, R_OK) < 0 && errno == EACCES;
+}
+
+/* Returns a new reference to the response, or NULL and sets *p. */
+static json_t *post_to_daemon(const struct key_edit *e, const char *body, struct problem *p)
+{
+	const char *socket = json_string_value(json_array_get(e->sockets, 0));
+	char error[HTTP_CLIENT_ERROR_BYTES], token[64], path[ASK_PATH_BYTES];
+	json_t *response = http_client_post(socket, CTL_PATH_KEY_FILE, "", COMMIT_MS, error);
+
+	if (file_read_line(ask_text(response, "token_file", ""), token, sizeof(token))) {
+		json_decref(response);
+		snprintf(path, sizeof(path), CTL_PATH_KEY_FILE "?token=%s", token);
+		response = http_client_post(socket, path, body, COMMIT_MS, error);
+	}
+	if (response && !ask_trouble(response))
+		return response;
+	problem_set(p, PROBLEM_KEY_FILE, "key file %s is private, and cairnd cannot help: %s",
+		    e->path, response ? ask_trouble(response) : error);
+	problem_cure(p, "run as root, or as a member of the group cairn");
+	json_decref(response);
+	return NULL;
+}
+
+/* Loads the file into e->keys and the cluster's revision into e->before, as far as possible. */
+static int load_both(struct key_edit *e, struct problem *p)
 {
 	struct key_ballots ballots;
 	struct problem ignored;
-	int rc = key_file_load(e->path, &e->keys, p);
+	int rc;
 
-	e->replicated = key_file_load_state(e->state_path, &e->before, &ballots, &ignored) == 0 &&
-			ballots.accepted != 0;
+	if (!needs_daemon(e)) {
+		rc = key_file_load_state(e->state_path, &e->before, &ballots, &ignored);
+		e->replicated = rc == 0 && ballots.accepted != 0;
+		return key_file_load(e->path, &e->keys, p);
+	}
+	json_t *response = post_to_daemon(e, "", p);
+	const char *file = ask_text(response, "file", "");
+	const char *revision = ask_text(response, "revision", NULL);
+
+	e->replicated = revision && key_file_parse(e->state_path, revision, strlen(revision),
+						   &e->before, &ignored) == 0;
+	rc = response ? key_file_parse(e->path, file, strlen(file), &e->keys, p) : -EINVAL;
+	json_decref(response);
+	return rc;
+}
+
+static int save(const struct key_edit *e, struct keyring *keys, struct problem *p)
+{
+	static char text[KEYRING_TEXT_BYTES + 1];
+
+	if (!needs_daemon(e))
+		return key_file_save(e->path, keys, true, p);
+	keyring_finish(keys);
+	text[keyring_format(keys, text)] = '\0';
+	json_t *response = post_to_daemon(e, text, p);
+	int rc = response ? 0 : -EINVAL;
+
+	json_decref(response);
+	return rc;
+}
+
+int key_edit_load(struct key_edit *e, struct problem *p)
+{
+	int rc = load_both(e, p);
+
 	if (e->replicated) {
 		enum key_order order =
 			rc < 0 ? KEY_DIVERGED : key_history_compare(&e->keys, &e->before, e->mixed);
@@ -420,14 +493,14 @@ int key_edit_commit(struct key_edit *e)
 		keyring_finish(&e->keys);
 		key_history_record(&e->keys);
 	}
-	if (key_file_save(e->path, &e->keys, true, &p) < 0)
+	if (save(e, &e->keys, &p) < 0)
 		return key_edit_fail(&p);
 	outcome = await_outcome(e);
 	if (outcome == OUTCOME_NO_NODE)
 		report_local(e);
 	if (outcome == OUTCOME_REFUSED) {
 		if (e->before.node.credential.secret_count != 0)
-			(void)key_file_save(e->path, &e->before, true, &p);
+			(void)save(e, &e->before, &p);
 		return output_fail(
 			CTL_EXIT_CONFLICT, "CAIRN-0636",
 			"check the result with cairnctl client list, and run the command "

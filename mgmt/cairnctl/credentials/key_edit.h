@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Finds, locks and rewrites the key file for the keys and client commands. The local node proposes
- * the rewritten file to the cluster (mgmt/credentials/key_sync.h).
+ * the rewritten file to the cluster (mgmt/credentials/key_sync.h). If the user may not read the
+ * file, cairnd reads and writes it instead.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_CREDENTIALS_KEY_EDIT_H
 #define CAIRN_MGMT_CAIRNCTL_CREDENTIALS_KEY_EDIT_H

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/cairnctl/monitoring/drift.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
@@ -595,6 +596,7 @@ int status_show(const struct ctl_call *call)
 		return rc;
 	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
 	json_decref(sockets);
+	drift_report(answers);
 	if (call->format == CTL_JSON) {
 		rc = output_json("cairn.cluster-status/1", whole_json(answers));
 	} else {
@@ -658,6 +660,9 @@ int status_health(const struct ctl_call *call)
 		clock_pause(began);
 	}
 	json_decref(sockets);
+	drift_report(answers);
+	status = status_word(answers);
+	rc = health_exit(status, full);
 	print_reasons(answers, false);
 	if (call->format == CTL_JSON) {
 		output_json("cairn.cluster-health/1", whole_json(answers));

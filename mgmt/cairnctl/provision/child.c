@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "mgmt/cairnctl/provision/pool.h"
@@ -46,6 +47,14 @@ static const char *collect(int fd)
 	while (bytes > 0 && text[bytes - 1] == '\n')
 		bytes--;
 	return pool_text("%.*s", (int)bytes, text ? text : "");
+}
+
+bool child_is_running(const struct child *c)
+{
+	siginfo_t info = { 0 };
+
+	return c->pid > 0 && waitid(P_PID, (id_t)c->pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+	       info.si_pid == 0;
 }
 
 int child_wait(struct child *c)

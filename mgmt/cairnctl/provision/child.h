@@ -23,6 +23,8 @@ struct child {
 /* Starts argv[0], searching the PATH. child_wait reports any failure. */
 void child_start(struct child *c, const char *const *argv);
 
+bool child_is_running(const struct child *c);
+
 /* Returns the exit code, 128 plus a signal, or 127 if the program could not be started. */
 int child_wait(struct child *c);
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/access.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
@@ -77,6 +78,20 @@ static int read_options(struct create *c)
 	return rc;
 }
 
+/* Unless the hosts give all nodes distinct names, the nodes are named after their IDs. */
+static void name_nodes(struct create *c)
+{
+	json_t *names = pool_keep(json_object());
+
+	for (struct fleet_host *h = c->hosts; h < c->hosts + c->count; h++) {
+		h->node_name = plan_text(c->shared, "node.name", plan_name_after(h));
+		if (h->node_name && h->node_name[0])
+			json_object_set_new(names, h->node_name, json_true());
+	}
+	for (size_t i = 0; i < c->count && json_object_size(names) < c->count; i++)
+		c->hosts[i].node_name = NULL;
+}
+
 static int make_plan(struct create *c)
 {
 	uint64_t id = 0;
@@ -91,9 +106,10 @@ static int make_plan(struct create *c)
 	plan_set_text(c->shared, "cluster.engine",
 		      plan_text(c->shared, "cluster.engine", "hermes"));
 	plan_choose_sizes(c->shared, c->hosts, c->count);
+	name_nodes(c);
 	for (size_t i = 0; i < c->count && !rc; i++)
 		rc = plan_configure(&c->hosts[i], c->shared, c->hosts, c->count, &c->configs[i]);
-	return rc;
+	return rc ? rc : network_check_firewall(c->hosts, c->count, NULL);
 }
 
 static bool is_initial_member(const struct create *c, const struct fleet_host *host)
@@ -200,6 +216,42 @@ static int start_nodes(struct create *c)
 	return rc ? rc : fleet_apply(c->hosts + 1, c->count - 1, cluster);
 }
 
+/* The context of another cluster keeps its name. */
+static json_t *choose_context(const char *name, const char *cluster)
+{
+	json_t *existing = context_of_cluster(cluster);
+	const char *unused = name;
+
+	for (unsigned i = 2; !existing && context_exists(unused); i++)
+		unused = pool_text("%s-%u", name, i);
+	return existing ? existing : context_new(unused, cluster);
+}
+
+/* The cluster works without a context, so a failure is only reported. */
+static void save_context(const struct create *c, const char *name, json_t *report)
+{
+	json_t *context = choose_context(name, setting(c, "cluster.id", ""));
+	const char *credential = pool_read_file(ask_text(report, "credential", ""));
+
+	for (size_t i = c->count; i-- > 0;) {
+		struct child status = { 0 };
+
+		if (fleet_run(&c->hosts[i], (const char *[]) { "api", CTL_PATH_STATUS, NULL },
+			      &status) == CTL_EXIT_OK)
+			context_learn(context, c->hosts[i].name,
+				      pool_keep(json_loads(status.output, 0, NULL)));
+	}
+	name = ask_text(context, "name", "");
+	if (!context_is_valid(context) ||
+	    (credential && context_save_credential(context, credential) != CTL_EXIT_OK))
+		return;
+	context_try_endpoints(context);
+	if (context_save(context) != CTL_EXIT_OK || context_make_current(name) != CTL_EXIT_OK)
+		return;
+	json_object_set_new(report, "context", json_string(name));
+	output_note("saved the context '%s', which later commands use", name);
+}
+
 static int finish(struct create *c, json_t *report)
 {
 	const char *name = setting(c, "cluster.name", NAME_DEFAULT), *state = "";
@@ -217,6 +269,7 @@ static int finish(struct create *c, json_t *report)
 		rc = access_write(c->hosts, c->count, name, report);
 	if (rc)
 		return rc;
+	save_context(c, name, report);
 	json_object_set_new(report, CTL_FIELD_CLUSTER, json_string(setting(c, "cluster.id", "")));
 	json_object_set_new(report, CTL_FIELD_STATE, json_string(state));
 	if (c->call->format != CTL_JSON)

@@ -7,6 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/cairnctl/context/context.h"
+#include "mgmt/cairnctl/provision/certificate.h"
+#include "mgmt/cairnctl/provision/inherit.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
@@ -31,6 +34,7 @@ struct extend {
 	uint64_t old_node; /* NODES_MAX if there is none, or if it has been removed */
 	uint64_t wait_ms;
 	const char *config; /* NULL when continuing an earlier command */
+	json_t *files;	    /* that go with the configuration */
 };
 
 static json_t *query_status(const struct fleet_host *host)
@@ -106,49 +110,46 @@ static int find_model(struct extend *e)
 	return rc;
 }
 
-static bool starts_with(const char *text, const char *prefix)
+/* Refuses a host that could not do everything that the other nodes do. */
+static int check_software(const struct extend *e)
 {
-	return strncmp(text, prefix, strlen(prefix)) == 0;
+	if (fleet_is_older(&e->host, cluster_text(e->status, "version")))
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0933", "upgrade Cairn on that machine",
+			"%s has release %s, but the cluster needs %s; nothing was changed",
+			fleet_name(&e->host), ask_text(e->host.facts, "version", "?"),
+			cluster_text(e->status, "version"));
+	if (e->host.witness || json_array_size(json_object_get(e->status, CTL_FIELD_HOSTED)) == 0 ||
+	    !json_is_false(json_object_get(e->host.facts, "has_server")) ||
+	    plan_text(e->host.settings, "hosted.server", "")[0])
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0933",
+			   "install valkey-tools or redis-tools there, as on the other nodes",
+			   "%s has no server for the hosted databases; nothing was changed",
+			   fleet_name(&e->host));
 }
 
-/* Returns true for a setting that names an address, device or file of the model's machine. */
-static bool is_local(const char *name, const char *value)
+static int configure(struct extend *e)
 {
-	if (strstr(name, ".tls_") || strstr(name, "announce") ||
-	    strcmp(name, "redis.endpoints") == 0 || strcmp(name, "cpu.cores") == 0 ||
-	    starts_with(name, "net.bond_") || strcmp(name, "control.listen") == 0)
-		return true;
-	return strstr(name, ".listen") && value[0] && !starts_with(value, "0.0.0.0:") &&
-	       !starts_with(value, "127.") && !starts_with(value, "[::");
-}
-
-static json_t *copy_settings(const struct extend *e)
-{
-	bool udp = strcmp(e->host.device, NETWORK_UDP) == 0;
-	json_t *settings = pool_keep(json_object()), *value;
+	const char *path = args_option(e->call, "certificate"), *certificate;
 	uint64_t shards = ask_number(json_object_get(e->status, CTL_FIELD_SHARDS), "count");
-	const char *name;
+	json_t *settings;
+	int rc = fleet_files(&e->model, &e->files);
 
-	json_object_foreach(e->model.settings, name, value)
-	{
-		if (starts_with(name, "node.") || strcmp(name, "cluster.copies_min") == 0 ||
-		    strcmp(name, "control.socket") == 0 || json_object_get(e->overrides, name) ||
-		    (udp && (strcmp(name, "net.gateway") == 0 || strcmp(name, "net.vlan") == 0)))
-			continue;
-		if (is_local(name, plan_text(e->model.settings, name, "")))
-			output_note(
-				"warning: %s is specific to %s and is not copied; pass it with "
-				"--set if the new node needs it",
-				name, fleet_name(&e->model));
-		else
-			json_object_set(settings, name, value);
-	}
-	if (!plan_text(settings, "cluster.keys", "")[0])
-		json_object_del(settings, "cluster.keys");
-	json_object_update(settings, e->overrides);
+	if (!rc && path && !plan_text(e->model.settings, "redis.tls_cert", "")[0])
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+				   "omit it, and run cairnctl cluster tls afterwards",
+				   "--certificate was given, but the cluster does not use TLS");
+	if (!rc && path && !(rc = certificate_read(path, NULL, &certificate)))
+		json_object_set_new(e->files, STEP_FILE_CERTIFICATE, json_string(certificate));
+	if (!rc)
+		rc = inherit_settings(&e->model, &e->host, e->overrides, e->files, &settings);
+	if (rc)
+		return rc;
 	plan_set_text(settings, "cluster.engine", cluster_text(e->status, "engine"));
 	json_object_set_new(settings, "cluster.shards", json_sprintf("%" PRIu64, shards));
-	return settings;
+	rc = plan_configure(&e->host, settings, NULL, 0, &e->config);
+	return rc ? rc : check_software(e);
 }
 
 /* ---- the plan -------------------------------------------------------------------------------- */
@@ -170,18 +171,31 @@ static bool has_new_name(const struct extend *e, const json_t *member)
 	return strcmp(ask_text(member, "name", ""), node_name(e)) == 0;
 }
 
-/*
- * Returns another node with the new node's name or address, or NODES_MAX. Only a node that is being
- * replaced and no longer responds may have that address.
- */
+/* A lost node that has the new node's address is removed before the new node is added. */
+static bool is_removed_first(const struct extend *e, const json_t *member)
+{
+	return member == member_of(e, e->old_node) && has_new_address(e, member) &&
+	       !json_is_true(json_object_get(member, "heard"));
+}
+
+static void choose_name(struct extend *e)
+{
+	const char *name = plan_name_after(&e->host);
+	const json_t *other = name ? members_find(e->status, name) : NULL;
+
+	if (other && !is_removed_first(e, other))
+		name = pool_text("%.*s-%u", CONFIG_NAME_BYTES - 3, name, e->host.node);
+	e->host.node_name = name;
+}
+
+/* Returns another node with the new node's name or address, or NODES_MAX. */
 static uint64_t find_conflict(const struct extend *e)
 {
 	for (uint64_t node = 0; node < NODES_MAX; node++) {
 		const json_t *member = member_of(e, node);
-		bool lost = node == e->old_node && !json_is_true(json_object_get(member, "heard"));
 
-		if (node != e->host.node &&
-		    (has_new_name(e, member) || (!lost && has_new_address(e, member))))
+		if (node != e->host.node && !is_removed_first(e, member) &&
+		    (has_new_name(e, member) || has_new_address(e, member)))
 			return node;
 	}
 	return NODES_MAX;
@@ -233,7 +247,13 @@ static int make_plan(struct extend *e)
 		e->host.witness = args_option(e->call, "witness") || replaces_witness(e);
 	rc = network_choose_joining(e->call, &e->host, &e->model,
 				    json_object_get(e->status, CTL_FIELD_MEMBERS));
-	return rc ? rc : plan_configure(&e->host, copy_settings(e), NULL, 0, &e->config);
+	if (rc)
+		return rc;
+	choose_name(e);
+	rc = configure(e);
+	if (!rc)
+		rc = check_conflicts(e);
+	return rc ? rc : network_check_firewall(&e->host, 1, &e->model);
 }
 
 /* Returns how an option contradicts the host's recalled plan, or NULL. */
@@ -277,9 +297,7 @@ static int plan_again(struct extend *e, const char *obstacle)
 	rc = fleet_withdraw(&e->host);
 	if (!rc)
 		rc = inspect_host(e);
-	if (!rc)
-		rc = make_plan(e);
-	return rc ? rc : check_conflicts(e);
+	return rc ? rc : make_plan(e);
 }
 
 /*
@@ -334,9 +352,18 @@ static int recall_plan(struct extend *e)
 			"nothing was changed",
 			fleet_name(&e->host), e->old);
 	output_note("continuing with %s; the host keeps the settings that it has", node_name(e));
-	if (e->old && e->old_node == NODES_MAX)
+	if (e->old && !members_find(e->status, e->old))
 		output_note("the cluster no longer has a node '%s'", e->old);
 	return check_conflicts(e);
+}
+
+static bool is_own_successor(const struct extend *e, const json_t *old)
+{
+	return fleet_is_committed(&e->host) && has_earlier_plan(e) &&
+	       ask_number(e->host.facts, "node") == members_number(old) &&
+	       strcmp(ask_text(old, "name", ""), e->old) == 0 &&
+	       strcmp(plan_text(json_object_get(e->host.facts, "settings"), "node.name", ""),
+		      e->old) == 0;
 }
 
 static int inspect_and_plan(struct extend *e)
@@ -350,14 +377,15 @@ static int inspect_and_plan(struct extend *e)
 	const json_t *old = e->old ? members_find(e->status, e->old) : NULL;
 
 	e->old_node = old ? members_number(old) : NODES_MAX;
+	/* An earlier command has replaced the node with one of the same name. */
+	if (old && is_own_successor(e, old))
+		e->old_node = NODES_MAX;
 	if (fleet_state_is(&e->host, STEP_OCCUPIED) || fleet_state_is(&e->host, STEP_NO_LOGS))
 		return fleet_refuse(&e->host);
 	if (fleet_is_committed(&e->host))
 		return recall_plan(e);
 	rc = check_old_node(e);
-	if (!rc)
-		rc = make_plan(e);
-	return rc ? rc : check_conflicts(e);
+	return rc ? rc : make_plan(e);
 }
 
 /* ---- the membership change ------------------------------------------------------------------- */
@@ -441,16 +469,29 @@ static int carry_out(struct extend *e)
 
 	if (e->old_node < NODES_MAX)
 		rc = change_confirm(e->call, e->status,
-				    pool_text("node '%s' will be removed permanently", e->old));
+				    pool_text("node '%s' at %s will be removed permanently",
+					      members_name(e->status, e->old_node),
+					      ask_text(member_of(e, e->old_node), "address", "?")));
 	if (!rc && e->config)
 		rc = fleet_keys(&e->model, &keys);
 	if (!rc && e->config)
 		rc = fleet_stage(&e->host, e->config, keys, true);
+	if (!rc && e->config)
+		rc = fleet_put_files(&e->host, 1, cluster_text(e->status, "id"), e->files);
 	if (!rc)
 		rc = fleet_apply(&e->host, 1, cluster_text(e->status, "id"));
 	if (rc)
 		return rc;
 	return member_of(e, e->host.node) ? await_member(e) : add_member(e);
+}
+
+static void update_context(const struct extend *e)
+{
+	json_t *context = context_of_cluster(cluster_text(e->status, "id"));
+	const json_t *status = context ? query_status(&e->host) : NULL;
+
+	if (json_object_get(status, CTL_FIELD_NODE))
+		(void)context_update(context, e->host.name, status);
 }
 
 static int extend(const struct ctl_call *call, const char *old, const char *host)
@@ -476,6 +517,7 @@ static int extend(const struct ctl_call *call, const char *old, const char *host
 		rc = carry_out(&e);
 		if (rc)
 			return rc;
+		update_context(&e);
 		output_note("%s is in service as node %u at %s:%s", node_name(&e), e.host.node,
 			    plan_ip(&e.host), plan_text(e.host.settings, "net.port", "7400"));
 	}

@@ -8,6 +8,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
+#include "mgmt/cli/hosts.h"
 #include "mgmt/cli/ssh.h"
 
 #define POLL_MS	    500u
@@ -19,7 +20,33 @@ const char *fleet_name(const struct fleet_host *host)
 	return host->name ? host->name : "this machine";
 }
 
-static void start(const struct fleet_host *host, const char *const *words, struct child *c)
+const char *fleet_machine(const struct fleet_host *host)
+{
+	if (!host->name)
+		return ask_text(host->facts, "hostname", "");
+	return strrchr(host->name, '@') ? strrchr(host->name, '@') + 1 : host->name;
+}
+
+int fleet_of_option(const struct ctl_call *call, struct fleet_host hosts[NODES_MAX],
+		    size_t *ret_count)
+{
+	json_t *sockets = NULL;
+
+	*ret_count = 0;
+	if (!args_option(call, "hosts"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930",
+				   "pass --context NAME, or --hosts root@a,root@b,root@c",
+				   "'%s' needs the hosts of all nodes", call->command->path);
+	int rc = hosts_sockets(args_option(call, "hosts"), &sockets);
+
+	*ret_count = json_array_size(pool_keep(sockets));
+	for (size_t i = 0; i < *ret_count; i++)
+		hosts[i] = (struct fleet_host) { .name = hosts_name(json_string_value(
+							 json_array_get(sockets, i))) };
+	return rc;
+}
+
+void fleet_start(const struct fleet_host *host, const char *const *words, struct child *c)
 {
 	const char *argv[SSH_ARGV_MAX];
 
@@ -29,7 +56,7 @@ static void start(const struct fleet_host *host, const char *const *words, struc
 
 int fleet_run(const struct fleet_host *host, const char *const *words, struct child *c)
 {
-	start(host, words, c);
+	fleet_start(host, words, c);
 	return child_wait(c);
 }
 
@@ -68,7 +95,7 @@ int fleet_step(struct fleet_host *hosts, size_t count, const char *step)
 	for (size_t i = 0; i < count; i++) {
 		children[i] = (struct child) { .input = pool_dump(hosts[i].request),
 					       .show_errors = true };
-		start(&hosts[i], (const char *[]) { "provision", step, NULL }, &children[i]);
+		fleet_start(&hosts[i], (const char *[]) { "provision", step, NULL }, &children[i]);
 	}
 	for (size_t i = 0; i < count; i++) {
 		int one = finish_step(&hosts[i], step, &children[i]);
@@ -92,6 +119,16 @@ int fleet_inspect(struct fleet_host *host, const char *data)
 bool fleet_state_is(const struct fleet_host *host, const char *state)
 {
 	return strcmp(ask_text(host->facts, "state", ""), state) == 0;
+}
+
+bool fleet_is_appliance(const struct fleet_host *host)
+{
+	return json_is_true(json_object_get(host->facts, "appliance"));
+}
+
+bool fleet_is_older(const struct fleet_host *host, const char *release)
+{
+	return strverscmp(ask_text(host->facts, "version", ""), release) < 0;
 }
 
 bool fleet_is_committed(const struct fleet_host *host)
@@ -152,10 +189,27 @@ int fleet_keys(struct fleet_host *host, const char **ret_keys)
 	return rc;
 }
 
+int fleet_files(struct fleet_host *host, json_t **ret_files)
+{
+	host->request = pool_keep(json_pack("{s:b}", "files", true));
+	int rc = fleet_step(host, 1, "keys");
+
+	*ret_files = pool_keep(json_object());
+	json_object_update(*ret_files, json_object_get(host->response, "files"));
+	return rc;
+}
+
+int fleet_put_files(struct fleet_host *hosts, size_t count, const char *cluster, json_t *files)
+{
+	for (size_t i = 0; i < count; i++)
+		hosts[i].request =
+			pool_keep(json_pack("{s:s, s:O}", "cluster", cluster, "files", files));
+	return json_object_size(files) > 0 ? fleet_step(hosts, count, "files") : CTL_EXIT_OK;
+}
+
 int fleet_refuse(const struct fleet_host *host)
 {
-	bool appliance = json_is_true(json_object_get(host->facts, "appliance"));
-	const char *cure = appliance ? STEP_CURE_APPLIANCE : STEP_CURE_SERVER;
+	const char *cure = fleet_is_appliance(host) ? STEP_CURE_APPLIANCE : STEP_CURE_SERVER;
 
 	if (fleet_state_is(host, STEP_OCCUPIED))
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922", cure,

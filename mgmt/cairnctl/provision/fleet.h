@@ -8,6 +8,7 @@
 
 #include "mgmt/cairnctl/provision/child.h"
 #include "mgmt/cli/args.h"
+#include "replication/core/types.h"
 
 struct fleet_host {
 	const char *name; /* as for --host; NULL means this machine */
@@ -15,6 +16,7 @@ struct fleet_host {
 
 	/* The plan for this machine. */
 	uint32_t node;
+	const char *node_name; /* NULL for the default; --set node.name overrides it */
 	bool witness;
 	const char *device;
 	const char *address; /* has a prefix length unless the device is udp: */
@@ -25,7 +27,15 @@ struct fleet_host {
 
 const char *fleet_name(const struct fleet_host *host);
 
-/* Runs cairnctl with up to 16 arguments, and returns as child_run does. */
+/* Returns the host's name or address, without the user. */
+const char *fleet_machine(const struct fleet_host *host);
+
+/* Reads --hosts, which a context may have supplied. */
+int fleet_of_option(const struct ctl_call *call, struct fleet_host hosts[NODES_MAX],
+		    size_t *ret_count);
+
+/* Start or run cairnctl with up to 16 arguments, as child_start and child_run do. */
+void fleet_start(const struct fleet_host *host, const char *const *words, struct child *c);
 int fleet_run(const struct fleet_host *host, const char *const *words, struct child *c);
 
 /* Performs a step (step.h) on all hosts concurrently, and waits for all of them. */
@@ -35,6 +45,10 @@ int fleet_step(struct fleet_host *hosts, size_t count, const char *step);
 int fleet_inspect(struct fleet_host *host, const char *data);
 
 bool fleet_state_is(const struct fleet_host *host, const char *state);
+bool fleet_is_appliance(const struct fleet_host *host);
+
+/* Returns true if the host has a release before this one, such as "0.4.0". */
+bool fleet_is_older(const struct fleet_host *host, const char *release);
 
 /* Returns true once the host's plan can no longer be replaced. */
 bool fleet_is_committed(const struct fleet_host *host);
@@ -52,6 +66,12 @@ int fleet_withdraw(struct fleet_host *host);
 
 /* Reads a node's key file. *ret_keys is NULL if the cluster has none. */
 int fleet_keys(struct fleet_host *host, const char **ret_keys);
+
+/* Reads a node's other secrets (step_collect_files). A host before 0.4.0 returns none. */
+int fleet_files(struct fleet_host *host, json_t **ret_files);
+
+/* Installs such files on hosts that belong to the cluster, or have staged its plan. */
+int fleet_put_files(struct fleet_host *hosts, size_t count, const char *cluster, json_t *files);
 
 /*
  * Waits until every host reports that all nodes are in service. If `patient`, it also gives any

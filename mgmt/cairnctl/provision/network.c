@@ -3,11 +3,14 @@
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
+#include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/user.h"
 
 #define PREFIX_BITS 24u
 
@@ -285,6 +288,39 @@ static int check_distinct(const struct fleet_host *hosts, size_t count)
 	return CTL_EXIT_OK;
 }
 
+/* Returns the device that --device names, or NULL if any spare NIC will do. */
+static const char *named_device(const struct ctl_call *call)
+{
+	const char *device = args_option(call, "device");
+
+	return device && strcmp(device, NETWORK_BYPASS) != 0 ? device : NULL;
+}
+
+/* Even the probe brings a NIC up, so the question comes first. */
+static bool may_take_spare_nics(const struct fleet_host *hosts, size_t count)
+{
+	const char *list = "";
+	char line[16];
+
+	for (const struct fleet_host *h = hosts; h < hosts + count; h++) {
+		const json_t *ports = json_object_get(h->facts, "ports");
+
+		if (json_array_size(ports) == 0)
+			return true; /* try_bypass reports this, and takes nothing */
+		list = pool_text("%s\n  %s:", list, fleet_name(h));
+		for (size_t i = 0; i < json_array_size(ports); i++)
+			list = pool_text("%s %s", list,
+					 ask_text(json_array_get(ports, i), "interface", "?"));
+	}
+	output_note("these NICs appear to be unused, and support kernel bypass:%s", list);
+	if (!user_is_terminal(STDIN_FILENO)) {
+		output_note("using udp:; to take one of them on each host, pass --device bypass");
+		return false;
+	}
+	fprintf(stderr, "take one of them away from the kernel on each host? [y/N] ");
+	return fgets(line, sizeof(line), stdin) && (line[0] == 'y' || line[0] == 'Y');
+}
+
 int network_choose(const struct ctl_call *call, struct fleet_host *hosts, size_t count)
 {
 	const char *device = args_option(call, "device"), *list = args_option(call, "addresses");
@@ -293,10 +329,12 @@ int network_choose(const struct ctl_call *call, struct fleet_host *hosts, size_t
 	int rc = list ? read_addresses(list, hosts, count, &udp) : CTL_EXIT_OK;
 
 	udp = device ? strcmp(device, NETWORK_UDP) == 0 : udp;
+	if (!device && !list)
+		udp = !may_take_spare_nics(hosts, count);
 	if (!list)
 		invent_addresses(hosts, count);
 	if (!rc && !udp)
-		rc = try_bypass(hosts, count, device, &obstacle);
+		rc = try_bypass(hosts, count, named_device(call), &obstacle);
 	if (!rc && obstacle && (device || list))
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
 				   "check cairnctl nic list and the cables, or omit --device and "
@@ -368,7 +406,7 @@ int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
 			strchr(given, '/') ? given : format(parse(given).ip, subnet.prefix_bits);
 	else
 		host->address = next_address(subnet, members);
-	rc = find_members(host, device, members);
+	rc = find_members(host, named_device(call), members);
 	if (rc || host->device)
 		return rc;
 	if (nearby && !device && !given)
@@ -378,4 +416,61 @@ int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
 			   "host from which the nodes are reachable",
 			   "%s has no NIC that reaches the other nodes; nothing was changed",
 			   fleet_name(host));
+}
+
+/* ---- firewalls ------------------------------------------------------------------------------- */
+
+static bool can_probe_udp(const struct fleet_host *host)
+{
+	return strcmp(host->device, NETWORK_UDP) == 0 && !fleet_is_older(host, "0.4.0");
+}
+
+/* Returns the addresses of the other hosts among the first `count`. */
+static json_t *others(const struct fleet_host *hosts, size_t count, size_t own)
+{
+	json_t *addresses = json_array();
+
+	for (size_t i = 0; i < count; i++)
+		if (i != own)
+			json_array_append_new(addresses, json_string(plan_ip(&hosts[i])));
+	return addresses;
+}
+
+int network_check_firewall(struct fleet_host *hosts, size_t count, const struct fleet_host *model)
+{
+	struct fleet_host all[NODES_MAX + 1];
+	size_t total = count + (model != NULL);
+	uint64_t port = 0, shards = 1;
+
+	memcpy(all, hosts, count * sizeof(*hosts));
+	if (model)
+		all[count] = *model;
+	args_u64(plan_text(hosts->settings, "net.port", "7400"), &port);
+	args_u64(plan_text(hosts->settings, "cluster.shards", "1"), &shards);
+	for (size_t i = 0; i < total; i++) {
+		if (total == 1 || !can_probe_udp(&all[i]))
+			return CTL_EXIT_OK;
+		all[i].request = pool_keep(json_pack(
+			"{s:s, s:I, s:I, s:o, s:o}", "address", plan_ip(&all[i]), "port",
+			(json_int_t)port, "count", (json_int_t)shards, "targets",
+			others(all, count, i), "sources", others(all, i < count ? total : 0, i)));
+	}
+	output_note("probing the UDP ports");
+	int rc = fleet_step(all, total, "reach");
+
+	for (size_t i = 0; i < count && !rc; i++) {
+		const json_t *blocked = json_object_get(all[i].response, "blocked");
+
+		if (blocked)
+			return output_fail(
+				CTL_EXIT_CONFLICT, "CAIRN-0939",
+				pool_text("allow UDP ports %" PRIu64 " to %" PRIu64 " between the "
+					  "nodes, in their firewalls and in any security group",
+					  port, port + shards - 1),
+				"a firewall or a missing route blocks UDP from %s to port %" PRIu64
+				" of %s (%s); nothing was changed",
+				ask_text(blocked, "from", "?"), ask_number(blocked, "port"),
+				fleet_name(&all[i]), plan_ip(&all[i]));
+	}
+	return rc;
 }

@@ -9,9 +9,13 @@
 
 #include "mgmt/cairnctl/provision/fleet.h"
 
-#define NETWORK_UDP "udp:"
+#define NETWORK_UDP    "udp:"
+#define NETWORK_BYPASS "bypass" /* as --device: any spare NIC */
 
-/* For the initial members. Reads --device and --addresses. */
+/*
+ * For the initial members. Reads --device and --addresses. Without either, it takes spare NICs only
+ * if the user agrees on a terminal.
+ */
 int network_choose(const struct ctl_call *call, struct fleet_host *hosts, size_t count);
 
 /*
@@ -20,6 +24,12 @@ int network_choose(const struct ctl_call *call, struct fleet_host *hosts, size_t
  */
 int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
 			   const struct fleet_host *model, const json_t *members);
+
+/*
+ * Checks that the planned udp: nodes receive datagrams on their ports from each other, and from the
+ * existing node `model` unless that is NULL.
+ */
+int network_check_firewall(struct fleet_host *hosts, size_t count, const struct fleet_host *model);
 
 /* Returns an address for a client in the host's subnet, or NULL if this machine is already there.
  */

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
@@ -217,6 +218,28 @@ const char *plan_ip(const struct fleet_host *host)
 	return pool_text("%.*s", (int)strcspn(host->address, "/"), host->address);
 }
 
+const char *plan_name_after(const struct fleet_host *host)
+{
+	const char *name = fleet_machine(host);
+
+	/* An address can change, and appliances that have only an address share one host name. */
+	if (strchr(name, ':') || !name[strspn(name, "0123456789.")])
+		name = fleet_is_appliance(host) ? "" : ask_text(host->facts, "hostname", "");
+	name = pool_text("%.*s", (int)strcspn(name, "."), name);
+	/* Long host names usually differ at the end. */
+	if (strlen(name) >= CONFIG_NAME_BYTES)
+		name += strlen(name) - (CONFIG_NAME_BYTES - 1);
+	name += strspn(name, "-");
+	return name[0] && config_name_ok(name) && strcmp(name, "localhost") != 0 ? name : NULL;
+}
+
+static const char *peer_block(const struct fleet_host *peer)
+{
+	return pool_text("\n[[peer]]\nid = %u\naddr = \"%s\"\n%s%s", peer->node, plan_ip(peer),
+			 peer->node_name ? pool_text("name = \"%s\"\n", peer->node_name) : "",
+			 peer->witness ? "witness = true\n" : "");
+}
+
 int plan_configure(struct fleet_host *host, const json_t *shared, const struct fleet_host *peers,
 		   size_t peer_count, const char **ret_config)
 {
@@ -226,6 +249,8 @@ int plan_configure(struct fleet_host *host, const json_t *shared, const struct f
 	struct problem p;
 
 	set_toml(own, "node.id", pool_text("%u", host->node));
+	if (host->node_name && !json_object_get(own, "node.name"))
+		plan_set_text(own, "node.name", host->node_name);
 	plan_set_text(own, "node.data", plan_text(own, "node.data", STEP_DATA_DEFAULT));
 	plan_set_text(own, "net.device", host->device);
 	plan_set_text(own, "net.address", host->address);
@@ -237,8 +262,7 @@ int plan_configure(struct fleet_host *host, const json_t *shared, const struct f
 	}
 	text = render(own);
 	for (const struct fleet_host *peer = peers; peer < peers + peer_count; peer++)
-		text = pool_text("%s\n[[peer]]\nid = %u\naddr = \"%s\"\n%s", text, peer->node,
-				 plan_ip(peer), peer->witness ? "witness = true\n" : "");
+		text = pool_text("%s%s", text, peer_block(peer));
 	if (config_parse_text(text, strlen(text), "node.toml", &c, &p) < 0 ||
 	    config_validate(&c, "node.toml", &p) < 0)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", p.cure,
@@ -273,7 +297,8 @@ const char *plan_difference(const struct ctl_call *call, const struct fleet_host
 	const char *device = args_option(call, "device");
 	char name[64];
 
-	if (device && strcmp(device, host->device) != 0)
+	if (device && strcmp(device, host->device) != 0 &&
+	    (strcmp(device, NETWORK_BYPASS) != 0 || strcmp(host->device, NETWORK_UDP) == 0))
 		return pool_text("net.device = %s, not %s", host->device, device);
 	/* The prefix length counts only if both addresses have one. */
 	if (address && strcmp(address, host->address) != 0 && strcmp(address, plan_ip(host)) != 0 &&

@@ -20,6 +20,9 @@ int plan_read_overrides(const struct ctl_call *call, json_t *settings);
 /* Adds the shard count and the sizes that suit all hosts, unless they are already set. */
 void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t count);
 
+/* Returns a valid node name that resembles the host's name, or NULL if there is none. */
+const char *plan_name_after(const struct fleet_host *host);
+
 /*
  * Completes the host's settings from `shared` and its own plan, checks that they fit the machine,
  * and returns its node.toml. The `peers` are the initial members; a joining node has none.

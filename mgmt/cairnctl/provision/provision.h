@@ -12,6 +12,10 @@
 int provision_create(const struct ctl_call *call);
 int provision_add(const struct ctl_call *call);
 int provision_replace(const struct ctl_call *call);
+int provision_address(const struct ctl_call *call);
+int provision_tls(const struct ctl_call *call);
+int provision_upgrade(const struct ctl_call *call);
+int provision_destroy(const struct ctl_call *call);
 
 /* These run on the machine that becomes a node: `cairnctl provision` and `cairnctl nic bind`. */
 int provision_step(const struct ctl_call *call);

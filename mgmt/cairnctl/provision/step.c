@@ -54,6 +54,7 @@ static json_t *run_as_root(const json_t *request, bool appliance)
 	} steps[] = {
 		{ "inspect", step_inspect }, { "probe", step_probe }, { "stage", step_stage },
 		{ "apply", step_apply },     { "keys", step_keys },   { "withdraw", step_withdraw },
+		{ "reach", step_reach },     { "files", step_files }, { "destroy", step_destroy },
 	};
 	static struct step_machine m;
 	const char *name = ask_text(request, "step", "");

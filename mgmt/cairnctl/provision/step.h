@@ -12,6 +12,10 @@
 
 #define STEP_DATA_DEFAULT "/var/lib/cairn"
 
+/* Secrets that are stored next to the configuration. */
+#define STEP_FILE_CERTIFICATE "certificate" /* with its private key */
+#define STEP_FILE_CLIENT_CA   "client-ca"
+
 /* The values of "state" in the response of step_inspect. */
 #define STEP_BLANK	"blank"
 #define STEP_STAGED	"staged"     /* holds a plan that may still be replaced */
@@ -26,7 +30,7 @@
 	"factory reset at its console"
 #define STEP_CURE_SERVER                                                                          \
 	"use another machine or, to destroy the data on this one, stop cairn.service and delete " \
-	"/etc/cairn/* and the data directory"
+	"/etc/cairn/* and the data directory; cairnctl cluster destroy does that on all nodes"
 
 struct step_machine {
 	bool appliance;
@@ -41,8 +45,9 @@ struct step_machine {
 
 /*
  * Request: "data", the directory for the logs, and "reached_at", the address of the SSH server.
- * Response: "version", "appliance", "keys_path", "state", "obstacle", "shards", "memory_bytes",
- * "disk_bytes", "addresses" (the preferred one first), "ports" (the spare NICs) and, if there is a
+ * Response: "version", "hostname", "has_server" (for hosted databases), "appliance",
+ * "keys_path", "state", "obstacle", "shards", "memory_bytes", "disk_bytes",
+ * "addresses" (the preferred one first), "ports" (the spare NICs) and, if there is a
  * configuration, "cluster", "node", "join", "settings" (name to TOML text) and "peers". If there
  * is a key file, it also has that file's "fingerprint" and "encrypt".
  */
@@ -75,8 +80,32 @@ json_t *step_apply(struct step_machine *m, const json_t *request);
  */
 json_t *step_withdraw(struct step_machine *m, const json_t *request);
 
-/* Response: "keys", the text of the node's key file, if it has one. */
+/*
+ * Stops the node of "cluster", and deletes its data, its secrets and finally its configuration. It
+ * is idempotent. Response: "devices", the block devices that keep their logs.
+ */
+json_t *step_destroy(struct step_machine *m, const json_t *request);
+
+/*
+ * Sends UDP probes from "address" to "count" ports from "port" at each of "targets", and listens
+ * on those ports if there are "sources". Response: "blocked", with the "from" and "port" of a probe
+ * that did not arrive, if any.
+ */
+json_t *step_reach(struct step_machine *m, const json_t *request);
+
+/*
+ * Response: "keys", the text of the node's key file, if it has one. If the request has "files", the
+ * response has those of step_collect_files instead.
+ */
 json_t *step_keys(struct step_machine *m, const json_t *request);
+
+/* Writes "files", which maps STEP_FILE_ names to a text or to null, on a machine of "cluster". */
+json_t *step_files(struct step_machine *m, const json_t *request);
+
+/* Returns the node's own "files" in that form, from the pool. */
+json_t *step_collect_files(const struct step_machine *m);
+void step_remove_files(const struct step_machine *m);
+const char *step_file_path(bool appliance, const char *name);
 
 /* Fills in the state of the machine. Returns NULL or an error response. */
 json_t *step_read_state(struct step_machine *m, const char *data);

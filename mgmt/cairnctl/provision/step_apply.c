@@ -2,13 +2,16 @@
 /*
  * The steps that change a machine. The staged file exists until the node can start, and node.toml
  * does not exist before then. Only logs that were created in between are ever deleted, and those
- * that step_withdraw has found to be unused.
+ * that step_withdraw has found to be unused, except by step_destroy.
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -74,12 +77,18 @@ static json_t *fail_changed(const struct step_machine *m)
 				    m->state));
 }
 
+static bool names_other_file(const char *path, const char *name)
+{
+	return path[0] && strcmp(path, step_file_path(true, name)) != 0;
+}
+
 /* An operator must not choose the paths that root opens or creates. */
 static bool names_paths(const struct config *c)
 {
 	return c->node_runtime[0] || c->control_socket[0] || c->redis_socket[0] ||
-	       c->redis_endpoints[0] || c->redis_tls_key[0] || c->redis_tls_ca[0] ||
-	       (c->redis_tls_cert[0] && strcmp(c->redis_tls_cert, "/data/config/certificate") != 0);
+	       c->redis_endpoints[0] || c->redis_tls_key[0] ||
+	       names_other_file(c->redis_tls_ca, STEP_FILE_CLIENT_CA) ||
+	       names_other_file(c->redis_tls_cert, STEP_FILE_CERTIFICATE);
 }
 
 json_t *step_stage(struct step_machine *m, const json_t *request)
@@ -384,6 +393,19 @@ static json_t *unconfigure(const struct step_machine *m)
 	return error;
 }
 
+/* Returns the machine's NIC and memory, and deletes the logs and the key file. */
+static void release_machine(const struct step_machine *m)
+{
+	if (!m->appliance) {
+		undo_package(m, huge_pages("Total"));
+		return;
+	}
+	unlink(CTL_CONFIG_PACKAGED); /* a link to the stored configuration */
+	(void)run((const char *[]) { "/usr/lib/cairn/port", "give", m->config.net_device, NULL });
+	remove_unused_logs(&m->config);
+	remove_appliance_keys(m);
+}
+
 json_t *step_withdraw(struct step_machine *m, const json_t *request)
 {
 	json_t *error = read_planned_state(m, request);
@@ -398,14 +420,74 @@ json_t *step_withdraw(struct step_machine *m, const json_t *request)
 	error = configured ? unconfigure(m) : NULL;
 	if (error)
 		return error;
-	if (m->appliance) {
-		unlink(CTL_CONFIG_PACKAGED); /* a link to the stored configuration */
-		(void)run((const char *[]) { "/usr/lib/cairn/port", "give", m->config.net_device,
-					     NULL });
-		remove_unused_logs(&m->config);
-		remove_appliance_keys(m);
-	} else {
-		undo_package(m, huge_pages("Total"));
-	}
+	release_machine(m);
 	return pool_keep(json_object());
+}
+
+/* ---- destroying a node ----------------------------------------------------------------------- */
+
+/* The data directory may be shared, so only the files that a node creates are deleted. */
+#define DATA_FILES                                                                               \
+	"{stream-*.wal*,streams-*.next,lost-writes*,last-backup*,sole-data-node," KEY_FILE_STATE \
+	"*," CTL_FILE_TRUSTED "*," CTL_FILE_REJOIN "," CTL_FILE_LOCK "}"
+
+/* Adds the block devices among the files to `devices`. */
+static json_t *remove_matches(const char *directory, const char *pattern, json_t *devices)
+{
+	json_t *error = NULL;
+	struct stat st;
+	glob_t found;
+
+	if (chdir(directory) < 0 || glob(pattern, GLOB_BRACE, NULL, &found) != 0)
+		return NULL;
+	for (size_t i = 0; i < found.gl_pathc && !error; i++) {
+		char target[PATH_MAX];
+
+		if (stat(found.gl_pathv[i], &st) == 0 && S_ISBLK(st.st_mode) &&
+		    realpath(found.gl_pathv[i], target))
+			json_array_append_new(devices, json_string(target));
+		error = run((const char *[]) { "rm", "-rf", "--one-file-system", "--",
+					       found.gl_pathv[i], NULL });
+	}
+	globfree(&found);
+	(void)file_sync_directory(directory);
+	return error;
+}
+
+static bool is_running(const struct config *c)
+{
+	int lock = open(pool_text("%s/" CTL_FILE_LOCK, c->node_data), O_RDONLY | O_CLOEXEC);
+	bool held = lock >= 0 && flock(lock, LOCK_SH | LOCK_NB) < 0;
+
+	if (lock >= 0)
+		close(lock);
+	return held;
+}
+
+json_t *step_destroy(struct step_machine *m, const json_t *request)
+{
+	json_t *error = step_read_state(m, STEP_DATA_DEFAULT), *devices = pool_keep(json_array());
+
+	if (error || !step_cluster(m)[0])
+		return error ? error : pool_keep(json_object());
+	if (strcmp(step_cluster(m), ask_text(request, "cluster", "")) != 0 ||
+	    strcmp(m->state, STEP_OCCUPIED) == 0)
+		return fail_changed(m);
+	error = run((const char *[]) { "systemctl", "stop", "cairn", NULL });
+	if (!error && is_running(&m->config))
+		error = fail("the dataplane is still running, outside cairn.service");
+	if (!error)
+		error = remove_matches(m->config.node_data, DATA_FILES, devices);
+	if (!error)
+		error = remove_matches(CTL_RUNTIME_DEFAULT, m->config.node_name, devices);
+	if (error)
+		return error;
+	release_machine(m);
+	step_remove_files(m);
+	if (!m->appliance) /* where an operator may have chosen the path */
+		remove_file(m->config.cluster_keys);
+	error = remove_matches(step_file_path(m->appliance, ""), "{node.toml.*,staged}", devices);
+	if (!error)
+		error = remove_matches(step_file_path(m->appliance, ""), "node.toml", devices);
+	return error ? error : pool_keep(json_pack("{s:O}", "devices", devices));
 }

@@ -7,6 +7,7 @@
 #include <ifaddrs.h>
 #include <inttypes.h>
 #include <libgen.h>
+#include <limits.h>
 #include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +23,7 @@
 #include "mgmt/common/streams.h"
 #include "mgmt/common/version.h"
 #include "mgmt/credentials/key_file.h"
+#include "mgmt/hosted/hosted_catalog.h"
 
 static bool exists(const char *path)
 {
@@ -250,12 +252,22 @@ static json_t *spare_ports(void)
 	return ports;
 }
 
+static bool has_server(void)
+{
+	static const struct config defaults;
+	char path[CONFIG_PATH_BYTES];
+	struct problem p;
+
+	return hosted_find_server(&defaults, path, &p) == 0;
+}
+
 json_t *step_inspect(struct step_machine *m, const json_t *request)
 {
 	const char *data = ask_text(request, "data", STEP_DATA_DEFAULT);
 	uint64_t memory = min_u64(machine_memory_available(""), INT64_MAX), shards;
 	json_t *error = step_read_state(m, data), *facts;
 	struct child cairnd = { 0 };
+	char hostname[HOST_NAME_MAX + 1] = "";
 
 	if (error)
 		return error;
@@ -269,6 +281,9 @@ json_t *step_inspect(struct step_machine *m, const json_t *request)
 		m->obstacle, "shards", (json_int_t)shards, "memory_bytes", (json_int_t)memory,
 		"disk_bytes", (json_int_t)free_disk_bytes(data), "addresses",
 		kernel_addresses(ask_text(request, "reached_at", "")), "ports", spare_ports());
+	(void)gethostname(hostname, sizeof(hostname) - 1);
+	json_object_set_new(facts, "hostname", json_string(hostname));
+	json_object_set_new(facts, "has_server", json_boolean(has_server()));
 	if (step_cluster(m)[0])
 		add_configuration(facts, m);
 	return pool_keep(facts);
@@ -281,9 +296,10 @@ json_t *step_keys(struct step_machine *m, const json_t *request)
 	json_t *error = step_read_state(m, STEP_DATA_DEFAULT);
 	struct problem p;
 
-	(void)request;
 	if (error)
 		return error;
+	if (json_object_get(request, "files"))
+		return pool_keep(json_pack("{s:O}", "files", step_collect_files(m)));
 	if (!m->config.cluster_keys[0])
 		return pool_keep(json_object());
 	if (load_keys(m, &keys, &p) < 0)

@@ -514,7 +514,7 @@ static bool add_word(struct words *w, const char *a, const char *b, const char *
 	return true;
 }
 
-/* Rebuild the command line without --host and without the credentials in a URL. */
+/* Rebuild the command line without --host, --context and the credentials in a URL. */
 static bool spell(const struct remote *r, struct words *w)
 {
 	const struct ctl_call *call = r->call;
@@ -526,7 +526,7 @@ static bool spell(const struct remote *r, struct words *w)
 	for (unsigned i = 0; i < call->option_count; i++) {
 		const struct ctl_option *o = call->option[i];
 
-		if (strcmp(o->name, "host") != 0)
+		if (strcmp(o->name, "host") != 0 && strcmp(o->name, "context") != 0)
 			fits &= add_word(w, "--", o->name, "") &&
 				(!o->value || add_word(w, call->value[i], "", ""));
 	}

@@ -71,17 +71,37 @@ static int check_option(const struct ctl_option *option, enum ctl_role role)
 	return CTL_EXIT_OK;
 }
 
+static bool writes_named_file(const struct ctl_call *call)
+{
+	return strncmp(call->command->arguments, "TO", 2) == 0 &&
+	       strcmp(call->argument[0], "-") != 0;
+}
+
+static bool reads_several_files(const struct ctl_call *call)
+{
+	return strcmp(call->command->arguments, "FILE...") == 0 && call->argument_count > 1;
+}
+
+bool remote_scope_is_possible(const struct ctl_call *call)
+{
+	for (unsigned i = 0; i < call->option_count; i++)
+		if (remote_scope_option(call->option[i]) >= CTL_NAMES_MACHINE)
+			return false;
+	return call->command->effect != CTL_HERE && !writes_named_file(call) &&
+	       !reads_several_files(call);
+}
+
 /* check_files: one file can be read from there, and none be written by its name. */
 static int check_files(const struct ctl_call *call)
 {
 	char cure[64];
 
 	snprintf(cure, sizeof(cure), "cairnctl --host HOST %s - > FILE", call->command->path);
-	if (strncmp(call->command->arguments, "TO", 2) == 0 && strcmp(call->argument[0], "-") != 0)
+	if (writes_named_file(call))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904", cure,
 				   "'%s' cannot write a file on another machine",
 				   call->command->path);
-	if (strcmp(call->command->arguments, "FILE...") == 0 && call->argument_count > 1)
+	if (reads_several_files(call))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904", "run the command on that machine",
 				   "'%s' accepts only one file with --host", call->command->path);
 	return CTL_EXIT_OK;

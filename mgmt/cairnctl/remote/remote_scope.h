@@ -31,6 +31,9 @@ const char *remote_scope_file(const struct ctl_call *call, enum ctl_naming namin
 /* Return true if the command is an import from a URL, which may contain a password. */
 bool remote_scope_has_url(const struct ctl_call *call);
 
+/* Returns true if the command and the files that it names mean the same with --host. */
+bool remote_scope_is_possible(const struct ctl_call *call);
+
 /*
  * remote_scope_check: may it be run for another machine? CTL_EXIT_OK, or the exit code of its
  * error.

@@ -11,8 +11,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "mgmt/common/ctl_proto.h"
+
 #define HTTP_CONNECTIONS_MAX 32u
 #define HTTP_MEMORY_BYTES    16384u /* of one connection: request line and headers */
+#define HTTP_BODY_BYTES	     (256u << 10)
 #define HTTP_TIMEOUT_S	     5u
 #define HTTP_WAIT_MS_MAX     500
 #define HTTP_OF_ONE_HOST     16u /* connections: nobody takes them all */
@@ -136,29 +139,63 @@ bool http_is_privileged(const struct http_request *request)
 	       (peer.uid == 0 || peer.uid == geteuid());
 }
 
+struct upload {
+	char *text;
+	size_t bytes;
+};
+
+/* Returns false if the body is too large, or if memory has run out. */
+static bool append(struct upload *u, const char *data, size_t bytes)
+{
+	bool fits = bytes <= HTTP_BODY_BYTES - u->bytes;
+	char *text = fits ? realloc(u->text, u->bytes + bytes) : NULL;
+
+	if (!text)
+		return false;
+	memcpy(text + u->bytes, data, bytes);
+	*u = (struct upload) { text, u->bytes + bytes };
+	return true;
+}
+
 /* Called once for the headers, again for each piece of a body, and then to answer. */
 /* tidy: callback, because the HTTP library sets the signature */
 static enum MHD_Result on_request(void *context, struct MHD_Connection *connection, const char *url,
-				  const char *method, const char *version, const char *upload,
-				  size_t *upload_bytes, void **seen)
+				  const char *method, const char *version, const char *data,
+				  size_t *data_bytes, void **state)
 {
-	static int headers_seen;
 	struct http *http = context;
+	struct upload *upload = *state;
 	struct http_body body = { 0 };
 
 	(void)version;
-	(void)upload;
-	if (*seen != &headers_seen) {
-		*seen = &headers_seen;
+	if (!upload) {
+		*state = calloc(1, sizeof(*upload));
+		return *state ? MHD_YES : MHD_NO;
+	}
+	if (*data_bytes > 0) {
+		if (http->address.sun_family && strcmp(url, CTL_PATH_KEY_FILE) == 0 &&
+		    !append(upload, data, *data_bytes))
+			return MHD_NO;
+		*data_bytes = 0;
 		return MHD_YES;
 	}
-	if (*upload_bytes > 0) {
-		*upload_bytes = 0; /* no request has a body that matters */
-		return MHD_YES;
-	}
-	struct http_request request = { method, url, connection };
+	struct http_request request = { method, url, connection, upload->text, upload->bytes };
 	unsigned status = http->handler(http->context, &request, &body);
 	return respond(connection, status, &body);
+}
+
+static void on_completed(void *context, struct MHD_Connection *connection, void **state,
+			 enum MHD_RequestTerminationCode code)
+{
+	struct upload *upload = *state;
+
+	(void)context;
+	(void)connection;
+	(void)code;
+	if (upload)
+		free(upload->text);
+	free(upload);
+	*state = NULL;
 }
 
 /* serve: on a socket that listens, which it takes. NULL: it did not start. */
@@ -175,7 +212,8 @@ static struct http *serve(int fd, const struct http *settings)
 					 http->address.sun_family ? 0 : HTTP_OF_ONE_HOST,
 					 MHD_OPTION_CONNECTION_TIMEOUT, HTTP_TIMEOUT_S,
 					 MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-					 (size_t)HTTP_MEMORY_BYTES, MHD_OPTION_END);
+					 (size_t)HTTP_MEMORY_BYTES, MHD_OPTION_NOTIFY_COMPLETED,
+					 on_completed, NULL, MHD_OPTION_END);
 	}
 	if (http && http->daemon)
 		return http;

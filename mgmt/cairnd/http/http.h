@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * http.h: HTTP on a UNIX socket or a TCP port, driven by the caller's own poll loop: no threads.
- * Requests carry no body that matters, but arguments (?name=value&..).
+ * Requests carry arguments (?name=value&..). Only CTL_PATH_KEY_FILE on a UNIX socket takes a body.
  */
 #ifndef CAIRN_MGMT_CAIRND_HTTP_H
 #define CAIRN_MGMT_CAIRND_HTTP_H
@@ -15,6 +15,8 @@ struct http;
 struct http_request {
 	const char *method, *path;
 	void *connection; /* of http.c */
+	const char *body;
+	size_t body_bytes;
 };
 
 /* http_argument: value of ?name=, decoded. http_header. NULL: not given. Valid during the request.

@@ -11,6 +11,7 @@
 #include "mgmt/cairnd/monitoring/last_backup.h"
 #include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/cairnd/http/routes_config.h"
+#include "mgmt/cairnd/http/routes_keys.h"
 #include "mgmt/cairnd/http/routes_telemetry.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
@@ -298,6 +299,7 @@ static const struct route routes[] = {
 	{ CTL_PATH_LATENCY, "GET", NULL, NULL, get_latency },
 	{ CTL_PATH_CONFIG, "GET", NULL, NULL, routes_config_get },
 	{ CTL_PATH_CONFIG, "POST", NULL, NULL, routes_config_post },
+	{ CTL_PATH_KEY_FILE, "POST", NULL, NULL, routes_keys_post },
 	{ CTL_PATH_EVENTS, "GET", NULL, NULL, get_events },
 	{ CTL_PATH_COMMAND, "GET", NULL, NULL, get_command },
 	{ CTL_PATH_COMMAND, "POST", NULL, NULL, post_command },

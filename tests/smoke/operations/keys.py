@@ -42,7 +42,9 @@ CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
 HERE = {"lock", "elect campaign",
         "lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
         "lab partition", "cluster init", "remote", "help", "keys new", "cluster create",
-        "cluster add", "cluster replace", "nic bind", "kv endpoints"}
+        "cluster add", "cluster replace", "nic bind", "kv endpoints",
+        "cluster address", "cluster tls", "cluster upgrade", "cluster destroy", "context list",
+        "context use", "context set", "context export", "context import", "context delete"}
 
 
 class Answer:

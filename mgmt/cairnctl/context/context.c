@@ -1,0 +1,378 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/context/context.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/hosts.h"
+#include "mgmt/cli/members.h"
+#include "mgmt/cli/ssh.h"
+#include "mgmt/os/file.h"
+#include "replication/core/types.h"
+
+#define NAME_BYTES_MAX 63u
+#define ANSWER_MS      3000u
+
+static json_t *in_use;
+
+/* ---- files ----------------------------------------------------------------------------------- */
+
+static const char *variable(const char *name)
+{
+	const char *value = getenv(name);
+
+	return value && *value ? value : NULL;
+}
+
+static const char *directory(void)
+{
+	if (variable("CAIRN_CONFIG_DIR"))
+		return variable("CAIRN_CONFIG_DIR");
+	if (variable("XDG_CONFIG_HOME"))
+		return pool_text("%s/cairn", variable("XDG_CONFIG_HOME"));
+	const struct passwd *user = variable("HOME") ? NULL : getpwuid(geteuid());
+	const char *home = user ? user->pw_dir : variable("HOME");
+
+	return home ? pool_text("%s/.config/cairn", home) : NULL;
+}
+
+/* Without a directory, returns "", which names no file. */
+static const char *path_of(const char *name, const char *suffix)
+{
+	return directory() ? pool_text("%s/%s%s", directory(), name, suffix) : "";
+}
+
+static int fail_write(const char *path, int error)
+{
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0931",
+			   "set CAIRN_CONFIG_DIR to a directory that you can write to",
+			   "cannot save the context in '%s': %s", path, strerror(error));
+}
+
+static int write_file(const char *path, const char *text)
+{
+	for (const char *slash = path; *slash && (slash = strchr(slash + 1, '/'));)
+		(void)mkdir(pool_text("%.*s", (int)(slash - path), path), 0700);
+	int rc = path[0] ? file_replace(path, text, (struct file_options) { .mode = 0600 })
+			 : -ENOENT;
+
+	return rc < 0 ? fail_write(path, -rc) : CTL_EXIT_OK;
+}
+
+static bool is_name(const char *name)
+{
+	size_t bytes = strspn(name,
+			      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+			      "0123456789-_.");
+
+	return bytes > 0 && bytes <= NAME_BYTES_MAX && !name[bytes] && !strchr("-.", name[0]);
+}
+
+int context_check_name(const char *name)
+{
+	if (is_name(name))
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0930",
+			   "use up to 63 letters, digits, '-', '_' or '.'",
+			   "'%s' is not a valid context name", name);
+}
+
+json_t *context_names(void)
+{
+	json_t *names = pool_keep(json_array());
+	glob_t found;
+
+	if (glob(path_of("*", ".json"), 0, NULL, &found) != 0)
+		return names;
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		const char *file = strrchr(found.gl_pathv[i], '/') + 1;
+		const char *name = pool_text("%.*s", (int)(strlen(file) - strlen(".json")), file);
+
+		if (is_name(name))
+			json_array_append_new(names, json_string(name));
+	}
+	globfree(&found);
+	return names;
+}
+
+bool context_exists(const char *name)
+{
+	return is_name(name) && access(path_of(name, ".json"), F_OK) == 0;
+}
+
+const char *context_current(void)
+{
+	char name[NAME_BYTES_MAX + 2];
+
+	if (!file_read_line(path_of("current", ""), name, sizeof(name)) || !context_exists(name))
+		return NULL;
+	return pool_text("%s", name);
+}
+
+bool context_is_valid(const json_t *context)
+{
+	const json_t *nodes = json_object_get(context, "nodes");
+	bool valid = strcmp(ask_text(context, "schema", ""), CONTEXT_SCHEMA) == 0 &&
+		     ask_text(context, "cluster", "")[0] && json_array_size(nodes) > 0 &&
+		     json_array_size(nodes) <= NODES_MAX;
+
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const char *host = ask_text(json_array_get(nodes, i), "host", "");
+
+		valid &= host[0] && host[0] != '-' && !strpbrk(host, ", \t\r\n");
+	}
+	return valid;
+}
+
+static json_t *read_context(const char *name)
+{
+	json_t *context = pool_keep(json_load_file(path_of(name, ".json"), 0, NULL));
+
+	if (!context_is_valid(context))
+		return NULL;
+	json_object_set_new(context, "name", json_string(name));
+	return context;
+}
+
+int context_load(const char *name, json_t **ret_context)
+{
+	if (!context_exists(name))
+		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0930", "cairnctl context list",
+				   "there is no context '%s'", name);
+	*ret_context = read_context(name);
+	if (*ret_context)
+		return CTL_EXIT_OK;
+	return output_fail(
+		CTL_EXIT_FAILED, "CAIRN-0931",
+		pool_text("run cairnctl context delete %s, then cairnctl context set", name),
+		"'%s' is not a valid context", path_of(name, ".json"));
+}
+
+void context_use_ssh(const json_t *context)
+{
+	if (!variable("CAIRN_SSH") && ask_text(context, "ssh", NULL))
+		setenv("CAIRN_SSH", ask_text(context, "ssh", ""), 1);
+}
+
+void context_set_in_use(json_t *context)
+{
+	in_use = context;
+}
+
+json_t *context_in_use(void)
+{
+	return in_use;
+}
+
+json_t *context_of_cluster(const char *cluster)
+{
+	json_t *names = context_names();
+	const char *used = ask_text(in_use, "name", context_current());
+
+	if (used)
+		json_array_insert_new(names, 0, json_string(used));
+	for (size_t i = 0; i < json_array_size(names); i++) {
+		json_t *context = read_context(json_string_value(json_array_get(names, i)));
+
+		if (context && strcmp(ask_text(context, "cluster", ""), cluster) == 0)
+			return context;
+	}
+	return NULL;
+}
+
+json_t *context_new(const char *name, const char *cluster)
+{
+	return pool_keep(json_pack("{s:s, s:s, s:s, s:s*, s:[]}", "schema", CONTEXT_SCHEMA, "name",
+				   name, "cluster", cluster, "ssh", ssh_user_command(), "nodes"));
+}
+
+int context_save(const json_t *context)
+{
+	char *text = json_dumps(context, JSON_INDENT(2));
+	int rc = write_file(path_of(ask_text(context, "name", ""), ".json"),
+			    pool_text("%s\n", text));
+
+	free(text);
+	return rc;
+}
+
+int context_make_current(const char *name)
+{
+	return write_file(path_of("current", ""), pool_text("%s\n", name));
+}
+
+int context_delete(const char *name)
+{
+	const char *current = context_current();
+
+	/* No other context becomes current, because the next command would address its cluster. */
+	if (current && strcmp(current, name) == 0)
+		unlink(path_of("current", ""));
+	unlink(path_of(name, ".key"));
+	if (unlink(path_of(name, ".json")) < 0)
+		return fail_write(path_of(name, ".json"), errno);
+	return CTL_EXIT_OK;
+}
+
+const char *context_credential(const json_t *context)
+{
+	const char *path = path_of(ask_text(context, "name", ""), ".key");
+
+	return access(path, F_OK) == 0 ? path : NULL;
+}
+
+int context_save_credential(const json_t *context, const char *text)
+{
+	return write_file(path_of(ask_text(context, "name", ""), ".key"), text);
+}
+
+/* ---- nodes ----------------------------------------------------------------------------------- */
+
+const json_t *context_node(const json_t *context, const char *text)
+{
+	return members_find(
+		pool_keep(json_pack("{s:O}", CTL_FIELD_MEMBERS, json_object_get(context, "nodes"))),
+		text);
+}
+
+const char *context_hosts(const json_t *context)
+{
+	const json_t *nodes = json_object_get(context, "nodes");
+	const char *list = "";
+
+	for (size_t i = 0; i < json_array_size(nodes); i++)
+		list = pool_text("%s%s%s", list, i ? "," : "",
+				 ask_text(json_array_get(nodes, i), "host", ""));
+	return list;
+}
+
+json_t *context_query(const char *host)
+{
+	char error[PROCESS_ERROR_BYTES] = "";
+	json_t *status;
+	long code;
+
+	if (hosts_get(host, CTL_PATH_STATUS, ANSWER_MS, &code, &status, error) == 0)
+		return pool_keep(status);
+	return pool_keep(json_pack("{s:o}", "reason", json_string_nocheck(error)));
+}
+
+const char *context_cluster_of(const json_t *status)
+{
+	return ask_text(json_object_get(status, CTL_FIELD_CLUSTER), "id", "");
+}
+
+/* An endpoint's position is its node's ID. */
+static const char *endpoints_of(const json_t *status)
+{
+	uint64_t port = ask_number(json_object_get(status, CTL_FIELD_NODE), "port"), position = 0;
+	const char *list = "";
+
+	for (uint64_t node = 0; node < NODES_MAX; node++) {
+		const json_t *member = members_at(status, node);
+
+		if (!member || strcmp(ask_text(member, "role", ""), "witness") == 0)
+			continue;
+		for (; position < node; position++)
+			list = pool_text("%s,", list);
+		list = pool_text("%s%s:%" PRIu64, list, ask_text(member, "address", ""), port);
+	}
+	return list;
+}
+
+static bool is_current(const json_t *context, const json_t *status)
+{
+	const json_t *cluster = json_object_get(status, CTL_FIELD_CLUSTER);
+
+	return json_is_true(json_object_get(cluster, "quorum")) &&
+	       ask_number(cluster, "revision") >= ask_number(context, "revision");
+}
+
+/* A new node may have the ID of a removed one, so the name must match too. */
+static bool is_member(const json_t *entry, const json_t *status)
+{
+	return json_equal(json_object_get(entry, "name"),
+			  json_object_get(members_at(status, members_number(entry)), "name"));
+}
+
+void context_learn(json_t *context, const char *host, const json_t *status)
+{
+	const json_t *own = json_object_get(status, CTL_FIELD_NODE);
+	uint64_t node = ask_number(own, "id"), revision;
+	const char *name = ask_text(members_at(status, node), "name", ask_text(own, "name", "?"));
+	json_t *nodes = json_object_get(context, "nodes");
+	bool current = is_current(context, status);
+
+	for (size_t i = json_array_size(nodes); i-- > 0;) {
+		const json_t *entry = json_array_get(nodes, i);
+
+		if (members_number(entry) == node ||
+		    strcmp(ask_text(entry, "host", ""), host) == 0 ||
+		    (current && !is_member(entry, status)))
+			json_array_remove(nodes, i);
+	}
+	json_array_insert_new(
+		nodes, 0,
+		json_pack("{s:i, s:s, s:s}", "node", (int)node, "name", name, "host", host));
+	if (!current && ask_text(context, "endpoints", "")[0])
+		return;
+	revision = ask_number(json_object_get(status, CTL_FIELD_CLUSTER), "revision");
+	json_object_set_new(context, "revision", json_integer((json_int_t)revision));
+	json_object_set_new(context, "endpoints", json_string(endpoints_of(status)));
+}
+
+int context_update(json_t *context, const char *host, const json_t *status)
+{
+	int lock = open(path_of(".", ""), O_RDONLY | O_CLOEXEC), rc = CTL_EXIT_OK;
+
+	if (lock >= 0)
+		(void)flock(lock, LOCK_EX);
+	json_t *saved = read_context(ask_text(context, "name", ""));
+
+	if (saved)
+		json_object_update_new(context, json_deep_copy(saved));
+	context_learn(context, host, status);
+	/* A read-only context is usable as it is. */
+	if (saved && !json_equal(saved, context) && access(path_of(".", ""), W_OK) == 0)
+		rc = context_save(context);
+	if (lock >= 0)
+		close(lock);
+	return rc;
+}
+
+void context_try_endpoints(json_t *context)
+{
+	const char *endpoints = ask_text(context, "endpoints", "");
+	const char *credential = context_credential(context);
+	char error[PROCESS_ERROR_BYTES], self[512];
+	int code = -ENOENT;
+	FILE *out;
+
+	if (credential && process_sibling("cairnctl", self) == 0)
+		code = process_capture((const char *[]) { "env", "-u", "CAIRN_HOST",
+							  pool_text("CAIRN_KEY=%s", credential),
+							  self, "kv", "ttl", "probe",
+							  "--timeout=3s", "--endpoints", endpoints,
+							  NULL },
+				       ANSWER_MS * 4ull, &out, error);
+	if (code >= 0)
+		fclose(out);
+	bool direct = code == CTL_EXIT_OK || code == CTL_EXIT_NOT_FOUND || code == CTL_EXIT_DENIED;
+
+	json_object_set_new(context, "direct", json_boolean(direct));
+	if (credential && !direct)
+		output_note(
+			"this machine gets no response over UDP from %s, so the context sends data "
+			"commands over SSH",
+			endpoints);
+}

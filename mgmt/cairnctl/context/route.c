@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/context/route.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cairnctl/context/context.h"
+#include "mgmt/cairnctl/context/credentials.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/remote/remote.h"
+#include "mgmt/cairnctl/remote/remote_scope.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/hosts.h"
+#include "mgmt/cli/lab_file.h"
+#include "mgmt/cli/local_node.h"
+#include "mgmt/cli/members.h"
+#include "mgmt/credentials/key_file.h"
+#include "mgmt/kv/kv_endpoints.h"
+#include "replication/core/base.h"
+
+/* What a command needs from a context. */
+enum need { NEED_NOTHING, NEED_ENDPOINTS, NEED_ALL_HOSTS, NEED_ANY_HOST, NEED_NAMED_HOST };
+
+static bool is_set(const char *variable)
+{
+	const char *value = getenv(variable);
+
+	return value && *value;
+}
+
+static bool is_in(const struct ctl_call *call, const char *group)
+{
+	return strncmp(call->command->path, group, strlen(group)) == 0;
+}
+
+static bool accepts(const struct ctl_call *call, const char *name)
+{
+	for (const struct ctl_option *o = call->command->options; o && o->name; o++)
+		if (strcmp(o->name, name) == 0)
+			return true;
+	return false;
+}
+
+static enum need need_of(const struct ctl_call *call)
+{
+	bool is_reference = is_in(call, "metrics") &&
+			    (call->argument_count > 0 || args_option(call, "list") ||
+			     args_option(call, "alerts") || args_option(call, "dashboard"));
+
+	if (accepts(call, "endpoints") || is_in(call, "kv endpoints") || is_in(call, "bench "))
+		return NEED_ENDPOINTS;
+	if (accepts(call, "hosts"))
+		return NEED_ALL_HOSTS;
+	if (!accepts(call, "socket") || is_in(call, "system ") || is_reference)
+		return NEED_NOTHING;
+	return is_in(call, "node ") && !is_in(call, "node configure") ? NEED_NAMED_HOST
+								      : NEED_ANY_HOST;
+}
+
+/* ---- choosing the context -------------------------------------------------------------------- */
+
+static bool has_target_option(const struct ctl_call *call)
+{
+	static const char *const names[] = {
+		"host", "hosts", "socket", "dir", "endpoints", "file"
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		if (args_option(call, names[i]))
+			return true;
+	return false;
+}
+
+/* Returns true if the environment or this machine supplies a cluster. */
+static bool has_other_target(const struct ctl_call *call, enum need need)
+{
+	struct local_node_diagnosis diagnosis;
+	char lab[LAB_DIR_BYTES];
+
+	if (is_set("CAIRN_HOST") || is_set("CAIRN_SOCKET") || is_set("CAIRN_LAB_DIR") ||
+	    (need == NEED_ENDPOINTS && is_set("CAIRN_ENDPOINTS")) ||
+	    (accepts(call, "file") && access(KEY_FILE_DEFAULT, F_OK) == 0))
+		return true;
+	return (accepts(call, "dir") && lab_file_dir(call, lab) == 0 && lab_file_exists(lab)) ||
+	       json_array_size(pool_keep(ask_host_sockets())) > 0 ||
+	       local_node_diagnose(&diagnosis);
+}
+
+/* ---- choosing a host ------------------------------------------------------------------------- */
+
+static bool is_foreign(const json_t *context, const json_t *status)
+{
+	const char *cluster = context_cluster_of(status);
+
+	return cluster[0] && strcmp(cluster, ask_text(context, "cluster", "")) != 0;
+}
+
+/* A command that removes or drains a node should not depend on that node. */
+static bool is_good_choice(const struct ctl_call *call, const json_t *status)
+{
+	const json_t *own =
+		members_at(status, ask_number(json_object_get(status, CTL_FIELD_NODE), "id"));
+
+	return json_is_true(json_object_get(status, CTL_FIELD_HEALTHY)) &&
+	       members_state_is(own, CTL_STATE_SERVING) &&
+	       !(is_in(call, "member ") && call->argument_count > 0 &&
+		 members_find(status, call->argument[0]) == own);
+}
+
+static void note_unknown_members(const json_t *context, const json_t *status)
+{
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, CTL_FIELD_MEMBERS), i, member)
+	{
+		if (!context_node(context, ask_text(member, "name", "")))
+			output_note(
+				"warning: the context has no host for %s (%s); add it with: "
+				"cairnctl "
+				"context set %s HOST",
+				ask_text(member, "name", "?"), ask_text(member, "address", "?"),
+				ask_text(context, "name", ""));
+	}
+}
+
+struct choice {
+	const char *host;    /* NULL if no node of the cluster responds */
+	const char *reasons; /* a line for each host that was skipped */
+	bool has_foreign;    /* a host belongs to another cluster */
+};
+
+/* Prefers a serving node, and otherwise takes the first one that responds. */
+static struct choice choose(const struct ctl_call *call, json_t *context, const json_t *nodes)
+{
+	struct choice choice = { .reasons = "" };
+
+	nodes = pool_keep(json_deep_copy(nodes));
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const char *host = ask_text(json_array_get(nodes, i), "host", "");
+		const json_t *status = context_query(host);
+		const char *reason = ask_trouble(status);
+
+		if (is_foreign(context, status)) {
+			reason = pool_text("it belongs to cluster %s", context_cluster_of(status));
+			choice.has_foreign = true;
+		}
+		if (reason) {
+			choice.reasons = pool_text("%s\n  %s: %s", choice.reasons, host, reason);
+		} else if (is_good_choice(call, status)) {
+			choice.host = host;
+			(void)context_update(context, host, status);
+			note_unknown_members(context, status);
+			break;
+		} else if (!choice.host) {
+			choice.host = host;
+		}
+	}
+	return choice;
+}
+
+static int fail_no_host(const json_t *context, struct choice choice)
+{
+	return output_fail(
+		CTL_EXIT_UNREACHABLE, "CAIRN-0932",
+		"check a host with cairnctl --host HOST status, or see cairnctl context list",
+		"cannot reach the cluster of the context '%s'; nothing was done%s",
+		ask_text(context, "name", ""), choice.reasons);
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+static int run_on_one(struct ctl_call *call, json_t *context, const json_t *nodes)
+{
+	struct choice choice = choose(call, context, nodes);
+	int rc;
+
+	if (!choice.host)
+		return fail_no_host(context, choice);
+	if (credentials_are_issued(call))
+		return credentials_run(call, context, choice.host);
+	rc = remote_run(call, choice.host);
+	if (!rc && is_in(call, "member ") && call->command->effect == CTL_CHANGES)
+		(void)choose(call, context, json_object_get(context, "nodes"));
+	return rc;
+}
+
+static int run_on_named(struct ctl_call *call, json_t *context)
+{
+	const json_t *nodes = json_object_get(context, "nodes"), *node = json_array_get(nodes, 0);
+
+	if (call->argument_count > 0)
+		node = context_node(context, call->argument[0]);
+	else if (json_array_size(nodes) > 1)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0612", "specify a node name or --host",
+				   "the context '%s' has several nodes",
+				   ask_text(context, "name", ""));
+	if (!node)
+		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0604", "cairnctl member list",
+				   "the context '%s' has no node '%s'",
+				   ask_text(context, "name", ""), call->argument[0]);
+	return run_on_one(call, context, pool_keep(json_pack("[O]", node)));
+}
+
+/* These commands report unreachable hosts themselves. */
+static int run_on_all(struct ctl_call *call, json_t *context)
+{
+	static const struct ctl_option hosts = { .name = "hosts", .value = "LIST" };
+	struct choice choice = choose(call, context, json_object_get(context, "nodes"));
+
+	if (!choice.host && choice.has_foreign)
+		return fail_no_host(context, choice);
+	int rc = args_add(call, &hosts, context_hosts(context));
+
+	context_set_in_use(context);
+	return rc ? rc : call->command->run(call);
+}
+
+static int run_in_context(struct ctl_call *call, json_t *context, enum need need)
+{
+	json_t *sockets;
+
+	if (need == NEED_ENDPOINTS && (json_is_true(json_object_get(context, "direct")) ||
+				       is_set("CAIRN_KEY") || !remote_scope_is_possible(call))) {
+		kv_endpoints_preset(ask_text(context, "endpoints", ""));
+		if (!is_set("CAIRN_KEY") && context_credential(context))
+			setenv("CAIRN_KEY", context_credential(context), 1);
+		return call->command->run(call);
+	}
+	int rc = hosts_sockets(context_hosts(context), &sockets);
+
+	if (rc)
+		return rc;
+	json_decref(sockets);
+	if (need == NEED_ALL_HOSTS)
+		return run_on_all(call, context);
+	if (need == NEED_NAMED_HOST)
+		return run_on_named(call, context);
+	return run_on_one(call, context, json_object_get(context, "nodes"));
+}
+
+static int run_without_context(const struct ctl_call *call)
+{
+	const char *host = remote_host(call);
+
+	return host ? remote_run(call, host) : call->command->run(call);
+}
+
+/* --context also overrides the variables that name a cluster, for this process and its children. */
+static void apply_option(const char *name)
+{
+	static const char *const overridden[] = { "CAIRN_HOST", "CAIRN_SOCKET", "CAIRN_LAB_DIR",
+						  "CAIRN_ENDPOINTS", "CAIRN_KEY" };
+
+	setenv("CAIRN_CONTEXT", name, 1);
+	for (size_t i = 0; i < ARRAY_LEN(overridden); i++)
+		unsetenv(overridden[i]);
+}
+
+int route_run(struct ctl_call *call)
+{
+	const char *option = args_option(call, "context"), *name = NULL;
+	enum need need = need_of(call);
+	bool wanted = need != NEED_NOTHING && !has_target_option(call);
+	json_t *context;
+
+	if (option && !wanted && !args_option(call, "host"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930", "omit --context",
+				   need == NEED_NOTHING
+					   ? "'%s' does not use --context"
+					   : "'%s' has another option that names a cluster",
+				   call->command->path);
+	if (option)
+		apply_option(option);
+	if (option || (wanted && is_set("CAIRN_CONTEXT")))
+		name = getenv("CAIRN_CONTEXT");
+	else if (wanted && context_current() && !has_other_target(call, need))
+		name = context_current();
+	if (!name)
+		return run_without_context(call);
+	int rc = context_load(name, &context);
+
+	if (rc)
+		return rc;
+	context_use_ssh(context);
+	if (need == NEED_ENDPOINTS && is_set("CAIRN_ENDPOINTS"))
+		unsetenv("CAIRN_ENDPOINTS");
+	return wanted ? run_in_context(call, context, need) : run_without_context(call);
+}

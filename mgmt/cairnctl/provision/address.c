@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `cairnctl cluster address`: changes a node's settings, and waits until the cluster has moved it.
+ */
+#include <arpa/inet.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "mgmt/cairnctl/config/config_rollout.h"
+#include "mgmt/cairnctl/context/context.h"
+#include "mgmt/cairnctl/provision/inherit.h"
+#include "mgmt/cairnctl/provision/plan.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/provision.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/hosts.h"
+#include "mgmt/cli/members.h"
+
+#define POLL_MS 500u
+
+struct move {
+	struct ctl_call call; /* with the node's new host and --node */
+	const char *node, *ip;
+	json_t *context; /* or NULL */
+	const char *host;
+	json_t *status;	 /* the node's own */
+	json_t *members; /* the best informed node's status */
+};
+
+static const char *without_prefix(const char *address)
+{
+	return pool_text("%.*s", (int)strcspn(address, "/"), address);
+}
+
+/* A host that SSH reaches at the node's own address moves with it. */
+static const char *moved_host(const struct move *m, const char *host)
+{
+	const char *at = strrchr(host, '@'), *machine = at ? at + 1 : host;
+	const json_t *entry = context_node(m->context, m->node);
+	const char *endpoints = ask_text(m->context, "endpoints", "");
+	struct in_addr unused;
+
+	if (!entry || strcmp(ask_text(entry, "host", ""), host) != 0 ||
+	    inet_pton(AF_INET, machine, &unused) != 1)
+		return host;
+	/* After an interruption, the endpoints may have the new address already. */
+	if (!strstr(pool_text(",%s", endpoints), pool_text(",%s:", machine)) &&
+	    !ask_trouble(context_query(host)))
+		return host;
+	return pool_text("%.*s%s", (int)(machine - host), host, m->ip);
+}
+
+/* Queries the hosts, and keeps those that respond, each node once. */
+static int find_node(struct move *m)
+{
+	static const struct ctl_option hosts_option = { .name = "hosts", .value = "LIST" };
+	static const struct ctl_option node_option = { .name = "node", .value = "NODE" };
+	json_t *statuses = pool_keep(json_array());
+	struct fleet_host hosts[NODES_MAX];
+	const char *list = "";
+	size_t count;
+	int rc = fleet_of_option(&m->call, hosts, &count);
+
+	for (size_t i = m->call.argument_count > 2 ? 0 : 1; !rc && i <= count; i++) {
+		const char *host = i ? moved_host(m, hosts[i - 1].name) : m->call.argument[2];
+		json_t *status = context_query(host);
+		bool is_node = config_rollout_is_node(status, m->node);
+
+		if (ask_trouble(status))
+			output_note("%s: %s", host, ask_trouble(status));
+		if (ask_trouble(status) || (is_node && m->host))
+			continue;
+		if (is_node) {
+			m->host = host;
+			m->status = status;
+		}
+		json_array_append(statuses, status);
+		list = pool_text("%s%s%s", list, list[0] ? "," : "", host);
+	}
+	m->members = ask_best(statuses);
+	if (!rc && m->members && !members_find(m->members, m->node))
+		return members_fail(m->members, m->node);
+	if (!rc && !m->host)
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+				   "if SSH reaches the machine under a new name, add it after the "
+				   "address, as in root@10.0.1.27",
+				   "cannot reach cairnd on %s; nothing was changed", m->node);
+	if (!rc)
+		rc = args_add(&m->call, &hosts_option, list);
+	return rc ? rc : args_add(&m->call, &node_option, m->node);
+}
+
+static int check_free(const struct move *m)
+{
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach(json_object_get(m->members, CTL_FIELD_MEMBERS), i, member)
+	{
+		if (member != members_find(m->members, m->node) &&
+		    strcmp(ask_text(member, "address", ""), m->ip) == 0)
+			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
+					   "choose another address",
+					   "%s already has the address %s; nothing was changed",
+					   ask_text(member, "name", "?"), m->ip);
+	}
+	return CTL_EXIT_OK;
+}
+
+/* An outdated [[peer]] block could have the node's new address, or lie outside its new subnet. */
+static void update_peers(const struct move *m, const json_t *config, json_t *settings)
+{
+	const json_t *peer;
+	size_t i;
+
+	json_array_foreach(json_object_get(config, "peers"), i, peer)
+	{
+		uint64_t id = ask_number(peer, "id");
+		const json_t *member = members_at(m->members, id);
+		const char *addr = member == members_find(m->members, m->node)
+					   ? m->ip
+					   : ask_text(member, "address", "");
+
+		if (m->members && !member)
+			json_object_set_new(settings, pool_text("peer.%" PRIu64, id), json_null());
+		else if (member && strcmp(addr, ask_text(peer, "addr", "")) != 0)
+			json_object_set_new(settings, pool_text("peer.%" PRIu64 ".addr", id),
+					    json_string(addr));
+	}
+}
+
+static json_t *choose_settings(const struct move *m)
+{
+	json_t *sockets = pool_keep(json_pack("[s]", pool_text("ssh:%s", m->host))), *value;
+	json_t *settings = pool_keep(json_object());
+	uint32_t answered;
+	const json_t *config =
+		json_array_get(pool_keep(ask_all(sockets, CTL_PATH_CONFIG, &answered)), 0);
+	json_t *current = json_object_get(config, "settings");
+	const char *address = ask_text(current, "net.address", ""), *old = without_prefix(address);
+	const char *given = m->call.argument[1], *name;
+
+	json_object_set_new(
+		settings, "net.address",
+		json_sprintf("%s%s", given, strchr(given, '/') ? "" : address + strlen(old)));
+	json_object_foreach(current, name, value)
+	{
+		const char *text = ask_text(current, name, "");
+
+		if (inherit_names_machine(name) && old[0] && strcspn(text, ":") == strlen(old) &&
+		    strncmp(text, old, strlen(old)) == 0)
+			json_object_set_new(settings, name,
+					    json_sprintf("%s%s", m->ip, text + strlen(old)));
+	}
+	update_peers(m, config, settings);
+	return settings;
+}
+
+static int await_move(struct move *m, uint64_t wait_ms)
+{
+	for (uint64_t end_ms = clock_now_ms() + wait_ms;; clock_sleep_ms(POLL_MS)) {
+		const json_t *status = context_query(m->host);
+		const json_t *member = members_find(status, m->node);
+
+		if (json_is_true(json_object_get(json_object_get(status, CTL_FIELD_CLUSTER),
+						 "quorum")) &&
+		    strcmp(ask_text(member, "address", ""), m->ip) == 0) {
+			output_note("%s is at %s; update the endpoints of its clients", m->node,
+				    m->ip);
+			return m->context ? context_update(m->context, m->host, status)
+					  : CTL_EXIT_OK;
+		}
+		if (clock_now_ms() >= end_ms)
+			return output_fail(
+				CTL_EXIT_FAILED, "CAIRN-0926",
+				"check cairnctl status, then run the command again",
+				"%s has the address %s, but the cluster has not adopted it",
+				m->node, m->ip);
+	}
+}
+
+int provision_address(const struct ctl_call *call)
+{
+	static struct move m;
+	struct in_addr unused;
+	uint64_t wait_ms;
+	int rc = plan_read_wait(call, &wait_ms);
+
+	m = (struct move) { .call = *call,
+			    .node = call->argument[0],
+			    .ip = without_prefix(call->argument[1]),
+			    .context = context_in_use() };
+	if (!rc && inet_pton(AF_INET, m.ip, &unused) != 1)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "use an address such as 10.0.1.27",
+				   "'%s' is not an IPv4 address", call->argument[1]);
+	if (!rc)
+		rc = find_node(&m);
+	if (!rc)
+		rc = check_free(&m);
+	if (!rc)
+		rc = config_rollout(&m.call, choose_settings(&m));
+	return rc || args_option(call, "dry-run") ? rc : await_move(&m, wait_ms);
+}

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `cairnctl cluster destroy`. The context is deleted last, so that the command can be repeated. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "mgmt/cairnctl/context/context.h"
+#include "mgmt/cairnctl/provision/plan.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/provision.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/change.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/ssh.h"
+
+struct destroy {
+	json_t *context;
+	const char *name, *cluster;
+	bool force;
+	struct fleet_host hosts[NODES_MAX]; /* those that still have a node of the cluster */
+	size_t count;
+	const char *list; /* a line for each of them */
+};
+
+static int add_host(struct destroy *d, const json_t *entry)
+{
+	struct fleet_host *host = &d->hosts[d->count];
+
+	*host = (struct fleet_host) { .name = ask_text(entry, "host", "") };
+	int rc = fleet_inspect(host, STEP_DATA_DEFAULT);
+
+	if (rc && !d->force)
+		return output_fail((enum ctl_exit)rc, "CAIRN-0935",
+				   "start that machine or, if it is gone for good, pass --force",
+				   "cannot inspect %s; nothing was changed", host->name);
+	if (rc) {
+		output_note("warning: %s is skipped, and keeps any data and secrets", host->name);
+	} else if (strcmp(ask_text(host->facts, "cluster", ""), d->cluster) != 0) {
+		output_note("%s: skipped, because it has no node of this cluster", host->name);
+	} else {
+		plan_recall(host);
+		d->list = pool_text("%s\n  %s at %s, on %s", d->list, ask_text(entry, "name", "?"),
+				    plan_ip(host), host->name);
+		d->count++;
+	}
+	return CTL_EXIT_OK;
+}
+
+/* A node that somebody else has added would survive with all the data. */
+static int check_complete(const struct destroy *d)
+{
+	const json_t *member;
+	size_t i;
+
+	for (size_t h = 0; h < d->count && !d->force; h++) {
+		json_array_foreach(
+			json_object_get(context_query(d->hosts[h].name), CTL_FIELD_MEMBERS), i,
+			member)
+		{
+			if (context_node(d->context, ask_text(member, "name", "")))
+				continue;
+			return output_fail(
+				CTL_EXIT_CONFLICT, "CAIRN-0935",
+				pool_text("run cairnctl context set %s HOST, or pass --force",
+					  d->name),
+				"the context has no host for %s at %s; nothing was changed",
+				ask_text(member, "name", "?"), ask_text(member, "address", "?"));
+		}
+	}
+	return CTL_EXIT_OK;
+}
+
+static int destroy_nodes(struct destroy *d)
+{
+	const json_t *kept;
+	size_t i;
+
+	for (size_t h = 0; h < d->count; h++) {
+		output_note("%s: stopping the node and deleting its data", d->hosts[h].name);
+		d->hosts[h].request = pool_keep(json_pack("{s:s}", "cluster", d->cluster));
+	}
+	int rc = fleet_step(d->hosts, d->count, "destroy");
+
+	for (size_t h = 0; h < d->count; h++) {
+		json_array_foreach(json_object_get(d->hosts[h].response, "devices"), i, kept)
+		{
+			output_note(
+				"warning: %s: the device %s still holds a log; erase it yourself",
+				d->hosts[h].name, json_string_value(kept));
+		}
+	}
+	return rc;
+}
+
+int provision_destroy(const struct ctl_call *call)
+{
+	struct destroy d = { .name = call->argument[0],
+			     .force = args_option(call, "force") != NULL,
+			     .list = "" };
+	uint64_t began_ms = clock_now_ms();
+	int rc = context_load(d.name, &d.context);
+
+	if (rc)
+		return rc;
+	const json_t *nodes = json_object_get(d.context, "nodes");
+
+	d.cluster = ask_text(d.context, "cluster", "");
+	context_use_ssh(d.context);
+	ssh_share();
+	for (size_t i = 0; i < json_array_size(nodes) && !rc; i++)
+		rc = add_host(&d, json_array_get(nodes, i));
+	if (!rc)
+		rc = check_complete(&d);
+	if (!rc)
+		rc = change_confirm(
+			call, pool_keep(json_pack("{s:{s:s}}", CTL_FIELD_CLUSTER, "name", d.name)),
+			pool_text("all data of cluster %s will be deleted permanently%s", d.cluster,
+				  d.list));
+	if (!rc)
+		rc = destroy_nodes(&d);
+	if (!rc)
+		rc = context_delete(d.name);
+	return rc ? rc : change_report(call, "destroyed", began_ms);
+}

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Installs a release on one machine: Debian packages on a server, or a system image on an
+ * appliance. A server is managed through its shell, because its cairnctl may be old or broken.
+ * Functions that return an exit code have printed its error.
+ */
+#ifndef CAIRN_MGMT_CAIRNCTL_PROVISION_INSTALLER_H
+#define CAIRN_MGMT_CAIRNCTL_PROVISION_INSTALLER_H
+
+#include "mgmt/cairnctl/provision/fleet.h"
+
+enum installer_state {
+	INSTALLER_OUTDATED,
+	INSTALLER_UNFINISHED, /* an earlier installation was interrupted or has failed */
+	INSTALLER_CURRENT,
+};
+
+struct installer {
+	struct fleet_host host;
+
+	/* Set by installer_inspect. */
+	bool appliance;
+	enum installer_state state;
+	const char *from, *to; /* versions */
+	json_t *files;	       /* those that apply to this machine */
+};
+
+/* Identifies the files that are the command's arguments. The result belongs to the pool. */
+int installer_read_files(const struct ctl_call *call, json_t **ret_files);
+
+/* Changes nothing. Waits for an installation that an interrupted command has left running. */
+int installer_inspect(struct installer *i, const json_t *files);
+
+bool installer_is_downgrade(const struct installer *i);
+
+/* Uploads a server's packages and checks their dependencies, without affecting the node. */
+int installer_prepare(const struct installer *i);
+
+struct installer_wait {
+	uint64_t timeout_ms;	     /* for an appliance to boot and pass its trial */
+	bool force;		     /* reboot an appliance although other nodes are unhealthy */
+	void (*tick)(void *context); /* called regularly meanwhile; may be NULL */
+	void *context;
+};
+
+/* Installs the release and restarts the node. It continues on the host if this process dies. */
+int installer_install(const struct installer *i, struct installer_wait wait);
+
+#endif

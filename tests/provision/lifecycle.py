@@ -1,0 +1,191 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""lifecycle.py BUILD_DIR [TEST...]: manages a cluster through its context, as a sudo user on a
+fourth machine. Needs root."""
+import json
+
+from hosts import (SMALL, Host, documented, expect, install, machines, main, note, on_all, refused,
+                   until)
+
+CREATE = f"cairnctl cluster create alice@node2 alice@node0 alice@node1 {SMALL}"
+REMOTE = "operations/remote-access.md"
+PING = "REDISCLI_AUTH=$(cat cairn.password) redis-cli --tls --cacert server.pem -p 6380 -h {} ping"
+
+
+def ctl(desk, words, code=0):
+    return desk.shell(f"cairnctl {words}", code=code)
+
+
+def report(desk, words):
+    return json.loads(ctl(desk, f"{words} -o json").stdout)
+
+
+def hosts(desk):
+    listed = report(desk, "context list")
+    context, = (c for c in listed["contexts"] if c["name"] == listed["current"])
+    return {node["name"]: node["host"] for node in context["nodes"]}
+
+
+def test_commands(desk, servers):
+    """Every kind of command works without --host, even if the first host is down."""
+    desk.shell(CREATE)
+    names = {m["address"]: m["name"] for m in report(desk, "member list")["members"]}
+    expect(names == {s.address: s.name for s in servers[:3]}, f"named after the hosts: {names}")
+    ctl(desk, "client add billing --read orders/ --write orders/")
+    expect(desk.shell("stat -c %a billing.key").stdout == "600\n", "the credential is private")
+    refused(desk, [], "cairnctl client rotate billing", 1, "billing.key: File exists")
+    desk.shell("CAIRN_KEY=billing.key cairnctl kv put orders/1 paid")
+    desk.shell("CAIRN_KEY=billing.key cairnctl kv put other no", code=4)
+    expect(ctl(desk, "lock job -- cairnctl kv get orders/1").stdout == "paid\n", "a lock")
+    ctl(desk, "backup saved && test -s saved")
+    ctl(desk, "node restart node1")
+    refused(desk, [], "cairnctl node stop", 2, "several nodes")
+    refused(desk, [], "cairnctl member remove node1", 2, f"'node1' at {servers[1].address}")
+
+    ctl(desk, "keys rotate --all --out new && test -s new/billing.key")
+    until(lambda: ctl(desk, "keys retire --all", None).returncode == 0, 60, "the retirement")
+    ctl(desk, "kv put rotated yes")
+
+    ctl(desk, "config set hosted.listen=127.0.0.1 --node node1")
+    expect("hosted.listen differs between the nodes" in ctl(desk, "health", None).stderr, "drift")
+
+    first = next(s for s in servers if s.name == next(iter(hosts(desk))))
+    first.shell("systemctl stop cairn test-sshd")
+    ctl(desk, "client list")
+    ctl(desk, "kv put down yes")
+    ctl(desk, f"member remove {first.name} --yes")
+    expect(first.name not in hosts(desk), "the context follows the membership")
+    first.shell("systemctl start test-sshd")
+    # A machine that has a node keeps using it, whatever its context says.
+    other = next(s for s in servers[:3] if s is not first)
+    other.write("/root/cairn.context", ctl(desk, "context export --no-credential").stdout)
+    other.shell("cairnctl context import cairn.context")
+    expect(other.shell("CAIRN_SSH=false cairnctl kv get down").stdout == "yes\n", "the local node")
+    other.shell("CAIRN_SSH=false cairnctl kv get down --context cairn", code=6)
+    other.shell("cairnctl context delete cairn")
+
+
+def test_colleague(desk, servers):
+    """An exported context works with an SSH key that has the operator role."""
+    desk.shell(CREATE)
+    desk.shell("ssh-keygen -q -t ed25519 -N '' -f bob")
+    key = desk.shell("cat bob.pub").stdout
+    for server in servers[:3]:
+        server.shell("useradd -m -p '*' -G cairn bob")
+        server.write("/home/bob/.ssh/authorized_keys",
+                     f'restrict,command="cairnctl remote --role operator --name bob" {key}')
+    export, adopt = documented(REMOTE, "Sharing a context")
+    desk.shell(export)
+    bob = "export CAIRN_CONFIG_DIR=/root/bobs; "
+    desk.shell(f"{bob} export CAIRN_SSH='ssh -i /root/bob'; {adopt}")
+    desk.shell(f"{bob} cairnctl kv put greeting hello && cairnctl client add app --read ''")
+    expect("bob: client add app" in desk.shell(f"{bob} cairnctl events").stdout, "the audit log")
+    refused(desk, servers, f"{bob} cairnctl cluster destroy cairn --yes", 4, "restricted SSH key")
+    refused(desk, [], f"{bob} {adopt}", 5, "already a context")
+    refused(desk, [], "cairnctl context import cairn.key", 2, "is not a context")
+
+    ctl(desk, "context set second root@node0")
+    expect("no host for node1" in ctl(desk, "--context second kv get greeting").stderr, "a gap")
+    refused(desk, servers, "cairnctl cluster destroy second --yes", 5, "no host for")
+    ctl(desk, "context use second")
+    ctl(desk, "context set second root@node1 root@node2 --key cairn.key")
+    expect(hosts(desk) == {f"node{n}": f"root@node{n}" for n in range(3)}, "all hosts")
+    expect(all(c["direct"] for c in report(desk, "context list")["contexts"]), "data uses UDP")
+    ctl(desk, "context delete second")
+    refused(desk, [], "cairnctl member list", 6, "--host")
+
+
+def certify(desk, *names):
+    desk.shell("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 "
+               "-subj /CN=test -keyout server.key -out server.pem -addext subjectAltName=" +
+               ",".join(f"DNS:{name}" for name in names))
+
+
+def await_tls(desk, name):
+    until(lambda: desk.shell(PING.format(name), code=None).stdout == "PONG\n", 60, f"TLS on {name}")
+
+
+def test_tls(desk, servers):
+    """A new node has the listeners and the certificate of the others, or is refused."""
+    desk.shell(f"cairnctl cluster create alice@node0 {SMALL} --redis")
+    certify(desk, "node0")
+    refused(desk, servers, "cairnctl cluster tls server.pem", 2, "private key is missing")
+    ctl(desk, "cluster tls server.pem server.key")
+    await_tls(desk, "node0")
+    add = "cairnctl cluster add alice@node1"
+    refused(desk, servers, add, 5, "names node0 but not node1")
+    certify(desk, "node0", "node1")
+    ctl(desk, "cluster tls server.pem server.key")
+    ctl(desk, f"config set metrics.listen={servers[0].address}:7391 redis.announce=cache.example")
+    refused(desk, servers, add, 5, "--set redis.announce=VALUE")
+    ctl(desk, "config set redis.announce=node0")
+    desk.shell(add)
+    await_tls(desk, "node1")
+    settings = report(desk, "config get --node node1")["nodes"][0]["settings"]
+    expect((settings["metrics.listen"], settings["redis.announce"]) ==
+           (f"{servers[1].address}:7391", "node1"), f"{settings}")
+    expect("CAIRN-0938" not in ctl(desk, "health", None).stderr, "the nodes are equal")
+    ctl(desk, "config unset redis.tls_cert redis.tls_listen --node node1")
+    expect("redis.tls_cert differs" in ctl(desk, "health", 8).stderr, "the difference is reported")
+
+
+def test_address(desk, servers):
+    """The machine loses the address at which SSH reached it."""
+    mover, new = servers[1], "10.77.0.151"
+    desk.shell(CREATE.replace("@node1", f"@{mover.address}"))
+    name = next(name for name, host in hosts(desk).items() if host.endswith(mover.address))
+    expect(name == mover.shell("hostname").stdout.strip(), f"named after its host name: {name}")
+    ctl(desk, "kv put kept yes")
+    ctl(desk, f"config set metrics.listen={mover.address}:7391 --node {name}")
+    refused(desk, servers, f"cairnctl cluster address node0 {servers[2].address}", 5, "already has")
+    mover.shell(f"ip address del {mover.address}/24 dev eth0 && ip address add {new}/24 dev eth0")
+    for _ in range(2):
+        ctl(desk, f"cluster address {name} {new}")
+    expect(hosts(desk)[name] == f"alice@{new}", "the context has the new host")
+    expect(ctl(desk, "kv get kept --node 2").stdout == "yes\n", "the node serves at its address")
+    expect(f"{new}:7391" in ctl(desk, "config get metrics").stdout, "the listener has moved")
+    mover.shell(f"ip address del {new}/24 dev eth0 && ip address add {mover.address}/24 dev eth0")
+
+
+def test_destroy(desk, servers):
+    before = on_all(servers, Host.files)
+    desk.shell(CREATE)
+    servers[0].write("/var/lib/cairn/other", "not a file of the node")
+    refused(desk, servers, "cairnctl cluster destroy cairn", 2, f"node1 at {servers[1].address}")
+    servers[1].shell("systemctl stop test-sshd")
+    refused(desk, servers, "cairnctl cluster destroy cairn --yes", 6, "cannot inspect alice@node1")
+    servers[1].shell("systemctl start test-sshd && touch /var/lib/cairn/trusted && "
+                     "mount --bind /dev/null /var/lib/cairn/trusted")
+    ctl(desk, "cluster destroy cairn --yes", 1)
+    servers[1].shell("umount /var/lib/cairn/trusted")
+    ctl(desk, "cluster destroy cairn --yes")
+    servers[0].shell("rm /var/lib/cairn/other")
+    after = on_all(servers, Host.files)
+    expect(after == before, f"the machines are blank: {after}")
+    expect(report(desk, "context list")["contexts"] == [], "the context is gone")
+    desk.shell(f"rm cairn.key cairn.env && {CREATE} --dry-run")
+
+
+def test_firewall(desk, servers):
+    block = "ip rule {} to {} ipproto udp dport 7402 blackhole"
+    servers[0].shell(block.format("add", servers[1].address))
+    text = f"UDP from {servers[0].address} to port 7402 of alice@node1"
+    refused(desk, servers, CREATE, 5, text)
+    desk.shell(f"cairnctl cluster create alice@node0 {SMALL}")
+    refused(desk, servers, "cairnctl cluster add alice@node1", 5, text)
+    servers[0].shell(block.format("del", servers[1].address))
+
+
+def test(build, names):
+    with machines(build, 3) as (desk, servers):
+        install(desk, "cairn-tools")
+        on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
+        on_all(servers, lambda server: server.add_sudo_user("alice"))
+        for name in names or ("commands", "colleague", "tls", "address", "destroy", "firewall"):
+            globals()["test_" + name](desk, servers)
+            note(f"passed: {name}")
+            on_all(servers, Host.wipe)
+            desk.shell("rm -rf cairn.key cairn.env cairn.password .config/cairn")
+
+
+main(test)

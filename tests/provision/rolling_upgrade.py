@@ -1,0 +1,178 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""rolling_upgrade.py BUILD_DIR [TEST...]: kills cluster upgrade at each step while a client writes,
+cuts the power during an installation, and installs a release that does not start. Needs root."""
+import itertools
+import json
+import os
+import re
+
+from hosts import SMALL, expect, install, machines, main, note, on_all, refused, until
+
+# Stands in for ssh. Kills the command at the first step that no earlier run has reached. The first
+# installation is interrupted while it runs, and the others when they have ended.
+KILLER = r"""#!/bin/bash
+request="$(tr '\0' ' ' < /proc/$PPID/cmdline) ${*: -2:1} $(tail -n 1 <<< "${*: -1}")"
+[[ $request =~ (lock --release|lock --owner|\ upload\ |\ check\ |\ install\ ) ]] ||
+    exec /usr/bin/ssh "$@"
+step="${BASH_REMATCH[1]} ${*: -2:1}"
+[[ $request =~ --owner\ ([0-9]+) ]] && echo "${BASH_REMATCH[1]}" > /root/owner
+interrupt() {
+    grep -qxF "$1" /root/steps && return
+    echo "$1" >> /root/steps
+    kill -KILL "$(< /root/pid)" $!
+    exit 255
+}
+interrupt "before $step"
+[[ $step == *install* ]] || exec /usr/bin/ssh "$@"
+/usr/bin/ssh "$@" &
+if ! grep -q ^during /root/steps; then
+    until /usr/bin/ssh "${*: -2:1}" test -e /var/cache/cairn-upgrade/begun; do sleep 0.1; done
+    interrupt "during $step"
+fi
+wait $!
+interrupt "after $step"
+"""
+WRITER = ("for i in $(seq 100000); do [ ! -e stop ] || break; "
+          "cairnctl kv put key$i $i > /dev/null && echo key$i >> acked; sleep 0.5; done; rm stop")
+# Stands in for the appliance's cairn-system@.service. The image "9.1" fails its trial.
+SYSTEM = r"""#!/bin/bash
+read -r verb _
+cd /root
+case $verb in
+status) cat systems ;;
+update) sed -n 's/^VERSION_ID=//p' | tr + . > staged ;;
+restart)
+    if [ "$(< staged)" = 9.1 ]; then
+        printf '9.0\tGOOD\tyes\tyes\n9.1\tFAILED\tno\tno\n' > systems
+    else
+        printf '%s\tGOOD\tyes\tyes\n' "$(< staged)" > systems
+    fi
+    systemctl restart cairn ;;
+esac
+echo done
+"""
+
+
+def repack(desk, suffix, script=""):
+    """Make the packages of a later release. The script runs in the contents of the package cairn.
+    Their only dependency is between them, because the machines have no package archive."""
+    desk.shell(f"""set -e; mkdir {suffix}; for name in cairn-tools cairn; do
+        rm -rf tree; dpkg-deb -R ${{name}}_*.deb tree
+        version=$(dpkg-deb -f ${{name}}_*.deb Version).{suffix}
+        sed -i "s/^Version: .*/Version: $version/; /^Depends:/d" tree/DEBIAN/control
+        [ $name != cairn ] || (cd tree; echo "Depends: cairn-tools (= $version)" >> DEBIAN/control
+            {script})
+        dpkg-deb -Znone -b tree {suffix}; done""")
+    return f"cairnctl cluster upgrade {suffix}/*.deb"
+
+
+def upgraded(servers, suffix):
+    return [server for server in servers if server.shell(
+        "dpkg-query -W -f '${Version} ${db:Status-Status}' cairn").stdout.endswith(
+            f".{suffix} installed")]
+
+
+def incarnations(desk):
+    listed = json.loads(desk.shell("cairnctl member list -o json").stdout)["members"]
+    return [int(member["incarnation"]) for member in listed]
+
+
+def test_interrupted(desk, servers):
+    command = repack(desk, 1)
+    desk.write("/root/bin/ssh", KILLER, "755")
+    desk.shell("touch steps")
+    for _ in itertools.count():
+        done = desk.shell(f"PATH=/root/bin:$PATH sh -c 'echo $$ > pid; exec {command}'; exit $?",
+                          code=None)
+        expect(done.returncode in (0, 137), f"{done}")
+        if done.returncode == 0:
+            break
+        note("interrupted " + desk.shell("tail -n 1 steps").stdout.strip())
+        desk.shell("cairnctl kv put serving yes --timeout 20s")
+        # The next run would otherwise wait a minute for the lock to expire.
+        for server in servers if os.path.exists(desk.path("/root/owner")) else []:
+            owner = desk.shell("cat owner").stdout
+            server.shell(f"cairnctl node lock --release --owner {owner}", code=None)
+    steps = desk.shell("cat steps").stdout
+    for step, count in ("upload", 3), ("check", 3), ("lock --owner", 3), ("install", 6):
+        expect(len(re.findall(step, steps)) == count, f"{step} in {steps}")
+    expect(upgraded(servers, 1) == servers, "all machines have the release")
+    before = incarnations(desk)
+    expect("nothing to change" in desk.shell(command).stderr and incarnations(desk) == before,
+           "another run restarts nothing")
+
+
+def test_power(desk, servers):
+    """The power fails between unpacking and configuring the packages, with the node stopped."""
+    command = repack(desk, 2, "sed -i '1a [ -e /root/paused ] || { systemctl disable --now cairn; "
+                     "touch /root/paused; sleep 999; }; systemctl enable cairn' DEBIAN/postinst")
+    for server in servers[:1] + servers[2:]:
+        server.shell("touch paused")
+    desk.shell(f"rm -f ended; ({command}; echo $? > ended) > log 2>&1 < /dev/null &")
+    until(lambda: os.path.exists(servers[1].path("/root/paused")), 300, "the installation")
+    servers[1].power_off()
+    servers[1].boot()
+    until(lambda: os.path.exists(desk.path("/root/ended")), 300, "the command ends")
+    expect("stopped at alice@node1" in desk.shell("cat log").stdout, "the command fails")
+    desk.shell(command)
+    expect(upgraded(servers, 2) == servers, "all machines have the release")
+
+
+def test_failure(desk, servers):
+    good = repack(desk, 3)
+    bad = repack(desk, 4, "cp /bin/false usr/bin/cairn-dataplane")
+    refused(desk, [], "cairnctl cluster upgrade cairn.env", 2, "not a Debian package")
+    refused(desk, [], "cairnctl cluster upgrade 3/cairn-tools_*", 2, "exactly one package cairn")
+    refused(desk, [], "cairnctl cluster upgrade 3/cairn_*", 1, "apt cannot install")
+    desk.shell("cairnctl node stop node2")
+    refused(desk, [], f"{good} --wait 1s", 5, "node2 is STOPPED")
+    desk.shell("cairnctl node start node2 && cairnctl health --wait 60s", code=None)
+    expect(not upgraded(servers, 3), "an unhealthy cluster is not changed")
+    desk.shell(f"{bad} --wait 15s", code=1)
+    desk.shell(f"{bad} --wait 1s", code=5)
+    broken, = upgraded(servers, 4)
+    refused(desk, [], f"{good} --node {broken.name}", 5, "--downgrade")
+    desk.shell(f"{good} --node {broken.name} --downgrade")
+    drained = next(server for server in servers if server is not broken)
+    desk.shell("cairnctl health --wait 60s", code=None)
+    desk.shell(f"cairnctl member drain {drained.name} && {good} --force --yes && "
+               f"cairnctl member undrain {drained.name}")
+    expect(upgraded(servers, 3) == servers, "all machines have the release")
+
+
+def test_images(desk, servers):
+    for server in servers:
+        server.write("/root/system", SYSTEM, "755")
+        server.write("/root/systems", "8.0\tGOOD\tyes\tyes\n")
+        server.shell("systemd-run -u test-system systemd-socket-activate --inetd -a "
+                     "-l /run/cairn-system.sock /root/system && "
+                     "until chmod 666 /run/cairn-system.sock; do sleep 0.1; done")
+    for version in "9+0", "9+1":
+        desk.write(f"/root/{version}.efi", f"MZ\nVERSION_ID={version}\n")
+    before = incarnations(desk)
+    desk.shell("cairnctl cluster upgrade 9+0.efi")
+    expect(all(new > old for new, old in zip(incarnations(desk), before)), "all have restarted")
+    refused(desk, [], "cairnctl cluster upgrade 9+1.efi", 1, "the appliance rolled back")
+    systems = [server.shell("cat systems; systemctl stop test-system; rm /run/cairn-system.sock")
+               .stdout for server in servers]
+    expect(sorted(text.count("\n") for text in systems) == [1, 1, 2], f"one has tried: {systems}")
+
+
+def test(build, names):
+    with machines(build, 3) as (desk, servers):
+        install(desk, "cairn-tools")
+        on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
+        on_all(servers, lambda server: server.add_sudo_user("alice"))
+        desk.shell(f"cairnctl cluster create alice@node0 alice@node1 alice@node2 {SMALL}")
+        desk.shell(f"({WRITER}) > /dev/null 2>&1 < /dev/null &")
+        for name in names or ("interrupted", "power", "failure", "images"):
+            globals()["test_" + name](desk, servers)
+            note(f"passed: {name}")
+        desk.shell("touch stop; while [ -e stop ]; do sleep 0.1; done; test -s acked")
+        for node in range(3):
+            desk.shell(f"cairnctl kv export --keys acked --node {node} --patience 2m")
+        note("passed: every node has every acknowledged write")
+
+
+main(test)
