@@ -51,7 +51,7 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "hosted/host": ["hosted", "redis/server"],
                    "kv": ["formats", "lab"], "backup": ["hosted", "kv"],
                    "import/redis": ["kv", "redis/store"], "import": ["import/redis"],
-                   "cairnctl": ["backup", "hosted", "import", "telemetry"]},
+                   "cairnctl": ["backup", "hosted/host", "import", "telemetry"]},
           "perf": {"cli": [], "results": ["cli"], "load": ["results"], "floor": ["load"],
                    "rigs": ["load"], "qualify": ["load"], "compare": ["load"],
                    "packets": ["compare"]}}

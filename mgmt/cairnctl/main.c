@@ -604,7 +604,8 @@ static const struct ctl_command commands[] = {
 	 "changes nothing, if a node lacks space, a server program or the port.\n"
 	 "  cairnctl hosted create jobs --port 6390 --memory 512MiB\n"
 	 "--from takes an RDB file, or a URL as for kv import. Stop the writers of a\n"
-	 "running server first. If the command is interrupted, run it again.",
+	 "running server first, or pass --follow and stop them when the command asks.\n"
+	 "If the command is interrupted, run it again.",
 	 options_hosted_create, hosted_command_create, 1, 1, CTL_CHANGES},
 	{"hosted list", "", "List the hosted databases and their owners",
 	 NULL, options_status, hosted_command_list, 0, 0, CTL_LOOKS},
@@ -612,8 +613,8 @@ static const struct ctl_command commands[] = {
 	 "Figures and problems are shown only for the nodes on this machine.\n"
 	 "Exits with 1 if no node serves the database, or 3 if it does not exist.",
 	 options_status, hosted_command_status, 1, 1, CTL_LOOKS},
-	{"hosted set", "NAME", "Change the memory budget, ports or pop mode of a hosted database",
-	 "A new budget or pop mode applies immediately. A new port restarts the servers.",
+	{"hosted set", "NAME", "Change the memory budget, ports or options of a hosted database",
+	 "A new budget or option applies immediately. A new port restarts the servers.",
 	 options_hosted_set, hosted_command_set, 1, 1, CTL_CHANGES},
 	{"hosted handover", "NAME [NODE]", "Move a hosted database to another node",
 	 "The owner completes its commands and closes its connections, and a standby takes\n"
@@ -625,6 +626,11 @@ static const struct ctl_command commands[] = {
 	 "snapshot is stored, servers skip the commands that they cannot apply, which loses\n"
 	 "those writes, and Valkey tries to read the snapshot format of Redis 7.4 or later.",
 	 options_hosted_snapshot, hosted_command_snapshot, 1, 1, CTL_CHANGES},
+	{"hosted export", "NAME TO|-", "Write the data of a hosted database to an RDB file",
+	 "The file includes every write acknowledged before the command started. A temporary\n"
+	 "server writes it, which needs RAM for a copy of the data, and space in TMPDIR.\n"
+	 "An existing file is never overwritten.",
+	 options_hosted_export, hosted_command_export, 2, 2, CTL_LOOKS},
 	{"hosted delete", "NAME", "Delete a hosted database and its data, after confirmation",
 	 "If the command is interrupted, run it again.",
 	 options_hosted_delete, hosted_command_delete, 1, 1, CTL_CHANGES},

@@ -321,6 +321,8 @@ static const struct ctl_option options_import[] = {
 	{"tls-port", "PORT", "TCP port for clients that use TLS; 0 for none", 0}, \
 	{"memory", "SIZE", "memory budget of the server, at least 16MiB", 'm'}, \
 	{"pops", "at-least-once|held", "when BLPOP and BRPOP reply (default at-least-once)", 0}, \
+	{"eviction", "POLICY", "the server's maxmemory-policy (default noeviction)", 0}, \
+	{"keyspace-events", "FLAGS|off", "the server's notify-keyspace-events (default off)", 0}, \
 	{"force", NULL, "skip the check of RAM and of nodes that are down", 0}
 #define OPTIONS_HOSTED_WAIT \
 	{"wait", "TIME", "time to wait for an owner; 0s returns immediately (default 10m)", 'w'}, \
@@ -328,6 +330,7 @@ static const struct ctl_option options_import[] = {
 static const struct ctl_option options_hosted_create[] = {
 	OPTIONS_HOSTED,
 	{"from", "FILE|URL", "load this RDB file, or a copy of this running server", 0},
+	{"follow", NULL, "--from: keep copying the server's writes until a line of input", 0},
 	{"cacert", "PEM", "--from: trusted CA certificates (default: the system's)", 0},
 	{"server-name", "NAME", "--from: name in the server's certificate (default: the host)", 0},
 	{"cert", "PEM", "--from: TLS client certificate", 0},
@@ -341,6 +344,10 @@ static const struct ctl_option options_hosted_handover[] = {
 static const struct ctl_option options_hosted_snapshot[] = {
 	{"ignore-errors", NULL, "let servers skip the commands that they cannot apply", 0},
 	OPTIONS_HOSTED_WAIT, {0},
+};
+static const struct ctl_option options_hosted_export[] = {
+	{"backup", "FILE", "read the database from this backup instead of the cluster", 0},
+	OPTION_SOCKET, OPTION_DIR, {0},
 };
 static const struct ctl_option options_hosted_delete[] = {
 	{"yes", NULL, "do not ask for confirmation", 'y'}, OPTION_SOCKET, OPTION_DIR, {0},

@@ -80,6 +80,18 @@ def interrupt(lab, file, number):
     raise labs.Failed("the command always finished first")
 
 
+def later_format(lab):
+    """Valkey reads a list in the format of Redis 7.4, but not a hash whose fields have TTLs."""
+    def write(kind):
+        with open(lab.path("later"), "wb") as f:
+            f.write(b"REDIS0012\xfe\x00" + kind + b"\x05queue\x02\x01a\x01b\xff" + bytes(8))
+        return lab.path("later")
+
+    expect("too old" in lab.error("CAIRN-0448", 1, *create(write(b"\x18"))).err, "an unknown type")
+    with lab.create("jobs", "--memory", "16MiB", "--from", write(b"\x01")).connect() as client:
+        client.says([b"a", b"b"], "LRANGE", "queue", 0, -1)
+
+
 def test(build, _):
     with Lab(build) as lab:
         lab.up("--wal-bytes", "512MiB")
@@ -109,6 +121,8 @@ def test(build, _):
                "an incomplete database runs")
         loads(lab, file, wanted)
         note("a file, after two interruptions")
+        if SERVER == "valkey":
+            later_format(lab)
 
 
 labs.main(test)

@@ -8,13 +8,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "mgmt/cairnctl/hosted/manager.h"
+#include "mgmt/cairnctl/hosted/follow.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
-#include "mgmt/import/redis/rdb_source.h"
+#include "mgmt/cli/user.h"
+#include "mgmt/hosted/host/writers.h"
 #include "mgmt/kv/kv_signal.h"
-
-#define STALL_MS 60000u /* without progress in the log */
 
 /* ---- the catalog ----------------------------------------------------------------------------- */
 
@@ -67,34 +66,13 @@ static int mark_ready(struct manager *m, struct hosted_catalog *catalog, void *d
 
 /* ---- the log --------------------------------------------------------------------------------- */
 
-/* Returns whether to repeat a call that returned `status`, after which it is `again`. */
-static bool must_repeat(enum cairn_status status, enum cairn_status again, uint64_t progress_ms)
-{
-	return status == again && !kv_signal_caught() && clock_now_ms() - progress_ms < STALL_MS;
-}
-
-static int fail_log(struct cairn_log *log, enum cairn_status status)
-{
-	const struct cairn_log_status *now = cairn_log_status(log);
-
-	if (kv_signal_caught())
-		return CTL_EXIT_FAILED;
-	if (now->stop != CAIRN_LOG_RUNNING)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0485", "run the command again",
-				   "cannot write the database's log: %s",
-				   cairn_log_stop_text(now->stop));
-	if (status == CAIRN_BUSY || status == CAIRN_NOT_FOUND)
-		status = now->error != CAIRN_OK ? now->error : CAIRN_NOT_SERVING;
-	return manager_fail_request(status, "cannot write the database's log");
-}
-
 static enum cairn_status claim(struct cairn_log *log)
 {
 	enum cairn_status status = cairn_log_claim(log, 0);
 	uint64_t began_ms = clock_now_ms();
 	const struct cairn_log_event *event;
 
-	while (status == CAIRN_OK || must_repeat(status, CAIRN_NOT_FOUND, began_ms)) {
+	while (status == CAIRN_OK || manager_must_repeat(status, CAIRN_NOT_FOUND, began_ms)) {
 		status = cairn_log_read(log, MANAGER_STEP_NS, &event);
 		if (status == CAIRN_OK && event->kind == CAIRN_LOG_EVENT_WRITER)
 			break;
@@ -113,14 +91,15 @@ static enum cairn_status write_all(struct cairn_log *log, struct cairn_bytes dat
 		status = cairn_log_snapshot_write(log, data, MANAGER_STEP_NS, &bytes);
 		data = (struct cairn_bytes) { (const uint8_t *)data.data + bytes,
 					      data.bytes - bytes };
-	} while (must_repeat(status, CAIRN_BUSY, began_ms));
+	} while (manager_must_repeat(status, CAIRN_BUSY, began_ms));
 	return status;
 }
 
 static int store_snapshot(struct cairn_log *log, const struct rdb_source *source)
 {
 	static uint8_t data[1 << 20];
-	enum cairn_status status = cairn_log_snapshot_begin(log, 0, CAIRN_LOG_RESET);
+	enum cairn_status status =
+		cairn_log_snapshot_begin(log, cairn_log_status(log)->position, CAIRN_LOG_RESET);
 	uint64_t at = 0;
 
 	while (status == CAIRN_OK && at < source->bytes && !kv_signal_caught()) {
@@ -133,7 +112,7 @@ static int store_snapshot(struct cairn_log *log, const struct rdb_source *source
 		at += (uint64_t)n;
 	}
 	if (status != CAIRN_OK || kv_signal_caught())
-		return fail_log(log, status);
+		return manager_fail_log(log, status);
 	if (at < source->bytes || !rdb_source_is_unchanged(source))
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0485", "load a copy of the file",
 				   "the file changed or became unreadable after it was validated");
@@ -141,8 +120,56 @@ static int store_snapshot(struct cairn_log *log, const struct rdb_source *source
 
 	do
 		status = cairn_log_snapshot_publish(log, MANAGER_STEP_NS);
-	while (must_repeat(status, CAIRN_BUSY, began_ms));
-	return status == CAIRN_OK ? CTL_EXIT_OK : fail_log(log, status);
+	while (manager_must_repeat(status, CAIRN_BUSY, began_ms));
+	return status == CAIRN_OK ? CTL_EXIT_OK : manager_fail_log(log, status);
+}
+
+static int open_source(struct manager *m, const struct hosted_definition *d,
+		       struct rdb_source *source)
+{
+	return rdb_source_open(source, m->call, ask_text(m->best, "server_program", NULL),
+			       d->memory_bytes);
+}
+
+/* The reservation holds two snapshots, so the previous one must be gone before the next. */
+static int trim(struct cairn_log *log)
+{
+	uint64_t began_ms = clock_now_ms();
+	enum cairn_status status;
+
+	do
+		status = cairn_log_trim(log, CAIRN_LOG_IGNORE_PINS, MANAGER_STEP_NS);
+	while (manager_must_repeat(status, CAIRN_BUSY, began_ms));
+	return status == CAIRN_OK ? CTL_EXIT_OK : manager_fail_log(log, status);
+}
+
+/* No host runs yet that could take snapshots, so a full log is replaced by a new copy. */
+static int follow(struct manager *m, const struct hosted_definition *d, struct cairn_log *log,
+		  struct rdb_source *source)
+{
+	uint32_t unused;
+	struct follow f = { m, d, log, source, .input = user_open("-", &unused) };
+	int rc;
+
+	while ((rc = follow_source(&f)) == CTL_EXIT_OK && !f.is_complete) {
+		rdb_source_close(source);
+		rc = open_source(m, d, source);
+		rc = rc ? rc : store_snapshot(log, source);
+		rc = rc ? rc : trim(log);
+		if (rc)
+			break;
+	}
+	return rc;
+}
+
+/* The hosts must know that another release may have written commands that they cannot apply. */
+static void name_writer(struct cairn_log *log, const struct rdb_source *source)
+{
+	uint8_t note[WRITERS_NOTE_BYTES];
+	struct writers writers = { 0 };
+
+	writers_open(&writers, writers_release_of(source->release), 0);
+	cairn_log_set_note(log, (struct cairn_bytes) { note, writers_encode(&writers, note) });
 }
 
 static int release(struct cairn_log *log)
@@ -152,8 +179,8 @@ static int release(struct cairn_log *log)
 
 	do
 		status = cairn_log_release(log, NULL, MANAGER_STEP_NS);
-	while (must_repeat(status, CAIRN_BUSY, began_ms));
-	return status == CAIRN_OK ? CTL_EXIT_OK : fail_log(log, status);
+	while (manager_must_repeat(status, CAIRN_BUSY, began_ms));
+	return status == CAIRN_OK ? CTL_EXIT_OK : manager_fail_log(log, status);
 }
 
 static int confirm_ours(struct manager *m, const struct hosted_definition *d)
@@ -164,23 +191,27 @@ static int confirm_ours(struct manager *m, const struct hosted_definition *d)
 }
 
 static int create_log(struct manager *m, const struct hosted_definition *d,
-		      const struct rdb_source *source, bool *ret_created)
+		      struct rdb_source *source, bool *ret_created)
 {
 	struct cairn_log *log;
 	int rc = manager_open_log(m, CAIRN_LOG_FROM_SNAPSHOT, &log);
 
 	if (rc)
 		return rc;
+	if (source && source->stream)
+		name_writer(log, source);
 	rc = confirm_ours(m, d);
 	if (!rc) {
 		enum cairn_status status = claim(log);
 
 		*ret_created = status == CAIRN_OK && cairn_log_status(log)->term == 1;
 		/* A command that replaces the database after this check also fences this writer. */
-		rc = status == CAIRN_OK ? confirm_ours(m, d) : fail_log(log, status);
+		rc = status == CAIRN_OK ? confirm_ours(m, d) : manager_fail_log(log, status);
 	}
 	if (!rc && source)
 		rc = store_snapshot(log, source);
+	if (!rc && source && source->stream)
+		rc = follow(m, d, log, source);
 	if (!rc)
 		rc = release(log);
 	cairn_log_close(log);
@@ -236,7 +267,7 @@ static int adopt(struct manager *m, struct hosted_definition *d, const struct ca
 	return manager_update(m, add_definition, d);
 }
 
-static int build(struct manager *m, struct hosted_definition *d, const struct rdb_source *source)
+static int build(struct manager *m, struct hosted_definition *d, struct rdb_source *source)
 {
 	int rc = manager_update(m, add_definition, d);
 	bool has_created_log = false;
@@ -271,8 +302,7 @@ static int load_and_build(struct manager *m, struct hosted_definition *d)
 	rc = add_definition(m, &trial, d); /* before a long download */
 	if (rc)
 		return rc;
-	rc = rdb_source_open(&source, m->call, ask_text(m->best, "server_program", NULL),
-			     d->memory_bytes);
+	rc = open_source(m, d, &source);
 	manager_refresh(m);
 	if (!rc)
 		rc = build(m, d, &source);

@@ -13,6 +13,7 @@ int hosted_command_status(const struct ctl_call *call);
 int hosted_command_set(const struct ctl_call *call);
 int hosted_command_handover(const struct ctl_call *call);
 int hosted_command_snapshot(const struct ctl_call *call);
+int hosted_command_export(const struct ctl_call *call);
 int hosted_command_delete(const struct ctl_call *call);
 
 /*

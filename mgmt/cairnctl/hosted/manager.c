@@ -12,6 +12,7 @@
 
 #define WAIT_NS	       600000000000ull
 #define OPERATIONS_MAX 64u
+#define STALL_MS       60000u /* without progress in the log */
 #define ATTEMPTS_MAX   20u
 
 const char *manager_size(int64_t bytes, char out[MANAGER_SIZE_BYTES])
@@ -254,6 +255,26 @@ bool manager_read_owner(struct manager *m, const char *name, struct hosted_owner
 }
 
 /* ---- the log --------------------------------------------------------------------------------- */
+
+bool manager_must_repeat(enum cairn_status status, enum cairn_status again, uint64_t progress_ms)
+{
+	return status == again && !kv_signal_caught() && clock_now_ms() - progress_ms < STALL_MS;
+}
+
+int manager_fail_log(struct cairn_log *log, enum cairn_status status)
+{
+	const struct cairn_log_status *now = cairn_log_status(log);
+
+	if (kv_signal_caught())
+		return CTL_EXIT_FAILED;
+	if (now->stop != CAIRN_LOG_RUNNING)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0485", "run the command again",
+				   "cannot write the database's log: %s",
+				   cairn_log_stop_text(now->stop));
+	if (status == CAIRN_BUSY || status == CAIRN_NOT_FOUND)
+		status = now->error != CAIRN_OK ? now->error : CAIRN_NOT_SERVING;
+	return manager_fail_request(status, "cannot write the database's log");
+}
 
 int manager_open_log(struct manager *m, enum cairn_log_from from, struct cairn_log **ret_log)
 {

@@ -53,6 +53,10 @@ int manager_update(struct manager *m, manager_edit *edit, void *context);
 /* Returns false if there is no owner record. A record outlives an owner that has failed. */
 bool manager_read_owner(struct manager *m, const char *name, struct hosted_owner *ret_owner);
 
+/* Returns whether to repeat a call on a log that returned `status`, which is so after `again`. */
+bool manager_must_repeat(enum cairn_status status, enum cairn_status again, uint64_t progress_ms);
+int manager_fail_log(struct cairn_log *log, enum cairn_status status);
+
 /* Opens the database's log, and waits until its status is known. */
 int manager_open_log(struct manager *m, enum cairn_log_from from, struct cairn_log **ret_log);
 

@@ -23,6 +23,9 @@
 
 #define SOCKET_NAME    "redis.sock"
 #define DATA_NAME      "dump.rdb"
+#define LOG_NAME       "log" /* the start of the names that belong to an append-only file */
+#define MANIFEST_NAME  LOG_NAME ".manifest"
+#define FOREIGN_END    "REDIS0080" /* Valkey leaves the format versions below this to Redis */
 #define EXIT_NOT_FOUND 127
 #define LOG_BYTES      16384u
 #define START_MS       60000u /* until the server listens; loading has no time limit */
@@ -72,7 +75,21 @@ _Noreturn static void become_cleaner(const char *path, int directory, int lifeli
 	(void)!read(STDIN_FILENO, &byte, 1);
 	unlinkat(STDOUT_FILENO, SOCKET_NAME, 0);
 	unlinkat(STDOUT_FILENO, DATA_NAME, 0);
+	unlinkat(STDOUT_FILENO, MANIFEST_NAME, 0);
+	unlinkat(STDOUT_FILENO, "temp-" MANIFEST_NAME, 0);
+	unlinkat(STDOUT_FILENO, LOG_NAME ".1.incr.aof", 0);
 	_exit(rmdir(path) != 0);
+}
+
+/* With it, the server can also load the data as an append-only file. */
+static bool write_manifest(int directory)
+{
+	int fd = openat(directory, MANIFEST_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	bool is_written = fd >= 0 && dprintf(fd, "file " DATA_NAME " seq 1 type b\n") > 0;
+
+	if (fd >= 0)
+		close(fd);
+	return is_written;
 }
 
 static int make_directory(struct rdb_server *s)
@@ -94,6 +111,8 @@ static int make_directory(struct rdb_server *s)
 	if (ends[0] >= 0)
 		close(ends[0]);
 	s->lifeline = ends[1];
+	if (!rc && (pipe2(s->kill_pipe, O_CLOEXEC) != 0 || !write_manifest(s->directory)))
+		rc = rdb_server_fail_temporary();
 	return rc;
 }
 
@@ -201,6 +220,26 @@ static bool kill_group_on_close(int fd)
 _Noreturn static void become_server(const struct rdb_server *s, const char *program,
 				    const char *directory, pid_t parent)
 {
+	const char *const options[][2] = {
+		{ "--port", "0" },
+		{ "--dir", directory },
+		{ "--unixsocket", SOCKET_NAME },
+		{ "--dbfilename", DATA_NAME },
+		{ "--save", "" },
+		{ "--databases", "4096" },
+		{ "--maxclients", "16" },
+		{ "--loglevel", "warning" },
+		{ "--repl-diskless-sync-delay", "0" },
+		{ "--sanitize-dump-payload", s->is_strict ? "yes" : NULL },
+		{ "--rdb-version-check", s->is_relaxed ? "relaxed" : NULL },
+		{ "--import-mode", s->is_relaxed && s->keeps_expired ? "yes" : NULL },
+		{ "--appendonly", s->is_log ? "yes" : "no" },
+		{ "--appenddirname", s->is_log ? "." : NULL },
+		{ "--appendfilename", s->is_log ? LOG_NAME : NULL },
+		{ "--aof-load-truncated", "no" },
+		{ "--auto-aof-rewrite-percentage", "0" },
+	};
+	const char *arguments[2 * ARRAY_LEN(options) + 2] = { program };
 	const struct rlimit no_core = { 0 };
 
 	setsid();
@@ -212,10 +251,13 @@ _Noreturn static void become_server(const struct rdb_server *s, const char *prog
 		_exit(1);
 	/* The server exits if the user's locale is not installed. */
 	setenv("LC_ALL", "C", 1);
-	execlp(program, program, "--port", "0", "--dir", directory, "--unixsocket", SOCKET_NAME,
-	       "--dbfilename", DATA_NAME, "--save", "", "--appendonly", "no", "--databases", "4096",
-	       "--maxclients", "16", "--loglevel", "warning",
-	       s->is_strict ? "--sanitize-dump-payload" : (char *)NULL, "yes", (char *)NULL);
+	for (size_t i = 0, count = 1; i < ARRAY_LEN(options); i++) {
+		if (!options[i][1])
+			continue;
+		arguments[count++] = options[i][0];
+		arguments[count++] = options[i][1];
+	}
+	execvp(program, (char *const *)arguments);
 	_exit(EXIT_NOT_FOUND);
 }
 
@@ -290,11 +332,25 @@ static enum load load(struct rdb_server *s, const char *program, struct redis_ur
 	return LOAD_FAILED;
 }
 
-static int start_server(struct rdb_server *s, const char *signature, struct redis_url *url)
+/* From release 8.1, Valkey can read a later format, as long as it knows every value's type. */
+static bool load_relaxed(struct rdb_server *s, const char *program, struct redis_url *url)
+{
+	char version[RDB_SERVER_VERSION_BYTES];
+
+	rdb_server_valkey_version(program, version);
+	s->is_relaxed = strverscmp(version, "8.1") >= 0;
+	s->is_log |= s->keeps_expired;
+	if (s->is_relaxed)
+		output_note("trying again without the check of the format's version");
+	return s->is_relaxed && load(s, program, url) == LOAD_DONE;
+}
+
+static int start_server(struct rdb_server *s, const char *signature, bool valkey,
+			struct redis_url *url)
 {
 	const char *chosen = s->program ? s->program : getenv("CAIRN_REDIS_SERVER");
 	const char *const programs[] = { "redis-server", "valkey-server" };
-	bool valkey = signature[0] == 'V', automatic = !chosen || !*chosen;
+	bool automatic = !chosen || !*chosen;
 
 	output_note("loading '%s' into a temporary server", s->name);
 	signal(SIGCHLD, SIG_DFL);
@@ -305,6 +361,9 @@ static int start_server(struct rdb_server *s, const char *signature, struct redi
 
 		result = second == LOAD_MISSING ? result : second;
 	}
+	if (result == LOAD_TOO_OLD && memcmp(signature, FOREIGN_END, strlen(FOREIGN_END)) < 0 &&
+	    load_relaxed(s, automatic ? programs[1] : chosen, url))
+		result = LOAD_DONE;
 	if (result == LOAD_DONE)
 		return CTL_EXIT_OK;
 	if (kv_signal_caught())
@@ -331,13 +390,11 @@ static int start_server(struct rdb_server *s, const char *signature, struct redi
 			   "the server could not load '%s'; nothing was imported", s->name);
 }
 
-int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_reader *input,
-		     struct redis_url *url)
+static void init(struct rdb_server *s, const char *name, struct redis_url *url)
 {
-	struct cairn_bytes start = { input->buffer, input->bytes };
-
 	*s = (struct rdb_server) { .program = s->program,
 				   .is_strict = s->is_strict,
+				   .keeps_expired = s->keeps_expired,
 				   .name = name,
 				   .directory = -1,
 				   .data = -1,
@@ -345,6 +402,14 @@ int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_rea
 				   .lifeline = -1,
 				   .kill_pipe = { -1, -1 } };
 	snprintf(url->shown, sizeof(url->shown), "'%s'", name);
+}
+
+int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_reader *input,
+		     struct redis_url *url)
+{
+	struct cairn_bytes start = { input->buffer, input->bytes };
+
+	init(s, name, url);
 	if (!foreign_is_rdb(start))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0448",
 				   "omit --format to identify the file", "'%s' is not an RDB file",
@@ -357,13 +422,29 @@ int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_rea
 			name);
 	int rc = make_directory(s);
 
-	if (!rc && pipe2(s->kill_pipe, O_CLOEXEC) != 0)
-		rc = rdb_server_fail_temporary();
 	if (!rc)
 		rc = provide_data(s, input);
 	if (!rc)
 		rc = check_single_file(s);
-	return rc ? rc : start_server(s, start.data, url);
+	return rc ? rc : start_server(s, start.data, input->buffer[0] == 'V', url);
+}
+
+int rdb_server_replay(struct rdb_server *s, const char *name, int fd, bool prefers_valkey,
+		      struct redis_url *url)
+{
+	char signature[10] = "";
+
+	init(s, name, url);
+	s->is_log = true;
+	int rc = make_directory(s);
+
+	if (rc)
+		return rc;
+	s->data = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	if (s->data < 0 || symlinkat("/proc/self/fd/0", s->directory, DATA_NAME) != 0 ||
+	    pread(fd, signature, sizeof(signature) - 1, 0) < 0)
+		return rdb_server_fail_temporary();
+	return start_server(s, signature, prefers_valkey, url);
 }
 
 static void reap(pid_t pid)

@@ -16,7 +16,10 @@ struct rdb_server {
 	/* Set by the caller. */
 	const char *program; /* the only server to try, or NULL */
 	bool is_strict;	     /* validate the encoding of every value while loading */
+	bool keeps_expired;  /* if is_relaxed results: later writes may extend the keys' TTLs */
 
+	bool is_relaxed;  /* Valkey has read a later format, which it would refuse by default */
+	bool is_log;	  /* the input is loaded as an append-only file, in which no key expires */
 	const char *name; /* of the input, for messages */
 	pid_t server, cleaner;
 	int directory, data, log;
@@ -30,6 +33,13 @@ struct rdb_server {
  */
 int rdb_server_start(struct rdb_server *s, const char *name, const struct kv_reader *input,
 		     struct redis_url *url);
+
+/*
+ * Like rdb_server_start(), for a file that holds an RDB file, commands, or one after the other. No
+ * key expires until all are loaded.
+ */
+int rdb_server_replay(struct rdb_server *s, const char *name, int fd, bool prefers_valkey,
+		      struct redis_url *url);
 void rdb_server_stop(struct rdb_server *s);
 
 /*

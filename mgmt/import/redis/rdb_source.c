@@ -29,6 +29,9 @@ int rdb_source_check_options(const struct ctl_call *call)
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
 				   "run the command in a shell on a node",
 				   "this SSH key is not allowed to import from Redis");
+	if (!rc && args_option(call, "follow") && !(from && redis_url_is(from)))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "omit the option",
+				   "--follow needs --from with the URL of a running server");
 	if (!rc && url.db != REDIS_URL_ALL_DATABASES)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "remove the number from the URL",
 				   "--from copies all databases of a server");
@@ -82,7 +85,29 @@ static bool ends_with(int fd, uint64_t bytes, const char *mark)
 	       memcmp(last, mark, MARK_BYTES) == 0;
 }
 
-/* The data has a given length, or ends with a mark after which the server sends nothing. */
+static int fail_refused(const struct redis_link *l, const char *line)
+{
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0485",
+			   "grant the user +sync +psync +replconf +info, or export an RDB file and "
+			   "load that",
+			   "%s refused to send its data: %s", l->url.shown,
+			   line + (line[0] != '\0'));
+}
+
+/* The reply to PSYNC is "+FULLRESYNC ID OFFSET". */
+static int receive_offset(struct redis_link *l, uint64_t *ret_offset)
+{
+	char line[256];
+
+	if (!receive_line(l, line, sizeof(line)))
+		return l->rc;
+	return strncmp(line, "+FULLRESYNC ", 12) == 0 &&
+			       args_u64(strrchr(line, ' ') + 1, ret_offset)
+		       ? CTL_EXIT_OK
+		       : fail_refused(l, line);
+}
+
+/* The data has a given length, or ends with a mark after which the server waits for an ACK. */
 static int receive_data(struct redis_link *l, int fd, uint64_t memory_bytes)
 {
 	static char data[65536];
@@ -94,11 +119,7 @@ static int receive_data(struct redis_link *l, int fd, uint64_t memory_bytes)
 	bool has_mark = strncmp(line, "$EOF:", 5) == 0 && strlen(line) == 5 + MARK_BYTES;
 
 	if (!has_mark && (line[0] != '$' || !args_u64(line + 1, &total)))
-		return output_fail(
-			CTL_EXIT_FAILED, "CAIRN-0485",
-			"grant the user +sync +replconf +info, or export an RDB file and "
-			"load that",
-			"%s refused to send its data: %s", l->url.shown, line + 1);
+		return fail_refused(l, line);
 	while (has_mark ? !ends_with(fd, bytes, line + 5) : bytes < total) {
 		size_t n = redis_link_receive(l, data, min_u64(sizeof(data), total - bytes));
 
@@ -123,6 +144,41 @@ static bool set_option(struct redis_link *l, const char *name, const char *value
 	return redis_link_read(l) != NULL;
 }
 
+static bool introduce(struct redis_link *l, const char *version, bool follows)
+{
+	return set_option(l, "capa", "eof") && (follows || set_option(l, "rdb-only", "1")) &&
+	       (!version[0] || set_option(l, "version", version));
+}
+
+int rdb_source_fetch(struct redis_link *l, const char *version, int fd)
+{
+	if (!introduce(l, version, false))
+		return l->rc;
+	redis_link_send(l, "SYNC");
+	return receive_data(l, fd, INT64_MAX);
+}
+
+int rdb_source_read_offset(const struct rdb_source *s, uint64_t *ret_offset)
+{
+	static struct redis_link l;
+	struct redis_info info = { 0 };
+	int64_t offset = 0;
+
+	l = (struct redis_link) { s->stream->url,	  s->stream->ca_file,
+				  s->stream->cert_file,	  s->stream->key_file,
+				  s->stream->server_name, .timeout_ms = TIMEOUT_MS };
+	if (redis_link_open(&l) && redis_info_refresh(&info, &l) &&
+	    (!text_integer(redis_info_field(&info, "master_repl_offset"), &offset) ||
+	     offset < (int64_t)s->offset))
+		l.rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0447", "run the command again",
+				   "%s has restarted, or reports no replication offset",
+				   l.url.shown);
+	*ret_offset = (uint64_t)offset;
+	free(info.text);
+	redis_link_close(&l);
+	return l.rc;
+}
+
 /* Valkey 9 introduced both a new format and the conversion to an older one. */
 static bool converts_data(const struct redis_info *source, const char *version)
 {
@@ -137,8 +193,8 @@ static bool converts_data(const struct redis_info *source, const char *version)
  * Requests a snapshot as the replica `program` would. Valkey writes the format of the version that
  * a replica announces, or else that of Redis 7.2, and disconnects if the data does not fit it.
  */
-static int download(const struct ctl_call *call, struct redis_link *l, int fd, const char *program,
-		    uint64_t memory_bytes)
+static int download(struct rdb_source *s, const struct ctl_call *call, struct redis_link *l, int fd,
+		    const char *program, uint64_t memory_bytes)
 {
 	char version[RDB_SERVER_VERSION_BYTES];
 	struct redis_info info = { 0 };
@@ -151,14 +207,16 @@ static int download(const struct ctl_call *call, struct redis_link *l, int fd, c
 	bool ok = redis_link_open(l) && redis_info_refresh(&info, l);
 	bool converts = ok && converts_data(&info, version);
 
+	s->release = ok ? redis_info_release(&info) : 0;
 	free(info.text);
-	if (!ok || !set_option(l, "capa", "eof") || !set_option(l, "rdb-only", "1") ||
-	    (version[0] && !set_option(l, "version", version)))
+	if (!ok || !introduce(l, version, s->stream != NULL))
 		return l->rc;
-	output_note("copying the data of %s; later writes to it are not included", l->url.shown);
-	redis_link_send(l, "SYNC");
-	int rc = receive_data(l, fd, memory_bytes);
+	output_note("copying the data of %s%s", l->url.shown,
+		    s->stream ? "" : "; later writes to it are not included");
+	redis_link_send(l, s->stream ? "PSYNC ? -1" : "SYNC");
+	int rc = s->stream ? receive_offset(l, &s->offset) : CTL_EXIT_OK;
 
+	rc = rc ? rc : receive_data(l, fd, memory_bytes);
 	if (converts && l->rc == CTL_EXIT_UNREACHABLE)
 		output_note(
 			"the source also disconnects if its data, such as a hash field with a TTL, "
@@ -197,34 +255,50 @@ static int check_contents(const struct redis_info *info, const char *name, uint6
 	return CTL_EXIT_OK;
 }
 
+/* The nodes' servers check the format's version, so they get a file in their own format. */
+static int convert(struct rdb_source *s, struct redis_link *l, const struct redis_info *info)
+{
+	char version[RDB_SERVER_VERSION_BYTES];
+
+	snprintf(version, sizeof(version), "%.*s",
+		 TEXT_SHOWN(redis_info_field(info, "valkey_version")));
+	s->fd = rdb_server_temporary_file();
+	s->modified.tv_sec = 0;
+	return s->fd < 0 ? rdb_server_fail_temporary() : rdb_source_fetch(l, version, s->fd);
+}
+
 static int inspect(struct rdb_source *s, const struct rdb_server *server, struct redis_link *l,
 		   uint64_t memory_bytes)
 {
 	struct redis_info info = { 0 };
 	struct stat st;
-	int rc;
+	int rc = redis_link_open(l) && redis_info_refresh(&info, l)
+			 ? check_contents(&info, l->url.shown, memory_bytes)
+			 : l->rc;
 
-	s->fd = fcntl(server->data, F_DUPFD_CLOEXEC, 0);
+	if (!rc && server->is_relaxed)
+		rc = convert(s, l, &info);
+	else if (!rc)
+		s->fd = fcntl(server->data, F_DUPFD_CLOEXEC, 0);
+	free(info.text);
+	redis_link_close(l);
+	if (rc)
+		return rc;
 	if (s->fd < 0 || fstat(s->fd, &st) < 0)
 		return rdb_server_fail_temporary();
 	s->bytes = (uint64_t)st.st_size;
-	if (s->modified.tv_sec == 0) /* the input was a pipe, and this is a private copy */
+	if (s->modified.tv_sec == 0) /* this is a private copy */
 		s->modified = st.st_mtim;
-	if (s->bytes > memory_bytes)
-		return fail_size(l->url.shown, s->bytes);
-	rc = redis_link_open(l) && redis_info_refresh(&info, l)
-		     ? check_contents(&info, l->url.shown, memory_bytes)
-		     : l->rc;
-	free(info.text);
-	redis_link_close(l);
-	return rc;
+	return s->bytes > memory_bytes ? fail_size(l->url.shown, s->bytes) : CTL_EXIT_OK;
 }
 
 static int validate(struct rdb_source *s, const char *name, int fd, const char *program,
 		    uint64_t memory_bytes)
 {
 	static struct redis_link link = { .timeout_ms = TIMEOUT_MS };
-	struct rdb_server server = { .program = program, .is_strict = true };
+	struct rdb_server server = { .program = program,
+				     .is_strict = true,
+				     .keeps_expired = s->stream != NULL };
 	struct kv_reader reader;
 	struct stat st;
 	int rc;
@@ -266,8 +340,10 @@ int rdb_source_open(struct rdb_source *s, const struct ctl_call *call, const cha
 		program = NULL;
 	if (is_url) {
 		rc = redis_url_parse(from, &link.url);
-		rc = rc ? rc : download(call, &link, fd, program, memory_bytes);
-		redis_link_close(&link);
+		s->stream = args_option(call, "follow") ? &link : NULL;
+		rc = rc ? rc : download(s, call, &link, fd, program, memory_bytes);
+		if (!s->stream)
+			redis_link_close(&link);
 	}
 	if (!rc)
 		rc = validate(s, is_url ? link.url.shown : from, fd, program, memory_bytes);
@@ -289,4 +365,6 @@ void rdb_source_close(struct rdb_source *s)
 	if (s->fd >= 0)
 		close(s->fd);
 	s->fd = -1;
+	if (s->stream)
+		redis_link_close(s->stream);
 }

@@ -12,10 +12,17 @@
 
 #include "mgmt/cli/args.h"
 
+struct redis_link;
+
 struct rdb_source {
 	int fd; /* of a regular file that holds the validated data, or -1 */
 	uint64_t bytes;
 	struct timespec modified;
+	/* With --follow, and otherwise NULL: the link on which the server sends its later writes.
+	 */
+	struct redis_link *stream;
+	uint64_t offset;  /* the server's replication offset at which those start */
+	uint64_t release; /* from redis_info_release() */
 };
 
 /* Rejects options that do not apply to the given --from, or to its absence. */
@@ -28,6 +35,15 @@ int rdb_source_check_options(const struct ctl_call *call);
 int rdb_source_open(struct rdb_source *s, const struct ctl_call *call, const char *program,
 		    uint64_t memory_bytes);
 void rdb_source_close(struct rdb_source *s);
+
+/* Asks the server of s->stream for its current replication offset. */
+int rdb_source_read_offset(const struct rdb_source *s, uint64_t *ret_offset);
+
+/*
+ * Writes the data of the server on an open link to the empty file `fd`, and rewinds that. Valkey
+ * uses the format of the release `version`, or that of Redis 7.2 if it is empty.
+ */
+int rdb_source_fetch(struct redis_link *l, const char *version, int fd);
 
 /* Returns false if the file has been modified since rdb_source_open. */
 bool rdb_source_is_unchanged(const struct rdb_source *s);

@@ -38,6 +38,25 @@ static bool reports_field_ttls(const char *line)
 	return false;
 }
 
+static uint64_t version_of(const struct redis_info *info, const char *name)
+{
+	struct text rest = redis_info_field(info, name);
+	uint64_t version = 0;
+
+	for (int i = 0; i < 3; i++) {
+		int64_t part = 0;
+
+		(void)text_integer(text_split(&rest, '.'), &part);
+		version = version << 8 | (uint8_t)part;
+	}
+	return version;
+}
+
+uint64_t redis_info_release(const struct redis_info *info)
+{
+	return version_of(info, "redis_version") << 32 | version_of(info, "valkey_version");
+}
+
 bool redis_info_database(const struct redis_info *info, uint32_t from, struct redis_database *ret)
 {
 	bool found = false;

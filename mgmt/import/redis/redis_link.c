@@ -133,18 +133,26 @@ void redis_link_send_words(struct redis_link *l, int count, const char **words, 
 	queue(l, command, total);
 }
 
-size_t redis_link_receive(struct redis_link *l, void *data, size_t max)
+size_t redis_link_try_receive(struct redis_link *l, void *data, size_t max)
 {
 	flush(l);
-	while (redis_link_ok(l)) {
-		errno = 0;
-		int n = BIO_read(l->stream, data, (int)min_u64(max, INT32_MAX));
+	if (!redis_link_ok(l))
+		return 0;
+	errno = 0;
+	int n = BIO_read(l->stream, data, (int)min_u64(max, INT32_MAX));
 
-		if (n > 0)
-			return (size_t)n;
+	if (n <= 0 && !BIO_should_retry(l->stream))
+		fail_stream(l);
+	return n > 0 ? (size_t)n : 0;
+}
+
+size_t redis_link_receive(struct redis_link *l, void *data, size_t max)
+{
+	size_t bytes;
+
+	while ((bytes = redis_link_try_receive(l, data, max)) == 0 && !l->rc)
 		await_stream(l);
-	}
-	return 0;
+	return bytes;
 }
 
 const redisReply *redis_link_read_up_to(struct redis_link *l, size_t bytes_max)

@@ -51,6 +51,9 @@ const redisReply *redis_link_read_up_to(struct redis_link *l, size_t bytes_max);
 /* Send the queued commands, and read up to `max` bytes without parsing. Returns 0 on failure. */
 size_t redis_link_receive(struct redis_link *l, void *data, size_t max);
 
+/* Like redis_link_receive(), but returns 0 without failing if nothing has arrived. */
+size_t redis_link_try_receive(struct redis_link *l, void *data, size_t max);
+
 /* Fail because of this reply, which may be NULL if the link has already failed. Returns false. */
 bool redis_link_reject(struct redis_link *l, const char *command, const redisReply *reply);
 
