@@ -62,6 +62,26 @@ const char *hosted_log_name(const char *name, char out[HOSTED_TEXT_BYTES])
 	return out;
 }
 
+const char *hosted_eviction_name(uint8_t eviction)
+{
+	static const char *const names[] = { "noeviction",	"allkeys-lru",	"allkeys-lfu",
+					     "allkeys-random",	"volatile-lru", "volatile-lfu",
+					     "volatile-random", "volatile-ttl" };
+
+	return eviction < ARRAY_LEN(names) ? names[eviction] : NULL;
+}
+
+const char *hosted_events_text(const struct hosted_definition *d, char out[HOSTED_EVENTS_BYTES])
+{
+	size_t bytes = 0;
+
+	for (size_t i = 0; HOSTED_EVENT_LETTERS[i]; i++)
+		if (d->keyspace_events >> i & 1)
+			out[bytes++] = HOSTED_EVENT_LETTERS[i];
+	out[bytes] = '\0';
+	return out;
+}
+
 /* ---- space ----------------------------------------------------------------------------------- */
 
 uint64_t hosted_log_bytes_max(const struct hosted_definition *d)

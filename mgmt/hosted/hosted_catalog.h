@@ -17,6 +17,9 @@
 #define HOSTED_MEMORY_MAX (64ull << 30)
 #define HOSTED_ANY_NODE	  0xffu
 
+#define HOSTED_EVENT_LETTERS "KEg$lshzxetdmnA" /* of the server's notify-keyspace-events */
+#define HOSTED_EVENTS_BYTES  sizeof(HOSTED_EVENT_LETTERS)
+
 #define HOSTED_APPLICATION "cairn-host" /* of the databases' logs */
 #define HOSTED_USER_RULE   "hosted="	/* with a name, the ACL rule that limits a user to it */
 
@@ -31,7 +34,8 @@ enum hosted_phase { HOSTED_CREATING = 1, HOSTED_READY = 2, HOSTED_DELETING = 3 }
 
 enum hosted_pops { HOSTED_POPS_AT_LEAST_ONCE = 0, HOSTED_POPS_HELD = 1 };
 
-/* This structure is the stored format, little-endian. Writers preserve `spare`. */
+/* This structure is the stored format, little-endian. Release 0.3.0 ignores and preserves the
+ * fields after `pops`. */
 struct hosted_definition {
 	uint64_t reserved_bytes, reserved_keys; /* on every node; see hosted_set_memory */
 	char name[HOSTED_NAME_BYTES];
@@ -51,7 +55,8 @@ struct hosted_definition {
 				 */
 	uint32_t outdated_snapshot; /* the hosted_snapshot_tag() of one to be replaced, or 0 */
 	uint8_t compare_request;    /* a change makes the owner compare its standbys */
-	uint8_t spare[3];
+	uint8_t eviction;	    /* for hosted_eviction_name() */
+	uint16_t keyspace_events;   /* a bit for each letter of HOSTED_EVENT_LETTERS */
 };
 
 _Static_assert(sizeof(struct hosted_definition) == HOSTED_RECORD_BYTES, "the stored format");
@@ -70,6 +75,12 @@ struct hosted_definition *hosted_catalog_find(const struct hosted_catalog *c, co
 
 /* A name has 1 to 31 lowercase letters, digits, '-' and '_', and starts with a letter. */
 bool hosted_name_is_valid(const char *name);
+
+/* Returns the server's name for a maxmemory-policy, or NULL. 0 is "noeviction". */
+const char *hosted_eviction_name(uint8_t eviction);
+
+/* Returns `out`, filled with the letters of keyspace_events. */
+const char *hosted_events_text(const struct hosted_definition *d, char out[HOSTED_EVENTS_BYTES]);
 
 /* Returns `out`, filled with "hosted.NAME". */
 const char *hosted_log_name(const char *name, char out[HOSTED_TEXT_BYTES]);

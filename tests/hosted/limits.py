@@ -3,6 +3,7 @@
 """limits.py BUILD_DIR [PART...]: an owner whose log is at its limit or does not commit, large
 unread replies, lowered budgets, and restores and creations that meet other databases or commands.
 """
+import contextlib
 import os
 import select
 import signal
@@ -224,9 +225,48 @@ def overtaken(lab):
     expect(lab.ctl("kv", "list", ".redis/log/", code=0).out == "", "and leaves no log")
 
 
+def repeats(lab):
+    """While nothing commits, consumers get only a limited number of jobs."""
+    database, proxy = start(lab)
+    with database.connect() as client:
+        client("RPUSH", "queue", *range(5000))
+        with proxy.stall():
+            client.socket.settimeout(1)
+            delivered = 0
+            with contextlib.suppress(socket.timeout):
+                while client("BLPOP", "queue", 0):
+                    delivered += 1
+    expect(0 < delivered <= 256 + 2, f"a takeover would deliver {delivered} jobs again")
+
+
+def options(lab):
+    """Notifications wait for their writes, and a policy evicts keys instead of refusing data."""
+    database, proxy = start(lab)
+    for option in ("--eviction", "lru"), ("--keyspace-events", "x"), ("--keyspace-events", "KQ"):
+        lab.error("CAIRN-0480", 2, "hosted", "set", "jobs", *option)
+    shown = lab.ctl("hosted", "set", "jobs", "--keyspace-events", "$E", "--eviction", "allkeys-lru",
+                    "-o", "json", code=0).json()
+    expect((shown["eviction"], shown["keyspace_events"]) == ("allkeys-lru", "E$"), f"{shown}")
+    with database.connect() as client, database.connect() as subscriber:
+        until(lambda: client("CONFIG", "GET", "maxmemory-policy")[1] == b"allkeys-lru", 30,
+              "the policy")
+        subscriber("SUBSCRIBE", "__keyevent@0__:set")
+        with proxy.stall():
+            client.send("SET", "key", 1)
+            proxy.await_entry()
+            until(lambda: proxy.dropped > 3, 30, "the host repeats the entry")
+            expect(not is_answered(subscriber), "the notification waits for the write")
+        expect(client.read() == "OK" and subscriber.read()[2] == b"key", "both arrive")
+        reply = client("WAITAOF", 1, 0, 0)
+        expect(reply == [1, 0] or "unknown command" in reply, f"WAITAOF: {reply}")
+        for number in range(300):
+            client.says("OK", "SET", number, "x" * 100000)
+        expect(0 < client("DBSIZE") < 170 and not database.problem(0), database.problem(0))
+
+
 def test(build, args):
     for part in args or ("pause", "uncommitted", "script", "oversize", "shrink", "replies",
-                         "restore", "overtaken"):
+                         "restore", "overtaken", "repeats", "options"):
         with Lab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

@@ -156,9 +156,11 @@ static int set(struct manager *m)
 	if (rc)
 		return rc;
 	if (!args_option(m->call, "memory") && !args_option(m->call, "pops") &&
-	    !args_option(m->call, "port") && !args_option(m->call, "tls-port"))
+	    !args_option(m->call, "port") && !args_option(m->call, "tls-port") &&
+	    !args_option(m->call, "eviction") && !args_option(m->call, "keyspace-events"))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480",
-				   "pass --memory, --pops, --port or --tls-port",
+				   "pass --memory, --pops, --eviction, --keyspace-events, --port "
+				   "or --tls-port",
 				   "nothing to change");
 	next = old;
 	rc = check_read_options(m->call, &next);

@@ -24,6 +24,44 @@ static int read_port(const struct ctl_call *call, const char *option, uint16_t *
 	return rc;
 }
 
+static int read_eviction(const struct ctl_call *call, struct hosted_definition *d)
+{
+	const char *given = args_option(call, "eviction"), *name;
+
+	for (uint8_t i = 0; given && (name = hosted_eviction_name(i)); i++) {
+		if (strcmp(given, name) == 0) {
+			d->eviction = i;
+			return CTL_EXIT_OK;
+		}
+	}
+	return !given ? CTL_EXIT_OK
+		      : output_fail(CTL_EXIT_USAGE, "CAIRN-0480",
+				    "use noeviction, allkeys-lru, allkeys-lfu, allkeys-random, "
+				    "volatile-lru, volatile-lfu, volatile-random or volatile-ttl",
+				    "--eviction '%.40s' is not a policy", given);
+}
+
+static int read_events(const struct ctl_call *call, struct hosted_definition *d)
+{
+	static const char letters[] = HOSTED_EVENT_LETTERS;
+	const char *given = args_option(call, "keyspace-events");
+
+	if (!given)
+		return CTL_EXIT_OK;
+	d->keyspace_events = 0;
+	if (given[0] == '\0' || strcmp(given, "off") == 0)
+		return CTL_EXIT_OK;
+	if (given[strspn(given, letters)] != '\0' || !strpbrk(given, "KE") ||
+	    !strpbrk(given, letters + 2))
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0480",
+			"use K or E with some of the letters g$lshzxetdmnA, such as Ex, or use off",
+			"--keyspace-events '%.40s' does not select events", given);
+	for (size_t i = 0; letters[i]; i++)
+		d->keyspace_events |= (uint16_t)((strchr(given, letters[i]) != NULL) << i);
+	return CTL_EXIT_OK;
+}
+
 int check_read_options(const struct ctl_call *call, struct hosted_definition *d)
 {
 	const char *pops = args_option(call, "pops");
@@ -32,6 +70,10 @@ int check_read_options(const struct ctl_call *call, struct hosted_definition *d)
 
 	if (!rc)
 		rc = read_port(call, "tls-port", &d->tls_port);
+	if (!rc)
+		rc = read_eviction(call, d);
+	if (!rc)
+		rc = read_events(call, d);
 	if (!rc)
 		rc = args_bytes(call, "memory",
 				(struct ctl_range) { HOSTED_MEMORY_MIN, HOSTED_MEMORY_MAX },

@@ -124,14 +124,22 @@ const json_t *manager_database(const json_t *answer, const char *name)
 	return NULL;
 }
 
+/* An earlier release lacks the field, and a later one may have values that this one does not. */
+static bool has_text(const json_t *database, const char *field, const char *text)
+{
+	return !text || strcmp(ask_text(database, field, text), text) == 0;
+}
+
 const json_t *manager_current(const struct manager *m, const struct hosted_definition *d)
 {
 	const json_t *database = manager_database(m->best, d->name);
-	char id[24];
+	char id[24], events[HOSTED_EVENTS_BYTES];
 
 	snprintf(id, sizeof(id), "%016" PRIx64, d->id);
 	return strcmp(ask_text(database, "id", ""), id) == 0 &&
-			       ask_number(database, "memory_bytes_max") == d->memory_bytes
+			       ask_number(database, "memory_bytes_max") == d->memory_bytes &&
+			       has_text(database, "eviction", hosted_eviction_name(d->eviction)) &&
+			       has_text(database, "keyspace_events", hosted_events_text(d, events))
 		       ? database
 		       : NULL;
 }

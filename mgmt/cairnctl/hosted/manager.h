@@ -83,7 +83,7 @@ const char *manager_size(int64_t bytes, char out[MANAGER_SIZE_BYTES]);
 
 /* ---- check.c ---- */
 
-/* Applies --port, --tls-port, --memory and --pops. */
+/* Applies the options that `hosted create` and `hosted set` share. */
 int check_read_options(const struct ctl_call *call, struct hosted_definition *d);
 
 /* Checks the ports of d against the other databases in the catalog. */

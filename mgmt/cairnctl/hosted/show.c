@@ -63,6 +63,8 @@ static json_t *describe(struct manager *m, const json_t *seen, bool is_expected)
 					      "port",
 					      "tls_port",
 					      "pops",
+					      "eviction",
+					      "keyspace_events",
 					      "memory_bytes_max",
 					      "reserved_bytes",
 					      "reserved_keys",

@@ -95,11 +95,15 @@ static json_t *database_json(const struct api_view *view, uint32_t index)
 	const struct hosted_definition *d = &view->hosted->catalog.database[index];
 	const struct host *host = host_of(view, index);
 	uint8_t owner = hosted_owner_of(view, index);
+	const char *eviction = hosted_eviction_name(d->eviction);
+	char events[HOSTED_EVENTS_BYTES];
 	json_t *o = json_pack("{s:s, s:o, s:s, s:i, s:i, s:s}", "name", d->name, "id",
 			      api_id_text(d->id, "%016llx"), "phase", phases[d->phase], "port",
 			      d->port, "tls_port", d->tls_port, "pops",
 			      d->pops == HOSTED_POPS_HELD ? "held" : "at-least-once");
 
+	api_set(o, "eviction", eviction ? json_string(eviction) : json_null());
+	api_set(o, "keyspace_events", json_string(hosted_events_text(d, events)));
 	api_set(o, "memory_bytes_max", api_number(d->memory_bytes));
 	api_set(o, "reserved_bytes", api_number(d->reserved_bytes));
 	api_set(o, "reserved_keys", api_number(d->reserved_keys));

@@ -60,6 +60,8 @@ static struct admin_info parse_info(const struct users *u, struct text text)
 			not_counted = number_of(value);
 		else if (text_is(name, "used_memory_rss"))
 			info.resident_bytes = number_of(value);
+		else if (text_is(name, "evicted_keys"))
+			info.evicted_keys = number_of(value);
 		else if (text_is(name, "blocked_clients"))
 			info.blocked = number_of(value);
 		else if (text_is(name, "master_link_status"))
@@ -88,9 +90,24 @@ static struct admin_info parse_info(const struct users *u, struct text text)
 
 /* ---- starting jobs ---- */
 
-static uint64_t memory_limit(const struct host *h)
+/* With ADMIN_NO_MEMORY, an eviction policy would delete all the data. */
+static struct admin_limits wanted_limits(const struct host *h)
 {
-	return snapshot_is_failing(h) ? ADMIN_NO_MEMORY : h->definition.memory_bytes;
+	const struct hosted_definition *d = &h->definition;
+	bool refuses = snapshot_is_failing(h);
+
+	return (struct admin_limits) { refuses ? ADMIN_NO_MEMORY : d->memory_bytes,
+				       refuses || !hosted_eviction_name(d->eviction) ? 0
+										     : d->eviction,
+				       d->keyspace_events };
+}
+
+static bool has_new_limits(const struct host *h)
+{
+	const struct admin_limits wanted = wanted_limits(h), *now = &h->admin.limits;
+
+	return wanted.memory_bytes != now->memory_bytes || wanted.eviction != now->eviction ||
+	       wanted.keyspace_events != now->keyspace_events;
 }
 
 uint64_t admin_value_bytes_max(const struct host *h)
@@ -108,14 +125,17 @@ static void start_limits(struct host *h)
 	struct admin *a = &h->admin;
 	unsigned long long budget = h->definition.memory_bytes;
 	unsigned long long value = admin_value_bytes_max(h);
+	char events[HOSTED_EVENTS_BYTES];
 
-	a->next_memory_bytes = memory_limit(h);
+	a->next_limits = wanted_limits(h);
 	buffer_printf(&a->link.out,
 		      "CONFIG SET maxmemory %llu maxmemory-clients %llu proto-max-bulk-len %llu "
 		      "client-query-buffer-limit %llu repl-timeout 2147483647 "
-		      "client-output-buffer-limit \"normal 0 %llu %u\"\r\n",
-		      (unsigned long long)a->next_memory_bytes, budget, value, 2 * value,
-		      budget / 8 * 3, UNREAD_S);
+		      "client-output-buffer-limit \"normal 0 %llu %u\" "
+		      "maxmemory-policy %s notify-keyspace-events \"%s\"\r\n",
+		      (unsigned long long)a->next_limits.memory_bytes, budget, value, 2 * value,
+		      budget / 8 * 3, UNREAD_S, hosted_eviction_name(a->next_limits.eviction),
+		      hosted_events_text(&h->definition, events));
 }
 
 static bool has_new_users(const struct host *h)
@@ -174,7 +194,7 @@ static enum admin_job start_job(struct host *h)
 		buffer_add(&a->link.out, text_of("CLIENT PAUSE 3600000 WRITE\r\n"));
 		return ADMIN_FREEZE;
 	}
-	if (!a->was_refused && a->info.has_loaded && a->memory_bytes != memory_limit(h)) {
+	if (!a->was_refused && a->info.has_loaded && has_new_limits(h)) {
 		start_limits(h);
 		return ADMIN_LIMITS;
 	}
@@ -266,7 +286,7 @@ static bool take_reply(struct host *h, struct text reply)
 	if (a->job == ADMIN_FREEZE)
 		a->is_frozen = true;
 	else if (a->job == ADMIN_LIMITS)
-		a->memory_bytes = a->next_memory_bytes;
+		a->limits = a->next_limits;
 	else if (a->job == ADMIN_INFO)
 		take_info(a, reply);
 	return true;
@@ -350,7 +370,7 @@ bool admin_send(struct host *h, const char *command)
 
 bool admin_is_ready(const struct admin *a)
 {
-	return a->info.has_loaded && a->memory_bytes != 0 && a->has_users;
+	return a->info.has_loaded && a->limits.memory_bytes != 0 && a->has_users;
 }
 
 uint64_t admin_busy_ns(const struct host *h)

@@ -21,12 +21,19 @@ struct admin_info {
 	char server[HOSTED_SERVER_BYTES]; /* empty before the first reply */
 	uint32_t release;		  /* as in writers.h */
 	uint64_t published_release;	  /* as in struct hosted_owner */
-	uint64_t memory_bytes, resident_bytes, keys, blocked;
+	uint64_t memory_bytes, resident_bytes, keys, evicted_keys, blocked;
 	bool has_loaded;      /* it has finished loading the snapshot */
 	uint64_t offset;      /* what it has applied as a replica */
 	uint64_t rejections;  /* commands from the log that failed */
 	uint64_t write_us;    /* time in write commands, until a client resets the statistics */
 	uint64_t data_errors; /* those that failed with WRONGTYPE or DIVERGED */
+};
+
+/* The server's settings that can change. */
+struct admin_limits {
+	uint64_t memory_bytes;
+	uint8_t eviction;
+	uint16_t keyspace_events;
 };
 
 enum admin_job {
@@ -50,7 +57,7 @@ struct admin {
 	uint64_t idle_ns, tick_ns, cpu_ns;
 	uint64_t write_ns; /* the total of info.write_us */
 
-	uint64_t memory_bytes, next_memory_bytes; /* the limit in effect, or 0, and the job's */
+	struct admin_limits limits, next_limits; /* those in effect, or zeros, and the job's */
 	struct users users;
 	struct buffer reply;	       /* ADMIN_NAMES: the list of commands */
 	struct buffer installed, next; /* values of USERS_KEY */

@@ -1,11 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/hosted/host/dialog.h"
 
-/* '#' is a digit. A WAIT for ten or more replicas is left to time out. */
-#define WAIT_START    "*3\r\n$4\r\nwait\r\n$1\r\n#\r\n$"
-#define WAIT_DIGIT_AT (sizeof(WAIT_START) - sizeof("#\r\n$"))
+enum special { SPECIAL_WAIT, SPECIAL_WAITAOF, SPECIAL_POP, SPECIAL_NONE };
 
-enum special { SPECIAL_WAIT, SPECIAL_POP, SPECIAL_NONE };
+/*
+ * In a command, '#' is a digit that becomes 0, so a wait for ten or more replicas is not changed.
+ * In a reply, the digit '#' becomes the number of replicas, and '!' becomes 1.
+ */
+static const struct {
+	const char *start, *reply;
+} waits[] = {
+	[SPECIAL_WAIT] = { "*3\r\n$4\r\nwait\r\n$1\r\n#\r\n$", ":#" },
+	[SPECIAL_WAITAOF] = { "*4\r\n$7\r\nwaitaof\r\n$1\r\n#\r\n$1\r\n#\r\n$", "*2\r\n:!\r\n:#" },
+};
 
 /* BLMOVE is missing on purpose: it leaves the element in another list, so nothing can be lost. */
 static bool is_pop(struct text name)
@@ -28,29 +35,48 @@ static bool breaks_matching(const struct framer *f)
  * Check whether the command so far, which ends at `end` in `input`, is or can become a short WAIT.
  * Any other incomplete command must be forwarded, because the server may reject it at once.
  */
-static bool may_be_wait(const struct framer *f, const struct buffer *input, size_t end)
+static bool may_be(enum special wait, const struct framer *f, const struct buffer *input,
+		   size_t end)
 {
-	const size_t start_bytes = strlen(WAIT_START);
+	const char *start = waits[wait].start;
 
 	if (f->bytes > end || f->bytes + f->bulk_left > DIALOG_SHORT_BYTES)
 		return false;
-	for (size_t i = 0; i < min_u64(f->bytes, start_bytes); i++) {
+	for (size_t i = 0; i < f->bytes && start[i]; i++) {
 		uint8_t c = text_lower(input->data[end - f->bytes + i]);
 
-		if (WAIT_START[i] == '#' ? c < '0' || c > '9' : c != (uint8_t)WAIT_START[i])
+		if (start[i] == '#' ? c < '0' || c > '9' : c != (uint8_t)start[i])
 			return false;
 	}
 	return true;
+}
+
+static enum special find_wait(const struct framer *f, const struct buffer *input, size_t end)
+{
+	return may_be(SPECIAL_WAIT, f, input, end)	? SPECIAL_WAIT
+	       : may_be(SPECIAL_WAITAOF, f, input, end) ? SPECIAL_WAITAOF
+							: SPECIAL_NONE;
 }
 
 static bool add_special(struct dialog *d, enum special kind)
 {
 	if (d->special.bytes - d->special_at >= 8 * DIALOG_SPECIAL_MAX)
 		return false;
-	store_u64(buffer_reserve(&d->special, 8), d->commands << 1 | kind);
+	store_u64(buffer_reserve(&d->special, 8), d->commands << 2 | kind);
 	d->special.bytes += 8;
 	d->shared->pops += kind == SPECIAL_POP;
 	return true;
+}
+
+static void change_wait(struct dialog *d, struct buffer *input, size_t end)
+{
+	enum special wait = find_wait(&d->command, input, end);
+
+	if (wait == SPECIAL_NONE || !add_special(d, wait))
+		return;
+	for (size_t i = 0; waits[wait].start[i]; i++)
+		if (waits[wait].start[i] == '#')
+			input->data[end - d->command.bytes + i] = '0';
 }
 
 /* The command ends at `end`. It is in `input` entirely if it is a short WAIT. */
@@ -68,8 +94,8 @@ static void take_command(struct dialog *d, struct buffer *input, size_t end)
 		return;
 	if (initial == 'b' && d->shared->early_pops && is_pop(name))
 		add_special(d, SPECIAL_POP);
-	else if (initial == 'w' && may_be_wait(f, input, end) && add_special(d, SPECIAL_WAIT))
-		input->data[end - f->bytes + WAIT_DIGIT_AT] = '0';
+	else if (initial == 'w')
+		change_wait(d, input, end);
 	d->commands++;
 }
 
@@ -86,7 +112,7 @@ size_t dialog_input(struct dialog *d, struct buffer *input, size_t from)
 			take_command(d, input, input->bytes - rest.bytes);
 	}
 	if (d->is_opaque || framer_is_between(&d->command) ||
-	    !may_be_wait(&d->command, input, input->bytes))
+	    find_wait(&d->command, input, input->bytes) == SPECIAL_NONE)
 		return 0;
 	return d->command.bytes;
 }
@@ -97,12 +123,15 @@ static enum special next_special(const struct dialog *d)
 		return SPECIAL_NONE;
 	uint64_t entry = load_u64(d->special.data + d->special_at);
 
-	return entry >> 1 == d->replies ? entry & 1 : SPECIAL_NONE;
+	return entry >> 2 == d->replies ? entry & 3 : SPECIAL_NONE;
 }
 
 static void drop_special(struct dialog *d)
 {
-	d->shared->pops -= load_u64(d->special.data + d->special_at) & 1;
+	bool was_pop = (load_u64(d->special.data + d->special_at) & 3) == SPECIAL_POP;
+
+	d->shared->pops -= was_pop;
+	d->shared->answered_pops += was_pop;
 	d->special_at += 8;
 	buffer_compact(&d->special, &d->special_at);
 }
@@ -114,6 +143,16 @@ static void stop_matching(struct dialog *d)
 	d->is_opaque = true;
 	d->replies = d->commands;
 	d->reply = (struct framer) { 0 };
+}
+
+/* `part` is the reply from byte `from` to the framer's position. */
+static void change_reply(const struct dialog *d, const char *form, uint8_t *part, uint64_t from)
+{
+	uint64_t end = min_u64(d->reply.bytes, strlen(form));
+
+	for (uint64_t i = from; i < end && d->reply.type == (uint8_t)form[0]; i++)
+		if (form[i] == '#' || form[i] == '!')
+			part[i - from] = '0' + (form[i] == '#' ? d->shared->replicas : 1);
 }
 
 size_t dialog_output(struct dialog *d, uint8_t *data, size_t bytes)
@@ -139,9 +178,8 @@ size_t dialog_output(struct dialog *d, uint8_t *data, size_t bytes)
 		d->shared->refused_writes += is_oom;
 		if (kind == SPECIAL_POP && early == start)
 			early = end;
-		if (kind == SPECIAL_WAIT && d->reply.type == ':' && before <= 1 &&
-		    d->reply.bytes > 1)
-			data[start + 1 - before] = '0' + d->shared->replicas;
+		if (kind < SPECIAL_POP)
+			change_reply(d, waits[kind].reply, data + start, before);
 		if (verdict == FRAMER_COMPLETE && kind != SPECIAL_NONE)
 			drop_special(d);
 		d->replies += verdict == FRAMER_COMPLETE;

@@ -6,7 +6,7 @@
  * - The reply to a blocking pop may leave before the pop is durable, so that a failover delivers
  *   the element twice instead of losing it.
  * - WAIT is changed to wait for no replica, and its reply to count the cluster's replicas. Like any
- *   other reply, it leaves only when the earlier writes are durable.
+ *   other reply, it leaves only when the earlier writes are durable. WAITAOF is treated alike.
  *
  * Matching needs one reply per command. After a subscription, CLIENT REPLY, an inline command or a
  * protocol error, the dialog is opaque, and later commands get no special treatment.
@@ -23,8 +23,9 @@
 /* Shared by all connections. */
 struct dialog_shared {
 	bool early_pops;
-	uint8_t replicas; /* the reply to WAIT, at most 9 */
-	uint64_t pops;	  /* early pops whose reply is incomplete */
+	uint8_t replicas;	/* the reply to WAIT, at most 9 */
+	uint64_t pops;		/* early pops whose reply is incomplete */
+	uint64_t answered_pops; /* the total of those whose reply is complete */
 	uint64_t commands, refused_writes;
 };
 
@@ -34,7 +35,7 @@ struct dialog {
 	struct framer command, reply;
 	uint64_t commands, replies; /* complete ones, while the dialog was not opaque */
 	bool is_opaque;
-	struct buffer special; /* a u64 per command: its number, shifted left, and 1 for a pop */
+	struct buffer special; /* a u64 per command: its number, shifted left by 2, and its kind */
 	size_t special_at;
 };
 

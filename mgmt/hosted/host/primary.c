@@ -12,6 +12,7 @@
  * successor repeats, and those that commit after their clients have timed out.
  */
 #define SILENT_NS (500 * HOST_MS)
+#define POPS_MAX  256u /* early replies that may not be durable yet, at which commands wait */
 #define SLOW_NS	  (1000 * HOST_MS) /* after which the server may be in a long script */
 
 /* The transaction has not committed, so it ends with this server. */
@@ -191,12 +192,28 @@ static bool is_overdue(struct host *h)
 	return h->now_ns - p->awaited_ns >= SILENT_NS;
 }
 
+/* Replies to pops need no round, so one is requested now and then to learn what is durable. */
+static bool has_too_many_pops(struct host *h)
+{
+	uint64_t answered = h->relay.dialogs.answered_pops;
+	struct primary *p = &h->primary;
+
+	if (p->hold.released >= p->pops_round)
+		p->durable_pops = p->covered_pops;
+	if (p->durable_pops == p->covered_pops && answered - p->durable_pops >= POPS_MAX / 4) {
+		p->covered_pops = answered;
+		p->pops_round = hold_request(&p->hold);
+	}
+	return answered - p->durable_pops >= POPS_MAX;
+}
+
 /* During a long script, the server refuses snapshots and writes, but needs SCRIPT KILL. */
 static bool is_congested(struct host *h)
 {
 	const struct changes *c = &h->primary.changes;
 
-	return ((is_overdue(h) || snapshot_blocks_commands(h)) && !h->primary.is_busy) ||
+	return has_too_many_pops(h) ||
+	       ((is_overdue(h) || snapshot_blocks_commands(h)) && !h->primary.is_busy) ||
 	       c->complete - c->taken >= BACKLOG_BYTES ||
 	       cairn_log_status(h->log)->contact_ns >= SILENT_NS;
 }

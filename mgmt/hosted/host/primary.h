@@ -23,6 +23,8 @@ struct primary {
 	bool is_dirty;	       /* the log has something to send */
 	bool is_busy;	       /* a long script made the server refuse the latest barrier */
 	uint64_t record_bytes; /* of the record that the log is accepting, or 0 */
+	/* Of dialogs.answered_pops: those known to be durable, and those that pops_round covers. */
+	uint64_t durable_pops, covered_pops, pops_round;
 	uint64_t appended_bytes;
 	uint64_t awaited, awaited_ns; /* the log's end at a sampled time, until it has committed */
 };

@@ -79,7 +79,7 @@ static void update_grace(struct host *h)
 	struct snapshot *s = &h->snapshot;
 	struct snapshot_grace *g = &s->grace;
 
-	if (!snapshot_is_failing(h) || h->admin.memory_bytes != ADMIN_NO_MEMORY) {
+	if (!snapshot_is_failing(h) || h->admin.limits.memory_bytes != ADMIN_NO_MEMORY) {
 		*g = (struct snapshot_grace) { 0 };
 	} else if (g->round == 0) {
 		g->round = hold_request(&h->primary.hold);

@@ -97,11 +97,26 @@ static bool has_lasted(const struct host *h, uint64_t since_ns, uint64_t ns)
 	return since_ns != 0 && h->now_ns - since_ns >= ns;
 }
 
+/* A database that evicts keys is always near its budget, and full only if nothing can be evicted.
+ */
+static bool is_full(const struct host *h)
+{
+	uint64_t budget = h->definition.memory_bytes;
+
+	return h->admin.info.memory_bytes >= budget - budget / 50 &&
+	       (h->definition.eviction == 0 ||
+		h->relay.dialogs.refused_writes > h->status.refused_writes);
+}
+
 static void find_owner_problem(struct host *h, struct problem *p)
 {
 	struct host_status *s = &h->status;
 	uint64_t budget = h->definition.memory_bytes;
 
+	if (h->admin.info.evicted_keys != s->evicted_keys ||
+	    h->admin.info.memory_bytes < budget - budget / 50)
+		s->refused_writes = h->relay.dialogs.refused_writes;
+	s->evicted_keys = h->admin.info.evicted_keys;
 	if (cairn_log_status(h->log)->error != CAIRN_NO_SPACE)
 		s->failing_ns = 0;
 	else if (s->failing_ns == 0)
@@ -126,7 +141,7 @@ static void find_owner_problem(struct host *h, struct problem *p)
 	} else if (has_lasted(h, h->snapshot.full_ns, STALLED_NS)) {
 		problem_set(p, PROBLEM_HOSTED_STALLED,
 			    "clients are waiting for the log to be trimmed");
-	} else if (h->admin.info.memory_bytes >= budget - budget / 50) {
+	} else if (is_full(h)) {
 		problem_set(p, PROBLEM_HOSTED_FULL, "it has reached its budget of %llu MiB",
 			    (unsigned long long)(budget >> 20));
 	}

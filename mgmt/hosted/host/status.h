@@ -12,8 +12,9 @@ struct host_status {
 	struct hosted_report_region *region;
 	int error_file; /* -1 until the host holds its lock */
 	struct problem reported;
-	enum hosted_role role; /* as last logged */
-	uint64_t failing_ns;   /* since when the log has been refused space, or 0 */
+	enum hosted_role role;		       /* as last logged */
+	uint64_t failing_ns;		       /* since when the log has been refused space, or 0 */
+	uint64_t evicted_keys, refused_writes; /* when the server last had or made space */
 };
 
 /* Take the lock and create the files. Returns 0, or -EINVAL with *p set. */

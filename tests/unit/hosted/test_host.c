@@ -241,12 +241,12 @@ static void wait_is_rewritten_however_it_is_split(void **state)
 	struct buffer whole = { 0 };
 
 	(void)state;
-	encode(&whole, "INCR a;wait 2 1000;WAIT 12 0;INCR a");
+	encode(&whole, "INCR a;wait 2 1000;WAIT 12 0;WaitAof 1 2 0;WAITAOF 1 1 0");
 	for (size_t cut = 0; cut < whole.bytes; cut++) {
 		struct dialog_shared shared = { .replicas = 2 };
 		struct dialog d = { .shared = &shared };
 		struct buffer input = { 0 }, forwarded = { 0 };
-		uint8_t output[] = ":1\r\n:1\r\n:1\r\n:1\r\n";
+		uint8_t output[] = ":1\r\n:1\r\n:1\r\n*2\r\n:0\r\n:0\r\n-ERR unknown\r\n";
 		size_t first = cut % sizeof(output);
 
 		buffer_add(&input, (struct text) { whole.data, cut });
@@ -257,10 +257,11 @@ static void wait_is_rewritten_however_it_is_split(void **state)
 		buffer_add(&input, text_from(buffer_text(&whole), cut - kept));
 		assert_int_equal(dialog_input(&d, &input, kept), 0);
 		buffer_add(&forwarded, buffer_text(&input));
-		expect_commands(buffer_text(&forwarded), "INCR a;wait 0 1000;WAIT 12 0;INCR a");
+		expect_commands(buffer_text(&forwarded),
+				"INCR a;wait 0 1000;WAIT 12 0;WaitAof 0 0 0;WAITAOF 0 0 0");
 		assert_int_equal(dialog_output(&d, output, first), 0);
 		assert_int_equal(dialog_output(&d, output + first, sizeof(output) - 1 - first), 0);
-		assert_string_equal(output, ":1\r\n:2\r\n:1\r\n:1\r\n");
+		assert_string_equal(output, ":1\r\n:2\r\n:1\r\n*2\r\n:1\r\n:2\r\n-ERR unknown\r\n");
 		dialog_free(&d);
 		buffer_free(&input);
 		buffer_free(&forwarded);
