@@ -59,7 +59,8 @@ test('model_kills', python, suite: ['mutants', 'long'], timeout: 900, is_paralle
   args: [files('../model/kills.py'), core_model_mutants, files('../model/kills.txt')])
 
 # The unit tests that a mutant table names. mutant_main.c selects the mutant before main() runs.
-mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'worker_watch', 'integrity', 'auth', 'auth_worker', 'key_sync',
+mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
+  'worker_watch', 'integrity', 'auth', 'auth_worker', 'key_sync',
   'service_overlap', 'worker_reserve', 'txn', 'lease', 'lease_load',
   'blob_pool', 'blockdev_file', 'body', 'burst', 'client_core', 'client_retry', 'clocks', 'combine',
   'confirm', 'deadlines', 'digest', 'hermes', 'previous',

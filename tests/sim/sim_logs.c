@@ -166,6 +166,17 @@ static void on_start(struct sim *s, struct actor *a, const struct cairn_log_even
 		sim_violation(s, "LOG-AGREE: client %u finds a wrong snapshot", number_of(s, a));
 }
 
+/* A writer that learns late of its takeover may have been replaced by then. */
+static void check_leases(struct sim *s, const struct actor *writer)
+{
+	for (const struct actor *a = s->logs->actor; a < s->logs->actor + ACTORS; a++)
+		if (a != writer && a->log && a->cluster == writer->cluster &&
+		    clog_is_leased(a->log, s->now_ns) &&
+		    a->log->view.head.term < writer->log->view.head.term)
+			sim_violation(s, "LOG-LEASE: client %u has a lease while client %u writes",
+				      number_of(s, a), number_of(s, writer));
+}
+
 static void on_event(struct sim *s, struct actor *a, const struct cairn_log_event *e)
 {
 	struct sim_logs *l = s->logs;
@@ -194,6 +205,7 @@ static void on_event(struct sim *s, struct actor *a, const struct cairn_log_even
 		a->protected = false;
 		a->ticket = 0;
 		l->takeovers++;
+		check_leases(s, a);
 	}
 }
 
@@ -218,6 +230,11 @@ static void open_log(struct sim *s, struct actor *a, enum cairn_log_from from)
 		config.server = (uint8_t)((config.server + 1) % s->plan.nodes);
 	snprintf(name, sizeof(name), "%llx", (unsigned long long)l->cluster);
 	must(clog_open(a->client, &config, &a->log) == CAIRN_OK);
+	if (s->seed % 3 == 1) /* some claims time out before it ends, and some afterwards */
+		clog_set_lease(
+			a->log,
+			(uint16_t)min_u64((3 + 5 * number_of(s, a)) * l->think_ns / CLOG_MS + 1,
+					  UINT16_MAX));
 	a->cluster = l->cluster;
 	a->clusters = s->client[number_of(s, a)].core->clusters;
 	a->opened_ns = s->now_ns;
@@ -305,6 +322,13 @@ static void check_writer(struct sim *s, struct actor *a)
 	a->ticket = 0;
 }
 
+static void check_leased_state(struct sim *s, const struct actor *a)
+{
+	if (a->status.position < s->logs->committed)
+		sim_violation(s, "LOG-LEASE: client %u has a lease and a stale state",
+			      number_of(s, a));
+}
+
 static void act_as_writer(struct sim *s, struct actor *a)
 {
 	struct sim_logs *l = s->logs;
@@ -384,6 +408,8 @@ static void observe(struct sim *s, struct actor *a)
 		if (a->status.role != CAIRN_LOG_WRITER)
 			a->status.committed = min_u64(a->status.committed, a->status.position);
 		check_writer(s, a);
+		if (a->status.role == CAIRN_LOG_WRITER && clog_is_leased(a->log, s->now_ns))
+			check_leased_state(s, a);
 		a->writing = a->status.role == CAIRN_LOG_WRITER;
 		a->snapshot_bytes = a->writing ? a->snapshot_bytes : a->snapshot_at;
 		a->uploading &= a->writing;

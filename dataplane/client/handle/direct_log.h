@@ -17,6 +17,10 @@ bool direct_log_is_repaired(const struct cairn_log *log);
 /* Like clog_append_gradually. */
 enum cairn_status direct_log_append(struct cairn_log *log, struct cairn_bytes record);
 
+/* Like clog_set_lease and clog_is_leased. */
+void direct_log_set_lease(struct cairn_log *log, uint16_t lease_ms);
+bool direct_log_is_leased(const struct cairn_log *log);
+
 /* Performs I/O until the log's status may have changed, for at most timeout_ns. */
 void direct_log_step(struct cairn_log *log, uint64_t timeout_ns);
 

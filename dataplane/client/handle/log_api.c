@@ -81,6 +81,16 @@ enum cairn_status direct_log_append(struct cairn_log *log, struct cairn_bytes re
 	return clog_append_gradually(log->log, record);
 }
 
+void direct_log_set_lease(struct cairn_log *log, uint16_t lease_ms)
+{
+	clog_set_lease(log->log, lease_ms);
+}
+
+bool direct_log_is_leased(const struct cairn_log *log)
+{
+	return clog_is_leased(log->log, client_clock_ns());
+}
+
 void direct_log_step(struct cairn_log *log, uint64_t timeout_ns)
 {
 	log->c->now_ns = client_clock_ns();

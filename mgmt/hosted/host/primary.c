@@ -155,8 +155,10 @@ static void take_barrier(struct host *h, struct text reply)
 
 	changes_barrier_answered(&p->changes);
 	append(h);
-	hold_answered(&p->hold, position, cairn_log_confirm(h->log), is_busy);
-	p->is_dirty = true;
+	uint64_t ticket = direct_log_is_leased(h->log) ? 0 : cairn_log_confirm(h->log);
+
+	hold_answered(&p->hold, position, ticket, is_busy);
+	p->is_dirty |= ticket != 0;
 }
 
 static void take_replies(struct host *h)
@@ -173,6 +175,8 @@ static void take_replies(struct host *h)
 
 static void release(struct host *h)
 {
+	if (h->primary.hold.count == 0)
+		return;
 	const struct cairn_log_status *log = cairn_log_status(h->log);
 
 	if (hold_advance(&h->primary.hold, log->committed, log->confirmed))
@@ -236,10 +240,9 @@ static void serve(struct host *h)
 		send_barrier(p);
 	}
 	link_flush(&p->barrier);
-	if (!p->is_dirty)
-		return;
+	if (p->is_dirty)
+		cluster_poll_log(h);
 	p->is_dirty = false;
-	cluster_poll_log(h);
 	release(h);
 }
 

@@ -37,12 +37,112 @@ static void a_gradual_append_stays_within_the_buffer_and_delays_a_release(void *
 	assert_int_equal(b->record_crc, crc32c(data, sizeof(data)));
 }
 
+#define LEASE_MS 750u
+
+static bool is_leased(const struct process *p)
+{
+	return clog_is_leased(p->log, rig.now_ns);
+}
+
+static void start_leased_writer(void)
+{
+	log_rig_follow(a);
+	clog_set_lease(a->log, LEASE_MS);
+	log_rig_take_over(a);
+	log_rig_commit(a, "one");
+	log_rig_run(2 * MS * LEASE_MS);
+	assert_true(is_leased(a));
+}
+
+static void l11_a_lease_counts_from_the_sending_of_a_heartbeat(void **state)
+{
+	(void)state;
+	start_leased_writer();
+	uint64_t heartbeats = a->log->view.sent.heartbeats;
+
+	AWAIT(a->log->view.sent.heartbeats != heartbeats);
+	assert_true(a->log->view.busy);
+	a->paused = true;
+	log_rig_run(LEASE_MS * MS);
+	clog_client_poll(a->client, rig.now_ns);
+	assert_int_equal(a->log->view.head.heartbeats, heartbeats + 1);
+	assert_false(is_leased(a));
+}
+
+static void l11_immediate_claims_wait_for_the_lease(void **state)
+{
+	(void)state;
+	start_leased_writer();
+	a->paused = true;
+	log_rig_follow(b);
+	clog_claim(b->log, 0);
+	AWAIT(status(b).role >= CAIRN_LOG_CLAIMANT);
+	log_rig_take_over(c);
+	assert_false(is_leased(a));
+}
+
+static void l11_a_deletion_waits_for_the_lease(void **state)
+{
+	(void)state;
+	start_leased_writer();
+	a->paused = true;
+	log_rig_open(b, (struct cairn_log_options) { .from = CAIRN_LOG_FROM_NOWHERE },
+		     CLOG_FOR_APPLICATION);
+	AWAIT(clog_delete(b->log) == CAIRN_OK);
+	assert_false(is_leased(a));
+}
+
+static void l11_a_repair_passes_the_lease_on(void **state)
+{
+	(void)state;
+	start_leased_writer();
+	a->paused = true;
+	log_rig_lose_entry(a->log->claim.token, 0);
+	log_rig_open(b, (struct cairn_log_options) { 0 }, CLOG_FOR_REPAIR);
+	AWAIT(clog_is_repaired(b->log));
+	log_rig_take_over(c);
+	assert_false(is_leased(a));
+}
+
+static void l11_a_release_ends_the_lease_and_delays_no_successor(void **state)
+{
+	(void)state;
+	start_leased_writer();
+	log_rig_follow(b);
+	uint64_t began_ns = rig.now_ns;
+
+	assert_int_equal(clog_release(a->log, NULL), CAIRN_BUSY);
+	assert_false(is_leased(a));
+	AWAIT(clog_release(a->log, NULL) == CAIRN_OK);
+	log_rig_take_over(b);
+	assert_true(rig.now_ns - began_ns < 100 * MS);
+}
+
+static void a_lease_does_not_delay_a_takeover_by_timeout(void **state)
+{
+	(void)state;
+	start_leased_writer();
+	log_rig_follow(b);
+	clog_claim(b->log, 1000 * MS);
+	a->paused = true;
+	uint64_t began_ns = rig.now_ns;
+
+	AWAIT(status(b).role == CAIRN_LOG_WRITER);
+	assert_true(rig.now_ns - began_ns < 1100 * MS);
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, log_rig_setup, log_rig_teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(a_gradual_append_stays_within_the_buffer_and_delays_a_release),
+		CASE(l11_a_lease_counts_from_the_sending_of_a_heartbeat),
+		CASE(l11_immediate_claims_wait_for_the_lease),
+		CASE(l11_a_deletion_waits_for_the_lease),
+		CASE(l11_a_repair_passes_the_lease_on),
+		CASE(l11_a_release_ends_the_lease_and_delays_no_successor),
+		CASE(a_lease_does_not_delay_a_takeover_by_timeout),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -190,7 +190,7 @@ void clog_status(const struct clog *log, uint64_t now_ns, struct cairn_log_statu
 		.term = v->head.term,
 		.has_writer = v->head.token != 0,
 		.note_bytes = (uint32_t)v->head.note_bytes,
-		.heartbeats = v->head.heartbeats,
+		.heartbeats = v->head.heartbeats & ((1ull << CLOG_LEASE_SHIFT) - 1),
 		.silent_ns = v->seen_ns - min_u64(v->heard_ns, v->seen_ns),
 		.contact_ns = v->seen ? now_ns - min_u64(v->seen_ns, now_ns) : CAIRN_NEVER,
 	};

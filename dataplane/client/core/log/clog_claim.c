@@ -34,6 +34,7 @@ enum cairn_status clog_release(struct clog *log, const char *successor)
 		if (successor)
 			memcpy(c->successor, successor, strlen(successor));
 		c->wanted = false;
+		log->lease.own_end_ns = 0; /* L11: before the head says so */
 		c->releasing = c->token != 0;
 		c->release_barrier = clog_barrier(log);
 		clog_snapshot_abort(log);
@@ -142,8 +143,20 @@ void clog_head_seal(struct clog_head *h, struct clog_place end, uint64_t id)
 	h->phase = id != 0 ? CLOG_OPEN : CLOG_CLOSED;
 }
 
+static void open_segment(const struct clog *log, struct clog_head *h, struct clog_place end)
+{
+	clog_head_seal(h, end, h->token);
+	clog_set_lease_ms(h, log->lease.own_ms);
+}
+
+/* L11: a claim may fence a writer whose lease is valid, but nothing may be written until it ends.
+ */
 static void take(struct clog *log, struct clog_head *h)
 {
+	if (clog_lease_ms(h) == 0 || clog_lease_has_ended(log))
+		clog_set_lease_ms(h, 0);
+	else if (h->phase == CLOG_CLOSED)
+		return;
 	/* L2: the token is random, so no other writer ever uses the keys of its segment. */
 	if (log->claim.token == 0)
 		log->claim.token = clog_random(log);
@@ -156,7 +169,7 @@ static void take(struct clog *log, struct clog_head *h)
 	memcpy(h->writer, log->instance, sizeof(h->writer));
 	/* L3: a new writer first changes the head, and only then looks for the end. */
 	if (h->phase == CLOG_CLOSED)
-		clog_head_seal(h, h->committed, h->token);
+		open_segment(log, h, h->committed);
 	else
 		h->phase = CLOG_CLAIMED;
 }
@@ -167,8 +180,10 @@ static void give_up(struct clog *log, struct clog_head *h)
 
 	if (w->active && (!clog_append_is_committed(log) || log->snapshots.current))
 		return;
-	if (h->phase == CLOG_OPEN)
+	if (h->phase == CLOG_OPEN) {
 		clog_head_seal(h, w->active ? w->committed : h->committed, 0);
+		clog_set_lease_ms(h, 0);
+	}
 	h->token = 0;
 	memcpy(h->writer, log->claim.successor, sizeof(h->writer));
 }
@@ -180,9 +195,10 @@ void clog_claim_edit(struct clog *log, struct clog_head *h)
 			take(log, h);
 	} else if (!log->claim.wanted) {
 		give_up(log, h);
-	} else if (h->phase == CLOG_CLAIMED && clog_read_is_at_end(log)) {
+	} else if (h->phase == CLOG_CLAIMED && clog_read_is_at_end(log) &&
+		   (clog_lease_ms(h) == 0 || clog_lease_has_ended(log))) {
 		/* L3: the old segment ends at the last complete record before the first gap. */
-		clog_head_seal(h, log->reader.verified, h->token);
+		open_segment(log, h, log->reader.verified);
 	}
 }
 

@@ -20,7 +20,8 @@
 #define CLOG_MAGIC	     0x31676f6c6e726163ull /* "carnlog1" */
 #define CLOG_ENTRY_BYTES_MAX 9400u		   /* small enough to be pushed with its request */
 #define CLOG_CHUNK_BYTES_MAX 65536u
-#define CLOG_LENGTH_BYTES    4u /* before each record */
+#define CLOG_LEASE_SHIFT     48u /* release 0.3.0 preserves those bits */
+#define CLOG_LENGTH_BYTES    4u	 /* before each record */
 
 /* A boundary between two groups of entries, which is also one between two records. */
 struct clog_place {
@@ -58,9 +59,9 @@ struct clog_head {
 	uint64_t phase;
 	uint64_t history; /* random; changes whenever followers must start again */
 	uint64_t term;
-	uint64_t token; /* random; identifies the writer or claimant, or is 0 */
-	uint64_t heartbeats;
-	struct clog_segment last;     /* its ID is 0 in CLOG_CLOSED */
+	uint64_t token;		  /* random; identifies the writer or claimant, or is 0 */
+	uint64_t heartbeats;	  /* a counter; the bits from CLOG_LEASE_SHIFT are a lease in ms */
+	struct clog_segment last; /* its ID is 0 in CLOG_CLOSED */
 	struct clog_segment previous; /* never empty; its ID is 0 if there is none */
 	struct clog_place committed;  /* a lower bound */
 	struct clog_place trimmed;    /* everything before it may be deleted */
@@ -113,6 +114,17 @@ bool clog_key_parse(struct cairn_bytes key, char *ret_name, struct clog_key *ret
 
 /* Returns false and leaves *ret unchanged if the value is not a valid head. */
 bool clog_head_parse(const void *value, size_t bytes, struct clog_head *ret);
+
+/* The lease of the writer, or of an earlier one if it may still be valid. */
+static inline uint16_t clog_lease_ms(const struct clog_head *h)
+{
+	return (uint16_t)(h->heartbeats >> CLOG_LEASE_SHIFT);
+}
+
+static inline void clog_set_lease_ms(struct clog_head *h, uint64_t ms)
+{
+	h->heartbeats = (h->heartbeats & ((1ull << CLOG_LEASE_SHIFT) - 1)) | ms << CLOG_LEASE_SHIFT;
+}
 
 static inline uint64_t clog_chunk_count(const struct clog_snapshot *s)
 {

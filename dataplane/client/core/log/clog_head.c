@@ -91,6 +91,7 @@ static void on_read(const struct clog_request *q, const struct client_completion
 				  !clog_head_parse(done->value, done->value_bytes, &h));
 	if (v->invalid)
 		h.phase = CLOG_RESTORING; /* in which nothing is read, claimed or trimmed */
+	clog_lease_on_read(q->log, &h);
 	observe(q->log, &h, done->status == STATUS_NOT_FOUND ? (struct op_ts) { 0 } : done->ts);
 }
 
@@ -108,6 +109,7 @@ static void on_written(const struct clog_request *q, const struct client_complet
 		return;
 	v->heartbeat_ns = clog_after_ns(log, log->options.heartbeat_ns);
 	observe(log, &v->sent, done->ts);
+	clog_lease_on_written(log);
 }
 
 static void send(struct clog *log, clog_done *done, struct client_op op)

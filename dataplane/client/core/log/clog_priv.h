@@ -73,6 +73,12 @@ struct clog_claim {
 	uint64_t retry_ns;
 };
 
+struct clog_lease {
+	uint16_t own_ms;
+	uint64_t own_end_ns;   /* of this writer's lease, or 0 */
+	uint64_t other_end_ns; /* after which the leases in all heads that were read have ended */
+};
+
 /* The known segments before head.last, newest first. */
 struct clog_chain {
 	struct clog_segment *segments;
@@ -237,6 +243,7 @@ struct clog {
 	enum cairn_log_stop stop;
 	struct clog_view view;
 	struct clog_claim claim;
+	struct clog_lease lease;
 	struct clog_writer writer;
 	struct clog_snapshots snapshots;
 	struct clog_pin pin;
@@ -295,6 +302,11 @@ void clog_claim_on_tenure(struct clog *log, bool was_mine);
 
 /* Ends the last segment at `end` and starts one with this ID. */
 void clog_head_seal(struct clog_head *h, struct clog_place end, uint64_t id);
+
+/* clog_lease.c. Call the first before the view has the new head, and the second afterwards. */
+void clog_lease_on_read(struct clog *log, const struct clog_head *h);
+void clog_lease_on_written(struct clog *log);
+bool clog_lease_has_ended(struct clog *log); /* that of any other process */
 
 /* clog_chain.c */
 void clog_chain_run(struct clog *log);

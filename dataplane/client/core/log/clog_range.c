@@ -71,7 +71,11 @@ bool clog_range_cut(struct clog *log, struct clog_head *ret)
 		end.position = snapshot.position;
 		snapshot.place = end;
 	}
-	return make_head(log, &snapshot, end, ret);
+	if (!make_head(log, &snapshot, end, ret))
+		return false;
+	clog_set_lease_ms(ret,
+			  clog_lease_ms(&log->view.head)); /* L11: the next claim waits for it */
+	return true;
 }
 
 bool clog_is_repaired(const struct clog *log)

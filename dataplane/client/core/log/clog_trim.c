@@ -168,7 +168,9 @@ void clog_trim_run(struct clog *log)
 		t->deleting = false;
 		t->delete_conflict = log->view.exists;
 	}
-	if (t->step == STEP_HEAD && clog_has_passed(log, t->barrier) && !t->deleting)
+	/* L11: a deletion ends only after the lease, because a new log may follow it. */
+	if (t->step == STEP_HEAD && clog_has_passed(log, t->barrier) && !t->deleting &&
+	    (log->view.exists || clog_lease_has_ended(log)))
 		choose_target(log);
 	if (t->step == STEP_PINS)
 		read_pins(log);
