@@ -59,7 +59,8 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
 # sibling directories that it may include.
 PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "txn"],
                               "transfer": ["wire"], "txn": ["expiry"], "wire": ["expiry", "txn"]},
-         "mgmt/cairnctl": {"cluster": ["credentials", "monitoring"], "config": ["cluster"],
+         "mgmt/cairnctl": {"cluster": ["credentials", "hosted", "monitoring"],
+                           "config": ["cluster"],
                            "credentials": [], "hosted": [], "monitoring": [], "nic": [],
                            "context": ["provision", "remote"], "remote": [],
                            "provision": ["cluster", "config", "context", "credentials", "nic"]},

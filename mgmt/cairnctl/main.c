@@ -630,7 +630,7 @@ static const struct ctl_command commands[] = {
 	 "The file includes every write acknowledged before the command started. A temporary\n"
 	 "server writes it, which needs RAM for a copy of the data, and space in TMPDIR.\n"
 	 "An existing file is never overwritten.",
-	 options_hosted_export, hosted_command_export, 2, 2, CTL_LOOKS},
+	 options_hosted_export, hosted_command_export, 2, 2, CTL_HERE},
 	{"hosted delete", "NAME", "Delete a hosted database and its data, after confirmation",
 	 "If the command is interrupted, run it again.",
 	 options_hosted_delete, hosted_command_delete, 1, 1, CTL_CHANGES},

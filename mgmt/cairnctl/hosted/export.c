@@ -114,29 +114,16 @@ static int deliver(int rdb, FILE *out)
 	return bytes == 0 && fflush(out) == 0 ? 0 : -errno;
 }
 
-static int check_call(const struct ctl_call *call, bool is_piped)
-{
-	/* Loading an untrusted backup is not safe enough for a key that grants no shell. */
-	if (call->by)
-		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
-				   "run the command in a shell on a node",
-				   "this SSH key is not allowed to export a hosted database");
-	if (is_piped ? user_is_terminal(STDOUT_FILENO) : user_is_remote())
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0432", "use - > FILE",
-				   is_piped ? "refusing to write an RDB file to a terminal"
-					    : "with --host, the file must go to standard output");
-	return CTL_EXIT_OK;
-}
-
 int hosted_command_export(const struct ctl_call *call)
 {
 	static struct backup_output output;
 	const char *path = call->argument[1];
 	bool is_piped = strcmp(path, "-") == 0;
-	int rc = check_call(call, is_piped), error;
+	int rc, error;
 
-	if (rc)
-		return rc;
+	if (is_piped && user_is_terminal(STDOUT_FILENO))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0432", "add > FILE",
+				   "refusing to write an RDB file to a terminal");
 	error = is_piped ? 0 : backup_output_open(&output, path);
 	if (error)
 		return fail_output(path, error);

@@ -28,7 +28,7 @@ LOOK = {"lease show", "lease list", "locks", "elect show", "log list", "log info
         "config get"}
 CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
           "log append", "log trim", "log repair", "log delete",
-          "hosted create", "hosted set", "hosted handover", "hosted delete",
+          "hosted create", "hosted set", "hosted handover", "hosted snapshot", "hosted delete",
           "bench run", "bench sweep",
           "cluster restart", "cluster resume", "node lock",
           "config set", "config unset", "config apply", "node configure",
@@ -39,7 +39,8 @@ CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
           "kv persist", "kv txn", "kv import", "restore", "redis", "keys install",
           "keys set", "keys rotate", "keys retire", "keys export", "client add", "client grant",
           "client revoke", "client rotate", "client retire", "client remove", "provision"}
-HERE = {"lock", "elect campaign",
+HERE = {"hosted export",
+        "lock", "elect campaign",
         "lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
         "lab partition", "cluster init", "remote", "help", "keys new", "cluster create",
         "cluster add", "cluster replace", "nic bind", "kv endpoints",
