@@ -176,7 +176,7 @@ def deletion(lab, jobs):
     with jobs.connect() as client:
         client.says(1, "LLEN", "queue")
     pids = [pid for n in jobs.nodes for pid in (jobs.report(n).pid, jobs.report(n).server_pid)]
-    lab.ctl("kv", "put", ".redis/log/hosted.jobs/p/1f", "a pin that has not expired", code=0)
+    jobs.signal((jobs.owner() + 1) % 3, signal.SIGKILL)  # leaves its pin
     lab.ctl("hosted", "delete", "jobs", "--yes", code=0)
     until(lambda: not any(os.path.exists(f"/proc/{pid}/exe") for pid in pids), 30, "processes end")
     until(lambda: names(lab) == [], 30, "the list is empty")

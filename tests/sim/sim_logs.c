@@ -230,7 +230,7 @@ static void open_log(struct sim *s, struct actor *a, enum cairn_log_from from)
 		config.server = (uint8_t)((config.server + 1) % s->plan.nodes);
 	snprintf(name, sizeof(name), "%llx", (unsigned long long)l->cluster);
 	must(clog_open(a->client, &config, &a->log) == CAIRN_OK);
-	if (s->seed % 3 == 1) /* some claims time out before it ends, and some afterwards */
+	if (s->seed % 3 == 2) /* some claims time out before it ends, and some afterwards */
 		clog_set_lease(
 			a->log,
 			(uint16_t)min_u64((3 + 5 * number_of(s, a)) * l->think_ns / CLOG_MS + 1,
