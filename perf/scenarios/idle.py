@@ -97,11 +97,11 @@ def main() -> None:
     host = network.private_host()
     with Workspace(args.build, args.dir) as work, network.visiting(host.namespace), \
             Lab(work, "--engine", args.engine, "--shards", args.shards, "--links", "udp",
-                "--wal-bytes", "192MiB") as lab:
+                "--wal-bytes", "512MiB") as lab:
         hosted = f'\n[hosted]\nserver = "{program(args.hosted)}"\n' if args.hosted else ""
         lab.reconfigure(lambda _, text: re.sub(r"\[timers\]\n[^[]*", "", text) + hosted)
         if args.hosted:
-            lab.ctl("hosted", "create", "idle", "--port", free_port(), "--memory", "8MiB")
+            lab.ctl("hosted", "create", "idle", "--port", free_port(), "--memory", "16MiB")
         time.sleep(SETTLE_S)
         lab.find_processes()
         for _ in range(args.rounds):
