@@ -30,6 +30,20 @@ static void ease(struct pace *p, uint64_t now_ns)
 		p->pause_ns = 0;
 }
 
+void pace_began(struct pace *p, uint64_t now_ns)
+{
+	if (p->skips != 0) {
+		p->skips--;
+	} else if (pace_pause_ns(p) != 0 && p->bursts >= PACE_BURSTS) {
+		p->vain -= p->vain != 0;
+	} else if (pace_pause_ns(p) != 0) {
+		p->vain = min_u32(p->vain + 1, PACE_VAIN_MAX);
+		p->skips = p->vain >= PACE_VAIN_MAX / 2 ? PACE_SKIPS : 0;
+	}
+	p->began_ns = now_ns;
+	p->gathered = p->bursts = 0;
+}
+
 void pace_done(struct pace *p, uint64_t now_ns, uint64_t took_ns, uint32_t records)
 {
 	p->records = records;

@@ -8,8 +8,10 @@
  * batches therefore grows until the stalls stop, and then slowly shrinks. If pacing does not help,
  * it is disabled for a while.
  *
- * A light load is exempt, because waiting would not make its batches larger. An operator may also
- * set a fixed minimum interval to limit flash wear, and that applies to every load.
+ * A load is exempt if waiting does not make its batches larger. That is true of a light load, and
+ * of one that sends its next records only when the previous ones are durable, as the sequencer
+ * does. An operator may also set a fixed minimum interval to limit flash wear, and that applies to
+ * every load.
  */
 #ifndef CAIRN_STORAGE_PACE_H
 #define CAIRN_STORAGE_PACE_H
@@ -24,6 +26,9 @@
 #define PACE_FAILURES_MAX 16u	       /* stalls at that maximum before giving up */
 #define PACE_REST_NS	  10000000000u /* how long pacing then stays disabled */
 #define PACE_FEW	  4u	       /* batches with fewer records are not paced */
+#define PACE_BURSTS	  3u	       /* a wait pays if the batch gathers this many bursts */
+#define PACE_VAIN_MAX	  8u	       /* from half of this, the load is exempt */
+#define PACE_SKIPS	  32u	       /* batches that are exempt before one waits again */
 
 /* The initial state is all zeros, except for floor_ns. */
 struct pace {
@@ -36,20 +41,35 @@ struct pace {
 	uint64_t rest_ns;  /* pacing is disabled until then */
 	uint32_t failures; /* consecutive stalls despite the maximum interval */
 	uint32_t records;  /* new records in the last durable batch */
+	uint32_t gathered; /* new records in the open batch */
+	uint32_t bursts;   /* calls of pace_gather that have found more of them */
+	uint32_t vain;	   /* counts up for each wait that has not paid, and down for the others */
+	uint32_t skips;	   /* batches that are still exempt */
 };
 
 /* Records a completed write. `records` counts only those that an operation was waiting for. */
 void pace_done(struct pace *p, uint64_t now_ns, uint64_t took_ns, uint32_t records);
 
-static inline void pace_began(struct pace *p, uint64_t now_ns)
+/* Call this once per poll iteration, with the number of new records in the open batch. */
+static inline void pace_gather(struct pace *p, uint32_t records)
 {
-	p->began_ns = now_ns;
+	p->bursts += records > p->gathered;
+	p->gathered = records;
+}
+
+/* Records the start of a write. */
+void pace_began(struct pace *p, uint64_t now_ns);
+
+/* Returns the adaptive interval that applies to the open batch. */
+static inline uint64_t pace_pause_ns(const struct pace *p)
+{
+	return p->records < PACE_FEW || p->skips != 0 ? 0 : p->pause_ns;
 }
 
 /* Returns the earliest time at which to submit a batch that is not full. */
 static inline uint64_t pace_next_ns(const struct pace *p)
 {
-	uint64_t interval_ns = max_u64(p->floor_ns, p->records < PACE_FEW ? 0 : p->pause_ns);
+	uint64_t interval_ns = max_u64(p->floor_ns, pace_pause_ns(p));
 
 	return interval_ns == 0 ? 0 : p->began_ns + interval_ns;
 }

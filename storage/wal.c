@@ -340,6 +340,7 @@ int wal_submit(struct wal *w, uint64_t now_ns)
 	must(w->mode == WAL_WRITABLE);
 	if (w->done_written_ns != 0)
 		measure(w, now_ns);
+	pace_gather(&w->pace, w->batch->record_count - w->batch->again_count);
 	rc = renew_superblock(w);
 	if (rc == 0 && idle(w)) {
 		if (now_ns < wal_deadline_ns(w))

@@ -42,9 +42,9 @@ static uint64_t write_at(struct disk *d, uint64_t now_ns)
 	return d->moment * MOMENT_NS + d->write_ns;
 }
 
-/* run: until end_ns, with so many records in each batch. */
-static struct outcome run(struct pace *p, struct disk *d, uint64_t *now_ns, uint64_t end_ns,
-			  uint32_t records)
+/* Writes until end_ns. The records of each batch arrive in that number of bursts. */
+static struct outcome run_bursts(struct pace *p, struct disk *d, uint64_t *now_ns, uint64_t end_ns,
+				 uint32_t records, uint32_t bursts)
 {
 	struct outcome o = { 0 };
 
@@ -52,6 +52,8 @@ static struct outcome run(struct pace *p, struct disk *d, uint64_t *now_ns, uint
 		uint64_t next_ns = max_u64(*now_ns, pace_next_ns(p)), done_ns;
 
 		o.waited_ns += next_ns - *now_ns;
+		for (uint32_t i = 1; i <= 2 * bursts; i++) /* every other poll finds nothing new */
+			pace_gather(p, records * (i / 2) / bursts);
 		pace_began(p, next_ns);
 		done_ns = write_at(d, next_ns);
 		o.writes++;
@@ -60,6 +62,12 @@ static struct outcome run(struct pace *p, struct disk *d, uint64_t *now_ns, uint
 		*now_ns = done_ns;
 	}
 	return o;
+}
+
+static struct outcome run(struct pace *p, struct disk *d, uint64_t *now_ns, uint64_t end_ns,
+			  uint32_t records)
+{
+	return run_bursts(p, d, now_ns, end_ns, records, records);
 }
 
 static void a_disk_without_stalls_gets_all_at_once(void **state)
@@ -107,6 +115,20 @@ static void few_records_wait_for_nobody(void **state)
 	assert_int_equal(run(&p, &d, &now_ns, 6ull * SECOND, 1).waited_ns, 0);
 }
 
+/* After another load has met stalls, pauses halved the sequencer's throughput for seconds. */
+static void a_load_that_gains_nothing_from_waiting_is_exempt(void **state)
+{
+	struct disk d = { .write_ns = 300 * US, .allowed = 100 };
+	struct pace p = { 0 };
+	uint64_t now_ns = SECOND;
+
+	(void)state;
+	(void)run(&p, &d, &now_ns, 5ull * SECOND, 200);
+	d.allowed = 0;
+	assert_true(run_bursts(&p, &d, &now_ns, 6ull * SECOND, 200, 1).waited_ns < SECOND / 10);
+	assert_true(run(&p, &d, &now_ns, 7ull * SECOND, 200).waited_ns > SECOND / 3);
+}
+
 /* Stalls that come whatever the writer does: it must not wait for ever in vain. */
 static void what_does_not_help_is_given_up(void **state)
 {
@@ -130,6 +152,7 @@ int main(void)
 		cmocka_unit_test(a_disk_without_stalls_gets_all_at_once),
 		cmocka_unit_test(a_disk_with_a_limit_stalls_seldom),
 		cmocka_unit_test(few_records_wait_for_nobody),
+		cmocka_unit_test(a_load_that_gains_nothing_from_waiting_is_exempt),
 		cmocka_unit_test(what_does_not_help_is_given_up),
 	};
 
