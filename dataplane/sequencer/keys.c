@@ -24,6 +24,8 @@ static void begin(struct sequencer *q, uint64_t serial)
 	}
 	for (uint32_t i = 0; i < q->keys.waiting; i++)
 		(void)store_prefetch_entry(q->store, q->own_keys[i].hash);
+	for (uint32_t i = 0; i < q->keys.waiting; i++)
+		store_prefetch_blob(q->store, q->own_keys[i].hash);
 }
 
 void keys_copy_entry(struct sequencer *q, struct batch_key *k, const struct entry *e)

@@ -5,6 +5,17 @@
 #include "replication/core/slot.h"
 #include "replication/replica.h"
 
+/* Overlaps the cache misses of all parts. Each pass reads what the previous one has fetched. */
+static void prefetch(const struct sequencer *q)
+{
+	for (uint32_t i = 0; i < q->parts.count; i++)
+		store_prefetch(q->store, q->own_parts[i].hash);
+	for (uint32_t i = 0; i < q->parts.count; i++)
+		(void)store_prefetch_entry(q->store, q->own_parts[i].hash);
+	for (uint32_t i = 0; i < q->parts.count; i++)
+		store_prefetch_blob(q->store, q->own_parts[i].hash);
+}
+
 static void load(struct sequencer *q, uint64_t serial)
 {
 	const uint8_t *record = q->board->record;
@@ -23,11 +34,9 @@ static void load(struct sequencer *q, uint64_t serial)
 		if (!q->base->replica[own->shard])
 			continue;
 		own->hash = store_hash(q->store, part.key, part.key_bytes);
-		store_prefetch(q->store, own->hash);
 		p->count++;
 	}
-	for (uint32_t i = 0; i < p->count; i++)
-		(void)store_prefetch_entry(q->store, q->own_parts[i].hash);
+	prefetch(q);
 	p->lacks = p->count != 0;
 }
 
@@ -152,6 +161,8 @@ static bool release(struct sequencer *q)
 	struct parts *p = &q->parts;
 
 	p->lacks = false;
+	if (p->released == 0)
+		prefetch(q);
 	for (; p->released < p->count; p->released++) {
 		const struct own_part *own = &q->own_parts[p->released];
 		struct sequence_step step = { SEQUENCE_VALIDATE, .is_live = q->board->is_live };
