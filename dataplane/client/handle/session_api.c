@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Runs a session, with its locks and observers, on a handle and a thread of its own. One mutex
- * protects all of them. A caller sends its own requests, and the thread does everything else.
+ * protects all of them. A caller sends its own requests unless the session is busy, and the thread
+ * does everything else.
  */
 #include <errno.h>
+#include <linux/futex.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -11,6 +13,7 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/queue.h>
+#include <sys/syscall.h>
 
 #include "dataplane/client/core/lease/lease_session.h"
 #include "dataplane/client/handle/client_priv.h"
@@ -21,11 +24,17 @@
 #define SLEEP_MAX_NS	   (NS_PER_S / 4) /* sleeps do not count the time of a suspension */
 #define LAPSE_CHECK_NS	   (SLEEP_MAX_NS / 8)
 #define CLOSE_UNGRANTED_NS (NS_PER_S / 4)
+#define WAKING_SLEEP_NS	   (NS_PER_S / 1000) /* the thread's, while callers are being woken */
+#define WAKING_BUSY	   8u		     /* from this many, their requests are sent together */
 
 /* How the application learns that a session, lock or observer has changed. */
 struct notice {
-	pthread_cond_t changed;
-	uint64_t summary; /* of the object when `changed` was last signalled */
+	struct cairn_session *session;
+	TAILQ_ENTRY(notice) link; /* in the session's wakeups, if is_queued */
+	bool is_queued;
+	uint32_t changes; /* a futex */
+	uint32_t waiters; /* for the next change */
+	uint64_t summary; /* of the object at its last change */
 	int fd;		  /* -1 until it is requested */
 	bool is_readable;
 };
@@ -61,34 +70,66 @@ struct cairn_session {
 	enum status returned; /* by cairn_session_lease */
 	LIST_HEAD(, cairn_lock) locks;
 	LIST_HEAD(, cairn_observer) observers;
+	TAILQ_HEAD(, notice) wakeups;
+	uint32_t waking; /* callers that are still waiting, although their notice has changed */
 };
 
 /* ---- notices --------------------------------------------------------------------------------- */
 
-static void notice_init(struct notice *n)
+/*
+ * The futex may have been freed. Its address then gets a spurious wakeup, which is harmless. It is
+ * not private, because Linux may give a process only 16 hash buckets for all of those.
+ */
+static void wake(uint32_t *futex)
 {
-	pthread_condattr_t attributes;
+	(void)syscall(SYS_futex, futex, FUTEX_WAKE, INT32_MAX, NULL, NULL, 0);
+}
 
-	pthread_condattr_init(&attributes);
-	pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-	pthread_cond_init(&n->changed, &attributes);
-	pthread_condattr_destroy(&attributes);
+static uint32_t *dequeue(struct notice *n)
+{
+	TAILQ_REMOVE(&n->session->wakeups, n, link);
+	n->is_queued = false;
+	return &n->changes;
+}
+
+/*
+ * Releases the mutex, and then wakes the callers of one notice, which wake the next ones in the
+ * same way. Hundreds of wakeups would otherwise keep the thread from its requests for milliseconds.
+ */
+static void unlock(struct cairn_session *s)
+{
+	uint32_t *futex = TAILQ_EMPTY(&s->wakeups) ? NULL : dequeue(TAILQ_FIRST(&s->wakeups));
+
+	pthread_mutex_unlock(&s->mutex);
+	if (futex)
+		wake(futex);
+}
+
+static void notice_init(struct notice *n, struct cairn_session *s)
+{
+	n->session = s;
 	n->fd = -1;
 }
 
 static void notice_destroy(struct notice *n)
 {
-	pthread_cond_destroy(&n->changed);
 	if (n->fd >= 0)
 		close(n->fd);
 }
 
 static void notice_update(struct notice *n, uint64_t summary, bool is_readable)
 {
+	struct cairn_session *s = n->session;
 	eventfd_t ignored;
 
-	if (summary != n->summary)
-		pthread_cond_broadcast(&n->changed);
+	if (summary != n->summary && n->waiters != 0) {
+		n->changes++;
+		s->waking += n->waiters;
+		n->waiters = 0;
+		if (!n->is_queued)
+			TAILQ_INSERT_TAIL(&s->wakeups, n, link);
+		n->is_queued = true;
+	}
 	if (n->fd >= 0 && is_readable != n->is_readable)
 		(void)(is_readable ? eventfd_write(n->fd, 1) : eventfd_read(n->fd, &ignored));
 	n->summary = summary;
@@ -118,14 +159,22 @@ static struct timespec timespec_of(uint64_t ns)
 static bool notice_wait(struct cairn_session *s, struct notice *n, uint64_t deadline_ns)
 {
 	uint64_t now_ns = client_clock_ns();
-	struct timespec until;
+	uint32_t changes = n->changes;
+	struct timespec timeout;
 
 	if (now_ns >= deadline_ns)
 		return false;
-	clock_gettime(CLOCK_MONOTONIC, &until);
-	until = timespec_of((uint64_t)until.tv_sec * NS_PER_S + (uint64_t)until.tv_nsec +
-			    min_u64(deadline_ns - now_ns, 60 * NS_PER_S));
-	(void)pthread_cond_timedwait(&n->changed, &s->mutex, &until);
+	timeout = timespec_of(min_u64(deadline_ns - now_ns, 60 * NS_PER_S));
+	n->waiters++;
+	unlock(s);
+	(void)syscall(SYS_futex, &n->changes, FUTEX_WAIT, changes, &timeout, NULL, 0);
+	pthread_mutex_lock(&s->mutex);
+	if (n->changes == changes)
+		n->waiters--;
+	else
+		s->waking--;
+	if (n->is_queued) /* the caller may free the notice */
+		wake(dequeue(n));
 	return true;
 }
 
@@ -193,6 +242,14 @@ static void examine_all(struct cairn_session *s)
 
 /* ---- the thread ------------------------------------------------------------------------------ */
 
+/* The thread continues the wakeups if a caller is slow to do so, as in a signal handler. */
+static uint64_t sleep_ns_of(const struct cairn_session *s)
+{
+	bool has_chain = !TAILQ_EMPTY(&s->wakeups) && TAILQ_NEXT(TAILQ_FIRST(&s->wakeups), link);
+
+	return min_u64(cairn_sleep_ns(s->c), has_chain ? WAKING_SLEEP_NS : SLEEP_MAX_NS);
+}
+
 static void *run(void *argument)
 {
 	struct cairn_session *s = argument;
@@ -209,24 +266,34 @@ static void *run(void *argument)
 		examine_all(s);
 		fds[0].fd = cairn_fd(s->c);
 		(void)client_core_rest(s->c->core, s->c->now_ns);
-		sleep_ns = min_u64(cairn_sleep_ns(s->c), SLEEP_MAX_NS);
+		sleep_ns = sleep_ns_of(s);
 		s->wake_ns = s->c->now_ns + sleep_ns;
 		timeout = timespec_of(sleep_ns);
-		pthread_mutex_unlock(&s->mutex);
+		unlock(s);
 		if (ppoll(fds, ARRAY_LEN(fds), &timeout, NULL) > 0 && fds[1].revents)
 			(void)eventfd_read(s->wake_fd, &ignored);
 		pthread_mutex_lock(&s->mutex);
 	}
-	pthread_mutex_unlock(&s->mutex);
+	unlock(s);
 	return NULL;
 }
 
-/* Runs what a caller has started, and wakes the thread if a timer is now due sooner. */
+/*
+ * Runs what a caller has started, and wakes the thread if a timer is now due sooner. If many other
+ * callers are about to follow, the last of them or the thread sends all requests in few packets.
+ */
 static void advance(struct cairn_session *s)
 {
-	direct_send(s->c);
-	examine_all(s);
-	if (s->c->now_ns + min_u64(cairn_sleep_ns(s->c), SLEEP_MAX_NS) < s->wake_ns) {
+	uint64_t due_ns;
+
+	if (s->waking >= WAKING_BUSY) {
+		due_ns = client_clock_ns() + WAKING_SLEEP_NS;
+	} else {
+		direct_send(s->c);
+		examine_all(s);
+		due_ns = s->c->now_ns + sleep_ns_of(s);
+	}
+	if (due_ns < s->wake_ns) {
 		s->wake_ns = 0;
 		(void)eventfd_write(s->wake_fd, 1);
 	}
@@ -285,7 +352,8 @@ static int adopt(struct cairn *c, uint64_t ttl_ns, struct cairn_session **ret)
 	s->ttl_ns = ttl_ns != 0 ? ttl_ns : CAIRN_SESSION_TTL_NS;
 	s->returned = STATUS_NOT_SERVING;
 	pthread_mutex_init(&s->mutex, NULL);
-	notice_init(&s->notice);
+	TAILQ_INIT(&s->wakeups);
+	notice_init(&s->notice, s);
 	if (direct_sessions(c))
 		s->session = lease_session_create(c->leases, s->ttl_ns);
 	if (s->session)
@@ -348,7 +416,7 @@ enum cairn_status cairn_session_lease(struct cairn_session *s, uint64_t timeout_
 		s->returned = lease_session_status(s->session, ret_id);
 	while (s->returned == STATUS_NOT_SERVING && notice_wait(s, &s->notice, deadline_ns));
 	status = examine_session(s, ret_id);
-	pthread_mutex_unlock(&s->mutex);
+	unlock(s);
 	return (enum cairn_status)status;
 }
 
@@ -359,7 +427,7 @@ int cairn_session_fd(struct cairn_session *s)
 	pthread_mutex_lock(&s->mutex);
 	request_lease(s);
 	fd = notice_fd(&s->notice);
-	pthread_mutex_unlock(&s->mutex);
+	unlock(s);
 	return fd;
 }
 
@@ -369,7 +437,7 @@ uint64_t cairn_session_remaining_ns(struct cairn_session *s)
 
 	pthread_mutex_lock(&s->mutex);
 	until_ns = lease_session_until_ns(s->session);
-	pthread_mutex_unlock(&s->mutex);
+	unlock(s);
 	return until_ns - min_u64(client_clock_ns(), until_ns);
 }
 
@@ -389,7 +457,7 @@ void cairn_session_close(struct cairn_session *s)
 		continue;
 	s->is_stopping = true;
 	(void)eventfd_write(s->wake_fd, 1);
-	pthread_mutex_unlock(&s->mutex);
+	unlock(s);
 	pthread_join(s->thread, NULL);
 	close(s->wake_fd);
 	cairn_close(s->c);
@@ -424,12 +492,12 @@ enum cairn_status cairn_lock_start(struct cairn_session *s, struct cairn_bytes n
 	pthread_mutex_lock(&s->mutex);
 	l->lock = lease_lock_start(s->session, name, value, flags & CAIRN_LOCK_TRY);
 	if (l->lock) {
-		notice_init(&l->notice);
+		notice_init(&l->notice, s);
 		lease_lock_listen(l->lock, on_lock_changed, l);
 		LIST_INSERT_HEAD(&s->locks, l, link);
 		advance(s);
 	}
-	pthread_mutex_unlock(&s->mutex);
+	unlock(s);
 	if (!l->lock) {
 		free(l);
 		return CAIRN_BUSY;
@@ -449,7 +517,7 @@ static struct lease_lock_report await_state(struct cairn_lock *l, enum cairn_loc
 	do
 		r = examine_lock(l, client_clock_ns());
 	while (r.stage < wanted && notice_wait(l->session, &l->notice, deadline_ns));
-	pthread_mutex_unlock(&l->session->mutex);
+	unlock(l->session);
 	return r;
 }
 
@@ -490,7 +558,7 @@ enum cairn_lock_state cairn_lock_poll(struct cairn_lock *lock)
 	now_ns = client_clock_ns();
 	lock->returned = lease_lock_report(lock->lock, now_ns).stage;
 	stage = examine_lock(lock, now_ns).stage;
-	pthread_mutex_unlock(&lock->session->mutex);
+	unlock(lock->session);
 	return stage;
 }
 
@@ -500,7 +568,7 @@ int cairn_lock_fd(struct cairn_lock *lock)
 
 	pthread_mutex_lock(&lock->session->mutex);
 	fd = notice_fd(&lock->notice);
-	pthread_mutex_unlock(&lock->session->mutex);
+	unlock(lock->session);
 	return fd;
 }
 
@@ -526,7 +594,7 @@ void cairn_lock_cancel(struct cairn_lock *lock)
 	pthread_mutex_lock(&lock->session->mutex);
 	lease_lock_cancel(lock->lock);
 	advance(lock->session);
-	pthread_mutex_unlock(&lock->session->mutex);
+	unlock(lock->session);
 }
 
 enum cairn_status cairn_lock_release(struct cairn_lock *lock, uint64_t timeout_ns)
@@ -546,7 +614,7 @@ enum cairn_status cairn_lock_release(struct cairn_lock *lock, uint64_t timeout_n
 	while (!is_released && notice_wait(s, &lock->notice, deadline_ns));
 	LIST_REMOVE(lock, link);
 	lease_lock_close(lock->lock); /* the thread frees it within SLEEP_MAX_NS */
-	pthread_mutex_unlock(&s->mutex);
+	unlock(s);
 	notice_destroy(&lock->notice);
 	free(lock);
 	return is_released ? CAIRN_OK : CAIRN_UNKNOWN;
@@ -568,11 +636,11 @@ enum cairn_status cairn_observe(struct cairn_session *s, struct cairn_bytes name
 	pthread_mutex_lock(&s->mutex);
 	o->observer = lease_observer_start(s->c->leases, name);
 	if (o->observer) {
-		notice_init(&o->notice);
+		notice_init(&o->notice, s);
 		LIST_INSERT_HEAD(&s->observers, o, link);
 		advance(s);
 	}
-	pthread_mutex_unlock(&s->mutex);
+	unlock(s);
 	if (!o->observer) {
 		free(o);
 		return CAIRN_BUSY;
@@ -596,7 +664,7 @@ enum cairn_status cairn_observer_next(struct cairn_observer *o, uint64_t timeout
 		o->returned = lease_observer_report(o->observer)->changes;
 		(void)examine_observer(o);
 	}
-	pthread_mutex_unlock(&o->session->mutex);
+	unlock(o->session);
 	return (enum cairn_status)status;
 }
 
@@ -606,7 +674,7 @@ int cairn_observer_fd(struct cairn_observer *o)
 
 	pthread_mutex_lock(&o->session->mutex);
 	fd = notice_fd(&o->notice);
-	pthread_mutex_unlock(&o->session->mutex);
+	unlock(o->session);
 	return fd;
 }
 
@@ -615,7 +683,7 @@ void cairn_observer_cancel(struct cairn_observer *o)
 	pthread_mutex_lock(&o->session->mutex);
 	o->is_cancelled = true;
 	(void)examine_observer(o);
-	pthread_mutex_unlock(&o->session->mutex);
+	unlock(o->session);
 }
 
 void cairn_observer_close(struct cairn_observer *o)
@@ -626,7 +694,7 @@ void cairn_observer_close(struct cairn_observer *o)
 	LIST_REMOVE(o, link);
 	lease_observer_close(o->observer);
 	advance(o->session);
-	pthread_mutex_unlock(&o->session->mutex);
+	unlock(o->session);
 	notice_destroy(&o->notice);
 	free(o);
 }
