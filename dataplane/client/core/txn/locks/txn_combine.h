@@ -6,7 +6,7 @@
 #include "dataplane/client/core/txn/txn_priv.h"
 
 #define BUCKETS		 8192u /* keys that share one are claimed together */
-#define MEMBERS_MAX	 64u
+#define MEMBERS_MAX	 256u
 #define CARRIER_KEYS_MAX 511u
 
 struct bucket {
