@@ -603,7 +603,8 @@ static void op_sent(struct client_core *c, struct server_session *ss, struct op 
 	}
 	op_arm(c, op,
 	       op_again_at(c, op, patient_ns(c, server, wait_ns) + op->hold_ms * 1000000ull));
-	op->hold_ms = 0;
+	if (op->poll)
+		op->hold_ms = 0;
 	c->counters.requests_sent++;
 }
 

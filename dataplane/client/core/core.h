@@ -161,7 +161,7 @@ struct client_op {
 	 * CHANGES, which the node may hold for hold_ms. A shard may have SESSION_WINDOW polls.
 	 */
 	bool watch, poll;
-	uint8_t hold_ms;
+	uint8_t hold_ms; /* without `poll`: is added to each wait before the request is repeated */
 	uint8_t owner; /* enum client_owner */
 	/* Makes a GET a multi-get of the keys in `value`. The core owns it until the completion. */
 	struct client_many *many;

@@ -97,7 +97,7 @@ struct op {
 	uint8_t read;	    /* GET: enum wire_read */
 	bool watch, poll;   /* client_op */
 	uint8_t owner;	    /* client_op */
-	uint8_t hold_ms;    /* client_op; 0 once it has been sent */
+	uint8_t hold_ms;    /* client_op; 0 once a poll has been sent */
 	uint8_t merge;	    /* 1 + the merge whose response can complete it, or 0 */
 	uint8_t merge_slot;
 	bool was_sent;	    /* in a merge that has timed out, which has set silent_ns */

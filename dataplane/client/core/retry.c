@@ -182,7 +182,8 @@ static void start_over(struct client_core *c, struct op *op, enum op_state state
  */
 static bool take_pause(struct client_core *c, struct op *op)
 {
-	uint64_t most_ns = c->config.retransmit_ns << op->pauses;
+	uint64_t queued_ns = op->poll ? 0 : op->hold_ms * 1000000ull;
+	uint64_t most_ns = (c->config.retransmit_ns << op->pauses) + queued_ns;
 	uint64_t wait_ns = most_ns - core_random(c) % (most_ns / 2 + 1);
 
 	if (op->pauses == PAUSES_MAX ||

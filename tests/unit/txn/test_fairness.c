@@ -32,6 +32,9 @@ static void probe_during(uint8_t engine, uint64_t flush_ns, enum flood_kind kind
 	for (uint32_t i = 0; i < PROBES_MIN || !flood_is_done(flooder); i++) {
 		uint32_t p = i % ARRAY_LEN(probes);
 
+		if (flood_is_done(flooder) && kind == FLOOD_ATTACH &&
+		    i != 0) /* its lease is full */
+			flooder = flood_add_client(OPS);
 		if (flood_is_done(flooder))
 			flood_start(flooder, kind, FLOOD_CALLS_MAX, FLOOD_CALLS_MAX);
 		slowest_ns[p] = max_u64(slowest_ns[p], time_calls(neighbour, probes[p], 1));

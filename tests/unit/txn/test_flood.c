@@ -74,12 +74,45 @@ static void contenders_do_not_slow_a_lock_on_slow_disks(void **state)
 	flood_end();
 }
 
+/* Lets each client take the lock once, and returns how many requests they have ever resent. */
+static uint64_t resent_after_turn(struct flood_client **clients, uint32_t count)
+{
+	uint64_t resent = 0;
+
+	for (uint32_t i = 0; i < count; i++)
+		flood_start(clients[i], FLOOD_ONE_LOCK, 1, 1);
+	for (uint32_t i = 0; i < count; i++) {
+		(void)flood_finish(clients[i]);
+		resent += client_core_counters(clients[i]->core)->retransmits;
+	}
+	return resent;
+}
+
+/* The retransmissions of 400 waiting clients cost more CPU time than their locks. */
+static void clients_that_expect_to_wait_resend_less(void **state)
+{
+	struct flood_client *clients[24];
+	uint64_t first, second;
+
+	(void)state;
+	flood_begin(ENGINE_HERMES, 5 * MS);
+	for (uint32_t i = 0; i < ARRAY_LEN(clients); i++)
+		clients[i] = flood_add_client(16);
+	first = resent_after_turn(clients, ARRAY_LEN(clients));
+	second = resent_after_turn(clients, ARRAY_LEN(clients)) - first;
+	print_message("%u requests resent, then %u\n", (uint32_t)first, (uint32_t)second);
+	assert_in_range(second, 0, first * 7 / 8);
+	flood_settle();
+	flood_end();
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		FLOOD_TESTS(concurrent_calls_finish_no_later),
 		FLOOD_TESTS(contenders_do_not_slow_a_lock),
 		FLOOD_TESTS(contenders_do_not_slow_a_lock_on_slow_disks),
+		cmocka_unit_test(clients_that_expect_to_wait_resend_less),
 	};
 
 	if (argc == 2 && strcmp(argv[1], "--sample") == 0)

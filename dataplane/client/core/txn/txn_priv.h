@@ -224,6 +224,7 @@ struct txn_client {
 	uint8_t sequencer[SHARDS_MAX]; /* the server that probably is the sequencer */
 	uint64_t sequencer_retry_ns;   /* jobs use locks until then */
 	uint8_t sequencer_lack;	       /* the enum txn_reason for that */
+	uint64_t hold_wait_ns;	       /* that the latest hold has taken to be granted */
 	uint64_t routed[TXN_REASONS];
 	uint64_t locked_ns; /* start of the latest attempt that took locks, or 0 */
 	struct txn_spares spares[TXN_SPARE_LEVELS];

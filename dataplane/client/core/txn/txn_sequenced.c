@@ -8,6 +8,8 @@
 #define UNREACHABLE_FACTOR 10u	/* of retransmit_ns, for which all jobs then use locks */
 #define OLD_RELEASE_FACTOR 100u /* likewise */
 #define WAITED_FACTOR	   2u	/* of retransmit_ns; a later refusal has waited for something */
+#define QUEUED_SHARE	   8u	/* of a job's timeout, by which a retransmission may be delayed */
+#define NS_PER_MS	   1000000u
 
 static void send_program(struct txn_job *j);
 
@@ -209,9 +211,18 @@ static bool encode(struct txn_job *j, enum program_mode mode)
 	return true;
 }
 
+/* A hold probably queues as long as the previous one. Resending it meanwhile only adds load. */
+static uint8_t queued_ms(const struct txn_job *j)
+{
+	uint64_t max_ns = (j->deadline_ns - j->started_ns) / QUEUED_SHARE;
+
+	return (uint8_t)min_u64(min_u64(j->client->hold_wait_ns, max_ns) / NS_PER_MS, UINT8_MAX);
+}
+
 static bool program_request(struct txn_job *j, uint32_t index, struct client_op *op)
 {
 	(void)index;
+	op->hold_ms = j->sequencing.is_hold ? queued_ms(j) : 0;
 	op->type = WIRE_TXN;
 	op->shard = j->sequencing.shard;
 	op->server = choose_server(j);
@@ -226,6 +237,7 @@ bool txn_free_request(struct txn_job *j, struct client_op *op)
 	const struct program_head head = { .hold = j->sequencing.hold, .mode = PROGRAM_FREE };
 
 	j->sequencing.hold = 0;
+	j->sequencing.is_hold = false;
 	if (head.hold == 0 || !txn_buffer_resize(&j->sequencing.program, PROGRAM_HEAD_BYTES))
 		return false;
 	program_put_head(j->sequencing.program.data, &head);
@@ -316,6 +328,7 @@ static void on_redirect(struct txn_job *j)
 static void on_answer(struct txn_job *j)
 {
 	if (j->sequencing.is_hold) {
+		j->client->hold_wait_ns = j->client->now_ns - j->sequencing.sent_ns;
 		j->sequencing.holds++;
 		j->sequencing.asked_ns = 0;
 		txn_read(j);
