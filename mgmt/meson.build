@@ -32,9 +32,9 @@ endforeach
 # subdir() would create a build directory at the path of an executable, so these directories
 # list their sources in sources.txt.
 foreach variable, directories : {
-    'cairnctl_sources': ['cairnctl', 'cairnctl/cluster', 'cairnctl/config', 'cairnctl/context',
-      'cairnctl/credentials', 'cairnctl/hosted', 'cairnctl/monitoring', 'cairnctl/nic', 'cairnctl/provision',
-      'cairnctl/remote'],
+    'cairnctl_sources': ['cairnctl', 'cairnctl/backups', 'cairnctl/cluster', 'cairnctl/config',
+      'cairnctl/context', 'cairnctl/credentials', 'cairnctl/hosted', 'cairnctl/monitoring',
+      'cairnctl/nic', 'cairnctl/provision', 'cairnctl/remote'],
     'cairnd_sources': ['cairnd', 'cairnd/api', 'cairnd/cluster', 'cairnd/config', 'cairnd/http',
       'cairnd/monitoring', 'cairnd/supervision'],
     'cairnutil_sources': ['cairnutil'],

@@ -15,6 +15,8 @@
 #include "replication/core/hidden.h"
 
 #define RESTORE_MARKER_PREFIX ".redis/restore/"
+/* Exists only in encrypted backups, and holds the cluster's settings and secrets. */
+#define RESTORE_DESCRIPTION_KEY RESTORE_MARKER_PREFIX "cluster"
 
 /* A backup does not take these from its scan of all keys, but from backup_logs.h. */
 static inline bool key_is_of_log(struct cairn_bytes key)

@@ -25,6 +25,7 @@
 #include "mgmt/backup/restore_space.h"
 #include "mgmt/backup/restore_stream.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/backup_source.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_pipe.h"
@@ -603,13 +604,17 @@ static int open_files(struct restore *re, const struct ctl_call *call)
 	struct backup_chain *c = &re->chain;
 	uint64_t log_keys = 0;
 	uint32_t known;
-	int rc, fd = user_open(call->argument[0], &known);
+	int rc, fd;
 
 	c->path = call->argument[0];
+	if (user_is_remote() || !backup_source_is_encrypted(c->path))
+		fd = user_open(c->path, &known);
+	else if ((rc = backup_source_decrypt(c->path, &fd)) != CTL_EXIT_OK)
+		return rc;
 	if (fd < 0)
 		return fail_chain(c, -errno);
 	rc = args_option(call, "force") ? count_logs(re, &log_keys) : CTL_EXIT_OK;
-	if (!rc && log_keys != 0)
+	if (!rc && (log_keys != 0 || args_option(call, "spool")))
 		rc = restore_logs_spool(&fd);
 	if (rc)
 		return rc;

@@ -50,8 +50,8 @@ int restore_logs_spool(int *fd)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0464",
 				   "restore from a file, or set TMPDIR to a directory with space "
 				   "for the backup",
-				   "--force verifies a piped backup before it replaces logs, but "
-				   "cannot copy it to '%s': %s",
+				   "a piped backup is verified first with --spool, or if --force "
+				   "may replace logs, but cannot be copied to '%s': %s",
 				   directory, strerror(errno));
 	*fd = copy;
 	return CTL_EXIT_OK;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "mgmt/cairnctl/backups/backups.h"
 #include "mgmt/cairnctl/bench.h"
 #include "mgmt/cairnctl/cluster/cluster.h"
 #include "mgmt/cairnctl/cluster/cluster_verify.h"
@@ -22,6 +23,7 @@
 #include "mgmt/cairnctl/cluster/node.h"
 #include "mgmt/cairnctl/options.h"
 #include "mgmt/cairnctl/options_admin.h"
+#include "mgmt/cairnctl/options_backups.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/redis.h"
 #include "mgmt/cairnctl/remote/remote_serve.h"
@@ -91,6 +93,8 @@ static const struct ctl_command commands[] = {
 	 "configures, formats and starts the nodes, and waits until the cluster is healthy.\n"
 	 "It saves a context, which later commands use. For applications, it saves a\n"
 	 "credential as cairn.key and the variables for connecting as cairn.env.\n"
+	 "With --from-backup, the cluster gets the backup's data and, from an encrypted\n"
+	 "backup, also the original settings and credentials.\n"
 	 "If the command is interrupted, run it again. It never formats over data, and\n"
 	 "exits with 5 if a machine has any.",
 	 options_create, provision_create, 1, NODES_MAX, CTL_HERE},
@@ -580,10 +584,30 @@ static const struct ctl_command commands[] = {
 	 "To back up from another machine:\n"
 	 "  cairnctl --host HOST backup - > FILE",
 	 options_backup, kv_backup, 1, 1, CTL_LOOKS},
+	{"backups schedule", "DESTINATION", "Have the nodes store encrypted backups regularly",
+	 "DESTINATION is REMOTE:PATH for a remote of your rclone configuration, or a\n"
+	 "directory that every node mounts. Each backup is complete, and includes the\n"
+	 "settings and credentials, for cluster create --from-backup. It is encrypted with\n"
+	 "age for the key in CAIRN_BACKUP_KEY or ~/.config/cairn/backup-key.txt, which the\n"
+	 "command creates if necessary. The command waits for the first backup.",
+	 options_backups_schedule, backups_schedule, 1, 1, CTL_HERE},
+	{"backups take", "[DESTINATION]", "Take an encrypted backup now",
+	 "Without DESTINATION, a node takes the backup as its schedule specifies. With it,\n"
+	 "this machine encrypts and stores the backup, and prints its path.",
+	 options_backups_take, backups_take, 0, 1, CTL_HERE},
+	{"backups status", "", "Show each node's backup schedule and the newest backup",
+	 "Exits with 1 if backups are failing or overdue, or 3 if none are scheduled.",
+	 options_backups_status, backups_show, 0, 0, CTL_LOOKS},
+	{"backups stop", "", "Remove the backup schedule from all nodes",
+	 NULL, options_backups_stop, backups_stop, 0, 0, CTL_HERE},
+	{"backups run", "", "Take this node's scheduled backup if it is due",
+	 "cairnd runs this command. Its output is not a stable interface.",
+	 options_backups_run, backups_run, 0, 0, CTL_HERE},
 	{"restore", "FILE...", "Restore a backup into a new cluster",
 	 "Verifies the backup files before writing. The bases of an incremental backup are\n"
 	 "found in the same directory, or can be listed as further arguments. A directory\n"
-	 "selects the newest backup in it.\n"
+	 "or an rclone REMOTE:PATH selects the newest backup in it. An encrypted backup\n"
+	 "needs the backup key, as for backups schedule.\n"
 	 "Writes that clients make during the restore are kept. In a cluster created with\n"
 	 "cluster init --for-backup, versions continue above those issued by the old\n"
 	 "cluster. Keys keep their expiry times. Keys that have already expired by this\n"

@@ -147,6 +147,7 @@ static const struct ctl_option options_events[] = {
 	{"address", "ADDRESS", "[net] address of the new node (default: automatic)", 'a'}, \
 	OPTIONS_PROVISION
 static const struct ctl_option options_create[] = {
+	{"from-backup", "SOURCE", "restore this file, directory or rclone REMOTE:PATH", 0},
 	{"redis", NULL, "serve Redis clients on port 6379, with a password", 0},
 	{"engine", "hermes|raft", "replication engine (default hermes)", 0},
 	{"witnesses", "N", "make the last N hosts witnesses, which store no data", 0},
@@ -391,6 +392,7 @@ static const struct ctl_option options_restore[] = {
 	OPTIONS_NODES,
 	{"missing", NULL, "restore only keys that do not exist in the cluster", 0},
 	{"force", NULL, "overwrite existing keys; keys not in the backup are kept", 0},
+	{"spool", NULL, "copy a pipe to TMPDIR first, and restore it like a file", 0},
 	{"window", "N", "operations in flight, 1 to 1024 (default 256)", 0},
 	OPTION_PATIENCE,
 	{0},

@@ -10,6 +10,7 @@
 #include "mgmt/cairnd/monitoring/capture.h"
 #include "mgmt/cairnd/config/config_trial.h"
 #include "mgmt/cairnd/cluster/down_sender.h"
+#include "mgmt/cairnd/supervision/backups.h"
 #include "mgmt/cairnd/supervision/hosted.h"
 #include "mgmt/cairnd/http/http.h"
 #include "mgmt/cairnd/monitoring/log_sync.h"
@@ -28,6 +29,7 @@ struct daemon {
 	struct supervisor supervisor;
 	struct redis redis;
 	struct hosted hosted;
+	struct backups backups;
 	enum daemon_command deferred; /* waits until the hosted databases are handed over */
 	struct stats_region region;
 	struct local_region local;

@@ -3,7 +3,6 @@
 #include "mgmt/backup/file/format.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <time.h>
@@ -11,6 +10,7 @@
 
 #include <jansson.h>
 
+#include "mgmt/backup/file/crypt.h"
 #include "mgmt/cairnutil/cairnutil.h"
 
 static void print_key(const struct backup_record *r)
@@ -81,8 +81,8 @@ int cairnutil_backup(const struct cairnutil_options *o, bool all)
 {
 	struct backup_reader r = { 0 };
 	struct backup_record record;
-	int fd = open(o->backup, O_RDONLY | O_CLOEXEC);
-	int rc = fd < 0 ? -errno : backup_open(&r, fd);
+	int fd = backup_crypt_open(o->backup);
+	int rc = fd < 0 ? fd : backup_open(&r, fd);
 	char reason[BACKUP_REASON_BYTES];
 
 	if (rc != 0) {

@@ -20,6 +20,7 @@
 #define RETRY_MS       50u
 #define RETRY_GRACE_MS 500u
 #define KNOWS_MS       1000u
+#define FORMING_MS     60000u /* a restore follows the first start of the nodes */
 #define COMMAND_MS     10000u
 
 const char *ask_text(const json_t *object, const char *name, const char *other)
@@ -220,6 +221,8 @@ static uint64_t patience_ms(const struct ctl_call *call, uint64_t usual_ms)
 		ask_timeout(call, &ns);
 	else if (args_option(call, "wait"))
 		args_duration(call, "wait", (struct ctl_range) { 0, UINT64_MAX }, &ns);
+	else if (call->command && strcmp(call->command->path, "restore") == 0)
+		ns = FORMING_MS * 1000000ull;
 	return ns / 1000000;
 }
 

@@ -10,7 +10,9 @@
 
 #include "mgmt/backup/file/chain.h"
 #include "mgmt/backup/file/versions.h"
+#include "mgmt/cli/backup_source.h"
 #include "mgmt/os/clock.h"
+#include "replication/core/base.h"
 
 int backup_file_fail(const char *path, const struct backup_reader *r, int rc)
 {
@@ -22,34 +24,42 @@ int backup_file_fail(const char *path, const struct backup_reader *r, int rc)
 			   "'%s': %s", path, text);
 }
 
+uint64_t backup_file_floor(const struct backup_head *head, const struct backup_end *end)
+{
+	uint64_t now_ms = clock_unix_ms(), random;
+
+	must(getrandom(&random, sizeof(random), 0) == sizeof(random));
+	if (!backup_clock_is_plausible(head->begun_ms, now_ms))
+		output_note(
+			"warning: this machine's clock or the backup's date is wrong. If the backup"
+			" has been restored before, new versions may be lower than that cluster's");
+	return backup_version_floor(end->version_max, head->begun_ms, now_ms, random);
+}
+
 /* Verify the rest of the backup and compute the version floor. Returns 0 or a negative errno. */
 static int read_floor(struct backup_reader *r, uint64_t *ret_floor)
 {
 	struct backup_record record;
-	uint64_t now_ms, random;
 	int rc = 1;
 
 	while (rc == 1)
 		rc = backup_next(r, &record);
 	if (rc < 0)
 		return rc;
-	if (getrandom(&random, sizeof(random), 0) != sizeof(random))
-		return -EIO;
-	now_ms = clock_unix_ms();
-	if (!backup_clock_is_plausible(r->head.begun_ms, now_ms))
-		output_note(
-			"warning: this machine's clock or the backup's date is wrong. If the backup"
-			" has been restored before, new versions may be lower than that cluster's");
-	*ret_floor = backup_version_floor(r->end.version_max, r->head.begun_ms, now_ms, random);
+	*ret_floor = backup_file_floor(&r->head, &r->end);
 	return *ret_floor != 0 ? 0 : -EOVERFLOW;
 }
 
 static int read_file(const char *path, uint64_t *ret_above, uint64_t *ret_cluster)
 {
 	struct backup_reader r = { 0 };
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	int rc = fd < 0 ? -errno : backup_open(&r, fd);
+	int fd = -1, rc;
 
+	if (!backup_source_is_encrypted(path))
+		fd = open(path, O_RDONLY | O_CLOEXEC);
+	else if ((rc = backup_source_decrypt(path, &fd)) != CTL_EXIT_OK)
+		return rc;
+	rc = fd < 0 ? -errno : backup_open(&r, fd);
 	if (rc == 0)
 		rc = read_floor(&r, ret_above);
 	if (rc < 0)
@@ -73,7 +83,7 @@ int backup_file_above(const struct ctl_call *call, uint64_t *ret_above, uint64_t
 	*ret_above = 0;
 	if (!path)
 		return CTL_EXIT_OK;
-	if (stat(path, &st) < 0 || !S_ISDIR(st.st_mode))
+	if (stat(path, &st) < 0 || !S_ISDIR(st.st_mode) || backup_source_is_encrypted(path))
 		return read_file(path, ret_above, ret_cluster);
 	rc = backup_chain_open(&c, &path, 1, -1);
 	if (rc == 0) {
@@ -85,4 +95,22 @@ int backup_file_above(const struct ctl_call *call, uint64_t *ret_above, uint64_t
 	}
 	backup_chain_close(&c);
 	return rc;
+}
+
+void backup_file_needs(const char *source, struct backup_needs *ret_needs)
+{
+	struct backup_chain c = { .visit = backup_needs_add, .context = ret_needs };
+	struct stat st;
+	int fd = -1;
+
+	*ret_needs = (struct backup_needs) { 0 };
+	if (backup_source_is_encrypted(source) && backup_source_decrypt(source, &fd) != CTL_EXIT_OK)
+		return;
+	if (fd < 0 && (stat(source, &st) < 0 || !(S_ISREG(st.st_mode) || S_ISDIR(st.st_mode))))
+		return;
+	if (backup_chain_open(&c, &source, 1, fd) == 0)
+		(void)backup_chain_check(&c); /* the restore reports any damage */
+	backup_chain_close(&c);
+	if (fd >= 0)
+		close(fd);
 }

@@ -149,6 +149,23 @@ static int read_service(const struct ctl_call *call, struct lab *lab)
 	return rc ? rc : read_timers(args_option(call, "timers"), &lab->timers);
 }
 
+/* Enlarges the lab for the backup, except for the sizes that the user has chosen. */
+static void fit_backup(const struct ctl_call *call, struct lab *lab)
+{
+	struct backup_needs needs;
+
+	backup_file_needs(args_option(call, "for-backup"), &needs);
+	uint64_t values = backup_needs_value_bytes(&needs);
+
+	if (!args_option(call, "wal-bytes"))
+		lab->wal_bytes = max_u64(lab->wal_bytes, round_up(4 * values / lab->workers, 4096));
+	if (args_option(call, "keys"))
+		return;
+	lab->keys = max_u64(lab->keys, backup_needs_keys_max(&needs));
+	if (!args_option(call, "wal-bytes"))
+		lab->value_bytes = max_u64(lab->value_bytes, values);
+}
+
 int lab_options_read(const struct ctl_call *call, struct lab *lab)
 {
 	static const char *const idles[] = { "wait", "adaptive", "spin", "auto", NULL };
@@ -187,5 +204,8 @@ int lab_options_read(const struct ctl_call *call, struct lab *lab)
 	snprintf(lab->memif_socket, sizeof(lab->memif_socket), "cairn-lab-%08x", random[1]);
 	lab->cluster = (uint64_t)random[2] << 32 | random[3] | 1;
 	/* In the place of that cluster: programs that used it go on. */
-	return backup_file_above(call, &lab->versions_above, &lab->cluster);
+	rc = backup_file_above(call, &lab->versions_above, &lab->cluster);
+	if (!rc && args_option(call, "for-backup"))
+		fit_backup(call, lab);
+	return rc;
 }

@@ -22,6 +22,7 @@ declare -A dependencies=(
 	[bindings]="golang-go=go python3-venv=ensurepip.py python3-hiredis=hiredis.py
 		python3-gevent=gevent.py python3-eventlet=eventlet.py
 		golang-gopkg-redis.v5-dev=- golang-github-gomodule-redigo-dev=-"
+	[backups]="age rclone openssl"
 	[browser]="chromium fonts-dejavu-core=-"
 	[redis]="haproxy ca-certificates=- tcl=tclsh openssl xz-utils=xz python3-asgiref=asgiref.py
 		python3-sqlparse=sqlparse.py php-cli=php php-redis=- php-mbstring=-"

@@ -116,7 +116,9 @@ const struct metric metrics[] = {
 	{ NULL, "cairn_log_stalled_seconds", METRIC_GAUGE, "seconds", "", NULL,
 	  "Duration of the current log stall, or 0 if it is under one second.", NULL },
 	{ NULL, "cairn_backup_age_seconds", METRIC_GAUGE, "seconds", "", "Backup age",
-	  "Time since cairnctl backup last succeeded on this machine.", NULL },
+	  "Age of the newest scheduled backup or, without a schedule, of the last one taken on "
+	  "this machine.",
+	  NULL },
 	{ "Transactions", "cairn_txn_commits_total", METRIC_COUNTER, "", "", "Commits",
 	  "Transactions with writes that committed through this node.", NULL },
 	{ NULL, "cairn_txn_aborts_total", METRIC_COUNTER, "", "", NULL,

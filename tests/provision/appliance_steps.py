@@ -56,10 +56,16 @@ def test(machine):
         expect("error" in step(machine, "withdraw", node=node + 1), "another plan is kept")
         succeed(machine, "withdraw", "staged", node=node)
     succeed(machine, "stage", "staged", keys=plan["keys"], previous=CLUSTER,
+            versions_above="7654321",
             config=CONFIG.format(node=0) + '[[peer]]\nid = 0\naddr = "10.77.0.1"\n')
     succeed(machine, "apply", "configured")
     expect("error" in step(machine, "withdraw", node=0) and machine.names("var/lib/cairn"),
            "an initial member keeps its logs")
+    expect("7654321" in machine.do("cairnutil", "inspect", "--data", "/var/lib/cairn").stdout,
+           "the logs have the version floor of a backup")
+    expect("error" in step(machine, "schedule") and
+           step(machine, "describe")["keys"] == step(machine, "keys")["keys"],
+           "an appliance cannot schedule backups, but describes itself for them")
     note("passed: the steps on an appliance")
 
 

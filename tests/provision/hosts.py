@@ -115,6 +115,25 @@ def install(machine, *names):
     machine.shell("dpkg -i --force-depends " + " ".join(f"./{name}_*.deb" for name in names))
 
 
+def repack(desk, suffix, script=""):
+    """Make the packages of a later release. The script runs in the contents of the package cairn.
+    Their only dependency is between them, because the machines have no package archive."""
+    desk.shell(f"""set -e; mkdir {suffix}; for name in cairn-tools cairn; do
+        rm -rf tree; dpkg-deb -R ${{name}}_*.deb tree
+        version=$(dpkg-deb -f ${{name}}_*.deb Version).{suffix}
+        sed -i "s/^Version: .*/Version: $version/; /^Depends:/d" tree/DEBIAN/control
+        [ $name != cairn ] || (cd tree; echo "Depends: cairn-tools (= $version)" >> DEBIAN/control
+            {script})
+        dpkg-deb -Znone -b tree {suffix}; done""")
+    return f"cairnctl cluster upgrade {suffix}/*.deb"
+
+
+def upgraded(servers, suffix):
+    return [server for server in servers if server.shell(
+        "dpkg-query -W -f '${Version} ${db:Status-Status}' cairn").stdout.endswith(
+            f".{suffix} installed")]
+
+
 def prepare(desk, servers, packages):
     on_all([desk, *servers], Host.boot)
     for machine in desk, *servers:

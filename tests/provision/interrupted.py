@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""interrupted.py BUILD_DIR [TEST...]: kills cluster create and
-cluster replace at each of their steps, and checks that running them again completes them without
-losing data. Also checks what they refuse. Needs root."""
+"""interrupted.py BUILD_DIR [TEST...]: kills cluster create, also with --from-backup, and cluster
+replace at each of their steps, and checks that running them again completes them without losing
+data. Also checks what they refuse. Needs root."""
 import itertools
 import json
 import os
@@ -30,6 +30,12 @@ if [[ $(tr '\0' ' ' < /proc/$PPID/cmdline) == *"$KILL_AT"* ]]; then
     exit 255
 fi
 exec ssh "$@"
+"""
+# Stands in for ssh. Passes on the first BYTES of a restore, reports that, and waits for the test.
+THROTTLE = r"""#!/bin/bash
+[[ $(tr '\0' ' ' < /proc/$PPID/cmdline) == *" restore "* ]] || exec ssh "$@"
+{ stdbuf -o0 head -c BYTES; touch /root/paused; while [ -e /root/paused ]; do sleep 0.1; done; } |
+    ssh "$@"
 """
 UNSECURED = """[node]
 id = 0
@@ -342,13 +348,66 @@ def test_unsecured(desk, servers):
     check_copy(desk, servers[1])
 
 
+def pause_restore(desk, command, sent):
+    """Start the command, and return when it has sent this many bytes of the backup to the node."""
+    desk.write("/root/throttle", THROTTLE.replace("BYTES", str(sent)), "755")
+    desk.shell(f"rm -f paused; CAIRN_SSH=/root/throttle {command} > log 2>&1 < /dev/null & "
+               "echo $! > pid")
+    until(lambda: os.path.exists(desk.path("/root/paused")), 300, "the restore has begun")
+
+
+def make_chain(desk):
+    """Back up a cluster that is larger than a new one would be. Return its last fencing token."""
+    desk.shell(f"cairnctl cluster create root@node3 {TIMERS} --set memory.value_bytes=48MiB")
+    desk.shell("{ seq 3000 | sed 's/.*/key&\\tvalue&/'; for i in $(seq 100); do "
+               "printf 'key-large%s\\t%0200000d\\n' $i $i; done; } | sort > records")
+    desk.shell("mkdir chain && head -n 1500 records | cairnctl kv import - && "
+               "cairnctl backup chain/old --rate 0 && cairnctl kv import records && "
+               "cairnctl log append orders first second && "
+               "cairnctl backup chain/new --since chain/old --rate 0")
+    return int(desk.shell("cairnctl lock job -- printenv CAIRN_LOCK_TOKEN").stdout)
+
+
+def test_restore(desk, servers):
+    """Until cluster create --from-backup has restored everything, clients see nothing."""
+    def is_closed():
+        return servers[0].shell("cairnctl kv get key1 -t 500ms", code=None).returncode not in (0, 3)
+
+    token = make_chain(desk)
+    for server in servers[:3]:  # for the usual size, 24 MiB, the data is too large
+        server.write("/run/meminfo", "MemAvailable: 120000 kB\n")
+    create = f"cairnctl cluster create root@node0 root@node1 root@node2 {TIMERS} --from-backup"
+    refused(desk, servers, f"{create} chain --set memory.value_bytes=16MiB", 5, "the backup needs")
+    refused(desk, servers, f"{create} records", 1, "not a Cairn backup")
+    requests = interruptions(desk, f"{create} chain")
+    for request in requests:
+        if " restore " in request:
+            break
+    expect(is_closed(), "the cluster waits for its data")
+    refused(desk, servers, f"{create} chain/old", 5, "not created from this backup")
+    for sent, victims in (2 << 20, []), (9 << 20, servers[:1]), (16 << 20, servers[:3]):
+        pause_restore(desk, f"{create} chain", sent)
+        on_all(victims, Host.power_off)
+        desk.shell("kill -KILL $(cat pid); rm paused")
+        on_all(victims, Host.boot)
+        expect(is_closed(), f"clients are refused after {sent} bytes")
+        note(f"interrupted after {sent} bytes, with a power failure of {len(victims)} machines")
+    expect(list(requests), "the steps after the restore are interrupted too")
+    desk.shell("cairnctl kv export key | sort | cmp - records")
+    expect(desk.shell("cairnctl log tail orders | cut -f 2").stdout == "first\nsecond\n", "the log")
+    expect(int(desk.shell("cairnctl lock job -- printenv CAIRN_LOCK_TOKEN").stdout) > token,
+           "fencing tokens increase")
+    desk.shell(f"cairnctl kv del key1 && {create} chain")
+    desk.shell("cairnctl kv get key1", code=3)
+
+
 def test(build, names):
     with machines(build, 4) as (desk, servers):
         install(desk, "cairn-tools")
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         desk.write("/root/killer", KILLER, "755")
         for name in names or ("refusals", "options", "sudo", "create", "power", "replace",
-                              "changed_options", "outdated", "reused", "unsecured"):
+                              "changed_options", "outdated", "reused", "unsecured", "restore"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             reset(desk, servers)

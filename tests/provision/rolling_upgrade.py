@@ -7,7 +7,8 @@ import json
 import os
 import re
 
-from hosts import SMALL, expect, install, machines, main, note, on_all, refused, until
+from hosts import (SMALL, expect, install, machines, main, note, on_all, refused, repack, until,
+                   upgraded)
 
 # Stands in for ssh. Kills the command at the first step that no earlier run has reached. The first
 # installation is interrupted while it runs, and the others when they have ended.
@@ -52,25 +53,6 @@ restart)
 esac
 echo done
 """
-
-
-def repack(desk, suffix, script=""):
-    """Make the packages of a later release. The script runs in the contents of the package cairn.
-    Their only dependency is between them, because the machines have no package archive."""
-    desk.shell(f"""set -e; mkdir {suffix}; for name in cairn-tools cairn; do
-        rm -rf tree; dpkg-deb -R ${{name}}_*.deb tree
-        version=$(dpkg-deb -f ${{name}}_*.deb Version).{suffix}
-        sed -i "s/^Version: .*/Version: $version/; /^Depends:/d" tree/DEBIAN/control
-        [ $name != cairn ] || (cd tree; echo "Depends: cairn-tools (= $version)" >> DEBIAN/control
-            {script})
-        dpkg-deb -Znone -b tree {suffix}; done""")
-    return f"cairnctl cluster upgrade {suffix}/*.deb"
-
-
-def upgraded(servers, suffix):
-    return [server for server in servers if server.shell(
-        "dpkg-query -W -f '${Version} ${db:Status-Status}' cairn").stdout.endswith(
-            f".{suffix} installed")]
 
 
 def incarnations(desk):

@@ -91,6 +91,7 @@ smoke_tests = {
     'locks': {'timeout': 400},
     'logs': {'timeout': 400},
     'logs_gibibyte': {'timeout': 900, 'engines': ['hermes'], 'script': 'logs', 'args': 'gibibyte'},
+    'encrypted_backups': {'timeout': 400},
     'scheduled_backups': {'timeout': 180},
     'overload': {'timeout': 120},
     'programs': {'timeout': 120},

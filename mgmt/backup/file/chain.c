@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/backup/file/crypt.h"
 #include "replication/core/base.h"
 #include "replication/core/crc.h"
 
@@ -80,9 +81,13 @@ static int add_named(struct backup_chain *c, const char *path, int fd)
 
 	c->path = path;
 	if (ours)
-		fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0 || fstat(fd, &st) < 0)
+		fd = backup_crypt_open(path);
+	if (fd < 0)
+		return fd;
+	if (fstat(fd, &st) < 0)
 		return -errno;
+	if (S_ISREG(st.st_mode) && st.st_nlink == 0)
+		ours = false; /* a decrypted file cannot be opened again, so it stays open */
 	if (S_ISDIR(st.st_mode)) {
 		if (ours)
 			close(fd);

@@ -54,7 +54,8 @@ struct backup_chain {
 /*
  * backup_chain_open() takes a zeroed chain and the names of the newest backup and any others, in
  * any order. A directory stands for the newest backup in it. fd is a borrowed descriptor for
- * names[0], or -1. Returns 0, an error of backup_open(), or:
+ * names[0], or -1. A named file is decrypted if necessary. Returns 0, an error of backup_open() or
+ * backup_crypt_open(), or:
  *   -ENOLINK    the base of c->path is missing
  *   -ENOTUNIQ   c->path and another specified backup are unrelated
  *   -ENOENT     the file does not exist, or the directory has no complete backup

@@ -160,6 +160,8 @@ int backup_open(struct backup_reader *r, int fd)
 	rc = fill(r, in, sizeof(in));
 	if (rc < 0)
 		return rc;
+	if (rc == 1 && memcmp(in, BACKUP_AGE_MAGIC, strlen(BACKUP_AGE_MAGIC)) == 0)
+		return -EMEDIUMTYPE;
 	if (rc == 0 || load_u64(in) != HEAD_MAGIC)
 		return -EBADMSG;
 	if (load_u32(in + 8) > BACKUP_FORMAT)
@@ -274,19 +276,39 @@ bool backup_read_end(int fd, struct backup_end *ret_end)
 	return true;
 }
 
+static const char *describe(int rc)
+{
+	switch (-rc) {
+	case EPROTONOSUPPORT:
+		return "written by a newer release";
+	case EOVERFLOW:
+		return "its versions exceed the supported range";
+	case EBADMSG:
+		return "not a Cairn backup";
+	case EMEDIUMTYPE:
+		return "an encrypted backup cannot come from a pipe or serve as a base";
+	case ENOKEY:
+		return "encrypted, but the backup key is missing or unreadable; set "
+		       "CAIRN_BACKUP_KEY";
+	case EILSEQ:
+		return "encrypted, but the backup key is in UTF-16; save it as UTF-8";
+	case ENOPKG:
+		return "encrypted, but the package age is not installed";
+	case EKEYREJECTED:
+		return "age could not decrypt it";
+	default:
+		return strerror(-rc);
+	}
+}
+
 void backup_reason(const struct backup_reader *r, int rc, char text[BACKUP_REASON_BYTES])
 {
-	if (rc == -EPROTONOSUPPORT)
-		snprintf(text, BACKUP_REASON_BYTES, "written by a newer release");
-	else if (rc == -ENODATA)
+	if (rc == -ENODATA)
 		snprintf(text, BACKUP_REASON_BYTES, "truncated at offset %" PRIu64, r->offset);
 	else if (rc == -EBADMSG && r->offset)
 		snprintf(text, BACKUP_REASON_BYTES, "damaged at offset %" PRIu64, r->offset);
-	else if (rc == -EOVERFLOW)
-		snprintf(text, BACKUP_REASON_BYTES, "its versions exceed the supported range");
 	else
-		snprintf(text, BACKUP_REASON_BYTES, "%s",
-			 rc == -EBADMSG ? "not a Cairn backup" : strerror(-rc));
+		snprintf(text, BACKUP_REASON_BYTES, "%s", describe(rc));
 }
 
 void backup_reader_free(struct backup_reader *r)

@@ -29,6 +29,7 @@
 #include <stdio.h>
 
 #define BACKUP_MAGIC	   "CAIRNBAK"
+#define BACKUP_AGE_MAGIC   "age-encryption.org/" /* starts an encrypted backup (crypt.h) */
 #define BACKUP_FORMAT	   1u
 #define BACKUP_HEAD_BYTES  96u
 #define BACKUP_CHUNK_HEAD  24u
@@ -87,7 +88,8 @@ void backup_writer_free(struct backup_writer *w);
 
 /*
  * backup_open() takes a zeroed reader. It returns 0, -EBADMSG if the file is not a backup or its
- * header is corrupt, -EPROTONOSUPPORT for a newer format, or another negative errno.
+ * header is corrupt, -EPROTONOSUPPORT for a newer format, -EMEDIUMTYPE if it is encrypted, or
+ * another negative errno.
  *
  * backup_next() verifies each chunk before it returns any record from it. Its results are:
  *   1          *ret_record is valid until the next call
@@ -116,7 +118,7 @@ void backup_reader_free(struct backup_reader *r);
 /* Read only the trailer. Returns false if the file has none, because it is truncated. */
 bool backup_read_end(int fd, struct backup_end *ret_end);
 
-/* Format an error message for a result of the functions above. */
+/* Format an error message for a result of the functions above or in crypt.h. */
 #define BACKUP_REASON_BYTES 96u
 void backup_reason(const struct backup_reader *r, int rc, char text[BACKUP_REASON_BYTES]);
 

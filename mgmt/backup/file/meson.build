@@ -1,2 +1,3 @@
 # SPDX-License-Identifier: Apache-2.0
-mgmt_sources += files('chain.c', 'format.c', 'key_set.c', 'output.c', 'retention.c', 'versions.c')
+mgmt_sources += files('chain.c', 'copies.c', 'crypt.c', 'format.c', 'key_set.c', 'needs.c',
+  'output.c', 'retention.c', 'versions.c')

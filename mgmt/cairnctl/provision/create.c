@@ -9,6 +9,7 @@
 
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/access.h"
+#include "mgmt/cairnctl/provision/from_backup.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
@@ -28,6 +29,7 @@ struct create {
 	uint64_t witnesses;
 	bool encrypt;
 	uint64_t wait_ms;
+	struct from_backup backup;
 	const char *configs[NODES_MAX]; /* NULL when continuing an earlier command */
 };
 
@@ -95,20 +97,29 @@ static void name_nodes(struct create *c)
 static int make_plan(struct create *c)
 {
 	uint64_t id = 0;
-	int rc = access_check_free(plan_text(c->shared, "cluster.name", NAME_DEFAULT));
+	int rc = from_backup_plan(&c->backup, c->shared, c->hosts, c->count);
 
+	if (!rc && !c->backup.source)
+		rc = access_check_free(plan_text(c->shared, "cluster.name", NAME_DEFAULT));
 	if (!rc)
 		rc = network_choose(c->call, c->hosts, c->count);
 	while (id == 0)
 		must(getrandom(&id, sizeof(id), 0) == sizeof(id));
+	id = from_backup_cluster_id(&c->backup, id);
 	plan_set_text(c->shared, "cluster.id", pool_text("%016" PRIx64, id));
 	plan_set_text(c->shared, "cluster.keys", "");
 	plan_set_text(c->shared, "cluster.engine",
 		      plan_text(c->shared, "cluster.engine", "hermes"));
 	plan_choose_sizes(c->shared, c->hosts, c->count);
 	name_nodes(c);
-	for (size_t i = 0; i < c->count && !rc; i++)
-		rc = plan_configure(&c->hosts[i], c->shared, c->hosts, c->count, &c->configs[i]);
+	for (size_t i = 0; i < c->count && !rc; i++) {
+		json_t *settings = c->shared;
+
+		rc = from_backup_adapt(&c->backup, &c->hosts[i], &settings);
+		if (!rc)
+			rc = plan_configure(&c->hosts[i], settings, c->hosts, c->count,
+					    &c->configs[i]);
+	}
 	return rc ? rc : network_check_firewall(c->hosts, c->count, NULL);
 }
 
@@ -195,6 +206,8 @@ static int inspect_and_plan(struct create *c)
 		if (!committed && fleet_is_committed(h))
 			committed = h;
 	}
+	if (committed && from_backup_check(&c->backup, committed) != CTL_EXIT_OK)
+		return CTL_EXIT_CONFLICT;
 	return committed ? recall_plan(c, committed) : make_plan(c);
 }
 
@@ -204,11 +217,14 @@ static int inspect_and_plan(struct create *c)
  */
 static int start_nodes(struct create *c)
 {
-	const char *cluster = setting(c, "cluster.id", ""), *keys = NULL;
-	int rc = c->configs[0] ? access_make_keys(c->encrypt, &keys) : CTL_EXIT_OK;
+	const char *cluster = setting(c, "cluster.id", "");
+	const char *keys = ask_text(c->backup.description, "keys", NULL);
+	int rc = c->configs[0] && !keys ? access_make_keys(c->encrypt, &keys) : CTL_EXIT_OK;
 
 	for (size_t i = 0; i < c->count && c->configs[i] && !rc; i++)
 		rc = fleet_stage(&c->hosts[i], c->configs[i], keys, false);
+	if (!rc && c->configs[0])
+		rc = from_backup_put_files(&c->backup, c->hosts, c->count, cluster);
 	if (!rc && !fleet_state_is(c->hosts, STEP_CONFIGURED))
 		rc = fleet_rehearse(c->hosts + 1, c->count - 1, cluster);
 	if (!rc)
@@ -255,25 +271,31 @@ static void save_context(const struct create *c, const char *name, json_t *repor
 static int finish(struct create *c, json_t *report)
 {
 	const char *name = setting(c, "cluster.name", NAME_DEFAULT), *state = "";
+	/* The files of the cluster that was lost may still be in this directory. */
+	const char *files =
+		c->backup.source ? pool_text("%s-%.8s", name, setting(c, "cluster.id", "")) : name;
 	uint64_t end_ms = clock_now_ms() + c->wait_ms;
 	int rc = CTL_EXIT_OK;
 
 	if (setting(c, "redis.listen", "")[0] || setting(c, "redis.tls_listen", "")[0]) {
 		rc = fleet_await(c->hosts, c->count, end_ms, false, &state);
 		if (!rc && strcmp(setting(c, "redis.open", ""), "true") != 0)
-			rc = access_secure_redis(c->hosts, name);
+			rc = access_secure_redis(c->hosts, files);
 	}
 	if (!rc)
 		rc = fleet_await(c->hosts, c->count, end_ms, true, &state);
 	if (!rc)
-		rc = access_write(c->hosts, c->count, name, report);
+		rc = access_write(c->hosts, c->count, files, report);
 	if (rc)
 		return rc;
 	save_context(c, name, report);
 	json_object_set_new(report, CTL_FIELD_CLUSTER, json_string(setting(c, "cluster.id", "")));
 	json_object_set_new(report, CTL_FIELD_STATE, json_string(state));
 	if (c->call->format != CTL_JSON)
-		access_explain(c->hosts, name, report);
+		access_explain(c->hosts, files, report);
+	if (c->backup.source)
+		output_note(
+			"the new cluster takes no backups until you run cairnctl backups schedule");
 	return CTL_EXIT_OK;
 }
 
@@ -288,7 +310,9 @@ int provision_create(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	ssh_share();
-	rc = inspect_and_plan(&c);
+	rc = from_backup_open(call, &c.backup);
+	if (!rc)
+		rc = inspect_and_plan(&c);
 	if (rc)
 		return rc;
 	report = plan_show(call, c.hosts, c.count);
@@ -296,6 +320,7 @@ int provision_create(const struct ctl_call *call)
 		output_note("dry run: nothing was changed");
 	} else {
 		rc = start_nodes(&c);
+		rc = rc ? rc : from_backup_restore(&c.backup, c.hosts, c.wait_ms);
 		rc = rc ? rc : finish(&c, report);
 	}
 	if (rc)

@@ -19,8 +19,9 @@ struct fleet_host {
 	const char *node_name; /* NULL for the default; --set node.name overrides it */
 	bool witness;
 	const char *device;
-	const char *address; /* has a prefix length unless the device is udp: */
-	json_t *settings;    /* name to TOML text */
+	const char *address;	 /* has a prefix length unless the device is udp: */
+	json_t *settings;	 /* name to TOML text */
+	uint64_t versions_above; /* not 0 if the cluster is created for a backup */
 
 	json_t *request, *response; /* of fleet_step */
 };

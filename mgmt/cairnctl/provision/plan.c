@@ -84,6 +84,11 @@ static const struct config *parsed(const json_t *settings)
 	return &c;
 }
 
+const struct config *plan_parsed(const json_t *settings)
+{
+	return parsed(settings);
+}
+
 static int read_override(const char *text, json_t *settings)
 {
 	static const char *const chosen[] = { "node.id",      "node.witness", "cluster.id",
@@ -188,9 +193,26 @@ void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t 
 	default_number(settings, "cluster.shards", shards);
 }
 
+static uint64_t memory_bytes(const struct config *c)
+{
+	return c->memory_value_bytes + c->memory_keys_max * INDEX_BYTES;
+}
+
+bool plan_fits(const json_t *settings, const struct fleet_host *hosts, size_t count)
+{
+	const struct config *c = parsed(settings);
+
+	for (const struct fleet_host *h = hosts; h < hosts + count; h++)
+		if (!h->witness &&
+		    (memory_bytes(c) > ask_number(h->facts, "memory_bytes") ||
+		     c->storage_wal_bytes * c->cpu_workers > ask_number(h->facts, "disk_bytes")))
+			return false;
+	return true;
+}
+
 static int check_capacity(const struct fleet_host *host, const struct config *c)
 {
-	uint64_t memory = c->memory_value_bytes + c->memory_keys_max * INDEX_BYTES;
+	uint64_t memory = memory_bytes(c);
 	uint64_t logs = c->storage_wal_bytes * c->cpu_workers;
 	uint64_t free_memory = ask_number(host->facts, "memory_bytes");
 	uint64_t free_disk = ask_number(host->facts, "disk_bytes");

@@ -17,6 +17,12 @@ const char *plan_text(const json_t *settings, const char *name, const char *othe
 /* Adds the --set options to the settings, and checks their types. */
 int plan_read_overrides(const struct ctl_call *call, json_t *settings);
 
+/* Returns the settings with all defaults. The result lasts until the next call of this module. */
+const struct config *plan_parsed(const json_t *settings);
+
+/* Returns true if every data node has the memory and disk space for these settings. */
+bool plan_fits(const json_t *settings, const struct fleet_host *hosts, size_t count);
+
 /* Adds the shard count and the sizes that suit all hosts, unless they are already set. */
 void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t count);
 

@@ -61,8 +61,8 @@ json_t *step_inspect(struct step_machine *m, const json_t *request);
 json_t *step_probe(struct step_machine *m, const json_t *request);
 
 /*
- * Stores "config", "keys" and "join" without using them. "previous" must be the "cluster" that
- * step_inspect returned, so that two administrators cannot mix their plans.
+ * Stores "config", "keys", "join" and "versions_above" without using them. "previous" must be the
+ * "cluster" that step_inspect returned, so that two administrators cannot mix their plans.
  */
 json_t *step_stage(struct step_machine *m, const json_t *request);
 
@@ -106,6 +106,18 @@ json_t *step_files(struct step_machine *m, const json_t *request);
 json_t *step_collect_files(const struct step_machine *m);
 void step_remove_files(const struct step_machine *m);
 const char *step_file_path(bool appliance, const char *name);
+
+/*
+ * Response: what an encrypted backup records about the node. That is the response of step_inspect,
+ * with "keys" and with the "files" for TLS.
+ */
+json_t *step_describe(struct step_machine *m, const json_t *request);
+
+/*
+ * Tests the backup schedule in "check", or stores the one in "install", where null removes it.
+ * Response: "now_s", the Unix time, and "schedule" if the node has one.
+ */
+json_t *step_schedule(struct step_machine *m, const json_t *request);
 
 /* Fills in the state of the machine. Returns NULL or an error response. */
 json_t *step_read_state(struct step_machine *m, const char *data);

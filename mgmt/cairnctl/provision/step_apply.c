@@ -111,7 +111,9 @@ json_t *step_stage(struct step_machine *m, const json_t *request)
 	    strcmp(step_cluster(m), ask_text(request, "previous", "")) != 0)
 		return fail_changed(m);
 	error = put_file(m->staged_path, pool_dump(request), 0600);
-	return error ? error : pool_keep(json_object());
+	return error ? error
+		     : pool_keep(json_pack("{s:O*}", "versions_above",
+					   json_object_get(request, "versions_above")));
 }
 
 /* ---- packages -------------------------------------------------------------------------------- */
@@ -183,10 +185,19 @@ static void remove_unused_logs(const struct config *c)
 	}
 }
 
+/* Returns the option of cairnutil format that the staged plan needs, or NULL. */
+static const char *format_option(const struct step_machine *m)
+{
+	uint64_t above = ask_number(m->staged, "versions_above");
+
+	if (json_is_true(json_object_get(m->staged, "join")))
+		return "--join";
+	return above != 0 ? pool_text("--versions-above=%" PRIu64, above) : NULL;
+}
+
 static json_t *prepare_package(const struct step_machine *m, bool format)
 {
 	const char *keys = ask_text(m->staged, "keys", NULL);
-	bool join = json_is_true(json_object_get(m->staged, "join"));
 	json_t *error = keys ? put_file(m->keys_path, keys, 0600) : NULL;
 
 	remove_unused_logs(&m->config);
@@ -205,7 +216,7 @@ static json_t *prepare_package(const struct step_machine *m, bool format)
 					       "--check", NULL });
 	if (!error && format)
 		error = run((const char *[]) { step_program("cairnutil"), "format", "--config",
-					       PENDING_CONFIG, join ? "--join" : NULL, NULL });
+					       PENDING_CONFIG, format_option(m), NULL });
 	return error;
 }
 
@@ -276,12 +287,16 @@ static json_t *run_setup(const struct step_machine *m, const char *const *argv)
 	remove_unused_logs(&m->config);
 	(void)mkdir(SETUP_DIRECTORY, 0700);
 	unlink(SETUP_DIRECTORY "/join");
+	unlink(SETUP_DIRECTORY "/versions-above");
 	error = put_file(SETUP_DIRECTORY "/node.toml", ask_text(m->staged, "config", ""), 0644);
 	if (!error)
 		error = put_file(SETUP_DIRECTORY "/cluster.keys", ask_text(m->staged, "keys", ""),
 				 0600);
 	if (!error && json_is_true(json_object_get(m->staged, "join")))
 		error = put_file(SETUP_DIRECTORY "/join", "", 0644);
+	if (!error && json_object_get(m->staged, "versions_above"))
+		error = put_file(SETUP_DIRECTORY "/versions-above",
+				 ask_text(m->staged, "versions_above", ""), 0644);
 	if (!error)
 		error = run(argv);
 	unlink(SETUP_DIRECTORY "/cluster.keys");

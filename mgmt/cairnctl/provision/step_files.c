@@ -7,10 +7,12 @@
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/common/backup_schedule.h"
 #include "mgmt/os/file.h"
 #include "replication/core/base.h"
 
-static const char *const names[] = { STEP_FILE_CERTIFICATE, STEP_FILE_CLIENT_CA };
+static const char *const names[] = { STEP_FILE_CERTIFICATE, STEP_FILE_CLIENT_CA,
+				     BACKUP_SCHEDULE_FILE };
 
 const char *step_file_path(bool appliance, const char *name)
 {
@@ -68,6 +70,8 @@ json_t *step_files(struct step_machine *m, const json_t *request)
 		const json_t *text = json_object_get(files, names[i]);
 		int rc = 0;
 
+		if (m->appliance && strcmp(names[i], BACKUP_SCHEDULE_FILE) == 0)
+			continue; /* see step_schedule */
 		if (json_is_string(text))
 			rc = file_replace(path, json_string_value(text),
 					  (struct file_options) { .mode = 0600 });

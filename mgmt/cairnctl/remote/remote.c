@@ -17,6 +17,7 @@
 
 #include "mgmt/cairnctl/remote/remote_frame.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
+#include "mgmt/cli/backup_source.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/import/redis/redis_url.h"
@@ -333,7 +334,10 @@ static int open_input(struct remote *r, const char *path)
 		push_numbers(r, FRAME_OPENED, CHANNEL_INPUT, EACCES, 0);
 		return CTL_EXIT_OK;
 	}
-	r->input = user_open(path, &known);
+	if (strcmp(r->call->command->path, "restore") != 0 || !backup_source_is_encrypted(path))
+		r->input = user_open(path, &known);
+	else if ((rc = backup_source_decrypt(path, &r->input)) != CTL_EXIT_OK)
+		return rc;
 	if (r->input < 0) {
 		push_numbers(r, FRAME_OPENED, CHANNEL_INPUT, (uint32_t)errno, 0);
 		return CTL_EXIT_OK;

@@ -8,6 +8,8 @@
 #include "mgmt/cairnd/api/api_ports.h"
 #include "mgmt/cairnd/monitoring/monitor.h"
 #include "mgmt/cairnd/cluster/verification.h"
+#include "mgmt/cairnd/supervision/backups.h"
+#include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/config_timers.h"
 #include "mgmt/common/version.h"
 
@@ -342,6 +344,8 @@ json_t *api_status(const struct api_view *view)
 	seen.region = r;
 	status_totals(&seen, &totals, object);
 	api_hosted_status(view, object);
+	if (view->backups && view->backups->stamp != 0)
+		api_set(object, BACKUP_SCHEDULE_FIELD, backups_status(view->backups));
 	api_set(object, CTL_FIELD_WARNINGS, api_warnings(view));
 	api_set(object, CTL_FIELD_NOTICES, api_notices(view));
 	return object;

@@ -18,6 +18,7 @@
 #include "mgmt/cairnd/supervision/redis.h"
 #include "mgmt/common/config.h"
 
+struct backups;
 struct events;
 struct hosted;
 struct monitor;
@@ -28,6 +29,7 @@ struct api_view {
 	const struct supervisor *supervisor;
 	const struct redis *redis;	      /* NULL: none */
 	const struct hosted *hosted;	      /* NULL: none */
+	const struct backups *backups;	      /* NULL: none */
 	const struct stats_region *region;    /* a copy of the running dataplane's; NULL: none */
 	const struct control_status *service; /* likewise, of its view service */
 	const struct local_region *local;     /* likewise, of programs of this machine */

@@ -33,6 +33,7 @@ CASES = [
     ('cairn_hosted_restarts_total{database="jobs"}', "0+1", "CairnHostedRestarts", "node0"),
     ('cairn_hosted_memory_bytes{database="jobs"}', 95, "CairnHostedMemory", None),
     ("cairn_backup_age_seconds{}", 2e5, "CairnBackupOld", None),
+    ('cairn_node_warning{id="CAIRN-0198"}', 1, "CairnBackupFailing", None),
     ("cairn_backup_age_seconds{}", "_", "CairnNoBackup", None),
     ("cairn_cluster_single_replica{}", 1, "CairnSingleReplica", None),
 ]

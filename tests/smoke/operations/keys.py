@@ -25,7 +25,7 @@ LOOK = {"lease show", "lease list", "locks", "elect show", "log list", "log info
         "top", "trace", "metrics", "support", "api", "nic status",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
         "kv ttl", "kv watch", "backup", "keys status", "client list", "cluster verify",
-        "config get"}
+        "config get", "backups status"}
 CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
           "log append", "log trim", "log repair", "log delete",
           "hosted create", "hosted set", "hosted handover", "hosted snapshot", "hosted delete",
@@ -45,7 +45,8 @@ HERE = {"hosted export",
         "lab partition", "cluster init", "remote", "help", "keys new", "cluster create",
         "cluster add", "cluster replace", "nic bind", "kv endpoints",
         "cluster address", "cluster tls", "cluster upgrade", "cluster destroy", "context list",
-        "context use", "context set", "context export", "context import", "context delete"}
+        "context use", "context set", "context export", "context import", "context delete",
+        "backups schedule", "backups take", "backups stop", "backups run"}
 
 
 class Answer:
@@ -115,6 +116,8 @@ def table(lab):
         elif path.startswith(("lease ", "locks", "elect ", "log ", "hosted ")):  # no node responds
             briefly = ["--timeout", "1ms"] * any(o["name"] == "timeout" for o in c["options"])
             expect(b"CAIRN-090" not in raw(lab, VIEWER, *words, *briefly).err, path)
+        elif path == "backups status":
+            expect(b"CAIRN-0943" in raw(lab, VIEWER, *words).err, "a viewer sees no schedule")
         elif path == "api":
             expect(raw(lab, VIEWER, path, "/v1/status").code == 0, "a viewer may ask the daemon")
         elif not path.startswith(("kv", "cluster verify")):  # these need real nodes: on_record

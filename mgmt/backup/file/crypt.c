@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/backup/file/crypt.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "mgmt/backup/file/format.h"
+#include "mgmt/os/file.h"
+#include "mgmt/os/process.h"
+#include "mgmt/os/saved_text.h"
+
+#define KEY_NAME  "backup-key.txt"
+#define KEY_BYTES 16384u
+
+bool backup_crypt_is_encrypted(int fd)
+{
+	char start[sizeof(BACKUP_AGE_MAGIC)] = "";
+
+	return pread(fd, start, sizeof(start) - 1, 0) > 0 && strcmp(start, BACKUP_AGE_MAGIC) == 0;
+}
+
+static const char *variable(const char *name, const char *other)
+{
+	const char *value = getenv(name);
+
+	return value && *value ? value : other;
+}
+
+const char *backup_crypt_key_path(void)
+{
+	static char path[PATH_MAX];
+
+	if (variable("CAIRN_BACKUP_KEY", NULL))
+		snprintf(path, sizeof(path), "%s", variable("CAIRN_BACKUP_KEY", ""));
+	else if (variable("CAIRN_CONFIG_DIR", NULL))
+		snprintf(path, sizeof(path), "%s/" KEY_NAME, variable("CAIRN_CONFIG_DIR", ""));
+	else if (variable("XDG_CONFIG_HOME", NULL))
+		snprintf(path, sizeof(path), "%s/cairn/" KEY_NAME, variable("XDG_CONFIG_HOME", ""));
+	else
+		snprintf(path, sizeof(path), "%s/.config/cairn/" KEY_NAME, variable("HOME", "."));
+	return path;
+}
+
+/* A key that a passphrase protects is binary, and is copied as it is. */
+static bool copy_key(int fd, char *text, size_t bytes)
+{
+	char *rest = NULL;
+
+	if (strncmp(text, BACKUP_AGE_MAGIC, strlen(BACKUP_AGE_MAGIC)) == 0)
+		return write(fd, text, bytes) >= 0;
+	for (char *line = strtok_r(text, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest))
+		if (dprintf(fd, "%s\n", saved_text_trim(line)) < 0)
+			return false;
+	return true;
+}
+
+/* The descriptor stays open in children, which name it as /dev/fd/N. */
+int backup_crypt_open_key(void)
+{
+	char text[KEY_BYTES];
+	ssize_t bytes = file_read_text(backup_crypt_key_path(), text, sizeof(text));
+	int fd = bytes < 0 ? -ENOKEY : saved_text_is_utf16(text, (size_t)bytes) ? -EILSEQ : 0;
+
+	if (fd == 0)
+		fd = memfd_create("backup-key", 0);
+	if (fd >= 0 && !copy_key(fd, text, (size_t)bytes)) {
+		close(fd);
+		fd = -1;
+	}
+	explicit_bzero(text, sizeof(text));
+	return fd == -1 ? -ENOMEM : fd;
+}
+
+int backup_crypt_temporary(void)
+{
+	char path[PATH_MAX];
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/cairn-backup-XXXXXX", variable("TMPDIR", "/var/tmp"));
+	fd = mkostemp(path, O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	unlink(path);
+	return fd;
+}
+
+static int run_age(int key, int from, int to)
+{
+	char identity[32];
+
+	snprintf(identity, sizeof(identity), "/dev/fd/%d", key);
+	pid_t age = process_start((const char *[]) { "age", "--decrypt", "-i", identity, NULL },
+				  (const int[]) { from, to, STDERR_FILENO },
+				  (struct process_options) { .death_signal = SIGTERM });
+
+	if (age < 0)
+		return age == -ENOENT ? -ENOPKG : age;
+	if (process_wait(age) != 0)
+		return -EKEYREJECTED;
+	return lseek(to, 0, SEEK_SET) < 0 ? -errno : 0;
+}
+
+int backup_crypt_decrypt(int fd)
+{
+	int key = backup_crypt_open_key();
+
+	if (key < 0)
+		return key;
+	int plain = backup_crypt_temporary();
+	int rc = plain < 0 ? plain : run_age(key, fd, plain);
+
+	close(key);
+	if (rc < 0 && plain >= 0)
+		close(plain);
+	return rc < 0 ? rc : plain;
+}
+
+int backup_crypt_open(const char *path)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC), plain;
+
+	if (fd < 0)
+		return -errno;
+	if (!backup_crypt_is_encrypted(fd))
+		return fd;
+	plain = backup_crypt_decrypt(fd);
+	close(fd);
+	return plain;
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Decrypts backups by running age. An encrypted backup is an ordinary age file whose plaintext is a
+ * full backup. Functions that return an int return a descriptor or a negative errno.
+ */
+#ifndef CAIRN_MGMT_BACKUP_CRYPT_H
+#define CAIRN_MGMT_BACKUP_CRYPT_H
+
+#include <stdbool.h>
+
+/* Returns false for a pipe or a directory. */
+bool backup_crypt_is_encrypted(int fd);
+
+/* Returns CAIRN_BACKUP_KEY or the default path, in static storage. */
+const char *backup_crypt_key_path(void);
+
+/*
+ * Opens the backup key for age, without the byte order mark and white space that age would reject.
+ * Fails with -ENOKEY if the key is unreadable, or -EILSEQ if it is in UTF-16.
+ */
+int backup_crypt_open_key(void);
+
+/* Creates a file without a name in TMPDIR or /var/tmp. */
+int backup_crypt_temporary(void);
+
+/*
+ * Decrypts and authenticates the rest of the input into a temporary file. Fails as
+ * backup_crypt_open_key() does, with -ENOPKG if age is not installed, and -EKEYREJECTED if age
+ * fails, after it has printed the cause.
+ */
+int backup_crypt_decrypt(int fd);
+
+/* Opens a file for reading, and decrypts it if necessary. */
+int backup_crypt_open(const char *path);
+
+#endif

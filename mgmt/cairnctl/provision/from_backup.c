@@ -1,0 +1,326 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/provision/from_backup.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/backup/disposable_keys.h"
+#include "mgmt/backup/file/retention.h"
+#include "mgmt/cairnctl/provision/inherit.h"
+#include "mgmt/cairnctl/provision/plan.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/backup_file.h"
+#include "mgmt/cli/backup_source.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/ssh.h"
+#include "mgmt/kv/redis_users.h"
+#include "mgmt/os/process.h"
+
+#define POLL_MS 500u
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+static void visit(void *context, const struct backup_record *r)
+{
+	struct from_backup *b = context;
+
+	if (hidden_match(r->key, r->key_bytes, RESTORE_DESCRIPTION_KEY) == r->key_bytes)
+		b->description =
+			pool_keep(json_loadb((const char *)r->value, r->value_bytes, 0, NULL));
+	else
+		backup_needs_add(&b->needs, r);
+	b->has_redis_users |= redis_users_is_key((struct cairn_bytes) { r->key, r->key_bytes });
+}
+
+static int fail_chain(const struct backup_chain *c, int rc)
+{
+	char reason[BACKUP_CHAIN_REASON_BYTES];
+
+	backup_chain_reason(c, rc, reason);
+	return output_fail(
+		rc == -ENOENT ? CTL_EXIT_NOT_FOUND : CTL_EXIT_FAILED, "CAIRN-0433",
+		"specify the file of an intact backup; cairnutil verify --restore checks it", "%s",
+		c->piped ? "--from-backup cannot read a pipe" : reason);
+}
+
+static int verify(struct from_backup *b, int fd)
+{
+	struct backup_chain *c = &b->chain;
+	int rc = backup_chain_open(c, &b->source, 1, fd);
+
+	if (!rc && backup_before_loss(c))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435",
+				   "specify the file to restore instead of the directory",
+				   "the newest backup, '%s', has far fewer keys than '%s'",
+				   backup_chain_newest(c)->path, backup_before_loss(c));
+	c->largest_first = true;
+	c->visit = visit;
+	c->context = b;
+	if (!rc)
+		rc = c->piped ? -ESPIPE : backup_chain_check(c);
+	if (rc)
+		return fail_chain(c, rc);
+	b->versions_above =
+		backup_file_floor(&backup_chain_newest(c)->head, &backup_chain_newest(c)->end);
+	return b->versions_above != 0 ? CTL_EXIT_OK : fail_chain(c, -EOVERFLOW);
+}
+
+int from_backup_open(const struct ctl_call *call, struct from_backup *b)
+{
+	int fd = -1, rc = CTL_EXIT_OK;
+
+	b->source = args_option(call, "from-backup");
+	if (!b->source)
+		return CTL_EXIT_OK;
+	if (backup_source_is_encrypted(b->source))
+		rc = backup_source_decrypt(b->source, &fd);
+	if (!rc)
+		rc = verify(b, fd);
+	if (!rc && json_object_get(b->description, "keys") && args_option(call, "encrypt"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0945",
+				   "omit it, and run cairnctl keys set --encrypt afterwards",
+				   "--encrypt does not apply, because the backup has a key file");
+	return rc;
+}
+
+/* ---- planning -------------------------------------------------------------------------------- */
+
+static bool starts_with(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* Returns true for a setting that depends on the machine or identifies the cluster. */
+static bool is_chosen(const char *name)
+{
+	return starts_with(name, "node.") || starts_with(name, "control.socket") ||
+	       (starts_with(name, "net.") && strcmp(name, "net.port") != 0 &&
+		strcmp(name, "net.join_mib_s") != 0) ||
+	       inherit_names_machine(name) || starts_with(name, "redis.tls_") ||
+	       strcmp(name, "redis.endpoints") == 0 || strcmp(name, "cpu.cores") == 0 ||
+	       strcmp(name, "cluster.id") == 0 || strcmp(name, "cluster.keys") == 0;
+}
+
+static bool is_size(const char *name)
+{
+	return strcmp(name, "memory.value_bytes") == 0 || strcmp(name, "memory.keys_max") == 0 ||
+	       strcmp(name, "storage.wal_bytes") == 0;
+}
+
+/* Returns the user's settings, completed with those of the original cluster. */
+static json_t *inherit(const struct from_backup *b, const json_t *settings, bool with_sizes)
+{
+	json_t *all = pool_keep(json_deep_copy(settings)), *value;
+	const char *name;
+
+	json_object_foreach(json_object_get(b->description, "settings"), name, value)
+	{
+		if (!is_chosen(name) && (with_sizes || !is_size(name)) &&
+		    !json_object_get(all, name))
+			json_object_set(all, name, value);
+	}
+	return all;
+}
+
+/* Adds the sizes for which the usual choice for these hosts is too small. */
+static void enlarge(const struct from_backup *b, json_t *settings, const struct fleet_host *hosts,
+		    size_t count)
+{
+	uint64_t values = backup_needs_value_bytes(&b->needs);
+	uint64_t keys = backup_needs_keys_max(&b->needs);
+	json_t *usual = pool_keep(json_deep_copy(settings));
+
+	plan_choose_sizes(usual, hosts, count);
+	if (plan_parsed(usual)->memory_value_bytes < values &&
+	    !json_object_get(settings, "memory.value_bytes"))
+		plan_set_text(settings, "memory.value_bytes",
+			      pool_text("%" PRIu64 "MiB", values >> 20));
+	if (plan_parsed(usual)->memory_keys_max < keys &&
+	    !json_object_get(settings, "memory.keys_max"))
+		json_object_set_new(settings, "memory.keys_max", json_sprintf("%" PRIu64, keys));
+}
+
+static int check_sizes(const struct from_backup *b, const json_t *settings)
+{
+	const struct config *c = plan_parsed(settings);
+	uint64_t bytes = min_u64(c->memory_value_bytes, c->storage_wal_bytes * c->cpu_workers);
+
+	if (bytes >= b->needs.bytes && c->memory_keys_max >= b->needs.keys)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0924",
+			   "omit or raise --set memory.value_bytes, memory.keys_max and "
+			   "storage.wal_bytes",
+			   "the backup needs more than %" PRIu64 " MiB and %" PRIu64
+			   " keys, but the nodes would hold %" PRIu64 " MiB and %" PRIu64
+			   " keys; nothing was changed",
+			   b->needs.bytes >> 20, b->needs.keys, bytes >> 20, c->memory_keys_max);
+}
+
+int from_backup_plan(const struct from_backup *b, json_t *settings, struct fleet_host *hosts,
+		     size_t count)
+{
+	if (!b->source)
+		return CTL_EXIT_OK;
+	json_t *planned = inherit(b, settings, true);
+
+	/* The original sizes held the data, and the machines may have no space for larger ones. */
+	if (!b->description || !plan_fits(planned, hosts, count)) {
+		planned = inherit(b, settings, false);
+		enlarge(b, planned, hosts, count);
+		plan_choose_sizes(planned, hosts, count);
+	}
+	json_object_update(settings, planned);
+	for (size_t i = 0; i < count; i++)
+		hosts[i].versions_above = b->versions_above;
+	if (!json_object_get(b->description, "keys"))
+		output_note("the backup has no credentials, so applications need new ones");
+	if (b->has_redis_users && !b->description && !config_has_redis(plan_parsed(settings)))
+		output_note("warning: the backup has Redis users, but there is no --redis");
+	return check_sizes(b, settings);
+}
+
+static void name_file(const struct from_backup *b, const struct fleet_host *host, json_t *settings,
+		      const char *setting, const char *file)
+{
+	if (json_object_get(json_object_get(b->description, "files"), file) &&
+	    !json_object_get(settings, setting))
+		plan_set_text(settings, setting, step_file_path(fleet_is_appliance(host), file));
+}
+
+/* Unlike cluster add, this accepts a certificate for other hosts, which must not delay a restore.
+ */
+int from_backup_adapt(const struct from_backup *b, const struct fleet_host *host, json_t **settings)
+{
+	struct fleet_host model = { .facts = b->description };
+	json_t *addresses = pool_keep(json_object()), *value;
+	const char *name;
+
+	if (!b->description)
+		return CTL_EXIT_OK;
+	plan_recall(&model);
+	model.name = plan_text(model.settings, "node.name", ask_text(model.facts, "hostname", ""));
+	json_object_foreach(model.settings, name, value)
+	{
+		if (inherit_names_machine(name))
+			json_object_set(addresses, name, value);
+	}
+	model.settings = addresses;
+	int rc = inherit_settings(&model, host, *settings, pool_keep(json_object()), settings);
+
+	if (rc)
+		return rc;
+	name_file(b, host, *settings, "redis.tls_cert", STEP_FILE_CERTIFICATE);
+	name_file(b, host, *settings, "redis.tls_ca", STEP_FILE_CLIENT_CA);
+	return CTL_EXIT_OK;
+}
+
+int from_backup_put_files(const struct from_backup *b, struct fleet_host *hosts, size_t count,
+			  const char *cluster)
+{
+	json_t *files = json_object_get(b->description, "files");
+
+	return json_object_size(files) != 0 ? fleet_put_files(hosts, count, cluster, files)
+					    : CTL_EXIT_OK;
+}
+
+/* Backup IDs are odd, so the cluster ID is never 0. */
+uint64_t from_backup_cluster_id(const struct from_backup *b, uint64_t random)
+{
+	return b->source ? random << 32 | (uint32_t)backup_chain_newest(&b->chain)->head.id
+			 : random;
+}
+
+int from_backup_check(const struct from_backup *b, const struct fleet_host *host)
+{
+	const char *cluster = ask_text(host->facts, "cluster", "");
+	uint64_t id = strtoull(cluster, NULL, 16);
+
+	if (!b->source || from_backup_cluster_id(b, id >> 32) == id)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0945",
+			   "specify the file with which the cluster was begun, or use other "
+			   "machines; cairnctl restore restores into a running cluster",
+			   "%s belongs to cluster %s, which was not created from this backup; "
+			   "nothing was changed",
+			   fleet_name(host), cluster);
+}
+
+/* ---- restoring ------------------------------------------------------------------------------- */
+
+/* Large values fit into a nearly full store only in the order that a restore from a file keeps. */
+static bool needs_spool(const struct from_backup *b, const struct fleet_host *host)
+{
+	const struct config *c = plan_parsed(host->settings);
+	uint64_t bytes = min_u64(c->memory_value_bytes, c->storage_wal_bytes * c->cpu_workers);
+
+	return b->chain.large_count != 0 && bytes < backup_needs_value_bytes(&b->needs) &&
+	       !fleet_is_appliance(host); /* its temporary files are in memory */
+}
+
+/*
+ * The node receives the chain as one full backup without corrections. Whatever part of it arrives
+ * is therefore final, and --missing completes it.
+ */
+static int send_backup(struct from_backup *b, const struct fleet_host *host)
+{
+	const char *spool = needs_spool(b, host) ? "--spool" : NULL, *argv[SSH_ARGV_MAX];
+	int ends[2];
+
+	output_note("%s: restoring the backup", fleet_name(host));
+	ssh_command(step_program("cairnctl"), host->name,
+		    (const char *[]) { "restore", "-", "--missing", spool, NULL }, argv);
+	signal(SIGPIPE, SIG_IGN);
+	must(pipe2(ends, O_CLOEXEC) == 0);
+	pid_t pid = process_start(argv, (const int[]) { ends[0], STDERR_FILENO, STDERR_FILENO },
+				  (struct process_options) { .death_signal = SIGTERM });
+	FILE *out = fdopen(ends[1], "w");
+
+	close(ends[0]);
+	must(out != NULL);
+	int error = backup_chain_join(&b->chain, out);
+
+	fclose(out);
+	int code = pid < 0 ? pid : process_wait(pid);
+
+	if (error && b->chain.path)
+		return fail_chain(&b->chain, error);
+	return code == 0
+		       ? CTL_EXIT_OK
+		       : output_fail(CTL_EXIT_FAILED, "CAIRN-0945",
+				     "correct the cause shown above, then run this command again",
+				     "the restore is incomplete, and the cluster refuses clients");
+}
+
+int from_backup_restore(struct from_backup *b, const struct fleet_host *host, uint64_t wait_ms)
+{
+	uint64_t end_ms = clock_now_ms() + wait_ms;
+	char unrestored[16];
+
+	problem_code(PROBLEM_UNRESTORED, unrestored);
+	while (b->source) {
+		struct child c = { 0 };
+		int code = fleet_run(host, (const char *[]) { "health", NULL }, &c);
+
+		if (strstr(c.errors, unrestored))
+			return send_backup(b, host);
+		/* Clients may have deleted keys since then, which must not come back. */
+		if (code == CTL_EXIT_OK || code == CTL_EXIT_WARNINGS) {
+			output_note("the backup has already been restored");
+			break;
+		}
+		if (clock_now_ms() >= end_ms)
+			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+					   "correct the cause, then run the command again",
+					   "the cluster is not ready for the restore:\n%s",
+					   c.errors);
+		clock_sleep_ms(POLL_MS);
+	}
+	return CTL_EXIT_OK;
+}

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The steps of `cairnctl backups`. */
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cairnctl/provision/child.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/backup_store.h"
+#include "mgmt/common/backup_schedule.h"
+#include "mgmt/os/clock.h"
+#include "mgmt/os/file.h"
+
+static json_t *require_node(struct step_machine *m)
+{
+	json_t *error = step_read_state(m, STEP_DATA_DEFAULT);
+
+	if (error || strcmp(m->state, STEP_CONFIGURED) == 0)
+		return error;
+	return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922", "specify only the cluster's nodes",
+			  pool_text("%s does not belong to a formatted node", m->config_path));
+}
+
+json_t *step_describe(struct step_machine *m, const json_t *request)
+{
+	json_t *error = require_node(m);
+
+	if (error)
+		return error;
+	json_t *description = step_inspect(m, request), *files = step_collect_files(m);
+
+	json_object_del(files, BACKUP_SCHEDULE_FILE);
+	json_object_set(description, "files", files);
+	json_object_update(description, step_keys(m, NULL)); /* or its error */
+	return description;
+}
+
+static json_t *check_schedule(const json_t *schedule)
+{
+	struct backup_store store = { .location = ask_text(schedule, "destination", "") };
+	const json_t *recipients = json_object_get(schedule, "recipients");
+	struct child c = { 0 };
+
+	for (size_t i = 0; i < json_array_size(recipients); i++) {
+		const char *key = json_string_value(json_array_get(recipients, i));
+
+		if (child_run(&c, (const char *[]) { "age", "--armor", "-r", key, NULL }) != 0)
+			return step_error(CTL_EXIT_FAILED, "CAIRN-0941",
+					  "install the package age there, and check --recipient",
+					  c.errors);
+	}
+	bool listed = backup_store_configure(&store, ask_text(schedule, "rclone", "")) &&
+		      backup_store_list(&store);
+
+	backup_store_free(&store);
+	return listed ? NULL
+		      : step_error(CTL_EXIT_FAILED, "CAIRN-0940",
+				   "install the package rclone there, and check that the machine "
+				   "can reach the destination",
+				   pool_text("'%s': %s", store.location, store.error));
+}
+
+static json_t *install_schedule(const char *path, const json_t *schedule)
+{
+	struct file_options options = { .mode = 0600, .temporary = pool_text("%s.new", path) };
+	int rc;
+
+	if (json_is_object(schedule))
+		rc = file_replace(path, pool_dump(schedule), options);
+	else
+		rc = unlink(path) == 0 ? file_sync_parent(path) : errno == ENOENT ? 0 : -errno;
+	return rc == 0 ? NULL
+		       : step_error(CTL_EXIT_FAILED, "CAIRN-0925",
+				    "correct the cause, then run the command again",
+				    pool_text("cannot change %s: %s", path, strerror(-rc)));
+}
+
+json_t *step_schedule(struct step_machine *m, const json_t *request)
+{
+	json_t *error = require_node(m);
+	char path[PATH_MAX];
+
+	/* A configuration of rclone can name any file or command. */
+	if (m->appliance || json_object_get(request, "by"))
+		return step_error(CTL_EXIT_DENIED, "CAIRN-0943",
+				  "run cairnctl backups take DESTINATION regularly on this machine",
+				  "an appliance or a restricted SSH key cannot schedule backups");
+	backup_schedule_path(m->config_path, path);
+	if (!error && json_object_get(request, "check"))
+		error = check_schedule(json_object_get(request, "check"));
+	if (!error && json_object_get(request, "install"))
+		error = install_schedule(path, json_object_get(request, "install"));
+	return error ? error
+		     : pool_keep(json_pack("{s:o*, s:I}", "schedule", json_load_file(path, 0, NULL),
+					   "now_s", (json_int_t)(clock_unix_ms() / 1000)));
+}

@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnd/supervision/backups.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "dataplane/auth/secret_file.h"
+#include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/log.h"
+#include "mgmt/os/clock.h"
+#include "mgmt/os/process.h"
+
+#define SECOND_NS   1000000000ull
+#define POLL_NS	    (SECOND_NS / 2)
+#define CHECK_S	    600u /* between checks of the destination */
+#define BUSY_S	    20u	 /* while another node takes the backup */
+#define RETRY_S	    30u	 /* after the first failure; it doubles up to 32 minutes */
+#define TIMEOUT_S   (20 * 3600u)
+#define GRACE_MIN_S 10u
+#define ERROR_MARK  "error CAIRN-"
+
+static uint64_t number(const json_t *object, const char *name)
+{
+	return (uint64_t)max_i64(json_integer_value(json_object_get(object, name)), 0);
+}
+
+uint64_t backups_newest_s(const struct backups *b)
+{
+	return number(b->report, "newest_s");
+}
+
+static void forget_results(struct backups *b)
+{
+	json_decref(b->report);
+	b->report = NULL;
+	b->since_s = clock_unix_ms() / 1000;
+}
+
+static void load(struct backups *b, const char *path)
+{
+	forget_results(b);
+	json_decref(b->schedule);
+	b->schedule = json_load_file(path, 0, NULL);
+	json_object_del(b->schedule, "rclone");
+	b->problem = (struct problem) { .id = PROBLEM_NONE };
+	b->failures = 0;
+	b->due_ns = 0;
+	b->is_cancelled = b->pid != 0;
+	if (b->stamp == 0 || number(b->schedule, "every_s") != 0)
+		return;
+	json_decref(b->schedule);
+	b->schedule = NULL;
+	problem_set(&b->problem, PROBLEM_BACKUP_FAILED, "%.400s is unreadable or invalid", path);
+	problem_cure(&b->problem, "run cairnctl backups schedule again");
+}
+
+/* The backup must yield the CPU and memory to the node. */
+static int lower_priority(const void *unused)
+{
+	int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+
+	(void)unused;
+	if (fd >= 0)
+		(void)!write(fd, "0", 1);
+	(void)setpriority(PRIO_PROCESS, 0, 19);
+	return 0;
+}
+
+static pid_t start_command(const struct backups *b, const struct config *c)
+{
+	char directory[PATH_MAX] = "", program[PATH_MAX + 16];
+	const char *argv[] = { program, "backups", "run", "--config", c->file, NULL };
+
+	if (b->output_fd < 0 || b->errors_fd < 0 ||
+	    readlink("/proc/self/exe", directory, sizeof(directory) - 1) < 0)
+		return -errno;
+	*strrchr(directory, '/') = '\0';
+	snprintf(program, sizeof(program), "%s/cairnctl", directory);
+	return process_start(argv, (const int[]) { PROCESS_NULL, b->output_fd, b->errors_fd },
+			     (struct process_options) { .death_signal = SIGTERM,
+							.detached = true,
+							.prepare = lower_priority });
+}
+
+/* `failure` is NULL after a success. */
+static void finish(struct backups *b, const char *failure, uint64_t now_ns)
+{
+	uint64_t pause_s = json_is_true(json_object_get(b->report, "busy")) ? BUSY_S : CHECK_S;
+
+	close(b->output_fd);
+	close(b->errors_fd);
+	b->pid = 0;
+	b->due_ns = 0;
+	if (b->is_cancelled)
+		return;
+	b->failures = failure ? b->failures + 1 : 0;
+	b->problem = (struct problem) { .id = PROBLEM_NONE };
+	if (failure) {
+		problem_set(&b->problem, PROBLEM_BACKUP_FAILED,
+			    "the scheduled backup failed: %.450s", failure);
+		log_problem(LOG_LEVEL_WARNING, "backup_failed", &b->problem);
+		pause_s = (uint64_t)RETRY_S << min_u32(b->failures - 1, 6);
+	}
+	b->due_ns = now_ns + min_u64(pause_s, number(b->schedule, "every_s") / 4 + 1) * SECOND_NS;
+}
+
+static void start(struct backups *b, const struct config *c, uint64_t now_ns)
+{
+	char text[128];
+
+	b->output_fd = memfd_create("report", MFD_CLOEXEC);
+	b->errors_fd = memfd_create("errors", MFD_CLOEXEC);
+	b->is_cancelled = false;
+	b->due_ns = now_ns + TIMEOUT_S * SECOND_NS;
+	b->pid = start_command(b, c);
+	if (b->pid > 0)
+		return;
+	snprintf(text, sizeof(text), "cannot run cairnctl: %s", strerror(-b->pid));
+	finish(b, text, now_ns);
+}
+
+static void read_text(int fd, char *text, size_t bytes)
+{
+	ssize_t got = pread(fd, text, bytes - 1, 0);
+
+	text[got < 0 ? 0 : got] = '\0';
+}
+
+/* The command prints a line after its first listing, and another when it ends. */
+static void read_report(struct backups *b)
+{
+	char text[2048], *rest = NULL;
+
+	read_text(b->output_fd, text, sizeof(text));
+	for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
+		json_t *report = json_loads(line, 0, NULL);
+
+		if (!report)
+			continue;
+		json_decref(b->report);
+		b->report = report;
+	}
+}
+
+static void watch_command(struct backups *b, uint64_t now_ns)
+{
+	char text[8192], *error;
+	int status = 0;
+	bool ended = waitpid(b->pid, &status, WNOHANG) != 0;
+
+	if (!b->is_cancelled)
+		read_report(b);
+	if (!ended) {
+		if (now_ns >= b->due_ns)
+			kill(b->pid, SIGKILL);
+		return;
+	}
+	read_text(b->errors_fd, text, sizeof(text));
+	error = strstr(text, ERROR_MARK);
+	if (error)
+		error[strcspn(error, "\n")] = '\0';
+	else if (now_ns >= b->due_ns)
+		snprintf(text, sizeof(text), "it did not end within %u hours", TIMEOUT_S / 3600);
+	else
+		snprintf(text, sizeof(text), "cairnctl exited with %d", process_exit_code(status));
+	finish(b, status == 0 ? NULL : error ? error + strlen("error ") : text, now_ns);
+}
+
+/* This also covers a backup that hangs, here or on the node that holds the lock. */
+static void check_age(struct backups *b)
+{
+	uint64_t every_s = number(b->schedule, "every_s"), now_s = clock_unix_ms() / 1000;
+	uint64_t last_s = b->report ? backups_newest_s(b) : b->since_s;
+
+	if (b->problem.id == PROBLEM_BACKUP_FAILED)
+		return;
+	if (last_s == 0)
+		last_s = number(b->schedule, "requested_s");
+	b->problem = (struct problem) { .id = PROBLEM_NONE };
+	if (now_s > last_s + every_s + max_u64(every_s / 2, GRACE_MIN_S))
+		problem_set(&b->problem, PROBLEM_BACKUP_MISSING,
+			    "no backup has reached the destination for %" PRIu64
+			    " minutes, although one is due every %" PRIu64,
+			    (now_s - last_s + 59) / 60, (every_s + 59) / 60);
+}
+
+void backups_poll(struct backups *b, const struct config *c, bool serves, uint64_t now_ns)
+{
+	char path[PATH_MAX];
+
+	if (c->node_witness || now_ns < b->polled_ns + POLL_NS)
+		return;
+	b->polled_ns = now_ns;
+	uint64_t stamp = secret_file_stamp(backup_schedule_path(c->file, path));
+
+	if (stamp != b->stamp) {
+		b->stamp = stamp;
+		load(b, path);
+	}
+	if (b->pid != 0)
+		watch_command(b, now_ns);
+	if (!b->schedule)
+		return;
+	if (!serves)
+		forget_results(b);
+	else if (b->pid == 0 && now_ns >= b->due_ns)
+		start(b, c, now_ns);
+	check_age(b);
+}
+
+json_t *backups_status(const struct backups *b)
+{
+	json_t *status = b->stamp != 0 ? json_object() : NULL;
+
+	if (!status)
+		return NULL;
+	json_object_update(status, b->schedule);
+	json_object_update(status, b->report);
+	json_object_set_new(status, "running", json_boolean(b->pid != 0));
+	if (b->problem.id != PROBLEM_NONE)
+		json_object_set_new(status,
+				    b->problem.id == PROBLEM_BACKUP_FAILED ? "error" : "late",
+				    json_string(b->problem.text));
+	return status;
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Runs `cairnctl backups run` regularly if the node has a backup schedule, and keeps its results.
+ * That command checks the destination, and takes a backup if one is due and no other node does.
+ */
+#ifndef CAIRN_MGMT_CAIRND_SUPERVISION_BACKUPS_H
+#define CAIRN_MGMT_CAIRND_SUPERVISION_BACKUPS_H
+
+#include <jansson.h>
+#include <sys/types.h>
+
+#include "mgmt/common/config.h"
+
+/* Zero-initialize it. It belongs to cairnd's only thread. */
+struct backups {
+	uint64_t stamp;	  /* of the schedule's file; 0 if there is none */
+	json_t *schedule; /* without its secrets; NULL if there is none or it is invalid */
+	json_t *report;	  /* the command's latest; NULL if it has made none since since_s */
+	uint64_t since_s; /* Unix time since which the node has served under this schedule */
+	pid_t pid;	  /* of the command, or 0 */
+	int output_fd, errors_fd;
+	bool is_cancelled; /* the command's result does not count */
+	uint64_t polled_ns;
+	uint64_t due_ns;	/* when to start the command, or to kill it if it is running */
+	uint32_t failures;	/* in a row */
+	struct problem problem; /* why backups are failing or missing, or PROBLEM_NONE */
+};
+
+/* Call it in every event loop iteration. Only a data node that `serves` runs the command. */
+void backups_poll(struct backups *b, const struct config *c, bool serves, uint64_t now_ns);
+
+/* Returns the Unix time of the newest backup at the destination, or 0 if that is unknown. */
+uint64_t backups_newest_s(const struct backups *b);
+
+/* Returns a new object for the node's status, or NULL if the node has no schedule. */
+json_t *backups_status(const struct backups *b);
+
+#endif

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds, downloads and decrypts the encrypted backup that a command line names. */
+#ifndef CAIRN_MGMT_CLI_BACKUP_SOURCE_H
+#define CAIRN_MGMT_CLI_BACKUP_SOURCE_H
+
+#include <stdbool.h>
+
+/* Returns true for an encrypted file, a directory of encrypted backups, or REMOTE:PATH. */
+bool backup_source_is_encrypted(const char *source);
+
+/*
+ * Opens the decrypted backup at its start. A directory stands for its newest backup. A process has
+ * one source, which only the first call fetches. Returns an exit code, and has printed any error.
+ */
+int backup_source_decrypt(const char *source, int *ret_fd);
+
+#endif

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Lists, uploads, downloads and deletes encrypted backups by running rclone. A location is a
+ * directory or REMOTE:PATH. Functions that return a bool set `error` when they return false.
+ */
+#ifndef CAIRN_MGMT_CLI_BACKUP_STORE_H
+#define CAIRN_MGMT_CLI_BACKUP_STORE_H
+
+#include <limits.h>
+
+#include "mgmt/backup/file/copies.h"
+
+#define BACKUP_STORE_ERROR_BYTES 400u
+
+/* Set the location, and zero the rest. */
+struct backup_store {
+	const char *location;
+	struct backup_copies copies; /* as of the latest listing */
+	char error[BACKUP_STORE_ERROR_BYTES];
+	bool is_unknown; /* the error is that rclone or the remote does not exist */
+};
+
+/* Returns true if rclone would take the text as REMOTE:PATH. */
+bool backup_store_is_remote(const char *location);
+
+/* Makes rclone use this configuration from now on, without writing it to disk. */
+bool backup_store_configure(struct backup_store *s, const char *text);
+
+/* A location that does not exist yet is empty. */
+bool backup_store_list(struct backup_store *s);
+
+/* Uploads the file, and confirms that with a new listing. */
+bool backup_store_put(struct backup_store *s, const struct backup_copy *c, int fd);
+
+bool backup_store_delete(struct backup_store *s, const struct backup_copy *c);
+
+/* Writes the file at REMOTE:PATH to the descriptor. */
+bool backup_store_get(struct backup_store *s, const char *path, int fd);
+
+/* Returns `out`, filled with the location and the copy's name. */
+const char *backup_store_path(const struct backup_store *s, const struct backup_copy *c,
+			      char out[PATH_MAX]);
+
+/* Prints `error`, and returns an exit code. */
+int backup_store_fail(const struct backup_store *s);
+
+void backup_store_free(struct backup_store *s);
+
+#endif

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The cluster's backup schedule (docs/internals/backups.md). Every node has it as a JSON file next
+ * to its configuration file. Only root can read it, because it holds the destination's credentials.
+ *
+ *   destination   a directory or REMOTE:PATH
+ *   rclone        the text of rclone's configuration for it
+ *   recipients    the public keys for age
+ *   every_s, at_s a backup is due at each Unix time that equals at_s modulo every_s
+ *   requested_s   a backup is also due unless one started at this time or later
+ *   keep, rate    as the options of `cairnctl backups schedule`
+ */
+#ifndef CAIRN_MGMT_COMMON_BACKUP_SCHEDULE_H
+#define CAIRN_MGMT_COMMON_BACKUP_SCHEDULE_H
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#define BACKUP_SCHEDULE_FILE  "backups.json"
+#define BACKUP_SCHEDULE_FIELD "backups" /* in a node's status */
+
+static inline const char *backup_schedule_path(const char *config_path, char out[PATH_MAX])
+{
+	const char *slash = strrchr(config_path, '/');
+
+	snprintf(out, PATH_MAX, "%.*s" BACKUP_SCHEDULE_FILE,
+		 slash ? (int)(slash + 1 - config_path) : 0, config_path);
+	return out;
+}
+
+#endif

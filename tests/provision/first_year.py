@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""first_year.py BUILD_DIR: a cluster's life, from its creation through the loss of every machine to
+its end. An ordinary user on another machine runs one command from the manual for each event, and
+reaches the servers through sudo. No file is edited or copied. Needs root."""
+import json
+import re
+import shlex
+
+import off_site
+from hosts import (ROOT, TIMERS, Host, expect, install, machines, main, note, on_all, repack, until,
+                   upgraded)
+
+BACKUPS = "operations/backup-restore.md"
+MEMBERSHIP = "operations/membership.md"
+NEW_ADDRESS = "10.77.0.151"  # as in the manual
+REDIS = "REDISCLI_AUTH=$(cat cairn.password) redis-cli --tls --cacert server.pem"
+
+
+class Administrator:
+    def __init__(self, desk):
+        self.desk = desk
+        desk.shell("useradd -m alice && cp -r .ssh ~alice && chown -R alice: ~alice")
+
+    def run(self, command, code=0):
+        return self.desk.shell(f"runuser -l alice -c {shlex.quote(command)}", code=code)
+
+    def follow(self, page, start, changes=None, options=""):
+        """Run the page's first example that starts with these words, with this site's values."""
+        found = re.search(rf"^    (cairnctl {start}\b[^#\n]*)", (ROOT / "docs" / page).read_text(),
+                          re.M)
+        expect(found, f"{page} shows cairnctl {start}")
+        command = found[1].replace("root@", "alice@").strip()
+        for pattern, value in (changes or {}).items():
+            expect(re.search(pattern, command), f"{command} has {pattern}")
+            command = re.sub(pattern, value, command)
+        note(f"$ {command} {options}")
+        done = self.run(f"{command} {options}")
+        note(done.stderr + done.stdout)
+        return done
+
+    def redis(self, servers, port, command):
+        """Return the reply of whichever server listens on the port."""
+        def attempt():
+            for server in servers:
+                done = self.run(f"{REDIS} -e -h {server.address} -p {port} {command}", code=None)
+                if done.returncode == 0:
+                    return done.stdout.strip()
+            return None
+        return until(attempt, 120, f"{command} on port {port}")
+
+    def application(self, command, code=0):
+        return self.run(f"CAIRN_KEY=billing.key cairnctl {command}", code=code).stdout.strip()
+
+    def token(self):
+        return int(self.application("lock orders/paid/job -- printenv CAIRN_LOCK_TOKEN"))
+
+    def backup_states(self):
+        listed = json.loads(self.run("cairnctl backups status -o json", code=None).stdout)
+        return {node["name"]: node["state"] for node in listed["nodes"]}
+
+    def stored(self):
+        return set(self.run("rclone lsf far:cairn").stdout.split())
+
+
+def prepare(server):
+    install(server, "cairn", "cairn-tools")
+    server.add_sudo_user("alice")
+    server.shell("rm .ssh/authorized_keys")
+
+
+def first_day(admin, servers):
+    admin.follow("getting-started.md", "cluster create", options=f"--redis {TIMERS}")
+    admin.follow("operations/authentication.md", "client add")
+    admin.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 "
+              "-subj /CN=cache.example -keyout server.key -out server.pem")
+    admin.follow("clients/redis.md", "cluster tls")
+    admin.follow("clients/hosted-databases.md", "hosted create", {"512MiB": "16MiB"},
+                 "--tls-port 6391")
+    admin.application("kv put orders/paid/1 january")
+    admin.redis(servers, 6380, "set session open")
+    admin.redis(servers, 6391, "rpush queue first")
+    expect("backup key" in admin.follow(BACKUPS, "backups schedule").stderr, "the key is announced")
+    expect(len(admin.stored()) == 2, f"one backup is stored: {admin.stored()}")
+
+
+def outage_of_the_store(admin):
+    off_site.disconnect(admin.desk)
+    admin.run("cairnctl backups take", code=1)
+    expect("CAIRN-0198" in admin.run("cairnctl health", code=8).stderr, "the failure is a warning")
+    off_site.connect(admin.desk)
+    admin.run("cairnctl backups take")
+    admin.run("cairnctl backups stop")
+    until(lambda: set(admin.backup_states().values()) == {"NONE"}, 30, "the schedule is removed")
+    admin.follow(BACKUPS, "backups schedule")
+
+
+def maintenance(admin, servers):
+    first, mover, dead, spare = servers
+    dead.power_off()
+    admin.follow(MEMBERSHIP, "cluster replace")
+    admin.redis([spare], 6380, "ping")
+    until(lambda: admin.backup_states() == {s.name: "OK" for s in (first, mover, spare)}, 120,
+          "the new node has the schedule")
+    admin.run(f"cairnctl backups take --hosts alice@{spare.name}")
+
+    # The site's DHCP and DNS servers renumber the machine.
+    mover.shell(f"ip address del {mover.address}/24 dev eth0 && "
+                f"ip address add {NEW_ADDRESS}/24 dev eth0")
+    admin.desk.shell(f"sed -i 's/^{mover.address} /{NEW_ADDRESS} /' /etc/hosts")
+    mover.address = NEW_ADDRESS
+    admin.follow(MEMBERSHIP, "cluster address")
+
+    repack(admin.desk, 1)
+    admin.desk.shell("mv 1/*.deb ~alice")
+    admin.follow("operations/upgrades.md", "cluster upgrade")
+    expect(len(upgraded([first, mover, spare], 1)) == 3, "all machines have the new release")
+
+
+def disaster(admin, old, new):
+    admin.application("kv put orders/paid/2 december")
+    admin.redis(old, 6391, "rpush queue second")
+    admin.run("cairnctl backups take")
+    token, stored = admin.token(), admin.stored()
+    on_all(old, Host.power_off)
+    admin.follow(BACKUPS, "cluster create")
+
+    expect(admin.application("kv get orders/paid/1") == "january", "the oldest value is back")
+    expect(admin.application("kv get orders/paid/2") == "december", "the newest value is back")
+    admin.application("kv put orders/open/3 forbidden", code=4)
+    expect(admin.token() > token, "fencing tokens increase, even over those after the backup")
+    expect(admin.redis(new, 6380, "get session") == "open", "the password and certificate work")
+    expect(admin.redis(new, 6391, "lrange queue 0 -1") == "first\nsecond", "the hosted database")
+    admin.follow(BACKUPS, "backups schedule", options="--keep 1")
+    expect(stored < admin.stored(), "the new cluster deletes nothing that it did not write")
+
+
+def test(build, _args):
+    Host.MEMORY_MIB = 384
+    with machines(build, 7) as (desk, servers):
+        install(desk, "cairn-tools")
+        on_all(servers, prepare)
+        admin = Administrator(desk)
+        off_site.start(build, desk, admin.run)
+        blank = on_all(servers[4:], Host.files)
+
+        first_day(admin, servers[:3])
+        outage_of_the_store(admin)
+        maintenance(admin, servers[:4])
+        disaster(admin, servers[:2] + servers[3:4], servers[4:])
+        stored = admin.stored()
+        admin.follow(MEMBERSHIP, "cluster destroy", {"cairn$": "cairn-2"}, "--yes")
+        expect(on_all(servers[4:], Host.files) == blank, "the machines are blank again")
+        expect(admin.stored() == stored, "the backups outlive the cluster")
+        note("passed: the first year")
+
+
+main(test)
