@@ -53,7 +53,7 @@ static void check_rank(struct sim *s, uint8_t node, uint16_t worker)
 		if (lowest == node || !s->node[lowest].up || !s->node[lowest].worker[worker].worker)
 			continue;
 		lead = worker_replica(s->node[lowest].worker[worker].worker, w->base.shard[i]);
-		if (lead->member && lead->view.epoch == own->view.epoch &&
+		if (lead && lead->member && lead->view.epoch == own->view.epoch &&
 		    own->floor > max_u64(lead->floor, lead->deleted_version))
 			sim_violation(s, "Q-RANK: node %u does not know the floor %llu of node %u",
 				      lowest, (unsigned long long)own->floor, node);
