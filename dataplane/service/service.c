@@ -536,6 +536,13 @@ static uint8_t shard_voters(const struct view_service *s, struct voter_summary s
 	return voter_summary_report(sum) | RAFT_VOTERS_REPORTED;
 }
 
+/* Such a node has no shard, so it would finish catching up at once and count as a copy. */
+static bool is_witness_added_for_data(const struct view_service *s)
+{
+	return (s->base->sb.flags & SUPERBLOCK_WITNESS) &&
+	       membership_state(s->membership)->node[s->base->sb.node].want == WANT_DATA;
+}
+
 static void report_health(struct view_service *s)
 {
 	struct view_board_health own = own_health(s);
@@ -571,6 +578,10 @@ static void report_health(struct view_service *s)
 		return;
 	for (uint16_t i = 1; i < s->base->config.worker_count; i++)
 		add_worker(s, i, &sum);
+	if (is_witness_added_for_data(s)) {
+		sum.failed = true;
+		sum.joined = false;
+	}
 	sum.raft_voters = shard_voters(s, own.voters);
 	s->health = sum;
 	if (s->order.stale_disk != sum.stale_disk) {

@@ -107,8 +107,11 @@ static void tell_node(const struct cluster_look *look, const struct reasons *r, 
 	else if (strcmp(state, CTL_STATE_DISK_FAILED) == 0)
 		tell(r, PROBLEM_NODE_OUT,
 		     "the disk of %s failed, or its log or store is too small; see that node's "
-		     "status",
-		     name);
+		     "status%s",
+		     name,
+		     s->node[node].flags & MEMBER_UNCOUNTED
+			     ? ". If it was formatted as a witness, add it again with --witness"
+			     : "");
 	else if (tell_late(look, r, node))
 		return;
 	else if (strcmp(state, CTL_NODE_OUT) == 0)

@@ -284,7 +284,8 @@ void make_rig_of(uint8_t engine, uint8_t founders, uint8_t witnesses, uint8_t wo
 	for (uint8_t n = 0; n < founders; n++)
 		make_node(n, witnesses & 1u << n ? SUPERBLOCK_WITNESS : 0);
 	if (joiner)
-		make_node(founders, SUPERBLOCK_JOINING);
+		make_node(founders, SUPERBLOCK_JOINING |
+					    (witnesses & 1u << founders ? SUPERBLOCK_WITNESS : 0));
 	rig.count = (uint8_t)(founders + joiner);
 }
 

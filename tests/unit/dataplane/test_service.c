@@ -483,6 +483,27 @@ static void a_blank_disk_is_another_node(void **state)
 	a_blank_disk_believes_nothing_old(ENGINE_RAFT);
 }
 
+static void a_witness_disk_never_counts_as_a_copy(void **state)
+{
+	struct membership_command add = {
+		.verb = VERB_ADD, .node = 3, .want = WANT_DATA, .ip = 0x0a000003, .name = "new"
+	};
+
+	(void)state;
+	make_rig(3, 0x8, 1, true);
+	start_all(4);
+	await(0x7);
+	(void)control_command(&rig.node[1].control, &add);
+	for (uint32_t i = 0; i < 100; i++) {
+		const struct replica *r = worker_replica(rig.node[0].worker[0], 0);
+
+		turn(5 * MS);
+		assert_int_equal(view_write_set(replica_view(r)), 0x7);
+	}
+	fill(0, "x");
+	end_rig();
+}
+
 /* Two copies and a witness: one of them may die. */
 static void a_witness_votes_and_holds_nothing(void **state)
 {
@@ -657,6 +678,7 @@ int main(void)
 		cmocka_unit_test(a_node_joins),
 		cmocka_unit_test(a_blank_disk_is_another_node),
 		cmocka_unit_test(a_witness_votes_and_holds_nothing),
+		cmocka_unit_test(a_witness_disk_never_counts_as_a_copy),
 		cmocka_unit_test(engine_raft_serves_through_deaths),
 		cmocka_unit_test(shards_follow_no_leader_that_is_down),
 		cmocka_unit_test(new_shards_survive_the_loss_of_an_initial_member),
