@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Authentication for nodes and clients. crypto.c loads Nettle at run time, so only its headers are
-# needed here.
-if not cc.has_header('nettle/gcm.h')
-  error('The Nettle headers are missing. Install nettle-dev.')
-endif
+# Authentication for nodes and clients. crypto.c loads Nettle at run time.
 auth_sources = files('access.c', 'channel.c', 'crypto.c', 'crypto_ipsec.c', 'guard.c',
   'guard_receive.c', 'handshake.c', 'keyring.c', 'keyring_text.c', 'secret_file.c')
 # Nodes and clients also share the code for bundles and segmentation offload.
