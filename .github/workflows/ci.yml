@@ -25,7 +25,7 @@ jobs:
       image: debian:${{ matrix.debian }}
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: .ci/run
 
   long:
@@ -37,12 +37,12 @@ jobs:
     steps:
       - name: Install Git, so that the checkout includes the earlier releases
         run: apt-get update && apt-get install -y git ca-certificates
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0
       - run: .ci/run --all
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: logs
           path: .build/log
@@ -56,5 +56,5 @@ jobs:
       image: debian:12
       options: --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: ./quickstart sim --for 2h

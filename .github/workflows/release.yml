@@ -28,7 +28,7 @@ jobs:
     steps:
       - name: Install Git, so that the version names the commit
         run: apt-get update && apt-get install -y git ca-certificates
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - name: Check that the tag is the version in meson.build
         if: github.ref_type == 'tag'
@@ -60,7 +60,7 @@ jobs:
           xz -1 -T0 -c "$base.img" > "release/cairn-$ARCH.img.xz"
           cp "$base.efi" ".build/packages/$ARCH"/*.{deb,whl} release/
           cp ".build/container/cairn-$ARCH.tar" "release/cairn-container-$ARCH.tar"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: release-${{ matrix.arch }}
           path: release
@@ -76,8 +76,8 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
         with:
           path: release
           merge-multiple: true
@@ -95,6 +95,15 @@ jobs:
             sed "s|cairn:$version|$image|" "mgmt/container/$file" > "release/$file"
           done
           docker compose --file release/compose.yaml config --quiet
+      # The module has a commit of its own, because it contains a copy of libcairn's source.
+      - name: Publish the Go module
+        run: |
+          mgmt/packaging/go_module.py "github.com/$GITHUB_REPOSITORY/go" go
+          export GIT_INDEX_FILE=$RUNNER_TEMP/index
+          git add go
+          commit=$(git -c user.name="$GITHUB_ACTOR" -c user.email= commit-tree "$(git write-tree)" \
+            -m "Publish the Go module of $GITHUB_REF_NAME")
+          git push origin "$commit:refs/tags/go/$GITHUB_REF_NAME"
       - name: Create a draft release
         run: |
           (cd release && sha256sum -- * > ../SHA256SUMS)

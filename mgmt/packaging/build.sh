@@ -116,4 +116,5 @@ dh_gencontrol
 dh_md5sums
 rm -f "$out"/*.deb "$out"/*.whl
 dh_builddeb --destdir="$out"
-"$root/mgmt/packaging/python_wheel.py" debian/libcairn0/usr/lib/*/libcairn.so.0 "$out"
+"$root/mgmt/packaging/python_wheel.py" debian/libcairn0/usr/lib/*/libcairn.so.0 "$out" \
+	"${sysroot:-/}"

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Usage: python_wheel.py LIBRARY OUT_DIR
+"""Usage: python_wheel.py LIBRARY OUT_DIR [SYSROOT]
 
 Make the wheel of the Python package and print its path. The wheel contains LIBRARY, a build of
-libcairn.so for any architecture, so it installs without a compiler or another package."""
+libcairn.so for any architecture, and Debian's Nettle for that architecture from SYSROOT or from
+this system. It therefore installs without a compiler or another package."""
 import base64
 import hashlib
 import os
@@ -24,22 +25,43 @@ def record_line(name: str, data: bytes) -> str:
     return f"{name},sha256={digest},{len(data)}\n"
 
 
+def glibc_minor(files: dict[str, bytes]) -> int:
+    """Return the newest symbol version that the libraries need. On Debian 12 that is 2.34."""
+    return max(int(minor) for name, data in files.items() if ".so." in name
+               for minor in re.findall(rb"\0GLIBC_2\.(\d+)", data))
+
+
+def nettle_files(root: Path, machine: str, info: str) -> dict[str, bytes]:
+    """A separate shared library lets users replace it, as its licence requires."""
+    library = root / f"usr/lib/{machine}-linux-gnu/libnettle.so.8"
+    if not library.exists():
+        sys.exit(f"{library} is missing. Install the package libnettle8.")
+    return {f"cairn/{library.name}": library.read_bytes(),
+            f"{info}/NOTICE": b"libnettle.so.8 is an unmodified copy of Debian's libnettle8. Its\n"
+                              b"source is at https://www.lysator.liu.se/~nisse/nettle/, and its\n"
+                              b"licence is the GNU Lesser General Public License, version 3.\n",
+            **{f"{info}/{name}": (Path("/usr/share/common-licenses") / name).read_bytes()
+               for name in ("LGPL-3", "GPL-3")}}
+
+
 def main() -> None:
-    if len(sys.argv) != 3:
+    if len(sys.argv) not in (3, 4):
         sys.exit(__doc__)
     library = Path(sys.argv[1]).read_bytes()
     machine = ELF_MACHINES.get(int.from_bytes(library[18:20], "little"))
     if not library.startswith(b"\x7fELF") or not machine:
         sys.exit(f"{sys.argv[1]} is not a library for x86-64 or arm64")
     version, = re.findall(r'LIBCAIRN_VERSION\s+"(.*)"', (CLIENT / "include/cairn.h").read_text())
-    name, tag = f"cairn_client-{version}", f"py3-none-linux_{machine}"
+    name = f"cairn_appliance_client-{version}"
     package = CLIENT / "python/cairn"
     files = {f"cairn/{path.name}": path.read_bytes()
              for path in sorted([*package.glob("*.py"), package / "py.typed"])}
     files["cairn/libcairn.so.0"] = library
+    files |= nettle_files(Path(sys.argv[3] if sys.argv[3:] else "/"), machine, f"{name}.dist-info")
+    tag = f"py3-none-manylinux_2_{glibc_minor(files)}_{machine}"
     files[f"{name}.dist-info/LICENSE"] = (ROOT / "LICENSE").read_bytes()
     files[f"{name}.dist-info/METADATA"] = (
-        f"Metadata-Version: 2.1\nName: cairn-client\nVersion: {version}\n"
+        f"Metadata-Version: 2.1\nName: cairn-appliance-client\nVersion: {version}\n"
         "Summary: Client for Cairn, a replicated, durable key-value store\n"
         "License: Apache-2.0\nRequires-Python: >=3.9\n").encode()
     files[f"{name}.dist-info/WHEEL"] = (

@@ -73,7 +73,7 @@ smoke_tests = {
       'args': 'latency'},
     'backup_short': {'timeout': 180, 'engines': ['hermes'], 'script': 'backup',
       'args': 'short', 'short': ['hermes']},
-    'bindings_go': {'timeout': 300, 'script': 'bindings', 'args': 'go'},
+    'bindings_go': {'timeout': 600, 'script': 'bindings', 'args': 'go'},
     'bindings_python': {'timeout': 300, 'script': 'bindings', 'args': 'python'},
     'bindings_short': {'timeout': 120, 'engines': ['hermes'], 'script': 'bindings',
       'args': 'short', 'short': ['hermes']},

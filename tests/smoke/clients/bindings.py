@@ -81,6 +81,24 @@ def go(lab, library):
     run(lab, "go", "mod", "edit", "-require=cairn@v0.0.0", f"-replace=cairn={prefix}/cairn")
     run(lab, "go", "build", "-o", "election", ".")
     note(run(lab, "go", "test", "-race", "-v", "./cases", **fault_env(lab)))
+    for name in "PKG_CONFIG_PATH", "LD_LIBRARY_PATH":
+        del lab.env[name]
+    return published_go_module(lab)
+
+
+def published_go_module(lab):
+    """Builds the example from a vendored copy of the module, without an installed libcairn."""
+    module, directory = "example.org/cairn/go", lab.path("published")
+    run(lab, ROOT / "mgmt/packaging/go_module.py", module, directory)
+    shutil.rmtree(lab.path("cases"))
+    shutil.copy(f"{directory}/examples/election/main.go", lab.tmp)
+    run(lab, "go", "mod", "edit", "-droprequire=cairn", "-dropreplace=cairn",
+        f"-require={module}@v0.0.0", f"-replace={module}={directory}")
+    run(lab, "go", "mod", "vendor")
+    shutil.rmtree(directory)
+    advice = run(lab, "sh", "-c", "! go build .", CGO_ENABLED="0")
+    expect("set_CGO_ENABLED_to_1" in advice and advice.count("undefined") == 1, advice)
+    run(lab, "go", "build", "-o", "election", ".")
     return [lab.path("election")]
 
 

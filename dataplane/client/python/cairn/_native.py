@@ -21,6 +21,7 @@ class Version(ctypes.Structure):
 
 _NAME = "libcairn.so.0"
 _BUNDLED = os.path.join(os.path.dirname(os.path.abspath(__file__)), _NAME)
+_NETTLE = os.path.join(os.path.dirname(_BUNDLED), "libnettle.so.8")
 _PATH = _BUNDLED if os.path.exists(_BUNDLED) else _NAME
 
 
@@ -31,6 +32,8 @@ def _declare(library: ctypes.CDLL, name: str, result: Any, *arguments: Any) -> A
 
 
 try:
+    if os.path.exists(_NETTLE):
+        ctypes.CDLL(_NETTLE)  # libcairn then finds it by its name
     # Only calls that can block release the GIL, because regaining it costs more than the others do.
     _slow, _fast = ctypes.CDLL(_PATH), ctypes.PyDLL(_PATH)
     bridge_open = _declare(_slow, "bridge_open", c_int, POINTER(Options), POINTER(c_void_p))
