@@ -202,6 +202,20 @@ int endpoint_parse(const char *text, struct endpoint *list, char *error)
 	return any ? (int)count : failure;
 }
 
+void endpoint_keep_order(const struct endpoint *known, uint32_t count, struct endpoint *list)
+{
+	for (uint32_t i = 0; i < count; i++)
+		for (uint32_t j = 0; j < count; j++) {
+			struct endpoint other = list[j];
+			uint8_t entry = list[i].ip != 0 ? list[i].entry : known[i].entry;
+
+			if (other.ip == 0 || other.ip != known[i].ip || other.entry != entry)
+				continue;
+			list[j] = list[i];
+			list[i] = other;
+		}
+}
+
 uint32_t endpoint_carries(const struct endpoint *e)
 {
 	const struct sockaddr_in to = { .sin_family = AF_INET,

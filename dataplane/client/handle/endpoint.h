@@ -32,6 +32,12 @@ struct endpoint {
 int endpoint_parse(const char *text, struct endpoint *list, char *error);
 
 /*
+ * Moves each address of a newly parsed list to the index that it has in `known`, because name
+ * servers rotate a name's addresses. If a name has lost an address, that index gets ip 0.
+ */
+void endpoint_keep_order(const struct endpoint *known, uint32_t count, struct endpoint *list);
+
+/*
  * endpoint_is_near: a node that one at `first` has told of may be at this address: no group of
  * machines, and this machine, or those of a link, only if the first is there, too.
  */

@@ -118,21 +118,6 @@ static void switch_cluster(struct cairn *c)
 		client_core_leave(c->core, (uint8_t)i);
 }
 
-/* Name servers rotate a name's addresses, so put each known address back at its index. */
-static void keep_order(const struct cairn *c, struct endpoint *list)
-{
-	for (uint32_t i = 0; i < c->server_count; i++)
-		for (uint32_t j = 0; j < c->server_count; j++) {
-			struct endpoint other = list[j];
-
-			if (other.ip == 0 || other.ip != c->server[i].ip || list[i].ip == 0 ||
-			    other.entry != list[i].entry)
-				continue;
-			list[j] = list[i];
-			list[i] = other;
-		}
-}
-
 /* Applies the result of a name resolution. */
 static void apply_names(struct cairn *c)
 {
@@ -142,7 +127,7 @@ static void apply_names(struct cairn *c)
 	c->lookup = NULL;
 	if (c->now_ns - c->looked_up_ns > STALE_NS)
 		return; /* the handle was idle and the result is stale */
-	keep_order(c, list);
+	endpoint_keep_order(c->server, c->server_count, list);
 	for (uint8_t i = 0; i < c->server_count; i++) {
 		if (list[i].ip == 0 || list[i].ip == c->server[i].ip)
 			continue;

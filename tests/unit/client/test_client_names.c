@@ -80,6 +80,20 @@ static void further_addresses_follow_the_entries(void **state)
 	assert_int_equal(list[4].ip, 0);
 }
 
+/* Responses are matched by address, so an address at two indexes would leave one of them deaf. */
+static void addresses_keep_their_indexes_when_a_name_loses_one(void **state)
+{
+	const struct endpoint known[] = { { .ip = 1 }, { .ip = 2 }, { .ip = 3 } };
+	struct endpoint fewer[] = { { .ip = 2 }, { .ip = 3 }, { .ip = 0 } };
+	struct endpoint replaced[] = { { .ip = 3 }, { .ip = 2 }, { .ip = 4 } };
+
+	(void)state;
+	endpoint_keep_order(known, ARRAY_LEN(known), fewer);
+	assert_true(fewer[0].ip == 0 && fewer[1].ip == 2 && fewer[2].ip == 3);
+	endpoint_keep_order(known, ARRAY_LEN(known), replaced);
+	assert_true(replaced[0].ip == 4 && replaced[1].ip == 2 && replaced[2].ip == 3);
+}
+
 static void a_list_without_any_address_is_an_error(void **state)
 {
 	struct endpoint list[CAIRN_SERVERS_MAX];
@@ -139,6 +153,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(further_addresses_follow_the_entries),
+		cmocka_unit_test(addresses_keep_their_indexes_when_a_name_loses_one),
 		cmocka_unit_test(a_list_without_any_address_is_an_error),
 		cmocka_unit_test(the_last_address_of_a_name_serves),
 		cmocka_unit_test(a_missing_name_is_skipped_until_it_returns),
