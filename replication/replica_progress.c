@@ -8,14 +8,16 @@
 static bool hermes_catch_up(const struct join *j, uint16_t *ret_position)
 {
 	if (j->active)
-		*ret_position = j->sessions ? WIRE_POSITION_END : j->streams.position;
+		*ret_position =
+			j->sessions ? WIRE_POSITION_END : fetch_streams_position(&j->streams);
 	return j->active;
 }
 
 static bool raft_catch_up(const struct snapshot_receive *p, uint16_t *ret_position)
 {
 	if (p->active)
-		*ret_position = p->phase > RECEIVE_KEYS ? WIRE_POSITION_END : p->streams.position;
+		*ret_position = p->phase > RECEIVE_KEYS ? WIRE_POSITION_END
+							: fetch_streams_position(&p->streams);
 	return p->active;
 }
 

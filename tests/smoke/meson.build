@@ -30,6 +30,7 @@ smoke_tests = {
   'cluster': {
     'addresses': {'timeout': 120},
     'cables': {'timeout': 240},
+    'catch_up': {'timeout': 240},
     'cluster': {'timeout': 90, 'short': ['hermes', 'raft']},
     'confirmed': {'timeout': 90},
     'device_matrix': {'timeout': 900, 'engines': ['hermes']},

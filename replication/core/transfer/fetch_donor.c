@@ -17,11 +17,9 @@ static bool has_clients(struct replica *r)
 
 void fetch_donor_report(struct replica *r, const struct event *fetch, bool may_back_off)
 {
-	uint64_t next = min_u32(fetch->walk_next, fetch->walk_end);
+	uint32_t slots = (fetch->walk_end + ~WIRE_COPIED_SLOTS) & WIRE_COPIED_SLOTS;
 
+	store_u32(r->copied + WIRE_COPIED_FLAGS, slots | r->copied[WIRE_COPIED_FLAGS]);
 	if (has_clients(r) && may_back_off)
 		r->copied[WIRE_COPIED_FLAGS] |= WIRE_COPIED_CLIENTS;
-	if (fetch->walk_end != 0)
-		store_u16(r->copied + WIRE_COPIED_POSITION,
-			  (uint16_t)(next * WIRE_POSITION_END / fetch->walk_end));
 }

@@ -7,8 +7,8 @@
 #include "replication/core/replica_common.h"
 
 /*
- * Completes the COPIED that has just been queued for a chunk of keys. It gets the chunk's position
- * in the store and, if may_back_off, whether the shard has recently worked for clients.
+ * Completes the COPIED that has just been queued for a chunk of keys. It gets the size of the
+ * store and, if may_back_off, whether the shard has recently worked for clients.
  */
 void fetch_donor_report(struct replica *r, const struct event *fetch, bool may_back_off);
 

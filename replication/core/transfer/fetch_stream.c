@@ -34,11 +34,23 @@ void fetch_streams_begin(struct fetch_streams *l, uint32_t count, uint32_t place
 	l->places = places ? places : FETCH_STREAM_PLACES;
 	must(l->count <= FETCH_STREAMS_MAX);
 	l->frontier = 0;
-	l->position = 0;
+	l->slots = 0;
 	l->least_ns = UINT64_MAX;
 	for (uint32_t i = 0; i < FETCH_STREAMS_MAX; i++)
 		l->list[i].open = false;
 	occupy(l, &l->list[0]);
+}
+
+uint16_t fetch_streams_position(const struct fetch_streams *l)
+{
+	uint64_t covered = min_u32(l->frontier, l->slots);
+
+	if (l->slots == 0)
+		return 0;
+	for (const struct fetch_stream *s = l->list; s < l->list + l->count; s++)
+		if (s->open && s->cursor < l->slots)
+			covered -= min_u64(covered, min_u32(s->end, l->slots) - s->cursor);
+	return (uint16_t)(covered * WIRE_POSITION_END / l->slots);
 }
 
 void fetch_streams_retry(struct fetch_streams *l)
@@ -158,7 +170,7 @@ bool fetch_stream_end(struct fetch_stream *stream, const struct wire_message *co
 	stream->expected = expected;
 	stream->next = (uint32_t)copied->id;
 	stream->told_sum = copied->ts.writer;
-	stream->position = load_u16(copied->value + WIRE_COPIED_POSITION);
+	stream->slots = load_u32(copied->value + WIRE_COPIED_FLAGS) & WIRE_COPIED_SLOTS;
 	stream->has_clients = (copied->value[WIRE_COPIED_FLAGS] & WIRE_COPIED_CLIENTS) != 0;
 	return true;
 }
@@ -184,7 +196,7 @@ void fetch_stream_answered(struct fetch_streams *l, struct fetch_stream *stream,
 	l->answer_ns = max_u64(took_ns, l->answer_ns - l->answer_ns / 8);
 	l->answered = (uint32_t)max_u64(l->answered, stream->chunk);
 	l->heard_ns = now_ns;
-	l->position = (uint16_t)max_u32(l->position, stream->position);
+	l->slots = max_u32(l->slots, stream->slots);
 	stream->silent = 0;
 	stream->chunk = 0;
 	stream->ask_ns = 0;

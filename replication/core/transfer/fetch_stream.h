@@ -33,7 +33,7 @@ struct fetch_stream {
 	uint64_t patience_ns;	   /* how long the answer may take */
 	uint64_t resume_ns;	   /* end of the backoff */
 	uint32_t bytes;		   /* of this response so far */
-	uint16_t position;	   /* from COPIED: WIRE_COPIED_POSITION */
+	uint32_t slots;		   /* from COPIED: WIRE_COPIED_SLOTS */
 	bool has_clients;	   /* from COPIED: WIRE_COPIED_CLIENTS */
 	/* Engine Hermes: of the chunk at the cursor (join.c) */
 	uint32_t want, want_sum; /* the values to ask for; its keys */
@@ -52,7 +52,7 @@ struct fetch_streams {
 	uint64_t heard_ns;  /* when something has come of any answer */
 	uint64_t paid_ns;   /* when what has come is paid for, at the rate */
 	uint64_t least_ns;  /* shortest response time of this walk */
-	uint16_t position;  /* furthest that this walk has reached, up to WIRE_POSITION_END */
+	uint32_t slots;	    /* in the donor's store; 0: not known in this walk */
 	struct fetch_stream list[FETCH_STREAMS_MAX];
 };
 
@@ -61,6 +61,9 @@ struct fetch_streams {
  * FETCH_STREAM_PLACES.
  */
 void fetch_streams_begin(struct fetch_streams *l, uint32_t count, uint32_t places);
+
+/* Returns the share of the donor's store that the walk has covered, up to WIRE_POSITION_END. */
+uint16_t fetch_streams_position(const struct fetch_streams *l);
 
 /* fetch_streams_retry: no answer to what was asked can come any more: all are asked again. */
 void fetch_streams_retry(struct fetch_streams *l);

@@ -277,8 +277,8 @@ _Static_assert(NODES_MAX < 8, "the top bit is no node's");
 #define WIRE_COPIED_BLIND    0x02u /* Hermes: it has an update whose client nobody knew */
 #define WIRE_COPIED_WHOLE    0x04u /* raft: what the joiner holds is of no use: all comes anew */
 #define WIRE_COPIED_CLIENTS  0x08u /* the donor is serving clients, so the joiner should back off */
-#define WIRE_COPIED_POSITION 14u   /* u16: how far the cursor is through the store; 0: unknown */
-#define WIRE_POSITION_END    UINT16_MAX
+#define WIRE_COPIED_SLOTS    0xffffff00u /* in the u32 at FLAGS: the store's size; 0: unknown */
+#define WIRE_POSITION_END    UINT16_MAX /* progress through those slots, once it is complete */
 
 /*
  * The value begins with metadata (value_meta.h): INV, COPY, PUT, CAS, RESULT; CASV, EDIT: the new

@@ -12,7 +12,7 @@
 
 #define US	    1000ull
 #define MS	    1000000ull
-#define CHUNKS	    8000u
+#define CHUNKS	    8192u
 #define VALUE_BYTES 800u
 #define CHUNK_BYTES (WIRE_MESSAGE_BYTES + VALUE_BYTES)
 #define SERVICE_NS  (5 * US)
@@ -26,6 +26,7 @@ struct scenario {
 
 static struct replica donor;
 static struct fetch_streams streams;
+static uint32_t chunks_done;
 
 static void respond(const struct scenario *s, struct fetch_stream *stream, uint64_t now_ns)
 {
@@ -33,7 +34,6 @@ static void respond(const struct scenario *s, struct fetch_stream *stream, uint6
 	struct wire_message copy = { .type = WIRE_COPY, .value_bytes = VALUE_BYTES };
 	struct wire_message copied = { .id = fetch.walk_next < CHUNKS ? fetch.walk_next : WALK_END,
 				       .value = donor.copied };
-	uint16_t position = streams.position;
 
 	donor.now_ns = now_ns;
 	donor.counters.reads += s->has_clients;
@@ -45,10 +45,11 @@ static void respond(const struct scenario *s, struct fetch_stream *stream, uint6
 	assert_true(fetch_stream_end(stream, &copied, 1));
 	fetch_stream_back_off(&streams, stream, now_ns, s->floor);
 	fetch_stream_answered(&streams, stream, now_ns);
-	assert_in_range(streams.position, position, WIRE_POSITION_END);
-	assert_true(streams.position >= (fetch.walk_next - 1) * (WIRE_POSITION_END / CHUNKS) ||
-		    fetch.walk_next > CHUNKS);
 	fetch_stream_advance(&streams, stream);
+	/* A stream that reaches the end early must not make the walk look complete. */
+	chunks_done += fetch.walk_next <= CHUNKS;
+	assert_int_equal(fetch_streams_position(&streams),
+			 chunks_done * WIRE_POSITION_END / CHUNKS);
 }
 
 /* Returns the walk's rate in bytes per second. */
@@ -59,6 +60,7 @@ static uint64_t rate_of(struct scenario s)
 
 	memset(&donor, 0, sizeof(donor));
 	memset(&streams, 0, sizeof(streams));
+	chunks_done = 0;
 	fetch_streams_begin(&streams, FETCH_STREAMS_MAX, 16);
 	while (fetch_streams_deadline_ns(&streams) != UINT64_MAX) {
 		uint64_t next_ns = UINT64_MAX;
@@ -80,7 +82,7 @@ static uint64_t rate_of(struct scenario s)
 		next_ns = min_u64(next_ns, fetch_streams_deadline_ns(&streams));
 		now_ns = next_ns == UINT64_MAX ? now_ns : next_ns;
 	}
-	assert_int_equal(streams.position, WIRE_POSITION_END);
+	assert_int_equal(chunks_done, CHUNKS);
 	return 1000 * MS * CHUNKS * CHUNK_BYTES / (now_ns - began_ns);
 }
 
