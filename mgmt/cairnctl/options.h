@@ -43,6 +43,7 @@ static const struct ctl_option options_lab_up[] = {
 	{"workers", "N", "polling threads per node (default 1)", 0},
 	{"idle", "wait|adaptive|spin|auto", "behaviour of idle workers (default wait)", 0},
 	{"keys", "N", "key capacity of each node (default 400000)", 0},
+	{"value-bytes", "SIZE", "memory for keys and values (default: follows --keys)", 0},
 	{"wal-bytes", "SIZE", "log size per worker (default 256MiB)", 0},
 	{"secure", NULL, "also require client credentials and encrypt all traffic", 0},
 	{"no-auth", NULL, "do not authenticate the nodes", 0},

@@ -73,7 +73,11 @@ static int read_numbers(const struct ctl_call *call, struct lab *lab)
 	lab->ports = (uint32_t)min_u64(nodes + spare, NODES_MAX);
 	lab->shards = (uint32_t)shards;
 	lab->workers = (uint32_t)workers;
-	lab->value_bytes = round_up(value_bytes(call, lab), 4096);
+	lab->value_bytes = value_bytes(call, lab);
+	if (!rc)
+		rc = args_bytes(call, "value-bytes", (struct ctl_range) { 1u << 20, 1ull << 40 },
+				&lab->value_bytes);
+	lab->value_bytes = round_up(lab->value_bytes, 4096);
 	lab->port_base = (uint16_t)port_base;
 	for (uint32_t i = 0; gateway && i < lab->ports; i++)
 		lab->gateway[i] = (uint16_t)(gateway + i);

@@ -7,6 +7,13 @@
 #include "perf/load/run_context.h"
 #include "perf/results/result_file.h"
 
+static volatile sig_atomic_t stop;
+
+static void on_stop(int number)
+{
+	stop = number;
+}
+
 static int write_result(const struct run *r, const struct report *report)
 {
 	const struct run_settings *s = &r->settings;
@@ -62,6 +69,8 @@ int bench_run(int argc, char **argv)
 		rc = result_file_check(s->save);
 	if (rc != 0)
 		return rc;
+	s->load.stop = &stop;
+	(void)signal(SIGUSR1, on_stop);
 	s->load.series = series_create((uint64_t)(s->interval * 1e9), (uint64_t)(s->secs * 1e9));
 	if (!s->load.series)
 		return bench_fail(BENCH_EXIT_FAILED, "out of memory");

@@ -625,8 +625,11 @@ void load_run(struct load *l, double warmup, double secs, struct load_result *re
 	l->measure_ns = now_ns + (uint64_t)(warmup * 1e9);
 	l->end_ns = l->measure_ns + (uint64_t)(secs * 1e9);
 	l->next_ns = (double)now_ns;
-	while (now_ns < l->end_ns || client_core_open(l->core) > 0 || backlog(l, now_ns))
+	while (now_ns < l->end_ns || client_core_open(l->core) > 0 || backlog(l, now_ns)) {
 		now_ns = round_trip(l, now_ns);
+		if (l->config.stop && *l->config.stop && now_ns > l->measure_ns)
+			l->end_ns = min_u64(l->end_ns, now_ns);
+	}
 	if (l->config.rate > 0 && l->next_ns < (double)l->end_ns)
 		ret_result->unsent +=
 			(uint64_t)(((double)l->end_ns - l->next_ns) * l->config.rate / 1e9);

@@ -15,6 +15,8 @@
 #ifndef CAIRN_PERF_LOAD_H
 #define CAIRN_PERF_LOAD_H
 
+#include <signal.h>
+
 #include "dataplane/port/idle.h"
 #include "perf/load/histogram.h"
 #include "perf/load/load_value.h"
@@ -50,6 +52,7 @@ struct load_config {
 	uint64_t records_max; /* operations that can be remembered */
 	enum idle_policy idle;
 	struct series *series; /* filled by load_run; may be NULL */
+	const volatile sig_atomic_t *stop; /* if not NULL, a nonzero value ends load_run early */
 };
 
 struct load_result {

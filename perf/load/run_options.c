@@ -51,7 +51,7 @@ static const char run_help[] =
 	"  --closed             use a closed loop instead\n"
 	"  --inflight N         closed loop: operations in flight (default 64);\n"
 	"                       open loop: skip operations while N are in flight\n"
-	"  --secs S             duration of the measurement (default 5)\n"
+	"  --secs S             duration of the measurement (default 5); SIGUSR1 ends it\n"
 	"  --warmup S           duration of the warm-up (default 1)\n"
 	"  --interval S         resolution of the time series (default 1)\n"
 	"  --preload yes|no|only  write all keys first (default yes); with no, reuse the keys\n"

@@ -4,15 +4,16 @@
 at several data sizes. Redis loads and replicates the same number of keys in the same run.
 
 A join lasts from the committed addition of a formatted node until that node is a member. At the
-smallest size, a second node joins under half of the peak write load. Ten million keys need 11 GiB
-of memory and 17 GiB of disk.
+smallest size, a second node joins under half of the peak write load. Ten million keys need 12 GiB
+of memory and 18 GiB of disk.
 """
 import argparse
-import os
+import signal
 import socket
 import statistics
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from benchlib import command, servers
 from benchlib.rounds import ratios, spread
@@ -20,10 +21,13 @@ from benchlib.workspace import Failed, Workspace, cpu_secs, outcome, run
 
 VALUE_BYTES = 200
 KEY_PREFIX = "bench0-k"  # of cairn-bench, which appends the key's number
-LOG_BYTES_PER_KEY = 450  # the live data then fills 60% of the log
+MEMORY_BYTES_PER_KEY = 270
+LOG_BYTES_PER_KEY = 400  # the live data then fills two thirds of a large log
+LOG_MIB_MIN = 1024  # keeps compaction out of the latency samples
 OPERATIONS = ("restart", "join", "verify", "backup", "restore")
+SLOWEST_KEYS_PER_S = 25_000  # of a join under load
 IDLE_CORES = 0.2  # below this CPU use, a lab has finished its background work
-POLL_SECS = 0.05
+POLL_SECS = 0.1
 TIMEOUT_SECS = 900
 Times = dict[str, float]
 
@@ -74,15 +78,20 @@ def measure_redis(work: Workspace, keys: int) -> Times:
     with Redis(work, "--dir", data) as restarted:
         restarted.await_keys(keys)
         times["restart"] = time.monotonic() - start
-    run("find", work.dir, "-name", "*.rdb", "-delete")
+    for path in Path(work.dir).glob("*/*.rdb"):
+        path.unlink()
+    command.progress(f"Redis, {keys:,} keys: restart {times['restart']:.1f} s, "
+                     f"full synchronization {times['join']:.1f} s")
     return times
 
 
 class Lab(servers.Lab):
     def __init__(self, work: Workspace, engine: str, keys: int, *options: str) -> None:
+        log_mib = max(keys * LOG_BYTES_PER_KEY >> 20, LOG_MIB_MIN)
         super().__init__(work, "--engine", engine, "--links", "udp", "--wait", f"{TIMEOUT_SECS}s",
                          "--shards", 4 if engine == "hermes" else 1, "--keys", keys * 11 // 10,
-                         "--wal-bytes", f"{128 + (keys * LOG_BYTES_PER_KEY >> 20)}MiB", *options)
+                         "--value-bytes", (64 << 20) + keys * MEMORY_BYTES_PER_KEY,
+                         "--wal-bytes", f"{log_mib}MiB", *options)
         self.keys, self.next_node = keys, 3
 
     def load(self, options: str) -> list[str]:
@@ -122,38 +131,50 @@ class Lab(servers.Lab):
         return timed(lambda: until(self.has_joined, "the new node to join"))
 
     def join_under_load(self, secs: float) -> Times:
-        """Compare the median p99 of the samples during the join with that of those around it."""
-        writes = f"--op put --preload no --servers 0 --warmup 0.1 --secs {secs}"
-        rate = self.work.rate(self.load(f"{writes} --closed --inflight 256")) / 2
-
-        def p99_us() -> float:
-            return outcome(run(*self.load(f"{writes} --rate {rate:.0f}"))).p99_us
-
-        around = [p99_us() for _ in range(3)]
+        """Compare the p99 of all writes during the join with the mean of those before and after."""
+        writes = "--op put --preload no --servers 0"
+        rate = self.work.rate(self.load(f"{writes} --closed --inflight 256 --warmup 0.2 --secs 1"))
+        writes += f" --rate {rate / 2:.0f}"
+        sample = self.load(f"{writes} --warmup 0.2 --secs {secs}")
+        before = outcome(run(*sample)).p99_us
         self.begin_join()
-        start, during = time.monotonic(), [p99_us()]
-        while not self.has_joined():
-            during.append(p99_us())
-        took = time.monotonic() - start
-        around += [p99_us() for _ in range(3)]
-        return {"rate": rate, "loaded join": took, "p99 around": statistics.median(around),
-                "p99 during": statistics.median(during[:-1] or during)}
+        load = self.work.spawn("load", self.load(
+            f"{writes} --warmup 0 --secs {10 + self.keys // SLOWEST_KEYS_PER_S}"))
+        took = timed(lambda: until(self.has_joined, "the new node to join"))
+        if load.poll() is not None:
+            raise Failed(f"the load ended before the join: {self.work.last_output('load')}")
+        load.send_signal(signal.SIGUSR1)
+        load.wait(TIMEOUT_SECS)
+        during = outcome(Path(self.work.path("load.out")).read_text()).p99_us
+        return {"rate": rate / 2, "loaded join": took, "p99 during": during,
+                "p99 around": (before + outcome(run(*sample)).p99_us) / 2}
 
 
 def measure_cairn(work: Workspace, args: argparse.Namespace, engine: str, keys: int) -> Times:
-    backup, times = work.path("backup"), {}
+    backup = work.path("backup")
+    times: Times = {}
+
+    def record(name: str, secs: float) -> None:
+        times[name] = secs
+        command.progress(f"{engine}, {keys:,} keys: {name} {secs:.1f} s")
+
     with Lab(work, engine, keys) as lab:
         run(*lab.load("--closed --inflight 1024 --preload only"))
-        times["restart"] = lab.restart()
+        if "restart" in args.only:
+            record("restart", lab.restart())
         lab.wait_until_idle()
-        times["backup"] = timed(lambda: lab.ctl("backup", backup, "--rate", 0))
-        times["join"] = lab.join()
-        times["verify"] = timed(lab.verify)
-        if keys == min(args.keys):
+        if "backup" in args.only or "restore" in args.only:
+            record("backup", timed(lambda: lab.ctl("backup", backup, "--rate", 0)))
+        if "join" in args.only:
+            record("join", lab.join())
+        if "verify" in args.only:
+            record("verify", timed(lab.verify))
+        if "latency" in args.only and keys == min(args.keys):
             times |= lab.join_under_load(args.secs)
-    with Lab(work, engine, keys, "--for-backup", backup) as lab:
-        times["restore"] = timed(lambda: lab.ctl("restore", backup))
-    os.remove(backup)
+    if "restore" in args.only:
+        with Lab(work, engine, keys, "--for-backup", backup) as lab:
+            record("restore", timed(lambda: lab.ctl("restore", backup)))
+    Path(backup).unlink(missing_ok=True)
     return times
 
 
@@ -164,7 +185,7 @@ def report(engine: str, sizes: list[int], results: dict[tuple[str, int], list[Ti
     print(f"\n| {engine} | Keys | Seconds | Seconds per GiB | Time / Redis "
           f"| Time / {sizes[0]:,} keys |\n|---|---|---|---|---|---|")
     for name in OPERATIONS:
-        for keys in sizes:
+        for keys in sizes if column(engine, sizes[0], name) else []:
             secs, redis = column(engine, keys, name), column("redis", keys, name)
             gib = keys * (len(f"{KEY_PREFIX}{keys - 1}") + VALUE_BYTES) / 2**30
             growth = ratios(secs, column(engine, sizes[0], name))
@@ -174,6 +195,8 @@ def report(engine: str, sizes: list[int], results: dict[tuple[str, int], list[Ti
                   f"| {spread(growth, '.1f') if keys != sizes[0] else ''} |")
     rate, secs, during, around = (column(engine, sizes[0], name) for name in
                                   ("rate", "loaded join", "p99 during", "p99 around"))
+    if not rate:
+        return
     print(f"\nUnder {statistics.median(rate):,.0f} writes/s, a join took {spread(secs, '.1f')} s. "
           f"Write p99 during / around it: {spread(ratios(during, around))}; "
           f"{statistics.median(during):,.0f} / {statistics.median(around):,.0f} us")
@@ -184,11 +207,14 @@ def key_counts(text: str) -> list[int]:
 
 
 def main() -> None:
-    parser = command.parser(__doc__, 1, 0.5, 0.1, "scale")
+    parser = command.parser(__doc__, 1, 2, 0.1, "scale")
     parser.add_argument("--engine", type=command.names("engine", list(servers.DISKS)),
                         default=list(servers.DISKS), help="default hermes,raft")
     parser.add_argument("--keys", type=key_counts, default=[1_000_000, 10_000_000],
                         metavar="N,...", help="data sizes (default 1000000,10000000)")
+    parts = [*OPERATIONS, "latency"]
+    parser.add_argument("--only", type=command.names("measurement", parts), default=parts,
+                        metavar="NAME,...", help=f"some of {', '.join(parts)}")
     args = parser.parse_args()
     print(f"Redis {servers.version_of(servers.program('redis-server'))}; {VALUE_BYTES}-byte "
           f"values; {command.machine()}", flush=True)
@@ -199,8 +225,6 @@ def main() -> None:
                 times = (measure_redis(work, keys) if system == "redis"
                          else measure_cairn(work, args, system, keys))
                 results.setdefault((system, keys), []).append(times)
-                command.progress(f"{system}, {keys:,} keys: "
-                                 + ", ".join(f"{k} {v:.2f}" for k, v in times.items()))
     for engine in args.engine:
         report(engine, args.keys, results)
 
