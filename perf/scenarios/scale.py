@@ -159,7 +159,7 @@ def measure_cairn(work: Workspace, args: argparse.Namespace, engine: str, keys: 
         command.progress(f"{engine}, {keys:,} keys: {name} {secs:.1f} s")
 
     with Lab(work, engine, keys) as lab:
-        run(*lab.load("--closed --inflight 1024 --preload only"))
+        work.watch(lab.load("--closed --inflight 1024 --preload only"), [], TIMEOUT_SECS)
         if "restart" in args.only:
             record("restart", lab.restart())
         lab.wait_until_idle()
