@@ -166,7 +166,7 @@ static void fit_backup(const struct ctl_call *call, struct lab *lab)
 	if (args_option(call, "keys"))
 		return;
 	lab->keys = max_u64(lab->keys, backup_needs_keys_max(&needs));
-	if (!args_option(call, "wal-bytes"))
+	if (!args_option(call, "wal-bytes") && !args_option(call, "value-bytes"))
 		lab->value_bytes = max_u64(lab->value_bytes, values);
 }
 
