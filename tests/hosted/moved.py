@@ -3,6 +3,7 @@
 """moved.py BUILD_DIR [SOURCE_SERVER]: a queue with running producers and consumers moves in from
 another server and back out, and loses no acknowledged job."""
 import contextlib
+import os
 import subprocess
 import threading
 import time
@@ -77,12 +78,17 @@ def move_in(lab, program, queue):
         source.many([("FUNCTION", "LOAD", LIBRARY), ("SET", "lease", "renewed")])
         with queue.running(where):
             queue.await_jobs(100)
-            child = lab.spawn(*create, stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+            keyboard, terminal = os.openpty()
+            os.write(keyboard, b"\n\n")  # typed before the prompt, and therefore ignored
+            child = lab.spawn(*create, stdin=terminal, stderr=subprocess.PIPE, text=True)
             for wanted in "press Enter", "copying the data", "loading":  # the log fills up
                 expect(any(wanted in line for line in child.stderr), f"it prints '{wanted}'")
             queue.await_jobs(500)
     began = time.monotonic()
-    said = child.communicate("\n", timeout=120)[1]
+    os.write(keyboard, b"\n")
+    said = child.communicate(timeout=120)[1]
+    os.close(keyboard)
+    os.close(terminal)
     expect(child.returncode == 0, said)
     with database.connect() as client:
         note(f"the writers paused for {time.monotonic() - began:.1f} s")

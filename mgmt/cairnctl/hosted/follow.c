@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/clock.h"
+#include "mgmt/cli/user.h"
 #include "mgmt/hosted/host/changes.h"
 #include "mgmt/import/redis/redis_link.h"
 
@@ -42,17 +43,24 @@ static int append(struct follow *f, struct stream *s)
 	return CTL_EXIT_OK;
 }
 
-static int read_input(struct follow *f)
+static bool has_input(const struct follow *f)
 {
 	struct pollfd input = { f->input, POLLIN, 0 };
+
+	return poll(&input, 1, 0) > 0;
+}
+
+static int read_input(struct follow *f)
+{
 	char byte = 0;
 
-	if (poll(&input, 1, 0) <= 0)
+	if (!has_input(f))
 		return CTL_EXIT_OK;
 	if (read(f->input, &byte, 1) != 1)
 		return fail("keep standard input open, and send a line after stopping the writers",
 			    "the input ended before the cutover");
-	f->is_cutting_over = byte == '\n';
+	/* An Enter that was typed during the copy does not mean that the writers have stopped. */
+	f->is_cutting_over = byte == '\n' && (f->has_prompted || !user_is_terminal(STDIN_FILENO));
 	return f->is_cutting_over ? rdb_source_read_offset(f->source, &f->end) : CTL_EXIT_OK;
 }
 
@@ -61,10 +69,11 @@ static int wait_for_source(struct follow *f, const struct stream *s)
 	struct redis_link *link = f->source->stream;
 	struct pollfd source = { link->context->fd, POLLIN, 0 };
 
-	if (!f->has_prompted && !f->is_cutting_over)
+	if (!f->has_prompted && !f->is_cutting_over && !has_input(f)) {
 		output_note("following %s; stop its writers, then press Enter to cut over",
 			    link->url.shown);
-	f->has_prompted = true;
+		f->has_prompted = true;
+	}
 	if (f->is_cutting_over && clock_now_ms() - s->received_ms >= link->timeout_ms)
 		return fail("check the source, then run the command again",
 			    "the source has not sent its last writes");
