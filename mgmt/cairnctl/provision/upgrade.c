@@ -139,13 +139,14 @@ static int make_plan(struct upgrade *u)
 
 /* ---- nodes that do not serve ----------------------------------------------------------------- */
 
+/* A dataplane that keeps crashing is STARTING, and one without its cairnd may still serve. */
 static bool is_down(const struct upgrade *u, size_t i)
 {
 	const json_t *own = status_of(u, i);
 
 	return members_state_is(own, CTL_STATE_FAILED) ||
 	       members_state_is(own, CTL_STATE_STOPPED) ||
-	       (members_state_is(own, ASK_UNREACHABLE) &&
+	       (!json_is_true(json_object_get(own, CTL_FIELD_HEALTHY)) &&
 		!json_is_true(json_object_get(member_of(u, i), "heard")));
 }
 
