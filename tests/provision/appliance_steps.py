@@ -66,6 +66,12 @@ def test(machine):
     expect("error" in step(machine, "schedule") and
            step(machine, "describe")["keys"] == step(machine, "keys")["keys"],
            "an appliance cannot schedule backups, but describes itself for them")
+    succeed(machine, "files", "configured", files={"certificate": "secret"})
+    expect(machine.read("data/config/certificate") == "secret", "the certificate is stored")
+    expect("error" in step(machine, "destroy", cluster="01"), "another cluster's node is kept")
+    for _ in range(2):
+        succeed(machine, "destroy", "blank")
+    expect("certificate" not in machine.names("data/config"), "the certificate is deleted")
     note("passed: the steps on an appliance")
 
 

@@ -150,8 +150,10 @@ def test_address(desk, servers):
 def test_destroy(desk, servers):
     before = on_all(servers, Host.files)
     desk.shell(CREATE)
-    servers[0].write("/var/lib/cairn/other", "not a file of the node")
+    servers[0].write("/var/lib/cairn/trusted-hosts", "not a file of the node")
     refused(desk, servers, "cairnctl cluster destroy cairn", 2, f"node1 at {servers[1].address}")
+    refused(desk, servers, "CAIRN_SSH=false cairnctl cluster destroy cairn -y --force", 6,
+            "no machine can be reached")
     servers[1].shell("systemctl stop test-sshd")
     refused(desk, servers, "cairnctl cluster destroy cairn --yes", 6, "cannot inspect alice@node1")
     servers[1].shell("systemctl start test-sshd && touch /var/lib/cairn/trusted && "
@@ -159,11 +161,24 @@ def test_destroy(desk, servers):
     ctl(desk, "cluster destroy cairn --yes", 1)
     servers[1].shell("umount /var/lib/cairn/trusted")
     ctl(desk, "cluster destroy cairn --yes")
-    servers[0].shell("rm /var/lib/cairn/other")
+    servers[0].shell("rm /var/lib/cairn/trusted-hosts")
     after = on_all(servers, Host.files)
     expect(after == before, f"the machines are blank: {after}")
     expect(report(desk, "context list")["contexts"] == [], "the context is gone")
     desk.shell(f"rm cairn.key cairn.env && {CREATE} --dry-run")
+
+
+def test_foreign(desk, servers):
+    """The machine of a dead member joins another cluster, and its node has the same name."""
+    desk.shell(CREATE)
+    servers[1].wipe()
+    desk.shell(f"mkdir other && cd other && cairnctl cluster create alice@node1 {SMALL}")
+    expect(report(desk, "context list")["current"] == "cairn-2", "each cluster has a context")
+    refused(desk, servers, "cairnctl cluster destroy cairn", 2, "not the current context")
+    refused(desk, servers, "cairnctl --context cairn config set cpu.idle=spin --node node1", 6,
+            "alice@node1 is skipped")
+    refused(desk, servers, "cairnctl --context cairn cluster address node1 10.77.0.9 alice@node1",
+            5, "belongs to another cluster; nothing")
 
 
 def test_firewall(desk, servers):
@@ -181,7 +196,8 @@ def test(build, names):
         install(desk, "cairn-tools")
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         on_all(servers, lambda server: server.add_sudo_user("alice"))
-        for name in names or ("commands", "colleague", "tls", "address", "destroy", "firewall"):
+        for name in names or ("commands", "colleague", "tls", "address", "destroy", "foreign",
+                              "firewall"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             on_all(servers, Host.wipe)

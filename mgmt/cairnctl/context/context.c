@@ -272,6 +272,13 @@ const char *context_cluster_of(const json_t *status)
 	return ask_text(json_object_get(status, CTL_FIELD_CLUSTER), "id", "");
 }
 
+bool context_is_foreign(const json_t *context, const json_t *status)
+{
+	const char *cluster = context_cluster_of(status);
+
+	return context && cluster[0] && strcmp(cluster, ask_text(context, "cluster", "")) != 0;
+}
+
 /* An endpoint's position is its node's ID. */
 static const char *endpoints_of(const json_t *status)
 {
@@ -341,7 +348,8 @@ int context_update(json_t *context, const char *host, const json_t *status)
 
 	if (saved)
 		json_object_update_new(context, json_deep_copy(saved));
-	context_learn(context, host, status);
+	if (!context_is_foreign(context, status))
+		context_learn(context, host, status);
 	/* A read-only context is usable as it is. */
 	if (saved && !json_equal(saved, context) && access(path_of(".", ""), W_OK) == 0)
 		rc = context_save(context);

@@ -63,6 +63,9 @@ json_t *context_query(const char *host);
 /* Returns the cluster ID in a status, or "" if the node does not report it. */
 const char *context_cluster_of(const json_t *status);
 
+/* Returns true if the status is that of another cluster. The context may be NULL. */
+bool context_is_foreign(const json_t *context, const json_t *status);
+
 /*
  * Records that `host` has returned this status, and follows its member list unless that may be out
  * of date. context_update does this to the saved context too, without losing concurrent updates.

@@ -82,19 +82,12 @@ static bool has_other_target(const struct ctl_call *call, enum need need)
 	    (need == NEED_ENDPOINTS && is_set("CAIRN_ENDPOINTS")) ||
 	    (accepts(call, "file") && access(KEY_FILE_DEFAULT, F_OK) == 0))
 		return true;
-	return (accepts(call, "dir") && lab_file_dir(call, lab) == 0 && lab_file_exists(lab)) ||
+	return (lab_file_dir(call, lab) == 0 && lab_file_exists(lab)) ||
 	       json_array_size(pool_keep(ask_host_sockets())) > 0 ||
 	       local_node_diagnose(&diagnosis);
 }
 
 /* ---- choosing a host ------------------------------------------------------------------------- */
-
-static bool is_foreign(const json_t *context, const json_t *status)
-{
-	const char *cluster = context_cluster_of(status);
-
-	return cluster[0] && strcmp(cluster, ask_text(context, "cluster", "")) != 0;
-}
 
 /* A command that removes or drains a node should not depend on that node. */
 static bool is_good_choice(const struct ctl_call *call, const json_t *status)
@@ -142,7 +135,7 @@ static struct choice choose(const struct ctl_call *call, json_t *context, const 
 		const json_t *status = context_query(host);
 		const char *reason = ask_trouble(status);
 
-		if (is_foreign(context, status)) {
+		if (context_is_foreign(context, status)) {
 			reason = pool_text("it belongs to cluster %s", context_cluster_of(status));
 			choice.has_foreign = true;
 		}
@@ -203,6 +196,31 @@ static int run_on_named(struct ctl_call *call, json_t *context)
 	return run_on_one(call, context, pool_keep(json_pack("[O]", node)));
 }
 
+/* The machine of a dead member may have joined another cluster, which must not be changed. */
+static const char *own_hosts(const json_t *context)
+{
+	json_t *sockets = NULL, *status;
+	const char *list = "";
+	uint32_t answered;
+	size_t i;
+
+	if (hosts_sockets(context_hosts(context), &sockets) != CTL_EXIT_OK)
+		return list;
+	json_t *statuses = pool_keep(ask_all(pool_keep(sockets), CTL_PATH_STATUS, &answered));
+
+	json_array_foreach(statuses, i, status)
+	{
+		const char *host = hosts_name(ask_text(status, "socket", ""));
+
+		if (context_is_foreign(context, status))
+			output_note("warning: %s is skipped, because it belongs to cluster %s",
+				    host, context_cluster_of(status));
+		else
+			list = pool_text("%s%s%s", list, list[0] ? "," : "", host);
+	}
+	return list;
+}
+
 /* These commands report unreachable hosts themselves. */
 static int run_on_all(struct ctl_call *call, json_t *context)
 {
@@ -211,7 +229,9 @@ static int run_on_all(struct ctl_call *call, json_t *context)
 
 	if (!choice.host && choice.has_foreign)
 		return fail_no_host(context, choice);
-	int rc = args_add(call, &hosts, context_hosts(context));
+	int rc = args_add(call, &hosts,
+			  call->command->effect == CTL_LOOKS ? context_hosts(context)
+							     : own_hosts(context));
 
 	context_set_in_use(context);
 	return rc ? rc : call->command->run(call);

@@ -56,6 +56,7 @@ static int find_node(struct move *m)
 	static const struct ctl_option hosts_option = { .name = "hosts", .value = "LIST" };
 	static const struct ctl_option node_option = { .name = "node", .value = "NODE" };
 	json_t *statuses = pool_keep(json_array());
+	const json_t *known = m->context; /* identifies the cluster */
 	struct fleet_host hosts[NODES_MAX];
 	const char *list = "";
 	size_t count;
@@ -66,6 +67,13 @@ static int find_node(struct move *m)
 		json_t *status = context_query(host);
 		bool is_node = config_rollout_is_node(status, m->node);
 
+		/* A mistyped address may lead to another cluster's node of the same name. */
+		if (context_is_foreign(known, status))
+			return output_fail(
+				CTL_EXIT_CONFLICT, "CAIRN-0932", "check the address and the hosts",
+				"%s belongs to another cluster; nothing was changed", host);
+		if (!known && context_cluster_of(status)[0])
+			known = context_new("", context_cluster_of(status));
 		if (ask_trouble(status))
 			output_note("%s: %s", host, ask_trouble(status));
 		if (ask_trouble(status) || (is_node && m->host))
@@ -129,7 +137,7 @@ static void update_peers(const struct move *m, const json_t *config, json_t *set
 	}
 }
 
-static json_t *choose_settings(const struct move *m)
+static int change_settings(const struct move *m)
 {
 	json_t *sockets = pool_keep(json_pack("[s]", pool_text("ssh:%s", m->host))), *value;
 	json_t *settings = pool_keep(json_object());
@@ -140,6 +148,9 @@ static json_t *choose_settings(const struct move *m)
 	const char *address = ask_text(current, "net.address", ""), *old = without_prefix(address);
 	const char *given = m->call.argument[1], *name;
 
+	if (!current)
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0604", "run the command again",
+				   "cannot read the settings of %s; nothing was changed", m->node);
 	json_object_set_new(
 		settings, "net.address",
 		json_sprintf("%s%s", given, strchr(given, '/') ? "" : address + strlen(old)));
@@ -153,7 +164,7 @@ static json_t *choose_settings(const struct move *m)
 					    json_sprintf("%s%s", m->ip, text + strlen(old)));
 	}
 	update_peers(m, config, settings);
-	return settings;
+	return config_rollout(&m->call, settings);
 }
 
 static int await_move(struct move *m, uint64_t wait_ms)
@@ -198,6 +209,6 @@ int provision_address(const struct ctl_call *call)
 	if (!rc)
 		rc = check_free(&m);
 	if (!rc)
-		rc = config_rollout(&m.call, choose_settings(&m));
+		rc = change_settings(&m);
 	return rc || args_option(call, "dry-run") ? rc : await_move(&m, wait_ms);
 }

@@ -19,7 +19,7 @@ struct destroy {
 	const char *name, *cluster;
 	bool force;
 	struct fleet_host hosts[NODES_MAX]; /* those that still have a node of the cluster */
-	size_t count;
+	size_t count, unreachable;
 	const char *list; /* a line for each of them */
 };
 
@@ -35,6 +35,7 @@ static int add_host(struct destroy *d, const json_t *entry)
 				   "start that machine or, if it is gone for good, pass --force",
 				   "cannot inspect %s; nothing was changed", host->name);
 	if (rc) {
+		d->unreachable++;
 		output_note("warning: %s is skipped, and keeps any data and secrets", host->name);
 	} else if (strcmp(ask_text(host->facts, "cluster", ""), d->cluster) != 0) {
 		output_note("%s: skipped, because it has no node of this cluster", host->name);
@@ -110,8 +111,15 @@ int provision_destroy(const struct ctl_call *call)
 	ssh_share();
 	for (size_t i = 0; i < json_array_size(nodes) && !rc; i++)
 		rc = add_host(&d, json_array_get(nodes, i));
+	if (d.unreachable == json_array_size(nodes))
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0935",
+				   "if all machines are gone for good, run cairnctl context delete",
+				   "no machine can be reached; nothing was changed");
 	if (!rc)
 		rc = check_complete(&d);
+	if (context_current() && strcmp(context_current(), d.name) != 0)
+		d.list = pool_text("%s\nthis is not the current context, which is '%s'", d.list,
+				   context_current());
 	if (!rc)
 		rc = change_confirm(
 			call, pool_keep(json_pack("{s:{s:s}}", CTL_FIELD_CLUSTER, "name", d.name)),
