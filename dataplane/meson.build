@@ -4,7 +4,7 @@
 
 dataplane_core_sources = files(
   'base/tapping.c',
-  'large/copy_space.c', 'large/fetch.c', 'large/from_client.c', 'large/local_body.c',
+  'large/copy_space.c', 'large/exclusive.c', 'large/fetch.c', 'large/from_client.c', 'large/local_body.c',
   'large/pushed.c', 'large/raft_hold.c',
   'large/serve.c', 'large/transfer.c', 'large/transfer_queue.c',
   'links/arp.c', 'links/links.c', 'links/neighbour.c', 'links/path.c',
@@ -17,7 +17,7 @@ dataplane_core_sources = files(
   'sequencer/upload.c', 'sequencer/groups.c', 'sequencer/check.c',
   'service/service.c', 'service/status.c', 'service/view_board.c',
   'shards/admission.c', 'shards/locks/commit_space.c', 'shards/fence.c', 'shards/results.c',
-  'shards/hosted_space.c',
+  'shards/hosted_space.c', 'shards/quota.c',
   'shards/deliver.c', 'shards/expiry.c', 'shards/locks/lock_monitor.c', 'shards/locks/lock_queue.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
   'shards/locks/excerpt.c', 'shards/feed.c', 'shards/get_many.c', 'shards/readers.c', 'shards/sample.c', 'shards/watchers.c',
   'tx/bundler.c', 'tx/confirm.c', 'tx/long_value.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c', 'tx/tx.c',

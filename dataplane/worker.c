@@ -34,6 +34,7 @@ static void housekeep(struct worker *w)
 		seal_housekeep(&w->tx);
 	expiry_housekeep(&w->shards);
 	lock_monitor_housekeep(&w->shards);
+	quota_housekeep(&w->shards);
 	hosted_space_housekeep(&w->shards);
 	commit_space_publish(&w->shards, false);
 	feed_expire(&w->shards.watchers.feed, w->base.now_ns);

@@ -106,6 +106,7 @@ void worker_publish(struct worker *w)
 		   : linked	  ? DATAPLANE_SERVING
 				  : DATAPLANE_WAITING;
 	c->store_keys = u.keys - min_u32(u.keys, sequencer_has_record(w->sequencer));
+	u = quota_own_usage(&w->shards);
 	c->store_keys_max = u.keys_max;
 	c->store_blob_used = u.blob_used;
 	c->store_blob_bytes = u.blob_bytes;

@@ -369,6 +369,7 @@ int worker_move_log(struct worker *w, struct superblock *sb, struct blockdev *di
 		wal_go_on(w->log.wal, sb);
 	w->base.sb = *sb;
 	log_body_init(&w->log); /* the log size has changed */
+	quota_init(&w->shards);
 	compaction_recovered(&w->log);
 	return rc;
 }

@@ -10,6 +10,7 @@
 #include "replication/hermes/hermes_shard.h"
 #include "replication/membership/membership.h"
 #include "replication/raft_shard/raft_shard.h"
+#include "replication/raft_shard/sharing.h"
 #include "replication/raft_shard/recover.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
@@ -93,9 +94,17 @@ struct replica_limits *replica_limits(struct replica *r)
 
 void replica_set_space(struct replica *r, enum space space, uint32_t keys)
 {
+	if (r->space != space)
+		reserve_announce(r);
 	r->space = (uint8_t)space;
 	if (is_raft(r))
 		raft_shard_set_room(r, keys);
+}
+
+struct space_amount replica_exchange_charge(struct replica *r, struct space_amount local)
+{
+	must(is_raft(r));
+	return sharing_exchange(r, local);
 }
 
 void replica_set_patience(struct replica *r, uint64_t pause_ns)

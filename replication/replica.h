@@ -14,6 +14,7 @@
 #include "replication/core/replica_config.h"
 #include "replication/core/replica_query.h"
 #include "replication/core/space/reserve.h"
+#include "replication/core/space/capacity.h"
 #include "replication/core/step.h"
 
 struct replica;
@@ -42,6 +43,12 @@ struct replica_limits *replica_limits(struct replica *r);
  * that copies lacks room: what it holds from before goes first. False: there is none.
  */
 void replica_set_space(struct replica *r, enum space space, uint32_t keys);
+
+/*
+ * Raft engine: takes the shard's charge in the local store, which a leader announces. Returns by
+ * how much the leader's charge is higher, if this node has yet to apply the entries in between.
+ */
+struct space_amount replica_exchange_charge(struct replica *r, struct space_amount local);
 bool replica_makes_way(struct replica *r);
 
 /* Hermes only: ends this incarnation's part in the shard. The view service restarts the node. */

@@ -7,7 +7,6 @@
 
 #define PAGE_SHIFT	 13u /* larger pages would take too long to evacuate */
 #define PAGE_SHIFT_SMALL 12u
-#define SMALL_BYTES	 (8u << 20) /* below this, partial pages would waste too much */
 #define SLOT_BYTES_MIN	 16u
 #define PAGE_NONE	 UINT32_MAX
 #define SLOT_NONE	 UINT16_MAX
@@ -20,7 +19,7 @@ _Static_assert(ENTRY_BYTES_MAX % BLOB_UNIT == 0, "the largest class is exact");
 
 static uint32_t page_shift(uint64_t blob_bytes)
 {
-	return blob_bytes < SMALL_BYTES ? PAGE_SHIFT_SMALL : PAGE_SHIFT;
+	return blob_bytes < BLOB_SMALL_POOL_BYTES ? PAGE_SHIFT_SMALL : PAGE_SHIFT;
 }
 
 static uint64_t page_count(uint64_t blob_bytes)

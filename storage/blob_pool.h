@@ -18,6 +18,8 @@
 #define BLOB_UNIT	   8u
 #define BLOB_MOVE_COUNTERS 512u
 #define BLOB_SHARED	   0x40000000u /* marks an owner number that is not an entry */
+/* A smaller pool has smaller pages, because partial pages would waste too much of it. */
+#define BLOB_SMALL_POOL_BYTES (8u << 20)
 
 struct blob_page {
 	uint32_t next, previous; /* the class's list of partial pages, or the empty list */

@@ -401,7 +401,7 @@ void body_disown(struct bodies *b, uint32_t body)
 
 uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint8_t *value)
 {
-	uint32_t *link = chain_of_owner(b, entry), body = BODY_NONE;
+	uint32_t *link = chain_of_owner(b, entry), body = BODY_NONE, bytes;
 	struct reference r;
 
 	if (b->count == 0)
@@ -420,6 +420,8 @@ uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint
 		b->unfinished -= !body_is_whole(b, other);
 		b->record_bytes -= at->is_record ? at->reference.bytes : 0;
 		b->hosted_bytes -= at->is_hosted ? at->reference.bytes : 0;
+		b->owned[b->shard_of_entry[entry]].bytes -= at->reference.bytes;
+		b->owned[b->shard_of_entry[entry]].log_bytes -= body_log_bytes(at->reference.bytes);
 		at->is_hosted = false;
 		at->left = true;
 		loosen(b, other);
@@ -437,6 +439,9 @@ uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint
 		b->record_bytes += r.bytes;
 		b->record_max = max_u32(b->record_max, r.bytes);
 	}
+	bytes = body_at(b, body)->reference.bytes;
+	b->owned[b->shard_of_entry[entry]].bytes += bytes;
+	b->owned[b->shard_of_entry[entry]].log_bytes += body_log_bytes(bytes);
 	b->unfinished += !body_is_whole(b, body);
 	link = chain_of_owner(b, entry);
 	body_at(b, body)->by_owner = *link;

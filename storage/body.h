@@ -58,6 +58,10 @@ struct bodies {
 	uint64_t loose_log_bytes;	   /* the part that belongs to loose bodies */
 	uint32_t unfinished;		   /* owned but incomplete bodies; only during recovery */
 	uint64_t now_ns;		   /* set by the store's user */
+	const uint8_t *shard_of_entry;	   /* set by the store */
+	struct {
+		uint64_t bytes, log_bytes;
+	} owned[SHARDS_MAX]; /* the bodies that each shard's entries own */
 };
 
 /* Returns the size of the 64-byte-aligned memory that bodies_init needs besides the pool. */

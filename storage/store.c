@@ -55,6 +55,7 @@ struct store {
 	struct schedule schedule;
 	struct blob_pool pool;
 	struct bodies bodies;
+	struct space_amount charge[SHARDS_MAX]; /* store_charge, without bodies */
 };
 
 static uint64_t entries_bytes(const struct store_config *config)
@@ -72,8 +73,19 @@ static uint64_t seals_bytes(const struct store_config *config)
 	return round_up((uint64_t)config->keys_max * sizeof(struct data_crc), LINE_BYTES);
 }
 
-uint64_t store_size(const struct store_config *config)
+static struct store_config with_overdraft(const struct store_config *config)
 {
+	struct store_config total = *config;
+
+	total.keys_max += config->overdraft_keys;
+	total.blob_bytes += config->overdraft_bytes;
+	return total;
+}
+
+uint64_t store_size(const struct store_config *nominal)
+{
+	const struct store_config total = with_overdraft(nominal), *config = &total;
+
 	return round_up(sizeof(struct store), LINE_BYTES) + key_index_size(config->keys_max) +
 	       entries_bytes(config) + segments_bytes(config) + seals_bytes(config) +
 	       round_up(config->keys_max, LINE_BYTES) + schedule_size(config->keys_max) +
@@ -104,8 +116,9 @@ static void describe(struct store *s, uint64_t seed)
 	l->seals_at = (uintptr_t)s->seals - l->address;
 }
 
-struct store *store_init(void *mem, const struct store_config *config)
+struct store *store_init(void *mem, const struct store_config *nominal)
 {
+	const struct store_config total = with_overdraft(nominal), *config = &total;
 	struct store *s = mem;
 	uint8_t *p = mem;
 
@@ -130,6 +143,7 @@ struct store *store_init(void *mem, const struct store_config *config)
 	blob_pool_init(&s->pool, p + bodies_size(config->blob_bytes), config->blob_bytes,
 		       s->entries);
 	bodies_init(&s->bodies, p, config->blob_bytes, &s->pool);
+	s->bodies.shard_of_entry = s->shards;
 	describe(s, config->seed);
 	return s;
 }
@@ -307,10 +321,23 @@ static uint64_t writes_in(uint64_t bytes)
 	       min_u64(bytes, RECORD_HEAD_BYTES + LOCK_RECORD_KEY_BYTES + META_LOCKED_BYTES);
 }
 
+/* Returns the memory for the key and value of a record, with the slot's owner number. */
+static uint64_t slot_of_record(const struct store *s, uint64_t bytes)
+{
+	if (bytes == 0)
+		return 0;
+	return blob_pool_capacity(&s->pool, (uint32_t)bytes - RECORD_HEAD_BYTES) + sizeof(uint32_t);
+}
+
 /* The slow path of store_set_segment, which an overwrite of a plain value of equal size skips. */
 static __attribute__((noinline)) uint64_t note_change(struct store *s, const struct entry *e,
 						      uint64_t old_bytes, uint64_t new_bytes)
 {
+	uint64_t *charge = s->charge[s->shards[store_index(s, e)]].of;
+
+	charge[RESOURCE_KEYS] += (uint64_t)(new_bytes != 0) - (old_bytes != 0);
+	charge[RESOURCE_MEMORY] += slot_of_record(s, new_bytes) - slot_of_record(s, old_bytes);
+	charge[RESOURCE_LOG] += new_bytes - old_bytes;
 	s->logged_bytes += new_bytes - old_bytes;
 	if (lock_is_record(e->blob, e->key_bytes)) {
 		s->bodies.record_bytes += writes_in(new_bytes) - writes_in(old_bytes);
@@ -562,10 +589,25 @@ bool store_has_hidden_data(const struct store *s)
 	return s->hidden_data != 0;
 }
 
+struct space_amount store_charge(const struct store *s, uint16_t shard)
+{
+	struct space_amount charge = s->charge[shard];
+
+	charge.of[RESOURCE_MEMORY] += s->bodies.owned[shard].bytes;
+	charge.of[RESOURCE_LOG] += s->bodies.owned[shard].log_bytes;
+	return charge;
+}
+
 uint64_t store_updates_left(const struct store *s)
 {
+	return store_updates_within(s, UINT64_MAX);
+}
+
+uint64_t store_updates_within(const struct store *s, uint64_t bytes)
+{
 	const struct blob_class *largest = &s->pool.classes[s->pool.class_count - 1];
-	uint64_t pages = blob_pool_left(&s->pool), open = s->pool.class_count;
+	uint64_t pages = min_u64(blob_pool_left(&s->pool), bytes >> s->pool.page_shift);
+	uint64_t open = s->pool.class_count;
 
 	/* At worst each is the first of its class in a new page, and then the last of them. */
 	return max_u64(pages, pages > open ? (pages - open) * largest->slots : 0);

@@ -22,6 +22,7 @@
 
 #include "replication/core/entry.h"
 #include "replication/core/number.h"
+#include "replication/core/space/capacity.h"
 #include "storage/key_index.h"
 #include "storage/record.h"
 #include "storage/schedule.h"
@@ -34,6 +35,9 @@ struct store_config {
 	uint64_t blob_bytes;  /* memory for keys and values */
 	uint64_t seed;	      /* keys the hash, so that nobody can aim at one bucket */
 	uint16_t shard_count; /* of the cluster; 0 means 1 */
+	/* Allocated in addition, and included in store_usage (see quota_add_overdraft). */
+	uint32_t overdraft_keys;
+	uint64_t overdraft_bytes;
 };
 
 #define STORE_KEYS_MAX	  (1u << 30)
@@ -52,8 +56,8 @@ struct store_usage {
 };
 
 /* store_size: bytes store_init needs. store_init: mem (64-byte aligned) stays the caller's. */
-uint64_t store_size(const struct store_config *config);
-struct store *store_init(void *mem, const struct store_config *config);
+uint64_t store_size(const struct store_config *nominal);
+struct store *store_init(void *mem, const struct store_config *nominal);
 
 /* store_hash: the hash of a key under this store's seed; pass it to find and insert. */
 uint64_t store_hash(const struct store *s, const uint8_t *key, uint32_t key_bytes);
@@ -202,6 +206,12 @@ struct store_amount store_hosted(const struct store *s);
 
 /* store_updates_left: so many new blobs surely find room, whatever their sizes. */
 uint64_t store_updates_left(const struct store *s);
+
+/* Like store_updates_left, but as if at most `bytes` were free. */
+uint64_t store_updates_within(const struct store *s, uint64_t bytes);
+
+/* Returns what the shard's logged entries take. An entry's charge depends only on its lengths. */
+struct space_amount store_charge(const struct store *s, uint16_t shard);
 
 /*
  * store_entry: the entry at an index, 0 <= index < store_usage().keys_end; NULL where there is none

@@ -205,8 +205,7 @@ static bool is_replicated(struct large *l, struct transfer *t)
 	uint32_t members =
 		(uint32_t)__builtin_popcount(replica_view(l->base->replica[t->shard])->members);
 
-	if (missing(l, t) == 0 || l->base->now_ns >= t->received_ns + IDLE_TIMEOUT_NS ||
-	    l->base->now_ns >= t->began_ns + DELIVERY_TIMEOUT_NS)
+	if (missing(l, t) == 0)
 		return true;
 	if (l->base->sb.engine != ENGINE_RAFT ||
 	    2 * ((uint32_t)__builtin_popcount(t->have) + 1) <= members)
@@ -218,8 +217,18 @@ static bool is_replicated(struct large *l, struct transfer *t)
 
 static void deliver_if_replicated(struct large *l, struct transfer *t)
 {
-	if (!is_replicated(l, t))
-		return;
+	uint8_t members = replica_view(l->base->replica[t->shard])->members;
+
+	if (!is_replicated(l, t)) {
+		if (l->base->now_ns < t->received_ns + IDLE_TIMEOUT_NS &&
+		    l->base->now_ns < t->began_ns + DELIVERY_TIMEOUT_NS)
+			return;
+		/* A member that has postponed the body may have no space for the update either. */
+		if (t->is_exclusive && (missing(l, t) & members) != 0) {
+			transfer_drop(l, t);
+			return;
+		}
+	}
 	transfer_move(l, t, TRANSFER_READY);
 	deliver(l, t);
 }
@@ -244,7 +253,7 @@ void large_complete(struct large *l, struct transfer *t)
 		body_keep(l->bodies, t->body); /* restart its retention time */
 	t->received_ns = t->began_ns = l->base->now_ns;
 	if (t->from == WIRE_NODE_CLIENT) {
-		uint8_t peers = pushed_peers(l, t);
+		uint8_t peers = t->is_exclusive ? 0 : pushed_peers(l, t);
 
 		if ((missing(l, t) & ~peers) != 0) {
 			transfer_move(l, t, TRANSFER_REPLICATING);
@@ -578,7 +587,7 @@ static void visit(struct large *l, struct transfer *t)
 /* When memory is low, drop bodies kept only for readers before refusing any writes. */
 static bool is_tight(const struct large *l)
 {
-	struct store_usage u = store_usage(l->log->store);
+	struct store_usage u = quota_usage(l->shards);
 
 	return u.blob_bytes - u.blob_used < 2 * l->shards->low_blob + l->shards->hosted.held.bytes;
 }

@@ -17,22 +17,18 @@
 /* Returns whether memory or log space would be lacking even without unreferenced bodies. */
 static bool is_short(const struct large *l, uint32_t bytes)
 {
-	struct store_usage u = store_usage(l->log->store);
+	struct store_usage u = quota_usage(l->shards);
 
 	return u.blob_bytes - u.blob_used + l->bodies->loose_bytes <=
 		       transfer_memory_needed(l, bytes, NEED_CLIENT) ||
 	       !log_admits_body(l->log, bytes, true, 0);
 }
 
-static bool is_admitted(const struct large *l, const struct replica *r,
-			const struct wire_message *m)
+static const struct entry *entry_of(const struct large *l, const struct wire_message *m)
 {
 	struct store *s = l->log->store;
 
-	return l->base->count.space == SPACE_OK ||
-	       reserve_admits(
-		       r, m,
-		       store_find(s, store_hash(s, m->key, m->key_bytes), m->key, m->key_bytes));
+	return store_find(s, store_hash(s, m->key, m->key_bytes), m->key, m->key_bytes);
 }
 
 /* Committed transactions and hosted databases each have space that only they may use. */
@@ -51,24 +47,38 @@ static enum status check_promises(const struct large *l, const struct wire_messa
 	return status == STATUS_BUSY ? STATUS_WAIT : status;
 }
 
+static enum status space_refusal(const struct large *l, const struct wire_header *h,
+				 const struct wire_message *m, uint32_t bytes)
+{
+	const struct replica *r = l->base->replica[h->shard];
+	enum status status = check_promises(l, m, bytes);
+	bool fits = !is_short(l, bytes), replaces;
+
+	if (status == STATUS_OK && fits && l->base->count.space == SPACE_OK)
+		return STATUS_OK;
+	replaces = reserve_may_overwrite(r, m) && reserve_keeps_charge(m, entry_of(l, m));
+	/* Promised space is free again when its transactions end. */
+	if (status == STATUS_NO_SPACE && !lock_is_record(m->key, m->key_bytes) &&
+	    l->log->held_bytes == 0 && l->base->count.space == SPACE_OK)
+		status = STATUS_WAIT;
+	if (status != STATUS_OK && !replaces)
+		return status;
+	if (!fits && !exclusive_may_fit(l, h->shard, bytes, replaces))
+		return STATUS_NO_SPACE;
+	return l->base->count.space == SPACE_OK ? STATUS_OK : reserve_judge(r, m, entry_of(l, m));
+}
+
 /*
  * Returns the reason not to fetch the value, or STATUS_OK. `limit` is the largest value that all
  * nodes accept. If the client tried another node first, that node may have written the value, so
  * the reply must not be final.
  */
-static enum status refusal(const struct large *l, const struct replica *r,
+static enum status refusal(const struct large *l, const struct wire_header *h,
 			   const struct wire_message *m, uint32_t bytes, uint32_t limit)
 {
-	enum status promises = check_promises(l, m, bytes);
-	bool fits = bytes <= limit;
+	enum status status = bytes <= limit ? space_refusal(l, h, m, bytes) : STATUS_TOO_LARGE;
 
-	if (fits && !is_short(l, bytes) && promises == STATUS_OK && is_admitted(l, r, m))
-		return STATUS_OK;
-	if (m->prior != 0)
-		return STATUS_WAIT;
-	if (fits && promises != STATUS_OK)
-		return promises;
-	return fits ? STATUS_NO_SPACE : STATUS_TOO_LARGE;
+	return status != STATUS_OK && m->prior != 0 ? STATUS_WAIT : status;
 }
 
 /* Writes the body's new name into the saved message. */
@@ -93,8 +103,9 @@ static bool is_answered(const struct large *l, const struct wire_header *h,
 			const struct wire_message *m)
 {
 	return replica_judge(l->base->replica[h->shard], h, m) == JUDGED_ANSWERED ||
-	       (l->base->count.space != SPACE_OK && !reserve_is_candidate(m)) ||
-	       l->shards->update_budget == 0;
+	       l->shards->update_budget == 0 ||
+	       (l->base->count.space != SPACE_OK && !reserve_is_candidate(m) &&
+		!reserve_may_overwrite(l->base->replica[h->shard], m));
 }
 
 /* A pushed value normally releases its slot immediately, so it need not wait for slow transfers. */
@@ -121,10 +132,9 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 	/* The client will retry. Do not deliver it: the replica might accept it a moment later. */
 	if (judgement == JUDGED_DROPPED || status.value_bytes == 0)
 		return OUTCOME_TAKEN;
-	answer.status =
-		(uint8_t)(judgement == JUDGED_WAITS ? STATUS_WAIT
-						    : refusal(l, l->base->replica[h->shard], m,
-							      r->bytes, status.value_bytes));
+	answer.status = (uint8_t)(judgement == JUDGED_WAITS
+					  ? STATUS_WAIT
+					  : refusal(l, h, m, r->bytes, status.value_bytes));
 	if (answer.status == STATUS_WAIT) {
 		tx_reply(l->tx, h->shard, h->session, &info->source, &answer);
 		return OUTCOME_TAKEN;
@@ -141,7 +151,10 @@ static enum outcome fetch(struct large *l, const struct frame_info *info,
 	must(l->number < NUMBERS_MAX);
 	r->name =
 		(struct op_ts) { ++l->number * WORKERS_MAX + l->base->config.worker_index, writer };
-	t = has_slot(l, pushed != NULL) ? transfer_begin(l, info, h, r, NEED_CLIENT) : NULL;
+	if (!has_slot(l, pushed != NULL))
+		return OUTCOME_FULL;
+	t = is_short(l, r->bytes) ? exclusive_begin(l, info, h, r)
+				  : transfer_begin(l, info, h, r, NEED_CLIENT);
 	if (!t)
 		return OUTCOME_FULL;
 	t->request = m->id;

@@ -5,6 +5,8 @@
 
 #include "dataplane/large/large.h"
 
+#define STAGED_NS 200000000ull /* minimum time that a body is kept for its update */
+
 /* Look up a transfer by body name or by client request. Return NULL if there is none. */
 struct transfer *transfer_of(struct large *l, struct op_ts name);
 struct transfer *transfer_of_request(struct large *l, const struct wire_header *h,
@@ -20,6 +22,30 @@ bool transfer_over_limit(const struct large *l, const struct wire_header *h, uin
 struct transfer *transfer_begin(struct large *l, const struct frame_info *info,
 				const struct wire_header *h, const struct reference *r,
 				enum need need);
+
+/* Like transfer_begin, but only the allocation itself can fail. */
+struct transfer *transfer_open(struct large *l, const struct frame_info *info,
+			       const struct wire_header *h, const struct reference *r);
+
+/*
+ * Returns whether a client's value is within the quota if no other value is written concurrently.
+ * `replaces` means that its update keeps the key's charge.
+ */
+bool exclusive_may_fit(const struct large *l, uint16_t shard, uint32_t bytes, bool replaces);
+
+/* Starts the exclusive upload of such a value. Returns NULL if it has to wait. */
+struct transfer *exclusive_begin(struct large *l, const struct frame_info *info,
+				 const struct wire_header *h, const struct reference *r);
+
+enum exclusive_verdict {
+	EXCLUSIVE_USUAL,     /* the limits of transfer_begin apply */
+	EXCLUSIVE_TAKES,     /* the body fits, as the only unreferenced one */
+	EXCLUSIVE_POSTPONES, /* the offered body does not fit now */
+};
+
+/* Makes space for a peer's body, which may end this worker's exclusive upload. */
+enum exclusive_verdict exclusive_judge(struct large *l, const struct wire_header *h,
+				       const struct reference *r, enum need need);
 
 /* Aborts a transfer and discards the received data. */
 void transfer_drop(struct large *l, struct transfer *t);

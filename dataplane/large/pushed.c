@@ -59,7 +59,7 @@ bool pushed_store(struct large *l, const struct transfer *t, const struct staged
  */
 uint8_t pushed_peers(const struct large *l, const struct transfer *t)
 {
-	struct store_usage u = store_usage(l->log->store);
+	struct store_usage u = quota_usage(l->shards);
 	uint64_t updates = 1, bytes;
 
 	if (t->reference.bytes > PUSH_BYTES_MAX)

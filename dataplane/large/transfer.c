@@ -2,8 +2,6 @@
 /* The table of incoming transfers and their resource limits. */
 #include "dataplane/large/large_priv.h"
 
-#define STAGED_NS 200000000ull /* minimum time that a body is kept for its update */
-
 #define TO(state) (1u << (state))
 
 static const uint8_t moves[TRANSFER_STATE_COUNT] = {
@@ -140,7 +138,7 @@ static bool has_capacity(struct large *l, const struct wire_header *h, uint32_t 
 		return false;
 	if (l->bodies->loose_bytes + bytes > limit || !log_has_space(l, bytes, need))
 		log_body_collect(l->log, 0, need == NEED_NOW ? 0 : STAGED_NS);
-	u = store_usage(l->log->store);
+	u = need == NEED_CLIENT ? quota_usage(l->shards) : store_usage(l->log->store);
 	return l->bodies->loose_bytes + bytes <= limit && log_has_space(l, bytes, need) &&
 	       u.blob_bytes - u.blob_used > transfer_memory_needed(l, bytes, need);
 }
@@ -156,11 +154,23 @@ struct transfer *transfer_begin(struct large *l, const struct frame_info *info,
 				const struct wire_header *h, const struct reference *r,
 				enum need need)
 {
+	enum exclusive_verdict verdict =
+		need == NEED_CLIENT ? EXCLUSIVE_USUAL : exclusive_judge(l, h, r, need);
+
+	if (verdict == EXCLUSIVE_POSTPONES ||
+	    (verdict == EXCLUSIVE_USUAL && !has_capacity(l, h, r->bytes, need)))
+		return NULL;
+	return transfer_open(l, info, h, r);
+}
+
+struct transfer *transfer_open(struct large *l, const struct frame_info *info,
+			       const struct wire_header *h, const struct reference *r)
+{
 	struct transfer *t = l->transfers;
 	uint32_t body;
 
 	/* A forged offer may already have used the name chosen for a client's value. */
-	if (transfer_of(l, r->name) || !has_capacity(l, h, r->bytes, need))
+	if (transfer_of(l, r->name))
 		return NULL;
 	body = body_find(l->bodies, r->name);
 	if (body != BODY_NONE) /* fragments from before the restart */

@@ -52,6 +52,7 @@ struct transfer {
 	uint8_t served;	    /* bitmap of the peers that have been sent the first fragment */
 	uint8_t have;	    /* REPLICATING: nodes that have it */
 	bool bypassed;	    /* started ahead of queued updates */
+	bool is_exclusive;  /* see exclusive.c */
 	uint16_t shard;
 	uint16_t message_bytes;		/* length of the saved message, or 0 */
 	uint32_t summed;		/* fragments included in `crc` */

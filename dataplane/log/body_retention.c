@@ -19,17 +19,21 @@
 #define VALUE_LOG2_MIN 10u
 #define FILTER_LOG2    15u
 
-void log_body_init(struct log *l)
+uint8_t log_value_log2(uint64_t device_bytes, uint64_t blob_bytes)
 {
-	uint64_t limit =
-		min_u64(l->base->config.store.blob_bytes, l->base->sb.device_bytes) / VALUE_SHARE;
+	uint64_t limit = min_u64(blob_bytes, device_bytes) / VALUE_SHARE;
 	uint8_t log2 = VALUE_LOG2_MIN;
 
 	while (log2 < 20 && 2ull << log2 <= limit)
 		log2++;
+	return log2;
+}
+
+void log_body_init(struct log *l)
+{
+	uint8_t log2 = log_value_log2(l->base->sb.device_bytes, l->base->config.store.blob_bytes);
+
 	l->body_bytes_max = body_log_bytes(1u << log2);
-	for (uint16_t i = 0; i < l->base->shard_count; i++)
-		replica_limits(l->base->own[i])->values = log2;
 }
 
 /* ---- unreferenced bodies --------------------------------------------------------------------- */

@@ -27,15 +27,47 @@ uint64_t log_live(const struct log *l)
  * The most live data for which compaction always finds space, even with a maximum-size value in the
  * oldest segment. At least SPARE_SEGMENTS remain as working space.
  */
-uint64_t log_usable(const struct log *l)
+static uint64_t usable_of(int64_t segments, uint32_t segment_bytes, int64_t body, int64_t slack)
 {
-	int64_t segments = (int64_t)wal_segments(l->wal), segment = l->base->sb.segment_bytes;
-	int64_t limit = (segments - 1) * space_per_segment(l), body = (int64_t)l->body_bytes_max;
+	int64_t segment = segment_bytes, limit = (segments - 1) * space_of_segment(segment_bytes);
 	int64_t step = min_i64(segment / 2, (ACTIONS_MAX + 16) * RECORD_BYTES_MAX);
 
-	limit -= limit / 64 + segment + body + space_slack_target(l);
+	limit -= limit / 64 + segment + body + slack;
 	limit = min_i64(limit, (segments - SPARE_SEGMENTS) * (segment - step));
 	return (uint64_t)max_i64(limit, segment / 4);
+}
+
+uint64_t log_usable(const struct log *l)
+{
+	return usable_of(wal_segments(l->wal), l->base->sb.segment_bytes,
+			 (int64_t)l->body_bytes_max, space_slack_target(l));
+}
+
+uint64_t log_nominal(uint64_t device_bytes, uint32_t segment_bytes, uint64_t blob_bytes)
+{
+	const struct superblock sb = { .device_bytes = max_u64(device_bytes, LOG_OFFSET),
+				       .segment_bytes = max_u32(segment_bytes, 1) };
+	uint64_t body = body_log_bytes(1u << log_value_log2(device_bytes, blob_bytes));
+
+	return usable_of(superblock_segments(&sb), segment_bytes, (int64_t)body,
+			 space_nominal_slack(segment_bytes));
+}
+
+uint64_t log_quota_size(const struct log *l)
+{
+	uint64_t usable = log_usable(l);
+
+	return usable - min_u64(usable, l->quota.excess);
+}
+
+uint64_t log_refuses_above(uint64_t usable)
+{
+	return usable * LOG_LOW / 100;
+}
+
+static uint64_t charged(const struct log *l)
+{
+	return log_live(l) + l->quota.extra;
 }
 
 uint64_t log_record_bytes(const struct log *l)
@@ -63,7 +95,8 @@ enum log_fill log_fill(const struct log *l)
 
 	if (live > usable * (l->fill == LOG_OVERFULL ? 97 : LOG_FULL))
 		return LOG_OVERFULL;
-	live += (log_promised_bytes(l) + l->held_bytes) * 100;
+	live += (l->quota.extra + log_promised_bytes(l) + l->held_bytes) * 100;
+	usable -= min_u64(usable, l->quota.excess);
 	return live > usable * (l->fill != LOG_HAS_SPACE ? LOG_RESUME : LOG_LOW) ? LOG_REFUSES
 										 : LOG_HAS_SPACE;
 }
@@ -85,38 +118,43 @@ struct log_pressure log_pressure(struct log *l)
 
 bool log_admits_restore(const struct log *l)
 {
-	uint64_t live = log_live(l) + l->ring.deferred_bytes;
+	uint64_t live = charged(l) + l->ring.deferred_bytes;
 
-	return live * 100 <= log_usable(l) * LOG_LARGE;
+	return live * 100 <= log_quota_size(l) * LOG_LARGE;
+}
+
+bool log_admits_growth(const struct log *l, uint64_t bytes)
+{
+	return charged(l) + log_promised_bytes(l) + bytes <= log_refuses_above(log_quota_size(l));
 }
 
 bool log_admits_ttl(const struct log *l)
 {
-	uint64_t live = log_live(l) + l->ring.deferred_bytes;
+	uint64_t live = charged(l) + l->ring.deferred_bytes;
 
-	return (live + log_promised_bytes(l) + l->held_bytes) * 100 <= log_usable(l) * LOG_TTL;
+	return (live + log_promised_bytes(l) + l->held_bytes) * 100 <= log_quota_size(l) * LOG_TTL;
 }
 
 bool log_admits_hosted(const struct log *l)
 {
-	return (log_live(l) + l->ring.deferred_bytes + log_promised_bytes(l)) * 100 <=
-	       log_usable(l) * LOG_LOW;
+	return (charged(l) + l->ring.deferred_bytes + log_promised_bytes(l)) * 100 <=
+	       log_quota_size(l) * LOG_LOW;
 }
 
 uint64_t log_reserve_margin(const struct log *l)
 {
-	return log_usable(l) / 100 * (LOG_TTL - LOG_LOW);
+	return log_quota_size(l) / 100 * (LOG_TTL - LOG_LOW);
 }
 
 int64_t log_reservable(const struct log *l)
 {
-	return (int64_t)(log_usable(l) / 100 * LOG_RESUME - log_reserve_margin(l) - log_live(l));
+	return (int64_t)(log_quota_size(l) / 100 * LOG_RESUME - log_reserve_margin(l) - charged(l));
 }
 
 uint64_t log_updates_left(const struct log *l)
 {
-	uint64_t limit = log_usable(l) / 100 * LOG_OPEN;
-	uint64_t live = log_live(l) + l->ring.unapplied;
+	uint64_t limit = log_quota_size(l) / 100 * LOG_OPEN;
+	uint64_t live = charged(l) + l->ring.unapplied;
 
 	return max_u64((limit - min_u64(limit, live)) / RECORD_BYTES_MAX, 1);
 }
@@ -125,20 +163,20 @@ uint64_t log_coordinators(const struct log *l)
 {
 	const struct view *view = replica_view(l->base->own[0]);
 
-	return max_u64((uint64_t)__builtin_popcount(view->members | view->shadows), 1);
+	return max_u64((uint64_t)__builtin_popcount(view_write_set(view)), 1) * l->quota.spread;
 }
 
 uint64_t log_headroom(const struct log *l)
 {
-	uint64_t limit = log_usable(l) / 100 * LOG_OPEN;
+	uint64_t limit = log_quota_size(l) / 100 * LOG_OPEN;
 
-	return limit - min_u64(limit, log_live(l) + l->held_bytes);
+	return limit - min_u64(limit, charged(l) + l->held_bytes);
 }
 
 bool log_admits_body(const struct log *l, uint32_t bytes, bool alone, uint64_t coming)
 {
-	uint64_t limit = log_usable(l) / 100 * LOG_LARGE;
-	uint64_t taken = log_live(l) + l->ring.unapplied, begun = body_log_bytes(bytes);
+	uint64_t limit = log_quota_size(l) / 100 * LOG_LARGE;
+	uint64_t taken = charged(l) + l->ring.unapplied, begun = body_log_bytes(bytes);
 
 	if (!alone) {
 		begun += coming;

@@ -22,6 +22,13 @@
  */
 enum log_fill { LOG_HAS_SPACE, LOG_REFUSES, LOG_OVERFULL };
 
+/* How the quota (dataplane/shards/quota.h) changes the log's figures for admission control. */
+struct log_quota {
+	uint64_t excess; /* usable bytes that the smallest node lacks */
+	uint64_t extra;	 /* bytes that count as live in addition */
+	uint32_t spread; /* updates in flight may all go to one of this many groups of shards */
+};
+
 struct log {
 	struct base *base;
 	struct wal *wal;
@@ -37,6 +44,7 @@ struct log {
 	uint32_t batch_reserve;	    /* see space_keeps_batch_reserve */
 	enum log_fill fill;	    /* log_fill(), cached for this poll iteration */
 	uint64_t pruning_seq; /* FEATURE_PRUNING ends when this is durable; 0: it is not set */
+	struct log_quota quota;
 	struct ring ring;
 	struct body_move move;
 	struct piece_crcs {
@@ -81,6 +89,18 @@ uint64_t log_usable(const struct log *l);
 enum log_fill log_fill(const struct log *l);
 
 /*
+ * Return log_usable on the smallest node, and the live bytes above which a log with that much
+ * usable space refuses growth. Except for LOG_OVERFULL and log_pressure, all limits on updates
+ * refer to the smallest node.
+ */
+uint64_t log_quota_size(const struct log *l);
+uint64_t log_refuses_above(uint64_t usable);
+
+/* Return log_usable for an empty log of worker 0, and log2 of the largest value that it accepts. */
+uint64_t log_nominal(uint64_t device_bytes, uint32_t segment_bytes, uint64_t blob_bytes);
+uint8_t log_value_log2(uint64_t device_bytes, uint64_t blob_bytes);
+
+/*
  * Raft engine. A node may stop with unapplied entries and return to a snapshot that fills the log.
  * Both must fit, so leaders keep the entries to a small share of the log.
  */
@@ -110,6 +130,9 @@ uint64_t log_headroom(const struct log *l);
 /* Return true while the log holds no more than client updates can ever put in it. */
 bool log_admits_restore(const struct log *l);
 
+/* Returns whether the live data may grow by `bytes` without exceeding the quota. */
+bool log_admits_growth(const struct log *l, uint64_t bytes);
+
 /* Return true while a log that refuses writes still has space for adding TTLs to its keys. */
 bool log_admits_ttl(const struct log *l);
 
@@ -127,7 +150,10 @@ int64_t log_reservable(const struct log *l);
  */
 uint64_t log_updates_left(const struct log *l);
 
-/* Returns the number of nodes that accept client updates concurrently and independently. */
+/*
+ * Returns the number of nodes that accept client updates concurrently and independently, times
+ * quota.spread.
+ */
 uint64_t log_coordinators(const struct log *l);
 
 /*

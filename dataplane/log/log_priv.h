@@ -29,6 +29,10 @@ int64_t space_retained_in(const struct log *l, uint32_t segment);
 
 /* Returns the capacity of an empty segment when only compaction writes to it. */
 int64_t space_per_segment(const struct log *l);
+int64_t space_of_segment(uint32_t segment_bytes);
+
+/* Returns space_slack_target for an empty log that also holds the view service's records. */
+int64_t space_nominal_slack(uint32_t segment_bytes);
 
 /* Call once per poll iteration. */
 void space_poll(struct log *l);

@@ -43,6 +43,7 @@
 /* Space left unused at the end of a segment when only compaction writes. */
 #define TAIL_BYTES    (8 * RECORD_BYTES_MAX + 4 * BLOCK_BYTES)
 #define STEP_BYTES    (ACTIONS_MAX * RECORD_BYTES_MAX)
+#define TARGET_BYTES  (2 * STEP_BYTES + 8 * BLOCK_BYTES) /* above the highest watermark */
 #define SERVICE_BYTES (MEMBERSHIP_RECORDS_MAX * RECORD_BYTES_MAX)
 
 /*
@@ -61,9 +62,14 @@ uint64_t space_retained(const struct log *l)
 	return log_live(l) + l->bodies->loose_log_bytes + l->ring.unapplied;
 }
 
+int64_t space_of_segment(uint32_t segment_bytes)
+{
+	return (int64_t)segment_bytes - TAIL_BYTES;
+}
+
 int64_t space_per_segment(const struct log *l)
 {
-	return (int64_t)l->base->sb.segment_bytes - TAIL_BYTES;
+	return space_of_segment(l->base->sb.segment_bytes);
 }
 
 /* Returns the slack that must remain after an append at this priority. */
@@ -89,7 +95,13 @@ static int64_t watermark(const struct log *l, enum append_priority priority)
 
 int64_t space_slack_target(const struct log *l)
 {
-	return watermark(l, APPEND_NEW) + 2 * STEP_BYTES + 8 * BLOCK_BYTES;
+	return watermark(l, APPEND_NEW) + TARGET_BYTES;
+}
+
+int64_t space_nominal_slack(uint32_t segment_bytes)
+{
+	return RESTARTS_BYTES + 2 * START_BYTES + STEP_BYTES + segment_bytes / REFRESH_SHARE +
+	       TARGET_BYTES;
 }
 
 static uint32_t used(const struct log *l)

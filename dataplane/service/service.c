@@ -7,6 +7,7 @@
 
 #include "dataplane/base/key_board.h"
 #include "replication/membership/cadence.h"
+#include "replication/membership/capacities.h"
 #include "replication/membership/trust.h"
 #include "replication/membership/version.h"
 #include "replication/membership/evidence.h"
@@ -83,6 +84,22 @@ static bool order_owners(struct view_service *s)
 		return false;
 	order->rivals = rivals;
 	memcpy(order->disk_id, disk_id, sizeof(disk_id));
+	return true;
+}
+
+/* Returns whether the order has changed. */
+static bool order_capacities(struct view_service *s)
+{
+	const struct membership_state *state = membership_state(s->membership);
+	struct capacity nodes[NODES_MAX];
+
+	if (state->revision == s->capacity_revision)
+		return false;
+	s->capacity_revision = state->revision;
+	capacities_in_force(state, nodes);
+	if (memcmp(nodes, s->order.capacity, sizeof(nodes)) == 0)
+		return false;
+	memcpy(s->order.capacity, nodes, sizeof(nodes));
 	return true;
 }
 
@@ -241,6 +258,7 @@ static bool step(struct view_service *s, struct membership_event *ev)
 	s->more = more;
 	s->has_positions = membership_has_positions(s->membership);
 	ordered |= order_owners(s);
+	ordered |= order_capacities(s);
 	ordered |= s->order.pause_ns != membership_pause_ns(s->membership);
 	s->order.pause_ns = membership_pause_ns(s->membership);
 	ordered |= s->order.idle_ns != membership_idle_ns(s->membership);
@@ -363,6 +381,7 @@ static bool carry_out(struct view_service *s)
 		return false;
 	links_set_peers(s->links, s->order.ip);
 	announce_version(s, s->order.view.version);
+	quota_set_nodes(s->shards, s->order.capacity);
 	s->base->apart = !s->order.known;
 	s->links->is_idle = s->order.idle_ns != 0;
 	if (s->order.whole)
@@ -445,6 +464,7 @@ static struct view_board_health own_health(struct view_service *s)
 		.late = look_late(s),
 		.keys = s->base->count.store_keys,
 		.reads = s->base->count.replica.reads,
+		.capacity = s->shards->quota.own,
 	};
 	/* The last HELLO of an idle time is older than usual. */
 	uint32_t hellos = HEARD_HELLOS + (s->base->config.membership.idle_ns ? CALM_HELLOS : 0);
@@ -512,6 +532,7 @@ static void add_worker(struct view_service *s, uint16_t index, struct membership
 	sum->late = stall_worst(sum->late, h->late);
 	sum->keys += h->keys;
 	sum->reads += h->reads;
+	sum->capacity = quota_capacity_min(sum->capacity, h->capacity);
 }
 
 /* all_told: each worker has said how long its log was: the first sum must lack none. */
@@ -571,6 +592,7 @@ static void report_health(struct view_service *s)
 		.late = own.late,
 		.keys = own.keys,
 		.reads = own.reads,
+		.capacity = own.capacity,
 	};
 	struct membership_event ev = { .kind = MEMBERSHIP_EVENT_HEALTH, .health = &sum };
 
@@ -777,6 +799,7 @@ void view_service_start(struct view_service *s, uint64_t extent)
 	s->base->now_ns = max_u64(s->base->now_ns, base_clock_ns(s->base));
 	membership_start(s->membership, founds ? &s->first : NULL, s->base->now_ns);
 	(void)order_owners(s);
+	(void)order_capacities(s);
 	s->more = true; /* its first event is a TICK */
 	s->order.known = membership_self(s->membership) == LIFE_KNOWN;
 	s->order.stale_disk = s->base->config.membership.forgot;

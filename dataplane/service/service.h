@@ -22,6 +22,7 @@ struct view_service {
 	struct membership_actions actions;
 	struct membership_state first;
 	struct membership_health health; /* as last reported */
+	uint64_t capacity_revision;	 /* of the state from which order.capacity was taken */
 	struct view_board_order order;
 	uint32_t version;   /* of `order` */
 	uint32_t done;	    /* last version carried out completely */

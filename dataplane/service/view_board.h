@@ -13,6 +13,7 @@
 
 #include "dataplane/links/board.h"
 #include "dataplane/telemetry/seqlock.h"
+#include "replication/core/space/capacity.h"
 #include "replication/core/types.h"
 #include "replication/core/view.h"
 #include "replication/membership/voter_summary.h"
@@ -31,6 +32,7 @@ struct view_board_order {
 	bool trusted; /* the disk was suspect, and no longer is (membership/trust.h) */
 	bool current; /* the view is none from before this node began */
 	uint32_t peer_down[NODES_MAX]; /* incarnations up to this one have ended; 0: none known */
+	struct capacity capacity[NODES_MAX]; /* capacities_in_force */
 	uint64_t pause_ns;	       /* membership_pause_ns */
 	uint64_t idle_ns;	       /* membership_idle_ns */
 };
@@ -53,6 +55,7 @@ struct view_board_health {
 	uint8_t space;	      /* enum space */
 	uint8_t late;	      /* as in membership_health */
 	uint64_t keys, reads;
+	struct capacity capacity;
 };
 
 struct view_board_slot {

@@ -14,6 +14,13 @@ static bool store_below(const struct store_usage *u, uint64_t keys, uint64_t blo
 	return u->keys_max - u->keys < keys || u->blob_bytes - u->blob_used < blob;
 }
 
+/* Unreferenced bodies can be evicted, so they count as free memory. */
+static struct store_usage without_loose_bodies(const struct shards *s, struct store_usage u)
+{
+	u.blob_used -= min_u64(u.blob_used, s->log->bodies->loose_bytes);
+	return u;
+}
+
 /*
  * Updates in flight carry a store past the thresholds at which it refuses new ones, and its backup
  * must still fit a cluster with the same settings. A cluster that is waiting for its restore
@@ -28,7 +35,7 @@ static bool restore_fits(const struct shards *s, const struct store_usage *u)
 		return false;
 	return log_admits_restore(s->log) &&
 	       !store_below(u, max_u64(s->low_keys / 2, in_flight), 0) &&
-	       store_updates_left(s->store) >= in_flight;
+	       quota_updates_left(s, u) >= in_flight;
 }
 
 enum status admission_of_edit(struct shards *s, uint16_t shard, const struct wire_message *m)
@@ -115,10 +122,12 @@ static bool fits_without_tombstones(struct shards *s, struct store_usage u)
  * store reflects an earlier index than the members' free space does, and later entries may delete
  * keys.
  */
-static bool is_replaying(const struct shards *s, const struct store_usage *u)
+static bool is_replaying(const struct shards *s)
 {
+	struct store_usage u = store_usage(s->store); /* the entries may have used the overdraft */
+
 	if (s->base->sb.engine != ENGINE_RAFT || s->log->fill == LOG_OVERFULL ||
-	    u->keys == u->keys_max || store_updates_left(s->store) == 0)
+	    u.keys == u.keys_max || store_updates_left(s->store) == 0)
 		return false;
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		if (replica_status(s->base->own[i]).copying)
@@ -133,7 +142,7 @@ static bool is_replaying(const struct shards *s, const struct store_usage *u)
  */
 static void handle_full_shadow(struct shards *s, const struct store_usage *u)
 {
-	if (s->base->now_ns < s->shadow_check_ns || is_replaying(s, u))
+	if (s->base->now_ns < s->shadow_check_ns || is_replaying(s))
 		return;
 	if (!fits_without_tombstones(s, *u)) {
 		shards_fail(s);
@@ -149,7 +158,7 @@ static void handle_full_shadow(struct shards *s, const struct store_usage *u)
 static uint64_t unpromised_updates(const struct shards *s)
 {
 	/* Either the store or the log limits the headroom, so both must have this much reserve. */
-	uint64_t reserve = min_u64(s->low_blob / 2, log_usable(s->log) / 32);
+	uint64_t reserve = min_u64(s->low_blob / 2, log_quota_size(s->log) / 32);
 	uint64_t bytes = commit_space_headroom(s) + reserve;
 
 	return (bytes - min_u64(bytes, s->promised)) / log_with_overhead(RECORD_BYTES_MAX);
@@ -183,7 +192,7 @@ static void compute_budgets(struct shards *s, const struct store_usage *u)
 	}
 	if (s->promised != 0)
 		updates = min_u64(updates, unpromised_updates(s));
-	keys = min_u64(min_u64(keys, store_updates_left(s->store)), updates);
+	keys = min_u64(min_u64(keys, quota_updates_left(s, u)), updates);
 	if (s->base->sb.engine == ENGINE_RAFT) {
 		if (s->base->shard_count > 1) /* remote leaders' updates are seen late */
 			keys /= 2;
@@ -254,30 +263,36 @@ static void limit_joins(struct shards *s, bool is_short)
 	}
 }
 
-/* A committed write needs no new key, except for a moment when Raft applies a late duplicate. */
-static bool fits_committed(const struct shards *s, const struct store_usage *u, uint64_t in_flight)
+/*
+ * A committed write needs no new key, except for a moment when Raft applies a late duplicate. Its
+ * space was promised within the quota, so only this worker's own store can refuse it.
+ */
+static bool fits_committed(const struct shards *s, uint64_t in_flight)
 {
+	struct store_usage u = without_loose_bodies(s, store_usage(s->store));
+
 	if (s->log->fill == LOG_OVERFULL ||
-	    (s->base->sb.engine == ENGINE_RAFT && u->keys == u->keys_max))
+	    (s->base->sb.engine == ENGINE_RAFT && u.keys == u.keys_max))
 		return false;
-	return store_updates_left(s->store) > in_flight || !store_below(u, 0, s->low_blob / 4);
+	return store_updates_left(s->store) > in_flight || !store_below(&u, 0, s->low_blob / 4);
 }
 
 /* Decides what the reserve still allows while space is low (replication/core/space/reserve.h). */
-static void limit_reserve(struct shards *s, const struct store_usage *u, bool admits_hosted)
+static void limit_reserve(struct shards *s, const struct store_usage *u, uint64_t updates,
+			  bool admits_hosted)
 {
-	uint64_t left = min_u64(u->keys_max - u->keys, store_updates_left(s->store));
+	uint64_t left = min_u64(u->keys_max - u->keys, updates);
 	uint64_t sources = max_u64(s->base->shard_count, 1) * NODES_MAX;
-	uint64_t share = min_u64(store_updates_left(s->store), log_updates_left(s->log)) / sources;
+	uint64_t share = min_u64(updates, log_updates_left(s->log)) / sources;
 	uint64_t in_flight = max_u64(s->base->shard_count, NODES_MAX);
 	enum reserve_level level = RESERVE_TTL;
 
 	if (left <= in_flight || !log_admits_restore(s->log) ||
 	    store_below(u, s->low_keys / 4, s->low_blob / 8) ||
 	    (s->promised != 0 && store_below(u, 0, s->low_blob / 2 + s->promised)))
-		level = fits_committed(s, u, in_flight) ? RESERVE_COMMITTED : RESERVE_NONE;
+		level = fits_committed(s, in_flight) ? RESERVE_COMMITTED : RESERVE_NONE;
 	else if (store_below(u, 0, s->low_blob / 3 + s->hosted.held.bytes) ||
-		 store_updates_left(s->store) <= 2 * in_flight || !log_admits_ttl(s->log))
+		 updates <= 2 * in_flight || !log_admits_ttl(s->log))
 		level = RESERVE_REPLACE;
 	if (admits_hosted) /* unlike the other updates, theirs create keys */
 		share = min_u64(share, (u->keys_max - u->keys - s->low_keys / 2) / sources);
@@ -292,19 +307,22 @@ static void limit_reserve(struct shards *s, const struct store_usage *u, bool ad
 
 void admission_refresh(struct shards *s)
 {
-	struct store_usage u = store_usage(s->store), kept = u;
+	struct store_usage u, kept, own;
 	enum space space;
 	bool full, admits_hosted;
 
+	if (s->quota.is_active)
+		quota_refresh(s);
+	u = quota_usage(s);
+	kept = without_loose_bodies(s, u);
+	own = s->quota.is_active ? without_loose_bodies(s, quota_own_usage(s)) : kept;
 	if (s->hosted.reserved.bytes != 0)
 		hosted_space_hold(s);
 	commit_space_refresh(s);
 	compaction_admit_transfers(s->log);
 	s->log->fill = log_fill(s->log);
 	space = space_of(s, &u);
-	/* Unreferenced bodies can be evicted, so they count as free memory. */
-	kept.blob_used -= min_u64(kept.blob_used, s->log->bodies->loose_bytes);
-	full = s->log->fill == LOG_OVERFULL || store_below(&kept, s->low_keys / 2, s->low_blob / 2);
+	full = s->log->fill == LOG_OVERFULL || store_below(&own, s->low_keys / 2, s->low_blob / 2);
 	admits_hosted = space != SPACE_OK && hosted_fits(s, &kept);
 
 	if (s->base->sb.engine == ENGINE_RAFT)
@@ -312,14 +330,14 @@ void admission_refresh(struct shards *s)
 	else if (space != SPACE_OK || s->base->count.space != SPACE_OK)
 		limit_joins(s, space != SPACE_OK && !admits_hosted);
 	if (full && !s->base->failed && !can_evict_stale(s) && join_cannot_fit(s))
-		handle_full_shadow(s, &kept);
+		handle_full_shadow(s, &own);
 	s->base->count.space = space;
 	s->key_budget = 0;
 	s->in_flight_max = UINT32_MAX;
 	if (space == SPACE_OK)
 		compute_budgets(s, &u);
 	else
-		limit_reserve(s, &kept, admits_hosted);
+		limit_reserve(s, &kept, quota_updates_left(s, &u), admits_hosted);
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica *r = s->base->own[i];
 

@@ -130,7 +130,10 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 		ev->entry = entry_of(s, in);
 		return true;
 	}
-	return ev->entry || (m->type != WIRE_INV && m->type != WIRE_COPY);
+	if (ev->entry || (m->type != WIRE_INV && m->type != WIRE_COPY))
+		return true;
+	s->failed_allocations += replica_status(s->base->replica[shard]).linked;
+	return false;
 }
 
 bool deliver_peer(struct shards *s, const struct wire_header *h, const struct keyed_message *in)
@@ -201,7 +204,9 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 		ev.entry = checked_entry_of(s, in);
 	} else if (s->base->sb.engine == ENGINE_RAFT || crowded) {
 		/* Create no entry for an uncommitted or refused update, but check for expiry. */
-		ev.entry = m->type >= WIRE_CAS && !crowded ? checked_entry_of(s, in) : NULL;
+		if ((m->type >= WIRE_CAS && !crowded) ||
+		    (m->key_bytes != 0 && reserve_is_in_use(r)))
+			ev.entry = checked_entry_of(s, in);
 	} else if (m->type != WIRE_OPEN && replica_client(r, h->session).known) {
 		bool none = s->key_budget == 0;
 
@@ -249,5 +254,9 @@ bool deliver_refusal(struct shards *s, const struct frame_info *info, const stru
 			    .crowded = true,
 			    .refusal = (uint8_t)status };
 
+	/* Without the entry, a full replica would replace the status with NO_SPACE. */
+	if (reserve_is_in_use(s->base->replica[h->shard]))
+		ev.entry = store_find(s->store, store_hash(s->store, m->key, m->key_bytes), m->key,
+				      m->key_bytes);
 	return shards_step(s, h->shard, &ev);
 }

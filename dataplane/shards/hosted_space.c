@@ -59,7 +59,7 @@ static struct store_amount reserved_on_node(const struct shards *s, struct value
 static void publish(struct shards *s, struct value catalog)
 {
 	struct hosted_stats *h = &s->base->extra.hosted;
-	struct store_usage u = store_usage(s->store);
+	struct store_usage u = quota_usage(s);
 	struct store_amount used = store_hosted(s->store);
 
 	h->used_bytes = used.bytes;

@@ -7,9 +7,6 @@
 
 void shards_init(struct shards *s, struct tx *tx, struct log *log)
 {
-	const struct store_config *store = &log->base->config.store;
-	uint64_t low = log->base->config.space_low_permille;
-
 	s->base = log->base;
 	s->tx = tx;
 	s->log = log;
@@ -17,14 +14,8 @@ void shards_init(struct shards *s, struct tx *tx, struct log *log)
 	s->wal = log->wal;
 	fence_activate(&s->fence, false);
 	s->nodes = (uint8_t)((1u << s->base->sb.node_count) - 1);
-	s->low_blob = max_u64(store->blob_bytes / 1000 * low, 1);
-	/* Leave space for a maximum-size value that another node admits concurrently. */
-	s->low_blob = max_u64(s->low_blob, min_u64(BODY_BYTES_MAX, store->blob_bytes / 16) * 5 / 4);
+	quota_init(s);
 	store_keep_usable(s->store, s->low_blob / 4); /* for committed writes (admission.c) */
-	/* Each shard may always have one new key in flight. Half of the reserve is for those. */
-	s->low_keys = max_u64(store->keys_max * low / 1000, 1);
-	s->low_keys =
-		max_u64(s->low_keys, min_u64(2ull * s->base->shard_count, store->keys_max / 4));
 }
 
 void shards_fail(struct shards *s)

@@ -11,6 +11,7 @@
 #include "dataplane/shards/fence.h"
 #include "dataplane/shards/locks/lock_monitor.h"
 #include "dataplane/shards/locks/lock_queue.h"
+#include "dataplane/shards/quota.h"
 #include "dataplane/shards/results.h"
 #include "dataplane/shards/sample.h"
 #include "dataplane/shards/watchers.h"
@@ -61,6 +62,8 @@ struct shards {
 	uint64_t low_blob, low_keys; /* SPACE_LOW applies when less than this is free */
 	uint64_t waits_since_ns;     /* since when the log has had no space for a frame, or 0 */
 
+	uint64_t failed_allocations; /* for committed Raft entries, and for INVs at a member */
+
 	/* Space for committed transactions (commit_space.c). */
 	uint64_t promised;	  /* log_promised_bytes at the last admission_refresh */
 	uint64_t shadow_check_ns; /* until then, a full Raft shadow waits for the sweep */
@@ -107,6 +110,7 @@ struct shards {
 	uint64_t clocks_changed; /* bitmap of the shards whose readers need a new clocks_bound */
 	uint64_t get_many_count; /* multi-gets executed since startup */
 
+	struct quota quota;
 	struct watchers watchers;
 	struct results results;
 	struct fence fence;

@@ -173,7 +173,7 @@ static bool brings_value(const struct wire_message *m)
 static enum append_priority use_of(const struct shards *s, const struct event *ev)
 {
 	if (ev->kind == EVENT_REQUEST && s->base->count.space != SPACE_OK &&
-	    !reserve_is_candidate(ev->message))
+	    !reserve_may_admit(s->base->replica[ev->header->shard], ev->message, ev->entry))
 		return APPEND_IN_FLIGHT; /* it is refused, if it brings anything */
 	if (ev->kind == EVENT_PEER || ev->kind == EVENT_REQUEST)
 		return brings_value(ev->message) ? APPEND_NEW : APPEND_IN_FLIGHT;
@@ -244,6 +244,8 @@ void shards_apply(struct shards *s, struct event *ev)
 		e = store_reserve(s->store, e, edit_room(m, e)) ? e : NULL;
 	else if (m->type != WIRE_GET)
 		e = store_insert(s->store, hash, m->key, m->key_bytes, edit_room(m, NULL));
+	if (!e && m->type != WIRE_GET)
+		s->failed_allocations++;
 	ev->kind = EVENT_APPLY;
 	ev->entry = s->shrink = e;
 }

@@ -38,7 +38,7 @@ static uint32_t tick_of(const struct shards *s, uint64_t ns)
 /* Whether pinned tombstones take a third of the space that is free or holds tombstones. */
 static bool is_crowded(const struct shards *s)
 {
-	struct store_usage u = store_usage(s->store);
+	struct store_usage u = quota_usage(s);
 	uint64_t free_keys = u.keys_max - u.keys - min_u64(u.keys_max - u.keys, s->low_keys);
 	uint64_t free_bytes = min_u64(u.blob_bytes - u.blob_used, log_headroom(s->log));
 
@@ -86,10 +86,11 @@ static bool sweep_tombstone(struct shards *s, struct entry *e, bool may_ask)
 }
 
 /* tell_tight: twice as early as clients notice. */
-static void tell_tight(struct shards *s, const struct store_usage *u)
+static void tell_tight(struct shards *s)
 {
-	bool tight = s->base->count.space != SPACE_OK || u->keys_max - u->keys < 2 * s->low_keys ||
-		     u->blob_bytes - u->blob_used < 2 * s->low_blob;
+	struct store_usage u = quota_usage(s);
+	bool tight = s->base->count.space != SPACE_OK || u.keys_max - u.keys < 2 * s->low_keys ||
+		     u.blob_bytes - u.blob_used < 2 * s->low_blob;
 
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		replica_limits(s->base->own[i])->tight = tight;
@@ -147,7 +148,7 @@ void shards_sweep(struct shards *s)
 	/* A record of this incarnation would hide from the peers that the disk is an older copy. */
 	if (s->base->apart)
 		return;
-	tell_tight(s, &u);
+	tell_tight(s);
 	for (uint32_t i = 0; left != 0 && i < VISITS_MAX && fits(s); i++) {
 		uint32_t end, index, next;
 

@@ -140,6 +140,7 @@ struct worker_extra {
 	uint64_t offload_suspensions; /* times that this worker found trains to be lost */
 	/* Shards in a state transfer, and the sum of their distances from WIRE_POSITION_END. */
 	uint32_t catch_up_shards, catch_up_left;
+	struct quota_stats quota;
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

@@ -21,7 +21,7 @@ struct amount {
  * In a full cluster, other keys also occupy a safety margin that nodes do not report as reservable.
  * Its backup must fit with the same settings, so 1/margin of the demand is disregarded.
  */
-static const struct resource {
+static const struct reservable {
 	const char *field, *unit, *setting;
 	bool counts_keys;
 	uint64_t margin;
@@ -107,7 +107,7 @@ static json_t *query_nodes(const struct restore_space *s)
 }
 
 static int check_resource(const struct restore_space *s, const json_t *node,
-			  const struct resource *r, struct amount reserved)
+			  const struct reservable *r, struct amount reserved)
 {
 	uint64_t unit = r->counts_keys ? 1 : MIB;
 	uint64_t hosted = r->counts_keys ? reserved.keys : reserved.bytes;

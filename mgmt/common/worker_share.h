@@ -6,8 +6,10 @@
 #ifndef CAIRN_MGMT_COMMON_WORKER_SHARE_H
 #define CAIRN_MGMT_COMMON_WORKER_SHARE_H
 
+#include "dataplane/shards/quota.h"
 #include "mgmt/common/config.h"
-#include "storage/store.h"
+
+#define WORKER_RAFT_ENTRIES 8192u /* that each Raft shard keeps in memory */
 
 /* Returns how many shards a worker owns. Worker 0 owns the most, and the last worker the fewest. */
 static inline uint32_t worker_share_shards(uint32_t shard_count, uint32_t worker_count,

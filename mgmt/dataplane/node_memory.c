@@ -20,13 +20,18 @@
 struct store_config node_memory_store(const struct node_worker *w)
 {
 	const struct node *node = w->node;
+	uint32_t shards = worker_share_shards(w->sb.shard_count, node->worker_count, w->index);
+	struct store_config store;
 
 	if (node->worker[0].sb.flags & SUPERBLOCK_WITNESS)
 		return (struct store_config) { .keys_max = WITNESS_KEYS,
 					       .blob_bytes = WITNESS_BYTES };
-	return worker_share_store(node->config,
-				  node->has_equal_stores ? node->worker_count : w->sb.shard_count,
-				  w->index);
+	store = worker_share_store(node->config,
+				   node->has_equal_stores ? node->worker_count : w->sb.shard_count,
+				   w->index);
+	if (w->sb.engine == ENGINE_RAFT)
+		quota_add_overdraft(&store, shards, WORKER_RAFT_ENTRIES);
+	return store;
 }
 
 int node_memory_equalize(const struct node_worker *w)

@@ -13,6 +13,7 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
+#include "mgmt/common/worker_share.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "replication/core/transfer/fetch_stream.h"
 #include "storage/blockdev_file.h"
@@ -28,11 +29,9 @@
 #define NODE_BATCHES_IN_FLIGHT	2u
 #define NODE_SEAL_NS		100000000u
 #define NODE_BUSY_TRIES		300 /* of 10 ms */
-#define NODE_SPACE_LOW_PERMILLE 50u
 #define NODE_DRIFT_PPM		1000u /* crystals are ten times better, virtual clocks may not be */
 #define NODE_JOIN_QUESTIONS	64u
 #define NODE_JOIN_FLOOR		(16u << 20) /* bytes per second */
-#define NODE_RAFT_ENTRIES	8192u
 #define NODE_RAFT_BYTES		(4u << 20)
 
 static int make_folders(const char *path)
@@ -366,7 +365,7 @@ static void raft_settings(const struct config *c, struct raft_config *raft)
 	raft->heartbeat_ns = c->timers_heartbeat_us * 1000u;
 	raft->election_ns = c->timers_election_us * 1000u;
 	raft->disk_ns = c->timers_slow_ms * 1000000u;
-	raft->entries_max = NODE_RAFT_ENTRIES;
+	raft->entries_max = WORKER_RAFT_ENTRIES;
 	raft->bytes_max = NODE_RAFT_BYTES;
 	raft->drift_ppm = NODE_DRIFT_PPM;
 }
@@ -469,7 +468,7 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.worker_index = w->index,
 		.worker_count = w->node->worker_count,
 		.old_count = node_workers_change(w->node) ? w->node->log_count : 0,
-		.space_low_permille = NODE_SPACE_LOW_PERMILLE,
+		.space_low_permille = QUOTA_RESERVE_PERMILLE,
 		.report_lock = node_resolver_report,
 		.resolver_context = w->node,
 		.on_memory_damage = node_damage_in_memory,

@@ -120,6 +120,10 @@ uint32_t edit_room_of_any(const struct wire_message *m, const struct entry *e)
 		return 0;
 	if (edit.change == EDIT_NONE && edit.guard == EDIT_IF_HOLDER)
 		return now; /* a TTL takes no more space than the lock that it replaces */
+	if (edit.change == EDIT_NONE && e && value_is_timed(e->flags, entry_value(e)))
+		return now;
+	if (edit.change == EDIT_PUT && edit.timing == EDIT_CLEAR && !edit_is_txn(&edit))
+		return bytes;
 	if (edit.change == EDIT_ADD)
 		bytes = NUMBER_BYTES_MAX;
 	else if (edit.change == EDIT_SPLICE)

@@ -298,6 +298,9 @@ void replica_told(struct replica *r, const struct event *hello)
 	p->admits_hosted = hello->message->value[WIRE_HELLO_HEARD] & WIRE_HELLO_HOSTED;
 	p->headroom = hello->message->ts.writer;
 	p->told = hello->header->from_incarnation;
+	r->full_peers &= (uint8_t)~replica_bit(hello->header->from);
+	if (hello->message->value[8] != SPACE_OK)
+		r->full_peers |= replica_bit(hello->header->from);
 }
 
 uint8_t replica_introduced(const struct replica *r)

@@ -54,6 +54,7 @@ struct replica {
 	bool failed;	     /* the disk: no more promises */
 	bool both_values;    /* a CASV travels with both its values, not with the new one alone */
 	uint8_t space;
+	uint8_t full_peers; /* bitmap; includes peers that have since fallen silent */
 	uint8_t suspects; /* as in replica_status */
 	struct replica_limits limits;
 	uint64_t lease_end_ns;

@@ -106,8 +106,11 @@ static WITHIN enum status refusal(struct replica *r, const struct event *ev)
 			return STATUS_BUSY;
 	}
 	if (space_refuses(space, type_deletes(type))) {
-		if (space != SPACE_LOW || !reserve_admits(r, ev->message, ev->entry))
-			return STATUS_NO_SPACE;
+		enum status status = space == SPACE_LOW ? reserve_judge(r, ev->message, ev->entry)
+							: STATUS_NO_SPACE;
+
+		if (status != STATUS_OK)
+			return status;
 		if (r->space != SPACE_OK && hermes_shard_ops(r) >= r->limits.reserve_updates)
 			return STATUS_BUSY;
 	}

@@ -14,6 +14,7 @@
  * the newest. Changes of the voters: had a newer conf been agreed on by then, one of them would
  * have named it.
  */
+#include "replication/membership/capacities.h"
 #include "replication/membership/membership_priv.h"
 #include "replication/membership/split_brain.h"
 
@@ -197,6 +198,7 @@ static void fill_report(struct membership *m, struct membership_report *r)
 		.heard = m->health.heard,
 		.raft_nodes = m->health.raft_nodes,
 		.raft_voters = m->health.raft_voters,
+		.capacity = m->health.capacity,
 	};
 	r->flags |= m->giving_up && m->health.unleased ? REPORT_GAVE_UP : 0;
 	r->flags |= !m->giving_up && may_ask(m) ? REPORT_ASK : 0;
@@ -263,6 +265,7 @@ static void send_report(struct membership *m, uint8_t to, const struct membershi
 	message = membership_send(a, to, MEMBERSHIP_REPORT, m->report_out, MEMBERSHIP_REPORT_BYTES);
 	message->index = r->raft_voters;
 	message->commit = m->cadence.offer_ns[m->config.node];
+	capacities_to_report(message, r->capacity);
 }
 
 /* report_to: makes the next report; this node's own vote counts at once. */
@@ -414,6 +417,7 @@ void lease_on_report(struct membership *m, const struct membership_event *ev,
 	if (!membership_report_decode(ev->message->payload, ev->message->payload_bytes, &r))
 		return;
 	r.raft_voters = (uint8_t)ev->message->index;
+	r.capacity = capacities_from_report(ev->message);
 	if (may_be_former(m, ev)) {
 		answer_report(m, ev, &r, a); /* a new disk starts anew, above the floor */
 		return;

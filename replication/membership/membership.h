@@ -99,6 +99,7 @@ struct membership_health {
 	bool lags;		 /* a worker has not run since the last two of these events */
 	uint64_t keys;
 	uint64_t reads; /* served since the start */
+	struct capacity capacity;
 };
 
 /* Messages of its own in WIRE_RAFT frames; payloads: wire.c. */

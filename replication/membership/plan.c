@@ -5,6 +5,7 @@
  * follow. Only a leader that has applied everything plans (membership_leads).
  */
 #include "replication/core/since.h"
+#include "replication/membership/capacities.h"
 #include "replication/membership/membership_priv.h"
 #include "replication/membership/split_brain.h"
 
@@ -713,7 +714,8 @@ void plan_next(struct membership *m)
 	if (m->now_ns < m->hand_over_ns && m->hand_overs < HAND_OVERS_MAX)
 		return;
 	identify(m);
-	if (version_plan(m) || address_plan(m))
+	version_plan(m);
+	if (capacities_plan(m) || address_plan(m))
 		return;
 	if ((hermes || anew) && recover(m))
 		return;

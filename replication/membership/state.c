@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A state as bytes, and the view that it means. */
+#include "replication/membership/capacities.h"
 #include "replication/membership/membership_priv.h"
 
 #define NODE_OFFSET    32u
 #define NODE_BYTES     40u
 #define VERSION_OFFSET (NODE_OFFSET + NODES_MAX * NODE_BYTES)
-/* The long encoding adds the cluster version and the resumption. */
-#define LONG_OFFSET MEMBERSHIP_STATE_SHORT_BYTES
+/* The long encoding adds the cluster version, the resumption and the capacities. */
+#define LONG_OFFSET	MEMBERSHIP_STATE_SHORT_BYTES
+#define CAPACITY_OFFSET 424u
 
 _Static_assert(VERSION_OFFSET + 8 <= MEMBERSHIP_STATE_SHORT_BYTES, "all fits");
-_Static_assert(LONG_OFFSET + 1 + RESUMPTION_BYTES <= MEMBERSHIP_STATE_BYTES, "so does the rest");
+_Static_assert(LONG_OFFSET + 1 + RESUMPTION_BYTES <= CAPACITY_OFFSET, "so does the resumption");
+_Static_assert(CAPACITY_OFFSET + NODES_MAX * CAPACITY_BYTES <= MEMBERSHIP_STATE_BYTES, "and more");
 _Static_assert(MEMBERSHIP_STATE_BYTES <= RAFT_ENTRY_BYTES_MAX, "a state is one entry");
 
 uint16_t membership_state_encode(uint8_t *out, const struct membership_state *s)
@@ -47,6 +50,7 @@ uint16_t membership_state_encode(uint8_t *out, const struct membership_state *s)
 		return MEMBERSHIP_STATE_SHORT_BYTES;
 	out[LONG_OFFSET] = s->version;
 	resumption_encode(out + LONG_OFFSET + 1, &s->resumption);
+	capacities_encode(out + CAPACITY_OFFSET, s->capacity);
 	return MEMBERSHIP_STATE_BYTES;
 }
 
@@ -80,6 +84,7 @@ bool membership_state_decode(const uint8_t *in, uint32_t bytes, struct membershi
 	if (bytes == MEMBERSHIP_STATE_BYTES) {
 		s.version = in[LONG_OFFSET];
 		resumption_decode(in + LONG_OFFSET + 1, &s.resumption);
+		capacities_decode(in + CAPACITY_OFFSET, s.capacity);
 	}
 	if (s.version > RELEASE_CURRENT)
 		return false;

@@ -3,6 +3,7 @@
 #ifndef CAIRN_REPLICATION_MEMBERSHIP_STATE_H
 #define CAIRN_REPLICATION_MEMBERSHIP_STATE_H
 
+#include "replication/core/space/capacity.h"
 #include "replication/core/view.h"
 
 #define MEMBERSHIP_NAME_BYTES 16u /* of a node, zero-terminated */
@@ -83,6 +84,7 @@ struct membership_state {
 	 */
 	uint8_t version;
 	struct membership_resumption resumption;
+	struct capacity capacity[NODES_MAX]; /* of the data nodes; see capacities.h */
 };
 
 enum membership_engine { ENGINE_HERMES = 0, ENGINE_RAFT = 1 };
@@ -95,7 +97,7 @@ static inline bool membership_supports(const struct membership_state *s, enum fe
 	return release_supports(membership_version(s), feature);
 }
 
-#define MEMBERSHIP_STATE_BYTES	     448u /* the long encoding, and the size of every buffer */
+#define MEMBERSHIP_STATE_BYTES	     528u /* the long encoding, and the size of every buffer */
 #define MEMBERSHIP_STATE_SHORT_BYTES 320u /* until the version is raised: what 0.3.0 accepts */
 /* Fills MEMBERSHIP_STATE_BYTES at `out`, and returns the length of the encoding. */
 uint16_t membership_state_encode(uint8_t *out, const struct membership_state *s);

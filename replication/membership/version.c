@@ -143,11 +143,10 @@ static uint8_t oldest_release(const struct membership *m)
 	return oldest;
 }
 
-bool version_plan(struct membership *m)
+void version_plan(struct membership *m)
 {
 	uint8_t oldest = oldest_release(m);
 
 	if (oldest > membership_version(&m->agreed))
 		(m->pending.propose ? &m->pending.state : plan_edit(m))->version = oldest;
-	return m->pending.propose;
 }

@@ -37,8 +37,7 @@ void version_finish_step(const struct membership *m, struct membership_actions *
 
 /*
  * Raises the cluster version if every node allows it, in the pending proposal if there is one.
- * Returns whether a proposal is pending.
  */
-bool version_plan(struct membership *m);
+void version_plan(struct membership *m);
 
 #endif

@@ -10,6 +10,7 @@
  *  byte of the id field holds the sender's release, and the next byte its version_logged. Release
  *  0.3.0 sends zero in that field and ignores it. The same applies to a REPORT's commit field,
  *  which holds the heartbeat interval that the sender offers, in nanoseconds (cadence.h).
+ *  Both terms and the upper bytes of the index hold its capacity (capacities_to_report).
  * GRANT (40 bytes, plus the state if there is one)
  *   0  u64 seq     8  u64 sent_ns    16  u64 conf_index      24  u32 floor   28  conf, 4 bytes
  *  32  u8 flags (GRANT_*)            33  3 zero bytes        36  u32 lease_us

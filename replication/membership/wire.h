@@ -32,6 +32,7 @@ struct membership_report {
 	uint8_t seen; /* bitmap of nodes whose reports arrive */
 	uint8_t stuck, heard, raft_nodes;
 	uint8_t raft_voters;	  /* sent in the message's index field */
+	struct capacity capacity; /* see capacities_to_report */
 	uint8_t part[USAGE_PART]; /* see usage.c */
 };
 #define MEMBERSHIP_REPORT_BYTES 72u

@@ -16,6 +16,15 @@ static bool all_are_reachable(const struct replica *r)
 	return true;
 }
 
+void cancel_command(struct command *c)
+{
+	c->type = WIRE_CAS;
+	c->flags &= RAFT_SHARD_OLD | RAFT_SHARD_BELOW;
+	c->expected = WIRE_NEVER;
+	c->value = (const uint8_t *)CANCEL_VALUE;
+	c->value_bytes = CANCEL_VALUE_BYTES;
+}
+
 void cancel_update(struct replica *r, struct pending_request *k)
 {
 	uint8_t *data = pending_data(raft_shard_of(r), k);
@@ -24,12 +33,8 @@ void cancel_update(struct replica *r, struct pending_request *k)
 
 	if (!all_are_reachable(r) || !shard_apply_decode(data, k->bytes, &c))
 		return;
-	c.type = WIRE_CAS;
-	c.flags &= RAFT_SHARD_OLD | RAFT_SHARD_BELOW;
-	c.expected = WIRE_NEVER;
+	cancel_command(&c);
 	c.key = memcpy(key, c.key, c.key_bytes);
-	c.value = (const uint8_t *)CANCEL_VALUE;
-	c.value_bytes = CANCEL_VALUE_BYTES;
 	k->bytes = (uint16_t)shard_apply_encode(data, &c);
 	k->type = WIRE_DEL; /* like a delete, it needs no free space */
 	k->visits = 0;

@@ -20,6 +20,16 @@ static inline bool command_is_cancellation(const struct command *c)
 	       memcmp(c->value, CANCEL_VALUE, CANCEL_VALUE_BYTES) == 0;
 }
 
+/* Turns a command into its cancellation. */
+void cancel_command(struct command *c);
+
+/*
+ * Proposes a command that has waited for its key's entry `e`, which may be NULL. If the cluster is
+ * full and the command would enlarge the key, proposes its cancellation instead (request.c).
+ */
+void shard_request_decide(struct replica *r, struct command *c, const struct entry *e,
+			  struct actions *a);
+
 /*
  * Replaces the update's entry with its cancellation. Does nothing unless all data nodes are
  * reachable. A node's release is unknown until its HELLO arrives, and a release before 0.2.0 would

@@ -13,9 +13,11 @@
  *
  * Pending deletes wait in a small table for the key's entry, and for entries in the log that may
  * still change the very version they name. One may be dropped at any time: who was asked repeats
- * it. The table also holds the updates that wait for an unlock (lock_wait.c).
+ * it. The table also holds the updates that wait for an unlock (lock_wait.c), and those that a full
+ * cluster accepts only if they do not enlarge their key (shard_request_decide).
  */
 #include "replication/raft_shard/delete.h"
+#include "replication/raft_shard/cancel.h"
 #include "replication/raft_shard/lock_wait.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
@@ -182,8 +184,7 @@ void shard_delete_decide(struct replica *r, const struct entry *e, struct action
 	if (!shard_delete_is(&c)) {
 		drop(rs, rs->delete_at);
 		if (!shard_apply_outcome(rs, c.request_id, &old) && !old)
-			shard_request_propose(r, c.request_id, !type_deletes(c.type), data,
-					      shard_apply_encode(data, &c), a);
+			shard_request_decide(r, &c, e, a);
 		return;
 	}
 	named = shard_delete_named(&c);

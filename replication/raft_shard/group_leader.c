@@ -36,7 +36,8 @@ struct group_terms replica_group_terms(const struct replica *r)
 		min_u64(1ull << r->limits.backlog_log2, r->config.raft.bytes_max / MEMORY_SHARE);
 
 	if (!is_current(r) || !shard_request_is_writable(r) || !raft_can_propose(rs->raft, 0) ||
-	    (rs->throttle.gap_ns != 0 && shard_throttle_is_backlogged(r)))
+	    (rs->throttle.gap_ns != 0 && shard_throttle_is_backlogged(r)) ||
+	    sharing_awaits_hello(r))
 		return t;
 	t.may_start = true;
 	t.has_space = shard_request_space(r) == SPACE_OK && !r->limits.backlogged;

@@ -81,6 +81,7 @@ static void on_hello(struct replica *r, const struct event *ev)
 	rs->shaped[from] = ev->header->from_incarnation;
 	r->peers[ev->header->from].space = ev->message->value[8];
 	replica_told(r, ev);
+	sharing_on_hello(r, from, ev->message->value);
 	rs->heard_by[from] = ev->message->value[WIRE_HELLO_HEARD] & (uint8_t)~WIRE_HELLO_HOSTED;
 	rs->up_to_date &= (uint8_t)~replica_bit(from);
 	rs->stale_disks &= (uint8_t)~replica_bit(from);
@@ -110,6 +111,7 @@ void shard_peer_send_hellos(struct replica *r, struct actions *a)
 		return;
 	deadlines_send_clocks(r, to, a);
 	store_u64(value, fingerprint_of(&r->config));
+	sharing_fill_hello(r, value);
 	value[WIRE_HELLO_HEARD] |= shard_connectivity_heard(r);
 	value[HELLO_STATE] = raft_shard_is_stale(r) ? HELLO_STALE_DISK : 0;
 	if (!r->config.witness && raft_shard_joined(r))
@@ -205,6 +207,8 @@ void shard_peer_on_raft(struct replica *r, const struct event *ev, struct action
 	}
 	if (m->type >= RAFT_TYPE_USER)
 		return;
+	if (m->type != RAFT_APPEND)
+		sharing_on_message(r, ev->header->from, m);
 	raft_shard_step_raft(r, &raft, a);
 	if (m->commit > rs->leader_commit &&
 	    (m->type == RAFT_APPEND || m->type == RAFT_HEARTBEAT) && m->term == raft_term(rs->raft))

@@ -201,6 +201,8 @@ uint64_t raft_shard_step_raft(struct replica *r, struct raft_event *ev, struct a
 			action = replica_action(a, ACTION_RAFT_SEND);
 			action->to = raft_shard_recipients(r, x->to, &x->message);
 			action->raft = &x->message;
+			if (r->space != SPACE_OK)
+				sharing_mark(r, &x->message);
 			break;
 		case RAFT_ACTION_PERSIST:
 			must(x->persist_seq == r->persist_next);

@@ -16,6 +16,7 @@
 #include "replication/raft_shard/group_state.h"
 #include "replication/raft_shard/lock_owner.h"
 #include "replication/raft_shard/raft_shard.h"
+#include "replication/raft_shard/sharing.h"
 #include "replication/raft_shard/snapshot.h"
 #include "replication/raft_shard/throttle.h"
 
@@ -160,6 +161,7 @@ struct raft_shard {
 	struct raft_record notes[4]; /* of this step */
 	uint32_t notes_count;
 	uint8_t record_data[RAFT_SHARD_END_BYTES];
+	struct sharing sharing;
 	struct session_table sessions; /* replicated; used_ns: log index; id: made at this index */
 	struct session_table stage;    /* receiving: the copy; sending: what the table was */
 	uint64_t stage_dropped;
@@ -409,10 +411,7 @@ struct pending_request *pending_alloc(struct replica *r, uint64_t client, const 
 uint64_t pending_interval_ns(const struct replica *r);
 void pending_reschedule(struct replica *r, struct pending_request *k);
 void pending_expedite(struct raft_shard *rs, struct pending_request *k);
-/*
- * pending_unlink: nobody finds it any more; a read may still be in its queue. pending_release: it
- * is free.
- */
+/* An unlinked request cannot be found, but a read may still be queued. Releasing frees it. */
 void pending_unlink(struct raft_shard *rs, struct pending_request *k);
 void pending_release(struct raft_shard *rs, struct pending_request *k);
 

@@ -284,6 +284,18 @@ bool shard_request_may_delete(const struct replica *r)
 	       !space_refuses(shard_request_space(r), true);
 }
 
+/* Returns whether a full cluster's leader judges the update by its key (shard_request_decide). */
+static bool awaits_verdict(const struct replica *r, const struct wire_message *m)
+{
+	return reserve_may_overwrite(r, m) && !reserve_is_open(r, m);
+}
+
+/* Returns whether the local keys reflect every acknowledged write. */
+static bool is_authoritative(const struct raft_shard *rs)
+{
+	return raft_shard_leads(rs) && raft_ready(rs->raft) && rs->applied >= raft_commit(rs->raft);
+}
+
 /* refusal: why nothing can come of the request here; before anything is sent. */
 static enum status refusal(const struct replica *r, const struct event *ev)
 {
@@ -307,9 +319,12 @@ static enum status refusal(const struct replica *r, const struct event *ev)
 	if (lock_owner_differs(rs, ev))
 		return m->prior != 0 || rs->is_void ? STATUS_BUSY : STATUS_DENIED;
 	space = shard_request_space(r);
-	if (space_refuses(space, type_deletes(type)) &&
-	    (space != SPACE_LOW || !reserve_admits(r, m, ev->entry)))
-		return STATUS_NO_SPACE;
+	if (space_refuses(space, type_deletes(type))) {
+		status = space == SPACE_LOW ? reserve_judge(r, m, ev->entry) : STATUS_NO_SPACE;
+		if (status != STATUS_OK && (is_authoritative(rs) || !awaits_verdict(r, m) ||
+					    ev->refusal == STATUS_NO_SPACE))
+			return status;
+	}
 	if (ev->entry && lock_is_futile(ev))
 		return STATUS_BUSY;
 	status = wire_is_edit(type) ? deadlines_refusal(r, m) : STATUS_OK;
@@ -349,7 +364,8 @@ static bool crowded(const struct replica *r)
 {
 	const struct raft_shard *rs = raft_shard_of(r);
 
-	return raft_last(rs->raft) >= rs->room_to;
+	return raft_last(rs->raft) >= rs->room_to ||
+	       (rs->sharing.full != 0 && sharing_awaits_hello(r));
 }
 
 /* Returns whether an encoded command may still be proposed although space is low. */
@@ -364,10 +380,39 @@ static bool uses_reserve(const struct replica *r, const uint8_t *data, uint32_t 
 	return reserve_is_open(r, &m);
 }
 
+/* Returns whether space is low, and the key's entry at the leader decides on the command. */
+static bool needs_verdict(const struct replica *r, const uint8_t *data, uint32_t bytes)
+{
+	struct wire_message m;
+	struct command c;
+
+	if (shard_request_space(r) != SPACE_LOW || !shard_apply_decode(data, bytes, &c))
+		return false;
+	m = shard_apply_update(&c);
+	return awaits_verdict(r, &m) && !command_is_cancellation(&c);
+}
+
 static bool fits_reserve(const struct replica *r, const uint8_t *data, uint32_t bytes)
 {
 	return r->space == SPACE_LOW && raft_shard_unapplied(r) < r->limits.reserve_updates &&
-	       uses_reserve(r, data, bytes);
+	       (uses_reserve(r, data, bytes) || needs_verdict(r, data, bytes));
+}
+
+void shard_request_decide(struct replica *r, struct command *c, const struct entry *e,
+			  struct actions *a)
+{
+	uint8_t data[RAFT_ENTRY_BYTES_MAX];
+	uint32_t bytes = shard_apply_encode(data, c);
+	struct wire_message m = shard_apply_update(c);
+	enum status status = needs_verdict(r, data, bytes) ? reserve_judge(r, &m, e) : STATUS_OK;
+
+	if (status == STATUS_OK) {
+		shard_request_propose(r, c->request_id, !type_deletes(c->type), data, bytes, a);
+	} else if (status == STATUS_NO_SPACE && is_authoritative(raft_shard_of(r))) {
+		cancel_command(c);
+		bytes = shard_apply_encode(data, c);
+		shard_request_propose(r, c->request_id, false, data, bytes, a);
+	}
 }
 
 bool shard_request_propose(struct replica *r, struct request_id request_id, bool new_key,
@@ -435,8 +480,8 @@ static void pass_on(struct replica *r, struct pending_request *k, struct actions
 	r->counters.retransmits += k->visits > 0;
 }
 
-/* move_on: brings an update nearer to the leader's log. */
-static void move_on(struct replica *r, struct pending_request *k, struct actions *a)
+/* move_on: brings an update nearer to the leader's log. An `undecided` one may need a verdict. */
+static void move_on(struct replica *r, struct pending_request *k, bool undecided, struct actions *a)
 {
 	struct raft_shard *rs = raft_shard_of(r);
 	struct request_id request_id = { k->client, k->request };
@@ -444,7 +489,7 @@ static void move_on(struct replica *r, struct pending_request *k, struct actions
 	if (raft_shard_leads(rs)) {
 		if (k->term == raft_term(rs->raft) || read_only(r))
 			return;
-		if (k->type == WIRE_DELV || k->waits) {
+		if (k->type == WIRE_DELV || k->waits || undecided) {
 			k->sent = true;
 			shard_delete_take(rs, request_id, pending_data(rs, k), k->bytes);
 		} else if (shard_request_propose(r, request_id, !type_deletes(k->type),
@@ -609,7 +654,10 @@ static void on_update(struct replica *r, struct session *s, const struct event *
 	}
 	fill(r, k, m);
 	if (!shard_expiry_due(r, ev->entry)) {
-		move_on(r, k, a);
+		move_on(r, k,
+			(r->space | r->full_peers) != 0 && !is_authoritative(raft_shard_of(r)) &&
+				needs_verdict(r, pending_data(raft_shard_of(r), k), k->bytes),
+			a);
 		return;
 	}
 	shard_expiry_propose(r, ev->entry, a); /* first, so that the update finds no key */
@@ -622,7 +670,7 @@ void shard_request_on_forward(struct replica *r, const struct event *ev, struct 
 	struct raft_shard *rs = raft_shard_of(r);
 	struct command c;
 	uint8_t space;
-	bool old, deletes;
+	bool old, deletes, undecided;
 
 	if (!raft_shard_leads(rs) || rs->is_void || r->config.witness || read_only(r) ||
 	    !shard_apply_decode(m->payload, m->payload_bytes, &c) || command_is_group_write(&c))
@@ -632,11 +680,13 @@ void shard_request_on_forward(struct replica *r, const struct event *ev, struct 
 		return;
 	space = shard_request_space(r);
 	deletes = type_deletes(c.type) || shard_delete_is(&c) || command_is_cancellation(&c);
-	if (space_refuses(space, deletes) && !uses_reserve(r, m->payload, m->payload_bytes))
+	undecided = space_refuses(space, deletes) && needs_verdict(r, m->payload, m->payload_bytes);
+	if (space_refuses(space, deletes) && !undecided &&
+	    !uses_reserve(r, m->payload, m->payload_bytes))
 		return;
 	if (shard_apply_outcome(rs, c.request_id, &old) || old)
 		return;
-	if (shard_delete_is(&c) || (c.flags & RAFT_SHARD_WAITS))
+	if (shard_delete_is(&c) || (c.flags & RAFT_SHARD_WAITS) || undecided)
 		shard_delete_take(rs, c.request_id, m->payload, m->payload_bytes);
 	else
 		shard_request_propose(r, c.request_id, !deletes, m->payload, m->payload_bytes, a);
@@ -765,7 +815,8 @@ bool shard_request_is_settled(struct replica *r, struct pending_request *k, stru
 static bool lacks_space(const struct replica *r, const struct pending_request *k)
 {
 	return !type_deletes(k->type) && shard_request_space(r) != SPACE_OK &&
-	       !uses_reserve(r, pending_data(raft_shard_of(r), k), k->bytes);
+	       !uses_reserve(r, pending_data(raft_shard_of(r), k), k->bytes) &&
+	       !needs_verdict(r, pending_data(raft_shard_of(r), k), k->bytes);
 }
 
 static void visit(struct replica *r, struct pending_request *k, struct actions *a)
@@ -795,7 +846,9 @@ static void visit(struct replica *r, struct pending_request *k, struct actions *
 		pending_reschedule(r, k);
 		if (!k->has_owner) /* else a retransmission does, which has the key's entry */
 			stamp(r, k);
-		move_on(r, k, a);
+		if (!lacks_space(r, k))
+			move_on(r, k, needs_verdict(r, pending_data(raft_shard_of(r), k), k->bytes),
+				a);
 	}
 }
 

@@ -46,7 +46,7 @@ sim_rig_sources = files(
   'sim_operator.c',
   'sim_overlap.c',
   'sim_probe.c',
-  'sim_quorum.c',
+  'sim_quorum.c', 'sim_quota.c',
   'sim_raft.c',
   'sim_recovery.c',
   'sim_renew.c',

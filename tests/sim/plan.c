@@ -132,6 +132,8 @@ static const struct field fields[] = {
 	FIELD(nodes),
 	FIELD(shards),
 	FIELD(workers),
+	FIELD(sizes.doubled),
+	FIELD(sizes.single),
 	FIELD(poll_gap_ns),
 	FIELD(net.delay_min_ns),
 	FIELD(net.delay_jitter_ns),

@@ -103,6 +103,11 @@ struct plan {
 		audit_batches; /* log writes between two audits of a rejoining node; 0: no audits */
 	bool final_check;      /* the faults end with a crash and an availability check */
 
+	struct {
+		uint8_t doubled; /* bitmap of the nodes with twice the capacity */
+		uint8_t single;	 /* bitmap of the nodes that run all shards on one worker */
+	} sizes;
+
 	uint64_t log_bytes; /* of each worker's ring, in segments */
 	uint32_t segment_bytes;
 	struct worker_config worker; /* timers and sizes; addresses are filled by the node */

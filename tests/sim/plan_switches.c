@@ -559,6 +559,18 @@ static void change_workers(struct plan *p, struct rng *r)
 	shorten_lap(p);
 }
 
+/* The plan's sizes are those of the smallest nodes. A change of the worker count affects all. */
+static void vary_sizes(struct plan *p, struct rng *r)
+{
+	uint8_t all = (uint8_t)((1u << p->nodes) - 1);
+	uint8_t smallest = (uint8_t)(1u << rng_below(r, p->service.founders));
+	uint8_t late = all & (uint8_t) ~((1u << p->service.founders) - 1);
+
+	p->sizes.doubled = ((uint8_t)PICK(r, all, all, rng_next(r)) | late) & all & ~smallest;
+	if (p->worker_change.every_ns == 0)
+		p->sizes.single = (uint8_t)rng_next(r) & all & (uint8_t)~smallest;
+}
+
 /* ---- the table ------------------------------------------------------------------------------- */
 
 #define BY(counter) offsetof(struct sim_totals, counter)
@@ -649,6 +661,8 @@ const struct plan_switch plan_switches[] = {
 	  BY(overlaps.unsafe_recoveries), "unsafe recovery or salvage, and a lap of the log" },
 	{ "workers", 7, SWITCH_FAULT | SWITCH_SERVICE, change_workers, BY(overlaps.worker_changes),
 	  "a change of the worker count, and a lap of the log" },
+	{ "sizes", 30, SWITCH_SERVICE, vary_sizes, BY(ops),
+	  "nodes of different capacities and worker counts" },
 };
 
 const uint32_t plan_switch_count = ARRAY_LEN(plan_switches);

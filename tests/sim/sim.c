@@ -152,6 +152,7 @@ static void reset_disk_checks(struct sim *s)
 	sim_probe_reset(s);
 	sim_restart_reset(s);
 	s->old_workers = 0;
+	s->quota = (struct sim_quota) { 0 };
 	sim_trace(s,
 		  "%s: nodes %u, witness %d, copies_min %u, shards %u, workers %u, keys %u, "
 		  "keys_max %u, log %llu KiB",
@@ -242,7 +243,7 @@ static struct due next_due(const struct sim *s)
 	struct due d = { .ns = sim_net_next_ns(s->net), .kind = DUE_FRAME };
 
 	for (uint32_t n = 0; n < s->plan.nodes; n++) {
-		for (uint32_t w = 0; w < s->plan.workers; w++) {
+		for (uint32_t w = 0; w < sim_workers(s, n); w++) {
 			if (s->node[n].worker[w].due_ns < d.ns)
 				d = (struct due) { s->node[n].worker[w].due_ns, DUE_WORKER, n, w };
 		}
@@ -407,7 +408,7 @@ static void explain_logs(const struct sim *s, char *out, size_t bytes)
 		uint32_t node = i / s->plan.workers, worker = i % s->plan.workers;
 		int64_t slack;
 
-		if (!s->node[node].up)
+		if (!s->node[node].up || worker >= sim_workers(s, node))
 			continue;
 		slack = worker_log_slack(s->node[node].worker[worker].worker);
 		if (slack < (int64_t)s->plan.segment_bytes && used < bytes)

@@ -37,6 +37,7 @@
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_overlap.h"
 #include "tests/sim/sim_probe.h"
+#include "tests/sim/sim_quota.h"
 #include "tests/sim/sim_raft.h"
 #include "tests/sim/sim_recovery.h"
 #include "tests/sim/sim_restart.h"
@@ -65,6 +66,7 @@ struct sim_worker {
 	uint64_t due_ns, polled_ns;
 	uint32_t verified_segment; /* the open segment at the last sim_retention_check */
 	uint32_t sampled;	   /* entries that sim_stores_sample has checked */
+	uint32_t polls_with_space; /* sim_quota.c: consecutive polls below the quota */
 	uint64_t short_ns, census_ns; /* sim_space.c: start of a shortage, and its last check */
 };
 
@@ -282,6 +284,7 @@ struct sim {
 	struct sim_probe probe;
 	struct sim_restart restart;
 	struct sim_lap lap;
+	struct sim_quota quota;
 	uint16_t old_workers; /* while the nodes start with a new worker count; otherwise 0 */
 	struct blockdev *spare_disk[SIM_QUEUES_MAX];
 	uint64_t disturbed_ns; /* end of the last fault of a link, a disk, a clock or a process */
@@ -456,6 +459,12 @@ static inline bool sim_is_raft(const struct sim *s)
 {
 	return s->plan.service.engine == ENGINE_RAFT;
 }
+
+static inline uint16_t sim_workers(const struct sim *s, uint32_t node)
+{
+	return s->plan.sizes.single >> node & 1 ? 1 : s->plan.workers;
+}
+
 void sim_view_start(struct sim *s);
 void sim_view_stop(struct sim *s); /* faults are over */
 void sim_view_turn(struct sim *s);

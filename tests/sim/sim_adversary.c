@@ -105,7 +105,7 @@ static void rotate(struct sim *s)
 	const struct keyring *keys;
 
 	for (uint32_t n = 0; n < s->plan.nodes; n++)
-		for (uint32_t w = 0; s->node[n].up && w < s->plan.workers; w++)
+		for (uint32_t w = 0; s->node[n].up && w < sim_workers(s, n); w++)
 			if (adversary.extra[n][w].auth.fingerprint != adversary.fingerprint[n])
 				return;
 	keys = keys_at(adversary.step++ / parties + 1);

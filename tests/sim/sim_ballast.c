@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "dataplane/worker_priv.h"
 #include "replication/core/crc.h"
 #include "replication/core/replica_common.h"
 #include "replication/core/slot.h"
@@ -40,11 +41,11 @@ struct ballast_slot {
 
 struct sim_ballast {
 	struct rng rng;
-	uint32_t first;			   /* keys whose first write has started */
-	uint32_t again;			   /* writes of keys that have been written before */
-	uint32_t active;		   /* slots with a key */
-	uint64_t burst_ns;		   /* the next one does not begin before */
-	uint64_t short_ns[SIM_QUEUES_MAX]; /* by worker: when a refusal was last justified */
+	uint32_t first;		       /* keys whose first write has started */
+	uint32_t again;		       /* writes of keys that have been written before */
+	uint32_t active;	       /* slots with a key */
+	uint64_t burst_ns;	       /* the next one does not begin before */
+	uint64_t short_ns[SHARDS_MAX]; /* by shard: when a refusal was last justified */
 	struct ballast_key key[SIM_BALLAST_MAX];
 	struct ballast_slot slot[SIM_CLIENTS_MAX][SIM_BALLAST_SLOTS_MAX];
 	uint8_t body[SIM_CLIENTS_MAX][SIM_BALLAST_LARGE_MAX]; /* each slot has its part */
@@ -300,7 +301,7 @@ static bool has_room_at(const struct sim *s, struct worker *w)
 {
 	uint64_t large = s->plan.nodes * body_log_bytes(s->plan.ballast_large_max);
 	uint32_t under_way = 2u * s->plan.nodes * s->plan.clients * s->plan.ballast_slots;
-	struct store_usage u = store_usage(worker_store(w));
+	struct store_usage u = quota_usage(&w->shards);
 	uint64_t logged =
 		u.blob_used + (uint64_t)u.keys * RECORD_HEAD_BYTES + told(w, &s->plan) + large;
 
@@ -313,7 +314,7 @@ static bool has_room_at(const struct sim *s, struct worker *w)
 static bool has_room(const struct sim *s, uint16_t shard)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
-		struct worker *w = s->node[n].worker[shard % s->plan.workers].worker;
+		struct worker *w = s->node[n].worker[shard % sim_workers(s, n)].worker;
 
 		if (!sim_node_holds(s, n))
 			return false; /* perhaps that one had none */
@@ -323,11 +324,39 @@ static bool has_room(const struct sim *s, uint16_t shard)
 	return true;
 }
 
-/* Only the worker's own store and log can justify its shortage, whatever state its peers are in. */
+/* With a quota, sim_quota_poll verifies that a worker is full whenever it says so. */
+static bool justifies_refusal(const struct sim *s, struct worker *w, const struct replica *r)
+{
+	if (!s->plan.service.on)
+		return w->base.count.space != SPACE_OK && !has_room_at(s, w);
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (r->peers[n].space != SPACE_OK && peer_is_heard(r, &r->peers[n]))
+			return true;
+	return w->base.count.space != SPACE_OK ||
+	       !sim_quota_has_space(s, w, max_u32(s->plan.ballast_large_max, VALUE_BYTES_MAX));
+}
+
 void sim_ballast_note_shortage(struct sim *s, uint8_t node, uint16_t worker)
 {
-	if (s->plan.ballast != 0 && !has_room_at(s, s->node[node].worker[worker].worker))
-		s->ballast->short_ns[worker] = s->now_ns;
+	struct worker *w = s->node[node].worker[worker].worker;
+
+	for (uint16_t i = 0; s->plan.ballast != 0 && i < w->base.shard_count; i++)
+		if (justifies_refusal(s, w, w->base.own[i]))
+			s->ballast->short_ns[w->base.shard[i]] = s->now_ns;
+}
+
+/* A Raft follower judges a large value by its own copy of the key, which may be outdated. */
+static bool keeps_charge(const struct sim *s, uint32_t key)
+{
+	const struct ballast_key *k = &s->ballast->key[key];
+	uint32_t bytes = sim_ballast_bytes(&s->plan, s->seed, key, k->begun), old_bytes;
+
+	if (k->open_count != 0 || k->acked == 0 || is_delete(s, key, k->acked))
+		return false;
+	old_bytes = sim_ballast_bytes(&s->plan, s->seed, key, k->acked);
+	if (bytes > old_bytes || old_bytes <= VALUE_BYTES_MAX)
+		return bytes <= old_bytes;
+	return bytes > UPDATE_BYTES_MAX && !sim_is_raft(s);
 }
 
 /*
@@ -343,11 +372,11 @@ static void refused(struct sim *s, const struct ballast_slot *slot, bool deletes
 	s->ballast_refused++;
 	if (deletes)
 		sim_violation(s, "X-SPACE: the delete of key b%u is refused for want of room", key);
-	else if (s->ballast->short_ns[shard % s->plan.workers] < slot->submitted_ns &&
-		 has_room(s, shard))
-		sim_violation(s,
-			      "X-SPACE: a write of key b%u is refused for want of room, and less "
-			      "than half of it is taken",
+	else if (sim_quota_applies(s, slot->submitted_ns) && keeps_charge(s, key))
+		sim_violation(s, "X-QUOTA: an overwrite of key b%u is refused", key);
+	else if (s->ballast->short_ns[shard] < slot->submitted_ns &&
+		 (sim_quota_applies(s, slot->submitted_ns) || has_room(s, shard)))
+		sim_violation(s, "X-SPACE: a write of key b%u is refused, although there is space",
 			      key);
 }
 
@@ -441,7 +470,7 @@ void sim_ballast_quiet(struct sim *s)
 		bool any = false;
 
 		for (uint8_t n = 0; n < s->plan.nodes; n++) {
-			struct worker *w = s->node[n].worker[shard % s->plan.workers].worker;
+			struct worker *w = s->node[n].worker[shard % sim_workers(s, n)].worker;
 			const struct entry *e;
 			struct op_ts ts;
 

@@ -50,9 +50,10 @@ static void check_rank(struct sim *s, uint8_t node, uint16_t worker)
 		const struct replica *own = w->base.own[i], *lead;
 		uint8_t lowest = own->member ? (uint8_t)__builtin_ctz(own->view.members) : node;
 
-		if (lowest == node || !s->node[lowest].up || !s->node[lowest].worker[worker].worker)
+		if (lowest == node || !s->node[lowest].up ||
+		    !s->node[lowest].worker[w->base.shard[i] % sim_workers(s, lowest)].worker)
 			continue;
-		lead = worker_replica(s->node[lowest].worker[worker].worker, w->base.shard[i]);
+		lead = sim_node_replica(s, lowest, w->base.shard[i]);
 		if (lead && lead->member && lead->view.epoch == own->view.epoch &&
 		    own->floor > max_u64(lead->floor, lead->deleted_version))
 			sim_violation(s, "Q-RANK: node %u does not know the floor %llu of node %u",
@@ -80,7 +81,7 @@ void sim_compare_look(struct sim *s, uint8_t node, uint16_t worker)
 
 static struct worker *worker_of(struct sim *s, const struct plant *p, uint8_t node)
 {
-	return s->node[node].worker[p->shard % s->plan.workers].worker;
+	return s->node[node].worker[p->shard % sim_workers(s, node)].worker;
 }
 
 /* Runs the next event of the nodes. Clients and faults have ended. */
@@ -91,7 +92,8 @@ static void step(struct sim *s)
 	struct sim_delivery delivery;
 
 	for (uint32_t i = 0; i < s->plan.nodes * (uint32_t)s->plan.workers; i++) {
-		if (s->node[i / s->plan.workers].worker[i % s->plan.workers].due_ns < ns) {
+		if (i % s->plan.workers < sim_workers(s, i / s->plan.workers) &&
+		    s->node[i / s->plan.workers].worker[i % s->plan.workers].due_ns < ns) {
 			ns = s->node[i / s->plan.workers].worker[i % s->plan.workers].due_ns;
 			due = i;
 		}
@@ -171,7 +173,7 @@ static void remove_planted(struct sim *s, const struct plant *p)
 
 static struct verify_slot *driver_slot(struct sim *s, const struct plant *p)
 {
-	return &slots[p->driver][p->shard % s->plan.workers];
+	return &slots[p->driver][p->shard % sim_workers(s, p->driver)];
 }
 
 static bool run_is_over(struct sim *s, const struct plant *p)
@@ -182,7 +184,7 @@ static bool run_is_over(struct sim *s, const struct plant *p)
 static bool all_name_suspects(struct sim *s, const struct plant *p)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
-		const struct verify_slot *slot = &slots[n][p->shard % s->plan.workers];
+		const struct verify_slot *slot = &slots[n][p->shard % sim_workers(s, n)];
 		struct verify_status status;
 		uint32_t version;
 

@@ -38,7 +38,7 @@ void sim_copy_take(struct sim *s, const struct script_event *e)
 	if (n->copy_ns != SIM_NEVER || !n->up)
 		return;
 	n->copy_mark = 0;
-	for (uint16_t w = 0; w < s->plan.workers; w++) {
+	for (uint16_t w = 0; w < sim_workers(s, e->node); w++) {
 		sim_disk_advance(n->worker[w].disk, s->now_ns);
 		sim_disk_keep(n->worker[w].disk);
 		/* Batches under way may have arrived without anybody knowing. */
@@ -93,7 +93,7 @@ void sim_copy_put_back(struct sim *s, uint8_t node, bool may)
 	n->outage_ns = s->plan.service.spawn_ns;
 	n->tear = rng_mix(s->now_ns);
 	sim_node_crash(s, node);
-	for (uint16_t w = 0; w < s->plan.workers; w++)
+	for (uint16_t w = 0; w < sim_workers(s, node); w++)
 		sim_disk_put_back(n->worker[w].disk);
 	/* The copy may contain damage that the disk has since overwritten. */
 	n->damaged = !sim_image_read(s, node)->readable;

@@ -142,7 +142,7 @@ static void lose_tail(struct sim *s, const struct script_event *e)
 void sim_damage_inject(struct sim *s, const struct script_event *e)
 {
 	/* An older copy of a disk is a silent rollback too, of which all other nodes must know. */
-	if (s->node[e->node].damaged || sim_copy_any(s) || e->other >= s->plan.workers)
+	if (s->node[e->node].damaged || sim_copy_any(s) || e->other >= sim_workers(s, e->node))
 		return;
 	sim_image_read_all(s);
 	if (e->kind == SCRIPT_disk_loss)
@@ -166,7 +166,7 @@ static bool can_start(struct sim *s, uint8_t node)
 {
 	struct superblock sb;
 
-	for (uint16_t log = 0; log < s->plan.workers; log++) {
+	for (uint16_t log = 0; log < sim_workers(s, node); log++) {
 		struct blockdev *disk = sim_disk_reader(s->node[node].worker[log].disk);
 		int error = sim_image_of(s, node)->error[log];
 

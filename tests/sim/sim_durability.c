@@ -167,7 +167,7 @@ static uint64_t durable_batches(const struct sim *s, uint8_t node)
 {
 	uint64_t batches = 0;
 
-	for (uint16_t log = 0; log < s->plan.workers; log++)
+	for (uint16_t log = 0; log < sim_workers(s, node); log++)
 		batches += wal_extent(worker_wal(s->node[node].worker[log].worker));
 	return batches;
 }
@@ -205,7 +205,7 @@ void sim_durability_audit(struct sim *s, uint8_t node)
 		return;
 	note_floors(s, node);
 	image = sim_image_audit(s, node);
-	for (uint16_t log = 0; log < s->plan.workers; log++)
+	for (uint16_t log = 0; log < sim_workers(s, node); log++)
 		if (image->error[log] != 0)
 			sim_violation(s,
 				      "DURABILITY: intact log %u of node %u is unrecoverable: %s",

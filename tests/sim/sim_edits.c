@@ -353,7 +353,8 @@ static const struct entry *held(struct sim *s, uint8_t node, uint32_t key)
 	uint32_t bytes = name_of(key, name);
 	const uint8_t *text = (const uint8_t *)name;
 	uint16_t shard = slot_shard_of_key(text, bytes, s->plan.shards);
-	struct store *store = worker_store(s->node[node].worker[shard % s->plan.workers].worker);
+	struct store *store =
+		worker_store(s->node[node].worker[shard % sim_workers(s, node)].worker);
 	const struct entry *e = store_find(store, store_hash(store, text, bytes), text, bytes);
 
 	return e && entry_exists(e) ? e : NULL;

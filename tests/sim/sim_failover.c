@@ -176,7 +176,7 @@ void sim_failover_turn(struct sim *s)
 	} else if (f->kind == FAILOVER_CUT_LINK) {
 		cut_link(s, f->victim);
 	} else if (f->kind == FAILOVER_SLOW_DISK) {
-		for (uint16_t w = 0; w < s->plan.workers; w++)
+		for (uint16_t w = 0; w < sim_workers(s, victim); w++)
 			sim_disk_slow(s->node[victim].worker[w].disk, SLOW_FACTOR, SIM_NEVER);
 	} else {
 		s->node[victim].outage_ns = 10 * f->window_ns;

@@ -300,7 +300,7 @@ static void inject_disk(struct sim *s, const struct script_event *e)
 	struct sim_node *n = &s->node[e->node];
 	struct blockdev *disk = n->worker[e->other].disk;
 
-	if (!n->up || n->disk_error_ns != SIM_NEVER || e->other >= s->plan.workers)
+	if (!n->up || n->disk_error_ns != SIM_NEVER || e->other >= sim_workers(s, e->node))
 		return;
 	if (e->kind == SCRIPT_disk_error) {
 		sim_disk_fail_write(disk, e->n, -EIO);
@@ -344,7 +344,7 @@ static void mend_clock(struct sim *s, uint8_t node)
 
 static void inject_slow_disk(struct sim *s, const struct script_event *e)
 {
-	for (uint16_t w = 0; w < s->plan.workers; w++)
+	for (uint16_t w = 0; w < sim_workers(s, e->node); w++)
 		sim_disk_slow(s->node[e->node].worker[w].disk, e->n, s->now_ns + e->length_ns);
 }
 
@@ -414,7 +414,7 @@ static bool node_writes(const struct sim *s, uint8_t node)
 {
 	const struct sim_node *n = &s->node[node];
 
-	for (uint16_t w = 0; n->up && w < s->plan.workers; w++) {
+	for (uint16_t w = 0; n->up && w < sim_workers(s, node); w++) {
 		if (sim_disk_next_ns(n->worker[w].disk) != SIM_NEVER)
 			return true;
 	}
@@ -605,7 +605,7 @@ static void draw_disk(struct sim *s, enum sim_fault fault)
 	struct rng *r = &s->fault_rng;
 	struct script_event e = { .kind = SCRIPT_disk_error, .node = some_node(s) };
 
-	e.other = (uint8_t)rng_below(r, s->plan.workers);
+	e.other = (uint8_t)rng_below(r, sim_workers(s, e.node));
 	e.n = (uint32_t)rng_range(r, 1, 3);
 	e.length_ns = length_of(s, plan_of(s, fault));
 	e.arg = rng_next(r);
@@ -781,7 +781,7 @@ static uint64_t draw(struct sim *s, enum sim_fault fault)
 /* disk_failed: the node promises and gives nothing any more, until it is started anew. */
 static bool disk_failed(const struct sim *s, uint8_t node)
 {
-	for (uint16_t w = 0; w < s->plan.workers; w++)
+	for (uint16_t w = 0; w < sim_workers(s, node); w++)
 		if (s->node[node].worker[w].stats.disk_error != 0)
 			return true;
 	return false;
@@ -898,7 +898,7 @@ void sim_fault_stop(struct sim *s)
 			mend_clock(s, n);
 		sim_node_calm(s, n);
 		s->node[n].copy_ns = SIM_NEVER;
-		for (uint16_t w = 0; w < s->plan.workers; w++)
+		for (uint16_t w = 0; w < sim_workers(s, n); w++)
 			sim_disk_slow(s->node[n].worker[w].disk, 1, 0);
 		if (!s->node[n].up)
 			sim_node_start(s, n);

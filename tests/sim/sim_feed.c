@@ -153,7 +153,7 @@ static void crowd_worker(struct sim_feed *f, struct worker *w, uint16_t shard, b
 
 static void crowd_node(struct sim *s, struct sim_feed *f, bool arrives)
 {
-	for (uint16_t i = 0; i < s->plan.workers && sim_node_holds(s, f->crowded); i++)
+	for (uint16_t i = 0; i < sim_workers(s, f->crowded) && sim_node_holds(s, f->crowded); i++)
 		crowd_worker(f, s->node[f->crowded].worker[i].worker, i, arrives);
 }
 

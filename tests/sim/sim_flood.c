@@ -241,7 +241,8 @@ void sim_flood_txn_done(struct sim *s, struct txn *txn, uint64_t tag)
 static bool read_stored(struct sim *s, uint8_t node, struct cairn_bytes name, int64_t *ret)
 {
 	uint16_t bytes = (uint16_t)name.bytes;
-	uint16_t worker = slot_shard_of_key(name.data, bytes, s->plan.shards) % s->plan.workers;
+	uint16_t worker =
+		slot_shard_of_key(name.data, bytes, s->plan.shards) % sim_workers(s, node);
 	struct store *store = worker_store(s->node[node].worker[worker].worker);
 	const struct entry *e =
 		store_find(store, store_hash(store, name.data, bytes), name.data, bytes);

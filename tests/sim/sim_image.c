@@ -163,7 +163,7 @@ static const struct sim_image *read_logs(struct sim *s, uint8_t node, bool audit
 
 	memset(image, 0, used_bytes(s));
 	image->readable = true;
-	for (uint16_t log = 0; log < s->plan.workers; log++) {
+	for (uint16_t log = 0; log < sim_workers(s, node); log++) {
 		s->images->scratch.disk = sim_disk_reader(s->node[node].worker[log].disk);
 		image->error[log] = read_log(s, node, log, image);
 		image->readable &= image->error[log] == 0;
@@ -188,7 +188,7 @@ void sim_image_save_memory(struct sim *s, uint8_t node)
 {
 	struct sim_image *image = memset(&s->images->memory[node], 0, used_bytes(s));
 
-	for (uint16_t log = 0; log < s->plan.workers; log++)
+	for (uint16_t log = 0; log < sim_workers(s, node); log++)
 		read_worker(s, node, s->node[node].worker[log].worker, image);
 }
 

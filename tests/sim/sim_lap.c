@@ -66,7 +66,7 @@ static void on_written(struct sim *s, const struct client_completion *done)
 	uint16_t pending = UINT16_MAX; /* a worker, which owns the shard of the same number */
 
 	for (uint8_t node = 0; node < s->plan.nodes; node++)
-		for (uint16_t worker = 0; worker < s->plan.workers; worker++)
+		for (uint16_t worker = 0; worker < sim_workers(s, node); worker++)
 			if (examine(s, node, worker))
 				pending = worker;
 	if (sim_probe_succeeded(done) && s->phase != PHASE_FAULTS)
@@ -94,7 +94,7 @@ void sim_lap_start(struct sim *s)
 				  .failures_left = FAILURES_MAX,
 				  .restarts_left = RESTARTS_MAX };
 	for (uint8_t node = 0; node < s->plan.nodes; node++) {
-		for (uint16_t i = 0; sim_node_holds(s, node) && i < s->plan.workers; i++) {
+		for (uint16_t i = 0; sim_node_holds(s, node) && i < sim_workers(s, node); i++) {
 			const struct wal *wal = worker_wal(s->node[node].worker[i].worker);
 
 			lap->log[node][i] =

@@ -88,7 +88,7 @@ uint32_t sim_large_written(const struct sim *s, uint32_t key, const struct entry
 
 void sim_large_held(struct sim *s, uint8_t node, uint32_t key, const struct entry *e)
 {
-	struct worker *w = s->node[node].worker[s->key[key].shard % s->plan.workers].worker;
+	struct worker *w = s->node[node].worker[s->key[key].shard % sim_workers(s, node)].worker;
 	const struct bodies *b = store_bodies(worker_store(w));
 	uint32_t crc = ~0u, body;
 	struct reference r;

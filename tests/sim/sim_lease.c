@@ -271,10 +271,9 @@ const char *sim_lease_remains(struct sim *s)
 		if ((l->host[i].expirer && !lease_expirer_is_dormant(l->host[i].expirer)) ||
 		    client_core_open(s->client[i + 1].core) != 0)
 			return "an expirer or a request";
-	for (uint32_t i = 0; i < s->plan.nodes * (uint32_t)s->plan.workers && !found; i++)
-		if (sim_node_holds(s, (uint8_t)(i / s->plan.workers)))
-			found = find_record(worker_store(
-				s->node[i / s->plan.workers].worker[i % s->plan.workers].worker));
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		for (uint16_t i = 0; sim_node_holds(s, n) && i < sim_workers(s, n) && !found; i++)
+			found = find_record(worker_store(s->node[n].worker[i].worker));
 	return found;
 }
 

@@ -449,7 +449,8 @@ static uint64_t count_keys(struct sim *s, const struct cairn_log_status *status)
 	for (uint32_t i = 0; i < s->plan.nodes * (uint32_t)s->plan.workers; i++) {
 		uint8_t node = (uint8_t)(i / s->plan.workers);
 		struct store *store =
-			sim_node_holds(s, node) && sim_view_member(s, node)
+			sim_node_holds(s, node) && sim_view_member(s, node) &&
+					i % s->plan.workers < sim_workers(s, node)
 				? worker_store(s->node[node].worker[i % s->plan.workers].worker)
 				: NULL;
 

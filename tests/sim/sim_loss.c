@@ -370,7 +370,7 @@ static void end_faults(struct sim *s)
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		sim_node_clock_rate(s, n, s->node[n].rate_ppm);
 		sim_node_calm(s, n);
-		for (uint16_t w = 0; w < s->plan.workers; w++)
+		for (uint16_t w = 0; w < sim_workers(s, n); w++)
 			sim_disk_slow(s->node[n].worker[w].disk, 1, 0);
 	}
 }
@@ -402,7 +402,7 @@ static void check_alarm(struct sim *s, uint8_t node)
 	}
 	if (membership_self(m) == LIFE_KNOWN || sim_node_epoch(s, node) != 0)
 		fail(s, node, "it takes part despite its alarm");
-	for (uint16_t w = 0; w < s->plan.workers; w++) {
+	for (uint16_t w = 0; w < sim_workers(s, node); w++) {
 		const struct wal_counters *c =
 			wal_counters(worker_wal(s->node[node].worker[w].worker));
 

@@ -188,6 +188,12 @@ struct worker_config sim_node_config(const struct sim *s, uint8_t node, uint16_t
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		c.ip[n] = s->move.file[node][n];
 	c.worker_index = worker;
+	c.worker_count = sim_workers(s, node);
+	c.store.keys_max *= sim_scale(s, node);
+	c.store.blob_bytes *= sim_scale(s, node);
+	if (sim_is_raft(s))
+		quota_add_overdraft(&c.store, (s->plan.shards - 1u - worker) / c.worker_count + 1,
+				    s->plan.service.entries_max);
 	c.board = s->node[node].board;
 	c.store.shard_count = s->plan.shards;
 	c.clock_ns = clock_read;
@@ -212,11 +218,11 @@ static void format_disk(struct sim *s, uint8_t node, uint16_t w)
 		.disk_id = rng_mix(s->seed ^ ((uint64_t)s->node[node].incarnation << 16 |
 					      (uint64_t)node << 8 | w)),
 		.fingerprint = superblock_fingerprint(CLUSTER_ID, s->plan.nodes, s->plan.shards),
-		.device_bytes = LOG_OFFSET + s->plan.log_bytes,
+		.device_bytes = LOG_OFFSET + sim_log_bytes(s, node),
 		.segment_bytes = s->plan.segment_bytes,
 		.shard_count = s->plan.shards,
 		.stream = w,
-		.stream_count = s->plan.workers,
+		.stream_count = sim_workers(s, node),
 		.node = s->node[node].number,
 		.node_count = s->plan.nodes,
 	};
@@ -294,9 +300,12 @@ void sim_node_reformat(struct sim *s, uint8_t node)
 	/* With the service it begins at zero, and is told. */
 	n->incarnation = s->plan.service.on ? 0 : n->tried_incarnation;
 	n->disks++;
+	/* The data may outgrow a small node while it is not registered. */
+	if (s->plan.sizes.doubled != 0)
+		s->plan.sizes.doubled |= sim_bit(node);
 	n->floor = 0;
 	n->told = n->old = false;
-	for (uint16_t w = 0; w < s->plan.workers; w++) {
+	for (uint16_t w = 0; w < sim_workers(s, node); w++) {
 		struct blockdev *disk = n->worker[w].disk;
 
 		sim_disk_reset(disk, random + w, &s->plan.disk);
@@ -333,9 +342,9 @@ void sim_node_format(struct sim *s, uint8_t node)
 					.lag_ns = s->plan.poll_gap_ns / 2 };
 	n->rate_ppm = RATE_TRUE;
 	start_slewing(s, node);
-	n->port = sim_net_add_port(s->net, mac, s->plan.workers, s->plan.worker.port_base);
+	n->port = sim_net_add_port(s->net, mac, sim_workers(s, node), s->plan.worker.port_base);
 	must(n->port == node);
-	for (uint16_t w = 0; w < s->plan.workers; w++) {
+	for (uint16_t w = 0; w < sim_workers(s, node); w++) {
 		sim_disk_reset(n->worker[w].disk, rng_next(&s->disk_rng), &s->plan.disk);
 		format_disk(s, node, w);
 		n->worker[w].due_ns = SIM_NEVER;
@@ -367,11 +376,12 @@ int sim_worker_recover(struct sim_worker *w, const struct worker_config *config,
 /* As in the dataplane, the highest incarnation and the forgot flag of any log apply to all. */
 static void merge_superblocks(struct sim *s, struct sim_node *n)
 {
+	uint16_t logs = s->old_workers != 0 ? s->old_workers : sim_workers(s, n->port);
 	struct superblock sb;
 
 	n->forgot = n->told;
 	n->told = false;
-	for (uint16_t i = 0; i < (s->old_workers != 0 ? s->old_workers : s->plan.workers); i++) {
+	for (uint16_t i = 0; i < logs; i++) {
 		if (superblock_read(sim_disk_reader(n->worker[i].disk), s->scratch, &sb) != 0)
 			continue;
 		n->forgot |= sb.forgot;
@@ -430,14 +440,14 @@ static void restarted(struct sim *s, struct sim_node *n)
 	memset(n->copied, 0, sizeof(n->copied));
 	for (uint16_t shard = 0; shard < s->plan.shards; shard++)
 		n->copied_index[shard] = sim_raft_committed(s->rafts, shard + 1u);
-	for (uint16_t i = 0; i < s->plan.workers; i++) {
+	for (uint16_t i = 0; i < sim_workers(s, n->port); i++) {
 		n->worker[i].due_ns = n->ready_ns;
 		n->worker[i].polled_ns = n->ready_ns;
 		n->worker[i].short_ns = n->worker[i].sampled = 0;
 	}
 	for (uint32_t key = 0; key < s->plan.keys; key++) {
 		const struct sim_key *k = &s->key[key];
-		struct worker *w = n->worker[k->shard % s->plan.workers].worker;
+		struct worker *w = n->worker[k->shard % sim_workers(s, n->port)].worker;
 
 		n->hash[key] = store_hash(worker_store(w), k->text, k->bytes);
 	}
@@ -460,7 +470,7 @@ static int start_workers(struct sim *s, uint8_t node)
 	control_init(n->control, CLUSTER_ID, s->now_ns);
 	if (s->old_workers != 0)
 		rc = sim_workers_migrate(s, node);
-	for (uint16_t i = 0; rc == 0 && i < s->plan.workers; i++) {
+	for (uint16_t i = 0; rc == 0 && i < sim_workers(s, node); i++) {
 		struct sim_worker *w = &n->worker[i];
 
 		sim_disk_advance(w->disk, s->now_ns);
@@ -479,7 +489,7 @@ static void refuse(struct sim *s, uint8_t node, int rc)
 	s->refused_starts++;
 	sim_trace(s, "node %u refuses to start: error %d", node, -rc);
 	sim_event(s, node);
-	for (uint16_t i = 0; i < s->plan.workers; i++)
+	for (uint16_t i = 0; i < sim_workers(s, node); i++)
 		sim_disk_crash(n->worker[i].disk);
 	reformat(s, node, is_careless(s, node));
 	sim_trace(s, "node %u gets another disk%s", node,
@@ -555,7 +565,7 @@ void sim_node_crash(struct sim *s, uint8_t node)
 		sim_verify_resets(s, node);
 	sim_trust_on_crash(s, node);
 	n->up = false;
-	for (uint16_t i = 0; i < s->plan.workers; i++) {
+	for (uint16_t i = 0; i < sim_workers(s, node); i++) {
 		sim_disk_advance(n->worker[i].disk, s->now_ns);
 		s->torn_writes += sim_disk_next_ns(n->worker[i].disk) != SIM_NEVER;
 		sim_disk_crash_by(n->worker[i].disk, rng_mix(n->tear + i));
@@ -604,7 +614,7 @@ void sim_node_clock_rate(struct sim *s, uint8_t node, uint32_t rate_ppm)
 	struct sim_node *n = &s->node[node];
 
 	set_rate(&n->clock, s->now_ns, rate_ppm);
-	for (uint16_t i = 0; n->up && i < s->plan.workers; i++)
+	for (uint16_t i = 0; n->up && i < sim_workers(s, node); i++)
 		schedule(s, node, i);
 	sim_trace_detail(s, "the clock of node %u runs at %u ppm", node, rate_ppm);
 }
@@ -618,7 +628,7 @@ void sim_node_pause(struct sim *s, uint8_t node, uint64_t until_ns, bool stale)
 	n->paused_ns = until_ns;
 	if (stale && s->now_ns >= n->ready_ns)
 		n->stale_ns = sim_node_clock(s, node);
-	for (uint16_t i = 0; i < s->plan.workers; i++)
+	for (uint16_t i = 0; i < sim_workers(s, node); i++)
 		n->worker[i].due_ns = max_u64(n->worker[i].due_ns, until_ns);
 	sim_trace(s, "node %u pauses until %llu ns", node, (unsigned long long)until_ns);
 }
@@ -629,7 +639,7 @@ void sim_node_calm(struct sim *s, uint8_t node)
 
 	n->paused_ns = n->stale_ns = 0;
 	sim_net_arm(s->net, n->port, 0, NULL, NULL);
-	for (uint16_t w = 0; w < s->plan.workers; w++) {
+	for (uint16_t w = 0; w < sim_workers(s, node); w++) {
 		sim_disk_arm(n->worker[w].disk, 0, false, NULL, NULL);
 		if (n->up)
 			n->worker[w].due_ns = max_u64(s->now_ns, n->ready_ns);
@@ -649,7 +659,7 @@ void sim_node_arm(struct sim *s, uint8_t node, uint32_t n, uint8_t seam)
 {
 	if (seam < 2)
 		sim_net_arm(s->net, s->node[node].port, n, step_crash, s);
-	for (uint16_t w = 0; seam >= 2 && w < s->plan.workers; w++)
+	for (uint16_t w = 0; seam >= 2 && w < sim_workers(s, node); w++)
 		sim_disk_arm(s->node[node].worker[w].disk, n, seam == 3, step_crash, s);
 }
 
@@ -658,7 +668,7 @@ void sim_node_arrival(struct sim *s, const struct sim_delivery *delivery)
 	struct sim_node *n = &s->node[delivery->to];
 	struct sim_worker *w = &n->worker[delivery->queue];
 
-	if (!n->up || delivery->queue >= s->plan.workers) {
+	if (!n->up || delivery->queue >= sim_workers(s, delivery->to)) {
 		sim_net_release(s->net, delivery);
 		return;
 	}
@@ -690,7 +700,7 @@ void sim_node_wake(struct sim *s, uint8_t node)
 {
 	struct sim_node *n = &s->node[node];
 
-	for (uint16_t i = 0; n->up && i < s->plan.workers; i++)
+	for (uint16_t i = 0; n->up && i < sim_workers(s, node); i++)
 		n->worker[i].due_ns =
 			min_u64(n->worker[i].due_ns, worker_wake(s, node, i, s->now_ns));
 }
@@ -698,7 +708,7 @@ void sim_node_wake(struct sim *s, uint8_t node)
 /* look_service: what the round has done to the node; its other workers may have news, too. */
 static void look_service(struct sim *s, uint8_t node, uint16_t worker)
 {
-	for (uint16_t i = 0; i < s->plan.workers; i++)
+	for (uint16_t i = 0; i < sim_workers(s, node); i++)
 		if (i != worker)
 			schedule(s, node, i);
 	sim_loss_poll(s, node);
@@ -774,7 +784,7 @@ bool sim_node_install(struct sim *s, uint8_t node, const struct view *view)
 		return false;
 	current.version = RELEASE_CURRENT;
 	n->stale_ns = 0;
-	for (uint16_t i = 0; i < s->plan.workers; i++) {
+	for (uint16_t i = 0; i < sim_workers(s, node); i++) {
 		sim_disk_advance(n->worker[i].disk, s->now_ns);
 		all &= worker_install_view(n->worker[i].worker, &current, sim_node_clock(s, node));
 		schedule(s, node, i);
@@ -794,7 +804,7 @@ bool sim_node_lease(struct sim *s, uint8_t node, uint32_t epoch, uint64_t lease_
 	if (!listens(s, n))
 		return false;
 	n->stale_ns = 0;
-	for (uint16_t i = 0; i < s->plan.workers; i++) {
+	for (uint16_t i = 0; i < sim_workers(s, node); i++) {
 		sim_disk_advance(n->worker[i].disk, s->now_ns);
 		all &= worker_set_lease(n->worker[i].worker, epoch, lease_ns,
 					sim_node_clock(s, node));
@@ -812,7 +822,7 @@ uint32_t sim_node_epoch(const struct sim *s, uint8_t node)
 	const struct sim_node *n = &s->node[node];
 	uint64_t epoch = UINT32_MAX;
 
-	for (uint16_t i = 0; sim_node_holds(s, node) && i < s->plan.workers; i++)
+	for (uint16_t i = 0; sim_node_holds(s, node) && i < sim_workers(s, node); i++)
 		epoch = min_u64(epoch, worker_epoch(n->worker[i].worker));
 	return sim_node_holds(s, node) ? (uint32_t)epoch : 0;
 }
@@ -821,7 +831,7 @@ bool sim_node_joined(const struct sim *s, uint8_t node)
 {
 	const struct sim_node *n = &s->node[node];
 
-	for (uint16_t i = 0; i < s->plan.workers; i++)
+	for (uint16_t i = 0; i < sim_workers(s, node); i++)
 		if (!n->up || !worker_joined(n->worker[i].worker))
 			return false;
 	return true;
@@ -849,7 +859,7 @@ bool sim_node_is_rejoining(struct sim *s, uint8_t node)
 
 bool sim_node_is_full(const struct sim *s, uint8_t node)
 {
-	for (uint16_t i = 0; sim_node_holds(s, node) && i < s->plan.workers; i++)
+	for (uint16_t i = 0; sim_node_holds(s, node) && i < sim_workers(s, node); i++)
 		if (s->node[node].worker[i].worker->base.count.space != SPACE_OK)
 			return true;
 	return false;
@@ -865,7 +875,7 @@ const struct membership *sim_node_service(const struct sim *s, uint8_t node)
 struct entry *sim_node_entry(struct sim *s, uint8_t node, uint32_t key)
 {
 	const struct sim_key *k = &s->key[key];
-	struct worker *w = s->node[node].worker[k->shard % s->plan.workers].worker;
+	struct worker *w = s->node[node].worker[k->shard % sim_workers(s, node)].worker;
 
 	struct entry *e = store_find(worker_store(w), s->node[node].hash[key], k->text, k->bytes);
 
@@ -874,7 +884,7 @@ struct entry *sim_node_entry(struct sim *s, uint8_t node, uint32_t key)
 
 struct replica *sim_node_replica(struct sim *s, uint8_t node, uint16_t shard)
 {
-	return worker_replica(s->node[node].worker[shard % s->plan.workers].worker, shard);
+	return worker_replica(s->node[node].worker[shard % sim_workers(s, node)].worker, shard);
 }
 
 uint64_t sim_node_applied(struct sim *s, uint8_t node, uint16_t shard)

@@ -48,7 +48,7 @@ static void damage(struct sim *s, enum script_kind kind, uint8_t node)
 	struct rng *r = &s->fault_rng;
 	struct script_event e = { .kind = (uint8_t)kind, .node = node };
 
-	e.other = (uint8_t)rng_below(r, s->plan.workers);
+	e.other = (uint8_t)rng_below(r, sim_workers(s, node));
 	e.n = (uint32_t)rng_range(r, 1, RNG_PICK(r, 4, SIM_DISK_UNDO_MAX, SIM_DISK_UNDO_MAX));
 	e.arg = rng_next(r);
 	sim_fault_happen(s, e);

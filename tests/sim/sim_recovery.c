@@ -11,9 +11,9 @@
 
 static struct sim_logs logs_of(const struct sim *s, uint8_t node)
 {
-	struct sim_logs logs = { .count = s->plan.workers };
+	struct sim_logs logs = { .count = sim_workers(s, node) };
 
-	for (uint16_t i = 0; i < s->plan.workers; i++)
+	for (uint16_t i = 0; i < sim_workers(s, node); i++)
 		logs.disk[i] = s->node[node].worker[i].disk;
 	return logs;
 }
@@ -111,7 +111,7 @@ static bool salvage(struct sim *s, uint8_t node, uint8_t sources)
 	struct sim_logs logs[SIM_NODES_MAX], own = logs_of(s, node);
 	struct sim_salvage job = { .sources = logs,
 				   .initial = &s->service.first,
-				   .log_bytes = s->plan.log_bytes,
+				   .log_bytes = sim_log_bytes(s, node),
 				   .options = &s->plan.disk };
 
 	/* The tool derives which Raft entries were skipped from the size of the session table. */

@@ -81,7 +81,7 @@ static void save_entry(struct sim *s, const struct entry *e)
 
 static void save(struct sim *s, uint8_t node)
 {
-	for (uint16_t i = 0; i < s->plan.workers; i++) {
+	for (uint16_t i = 0; i < sim_workers(s, node); i++) {
 		struct store *store = worker_store(s->node[node].worker[i].worker);
 
 		for (uint32_t index = store_usage(store).keys_end; index-- > 0;)
@@ -105,7 +105,7 @@ static uint32_t count_keys(struct sim *s, uint8_t node, bool report)
 	char text[SIM_ENTRY_TEXT_BYTES];
 	uint32_t count = 0;
 
-	for (uint16_t i = 0; i < s->plan.workers; i++) {
+	for (uint16_t i = 0; i < sim_workers(s, node); i++) {
 		struct store *store = worker_store(s->node[node].worker[i].worker);
 
 		for (uint32_t index = store_usage(store).keys_end; index-- > 0;) {

@@ -25,8 +25,10 @@ struct census {
 static struct census take_census(const struct sim *s, struct worker *w)
 {
 	struct store *store = worker_store(w);
-	struct store_usage u = store_usage(store);
-	uint64_t blob = u.blob_used, logged = log_live(&w->log);
+	struct store_usage u = store_usage(store), limit = quota_usage(&w->shards);
+	const uint64_t *extra = w->shards.quota.extra.of;
+	uint64_t blob = u.blob_used + extra[RESOURCE_MEMORY];
+	uint64_t logged = log_live(&w->log) + extra[RESOURCE_LOG];
 	struct census c = { 0 };
 
 	for (uint32_t index = 0; index < u.keys_end; index++) {
@@ -39,15 +41,17 @@ static struct census take_census(const struct sim *s, struct worker *w)
 		logged -= min_u64(logged, RECORD_HEAD_BYTES + e->key_bytes);
 	}
 	c.live = u.keys - c.tombstones;
-	c.half_used = 2 * c.live > u.keys_max || 2 * (blob + w->shards.promised) > u.blob_bytes ||
-		      2 * logged > plan_log_holds(&s->plan) * 85 / 100;
+	c.half_used =
+		2 * (c.live + extra[RESOURCE_KEYS]) > limit.keys_max ||
+		2 * (blob + w->shards.promised) > limit.blob_bytes ||
+		2 * logged > min_u64(plan_log_holds(&s->plan), log_quota_size(&w->log)) * 85 / 100;
 	return c;
 }
 
 bool sim_space_is_used(struct sim *s)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		for (uint16_t i = 0; sim_node_holds(s, n) && i < s->plan.workers; i++)
+		for (uint16_t i = 0; sim_node_holds(s, n) && i < sim_workers(s, n); i++)
 			if (take_census(s, s->node[n].worker[i].worker).half_used)
 				return true;
 	return false;
@@ -142,8 +146,8 @@ void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker)
 	struct census c;
 
 	s->overlaps.polls_awaiting_shadow += awaits_shadow(s, w->worker);
-	if (w->worker->base.count.space != SPACE_OK)
-		sim_ballast_note_shortage(s, node, worker);
+	sim_quota_poll(s, node, worker);
+	sim_ballast_note_shortage(s, node, worker);
 	if (is_queue_due(s, node))
 		sim_probe_create(s, 0, s->probe.queued, on_created);
 	if (w->worker->base.count.space == SPACE_OK || !can_collect(s, node) || w->short_ns == 0) {

@@ -26,7 +26,7 @@ struct store *sim_stores_of(struct sim *s, uint8_t node, const uint8_t *key, uin
 {
 	uint16_t shard = slot_shard_of_key(key, key_bytes, s->plan.shards);
 
-	return worker_store(s->node[node].worker[shard % s->plan.workers].worker);
+	return worker_store(s->node[node].worker[shard % sim_workers(s, node)].worker);
 }
 
 const struct entry *sim_stores_find(struct store *store, const uint8_t *key, uint32_t key_bytes)
@@ -211,7 +211,7 @@ static bool compare_store(struct sim *s, uint8_t node, struct store *store)
 bool sim_stores_compare(struct sim *s)
 {
 	for (uint8_t node = 0; node < s->plan.nodes; node++)
-		for (uint16_t i = 0; sim_node_holds(s, node) && i < s->plan.workers; i++)
+		for (uint16_t i = 0; sim_node_holds(s, node) && i < sim_workers(s, node); i++)
 			if (!compare_store(s, node, worker_store(s->node[node].worker[i].worker)))
 				return false;
 	return true;

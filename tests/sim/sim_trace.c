@@ -213,7 +213,7 @@ static void trace_group(struct sim *s, uint8_t node, const char *name, const str
 
 static void trace_shard(struct sim *s, uint8_t node, uint16_t shard, const struct replica *r)
 {
-	struct worker *w = s->node[node].worker[shard % s->plan.workers].worker;
+	struct worker *w = s->node[node].worker[shard % sim_workers(s, node)].worker;
 	struct store_usage u = store_usage(worker_store(w));
 	struct replica_status status = replica_status(r);
 	char name[16];

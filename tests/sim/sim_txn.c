@@ -199,12 +199,11 @@ static bool watches_agree(struct sim *s, uint32_t index)
 {
 	uint8_t name[KEY_BYTES_MAX];
 	uint16_t bytes = txn_load_name(&s->txn->load, index, name);
-	uint16_t worker = slot_shard_of_key(name, bytes, s->plan.shards) % s->plan.workers;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		if (!sim_node_holds(s, n))
 			continue;
-		struct store *store = worker_store(s->node[n].worker[worker].worker);
+		struct store *store = sim_stores_of(s, n, name, bytes);
 		const struct entry *e =
 			store_find(store, store_hash(store, name, bytes), name, bytes);
 
@@ -221,7 +220,7 @@ static struct store *find_locked_store(struct sim *s)
 	for (uint32_t i = 0; i < s->plan.nodes * (uint32_t)s->plan.workers; i++) {
 		uint8_t node = (uint8_t)(i / s->plan.workers);
 		struct store *store =
-			sim_node_holds(s, node)
+			sim_node_holds(s, node) && i % s->plan.workers < sim_workers(s, node)
 				? worker_store(s->node[node].worker[i % s->plan.workers].worker)
 				: NULL;
 
@@ -270,14 +269,12 @@ static void read_final(struct sim *s, uint32_t index)
 {
 	uint8_t name[KEY_BYTES_MAX];
 	uint16_t bytes = txn_load_name(&s->txn->load, index, name);
-	uint16_t worker = slot_shard_of_key(name, bytes, s->plan.shards) % s->plan.workers;
 	const struct entry *first = NULL;
 	uint32_t seen = 0;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
-		struct store *store = sim_node_holds(s, n)
-					      ? worker_store(s->node[n].worker[worker].worker)
-					      : NULL;
+		struct store *store =
+			sim_node_holds(s, n) ? sim_stores_of(s, n, name, bytes) : NULL;
 		const struct entry *e =
 			store ? store_find(store, store_hash(store, name, bytes), name, bytes)
 			      : NULL;

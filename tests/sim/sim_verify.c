@@ -294,7 +294,7 @@ static void verify_key(struct sim *s, uint32_t key)
 /* D-SWEPT: the sweep will visit every tombstone and every key with a TTL. Checks a sample. */
 static void verify_scheduled(struct sim *s, uint8_t n, uint16_t shard, uint64_t turn)
 {
-	struct store *store = worker_store(s->node[n].worker[shard % s->plan.workers].worker);
+	struct store *store = worker_store(s->node[n].worker[shard % sim_workers(s, n)].worker);
 	uint32_t end = store_usage(store).keys_end;
 
 	for (uint32_t i = 0; i < min_u32(end, 16); i++) {
@@ -319,7 +319,7 @@ static void verify_replica(struct sim *s)
 	if (sim_node_holds(s, n)) {
 		replica_check(sim_node_replica(s, n, shard));
 		verify_scheduled(s, n, shard, turn);
-		sim_stores_sample(s, n, shard % s->plan.workers);
+		sim_stores_sample(s, n, shard % sim_workers(s, n));
 	}
 	if (!sim_is_raft(s))
 		verify_lease(s, shard);
@@ -356,7 +356,7 @@ void sim_verify_log(struct sim *s, uint8_t node, uint16_t worker)
 
 void sim_verify_room_to_start(struct sim *s, uint8_t node)
 {
-	for (uint16_t i = 0; i < s->plan.workers; i++) {
+	for (uint16_t i = 0; i < sim_workers(s, node); i++) {
 		const struct worker *w = s->node[node].worker[i].worker;
 
 		if (worker_log_lacks(w) != 0)

@@ -10,6 +10,20 @@ struct old_logs {
 	struct superblock merged; /* what every new worker starts from */
 };
 
+uint32_t sim_scale(const struct sim *s, uint32_t node)
+{
+	return (1u + (s->plan.sizes.doubled >> node & 1)) * s->plan.workers / sim_workers(s, node);
+}
+
+uint64_t sim_log_bytes(const struct sim *s, uint32_t node)
+{
+	uint64_t bytes = s->plan.log_bytes * sim_scale(s, node);
+
+	while (bytes > s->plan.log_bytes && LOG_OFFSET + bytes > SIM_DEVICE_BYTES)
+		bytes -= s->plan.segment_bytes;
+	return bytes;
+}
+
 static int read_old_logs(struct sim *s, uint8_t node, uint16_t index, const struct old_logs *old)
 {
 	struct sim_worker *w = &s->node[node].worker[index];
@@ -39,7 +53,7 @@ static int write_new_log(struct sim *s, uint8_t node, uint16_t index, const stru
 
 	sb.stream = index;
 	sb.stream_count = s->plan.workers;
-	sb.device_bytes = max_u64(sb.device_bytes, LOG_OFFSET + s->plan.log_bytes);
+	sb.device_bytes = max_u64(sb.device_bytes, LOG_OFFSET + sim_log_bytes(s, node));
 	sb.segment_bytes = s->plan.segment_bytes;
 	sb.blank_from = sb.moved = 0;
 	if (index != 0)

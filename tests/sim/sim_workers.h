@@ -19,4 +19,8 @@ void sim_workers_change(struct sim *s, const struct script_event *e);
  */
 int sim_workers_migrate(struct sim *s, uint8_t node);
 
+/* Return the factor by which a node's stores exceed those of the plan, and the size of its logs. */
+uint32_t sim_scale(const struct sim *s, uint32_t node);
+uint64_t sim_log_bytes(const struct sim *s, uint32_t node);
+
 #endif

@@ -13,7 +13,7 @@
 
 static uint64_t own_headroom(const struct shards *s)
 {
-	struct store_usage u = store_usage(s->store);
+	struct store_usage u = quota_usage(s);
 	uint64_t bytes = u.blob_bytes - u.blob_used + s->log->bodies->loose_bytes;
 
 	return min_u64(bytes - min_u64(bytes, s->low_blob + s->hosted.held.bytes),

@@ -246,14 +246,14 @@ static void warn_database(const struct api_view *view, uint32_t index, json_t *l
 		json_array_append_new(list, api_problem(&p));
 }
 
-struct resource {
+struct reservable {
 	const char *unit, *setting;
 	enum problem_id low;
 	int64_t reserved, spare;
 	int64_t margin; /* between refusing other writers and refusing the hosted databases */
 };
 
-static void warn_resource(const struct resource *r, bool refuses, json_t *list)
+static void warn_resource(const struct reservable *r, bool refuses, json_t *list)
 {
 	struct problem p;
 
@@ -282,7 +282,7 @@ static void warn_space(const struct api_view *view, json_t *list)
 	struct totals t;
 
 	totals_sum(view->region, &t);
-	const struct resource resources[] = {
+	const struct reservable resources[] = {
 		{ "bytes of memory", "[memory] value_bytes", PROBLEM_STORE_LOW, reserved.bytes,
 		  h->spare.bytes, (int64_t)t.blob_bytes / 20 },
 		{ "keys", "[memory] keys_max", PROBLEM_STORE_LOW, reserved.keys, h->spare.keys,

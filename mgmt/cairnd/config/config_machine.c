@@ -330,9 +330,13 @@ static uint64_t store_bytes(const struct config *c, uint32_t worker)
 	uint64_t shards = c->cluster_shards != 0 ? c->cluster_shards : CONFIG_SHARDS_DEFAULT;
 	struct store_config s =
 		worker_share_store(c, (uint32_t)max_u64(shards, c->cpu_workers), worker);
-	uint64_t bytes =
-		s.blob_bytes + s.blob_bytes / TABLES_SHARE + (uint64_t)s.keys_max * BYTES_OF_A_KEY;
+	uint32_t owned = worker_share_shards((uint32_t)shards, (uint32_t)c->cpu_workers, worker);
+	uint64_t bytes;
 
+	if (c->cluster_engine == CONFIG_ENGINE_RAFT)
+		quota_add_overdraft(&s, owned, WORKER_RAFT_ENTRIES);
+	bytes = s.blob_bytes + s.overdraft_bytes;
+	bytes += bytes / TABLES_SHARE + ((uint64_t)s.keys_max + s.overdraft_keys) * BYTES_OF_A_KEY;
 	return c->node_witness ? 0 : bytes >> 20 << 20;
 }
 

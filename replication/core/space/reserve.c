@@ -51,7 +51,7 @@ uint8_t reserve_level(const struct replica *r)
 	return r->space == SPACE_OK ? RESERVE_TTL : r->limits.reserve;
 }
 
-static void announce_now(struct replica *r)
+void reserve_announce(struct replica *r)
 {
 	for (uint8_t n = 0; n < r->config.node_count; n++)
 		r->peers[n].hello_ns = min_u64(r->peers[n].hello_ns, r->now_ns);
@@ -60,7 +60,7 @@ static void announce_now(struct replica *r)
 void reserve_admit_hosted(struct replica *r, bool admits)
 {
 	if (r->admits_hosted != admits)
-		announce_now(r);
+		reserve_announce(r);
 	r->admits_hosted = admits;
 }
 
@@ -72,7 +72,7 @@ void reserve_set_headroom(struct replica *r, uint64_t bytes, bool urgent)
 	if (!urgent || max_u32(r->headroom, sent) - min_u32(r->headroom, sent) <= sent / 8)
 		return;
 	r->headroom_sent = r->headroom;
-	announce_now(r);
+	reserve_announce(r);
 }
 
 /* A Hermes node outside the write set receives no updates, so its space does not matter. */
@@ -80,6 +80,11 @@ static bool is_replica(const struct replica *r, uint8_t node)
 {
 	return node != r->config.node && peer_is_heard(r, &r->peers[node]) &&
 	       (r->config.engine != 0 || (view_write_set(&r->view) & replica_bit(node)));
+}
+
+bool reserve_is_in_use(const struct replica *r)
+{
+	return (r->space | r->full_peers) != 0;
 }
 
 uint64_t reserve_peer_headroom(const struct replica *r)
@@ -132,7 +137,8 @@ static uint32_t client_length(struct value v)
 	return value_length(v.flags, v.data, v.bytes);
 }
 
-bool reserve_admits(const struct replica *r, const struct wire_message *m, const struct entry *e)
+static bool fits_reserve(const struct replica *r, const struct wire_message *m,
+			 const struct entry *e)
 {
 	if (fits_hosted_space(r, m))
 		return true;
@@ -154,4 +160,79 @@ bool reserve_admits(const struct replica *r, const struct wire_message *m, const
 	    (!edit_is_relative(&edit) && edit.timing != EDIT_AT))
 		return true;
 	return lowest_level(r) >= RESERVE_TTL;
+}
+
+/* ---- overwrites ------------------------------------------------------------------------------ */
+
+bool reserve_may_overwrite(const struct replica *r, const struct wire_message *m)
+{
+	struct edit edit;
+
+	if (!release_supports(r->view.version, FEATURE_QUOTA))
+		return false;
+	if (m->type != WIRE_EDIT)
+		return m->type == WIRE_PUT || m->type == WIRE_CAS || m->type == WIRE_CASV ||
+		       m->type == WIRE_INCR;
+	edit = edit_of(m);
+	return !edit_is_txn(&edit) && !edit_shrinks(&edit);
+}
+
+/* Blobs and log records are multiples of 8 bytes, so the result fits in place at every node. */
+bool reserve_keeps_charge(const struct wire_message *m, const struct entry *e)
+{
+	struct reference reference;
+	struct edit edit;
+
+	if (!e || !entry_exists(e) || entry_is_locked(e))
+		return false;
+	edit = edit_of(m);
+	if (e->key_bytes + edit_room(m, e) > round_up(e->key_bytes + e->value_bytes, 8))
+		return false;
+	if (edit.change != EDIT_PUT || edit.value.flags == 0)
+		return true;
+	return value_plain(value_of_entry(e)).flags != 0 &&
+	       reference_decode(edit.value.data, &reference) &&
+	       reference.bytes <= client_length(value_of_entry(e));
+}
+
+/* A shadow may lack the key, so it needs its reserve to store the new value. */
+static bool shadows_have_reserve(const struct replica *r)
+{
+	for (uint8_t n = 0; n < r->config.node_count; n++)
+		if ((r->view.shadows & replica_bit(n)) && is_replica(r, n) &&
+		    r->peers[n].reserve < RESERVE_REPLACE)
+			return false;
+	return true;
+}
+
+/* Returns whether the value stays as long as it is, apart from a TTL or a counter's digits. */
+static bool keeps_length(const struct wire_message *m, const struct entry *e)
+{
+	struct edit edit = edit_of(m);
+	uint32_t length;
+
+	if (!e || !entry_exists(e))
+		return false;
+	length = client_length(value_of_entry(e));
+	if (edit.change == EDIT_SPLICE)
+		return edit.number >= 0 && (uint64_t)edit.number + edit.value.bytes <= length;
+	return edit.change != EDIT_PUT || client_length(edit.value) <= length;
+}
+
+bool reserve_may_admit(const struct replica *r, const struct wire_message *m, const struct entry *e)
+{
+	return reserve_is_candidate(m) ||
+	       (reserve_may_overwrite(r, m) && (keeps_length(m, e) || reserve_keeps_charge(m, e)));
+}
+
+enum status reserve_judge(const struct replica *r, const struct wire_message *m,
+			  const struct entry *e)
+{
+	if (fits_reserve(r, m, e))
+		return STATUS_OK;
+	if (!reserve_may_overwrite(r, m))
+		return STATUS_NO_SPACE;
+	if (reserve_keeps_charge(m, e))
+		return shadows_have_reserve(r) ? STATUS_OK : STATUS_BUSY;
+	return keeps_length(m, e) && lowest_level(r) >= RESERVE_TTL ? STATUS_OK : STATUS_NO_SPACE;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The updates that a nearly full cluster (SPACE_LOW) accepts besides deletes. They draw on the
- * reserve, which is the space that remains when ordinary writes are first refused.
+ * The updates that a full cluster (SPACE_LOW) accepts besides deletes. An overwrite that keeps its
+ * key's charge needs no space. The others draw on the reserve, which is the space that remains when
+ * growth is first refused.
  *
  * A node judges an update by its own copy of the key, which may change before the update runs. That
  * judgement is only policy. Overflow is prevented by the level that each node announces in HELLO,
@@ -22,6 +23,9 @@ enum reserve_level {
 
 struct replica;
 
+/* Makes the next HELLOs due immediately. */
+void reserve_announce(struct replica *r);
+
 /* Returns this node's enum reserve_level. */
 uint8_t reserve_level(const struct replica *r);
 
@@ -33,6 +37,9 @@ void reserve_set_headroom(struct replica *r, uint64_t bytes, bool urgent);
 
 /* Sets whether this node, while it is low on space, accepts the updates of hosted databases. */
 void reserve_admit_hosted(struct replica *r, bool admits);
+
+/* Returns whether this node is full, or a peer was at its last HELLO. */
+bool reserve_is_in_use(const struct replica *r);
 
 /* Returns the least space that a reachable replica has announced, or UINT64_MAX. */
 uint64_t reserve_peer_headroom(const struct replica *r);
@@ -56,7 +63,20 @@ bool reserve_is_candidate(const struct wire_message *m);
 /* Returns whether the request is a candidate and every reachable node has reserve for it. */
 bool reserve_is_open(const struct replica *r, const struct wire_message *m);
 
-/* Like reserve_is_open, but also checks the effect on `e`, which is NULL for an absent key. */
-bool reserve_admits(const struct replica *r, const struct wire_message *m, const struct entry *e);
+/*
+ * Returns whether the request is of a kind that a full cluster accepts if it does not enlarge its
+ * key. For such a request, reserve_keeps_charge returns whether it needs no space at any member.
+ * `e` is the key's entry, or NULL.
+ */
+bool reserve_may_overwrite(const struct replica *r, const struct wire_message *m);
+bool reserve_keeps_charge(const struct wire_message *m, const struct entry *e);
+
+/* Returns false if reserve_judge refuses the request whatever the state of the reserve. */
+bool reserve_may_admit(const struct replica *r, const struct wire_message *m,
+		       const struct entry *e);
+
+/* Decides on an update in a full cluster. Returns OK, NO_SPACE, or BUSY if a shadow is full. */
+enum status reserve_judge(const struct replica *r, const struct wire_message *m,
+			  const struct entry *e);
 
 #endif

@@ -205,7 +205,7 @@ struct worker_config config_of(uint8_t n)
 		.replay_ns = 1 * MS,
 		.hello_ns = 2 * MS,
 		.housekeeping_ns = MS / 2,
-		.store = { 256, 1 << 20, 3, 0 },
+		.store = { .keys_max = 256, .blob_bytes = 1 << 20, .seed = 3 },
 		.wal = { 2 * WORKER_BATCH_BYTES_MIN, 2, 10 * MS, 0 },
 		.ops_max = 64,
 		.held_max = 256,
@@ -287,6 +287,11 @@ void make_rig_of(uint8_t engine, uint8_t founders, uint8_t witnesses, uint8_t wo
 		make_node(founders, SUPERBLOCK_JOINING |
 					    (witnesses & 1u << founders ? SUPERBLOCK_WITNESS : 0));
 	rig.count = (uint8_t)(founders + joiner);
+}
+
+void withhold_quota(void)
+{
+	rig.node[0].config.membership.release = RELEASE_0_3_0;
 }
 
 void start(uint8_t n, uint32_t above)

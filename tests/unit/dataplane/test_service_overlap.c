@@ -363,6 +363,7 @@ static void tombstones_do_not_overflow_a_full_peer(void **state)
 
 	(void)state;
 	make_cluster(1, 2);
+	withhold_quota();
 	rig.node[0].config.store.keys_max *= 4;
 	rig.node[0].config.sweep_ns = UINT64_MAX;
 	start_all(3);

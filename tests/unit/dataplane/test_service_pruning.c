@@ -309,6 +309,7 @@ static uint64_t stop_nearly_full(void)
 	uint64_t bytes;
 
 	make_cluster(3, 0);
+	withhold_quota();
 	rig.node[away].config.store.blob_bytes = STORE_BYTES;
 	rig.node[away].config.space_low_permille = 50;
 	rig.node[away].config.join_bytes_per_s = 0;
@@ -381,6 +382,8 @@ static void start_cluster(void)
 static void start_with_stores(uint8_t engine, uint64_t peer_bytes, uint64_t away_bytes)
 {
 	make_cluster_of(engine, 3, 0);
+	if (away_bytes < peer_bytes)
+		withhold_quota();
 	for (uint8_t n = 0; n < 3; n++) {
 		rig.node[n].config.store.blob_bytes = n == away ? away_bytes : peer_bytes;
 		rig.node[n].config.space_low_permille = 50;
@@ -533,8 +536,9 @@ static void enlarge_log(uint8_t n)
 static void fill_log(uint32_t bytes)
 {
 	make_cluster(3, 0x4);
+	withhold_quota();
 	enlarge_log(0);
-	rig.node[away].config.join_bytes_per_s = 30000;
+	rig.node[away].config.join_bytes_per_s = 20000;
 	fall_behind(480, LARGE_BYTES, 0, 0);
 	block_an_update(bytes);
 	assert_int_equal(rig.node[away].worker[0]->log.fill, LOG_OVERFULL);
@@ -559,6 +563,7 @@ static void no_log_space_for_an_inline_value(void **state)
 static void start_with_small_log(uint8_t engine, uint32_t count, uint32_t bytes)
 {
 	make_cluster_of(engine, 3, 0);
+	withhold_quota();
 	for (uint8_t n = 0; n < away; n++) {
 		enlarge_log(n);
 		enlarge_log(n);
@@ -611,6 +616,7 @@ static const struct raft *raft_at(uint8_t n)
 static void start_with_patient_leader(uint64_t away_bytes)
 {
 	make_cluster_of(ENGINE_RAFT, 3, 0);
+	withhold_quota();
 	for (uint8_t n = 0; n < 3; n++) {
 		enlarge_log(n);
 		enlarge_log(n);

@@ -70,6 +70,7 @@ static void start_unequal_cluster(uint32_t factor, uint32_t entries_max)
 	struct superblock sb;
 
 	make_rig_of(ENGINE_RAFT, 3, 0x4, 1, false);
+	withhold_quota();
 	assert_int_equal(superblock_read(*disk, scratch, &sb), 0);
 	sim_disk_destroy(*disk);
 	sb.device_bytes *= factor;

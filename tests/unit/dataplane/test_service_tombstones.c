@@ -274,6 +274,7 @@ static struct node *add_small_learner(void)
 					  .name = "new" };
 
 	make_rig_of(ENGINE_RAFT, 3, 0, 1, true);
+	withhold_quota();
 	node->config.store.keys_max = 32;
 	node->config.sweep_ns = 200000 * MS;
 	start_all(3);

@@ -212,7 +212,7 @@ void rig_make(uint8_t nodes, uint16_t shards)
 			.replay_ns = 500000,
 			.hello_ns = 1000000,
 			.housekeeping_ns = 100000,
-			.store = { 256, 1 << 20, 3, 0 },
+			.store = { .keys_max = 256, .blob_bytes = 1 << 20, .seed = 3 },
 			.wal = { WORKER_BATCH_BYTES_MIN, 4, 1000000, 0 },
 			.ops_max = 256,
 			.held_max = 256,

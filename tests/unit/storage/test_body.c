@@ -43,7 +43,7 @@ struct rig {
 
 static struct rig *rig_new(uint64_t seed)
 {
-	struct store_config config = { KEYS, STORE_SIZE, seed, 1 };
+	struct store_config config = { KEYS, STORE_SIZE, seed, 1, 0, 0 };
 	struct rig *rig = calloc(1, sizeof(*rig));
 
 	rig->mem = aligned_alloc(64, round_up(store_size(&config), 64));

@@ -28,7 +28,7 @@ static uint64_t random_next(void)
 
 static struct store *make(uint32_t keys_max, uint64_t blob_bytes, uint64_t seed)
 {
-	struct store_config config = { keys_max, blob_bytes, seed, 1 };
+	struct store_config config = { keys_max, blob_bytes, seed, 1, 0, 0 };
 	void *mem = aligned_alloc(64, round_up(store_size(&config), 64));
 
 	assert_non_null(mem);
@@ -198,7 +198,7 @@ static uint32_t walk_all(struct store *s, uint16_t shard, uint8_t *looks, uint32
 
 static void walk_and_drop_by_shard(void **state)
 {
-	struct store_config config = { WALKED, 1 << 20, 5, SHARDS };
+	struct store_config config = { WALKED, 1 << 20, 5, SHARDS, 0, 0 };
 	void *mem = aligned_alloc(64, round_up(store_size(&config), 64));
 	struct store *s = store_init(mem, &config);
 	static uint8_t looks[WALKED];

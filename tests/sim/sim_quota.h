@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * X-QUOTA: checks the quota (docs/internals/quota.md) against the sizes in the plan, which are
+ * those of the smallest nodes.
+ */
+#ifndef CAIRN_TESTS_SIM_SIM_QUOTA_H
+#define CAIRN_TESTS_SIM_SIM_QUOTA_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct sim;
+struct worker;
+
+struct sim_quota {
+	uint64_t
+		absent_ns; /* when a worker last ran in a view of a cluster version without quota */
+	bool was_exceeded; /* such a worker has held more than the smallest node can */
+};
+
+/* Returns whether all nodes have enforced the quota since that time. */
+bool sim_quota_applies(const struct sim *s, uint64_t since_ns);
+
+/* Returns whether the worker would stay within the quota after adding a value of `bytes`. */
+bool sim_quota_has_space(const struct sim *s, struct worker *w, uint32_t bytes);
+
+/* Call after each poll of a worker. */
+void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker);
+
+#endif

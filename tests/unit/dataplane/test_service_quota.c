@@ -1,0 +1,408 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The quota: nodes of different sizes, overwrites in a full cluster, and shards in one store. */
+#include "dataplane/client/core/core.h"
+#include "dataplane/worker_priv.h"
+#include "replication/replica_inspect.h"
+#include "tests/unit/dataplane/service_rig.h"
+
+#define SMALL	    2
+#define SMALL_KEYS  100u
+#define QUOTA_KEYS  90u /* the rig reserves 10% */
+#define LARGE_KEYS  400u
+#define VALUE_BYTES (512u << 10) /* the largest value for the rig's logs */
+
+/* Returns a distinct key of the shard for each number. */
+static const char *key(uint16_t shard, uint32_t number)
+{
+	static char text[32];
+
+	for (uint32_t tag = 0;; tag++) {
+		int bytes = snprintf(text, sizeof(text), "{%u}%u", tag, number);
+
+		if (slot_shard_of_key((const uint8_t *)text, (uint16_t)bytes, SHARDS) == shard)
+			return text;
+	}
+}
+
+static struct worker *worker_of(uint8_t n)
+{
+	return rig.node[n].worker[0];
+}
+
+static uint32_t keys_at(uint8_t n)
+{
+	return store_usage(worker_store(worker_of(n))).keys;
+}
+
+static void set_keys_max(uint8_t n, uint32_t keys)
+{
+	struct worker_config *c = &rig.node[n].config;
+
+	c->store.keys_max = keys;
+	if (rig.engine == ENGINE_RAFT)
+		quota_add_overdraft(&c->store, SHARDS, c->raft.entries_max);
+}
+
+static void start_cluster(uint8_t engine, uint32_t small_keys, uint32_t other_keys)
+{
+	make_rig_of(engine, 3, 0, 1, false);
+	for (uint8_t n = 0; n < 3; n++)
+		set_keys_max(n, n == SMALL ? small_keys : other_keys);
+	start_all(3);
+	await(0x7);
+	turn(100 * MS);
+}
+
+/* Retries through view changes and elections. */
+static uint8_t update(uint8_t n, enum wire_type type, const char *name, const char *value)
+{
+	for (uint32_t tries = 0; tries < 100; tries++) {
+		uint8_t status = call(n, type, name, value);
+
+		if (status == STATUS_OK || status == STATUS_NO_SPACE || status == STATUS_NOT_FOUND)
+			return status;
+		turn(5 * MS);
+	}
+	fail_msg("node %u does not decide on %s", n, name);
+	return NO_ANSWER;
+}
+
+/* Creates keys of shard 0 only, so a fixed share for each shard would refuse them early. */
+static uint32_t fill_up(uint8_t n, uint32_t count_max)
+{
+	uint32_t count = 0;
+
+	while (count < count_max && update(n, WIRE_PUT, key(0, count), "12345678") == STATUS_OK)
+		count++;
+	return count;
+}
+
+static void absent_node_limits(uint8_t engine)
+{
+	uint32_t count;
+
+	start_cluster(engine, SMALL_KEYS, LARGE_KEYS);
+	for (uint8_t n = 0; n < 3; n++)
+		stop(n);
+	start(0, 0);
+	start(1, 0);
+	turn(500 * MS);
+	count = fill_up(0, LARGE_KEYS);
+	assert_in_range(count, QUOTA_KEYS, QUOTA_KEYS + 1);
+	assert_int_equal(worker_of(0)->base.extra.quota.node[RESOURCE_KEYS], SMALL);
+	assert_int_equal(worker_of(0)->base.extra.quota.limit.of[RESOURCE_KEYS], QUOTA_KEYS);
+
+	start(SMALL, 0);
+	turn(500 * MS);
+	await(0x7);
+	assert_int_equal(keys_at(SMALL), count);
+	assert_int_equal(worker_of(SMALL)->shards.failed_allocations, 0);
+
+	stop(SMALL);
+	set_keys_max(SMALL, LARGE_KEYS);
+	start(SMALL, 0);
+	turn(500 * MS);
+	assert_int_equal(fill_up(0, 2 * SMALL_KEYS), 2 * SMALL_KEYS);
+	end_rig();
+}
+
+static void hermes_absent_node_limits(void **state)
+{
+	(void)state;
+	absent_node_limits(ENGINE_HERMES);
+}
+
+static void raft_absent_node_limits(void **state)
+{
+	(void)state;
+	absent_node_limits(ENGINE_RAFT);
+}
+
+/* A node that cannot hold the data stays out, and does not make the cluster full. */
+static void too_small_node_is_ignored(void **state)
+{
+	(void)state;
+	start_cluster(ENGINE_HERMES, LARGE_KEYS, LARGE_KEYS);
+	stop(SMALL);
+	await(0x3);
+	assert_int_equal(fill_up(0, 2 * SMALL_KEYS), 2 * SMALL_KEYS);
+	set_keys_max(SMALL, SMALL_KEYS);
+	start(SMALL, 0);
+	for (uint32_t turns = 0; !worker_of(SMALL)->base.failed; turns++, turn(TURN_NS))
+		assert_true(turns < 1000 * MS / TURN_NS);
+	stop(SMALL);
+	await(0x3);
+	assert_int_equal(membership_state(service(0))->capacity[SMALL].of[RESOURCE_KEYS],
+			 SMALL_KEYS);
+	assert_int_equal(fill_up(0, 3 * SMALL_KEYS), 3 * SMALL_KEYS);
+	end_rig();
+}
+
+/* A node with a worker for each shard has only half of its capacity for the keys of one shard. */
+static void worker_counts_divide_the_quota(void **state)
+{
+	struct capacity nodes[NODES_MAX] = { 0 };
+	struct shards *s;
+
+	(void)state;
+	start_cluster(ENGINE_HERMES, SMALL_KEYS, SMALL_KEYS);
+	assert_int_equal(fill_up(0, 30), 30);
+	s = &worker_of(0)->shards;
+	assert_int_equal(quota_usage(s).keys, 30);
+	nodes[1] = s->quota.own;
+	nodes[1].workers = SHARDS;
+	quota_set_nodes(s, nodes);
+	assert_int_equal(quota_usage(s).keys, 60);
+	assert_int_equal(quota_usage(s).keys_max, SMALL_KEYS);
+	end_rig();
+}
+
+static void expect_overwrites(void)
+{
+	for (uint8_t n = 0; n < 3; n++) {
+		assert_int_equal(update(n, WIRE_PUT, key(0, n), "abcdefgh"), STATUS_OK);
+		assert_int_equal(update(n, WIRE_PUT, key(0, n), "a value that needs more space"),
+				 STATUS_NO_SPACE);
+		assert_int_equal(update(n, WIRE_PUT, key(1, n), ""), STATUS_NO_SPACE);
+		assert_int_equal(update(n, WIRE_GET, key(0, n), ""), STATUS_OK);
+		assert_string_equal(rig.value, "abcdefgh");
+	}
+}
+
+static void full_cluster_overwrites(uint8_t engine)
+{
+	uint32_t count;
+
+	start_cluster(engine, SMALL_KEYS, SMALL_KEYS);
+	count = fill_up(0, LARGE_KEYS);
+	turn(10 * MS);
+	expect_overwrites();
+	for (uint8_t n = 0; n < 3; n++) /* the value is the increment */
+		assert_int_equal(update(n, WIRE_INCR, key(0, 10), "\1\1\1\1\1\1\1\1"), STATUS_OK);
+
+	/* With no free key at all, the reserve admits nothing. */
+	for (uint8_t n = 0; n < 3; n++)
+		stop(n);
+	for (uint8_t n = 0; n < 3; n++) {
+		set_keys_max(n, count);
+		start(n, 0);
+	}
+	turn(500 * MS);
+	await(0x7);
+	expect_overwrites();
+	end_rig();
+}
+
+static void hermes_full_cluster_overwrites(void **state)
+{
+	(void)state;
+	full_cluster_overwrites(ENGINE_HERMES);
+}
+
+static void raft_full_cluster_overwrites(void **state)
+{
+	(void)state;
+	full_cluster_overwrites(ENGINE_RAFT);
+}
+
+/* ---- Raft shards that share a store ---------------------------------------------------------- */
+
+static uint8_t leaders[SHARDS];
+
+static void find_leaders(void)
+{
+	for (uint16_t shard = 0; shard < SHARDS; shard++)
+		leaders[shard] = raft_leader(replica_raft(worker_replica(worker_of(0), shard)));
+	assert_int_not_equal(leaders[0], leaders[1]);
+}
+
+/* Each leader receives no entries of the other shard, although it hears all nodes. */
+static bool hides_other_shard(uint8_t to, const struct netdev_buf *buf)
+{
+	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
+	struct wire_header h;
+
+	if (buf->bytes < FRAME_HEADERS_BYTES ||
+	    wire_header_decode(payload, buf->bytes - FRAME_HEADERS_BYTES, &h) != WIRE_OK ||
+	    h.shard >= SHARDS || to != leaders[1 - h.shard])
+		return false;
+	return h.kind == WIRE_RAFT && (payload[WIRE_HEADER_BYTES] == RAFT_APPEND ||
+				       payload[WIRE_HEADER_BYTES] == RAFT_SNAPSHOT);
+}
+
+/* Gives both leaders more keys than the store holds, and expects the cluster to recover. */
+static void overfill_at_both_leaders(uint8_t data_nodes, uint32_t keys_max)
+{
+	uint32_t created[SHARDS] = { 0 };
+
+	for (uint32_t i = 0, refused = 0; i < 2 * SMALL_KEYS && refused < 4; i++) {
+		uint16_t shard = i % SHARDS;
+
+		ask(leaders[shard], WIRE_PUT, key(shard, created[shard]), "v");
+		for (uint32_t ms = 0; ms < 300 && rig.status == NO_ANSWER; ms++)
+			turn(MS);
+		if (rig.status == STATUS_OK)
+			created[shard]++;
+		else
+			refused++;
+	}
+	assert_in_range(created[0] + created[1], QUOTA_KEYS, keys_max);
+	rig.drops = NULL;
+	rig.loses = 0;
+	turn(500 * MS);
+	for (uint8_t n = 0; n < data_nodes; n++) {
+		assert_int_equal(worker_of(n)->shards.failed_allocations, 0);
+		assert_int_equal(update(n, WIRE_PUT, key(0, LARGE_KEYS), "v"), STATUS_NO_SPACE);
+	}
+	for (uint32_t i = 0; i < created[0]; i++)
+		assert_int_equal(update(0, WIRE_DEL, key(0, i), ""), STATUS_OK);
+	turn(200 * MS);
+	assert_int_equal(update(0, WIRE_PUT, key(0, LARGE_KEYS), "v"), STATUS_OK);
+	end_rig();
+}
+
+/* Only the third node stores both shards, and only its acknowledgements reach the leaders. */
+static void acknowledgements_stop_lagging_leaders(void **state)
+{
+	(void)state;
+	start_cluster(ENGINE_RAFT, SMALL_KEYS, SMALL_KEYS);
+	turn(500 * MS);
+	find_leaders();
+	for (uint16_t shard = 0; shard < SHARDS; shard++)
+		assert_int_equal(update(leaders[shard], WIRE_DEL, key(shard, 0), ""),
+				 STATUS_NOT_FOUND);
+	rig.drops = hides_other_shard;
+	rig.loses = WIRE_HELLO;
+	overfill_at_both_leaders(3, SMALL_KEYS);
+}
+
+/* Each leader commits with the witness alone, so no node stores both shards. */
+static void announcements_stop_lagging_leaders(void **state)
+{
+	(void)state;
+	make_rig_of(ENGINE_RAFT, 3, 0x4, 1, false);
+	for (uint8_t n = 0; n < 2; n++)
+		set_keys_max(n, SMALL_KEYS);
+	start_all(3);
+	await(0x3);
+	turn(500 * MS);
+	find_leaders();
+	rig.drops = hides_other_shard;
+	overfill_at_both_leaders(2, SMALL_KEYS + SMALL_KEYS / 4);
+}
+
+/* ---- large values in small logs -------------------------------------------------------------- */
+
+static struct client_core *core;
+static uint8_t large[VALUE_BYTES];
+
+static void to_core(uint8_t from, const uint8_t *payload, uint32_t bytes)
+{
+	client_core_input(core, from, payload, bytes, rig.now_ns);
+}
+
+static void submit(uint8_t n, uint32_t number)
+{
+	const char *name = key(number % SHARDS, number);
+	const struct client_op op = { .type = WIRE_PUT,
+				      .server = n,
+				      .key = (const uint8_t *)name,
+				      .key_bytes = (uint32_t)strlen(name),
+				      .body = large,
+				      .body_bytes = sizeof(large) };
+
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+}
+
+static uint8_t complete(void)
+{
+	struct client_completion done;
+
+	while (!client_core_complete(core, &done)) {
+		uint8_t frame[NETDEV_FRAME_MAX], n;
+		uint16_t shard;
+		uint32_t bytes;
+
+		client_core_tick(core, rig.now_ns);
+		while ((bytes = client_core_output(core, frame + FRAME_HEADERS_BYTES, &n, &shard,
+						   rig.now_ns)) != 0)
+			from_client(n, shard, frame, bytes);
+		turn(TURN_NS);
+	}
+	return done.status;
+}
+
+/* The log is too small for one value in flight from each of the five nodes. */
+static void large_values_take_turns(uint8_t engine)
+{
+	const struct client_core_config config = { .seed = 5,
+						   .cluster = CLUSTER,
+						   .retransmit_ns = 5 * MS,
+						   .timeout_ns = 5000 * MS,
+						   .ops_max = 8,
+						   .server_count = NODES,
+						   .shard_count = SHARDS };
+	void *mem = aligned_alloc(64, round_up(client_core_size(&config), 64));
+	uint32_t count = 0;
+
+	make_rig_of(engine, NODES, 0, 1, false);
+	for (uint8_t n = 0; n < NODES; n++)
+		rig.node[n].config.store.blob_bytes = 2 * DISK_BYTES;
+	start_all(NODES);
+	await(0x1f);
+	turn(100 * MS);
+	core = client_core_init(mem, &config);
+	rig.to_client = to_core;
+	for (submit(0, 0); complete() == STATUS_OK; submit((uint8_t)(count % NODES), count))
+		count++;
+	assert_true((count + 1) * body_log_bytes(VALUE_BYTES) >
+		    log_usable(&worker_of(0)->log) * 82 / 100);
+
+	rig.to_client = NULL;
+	for (uint32_t i = 0; worker_of(0)->base.count.space == SPACE_OK; i++) {
+		static char text[VALUE_BYTES_MAX];
+
+		memset(text, 'v', sizeof(text) - 1);
+		update(0, WIRE_PUT, key(i % SHARDS, 1000 + i), text);
+	}
+	rig.to_client = to_core;
+	for (uint8_t n = 0; n < NODES; n++)
+		submit(n, n);
+	for (uint8_t n = 0; n < NODES; n++)
+		assert_int_equal(complete(), STATUS_OK);
+	assert_true(settled(0x1f));
+	for (uint8_t n = 0; n < NODES; n++)
+		assert_int_equal(rig.node[n].restarts, 0);
+	free(mem);
+	end_rig();
+}
+
+static void hermes_large_values_take_turns(void **state)
+{
+	(void)state;
+	large_values_take_turns(ENGINE_HERMES);
+}
+
+static void raft_large_values_take_turns(void **state)
+{
+	(void)state;
+	large_values_take_turns(ENGINE_RAFT);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(hermes_absent_node_limits),
+		cmocka_unit_test(raft_absent_node_limits),
+		cmocka_unit_test(too_small_node_is_ignored),
+		cmocka_unit_test(worker_counts_divide_the_quota),
+		cmocka_unit_test(hermes_full_cluster_overwrites),
+		cmocka_unit_test(raft_full_cluster_overwrites),
+		cmocka_unit_test(acknowledgements_stop_lagging_leaders),
+		cmocka_unit_test(announcements_stop_lagging_leaders),
+		cmocka_unit_test(hermes_large_values_take_turns),
+		cmocka_unit_test(raft_large_values_take_turns),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
