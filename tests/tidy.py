@@ -62,7 +62,7 @@ PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "
          "mgmt/cairnctl": {"cluster": ["credentials", "hosted", "monitoring"],
                            "config": ["cluster"],
                            "credentials": [], "hosted": [], "monitoring": [], "nic": [],
-                           "backups": ["provision"],
+                           "backups": ["context", "provision"],
                            "context": ["provision", "remote"], "remote": [],
                            "provision": ["cluster", "config", "context", "credentials", "nic"]},
          "mgmt/cairnd": {"api": ["cluster", "config", "monitoring", "supervision"],

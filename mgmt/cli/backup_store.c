@@ -112,7 +112,10 @@ bool backup_store_list(struct backup_store *s)
 	while (code == 0 && fgets(line, sizeof(line), listing))
 		add_line(&s->copies, line);
 	fclose(listing);
-	return code == 0 || code == EXIT_NOT_FOUND;
+	if (code != EXIT_NOT_FOUND || !s->is_scheduled || backup_store_is_remote(s->location))
+		return code == 0 || code == EXIT_NOT_FOUND;
+	snprintf(s->error, sizeof(s->error), "the directory does not exist; mount or create it");
+	return false;
 }
 
 const char *backup_store_path(const struct backup_store *s, const struct backup_copy *c,

@@ -401,13 +401,36 @@ def test_restore(desk, servers):
     desk.shell("cairnctl kv get key1", code=3)
 
 
+def test_restore_full(desk, servers):
+    """The encrypted backup of a full store fits the same sizes again."""
+    desk.shell(f"cairnctl cluster create root@node3 {TIMERS} --set memory.value_bytes=16MiB")
+    for size in 900000, 200000, 20000, 500:
+        desk.shell(f"for i in $(seq {min(8000000 // size, 4000)}); do "
+                   f"printf 'key{size}-%s\\t%0{size}d\\n' $i $i; done | "
+                   "cairnctl kv import - --patience 1s", code=None)
+    expect("NO_SPACE" in desk.shell("cairnctl kv put more x", code=1).stderr, "the store is full")
+    desk.shell("cairnctl kv export | sort > records && cairnctl backups take sealed --rate 0")
+    done = desk.shell("cairnctl cluster create root@node0 --from-backup sealed")
+    expect("\t16MiB\t" in done.stdout, f"the sizes are the original ones: {done.stdout}")
+    desk.shell("cairnctl cluster create root@node0 --from-backup sealed --wait 60s")
+    refused(desk, servers, "cairnctl backups schedule /srv/unmounted", 1, "mount or create it")
+    refused(desk, servers, "cairnctl backups stop --hosts root@node0,root@node3", 5,
+            "belongs to another cluster")
+    desk.shell("CAIRN_KEY=cairn.key cairnctl kv export | sort | cmp - records")
+    desk.shell("cairnctl kv del --prefix key900000 --yes && "
+               "cairnctl kv del --prefix key200000-1 --yes")
+    desk.shell("cairnctl --host root@node0 restore sealed --missing", code=None)
+    desk.shell("cairnctl kv get key900000-1 > /dev/null")
+
+
 def test(build, names):
     with machines(build, 4) as (desk, servers):
         install(desk, "cairn-tools")
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         desk.write("/root/killer", KILLER, "755")
         for name in names or ("refusals", "options", "sudo", "create", "power", "replace",
-                              "changed_options", "outdated", "reused", "unsecured", "restore"):
+                              "changed_options", "outdated", "reused", "unsecured", "restore",
+                              "restore_full"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             reset(desk, servers)

@@ -225,6 +225,7 @@ int backups_run(const struct ctl_call *call)
 		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
 				   "run cairnctl backups schedule", "cannot read the schedule: %s",
 				   error.text);
+	r.store.is_scheduled = true;
 	int rc = begin(&r, config, NULL);
 
 	if (!rc)

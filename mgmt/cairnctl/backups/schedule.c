@@ -2,12 +2,14 @@
 /* The commands that run on the administrator's machine and change the nodes' schedules. */
 #include <errno.h>
 #include <libgen.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
+#include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
@@ -225,6 +227,13 @@ static int find_nodes(const struct ctl_call *call, struct nodes *n)
 	return rc;
 }
 
+/* A host in a context may have joined another cluster since. `usual` applies without a context. */
+static bool is_foreign(const char *cluster, const char *usual)
+{
+	return strtoull(cluster, NULL, 16) !=
+	       strtoull(ask_text(context_in_use(), "cluster", usual), NULL, 16);
+}
+
 /* Keeps only the first serving data node, preferring one that has a schedule. */
 static int choose_node(struct nodes *n)
 {
@@ -236,6 +245,7 @@ static int choose_node(struct nodes *n)
 		const json_t *answer = json_array_get(answers, i);
 
 		if (strcmp(ask_text(answer, CTL_FIELD_STATE, ""), CTL_STATE_SERVING) == 0 &&
+		    !is_foreign(context_cluster_of(answer), context_cluster_of(answer)) &&
 		    (json_object_get(answer, BACKUP_SCHEDULE_FIELD) ||
 		     !json_object_get(json_array_get(answers, best), BACKUP_SCHEDULE_FIELD)))
 			best = i;
@@ -249,13 +259,23 @@ static int choose_node(struct nodes *n)
 	return CTL_EXIT_OK;
 }
 
-/* `verb` is a field of step_schedule's request, or NULL to read the schedules. */
+/* `verb` is a field of step_schedule's request, or NULL to read, which must come first. */
 static int step(struct nodes *n, const char *verb, json_t *schedule)
 {
 	for (size_t i = 0; i < n->count; i++)
 		n->hosts[i].request =
 			pool_keep(verb ? json_pack("{s:O}", verb, schedule) : json_object());
-	return fleet_step(n->hosts, n->count, "schedule");
+	int rc = fleet_step(n->hosts, n->count, "schedule");
+
+	for (size_t i = 0; i < n->count && !rc; i++) {
+		const char *cluster = ask_text(n->hosts[i].response, "cluster", "");
+
+		if (is_foreign(cluster, ask_text(n->hosts[0].response, "cluster", "")))
+			return output_fail(
+				CTL_EXIT_CONFLICT, "CAIRN-0932", "correct the context or --hosts",
+				"%s belongs to another cluster, %s", n->hosts[i].name, cluster);
+	}
+	return rc;
 }
 
 static json_t *current_schedule(const struct nodes *n)
@@ -307,6 +327,8 @@ int backups_stop(const struct ctl_call *call)
 	struct nodes n = { 0 };
 	int rc = find_nodes(call, &n);
 
+	if (!rc)
+		rc = step(&n, NULL, NULL);
 	if (!rc)
 		rc = step(&n, "install", json_null());
 	if (!rc)

@@ -66,9 +66,12 @@ static int read_options(struct create *c)
 		return rc;
 	c->encrypt = !encrypt || strcmp(encrypt, "yes") == 0;
 	for (uint32_t i = 0; i < c->count; i++)
-		c->hosts[i] = (struct fleet_host) { .name = call->argument[i],
-						    .node = i,
-						    .witness = i >= c->count - c->witnesses };
+		c->hosts[i] =
+			(struct fleet_host) { .name = call->argument[i],
+					      .node = i,
+					      .may_be_full =
+						      args_option(call, "from-backup") != NULL,
+					      .witness = i >= c->count - c->witnesses };
 	if (engine)
 		plan_set_text(c->shared, "cluster.engine", engine);
 	if (args_option(call, "redis"))

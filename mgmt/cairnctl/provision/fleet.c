@@ -234,13 +234,25 @@ int fleet_refuse(const struct fleet_host *host)
 
 /* ---- health ---------------------------------------------------------------------------------- */
 
+int fleet_health(const struct fleet_host *host, const char *option, struct child *c)
+{
+	int code = fleet_run(host, (const char *[]) { "health", option, NULL }, c);
+	char too_few_members[16];
+
+	if (!host->may_be_full || strcmp(c->output, CTL_CLUSTER_READ_ONLY) != 0 ||
+	    strstr(c->errors, problem_code(PROBLEM_READ_ONLY, too_few_members)))
+		return code;
+	c->output = CTL_CLUSTER_WARNINGS;
+	return CTL_EXIT_WARNINGS;
+}
+
 /* Returns the least healthy state that a host reports. `c` then holds that host's reasons. */
 static const char *poll_health(const struct fleet_host *hosts, size_t count, struct child *c)
 {
 	struct child worst = { .output = CTL_CLUSTER_HEALTHY, .errors = "" };
 
 	for (size_t i = 0; i < count; i++) {
-		int code = fleet_run(&hosts[i], (const char *[]) { "health", "--full", NULL }, c);
+		int code = fleet_health(&hosts[i], "--full", c);
 
 		if (code == CTL_EXIT_WARNINGS)
 			worst = *c;

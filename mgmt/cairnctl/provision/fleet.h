@@ -22,6 +22,7 @@ struct fleet_host {
 	const char *address;	 /* has a prefix length unless the device is udp: */
 	json_t *settings;	 /* name to TOML text */
 	uint64_t versions_above; /* not 0 if the cluster is created for a backup */
+	bool may_be_full;	 /* it holds a backup, so a lack of space is only a warning */
 
 	json_t *request, *response; /* of fleet_step */
 };
@@ -73,6 +74,9 @@ int fleet_files(struct fleet_host *host, json_t **ret_files);
 
 /* Installs such files on hosts that belong to the cluster, or have staged its plan. */
 int fleet_put_files(struct fleet_host *hosts, size_t count, const char *cluster, json_t *files);
+
+/* Runs cairnctl health with this option or NULL, and returns its exit code. */
+int fleet_health(const struct fleet_host *host, const char *option, struct child *c);
 
 /*
  * Waits until every host reports that all nodes are in service. If `patient`, it also gives any

@@ -306,7 +306,7 @@ int from_backup_restore(struct from_backup *b, const struct fleet_host *host, ui
 	problem_code(PROBLEM_UNRESTORED, unrestored);
 	while (b->source) {
 		struct child c = { 0 };
-		int code = fleet_run(host, (const char *[]) { "health", NULL }, &c);
+		int code = fleet_health(host, NULL, &c);
 
 		if (strstr(c.errors, unrestored))
 			return send_backup(b, host);

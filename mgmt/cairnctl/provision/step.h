@@ -115,7 +115,7 @@ json_t *step_describe(struct step_machine *m, const json_t *request);
 
 /*
  * Tests the backup schedule in "check", or stores the one in "install", where null removes it.
- * Response: "now_s", the Unix time, and "schedule" if the node has one.
+ * Response: "cluster", "now_s", the Unix time, and "schedule" if the node has one.
  */
 json_t *step_schedule(struct step_machine *m, const json_t *request);
 

@@ -39,7 +39,8 @@ json_t *step_describe(struct step_machine *m, const json_t *request)
 
 static json_t *check_schedule(const json_t *schedule)
 {
-	struct backup_store store = { .location = ask_text(schedule, "destination", "") };
+	struct backup_store store = { .location = ask_text(schedule, "destination", ""),
+				      .is_scheduled = true };
 	const json_t *recipients = json_object_get(schedule, "recipients");
 	struct child c = { 0 };
 
@@ -93,6 +94,7 @@ json_t *step_schedule(struct step_machine *m, const json_t *request)
 	if (!error && json_object_get(request, "install"))
 		error = install_schedule(path, json_object_get(request, "install"));
 	return error ? error
-		     : pool_keep(json_pack("{s:o*, s:I}", "schedule", json_load_file(path, 0, NULL),
-					   "now_s", (json_int_t)(clock_unix_ms() / 1000)));
+		     : pool_keep(json_pack("{s:s, s:o*, s:I}", "cluster", step_cluster(m),
+					   "schedule", json_load_file(path, 0, NULL), "now_s",
+					   (json_int_t)(clock_unix_ms() / 1000)));
 }
