@@ -46,13 +46,15 @@ def check_secured(desk, servers):
 
 def check_saved_files(desk):
     """The variables work in systemd, and files survive an editor that adds a mark and CRLF."""
+    get = "env CAIRN_CONFIG_DIR=/nonexistent cairnctl kv get greeting"
     windows = r"sed '1s/^/\xef\xbb\xbf/; s/$/\r/'"
     desk.shell(f"{windows} cairn.env > saved.env")
     desk.shell(rf"printf 'root@node0\nroot@node1\nroot@node2\n\n' | {windows} > hosts")
     for name in "cairn.env", "saved.env":
-        for load in f". ./{name};", f"systemd-run -qP -p EnvironmentFile=/root/{name}":
-            done = desk.shell(f"{load} env CAIRN_CONFIG_DIR=/nonexistent cairnctl kv get greeting")
-            expect(done.stdout == "hello\n", f"{load} {done}")
+        expect(desk.shell(f". ./{name}; {get}").stdout == "hello\n", f"a shell reads {name}")
+        desk.write("/etc/systemd/system/reader.service",
+                   f"[Service]\nType=oneshot\nEnvironmentFile=/root/{name}\nExecStart={get}\n")
+        desk.shell("systemctl daemon-reload && systemctl start reader")
     desk.shell('cairnctl config get memory --hosts "$(cat hosts)" && '
                "cairnctl cluster create $(cat hosts) --dry-run")
 
