@@ -55,13 +55,13 @@ static const char script[] =
 
 static json_t *identify_package(const char *path)
 {
+	static const char format[] =
+		"{\"package\": \"${Package}\", \"version\": \"${Version}\", "
+		"\"architecture\": \"${Architecture}\"}";
 	struct child c = { 0 };
 
-	if (child_run(&c,
-		      (const char *[]) { "dpkg-deb", "--showformat",
-					 "{\"package\": \"${Package}\", \"version\": "
-					 "\"${Version}\", \"architecture\": \"${Architecture}\"}",
-					 "--show", "--", path, NULL }) != 0)
+	if (child_run(&c, (const char *[]) { "dpkg-deb", "--showformat", format, "--show", "--",
+					     path, NULL }) != 0)
 		return NULL;
 	return pool_keep(json_loads(c.output, 0, NULL));
 }
