@@ -314,7 +314,7 @@ static void submit(uint8_t n, uint32_t number)
 	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
 }
 
-static uint8_t complete(void)
+static enum status complete(void)
 {
 	struct client_completion done;
 
