@@ -81,8 +81,9 @@ telemetry_dep = declare_dependency(link_with: telemetry_lib,
 cairnd_lib = static_library('cairnd', cairnd_sources, '../dataplane/port/netdev_device.c',
   '../dataplane/port/hugepage.c', include_directories: root,
   dependencies: [telemetry_dep, microhttpd_dep], override_options: mgmt_options)
+# cairnd predicts capacities with the log's own formulas, whose files also refer to the disk.
 cairnd_dep = declare_dependency(link_with: cairnd_lib, include_directories: root,
-  dependencies: [telemetry_dep, microhttpd_dep, client_core_dep])
+  dependencies: [telemetry_dep, microhttpd_dep, client_core_dep, blockdev_file_dep])
 cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
   install: true)
 

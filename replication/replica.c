@@ -183,6 +183,7 @@ static uint32_t values_of(const struct replica *r)
 struct replica_status replica_status(const struct replica *r)
 {
 	struct replica_status s = { .linked = r->linked,
+				    .failed = r->failed,
 				    .others_have_room = others_have_room(r),
 				    .there = there_of(r),
 				    .suspects = r->suspects,

@@ -295,6 +295,7 @@ unit_tests = [
   {'name': 'machine', 'deps': mgmt_dep},
   {'name': 'qualify', 'deps': qualify_dep},
   {'name': 'bench_results', 'deps': bench_results_dep},
+  {'name': 'api_capacity', 'deps': cairnd_dep},
   {'name': 'api_log', 'deps': cairnd_dep},
   {'name': 'cluster_reasons', 'deps': cairnd_dep},
   {'name': 'member_display', 'deps': [cairnd_dep, cli_dep]},

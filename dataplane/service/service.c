@@ -474,6 +474,8 @@ static struct view_board_health own_health(struct view_service *s)
 		struct replica_status status = replica_status(r);
 		const struct raft *raft = replica_raft(r);
 
+		if (status.failed && !h.failed) /* its silence would look like a broken link */
+			h.space = SPACE_OLD_FULL;
 		h.retired |= status.retired;
 		h.unverified |= status.unverified;
 		h.heard &= replica_heard(r, s->base->now_ns, hellos * s->base->config.hello_ns);

@@ -355,4 +355,11 @@ void quota_housekeep(struct shards *s)
 	limit->of[RESOURCE_MEMORY] -= min_u64(limit->of[RESOURCE_MEMORY], s->low_blob);
 	limit->of[RESOURCE_LOG] = log_refuses_above(log_quota_size(s->log));
 	memcpy(stats->node, q->node, sizeof(stats->node));
+	for (uint16_t i = 0; i < s->base->shard_count; i++) {
+		struct space_amount charge = store_charge(s->store, s->base->shard[i]);
+
+		for (enum resource r = 0; r < RESOURCE_COUNT; r++)
+			s->base->extra.shard_charge[s->base->shard[i]][r] =
+				(uint32_t)min_u64(charge.of[r] / capacity_unit(r), UINT32_MAX);
+	}
 }

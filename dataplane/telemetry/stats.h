@@ -141,6 +141,8 @@ struct worker_extra {
 	/* Shards in a state transfer, and the sum of their distances from WIRE_POSITION_END. */
 	uint32_t catch_up_shards, catch_up_left;
 	struct quota_stats quota;
+	/* The store_charge of each of the worker's shards, in units of capacity_unit. */
+	uint32_t shard_charge[SHARDS_MAX][RESOURCE_COUNT];
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

@@ -86,6 +86,7 @@ int add_node(const struct ctl_call *call, const struct new_node *add)
 				    .wanted = members_is_wanted,
 				    .other = add->replaces >= 0 ? (uint64_t)add->replaces
 								: NODES_MAX,
+				    .needs_data = true,
 				    .hint = hint };
 	return rc ? rc : change_await(call, &goal);
 }

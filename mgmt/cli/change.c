@@ -61,7 +61,19 @@ static json_t *look(const json_t *sockets)
 	return best;
 }
 
-enum ended { ENDED_NOT, ENDED_DONE, ENDED_COUNTERMANDED };
+enum ended { ENDED_NOT, ENDED_DONE, ENDED_COUNTERMANDED, ENDED_TOO_SMALL };
+
+/* Prints the error if so. The cluster learns a node's size only after it has been added. */
+static bool is_too_small(const struct change_goal *goal, const json_t *answer)
+{
+	const json_t *reason = json_object_get(members_at(answer, goal->node), "too_small");
+
+	if (!goal->needs_data || !json_is_object(reason))
+		return false;
+	(void)output_fail(CTL_EXIT_CONFLICT, "CAIRN-0205", ask_text(reason, CTL_FIELD_CURE, NULL),
+			  "%s", ask_text(reason, CTL_FIELD_TEXT, ""));
+	return true;
+}
 
 static int read_wait(const struct ctl_call *call, uint64_t *patience_ns)
 {
@@ -92,6 +104,8 @@ static bool look_once(const json_t *sockets, struct change_goal *goal, char last
 			*ret_ended = ENDED_DONE;
 		else if (countermanded(goal, answer))
 			*ret_ended = ENDED_COUNTERMANDED;
+		else if (is_too_small(goal, answer))
+			*ret_ended = ENDED_TOO_SMALL;
 		else if (goal->hint && clock_now_ms() > goal->hint_ms) {
 			if (json_is_false(json_object_get(members_at(answer, goal->node), "heard")))
 				output_note("%s", goal->hint);
@@ -122,6 +136,8 @@ int change_await(const struct ctl_call *call, struct change_goal *goal)
 	json_decref(sockets);
 	if (ended == ENDED_DONE)
 		return CTL_EXIT_OK;
+	if (ended == ENDED_TOO_SMALL)
+		return CTL_EXIT_CONFLICT;
 	if (ended == ENDED_COUNTERMANDED)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0610",
 				   "cairnctl events; cairnctl member list",

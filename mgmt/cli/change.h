@@ -30,6 +30,7 @@ struct change_goal {
 	bool (*reached)(const struct change_goal *goal, const json_t *answer);
 	/* true: this member is still to come there; NULL: no other command takes it back. */
 	bool (*wanted)(const json_t *member);
+	bool needs_data;  /* fail as soon as the node is reported to be too small for the data */
 	const char *hint; /* printed when the node is not heard for a while; NULL */
 	bool alive;	  /* the node was a member that was heard, before */
 	uint64_t incarnation;

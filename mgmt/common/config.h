@@ -89,7 +89,7 @@ struct config {
 	uint64_t cpu_idle; /* enum config_idle */
 	struct config_cores cpu_cores;
 
-	uint64_t memory_keys_max; /* of the whole node; the workers share it evenly */
+	uint64_t memory_keys_max; /* of the whole node; see worker_share.h */
 	uint64_t memory_value_bytes;
 	uint64_t memory_hugepages; /* enum config_hugepages */
 

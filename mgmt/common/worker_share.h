@@ -29,4 +29,17 @@ static inline struct store_config worker_share_store(const struct config *c, uin
 				       .blob_bytes = c->memory_value_bytes * owned / shard_count };
 }
 
+/* Returns the least size of a worker's log if each shard is to keep its share of the old logs. */
+static inline uint64_t worker_share_log(const uint64_t *old_bytes, uint32_t old_count,
+					uint32_t shard_count, uint32_t worker_count,
+					uint32_t worker)
+{
+	uint64_t bytes = 0;
+
+	for (uint32_t shard = worker; shard < shard_count; shard += worker_count)
+		bytes += old_bytes[shard % old_count] /
+			 worker_share_shards(shard_count, old_count, shard % old_count);
+	return round_up(bytes, BLOCK_BYTES);
+}
+
 #endif

@@ -102,16 +102,13 @@ int node_workers_read(struct node_worker *w, uint16_t log)
 static uint64_t fallback_bytes(const struct node_worker *w)
 {
 	const struct node *node = w->node;
-	uint32_t shards = node->old[0].shard_count;
-	uint64_t bytes = 0;
+	uint64_t old_bytes[WORKERS_MAX];
 
-	for (uint32_t shard = w->index; shard < shards; shard += node->worker_count) {
-		uint32_t log = shard % node->log_count;
-
-		bytes += node->old[log].device_bytes /
-			 worker_share_shards(shards, node->log_count, log);
-	}
-	return max_u64(round_up(bytes, BLOCK_BYTES), LOG_BYTES_MIN);
+	for (uint16_t i = 0; i < node->log_count; i++)
+		old_bytes[i] = node->old[i].device_bytes;
+	return max_u64(worker_share_log(old_bytes, node->log_count, node->old[0].shard_count,
+					node->worker_count, w->index),
+		       LOG_BYTES_MIN);
 }
 
 static int write_problem(struct node_worker *w, int rc, const struct superblock *sb)

@@ -9,6 +9,7 @@
 #include "mgmt/cli/add_node.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
+#include "mgmt/cli/fit.h"
 #include "mgmt/lab/lab_folder.h"
 #include "mgmt/lab/lab_keys.h"
 #include "mgmt/lab/lab_links.h"
@@ -358,7 +359,13 @@ int lab_add(const struct ctl_call *call)
 	snprintf(name, sizeof(name), "node%u", (unsigned)add.node);
 	add.name = name;
 	add.address = lab_state_address(&lab, (uint32_t)add.node, address);
-	rc = make_member(&lab, (uint32_t)add.node, START_NS / 1000000);
+	if (!add.witness)
+		rc = fit_check(call,
+			       &(struct fit_sizes) { lab.keys, lab.value_bytes, lab.wal_bytes,
+						     lab.workers },
+			       name);
+	if (!rc)
+		rc = make_member(&lab, (uint32_t)add.node, START_NS / 1000000);
 	if (!rc)
 		rc = introduce(&lab, (uint32_t)add.node);
 	if (!rc)

@@ -54,6 +54,7 @@ struct replica_limits {
 struct replica_status {
 	bool linked;	 /* this node is a member of the view; Raft engine: it knows the leader */
 	bool joined;	 /* this shadow has all committed updates on disk and can be promoted */
+	bool failed;	 /* the disk failed, or a Raft entry did not fit the store */
 	bool retired;	 /* this node was excluded from the write set and must restart */
 	bool unverified; /* Hermes: this member awaits reconciliation and does not serve yet */
 	bool copying;	 /* Raft engine: lags beyond the in-memory log, so reads wait */

@@ -33,4 +33,4 @@ foreach name, deps : fuzz_targets
   endif
 endforeach
 executable('fuzz_make_corpus', 'make_corpus.c', link_with: fuzz_must, include_directories: root,
-  dependencies: [dataplane_core_dep, storage_dep, cairnd_dep, sim_disk_dep], build_by_default: false)
+  dependencies: [dataplane_core_dep, storage_dep, sim_disk_dep, cairnd_dep], build_by_default: false)

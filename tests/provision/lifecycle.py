@@ -191,13 +191,23 @@ def test_firewall(desk, servers):
     servers[0].shell(block.format("del", servers[1].address))
 
 
+def test_capacity(desk, servers):
+    """A machine that the data would not fit is refused before it is changed."""
+    desk.shell(f"cairnctl cluster create alice@node0 {SMALL}")
+    desk.shell("seq 2000 | sed 's/$/\\tv/' | cairnctl kv import - --format tsv")
+    add = "cairnctl cluster add alice@node1 --set memory.keys_max="
+    refused(desk, servers, add + "2000", 5, "CAIRN-0205")
+    desk.shell(add + "4000")
+    until(lambda: report(desk, "status")["capacity"]["limited_by"] == [1], 60, "node1 is the limit")
+
+
 def test(build, names):
     with machines(build, 3) as (desk, servers):
         install(desk, "cairn-tools")
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         on_all(servers, lambda server: server.add_sudo_user("alice"))
         for name in names or ("commands", "colleague", "tls", "address", "destroy", "foreign",
-                              "firewall"):
+                              "firewall", "capacity"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             on_all(servers, Host.wipe)

@@ -443,7 +443,19 @@ static void print_reason(const json_t *answer, const json_t *reason, json_t *sai
 		    text, ask_text(reason, CTL_FIELD_CURE, "-"));
 }
 
-/* Only a full node warns about its space, so name those whose warnings are not among `answers`. */
+/* Once the quota is reached, larger members refuse growth too, although they are not full. */
+static bool may_limit(const json_t *answer, const json_t *member)
+{
+	const json_t *nodes = group(answer, "capacity", "limited_by");
+
+	for (size_t i = 0; i < json_array_size(nodes); i++)
+		if (json_equal(json_array_get(nodes, i), json_object_get(member, "node")))
+			return true;
+	return !nodes ||
+	       strcmp(ask_text(json_object_get(answer, CTL_FIELD_STORE), "space", ""), "OK") == 0;
+}
+
+/* Names the members that refuse growth and whose own warnings are not among `answers`. */
 static void print_full_members(const json_t *answers)
 {
 	const json_t *member;
@@ -452,6 +464,7 @@ static void print_full_members(const json_t *answers)
 	json_array_foreach(json_object_get(ask_best(answers), CTL_FIELD_MEMBERS), i, member)
 	{
 		if (answer_of(answers, json_object_get(member, "node")) ||
+		    !may_limit(ask_best(answers), member) ||
 		    strcmp(ask_text(member, "space", "OK"), "OK") == 0 ||
 		    strcmp(ask_text(member, "role", ""), "member") != 0)
 			continue;
@@ -537,6 +550,23 @@ void status_say_slow(const json_t *answer)
 	}
 }
 
+/* Returns the capacity as the fullest of the serving nodes reports it, or NULL. */
+static json_t *find_capacity(const json_t *answers)
+{
+	json_t *fullest = NULL, *answer;
+	size_t i;
+
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		json_t *capacity = json_object_get(answer, "capacity");
+
+		if (json_is_object(capacity) &&
+		    (!fullest || ask_number(capacity, "percent") > ask_number(fullest, "percent")))
+			fullest = capacity;
+	}
+	return fullest;
+}
+
 static void print_heading(const json_t *answers)
 {
 	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
@@ -557,16 +587,18 @@ static void print_heading(const json_t *answers)
 		       ask_text(cluster, "leader_name", "none"),
 		       json_integer_value(json_object_get(cluster, "term")));
 	putchar('\n');
+	if (find_capacity(answers))
+		printf(" capacity %s\n", ask_text(find_capacity(answers), CTL_FIELD_TEXT, "-"));
 }
 
 static json_t *whole_json(const json_t *answers)
 {
 	json_t *best = ask_best(answers);
 
-	return json_pack("{s:s, s:O?, s:O?, s:O}", CTL_FIELD_STATE, status_word(answers),
+	return json_pack("{s:s, s:O?, s:O?, s:O?, s:O}", CTL_FIELD_STATE, status_word(answers),
 			 CTL_FIELD_CLUSTER, json_object_get(best, CTL_FIELD_CLUSTER),
-			 CTL_FIELD_MEMBERS, json_object_get(best, CTL_FIELD_MEMBERS), "nodes",
-			 answers);
+			 CTL_FIELD_MEMBERS, json_object_get(best, CTL_FIELD_MEMBERS), "capacity",
+			 find_capacity(answers), "nodes", answers);
 }
 
 static void print_rows(const struct ctl_call *call, const json_t *answers)

@@ -18,6 +18,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
+#include "mgmt/cli/fit.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/ssh.h"
@@ -388,6 +389,20 @@ static int inspect_and_plan(struct extend *e)
 	return rc ? rc : make_plan(e);
 }
 
+static int check_fit(const struct extend *e)
+{
+	const struct config *config = plan_parsed(e->host.settings);
+	const struct fit_sizes sizes = { config->memory_keys_max, config->memory_value_bytes,
+					 config->storage_wal_bytes, config->cpu_workers };
+	char path[ASK_PATH_BYTES];
+	struct child c = { 0 };
+
+	if (e->host.witness || member_of(e, e->host.node) ||
+	    fleet_run(&e->model, (const char *[]) { "api", fit_path(&sizes, path), NULL }, &c))
+		return CTL_EXIT_OK;
+	return fit_verdict(pool_keep(json_loads(c.output, 0, NULL)), fleet_name(&e->host));
+}
+
 /* ---- the membership change ------------------------------------------------------------------- */
 
 /* Runs a member command on the model, whose progress and errors the user sees. */
@@ -508,6 +523,8 @@ static int extend(const struct ctl_call *call, const char *old, const char *host
 		return rc;
 	ssh_share();
 	rc = inspect_and_plan(&e);
+	if (!rc)
+		rc = check_fit(&e);
 	if (rc)
 		return rc;
 	report = plan_show(call, &e.host, 1);

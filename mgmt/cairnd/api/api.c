@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "dataplane/port/netdev_device.h"
+#include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
 #include "mgmt/cairnd/monitoring/monitor.h"
@@ -343,6 +344,7 @@ json_t *api_status(const struct api_view *view)
 	api_set(object, CTL_FIELD_SHARDS, json_pack("{s:i}", "count", (int)r->shard_count));
 	seen.region = r;
 	status_totals(&seen, &totals, object);
+	api_capacity_status(view, object);
 	api_hosted_status(view, object);
 	if (view->backups && view->backups->stamp != 0)
 		api_set(object, BACKUP_SCHEDULE_FIELD, backups_status(view->backups));
@@ -360,6 +362,7 @@ json_t *api_health(const struct api_view *view)
 	api_set(object, CTL_FIELD_HEALTHY, json_boolean(healthy));
 	api_set(object, CTL_FIELD_STATE, json_string(api_state(view)));
 	api_set(object, CTL_FIELD_REASONS, reasons);
+	api_capacity_status(view, object);
 	return object;
 }
 

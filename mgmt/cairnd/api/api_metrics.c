@@ -2,6 +2,7 @@
 /* Emits metric samples in table order. A metric whose value is unknown has no sample. */
 #include "mgmt/cairnd/api/api_priv.h"
 
+#include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
 #include "mgmt/cairnd/cluster/verification.h"
@@ -241,7 +242,7 @@ static uint64_t interval_us(uint64_t from_s, uint64_t to_s)
 static void emit_storage(struct scrape *s)
 {
 	const struct totals *t = &s->totals;
-	bool refuses = t->space != SPACE_OK, log = t->log_permille >= LOG_TIGHT;
+	enum resource exhausted = s->counts ? api_capacity_exhausted(s->view) : RESOURCE_COUNT;
 
 	exposition_begin(&s->e, "cairn_disk_wal_fsync_duration_seconds");
 	timed_as(s, NULL, &s->stage[LATENCY_DURABLE]);
@@ -251,7 +252,7 @@ static void emit_storage(struct scrape *s)
 	counted(s, "cairn_log_size_bytes", t->log_bytes);
 	counted(s, "cairn_log_used_bytes", t->log_bytes - t->log_remaining);
 	counted(s, "cairn_log_used_ratio", t->log_permille * 1000u);
-	counted(s, "cairn_log_full", refuses && log);
+	counted(s, "cairn_log_full", exhausted == RESOURCE_LOG);
 	counted(s, "cairn_log_stalled_seconds", t->log_wait_ds * 100000ull);
 	emit_value(s, "cairn_backup_age_seconds", s->view->backup_s != 0,
 		   interval_us(s->view->backup_s, s->view->unix_s));
@@ -270,7 +271,8 @@ static void emit_storage(struct scrape *s)
 	counted(s, "cairn_store_used_bytes", t->blob_used);
 	counted(s, "cairn_store_used_ratio",
 		max_u64(millionths(t->keys, t->keys_max), millionths(t->blob_used, t->blob_bytes)));
-	counted(s, "cairn_store_full", refuses && (t->store_tight || !log));
+	counted(s, "cairn_store_full", exhausted == RESOURCE_KEYS || exhausted == RESOURCE_MEMORY);
+	api_capacity_metrics(s->view, &s->e);
 }
 
 static void emit_labelled(struct scrape *s, const char *label, bool known, uint64_t value)

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
 #include "mgmt/cairnd/config/config_machine.h"
@@ -125,59 +126,6 @@ void api_reason(const struct api_view *view, char text[PROBLEM_TEXT_BYTES])
 	if (s->state == SUPERVISOR_FAILED)
 		snprintf(text, PROBLEM_TEXT_BYTES, "%.300s; %.200s", s->failure.text,
 			 s->failure.cure);
-}
-
-/* refusal: of the log or the store, whichever it is that is to blame. */
-static const char *refusal(const struct totals *t, bool tight)
-{
-	return tight && t->space != SPACE_OK ? "writes that need space are being rejected"
-					     : "writes will soon be rejected";
-}
-
-/* left_text: "", or when the log will refuse updates. */
-static void left_text(const struct api_view *view, char text[64])
-{
-	static const struct {
-		uint64_t seconds;
-		const char *name;
-	} units[] = { { 86400, "days" }, { 3600, "hours" }, { 60, "minutes" } };
-	uint64_t left_s = view->growth ? growth_left_s(view->growth, view->now_ns) : 0;
-	unsigned long long count;
-	size_t i = 0;
-
-	text[0] = 0;
-	if (left_s == 0)
-		return;
-	while (i + 1 < ARRAY_LEN(units) && left_s < 2 * units[i].seconds)
-		i++;
-	count = left_s / units[i].seconds + 1;
-	snprintf(text, 64, "; at this growth rate, within %llu %s", count, units[i].name);
-}
-
-/* say_log: what is stored outgrows the log. */
-static void say_log(const struct api_view *view, const struct totals *t, json_t *list)
-{
-	bool tight = t->log_permille >= LOG_TIGHT && t->space != SPACE_OK;
-	char left[64];
-
-	left_text(view, left);
-	warn(list, PROBLEM_LOG_LOW, "live data uses %u%% of the log's usable capacity: %s%s",
-	     t->log_permille / 10,
-	     t->log_permille < LOG_LOW ? "new data is refused from 85%"
-				       : refusal(t, tight || !t->store_tight),
-	     tight ? "" : left);
-}
-
-static void warn_space(const struct api_view *view, const struct totals *t, json_t *list)
-{
-	if (t->store_low)
-		warn(list, PROBLEM_STORE_LOW,
-		     "the store holds %llu of %llu keys, %llu of %llu bytes: %s",
-		     (unsigned long long)t->keys, (unsigned long long)t->keys_max,
-		     (unsigned long long)t->blob_used, (unsigned long long)t->blob_bytes,
-		     refusal(t, t->store_tight || t->log_permille < LOG_TIGHT));
-	if (t->log_permille >= LOG_LOW)
-		say_log(view, t, list);
 }
 
 /* A watch that no node serves keeps retrying, so the warning lasts as long as the problem. */
@@ -400,7 +348,7 @@ static void warn_node(const struct api_view *view, const struct totals *t, json_
 		warn(list, PROBLEM_COPYING,
 		     "the node is catching up on %u shards after a long absence",
 		     totals_copying(r));
-	warn_space(view, t, list);
+	api_capacity_warnings(view, list);
 	warn_watches(view, t, list);
 	if (totals_polling(r) && !r->memory_huge && !config_is_udp(view->config) &&
 	    view->config->memory_hugepages == CONFIG_HUGEPAGES_AUTO)
@@ -430,15 +378,12 @@ json_t *api_notices(const struct api_view *view)
 {
 	json_t *list = json_array();
 	struct cluster_look look = api_look(view);
-	struct totals totals;
 
 	must(list != NULL);
 	api_redis_notices(view, list);
 	if (!view->region || view->foreign)
 		return list;
-	totals_sum(view->region, &totals);
-	if (totals.log_permille >= LOG_HALF && totals.log_permille < LOG_LOW)
-		say_log(view, &totals, list);
+	api_capacity_notices(view, list);
 	if (totals_polling(view->region)) {
 		say_copies(view, list);
 		if (cluster_is_down_to_one(&look))

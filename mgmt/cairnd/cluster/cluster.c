@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "mgmt/common/ctl_proto.h"
+#include "replication/core/replica_config.h"
 
 #define HEARD_NS_MIN 100000000ull /* shared machines breathe */
 
@@ -70,6 +71,13 @@ static uint32_t incarnation_of(const struct cluster_look *look, uint8_t node)
 	return node == s->node ? s->incarnation : s->peer[node].incarnation;
 }
 
+bool cluster_is_out_of_space(const struct cluster_look *look, uint8_t node)
+{
+	const struct control_status *s = look->service;
+
+	return (node == s->node ? s->health.space : s->peer[node].usage.space) == SPACE_OLD_FULL;
+}
+
 /* A member that was heard, in the incarnation that is one. */
 static bool lives(const struct cluster_look *look, uint8_t node)
 {
@@ -77,7 +85,8 @@ static bool lives(const struct cluster_look *look, uint8_t node)
 
 	return cluster_in(s->members, node) && cluster_heard(look, node) &&
 	       incarnation_of(look, node) == s->node[node].incarnation &&
-	       !look->service->peer[node].failed && !look->service->peer[node].unverified;
+	       !look->service->peer[node].failed && !look->service->peer[node].unverified &&
+	       !cluster_is_out_of_space(look, node);
 }
 
 uint8_t cluster_living(const struct cluster_look *look)

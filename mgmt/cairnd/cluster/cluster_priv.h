@@ -46,4 +46,7 @@ bool cluster_is_apart(const struct cluster_look *look);
 const char *cluster_node_text(const struct membership_state *s, uint8_t node,
 			      char out[NODE_TEXT_BYTES]);
 
+/* Returns whether a Raft shard of the node has stopped because an entry did not fit its store. */
+bool cluster_is_out_of_space(const struct cluster_look *look, uint8_t node);
+
 #endif

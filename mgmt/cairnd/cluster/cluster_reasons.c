@@ -95,6 +95,11 @@ static void tell_node(const struct cluster_look *look, const struct reasons *r, 
 	if (cluster_heard(look, node) && !cluster_quorum(look))
 		return; /* nothing can be done about it before there is a majority */
 	cluster_node_text(s, node, name);
+	if (cluster_heard(look, node) && cluster_is_out_of_space(look, node)) {
+		tell(r, PROBLEM_STORE_TOO_SMALL,
+		     "%s has stopped replicating because the data does not fit its memory", name);
+		return;
+	}
 	if (age_ns != CONTROL_NEVER)
 		snprintf(age, sizeof(age), "has not responded for %llu ms",
 			 (unsigned long long)(age_ns / 1000000));

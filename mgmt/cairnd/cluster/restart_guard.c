@@ -2,11 +2,11 @@
 #include "mgmt/cairnd/cluster/restart_guard.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <unistd.h>
 
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_priv.h"
+#include "mgmt/cairnd/config/config_capacity.h"
 #include "mgmt/cairnd/config/config_machine.h"
 
 int restart_guard_check_lock(const struct restart_guard *g, uint64_t owner, uint64_t now_ns,
@@ -34,22 +34,8 @@ void restart_guard_unlock(struct restart_guard *g, uint64_t owner)
 
 static int check_capacity(const struct api_view *view, const struct config *next, struct problem *p)
 {
-	const struct config *c = view->config;
-	struct totals t;
-
-	totals_sum(view->region, &t);
-	uint64_t keys = t.keys - min_u64(t.tombstones, t.keys);
-
-	if (next->memory_keys_max < min_u64(keys, c->memory_keys_max))
-		return problem_set(p, PROBLEM_STORE_TOO_SMALL,
-				   "%s: [memory] keys_max is %" PRIu64
-				   ", but the node holds %" PRIu64 " keys",
-				   c->file, next->memory_keys_max, keys);
-	if (next->memory_value_bytes < min_u64(t.blob_used, c->memory_value_bytes))
-		return problem_set(p, PROBLEM_STORE_TOO_SMALL,
-				   "%s: [memory] value_bytes is %" PRIu64
-				   ", but the node holds %" PRIu64 " bytes",
-				   c->file, next->memory_value_bytes, t.blob_used);
+	if (config_capacity_check_change(view, next, p) < 0)
+		return -EINVAL;
 	return api_hosted_check_config(view, next, p);
 }
 

@@ -10,6 +10,7 @@
 #include "mgmt/cairnd/daemon.h"
 #include "mgmt/cairnd/monitoring/last_backup.h"
 #include "mgmt/cairnd/monitoring/region.h"
+#include "mgmt/cairnd/http/routes_capacity.h"
 #include "mgmt/cairnd/http/routes_config.h"
 #include "mgmt/cairnd/http/routes_keys.h"
 #include "mgmt/cairnd/http/routes_telemetry.h"
@@ -311,6 +312,7 @@ static const struct route routes[] = {
 	{ CTL_PATH_LOCK, "POST", NULL, NULL, post_lock },
 	{ CTL_PATH_UNLOCK, "POST", NULL, NULL, post_unlock },
 	{ CTL_PATH_CHECK, "GET", NULL, NULL, get_check },
+	{ "/v1/capacity/check", "GET", NULL, NULL, routes_capacity_check },
 	{ CTL_PATH_VERIFY, "GET", NULL, NULL, verification_get },
 	{ CTL_PATH_VERIFY, "POST", NULL, NULL, verification_post },
 	{ CTL_PATH_BACKUP, "POST", NULL, NULL, post_backup },

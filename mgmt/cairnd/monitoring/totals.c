@@ -76,7 +76,6 @@ void totals_sum(const struct stats_region *r, struct totals *t)
 		t->updated_ns = min_u64(t->updated_ns, w->updated_ns);
 		t->space = w->space > t->space ? w->space : t->space;
 		t->store_low |= store_below(w, SPACE_LOW_PERMILLE);
-		t->store_tight |= store_below(w, SPACE_LOW_PERMILLE / 2);
 		t->store_permille = max_u32(t->store_permille, store_permille(w));
 		t->log_permille = max_u32(t->log_permille, totals_log_permille(w));
 		if (w->log_wait != STATS_WAIT_NONE)

@@ -8,12 +8,9 @@
 #include "dataplane/telemetry/stats.h"
 
 /*
- * What is stored takes room in the log, in thousandths of what fits there: from LOG_HALF on that is
- * said, from LOG_LOW on it is a warning. From LOG_REFUSES on all updates but deletes are refused,
- * until it is below LOG_TIGHT (dataplane/log/capacity.c).
+ * Live data in thousandths of a log's usable capacity. From LOG_REFUSES on, growth is refused until
+ * usage is below LOG_TIGHT (dataplane/log/capacity.c).
  */
-#define LOG_HALF    500u
-#define LOG_LOW	    700u
 #define LOG_TIGHT   820u
 #define LOG_REFUSES 850u
 
@@ -25,7 +22,7 @@ struct totals {
 	uint32_t log_permille;	     /* see above; of the worker that has least room */
 	uint32_t store_permille;     /* key slots or value memory in use, at the fullest worker */
 	uint32_t log_wait_ds;	     /* worker_stats.log_wait_ds, the longest; 0: none waits */
-	bool store_low, store_tight; /* of any worker; so that updates are refused */
+	bool store_low;		     /* some worker's store is nearly full */
 	struct replica_counters replica;
 	struct worker_extra extra; /* only the EXTRA_COUNTERS */
 };

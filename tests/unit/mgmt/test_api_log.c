@@ -68,10 +68,9 @@ static void a_log_that_gets_too_small(void **state)
 		const char *list, *says;
 	} cases[] = {
 		{ 51, NULL, NULL },
-		{ 50, "notices",
-		  "uses 50% of the log's usable capacity: new data is refused from 85%" },
-		{ 31, "notices", "uses 69% of" },
-		{ 30, "warnings", "uses 70% of the log's usable capacity: writes will soon" },
+		{ 50, "notices", "uses 58% of the 13.6 MiB of log that [storage] wal_bytes" },
+		{ 31, "notices", "uses 81% of" },
+		{ 30, "warnings", "allows: writes will soon" },
 		{ 15, "warnings", "need space are being rejected" },
 	};
 
@@ -111,8 +110,8 @@ static void a_log_that_fills(void **state)
 	region.worker[0].wal_remaining_bytes = (8 << 20) / 100 * 45;
 	json_t *s = api_status(&view);
 	assert_int_equal(log_number(s, "left_s"), 30 * 10 * 3600);
-	assert_non_null(
-		strstr(said(s, "notices", "CAIRN-0104"), "at this growth rate, within 13 days"));
+	assert_non_null(strstr(said(s, "notices", "CAIRN-0104"),
+			       "at this growth rate, full within 13 days"));
 	json_decref(s);
 	growth_sample(&g, 545, start + 20 * hour); /* it comes and goes; and takes longer now */
 	assert_int_equal(growth_left_s(&g, start + 30 * hour), 305 * 2 * 3600);
