@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
-#include <sys/pidfd.h>
+#include <sys/syscall.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -575,7 +575,8 @@ static void send_command(struct remote *r, const struct words *w)
 /* wait_for_ssh: its connection may have died behind the command. */
 static void wait_for_ssh(const struct remote *r)
 {
-	struct pollfd fds[] = { { .fd = pidfd_open(r->ssh, 0), .events = POLLIN },
+	int pidfd = (int)syscall(SYS_pidfd_open, r->ssh, 0u);
+	struct pollfd fds[] = { { .fd = pidfd, .events = POLLIN },
 				{ .fd = r->signals, .events = POLLIN } };
 
 	if (fds[0].fd >= 0 && poll(fds, ARRAY_LEN(fds), -1) > 0 && fds[1].revents)
