@@ -104,6 +104,9 @@ static int step(struct follow *f, struct stream *s)
 	if (bytes > 0 && !changes_add(c, (struct text) { data, bytes }))
 		return fail("copy the source without --follow",
 			    "its replication stream is invalid");
+	if (c->database_max >= RDB_SOURCE_DATABASES)
+		return fail("use only the databases 0 to 15, then run the command again",
+			    "the source has written to a database above 15");
 	if (bytes > 0)
 		s->received_ms = now_ms;
 	else

@@ -37,6 +37,7 @@ struct changes {
 	struct framer framer;
 	enum changes_gate gate;
 	bool in_transaction;
+	int64_t database_max; /* the highest number that a SELECT has named */
 };
 
 void changes_init(struct changes *c, uint64_t position);

@@ -14,7 +14,6 @@
 
 #define TIMEOUT_MS 60000u /* a server sends a newline every second while it prepares the data */
 #define MARK_BYTES 40u	  /* of the random text that ends a transfer of unknown length */
-#define DATABASES  16u
 #define MIB	   (1u << 20)
 
 int rdb_source_check_options(const struct ctl_call *call)
@@ -233,12 +232,12 @@ static int check_contents(const struct redis_info *info, const char *name, uint6
 	uint64_t keys = 0;
 	int64_t used = 0, empty = 0, expired;
 
-	if (redis_info_database(info, DATABASES, &db))
+	if (redis_info_database(info, RDB_SOURCE_DATABASES, &db))
 		return output_fail(
 			CTL_EXIT_CONFLICT, "CAIRN-0485",
 			"move those keys with SWAPDB or MOVE, or delete them",
 			"%s has keys in database %u, but a hosted database has only 0 to %u", name,
-			db.number, DATABASES - 1);
+			db.number, RDB_SOURCE_DATABASES - 1);
 	/* An empty hosted server needs 1 MiB, but this one has 4,096 databases. */
 	(void)text_integer(redis_info_field(info, "used_memory"), &used);
 	(void)text_integer(redis_info_field(info, "used_memory_startup"), &empty);

@@ -12,6 +12,8 @@
 
 #include "mgmt/cli/args.h"
 
+#define RDB_SOURCE_DATABASES 16u /* that a hosted server has */
+
 struct redis_link;
 
 struct rdb_source {

@@ -420,6 +420,11 @@ static void records_end_outside_commands_and_transactions(void **state)
 	assert_int_equal(c.received - c.taken, strlen("*2\r\n$3\r\nDEL\r\n"));
 	assert_false(changes_add(&c, text_of("PING\r\n")));
 	changes_free(&c);
+
+	changes_init(&c, 0);
+	server_streams(&c, "SELECT 16;DEL 99;SELECT 3");
+	assert_int_equal(c.database_max, 16);
+	changes_free(&c);
 }
 
 static void only_a_marker_becomes_a_check_however_it_is_split(void **state)
