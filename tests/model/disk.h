@@ -8,10 +8,11 @@
 #define CAIRN_TESTS_MODEL_DISK_H
 
 #include "replication/core/raft_types.h"
+#include "replication/membership/state.h"
 
 #define DISK_LOG	21u /* indexes 1..20 */
 #define DISK_PENDING	16u
-#define DISK_DATA_BYTES 392u /* a configuration and a cluster state */
+#define DISK_DATA_BYTES (8u + MEMBERSHIP_STATE_BYTES) /* includes a configuration */
 
 struct disk_record {
 	uint32_t term; /* of the entry; or HARD's */
