@@ -395,7 +395,7 @@ static void test_sentinel_follows_a_hosted_database(void **state)
 	store_directly(HOSTED_CATALOG_KEY, &d, sizeof(d));
 	announce_owner(0, HOSTED_ROLE_OWNER);
 	talk(&far, "sentinel masters;sentinel master hosted:jobs",
-	     "*2;*18 $4 name $11 hosted:jobs $2 ip $5 node0 $4 port $4 6390");
+	     "*3;*18 $4 name $11 hosted:jobs $2 ip $5 node0 $4 port $4 6390");
 	is_silent(&b, 3000);
 	announce_owner(2, HOSTED_ROLE_CLAIMING);
 	is_silent(&b, 500);
