@@ -35,7 +35,7 @@ static void only_exact_names_are_recognized(void **state)
 {
 	static const char *const others[] = {
 		NAME ".partial",
-		"old-" NAME,
+		("old-" NAME),
 		"cairn-2026-03-01T020000Z",
 		"cairn-2026-03-01T020000Z-",
 		"cairn-2026-03-01T020000Z-c0ffee-12keys-3400bytes.age",
