@@ -121,7 +121,7 @@ uint32_t edit_room_of_any(const struct wire_message *m, const struct entry *e)
 	if (edit.change == EDIT_NONE && edit.guard == EDIT_IF_HOLDER)
 		return now; /* a TTL takes no more space than the lock that it replaces */
 	if (edit.change == EDIT_NONE && e && value_is_timed(e->flags, entry_value(e)))
-		return now;
+		return now + (entry_value(e)[1] & META_CLOCK ? 0 : META_CLOCK_BYTES);
 	if (edit.change == EDIT_PUT && edit.timing == EDIT_CLEAR && !edit_is_txn(&edit))
 		return bytes;
 	if (edit.change == EDIT_ADD)

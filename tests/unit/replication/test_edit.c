@@ -160,9 +160,33 @@ static void metadata_needs_a_complete_value(void **state)
 	}
 }
 
+/* A TTL on a node's clock takes more space than an expiry time on the wall clock. */
+static void a_new_ttl_fits_the_reserved_room(void **state)
+{
+	const struct deadline deadlines[] = { { .due_ms = 5 }, { .due_ms = 5, .clock = 1 } };
+	struct edit edit = { .guard = EDIT_IF_PRESENT,
+			     .timing = EDIT_IN,
+			     .deadline = deadlines[1] };
+	struct wire_message m = request(edit, DATA_KEY);
+	static struct edit_result result;
+	uint8_t blob[64], room[64];
+
+	(void)state;
+	for (uint32_t i = 0; i <= ARRAY_LEN(deadlines); i++) {
+		struct entry e = { .blob = blob, .blob_capacity = sizeof(blob), .version = 1 };
+		struct value old = value_with((struct value) { (const uint8_t *)"v", 1, 0 },
+					      i == 0 ? NULL : &deadlines[i - 1], room);
+
+		entry_set_value(&e, old.data, old.bytes, old.flags);
+		assert_int_equal(edit_run(&edit, &e, &result), STATUS_OK);
+		assert_in_range(result.value.bytes, 1 + META_TIMED_BYTES, edit_room(&m, &e));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_new_ttl_fits_the_reserved_room),
 		cmocka_unit_test(only_the_defined_steps_are_valid),
 		cmocka_unit_test(held_read_of_a_record_needs_its_owner),
 		cmocka_unit_test(unlock_names_neither_an_owner_nor_a_record),
