@@ -409,6 +409,8 @@ static void look_around(struct membership *m, struct membership_actions *a)
 	trust_look(m, a);
 	if (m->agreed.revision != 0)
 		lease_send_report(m, a);
+	else /* a peer that has seen a delayed message of an older release sends no state */
+		identity_send(m, a);
 	lease_look_at_log(m);
 	lease_update(m, a);
 	command_tick(m, a);

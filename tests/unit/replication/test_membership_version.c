@@ -198,12 +198,41 @@ static void outdated_node_is_not_considered_alive(void **state)
 	rig_destroy(r);
 }
 
+static bool has_state(struct rig *r, uint32_t node)
+{
+	return membership_state(r->node[node].service)->revision != 0;
+}
+
+/* Such a node sends no reports, so only its probes can correct what the leader believes. */
+static void node_without_state_outlasts_a_delayed_old_probe(void **state)
+{
+	struct rig *r = start_old_cluster(ENGINE_HERMES);
+	struct membership *leader;
+
+	(void)state;
+	for (uint8_t n = 0; n < 3; n++) {
+		upgrade(r, n);
+		rig_run(r, 3 * SECOND);
+	}
+	rig_new_disk(r, 3);
+	assert_int_equal(rig_command(r, 0, rig_add_command(3, WANT_DATA)), COMMAND_DONE);
+	rig_start(r, 3);
+	leader = r->node[rig_leader(r)].service;
+	while (!has_started(r, 3))
+		rig_run(r, r->delay_ns / 2);
+	assert_false(has_state(r, 3));
+	leader->announced[3] = RELEASE_0_3_0;
+	assert_true(rig_until(r, has_state, 3, 5 * SECOND));
+	rig_destroy(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(old_leader_truncates_an_uncommitted_raise),
 		cmocka_unit_test(old_follower_never_receives_the_raise),
 		cmocka_unit_test(old_node_learns_of_its_removal),
+		cmocka_unit_test(node_without_state_outlasts_a_delayed_old_probe),
 		cmocka_unit_test(raise_waits_for_an_absent_node),
 		cmocka_unit_test(outdated_node_is_not_considered_alive),
 	};
