@@ -34,7 +34,7 @@ static const struct backup_copy *alternative(struct backup_copy *all, size_t cou
 static void only_exact_names_are_recognized(void **state)
 {
 	static const char *const others[] = {
-		NAME ".partial",
+		(NAME ".partial"),
 		("old-" NAME),
 		"cairn-2026-03-01T020000Z",
 		"cairn-2026-03-01T020000Z-",
