@@ -546,6 +546,27 @@ static void add_net_totals(const struct sim_net_counters *net, struct sim_totals
 	t->clogged += net->clogged;
 }
 
+static void add_membership_totals(const struct sim *s, struct sim_totals *t)
+{
+	t->views += s->authority.epoch;
+	t->leases += s->authority.leases;
+	t->promotions += s->authority.promotions;
+	t->exclusions += s->authority.exclusions;
+	t->demotions += s->authority.demotions;
+	t->recoveries += s->authority.recoveries + s->service.recoveries;
+	t->agreed += s->service.views;
+	t->leases += s->service.leases;
+	t->promotions += s->service.promotions;
+	t->exclusions += s->service.exclusions;
+	t->evictions += s->service.evictions;
+	t->commands += s->service.commands;
+	t->replacements += s->service.replacements;
+	t->moves += s->move.moves;
+	t->new_witnesses += s->service.new_witnesses;
+	t->down_notices += s->service.peer_down;
+	t->goodbyes += s->service.goodbyes;
+}
+
 static void add_totals(const struct sim *s, struct sim_totals *t)
 {
 	const struct sim_net_counters *net = sim_net_counters(s->net);
@@ -589,23 +610,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->rotted += s->injected[SCRIPT_rot];
 	t->refused_starts += s->refused_starts;
 	t->careless += s->careless;
-	t->views += s->authority.epoch;
-	t->leases += s->authority.leases;
-	t->promotions += s->authority.promotions;
-	t->exclusions += s->authority.exclusions;
-	t->demotions += s->authority.demotions;
-	t->recoveries += s->authority.recoveries + s->service.recoveries;
-	t->agreed += s->service.views;
-	t->leases += s->service.leases;
-	t->promotions += s->service.promotions;
-	t->exclusions += s->service.exclusions;
-	t->evictions += s->service.evictions;
-	t->commands += s->service.commands;
-	t->replacements += s->service.replacements;
-	t->moves += s->move.moves;
-	t->new_witnesses += s->service.new_witnesses;
-	t->down_notices += s->service.peer_down;
-	t->goodbyes += s->service.goodbyes;
+	add_membership_totals(s, t);
 	t->abandoned += s->abandoned;
 	t->old_copies += s->copies;
 	sim_adversary_add_totals(t);
