@@ -48,7 +48,7 @@ static int add_host(struct destroy *d, const json_t *entry)
 	return CTL_EXIT_OK;
 }
 
-/* A node that somebody else has added would survive with all the data. */
+/* A member that is missing from the context would keep all the data. */
 static int check_complete(const struct destroy *d)
 {
 	const json_t *member;
