@@ -287,6 +287,9 @@ static void see_evictions(struct sim *s, const struct membership_state *state)
 					      i, (unsigned long long)(s->now_ns - n->left_out_ns));
 			n->left_out_ns = s->now_ns;
 		}
+		/* A restart view needs the disk of every standby, whether or not it is held down. */
+		if (n->evicted && !evicted && (state->recovered & sim_bit(i)))
+			n->left_out_ns = 0;
 		n->evicted = evicted;
 		/* Whoever is needed comes back at once, and may have to go again. */
 		if (raft_bits(state->members) < state->copies_min)
