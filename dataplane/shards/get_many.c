@@ -167,17 +167,13 @@ static void add_items(const struct shards *s, const struct lookup *keys, uint32_
 static void send_part(struct shards *s, const struct event *ev, struct wire_message *part,
 		      struct response *out, uint32_t end)
 {
-	/* This thread may have been paused since now_ns, so check the leases after copying. */
-	if (base_clock_ns(s->base) >= out->end_ns) {
-		memset(out->data + GET_MANY_HEAD_BYTES, GET_MANY_SKIPPED, end - part->ts.writer);
-		out->bytes = GET_MANY_HEAD_BYTES + end - part->ts.writer;
-	}
 	part->value_bytes = (uint16_t)out->bytes;
-	tx_client(s->tx, ev->header->shard,
-		  &(struct action) { .kind = ACTION_REPLY,
-				     .session = ev->header->session,
-				     .message = *part,
-				     .client = ev->from });
+	tx_merged_part(s->tx, ev->header->shard,
+		       &(struct action) { .kind = ACTION_REPLY,
+					  .session = ev->header->session,
+					  .message = *part,
+					  .client = ev->from },
+		       out->readable);
 	part->ts.writer = end;
 	out->bytes = GET_MANY_HEAD_BYTES;
 }

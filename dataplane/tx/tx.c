@@ -2,6 +2,7 @@
 /* Messages are gathered into frames, frames into bursts; leases are checked last. */
 #include "dataplane/tx/tx.h"
 #include "dataplane/tx/seal.h"
+#include "replication/core/txn/get_many.h"
 #include "replication/core/wire/squeeze.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
@@ -36,8 +37,23 @@ static struct frame_addr source_of(const struct tx *tx, uint16_t shard)
 	return source;
 }
 
-/* void_reads: the frame's answers to reads become NOT_SERVING, without values. */
-static void void_reads(struct tx *tx, const struct leased_frame *l)
+/* Replaces each item of a merged part, in place, so that the client reads its key again. */
+static void skip_items(uint8_t *value, struct wire_message *part)
+{
+	uint16_t to = GET_MANY_HEAD_BYTES;
+
+	for (uint32_t from = to; from < part->value_bytes; value[to++] = GET_MANY_SKIPPED) {
+		uint32_t bytes = get_many_merged_item_bytes(value + from, part->value_bytes - from);
+
+		must(bytes != 0);
+		from += bytes;
+	}
+	part->value = value;
+	part->value_bytes = to;
+}
+
+/* Removes the values from the frame's single reads, from its merged reads, or from both. */
+static void void_reads(struct tx *tx, const struct leased_frame *l, bool single, bool merged)
 {
 	struct frame_addr source = source_of(tx, l->shard);
 	struct netdev_buf *buf = &tx->out[l->index];
@@ -49,11 +65,18 @@ static void void_reads(struct tx *tx, const struct leased_frame *l)
 		struct wire_message m;
 
 		must(wire_message_decode(payload, l->bytes, WIRE_REPLY, &from, &m) == WIRE_OK);
-		if (l->reads & 1ull << i) {
-			m.status = STATUS_NOT_SERVING;
-			m.ts = (struct op_ts) { 0, 0 };
-			m.value_bytes = 0;
-			m.flags = 0;
+		if ((l->reads & 1ull << i) && (m.type == WIRE_VALUES ? merged : single)) {
+			uint8_t items[PIECE_BYTES];
+
+			if (m.type == WIRE_VALUES) {
+				must(m.value_bytes <= sizeof(items));
+				skip_items(memcpy(items, m.value, m.value_bytes), &m);
+			} else {
+				m.status = STATUS_NOT_SERVING;
+				m.ts = (struct op_ts) { 0, 0 };
+				m.value_bytes = 0;
+				m.flags = 0;
+			}
 			wire_message_encode(payload + to, &m);
 			to += wire_message_bytes(&m);
 			tx->base->count.reads_voided++;
@@ -75,12 +98,16 @@ static void void_reads(struct tx *tx, const struct leased_frame *l)
 static void check_leases(struct tx *tx)
 {
 	uint64_t now_ns = base_clock_ns(tx->base);
+	bool merged = false;
 
+	for (uint64_t left = tx->merged_shards; left != 0; left &= left - 1)
+		merged |= now_ns >= replica_lease_end_ns(tx->base->replica[__builtin_ctzll(left)]);
 	for (uint32_t i = 0; i < tx->leased_count; i++) {
 		const struct leased_frame *l = &tx->leased[i];
+		bool single = now_ns >= replica_lease_end_ns(tx->base->replica[l->shard]);
 
-		if (now_ns >= replica_lease_end_ns(tx->base->replica[l->shard]))
-			void_reads(tx, l);
+		if (single || merged)
+			void_reads(tx, l, single, merged);
 	}
 	tx->leased_count = 0;
 }
@@ -530,6 +557,13 @@ void tx_client(struct tx *tx, uint16_t shard, const struct action *a)
 	tx->base->count.tx_messages++;
 }
 
+void tx_merged_part(struct tx *tx, uint16_t shard, struct action *a, uint64_t shards)
+{
+	a->lease = shards != 0;
+	tx->merged_shards |= shards;
+	tx_client(tx, shard, a);
+}
+
 void tx_reply(struct tx *tx, uint16_t shard, uint64_t session, const struct frame_addr *to,
 	      const struct wire_message *m)
 {
@@ -548,4 +582,5 @@ void tx_flush(struct tx *tx)
 	for (uint32_t i = 0; i < CLIENT_FRAMES; i++)
 		close_client(tx, &tx->to_client[i]);
 	transmit(tx);
+	tx->merged_shards = 0;
 }

@@ -80,6 +80,7 @@ struct tx {
 	uint8_t fitted[FIELD_BYTES_MAX]; /* a value converted for its client */
 	struct tx_frame *client_last;	 /* the to_client frame used most recently */
 	uint32_t out_count, leased_count;
+	uint64_t merged_shards; /* the shards that served merged reads since the last flush */
 	struct netdev_buf out[NETDEV_BURST];
 	struct leased_frame leased[NETDEV_BURST];
 	struct confirm {
@@ -127,6 +128,9 @@ void tx_introduce(struct tx *tx, uint16_t shard, uint8_t node);
 void tx_client(struct tx *tx, uint16_t shard, const struct action *a);
 void tx_reply(struct tx *tx, uint16_t shard, uint64_t session, const struct frame_addr *to,
 	      const struct wire_message *m);
+
+/* Sends a part of a merged response (get_many.h), whose items need the leases of `shards`. */
+void tx_merged_part(struct tx *tx, uint16_t shard, struct action *a, uint64_t shards);
 
 /* tx_buf queues a complete frame and takes ownership of it. tx_flush sends everything queued. */
 void tx_buf(struct tx *tx, const struct netdev_buf *buf);

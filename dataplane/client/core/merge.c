@@ -308,20 +308,6 @@ static void pause_shards(struct client_core *c, uint8_t server, uint64_t shards)
 	known->retry_ns = c->now_ns + PAUSE_RETRANSMITS * c->config.retransmit_ns;
 }
 
-/* Returns the length of the item, or 0 if it is invalid. */
-static uint32_t item_bytes(const uint8_t *item, uint32_t left)
-{
-	uint32_t head = item[0] == GET_MANY_TIMED ? GET_MANY_TIMED_BYTES : GET_MANY_PLAIN_BYTES;
-	uint32_t value_max = item[0] == GET_MANY_NOT_FOUND ? 0 : VALUE_BYTES_MAX;
-
-	if (item[0] == GET_MANY_SKIPPED)
-		return 1;
-	if (item[0] == GET_MANY_ABSENT || item[0] > GET_MANY_NOT_FOUND || left < head ||
-	    load_u16(item + 13) > min_u32(left - head, value_max))
-		return 0;
-	return head + load_u16(item + 13);
-}
-
 static void take_item(struct client_core *c, struct op *op, const uint8_t *item, uint32_t bytes,
 		      uint8_t server)
 {
@@ -343,7 +329,7 @@ static void on_part(struct client_core *c, struct merge *m, const struct wire_me
 	pause_shards(c, m->server, load_u64(part->value));
 	c->merges->server[m->server].workers = part->value[8];
 	for (uint32_t i = part->ts.writer; i < m->count && at < part->value_bytes; i++) {
-		bytes = item_bytes(part->value + at, part->value_bytes - at);
+		bytes = get_many_merged_item_bytes(part->value + at, part->value_bytes - at);
 		if (bytes == 0) {
 			c->counters.drop_result++;
 			return;

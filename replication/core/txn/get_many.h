@@ -67,6 +67,20 @@ static inline struct get_many_key get_many_next_key(const uint8_t *list, uint32_
 	return key;
 }
 
+/* Returns the length of a merged response's item, or 0 if it is invalid. `left` is at least 1. */
+static inline uint32_t get_many_merged_item_bytes(const uint8_t *item, uint32_t left)
+{
+	uint32_t head = item[0] == GET_MANY_TIMED ? GET_MANY_TIMED_BYTES : GET_MANY_PLAIN_BYTES;
+	uint32_t value_max = item[0] == GET_MANY_NOT_FOUND ? 0 : VALUE_BYTES_MAX;
+
+	if (item[0] == GET_MANY_SKIPPED)
+		return 1;
+	if (item[0] == GET_MANY_ABSENT || item[0] > GET_MANY_NOT_FOUND || left < head ||
+	    load_u16(item + 13) > min_u32(left - head, value_max))
+		return 0;
+	return head + load_u16(item + 13);
+}
+
 /* Validates a request's value. wire_message_decode calls it. */
 static inline bool get_many_keys_ok(const uint8_t *list, uint32_t bytes)
 {
