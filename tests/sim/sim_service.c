@@ -287,7 +287,7 @@ static void see_evictions(struct sim *s, const struct membership_state *state)
 					      i, (unsigned long long)(s->now_ns - n->left_out_ns));
 			n->left_out_ns = s->now_ns;
 		}
-		/* A restart view needs the disk of every standby, whether or not it is held down. */
+		/* A restart view needs the disk of every standby, even one that is held down. */
 		if (n->evicted && !evicted && (state->recovered & sim_bit(i)))
 			n->left_out_ns = 0;
 		n->evicted = evicted;
