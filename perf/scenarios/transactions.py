@@ -28,7 +28,6 @@ class Load(NamedTuple):
 
 
 # A sample spans several waits for a lock, or more than two TTLs so that a missed renewal shows.
-# Renewals come last, because their leases all expire afterwards.
 LOADS = {
     "txn": Load("Two-key transactions, 64 in flight", "txn", 64),
     "hot": Load("Two-key transactions that share one key", "hot", 64),
@@ -70,7 +69,8 @@ def row(name: str, engines: list[str], secs: float) -> Row:
         *(Side(engine.title(), engine, functools.partial(take_cairn, load, secs))
           for engine in engines),
         *(Side(peer, "etcd", functools.partial(take_etcd, load, workload, secs), True)
-          for peer, workload in peers.items())], load.figure)
+          for peer, workload in peers.items())], load.figure,
+        isolates=load.workload == "renew")  # the expiry of its leases would disturb the next sample
 
 
 def main() -> int:

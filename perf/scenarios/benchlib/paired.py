@@ -32,6 +32,7 @@ class Row:
     disks: str  # where every side has stored a write when it acknowledges it; "" for reads
     sides: list[Side]
     figure: str = "rate"  # the field of Sample that is compared; for the others, less is better
+    isolates: bool = False  # a sample leaves work behind, so each one gets a new server
 
 
 @dataclass
@@ -114,18 +115,27 @@ def measure(table: Table, rows: list[Row], servers: Mapping[str, Callable[[], Se
         for name in running.keys() - names:
             running.pop(name).stop()
 
+    def start(name: str) -> None:
+        if name and name not in running:
+            running[name] = servers[name]()
+            table.versions = sorted({*table.versions, running[name].version})
+
+    def take(row: Row, side: Side) -> Sample:
+        if row.isolates:
+            keep_only(set())
+            start(side.server)
+        return side.take(running.get(side.server))
+
     try:
         for row in rows:
             result = Measured(row.name, row.title, row.disks, row.figure)
             keep_only({side.server for side in row.sides})
             command.progress(row.title)
             try:
-                for side in row.sides:
-                    if side.server and side.server not in running:
-                        running[side.server] = servers[side.server]()
-                table.versions = sorted({*table.versions, *(s.version for s in running.values())})
-                samples = interleave([functools.partial(side.take, running.get(side.server))
-                                      for side in row.sides], table.rounds)
+                for side in [] if row.isolates else row.sides:
+                    start(side.server)
+                samples = interleave([functools.partial(take, row, side) for side in row.sides],
+                                     table.rounds)
                 result.series = [Series(side.name, side.is_peer, found)
                                  for side, found in zip(row.sides, samples)]
             except Failed as e:
@@ -142,8 +152,8 @@ def row_text(row: Measured) -> list[str]:
         return [*lines, f"  not measured: {row.fault}"]
     for series in row.series:
         servers = "" if None in series.values("server_us") else f"{series.median('server_us'):.2f}"
-        line = (f"  {series.name:22}{series.median('rate'):11,.0f}{series.median('p50_us'):9,.0f}"
-                f"{series.median('p99_us'):9,.0f}{series.median('cpu_us'):9.2f}{servers:>9}")
+        line = (f"  {series.name:22}{series.median('rate'):11,.0f}{series.median('p50_us'):10,.0f}"
+                f"{series.median('p99_us'):10,.0f}{series.median('cpu_us'):9.2f}{servers:>9}")
         if series is row.best_peer():
             line += "  baseline" + ("" if row.figure == "rate" else f" of {row.figure}")
         elif not series.is_peer:
@@ -160,7 +170,7 @@ def warning(others: float) -> str:
 
 
 def text(table: Table) -> str:
-    lines = [f"{'':24}{'per second':>11}{'p50 us':>9}{'p99 us':>9}{'CPU us':>9}{'servers':>9}  "
+    lines = [f"{'':24}{'per second':>11}{'p50 us':>10}{'p99 us':>10}{'CPU us':>9}{'servers':>9}  "
              f"{'ratio (range)':22}{'of p99':>6}"]
     lines += [line for row in table.rows for line in row_text(row)]
     lines += ["", f"Medians of {table.rounds} rounds of {table.secs:g} s; {table.machine}; "
