@@ -61,6 +61,19 @@ def until(condition, seconds, what):
         time.sleep(0.02)
 
 
+def eventually(check, seconds):
+    """Repeats check() until it raises no Failed, and returns its result. Use it for anything that
+    the nodes sample, or report after a delay."""
+    end = time.monotonic() + seconds * (5 if TOLERANT else 1)
+    while True:
+        try:
+            return check()
+        except Failed:
+            if time.monotonic() > end:
+                raise
+        time.sleep(0.02)
+
+
 class Result:
     def __init__(self, args, done):
         self.args, self.code = args, done.returncode
@@ -245,6 +258,15 @@ class Lab:
 
     def state(self, node):
         return self.members().get(node, {}).get("state")
+
+    def await_health(self, word, code, reason):
+        """Waits until `health` prints that word and reason, and exits with that code."""
+        def check():
+            result = self.ctl("health", code=code)
+            expect(result.out == word + "\n" and reason in result.err,
+                   f"wanted {word} and {reason}: {result}")
+
+        eventually(check, 20)
 
     def await_word(self, *words, seconds=30):
         until(lambda: self.word() in words, seconds, f"the cluster is {' or '.join(words)}")

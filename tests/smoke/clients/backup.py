@@ -46,7 +46,8 @@ def under_load(lab):
         # At once: the file grows, and line by line the rest of a cut line would pass for one.
         before = [line.rpartition("\t")[0] for line in f.read().split("\n")[:-1]]
     child = lab.spawn("backup", lab.path("full"), "--rate", "2MiB")
-    until(lambda: os.path.exists(lab.path("full.partial")), 30, "it has begun")
+    until(lambda: os.path.exists(lab.path("full.partial")) or child.poll() is not None, 30,
+          "it has begun")
     lab.ctl("lab", "kill", 1, code=0)
     expect(child.wait(100) == 0, "a backup while a node dies")
     expect(load.wait(100) == 0, "the import")

@@ -10,7 +10,7 @@ import subprocess
 import threading
 import time
 
-from harness.lab import ENGINE, TIMERS, Lab, expect, main, note, until, version
+from harness.lab import ENGINE, TIMERS, Lab, eventually, expect, main, note, until, version
 
 
 def values(lab):
@@ -106,14 +106,7 @@ def bytes_through(lab):
     expect(lab.ctl("kv", "get", "empty", code=0).out == "\n", "an empty value")
 
 
-def shapes(lab):
-    """JSON keys that scripts rely on; ids and versions are strings."""
-    put = lab.ctl("kv", "put", "j", "v", "-o", "json", code=0).json()
-    expect(list(put)[0] == "schema" and put["schema"] == "cairn.kv/1", f"schema first: {put}")
-    durability = "quorum" if ENGINE == "raft" else "all"
-    expect(put["durability"] == durability and isinstance(put["version"], str), f"put: {put}")
-    incr = lab.ctl("kv", "incr", "jn", "-o", "json", code=0).json()
-    expect(incr["number"] == "1", f"incr: {incr}")
+def healthy_status(lab):
     status = lab.ctl("status", "-o", "json", code=0).json()
     expect(len(status["nodes"]) == 3, f"three nodes: {status}")
     expect(list(status)[:2] == ["schema", "state"] and status["state"] in ("HEALTHY", "WARNINGS"),
@@ -129,6 +122,17 @@ def shapes(lab):
                isinstance(node["dataplane"]["direct"], bool), f"the disk's backend: {node}")
     health = lab.ctl("health", "-o", "json").json()
     expect(health["state"] in ("HEALTHY", "WARNINGS") and len(health["nodes"]) == 3, health)
+
+
+def shapes(lab):
+    """JSON keys that scripts rely on; ids and versions are strings."""
+    put = lab.ctl("kv", "put", "j", "v", "-o", "json", code=0).json()
+    expect(list(put)[0] == "schema" and put["schema"] == "cairn.kv/1", f"schema first: {put}")
+    durability = "quorum" if ENGINE == "raft" else "all"
+    expect(put["durability"] == durability and isinstance(put["version"], str), f"put: {put}")
+    incr = lab.ctl("kv", "incr", "jn", "-o", "json", code=0).json()
+    expect(incr["number"] == "1", f"incr: {incr}")
+    eventually(lambda: healthy_status(lab), 20)
     description = lab.description()
     for name in ("memif_socket", "memif_client_first", "memif_clients", "nodes", "shards",
                  "port_base", "cluster", "gateway", "control", "idle", "links", "dir"):
@@ -185,12 +189,11 @@ def silent_peer(lab):
     """A node cut off: the others leave it out and go on; it serves nothing; it comes back."""
     lab.ctl("lab", "partition", "0,1|2", code=0)
     until(lambda: lab.state(2) in ("DEAD", "SILENT"), 20, "node 2 is silent")
-    result = lab.ctl("health", code=8)
-    expect(result.out == "DEGRADED\n" and "CAIRN-0102" in result.err, f"with the reason: {result}")
+    lab.await_health("DEGRADED", 8, "CAIRN-0102")
     lab.ctl("health", "--full", code=1)
     lab.ctl("kv", "put", "meanwhile", "x", "--node", 0, code=0)
     expect(lab.ctl("kv", "get", "meanwhile", "--node", 1, code=0).out == "x\n", "the others go on")
-    expect(lab.word(*lab.socket(2)) == "NO_QUORUM", "node 2 knows that it is alone")
+    until(lambda: lab.word(*lab.socket(2)) == "NO_QUORUM", 20, "node 2 knows that it is alone")
     lab.ctl("health", *lab.socket(2), code=1)
     lab.error("CAIRN-0405", 6, "kv", "get", "meanwhile", "--node", 2, "--timeout", "500ms")
     result = lab.ctl("kv", "put", "refused", "x", "--node", 2, "--timeout", "500ms")
@@ -238,9 +241,7 @@ def lone_daemon(lab):
     try:
         os.kill(daemon, signal.SIGKILL)
         until(lambda: lab.pid("cairnd", 1) == 0, 10, "the daemon is gone")
-        result = lab.ctl("health", code=8)
-        expect(result.out == "WARNINGS\n" and "is not responding" in result.err,
-               f"health tells that a daemon does not answer: {result}")
+        lab.await_health("WARNINGS", 8, "is not responding")
         expect(lab.pid("cairn-dataplane", 1) == dataplane, "its dataplane lives")
         lab.ctl("kv", "put", "alone", "yes", "--node", 1, code=0)
         lab.ctl("lab", "start", 1, code=0)

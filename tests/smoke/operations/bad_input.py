@@ -319,8 +319,8 @@ def full_store(lab):
     for node in range(3):
         expect(lab.ctl("kv", "get", "first", "--node", node, code=0).out == "1\n", "still read")
     expect(lab.ctl("kv", "get", "key0", code=0).out == "x" * 400 + "\n", "still there")
+    until(lambda: "CAIRN-010" in lab.ctl("health").err, 10, "health names the reason")
     lab.ctl("kv", "del", "key0", code=0)
-    expect("CAIRN-010" in lab.ctl("health").err, "health names the reason")
     lab.ctl("lab", "down", code=0)
 
 
@@ -333,12 +333,12 @@ def full_log(lab):
         return lab.ctl("kv", "import", "-", "-o", "json", data=text, **more)
 
     put(0, 6500, code=0)
-    until(lambda: "CAIRN-0104" in lab.ctl("health", code=0).err, 10, "a notice, and it is healthy")
+    until(lambda: (health := lab.ctl("health")).code == 0 and "CAIRN-0104" in health.err, 10,
+          "a notice, and it is healthy")
     result = put(6500, 20000)
     expect(result.code == 1 and "CAIRN-0404" in result.err, f"more than fits: {result}")
     lab.error("CAIRN-0404", 1, "kv", "put", "more", "1")
-    health = lab.ctl("health")
-    expect("CAIRN-0104" in health.err and health.out == "READ_ONLY\n", f"says why: {health}")
+    lab.await_health("READ_ONLY", None, "CAIRN-0104")
     lab.ctl("kv", "del", "key0", code=0)
     keys = lab.ctl("kv", "count", code=0).out
     for node in range(3):

@@ -12,7 +12,7 @@ import signal
 import socket
 import subprocess
 
-from harness.lab import ENGINE, expect, main, until
+from harness.lab import ENGINE, eventually, expect, main, until
 from remote import Remote, play_parts
 
 EVIL = "<img src=x onerror=alert(1)>\x1b[2J"
@@ -61,17 +61,30 @@ def tap_is_off(lab, node):
     return head() == before
 
 
+def counted(lab, op, *command, data=None, requests=1):
+    """Only lower bounds are certain. A retransmitted request can be counted or timed again, and
+    the sampler can miss a request, so the command is repeated until one was timed."""
+    total, timed = (f'cairn_{name}{{op="{op}"}}'
+                    for name in ("requests_total", "request_duration_seconds_count"))
+    before = samples(lab)
+    expect(op == "get" or before[total] == before[timed] == 0,
+           f"another operation was counted as {op}: {before[total]}, {before[timed]}")
+
+    def send():
+        lab.ctl("kv", *command, "--node", 0, data=data)
+        return samples(lab)[timed] > before[timed]
+
+    until(send, 30, f"{timed} increases")
+    until(lambda: samples(lab)[total] >= before[total] + requests, 30, f"{total} increases")
+
+
 def metrics(lab):
-    for op in ("put", "k", "1"), ("get", "k"), ("incr", "k"), ("del", "k"):
-        lab.ctl("kv", *op, "--node", 0, code=0)
     # The gateway's probe adds one read per second, so only a burst of reads stands out.
-    lab.ctl("kv", "export", "--keys", "-", "--node", 0,
+    counted(lab, "get", "export", "--keys", "-", requests=1000,
             data="".join(f"absent{i}\n" for i in range(1000)))
-    until(lambda: 1000 < samples(lab)['cairn_requests_total{op="get"}'] < 2000, 30, "the reads")
-    expect(samples(lab)['cairn_request_duration_seconds_count{op="get"}'] > 0, "no read was timed")
-    for op in "put", "incr", "delete":
-        for name in "cairn_requests_total", "cairn_request_duration_seconds_count":
-            until(lambda s=f'{name}{{op="{op}"}}': samples(lab)[s] == 1, 30, f"{name}: one {op}")
+    counted(lab, "put", "put", "k", 1)
+    counted(lab, "incr", "incr", "k")
+    counted(lab, "delete", "del", "k")
     version = lab.ctl("version", "-o", "json").json()["version"]
     expect(re.fullmatch(r"[\d.]+\+([0-9a-f]{8,}(-dirty)?|unknown)", version), version)
     until(lambda: [m["version"] for m in lab.status(*lab.socket(0))["members"]] == [version] * 3,
@@ -141,6 +154,13 @@ def one_writer(lab, where):
             keys[0]["requests_s"] == seen["programs"][0]["requests_s"] > 3 and seen)
 
 
+def top_table(lab):
+    """A stalled writer sends nothing while `top` samples."""
+    screen = lab.ctl("top", "-o", "table", code=0).out
+    expect("onerror" in screen and "node2" in screen, screen)
+    return screen
+
+
 def top(lab):
     with writing(lab, EVIL):
         for where in (), HOSTS:
@@ -149,8 +169,8 @@ def top(lab):
             expect(key["key"] == EVIL.replace("\x1b", r"\x1b") and
                    key["writes_s"] == key["requests_s"] == program["requests_s"] and
                    program["bytes_s"] > 100 * program["requests_s"], f"{seen}")
-        screen = lab.ctl("top", "-o", "table", code=0).out
-        expect("\x1b" not in screen and "onerror" in screen and "node2" in screen, screen)
+        screen = eventually(lambda: top_table(lab), 30)
+        expect("\x1b" not in screen, screen)
         expect("CLIENT" in screen and "OLDEST: " in screen, f"top has a legend: {screen}")
         for style in "table", "plain":
             screen = lab.ctl("latency", "--for", "0s", "-o", style, code=0).out

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 
-from harness.lab import ENGINE, Lab, expect, main, note, until
+from harness.lab import ENGINE, Lab, eventually, expect, main, note, until
 
 SSH = r"""#!/bin/bash
 # ssh -T -- HOST COMMAND: as sshd would, in a session of its own, read by the user's shell.
@@ -63,6 +63,17 @@ def steady(text):
     return re.sub(r"[* ]+", " ", text)  # the leader may change
 
 
+def same_output(lab, line):
+    here, there = lab.ctl(*line.split(), judge=False), lab.there(*line.split())
+    expect((here.code, steady(here.out), steady(here.err)) ==
+           (there.code, steady(there.out), steady(there.err)), f"{line}:\n{here}\n{there}")
+
+
+def healthy_row(lab):
+    row = lab.there("status", "-H").out.partition("\n")[0].split("\t")
+    expect(row[0] == "node0" and row[-1] == "HEALTHY", f"status: {row}")
+
+
 def alike(lab):
     """Output, errors and exit codes are those of the local command."""
     lab.ctl("kv", "put", "known", "value", code=0)
@@ -76,11 +87,8 @@ def alike(lab):
                  f"kv export --keys {lab.path('keys')}", "kv export",
                  f"kv import {lab.path('windows')}", f"kv import {lab.path('none')}",
                  f"kv import {lab.tmp}", "kv import /dev/null --format odd", "kv put --help"):
-        here, there = lab.ctl(*line.split(), judge=False), lab.there(*line.split())
-        expect((here.code, steady(here.out), steady(here.err)) ==
-               (there.code, steady(there.out), steady(there.err)), f"{line}:\n{here}\n{there}")
-    row = lab.there("status", "-H", code=0).out.splitlines()[0].split("\t")
-    expect(row[0] == "node0" and row[-1] == "HEALTHY", f"status: {row}")
+        eventually(lambda line=line: same_output(lab, line), 10)  # the cluster's state may change
+    eventually(lambda: healthy_row(lab), 10)
 
 
 def words(lab):
@@ -228,10 +236,14 @@ def terminal(lab, *args, typed=b""):
     return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), shown.decode()
 
 
-def terminals(lab):
+def same_table(lab):
     here, there = terminal(lab, "member", "list"), terminal(lab, "--host", "there", "member",
                                                             "list")
     expect(steady(here[1]) == steady(there[1]) and "\t" not in there[1], f"{here}\n{there}")
+
+
+def terminals(lab):
+    eventually(lambda: same_table(lab), 10)
     name = lab.status()["cluster"]["name"]
     for typed, code in ((name, 0), ("no", 2)):
         result = terminal(lab, "--host", "there", "cluster", "copies", "2", "--force",
