@@ -2,11 +2,14 @@
 #include "mgmt/cli/backup_store.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <mntent.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "mgmt/cli/output.h"
@@ -95,6 +98,46 @@ static void add_line(struct backup_copies *l, char *line)
 	l->all[l->count++] = c;
 }
 
+/* Compares only names, because resolving the other entries could block on a dead share. */
+static bool is_in_fstab(const char *path)
+{
+	char own[PATH_MAX];
+	FILE *table = realpath(path, own) ? setmntent(_PATH_MNTTAB, "re") : NULL;
+	bool found = false;
+
+	if (!table)
+		return false;
+	for (const struct mntent *entry; !found && (entry = getmntent(table));) {
+		size_t bytes = strlen(own);
+
+		found = strncmp(entry->mnt_dir, own, bytes) == 0 &&
+			!entry->mnt_dir[bytes + strspn(entry->mnt_dir + bytes, "/")];
+	}
+	endmntent(table);
+	return found;
+}
+
+/* This includes /tmp and /var/tmp, of which cairn.service has private, temporary copies. */
+static bool is_mount_point(const char *path)
+{
+	struct statx status;
+
+	return (statx(AT_FDCWD, path, 0, 0, &status) == 0 &&
+		(status.stx_attributes & STATX_ATTR_MOUNT_ROOT)) ||
+	       is_in_fstab(path);
+}
+
+static bool check_directory(struct backup_store *s, bool exists)
+{
+	if (exists && !is_mount_point(s->location))
+		return true;
+	snprintf(s->error, sizeof(s->error), "%s",
+		 exists ? "the directory is a mount point, which exists even while nothing is "
+			  "mounted; use a directory inside a share"
+			: "the directory does not exist; mount or create it");
+	return false;
+}
+
 bool backup_store_list(struct backup_store *s)
 {
 	const char *argv[] = {
@@ -112,10 +155,10 @@ bool backup_store_list(struct backup_store *s)
 	while (code == 0 && fgets(line, sizeof(line), listing))
 		add_line(&s->copies, line);
 	fclose(listing);
-	if (code != EXIT_NOT_FOUND || !s->is_scheduled || backup_store_is_remote(s->location))
-		return code == 0 || code == EXIT_NOT_FOUND;
-	snprintf(s->error, sizeof(s->error), "the directory does not exist; mount or create it");
-	return false;
+	if (code != 0 && code != EXIT_NOT_FOUND)
+		return false;
+	return !s->is_scheduled || backup_store_is_remote(s->location) ||
+	       check_directory(s, code == 0);
 }
 
 const char *backup_store_path(const struct backup_store *s, const struct backup_copy *c,

@@ -15,7 +15,7 @@
 /* Set the first two fields, and zero the rest. */
 struct backup_store {
 	const char *location;
-	bool is_scheduled; /* a directory must exist, because it may be on an unmounted share */
+	bool is_scheduled;	     /* see backup_store_list */
 	struct backup_copies copies; /* as of the latest listing */
 	char error[BACKUP_STORE_ERROR_BYTES];
 	bool is_unknown; /* the error is that rclone or the remote does not exist */
@@ -27,7 +27,10 @@ bool backup_store_is_remote(const char *location);
 /* Makes rclone use this configuration from now on, without writing it to disk. */
 bool backup_store_configure(struct backup_store *s, const char *text);
 
-/* A location that does not exist yet is empty, except for the directory of a schedule. */
+/*
+ * A location that does not exist yet is empty. The directory of a schedule, however, must exist and
+ * must not be a mount point, so that backups never go to the local disk while a share is unmounted.
+ */
 bool backup_store_list(struct backup_store *s);
 
 /* Uploads the file, and confirms that with a new listing. */

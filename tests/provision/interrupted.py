@@ -414,6 +414,9 @@ def test_restore_full(desk, servers):
     expect("\t16MiB\t" in done.stdout, f"the sizes are the original ones: {done.stdout}")
     desk.shell("cairnctl cluster create root@node0 --from-backup sealed --wait 60s")
     refused(desk, servers, "cairnctl backups schedule /srv/unmounted", 1, "mount or create it")
+    servers[0].shell("mkdir /srv/share && echo 'nas:/ /srv/share/ nfs noauto' >> /etc/fstab")
+    for mount_point in "/srv/share", "/run":
+        refused(desk, servers, f"cairnctl backups schedule {mount_point}", 1, "is a mount point")
     refused(desk, servers, "cairnctl backups stop --hosts root@node0,root@node3", 5,
             "belongs to another cluster")
     desk.shell("CAIRN_KEY=cairn.key cairnctl kv export | sort | cmp - records")
