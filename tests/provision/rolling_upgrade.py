@@ -7,8 +7,8 @@ import json
 import os
 import re
 
-from hosts import (SMALL, expect, install, machines, main, note, on_all, refused, repack, until,
-                   upgraded)
+from hosts import (SMALL, await_health, expect, install, machines, main, note, on_all, refused,
+                   repack, until, upgraded)
 
 # Stands in for ssh. Kills the command at the first step that no earlier run has reached. The first
 # installation is interrupted while it runs, and the others when they have ended.
@@ -36,6 +36,13 @@ interrupt "after $step"
 """
 WRITER = ("for i in $(seq 100000); do [ ! -e stop ] || break; "
           "cairnctl kv put key$i $i > /dev/null && echo key$i >> acked; sleep 0.5; done; rm stop")
+LOCKER = """#!/usr/bin/python3
+import fcntl, signal
+with open("/var/lib/dpkg/lock-frontend", "w") as lock:
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    open("/root/locked", "w").close()
+    signal.pause()
+"""
 # Stands in for the appliance's cairn-system@.service. The image "9.1" fails its trial.
 SYSTEM = r"""#!/bin/bash
 read -r verb _
@@ -123,15 +130,40 @@ def test_failure(desk, servers):
     expect(upgraded(servers, 3) == servers, "all machines have the release")
 
 
+def test_busy(desk, servers):
+    """A node fails while the command waits for dpkg's lock on another machine."""
+    def find_waiting():
+        return [server for server in servers
+                if server.shell("pgrep -f '^apt-get .*Timeout=300'", code=None).stdout]
+
+    command = repack(desk, 5)
+    for server in servers:
+        server.write("/root/locker", LOCKER, "755")
+        server.shell("systemd-run -u locker /root/locker && "
+                     "until test -e locked; do sleep 0.1; done")
+    desk.shell(f"rm -f ended; ({command} --wait 10s; echo $? > ended) > log 2>&1 < /dev/null &")
+    waiting = until(find_waiting, 300, "apt waits for the lock")
+    other = next(server for server in servers if server not in waiting)
+    other.shell("cairnctl node stop")
+    on_all(servers, lambda server: server.shell("systemctl stop locker"))
+    until(lambda: os.path.exists(desk.path("/root/ended")), 300, "the command ends")
+    log = desk.shell("cat log").stdout
+    expect(not upgraded(servers, 5) and "CAIRN-0620" in log, f"no second node stops: {log}")
+    other.shell("cairnctl node start")
+    await_health(desk, servers)
+
+
 def test_images(desk, servers):
     for server in servers:
         server.write("/root/system", SYSTEM, "755")
-        server.write("/root/systems", "8.0\tGOOD\tyes\tyes\n")
+        server.write("/root/systems", "8.0.20260101120000.2\tGOOD\tyes\tyes\n")
         server.shell("systemd-run -u test-system systemd-socket-activate --inetd -a "
                      "-l /run/cairn-system.sock /root/system && "
                      "until chmod 666 /run/cairn-system.sock; do sleep 0.1; done")
-    for version in "9+0", "9+1":
+    for version in "8.0", "8.0+20260101120000", "9+0", "9+1":
         desk.write(f"/root/{version}.efi", f"MZ\nVERSION_ID={version}\n")
+    refused(desk, [], "cairnctl cluster upgrade 8.0+*.efi", 0, "nothing to change")
+    refused(desk, [], "cairnctl cluster upgrade 8.0.efi", 5, "which is newer than 8.0;")
     before = incarnations(desk)
     desk.shell("cairnctl cluster upgrade 9+0.efi")
     expect(all(new > old for new, old in zip(incarnations(desk), before)), "all have restarted")
@@ -148,7 +180,7 @@ def test(build, names):
         on_all(servers, lambda server: server.add_sudo_user("alice"))
         desk.shell(f"cairnctl cluster create alice@node0 alice@node1 alice@node2 {SMALL}")
         desk.shell(f"({WRITER}) > /dev/null 2>&1 < /dev/null &")
-        for name in names or ("interrupted", "power", "failure", "images"):
+        for name in names or ("interrupted", "power", "failure", "busy", "images"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
         desk.shell("touch stop; while [ -e stop ]; do sleep 0.1; done; test -s acked")

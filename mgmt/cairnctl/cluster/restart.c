@@ -296,11 +296,14 @@ static int restart_one(struct restart *r, uint64_t node)
 {
 	const char *name = members_name(r->plan, node);
 	char text[HTTP_CLIENT_ERROR_BYTES] = "it has left the cluster";
-	int rc = await_healthy(r, node, NULL);
-	uint64_t began_ms = clock_now_ms();
+	int rc = r->prepare ? r->prepare(r, node) : CTL_EXIT_OK;
 
+	if (!rc)
+		rc = await_healthy(r, node, NULL);
 	if (rc)
 		return rc;
+	uint64_t began_ms = clock_now_ms();
+
 	if (!r->force && !can_spare_one(ask_best(r->answers)))
 		return fail(name, "the cluster can no longer serve without it");
 	json_t *before = json_deep_copy(restart_own_status(r, node));

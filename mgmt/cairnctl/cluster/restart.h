@@ -16,6 +16,8 @@ struct restart {
 	bool force;
 	bool waits_for_lock; /* see restart_lock_await */
 	uint32_t nodes;	     /* bitmap of the nodes to restart; initially all */
+	/* Runs before each node's health check unless it is NULL. Returns an exit code. */
+	int (*prepare)(struct restart *r, uint64_t node);
 	/* Replaces the plain restart request unless it is NULL. Returns an exit code. */
 	int (*act)(struct restart *r, uint64_t node);
 };

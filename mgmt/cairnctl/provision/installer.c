@@ -12,10 +12,11 @@
 #include "mgmt/cli/ssh.h"
 #include "mgmt/kv/kv_signal.h"
 
-#define POLL_MS	     500u
-#define ANSWER_MS    5000u
-#define NODE_PACKAGE "cairn"
-#define RETRY	     "correct the cause shown above, then run the command again"
+#define POLL_MS		500u
+#define ANSWER_MS	5000u
+#define NODE_PACKAGE	"cairn"
+#define REVISION_DIGITS 4u /* at most; a build's suffix is a time stamp, which is longer */
+#define RETRY		"correct the cause shown above, then run the command again"
 
 /*
  * Runs on a server as `VERB FILE...`. The file "begun" exists from the first change of a package
@@ -29,7 +30,7 @@ static const char script[] =
 	"exec 9> /run/cairn-upgrade.lock && flock 9 || exit\n"
 	"main() { systemctl show -P MainPID cairn; }\n"
 	"apt() { apt-get install -qy --reinstall --allow-downgrades --no-remove "
-	"--no-install-recommends -o DPkg::Lock::Timeout=300 -o Dpkg::Use-Pty=0 "
+	"--no-install-recommends -o DPkg::Lock::Timeout=5 -o Dpkg::Use-Pty=0 "
 	"-o Dpkg::Options::=--force-confold \"$@\"; }\n"
 	"install() {\n"
 	"  pid=$(main)\n"
@@ -46,6 +47,8 @@ static const char script[] =
 	"upload) mkdir -p $dir && cd $dir && cat > \"$1\" && dpkg-deb -c \"$1\" > /dev/null ;;\n"
 	"check) cd $dir && { [ -e begun ] || apt --simulate \"$@\" > log 2>&1 ||\n"
 	"  { tail -n 12 log >&2; exit 1; }; } ;;\n"
+	"await) ! apt-get check -o DPkg::Lock::Timeout=300 2>&1 |\n"
+	"  grep 'Unable to acquire' >&2 ;;\n"
 	"install) cd $dir || exit\n"
 	"  install \"$@\" > log 2>&1 < /dev/null || { tail -n 12 log >&2; exit 1; }\n"
 	"  rm -r $dir ;;\n"
@@ -248,6 +251,19 @@ static bool succeeds(struct child *c, struct installer_wait wait)
 	return child_wait(c) == 0;
 }
 
+int installer_await_lock(const struct installer *i, struct installer_wait wait)
+{
+	struct child c;
+
+	if (i->appliance)
+		return CTL_EXIT_OK;
+	start_script(i, "await", NULL, "/dev/null", &c);
+	if (succeeds(&c, wait))
+		return CTL_EXIT_OK;
+	return fail_step(i, kv_signal_caught() ? "the command was interrupted"
+					       : "its package manager is busy or unreachable");
+}
+
 /* ---- appliances ------------------------------------------------------------------------------ */
 
 /* Returns NULL for a server, and for a machine that does not respond. */
@@ -271,7 +287,15 @@ static bool is_release(const json_t *system, const char *version)
 	const char *release = ask_text(system, "release", "");
 	size_t bytes = strlen(version);
 
-	return strncmp(release, version, bytes) == 0 && (!release[bytes] || release[bytes] == '.');
+	if (strncmp(release, version, bytes) != 0)
+		return false;
+	const char *rest = release + bytes;
+
+	if (*rest != '.')
+		return !*rest;
+	size_t digits = strspn(rest + 1, "0123456789");
+
+	return digits <= REVISION_DIGITS && !rest[1 + digits];
 }
 
 /* Returns the running system, or the other one. */

@@ -43,6 +43,12 @@ struct installer_wait {
 	void *context;
 };
 
+/*
+ * Waits until no other program, such as unattended-upgrades, is installing packages. That can take
+ * minutes, so check the cluster's health afterwards.
+ */
+int installer_await_lock(const struct installer *i, struct installer_wait wait);
+
 /* Installs the release and restarts the node. It continues on the host if this process dies. */
 int installer_install(const struct installer *i, struct installer_wait wait);
 

@@ -193,6 +193,8 @@ static int repair(struct upgrade *u)
 			continue;
 		rc = installer_prepare(&u->machine[i]);
 		if (!rc)
+			rc = installer_await_lock(&u->machine[i], (struct installer_wait) { 0 });
+		if (!rc)
 			rc = install_now(u, i);
 	}
 	return rc;
@@ -254,16 +256,34 @@ static void renew_lock(void *lock)
 	(void)restart_lock_hold(lock, error); /* the restart checks the lock before the next node */
 }
 
-static int install_in_turn(struct restart *r, uint64_t node)
+static struct installer_wait holding_lock(struct restart *r)
 {
-	struct upgrade *u = (struct upgrade *)r;
+	return (struct installer_wait) { r->wait_ms, r->force, renew_lock, &r->lock };
+}
+
+static size_t find_pending(const struct upgrade *u, uint64_t node)
+{
 	size_t i = 0;
 
 	while (!u->pending[i] || u->node[i] != node)
 		i++;
+	return i;
+}
+
+static int await_turn(struct restart *r, uint64_t node)
+{
+	const struct upgrade *u = (struct upgrade *)r;
+
+	return installer_await_lock(&u->machine[find_pending(u, node)], holding_lock(r));
+}
+
+static int install_in_turn(struct restart *r, uint64_t node)
+{
+	struct upgrade *u = (struct upgrade *)r;
+	size_t i = find_pending(u, node);
+
 	u->pending[i] = false;
-	return installer_install(&u->machine[i], (struct installer_wait) { r->wait_ms, r->force,
-									   renew_lock, &r->lock });
+	return installer_install(&u->machine[i], holding_lock(r));
 }
 
 static int roll(struct upgrade *u)
@@ -271,6 +291,7 @@ static int roll(struct upgrade *u)
 	struct restart *r = &u->restart;
 	int rc = await_health(u);
 
+	r->prepare = await_turn;
 	r->act = install_in_turn;
 	r->nodes = 0;
 	r->waits_for_lock = true;
@@ -291,7 +312,9 @@ static int roll(struct upgrade *u)
 	for (size_t i = 0; i < u->count && !rc; i++) {
 		if (!u->pending[i])
 			continue;
-		rc = await_health(u);
+		rc = installer_await_lock(&u->machine[i], holding_lock(r));
+		if (!rc)
+			rc = await_health(u);
 		if (!rc)
 			rc = install_now(u, i);
 	}
