@@ -4,12 +4,14 @@
 #include <errno.h>
 
 #include "dataplane/client/handle/direct.h"
+#include "dataplane/client/handle/direct_log.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/hosted/host/host.h"
 
 #define READ_NS	      (100 * HOST_MS)
 #define TIMEOUT_NS    (1000 * HOST_MS)
 #define RECOUNT_NS    (200 * HOST_MS)
+#define LEASE_MS      750u /* with its margin, it ends by the time that a standby may take over */
 #define RESULTS_MAX   16u
 #define CATALOG_BYTES (HOSTED_MAX * HOSTED_RECORD_BYTES)
 
@@ -125,6 +127,14 @@ static void count_replicas(struct host *h)
 		h->relay.dialogs.replicas = (uint8_t)(min_u32(facts.disks, NODES_MAX) - 1);
 }
 
+/* A host of release 0.3.0 would not wait for the lease. A cluster with a version has none. */
+void cluster_allow_lease(struct host *h)
+{
+	if (h->log && h->config->cluster_reads == CONFIG_READS_LEASE &&
+	    membership_supports(&h->cluster.node.status.state, FEATURE_CLUSTER_VERSION))
+		direct_log_set_lease(h->log, LEASE_MS);
+}
+
 void cluster_tick(struct host *h)
 {
 	struct host_cluster *c = &h->cluster;
@@ -136,6 +146,7 @@ void cluster_tick(struct host *h)
 		for (uint32_t node = 0; node < NODES_MAX; node++)
 			c->data_nodes |= (uint8_t)((endpoints[node].ip != 0) << node);
 	}
+	cluster_allow_lease(h);
 	if (h->standby.is_writer)
 		count_replicas(h);
 	if (cairn_other_cluster(c->keys.cairn) != 0)

@@ -43,6 +43,9 @@ int cluster_start(struct host *h, struct problem *p);
 /* Follow the node's endpoints, and read the catalog and the users when they are due. */
 void cluster_tick(struct host *h);
 
+/* Make the log use a lease if the cluster permits that. cluster_tick() does this too. */
+void cluster_allow_lease(struct host *h);
+
 /* Perform the handles' pending I/O, and complete requests. */
 void cluster_step(struct host *h);
 

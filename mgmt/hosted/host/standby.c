@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "dataplane/client/handle/direct_log.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
@@ -22,7 +21,6 @@
 #define VALKEY_8_1	(WRITERS_VALKEY | 0x080100u)
 
 /* How long the owner may be silent. */
-#define LEASE_MS     750u /* ends within PREFERRED_NS, so it does not delay a takeover */
 #define PREFERRED_NS (1000 * HOST_MS)
 #define OTHERS_NS    (1400 * HOST_MS)
 #define UNFIT_NS     (86400000 * HOST_MS)
@@ -101,8 +99,7 @@ static void open_log(struct host *h)
 	if (status != CAIRN_OK)
 		host_fail(h, PROBLEM_HOSTED_FAILED, "cannot open the log: %s",
 			  cairn_status_name(status));
-	if (h->config->cluster_reads == CONFIG_READS_LEASE)
-		direct_log_set_lease(h->log, LEASE_MS);
+	cluster_allow_lease(h);
 	cluster_poll_log(h);
 }
 

@@ -161,8 +161,8 @@ int log_access_require(const struct log_access *a)
 		return log_access_fail(a);
 	if (s->restoring)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0462",
-				   "wait for the restore, or run it again with --missing",
-				   "log '%s' has not been restored completely", a->name);
+				   "wait, or repeat the deletion, or the restore with --missing",
+				   "log '%s' has not been restored or deleted completely", a->name);
 	if (s->exists)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0461", "cairnctl log list shows the logs",

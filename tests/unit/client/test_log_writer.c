@@ -39,6 +39,8 @@ static void a_gradual_append_stays_within_the_buffer_and_delays_a_release(void *
 
 #define LEASE_MS 750u
 
+static const struct cairn_log_options nowhere = { .from = CAIRN_LOG_FROM_NOWHERE };
+
 static bool is_leased(const struct process *p)
 {
 	return clog_is_leased(p->log, rig.now_ns);
@@ -86,9 +88,83 @@ static void l11_a_deletion_waits_for_the_lease(void **state)
 	(void)state;
 	start_leased_writer();
 	a->paused = true;
-	log_rig_open(b, (struct cairn_log_options) { .from = CAIRN_LOG_FROM_NOWHERE },
-		     CLOG_FOR_APPLICATION);
+	log_rig_open(b, nowhere, CLOG_FOR_APPLICATION);
 	AWAIT(clog_delete(b->log) == CAIRN_OK);
+	assert_false(is_leased(a));
+}
+
+/* Process b is killed directly after it has changed the head. */
+static void interrupt_deletion(void)
+{
+	start_leased_writer();
+	a->paused = true;
+	log_rig_open(b, nowhere, CLOG_FOR_APPLICATION);
+	AWAIT(clog_delete(b->log) == CAIRN_BUSY && status(b).known && !status(b).has_writer);
+	b->paused = true;
+	assert_true(is_leased(a));
+}
+
+static void l11_an_interrupted_deletion_admits_no_writer_during_the_lease(void **state)
+{
+	(void)state;
+	interrupt_deletion();
+	log_rig_open(c, (struct cairn_log_options) { .create = 1 }, CLOG_FOR_APPLICATION);
+	clog_claim(c->log, 0);
+	AWAIT(status(c).role == CAIRN_LOG_WRITER || !is_leased(a));
+	assert_false(is_leased(a));
+}
+
+static void l11_a_repeated_deletion_waits_for_the_lease(void **state)
+{
+	(void)state;
+	interrupt_deletion();
+	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
+	AWAIT(clog_delete(c->log) == CAIRN_OK);
+	assert_false(is_leased(a));
+	assert_int_equal(log_rig_keys(CLOG_KEY_ENTRY) + log_rig_keys(CLOG_KEY_HEAD), 0);
+}
+
+static void concurrent_deletions_stop_a_writer_that_renews_its_lease(void **state)
+{
+	(void)state;
+	start_leased_writer();
+	log_rig_open(b, nowhere, CLOG_FOR_APPLICATION);
+	log_rig_open(c, nowhere, CLOG_FOR_APPLICATION);
+	AWAIT(status(b).known && status(c).known);
+	assert_int_equal(clog_delete(c->log), CAIRN_BUSY);
+	AWAIT(clog_delete(b->log) == CAIRN_OK);
+	AWAIT(clog_delete(c->log) == CAIRN_OK);
+	assert_int_equal(status(a).stop, CAIRN_LOG_REPLACED);
+	assert_int_equal(log_rig_keys(CLOG_KEY_ENTRY) + log_rig_keys(CLOG_KEY_HEAD), 0);
+}
+
+static void l11_a_candidate_waits_after_a_restore_by_release_0_3_0(void **state)
+{
+	struct clog_head head = { CLOG_MAGIC, CLOG_CLOSED, .history = 1 };
+	uint8_t key[CLOG_KEY_BYTES];
+	struct client_op put = { .type = WIRE_PUT, .key = key };
+
+	(void)state;
+	start_leased_writer();
+	a->paused = true;
+	put.key_bytes = clog_key_write(LOG_NAME, (struct clog_key) { .kind = CLOG_KEY_HEAD }, key);
+	clog_set_value(&put, &head, sizeof(head));
+	assert_int_equal(log_rig_call(put), STATUS_OK);
+	log_rig_open(b, (struct cairn_log_options) { 0 }, CLOG_FOR_APPLICATION);
+	clog_set_lease(b->log, LEASE_MS);
+	log_rig_take_over(b);
+	assert_false(is_leased(a));
+}
+
+static void a_writer_starts_a_lease_during_its_term(void **state)
+{
+	(void)state;
+	log_rig_take_over(a);
+	clog_set_lease(a->log, LEASE_MS);
+	assert_false(is_leased(a));
+	AWAIT(is_leased(a));
+	a->paused = true;
+	log_rig_take_over(b);
 	assert_false(is_leased(a));
 }
 
@@ -140,6 +216,11 @@ int main(void)
 		CASE(l11_a_lease_counts_from_the_sending_of_a_heartbeat),
 		CASE(l11_immediate_claims_wait_for_the_lease),
 		CASE(l11_a_deletion_waits_for_the_lease),
+		CASE(l11_an_interrupted_deletion_admits_no_writer_during_the_lease),
+		CASE(l11_a_repeated_deletion_waits_for_the_lease),
+		CASE(concurrent_deletions_stop_a_writer_that_renews_its_lease),
+		CASE(l11_a_candidate_waits_after_a_restore_by_release_0_3_0),
+		CASE(a_writer_starts_a_lease_during_its_term),
 		CASE(l11_a_repair_passes_the_lease_on),
 		CASE(l11_a_release_ends_the_lease_and_delays_no_successor),
 		CASE(a_lease_does_not_delay_a_takeover_by_timeout),

@@ -78,9 +78,9 @@ uint64_t clog_confirm(struct clog *log);
 enum cairn_status clog_append_gradually(struct clog *log, struct cairn_bytes record);
 
 /*
- * clog_set_lease makes this process hold a lease whenever it becomes the writer. While
- * clog_is_leased is true, no other process is the writer, so a confirmation is unnecessary. The
- * clock must also advance while the machine is suspended.
+ * clog_set_lease makes this process hold a lease whenever it is the writer. A later call must not
+ * shorten it. While clog_is_leased is true, no other process is the writer, so a confirmation is
+ * unnecessary. The clock must also advance while the machine is suspended.
  */
 void clog_set_lease(struct clog *log, uint16_t lease_ms);
 bool clog_is_leased(const struct clog *log, uint64_t now_ns);

@@ -153,7 +153,7 @@ static void open_segment(const struct clog *log, struct clog_head *h, struct clo
  */
 static void take(struct clog *log, struct clog_head *h)
 {
-	if (clog_lease_ms(h) == 0 || clog_lease_has_ended(log))
+	if (clog_lease_has_ended(log))
 		clog_set_lease_ms(h, 0);
 	else if (h->phase == CLOG_CLOSED)
 		return;
@@ -195,8 +195,9 @@ void clog_claim_edit(struct clog *log, struct clog_head *h)
 			take(log, h);
 	} else if (!log->claim.wanted) {
 		give_up(log, h);
-	} else if (h->phase == CLOG_CLAIMED && clog_read_is_at_end(log) &&
-		   (clog_lease_ms(h) == 0 || clog_lease_has_ended(log))) {
+	} else if (h->phase == CLOG_OPEN) {
+		clog_set_lease_ms(h, log->lease.own_ms);
+	} else if (clog_read_is_at_end(log) && clog_lease_has_ended(log)) {
 		/* L3: the old segment ends at the last complete record before the first gap. */
 		open_segment(log, h, log->reader.verified);
 	}

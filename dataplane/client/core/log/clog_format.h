@@ -50,7 +50,7 @@ enum clog_phase {
 	CLOG_CLOSED = 1,    /* no writer; the log ends at `committed` */
 	CLOG_CLAIMED = 2,   /* the writer of `last` is fenced, and its end is not decided yet */
 	CLOG_OPEN = 3,	    /* the writer appends to `last` */
-	CLOG_RESTORING = 4, /* a restore is writing the keys */
+	CLOG_RESTORING = 4, /* a restore is writing the keys, or a deletion awaits the lease */
 };
 
 /* Has a fixed size, so that a full cluster accepts its updates. */

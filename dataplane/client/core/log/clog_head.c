@@ -135,6 +135,10 @@ static bool plan(struct clog *log)
 		return false;
 	if (log->purpose == CLOG_FOR_REPAIR && log->reader.found_hole)
 		return clog_range_cut(log, h);
+	if (clog_is_doomed(log)) {
+		clog_trim_condemn(h);
+		return true;
+	}
 	clog_claim_edit(log, h);
 	clog_snapshot_edit(log, h);
 	clog_trim_edit(log, h);
@@ -159,7 +163,8 @@ static bool write_head(struct clog *log)
 	if (v->seen == 0 || v->stale || log->stop != CAIRN_LOG_RUNNING || log->closed ||
 	    !clog_is_due(log, v->write_retry_ns))
 		return false;
-	if (log->trim.deleting && v->exists && v->head.history == log->trim.delete_history) {
+	/* L11: only the head records the lease, so it outlasts the lease. */
+	if (clog_is_doomed(log) && clog_lease_has_ended(log)) {
 		op.type = WIRE_DELV;
 	} else if (plan(log)) {
 		clog_set_value(&op, &v->sent, sizeof(v->sent));

@@ -25,9 +25,14 @@ void clog_lease_on_written(struct clog *log)
 }
 
 /* The wait is a third longer than the lease, which allows for clocks of different rates. */
-void clog_lease_on_read(struct clog *log, const struct clog_head *h)
+void clog_lease_on_read(struct clog *log, struct clog_head *h)
 {
 	const struct clog_head *old = &log->view.head;
+
+	/* L11: a restore or repair by release 0.3.0 drops the lease together with the heartbeats.
+	 */
+	if (h->history != 0 && h->heartbeats == 0)
+		clog_set_lease_ms(h, log->lease.own_ms);
 	uint64_t end_ns = clog_after_ns(log, clog_lease_ms(h) * CLOG_MS * 4 / 3);
 
 	if (clog_lease_ms(h) != 0 &&
@@ -37,5 +42,5 @@ void clog_lease_on_read(struct clog *log, const struct clog_head *h)
 
 bool clog_lease_has_ended(struct clog *log)
 {
-	return clog_is_due(log, log->lease.other_end_ns);
+	return clog_lease_ms(&log->view.head) == 0 || clog_is_due(log, log->lease.other_end_ns);
 }

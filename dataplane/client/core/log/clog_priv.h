@@ -304,9 +304,9 @@ void clog_claim_on_tenure(struct clog *log, bool was_mine);
 void clog_head_seal(struct clog_head *h, struct clog_place end, uint64_t id);
 
 /* clog_lease.c. Call the first before the view has the new head, and the second afterwards. */
-void clog_lease_on_read(struct clog *log, const struct clog_head *h);
+void clog_lease_on_read(struct clog *log, struct clog_head *h);
 void clog_lease_on_written(struct clog *log);
-bool clog_lease_has_ended(struct clog *log); /* that of any other process */
+bool clog_lease_has_ended(struct clog *log); /* that of another process, if the head has one */
 
 /* clog_chain.c */
 void clog_chain_run(struct clog *log);
@@ -361,6 +361,8 @@ void clog_pin_run(struct clog *log);
 void clog_trim_run(struct clog *log);
 void clog_trim_edit(struct clog *log, struct clog_head *h);
 void clog_trim_request(struct clog *log);
+bool clog_is_doomed(const struct clog *log); /* a deletion applies to the head in the view */
+void clog_trim_condemn(struct clog_head *h); /* ends the log, but keeps its lease */
 
 /* clog_sweep.c. Returns true when it has finished. */
 bool clog_sweep_run(struct clog *log);

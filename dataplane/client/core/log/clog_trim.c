@@ -2,7 +2,7 @@
 /*
  * Trims and deletes a log. A trim only advances head.trimmed, and a deletion only removes the head.
  * The sweep that follows deletes every key that the head does not need, so any later sweep
- * completes an interrupted one.
+ * completes an interrupted one. If the writer has a lease, a deletion first stops it and waits.
  *
  *   IDLE --> HEAD --> PINS --> ADVANCE --> SWEEP --> IDLE
  */
@@ -10,6 +10,7 @@
 
 #define PINNED_SPANS 12u    /* between attempts while a pin holds trimming back */
 #define SWEEP_SPANS  30000u /* between a writer's sweeps, which find the late writes of others */
+#define CONDEMNED    2ull   /* the bit of the history that clog_trim_condemn inverts */
 
 void clog_trim_request(struct clog *log)
 {
@@ -63,6 +64,20 @@ enum cairn_status clog_delete(struct clog *log)
 	if (await(log) == CAIRN_BUSY)
 		return CAIRN_BUSY;
 	return t->delete_conflict ? CAIRN_CONFLICT : CAIRN_OK;
+}
+
+/* L9: a head with another history belongs to a log that was created afterwards. */
+bool clog_is_doomed(const struct clog *log)
+{
+	return log->trim.deleting && log->view.exists &&
+	       (log->view.head.history | CONDEMNED) == (log->trim.delete_history | CONDEMNED);
+}
+
+/* The history changes, which stops all readers, but remains recognizable for other deletions. */
+void clog_trim_condemn(struct clog_head *h)
+{
+	*h = (struct clog_head) { CLOG_MAGIC, CLOG_RESTORING, .history = h->history ^ CONDEMNED,
+				  .term = h->term, .heartbeats = h->heartbeats };
 }
 
 static void on_pin(const struct clog_request *q, const struct client_completion *done)
@@ -162,15 +177,11 @@ void clog_trim_run(struct clog *log)
 {
 	struct clog_trim *t = &log->trim;
 
-	/* L9: a head with another history belongs to a log that was created afterwards. */
-	if (t->deleting && clog_has_passed(log, t->delete_barrier) &&
-	    (!log->view.exists || log->view.head.history != t->delete_history)) {
+	if (t->deleting && clog_has_passed(log, t->delete_barrier) && !clog_is_doomed(log)) {
 		t->deleting = false;
 		t->delete_conflict = log->view.exists;
 	}
-	/* L11: a deletion ends only after the lease, because a new log may follow it. */
-	if (t->step == STEP_HEAD && clog_has_passed(log, t->barrier) && !t->deleting &&
-	    (log->view.exists || clog_lease_has_ended(log)))
+	if (t->step == STEP_HEAD && clog_has_passed(log, t->barrier) && !t->deleting)
 		choose_target(log);
 	if (t->step == STEP_PINS)
 		read_pins(log);
