@@ -55,12 +55,12 @@ def start(lab):
 
 def busy(lab):
     """A nearly full database takes half of its peak rate of writes during default backups."""
-    database, waits = start(lab), []
+    database, reads, writes = start(lab), [], []
 
     def read(client, *_):
         began = time.monotonic()
         client.says(1, "EXISTS", "last")
-        waits.append(time.monotonic() - began)
+        reads.append(time.monotonic() - began)
         time.sleep(0.02)
 
     with database.connect() as client:
@@ -71,11 +71,14 @@ def busy(lab):
             for name, *since in ("full",), ("next", "--since", lab.path("full")):
                 least, backup = writer.number, lab.spawn("backup", lab.path(name), *since)
                 while backup.poll() is None:
-                    due = time.monotonic() + interval
+                    began = time.monotonic()
                     writer.write(1)
-                    time.sleep(max(due - time.monotonic(), 0))
+                    writes.append(time.monotonic() - began)
+                    time.sleep(max(interval - writes[-1], 0))
                 expect(backup.returncode == 0, f"the backup '{name}' succeeds")
-    note(f"{len(VALUE) / interval / MIB:.0f} MiB/s of writes; slowest read {max(waits):.3f} s")
+        memory = database.report(0).memory_bytes / (BUDGET_MIB * MIB)
+    note(f"{memory:.0%} full, {len(VALUE) / interval / MIB:.0f} MiB/s of writes; slowest read "
+         f"{max(reads):.3f} s, slowest write {max(writes):.3f} s")
     expect_restored(lab, database, lab.path("next"), least)
 
 

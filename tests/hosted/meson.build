@@ -22,10 +22,11 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'rolling': [900, ['hermes_redis', 'raft_redis']],
     'space': [600, ['hermes_valkey', 'raft_redis']],
     'suite': [3600, ['hermes_redis']],
+    'upgraded': [1800, ['hermes_redis', 'raft_redis']],
     'versions': [600, ['hermes_redis']],
   }
   foreach name, how : hosted_tests
-    part = name in ['queues', 'suite'] ? 'hosted-' + name : 'hosted'
+    part = {'queues': 'hosted-queues', 'suite': 'hosted-suite', 'upgraded': 'upgrade'}.get(name, 'hosted')
     foreach pair : how[1]
       words = pair.split('_')
       test('hosted_' + name + '_' + pair, python,
