@@ -25,6 +25,8 @@ if not meson.is_cross_build()
   test('reference', reference_script, args: ['--check', reference_programs], suite: 'unit')
   test('compare', python, args: files('unit/test_compare.py'), suite: 'unit',
     env: {'PYTHONPATH': meson.project_source_root() / 'perf/scenarios'})
+  test('published_figures', python, args: [files('../perf/scenarios/publish.py'), '--check'],
+    suite: 'unit')
 
   # Each linter, with its extra arguments.
   tools = {'clang-format': [], 'clang-tidy': [meson.project_build_root()], 'shellcheck': [],
