@@ -72,7 +72,7 @@ int secret_file_credential(const char *path, struct credential *credential, char
 	if (bytes < 0) {
 		snprintf(error, error_bytes, "credential %s: %s; %s", shown,
 			 secret_file_error(bytes),
-			 bytes == -EPERM ? "run chmod 600 on it" : "check CAIRN_KEY");
+			 bytes == -EPERM ? "chmod 600 it, or mount it as 0440" : "check CAIRN_KEY");
 		return (int)bytes;
 	}
 	reason = credential_parse(text, (size_t)bytes, credential, &line);
