@@ -290,7 +290,7 @@ bool space_fits(struct log *l, uint32_t n, enum append_priority priority)
 	uint32_t others = priority >= APPEND_IN_FLIGHT ? l->reserve : 0;
 	uint64_t bytes = (uint64_t)n * RECORD_BYTES_MAX;
 
-	if (l->base->failed || !wal_batches_fit(l->wal, n + others))
+	if ((l->base->failed && priority != APPEND_SERVICE) || !wal_batches_fit(l->wal, n + others))
 		return false;
 	if (wal_segment_fits(l->wal, n))
 		return may_append(l, priority, bytes, 0);

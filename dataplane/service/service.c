@@ -38,11 +38,21 @@ static uint64_t beat_ns(const struct view_service *s)
 
 /* ---- steps and their actions ----------------------------------------------------------------- */
 
+/*
+ * A Hermes shadow that is too small for the data still has a working log, and keeps voting. The
+ * others may need its vote to exclude it.
+ */
+static bool has_failed(const struct view_service *s)
+{
+	return s->base->failed &&
+	       (s->base->sb.engine != ENGINE_HERMES || wal_failed(s->log->wal) != 0);
+}
+
 static void persist(struct view_service *s, const struct membership_action *a)
 {
 	struct record record;
 
-	if (s->base->failed)
+	if (has_failed(s))
 		return;
 	record_of_raft(&record, RECORD_SHARD_VIEW, &a->record);
 	s->log->ring.positions += a->record.kind == RAFT_RECORD_USER;
@@ -217,7 +227,7 @@ static void post(struct view_service *s)
 /* room: whatever a step appends will fit. */
 static bool room(struct view_service *s)
 {
-	return s->base->failed || space_fits(s->log, MEMBERSHIP_RECORDS_MAX, APPEND_SERVICE);
+	return has_failed(s) || space_fits(s->log, MEMBERSHIP_RECORDS_MAX, APPEND_SERVICE);
 }
 
 static bool step(struct view_service *s, struct membership_event *ev);
@@ -227,7 +237,7 @@ static void tell_failed(struct view_service *s)
 {
 	struct membership_event ev = { .kind = MEMBERSHIP_EVENT_FAIL };
 
-	if (!s->base->failed || s->failed)
+	if (!has_failed(s) || s->failed)
 		return;
 	s->failed = true;
 	(void)step(s, &ev);
@@ -254,7 +264,7 @@ static bool step(struct view_service *s, struct membership_event *ev)
 		}
 		ordered |= execute(s);
 		ev->kind = MEMBERSHIP_EVENT_TICK;
-	} while (more && room(s) && s->base->failed == s->failed);
+	} while (more && room(s) && has_failed(s) == s->failed);
 	s->more = more;
 	s->has_positions = membership_has_positions(s->membership);
 	ordered |= order_owners(s);

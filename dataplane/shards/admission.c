@@ -136,9 +136,9 @@ static bool is_replaying(const struct shards *s)
 }
 
 /*
- * A shadow may receive tombstones faster than it can collect them. That must not fail the node,
- * which would also stop voting. A Hermes shadow blocks all updates, so it restarts and joins again.
- * A Raft shadow waits for the sweep.
+ * A shadow may receive tombstones faster than it can collect them, which does not make it too
+ * small. A Raft shadow waits for the sweep. A Hermes shadow blocks all updates, so it restarts and
+ * joins again. That cannot help in a read-only view, whose members collect no tombstones.
  */
 static void handle_full_shadow(struct shards *s, const struct store_usage *u)
 {
@@ -148,6 +148,8 @@ static void handle_full_shadow(struct shards *s, const struct store_usage *u)
 		shards_fail(s);
 	} else if (s->base->sb.engine == ENGINE_RAFT) {
 		s->shadow_check_ns = s->base->now_ns + SHADOW_CHECK_NS;
+	} else if (replica_view(s->base->own[0])->read_only) {
+		shards_fail(s);
 	} else {
 		for (uint16_t i = 0; i < s->base->shard_count; i++)
 			replica_retire(s->base->own[i]);

@@ -85,6 +85,7 @@ struct shards {
 	uint64_t durable_delivered[SHARDS_MAX]; /* last sequence delivered, indexed like base.own */
 	uint32_t view_delivered[SHARDS_MAX];	/* last epoch delivered, indexed like base.own */
 	uint32_t sweep;				/* store position of the tombstone sweep */
+	uint32_t reclaim;			/* where shards_reclaim continues */
 	struct tombstone_usage kept, pinned;	/* so far in this pass; `kept` includes `pinned` */
 	uint64_t sweep_ns, sweep_seq; /* time and next log sequence at the last sweep step */
 	uint64_t sweep_visits;	      /* entries visited since startup */
@@ -168,6 +169,12 @@ bool shards_step_fits(struct shards *s, uint16_t shard, struct event *ev);
 
 /* Raft engine: supplies the store entry that STEP_APPLY requested. */
 void shards_apply(struct shards *s, struct event *ev);
+
+/*
+ * Raft engine: collects one tombstone ahead of the sweep, because a committed entry needs its
+ * space. The log must have space for a step. Returns false if no tombstone can be collected.
+ */
+bool shards_reclaim(struct shards *s);
 
 /* After an event from shards_apply, releases the memory that its entry does not need. */
 void shards_shrink(struct shards *s);

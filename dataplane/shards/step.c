@@ -244,8 +244,6 @@ void shards_apply(struct shards *s, struct event *ev)
 		e = store_reserve(s->store, e, edit_room(m, e)) ? e : NULL;
 	else if (m->type != WIRE_GET)
 		e = store_insert(s->store, hash, m->key, m->key_bytes, edit_room(m, NULL));
-	if (!e && m->type != WIRE_GET)
-		s->failed_allocations++;
 	ev->kind = EVENT_APPLY;
 	ev->entry = s->shrink = e;
 }
@@ -279,6 +277,32 @@ static void walk_own(struct shards *s, uint16_t shard, struct event *ev)
 	ev->walk_count = store_walk(s->store, shard, 0, &ev->walk_next, s->walk, WALK_MAX);
 }
 
+static inline void supply_entry(struct shards *s, uint16_t shard, struct event *ev)
+{
+	if (replica_applies_recovered(s->base->replica[shard]))
+		apply_recovered(s, ev);
+	else
+		shards_apply(s, ev);
+}
+
+/*
+ * A follower that catches up creates tombstones faster than its sweep collects them, so it can hold
+ * many more than the leader did. Returns false if the entry must wait for the log.
+ */
+static __attribute__((noinline)) bool supply_after_reclaim(struct shards *s, uint16_t shard,
+							   struct event *ev)
+{
+	while (!ev->entry && shards_reclaim(s)) {
+		if (!shards_step_fits(s, shard, ev)) {
+			s->stalled |= 1ull << shard;
+			return false;
+		}
+		supply_entry(s, shard, ev);
+	}
+	s->failed_allocations += !ev->entry;
+	return true;
+}
+
 /* go_on: makes of *ev what the replica wants next; false: that has to wait for the log. */
 static __attribute__((noinline)) bool go_on(struct shards *s, uint16_t shard, struct event *ev,
 					    enum step_next next)
@@ -295,10 +319,9 @@ static __attribute__((noinline)) bool go_on(struct shards *s, uint16_t shard, st
 	}
 	if (next == STEP_APPLY) {
 		readers_update(s, shard); /* the store is behind the commit index */
-		if (replica_applies_recovered(s->base->replica[shard]))
-			apply_recovered(s, ev);
-		else
-			shards_apply(s, ev);
+		supply_entry(s, shard, ev);
+		if (!ev->entry && s->actions.apply->type != WIRE_GET)
+			return supply_after_reclaim(s, shard, ev);
 	}
 	return true;
 }

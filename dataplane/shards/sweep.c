@@ -96,6 +96,39 @@ static void tell_tight(struct shards *s)
 		replica_limits(s->base->own[i])->tight = tight;
 }
 
+static bool reclaim_entry(struct shards *s, uint32_t index)
+{
+	struct entry *e = store_entry(s->store, index);
+	uint16_t shard = slot_shard_of_key(e->blob, e->key_bytes, s->base->sb.shard_count);
+	struct replica *r = s->base->replica[shard];
+
+	schedule_add(store_schedule(s->store), index); /* the sweep must still visit it */
+	if (!r || entry_exists(e))
+		return false;
+	replica_limits(r)->tight = true;
+	if (replica_tombstone(r, e) != TOMBSTONE_GOES || !fence_admits_collection(s, e))
+		return false;
+	log_collect(s->log, shard, e);
+	return true;
+}
+
+bool shards_reclaim(struct shards *s)
+{
+	uint32_t keys_end = store_usage(s->store).keys_end, left = keys_end;
+
+	for (uint32_t i = 0; left != 0 && i < VISITS_MAX && !s->base->failed; i++) {
+		uint32_t from = s->reclaim < keys_end ? s->reclaim : 0;
+		uint32_t end = min_u32(from + left, keys_end);
+		uint32_t index = schedule_take(store_schedule(s->store), from, end, 0);
+
+		s->reclaim = min_u32(index + 1, end);
+		left -= s->reclaim - from;
+		if (index != end && reclaim_entry(s, index))
+			return true;
+	}
+	return false;
+}
+
 /* fits: all that a step may log; most often the last one has found that (step.c). */
 static bool fits(struct shards *s)
 {

@@ -324,15 +324,29 @@ static bool has_room(const struct sim *s, uint16_t shard)
 	return true;
 }
 
+static bool has_full_peer(const struct sim *s, const struct replica *r)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (r->peers[n].space != SPACE_OK && peer_is_heard(r, &r->peers[n]))
+			return true;
+	return false;
+}
+
+void sim_ballast_note_reports(struct sim *s, uint8_t node, uint16_t worker)
+{
+	struct worker *w = s->node[node].worker[worker].worker;
+
+	for (uint16_t i = 0; s->plan.ballast != 0 && i < w->base.shard_count; i++)
+		if (s->plan.service.on && has_full_peer(s, w->base.own[i]))
+			s->ballast->short_ns[w->base.shard[i]] = s->now_ns;
+}
+
 /* With a quota, sim_quota_poll verifies that a worker is full whenever it says so. */
 static bool justifies_refusal(const struct sim *s, struct worker *w, const struct replica *r)
 {
 	if (!s->plan.service.on)
 		return w->base.count.space != SPACE_OK && !has_room_at(s, w);
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		if (r->peers[n].space != SPACE_OK && peer_is_heard(r, &r->peers[n]))
-			return true;
-	return w->base.count.space != SPACE_OK ||
+	return has_full_peer(s, r) || w->base.count.space != SPACE_OK ||
 	       !sim_quota_has_space(s, w, max_u32(s->plan.ballast_large_max, VALUE_BYTES_MAX));
 }
 

@@ -46,7 +46,11 @@ uint64_t sim_ballast_due_ns(const struct sim *s, uint32_t client);
 bool sim_ballast_filled(const struct sim *s);
 bool sim_ballast_over(const struct sim *s);
 
-/* Call after each poll iteration of a worker that is short of space. */
+/*
+ * Call before and after each poll iteration of a worker. One iteration can refuse a write because
+ * of a peer's report, and then receive the HELLO that withdraws the report.
+ */
+void sim_ballast_note_reports(struct sim *s, uint8_t node, uint16_t worker);
 void sim_ballast_note_shortage(struct sim *s, uint8_t node, uint16_t worker);
 
 /*

@@ -402,6 +402,8 @@ static int start_worker(struct sim *s, uint8_t node, uint16_t index)
 	if (rc == 0 && s->is_disaster && !s->loss.has_begun)
 		rc = sim_machine_owns(s, node, index, &sb);
 	sb.forgot = n->forgot;
+	if (rc == 0 && (s->quota.enlarged & sim_bit(node)))
+		sb.device_bytes = max_u64(sb.device_bytes, LOG_OFFSET + sim_log_bytes(s, node));
 	if (rc == 0)
 		rc = superblock_advance(w->disk, s->scratch, &sb, n->floor + 1);
 	if (rc != 0)
@@ -508,6 +510,7 @@ void sim_node_start(struct sim *s, uint8_t node)
 
 	must(!n->up);
 	sim_move_started(s, node);
+	sim_quota_on_start(s, node);
 	if (n->damaged)
 		sim_damage_classify(s, node);
 	do
@@ -742,6 +745,8 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 	uint32_t did = 0;
 
 	s->events += sim_disk_advance(w->disk, s->now_ns);
+	sim_quota_before_poll(s, node, worker);
+	sim_ballast_note_reports(s, node, worker);
 	if (!round_of(s, node, worker, &did)) {
 		sim_trace(s, "node %u: in the middle of a round", node);
 		s->step_crashes++;

@@ -2,6 +2,7 @@
 #include "tests/sim/sim_quota.h"
 
 #include "dataplane/worker_priv.h"
+#include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica_inspect.h"
 #include "storage/body.h"
 #include "tests/sim/sim.h"
@@ -42,23 +43,62 @@ static bool has_outdated_capacity(const struct sim *s, const struct worker *w)
 }
 
 /*
- * A Raft follower may still hold tombstones that the leader has collected, or the obsolete keys of
- * a shard that awaits a snapshot. It applies the entry once it has removed them.
+ * Returns whether a Raft worker's store mixes states of different ages: a shard is merging a
+ * snapshot, or is behind while it shares the store with others. Each state may fill the quota, and
+ * no replica may be discarded, so the node can only postpone an entry until the old keys are gone.
  */
-static bool may_wait(const struct sim *s, struct worker *w)
+static bool lags(const struct sim *s, const struct worker *w)
 {
-	struct store *store = worker_store(w);
-	bool holds_garbage = false, leads_all = true;
+	for (uint16_t i = 0; sim_is_raft(s) && i < w->base.shard_count; i++) {
+		const struct replica *r = w->base.own[i];
 
-	if (!sim_is_raft(s))
-		return false;
-	for (uint16_t i = 0; i < w->base.shard_count; i++) {
-		holds_garbage |= replica_status(w->base.own[i]).copying;
-		leads_all &= raft_role(replica_raft(w->base.own[i])) == RAFT_LEADER;
+		if (raft_shard_of(r)->receive.active || raft_shard_of(r)->is_void)
+			return true;
+		if (w->base.shard_count > 1 &&
+		    raft_shard_applied(r) + 1 < sim_raft_committed(s->rafts, w->base.shard[i] + 1u))
+			return true;
 	}
-	for (uint32_t i = 0; i < store_usage(store).keys_end && !holds_garbage; i++)
-		holds_garbage = store_entry(store, i) && !entry_exists(store_entry(store, i));
-	return holds_garbage && !leads_all;
+	return false;
+}
+
+/* A Hermes node must first show that the cluster survives its failed join, and that it retries. */
+static bool needs_operator(const struct sim *s, uint8_t node)
+{
+	return s->quota.failures[node] >= (sim_is_raft(s) ? 1 : 2);
+}
+
+/*
+ * Without a quota, the data can outgrow a node. No protocol can then restore that replica, so the
+ * operator follows the advice of CAIRN-0205. A node that does not report the problem stays stuck.
+ */
+static void see_failure(struct sim *s, uint8_t node, struct worker *w)
+{
+	struct sim_node *n = &s->node[node];
+	bool failed = false;
+
+	for (uint16_t i = 0; i < w->base.shard_count; i++)
+		failed |= w->base.own[i]->failed;
+	if (!failed || wal_failed(w->log.wal) != 0 || s->quota.failed_life[node] == n->lives)
+		return;
+	s->quota.failed_life[node] = n->lives;
+	sim_trace(s, "node %u reports that it is too small", node);
+	if (!s->quota.was_exceeded)
+		return;
+	if (!needs_operator(s, node))
+		s->quota.failures[node]++;
+	if (sim_is_raft(s) && !(s->quota.enlarged & sim_bit(node))) {
+		n->disk_error_ns =
+			min_u64(n->disk_error_ns, s->now_ns + s->plan.service.recover_ns);
+		s->fault_due_ns = min_u64(s->fault_due_ns, n->disk_error_ns);
+	}
+}
+
+void sim_quota_on_start(struct sim *s, uint8_t node)
+{
+	if (!needs_operator(s, node) || (s->quota.enlarged & sim_bit(node)))
+		return;
+	s->quota.enlarged |= sim_bit(node);
+	sim_trace(s, "the operator enlarges node %u", node);
 }
 
 bool sim_quota_has_space(const struct sim *s, struct worker *w, uint32_t bytes)
@@ -86,6 +126,11 @@ bool sim_quota_has_space(const struct sim *s, struct worker *w, uint32_t bytes)
 		       log * LOG_RESUME / 100;
 }
 
+void sim_quota_before_poll(struct sim *s, uint8_t node, uint16_t worker)
+{
+	s->quota.lagged = s->plan.service.on && lags(s, s->node[node].worker[worker].worker);
+}
+
 void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 {
 	struct sim_worker *sw = &s->node[node].worker[worker];
@@ -99,7 +144,8 @@ void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 		s->quota.absent_ns = s->now_ns;
 		s->quota.was_exceeded |= s->plan.sizes.doubled != 0 && !has_space;
 	}
-	if (w->shards.failed_allocations != 0 && may_wait(s, w))
+	see_failure(s, node, w);
+	if (w->shards.failed_allocations != 0 && (s->quota.lagged || lags(s, w)))
 		w->shards.failed_allocations = 0;
 	if (w->shards.failed_allocations != 0 && !s->quota.was_exceeded)
 		sim_violation(s, "X-QUOTA: worker %u of node %u cannot store an update", worker,

@@ -6,8 +6,7 @@
 #ifndef CAIRN_TESTS_SIM_SIM_QUOTA_H
 #define CAIRN_TESTS_SIM_SIM_QUOTA_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "replication/core/types.h"
 
 struct sim;
 struct worker;
@@ -16,6 +15,10 @@ struct sim_quota {
 	uint64_t
 		absent_ns; /* when a worker last ran in a view of a cluster version without quota */
 	bool was_exceeded; /* such a worker has held more than the smallest node can */
+	uint8_t enlarged;  /* bitmap of the nodes whose size the operator has doubled */
+	uint8_t failures[NODES_MAX];	 /* how often each node has reported that it is too small */
+	uint32_t failed_life[NODES_MAX]; /* sim_node.lives at its last report */
+	bool lagged;			 /* before the current poll; see lags() */
 };
 
 /* Returns whether all nodes have enforced the quota since that time. */
@@ -24,7 +27,11 @@ bool sim_quota_applies(const struct sim *s, uint64_t since_ns);
 /* Returns whether the worker would stay within the quota after adding a value of `bytes`. */
 bool sim_quota_has_space(const struct sim *s, struct worker *w, uint32_t bytes);
 
-/* Call after each poll of a worker. */
+/* Call before a node starts. Enlarges it if it has reported that it is too small. */
+void sim_quota_on_start(struct sim *s, uint8_t node);
+
+/* Call before and after each poll of a worker. */
+void sim_quota_before_poll(struct sim *s, uint8_t node, uint16_t worker);
 void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker);
 
 #endif

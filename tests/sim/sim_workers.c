@@ -12,7 +12,9 @@ struct old_logs {
 
 uint32_t sim_scale(const struct sim *s, uint32_t node)
 {
-	return (1u + (s->plan.sizes.doubled >> node & 1)) * s->plan.workers / sim_workers(s, node);
+	uint32_t doublings = (s->plan.sizes.doubled >> node & 1) + (s->quota.enlarged >> node & 1);
+
+	return (1u << doublings) * s->plan.workers / sim_workers(s, node);
 }
 
 uint64_t sim_log_bytes(const struct sim *s, uint32_t node)

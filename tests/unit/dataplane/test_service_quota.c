@@ -2,6 +2,7 @@
 /* The quota: nodes of different sizes, overwrites in a full cluster, and shards in one store. */
 #include "dataplane/client/core/core.h"
 #include "dataplane/worker_priv.h"
+#include "replication/core/space/reserve.h"
 #include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/service_rig.h"
 
@@ -138,6 +139,63 @@ static void too_small_node_is_ignored(void **state)
 	end_rig();
 }
 
+/* Node 1 is down, so node 0 needs the vote of the node that fails in order to exclude it. */
+static void too_small_node_keeps_voting(void **state)
+{
+	uint32_t restarts;
+
+	(void)state;
+	start_cluster(ENGINE_HERMES, LARGE_KEYS, LARGE_KEYS);
+	stop(SMALL);
+	await(0x3);
+	assert_int_equal(fill_up(0, 2 * SMALL_KEYS), 2 * SMALL_KEYS);
+	stop(1);
+	set_keys_max(SMALL, SMALL_KEYS);
+	start(SMALL, 0);
+	for (uint32_t turns = 0; !worker_of(SMALL)->base.failed; turns++, turn(TURN_NS))
+		assert_true(turns < 1000 * MS / TURN_NS);
+	restarts = rig.node[SMALL].restarts;
+	turn(200 * MS);
+	assert_true(rig.node[SMALL].restarts > restarts);
+	assert_int_equal(update(0, WIRE_PUT, key(0, 0), "abcdefgh"), STATUS_OK);
+	end_rig();
+}
+
+/* Only a larger node can end the read-only view, in which the member's tombstones remain. */
+static void tombstones_of_a_read_only_view_fail_the_join(void **state)
+{
+	(void)state;
+	make_rig_of(ENGINE_HERMES, 3, 0, 1, false);
+	rig.first.copies_min = 2;
+	withhold_quota();
+	rig.node[0].config.sweep_ns = 20000000 * MS;
+	set_keys_max(SMALL, SMALL_KEYS);
+	start_all(3);
+	await(0x7);
+	stop(SMALL);
+	await(0x3);
+	assert_int_equal(fill_up(0, 2 * SMALL_KEYS), 2 * SMALL_KEYS);
+	for (uint32_t i = 0; i < 2 * SMALL_KEYS; i++)
+		if (i % 4 != 0)
+			assert_int_equal(update(0, WIRE_DEL, key(0, i), ""), STATUS_OK);
+	stop(1);
+	turn(100 * MS);
+	start(SMALL, 0); /* its vote excludes node 1 */
+	turn(200 * MS);
+	stop(SMALL);
+	assert_true(keys_at(0) > SMALL_KEYS);
+	start(SMALL, 0);
+	for (uint32_t turns = 0; !worker_of(SMALL)->base.failed; turns++, turn(TURN_NS))
+		assert_true(turns < 1000 * MS / TURN_NS);
+	assert_true(replica_view(worker_replica(worker_of(0), 0))->read_only);
+	stop(SMALL);
+	set_keys_max(SMALL, LARGE_KEYS);
+	start(SMALL, 0);
+	await(0x5);
+	assert_int_equal(update(0, WIRE_PUT, key(0, 0), "v"), STATUS_OK);
+	end_rig();
+}
+
 /* A node with a worker for each shard has only half of its capacity for the keys of one shard. */
 static void worker_counts_divide_the_quota(void **state)
 {
@@ -203,6 +261,41 @@ static void raft_full_cluster_overwrites(void **state)
 {
 	(void)state;
 	full_cluster_overwrites(ENGINE_RAFT);
+}
+
+/* The follower replays more deletes than its store has keys, and its sweep is too slow to help. */
+static void lagging_follower_reclaims_tombstones(void **state)
+{
+	const uint32_t keys_max = 16, count = 50;
+
+	(void)state;
+	make_rig_of(ENGINE_RAFT, 3, 0, 1, false);
+	for (uint8_t n = 0; n < 3; n++)
+		set_keys_max(n, keys_max);
+	rig.node[SMALL].config.sweep_ns = 200000 * MS;
+	start_all(3);
+	await(0x7);
+	rig.node[SMALL].cut = 0x7;
+	turn(100 * MS);
+	for (uint32_t i = 0; i < count; i++) {
+		for (uint16_t shard = 0; shard < SHARDS; shard++) {
+			assert_int_equal(update(0, WIRE_PUT, key(shard, i), "v"), STATUS_OK);
+			assert_int_equal(update(0, WIRE_DEL, key(shard, i), ""), STATUS_OK);
+		}
+		turn(10 * MS);
+	}
+	assert_true(SHARDS * count > store_usage(worker_store(worker_of(SMALL))).keys_max);
+	rig.node[SMALL].cut = 0;
+	turn(100 * MS);
+	assert_int_equal(worker_of(SMALL)->shards.failed_allocations, 0);
+	for (uint16_t shard = 0; shard < SHARDS; shard++) {
+		const struct replica *r = worker_replica(worker_of(SMALL), shard);
+
+		assert_int_equal(replica_counters(r)->joins, 0); /* it needed no snapshot */
+		assert_int_equal(raft_shard_applied(r),
+				 raft_shard_applied(worker_replica(worker_of(0), shard)));
+	}
+	end_rig();
 }
 
 /* ---- Raft shards that share a store ---------------------------------------------------------- */
@@ -332,8 +425,10 @@ static enum status complete(void)
 	return done.status;
 }
 
-/* The log is too small for one value in flight from each of the five nodes. */
-static void large_values_take_turns(uint8_t engine)
+static char longest[VALUE_BYTES_MAX];
+
+/* Fills the logs of five nodes, mostly with large values. Returns the memory of the client. */
+static void *fill_logs(uint8_t engine, bool restores)
 {
 	const struct client_core_config config = { .seed = 5,
 						   .cluster = CLUSTER,
@@ -346,12 +441,18 @@ static void large_values_take_turns(uint8_t engine)
 	uint32_t count = 0;
 
 	make_rig_of(engine, NODES, 0, 1, false);
-	for (uint8_t n = 0; n < NODES; n++)
+	rig.first.closed = rig.restores = restores;
+	rig.first.versions_above = restores ? 1000 : 0;
+	for (uint8_t n = 0; n < NODES; n++) {
 		rig.node[n].config.store.blob_bytes = 2 * DISK_BYTES;
+		rig.node[n].config.store.keys_max = 2000;
+	}
 	start_all(NODES);
 	await(0x1f);
 	turn(100 * MS);
 	core = client_core_init(mem, &config);
+	if (restores)
+		client_core_restores(core);
 	rig.to_client = to_core;
 	for (submit(0, 0); complete() == STATUS_OK; submit((uint8_t)(count % NODES), count))
 		count++;
@@ -359,12 +460,15 @@ static void large_values_take_turns(uint8_t engine)
 		    log_usable(&worker_of(0)->log) * 82 / 100);
 
 	rig.to_client = NULL;
-	for (uint32_t i = 0; worker_of(0)->base.count.space == SPACE_OK; i++) {
-		static char text[VALUE_BYTES_MAX];
+	memset(longest, 'v', sizeof(longest) - 1);
+	for (uint32_t i = 0; worker_of(0)->base.count.space == SPACE_OK; i++)
+		update(0, WIRE_PUT, key(i % SHARDS, 1000 + i), longest);
+	return mem;
+}
 
-		memset(text, 'v', sizeof(text) - 1);
-		update(0, WIRE_PUT, key(i % SHARDS, 1000 + i), text);
-	}
+/* The log is too small for one value in flight from each of the five nodes. */
+static void expect_large_overwrites(void)
+{
 	rig.to_client = to_core;
 	for (uint8_t n = 0; n < NODES; n++)
 		submit(n, n);
@@ -373,6 +477,13 @@ static void large_values_take_turns(uint8_t engine)
 	assert_true(settled(0x1f));
 	for (uint8_t n = 0; n < NODES; n++)
 		assert_int_equal(rig.node[n].restarts, 0);
+}
+
+static void large_values_take_turns(uint8_t engine)
+{
+	void *mem = fill_logs(engine, false);
+
+	expect_large_overwrites();
 	free(mem);
 	end_rig();
 }
@@ -389,19 +500,61 @@ static void raft_large_values_take_turns(void **state)
 	large_values_take_turns(ENGINE_RAFT);
 }
 
+/*
+ * No client can make a log overfull. A restore fills it to 97%, where a log that has been overfull
+ * still counts as such, so the test sets that state.
+ */
+static void overfull_log_overwrites(uint8_t engine)
+{
+	void *mem = fill_logs(engine, true);
+
+	turn(10 * MS);
+	for (uint8_t n = 0; n < NODES; n++)
+		worker_of(n)->log.fill = LOG_OVERFULL;
+	turn(10 * MS);
+	for (uint8_t n = 0; n < NODES; n++) {
+		assert_int_equal(worker_of(n)->log.fill, LOG_OVERFULL);
+		assert_int_equal(reserve_level(worker_replica(worker_of(n), 0)), RESERVE_NONE);
+		assert_int_equal(update(n, WIRE_PUT, key(n % SHARDS, 1000 + n), longest),
+				 STATUS_OK);
+		assert_int_equal(update(n, WIRE_PUT, key(0, 999), ""), STATUS_NO_SPACE);
+	}
+	expect_large_overwrites();
+	assert_int_equal(worker_of(0)->log.fill, LOG_OVERFULL);
+	free(mem);
+	end_rig();
+}
+
+static void hermes_overfull_log_overwrites(void **state)
+{
+	(void)state;
+	overfull_log_overwrites(ENGINE_HERMES);
+}
+
+static void raft_overfull_log_overwrites(void **state)
+{
+	(void)state;
+	overfull_log_overwrites(ENGINE_RAFT);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(hermes_absent_node_limits),
 		cmocka_unit_test(raft_absent_node_limits),
 		cmocka_unit_test(too_small_node_is_ignored),
+		cmocka_unit_test(too_small_node_keeps_voting),
+		cmocka_unit_test(tombstones_of_a_read_only_view_fail_the_join),
 		cmocka_unit_test(worker_counts_divide_the_quota),
 		cmocka_unit_test(hermes_full_cluster_overwrites),
 		cmocka_unit_test(raft_full_cluster_overwrites),
+		cmocka_unit_test(lagging_follower_reclaims_tombstones),
 		cmocka_unit_test(acknowledgements_stop_lagging_leaders),
 		cmocka_unit_test(announcements_stop_lagging_leaders),
 		cmocka_unit_test(hermes_large_values_take_turns),
 		cmocka_unit_test(raft_large_values_take_turns),
+		cmocka_unit_test(hermes_overfull_log_overwrites),
+		cmocka_unit_test(raft_overfull_log_overwrites),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

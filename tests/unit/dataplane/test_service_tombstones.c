@@ -262,7 +262,7 @@ static void new_keys_wait_for_a_long_reconciliation(void **state)
 }
 
 /* Adds a Raft learner with the smallest table and a slow sweep, then disconnects it. */
-static struct node *add_small_learner(void)
+static struct node *add_small_learner(uint64_t sweep_ns)
 {
 	const uint8_t learner = 3;
 	struct node *node = &rig.node[learner];
@@ -276,7 +276,7 @@ static struct node *add_small_learner(void)
 	make_rig_of(ENGINE_RAFT, 3, 0, 1, true);
 	withhold_quota();
 	node->config.store.keys_max = 32;
-	node->config.sweep_ns = 200000 * MS;
+	node->config.sweep_ns = sweep_ns;
 	start_all(3);
 	await(0x7);
 	start(learner, 0);
@@ -291,7 +291,7 @@ static struct node *add_small_learner(void)
 /* The learner replays more deletes than its table holds, while the members report free space. */
 static void raft_shadow_waits_for_the_sweep(void **state)
 {
-	struct node *node = add_small_learner();
+	struct node *node = add_small_learner(4000000 * MS); /* one entry in 20 ms */
 	bool was_full = false;
 
 	(void)state;
@@ -299,7 +299,7 @@ static void raft_shadow_waits_for_the_sweep(void **state)
 	churn_keys(40);
 	node->cut = 0;
 	for (uint32_t ms = 0; ms < 30; ms++, turn(MS))
-		was_full |= store_usage(worker_store(node->worker[0])).keys == 32;
+		was_full |= store_usage(worker_store(node->worker[0])).keys >= 31;
 	assert_true(was_full);
 	turn(200 * MS);
 	assert_int_not_equal(node->stats[0].state, DATAPLANE_DISK_FAILED);
@@ -311,7 +311,7 @@ static void raft_shadow_waits_for_the_sweep(void **state)
 /* In one shard, the learner misses 100 writes to `keys` keys, and then some deletes. */
 static struct node *replay_peak(uint32_t keys, uint32_t deleted)
 {
-	struct node *node = add_small_learner();
+	struct node *node = add_small_learner(200000 * MS);
 
 	memset(value, 'v', VALUE_BYTES);
 	for (uint32_t i = 0; i < 100; i++)
