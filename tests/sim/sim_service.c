@@ -288,7 +288,8 @@ static void see_evictions(struct sim *s, const struct membership_state *state)
 			n->left_out_ns = s->now_ns;
 		}
 		/* A restart view needs the disk of every standby, even one that is held down. */
-		if (n->evicted && !evicted && (state->recovered & sim_bit(i)))
+		if (n->evicted && !evicted && membership_is_restart_view(state) &&
+		    (state->recovered & sim_bit(i)))
 			n->left_out_ns = 0;
 		n->evicted = evicted;
 		/* Whoever is needed comes back at once, and may have to go again. */
