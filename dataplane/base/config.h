@@ -100,6 +100,7 @@ struct worker_config {
 	_Atomic uint64_t *extent; /* receives wal_extent before a write is acknowledged, or NULL */
 	struct tap_ring *tap;	  /* this worker's ring, or NULL */
 	struct gossip_region *gossip; /* worker 0 only, requires `control`; or NULL */
+	struct pulse_region *pulses;  /* likewise */
 	/*
 	 * If set, a majority confirms each read (confirm.h). If NULL, reads rely on leases.
 	 * Requires `service` and is shared by all workers of the node.

@@ -10,6 +10,7 @@
 #include "dataplane/links/links.h"
 #include "dataplane/service/view_board.h"
 #include "dataplane/shards/shards.h"
+#include "dataplane/telemetry/pulse.h"
 #include "replication/membership/stall.h"
 
 struct view_service {
@@ -45,6 +46,7 @@ struct view_service {
 	uint64_t durable;     /* last durable sequence delivered */
 	uint64_t down_told;   /* sequence of the last down notice delivered */
 	uint32_t gossip_sent; /* last sent version of this node's gossip slot */
+	uint64_t pulses_sent[PULSE_ROW_WORDS];
 	uint32_t command_number;
 	struct membership_command command;
 	struct view_board_health heard_of[WORKERS_MAX]; /* by worker, as last read */
@@ -72,7 +74,7 @@ void view_service_end(struct view_service *s);
 /* Returns whether shards may accept messages from this node and disk (0 if unspecified). */
 bool view_service_owns(const struct view_service *s, uint8_t node, uint32_t disk_id);
 
-/* Handle a frame for WIRE_SHARD_VIEW, and a GOSSIP_TYPE message within such a frame. */
+/* Handle a frame for WIRE_SHARD_VIEW, and gossip, key mail or pulses within such a frame. */
 void view_service_receive(struct view_service *s, const struct frame_info *info,
 			  const struct wire_header *h);
 void view_service_gossip(struct view_service *s, const struct wire_header *h,

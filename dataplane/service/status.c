@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Publishes the view service's status to cairnd, takes its commands, and relays gossip (gossip.h)
- * and the messages about the key file (key_board.h).
+ * Publishes the view service's status to cairnd, takes its commands, and relays gossip (gossip.h),
+ * pulses (pulse.h) and the messages about the key file (key_board.h).
  */
 #include "dataplane/service/service.h"
 #include "replication/membership/evidence.h"
@@ -43,13 +43,52 @@ static void receive_key_mail(struct view_service *s, uint8_t from, const struct 
 	seqlock_write(&x->in[from].version, x->in[from].words, &mail, sizeof(mail));
 }
 
+static void send_to_all(struct view_service *s, const struct raft_message *m)
+{
+	const struct membership_state *state = membership_state(s->membership);
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != s->base->sb.node && s->tx->peer_known[n] &&
+		    state->node[n].want != WANT_NONE)
+			tx_raft(s->tx, WIRE_SHARD_VIEW, n, m);
+}
+
+/* The message ends with the last word that has changed. */
+static void send_pulses(struct view_service *s)
+{
+	const struct pulse_region *region = s->base->config.pulses;
+	uint8_t data[sizeof(s->pulses_sent)];
+	struct raft_message m = { .type = PULSE_TYPE, .payload = data };
+
+	if (!region || s->base->apart || !release_supports(s->order.view.version, FEATURE_PULSES))
+		return;
+	for (size_t i = 0; i < ARRAY_LEN(s->pulses_sent); i++) {
+		uint64_t word = region->row[s->base->sb.node][i];
+
+		store_u64(data + sizeof(word) * i, word);
+		if (word != s->pulses_sent[i])
+			m.payload_bytes = (uint16_t)(sizeof(word) * (i + 1));
+		s->pulses_sent[i] = word;
+	}
+	if (m.payload_bytes != 0)
+		send_to_all(s, &m);
+}
+
+static void receive_pulses(struct view_service *s, uint8_t from, const struct raft_message *m)
+{
+	size_t count = min_u64(m->payload_bytes, sizeof(s->pulses_sent)) / sizeof(uint64_t);
+
+	for (size_t i = count; i > 0 && s->base->config.pulses; i--)
+		s->base->config.pulses->row[from][i - 1] =
+			load_u64(m->payload + sizeof(uint64_t) * (i - 1));
+}
+
 static void send_gossip(struct view_service *s)
 {
 	uint8_t data[GOSSIP_BYTES];
 	const struct raft_message m = { .type = GOSSIP_TYPE,
 					.payload = data,
 					.payload_bytes = sizeof(data) };
-	const struct membership_state *state = membership_state(s->membership);
 	const struct gossip_slot *own;
 
 	if (!s->base->config.gossip || s->base->apart)
@@ -58,10 +97,7 @@ static void send_gossip(struct view_service *s)
 	if (seqlock_version(&own->seq) == s->gossip_sent ||
 	    !seqlock_read(&own->seq, own->word, data, sizeof(data), &s->gossip_sent))
 		return;
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (n != s->base->sb.node && s->tx->peer_known[n] &&
-		    state->node[n].want != WANT_NONE)
-			tx_raft(s->tx, WIRE_SHARD_VIEW, n, &m);
+	send_to_all(s, &m);
 }
 
 void view_service_gossip(struct view_service *s, const struct wire_header *h,
@@ -74,6 +110,8 @@ void view_service_gossip(struct view_service *s, const struct wire_header *h,
 		return;
 	if (m->type == KEY_MAIL_TYPE)
 		receive_key_mail(s, h->from, m);
+	if (m->type == PULSE_TYPE)
+		receive_pulses(s, h->from, m);
 	if (m->type != GOSSIP_TYPE || !s->base->config.gossip)
 		return;
 	slot = &s->base->config.gossip->node[h->from];
@@ -172,6 +210,7 @@ void view_service_housekeep(struct view_service *s)
 		return;
 	publish(s);
 	send_gossip(s);
+	send_pulses(s);
 	send_key_mail(s);
 	if (!control_take(s->base->config.control, &s->command_number, &s->command))
 		return;

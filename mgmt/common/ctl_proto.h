@@ -32,6 +32,7 @@
 #define CTL_FILE_LATENCY \
 	"latency" /* runtime: struct latency_region, see dataplane/telemetry/latency.h */
 #define CTL_FILE_GOSSIP	 "gossip" /* runtime: struct gossip_region, see telemetry/gossip.h */
+#define CTL_FILE_PULSES	 "pulses" /* runtime: struct pulse_region, see telemetry/pulse.h */
 #define CTL_FILE_TAP	 "tap"	  /* runtime: struct tap_region, see dataplane/telemetry/tap.h */
 #define CTL_FILE_VERIFY	 "verify" /* runtime: struct verify_region */
 #define CTL_FILE_RESTART "dataplane.restart" /* runtime: this incarnation must end; the floor */

@@ -401,6 +401,7 @@ static void service_settings(const struct node_worker *w, struct worker_config *
 		ret->confirm = &node->confirm;
 	ret->control = w->index == 0 ? node->control : NULL;
 	ret->gossip = w->index == 0 ? node->gossip : NULL;
+	ret->pulses = w->index == 0 ? node->pulses : NULL;
 	ret->verify = (struct verify_config) {
 		.slot = &node->verify->worker[w->index],
 		.interval_ns = node->config->storage_verify_interval_s * 1000000000u,

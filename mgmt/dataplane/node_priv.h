@@ -78,6 +78,7 @@ struct node {
 	struct control_region *control;
 	struct latency_region *latency;
 	struct gossip_region *gossip;
+	struct pulse_region *pulses; /* may be NULL */
 	struct verify_region *verify;
 	struct tap_region *tap;
 	struct view_board *board;

@@ -13,6 +13,7 @@
 
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/liveness.h"
+#include "mgmt/common/pulse_file.h"
 #include "mgmt/common/version.h"
 #include "mgmt/dataplane/node_priv.h"
 
@@ -204,6 +205,7 @@ int node_regions_create(struct node *node, struct problem *p)
 		rc = tap_create(node, p);
 	if (rc < 0)
 		return rc;
+	node->pulses = pulse_file_map(node->config);
 	node->board = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->board));
 	if (!node->board)
 		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory during startup");

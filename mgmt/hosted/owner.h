@@ -7,7 +7,8 @@
  *
  * Gateways read the owner record to answer Sentinel clients, and hosts use the records to agree on
  * a preferred successor. The log decides which host is the owner, so safety does not depend on
- * them. A record outlives a host that dies, and then `beat` stops changing.
+ * them. A record outlives a host that dies, and then `beat` stops changing. While the database
+ * is idle, the hosts write only changes (host/rest.h).
  */
 #ifndef CAIRN_MGMT_HOSTED_OWNER_H
 #define CAIRN_MGMT_HOSTED_OWNER_H

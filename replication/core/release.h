@@ -47,6 +47,7 @@ enum feature {
 	FEATURE_LOSS_EVIDENCE,	    /* nodes record and keep evidence of lost writes */
 	FEATURE_LONG_VALUES, /* inline values above 848 bytes; also in responses to clients */
 	FEATURE_QUOTA,	     /* recorded capacities, and overwrites in a full cluster */
+	FEATURE_PULSES,	     /* nodes relay the pulses of hosted databases */
 	FEATURE_COUNT
 };
 
@@ -75,6 +76,7 @@ static inline bool release_supports(uint8_t release, enum feature feature)
 		[FEATURE_LOSS_EVIDENCE] = RELEASE_0_4_0,
 		[FEATURE_LONG_VALUES] = RELEASE_0_4_0,
 		[FEATURE_QUOTA] = RELEASE_0_4_0,
+		[FEATURE_PULSES] = RELEASE_0_4_0,
 	};
 
 	return release >= since[feature];

@@ -150,4 +150,5 @@ def test(build, args):
         planned(database)
 
 
-labs.main(test)
+if __name__ == "__main__":
+    labs.main(test)

@@ -9,6 +9,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'compared': [600, ['hermes_redis', 'raft_valkey']],
     'faults': [900, ['hermes_redis', 'raft_valkey']],
     'holding': [300, ['hermes_redis', 'hermes_valkey']],
+    'idle': [300, ['hermes_redis', 'raft_redis']],
     'imported': [600, ['hermes_redis', 'raft_valkey']],
     'limits': [900, ['hermes_redis', 'raft_valkey']],
     'managed': [600, ['hermes_redis', 'raft_valkey']],

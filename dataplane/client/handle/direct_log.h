@@ -24,4 +24,8 @@ bool direct_log_is_leased(const struct cairn_log *log);
 /* Performs I/O until the log's status may have changed, for at most timeout_ns. */
 void direct_log_step(struct cairn_log *log, uint64_t timeout_ns);
 
+/* Like clog_suspend, and like clog_heard for a sign of life from age_ns ago. */
+void direct_log_suspend(struct cairn_log *log, bool is_suspended);
+void direct_log_heard(struct cairn_log *log, uint64_t age_ns);
+
 #endif

@@ -147,6 +147,16 @@ enum cairn_status cairn_log_read(struct cairn_log *log, uint64_t timeout_ns,
 	return status;
 }
 
+void direct_log_suspend(struct cairn_log *log, bool is_suspended)
+{
+	clog_suspend(log->log, is_suspended);
+}
+
+void direct_log_heard(struct cairn_log *log, uint64_t age_ns)
+{
+	clog_heard(log->log, client_clock_ns() - age_ns);
+}
+
 void cairn_log_sync(struct cairn_log *log)
 {
 	clog_sync(log->log);

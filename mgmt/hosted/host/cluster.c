@@ -37,6 +37,7 @@ static void take_catalog(struct host *h, struct cluster_request *r,
 	if (d->phase != HOSTED_READY)
 		return;
 	h->definition = *d;
+	h->rest.slot = (uint32_t)(d - catalog.database);
 	if (d->handover_instance == h->instance)
 		handover_start(h, d->handover_node, CTL_EXIT_RESTART);
 }

@@ -205,6 +205,7 @@ static void tick(struct host *h)
 	relay_tick(&h->relay);
 	listeners_tick(h);
 	peers_tick(h);
+	rest_tick(h);
 	status_publish(h);
 }
 
@@ -305,6 +306,7 @@ void host_run(const struct config *config, const char *name)
 	relay_init(&h->relay, &h->child, &h->primary.hold, connections_max);
 	listeners_init(&h->listeners, config);
 	peers_init(h);
+	rest_init(h);
 	if (start(h, connections_max, &problem) < 0)
 		fail(h, &problem);
 	loop(h);

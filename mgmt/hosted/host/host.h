@@ -17,6 +17,7 @@
 #include "mgmt/hosted/host/peers.h"
 #include "mgmt/hosted/host/primary.h"
 #include "mgmt/hosted/host/relay.h"
+#include "mgmt/hosted/host/rest.h"
 #include "mgmt/hosted/host/snapshot.h"
 #include "mgmt/hosted/host/standby.h"
 #include "mgmt/hosted/host/status.h"
@@ -41,6 +42,7 @@ struct host {
 	struct admin admin;
 	struct host_cluster cluster;
 	struct peers peers;
+	struct rest rest;
 	struct standby standby;
 	struct primary primary;
 	struct snapshot snapshot;

@@ -14,6 +14,14 @@
 
 /* ---- reading ---- */
 
+void peers_take_beat(const struct host *h, struct peer *p, uint64_t time_ms)
+{
+	for (size_t i = PEERS_SAMPLES - 1; i > 0; i--)
+		p->skew_ms[i] = p->changed_ns != 0 ? p->skew_ms[i - 1] : INT64_MAX;
+	p->skew_ms[0] = (int64_t)(host_unix_ms() - time_ms);
+	p->changed_ns = h->now_ns;
+}
+
 static void take_record(struct host *h, struct cluster_request *r,
 			const struct cairn_result *result)
 {
@@ -25,16 +33,10 @@ static void take_record(struct host *h, struct cluster_request *r,
 		return;
 	bool is_same = record.instance == p->record.instance;
 
-	if (is_same && record.beat != p->record.beat) {
-		int64_t skew_ms = (int64_t)(host_unix_ms() - record.time_ms);
-
-		for (size_t i = PEERS_SAMPLES - 1; i > 0; i--)
-			p->skew_ms[i] = p->changed_ns != 0 ? p->skew_ms[i - 1] : INT64_MAX;
-		p->skew_ms[0] = skew_ms;
-		p->changed_ns = h->now_ns;
-	} else if (!is_same) {
+	if (is_same && record.beat != p->record.beat)
+		peers_take_beat(h, p, record.time_ms);
+	else if (!is_same)
 		p->changed_ns = 0;
-	}
 	p->record = record;
 }
 
@@ -147,6 +149,7 @@ static void take_written(struct host *h, struct cluster_request *r,
 	struct peers *p = &h->peers;
 
 	(void)r;
+	p->is_stored = result->status == CAIRN_OK;
 	if (result->status == CAIRN_OK)
 		p->stored_role = p->own.role;
 	if (result->kind != CAIRN_CAS)
@@ -183,6 +186,19 @@ static void describe(struct host *h)
 		hosted_announced_host(h->config, own->port == 0, own->host);
 }
 
+/* Returns true if the stored record differs from the host's own only in its beat and time. */
+static bool is_current(const struct peers *p)
+{
+	struct hosted_owner own = p->own;
+	uint8_t before[HOSTED_OWNER_BYTES], now[HOSTED_OWNER_BYTES];
+
+	own.beat = p->sent.beat;
+	own.time_ms = p->sent.time_ms;
+	hosted_owner_encode(&p->sent, before);
+	hosted_owner_encode(&own, now);
+	return p->is_stored && memcmp(before, now, sizeof(now)) == 0;
+}
+
 void peers_step(struct host *h)
 {
 	struct peers *p = &h->peers;
@@ -201,11 +217,18 @@ void peers_step(struct host *h)
 	} else {
 		return;
 	}
+	uint64_t interval_ns = h->primary.is_attached ? OWNER_NS : STANDBY_NS;
+
 	describe(h);
+	if (h->rest.is_resting && is_current(p)) {
+		p->write.due_ns = h->now_ns + interval_ns;
+		return;
+	}
+	p->sent = p->own;
 	hosted_owner_encode(&p->own, value);
 	op.key = cairn_text(key);
 	op.value = (struct cairn_bytes) { value, sizeof(value) };
-	cluster_submit(h, &p->write, op, h->primary.is_attached ? OWNER_NS : STANDBY_NS);
+	cluster_submit(h, &p->write, op, interval_ns);
 }
 
 bool peers_are_informed(const struct host *h)

@@ -21,7 +21,8 @@ struct peer {
 struct peers {
 	struct peer owner, standby[NODES_MAX];
 	struct cluster_request write;
-	struct hosted_owner own;
+	struct hosted_owner own, sent;
+	bool is_stored; /* `sent` is the stored record */
 	enum hosted_role stored_role;
 	/* The owner record may be replaced once the ticket shows that we were still the writer. */
 	bool has_version;
@@ -31,6 +32,9 @@ struct peers {
 
 void peers_init(struct host *h);
 void peers_tick(struct host *h);
+
+/* Note a sign of life that the peer gave at time_ms on its clock. */
+void peers_take_beat(const struct host *h, struct peer *p, uint64_t time_ms);
 
 /* Write this host's record if that is due and possible. */
 void peers_step(struct host *h);

@@ -2,9 +2,12 @@
 /* cairnctl log list and info. */
 #include <stdlib.h>
 
+#include "mgmt/cli/ask.h"
+#include "mgmt/common/ctl_proto.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/log/log_priv.h"
+#include "replication/core/space/hosted_space.h"
 
 static json_t *text_or_null(const char *text)
 {
@@ -113,6 +116,43 @@ static void print_fields(const struct ctl_call *call, json_t *object, const json
 	json_decref(rows);
 }
 
+/* Returns whether a daemon reports an owner, or JSON null if none reports on the database. */
+static json_t *has_owner(const struct ctl_call *call, const char *name)
+{
+	uint32_t answered;
+	json_t *sockets = ask_local_sockets(call), *found = json_null();
+	json_t *answers = ask_all(sockets, CTL_PATH_HOSTED, &answered);
+	const json_t *answer, *database;
+	size_t i, j;
+
+	json_array_foreach(answers, i, answer)
+	{
+		json_array_foreach(json_object_get(answer, "databases"), j, database)
+		{
+			bool is_owned = json_is_integer(json_object_get(database, "owner"));
+
+			if (strcmp(ask_text(database, "name", ""), name) == 0)
+				found = json_boolean(is_owned || json_is_true(found));
+		}
+	}
+	json_decref(answers);
+	json_decref(sockets);
+	return found;
+}
+
+/* The owner of an idle hosted database sends no heartbeats, so its silence proves nothing. */
+static json_t *liveness_of(const struct ctl_call *call, struct log_access *a)
+{
+	const size_t prefix_bytes = strlen(HOSTED_LOG_PREFIX);
+
+	if (log_writer_is_alive(a))
+		return json_true();
+	if (strncmp(a->name, HOSTED_LOG_PREFIX, prefix_bytes) != 0 ||
+	    !cairn_log_status(a->log)->has_writer)
+		return json_false();
+	return has_owner(call, a->name + prefix_bytes);
+}
+
 static int info(const struct ctl_call *call, struct log_access *a)
 {
 	struct log_summaries all = { 0 };
@@ -128,7 +168,7 @@ static int info(const struct ctl_call *call, struct log_access *a)
 		json_decref(pins);
 		return rc;
 	}
-	alive = json_boolean(log_writer_is_alive(a));
+	alive = liveness_of(call, a);
 	o = describe(a, &summary);
 	json_object_set_new(o, "writer_alive", alive);
 	if (call->format == CTL_JSON) {

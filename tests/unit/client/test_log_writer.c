@@ -207,6 +207,69 @@ static void a_lease_does_not_delay_a_takeover_by_timeout(void **state)
 	assert_true(rig.now_ns - began_ns < 1100 * MS);
 }
 
+static void suspend_writer(void)
+{
+	start_leased_writer();
+	clog_suspend(a->log, true);
+	log_rig_run(200 * MS);
+}
+
+static void a_suspended_writer_records_only_changes_and_loses_its_lease(void **state)
+{
+	(void)state;
+	suspend_writer();
+	uint64_t heartbeats = status(a).heartbeats;
+
+	log_rig_run(2 * MS * LEASE_MS);
+	assert_int_equal(status(a).heartbeats, heartbeats);
+	assert_false(is_leased(a));
+	log_rig_commit(a, "two");
+	log_rig_run(2 * MS * LEASE_MS);
+	assert_int_equal(status(a).heartbeats, heartbeats + 1);
+	assert_int_equal(a->log->view.head.committed.position, status(a).committed);
+	clog_suspend(a->log, false);
+	log_rig_run(50 * MS);
+	assert_true(is_leased(a));
+}
+
+static void other_signs_of_life_postpone_a_claim_that_still_fences(void **state)
+{
+	(void)state;
+	suspend_writer();
+	log_rig_follow(b);
+	clog_claim(b->log, 1000 * MS);
+	for (uint32_t i = 0; i < 30; i++) {
+		log_rig_run(100 * MS);
+		clog_heard(b->log, rig.now_ns);
+	}
+	assert_int_equal(status(b).role, CAIRN_LOG_CANDIDATE);
+	uint64_t began_ns = rig.now_ns;
+
+	a->paused = true;
+	AWAIT(status(b).role == CAIRN_LOG_WRITER);
+	assert_in_range(rig.now_ns - began_ns, 1000 * MS, 1100 * MS);
+	assert_false(is_leased(a));
+	uint64_t ticket = clog_confirm(a->log);
+
+	a->paused = false;
+	AWAIT(status(a).stop == CAIRN_LOG_FENCED);
+	assert_true(status(a).confirmed < ticket);
+}
+
+static void a_suspended_reader_drops_its_pin_until_it_resumes(void **state)
+{
+	(void)state;
+	suspend_writer();
+	log_rig_open(b, (struct cairn_log_options) { .pin_ns = 3000 * MS }, CLOG_FOR_APPLICATION);
+	AWAIT(status(b).pinned);
+	clog_suspend(b->log, true);
+	log_rig_run(50 * MS);
+	assert_false(status(b).pinned);
+	clog_suspend(b->log, false);
+	log_rig_run(50 * MS);
+	assert_true(status(b).pinned);
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, log_rig_setup, log_rig_teardown)
 
 int main(void)
@@ -224,6 +287,9 @@ int main(void)
 		CASE(l11_a_repair_passes_the_lease_on),
 		CASE(l11_a_release_ends_the_lease_and_delays_no_successor),
 		CASE(a_lease_does_not_delay_a_takeover_by_timeout),
+		CASE(a_suspended_writer_records_only_changes_and_loses_its_lease),
+		CASE(other_signs_of_life_postpone_a_claim_that_still_fences),
+		CASE(a_suspended_reader_drops_its_pin_until_it_resumes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

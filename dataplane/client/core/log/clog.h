@@ -90,6 +90,14 @@ enum cairn_status clog_snapshot_write(struct clog *log, struct cairn_bytes data,
 enum cairn_status clog_snapshot_publish(struct clog *log);
 void clog_snapshot_abort(struct clog *log);
 
+/*
+ * For callers that prove the writer's liveness by other means. A suspended writer sends a heartbeat
+ * only if it has something new to record, so its lease expires. A suspended reader drops its pin.
+ * clog_heard postpones a claim like a heartbeat at at_ns.
+ */
+void clog_suspend(struct clog *log, bool is_suspended);
+void clog_heard(struct clog *log, uint64_t at_ns);
+
 enum cairn_status clog_trim(struct clog *log, uint32_t flags);
 enum cairn_status clog_delete(struct clog *log);
 

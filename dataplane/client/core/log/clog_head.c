@@ -16,6 +16,31 @@ uint64_t clog_barrier(struct clog *log)
 	return log->view.wanted;
 }
 
+void clog_suspend(struct clog *log, bool is_suspended)
+{
+	if (log->view.is_suspended == is_suspended)
+		return;
+	log->view.is_suspended = is_suspended;
+	log->pin.due_ns = 0;
+	clog_wake(log);
+}
+
+void clog_heard(struct clog *log, uint64_t at_ns)
+{
+	log->view.heard_ns = max_u64(log->view.heard_ns, at_ns);
+	log->view.resumed_ns = 0;
+}
+
+static bool is_heartbeat_due(struct clog *log)
+{
+	const struct clog_view *v = &log->view;
+	bool is_current = v->head.committed.entry == log->writer.committed.entry &&
+			  v->head.note_bytes == log->claim.note_bytes &&
+			  memcmp(v->head.note, log->claim.note, sizeof(v->head.note)) == 0;
+
+	return !(v->is_suspended && is_current) && clog_is_due(log, v->heartbeat_ns);
+}
+
 /* Stops a reader or writer whose state does not belong to the log that the head describes. */
 static void check_history(struct clog *log)
 {
@@ -143,7 +168,7 @@ static bool plan(struct clog *log)
 	clog_snapshot_edit(log, h);
 	clog_trim_edit(log, h);
 	is_mine = h->token != 0 && h->token == log->claim.token;
-	if (memcmp(h, &v->head, sizeof(*h)) == 0 && !(is_mine && clog_is_due(log, v->heartbeat_ns)))
+	if (memcmp(h, &v->head, sizeof(*h)) == 0 && !(is_mine && is_heartbeat_due(log)))
 		return false;
 	if (!is_mine)
 		return true;

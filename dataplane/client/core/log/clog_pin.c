@@ -15,7 +15,8 @@ static bool is_held(const struct clog_pin *p)
 static bool is_wanted(const struct clog *log)
 {
 	return log->options.pin_ns != 0 && log->options.from != CAIRN_LOG_FROM_NOWHERE &&
-	       !log->closed && log->stop == CAIRN_LOG_RUNNING && !log->writer.active;
+	       !log->closed && log->stop == CAIRN_LOG_RUNNING && !log->writer.active &&
+	       !log->view.is_suspended;
 }
 
 /* Until the reader has chosen its start, the pin covers the whole log. */

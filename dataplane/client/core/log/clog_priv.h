@@ -56,7 +56,7 @@ struct clog_view {
 	uint64_t resumed_ns;		/* the end of the first outage since then, or 0 */
 	uint64_t read_retry_ns, write_retry_ns, heartbeat_ns;
 	enum status error, write_error;
-	bool busy, stale, exists, invalid;
+	bool busy, stale, exists, invalid, is_suspended;
 };
 
 struct clog_claim {
