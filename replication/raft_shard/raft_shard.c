@@ -568,6 +568,9 @@ enum tombstone raft_shard_tombstone(const struct replica *r, const struct entry 
 	/* A returning node needs a full pass if it has missed a collected tombstone. */
 	if (e->version + rs->entries_max <= rs->all_have || r->limits.tight || r->limits.crowded)
 		return TOMBSTONE_GOES;
+	/* A smaller node may have space for the live keys of a snapshot, but not for these. */
+	if (r->full_peers != 0 && shard_request_space(r) != SPACE_OK)
+		return TOMBSTONE_GOES;
 	return TOMBSTONE_STAYS;
 }
 

@@ -2,12 +2,14 @@
 #include "tests/sim/sim_quota.h"
 
 #include "dataplane/worker_priv.h"
+#include "replication/core/slot.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 #include "replication/replica_inspect.h"
 #include "storage/body.h"
 #include "tests/sim/sim.h"
 
 #define LOG_RESUME 82u /* percent; from dataplane/log/capacity.c */
+#define LOG_LARGE  97u /* likewise */
 
 static bool has_quota(const struct worker *w)
 {
@@ -67,6 +69,56 @@ static bool needs_operator(const struct sim *s, uint8_t node)
 	return s->quota.failures[node] >= (sim_is_raft(s) ? 1 : 2);
 }
 
+/* Adds the shard's live keys at its leader, without tombstones and the allocator's overhead. */
+static void add_live_data(struct sim *s, uint16_t shard, struct space_amount *sum)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		struct store *store;
+
+		if (!sim_node_holds(s, n) ||
+		    raft_role(replica_raft(sim_node_replica(s, n, shard))) != RAFT_LEADER)
+			continue;
+		store = worker_store(s->node[n].worker[shard % sim_workers(s, n)].worker);
+		for (uint32_t i = 0; i < store_usage(store).keys_end; i++) {
+			const struct entry *e = store_entry(store, i);
+			uint64_t bytes;
+
+			if (!e || !entry_exists(e) ||
+			    slot_shard_of_key(e->blob, e->key_bytes, s->plan.shards) != shard)
+				continue;
+			bytes = e->key_bytes +
+				value_length(e->flags, entry_value(e), e->value_bytes);
+			sum->of[RESOURCE_KEYS]++;
+			sum->of[RESOURCE_MEMORY] += bytes;
+			sum->of[RESOURCE_LOG] += RECORD_HEAD_BYTES + bytes;
+		}
+		return;
+	}
+}
+
+/*
+ * A Raft member that is too small does not fail, because the next leader may need its log. It
+ * reports that it is full, and keeps requesting a snapshot. The allocator's pages can waste a
+ * quarter of a small store.
+ */
+static bool is_outgrown_member(struct sim *s, struct worker *w)
+{
+	const uint64_t *size = w->shards.quota.nominal.of;
+	struct space_amount live = { 0 };
+	bool exhausted = false;
+
+	if (!sim_is_raft(s) || !s->quota.was_exceeded || s->phase == PHASE_FAULTS ||
+	    w->base.count.space == SPACE_OK)
+		return false;
+	for (uint16_t i = 0; i < w->base.shard_count; i++)
+		exhausted |= raft_shard_of(w->base.own[i])->receive.exhausted;
+	for (uint16_t i = 0; exhausted && i < w->base.shard_count; i++)
+		add_live_data(s, w->base.shard[i], &live);
+	return live.of[RESOURCE_KEYS] >= size[RESOURCE_KEYS] ||
+	       live.of[RESOURCE_MEMORY] > size[RESOURCE_MEMORY] / 4 * 3 ||
+	       live.of[RESOURCE_LOG] > log_usable(&w->log) / 100 * LOG_LARGE;
+}
+
 /*
  * Without a quota, the data can outgrow a node. No protocol can then restore that replica, so the
  * operator follows the advice of CAIRN-0205. A node that does not report the problem stays stuck.
@@ -74,7 +126,7 @@ static bool needs_operator(const struct sim *s, uint8_t node)
 static void see_failure(struct sim *s, uint8_t node, struct worker *w)
 {
 	struct sim_node *n = &s->node[node];
-	bool failed = false;
+	bool failed = is_outgrown_member(s, w);
 
 	for (uint16_t i = 0; i < w->base.shard_count; i++)
 		failed |= w->base.own[i]->failed;

@@ -298,6 +298,29 @@ static void lagging_follower_reclaims_tombstones(void **state)
 	end_rig();
 }
 
+/* The live keys fit the follower, but not together with the tombstones that its leader keeps. */
+static void leader_collects_for_a_full_follower(void **state)
+{
+	(void)state;
+	make_rig_of(ENGINE_RAFT, 3, 0, 1, false);
+	withhold_quota();
+	for (uint8_t n = 0; n < 3; n++)
+		rig.node[n].config.store.keys_max = n == SMALL ? SMALL_KEYS : 4 * LARGE_KEYS;
+	start_all(3);
+	await(0x7);
+	turn(100 * MS);
+	stop(SMALL);
+	assert_int_equal(fill_up(0, 2 * SMALL_KEYS), 2 * SMALL_KEYS);
+	for (uint32_t i = SMALL_KEYS / 2; i < 2 * SMALL_KEYS; i++)
+		assert_int_equal(update(0, WIRE_DEL, key(0, i), ""), STATUS_OK);
+	rig.node[SMALL].config.sweep_ns = 200000 * MS; /* a pass ends before it notices them */
+	start(SMALL, 0);
+	turn(500 * MS);
+	assert_true(worker_joined(worker_of(SMALL)));
+	assert_int_equal(update(SMALL, WIRE_PUT, key(0, LARGE_KEYS), "v"), STATUS_OK);
+	end_rig();
+}
+
 /* ---- Raft shards that share a store ---------------------------------------------------------- */
 
 static uint8_t leaders[SHARDS];
@@ -549,6 +572,7 @@ int main(void)
 		cmocka_unit_test(hermes_full_cluster_overwrites),
 		cmocka_unit_test(raft_full_cluster_overwrites),
 		cmocka_unit_test(lagging_follower_reclaims_tombstones),
+		cmocka_unit_test(leader_collects_for_a_full_follower),
 		cmocka_unit_test(acknowledgements_stop_lagging_leaders),
 		cmocka_unit_test(announcements_stop_lagging_leaders),
 		cmocka_unit_test(hermes_large_values_take_turns),
