@@ -8,9 +8,9 @@
 #include "dataplane/base/key_board.h"
 #include "replication/membership/cadence.h"
 #include "replication/membership/capacities.h"
+#include "replication/membership/evidence.h"
 #include "replication/membership/trust.h"
 #include "replication/membership/version.h"
-#include "replication/membership/evidence.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
@@ -46,6 +46,16 @@ static bool has_failed(const struct view_service *s)
 {
 	return s->base->failed &&
 	       (s->base->sb.engine != ENGINE_HERMES || wal_failed(s->log->wal) != 0);
+}
+
+/*
+ * A read-only cluster readmits a node without a hold-down period. A shadow that is too small blocks
+ * no write there, so it waits out that period in the view, where all nodes can report its problem.
+ */
+static bool delays_exclusion(const struct view_service *s)
+{
+	return !has_failed(s) && s->base->now_ns < s->shards->shadow_check_ns &&
+	       replica_view(s->base->own[0])->read_only;
 }
 
 static void persist(struct view_service *s, const struct membership_action *a)
@@ -248,8 +258,12 @@ static bool step(struct view_service *s, struct membership_event *ev)
 {
 	bool more = true, ordered = false;
 
-	if (!room(s))
+	if (!room(s)) {
+		/* A worker that has failed does not compact, so only a restart frees space. */
+		if (s->base->failed)
+			restart(s, s->base->sb.incarnation);
 		return false;
+	}
 	tell_failed(s);
 	do {
 		ev->now_ns = s->base->now_ns;
@@ -459,7 +473,7 @@ static struct view_board_health own_health(struct view_service *s)
 						   : 0,
 		.version = s->done,
 		.joined = shards_joined(s->shards),
-		.failed = s->base->failed,
+		.failed = s->base->failed && !delays_exclusion(s),
 		.heard = (uint8_t)~0u,
 		.voters = VOTER_SUMMARY_EMPTY,
 		.disk_ns = wal_latency_ns(s->log->wal, s->base->now_ns),

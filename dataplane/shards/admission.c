@@ -135,6 +135,12 @@ static bool is_replaying(const struct shards *s)
 	return true;
 }
 
+static void fail_join(struct shards *s)
+{
+	s->shadow_check_ns = s->base->now_ns + s->base->config.membership.holddown_ns;
+	shards_fail(s);
+}
+
 /*
  * A shadow may receive tombstones faster than it can collect them, which does not make it too
  * small. A Raft shadow waits for the sweep. A Hermes shadow blocks all updates, so it restarts and
@@ -145,11 +151,11 @@ static void handle_full_shadow(struct shards *s, const struct store_usage *u)
 	if (s->base->now_ns < s->shadow_check_ns || is_replaying(s))
 		return;
 	if (!fits_without_tombstones(s, *u)) {
-		shards_fail(s);
+		fail_join(s);
 	} else if (s->base->sb.engine == ENGINE_RAFT) {
 		s->shadow_check_ns = s->base->now_ns + SHADOW_CHECK_NS;
 	} else if (replica_view(s->base->own[0])->read_only) {
-		shards_fail(s);
+		fail_join(s);
 	} else {
 		for (uint16_t i = 0; i < s->base->shard_count; i++)
 			replica_retire(s->base->own[i]);

@@ -116,7 +116,9 @@ bool shards_reclaim(struct shards *s)
 {
 	uint32_t keys_end = store_usage(s->store).keys_end, left = keys_end;
 
-	for (uint32_t i = 0; left != 0 && i < VISITS_MAX && !s->base->failed; i++) {
+	if (s->base->failed || s->base->apart)
+		return false;
+	for (uint32_t i = 0; left != 0 && i < VISITS_MAX; i++) {
 		uint32_t from = s->reclaim < keys_end ? s->reclaim : 0;
 		uint32_t end = min_u32(from + left, keys_end);
 		uint32_t index = schedule_take(store_schedule(s->store), from, end, 0);

@@ -46,8 +46,9 @@ static bool has_outdated_capacity(const struct sim *s, const struct worker *w)
 
 /*
  * Returns whether a Raft worker's store mixes states of different ages: a shard is merging a
- * snapshot, or is behind while it shares the store with others. Each state may fill the quota, and
- * no replica may be discarded, so the node can only postpone an entry until the old keys are gone.
+ * snapshot, or shares the store and is behind by more than the two windows that the overdraft
+ * covers. Each state may fill the quota, and no replica may be discarded, so the node can only
+ * postpone an entry until the old keys are gone.
  */
 static bool lags(const struct sim *s, const struct worker *w)
 {
@@ -57,7 +58,8 @@ static bool lags(const struct sim *s, const struct worker *w)
 		if (raft_shard_of(r)->receive.active || raft_shard_of(r)->is_void)
 			return true;
 		if (w->base.shard_count > 1 &&
-		    raft_shard_applied(r) + 1 < sim_raft_committed(s->rafts, w->base.shard[i] + 1u))
+		    raft_shard_applied(r) + s->plan.service.entries_max / 2 <
+			    sim_raft_committed(s->rafts, w->base.shard[i] + 1u))
 			return true;
 	}
 	return false;

@@ -227,11 +227,15 @@ struct copies {
 /* Test whether the disk must have the write that memory holds in `e`. */
 static bool is_durable(const struct sim *s, struct copies c, const struct entry *e)
 {
-	uint16_t shard = shard_of(s, e);
+	const struct replica *disk = worker_replica(c.disk, shard_of(s, e));
+	bool is_logged = e->persist_seq <= worker_replica(c.memory, shard_of(s, e))->durable_seq;
 
-	if (sim_is_raft(s))
-		return e->version <= raft_shard_applied(worker_replica(c.disk, shard));
-	return e->persist_seq <= worker_replica(c.memory, shard)->durable_seq;
+	if (!sim_is_raft(s))
+		return is_logged;
+	/* A pruned state becomes void when it starts. A later snapshot may restore an older key. */
+	if (!is_logged && raft_shard_is_below_floor(disk) && !raft_shard_of(disk)->pruned_ahead)
+		return false;
+	return e->version <= raft_shard_applied(disk);
 }
 
 /* The disk may lag behind memory, but it cannot be ahead. Either entry may be NULL. */

@@ -188,6 +188,8 @@ static void tombstones_of_a_read_only_view_fail_the_join(void **state)
 	for (uint32_t turns = 0; !worker_of(SMALL)->base.failed; turns++, turn(TURN_NS))
 		assert_true(turns < 1000 * MS / TURN_NS);
 	assert_true(replica_view(worker_replica(worker_of(0), 0))->read_only);
+	turn(50 * MS); /* half of the hold-down period */
+	assert_true(worker_of(SMALL)->base.failed);
 	stop(SMALL);
 	set_keys_max(SMALL, LARGE_KEYS);
 	start(SMALL, 0);
