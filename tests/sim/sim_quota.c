@@ -182,7 +182,10 @@ bool sim_quota_has_space(const struct sim *s, struct worker *w, uint32_t bytes)
 
 void sim_quota_before_poll(struct sim *s, uint8_t node, uint16_t worker)
 {
-	s->quota.lagged = s->plan.service.on && lags(s, s->node[node].worker[worker].worker);
+	const struct worker *w = s->node[node].worker[worker].worker;
+
+	s->quota.lagged = s->plan.service.on && lags(s, w);
+	s->quota.live_bytes = log_live(&w->log);
 }
 
 void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
@@ -205,6 +208,8 @@ void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 		sim_violation(s, "X-QUOTA: worker %u of node %u cannot store an update", worker,
 			      node);
 	/* The worker judges its state before a poll, and updates quota.extra only then. */
+	if (w->shards.quota.extra.of[RESOURCE_KEYS] != 0 && log_live(&w->log) < s->quota.live_bytes)
+		has_space = false; /* if the emptier shard has shrunk, the skew has grown */
 	sw->polls_with_space = has_space && w->base.count.polls > 1 ? sw->polls_with_space + 1 : 0;
 	if (sw->polls_with_space > 2 && w->base.count.space != SPACE_OK)
 		sim_violation(s,

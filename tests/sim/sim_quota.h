@@ -19,6 +19,7 @@ struct sim_quota {
 	uint8_t failures[NODES_MAX];	 /* how often each node has reported that it is too small */
 	uint32_t failed_life[NODES_MAX]; /* sim_node.lives at its last report */
 	bool lagged;			 /* before the current poll; see lags() */
+	uint64_t live_bytes;		 /* in the log before the current poll */
 };
 
 /* Returns whether all nodes have enforced the quota since that time. */
