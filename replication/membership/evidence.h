@@ -78,7 +78,7 @@ bool evidence_on_answer(struct membership *m, const struct membership_event *ev,
 
 /* resumption.c: the leader's part. resumption_track() is called for every proposal. */
 void resumption_track(const struct membership *m, struct membership_state *next);
-/* Makes a proposal if an awaited node has compared the resumption. Returns whether it did. */
+/* Makes a proposal if the resumption is outdated. Returns whether it did. */
 bool resumption_plan(struct membership *m);
 /* Whether the resumption in `s` shows that the cluster may lack writes which `node` holds. */
 bool resumption_is_contradicted(const struct membership_state *s, uint8_t node,

@@ -244,6 +244,7 @@ static void accept(struct membership *m, const struct membership_event *ev,
 	l->mark = max_u64(l->mark, q->mark);
 	l->forgot = (q->flags & QUESTION_FORGOT) != 0;
 	l->suspect = (q->flags & QUESTION_SUSPECT) != 0;
+	l->overridden = (q->flags & QUESTION_OVERRIDDEN) != 0;
 }
 
 /* tell_rival: it is no node of this cluster, and never was, as far as this one knows. */
@@ -396,6 +397,7 @@ void identity_send(struct membership *m, struct membership_actions *a)
 	q.flags = (uint8_t)((identity_is_known(m) ? 0 : QUESTION_ASKS) |
 			    (identity_is_stale(m, m->config.node) ? QUESTION_FORGOT : 0) |
 			    (m->self.suspect ? QUESTION_SUSPECT : 0) |
+			    (m->self.overridden ? QUESTION_OVERRIDDEN : 0) |
 			    (m->evidence.alarms >> m->config.node & 1 ? QUESTION_EVIDENCE : 0) |
 			    (split_brain_has_data(m) ? QUESTION_DATA : 0));
 	question_encode(m->question_out, &q);

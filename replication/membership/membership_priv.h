@@ -90,7 +90,7 @@ struct membership_life {
 	uint64_t next_ns;
 	uint64_t mark; /* its logs are at least so long */
 	bool forgot;   /* it is still making up for what its disk had forgotten */
-	bool suspect;  /* trust.h */
+	bool suspect, overridden; /* trust.h */
 	uint32_t resumed; /* the life whose disk an operator has accepted */
 	uint32_t twin; /* the last one refused, and what it said */
 	uint32_t twin_count, twin_words;
@@ -108,7 +108,7 @@ struct membership_rival {
 struct membership_own_life {
 	enum membership_self state;
 	bool counted; /* began, wrote are known */
-	bool forgot, suspect;
+	bool forgot, suspect, overridden;
 	uint64_t known_ns; /* when the state became LIFE_KNOWN */
 	uint32_t wrote, count;
 	uint32_t settled; /* count when it was known: answers to older questions are late */

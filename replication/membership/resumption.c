@@ -5,12 +5,17 @@
  * It is replaced only when the cluster resumes while a further node is absent.
  *
  * Encoding:  0  u8 awaited   1  u8 sources   2  u8 is_open
- *            3  for each node: u64 mark | before << 40 | span << 56, u32 entries, u8 absent
+ *            3  for each node: u64 mark | before << 40 | span << 56, u32 entries,
+ *               u8 absent | is_guarded << 7
  */
 #include "replication/membership/membership_priv.h"
+#include "replication/membership/trust.h"
 
 #define MARK_MASK ((1ull << 40) - 1)
 #define ALL_NODES ((1u << NODES_MAX) - 1)
+#define GUARDED	  0x80u
+
+_Static_assert((ALL_NODES & GUARDED) == 0, "the flag shares a byte with a bitmap of nodes");
 
 void resumption_encode(uint8_t *out, const struct membership_resumption *r)
 {
@@ -24,7 +29,7 @@ void resumption_encode(uint8_t *out, const struct membership_resumption *r)
 		store_u64(p, (source->mark & MARK_MASK) | (uint64_t)source->before << 40 |
 				     (uint64_t)source->span << 56);
 		store_u32(p + 8, source->entries);
-		p[12] = source->absent;
+		p[12] = source->absent | (source->is_guarded ? GUARDED : 0);
 	}
 }
 
@@ -43,6 +48,7 @@ void resumption_decode(const uint8_t *in, struct membership_resumption *ret)
 			.span = (uint8_t)(word >> 56),
 			.entries = load_u32(p + 8),
 			.absent = p[12] & ALL_NODES,
+			.is_guarded = (p[12] & GUARDED) != 0,
 		};
 	}
 }
@@ -64,13 +70,15 @@ static bool is_shorter(const struct membership_source *source, uint64_t mark)
 
 /*
  * Raft engine: whether a node resumed from a shorter log when such nodes and the absent ones were a
- * majority, and no running voter had as many entries as are known to be committed.
+ * majority, and no running voter had as many entries as are known to be committed. One guarded node
+ * cannot cause a loss, because its shards elect no leader that depends on its vote alone.
  */
 static bool lacks_entries(const struct membership_resumption *r, uint8_t shorter,
 			  uint32_t committed, uint8_t voters)
 {
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (membership_has(shorter, n) &&
+		    !(r->source[n].is_guarded && shorter == membership_bit(n)) &&
 		    raft_is_majority(r->source[n].absent | shorter, voters) &&
 		    (int32_t)(committed - r->source[n].entries) > 0)
 			return true;
@@ -172,6 +180,8 @@ static void add_sources(const struct membership *m, struct membership_state *nex
 			.span = is_heard ? (uint8_t)min_u32(incarnation - before, UINT8_MAX) : 0,
 			.absent = absent_nodes(m),
 			.entries = most_entries(m, next->members, n),
+			.is_guarded = next->engine == ENGINE_RAFT && m->config.lossy_disk &&
+				      membership_has(membership_suspects(m), n),
 		};
 	}
 }
@@ -215,15 +225,28 @@ static uint8_t compared(const struct membership *m)
 	return set & s->resumption.awaited;
 }
 
+/* Raft engine: the sources that are recorded as guarded, but have stopped waiting. */
+static uint8_t overridden(const struct membership *m)
+{
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (m->agreed.resumption.source[n].is_guarded && trust_is_overridden(m, n))
+			set |= membership_bit(n);
+	return set;
+}
+
 static void track_raft(const struct membership *m, struct membership_state *next)
 {
 	struct membership_resumption *r = &next->resumption;
 	/* A node outside the write set may have replaced its log without the view's knowledge. */
 	uint8_t resumed = admitted(&m->agreed, next) & membership_write_set(&m->agreed);
-	uint8_t absent = absent_nodes(m);
+	uint8_t absent = absent_nodes(m), unguarded = overridden(m);
 
 	r->awaited &= data_nodes(next) & (uint8_t)~compared(m);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		if (membership_has(unguarded, n))
+			r->source[n].is_guarded = false;
 		/* A stale disk has no say until it has caught up. */
 		if (identity_is_stale(m, n) || membership_has(r->awaited, n))
 			resumed &= (uint8_t)~membership_bit(n);
@@ -249,7 +272,7 @@ void resumption_track(const struct membership *m, struct membership_state *next)
 
 bool resumption_plan(struct membership *m)
 {
-	if (m->agreed.engine != ENGINE_RAFT || compared(m) == 0)
+	if (m->agreed.engine != ENGINE_RAFT || (compared(m) | overridden(m)) == 0)
 		return false;
 	(void)plan_edit(m);
 	return true;

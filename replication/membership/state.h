@@ -49,6 +49,8 @@ struct membership_resumption {
 		/* For the Raft engine, at the time when this node resumed: */
 		uint8_t absent;	  /* bitmap of the nodes that were missing */
 		uint32_t entries; /* the highest membership_health.entries of a running voter */
+		/* It was suspect with lossy_disk, and no operator has ended its wait since. */
+		bool is_guarded;
 	} source[NODES_MAX];
 };
 

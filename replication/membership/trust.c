@@ -85,7 +85,13 @@ static void stop_waiting(struct membership *m)
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (membership_has(awaited, n))
 			membership_note(m, NOTE_STOPPED_WAITING, n, 0);
+	m->self.overridden |= m->self.suspect;
 	trust(m);
+}
+
+bool trust_is_overridden(const struct membership *m, uint8_t node)
+{
+	return node == m->config.node ? m->self.overridden : m->life[node].overridden;
 }
 
 void trust_on_start(struct membership *m)

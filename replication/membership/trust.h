@@ -30,6 +30,9 @@ uint8_t membership_awaited(const struct membership *m);
  */
 bool trust_covers(const struct membership *m, uint8_t nodes, uint8_t present);
 
+/* Whether the node's current process has stopped waiting, and trusts its disk without proof. */
+bool trust_is_overridden(const struct membership *m, uint8_t node);
+
 /* For the first health report, which has the length of the recovered log. */
 void trust_on_start(struct membership *m);
 

@@ -72,11 +72,12 @@ struct membership_question {
 	uint32_t count;	  /* incremented with each probe */
 	uint8_t flags;
 };
-#define QUESTION_ASKS	  0x01u /* requests a verdict; the sender is not participating yet */
-#define QUESTION_FORGOT	  0x02u /* the sender knows that its disk has lost data */
-#define QUESTION_DATA	  0x04u /* the sender's disk has belonged to a cluster with a view */
-#define QUESTION_EVIDENCE 0x08u /* the sender has evidence of lost writes (evidence.h) */
-#define QUESTION_SUSPECT  0x80u /* the sender's disk is suspect (trust.h) */
+#define QUESTION_ASKS	    0x01u /* requests a verdict; the sender is not participating yet */
+#define QUESTION_FORGOT	    0x02u /* the sender knows that its disk has lost data */
+#define QUESTION_DATA	    0x04u /* the sender's disk has belonged to a cluster with a view */
+#define QUESTION_EVIDENCE   0x08u /* the sender has evidence of lost writes (evidence.h) */
+#define QUESTION_OVERRIDDEN 0x10u /* the sender trusts its suspect disk without proof */
+#define QUESTION_SUSPECT    0x80u /* the sender's disk is suspect (trust.h) */
 
 enum membership_verdict {
 	VERDICT_NONE = 0, /* neither accepted nor rejected */

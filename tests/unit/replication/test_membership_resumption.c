@@ -113,6 +113,38 @@ static void a_later_resumption_does_not_hide_an_earlier_loss(void **state)
 	assert_true(has_evidence());
 }
 
+static void resume_guarded(uint8_t node)
+{
+	leader.config.lossy_disk = true;
+	leader.life[node].suspect = true;
+	set_running(0x07);
+	resume(node, MARK - 1, ROLLED_BACK);
+}
+
+static void one_guarded_disk_is_no_evidence(void **state)
+{
+	(void)state;
+	resume_guarded(1);
+	assert_int_equal(leader.agreed.resumption.awaited, 0x18);
+	assert_false(has_evidence());
+	resume_guarded(2);
+	assert_true(has_evidence());
+}
+
+static void an_override_after_the_resumption_makes_it_evidence(void **state)
+{
+	struct membership_state next;
+
+	(void)state;
+	resume_guarded(1);
+	leader.life[1].suspect = false;
+	leader.life[1].overridden = true;
+	next = leader.agreed;
+	resumption_track(&leader, &next);
+	leader.agreed = next;
+	assert_true(has_evidence());
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -122,6 +154,8 @@ int main(void)
 		cmocka_unit_test_setup(an_earlier_absence_does_not_count_against_a_later_resumption,
 				       set_up),
 		cmocka_unit_test_setup(a_later_resumption_does_not_hide_an_earlier_loss, set_up),
+		cmocka_unit_test_setup(one_guarded_disk_is_no_evidence, set_up),
+		cmocka_unit_test_setup(an_override_after_the_resumption_makes_it_evidence, set_up),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
