@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/script/runtime.h"
 
-#include <dlfcn.h>
+#include <link.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -84,14 +84,22 @@ static uint64_t set_timer(struct runtime *r, uint64_t ns)
 	return (uint64_t)old.it_value.tv_sec * SECOND_NS + (uint64_t)old.it_value.tv_nsec;
 }
 
-static void locate_linker(struct runtime *r)
+/* A callback of dl_iterate_phdr. The simpler _dl_find_object would require glibc 2.35. */
+static int locate_linker(struct dl_phdr_info *object, size_t bytes, void *runtime)
 {
-	struct dl_find_object linker;
+	struct runtime *r = runtime;
 
-	if (_dl_find_object((void *)getauxval(AT_BASE), &linker) != 0)
-		return;
-	r->linker_start = (uintptr_t)linker.dlfo_map_start;
-	r->linker_end = (uintptr_t)linker.dlfo_map_end;
+	(void)bytes;
+	if (object->dlpi_addr == 0 || object->dlpi_addr != getauxval(AT_BASE))
+		return 0;
+	r->linker_start = object->dlpi_addr;
+	for (unsigned i = 0; i < object->dlpi_phnum; i++) {
+		const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
+
+		if (segment->p_type == PT_LOAD) /* these are in ascending order */
+			r->linker_end = object->dlpi_addr + segment->p_vaddr + segment->p_memsz;
+	}
+	return 1;
 }
 
 /*
@@ -233,7 +241,7 @@ struct runtime *runtime_new(void (*initialize)(void *context), void *context)
 		free(r);
 		return NULL;
 	}
-	locate_linker(r);
+	(void)dl_iterate_phdr(locate_linker, r);
 	list_init(&r->blocks);
 	r->holds = 1;
 	current = r;
