@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 name: Release
 
-# A tag publishes the container image and creates a draft release. A manual run only builds.
+# A tag publishes the container image and the package repositories, and creates a draft release.
+# A manual run only builds.
 on:
   push:
     tags: ['v*']
@@ -35,7 +36,7 @@ jobs:
         run: |
           grep -F "version: '${GITHUB_REF_NAME#v}'" meson.build
       - name: Build the packages and the container image
-        run: ./quickstart container "$ARCH"
+        run: ./quickstart package "$ARCH" && ./quickstart container "$ARCH"
       - name: Test the container image
         if: matrix.arch == 'amd64'
         run: |
@@ -58,7 +59,7 @@ jobs:
             done
           fi
           xz -1 -T0 -c "$base.img" > "release/cairn-$ARCH.img.xz"
-          cp "$base.efi" ".build/packages/$ARCH"/*.{deb,whl} release/
+          cp "$base.efi" ".build/packages/$ARCH"/*.{deb,rpm,tar.gz,whl} release/
           cp ".build/container/cairn-$ARCH.tar" "release/cairn-container-$ARCH.tar"
       - uses: actions/upload-artifact@v6
         with:
@@ -81,6 +82,10 @@ jobs:
         with:
           path: release
           merge-multiple: true
+      - name: Import the signing key
+        env:
+          SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
+        run: gpg --batch --import <<< "${SIGNING_KEY:?see docs/development/releasing.md}"
       - name: Publish one container image for both architectures
         run: |
           version=${GITHUB_REF_NAME#v}
@@ -104,8 +109,25 @@ jobs:
           commit=$(git -c user.name="$GITHUB_ACTOR" -c user.email= commit-tree "$(git write-tree)" \
             -m "Publish the Go module of $GITHUB_REF_NAME")
           git push origin "$commit:refs/tags/go/$GITHUB_REF_NAME"
+      - name: Sign the release and create the repositories
+        run: |
+          sudo apt-get update && sudo apt-get install -y apt-utils createrepo-c rpm
+          mgmt/packaging/repositories.sh release site \
+            "https://${GITHUB_REPOSITORY_OWNER,,}.github.io/${GITHUB_REPOSITORY#*/}"
+      - uses: actions/upload-pages-artifact@v5
+        with:
+          path: site
       - name: Create a draft release
         run: |
-          (cd release && sha256sum -- * > ../SHA256SUMS)
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag \
-            --title "Cairn ${GITHUB_REF_NAME#v}" --notes-file docs/CHANGELOG.md release/* SHA256SUMS
+            --title "Cairn ${GITHUB_REF_NAME#v}" --notes-file docs/CHANGELOG.md release/*
+
+  repositories:
+    needs: publish
+    runs-on: ubuntu-latest
+    environment: github-pages
+    permissions:
+      pages: write
+      id-token: write
+    steps:
+      - uses: actions/deploy-pages@v5

@@ -88,8 +88,9 @@ static const struct ctl_command commands[] = {
 	 "from node 0 to node 1. \"off\" restores all links.",
 	 options_lab, lab_partition, 1, 1, CTL_HERE},
 	{"cluster create", "HOST...", "Create a secured cluster on these machines, over SSH",
-	 "Each HOST is root@NAME for a server with the package cairn, or cairn@ADDRESS for\n"
-	 "an appliance. The command inspects the machines and shows its plan. It then\n"
+	 "Each HOST is root@NAME for a server, or cairn@ADDRESS for an appliance. With\n"
+	 "--install, a server that lacks Cairn first gets the Debian packages, the RPM or\n"
+	 "the archive. The command inspects the machines and shows its plan. It then\n"
 	 "configures, formats and starts the nodes, and waits until the cluster is healthy.\n"
 	 "It saves a context, which later commands use. For applications, it saves a\n"
 	 "credential as cairn.key and the variables for connecting as cairn.env.\n"
@@ -117,10 +118,11 @@ static const struct ctl_command commands[] = {
 	 "--tls-port. To renew the certificate, run the command again.",
 	 options_cluster_tls, provision_tls, 1, 2, CTL_HERE},
 	{"cluster upgrade", "FILE...", "Perform a rolling upgrade of all machines",
-	 "Each FILE is a .deb package for servers, or the .efi image for appliances. A\n"
-	 "server gets the packages that it already has. The command proceeds only while\n"
-	 "all nodes are healthy, and stops at the first failure with exit code 1. To\n"
-	 "resume after a failure or an interruption, run it again.",
+	 "Each FILE is a .deb, .rpm or .tar.gz file for servers, a directory of such\n"
+	 "files, or the .efi image for appliances. A server gets the packages that it\n"
+	 "already has. The command proceeds only while all nodes are healthy, and stops at\n"
+	 "the first failure with exit code 1. To resume after a failure or an\n"
+	 "interruption, run it again.",
 	 options_cluster_upgrade, provision_upgrade, 1, CTL_ARGUMENTS_MAX, CTL_HERE},
 	{"cluster destroy", "CONTEXT", "Delete a cluster and all its data, after confirmation",
 	 "Stops the nodes, deletes their data, secrets and configuration, and deletes the\n"

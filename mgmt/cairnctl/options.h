@@ -139,6 +139,7 @@ static const struct ctl_option options_events[] = {
 };
 #define OPTIONS_PROVISION \
 	{"dry-run", NULL, "inspect and show the plan, but change nothing", 0}, \
+	{"install", "DIRECTORY", "install this release on servers that lack Cairn", 0}, \
 	{"device", "DEVICE", "[net] device, or bypass for any spare NIC", 0}, \
 	{"set", "SETTING=VALUE", "override a setting, e.g. cpu.workers=2; repeatable", 0}, \
 	{"wait", "TIME", "time to wait for the nodes to serve (default 10m)", 'w'}

@@ -97,6 +97,20 @@ build_packages() {
 	(cd ".build/packages/$arch" && du -h --apparent-size -- *.deb *.whl)
 }
 
+# build_portable [ARCH]: adds the RPM and the archive to the result of build_packages.
+build_portable() {
+	local arch=${1:-$host_arch} sysroot=/
+	if ! grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
+		report "Skipping the RPM and the archive, which need the libraries of Debian 12."
+		return
+	fi
+	[ "$arch" = "$host_arch" ] ||
+		sysroot=$(sed -n "s/^sysroot = '\(.*\)'/\1/p" ".build/$arch.cross")
+	install_dependencies portable && logged "portable-$arch" mgmt/packaging/portable/build.py \
+		".build/packages/$arch" "$sysroot" || return
+	(cd ".build/packages/$arch" && du -h --apparent-size -- *.rpm *.tar.gz)
+}
+
 # build_container [ARCH]
 build_container() {
 	local arch=${1:-$host_arch} cache=${CAIRN_CACHE:-}

@@ -33,6 +33,9 @@ declare -A dependencies=(
 	[cross]="gcc-aarch64-linux-gnu=aarch64-linux-gnu-gcc mmdebstrap
 		g++-aarch64-linux-gnu=aarch64-linux-gnu-g++ qemu-user-static=qemu-aarch64-static"
 	[package]="debhelper=dh git"
+	[portable]="binutils=readelf patchelf rpm=rpmbuild"
+	[repositories]="apt-utils=apt-ftparchive createrepo-c=createrepo_c gnupg=gpg dnf
+		busybox-static=busybox"
 	[image]="squashfs-tools=mksquashfs mtools dosfstools=mkfs.fat fdisk kmod cpio
 		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=- mmdebstrap"
 	[container]="debian-archive-keyring=-"

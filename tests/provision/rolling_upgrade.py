@@ -113,7 +113,7 @@ def test_failure(desk, servers):
     bad = repack(desk, 4, "cp /bin/false usr/bin/cairn-dataplane")
     refused(desk, [], "cairnctl cluster upgrade cairn.env", 2, "not a Debian package")
     refused(desk, [], "cairnctl cluster upgrade 3/cairn-tools_*", 2, "exactly one package cairn")
-    refused(desk, [], "cairnctl cluster upgrade 3/cairn_*", 1, "apt cannot install")
+    refused(desk, [], "cairnctl cluster upgrade 3/cairn_*", 1, "cannot install the packages")
     desk.shell("cairnctl node stop node2")
     refused(desk, [], f"{good} --wait 1s", 5, "node2 is STOPPED")
     desk.shell("cairnctl node start node2 && cairnctl health --wait 60s", code=None)

@@ -124,8 +124,8 @@ PARTS = {
     "hosted-suite": Part("Redis's tests through a hosted database", "lab network redis", root=True),
     "upgrade": Part("rolling upgrades and Debian packages", "lab network package", root=True),
     "provision": Part(
-        "Getting started; a cluster's first year, including off-site backups and a restore",
-        "lab network package backups", root=True),
+        "Getting started; the RPM and the archive; a cluster's first year, with a restore",
+        "lab network package portable repositories backups", root=True),
     "appliance": Part("the appliance's scripts, emulated NICs", "lab network guest image",
                       root=True),
     "container": Part("the container image under an OCI runtime", "package container runtime",

@@ -10,6 +10,7 @@
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/access.h"
 #include "mgmt/cairnctl/provision/from_backup.h"
+#include "mgmt/cairnctl/provision/installer.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
@@ -314,6 +315,8 @@ int provision_create(const struct ctl_call *call)
 		return rc;
 	ssh_share();
 	rc = from_backup_open(call, &c.backup);
+	if (!rc)
+		rc = installer_supply(call, c.hosts, c.count);
 	if (!rc)
 		rc = inspect_and_plan(&c);
 	if (rc)

@@ -10,6 +10,7 @@
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/certificate.h"
 #include "mgmt/cairnctl/provision/inherit.h"
+#include "mgmt/cairnctl/provision/installer.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
@@ -371,6 +372,8 @@ static int inspect_and_plan(struct extend *e)
 {
 	int rc = find_model(e);
 
+	if (!rc)
+		rc = installer_supply(e->call, &e->host, 1);
 	if (!rc)
 		rc = inspect_host(e);
 	if (rc)

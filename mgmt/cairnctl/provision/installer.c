@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnctl/provision/installer.h"
 
-#include <errno.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/release_files.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/hosts.h"
@@ -19,93 +18,76 @@
 #define RETRY		"correct the cause shown above, then run the command again"
 
 /*
- * Runs on a server as `VERB FILE...`. The file "begun" exists from the first change of a package
- * until the node has restarted. The output goes to a file, so that a lost connection cannot stop
- * dpkg, and the lock makes the next command wait for it.
+ * Runs on a server with the arguments `SCRIPT VERB FILE...`. The file "begun" exists from the first
+ * change of a package until the node has restarted. The output goes to a file, so that a lost
+ * connection cannot stop the installation, and the lock makes the next command wait for it.
+ *
+ * A server's format is the one that it has installed or, failing that, its distribution's. The
+ * Debian packages need the libraries of Debian 12, which has glibc 2.36.
  */
 static const char script[] =
-	"[ \"$(id -u)\" = 0 ] || exec sudo -n sh -c 'eval \"$0\"' \"$0\" \"$@\"\n"
-	"export PATH=/usr/sbin:/usr/bin:/sbin:/bin DEBIAN_FRONTEND=noninteractive LC_ALL=C\n"
-	"dir=/var/cache/cairn-upgrade verb=$1; shift; trap '' HUP; umask 022\n"
+	"[ \"$(id -u)\" = 0 ] || exec sudo -n sh -c 'eval \"$1\"' sh \"$@\"\n"
+	"export PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/bin\n"
+	"export DEBIAN_FRONTEND=noninteractive LC_ALL=C\n"
+	"dir=/var/cache/cairn-upgrade archive=/usr/local/lib/cairn/version\n"
+	"verb=$2; shift 2; trap '' HUP; umask 022\n"
 	"exec 9> /run/cairn-upgrade.lock && flock 9 || exit\n"
 	"main() { systemctl show -P MainPID cairn; }\n"
+	"logged() { \"$@\" > log 2>&1 < /dev/null || { tail -n 12 log >&2; exit 1; }; }\n"
 	"apt() { apt-get install -qy --reinstall --allow-downgrades --no-remove "
 	"--no-install-recommends -o DPkg::Lock::Timeout=5 -o Dpkg::Use-Pty=0 "
-	"-o Dpkg::Options::=--force-confold \"$@\"; }\n"
+	"-o Dpkg::Options::=--force-confold $first \"$@\"; }\n"
+	"packages() {\n"
+	"  if [ -e $archive ]; then echo 'format tar.gz'; echo \"cairn $(cat $archive)\"\n"
+	"  elif [ -e /var/lib/dpkg/info/cairn.list ] || dpkg --compare-versions \\\n"
+	"    \"$(dpkg-query -W -f '${Version}' libc-bin)\" ge 2.36; then echo 'format deb'\n"
+	"    dpkg-query -W -f '${db:Status-Status} ${Package} ${Version}\\n' '*cairn*' |\n"
+	"      sed -n '/^not-installed\\|^config-files/d; s/^[^ ]* //p'\n"
+	"  elif rpm -q --quiet glibc; then echo 'format rpm'\n"
+	"    rpm -qa --qf 'cairn %{VERSION}\\n' cairn\n"
+	"  else echo 'format tar.gz'; fi\n"
+	"}\n"
+	"receive() { cat > \"$1\" && case $1 in\n"
+	"  *.deb) dpkg-deb -c \"$1\" ;;\n"
+	"  *.rpm) rpm -K --nosignature \"$1\" ;;\n"
+	"  *) rm -rf tree && mkdir tree && tar -xzf \"$1\" -C tree --strip-components=1 ;;\n"
+	"esac; }\n"
+	"check() { case $1 in\n"
+	"  *.deb) [ -e begun ] || apt --simulate \"$@\" ;;\n"
+	"  *.rpm) rpm -U --oldpackage --replacepkgs --test \"$1\" ;;\n"
+	"  *) tree/bin/cairnd --version ;;\n"
+	"esac; }\n"
+	"change() { case $1 in\n"
+	"  *.deb) [ -z \"$first\" ] || apt-get -q update\n"
+	"    [ ! -e begun ] || dpkg --force-confold -i \"$@\" || dpkg --configure -a || apt -f\n"
+	"    : > begun && sync . && apt \"$@\" ;;\n"
+	"  *.rpm) : > begun && sync . && rpm -U --oldpackage --replacepkgs \"$1\" && sync -f /usr "
+	";;\n"
+	"  *) : > begun && sync . && tree/install.sh ;;\n"
+	"esac; }\n"
 	"install() {\n"
 	"  pid=$(main)\n"
-	"  [ ! -e begun ] || dpkg --force-confold -i \"$@\" || dpkg --configure -a\n"
-	"  : > begun && sync . && apt \"$@\" && { [ \"$(main)\" != \"$pid\" ] ||\n"
-	"    systemctl restart cairn; } && systemctl is-active cairn\n"
+	"  change \"$@\" && { [ \"$(main)\" != \"$pid\" ] || systemctl restart cairn; } &&\n"
+	"    systemctl is-active cairn\n"
 	"}\n"
+	"first=\n"
 	"case $verb in\n"
-	"inspect) echo; echo \"architecture $(dpkg --print-architecture)\"\n"
+	"inspect) echo; packages 2> /dev/null\n"
+	"  echo \"architecture $(dpkg --print-architecture 2> /dev/null || uname -m)\"\n"
 	"  [ ! -e $dir/begun ] || echo 'begun yes'\n"
-	"  [ \"$(main)\" = 0 ] || [ /proc/$(main)/exe -ef /usr/bin/cairnd ] || echo 'stale yes'\n"
-	"  dpkg-query -W -f '${db:Status-Status} ${Package} ${Version}\\n' '*cairn*' |\n"
-	"    sed -n '/^not-installed\\|^config-files/d; s/^[^ ]* //p' ;;\n"
-	"upload) mkdir -p $dir && cd $dir && cat > \"$1\" && dpkg-deb -c \"$1\" > /dev/null ;;\n"
-	"check) cd $dir && { [ -e begun ] || apt --simulate \"$@\" > log 2>&1 ||\n"
-	"  { tail -n 12 log >&2; exit 1; }; } ;;\n"
+	"  [ ! -e /etc/cairn/node.toml ] || echo 'configured yes'\n"
+	"  ! cairnd=$(command -v cairnd) || echo 'present yes'\n"
+	"  [ \"$(main)\" = 0 ] || [ /proc/$(main)/exe -ef \"$cairnd\" ] || echo 'stale yes' ;;\n"
+	"upload) mkdir -p $dir && cd $dir && receive \"$1\" > /dev/null ;;\n"
+	"check) cd $dir && logged check \"$@\" ;;\n"
 	"await) ! apt-get check -o DPkg::Lock::Timeout=300 2>&1 |\n"
 	"  grep 'Unable to acquire' >&2 ;;\n"
-	"install) cd $dir || exit\n"
-	"  install \"$@\" > log 2>&1 < /dev/null || { tail -n 12 log >&2; exit 1; }\n"
-	"  rm -r $dir ;;\n"
+	"install) cd $dir && logged install \"$@\" && rm -r $dir ;;\n"
+	"first) first='--install-recommends -o DPkg::Lock::Timeout=300'\n"
+	"  cd $dir && logged change \"$@\" && rm -r $dir ;;\n"
 	"esac\n";
 
-/* ---- files ----------------------------------------------------------------------------------- */
-
-static json_t *identify_package(const char *path)
-{
-	static const char format[] =
-		"{\"package\": \"${Package}\", \"version\": \"${Version}\", "
-		"\"architecture\": \"${Architecture}\"}";
-	struct child c = { 0 };
-
-	if (child_run(&c, (const char *[]) { "dpkg-deb", "--showformat", format, "--show", "--",
-					     path, NULL }) != 0)
-		return NULL;
-	return pool_keep(json_loads(c.output, 0, NULL));
-}
-
-/* Finds the version as the appliance's own script does. */
-static json_t *identify_image(const char *path)
-{
-	static const char field[] = "VERSION_ID=";
-	struct child c = { 0 };
-	char version[80];
-
-	if (child_run(&c, (const char *[]) { "env", "LC_ALL=C", "grep", "-a", "-m1", "-oE",
-					     "^VERSION_ID=[A-Za-z0-9.+~-]{1,64}", "--", path,
-					     NULL }) != 0)
-		return NULL;
-	snprintf(version, sizeof(version), "%s", c.output + strlen(field));
-	for (char *plus; (plus = strchr(version, '+'));)
-		*plus = '.';
-	return pool_keep(json_pack("{s:s}", "version", version));
-}
-
-int installer_read_files(const struct ctl_call *call, json_t **ret_files)
-{
-	*ret_files = pool_keep(json_array());
-	for (unsigned i = 0; i < call->argument_count; i++) {
-		const char *path = call->argument[i], *suffix = strrchr(path, '.');
-		const char *reason = access(path, R_OK) < 0 ? strerror(errno) : NULL;
-		json_t *file = suffix && strcmp(suffix, ".efi") == 0 ? identify_image(path)
-								     : identify_package(path);
-
-		if (!file)
-			return output_fail(CTL_EXIT_USAGE, "CAIRN-0936",
-					   "name the release's .deb files, or its .efi file",
-					   "'%s': %s; nothing was changed", path,
-					   reason ? reason
-						  : "not a Debian package or a system image");
-		json_object_set_new(file, "path", json_string_nocheck(path));
-		json_array_append(*ret_files, file);
-	}
-	return CTL_EXIT_OK;
-}
+/* ---- servers --------------------------------------------------------------------------------- */
 
 static int fail_files(const struct installer *i, const char *what)
 {
@@ -114,8 +96,6 @@ static int fail_files(const struct installer *i, const char *what)
 		"name the files of one release, for every kind of machine in the cluster",
 		"%s needs exactly one %s; nothing was changed", i->host.name, what);
 }
-
-/* ---- servers --------------------------------------------------------------------------------- */
 
 static const char *quoted(const char *text)
 {
@@ -128,13 +108,14 @@ static const char *quoted(const char *text)
 
 static const char *remote_name(const json_t *file)
 {
-	return quoted(pool_text("./%s.deb", ask_text(file, "package", "")));
+	return quoted(
+		pool_text("./%s.%s", ask_text(file, "package", ""), ask_text(file, "format", "")));
 }
 
 static void start_script(const struct installer *i, const char *verb, const json_t *files,
 			 const char *input, struct child *c)
 {
-	const char *command = pool_text("sh -c 'eval \"$0\"' %s %s", quoted(script), verb);
+	const char *command = pool_text("sh -c 'eval \"$1\"' sh %s %s", quoted(script), verb);
 
 	for (size_t k = 0; k < json_array_size(files); k++)
 		command = pool_text("%s %s", command, remote_name(json_array_get(files, k)));
@@ -163,46 +144,76 @@ static const char *find_fact(const char *output, const char *word)
 	return pool_text("%.*s", (int)strcspn(line, "\n"), line);
 }
 
-/* Selects the files that replace an installed package. */
-static int inspect_server(struct installer *i, const json_t *files)
+static int query_server(const struct installer *i, const char **ret_facts)
 {
-	json_t *seen = pool_keep(json_object()), *file;
-	bool differs = false;
 	struct child c;
-	size_t k;
 
 	if (run_script(i, "inspect", NULL, "/dev/null", &c) != 0 ||
-	    !find_fact(c.output, "architecture"))
+	    !find_fact(c.output, "format") || !find_fact(c.output, "architecture"))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0921",
 				   "a server needs a shell as root, or sudo without a password",
 				   "cannot inspect %s; nothing was changed", i->host.name);
-	const char *architecture = find_fact(c.output, "architecture");
+	*ret_facts = c.output;
+	return CTL_EXIT_OK;
+}
 
-	json_array_foreach(files, k, file)
-	{
-		const char *package = ask_text(file, "package", "");
-		const char *installed = find_fact(c.output, package);
+static json_t *find_files(const json_t *files, const char *facts, const char *format,
+			  const char *package)
+{
+	return release_files_match(files, package, format, find_fact(facts, "architecture"));
+}
 
-		if (!installed || strcmp(ask_text(file, "architecture", ""), architecture) != 0)
-			continue;
-		if (json_object_get(seen, package))
-			return fail_files(i, pool_text("package %s for %s", package, architecture));
-		json_object_set(seen, package, file);
-		json_array_append(i->files, file);
-		differs |= strcmp(installed, ask_text(file, "version", "")) != 0;
-	}
-	i->from = find_fact(c.output, NODE_PACKAGE);
-	i->to = ask_text(json_object_get(seen, NODE_PACKAGE), "version", NULL);
+/* Adds the one file that has this package to the server's files. */
+static int select_file(struct installer *i, const json_t *files, const char *facts,
+		       const char *format, const char *package)
+{
+	json_t *found = find_files(files, facts, format, package);
+
+	if (json_array_size(found) != 1)
+		return fail_files(i, pool_text("package %s for %s, as a .%s file", package,
+					       find_fact(facts, "architecture"), format));
+	json_array_extend(i->files, found);
+	if (strcmp(package, NODE_PACKAGE) == 0)
+		i->to = ask_text(json_array_get(found, 0), "version", "");
+	return CTL_EXIT_OK;
+}
+
+/* Selects the files that replace an installed package. */
+static int inspect_server(struct installer *i, const json_t *files)
+{
+	const char *facts = "";
+	bool differs = false;
+	json_t *file;
+	size_t k;
+	int rc = query_server(i, &facts);
+
+	if (rc)
+		return rc;
+	const char *format = find_fact(facts, "format");
+
+	i->from = find_fact(facts, NODE_PACKAGE);
 	if (!i->from)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0936", "upgrade its binaries by hand",
 				   "%s does not have the package " NODE_PACKAGE
 				   "; nothing was changed",
 				   i->host.name);
+	const json_t *suitable = find_files(files, facts, format, NULL);
+
+	json_array_foreach(suitable, k, file)
+	{
+		const char *package = ask_text(file, "package", "");
+		const char *installed = find_fact(facts, package);
+
+		rc = installed ? select_file(i, files, facts, format, package) : CTL_EXIT_OK;
+		if (rc)
+			return rc;
+		differs |= installed && strcmp(installed, ask_text(file, "version", "")) != 0;
+	}
 	if (!i->to)
-		return fail_files(i, pool_text("package " NODE_PACKAGE " for %s", architecture));
-	if (find_fact(c.output, "begun"))
+		return select_file(i, files, facts, format, NODE_PACKAGE);
+	if (find_fact(facts, "begun"))
 		i->state = INSTALLER_UNFINISHED;
-	else if (!differs && !find_fact(c.output, "stale"))
+	else if (!differs && !find_fact(facts, "stale"))
 		i->state = INSTALLER_CURRENT;
 	return CTL_EXIT_OK;
 }
@@ -214,14 +225,12 @@ static int fail_step(const struct installer *i, const char *what)
 			   what);
 }
 
-int installer_prepare(const struct installer *i)
+static int upload(const struct installer *i)
 {
 	struct child c;
 	json_t *file;
 	size_t k;
 
-	if (i->appliance)
-		return CTL_EXIT_OK;
 	output_note("%s: uploading the packages", i->host.name);
 	json_array_foreach(i->files, k, file)
 	{
@@ -229,9 +238,20 @@ int installer_prepare(const struct installer *i)
 			       ask_text(file, "path", ""), &c) != 0)
 			return fail_step(i, "the upload failed");
 	}
-	if (run_script(i, "check", i->files, "/dev/null", &c) != 0)
-		return fail_step(i, "apt cannot install the packages");
 	return CTL_EXIT_OK;
+}
+
+int installer_prepare(const struct installer *i)
+{
+	struct child c;
+
+	if (i->appliance)
+		return CTL_EXIT_OK;
+	int rc = upload(i);
+
+	if (!rc && run_script(i, "check", i->files, "/dev/null", &c) != 0)
+		return fail_step(i, "it cannot install the packages");
+	return rc;
 }
 
 /* Returns false if the user has interrupted the command. */
@@ -262,6 +282,85 @@ int installer_await_lock(const struct installer *i, struct installer_wait wait)
 		return CTL_EXIT_OK;
 	return fail_step(i, kv_signal_caught() ? "the command was interrupted"
 					       : "its package manager is busy or unreachable");
+}
+
+/* ---- servers without Cairn ------------------------------------------------------------------- */
+
+/* Selects no files if the server has Cairn. An installation must never start or restart a node. */
+static int inspect_fresh(struct installer *i, const json_t *files)
+{
+	const char *facts = "";
+	int rc = query_server(i, &facts);
+	bool present = find_fact(facts, "present"), configured = find_fact(facts, "configured");
+
+	i->files = pool_keep(json_array());
+	if (rc || (present && (configured || !find_fact(facts, "begun"))))
+		return rc;
+	if (configured)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922",
+				   "install Cairn by hand to start that node again, or delete its "
+				   "files in /etc/cairn and its data",
+				   "%s has the node.toml of an earlier node; nothing was changed",
+				   i->host.name);
+	const char *format = find_fact(facts, "format");
+
+	if (json_array_size(find_files(files, facts, format, NODE_PACKAGE)) == 0 &&
+	    json_array_size(find_files(files, facts, RELEASE_ARCHIVE, NODE_PACKAGE)) != 0)
+		format = RELEASE_ARCHIVE;
+	rc = select_file(i, files, facts, format, NODE_PACKAGE);
+	if (!rc && strcmp(format, RELEASE_DEB) == 0)
+		rc = select_file(i, files, facts, format, "cairn-tools");
+	return rc;
+}
+
+static int install_fresh(const struct installer *servers, size_t count)
+{
+	struct child children[NODES_MAX];
+	int rc = CTL_EXIT_OK;
+
+	for (size_t k = 0; k < count && !rc; k++)
+		rc = upload(&servers[k]);
+	if (rc)
+		return rc;
+	for (size_t k = 0; k < count; k++) {
+		output_note("%s: installing %s", servers[k].host.name,
+			    ask_text(json_array_get(servers[k].files, 0), "path", ""));
+		start_script(&servers[k], "first", servers[k].files, "/dev/null", &children[k]);
+	}
+	for (size_t k = 0; k < count; k++)
+		if (child_wait(&children[k]) != 0)
+			rc = fail_step(&servers[k], "the installation failed");
+	return rc;
+}
+
+int installer_supply(const struct ctl_call *call, const struct fleet_host *hosts, size_t count)
+{
+	const char *path = args_option(call, "install");
+	struct installer servers[NODES_MAX];
+	size_t fresh = 0;
+	json_t *files;
+
+	must(count <= NODES_MAX);
+	if (!path)
+		return CTL_EXIT_OK;
+	int rc = release_files_read(&path, 1, &files);
+
+	for (size_t k = 0; k < count && !rc; k++) {
+		servers[fresh] = (struct installer) { .host = hosts[k] };
+		rc = inspect_fresh(&servers[fresh], files);
+		fresh += json_array_size(servers[fresh].files) != 0;
+	}
+	if (rc || fresh == 0)
+		return rc;
+	if (!args_option(call, "dry-run"))
+		return install_fresh(servers, fresh);
+	for (size_t k = 0; k < fresh; k++)
+		output_note("%s: would install %s", servers[k].host.name,
+			    ask_text(json_array_get(servers[k].files, 0), "path", ""));
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0921",
+			   "omit --dry-run, or install Cairn on the servers first",
+			   "there is no plan until %s has Cairn; nothing was changed",
+			   servers[0].host.name);
 }
 
 /* ---- appliances ------------------------------------------------------------------------------ */
@@ -384,11 +483,7 @@ int installer_inspect(struct installer *i, const json_t *files)
 
 bool installer_is_downgrade(const struct installer *i)
 {
-	struct child c = { 0 };
-
-	return i->state != INSTALLER_CURRENT &&
-	       child_run(&c, (const char *[]) { "dpkg", "--compare-versions", i->to, "lt", i->from,
-						NULL }) == 0;
+	return i->state != INSTALLER_CURRENT && strverscmp(i->to, i->from) < 0;
 }
 
 int installer_install(const struct installer *i, struct installer_wait wait)

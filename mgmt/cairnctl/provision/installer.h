@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Installs a release on one machine: Debian packages on a server, or a system image on an
- * appliance. A server is managed through its shell, because its cairnctl may be old or broken.
+ * Installs a release: Debian packages, the RPM or the archive on a server, or a system image on an
+ * appliance. A server is managed through its shell, because its cairnctl may be missing or broken.
  * Functions that return an exit code have printed its error.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_PROVISION_INSTALLER_H
@@ -25,10 +25,13 @@ struct installer {
 	json_t *files;	       /* those that apply to this machine */
 };
 
-/* Identifies the files that are the command's arguments. The result belongs to the pool. */
-int installer_read_files(const struct ctl_call *call, json_t **ret_files);
+/* If the command has --install, installs that release on those of the servers that lack Cairn. */
+int installer_supply(const struct ctl_call *call, const struct fleet_host *hosts, size_t count);
 
-/* Changes nothing. Waits for an installation that an interrupted command has left running. */
+/*
+ * Selects from the result of release_files_read, and changes nothing. Waits for an installation
+ * that an interrupted command has left running.
+ */
 int installer_inspect(struct installer *i, const json_t *files);
 
 bool installer_is_downgrade(const struct installer *i);

@@ -11,6 +11,7 @@
 #include "mgmt/cairnctl/provision/installer.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
+#include "mgmt/cairnctl/provision/release_files.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
@@ -124,7 +125,7 @@ static int make_plan(struct upgrade *u)
 {
 	struct fleet_host hosts[NODES_MAX];
 	json_t *files;
-	int rc = installer_read_files(u->call, &files);
+	int rc = release_files_read(u->call->argument, u->call->argument_count, &files);
 
 	if (!rc)
 		rc = fleet_of_option(u->call, hosts, &u->count);

@@ -156,7 +156,8 @@ static int fail_start(const struct remote *r, int status)
 		return output_fail(
 			CTL_EXIT_UNREACHABLE, "CAIRN-0903",
 			"install ssh on this machine, and make sure that cairnctl is in the PATH "
-			"of SSH sessions on the remote machine",
+			"of SSH sessions on the remote machine; cluster create, add and replace "
+			"can install it with --install",
 			"cannot run '%s', or cairnctl is not installed on '%s'; nothing was done",
 			ssh && *ssh ? ssh : "ssh", r->host);
 	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0903",

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+# build.py prepares the files and defines the cairn_* macros.
+%global debug_package %{nil}
+%global __os_install_post %{nil}
+%global _build_id_links none
+%global _buildhost localhost
+%global _rpmfilename %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm
+%global _binary_payload w6.gzdio
+%global _binary_filedigest_algorithm 8
+%global use_source_date_epoch_as_buildtime 1
+%global clamp_mtime_to_source_date_epoch 1
+
+Name: cairn
+Version: %{cairn_version}
+Release: 1
+Summary: Replicated, durable, linearizable key-value store
+License: Apache-2.0
+# The private libraries must neither be required from the system nor be offered to it.
+AutoReqProv: no
+Provides: libcairn.so.0()(64bit)
+Requires: glibc >= %{cairn_glibc}
+Requires: systemd
+Requires(post): systemd
+Recommends: procps-ng
+
+%description
+Cairn replicates data across up to seven nodes with the Hermes or Raft
+protocol. This package contains the server, the command-line tools and the
+client library. The service starts only if /etc/cairn/node.toml exists.
+
+%install
+cp -al %{cairn_work}/root/. %{buildroot}
+
+%post
+systemd-sysusers /usr/lib/sysusers.d/cairn.conf || :
+[ "$1" != 1 ] || systemctl --quiet --no-reload enable cairn.service || :
+if [ -d /run/systemd/system ]; then
+	systemctl daemon-reload || :
+	if [ "$1" = 1 ]; then
+		systemctl restart cairn.service || :
+	else
+		systemctl try-restart cairn.service || :
+	fi
+fi
+
+%preun
+if [ "$1" = 0 ]; then
+	[ ! -d /run/systemd/system ] || systemctl stop cairn.service cairn-backup.timer || :
+	systemctl --quiet --no-reload disable cairn.service cairn-backup.timer || :
+fi
+
+%postun
+[ "$1" != 0 ] || [ ! -d /run/systemd/system ] || systemctl daemon-reload || :
+
+%files -f %{cairn_work}/files
+%defattr(-, root, root)
