@@ -205,8 +205,9 @@ void access_explain(const struct fleet_host *host, const char *name, const json_
 	const char *redis_host =
 		json_string_value(json_array_get(json_object_get(host->facts, "addresses"), 0));
 
-	printf("\nThe cluster is %s. To use it from this machine:\n\n",
-	       ask_text(report, CTL_FIELD_STATE, ""));
+	/* On most clouds, the nodes' own addresses are private, unlike those that SSH uses. */
+	printf("\nThe cluster is %s. To use it from a machine that can reach %s:\n\n",
+	       ask_text(report, CTL_FIELD_STATE, ""), plan_ip(host));
 	if (address)
 		printf("    ip address add %s dev INTERFACE    # once, on the data network\n",
 		       address);

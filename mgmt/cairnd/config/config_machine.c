@@ -23,6 +23,8 @@
 #define BYTES_OF_A_KEY 84u /* what each of keys_max takes (storage/store.h) */
 #define TABLES_SHARE 32u /* the store's page and body tables add up to 1/32 of value_bytes */
 
+#define PAGES_SYSCTL "/proc/sys/vm/nr_hugepages"
+
 /* MiB of a worker besides keys and values; of frame buffers, and for each worker's. */
 #define WORKER_MIB	   32u
 #define BUFFERS_MIB	   64u
@@ -152,7 +154,7 @@ static uint64_t reserved_pages(void)
 {
 	char line[32];
 
-	file_read_line("/proc/sys/vm/nr_hugepages", line, sizeof(line));
+	file_read_line(PAGES_SYSCTL, line, sizeof(line));
 	return strtoull(line, NULL, 10);
 }
 
@@ -401,6 +403,11 @@ bool config_machine_lacks_pages(const struct config *c, struct problem *p)
 
 void config_machine_cure_pages(const struct config *c, struct problem *p)
 {
+	if (access(PAGES_SYSCTL, F_OK) < 0) {
+		problem_cure(p,
+			     "this kernel has no huge pages; set [memory] hugepages = \"never\"");
+		return;
+	}
 	problem_cure(p,
 		     "echo vm.nr_hugepages=%llu > /etc/sysctl.d/cairn.conf; sysctl -p "
 		     "/etc/sysctl.d/cairn.conf; cairnctl node restart (reserve more if other "
