@@ -591,7 +591,9 @@ static const struct ctl_command commands[] = {
 	 "directory that every node mounts. Each backup is complete, and includes the\n"
 	 "settings and credentials, for cluster create --from-backup. It is encrypted with\n"
 	 "age for the key in CAIRN_BACKUP_KEY or ~/.config/cairn/backup-key.txt, which the\n"
-	 "command creates if necessary. The command waits for the first backup.",
+	 "command creates if necessary. The command waits for the first backup.\n"
+	 "With --config, it needs --recipient, and neither checks the destination nor\n"
+	 "waits. The node then uses its own rclone configuration.",
 	 options_backups_schedule, backups_schedule, 1, 1, CTL_HERE},
 	{"backups take", "[DESTINATION]", "Take an encrypted backup now",
 	 "Without DESTINATION, a node takes the backup as its schedule specifies. With it,\n"

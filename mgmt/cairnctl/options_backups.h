@@ -15,6 +15,7 @@ static const struct ctl_option options_backups_schedule[] = {
 	{"every", "TIME", "interval between backups, at most 24h (default 24h)", 0},
 	{"at", "HH:MM", "time in UTC from which the intervals count (default 02:00)", 0},
 	{"keep", "N", "number of backups to retain; 0 never deletes one (default 7)", 0},
+	{"config", "FILE", "schedule only the local node that has this configuration", 0},
 	OPTIONS_BACKUPS, {0},
 };
 static const struct ctl_option options_backups_take[] = {

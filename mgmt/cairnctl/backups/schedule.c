@@ -15,6 +15,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
 
 #define SECOND_NS    1000000000ull
@@ -32,6 +33,13 @@ struct nodes {
 static void set_number(json_t *schedule, const char *name, uint64_t value)
 {
 	json_object_set_new(schedule, name, json_integer((json_int_t)value));
+}
+
+static int fail_unscheduled(void)
+{
+	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
+			   "specify a destination, or run cairnctl backups schedule",
+			   "no backups are scheduled");
 }
 
 /* ---- options --------------------------------------------------------------------------------- */
@@ -299,6 +307,57 @@ static int install(struct nodes *n, json_t *schedule)
 	return rc ? rc : backups_await(n->sockets, requested_s, n->wait_ms);
 }
 
+/* ---- one node, without SSH ------------------------------------------------------------------- */
+
+static bool has_same(const json_t *a, const json_t *b, const char *name)
+{
+	return json_equal(json_object_get(a, name), json_object_get(b, name));
+}
+
+/*
+ * A container does this at every start, so the destination need not be reachable, and only a new
+ * destination or key makes a backup due. The node will read its own rclone configuration.
+ */
+static int schedule_locally(const struct ctl_call *call, const char *config, json_t *schedule)
+{
+	const char *destination = call->argument[0];
+	char path[PATH_MAX];
+	const json_t *previous =
+		pool_keep(json_load_file(backup_schedule_path(config, path), 0, NULL));
+
+	if (destination[0] != '/' && !backup_store_is_remote(destination))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "use REMOTE:PATH or a directory",
+				   "'%s' is neither a remote nor an absolute path", destination);
+	if (!args_option(call, "recipient"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
+				   "run age-keygen on another machine, and pass its public key",
+				   "--config needs --recipient");
+	must(choose_recipients(call, NULL, schedule) == CTL_EXIT_OK);
+	set_number(schedule, "requested_s",
+		   has_same(previous, schedule, "destination") &&
+				   has_same(previous, schedule, "recipients")
+			   ? ask_number(previous, "requested_s")
+			   : clock_unix_ms() / 1000);
+	struct file_options options = { .mode = 0600, .temporary = pool_text("%s.new", path) };
+	int rc = access(config, F_OK) < 0 ? -errno : 0;
+
+	if (rc == 0)
+		rc = file_replace(path, pool_dump(schedule), options);
+	return rc == 0 ? CTL_EXIT_OK
+		       : output_fail(CTL_EXIT_FAILED, "CAIRN-0925", "check --config",
+				     "cannot store the schedule next to '%s': %s", config,
+				     strerror(-rc));
+}
+
+static int take_locally(const char *config)
+{
+	char path[PATH_MAX];
+	const json_t *schedule =
+		pool_keep(json_load_file(backup_schedule_path(config, path), 0, NULL));
+
+	return schedule ? backups_run_once(schedule, config, NULL) : fail_unscheduled();
+}
+
 /* ---- commands -------------------------------------------------------------------------------- */
 
 int backups_schedule(const struct ctl_call *call)
@@ -309,6 +368,8 @@ int backups_schedule(const struct ctl_call *call)
 
 	if (!rc)
 		rc = read_times(call, schedule);
+	if (!rc && args_option(call, "config"))
+		return schedule_locally(call, args_option(call, "config"), schedule);
 	if (!rc)
 		rc = read_rclone(schedule);
 	if (!rc)
@@ -338,7 +399,7 @@ int backups_stop(const struct ctl_call *call)
 
 static int take_scheduled(const struct ctl_call *call)
 {
-	static const char *const own[] = { "keep", "rate", "recipient", "config" };
+	static const char *const own[] = { "keep", "rate", "recipient" };
 	struct nodes n = { 0 };
 	int rc;
 
@@ -346,15 +407,15 @@ static int take_scheduled(const struct ctl_call *call)
 		if (args_option(call, own[i]))
 			return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "omit it, or add one",
 					   "--%s needs a destination", own[i]);
+	if (args_option(call, "config"))
+		return take_locally(args_option(call, "config"));
 	rc = find_nodes(call, &n);
 	if (!rc)
 		rc = choose_node(&n);
 	if (!rc)
 		rc = step(&n, NULL, NULL);
 	if (!rc && !current_schedule(&n))
-		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
-				   "specify a destination, or run cairnctl backups schedule",
-				   "no backups are scheduled");
+		return fail_unscheduled();
 	return rc ? rc : install(&n, current_schedule(&n));
 }
 

@@ -3,15 +3,74 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "mgmt/backup/disposable_keys.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_file.h"
+#include "mgmt/cli/backup_source.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/process.h"
+#include "mgmt/common/config.h"
+#include "mgmt/os/file.h"
 #include "replication/core/types.h"
 
 #define ARGUMENTS_MAX 14u
+
+/* Reads the first record of an encrypted backup. Leaves *ret_description NULL if it has none. */
+static int read_description(const char *source, json_t **ret_description)
+{
+	struct backup_reader r = { 0 };
+	struct backup_record first = { 0 };
+	int fd, rc = backup_source_decrypt(source, &fd);
+
+	if (rc)
+		return rc;
+	rc = backup_open(&r, fd);
+	if (rc == 0)
+		rc = backup_next(&r, &first);
+	if (rc == 1 &&
+	    hidden_match(first.key, first.key_bytes, RESTORE_DESCRIPTION_KEY) == first.key_bytes)
+		*ret_description =
+			json_loadb((const char *)first.value, first.value_bytes, 0, NULL);
+	rc = rc < 0 ? backup_file_fail(source, &r, rc) : CTL_EXIT_OK;
+	backup_reader_free(&r);
+	close(fd);
+	return rc;
+}
+
+static int create_key_file(const char *path, const char *text)
+{
+	int rc =
+		file_replace(path, text, (struct file_options) { .mode = 0600, .exclusive = true });
+
+	if (rc)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0925", "check [cluster] keys",
+				   "cannot create '%s': %s", path, strerror(-rc));
+	output_note("restored the key file %s from the backup", path);
+	return CTL_EXIT_OK;
+}
+
+/* Creates a missing key file from the backup, so that the applications' credentials stay valid. */
+static int restore_key_file(const char *config_path, const char *source)
+{
+	static struct config config;
+	struct problem ignored; /* cairnutil reports it */
+	json_t *description = NULL;
+
+	if (!source || !backup_source_is_encrypted(source) ||
+	    config_load(config_path, &config, &ignored) < 0 || !config.cluster_keys[0] ||
+	    access(config.cluster_keys, F_OK) == 0)
+		return CTL_EXIT_OK;
+	int rc = read_description(source, &description);
+	const char *text = ask_text(description, "keys", NULL);
+
+	if (text)
+		rc = create_key_file(config.cluster_keys, text);
+	json_decref(description);
+	return rc;
+}
 
 int cluster_init(const struct ctl_call *call)
 {
@@ -35,6 +94,8 @@ int cluster_init(const struct ctl_call *call)
 				   "cannot find 'cairnutil' at '%s'", program);
 	argv[0] = program;
 	rc = backup_file_above(call, &versions_above, NULL);
+	if (!rc)
+		rc = restore_key_file(config, args_option(call, "for-backup"));
 	if (rc)
 		return rc;
 	snprintf(above, sizeof(above), "%" PRIu64, versions_above);

@@ -116,6 +116,28 @@ def scheduled(lab):
     until(lambda: states(lab) == ["NONE"] * 3, 30, "the schedule has ended")
 
 
+def local_schedule(lab):
+    """A container schedules its node at every start, which must not make another backup due."""
+    config, destination = ("--config", f"{lab.dir}/node0/node.toml"), lab.path("local")
+    key = Path(lab.env["CAIRN_CONFIG_DIR"], "backup-key.txt")
+    recipient = "--recipient", output(lab, "age-keygen", "-y", key).decode().strip()
+    stored = Path(lab.dir, "node0", "backups.json")
+    os.mkdir(destination)
+    lab.error("CAIRN-0943", 3, "backups", "take", *config)
+    lab.error("CAIRN-0943", 2, "backups", "schedule", destination, *config)
+    lab.error("CAIRN-0943", 2, "backups", "schedule", "relative", *config, *recipient)
+    lab.error("CAIRN-0925", 1, "backups", "schedule", destination, "--config", lab.path("none"),
+              *recipient)
+    lab.ctl("backups", "schedule", destination, *config, *recipient, code=0)
+    until(lambda: os.listdir(destination) and states(lab)[0] == "OK", 60, "the first backup")
+    stored.write_text(json.dumps({**json.loads(stored.read_text()), "requested_s": 1}))
+    lab.ctl("backups", "schedule", destination, *config, *recipient, "--keep", 3, code=0)
+    expect(json.loads(stored.read_text())["requested_s"] == 1, "another backup is due")
+    taken = Path(lab.ctl("backups", "take", *config, code=0).out.strip())
+    expect(taken.name in os.listdir(destination), f"{taken} is at the schedule's destination")
+    stored.unlink()
+
+
 def sized_lab(lab):
     """The default lab cannot hold a hosted database."""
     lab.ctl("hosted", "create", "jobs", "--port", free_port(), "--memory", "32MiB", "--force",
@@ -144,7 +166,7 @@ def test(build, _):
                        CAIRN_CONFIG_DIR=lab.path("config"))
         lab.up("--secure", "--wal-bytes", "1GiB")
         lab.ctl("kv", "import", "-", data=RECORDS, code=0)
-        for step in encryption, scheduled, sized_lab:
+        for step in encryption, scheduled, local_schedule, sized_lab:
             step(lab)
             note(f"passed: {step.__name__}")
 
