@@ -40,6 +40,11 @@ jobs:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0
+      - name: Install micromamba, which downloads Kubernetes
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: .ci/run --all
       - if: failure()
         uses: actions/upload-artifact@v6

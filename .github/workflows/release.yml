@@ -100,6 +100,8 @@ jobs:
             sed "s|cairn:$version|$image|" "mgmt/container/$file" > "release/$file"
           done
           docker compose --file release/compose.yaml config --quiet
+          sed -i "s|repository: cairn$|repository: ${image%:*}|" mgmt/container/chart/values.yaml
+          helm package mgmt/container/chart --destination release
       # The module has a commit of its own, because it contains a copy of libcairn's source.
       - name: Publish the Go module
         run: |

@@ -53,7 +53,7 @@ def make_config(args: argparse.Namespace, layer: bytes) -> dict[str, Any]:
             "Entrypoint": ["/usr/bin/cairn-container"],
             "Cmd": ["node"],
             "WorkingDir": "/var/lib/cairn",
-            "ExposedPorts": {"6379/tcp": {}},
+            "ExposedPorts": {"6379/tcp": {}, **{f"{7400 + i}/udp": {} for i in range(4)}},
             "Volumes": {"/var/lib/cairn": {}},
             "Labels": {"org.opencontainers.image.title": "Cairn",
                        "org.opencontainers.image.version": args.version},

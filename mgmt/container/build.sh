@@ -24,18 +24,27 @@ own=("$packages"/cairn{,-tools}_*_"$arch".deb)
 
 # fetch: downloads the libraries that Cairn uses and the entry point's tools, and lists the files.
 fetch() {
-	local deb libraries
+	local aes deb libraries
 	debian_init
 	# This has the server for hosted databases. It needs adduser only for its own scripts.
 	(cd "$work" && quietly debian download valkey-tools)
 	own+=("$work"/valkey-tools_*.deb)
+	# A node loads only the AES-GCM library that it was compiled for, which is this system's.
+	if [ "$arch" = amd64 ]; then
+		aes=$(dpkg-query -W -f '${Depends}' libipsec-mb-dev | grep -o 'libipsec-mb[0-9]*')
+		(cd "$work" && quietly apt-get -q -o APT::Sandbox::User=root download "$aes")
+		own+=("$work/$aes"_*.deb)
+	fi
 	libraries=$(for deb in "${own[@]}"; do
 		dpkg-deb -f "$deb" Depends
 	done | sed 's/, /\n/g' | grep -Ev '^(adduser|cairn|procps|systemd)' | sort -u |
 		paste -s -d ,)
-	set -- base-files bash coreutils grep sed libc-bin util-linux "$libraries"
-	[ "$arch" != amd64 ] || set -- "$@" 'libipsec-mb1 | libipsec-mb2'
-	debian_fetch "$@"
+	# kubectl cp needs tar, and backups need age and rclone.
+	debian_fetch base-files bash coreutils grep sed libc-bin util-linux tar age rclone \
+		"$libraries"
+	# Only this package's scripts need its dependencies.
+	(cd "$work" && quietly debian download ca-certificates)
+	own+=("$work"/ca-certificates_*.deb)
 	printf '%s\n' "${own[@]}"
 }
 
@@ -60,6 +69,8 @@ configure() {
 		"cairn:x:$user:$user::/var/lib/cairn:/bin/bash" > "$root/etc/passwd"
 	printf '%s\n' root:x:0: "cairn:x:$user:" > "$root/etc/group"
 	printf '%s\n' 'passwd: files' 'group: files' 'hosts: files dns' > "$root/etc/nsswitch.conf"
+	mkdir -p "$root/etc/ssl/certs"
+	cat "$root"/usr/share/ca-certificates/*/*.crt > "$root/etc/ssl/certs/ca-certificates.crt"
 	touch "$root"/etc/{hosts,resolv.conf}
 	mkdir -p "$root"/{var/lib/cairn,run/cairn,etc/cairn/secrets,tmp,var/tmp}
 	chmod 1777 "$root"/{tmp,var/tmp}

@@ -39,7 +39,7 @@ declare -A dependencies=(
 	[image]="squashfs-tools=mksquashfs mtools dosfstools=mkfs.fat fdisk kmod cpio
 		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=- mmdebstrap"
 	[container]="debian-archive-keyring=-"
-	[runtime]="runc umoci"
+	[runtime]="runc umoci iproute2=ip nftables=nft"
 	[boards]="qemu-system-arm=qemu-system-aarch64 qemu-efi-aarch64=-"
 	[libraft]="libraft-dev=raft.pc libuv1-dev=libuv.pc"
 	[etcd]="golang-go=go golang-etcd-server-dev=-"
@@ -131,6 +131,20 @@ fetch_current_programs() {
 			report "Using the distribution's $program instead, if there is one"
 		fi
 	done
+}
+
+# fetch_kubernetes: downloads the programs of a single-machine Kubernetes into .build/peers.
+fetch_kubernetes() {
+	local prefix=$PWD/.build/peers/conda/kubernetes
+	unpack_programs containerd containernetworking-plugins || return
+	[ ! -x "$prefix/bin/kubelet" ] || return 0
+	command -v micromamba > /dev/null || {
+		report "Kubernetes comes from conda-forge. Install micromamba, and try again."
+		return 1
+	}
+	report "Downloading Kubernetes from conda-forge"
+	logged fetch-kubernetes micromamba create -y -p "$prefix" --override-channels \
+		-c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm etcd coredns
 }
 
 # fetch_current_etcd: links Debian 13's etcd, which is newer than conda-forge's, into

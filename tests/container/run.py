@@ -7,9 +7,11 @@ hosts file stands in for DNS. Needs root.
 """
 import base64
 import contextlib
+import glob
 import json
 import os
 import re
+import shutil
 import socket
 import subprocess
 import tempfile
@@ -75,6 +77,18 @@ class Host:
 
     def publish(self, *containers):
         write(self.path("hosts"), "".join(f"{c.address} {c.name}.cairn\n" for c in containers))
+
+    def client(self, node, *words, credential=True):
+        """Runs cairnctl kv outside the container, through ports that are published by NAT."""
+        run("nft", "add table published; flush table published;"
+            "add chain published output { type nat hook output priority -100; };"
+            f"add rule published output udp dport 7400-7403 dnat to {node.address}")
+        key = ["CAIRN_KEY=/key"] * credential
+        shutil.copy(node.data + "/cairn.key", self.path("bundle/rootfs/key"))
+        return subprocess.run(["unshare", "--root", self.path("bundle/rootfs"), "--pid", "--fork",
+                               "--mount-proc", "env", *key, "cairnctl", "kv", *words, "--endpoints",
+                               NETWORK + "254:7400", "--timeout", "10s" if credential else "1s"],
+                              capture_output=True, text=True, check=False)
 
 
 class Container:
@@ -170,11 +184,18 @@ def single(host):
     """Without configuration: a password, then a write, a kill and a read."""
     node = Container(host, "single")
     node.start(1)
-    node.await_ready()
+    until(lambda: node.execute("true").returncode == 0, 60, "the container runs")
+    expect(node.execute("cairn-container", "wait").returncode == 0, "wait")
     password = node.execute("cat", "redis-password").stdout.strip()
     expect(len(password) == 32 and password not in node.log(), "the password")
     expect(node.redis(None, "SET greeting intruder").startswith("-NOAUTH"), "the port is open")
     expect(node.redis(password, "SET greeting hello") == "+OK", "the write")
+    expect("library=ipsec-mb" in node.log() or " pclmulqdq " not in read("/proc/cpuinfo"),
+           "the node does not use the fast AES-GCM library")
+    done = node.execute("cairnctl", "health")
+    expect(done.returncode == 0 and not done.stderr, done)
+    expect(host.client(node, "put", "native", "hello").returncode == 0, "the libcairn client")
+    expect(host.client(node, "get", "native", credential=False).returncode != 0, "no credential")
     done = node.execute("cairnctl", "hosted", "create", "jobs", "--port", "6390", "--memory",
                         "16MiB", "--wait", "2m")
     expect(done.returncode == 0 and f"{node.address}:6390" in done.stdout, done)
@@ -189,6 +210,7 @@ def single(host):
     expect(node.execute("cairnctl", "hosted", "delete", "jobs", "--yes").returncode == 0, "delete")
     expect(node.redis(password, "GET greeting") == "hello", "the write was lost")
     expect(node.execute("cairnctl", "get", "greeting").stdout == "hello\n", "cairnctl")
+    expect(host.client(node, "get", "native").stdout == "hello\n", "the client at the new address")
 
     done = node.execute("cairnctl", "config", "set", "memory.keys_max=50000", "--force", "--yes")
     expect(done.returncode == 0, done)
@@ -227,6 +249,55 @@ def single(host):
     os.unlink(node.data + "/node.toml")
     node.start(1)
     expect(node.wait() == 2 and "has logs but no node.toml" in node.log(), "formatted over data")
+
+
+def loopback(host):
+    """A volume without a key file, as from release 0.3.0, is not exposed to the network."""
+    node = Container(host, "loopback", CAIRN_SETTINGS=SMALL + " cluster.keys=")
+    node.start(3)
+    node.await_ready()
+    node.stop()
+    node.env["CAIRN_SETTINGS"] = SMALL
+    node.start(3)
+    node.await_ready()
+    done = node.execute("cairnctl", "kv", "put", "k", "v", "--endpoints", "127.0.0.1:7400")
+    expect(done.returncode == 0, done)
+    node.stop()
+
+
+def restored(host):
+    """The variables for backups and a restore, with the Raft engine."""
+    shared = host.volume("backups")
+    first, second = (Container(host, name, CAIRN_SETTINGS=SMALL + " cluster.engine=raft")
+                     for name in ("first", "second"))
+    first.mounts["/var/tmp"] = second.mounts["/var/tmp"] = shared
+    first.start(4, "age-keygen", "-o", "/var/tmp/key")
+    expect(first.wait() == 0, first.log())
+    recipient = re.search(r"age1\w+", first.log())[0]
+    first.env["CAIRN_BACKUPS"] = "/var/tmp/cairn --keep many --recipient " + recipient
+    first.start(4)
+    expect(first.wait() == 2 and "many" in first.log(), "an invalid schedule was accepted")
+    first.env["CAIRN_BACKUPS"] = "/var/tmp/cairn --recipient " + recipient
+    first.start(4)
+    first.await_ready()
+    until(lambda: glob.glob(shared + "/cairn/*.age"), 60, "a backup")
+    expect(host.client(first, "put", "k", "v").returncode == 0, "the write")
+    done = first.execute("cairnctl", "backups", "take", "--config", "node.toml")
+    expect(done.returncode == 0, done)
+    first.stop()
+    del first.env["CAIRN_BACKUPS"]
+    first.start(4)
+    first.await_ready()
+    expect(first.execute("cairnctl", "backups", "status").returncode == 3, "the schedule remains")
+    first.stop()
+
+    second.env.update(CAIRN_RESTORE="/var/tmp/cairn", CAIRN_BACKUP_KEY="/var/tmp/key")
+    second.start(5)
+    second.await_ready()
+    shutil.copy(first.data + "/cairn.key", second.data)
+    expect(host.client(second, "get", "k").stdout == "v\n", "the data or the credential was lost")
+    expect("raft" in second.execute("cairnctl", "cluster", "info").stdout, "the engine")
+    second.stop()
 
 
 def create_secrets(host):
@@ -326,7 +397,7 @@ def test(archive, names):
     with tempfile.TemporaryDirectory(prefix="cairn-container-", dir="/var/tmp") as directory:
         host = Host(archive, directory)
         try:
-            for case in single, cluster:
+            for case in single, loopback, restored, cluster:
                 if not names or case.__name__ in names:
                     case(host)
                     note(f"{case.__name__}: passed")

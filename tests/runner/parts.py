@@ -4,6 +4,7 @@ import platform
 from dataclasses import dataclass
 
 X86 = platform.machine() == "x86_64"
+CONTAINER_IMAGE = f".build/container/cairn-{'amd64' if X86 else 'arm64'}.tar"
 
 
 @dataclass(frozen=True)
@@ -82,9 +83,14 @@ def guests(runner):
 
 
 def container(runner):
-    archive = f".build/container/cairn-{'amd64' if X86 else 'arm64'}.tar"
     runner.check("one and three containers under runc",
-                 f"build_container && run tests/container/run.py {archive}")
+                 f"build_container && run tests/container/run.py {CONTAINER_IMAGE}")
+
+
+def kubernetes(runner):
+    runner.check("the Helm chart in a single-machine Kubernetes",
+                 "fetch_kubernetes && build_container && "
+                 f"run tests/container/kubernetes.py {CONTAINER_IMAGE}")
 
 
 def deployment(runner):
@@ -132,6 +138,9 @@ PARTS = {
                       root=True, build="", after=container),
 }
 if X86:
+    PARTS["kubernetes"] = Part("the Helm chart in a single-machine Kubernetes",
+                               "package container runtime backups", root=True, build="",
+                               after=kubernetes)
     PARTS["guests"] = Part("a cluster booted from the appliance image",
                            "lab network package guest image", root=True, build="", after=guests)
     PARTS["deployment"] = Part("board images, U-Boot, data disks and appliance updates",
