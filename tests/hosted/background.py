@@ -14,7 +14,7 @@ from rig import Lab, Workers, expect, labs, note, until
 MIB = 1 << 20
 BUDGET_MIB = int(os.environ.get("CAIRN_HOSTED_MIB", 24))
 VALUE = random.Random(102).randbytes(100000)
-KEYS = BUDGET_MIB * 7  # with the allocator's overhead, they take more than 80% of the budget
+KEYS = (BUDGET_MIB - 4) * 17 // 2  # each takes 112 KiB, and the server needs the remaining MiB
 
 
 def value(number):
