@@ -62,8 +62,10 @@ int backup_log_begin(struct backup_log *l)
 		status = find_end(&l->access);
 	}
 	if (cairn_log_status(l->access.log)->restoring) {
-		output_note("warning: log '%s' is omitted, because its restore is unfinished",
-			    l->access.name);
+		output_note(
+			"warning: log '%s' is omitted, because its restore or deletion is "
+			"unfinished",
+			l->access.name);
 		return CTL_EXIT_OK;
 	}
 	if (status != CAIRN_OK)

@@ -11,7 +11,6 @@
 #define READ_NS	      (100 * HOST_MS)
 #define TIMEOUT_NS    (1000 * HOST_MS)
 #define RECOUNT_NS    (200 * HOST_MS)
-#define LEASE_MS      750u /* with its margin, it ends by the time that a standby may take over */
 #define RESULTS_MAX   16u
 #define CATALOG_BYTES (HOSTED_MAX * HOSTED_RECORD_BYTES)
 
@@ -133,7 +132,7 @@ void cluster_allow_lease(struct host *h)
 {
 	if (h->log && h->config->cluster_reads == CONFIG_READS_LEASE &&
 	    membership_supports(&h->cluster.node.status.state, FEATURE_CLUSTER_VERSION))
-		direct_log_set_lease(h->log, LEASE_MS);
+		direct_log_set_lease(h->log, CLOG_HOSTED_LEASE_MS);
 }
 
 void cluster_tick(struct host *h)

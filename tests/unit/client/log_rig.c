@@ -187,7 +187,7 @@ void log_rig_open(struct process *p, struct cairn_log_options options, enum clog
 	if (p->log)
 		clog_close(p->log);
 	*p = (struct process) { p->core, p->client, .reading = true };
-	config.options.name = LOG_NAME;
+	config.options.name = options.name ? options.name : LOG_NAME;
 	config.options.instance = instance;
 	assert_int_equal(clog_open(p->client, &config, &p->log), CAIRN_OK);
 }

@@ -44,7 +44,7 @@ void log_rig_run(uint64_t ns);
 	for (uint64_t end_ns = rig.now_ns + 20000 * MS; !(condition); log_rig_turn()) \
 	assert_true(rig.now_ns < end_ns)
 
-/* Closes the process's log, if any, and opens it with these options and the name LOG_NAME. */
+/* Closes the process's log, if any, and opens it with these options, by default as LOG_NAME. */
 void log_rig_open(struct process *p, struct cairn_log_options options, enum clog_purpose purpose);
 void log_rig_follow(struct process *p);
 void log_rig_take_over(struct process *p);

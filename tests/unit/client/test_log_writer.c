@@ -140,18 +140,22 @@ static void concurrent_deletions_stop_a_writer_that_renews_its_lease(void **stat
 
 static void l11_a_candidate_waits_after_a_restore_by_release_0_3_0(void **state)
 {
+	const struct cairn_log_options hosted = { .name = "hosted.l", .create = 1 };
+	const struct clog_key head_key = { .kind = CLOG_KEY_HEAD };
 	struct clog_head head = { CLOG_MAGIC, CLOG_CLOSED, .history = 1 };
 	uint8_t key[CLOG_KEY_BYTES];
 	struct client_op put = { .type = WIRE_PUT, .key = key };
 
 	(void)state;
-	start_leased_writer();
+	log_rig_open(a, hosted, CLOG_FOR_APPLICATION);
+	clog_set_lease(a->log, CLOG_HOSTED_LEASE_MS);
+	log_rig_take_over(a);
+	AWAIT(is_leased(a));
 	a->paused = true;
-	put.key_bytes = clog_key_write(LOG_NAME, (struct clog_key) { .kind = CLOG_KEY_HEAD }, key);
+	put.key_bytes = clog_key_write(hosted.name, head_key, key);
 	clog_set_value(&put, &head, sizeof(head));
 	assert_int_equal(log_rig_call(put), STATUS_OK);
-	log_rig_open(b, (struct cairn_log_options) { 0 }, CLOG_FOR_APPLICATION);
-	clog_set_lease(b->log, LEASE_MS);
+	log_rig_open(b, hosted, CLOG_FOR_APPLICATION);
 	log_rig_take_over(b);
 	assert_false(is_leased(a));
 }

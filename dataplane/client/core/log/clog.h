@@ -10,6 +10,9 @@
 #include "dataplane/client/core/core.h"
 #include "dataplane/client/core/log/clog_format.h"
 
+/* The lease of a hosted database's owner. It ends by the time that a standby may take over. */
+#define CLOG_HOSTED_LEASE_MS 750u
+
 struct clog_client;
 struct clog;
 

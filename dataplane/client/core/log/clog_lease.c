@@ -4,6 +4,7 @@
  * head records the duration, and every heartbeat renews it.
  */
 #include "dataplane/client/core/log/clog_priv.h"
+#include "replication/core/space/hosted_space.h"
 
 void clog_set_lease(struct clog *log, uint16_t lease_ms)
 {
@@ -24,6 +25,11 @@ void clog_lease_on_written(struct clog *log)
 		log->lease.own_end_ns = v->started_ns + clog_lease_ms(&v->head) * CLOG_MS;
 }
 
+static bool is_hosted(const struct clog *log)
+{
+	return strncmp(log->name, HOSTED_LOG_PREFIX, strlen(HOSTED_LOG_PREFIX)) == 0;
+}
+
 /* The wait is a third longer than the lease, which allows for clocks of different rates. */
 void clog_lease_on_read(struct clog *log, struct clog_head *h)
 {
@@ -31,8 +37,8 @@ void clog_lease_on_read(struct clog *log, struct clog_head *h)
 
 	/* L11: a restore or repair by release 0.3.0 drops the lease together with the heartbeats.
 	 */
-	if (h->history != 0 && h->heartbeats == 0)
-		clog_set_lease_ms(h, log->lease.own_ms);
+	if (h->history != 0 && h->heartbeats == 0 && is_hosted(log))
+		clog_set_lease_ms(h, CLOG_HOSTED_LEASE_MS);
 	uint64_t end_ns = clog_after_ns(log, clog_lease_ms(h) * CLOG_MS * 4 / 3);
 
 	if (clog_lease_ms(h) != 0 &&
