@@ -12,6 +12,7 @@
 #include "replication/core/space/hosted_space.h"
 #include "replication/core/txn/lock.h"
 #include "replication/core/slot.h"
+#include "storage/crc_long.h"
 #include "storage/blob_pool.h"
 #include "storage/body.h"
 #include "storage/store_hidden.h"
@@ -429,7 +430,10 @@ uint32_t store_drop_shard(struct store *s, uint16_t shard)
 
 static uint32_t crc_of_entry(uint32_t crc, const struct entry *e)
 {
-	crc = crc32c_update(crc, e->blob, (size_t)e->key_bytes + e->value_bytes);
+	size_t bytes = (size_t)e->key_bytes + e->value_bytes;
+
+	crc = bytes < CRC_LONG_BYTES ? crc32c_update(crc, e->blob, bytes)
+				     : crc32c_update_long(crc, e->blob, bytes);
 	return store_layout_seal(crc, e);
 }
 

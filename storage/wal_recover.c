@@ -49,6 +49,7 @@
 #include <errno.h>
 
 #include "replication/core/crc.h"
+#include "storage/crc_long.h"
 #include "storage/wal_priv.h"
 
 #define UNREADABLE_MAX 64u /* blocks behind the end: a disk with more of them is broken */
@@ -359,7 +360,7 @@ static int read_batch(struct wal *w, bool starts, bool *ret_stale)
 	rc = wal_priv_need(w, w->offset_next, (uint32_t)wal_priv_span(&head), &batch);
 	if (rc < 0)
 		return rc;
-	if (crc32c(batch + BATCH_HEAD_BYTES, head.body_bytes) != head.body_crc)
+	if (~crc32c_update_long(~0u, batch + BATCH_HEAD_BYTES, head.body_bytes) != head.body_crc)
 		return 0;
 	/* Written by a life this superblock knows nothing of: an old copy of it was put back. */
 	if (head.incarnation > w->sb.incarnation)

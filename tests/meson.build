@@ -89,7 +89,7 @@ endforeach
 #   sample    the short suite passes --sample, and the long suite runs every combination
 unit_tests = [
   {'name': 'base', 'deps': replication_dep},
-  {'name': 'crc', 'deps': replication_dep},
+  {'name': 'crc', 'deps': storage_dep},
   {'name': 'wire', 'deps': replication_dep},
   {'name': 'edit', 'deps': replication_dep},
   {'name': 'clocks', 'deps': replication_dep},

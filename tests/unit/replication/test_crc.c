@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "replication/core/crc.h"
+#include "storage/crc_long.h"
 
 static uint32_t crc_bitwise(const uint8_t *p, size_t bytes)
 {
@@ -51,6 +52,21 @@ static void every_length_and_alignment(void **state)
 	}
 }
 
+static void long_data_has_the_same_checksum(void **state)
+{
+	uint8_t data[3 * CRC_LONG_BYTES + 16];
+	uint32_t x = 1;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(data); i++) {
+		x = x * 1664525u + 1013904223u;
+		data[i] = (uint8_t)(x >> 24);
+	}
+	for (size_t n = 0; n + 8 <= sizeof(data); n++)
+		assert_int_equal(~crc32c_update_long(~0u, data + n % 8, n),
+				 crc_bitwise(data + n % 8, n));
+}
+
 static void in_pieces(void **state)
 {
 	const char *text = "a heap of stones that marks a road";
@@ -69,6 +85,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(published_vectors),
 		cmocka_unit_test(every_length_and_alignment),
+		cmocka_unit_test(long_data_has_the_same_checksum),
 		cmocka_unit_test(in_pieces),
 	};
 

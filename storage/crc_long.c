@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The CRC instruction has a latency of three cycles, but one can start in every cycle. Each block
+ * is therefore divided into three lanes, whose checksums are computed together and then combined.
+ */
+#include "storage/crc_long.h"
+
+#include "replication/core/crc.h"
+
+#define LANE_BYTES (CRC_LONG_BYTES / 3)
+
+/* x^(8 n - 33) modulo the polynomial, for the n bytes of one lane and of two. */
+#define PAST_ONE_LANE  0x878a92a7u
+#define PAST_TWO_LANES 0xbac2fd7bu
+
+/* Carry-less multiplication. Neither baseline processor has an instruction for it. */
+static inline uint64_t multiply(uint64_t crc, uint32_t factor)
+{
+	uint64_t product = 0;
+
+#pragma GCC unroll 32
+	for (uint32_t bit = 0; bit < 32; bit++)
+		if (factor >> bit & 1)
+			product ^= crc << bit;
+	return product;
+}
+
+uint32_t crc32c_update_long(uint32_t crc, const void *data, size_t bytes)
+{
+	const uint8_t *p = data;
+
+	for (; bytes >= CRC_LONG_BYTES; bytes -= CRC_LONG_BYTES, p += CRC_LONG_BYTES) {
+		uint64_t a = crc, b = 0, c = 0, shifted;
+
+		for (uint32_t i = 0; i < LANE_BYTES; i += 8) {
+			a = crc32c_word(a, load_u64(p + i));
+			b = crc32c_word(b, load_u64(p + LANE_BYTES + i));
+			c = crc32c_word(c, load_u64(p + LANE_BYTES + LANE_BYTES + i));
+		}
+		shifted = multiply(a, PAST_TWO_LANES) ^ multiply(b, PAST_ONE_LANE);
+		crc = (uint32_t)(crc32c_word(0, shifted) ^ c);
+	}
+	return crc32c_update(crc, p, bytes);
+}
