@@ -60,6 +60,8 @@ void digest_start(struct digest *d)
 
 void digest_on_walk(struct digest *d, const struct event *ev)
 {
+	for (uint32_t i = 0; i < ev->walk_count; i++)
+		__builtin_prefetch(ev->walk[i]->blob);
 	for (uint32_t i = 0; i < ev->walk_count; i++) {
 		struct entry *e = ev->walk[i];
 		uint64_t hash;
