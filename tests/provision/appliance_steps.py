@@ -69,6 +69,11 @@ def test(machine):
     succeed(machine, "files", "configured", files={"certificate": "secret"})
     expect(machine.read("data/config/certificate") == "secret", "the certificate is stored")
     expect("error" in step(machine, "destroy", cluster="01"), "another cluster's node is kept")
+    # A scan that ran meanwhile would take the released NIC again.
+    machine.write("test/request", json.dumps({"cluster": CLUSTER}))
+    machine.do("sh", "-c", "flock -o /run/cairn-setup/lock timeout 3 cairnctl provision destroy "
+               "< /test/request; test $? = 124")
+    expect(step(machine, "inspect")["state"] == "configured", "destroy waits for the setup script")
     for _ in range(2):
         succeed(machine, "destroy", "blank")
     expect("certificate" not in machine.names("data/config"), "the certificate is deleted")

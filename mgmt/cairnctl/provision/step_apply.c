@@ -29,6 +29,7 @@
 #define NIC_UNIT	UNIT_DIRECTORY "/nic.conf"
 #define SETUP		"/usr/lib/cairn/setup"
 #define SETUP_DIRECTORY "/run/cairn-provision"
+#define SETUP_LOCK	"/run/cairn-setup/lock"
 
 #define RETRY "correct the cause, then run the command again"
 
@@ -480,6 +481,19 @@ static bool is_running(const struct config *c)
 	return held;
 }
 
+/*
+ * An appliance's setup script takes a NIC as soon as it reappears, provided that node.toml names
+ * it. This blocks the script until this process exits.
+ */
+static json_t *suspend_setup(void)
+{
+	int lock = open(SETUP_LOCK, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+
+	if (lock >= 0 && flock(lock, LOCK_EX) == 0)
+		return NULL;
+	return fail(pool_text("cannot lock " SETUP_LOCK ": %s", strerror(errno)));
+}
+
 json_t *step_destroy(struct step_machine *m, const json_t *request)
 {
 	json_t *error = step_read_state(m, STEP_DATA_DEFAULT), *devices = pool_keep(json_array());
@@ -489,7 +503,9 @@ json_t *step_destroy(struct step_machine *m, const json_t *request)
 	if (strcmp(step_cluster(m), ask_text(request, "cluster", "")) != 0 ||
 	    strcmp(m->state, STEP_OCCUPIED) == 0)
 		return fail_changed(m);
-	error = run((const char *[]) { "systemctl", "stop", "cairn", NULL });
+	error = m->appliance ? suspend_setup() : NULL;
+	if (!error)
+		error = run((const char *[]) { "systemctl", "stop", "cairn", NULL });
 	if (!error && is_running(&m->config))
 		error = fail("the dataplane is still running, outside cairn.service");
 	if (!error)
