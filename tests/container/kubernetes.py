@@ -17,7 +17,7 @@ from base64 import b64decode, b64encode
 
 from harness import ROOT
 from harness.kubernetes import NODE, STATE, attempt, create, poll, run, with_cluster
-from harness.lab import expect, main, note
+from harness.lab import Failed, expect, main, note
 from harness.resp import Client
 
 CHART = ROOT / "mgmt/container/chart"
@@ -61,8 +61,18 @@ def addresses():
 
 
 def await_health():
+    """Tolerates CAIRN-0138, which reports that the machine is short of CPU time."""
+    def is_healthy():
+        done = attempt("kubectl", "exec", "cairn-0", "--", "cairnctl", "health")
+        return done.returncode == 0 or (done.stdout.strip() == "WARNINGS" and
+                                        set(re.findall(r"CAIRN-(\d+)", done.stderr)) == {"0138"})
+
     run("kubectl", "rollout", "status", "statefulset/cairn", "--timeout=8m")
-    ctl(0, "health", "--wait", "3m")
+    try:
+        poll(is_healthy, 180, "the cluster is healthy")
+    except Failed:
+        ctl(0, "health")  # fails with the reasons
+        raise
 
 
 def create_secret(name, path):
