@@ -199,7 +199,8 @@ void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 	has_space = s->plan.ballast != 0 && sim_quota_has_space(s, w, 0);
 	if (!has_quota(w) && replica_view(w->base.own[0])->epoch != 0) {
 		s->quota.absent_ns = s->now_ns;
-		s->quota.was_exceeded |= s->plan.sizes.doubled != 0 && !has_space;
+		s->quota.was_exceeded |=
+			s->plan.sizes.doubled != 0 && !sim_quota_has_space(s, w, 0);
 	}
 	see_failure(s, node, w);
 	if (w->shards.failed_allocations != 0 && (s->quota.lagged || lags(s, w)))
