@@ -94,7 +94,7 @@ struct membership_health {
 	bool diverged;		 /* raft_has_diverged, in some shard */
 	bool lacks_vote;	 /* a Raft shard has this node as stale or suspect */
 	bool stale_disk;	 /* a log is still marked as stale on the disk */
-	uint8_t space;		 /* enum space; this and keys are for people to see */
+	uint8_t space;		 /* enum space */
 	uint8_t late;		 /* stall_encode of the workers' rounds */
 	bool lags;		 /* a worker has not run since the last two of these events */
 	uint64_t keys;

@@ -225,6 +225,7 @@ struct membership {
 	struct membership_watch watch[NODES_MAX];
 	uint64_t pause_ns;   /* membership_pause_ns */
 	uint64_t stopped_ns; /* plan_look: since when */
+	uint64_t renewal_ns; /* renew_view: not before then */
 	uint64_t proposed;   /* index of the proposal under way; 0: none */
 	uint32_t proposed_term;
 	uint64_t all_gone_ns;  /* every member of the view is gone, since */

@@ -4,6 +4,7 @@
  * cluster starts anew from its disks, commands, newcomers become shadows, shadows members, voters
  * follow. Only a leader that has applied everything plans (membership_leads).
  */
+#include "replication/core/replica_config.h"
 #include "replication/core/since.h"
 #include "replication/membership/capacities.h"
 #include "replication/membership/membership_priv.h"
@@ -704,6 +705,44 @@ static bool recover(struct membership *m)
 	return promote(m) || restart_plan(m, survivors);
 }
 
+static bool is_full(const struct membership *m, uint8_t node)
+{
+	const struct membership_usage *usage = &m->peer[node].usage;
+
+	return node == m->config.node ? m->health.space != SPACE_OK
+				      : usage->known && usage->space != SPACE_OK;
+}
+
+/* Whether some node's updates have waited for this member for longer than an exclusion takes. */
+static bool blocks_updates(const struct membership *m, uint8_t member)
+{
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (since_lasts(m->watch[n].stuck_ns[member], 2 * m->config.slow_ns, m->now_ns))
+			return true;
+	return false;
+}
+
+/*
+ * A full member cannot store an update, and that open update keeps it from collecting the
+ * tombstones that fill it (hermes/tombstone.c). If the member cannot be excluded, a view with the
+ * same members releases them. The pause leaves time to replace a member whose keys are all live.
+ */
+static bool renew_view(struct membership *m)
+{
+	if (m->agreed.engine != ENGINE_HERMES || membership_is_read_only(&m->agreed) ||
+	    m->now_ns < m->renewal_ns)
+		return false;
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		if (!membership_has(m->agreed.members, n) || !is_full(m, n) ||
+		    !blocks_updates(m, n))
+			continue;
+		m->renewal_ns = m->now_ns + 4 * (m->config.recover_ns + m->config.slow_ns);
+		plan_edit(m)->epoch = MEMBERSHIP_SELF;
+		return true;
+	}
+	return false;
+}
+
 void plan_next(struct membership *m)
 {
 	bool anew = m->agreed.members == 0;
@@ -726,7 +765,7 @@ void plan_next(struct membership *m)
 	if (restart_finish(m) || command_plan(m) || hold_down_returned(m) || promote(m) ||
 	    copies_plan(m) || bring_back(m) || swap_witnesses(m) || set_voters(m) ||
 	    clear_slots(m) ||
-	    resumption_plan(m) || give_way(m))
+	    resumption_plan(m) || renew_view(m) || give_way(m))
 		return;
 	m->hand_overs = 0;
 }

@@ -454,6 +454,7 @@ static void give_health(struct rig *r, uint8_t node)
 		.unleased = n->unleased,
 		.heard = 0x7f,
 		.stuck = n->stuck,
+		.space = n->space,
 		.raft_nodes = n->raft_nodes,
 		.raft_voters = n->raft_voters,
 		.late = n->late,

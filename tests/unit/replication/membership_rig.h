@@ -54,6 +54,7 @@ struct rig_node {
 	struct view view;
 	uint64_t lease_ns;
 	bool unleased;
+	uint8_t space; /* enum space */
 	uint8_t stuck, raft_nodes, raft_voters;
 	uint8_t late; /* stall_encode */
 	/* With rig.lives: of this process, and the one before it on this machine. */

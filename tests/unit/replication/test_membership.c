@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "replication/core/replica_config.h"
 #include "replication/membership/membership_priv.h"
 #include "tests/unit/replication/membership_rig.h"
 
@@ -263,6 +264,31 @@ static void test_stuck(void **state)
 	r->node[0].stuck = r->node[1].stuck = 0;
 	assert_true(rig_until(r, rig_members, 7, 5 * SECOND));
 	rig_destroy(r);
+}
+
+/* The full member cannot be excluded, so only a new view lets it collect its tombstones. */
+static void test_full_member_gets_a_new_view(void **state)
+{
+	(void)state;
+	for (uint8_t full = 0; full < 2; full++) {
+		struct rig *r = rig_served(2, 1);
+		uint32_t epoch;
+
+		assert_int_equal(
+			rig_command(r, 0,
+				    (struct membership_command) { .verb = VERB_COPIES, .value = 2 }),
+			COMMAND_DONE);
+		rig_run(r, SECOND);
+		epoch = rig_newest(r)->epoch;
+		r->node[1 - full].stuck = (uint8_t)(1u << full);
+		rig_run(r, 2 * SECOND);
+		assert_int_equal(rig_newest(r)->epoch, epoch);
+		r->node[full].space = SPACE_LOW;
+		rig_run(r, 2 * SECOND);
+		assert_true(r->node[full].view.epoch > epoch);
+		assert_int_equal(r->node[full].view.members, 3);
+		rig_destroy(r);
+	}
 }
 
 /* Of two members a witness can tell which one's links are slow. */
@@ -880,6 +906,7 @@ int main(void)
 		cmocka_unit_test(test_slow_link),
 		cmocka_unit_test(test_slow_link_of_two),
 		cmocka_unit_test(test_stuck),
+		cmocka_unit_test(test_full_member_gets_a_new_view),
 		cmocka_unit_test(test_awaited),
 		cmocka_unit_test(test_cold_start),
 		cmocka_unit_test(test_cold_start_shrunk),
