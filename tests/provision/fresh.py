@@ -29,7 +29,8 @@ def prepare(desk, servers, directory, releases):
     servers[2].shell("sed -i '/^Package: libc-bin$/,/^$/s/^Version: .*/Version: 2.35-0ubuntu3/' "
                      "/var/lib/dpkg/status")
     run("cp", "-r", *releases, desk.path("/root"))
-    desk.shell("rm /usr/bin/dpkg* && tar -xf 1/*.tar.gz && ln -s /root/cairn-*/bin/cairnctl /usr/bin")
+    desk.shell("rm /usr/bin/dpkg* && tar -xf 1/*.tar.gz && "
+               "ln -s /root/cairn-*/bin/cairnctl /usr/bin")
 
 
 def check_versions(servers, release):

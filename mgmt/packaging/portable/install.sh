@@ -41,7 +41,7 @@ copy_files() {
 install_all() {
 	[ ! -e /usr/bin/cairnd ] || fail "/usr/bin/cairnd exists. Remove the package cairn first."
 	"$archive/bin/cairnd" --version ||
-		fail "the programs do not run. They need glibc 2.34 and the archive for $(uname -m)."
+		fail "the programs do not run. They need glibc 2.34 and a build for $(uname -m)."
 	[ -e $prefix/$list ] && action=try-restart || action=restart
 	copy_files
 	ldconfig

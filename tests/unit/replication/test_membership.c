@@ -269,15 +269,14 @@ static void test_stuck(void **state)
 /* The full member cannot be excluded, so only a new view lets it collect its tombstones. */
 static void test_full_member_gets_a_new_view(void **state)
 {
+	const struct membership_command two_copies = { .verb = VERB_COPIES, .value = 2 };
+
 	(void)state;
 	for (uint8_t full = 0; full < 2; full++) {
 		struct rig *r = rig_served(2, 1);
 		uint32_t epoch;
 
-		assert_int_equal(
-			rig_command(r, 0,
-				    (struct membership_command) { .verb = VERB_COPIES, .value = 2 }),
-			COMMAND_DONE);
+		assert_int_equal(rig_command(r, 0, two_copies), COMMAND_DONE);
 		rig_run(r, SECOND);
 		epoch = rig_newest(r)->epoch;
 		r->node[1 - full].stuck = (uint8_t)(1u << full);
