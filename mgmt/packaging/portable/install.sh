@@ -48,9 +48,9 @@ install_all() {
 	mkdir -p /etc/cairn
 	cp $prefix/share/cairn/example.toml /etc/cairn
 	systemd-sysusers $prefix/lib/sysusers.d/cairn.conf
-	[ $action = try-restart ] || systemctl --quiet --no-reload enable cairn.service
+	[ "$action" = try-restart ] || systemctl --quiet --no-reload enable cairn.service
 	if_booted daemon-reload
-	if_booted $action cairn.service
+	if_booted "$action" cairn.service
 }
 
 remove_all() {
