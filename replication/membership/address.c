@@ -138,6 +138,19 @@ static void stray(struct membership *m, const struct membership_sender *from)
 	p->strayed_ns = m->now_ns;
 }
 
+/*
+ * A reused ID has no registered disk at first, so only the address that the operator gave tells the
+ * new node from the removed one. A response would raise the removed node's incarnation above the
+ * floor, and let it take the ID back.
+ */
+static bool is_former_owner(const struct membership *m, const struct membership_sender *from)
+{
+	const struct membership_node *node = newest_of(m, from->node);
+
+	return !membership_is_settled(node) && from->incarnation <= node->floor &&
+	       from->ip != node->ip;
+}
+
 bool membership_locate(struct membership *m, const struct membership_sender *from)
 {
 	struct membership_address *p = &m->address[from->node];
@@ -146,7 +159,7 @@ bool membership_locate(struct membership *m, const struct membership_sender *fro
 	/* An older copy, or one whose place a clone had: what it is told takes it further. */
 	bool may_ask = from->asks && proven && membership_is_quiet(m, from->node);
 
-	if (same_life && from->ip != p->home && !may_ask) {
+	if (is_former_owner(m, from) || (same_life && from->ip != p->home && !may_ask)) {
 		stray(m, from);
 		return false;
 	}

@@ -450,6 +450,45 @@ static void lagging_node_accepts_a_moved_peer(void **state)
 	rig_destroy(r);
 }
 
+static bool is_free(struct rig *r, uint32_t node)
+{
+	return rig_newest(r)->node[node].want == WANT_NONE;
+}
+
+/* A removed node still runs at its configured address when its ID is given to another machine. */
+static void removed_node_stays_out(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 4; i++) {
+		struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+		struct membership_command c = { .verb = VERB_REMOVE, .node = 2 };
+
+		r->lives = (i & 1) != 0;
+		rig_found(r);
+		assert_true(rig_until(r, rig_members, 7, 2 * SECOND));
+		assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
+		assert_true(rig_until(r, is_free, 2, 3 * SECOND));
+		rig_kill(r, 2);
+		c = rig_add_command(2, WANT_DATA);
+		c.ip = MOVED;
+		assert_int_equal(rig_command(r, 0, c), COMMAND_DONE);
+		rig_start(r, 2);
+		rig_cut(r, 0, 1, (i & 2) != 0); /* without a majority, nodes try old addresses */
+		rig_run(r, 2 * SECOND);
+		rig_cut(r, 0, 1, false);
+		rig_run(r, 2 * SECOND);
+		assert_int_equal(rig_newest(r)->node[2].disk_id, 0);
+		assert_int_equal(rig_newest(r)->node[2].ip, MOVED);
+
+		rig_kill(r, 2);
+		rig_new_disk(r, 2);
+		r->node[2].ip = MOVED;
+		rig_start(r, 2);
+		assert_true(rig_until(r, rig_members, 7, 5 * SECOND));
+		rig_destroy(r);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -462,6 +501,7 @@ int main(void)
 		cmocka_unit_test(lagging_node_accepts_a_moved_peer),
 		cmocka_unit_test(clones_are_not_heard),
 		cmocka_unit_test(strangers_are_not_heard),
+		cmocka_unit_test(removed_node_stays_out),
 		cmocka_unit_test(an_operator_corrects),
 		cmocka_unit_test(an_operator_finds_the_last_member),
 		cmocka_unit_test(names_are_told),
