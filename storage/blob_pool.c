@@ -29,7 +29,7 @@ static uint64_t page_count(uint64_t blob_bytes)
 	return (round_up(blob_bytes, 1ull << shift) >> shift) + 1;
 }
 
-/* A value may take 1/16 of the pool. The loan may also have to cover overdrawn pages. */
+/* A value may take 1/16 of the pool. Recovery may also have filled the partial pages. */
 static uint32_t spare_pages(uint64_t blob_bytes)
 {
 	uint64_t value_bytes = min_u64(blob_bytes / 16, BODY_BYTES_MAX);
@@ -38,7 +38,7 @@ static uint32_t spare_pages(uint64_t blob_bytes)
 	return (uint32_t)min_u64(pages + PAGES_KEPT, page_count(blob_bytes) / 4);
 }
 
-/* Includes the pages for borrowing and overdrawing. */
+/* Includes the spare pages, and a partial page for each class. */
 static uint64_t arena_pages(uint64_t blob_bytes)
 {
 	return page_count(blob_bytes) + spare_pages(blob_bytes) + BLOB_CLASSES_MAX;
@@ -86,6 +86,7 @@ static void init_classes(struct blob_pool *p)
 		bytes = slot_bytes(p, slots);
 		*c = (struct blob_class) { .bytes = bytes,
 					   .slots = slots,
+					   .charge = (1u << p->page_shift) / slots,
 					   .inverse = UINT32_MAX / bytes + 1,
 					   .first = PAGE_NONE,
 					   .last = PAGE_NONE };
@@ -266,7 +267,9 @@ static void page_open(struct blob_pool *p, struct blob_class *c, uint8_t class_i
 /* Returns the smallest page_count that leaves PAGES_KEPT pages and the reserve page free. */
 static uint32_t pages_retained(const struct blob_pool *p)
 {
-	return p->needed + PAGES_KEPT + 1;
+	uint64_t bytes = round_up(p->used, 1ull << p->page_shift);
+
+	return (uint32_t)(bytes >> p->page_shift) + PAGES_KEPT + 1;
 }
 
 uint64_t blob_pool_borrow_limit(const struct blob_pool *p)
@@ -298,28 +301,26 @@ static void repay(struct blob_pool *p)
 
 /* ---- slots ----------------------------------------------------------------------------------- */
 
-int64_t blob_pool_unused(const struct blob_pool *p)
+/* Returns the part of a full page that the charges of its slots do not cover. */
+static uint32_t page_remainder(const struct blob_pool *p, const struct blob_class *c)
 {
-	int64_t bytes = ((int64_t)p->page_count - 1 - p->needed) * (1 << p->page_shift);
-
-	for (const struct blob_class *c = p->classes; c < p->classes + p->class_count; c++)
-		if (c->over != 0)
-			bytes += ((c->slots - c->over) << p->page_shift) / c->slots;
-	return bytes;
+	return (1u << p->page_shift) - c->slots * c->charge;
 }
 
-/* Returns whether a slot may be taken although the pool has no page left. */
-static bool may_overdraw(const struct blob_pool *p, const struct blob_class *c, bool last)
+/* Returns whether a slot may be taken although the pool is full. */
+static bool overdraw(struct blob_pool *p, const struct blob_class *c, bool last)
 {
-	int64_t page_bytes = 1 << p->page_shift;
-
-	if (!p->overdraws && !p->recovering)
-		return c->over != 0;
-	if (c->over == 0 && p->needed == p->page_count + BLOB_CLASSES_MAX)
+	if (c->over == 0 && p->needed == p->page_count + p->spare + BLOB_CLASSES_MAX)
 		return false;
-	if (p->recovering)
-		return last || c->over != 0 || blob_pool_unused(p) + page_bytes > 0;
-	return last || blob_pool_unused(p) >= page_bytes / c->slots;
+	if (last)
+		return true;
+	if (!p->recovering)
+		return false;
+	if (c->over != 0 || blob_pool_unused(p) + (1 << p->page_shift) > 0)
+		return true;
+	if (p->borrows)
+		blob_pool_borrow(p, 0);
+	return blob_pool_unused(p) >= c->charge;
 }
 
 uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bool last,
@@ -327,21 +328,18 @@ uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bo
 {
 	uint8_t class_index = p->class_of[(bytes + BLOB_UNIT - 1) / BLOB_UNIT];
 	struct blob_class *c = &p->classes[class_index];
-	bool has_page = blob_pool_left(p) != 0 || (last && p->needed < p->page_count);
 
-	if (!has_page && !may_overdraw(p, c, last)) {
-		if (!p->recovering || !p->borrows)
-			return NULL;
-		blob_pool_borrow(p, 0);
-		if (blob_pool_left(p) == 0)
-			return NULL;
-	}
+	if (blob_pool_unused(p) < c->charge && !overdraw(p, c, last))
+		return NULL;
 	if (c->first == PAGE_NONE)
 		page_open(p, c, class_index);
 	p->needed += c->over == 0;
 	c->needed += c->over == 0;
-	if (++c->over == c->slots)
+	p->used += c->charge;
+	if (++c->over == c->slots) {
 		c->over = 0;
+		p->used += page_remainder(p, c);
+	}
 	*ret_capacity = (uint16_t)c->bytes;
 	return slot_alloc(p, c, number);
 }
@@ -374,8 +372,11 @@ void blob_pool_give(struct blob_pool *p, const uint8_t *blob)
 		c->pages--;
 		page_free(p, page);
 	}
-	if (c->over == 0)
+	if (c->over == 0) {
 		c->over = c->slots;
+		p->used -= page_remainder(p, c);
+	}
+	p->used -= c->charge;
 	c->over--;
 	p->needed -= c->over == 0;
 	c->needed -= c->over == 0;

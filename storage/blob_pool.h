@@ -3,8 +3,8 @@
  * A compacting slab allocator for keys and values. Each page is divided into slots of one size
  * class, and an empty page can serve any class. If a class needs a page and none is empty, the pool
  * finds a class with a page's worth of free slots and evacuates one of its pages into them.
- * Allocation therefore succeeds, whatever the history of sizes, until the densely packed slots fill
- * all pages.
+ * Each class also has an extra page for its last slots. The pool's usage is therefore the sum of
+ * the slots in use, whatever the history of sizes and however the data is divided among pools.
  *
  * Any allocation can thus move the blobs of unrelated entries. The pool updates their `blob`
  * pointers, and no other pointer into a blob stays valid.
@@ -32,6 +32,7 @@ struct blob_page {
 struct blob_class {
 	uint32_t bytes;	      /* per slot */
 	uint32_t slots;	      /* per page */
+	uint32_t charge;      /* a slot's share of its page, rounded down */
 	uint32_t inverse;     /* 2^32 / bytes, rounded up, to avoid division */
 	uint32_t first, last; /* pages with free slots; the first is filled next */
 	uint32_t pages;
@@ -44,6 +45,7 @@ struct blob_pool {
 	uint8_t **others;      /* pointers of BLOB_SHARED owners, by number */
 	struct blob_page *pages;
 	uint8_t *arena;
+	uint64_t used;	     /* bytes: the packed pages, and the charges of the other slots */
 	uint32_t page_shift; /* log2 of the page size */
 	uint32_t page_count; /* includes the borrowed pages */
 	uint32_t borrowed;   /* see blob_pool_borrow */
@@ -52,7 +54,7 @@ struct blob_pool {
 	uint32_t empty;	     /* head of the list of empty pages */
 	uint32_t needed;     /* sum over all classes */
 	uint32_t class_count;
-	bool overdraws, recovering, borrows; /* see blob_pool_take */
+	bool recovering, borrows; /* see blob_pool_take */
 	struct blob_class classes[BLOB_CLASSES_MAX];
 	uint8_t class_of[ENTRY_BYTES_MAX / BLOB_UNIT + 1]; /* smallest class for i units */
 
@@ -62,8 +64,8 @@ struct blob_pool {
 
 /*
  * Returns the size of the 64-byte-aligned memory that blob_pool_init needs. blob_bytes is rounded
- * up to whole pages. One reserve page is added, one for each class (see blob_pool_take), and the
- * spare pages (see blob_pool_borrow).
+ * up to whole pages. One reserve page is added, one for each class, and the spare pages (see
+ * blob_pool_borrow).
  */
 uint64_t blob_pool_size(uint64_t blob_bytes);
 void blob_pool_init(struct blob_pool *p, void *mem, uint64_t blob_bytes, struct entry *entries);
@@ -76,9 +78,8 @@ void blob_pool_share(struct blob_pool *p, uint8_t **others);
  * the caller must set. Returns NULL if the pool is full. A caller that is about to free a larger
  * slot sets `last` to use the reserve page, so that values can shrink even in a full pool.
  *
- * With `overdraws`, the pool is full only when the slots in use add up to its size, however many
- * partial pages they take. `recovering` implies that, and lets them fill the reserve page too.
- * If `borrows` is set as well, a full pool borrows spare pages.
+ * With `recovering`, all slots may use the reserve page. If `borrows` is set as well, a full pool
+ * borrows spare pages.
  */
 uint8_t *blob_pool_take(struct blob_pool *p, uint32_t number, uint32_t bytes, bool last,
 			uint16_t *ret_capacity);
@@ -115,12 +116,9 @@ static inline uint32_t blob_pool_capacity(const struct blob_pool *p, uint32_t by
 }
 
 /* Returns the pool's size, excluding the reserve page, minus that of the slots in use. */
-int64_t blob_pool_unused(const struct blob_pool *p);
-
-/* Returns the number of available pages, excluding the reserve page. */
-static inline uint32_t blob_pool_left(const struct blob_pool *p)
+static inline int64_t blob_pool_unused(const struct blob_pool *p)
 {
-	return p->needed < p->page_count ? p->page_count - 1 - p->needed : 0;
+	return ((int64_t)(p->page_count - 1) << p->page_shift) - (int64_t)p->used;
 }
 
 #endif

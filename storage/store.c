@@ -45,7 +45,6 @@ struct store {
 	uint64_t in_segment[SEGMENTS_MAX]; /* bytes of records, by segment % SEGMENTS_MAX */
 	uint64_t logged_bytes;		   /* their sum */
 	struct store_amount hosted;	   /* store_hosted, without bodies */
-	uint64_t last_bytes;		   /* see store_keep_usable */
 	uint32_t hidden_data;		   /* see store_has_hidden_data */
 	uint32_t keys;
 	uint32_t keys_end;
@@ -554,19 +553,9 @@ uint64_t store_logged(struct store *s, const struct entry *e, uint32_t segment)
 	return store_set_segment(s, e, segment);
 }
 
-void store_keep_usable(struct store *s, uint64_t bytes)
-{
-	s->last_bytes = bytes;
-	s->pool.overdraws = true;
-}
-
 static uint64_t free_bytes(const struct store *s)
 {
-	uint64_t bytes = (uint64_t)blob_pool_left(&s->pool) << s->pool.page_shift;
-
-	if (bytes >= s->last_bytes)
-		return bytes;
-	return min_u64((uint64_t)max_i64(blob_pool_unused(&s->pool), 0), s->last_bytes);
+	return (uint64_t)max_i64(blob_pool_unused(&s->pool), 0);
 }
 
 struct store_usage store_usage(const struct store *s)
@@ -610,11 +599,8 @@ uint64_t store_updates_left(const struct store *s)
 uint64_t store_updates_within(const struct store *s, uint64_t bytes)
 {
 	const struct blob_class *largest = &s->pool.classes[s->pool.class_count - 1];
-	uint64_t pages = min_u64(blob_pool_left(&s->pool), bytes >> s->pool.page_shift);
-	uint64_t open = s->pool.class_count;
 
-	/* At worst each is the first of its class in a new page, and then the last of them. */
-	return max_u64(pages, pages > open ? (pages - open) * largest->slots : 0);
+	return (min_u64(free_bytes(s), bytes) >> s->pool.page_shift) * largest->slots;
 }
 
 struct entry *store_entry(struct store *s, uint32_t index)

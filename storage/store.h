@@ -50,7 +50,7 @@ struct store_usage {
 	uint32_t keys;	   /* entries in use, tombstones included */
 	uint32_t keys_end; /* behind the highest index ever in use: for store_entry */
 	uint32_t keys_max;
-	uint64_t blob_used; /* in whole pages: what remains serves keys and values of any size */
+	uint64_t blob_used; /* by slots; what remains serves keys and values of any size */
 	uint64_t blob_bytes;
 	uint64_t body_bytes; /* of large values */
 };
@@ -141,16 +141,10 @@ void store_fit(struct store *s, struct entry *e);
 
 /*
  * The size of a blob depends on its key's history, of which recovery replays only a part. While
- * `recovering` is set, store_fit therefore chooses the smallest size, and partial pages do not make
- * the store full (blob_pool_take). Whatever the running node held then fits again.
+ * `recovering` is set, store_fit therefore chooses the smallest size, and blobs may use the
+ * reserve page (blob_pool_take). Whatever the running node held then fits again.
  */
 void store_set_recovering(struct store *s, bool recovering);
-
-/*
- * A few small blobs of different sizes can take all the remaining pages. After this call, the last
- * `bytes` of the store count as used, and allocation fails, only if blobs really occupy them.
- */
-void store_keep_usable(struct store *s, uint64_t bytes);
 
 /* store_remove: the key has no entry any more. No op may run on it or wait for it (a must). */
 void store_remove(struct store *s, struct entry *e);

@@ -15,7 +15,6 @@ void shards_init(struct shards *s, struct tx *tx, struct log *log)
 	fence_activate(&s->fence, false);
 	s->nodes = (uint8_t)((1u << s->base->sb.node_count) - 1);
 	quota_init(s);
-	store_keep_usable(s->store, s->low_blob / 4); /* for committed writes (admission.c) */
 }
 
 void shards_fail(struct shards *s)

@@ -63,14 +63,15 @@ static bool full(const struct rig *rig, uint32_t bytes)
 {
 	const struct blob_pool *p = &rig->pool;
 	const struct blob_class *mine = &p->classes[p->class_of[(bytes + 7) / 8]];
-	uint32_t used[BLOB_CLASSES_MAX] = { 0 }, needed = 0;
+	uint32_t used[BLOB_CLASSES_MAX] = { 0 };
+	double pages = 1.0 / mine->slots;
 
 	for (uint32_t i = 0; i < ENTRIES; i++)
 		if (rig->entries[i].blob)
 			used[p->class_of[rig->entries[i].blob_capacity / 8]]++;
 	for (uint32_t c = 0; c < p->class_count; c++)
-		needed += (used[c] + p->classes[c].slots - 1) / p->classes[c].slots;
-	return used[mine - p->classes] % mine->slots == 0 && needed >= p->page_count - 1;
+		pages += (double)used[c] / p->classes[c].slots;
+	return pages > p->page_count - 1;
 }
 
 static bool take(struct rig *rig, uint32_t number, uint32_t bytes)
@@ -196,6 +197,7 @@ static void sizes_shift(uint64_t blob_bytes, uint64_t seed)
 			give(rig, k);
 	check(rig);
 	assert_int_equal(rig->pool.needed, 0);
+	assert_int_equal(rig->pool.used, 0);
 	rig_free(rig);
 }
 
@@ -254,7 +256,7 @@ static void a_full_pool_can_shrink(void **state)
 		memset(blob, mark_of(i), capacity);
 	}
 	check(rig);
-	assert_int_equal(blob_pool_left(&rig->pool), 15);
+	assert_int_equal(blob_pool_unused(&rig->pool), (64 << 10) - count * (16 + 4));
 	rig_free(rig);
 }
 

@@ -640,28 +640,46 @@ static void recovery_discounts_only_free_slots(void **state)
 }
 
 /* There are more classes than pages, so every page is a partial one. */
-static void partial_pages_leave_the_last_bytes_usable(void **state)
+static void partial_pages_take_no_space(void **state)
 {
 	struct store *s = make(1000, 64u << 10, 1);
-	uint32_t count = 0;
+	uint32_t count = 0, bytes = 0;
 
 	(void)state;
-	store_keep_usable(s, 5000);
-	for (uint32_t size = 32; size < VALUE_BYTES_MAX; size += size / 8)
+	for (uint32_t size = 32; size < VALUE_BYTES_MAX; bytes += size, size += size / 8)
 		assert_non_null(write_sized(s, count++, size, size));
-	assert_int_equal(store_updates_left(s), 0);
-	assert_int_equal(store_usage(s).blob_used, (64u << 10) - 5000);
-	while (store_usage(s).blob_used == (64u << 10) - 5000)
-		assert_non_null(write_sized(s, count++, 800, 800));
-	for (uint32_t i = 0; i < 4; i++)
-		assert_non_null(write_sized(s, count++, 800, 800));
-	for (uint32_t i = 0; write_sized(s, count, 800, 800); i++, count++)
-		assert_true(i < 3);
+	assert_in_range(store_usage(s).blob_used, bytes, bytes * 5 / 4);
+	while (write_sized(s, count, 800, 800))
+		count++;
+	assert_in_range(store_usage(s).blob_used, 63u << 10, 64u << 10);
 	/* Free slots in partial pages add no space, so that recovery can rely on the size. */
 	assert_null(write_sized(s, count, VALUE_BYTES_MAX, VALUE_BYTES_MAX));
 	for (uint32_t i = 0; write_sized(s, count, 200, 200); i++, count++)
 		assert_true(i < 5);
 	free(s);
+}
+
+/* A node with one worker admits keys that a node with several must store too. */
+static void usage_does_not_depend_on_the_number_of_stores(void **state)
+{
+	struct store *whole = make(1000, 512u << 10, 1);
+	uint64_t sum = 0;
+
+	(void)state;
+	for (uint32_t key = 0; key < 800;) {
+		struct store *part = make(1000, 128u << 10, 1);
+
+		for (uint32_t i = 0; i < 200; i++, key++) {
+			uint32_t size = 32 + key * 61 % 768;
+
+			assert_non_null(write_sized(whole, key, size, size));
+			assert_non_null(write_sized(part, key, size, size));
+		}
+		sum += store_usage(part).blob_used;
+		free(part);
+	}
+	assert_in_range(store_usage(whole).blob_used, sum, sum + sum / 100);
+	free(whole);
 }
 
 /* Keys that differ in few bits must spread: no probe run gets long. */
@@ -714,7 +732,8 @@ int main(void)
 		cmocka_unit_test(merge_order),
 		cmocka_unit_test(recovery_fits_what_a_full_store_held),
 		cmocka_unit_test(recovery_discounts_only_free_slots),
-		cmocka_unit_test(partial_pages_leave_the_last_bytes_usable),
+		cmocka_unit_test(partial_pages_take_no_space),
+		cmocka_unit_test(usage_does_not_depend_on_the_number_of_stores),
 		cmocka_unit_test(hash_spreads),
 	};
 
