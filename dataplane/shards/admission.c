@@ -64,6 +64,18 @@ static enum space space_of(const struct shards *s, const struct store_usage *u)
 	return low && !restore_fits(s, u) ? SPACE_LOW : SPACE_OK;
 }
 
+/* Replaced bodies linger for their readers, but must not be the reason to refuse a write. */
+static struct store_usage usage_after_eviction(struct shards *s)
+{
+	struct store_usage u = quota_usage(s), kept = without_loose_bodies(s, u);
+
+	if (kept.blob_used == u.blob_used || s->base->count.space != SPACE_OK || s->base->failed ||
+	    s->base->apart || space_of(s, &u) == space_of(s, &kept))
+		return u;
+	log_body_collect(s->log, 0, INT64_MAX);
+	return quota_usage(s);
+}
+
 /* Returns whether space is low only because some of it is held for hosted databases. */
 static bool hosted_fits(const struct shards *s, const struct store_usage *u)
 {
@@ -321,14 +333,14 @@ void admission_refresh(struct shards *s)
 
 	if (s->quota.is_active)
 		quota_refresh(s);
-	u = quota_usage(s);
-	kept = without_loose_bodies(s, u);
-	own = s->quota.is_active ? without_loose_bodies(s, quota_own_usage(s)) : kept;
 	if (s->hosted.reserved.bytes != 0)
 		hosted_space_hold(s);
 	commit_space_refresh(s);
 	compaction_admit_transfers(s->log);
 	s->log->fill = log_fill(s->log);
+	u = usage_after_eviction(s);
+	kept = without_loose_bodies(s, u);
+	own = s->quota.is_active ? without_loose_bodies(s, quota_own_usage(s)) : kept;
 	space = space_of(s, &u);
 	full = s->log->fill == LOG_OVERFULL || store_below(&own, s->low_keys / 2, s->low_blob / 2);
 	admits_hosted = space != SPACE_OK && hosted_fits(s, &kept);

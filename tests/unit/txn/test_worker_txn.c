@@ -194,7 +194,7 @@ static void fill(void **state)
 	do
 		turn();
 	while (load.running != 0);
-	assert_true(load.commits * f->keys >= f->stored_min);
+	assert_in_range(load.commits * f->keys, f->stored_min, f->keys_max);
 	finish(STATUS_NO_SPACE);
 }
 
@@ -597,7 +597,7 @@ int main(void)
 {
 	const struct CMUnitTest both[] = {
 		FILL("out_of_keys", 400, 2 * MIB, 1, 2, 100, 100),
-		FILL("out_of_memory", 20000, MIB, 1, 1, 800, 900),
+		FILL("out_of_memory", 20000, MIB, 1, 1, 800, 1100),
 		FILL("out_of_memory_with_large_records", 20000, 2 * MIB, 1, 32, 800, 1400),
 		FILL("one_node_out_of_memory", 20000, MIB, 8, 16, 800, 700),
 		FILL("out_of_log", 20000, 16 * MIB, 1, 2, 15000, 150),
