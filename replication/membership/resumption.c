@@ -243,6 +243,8 @@ static void track_raft(const struct membership *m, struct membership_state *next
 	uint8_t resumed = admitted(&m->agreed, next) & membership_write_set(&m->agreed);
 	uint8_t absent = absent_nodes(m), unguarded = overridden(m);
 
+	/* A node that restarts with a trusted disk has forgotten whether it had proof. */
+	unguarded |= resumed & (uint8_t)~membership_suspects(m);
 	r->awaited &= data_nodes(next) & (uint8_t)~compared(m);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (membership_has(unguarded, n))

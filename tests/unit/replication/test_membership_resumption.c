@@ -145,6 +145,17 @@ static void an_override_after_the_resumption_makes_it_evidence(void **state)
 	assert_true(has_evidence());
 }
 
+static void a_restart_does_not_hide_an_override(void **state)
+{
+	(void)state;
+	resume_guarded(1);
+	resume_guarded(1);
+	assert_false(has_evidence());
+	leader.life[1].suspect = false;
+	resume(1, MARK, ROLLED_BACK);
+	assert_true(has_evidence());
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -156,6 +167,7 @@ int main(void)
 		cmocka_unit_test_setup(a_later_resumption_does_not_hide_an_earlier_loss, set_up),
 		cmocka_unit_test_setup(one_guarded_disk_is_no_evidence, set_up),
 		cmocka_unit_test_setup(an_override_after_the_resumption_makes_it_evidence, set_up),
+		cmocka_unit_test_setup(a_restart_does_not_hide_an_override, set_up),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
