@@ -14,8 +14,7 @@
  *
  * Memory: 84 bytes for each of keys_max; and of blob_bytes a key takes its length, its value's and
  * 4, rounded up by a sixth at most (with less than 8 MiB: by a third). What sizes there were before
- * makes no difference: a store refuses when what it holds fills blob_bytes, but for a page of 4 or
- * 8 KiB for each size.
+ * makes no difference: a store refuses when what it holds fills blob_bytes.
  */
 #ifndef CAIRN_STORAGE_STORE_H
 #define CAIRN_STORAGE_STORE_H

@@ -589,7 +589,8 @@ static bool is_tight(const struct large *l)
 {
 	struct store_usage u = quota_usage(l->shards);
 
-	return u.blob_bytes - u.blob_used < 2 * l->shards->low_blob + l->shards->hosted.held.bytes;
+	return u.blob_bytes - u.blob_used <
+	       2 * l->shards->low_blob + l->shards->promised + l->shards->hosted.held.bytes;
 }
 
 /*

@@ -250,7 +250,7 @@ void shards_apply(struct shards *s, struct event *ev)
 
 /*
  * The store may have held the result of a recovered entry before the restart, so that entry is
- * applied under the memory rules of recovery. New entries get none of the extra pages.
+ * applied under the memory rules of recovery. New entries cannot use the reserve page.
  */
 static __attribute__((noinline)) void apply_recovered(struct shards *s, struct event *ev)
 {

@@ -100,8 +100,8 @@ static void add_live_data(struct sim *s, uint16_t shard, struct space_amount *su
 
 /*
  * A Raft member that is too small does not fail, because the next leader may need its log. It
- * reports that it is full, and keeps requesting a snapshot. The allocator's pages can waste a
- * quarter of a small store.
+ * reports that it is full, and keeps requesting a snapshot. Size classes can waste a quarter
+ * of a small store.
  */
 static bool is_outgrown_member(struct sim *s, struct worker *w)
 {
