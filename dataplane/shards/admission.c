@@ -255,12 +255,16 @@ static void limit_snapshots(struct shards *s, bool full)
 	struct log_pressure log = log_pressure(s->log);
 	bool prunes = (full || log.excess != 0) && !s->base->failed && can_evict_stale(s);
 	bool exhausted = !prunes && log.excess > s->base->sb.segment_bytes / 2;
+	bool may_free_space = prunes;
 
+	for (uint16_t i = 0; full && i < s->base->shard_count; i++)
+		may_free_space |= !replica_status(s->base->own[i]).linked;
 	for (uint16_t i = 0; i < s->base->shard_count; i++) {
 		struct replica_limits *limits = replica_limits(s->base->own[i]);
 
 		limits->defer_growth = prunes || exhausted;
 		limits->log_exhausted = exhausted;
+		limits->may_free_space = may_free_space;
 		limits->backlogged = log.backlogged;
 		limits->backlog_log2 = log.backlog_log2;
 	}

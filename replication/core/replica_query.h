@@ -41,6 +41,8 @@ struct replica_limits {
 	bool defer_growth;
 	/* Raft engine: the log is full, and no shard has obsolete keys left to remove. */
 	bool log_exhausted;
+	/* Raft engine: the store is full, but one of its shards may still hold obsolete keys. */
+	bool may_free_space;
 	/* Raft engine: unapplied entries take too much log space, so leaders add one at a time. */
 	bool backlogged;
 	/* Raft engine: log2 of the log bytes that this shard's unapplied entries may take. */

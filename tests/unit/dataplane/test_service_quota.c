@@ -394,6 +394,44 @@ static void acknowledgements_stop_lagging_leaders(void **state)
 	overfill_at_both_leaders(3, SMALL_KEYS);
 }
 
+static bool hides_shard_1(uint8_t to, const struct netdev_buf *buf)
+{
+	struct wire_header h;
+
+	return buf->bytes > FRAME_HEADERS_BYTES &&
+	       wire_header_decode(buf->data + FRAME_HEADERS_BYTES, buf->bytes - FRAME_HEADERS_BYTES,
+				  &h) == WIRE_OK &&
+	       h.shard == 1 && to == SMALL;
+}
+
+static void follower_waits_for_the_shard_with_obsolete_keys(void **state)
+{
+	const uint32_t old_keys = QUOTA_KEYS - 5, new_keys = 20;
+
+	(void)state;
+	start_cluster(ENGINE_RAFT, SMALL_KEYS, SMALL_KEYS);
+	for (uint32_t i = 0; i < old_keys; i++)
+		assert_int_equal(update(0, WIRE_PUT, key(1, i), "v"), STATUS_OK);
+	turn(100 * MS);
+	stop(SMALL);
+	for (uint32_t i = 0; i < old_keys; i++)
+		assert_int_equal(update(0, WIRE_DEL, key(1, i), ""), STATUS_OK);
+	turn(1000 * MS);
+	assert_int_equal(fill_up(0, new_keys), new_keys);
+	rig.node[SMALL].config.store.overdraft_keys = 0; /* it is negligible in a large store */
+	rig.drops = hides_shard_1;
+	start(SMALL, 0);
+	for (uint64_t end_ns = rig.now_ns + 15000 * MS; rig.now_ns < end_ns; turn(1))
+		rig.now_ns += MS / 5; /* fewer polls keep the test fast */
+	assert_int_equal(keys_at(SMALL), SMALL_KEYS);
+	assert_false(replica_status(worker_replica(worker_of(SMALL), 0)).failed);
+	rig.drops = NULL;
+	turn(1000 * MS);
+	await(0x7);
+	assert_int_equal(keys_at(SMALL), new_keys);
+	end_rig();
+}
+
 /* Each leader commits with the witness alone, so no node stores both shards. */
 static void announcements_stop_lagging_leaders(void **state)
 {
@@ -576,6 +614,7 @@ int main(void)
 		cmocka_unit_test(lagging_follower_reclaims_tombstones),
 		cmocka_unit_test(leader_collects_for_a_full_follower),
 		cmocka_unit_test(acknowledgements_stop_lagging_leaders),
+		cmocka_unit_test(follower_waits_for_the_shard_with_obsolete_keys),
 		cmocka_unit_test(announcements_stop_lagging_leaders),
 		cmocka_unit_test(hermes_large_values_take_turns),
 		cmocka_unit_test(raft_large_values_take_turns),
