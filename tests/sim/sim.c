@@ -431,6 +431,8 @@ static void stuck(struct sim *s)
 	}
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		busy += sim_node_ops(s, n);
+	if (s->phase == PHASE_QUIET && busy == 0 && sim_edits_gone(s) && sim_txn_resolved(s))
+		sim_lease_check_orphans(s);
 	if (s->plan.service.on)
 		sim_service_explain(s, why, sizeof(why));
 	if (s->phase == PHASE_QUIET && !sim_edits_gone(s))

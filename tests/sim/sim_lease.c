@@ -237,27 +237,45 @@ uint64_t sim_lease_turn(struct sim *s, uint32_t client)
 
 /* ---- the end --------------------------------------------------------------------------------- */
 
-static const char *find_record(struct store *store)
+static bool is_lease(const struct entry *e)
+{
+	return lease_record_of(e->blob, e->key_bytes) == LEASE_RECORD_TIMER ||
+	       lease_record_of(e->blob, e->key_bytes) == LEASE_RECORD_LIST;
+}
+
+static bool is_attached(const struct entry *e)
+{
+	struct deadline d;
+
+	return value_deadline(value_of_entry(e), &d) && lease_is_mark(d.due_ms);
+}
+
+static const struct entry *find_in(struct store *store, bool (*matches)(const struct entry *))
 {
 	for (uint32_t i = 0; i < store_usage(store).keys_end; i++) {
 		const struct entry *e = store_entry(store, i);
-		struct deadline d;
 
-		if (!e || !entry_exists(e) || e->state != HERMES_VALID)
-			continue;
-		if (lease_record_of(e->blob, e->key_bytes) == LEASE_RECORD_TIMER ||
-		    lease_record_of(e->blob, e->key_bytes) == LEASE_RECORD_LIST)
-			return "a lease";
-		if (value_deadline(value_of_entry(e), &d) && lease_is_mark(d.due_ms))
-			return "an attached key";
+		if (e && entry_exists(e) && e->state == HERMES_VALID && matches(e))
+			return e;
 	}
 	return NULL;
 }
 
+static const struct entry *find(struct sim *s, bool (*matches)(const struct entry *))
+{
+	const struct entry *found = NULL;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		for (uint16_t i = 0; sim_node_holds(s, n) && i < sim_workers(s, n) && !found; i++)
+			found = find_in(worker_store(s->node[n].worker[i].worker), matches);
+	return found;
+}
+
+static const char orphan[] = "an attached key";
+
 const char *sim_lease_remains(struct sim *s)
 {
 	struct sim_lease *l = s->lease;
-	const char *found = NULL;
 
 	if (!l->sim)
 		return NULL;
@@ -271,10 +289,18 @@ const char *sim_lease_remains(struct sim *s)
 		if ((l->host[i].expirer && !lease_expirer_is_dormant(l->host[i].expirer)) ||
 		    client_core_open(s->client[i + 1].core) != 0)
 			return "an expirer or a request";
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		for (uint16_t i = 0; sim_node_holds(s, n) && i < sim_workers(s, n) && !found; i++)
-			found = find_record(worker_store(s->node[n].worker[i].worker));
-	return found;
+	if (find(s, is_lease))
+		return "a lease";
+	return find(s, is_attached) ? orphan : NULL;
+}
+
+void sim_lease_check_orphans(struct sim *s)
+{
+	const struct entry *e = sim_lease_remains(s) == orphan ? find(s, is_attached) : NULL;
+
+	if (e)
+		sim_violation(s, "L-GONE: version %llu of the key %.*s has outlived its lease",
+			      (unsigned long long)e->version, e->key_bytes, (const char *)e->blob);
 }
 
 void sim_lease_count(const struct sim *s, struct sim_totals *totals)

@@ -53,6 +53,9 @@ uint64_t sim_lease_turn(struct sim *s, uint32_t client);
 /* Returns NULL if the workload is over, and otherwise what remains. */
 const char *sim_lease_remains(struct sim *s);
 
+/* Reports a key that is still attached when all leases have ended. That is wrong data, no stall. */
+void sim_lease_check_orphans(struct sim *s);
+
 void sim_lease_count(const struct sim *s, struct sim_totals *totals);
 
 static inline bool sim_lease_is_key(const uint8_t *key, uint32_t key_bytes)
