@@ -345,11 +345,15 @@ void quota_housekeep(struct shards *s)
 	const struct quota *q = &s->quota;
 	struct quota_stats *stats = &s->base->extra.quota;
 	struct space_amount *limit = &stats->limit;
+	uint64_t *keys = &stats->used.of[RESOURCE_KEYS];
 
 	if (s->base->shard_count == 0)
 		return;
 	quota_refresh(s);
 	stats->used = measure_usage(s, &q->extra);
+	/* Raft keeps recent tombstones for returning nodes, but only while there is space. */
+	if (s->base->sb.engine == ENGINE_RAFT && s->base->count.space == SPACE_OK)
+		*keys -= min_u64(*keys, s->base->count.store_tombstones);
 	*limit = q->size;
 	limit->of[RESOURCE_KEYS] -= min_u64(limit->of[RESOURCE_KEYS], s->low_keys);
 	limit->of[RESOURCE_MEMORY] -= min_u64(limit->of[RESOURCE_MEMORY], s->low_blob);

@@ -323,6 +323,19 @@ static void leader_collects_for_a_full_follower(void **state)
 	end_rig();
 }
 
+static void retained_tombstones_are_reported_as_available(void **state)
+{
+	(void)state;
+	start_cluster(ENGINE_RAFT, SMALL_KEYS, SMALL_KEYS);
+	assert_int_equal(fill_up(0, 10), 10);
+	for (uint32_t i = 3; i < 10; i++)
+		assert_int_equal(update(0, WIRE_DEL, key(0, i), ""), STATUS_OK);
+	turn(200 * MS);
+	assert_int_equal(keys_at(0), 10);
+	assert_int_equal(worker_of(0)->base.extra.quota.used.of[RESOURCE_KEYS], 3);
+	end_rig();
+}
+
 /* ---- Raft shards that share a store ---------------------------------------------------------- */
 
 static uint8_t leaders[SHARDS];
@@ -614,6 +627,7 @@ int main(void)
 		cmocka_unit_test(lagging_follower_reclaims_tombstones),
 		cmocka_unit_test(leader_collects_for_a_full_follower),
 		cmocka_unit_test(acknowledgements_stop_lagging_leaders),
+		cmocka_unit_test(retained_tombstones_are_reported_as_available),
 		cmocka_unit_test(follower_waits_for_the_shard_with_obsolete_keys),
 		cmocka_unit_test(announcements_stop_lagging_leaders),
 		cmocka_unit_test(hermes_large_values_take_turns),
