@@ -121,7 +121,7 @@ static int unreadable(struct node_worker *w, int rc, uint64_t offset)
 		return problem_set(
 			&w->problem, PROBLEM_STORE_TOO_SMALL,
 			"the log of worker %u holds more than its share of keys_max = %llu and"
-			" value_bytes = %llu",
+			" value_bytes = %llu, counting deleted data that it has not yet compacted",
 			w->index, (unsigned long long)c->memory_keys_max,
 			(unsigned long long)c->memory_value_bytes);
 	if (rc == -EBADMSG)
