@@ -750,6 +750,7 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 	if (!round_of(s, node, worker, &did)) {
 		sim_trace(s, "node %u: in the middle of a round", node);
 		s->step_crashes++;
+		sim_ballast_note_shortage(s, node, worker); /* it may have sent a refusal */
 		if (s->plan.service.on)
 			sim_service_cut_short(s, node);
 		sim_node_crash(s, node);
