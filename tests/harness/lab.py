@@ -371,6 +371,10 @@ def main(test):
     if len(sys.argv) < 2:
         sys.exit(f"usage: {sys.argv[0]} BUILD_DIR [ARGS]")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    # nohup and background jobs ignore these signals. Children inherit that, but not a handler.
+    for number in signal.SIGHUP, signal.SIGINT, signal.SIGQUIT:
+        if signal.getsignal(number) == signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)
     try:
         code = test(sys.argv[1], sys.argv[2:])
     except Failed as failure:
