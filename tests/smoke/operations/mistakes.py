@@ -32,7 +32,7 @@ def bad_configuration(lab):
     lab.serving()
     before = pids(lab)
     for start, line, reason in (("keys_max", "key_max = 9000", "key_max"),
-                                ("keys_max", "keys_max = 2000", "the node holds"),
+                                ("keys_max", "keys_max = 2000", "but the data needs"),
                                 ("data =", f'data = "{lab.dir}"', "contains no log"),
                                 ("device", 'device = "af_packet:absent0"', "absent0")):
         with edited(lab, [2], start, line):
