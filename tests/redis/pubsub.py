@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""pubsub.py BUILD_DIR [PART...]: subscribers receive every message whether or not the nodes serve
-the gateways' watches. The part `measure` runs only on request, and prints idle load and latency."""
+"""pubsub.py BUILD_DIR [PART...]: subscribers receive every message during failover, with a full
+watch table and in an upgrade. The part `measure` runs on request: it prints load and latency."""
 import itertools
 import os
 import signal
@@ -14,7 +14,6 @@ from harness.lab import expect, note, until
 from harness.resp import Client, Error, Lab
 from harness.upgrade import release
 
-POLLING_RELEASE = "f2941333"
 POLLING_READS_MIN = 30  # per second and gateway; a polling thread makes about 100
 WATCHES_MAX = 64  # of a worker with the smallest store
 NUMBERS = itertools.count()
@@ -50,10 +49,10 @@ def reads_per_second(lab, node):
         return (int(client.info()["store_reads"]) - before) / (time.monotonic() - start)
 
 
-def await_mode(lab, nodes, polling):
+def await_watching(lab, nodes):
     for node in nodes:
-        until(lambda: (reads_per_second(lab, node) >= POLLING_READS_MIN) == polling, 60,
-              f"gateway {node} {'polls' if polling else 'does not poll'}")
+        until(lambda: reads_per_second(lab, node) < POLLING_READS_MIN, 60,
+              f"gateway {node} does not poll")
 
 
 def metric(lab, node, name):
@@ -68,13 +67,13 @@ def failover(build):
         until(lambda: sum(metric(lab, n, "cairn_watchers") for n in range(3)) == 6, 60,
               "every thread has a watch")
         for node in range(3):
-            await_mode(lab, range(3), polling=False)
+            await_watching(lab, range(3))
             if node == 0:
                 lab.ctl("lab", "partition", "0|1,2", code=0)
             else:
                 lab.ctl("lab", "kill", node, "--only", "dataplane", code=0)
             publish(lab, [(node + 1) % 3, node], subscribers)
-            await_mode(lab, [node], polling=False)
+            await_watching(lab, [node])
             lab.ctl("lab", "partition", "off", code=0)
             lab.serving(120)
             publish(lab, range(3), subscribers)
@@ -93,16 +92,16 @@ def capacity(build):
         until(lambda: metric(lab, 0, "cairn_watchers") == len(others), 60, "the watches start")
         subscribers = [Subscriber(lab, 0) for _ in range(2)]
         until(lambda: metric(lab, 0, "cairn_watch_refusals_total"), 60, "the table is full")
-        await_mode(lab, [0], polling=False)
+        await_watching(lab, [0])
         publish(lab, [0], subscribers)
         for other in others:
             other.kill()
-        await_mode(lab, [0], polling=False)
+        await_watching(lab, [0])
         publish(lab, [0], subscribers)
 
 
 def upgrade(build):
-    old = release.build(POLLING_RELEASE, build)
+    old = release.build(release.releases()[-1][0], build)
     if not os.path.exists(os.path.join(old, "mgmt", "cairn-redis")):
         fetched.run(["ninja", "mgmt/cairn-redis"], old)
     with Lab(old) as lab:
@@ -118,7 +117,7 @@ def upgrade(build):
             lab.serving(120)
             lab.await_gateway(node)
             subscribers[node] = Subscriber(lab, node)
-            await_mode(lab, range(node + 1), polling=node < 2)
+            await_watching(lab, range(node + 1))
             publish(lab, range(3), subscribers)
 
 
