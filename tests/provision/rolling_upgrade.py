@@ -49,7 +49,7 @@ read -r verb _
 cd /root
 case $verb in
 status) cat systems ;;
-update) sed -n 's/^VERSION_ID=//p' | tr + . > staged ;;
+update) sed -n 's/^VERSION_ID=//p' | tr + . > staged; [ ! -e slow ] || read -r < slow ;;
 restart)
     if [ "$(< staged)" = 9.1 ]; then
         printf '9.0\tGOOD\tyes\tyes\n9.1\tFAILED\tno\tno\n' > systems
@@ -153,6 +153,21 @@ def test_busy(desk, servers):
     await_health(desk, servers)
 
 
+def check_failure_during_upload(desk, servers):
+    """Even with --force, no appliance reboots if another node has failed during the upload."""
+    servers[0].shell("mkfifo slow")
+    desk.shell("rm -f ended; (cairnctl cluster upgrade 9+0.efi --node node0 --force --yes "
+               "--wait 10s; echo $? > ended) > log 2>&1 < /dev/null &")
+    until(lambda: os.path.exists(servers[0].path("/root/staged")), 300, "the upload")
+    servers[1].shell("cairnctl node stop")
+    servers[0].shell("echo > slow; rm slow")
+    until(lambda: os.path.exists(desk.path("/root/ended")), 300, "the command ends")
+    log = desk.shell("cat log").stdout
+    expect(servers[0].shell("cat systems").stdout.startswith("8.0") and "CAIRN-0620" in log, log)
+    servers[1].shell("cairnctl node start")
+    await_health(desk, servers)
+
+
 def test_images(desk, servers):
     for server in servers:
         server.write("/root/system", SYSTEM, "755")
@@ -164,6 +179,7 @@ def test_images(desk, servers):
         desk.write(f"/root/{version}.efi", f"MZ\nVERSION_ID={version}\n")
     refused(desk, [], "cairnctl cluster upgrade 8.0+*.efi", 0, "nothing to change")
     refused(desk, [], "cairnctl cluster upgrade 8.0.efi", 5, "which is newer than 8.0;")
+    check_failure_during_upload(desk, servers)
     before = incarnations(desk)
     desk.shell("cairnctl cluster upgrade 9+0.efi")
     expect(all(new > old for new, old in zip(incarnations(desk), before)), "all have restarted")

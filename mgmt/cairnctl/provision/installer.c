@@ -151,7 +151,8 @@ static int query_server(const struct installer *i, const char **ret_facts)
 	if (run_script(i, "inspect", NULL, "/dev/null", &c) != 0 ||
 	    !find_fact(c.output, "format") || !find_fact(c.output, "architecture"))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0921",
-				   "a server needs a shell as root, or sudo without a password",
+				   "if the machine is rebooting, wait for it; a server needs a "
+				   "shell as root, or sudo without a password",
 				   "cannot inspect %s; nothing was changed", i->host.name);
 	*ret_facts = c.output;
 	return CTL_EXIT_OK;
@@ -271,12 +272,10 @@ static bool succeeds(struct child *c, struct installer_wait wait)
 	return child_wait(c) == 0;
 }
 
-int installer_await_lock(const struct installer *i, struct installer_wait wait)
+static int await_package_lock(const struct installer *i, struct installer_wait wait)
 {
 	struct child c;
 
-	if (i->appliance)
-		return CTL_EXIT_OK;
 	start_script(i, "await", NULL, "/dev/null", &c);
 	if (succeeds(&c, wait))
 		return CTL_EXIT_OK;
@@ -451,18 +450,22 @@ static int await_trial(const struct installer *i, struct installer_wait wait)
 	return fail_step(i, "the new image did not pass its trial in time");
 }
 
-static int install_image(const struct installer *i, struct installer_wait wait)
+static int stage_image(const struct installer *i, struct installer_wait wait)
 {
 	const char *path = ask_text(json_array_get(i->files, 0), "path", "");
 	struct child c = { .show_errors = true };
 
+	output_note("%s: uploading the image", i->host.name);
 	fleet_start(&i->host, (const char *[]) { "system", "update", "--", path, NULL }, &c);
-	if (!succeeds(&c, wait))
-		return fail_step(i, "the image was not installed");
-	int code = fleet_run(&i->host,
-			     (const char *[]) { "system", "restart", wait.force ? "--force" : NULL,
-						"--yes", NULL },
-			     &c);
+	return succeeds(&c, wait) ? CTL_EXIT_OK : fail_step(i, "the image was not installed");
+}
+
+/* The caller has checked the cluster's health. The appliance would object to a drained node. */
+static int boot_image(const struct installer *i, struct installer_wait wait)
+{
+	const char *const words[] = { "system", "restart", "--force", "--yes", NULL };
+	struct child c = { .show_errors = true };
+	int code = fleet_run(&i->host, words, &c);
 
 	/* The reboot may close the connection before the response arrives. */
 	if (code != CTL_EXIT_OK && code != CTL_EXIT_UNKNOWN)
@@ -486,13 +489,18 @@ bool installer_is_downgrade(const struct installer *i)
 	return i->state != INSTALLER_CURRENT && strverscmp(i->to, i->from) < 0;
 }
 
+int installer_stage(const struct installer *i, struct installer_wait wait)
+{
+	return i->appliance ? stage_image(i, wait) : await_package_lock(i, wait);
+}
+
 int installer_install(const struct installer *i, struct installer_wait wait)
 {
 	struct child c;
 
 	output_note("%s: installing %s", i->host.name, i->to);
 	if (i->appliance)
-		return install_image(i, wait);
+		return boot_image(i, wait);
 	start_script(i, "install", i->files, "/dev/null", &c);
 	if (succeeds(&c, wait))
 		return CTL_EXIT_OK;

@@ -41,18 +41,20 @@ int installer_prepare(const struct installer *i);
 
 struct installer_wait {
 	uint64_t timeout_ms;	     /* for an appliance to boot and pass its trial */
-	bool force;		     /* reboot an appliance although other nodes are unhealthy */
 	void (*tick)(void *context); /* called regularly meanwhile; may be NULL */
 	void *context;
 };
 
 /*
- * Waits until no other program, such as unattended-upgrades, is installing packages. That can take
- * minutes, so check the cluster's health afterwards.
+ * Uploads an appliance's image, or waits until no other program is installing packages on a server.
+ * Either can take minutes, so check the cluster's health afterwards.
  */
-int installer_await_lock(const struct installer *i, struct installer_wait wait);
+int installer_stage(const struct installer *i, struct installer_wait wait);
 
-/* Installs the release and restarts the node. It continues on the host if this process dies. */
+/*
+ * After installer_stage, installs the release and restarts the node, whatever the cluster's health.
+ * It continues on the host if this process dies.
+ */
 int installer_install(const struct installer *i, struct installer_wait wait);
 
 #endif

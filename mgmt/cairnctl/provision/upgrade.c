@@ -163,7 +163,7 @@ static bool has_started(const json_t *own)
 
 static int install_now(struct upgrade *u, size_t i)
 {
-	struct installer_wait wait = { .timeout_ms = u->restart.wait_ms, .force = true };
+	struct installer_wait wait = { .timeout_ms = u->restart.wait_ms };
 	int rc = installer_install(&u->machine[i], wait);
 
 	u->pending[i] = false;
@@ -194,7 +194,7 @@ static int repair(struct upgrade *u)
 			continue;
 		rc = installer_prepare(&u->machine[i]);
 		if (!rc)
-			rc = installer_await_lock(&u->machine[i], (struct installer_wait) { 0 });
+			rc = installer_stage(&u->machine[i], (struct installer_wait) { 0 });
 		if (!rc)
 			rc = install_now(u, i);
 	}
@@ -259,7 +259,7 @@ static void renew_lock(void *lock)
 
 static struct installer_wait holding_lock(struct restart *r)
 {
-	return (struct installer_wait) { r->wait_ms, r->force, renew_lock, &r->lock };
+	return (struct installer_wait) { r->wait_ms, renew_lock, &r->lock };
 }
 
 static size_t find_pending(const struct upgrade *u, uint64_t node)
@@ -271,11 +271,11 @@ static size_t find_pending(const struct upgrade *u, uint64_t node)
 	return i;
 }
 
-static int await_turn(struct restart *r, uint64_t node)
+static int stage_in_turn(struct restart *r, uint64_t node)
 {
 	const struct upgrade *u = (struct upgrade *)r;
 
-	return installer_await_lock(&u->machine[find_pending(u, node)], holding_lock(r));
+	return installer_stage(&u->machine[find_pending(u, node)], holding_lock(r));
 }
 
 static int install_in_turn(struct restart *r, uint64_t node)
@@ -292,7 +292,7 @@ static int roll(struct upgrade *u)
 	struct restart *r = &u->restart;
 	int rc = await_health(u);
 
-	r->prepare = await_turn;
+	r->prepare = stage_in_turn;
 	r->act = install_in_turn;
 	r->nodes = 0;
 	r->waits_for_lock = true;
@@ -313,7 +313,7 @@ static int roll(struct upgrade *u)
 	for (size_t i = 0; i < u->count && !rc; i++) {
 		if (!u->pending[i])
 			continue;
-		rc = installer_await_lock(&u->machine[i], holding_lock(r));
+		rc = installer_stage(&u->machine[i], holding_lock(r));
 		if (!rc)
 			rc = await_health(u);
 		if (!rc)
