@@ -18,12 +18,14 @@ wanted=(cairn cairn-tools cairn-lab) # the last for cairn-bench
 case $arch in
 amd64)
 	triplet=x86_64-linux-gnu efi=x64 start_mib=1
+	recommended=(libipsec-mb2) # the fast AES-GCM, which nodes load at run time
 	arguments='console=ttyS0,115200 console=tty0 intel_iommu=on iommu=pt no_timer_check'
 	;;
 arm64)
 	# Boot loaders occupy the start of the disk. Without console=, Linux uses the firmware's.
 	# The LX2160A's network firmware needs the SMMU to pass its DMA through.
 	triplet=aarch64-linux-gnu efi=aa64 start_mib=64
+	recommended=()
 	arguments='iommu.passthrough=1 arm-smmu.disable_bypass=0'
 	;;
 *)
@@ -72,7 +74,7 @@ needed() {
 fetch() {
 	debian_init
 	# shellcheck disable=SC2046
-	debian_fetch $(list packages.list) "linux-image-$arch" "$(needed)"
+	debian_fetch $(list packages.list) "linux-image-$arch" "${recommended[@]}" "$(needed)"
 	own
 }
 
