@@ -150,6 +150,19 @@ def expiry(new, proxy):
     expect(client.read() is None, "the key has expired")
 
 
+def concurrent_reads(new, proxy, database):
+    clients = [new() for _ in range(8)]
+    for client in clients:
+        client.says(None, "GET", "shared")
+    with proxy.stall():
+        send(new(), "SET shared 1")
+        proxy.await_entry()
+        database.send_together(dict.fromkeys(clients, encode("GET", "shared")))
+        expect(not select.select([client.socket for client in clients], [], [], QUIET_S)[0],
+               "a multiplexed read revealed a write early")
+    expect(all(client.read() == b"1" for client in clients), "the reads follow the write")
+
+
 def early_pop(new, proxy):
     client = block(new, "BRPOP early 0")
     with proxy.stall():
@@ -225,6 +238,7 @@ def test(build, _):
                      inline_write_and_quit, half_closed, wait):
             expect_held(case, new, proxy)
         expiry(new, proxy)
+        concurrent_reads(new, proxy, database)
         early_pop(new, proxy)
         lab.ctl("hosted", "set", "jobs", "--pops", "held", "--memory", "32MiB", "--force", code=0)
         until(lambda: new().info()["maxmemory"] == str(32 << 20), 30, "the settings are applied")

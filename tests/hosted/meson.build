@@ -14,6 +14,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'limits': [900, ['hermes_redis', 'raft_valkey']],
     'managed': [600, ['hermes_redis', 'raft_valkey']],
     'moved': [600, ['hermes_valkey', 'raft_redis']],
+    'multiplexed': [300, ['hermes_redis', 'raft_valkey']],
     'newest': [600, ['hermes_valkey']],
     'queues': [1800, ['hermes_redis', 'raft_valkey']],
     'recovered': [300, ['hermes_redis', 'raft_redis']],

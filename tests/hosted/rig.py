@@ -39,12 +39,16 @@ Report = collections.namedtuple("Report", """magic pid seq role owner_node stand
     refused_writes appended_bytes snapshots throttled_ms""")
 
 
-def is_running(pid):
+def process_state(pid):
     try:
         with open(f"/proc/{pid}/stat") as f:
-            return f.read().rpartition(") ")[2][0] not in "ZX"
+            return f.read().rpartition(") ")[2][0]
     except OSError:
-        return False
+        return "X"
+
+
+def is_running(pid):
+    return process_state(pid) not in "ZX"
 
 
 def relay_socket():
@@ -206,6 +210,16 @@ class Database:
         pid = report.server_pid if server else report.pid
         os.kill(pid, number)
         return pid
+
+    def send_together(self, commands):
+        """Makes the owner find all the commands at once. `commands` maps clients to bytes."""
+        pid = self.signal(self.owner(), signal.SIGSTOP)
+        try:
+            until(lambda: process_state(pid) == "T", 30, "the host has stopped")
+            for client, data in commands.items():
+                client.socket.sendall(data)
+        finally:
+            os.kill(pid, signal.SIGCONT)
 
     def private(self, node):
         """A connection to the node's server that bypasses the host, to read a standby's data."""

@@ -23,7 +23,7 @@
 
 #define SOCKET_NAME	"server.sock"
 #define SYSTEM_PATH	"/usr/local/bin:/usr/bin:/bin"
-#define OWN_CONNECTIONS 16u
+#define OWN_CONNECTIONS 24u
 #define STOP_MS		1500u
 #define OUTPUT_BYTES	65536u
 

@@ -96,7 +96,7 @@ static void take_command(struct dialog *d, struct buffer *input, size_t end)
 		add_special(d, SPECIAL_POP);
 	else if (initial == 'w')
 		change_wait(d, input, end);
-	d->commands++;
+	session_take_command(&d->session, d->commands++, f, (struct text) { input->data, end });
 }
 
 size_t dialog_input(struct dialog *d, struct buffer *input, size_t from)
@@ -176,6 +176,8 @@ size_t dialog_output(struct dialog *d, uint8_t *data, size_t bytes)
 		enum special kind = next_special(d);
 
 		d->shared->refused_writes += is_oom;
+		if (framer_is_error(&d->reply))
+			session_take_error(&d->session, d->replies);
 		if (kind == SPECIAL_POP && early == start)
 			early = end;
 		if (kind < SPECIAL_POP)
@@ -187,8 +189,17 @@ size_t dialog_output(struct dialog *d, uint8_t *data, size_t bytes)
 	return early;
 }
 
+uint64_t dialog_shareable(const struct dialog *d)
+{
+	if (d->is_opaque || !framer_is_between(&d->command) || d->replies >= d->commands ||
+	    !session_can_share(&d->session, d->replies))
+		return 0;
+	return d->commands - d->replies;
+}
+
 void dialog_free(struct dialog *d)
 {
 	stop_matching(d);
 	buffer_free(&d->special);
+	buffer_free(&d->session.setup);
 }

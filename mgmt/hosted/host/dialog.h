@@ -14,8 +14,7 @@
 #ifndef CAIRN_MGMT_HOSTED_HOST_DIALOG_H
 #define CAIRN_MGMT_HOSTED_HOST_DIALOG_H
 
-#include "mgmt/hosted/host/framer.h"
-#include "mgmt/redis/resp/buffer.h"
+#include "mgmt/hosted/host/session.h"
 
 #define DIALOG_SHORT_BYTES 64u	  /* an incomplete WAIT up to this size is not forwarded yet */
 #define DIALOG_SPECIAL_MAX 65536u /* unanswered pops and WAITs that get special treatment */
@@ -37,6 +36,7 @@ struct dialog {
 	bool is_opaque;
 	struct buffer special; /* a u64 per command: its number, shifted left by 2, and its kind */
 	size_t special_at;
+	struct session session;
 };
 
 /*
@@ -55,6 +55,15 @@ size_t dialog_output(struct dialog *d, uint8_t *data, size_t bytes);
 static inline bool dialog_is_complete(const struct dialog *d)
 {
 	return !d->is_opaque && d->replies >= d->commands && framer_is_between(&d->reply);
+}
+
+/* Return the number of unanswered commands if another connection can execute them all, or 0. */
+uint64_t dialog_shareable(const struct dialog *d);
+
+/* Record that another connection has answered them. */
+static inline void dialog_skip_replies(struct dialog *d)
+{
+	d->replies = d->commands;
 }
 
 void dialog_free(struct dialog *d);

@@ -41,6 +41,11 @@ static inline bool framer_is_between(const struct framer *f)
 	return f->missing == 0;
 }
 
+static inline bool framer_is_error(const struct framer *f)
+{
+	return f->type == '-' || f->type == '!';
+}
+
 /* Return one of a complete value's first bulk strings. It is empty if missing or too long. */
 struct text framer_word(const struct framer *f, uint32_t index);
 

@@ -29,6 +29,7 @@ struct client {
 	struct relay *relay;
 	struct list all, ready, holding, delivering;
 	struct dialog dialog;
+	struct mux_read read; /* while it is in flight, its commands stay in `input` */
 	struct buffer input, output;
 	size_t input_at, output_at;
 	size_t input_kept; /* bytes at the end of `input` that are not forwarded yet */
@@ -53,12 +54,36 @@ static void evict(struct stream *s)
 	list_add(&c->relay->ready, &c->ready);
 }
 
+static void hold_output(struct relay *r, struct client *c, struct text data, size_t early)
+{
+	buffer_add(&c->output, data);
+	hold_add(r->hold, &c->queue, data.bytes, r->mode == RELAY_CLOSING ? data.bytes : early);
+	if (c->queue.count > 0 && list_is_empty(&c->holding))
+		list_add(&r->holding, &c->holding);
+	c->output_ns = r->now_ns;
+	if (dialog_is_complete(&c->dialog))
+		c->answered = c->queue.end;
+}
+
+static void end_read(struct mux_read *read, struct text replies)
+{
+	struct client *c = CLIENT_OF(read, read);
+
+	list_add(&c->relay->ready, &c->ready);
+	if (replies.bytes == 0)
+		return;
+	buffer_free(&c->input);
+	dialog_skip_replies(&c->dialog);
+	hold_output(c->relay, c, replies, 0);
+}
+
 void relay_init(struct relay *r, const struct child *child, struct hold *hold, uint64_t count_max)
 {
 	*r = (struct relay) { .child = child, .hold = hold, .count_max = count_max };
 	r->buffers = buffer_alloc(NULL, (size_t)TRANSFERS_MAX * STREAM_READ_BYTES);
 	r->handshakes =
 		(struct stream_handshakes) { .count_max = STREAM_HANDSHAKES_MAX, .evict = evict };
+	mux_init(&r->mux, child, end_read);
 	list_init(&r->all);
 	list_init(&r->holding);
 	list_init(&r->handshakes.all);
@@ -71,6 +96,7 @@ void relay_init(struct relay *r, const struct child *child, struct hold *hold, u
 
 static void drop(struct relay *r, struct client *c)
 {
+	mux_abandon(&r->mux, &c->read);
 	list_remove(&c->all);
 	list_remove(&c->ready);
 	list_remove(&c->holding);
@@ -169,7 +195,7 @@ static bool is_delivering(const struct client *c)
 
 static bool can_write_server(const struct client *c)
 {
-	return c->inner.socket.writable && unforwarded(c) > 0;
+	return c->inner.socket.writable && unforwarded(c) > 0 && !c->read.link;
 }
 
 static bool can_read_server(const struct relay *r, const struct client *c)
@@ -199,6 +225,7 @@ static bool expects_output(const struct relay *r, const struct client *c)
 
 static void discard_input(struct client *c)
 {
+	mux_abandon(&c->relay->mux, &c->read);
 	buffer_free(&c->input);
 	c->input_at = c->input_kept = 0;
 	c->ignores_input = true;
@@ -217,6 +244,13 @@ static void discard_abandoned(const struct relay *r, struct client *c)
 	c->unread_ns = 0;
 }
 
+/* The client needs its own connection too, which the server closes when it revokes the user. */
+static bool is_idle(const struct client *c)
+{
+	return c->inner.socket.fd >= 0 && c->output.bytes == 0 && dialog_is_complete(&c->dialog) &&
+	       framer_is_between(&c->dialog.command);
+}
+
 static void take_commands(struct relay *r, struct client *c, const uint8_t *data, ssize_t result)
 {
 	c->unread_ns = 0;
@@ -227,10 +261,15 @@ static void take_commands(struct relay *r, struct client *c, const uint8_t *data
 	if (c->output_ended || c->ignores_input)
 		return;
 	size_t from = c->input.bytes;
+	bool may_share = is_idle(c) && r->memory.bytes <= MEMORY_BYTES;
 
 	r->bytes_in += (size_t)result;
 	buffer_add(&c->input, (struct text) { data, (size_t)result });
 	c->input_kept = dialog_input(&c->dialog, &c->input, from);
+	uint64_t reads = may_share ? dialog_shareable(&c->dialog) : 0;
+
+	if (reads > 0)
+		mux_offer(&r->mux, &c->read, &c->dialog.session, buffer_text(&c->input), reads);
 }
 
 static void read_clients(struct relay *r, struct client *const *group, uint32_t count)
@@ -298,13 +337,7 @@ static void take_output(struct relay *r, struct client *c, uint8_t *data, size_t
 			list_add(&r->delivering, &c->delivering);
 		}
 	}
-	buffer_add(&c->output, (struct text) { data, bytes });
-	hold_add(r->hold, &c->queue, bytes, r->mode == RELAY_CLOSING ? bytes : early);
-	if (c->queue.count > 0 && list_is_empty(&c->holding))
-		list_add(&r->holding, &c->holding);
-	c->output_ns = r->now_ns;
-	if (dialog_is_complete(&c->dialog))
-		c->answered = c->queue.end;
+	hold_output(r, c, (struct text) { data, bytes }, early);
 }
 
 static void read_server(struct relay *r, struct client *const *group, uint32_t count)
@@ -386,6 +419,7 @@ void relay_step(struct relay *r, uint64_t now_ns)
 	struct list turn;
 
 	r->now_ns = now_ns;
+	mux_receive(&r->mux, now_ns);
 	list_init(&turn);
 	list_join(&turn, &r->ready);
 	while (!list_is_empty(&turn)) {
@@ -400,6 +434,7 @@ void relay_step(struct relay *r, uint64_t now_ns)
 		for (uint32_t i = 0; i < count; i++)
 			schedule(r, group[i]);
 	}
+	mux_flush(&r->mux);
 }
 
 /* ---- the caller's events ---- */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay.h: the owner's client connections. Each has its own connection to the server. Input is
- * forwarded immediately, and output when hold.h releases it.
+ * relay.h: the owner's client connections. Each has its own connection to the server, which
+ * only the reads of mux.h bypass. Input is forwarded immediately, and output when hold.h releases
+ * it.
  *
  * The relay stops reading from a peer whose data cannot be delivered. The replies for a slow client
  * therefore accumulate in the server, which disconnects the client at its own limit.
@@ -12,6 +13,7 @@
 #include "mgmt/hosted/host/child.h"
 #include "mgmt/hosted/host/dialog.h"
 #include "mgmt/hosted/host/hold.h"
+#include "mgmt/hosted/host/mux.h"
 #include "mgmt/redis/net/stream.h"
 
 enum relay_mode {
@@ -25,6 +27,7 @@ struct relay {
 	const struct child *child;
 	struct hold *hold;
 	struct dialog_shared dialogs;
+	struct mux mux;
 	struct account memory;
 	enum relay_mode mode;
 	uint64_t now_ns;

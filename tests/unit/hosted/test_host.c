@@ -173,6 +173,46 @@ static void only_replies_to_blocking_pops_are_early(void **state)
 	}
 }
 
+static void only_reads_of_a_known_session_are_shareable(void **state)
+{
+	static const struct {
+		const char *before, *replies, *commands, *setup; /* NULL if nothing is shareable */
+	} cases[] = {
+		{ "SET a 1", "-OOM\r\n", "GET a;hgetall h", "" },
+		{ "AUTH u p;CLIENT SETNAME n;SELECT 1", "+OK\r\n+OK\r\n+OK\r\n", "GET a;TTL a",
+		  "AUTH u p;SELECT 1" },
+		{ "MULTI;EXEC", "+OK\r\n*0\r\n", "GET a;GET b", "" },
+		{ "PING", "+PONG\r\n", "GET a;GETDEL a", NULL },
+		{ "SET a 1", "", "GET a", NULL },
+		{ "AUTH u p", "-WRONGPASS\r\n", "GET a", NULL },
+		{ "SELECT 1", "-BUSY\r\n", "GET a", NULL },
+		{ "MULTI", "+OK\r\n", "GET a", NULL },
+		{ "MULTI;DISCARD", "+OK\r\n-NOPERM\r\n", "GET a", NULL },
+		{ "MULTI;SELECT 1;DISCARD", "+OK\r\n+QUEUED\r\n+OK\r\n", "GET a", NULL },
+		{ "CLIENT TRACKING on;SELECT 1", "+OK\r\n+OK\r\n", "GET a", NULL },
+		{ "RESET", "+RESET\r\n", "GET a", NULL },
+		{ "PING", "+PONG\r\n", "GET a;SUBSCRIBE c", NULL },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct dialog_shared shared = { 0 };
+		struct dialog d = { .shared = &shared };
+		struct buffer setup = { 0 };
+
+		client_sends(&d, cases[i].before);
+		early_bytes(&d, cases[i].replies);
+		client_sends(&d, cases[i].commands);
+		assert_int_equal(dialog_shareable(&d), cases[i].setup ? 2 : 0);
+		if (cases[i].setup) {
+			encode(&setup, cases[i].setup);
+			assert_true(text_equal(buffer_text(&setup), buffer_text(&d.session.setup)));
+		}
+		buffer_free(&setup);
+		dialog_free(&d);
+	}
+}
+
 static void held_pops_are_not_early(void **state)
 {
 	struct dialog_shared shared = { 0 };
@@ -690,6 +730,7 @@ int main(void)
 		cmocka_unit_test(words_are_collected_byte_by_byte),
 		cmocka_unit_test(invalid_values_are_rejected),
 		cmocka_unit_test(only_replies_to_blocking_pops_are_early),
+		cmocka_unit_test(only_reads_of_a_known_session_are_shareable),
 		cmocka_unit_test(held_pops_are_not_early),
 		cmocka_unit_test(a_write_is_not_mistaken_for_a_pop),
 		cmocka_unit_test(inline_and_empty_commands_are_counted_safely),

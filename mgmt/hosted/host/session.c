@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/hosted/host/session.h"
+
+#include "replication/core/base.h"
+
+/* These never block, and can be repeated. */
+static const char *const reads[] = { "get",	"mget",	     "exists",	 "strlen", "ttl",
+				     "pttl",	"type",	     "hget",	 "hmget",  "hgetall",
+				     "hexists", "hlen",	     "llen",	 "lindex", "lrange",
+				     "scard",	"sismember", "smembers", "zcard",  "zscore",
+				     "zrange",	"xlen",	     NULL };
+static const char *const setups[] = { "auth", "hello", "select", NULL };
+static const char *const transactions[] = { "multi", "exec", "discard", NULL };
+static const char *const endings[] = { "reset", "quit", NULL };
+/* The subcommands of CLIENT that are known not to affect reads. */
+static const char *const labels[] = { "setname", "getname", "setinfo", "id", "info", "list", NULL };
+
+static bool is_among(struct text word, const char *const *names)
+{
+	uint8_t initial = word.bytes > 0 ? text_lower(word.data[0]) : 0;
+
+	for (; *names; names++)
+		if (initial == (uint8_t)(*names)[0] && text_is(word, *names))
+			return true;
+	return false;
+}
+
+static void add_setup(struct session *s, struct text input, uint64_t bytes)
+{
+	s->is_private = s->in_transaction || bytes > input.bytes ||
+			s->setup.bytes + bytes > SESSION_SETUP_BYTES;
+	if (s->is_private)
+		return;
+	buffer_add(&s->setup, text_from(input, input.bytes - bytes));
+	s->setup_count++;
+}
+
+void session_take_command(struct session *s, uint64_t number, const struct framer *f,
+			  struct text input)
+{
+	struct text name = framer_word(f, 0);
+
+	if (s->is_private || is_among(name, reads))
+		return;
+	s->reads_from = number + 1;
+	if (is_among(name, setups)) {
+		s->stable_from = number + 1;
+		add_setup(s, input, f->bytes);
+	} else if (is_among(name, transactions)) {
+		s->stable_from = number + 1;
+		s->in_transaction = text_is(name, "multi");
+	} else {
+		s->is_private = is_among(name, endings) ||
+				(text_is(name, "client") && !is_among(framer_word(f, 1), labels));
+	}
+}
+
+/* R13: a command that has failed here might succeed on another connection. */
+void session_take_error(struct session *s, uint64_t number)
+{
+	s->is_private |= number < s->stable_from;
+}
+
+bool session_can_share(const struct session *s, uint64_t first)
+{
+	return !s->is_private && !s->in_transaction && first >= s->reads_from;
+}
