@@ -259,6 +259,9 @@ def options(lab):
         expect(client.read() == "OK" and subscriber.read()[2] == b"key", "both arrive")
         reply = client("WAITAOF", 1, 0, 0)
         expect(reply == [1, 0] or "unknown command" in reply, f"WAITAOF: {reply}")
+        client.socket.sendall(b"WAITAOF 0 1 0\r\n")  # the host cannot rewrite an inline command
+        reply = client.read()
+        expect(reply == [0, 1] or "unknown command" in reply, f"inline WAITAOF: {reply}")
         for number in range(300):
             client.says("OK", "SET", number, "x" * 100000)
         expect(0 < client("DBSIZE") < 170 and not database.problem(0), database.problem(0))

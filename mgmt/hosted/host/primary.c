@@ -74,8 +74,9 @@ static void attach(struct host *h)
 			  TEXT_SHOWN(line));
 	p->is_attached = true;
 	link_close(&h->standby.feed);
-	/* No WAIT need block for this replica, because its reply is held anyway. */
-	buffer_printf(&p->stream.out, "REPLCONF ACK %lld\r\n", (long long)INT64_MAX);
+	/* No WAIT or WAITAOF need block for this replica, because its reply is held anyway. */
+	buffer_printf(&p->stream.out, "REPLCONF ACK %lld FACK %lld\r\n", (long long)INT64_MAX,
+		      (long long)INT64_MAX);
 	link_flush(&p->stream);
 	cluster_tick(h);
 	listeners_tick(h);
