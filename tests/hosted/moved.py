@@ -60,13 +60,23 @@ class Queue:
         client.says(b"renewed", "GET", "lease")
 
 
-def start(lab, program, name):
+def start(lab, program, name, *options):
     where = lab.path(name + ".sock")
     lab.children.append(subprocess.Popen(
         [program, "--port", "0", "--unixsocket", where, "--dir", lab.tmp, "--dbfilename", name,
-         "--save", "", "--repl-diskless-sync-delay", "0"], stdout=subprocess.DEVNULL))
+         "--save", "", "--repl-diskless-sync-delay", "0", *options], stdout=subprocess.DEVNULL))
     until(lambda: resp.answers(where, "DBSIZE") in range(100), 30, f"{name} is loaded")
     return where
+
+
+def refuse_replica(lab, source, create):
+    port = free_port()
+    start(lab, lab.program("redis"), "primary", "--bind", "127.0.0.1", "--port", str(port))
+    source.says("OK", "REPLICAOF", "127.0.0.1", port)
+    until(lambda: source.info()["master_link_status"] == "up", 60, "the source is a replica")
+    said = lab.error("CAIRN-0485", 1, *create, data="\n").err
+    expect("needs a primary" in said, said)
+    source.says("OK", "REPLICAOF", "NO", "ONE")
 
 
 def move_in(lab, program, queue):
@@ -75,6 +85,7 @@ def move_in(lab, program, queue):
               "--from", "unix://" + where, "--follow")
     expect("before the cutover" in lab.error("CAIRN-0485", 1, *create, data="").err, "no input")
     with Client(where) as source:
+        refuse_replica(lab, source, create)
         source.many([("FUNCTION", "LOAD", LIBRARY), ("SET", "lease", "renewed")])
         with queue.running(where):
             queue.await_jobs(100)
@@ -104,6 +115,7 @@ def move_out(lab, program, queue, database):
     with database.connect() as client:  # by the time of the replay, the first TTL has passed
         client.many([("MULTI",), ("SET", "lease", "renewed", "PX", 50), ("PERSIST", "lease"),
                      ("EXEC",)])
+    lab.ctl("cluster", "verify", code=0)  # the log also has the scripts of a comparison
     lab.ctl("backup", lab.path("backup"), code=0)
     lab.ctl("hosted", "export", "jobs", lab.path("live"), code=0)
     lab.error("CAIRN-0431", 5, "hosted", "export", "jobs", lab.path("live"))
@@ -120,7 +132,8 @@ def move_out(lab, program, queue, database):
 def test(build, args):
     with Lab(build) as lab:
         lab.up()
-        program, queue = lab.program(args[0] if args else "redis"), Queue()
+        default = lab.newest_redis() if SERVER == "valkey" else "redis"
+        program, queue = lab.program(args[0] if args else default), Queue()
         move_out(lab, program, queue, move_in(lab, program, queue))
 
 

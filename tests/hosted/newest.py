@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """newest.py BUILD_DIR [PART...]: data that only recent Valkey and Redis releases can store survives
 an import, the log and a snapshot. Without micromamba, the distribution's releases are tested."""
-import os
 import signal
 import subprocess
 
@@ -65,22 +64,17 @@ def round_trip(lab, program):
     note(f"{database.report(0).server}: {' '.join(sorted({read[0] for read in reads}))}")
 
 
-def newest_redis(lab):
-    path = os.path.abspath(os.path.join(lab.bin, "..", "..", "peers", "current", "redis-server"))
-    return path if os.path.exists(path) else lab.program("redis")
-
-
 def valkey(lab):
     round_trip(lab, lab.program("valkey"))
 
 
 def redis(lab):
-    round_trip(lab, newest_redis(lab))
+    round_trip(lab, lab.newest_redis())
 
 
 def conversion(lab):
     """Valkey converts its data for a server that lacks its format, as far as that is possible."""
-    lab.up("--nodes", 1, servers=[newest_redis(lab)])
+    lab.up("--nodes", 1, servers=[lab.newest_redis()])
     create = "hosted", "create", "jobs", "--port", free_port(), "--memory", "16MiB", "--force"
     source, url = start_source(lab, lab.program("valkey"))
     with source:
@@ -89,7 +83,7 @@ def conversion(lab):
             said = lab.ctl(*create, "--from", url)
             expect(said.code != 0 and "needs a newer server" in said.err, said)
             source.says(1, "DEL", "hash")
-    if newest_redis(lab) == lab.program("redis"):  # Redis 7.0 reads no file from Valkey
+    if lab.newest_redis() == lab.program("redis"):  # Redis 7.0 reads no file from Valkey
         lab.error("CAIRN-0448", 1, *create, "--from", url)
         return
     with lab.create("jobs", "--memory", "16MiB", "--from", url).connect() as client:

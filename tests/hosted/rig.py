@@ -95,6 +95,10 @@ class Lab(resp.Lab):
         expect(found, "valkey-server is not installed; run: ./quickstart test --part hosted")
         return os.path.abspath(found)
 
+    def newest_redis(self):
+        path = os.path.abspath(os.path.join(self.bin, "../../peers/current/redis-server"))
+        return path if os.path.exists(path) else self.program("redis")
+
     def up(self, *args, servers=None):
         """servers: one per node, like CAIRN_HOSTED_SERVER."""
         said = super().up("--shards", "2", *([] if "--wal-bytes" in args else SPACE), *args)

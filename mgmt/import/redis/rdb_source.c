@@ -178,6 +178,20 @@ int rdb_source_read_offset(const struct rdb_source *s, uint64_t *ret_offset)
 	return l.rc;
 }
 
+/*
+ * A replica may lack acknowledged writes at the cutover. Its stream also starts without a SELECT,
+ * so a converted snapshot or an export would apply the writes to database 0.
+ */
+static bool require_primary(struct redis_link *l, const struct redis_info *info)
+{
+	if (redis_info_field(info, "master_host").bytes > 0)
+		l->rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0485", "name its primary in --from",
+				    "--follow needs a primary, but %s is a replica of %.*s",
+				    l->url.shown,
+				    TEXT_SHOWN(redis_info_field(info, "master_host")));
+	return !l->rc;
+}
+
 /* Valkey 9 introduced both a new format and the conversion to an older one. */
 static bool converts_data(const struct redis_info *source, const char *version)
 {
@@ -203,7 +217,8 @@ static int download(struct rdb_source *s, const struct ctl_call *call, struct re
 	l->cert_file = args_option(call, "cert");
 	l->key_file = args_option(call, "key");
 	rdb_server_valkey_version(program, version);
-	bool ok = redis_link_open(l) && redis_info_refresh(&info, l);
+	bool ok = redis_link_open(l) && redis_info_refresh(&info, l) &&
+		  (!s->stream || require_primary(l, &info));
 	bool converts = ok && converts_data(&info, version);
 
 	s->release = ok ? redis_info_release(&info) : 0;
