@@ -18,7 +18,7 @@ REMOVE_LIBRARIES = ("cd /usr/lib/*-linux-gnu/bpf/.. && rm -r bpf "
 def prepare(desk, servers, directory, releases):
     """node1 resembles RHEL 9, node2 Ubuntu 22.04, and the administrator's machine has no dpkg."""
     for machine in desk, *servers:
-        machine.shell("rm -rf /etc/apt/sources.list* /var/lib/apt/lists/* /root/.rpmdb *.deb")
+        machine.shell("rm -rf /root/.rpmdb *.deb")
     for server in servers[1:3]:
         server.add_sudo_user("alice")
         server.write("/etc/hosts", f"127.0.0.1 localhost m{server.number}\n")  # for sudo

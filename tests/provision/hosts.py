@@ -139,6 +139,8 @@ def prepare(desk, servers, packages):
     for machine in desk, *servers:
         run("cp", *glob.glob(f"{packages}/cairn_*.deb"), *glob.glob(f"{packages}/cairn-tools_*"),
             machine.path("/root/"))
+        # There is no package archive, and apt would parse its lists again in every command.
+        machine.shell("rm -rf /etc/apt/sources.list* /var/lib/apt/lists/*")
     desk.write("/root/.ssh/config", SSH_CONFIG)
     desk.write("/etc/hosts", "".join(f"{m.address} {m.name}\n" for m in servers))
     desk.shell("ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")

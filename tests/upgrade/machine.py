@@ -82,8 +82,8 @@ class Machine:
         return subprocess.run(
             ["nsenter", "-t", str(self.pid), "--mount", "--uts", "--ipc", "--net", "--pid",
              "--cgroup", "--root", "--wdns=/", *map(str, command)],
-            input=data, text=True, capture_output=True, env=ENVIRONMENT, timeout=300,
-            check=False)
+            input=data, text=True, capture_output=True, env=ENVIRONMENT, check=False,
+            timeout=900)  # longer than any command waits, so that it can report its own error
 
     def do(self, *command, data=None):
         done = self.try_do(*command, data=data)
