@@ -41,7 +41,7 @@ jobs:
         with:
           fetch-depth: 0
       - name: Install micromamba, which downloads Kubernetes
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
