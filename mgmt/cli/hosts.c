@@ -91,6 +91,13 @@ int hosts_normalize(struct ctl_call *call)
 
 		rc = check_encoding(call->argument[i]);
 		call->argument[count] = saved_text_trim((char *)call->argument[i]);
+		if (!rc && strpbrk(call->argument[count], "\r\n"))
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0901",
+					   "pass each host as a separate argument; a file of hosts "
+					   "needs LF or CRLF",
+					   "the host '%.*s' continues after a line break",
+					   (int)strcspn(call->argument[count], "\r\n"),
+					   call->argument[count]);
 		count += was_empty || call->argument[count][0] != '\0';
 	}
 	if (!rc && count < call->argument_count && count < call->command->argument_min)

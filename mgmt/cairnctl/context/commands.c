@@ -10,8 +10,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/cli/user.h"
-
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#include "mgmt/os/saved_text.h"
 
 int context_command_list(const struct ctl_call *call)
 {
@@ -82,7 +81,11 @@ static int read_file(const char *path, const char **ret_text)
 	if (!text)
 		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0930", "specify a readable file",
 				   "cannot read '%s': %s", path, strerror(errno));
-	*ret_text = strstr(text, BYTE_ORDER_MARK) == text ? text + strlen(BYTE_ORDER_MARK) : text;
+	if (saved_text_is_utf16(text, strlen(text) + 1))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930", "save the file as UTF-8",
+				   "'%s' is in UTF-16", path);
+	text += saved_text_mark_bytes(text);
+	*ret_text = pool_text("%.*s\n", (int)saved_text_trimmed_bytes(text), text);
 	return CTL_EXIT_OK;
 }
 
@@ -203,7 +206,8 @@ int context_command_import(const struct ctl_call *call)
 
 	if (rc)
 		return rc;
-	json_t *file = pool_keep(json_loads(text, 0, NULL)), *context;
+	json_error_t error;
+	json_t *file = pool_keep(json_loads(text, 0, &error)), *context;
 	const char *name =
 		call->argument_count > 1 ? call->argument[1] : ask_text(file, "name", "");
 	const char *credential = ask_text(file, "credential", NULL);
@@ -211,7 +215,8 @@ int context_command_import(const struct ctl_call *call)
 	if (!context_is_valid(file) || (credential && !credentials_name(credential)))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930",
 				   "use the output of cairnctl context export",
-				   "'%s' is not a context", call->argument[0]);
+				   "'%s' is not a context%s", call->argument[0],
+				   file ? "" : pool_text(": line %d is not JSON", error.line));
 	rc = context_check_name(name);
 	if (rc)
 		return rc;

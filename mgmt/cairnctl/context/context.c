@@ -305,11 +305,30 @@ static bool is_current(const json_t *context, const json_t *status)
 	       ask_number(cluster, "revision") >= ask_number(context, "revision");
 }
 
-/* A new node may have the ID of a removed one, so the name must match too. */
-static bool is_member(const json_t *entry, const json_t *status)
+/*
+ * Returns false if the entry's node has left. A member with another name is either a new node that
+ * has reused the ID or, if the entry's host has its address, the same node after a rename.
+ */
+static bool follow_member(const json_t *context, json_t *entry, const json_t *status)
 {
-	return json_equal(json_object_get(entry, "name"),
-			  json_object_get(members_at(status, members_number(entry)), "name"));
+	const json_t *member = members_at(status, members_number(entry));
+	json_t *name = json_object_get(member, "name");
+
+	if (!member || json_equal(json_object_get(entry, "name"), name))
+		return member != NULL;
+	const json_t *own = context_query(ask_text(entry, "host", ""));
+
+	json_object_set(entry, "name", name);
+	return !context_is_foreign(context, own) &&
+	       json_equal(json_object_get(json_object_get(own, CTL_FIELD_NODE), "address"),
+			  json_object_get(member, "address"));
+}
+
+void context_add(json_t *context, uint64_t node, const char *name, const char *host)
+{
+	json_array_insert_new(
+		json_object_get(context, "nodes"), 0,
+		json_pack("{s:i, s:s, s:s}", "node", (int)node, "name", name, "host", host));
 }
 
 void context_learn(json_t *context, const char *host, const json_t *status)
@@ -321,16 +340,14 @@ void context_learn(json_t *context, const char *host, const json_t *status)
 	bool current = is_current(context, status);
 
 	for (size_t i = json_array_size(nodes); i-- > 0;) {
-		const json_t *entry = json_array_get(nodes, i);
+		json_t *entry = json_array_get(nodes, i);
 
 		if (members_number(entry) == node ||
 		    strcmp(ask_text(entry, "host", ""), host) == 0 ||
-		    (current && !is_member(entry, status)))
+		    (current && !follow_member(context, entry, status)))
 			json_array_remove(nodes, i);
 	}
-	json_array_insert_new(
-		nodes, 0,
-		json_pack("{s:i, s:s, s:s}", "node", (int)node, "name", name, "host", host));
+	context_add(context, node, name, host);
 	if (!current && ask_text(context, "endpoints", "")[0])
 		return;
 	revision = ask_number(json_object_get(status, CTL_FIELD_CLUSTER), "revision");

@@ -18,6 +18,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #define CONTEXT_SCHEMA "cairn.context/1"
 
@@ -42,6 +43,9 @@ json_t *context_of_cluster(const char *cluster);
 
 /* Returns a context without nodes, which has not been saved. */
 json_t *context_new(const char *name, const char *cluster);
+
+/* Adds a node that the context does not have, in the first position. */
+void context_add(json_t *context, uint64_t node, const char *name, const char *host);
 
 int context_save(const json_t *context);
 int context_make_current(const char *name);
