@@ -401,6 +401,22 @@ def test_restore(desk, servers):
     desk.shell("cairnctl kv get key1", code=3)
 
 
+def test_abandoned(desk, servers):
+    """A machine is lost for good before a restore ends, and the restore starts over without it."""
+    desk.shell(f"cairnctl cluster create root@node3 {SMALL} && cairnctl kv put kept yes && "
+               "cairnctl backup abandoned")
+    create = f"cairnctl cluster create {SMALL} --from-backup abandoned"
+    desk.write("/root/stopper", STOPPER, "755")
+    desk.shell(f"KILL_AT=' restore ' CAIRN_SSH=/root/stopper {create} root@node0 root@node1; "
+               "exit $?", code=137)
+    expect(desk.shell("cairnctl kv get kept").stdout == "yes\n", "the context has not switched")
+    servers[0].power_off()
+    desk.shell("CAIRN_SSH=ssh cairnctl cluster destroy cairn-2 --force --yes")
+    desk.shell(f"{create} root@node1")
+    expect(servers[1].shell("cairnctl kv get kept").stdout == "yes\n", "the data is back")
+    servers[0].boot()
+
+
 def test_restore_full(desk, servers):
     """The encrypted backup of a full store fits the same sizes again."""
     desk.shell(f"cairnctl cluster create root@node3 {TIMERS} --set memory.value_bytes=16MiB")
@@ -433,7 +449,7 @@ def test(build, names):
         desk.write("/root/killer", KILLER, "755")
         for name in names or ("refusals", "options", "sudo", "create", "power", "replace",
                               "changed_options", "outdated", "reused", "unsecured", "restore",
-                              "restore_full"):
+                              "abandoned", "restore_full"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             reset(desk, servers)

@@ -31,6 +31,7 @@ struct create {
 	bool encrypt;
 	uint64_t wait_ms;
 	struct from_backup backup;
+	json_t *context;		/* NULL until the plan is final, or if it cannot be saved */
 	const char *configs[NODES_MAX]; /* NULL when continuing an earlier command */
 };
 
@@ -216,6 +217,26 @@ static int inspect_and_plan(struct create *c)
 }
 
 /*
+ * Once the plan is final, cluster destroy needs a context even if this command never completes.
+ * The context of another cluster keeps its name.
+ */
+static void open_context(struct create *c, const char *cluster)
+{
+	const char *name = setting(c, "cluster.name", NAME_DEFAULT), *unused = name;
+
+	c->context = context_of_cluster(cluster);
+	if (c->context)
+		return;
+	for (unsigned i = 2; context_exists(unused); i++)
+		unused = pool_text("%s-%u", name, i);
+	c->context = context_new(unused, cluster);
+	for (size_t i = c->count; i-- > 0;)
+		context_add(c->context, i, plan_node_name(&c->hosts[i]), c->hosts[i].name);
+	if (context_save(c->context) != CTL_EXIT_OK)
+		c->context = NULL;
+}
+
+/*
  * Staging and applying both start with the first host, so that only one of two concurrent commands
  * gets past it. If that host fails to apply the plan, the next command can still choose another.
  */
@@ -233,24 +254,16 @@ static int start_nodes(struct create *c)
 		rc = fleet_rehearse(c->hosts + 1, c->count - 1, cluster);
 	if (!rc)
 		rc = fleet_apply(c->hosts, 1, cluster);
+	if (!rc)
+		open_context(c, cluster);
 	return rc ? rc : fleet_apply(c->hosts + 1, c->count - 1, cluster);
 }
 
-/* The context of another cluster keeps its name. */
-static json_t *choose_context(const char *name, const char *cluster)
-{
-	json_t *existing = context_of_cluster(cluster);
-	const char *unused = name;
-
-	for (unsigned i = 2; !existing && context_exists(unused); i++)
-		unused = pool_text("%s-%u", name, i);
-	return existing ? existing : context_new(unused, cluster);
-}
-
 /* The cluster works without a context, so a failure is only reported. */
-static void save_context(const struct create *c, const char *name, json_t *report)
+static void complete_context(const struct create *c, json_t *report)
 {
-	json_t *context = choose_context(name, setting(c, "cluster.id", ""));
+	json_t *context = c->context;
+	const char *name = ask_text(context, "name", "");
 	const char *credential = pool_read_file(ask_text(report, "credential", ""));
 
 	for (size_t i = c->count; i-- > 0;) {
@@ -261,7 +274,6 @@ static void save_context(const struct create *c, const char *name, json_t *repor
 			context_learn(context, c->hosts[i].name,
 				      pool_keep(json_loads(status.output, 0, NULL)));
 	}
-	name = ask_text(context, "name", "");
 	if (!context_is_valid(context) ||
 	    (credential && context_save_credential(context, credential) != CTL_EXIT_OK))
 		return;
@@ -270,6 +282,21 @@ static void save_context(const struct create *c, const char *name, json_t *repor
 		return;
 	json_object_set_new(report, "context", json_string(name));
 	output_note("saved the context '%s', which later commands use", name);
+}
+
+static bool has_listener(const json_t *settings)
+{
+	return plan_text(settings, "redis.listen", "")[0] ||
+	       plan_text(settings, "redis.tls_listen", "")[0];
+}
+
+/* A restored gateway keeps its users as they were, because applications depend on them. */
+static bool has_new_gateway(const struct create *c)
+{
+	const json_t *original = json_object_get(c->backup.description, "settings");
+
+	return has_listener(c->hosts[0].settings) &&
+	       (!has_listener(original) || args_option(c->call, "redis"));
 }
 
 static int finish(struct create *c, json_t *report)
@@ -281,7 +308,7 @@ static int finish(struct create *c, json_t *report)
 	uint64_t end_ms = clock_now_ms() + c->wait_ms;
 	int rc = CTL_EXIT_OK;
 
-	if (setting(c, "redis.listen", "")[0] || setting(c, "redis.tls_listen", "")[0]) {
+	if (has_new_gateway(c)) {
 		rc = fleet_await(c->hosts, c->count, end_ms, false, &state);
 		if (!rc && strcmp(setting(c, "redis.open", ""), "true") != 0)
 			rc = access_secure_redis(c->hosts, files);
@@ -292,7 +319,8 @@ static int finish(struct create *c, json_t *report)
 		rc = access_write(c->hosts, c->count, files, report);
 	if (rc)
 		return rc;
-	save_context(c, name, report);
+	if (c->context)
+		complete_context(c, report);
 	json_object_set_new(report, CTL_FIELD_CLUSTER, json_string(setting(c, "cluster.id", "")));
 	json_object_set_new(report, CTL_FIELD_STATE, json_string(state));
 	if (c->call->format != CTL_JSON)

@@ -55,9 +55,9 @@ static int check_complete(const struct destroy *d)
 	size_t i;
 
 	for (size_t h = 0; h < d->count && !d->force; h++) {
-		json_array_foreach(
-			json_object_get(context_query(d->hosts[h].name), CTL_FIELD_MEMBERS), i,
-			member)
+		const json_t *status = context_query(d->hosts[h].name);
+
+		json_array_foreach(json_object_get(status, CTL_FIELD_MEMBERS), i, member)
 		{
 			if (context_node(d->context, ask_text(member, "name", "")))
 				continue;

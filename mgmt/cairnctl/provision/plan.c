@@ -235,6 +235,13 @@ static int check_capacity(const struct fleet_host *host, const struct config *c)
 
 /* ---- one node -------------------------------------------------------------------------------- */
 
+const char *plan_node_name(const struct fleet_host *host)
+{
+	const char *name = plan_text(host->settings, "node.name", "");
+
+	return name[0] ? name : pool_text("node%u", host->node);
+}
+
 const char *plan_ip(const struct fleet_host *host)
 {
 	return pool_text("%.*s", (int)strcspn(host->address, "/"), host->address);

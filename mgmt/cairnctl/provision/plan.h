@@ -52,6 +52,9 @@ int plan_refuse(const struct fleet_host *host, const char *difference);
 /* Returns the host's address without the prefix length. */
 const char *plan_ip(const struct fleet_host *host);
 
+/* Returns the name that the host's settings give its node. */
+const char *plan_node_name(const struct fleet_host *host);
+
 /* Prints the plan as a table, unless the output is JSON. Returns its JSON form, from the pool. */
 json_t *plan_show(const struct ctl_call *call, const struct fleet_host *hosts, size_t count);
 
