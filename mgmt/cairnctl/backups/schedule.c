@@ -297,11 +297,14 @@ static json_t *current_schedule(const struct nodes *n)
 /* Installs the schedule with a request for an immediate backup, and waits for that. */
 static int install(struct nodes *n, json_t *schedule)
 {
-	uint64_t requested_s = 0;
+	uint64_t requested_s = 0, previous_s = ask_number(current_schedule(n), "requested_s");
 	int rc;
 
 	for (size_t i = 0; i < n->count; i++)
 		requested_s = max_u64(requested_s, ask_number(n->hosts[i].response, "now_s") + 1);
+	/* The backup of the previous request lacks the writes since then, even within a second. */
+	if (previous_s >= requested_s && previous_s + 1 < requested_s + BACKUP_COPY_SKEW_S)
+		requested_s = previous_s + 1;
 	set_number(schedule, "requested_s", requested_s);
 	rc = step(n, "install", schedule);
 	return rc ? rc : backups_await(n->sockets, requested_s, n->wait_ms);
