@@ -83,7 +83,10 @@ def test_colleague(desk, servers):
     refused(desk, servers, f"{bob} cairnctl cluster destroy cairn --yes", 4, "restricted SSH key")
     refused(desk, [], f"{bob} {adopt}", 5, "already a context")
     refused(desk, [], "cairnctl context import cairn.key", 2, "is not a context")
+    desk.shell("iconv -t UTF-16 cairn.context > wide")
+    refused(desk, [], "cairnctl context import wide", 2, "is in UTF-16")
 
+    refused(desk, [], "cairnctl context set second root@node0\rroot@node1", 2, "a line break")
     ctl(desk, "context set second root@node0")
     expect("no host for node1" in ctl(desk, "--context second kv get greeting").stderr, "a gap")
     refused(desk, servers, "cairnctl cluster destroy second --yes", 5, "no host for")
@@ -147,6 +150,16 @@ def test_address(desk, servers):
     mover.shell(f"ip address del {new}/24 dev eth0 && ip address add {mover.address}/24 dev eth0")
 
 
+def test_rename(desk, servers):
+    """The context keeps the host of a renamed node, when another node reports the new name."""
+    desk.shell(f"cairnctl cluster create alice@node0 alice@node1 {SMALL}")
+    servers[1].shell("systemctl stop cairn && sed -i s/node1/blue/ /etc/cairn/node.toml && "
+                     "systemctl start cairn")
+    until(lambda: "blue" in servers[0].shell("cairnctl member list").stdout, 120, "the new name")
+    ctl(desk, "context set cairn alice@node0")
+    expect(hosts(desk) == {"node0": "alice@node0", "blue": "alice@node1"}, hosts(desk))
+
+
 def test_destroy(desk, servers):
     before = on_all(servers, Host.files)
     desk.shell(CREATE)
@@ -201,13 +214,34 @@ def test_capacity(desk, servers):
     until(lambda: report(desk, "status")["capacity"]["limited_by"] == [1], 60, "node1 is the limit")
 
 
+def test_schedule(desk, servers):
+    """A node that would take no backups is refused or reported, and a restore adds no password."""
+    on_all(servers, lambda server: server.shell("mkdir -p /srv/backups"))
+    desk.shell(f"cairnctl cluster create alice@node0 {SMALL} --set redis.listen=127.0.0.1:6379")
+    ctl(desk, "redis acl setuser default nopass")
+    ctl(desk, "backups schedule /srv/backups")
+    servers[1].shell("mv $(command -v age) age")
+    refused(desk, servers, "cairnctl cluster add alice@node1", 5, "install age and rclone")
+    servers[1].shell("mv age /usr/local/bin")
+    ctl(desk, "cluster add alice@node1")
+    ctl(desk, "backups stop --hosts alice@node1")
+    until(lambda: "backup destination differs" in ctl(desk, "health", None).stderr, 60, "a notice")
+
+    schedule = "/etc/cairn/backups.json"  # as an interrupted cluster add leaves it
+    servers[2].write(schedule, servers[0].do("cat", schedule))
+    ctl(desk, "backups take sealed")
+    ctl(desk, "cluster create alice@node2 --from-backup sealed")
+    expect(servers[2].shell("redis-cli ping").stdout == "PONG\n", "the user is as in the backup")
+    refused(desk, [], "cairnctl backups status", 3, "no backups are scheduled")
+
+
 def test(build, names):
     with machines(build, 3) as (desk, servers):
         install(desk, "cairn-tools")
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         on_all(servers, lambda server: server.add_sudo_user("alice"))
         for name in names or ("commands", "colleague", "tls", "address", "destroy", "foreign",
-                              "firewall", "capacity"):
+                              "firewall", "capacity", "schedule", "rename"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             on_all(servers, Host.wipe)

@@ -7,8 +7,10 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/common/backup_schedule.h"
 
 #define TEXT_BYTES 1024u
+#define SCHEDULE   "the backup destination" /* compared like a setting */
 
 /* Each machine has its own value of these settings. */
 static const char *const ignored[] = {
@@ -70,8 +72,13 @@ static void compare(json_t *nodes, const char *name, json_t *answer)
 	bool is_tls = strncmp(name, "redis.tls_", 10) == 0;
 	const char *list = is_tls ? CTL_FIELD_WARNINGS : CTL_FIELD_NOTICES, *value;
 	json_t *groups = group_nodes(nodes, name, is_tls), *names;
+	const char *cure = "unless this is intended, run cairnctl config set";
 	char text[TEXT_BYTES] = "";
 
+	if (is_tls)
+		cure = "install a certificate on all nodes with cairnctl cluster tls";
+	else if (strcmp(name, SCHEDULE) == 0)
+		cure = "run cairnctl backups schedule again";
 	json_object_foreach(groups, value, names)
 	{
 		size_t used = strlen(text);
@@ -86,10 +93,7 @@ static void compare(json_t *nodes, const char *name, json_t *answer)
 			json_object_get(answer, list),
 			json_pack("{s:s, s:o, s:s}", CTL_FIELD_ID, "CAIRN-0938", CTL_FIELD_TEXT,
 				  json_sprintf("%s differs between the nodes: %s", name, text),
-				  CTL_FIELD_CURE,
-				  is_tls ? "install a certificate on all nodes with cairnctl "
-					   "cluster tls"
-					 : "unless this is intended, run cairnctl config set"));
+				  CTL_FIELD_CURE, cure));
 	json_decref(groups);
 }
 
@@ -116,9 +120,13 @@ void drift_report(json_t *answers)
 	json_array_foreach(configs, i, value)
 	{
 		const json_t *own = json_object_get(json_array_get(data, i), CTL_FIELD_NODE);
+		const json_t *schedule =
+			json_object_get(json_array_get(data, i), BACKUP_SCHEDULE_FIELD);
+		json_t *settings = json_object_get(value, "settings");
 
-		json_object_set(nodes, ask_text(own, "name", "?"),
-				json_object_get(value, "settings"));
+		json_object_set_new(settings, SCHEDULE,
+				    json_string(ask_text(schedule, "destination", "")));
+		json_object_set(nodes, ask_text(own, "name", "?"), settings);
 	}
 	json_object_foreach(json_object_iter_value(json_object_iter(nodes)), name, value)
 	{

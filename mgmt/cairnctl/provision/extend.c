@@ -23,6 +23,7 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/common/backup_schedule.h"
 
 #define POLL_MS 500u
 
@@ -121,6 +122,13 @@ static int check_software(const struct extend *e)
 			"%s has release %s, but the cluster needs %s; nothing was changed",
 			fleet_name(&e->host), ask_text(e->host.facts, "version", "?"),
 			cluster_text(e->status, "version"));
+	if (!e->host.witness && !fleet_is_appliance(&e->host) &&
+	    json_object_get(e->files, BACKUP_SCHEDULE_FILE) &&
+	    json_is_false(json_object_get(e->host.facts, "has_backup_tools")))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0933",
+				   "install age and rclone there, as on the other nodes",
+				   "%s could not take the scheduled backups; nothing was changed",
+				   fleet_name(&e->host));
 	if (e->host.witness || json_array_size(json_object_get(e->status, CTL_FIELD_HOSTED)) == 0 ||
 	    !json_is_false(json_object_get(e->host.facts, "has_server")) ||
 	    plan_text(e->host.settings, "hosted.server", "")[0])
@@ -156,13 +164,6 @@ static int configure(struct extend *e)
 
 /* ---- the plan -------------------------------------------------------------------------------- */
 
-static const char *node_name(const struct extend *e)
-{
-	const char *name = plan_text(e->host.settings, "node.name", "");
-
-	return name[0] ? name : pool_text("node%u", e->host.node);
-}
-
 static bool has_new_address(const struct extend *e, const json_t *member)
 {
 	return member && strcmp(ask_text(member, "address", ""), plan_ip(&e->host)) == 0;
@@ -170,7 +171,7 @@ static bool has_new_address(const struct extend *e, const json_t *member)
 
 static bool has_new_name(const struct extend *e, const json_t *member)
 {
-	return strcmp(ask_text(member, "name", ""), node_name(e)) == 0;
+	return strcmp(ask_text(member, "name", ""), plan_node_name(&e->host)) == 0;
 }
 
 /* A lost node that has the new node's address is removed before the new node is added. */
@@ -215,7 +216,8 @@ static int check_conflicts(const struct extend *e)
 				 : "choose another with --address or, if that node is lost, "
 				   "use cairnctl cluster replace",
 			   "node %" PRIu64 " already has the %s %s; nothing was changed", node,
-			   named ? "name" : "address", named ? node_name(e) : plan_ip(&e->host));
+			   named ? "name" : "address",
+			   named ? plan_node_name(&e->host) : plan_ip(&e->host));
 }
 
 /* Returns true if an earlier command has left a plan for joining this cluster on the host. */
@@ -353,7 +355,8 @@ static int recall_plan(struct extend *e)
 			"%s is already in the cluster, and is not replacing '%s'; "
 			"nothing was changed",
 			fleet_name(&e->host), e->old);
-	output_note("continuing with %s; the host keeps the settings that it has", node_name(e));
+	output_note("continuing with %s; the host keeps the settings that it has",
+		    plan_node_name(&e->host));
 	if (e->old && !members_find(e->status, e->old))
 		output_note("the cluster no longer has a node '%s'", e->old);
 	return check_conflicts(e);
@@ -416,10 +419,11 @@ static int change(const struct extend *e, const char *const *words)
 
 	if (code == CTL_EXIT_OK)
 		return code;
-	return output_fail(
-		code <= CTL_EXIT_UNKNOWN ? (enum ctl_exit)code : CTL_EXIT_FAILED, "CAIRN-0926",
-		"correct the cause shown above, then run the command again",
-		"%s is running, but the membership change did not complete", node_name(e));
+	return output_fail(code <= CTL_EXIT_UNKNOWN ? (enum ctl_exit)code : CTL_EXIT_FAILED,
+			   "CAIRN-0926",
+			   "correct the cause shown above, then run the command again",
+			   "%s is running, but the membership change did not complete",
+			   plan_node_name(&e->host));
 }
 
 static const char *wait_option(const struct extend *e)
@@ -445,39 +449,46 @@ static int add_member(struct extend *e)
 	if (rc)
 		return rc;
 	if (e->old_node == NODES_MAX)
-		return change(e, (const char *[]) { "member", "add", node_name(e), id, address,
-						    wait_option(e),
+		return change(e, (const char *[]) { "member", "add", plan_node_name(&e->host), id,
+						    address, wait_option(e),
 						    e->host.witness ? "--witness" : NULL, NULL });
 	return change(e, (const char *[]) { "member", "replace", pool_text("%" PRIu64, e->old_node),
-					    node_name(e), id, address, wait_option(e), "--yes",
-					    NULL });
+					    plan_node_name(&e->host), id, address, wait_option(e),
+					    "--yes", NULL });
+}
+
+/* Only the new node's own status shows that it, and no other machine, serves under its ID. */
+static int await_service(struct extend *e)
+{
+	for (uint64_t end_ms = clock_now_ms() + e->wait_ms;; clock_sleep_ms(POLL_MS)) {
+		e->status = query_status(&e->host);
+		const json_t *member = member_of(e, e->host.node);
+
+		if ((members_state_is(member, CTL_STATE_SERVING) ||
+		     members_state_is(member, CTL_NODE_VOTING)) &&
+		    has_quorum(e->status) && members_node_settled(e->status, e->host.node) &&
+		    !member_of(e, e->old_node))
+			return CTL_EXIT_OK;
+		if (clock_now_ms() >= end_ms)
+			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+					   "check cairnctl status, then run the command again",
+					   "the change is not complete; %s is %s",
+					   plan_node_name(&e->host),
+					   ask_text(e->status, CTL_FIELD_STATE, ASK_UNREACHABLE));
+	}
 }
 
 /* Completes a change that an earlier command committed. */
 static int await_member(struct extend *e)
 {
-	uint64_t end_ms = clock_now_ms() + e->wait_ms;
+	output_note("waiting for %s to catch up", plan_node_name(&e->host));
+	int rc = await_service(e);
 
-	output_note("waiting for %s to catch up", node_name(e));
-	for (;; clock_sleep_ms(POLL_MS)) {
-		e->status = query_status(&e->model);
-		const json_t *member = member_of(e, e->host.node);
-
-		if ((members_state_is(member, CTL_STATE_SERVING) ||
-		     members_state_is(member, CTL_NODE_VOTING)) &&
-		    members_node_settled(e->status, e->host.node) && !member_of(e, e->old_node))
-			break;
-		if (clock_now_ms() >= end_ms)
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
-					   "check cairnctl status, then run the command again",
-					   "the change is not complete; %s is %s", node_name(e),
-					   ask_text(member, CTL_FIELD_STATE, ASK_UNREACHABLE));
-	}
-	if (e->old && json_object_get(e->host.settings, "cluster.keys"))
+	if (!rc && e->old && json_object_get(e->host.settings, "cluster.keys"))
 		output_note(
 			"to replace the secrets that the old node knew, run: cairnctl keys "
 			"rotate --all");
-	return CTL_EXIT_OK;
+	return rc;
 }
 
 static int carry_out(struct extend *e)
@@ -500,16 +511,18 @@ static int carry_out(struct extend *e)
 		rc = fleet_apply(&e->host, 1, cluster_text(e->status, "id"));
 	if (rc)
 		return rc;
-	return member_of(e, e->host.node) ? await_member(e) : add_member(e);
+	if (member_of(e, e->host.node))
+		return await_member(e);
+	rc = add_member(e);
+	return rc ? rc : await_service(e);
 }
 
 static void update_context(const struct extend *e)
 {
 	json_t *context = context_of_cluster(cluster_text(e->status, "id"));
-	const json_t *status = context ? query_status(&e->host) : NULL;
 
-	if (json_object_get(status, CTL_FIELD_NODE))
-		(void)context_update(context, e->host.name, status);
+	if (context)
+		(void)context_update(context, e->host.name, e->status);
 }
 
 static int extend(const struct ctl_call *call, const char *old, const char *host)
@@ -538,8 +551,9 @@ static int extend(const struct ctl_call *call, const char *old, const char *host
 		if (rc)
 			return rc;
 		update_context(&e);
-		output_note("%s is in service as node %u at %s:%s", node_name(&e), e.host.node,
-			    plan_ip(&e.host), plan_text(e.host.settings, "net.port", "7400"));
+		output_note("%s is in service as node %u at %s:%s", plan_node_name(&e.host),
+			    e.host.node, plan_ip(&e.host),
+			    plan_text(e.host.settings, "net.port", "7400"));
 	}
 	return call->format == CTL_JSON ? output_json("cairn.plan/1", json_incref(report))
 					: output_flush();

@@ -45,8 +45,8 @@ struct step_machine {
 
 /*
  * Request: "data", the directory for the logs, and "reached_at", the address of the SSH server.
- * Response: "version", "hostname", "has_server" (for hosted databases), "appliance",
- * "keys_path", "state", "obstacle", "shards", "memory_bytes", "disk_bytes",
+ * Response: "version", "hostname", "has_server" (for hosted databases), "has_backup_tools",
+ * "appliance", "keys_path", "state", "obstacle", "shards", "memory_bytes", "disk_bytes",
  * "addresses" (the preferred one first), "ports" (the spare NICs) and, if there is a
  * configuration, "cluster", "node", "join", "settings" (name to TOML text) and "peers". If there
  * is a key file, it also has that file's "fingerprint" and "encrypt".

@@ -19,6 +19,7 @@
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/streams.h"
 #include "mgmt/credentials/key_file.h"
 #include "mgmt/os/file.h"
@@ -111,6 +112,8 @@ json_t *step_stage(struct step_machine *m, const json_t *request)
 	if ((strcmp(m->state, STEP_BLANK) != 0 && strcmp(m->state, STEP_STAGED) != 0) ||
 	    strcmp(step_cluster(m), ask_text(request, "previous", "")) != 0)
 		return fail_changed(m);
+	/* An earlier cluster's schedule would send this one's data to that cluster's owners. */
+	remove_file(step_file_path(m->appliance, BACKUP_SCHEDULE_FILE));
 	error = put_file(m->staged_path, pool_dump(request), 0600);
 	return error ? error
 		     : pool_keep(json_pack("{s:O*}", "versions_above",

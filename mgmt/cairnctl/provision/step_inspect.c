@@ -261,6 +261,15 @@ static bool has_server(void)
 	return hosted_find_server(&defaults, path, &p) == 0;
 }
 
+/* Unlike systemd, sudo may omit /usr/local/bin from the PATH. */
+static bool has_backup_tools(void)
+{
+	const char *script = "PATH=$PATH:/usr/local/bin; command -v age && command -v rclone";
+	struct child c = { 0 };
+
+	return child_run(&c, (const char *[]) { "/bin/sh", "-c", script, NULL }) == 0;
+}
+
 json_t *step_inspect(struct step_machine *m, const json_t *request)
 {
 	const char *data = ask_text(request, "data", STEP_DATA_DEFAULT);
@@ -284,6 +293,7 @@ json_t *step_inspect(struct step_machine *m, const json_t *request)
 	(void)gethostname(hostname, sizeof(hostname) - 1);
 	json_object_set_new(facts, "hostname", json_string(hostname));
 	json_object_set_new(facts, "has_server", json_boolean(has_server()));
+	json_object_set_new(facts, "has_backup_tools", json_boolean(has_backup_tools()));
 	if (step_cluster(m)[0])
 		add_configuration(facts, m);
 	return pool_keep(facts);

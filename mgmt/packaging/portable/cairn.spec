@@ -21,7 +21,7 @@ Provides: libcairn.so.0()(64bit)
 Requires: glibc >= %{cairn_glibc}
 Requires: systemd
 Requires(post): systemd
-Recommends: procps-ng
+Recommends: age, procps-ng, rclone
 
 %description
 Cairn replicates data across up to seven nodes with the Hermes or Raft
