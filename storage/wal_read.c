@@ -8,6 +8,8 @@
 
 #include "storage/wal_priv.h"
 
+#define LARGE_LOG_BYTES (512u << 20)
+
 int wal_priv_settle(struct wal *w)
 {
 	struct wal_reader *r = &w->recovery.reader;
@@ -38,12 +40,18 @@ void wal_priv_seek(struct wal *w, uint64_t offset, uint64_t end)
 	r->singly = 0;
 }
 
+/* Long reads recover a large log faster, but delay the other users of the disk. */
+static uint32_t read_step(const struct wal *w)
+{
+	return w->sb.device_bytes < LARGE_LOG_BYTES ? WAL_READ_STEP : BLOCKDEV_TRANSFER_MAX;
+}
+
 /* Starts the next read if data remains and the window has space. */
 static int read_ahead(struct wal *w)
 {
 	struct wal_reader *r = &w->recovery.reader;
 	uint64_t from = r->base + r->have;
-	uint32_t step = from < r->singly ? BLOCK_BYTES : WAL_READ_STEP;
+	uint32_t step = from < r->singly ? BLOCK_BYTES : read_step(w);
 	uint32_t bytes = (uint32_t)min_u64(step, r->end - from);
 	int rc;
 
