@@ -153,17 +153,21 @@ def test_busy(desk, servers):
     await_health(desk, servers)
 
 
-def check_failure_during_upload(desk, servers):
+def check_failure_during_upload(desk, servers, was_down):
     """Even with --force, no appliance reboots if another node has failed during the upload."""
-    servers[0].shell("mkfifo slow")
+    servers[0].shell("rm -f staged; mkfifo slow" + ("; cairnctl node stop" if was_down else ""))
     desk.shell("rm -f ended; (cairnctl cluster upgrade 9+0.efi --node node0 --force --yes "
                "--wait 10s; echo $? > ended) > log 2>&1 < /dev/null &")
     until(lambda: os.path.exists(servers[0].path("/root/staged")), 300, "the upload")
+    if was_down:
+        servers[0].shell("cairnctl node start")
+        await_health(desk, servers)
     servers[1].shell("cairnctl node stop")
     servers[0].shell("echo > slow; rm slow")
     until(lambda: os.path.exists(desk.path("/root/ended")), 300, "the command ends")
     log = desk.shell("cat log").stdout
-    expect(servers[0].shell("cat systems").stdout.startswith("8.0") and "CAIRN-0620" in log, log)
+    code = "CAIRN-0619" if was_down else "CAIRN-0620"
+    expect(servers[0].shell("cat systems").stdout.startswith("8.0") and code in log, log)
     servers[1].shell("cairnctl node start")
     await_health(desk, servers)
 
@@ -179,7 +183,8 @@ def test_images(desk, servers):
         desk.write(f"/root/{version}.efi", f"MZ\nVERSION_ID={version}\n")
     refused(desk, [], "cairnctl cluster upgrade 8.0+*.efi", 0, "nothing to change")
     refused(desk, [], "cairnctl cluster upgrade 8.0.efi", 5, "which is newer than 8.0;")
-    check_failure_during_upload(desk, servers)
+    for was_down in False, True:
+        check_failure_during_upload(desk, servers, was_down)
     before = incarnations(desk)
     desk.shell("cairnctl cluster upgrade 9+0.efi")
     expect(all(new > old for new, old in zip(incarnations(desk), before)), "all have restarted")

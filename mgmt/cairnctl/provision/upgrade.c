@@ -195,7 +195,9 @@ static int repair(struct upgrade *u)
 		rc = installer_prepare(&u->machine[i]);
 		if (!rc)
 			rc = installer_stage(&u->machine[i], (struct installer_wait) { 0 });
-		if (!rc)
+		/* A node that has returned during the upload must wait for its turn. */
+		restart_refresh(&u->restart);
+		if (!rc && is_down(u, i))
 			rc = install_now(u, i);
 	}
 	return rc;
