@@ -211,13 +211,22 @@ static bool raft_election_promised(const struct raft *r)
 }
 
 /*
+ * A new voter's disk may lose its whole log unnoticed. Like an old copy, it can still vote for a
+ * candidate that a blocking set has voted for. It never helps to bootstrap a group.
+ */
+static bool needs_no_memory(const struct raft_message *m)
+{
+	return (m->flags & RAFT_OLD_COPY) && m->log_term > 1;
+}
+
+/*
  * raft_election_may_not_vote: it may have promised what it does not know of: it just started
  * (6.4.1), or its disk is a blank one, and others remember a vote of the last.
  */
 static bool raft_election_may_not_vote(const struct raft *r, uint8_t from,
 				       const struct raft_message *m)
 {
-	bool may_have_voted = r->conf.voters == 0 && !r->first_disk;
+	bool may_have_voted = r->conf.voters == 0 && !r->first_disk && !needs_no_memory(m);
 
 	return r->now_ns < r->silent_ns || (may_have_voted && !r->lacks_vote) ||
 	       raft_old_copy_has_no_vote(r, from, m);
