@@ -633,7 +633,7 @@ static void account(struct log *l)
 {
 	const struct wal_counters *c = wal_counters(l->wal);
 	struct ring *ring = &l->ring;
-	uint64_t others = compaction_other_records(l);
+	uint64_t others = compaction_other_records(l) + ring->positions; /* they take space too */
 	uint64_t counts = space_retained(l);
 
 	ring->due += (int64_t)((c->bytes - ring->written) * ring->rate / RATE_UNIT);

@@ -120,6 +120,9 @@ if not meson.is_cross_build()
   # An evicted shadow rolls back an uncommitted update whose version exceeds a later write's.
   test('sim_abandoned_update', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '14950'])
+  # While a node catches up, its peers log only its positions, and must keep compacting.
+  test('sim_only_positions', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '369066089214'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,
