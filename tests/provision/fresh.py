@@ -24,6 +24,8 @@ def prepare(desk, servers, directory, releases):
         server.write("/etc/hosts", f"127.0.0.1 localhost m{server.number}\n")  # for sudo
     for machine in desk, *servers[1:4]:
         machine.do("bash", "-c", REMOVE_LIBRARIES)
+    # Otherwise eth1 answers ARP for the SSH address, and SSH stalls when the node takes that NIC.
+    servers[3].shell("ip link set eth1 arp off")
     run("cp", base_rpm(directory, "2.34"), servers[1].path("/root/base.rpm"))
     servers[1].shell("rpm --install base.rpm && rm /usr/bin/dpkg* /usr/bin/apt*")
     servers[2].shell("sed -i '/^Package: libc-bin$/,/^$/s/^Version: .*/Version: 2.35-0ubuntu3/' "
