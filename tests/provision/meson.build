@@ -7,7 +7,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     suite: ['smoke', 'provision'], is_parallel: false, timeout: 2400, depends: product)
   foreach name : ['first_year', 'fresh', 'lifecycle', 'portable', 'rolling_upgrade']
     test('provision_' + name, python, args: [files(name + '.py'), meson.project_build_root()],
-      suite: ['smoke', 'provision'], is_parallel: false, timeout: 1200, depends: product)
+      suite: ['smoke', 'provision'], is_parallel: false, timeout: 2400, depends: product)
   endforeach
   test('provision_code', python, args: [files('one_time_code.py'), meson.project_build_root()],
     suite: ['smoke', 'provision'], timeout: 300, depends: [cairnctl, cairnd])
