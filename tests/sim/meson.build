@@ -123,6 +123,9 @@ if not meson.is_cross_build()
   # While a node catches up, its peers log only its positions, and must keep compacting.
   test('sim_only_positions', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '369066089214'])
+  # The only disk loses the write that opened a replicated log's segment, and the writer must stop.
+  test('sim_lost_log_head', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '369066090964'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

@@ -51,6 +51,9 @@ static void check_history(struct clog *log)
 		return;
 	if (v->invalid)
 		clog_stop(log, CAIRN_LOG_DAMAGED);
+	/* The cluster has lost the write that opened this writer's segment. */
+	if (log->writer.active && clog_is_mine(log) && v->head.phase != CLOG_OPEN)
+		clog_stop(log, CAIRN_LOG_FENCED);
 	/* A reader of a log that did not exist can follow it, unless it starts with a snapshot. */
 	if (!started || clog_is_mine(log) ||
 	    (log->history == 0 && v->head.snapshot.token == 0 && v->head.phase != CLOG_RESTORING))
