@@ -27,6 +27,7 @@ LOG_MIB_MIN = 1024  # keeps compaction out of the latency samples
 OPERATIONS = ("restart", "join", "verify", "backup", "restore")
 SLOWEST_KEYS_PER_S = 25_000  # of a join under load
 IDLE_CORES = 0.2  # below this CPU use, a lab has finished its background work
+WARMUP_SECS = 1  # a load starts with a backlog, which would determine the p99 of a short sample
 POLL_SECS = 0.1
 TIMEOUT_SECS = 900
 Times = dict[str, float]
@@ -131,18 +132,22 @@ class Lab(servers.Lab):
         return timed(lambda: until(self.has_joined, "the new node to join"))
 
     def join_under_load(self, secs: float) -> Times:
-        """Compare the p99 of all writes during the join with the mean of those before and after."""
-        writes = "--op put --preload no --servers 0"
-        rate = self.work.rate(self.load(f"{writes} --closed --inflight 256 --warmup 0.2 --secs 1"))
+        """Compare the p99 of the writes during the join with the mean of those before and after."""
+        writes = f"--op put --preload no --servers 0 --warmup {WARMUP_SECS}"
+        rate = self.work.rate(self.load(f"{writes} --closed --inflight 256 --secs 2"))
         writes += f" --rate {rate / 2:.0f}"
-        sample = self.load(f"{writes} --warmup 0.2 --secs {secs}")
+        sample = self.load(f"{writes} --secs {secs}")
         before = outcome(run(*sample)).p99_us
         self.begin_join()
         load = self.work.spawn("load", self.load(
-            f"{writes} --warmup 0 --secs {10 + self.keys // SLOWEST_KEYS_PER_S}"))
+            f"{writes} --secs {10 + self.keys // SLOWEST_KEYS_PER_S}"))
         took = timed(lambda: until(self.has_joined, "the new node to join"))
         if load.poll() is not None:
             raise Failed(f"the load ended before the join: {self.work.last_output('load')}")
+        if took < 2 * WARMUP_SECS:
+            command.progress("the join was too short for a latency sample; use more keys")
+            self.work.stop([load.pid])
+            return {}
         load.send_signal(signal.SIGUSR1)
         load.wait(TIMEOUT_SECS)
         during = outcome(Path(self.work.path("load.out")).read_text()).p99_us
@@ -207,7 +212,7 @@ def key_counts(text: str) -> list[int]:
 
 
 def main() -> None:
-    parser = command.parser(__doc__, 1, 2, 0.1, "scale")
+    parser = command.parser(__doc__, 1, 4, 0.1, "scale")
     parser.add_argument("--engine", type=command.names("engine", list(servers.DISKS)),
                         default=list(servers.DISKS), help="default hermes,raft")
     parser.add_argument("--keys", type=key_counts, default=[1_000_000, 10_000_000],
