@@ -48,7 +48,7 @@ SYSTEM = r"""#!/bin/bash
 read -r verb _
 cd /root
 case $verb in
-status) cat systems ;;
+status) ! rm busy 2> /dev/null || sleep 15; cat systems ;;
 update) sed -n 's/^VERSION_ID=//p' | tr + . > staged; [ ! -e slow ] || read -r < slow ;;
 restart)
     if [ "$(< staged)" = 9.1 ]; then
@@ -181,6 +181,7 @@ def test_images(desk, servers):
                      "until chmod 666 /run/cairn-system.sock; do sleep 0.1; done")
     for version in "8.0", "8.0+20260101120000", "9+0", "9+1":
         desk.write(f"/root/{version}.efi", f"MZ\nVERSION_ID={version}\n")
+    servers[0].shell("touch busy")  # a slow appliance must not be mistaken for a server
     refused(desk, [], "cairnctl cluster upgrade 8.0+*.efi", 0, "nothing to change")
     refused(desk, [], "cairnctl cluster upgrade 8.0.efi", 5, "which is newer than 8.0;")
     for was_down in False, True:

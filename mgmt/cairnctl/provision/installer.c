@@ -13,6 +13,7 @@
 
 #define POLL_MS		500u
 #define ANSWER_MS	5000u
+#define INSPECT_MS	120000u /* long, because a machine that misses it counts as a server */
 #define NODE_PACKAGE	"cairn"
 #define REVISION_DIGITS 4u /* at most; a build's suffix is a time stamp, which is longer */
 #define RETRY		"correct the cause shown above, then run the command again"
@@ -365,14 +366,14 @@ int installer_supply(const struct ctl_call *call, const struct fleet_host *hosts
 /* ---- appliances ------------------------------------------------------------------------------ */
 
 /* Returns NULL for a server, and for a machine that does not respond. */
-static const json_t *query_systems(const struct installer *i)
+static const json_t *query_systems(const struct installer *i, uint64_t timeout_ms)
 {
 	const char *const words[] = { "system", "status", "-o", "json", NULL };
 	char error[PROCESS_ERROR_BYTES];
 	json_t *status;
 	FILE *out;
 
-	if (hosts_run(i->host.name, words, ANSWER_MS, &out, error) < 0)
+	if (hosts_run(i->host.name, words, timeout_ms, &out, error) < 0)
 		return NULL;
 	status = pool_keep(json_loadf(out, 0, NULL));
 	fclose(out);
@@ -438,7 +439,8 @@ static int inspect_appliance(struct installer *i, const json_t *files, const jso
 static int await_trial(const struct installer *i, struct installer_wait wait)
 {
 	for (uint64_t end_ms = clock_now_ms() + wait.timeout_ms; clock_now_ms() < end_ms;) {
-		const json_t *systems = query_systems(i), *running = find_system(systems, true);
+		const json_t *systems = query_systems(i, ANSWER_MS);
+		const json_t *running = find_system(systems, true);
 
 		if (is_release(running, i->to) && has_state(running, "GOOD"))
 			return CTL_EXIT_OK;
@@ -478,7 +480,7 @@ static int boot_image(const struct installer *i, struct installer_wait wait)
 
 int installer_inspect(struct installer *i, const json_t *files)
 {
-	const json_t *systems = query_systems(i);
+	const json_t *systems = query_systems(i, INSPECT_MS);
 
 	i->files = pool_keep(json_array());
 	return systems ? inspect_appliance(i, files, systems) : inspect_server(i, files);
