@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""created.py BUILD_DIR IMAGE: boots three unconfigured appliances, makes them a cluster with
-cairnctl cluster create, writes from this machine, and cuts their power. Needs root."""
+"""created.py BUILD_DIR IMAGE: makes a cluster of three unconfigured appliances and manages it from
+this machine's context: a new setting, an upgrade, a power failure, a replacement and a fourth node.
+The image's .efi file must be next to it. Needs root."""
 import base64
 import json
 import os
@@ -9,13 +10,19 @@ import re
 import signal
 import subprocess
 import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from guest import DATA_PORT, MANAGEMENT_SLOT, Guest
 from guest_cluster import TIMERS, Cluster, Failed, enter, expect, note, run, until
+from harness.lab import eventually
 from time_service import TimeService
 
 BOOT_SECS = 1800
+MACHINES = 5
+KEYS_MAX = 50000
+LATER_VERSION = "99.0.0+20990101000000"
 DESK = "192.168.77.254"  # this machine, on the management network
 # ssh runs this instead of prompting. The prompt starts with "(USER@ADDRESS)".
 ASKPASS = """#!/bin/sh
@@ -25,15 +32,18 @@ cat "${0%/*}/code-${address%%)*}"
 
 
 class Fresh(Cluster):
-    """The last guest gets an SSH key from the hypervisor. The others get nothing."""
+    """The first two guests get nothing from the hypervisor, and the others an SSH key. The last two
+    are spare machines."""
 
     def __init__(self, build, image):
-        super().__init__(build, {"amd64": image}, ["amd64"] * 3)
+        super().__init__(build, {"amd64": image}, ["amd64"] * MACHINES)
+        self.records = {"greeting": "hello"}  # all acknowledged writes
         run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.path("key"))
         self.guests = [Guest(self.path(f"guest{node}"), "amd64", image, ports)
                        for node, ports in enumerate(self.make_networks())]
         key = base64.b64encode(Path(self.path("key.pub")).read_bytes()).decode()
-        self.guests[2].options += ["-smbios", f"type=11,value=cairn.operators={key}"]
+        for guest in self.guests[2:]:
+            guest.options += ["-smbios", f"type=11,value=cairn.operators={key}"]
         run("ip", "address", "flush", "dev", "data")
         self.time_service = TimeService(DESK)
         self.serve_dhcp()
@@ -48,7 +58,7 @@ class Fresh(Cluster):
 
     def serve_dhcp(self):
         leases = "".join(f"static_lease 02:00:00:00:{MANAGEMENT_SLOT:02x}:{node:02x} "
-                         f"{self.management(node)}\n" for node in range(3))
+                         f"{self.management(node)}\n" for node in range(MACHINES))
         Path(self.path("dhcp.conf")).write_text(
             "interface management\nstart 192.168.77.100\nend 192.168.77.200\nmax_leases 10\n"
             f"option subnet 255.255.255.0\noption dns {DESK}\nlease_file {self.path('leases')}\n"
@@ -62,25 +72,40 @@ class Fresh(Cluster):
             return re.search(pattern, self.guests[node].said(), re.S)
         return until(found, BOOT_SECS, f"guest {node} shows {pattern}")
 
-    def desk(self, command, code=0):
+    def await_ssh(self, node):
+        self.console(node, f"Management:[^\n]* {self.management(node)}/24[^\n]*\nSSH host key")
+        until(lambda: self.desk(f"ssh-keyscan -T 20 -t ed25519 {self.management(node)}",
+                                code=None).stdout, BOOT_SECS, "the SSH server")
+
+    def await_health(self):
+        self.desk(f"cairnctl health --wait {BOOT_SECS // 2}s")
+
+    def query(self, command):
+        """Retries, because an emulated machine can miss the timeout for an SSH login."""
+        return json.loads(eventually(lambda: self.desk(f"cairnctl {command} -o json"), 300).stdout)
+
+    def desk(self, command, code=0, timeout=BOOT_SECS):
         """Run a command as the administrator. With code=None, accept any exit code."""
         env = {"PATH": f"{self.bin}:{os.environ['PATH']}", "CAIRN_SSH": self.ssh,
                "CAIRN_CONFIG_DIR": self.path("contexts"),
                "SSH_ASKPASS": self.path("askpass"), "SSH_ASKPASS_REQUIRE": "force"}
         done = subprocess.run(["sh", "-c", command], cwd=self.path(""), env=env, text=True,
-                              stdin=subprocess.DEVNULL, capture_output=True, timeout=BOOT_SECS,
+                              stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout,
                               check=False)
         expect(code in (None, done.returncode), f"{command}: {done.stdout}{done.stderr}")
         return done
 
 
+def make_update(c):
+    run(Path(__file__).resolve().with_name("later_update.sh"),
+        Path(c.images["amd64"]).with_suffix(".efi"), c.path("later.efi"), LATER_VERSION)
+
+
 def boot(c):
-    c.start()
+    c.start(0, 1, 2)
     for node in range(3):
         c.console(node, "Cairn: loading the system.*Cairn: creating the data partition.*Number")
-        c.console(node, f"Management:[^\n]* {c.management(node)}/24[^\n]*\nSSH host key")
-        until(lambda node=node: c.desk(f"ssh-keyscan -T 20 -t ed25519 {c.management(node)}",
-                                       code=None).stdout, BOOT_SECS, "the SSH server")
+        c.await_ssh(node)
     Path(c.path(f"code-{c.management(0)}")).write_text("AAAA-AAAA-AAAA\n")
     c.desk(f"{c.ssh} -o NumberOfPasswordPrompts=1 cairn@{c.management(0)} cairnctl remote", 255)
     for node in 0, 1:
@@ -109,13 +134,24 @@ def create(c):
     note("passed: a secured write from a fourth machine")
 
 
+def greeting_by_redis(c, machine):
+    return c.desk(f"REDISCLI_AUTH=$(cat cairn.password) redis-cli -h {c.management(machine)} "
+                  "get greeting", code=None).stdout
+
+
 def check_secured(c):
     until(lambda: c.desk(". ./cairn.env; cairnctl kv get greeting", code=None).stdout == "hello\n",
           BOOT_SECS, "the value")
     done = c.desk(". ./cairn.env; CAIRN_KEY= cairnctl kv put greeting forged", code=None)
     expect(done.returncode != 0, "a client without a credential is refused")
-    until(lambda: c.desk(f"REDISCLI_AUTH=$(cat cairn.password) redis-cli -h {c.management(1)} "
-                         "get greeting", code=None).stdout == "hello\n", BOOT_SECS, "Redis")
+    until(lambda: greeting_by_redis(c, 1) == "hello\n", BOOT_SECS, "Redis")
+
+
+def check_cipher(c):
+    report = c.desk(f"cairnctl --host cairn@{c.management(1)} support -").stdout
+    libraries = set(re.findall(r"keys_loaded.* library=(\S+)", report))
+    expect(libraries == {"ipsec-mb"}, f"the AES-GCM libraries in use: {libraries}")
+    note("passed: the image has the fast AES-GCM library")
 
 
 def hosted(c, host, command):
@@ -125,8 +161,8 @@ def hosted(c, host, command):
 
 def create_hosted(c):
     """The image has a server program, and its service lets that run unprivileged."""
-    created = json.loads(c.desk(f"cairnctl --host cairn@{c.management(0)} hosted create jobs "
-                                "--port 6390 --memory 16MiB --force --wait 10m -o json").stdout)
+    created = json.loads(c.desk("cairnctl hosted create jobs --port 6390 --memory 16MiB --force "
+                                "--wait 10m -o json").stdout)
     expect(not any(node["has_problem"] for node in created["nodes"]), created)
     found = c.desk(f"redis-cli -h {c.management(1)} sentinel get-master-addr-by-name hosted:jobs")
     expect(found.stdout.split() == [c.management(created["owner"]), "6390"], found.stdout)
@@ -140,7 +176,7 @@ def check_hosted(c):
     """Any node may have become the owner."""
     until(lambda: any(hosted(c, c.management(node), "lrange queue 0 -1") == "job\n"
                       for node in range(3)), BOOT_SECS, "the hosted database has the job")
-    c.desk(f"cairnctl --host cairn@{c.management(0)} hosted delete jobs --yes")
+    c.desk("cairnctl hosted delete jobs --yes")
     note("passed: the hosted database has kept its data")
 
 
@@ -148,7 +184,7 @@ def cut_power(c):
     for guest in c.guests:
         guest.cut_power()
     c.ssh += " -o BatchMode=yes"
-    c.start()
+    c.start(0, 1, 2)
     check_secured(c)
     for node in range(3):
         health = f"cairnctl --host cairn@{c.management(node)} health --full --wait 60s"
@@ -157,20 +193,103 @@ def cut_power(c):
     note("passed: a power failure")
 
 
+def check_cluster(c, machines):
+    """The context has exactly these machines, and each has the new setting and all records."""
+    c.await_health()
+    nodes = c.query("config get memory.keys_max")["nodes"]
+    expect([int(node["settings"]["memory.keys_max"]) for node in nodes]
+           == [KEYS_MAX] * len(machines), nodes)
+    members = c.query("member list")["members"]
+    expect(len(members) == len(machines), members)
+    records = "".join(f"{key}\t{value}\n" for key, value in c.records.items())
+    Path(c.path("records")).write_text(records)
+    for machine in machines:
+        node = c.query(f"--host cairn@{c.management(machine)} api /v1/status")["node"]["id"]
+        found = c.desk(f"cairnctl kv export --keys records --node {node} --patience 5m").stdout
+        expect(found == records, f"the records of machine {machine}: {found}")
+
+
+def configure(c):
+    c.await_health()
+    note(c.desk(f"cairnctl config set memory.keys_max={KEYS_MAX}").stderr)
+    check_cluster(c, [0, 1, 2])
+    note("passed: a setting that needs a rolling restart")
+
+
+def write_during(c, command):
+    """Returns the guests during whose reboot a write succeeded."""
+    def find_booting():
+        return {node for node in range(3) if not c.guests[node].has_menu()}
+
+    spared = set()
+    while not command.done():
+        booting, number = find_booting(), len(c.records)
+        put = c.desk(f". ./cairn.env; cairnctl kv put key{number} {number}", code=None)
+        if put.returncode == 0:
+            c.records[f"key{number}"] = number
+            spared |= booting & find_booting()
+        time.sleep(1)  # limits the load
+    return spared
+
+
+def upgrade(c):
+    command = f"cairnctl cluster upgrade later.efi --wait {BOOT_SECS}s"
+    running = ThreadPoolExecutor().submit(c.desk, command, timeout=3 * BOOT_SECS)
+    spared = write_during(c, running)
+    note(running.result().stdout + running.result().stderr)
+    expect(spared == {0, 1, 2}, f"writes succeeded only during the reboots of {spared}")
+    for node in range(3):
+        systems = c.query(f"--host cairn@{c.management(node)} system status")["systems"]
+        expect({"release": LATER_VERSION.replace("+", "."), "state": "GOOD", "runs": True,
+                "next": True} in systems and len(systems) == 2, systems)
+    expect("nothing to change" in c.desk(command).stderr, "a second run changes nothing")
+    check_cluster(c, [0, 1, 2])
+    note(f"passed: a rolling upgrade, with {len(c.records) - 1} acknowledged writes")
+
+
+def extend(c, verb, machine):
+    c.start(machine)
+    c.await_ssh(machine)
+    done = c.desk(f"cairnctl cluster {verb} cairn@{c.management(machine)} --device bypass")
+    note(done.stderr + done.stdout)
+    until(lambda: greeting_by_redis(c, machine) == "hello\n", BOOT_SECS, "the new gateway")
+
+
+def replace(c):
+    c.guests[0].cut_power()
+    extend(c, "replace --yes 0", 3)
+    check_cluster(c, [1, 2, 3])
+    note("passed: replacing a dead machine")
+
+
+def add(c):
+    extend(c, "add", 4)
+    check_cluster(c, [1, 2, 3, 4])
+    note("passed: adding a machine")
+
+
 def main():
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
     if os.geteuid() != 0:
         sys.exit("created.py: needs root, for namespaces and taps")
     enter()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     try:
         with Fresh(os.path.abspath(sys.argv[1]), sys.argv[2]) as c:
+            make_update(c)
             boot(c)
             check_clocks(c)
             create(c)
             check_secured(c)
+            check_cipher(c)
+            configure(c)
+            upgrade(c)
             create_hosted(c)
             cut_power(c)
             check_hosted(c)
+            replace(c)
+            add(c)
     except Failed as failure:
         note(f"FAILED: {failure}")
         return 1

@@ -112,8 +112,9 @@ class Guest:
         if os.path.exists(self.path("console")):
             self.restarts()
         with open(self.path("qemu"), "ab") as log:
+            # Linux divides the CPU among sessions, so each guest has its own, like a lab's nodes.
             self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=log)
+                                            stderr=log, start_new_session=True)
 
     def cut_power(self) -> None:
         """In the middle of whatever it does."""
