@@ -88,7 +88,9 @@ class Host(Machine):
                    "find /etc/cairn -type f ! -name example.toml -delete")
 
     def files(self):
+        """Omits the files that a running node writes by itself."""
         return self.shell("find /etc/cairn /var/lib/cairn /etc/sysctl.d -type f "
+                          "! -name '*keys.state*' ! -name '*trusted*' "
                           "-printf '%p %i\\n' | sort", code=None).stdout
 
 
@@ -101,7 +103,9 @@ def refused(desk, servers, command, code, text):
     before = on_all(servers, Host.files)
     done = desk.shell(command, code=code)
     expect(text in done.stderr, f"{command}: {done.stderr}")
-    expect(on_all(servers, Host.files) == before, f"{command} changes nothing")
+    changes = [set(old.splitlines()) ^ set(new.splitlines())
+               for old, new in zip(before, on_all(servers, Host.files))]
+    expect(not any(changes), f"{command} changes nothing: {changes}")
     return done
 
 
