@@ -347,6 +347,7 @@ static int recall_plan(struct extend *e)
 		return plan_refuse(&e->host, find_difference(e));
 	/* The cluster completes a replacement by itself, so this is a later node of that name. */
 	if (member && member_of(e, e->old_node) && members_is_wanted(member_of(e, e->old_node)) &&
+	    !json_is_true(json_object_get(member_of(e, e->old_node), "leaving")) &&
 	    !json_equal(json_object_get(member, "replaces"),
 			json_object_get(member_of(e, e->old_node), "node")))
 		return output_fail(
