@@ -126,6 +126,9 @@ if not meson.is_cross_build()
   # The only disk loses the write that opened a replicated log's segment, and the writer must stop.
   test('sim_lost_log_head', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '369066090964'])
+  # Two of three logs end near an old unreadable block. That counts as the loss of a majority.
+  test('sim_latent_bad_blocks', cairn_sim, suite: ['sim', 'long'], timeout: 300,
+    args: ['--seed', '369066090679'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,
