@@ -28,7 +28,7 @@ void raft_election_move(struct raft *r, enum raft_role to)
 {
 	must(raft_moves[r->role] & 1u << to);
 	r->role = to;
-	r->votes = r->suspect_votes = r->abstentions = 0;
+	r->votes = r->suspect_votes = r->blank_votes = r->abstentions = 0;
 }
 
 void raft_election_rearm(struct raft *r, uint64_t least_ns)
@@ -210,6 +210,12 @@ static bool raft_election_promised(const struct raft *r)
 	return r->role == RAFT_LEADER || r->now_ns < r->protected_ns;
 }
 
+/* Whether this node has no log, although its ID may have voted and acknowledged entries. */
+static bool is_blank(const struct raft *r)
+{
+	return r->conf.voters == 0 && !r->first_disk && !r->lacks_vote;
+}
+
 /*
  * A new voter's disk may lose its whole log unnoticed. Like an old copy, it can still vote for a
  * candidate that a blocking set has voted for. It never helps to bootstrap a group.
@@ -226,9 +232,7 @@ static bool needs_no_memory(const struct raft_message *m)
 static bool raft_election_may_not_vote(const struct raft *r, uint8_t from,
 				       const struct raft_message *m)
 {
-	bool may_have_voted = r->conf.voters == 0 && !r->first_disk && !needs_no_memory(m);
-
-	return r->now_ns < r->silent_ns || (may_have_voted && !r->lacks_vote) ||
+	return r->now_ns < r->silent_ns || (is_blank(r) && !needs_no_memory(m)) ||
 	       raft_old_copy_has_no_vote(r, from, m);
 }
 
@@ -318,9 +322,18 @@ void raft_peer_down(struct raft *r, uint8_t node, uint64_t now_ns)
 	r->election_at_ns = r->now_ns;
 }
 
+/*
+ * A blank node may be the successor of a removed voter, and this disk may have lost that removal.
+ * Any absent voter could know of it, so blank votes count only when no vote is missing.
+ */
 static void count_vote(struct raft *r, uint8_t from, const struct raft_message *m)
 {
-	r->votes |= raft_bit(from);
+	if (m->flags & RAFT_OLD_COPY)
+		r->blank_votes |= raft_bit(from);
+	else
+		r->votes |= raft_bit(from);
+	if ((raft_voters(r) & ~(r->votes | r->blank_votes | raft_bit(r->config.node))) == 0)
+		r->votes |= r->blank_votes;
 	if (m->flags & RAFT_SUSPECT)
 		r->suspect_votes |= raft_bit(from);
 }
@@ -392,13 +405,14 @@ static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actio
 {
 	struct raft_peer *p = &r->peers[node];
 	uint8_t refusal = RAFT_REJECT | raft_suspect_abstention(r);
+	uint8_t grant = (uint8_t)(raft_suspect_flag(r) | (is_blank(r) ? RAFT_OLD_COPY : 0));
 	struct raft_message *m;
 
 	if (p->pre_vote != RAFT_OWED_NOTHING) {
 		bool yes = p->pre_vote == RAFT_OWED_YES && p->pre_vote_term > r->term;
 
 		m = raft_send(r, a, raft_bit(node), RAFT_PRE_VOTE_ACK);
-		m->flags = (uint8_t)(yes ? 0 : refusal);
+		m->flags = (uint8_t)(yes ? grant : refusal);
 		m->flags |= r->cold ? RAFT_COLD : 0;
 		m->flags |= raft_suspect_flag(r);
 		m->id = p->pre_vote_id;
@@ -408,7 +422,7 @@ static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actio
 	}
 	if (p->vote != RAFT_OWED_NOTHING) {
 		m = raft_send(r, a, raft_bit(node), RAFT_VOTE_ACK);
-		m->flags = (uint8_t)(p->vote == RAFT_OWED_YES ? raft_suspect_flag(r) : refusal);
+		m->flags = (uint8_t)(p->vote == RAFT_OWED_YES ? grant : refusal);
 		p->vote = RAFT_OWED_NOTHING;
 	}
 	r->asked_by &= (uint8_t)~raft_bit(node);

@@ -169,6 +169,7 @@ struct raft {
 	uint64_t retry_ns;    /* candidates: ask again */
 	uint8_t votes;	      /* bitmap: of the role this node is in */
 	uint8_t suspect_votes; /* the subset of votes that came from suspect peers */
+	uint8_t blank_votes;   /* from peers without a log; part of `votes` once all have voted */
 	uint8_t abstentions;   /* witnesses that can neither vote nor relay (suspect.c) */
 	uint8_t asked_by;     /* bitmap: who waits for an answer to a vote or a pre-vote */
 	bool by_transfer;     /* candidate: the leader asked for it */

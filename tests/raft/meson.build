@@ -29,7 +29,8 @@ foreach story : [
     'r09_round_before_read', 'r10_drift', 'r10_stopped', 'r10_term_first', 'r10_transfer', 'r11_one_link',
     'r11_rejoin', 'r12_disk_failed', 'r12_hears_nobody', 'r12_slow_disk', 'r13_aba',
     'r14_slow_follower', 'r15_single_node', 'r19_blank_disk', 'r19_blank_voter', 'r19_leaver',
-    'r19_blank_second_voter', 'r20_new_disk', 'r26_snapshot_and_conf', 'r30_all_from_snapshots',
+    'r19_blank_second_voter', 'r19_blank_fourth_voter',
+    'r20_new_disk', 'r26_snapshot_and_conf', 'r30_all_from_snapshots',
     'r31_graceful', 'r32_loss_burst', 'r33_promise_outlives', 'r34_leader_dies_removed',
     'r34_one_change', 'r34_removed_leader', 'slow_answers', 'snapshot_untold']
   test('raft_' + story, cairn_raft_script, args: files(story + '.txt'), suite: 'replay')
