@@ -189,15 +189,17 @@ static int repair(struct upgrade *u)
 
 	restart_refresh(&u->restart);
 	for (size_t i = 0; i < u->count && !rc; i++) {
+		bool was_listed = member_of(u, i) != NULL;
+
 		if (!u->pending[i] || !is_down(u, i) ||
 		    (u->machine[i].state != INSTALLER_UNFINISHED && !args_option(u->call, "node")))
 			continue;
 		rc = installer_prepare(&u->machine[i]);
 		if (!rc)
 			rc = installer_stage(&u->machine[i], (struct installer_wait) { 0 });
-		/* A node that has returned during the upload must wait for its turn. */
+		/* A node that may have returned during the upload must wait for its turn. */
 		restart_refresh(&u->restart);
-		if (!rc && is_down(u, i))
+		if (!rc && is_down(u, i) && (member_of(u, i) || !was_listed))
 			rc = install_now(u, i);
 	}
 	return rc;
