@@ -473,6 +473,7 @@ void sim_pass(struct sim *s, uint64_t until_ns)
 
 static void run(struct sim *s)
 {
+	bool is_extended = false;
 	uint64_t events_max = s->follow && s->follow->events_max != 0
 				      ? min_u64(s->follow->events_max, EVENTS_MAX)
 				      : EVENTS_MAX;
@@ -505,8 +506,10 @@ static void run(struct sim *s)
 		/* A recording has times only, so faults end after the last event of an instant. */
 		while (phase_over(s) && (s->phase != PHASE_FAULTS || next_due(s).ns > s->now_ns))
 			next_phase(s);
-		if (s->phase == PHASE_QUIET && s->now_ns > s->phase_end_ns && sim_edits_gone(s))
-			s->phase_end_ns += sim_txn_take_extra_ns(s);
+		if (s->phase == PHASE_QUIET && s->now_ns > s->phase_end_ns && !is_extended) {
+			s->phase_end_ns += sim_space_slow_pass_ns(s);
+			is_extended = true;
+		}
 		if (s->phase != PHASE_FAULTS && s->phase != PHASE_DONE &&
 		    s->now_ns > s->phase_end_ns)
 			stuck(s);

@@ -57,18 +57,35 @@ bool sim_space_is_used(struct sim *s)
 	return false;
 }
 
-uint64_t sim_space_pass_ns(const struct sim *s, uint64_t keys)
+static uint64_t nominal_pass_ns(const struct sim *s, uint64_t keys)
 {
 	uint64_t ns = s->plan.worker.sweep_ns;
 
 	return (ns != 0 ? ns : SWEEP_PASS_NS) / (keys + SWEEP_PASS_LEAST) * keys;
 }
 
+uint64_t sim_space_slow_pass_ns(struct sim *s)
+{
+	uint32_t keys = 0;
+
+	if (s->plan.worker.sweep_ns == 0 || (sim_edits_gone(s) && !sim_txn_has_lock(s)))
+		return 0;
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		for (uint16_t i = 0; sim_node_holds(s, n) && i < sim_workers(s, n); i++) {
+			struct store *store = worker_store(s->node[n].worker[i].worker);
+
+			keys = max_u32(keys, store_usage(store).keys_end);
+		}
+	}
+	/* Each step of the sweep is rounded down to whole entries, which can halve its rate. */
+	return 2 * nominal_pass_ns(s, keys);
+}
+
 /* An idle worker sweeps in steps of SWEEP_IDLE_NS. Hermes also waits for rounds of HELLOs. */
 static uint64_t bound_ns(const struct sim *s)
 {
 	const struct worker_config *c = &s->plan.worker;
-	uint64_t pass_ns = sim_space_pass_ns(s, c->store.keys_max);
+	uint64_t pass_ns = nominal_pass_ns(s, c->store.keys_max);
 
 	return PASSES * (max_u64(pass_ns, SWEEP_IDLE_NS) + c->housekeeping_ns) + 10 * c->hello_ns;
 }

@@ -21,7 +21,11 @@ void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker);
 /* Test whether live data takes at least half of the space of some running node. */
 bool sim_space_is_used(struct sim *s);
 
-/* Return the nominal duration of one pass of the sweep over `keys` store entries. */
-uint64_t sim_space_pass_ns(const struct sim *s, uint64_t keys);
+/*
+ * Only the sweep finds a lock or an expired key that no request meets, and the switch "edits" may
+ * slow the sweep down. If it has and such an entry remains, return the time that one pass through
+ * the largest store can take. Otherwise return 0.
+ */
+uint64_t sim_space_slow_pass_ns(struct sim *s);
 
 #endif

@@ -21,7 +21,6 @@ struct sim_txn {
 	uint64_t think_ns;  /* mean pause of a slot */
 	uint64_t due_ns[TXN_LOAD_SLOTS];
 	uint64_t look_ns; /* the stores are not searched for locks again before this time */
-	bool took_extra;  /* see sim_txn_take_extra_ns */
 	struct txn_client *client[SIM_CLIENTS_MAX];
 	struct txn_load load;
 	struct sim_feed feed;
@@ -110,7 +109,6 @@ void sim_txn_reset(struct sim *s)
 	t->rng = rng_make(s->seed, 72);
 	t->death_ppm = (uint32_t)RNG_PICK(&t->rng, 0, 500, 3000);
 	t->look_ns = 0;
-	t->took_extra = false;
 	options.long_keys = s->plan.net.mtu_seed == 0 && rng_chance(&t->rng, 300000);
 	options.large_values = rng_chance(&t->rng, 400000);
 	options.ttl_ms = (uint32_t)RNG_PICK(&t->rng, 0, 2, 10);
@@ -231,18 +229,9 @@ static struct store *find_locked_store(struct sim *s)
 	return NULL;
 }
 
-uint64_t sim_txn_take_extra_ns(struct sim *s)
+bool sim_txn_has_lock(struct sim *s)
 {
-	struct store *store;
-
-	if (!s->txn->sim || s->txn->took_extra || s->plan.worker.sweep_ns == 0)
-		return 0;
-	store = find_locked_store(s);
-	if (!store)
-		return 0;
-	s->txn->took_extra = true;
-	/* Each step of the sweep is rounded down to whole entries, which can halve its rate. */
-	return 2 * sim_space_pass_ns(s, store_usage(store).keys_end);
+	return s->txn->sim && find_locked_store(s);
 }
 
 bool sim_txn_resolved(struct sim *s)

@@ -37,11 +37,7 @@ void sim_txn_quiet(struct sim *s);
 void sim_txn_verify(struct sim *s);
 void sim_txn_count(const struct sim *s, struct sim_totals *totals);
 
-/*
- * Only the sweep finds a lock that blocks no request, and the switch "edits" may slow the sweep
- * down. If it has and a lock remains, returns the extra time that this needs, once per seed.
- * Otherwise returns 0.
- */
-uint64_t sim_txn_take_extra_ns(struct sim *s);
+/* Test whether any store contains a lock or a transaction record. */
+bool sim_txn_has_lock(struct sim *s);
 
 #endif
