@@ -164,6 +164,9 @@ static void do_send(struct model *m, struct raw *w, const struct action *a, stru
 	must(wm->value_bytes <= MODEL_PACK);
 	if (wm->value_bytes != 0)
 		memcpy(mm.value, wm->value, wm->value_bytes);
+	/* The flag only paces the receiver, and it depends on the counters that canon.c omits. */
+	if (wm->type == WIRE_COPIED)
+		mm.value[WIRE_COPIED_FLAGS] &= (uint8_t)~WIRE_COPIED_CLIENTS;
 	if (wm->type == WIRE_INV) {
 		mm.id = raw_op_name(w, wm->id);
 		mm.number = raw_number(w, wm->id >> WIRE_OP_BITS);
@@ -694,6 +697,8 @@ static void tick(struct model *m, struct raw *w, struct event *ev, struct model_
 	    j->sessions == was.sessions) {
 		stream->got = was.streams.list[0].got;
 		stream->expected = was.streams.list[0].expected;
+		stream->sum = was.streams.list[0].sum;
+		stream->told_sum = was.streams.list[0].told_sum;
 	}
 }
 
