@@ -10,7 +10,7 @@
 
 #include "replication/core/hidden_data.h"
 #include "replication/core/space/hosted_space.h"
-#include "replication/core/txn/lock.h"
+#include "replication/core/txn/sequence.h"
 #include "replication/core/slot.h"
 #include "storage/crc_long.h"
 #include "storage/blob_pool.h"
@@ -339,7 +339,8 @@ static __attribute__((noinline)) uint64_t note_change(struct store *s, const str
 	charge[RESOURCE_MEMORY] += slot_of_record(s, new_bytes) - slot_of_record(s, old_bytes);
 	charge[RESOURCE_LOG] += new_bytes - old_bytes;
 	s->logged_bytes += new_bytes - old_bytes;
-	if (lock_is_record(e->blob, e->key_bytes)) {
+	/* The sequence record outlives its batch, and its writes are stored along with it. */
+	if (lock_is_record(e->blob, e->key_bytes) && !sequence_is_key(e->blob, e->key_bytes)) {
 		s->bodies.record_bytes += writes_in(new_bytes) - writes_in(old_bytes);
 	} else if (hosted_owns_key(e->blob, e->key_bytes)) {
 		s->hosted.bytes += new_bytes - old_bytes;
