@@ -290,10 +290,20 @@ static bool awaits_verdict(const struct replica *r, const struct wire_message *m
 	return reserve_may_overwrite(r, m) && !reserve_is_open(r, m);
 }
 
-/* Returns whether the local keys reflect every acknowledged write. */
+/* Returns whether the local keys reflect every acknowledged write, unless this node is deposed. */
 static bool is_authoritative(const struct raft_shard *rs)
 {
 	return raft_shard_leads(rs) && raft_ready(rs->raft) && rs->applied >= raft_commit(rs->raft);
+}
+
+/*
+ * A refusal that depends on the key is a read. Without a lease, the leader sends it through the
+ * log, because a successor may have created the key.
+ */
+static bool may_refuse_at_once(const struct replica *r)
+{
+	return is_authoritative(raft_shard_of(r)) &&
+	       (shard_read_has_lease(r) || shard_request_space(r) != SPACE_LOW);
 }
 
 /* refusal: why nothing can come of the request here; before anything is sent. */
@@ -321,7 +331,7 @@ static enum status refusal(const struct replica *r, const struct event *ev)
 	space = shard_request_space(r);
 	if (space_refuses(space, type_deletes(type))) {
 		status = space == SPACE_LOW ? reserve_judge(r, m, ev->entry) : STATUS_NO_SPACE;
-		if (status != STATUS_OK && (is_authoritative(rs) || !awaits_verdict(r, m) ||
+		if (status != STATUS_OK && (may_refuse_at_once(r) || !awaits_verdict(r, m) ||
 					    ev->refusal == STATUS_NO_SPACE))
 			return status;
 	}
@@ -655,7 +665,7 @@ static void on_update(struct replica *r, struct session *s, const struct event *
 	fill(r, k, m);
 	if (!shard_expiry_due(r, ev->entry)) {
 		move_on(r, k,
-			(r->space | r->full_peers) != 0 && !is_authoritative(raft_shard_of(r)) &&
+			(r->space | r->full_peers) != 0 && !may_refuse_at_once(r) &&
 				needs_verdict(r, pending_data(raft_shard_of(r), k), k->bytes),
 			a);
 		return;

@@ -129,6 +129,12 @@ if not meson.is_cross_build()
   # Two of three logs end near an old unreadable block. That counts as the loss of a majority.
   test('sim_latent_bad_blocks', cairn_sim, suite: ['sim', 'long'], timeout: 300,
     args: ['--seed', '369066090679'])
+  # An idle sequencer's last record must not make large writes wait in a nearly full cluster.
+  test('sim_idle_sequence_record', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '756578924271'])
+  # A full, deposed Raft leader must not refuse to overwrite a key that its successor has created.
+  test('sim_deposed_refusal', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '756578924784'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,
