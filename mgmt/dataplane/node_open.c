@@ -30,6 +30,7 @@
 #define NODE_SEAL_NS		100000000u
 #define NODE_BUSY_TRIES		300 /* of 10 ms */
 #define NODE_DRIFT_PPM		1000u /* crystals are ten times better, virtual clocks may not be */
+#define NODE_JOIN_QUESTIONS	64u
 #define NODE_JOIN_FLOOR		(16u << 20) /* bytes per second */
 #define NODE_RAFT_BYTES		(4u << 20)
 
@@ -421,6 +422,14 @@ static uint64_t join_rate(const struct config *c, uint16_t shard_count)
 	return bytes == 0 ? 0 : bytes / shard_count + 1;
 }
 
+/* join_streams: likewise, with so many questions under way. */
+static uint32_t join_streams(uint16_t shard_count)
+{
+	uint32_t streams = NODE_JOIN_QUESTIONS / shard_count;
+
+	return streams == 0 ? 1 : streams < FETCH_STREAMS_MAX ? streams : FETCH_STREAMS_MAX;
+}
+
 void node_worker_config(const struct node_worker *w, struct worker_config *ret_config)
 {
 	const struct config *c = w->node->config;
@@ -437,7 +446,7 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.join_delta = true,
 		.join_bytes_per_s = join_rate(c, w->sb.shard_count),
 		.join_floor_bytes_per_s = NODE_JOIN_FLOOR / w->sb.shard_count,
-		.join_streams = max_u32(FETCH_STREAMS_MAX / w->sb.shard_count, 1),
+		.join_streams = join_streams(w->sb.shard_count),
 		.housekeeping_ns = NODE_HOUSEKEEPING_NS,
 		.lazy_ns = w->node->idle == IDLE_WAIT ? NODE_LAZY_NS : 0,
 		.scrub_ns = c->storage_scrub_hours * 3600 * 1000000000u,

@@ -17,7 +17,7 @@
 
 #include "replication/core/step.h"
 
-#define FETCH_STREAMS_MAX   64u
+#define FETCH_STREAMS_MAX   16u
 #define FETCH_STREAM_PLACES 4096u /* of a range, unless configured */
 
 struct fetch_stream {
