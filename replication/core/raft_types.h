@@ -87,16 +87,18 @@ enum raft_type {
 #define RAFT_TRANSFER 0x02u
 #define RAFT_VOID     0x04u /* in a refused vote: a witness abstains (raft/suspect.c) */
 #define RAFT_PAIR     0x08u /* who stands or leads knows of no third that decides with `to` */
-/*
- * READ, READ_ACK: a node is regaining its vote. VOTE, PRE_VOTE: a blocking set has agreed.
- * VOTE_ACK, PRE_VOTE_ACK: the voter has no log.
- */
+/* READ, READ_ACK: a node is regaining its vote. VOTE, PRE_VOTE: a blocking set has agreed. */
 #define RAFT_OLD_COPY 0x10u
 /*
  * HEARTBEAT: the nodes in the bitmap log_term are to seal the log, which ends at index
  * (raft/seal.c). HEARTBEAT_ACK: the sender has done so in this term.
  */
 #define RAFT_SEAL 0x20u
+/*
+ * VOTE, PRE_VOTE: a node without a log may vote; release 0.3.0 would miscount that vote.
+ * VOTE_ACK, PRE_VOTE_ACK: the voter is such a node.
+ */
+#define RAFT_BLANK 0x20u
 /* PRE_VOTE_ACK: the voter has known no leader since it started (raft/cold_start.c). */
 #define RAFT_COLD 0x40u
 /* PRE_VOTE_ACK, VOTE_ACK, HEARTBEAT_ACK: the sender's disk is suspect (raft/suspect.c). */

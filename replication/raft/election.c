@@ -222,7 +222,7 @@ static bool is_blank(const struct raft *r)
  */
 static bool needs_no_memory(const struct raft_message *m)
 {
-	return (m->flags & RAFT_OLD_COPY) && m->log_term > 1;
+	return (m->flags & RAFT_BLANK) && m->log_term > 1;
 }
 
 /*
@@ -324,16 +324,22 @@ void raft_peer_down(struct raft *r, uint8_t node, uint64_t now_ns)
 
 /*
  * A blank node may be the successor of a removed voter, and this disk may have lost that removal.
- * Any absent voter could know of it, so blank votes count only when no vote is missing.
+ * Any absent voter could know of it, so blank votes count only when no response is missing.
  */
+static void count_blank_votes(struct raft *r)
+{
+	uint8_t responded = r->votes | r->blank_votes | r->abstentions | raft_bit(r->config.node);
+
+	if (raft_election_stands(r) && (raft_voters(r) & ~responded) == 0)
+		r->votes |= r->blank_votes;
+}
+
 static void count_vote(struct raft *r, uint8_t from, const struct raft_message *m)
 {
-	if (m->flags & RAFT_OLD_COPY)
+	if (m->flags & RAFT_BLANK)
 		r->blank_votes |= raft_bit(from);
 	else
 		r->votes |= raft_bit(from);
-	if ((raft_voters(r) & ~(r->votes | r->blank_votes | raft_bit(r->config.node))) == 0)
-		r->votes |= r->blank_votes;
 	if (m->flags & RAFT_SUSPECT)
 		r->suspect_votes |= raft_bit(from);
 }
@@ -391,6 +397,7 @@ static bool raft_election_won(const struct raft *r)
 
 void raft_election_settle(struct raft *r)
 {
+	count_blank_votes(r);
 	if (r->role == RAFT_PRE_CANDIDATE && raft_election_won(r) && !raft_cold_start_waits(r))
 		raft_election_campaign(r, false, 0);
 	if (r->role == RAFT_CANDIDATE && raft_hard_durable(r)) {
@@ -405,7 +412,7 @@ static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actio
 {
 	struct raft_peer *p = &r->peers[node];
 	uint8_t refusal = RAFT_REJECT | raft_suspect_abstention(r);
-	uint8_t grant = (uint8_t)(raft_suspect_flag(r) | (is_blank(r) ? RAFT_OLD_COPY : 0));
+	uint8_t grant = (uint8_t)(raft_suspect_flag(r) | (is_blank(r) ? RAFT_BLANK : 0));
 	struct raft_message *m;
 
 	if (p->pre_vote != RAFT_OWED_NOTHING) {

@@ -72,7 +72,7 @@ uint8_t raft_old_copy_flag(const struct raft *r, uint8_t to, enum raft_type type
 	if (!raft_old_copy_leads((uint8_t)type) || r->lacks_vote)
 		return 0;
 	return (uint8_t)((is_pair(r, to) ? RAFT_PAIR : 0) |
-			 (has_blocking_votes(r, type) ? RAFT_OLD_COPY : 0));
+			 (has_blocking_votes(r, type) ? RAFT_OLD_COPY | RAFT_BLANK : 0));
 }
 
 void raft_old_copy_hear(struct raft *r, uint8_t from, const struct raft_message *m)
