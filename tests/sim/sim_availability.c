@@ -184,16 +184,18 @@ static bool must_serve_reads(struct sim *s)
 
 bool sim_availability_is_lost(struct sim *s)
 {
+	bool may_lose_data = s->at_risk || s->plan.service.copies_min == 1;
 	enum sim_exemption exemption;
 
-	if (s->overlaps.damaged_disks == 0 || (!s->at_risk && s->plan.service.copies_min != 1))
+	if (s->overlaps.damaged_disks == 0 || (!may_lose_data && !s->late_damage))
 		return false;
 	sim_image_read_all(s);
 	exemption = sim_quorum_exemption(s, UINT8_MAX);
 	sim_trace(s, "the cluster has not recovered: %s", sim_exemption_text(exemption));
 	if (exemption == EXEMPT_NO_QUORUM || exemption == EXEMPT_NO_SHARD_QUORUM)
-		return s->at_risk;
-	return exemption == EXEMPT_DATA_MISSING || exemption == EXEMPT_UNPROVABLE;
+		return s->at_risk || s->late_damage;
+	return may_lose_data &&
+	       (exemption == EXEMPT_DATA_MISSING || exemption == EXEMPT_UNPROVABLE);
 }
 
 void sim_availability_faults_end(struct sim *s)

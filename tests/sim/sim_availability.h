@@ -39,7 +39,7 @@ void sim_availability_start(struct sim *s, uint8_t absent);
 
 /*
  * Test whether disk faults have destroyed more than the cluster can recover from. That is accepted
- * only with copies_min 1 or s->at_risk. In any other seed, the faults were chosen to be survivable.
+ * only with copies_min 1, s->at_risk or s->late_damage. All other faults are survivable.
  */
 bool sim_availability_is_lost(struct sim *s);
 

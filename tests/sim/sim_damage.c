@@ -273,7 +273,7 @@ int sim_damage_on_recovery(struct sim *s, uint8_t node, uint16_t log, int rc)
 	sim_trace(s, "the end of log %u of node %u is unreadable", log, node);
 	/* A bad block in free space destroys nothing until the end of the log has come near it. */
 	sim_image_read_all(s);
-	s->at_risk |= !survives_loss(s, node);
+	s->late_damage |= !survives_loss(s, node);
 	n->told = true;
 	return -ERESTART;
 }

@@ -148,7 +148,7 @@ void sim_fault_start(struct sim *s)
 	memset(s->injected, 0, sizeof(s->injected));
 	s->flaps = 0;
 	s->disturbed_ns = 0;
-	s->at_risk = false;
+	s->at_risk = s->late_damage = false;
 	s->burst = (struct sim_burst) { 0 };
 	set_clocks(s);
 	if (s->plan.ballast != 0)
@@ -356,8 +356,8 @@ static void note_effects(struct sim *s, const struct script_event *e)
 		s->disturbed_ns = max_u64(s->disturbed_ns, s->now_ns + e->length_ns);
 	/* A change of the voters or of copies_min can make a latent disk fault fatal. */
 	if (e->kind == SCRIPT_command && (sim_overlap_is_on(s) || s->plan.fatal_damage))
-		s->at_risk |= e->other == VERB_ADD || e->other == VERB_REMOVE ||
-			      e->other == VERB_COPIES;
+		s->at_risk |=
+			e->other == VERB_ADD || e->other == VERB_REMOVE || e->other == VERB_COPIES;
 }
 
 static void inject(struct sim *s, const struct script_event *e)
