@@ -71,7 +71,7 @@ def test(build, _args):
         if not os.path.exists(os.path.join(old, target)):
             subprocess.run(["ninja", "-C", old, target], check=True, capture_output=True)
     with Cluster(old) as lab:
-        lab.up("--shards", 2, "--keys", 20000, "--wal-bytes", "32MiB")
+        lab.up("--no-auth", "--shards", 2, "--keys", 20000, "--wal-bytes", "32MiB")
         lab.ctl_path = os.path.join(build, "mgmt", "cairnctl")
         lab.clients = [Client(lab, old)]
         for node in NODES:
