@@ -206,6 +206,17 @@ void sim_availability_faults_end(struct sim *s)
 	schedule_review(s);
 }
 
+/*
+ * The only data node refuses its corrupt log. If a node that was being removed has taken over
+ * since, the operator can discard that log.
+ */
+static void restart_corrupt_nodes(struct sim *s)
+{
+	for (struct sim_node *n = s->node; n < s->node + s->plan.nodes; n++)
+		if (!n->up && n->corrupt && n->restart_ns == SIM_NEVER)
+			n->restart_ns = s->now_ns;
+}
+
 static void review_recovery(struct sim *s)
 {
 	struct sim_availability *a = &s->availability;
@@ -215,6 +226,7 @@ static void review_recovery(struct sim *s)
 		a->review_ns = SIM_NEVER;
 	} else if (!sim_availability_is_lost(s)) {
 		a->reading_last = false;
+		restart_corrupt_nodes(s);
 	} else if (a->reading_last) {
 		s->abandoned = true;
 		s->phase = PHASE_DONE;
