@@ -6,8 +6,8 @@
  * before waits until that node can finish nothing any more; a raft shard hands it to its leader,
  * whose log tells whether it was done (raft_shard/request.c).
  */
-#include "replication/core/wire/changes.h"
 #include "replication/core/txn/replica_sequence.h"
+#include "replication/core/wire/changes.h"
 #include "replication/hermes/execute.h"
 #include "replication/hermes/hermes_priv.h"
 
@@ -109,6 +109,10 @@ static WITHIN enum status refusal(struct replica *r, const struct event *ev)
 		enum status status = space == SPACE_LOW ? reserve_judge(r, ev->message, ev->entry)
 							: STATUS_NO_SPACE;
 
+		/* Without a lease, the key may exist in a view that excludes this node. */
+		if (status == STATUS_NO_SPACE && r->now_ns >= r->lease_end_ns &&
+		    reserve_may_overwrite(r, ev->message))
+			return STATUS_NOT_SERVING;
 		if (status != STATUS_OK)
 			return status;
 		if (r->space != SPACE_OK && hermes_shard_ops(r) >= r->limits.reserve_updates)
@@ -422,8 +426,8 @@ static void on_get(struct replica *r, const struct event *ev, struct actions *a)
 	if (reads_in_flight(r, ev))
 		read_in_flight(r, ev, a);
 	else if (!ev->entry || ev->message->ts.writer == WIRE_READ_HELD ||
-	    value_lock_bits(ev->entry->flags, entry_value(ev->entry)) != 0 ||
-	    deadlines_passed(r, ev->entry) || !read_at_once(r, ev, ENTRY_TOMBSTONE, a))
+		 value_lock_bits(ev->entry->flags, entry_value(ev->entry)) != 0 ||
+		 deadlines_passed(r, ev->entry) || !read_at_once(r, ev, ENTRY_TOMBSTONE, a))
 		queue_get(r, ev, a);
 }
 

@@ -331,6 +331,8 @@ static enum status refusal(const struct replica *r, const struct event *ev)
 	space = shard_request_space(r);
 	if (space_refuses(space, type_deletes(type))) {
 		status = space == SPACE_LOW ? reserve_judge(r, m, ev->entry) : STATUS_NO_SPACE;
+		if (status == STATUS_BUSY && is_authoritative(rs))
+			return status;
 		if (status != STATUS_OK && (may_refuse_at_once(r) || !awaits_verdict(r, m) ||
 					    ev->refusal == STATUS_NO_SPACE))
 			return status;

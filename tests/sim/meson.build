@@ -135,6 +135,9 @@ if not meson.is_cross_build()
   # A full, deposed Raft leader must not refuse to overwrite a key that its successor has created.
   test('sim_deposed_refusal', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '756578924784'])
+  # Neither must a Hermes node that has been evicted.
+  test('sim_evicted_refusal', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '756578925823'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,
