@@ -245,6 +245,11 @@ static struct demand left_on(const json_t *node, struct demand others, int64_t *
 #undef FIGURE
 }
 
+static bool has_space(struct demand need, struct demand left, int64_t log_bytes)
+{
+	return need.bytes <= min_i64(left.bytes, log_bytes) && need.keys <= left.keys;
+}
+
 /* Returns the largest budget in whole MiB that fits, or 0. */
 static uint64_t largest_budget(struct demand left, int64_t log_bytes)
 {
@@ -257,14 +262,16 @@ static uint64_t largest_budget(struct demand left, int64_t log_bytes)
 		hosted_set_memory(&d, middle * MIB);
 		struct demand need = demand_of(&d);
 
-		if (need.bytes <= min_i64(left.bytes, log_bytes) && need.keys <= left.keys &&
-		    need.ram <= left.ram)
+		if (has_space(need, left, log_bytes) && need.ram <= left.ram)
 			low = middle;
 		else
 			high = middle - 1;
 	}
 	return low * MIB < HOSTED_MEMORY_MIN ? 0 : low;
 }
+
+/* After the smallest node was enlarged, the others report the old quota for up to this long. */
+#define REPORT_LAG_MS 3000u
 
 struct complaint {
 	char text[640], fix[400];
@@ -330,18 +337,57 @@ static int check_node_capacity(const struct manager *m, const json_t *node, stru
 			   ask_text(node, "name", "?"), c.text);
 }
 
+static bool all_have_space(const json_t *nodes, struct demand others, struct demand need)
+{
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(nodes, i, node)
+	{
+		int64_t log_bytes;
+		struct demand left = left_on(node, others, &log_bytes);
+
+		if (is_set(node, "serves") && !has_space(need, left, log_bytes))
+			return false;
+	}
+	return true;
+}
+
+/* Returns a new reference to the nodes' figures, after waiting briefly for them to show space. */
+static json_t *await_space(const struct manager *m, struct demand others, struct demand need)
+{
+	json_t *nodes = json_incref(json_object_get(m->best, "nodes"));
+	struct manager later = { .sockets = m->sockets };
+	uint64_t began_ms = clock_now_ms();
+
+	while (!all_have_space(nodes, others, need) && !kv_signal_caught() &&
+	       clock_now_ms() - began_ms < REPORT_LAG_MS) {
+		clock_pause(began_ms);
+		manager_refresh(&later);
+		if (!is_set(later.best, "serves"))
+			continue;
+		json_decref(nodes);
+		nodes = json_incref(json_object_get(later.best, "nodes"));
+	}
+	json_decref(later.answers);
+	return nodes;
+}
+
 int check_capacity(const struct manager *m, const struct hosted_catalog *catalog,
 		   const struct hosted_definition *d)
 {
+	struct demand others = demand_of_others(catalog, d->name);
+	json_t *nodes = await_space(m, others, demand_of(d));
 	const json_t *node;
 	int rc = CTL_EXIT_OK;
 	size_t i;
 
-	json_array_foreach(json_object_get(m->best, "nodes"), i, node)
+	json_array_foreach(nodes, i, node)
 	{
 		if (!rc && is_set(node, "serves"))
-			rc = check_node_capacity(m, node, demand_of_others(catalog, d->name), d);
+			rc = check_node_capacity(m, node, others, d);
 	}
+	json_decref(nodes);
 	return rc;
 }
 
