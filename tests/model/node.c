@@ -678,7 +678,8 @@ static void restart(struct model *m, struct raw *w)
 
 /*
  * tick: a joiner that asks again does so under a new number, without end. Here nothing is ever
- * lost, so it may as well go on with the number it has.
+ * lost, so it may as well go on with the number it has. It keeps what it has received, unless
+ * that is a mixture of two responses to this number, which its checksum has rejected.
  */
 static void tick(struct model *m, struct raw *w, struct event *ev, struct model_outcome *o)
 {
@@ -686,6 +687,7 @@ static void tick(struct model *m, struct raw *w, struct event *ev, struct model_
 	struct fetch_stream *stream = &j->streams.list[0];
 	struct join was = *j;
 	bool asked = j->active && stream->chunk != 0;
+	bool is_mixed = (uint32_t)__builtin_popcount(stream->got) >= stream->expected;
 
 	if (asked)
 		j->streams.chunk--;
@@ -694,7 +696,7 @@ static void tick(struct model *m, struct raw *w, struct event *ev, struct model_
 		return;
 	j->streams.chunk = was.streams.chunk;
 	if (j->active && j->donor == was.donor && stream->cursor == was.streams.list[0].cursor &&
-	    j->sessions == was.sessions) {
+	    j->sessions == was.sessions && !is_mixed) {
 		stream->got = was.streams.list[0].got;
 		stream->expected = was.streams.list[0].expected;
 		stream->sum = was.streams.list[0].sum;
