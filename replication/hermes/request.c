@@ -109,10 +109,6 @@ static WITHIN enum status refusal(struct replica *r, const struct event *ev)
 		enum status status = space == SPACE_LOW ? reserve_judge(r, ev->message, ev->entry)
 							: STATUS_NO_SPACE;
 
-		/* Without a lease, the key may exist in a view that excludes this node. */
-		if (status == STATUS_NO_SPACE && r->now_ns >= r->lease_end_ns &&
-		    reserve_may_overwrite(r, ev->message))
-			return STATUS_NOT_SERVING;
 		if (status != STATUS_OK)
 			return status;
 		if (r->space != SPACE_OK && hermes_shard_ops(r) >= r->limits.reserve_updates)
@@ -157,6 +153,8 @@ static void fill_op(const struct replica *r, struct op *op, const struct event *
 static APART void turn_down(struct replica *r, const struct event *ev, uint32_t link, bool retry,
 			    enum status status, struct actions *a)
 {
+	/* This refusal reads the key, which may exist in a view that excludes this node. */
+	bool is_read = status == STATUS_NO_SPACE && !retry && reserve_may_overwrite(r, ev->message);
 	struct op refused = { .link = link };
 	struct wire_message m = {
 		.type = WIRE_RESULT,
@@ -165,12 +163,14 @@ static APART void turn_down(struct replica *r, const struct event *ev, uint32_t 
 	};
 
 	r->counters.not_linked += status == STATUS_NOT_SERVING;
+	if (is_read && !view_may_answer(r))
+		m.status = STATUS_NOT_SERVING;
 	if (retry) /* nothing final can be said now */
 		m.status = STATUS_WAIT;
 	if (ev->message->type == WIRE_TXN && m.status == PROGRAM_REDIRECTED)
 		(void)sequence_refusal(r, &m.ts);
 	fill_op(r, &refused, ev);
-	answer_op(r, a, &refused, &m, false);
+	answer_op(r, a, &refused, &m, is_read && m.status == status);
 }
 
 /* submit: s, link: of an update: its client, and where its outcome will be; else NULL and 0. */
