@@ -96,16 +96,17 @@ def memory_follows_shards(lab):
     expect(stored(lab, 1)[0] < 72, f"65% full with one worker, now {stored(lab, 1)}")
     lab.ctl("lab", "down", code=0)
 
-    # The tag selects shard 1, whose worker has 2,000 keys by shards and 2,667 by workers.
-    lab.up("--shards", 4, "--keys", 8000, "--wal-bytes", "16MiB")
-    lab.ctl("kv", "import", "-", data="".join(f"{{c}}{i}\tv\n" for i in range(2300)), code=0)
+    # The tag selects shard 1, whose worker has 20,000 keys by shards and 26,667 by workers.
+    # The excess must be larger than the Raft entries that a start leaves unapplied.
+    lab.up("--shards", 4, "--keys", 80000, "--wal-bytes", "16MiB")
+    lab.ctl("kv", "import", "-", data="".join(f"{{c}}{i}\tv\n" for i in range(24500)), code=0)
     lab.ctl("lab", "kill", 1, code=0)
     set_workers(lab, 1, 3)
     lab.ctl("lab", "start", 1, code=0)
     lab.serving()
     with open(os.path.join(lab.dir, "node1", "cairnd.log")) as f:
         expect("store_uneven" in f.read(), "the node reports the old division")
-    expect(len(everything(lab, 1)) == 2300, "the node has every key")
+    expect(len(everything(lab, 1)) == 24500, "the node has every key")
 
 
 def test(build, _args):
