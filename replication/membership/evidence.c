@@ -38,6 +38,18 @@ void evidence_recover(struct membership *m, const struct raft_record *record)
 	}
 }
 
+/*
+ * If the cluster has lost the view that admitted this node, it may still await the node with an
+ * earlier resumption. The positions cannot be compared with that one.
+ */
+void evidence_start(struct membership *m)
+{
+	const struct evidence_positions *p = &m->evidence.known;
+
+	if (m->agreed.engine != ENGINE_RAFT && p->unsafe == m->agreed.unsafe)
+		raft_set_proven(m->raft, p->committed);
+}
+
 bool evidence_restate(const struct membership *m, struct raft_record *ret)
 {
 	*ret = (struct raft_record) {
@@ -83,6 +95,10 @@ static void observe(struct membership *m)
 {
 	struct evidence_positions *p = &m->evidence.known;
 
+	if (m->agreed.engine == ENGINE_RAFT)
+		p->committed = m->health.committed;
+	else if (p->incarnation[m->config.node] != m->config.incarnation)
+		p->committed = (uint32_t)m->applied;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		uint32_t incarnation = m->view.incarnation[n];
 
@@ -92,7 +108,6 @@ static void observe(struct membership *m)
 		if (m->life[n].life != 0 && m->peer[n].incarnation == incarnation)
 			p->mark[n] = max_u64(p->mark[n], m->life[n].mark);
 	}
-	p->committed = m->health.committed;
 	p->holders = view_write_set(&m->view);
 	p->unsafe = m->agreed.unsafe;
 }

@@ -23,11 +23,12 @@
  * What a member knew in its last writable view. It is a RAFT_RECORD_USER of the view service:
  *   0  u32 committed   4  u8 holders   5  u8 unsafe   6  2 zero bytes
  *   8  for each node: u64 mark, u32 incarnation
+ * With Hermes, `committed` is the view service's applied index at the node's first such view.
  */
 struct evidence_positions {
 	uint64_t mark[NODES_MAX];	 /* the node's logs were at least this long; 0: unknown */
 	uint32_t incarnation[NODES_MAX]; /* as in the view */
-	uint32_t committed;		 /* membership_health.committed */
+	uint32_t committed;		 /* Raft engine: membership_health.committed */
 	uint8_t holders;		 /* the write set; 0: nothing is known */
 	uint8_t unsafe;			 /* membership_state.unsafe */
 };
@@ -57,6 +58,8 @@ struct membership_question;
 void evidence_look(struct membership *m, struct membership_actions *a);
 void evidence_log(struct membership *m, struct membership_actions *a);
 void evidence_recover(struct membership *m, const struct raft_record *record);
+/* Call once, after recovery. */
+void evidence_start(struct membership *m);
 /* Fills in the record for a checkpoint. Returns false if there is none. */
 bool evidence_restate(const struct membership *m, struct raft_record *ret);
 

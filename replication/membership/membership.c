@@ -606,6 +606,7 @@ void membership_start(struct membership *m, const struct membership_state *first
 	m->reach = reach_of(m);
 	raft_start(m->raft, now_ns);
 	m->started = m->peers_changed = true;
+	evidence_start(m);
 	identity_start(m);
 	lease_start(m);
 	lease_look_at_log(m);

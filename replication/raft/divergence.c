@@ -10,7 +10,7 @@
 /* Whether a log with `term` at `index` differs from this node's committed entries. */
 static bool contradicts(const struct raft *r, uint64_t index, uint32_t term)
 {
-	if (index == 0 || index > r->commit)
+	if (index == 0 || index > raft_known_commit(r))
 		return false;
 	/* Terms never decrease along a log. */
 	return index < r->base ? term > r->base_term : term != raft_log_term(r, index);
@@ -21,6 +21,11 @@ bool raft_divergence_check(struct raft *r, const struct raft_message *m)
 	r->diverged = contradicts(r, m->index, m->log_term) ||
 		      (m->type == RAFT_APPEND && contradicts(r, m->entry.index, m->entry.term));
 	return r->diverged;
+}
+
+void raft_set_proven(struct raft *r, uint64_t index)
+{
+	r->proven = index <= r->last ? index : 0;
 }
 
 bool raft_has_diverged(const struct raft *r)

@@ -175,6 +175,9 @@ bool raft_lacks_vote(const struct raft *r);
 /* Whether a leader has contradicted this node's committed entries (divergence.c). */
 bool raft_has_diverged(const struct raft *r);
 
+/* After recovery: the entries up to `index` were committed. Only raft_has_diverged uses this. */
+void raft_set_proven(struct raft *r, uint64_t index);
+
 /* Whether config.suspect still holds (suspect.c). raft_trust() accepts the disk as it is. */
 bool raft_is_suspect(const struct raft *r);
 void raft_trust(struct raft *r);
@@ -315,7 +318,7 @@ static inline bool raft_covers_majorities(uint8_t voters, uint8_t present, uint8
 }
 
 static inline bool raft_conf_is_covered(const struct raft_conf *conf, uint8_t present,
-					  uint8_t suspects)
+					uint8_t suspects)
 {
 	return raft_covers_majorities(conf->voters, present, suspects) &&
 	       raft_covers_majorities(conf->voters_old, present, suspects);

@@ -138,6 +138,12 @@ if not meson.is_cross_build()
   # Neither must a Hermes node that has been evicted.
   test('sim_evicted_refusal', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '756578925823'])
+  # With confirmed reads, that holds even if the node's clock stands still.
+  test('sim_unconfirmed_refusal', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '756578930875'])
+  # A disk loses the view that made a node a member. That node must raise the alarm for lost writes.
+  test('sim_lost_promotion', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '756578930726'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,
