@@ -95,9 +95,11 @@ static void observe(struct membership *m)
 {
 	struct evidence_positions *p = &m->evidence.known;
 
+	if (m->evidence.first_epoch == 0)
+		m->evidence.first_epoch = m->view.epoch;
 	if (m->agreed.engine == ENGINE_RAFT)
 		p->committed = m->health.committed;
-	else if (p->incarnation[m->config.node] != m->config.incarnation)
+	else if (p->committed < m->evidence.first_epoch) /* a grant can deliver the view early */
 		p->committed = (uint32_t)m->applied;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		uint32_t incarnation = m->view.incarnation[n];

@@ -40,8 +40,9 @@ struct evidence {
 	uint64_t changed_ns;			  /* since when the two differ; 0: they do not */
 	uint64_t began[NODES_MAX];		  /* from each peer's probes: began and entries */
 	uint32_t entries[NODES_MAX];
-	uint8_t alarms; /* bitmap of the nodes that have evidence */
-	bool is_final;	/* this node's evidence is, or is about to be, in its superblock */
+	uint32_t first_epoch; /* of this incarnation's first writable view as a member */
+	uint8_t alarms;	      /* bitmap of the nodes that have evidence */
+	bool is_final;	      /* this node's evidence is, or is about to be, in its superblock */
 	uint8_t answer_out[32u + MEMBERSHIP_STATE_BYTES];
 };
 
