@@ -324,13 +324,13 @@ void raft_peer_down(struct raft *r, uint8_t node, uint64_t now_ns)
 
 /*
  * A blank node may be the successor of a removed voter, and this disk may have lost that removal.
- * Any absent voter could know of it, so blank votes count only when no response is missing.
+ * Any absent voter could know of it, so blank votes count only when no vote is missing.
  */
 static void count_blank_votes(struct raft *r)
 {
-	uint8_t responded = r->votes | r->blank_votes | r->abstentions | raft_bit(r->config.node);
+	uint8_t granted = r->votes | r->blank_votes | raft_bit(r->config.node);
 
-	if (raft_election_stands(r) && (raft_voters(r) & ~responded) == 0)
+	if (raft_election_stands(r) && (raft_voters(r) & ~granted) == 0)
 		r->votes |= r->blank_votes;
 }
 
