@@ -11,10 +11,10 @@
 #include "replication/replica_inspect.h"
 #include "tests/mutants/mutant.h"
 #include "tests/sim/sim.h"
-#include "tests/sim/sim_trust.h"
 #include "tests/sim/sim_adversary.h"
 #include "tests/sim/sim_compare.h"
 #include "tests/sim/sim_retention.h"
+#include "tests/sim/sim_trust.h"
 
 #define CLUSTER_ID SIM_CLUSTER
 #define RATE_TRUE  1000000u
@@ -750,6 +750,7 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 	if (!round_of(s, node, worker, &did)) {
 		sim_trace(s, "node %u: in the middle of a round", node);
 		s->step_crashes++;
+		sim_quota_note_absence(s, node, worker);
 		sim_ballast_note_shortage(s, node, worker); /* it may have sent a refusal */
 		if (s->plan.service.on)
 			sim_service_cut_short(s, node);

@@ -188,6 +188,17 @@ void sim_quota_before_poll(struct sim *s, uint8_t node, uint16_t worker)
 	s->quota.live_bytes = log_live(&w->log);
 }
 
+void sim_quota_note_absence(struct sim *s, uint8_t node, uint16_t worker)
+{
+	struct worker *w = s->node[node].worker[worker].worker;
+
+	if (w->base.shard_count == 0 || !s->plan.service.on || has_quota(w) ||
+	    replica_view(w->base.own[0])->epoch == 0)
+		return;
+	s->quota.absent_ns = s->now_ns;
+	s->quota.was_exceeded |= s->plan.sizes.doubled != 0 && !sim_quota_has_space(s, w, 0);
+}
+
 void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 {
 	struct sim_worker *sw = &s->node[node].worker[worker];
@@ -197,11 +208,7 @@ void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 	if (w->base.shard_count == 0 || !s->plan.service.on)
 		return;
 	has_space = s->plan.ballast != 0 && sim_quota_has_space(s, w, 0);
-	if (!has_quota(w) && replica_view(w->base.own[0])->epoch != 0) {
-		s->quota.absent_ns = s->now_ns;
-		s->quota.was_exceeded |=
-			s->plan.sizes.doubled != 0 && !sim_quota_has_space(s, w, 0);
-	}
+	sim_quota_note_absence(s, node, worker);
 	see_failure(s, node, w);
 	if (w->shards.failed_allocations != 0 && (s->quota.lagged || lags(s, w)))
 		w->shards.failed_allocations = 0;

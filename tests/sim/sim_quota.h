@@ -35,4 +35,7 @@ void sim_quota_on_start(struct sim *s, uint8_t node);
 void sim_quota_before_poll(struct sim *s, uint8_t node, uint16_t worker);
 void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker);
 
+/* Note if the worker has no quota yet. Call after a poll that a crash has cut short. */
+void sim_quota_note_absence(struct sim *s, uint8_t node, uint16_t worker);
+
 #endif
