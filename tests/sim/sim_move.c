@@ -72,6 +72,16 @@ void sim_move_order(struct sim *s, uint8_t node, uint8_t kind)
 			m->file[i][n] = sim_node_ip(n) + (m->moves << 8);
 }
 
+void sim_move_complete(struct sim *s)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		if (!s->node[n].up || s->move.ip[n] == s->move.file[n][s->node[n].number])
+			continue;
+		sim_node_crash(s, n);
+		sim_node_start(s, n);
+	}
+}
+
 void sim_move_started(struct sim *s, uint8_t node)
 {
 	s->move.ip[node] = s->move.file[node][s->node[node].number];

@@ -36,4 +36,7 @@ void sim_move_started(struct sim *s, uint8_t node);
 /* Test whether the cluster has yet to learn some node's new address. */
 bool sim_move_is_pending(const struct sim *s);
 
+/* Restart each node that still runs at its former address. */
+void sim_move_complete(struct sim *s);
+
 #endif
