@@ -16,7 +16,9 @@
 #define SLOW_FADES_NS  8000000000ull
 #define TRANSFER_BYTES (128ull << 10) /* sessions and keys that any state transfer may copy */
 #define QUIET_LOOK_NS  500000ull
-#define UPLOAD_IDLE_NS 1100000000ull /* IDLE_TIMEOUT_NS + WAIT_MAX_NS in dataplane/large/fetch.c */
+#define UPLOAD_IDLE_NS                                                            \
+	1100000000ull /* IDLE_TIMEOUT_NS + WAIT_MAX_NS in dataplane/large/fetch.c \
+		       */
 
 static struct sim *running; /* for must_failed */
 
@@ -328,9 +330,11 @@ uint64_t sim_recovery_bound_ns(const struct sim *s)
 {
 	uint64_t ns = PHASE_BOUND_NS + 20 * 1000000ull * s->plan.edits_ms; /* TTLs get extended */
 	uint64_t rate = s->plan.worker.join_bytes_per_s;
+	/* Lease renewals outlast the faults, and each Raft snapshot pass only halves their rate. */
+	uint64_t passes = sim_is_raft(s) && s->plan.lease_tick_ns != 0 ? 8 : 1;
 
 	if (rate != 0)
-		ns += s->plan.nodes * TRANSFER_BYTES * 1000000000ull / rate;
+		ns += s->plan.nodes * passes * TRANSFER_BYTES * 1000000000ull / rate;
 	if (s->plan.service.on)
 		ns += 33 * s->plan.service.holddown_ns + (sim_overlap_is_on(s) ? 0 : SLOW_FADES_NS);
 	return ns;
