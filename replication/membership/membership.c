@@ -370,6 +370,8 @@ static void on_message(struct membership *m, const struct membership_event *ev,
 		introduced(m, ev, a);
 		return;
 	}
+	if (split_brain_withholds_vote(m, ev->message))
+		return;
 	/* Late: as if lost on the way, or its followers would take it for a sign of life. */
 	if (ev->incarnation <= m->peer_down[ev->from])
 		return;

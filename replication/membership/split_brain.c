@@ -90,6 +90,12 @@ bool split_brain_must_wait(const struct membership *m)
 	return !split_brain_has_data(m) && !joined_later(m) && knows_foreign_disk(m);
 }
 
+bool split_brain_withholds_vote(const struct membership *m, const struct raft_message *request)
+{
+	return (request->type == RAFT_PRE_VOTE || request->type == RAFT_VOTE) &&
+	       request->log_term <= 1 && split_brain_must_wait(m);
+}
+
 static void mark(struct membership *m, const struct membership_event *ev, bool data, bool led)
 {
 	struct membership_rival *r = &m->rival[ev->from];
