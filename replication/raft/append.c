@@ -141,7 +141,8 @@ void raft_append_on_append(struct raft *r, uint8_t from, const struct raft_messa
 	if (!raft_append_entry_ok(m) || !raft_election_heard_leader(r, from, m->id))
 		return;
 	r->counters.appends_received++;
-	if (r->restoring != 0 || (m->index <= raft_known_commit(r) && raft_divergence_check(r, m)))
+	if (r->restoring != 0 ||
+	    (m->index <= max_u64(r->commit, r->proven) && raft_divergence_check(r, m)))
 		return;
 	if (m->index < r->commit) { /* committed: the same here and there */
 		r->matched = max_u64(r->matched, r->commit);

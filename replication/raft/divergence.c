@@ -10,7 +10,9 @@
 /* Whether a log with `term` at `index` differs from this node's committed entries. */
 static bool contradicts(const struct raft *r, uint64_t index, uint32_t term)
 {
-	if (index == 0 || index > raft_known_commit(r))
+	uint64_t commit = max_u64(r->commit, min_u64(r->proven, r->last));
+
+	if (index == 0 || index > commit)
 		return false;
 	/* Terms never decrease along a log. */
 	return index < r->base ? term > r->base_term : term != raft_log_term(r, index);
