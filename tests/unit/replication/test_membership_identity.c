@@ -707,7 +707,7 @@ static bool believes_all(struct rig *r, uint32_t node)
  * removed, too, or a newcomer that still reads how its cluster came to be. From either it heard
  * where the next disk of its number begins, and began there itself: the next one was taken for it.
  */
-static void next_disk_begins_above(enum membership_engine engine, bool newcomer)
+static void next_disk_begins_above(enum membership_engine engine, bool newcomer, bool probes)
 {
 	struct rig *r = served(5, engine);
 	struct membership_command c = { .verb = VERB_REMOVE, .node = 3 };
@@ -730,9 +730,11 @@ static void next_disk_begins_above(enum membership_engine engine, bool newcomer)
 	rig_isolate(r, 4, true);
 	rig_cut(r, 3, 4, false);
 	rig_run(r, SECOND);
+	r->lives = probes; /* without an identity probe, its report is what gets a response */
 	rig_kill(r, 3);
 	rig_start(r, 3);
 	rig_run(r, SECOND);
+	r->lives = true;
 	last = r->node[3].incarnation;
 	rig_kill(r, 3);
 	rig_new_disk(r, 3);
@@ -748,8 +750,8 @@ static void next_disk_begins_above(enum membership_engine engine, bool newcomer)
 static void removed_ones_leave_room(void **state)
 {
 	(void)state;
-	for (uint32_t i = 0; i < 4; i++)
-		next_disk_begins_above(i & 1 ? ENGINE_RAFT : ENGINE_HERMES, i & 2);
+	for (uint32_t i = 0; i < 8; i++)
+		next_disk_begins_above(i & 1 ? ENGINE_RAFT : ENGINE_HERMES, i & 2, i & 4);
 }
 
 /* Bad answers and questions change nothing. */

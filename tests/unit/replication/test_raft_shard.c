@@ -71,7 +71,7 @@ static void says_who_counts(void **state)
 }
 
 /* takes_in_another: while node 2 is cut off, node 3 becomes a voter. */
-static void takes_in_another(void)
+static void takes_in_another(bool is_voter)
 {
 	struct view v = {
 		.epoch = 1, .members = 7, .first_disk = true, .incarnation = { 1, 1, 1, 1 }
@@ -84,7 +84,8 @@ static void takes_in_another(void)
 		rig_cut(2, n, true);
 	rig_start(3, 0);
 	v.epoch = 2;
-	v.members = 15;
+	v.members = is_voter ? 15 : 7;
+	v.shadows = is_voter ? 0 : 8;
 	rig_view(&v);
 	rig_run(500);
 	assert_int_equal(replica_status(rig.node[0].r).raft_nodes, 15);
@@ -112,7 +113,7 @@ static void node_2_learns_of_it(void)
 static void old_conf_is_no_word(void **state)
 {
 	(void)state;
-	takes_in_another();
+	takes_in_another(true);
 	node_2_learns_of_it();
 }
 
@@ -120,7 +121,7 @@ static void old_conf_is_no_word(void **state)
 static void new_leader_knows_little(void **state)
 {
 	(void)state;
-	takes_in_another();
+	takes_in_another(false); /* a second change would show that the first is committed */
 	for (uint8_t n = 0; n < 4; n++)
 		rig_crash(n);
 	rig_start(1, 7); /* it stands first */
