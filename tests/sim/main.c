@@ -140,7 +140,7 @@ static bool take_seed(const struct options *o, struct board *board, struct job *
 	uint64_t index = atomic_fetch_add(&board->taken, 1);
 
 	job->has_seeds = index < o->count && !board->stop &&
-			 (o->duration_s == 0 || now_ms() < board->end_ms);
+			 (o->duration_s == 0 || index == 0 || now_ms() < board->end_ms);
 	if (job->has_seeds)
 		job->seed = o->from + index;
 	return job->has_seeds;
