@@ -385,6 +385,68 @@ static void test_unknown_is_all_or_nothing(void **state)
 	assert_true(unknown > 0);
 }
 
+/* Returns the update in flight for which the client receives UNKNOWN, or NULL. */
+static struct txn_rig_message *unknown_update(void)
+{
+	for (uint32_t i = 0; i < rig->message_count; i++)
+		if (rig->message[i].silent)
+			return &rig->message[i];
+	return NULL;
+}
+
+/* Reports UNKNOWN for the next update, and keeps that update in flight. */
+static void delay_next_update(void)
+{
+	rig->unknown_ppm = 1000000;
+	for (; !unknown_update(); step())
+		assert_true(busy[0]);
+	rig->unknown_ppm = 0;
+	unknown_update()->due_ns = UINT64_MAX;
+}
+
+/* A resolver releases a lock that has no record, although the record may still be created. */
+static void test_record_exists_before_first_lock(void **state)
+{
+	const struct cairn_txn_op put = OP(PUT, "a");
+	uint8_t record[LOCK_RECORD_KEY_BYTES];
+	const struct entry *a;
+
+	(void)state;
+	start(&(struct cairn_txn_request) { .then_ops = &put, .then_count = 1 });
+	delay_next_update(); /* the record's creation */
+	for (; !(a = txn_rig_find(rig, "a", 1)); step())
+		assert_true(busy[0]);
+	assert_true(entry_is_locked(a));
+	lock_record_key(record, value_lock(value_of_entry(a)).holder, LOCK_RECORD_MAIN);
+	assert_non_null(txn_rig_find(rig, record, sizeof(record)));
+	unknown_update()->due_ns = 0;
+	settle();
+	assert_int_equal(result.status, CAIRN_OK);
+}
+
+/* A lock request that arrives after the commit must not make a resolver repeat the write. */
+static void test_late_lock_does_not_repeat_write(void **state)
+{
+	const struct cairn_txn_op put = OP(PUT, "a", .value = cairn_text("old"));
+	const struct entry *a;
+
+	(void)state;
+	start(&(struct cairn_txn_request) { .then_ops = &put, .then_count = 1 });
+	for (; rig->key_count == 0; step()) /* until the record exists */
+		assert_true(busy[0]);
+	delay_next_update(); /* the lock request */
+	for (; !(a = txn_rig_find(rig, "a", 1)) || entry_is_locked(a); step())
+		assert_true(rig->now_ns < SECOND_NS);
+	rig->core[0]->identity++; /* the coordinator dies before it deletes the record */
+	assert_true(change("a", EDIT_PUT));
+	unknown_update()->due_ns = 0;
+	step();
+	assert_true(entry_is_locked(txn_rig_find(rig, "a", 1)));
+	settle();
+	assert_int_equal(RUN(OP(GET, "a")), CAIRN_OK);
+	assert_string_equal(result.items[0].value.data, "new");
+}
+
 static void run_history(uint64_t seed)
 {
 	bool more = true;
@@ -464,6 +526,8 @@ int main(void)
 		RIG_TEST(test_comparison_holds_until_commit),
 		RIG_TEST(test_snapshot_of_alternating_keys),
 		RIG_TEST(test_unknown_is_all_or_nothing),
+		RIG_TEST(test_record_exists_before_first_lock),
+		RIG_TEST(test_late_lock_does_not_repeat_write),
 		RIG_TEST(test_unused_records_do_not_accumulate),
 		RIG_TEST(test_random_histories),
 		cmocka_unit_test(test_checker),
