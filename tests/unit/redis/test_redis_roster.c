@@ -225,7 +225,10 @@ static void test_a_gateway_is_in_the_roster_before_it_names_itself(void **state)
 	uint64_t version = rig_find(rig, text_of(".redis/sentinels"))->version;
 
 	rig->now_ns += 3000 * ALARM_MS; /* the other gateways have reported it during this pause */
+	/* Delay the overdue heartbeat, so that the lookup's catalog read finishes first. */
+	rig->backend[0].delay_ns = 100 * ALARM_MS;
 	rig_step(rig);
+	rig->backend[0].delay_ns = 0;
 	rig->gateway[0].acl.asked_ns = rig->now_ns;
 	talk(&far, "sentinel get-master-addr-by-name shop", "*2");
 	assert_true(rig_find(rig, text_of(".redis/sentinels"))->version > version);
