@@ -344,6 +344,22 @@ static void replay_stops(void **state)
 	rig_end();
 }
 
+/* A timer resends the write, so no request checks the entry first. */
+static void retransmission_stops(void **state)
+{
+	struct wire_message update = message(WIRE_PUT, 100, KEY, "2000");
+
+	(void)state;
+	begin(2, 2, ENGINE_HERMES);
+	rig_stop(1);
+	ask(0, session, &update, 1);
+	rig_turn(MS);
+	assert_int_not_equal(find(0, KEY)->state, HERMES_VALID);
+	damage(0, IN_VALUE);
+	assert_stops(rig_turn(100 * MS));
+	rig_end();
+}
+
 static void tombstone_collection_stops(void **state)
 {
 	struct wire_message m = message(WIRE_DEL, 100, "other", "");
@@ -421,6 +437,7 @@ int main(void)
 		cmocka_unit_test(joiner_stops),
 		cmocka_unit_test(joiner_keeps_a_conflicting_copy),
 		cmocka_unit_test(replay_stops),
+		cmocka_unit_test(retransmission_stops),
 		cmocka_unit_test(tombstone_collection_stops),
 		cmocka_unit_test(expiry_by_the_sweep_stops),
 		cmocka_unit_test(expiry_by_a_read_stops),
