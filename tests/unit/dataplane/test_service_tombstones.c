@@ -308,6 +308,32 @@ static void raft_shadow_waits_for_the_sweep(void **state)
 	end_rig();
 }
 
+/* Long values spread the replay over many polls, during which tombstones fill the whole table. */
+static void raft_shadow_survives_a_table_full_of_tombstones(void **state)
+{
+	struct node *node = add_small_learner(4000000 * MS);
+	bool was_full = false;
+
+	(void)state;
+	memset(value, 'v', VALUE_BYTES);
+	for (uint32_t i = 0; i < 100; i++) {
+		update(WIRE_PUT, key("{short}", i), value);
+		update(WIRE_DEL, key("{short}", i), "");
+	}
+	node->cut = 0;
+	for (uint32_t turns = 0; !was_full || !worker_joined(node->worker[0]); turns++) {
+		struct store_usage u = store_usage(worker_store(node->worker[0]));
+
+		was_full |= u.keys == u.keys_max && !worker_joined(node->worker[0]);
+		assert_true(turns < 20000);
+		turn(MS / 100);
+	}
+	turn(200 * MS);
+	assert_int_not_equal(node->stats[0].state, DATAPLANE_DISK_FAILED);
+	assert_int_equal(node->restarts, 0);
+	end_rig();
+}
+
 /* In one shard, the learner misses 100 writes to `keys` keys, and then some deletes. */
 static struct node *replay_peak(uint32_t keys, uint32_t deleted)
 {
@@ -358,6 +384,7 @@ int main(void)
 		cmocka_unit_test(raft_collects_expired_keys),
 		cmocka_unit_test(new_keys_wait_for_a_long_reconciliation),
 		cmocka_unit_test(raft_shadow_waits_for_the_sweep),
+		cmocka_unit_test(raft_shadow_survives_a_table_full_of_tombstones),
 		cmocka_unit_test(raft_shadow_survives_a_past_peak),
 		cmocka_unit_test(raft_shadow_fails_if_current_data_does_not_fit),
 	};
