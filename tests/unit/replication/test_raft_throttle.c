@@ -7,7 +7,6 @@
 
 #define CLIENTS 60u
 #define STEP_MS 5u
-#define LATE_MS 20u
 #define DISK_US 3000u
 
 /* Bytes a second of the copy: a pass takes a fifth of a second, or eight. */
@@ -129,6 +128,17 @@ static void returns_though_clients_outrun_it(void **state)
 	end();
 }
 
+/* Runs until the leader handles another fetch request from a node that waits for its turn. */
+static void await_fetch(const struct raft_shard *leader, uint8_t node)
+{
+	uint64_t before_ns = leader->throttle.waiting_ns[node];
+
+	for (uint32_t ms = 0; leader->throttle.waiting_ns[node] == before_ns; ms++) {
+		assert_true(ms < 500);
+		rig_run(1);
+	}
+}
+
 /* The second begins to ask while clients pay for the first, and must not cut that one short. */
 static void two_return_one_after_the_other(void **state)
 {
@@ -151,7 +161,7 @@ static void two_return_one_after_the_other(void **state)
 	/* The first has its copy. The rest of the log is late, and the second asks meanwhile. */
 	assert_true(is_throttled());
 	rig.cut[rig_leader()] = (uint8_t)(1u << away);
-	rig_run(LATE_MS);
+	await_fetch(leader, second);
 	assert_int_equal(leader->throttle.node, away);
 	rig.cut[rig_leader()] = 0;
 	run_until(is_back, 500);
