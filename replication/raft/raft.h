@@ -318,7 +318,7 @@ static inline bool raft_covers_majorities(uint8_t voters, uint8_t present, uint8
 }
 
 static inline bool raft_conf_is_covered(const struct raft_conf *conf, uint8_t present,
-					uint8_t suspects)
+					  uint8_t suspects)
 {
 	return raft_covers_majorities(conf->voters, present, suspects) &&
 	       raft_covers_majorities(conf->voters_old, present, suspects);
