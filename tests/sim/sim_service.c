@@ -215,6 +215,9 @@ void sim_service_recovered(struct sim *s, const struct membership_state *state)
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		service->node[n].left_out_ns = 0;
 		service->node[n].evicted = false;
+		/* The survivors may not know of the view that excluded a member. */
+		if (has(state->members, n) && service->node[n].left == v->incarnation[n])
+			service->node[n].left = 0;
 	}
 }
 
