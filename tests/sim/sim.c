@@ -16,9 +16,7 @@
 #define SLOW_FADES_NS  8000000000ull
 #define TRANSFER_BYTES (128ull << 10) /* sessions and keys that any state transfer may copy */
 #define QUIET_LOOK_NS  500000ull
-#define UPLOAD_IDLE_NS                                                            \
-	1100000000ull /* IDLE_TIMEOUT_NS + WAIT_MAX_NS in dataplane/large/fetch.c \
-		       */
+#define UPLOAD_IDLE_NS 1100000000ull /* IDLE_TIMEOUT_NS + WAIT_MAX_NS in dataplane/large/fetch.c */
 
 static struct sim *running; /* for must_failed */
 

@@ -26,12 +26,12 @@
 #include "tests/sim/sim_edits.h"
 #include "tests/sim/sim_failover.h"
 #include "tests/sim/sim_fault.h"
-#include "tests/sim/sim_flood.h"
 #include "tests/sim/sim_image.h"
 #include "tests/sim/sim_lap.h"
 #include "tests/sim/sim_large.h"
-#include "tests/sim/sim_lease.h"
 #include "tests/sim/sim_logs.h"
+#include "tests/sim/sim_flood.h"
+#include "tests/sim/sim_lease.h"
 #include "tests/sim/sim_loss.h"
 #include "tests/sim/sim_move.h"
 #include "tests/sim/sim_net.h"
@@ -64,9 +64,9 @@ struct sim_worker {
 	void *mem;
 	uint64_t mem_bytes;
 	uint64_t due_ns, polled_ns;
-	uint32_t verified_segment;    /* the open segment at the last sim_retention_check */
-	uint32_t sampled;	      /* entries that sim_stores_sample has checked */
-	uint32_t polls_with_space;    /* sim_quota.c: consecutive polls below the quota */
+	uint32_t verified_segment; /* the open segment at the last sim_retention_check */
+	uint32_t sampled;	   /* entries that sim_stores_sample has checked */
+	uint32_t polls_with_space; /* sim_quota.c: consecutive polls below the quota */
 	uint64_t short_ns, census_ns; /* sim_space.c: start of a shortage, and its last check */
 };
 
