@@ -286,6 +286,18 @@ static void look_ahead(struct worker *w)
 		store_prefetch_blob(w->log.store, a->hash[(a->done + AHEAD_MAX / 4) % AHEAD_MAX]);
 }
 
+/*
+ * A Raft replica fails at the first entry that does not fit the store, and ignores the rest of its
+ * log. Compaction or worker_move_log would then discard those entries.
+ */
+static bool has_overflowed(const struct worker *w)
+{
+	for (uint16_t i = 0; i < w->base.shard_count; i++)
+		if (replica_status(w->base.own[i]).failed)
+			return true;
+	return false;
+}
+
 int worker_recover(struct worker *w, uint32_t records_max, uint64_t *ret_offset)
 {
 	struct record record;
@@ -297,7 +309,7 @@ int worker_recover(struct worker *w, uint32_t records_max, uint64_t *ret_offset)
 		w->base.count.recovered_torn_bytes = wal_recovered_torn(w->log.wal);
 		if (rc == 0 && end(w)) {
 			store_set_recovering(w->log.store, false);
-			rc = log_body_recovered(&w->log);
+			rc = has_overflowed(w) ? -ENOSPC : log_body_recovered(&w->log);
 			if (rc < 0) {
 				*ret_offset = 0;
 				return rc;

@@ -108,6 +108,17 @@ def memory_follows_shards(lab):
         expect("store_uneven" in f.read(), "the node reports the old division")
     expect(len(everything(lab, 1)) == 24500, "the node has every key")
 
+    # With four workers, neither division fits. The node must keep its logs as they are.
+    lab.ctl("lab", "kill", 0, code=0)
+    set_workers(lab, 0, 4)
+    lab.ctl("lab", "start", 0, code=1)
+    expect("stream-1.wal" not in logs(lab, 0), logs(lab, 0))
+    lab.ctl("lab", "kill", 0)
+    set_workers(lab, 0, 1)
+    lab.ctl("lab", "start", 0, code=0)
+    lab.serving()
+    expect(len(everything(lab, 0)) == 24500, "the node has kept every key")
+
 
 def test(build, _args):
     with Lab(build) as lab:
