@@ -144,6 +144,9 @@ if not meson.is_cross_build()
   # A disk loses the view that made a node a member. That node must raise the alarm for lost writes.
   test('sim_lost_promotion', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '756578930726'])
+  # The values of abandoned uploads must not keep a committed entry out of a follower's store.
+  test('sim_abandoned_values', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '99062', '--with', 'raft,full,crash,sizes'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,
