@@ -69,8 +69,8 @@ def shrunk_node(lab):
     """A node that returns too small is reported as such, and the network is not blamed."""
     lab.ctl("lab", "kill", 2, code=0)
     fill(lab, "late{}", 6000, code=0)
-    # A Raft node's overdraft holds several times keys_max. A Hermes node must still open its log.
-    edit(lab, 2, "keys_max", 1024 if ENGINE == "raft" else 8000)
+    # The 6,600 keys in the node's log must still fit. Raft's overdraft triples a small store.
+    edit(lab, 2, "keys_max", 3000 if ENGINE == "raft" else 8000)
     lab.ctl("lab", "start", 2, "--wait", "1s")
     until(lambda: "CAIRN-0205 node2 is too small" in health(lab), PATIENCE, "node 0 names node 2")
     until(lambda: "CAIRN-0205" in health(lab, 2), PATIENCE, "node 2 reports it")

@@ -206,9 +206,10 @@ def repair(lab):
         path = file_of(lab, node)
         write(path, re.sub(r"keys_max = \d+", "keys_max = 1024", read(path)))
     lab.ctl("lab", "start", "--wait", "1s")
-    # With Raft, the dataplanes keep running but cannot apply their logs.
-    state, force = ("WAITING", ["--force", "--yes"]) if ENGINE == "raft" else ("FAILED", [])
-    until(lambda: [n["state"] for n in lab.nodes()] == [state] * 3, 60, "no node serves")
+    # A Raft dataplane keeps running if only entries that it had not yet applied do not fit.
+    states = {"FAILED", "WAITING"} if ENGINE == "raft" else {"FAILED"}
+    force = ["--force", "--yes"] if ENGINE == "raft" else []
+    until(lambda: {n["state"] for n in lab.nodes()} <= states, 60, "no node serves")
     lab.ctl("config", "set", "memory.keys_max=20000", *HOSTS, *force, code=0)
     lab.serving()
     expect(lab.ctl("kv", "get", "k3999", code=0).out == "v\n", "data was lost")
