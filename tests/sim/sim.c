@@ -329,7 +329,7 @@ uint64_t sim_recovery_bound_ns(const struct sim *s)
 	uint64_t ns = PHASE_BOUND_NS + 20 * 1000000ull * s->plan.edits_ms; /* TTLs get extended */
 	uint64_t rate = s->plan.worker.join_bytes_per_s;
 	/* Lease renewals outlast the faults, and each Raft snapshot pass only halves their rate. */
-	uint64_t passes = sim_is_raft(s) && s->plan.lease_tick_ns != 0 ? 8 : 1;
+	uint64_t passes = sim_is_raft(s) && s->plan.lease_tick_ns != 0 ? 3 : 1;
 
 	if (rate != 0)
 		ns += s->plan.nodes * passes * TRANSFER_BYTES * 1000000000ull / rate;
