@@ -147,6 +147,9 @@ if not meson.is_cross_build()
   # The values of abandoned uploads must not keep a committed entry out of a follower's store.
   test('sim_abandoned_values', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '99062', '--with', 'raft,full,crash,sizes'])
+  # The only data member fails just after the shard has removed another. No node can lead then.
+  test('sim_removed_voter', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '756578946966'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

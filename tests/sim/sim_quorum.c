@@ -103,6 +103,16 @@ static uint8_t without_snapshot(const struct sim *s, uint8_t nodes, uint32_t gro
 	return set;
 }
 
+static uint8_t leaving_nodes(const struct sim *s)
+{
+	uint8_t set = 0;
+
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (s->service.newest.node[n].flags & MEMBER_LEAVING)
+			set |= sim_bit(n);
+	return set;
+}
+
 /*
  * With Hermes, every acknowledged write reached all members of the last view that could accept
  * writes. With Raft, a write that only a witness knows of may have been acknowledged.
@@ -112,7 +122,11 @@ static bool is_provable(const struct sim *s, uint8_t nodes)
 	if (!sim_is_raft(s))
 		return sim_quorum_missing_keys(s, nodes & s->service.up_to_date) == 0;
 	for (uint32_t group = 1; group < group_count(s); group++) {
-		uint8_t usable = nodes & (uint8_t)~without_snapshot(s, nodes, group);
+		const struct raft_conf *conf = &newest_log(s, nodes, group)->conf;
+		/* A node that the shard has removed at the operator's request cannot lead it. */
+		uint8_t removed = leaving_nodes(s) & (uint8_t) ~(conf->voters | conf->voters_old);
+		uint8_t staying = nodes & (uint8_t)~removed;
+		uint8_t usable = staying & (uint8_t)~without_snapshot(s, staying, group);
 		const struct sim_image_group *newest = newest_log(s, usable, group);
 		struct sim_image_group needed = { .last = newest->last_write,
 						  .last_term = newest->last_write_term };
@@ -174,11 +188,8 @@ static bool can_elect(const struct sim *s, const struct raft_conf *conf, uint8_t
 /* Test whether a shard has added or removed a voter, and the view service has yet to follow. */
 static bool is_ahead(const struct sim *s, const struct raft_conf *shard, uint8_t view_voters)
 {
-	uint8_t leaving = 0, missing;
+	uint8_t leaving = leaving_nodes(s), missing;
 
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		if (s->service.newest.node[n].flags & MEMBER_LEAVING)
-			leaving |= sim_bit(n);
 	/* That excuses no missing voter, except a former tiebreaker or the one that joined early.
 	 */
 	missing = view_voters & (uint8_t) ~(shard->voters | leaving | s->service.newest.shadows);
