@@ -122,9 +122,8 @@ static bool is_provable(const struct sim *s, uint8_t nodes)
 	if (!sim_is_raft(s))
 		return sim_quorum_missing_keys(s, nodes & s->service.up_to_date) == 0;
 	for (uint32_t group = 1; group < group_count(s); group++) {
-		const struct raft_conf *conf = &newest_log(s, nodes, group)->conf;
 		/* A node that the shard has removed at the operator's request cannot lead it. */
-		uint8_t removed = leaving_nodes(s) & (uint8_t) ~(conf->voters | conf->voters_old);
+		uint8_t removed = leaving_nodes(s) & (uint8_t)~sim_raft_voters(s->rafts, group);
 		uint8_t staying = nodes & (uint8_t)~removed;
 		uint8_t usable = staying & (uint8_t)~without_snapshot(s, staying, group);
 		const struct sim_image_group *newest = newest_log(s, usable, group);

@@ -447,6 +447,11 @@ bool sim_raft_lost_vote_matters(const struct sim_rafts *rafts, uint32_t group, u
 	return entry_of(g, g->committed).decided < g->member[node].forgotten_term;
 }
 
+uint8_t sim_raft_voters(const struct sim_rafts *rafts, uint32_t group)
+{
+	return rafts->group[group].conf.voters | rafts->group[group].conf.voters_old;
+}
+
 uint8_t sim_raft_removed_voters(const struct sim *s)
 {
 	const struct sim_group *g = &s->rafts->group[SIM_GROUP_VIEW];

@@ -113,6 +113,9 @@ void sim_voters_check(struct sim *s, uint8_t node, uint32_t group, const struct 
 /* Return the nodes that the view service has removed from its voters and not added again. */
 uint8_t sim_raft_removed_voters(const struct sim *s);
 
+/* Return the old and new voters of the group's newest committed configuration. */
+uint8_t sim_raft_voters(const struct sim_rafts *rafts, uint32_t group);
+
 /* Return the term of a committed entry, or 0 if no node has shown it. */
 uint32_t sim_raft_term(const struct sim_rafts *rafts, uint32_t group, uint64_t index);
 
