@@ -282,8 +282,10 @@ static uint64_t lose_session_after_response(void)
 	struct client_core *core = client.core;
 	struct op *op;
 
-	while (core->txn_done.head == NONE)
+	while (core->txn_done.head == NONE) {
+		assert_int_not_equal(running, 0);
 		sequencer_rig_turn();
+	}
 	op = &core->ops[core->txn_done.head];
 	assert_int_equal(op->status, STATUS_OK);
 	session_move(core, op_session(core, op), SESSION_CLOSED);
