@@ -72,5 +72,6 @@ arm64 cairnutil verify --data "$work/data"
 
 step "dpkg purges them"
 of_root --purge cairn cairn-lab
-[ ! -e "$root/etc/cairn" ] && [ ! -e "$root/usr/bin/cairnd" ]
+[ ! -e "$root/etc/cairn" ]
+[ ! -e "$root/usr/bin/cairnd" ]
 step "good"

@@ -212,6 +212,8 @@ def update(build, images):
         a.reboot()
         a.check_records("the update")
         a.wait_for_system(r"GOOD\tyes")
+        expect(a.shell(0, "cat /usr/share/cairn/manifest") ==
+               Path(images, "cairn-amd64.manifest").read_text(), "the new system is not running")
         expect(a.shell(0, "uname -r").startswith("6.12"), "the new kernel is not running")
 
         a.configure({"signers": Path(a.path("signer.pub")).read_text()})
