@@ -78,7 +78,8 @@ class Fresh(Cluster):
                                 code=None).stdout, BOOT_SECS, "the SSH server")
 
     def await_health(self):
-        self.desk(f"cairnctl health --wait {BOOT_SECS // 2}s")
+        """Retries, because --wait ends at any warning, even one about a brief CPU shortage."""
+        eventually(lambda: self.desk("cairnctl health --wait 60s"), BOOT_SECS // 2)
 
     def query(self, command):
         """Retries, because an emulated machine can miss the timeout for an SSH login."""
