@@ -467,6 +467,8 @@ def test_card(machine):
     taken(machine)
     expect(machine.read(CARD + "/driver_override") == "vfio-pci\n", "the card is the node's")
     expect(int(machine.read("test/nr_hugepages")) > 128, "there are huge pages for the values")
+    needed = machine.do("cairnd", "--config", "/etc/cairn/node.toml", "--print-hugepages").stdout
+    expect(int(machine.read("test/nr_hugepages")) >= int(needed), f"the node needs {needed} pages")
     is_running(machine, config)
 
 
