@@ -150,6 +150,9 @@ if not meson.is_cross_build()
   # The only data member fails just after the shard has removed another. No node can lead then.
   test('sim_removed_voter', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '756578946966'])
+  # A removal lowers copies_min to 1, and the only member's disk then loses writes.
+  test('sim_lowered_copies', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '386794728791'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

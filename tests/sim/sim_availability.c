@@ -184,7 +184,8 @@ static bool must_serve_reads(struct sim *s)
 
 bool sim_availability_is_lost(struct sim *s)
 {
-	bool may_lose_data = s->at_risk || s->plan.service.copies_min == 1;
+	bool may_lose_data =
+		s->at_risk || s->plan.service.copies_min == 1 || s->service.newest.copies_min == 1;
 	enum sim_exemption exemption;
 
 	if (s->overlaps.damaged_disks == 0 || (!may_lose_data && !s->late_damage))
