@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""created.py BUILD_DIR IMAGE: makes a cluster of three unconfigured appliances and manages it from
-this machine's context: a new setting, an upgrade, a power failure, a replacement and a fourth node.
-The image's .efi file must be next to it. Needs root."""
+"""created.py BUILD_DIR IMAGE [upgrade|power|grow]...: makes a cluster of three unconfigured
+appliances and manages it from this machine's context: a new setting, an upgrade, a power failure, a
+replacement and a fourth node. The image's .efi file must be next to it. Needs root."""
 import base64
 import json
 import os
@@ -160,22 +160,29 @@ def hosted(c, host, command):
                   code=None).stdout
 
 
+def write_hosted(c):
+    status = c.query("hosted status jobs")
+    expect(status["owner"] is not None and not any(n["has_problem"] for n in status["nodes"]),
+           status)
+    owner = c.management(status["owner"])
+    found = c.desk(f"redis-cli -h {c.management(1)} sentinel get-master-addr-by-name hosted:jobs")
+    expect(found.stdout.split() == [owner, "6390"], found.stdout)
+    for command, wanted in ("set queue job", "OK\n"), ("get queue", "job\n"):
+        reply = hosted(c, status["host"], command)
+        expect(reply == wanted, f"{command}: {reply!r}")
+
+
 def create_hosted(c):
     """The image has a server program, and its service lets that run unprivileged."""
-    created = json.loads(c.desk("cairnctl hosted create jobs --port 6390 --memory 16MiB --force "
-                                "--wait 10m -o json").stdout)
-    expect(not any(node["has_problem"] for node in created["nodes"]), created)
-    found = c.desk(f"redis-cli -h {c.management(1)} sentinel get-master-addr-by-name hosted:jobs")
-    expect(found.stdout.split() == [c.management(created["owner"]), "6390"], found.stdout)
-    for command, wanted in ("lpush queue job", "1\n"), ("lrange queue 0 -1", "job\n"):
-        reply = hosted(c, created["host"], command)
-        expect(reply == wanted, f"{command}: {reply!r}")
+    c.desk("cairnctl hosted create jobs --port 6390 --memory 16MiB --force --wait 10m")
+    # Loading the server can stall an emulated machine for longer than the gateway's timeout.
+    eventually(lambda: write_hosted(c), 300)
     note("passed: a hosted database")
 
 
 def check_hosted(c):
     """Any node may have become the owner."""
-    until(lambda: any(hosted(c, c.management(node), "lrange queue 0 -1") == "job\n"
+    until(lambda: any(hosted(c, c.management(node), "get queue") == "job\n"
                       for node in range(3)), BOOT_SECS, "the hosted database has the job")
     c.desk("cairnctl hosted delete jobs --yes")
     note("passed: the hosted database has kept its data")
@@ -269,8 +276,13 @@ def add(c):
     note("passed: adding a machine")
 
 
+STAGES = {"upgrade": (make_update, upgrade), "power": (create_hosted, cut_power, check_hosted),
+          "grow": (replace, add)}
+
+
 def main():
-    if len(sys.argv) != 3:
+    selected = set(sys.argv[3:] or STAGES)
+    if len(sys.argv) < 3 or not selected <= set(STAGES):
         sys.exit(__doc__)
     if os.geteuid() != 0:
         sys.exit("created.py: needs root, for namespaces and taps")
@@ -278,19 +290,15 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     try:
         with Fresh(os.path.abspath(sys.argv[1]), sys.argv[2]) as c:
-            make_update(c)
             boot(c)
             check_clocks(c)
             create(c)
             check_secured(c)
             check_cipher(c)
             configure(c)
-            upgrade(c)
-            create_hosted(c)
-            cut_power(c)
-            check_hosted(c)
-            replace(c)
-            add(c)
+            for name, steps in STAGES.items():
+                for step in steps if name in selected else ():
+                    step(c)
     except Failed as failure:
         note(f"FAILED: {failure}")
         return 1
