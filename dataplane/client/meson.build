@@ -8,7 +8,7 @@ client_core_sources += files('core/txn/txn_attempt.c', 'core/txn/txn_route.c')
 subdir('core/log')
 client_core_sources += files('core/lease/lease.c', 'core/lease/lease_check.c', 'core/lease/lease_expirer.c',
   'core/lease/lease_group.c', 'core/lease/lease_list.c', 'core/lease/lease_lock.c', 'core/lease/lease_observer.c',
-  'core/lease/lease_ops.c', 'core/lease/lease_queue.c', 'core/lease/lease_session.c')
+  'core/lease/lease_audit.c', 'core/lease/lease_ops.c', 'core/lease/lease_queue.c', 'core/lease/lease_session.c')
 client_core_lib = static_library('client_core', client_core_sources, include_directories: root,
   dependencies: auth_dep)
 client_core_dep = declare_dependency(link_with: client_core_lib, include_directories: root,

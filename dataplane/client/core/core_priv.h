@@ -250,6 +250,7 @@ struct client_core {
 	uint64_t owner_due_ns[CLIENT_OWNERS]; /* when each must run next, or 0 */
 	uint64_t watch_due_ns; /* when watch_client_poll must run next, or 0 */
 	uint32_t clusters; /* counts the moves to a recovered cluster */
+	uint32_t connections; /* counts the sessions that servers have accepted */
 	uint32_t identity; /* counts the calls of client_core_reset_identity */
 	struct op_list queued;
 	struct op *ops;

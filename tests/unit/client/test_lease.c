@@ -278,6 +278,48 @@ static void a_holder_notices_that_its_record_is_gone(void **state)
 	assert_true(rig->now_ns < until_ns);
 }
 
+/* The session acquires and releases the lock, and the store then loses the release. */
+static void lose_release(struct lease_session *s)
+{
+	static struct txn_rig saved;
+	struct lease_lock *l = acquire(s);
+
+	RUN_UNTIL(txn_rig_is_settled(rig));
+	saved = *rig;
+	lease_lock_close(l);
+	RUN_UNTIL(LIST_EMPTY(&s->locks) && txn_rig_is_settled(rig));
+	rig->key_count = saved.key_count;
+	memcpy(rig->entry, saved.entry, sizeof(saved.entry));
+	memcpy(rig->blob, saved.blob, sizeof(saved.blob));
+	rig->core[0]->connections++;
+	assert_non_null(find_record(LEASE_RECORD_WAITER));
+}
+
+static void an_idle_session_repeats_a_lost_release(void **state)
+{
+	(void)state;
+	lose_release(lease_session_create(client, TTL_NS));
+	RUN_UNTIL(!find_record(LEASE_RECORD_QUEUE) && !find_record(LEASE_RECORD_WAITER));
+}
+
+static void a_busy_session_repeats_a_lost_release(void **state)
+{
+	struct lease_session *s = lease_session_create(client, TTL_NS);
+	struct lease_lock *other;
+	uint64_t end_ns;
+
+	(void)state;
+	lose_release(s);
+	other = lease_lock_start(s, cairn_text("other"), cairn_text("value"), false);
+	(void)acquire(lease_session_create(client, TTL_NS));
+	RUN_UNTIL(report(other).stage == CAIRN_LOCK_HELD);
+	rig->core[0]->connections++;
+	end_ns = rig->now_ns + TTL_NS;
+	RUN_UNTIL(rig->now_ns > end_ns);
+	assert_int_equal(s->audited, rig->core[0]->connections);
+	assert_int_equal(report(other).stage, CAIRN_LOCK_HELD);
+}
+
 static void an_unknown_enqueue_is_fenced(void **state)
 {
 	struct lease_session *s = lease_session_create(client, 100 * TTL_NS);
@@ -558,6 +600,8 @@ int main(void)
 		TEST(validity_counts_from_before_the_renewal),
 		TEST(a_waiter_needs_a_valid_session),
 		TEST(a_holder_notices_that_its_record_is_gone),
+		TEST(an_idle_session_repeats_a_lost_release),
+		TEST(a_busy_session_repeats_a_lost_release),
 		TEST(an_unknown_enqueue_is_fenced),
 		TEST(a_revoked_lease_waits_for_its_holder_without_writing),
 		TEST(a_takeover_extends_a_long_lease_only_briefly),

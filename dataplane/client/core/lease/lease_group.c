@@ -87,6 +87,7 @@ static void assign(struct lease_lock *l, uint16_t index)
 	l->group->indexes[index / 64] |= 1ull << index % 64;
 	LIST_INSERT_HEAD(&l->group->assigned, l, assigned);
 	l->session->records++;
+	l->session->had_record = true;
 }
 
 void lease_group_unassign(struct lease_lock *l)

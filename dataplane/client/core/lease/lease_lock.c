@@ -69,8 +69,13 @@ enum { KEY_WAITER, KEY_QUEUE, KEY_TIMER, KEY_LIST, KEY_COUNT };
 /* Returns whether the name is that of a waiter record that the session has removed. */
 static bool is_removed(struct lease_task *t, struct cairn_bytes name)
 {
-	return lease_record_of(name.data, (uint32_t)name.bytes) == LEASE_RECORD_WAITER &&
-	       !lease_group_has_record(lock_of(t)->session, name);
+	struct lease_lock *l = lock_of(t);
+
+	if (lease_record_of(name.data, (uint32_t)name.bytes) != LEASE_RECORD_WAITER ||
+	    lease_group_has_record(l->session, name))
+		return false;
+	l->awaits_audit = !lease_audit_ensure(l->session); /* K-AUDIT */
+	return !l->awaits_audit;
 }
 
 /* Returns the number of entries up to and including this one, or 0 if it is not in the queue. */
@@ -174,7 +179,8 @@ static void on_enqueued(struct lease_task *t)
 		lease_queue_sample(q, declare_enqueue);
 	else if (t->status == STATUS_OVERFLOW)
 		lease_queue_tidy(q, await_place);
-	else if (t->status == STATUS_TOO_LARGE && l->session->leaving != 0 && !l->is_cancelled)
+	else if (t->status == STATUS_TOO_LARGE && (l->session->leaving != 0 || l->awaits_audit) &&
+		 !l->is_cancelled)
 		lease_retry(t, enqueue);
 	else if (t->status != STATUS_OK && !lease_may_retry(t->status))
 		fail(t, t->status);
@@ -200,6 +206,7 @@ static void declare_enqueue(struct lease_task *t)
 	t->txn.wants_hold = true; /* a conflict on the queue would waste a durable round */
 	t->txn.hold = l->hold;
 	l->hold = 0;
+	l->awaits_audit = false;
 	lease_transact_listed(t, declare_enqueue, decide_enqueue, on_enqueued);
 }
 

@@ -41,6 +41,7 @@ struct lease_lock {
 	bool is_first;	 /* all earlier entries are dead */
 	bool is_listed;	 /* the record is expected to be attached already */
 	bool is_lingering;
+	bool awaits_audit; /* the last attempt to enqueue has kept obsolete names in the list */
 	bool saw_predecessor, has_tidied, has_sampled;
 	uint32_t key_bytes, value_bytes;
 	uint8_t key[KEY_BYTES_MAX];

@@ -10,6 +10,7 @@
  *   lease_queue.c     encodes, surveys and tidies the queue of a lock
  *   lease_lock.c      acquires and releases a lock
  *   lease_group.c     orders a session's requests for one name, and assigns their records
+ *   lease_audit.c     deletes the waiter records that a loss of writes has brought back
  *   lease_observer.c  follows the holder of a lock
  *   lease_expirer.c   ends leases, on a node
  *   lease_check.c     asserts the invariants

@@ -111,10 +111,22 @@ struct lease_session {
 	uint32_t records; /* the waiter records that are assigned to its requests */
 	uint32_t leaving; /* those of them whose requests are cancelled */
 	bool is_crowded;  /* a request waits for a record, so none lingers */
+	bool had_record;  /* a waiter record has ever been assigned */
+	uint32_t audited; /* the core's count of connections before the last complete audit */
+	struct lease_audit *audit;			      /* in progress, or NULL */
 	LIST_HEAD(, lease_group) groups[LEASE_GROUP_BUCKETS]; /* by the hash of the name */
 };
 
 /* lease_lock.c: makes all locks of the session examine it again. */
 void lease_lock_wake_all(struct lease_session *s);
+
+/*
+ * lease_audit.c: returns whether the session has checked its waiter records since the client last
+ * connected to a node. If not, starts that check.
+ */
+bool lease_audit_ensure(struct lease_session *s);
+
+/* Call before the session is freed. */
+void lease_audit_detach(struct lease_session *s);
 
 #endif

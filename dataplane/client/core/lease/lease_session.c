@@ -28,6 +28,7 @@ static void on_renewed(struct lease_task *t)
 	if (t->status == STATUS_OK) { /* K-SENT */
 		s->until_ns = s->sent_ns + s->ttl_ns - s->ttl_ns / NOTICE_SHARE;
 		s->renew_ns = s->sent_ns + s->ttl_ns / RENEWALS_PER_TTL;
+		(void)lease_audit_ensure(s);
 		lease_lock_wake_all(s);
 		advance(t);
 	} else if (t->status == STATUS_NOT_FOUND || t->status == STATUS_DENIED) {
@@ -89,6 +90,11 @@ static void advance(struct lease_task *t)
 	}
 }
 
+static void clean_up(struct lease_task *t)
+{
+	lease_audit_detach(session_of(t));
+}
+
 struct lease_session *lease_session_create(struct lease_client *c, uint64_t ttl_ns)
 {
 	struct lease_session *s = lease_task_create(c, sizeof(*s), advance);
@@ -96,6 +102,7 @@ struct lease_session *lease_session_create(struct lease_client *c, uint64_t ttl_
 	if (!s)
 		return NULL;
 	s->task.kind = LEASE_TASK_SESSION;
+	s->task.cleanup = clean_up;
 	s->ttl_ns = (ttl_ns + LEASE_MS - 1) / LEASE_MS * LEASE_MS;
 	s->status = STATUS_NOT_SERVING;
 	LIST_INIT(&s->locks);

@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * K-AUDIT: an unsafe recovery or a disk that loses writes can undo a release. The waiter record
+ * would then block the lock for as long as its lease lives. Both events make the client reconnect,
+ * so a session then reads its listed waiter records, and deletes those that no request owns.
+ */
+#include "dataplane/client/core/lease/lease_lock.h"
+
+struct lease_audit {
+	struct lease_task task;
+	struct lease_session *session; /* NULL once it has been freed */
+	uint32_t connections;	       /* the core's count when the audit began */
+	struct lease_list remaining;   /* these two refer to task.list */
+	struct cairn_bytes key;
+};
+
+static void read_next(struct lease_task *t);
+
+static struct lease_audit *audit_of(struct lease_task *t)
+{
+	return (struct lease_audit *)t;
+}
+
+/* Returns true, having ended the task, if it cannot continue. The next renewal starts another. */
+static bool gives_up(struct lease_task *t)
+{
+	const struct lease_session *s = audit_of(t)->session;
+
+	if (s && s->status == STATUS_OK &&
+	    (t->status == STATUS_OK || t->status == STATUS_NOT_FOUND ||
+	     t->status == STATUS_CONFLICT || t->status == STATUS_DENIED))
+		return false;
+	lease_task_end(t);
+	return true;
+}
+
+static bool is_owned(const struct lease_audit *a, uint32_t serial)
+{
+	const struct lease_lock *l;
+
+	if (serial == 0) /* released, and perhaps about to be reused */
+		return lease_group_has_record(a->session, a->key);
+	LIST_FOREACH (l, &a->session->locks, link)
+		if (l->self.serial == serial)
+			return l->is_assigned;
+	return false;
+}
+
+static void on_deleted(struct lease_task *t)
+{
+	const struct lease_audit *a = audit_of(t);
+
+	if (t->status == STATUS_OK)
+		lease_queue_tidy_after(t->client, a->key.data, (uint32_t)a->key.bytes);
+	read_next(t);
+}
+
+/* The guard protects a request that has written the record since it was read. */
+static void on_record(struct lease_task *t)
+{
+	if (gives_up(t))
+		return;
+	if (t->status != STATUS_OK || is_owned(audit_of(t), (uint32_t)t->head)) {
+		read_next(t);
+		return;
+	}
+	lease_op_edit(t, EDIT_IF_VERSION, EDIT_DELETE);
+	t->op.expected = t->version;
+	lease_request(t, on_deleted);
+}
+
+static void read_next(struct lease_task *t)
+{
+	struct lease_audit *a = audit_of(t);
+
+	if (gives_up(t))
+		return;
+	while (lease_list_next(&a->remaining, &a->key)) {
+		if (lease_record_of(a->key.data, (uint32_t)a->key.bytes) != LEASE_RECORD_WAITER)
+			continue;
+		lease_op_key(t, a->key.data, (uint32_t)a->key.bytes);
+		lease_request(t, on_record);
+		return;
+	}
+	a->session->audited = a->connections;
+	lease_task_end(t);
+}
+
+/* Another lease may have the list's slot by now. */
+static void on_list(struct lease_task *t)
+{
+	struct lease_audit *a = audit_of(t);
+
+	if (t->status == STATUS_OK && a->session &&
+	    lease_list_decode(t->list.data, t->list.bytes, &a->remaining) &&
+	    a->remaining.id == a->session->id)
+		read_next(t);
+	else
+		lease_task_end(t);
+}
+
+static enum status save_list(struct lease_task *t)
+{
+	return lease_list_save(t, &t->txn.keys[0]);
+}
+
+static void read_list(struct lease_task *t)
+{
+	t->status = STATUS_OK;
+	if (gives_up(t))
+		return;
+	lease_keys_begin(t, 1, LEASE_KEY_BYTES);
+	lease_keys_add_record(t, LEASE_RECORD_LIST, audit_of(t)->session->id, TXN_READ);
+	lease_transact(t, save_list, on_list);
+}
+
+static void clean_up(struct lease_task *t)
+{
+	if (audit_of(t)->session)
+		audit_of(t)->session->audit = NULL;
+}
+
+bool lease_audit_ensure(struct lease_session *s)
+{
+	uint32_t connections = s->task.client->config.core->connections;
+
+	if (!s->had_record)
+		s->audited = connections;
+	if (s->audited == connections)
+		return true;
+	if (s->audit)
+		return false;
+	s->audit = lease_task_create(s->task.client, sizeof(*s->audit), read_list);
+	if (s->audit) {
+		s->audit->task.cleanup = clean_up;
+		s->audit->session = s;
+		s->audit->connections = connections;
+	}
+	return false;
+}
+
+void lease_audit_detach(struct lease_session *s)
+{
+	if (s->audit)
+		s->audit->session = NULL;
+}
