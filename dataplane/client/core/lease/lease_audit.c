@@ -15,6 +15,8 @@ struct lease_audit {
 };
 
 static void read_next(struct lease_task *t);
+static void read_record(struct lease_task *t);
+static void delete_record(struct lease_task *t);
 
 static struct lease_audit *audit_of(struct lease_task *t)
 {
@@ -34,15 +36,15 @@ static bool gives_up(struct lease_task *t)
 	return true;
 }
 
+/* A holder keeps its record until the application has stopped, whatever the record contains. */
 static bool is_owned(const struct lease_audit *a, uint32_t serial)
 {
 	const struct lease_lock *l;
 
-	if (serial == 0) /* released, and perhaps about to be reused */
-		return lease_group_has_record(a->session, a->key);
 	LIST_FOREACH (l, &a->session->locks, link)
-		if (l->self.serial == serial)
-			return l->is_assigned;
+		if (l->is_assigned && l->key_bytes == a->key.bytes &&
+		    memcmp(l->key, a->key.data, l->key_bytes) == 0)
+			return serial == 0 || serial == l->self.serial || l->is_first;
 	return false;
 }
 
@@ -50,23 +52,43 @@ static void on_deleted(struct lease_task *t)
 {
 	const struct lease_audit *a = audit_of(t);
 
-	if (t->status == STATUS_OK)
-		lease_queue_tidy_after(t->client, a->key.data, (uint32_t)a->key.bytes);
-	read_next(t);
+	if (t->status == STATUS_OK || lease_is_unknown(t->status))
+		lease_queue_tidy_after(t->client, a->key.data, (uint32_t)a->key.bytes, false);
+	if (gives_up(t))
+		return;
+	if (t->status != STATUS_CONFLICT || t->version.version == 0)
+		read_next(t);
+	else if (lease_group_has_record(a->session, a->key))
+		read_record(t);
+	else
+		delete_record(t);
 }
 
 /* The guard protects a request that has written the record since it was read. */
-static void on_record(struct lease_task *t)
+static void delete_record(struct lease_task *t)
 {
-	if (gives_up(t))
-		return;
-	if (t->status != STATUS_OK || is_owned(audit_of(t), (uint32_t)t->head)) {
-		read_next(t);
-		return;
-	}
 	lease_op_edit(t, EDIT_IF_VERSION, EDIT_DELETE);
 	t->op.expected = t->version;
 	lease_request(t, on_deleted);
+}
+
+/* An owner that may no longer read its record learns the version from the failed delete. */
+static void on_record(struct lease_task *t)
+{
+	uint32_t serial = t->status == STATUS_OK ? (uint32_t)t->head : 0;
+
+	if (gives_up(t))
+		return;
+	if (t->status == STATUS_NOT_FOUND || is_owned(audit_of(t), serial))
+		read_next(t);
+	else
+		delete_record(t);
+}
+
+static void read_record(struct lease_task *t)
+{
+	lease_op_key(t, audit_of(t)->key.data, (uint32_t)audit_of(t)->key.bytes);
+	lease_request(t, on_record);
 }
 
 static void read_next(struct lease_task *t)
@@ -78,8 +100,7 @@ static void read_next(struct lease_task *t)
 	while (lease_list_next(&a->remaining, &a->key)) {
 		if (lease_record_of(a->key.data, (uint32_t)a->key.bytes) != LEASE_RECORD_WAITER)
 			continue;
-		lease_op_key(t, a->key.data, (uint32_t)a->key.bytes);
-		lease_request(t, on_record);
+		read_record(t);
 		return;
 	}
 	a->session->audited = a->connections;

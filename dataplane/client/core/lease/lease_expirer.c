@@ -204,7 +204,7 @@ static void on_keys_deleted(struct lease_task *t)
 	for (uint32_t i = 0; i < t->txn.key_count; i++)
 		if (t->txn.keys[i].write.change == TXN_DELETE && is_waiter(&t->txn.keys[i]))
 			lease_queue_tidy_after(t->client, t->txn.keys[i].key,
-					       t->txn.keys[i].key_bytes);
+					       t->txn.keys[i].key_bytes, true);
 	lease_op_record(t, LEASE_RECORD_LIST, helper_of(t)->id);
 	lease_op_edit(t, EDIT_IF_VERSION, EDIT_DELETE);
 	t->op.expected = helper_of(t)->list_version;

@@ -162,6 +162,14 @@ static void await_place(struct lease_task *t)
 	lease_sleep(t, lease_now(t) + FULL_RETRANSMITS * lease_timers(t)->retransmit_ns, enqueue);
 }
 
+/* Returns whether an enqueue was refused for its size, and the list is about to lose names. */
+static bool list_may_shrink(const struct lease_lock *l, enum status status)
+{
+	if (status == STATUS_TOO_LARGE)
+		return l->awaits_audit || l->session->leaving != 0;
+	return status == STATUS_NO_SPACE && l->awaits_audit;
+}
+
 static void on_enqueued(struct lease_task *t)
 {
 	struct lease_lock *l = lock_of(t);
@@ -179,8 +187,7 @@ static void on_enqueued(struct lease_task *t)
 		lease_queue_sample(q, declare_enqueue);
 	else if (t->status == STATUS_OVERFLOW)
 		lease_queue_tidy(q, await_place);
-	else if (t->status == STATUS_TOO_LARGE && (l->session->leaving != 0 || l->awaits_audit) &&
-		 !l->is_cancelled)
+	else if (list_may_shrink(l, t->status) && !l->is_cancelled)
 		lease_retry(t, enqueue);
 	else if (t->status != STATUS_OK && !lease_may_retry(t->status))
 		fail(t, t->status);

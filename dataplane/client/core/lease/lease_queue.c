@@ -254,15 +254,19 @@ static void on_tidied_alone(struct lease_task *t)
 
 static void tidy_alone(struct lease_task *t)
 {
-	t->uses_reserve = true;
 	lease_queue_tidy(queue_of(t), on_tidied_alone);
 }
 
-void lease_queue_tidy_after(struct lease_client *c, const uint8_t *waiter, uint32_t bytes)
+void lease_queue_tidy_after(struct lease_client *c, const uint8_t *waiter, uint32_t bytes,
+			    bool uses_reserve)
 {
-	if (bytes > LEASE_NAME_AT && bytes - LEASE_NAME_AT <= CAIRN_LOCK_NAME_BYTES_MAX)
-		(void)lease_queue_create(
-			c, sizeof(struct lease_queue),
-			(struct cairn_bytes) { waiter + LEASE_NAME_AT, bytes - LEASE_NAME_AT },
-			tidy_alone);
+	struct lease_queue *q;
+
+	if (bytes <= LEASE_NAME_AT || bytes - LEASE_NAME_AT > CAIRN_LOCK_NAME_BYTES_MAX)
+		return;
+	q = lease_queue_create(
+		c, sizeof(*q),
+		(struct cairn_bytes) { waiter + LEASE_NAME_AT, bytes - LEASE_NAME_AT }, tidy_alone);
+	if (q)
+		q->task.uses_reserve = uses_reserve;
 }

@@ -95,8 +95,9 @@ void lease_queue_read(struct lease_queue *q, lease_step *next);
  */
 void lease_queue_tidy(struct lease_queue *q, lease_step *next);
 
-/* For the expirer: starts a task that tidies the queue to which this waiter record has belonged. */
-void lease_queue_tidy_after(struct lease_client *c, const uint8_t *waiter, uint32_t bytes);
+/* Starts a task that tidies the queue to which this waiter record has belonged. */
+void lease_queue_tidy_after(struct lease_client *c, const uint8_t *waiter, uint32_t bytes,
+			    bool uses_reserve);
 
 struct lease_session {
 	struct lease_task task;
