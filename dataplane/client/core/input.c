@@ -152,7 +152,7 @@ static void session_opened(struct client_core *c, struct server_session *ss,
 	uint64_t first = ss->first;
 
 	session_move(c, ss, SESSION_OPEN);
-	c->connections++;
+	c->server_changes++;
 	ss->id = load_u64(m->value);
 	ss->sure_ns = max_u64(wire_sure_from_ns(m, c->now_ns), c->slept_ns);
 	ss->incarnation = ss->newest_incarnation = incarnation;

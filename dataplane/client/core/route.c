@@ -170,7 +170,11 @@ void route_on_hint(struct client_core *c, const struct server_session *ss, uint3
 	struct shard *s = session_shard(c, ss);
 	uint8_t hint = (uint8_t)(prior >> WIRE_LEADER_SHIFT);
 
-	if (hint == 0 || !c->config.follow_leaders || c->config.failover_ns == 0)
+	if (hint == 0)
+		return;
+	c->server_changes += hint != s->named_leader;
+	s->named_leader = hint;
+	if (!c->config.follow_leaders || c->config.failover_ns == 0)
 		return;
 	hint = hint <= NODES_MAX ? hint : 0;
 	if (hint != s->leader_hint)

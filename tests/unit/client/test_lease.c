@@ -278,21 +278,99 @@ static void a_holder_notices_that_its_record_is_gone(void **state)
 	assert_true(rig->now_ns < until_ns);
 }
 
-/* The session acquires and releases the lock, and the store then loses the release. */
-static void lose_release(struct lease_session *s)
+static struct txn_rig saved;
+
+/* The session acquires and releases the lock. roll_back returns to the state before the release. */
+static void hold_and_release(struct lease_session *s)
 {
-	static struct txn_rig saved;
 	struct lease_lock *l = acquire(s);
 
 	RUN_UNTIL(txn_rig_is_settled(rig));
 	saved = *rig;
 	lease_lock_close(l);
 	RUN_UNTIL(LIST_EMPTY(&s->locks) && txn_rig_is_settled(rig));
+}
+
+static void roll_back(void)
+{
 	rig->key_count = saved.key_count;
 	memcpy(rig->entry, saved.entry, sizeof(saved.entry));
 	memcpy(rig->blob, saved.blob, sizeof(saved.blob));
-	rig->core[0]->connections++;
 	assert_non_null(find_record(LEASE_RECORD_WAITER));
+}
+
+static void lose_release(struct lease_session *s)
+{
+	hold_and_release(s);
+	roll_back();
+	rig->core[0]->server_changes++;
+}
+
+static void a_change_of_leader_starts_an_audit(void **state)
+{
+	struct lease_session *s = lease_session_create(client, TTL_NS);
+
+	(void)state;
+	rig->leader = 1;
+	hold_and_release(s);
+	RUN_UNTIL(s->audited == rig->core[0]->server_changes && txn_rig_is_settled(rig));
+	roll_back();
+	rig->leader = 2;
+	(void)acquire(lease_session_create(client, TTL_NS));
+	assert_int_equal(s->status, STATUS_OK);
+}
+
+static bool reads_waiter(const struct wire_message *m)
+{
+	return lease_record_of(m->key, m->key_bytes) == LEASE_RECORD_WAITER;
+}
+
+static enum status deny_waiters(const struct wire_message *m, enum status status)
+{
+	return reads_waiter(m) ? STATUS_DENIED : status;
+}
+
+static void an_audit_deletes_a_record_that_it_may_not_read(void **state)
+{
+	(void)state;
+	lose_release(lease_session_create(client, TTL_NS));
+	rig->after_read = deny_waiters;
+	RUN_UNTIL(!find_record(LEASE_RECORD_WAITER));
+}
+
+static enum status change_waiter_once(const struct wire_message *m, enum status status)
+{
+	if (reads_waiter(m)) {
+		find_record(LEASE_RECORD_WAITER)->version = ++rig->version;
+		rig->after_read = NULL;
+	}
+	return status;
+}
+
+static void an_audit_retries_after_a_conflict(void **state)
+{
+	(void)state;
+	lose_release(lease_session_create(client, TTL_NS));
+	rig->after_read = change_waiter_once;
+	RUN_UNTIL(!find_record(LEASE_RECORD_WAITER));
+	assert_true(rig->after_read == NULL);
+}
+
+static void an_audit_keeps_the_rolled_back_record_of_a_holder(void **state)
+{
+	struct lease_session *s = lease_session_create(client, TTL_NS);
+	struct lease_lock *l;
+
+	(void)state;
+	hold_and_release(s);
+	l = acquire(s);
+	RUN_UNTIL(txn_rig_is_settled(rig));
+	roll_back();
+	rig->core[0]->server_changes++;
+	RUN_UNTIL(s->audited == rig->core[0]->server_changes);
+	assert_non_null(find_record(LEASE_RECORD_WAITER));
+	lease_lock_close(l);
+	(void)acquire(lease_session_create(client, TTL_NS));
 }
 
 static void an_idle_session_repeats_a_lost_release(void **state)
@@ -313,10 +391,10 @@ static void a_busy_session_repeats_a_lost_release(void **state)
 	other = lease_lock_start(s, cairn_text("other"), cairn_text("value"), false);
 	(void)acquire(lease_session_create(client, TTL_NS));
 	RUN_UNTIL(report(other).stage == CAIRN_LOCK_HELD);
-	rig->core[0]->connections++;
+	rig->core[0]->server_changes++;
 	end_ns = rig->now_ns + TTL_NS;
 	RUN_UNTIL(rig->now_ns > end_ns);
-	assert_int_equal(s->audited, rig->core[0]->connections);
+	assert_int_equal(s->audited, rig->core[0]->server_changes);
 	assert_int_equal(report(other).stage, CAIRN_LOCK_HELD);
 }
 
@@ -602,6 +680,10 @@ int main(void)
 		TEST(a_holder_notices_that_its_record_is_gone),
 		TEST(an_idle_session_repeats_a_lost_release),
 		TEST(a_busy_session_repeats_a_lost_release),
+		TEST(a_change_of_leader_starts_an_audit),
+		TEST(an_audit_deletes_a_record_that_it_may_not_read),
+		TEST(an_audit_retries_after_a_conflict),
+		TEST(an_audit_keeps_the_rolled_back_record_of_a_holder),
 		TEST(an_unknown_enqueue_is_fenced),
 		TEST(a_revoked_lease_waits_for_its_holder_without_writing),
 		TEST(a_takeover_extends_a_long_lease_only_briefly),

@@ -122,6 +122,10 @@ static void serve_read(struct txn_rig *r, uint32_t client, const struct wire_mes
 		reply.status = (uint8_t)lock_read_status(e, m->ts);
 		reply.ts = entry_visible_ts(e);
 	}
+	if (r->after_read)
+		reply.status = (uint8_t)r->after_read(m, reply.status);
+	if (reply.status == STATUS_DENIED)
+		reply.ts = (struct op_ts) { 0 };
 	if (reply.status == STATUS_OK)
 		v = value_with(value_of_entry(e),
 			       value_deadline(value_of_entry(e), &ttl) ? &ttl : NULL, room);
@@ -130,6 +134,7 @@ static void serve_read(struct txn_rig *r, uint32_t client, const struct wire_mes
 	reply.value = v.data;
 	reply.value_bytes = v.bytes;
 	reply.flags = v.flags;
+	reply.prior = (uint32_t)r->leader << WIRE_LEADER_SHIFT;
 	post(r, client, &reply);
 }
 

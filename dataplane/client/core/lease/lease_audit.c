@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * K-AUDIT: an unsafe recovery or a disk that loses writes can undo a release. The waiter record
- * would then block the lock for as long as its lease lives. Both events make the client reconnect,
- * so a session then reads its listed waiter records, and deletes those that no request owns.
+ * would then block the lock for as long as its lease lives. After either event, the client
+ * reconnects or learns of a new leader. A session then reads its listed waiter records, and deletes
+ * those that no request owns.
  */
 #include "dataplane/client/core/lease/lease_lock.h"
 
 struct lease_audit {
 	struct lease_task task;
 	struct lease_session *session; /* NULL once it has been freed */
-	uint32_t connections;	       /* the core's count when the audit began */
+	uint32_t server_changes;       /* the core's count when the audit began */
 	struct lease_list remaining;   /* these two refer to task.list */
 	struct cairn_bytes key;
 };
@@ -103,7 +104,7 @@ static void read_next(struct lease_task *t)
 		read_record(t);
 		return;
 	}
-	a->session->audited = a->connections;
+	a->session->audited = a->server_changes;
 	lease_task_end(t);
 }
 
@@ -143,11 +144,11 @@ static void clean_up(struct lease_task *t)
 
 bool lease_audit_ensure(struct lease_session *s)
 {
-	uint32_t connections = s->task.client->config.core->connections;
+	uint32_t server_changes = s->task.client->config.core->server_changes;
 
 	if (!s->had_record)
-		s->audited = connections;
-	if (s->audited == connections)
+		s->audited = server_changes;
+	if (s->audited == server_changes)
 		return true;
 	if (s->audit)
 		return false;
@@ -155,7 +156,7 @@ bool lease_audit_ensure(struct lease_session *s)
 	if (s->audit) {
 		s->audit->task.cleanup = clean_up;
 		s->audit->session = s;
-		s->audit->connections = connections;
+		s->audit->server_changes = server_changes;
 	}
 	return false;
 }

@@ -113,7 +113,7 @@ struct lease_session {
 	uint32_t leaving; /* those of them whose requests are cancelled */
 	bool is_crowded;  /* a request waits for a record, so none lingers */
 	bool had_record;  /* a waiter record has ever been assigned */
-	uint32_t audited; /* the core's count of connections before the last complete audit */
+	uint32_t audited; /* the core's server_changes before the last complete audit */
 	struct lease_audit *audit;			      /* in progress, or NULL */
 	LIST_HEAD(, lease_group) groups[LEASE_GROUP_BUCKETS]; /* by the hash of the name */
 };
