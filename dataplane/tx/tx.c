@@ -514,7 +514,8 @@ static __attribute__((noinline)) void add_leader_hint(const struct tx *tx, struc
 		release = replica_client(r, f->session).release;
 	if (release_supports(release, FEATURE_LEADER_HINTS))
 		store_u32(frame_payload(f) + f->bytes + WIRE_PRIOR_AT,
-			  m->prior | hint << WIRE_LEADER_SHIFT);
+			  m->prior | hint << WIRE_LEADER_SHIFT |
+				  raft_term(replica_raft(r)) << WIRE_TERM_SHIFT);
 }
 
 void tx_client(struct tx *tx, uint16_t shard, const struct action *a)

@@ -163,8 +163,8 @@ struct shard {
 	uint32_t window; /* the smallest a server told */
 	bool held;	 /* some session waits for the window */
 	uint8_t turn;	 /* the server whose session is told first when it opens */
-	uint8_t named_leader;  /* 1 + the Raft leader that a node named last, or 0 */
-	uint8_t leader_hint;   /* the same, if the client follows leaders */
+	uint16_t term;	       /* the low bits of the Raft term that a node named last */
+	uint8_t leader_hint;   /* 1 + the Raft leader that a node named last, or 0 */
 	uint8_t leader_server; /* where that node was found last */
 	uint64_t probe_ns;     /* earliest time of the next search for it */
 	uint32_t ring[3 * SESSION_WINDOW]; /* id_slot -> operation */
@@ -251,7 +251,7 @@ struct client_core {
 	uint64_t owner_due_ns[CLIENT_OWNERS]; /* when each must run next, or 0 */
 	uint64_t watch_due_ns; /* when watch_client_poll must run next, or 0 */
 	uint32_t clusters; /* counts the moves to a recovered cluster */
-	uint32_t server_changes; /* counts accepted sessions and changes of a Raft leader */
+	uint32_t server_changes; /* counts accepted sessions and changes of a Raft term */
 	uint32_t identity; /* counts the calls of client_core_reset_identity */
 	struct op_list queued;
 	struct op *ops;

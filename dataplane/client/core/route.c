@@ -169,11 +169,14 @@ void route_on_hint(struct client_core *c, const struct server_session *ss, uint3
 {
 	struct shard *s = session_shard(c, ss);
 	uint8_t hint = (uint8_t)(prior >> WIRE_LEADER_SHIFT);
+	uint16_t term = (uint16_t)(prior >> WIRE_TERM_SHIFT);
 
 	if (hint == 0)
 		return;
-	c->server_changes += hint != s->named_leader;
-	s->named_leader = hint;
+	if (hint <= NODES_MAX && term != s->term) {
+		s->term = term;
+		c->server_changes++;
+	}
 	if (!c->config.follow_leaders || c->config.failover_ns == 0)
 		return;
 	hint = hint <= NODES_MAX ? hint : 0;

@@ -140,9 +140,10 @@ enum wire_read {
 
 /*
  * FEATURE_LEADER_HINTS: this byte of `prior` in an OPENED or RESULT is 1 + the shard's Raft leader,
- * WIRE_LEADER_UNKNOWN, or 0 for no information.
+ * WIRE_LEADER_UNKNOWN, or 0 for no information. The next two bytes are the low bits of the term.
  */
 #define WIRE_LEADER_SHIFT   8u
+#define WIRE_TERM_SHIFT	    16u
 #define WIRE_LEADER_UNKNOWN 0xffu
 
 #define WIRE_MANIFEST_ITEM_BYTES 24u

@@ -306,16 +306,16 @@ static void lose_release(struct lease_session *s)
 	rig->core[0]->server_changes++;
 }
 
-static void a_change_of_leader_starts_an_audit(void **state)
+static void an_election_starts_an_audit(void **state)
 {
 	struct lease_session *s = lease_session_create(client, TTL_NS);
 
 	(void)state;
-	rig->leader = 1;
+	rig->term = 1;
 	hold_and_release(s);
 	RUN_UNTIL(s->audited == rig->core[0]->server_changes && txn_rig_is_settled(rig));
 	roll_back();
-	rig->leader = 2;
+	rig->term = 2;
 	(void)acquire(lease_session_create(client, TTL_NS));
 	assert_int_equal(s->status, STATUS_OK);
 }
@@ -325,17 +325,40 @@ static bool reads_waiter(const struct wire_message *m)
 	return lease_record_of(m->key, m->key_bytes) == LEASE_RECORD_WAITER;
 }
 
-static enum status deny_waiters(const struct wire_message *m, enum status status)
+static enum status deny_lock(const struct wire_message *m, enum status status)
 {
-	return reads_waiter(m) ? STATUS_DENIED : status;
+	bool reads_queue = lease_record_of(m->key, m->key_bytes) == LEASE_RECORD_QUEUE;
+
+	return reads_queue || reads_waiter(m) ? STATUS_DENIED : status;
 }
 
 static void an_audit_deletes_a_record_that_it_may_not_read(void **state)
 {
 	(void)state;
 	lose_release(lease_session_create(client, TTL_NS));
-	rig->after_read = deny_waiters;
+	rig->after_read = deny_lock;
 	RUN_UNTIL(!find_record(LEASE_RECORD_WAITER));
+}
+
+static void a_denied_request_removes_the_record_that_an_audit_left_to_it(void **state)
+{
+	struct lease_session *s = lease_session_create(client, TTL_NS);
+
+	(void)state;
+	for (uint32_t delay = 0; delay < 8; delay++) {
+		struct lease_lock *l;
+
+		rig->after_read = NULL;
+		lose_release(s);
+		rig->after_read = deny_lock;
+		RUN_UNTIL(s->audit);
+		for (uint32_t i = 0; i < delay; i++)
+			step();
+		l = request(s);
+		RUN_UNTIL(report(l).is_released);
+		lease_lock_close(l);
+		RUN_UNTIL(!find_record(LEASE_RECORD_WAITER) && txn_rig_is_settled(rig));
+	}
 }
 
 static enum status change_waiter_once(const struct wire_message *m, enum status status)
@@ -680,8 +703,9 @@ int main(void)
 		TEST(a_holder_notices_that_its_record_is_gone),
 		TEST(an_idle_session_repeats_a_lost_release),
 		TEST(a_busy_session_repeats_a_lost_release),
-		TEST(a_change_of_leader_starts_an_audit),
+		TEST(an_election_starts_an_audit),
 		TEST(an_audit_deletes_a_record_that_it_may_not_read),
+		TEST(a_denied_request_removes_the_record_that_an_audit_left_to_it),
 		TEST(an_audit_retries_after_a_conflict),
 		TEST(an_audit_keeps_the_rolled_back_record_of_a_holder),
 		TEST(an_unknown_enqueue_is_fenced),

@@ -134,7 +134,8 @@ static void serve_read(struct txn_rig *r, uint32_t client, const struct wire_mes
 	reply.value = v.data;
 	reply.value_bytes = v.bytes;
 	reply.flags = v.flags;
-	reply.prior = (uint32_t)r->leader << WIRE_LEADER_SHIFT;
+	if (r->term != 0)
+		reply.prior = 1u << WIRE_LEADER_SHIFT | r->term << WIRE_TERM_SHIFT;
 	post(r, client, &reply);
 }
 

@@ -27,7 +27,7 @@ struct txn_rig {
 	struct rng rng;
 	/* Chances per update, per message and per step. */
 	uint32_t unknown_ppm, refuse_ppm, slow_ppm, resolve_ppm;
-	uint8_t leader; /* 1 + the Raft leader that the replies to reads name, or 0 */
+	uint32_t term; /* unless 0, the replies to reads name it, with node 0 as the leader */
 	/* Optional. Runs after each read and returns the status of its reply. */
 	enum status (*after_read)(const struct wire_message *request, enum status status);
 	struct client_core *core[TXN_RIG_CLIENTS];

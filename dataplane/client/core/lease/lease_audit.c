@@ -2,7 +2,7 @@
 /*
  * K-AUDIT: an unsafe recovery or a disk that loses writes can undo a release. The waiter record
  * would then block the lock for as long as its lease lives. After either event, the client
- * reconnects or learns of a new leader. A session then reads its listed waiter records, and deletes
+ * reconnects or learns of a new term. A session then reads its listed waiter records, and deletes
  * those that no request owns.
  */
 #include "dataplane/client/core/lease/lease_lock.h"
@@ -37,15 +37,20 @@ static bool gives_up(struct lease_task *t)
 	return true;
 }
 
-/* A holder keeps its record until the application has stopped, whatever the record contains. */
-static bool is_owned(const struct lease_audit *a, uint32_t serial)
+/*
+ * Returns whether a request owns the record and will remove it. A holder keeps its record until the
+ * application has stopped, whatever the record contains.
+ */
+static bool leave_to_request(const struct lease_audit *a, uint32_t serial)
 {
-	const struct lease_lock *l;
+	struct lease_lock *l;
 
 	LIST_FOREACH (l, &a->session->locks, link)
 		if (l->is_assigned && l->key_bytes == a->key.bytes &&
-		    memcmp(l->key, a->key.data, l->key_bytes) == 0)
+		    memcmp(l->key, a->key.data, l->key_bytes) == 0) {
+			l->has_record = true;
 			return serial == 0 || serial == l->self.serial || l->is_first;
+		}
 	return false;
 }
 
@@ -80,7 +85,7 @@ static void on_record(struct lease_task *t)
 
 	if (gives_up(t))
 		return;
-	if (t->status == STATUS_NOT_FOUND || is_owned(audit_of(t), serial))
+	if (t->status == STATUS_NOT_FOUND || leave_to_request(audit_of(t), serial))
 		read_next(t);
 	else
 		delete_record(t);
