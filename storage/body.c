@@ -364,17 +364,26 @@ void body_keep(struct bodies *b, uint32_t body)
 	loosen(b, body);
 }
 
+void body_hide(struct bodies *b, uint32_t body)
+{
+	struct body *at = body_at(b, body);
+	uint32_t *link = chain_of_name(b, at->reference.name);
+
+	if (at->is_hidden)
+		return;
+	body_set_idle(b, body, true);
+	while (*link != body)
+		link = &body_at(b, *link)->by_name;
+	*link = at->by_name;
+	at->is_hidden = at->left = true;
+}
+
 void body_free(struct bodies *b, uint32_t body)
 {
 	struct body *at = body_at(b, body);
 	uint32_t bytes = at->reference.bytes, pieces = is_inline(bytes) ? 0 : pieces_of(bytes);
-	uint32_t *link = chain_of_name(b, at->reference.name);
 
-	must(at->owner == BODY_NO_OWNER);
-	body_set_segment(b, body, 0);
-	while (*link != body)
-		link = &body_at(b, *link)->by_name;
-	*link = at->by_name;
+	body_hide(b, body);
 	unlink_loose(b, body);
 	b->count--;
 	b->bytes -= bytes;

@@ -38,6 +38,7 @@ struct body {
 	bool is_record : 1;	/* its owner is a transaction record */
 	bool is_hosted : 1;	/* see body_set_hosted */
 	bool is_corrupt : 1;	/* recovery found that the logged data fails its checksum */
+	bool is_hidden : 1;	/* see body_hide */
 	/* Followed by inline data, or by the slot numbers of fragments or of indirect lists. */
 };
 
@@ -119,6 +120,9 @@ void body_set_segment(struct bodies *b, uint32_t body, uint32_t segment);
  * log until body_keep is called or an entry takes ownership.
  */
 void body_set_idle(struct bodies *b, uint32_t body, bool idle);
+
+/* Makes a loose body idle for good and releases its name. It keeps its memory until body_free. */
+void body_hide(struct bodies *b, uint32_t body);
 
 /* body_keep moves a loose body to the newest end of the list. body_free frees a loose body. */
 void body_keep(struct bodies *b, uint32_t body);

@@ -38,17 +38,29 @@ void log_body_init(struct log *l)
 
 /* ---- unreferenced bodies --------------------------------------------------------------------- */
 
+/* If the body has been logged again under its name, a drop record would remove that copy. */
+static bool needs_drop_record(const struct log *l, const struct body *hidden)
+{
+	uint32_t again = body_find(l->bodies, hidden->reference.name);
+
+	return hidden->segment != 0 && !l->base->failed &&
+	       (again == BODY_NONE || body_at(l->bodies, again)->segment == 0);
+}
+
 void log_body_drop(struct log *l, uint32_t body)
 {
 	const struct body *at = body_at(l->bodies, body);
 	struct record record;
 
-	/* If the record does not fit, the next recovery keeps the body for a while. */
-	if (at->segment != 0 && space_fits(l, 1, APPEND_IN_FLIGHT)) {
+	if (!at->is_hidden)
+		replica_on_body_dropped(l->base->replica[at->shard], at->reference.name);
+	body_hide(l->bodies, body);
+	if (needs_drop_record(l, at)) {
+		if (!space_fits(l, 1, APPEND_IN_FLIGHT))
+			return; /* log_body_collect tries again */
 		record_of_piece(&record, at->shard, &at->reference, 0, NULL);
 		wal_append(l->wal, &record);
 	}
-	replica_on_body_dropped(l->base->replica[at->shard], at->reference.name);
 	body_free(l->bodies, body);
 }
 
@@ -124,7 +136,7 @@ void log_body_collect(struct log *l, uint64_t left_ns, uint64_t new_ns)
 			body_keep(l->bodies, body);
 			continue;
 		}
-		/* If the drop is not logged, recovery keeps the body and may run out of memory. */
+		/* A drop that cannot be logged would free no memory. */
 		if (at->segment != 0 && !wal_batches_fit(l->wal, 1 + l->reserve))
 			return;
 		log_body_drop(l, body);
@@ -340,7 +352,7 @@ bool log_body_clear(struct log *l, uint32_t upto)
 		const struct body *at = body_at(l->bodies, body);
 
 		next = at->after;
-		if (at->segment - 1 >= upto)
+		if (at->is_hidden || at->segment - 1 >= upto)
 			continue; /* includes segment 0, which means not logged */
 		/* Relocate a partly received body too, or its transfer might never finish. */
 		if (filter_needs(l, &filter, body)) {

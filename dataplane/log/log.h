@@ -248,7 +248,8 @@ void log_body_init(struct log *l);
 
 /*
  * Drops unneeded bodies: those that their key released at least left_ns ago, and those that no key
- * has claimed within new_ns. log_body_drop drops one body unconditionally.
+ * has claimed within new_ns. log_body_drop drops one body unconditionally, but its memory stays in
+ * use until the drop is logged.
  */
 void log_body_collect(struct log *l, uint64_t left_ns, uint64_t new_ns);
 void log_body_drop(struct log *l, uint32_t body);

@@ -679,6 +679,49 @@ static void all_places_are_taken(void **state)
 	}
 }
 
+/* Uploads time out while the write buffers are full. Other values then take their memory. */
+static void dropped_while_the_disk_stalls(void **state)
+{
+	struct superblock sb;
+	struct record filler;
+	uint64_t session;
+	struct log *log;
+	uint32_t keys = 0;
+	char key[16];
+
+	(void)state;
+	rig_engine = ENGINE_RAFT;
+	rig_make(1, 1);
+	rig_format(0, 1, 8 * RIG_DISK_BYTES);
+	assert_int_equal(superblock_read(rig.node[0].disk, rig_scratch, &sb), 0);
+	sb.segment_bytes = 4u << 20; /* compaction must not remove the fragments */
+	assert_int_equal(superblock_format(rig.node[0].disk, rig_scratch, &sb), 0);
+	rig_start(0);
+	rig_serve();
+	rig_turn(100000000);
+	log = &rig.node[0].worker->log;
+	session = open_session(0);
+	for (uint32_t stalls = 0; stalls < 3; stalls++) {
+		put_most(session, "a", 1);
+		put_most(session, "b", 2);
+		record_of_piece(&filler, 0, &(struct reference) { .name = { 1, 1 }, .bytes = 2000 },
+				0, NULL);
+		while (space_fits(log, 1, APPEND_IN_FLIGHT))
+			wal_append(log->wal, &filler);
+		rig.now_ns += 1100000000;
+		rig_turn(RIG_TURN_NS);
+		assert_int_equal(rig.node[0].worker->large.open, 0);
+		rig_turn(100000000);
+	}
+	do
+		snprintf(key, sizeof(key), "k%u", keys++);
+	while (put(0, session, key, 3, 10000) == STATUS_OK);
+	assert_true(keys > 80);
+	rig_stop(0);
+	assert_int_equal(rig_read(0), 0);
+	rig_end();
+}
+
 /* Flips a bit in the last fragment of node 0's only large value. */
 static uint32_t damage_body(uint32_t bytes)
 {
@@ -870,6 +913,7 @@ int main(void)
 		cmocka_unit_test(offered_again_and_again),
 		cmocka_unit_test(clients_that_are_gone),
 		cmocka_unit_test(all_places_are_taken),
+		cmocka_unit_test(dropped_while_the_disk_stalls),
 		cmocka_unit_test(compaction_stops_at_a_damaged_body),
 		cmocka_unit_test_prestate(compaction_stops_at_a_damaged_body, &midway),
 		cmocka_unit_test(read_stops_at_a_damaged_body),
