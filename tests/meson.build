@@ -235,6 +235,7 @@ unit_tests = [
     'rigs': ['service', 'salvage']},
   {'name': 'service_pruning', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_quota', 'deps': [worker_deps, client_core_dep], 'rigs': ['service']},
+  {'name': 'service_replay', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_rivals', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_snapshot', 'deps': worker_deps, 'rigs': ['service']},
   {'name': 'service_tombstones', 'deps': worker_deps, 'rigs': ['service']},

@@ -657,16 +657,28 @@ static uint64_t poll_budget(const struct log *l)
 
 /*
  * Recovery replays one shard's entries at a time. It may therefore store one shard's new values
- * before it frees the values that another shard had replaced, and needs memory for both.
+ * before it frees the values that another shard had replaced, and needs memory for both. The
+ * margin covers what may be applied before the next call: the unapplied entries, and one more
+ * window of each shard, which is half of the overdraft.
  */
-static bool recovery_may_lack_memory(const struct log *l)
+bool compaction_memory_is_short(const struct log *l)
 {
-	struct store_usage u;
+	uint64_t margin = 2 * l->ring.unapplied + l->base->config.store.overdraft_bytes / 2;
+	struct store_usage u = store_usage(l->store);
 
-	if (l->ring.unlogged == 0)
-		return false;
-	u = store_usage(l->store);
-	return 2 * l->ring.unlogged + u.blob_used > u.blob_bytes;
+	return 2 * l->ring.unlogged + u.blob_used + margin > u.blob_bytes;
+}
+
+bool compaction_log_releases(struct log *l)
+{
+	for (uint16_t i = 0; i < l->base->shard_count && l->ring.unlogged != 0; i++) {
+		if (l->ring.unlogged_of[i] == 0)
+			continue;
+		if (!space_fits(l, 1, APPEND_IN_FLIGHT))
+			return false;
+		compaction_log_effects(l, l->base->shard[i]);
+	}
+	return true;
 }
 
 /*
@@ -680,7 +692,7 @@ static bool are_effects_due(const struct log *l)
 
 	if (ring->written - ring->effects_written >= l->base->sb.segment_bytes / 4)
 		return true;
-	if (recovery_may_lack_memory(l))
+	if (ring->unlogged != 0 && compaction_memory_is_short(l))
 		return true;
 	return ring->below < wal_segment(l->wal) &&
 	       (ring->effects_segment != ring->segment || ring->unlogged > space_unlogged_limit(l));

@@ -217,6 +217,14 @@ void compaction_admit_transfers(struct log *l);
 void compaction_on_apply(struct log *l, uint16_t shard, const struct entry *e);
 
 /*
+ * Raft engine: while memory is short, call compaction_log_releases before every replica step, so
+ * that recovery frees memory before it reuses it. That call logs the effects of entries that
+ * replaced a value, and returns false if the log has no space.
+ */
+bool compaction_memory_is_short(const struct log *l);
+bool compaction_log_releases(struct log *l);
+
+/*
  * Raft engine: records that recovery has computed `e` from an entry that no effects record covers.
  * The key is logged before any segment is freed, because later starts skip the entry. That happens
  * soon, because those starts keep the previous value in memory until they read the new record.

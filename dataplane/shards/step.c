@@ -195,6 +195,13 @@ static __attribute__((noinline)) bool look_for_room(struct shards *s, struct eve
 	uint32_t records = s->log->reserve + ACTIONS_MAX + 2 * FITS_AHEAD;
 	bool fits;
 
+	if (s->base->sb.engine == ENGINE_RAFT && compaction_memory_is_short(s->log)) {
+		s->log->fits_seq = 0; /* the next step comes here too */
+		fits = compaction_log_releases(s->log) &&
+		       space_fits(s->log, ACTIONS_MAX, use_of(s, ev));
+		ev->persist_seq_next = wal_seq_next(s->wal);
+		return fits;
+	}
 	s->log->fits_seq = ev->persist_seq_next + FITS_AHEAD;
 	if (space_fits_in_segment(s->log, records, APPEND_NEW))
 		return true;
