@@ -236,17 +236,13 @@ static void find_idle(struct log *l)
 			body_set_idle(l->bodies, body, true);
 }
 
-void log_body_free_idle(struct log *l, uint32_t below)
+void log_body_hide_idle(struct log *l, uint32_t below)
 {
-	uint32_t body = l->bodies->oldest, next;
+	uint32_t body = l->bodies->oldest;
 
-	for (; body != BODY_NONE; body = next) {
-		const struct body *at = body_at(l->bodies, body);
-
-		next = at->after;
-		if (at->idle && at->segment < below)
-			body_free(l->bodies, body);
-	}
+	for (; body != BODY_NONE; body = body_at(l->bodies, body)->after)
+		if (body_at(l->bodies, body)->idle && body_at(l->bodies, body)->segment < below)
+			body_hide(l->bodies, body);
 }
 
 int log_body_recover(struct log *l, const struct record *record)
@@ -260,6 +256,13 @@ int log_body_recover(struct log *l, const struct record *record)
 		if (body != BODY_NONE && body_at(l->bodies, body)->owner == BODY_NO_OWNER)
 			body_free(l->bodies, body);
 		return 0;
+	}
+	/* A body that took the name of a hidden one has no drop record before it. */
+	if (body != BODY_NONE && (body_at(l->bodies, body)->reference.bytes != r.bytes ||
+				  body_at(l->bodies, body)->reference.crc != r.crc)) {
+		body_disown(l->bodies, body);
+		body_free(l->bodies, body);
+		body = BODY_NONE;
 	}
 	if (body == BODY_NONE)
 		body = allocate(l, record->shard, &r);
@@ -350,6 +353,7 @@ bool log_body_clear(struct log *l, uint32_t upto)
 	filter.shards = 0;
 	for (; body != BODY_NONE; body = next) {
 		const struct body *at = body_at(l->bodies, body);
+		uint64_t seq = wal_seq_next(l->wal);
 
 		next = at->after;
 		if (at->is_hidden || at->segment - 1 >= upto)
@@ -360,6 +364,8 @@ bool log_body_clear(struct log *l, uint32_t upto)
 			return false;
 		}
 		log_body_drop(l, body);
+		if (wal_seq_next(l->wal) == seq)
+			continue;
 		/* The list can be long, so continue this walk while there is ample space. */
 		if (!space_keeps_batch_reserve(l, 2) ||
 		    !space_fits_in_segment(l, 2, APPEND_IN_FLIGHT))

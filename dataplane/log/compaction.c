@@ -237,7 +237,7 @@ static void skip_empty(struct log *l)
 			return;
 	while (l->ring.below < wal_segment(l->wal) && space_retained_in(l, l->ring.below) == 0)
 		l->ring.below++;
-	log_body_free_idle(l, l->ring.below);
+	log_body_hide_idle(l, l->ring.below);
 }
 
 /*
@@ -663,20 +663,27 @@ static uint64_t poll_budget(const struct log *l)
  */
 bool compaction_memory_is_short(const struct log *l)
 {
-	uint64_t margin = 2 * l->ring.unapplied + l->base->config.store.overdraft_bytes / 2;
+	uint64_t margin = l->base->config.store.overdraft_bytes / 2;
 	struct store_usage u = store_usage(l->store);
 
+	for (uint16_t i = 0; i < l->base->shard_count; i++)
+		margin += 2 * replica_log(l->base->own[i]).open_bytes;
 	return 2 * l->ring.unlogged + u.blob_used + margin > u.blob_bytes;
 }
 
 bool compaction_log_releases(struct log *l)
 {
 	for (uint16_t i = 0; i < l->base->shard_count && l->ring.unlogged != 0; i++) {
+		uint64_t moved = l->ring.moved;
+
 		if (l->ring.unlogged_of[i] == 0)
 			continue;
 		if (!space_fits(l, 1, APPEND_IN_FLIGHT))
 			return false;
 		compaction_log_effects(l, l->base->shard[i]);
+		/* These records can be numerous, and they relocate nothing. */
+		l->ring.due += (int64_t)(l->ring.moved - moved);
+		l->ring.moved = moved;
 	}
 	return true;
 }

@@ -62,10 +62,10 @@ void log_body_settle(struct log *l, uint32_t body);
 void log_body_resume(struct log *l);
 
 /*
- * End of recovery: frees the idle bodies in segments before `below`. The log is about to release
- * those segments, so nothing may refer to these bodies again.
+ * End of recovery: hides the idle bodies in segments before `below`. The log is about to release
+ * those segments, so nothing may refer to these bodies again. The collector logs their drops.
  */
-void log_body_free_idle(struct log *l, uint32_t below);
+void log_body_hide_idle(struct log *l, uint32_t below);
 
 /*
  * Returns the partly relocated body, or BODY_NONE. The relocation may date from before a restart.

@@ -722,6 +722,56 @@ static void dropped_while_the_disk_stalls(void **state)
 	rig_end();
 }
 
+/* Logs the last fragment of a body of each size, all under one name, and recovers the log. */
+static struct log *recover_fragments(uint32_t first_bytes, uint32_t second_bytes)
+{
+	static const uint8_t data[PIECE_BYTES];
+	const uint32_t lengths[] = { first_bytes, second_bytes };
+	struct record record;
+
+	rig_engine = ENGINE_HERMES;
+	rig_make(1, 1);
+	rig_format(0, 1, 8 * RIG_DISK_BYTES);
+	rig_start(0);
+	rig_serve();
+	for (uint32_t i = 0; i < ARRAY_LEN(lengths); i++) {
+		const struct reference r = { .name = { 1, 1 }, .bytes = lengths[i] };
+
+		record_of_piece(&record, 0, &r, pieces_of(r.bytes) - 1, data);
+		wal_append(rig.node[0].worker->log.wal, &record);
+	}
+	rig_turn(100000000);
+	rig_stop(0);
+	rig_start(0);
+	return &rig.node[0].worker->log;
+}
+
+static void recovery_separates_bodies_of_one_name(void **state)
+{
+	const struct log *log = recover_fragments(2000, 60000);
+
+	(void)state;
+	assert_int_equal(log->bodies->count, 1);
+	assert_int_equal(log->bodies->bytes, 60000);
+	rig_end();
+}
+
+static void a_body_in_a_skipped_segment_has_its_drop_logged(void **state)
+{
+	struct log *log = recover_fragments(2000, 2000);
+
+	(void)state;
+	log_body_hide_idle(log, UINT32_MAX);
+	assert_int_equal(log->bodies->count, 1);
+	rig_serve();
+	rig.now_ns += 60000000000;
+	rig_turn(100000000);
+	rig_stop(0);
+	rig_start(0);
+	assert_int_equal(rig.node[0].worker->log.bodies->count, 0);
+	rig_end();
+}
+
 /* Flips a bit in the last fragment of node 0's only large value. */
 static uint32_t damage_body(uint32_t bytes)
 {
@@ -914,6 +964,8 @@ int main(void)
 		cmocka_unit_test(clients_that_are_gone),
 		cmocka_unit_test(all_places_are_taken),
 		cmocka_unit_test(dropped_while_the_disk_stalls),
+		cmocka_unit_test(recovery_separates_bodies_of_one_name),
+		cmocka_unit_test(a_body_in_a_skipped_segment_has_its_drop_logged),
 		cmocka_unit_test(compaction_stops_at_a_damaged_body),
 		cmocka_unit_test_prestate(compaction_stops_at_a_damaged_body, &midway),
 		cmocka_unit_test(read_stops_at_a_damaged_body),
