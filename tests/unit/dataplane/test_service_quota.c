@@ -3,6 +3,7 @@
 #include "dataplane/client/core/core.h"
 #include "dataplane/worker_priv.h"
 #include "replication/core/space/reserve.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/service_rig.h"
 
@@ -351,14 +352,17 @@ static void find_leaders(void)
 static bool hides_other_shard(uint8_t to, const struct netdev_buf *buf)
 {
 	const uint8_t *payload = buf->data + FRAME_HEADERS_BYTES;
+	uint32_t bytes = buf->bytes - FRAME_HEADERS_BYTES, offset = WIRE_HEADER_BYTES;
+	struct raft_message m;
 	struct wire_header h;
 
-	if (buf->bytes < FRAME_HEADERS_BYTES ||
-	    wire_header_decode(payload, buf->bytes - FRAME_HEADERS_BYTES, &h) != WIRE_OK ||
-	    h.shard >= SHARDS || to != leaders[1 - h.shard])
+	if (buf->bytes < FRAME_HEADERS_BYTES || wire_header_decode(payload, bytes, &h) != WIRE_OK ||
+	    h.kind != WIRE_RAFT || h.shard >= SHARDS || to != leaders[1 - h.shard])
 		return false;
-	return h.kind == WIRE_RAFT && (payload[WIRE_HEADER_BYTES] == RAFT_APPEND ||
-				       payload[WIRE_HEADER_BYTES] == RAFT_SNAPSHOT);
+	while (offset < bytes && raft_message_decode(payload, bytes, &offset, &m) == WIRE_OK)
+		if (m.type == RAFT_APPEND || m.type == RAFT_SNAPSHOT)
+			return true;
+	return false;
 }
 
 /* Gives both leaders more keys than the store holds, and expects the cluster to recover. */
@@ -378,6 +382,8 @@ static void overfill_at_both_leaders(uint8_t data_nodes, uint32_t keys_max)
 			refused++;
 	}
 	assert_in_range(created[0] + created[1], QUOTA_KEYS, keys_max);
+	for (uint16_t shard = 0; shard < SHARDS; shard++)
+		assert_int_equal(keys_at(leaders[shard]), created[shard]);
 	rig.drops = NULL;
 	rig.loses = 0;
 	turn(500 * MS);
