@@ -136,6 +136,7 @@ void sim_copy_look(struct sim *s, uint8_t node)
 			      node);
 	/* An undetected copy is like a lost tail, and only its peers' data can repair it. */
 	n->lost_state |= !n->noticed;
+	s->loss.is_possible |= !n->noticed && !s->plan.lossy_disks;
 	n->old = n->blank = false;
 	sim_net_prompt(s->net, sim_copy_any(s));
 	sim_trace(s, "node %u has made up for its older copy", node);

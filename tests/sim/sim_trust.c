@@ -25,6 +25,8 @@ void sim_trust_on_start(struct sim *s, uint8_t node)
 	n->suspect = s->plan.power_ppm != 0 && n->incarnation != 0 &&
 		     (n->suspect || n->previous_life == 0);
 	s->overlaps.suspect_starts += n->suspect;
+	if (n->suspect)
+		sim_trace(s, "the disk of node %u is suspect", node);
 }
 
 void sim_trust_configure(const struct sim *s, uint8_t node, struct membership_config *config)
