@@ -56,7 +56,11 @@ ssize_t pwritev2(int fd, const struct iovec *parts, int count, off_t offset, int
 		if (errno != 0)
 			return -1;
 	}
-	return syscall(SYS_pwritev2, fd, parts, count, offset, 0, flags);
+	ssize_t bytes = syscall(SYS_pwritev2, fd, parts, count, offset, 0, flags);
+
+	if (bytes < 0 && errno == ENOSYS) /* in QEMU's user-mode emulation */
+		bytes = syscall(SYS_pwritev, fd, parts, count, offset, 0);
+	return bytes;
 }
 
 ssize_t pwritev(int fd, const struct iovec *parts, int count, off_t offset)
