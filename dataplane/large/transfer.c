@@ -86,9 +86,12 @@ bool transfer_over_limit(const struct large *l, const struct wire_header *h, uin
 	return bytes > TRANSFER_PEER_BYTES;
 }
 
+_Static_assert(NEED_SHARES / NEED_OFFERED == QUOTA_TRANSFER_SHARE,
+	       "admission relies on this share");
+
 uint64_t transfer_memory_needed(const struct large *l, uint32_t bytes, enum need need)
 {
-	return bytes + bytes / 16 + l->shards->low_blob / 4 / need;
+	return bytes + bytes / 16 + l->shards->low_blob / (QUOTA_ENTRY_SHARE / NEED_OFFERED) / need;
 }
 
 /*

@@ -191,6 +191,18 @@ static uint64_t unheld_updates(uint64_t updates, uint64_t held_bytes)
 }
 
 /*
+ * A Raft entry takes its memory only when it is applied. By then, large values may have taken their
+ * share of the store. Returns how many entries, of any size, fit in what they leave.
+ */
+static uint64_t updates_beside_transfers(const struct shards *s, const struct store_usage *u)
+{
+	uint64_t bytes = u->blob_bytes - u->blob_used;
+
+	bytes -= min_u64(bytes, u->blob_bytes / QUOTA_TRANSFER_SHARE);
+	return store_updates_within(s->store, max_u64(bytes, s->low_blob / QUOTA_ENTRY_SHARE));
+}
+
+/*
  * Computes how many new keys to allow until the next refresh. Updates in flight may not have store
  * entries yet, either here (Raft) or on peers that admit updates concurrently (Hermes). One update
  * is always allowed, since the reserve covers it.
@@ -214,6 +226,9 @@ static void compute_budgets(struct shards *s, const struct store_usage *u)
 		updates = min_u64(updates, unpromised_updates(s));
 	keys = min_u64(min_u64(keys, quota_updates_left(s, u)), updates);
 	if (s->base->sb.engine == ENGINE_RAFT) {
+		/* Some worker may have one shard, and so no overdraft. */
+		if (2 * s->quota.period > s->base->sb.shard_count)
+			keys = min_u64(keys, updates_beside_transfers(s, u));
 		if (s->base->shard_count > 1) /* remote leaders' updates are seen late */
 			keys /= 2;
 		if (keys / s->base->shard_count >= s->base->config.raft.entries_max) {

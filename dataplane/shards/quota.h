@@ -51,6 +51,10 @@ static inline void quota_add_overdraft(struct store_config *store, uint32_t shar
 	store->overdraft_bytes = round_up(bytes, QUOTA_PAGE_BYTES);
 }
 
+/* Uploaded and offered values take at most 1/4 of a store, and leave 1/8 of its reserve. */
+#define QUOTA_TRANSFER_SHARE 4u
+#define QUOTA_ENTRY_SHARE    8u
+
 /* Owned by the worker. Amounts refer to the worker's shards. */
 struct quota {
 	struct capacity own;		  /* workers == 0 if the worker has no shards */

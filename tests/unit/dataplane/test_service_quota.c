@@ -507,6 +507,86 @@ static enum status complete(void)
 	return done.status;
 }
 
+static uint64_t commits_resume_ns;
+
+static bool delays_commits(uint8_t to, const struct netdev_buf *buf)
+{
+	struct wire_header h;
+
+	(void)to;
+	return rig.now_ns < commits_resume_ns && buf->bytes > FRAME_HEADERS_BYTES &&
+	       wire_header_decode(buf->data + FRAME_HEADERS_BYTES, buf->bytes - FRAME_HEADERS_BYTES,
+				  &h) == WIRE_OK &&
+	       h.kind == WIRE_RAFT && h.shard == 0;
+}
+
+static void submit_long_key(uint8_t n, uint32_t number, uint32_t value_bytes)
+{
+	char name[KEY_BYTES_MAX] = { 0 };
+	struct client_op op = {
+		.type = WIRE_PUT, .server = n, .key = (uint8_t *)name, .key_bytes = sizeof(name)
+	};
+
+	snprintf(name, sizeof(name), "%s", key(0, number));
+	if (value_bytes > VALUE_BYTES_MAX) {
+		op.body = large;
+		op.body_bytes = value_bytes;
+	} else {
+		op.value = large;
+		op.value_bytes = value_bytes;
+	}
+	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
+}
+
+/* A worker with one shard has no overdraft. */
+static void uploads_leave_memory_for_unapplied_entries(void **state)
+{
+	const struct client_core_config config = { .seed = 5,
+						   .cluster = CLUSTER,
+						   .retransmit_ns = 5 * MS,
+						   .timeout_ns = 500 * MS,
+						   .ops_max = 64,
+						   .server_count = 3,
+						   .shard_count = SHARDS };
+	void *mem = aligned_alloc(64, round_up(client_core_size(&config), 64));
+	const uint32_t entries = 30, uploads = 2;
+	uint32_t count = 0;
+	uint8_t at;
+
+	(void)state;
+	make_rig_of(ENGINE_RAFT, 3, 0, SHARDS, false);
+	for (uint8_t n = 0; n < 3; n++) {
+		rig.node[n].config.store.blob_bytes = 256 << 10;
+		rig.node[n].config.session_window = 64;
+	}
+	start_all(3);
+	await(0x7);
+	turn(500 * MS);
+	at = raft_leader(replica_raft(worker_replica(worker_of(0), 0)));
+	core = client_core_init(mem, &config);
+	rig.to_client = to_core;
+	while (store_usage(worker_store(worker_of(at))).blob_used < 208 << 10) {
+		submit_long_key(at, count++, VALUE_BYTES_MAX);
+		assert_int_equal(complete(), STATUS_OK);
+	}
+	commits_resume_ns = rig.now_ns + 4 * MS;
+	rig.drops = delays_commits;
+	rig.loses = WIRE_PIECE; /* the uploads keep their memory while the followers fetch them */
+	for (uint32_t i = 0; i < entries + uploads; i++)
+		submit_long_key(at, count++, i < entries ? VALUE_BYTES_MAX : 15000);
+	for (uint32_t i = 0; i < entries + uploads; i++) {
+		enum status status = complete();
+
+		assert_true(status == STATUS_OK || status == STATUS_NO_SPACE);
+		if (rig.now_ns > commits_resume_ns)
+			rig.loses = 0;
+	}
+	for (uint8_t n = 0; n < 3; n++)
+		assert_int_equal(worker_of(n)->shards.failed_allocations, 0);
+	free(mem);
+	end_rig();
+}
+
 static char longest[VALUE_BYTES_MAX];
 
 /* Fills the logs of five nodes, mostly with large values. Returns the memory of the client. */
@@ -638,6 +718,7 @@ int main(void)
 		cmocka_unit_test(announcements_stop_lagging_leaders),
 		cmocka_unit_test(hermes_large_values_take_turns),
 		cmocka_unit_test(raft_large_values_take_turns),
+		cmocka_unit_test(uploads_leave_memory_for_unapplied_entries),
 		cmocka_unit_test(hermes_overfull_log_overwrites),
 		cmocka_unit_test(raft_overfull_log_overwrites),
 	};
