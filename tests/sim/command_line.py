@@ -32,6 +32,12 @@ def forced_switches():
     assert found['confirmed'] == 3 and len(found) > 1 and not {'raft', 'crash'} & set(found), found
 
 
+def counts_alarms():
+    """An older copy of a disk goes undetected, and the absent node raises the alarm."""
+    done = run('--seed', '368863922478', '--no-shrink')
+    assert done.returncode == 0 and ' losses_alarmed 1 ' in done.stdout, done.stdout + done.stderr
+
+
 def bad_options():
     for args, text in [('--with raft,typo', '"typo"'), ('--for 30', '30m'), ('--for 0s', '0s'),
                        ('--for 1m --seeds 3', '--seeds'), ('--with raft --engine hermes', 'raft'),
@@ -84,5 +90,6 @@ def continues_after_a_crash():
 
 
 if __name__ == '__main__':
-    for test in forced_switches, bad_options, random_start, time_limit, continues_after_a_crash:
+    for test in (forced_switches, counts_alarms, bad_options, random_start, time_limit,
+                 continues_after_a_crash):
         test()

@@ -111,7 +111,7 @@ struct sim_node {
 	uint64_t copy_ns; /* the copy taken is put back then; SIM_NEVER: there is none */
 	uint64_t copy_mark;
 	uint32_t copy_disk;
-	uint32_t copy_lives; /* of all others when it was put back */
+	uint32_t copy_lives[NODES_MAX]; /* of each node when it was put back */
 	bool copy_reboot;
 	bool old, noticed;	/* it was, and the node is not whole yet; it knows */
 	uint8_t damaged_starts; /* with the damage, unnoticed */

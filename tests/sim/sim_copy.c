@@ -66,13 +66,20 @@ static bool known(const struct sim *s, uint8_t node)
 	return true;
 }
 
-static uint32_t lives_of_others(const struct sim *s, uint8_t node)
+/* Returns whether a peer has restarted, and no peer that still remembers the node accepted it. */
+static bool may_go_undetected(const struct sim *s, uint8_t node, const struct membership *m)
 {
-	uint32_t lives = 0;
+	bool has_restarted = false;
 
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		lives += n != node ? s->node[n].lives : 0;
-	return lives;
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		if (n == node)
+			continue;
+		if (s->node[n].lives != s->node[node].copy_lives[n])
+			has_restarted = true;
+		else if (m->self.verdict[s->node[n].number] == VERDICT_WELL)
+			return false;
+	}
+	return has_restarted;
 }
 
 void sim_copy_put_back(struct sim *s, uint8_t node, bool may)
@@ -89,7 +96,8 @@ void sim_copy_put_back(struct sim *s, uint8_t node, bool may)
 	}
 	n->copy_ns = SIM_NEVER;
 	s->copies++;
-	n->copy_lives = lives_of_others(s, node);
+	for (uint8_t peer = 0; peer < s->plan.nodes; peer++)
+		n->copy_lives[peer] = s->node[peer].lives;
 	n->outage_ns = s->plan.service.spawn_ns;
 	n->tear = rng_mix(s->now_ns);
 	sim_node_crash(s, node);
@@ -128,8 +136,7 @@ void sim_copy_look(struct sim *s, uint8_t node)
 		s->phase = PHASE_DONE;
 		return;
 	}
-	/* Who was left out, and starts anew, knows as little, and may be all that it reaches. */
-	if (!n->noticed && lives_of_others(s, node) == n->copy_lives)
+	if (!n->noticed && !may_go_undetected(s, node, m))
 		sim_violation(s,
 			      "M-LIFE: node %u takes part, and nobody noticed that its disk is "
 			      "an older copy",
