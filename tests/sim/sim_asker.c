@@ -194,7 +194,7 @@ void sim_asker_turn(struct sim *s, uint32_t client)
 	struct client_completion done;
 
 	c->due_ns = SIM_NEVER;
-	if (client >= s->plan.nodes)
+	if (client >= s->plan.nodes || s->loss.has_begun) /* sim_loss.c starts no askers */
 		return;
 	if (client_core_deadline_ns(c->core) <= s->now_ns)
 		client_core_tick(c->core, s->now_ns);
