@@ -215,6 +215,16 @@ void evidence_send_answer(struct membership *m, uint8_t to, bool asks, struct me
 		bytes == MEMBERSHIP_ANSWER_BYTES ? 0 : split_brain_proof(m)->revision;
 }
 
+/*
+ * Whether another node may yet restore the writes. An open resumption does not suffice: it stays
+ * open forever if the cluster needs this node to reach copies_min.
+ */
+static bool may_restore(const struct membership_state *s)
+{
+	return s->resumption.is_open &&
+	       ((s->members & ~s->resumption.sources) != 0 || membership_standbys(s) != 0);
+}
+
 bool evidence_on_answer(struct membership *m, const struct membership_event *ev,
 			struct membership_actions *a)
 {
@@ -230,7 +240,7 @@ bool evidence_on_answer(struct membership *m, const struct membership_event *ev,
 		return false;
 	m->self.verdict[ev->from] = VERDICT_NONE;
 	set_alarm(m, m->config.node, true);
-	if (!s.resumption.is_open && answer->commit >= s.revision)
+	if (!may_restore(&s) && answer->commit >= s.revision)
 		make_final(m, a);
 	return true;
 }

@@ -153,9 +153,9 @@ if not meson.is_cross_build()
   # A removal lowers copies_min to 1, and the only member's disk then loses writes.
   test('sim_lowered_copies', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '386794728791'])
-  # An older copy of a disk goes undetected, and the absent node must raise the alarm.
-  test('sim_undetected_copy', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '368863922478'])
+  # One of two nodes has evidence of lost writes, so no view can accept writes without it.
+  test('sim_evidence_of_two', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '13604'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,
