@@ -109,12 +109,12 @@ struct lease_session {
 	uint32_t serial;   /* of the latest request */
 	bool is_wanted, is_closing, is_closed;
 	LIST_HEAD(, lease_lock) locks;
-	uint32_t records; /* the waiter records that are assigned to its requests */
-	uint32_t leaving; /* those of them whose requests are cancelled */
-	bool is_crowded;  /* a request waits for a record, so none lingers */
-	bool had_record;  /* a waiter record has ever been assigned */
-	uint32_t audited; /* the core's server_changes before the last complete audit */
-	struct lease_audit *audit;			      /* in progress, or NULL */
+	uint32_t records;	   /* the waiter records that are assigned to its requests */
+	uint32_t leaving;	   /* those of them whose requests are cancelled */
+	bool is_crowded;	   /* a request waits for a record, so none lingers */
+	bool had_record;	   /* a waiter record has ever been assigned */
+	uint32_t audited;	   /* the core's server_changes before the last complete audit */
+	struct lease_audit *audit; /* in progress, or NULL */
 	LIST_HEAD(, lease_group) groups[LEASE_GROUP_BUCKETS]; /* by the hash of the name */
 };
 
