@@ -527,6 +527,36 @@ static void a_long_outage_restarts_a_long_lease(void **state)
 	assert_false(is_due_after(take_over_after(LONG_OUTAGE_TICKS * TICK_NS), GRACE_MAX_TICKS));
 }
 
+/* Lets every probe end an outage. Returns how many it takes for the lease to be due, or `limit`. */
+static uint64_t probes_until_due(struct lease_expirer *x, struct tracked *l, uint64_t version,
+				 uint64_t limit)
+{
+	uint64_t renewed_ns = client->now_ns, count = 0;
+
+	for (; count < limit; count++) {
+		uint64_t age_ms = (client->now_ns - renewed_ns) / LEASE_MS;
+
+		note_timer(x, l, (struct op_ts) { .version = version });
+		if (remaining_ns(x, l, LEASE_METER_MS - age_ms) == 0)
+			break;
+		client->now_ns += 2 * OUTAGE_TICKS * TICK_NS;
+		x->sent_ns = client->now_ns;
+		note_probe(x);
+	}
+	return count;
+}
+
+static void recurring_outages_extend_only_a_renewed_lease(void **state)
+{
+	struct lease_expirer *x = take_over_after(0);
+	struct tracked l = { .ttl_ns = 100 * TICK_NS };
+
+	(void)state;
+	for (uint64_t version = 1; version <= 3; version++)
+		assert_int_equal(probes_until_due(x, &l, version, 250), 250);
+	assert_in_range(probes_until_due(x, &l, 4, 1000), 300, 310);
+}
+
 /* ---- a slow cluster -------------------------------------------------------------------------- */
 
 /* Aborts the transaction that has locked a waiter record, unless it has the longest lock timeout.
@@ -712,6 +742,7 @@ int main(void)
 		TEST(a_revoked_lease_waits_for_its_holder_without_writing),
 		TEST(a_takeover_extends_a_long_lease_only_briefly),
 		TEST(a_long_outage_restarts_a_long_lease),
+		TEST(recurring_outages_extend_only_a_renewed_lease),
 		TEST(a_repeated_enqueue_keeps_its_lock_timeout),
 		TEST(a_repeated_check_keeps_its_lock_timeout),
 		cmocka_unit_test(a_client_reaches_only_its_own_records),

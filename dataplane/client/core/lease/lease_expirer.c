@@ -27,6 +27,8 @@
 #define GRACE_MAX_TICKS	  36000u /* after a shorter outage or a takeover */
 #define CALM_TICKS	  600u
 
+#define SILENT_TTLS 3u /* of successful probes without a renewal; outages then extend no lease */
+
 #define DRIFT_SHARE 500u
 #define ROUNDING_NS (2 * LEASE_MS)
 
@@ -315,6 +317,8 @@ static uint64_t remaining_ns(const struct lease_expirer *x, const struct tracked
 	uint64_t resumed_ns = l->ttl_ns < SHORT_TTL_TICKS * x->tick_ns ? x->stall_ns : x->outage_ns;
 	uint64_t ttl_ns = with_margin(l->ttl_ns);
 
+	if (x->probes - l->renewed_probe > SILENT_TTLS * (ttl_ns / x->tick_ns + 1)) /* L-SILENT */
+		resumed_ns = 0;
 	/* Otherwise, regular restarts of nodes would keep a long lease alive forever. */
 	if (x->probed_ns >= resumed_ns + GRACE_MAX_TICKS * x->tick_ns && /* L-BRIEF */
 	    min_u64(age_ns, x->calm_ns) >= ttl_ns + (lease_now(&x->task) - x->probed_ns))
@@ -324,11 +328,21 @@ static uint64_t remaining_ns(const struct lease_expirer *x, const struct tracked
 	return ttl_ns - min_u64(age_ns, ttl_ns);				    /* L-AGE */
 }
 
+static void note_timer(const struct lease_expirer *x, struct tracked *l, struct op_ts version)
+{
+	if (op_ts_same(version, l->timer))
+		return;
+	l->timer = version;
+	l->renewed_probe = x->probes;
+}
+
 static void on_timer(struct lease_task *t)
 {
 	const struct lease_expirer *x = helper_of(t)->expirer;
 	struct tracked *l = find(x, helper_of(t)->id);
 
+	if (l && t->status == STATUS_OK)
+		note_timer(x, l, t->version);
 	if (l && t->status == STATUS_NOT_FOUND) {
 		on_timer_gone(t, l);
 	} else if (!l || t->status != STATUS_OK) {
@@ -455,6 +469,7 @@ static void note_probe(struct lease_expirer *x)
 	if (!x->is_active || x->counts.leases != 0 || !x->is_synced)
 		x->busy_ns = now_ns;
 	x->is_active = true;
+	x->probes++;
 	x->probed_ns = x->sent_ns;
 	x->answered_ns = now_ns;
 }

@@ -13,8 +13,10 @@ struct tracked {
 	struct tracked *next; /* in its bucket */
 	TAILQ_ENTRY(tracked) link;
 	uint64_t id, ttl_ns, due_ns;
-	uint64_t gone_ns; /* when its timer was first found absent, or 0 */
-	uint8_t aborts;	  /* passed from each check's task to the next */
+	struct op_ts timer;	/* its version at the last check */
+	uint64_t renewed_probe; /* the expirer's `probes` when it first read that version */
+	uint64_t gone_ns;	/* when its timer was first found absent, or 0 */
+	uint8_t aborts;		/* passed from each check's task to the next */
 	bool is_queued, is_checked;
 	bool has_expired; /* this expirer has deleted its timer, or tried to */
 	bool is_overdue;  /* its holder knows that it has lost its locks */
@@ -30,6 +32,7 @@ struct lease_expirer {
 
 	struct op_ts seen;    /* the record's version, as a standby has last read it */
 	uint64_t seen_ns;     /* since when it has had that version */
+	uint64_t probes;      /* successful ones; they are sent at least a tick apart */
 	uint64_t sent_ns;     /* of the probe in flight */
 	uint64_t probed_ns;   /* when the last successful probe was sent */
 	uint64_t answered_ns; /* for a standby: a time before the last probe that it has seen */
