@@ -290,6 +290,11 @@ bool membership_is_known(const struct membership *m, const struct membership_eve
 	       (membership_believes_all(m) || membership_is_owner(m, ev));
 }
 
+bool membership_has_other_disk(const struct membership *m, const struct membership_event *ev)
+{
+	return membership_disk_id_of(m, ev->from) != 0 && !membership_is_owner(m, ev);
+}
+
 bool membership_is_settled(const struct membership_node *node)
 {
 	return node->want == WANT_NONE || node->disk_id != 0;
@@ -353,6 +358,13 @@ static void introduced(struct membership *m, const struct membership_event *ev,
 	membership_adopt(m, &g.state, a);
 }
 
+/* Whether the message can tell this node of a newer state, which may register the sender. */
+static bool carries_history(const struct raft_message *message)
+{
+	return message->type == RAFT_APPEND || message->type == RAFT_HEARTBEAT ||
+	       message->type == RAFT_SNAPSHOT || message->type == MEMBERSHIP_GRANT;
+}
+
 static void on_message(struct membership *m, const struct membership_event *ev,
 		       struct membership_actions *a)
 {
@@ -366,7 +378,8 @@ static void on_message(struct membership *m, const struct membership_event *ev,
 		return;
 	if (m->hold != m->hold_wanted)
 		return; /* the first TICK has not been: as if lost on the way */
-	if (!membership_is_known(m, ev)) {
+	if (!membership_is_known(m, ev) ||
+	    (membership_has_other_disk(m, ev) && !carries_history(ev->message))) {
 		introduced(m, ev, a);
 		return;
 	}

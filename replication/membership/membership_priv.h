@@ -316,6 +316,12 @@ bool membership_believes_all(const struct membership *m);
  */
 bool membership_is_owner(const struct membership *m, const struct membership_event *ev);
 bool membership_is_known(const struct membership *m, const struct membership_event *ev);
+
+/*
+ * Returns whether another disk is registered for the sender's ID, as far as this node knows. An
+ * unregistered node still accepts history from such a sender, but never counts it as that node.
+ */
+bool membership_has_other_disk(const struct membership *m, const struct membership_event *ev);
 /* membership_is_settled: that number has no owner, or one whose disk is known. */
 bool membership_is_settled(const struct membership_node *node);
 

@@ -156,6 +156,12 @@ if not meson.is_cross_build()
   # One of two nodes has evidence of lost writes, so no view can accept writes without it.
   test('sim_evidence_of_two', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '13604'])
+  # The disks stall more often than once per TTL. A dead holder's lease must still end.
+  test('sim_recurring_stalls', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '470134985746'])
+  # A leader whose own disk is not yet registered must not accept a member's empty disk.
+  test('sim_unregistered_leader', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '470134989400'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

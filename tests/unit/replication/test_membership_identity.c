@@ -754,6 +754,58 @@ static void removed_ones_leave_room(void **state)
 		next_disk_begins_above(i & 1 ? ENGINE_RAFT : ENGINE_HERMES, i & 2, i & 4);
 }
 
+static bool is_unregistered(struct rig *r, uint32_t node)
+{
+	return membership_believes_all(r->node[node].service);
+}
+
+/*
+ * Returns a cluster whose node 2 is isolated. That founder started late, and knows the disks of the
+ * other nodes but not that its own is registered. Node 0 has since been formatted as a founder.
+ */
+static struct rig *with_late_founder(enum membership_engine engine)
+{
+	struct rig *r = rig_prepare(3, 0, engine);
+
+	r->lives = true;
+	rig_isolate(r, 2, true);
+	rig_found(r);
+	assert_true(rig_until(r, rig_members, 3, 20 * SECOND));
+	rig_isolate(r, 2, false);
+	assert_true(rig_until(r, is_unregistered, 2, SECOND));
+	rig_isolate(r, 2, true);
+	assert_int_equal(rig_command(r, 0, add(r, 3)), COMMAND_DONE);
+	rig_kill(r, 0);
+	rig_format(r, 0);
+	rig_start(r, 0);
+	rig_kill(r, 0);
+	rig_start(r, 0); /* its incarnation now exceeds that of the old disk */
+	assert_true(is_unregistered(r, 2));
+	return r;
+}
+
+/* Such a majority would overwrite the entries that nodes 0 and 1 have committed. */
+static void a_late_founder_forms_no_majority_with_an_empty_disk(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i < 2; i++) {
+		struct rig *r = with_late_founder(i ? ENGINE_RAFT : ENGINE_HERMES);
+
+		rig_kill(r, 1);
+		rig_cut(r, 0, 2, false);
+		assert_false(rig_until(r, rig_led, 0, 4 * SECOND));
+		assert_int_equal(self(r, 0), LIFE_KNOWN);
+		assert_false(watch_alive(r->node[2].service, 0));
+		assert_true(membership_peer(r->node[2].service, 0)->incarnation <
+			    r->node[0].incarnation);
+		rig_isolate(r, 2, false);
+		rig_start(r, 1);
+		rig_run(r, 4 * SECOND);
+		assert_int_equal(membership_state(r->node[2].service)->node[3].want, WANT_DATA);
+		rig_destroy(r);
+	}
+}
+
 /* Bad answers and questions change nothing. */
 static void odd_payloads(void **state)
 {
@@ -864,6 +916,7 @@ int main(void)
 		cmocka_unit_test(of_another_engine),
 		cmocka_unit_test(voters_have_changed),
 		cmocka_unit_test(removed_ones_leave_room),
+		cmocka_unit_test(a_late_founder_forms_no_majority_with_an_empty_disk),
 		cmocka_unit_test(odd_payloads),
 	};
 
