@@ -651,6 +651,16 @@ bool identity_on_message(struct membership *m, const struct membership_event *ev
 	return true;
 }
 
+/*
+ * Returns whether this member has every write. A node that started with a stale disk becomes a
+ * member without copying only in the first view, and then has only to reconcile with the others.
+ */
+static bool has_all_writes(const struct membership *m)
+{
+	return m->health.joined || (m->agreed.engine == ENGINE_HERMES && m->config.forgot &&
+				    !m->restart_told && m->health.epoch == m->view.epoch && !m->health.unverified);
+}
+
 /* is_whole: it has copied what it had forgotten, and earned its votes. */
 static bool is_whole(const struct membership *m)
 {
@@ -662,7 +672,7 @@ static bool is_whole(const struct membership *m)
 	if (m->agreed.engine == ENGINE_RAFT && m->health.joined)
 		return true;
 	return self->want == WANT_WITNESS ||
-	       (membership_has(m->view.members, m->config.node) && m->health.joined &&
+	       (membership_has(m->view.members, m->config.node) && has_all_writes(m) &&
 		m->view.incarnation[m->config.node] == m->config.incarnation);
 }
 

@@ -806,6 +806,24 @@ static void a_late_founder_forms_no_majority_with_an_empty_disk(void **state)
 	}
 }
 
+/* It becomes a member in the first view, so it never copies anything. */
+static void a_stale_founder_becomes_current(void **state)
+{
+	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
+
+	(void)state;
+	r->lives = true;
+	rig_found(r);
+	rig_kill(r, 2);
+	r->node[2].forgot = r->node[2].unverified = true;
+	rig_start(r, 2);
+	assert_true(rig_until(r, rig_members, 7, 4 * SECOND));
+	assert_false(rig_until(r, is_whole, 2, SECOND));
+	r->node[2].unverified = false;
+	assert_true(rig_until(r, is_whole, 2, SECOND));
+	rig_destroy(r);
+}
+
 /* Bad answers and questions change nothing. */
 static void odd_payloads(void **state)
 {
@@ -917,6 +935,7 @@ int main(void)
 		cmocka_unit_test(voters_have_changed),
 		cmocka_unit_test(removed_ones_leave_room),
 		cmocka_unit_test(a_late_founder_forms_no_majority_with_an_empty_disk),
+		cmocka_unit_test(a_stale_founder_becomes_current),
 		cmocka_unit_test(odd_payloads),
 	};
 
