@@ -457,25 +457,33 @@ static void check_once(struct lease_expirer *x, struct tracked *l)
 	RUN_UNTIL(x->checks == 0 && txn_rig_is_settled(rig));
 }
 
+/* Delivers the watch event that lists the lease. */
+static struct tracked *announce(struct lease_expirer *x, uint64_t id, uint64_t ttl_ns)
+{
+	uint8_t key[LEASE_KEY_BYTES], list[18] = { 0 };
+
+	lease_record_key(key, LEASE_RECORD_LIST, id);
+	store_u64(list, id);
+	store_u64(list + 8, ttl_ns / LEASE_MS);
+	assert_true(track(x, &(struct cairn_event) { .kind = CAIRN_EVENT_PUT,
+						     .key = { key, sizeof(key) },
+						     .value = { list, sizeof(list) } }));
+	return find(x, id);
+}
+
 static void a_revoked_lease_waits_for_its_holder_without_writing(void **state)
 {
 	struct lease_session *s = lease_session_create(client, 1000 * TTL_NS);
 	struct lease_expirer *x = lease_expirer_create(client, TICK_NS, LEASE_NEVER);
 	struct lease_lock *l = acquire(s);
-	uint8_t key[LEASE_KEY_BYTES], list[18] = { 0 };
 	uint64_t version;
 
 	(void)state;
 	assert_int_equal(attach(s->id, "a"), STATUS_OK);
 	RUN_UNTIL(txn_rig_is_settled(rig));
 	delete_record(LEASE_RECORD_TIMER);
-	lease_record_key(key, LEASE_RECORD_LIST, s->id);
-	store_u64(list, s->id);
-	store_u64(list + 8, s->ttl_ns / LEASE_MS);
 	stop_probes(x);
-	assert_true(track(x, &(struct cairn_event) { .kind = CAIRN_EVENT_PUT,
-						     .key = { key, sizeof(key) },
-						     .value = { list, sizeof(list) } }));
+	(void)announce(x, s->id, s->ttl_ns);
 	version = rig->version;
 	check_once(x, find(x, s->id));
 	assert_int_equal(rig->version, version);
@@ -557,7 +565,35 @@ static void recurring_outages_extend_only_a_renewed_lease(void **state)
 	assert_in_range(probes_until_due(x, &l, 4, 1000), 300, 310);
 }
 
+static void a_returning_expirer_continues_its_count(void **state)
+{
+	struct lease_expirer *x = take_over_after(0);
+	const uint64_t id = 1ull << LEASE_SLOT_SHIFT, ttl_ns = 100 * TICK_NS;
+
+	(void)state;
+	for (uint32_t i = 0; i < 2; i++) {
+		assert_int_equal(probes_until_due(x, announce(x, id, ttl_ns), 1, 100), 100);
+		assert_true(track(x, &(struct cairn_event) { .kind = CAIRN_EVENT_SYNCED }));
+		resign(x);
+		(void)announce(x, 2 * id, ttl_ns);
+		resign(x); /* before its table is complete */
+	}
+	assert_in_range(probes_until_due(x, announce(x, id, ttl_ns), 1, 1000), 100, 110);
+}
+
 /* ---- a slow cluster -------------------------------------------------------------------------- */
+
+static void probes_succeed_although_every_write_is_slow(void **state)
+{
+	struct lease_expirer *x = lease_expirer_create(client, TICK_NS, LEASE_NEVER);
+
+	(void)state;
+	rig->update_ns = (OUTAGE_TICKS + 2) * TICK_NS;
+	lease_expirer_wake(x);
+	RUN_UNTIL(x->probes == 3);
+	rig->update_ns = 0;
+	RUN_UNTIL(x->task.doublings == 0);
+}
 
 /* Aborts the transaction that has locked a waiter record, unless it has the longest lock timeout.
  */
@@ -743,6 +779,8 @@ int main(void)
 		TEST(a_takeover_extends_a_long_lease_only_briefly),
 		TEST(a_long_outage_restarts_a_long_lease),
 		TEST(recurring_outages_extend_only_a_renewed_lease),
+		TEST(a_returning_expirer_continues_its_count),
+		TEST(probes_succeed_although_every_write_is_slow),
 		TEST(a_repeated_enqueue_keeps_its_lock_timeout),
 		TEST(a_repeated_check_keeps_its_lock_timeout),
 		cmocka_unit_test(a_client_reaches_only_its_own_records),

@@ -197,7 +197,7 @@ static void accept_update(struct txn_rig *r, uint32_t client, const struct wire_
 			rng_exponential(&r->rng, RNG_PICK(&r->rng, STEP_NS, SLOW_NS, 3 * SLOW_NS));
 		post(r, client, &reply);
 	} else {
-		post(r, client, m);
+		post(r, client, m)->due_ns += r->update_ns;
 	}
 }
 

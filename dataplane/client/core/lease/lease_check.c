@@ -103,8 +103,8 @@ static void check_table(const struct lease_expirer *x)
 	uint32_t count = 0, queued = 0, checked = 0;
 	const struct tracked *l;
 
-	for (uint32_t i = 0; i < x->bucket_count; i++) {
-		for (l = x->buckets[i]; l; l = l->next) {
+	for (uint32_t i = 0; i < x->table.bucket_count; i++) {
+		for (l = x->table.buckets[i]; l; l = l->next) {
 			/* A lease is queued, is being checked, or has a time for its next check. */
 			must(!l->is_queued || !l->is_checked);
 			must(l->is_checked || l->due_ns != LEASE_NEVER);

@@ -57,44 +57,48 @@ static struct helper *helper_of(struct lease_task *t)
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
-static struct tracked **bucket_of(const struct lease_expirer *x, uint64_t id)
+static struct tracked **bucket_of(const struct lease_table *table, uint64_t id)
 {
-	return &x->buckets[(id >> LEASE_SLOT_SHIFT) * 0x9e3779b97f4a7c15ull >> 32 &
-			   (x->bucket_count - 1)];
+	return &table->buckets[(id >> LEASE_SLOT_SHIFT) * 0x9e3779b97f4a7c15ull >> 32 &
+			       (table->bucket_count - 1)];
 }
 
 /* Returns the link to the lease with this slot, or the empty link at the end of its bucket. */
-static struct tracked **link_of(const struct lease_expirer *x, uint64_t id)
+static struct tracked **link_of(const struct lease_table *table, uint64_t id)
 {
-	struct tracked **at = bucket_of(x, id);
+	struct tracked **at = bucket_of(table, id);
 
 	while (*at && lease_slot((*at)->id) != lease_slot(id))
 		at = &(*at)->next;
 	return at;
 }
 
-static struct tracked *find(const struct lease_expirer *x, uint64_t id)
+static struct tracked *find_in(const struct lease_table *table, uint64_t id)
 {
-	struct tracked *l = x->buckets ? *link_of(x, id) : NULL;
+	struct tracked *l = table->buckets ? *link_of(table, id) : NULL;
 
 	return l && l->id == id ? l : NULL;
 }
 
-static bool grow(struct lease_expirer *x)
+static struct tracked *find(const struct lease_expirer *x, uint64_t id)
 {
-	struct tracked **old = x->buckets, *l;
-	uint32_t old_count = x->bucket_count, count = max_u32(2 * old_count, 16);
+	return find_in(&x->table, id);
+}
+
+static bool grow(struct lease_table *table)
+{
+	struct tracked **old = table->buckets, *l;
+	uint32_t old_count = table->bucket_count, count = max_u32(2 * old_count, 16);
 	struct tracked **buckets = calloc(count, sizeof(struct tracked *));
 
 	if (!buckets)
 		return false;
-	x->buckets = buckets;
-	x->bucket_count = count;
+	*table = (struct lease_table) { buckets, count };
 	for (uint32_t i = 0; i < old_count; i++) {
 		while ((l = old[i]) != NULL) {
 			old[i] = l->next;
-			l->next = *bucket_of(x, l->id);
-			*bucket_of(x, l->id) = l;
+			l->next = *bucket_of(table, l->id);
+			*bucket_of(table, l->id) = l;
 		}
 	}
 	free(old);
@@ -112,17 +116,38 @@ static void drop(struct lease_expirer *x, struct tracked **at)
 	x->counts.leases--;
 }
 
-static void drop_all(struct lease_task *t)
+static void clear(struct lease_table *table)
 {
-	struct lease_expirer *x = expirer_of(t);
+	struct tracked *l;
 
-	for (uint32_t i = 0; i < x->bucket_count; i++)
-		while (x->buckets[i])
-			drop(x, &x->buckets[i]);
-	free(x->buckets);
-	x->buckets = NULL;
-	x->bucket_count = 0;
+	for (uint32_t i = 0; i < table->bucket_count; i++) {
+		while ((l = table->buckets[i]) != NULL) {
+			table->buckets[i] = l->next;
+			free(l);
+		}
+	}
+	free(table->buckets);
+	*table = (struct lease_table) { 0 };
+}
+
+/* Keeps a complete table as `former`, because the outages of L-SILENT also cause takeovers. */
+static void drop_all(struct lease_expirer *x)
+{
+	if (x->is_synced && x->counts.leases != 0) {
+		must(!x->former.buckets);
+		x->former = x->table;
+		x->table = (struct lease_table) { 0 };
+	}
+	clear(&x->table);
+	TAILQ_INIT(&x->due);
+	x->counts.leases = 0;
 	x->is_synced = false;
+}
+
+static void clean_up(struct lease_task *t)
+{
+	clear(&expirer_of(t)->table);
+	clear(&expirer_of(t)->former);
 }
 
 static void queue_if_due(struct lease_expirer *x, struct tracked *l)
@@ -375,26 +400,37 @@ static bool track(struct lease_expirer *x, const struct cairn_event *e)
 	struct tracked **at;
 	uint64_t slot;
 
+	if (e->kind == CAIRN_EVENT_SYNCED) {
+		x->is_synced = true;
+		clear(&x->former);
+		return true;
+	}
 	if (e->key.bytes != LEASE_KEY_BYTES ||
 	    !lease_get_digits(e->key.data, LEASE_KEY_BYTES, LEASE_ID_DIGITS, &slot) ||
 	    slot != lease_slot(slot))
 		return true;
-	if (x->counts.leases == x->bucket_count && !grow(x))
+	if (x->counts.leases == x->table.bucket_count && !grow(&x->table))
 		return false;
 	if (!lease_list_decode(e->value.data, (uint32_t)e->value.bytes, &list) ||
 	    lease_slot(list.id) != slot) /* L-OWNER */
 		list = (struct lease_list) { .id = slot };
-	at = link_of(x, slot);
+	at = link_of(&x->table, slot);
 	if (*at && (e->kind == CAIRN_EVENT_DELETE || (*at)->id != list.id))
 		drop(x, at);
 	if (e->kind == CAIRN_EVENT_DELETE)
 		return true;
-	at = link_of(x, slot);
+	at = link_of(&x->table, slot);
 	if (!*at) {
+		const struct tracked *former = find_in(&x->former, list.id);
+
 		*at = calloc(1, sizeof(**at));
 		if (!*at)
 			return false;
 		(*at)->id = list.id;
+		if (former) {
+			(*at)->timer = former->timer;
+			(*at)->renewed_probe = former->renewed_probe;
+		}
 		x->counts.leases++;
 	}
 	(*at)->ttl_ns = list.ttl_ms * LEASE_MS;
@@ -409,12 +445,9 @@ static void on_lists(struct lease_task *t)
 	enum status status = STATUS_NOT_FOUND;
 	const struct watch_event *e;
 
-	while (t->watch && (status = watch_next(t->watch, &e)) == STATUS_OK) {
-		if (e->event.kind == CAIRN_EVENT_SYNCED)
-			x->is_synced = true;
-		else if (!track(x, &e->event))
+	while (t->watch && (status = watch_next(t->watch, &e)) == STATUS_OK)
+		if (!track(x, &e->event))
 			break;
-	}
 	if (status != STATUS_NOT_FOUND && status != STATUS_NOT_SERVING)
 		lease_unwatch(t); /* the next probe starts again */
 	start_checks(x);
@@ -425,7 +458,7 @@ static void watch_lists(struct lease_expirer *x)
 {
 	uint8_t prefix[LEASE_KEY_BYTES];
 
-	drop_all(&x->task);
+	drop_all(x);
 	lease_record_key(prefix, LEASE_RECORD_LIST, 0);
 	lease_watch(x->watcher, prefix, LEASE_HEAD_BYTES, 0);
 }
@@ -437,7 +470,7 @@ static void resign(struct lease_expirer *x)
 	x->is_active = false;
 	x->seen = (struct op_ts) { 0, 0 };
 	lease_unwatch(x->watcher);
-	drop_all(&x->task);
+	drop_all(x);
 }
 
 static void on_retired(struct lease_task *t)
@@ -474,6 +507,17 @@ static void note_probe(struct lease_expirer *x)
 	x->answered_ns = now_ns;
 }
 
+/* With a fixed timeout, no lease would end while every write takes longer than that. */
+static void adapt_timeout(struct lease_expirer *x)
+{
+	struct lease_task *t = &x->task;
+
+	if (lease_now(t) >= t->deadline_ns)
+		t->doublings += t->doublings < LEASE_DOUBLINGS_MAX;
+	else if (t->status == STATUS_OK && lease_now(t) - x->sent_ns < STALL_TICKS * x->tick_ns)
+		t->doublings = 0;
+}
+
 static void edit_record(struct lease_expirer *x, enum edit_guard guard, enum edit_change change)
 {
 	struct lease_task *t = &x->task;
@@ -489,13 +533,14 @@ static void edit_record(struct lease_expirer *x, enum edit_guard guard, enum edi
 	t->op.compare_bytes = guard == EDIT_IF_VALUE ? sizeof(x->record) : 0;
 	t->op.value_bytes = change == EDIT_PUT ? sizeof(x->record) : 0;
 	x->sent_ns = lease_now(t);
-	t->deadline_ns = x->sent_ns + OUTAGE_TICKS * x->tick_ns;
+	t->deadline_ns = x->sent_ns + (OUTAGE_TICKS * x->tick_ns << t->doublings);
 }
 
 static void on_probed(struct lease_task *t)
 {
 	struct lease_expirer *x = expirer_of(t);
 
+	adapt_timeout(x);
 	if (t->status == STATUS_CONFLICT || t->status == STATUS_NOT_FOUND)
 		resign(x);
 	if (t->status != STATUS_OK) {
@@ -505,8 +550,8 @@ static void on_probed(struct lease_task *t)
 	note_probe(x);
 	if (!x->watcher->watch)
 		watch_lists(x);
-	for (uint32_t i = 0; i < x->bucket_count; i++)
-		for (struct tracked *l = x->buckets[i]; l; l = l->next)
+	for (uint32_t i = 0; i < x->table.bucket_count; i++)
+		for (struct tracked *l = x->table.buckets[i]; l; l = l->next)
 			queue_if_due(x, l);
 	start_checks(x);
 	if (lease_now(t) - x->busy_ns < x->idle_ns) {
@@ -579,7 +624,7 @@ struct lease_expirer *lease_expirer_create(struct lease_client *c, uint64_t tick
 	watcher->expirer = x;
 	x->watcher = &watcher->task;
 	x->task.kind = LEASE_TASK_EXPIRER;
-	x->task.cleanup = drop_all;
+	x->task.cleanup = clean_up;
 	x->tick_ns = tick_ns;
 	x->idle_ns = idle_ns;
 	x->is_dormant = true;

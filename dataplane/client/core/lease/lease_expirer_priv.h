@@ -22,6 +22,11 @@ struct tracked {
 	bool is_overdue;  /* its holder knows that it has lost its locks */
 };
 
+struct lease_table {
+	struct tracked **buckets;
+	uint32_t bucket_count;
+};
+
 struct lease_expirer {
 	struct lease_task task; /* probes, or stands by */
 	struct lease_task *watcher;
@@ -40,8 +45,9 @@ struct lease_expirer {
 	uint64_t stall_ns, outage_ns; /* the end of the last one */
 	uint64_t busy_ns;	      /* when it last had a lease */
 
-	struct tracked **buckets;
-	uint32_t bucket_count, checks;
+	struct lease_table table;
+	struct lease_table former; /* the last complete table, until `table` is complete again */
+	uint32_t checks;
 	TAILQ_HEAD(, tracked) due;
 	struct lease_expirer_counts counts;
 };
