@@ -227,13 +227,13 @@ static void accept(struct membership *m, const struct membership_event *ev,
 {
 	struct membership_life *l = &m->life[ev->from];
 
-	if (membership_has_other_disk(m, ev))
-		return;
 	if (q->flags & QUESTION_ASKS) {
 		l->next = q->life;
 		l->next_ns = m->now_ns;
 		return;
 	}
+	if (membership_has_other_disk(m, ev))
+		return;
 	if (l->life != q->life || ev->incarnation != m->peer[ev->from].incarnation) {
 		lease_newer_life(m, ev->from, ev->incarnation);
 		l->life = q->life;
