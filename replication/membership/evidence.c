@@ -216,13 +216,12 @@ void evidence_send_answer(struct membership *m, uint8_t to, bool asks, struct me
 }
 
 /*
- * Whether another node may yet restore the writes. An open resumption does not suffice: it stays
- * open forever if the cluster needs this node to reach copies_min.
+ * Whether a standby may yet restore the writes. Every member is a source or has copied from one.
+ * The resumption itself stays open forever if the cluster needs this node to reach copies_min.
  */
 static bool may_restore(const struct membership_state *s)
 {
-	return s->resumption.is_open &&
-	       ((s->members & ~s->resumption.sources) != 0 || membership_standbys(s) != 0);
+	return s->resumption.is_open && membership_standbys(s) != 0;
 }
 
 bool evidence_on_answer(struct membership *m, const struct membership_event *ev,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Which resumptions of a Raft cluster are evidence of lost writes. The leader is node 0. */
+/* Which resumptions are evidence of lost writes. The leader is node 0. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "replication/membership/membership_priv.h"
+#include "replication/raft/raft_priv.h"
 
 #define NODES	    5u
 #define VOTERS	    0x1fu
@@ -156,6 +157,50 @@ static void a_restart_does_not_hide_an_override(void **state)
 	assert_true(has_evidence());
 }
 
+/* Returns whether the observer's alarm is final when a peer responds to its probe with `s`. */
+static bool is_final_after(const struct membership_state *s)
+{
+	static struct membership observer;
+	static struct membership_actions actions;
+	uint8_t payload[MEMBERSHIP_ANSWER_BYTES + MEMBERSHIP_STATE_BYTES] = { 0 };
+	uint32_t bytes = membership_state_encode(payload + MEMBERSHIP_ANSWER_BYTES, s);
+	const struct raft_message answer = { .payload = payload,
+					     .payload_bytes =
+						     (uint16_t)(MEMBERSHIP_ANSWER_BYTES + bytes),
+					     .commit = s->revision };
+	static struct raft raft;
+
+	observer = (struct membership) { .config.node = OBSERVER,
+					 .raft = &raft,
+					 .self.state = LIFE_ASKS,
+					 .evidence.known = observed };
+	assert_true(evidence_on_answer(&observer, &(struct membership_event) { .message = &answer },
+				       &actions));
+	return observer.evidence.is_final;
+}
+
+/* With Hermes, node 0 has resumed from a short log, and node 1 has copied its data. */
+static void only_a_standby_keeps_an_alarm_open(void **state)
+{
+	struct membership_state s = leader.agreed;
+
+	(void)state;
+	s.engine = ENGINE_HERMES;
+	s.epoch = 4;
+	s.members = 0x03;
+	s.copies_min = 3;
+	s.node[0].incarnation = 2;
+	s.resumption = (struct membership_resumption) {
+		.is_open = true,
+		.sources = 0x01,
+		.awaited = 0x1c,
+		.source[0] = { .mark = MARK - 1, .before = 1, .span = 1 }
+	};
+	assert_true(is_final_after(&s));
+	s.node[2].since = s.epoch;
+	assert_false(is_final_after(&s));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -168,6 +213,7 @@ int main(void)
 		cmocka_unit_test_setup(one_guarded_disk_is_no_evidence, set_up),
 		cmocka_unit_test_setup(an_override_after_the_resumption_makes_it_evidence, set_up),
 		cmocka_unit_test_setup(a_restart_does_not_hide_an_override, set_up),
+		cmocka_unit_test_setup(only_a_standby_keeps_an_alarm_open, set_up),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
