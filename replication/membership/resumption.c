@@ -4,7 +4,7 @@
  * record. It is kept while the nodes that it awaits are absent, however often the others restart.
  * It is replaced only when the cluster resumes while a further node is absent.
  *
- * Encoding:  0  u8 awaited   1  u8 sources   2  u8 is_open
+ * Encoding:  0  u8 awaited   1  u8 sources   2  u8 is_open | copies << 1
  *            3  for each node: u64 mark | before << 40 | span << 56, u32 entries,
  *               u8 absent | is_guarded << 7
  */
@@ -21,7 +21,7 @@ void resumption_encode(uint8_t *out, const struct membership_resumption *r)
 {
 	out[0] = r->awaited;
 	out[1] = r->sources;
-	out[2] = r->is_open;
+	out[2] = (uint8_t)(r->is_open | r->copies << 1);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const struct membership_source *source = &r->source[n];
 		uint8_t *p = out + 3 + 13 * n;
@@ -37,7 +37,8 @@ void resumption_decode(const uint8_t *in, struct membership_resumption *ret)
 {
 	ret->awaited = in[0] & ALL_NODES;
 	ret->sources = in[1] & ALL_NODES;
-	ret->is_open = in[2] != 0;
+	ret->is_open = (in[2] & 1) != 0;
+	ret->copies = in[2] >> 1;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		const uint8_t *p = in + 3 + 13 * n;
 		uint64_t word = load_u64(p);
@@ -158,7 +159,7 @@ static uint32_t most_entries(const struct membership *m, uint8_t members, uint8_
 	return most;
 }
 
-/* A node that is already a source keeps its first position. */
+/* A node that is or was a source keeps its first position. */
 static void add_sources(const struct membership *m, struct membership_state *next, uint8_t nodes)
 {
 	struct membership_resumption *r = &next->resumption;
@@ -174,6 +175,8 @@ static void add_sources(const struct membership *m, struct membership_state *nex
 		if (!membership_has(nodes & (uint8_t)~r->sources, n))
 			continue;
 		r->sources |= membership_bit(n);
+		if (r->source[n].span != 0)
+			continue;
 		r->source[n] = (struct membership_source) {
 			.mark = (is_self ? m->self.began : m->evidence.began[n]) & MARK_MASK,
 			.before = (uint16_t)before,
@@ -197,14 +200,16 @@ static void track_hermes(const struct membership *m, struct membership_state *ne
 		if (!r->is_open &&
 		    (r->awaited == 0 || (outside & absent_nodes(m) & ~r->awaited) != 0))
 			*r = (struct membership_resumption) { .is_open = true };
-		if (r->is_open)
+		/* A copy stands for the sources whose data it has. */
+		if (r->is_open && (next->members & r->copies) == 0)
 			r->sources &= next->members;
 	}
 	if (!r->is_open) {
 		r->awaited &= outside;
 		return;
 	}
-	add_sources(m, next, next->recovered);
+	r->copies |= m->agreed.shadows & next->members;
+	add_sources(m, next, next->recovered & (uint8_t)~r->copies);
 	r->awaited = outside;
 	r->is_open = membership_is_read_only(next);
 }

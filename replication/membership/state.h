@@ -42,6 +42,7 @@ struct membership_resumption {
 	uint8_t awaited; /* bitmap of the data nodes that have yet to compare it */
 	uint8_t sources; /* bitmap of the nodes that resumed */
 	bool is_open;	 /* Hermes engine: no view has accepted writes since */
+	uint8_t copies;	 /* Hermes engine: bitmap of the shadows promoted while it was open */
 	struct membership_source {
 		uint64_t mark;	 /* the length of its logs, modulo 2^40 */
 		uint16_t before; /* the incarnation that the view named until then, modulo 2^16 */

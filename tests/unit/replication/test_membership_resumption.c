@@ -50,18 +50,25 @@ static int set_up(void **state)
 	return 0;
 }
 
-/* Admits a new incarnation of the node, and passes the state through its encoding. */
+/* Passes the state through its encoding. */
+static void commit(struct membership_state *next)
+{
+	uint8_t bytes[MEMBERSHIP_STATE_BYTES];
+
+	resumption_track(&leader, next);
+	assert_true(membership_state_decode(bytes, membership_state_encode(bytes, next),
+					    &leader.agreed));
+}
+
+/* Admits a new incarnation of the node. */
 static void resume(uint8_t node, uint64_t mark, uint32_t entries)
 {
 	struct membership_state next = leader.agreed;
-	uint8_t bytes[MEMBERSHIP_STATE_BYTES];
 
 	leader.peer[node].incarnation = ++next.node[node].incarnation;
 	leader.evidence.began[node] = mark;
 	leader.evidence.entries[node] = entries;
-	resumption_track(&leader, &next);
-	assert_true(membership_state_decode(bytes, membership_state_encode(bytes, &next),
-					    &leader.agreed));
+	commit(&next);
 }
 
 static bool has_evidence(void)
@@ -179,26 +186,65 @@ static bool is_final_after(const struct membership_state *s)
 	return observer.evidence.is_final;
 }
 
-/* With Hermes, node 0 has resumed from a short log, and node 1 has copied its data. */
+/* Hermes engine: restarts the cluster from these disks, which are too few to accept writes. */
+static void restart_from(uint8_t nodes, uint64_t mark)
+{
+	struct membership_state next = leader.agreed;
+
+	next.engine = ENGINE_HERMES;
+	next.epoch = 4;
+	next.copies_min = 3;
+	next.members = next.recovered = nodes;
+	for (uint8_t n = 1; n < NODES; n++) {
+		if (!membership_has(nodes, n))
+			continue;
+		leader.peer[n].incarnation = ++next.node[n].incarnation;
+		leader.evidence.began[n] = mark;
+	}
+	commit(&next);
+}
+
+static void promote(uint8_t node)
+{
+	struct membership_state next = leader.agreed;
+
+	leader.agreed.shadows = membership_bit(node);
+	next.members |= membership_bit(node);
+	next.recovered = 0;
+	next.node[node].incarnation++;
+	commit(&next);
+}
+
 static void only_a_standby_keeps_an_alarm_open(void **state)
 {
-	struct membership_state s = leader.agreed;
-
 	(void)state;
-	s.engine = ENGINE_HERMES;
-	s.epoch = 4;
-	s.members = 0x03;
-	s.copies_min = 3;
-	s.node[0].incarnation = 2;
-	s.resumption = (struct membership_resumption) {
-		.is_open = true,
-		.sources = 0x01,
-		.awaited = 0x1c,
-		.source[0] = { .mark = MARK - 1, .before = 1, .span = 1 }
-	};
-	assert_true(is_final_after(&s));
-	s.node[2].since = s.epoch;
-	assert_false(is_final_after(&s));
+	restart_from(0x02, MARK - 1);
+	promote(2);
+	assert_true(is_final_after(&leader.agreed));
+	leader.agreed.node[3].since = leader.agreed.epoch;
+	assert_false(is_final_after(&leader.agreed));
+}
+
+static void the_restart_of_a_copy_changes_no_verdict(void **state)
+{
+	for (uint32_t lost = 0; lost < 2; lost++) {
+		set_up(state);
+		restart_from(0x02, MARK - lost);
+		promote(2);
+		restart_from(0x06, 2 * MARK);
+		assert_int_equal(has_evidence(), lost);
+		restart_from(0x04, 2 * MARK);
+		assert_int_equal(has_evidence(), lost);
+	}
+}
+
+static void a_source_that_returns_keeps_its_first_position(void **state)
+{
+	(void)state;
+	restart_from(0x06, MARK - 1);
+	restart_from(0x02, 2 * MARK);
+	restart_from(0x06, 2 * MARK);
+	assert_true(has_evidence());
 }
 
 int main(void)
@@ -214,6 +260,8 @@ int main(void)
 		cmocka_unit_test_setup(an_override_after_the_resumption_makes_it_evidence, set_up),
 		cmocka_unit_test_setup(a_restart_does_not_hide_an_override, set_up),
 		cmocka_unit_test_setup(only_a_standby_keeps_an_alarm_open, set_up),
+		cmocka_unit_test_setup(the_restart_of_a_copy_changes_no_verdict, set_up),
+		cmocka_unit_test_setup(a_source_that_returns_keeps_its_first_position, set_up),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
