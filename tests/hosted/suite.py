@@ -16,6 +16,7 @@ from rig import Lab, expect, labs, note, until
 PASSED_MIN = 1695  # 1,702 pass, but a few can fail on the unrestricted server of a slow machine
 ATTEMPTS = 3
 DATABASES = 6  # a unit mostly waits for one commit at a time, so several run side by side
+MEMORY = "48MiB"  # unit/type/string stores a random amount, about 30 MiB
 PATIENT_TIMERS = "--timers", ("election_us=500000,detect_us=1000000,lease_us=2000000,"
                               "recover_ms=4000,slow_factor=0")
 # The tests of the other units cannot run against an external server, have one of the tags below,
@@ -79,8 +80,8 @@ def run_unit(idle, unit, plain, tuned):
 def test(build, args):
     excused, idle = upstream.excused(__file__), queue.SimpleQueue()
     with concurrent.futures.ThreadPoolExecutor(DATABASES) as pool, Lab(build) as lab:
-        lab.up("--links", "mesh", "--keys", 2400000, "--wal-bytes", "1280MiB", *PATIENT_TIMERS)
-        databases = [lab.create(f"suite{n}", "--memory", "32MiB")
+        lab.up("--links", "mesh", "--keys", 3600000, "--wal-bytes", "1920MiB", *PATIENT_TIMERS)
+        databases = [lab.create(f"suite{n}", "--memory", MEMORY)
                      for n in range(min(DATABASES, len(args or UNITS)))]
         for database in databases:
             idle.put(database)
