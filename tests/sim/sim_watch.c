@@ -607,6 +607,19 @@ static void merged_reply(struct sim *s, uint8_t node, uint32_t client, uint16_t 
 	}
 }
 
+/* Clients learn of an election from the term in a leader hint. The node may have a later one. */
+static void check_hint(struct sim *s, uint8_t node, uint16_t shard, const struct wire_message *m)
+{
+	uint8_t hint = (uint8_t)(m->prior >> WIRE_LEADER_SHIFT);
+	uint32_t term = m->prior >> WIRE_TERM_SHIFT, current;
+
+	if (!sim_is_raft(s) || m->type != WIRE_RESULT || hint == 0 || hint > NODES_MAX)
+		return;
+	current = raft_term(replica_raft(sim_node_replica(s, node, shard)));
+	if (current <= UINT16_MAX && (term == 0 || term > current))
+		sim_violation(s, "K-AUDIT: node %u names term %u in term %u", node, term, current);
+}
+
 /* reply_frame: it names the session; the address may be one that the wire has damaged. */
 static void reply_frame(struct sim *s, uint8_t node, const struct wire_header *h,
 			const struct wire_message *m)
@@ -615,6 +628,7 @@ static void reply_frame(struct sim *s, uint8_t node, const struct wire_header *h
 		&s->watch->owner[node][h->shard % SHARDS][h->session % SESSIONS];
 	struct request *q;
 
+	check_hint(s, node, h->shard, m);
 	if (m->type == WIRE_OPENED) {
 		*owner = (struct session_owner) { h->session, client_of(s, h->shard, m->id) };
 		return;
