@@ -547,8 +547,19 @@ bool large_awaits(struct large *l, const struct frame_info *info, const struct w
 
 /* ---- timers ---------------------------------------------------------------------------------- */
 
+/* Such an upload can get no more fragments, and the client's next attempt needs its space. */
+static bool has_lost_session(struct large *l, const struct transfer *t)
+{
+	return t->from == WIRE_NODE_CLIENT &&
+	       !replica_client(l->base->replica[t->shard], t->header.session).known;
+}
+
 static void on_timeout(struct large *l, struct transfer *t)
 {
+	if (has_lost_session(l, t)) {
+		transfer_drop(l, t);
+		return;
+	}
 	if (l->base->now_ns >= t->received_ns + IDLE_TIMEOUT_NS) {
 		if (t->from == WIRE_NODE_CLIENT)
 			transfer_queue_drop(&l->queue, t->header.session);

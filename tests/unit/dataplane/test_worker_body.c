@@ -61,11 +61,11 @@ static void send(uint8_t n, uint64_t session, const struct wire_message *m)
 	post(&h, &rig_client, m);
 }
 
-static uint64_t open_session(uint8_t n)
+static uint64_t open_session_of(uint8_t n, uint64_t client)
 {
 	uint8_t open[WIRE_OPEN_BYTES] = { [WIRE_OPEN_KNOWS] = WIRE_KNOWS_BODIES };
 	struct wire_message m = {
-		.type = WIRE_OPEN, .id = 700, .value = open, .value_bytes = sizeof(open)
+		.type = WIRE_OPEN, .id = client, .value = open, .value_bytes = sizeof(open)
 	};
 
 	store_u64(open, ++request_id);
@@ -77,6 +77,11 @@ static uint64_t open_session(uint8_t n)
 	assert_int_equal(rig.reply[0].status, STATUS_OK);
 	assert_true(rig.reply[0].value[WIRE_OPENED_KNOWS] & WIRE_KNOWS_BODIES);
 	return rig.reply[0].session;
+}
+
+static uint64_t open_session(uint8_t n)
+{
+	return open_session_of(n, 700);
 }
 
 /* give: the pieces that the node asked for. */
@@ -563,6 +568,19 @@ static void clients_that_are_gone(void **state)
 	rig_end();
 }
 
+static void an_upload_ends_with_its_session(void **state)
+{
+	(void)state;
+	begin(1, ENGINE_HERMES);
+	(void)put_most(open_session(0), "k", 1);
+	assert_int_equal(rig.node[0].worker->large.clients, 1);
+	for (uint64_t client = 1; client <= 8; client++) /* as many as the table holds */
+		(void)open_session_of(0, client);
+	rig_turn(200000000); /* well below the idle timeout */
+	assert_int_equal(rig.node[0].worker->large.clients, 0);
+	rig_end();
+}
+
 static void limits_are_told(void **state)
 {
 	uint64_t session;
@@ -962,6 +980,7 @@ int main(void)
 		cmocka_unit_test_prestate(over_many_laps, &raft),
 		cmocka_unit_test(offered_again_and_again),
 		cmocka_unit_test(clients_that_are_gone),
+		cmocka_unit_test(an_upload_ends_with_its_session),
 		cmocka_unit_test(all_places_are_taken),
 		cmocka_unit_test(dropped_while_the_disk_stalls),
 		cmocka_unit_test(recovery_separates_bodies_of_one_name),
