@@ -164,7 +164,9 @@ bool sim_quota_has_space(const struct sim *s, struct worker *w, uint32_t bytes)
 	uint64_t log = share(s, w,
 			     log_nominal(LOG_OFFSET + s->plan.log_bytes, s->plan.segment_bytes,
 					 c->store.blob_bytes));
-	uint64_t added = w->shards.promised + body_log_bytes(bytes) + bytes / 16;
+	/* The worker counts the transaction records of this poll at the start of the next one. */
+	uint64_t promised = max_u64(w->shards.promised, log_promised_bytes(&w->log));
+	uint64_t added = promised + body_log_bytes(bytes) + bytes / 16;
 
 	if (has_outdated_capacity(s, w))
 		return false;
