@@ -92,6 +92,24 @@ static __attribute__((noinline)) bool awaits_sweep(struct shards *s, uint16_t sh
 }
 
 /*
+ * The coordinator may have reused the space of tombstones that this node's sweep has yet to visit.
+ * Returns false if the INV must wait for the log.
+ */
+static __attribute__((noinline)) bool reserve_after_reclaim(struct shards *s, uint16_t shard,
+							    const struct keyed_message *in,
+							    struct event *ev)
+{
+	uint32_t key_budget = 1;
+
+	while (!ev->entry && shards_reclaim(s)) {
+		if (!shards_step_fits(s, shard, ev))
+			return false;
+		ev->entry = reserve_entry(s, in, &key_budget);
+	}
+	return true;
+}
+
+/*
  * Prepares the event for any message but ACK and VAL. Returns false if space is lacking. A COPY
  * that a pruning shadow cannot store is replaced by *refused, which defers its key.
  */
@@ -130,6 +148,8 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 		ev->entry = entry_of(s, in);
 		return true;
 	}
+	if (!ev->entry && m->type == WIRE_INV && !reserve_after_reclaim(s, shard, in, ev))
+		return false;
 	if (ev->entry || (m->type != WIRE_INV && m->type != WIRE_COPY))
 		return true;
 	s->failed_allocations += replica_status(s->base->replica[shard]).linked;

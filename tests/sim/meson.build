@@ -162,6 +162,9 @@ if not meson.is_cross_build()
   # A leader whose own disk is not yet registered must not accept a member's empty disk.
   test('sim_unregistered_leader', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '470134989400'])
+  # A Hermes member's table is full of tombstones that the coordinator has already collected.
+  test('sim_unswept_tombstones', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '587645248987'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,
