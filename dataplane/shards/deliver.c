@@ -101,7 +101,11 @@ static __attribute__((noinline)) bool reserve_after_reclaim(struct shards *s, ui
 {
 	uint32_t key_budget = 1;
 
-	while (!ev->entry && shards_reclaim(s)) {
+	while (!ev->entry && s->unreclaimable_ns != s->base->now_ns) {
+		if (!space_keeps_batch_reserve(s->log, 0))
+			return false;
+		if (!shards_reclaim(s))
+			s->unreclaimable_ns = s->base->now_ns;
 		if (!shards_step_fits(s, shard, ev))
 			return false;
 		ev->entry = reserve_entry(s, in, &key_budget);
