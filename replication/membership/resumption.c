@@ -6,7 +6,7 @@
  *
  * Encoding:  0  u8 awaited   1  u8 sources   2  u8 is_open | copies << 1
  *            3  for each node: u64 mark | before << 40 | span << 56, u32 entries,
- *               u8 absent | is_guarded << 7
+ *               u8 absent | is_guarded << 7, or for a copy u8 donors
  */
 #include "replication/membership/membership_priv.h"
 #include "replication/membership/trust.h"
@@ -29,7 +29,9 @@ void resumption_encode(uint8_t *out, const struct membership_resumption *r)
 		store_u64(p, (source->mark & MARK_MASK) | (uint64_t)source->before << 40 |
 				     (uint64_t)source->span << 56);
 		store_u32(p + 8, source->entries);
-		p[12] = source->absent | (source->is_guarded ? GUARDED : 0);
+		p[12] = membership_has(r->copies, n)
+				? source->donors
+				: source->absent | (source->is_guarded ? GUARDED : 0);
 	}
 }
 
@@ -48,7 +50,8 @@ void resumption_decode(const uint8_t *in, struct membership_resumption *ret)
 			.before = (uint16_t)(word >> 40),
 			.span = (uint8_t)(word >> 56),
 			.entries = load_u32(p + 8),
-			.absent = p[12] & ALL_NODES,
+			.donors = membership_has(ret->copies, n) ? p[12] & ALL_NODES : 0,
+			.absent = membership_has(ret->copies, n) ? 0 : p[12] & ALL_NODES,
 			.is_guarded = (p[12] & GUARDED) != 0,
 		};
 	}
@@ -189,6 +192,21 @@ static void add_sources(const struct membership *m, struct membership_state *nex
 	}
 }
 
+/* A member that has copied its data stands for the sources that it copied from. */
+static void track_copies(const struct membership *m, struct membership_state *next)
+{
+	struct membership_resumption *r = &next->resumption;
+	uint8_t promoted = m->agreed.shadows & next->members;
+
+	r->copies |= promoted;
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		if (membership_has(promoted, n))
+			r->source[n].donors = r->sources;
+		if (membership_has(r->copies & next->members, n))
+			r->sources |= r->source[n].donors;
+	}
+}
+
 /* The record is open from a restart view until the next view that accepts writes. */
 static void track_hermes(const struct membership *m, struct membership_state *next)
 {
@@ -200,15 +218,14 @@ static void track_hermes(const struct membership *m, struct membership_state *ne
 		if (!r->is_open &&
 		    (r->awaited == 0 || (outside & absent_nodes(m) & ~r->awaited) != 0))
 			*r = (struct membership_resumption) { .is_open = true };
-		/* A copy stands for the sources whose data it has. */
-		if (r->is_open && (next->members & r->copies) == 0)
+		if (r->is_open)
 			r->sources &= next->members;
 	}
 	if (!r->is_open) {
 		r->awaited &= outside;
 		return;
 	}
-	r->copies |= m->agreed.shadows & next->members;
+	track_copies(m, next);
 	add_sources(m, next, next->recovered & (uint8_t)~r->copies);
 	r->awaited = outside;
 	r->is_open = membership_is_read_only(next);

@@ -47,6 +47,7 @@ struct membership_resumption {
 		uint64_t mark;	 /* the length of its logs, modulo 2^40 */
 		uint16_t before; /* the incarnation that the view named until then, modulo 2^16 */
 		uint8_t span;	 /* the new incarnation minus that one; 0: the mark is unknown */
+		uint8_t donors;	 /* for one of the `copies`: the sources at its promotion */
 		/* For the Raft engine, at the time when this node resumed: */
 		uint8_t absent;	  /* bitmap of the nodes that were missing */
 		uint32_t entries; /* the highest membership_health.entries of a running voter */

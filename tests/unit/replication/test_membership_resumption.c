@@ -238,6 +238,19 @@ static void the_restart_of_a_copy_changes_no_verdict(void **state)
 	}
 }
 
+static void a_copy_stands_only_for_its_own_donors(void **state)
+{
+	for (uint32_t lost = 0; lost < 2; lost++) {
+		set_up(state);
+		restart_from(0x02, MARK - lost);
+		promote(2);
+		restart_from(0x08, MARK - !lost);
+		assert_int_equal(has_evidence(), !lost);
+		restart_from(0x04, 2 * MARK);
+		assert_int_equal(has_evidence(), lost);
+	}
+}
+
 static void a_source_that_returns_keeps_its_first_position(void **state)
 {
 	(void)state;
@@ -261,6 +274,7 @@ int main(void)
 		cmocka_unit_test_setup(a_restart_does_not_hide_an_override, set_up),
 		cmocka_unit_test_setup(only_a_standby_keeps_an_alarm_open, set_up),
 		cmocka_unit_test_setup(the_restart_of_a_copy_changes_no_verdict, set_up),
+		cmocka_unit_test_setup(a_copy_stands_only_for_its_own_donors, set_up),
 		cmocka_unit_test_setup(a_source_that_returns_keeps_its_first_position, set_up),
 	};
 
