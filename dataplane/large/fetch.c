@@ -170,13 +170,19 @@ static void deliver(struct large *l, struct transfer *t)
 
 /* ---- replication to peers -------------------------------------------------------------------- */
 
+/* Returns the reachable peers that are in the view. */
+static uint8_t live_peers(const struct large *l, uint16_t shard)
+{
+	const struct replica *r = l->base->replica[shard];
+	const struct view *v = replica_view(r);
+
+	return (v->members | v->shadows) & replica_status(r).there;
+}
+
 /* Returns the reachable nodes that will need the body and do not have it yet. */
 static uint8_t missing(const struct large *l, const struct transfer *t)
 {
-	const struct replica *r = l->base->replica[t->shard];
-	const struct view *v = replica_view(r);
-
-	return (v->members | v->shadows) & replica_status(r).there & (uint8_t)~t->have;
+	return live_peers(l, t->shard) & (uint8_t)~t->have;
 }
 
 static void offer(struct large *l, struct transfer *t)
@@ -460,6 +466,15 @@ bool large_is_available(struct large *l, const struct wire_header *h, const stru
 	return true;
 }
 
+/* Whether the body is being fetched from a failed peer, although the live `node` has it too. */
+static bool has_better_source(const struct large *l, const struct transfer *t, uint8_t node)
+{
+	uint8_t live = live_peers(l, t->shard);
+
+	return t->state == TRANSFER_FETCHING && t->from != WIRE_NODE_CLIENT &&
+	       !(live >> t->from & 1) && (live >> node & 1);
+}
+
 bool large_ensure(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		  const struct reference *r, uint32_t term)
 {
@@ -468,7 +483,12 @@ bool large_ensure(struct large *l, const struct frame_info *info, const struct w
 
 	if (large_is_available(l, h, r, term))
 		return true;
-	t = transfer_of(l, r->name) ? NULL : begin(l, info, h, r, NEED_NOW);
+	t = transfer_of(l, r->name);
+	if (t && !has_better_source(l, t, h->from))
+		return false;
+	if (t)
+		transfer_drop(l, t);
+	t = begin(l, info, h, r, NEED_NOW);
 	if (!t)
 		return false;
 	t->term = term;
