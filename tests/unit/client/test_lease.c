@@ -291,11 +291,16 @@ static void hold_and_release(struct lease_session *s)
 	RUN_UNTIL(LIST_EMPTY(&s->locks) && txn_rig_is_settled(rig));
 }
 
-static void roll_back(void)
+static void restore_store(void)
 {
 	rig->key_count = saved.key_count;
 	memcpy(rig->entry, saved.entry, sizeof(saved.entry));
 	memcpy(rig->blob, saved.blob, sizeof(saved.blob));
+}
+
+static void roll_back(void)
+{
+	restore_store();
 	assert_non_null(find_record(LEASE_RECORD_WAITER));
 }
 
@@ -491,6 +496,28 @@ static void a_revoked_lease_waits_for_its_holder_without_writing(void **state)
 	RUN_UNTIL(!find_record(LEASE_RECORD_WAITER) && txn_rig_is_settled(rig));
 	check_once(x, find(x, s->id));
 	assert_null(txn_rig_find(rig, "a", 1));
+}
+
+static void a_rolled_back_timer_ends_with_its_list(void **state)
+{
+	struct lease_expirer *x = lease_expirer_create(client, TICK_NS, LEASE_NEVER);
+	struct tracked *l;
+
+	(void)state;
+	assert_int_equal(call((struct cairn_lease_op) { CAIRN_LEASE_GRANT, .ttl_ns = TTL_NS }),
+			 STATUS_OK);
+	RUN_UNTIL(txn_rig_is_settled(rig));
+	saved = *rig;
+	delete_record(LEASE_RECORD_TIMER);
+	stop_probes(x);
+	l = announce(x, outcome.id, TTL_NS);
+	start_checks(x);
+	RUN_UNTIL(l->gone_ns != 0);
+	restore_store();
+	rig->core[0]->server_changes++;
+	RUN_UNTIL(x->checks == 0);
+	assert_null(find_record(LEASE_RECORD_LIST));
+	assert_null(find_record(LEASE_RECORD_TIMER));
 }
 
 /* Replaces an expirer that has seen no outage for 40 days, and returns its successor. */
@@ -779,6 +806,7 @@ int main(void)
 		TEST(a_takeover_extends_a_long_lease_only_briefly),
 		TEST(a_long_outage_restarts_a_long_lease),
 		TEST(recurring_outages_extend_only_a_renewed_lease),
+		TEST(a_rolled_back_timer_ends_with_its_list),
 		TEST(a_returning_expirer_continues_its_count),
 		TEST(probes_succeed_although_every_write_is_slow),
 		TEST(a_repeated_enqueue_keeps_its_lock_timeout),

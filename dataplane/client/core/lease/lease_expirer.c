@@ -39,6 +39,7 @@ struct helper {
 	uint64_t id;
 	bool is_overdue, has_expired;
 	struct op_ts list_version;
+	uint64_t server_changes; /* the client's count when the check began */
 };
 
 static void stand_by(struct lease_task *t);
@@ -205,6 +206,24 @@ static void check_again(struct lease_task *t)
 	end_check(t, helper_of(t)->expirer->tick_ns);
 }
 
+static void on_timer_deleted_again(struct lease_task *t);
+
+/* A server that has lost writes may have the timer again, and no list would lead to it. */
+static void delete_timer_again(struct lease_task *t)
+{
+	lease_op_record(t, LEASE_RECORD_TIMER, helper_of(t)->id);
+	lease_op_edit(t, EDIT_IF_ANY, EDIT_DELETE);
+	lease_request(t, on_timer_deleted_again);
+}
+
+static void on_timer_deleted_again(struct lease_task *t)
+{
+	if (lease_may_retry(t->status))
+		lease_retry(t, delete_timer_again);
+	else
+		check_again(t);
+}
+
 static void on_list_deleted(struct lease_task *t)
 {
 	struct helper *h = helper_of(t);
@@ -213,7 +232,11 @@ static void on_list_deleted(struct lease_task *t)
 		h->expirer->counts.expired++;
 	else if (t->status == STATUS_OK)
 		h->expirer->counts.revoked++;
-	check_again(t);
+	if (h->server_changes != t->client->config.core->server_changes &&
+	    t->status != STATUS_CONFLICT)
+		delete_timer_again(t);
+	else
+		check_again(t);
 }
 
 static bool is_waiter(const struct txn_key *k)
@@ -386,6 +409,7 @@ static void on_timer(struct lease_task *t)
 
 static void check_timer(struct lease_task *t)
 {
+	helper_of(t)->server_changes = t->client->config.core->server_changes;
 	lease_op_record(t, LEASE_RECORD_TIMER, helper_of(t)->id);
 	t->op.only_left = true;
 	lease_request(t, on_timer);
