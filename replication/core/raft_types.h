@@ -86,7 +86,7 @@ enum raft_type {
 #define RAFT_REJECT   0x01u
 #define RAFT_TRANSFER 0x02u
 #define RAFT_VOID     0x04u /* in a refused vote: a witness abstains (raft/suspect.c) */
-#define RAFT_PAIR     0x08u /* who stands or leads knows of no third that decides with `to` */
+#define RAFT_PAIR     0x08u /* the sender knows of no third voter that decides with `to` */
 /* READ, READ_ACK: a node is regaining its vote. VOTE, PRE_VOTE: a blocking set has agreed. */
 #define RAFT_OLD_COPY 0x10u
 /*

@@ -206,13 +206,15 @@ void evidence_send_answer(struct membership *m, uint8_t to, bool asks, struct me
 {
 	uint8_t *out = m->evidence.answer_out;
 	uint32_t bytes = MEMBERSHIP_ANSWER_BYTES;
+	struct raft_message *answer;
 
 	memcpy(out, m->answer_out, bytes);
 	/* After a restart, this node cannot know that the end of its log is committed. */
 	if (asks && membership_has(m->latest.resumption.awaited, to))
 		bytes += membership_state_encode(out + bytes, &m->latest);
-	membership_send(a, membership_bit(to), MEMBERSHIP_VERDICT, out, bytes)->commit =
-		bytes == MEMBERSHIP_ANSWER_BYTES ? 0 : split_brain_proof(m)->revision;
+	answer = membership_send(a, membership_bit(to), MEMBERSHIP_VERDICT, out, bytes);
+	answer->log_term = raft_last_term(m->raft);
+	answer->commit = bytes == MEMBERSHIP_ANSWER_BYTES ? 0 : split_brain_proof(m)->revision;
 }
 
 /*

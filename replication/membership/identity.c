@@ -355,14 +355,33 @@ void identity_start(struct membership *m)
 	m->self.asked_ns = UINT64_MAX;
 }
 
+/*
+ * A deposed leader's log may end with a joint configuration that a later term has abandoned. The
+ * terms cannot prove that, so they decide only after its voters have had ample time to respond.
+ */
+static bool is_newer(const struct membership *m, const struct logged_conf *a,
+		     const struct logged_conf *b)
+{
+	bool has_waited = !identity_is_known(m) && m->self.answered_ns != 0 &&
+			  m->now_ns - m->self.answered_ns >= HOLD_TIMES * m->config.detect_ns;
+
+	if (has_waited && (a->conf.voters_old | b->conf.voters_old) != 0 && a->last_term != 0 &&
+	    b->last_term != 0 && a->last_term != b->last_term)
+		return a->last_term > b->last_term;
+	return a->index > b->index;
+}
+
 static bool is_told(const struct membership *m)
 {
-	return m->self.conf_index > raft_conf_index(m->raft);
+	const struct logged_conf own = { *raft_conf(m->raft), raft_last_term(m->raft),
+					 raft_conf_index(m->raft) };
+
+	return is_newer(m, &m->self.told, &own);
 }
 
 uint8_t identity_others(const struct membership *m)
 {
-	return is_told(m) ? m->self.conf.voters & (uint8_t)~membership_bit(m->config.node) : 0;
+	return is_told(m) ? m->self.told.conf.voters & (uint8_t)~membership_bit(m->config.node) : 0;
 }
 
 /* askable: who starts again does not know yet what the end of its log says is agreed on. */
@@ -465,7 +484,7 @@ static bool has_blocking_consent(const struct membership *m, const struct raft_c
  */
 static bool vouched(const struct membership *m)
 {
-	const struct raft_conf *conf = is_told(m) ? &m->self.conf : raft_conf(m->raft);
+	const struct raft_conf *conf = is_told(m) ? &m->self.told.conf : raft_conf(m->raft);
 	uint8_t all = (conf->voters | conf->voters_old) & (uint8_t)~membership_bit(m->config.node);
 	uint8_t set = membership_bit(m->config.node), sure = set;
 	uint64_t waited_ns = m->now_ns - m->self.answered_ns;
@@ -552,6 +571,7 @@ static void on_answer(struct membership *m, const struct membership_event *ev,
 		      struct membership_actions *a)
 {
 	struct membership_answer v;
+	struct logged_conf told;
 
 	if (!answer_decode(ev->message, &v) || m->config.life == 0)
 		return;
@@ -579,10 +599,9 @@ static void on_answer(struct membership *m, const struct membership_event *ev,
 		m->self.question[ev->from] = max_u32(m->self.question[ev->from], v.count);
 		m->self.voter_asks[ev->from] = v.asks;
 	}
-	if (v.conf_index > m->self.conf_index) {
-		m->self.conf_index = v.conf_index;
-		m->self.conf = v.conf;
-	}
+	told = (struct logged_conf) { v.conf, ev->message->log_term, v.conf_index };
+	if (is_newer(m, &told, &m->self.told))
+		m->self.told = told;
 	if (v.verdict == VERDICT_FORGOT && !m->self.forgot) {
 		membership_note(m, NOTE_OLD_COPY, m->config.node, m->config.incarnation);
 		m->self.forgot = true;
@@ -657,8 +676,9 @@ bool identity_on_message(struct membership *m, const struct membership_event *ev
  */
 static bool has_all_writes(const struct membership *m)
 {
-	return m->health.joined || (m->agreed.engine == ENGINE_HERMES && m->config.forgot &&
-				    !m->restart_told && m->health.epoch == m->view.epoch && !m->health.unverified);
+	return m->health.joined ||
+	       (m->agreed.engine == ENGINE_HERMES && m->config.forgot && !m->restart_told &&
+		m->health.epoch == m->view.epoch && !m->health.unverified);
 }
 
 /* is_whole: it has copied what it had forgotten, and earned its votes. */

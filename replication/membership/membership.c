@@ -365,15 +365,30 @@ static bool carries_history(const struct raft_message *message)
 	       message->type == RAFT_SNAPSHOT || message->type == MEMBERSHIP_GRANT;
 }
 
-static void on_message(struct membership *m, const struct membership_event *ev,
-		       struct membership_actions *a)
+/*
+ * The Raft core distrusts the vote of an empty log, because its node could be the successor of a
+ * removed voter. The first disk that was registered for an ID is no successor.
+ */
+static void give_message(struct membership *m, const struct membership_event *ev,
+			 struct membership_actions *a)
 {
+	const struct membership_node *sender = membership_node_of(m, ev->from);
+	struct raft_message message = *ev->message;
 	struct raft_event raft = {
 		.kind = RAFT_EVENT_MESSAGE,
 		.from = ev->from,
-		.message = ev->message,
+		.message = &message,
 	};
 
+	if ((message.type == RAFT_PRE_VOTE_ACK || message.type == RAFT_VOTE_ACK) &&
+	    sender->floor == 0 && sender->disk_id != 0 && sender->disk_id == ev->disk_id)
+		message.flags &= (uint8_t)~RAFT_BLANK;
+	membership_give(m, &raft, a);
+}
+
+static void on_message(struct membership *m, const struct membership_event *ev,
+		       struct membership_actions *a)
+{
 	if (!version_admits(m, ev) || identity_on_message(m, ev, a))
 		return;
 	if (m->hold != m->hold_wanted)
@@ -390,7 +405,7 @@ static void on_message(struct membership *m, const struct membership_event *ev,
 		return;
 	if (ev->message->type < RAFT_TYPE_USER) {
 		/* What a dead life had to say about terms and entries is durable: it holds. */
-		membership_give(m, &raft, a);
+		give_message(m, ev, a);
 		if (ev->message->type == RAFT_APPEND || ev->message->type == RAFT_HEARTBEAT)
 			m->leader_commit = max_u64(m->leader_commit, ev->message->commit);
 		return;

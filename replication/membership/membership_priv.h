@@ -114,8 +114,11 @@ struct membership_own_life {
 	uint32_t settled; /* count when it was known: answers to older questions are late */
 	uint64_t began;
 	uint64_t asked_ns, answered_ns; /* first */
-	uint64_t conf_index;		/* newest conf that it was told of */
-	struct raft_conf conf;
+	struct logged_conf {
+		struct raft_conf conf;
+		uint32_t last_term; /* of that log; 0 from release 0.3.0 */
+		uint64_t index;
+	} told; /* the newest one that a peer has reported */
 	uint8_t verdict[NODES_MAX]; /* enum membership_verdict */
 	uint64_t verdict_ns[NODES_MAX];
 	uint32_t voter[NODES_MAX];    /* the incarnation that said it */

@@ -29,6 +29,7 @@ void raft_election_move(struct raft *r, enum raft_role to)
 	must(raft_moves[r->role] & 1u << to);
 	r->role = to;
 	r->votes = r->suspect_votes = r->blank_votes = r->abstentions = 0;
+	r->has_pair_vote = false;
 }
 
 void raft_election_rearm(struct raft *r, uint64_t least_ns)
@@ -342,6 +343,9 @@ static void count_vote(struct raft *r, uint8_t from, const struct raft_message *
 		r->votes |= raft_bit(from);
 	if (m->flags & RAFT_SUSPECT)
 		r->suspect_votes |= raft_bit(from);
+	if ((m->flags & RAFT_PAIR) &&
+	    r->conf.voters_old == (raft_bit(from) | raft_bit(r->config.node)))
+		r->has_pair_vote = true;
 }
 
 /* Answers: a promise of a vote is not a vote. */
@@ -415,6 +419,7 @@ static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actio
 	uint8_t grant = (uint8_t)(raft_suspect_flag(r) | (is_blank(r) ? RAFT_BLANK : 0));
 	struct raft_message *m;
 
+	grant |= raft_old_copy_grant_flag(r, node);
 	if (p->pre_vote != RAFT_OWED_NOTHING) {
 		bool yes = p->pre_vote == RAFT_OWED_YES && p->pre_vote_term > r->term;
 

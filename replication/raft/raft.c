@@ -737,6 +737,11 @@ uint64_t raft_commit(const struct raft *r)
 	return r->commit;
 }
 
+uint32_t raft_last_term(const struct raft *r)
+{
+	return raft_log_term(r, r->last);
+}
+
 uint32_t raft_commit_term(const struct raft *r)
 {
 	return raft_log_term(r, r->commit);

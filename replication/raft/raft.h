@@ -198,6 +198,7 @@ const struct raft_conf *raft_conf(const struct raft *r); /* the newest in the lo
 uint64_t raft_conf_index(const struct raft *r);		 /* of that one */
 uint64_t raft_commit(const struct raft *r);		 /* committed up to */
 uint32_t raft_commit_term(const struct raft *r);	 /* of the entry there */
+uint32_t raft_last_term(const struct raft *r); /* 0 for an empty log */
 uint64_t raft_last(const struct raft *r);		 /* last index in the log */
 uint64_t raft_reads(const struct raft *r);		 /* reads asked, reads_before, too */
 uint64_t raft_base(const struct raft *r);		 /* entries above it are in memory */

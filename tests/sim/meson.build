@@ -165,6 +165,15 @@ if not meson.is_cross_build()
   # A Hermes member's table is full of tombstones that the coordinator has already collected.
   test('sim_unswept_tombstones', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '587645248987'])
+  # An abandoned joint configuration must not keep a majority from passing the identity check.
+  test('sim_abandoned_joint', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '587645256828'])
+  # A quorum needs a new voter whose registered disk has lost its whole log.
+  test('sim_emptied_voter', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '587645260388'])
+  # Only a stale disk has the entry that makes its node the sole voter.
+  test('sim_stale_sole_voter', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '587645264029'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,

@@ -393,7 +393,8 @@ static void look_quiet(struct sim *s)
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		if (sim_node_ops(s, n) != 0 || (sim_is_raft(s) && !caught_up(s, n)))
 			return;
-		if (s->plan.service.on && s->node[n].up && membership_forgot(sim_node_service(s, n)))
+		if (s->plan.service.on && s->node[n].up &&
+		    membership_forgot(sim_node_service(s, n)))
 			return;
 	}
 	if (!sim_restart_advance(s, check_workloads))
