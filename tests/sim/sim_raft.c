@@ -292,7 +292,8 @@ static void look_commit(struct sim *s, uint8_t node, uint32_t group, const struc
 /*
  * look_complete: R-LEADER-COMPLETE: who leads has all that was committed in terms before its own.
  * Votes that come late may still make a leader of an old term: it may miss what was committed after
- * that, older entries among it.
+ * that, older entries among it. A node whose disk has lost a whole term may win that term again,
+ * and then also lacks what it had committed in it.
  */
 static void look_complete(struct sim *s, uint8_t node, uint32_t group, const struct raft *r)
 {
@@ -301,7 +302,7 @@ static void look_complete(struct sim *s, uint8_t node, uint32_t group, const str
 	struct raft_entry e;
 	char name[16];
 
-	while (due > g->first && entry_of(g, due).decided >= raft_term(r))
+	while (due > g->first && entry_of(g, due).decided > raft_term(r))
 		due--;
 	if (raft_last(r) < due) {
 		if (sim_loss_explains(s, node, group))
