@@ -15,6 +15,7 @@
 #define IDLE_NS	     20000000ull   /* at least so often, if nobody writes */
 #define VISITS_MAX   4096u	   /* per step */
 #define ASSURE_MAX   32u
+#define LAG_HELLOS   10u /* until the peers can collect the same tombstones */
 #define MS	     1000000u
 #define TICK_SHIFT   28u    /* the schedule's unit of time is 2^28 ns, or 0.27 s */
 #define SLEEP_MS_MAX 600000 /* bounds the effect of clock drift on a wake-up time */
@@ -65,6 +66,15 @@ static void start_pass(struct shards *s)
 	s->recheck /= 2;
 }
 
+static void collect_tombstone(struct shards *s, uint16_t shard, struct entry *e)
+{
+	if (s->base->now_ns >= s->collected_until_ns)
+		s->collected = 0;
+	s->collected++;
+	s->collected_until_ns = s->base->now_ns + LAG_HELLOS * s->base->config.hello_ns;
+	log_collect(s->log, shard, e);
+}
+
 /* sweep_tombstone: returns true when the replica has to make sure of it first. */
 static bool sweep_tombstone(struct shards *s, struct entry *e, bool may_ask)
 {
@@ -76,7 +86,7 @@ static bool sweep_tombstone(struct shards *s, struct entry *e, bool may_ask)
 		return false;
 	verdict = replica_tombstone(s->base->replica[shard], e);
 	if (verdict == TOMBSTONE_GOES && fence_admits_collection(s, e)) {
-		log_collect(s->log, shard, e);
+		collect_tombstone(s, shard, e);
 		return false;
 	}
 	count_tombstone(&s->kept, e);
@@ -108,7 +118,7 @@ static bool reclaim_entry(struct shards *s, uint32_t index)
 	replica_limits(r)->tight = true;
 	if (replica_tombstone(r, e) != TOMBSTONE_GOES || !fence_admits_collection(s, e))
 		return false;
-	log_collect(s->log, shard, e);
+	collect_tombstone(s, shard, e);
 	return true;
 }
 

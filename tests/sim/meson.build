@@ -164,7 +164,10 @@ if not meson.is_cross_build()
     args: ['--seed', '470134989400'])
   # A Hermes member's table is full of tombstones that the coordinator has already collected.
   test('sim_unswept_tombstones', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '587645248987'])
+    args: ['--seed', '587645234346'])
+  # It cannot collect them yet, and the coordinator must not fill their space at once.
+  test('sim_young_tombstones', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '587645268991'])
   # An abandoned joint configuration must not keep a majority from passing the identity check.
   test('sim_abandoned_joint', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '587645256828'])
