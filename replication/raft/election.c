@@ -28,8 +28,7 @@ void raft_election_move(struct raft *r, enum raft_role to)
 {
 	must(raft_moves[r->role] & 1u << to);
 	r->role = to;
-	r->votes = r->suspect_votes = r->blank_votes = r->abstentions = 0;
-	r->has_pair_vote = false;
+	r->votes = r->suspect_votes = r->blank_votes = r->pair_votes = r->abstentions = 0;
 }
 
 void raft_election_rearm(struct raft *r, uint64_t least_ns)
@@ -345,7 +344,7 @@ static void count_vote(struct raft *r, uint8_t from, const struct raft_message *
 		r->suspect_votes |= raft_bit(from);
 	if ((m->flags & RAFT_PAIR) &&
 	    r->conf.voters_old == (raft_bit(from) | raft_bit(r->config.node)))
-		r->has_pair_vote = true;
+		r->pair_votes |= raft_bit(from);
 }
 
 /* Answers: a promise of a vote is not a vote. */
@@ -411,6 +410,17 @@ void raft_election_settle(struct raft *r)
 	}
 }
 
+/*
+ * One of two voters that lacks the candidate's joint configuration proves that it is uncommitted.
+ * The new voters have then decided nothing, and a stale candidate needs no blocking set of them.
+ */
+static uint8_t pair_flag(const struct raft *r, uint8_t candidate)
+{
+	uint8_t both = raft_bit(r->config.node) | raft_bit(candidate);
+
+	return !r->lacks_vote && r->conf.voters == both && r->conf.voters_old == 0 ? RAFT_PAIR : 0;
+}
+
 /* raft_election_answer: what is owed to one candidate. */
 static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actions *a)
 {
@@ -419,7 +429,7 @@ static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actio
 	uint8_t grant = (uint8_t)(raft_suspect_flag(r) | (is_blank(r) ? RAFT_BLANK : 0));
 	struct raft_message *m;
 
-	grant |= raft_old_copy_grant_flag(r, node);
+	grant |= pair_flag(r, node);
 	if (p->pre_vote != RAFT_OWED_NOTHING) {
 		bool yes = p->pre_vote == RAFT_OWED_YES && p->pre_vote_term > r->term;
 

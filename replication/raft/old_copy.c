@@ -90,23 +90,12 @@ bool raft_old_copy_has_no_vote(const struct raft *r, uint8_t to, const struct ra
 	return r->lacks_vote && r->regain_pair != to && !(m->flags & RAFT_OLD_COPY);
 }
 
-/*
- * One of two voters that lacks the candidate's joint configuration proves that it is uncommitted.
- * The new voters have then decided nothing, and the candidate needs no blocking set of them.
- */
-uint8_t raft_old_copy_grant_flag(const struct raft *r, uint8_t candidate)
-{
-	uint8_t both = raft_bit(r->config.node) | raft_bit(candidate);
-
-	return !r->lacks_vote && r->conf.voters == both && r->conf.voters_old == 0 ? RAFT_PAIR : 0;
-}
-
 bool raft_old_copy_is_elected(const struct raft *r)
 {
 	uint8_t self = raft_bit(r->config.node);
 
 	return raft_conf_quorum(&r->conf, r->votes | self) &&
-	       (r->has_pair_vote || is_blocking_set(r, r->votes & (uint8_t)~self));
+	       (r->pair_votes != 0 || is_blocking_set(r, r->votes & (uint8_t)~self));
 }
 
 bool raft_old_copy_votes_expired(const struct raft *r)

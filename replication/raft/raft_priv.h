@@ -168,8 +168,7 @@ struct raft {
 	uint64_t patience_ns; /* raft_set_patience */
 	uint64_t retry_ns;    /* candidates: ask again */
 	uint8_t votes;	      /* bitmap: of the role this node is in */
-	uint8_t suspect_votes, blank_votes; /* from suspect peers; from peers without a log */
-	bool has_pair_vote; /* from an intact voter that knows of no third (old_copy.c) */
+	uint8_t suspect_votes, blank_votes, pair_votes; /* by the flags of the grants */
 	uint8_t abstentions;   /* witnesses that can neither vote nor relay (suspect.c) */
 	uint8_t asked_by;     /* bitmap: who waits for an answer to a vote or a pre-vote */
 	bool by_transfer;     /* candidate: the leader asked for it */
@@ -452,7 +451,6 @@ static inline bool raft_old_copy_silent(const struct raft *r)
 
 bool raft_old_copy_has_no_vote(const struct raft *r, uint8_t to, const struct raft_message *m);
 /* Whether the votes of the other nodes elect this one. */
-uint8_t raft_old_copy_grant_flag(const struct raft *r, uint8_t candidate);
 bool raft_old_copy_is_elected(const struct raft *r);
 /* Whether every election in which this node may have voted before it started is over. */
 bool raft_old_copy_votes_expired(const struct raft *r);

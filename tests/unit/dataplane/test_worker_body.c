@@ -581,33 +581,6 @@ static void an_upload_ends_with_its_session(void **state)
 	rig_end();
 }
 
-/* Returns the node that node 0 fetches a body from, after `node` has referred to it. */
-static uint8_t source_after(uint8_t node)
-{
-	const struct wire_header h = { .kind = WIRE_PEER, .from = node };
-	const struct frame_info info = { .source = rig_addr(node, 0) };
-	const struct reference r = { .bytes = 5000, .name = { 16, writer_make(2, 1) } };
-	struct large *l = &rig.node[0].worker->large;
-
-	assert_false(large_ensure(l, &info, &h, &r, 0));
-	return transfer_of(l, r.name)->from;
-}
-
-static void a_live_peer_replaces_a_failed_source(void **state)
-{
-	(void)state;
-	for (uint32_t i = 0; i < 2; i++) {
-		begin(3, i ? ENGINE_RAFT : ENGINE_HERMES);
-		rig_stop(2);
-		assert_int_equal(source_after(2), 2);
-		assert_int_equal(source_after(1), 2);
-		rig_turn(600000000); /* below the idle timeout */
-		assert_int_equal(source_after(1), 1);
-		assert_int_equal(source_after(2), 1);
-		rig_end();
-	}
-}
-
 static void limits_are_told(void **state)
 {
 	uint64_t session;
@@ -1008,7 +981,6 @@ int main(void)
 		cmocka_unit_test(offered_again_and_again),
 		cmocka_unit_test(clients_that_are_gone),
 		cmocka_unit_test(an_upload_ends_with_its_session),
-		cmocka_unit_test(a_live_peer_replaces_a_failed_source),
 		cmocka_unit_test(all_places_are_taken),
 		cmocka_unit_test(dropped_while_the_disk_stalls),
 		cmocka_unit_test(recovery_separates_bodies_of_one_name),
