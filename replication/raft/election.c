@@ -16,6 +16,8 @@
  */
 #include "replication/raft/raft_priv.h"
 
+#define COLD_TERMS 64u /* more than the lost end of a log is likely to span */
+
 static const uint8_t raft_moves[] = {
 	[RAFT_FOLLOWER] = 1u << RAFT_PRE_CANDIDATE | 1u << RAFT_CANDIDATE,
 	[RAFT_PRE_CANDIDATE] =
@@ -162,11 +164,24 @@ static bool raft_election_can_stand(const struct raft *r)
 	return r->now_ns < raft_disk_ns(r);
 }
 
+/*
+ * After a full restart, an absent voter may have entries of terms that the other disks have lost.
+ * If the group used such a term again, that voter would mistake its entries for the new ones.
+ */
+static uint32_t next_term(const struct raft *r)
+{
+	bool skips = r->cold && (raft_voters(r) & ~r->votes) != 0;
+
+	return (uint32_t)min_u64((uint64_t)r->term + (skips ? COLD_TERMS : 1), RAFT_TERM_MAX);
+}
+
 /* raft_election_campaign: a new term, its own vote (5.2). */
 static void raft_election_campaign(struct raft *r, bool by_transfer, uint64_t id)
 {
+	uint32_t term = next_term(r);
+
 	raft_election_move(r, RAFT_CANDIDATE);
-	raft_election_term(r, r->term + 1, r->config.node);
+	raft_election_term(r, term, r->config.node);
 	r->leader = RAFT_NODE_NONE;
 	r->by_transfer = by_transfer;
 	r->transfer_id = id;

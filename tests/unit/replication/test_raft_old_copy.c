@@ -437,6 +437,27 @@ static void cold_start_waits_for_the_best_log(void **state)
 	}
 }
 
+static void restart_without_a_voter_skips_terms(void **state)
+{
+	(void)state;
+	for (uint8_t present = 2; present <= 3; present++) {
+		uint32_t term;
+
+		start(7);
+		term = raft_term(core(0));
+		for (uint8_t n = 0; n < 3; n++) {
+			rig_crash(n);
+			rig.node[n].config.restart_wait_ns = RESTART_WAIT;
+		}
+		for (uint8_t n = 0; n < present; n++)
+			rig_restart(n);
+		rig_run(8 * ELECTION + RESTART_WAIT);
+		assert_int_not_equal(rig_leader(), RAFT_NODE_NONE);
+		assert_int_equal(raft_term(core(0)) > term + 10, present == 2);
+		rig_end();
+	}
+}
+
 static void single_restart_does_not_wait(void **state)
 {
 	(void)state;
@@ -519,6 +540,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(old_copy_with_the_best_log_is_elected),
 		cmocka_unit_test(cold_start_waits_for_the_best_log),
+		cmocka_unit_test(restart_without_a_voter_skips_terms),
 		cmocka_unit_test_teardown(two_intact_voters_of_four_suffice, done),
 		cmocka_unit_test_teardown(single_restart_does_not_wait, done),
 		cmocka_unit_test_teardown(elects_nobody_who_lacks_it, done),
