@@ -166,13 +166,15 @@ static bool raft_election_can_stand(const struct raft *r)
 
 /*
  * After a full restart, an absent voter may have entries of terms that the other disks have lost.
- * If the group used such a term again, that voter would mistake its entries for the new ones.
+ * If the group used such a term again, that voter would mistake its entries for the new ones. The
+ * step varies, because the lost term may itself have followed such a step.
  */
 static uint32_t next_term(const struct raft *r)
 {
 	bool skips = r->cold && (raft_voters(r) & ~r->votes) != 0;
+	uint64_t step = COLD_TERMS + (r->config.seed + 97ull * r->config.incarnation) % 1024;
 
-	return (uint32_t)min_u64((uint64_t)r->term + (skips ? COLD_TERMS : 1), RAFT_TERM_MAX);
+	return (uint32_t)min_u64(r->term + (skips ? step : 1), RAFT_TERM_MAX);
 }
 
 /* raft_election_campaign: a new term, its own vote (5.2). */
