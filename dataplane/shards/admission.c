@@ -216,7 +216,8 @@ static void compute_budgets(struct shards *s, const struct store_usage *u)
 	keys -= min_u64(keys, s->low_keys / 2 + s->hosted.held.keys);
 	/* A peer may still hold these tombstones. Only its reserve is sure to be free. */
 	if (s->base->now_ns < s->collected_until_ns && s->base->sb.engine == ENGINE_HERMES)
-		keys -= min_u64(keys - min_u64(keys, s->low_keys / 2), s->collected);
+		keys -= min_u64(keys - min_u64(keys, s->low_keys / 2),
+				s->collected[0] + s->collected[1]);
 	updates = log_updates_left(s->log);
 	if (s->log->held_bytes != 0) {
 		uint64_t bytes = u->blob_bytes - u->blob_used - s->hosted.held.bytes;

@@ -87,10 +87,12 @@ struct shards {
 	uint32_t sweep;				/* store position of the tombstone sweep */
 	uint32_t reclaim;			/* where shards_reclaim continues */
 	uint64_t unreclaimable_ns; /* limits the futile searches for INVs to one per poll */
-	uint64_t collected, collected_until_ns; /* tombstones that peers may hold until that time */
-	struct tombstone_usage kept, pinned;	/* so far in this pass; `kept` includes `pinned` */
-	uint64_t sweep_ns, sweep_seq; /* time and next log sequence at the last sweep step */
-	uint64_t sweep_visits;	      /* entries visited since startup */
+	/* Tombstones that peers may still hold, from the latest period and the one before. */
+	uint32_t collected[2];
+	uint64_t collected_until_ns;	     /* one period after the end of the latest */
+	struct tombstone_usage kept, pinned; /* so far in this pass; `kept` includes `pinned` */
+	uint64_t sweep_ns, sweep_seq;	     /* time and next log sequence at the last sweep step */
+	uint64_t sweep_visits;		     /* entries visited since startup */
 
 	struct lock_monitor locks;
 

@@ -68,10 +68,14 @@ static void start_pass(struct shards *s)
 
 static void collect_tombstone(struct shards *s, uint16_t shard, struct entry *e)
 {
-	if (s->base->now_ns >= s->collected_until_ns)
-		s->collected = 0;
-	s->collected++;
-	s->collected_until_ns = s->base->now_ns + LAG_HELLOS * s->base->config.hello_ns;
+	uint64_t now_ns = s->base->now_ns, period_ns = LAG_HELLOS * s->base->config.hello_ns;
+
+	if (now_ns + period_ns >= s->collected_until_ns) {
+		s->collected[1] = now_ns < s->collected_until_ns ? s->collected[0] : 0;
+		s->collected[0] = 0;
+		s->collected_until_ns = now_ns + 2 * period_ns;
+	}
+	s->collected[0]++;
 	log_collect(s->log, shard, e);
 }
 
