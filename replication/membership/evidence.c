@@ -221,9 +221,14 @@ void evidence_send_answer(struct membership *m, uint8_t to, bool asks, struct me
  * Whether a standby may yet restore the writes. Every member is a source or has copied from one.
  * The resumption itself stays open forever if the cluster needs this node to reach copies_min.
  */
-static bool may_restore(const struct membership_state *s)
+static bool may_restore(const struct membership *m, const struct membership_state *s)
 {
-	return s->resumption.is_open && membership_standbys(s) != 0;
+	uint8_t standbys = membership_standbys(s);
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (identity_is_stale(m, n)) /* it returns as a shadow */
+			standbys &= (uint8_t)~membership_bit(n);
+	return s->resumption.is_open && standbys != 0;
 }
 
 bool evidence_on_answer(struct membership *m, const struct membership_event *ev,
@@ -241,7 +246,7 @@ bool evidence_on_answer(struct membership *m, const struct membership_event *ev,
 		return false;
 	m->self.verdict[ev->from] = VERDICT_NONE;
 	set_alarm(m, m->config.node, true);
-	if (!may_restore(&s) && answer->commit >= s.revision)
+	if (!may_restore(m, &s) && answer->commit >= s.revision)
 		make_final(m, a);
 	return true;
 }

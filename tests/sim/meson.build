@@ -177,6 +177,9 @@ if not meson.is_cross_build()
   # Only a stale disk has the entry that makes its node the sole voter.
   test('sim_stale_sole_voter', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '587645264029'])
+  # The only standby has a stale disk, so it must not keep an alarm for lost writes open.
+  test('sim_stale_standby', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '587645276164'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_command_line', python, suite: 'sim', timeout: 300,
