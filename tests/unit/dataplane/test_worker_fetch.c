@@ -39,6 +39,7 @@ static void a_live_peer_replaces_a_failed_source(void **state)
 		rig_turn(600000000); /* below the idle timeout */
 		assert_int_equal(source_after(1), 1);
 		assert_int_equal(source_after(2), 1);
+		rig_turn(1000000); /* sends the pending request */
 		rig_end();
 	}
 }
