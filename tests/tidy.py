@@ -354,6 +354,11 @@ def check_states(t, path, code, name, body, end):
                     "default: in a switch over states; list every state")
 
 
+def code_lines(code):
+    """Counts the lines that are not blank, in text whose comments have been removed."""
+    return sum(1 for line in code.split("\n") if line.strip())
+
+
 def check_length(t, path, text, name, at, lines):
     start = line_of(text, at)
     near = "\n".join(text.split("\n")[max(0, start - 6):start + 2])
@@ -370,7 +375,7 @@ def check_length(t, path, text, name, at, lines):
 
 def check_functions(t, path, text, code):
     for name, at, body, end, parameters, static in functions(code):
-        lines = code.count("\n", body, end) + 1
+        lines = code_lines(code[body:end + 1])
         check_length(t, path, text, name, at, lines)
         start = line_of(code, at)
         above = "\n".join(text.split("\n")[max(0, start - 4):start])
@@ -408,9 +413,10 @@ def check_text(t, path, lines):
 
 def check_c(t, path, text, lines):
     header = path.endswith(".h")
-    t.budget(path, len(lines), "file: lines", len(lines), HEADER if header else SOURCE)
-    check_includes(t, path, text)
     code = strip_comments(text)
+    coded = code_lines(code)
+    t.budget(path, len(lines), "file: lines of code", coded, HEADER if header else SOURCE)
+    check_includes(t, path, text)
     plain = strip_preprocessor(code)
     check_calls(t, path, plain)
     check_functions(t, path, text, plain)
@@ -420,7 +426,6 @@ def check_c(t, path, text, lines):
         if not guard or not re.fullmatch(f"CAIRN_(?:\\w+_)?{stem}|{stem}", guard.group(1)):
             t.error(path, 1, f"header guard CAIRN_FOLDER_{stem} missing")
     comment = sum(1 for a, b in zip(lines, code.split("\n")) if a.strip() and not b.strip())
-    coded = sum(1 for b in code.split("\n") if b.strip())
     key = "header" if header else "source"
     t.count(path, key + "_comment", comment)
     t.count(path, key + "_code", coded)

@@ -103,6 +103,8 @@ INNOCENT = [
     ("replication/x.c", C + "void x_move(struct x *e)\n{\n\te->state = 3;\n}\n"),
     ("storage/x.c", C + "/* tidy: long, because it is a table */\n" + lines(110)[len(C):]),
     ("storage/x.c", lines(68)),
+    ("storage/x.c", lines(68, "\t/* A comment. */\n\ta = 1;\n\n")),
+    ("storage/x.c", C + "/* A comment. */\nint a;\n\n" * 1000),
     ("docs/x.md", "# A b\n\n[a](#a-b) and `docs/x.md`\n"),
 ]
 

@@ -311,6 +311,7 @@ const struct membership_node *membership_node_of(const struct membership *m, uin
 uint32_t membership_disk_id_of(const struct membership *m, uint8_t node);
 /* membership_believes_all: it is not itself named by what it knows, and reads others' history. */
 bool membership_believes_all(const struct membership *m);
+
 /*
  * membership_is_owner: the sender is the node of that number, on the disk agreed on, or may yet be
  * named as that. Nobody else is told to begin above an incarnation. membership_is_known: it is
@@ -318,7 +319,11 @@ bool membership_believes_all(const struct membership *m);
  */
 bool membership_is_owner(const struct membership *m, const struct membership_event *ev);
 bool membership_is_known(const struct membership *m, const struct membership_event *ev);
-/* Whether the sender's ID is registered to another disk. Only its history may then be accepted. */
+
+/*
+ * Returns whether another disk is registered for the sender's ID, as far as this node knows. An
+ * unregistered node still accepts history from such a sender, but never counts it as that node.
+ */
 bool membership_has_other_disk(const struct membership *m, const struct membership_event *ev);
 /* membership_is_settled: that number has no owner, or one whose disk is known. */
 bool membership_is_settled(const struct membership_node *node);
