@@ -586,15 +586,16 @@ static const struct ctl_command commands[] = {
 	 "To back up from another machine:\n"
 	 "  cairnctl --host HOST backup - > FILE",
 	 options_backup, kv_backup, 1, 1, CTL_LOOKS},
-	{"backups schedule", "DESTINATION", "Have the nodes store encrypted backups regularly",
+	{"backups schedule", "[DESTINATION]", "Have the nodes store encrypted backups regularly",
 	 "DESTINATION is REMOTE:PATH for a remote of your rclone configuration, or a\n"
 	 "directory that every node mounts. Each backup is complete, and includes the\n"
 	 "settings and credentials, for cluster create --from-backup. It is encrypted with\n"
 	 "age for the key in CAIRN_BACKUP_KEY or ~/.config/cairn/backup-key.txt, which the\n"
 	 "command creates if necessary. The command waits for the first backup.\n"
-	 "With --config, it needs --recipient, and neither checks the destination nor\n"
-	 "waits. The node then uses its own rclone configuration.",
-	 options_backups_schedule, backups_schedule, 1, 1, CTL_HERE},
+	 "If a schedule exists, whatever you omit keeps its value, and --recipient adds a\n"
+	 "key. With --config, --recipient lists all keys, the command neither checks the\n"
+	 "destination nor waits, and the node uses its own rclone configuration.",
+	 options_backups_schedule, backups_schedule, 0, 1, CTL_HERE},
 	{"backups take", "[DESTINATION]", "Take an encrypted backup now",
 	 "Without DESTINATION, a node takes the backup as its schedule specifies. With it,\n"
 	 "this machine encrypts and stores the backup, and prints its path.",

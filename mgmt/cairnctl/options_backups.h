@@ -7,7 +7,7 @@
 
 /* clang-format off */
 #define OPTIONS_BACKUPS \
-	{"recipient", "KEY", "age public key to use instead of the backup key; repeatable", 0}, \
+	{"recipient", "KEY", "age public key that can decrypt the backups; repeatable", 0}, \
 	{"rate", "SIZE", "bytes per second; 0 means unlimited (default 16MiB)", 0}, \
 	{"wait", "TIME", "time to wait for a node to take the backup (default 10m)", 'w'}, \
 	OPTION_HOSTS
@@ -15,6 +15,8 @@ static const struct ctl_option options_backups_schedule[] = {
 	{"every", "TIME", "interval between backups, at most 24h (default 24h)", 0},
 	{"at", "HH:MM", "time in UTC from which the intervals count (default 02:00)", 0},
 	{"keep", "N", "number of backups to retain; 0 never deletes one (default 7)", 0},
+	{"remove-recipient", "KEY", "stop encrypting for this public key; repeatable", 0},
+	{"yes", NULL, "do not ask for confirmation", 'y'},
 	{"config", "FILE", "schedule only the local node that has this configuration", 0},
 	OPTIONS_BACKUPS, {0},
 };

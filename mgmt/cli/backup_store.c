@@ -20,6 +20,7 @@
 #define EXIT_NOT_FOUND	3
 #define ERRORS_BYTES	2048
 #define UNKNOWN_REMOTE	"didn't find section"
+#define UNKNOWN_FLAG	"unknown flag"
 #define FAILURE_MESSAGE "Failed to"
 
 bool backup_store_is_remote(const char *location)
@@ -37,7 +38,8 @@ static void read_errors(struct backup_store *s, int fd, int code)
 	if (pread(fd, text, ERRORS_BYTES, end > ERRORS_BYTES ? end - ERRORS_BYTES : 0) <= 0)
 		snprintf(text, sizeof(text), "exit code %d", code);
 	for (char *at = text; *at; at++) {
-		if (strncmp(at, FAILURE_MESSAGE, strlen(FAILURE_MESSAGE)) == 0)
+		if (strncmp(at, FAILURE_MESSAGE, strlen(FAILURE_MESSAGE)) == 0 ||
+		    strncmp(at, UNKNOWN_FLAG, strlen(UNKNOWN_FLAG)) == 0)
 			last = at;
 		if (*at < ' ' || *at > '~')
 			*at = at[1] ? ' ' : '\0';
@@ -182,7 +184,12 @@ bool backup_store_put(struct backup_store *s, const struct backup_copy *c, int f
 	snprintf(size, sizeof(size), "--size=%" PRIu64, c->bytes);
 	if (lseek(fd, 0, SEEK_SET) < 0)
 		return fail_errno(s);
-	if (run(s, argv, fd, PROCESS_NULL) != 0 || !backup_store_list(s))
+	int code = run(s, argv, fd, PROCESS_NULL);
+
+	if (code > 0 && strstr(s->error, UNKNOWN_FLAG)) /* rclone 1.53, which has read nothing */
+		code = run(s, (const char *[]) { RCLONE, "rcat", "--", path, NULL }, fd,
+			   PROCESS_NULL);
+	if (code != 0 || !backup_store_list(s))
 		return false;
 	const struct backup_copy *found = backup_copies_newest(&s->copies, c->cluster, c->time_s);
 
@@ -200,14 +207,28 @@ bool backup_store_delete(struct backup_store *s, const struct backup_copy *c)
 	return run(s, argv, PROCESS_NULL, PROCESS_NULL) == 0;
 }
 
-bool backup_store_get(struct backup_store *s, const char *path, int fd)
+static bool download(struct backup_store *s, const char *const *argv, int fd)
 {
-	if (run(s, (const char *[]) { RCLONE, "cat", "--", path, NULL }, PROCESS_NULL, fd) != 0)
+	if (run(s, argv, PROCESS_NULL, fd) != 0)
 		return false;
 	if (lseek(fd, 0, SEEK_END) > 0 && lseek(fd, 0, SEEK_SET) == 0)
 		return true;
 	snprintf(s->error, sizeof(s->error), "the file does not exist or is empty");
 	return false;
+}
+
+bool backup_store_get(struct backup_store *s, const char *path, int fd)
+{
+	return download(s, (const char *[]) { RCLONE, "cat", "--", path, NULL }, fd);
+}
+
+bool backup_store_peek(struct backup_store *s, const struct backup_copy *c, uint32_t bytes, int fd)
+{
+	char path[PATH_MAX], head[32];
+	const char *argv[] = { RCLONE, "cat", head, "--", backup_store_path(s, c, path), NULL };
+
+	snprintf(head, sizeof(head), "--head=%" PRIu32, bytes);
+	return download(s, argv, fd);
 }
 
 int backup_store_fail(const struct backup_store *s)

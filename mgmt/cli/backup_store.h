@@ -41,6 +41,9 @@ bool backup_store_delete(struct backup_store *s, const struct backup_copy *c);
 /* Writes the file at REMOTE:PATH to the descriptor. */
 bool backup_store_get(struct backup_store *s, const char *path, int fd);
 
+/* Writes only the first bytes of a copy. */
+bool backup_store_peek(struct backup_store *s, const struct backup_copy *c, uint32_t bytes, int fd);
+
 /* Returns `out`, filled with the location and the copy's name. */
 const char *backup_store_path(const struct backup_store *s, const struct backup_copy *c,
 			      char out[PATH_MAX]);

@@ -53,6 +53,15 @@ bool backup_copy_parse(const char *name, uint64_t file_bytes, struct backup_copy
 	return true;
 }
 
+uint64_t backup_copies_count(const struct backup_copies *l, uint64_t cluster)
+{
+	uint64_t count = 0;
+
+	for (size_t i = 0; i < l->count; i++)
+		count += l->all[i].complete && l->all[i].cluster == cluster;
+	return count;
+}
+
 const struct backup_copy *backup_copies_newest(const struct backup_copies *l, uint64_t cluster,
 					       uint64_t until_s)
 {

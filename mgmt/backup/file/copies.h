@@ -33,6 +33,9 @@ const char *backup_copy_name(const struct backup_copy *c, char out[BACKUP_COPY_N
 /* Returns false unless backup_copy_name() could have produced the name. */
 bool backup_copy_parse(const char *name, uint64_t file_bytes, struct backup_copy *ret_copy);
 
+/* Counts the complete copies of one cluster. */
+uint64_t backup_copies_count(const struct backup_copies *l, uint64_t cluster);
+
 /* Returns the newest complete copy up to that time, or NULL. Cluster 0 stands for any cluster. */
 const struct backup_copy *backup_copies_newest(const struct backup_copies *l, uint64_t cluster,
 					       uint64_t until_s);

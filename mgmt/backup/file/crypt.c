@@ -90,13 +90,13 @@ int backup_crypt_temporary(void)
 	return fd;
 }
 
-static int run_age(int key, int from, int to)
+static int run_age(int key, int from, int to, int errors)
 {
 	char identity[32];
 
 	snprintf(identity, sizeof(identity), "/dev/fd/%d", key);
 	pid_t age = process_start((const char *[]) { "age", "--decrypt", "-i", identity, NULL },
-				  (const int[]) { from, to, STDERR_FILENO },
+				  (const int[]) { from, to, errors },
 				  (struct process_options) { .death_signal = SIGTERM });
 
 	if (age < 0)
@@ -113,12 +113,29 @@ int backup_crypt_decrypt(int fd)
 	if (key < 0)
 		return key;
 	int plain = backup_crypt_temporary();
-	int rc = plain < 0 ? plain : run_age(key, fd, plain);
+	int rc = plain < 0 ? plain : run_age(key, fd, plain, STDERR_FILENO);
 
 	close(key);
 	if (rc < 0 && plain >= 0)
 		close(plain);
 	return rc < 0 ? rc : plain;
+}
+
+/* age writes each chunk of 64 KiB once it is authenticated, and only then notices a truncation. */
+bool backup_crypt_probe(int fd)
+{
+	int key = backup_crypt_open_key(), plain = memfd_create("probe", MFD_CLOEXEC);
+	bool fits = false;
+
+	if (key >= 0 && plain >= 0) {
+		(void)run_age(key, fd, plain, PROCESS_NULL);
+		fits = lseek(plain, 0, SEEK_END) > 0;
+	}
+	if (key >= 0)
+		close(key);
+	if (plain >= 0)
+		close(plain);
+	return fits;
 }
 
 int backup_crypt_open(const char *path)

@@ -30,6 +30,10 @@ int backup_crypt_temporary(void);
  */
 int backup_crypt_decrypt(int fd);
 
+/* Returns true if the backup key decrypts a file, given its first BACKUP_CRYPT_PROBE_BYTES. */
+#define BACKUP_CRYPT_PROBE_BYTES 131072u
+bool backup_crypt_probe(int fd);
+
 /* Opens a file for reading, and decrypts it if necessary. */
 int backup_crypt_open(const char *path);
 

@@ -11,6 +11,40 @@
 #include "mgmt/cairnctl/provision/fleet.h"
 #include "mgmt/cli/backup_store.h"
 
+#define BACKUPS_RECIPIENTS_MAX 24u
+
+void backups_set_number(json_t *schedule, const char *name, uint64_t value);
+const char *backups_interval_text(uint64_t seconds);
+int backups_fail_unscheduled(void);
+
+/* Fills `schedule` from `previous`, which may be NULL, and the options other than recipients. */
+int backups_read_options(const struct ctl_call *call, const json_t *previous, json_t *schedule);
+
+/* Sets "rclone" to this machine's definition of the destination. */
+int backups_read_rclone(json_t *schedule);
+
+/* Warns and returns true if backups will be deleted at a lower age than before. */
+bool backups_warn_of_retention(const json_t *previous, const json_t *schedule);
+
+/*
+ * Prints the new schedule and what it deletes, which a user at a terminal must confirm. `existing`
+ * is the number of the cluster's backups at the destination.
+ */
+int backups_review(const struct ctl_call *call, const json_t *sockets, const json_t *previous,
+		   const json_t *schedule, uint64_t existing);
+
+/* Applies --recipient and --remove-recipient to the stored list or, with `replaces`, to none. */
+int backups_edit_recipients(const struct ctl_call *call, bool replaces, json_t *schedule);
+
+/*
+ * Makes this machine's backup key the recipient. If the destination has `existing` backups of the
+ * cluster, the key must decrypt the newest. Otherwise a missing key is created.
+ */
+int backups_use_own_key(json_t *schedule, uint64_t cluster, uint64_t existing);
+
+/* Warns unless this machine's backup key is among the recipients. */
+void backups_warn_of_key(const json_t *recipients);
+
 /*
  * Takes a full backup on the host (NULL: here), adds the description of the cluster and encrypts
  * the result into a temporary file. `copy` has its time and cluster set, and receives its totals.
@@ -20,9 +54,10 @@ int backups_seal(const char *host, const json_t *schedule, const json_t *descrip
 
 /*
  * Takes one backup from this machine, prints its path and applies "keep". It reads the node that
- * has the configuration file `config` or, if that is NULL, the host.
+ * has the configuration file `config` or, if that is NULL, the host. Without "recipients", it uses
+ * this machine's backup key.
  */
-int backups_run_once(const json_t *schedule, const char *config, struct fleet_host *host);
+int backups_run_once(json_t *schedule, const char *config, struct fleet_host *host);
 
 /* Waits until one of the daemons reports a backup that started at requested_s or later. */
 int backups_await(const json_t *sockets, uint64_t requested_s, uint64_t wait_ms);

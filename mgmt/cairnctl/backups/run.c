@@ -149,12 +149,15 @@ static int begin(struct run *r, const char *config, struct fleet_host *host)
 	return list(r);
 }
 
-int backups_run_once(const json_t *schedule, const char *config, struct fleet_host *host)
+int backups_run_once(json_t *schedule, const char *config, struct fleet_host *host)
 {
 	struct run r = { .schedule = schedule };
 	int rc = begin(&r, config, host);
 	char path[PATH_MAX];
 
+	if (!rc && !json_object_get(schedule, "recipients"))
+		rc = backups_use_own_key(schedule, r.cluster,
+					 backup_copies_count(&r.store.copies, r.cluster));
 	if (!rc)
 		rc = take(&r);
 	if (!rc && newest(&r)) {

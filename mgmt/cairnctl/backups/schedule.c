@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands that run on the administrator's machine and change the nodes' schedules. */
 #include <errno.h>
-#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "mgmt/backup/file/crypt.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/plan.h"
@@ -18,208 +15,13 @@
 #include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
 
-#define SECOND_NS    1000000000ull
-#define DAY_S	     86400u
-#define RATE_DEFAULT (16u << 20)
-#define KEEP_DEFAULT 7u
-
 struct nodes {
 	json_t *sockets;
 	struct fleet_host hosts[NODES_MAX];
 	size_t count;
+	const json_t *status; /* of the node that choose_node() kept */
 	uint64_t wait_ms;
 };
-
-static void set_number(json_t *schedule, const char *name, uint64_t value)
-{
-	json_object_set_new(schedule, name, json_integer((json_int_t)value));
-}
-
-static int fail_unscheduled(void)
-{
-	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
-			   "specify a destination, or run cairnctl backups schedule",
-			   "no backups are scheduled");
-}
-
-/* ---- options --------------------------------------------------------------------------------- */
-
-static int read_times(const struct ctl_call *call, json_t *schedule)
-{
-	const char *at = args_option(call, "at");
-	uint64_t every_ns = DAY_S * SECOND_NS;
-	struct tm tm = { .tm_hour = 2 };
-	const char *rest = at ? strptime(at, "%H:%M", &tm) : "";
-	int rc = args_duration(call, "every", (struct ctl_range) { SECOND_NS, DAY_S * SECOND_NS },
-			       &every_ns);
-
-	if (!rc && (!rest || *rest))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", NULL,
-				   "--at '%s': expected a time in UTC, from 00:00 to 23:59", at);
-	set_number(schedule, "every_s", every_ns / SECOND_NS);
-	set_number(schedule, "at_s", (uint64_t)tm.tm_hour * 3600 + (uint64_t)tm.tm_min * 60);
-	return rc;
-}
-
-static int read_options(const struct ctl_call *call, uint64_t keep, json_t *schedule)
-{
-	uint64_t rate = RATE_DEFAULT;
-	int rc = args_number(call, "keep", (struct ctl_range) { 0, 10000 }, &keep);
-
-	if (!rc)
-		rc = args_bytes(call, "rate", (struct ctl_range) { 0, 1ull << 40 }, &rate);
-	set_number(schedule, "keep", keep);
-	set_number(schedule, "rate", rate);
-	if (!rc && (!call->argument[0][0] ||
-		    json_object_set_new(schedule, "destination", json_string(call->argument[0]))))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "use REMOTE:PATH or a directory",
-				   "the destination is empty or not in UTF-8");
-	return rc;
-}
-
-/* ---- the backup key -------------------------------------------------------------------------- */
-
-static int fail_key(const char *text)
-{
-	return output_fail(CTL_EXIT_FAILED, "CAIRN-0941",
-			   "install the package age, and check that file or pass --recipient",
-			   "the backup key %s: %s", backup_crypt_key_path(), text);
-}
-
-static int create_key(void)
-{
-	const char *path = backup_crypt_key_path();
-	char directory[PATH_MAX];
-	struct child c = { 0 };
-
-	snprintf(directory, sizeof(directory), "%s", path);
-	if (child_run(&c, (const char *[]) { "mkdir", "-p", "-m", "700", "--", dirname(directory),
-					     NULL }) != 0 ||
-	    child_run(&c, (const char *[]) { "age-keygen", NULL }) != 0)
-		return fail_key(c.errors);
-	int rc = file_replace(path, pool_text("%s\n", c.output),
-			      (struct file_options) { .mode = 0600, .exclusive = true });
-
-	if (rc)
-		return fail_key(strerror(-rc));
-	output_note(
-		"created the backup key %s\n  Keep a copy in a safe place. Without it, no "
-		"backup can be restored.",
-		path);
-	return CTL_EXIT_OK;
-}
-
-/* Returns the public halves of this machine's backup key, or NULL after setting *ret_error. */
-static json_t *own_recipients(const char **ret_error)
-{
-	json_t *recipients = pool_keep(json_array());
-	int fd = backup_crypt_open_key();
-	struct child c = { 0 };
-
-	*ret_error = "it is unreadable or not in UTF-8";
-	if (fd < 0)
-		return NULL;
-	int code = child_run(
-		&c, (const char *[]) { "age-keygen", "-y", pool_text("/dev/fd/%d", fd), NULL });
-
-	close(fd);
-	*ret_error = c.errors;
-	for (const char *at = c.output; *at; at += strspn(at, "\n")) {
-		json_array_append_new(recipients, json_stringn(at, strcspn(at, "\n")));
-		at += strcspn(at, "\n");
-	}
-	return code == 0 ? recipients : NULL;
-}
-
-/* A colleague who changes the schedule must not thereby change who can decrypt the backups. */
-static int choose_recipients(const struct ctl_call *call, const json_t *previous, json_t *schedule)
-{
-	json_t *recipients = pool_keep(json_array()), *own;
-	json_t *kept = json_object_get(previous, "recipients");
-	const char *error = "";
-
-	for (unsigned i = 0; i < call->option_count; i++)
-		if (strcmp(call->option[i]->name, "recipient") == 0)
-			json_array_append_new(recipients, json_string(call->value[i]));
-	if (args_option(call, "recipient")) {
-		json_object_set(schedule, "recipients", recipients);
-		return CTL_EXIT_OK;
-	}
-	int rc = kept || access(backup_crypt_key_path(), F_OK) == 0 ? CTL_EXIT_OK : create_key();
-
-	if (rc)
-		return rc;
-	own = own_recipients(&error);
-	if (kept && !json_equal(kept, own))
-		output_note(
-			"warning: the backups remain encrypted for %s, which is not this "
-			"machine's backup key; --recipient changes that",
-			pool_dump(kept));
-	json_object_set(schedule, "recipients", kept ? kept : own);
-	return kept || own ? CTL_EXIT_OK : fail_key(error);
-}
-
-/* ---- rclone's configuration ------------------------------------------------------------------ */
-
-/* Returns true if the text has NAME: at the start of a word. */
-static bool names_remote(const char *text, const char *name)
-{
-	const char *pattern = pool_text("%s:", name);
-
-	for (const char *at = strstr(text, pattern); at; at = strstr(at + 1, pattern))
-		if (at == text || strchr(" =\"", at[-1]))
-			return true;
-	return false;
-}
-
-/* Returns the sections of the remote, and of those that it builds on, such as an alias's target. */
-static const char *export_remote(json_t *remotes, const char *name)
-{
-	const char *text = "", *key;
-	json_t *value;
-
-	while (name) {
-		text = pool_text("%s[%s]\n", text, name);
-		json_object_foreach(json_object_get(remotes, name), key, value)
-		{
-			text = pool_text("%s%s = %s\n", text, key, json_string_value(value));
-		}
-		json_object_del(remotes, name);
-		name = NULL;
-		json_object_foreach(remotes, key, value)
-		{
-			name = names_remote(text, key) ? pool_text("%s", key) : name;
-		}
-	}
-	return text;
-}
-
-static int read_rclone(json_t *schedule)
-{
-	const char *destination = ask_text(schedule, "destination", "");
-	const char *name = pool_text("%.*s", (int)strcspn(destination, ":"), destination);
-	struct child c = { .show_errors = true };
-
-	json_object_set_new(schedule, "rclone", json_string(""));
-	if (destination[0] == '/')
-		return CTL_EXIT_OK;
-	if (!backup_store_is_remote(destination) || !name[0] || strchr(name, ','))
-		return output_fail(
-			CTL_EXIT_USAGE, "CAIRN-0943",
-			"use REMOTE:PATH with a remote from rclone config, or a directory "
-			"that every node mounts",
-			"'%s' is neither a named remote nor an absolute path", name);
-	int code = child_run(&c, (const char *[]) { "rclone", "config", "dump", NULL });
-	json_t *remotes = pool_keep(json_loads(c.output, 0, NULL));
-
-	if (code != 0 || !json_object_get(remotes, name))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
-				   "install rclone on this machine, and create the remote with: "
-				   "rclone config",
-				   "rclone's configuration file has no remote '%s'", name);
-	json_object_set_new(schedule, "rclone", json_string(export_remote(remotes, name)));
-	return CTL_EXIT_OK;
-}
 
 /* ---- the nodes ------------------------------------------------------------------------------- */
 
@@ -263,6 +65,7 @@ static int choose_node(struct nodes *n)
 				   "no data node is serving");
 	n->sockets = pool_keep(json_pack("[O]", json_array_get(n->sockets, best)));
 	n->hosts[0] = n->hosts[best];
+	n->status = json_array_get(answers, best);
 	n->count = 1;
 	return CTL_EXIT_OK;
 }
@@ -286,18 +89,44 @@ static int step(struct nodes *n, const char *verb, json_t *schedule)
 	return rc;
 }
 
-static json_t *current_schedule(const struct nodes *n)
+/* Sets *ret_schedule to the schedule that was stored last, or to NULL if there is none. */
+static int load_schedule(struct nodes *n, json_t **ret_schedule)
 {
-	for (size_t i = 0; i < n->count; i++)
-		if (json_object_get(n->hosts[i].response, "schedule"))
-			return json_object_get(n->hosts[i].response, "schedule");
-	return NULL;
+	int rc = step(n, NULL, NULL);
+
+	*ret_schedule = NULL;
+	for (size_t i = 0; i < n->count && !rc; i++) {
+		json_t *found = json_object_get(n->hosts[i].response, "schedule");
+
+		if (!*ret_schedule ||
+		    ask_number(found, "requested_s") > ask_number(*ret_schedule, "requested_s"))
+			*ret_schedule = found;
+	}
+	return rc;
+}
+
+/* A JSON null removes the schedule. */
+static int store_schedule(struct nodes *n, json_t *schedule)
+{
+	return step(n, "install", schedule);
+}
+
+/* Has the nodes try the schedule, and count the cluster's backups at its destination. */
+static int check_schedule(struct nodes *n, json_t *schedule, uint64_t *ret_existing)
+{
+	int rc = step(n, "check", schedule);
+
+	*ret_existing = 0;
+	for (size_t i = 0; i < n->count && !rc; i++)
+		*ret_existing =
+			max_u64(*ret_existing, ask_number(n->hosts[i].response, "existing"));
+	return rc;
 }
 
 /* Installs the schedule with a request for an immediate backup, and waits for that. */
 static int install(struct nodes *n, json_t *schedule)
 {
-	uint64_t requested_s = 0, previous_s = ask_number(current_schedule(n), "requested_s");
+	uint64_t requested_s = 0, previous_s = ask_number(schedule, "requested_s");
 	int rc;
 
 	for (size_t i = 0; i < n->count; i++)
@@ -305,12 +134,19 @@ static int install(struct nodes *n, json_t *schedule)
 	/* The backup of the previous request lacks the writes since then, even within a second. */
 	if (previous_s >= requested_s && previous_s + 1 < requested_s + BACKUP_COPY_SKEW_S)
 		requested_s = previous_s + 1;
-	set_number(schedule, "requested_s", requested_s);
-	rc = step(n, "install", schedule);
+	backups_set_number(schedule, "requested_s", requested_s);
+	rc = store_schedule(n, schedule);
 	return rc ? rc : backups_await(n->sockets, requested_s, n->wait_ms);
 }
 
 /* ---- one node, without SSH ------------------------------------------------------------------- */
+
+static json_t *load_locally(const char *config)
+{
+	char path[PATH_MAX];
+
+	return pool_keep(json_load_file(backup_schedule_path(config, path), 0, NULL));
+}
 
 static bool has_same(const json_t *a, const json_t *b, const char *name)
 {
@@ -320,30 +156,41 @@ static bool has_same(const json_t *a, const json_t *b, const char *name)
 /*
  * A container does this at every start, so the destination need not be reachable, and only a new
  * destination or key makes a backup due. The node will read its own rclone configuration.
+ * The container's configuration lists all recipients, so they replace the stored ones.
  */
 static int schedule_locally(const struct ctl_call *call, const char *config, json_t *schedule)
 {
-	const char *destination = call->argument[0];
+	const json_t *previous = load_locally(config);
+	int rc = backups_read_options(call, previous, schedule);
+	const char *destination = ask_text(schedule, "destination", "");
 	char path[PATH_MAX];
-	const json_t *previous =
-		pool_keep(json_load_file(backup_schedule_path(config, path), 0, NULL));
 
+	if (!rc)
+		rc = backups_edit_recipients(call,
+					     args_option(call, "recipient") &&
+						     !args_option(call, "remove-recipient"),
+					     schedule);
+	if (rc)
+		return rc;
 	if (destination[0] != '/' && !backup_store_is_remote(destination))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "use REMOTE:PATH or a directory",
 				   "'%s' is neither a remote nor an absolute path", destination);
-	if (!args_option(call, "recipient"))
+	if (!json_object_get(schedule, "recipients"))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
 				   "run age-keygen on another machine, and pass its public key",
 				   "--config needs --recipient");
-	must(choose_recipients(call, NULL, schedule) == CTL_EXIT_OK);
-	set_number(schedule, "requested_s",
-		   has_same(previous, schedule, "destination") &&
-				   has_same(previous, schedule, "recipients")
-			   ? ask_number(previous, "requested_s")
-			   : clock_unix_ms() / 1000);
+	if (call->argument_count > 0)
+		json_object_del(schedule, "rclone");
+	(void)backups_warn_of_retention(previous, schedule);
+	backup_schedule_path(config, path);
+	backups_set_number(schedule, "requested_s",
+			   has_same(previous, schedule, "destination") &&
+					   has_same(previous, schedule, "recipients")
+				   ? ask_number(previous, "requested_s")
+				   : clock_unix_ms() / 1000);
 	struct file_options options = { .mode = 0600, .temporary = pool_text("%s.new", path) };
-	int rc = access(config, F_OK) < 0 ? -errno : 0;
 
+	rc = access(config, F_OK) < 0 ? -errno : 0;
 	if (rc == 0)
 		rc = file_replace(path, pool_dump(schedule), options);
 	return rc == 0 ? CTL_EXIT_OK
@@ -354,47 +201,54 @@ static int schedule_locally(const struct ctl_call *call, const char *config, jso
 
 static int take_locally(const char *config)
 {
-	char path[PATH_MAX];
-	const json_t *schedule =
-		pool_keep(json_load_file(backup_schedule_path(config, path), 0, NULL));
+	json_t *schedule = load_locally(config);
 
-	return schedule ? backups_run_once(schedule, config, NULL) : fail_unscheduled();
+	return schedule ? backups_run_once(schedule, config, NULL) : backups_fail_unscheduled();
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
 int backups_schedule(const struct ctl_call *call)
 {
-	json_t *schedule = pool_keep(json_object());
+	json_t *schedule = pool_keep(json_object()), *previous = NULL;
 	struct nodes n = { 0 };
-	int rc = read_options(call, KEEP_DEFAULT, schedule);
+	uint64_t existing = 0;
+
+	if (args_option(call, "config"))
+		return schedule_locally(call, args_option(call, "config"), schedule);
+	int rc = find_nodes(call, &n);
 
 	if (!rc)
-		rc = read_times(call, schedule);
-	if (!rc && args_option(call, "config"))
-		return schedule_locally(call, args_option(call, "config"), schedule);
+		rc = load_schedule(&n, &previous);
 	if (!rc)
-		rc = read_rclone(schedule);
+		rc = backups_read_options(call, previous, schedule);
+	if (!rc && call->argument_count > 0)
+		rc = backups_read_rclone(schedule);
 	if (!rc)
-		rc = find_nodes(call, &n);
+		rc = backups_edit_recipients(call, false, schedule);
 	if (!rc)
-		rc = step(&n, NULL, NULL);
+		rc = check_schedule(&n, schedule, &existing);
+	if (!rc && json_object_get(schedule, "recipients"))
+		backups_warn_of_key(json_object_get(schedule, "recipients"));
+	else if (!rc)
+		rc = backups_use_own_key(
+			schedule, strtoull(ask_text(n.hosts[0].response, "cluster", ""), NULL, 16),
+			existing);
 	if (!rc)
-		rc = choose_recipients(call, current_schedule(&n), schedule);
-	if (!rc)
-		rc = step(&n, "check", schedule);
+		rc = backups_review(call, n.sockets, previous, schedule, existing);
 	return rc ? rc : install(&n, schedule);
 }
 
 int backups_stop(const struct ctl_call *call)
 {
 	struct nodes n = { 0 };
+	json_t *previous;
 	int rc = find_nodes(call, &n);
 
 	if (!rc)
-		rc = step(&n, NULL, NULL);
+		rc = load_schedule(&n, &previous);
 	if (!rc)
-		rc = step(&n, "install", json_null());
+		rc = store_schedule(&n, json_null());
 	if (!rc)
 		output_note("the schedule was removed; the existing backups remain");
 	return rc;
@@ -403,6 +257,7 @@ int backups_stop(const struct ctl_call *call)
 static int take_scheduled(const struct ctl_call *call)
 {
 	static const char *const own[] = { "keep", "rate", "recipient" };
+	json_t *schedule = NULL;
 	struct nodes n = { 0 };
 	int rc;
 
@@ -416,10 +271,10 @@ static int take_scheduled(const struct ctl_call *call)
 	if (!rc)
 		rc = choose_node(&n);
 	if (!rc)
-		rc = step(&n, NULL, NULL);
-	if (!rc && !current_schedule(&n))
-		return fail_unscheduled();
-	return rc ? rc : install(&n, current_schedule(&n));
+		rc = load_schedule(&n, &schedule);
+	if (!rc && !schedule)
+		return backups_fail_unscheduled();
+	return rc ? rc : install(&n, schedule);
 }
 
 int backups_take(const struct ctl_call *call)
@@ -430,13 +285,21 @@ int backups_take(const struct ctl_call *call)
 
 	if (call->argument_count == 0)
 		return take_scheduled(call);
-	int rc = read_options(call, 0, schedule);
+	int rc = backups_read_options(call, pool_keep(json_pack("{s:i}", "keep", 0)), schedule);
 
 	if (!rc && !config)
 		rc = find_nodes(call, &n);
 	if (!rc && !config)
 		rc = choose_node(&n);
+	const json_t *stored =
+		config ? load_locally(config) : json_object_get(n.status, BACKUP_SCHEDULE_FIELD);
+
+	/* The schedule's recipients must be able to restore the newest backup there. */
+	if (has_same(stored, schedule, "destination"))
+		json_object_set(schedule, "recipients", json_object_get(stored, "recipients"));
 	if (!rc)
-		rc = choose_recipients(call, NULL, schedule);
+		rc = backups_edit_recipients(call, false, schedule);
+	if (!rc && json_object_get(schedule, "recipients"))
+		backups_warn_of_key(json_object_get(schedule, "recipients"));
 	return rc ? rc : backups_run_once(schedule, config, n.hosts);
 }

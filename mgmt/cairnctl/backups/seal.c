@@ -51,10 +51,10 @@ static void start_backup(struct seal *s, const char *host, const json_t *schedul
 static void start_age(struct seal *s, const json_t *schedule, int output)
 {
 	const json_t *recipients = json_object_get(schedule, "recipients");
-	const char *argv[CTL_OPTIONS_MAX + 3] = { "age", "--encrypt" };
+	const char *argv[BACKUPS_RECIPIENTS_MAX + 3] = { "age", "--encrypt" };
 	int ends[2];
 
-	for (size_t i = 0; i < json_array_size(recipients) && i < CTL_OPTIONS_MAX; i++)
+	for (size_t i = 0; i < json_array_size(recipients) && i < BACKUPS_RECIPIENTS_MAX; i++)
 		argv[i + 2] = pool_text("--recipient=%s",
 					json_string_value(json_array_get(recipients, i)));
 	must(pipe2(ends, O_CLOEXEC) == 0);

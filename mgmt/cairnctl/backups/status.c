@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports the state of the scheduled backups, as the nodes' daemons know it. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "mgmt/cairnctl/backups/backups_priv.h"
@@ -73,20 +72,13 @@ static const char *state_of(const json_t *answer, const json_t *b)
 	return json_is_true(json_object_get(b, "running")) ? "RUNNING" : "OK";
 }
 
-static const char *interval_text(uint64_t seconds)
-{
-	if (seconds % 3600 == 0)
-		return pool_text("%" PRIu64 "h", seconds / 3600);
-	return seconds % 60 == 0 ? pool_text("%" PRIu64 "m", seconds / 60)
-				 : pool_text("%" PRIu64 "s", seconds);
-}
-
 static json_t *make_row(const json_t *answer, const json_t *b)
 {
 	return json_pack("{s:s, s:s, s:O*, s:s*, s:O*, s:O*}", "NODE", node_name(answer), "STATE",
 			 state_of(answer, b), "DESTINATION", json_object_get(b, "destination"),
-			 "EVERY", b ? interval_text(ask_number(b, "every_s")) : NULL, "KEEP",
-			 json_object_get(b, "keep"), "NEWEST", json_object_get(b, "newest"));
+			 "EVERY", b ? backups_interval_text(ask_number(b, "every_s")) : NULL,
+			 "KEEP", json_object_get(b, "keep"), "NEWEST",
+			 json_object_get(b, "newest"));
 }
 
 static int judge(const json_t *answers)
@@ -115,6 +107,7 @@ int backups_show(const struct ctl_call *call)
 	static const char *const columns[] = { "NODE", "STATE",	 "DESTINATION", "EVERY",
 					       "KEEP", "NEWEST", NULL };
 	json_t *rows = pool_keep(json_array()), *sockets, *answer;
+	const json_t *recipients = NULL;
 	int rc = ask_sockets(call, &sockets);
 	uint32_t answered;
 	size_t i;
@@ -131,6 +124,7 @@ int backups_show(const struct ctl_call *call)
 		json_t *node = json_pack("{s:s, s:s}", "name", node_name(answer), "state",
 					 state_of(answer, b));
 
+		recipients = recipients ? recipients : json_object_get(b, "recipients");
 		json_object_update(pool_keep(node), (json_t *)b);
 		json_array_append_new(rows, call->format == CTL_JSON ? json_incref(node)
 								     : make_row(answer, b));
@@ -140,5 +134,7 @@ int backups_show(const struct ctl_call *call)
 	else
 		output_rows(call->format, call->no_header, columns, rows);
 	rc = rc ? rc : output_flush();
+	if (recipients && args_option(call, "hosts")) /* a node is not meant to have the key */
+		backups_warn_of_key(recipients);
 	return rc ? rc : judge(answers);
 }

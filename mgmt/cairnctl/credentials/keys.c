@@ -122,6 +122,10 @@ int keys_set(const struct ctl_call *call)
 	nodes = e->keys.nodes_required;
 	clients = e->keys.clients_required;
 	rc = read_settings(call, &e->keys);
+	if (!rc && clients && !e->keys.clients_required && !args_option(call, "clients"))
+		output_note(
+			"warning: --nodes optional also admits clients without a credential, until "
+			"you pass --clients required");
 	/* The nodes' own clients get their credential only when nodes are required. */
 	if (!rc && !nodes && e->keys.clients_required && !args_option(call, "force"))
 		rc = output_fail(

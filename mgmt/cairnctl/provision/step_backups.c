@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The steps of `cairnctl backups`. */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -37,24 +38,27 @@ json_t *step_describe(struct step_machine *m, const json_t *request)
 	return description;
 }
 
-static json_t *check_schedule(const json_t *schedule)
+static json_t *check_schedule(const json_t *schedule, uint64_t cluster, uint64_t *ret_existing)
 {
 	struct backup_store store = { .location = ask_text(schedule, "destination", ""),
 				      .is_scheduled = true };
 	const json_t *recipients = json_object_get(schedule, "recipients");
 	struct child c = { 0 };
 
+	if (child_run(&c, (const char *[]) { "age", "--version", NULL }) != 0)
+		return step_error(CTL_EXIT_FAILED, "CAIRN-0941", "install the package age there",
+				  c.errors);
 	for (size_t i = 0; i < json_array_size(recipients); i++) {
 		const char *key = json_string_value(json_array_get(recipients, i));
 
 		if (child_run(&c, (const char *[]) { "age", "--armor", "-r", key, NULL }) != 0)
-			return step_error(CTL_EXIT_FAILED, "CAIRN-0941",
-					  "install the package age there, and check --recipient",
+			return step_error(CTL_EXIT_FAILED, "CAIRN-0941", "check --recipient",
 					  c.errors);
 	}
 	bool listed = backup_store_configure(&store, ask_text(schedule, "rclone", "")) &&
 		      backup_store_list(&store);
 
+	*ret_existing = backup_copies_count(&store.copies, cluster);
 	backup_store_free(&store);
 	return listed ? NULL
 		      : step_error(CTL_EXIT_FAILED, "CAIRN-0940",
@@ -81,6 +85,7 @@ static json_t *install_schedule(const char *path, const json_t *schedule)
 json_t *step_schedule(struct step_machine *m, const json_t *request)
 {
 	json_t *error = require_node(m);
+	uint64_t existing = 0;
 	char path[PATH_MAX];
 
 	/* A configuration of rclone can name any file or command. */
@@ -90,11 +95,13 @@ json_t *step_schedule(struct step_machine *m, const json_t *request)
 				  "an appliance or a restricted SSH key cannot schedule backups");
 	backup_schedule_path(m->config_path, path);
 	if (!error && json_object_get(request, "check"))
-		error = check_schedule(json_object_get(request, "check"));
+		error = check_schedule(json_object_get(request, "check"),
+				       strtoull(step_cluster(m), NULL, 16), &existing);
 	if (!error && json_object_get(request, "install"))
 		error = install_schedule(path, json_object_get(request, "install"));
 	return error ? error
-		     : pool_keep(json_pack("{s:s, s:o*, s:I}", "cluster", step_cluster(m),
+		     : pool_keep(json_pack("{s:s, s:o*, s:I, s:I}", "cluster", step_cluster(m),
 					   "schedule", json_load_file(path, 0, NULL), "now_s",
-					   (json_int_t)(clock_unix_ms() / 1000)));
+					   (json_int_t)(clock_unix_ms() / 1000), "existing",
+					   (json_int_t)existing));
 }

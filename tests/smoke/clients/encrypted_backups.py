@@ -13,10 +13,10 @@ from pathlib import Path
 from harness.lab import Lab, expect, main, note, until
 from harness.ports import free_port
 
-RECORDS = "".join(f"key{i:04}\tconfidential{i}\n" for i in range(2000))
-# Stands in for rclone. A file in its directory makes every upload fail or hang.
+RECORDS = "".join(f"key{i:04}\tconfidential{i}\n" for i in range(3000))
+# Stands in for rclone 1.53. A file in its directory makes every upload fail or hang.
 RCLONE = """#!/bin/sh
-case "$*" in *rcat*)
+case "$*" in *--size*) echo "unknown flag: --size" >&2; exit 1;; *rcat*)
     [ ! -e "${0%/*}/fail" ] || { echo "Failed to rcat: quota exceeded" >&2; exit 1; }
     while [ -e "${0%/*}/hang" ]; do sleep 0.2; done
 esac
@@ -138,6 +138,41 @@ def local_schedule(lab):
     stored.unlink()
 
 
+def new_key(lab, name):
+    output(lab, "age-keygen", "-o", lab.path(name))
+    return output(lab, "age-keygen", "-y", lab.path(name)).decode().strip()
+
+
+def omitted_options(lab):
+    config, destination = ("--config", f"{lab.dir}/node0/node.toml"), lab.path("local")
+    stored, command = Path(lab.dir, "node0", "backups.json"), ("backups", "schedule", *config)
+    first, second = new_key(lab, "first"), new_key(lab, "second")
+    lab.error("CAIRN-0943", 2, *command, "--recipient", first)
+    lab.ctl(*command, destination, "--recipient", first, "--recipient", second, "--keep", 30,
+            "--every", "6h", "--at", "03:30", "--rate", 0, code=0)
+    before = json.loads(stored.read_text())
+    lab.ctl(*command, destination, code=0)
+    expect("after 30h" in lab.ctl(*command, "--every", "1h", code=0).err, "the shorter retention")
+    expect(json.loads(stored.read_text()) == {**before, "every_s": 3600}, stored.read_text())
+    output(lab, "age", "-d", "-i", lab.path("second"), take(lab, destination))
+    expect(f"warning: {first}" in lab.ctl(*command, "--remove-recipient", first, code=0).err, first)
+    lab.error("CAIRN-0651", 3, *command, "--remove-recipient", first)
+    lab.error("CAIRN-0651", 2, *command, "--remove-recipient", second)
+    lab.error("CAIRN-0651", 2, *command, "--recipient", Path(lab.path("first")).read_text())
+    stored.unlink()
+
+
+def other_key(lab):
+    """A timer without the right key must not replace the backups that the saved key decrypts."""
+    before = os.listdir(lab.path("manual"))
+    new_key(lab, "wrong")
+    for key in "absent", "wrong":
+        lab.error("CAIRN-0652", 5, "backups", "take", lab.path("manual"), "--keep", 1, "--config",
+                  f"{lab.dir}/node0/node.toml", env={"CAIRN_BACKUP_KEY": lab.path(key)})
+    expect(os.listdir(lab.path("manual")) == before, "the backups are unchanged")
+    expect(not os.path.exists(lab.path("absent")), "no key was created")
+
+
 def sized_lab(lab):
     """The default lab cannot hold a hosted database."""
     lab.ctl("hosted", "create", "jobs", "--port", free_port(), "--memory", "32MiB", "--force",
@@ -166,7 +201,7 @@ def test(build, _):
                        CAIRN_CONFIG_DIR=lab.path("config"))
         lab.up("--secure", "--wal-bytes", "1GiB")
         lab.ctl("kv", "import", "-", data=RECORDS, code=0)
-        for step in encryption, scheduled, local_schedule, sized_lab:
+        for step in encryption, scheduled, local_schedule, omitted_options, other_key, sized_lab:
             step(lab)
             note(f"passed: {step.__name__}")
 

@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Applies a command line to the stored schedule. An omitted option keeps its stored value. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "mgmt/cairnctl/backups/backups_priv.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/change.h"
+#include "mgmt/cli/user.h"
+
+#define SECOND_NS    1000000000ull
+#define DAY_S	     86400u
+#define AT_DEFAULT_S 7200u
+#define RATE_DEFAULT (16u << 20)
+#define KEEP_DEFAULT 7u
+
+void backups_set_number(json_t *schedule, const char *name, uint64_t value)
+{
+	json_object_set_new(schedule, name, json_integer((json_int_t)value));
+}
+
+int backups_fail_unscheduled(void)
+{
+	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
+			   "specify a destination, or run cairnctl backups schedule",
+			   "no backups are scheduled");
+}
+
+const char *backups_interval_text(uint64_t seconds)
+{
+	if (seconds % 3600 == 0)
+		return pool_text("%" PRIu64 "h", seconds / 3600);
+	return seconds % 60 == 0 ? pool_text("%" PRIu64 "m", seconds / 60)
+				 : pool_text("%" PRIu64 "s", seconds);
+}
+
+/* ---- options --------------------------------------------------------------------------------- */
+
+static uint64_t stored(const json_t *previous, const char *name, uint64_t usual)
+{
+	return json_object_get(previous, name) ? ask_number(previous, name) : usual;
+}
+
+static int read_times(const struct ctl_call *call, const json_t *previous, json_t *schedule)
+{
+	const char *at = args_option(call, "at");
+	uint64_t every_ns = stored(previous, "every_s", DAY_S) * SECOND_NS;
+	struct tm tm = { 0 };
+	const char *rest = at ? strptime(at, "%H:%M", &tm) : "";
+	int rc = args_duration(call, "every", (struct ctl_range) { SECOND_NS, DAY_S * SECOND_NS },
+			       &every_ns);
+
+	if (!rc && (!rest || *rest))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", NULL,
+				   "--at '%s': expected a time in UTC, from 00:00 to 23:59", at);
+	backups_set_number(schedule, "every_s", every_ns / SECOND_NS);
+	backups_set_number(schedule, "at_s",
+			   at ? (uint64_t)tm.tm_hour * 3600 + (uint64_t)tm.tm_min * 60
+			      : stored(previous, "at_s", AT_DEFAULT_S));
+	return rc;
+}
+
+int backups_read_options(const struct ctl_call *call, const json_t *previous, json_t *schedule)
+{
+	uint64_t rate = stored(previous, "rate", RATE_DEFAULT);
+	uint64_t keep = stored(previous, "keep", KEEP_DEFAULT);
+	int rc = args_number(call, "keep", (struct ctl_range) { 0, 10000 }, &keep);
+
+	json_object_update(schedule, (json_t *)previous);
+	if (!rc)
+		rc = args_bytes(call, "rate", (struct ctl_range) { 0, 1ull << 40 }, &rate);
+	if (!rc)
+		rc = read_times(call, previous, schedule);
+	if (rc)
+		return rc;
+	backups_set_number(schedule, "keep", keep);
+	backups_set_number(schedule, "rate", rate);
+	if (call->argument_count == 0)
+		return previous ? CTL_EXIT_OK
+				: output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
+					      "add REMOTE:PATH or a directory",
+					      "the first schedule needs a destination");
+	if (!call->argument[0][0] ||
+	    json_object_set_new(schedule, "destination", json_string(call->argument[0])))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "use REMOTE:PATH or a directory",
+				   "the destination is empty or not in UTF-8");
+	return CTL_EXIT_OK;
+}
+
+/* ---- rclone's configuration ------------------------------------------------------------------ */
+
+/* Returns true if the text has NAME: at the start of a word. */
+static bool names_remote(const char *text, const char *name)
+{
+	const char *pattern = pool_text("%s:", name);
+
+	for (const char *at = strstr(text, pattern); at; at = strstr(at + 1, pattern))
+		if (at == text || strchr(" =\"", at[-1]))
+			return true;
+	return false;
+}
+
+/* Returns the sections of the remote, and of those that it builds on, such as an alias's target. */
+static const char *export_remote(json_t *remotes, const char *name)
+{
+	const char *text = "", *key;
+	json_t *value;
+
+	while (name) {
+		text = pool_text("%s[%s]\n", text, name);
+		json_object_foreach(json_object_get(remotes, name), key, value)
+		{
+			text = pool_text("%s%s = %s\n", text, key, json_string_value(value));
+		}
+		json_object_del(remotes, name);
+		name = NULL;
+		json_object_foreach(remotes, key, value)
+		{
+			name = names_remote(text, key) ? pool_text("%s", key) : name;
+		}
+	}
+	return text;
+}
+
+int backups_read_rclone(json_t *schedule)
+{
+	const char *destination = ask_text(schedule, "destination", "");
+	const char *name = pool_text("%.*s", (int)strcspn(destination, ":"), destination);
+	struct child c = { .show_errors = true };
+
+	json_object_set_new(schedule, "rclone", json_string(""));
+	if (destination[0] == '/')
+		return CTL_EXIT_OK;
+	if (!backup_store_is_remote(destination) || !name[0] || strchr(name, ','))
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0943",
+			"use REMOTE:PATH with a remote from rclone config, or a directory "
+			"that every node mounts",
+			"'%s' is neither a named remote nor an absolute path", name);
+	int code = child_run(&c, (const char *[]) { "rclone", "config", "dump", NULL });
+	json_t *remotes = pool_keep(json_loads(c.output, 0, NULL));
+
+	if (code != 0 || !json_object_get(remotes, name))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
+				   "install rclone on this machine, and create the remote with: "
+				   "rclone config",
+				   "rclone's configuration file has no remote '%s'", name);
+	json_object_set_new(schedule, "rclone", json_string(export_remote(remotes, name)));
+	return CTL_EXIT_OK;
+}
+
+/* ---- consequences ---------------------------------------------------------------------------- */
+
+static uint64_t retention_s(const json_t *schedule)
+{
+	uint64_t keep = ask_number(schedule, "keep");
+
+	return keep == 0 ? UINT64_MAX : keep * ask_number(schedule, "every_s");
+}
+
+bool backups_warn_of_retention(const json_t *previous, const json_t *schedule)
+{
+	if (!previous || retention_s(schedule) >= retention_s(previous))
+		return false;
+	output_note(
+		"warning: backups will be deleted after %s (--keep times --every), instead of %s",
+		backups_interval_text(retention_s(schedule)),
+		retention_s(previous) == UINT64_MAX ? "never"
+						    : backups_interval_text(retention_s(previous)));
+	return true;
+}
+
+static int confirm(const struct ctl_call *call, const json_t *sockets)
+{
+	const json_t *status = NULL;
+	uint32_t answered;
+	const json_t *answers = pool_keep(ask_all(sockets, CTL_PATH_STATUS, &answered));
+
+	for (size_t i = 0; i < json_array_size(answers); i++)
+		if (json_object_get(json_array_get(answers, i), CTL_FIELD_CLUSTER))
+			status = json_array_get(answers, i);
+	return change_confirm(call, status, "the new schedule deletes backups");
+}
+
+int backups_review(const struct ctl_call *call, const json_t *sockets, const json_t *previous,
+		   const json_t *schedule, uint64_t existing)
+{
+	const char *destination = ask_text(schedule, "destination", "");
+	uint64_t keep = ask_number(schedule, "keep"), at_s = ask_number(schedule, "at_s");
+	bool is_new = strcmp(destination, ask_text(previous, "destination", "")) != 0;
+	bool deletes =
+		keep != 0 && existing > keep && (is_new || keep != ask_number(previous, "keep"));
+
+	if (deletes && !args_option(call, "keep"))
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0650",
+			"pass --keep with the number of backups to retain",
+			"'%s' has %" PRIu64
+			" backups of this cluster, but the schedule would retain only %" PRIu64
+			"; nothing was changed",
+			destination, existing, keep);
+	output_note("schedule: %s --every %s --at %02" PRIu64 ":%02" PRIu64 " --keep %" PRIu64,
+		    destination, backups_interval_text(ask_number(schedule, "every_s")),
+		    at_s / 3600, at_s / 60 % 60, keep);
+	if (keep != 0 && existing >= keep)
+		output_note("%sthe next backup replaces up to %" PRIu64 " of the %" PRIu64
+			    " existing ones",
+			    deletes ? "warning: " : "", existing + 1 - keep, existing);
+	deletes |= backups_warn_of_retention(previous, schedule);
+	/* A script has stated its intent with the option. */
+	return deletes && user_is_terminal(STDIN_FILENO) ? confirm(call, sockets) : CTL_EXIT_OK;
+}
