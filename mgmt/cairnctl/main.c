@@ -7,32 +7,32 @@
 #include "mgmt/cairnctl/bench.h"
 #include "mgmt/cairnctl/cluster/cluster.h"
 #include "mgmt/cairnctl/cluster/cluster_verify.h"
+#include "mgmt/cairnctl/cluster/leader.h"
+#include "mgmt/cairnctl/cluster/member.h"
+#include "mgmt/cairnctl/cluster/node.h"
+#include "mgmt/cairnctl/cluster/restart.h"
 #include "mgmt/cairnctl/config/config.h"
 #include "mgmt/cairnctl/config/config_node.h"
 #include "mgmt/cairnctl/context/commands.h"
 #include "mgmt/cairnctl/context/route.h"
-#include "mgmt/cairnctl/monitoring/events.h"
-#include "mgmt/cairnctl/hosted/hosted.h"
 #include "mgmt/cairnctl/credentials/keys.h"
+#include "mgmt/cairnctl/hosted/hosted.h"
+#include "mgmt/cairnctl/monitoring/events.h"
 #include "mgmt/cairnctl/monitoring/latency.h"
-#include "mgmt/cairnctl/cluster/leader.h"
-#include "mgmt/cairnctl/cluster/member.h"
 #include "mgmt/cairnctl/monitoring/metrics.h"
+#include "mgmt/cairnctl/monitoring/status.h"
+#include "mgmt/cairnctl/monitoring/support.h"
+#include "mgmt/cairnctl/monitoring/top.h"
+#include "mgmt/cairnctl/monitoring/trace.h"
 #include "mgmt/cairnctl/nic/nic_list.h"
 #include "mgmt/cairnctl/nic/nic_status.h"
-#include "mgmt/cairnctl/cluster/node.h"
 #include "mgmt/cairnctl/options.h"
 #include "mgmt/cairnctl/options_admin.h"
 #include "mgmt/cairnctl/options_backups.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/redis.h"
 #include "mgmt/cairnctl/remote/remote_serve.h"
-#include "mgmt/cairnctl/cluster/restart.h"
-#include "mgmt/cairnctl/monitoring/status.h"
-#include "mgmt/cairnctl/monitoring/support.h"
 #include "mgmt/cairnctl/system.h"
-#include "mgmt/cairnctl/monitoring/top.h"
-#include "mgmt/cairnctl/monitoring/trace.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/common/version.h"
 #include "mgmt/kv/kv.h"
@@ -76,7 +76,7 @@ static const struct ctl_command commands[] = {
 	{"lab start", "[NODE|all]", "Start stopped lab nodes with their existing data",
 	 NULL, options_lab_start, lab_start, 0, 1, CTL_HERE},
 	{"lab add", "", "Create a lab node and add it to the cluster",
-	 "Formats the node with --join, starts it and adds it as member add does.",
+	 "Formats the node with --join, starts it and adds it as node register does.",
 	 options_lab_add, lab_add, 0, 0, CTL_HERE},
 	{"lab fault", "[SPEC|off]", "Make the lab switch drop, duplicate, delay or corrupt frames",
 	 "SPEC is a comma-separated list in which each P is a percentage, such as 2%:\n"
@@ -99,19 +99,6 @@ static const struct ctl_command commands[] = {
 	 "If the command is interrupted, run it again. It never formats over data, and\n"
 	 "exits with 5 if a machine has any.",
 	 options_create, provision_create, 1, NODES_MAX, CTL_HERE},
-	{"cluster add", "HOST", "Prepare a machine over SSH and add it to the cluster",
-	 "The new node gets the settings, listeners, key file and TLS certificate of a\n"
-	 "healthy data node. Exits with 5 if it could not serve clients as that node does.\n"
-	 "If the command is interrupted, run it again.",
-	 options_cluster_add, provision_add, 1, 1, CTL_HERE},
-	{"cluster replace", "OLD HOST", "Prepare a machine over SSH and replace a node with it",
-	 "Works like cluster add, and then removes OLD, which is a node's name or ID. If\n"
-	 "OLD is down and HOST has its address, OLD is removed first.",
-	 options_cluster_replace, provision_replace, 2, 2, CTL_HERE},
-	{"cluster address", "NODE ADDRESS [HOST]", "Move a node to another IP address",
-	 "With the udp: device, give the machine the address first. Listeners on the old\n"
-	 "address move too. Pass HOST if SSH now reaches the machine under another name.",
-	 options_cluster_address, provision_address, 2, 3, CTL_HERE},
 	{"cluster tls", "CERT [KEY]", "Install a TLS certificate on all nodes",
 	 "CERT is a PEM file with the certificate, its chain and, without KEY, its private\n"
 	 "key. The Redis gateways then also accept TLS, and hosted databases can have a\n"
@@ -131,7 +118,7 @@ static const struct ctl_command commands[] = {
 	 options_cluster_destroy, provision_destroy, 1, 1, CTL_HERE},
 	{"cluster init", "", "Format this node's data directory, for a setup by hand",
 	 "To bootstrap a cluster, run this once on each initial member, with the same\n"
-	 "[[peer]] blocks on all of them. To prepare a node for member add, pass --join\n"
+	 "[[peer]] blocks on all of them. To prepare a node for node register, pass --join\n"
 	 "and the existing cluster's --engine. With --for-backup, use the same file on\n"
 	 "every initial member. Existing data is never overwritten.",
 	 options_init, cluster_init, 0, 0, CTL_HERE},
@@ -199,45 +186,56 @@ static const struct ctl_command commands[] = {
 	 "Works like config set. Settings that FILE omits keep their values. Without FILE,\n"
 	 "applies the edits that were made in the nodes' own configuration files.",
 	 options_config, config_command_apply, 0, 1, CTL_CHANGES},
-	{"member list", "", "List the nodes of the cluster",
+	{"node list", "", "List the nodes of the cluster",
 	 NULL, options_status, member_list, 0, 0, CTL_LOOKS},
-	{"member add", "NAME", "Add a node to the cluster",
-	 "The node catches up and becomes a member automatically. If it is not running\n"
-	 "yet, the command prints setup instructions. Exits with 1 if the change was\n"
-	 "committed but did not complete within --wait.",
-	 options_add, member_add, 1, 1, CTL_CHANGES},
-	{"member promote", "NODE", "Promote a learner to a member",
-	 NULL, options_change, member_promote, 1, 1, CTL_CHANGES},
-	{"member drain", "NODE", "Take a node out of service for maintenance",
+	{"node add", "HOST", "Prepare a machine over SSH and add it to the cluster",
+	 "The new node gets the settings, listeners, key file and TLS certificate of a\n"
+	 "healthy data node. Exits with 5 if it could not serve clients as that node does.\n"
+	 "If the command is interrupted, run it again.",
+	 options_cluster_add, provision_add, 1, 1, CTL_HERE},
+	{"node replace", "OLD HOST", "Prepare a machine over SSH and replace a node with it",
+	 "Works like node add, and then removes OLD, which is a node's name or ID. If\n"
+	 "OLD is down and HOST has its address, OLD is removed first.",
+	 options_cluster_replace, provision_replace, 2, 2, CTL_HERE},
+	{"node address", "NODE ADDRESS [HOST]", "Move a node to another IP address",
+	 "With the udp: device, give the machine the address first. Listeners on the old\n"
+	 "address move too. Pass HOST if SSH now reaches the machine under another name.",
+	 options_cluster_address, provision_address, 2, 3, CTL_HERE},
+	{"node drain", "NODE", "Take a node out of service for maintenance",
 	 "The node keeps its data. NODE is a name or an ID. Exits with 5 if the cluster\n"
 	 "refuses the change.",
 	 options_change, member_drain, 1, 1, CTL_CHANGES},
-	{"member undrain", "NODE", "Return a drained node to service",
+	{"node undrain", "NODE", "Return a drained node to service",
 	 NULL, options_change, member_undrain, 1, 1, CTL_CHANGES},
-	{"member remove", "NODE", "Remove a node from the cluster permanently",
+	{"node remove", "NODE", "Remove a node from the cluster permanently",
 	 NULL, options_change, member_remove, 1, 1, CTL_CHANGES},
-	{"member address", "NODE ADDRESS", "Change the registered address of an unreachable node",
-	 "The cluster normally detects a node's new address automatically. Use this\n"
-	 "command if the node was added with the wrong address, or if it moved at the same\n"
-	 "time as the other nodes.",
-	 options_change, member_address, 2, 2, CTL_CHANGES},
-	{"member replace", "OLD NEW", "Replace a node with a new one",
-	 "Adds NEW, then removes OLD once NEW is a member. This also works if OLD is\n"
-	 "permanently lost. OLD is a name or an ID; NEW is a name.",
-	 options_replace, member_replace, 2, 2, CTL_CHANGES},
 	{"node start", "[NODE]", "Start a stopped or failed dataplane",
 	 "The node must be on this machine or in the context. NODE is a name or an ID\n"
 	 "and can be omitted if only one cairnd is reachable. Exits with 1 if the node\n"
 	 "fails or does not start within --wait.",
 	 options_node, node_start, 0, 1, CTL_CHANGES},
 	{"node stop", "[NODE]", "Stop a node's dataplane until node start",
-	 "The other nodes treat this as a failure. To avoid a pause in service, run member\n"
+	 "The other nodes treat this as a failure. To avoid a pause in service, run node\n"
 	 "drain first.",
 	 options_node, node_stop, 0, 1, CTL_CHANGES},
 	{"node restart", "[NODE]", "Restart a node's dataplane",
 	 "A healthy node refuses if its configuration file is invalid or a rolling restart\n"
 	 "is in progress. To override these checks, use node stop and node start.",
 	 options_node_restart, node_restart, 0, 1, CTL_CHANGES},
+	{"node register", "NAME", "Add a node that was set up by hand or in a container",
+	 "The node catches up and becomes a member automatically. If it is not running\n"
+	 "yet, the command prints setup instructions. Exits with 1 if the change was\n"
+	 "committed but did not complete within --wait.",
+	 options_add, member_add, 1, 1, CTL_CHANGES},
+	{"node promote", "NODE", "Promote a learner to a member",
+	 NULL, options_change, member_promote, 1, 1, CTL_CHANGES},
+	{"node locate", "NODE ADDRESS", "Change the registered address of an unreachable node",
+	 "The cluster normally detects a node's new address automatically. Use this\n"
+	 "command if the node was added with the wrong address, or if it moved at the same\n"
+	 "time as the other nodes.",
+	 options_change, member_address, 2, 2, CTL_CHANGES},
+	{"member replace", "OLD NEW", "Older spelling of node register NEW --replaces OLD",
+	 NULL, options_replace, member_replace, 2, 2, CTL_CHANGES},
 	{"node lock", "[NODE]", "Take or renew a node's restart lock for one minute",
 	 "cluster restart holds this lock on every node. A maintenance script can take it\n"
 	 "to keep rolling restarts out. Exits with 5 if another owner holds the lock.",
@@ -258,7 +256,7 @@ static const struct ctl_command commands[] = {
 	 "The cluster status is HEALTHY, WARNINGS, DEGRADED, INCONSISTENT, READ_ONLY,\n"
 	 "RECOVERING or NO_QUORUM. If only one node is queried and it is not in service,\n"
 	 "its own state is shown instead. An asterisk marks the view service leader.",
-	 options_support, status_show, 0, 0, CTL_LOOKS},
+	 options_overview, status_show, 0, 0, CTL_LOOKS},
 	{"health", "", "Report cluster health through the exit code",
 	 "Exits with 0 if the cluster is healthy, 8 if it is serving but needs attention\n"
 	 "(WARNINGS or DEGRADED), 1 if it is unavailable, read-only or inconsistent, and 6\n"

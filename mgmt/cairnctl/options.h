@@ -64,7 +64,7 @@ static const struct ctl_option options_lab_kill[] = {
 static const struct ctl_option options_lab_add[] = {
 	OPTION_DIR, OPTIONS_CHANGE,
 	{"witness", NULL, "make the node a witness, which votes but stores no data", 0},
-	{"learner", NULL, "keep the node a learner until member promote", 0},
+	{"learner", NULL, "keep the node a learner until node promote", 0},
 	{"replaces", "ID", "remove this node once the new node is a member", 0},
 	{0},
 };
@@ -72,6 +72,11 @@ static const struct ctl_option options_status[] = {OPTION_DIR, OPTION_SOCKET, {0
 static const struct ctl_option options_redis[] = {
 	{"password-file", "FILE", "acl setuser: add the password in FILE; - is standard input", 0},
 	OPTION_DIR, OPTION_SOCKET, {0},
+};
+static const struct ctl_option options_overview[] = {
+	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
+	{"wide", NULL, "show all columns of the table", 0},
+	{0},
 };
 static const struct ctl_option options_health[] = {
 	OPTION_DIR, OPTION_SOCKET, OPTION_HOSTS,
@@ -187,7 +192,9 @@ static const struct ctl_option options_add[] = {
 	{"address", "ADDRESS", "IPv4 address of the new node ([net] address)", 'a'},
 	{"id", "ID", "ID of the new node ([node] id; default: lowest unused ID)", 0},
 	{"witness", NULL, "make the node a witness, which votes but stores no data", 0},
-	{"learner", NULL, "keep the node a learner until member promote", 0},
+	{"learner", NULL, "keep the node a learner until node promote", 0},
+	{"replaces", "NODE", "remove this node once the new node is a member", 0},
+	{"yes", NULL, "do not ask for confirmation", 'y'},
 	{0},
 };
 static const struct ctl_option options_replace[] = {

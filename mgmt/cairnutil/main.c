@@ -104,7 +104,7 @@ static void usage(FILE *out)
 	      "worker\n"
 	      "      --versions-above N  start the versions of a new cluster above N\n"
 	      "      --engine E          hermes or raft (default hermes)\n"
-	      "      --join              the node will be added with cairnctl member add\n"
+	      "      --join              the node will be added with cairnctl node register\n"
 	      "      --witness           the node votes but stores no data\n"
 	      "verify options:\n"
 	      "      --restore           check that the backup and its bases can be restored\n"
@@ -272,8 +272,11 @@ static bool set_option(struct cairnutil_options *o, int c, const char *text)
 
 static int parse(int argc, char **argv, struct cairnutil_options *o)
 {
-	struct options in = { .argc = argc, .argv = argv, .lists = { long_options },
-			      .letters = "cdoh", .abbreviated = true };
+	struct options in = { .argc = argc,
+			      .argv = argv,
+			      .lists = { long_options },
+			      .letters = "cdoh",
+			      .abbreviated = true };
 	enum options_result result;
 	int at = 1, rc = 0;
 

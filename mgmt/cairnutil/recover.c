@@ -460,7 +460,7 @@ static void report(const struct cairnutil_options *o, const struct recovery *r)
 		       "  Set the ID as [cluster] id in %s on each node, and start them.\n",
 		       r->config.file);
 	printf("  Before starting any other node, give it the new ID and reformat it with\n"
-	       "  --join --engine %s. Then add it with cairnctl member add.\n",
+	       "  --join --engine %s. Then add it with cairnctl node register.\n",
 	       state->engine == ENGINE_RAFT ? "raft" : "hermes");
 	if (o->file_count == 0 && o->merge_count == 0)
 		printf("other surviving disks may hold writes that this node lacks; compare them "

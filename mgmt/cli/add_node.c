@@ -36,7 +36,7 @@ static int check_free(const json_t *answer, uint64_t node, const char *address)
 			continue;
 		snprintf(cure, sizeof(cure),
 			 "choose another one. If that node is permanently lost, first run: "
-			 "cairnctl member remove %u",
+			 "cairnctl node remove %u",
 			 (unsigned)members_number(member));
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315", cure,
 				   "the %s is already used by node %u (%s)",
@@ -57,11 +57,11 @@ int add_node(const struct ctl_call *call, const struct new_node *add)
 	uint64_t node = add->node < NODES_MAX ? add->node : members_free(answer);
 	if (members_find(answer, add->name))
 		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
-				 "choose another name (see cairnctl member list). If that node is "
-				 "permanently lost, first run: cairnctl member remove NODE",
+				 "choose another name (see cairnctl node list). If that node is "
+				 "permanently lost, first run: cairnctl node remove NODE",
 				 "the cluster already has a node named '%s'", add->name);
 	else if (node == NODES_MAX)
-		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0607", "cairnctl member remove NODE",
+		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0607", "cairnctl node remove NODE",
 				 "the cluster already has the maximum of %u nodes", NODES_MAX);
 	else
 		rc = check_free(answer, node, add->address);

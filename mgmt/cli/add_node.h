@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * add_node.h: a new node for the cluster: for `member add`, `member replace` and `lab add`.
+ * add_node.h: a new node for the cluster: for `node register`, `node replace` and `lab add`.
  */
 #ifndef CAIRN_MGMT_CLI_ADD_NODE_H
 #define CAIRN_MGMT_CLI_ADD_NODE_H

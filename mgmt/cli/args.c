@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/cli/catalog.h"
 #include "mgmt/common/size.h"
 #include "replication/core/base.h"
 
@@ -66,8 +67,9 @@ static const char *nearest_command(const struct ctl_command *table, const char *
 	unsigned best_distance = 4, d;
 
 	for (; table->path; table++) {
-		d = distance(path, table->path);
-		if (d < best_distance) {
+		d = min_u32(distance(path, table->path),
+			    distance(path, catalog_old_path(table->path)));
+		if (d < best_distance && !catalog_is_hidden(table->path)) {
 			best_distance = d;
 			best = table->path;
 		}
@@ -88,7 +90,8 @@ static const struct ctl_command *command_find(const struct ctl_command *table, c
 	if (strcmp(path, "get") == 0 || strcmp(path, "put") == 0)
 		return kv_command_find(table, path);
 	for (; table->path; table++)
-		if (strcmp(table->path, path) == 0)
+		if (strcmp(table->path, path) == 0 ||
+		    strcmp(catalog_old_path(table->path), path) == 0)
 			return table;
 	return NULL;
 }
@@ -441,17 +444,30 @@ static void help_command(const struct ctl_command *c, FILE *out)
 	help_options(common_options, out);
 }
 
-static void help_list(const struct ctl_command *table, const char *group, FILE *out)
+static void help_group(const struct ctl_command *table, const char *group, FILE *out)
 {
-	size_t n = group ? strlen(group) : 0;
-	char left[96];
+	size_t n = strlen(group);
 
-	for (; table->path; table++) {
-		if (group && (strncmp(table->path, group, n) != 0 || table->path[n] != ' '))
-			continue;
-		snprintf(left, sizeof(left), "%s %s", table->path, table->arguments);
-		fprintf(out, "  %-34s %s\n", left, table->summary);
+	fprintf(out, "usage: cairnctl %s COMMAND [ARGUMENTS] [OPTIONS]\n\n", group);
+	for (; table->path; table++)
+		if (strncmp(table->path, group, n) == 0 && table->path[n] == ' ' &&
+		    !catalog_is_hidden(table->path))
+			fprintf(out, "  %-10s %s\n", table->path + n + 1, table->summary);
+	fprintf(out, "\nRun 'cairnctl help %s COMMAND' for details.\n", group);
+}
+
+static void help_overview(FILE *out)
+{
+	fprintf(out, "usage: cairnctl COMMAND [ARGUMENTS] [OPTIONS]\n");
+	for (const struct catalog_topic *t = catalog_topics; t->words; t++) {
+		if (t->heading)
+			fprintf(out, "\n%s:\n", t->heading);
+		fprintf(out, "  %-21s %s\n", t->words, t->summary);
 	}
+	fprintf(out,
+		"\nRun 'cairnctl help COMMAND' for its subcommands or options.\n"
+		"Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 denied,\n"
+		"5 conflict, 6 unreachable, 7 outcome unknown, 8 warnings.\n");
 }
 
 int args_help(const struct ctl_command *table, const char *path, FILE *out)
@@ -464,12 +480,10 @@ int args_help(const struct ctl_command *table, const char *path, FILE *out)
 	}
 	if (path && !group_exists(table, path))
 		return fail_command(table, path);
-	fprintf(out, "usage: cairnctl COMMAND [ARGUMENTS] [OPTIONS]\n\ncommands:\n");
-	help_list(table, path, out);
-	fprintf(out,
-		"\nRun 'cairnctl help COMMAND' for details.\n"
-		"Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 denied,\n"
-		"5 conflict, 6 unreachable, 7 outcome unknown, 8 warnings.\n");
+	if (path)
+		help_group(table, strcmp(path, "member") == 0 ? "node" : path, out);
+	else
+		help_overview(out);
 	return CTL_EXIT_OK;
 }
 
@@ -488,23 +502,35 @@ static json_t *dump_options(const struct ctl_option *options)
 	return list;
 }
 
-void args_dump(const struct ctl_command *table, FILE *out)
+/* `path` is the command's own, or its older spelling. */
+static json_t *dump_command(const struct ctl_command *c, const char *path)
 {
 	static const char *const effects[] = { [CTL_UNSAID] = "?",
 					       [CTL_LOOKS] = "looks",
 					       [CTL_CHANGES] = "changes",
 					       [CTL_HERE] = "here" };
+	bool is_alias = path != c->path;
+
+	return json_pack("{s:s, s:s, s:s, s:s?, s:o, s:i, s:i, s:s, s:b, s:s*}", "path", path,
+			 "arguments", c->arguments, "summary", c->summary, "help", c->help,
+			 "options", dump_options(c->options), "argument_min", (int)c->argument_min,
+			 "argument_max", (int)c->argument_max, "effect", effects[c->effect],
+			 "hidden", is_alias || catalog_is_hidden(path), "alias_of",
+			 is_alias ? c->path : NULL);
+}
+
+void args_dump(const struct ctl_command *table, FILE *out)
+{
 	json_t *commands = json_array();
 	json_t *whole;
 
-	for (; table->path; table++)
-		json_array_append_new(
-			commands,
-			json_pack("{s:s, s:s, s:s, s:s?, s:o, s:i, s:i, s:s}", "path", table->path,
-				  "arguments", table->arguments, "summary", table->summary, "help",
-				  table->help, "options", dump_options(table->options),
-				  "argument_min", (int)table->argument_min, "argument_max",
-				  (int)table->argument_max, "effect", effects[table->effect]));
+	for (; table->path; table++) {
+		const char *old = catalog_old_path(table->path);
+
+		json_array_append_new(commands, dump_command(table, table->path));
+		if (old != table->path)
+			json_array_append_new(commands, dump_command(table, old));
+	}
 	whole = json_pack("{s:s, s:o, s:o}", "schema", "cairn.commands/1", "commands", commands,
 			  "common_options", dump_options(common_options));
 	json_dumpf(whole, out, JSON_INDENT(2));

@@ -140,7 +140,7 @@ int change_await(const struct ctl_call *call, struct change_goal *goal)
 		return CTL_EXIT_CONFLICT;
 	if (ended == ENDED_COUNTERMANDED)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0610",
-				   "cairnctl events; cairnctl member list",
+				   "cairnctl events; cairnctl node list",
 				   "the change to node %u was committed, but a later command "
 				   "cancelled it before it completed",
 				   (unsigned)goal->node);

@@ -41,7 +41,7 @@ int members_fail(const json_t *answer, const char *text)
 					      i ? ", " : "", ask_text(member, "name", "?"),
 					      (unsigned)members_number(member));
 	}
-	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0604", "cairnctl member list",
+	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0604", "cairnctl node list",
 			   "the cluster has no node '%s'; its nodes are %s", text, names);
 }
 

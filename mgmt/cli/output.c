@@ -13,14 +13,44 @@
 
 /* ---- for people ---- */
 
-static void print_message(const char *format, va_list args)
+#define WRAP_INDENT "    "
+
+static size_t wrap_columns = SIZE_MAX;
+
+void output_wrap(size_t columns)
+{
+	wrap_columns = columns;
+}
+
+static void print_wrapped(FILE *out, const char *text, size_t columns)
+{
+	for (size_t column = 0; *text;) {
+		size_t blanks = strspn(text, " "), word = strcspn(text + blanks, " \n");
+
+		if (column > 0 && column + blanks + word > columns) {
+			fputs("\n" WRAP_INDENT, out);
+			column = strlen(WRAP_INDENT);
+			text += blanks;
+			blanks = 0;
+		}
+		terminal_text_print(out, text, blanks + word);
+		column += blanks + word;
+		for (text += blanks + word; *text == '\n'; column = 0)
+			fputc(*text++, out);
+	}
+}
+
+static void print_message(FILE *out, size_t columns, const char *format, va_list args)
 {
 	char *text;
 	int bytes = vasprintf(&text, format, args);
 
 	if (bytes < 0)
 		return;
-	terminal_text_print(stderr, text, (size_t)bytes);
+	if ((size_t)bytes > columns)
+		print_wrapped(out, text, columns);
+	else
+		terminal_text_print(out, text, (size_t)bytes);
 	free(text);
 }
 
@@ -31,7 +61,7 @@ int output_fail(enum ctl_exit code, const char *id, const char *cure, const char
 	fflush(stdout);
 	fprintf(stderr, "cairnctl: error %s: ", id);
 	va_start(args, format);
-	print_message(format, args);
+	print_message(stderr, SIZE_MAX, format, args);
 	va_end(args);
 	fputc('\n', stderr);
 	if (cure) {
@@ -47,9 +77,19 @@ void output_note(const char *format, ...)
 	va_list args;
 
 	va_start(args, format);
-	print_message(format, args);
+	print_message(stderr, wrap_columns, format, args);
 	va_end(args);
 	fputc('\n', stderr);
+}
+
+void output_line(const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	print_message(stdout, wrap_columns, format, args);
+	va_end(args);
+	putchar('\n');
 }
 
 void output_no_memory(void)

@@ -30,6 +30,12 @@ int output_fail(enum ctl_exit code, const char *id, const char *cure, const char
 /* output_note: one line of progress or remark on standard error. */
 void output_note(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* Like output_note, but on standard output. */
+void output_line(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Makes output_note and output_line wrap their text at this width from now on. */
+void output_wrap(size_t columns);
+
 /*
  * output_no_memory() prints an error and exits with CTL_EXIT_FAILED. output_allocate() is a malloc
  * that calls it on failure. Jansson must use that allocator, because it otherwise omits whatever it

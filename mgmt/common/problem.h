@@ -42,7 +42,7 @@
 	  "setting [memory] hugepages = \"never\"")                                                \
 	X(PEERS_NOT_LINKED, 102,                                                                   \
 	  "start the node and check its address and network link. If it is permanently lost and"   \
-	  " a majority is running, use cairnctl member replace")                                   \
+	  " a majority is running, use cairnctl node replace")                                     \
 	X(STORE_LOW, 103,                                                                          \
 	  "delete keys, or raise [memory] keys_max and value_bytes on all nodes and restart "      \
 	  "them")                                                                                  \
@@ -62,7 +62,7 @@
 	  "network link and cairnctl events. If it is excluded repeatedly, check that its log "    \
 	  "and [memory] settings are as large as on the other nodes")                              \
 	X(NODE_JOINING, 112, "wait for the node to catch up; cairnctl status shows its progress")  \
-	X(NODE_DRAINED, 113, "when maintenance is complete, run: cairnctl member undrain NODE")    \
+	X(NODE_DRAINED, 113, "when maintenance is complete, run: cairnctl node undrain NODE")      \
 	X(NO_QUORUM, 114,                                                                          \
 	  "start the missing nodes or repair the network. If a majority is permanently "           \
 	  "lost, " PROBLEM_COMPARE)                                                                \
@@ -75,8 +75,8 @@
 	X(RECOVERING, 116,                                                                         \
 	  "start all members of the last view. If they are permanently lost, " PROBLEM_COMPARE)    \
 	X(NOT_ADDED, 117,                                                                          \
-	  "on an existing node, run 'cairnctl member add NAME --address ADDRESS --id ID'. If "     \
-	  "the ID still belongs to a lost disk, first run 'cairnctl member remove ID'")            \
+	  "on an existing node, run 'cairnctl node register NAME --address ADDRESS --id ID'. If "  \
+	  "the ID still belongs to a lost disk, first run 'cairnctl node remove ID'")              \
 	X(CONTROL_LISTEN, 118,                                                                     \
 	  "correct [control] listen or free the port, then restart cairnd. Until then, failover"   \
 	  " after a dataplane crash must wait for the lease to expire")                            \
@@ -86,14 +86,14 @@
 	X(REMOVED, 120,                                                                            \
 	  "stop cairnd on this node. To add the machine again as a new node, empty its data "      \
 	  "directory, then run 'cairnctl cluster init --join --engine E' with the cluster's "      \
-	  "engine and 'cairnctl member add'")                                                      \
+	  "engine and 'cairnctl node register'")                                                   \
 	X(LEADERLESS, 121,                                                                         \
 	  "start any stopped nodes and repair the network so that this node can reach the shard"   \
 	  " leaders and a majority of the members; other nodes may still be serving")              \
 	X(OTHER_DISK, 122,                                                                         \
-	  "reinstall the node's original disk. If that disk is lost, run 'cairnctl member "        \
+	  "reinstall the node's original disk. If that disk is lost, run 'cairnctl node "          \
 	  "remove ID' with this node's ID, empty its data directory, then run 'cairnctl cluster"   \
-	  " init --join --engine E' with the cluster's engine and 'cairnctl member add NAME "      \
+	  " init --join --engine E' with the cluster's engine and 'cairnctl node register NAME "   \
 	  "--id ID --address ADDRESS'")                                                            \
 	X(OTHER_ENGINE, 123,                                                                       \
 	  "stop cairnd on this node, empty its data directory, run 'cairnctl cluster init "        \
@@ -105,7 +105,7 @@
 	X(TWIN, 126,                                                                               \
 	  "stop one of the two processes. To keep both machines, empty the data directory on "     \
 	  "one, then run 'cairnctl cluster init --join --engine E' with the cluster's engine "     \
-	  "and 'cairnctl member add'")                                                             \
+	  "and 'cairnctl node register'")                                                          \
 	X(OLD_COPY, 127,                                                                           \
 	  "wait for the node to catch up, and start any missing nodes if it does not. Never "      \
 	  "restore an older copy of a data directory")                                             \
@@ -115,10 +115,10 @@
 	X(OTHER_ADDRESS, 130,                                                                      \
 	  "the cluster adopts the new address once a majority can reach the node. Otherwise, "     \
 	  "write the new addresses into the [[peer]] blocks on every node and restart them, or "   \
-	  "run: cairnctl member address NODE ADDRESS")                                             \
+	  "run: cairnctl node locate NODE ADDRESS")                                                \
 	X(STRAY, 131,                                                                              \
 	  "if the sender runs on a clone of the node's disk, stop it. If it is the real node "     \
-	  "and was added with the wrong address, run: cairnctl member address NODE ADDRESS")       \
+	  "and was added with the wrong address, run: cairnctl node locate NODE ADDRESS")          \
 	X(OTHER_RELEASE, 132,                                                                      \
 	  "once the other nodes are healthy, start the installed release with: cairnctl node "     \
 	  "restart")                                                                               \
@@ -158,7 +158,7 @@
 	X(REDIS_UNAVAILABLE, 146, "check cairnctl status, the data network and [redis] endpoints") \
 	X(CERTIFICATE_EXPIRY, 147, "renew [redis] tls_cert; the gateway reloads it automatically") \
 	X(SINGLE_REPLICA, 148,                                                                     \
-	  "bring back the other data nodes, or add new ones with cairnctl member add")             \
+	  "bring back the other data nodes, or add new ones with cairnctl node add")               \
 	X(LINK_FAILED, 149,                                                                        \
 	  "check the cable and the port at its other end; see cairnctl nic status")                \
 	X(SD_CARD, 150, "move [node] data to an SSD")                                              \
@@ -230,7 +230,7 @@
 	X(WRONG_DATA, 203, "set [node] data to this node's own data directory")                    \
 	X(LOG_ROT, 204,                                                                            \
 	  "keep the log; cairnutil verify locates the corruption. If the cluster is still "        \
-	  "serving, use cairnctl member replace; otherwise, cairnutil recover --salvage. "         \
+	  "serving, use cairnctl node replace; otherwise, cairnutil recover --salvage. "           \
 	  "Never restore an older copy of the data "                                               \
 	  "directory")                                                                             \
 	X(STORE_TOO_SMALL, 205, "raise [memory] keys_max and value_bytes")                         \
@@ -272,11 +272,11 @@
 	X(COMMAND_NO_LEADER, 311,                                                                  \
 	  "nothing was changed; retry when cairnctl status shows a quorum")                        \
 	X(COMMAND_BUSY, 312, "nothing was changed; retry when the current change has finished")    \
-	X(COMMAND_UNKNOWN, 313, "run cairnctl member list to see whether the change was applied")  \
-	X(COMMAND_NO_SUCH_NODE, 314, "cairnctl member list shows the nodes")                       \
+	X(COMMAND_UNKNOWN, 313, "run cairnctl node list to see whether the change was applied")    \
+	X(COMMAND_NO_SUCH_NODE, 314, "cairnctl node list shows the nodes")                         \
 	X(COMMAND_EXISTS, 315,                                                                     \
-	  "choose an unused ID, name and address (see cairnctl member list). If the existing "     \
-	  "node is permanently lost, first run: cairnctl member remove NODE")                      \
+	  "choose an unused ID, name and address (see cairnctl node list). If the existing "       \
+	  "node is permanently lost, first run: cairnctl node remove NODE")                        \
 	X(COMMAND_LAST_MEMBER, 316, "first add another member and wait for it to catch up")        \
 	X(COMMAND_TOO_FEW, 317,                                                                    \
 	  "add a member first, or use --force to accept that writes will stop")                    \

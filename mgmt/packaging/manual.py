@@ -21,11 +21,13 @@ class Option(TypedDict):
 
 
 class Command(TypedDict):
-    path: str  # its words: "member add"
+    path: str  # its words: "node register"
     arguments: str
     summary: str
     help: str | None
     options: list[Option]
+    hidden: bool
+    alias_of: NotRequired[str]
 
 
 class Table(TypedDict):
@@ -278,6 +280,7 @@ def main() -> None:
     if len(sys.argv) > 7:
         with open(sys.argv[7], encoding="utf-8") as f:
             table: Table = json.load(f)
+        table["commands"] = [c for c in table["commands"] if not c["hidden"]]
         page += page_of_commands(table, help_text)
         write(out, program, bash_commands(table))
         write(out, "_" + program, zsh_commands(table))

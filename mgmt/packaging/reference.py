@@ -82,6 +82,10 @@ def option_table(options: list[Option]) -> str:
 
 def cli_page(cairnctl: str, others: list[str]) -> list[str]:
     cli: Table = json.loads(output(cairnctl, "--dump-commands"))
+    hidden = [[f"`{c['path']}`",
+               f"Older spelling of `{c['alias_of']}`" if "alias_of" in c else inline(c["summary"])]
+              for c in cli["commands"] if c["hidden"]]
+    cli["commands"] = [c for c in cli["commands"] if not c["hidden"]]
     options = [o for c in cli["commands"] for o in c["options"]]
     # Describe an option once if many commands have it and all describe it in the same way.
     shared = {o["name"]: o for o in options
@@ -101,6 +105,8 @@ def cli_page(cairnctl: str, others: list[str]) -> list[str]:
             page.append(option_table(own))
         if names := [f"`--{o['name']}`" for o in c["options"] if o["name"] in shared]:
             page.append(f"[Shared options](#shared-options): {', '.join(names)}.")
+    page += ["### Unlisted commands", "These commands work, and `cairnctl help COMMAND` describes "
+             "them.", table(["Command", "Purpose"], sorted(hidden))]
     for program in others:
         page += [f"## {pathlib.Path(program).name}", f"```text\n{output(program, '--help')}```"]
     return page

@@ -21,7 +21,7 @@ const struct alert alerts[] = {
 	  "Start the missing nodes or repair the network" },
 	{ "CairnNodeDown", "cairn_member_heard", BY_MEMBER("@" IN_QUORUM) " == 0", "15s",
 	  "critical", NODE " is unreachable",
-	  "Start the node and check its link. If it is permanently lost, run cairnctl member "
+	  "Start the node and check its link. If it is permanently lost, run cairnctl node "
 	  "replace" },
 	{ "CairnNodeOut", "cairn_member_working",
 	  BY_MEMBER("@" IN_QUORUM) " == 0 and " BY_MEMBER("cairn_member_heard") " == 1", "15m",
@@ -95,7 +95,7 @@ const struct alert alerts[] = {
 	  "Check for packet loss, and check cairnctl events for stalled nodes" },
 	{ "CairnSingleReplica", "cairn_cluster_single_replica", "max by (job) (@) == 1", "15m",
 	  "warning", "The cluster is down to one replica",
-	  "Bring back the other data nodes, or run cairnctl member add" },
+	  "Bring back the other data nodes, or run cairnctl node add" },
 	{ "CairnGatewayDown", "cairn_redis_healthy", "(@ == 0)" NAMED, "30s", "critical",
 	  "The Redis gateway on " NODE " cannot serve clients",
 	  "Run cairnctl health on that node to see the cause" },

@@ -295,7 +295,7 @@ def scale(cluster, load):
     await_health()
     note(f"four nodes: {load.verify(load.snapshot())}")
     refused = attempt("helm", "upgrade", "cairn", CHART, "--reuse-values", "--set=replicas=3")
-    expect("member remove" in refused.stderr, refused)
+    expect("node remove" in refused.stderr, refused)
     ctl(0, "member", "remove", "node3", "--yes")
     run("kubectl", "delete", "pvc", "data-cairn-3", "--wait=false")
     upgrade("--set=replicas=3", *WAIT)

@@ -98,7 +98,7 @@ def outage_of_the_store(admin):
 def maintenance(admin, servers):
     first, mover, dead, spare = servers
     dead.power_off()
-    admin.follow(MEMBERSHIP, "cluster replace")
+    admin.follow(MEMBERSHIP, "node replace")
     admin.redis([spare], 6380, "ping")
     until(lambda: admin.backup_states() == {s.name: "OK" for s in (first, mover, spare)}, 120,
           "the new node has the schedule")
@@ -109,7 +109,7 @@ def maintenance(admin, servers):
                 f"ip address add {NEW_ADDRESS}/24 dev eth0")
     admin.desk.shell(f"sed -i 's/^{mover.address} /{NEW_ADDRESS} /' /etc/hosts")
     mover.address = NEW_ADDRESS
-    admin.follow(MEMBERSHIP, "cluster address")
+    admin.follow(MEMBERSHIP, "node address")
 
     repack(admin.desk, 1)
     admin.desk.shell("mv 1/*.deb ~alice")

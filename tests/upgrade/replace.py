@@ -47,6 +47,6 @@ def replace(desk, living, new):
     """The new machine has the packages, and no configuration."""
     sit_down(desk, [living, new])
     commands = documented()
-    expect(len(commands) == 1 and "cluster replace" in commands[0], f"{commands}")
+    expect(len(commands) == 1 and "node replace" in commands[0], f"{commands}")
     desk.do("sh", "-c", commands[0] + DEVICE)
     desk.do("cairnctl", "--host", f"root@node{new.number}", "health", "--full", "-w", "60s")

@@ -117,7 +117,7 @@ int cluster_init(const struct ctl_call *call)
 	bool packaged = strcmp(config, CTL_CONFIG_PACKAGED) == 0;
 	const char *then = "; repeat on every initial member, then run: cairnctl status";
 	if (args_option(call, "join"))
-		then = "; then, on an existing node: cairnctl member add";
+		then = "; then, on an existing node: cairnctl node register";
 	else if (args_option(call, "for-backup"))
 		then = "; repeat on every initial member, then run on one of them: cairnctl "
 		       "restore";

@@ -73,7 +73,7 @@ static int refuse_change(const struct change *change, const json_t *member)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_USAGE, "CAIRN-0320",
 			   "for maintenance, stop the witness while all data nodes are healthy. To "
-			   "remove it permanently, run: cairnctl member remove NODE",
+			   "remove it permanently, run: cairnctl node remove NODE",
 			   "'%s' is a witness: it holds no data and cannot be drained",
 			   ask_text(member, "name", "?"));
 }
@@ -186,37 +186,28 @@ static int read_add(const struct ctl_call *call, const char *name, struct new_no
 	return CTL_EXIT_OK;
 }
 
-int member_add(const struct ctl_call *call)
-{
-	uint64_t started = clock_now_ms();
-	struct new_node add;
-	int rc = read_add(call, call->argument[0], &add);
-
-	if (!rc)
-		rc = add_node(call, &add);
-	return rc ? rc : change_report(call, "added", started);
-}
-
-int member_replace(const struct ctl_call *call)
+static int replace(const struct ctl_call *call, const char *old, const char *name)
 {
 	uint64_t started = clock_now_ms();
 	struct new_node add;
 	const json_t *member;
 	char what[160];
 	json_t *answer;
-	int rc = read_add(call, call->argument[1], &add);
+	int rc = read_add(call, name, &add);
 
+	if (!rc && (add.learner || add.witness))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0608", "omit --learner and --witness",
+				   "with --replaces, the new node takes the role of '%s'", old);
 	if (!rc)
 		rc = ask_cluster(call, &answer);
 	if (rc)
 		return rc;
-	member = members_find(answer, call->argument[0]);
+	member = members_find(answer, old);
 	if (!member)
-		rc = members_fail(answer, call->argument[0]);
+		rc = members_fail(answer, old);
 	snprintf(what, sizeof(what),
 		 "node '%s' at %s will be removed permanently once '%s' is a member",
-		 ask_text(member, "name", "?"), ask_text(member, "address", "?"),
-		 call->argument[1]);
+		 ask_text(member, "name", "?"), ask_text(member, "address", "?"), name);
 	if (!rc)
 		rc = change_confirm(call, answer, what);
 	add.replaces = member ? (int)members_number(member) : -1;
@@ -229,6 +220,25 @@ int member_replace(const struct ctl_call *call)
 	return rc ? rc : keys_offer_rotation(call);
 }
 
+int member_add(const struct ctl_call *call)
+{
+	uint64_t started = clock_now_ms();
+	struct new_node add;
+
+	if (args_option(call, "replaces"))
+		return replace(call, args_option(call, "replaces"), call->argument[0]);
+	int rc = read_add(call, call->argument[0], &add);
+
+	if (!rc)
+		rc = add_node(call, &add);
+	return rc ? rc : change_report(call, "added", started);
+}
+
+int member_replace(const struct ctl_call *call)
+{
+	return replace(call, call->argument[0], call->argument[1]);
+}
+
 /* refuse_address: it is heard, so that is where it is. */
 static int refuse_address(const json_t *member, const char *address)
 {
@@ -237,7 +247,7 @@ static int refuse_address(const json_t *member, const char *address)
 	if (!json_is_true(json_object_get(member, "heard")) || strcmp(now, address) == 0)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
-			   "to move the node, run cairnctl cluster address, or change its [net] "
+			   "to move the node, run cairnctl node address, or change its [net] "
 			   "address and restart it",
 			   "node %u (%s) is responding at %s, not at %s",
 			   (unsigned)members_number(member), ask_text(member, "name", "-"), now,

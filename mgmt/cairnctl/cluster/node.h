@@ -2,7 +2,7 @@
 /*
  * node.h: `cairnctl node start|stop|restart`: the dataplane of a node whose cairnd is reached
  * from here (--socket, the lab, this host). The cluster is asked nothing: others take over what the
- * node did, and `member drain` is the way without a gap.
+ * node did, and `node drain` is the way without a gap.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_NODE_H
 #define CAIRN_MGMT_CAIRNCTL_NODE_H

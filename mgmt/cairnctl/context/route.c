@@ -11,6 +11,7 @@
 #include "mgmt/cairnctl/remote/remote.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/catalog.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/cli/local_node.h"
@@ -34,6 +35,11 @@ static bool is_in(const struct ctl_call *call, const char *group)
 	return strncmp(call->command->path, group, strlen(group)) == 0;
 }
 
+static bool is_about_members(const struct ctl_call *call)
+{
+	return strncmp(catalog_old_path(call->command->path), "member ", 7) == 0;
+}
+
 static bool accepts(const struct ctl_call *call, const char *name)
 {
 	for (const struct ctl_option *o = call->command->options; o && o->name; o++)
@@ -54,8 +60,9 @@ static enum need need_of(const struct ctl_call *call)
 		return NEED_ALL_HOSTS;
 	if (!accepts(call, "socket") || is_in(call, "system ") || is_reference)
 		return NEED_NOTHING;
-	return is_in(call, "node ") && !is_in(call, "node configure") ? NEED_NAMED_HOST
-								      : NEED_ANY_HOST;
+	return is_in(call, "node ") && strcmp(call->command->arguments, "[NODE]") == 0
+		       ? NEED_NAMED_HOST
+		       : NEED_ANY_HOST;
 }
 
 /* ---- choosing the context -------------------------------------------------------------------- */
@@ -97,7 +104,7 @@ static bool is_good_choice(const struct ctl_call *call, const json_t *status)
 
 	return json_is_true(json_object_get(status, CTL_FIELD_HEALTHY)) &&
 	       members_state_is(own, CTL_STATE_SERVING) &&
-	       !(is_in(call, "member ") && call->argument_count > 0 &&
+	       !(is_about_members(call) && call->argument_count > 0 &&
 		 members_find(status, call->argument[0]) == own);
 }
 
@@ -174,7 +181,7 @@ static int run_on_one(struct ctl_call *call, json_t *context, const json_t *node
 	if (credentials_are_issued(call))
 		return credentials_run(call, context, choice.host);
 	rc = remote_run(call, choice.host);
-	if (!rc && is_in(call, "member ") && call->command->effect == CTL_CHANGES)
+	if (!rc && is_about_members(call) && call->command->effect == CTL_CHANGES)
 		(void)choose(call, context, json_object_get(context, "nodes"));
 	return rc;
 }
@@ -190,7 +197,7 @@ static int run_on_named(struct ctl_call *call, json_t *context)
 				   "the context '%s' has several nodes",
 				   ask_text(context, "name", ""));
 	if (!node)
-		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0604", "cairnctl member list",
+		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0604", "cairnctl node list",
 				   "the context '%s' has no node '%s'",
 				   ask_text(context, "name", ""), call->argument[0]);
 	return run_on_one(call, context, pool_keep(json_pack("[O]", node)));

@@ -148,7 +148,7 @@ static int refuse_during_removal(const struct key_edit *e)
 		if (members_state_is(members_at(best, n), CTL_NODE_LEAVING))
 			rc = output_fail(
 				CTL_EXIT_CONFLICT, "CAIRN-0633",
-				"wait until cairnctl member list no longer shows the node",
+				"wait until cairnctl node list no longer shows the node",
 				"node %u is still leaving, and would learn the new secrets", n);
 	json_decref(answers);
 	return rc;

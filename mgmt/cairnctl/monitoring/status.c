@@ -13,10 +13,14 @@
 #include "mgmt/telemetry/catch_up.h"
 #include "replication/core/base.h"
 
-const char *const status_columns[] = { "NODE", "ID",	  "ROLE",    "STATE", "HEARD",
-				       "RTT",  "DISK",	  "LAG",     "EPOCH", "INCARNATION",
-				       "KEYS", "SPACE",	  "MEM",     "LOG",   "UP",
-				       "PID",  "ADDRESS", "VERSION", "PATH",  NULL };
+#define SCREEN_COLUMNS 80u
+
+static const char *const brief_columns[] = { "NODE", "ID",  "ROLE", "STATE",  "RTT",
+					     "KEYS", "MEM", "LOG",  "BYPASS", NULL };
+static const char *const wide_columns[] = { "NODE", "ID",      "ROLE",	  "STATE", "HEARD",
+					    "RTT",  "DISK",    "LAG",	  "EPOCH", "INCARNATION",
+					    "KEYS", "SPACE",   "MEM",	  "LOG",   "UP",
+					    "PID",  "ADDRESS", "VERSION", "PATH",  NULL };
 /*
  * Without a heading line above the table the cluster status is in every row. New columns come last.
  */
@@ -67,6 +71,13 @@ static bool works(const char *state)
 	return strcmp(state, CTL_STATE_SERVING) == 0 || strcmp(state, CTL_NODE_VOTING) == 0;
 }
 
+static const char *bypass_of(const char *path)
+{
+	if (strcmp(path, "partial-bypass") == 0)
+		return "partial";
+	return strcmp(path, "bypass") == 0 ? "yes" : "no";
+}
+
 /* What only the node itself knows. */
 static void add_own(json_t *row, const json_t *answer)
 {
@@ -88,6 +99,9 @@ static void add_own(json_t *row, const json_t *answer)
 			 (uint64_t)json_integer_value(group(answer, CTL_FIELD_LOG, "percent")));
 	json_object_set(row, "PID", group(answer, CTL_FIELD_DATAPLANE, "pid"));
 	json_object_set(row, "PATH", group(answer, CTL_FIELD_DATAPLANE, "path"));
+	if (ask_text(row, "PATH", NULL))
+		json_object_set_new(row, "BYPASS",
+				    json_string(bypass_of(ask_text(row, "PATH", ""))));
 	set_uptime(row, group(answer, CTL_FIELD_DATAPLANE, "uptime_ms"));
 	if (json_is_string(group(answer, CTL_FIELD_DATAPLANE, "version")))
 		json_object_set(row, "VERSION", group(answer, CTL_FIELD_DATAPLANE, "version"));
@@ -567,28 +581,25 @@ static json_t *find_capacity(const json_t *answers)
 	return fullest;
 }
 
-static void print_heading(const json_t *answers)
+static void print_heading(const json_t *answers, bool wide)
 {
 	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
 
 	printf(" %s  %s", ask_text(cluster, "name", "-"), status_word(answers));
 	if (cluster)
-		printf("   %s   epoch %" JSON_INTEGER_FORMAT "   %s, %" JSON_INTEGER_FORMAT
-		       " of %" JSON_INTEGER_FORMAT " voters up   %" JSON_INTEGER_FORMAT
-		       " of %" JSON_INTEGER_FORMAT
-		       " members   leader %s, term %" JSON_INTEGER_FORMAT,
-		       ask_text(cluster, "engine", "-"),
-		       json_integer_value(json_object_get(cluster, "epoch")),
+		printf("   %s   epoch %" PRIu64 "%s%s, %" PRIu64 " of %" PRIu64
+		       " voters up   %" PRIu64 " of %" PRIu64 " members   leader %s",
+		       ask_text(cluster, "engine", "-"), ask_number(cluster, "epoch"),
+		       wide ? "   " : "\n ",
 		       json_is_true(json_object_get(cluster, "quorum")) ? "quorum" : "NO QUORUM",
-		       json_integer_value(json_object_get(cluster, "voters_heard")),
-		       json_integer_value(json_object_get(cluster, "voters")),
-		       json_integer_value(json_object_get(cluster, "members")),
-		       json_integer_value(json_object_get(cluster, "members_wanted")),
-		       ask_text(cluster, "leader_name", "none"),
-		       json_integer_value(json_object_get(cluster, "term")));
+		       ask_number(cluster, "voters_heard"), ask_number(cluster, "voters"),
+		       ask_number(cluster, "members"), ask_number(cluster, "members_wanted"),
+		       ask_text(cluster, "leader_name", "none"));
+	if (cluster && wide)
+		printf(", term %" PRIu64, ask_number(cluster, "term"));
 	putchar('\n');
 	if (find_capacity(answers))
-		printf(" capacity %s\n", ask_text(find_capacity(answers), CTL_FIELD_TEXT, "-"));
+		output_line(" capacity %s", ask_text(find_capacity(answers), CTL_FIELD_TEXT, "-"));
 }
 
 static json_t *whole_json(const json_t *answers)
@@ -603,18 +614,22 @@ static json_t *whole_json(const json_t *answers)
 
 static void print_rows(const struct ctl_call *call, const json_t *answers)
 {
+	bool wide = args_option(call, "wide") != NULL;
+	const char *const *columns = wide ? wide_columns : brief_columns;
 	json_t *rows = status_rows(answers);
 	json_t *row;
 	size_t i;
 
+	if (call->format == CTL_TABLE && !wide)
+		output_wrap(SCREEN_COLUMNS);
 	if (call->format == CTL_TABLE && !call->no_header)
-		print_heading(answers);
+		print_heading(answers, wide);
 	json_array_foreach(rows, i, row)
 	{
 		json_object_set_new(row, "CLUSTER", json_string(status_word(answers)));
 	}
 	output_rows(call->format, call->no_header,
-		    call->format == CTL_TABLE ? status_columns : plain_columns, rows);
+		    call->format == CTL_TABLE ? columns : plain_columns, rows);
 	json_decref(rows);
 }
 

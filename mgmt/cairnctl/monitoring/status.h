@@ -22,8 +22,7 @@ const char *status_word(const json_t *answers);
 /* status_say_slow: notes what one answer calls slow. */
 void status_say_slow(const json_t *answer);
 
-/* status_rows: one row per member of the cluster, for a table of status_columns. */
+/* status_rows: one row per member of the cluster. */
 json_t *status_rows(const json_t *answers);
-extern const char *const status_columns[];
 
 #endif

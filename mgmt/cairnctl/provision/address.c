@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* `cairnctl cluster address`: changes a node's settings, and waits until the cluster has moved it.
+/* `cairnctl node address`: changes a node's settings, and waits until the cluster has moved it.
  */
 #include <arpa/inet.h>
 #include <inttypes.h>

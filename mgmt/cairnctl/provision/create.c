@@ -178,7 +178,7 @@ static int recall_plan(struct create *c, const struct fleet_host *committed)
 			return fleet_refuse(h);
 		return output_fail(
 			CTL_EXIT_CONFLICT, "CAIRN-0922",
-			pool_text("if it replaces that node, run: cairnctl cluster replace "
+			pool_text("if it replaces that node, run: cairnctl node replace "
 				  "%u %s --hosts %s",
 				  h->node, h->name, committed->name),
 			"%s belongs to cluster %s, but %s is not node %u of that cluster; "

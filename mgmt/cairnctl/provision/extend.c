@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * `cairnctl cluster add` and `cluster replace`. The new machine is prepared and started before the
+ * `cairnctl node add` and `node replace`. The new machine is prepared and started before the
  * membership changes. Its configuration and the member list show how far an earlier command got.
  */
 #include <inttypes.h>
@@ -214,7 +214,7 @@ static int check_conflicts(const struct extend *e)
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315",
 			   named ? "choose another with --set node.name=NAME"
 				 : "choose another with --address or, if that node is lost, "
-				   "use cairnctl cluster replace",
+				   "use cairnctl node replace",
 			   "node %" PRIu64 " already has the %s %s; nothing was changed", node,
 			   named ? "name" : "address",
 			   named ? plan_node_name(&e->host) : plan_ip(&e->host));
@@ -245,7 +245,7 @@ static int make_plan(struct extend *e)
 	if (!earlier || member_of(e, e->host.node))
 		e->host.node = (uint32_t)members_free(e->status);
 	if (e->host.node == NODES_MAX)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0607", "cairnctl member remove NODE",
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0607", "cairnctl node remove NODE",
 				   "the cluster already has the maximum of %u nodes", NODES_MAX);
 	if (!removed)
 		e->host.witness = args_option(e->call, "witness") || replaces_witness(e);
@@ -316,7 +316,7 @@ static int check_old_node(const struct extend *e)
 		return CTL_EXIT_OK;
 	return output_fail(
 		CTL_EXIT_CONFLICT, "CAIRN-0922",
-		pool_text("continue with cairnctl cluster add %s; to replace '%s' anyway, run this "
+		pool_text("continue with cairnctl node add %s; to replace '%s' anyway, run this "
 			  "command on a terminal without --yes",
 			  fleet_name(&e->host), e->old),
 		"'%s' is running, and may have joined after the interrupted command that prepared "
@@ -352,7 +352,7 @@ static int recall_plan(struct extend *e)
 			json_object_get(member_of(e, e->old_node), "node")))
 		return output_fail(
 			CTL_EXIT_CONFLICT, "CAIRN-0922",
-			pool_text("to remove the node anyway: cairnctl member remove %s", e->old),
+			pool_text("to remove the node anyway: cairnctl node remove %s", e->old),
 			"%s is already in the cluster, and is not replacing '%s'; "
 			"nothing was changed",
 			fleet_name(&e->host), e->old);

@@ -194,7 +194,7 @@ static void name_file(const struct from_backup *b, const struct fleet_host *host
 		plan_set_text(settings, setting, step_file_path(fleet_is_appliance(host), file));
 }
 
-/* Unlike cluster add, this accepts a certificate for other hosts, which must not delay a restore.
+/* Unlike node add, this accepts a certificate for other hosts, which must not delay a restore.
  */
 int from_backup_adapt(const struct from_backup *b, const struct fleet_host *host, json_t **settings)
 {

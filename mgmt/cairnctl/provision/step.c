@@ -153,7 +153,7 @@ int provision_step(const struct ctl_call *call)
 	request = text ? pool_keep(json_loads(text, 0, NULL)) : NULL;
 	if (!json_is_object(request))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
-				   "use cairnctl cluster create, cluster add or cluster replace",
+				   "use cairnctl cluster create, node add or node replace",
 				   "standard input is not a provisioning request");
 	printf("%s\n", pool_dump(run(call, request)));
 	return output_flush();

@@ -9,18 +9,19 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
-#include <sys/syscall.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "mgmt/cairnctl/remote/remote_frame.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
 #include "mgmt/cli/backup_source.h"
+#include "mgmt/cli/catalog.h"
 #include "mgmt/cli/user.h"
-#include "mgmt/kv/kv_pipe.h"
 #include "mgmt/import/redis/redis_url.h"
+#include "mgmt/kv/kv_pipe.h"
 #include "mgmt/os/process.h"
 #include "replication/core/base.h"
 
@@ -83,8 +84,8 @@ static pid_t spawn_ssh(const char *host, int in, int out, const sigset_t *mask)
 
 	if (ssh && *ssh && asprintf(&text, "exec %s \"$@\"", ssh) < 0)
 		return -ENOMEM;
-	const char *argv[] = { "/bin/sh", "-c", text, "ssh", "-T", "--", host,
-			       REMOTE_FRAME_COMMAND, NULL };
+	const char *argv[] = { "/bin/sh", "-c", text, "ssh", "-T", "--", host, REMOTE_FRAME_COMMAND,
+			       NULL };
 	const int stdio[] = { in, out, STDERR_FILENO };
 	pid_t pid = process_start(text ? argv : argv + 3, stdio, options);
 
@@ -156,7 +157,7 @@ static int fail_start(const struct remote *r, int status)
 		return output_fail(
 			CTL_EXIT_UNREACHABLE, "CAIRN-0903",
 			"install ssh on this machine, and make sure that cairnctl is in the PATH "
-			"of SSH sessions on the remote machine; cluster create, add and replace "
+			"of SSH sessions on the remote machine; cluster create and node add "
 			"can install it with --install",
 			"cannot run '%s', or cairnctl is not installed on '%s'; nothing was done",
 			ssh && *ssh ? ssh : "ssh", r->host);
@@ -519,11 +520,14 @@ static bool add_word(struct words *w, const char *a, const char *b, const char *
 	return true;
 }
 
-/* Rebuild the command line without --host, --context and the credentials in a URL. */
+/*
+ * Rebuild the command line without --host, --context and the credentials in a URL, in the spelling
+ * that every release understands.
+ */
 static bool spell(const struct remote *r, struct words *w)
 {
 	const struct ctl_call *call = r->call;
-	bool fits = add_word(w, call->command->path, "", "");
+	bool fits = add_word(w, catalog_old_path(call->command->path), "", "");
 	char *space = memchr(w->text, ' ', w->bytes);
 
 	if (space)

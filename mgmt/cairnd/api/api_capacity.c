@@ -234,7 +234,7 @@ static void describe_shortage(const struct api_view *view, uint8_t node, enum re
 		    "%.15s is too small: the data needs %s, but it has %s", s->node[node].name,
 		    api_capacity_text(r, measure(view, r).used, needed),
 		    api_capacity_text(r, s->capacity[node].of[r] * capacity_unit(r), size));
-	problem_cure(p, "raise %s on %.15s and restart it, or run: cairnctl member remove %u",
+	problem_cure(p, "raise %s on %.15s and restart it, or run: cairnctl node remove %u",
 		     api_capacity_terms[r].setting, s->node[node].name, node);
 }
 

@@ -77,6 +77,7 @@ def shapes(lab):
     expect(leader["view"] == cluster["leader"] in range(3), f"leader show: {leader}")
     table = lab.ctl("status", "-o", "table", code=0).out
     expect("HEALTHY" in table.splitlines()[0] and "of 3 voters" in table, f"one screen: {table}")
+    expect("BYPASS" in table and max(map(len, table.splitlines())) <= 80, f"80 columns: {table}")
     until(lambda: lab.lag() == ["0"] * 3, 30, "nobody lacks an update")
     plain = lab.ctl("member", "list", "-H", code=0).out.splitlines()
     expect(len(plain) == 3 and plain[0].split("\t")[0] == "node0", f"plain rows: {plain}")

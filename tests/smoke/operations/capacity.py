@@ -35,7 +35,7 @@ def one_number(lab):
           PATIENCE, "node 0 names node 2")
     found = capacity(lab)
     expect(found["resource"] == "keys" and found["limit"] == 3800 and found["percent"] == 50, found)
-    table = lab.ctl("status", "-o", "table", code=0).out
+    table = lab.ctl("status", "--wide", "-o", "table", code=0).out
     expect("keys available, limited by [memory] keys_max on node2" in table, table)
     expect(0.5 <= lab.metric("cairn_capacity_used_ratio") < 0.51, "the metric is the same number")
 

@@ -21,7 +21,7 @@ VIEWER, OPERATOR = (f"cairnctl remote --role {role} --name {name}"
 # A new command belongs into one of the three, or is not for other machines.
 LOOK = {"lease show", "lease list", "locks", "elect show", "log list", "log info", "log tail",
         "hosted list", "hosted status",
-        "cluster info", "member list", "leader show", "events", "status", "health", "latency",
+        "cluster info", "node list", "leader show", "events", "status", "health", "latency",
         "top", "trace", "metrics", "support", "api", "nic status",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
         "kv ttl", "kv watch", "backup", "keys status", "client list", "cluster verify",
@@ -32,8 +32,8 @@ CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
           "bench run", "bench sweep",
           "cluster restart", "cluster resume", "node lock",
           "config set", "config unset", "config apply", "node configure",
-          "cluster copies", "cluster open", "member add", "member promote", "member drain",
-          "member undrain", "member remove", "member address", "member replace", "node start",
+          "cluster copies", "cluster open", "node register", "node promote", "node drain",
+          "node undrain", "node remove", "node locate", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",
           "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
           "kv persist", "kv txn", "kv import", "restore", "redis", "keys install",
@@ -43,8 +43,8 @@ HERE = {"hosted export",
         "lock", "elect campaign",
         "lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
         "lab partition", "cluster init", "remote", "help", "keys new", "cluster create",
-        "cluster add", "cluster replace", "nic bind", "kv endpoints",
-        "cluster address", "cluster tls", "cluster upgrade", "cluster destroy", "context list",
+        "node add", "node replace", "nic bind", "kv endpoints",
+        "node address", "cluster tls", "cluster upgrade", "cluster destroy", "context list",
         "context use", "context set", "context export", "context import", "context delete",
         "backups schedule", "backups take", "backups stop", "backups run"}
 
@@ -95,10 +95,10 @@ def table(lab):
     commands = json.loads(lab.ctl("--dump-commands", code=0).out)["commands"]
     played = play(lab)
     for c in commands:
-        path, effect = c["path"], c["effect"]
+        path, effect = c.get("alias_of", c["path"]), c["effect"]
         wanted = {"looks": LOOK, "changes": CHANGE, "here": HERE}
         expect(path in wanted.get(effect, ()), f"'{path}' is for whom? The table says {effect}")
-        words = path.split() + ["node1", "10.77.0.9"][:c["argument_min"]]
+        words = c["path"].split() + ["node1", "10.77.0.9"][:c["argument_min"]]
         if effect == "here":
             refused(raw(lab, OPERATOR, *words), "CAIRN-0904", 2)
         elif effect == "changes":
@@ -124,7 +124,7 @@ def table(lab):
             expect(raw(lab, VIEWER, *words).code == 0, f"a viewer may ask for {path}")
     expect(played.posts == [], f"a viewer has changed something: {played.posts}")
     raw(lab, OPERATOR, "member", "remove", "--yes", "--no-wait", "node1")
-    expect(played.posts[0] == {"by": "otto@laptop", "text": "member remove node1 --yes --no-wait"}
+    expect(played.posts[0] == {"by": "otto@laptop", "text": "node remove node1 --yes --no-wait"}
            and played.posts[1]["verb"] == "remove", f"on record before it is done: {played.posts}")
     for played.kept in False, True:  # a power cut leaves no change that nobody has made
         played.posts.clear()

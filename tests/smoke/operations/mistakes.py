@@ -40,7 +40,8 @@ def bad_configuration(lab):
             expect(reason in lab.ctl("node", "restart", 2, code=1).err, reason)
     expect(pids(lab) == before, "no node was stopped")
     until(lambda: len(re.findall(r" OK +[1-9]\d% ", lab.ctl(
-        "status", "-o", "table", *lab.socket(0)).out)) == 3, 30, "status shows all memory use")
+        "status", "--wide", "-o", "table", *lab.socket(0)).out)) == 3, 30,
+        "status shows all memory use")
 
 
 def two_restarts(lab):

@@ -89,7 +89,7 @@ def metrics(lab):
     expect(re.fullmatch(r"[\d.]+\+([0-9a-f]{8,}(-dirty)?|unknown)", version), version)
     until(lambda: [m["version"] for m in lab.status(*lab.socket(0))["members"]] == [version] * 3,
           30, "one node knows the versions of all")
-    expect(version in lab.ctl("status", "-o", "table").out, "status shows them")
+    expect(version in lab.ctl("status", "--wide", "-o", "table").out, "status shows them")
     expect(lab.ctl("metrics", "etcd_mvcc_put_total", "-H").out.startswith("cairn_requests_total\t"),
            "a metric is found by etcd's name")
     lab.error("CAIRN-0615", 3, "metrics", "nonsense")

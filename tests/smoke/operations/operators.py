@@ -206,7 +206,7 @@ def witness_stays(lab):
     played = play(lab)
     played.members[2] = member(2, "VOTING", "witness")
     result = lab.error("CAIRN-0320", 2, "member", "drain", 2)
-    expect("is a witness" in result.err and "member remove" in result.err, f"{result}")
+    expect("is a witness" in result.err and "node remove" in result.err, f"{result}")
     expect(played.posts == [], f"nothing was asked: {played.posts}")
     played.close()
 
@@ -227,7 +227,7 @@ def taken_number(lab):
     played = play(lab)
     for words in (("add", "x", "--id", 2), ("replace", 2, "x", "--id", 2, "--yes")):
         result = lab.error("CAIRN-0315", 5, "member", *words, "--address", "10.77.0.9")
-        expect("cairnctl member remove 2" in result.err, f"what comes first is told: {result}")
+        expect("cairnctl node remove 2" in result.err, f"what comes first is told: {result}")
     result = lab.error("CAIRN-0315", 5, "member", "add", "x", "--address", "10.77.0.2")
     expect("node1" in result.err, f"whose it is: {result}")
     expect(played.posts == [], f"nothing was asked: {played.posts}")

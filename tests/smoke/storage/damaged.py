@@ -58,7 +58,7 @@ def night(lab):
     lab.ctl("member", "remove", ROT, "--yes", "--timeout", "1s", code=7)
     again = lab.error("CAIRN-0315", 5, "member", "add", "node1", "--id", ROT, "--address",
                       "10.77.0.2").err
-    expect("cairnctl member remove" in again, f"its name is taken: {again}")
+    expect("cairnctl node remove" in again, f"its name is taken: {again}")
     lab.ctl("lab", "kill", "all", code=0)
     expect(os.path.exists(data(lab, ROT, "stream-0.wal.damaged")), "the damaged log is kept")
 

@@ -33,7 +33,7 @@
   {{- range $id := untilStep (int $.Values.replicas) (int .spec.replicas) 1 }}
     {{- $claim := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name $id) }}
     {{- if and $claim (not $claim.metadata.deletionTimestamp) }}
-      {{- fail (printf "replicas=%d would stop node %d. First run cairnctl member remove, and kubectl delete pvc %s --wait=false." (int $.Values.replicas) $id $claim.metadata.name) }}
+      {{- fail (printf "replicas=%d would stop node %d. First run cairnctl node remove, and kubectl delete pvc %s --wait=false." (int $.Values.replicas) $id $claim.metadata.name) }}
     {{- end }}
   {{- end }}
 {{- end }}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How cairnctl presents its command table: the overview, hidden commands and older spellings. */
+#ifndef CAIRN_MGMT_CLI_CATALOG_H
+#define CAIRN_MGMT_CLI_CATALOG_H
+
+#include <stdbool.h>
+
+/* A line of `cairnctl help`. */
+struct catalog_topic {
+	const char *heading; /* NULL continues the previous section */
+	const char *words;   /* commands or groups; NULL ends the list */
+	const char *summary;
+};
+extern const struct catalog_topic catalog_topics[];
+
+/* Returns the spelling that release 0.4.0 has for a renamed command, and otherwise `path`. */
+const char *catalog_old_path(const char *path);
+
+/* Returns true if lists of commands omit this one. It still works and has its own help. */
+bool catalog_is_hidden(const char *path);
+
+#endif
