@@ -80,10 +80,19 @@ struct superblock {
 #define FEATURE_RAISED	 0x200u /* the cluster version may be 0.4.0 or later */
 #define FEATURE_EVIDENCE 0x400u /* the log holds writes that the cluster has lost: leave it alone */
 #define FEATURE_LONG	 0x800u /* there may be inline values above VALUE_BYTES_MAX */
+
+#define FEATURE_RAISED_0_5 0x1000u /* the cluster version may be 0.5.0 or later */
+
 #define FEATURES_KNOWN                                                                            \
 	(FEATURE_BODIES | FEATURE_VERSIONS | FEATURE_BEGUN | FEATURE_EDITS | FEATURE_SEALS |      \
 	 FEATURE_EVIDENCE | FEATURE_LOCKS | FEATURE_PRUNING | FEATURE_SEQUENCE | FEATURE_RAISED | \
-	 FEATURE_LONG)
+	 FEATURE_LONG | FEATURE_RAISED_0_5)
+
+/*
+ * Returns the features that a log needs before it records this cluster version (enum release). An
+ * earlier release would skip such a cluster state, so it must refuse the log.
+ */
+uint32_t superblock_version_features(uint8_t version);
 
 /* superblock_segment_bytes: a good size of segments for a log file of so many bytes. */
 uint32_t superblock_segment_bytes(uint64_t device_bytes);

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "replication/core/crc.h"
+#include "replication/core/release.h"
 #include "storage/superblock.h"
 
 _Static_assert(SUPERBLOCK_BYTES <= 512, "a copy is one sector: a torn write leaves old or new");
@@ -171,4 +172,12 @@ bool superblock_decode(const uint8_t *block, struct superblock *ret_sb)
 		return false;
 	*ret_sb = sb;
 	return true;
+}
+
+uint32_t superblock_version_features(uint8_t version)
+{
+	_Static_assert(RELEASE_CURRENT == RELEASE_0_5_0, "each release needs a feature bit");
+
+	return (version >= RELEASE_0_4_0 ? FEATURE_RAISED : 0) |
+	       (version >= RELEASE_0_5_0 ? FEATURE_RAISED_0_5 : 0);
 }

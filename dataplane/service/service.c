@@ -140,11 +140,9 @@ static bool order_peer_down(struct view_service *s, uint8_t node, uint32_t incar
 	return true;
 }
 
-/* Release 0.3.0 would skip a raised state, so it must refuse the log before one is written. */
 static void announce_version(struct view_service *s, uint8_t version)
 {
-	if (release_supports(version, FEATURE_CLUSTER_VERSION))
-		wal_announce(s->log->wal, FEATURE_RAISED);
+	wal_announce(s->log->wal, superblock_version_features(version));
 }
 
 /* A node that was running stops serving at once. It restarts when the evidence is durable. */

@@ -50,19 +50,28 @@ static uint8_t release_in(const struct raft_message *message, uint32_t shift)
 	return (uint8_t)max_u32((uint8_t)(message->id >> shift), RELEASE_0_3_0);
 }
 
+/* Returns the version of the state in a Raft entry or snapshot, which follows the short encoding.
+ */
+static uint8_t carried_version(const struct raft_message *message)
+{
+	uint32_t at = MEMBERSHIP_STATE_SHORT_BYTES;
+
+	if (message->type == RAFT_APPEND)
+		return message->entry.bytes > at ? message->entry.data[at] : 0;
+	at += RAFT_CONF_BYTES;
+	return message->payload_bytes > at ? message->payload[at] : 0;
+}
+
 /*
  * Returns the oldest release that may send or receive the message. Raft messages pass until a raise
  * is committed, because an older leader may have to truncate it. A node that never receives the
- * long state never acknowledges it, and cannot be elected once it is committed.
+ * raised state never acknowledges it, and cannot be elected once it is committed.
  */
 static uint8_t release_needed(const struct membership *m, const struct raft_message *message)
 {
-	uint32_t bytes =
-		message->type == RAFT_APPEND ? message->entry.bytes : message->payload_bytes;
-
-	if (message->type < RAFT_TYPE_USER && bytes < MEMBERSHIP_STATE_BYTES)
-		return membership_version(&m->agreed);
-	return version_logged(m);
+	if (message->type >= RAFT_TYPE_USER)
+		return version_logged(m);
+	return (uint8_t)max_u32(membership_version(&m->agreed), carried_version(message));
 }
 
 /*
@@ -91,8 +100,7 @@ bool version_admits(struct membership *m, const struct membership_event *ev)
 
 void version_adapt_state(const struct raft_message *request, struct membership_state *s)
 {
-	if (!release_supports(release_in(request, 0), FEATURE_CLUSTER_VERSION))
-		s->version = 0;
+	s->version = (uint8_t)min_u32(s->version, release_in(request, 0));
 }
 
 static uint8_t nodes_older_than(const struct membership *m, uint8_t version)

@@ -95,7 +95,7 @@ struct plan {
 	struct plan_fault unsafe_recovery, worker_change; /* sim_recovery.h, sim_workers.h */
 	bool fatal_damage;  /* disk faults are injected even if the cluster cannot survive them */
 	uint32_t power_ppm; /* share of the crashes that stop the machine (sim_trust.h) */
-	bool upgrade;	    /* the founders report release 0.3.0 until they restart */
+	uint8_t upgrade;    /* the release that the founders report until they restart, or 0 */
 	bool lossy_disks;   /* [cluster] lossy_disks = 1 */
 	bool keeps_damaged; /* a node restarts on a disk that has lied, as it does in production */
 	uint32_t attack_ppm; /* per frame; if not 0, the cluster authenticates (sim_adversary.h) */

@@ -505,8 +505,7 @@ static void cut_power(struct plan *p, struct rng *r)
 
 static void start_outdated(struct plan *p, struct rng *r)
 {
-	(void)r;
-	p->upgrade = true;
+	p->upgrade = (uint8_t)PICK(r, RELEASE_0_3_0, RELEASE_0_4_0, RELEASE_0_4_0);
 }
 
 static void distrust_flushes(struct plan *p, struct rng *r)
@@ -654,7 +653,7 @@ const struct plan_switch plan_switches[] = {
 	{ "lossy", 35, SWITCH_SERVICE, distrust_flushes, BY(overlaps.suspect_starts),
 	  "as power, with lossy_disks = 1" },
 	{ "upgrade", 15, SWITCH_SERVICE, start_outdated, BY(overlaps.upgrades),
-	  "nodes report 0.3.0 until they restart (not with lossy)" },
+	  "nodes report 0.3.0 or 0.4.0 until they restart" },
 	{ "slowjoin", 4, SWITCH_FAULT | SWITCH_SERVICE, slow_joins_down, BY(crashes),
 	  "long state transfers, with transactions and a small key table" },
 	{ "recovery", 15, SWITCH_FAULT | SWITCH_SERVICE, recover_unsafely,

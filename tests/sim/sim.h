@@ -364,8 +364,8 @@ static inline bool sim_overlap_is_on(const struct sim *s)
 }
 
 /* sim_node.c */
-/* Returns whether the node reports release 0.3.0 (plan.upgrade). */
-bool sim_node_is_outdated(const struct sim *s, uint8_t node);
+/* Returns the release that the node reports (plan.upgrade). */
+uint8_t sim_node_release(const struct sim *s, uint8_t node);
 struct worker_config sim_node_config(const struct sim *s, uint8_t node, uint16_t worker);
 /* Initialise w->worker from w->disk. Returns the result of worker_recover(). */
 int sim_worker_recover(struct sim_worker *w, const struct worker_config *config,

@@ -127,13 +127,16 @@ uint32_t sim_node_ip(uint8_t node)
 	return 0x0a4d0001u + node;
 }
 
-/* service_config: who joins knows nobody but itself, until a move is told to all (sim_move.h). */
-bool sim_node_is_outdated(const struct sim *s, uint8_t node)
+uint8_t sim_node_release(const struct sim *s, uint8_t node)
 {
-	return s->plan.upgrade && !s->plan.lossy_disks && node < s->plan.service.founders &&
-	       s->node[node].lives <= 1;
+	const struct plan *p = &s->plan;
+
+	if (p->upgrade == 0 || node >= p->service.founders || s->node[node].lives > 1)
+		return RELEASE_CURRENT;
+	return p->lossy_disks ? RELEASE_0_4_0 : p->upgrade; /* 0.3.0 lacks that setting */
 }
 
+/* A joining node knows only its own address, until a move is announced (sim_move.h). */
 static void service_config(const struct sim *s, uint8_t node, struct worker_config *c)
 {
 	const struct plan_service *p = &s->plan.service;
@@ -158,7 +161,7 @@ static void service_config(const struct sim *s, uint8_t node, struct worker_conf
 	c->membership = (struct membership_config) {
 		.seed = rng_mix(c->seed + 2),
 		.heartbeat_ns = p->heartbeat_ns,
-		.idle_ns = sim_node_is_outdated(s, node) ? 0 : p->idle_ns,
+		.idle_ns = sim_node_release(s, node) == RELEASE_0_3_0 ? 0 : p->idle_ns,
 		.election_ns = p->election_ns,
 		.lease_ns = p->lease_ns,
 		.detect_ns = p->detect_ns,
@@ -172,7 +175,7 @@ static void service_config(const struct sim *s, uint8_t node, struct worker_conf
 		.life = n->life,
 		.previous_life = n->previous_life,
 		.forgot = n->forgot,
-		.release = sim_node_is_outdated(s, node) ? RELEASE_0_3_0 : RELEASE_CURRENT,
+		.release = sim_node_release(s, node),
 	};
 	sim_trust_configure(s, node, &c->membership);
 }

@@ -197,9 +197,9 @@ static void see_version(struct sim *s, const struct membership_state *state)
 		sim_violation(s, "M-VERSION: the cluster version has fallen");
 	if (state->version == s->service.newest.version)
 		return;
-	s->overlaps.upgrades += s->plan.upgrade;
+	s->overlaps.upgrades += s->plan.upgrade != 0 && state->version == RELEASE_CURRENT;
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		if (state->node[n].want != WANT_NONE && sim_node_is_outdated(s, n))
+		if (state->node[n].want != WANT_NONE && sim_node_release(s, n) < state->version)
 			sim_violation(s, "M-VERSION: raised before node %u was upgraded", n);
 }
 

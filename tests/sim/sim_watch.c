@@ -670,7 +670,8 @@ static bool has_long_value(const struct wire_message *m)
 static void message(struct sim *s, uint16_t port, const struct wire_header *h,
 		    const struct wire_message *m)
 {
-	if (has_long_value(m) && h->kind == WIRE_PEER && sim_node_is_outdated(s, h->to) &&
+	if (has_long_value(m) && h->kind == WIRE_PEER &&
+	    !release_supports(sim_node_release(s, h->to), FEATURE_LONG_VALUES) &&
 	    s->node[h->to].incarnation == h->to_incarnation)
 		sim_violation(s, "M-VERSION: node %u of release 0.3.0 is sent a long value", h->to);
 	switch (h->kind) {

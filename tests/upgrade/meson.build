@@ -9,7 +9,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     '--build-only'], suite: ['smoke', 'upgrade'], priority: 1, is_parallel: false, timeout: 1200)
   foreach engine : ['hermes', 'raft']
     test('upgrade_' + engine, python,
-      args: [files('upgrade.py'), meson.project_build_root(), '--engine', engine], suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 300,
+      args: [files('upgrade.py'), meson.project_build_root(), '--engine', engine], suite: ['smoke', 'upgrade'], is_parallel: false, timeout: 450,
       depends: [upgrade_programs, cairn_redis])
     test('upgrade_full_log_' + engine, python, args: [files('full_log.py'), meson.project_build_root()],
       suite: ['smoke', 'upgrade'], env: ['CAIRN_SMOKE_ENGINE=' + engine],

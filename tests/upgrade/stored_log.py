@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""stored_log.py BUILD_DIR [--write]: the stored logs of three nodes whose cluster version is 0.4.0
-open with their keys and their version. The logs include the records of the peers' marks, and a long
-inline value. --write replaces the stored logs with those of this build."""
+"""stored_log.py BUILD_DIR [--write]: the stored logs of three nodes with each cluster version open
+with their keys, and reach the current version. The logs include the records of the peers' marks,
+and a long inline value. --write stores the logs of this build for the current version."""
 import lzma
 import struct
 from pathlib import Path
 
-from harness.lab import ENGINE, Lab, expect, main
+from harness.lab import ENGINE, Lab, expect, main, until
 
-FIXTURE = Path(__file__).parent / "fixtures" / f"raised-{ENGINE}.wal.xz"
-FEATURES = 0x200 | 0x800  # FEATURE_RAISED and FEATURE_LONG
+CURRENT = "0.5.0"
+FEATURES = {"0.4.0": 0xa00, "0.5.0": 0x1a00}  # FEATURE_LONG, and one bit for each raise
 LONG = "0123456789" * 120
 NODES = 3
 
@@ -29,20 +29,23 @@ def cluster_id(log):
     return f"{struct.unpack_from('<Q', log, 24)[0]:016x}"
 
 
-def test(build, args):
+def check(build, version, write):
+    fixture = Path(__file__).parent / "fixtures" / f"{version}-{ENGINE}.wal.xz"
     with StoredLab(build) as lab:
         lab.up("--nodes", NODES, "--wal-bytes", "8MiB")
         nodes = [Path(lab.dir, f"node{n}") for n in range(NODES)]
         logs = [node / "data" / "stream-0.wal" for node in nodes]
-        for _ in range(50 if args else 1):  # long enough for the nodes to log the marks
-            lab.ctl("kv", "put", "key", "stored" if args else "new", code=0)
-        lab.ctl("kv", "put", "long", LONG if args else LONG[::-1], code=0)
+        for _ in range(50 if write else 1):  # long enough for the nodes to log the marks
+            lab.ctl("kv", "put", "key", "stored" if write else "new", code=0)
+        until(lambda: lab.ctl("kv", "put", "long", LONG if write else LONG[::-1], code=0) and
+              features(logs[0].read_bytes()) & 0x800, 20, "the nodes store the value inline")
         lab.ctl("lab", "kill", "all", code=0)
         own = b"".join(log.read_bytes() for log in logs)
-        if args:
-            FIXTURE.write_bytes(lzma.compress(own))
-        stored = lzma.decompress(FIXTURE.read_bytes())
-        expect(features(own) & features(stored) & FEATURES == FEATURES, "a feature bit is not set")
+        if write:
+            fixture.write_bytes(lzma.compress(own))
+        stored = lzma.decompress(fixture.read_bytes())
+        for log, bits in (own, FEATURES[CURRENT]), (stored, FEATURES[version]):
+            expect(features(log) & FEATURES[CURRENT] == bits, f"features {features(log):#x}")
         for path in Path(lab.dir, "lab.json"), *(node / "node.toml" for node in nodes):
             path.write_text(path.read_text().replace(cluster_id(own), cluster_id(stored)))
         size = len(stored) // NODES
@@ -54,8 +57,13 @@ def test(build, args):
         for n in range(NODES):
             expect(lab.ctl("kv", "get", "key", "--node", n, code=0).out == "stored\n", "the value")
             expect(lab.ctl("kv", "get", "long", "--node", n, code=0).out == LONG + "\n", "the long")
-        version = lab.ctl("cluster", "info", "-o", "json", code=0).json()["cluster"]["version"]
-        expect(version == "0.4.0", f"the cluster version is {version}")
+        until(lambda: lab.ctl("cluster", "info", "-o", "json").json()["cluster"]["version"]
+              == CURRENT, 20, f"the cluster version is {CURRENT}")
+
+
+def test(build, args):
+    for version in FEATURES:
+        check(build, version, bool(args) and version == CURRENT)
 
 
 main(test)

@@ -3,7 +3,7 @@
 """upgrade.py BUILD_DIR [--engine E] [--release COMMIT] [--build-only]: a cluster of an earlier
 release is upgraded to this one, as docs/operations/upgrades.md describes it.
 
-From the last release, that happens node by node, under load from programs that use the old and the
+From release 0.3.0 on, that happens node by node, under load from programs that use the old and the
 new libcairn; the last node's cairnd before its dataplane. Nothing acknowledged is lost, every
 history is linearizable, transfers keep their total, and writes never stop for longer than the node
 that is upgraded needs to come back. The cluster version rises only at the end.
@@ -24,7 +24,7 @@ from harness.txn_steps import Coordinator  # noqa: E402
 from mixed_transfers import MixedTransfers  # noqa: E402
 
 RECORDS, RATE = 3000, 400
-OLD, NEW = "0.3.0", "0.4.0"  # cluster versions
+ROLLING, NEW = {"f6744389": "0.3.0", "d38f477e": "0.4.0"}, "0.5.0"  # cluster versions
 BEFORE_TXN = ["b6a775a", "a5a34e5", "f2941333"]
 
 
@@ -79,9 +79,10 @@ class Cluster(Rig):
         expect(self.program("cairnd", node) == self.new_path("cairnd"), "the new cairnd runs")
         expect(self.program("cairn-dataplane", node) != self.new_path("cairn-dataplane"),
                "the old dataplane has gone on")
-        status = self.status(*self.socket(node))["nodes"][0]
+        report = self.status(*self.socket(node))
+        status = report["nodes"][0]
         expect(status["state"] == "SERVING", f"it serves: {status['state']}")
-        expect("CAIRN-0132" in [w["id"] for w in status["warnings"]],
+        expect(report.get("members") or "CAIRN-0132" in [w["id"] for w in status["warnings"]],
                f"a warning says why little is known: {status['warnings']}")
         expect('cairn_node_state{state="SERVING"} 1' in
                self.ctl("metrics", *self.socket(node), code=0).out, "it has metrics of it")
@@ -195,7 +196,7 @@ def stop_all(cluster):
     old_client_waits(cluster)
 
 
-def run(cluster):
+def run(cluster, version):
     cluster.start_lab()
     cluster.healthy()
     cluster.load_records(RECORDS, 100, "before")
@@ -214,7 +215,7 @@ def run(cluster):
              step(cluster, f"node {second} upgraded", lambda: cluster.upgrade(second), working)]
     steps.append(step(cluster, f"node {second} downgraded and upgraded",
                       lambda: downgrade_and_return(cluster, second), working))
-    expect(cluster.version(first) == (OLD, [third]), f"held back: {cluster.version(first)}")
+    expect(cluster.version(first) == (version, [third]), f"held back: {cluster.version(first)}")
     expect("CAIRN-0155" in cluster.ctl("status", *cluster.socket(first)).err, "a notice says so")
     transactions(cluster)
     deadlines(cluster)
@@ -278,10 +279,10 @@ def main():
             continue
         note(f"from {commit} ({what}), engine {args.engine}")
         with Cluster(old, os.path.abspath(args.build), args.engine) as cluster:
-            if commit != release.releases()[-1][0]:
+            if commit not in ROLLING:
                 stop_all(cluster)
                 continue
-            steps, operations = run(cluster)
+            steps, operations = run(cluster, ROLLING[commit])
             judge(cluster, steps, operations)
             restart_all(cluster)
             no_way_back(cluster, 0)

@@ -287,6 +287,8 @@ static void tell_copies(const struct cluster_look *look, const struct reasons *r
 static void tell_outdated(const struct cluster_look *look, const struct reasons *r)
 {
 	const struct membership_state *s = cluster_agreed(look);
+	uint8_t logged = look->service->peer[look->service->node].version_logged;
+	uint8_t required = (uint8_t)max_u32(membership_version(s), logged);
 	char name[NODE_TEXT_BYTES];
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
@@ -297,8 +299,7 @@ static void tell_outdated(const struct cluster_look *look, const struct reasons 
 		tell(r, PROBLEM_OUTDATED_NODE,
 		     "%s is refused: it runs release %s, but %s or later is required",
 		     cluster_node_text(s, n, name), cluster_release_text(look, n),
-		     release_name(p->release < RELEASE_OLDEST_PEER ? membership_version(s)
-								   : RELEASE_CURRENT));
+		     release_name(required));
 	}
 }
 

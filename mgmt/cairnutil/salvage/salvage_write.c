@@ -194,8 +194,7 @@ int salvage_write(const struct salvage *s, uint16_t stream, struct blockdev *dev
 	struct record none;
 	uint64_t offset;
 
-	if (membership_supports(&s->view.state, FEATURE_CLUSTER_VERSION))
-		sb.features |= FEATURE_RAISED;
+	sb.features |= superblock_version_features(s->view.state.version);
 	sb.stream = stream;
 	sb.disk_id = disk_id;
 	w.error = memory ? format(s, dev, &sb) : -ENOMEM;

@@ -354,8 +354,7 @@ static int begin(struct survivor *s)
 		sb->cluster = s->cluster;
 		sb->fingerprint = superblock_shape(sb);
 		sb->features |= FEATURE_BEGUN;
-		if (membership_supports(&s->state, FEATURE_CLUSTER_VERSION))
-			sb->features |= FEATURE_RAISED;
+		sb->features |= superblock_version_features(s->state.version);
 		sb->forgot = false; /* there is no longer a peer to catch up from */
 		sb->features &= ~FEATURE_EVIDENCE;
 		rc = superblock_advance(s->stream[i].dev, scratch, sb, incarnation);

@@ -208,7 +208,7 @@ def old_client(lab, old):
 def test(build, args):
     isolate()
     os.environ["CAIRN_TRANSPORT"] = "udp"  # shared memory would bypass the device
-    old = args and (args[1] if args[1:] else release.build(release.releases()[-1][0], build))
+    old = args and (args[1] if args[1:] else release.build("f6744389", build))  # has no trains
     with Lab(build) as lab:
         new_ctl = lab.ctl_path
         if old:

@@ -17,7 +17,7 @@ static uint8_t version(uint8_t n)
 	return membership_version(membership_state(service(n)));
 }
 
-static uint32_t marked_logs(uint8_t n)
+static uint32_t marked_logs(uint8_t n, uint32_t feature)
 {
 	uint32_t count = 0;
 
@@ -27,7 +27,7 @@ static uint32_t marked_logs(uint8_t n)
 
 		for (uint32_t i = 0; i < SUPERBLOCK_COPIES; i++)
 			assert_true(superblock_decode(image + i * BLOCK_BYTES, &sb[i]));
-		count += ((sb[0].features | sb[1].features) & FEATURE_RAISED) != 0;
+		count += ((sb[0].features | sb[1].features) & feature) != 0;
 	}
 	return count;
 }
@@ -40,12 +40,11 @@ static struct control_peer seen_by(uint8_t n, uint8_t peer)
 	return status.peer[peer];
 }
 
-static void version_waits_for_every_node(void **state)
+static void upgrade_from(uint8_t release, uint32_t unknown)
 {
-	(void)state;
 	make_rig(3, 0, 2, false);
 	for (uint8_t n = 0; n < 3; n++)
-		rig.node[n].config.membership.release = RELEASE_0_3_0;
+		rig.node[n].config.membership.release = release;
 	start_all(3);
 	await(0x7);
 	fill(0, "x");
@@ -57,9 +56,9 @@ static void version_waits_for_every_node(void **state)
 	await(0x6);
 	restart_as(2, RELEASE_CURRENT);
 	turn(1000 * MS);
-	assert_int_equal(version(1), RELEASE_0_3_0); /* node 0 may have been downgraded since */
-	assert_int_equal(marked_logs(1) + marked_logs(2), 0);
-	assert_int_equal(seen_by(1, 2).version_logged, RELEASE_0_3_0);
+	assert_int_equal(version(1), release); /* node 0 may have been downgraded since */
+	assert_int_equal(marked_logs(1, unknown) + marked_logs(2, unknown), 0);
+	assert_int_equal(seen_by(1, 2).version_logged, release);
 	start(0, 0);
 	await(0x7);
 	turn(100 * MS);
@@ -67,10 +66,17 @@ static void version_waits_for_every_node(void **state)
 		assert_int_equal(version(n), RELEASE_CURRENT);
 		assert_int_equal(membership_installed(service(n))->version, RELEASE_CURRENT);
 		assert_int_equal(seen_by(1, n).version_logged, RELEASE_CURRENT);
-		assert_int_equal(marked_logs(n), rig.workers);
+		assert_int_equal(marked_logs(n, unknown), rig.workers);
 		expect_all(n, "x");
 	}
 	end_rig();
+}
+
+static void version_waits_for_every_node(void **state)
+{
+	(void)state;
+	upgrade_from(RELEASE_0_3_0, FEATURE_RAISED);
+	upgrade_from(RELEASE_0_4_0, FEATURE_RAISED_0_5);
 }
 
 static void outdated_node_cannot_join(void **state)
@@ -84,18 +90,18 @@ static void outdated_node_cannot_join(void **state)
 	start_all(3);
 	await(0x7);
 	assert_int_equal(version(0), RELEASE_CURRENT);
-	rig.node[3].config.membership.release = RELEASE_0_3_0;
+	rig.node[3].config.membership.release = RELEASE_0_4_0;
 	rig.node[3].config.membership.life = membership_life(1);
 	start(3, 0);
 	(void)control_command(&rig.node[1].control, &add);
 	turn(500 * MS);
 	assert_true(settled(0x7));
 	assert_true(seen_by(leader(), 3).outdated);
-	assert_int_equal(seen_by(leader(), 3).release, RELEASE_0_3_0);
+	assert_int_equal(seen_by(leader(), 3).release, RELEASE_0_4_0);
 	assert_int_equal(membership_self(service(3)), LIFE_ASKS);
 	restart_as(3, RELEASE_CURRENT);
 	await(0xf);
-	assert_int_equal(marked_logs(3), 1);
+	assert_int_equal(marked_logs(3, FEATURE_RAISED_0_5), 1);
 	end_rig();
 }
 

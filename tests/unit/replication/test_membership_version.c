@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Nodes of release 0.3.0 around a raise of the cluster version. */
+/* Nodes of each earlier release around a raise of the cluster version. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,6 +12,8 @@
 #include "tests/unit/replication/membership_rig.h"
 
 #define SECOND (1000 * RIG_MS)
+
+static uint8_t old_release;
 
 static void start_as(struct rig *r, uint8_t node, uint8_t release)
 {
@@ -30,7 +32,7 @@ static struct rig *start_old_cluster(enum membership_engine engine)
 	struct rig *r = rig_prepare(3, 0, engine);
 
 	r->lives = true;
-	r->config.release = RELEASE_0_3_0;
+	r->config.release = old_release;
 	rig_found(r);
 	assert_true(rig_until(r, rig_members, 0x7, 5 * SECOND));
 	return r;
@@ -75,7 +77,7 @@ static uint8_t interrupt_raise(struct rig *r)
 	rig_isolate(r, raiser, true);
 	r->cut[old][raiser] = false;
 	rig_kill(r, old);
-	start_as(r, old, RELEASE_0_3_0);
+	start_as(r, old, old_release);
 	assert_true(rig_until(r, has_started, old, SECOND));
 	rig_isolate(r, after(old), true);
 	rig_run(r, SECOND);
@@ -98,7 +100,7 @@ static void old_leader_truncates_an_uncommitted_raise(void **state)
 	rig_run(r, SECOND);
 	assert_int_equal(rig_leader(r), old);
 	assert_int_equal(raft_leader(membership_raft(r->node[raiser].service)), old);
-	assert_int_equal(logged(r, raiser), RELEASE_0_3_0);
+	assert_int_equal(logged(r, raiser), old_release);
 	rig_destroy(r);
 }
 
@@ -117,8 +119,25 @@ static void old_follower_never_receives_the_raise(void **state)
 	assert_true(rig_until(r, follows_raiser, raiser, 5 * SECOND));
 	rig_run(r, SECOND);
 	assert_int_equal(logged(r, raiser), RELEASE_CURRENT);
-	assert_int_equal(logged(r, old), RELEASE_0_3_0);
+	assert_int_equal(logged(r, old), old_release);
 	assert_int_equal(version_logged_at(r->node[old].service, raiser), RELEASE_CURRENT);
+	rig_destroy(r);
+}
+
+/* An older leader may have nothing but a state to put in the place of the raise. */
+static void old_state_passes_an_uncommitted_raise(void **state)
+{
+	struct rig *r = start_old_cluster(ENGINE_RAFT);
+	uint8_t raiser = interrupt_raise(r), data[MEMBERSHIP_STATE_BYTES];
+	struct membership *m = r->node[raiser].service;
+	struct raft_message append = { .type = RAFT_APPEND, .entry.data = data };
+	struct membership_event ev = { .from = after(raiser), .message = &append };
+
+	(void)state;
+	append.entry.bytes = membership_state_encode(data, &m->agreed);
+	assert_true(version_admits(m, &ev));
+	append.entry.bytes = membership_state_encode(data, &m->latest);
+	assert_false(version_admits(m, &ev));
 	rig_destroy(r);
 }
 
@@ -137,10 +156,10 @@ static void old_node_learns_of_its_removal(void **state)
 	assert_int_equal(rig_command(r, 0, remove), COMMAND_DONE);
 	rig_run(r, SECOND);
 	assert_int_equal(membership_version(rig_newest(r)), RELEASE_CURRENT);
-	start_as(r, 2, RELEASE_0_3_0);
+	start_as(r, 2, old_release);
 	rig_run(r, SECOND);
 	assert_int_equal(membership_state(r->node[2].service)->node[2].want, WANT_NONE);
-	assert_int_equal(logged(r, 2), RELEASE_0_3_0); /* it got the short encoding */
+	assert_int_equal(logged(r, 2), old_release); /* it got a state that it can decode */
 	rig_destroy(r);
 }
 
@@ -163,7 +182,7 @@ static void raise_waits_for_an_absent_node(void **state)
 	rig_run(r, 3 * SECOND);
 	assert_int_equal(rig_leader(r), 0);
 	assert_int_equal(r->node[0].service->peer[1].release, RELEASE_CURRENT);
-	assert_int_equal(logged(r, 0), RELEASE_0_3_0);
+	assert_int_equal(logged(r, 0), old_release);
 	rig_start(r, 1);
 	assert_true(rig_until(r, leader_logged_raise, 0, 5 * SECOND));
 	rig_destroy(r);
@@ -182,7 +201,7 @@ static void outdated_node_is_not_considered_alive(void **state)
 	rig_kill(r, 2);
 	assert_true(rig_until(r, rig_members, 0x3, 5 * SECOND));
 	rig_run(r, SECOND);
-	start_as(r, 2, RELEASE_0_3_0);
+	start_as(r, 2, old_release);
 	rig_run(r, 3 * SECOND);
 	assert_true(version_refuses(r->node[0].service, 2));
 	assert_false(watch_alive(r->node[0].service, 2));
@@ -191,7 +210,7 @@ static void outdated_node_is_not_considered_alive(void **state)
 	/* A node that has passed its identity check sends reports, which must not count either. */
 	rig_kill(r, 2);
 	r->lives = false;
-	start_as(r, 2, RELEASE_0_3_0);
+	start_as(r, 2, old_release);
 	rig_run(r, 3 * SECOND);
 	assert_false(watch_alive(r->node[0].service, 2));
 	assert_true(rig_members(r, 0x3));
@@ -221,7 +240,7 @@ static void node_without_state_outlasts_a_delayed_old_probe(void **state)
 	while (!has_started(r, 3))
 		rig_run(r, r->delay_ns / 2);
 	assert_false(has_state(r, 3));
-	leader->announced[3] = RELEASE_0_3_0;
+	leader->announced[3] = old_release;
 	assert_true(rig_until(r, has_state, 3, 5 * SECOND));
 	rig_destroy(r);
 }
@@ -231,11 +250,15 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(old_leader_truncates_an_uncommitted_raise),
 		cmocka_unit_test(old_follower_never_receives_the_raise),
+		cmocka_unit_test(old_state_passes_an_uncommitted_raise),
 		cmocka_unit_test(old_node_learns_of_its_removal),
 		cmocka_unit_test(node_without_state_outlasts_a_delayed_old_probe),
 		cmocka_unit_test(raise_waits_for_an_absent_node),
 		cmocka_unit_test(outdated_node_is_not_considered_alive),
 	};
+	int failed = 0;
 
-	return cmocka_run_group_tests_name("membership_version", tests, NULL, NULL);
+	for (old_release = RELEASE_OLDEST_PEER; old_release < RELEASE_CURRENT; old_release++)
+		failed += cmocka_run_group_tests_name(release_name(old_release), tests, NULL, NULL);
+	return failed;
 }
