@@ -97,6 +97,7 @@ unit_tests = [
   {'name': 'raft', 'deps': replication_dep, 'rigs': ['raft']},
   {'name': 'raft_conf', 'deps': replication_dep, 'rigs': ['raft']},
   {'name': 'raft_crowded', 'deps': replication_dep, 'rigs': ['raft']},
+  {'name': 'raft_tally', 'deps': replication_dep},
   {'name': 'raft_suspect', 'deps': replication_dep, 'rigs': ['raft']},
   {'name': 'raft_old_copy', 'deps': replication_dep, 'rigs': ['raft']},
   {'name': 'raft_lease', 'deps': replication_dep, 'rigs': ['raft']},

@@ -294,7 +294,7 @@ static uint64_t raft_append_copied(const struct raft *r, const uint64_t value[NO
  * raft_append_everywhere: what every voter holds durably, of every conf that may be in force: the
  * newest, each one before it that is not known to be committed, and one that is. No other leader
  * can lack it, whatever its term (5.4.2 names this case). It serves a leader that may not begin for
- * want of room (raft_append_begins) where followers of release 0.1.0 cannot seal.
+ * want of room (raft_append_begins) and does not seal, as during raft_hold_log().
  */
 static uint64_t raft_append_everywhere(const struct raft *r, const uint64_t value[NODES_MAX])
 {

@@ -30,7 +30,7 @@ void raft_election_move(struct raft *r, enum raft_role to)
 {
 	must(raft_moves[r->role] & 1u << to);
 	r->role = to;
-	r->votes = r->suspect_votes = r->blank_votes = r->pair_votes = r->abstentions = 0;
+	r->tally = (struct raft_tally) { 0 };
 }
 
 void raft_election_rearm(struct raft *r, uint64_t least_ns)
@@ -165,23 +165,21 @@ static bool raft_election_can_stand(const struct raft *r)
 }
 
 /*
- * After a full restart, an absent voter may have entries of terms that the other disks have lost.
+ * An absent voter may have entries of terms that a restarted supporter's disk has lost.
  * If the group used such a term again, that voter would mistake its entries for the new ones. The
  * step varies, because the lost term may itself have followed such a step.
  */
-static uint32_t next_term(const struct raft *r)
+static uint32_t next_term(const struct raft *r, bool skips)
 {
-	bool skips = r->cold && (raft_voters(r) & ~r->votes) != 0;
 	uint64_t step = COLD_TERMS + (r->config.seed + 97ull * r->config.incarnation) % 1024;
 
 	return (uint32_t)min_u64(r->term + (skips ? step : 1), RAFT_TERM_MAX);
 }
 
 /* raft_election_campaign: a new term, its own vote (5.2). */
-static void raft_election_campaign(struct raft *r, bool by_transfer, uint64_t id)
+static void raft_election_campaign(struct raft *r, uint32_t term, bool by_transfer, uint64_t id)
 {
-	uint32_t term = next_term(r);
-
+	must(term > r->term);
 	raft_election_move(r, RAFT_CANDIDATE);
 	raft_election_term(r, term, r->config.node);
 	r->leader = RAFT_NODE_NONE;
@@ -196,7 +194,6 @@ static void raft_election_campaign(struct raft *r, bool by_transfer, uint64_t id
 static void raft_election_stand(struct raft *r)
 {
 	raft_election_move(r, RAFT_PRE_CANDIDATE);
-	r->votes = raft_bit(r->config.node);
 	r->retry_ns = r->now_ns;
 	r->counters.pre_votes++;
 }
@@ -339,37 +336,24 @@ void raft_peer_down(struct raft *r, uint8_t node, uint64_t now_ns)
 	r->election_at_ns = r->now_ns;
 }
 
-/*
- * A blank node may be the successor of a removed voter, and this disk may have lost that removal.
- * Any absent voter could know of it, so blank votes count only when no vote is missing.
- */
-static void count_blank_votes(struct raft *r)
-{
-	uint8_t granted = r->votes | r->blank_votes | raft_bit(r->config.node);
-
-	if (raft_election_stands(r) && (raft_voters(r) & ~granted) == 0)
-		r->votes |= r->blank_votes;
-}
-
 static void count_vote(struct raft *r, uint8_t from, const struct raft_message *m)
 {
-	if (m->flags & RAFT_BLANK)
-		r->blank_votes |= raft_bit(from);
-	else
-		r->votes |= raft_bit(from);
-	if (m->flags & RAFT_SUSPECT)
-		r->suspect_votes |= raft_bit(from);
-	if ((m->flags & RAFT_PAIR) &&
-	    r->conf.voters_old == (raft_bit(from) | raft_bit(r->config.node)))
-		r->pair_votes |= raft_bit(from);
+	r->tally.granted |= m->flags & RAFT_BLANK ? 0 : raft_bit(from);
+	r->tally.blank |= m->flags & RAFT_BLANK ? raft_bit(from) : 0;
+	r->tally.suspect |= m->flags & RAFT_SUSPECT ? raft_bit(from) : 0;
+	r->tally.cold |= m->flags & RAFT_COLD ? raft_bit(from) : 0;
+	r->tally.pair |= m->flags & RAFT_PAIR ? raft_bit(from) : 0;
 }
 
 /* Answers: a promise of a vote is not a vote. */
 void raft_election_on_vote_ack(struct raft *r, uint8_t from, const struct raft_message *m)
 {
-	if (m->flags & RAFT_REJECT)
-		return;
-	if (m->type == RAFT_PRE_VOTE_ACK) {
+	if (m->flags & RAFT_REJECT) {
+		if (m->type == RAFT_PRE_VOTE_ACK)
+			raft_cold_start_on_refusal(r);
+		if ((m->flags & RAFT_VOID) && raft_election_stands(r))
+			r->tally.abstained |= raft_bit(from);
+	} else if (m->type == RAFT_PRE_VOTE_ACK) {
 		bool mine = r->role == RAFT_PRE_CANDIDATE && m->term == r->term + 1;
 
 		/* An old copy may have led this very term: responses from that time must not count.
@@ -391,7 +375,7 @@ void raft_election_on_timeout_now(struct raft *r, uint8_t from, const struct raf
 	if (m->id < r->beat_round || !raft_election_can_stand(r))
 		return;
 	raft_election_follow(r);
-	raft_election_campaign(r, true, m->id);
+	raft_election_campaign(r, r->term + 1, true, m->id);
 }
 
 static void raft_election_lead(struct raft *r)
@@ -408,23 +392,18 @@ static void raft_election_lead(struct raft *r)
 		raft_relay_lead(r);
 }
 
-static bool raft_election_won(const struct raft *r)
-{
-	if (r->config.lossy_disk && !raft_suspect_votes_suffice(r))
-		return false;
-	return r->lacks_vote ? raft_old_copy_is_elected(r) : raft_conf_quorum(&r->conf, r->votes);
-}
-
 void raft_election_settle(struct raft *r)
 {
-	count_blank_votes(r);
-	if (r->role == RAFT_PRE_CANDIDATE && raft_election_won(r) && !raft_cold_start_waits(r))
-		raft_election_campaign(r, false, 0);
-	if (r->role == RAFT_CANDIDATE && raft_hard_durable(r)) {
-		r->votes |= raft_bit(r->config.node);
-		if (raft_election_won(r))
-			raft_election_lead(r);
-	}
+	uint8_t self = raft_bit(r->config.node);
+	uint8_t flags = (uint8_t)(raft_suspect_flag(r) | (r->cold ? RAFT_COLD : 0) |
+				  (r->lacks_vote ? RAFT_OLD_COPY : 0));
+	enum raft_verdict verdict = raft_tally_decide(&r->tally, &r->conf, self, flags);
+	bool won = verdict >= RAFT_WON_ALL_COLD;
+
+	if (r->role == RAFT_PRE_CANDIDATE && !raft_cold_start_waits(r, verdict) && won)
+		raft_election_campaign(r, next_term(r, verdict != RAFT_WON), false, 0);
+	else if (r->role == RAFT_CANDIDATE && raft_hard_durable(r) && won)
+		raft_election_lead(r);
 }
 
 /*
@@ -470,7 +449,7 @@ static void raft_election_answer(struct raft *r, uint8_t node, struct raft_actio
 static void raft_election_ask(struct raft *r, struct raft_actions *a)
 {
 	bool pre = r->role == RAFT_PRE_CANDIDATE;
-	uint8_t to = raft_voters(r) & (uint8_t) ~(r->votes | raft_bit(r->config.node));
+	uint8_t to = raft_voters(r) & (uint8_t) ~(r->tally.granted | raft_bit(r->config.node));
 	uint64_t index = r->durable;
 	struct raft_message *m;
 

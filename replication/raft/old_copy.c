@@ -50,21 +50,10 @@ static bool is_pair(const struct raft *r, uint8_t to)
 	return true;
 }
 
-/* Whether `nodes` is a blocking set of both the old and the new voters. */
-static bool is_blocking_set(const struct raft *r, uint8_t nodes)
-{
-	const uint8_t sets[] = { r->conf.voters, r->conf.voters_old };
-
-	for (uint32_t i = 0; i < ARRAY_LEN(sets); i++)
-		if (sets[i] != 0 && raft_is_majority((uint8_t)~nodes, sets[i]))
-			return false;
-	return true;
-}
-
 static bool has_blocking_votes(const struct raft *r, enum raft_type type)
 {
 	return (type == RAFT_PRE_VOTE || type == RAFT_VOTE) &&
-	       is_blocking_set(r, r->votes | raft_bit(r->config.node));
+	       raft_tally_blocks(&r->conf, r->tally.granted | raft_bit(r->config.node));
 }
 
 uint8_t raft_old_copy_flag(const struct raft *r, uint8_t to, enum raft_type type)
@@ -88,14 +77,6 @@ void raft_old_copy_hear(struct raft *r, uint8_t from, const struct raft_message 
 bool raft_old_copy_has_no_vote(const struct raft *r, uint8_t to, const struct raft_message *m)
 {
 	return r->lacks_vote && r->regain_pair != to && !(m->flags & RAFT_OLD_COPY);
-}
-
-bool raft_old_copy_is_elected(const struct raft *r)
-{
-	uint8_t self = raft_bit(r->config.node);
-
-	return raft_conf_quorum(&r->conf, r->votes | self) &&
-	       (r->pair_votes != 0 || is_blocking_set(r, r->votes & (uint8_t)~self));
 }
 
 bool raft_old_copy_votes_expired(const struct raft *r)
@@ -147,8 +128,8 @@ static bool is_followed(const struct raft *r, uint8_t node, uint64_t round)
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (n != node && r->peers[n].round >= round)
 			followers |= raft_bit(n);
-	return round <= r->round &&
-	       (is_blocking_set(r, followers) || raft_suspect_confirms(r, followers, round));
+	return round <= r->round && (raft_tally_blocks(&r->conf, followers) ||
+				     raft_suspect_confirms(r, followers, round));
 }
 
 void raft_old_copy_pump(struct raft *r, struct raft_actions *a)

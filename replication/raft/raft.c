@@ -368,8 +368,6 @@ static void raft_on_current(struct raft *r, uint8_t from, const struct raft_mess
 		raft_read_on_read_ack(r, from, m, a);
 		return;
 	case RAFT_VOTE_ACK:
-		raft_election_on_vote_ack(r, from, m);
-		return;
 	case RAFT_PRE_VOTE:
 	case RAFT_PRE_VOTE_ACK:
 	case RAFT_VOTE:
@@ -387,6 +385,7 @@ static bool raft_from_leader(uint8_t type)
 static void raft_on_message(struct raft *r, uint8_t from, const struct raft_message *m,
 			    struct raft_actions *a)
 {
+	bool is_vote_ack = m->type == RAFT_PRE_VOTE_ACK || m->type == RAFT_VOTE_ACK;
 	bool promise = m->type == RAFT_PRE_VOTE_ACK && !(m->flags & RAFT_REJECT);
 
 	if (from >= NODES_MAX || from == r->config.node || m->term == 0 || m->term > RAFT_TERM_MAX)
@@ -396,15 +395,11 @@ static void raft_on_message(struct raft *r, uint8_t from, const struct raft_mess
 	r->peers[from].heard_ns = r->now_ns;
 	if (r->failed || r->diverged || m->type == 0 || m->type > RAFT_READ_ACK)
 		return;
-	if (m->type == RAFT_PRE_VOTE_ACK && r->cold)
-		raft_cold_start_on_pre_vote_ack(r, m);
-	if ((m->type == RAFT_PRE_VOTE_ACK || m->type == RAFT_VOTE_ACK) && (m->flags & RAFT_REJECT))
-		raft_suspect_on_refusal(r, from, m);
 	if (m->type == RAFT_PRE_VOTE) {
 		raft_election_on_pre_vote(r, from, m);
 	} else if (m->type == RAFT_VOTE) {
 		raft_election_on_vote(r, from, m);
-	} else if (promise) {
+	} else if (promise || (is_vote_ack && m->term <= r->term)) {
 		raft_election_on_vote_ack(r, from, m);
 	} else {
 		if (m->term > r->term)
@@ -814,6 +809,8 @@ void raft_check(const struct raft *r)
 	must(r->role != RAFT_LEADER || r->leader == r->config.node);
 	must(r->role != RAFT_LEADER || r->quorum_round <= r->round);
 	must(r->role == RAFT_LEADER || (r->transfer_to == RAFT_NODE_NONE && r->leaving == 0));
+	must(raft_election_stands(r) || (r->tally.granted | r->tally.blank) == 0);
+	must(r->role != RAFT_LEADER || !(r->cold || r->suspect || r->lacks_vote));
 	must(r->read_head <= r->read_tail);
 	must(r->read_tail - r->read_head <= r->config.reads_max);
 	must(r->read_sent >= r->read_head || r->leader == RAFT_NODE_NONE || r->role == RAFT_LEADER);

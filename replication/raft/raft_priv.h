@@ -13,7 +13,7 @@
 #define CAIRN_REPLICATION_RAFT_RAFT_PRIV_H
 
 #include "replication/core/wire/raft_wire.h"
-#include "replication/raft/raft.h"
+#include "replication/raft/tally.h"
 
 #define RAFT_ROUNDS 64u /* heartbeat rounds whose begin is remembered; a power of two */
 
@@ -167,9 +167,7 @@ struct raft {
 	uint64_t election_at_ns;
 	uint64_t patience_ns; /* raft_set_patience */
 	uint64_t retry_ns;    /* candidates: ask again */
-	uint8_t votes;	      /* bitmap: of the role this node is in */
-	uint8_t suspect_votes, blank_votes, pair_votes; /* by the flags of the grants */
-	uint8_t abstentions;   /* witnesses that can neither vote nor relay (suspect.c) */
+	struct raft_tally tally; /* empty unless this node stands */
 	uint8_t asked_by;     /* bitmap: who waits for an answer to a vote or a pre-vote */
 	bool by_transfer;     /* candidate: the leader asked for it */
 	bool leader_down;     /* the last leader is down, and there is none yet */
@@ -363,15 +361,13 @@ bool raft_election_asking(const struct raft *r);
 bool raft_election_pump(struct raft *r, struct raft_actions *a);
 bool raft_election_pump_resign(struct raft *r, struct raft_actions *a);
 
-/* cold_start.c. raft_cold_start_waits() is for a pre-candidate that has a quorum. */
-void raft_cold_start_on_pre_vote_ack(struct raft *r, const struct raft_message *m);
-bool raft_cold_start_waits(struct raft *r);
+/* cold_start.c */
+void raft_cold_start_on_refusal(struct raft *r);
+bool raft_cold_start_waits(struct raft *r, enum raft_verdict verdict);
 
 /* suspect.c. raft_suspect_pump() is for a follower that acknowledges nothing. */
 uint8_t raft_suspect_flag(const struct raft *r);
-bool raft_suspect_votes_suffice(const struct raft *r);
 uint8_t raft_suspect_abstention(const struct raft *r);
-void raft_suspect_on_refusal(struct raft *r, uint8_t from, const struct raft_message *m);
 bool raft_suspect_pump(struct raft *r, struct raft_actions *a);
 void raft_suspect_on_heartbeat_ack(struct raft *r, uint8_t from, const struct raft_message *m);
 bool raft_suspect_confirms(const struct raft *r, uint8_t followers, uint64_t round);
@@ -450,8 +446,6 @@ static inline bool raft_old_copy_silent(const struct raft *r)
 }
 
 bool raft_old_copy_has_no_vote(const struct raft *r, uint8_t to, const struct raft_message *m);
-/* Whether the votes of the other nodes elect this one. */
-bool raft_old_copy_is_elected(const struct raft *r);
 /* Whether every election in which this node may have voted before it started is over. */
 bool raft_old_copy_votes_expired(const struct raft *r);
 void raft_old_copy_hear(struct raft *r, uint8_t from, const struct raft_message *m);

@@ -8,8 +8,6 @@
  * entire log records the leader's term next to its vote. In elections its log then counts as ending
  * in that term at index 0: after every earlier term, and before every real entry of the term. Once
  * a quorum is sealed, every electable candidate holds the log, so the leader may commit all of it.
- *
- * Release 0.1.0 ignores the request to seal, and compares a sealed candidate's log correctly.
  */
 #include "replication/raft/raft_priv.h"
 

@@ -5,9 +5,8 @@
  * disks or by two of its suspect disks. Once every majority is covered, the responding nodes
  * know every committed entry and every term that had a leader.
  *
- * A suspect node votes, but flags its vote. With config.lossy_disk, every election needs votes that
- * cover every majority. Without it, only the first election after a full restart does
- * (cold_start.c), and the user ends that wait with raft_trust().
+ * A suspect node votes, but flags its vote. Every election needs votes that cover every majority
+ * (tally.c). The user can end that wait with raft_trust().
  *
  * The node stops being suspect like a stale one (old_copy.c): the leader confirms that it is
  * current, and the node obtains the leader's log. With config.lossy_disk it acknowledges nothing
@@ -36,16 +35,6 @@ uint8_t raft_suspect_flag(const struct raft *r)
 	return r->suspect || raft_withholds_promises(r) ? RAFT_SUSPECT : 0;
 }
 
-bool raft_suspect_votes_suffice(const struct raft *r)
-{
-	uint8_t self = raft_suspect_flag(r) ? raft_bit(r->config.node) : 0;
-	uint8_t missing_data = raft_voters(r) & (uint8_t) ~(r->conf.witnesses | r->votes);
-	uint8_t abstentions = missing_data == 0 ? r->abstentions & (uint8_t)~r->votes : 0;
-
-	return raft_conf_is_covered(&r->conf, r->votes | abstentions,
-				    r->suspect_votes | self | abstentions);
-}
-
 /*
  * A witness may have an entry whose data no disk has any more. It can then neither vote nor relay
  * its log. If all data nodes have voted, no further node could supply that data.
@@ -57,12 +46,6 @@ uint8_t raft_suspect_abstention(const struct raft *r)
 	return is_witness && r->config.strip && r->relay_ns == 0 && r->leader == RAFT_NODE_NONE
 		       ? RAFT_VOID
 		       : 0;
-}
-
-void raft_suspect_on_refusal(struct raft *r, uint8_t from, const struct raft_message *m)
-{
-	if ((m->flags & RAFT_VOID) && m->term <= r->term && raft_election_stands(r))
-		r->abstentions |= raft_bit(from);
 }
 
 bool raft_suspect_pump(struct raft *r, struct raft_actions *a)

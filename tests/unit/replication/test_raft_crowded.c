@@ -232,6 +232,26 @@ static void seal_outranks_a_later_entry(void **state)
 	assert_int_equal(raft_match(core(1), 2), 65);
 }
 
+/* A leader whose disk is full neither appends nor seals, and needs a commit to free space. */
+static void held_log_commits_what_all_voters_have(void **state)
+{
+	uint64_t index;
+
+	(void)state;
+	two();
+	index = rig_propose(0, "on both disks");
+	rig_settle();
+	for (uint8_t i = 0; i < 2; i++) {
+		rig_crash(i);
+		rig_restart(i);
+		raft_hold_log(core(i), true);
+		assert_true(raft_commit(core(i)) < index);
+	}
+	rig_run(20 * ELECTION);
+	assert_int_equal(raft_last(core(0)), index);
+	assert_int_equal(raft_commit(core(0)), index);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -241,6 +261,7 @@ int main(void)
 		cmocka_unit_test_teardown(who_left_is_asked, done),
 		cmocka_unit_test_teardown(full_log_needs_no_removed_voter, done),
 		cmocka_unit_test_teardown(seal_outranks_a_later_entry, done),
+		cmocka_unit_test_teardown(held_log_commits_what_all_voters_have, done),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -113,8 +113,8 @@ static void four_of_five_resume_but_three_do_not(void **state)
 		assert_false(raft_is_suspect(core(n)));
 }
 
-/* Node 2 has kept running, so this is no full restart. Only lossy_disk makes it wait for node 0. */
-static void running_voter_waits_only_with_a_lossy_disk(void **state)
+/* Node 2 has kept running, but only node 0 can tell what node 1 has lost. */
+static void running_voter_waits_for_a_suspect_disk(void **state)
 {
 	(void)state;
 	for (int lossy = 0; lossy < 2; lossy++) {
@@ -123,9 +123,50 @@ static void running_voter_waits_only_with_a_lossy_disk(void **state)
 		rig_crash(1);
 		rig_restart(1);
 		rig_run(LONG_TIME);
-		assert_int_equal(rig_leader() == RAFT_NODE_NONE, lossy);
+		assert_int_equal(rig_leader(), RAFT_NODE_NONE);
+		raft_trust(core(1));
+		rig_run(RESTART_WAIT);
+		assert_int_not_equal(rig_leader(), RAFT_NODE_NONE);
 		rig_end();
 	}
+}
+
+/* Node 1 loses a term that node 0, which keeps running, has never seen. Either may then stand. */
+static void lost_term_is_not_reused(void **state)
+{
+	(void)state;
+	for (uint8_t candidate = 0; candidate < 2; candidate++) {
+		uint32_t records = start(3, false), lost;
+
+		rig_isolate(0);
+		rig_run(10 * ELECTION);
+		lost = raft_term(core(2));
+		assert_true(lost > raft_term(core(0)));
+		rig_crash(1);
+		rig_crash(2);
+		rig.node[1].records_count = records;
+		rig_heal();
+		rig_restart(1);
+		core(!candidate)->config.passive = true;
+		rig_run(LONG_TIME);
+		memset(rig.chosen, 0, sizeof(rig.chosen)); /* trusting the disk accepts the loss */
+		raft_trust(core(1));
+		rig_run(10 * ELECTION);
+		assert_int_equal(rig_leader(), candidate);
+		assert_true(raft_term(core(candidate)) > lost);
+		rig_end();
+	}
+}
+
+static void restart_wait_runs_during_the_suspicion(void **state)
+{
+	(void)state;
+	rig.chosen[lose_tail(false)] = 0; /* trusting the disks accepts the loss */
+	rig_run(LONG_TIME);
+	raft_trust(core(1));
+	raft_trust(core(2));
+	rig_run(RESTART_WAIT - HEARTBEAT);
+	assert_int_not_equal(rig_leader(), RAFT_NODE_NONE);
 }
 
 /* Node 1 has lost the term that deposed node 0, which still believes that it leads. */
@@ -233,7 +274,9 @@ int main(void)
 		cmocka_unit_test(majority_waits_for_the_intact_log),
 		cmocka_unit_test_teardown(wait_ends_when_all_running_disks_are_trusted, done),
 		cmocka_unit_test_teardown(four_of_five_resume_but_three_do_not, done),
-		cmocka_unit_test(running_voter_waits_only_with_a_lossy_disk),
+		cmocka_unit_test(running_voter_waits_for_a_suspect_disk),
+		cmocka_unit_test(lost_term_is_not_reused),
+		cmocka_unit_test_teardown(restart_wait_runs_during_the_suspicion, done),
 		cmocka_unit_test_teardown(deposed_leader_gets_no_acknowledgement, done),
 		cmocka_unit_test_teardown(stale_disk_counts_as_a_suspect, done),
 		cmocka_unit_test_teardown(witness_with_a_lost_entry_abstains, done),
