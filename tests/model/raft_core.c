@@ -13,7 +13,7 @@
 
 /* raw: all of a node, before and after a step. */
 struct raw {
-	uint8_t node, alive, life, spare[5];
+	uint8_t node, alive, life, stale, blank, spare[3];
 	uint64_t clock_ns;
 	struct disk disk;
 };
@@ -21,6 +21,7 @@ struct raw {
 struct scratch {
 	struct raw raw;
 	uint8_t mem[SCRATCH_BYTES] __attribute__((aligned(16)));
+	struct disk before_entry, before_term; /* only if disks roll back */
 };
 
 static struct scratch scratch; /* one node at a time lives here */
@@ -28,6 +29,11 @@ static struct scratch scratch; /* one node at a time lives here */
 static struct raft *core(void)
 {
 	return (struct raft *)(void *)scratch.mem;
+}
+
+static uint32_t scratch_bytes(const struct raft_model_config *c)
+{
+	return c->stale || c->lossy ? sizeof(scratch) : offsetof(struct scratch, before_entry);
 }
 
 static struct raft_config config_of(const struct raft_model_config *c, const struct raw *w)
@@ -44,6 +50,11 @@ static struct raft_config config_of(const struct raft_model_config *c, const str
 		.reads_max = 2,
 		.drift_ppm = c->slow_clock ? 60000 : 0,
 		.node = w->node,
+		.seed = c->stale || c->lossy ? -97ull * w->life : 0, /* for RAFT_MODEL_SKIP */
+		.restart_wait_ns = c->stale || c->lossy ? RAFT_MODEL_TICK : 0,
+		.forgot = w->stale,
+		.suspect = c->lossy && w->life > 1,
+		.lossy_disk = c->lossy,
 		.passive = c->stand != 0 && !(c->stand >> w->node & 1),
 	};
 }
@@ -273,7 +284,7 @@ static void fill_core_facts(const struct raft *r, struct raft_facts *f)
 	uint64_t chain = state_of(r->snap, r->snap_bytes);
 	struct raft_conf conf;
 
-	if (r->last >= RAFT_MODEL_LOG || r->term >= RAFT_MODEL_TERMS)
+	if (r->last >= RAFT_MODEL_LOG || raft_model_slot(r->term) >= RAFT_MODEL_TERMS)
 		explore_fault("the situation is too large for the facts of the model");
 	f->conf = r->conf;
 	f->conf_index = (uint8_t)r->conf_index;
@@ -307,7 +318,7 @@ static void fill_core_facts(const struct raft *r, struct raft_facts *f)
 	f->transferring = r->transfer_to != RAFT_NODE_NONE;
 }
 
-static void keep(struct explore_out *out)
+static void keep(const struct raft_model_config *c, struct explore_out *out)
 {
 	struct raft_facts *f = (struct raft_facts *)(void *)out->facts;
 
@@ -319,7 +330,7 @@ static void keep(struct explore_out *out)
 	} else {
 		memset(scratch.mem, 0, sizeof(scratch.mem));
 	}
-	out->local_bytes = explore_pack((const uint8_t *)&scratch, sizeof(scratch), out->local,
+	out->local_bytes = explore_pack((const uint8_t *)&scratch, scratch_bytes(c), out->local,
 					EXPLORE_LOCAL_BYTES);
 }
 
@@ -402,6 +413,29 @@ static void give(struct raft_event *ev, struct explore_out *out)
 	}
 }
 
+/* Copies the disk if a rollback may end just before its next record. */
+static void save_disk(const struct disk *d)
+{
+	bool is_entry = d->pending[0].kind == RAFT_RECORD_ENTRY;
+	struct disk *copy = is_entry ? &scratch.before_entry : &scratch.before_term;
+
+	if (!is_entry && d->pending[0].term <= d->term)
+		return;
+	*copy = *d;
+	disk_crash(copy, 0);
+}
+
+static void roll_back(const struct raft_model_config *c, enum raft_model_loss loss)
+{
+	struct raw *w = &scratch.raw;
+
+	w->stale = c->stale;
+	w->blank = loss == RAFT_MODEL_WHOLE_LOG;
+	w->disk = loss == RAFT_MODEL_LAST_ENTRY ? scratch.before_entry : scratch.before_term;
+	if (w->blank)
+		disk_begin(&w->disk);
+}
+
 /* settle_disk: where disks are instant. */
 static void settle_disk(const struct raft_model_config *c, struct explore_out *out)
 {
@@ -411,8 +445,11 @@ static void settle_disk(const struct raft_model_config *c, struct explore_out *o
 		struct raft_event ev = { .kind = RAFT_EVENT_DURABLE };
 
 		ev.durable_seq = core()->durable_seq + scratch.raw.disk.pending_count;
-		while (scratch.raw.disk.pending_count != 0)
+		while (scratch.raw.disk.pending_count != 0) {
+			if (c->stale || c->lossy)
+				save_disk(&scratch.raw.disk);
 			disk_done(&scratch.raw.disk);
+		}
 		give(&ev, out);
 	}
 }
@@ -447,7 +484,7 @@ static void boot(const struct raft_model_config *c)
 	raft_init(scratch.mem, &rc);
 	if (w->disk.recorded)
 		recover(w);
-	else if (all >> w->node & 1)
+	else if ((all >> w->node & 1) && !w->blank)
 		bootstrap(c);
 	if (core()->snap_bytes == 0) { /* blank: nothing, the chain of nothing */
 		memset(core()->snap, 0, RAFT_CONF_BYTES + STATE_BYTES);
@@ -462,10 +499,11 @@ void raft_core_start(const void *config, uint8_t node, struct explore_out *out)
 	memset(&scratch, 0, sizeof(scratch));
 	scratch.raw.node = node;
 	disk_begin(&scratch.raw.disk);
+	scratch.before_entry = scratch.before_term = scratch.raw.disk;
 	scratch.raw.clock_ns = RAFT_MODEL_BEGIN;
 	boot(config);
 	core()->silent_ns = 0; /* they have been up for a while, and nothing happened */
-	keep(out);
+	keep(config, out);
 }
 
 static void pass_time(const struct raft_model_config *c)
@@ -562,13 +600,15 @@ void raft_core_step(const void *config, const uint8_t *local, uint32_t bytes,
 	const struct raft_model_config *c = config;
 	uint64_t timer_ns;
 
-	explore_unpack(local, bytes, (uint8_t *)&scratch, sizeof(scratch));
+	explore_unpack(local, bytes, (uint8_t *)&scratch, scratch_bytes(c));
 	if (event->kind == EXPLORE_TIME) {
 		pass_time(c);
 	} else if (event->kind == RAFT_MODEL_CRASH) {
 		disk_crash(&scratch.raw.disk, event->arg);
 		scratch.raw.alive = 0;
 	} else if (event->kind == RAFT_MODEL_RESTART) {
+		if (event->arg != RAFT_MODEL_INTACT)
+			roll_back(c, (enum raft_model_loss)event->arg);
 		boot(c);
 	} else if (scratch.raw.alive) {
 		struct raft *r = core();
@@ -579,8 +619,9 @@ void raft_core_step(const void *config, const uint8_t *local, uint32_t bytes,
 		run(event, message, message_bytes, out);
 		settle_disk(c, out);
 		raft_core_shorten(r, timer_ns);
+		scratch.raw.stale = raft_lacks_vote(r);
 	}
-	keep(out);
+	keep(config, out);
 }
 
 bool raft_core_stale(const uint8_t *facts, const uint8_t *message, uint32_t bytes)
@@ -623,7 +664,7 @@ void raft_core_print(const struct explore_event *event, const uint8_t *message, 
 		[RAFT_MODEL_TICKS] = "its timers",
 		[RAFT_MODEL_DURABLE] = "a record is durable",
 		[RAFT_MODEL_CRASH] = "crash, of its writes survive",
-		[RAFT_MODEL_RESTART] = "restart",
+		[RAFT_MODEL_RESTART] = "restart, with loss",
 		[RAFT_MODEL_PROPOSE] = "propose",
 		[RAFT_MODEL_READ] = "read",
 		[RAFT_MODEL_CONFIGURE] = "configure",

@@ -19,13 +19,30 @@
 #define RAFT_MODEL_ELECTION 2u	  /* ticks */
 #define RAFT_MODEL_BEGIN    (100u * RAFT_MODEL_TICK)
 #define RAFT_MODEL_LOG	    11u /* indexes 1..10 */
-#define RAFT_MODEL_TERMS    8u
+#define RAFT_MODEL_TERMS    32u /* slots: see raft_model_slot() */
+#define RAFT_MODEL_SKIP	    64u /* every term skip has this size, so skips always collide */
+
+/* A term is the sum of at most three skips and at most seven single steps. */
+static inline uint32_t raft_model_slot(uint32_t term)
+{
+	uint32_t steps = term % RAFT_MODEL_SKIP;
+
+	return steps < 8 ? term / RAFT_MODEL_SKIP * 8 + steps : RAFT_MODEL_TERMS;
+}
+
+/* What a disk loses before a restart. */
+enum raft_model_loss {
+	RAFT_MODEL_INTACT,
+	RAFT_MODEL_LAST_ENTRY, /* and all later records */
+	RAFT_MODEL_LAST_TERM,  /* likewise */
+	RAFT_MODEL_WHOLE_LOG,
+};
 
 enum raft_model_kind {
 	RAFT_MODEL_TICKS = EXPLORE_CORE, /* its timers */
 	RAFT_MODEL_DURABLE,		 /* one more record */
 	RAFT_MODEL_CRASH,		 /* arg: records not durable yet that survive */
-	RAFT_MODEL_RESTART,
+	RAFT_MODEL_RESTART,   /* arg: enum raft_model_loss */
 	RAFT_MODEL_PROPOSE,   /* arg: value */
 	RAFT_MODEL_READ,      /* arg: id */
 	RAFT_MODEL_CONFIGURE, /* arg: voters, learners << 8 */
@@ -45,7 +62,10 @@ struct raft_model_config {
 	uint8_t time_max, crashes, proposals, reads, transfers;
 	uint8_t compacts;
 	uint16_t next[2]; /* confs to go to, voters and learners << 8; 0: none */
-	uint8_t term_max;
+	uint8_t term_max; /* a skip counts as one term */
+	/* With either of these, restarts are cold and one of them may roll its disk back. */
+	bool stale; /* that disk is marked as stale */
+	bool lossy; /* config.lossy_disk is set, and every restart makes the disk suspect */
 	uint8_t inbox_max;	 /* 0: all there is room for */
 	uint8_t entries;	 /* its memory holds so many; 0: more than there ever are */
 	bool no_crash_of_others; /* only a crashes */
@@ -81,6 +101,8 @@ struct raft_said {
 struct raft_ghost {
 	struct explore_ghost common;
 	uint8_t crashes, proposals, reads, transfers, confs, compacts;
+	/* The bit of the disk that has rolled back, and its term and last index before that. */
+	uint8_t damaged, lost_term, lost_index;
 	uint8_t commit;			  /* committed anywhere */
 	uint8_t by_term[RAFT_MODEL_LOG];  /* in which it was, first */
 	uint8_t leader[RAFT_MODEL_TERMS]; /* node + 1 */

@@ -37,7 +37,10 @@ static void node_events(const struct raft_model_config *c, const struct raft_gho
 			const struct raft_facts *f, uint8_t n, struct explore_events *ret)
 {
 	if (!f->alive) {
-		explore_may(ret, RAFT_MODEL_RESTART, n, 0);
+		bool may_lose = (c->stale || c->lossy) && g->damaged == 0;
+
+		for (uint32_t loss = 0; loss <= (may_lose ? RAFT_MODEL_WHOLE_LOG : 0u); loss++)
+			explore_may(ret, RAFT_MODEL_RESTART, n, loss);
 		return;
 	}
 	if (f->due)
@@ -70,9 +73,13 @@ bool raft_watch_beyond(const void *config, const uint8_t *ghost,
 	const struct raft_model_config *c = config;
 
 	(void)ghost;
-	for (uint32_t n = 0; n < EXPLORE_NODES; n++)
-		if (facts(all, n)->term > c->term_max || facts(all, n)->last + 2u >= RAFT_MODEL_LOG)
+	for (uint32_t n = 0; n < EXPLORE_NODES; n++) {
+		const struct raft_facts *f = facts(all, n);
+
+		if (f->term / RAFT_MODEL_SKIP + f->term % RAFT_MODEL_SKIP > c->term_max ||
+		    f->term >= 3 * RAFT_MODEL_SKIP || f->last + 2u >= RAFT_MODEL_LOG)
 			return true;
+	}
 	return false;
 }
 
@@ -83,6 +90,11 @@ static void count(struct raft_ghost *g, const struct explore_event *e, const str
 {
 	if (e->kind == RAFT_MODEL_CRASH)
 		g->crashes++;
+	if (e->kind == RAFT_MODEL_RESTART && e->arg != RAFT_MODEL_INTACT) {
+		g->damaged = raft_bit(e->node);
+		g->lost_term = (uint8_t)was->dterm;
+		g->lost_index = was->dlast;
+	}
 	if (e->kind == RAFT_MODEL_PROPOSE)
 		g->proposals++;
 	if (e->kind == RAFT_MODEL_TRANSFER)
@@ -101,6 +113,12 @@ static void count(struct raft_ghost *g, const struct explore_event *e, const str
 		g->read_id = g->read_node = g->fence = 0;
 }
 
+/* The damaged node, if it may have lost a vote or an acknowledgement of this term. */
+static uint8_t damaged_in(const struct raft_ghost *g, uint32_t term)
+{
+	return term <= g->lost_term ? g->damaged : 0;
+}
+
 static const char *votes(struct raft_ghost *g, uint8_t n, const struct raft_said *said,
 			 const struct raft_facts *is)
 {
@@ -110,10 +128,11 @@ static const char *votes(struct raft_ghost *g, uint8_t n, const struct raft_said
 		uint32_t term = said->vote_term[i];
 		uint8_t *vote;
 
-		if (term >= RAFT_MODEL_TERMS)
+		if (raft_model_slot(term) >= RAFT_MODEL_TERMS)
 			continue;
-		vote = &g->vote[n][term];
-		if (*vote != 0 && *vote != said->vote_to[i] + 1)
+		vote = &g->vote[n][raft_model_slot(term)];
+		if (*vote != 0 && *vote != said->vote_to[i] + 1 &&
+		    damaged_in(g, term) != raft_bit(n))
 			return "R-VOTE-ONCE: two votes in one term";
 		if (is->dterm < term || (is->dterm == term && is->dvote != said->vote_to[i]))
 			return "R-DURABLE-ACK: a vote that is not on the disk";
@@ -124,16 +143,17 @@ static const char *votes(struct raft_ghost *g, uint8_t n, const struct raft_said
 
 static const char *new_leader(struct raft_ghost *g, uint8_t n, const struct raft_facts *f)
 {
-	uint8_t voted = raft_bit(n);
+	uint8_t voted = raft_bit(n) | damaged_in(g, f->term);
+	uint32_t slot = raft_model_slot(f->term);
 
-	if (g->leader[f->term] != 0 && (g->leader[f->term] != n + 1 || g->life[f->term] != f->life))
+	if (g->leader[slot] != 0 && (g->leader[slot] != n + 1 || g->life[slot] != f->life))
 		return "R-ONE-LEADER: two leaders in one term";
-	g->leader[f->term] = n + 1;
-	g->life[f->term] = f->life;
+	g->leader[slot] = n + 1;
+	g->life[slot] = f->life;
 	if (f->term > g->leader_term)
 		g->leader_term = (uint8_t)f->term;
 	for (uint8_t i = 0; i < EXPLORE_NODES; i++)
-		if (g->vote[i][f->term] == n + 1)
+		if (g->vote[i][slot] == n + 1)
 			voted |= raft_bit(i);
 	if (!raft_conf_quorum(&f->conf, voted))
 		return "R-ONE-LEADER: a leader without a majority of votes";
@@ -163,9 +183,11 @@ static uint8_t on_disks(const struct raft_facts *f, uint32_t index,
  * leader's term, sealed by a quorum, or on the disks of every voter: of the conf at what it knew to
  * be committed, and of each one behind that in its log.
  */
-static const char *on_quorum(const struct raft_facts *was, const struct raft_facts *f,
-			     uint32_t index, const uint8_t *const after[EXPLORE_NODES])
+static const char *on_quorum(const struct raft_ghost *g, const struct raft_facts *was,
+			     const struct raft_facts *f, uint32_t index,
+			     const uint8_t *const after[EXPLORE_NODES])
 {
+	uint8_t lost = index <= g->lost_index ? damaged_in(g, f->term) : 0;
 	uint32_t known = was->commit > f->base ? was->commit : f->base;
 	uint8_t all = on_disks(f, f->commit, after), sealed = 0;
 
@@ -176,7 +198,7 @@ static const char *on_quorum(const struct raft_facts *was, const struct raft_fac
 	for (uint32_t i = known; i <= f->last && f->terms[f->commit] != f->term; i++)
 		if ((f->voters[i] & (uint8_t)~all) && !raft_conf_quorum(&f->conf, sealed))
 			return "R-COMMIT-TERM: an older term's entry is committed by counting";
-	if (!raft_conf_quorum(&f->conf, on_disks(f, index, after)))
+	if (!raft_conf_quorum(&f->conf, on_disks(f, index, after) | lost))
 		return "R-DURABLE-ACK: committed, and not on the disks of a majority";
 	return NULL;
 }
@@ -193,7 +215,7 @@ static const char *commits(struct raft_ghost *g, const struct raft_facts *was,
 		if (i == 0)
 			continue;
 		if (i > g->commit) {
-			const char *wrong = on_quorum(was, is, i, after);
+			const char *wrong = on_quorum(g, was, is, i, after);
 
 			if (wrong)
 				return wrong;

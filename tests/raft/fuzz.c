@@ -147,6 +147,7 @@ void fuzz_after(struct fuzz *f, uint8_t node)
 		return;
 	if (f->trace)
 		note_state(f, n);
+	fuzz_disk_after_step(f, node);
 	if (f->calm || !rng_chance(&f->load_rng, f->plan.lag_ppm))
 		rig_apply(f->rig, node, UINT64_MAX);
 	if (f->plan.gaps)
@@ -336,6 +337,11 @@ bool fuzz_run(struct fuzz *f, uint64_t seed, uint32_t nodes)
 			break;
 		if (f->events - events > EVENTS_MAX)
 			rig_fail(f->rig, "X-BOUND: %u events, and no end", EVENTS_MAX);
+	}
+	if (f->rig->failed && fuzz_disk_permits_failure(f)) {
+		fuzz_note(f, "permitted loss: %s", f->rig->failure);
+		f->losses++;
+		return true;
 	}
 	return !f->rig->failed;
 }

@@ -29,7 +29,7 @@ enum fuzz_kind {
 	FUZZ_CALM,
 };
 
-enum fuzz_mend { MEND_LINKS, MEND_TYPES, MEND_STOP };
+enum fuzz_mend { MEND_LINKS, MEND_TYPES, MEND_STOP, MEND_OUTAGE };
 
 /* Faults of the plan; each has a weight in each run, most often zero for some. */
 #define FUZZ_FAULTS(X) \
@@ -70,6 +70,8 @@ enum fuzz_fault {
 	X(transfers)   \
 	X(holds)       \
 	X(compactions) \
+	X(waits)       \
+	X(losses)      \
 	X(checkpoints)
 
 struct fuzz_plan {
@@ -82,6 +84,30 @@ struct fuzz_plan {
 	bool keep_disks;   /* no disk is wiped */
 	bool absence;	   /* when all is calm, one voter is still away */
 	uint8_t witnesses; /* these numbers are witnesses whenever they vote */
+};
+
+/* What a restart can do to a disk. Every mode but the first has cold starts and relays. */
+enum fuzz_disk_mode {
+	DISKS_PLAIN,
+	DISKS_HONEST, /* disks become suspect, but lose nothing */
+	DISKS_STALE,  /* they also roll back, and are marked as stale */
+	DISKS_LOSSY,  /* one at a time rolls back unnoticed, with config.lossy_disk */
+	DISKS_SILENT, /* likewise, without config.lossy_disk */
+};
+
+struct fuzz_disks {
+	struct rng rng;
+	enum fuzz_disk_mode mode;
+	uint64_t trust_ns; /* without config.lossy_disk, a suspicion ends after this time */
+	uint32_t stale_max;
+	uint32_t outage_ppm; /* share of the faults that are partitions ending in a power failure */
+	uint64_t outage_ns;  /* start of the last such partition */
+	uint8_t damaged; /* bitmap: rolled back, and not caught up since */
+	char level;	 /* the highest fault level so far: 'A', 'B' or 'C' */
+	/* The ways in which level C may lose a committed entry. */
+	bool trusted_loss;     /* a damaged disk's suspicion has timed out */
+	bool followed_deposed; /* a damaged disk has followed the leader of a superseded term */
+	bool no_intact_voter;  /* a silent rollback has revived voters whose disks are all gone */
 };
 
 struct fuzz_packet {
@@ -121,6 +147,7 @@ struct fuzz {
 	struct rig *rig;
 	uint64_t seed;
 	struct fuzz_plan plan;
+	struct fuzz_disks disks;
 	struct fuzz_node node[NODES_MAX];
 	struct rng net_rng, disk_rng, load_rng, fault_rng, time_rng;
 	struct fuzz_item *items; /* a heap */
@@ -147,6 +174,7 @@ struct fuzz {
 	uint32_t settled_term;
 	uint64_t events;
 	bool trace;
+	bool only_disks; /* no seed has DISKS_PLAIN */
 	bool reorder; /* nothing fails, and packets overtake one another: see fuzz_plan.c */
 #define FUZZ_COUNT(name) uint64_t name;
 	FUZZ_COUNTS(FUZZ_COUNT)
@@ -160,6 +188,15 @@ bool fuzz_run(struct fuzz *f, uint64_t seed, uint32_t nodes);
 
 /* fuzz_plan.c */
 void fuzz_plan_draw(struct fuzz *f, uint32_t nodes);
+
+/* fuzz_disk.c */
+void fuzz_disk_plan(struct fuzz *f, const struct raft_conf *conf, struct raft_config *config);
+void fuzz_disk_before_start(struct fuzz *f, uint8_t node);
+void fuzz_disk_after_step(struct fuzz *f, uint8_t node);
+/* Whether the running nodes may wait for an absent node or an operator. */
+bool fuzz_disk_may_wait(const struct fuzz *f);
+/* Whether the rig's failure is a loss that the fault model permits. */
+bool fuzz_disk_permits_failure(const struct fuzz *f);
 
 /* fuzz_net.c */
 void fuzz_net_begin(struct fuzz *f);

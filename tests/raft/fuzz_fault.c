@@ -62,6 +62,7 @@ void fuzz_fault_restart(struct fuzz *f, uint8_t node)
 		fuzz_note(f, "%c is wiped", 'a' + node);
 		rig_wipe(rig, node);
 	}
+	fuzz_disk_before_start(f, node);
 	rig_start(rig, node);
 	fuzz_note(f, "%c starts: term %u, log %llu..%llu", 'a' + node, n->term,
 		  (unsigned long long)n->mirror.base, (unsigned long long)n->mirror.last);
@@ -115,6 +116,17 @@ void fuzz_fault_flap(struct fuzz *f)
 		      NODES_MAX, 0);
 }
 
+/* The larger side of the partition loses power, or all machines do. Some return much later. */
+static void end_outage(struct fuzz *f)
+{
+	uint64_t election_ns = f->rig->node[0].config.election_ns;
+	bool all = rng_below(&f->fault_rng, 3) == 0;
+
+	for (uint8_t i = 0; i < f->rig->nodes; i++)
+		if (all || 2 * raft_bits(f->node[i].cut) <= f->rig->nodes)
+			crash(f, i, election_ns << 4 * rng_below(&f->fault_rng, 2));
+}
+
 void fuzz_fault_mend(struct fuzz *f, enum fuzz_mend what)
 {
 	f->heals++;
@@ -126,6 +138,8 @@ void fuzz_fault_mend(struct fuzz *f, enum fuzz_mend what)
 		f->stopping = 0;
 		return;
 	}
+	if (what == MEND_OUTAGE)
+		end_outage(f);
 	if (what == MEND_TYPES) {
 		f->deaf_types = 0;
 		return;
@@ -203,6 +217,28 @@ static void other_fault(struct fuzz *f, enum fuzz_fault kind, uint8_t node)
 	}
 }
 
+static bool has_leader(const struct rig *rig)
+{
+	for (uint32_t i = 0; i < rig->nodes; i++)
+		if (rig->node[i].up && raft_ready(rig->node[i].raft))
+			return true;
+	return false;
+}
+
+/* A lost write matters most if a partition has kept it from some nodes. */
+static void begin_outage(struct fuzz *f)
+{
+	uint64_t election_ns = f->rig->node[0].config.election_ns;
+	uint64_t end_ns = f->rig->now_ns + rng_range(&f->fault_rng, 1, 8 * election_ns);
+
+	fuzz_note(f, "a partition that ends in a power failure");
+	f->disks.outage_ns = f->rig->now_ns;
+	cut_links(f, rng_below(&f->fault_rng, 4) != 0 ? FAULT_isolate : FAULT_split);
+	fuzz_net_push(f, end_ns, FUZZ_MEND, NODES_MAX, MEND_OUTAGE);
+	fuzz_net_push(f, end_ns + rng_range(&f->fault_rng, 8, 24) * election_ns, FUZZ_FAULT,
+		      NODES_MAX, 0);
+}
+
 void fuzz_fault_draw(struct fuzz *f)
 {
 	const struct fuzz_plan *p = &f->plan;
@@ -212,6 +248,10 @@ void fuzz_fault_draw(struct fuzz *f)
 
 	if (f->calm || p->fault_sum == 0)
 		return;
+	if (has_leader(f->rig) && rng_chance(&f->disks.rng, f->disks.outage_ppm)) {
+		begin_outage(f);
+		return;
+	}
 	fuzz_net_push(f, f->rig->now_ns + 1 + rng_exponential(&f->fault_rng, p->fault_ns),
 		      FUZZ_FAULT, NODES_MAX, 0);
 	lot = rng_below(&f->fault_rng, p->fault_sum);

@@ -89,6 +89,8 @@ static void configure(struct fuzz *f, uint8_t node)
 	/* The data voters alone are a majority: what only witnesses hold nobody can lead with. */
 	if (raft_bits(c.voters & (uint8_t)~c.witnesses) * 2 <= raft_bits(c.voters))
 		return;
+	if (f->disks.mode >= DISKS_LOSSY && raft_bits(c.voters) < 2)
+		return; /* a write would have a single copy */
 	if (rig_configure(f->rig, node, &c) != 0)
 		fuzz_note(f, "%c configures: voters %x learners %x witnesses %x", 'a' + node,
 			  c.voters, c.learners, c.witnesses);
@@ -222,6 +224,8 @@ static const char *lags(const struct fuzz *f, const struct rig_node *l, const st
 		return "has not applied everything";
 	if (f->rig->node[n->node].durable_count != n->record_count)
 		return "waits for its disk";
+	if (raft_lacks_vote(n->raft) || raft_is_suspect(n->raft))
+		return "still has a stale or suspect disk";
 	return NULL;
 }
 
@@ -267,6 +271,25 @@ static void come_back(struct fuzz *f)
 	fuzz_fault_restart(f, node);
 }
 
+/* After a permitted wait, the absent node returns if there is one. Returns whether the run ends. */
+static bool on_stall(struct fuzz *f, uint8_t node, const char *why)
+{
+	struct rig *rig = f->rig;
+
+	if (!fuzz_disk_may_wait(f)) {
+		rig_fail(rig, "X-PROGRESS: all is calm since %llu ns, and %c (term %u) %s",
+			 LL(rig->now_ns - f->calm_ns), 'a' + node, rig->node[node].term, why);
+		return true;
+	}
+	f->waits++;
+	if (f->absent == 0) {
+		f->round = f->plan.rounds;
+		return true;
+	}
+	come_back(f);
+	return rig->failed;
+}
+
 bool fuzz_load_settle(struct fuzz *f)
 {
 	struct rig *rig = f->rig;
@@ -291,11 +314,8 @@ bool fuzz_load_settle(struct fuzz *f)
 		return true;
 	if (why) {
 		f->settled_ns = 0;
-		if (rig->now_ns > f->calm_ns + 40 * election_ns + 1000 * FUZZ_MS)
-			rig_fail(rig, "X-PROGRESS: all is calm since %llu ns, and %c (term %u) %s",
-				 LL(rig->now_ns - f->calm_ns), 'a' + node, rig->node[node].term,
-				 why);
-		return rig->failed;
+		return rig->now_ns > f->calm_ns + 40 * election_ns + 1000 * FUZZ_MS &&
+		       on_stall(f, node, why);
 	}
 	if (f->absent != 0) {
 		come_back(f);

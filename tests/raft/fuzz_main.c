@@ -20,7 +20,7 @@ int mutant_active;
 struct options {
 	uint64_t from, count, events_min;
 	uint32_t nodes, jobs;
-	bool trace, digest_only, one, reorder;
+	bool trace, digest_only, one, reorder, disks;
 };
 
 struct totals {
@@ -48,6 +48,7 @@ static void usage(FILE *out)
 	      "                       [--events-min N]: fail with fewer events\n"
 	      "       cairn-raft-fuzz --seed S [--nodes 1..7] [--trace]\n"
 	      "       --reorder: nothing fails, packets only overtake one another\n"
+	      "       --disks: every seed has suspect disks, instead of every second one\n"
 #ifdef CAIRN_MUTANTS
 	      "       --mutant N: with this deliberate fault (tests/mutants)\n"
 #endif
@@ -90,6 +91,8 @@ static void parse_one(struct options *o, int code, const char *name)
 		o->trace = true;
 	} else if (code == 'r') {
 		o->reorder = true;
+	} else if (code == 'D') {
+		o->disks = true;
 	} else if (code == 'd') {
 		o->digest_only = true;
 #ifdef CAIRN_MUTANTS
@@ -113,6 +116,7 @@ static void parse(int argc, char **argv, struct options *o)
 		{ "jobs", required_argument, NULL, 'j' },
 		{ "trace", no_argument, NULL, 't' },
 		{ "reorder", no_argument, NULL, 'r' },
+		{ "disks", no_argument, NULL, 'D' },
 		{ "digest-only", no_argument, NULL, 'd' },
 #ifdef CAIRN_MUTANTS
 		{ "mutant", required_argument, NULL, 'm' },
@@ -138,12 +142,15 @@ static void parse(int argc, char **argv, struct options *o)
 static void explain(const struct fuzz *f, const struct options *o)
 {
 	fflush(stdout);
-	fprintf(stderr, "seed %llu: VIOLATION: %s\n", LL(f->seed), f->rig->failure);
+	fprintf(stderr, "seed %llu: VIOLATION: %s (level %c)\n", LL(f->seed), f->rig->failure,
+		f->disks.level);
 	fprintf(stderr, "seed %llu: replay: cairn-raft-fuzz --seed %llu", LL(f->seed), LL(f->seed));
 	if (o->nodes != 0)
 		fprintf(stderr, " --nodes %u", o->nodes);
 	if (o->reorder)
 		fputs(" --reorder", stderr);
+	if (o->disks)
+		fputs(" --disks", stderr);
 #ifdef CAIRN_MUTANTS
 	fprintf(stderr, " --mutant %d", mutant_active);
 #endif
@@ -157,6 +164,7 @@ static void work(const struct options *o, struct totals *t, uint32_t index)
 
 	f->trace = o->trace;
 	f->reorder = o->reorder;
+	f->only_disks = o->disks;
 	for (uint64_t i = index; i < o->count; i += o->jobs) {
 		current_seed = o->from + i;
 		if (!fuzz_run(f, current_seed, o->nodes)) {

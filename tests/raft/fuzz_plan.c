@@ -196,6 +196,7 @@ void fuzz_plan_draw(struct fuzz *f, uint32_t nodes)
 	if (rng_below(&crowd_rng, 8) == 0)
 		crowd(&f->plan, &config, &crowd_rng);
 	draw_absence(f, &conf);
+	fuzz_disk_plan(f, &conf, &config);
 	if (f->reorder)
 		only_reorder(f, &config);
 	f->rig->state_bytes = rng_below(&r, 8) == 0 ? RAFT_PAYLOAD_MAX - RAFT_CONF_BYTES

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of the Raft core in isolation: random runs (cairn-raft-fuzz) and scripted scenarios
 # (cairn-raft-script). Both check the R-* invariants after every step.
-raft_rig_sources = files('rig.c', 'rig_log.c', 'rig_watch.c')
-raft_fuzz_sources = files('fuzz.c', 'fuzz_fault.c', 'fuzz_load.c',
+raft_rig_sources = files('rig.c', 'rig_log.c', 'rig_loss.c', 'rig_watch.c')
+raft_fuzz_sources = files('fuzz.c', 'fuzz_disk.c', 'fuzz_fault.c', 'fuzz_load.c',
   'fuzz_main.c', 'fuzz_net.c', 'fuzz_plan.c')
 raft_script_sources = files('script.c')
 raft_rig_lib = static_library('raft_rig', raft_rig_sources, include_directories: root)

@@ -34,8 +34,7 @@ struct rig *rig_create(const struct rig_driver *driver, void *of)
 		n->records = memory(RIG_RECORDS, sizeof(n->records[0]));
 		n->arena = memory(RIG_ARENA_BYTES, 1);
 		n->mirror.log = memory(RIG_INDEX_MAX, sizeof(n->mirror.log[0]));
-		n->votes = memory(RIG_TERM_MAX, 1);
-		n->lost_votes = memory(RIG_TERM_MAX, 1);
+		n->terms = memory(RIG_TERM_MAX, sizeof(n->terms[0]));
 	}
 	return rig;
 }
@@ -49,8 +48,7 @@ void rig_destroy(struct rig *rig)
 		free(n->records);
 		free(n->arena);
 		free(n->mirror.log);
-		free(n->votes);
-		free(n->lost_votes);
+		free(n->terms);
 	}
 	free(rig->committed);
 	free(rig->pairs);
@@ -80,8 +78,7 @@ static void node_begin(struct rig *rig, struct rig_node *n, const struct raft_co
 	*n = (struct rig_node) { .node = old.node,
 				 .records = old.records,
 				 .arena = old.arena,
-				 .votes = old.votes,
-				 .lost_votes = old.lost_votes,
+				 .terms = old.terms,
 				 .mem = old.mem,
 				 .mirror.log = old.mirror.log };
 	n->config = *config;
@@ -92,8 +89,6 @@ static void node_begin(struct rig *rig, struct rig_node *n, const struct raft_co
 	n->seq_next = 1;
 	n->leader = RAFT_NODE_NONE;
 	n->read_next = 1;
-	memset(n->votes, 0, RIG_TERM_MAX);
-	memset(n->lost_votes, 0, RIG_TERM_MAX);
 	free(n->mem);
 	size = raft_size(&n->config);
 	n->mem = memory(1, size + 16);
@@ -111,7 +106,11 @@ void rig_begin(struct rig *rig, uint32_t nodes, const struct raft_conf *conf,
 	rig->last_max = rig->commit_max = 1;
 	rig->failed = false;
 	rig->digest = 0;
-	memset(rig->leaders, 0, RIG_TERM_MAX);
+	memset(rig->leaders, 0, rig->term_max + 1);
+	for (uint32_t i = 0; i < NODES_MAX; i++)
+		memset(rig->node[i].terms, 0, (rig->term_max + 2) * sizeof(struct rig_term));
+	rig->term_max = 1;
+	rig->skip_collided = rig->lost_no_data = false;
 	memset(rig->committed, 0, RIG_INDEX_MAX * sizeof(rig->committed[0]));
 	rig->committed[1] = (struct rig_committed) {
 		.chain = rig_first_chain(), .term = 1, .by_term = 1, .conf = *conf
@@ -289,9 +288,10 @@ void rig_wipe(struct rig *rig, uint8_t node)
 	must(!n->up);
 	n->first = false;
 	n->wipes++;
+	n->wiped_index = rig->commit_max;
 	n->promised_term = 0;
-	memcpy(n->lost_votes, n->votes, RIG_TERM_MAX);
-	memset(n->votes, 0, RIG_TERM_MAX);
+	for (uint32_t term = 0; term <= rig->term_max; term++)
+		n->terms[term].vote = 0;
 	rig_log_begin(rig, n);
 	rig->wipes++;
 }
@@ -347,6 +347,18 @@ static void act(struct rig *rig, struct rig_node *n, bool *ret_role, bool *ret_h
 	}
 }
 
+static void note_term(struct rig *rig, struct rig_node *n)
+{
+	uint32_t term = raft_term(n->raft);
+
+	must(term + 1 < RIG_TERM_MAX);
+	rig->term_max = max_u32(rig->term_max, term);
+	if (term != n->term)
+		n->previous_term = n->term;
+	if (raft_role(n->raft) == RAFT_LEADER && n->role != RAFT_LEADER)
+		rig->skip_collided = rig->leaders[term] != 0 && term > n->previous_term + 1;
+}
+
 uint64_t rig_step(struct rig *rig, uint8_t node, struct raft_event *event)
 {
 	struct rig_node *n = &rig->node[node];
@@ -361,6 +373,7 @@ uint64_t rig_step(struct rig *rig, uint8_t node, struct raft_event *event)
 		event->persist_seq_next = n->seq_next;
 		again = raft_step(n->raft, event, &rig->actions);
 		rig->steps++;
+		note_term(rig, n);
 		if (round == 0)
 			proposed = rig->actions.proposed;
 		rig_mix(rig, rig->actions.count << 3 | node);

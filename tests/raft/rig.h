@@ -14,7 +14,7 @@
 #include "tests/sim/rng.h"
 
 #define RIG_INDEX_MAX	 8192u /* of one run; drivers stop proposing in time */
-#define RIG_TERM_MAX	 4096u
+#define RIG_TERM_MAX	 (1u << 20) /* an election after a restart may skip 1,087 terms */
 #define RIG_PAIRS	 65536u /* (index, term) pairs of one run, hashed */
 #define RIG_RECORDS	 16384u /* of one node between two checkpoints */
 #define RIG_ARENA_BYTES	 (4u << 20)
@@ -57,6 +57,12 @@ struct rig_mirror {
 	uint64_t hard_seq; /* of the record that said term and vote */
 };
 
+/* One node's part in the election of one term. */
+struct rig_term {
+	uint8_t vote;		    /* the node that it voted for, plus 1; lost with its disk */
+	uint8_t pre_voters, voters; /* bitmaps: the nodes that have ever supported it */
+};
+
 struct rig_read {
 	uint64_t id, fence; /* id 0: not open */
 	uint64_t asked_ns;
@@ -70,6 +76,7 @@ struct rig_node {
 	bool failed;  /* EVENT_FAIL was given in this life */
 	bool restoring;
 	uint32_t life, wipes;
+	uint64_t wiped_index; /* the commit index at its last wipe */
 	uint64_t start_ns; /* of this life, its clock */
 	struct raft_config config;
 	struct raft *raft;
@@ -85,6 +92,10 @@ struct rig_node {
 	uint32_t record_count, durable_count, told_count, arena_used;
 	uint64_t seq_next, told_seq;
 	struct rig_mirror mirror;
+	uint32_t checkpoint_count; /* records that the last checkpoint wrote */
+	/* The highest index and term before any rollback. Acknowledgements may outlive a record. */
+	uint64_t lost_index;
+	uint32_t lost_term;
 
 	/* The user. */
 	uint64_t applied, chain;
@@ -108,11 +119,9 @@ struct rig_node {
 	uint64_t heard_ns, heard_round;
 	uint32_t heard_term, transfer_term;
 	uint8_t heard_from, transfer_from;
-	uint32_t pre_voted_term; /* and who said that it might win that one */
-	uint8_t pre_voted;
-	uint32_t seal_acked; /* latest term in which it acknowledged a seal */
-	uint8_t *votes;	     /* RIG_TERM_MAX: granted in that term to node + 1 */
-	uint8_t *lost_votes; /* likewise, on a disk that is gone */
+	uint32_t previous_term;
+	uint32_t seal_acked;	/* latest term in which it acknowledged a seal */
+	struct rig_term *terms; /* RIG_TERM_MAX */
 };
 
 /* rig_committed: by index: committed by somebody; by_term: of the first who knew. */
@@ -149,6 +158,7 @@ struct rig_driver {
 	X(lease_reads)     \
 	X(reads_refused)   \
 	X(crashes)         \
+	X(rollbacks)       \
 	X(wipes)
 
 struct rig {
@@ -162,6 +172,9 @@ struct rig {
 
 	uint64_t commit_max; /* committed anywhere */
 	uint64_t last_max;
+	uint32_t term_max;
+	bool lost_no_data;		 /* an incomplete leader lacks only no-op entries */
+	bool skip_collided;		 /* a term skip has ended in a term that had a leader */
 	uint32_t leader_term_max;	 /* newest term that had a leader */
 	struct rig_committed *committed; /* RIG_INDEX_MAX */
 	struct rig_pair *pairs;
@@ -196,6 +209,8 @@ void rig_crash(struct rig *rig, uint8_t node, uint32_t keep);
 /* rig_wipe: a node that is down comes back with an empty disk, under its old number. */
 void rig_wipe(struct rig *rig, uint8_t node);
 bool rig_may_wipe(const struct rig *rig, uint8_t node);
+/* A node that is down keeps only its first records: none, or at least checkpoint_count. */
+void rig_roll_back(struct rig *rig, uint8_t node, uint32_t keep);
 /* rig_checkpoint: the disk keeps the newest durable snapshot and what still counts. */
 void rig_checkpoint(struct rig *rig, uint8_t node);
 

@@ -38,6 +38,7 @@ void rig_log_begin(struct rig *rig, struct rig_node *n)
 	struct rig_mirror *m = &n->mirror;
 
 	n->record_count = n->durable_count = n->told_count = n->arena_used = 0;
+	n->checkpoint_count = 0;
 	m->base = m->last = n->first ? 1 : 0;
 	m->term = 0;
 	m->sealed_term = 0;
@@ -289,7 +290,7 @@ void rig_checkpoint(struct rig *rig, uint8_t node)
 	move(n, &records[c.snapshot], arena);
 	for (uint64_t i = c.base + 1; i <= c.last; i++)
 		move(n, &records[c.owner[i]], arena);
-	n->durable_count = n->told_count = n->record_count;
+	n->durable_count = n->told_count = n->checkpoint_count = n->record_count;
 	for (uint32_t i = durable; i < count; i++)
 		move(n, &records[i], arena);
 }

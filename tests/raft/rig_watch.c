@@ -127,15 +127,12 @@ static void promise_vote(struct rig *rig, struct rig_node *n, uint32_t term, uin
 		rig_fail(rig, "R-DURABLE-ACK: %c votes for %c in term %u, which is not on its disk",
 			 rig_letter(n->node), rig_letter(vote), term);
 	promise(rig, n, term, "a vote");
-	if (term >= RIG_TERM_MAX) {
-		rig_fail(rig, "R-TERM-CALM: term %u", term);
-		return;
-	}
-	if (n->votes[term] != 0 && n->votes[term] != vote + 1)
+	if (n->terms[term].vote != 0 && n->terms[term].vote != vote + 1)
 		rig_fail(rig, "R-VOTE-ONCE: %c votes for %c in term %u, before that for %c",
 			 rig_letter(n->node), rig_letter(vote), term,
-			 rig_letter((uint8_t)(n->votes[term] - 1)));
-	n->votes[term] = (uint8_t)(vote + 1);
+			 rig_letter((uint8_t)(n->terms[term].vote - 1)));
+	n->terms[term].vote = (uint8_t)(vote + 1);
+	rig->node[vote].terms[term].voters |= (uint8_t)(1u << n->node);
 }
 
 /* advertise: what a candidate says of its log must be what the disk has, no more and no less. */
@@ -302,7 +299,7 @@ static void watch_leader_message(struct rig *rig, struct rig_node *n,
 /* watch_prevoted: nobody raises its term before a majority said that it might win (9.6, R11). */
 static void watch_prevoted(struct rig *rig, struct rig_node *n, const struct raft_message *m)
 {
-	uint8_t yes = n->pre_voted_term == m->term ? n->pre_voted : 0;
+	uint8_t yes = n->terms[n->previous_term + 1].pre_voters;
 
 	if ((m->flags & RAFT_TRANSFER) == 0 &&
 	    !raft_conf_quorum(raft_conf(n->raft), yes | (uint8_t)(1u << n->node)))
@@ -313,14 +310,9 @@ static void watch_prevoted(struct rig *rig, struct rig_node *n, const struct raf
 static void watch_pre_granted(struct rig *rig, struct rig_node *n, const struct raft_action *action)
 {
 	for (uint32_t i = 0; i < rig->nodes; i++) {
-		struct rig_node *to = &rig->node[i];
-
-		if ((action->to >> i & 1) == 0 || action->message.term < to->pre_voted_term)
-			continue;
-		if (to->pre_voted_term != action->message.term)
-			to->pre_voted = 0;
-		to->pre_voted_term = action->message.term;
-		to->pre_voted |= (uint8_t)(1u << n->node);
+		if (action->to >> i & 1)
+			rig->node[i].terms[action->message.term].pre_voters |=
+				(uint8_t)(1u << n->node);
 	}
 }
 
@@ -364,7 +356,7 @@ void rig_watch_send(struct rig *rig, struct rig_node *n, const struct raft_actio
 			 rig_letter(n->node), term, m->type, m->term);
 	if (m->type >= RAFT_PRE_VOTE && m->type <= RAFT_VOTE_ACK)
 		watch_vote(rig, n, action);
-	else if ((m->type == RAFT_APPEND_ACK && granted) || m->type == RAFT_HEARTBEAT_ACK)
+	else if ((m->type == RAFT_APPEND_ACK || m->type == RAFT_HEARTBEAT_ACK) && granted)
 		watch_ack(rig, n, m);
 	else if (m->type == RAFT_APPEND || m->type == RAFT_HEARTBEAT || m->type == RAFT_SNAPSHOT ||
 		 m->type == RAFT_TIMEOUT_NOW)
@@ -422,17 +414,27 @@ static bool holds(const struct rig *rig, const struct rig_node *n, uint64_t inde
 	       (index <= m->last && m->log[index].chain == rig->committed[index].chain);
 }
 
+static bool lacks_only_noops(const struct rig *rig, const struct rig_node *n, uint64_t index)
+{
+	for (uint64_t i = index; !holds(rig, n, i); i--)
+		if (rig->committed[i].kind != RAFT_ENTRY_NOOP)
+			return false;
+	return !holds(rig, n, index);
+}
+
+/* A witness or learner may lead if it only passes on its log. */
+static bool only_relays(const struct rig_node *n)
+{
+	return n->config.relays && n->mirror.log[n->mirror.last].term < raft_term(n->raft);
+}
+
 /* watch_leader: R-ONE-LEADER, R-LEADER-COMPLETE. */
 static void watch_leader(struct rig *rig, struct rig_node *n)
 {
 	uint32_t term = raft_term(n->raft);
 	uint64_t index = rig->commit_max;
-	uint8_t voted = (uint8_t)(1u << n->node);
+	uint8_t voted = n->terms[term].voters | (uint8_t)(1u << n->node);
 
-	if (term >= RIG_TERM_MAX) {
-		rig_fail(rig, "R-TERM-CALM: term %u", term);
-		return;
-	}
 	if (rig->leaders[term] != 0 &&
 	    (rig->leaders[term] != n->node + 1 || rig->leader_lives[term] != n->life))
 		rig_fail(rig, "R-ONE-LEADER: %c leads term %u, as did %c", rig_letter(n->node),
@@ -443,21 +445,19 @@ static void watch_leader(struct rig *rig, struct rig_node *n)
 	rig->leader_lives[term] = n->life;
 	rig->leader_term_max = term > rig->leader_term_max ? term : rig->leader_term_max;
 	rig->leader_count++;
-	for (uint8_t i = 0; i < rig->nodes; i++)
-		voted |= (uint8_t)((rig->node[i].votes[term] == n->node + 1 ||
-				    rig->node[i].lost_votes[term] == n->node + 1)
-				   << i);
 	if (!raft_conf_quorum(raft_conf(n->raft), voted))
 		rig_fail(rig, "R-ONE-LEADER: %c leads term %u, no majority has voted for it",
 			 rig_letter(n->node), term);
 	while (index > 1 && rig->committed[index].by_term >= term)
 		index--;
+	rig->lost_no_data = !rig->failed && lacks_only_noops(rig, n, index);
 	if (!holds(rig, n, index))
 		rig_fail(rig,
 			 "R-LEADER-COMPLETE: %c leads term %u without entry %llu, committed in "
 			 "term %u",
 			 rig_letter(n->node), term, LL(index), rig->committed[index].by_term);
-	if ((raft_conf(n->raft)->witnesses >> n->node & 1) != 0 || n->config.passive)
+	if (((raft_conf(n->raft)->witnesses >> n->node & 1) != 0 || n->config.passive) &&
+	    !only_relays(n))
 		rig_fail(rig, "R-ONE-LEADER: %c leads, and must not", rig_letter(n->node));
 }
 
@@ -484,6 +484,9 @@ static uint8_t holders(const struct rig *rig, const struct rig_node *n, uint64_t
 
 		if (m->base >= index || (m->last >= index && m->log[index].chain == chain &&
 					 (!other->up || m->log[index].seq <= other->told_seq)))
+			have |= (uint8_t)(1u << i);
+		if (other != n && index <= other->lost_index &&
+		    raft_term(n->raft) <= other->lost_term)
 			have |= (uint8_t)(1u << i);
 	}
 	return have;
@@ -620,7 +623,7 @@ static void watch_member(struct rig *rig, const struct rig_node *n)
 	const struct rig_entry *last = &n->mirror.log[n->mirror.last];
 
 	if (((last->conf.voters | last->conf.voters_old) >> n->node & 1) == 0 &&
-	    last->conf_index <= raft_commit(n->raft))
+	    last->conf_index <= raft_commit(n->raft) && !only_relays(n))
 		rig_fail(rig, "R-CONF-ONE: %c leads a group that it has left", rig_letter(n->node));
 }
 
@@ -703,7 +706,7 @@ void rig_watch_recovered(struct rig *rig, struct rig_node *n)
 	if (term < n->promised_term || raft_role(n->raft) != RAFT_FOLLOWER)
 		rig_fail(rig, "R-DURABLE-ACK: %c comes back in term %u, it has promised in %u",
 			 rig_letter(n->node), term, n->promised_term);
-	if (term < RIG_TERM_MAX && n->votes[term] != 0 && m->vote + 1 != n->votes[term])
+	if (n->terms[term].vote != 0 && m->vote + 1 != n->terms[term].vote)
 		rig_fail(rig, "R-VOTE-ONCE: %c forgets its vote in term %u", rig_letter(n->node),
 			 term);
 	for (uint64_t i = raft_base(n->raft) + 1; i <= m->last && !rig->failed; i++) {

@@ -51,10 +51,11 @@ static void require(const struct round *r, bool holds, const char *property)
 	const struct raft_tally *t = &r->tally;
 
 	if (!holds)
-		fail_msg("%s: voters %x, old %x, witnesses %x, flags %x, granted %x, blank %x, "
-			 "suspect %x, cold %x, pair %x, abstained %x",
-			 property, r->conf.voters, r->conf.voters_old, r->conf.witnesses, r->flags,
-			 t->granted, t->blank, t->suspect, t->cold, t->pair, t->abstained);
+		fail_msg(
+			"%s: voters %x, old %x, witnesses %x, flags %x, granted %x, blank %x, "
+			"suspect %x, cold %x, pair %x, abstained %x",
+			property, r->conf.voters, r->conf.voters_old, r->conf.witnesses, r->flags,
+			t->granted, t->blank, t->suspect, t->cold, t->pair, t->abstained);
 }
 
 static bool is_unanimous(const struct round *r)
