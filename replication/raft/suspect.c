@@ -37,15 +37,15 @@ uint8_t raft_suspect_flag(const struct raft *r)
 
 /*
  * A witness may have an entry whose data no disk has any more. It can then neither vote nor relay
- * its log. If all data nodes have voted, no further node could supply that data.
+ * its log. If all data nodes have voted, no further node could supply that data, unless the group
+ * has a learner. A learner counts as a copy, and relays its log if it has the entry.
  */
 uint8_t raft_suspect_abstention(const struct raft *r)
 {
 	bool is_witness = r->conf.witnesses & raft_bit(r->config.node);
+	bool is_stuck = r->config.strip && r->relay_ns == 0 && r->leader == RAFT_NODE_NONE;
 
-	return is_witness && r->config.strip && r->relay_ns == 0 && r->leader == RAFT_NODE_NONE
-		       ? RAFT_VOID
-		       : 0;
+	return is_witness && is_stuck && !(r->conf.learners & ~r->conf.witnesses) ? RAFT_VOID : 0;
 }
 
 bool raft_suspect_pump(struct raft *r, struct raft_actions *a)

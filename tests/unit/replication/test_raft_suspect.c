@@ -246,6 +246,42 @@ static void witness_with_a_lost_entry_abstains(void **state)
 	assert_true(raft_ready(core(rig_leader())));
 }
 
+/* The leader, the witness and a learner commit an entry, which the leader then loses. */
+static void witness_waits_for_the_copy_on_a_learner(void **state)
+{
+	uint32_t records;
+	uint64_t index;
+
+	(void)state;
+	rig_start(4, &(struct raft_conf) { .voters = 7, .learners = 8, .witnesses = 4 });
+	for (uint8_t n = 0; n < 4; n++) {
+		rig.node[n].config.strip = core(n)->config.strip = true;
+		rig.node[n].config.relays = rig.node[n].config.suspect = true;
+		rig.node[n].config.lossy_disk = true;
+	}
+	rig_pass(4 * ELECTION);
+	rig_lead(0);
+	rig_run(4 * HEARTBEAT);
+	records = rig.node[0].records_count;
+	raft_set_copies(core(0), 2);
+	rig_isolate(1);
+	index = rig_propose(0, "acknowledged");
+	rig_run(8 * HEARTBEAT);
+	assert_int_equal(raft_commit(core(0)), index);
+	for (uint8_t n = 0; n < 4; n++)
+		rig_crash(n);
+	rig.node[0].records_count = records;
+	rig_heal();
+	for (uint8_t n = 0; n < 3; n++)
+		rig_restart(n);
+	rig_run(LONG_TIME);
+	assert_int_equal(rig_leader(), RAFT_NODE_NONE);
+	rig_restart(3);
+	rig_run(LONG_TIME);
+	assert_in_range(rig_leader(), 0, 1);
+	assert_true(raft_commit(core(rig_leader())) > index);
+}
+
 /* Compares the formula with the definition, for all voters, responses and suspects of five nodes.
  */
 static void covering_matches_its_definition(void **state)
@@ -280,6 +316,7 @@ int main(void)
 		cmocka_unit_test_teardown(deposed_leader_gets_no_acknowledgement, done),
 		cmocka_unit_test_teardown(stale_disk_counts_as_a_suspect, done),
 		cmocka_unit_test_teardown(witness_with_a_lost_entry_abstains, done),
+		cmocka_unit_test_teardown(witness_waits_for_the_copy_on_a_learner, done),
 		cmocka_unit_test(covering_matches_its_definition),
 	};
 
