@@ -490,7 +490,7 @@ static int run_scheduled(struct backup *b, const struct ctl_call *call, uint64_t
 	if (args_option(call, "since") || strcmp(directory, "-") == 0)
 		return output_fail(
 			CTL_EXIT_USAGE, "CAIRN-0438",
-			"use cairnctl backup --keep N DIRECTORY, which chooses the base "
+			"use cairnctl backups export --keep N DIRECTORY, which chooses the base "
 			"automatically",
 			"--keep requires a directory and cannot be combined with --since");
 	rc = backup_directory_next(directory, path, since);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_backup.h: definitions shared by `cairnctl backup` and `cairnctl restore`. */
+/* kv_backup.h: definitions shared by `cairnctl backups export` and `cairnctl backups restore`. */
 #ifndef CAIRN_MGMT_KV_KV_BACKUP_H
 #define CAIRN_MGMT_KV_KV_BACKUP_H
 

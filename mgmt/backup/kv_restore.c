@@ -16,17 +16,17 @@
 #include "mgmt/backup/backup_progress.h"
 #include "mgmt/backup/disposable_keys.h"
 #include "mgmt/backup/existing_keys.h"
-#include "mgmt/backup/file/retention.h"
 #include "mgmt/backup/kv_backup.h"
 #include "mgmt/backup/restore_leases.h"
 #include "mgmt/backup/restore_leftovers.h"
 #include "mgmt/backup/restore_logs.h"
 #include "mgmt/backup/restore_marker.h"
+#include "mgmt/backup/restore_plan.h"
+#include "mgmt/backup/restore_select.h"
+#include "mgmt/backup/restore_source.h"
 #include "mgmt/backup/restore_space.h"
 #include "mgmt/backup/restore_stream.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/backup_source.h"
-#include "mgmt/cli/user.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_scan.h"
@@ -65,25 +65,6 @@ struct restore {
 	bool force;
 	bool repeats; /* a key received a version no higher than the one in the backup */
 };
-
-static int fail_chain(const struct backup_chain *c, int rc)
-{
-	const char *fix =
-		"put the full backup and its incremental backups in one directory and specify the "
-		"newest; cairnutil inspect FILE shows a file's base";
-	char text[BACKUP_CHAIN_REASON_BYTES];
-
-	if (rc == -ENOTUNIQ)
-		fix = "specify only the backup to restore";
-	else if (rc == -ESPIPE)
-		fix = "merge the chain into one file with cairnutil join TO FILE";
-	backup_chain_reason(c, rc, text);
-	if (rc == -ENOLINK || rc == -ENOTUNIQ || rc == -ESPIPE)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", fix, "%s", text);
-	return output_fail(rc == -ENOENT ? CTL_EXIT_NOT_FOUND : CTL_EXIT_FAILED, "CAIRN-0433",
-			   "use a different backup; check it with cairnutil verify FILE", "%s",
-			   text);
-}
 
 /* ---- records --------------------------------------------------------------------------------- */
 
@@ -362,22 +343,17 @@ static bool restore_done(void *user, const struct kv_record *r, const struct cai
 
 /* ---- cluster state --------------------------------------------------------------------------- */
 
-/* Record the current versions, so that --force does not overwrite later writes. */
-static int scan_existing(struct restore *re)
+static int note_existing(void *existing, const struct cairn_found *found)
 {
-	const struct cairn_found *found;
-	struct cairn_scan *scan = NULL;
-	enum cairn_status status = CAIRN_NOT_FOUND;
-	int rc = existing_keys_init(&re->existing), code;
+	return existing_keys_add(existing, found);
+}
 
-	code = rc ? CTL_EXIT_OK : kv_scan_open(&re->pipe.target, NULL, &scan);
-	while (!rc && !code &&
-	       (status = kv_scan_next(scan, re->pipe.record_ns, &found)) == CAIRN_OK)
-		rc = existing_keys_add(&re->existing, found);
-	cairn_scan_close(scan);
-	if (rc)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
-	return code || status == CAIRN_NOT_FOUND ? code : kv_scan_fail(status);
+/* Record the current versions, so that --force does not overwrite later writes. */
+static int scan_existing(struct restore *re, const struct ctl_call *call)
+{
+	if (existing_keys_init(&re->existing) != 0)
+		output_no_memory();
+	return restore_select_scan(call, &re->pipe, note_existing, &re->existing);
 }
 
 /*
@@ -416,6 +392,38 @@ static int count_logs(struct restore *re, uint64_t *keys)
 	return status == CAIRN_OK ? CTL_EXIT_OK : kv_scan_fail(status);
 }
 
+/* Only what is selected has to be absent. */
+static int check_selection(struct restore *re, const struct ctl_call *call)
+{
+	static const char fix[] =
+		"use --missing to add only what is absent, or --force to overwrite; --dry-run "
+		"shows the effect of either";
+	char log[HOSTED_TEXT_BYTES];
+	bool exists = false;
+	int rc = scan_existing(re, call);
+
+	redis_users_read(&re->users, re->pipe.target.client);
+	re->force = args_option(call, "force") != NULL;
+	re->logs = (struct restore_logs) { &re->pipe, re->force, .verified = true };
+	re->space = (struct restore_space) { call, re->pipe.target.client, .force = re->force };
+	if (rc || re->force || args_option(call, "missing"))
+		return rc;
+	if (re->existing.keys.count != 0)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0434", fix,
+				   "the cluster already has %" PRIu64 " keys that match --prefix",
+				   re->existing.keys.count);
+	for (unsigned i = 0; i < call->option_count && !rc; i++) {
+		if (strcmp(call->option[i]->name, "hosted") == 0)
+			rc = restore_logs_exists(&re->pipe, hosted_log_name(call->value[i], log),
+						 &exists);
+		if (exists)
+			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0434", fix,
+					   "the cluster already has the hosted database '%s'",
+					   call->value[i]);
+	}
+	return rc;
+}
+
 static int check_cluster(struct restore *re, const struct ctl_call *call)
 {
 	struct cairn_sum sum;
@@ -439,7 +447,7 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 	re->space = (struct restore_space) { call, re->pipe.target.client, re->force,
 					     .is_empty = sum.keys == 0 && !re->chain.piped };
 	if (re->force)
-		return scan_existing(re);
+		return scan_existing(re, call);
 	if (sum.keys == 0 || args_option(call, "missing"))
 		return CTL_EXIT_OK;
 	return output_fail(
@@ -514,6 +522,12 @@ static int open_cluster(const struct restore *re, const struct ctl_call *call)
 
 	if (!cairn_unrestored(re->pipe.target.client))
 		return CTL_EXIT_OK;
+	if (restore_select_is_partial(call)) {
+		output_note(
+			"the cluster stays closed to clients until you restore the rest with "
+			"--missing, or run cairnctl cluster open");
+		return CTL_EXIT_OK;
+	}
 	rc = check_key_count(re);
 	if (!rc)
 		rc = query_local_node(re, call, &answer);
@@ -587,7 +601,7 @@ static int verdict(struct restore *re, const struct ctl_call *call)
 					   "--missing"),
 			"not all keys were restored: %s", cairn_status_name(re->worst));
 	if (re->error)
-		return fail_chain(&re->chain, re->error);
+		return restore_source_fail(&re->chain, re->error);
 	if (re->large)
 		return output_fail(
 			CTL_EXIT_FAILED, "CAIRN-0436",
@@ -603,36 +617,19 @@ static int open_files(struct restore *re, const struct ctl_call *call)
 {
 	struct backup_chain *c = &re->chain;
 	uint64_t log_keys = 0;
-	uint32_t known;
 	int rc, fd;
 
-	c->path = call->argument[0];
-	if (user_is_remote() || !backup_source_is_encrypted(c->path))
-		fd = user_open(c->path, &known);
-	else if ((rc = backup_source_decrypt(c->path, &fd)) != CTL_EXIT_OK)
-		return rc;
-	if (fd < 0)
-		return fail_chain(c, -errno);
+	if (restore_select_is_partial(call)) {
+		rc = restore_select_extract(call, &fd);
+		if (rc)
+			return rc;
+		rc = backup_chain_open(c, call->argument, 1, fd);
+		return rc ? restore_source_fail(c, rc) : CTL_EXIT_OK;
+	}
 	rc = args_option(call, "force") ? count_logs(re, &log_keys) : CTL_EXIT_OK;
-	if (!rc && (log_keys != 0 || args_option(call, "spool")))
-		rc = restore_logs_spool(&fd);
-	if (rc)
-		return rc;
-	rc = backup_chain_open(c, call->argument, call->argument_count, fd);
-	if (rc)
-		return fail_chain(c, rc);
-	if (backup_before_loss(c))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435",
-				   "specify the file to restore instead of the directory",
-				   "the newest backup, '%s', has far fewer keys than '%s' and may "
-				   "have been taken after the data was lost",
-				   backup_chain_newest(c)->path, backup_before_loss(c));
-	if (c->count > 1)
-		output_note("restoring '%s' and %u earlier backups in its chain",
-			    backup_chain_newest(c)->path, c->count - 1);
-	else if (c->directory)
-		output_note("restoring '%s'", backup_chain_newest(c)->path);
-	return CTL_EXIT_OK;
+	bool spool = log_keys != 0 || args_option(call, "spool") || args_option(call, "dry-run");
+
+	return rc ? rc : restore_source_open(c, call->argument, call->argument_count, spool);
 }
 
 static void settle_leases(struct restore *re)
@@ -654,7 +651,8 @@ static int run(struct restore *re, const struct ctl_call *call)
 	int rc = open_files(re, call);
 
 	if (!rc)
-		rc = check_cluster(re, call);
+		rc = restore_select_is_partial(call) ? check_selection(re, call)
+						     : check_cluster(re, call);
 	re->chain.largest_first = !re->chain.piped;
 	re->chain.visit = note_record;
 	re->chain.context = re;
@@ -665,13 +663,15 @@ static int run(struct restore *re, const struct ctl_call *call)
 	    !re->chain.piped && re->chain.count == 1)
 		re->error = restore_leftovers_load(&re->leftovers, backup_chain_newest(&re->chain));
 	if (re->error)
-		rc = fail_chain(&re->chain, re->error);
+		rc = restore_source_fail(&re->chain, re->error);
 	/* A closed cluster that has keys passed this check before an interruption. */
 	if (!rc && (re->space.is_empty || !cairn_unrestored(re->pipe.target.client)))
 		rc = restore_space_check(&re->space);
 	if (rc)
 		return rc;
 	warn_of_versions(re, false);
+	if (args_option(call, "dry-run"))
+		return restore_plan_print(call, &re->chain, &re->logs);
 	backup_progress_step(&re->progress, "restoring", re->chain.values);
 	re->chain.reader.nonblocking = re->chain.piped;
 	kv_signal_catch();

@@ -50,8 +50,8 @@ int restore_logs_spool(int *fd)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0464",
 				   "restore from a file, or set TMPDIR to a directory with space "
 				   "for the backup",
-				   "a piped backup is verified first with --spool, or if --force "
-				   "may replace logs, but cannot be copied to '%s': %s",
+				   "this piped backup must be verified first, but cannot be copied "
+				   "to '%s': %s",
 				   directory, strerror(errno));
 	*fd = copy;
 	return CTL_EXIT_OK;
@@ -120,13 +120,23 @@ static int fail_write(const char *what, const char *name, enum cairn_status stat
 						    : cairn_status_name(status));
 }
 
-static int open_log(const struct restore_logs *l, const struct restored_log *log,
-		    struct log_access *ret)
+static int open_log(const struct kv_pipe *pipe, const char *name, struct log_access *ret)
 {
-	*ret = (struct log_access) { l->pipe->target.client, log->name,
-				     .patience_ns = l->pipe->record_ns };
+	*ret = (struct log_access) { pipe->target.client, name, .patience_ns = pipe->record_ns };
 	return log_access_open(ret, (struct cairn_log_options) { .from = CAIRN_LOG_FROM_NOWHERE },
 			       CLOG_FOR_APPLICATION);
+}
+
+int restore_logs_exists(const struct kv_pipe *pipe, const char *name, bool *ret_exists)
+{
+	struct log_access a;
+	int rc = open_log(pipe, name, &a);
+
+	if (!rc)
+		*ret_exists =
+			cairn_log_status(a.log)->exists && !cairn_log_status(a.log)->restoring;
+	log_access_close(&a);
+	return rc;
 }
 
 /*
@@ -141,7 +151,7 @@ static int prepare(const struct restore_logs *l, struct restored_log *log)
 	int rc = CTL_EXIT_OK;
 
 	while (!rc && status == CAIRN_CONFLICT && !log->skipped) {
-		rc = open_log(l, log, &a);
+		rc = open_log(l->pipe, log->name, &a);
 		const struct cairn_log_status *s = cairn_log_status(a.log);
 
 		if (l->failed && !s->restoring)
@@ -267,7 +277,7 @@ static int publish(const struct restore_logs *l, struct restored_log *log)
 	int rc;
 
 	if (!log->has_head) { /* it was deleted during the backup */
-		rc = open_log(l, log, &a);
+		rc = open_log(l->pipe, log->name, &a);
 		rc = rc ? rc : log_access_delete(&a, false);
 		log_access_close(&a);
 		return rc;

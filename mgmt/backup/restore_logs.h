@@ -29,6 +29,9 @@ struct restore_logs {
  */
 int restore_logs_spool(int *fd);
 
+/* Finds out whether the cluster has a log that only `force` replaces. Returns an exit code. */
+int restore_logs_exists(const struct kv_pipe *pipe, const char *name, bool *ret_exists);
+
 /* Takes account of a record while the backup is verified. */
 void restore_logs_note(struct restore_logs *l, const struct backup_record *r);
 

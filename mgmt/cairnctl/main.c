@@ -573,17 +573,6 @@ static const struct ctl_command commands[] = {
 	{"log delete", "NAME", "Delete a log and all its data",
 	 "Also finishes an interrupted deletion. Works in a full cluster.",
 	 options_log_delete, log_command_delete, 1, 1, CTL_CHANGES},
-	{"backup", "TO|-", "Back up all keys and values while the cluster is serving",
-	 "The backup includes every write acknowledged before it started. A key modified\n"
-	 "during the backup is saved with a value that it held at some point during the\n"
-	 "backup. The file gets its final name only when complete, and never overwrites an\n"
-	 "existing file. A truncated backup is invalid.\n"
-	 "Each transaction is included entirely or not at all.\n"
-	 "Use --keep for scheduled backups. Each run adds an incremental backup and prints\n"
-	 "its file name. When there are twice N backups, the oldest are merged.\n"
-	 "To back up from another machine:\n"
-	 "  cairnctl --host HOST backup - > FILE",
-	 options_backup, kv_backup, 1, 1, CTL_LOOKS},
 	{"backups schedule", "[DESTINATION]", "Have the nodes store encrypted backups regularly",
 	 "DESTINATION is REMOTE:PATH for a remote of your rclone configuration, or a\n"
 	 "directory that every node mounts. Each backup is complete, and includes the\n"
@@ -601,21 +590,37 @@ static const struct ctl_command commands[] = {
 	{"backups status", "", "Show each node's backup schedule and the newest backup",
 	 "Exits with 1 if backups are failing or overdue, or 3 if none are scheduled.",
 	 options_backups_status, backups_show, 0, 0, CTL_LOOKS},
+	{"backups list", "[SOURCE]", "List the encrypted backups at a destination",
+	 "SOURCE is REMOTE:PATH or a directory, by default that of the schedule. KEYS\n"
+	 "omits logs and keys that expire. Exits with 3 if there is no complete backup.",
+	 options_backups_status, backups_list, 0, 1, CTL_HERE},
+	{"backups verify", "[SOURCE]", "Download and decrypt a backup, and check every value",
+	 "SOURCE is a backup, or a directory or REMOTE:PATH whose newest backup is used.\n"
+	 "It needs no cluster. The default is the cluster's newest scheduled backup.",
+	 options_backups_status, backups_verify, 0, 1, CTL_HERE},
+	{"backups restore", "FILE...", "Restore a backup, a prefix or a hosted database",
+	 "Verifies the backup files before writing. The bases of an incremental backup are\n"
+	 "found in the same directory, or can be listed as further arguments. A directory\n"
+	 "or an rclone REMOTE:PATH selects the newest backup in it. An encrypted backup\n"
+	 "needs the backup key, as for backups schedule.\n"
+	 "If the cluster, or the selected part, has data, pass --missing or --force.\n"
+	 "Writes that clients make during the restore are kept. Keys keep their expiry\n"
+	 "times, and are skipped if those have passed by this machine's clock.",
+	 options_restore, kv_restore, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
+	{"backups export", "TO|-", "Write an unencrypted backup of the data to a file",
+	 "The backup includes every write acknowledged before it started. A key modified\n"
+	 "during the backup is saved with a value that it held at some point during the\n"
+	 "backup. The file gets its final name only when complete, and never overwrites an\n"
+	 "existing file. A truncated backup is invalid.\n"
+	 "Each transaction is included entirely or not at all.\n"
+	 "With --keep, each run adds an incremental backup and prints its file name. When\n"
+	 "there are twice N backups, the oldest are merged.",
+	 options_backup, kv_backup, 1, 1, CTL_LOOKS},
 	{"backups stop", "", "Remove the backup schedule from all nodes",
 	 NULL, options_backups_stop, backups_stop, 0, 0, CTL_HERE},
 	{"backups run", "", "Take this node's scheduled backup if it is due",
 	 "cairnd runs this command. Its output is not a stable interface.",
 	 options_backups_run, backups_run, 0, 0, CTL_HERE},
-	{"restore", "FILE...", "Restore a backup into a new cluster",
-	 "Verifies the backup files before writing. The bases of an incremental backup are\n"
-	 "found in the same directory, or can be listed as further arguments. A directory\n"
-	 "or an rclone REMOTE:PATH selects the newest backup in it. An encrypted backup\n"
-	 "needs the backup key, as for backups schedule.\n"
-	 "Writes that clients make during the restore are kept. In a cluster created with\n"
-	 "cluster init --for-backup, versions continue above those issued by the old\n"
-	 "cluster. Keys keep their expiry times. Keys that have already expired by this\n"
-	 "machine's clock are counted and skipped.",
-	 options_restore, kv_restore, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
 	{"redis", "COMMAND [KEY] [VALUE...]", "Run a Redis command on the gateway as administrator",
 	 "Needs no password and has full permissions. For example, to create a user on all\n"
 	 "nodes:\n"

@@ -399,6 +399,9 @@ static const struct ctl_option options_backup[] = {
 };
 static const struct ctl_option options_restore[] = {
 	OPTIONS_NODES,
+	{"prefix", "PREFIX", "restore only the keys with this prefix; repeatable", 0},
+	{"hosted", "NAME", "restore only this hosted database; repeatable", 0},
+	{"dry-run", NULL, "list what would be added, overwritten or kept", 0},
 	{"missing", NULL, "restore only keys that do not exist in the cluster", 0},
 	{"force", NULL, "overwrite existing keys; keys not in the backup are kept", 0},
 	{"spool", NULL, "copy a pipe to TMPDIR first, and restore it like a file", 0},

@@ -92,7 +92,7 @@ int cairnutil_backup(const struct cairnutil_options *o, bool all)
 		return cairnutil_fail(rc == -ENOENT   ? CAIRNUTIL_NOT_FOUND
 				      : rc == -EACCES ? CAIRNUTIL_DENIED
 						      : CAIRNUTIL_FAILED,
-				      "CAIRN-0433", "specify a file created by cairnctl backup",
+				      "CAIRN-0433", "specify a file created by cairnctl backups",
 				      "%s: %s", o->backup, reason);
 	}
 	if (all && !o->json)

@@ -32,7 +32,8 @@ static int fail(const struct backup_chain *c, int rc)
 	return cairnutil_fail(rc == -ENOENT   ? CAIRNUTIL_NOT_FOUND
 			      : rc == -EACCES ? CAIRNUTIL_DENIED
 					      : CAIRNUTIL_FAILED,
-			      "CAIRN-0433", "specify files created by cairnctl backup", "%s", text);
+			      "CAIRN-0433", "specify files created by cairnctl backups", "%s",
+			      text);
 }
 
 static int open_all(struct backup_chain *c, const struct cairnutil_options *o, uint32_t from)

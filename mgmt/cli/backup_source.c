@@ -57,7 +57,8 @@ static int fail_store(const struct backup_store *s)
 
 static int choose(struct backup_store *s, char path[PATH_MAX])
 {
-	static const char fix[] = "specify the file to restore instead of the directory";
+	static const char fix[] =
+		"specify a file from cairnctl backups list instead of the directory";
 	char other_path[PATH_MAX];
 
 	if (!backup_store_list(s))

@@ -12,11 +12,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/backup/file/remotes.h"
 #include "mgmt/cli/output.h"
 #include "mgmt/os/process.h"
 
 /* rclone's defaults take many minutes to report a server that is down. */
 #define RCLONE		"rclone", "--retries=1", "--low-level-retries=3", "--contimeout=20s"
+#define APPLIANCE_SETUP "/usr/lib/cairn/setup"
 #define EXIT_NOT_FOUND	3
 #define ERRORS_BYTES	2048
 #define UNKNOWN_REMOTE	"didn't find section"
@@ -50,6 +52,10 @@ static void read_errors(struct backup_store *s, int fd, int code)
 /* Returns rclone's exit code, or a negative errno. */
 static int run(struct backup_store *s, const char *const *argv, int input, int output)
 {
+	if (s->is_scheduled && access(APPLIANCE_SETUP, X_OK) == 0 &&
+	    !backup_remote_is_confined(s->location, s->configuration ? s->configuration : "",
+				       s->error, sizeof(s->error)))
+		return -EPERM;
 	int errors = memfd_create("errors", MFD_CLOEXEC);
 	pid_t pid = errors < 0
 			    ? -errno
@@ -79,6 +85,7 @@ bool backup_store_configure(struct backup_store *s, const char *text)
 	int fd = memfd_create("rclone.conf", 0); /* stays open in rclone */
 	char path[32];
 
+	s->configuration = text;
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
 	if (fd < 0 || write(fd, text, strlen(text)) < 0 || setenv("RCLONE_CONFIG", path, 1) < 0)
 		return fail_errno(s);

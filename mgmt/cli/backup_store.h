@@ -16,6 +16,7 @@
 struct backup_store {
 	const char *location;
 	bool is_scheduled;	     /* see backup_store_list */
+	const char *configuration;   /* borrowed by backup_store_configure */
 	struct backup_copies copies; /* as of the latest listing */
 	char error[BACKUP_STORE_ERROR_BYTES];
 	bool is_unknown; /* the error is that rclone or the remote does not exist */
@@ -30,6 +31,7 @@ bool backup_store_configure(struct backup_store *s, const char *text);
 /*
  * A location that does not exist yet is empty. The directory of a schedule, however, must exist and
  * must not be a mount point, so that backups never go to the local disk while a share is unmounted.
+ * On an appliance, the location of a schedule must satisfy remotes.h.
  */
 bool backup_store_list(struct backup_store *s);
 

@@ -70,8 +70,8 @@
 	  "restore the missing members, or accept fewer replicas with: cairnctl cluster copies "   \
 	  "N")                                                                                     \
 	X(UNRESTORED, 139,                                                                         \
-	  "run 'cairnctl restore FILE', or serve the current contents with 'cairnctl cluster "     \
-	  "open'")                                                                                 \
+	  "run 'cairnctl backups restore FILE', or serve the current contents with "               \
+	  "'cairnctl cluster open'")                                                               \
 	X(RECOVERING, 116,                                                                         \
 	  "start all members of the last view. If they are permanently lost, " PROBLEM_COMPARE)    \
 	X(NOT_ADDED, 117,                                                                          \

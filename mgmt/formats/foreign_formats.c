@@ -54,7 +54,7 @@ static const struct mark marks[] = {
 	  257,
 	  true,
 	  { "a tar archive", "unpack it: tar -xOf FILE NAME | cairnctl .. -" } },
-	{ "CAIRNBAK", 8, 0, true, { "a Cairn backup", "cairnctl restore FILE" } },
+	{ "CAIRNBAK", 8, 0, true, { "a Cairn backup", "cairnctl backups restore FILE" } },
 	{ "SQLite format 3",
 	  15,
 	  0,

@@ -155,6 +155,8 @@ settle() {
 	sed -i 's/^\([^:]*:[^:]*\):[0-9]*:/\1:19000:/' "$root/etc/shadow" # not today
 	rm -f "$root"/etc/{.pwd.lock,passwd-,group-,shadow-,gshadow-}
 	install -D -m 644 "$work/manifest" "$root/usr/share/cairn/manifest"
+	cat "$root"/usr/share/ca-certificates/mozilla/*.crt |
+		install -D -m 644 /dev/stdin "$root/etc/ssl/certs/ca-certificates.crt"
 	ln -s mawk "$root/usr/bin/awk"
 	: > "$root/etc/machine-id"
 	ln -sf /run/systemd/resolve/stub-resolv.conf "$root/etc/resolv.conf"

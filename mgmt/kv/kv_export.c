@@ -122,8 +122,8 @@ static int verdict(const struct ctl_call *call, const struct export *ex)
 	if (ex->timed)
 		output_note("warning: an export omits TTLs, so %" PRIu64
 			    " of these keys will no longer expire once imported\n"
-			    "  fix: to preserve TTLs and leases, use cairnctl backup and "
-			    "cairnctl restore",
+			    "  fix: to preserve TTLs and leases, use cairnctl backups export and "
+			    "cairnctl backups restore",
 			    ex->timed);
 	if (!ex->scan)
 		kv_pipe_tell_stop(ex->pipe, &ex->keys);

@@ -24,7 +24,7 @@ static int need_program(const char *name, char out[512])
 	if (process_sibling(name, out) == 0)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0514",
-			   "install it in the same directory as cairnctl",
+			   "install the packages cairn and cairn-lab, or put it next to cairnctl",
 			   "cannot find '%s' at '%s'", name, out);
 }
 

@@ -20,6 +20,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'recovered': [300, ['hermes_redis', 'raft_redis']],
     'repaired': [300, ['hermes_redis', 'raft_redis']],
     'reserved': [1200, ['hermes_redis', 'raft_redis']],
+    'partial_restore': [300, ['hermes_redis']],
     'restored': [300, ['hermes_redis', 'raft_redis']],
     'rolling': [900, ['hermes_redis', 'raft_redis']],
     'space': [600, ['hermes_valkey', 'raft_redis']],

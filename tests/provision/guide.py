@@ -44,6 +44,17 @@ def check_secured(desk, servers):
         server.shell("! test -e /etc/cairn/staged")
 
 
+def rehearse(desk):
+    """A directory stands in for the remote."""
+    desk.shell("cairnctl backups take sealed && cairnctl kv put greeting changed")
+    for command in documented("operations/backup-restore.md", "Rehearsing a restore"):
+        desk.shell(command.replace("far:cairn", "sealed"))
+    expect(desk.shell("cairnctl kv get greeting --context lab").stdout == "hello\n", "the lab")
+    desk.shell("cairnctl lab down")
+    expect(desk.shell("cairnctl kv get greeting").stdout == "changed\n", "the cluster is untouched")
+    desk.shell("cairnctl --host root@node0 backups restore sealed --prefix greeting --force")
+
+
 def check_saved_files(desk):
     """The variables work in systemd, and files survive an editor that adds a mark and CRLF."""
     get = "env CAIRN_CONFIG_DIR=/nonexistent cairnctl kv get greeting"
@@ -69,6 +80,7 @@ def test(build, _args):
         initial = servers[:3]
         follow_guide(desk, initial)
         check_secured(desk, initial)
+        rehearse(desk)
         check_saved_files(desk)
         note("passed: a secured write from a fourth machine")
 

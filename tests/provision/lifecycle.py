@@ -214,6 +214,23 @@ def test_capacity(desk, servers):
     until(lambda: report(desk, "status")["capacity"]["limited_by"] == [1], 60, "node1 is the limit")
 
 
+def test_retention(desk, servers):
+    """No change of the schedule deletes backups or drops a recipient unless it says so."""
+    servers[0].shell("mkdir -p /srv/retained")
+    desk.shell(f"cairnctl cluster create alice@node0 {SMALL} && age-keygen > colleague")
+    ctl(desk, "backups schedule /srv/retained --keep 30 --every 6h")
+    ctl(desk, "backups schedule --recipient $(age-keygen -y colleague)")
+    for _ in range(6):
+        ctl(desk, "backups schedule /srv/retained")
+    node = report(desk, "backups status")["nodes"][0]
+    expect((node["keep"], node["every_s"], len(node["recipients"])) == (30, 21600, 2), f"{node}")
+    ctl(desk, "backups stop")
+    again = "cairnctl backups schedule /srv/retained"
+    refused(desk, [], again, 5, "CAIRN-0650")
+    refused(desk, [], f"CAIRN_BACKUP_KEY=absent {again} --keep 30", 5, "CAIRN-0652")
+    expect("warning: the next backup replaces" in desk.shell(f"{again} --keep 2").stderr, "warned")
+
+
 def test_schedule(desk, servers):
     """A node that would take no backups is refused or reported, and a restore adds no password."""
     on_all(servers, lambda server: server.shell("mkdir -p /srv/backups"))
@@ -241,7 +258,7 @@ def test(build, names):
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         on_all(servers, lambda server: server.add_sudo_user("alice"))
         for name in names or ("commands", "colleague", "tls", "address", "destroy", "foreign",
-                              "firewall", "capacity", "schedule", "rename"):
+                              "firewall", "capacity", "retention", "schedule", "rename"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             on_all(servers, Host.wipe)

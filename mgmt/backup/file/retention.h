@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * retention.h: which backups `cairnctl backup --keep N` deletes.
+ * retention.h: which backups `cairnctl backups export --keep N` deletes.
  *
  * A scheduled backup may run against a cluster that was lost and recreated empty. Its backups must
  * not displace the only copies of the data, so two kinds of backup are never deleted: those of

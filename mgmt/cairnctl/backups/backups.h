@@ -9,6 +9,8 @@
 int backups_schedule(const struct ctl_call *call);
 int backups_take(const struct ctl_call *call);
 int backups_show(const struct ctl_call *call);
+int backups_list(const struct ctl_call *call);
+int backups_verify(const struct ctl_call *call);
 int backups_stop(const struct ctl_call *call);
 int backups_run(const struct ctl_call *call);
 

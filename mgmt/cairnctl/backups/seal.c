@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The pipeline from `cairnctl backup -` through this process to age. No plaintext reaches a disk.
- */
+/* Pipes `backups export -` through this process to age. No plaintext reaches a disk. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -136,7 +135,7 @@ static int finish(struct seal *s, uint64_t cluster)
 		return backup; /* it has printed its error */
 	if (backup != 0)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0942", "try again",
-				   "cairnctl backup did not complete (status %d)", backup);
+				   "the backup did not complete (status %d)", backup);
 	return s->read_error ? backup_file_fail("-", &s->reader, s->read_error) : CTL_EXIT_OK;
 }
 

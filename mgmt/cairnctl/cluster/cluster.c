@@ -120,7 +120,7 @@ int cluster_init(const struct ctl_call *call)
 		then = "; then, on an existing node: cairnctl node register";
 	else if (args_option(call, "for-backup"))
 		then = "; repeat on every initial member, then run on one of them: cairnctl "
-		       "restore";
+		       "backups restore";
 	if (rc == 0)
 		output_note("next, on this node: %s%s%s",
 			    packaged ? "systemctl start cairn" : "cairnd --config ",

@@ -246,7 +246,7 @@ int from_backup_check(const struct from_backup *b, const struct fleet_host *host
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0945",
 			   "specify the file with which the cluster was begun, or use other "
-			   "machines; cairnctl restore restores into a running cluster",
+			   "machines; cairnctl backups restore restores into a running cluster",
 			   "%s belongs to cluster %s, which was not created from this backup; "
 			   "nothing was changed",
 			   fleet_name(host), cluster);

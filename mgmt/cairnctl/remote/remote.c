@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "mgmt/backup/restore_select.h"
 #include "mgmt/cairnctl/remote/remote_frame.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
 #include "mgmt/cli/backup_source.h"
@@ -336,9 +337,15 @@ static int open_input(struct remote *r, const char *path)
 		push_numbers(r, FRAME_OPENED, CHANNEL_INPUT, EACCES, 0);
 		return CTL_EXIT_OK;
 	}
-	if (strcmp(r->call->command->path, "restore") != 0 || !backup_source_is_encrypted(path))
+	bool restores = strcmp(r->call->command->path, "backups restore") == 0;
+
+	if (restores && restore_select_is_partial(r->call)) /* spares the node the whole backup */
+		rc = restore_select_extract(r->call, &r->input);
+	else if (restores && backup_source_is_encrypted(path))
+		rc = backup_source_decrypt(path, &r->input);
+	else
 		r->input = user_open(path, &known);
-	else if ((rc = backup_source_decrypt(path, &r->input)) != CTL_EXIT_OK)
+	if (rc)
 		return rc;
 	if (r->input < 0) {
 		push_numbers(r, FRAME_OPENED, CHANNEL_INPUT, (uint32_t)errno, 0);

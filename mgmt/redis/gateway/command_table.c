@@ -331,7 +331,7 @@ static const struct command_refusal refusals[] = {
 	{ "module", "Cairn has no modules; use EVAL" },
 	{ "ssubscribe sunsubscribe spublish", "use SUBSCRIBE and PUBLISH, which reach all nodes" },
 	{ "save bgsave bgrewriteaof lastsave dump restore migrate",
-	  "every acknowledged write is already on disk; use cairnctl backup to copy data" },
+	  "every acknowledged write is already on disk; use cairnctl backups to copy data" },
 	{ "swapdb",
 	  "a key's database is part of its stored name; use MOVE, or SELECT the other database" },
 	{ "replicaof slaveof sync psync replconf failover shutdown asking",

@@ -135,6 +135,8 @@ def local_schedule(lab):
     expect(json.loads(stored.read_text())["requested_s"] == 1, "another backup is due")
     taken = Path(lab.ctl("backups", "take", *config, code=0).out.strip())
     expect(taken.name in os.listdir(destination), f"{taken} is at the schedule's destination")
+    expect(str(taken) in lab.ctl("backups", "list", code=0).out, "list finds the destination")
+    expect(str(taken) in lab.ctl("backups", "verify", code=0).err, "verify takes the newest")
     stored.unlink()
 
 
@@ -173,6 +175,21 @@ def other_key(lab):
     expect(not os.path.exists(lab.path("absent")), "no key was created")
 
 
+def list_and_verify(lab):
+    lab.env.update(RCLONE_CONFIG_NEAR_TYPE="alias", RCLONE_CONFIG_NEAR_REMOTE=lab.path("near"))
+    lab.error("CAIRN-0433", 3, "backups", "list", "near:cairn")
+    old, new = take(lab, "near:cairn"), take(lab, "near:cairn")
+    os.truncate(lab.path("near", "cairn", old.name), 100)
+    listed = lab.ctl("backups", "list", "near:cairn", "-o", "json", code=0).json()["backups"]
+    expect([(b["path"], b["complete"]) for b in listed] == [(str(old), False), (str(new), True)],
+           f"{listed}")
+    found = lab.ctl("backups", "verify", "near:cairn", "-o", "json", code=0).json()
+    expect(found["keys"] == RECORDS.count("\n") and found["settings"], f"{found}")
+    lab.error("CAIRN-0941", 1, "backups", "verify", old)
+    lab.error("CAIRN-0941", 1, "backups", "verify", new,
+              env={"CAIRN_BACKUP_KEY": lab.path("wrong")})
+
+
 def sized_lab(lab):
     """The default lab cannot hold a hosted database."""
     lab.ctl("hosted", "create", "jobs", "--port", free_port(), "--memory", "32MiB", "--force",
@@ -201,7 +218,8 @@ def test(build, _):
                        CAIRN_CONFIG_DIR=lab.path("config"))
         lab.up("--secure", "--wal-bytes", "1GiB")
         lab.ctl("kv", "import", "-", data=RECORDS, code=0)
-        for step in encryption, scheduled, local_schedule, omitted_options, other_key, sized_lab:
+        for step in (encryption, scheduled, local_schedule, omitted_options, other_key,
+                     list_and_verify, sized_lab):
             step(lab)
             note(f"passed: {step.__name__}")
 

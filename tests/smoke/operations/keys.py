@@ -24,7 +24,7 @@ LOOK = {"lease show", "lease list", "locks", "elect show", "log list", "log info
         "cluster info", "node list", "leader show", "events", "status", "health", "latency",
         "top", "trace", "metrics", "support", "api", "nic status",
         "nic list", "system status", "version", "kv get", "kv list", "kv count", "kv export",
-        "kv ttl", "kv watch", "backup", "keys status", "client list", "cluster verify",
+        "kv ttl", "kv watch", "backups export", "keys status", "client list", "cluster verify",
         "config get", "backups status"}
 CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
           "log append", "log trim", "log repair", "log delete",
@@ -36,7 +36,7 @@ CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
           "node undrain", "node remove", "node locate", "member replace", "node start",
           "node stop", "node restart", "leader transfer", "system update", "system back",
           "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
-          "kv persist", "kv txn", "kv import", "restore", "redis", "keys install",
+          "kv persist", "kv txn", "kv import", "backups restore", "redis", "keys install",
           "keys set", "keys rotate", "keys retire", "keys export", "client add", "client grant",
           "client revoke", "client rotate", "client retire", "client remove", "provision"}
 HERE = {"hosted export",
@@ -46,7 +46,8 @@ HERE = {"hosted export",
         "node add", "node replace", "nic bind", "kv endpoints",
         "node address", "cluster tls", "cluster upgrade", "cluster destroy", "context list",
         "context use", "context set", "context export", "context import", "context delete",
-        "backups schedule", "backups take", "backups stop", "backups run"}
+        "backups schedule", "backups take", "backups stop", "backups run",
+        "backups list", "backups verify"}
 
 
 class Answer:
@@ -105,9 +106,9 @@ def table(lab):
             refused(raw(lab, VIEWER, *words), "CAIRN-0905", 4)
         elif path == "system status":
             refused(raw(lab, VIEWER, *words), "CAIRN-0909", 2)  # this is no appliance
-        elif path == "backup":
-            expect(raw(lab, VIEWER, path, "-").out.startswith(b"CAIRNBAK"), "a viewer may copy")
-            refused(raw(lab, VIEWER, path, "/tmp/x"), "CAIRN-0904", 2)
+        elif path == "backups export":
+            expect(raw(lab, VIEWER, "backup", "-").out.startswith(b"CAIRNBAK"), "a viewer may copy")
+            refused(raw(lab, VIEWER, *path.split(), "/tmp/x"), "CAIRN-0904", 2)
         elif path == "support":
             expect(b"======== " in raw(lab, VIEWER, path, "-").out, "a viewer may pack it")
             refused(raw(lab, VIEWER, path, "/tmp/x"), "CAIRN-0904", 2)

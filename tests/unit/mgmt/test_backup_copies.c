@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "mgmt/backup/file/copies.h"
+#include "mgmt/backup/file/remotes.h"
 #include "replication/core/base.h"
 
 #define NAME "cairn-2026-03-01T020000Z-0000000000c0ffee-12keys-3400bytes.age"
@@ -97,6 +98,32 @@ static void a_successor_is_chosen_but_a_concurrent_cluster_is_not(void **state)
 	assert_ptr_equal(alternative(all, 4), &all[3]);
 }
 
+static void an_appliance_accepts_only_network_remotes(void **state)
+{
+	static const char s3[] = "[far]\nenv_auth = false\nsecret_access_key = hidden\ntype = s3\n";
+	static const char *const refused[][2] = {
+		{ "/srv/backups", "" },
+		{ "far:cairn", "" },
+		{ "fa:cairn", s3 },
+		{ ":local:/srv", s3 },
+		{ "far,type=local:/srv", s3 },
+		{ "far:cairn", "[far]\ntype = local\n" },
+		{ "far:cairn", "[far]\ntype = s3\n[other]\n" },
+		{ "far:cairn", "[far]\ntype = s3\nenv_auth = true\n" },
+		{ "far:cairn", "[far]\ntype = webdav\nbearer_token_command = hidden" },
+	};
+	char reason[128];
+
+	(void)state;
+	assert_true(backup_remote_is_confined("far:cairn", s3, reason, sizeof(reason)));
+	for (size_t i = 0; i < sizeof(refused) / sizeof(*refused); i++)
+		assert_false(backup_remote_is_confined(refused[i][0], refused[i][1], reason,
+						       sizeof(reason)));
+	assert_string_equal(
+		reason,
+		"an appliance does not accept the option 'bearer_token_command' of this remote");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -104,6 +131,7 @@ int main(void)
 		cmocka_unit_test(retention_counts_only_complete_backups_of_the_cluster),
 		cmocka_unit_test(the_last_backup_before_a_loss_is_kept),
 		cmocka_unit_test(a_successor_is_chosen_but_a_concurrent_cluster_is_not),
+		cmocka_unit_test(an_appliance_accepts_only_network_remotes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
