@@ -301,7 +301,7 @@ uint64_t wal_deadline_ns(const struct wal *w)
 		return UINT64_MAX;
 	if (w->batch->record_count > 0 && next_ns > w->active_ns)
 		return next_ns;
-	if (w->config.seal_ns == 0)
+	if (w->config.seal_ns == 0 || w->seals_paused)
 		return UINT64_MAX;
 	if (!idle(w) || w->tail_sealed || wal_room(w) < BLOCK_BYTES)
 		return UINT64_MAX;
@@ -433,6 +433,11 @@ uint64_t wal_extent(const struct wal *w)
 uint32_t wal_last_incarnation(const struct wal *w)
 {
 	return w->wrote;
+}
+
+void wal_pause_seals(struct wal *w, bool is_paused)
+{
+	w->seals_paused = is_paused;
 }
 
 void wal_clear_forgot(struct wal *w)

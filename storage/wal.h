@@ -199,6 +199,9 @@ uint64_t wal_latency_ns(const struct wal *w, uint64_t now_ns);
 uint64_t wal_extent(const struct wal *w);
 uint32_t wal_last_incarnation(const struct wal *w);
 
+/* While seals are paused, an idle log does not grow. */
+void wal_pause_seals(struct wal *w, bool is_paused);
+
 /* wal_clear_forgot: the superblock need not say any more that the disk had forgotten something. */
 void wal_clear_forgot(struct wal *w);
 

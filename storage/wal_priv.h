@@ -126,6 +126,7 @@ struct wal {
 	enum wal_mode mode;
 	int failed;
 	uint32_t chain_crc; /* of the last batch head sent (or recovered) */
+	bool seals_paused;
 	bool tail_sealed;   /* nothing durable lacks a later head that says so */
 	uint64_t durable_batch;
 	uint64_t submitted;

@@ -134,6 +134,7 @@ unit_tests = [
   {'name': 'membership_idle', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_identity', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_rival', 'deps': replication_dep, 'rigs': ['membership'], 'timeout': 240, 'sample': true},
+  {'name': 'membership_founding', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_trust', 'deps': replication_dep, 'rigs': ['membership']},
   {'name': 'membership_usage', 'deps': replication_dep},
   {'name': 'membership_late', 'deps': replication_dep, 'rigs': ['membership']},

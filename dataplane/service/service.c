@@ -405,6 +405,7 @@ static bool carry_out(struct view_service *s)
 	announce_version(s, s->order.view.version);
 	quota_set_nodes(s->shards, s->order.capacity);
 	s->base->apart = !s->order.known;
+	wal_pause_seals(s->log->wal, s->base->apart);
 	s->links->is_idle = s->order.idle_ns != 0;
 	if (s->order.whole)
 		wal_clear_forgot(s->log->wal);
@@ -496,7 +497,8 @@ static struct view_board_health own_health(struct view_service *s)
 		struct replica_status status = replica_status(r);
 		const struct raft *raft = replica_raft(r);
 
-		if (status.failed && !h.failed) /* its silence would look like a broken link */
+		/* The silence of such a shard would look like a broken link. */
+		if ((status.failed || status.outgrown) && !h.failed)
 			h.space = SPACE_OLD_FULL;
 		h.retired |= status.retired;
 		h.unverified |= status.unverified;
@@ -715,7 +717,7 @@ static void give_events(struct view_service *s)
 	if (ask_due(s))
 		(void)step(s, &ask);
 	if (s->has_positions &&
-	    wal_padding(s->log->wal) >= RECORD_HEAD_BYTES + round_up(EVIDENCE_POSITIONS_BYTES, 8))
+	    wal_padding(s->log->wal) >= RECORD_HEAD_BYTES + round_up(EVIDENCE_RECORD_BYTES, 8))
 		(void)step(s, &(struct membership_event) { .kind = MEMBERSHIP_EVENT_WRITING });
 }
 
@@ -812,6 +814,7 @@ void view_service_start(struct view_service *s, uint64_t extent)
 	if (!s->base->config.service)
 		return;
 	s->base->apart = true;
+	wal_pause_seals(s->log->wal, true); /* a longer log would hide a loss (evidence.h) */
 	s->began = extent;
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		if (replica_raft(s->base->own[i]))

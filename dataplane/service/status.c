@@ -5,6 +5,7 @@
  */
 #include "dataplane/service/service.h"
 #include "replication/membership/evidence.h"
+#include "replication/membership/founding.h"
 #include "replication/membership/trust.h"
 
 #include "dataplane/base/key_board.h"
@@ -196,7 +197,7 @@ static void publish(struct view_service *s)
 		.rivals = rivals_of(m),
 		.evidence = membership_evidence(m),
 		.suspects = membership_suspects(m),
-		.awaited = membership_awaited(m),
+		.awaited = membership_awaits_founders(m) ? CONTROL_WAITS : membership_awaited(m),
 	};
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)

@@ -66,7 +66,8 @@ struct control_status {
 	 */
 	uint8_t rivals;
 	uint8_t evidence; /* membership_evidence */
-	uint8_t suspects, awaited; /* bitmaps: see membership/trust.h */
+	/* Bitmaps: see membership/trust.h. awaited is CONTROL_WAITS during a wait for founders. */
+	uint8_t suspects, awaited;
 };
 
 struct control_event {

@@ -183,6 +183,7 @@ static const struct ctl_option options_change[] = {
 };
 static const struct ctl_option options_resume[] = {
 	OPTION_DIR, OPTION_SOCKET,
+	{"bootstrap", NULL, "start a new cluster without its missing initial members", 0},
 	{"timeout", "TIME", "time to wait for the node's response (default 10s)", 't'},
 	{"yes", NULL, "do not ask for confirmation", 'y'},
 	{0},

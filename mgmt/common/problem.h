@@ -189,6 +189,10 @@
 	X(VERIFY_INCOMPLETE, 171,                                                                  \
 	  "retry when cairnctl status shows that all nodes serve and run release 0.3.0 or later")  \
 	X(VERIFY_RUNNING, 173, "wait for it to finish")                                            \
+	X(AWAITING_FOUNDERS, 175,                                                                  \
+	  "start the missing nodes. If they hold data, do not continue without them: see "         \
+	  "docs/operations/disaster-recovery.md. To start a new cluster without them, run: "       \
+	  "cairnctl cluster resume --bootstrap")                                                   \
 	X(AWAITING_NODES, 176,                                                                     \
 	  "start the missing nodes. To continue without them, and lose any writes that only "      \
 	  "their disks have, run: cairnctl cluster resume")                                        \

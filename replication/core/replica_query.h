@@ -60,6 +60,7 @@ struct replica_status {
 	bool retired;	 /* this node was excluded from the write set and must restart */
 	bool unverified; /* Hermes: this member awaits reconciliation and does not serve yet */
 	bool copying;	 /* Raft engine: lags beyond the in-memory log, so reads wait */
+	bool outgrown;	 /* Raft engine: the last snapshot did not fit, and none has since */
 	bool throttled;	 /* Raft engine: this leader limits its commit rate */
 	bool others_have_room; /* all other members are reachable and report free space */
 	uint8_t there;	       /* bitmap of peers heard from recently */

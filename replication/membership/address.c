@@ -212,7 +212,7 @@ static uint64_t try_ns(const struct membership *m, uint8_t node)
 
 static void seek(struct membership *m)
 {
-	bool lost = !watch_hears_majority(m);
+	bool lost = !watch_hears_majority(m) || membership_awaits_founders(m);
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		struct membership_address *p = &m->address[n];

@@ -79,15 +79,6 @@ static bool known(const struct membership_state *s, const struct membership_comm
 	return c->node < NODES_MAX && s->node[c->node].want != WANT_NONE;
 }
 
-static uint8_t living(const struct membership *m)
-{
-	uint8_t alive = 0;
-
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		alive |= watch_alive(m, n) ? membership_bit(n) : 0;
-	return alive;
-}
-
 /*
  * A command that takes a member out may rely on a leaving node as the last resort. That node must
  * then stay. If every member were leaving, each would wait for another to take over its data.
@@ -106,7 +97,7 @@ static void keep_last_resorts(const struct membership *m, struct membership_stat
 static uint8_t leaves_enough(const struct membership *m, const struct membership_state *s,
 			     const struct membership_command *c)
 {
-	uint8_t left = s->members & living(m) & (uint8_t)~membership_bit(c->node);
+	uint8_t left = s->members & watch_running(m) & (uint8_t)~membership_bit(c->node);
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (s->node[n].flags & (MEMBER_DRAINED | MEMBER_LEAVING))
@@ -187,7 +178,7 @@ static bool raft_shards_live(const struct membership *m, const struct membership
 		if (membership_witness(s, n))
 			voters |= membership_bit(n);
 	voters &= (uint8_t)~membership_bit(node);
-	return raft_is_majority(living(m), voters);
+	return raft_is_majority(watch_running(m), voters);
 }
 
 static uint8_t do_drain(const struct membership *m, struct membership_state *s,
@@ -223,7 +214,7 @@ static uint8_t do_remove(const struct membership *m, struct membership_state *s,
 	code = leaves_enough(m, s, c);
 	if (code != COMMAND_DONE)
 		return code;
-	if (!raft_is_majority(living(m), voters) || !raft_shards_live(m, s, c->node))
+	if (!raft_is_majority(watch_running(m), voters) || !raft_shards_live(m, s, c->node))
 		return COMMAND_QUORUM;
 	return COMMAND_DONE;
 }
@@ -231,7 +222,7 @@ static uint8_t do_remove(const struct membership *m, struct membership_state *s,
 static uint8_t do_copies(const struct membership *m, struct membership_state *s,
 			 const struct membership_command *c)
 {
-	uint8_t there = s->members & living(m);
+	uint8_t there = s->members & watch_running(m);
 	uint32_t data = 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
@@ -402,7 +393,7 @@ void command_on_event(struct membership *m, const struct membership_event *ev,
 	uint32_t revision = seen(m);
 	k = asked_take(m, m->config.node, ev->command);
 	if (k && k->command.verb == VERB_RESUME) {
-		asked_answer(m, k, trust_resume(m), a);
+		asked_answer(m, k, trust_resume(m, k->command.flags & COMMAND_FORCE), a);
 		return;
 	}
 	if (k) {

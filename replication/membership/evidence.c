@@ -26,9 +26,10 @@ void evidence_recover(struct membership *m, const struct raft_record *record)
 	struct evidence_positions *p = &m->evidence.known;
 	const uint8_t *in = record->entry.data;
 
-	if (record->entry.bytes != EVIDENCE_POSITIONS_BYTES)
+	m->evidence.has_origin = record->entry.bytes == EVIDENCE_RECORD_BYTES;
+	if (record->entry.bytes != EVIDENCE_POSITIONS_BYTES && !m->evidence.has_origin)
 		return;
-	memcpy(m->evidence.logged, in, EVIDENCE_POSITIONS_BYTES);
+	memcpy(m->evidence.logged, in, record->entry.bytes);
 	p->committed = load_u32(in);
 	p->holders = in[4];
 	p->unsafe = in[5];
@@ -52,11 +53,11 @@ void evidence_start(struct membership *m)
 
 bool evidence_restate(const struct membership *m, struct raft_record *ret)
 {
-	*ret = (struct raft_record) {
-		.kind = RAFT_RECORD_USER,
-		.entry = { .data = m->evidence.logged, .bytes = EVIDENCE_POSITIONS_BYTES },
-	};
-	return m->evidence.logged[4] != 0;
+	const struct evidence *e = &m->evidence;
+
+	*ret = (struct raft_record) { .kind = RAFT_RECORD_USER, .entry.data = e->logged };
+	ret->entry.bytes = e->has_origin ? EVIDENCE_RECORD_BYTES : EVIDENCE_POSITIONS_BYTES;
+	return e->logged[4] != 0 || e->has_origin;
 }
 
 bool membership_has_positions(const struct membership *m)
@@ -68,6 +69,7 @@ void evidence_log(struct membership *m, struct membership_actions *a)
 {
 	struct membership_action *persist;
 
+	must(!m->evidence.is_final || m->self.state != LIFE_ASKS); /* such a log stays untouched */
 	m->evidence.changed_ns = 0;
 	if (m->failed)
 		return;
@@ -78,6 +80,48 @@ void evidence_log(struct membership *m, struct membership_actions *a)
 	for (const struct membership_action *b = a->list; b < persist; b++)
 		persist->persist_seq += b->kind == MEMBERSHIP_ACTION_PERSIST;
 	(void)evidence_restate(m, &persist->record);
+}
+
+/* An origin is void if a later incarnation has not repeated it, as after a downgrade. */
+void evidence_find_origin(struct membership *m)
+{
+	const uint8_t *origin = m->evidence.logged + EVIDENCE_POSITIONS_BYTES;
+
+	m->evidence.has_origin &= load_u32(origin + 12) == m->health.wrote &&
+				  load_u64(origin) <= m->health.began && !m->self.forgot;
+	m->self.began = m->evidence.has_origin ? load_u64(origin) : m->health.began;
+	m->self.entries = m->evidence.has_origin ? load_u32(origin + 8) : m->health.entries;
+}
+
+void evidence_keep_origin(struct membership *m, struct membership_actions *a)
+{
+	uint8_t *origin = m->evidence.logged + EVIDENCE_POSITIONS_BYTES;
+
+	must(m->self.counted);
+	m->evidence.has_origin |= m->self.suspect && !m->self.forgot &&
+				  membership_supports(&m->latest, FEATURE_LOSS_EVIDENCE);
+	store_u64(origin, m->self.began);
+	store_u32(origin + 8, m->self.entries);
+	store_u32(origin + 12, m->config.incarnation);
+	if (m->evidence.has_origin)
+		evidence_log(m, a);
+}
+
+uint64_t evidence_mark(const struct membership *m)
+{
+	if (m->evidence.has_origin || m->durable < m->evidence.origin_end_seq)
+		return m->self.began;
+	return max_u64(m->self.began, m->health.mark);
+}
+
+/* Whether a view has admitted this incarnation, or none will resume from this disk. */
+static bool is_origin_recorded(const struct membership *m)
+{
+	const struct membership_state *s = &m->agreed;
+	uint8_t sources = membership_write_set(s) | membership_standbys(s);
+
+	return s->node[m->config.node].incarnation == m->config.incarnation ||
+	       (m->current && !membership_has(sources, m->config.node));
 }
 
 /* Whether this incarnation is a member of a view that accepts writes, and has peers to observe. */
@@ -95,6 +139,7 @@ static void observe(struct membership *m)
 {
 	struct evidence_positions *p = &m->evidence.known;
 
+	must(identity_is_known(m));
 	if (m->evidence.first_epoch == 0)
 		m->evidence.first_epoch = m->view.epoch;
 	if (m->agreed.engine == ENGINE_RAFT)
@@ -121,6 +166,11 @@ void evidence_look(struct membership *m, struct membership_actions *a)
 
 	if (is_observer(m))
 		observe(m);
+	if (e->has_origin && !m->failed && is_origin_recorded(m)) {
+		e->has_origin = false;
+		evidence_log(m, a);
+		e->origin_end_seq = a->list[a->count - 1].persist_seq;
+	}
 	encode(known, &e->known);
 	if (e->changed_ns == 0 && memcmp(known, e->logged, sizeof(known)) != 0)
 		e->changed_ns = m->now_ns;

@@ -34,9 +34,20 @@ struct evidence_positions {
 };
 #define EVIDENCE_POSITIONS_BYTES (8u + 12u * NODES_MAX)
 
+/*
+ * A node's own starts lengthen its logs, which would hide what they have lost. A suspect node
+ * therefore logs its origin, the length with which it became suspect, before anything else. It
+ * reports only that length, across any number of starts, until the cluster state has recorded it.
+ * The origin follows the positions in their record, and a record without one ends it:
+ *   0  u64 began   8  u32 entries   12  u32 incarnation that wrote the record
+ */
+#define EVIDENCE_RECORD_BYTES (EVIDENCE_POSITIONS_BYTES + 16u)
+
 struct evidence {
 	struct evidence_positions known;	  /* the newest, which may not be logged yet */
-	uint8_t logged[EVIDENCE_POSITIONS_BYTES]; /* the newest record */
+	uint8_t logged[EVIDENCE_RECORD_BYTES]; /* the newest record */
+	bool has_origin; /* that record has an origin */
+	uint64_t origin_end_seq; /* of the record that ended the origin; 0: none has */
 	uint64_t changed_ns;			  /* since when the two differ; 0: they do not */
 	uint64_t began[NODES_MAX];		  /* from each peer's probes: began and entries */
 	uint32_t entries[NODES_MAX];
@@ -63,6 +74,13 @@ void evidence_recover(struct membership *m, const struct raft_record *record);
 void evidence_start(struct membership *m);
 /* Fills in the record for a checkpoint. Returns false if there is none. */
 bool evidence_restate(const struct membership *m, struct raft_record *ret);
+
+/* Call at the first health report. Sets the length and the entries that the node started with. */
+void evidence_find_origin(struct membership *m);
+/* Call before this incarnation writes anything else. */
+void evidence_keep_origin(struct membership *m, struct membership_actions *a);
+/* Returns the length to report. No later start of an intact disk reports less. */
+uint64_t evidence_mark(const struct membership *m);
 
 /* Call after every event. Stops the node if a Raft group has diverged. */
 void evidence_after_step(struct membership *m, struct membership_actions *a);

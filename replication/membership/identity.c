@@ -227,6 +227,7 @@ static void accept(struct membership *m, const struct membership_event *ev,
 {
 	struct membership_life *l = &m->life[ev->from];
 
+	must(q->life != 0);
 	if (q->flags & QUESTION_ASKS) {
 		l->next = q->life;
 		l->next_ns = m->now_ns;
@@ -404,12 +405,12 @@ void identity_send(struct membership *m, struct membership_actions *a)
 		.life = m->config.life,
 		.previous_life = m->config.previous_life,
 		.began = m->self.began,
-		.mark = max_u64(m->self.began, m->health.mark),
+		.mark = evidence_mark(m),
 		.revision = m->agreed.revision,
 		/* Who is known has written since. */
 		.wrote = identity_is_known(m) ? m->config.incarnation : m->self.wrote,
 		.count = ++m->self.count,
-		.entries = m->health.entries,
+		.entries = m->self.entries,
 	};
 
 	m->strangers = 0;
@@ -528,6 +529,7 @@ void identity_turn(struct membership *m, struct membership_actions *a)
 	/* Who must start anew does not begin before: only the next process knows what it forgot. */
 	if (m->self.state == LIFE_ASKS && m->self.counted && !m->restart_told && !refused(m) &&
 	    vouched(m)) {
+		evidence_keep_origin(m, a);
 		raft_renew(m->raft);
 		move(m, LIFE_PROVES);
 	}
@@ -556,15 +558,18 @@ static void overhear_twin(struct membership *m, const struct membership_answer *
 }
 
 /*
- * is_new_disk: the log here names another one for that number, and this one knows no later voters:
- * it cannot tell who was here before.
+ * Whether the sender can neither accept nor reject this node, because its disk is not registered
+ * and it knows of no later voters. If no disk is registered for its ID, that applies only to an
+ * empty log: a founder that started late may have been registered while this node was down.
  */
 static bool is_new_disk(const struct membership *m, const struct membership_event *ev,
 			const struct membership_answer *v)
 {
 	uint32_t disk_id = m->latest.node[ev->from].disk_id;
 
-	return disk_id != 0 && disk_id != ev->disk_id && v->conf_index <= raft_conf_index(m->raft);
+	return disk_id != ev->disk_id && !identity_knows_disk(m, ev->from, ev->disk_id) &&
+	       v->conf_index <= raft_conf_index(m->raft) &&
+	       (disk_id != 0 || (split_brain_has_data(m) && ev->message->log_term <= 1));
 }
 
 static void on_answer(struct membership *m, const struct membership_event *ev,
@@ -583,7 +588,7 @@ static void on_answer(struct membership *m, const struct membership_event *ev,
 		return;
 	if (v.count <= m->self.settled)
 		return; /* to a question of before it was known: it is in views by now */
-	if (v.verdict == VERDICT_TWIN && is_new_disk(m, ev, &v))
+	if ((v.verdict == VERDICT_TWIN || v.verdict == VERDICT_WELL) && is_new_disk(m, ev, &v))
 		return;
 	if (v.verdict == VERDICT_WELL && holds(m, ev->from) &&
 	    v.count <= m->self.question[ev->from])
@@ -700,8 +705,8 @@ void identity_on_health(struct membership *m, struct membership_actions *a)
 {
 	if (!m->self.counted) {
 		m->self.counted = true;
-		m->self.began = m->health.began;
 		m->self.wrote = m->health.wrote;
+		evidence_find_origin(m);
 		trust_on_start(m);
 	}
 	/* A shard has found that its data is stale. A shadow only copied it from a stale donor. */

@@ -14,6 +14,8 @@ static void apply(struct membership *m, uint64_t index, struct membership_action
 	struct raft_entry e;
 	bool took = false;
 
+	must(index == m->applied + 1);
+	must(index <= raft_commit(m->raft));
 	raft_entry(m->raft, index, &e);
 	m->applied = index;
 	if (e.kind == RAFT_ENTRY_DATA && index > m->agreed.revision) {
@@ -85,6 +87,10 @@ static void take_actions(struct membership *m, struct membership_actions *a)
 			out = membership_act(a, MEMBERSHIP_ACTION_SEND);
 			out->to = in->to;
 			out->message = in->message;
+			/* A majority of founders may ask one that was formatted to join. */
+			if (founding_is_pending(m) && watch_hears_majority(m) &&
+			    (in->message.type == RAFT_PRE_VOTE || in->message.type == RAFT_VOTE))
+				out->message.flags |= RAFT_BLANK;
 			break;
 		case RAFT_ACTION_PERSIST:
 			out = membership_act(a, MEMBERSHIP_ACTION_PERSIST);
@@ -155,6 +161,9 @@ static void propose(struct membership *m, struct membership_actions *a)
 	struct raft_event ev = { .kind = RAFT_EVENT_PROPOSE, .data = m->entry_out };
 	int32_t asked = p->asked;
 
+	must((p->state.members & p->state.shadows) == 0);
+	must((p->state.recovered & ~p->state.members) == 0);
+	must(membership_version(&p->state) <= version_release_of(m, m->config.node));
 	p->propose = false;
 	p->asked = -1;
 	resumption_track(m, &p->state);

@@ -365,14 +365,9 @@ static bool carries_history(const struct raft_message *message)
 	       message->type == RAFT_SNAPSHOT || message->type == MEMBERSHIP_GRANT;
 }
 
-/*
- * The Raft core distrusts the vote of an empty log, because its node could be the successor of a
- * removed voter. The first disk that was registered for an ID is no successor.
- */
 static void give_message(struct membership *m, const struct membership_event *ev,
 			 struct membership_actions *a)
 {
-	const struct membership_node *sender = membership_node_of(m, ev->from);
 	struct raft_message message = *ev->message;
 	struct raft_event raft = {
 		.kind = RAFT_EVENT_MESSAGE,
@@ -380,9 +375,7 @@ static void give_message(struct membership *m, const struct membership_event *ev
 		.message = &message,
 	};
 
-	if ((message.type == RAFT_PRE_VOTE_ACK || message.type == RAFT_VOTE_ACK) &&
-	    sender->floor == 0 && sender->disk_id != 0 && sender->disk_id == ev->disk_id)
-		message.flags &= (uint8_t)~RAFT_BLANK;
+	message.flags = founding_on_message(m, ev);
 	membership_give(m, &raft, a);
 }
 
@@ -398,8 +391,6 @@ static void on_message(struct membership *m, const struct membership_event *ev,
 		introduced(m, ev, a);
 		return;
 	}
-	if (split_brain_withholds_vote(m, ev->message))
-		return;
 	/* Late: as if lost on the way, or its followers would take it for a sign of life. */
 	if (ev->incarnation <= m->peer_down[ev->from])
 		return;
@@ -700,6 +691,15 @@ const struct membership_counters *membership_counters(const struct membership *m
 
 void membership_check(const struct membership *m)
 {
+	must(m->self.counted || m->self.state == LIFE_ASKS || m->config.life == 0);
+	must(m->self.state != LIFE_ASKS || raft_role(m->raft) == RAFT_FOLLOWER);
+	must(identity_is_known(m) || m->lease_end_ns == 0);
+	must(!(m->self.suspect && m->self.overridden));
+	must(m->self.suspect || !raft_is_suspect(m->raft));
+	must(!m->evidence.has_origin || m->evidence.origin_end_seq == 0);
+	must(!membership_has(m->reach, m->config.node));
+	must(m->durable_given <= m->durable);
+	must(m->confirmed_seq <= m->report_seq);
 	must(m->latest.revision >= m->agreed.revision || m->latest.revision <= raft_last(m->raft));
 	must(m->applied <= raft_commit(m->raft) || m->applied == 1);
 	must((m->agreed.members & m->agreed.shadows) == 0);

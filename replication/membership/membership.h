@@ -128,7 +128,8 @@ enum membership_verb {
 	VERB_RESUME = 10,  /* trust the disks of the running nodes (trust.h); never forwarded */
 };
 
-#define COMMAND_FORCE 0x01u /* do it although it leaves fewer copies than copies_min */
+/* Accept fewer copies than copies_min. With VERB_RESUME: do not wait for founders (founding.h). */
+#define COMMAND_FORCE 0x01u
 #define COMMAND_AGAIN 0x02u /* it was sent before; the service's own to set */
 
 struct membership_command {

@@ -13,6 +13,7 @@
 #include "replication/core/wire/raft_wire.h"
 #include "replication/membership/cadence.h"
 #include "replication/membership/evidence.h"
+#include "replication/membership/founding.h"
 #include "replication/membership/version.h"
 #include "replication/membership/wire.h"
 
@@ -92,6 +93,7 @@ struct membership_life {
 	bool forgot;   /* it is still making up for what its disk had forgotten */
 	bool suspect, overridden; /* trust.h */
 	uint32_t resumed; /* the life whose disk an operator has accepted */
+	uint32_t founder; /* the unregistered disk to which an operator has given a vote */
 	uint32_t twin; /* the last one refused, and what it said */
 	uint32_t twin_count, twin_words;
 	uint64_t twin_ns; /* it surely lived then; 0: never */
@@ -108,9 +110,9 @@ struct membership_rival {
 struct membership_own_life {
 	enum membership_self state;
 	bool counted; /* began, wrote are known */
-	bool forgot, suspect, overridden;
+	bool forgot, suspect, overridden, may_found;
 	uint64_t known_ns; /* when the state became LIFE_KNOWN */
-	uint32_t wrote, count;
+	uint32_t wrote, entries, count;
 	uint32_t settled; /* count when it was known: answers to older questions are late */
 	uint64_t began;
 	uint64_t asked_ns, answered_ns; /* first */
@@ -399,6 +401,7 @@ void lease_send_end(struct membership *m, struct membership_actions *a);
 
 /* watch.c */
 bool watch_alive(const struct membership *m, uint8_t node);
+uint8_t watch_running(const struct membership *m); /* bitmap of the nodes that are alive */
 /* watch_silent_ns: how long nothing has come from it while this node ran. */
 uint64_t watch_silent_ns(const struct membership *m, uint8_t node);
 /* watch_is_down: the life that was last heard of is over, says its supervisor. */

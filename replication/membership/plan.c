@@ -299,6 +299,7 @@ static bool exclude(struct membership *m)
 	s = plan_edit(m);
 	s->members &= (uint8_t)~gone;
 	s->shadows &= (uint8_t)~gone;
+	must(s->members != 0);
 	s->recovered &= s->members & membership_unverified(m);
 	mark_left_out(m, s, left_out);
 	m->counters.exclusions += raft_bits(gone);
@@ -332,6 +333,7 @@ static bool hold_down_returned(struct membership *m)
 
 void plan_admit(struct membership *m, struct membership_state *s, uint8_t node)
 {
+	must(plan_has_restarted(m, node)); /* a registered disk, in an unused incarnation */
 	s->node[node].incarnation = newest_incarnation(m, node);
 	s->node[node].since = MEMBERSHIP_SELF;
 	s->node[node].flags &= (uint8_t) ~(MEMBER_LEFT_OUT | MEMBER_LATE);
@@ -491,17 +493,17 @@ static bool relieve_slow_leaders(struct membership *m)
 
 /* ---- identities, voters ---------------------------------------------------------------------- */
 
-/* identify: from now on only that very disk counts as this node. */
+/* Registers the disks of new nodes. One entry registers all founders, even those that are down. */
 static void identify(struct membership *m)
 {
 	struct membership_state *s = NULL;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		uint32_t disk_id = n == m->config.node ? m->config.disk_id : m->peer_disk_id[n];
+		bool runs = watch_alive(m, n) && newest_incarnation(m, n) > m->agreed.node[n].floor;
 
 		if (m->agreed.node[n].want == WANT_NONE || m->agreed.node[n].disk_id != 0 ||
-		    disk_id == 0 || !watch_alive(m, n) ||
-		    newest_incarnation(m, n) <= m->agreed.node[n].floor)
+		    disk_id == 0 || !(runs || founding_is_pending(m)))
 			continue;
 		s = s ? s : plan_edit(m);
 		s->node[n].disk_id = disk_id;
@@ -578,12 +580,10 @@ static struct raft_conf next_conf(const struct membership *m)
 {
 	const struct raft_conf *now = raft_conf(m->raft);
 	struct raft_conf conf = wanted_conf(m);
-	uint8_t nodes = conf.voters | conf.learners, alive = 0, stale = 0;
+	uint8_t nodes = conf.voters | conf.learners, alive = watch_running(m), stale = 0;
 
-	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		alive |= watch_alive(m, n) ? membership_bit(n) : 0;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
 		stale |= identity_is_stale(m, n) ? membership_bit(n) : 0;
-	}
 	conf.voters = shard_voters_next(m, conf.voters);
 	if (!raft_is_majority(alive, conf.voters) || raft_is_majority(stale, conf.voters))
 		conf.voters = now->voters;
@@ -748,6 +748,8 @@ void plan_next(struct membership *m)
 	bool anew = m->agreed.members == 0;
 	bool hermes = m->agreed.engine == ENGINE_HERMES && !is_worth_waiting(m);
 
+	must(membership_leads(m));
+	must(identity_is_known(m));
 	if (!may_lead(m))
 		return;
 	if (m->now_ns < m->hand_over_ns && m->hand_overs < HAND_OVERS_MAX)

@@ -71,6 +71,8 @@ static void resume(struct membership *m, uint8_t survivors, uint8_t restarted)
 {
 	struct membership_state *s = plan_edit(m);
 
+	must((restarted & ~restart_candidates(m)) == 0); /* no write has committed without them */
+	must((survivors & ~m->agreed.members) == 0);
 	s->members = s->recovered = survivors | restarted;
 	if (survivors == 0)
 		s->shadows = 0;

@@ -127,11 +127,7 @@ static uint8_t data_nodes(const struct membership_state *s)
 
 static uint8_t absent_nodes(const struct membership *m)
 {
-	uint8_t set = 0;
-
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		set |= watch_alive(m, n) ? 0 : membership_bit(n);
-	return set;
+	return ALL_NODES & ~watch_running(m);
 }
 
 static uint8_t admitted(const struct membership_state *before, const struct membership_state *next)
@@ -146,7 +142,7 @@ static uint8_t admitted(const struct membership_state *before, const struct memb
 
 static uint32_t entries_of(const struct membership *m, uint8_t node)
 {
-	return node == m->config.node ? m->health.entries : m->evidence.entries[node];
+	return node == m->config.node ? m->self.entries : m->evidence.entries[node];
 }
 
 /* The highest number of entries among `node` and the running members that may vote. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Split-brain protection. If most disks are lost and their nodes are formatted as initial members
- * again, the new disks form a majority with no history. Unchecked, they would bootstrap an empty
- * cluster and force the last disk with data to follow it. Two rules prevent this:
+ * Split-brain protection. Empty disks can bootstrap a second cluster if all founders have been
+ * reformatted, or if an operator overrides the wait for them (founding.h). Unchecked, that cluster
+ * would force a remaining disk with data to follow it. Two rules prevent this:
  * - A disk that has belonged to a cluster with a view accepts only states that can descend from its
  *   last committed state. It ignores disks that bootstrapped without it, and stays isolated.
  * - A node that is about to bootstrap waits if it receives a message from such a disk.
@@ -88,12 +88,6 @@ static bool joined_later(const struct membership *m)
 bool split_brain_must_wait(const struct membership *m)
 {
 	return !split_brain_has_data(m) && !joined_later(m) && knows_foreign_disk(m);
-}
-
-bool split_brain_withholds_vote(const struct membership *m, const struct raft_message *request)
-{
-	return (request->type == RAFT_PRE_VOTE || request->type == RAFT_VOTE) &&
-	       request->log_term <= 1 && split_brain_must_wait(m);
 }
 
 static void mark(struct membership *m, const struct membership_event *ev, bool data, bool led)

@@ -27,9 +27,6 @@ bool split_brain_is_foreign_disk(const struct membership *m, uint8_t node, uint3
 /* Returns whether this node has no data and must not bootstrap, as it knows of a foreign disk. */
 bool split_brain_must_wait(const struct membership *m);
 
-/* Returns whether the message asks such a node to vote in a new cluster's first election. */
-bool split_brain_withholds_vote(const struct membership *m, const struct raft_message *request);
-
 /* Returns whether this node's cluster has a reachable majority and a leader. */
 bool split_brain_has_leader(const struct membership *m);
 

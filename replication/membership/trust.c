@@ -3,14 +3,7 @@
 
 #include "replication/membership/membership_priv.h"
 
-static uint8_t running(const struct membership *m)
-{
-	uint8_t set = 0;
-
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		set |= watch_alive(m, n) ? membership_bit(n) : 0;
-	return set;
-}
+#define RESUME_FOUNDS (1ull << 32) /* in the ID of a MEMBERSHIP_RESUME: founding_override() */
 
 uint8_t membership_suspects(const struct membership *m)
 {
@@ -63,7 +56,7 @@ static uint8_t awaited_by_shards(const struct membership *m, uint8_t present)
 
 uint8_t membership_awaited(const struct membership *m)
 {
-	uint8_t present = running(m);
+	uint8_t present = watch_running(m);
 
 	if (!identity_is_known(m))
 		return 0;
@@ -117,23 +110,28 @@ static bool has_recovered(const struct membership *m)
 
 void trust_look(struct membership *m, struct membership_actions *a)
 {
+	bool founds = m->self.may_found && membership_awaits_founders(m);
+
+	must(identity_is_known(m));
 	if (m->self.suspect && has_recovered(m))
 		trust(m);
 	if (m->self.suspect && !m->config.lossy_disk &&
 	    m->now_ns - m->self.known_ns >= m->config.suspect_wait_ns)
 		stop_waiting(m);
 	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (m->life[n].suspect && m->life[n].resumed == m->life[n].life &&
+		if ((m->life[n].suspect || founds) && m->life[n].resumed == m->life[n].life &&
 		    m->life[n].life != 0 && watch_alive(m, n))
 			membership_send(a, membership_bit(n), MEMBERSHIP_RESUME, NULL, 0)->id =
-				m->life[n].life;
+				m->life[n].life | (founds ? RESUME_FOUNDS : 0);
 }
 
 /* The command covers the processes that run now, so it cannot affect a later power failure. */
-uint8_t trust_resume(struct membership *m)
+uint8_t trust_resume(struct membership *m, bool may_found)
 {
-	if (!identity_is_known(m) || !raft_conf_quorum(raft_conf(m->raft), running(m)))
+	if (!identity_is_known(m) || !watch_hears_majority(m))
 		return COMMAND_QUORUM;
+	if (may_found)
+		founding_override(m);
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (watch_alive(m, n))
 			m->life[n].resumed = m->life[n].life;
@@ -144,6 +142,8 @@ uint8_t trust_resume(struct membership *m)
 
 void trust_on_message(struct membership *m, const struct membership_event *ev)
 {
-	if (m->self.suspect && ev->message->id == m->config.life)
+	if (!m->self.may_found && ev->message->id == (m->config.life | RESUME_FOUNDS))
+		founding_override(m);
+	if (m->self.suspect && (uint32_t)ev->message->id == m->config.life)
 		stop_waiting(m);
 }

@@ -39,8 +39,11 @@ void trust_on_start(struct membership *m);
 /* For every heartbeat once the node's identity is accepted. */
 void trust_look(struct membership *m, struct membership_actions *a);
 
-/* Executes VERB_RESUME, which needs no leader. Returns an enum membership_result_code. */
-uint8_t trust_resume(struct membership *m);
+/*
+ * Executes VERB_RESUME, which needs no leader. may_found also ends the wait for founders
+ * (founding.h). Returns an enum membership_result_code.
+ */
+uint8_t trust_resume(struct membership *m, bool may_found);
 void trust_on_message(struct membership *m, const struct membership_event *ev);
 
 #endif

@@ -66,13 +66,18 @@ bool watch_is_down(const struct membership *m, uint8_t node)
 	return m->peer_down[node] != 0 && m->peer[node].incarnation <= m->peer_down[node];
 }
 
-bool watch_hears_majority(const struct membership *m)
+uint8_t watch_running(const struct membership *m)
 {
 	uint8_t alive = 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		alive |= watch_alive(m, n) ? membership_bit(n) : 0;
-	return raft_conf_quorum(raft_conf(m->raft), alive);
+	return alive;
+}
+
+bool watch_hears_majority(const struct membership *m)
+{
+	return raft_conf_quorum(raft_conf(m->raft), watch_running(m));
 }
 
 bool watch_has_down_member(const struct membership *m)

@@ -232,11 +232,12 @@ static bool is_blank(const struct raft *r)
 
 /*
  * A new voter's disk may lose its whole log unnoticed. Like an old copy, it can still vote for a
- * candidate that a blocking set has voted for. It never helps to bootstrap a group.
+ * candidate that a blocking set has voted for. It helps to bootstrap a group only if the user has
+ * set RAFT_BLANK alone, for an election that must be unanimous (membership/founding.h).
  */
 static bool needs_no_memory(const struct raft_message *m)
 {
-	return (m->flags & RAFT_BLANK) && m->log_term > 1;
+	return (m->flags & RAFT_BLANK) && (m->log_term > 1 || !(m->flags & RAFT_OLD_COPY));
 }
 
 /*

@@ -658,6 +658,7 @@ void raft_shard_status(const struct replica *r, struct replica_status *s)
 {
 	s->joined = raft_shard_joined(r);
 	s->copying = raft_shard_copying(r);
+	s->outgrown = raft_shard_of(r)->receive.outgrown;
 	s->throttled = raft_shard_of(r)->throttle.gap_ns != 0;
 	s->holders = holders_of(r);
 	s->raft_nodes = nodes_of(r);

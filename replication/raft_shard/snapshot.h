@@ -67,6 +67,7 @@ struct snapshot_receive {
 	uint64_t walk_above;  /* the current walk requests versions above this */
 	uint64_t deferred;    /* lowest version that the current walk has deferred; 0: none */
 	bool resized;	      /* the current walk has added, removed or resized a key */
+	bool outgrown;	      /* see replica_status */
 	bool exhausted;	      /* another walk would free no space */
 	uint32_t prune_at;    /* PRUNE: cursor in the local store */
 	uint32_t prune_steps; /* PRUNE: steps left before the worker does other work */

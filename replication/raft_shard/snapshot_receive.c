@@ -191,6 +191,7 @@ static void begin(struct replica *r)
 					 .mark = p->mark + 1,
 					 .starved = p->starved,
 					 .exhausted = p->exhausted && !p->active,
+					 .outgrown = p->outgrown,
 					 .deletes = { .released = p->deletes.released,
 						      .synced = p->deletes.synced,
 						      .streams = p->deletes.streams } };
@@ -317,7 +318,7 @@ static void finish(struct replica *r, struct actions *a)
 	struct snapshot_receive *p = &rs->receive;
 	uint64_t applied = rs->erased ? 0 : rs->applied;
 
-	p->active = p->exhausted = false;
+	p->active = p->exhausted = p->outgrown = false;
 	p->floor = max_u64(p->floor, p->deletes.released);
 	p->deletes.released = p->deletes.synced = 0;
 	rs->knew = max_u64(rs->knew, applied);
@@ -413,6 +414,7 @@ static void end_walk(struct replica *r)
 	} else if (p->idle_walks < IDLE_WALKS_MAX && p->walks <= RECEIVE_WALKS_MAX) {
 		begin_walk(r, min_u64(p->deferred - 1, p->start));
 	} else {
+		p->outgrown = true;
 		abandon(r, 2 * snapshot_send_timeout_ns(r));
 	}
 }
@@ -621,7 +623,7 @@ void snapshot_receive_tick(struct replica *r, struct actions *a)
 
 	snapshot_send_expire(r);
 	if (!needs(r) || raft_shard_leads(raft_shard_of(r))) {
-		p->active = p->exhausted = false;
+		p->active = p->exhausted = p->outgrown = false;
 		p->prune_steps = 0;
 		p->resume_ns = 0;
 		return;

@@ -139,7 +139,7 @@ def first_violation(program, mutant, first, count):
         command = [*program, *options, '--from', str(start),
                    '--seeds', str(min(SEEDS_PER_RUN, first + count - start))]
         done = run(command, mutant)
-        found = re.search(r'seed (\d+): VIOLATION(?: after \d+ events)?: ([^\n]*)', done.stderr)
+        found = re.search(r'seed (\d+): VIOLATION[^:]*: ([^\n]*)', done.stderr)
         if done.returncode == 1 and found:
             return int(found[1]), found[2]
         if done.returncode != 0:

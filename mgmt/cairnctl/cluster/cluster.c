@@ -185,10 +185,22 @@ int cluster_copies(const struct ctl_call *call)
 	return rc ? rc : change_report(call, "agreed on", started);
 }
 
+static bool awaits_founders(const json_t *status)
+{
+	const json_t *warning;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, CTL_FIELD_WARNINGS), i, warning)
+		if (strcmp(ask_text(warning, "id", ""), "CAIRN-0175") == 0)
+			return true;
+	return false;
+}
+
 int cluster_resume(const struct ctl_call *call)
 {
 	uint64_t started = clock_now_ms();
 	const json_t *cluster;
+	bool bootstraps = args_option(call, "bootstrap") != NULL;
 	unsigned heard, voters;
 	json_t *answer;
 	int rc = ask_cluster(call, &answer);
@@ -201,12 +213,19 @@ int cluster_resume(const struct ctl_call *call)
 	if (heard <= voters / 2)
 		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0176", "start a majority of the voters",
 				 "cannot resume: only %u of %u voters are running", heard, voters);
+	if (!rc && !bootstraps && awaits_founders(answer))
+		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0175",
+				 problem_default_cure(PROBLEM_AWAITING_FOUNDERS),
+				 "cannot resume: the running nodes have new disks, and wait for "
+				 "the other initial members");
 	if (!rc)
 		rc = change_confirm(call, answer,
-				    "if a disk has lost writes that only the missing nodes have, "
-				    "they stay lost");
+				    bootstraps ? "the cluster starts without any data that only "
+						 "the missing nodes have"
+					       : "if a disk has lost writes that only the missing "
+						 "nodes have, they stay lost");
 	if (!rc)
-		rc = ask_command(call, answer, "verb=resume");
+		rc = ask_command(call, answer, bootstraps ? "verb=resume&force=1" : "verb=resume");
 	json_decref(answer);
 	return rc ? rc : change_report(call, "resumed", started);
 }

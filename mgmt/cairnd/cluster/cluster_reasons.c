@@ -207,9 +207,20 @@ static void tell_awaited(const struct cluster_look *look, const struct reasons *
 					     look->config->timers_recover_ms) / 1000);
 	tell(r, PROBLEM_AWAITING_NODES,
 	     "waiting for %s %s: %s may have stopped uncleanly and lost acknowledged writes",
-	     node_names(look, look->service->awaited, awaited),
+	     node_names(look, look->service->awaited, awaited)[0] ? awaited : "an election",
 	     look->config->cluster_lossy_disks ? "without a time limit (lossy_disks = 1)" : limit,
 	     node_names(look, look->service->suspects, suspects));
+}
+
+static void tell_founders(const struct cluster_look *look, const struct reasons *r)
+{
+	char missing[NODE_NAMES_BYTES];
+
+	node_names(look, silent_voters(look), missing);
+	tell(r, PROBLEM_AWAITING_FOUNDERS,
+	     "waiting for %s: nodes with new disks elect a leader only when every initial member "
+	     "votes",
+	     missing[0] ? missing : "the first election");
 }
 
 static void tell_whole(const struct cluster_look *look, const struct reasons *r)
@@ -219,7 +230,10 @@ static void tell_whole(const struct cluster_look *look, const struct reasons *r)
 	const char *state = cluster_status(look);
 	bool led = look->service->leader < NODES_MAX;
 
-	if (look->service->awaited != 0 && (s->engine != ENGINE_RAFT || !led || look->leaderless))
+	if (look->service->awaited == CONTROL_WAITS)
+		tell_founders(look, r);
+	else if (s->engine == ENGINE_RAFT && led ? look->leaderless && look->service->suspects != 0
+						 : look->service->awaited != 0)
 		tell_awaited(look, r);
 	else if (strcmp(state, CTL_CLUSTER_NO_QUORUM) == 0)
 		tell(r, PROBLEM_NO_QUORUM, "no quorum: this node can reach %u of %u voters%s%s",

@@ -127,11 +127,16 @@ def keep(lab, read):
 
 
 def give_up(lab):
-    """The new ones have founded before the old one starts: they warn, until it is formatted."""
+    """The empty nodes bootstrap only on an override, and then warn until node 0 is formatted."""
     lab.ctl("lab", "kill", "all", code=0)
     for node in (1, 2):
         format_anew(lab, node)
     start(lab, 1, 2)
+    until(lambda: all("CAIRN-0175" in own(lab, n)[1] for n in (1, 2)), 30, "both wait for node 0")
+    health = lab.ctl("health", judge=False)
+    expect(re.search("waiting for node ?0", health.out + health.err), f"it is named: {health}")
+    expect("CAIRN-0175" in lab.ctl("cluster", "resume", "--yes", code=5).err, "resume is refused")
+    lab.ctl("cluster", "resume", "--bootstrap", "--yes", code=0)
     lab.await_word("DEGRADED")
     start(lab, 0)
     says(lab, 0, "APART")

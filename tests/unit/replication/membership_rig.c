@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "replication/core/wire/raft_wire.h"
+#include "replication/membership/founding.h"
 
 #define JOIN_NS	   (3 * RIG_MS)
 #define RESTART_NS (2 * RIG_MS)
@@ -781,6 +782,20 @@ bool rig_voters(struct rig *r, uint32_t voters)
 	conf = raft_conf(membership_raft(r->node[leader].service));
 	return conf->voters == voters && conf->voters_old == 0 &&
 	       !raft_configuring(membership_raft(r->node[leader].service));
+}
+
+static bool awaits_founders(struct rig *r, uint32_t node)
+{
+	return membership_awaits_founders(r->node[node].service);
+}
+
+void rig_skip_founders(struct rig *r, uint8_t node)
+{
+	const struct membership_command resume = { .verb = VERB_RESUME, .flags = COMMAND_FORCE };
+
+	must(rig_until(r, awaits_founders, node, 2000 * RIG_MS));
+	rig_run(r, r->config.detect_ns); /* until it has heard all running founders */
+	must(rig_command(r, node, resume) == COMMAND_DONE);
 }
 
 struct membership_command rig_add_command(uint8_t node, enum membership_want want)

@@ -148,6 +148,9 @@ void rig_inject(struct rig *r, struct rig_packet packet);
 void rig_ask(struct rig *r, uint8_t node, const struct membership_command *c);
 uint8_t rig_command(struct rig *r, uint8_t node, struct membership_command c);
 
+/* Runs until the node waits for missing founders, and then overrides that wait. */
+void rig_skip_founders(struct rig *r, uint8_t node);
+
 struct membership_command rig_add_command(uint8_t node, enum membership_want want);
 
 uint8_t rig_leader(const struct rig *r); /* RAFT_NODE_NONE: none */

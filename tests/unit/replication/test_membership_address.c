@@ -435,9 +435,11 @@ static void lagging_node_accepts_a_moved_peer(void **state)
 	(void)state;
 	rig_found(r);
 	rig_kill(r, 1);
+	rig_skip_founders(r, 0);
 	assert_true(rig_until(r, rig_members, 5, 5 * SECOND));
 	rig_kill(r, 0);
 	rig_start(r, 1);
+	rig_skip_founders(r, 2);
 	assert_true(rig_until(r, rig_led, 0, 5 * SECOND));
 	rig_run(r, 2 * SECOND);
 	rig_kill(r, 1);

@@ -59,13 +59,14 @@ static void a_follower_is_left_out_at_once(void **state)
 static void so_is_a_leader(void **state)
 {
 	static const uint64_t apart_ns[] = { 0, 10000, 30000, 60000, 200000 };
+	uint32_t retries = 0;
 
 	(void)state;
 	for (uint32_t i = 0; i < 4 * ARRAY_LEN(apart_ns); i++) {
 		uint8_t nodes = i % 2 ? 5 : 3;
 		struct rig *r = founded(nodes);
 		uint8_t dead = rig_leader(r);
-		uint64_t died_ns = r->now_ns;
+		uint64_t died_ns = r->now_ns, heartbeat_ns = r->config.heartbeat_ns, took_ns;
 
 		rig_kill(r, dead);
 		for (uint8_t n = 0; n < nodes; n++) {
@@ -76,8 +77,12 @@ static void so_is_a_leader(void **state)
 			rig_peer_down(r, dead, told);
 			rig_run(r, apart_ns[i / 4]);
 		}
-		assert_true(left_out(r, nodes, dead, died_ns) < RIG_MS + nodes * apart_ns[i / 4]);
+		took_ns = left_out(r, nodes, dead, died_ns);
+		assert_true(took_ns < RIG_MS + nodes * apart_ns[i / 4] + heartbeat_ns);
+		retries += took_ns >= RIG_MS + nodes * apart_ns[i / 4];
 	}
+	/* A request that crosses a notice or another request is repeated at the next heartbeat. */
+	assert_true(retries <= 1);
 }
 
 /* What the network still had of it is no sign of life: nobody follows a dead leader again. */

@@ -770,6 +770,7 @@ static struct rig *with_late_founder(enum membership_engine engine)
 	r->lives = true;
 	rig_isolate(r, 2, true);
 	rig_found(r);
+	rig_skip_founders(r, 0);
 	assert_true(rig_until(r, rig_members, 3, 20 * SECOND));
 	rig_isolate(r, 2, false);
 	assert_true(rig_until(r, is_unregistered, 2, SECOND));
@@ -800,6 +801,7 @@ static void a_late_founder_forms_no_majority_with_an_empty_disk(void **state)
 			    r->node[0].incarnation);
 		rig_isolate(r, 2, false);
 		rig_start(r, 1);
+		rig_skip_founders(r, 1);
 		rig_run(r, 4 * SECOND);
 		assert_int_equal(membership_state(r->node[2].service)->node[3].want, WANT_DATA);
 		rig_destroy(r);

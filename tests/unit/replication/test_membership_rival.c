@@ -127,6 +127,8 @@ static void try_disaster(const struct disaster *d)
 		start(r, old);
 	if (d->order == NEW_FIRST)
 		start(r, d->lost);
+	if (founds)
+		rig_skip_founders(r, (uint8_t)__builtin_ctz(d->lost));
 	if (d->order != TOGETHER)
 		rig_run(r, 3 * SECOND);
 	start(r, d->order == OLD_FIRST ? d->lost : d->order == NEW_FIRST ? old : all);
@@ -268,6 +270,7 @@ static void survivor_was_cut_off(void **state)
 			rig_format(r, n);
 		}
 		start(r, 6);
+		rig_skip_founders(r, 1);
 		assert_true(rig_until(r, founded, 6, 4 * SECOND));
 		rig_run(r, SECOND);
 		epoch = r->node[0].view.epoch;
@@ -303,6 +306,7 @@ static void survivor_is_not_dismissed(void **state)
 		d.is_long = i / 2 % 2;
 		r = struck(&d);
 		start(r, 6);
+		rig_skip_founders(r, 1);
 		assert_true(rig_until(r, founded, 6, 4 * SECOND));
 		assert_int_equal(rig_command(r, 1, away), COMMAND_DONE);
 		rig_run(r, SECOND);
@@ -330,8 +334,8 @@ static void survivor_is_not_dismissed(void **state)
 }
 
 /*
- * One of three had never come. The second one is lost, and formatted as new: whoever the third, as
- * new as on the first day, hears first has a majority with it.
+ * Node 2 has never started, and node 1 is reformatted. The empty disks give node 0 no majority,
+ * and form a second cluster only if an operator overrides their wait.
  */
 static void third_had_never_come(void **state)
 {
@@ -343,6 +347,7 @@ static void third_had_never_come(void **state)
 		r->lives = true;
 		rig_start(r, 0);
 		rig_start(r, 1);
+		rig_skip_founders(r, 1);
 		assert_true(rig_until(r, founded, 3, 8 * SECOND));
 		rig_run(r, SECOND);
 		rig_kill(r, 0);
@@ -350,13 +355,15 @@ static void third_had_never_come(void **state)
 		rig_format(r, 1);
 		if (!first) {
 			start(r, 6);
+			rig_skip_founders(r, 1);
 			assert_true(rig_until(r, founded, 6, 8 * SECOND));
 			rig_run(r, SECOND);
 		}
 		start(r, first ? 7 : 1);
 		rig_run(r, 8 * SECOND);
 		if (first) {
-			assert_true(serve(r, 5));
+			assert_int_equal(membership_self(r->node[0].service), LIFE_ASKS);
+			assert_int_equal(r->node[2].view.epoch, 0);
 			assert_int_equal(r->node[1].view.epoch, 0);
 		} else {
 			assert_true(founded(r, 6));
@@ -483,6 +490,7 @@ static void survivor_was_alone(void **state)
 	rig_format(r, 2);
 	r->several = true;
 	start(r, 6);
+	rig_skip_founders(r, 1);
 	assert_true(rig_until(r, founded, 6, 4 * SECOND));
 	for (uint32_t i = 0; i < 50; i++) {
 		copies.value = (uint8_t)(1 + i % 2);
@@ -517,6 +525,7 @@ static void old_disk_is_gone(void **state)
 		rig_start(r, n);
 		rig_run(r, SECOND);
 	}
+	rig_skip_founders(r, 1);
 	assert_true(rig_until(r, founded, 6, 4 * SECOND));
 	rig_destroy(r);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The view service after a power failure: suspect disks and the read-only restart view. */
+#include "replication/membership/evidence.h"
 #include "replication/membership/trust.h"
 #include "tests/unit/replication/membership_rig.h"
 
@@ -77,6 +78,44 @@ static void clean_stop_is_trusted_only_with_the_whole_log(void **state)
 		r->config.clean_mark = r->node[2].records + lost;
 		boot(r, 4);
 		assert_int_equal(rig_until(r, is_writable, 5, SOON), !lost);
+		rig_destroy(r);
+	}
+}
+
+static bool is_known(struct rig *r, uint32_t node)
+{
+	return membership_self(r->node[node].service) == LIFE_KNOWN;
+}
+
+/* Each start writes to the log, which must not hide that the log has lost its last records. */
+static void restarts_during_the_wait_keep_the_evidence(void **state)
+{
+	(void)state;
+	for (uint32_t loses = 0; loses < 2; loses++) {
+		struct rig *r = create(3, false);
+		uint32_t length;
+
+		rig_kill(r, 2);
+		assert_true(rig_until(r, is_writable, 3, SOON));
+		rig_run(r, SOON);
+		length = r->node[0].records;
+		assert_int_equal(rig_command(r, 0, rig_add_command(3, WANT_DATA)), COMMAND_DONE);
+		rig_run(r, SOON);
+		kill_all(r);
+		if (loses)
+			r->node[0].records = length;
+		boot(r, 5);
+		for (uint32_t starts = 0; starts < 20; starts++) {
+			assert_true(rig_until(r, is_known, 0, SOON));
+			rig_run(r, 10 * RIG_MS);
+			rig_kill(r, 0);
+			boot(r, 1);
+		}
+		assert_true(rig_until(r, is_writable, 5, SUSPECT_WAIT + 4 * SOON));
+		boot(r, 2);
+		rig_run(r, SOON);
+		assert_int_equal(membership_evidence(r->node[0].service), loses ? 2 : 0);
+		assert_false(r->node[0].forgot);
 		rig_destroy(r);
 	}
 }
@@ -225,6 +264,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(process_restart_waits_only_for_recover_ns),
 		cmocka_unit_test(clean_stop_is_trusted_only_with_the_whole_log),
+		cmocka_unit_test(restarts_during_the_wait_keep_the_evidence),
 		cmocka_unit_test(default_waits_once_and_then_resumes),
 		cmocka_unit_test(lossy_waits_for_the_missing_node),
 		cmocka_unit_test(resume_covers_only_the_running_processes),
