@@ -44,12 +44,12 @@ struct evidence_positions {
 #define EVIDENCE_RECORD_BYTES (EVIDENCE_POSITIONS_BYTES + 16u)
 
 struct evidence {
-	struct evidence_positions known;	  /* the newest, which may not be logged yet */
+	struct evidence_positions known;       /* the newest, which may not be logged yet */
 	uint8_t logged[EVIDENCE_RECORD_BYTES]; /* the newest record */
-	bool has_origin; /* that record has an origin */
-	uint64_t origin_end_seq; /* of the record that ended the origin; 0: none has */
-	uint64_t changed_ns;			  /* since when the two differ; 0: they do not */
-	uint64_t began[NODES_MAX];		  /* from each peer's probes: began and entries */
+	bool has_origin;		       /* that record has an origin */
+	uint64_t origin_end_seq;   /* of the record that ended the origin; 0: none has */
+	uint64_t changed_ns;	   /* since when the two differ; 0: they do not */
+	uint64_t began[NODES_MAX]; /* from each peer's probes: began and entries */
 	uint32_t entries[NODES_MAX];
 	uint32_t first_epoch; /* of this incarnation's first writable view as a member */
 	uint8_t alarms;	      /* bitmap of the nodes that have evidence */

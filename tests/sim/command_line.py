@@ -33,9 +33,14 @@ def forced_switches():
 
 
 def counts_alarms():
-    """An older copy of a disk goes undetected, and the absent node raises the alarm."""
-    done = run('--seed', '368863922478', '--no-shrink')
-    assert done.returncode == 0 and ' losses_alarmed 1 ' in done.stdout, done.stdout + done.stderr
+    """Some seed loses a write, raises the alarm, and ends with the remedy."""
+    for first in range(1, 1000, 4):
+        done = run('--from', str(first), '--seeds', '4', '--only', 'overlap', '--nodes', '3')
+        assert done.returncode == 0, done.stderr
+        if re.search(' losses_alarmed [1-9].* remedy_rejoins [1-9]', done.stdout):
+            assert re.search('^level C: seeds [1-9]', done.stdout, re.M), done.stdout
+            return
+    raise AssertionError('no seed raises the alarm')
 
 
 def bad_options():

@@ -59,8 +59,9 @@ static void print_replay(const struct options *o, uint64_t seed)
 static void explain(const struct sim *s, const struct options *o)
 {
 	fflush(stdout);
-	fprintf(stderr, "seed %llu: VIOLATION after %llu events: %s\n", (unsigned long long)s->seed,
-		(unsigned long long)s->events, s->violation);
+	fprintf(stderr, "seed %llu: VIOLATION after %llu events at level %c: %s\n",
+		(unsigned long long)s->seed, (unsigned long long)s->events,
+		sim_level_name(s->level), s->violation);
 	fprintf(stderr, "seed %llu: switches: ", (unsigned long long)s->seed);
 	plan_switches_print(s->plan.switches, stderr);
 	fputc('\n', stderr);
@@ -113,8 +114,8 @@ static void replay(const struct options *o, struct sim *s, struct job *job)
 	}
 	s->follow = &script;
 	if (!sim_run(s, 0, &job->report.totals))
-		fprintf(stderr, "%s: VIOLATION after %llu events: %s\n", o->replay,
-			(unsigned long long)s->events, s->violation);
+		fprintf(stderr, "%s: VIOLATION after %llu events at level %c: %s\n", o->replay,
+			(unsigned long long)s->events, sim_level_name(s->level), s->violation);
 	s->follow = NULL;
 	script_free(&script);
 }

@@ -49,6 +49,7 @@ sim_rig_sources = files(
   'sim_quorum.c', 'sim_quota.c',
   'sim_raft.c',
   'sim_recovery.c',
+  'sim_remedy.c',
   'sim_renew.c',
   'sim_restart.c',
   'sim_retention.c',

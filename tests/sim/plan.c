@@ -231,6 +231,7 @@ static const struct field fields[] = {
 	FIELD(upgrade),
 	FIELD(keeps_damaged),
 	FIELD(audit_batches),
+	FIELD(calm_founding),
 	FIELD(final_check),
 	FIELD(worker.seed),
 	FIELD(worker.retransmit_ns),

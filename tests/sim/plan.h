@@ -101,6 +101,7 @@ struct plan {
 	uint32_t attack_ppm; /* per frame; if not 0, the cluster authenticates (sim_adversary.h) */
 	uint32_t
 		audit_batches; /* log writes between two audits of a rejoining node; 0: no audits */
+	bool calm_founding;    /* the faults start after the first view */
 	bool final_check;      /* the faults end with a crash and an availability check */
 
 	struct {

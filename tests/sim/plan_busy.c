@@ -43,7 +43,7 @@ void plan_busy(struct plan *p, uint64_t seed, struct plan_choice choice)
 		choice.with |= plan_switches_named("raft");
 	plan_swarm(p, seed, &choice);
 	p->crash = (struct plan_fault) { 2 * v->election_ns, 10 * v->election_ns };
-	p->final_check = false;
+	p->final_check = p->calm_founding = false;
 	p->audit_batches = 0;
 	p->clients = (uint32_t)rng_range(r, 6, SIM_CLIENTS_MAX);
 	v->entries_max = (uint32_t)RNG_PICK(r, 256, 256, 1024);

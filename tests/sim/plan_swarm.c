@@ -168,4 +168,5 @@ void plan_swarm(struct plan *p, uint64_t seed, const struct plan_choice *choice)
 	draw_load(p, &r);
 	plan_switches_apply(p, seed);
 	p->final_check = p->service.on;
+	p->calm_founding = p->service.on && rng_chance(&r, 800000);
 }

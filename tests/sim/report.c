@@ -79,6 +79,10 @@ void report_print(const struct report *r, const struct options *o, uint64_t cpu_
 	print_counters(t);
 	sim_overlaps_print_faults(&t->overlaps, stdout);
 	sim_overlaps_print_checks(&t->overlaps, stdout);
+	for (enum sim_level level = LEVEL_A; level < LEVEL_COUNT; level++)
+		printf("level %c: seeds %llu, failed %llu\n", sim_level_name(level),
+		       (unsigned long long)t->level_seeds[level],
+		       (unsigned long long)t->level_violations[level]);
 	if (o->disaster) {
 		fputs("disaster:", stdout);
 #define SIM_DISASTER(name) print_count(#name, t->disasters.name);

@@ -182,6 +182,8 @@ static void reset(struct sim *s, uint64_t seed)
 	s->combined = s->planted = 0;
 	s->ballast_ops = s->ballast_refused = s->edits_ops = 0;
 	s->violated = s->returned = s->abandoned = s->is_disaster = false;
+	s->level = LEVEL_A;
+	s->remedy = (struct sim_remedy) { 0 };
 	s->disasters = (struct sim_disasters) { 0 };
 	memset(&s->loss, 0, offsetof(struct sim_loss, lost));
 	s->violation[0] = '\0';
@@ -269,7 +271,7 @@ static void deliver(struct sim *s)
 	sim_trace_frame(s, &delivery);
 	if (delivery.to < s->plan.nodes)
 		sim_node_arrival(s, &delivery);
-	else if (s->loss.has_begun)
+	else if (s->loss.has_begun && !s->remedy.is_active)
 		sim_net_release(s->net, &delivery);
 	else
 		sim_load_arrival(s, &delivery);
@@ -296,6 +298,8 @@ static bool phase_over(const struct sim *s)
 			return false;
 		if (s->follow)
 			return s->now_ns >= s->follow->end_ns && s->follow->ops_left == 0;
+		if (s->now_ns < s->burst.blackout_end_ns)
+			return false;
 		return s->op_count >= s->plan.ops || s->now_ns >= s->plan.safety_ns;
 	case PHASE_DRAIN:
 		return is_drained(s);
@@ -602,6 +606,8 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->planted += s->planted;
 	t->undecided += s->undecided;
 	t->violations += s->violated;
+	t->level_seeds[s->level]++;
+	t->level_violations[s->level] += s->violated;
 	/* A sum of mixed values: the same however the seeds were dealt out to processes. */
 	t->digest += rng_mix(s->digest ^ rng_mix(s->seed));
 	t->virtual_ns += s->now_ns;
@@ -644,6 +650,8 @@ bool sim_run(struct sim *s, uint64_t seed, struct sim_totals *totals)
 			check_end(s);
 		if (s->loss.has_begun && !s->violated)
 			sim_loss_check(s);
+		if ((s->loss.has_begun || s->abandoned) && s->plan.service.on && !s->violated)
+			sim_remedy_run(s);
 		if (s->violated)
 			sim_trace_nodes(s);
 	}

@@ -40,6 +40,7 @@
 #include "tests/sim/sim_quota.h"
 #include "tests/sim/sim_raft.h"
 #include "tests/sim/sim_recovery.h"
+#include "tests/sim/sim_remedy.h"
 #include "tests/sim/sim_restart.h"
 #include "tests/sim/sim_service.h"
 #include "tests/sim/sim_space.h"
@@ -290,6 +291,8 @@ struct sim {
 	uint64_t disturbed_ns; /* end of the last fault of a link, a disk, a clock or a process */
 	bool at_risk;	       /* disk faults may have destroyed more than the cluster survives */
 	bool late_damage;      /* old bad blocks have done so; this excuses only a lost quorum */
+	enum sim_level level;
+	struct sim_remedy remedy;
 	struct sim_burst burst;
 	struct sim_loss loss;
 	struct sim_overlaps overlaps;

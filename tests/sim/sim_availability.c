@@ -7,7 +7,8 @@
 #include "tests/sim/sim_quorum.h"
 #include "tests/sim/sim_trust.h"
 
-#define REVIEW_ELECTIONS 6u /* election timeouts before the first review */
+#define REVIEW_ELECTIONS 6u	 /* election timeouts before the first review */
+#define ANY_ABSENT_PPM	 150000u /* of the checks may keep a majority of the voters down */
 
 void sim_availability_reset(struct sim *s)
 {
@@ -22,6 +23,19 @@ static void schedule_review(struct sim *s)
 
 	a->review_ns = s->now_ns + max_u64(s->now_ns - a->start_ns,
 					   REVIEW_ELECTIONS * s->plan.service.election_ns);
+}
+
+uint8_t sim_availability_choose(struct sim *s, uint8_t absent)
+{
+	if (rng_chance(&s->fault_rng, ANY_ABSENT_PPM))
+		return absent;
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (s->node[n].up)
+			absent &= (uint8_t)~sim_bit(n);
+	sim_image_read_all(s);
+	while (absent != 0 && sim_quorum_exemption(s, (uint8_t)~absent) == EXEMPT_NO_QUORUM)
+		absent &= (uint8_t)(absent - 1);
+	return absent;
 }
 
 void sim_availability_start(struct sim *s, uint8_t absent)
@@ -47,16 +61,21 @@ void sim_availability_start(struct sim *s, uint8_t absent)
 	s->client[0].due_ns = s->now_ns;
 }
 
+static void start_absent_nodes(struct sim *s)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (s->availability.absent & sim_bit(n))
+			s->node[n].restart_ns = s->now_ns;
+	s->availability.absent = 0;
+}
+
 static void finish(struct sim *s, const char *outcome)
 {
 	struct sim_availability *a = &s->availability;
 
 	sim_trace(s, "availability check ends: %s", outcome);
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		if (a->absent & sim_bit(n))
-			s->node[n].restart_ns = s->now_ns;
+	start_absent_nodes(s);
 	a->active = false;
-	a->absent = 0;
 	a->review_ns = a->canary_ns = SIM_NEVER;
 	sim_net_set_faults(s->net, &s->plan.net);
 	s->fault_due_ns = s->now_ns;
@@ -130,7 +149,8 @@ void sim_availability_completed(struct sim *s, const struct client_completion *d
 	} else if (a->step + 1 < 2u * s->plan.shards) {
 		a->step++;
 	} else {
-		s->overlaps.served++;
+		s->overlaps.served += !a->was_exempt;
+		s->overlaps.served_after_exemption += a->was_exempt;
 		s->overlaps.served_with_nodes_down += a->absent != 0;
 		finish(s, "served");
 	}
@@ -246,6 +266,23 @@ static void review_recovery(struct sim *s)
 	}
 }
 
+/* The first remedy for any wait is to start the missing nodes. The check then continues. */
+static void excuse(struct sim *s, uint64_t *counter, const char *reason)
+{
+	struct sim_availability *a = &s->availability;
+
+	*counter += !a->was_exempt;
+	if (a->absent == 0) {
+		finish(s, reason);
+		return;
+	}
+	sim_trace(s, "the operator starts nodes %02x: %s", a->absent, reason);
+	start_absent_nodes(s);
+	a->was_exempt = true;
+	a->start_ns = s->now_ns;
+	schedule_review(s);
+}
+
 static void review_check(struct sim *s)
 {
 	uint64_t *const counters[] = {
@@ -266,15 +303,14 @@ static void review_check(struct sim *s)
 		exemption = EXEMPT_NONE;
 	}
 	if (exemption != EXEMPT_NONE) {
-		++*counters[exemption];
 		sim_trace_nodes(s);
-		finish(s, sim_exemption_text(exemption));
+		excuse(s, counters[exemption], sim_exemption_text(exemption));
 	} else if (sim_trust_must_wait(s)) {
-		s->overlaps.exempt_awaiting_nodes++;
-		finish(s, "a disk has lost writes, and the cluster waits for missing nodes");
+		excuse(s, &s->overlaps.exempt_awaiting_nodes,
+		       "a disk has lost writes, and the cluster waits for missing nodes");
 	} else if (sim_loss_has_alarm(s) && s->availability.absent != 0) {
-		s->overlaps.exempt_evidence++;
-		finish(s, "a node has evidence of a loss, and waits for an absent standby");
+		excuse(s, &s->overlaps.exempt_evidence,
+		       "a node has evidence of a loss, and waits for an absent standby");
 	} else if (s->now_ns - s->availability.start_ns > sim_recovery_bound_ns(s)) {
 		report(s);
 	}

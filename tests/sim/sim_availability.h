@@ -4,8 +4,8 @@
  * provably hold every acknowledged write serves without an operator.
  *
  * A check suspends the faults and the operator, heals the network and keeps some nodes down.
- * Client 0 then writes and reads a canary key in every shard. The check ends when that succeeds or
- * when the disks show an exemption (sim_quorum.h).
+ * Client 0 then writes and reads a canary key in every shard. If the disks show an exemption
+ * (sim_quorum.h), the absent nodes start, and the check ends only if one applies even then.
  */
 #ifndef CAIRN_TESTS_SIM_SIM_AVAILABILITY_H
 #define CAIRN_TESTS_SIM_SIM_AVAILABILITY_H
@@ -18,6 +18,7 @@
 struct sim_availability {
 	bool reads_only; /* fewer than copies_min nodes can store a write */
 	bool active;
+	bool was_exempt;   /* until the absent nodes were started */
 	uint8_t absent;	   /* bitmap of the nodes that stay down */
 	bool reading_last; /* a cluster that cannot recover is being read once more */
 	uint64_t start_ns;
@@ -33,6 +34,9 @@ struct sim_availability {
 struct sim;
 
 void sim_availability_reset(struct sim *s);
+
+/* Return those of the nodes that a check keeps down. They usually leave a quorum. */
+uint8_t sim_availability_choose(struct sim *s, uint8_t absent);
 
 /* Start a check. Those nodes of `absent` that are down now stay down until it ends. */
 void sim_availability_start(struct sim *s, uint8_t absent);

@@ -132,6 +132,7 @@ void sim_copy_look(struct sim *s, uint8_t node)
 	/* The disk of a one-node cluster cannot wait for peers that it has never heard of. */
 	if (!n->noticed && m->reach == 0 && raft_conf(m->raft)->voters == sim_bit(n->number)) {
 		sim_trace(s, "node %u starts alone from a copy that predates its peers", node);
+		s->level = LEVEL_C;
 		s->abandoned = true;
 		s->phase = PHASE_DONE;
 		return;
@@ -143,6 +144,8 @@ void sim_copy_look(struct sim *s, uint8_t node)
 			      node);
 	/* An undetected copy is like a lost tail, and only its peers' data can repair it. */
 	n->lost_state |= !n->noticed;
+	if (!n->noticed)
+		sim_level_raise(&s->level, s->plan.lossy_disks ? LEVEL_B : LEVEL_C);
 	s->loss.is_possible |= !n->noticed && !s->plan.lossy_disks;
 	n->old = n->blank = false;
 	sim_net_prompt(s->net, sim_copy_any(s));

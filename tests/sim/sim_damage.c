@@ -20,6 +20,7 @@ static void release_promises(struct sim *s, uint8_t node)
 	sim_raft_lied(s, node);
 	sim_durability_excuse(s, node);
 	s->node[node].lost_state = true;
+	sim_quorum_note_damage(s, node);
 }
 
 bool sim_damage_is_latent(const struct sim *s)
@@ -60,6 +61,7 @@ static bool may_lose(struct sim *s, uint8_t node)
 	}
 	sim_trace(s, "the other nodes cannot continue without node %u", node);
 	s->overlaps.fatal_losses++;
+	sim_level_raise(&s->level, LEVEL_B);
 	s->at_risk = true;
 	return true;
 }
@@ -70,6 +72,7 @@ static void lose_disk(struct sim *s, uint8_t node)
 		return;
 	sim_trace(s, "node %u loses its disk and gets an empty one", node);
 	sim_overlap_count(s, OVERLAP_DISK_LOSS, node);
+	sim_quorum_note_damage(s, node);
 	s->node[node].joining = s->node[node].blank = true;
 	sim_node_reformat(s, node);
 }
@@ -237,17 +240,18 @@ void sim_damage_poll(struct sim *s, uint8_t node)
 	n->lost_state = false;
 }
 
-static void set_aside(struct sim *s, uint8_t node, uint16_t log)
+void sim_damage_set_aside(struct sim *s, uint8_t node, uint16_t log)
 {
 	struct blockdev *disk = s->node[node].worker[log].disk;
 	struct superblock sb;
 	uint32_t incarnation;
 
-	sim_trace(s, "node %u sets its corrupt log %u aside", node, log);
+	sim_trace(s, "node %u sets its log %u aside", node, log);
 	s->overlaps.logs_set_aside++;
 	must(superblock_read(disk, s->scratch, &sb) == 0);
 	incarnation = sb.incarnation;
 	sb.forgot = true;
+	sb.features &= ~FEATURE_EVIDENCE;
 	sb.flags |= SUPERBLOCK_JOINING;
 	s->node[node].copy_ns = SIM_NEVER; /* the reset discards the disk's older copy */
 	sim_disk_reset(disk, rng_mix(s->seed + incarnation), &s->plan.disk);
@@ -265,7 +269,7 @@ int sim_damage_on_recovery(struct sim *s, uint8_t node, uint16_t log, int rc)
 	if (n->damaged || !has_data_peers(s, node))
 		return rc;
 	if (rc == -EBADMSG && n->corrupt) {
-		set_aside(s, node, log);
+		sim_damage_set_aside(s, node, log);
 		return -ERESTART;
 	}
 	if (rc != 0 || n->forgot || wal_recovered_doubt(worker_wal(n->worker[log].worker)) == 0)
@@ -273,6 +277,7 @@ int sim_damage_on_recovery(struct sim *s, uint8_t node, uint16_t log, int rc)
 	sim_trace(s, "the end of log %u of node %u is unreadable", log, node);
 	/* A bad block in free space destroys nothing until the end of the log has come near it. */
 	sim_image_read_all(s);
+	sim_quorum_note_damage(s, node);
 	s->late_damage |= !survives_loss(s, node);
 	n->told = true;
 	return -ERESTART;

@@ -114,8 +114,14 @@ void sim_disaster_state(struct sim *s, uint8_t machine, const struct membership_
 	    sim_disaster_line(s, machine) != SIM_LINE_NEW)
 		return;
 	disaster.has_founded = true;
-	for (uint8_t n = 0; n < NODES_MAX; n++)
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		uint32_t disk_id = state->node[n].disk_id;
+
 		wanted += first->node[n].want != WANT_NONE;
+		if (state->node[n].want != WANT_NONE && disk_id == 0)
+			sim_disaster_fail(s, "machine %u bootstraps without founder %u", machine,
+					  n);
+	}
 	/* An old disk may know no better, either: its node was away when there was a cluster. */
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		others += !(disaster.machine[n].has_old && s->service.node[n].has_heard) &&
@@ -517,6 +523,7 @@ void sim_disaster(struct sim *s)
 	disaster.new_id = rng_next(&disaster.rng);
 	disaster.first_day = rng_chance(&disaster.rng, 300000);
 	s->disasters.disasters++;
+	sim_level_raise(&s->level, LEVEL_B);
 	s->is_disaster = true;
 	s->fault_due_ns = SIM_NEVER;
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {

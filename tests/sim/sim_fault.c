@@ -143,6 +143,11 @@ static void fill_first(struct sim *s)
 	s->fill_end_ns = s->plan.safety_ns / 4;
 }
 
+static bool is_prepared(struct sim *s)
+{
+	return s->plan.ballast != 0 ? sim_ballast_filled(s) : sim_view_latest(s) != NULL;
+}
+
 void sim_fault_start(struct sim *s)
 {
 	memset(s->injected, 0, sizeof(s->injected));
@@ -151,7 +156,7 @@ void sim_fault_start(struct sim *s)
 	s->at_risk = s->late_damage = false;
 	s->burst = (struct sim_burst) { 0 };
 	set_clocks(s);
-	if (s->plan.ballast != 0)
+	if (s->plan.ballast != 0 || s->plan.calm_founding)
 		fill_first(s);
 	else
 		begin_faults(s);
@@ -838,7 +843,7 @@ void sim_fault_turn(struct sim *s)
 		else if (s->node[n].up && s->node[n].disk_error_ns <= s->now_ns)
 			replace_process(s, n);
 	}
-	if (s->fill_end_ns != SIM_NEVER && (s->fill_end_ns <= s->now_ns || sim_ballast_filled(s)))
+	if (s->fill_end_ns != SIM_NEVER && (s->fill_end_ns <= s->now_ns || is_prepared(s)))
 		begin_faults(s);
 	for (uint32_t f = 0; f < FAULT_COUNT && !s->violated; f++) {
 		if (s->fault_ns[f] > s->now_ns)
@@ -862,7 +867,7 @@ void sim_fault_turn(struct sim *s)
 
 bool sim_fault_final_check(struct sim *s)
 {
-	uint8_t node;
+	uint8_t node, absent;
 
 	if (!s->plan.final_check || s->follow || s->injected[SCRIPT_availability] != 0)
 		return false;
@@ -871,8 +876,8 @@ bool sim_fault_final_check(struct sim *s)
 		script_add(s->record,
 			   &(struct script_event) { .ns = s->now_ns, .kind = SCRIPT_barrier });
 	sim_fault_happen(s, (struct script_event) { .kind = SCRIPT_crash, .node = node });
-	sim_fault_happen(
-		s, (struct script_event) { .kind = SCRIPT_availability, .arg = sim_bit(node) });
+	absent = sim_availability_choose(s, sim_bit(node));
+	sim_fault_happen(s, (struct script_event) { .kind = SCRIPT_availability, .arg = absent });
 	fault_schedule(s);
 	return true;
 }

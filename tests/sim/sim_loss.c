@@ -47,6 +47,7 @@ void sim_loss_rollback(struct sim *s, uint8_t node, bool is_noticed)
 {
 	struct sim_loss *loss = &s->loss;
 
+	sim_level_raise(&s->level, s->plan.lossy_disks ? LEVEL_B : LEVEL_C);
 	loss->silent |= sim_bit(node);
 	loss->is_cold = true;
 	loss->cold_ns = SIM_NEVER;
@@ -223,6 +224,8 @@ void sim_loss_poll(struct sim *s, uint8_t node)
 	if (s->is_disaster)
 		return;
 	loss->cold_ns = min_u64(loss->cold_ns, s->now_ns);
+	if (loss->node[node].length == 0 && m->self.counted)
+		loss->node[node].length = m->health.began;
 	track_memory(s, node, m);
 	look_exposure(s, node, &m->view);
 	loss->is_possible &= rolled_back(s) != 0;
@@ -313,7 +316,8 @@ static bool knows_positions(struct sim *s, uint8_t node)
 			continue;
 		}
 		if (!m || membership_forgot(m) || !m->self.counted ||
-		    l->proof[n] <= m->self.began || !(s->service.newest.members & sim_bit(n)))
+		    l->proof[n] <= s->loss.node[n].length ||
+		    !(s->service.newest.members & sim_bit(n)))
 			return false;
 		/* The cluster state keeps one resumption, which a second absentee may replace. */
 		if (s->plan.nodes > 3 && s->node[n].incarnation != s->loss.node[n].rolled_back + 1)
@@ -345,6 +349,13 @@ static void restart(struct sim *s, uint8_t node)
 	sim_node_start(s, node);
 }
 
+uint64_t sim_loss_settle_ns(const struct sim *s)
+{
+	const struct plan_service *timers = &s->plan.service;
+
+	return WAIT_ELECTIONS * timers->election_ns + WAIT_RECOVERS * timers->recover_ns;
+}
+
 /* Runs the nodes without clients or faults. */
 static void settle(struct sim *s)
 {
@@ -353,7 +364,7 @@ static void settle(struct sim *s)
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		end_ns = max_u64(end_ns, s->node[n].ready_ns);
-	end_ns += WAIT_ELECTIONS * timers->election_ns + WAIT_RECOVERS * timers->recover_ns;
+	end_ns += sim_loss_settle_ns(s);
 	while (s->now_ns < end_ns) {
 		for (uint32_t c = 0; c < s->plan.clients; c++)
 			s->client[c].due_ns = SIM_NEVER;
@@ -364,7 +375,7 @@ static void settle(struct sim *s)
 	}
 }
 
-static void end_faults(struct sim *s)
+void sim_loss_end_faults(struct sim *s)
 {
 	sim_fault_heal(s);
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
@@ -447,7 +458,7 @@ void sim_loss_check(struct sim *s)
 	uint32_t holder = find_holder(s);
 
 	sim_trace(s, "node %d must notice the loss", (int)holder);
-	end_faults(s);
+	sim_loss_end_faults(s);
 	settle(s);
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (!s->node[n].up)

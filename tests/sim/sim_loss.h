@@ -28,6 +28,7 @@ struct sim_loss_node {
 	/* By the node that rolled back: this node's settled mark, and its own incarnation, then. */
 	uint64_t proof[NODES_MAX];
 	uint32_t proof_incarnation[NODES_MAX];
+	uint64_t length;      /* of its logs, at its first start after its own rollback */
 	uint32_t rolled_back; /* its incarnation at its own rollback */
 	uint8_t suspects;     /* bitmap of the peers whose rollback its records could show */
 };
@@ -66,7 +67,11 @@ bool sim_loss_explains_any(struct sim *s, const char *violation);
 /* Test whether a running node stays out because it has evidence. */
 bool sim_loss_has_alarm(const struct sim *s);
 
-/* Run the rest of a seed in which the loss has begun. */
+/* Return the time that a cluster needs to resume, including its wait for missing nodes. */
+uint64_t sim_loss_settle_ns(const struct sim *s);
+void sim_loss_end_faults(struct sim *s);
+
+/* Check EVIDENCE once the loss has begun. sim_remedy.h runs the rest of the seed. */
 void sim_loss_check(struct sim *s);
 
 #endif

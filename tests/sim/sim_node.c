@@ -13,6 +13,7 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
 #include "tests/sim/sim_compare.h"
+#include "tests/sim/sim_quorum.h"
 #include "tests/sim/sim_retention.h"
 #include "tests/sim/sim_trust.h"
 
@@ -496,6 +497,8 @@ static void refuse(struct sim *s, uint8_t node, int rc)
 	sim_event(s, node);
 	for (uint16_t i = 0; i < sim_workers(s, node); i++)
 		sim_disk_crash(n->worker[i].disk);
+	if (s->plan.service.on)
+		sim_quorum_note_damage(s, node);
 	reformat(s, node, is_careless(s, node));
 	sim_trace(s, "node %u gets another disk%s", node,
 		  n->careless ? ", formatted to found" : "");

@@ -151,6 +151,11 @@ void sim_operator_turn(struct sim *s)
 		s->overlaps.resumes++;
 		ask(s, asked, &(struct membership_command) { .verb = VERB_RESUME });
 	}
+	if (can_ask(s, asked) && sim_trust_may_found(s, asked)) {
+		s->overlaps.founding_overrides++;
+		ask(s, asked,
+		    &(struct membership_command) { .verb = VERB_RESUME, .flags = COMMAND_FORCE });
+	}
 	if (s->availability.active)
 		return;
 	for (uint8_t n = 0; n < s->plan.nodes && !s->violated; n++)

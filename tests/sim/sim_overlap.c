@@ -3,11 +3,12 @@
 
 #include "tests/sim/sim.h"
 
-#define BURST_MAX      4u
-#define WAIT_ELECTIONS 5u /* election timeouts for which a fault waits for a rejoin */
-#define WAIT_POLL_NS   100000ull
-#define LATE_RECOVERS  5u /* with LATE_ELECTIONS, longer than the wait for missing nodes */
-#define LATE_ELECTIONS 8u
+#define BURST_MAX	  4u
+#define WAIT_ELECTIONS	  5u /* election timeouts for which a fault waits for a rejoin */
+#define WAIT_POLL_NS	  100000ull
+#define LATE_RECOVERS	  5u /* with LATE_ELECTIONS, longer than the wait for missing nodes */
+#define LATE_ELECTIONS	  8u
+#define RESTART_ELECTIONS 3u /* between two restarts of a node that waits */
 
 static uint8_t rejoining_nodes(struct sim *s)
 {
@@ -103,6 +104,11 @@ static void draw_blackout(struct sim *s, uint8_t victim)
 		LATE_RECOVERS * timers->recover_ns + LATE_ELECTIONS * timers->election_ns;
 	uint32_t late = (s->plan.nodes - 1u) / 2;
 
+	s->burst.victim = victim;
+	s->burst.restarts = (uint32_t)RNG_PICK(&s->fault_rng, 0, 0, 2, 12);
+	late_ns += timers->election_ns * RESTART_ELECTIONS * s->burst.restarts;
+	if (s->burst.blackout_end_ns == 0)
+		s->burst.blackout_end_ns = s->now_ns + late_ns;
 	for (uint8_t i = 0; i < s->plan.nodes; i++) {
 		uint8_t node = (uint8_t)((victim + i) % s->plan.nodes);
 		bool is_late = i != 0 && late != 0 && s->node[node].up;
@@ -116,6 +122,22 @@ static void draw_blackout(struct sim *s, uint8_t victim)
 						    .n = SIM_DISK_UNDO_MAX });
 }
 
+/* An operator or a supervisor may restart the victim while it waits for the late nodes. */
+static uint64_t continue_blackout(struct sim *s, uint8_t victim)
+{
+	struct sim_burst *b = &s->burst;
+
+	if (b->has_blackout) {
+		draw_blackout(s, victim);
+	} else {
+		crash(s, b->victim, 1);
+		b->restarts--;
+	}
+	b->has_blackout = false;
+	return b->restarts != 0 ? s->now_ns + RESTART_ELECTIONS * s->plan.service.election_ns
+				: SIM_NEVER;
+}
+
 /* Keep a minority down, usually including the last victim. */
 static void draw_check(struct sim *s, uint8_t victim)
 {
@@ -124,6 +146,7 @@ static void draw_check(struct sim *s, uint8_t victim)
 
 	for (uint32_t i = 0; i < (s->plan.nodes - 1u) / 2; i++)
 		e.arg |= sim_bit((uint8_t)((first + i) % s->plan.nodes));
+	e.arg = sim_availability_choose(s, (uint8_t)e.arg);
 	sim_fault_happen(s, e);
 }
 
@@ -143,11 +166,8 @@ uint64_t sim_overlap_draw(struct sim *s)
 		return s->now_ns + 1 + rng_exponential(r, election_ns / RNG_PICK(r, 1, 4));
 	}
 	victim = draw_victim(s);
-	if (b->has_blackout) {
-		b->has_blackout = false;
-		draw_blackout(s, victim);
-		return SIM_NEVER;
-	}
+	if (b->has_blackout || b->restarts != 0)
+		return continue_blackout(s, victim);
 	if (b->faults_left == 0 && membership_supports(&s->service.newest, FEATURE_LOSS_EVIDENCE) &&
 	    rng_chance(r, s->plan.overlap.lost_tail_ppm)) {
 		uint64_t ahead_ns = election_ns * rng_range(r, 5, 12);

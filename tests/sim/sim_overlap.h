@@ -44,7 +44,8 @@ enum sim_overlap_state {
 	X(suspect_starts) X(resumes) X(exempt_awaiting_nodes)                                      \
 	X(losses_alarmed) X(losses_restored) X(losses_kept) X(losses_alarmed_early)                \
 	X(losses_unprovable) X(losses_inferred) X(exempt_evidence)                                 \
-	X(polls_awaiting_shadow) X(upgrades)
+	X(polls_awaiting_shadow) X(upgrades) X(served_after_exemption) X(founding_overrides)       \
+	X(remedy_served) X(remedy_rejoins) X(remedy_recoveries) X(remedy_backups)
 /* clang-format on */
 
 /* Counters of one seed, or their sums. */
@@ -58,8 +59,11 @@ struct sim_overlaps {
 /* The burst in progress. */
 struct sim_burst {
 	uint32_t faults_left;
-	bool has_blackout;    /* the next fault is a power failure with late nodes */
-	uint64_t wait_end_ns; /* the next fault waits for a rejoin until then */
+	bool has_blackout; /* the next fault is a power failure with late nodes */
+	uint32_t restarts; /* of the blackout's victim, while it waits for those nodes */
+	uint8_t victim;
+	uint64_t blackout_end_ns; /* the faults last until the first blackout is over */
+	uint64_t wait_end_ns;	  /* the next fault waits for a rejoin until then */
 };
 
 struct script_event;
@@ -101,6 +105,9 @@ bool sim_damage_has_views(const struct sim *s, uint8_t node);
 
 /* Call after each poll iteration. Clears lost_state once the node participates fully again. */
 void sim_damage_poll(struct sim *s, uint8_t node);
+
+/* Replace a log of a stopped node with an empty one, and mark the disk as stale. */
+void sim_damage_set_aside(struct sim *s, uint8_t node, uint16_t log);
 
 /*
  * Do what a starting dataplane does if recovery reports a corrupt log (`rc` is -EBADMSG) or an

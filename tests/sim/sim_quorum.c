@@ -170,14 +170,27 @@ static bool is_blocking_set(const struct raft_conf *conf, uint8_t nodes)
 	       !raft_is_majority((uint8_t)~nodes, conf->voters_old);
 }
 
+/* Whether `conf` is joint, or the newest log of these nodes has changed it. */
+static bool is_changing(const struct sim *s, uint32_t group, const struct raft_conf *conf,
+			uint8_t nodes)
+{
+	const struct raft_conf *newest = &newest_log(s, nodes, group)->conf;
+
+	return conf->voters_old != 0 || newest->voters_old != 0 || newest->voters != conf->voters;
+}
+
 /*
- * Nodes with damaged disks may complete a quorum if no decision can have been taken without an
- * intact one. A replacement disk is a different node, and has no vote until it is added.
+ * Level A needs an intact majority. At level B, damaged disks may complete a quorum if no decision
+ * can have been taken without an intact one. During a change of voters, that is promised only once
+ * all nodes run. A replacement disk is a different node, and has no vote until it is added.
  */
-static bool can_elect(const struct sim *s, const struct raft_conf *conf, uint8_t nodes)
+static bool can_elect(const struct sim *s, uint32_t group, const struct raft_conf *conf,
+		      uint8_t nodes)
 {
 	uint8_t intact = nodes & intact_disks(s);
 
+	if (nodes != UINT8_MAX && is_changing(s, group, conf, nodes))
+		return raft_conf_quorum(conf, intact);
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (s->service.newest.node[n].disk_id != s->service.node[n].disk_id)
 			nodes &= (uint8_t)~sim_bit(n);
@@ -209,8 +222,9 @@ static bool lacks_shard_quorum(const struct sim *s, uint32_t group, uint8_t node
 	uint8_t intact = nodes & intact_disks(s);
 	const struct raft_conf *conf = &newest_log(s, intact, group)->conf;
 
-	return !can_elect(s, conf, nodes) &&
-	       ((raft_conf_quorum(conf, nodes) && !is_blocking_set(conf, intact)) ||
+	return !can_elect(s, group, conf, nodes) &&
+	       ((raft_conf_quorum(conf, nodes) &&
+		 (!is_blocking_set(conf, intact) || is_changing(s, group, conf, nodes))) ||
 		sim_raft_awaits_survivors(s->rafts, group) ||
 		is_ahead(s, conf, newest_log(s, intact, SIM_GROUP_VIEW)->conf.voters));
 }
@@ -219,7 +233,7 @@ enum sim_exemption sim_quorum_exemption(const struct sim *s, uint8_t nodes)
 {
 	uint8_t intact = nodes & intact_disks(s);
 
-	if (!can_elect(s, &newest_log(s, intact, SIM_GROUP_VIEW)->conf, nodes))
+	if (!can_elect(s, SIM_GROUP_VIEW, &newest_log(s, intact, SIM_GROUP_VIEW)->conf, nodes))
 		return EXEMPT_NO_QUORUM;
 	for (uint32_t group = 1; group < group_count(s); group++)
 		if (lacks_shard_quorum(s, group, nodes))
@@ -238,7 +252,19 @@ bool sim_quorum_survives_promotion(const struct sim *s, uint8_t nodes)
 	struct raft_conf conf = newest_log(s, nodes & intact_disks(s), SIM_GROUP_VIEW)->conf;
 
 	conf.voters |= conf.learners;
-	return can_elect(s, &conf, nodes);
+	return can_elect(s, SIM_GROUP_VIEW, &conf, nodes);
+}
+
+void sim_quorum_note_damage(struct sim *s, uint8_t node)
+{
+	uint8_t intact;
+
+	if (s->level != LEVEL_A)
+		return;
+	sim_image_read_all(s);
+	intact = intact_disks(s) & (uint8_t)~sim_bit(node);
+	if (!raft_conf_quorum(&newest_log(s, intact, SIM_GROUP_VIEW)->conf, intact))
+		s->level = LEVEL_B;
 }
 
 /* ---- unsafe recovery ------------------------------------------------------------------------- */

@@ -100,7 +100,7 @@ static void add_live_data(struct sim *s, uint16_t shard, struct space_amount *su
 
 /*
  * A Raft member that is too small does not fail, because the next leader may need its log. It
- * reports that it is full, and keeps requesting a snapshot. Size classes can waste a quarter
+ * reports CAIRN-0205, and keeps requesting a snapshot. Size classes can waste a quarter
  * of a small store.
  */
 static bool is_outgrown_member(struct sim *s, struct worker *w)
@@ -109,11 +109,11 @@ static bool is_outgrown_member(struct sim *s, struct worker *w)
 	struct space_amount live = { 0 };
 	bool exhausted = false;
 
-	if (!sim_is_raft(s) || !s->quota.was_exceeded || s->phase == PHASE_FAULTS ||
-	    w->base.count.space == SPACE_OK)
+	if (!sim_is_raft(s) || !s->quota.was_exceeded || w->base.count.space == SPACE_OK ||
+	    (s->phase == PHASE_FAULTS && !s->availability.active && !s->remedy.is_active))
 		return false;
 	for (uint16_t i = 0; i < w->base.shard_count; i++)
-		exhausted |= raft_shard_of(w->base.own[i])->receive.exhausted;
+		exhausted |= replica_status(w->base.own[i]).outgrown;
 	for (uint16_t i = 0; exhausted && i < w->base.shard_count; i++)
 		add_live_data(s, w->base.shard[i], &live);
 	return live.of[RESOURCE_KEYS] >= size[RESOURCE_KEYS] ||

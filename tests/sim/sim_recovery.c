@@ -205,6 +205,45 @@ void sim_recovery_inject(struct sim *s, const struct script_event *e)
 			  survivors != 0 ? "the tool refuses" : "it would lose writes");
 }
 
+static bool force(struct sim *s, uint8_t node, bool salvages)
+{
+	const struct sim_image *image = sim_image_read(s, node);
+	struct sim_logs own = logs_of(s, node);
+	struct sim_salvage job = { .sources = &own,
+				   .source_count = 1,
+				   .initial = &s->service.first,
+				   .log_bytes = sim_log_bytes(s, node),
+				   .accepts_loss = true,
+				   .options = &s->plan.disk };
+	struct rng rng = rng_make(s->seed, 85);
+
+	if (s->node[node].witness || s->node[node].damaged ||
+	    (image->readable && image->revision <= 1))
+		return false;
+	if (salvages)
+		return sim_survivor_salvage(&own, &job, &s->node[node].cluster);
+	return recover_in_place(s, &rng, sim_bit(node));
+}
+
+uint32_t sim_recovery_force(struct sim *s)
+{
+	for (uint32_t i = 0; i < 2u * s->plan.nodes; i++) {
+		uint8_t node = (uint8_t)(i % s->plan.nodes);
+
+		if (!force(s, node, i >= s->plan.nodes))
+			continue;
+		sim_trace(s, "%s of node %u", i == node ? "unsafe recovery" : "salvage", node);
+		s->overlaps.unsafe_recoveries++;
+		s->service.newest = *sim_survivor_state();
+		s->service.node[node].disk_id = s->service.newest.node[node].disk_id;
+		s->node[node].told = false;
+		for (uint8_t n = 0; n < s->plan.nodes; n++)
+			s->node[n].cluster = s->node[node].cluster;
+		return node;
+	}
+	return SIM_NONE;
+}
+
 static void recover_after_lap(struct sim *s, struct rng *r)
 {
 	struct script_event e = { .length_ns = s->plan.unsafe_recovery.length_ns };

@@ -27,6 +27,12 @@ void sim_recovery_lead_up(struct sim *s);
 /* Apply an unsafe_recovery event. If no set of disks is complete, the nodes just restart. */
 void sim_recovery_inject(struct sim *s, const struct script_event *e);
 
+/*
+ * Make one stopped node a cluster of its own, whatever that loses. Returns the node, or SIM_NONE if
+ * no disk can be recovered or salvaged.
+ */
+uint32_t sim_recovery_force(struct sim *s);
+
 /* Call in each turn of a client. It moves to the new cluster as soon as a node of that responds. */
 void sim_recovery_follow(struct sim *s, uint32_t client);
 

@@ -4,6 +4,8 @@
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
+#define CHECK_EVENTS 16u /* the view service's own invariants are checked at this interval */
+
 static bool has(uint8_t set, uint8_t node)
 {
 	return (set >> node & 1) != 0;
@@ -481,6 +483,8 @@ void sim_service_look(struct sim *s, uint8_t node)
 	const struct membership *m = worker_membership(host(s, node));
 
 	must(m != NULL);
+	if (s->events % CHECK_EVENTS == 0)
+		membership_check(m);
 	s->service.node[node].has_heard |= membership_state(m)->epoch != 0;
 	if (s->is_disaster) {
 		show_state(s, node, membership_state(m));

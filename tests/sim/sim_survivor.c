@@ -185,6 +185,8 @@ static bool merge_sources(struct salvage *salvage, const struct sim_salvage *job
 			if (!add_source(salvage, l->disk[i]))
 				return false;
 	sum = salvage_merge(salvage, job->initial);
+	if (job->accepts_loss)
+		return !sum->foreign;
 	return !sum->foreign && sum->in_doubt + sum->omitted == sum->executed &&
 	       sum->incomplete_shards == 0 && sum->outdated_shards == 0;
 }

@@ -4,6 +4,7 @@
 #define CAIRN_TESTS_SIM_SIM_TOTALS_H
 
 #include "tests/sim/sim_disaster.h"
+#include "tests/sim/sim_level.h"
 #include "tests/sim/sim_overlap.h"
 
 /* What the seeds did to the cluster, summed: faults of frames, of links, of nodes, of disks. */
@@ -20,6 +21,7 @@
 /* Every member, also of the nested structures, is a 64-bit counter. */
 struct sim_totals {
 	uint64_t seeds, events, ops, unknown, violations, digest;
+	uint64_t level_seeds[LEVEL_COUNT], level_violations[LEVEL_COUNT];
 	uint64_t views, leases, promotions, agreed, elections;
 	uint64_t scans, scanned; /* scanned: keys in them that could not be missing */
 	uint64_t edits;		 /* operations on keys with deadlines */

@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/sim/sim_trust.h"
 
+#include "replication/membership/membership_priv.h"
 #include "replication/membership/trust.h"
 #include "tests/sim/sim.h"
 
-#define WAIT_RECOVERS 4u /* the wait for missing nodes, in multiples of recover_ns */
+#define WAIT_RECOVERS	   4u /* the wait for missing nodes, in multiples of recover_ns */
+#define FOUNDING_ELECTIONS 5u /* the operator waits this long for missing founders */
 
 void sim_trust_on_crash(struct sim *s, uint8_t node)
 {
 	struct sim_node *n = &s->node[node];
 	struct rng r = rng_make(s->seed ^ n->tear, node);
 
-	if (s->plan.power_ppm == 0 || !s->plan.service.on)
+	if (!s->plan.service.on)
 		return;
 	n->suspect = membership_suspects(sim_node_service(s, node)) & sim_bit(n->number);
 	if (n->damaged || rng_chance(&r, s->plan.power_ppm))
@@ -22,8 +24,8 @@ void sim_trust_on_start(struct sim *s, uint8_t node)
 {
 	struct sim_node *n = &s->node[node];
 
-	n->suspect = s->plan.power_ppm != 0 && n->incarnation != 0 &&
-		     (n->suspect || n->previous_life == 0);
+	n->suspect =
+		s->plan.service.on && n->incarnation != 0 && (n->suspect || n->previous_life == 0);
 	s->overlaps.suspect_starts += n->suspect;
 	if (n->suspect)
 		sim_trace(s, "the disk of node %u is suspect", node);
@@ -87,7 +89,23 @@ bool sim_trust_may_resume(struct sim *s, uint8_t node)
 {
 	uint8_t awaited = awaited_by(s, node);
 
+	if (s->remedy.is_active)
+		return s->plan.lossy_disks && membership_suspects(sim_node_service(s, node)) != 0;
 	return (awaited & missing_nodes(s)) != 0 && !has_running_loser(s, awaited);
+}
+
+bool sim_trust_may_found(struct sim *s, uint8_t node)
+{
+	const struct membership *m = sim_node_service(s, node);
+	uint64_t patience_ns = FOUNDING_ELECTIONS * s->plan.service.election_ns;
+
+	if (!membership_awaits_founders(m) || s->now_ns < s->node[node].ready_ns + patience_ns)
+		return false;
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		if (s->node[n].careless ||
+		    (membership_disk_id_of(m, n) == 0 && s->service.newest.node[n].disk_id != 0))
+			return false;
+	return true;
 }
 
 bool sim_trust_must_wait(struct sim *s)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Suspect disks (replication/membership/trust.h). With plan.power_ppm, a crash may take the machine
- * down, so that the node's next process starts with a suspect disk. With plan.lossy_disks, the
+ * Suspect disks (replication/membership/trust.h). A disk that has lost writes is always suspect.
+ * With plan.power_ppm, any other crash may take the machine down too. With plan.lossy_disks, the
  * cluster then waits for missing nodes until the operator ends the wait.
  */
 #ifndef CAIRN_TESTS_SIM_SIM_TRUST_H
@@ -24,6 +24,12 @@ void sim_trust_configure(const struct sim *s, uint8_t node, struct membership_co
  * simulated operator knows that no running node has lost a write.
  */
 bool sim_trust_may_resume(struct sim *s, uint8_t node);
+
+/*
+ * The same for a wait for founders (replication/membership/founding.h). The operator knows that the
+ * cluster has registered none of the disks that this node takes for new.
+ */
+bool sim_trust_may_found(struct sim *s, uint8_t node);
 
 /* Whether the cluster waits for a node that is down, while a running node has really lost writes.
  */

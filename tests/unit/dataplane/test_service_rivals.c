@@ -68,8 +68,9 @@ static void old_disks_go_on(uint8_t engine)
 	start(0, 0);
 	start(1, 0);
 	turn(200 * MS);
-	control_command(&rig.node[0].control, &(struct membership_command) {
-						      .verb = VERB_RESUME, .flags = COMMAND_FORCE });
+	control_command(
+		&rig.node[0].control,
+		&(struct membership_command) { .verb = VERB_RESUME, .flags = COMMAND_FORCE });
 	await(0x3);
 	turn(100 * MS);
 	fill(0, "new");
