@@ -3,12 +3,11 @@
 
 #include "tests/sim/sim.h"
 
-#define BURST_MAX	  4u
-#define WAIT_ELECTIONS	  5u /* election timeouts for which a fault waits for a rejoin */
-#define WAIT_POLL_NS	  100000ull
-#define LATE_RECOVERS	  5u /* with LATE_ELECTIONS, longer than the wait for missing nodes */
-#define LATE_ELECTIONS	  8u
-#define RESTART_ELECTIONS 3u /* between two restarts of a node that waits */
+#define BURST_MAX      4u
+#define WAIT_ELECTIONS 5u /* election timeouts for which a fault waits for a rejoin */
+#define WAIT_POLL_NS   100000ull
+#define LATE_RECOVERS  5u /* with LATE_ELECTIONS, longer than the wait for missing nodes */
+#define LATE_ELECTIONS 8u
 
 static uint8_t rejoining_nodes(struct sim *s)
 {
@@ -105,8 +104,9 @@ static void draw_blackout(struct sim *s, uint8_t victim)
 	uint32_t late = (s->plan.nodes - 1u) / 2;
 
 	s->burst.victim = victim;
-	s->burst.restarts = (uint32_t)RNG_PICK(&s->fault_rng, 0, 0, 2, 12);
-	late_ns += timers->election_ns * RESTART_ELECTIONS * s->burst.restarts;
+	s->burst.restarts_end_ns =
+		s->now_ns + timers->election_ns * RNG_PICK(&s->fault_rng, 0, 8, 60);
+	late_ns += s->burst.restarts_end_ns - s->now_ns;
 	if (s->burst.blackout_end_ns == 0)
 		s->burst.blackout_end_ns = s->now_ns + late_ns;
 	for (uint8_t i = 0; i < s->plan.nodes; i++) {
@@ -126,16 +126,20 @@ static void draw_blackout(struct sim *s, uint8_t victim)
 static uint64_t continue_blackout(struct sim *s, uint8_t victim)
 {
 	struct sim_burst *b = &s->burst;
+	const struct membership *m = sim_node_service(s, b->victim);
 
-	if (b->has_blackout) {
+	if (b->has_blackout)
 		draw_blackout(s, victim);
-	} else {
+	else if (m && membership_self(m) == LIFE_KNOWN)
 		crash(s, b->victim, 1);
-		b->restarts--;
-	}
 	b->has_blackout = false;
-	return b->restarts != 0 ? s->now_ns + RESTART_ELECTIONS * s->plan.service.election_ns
-				: SIM_NEVER;
+	if (s->now_ns + WAIT_POLL_NS < b->restarts_end_ns)
+		return s->now_ns + WAIT_POLL_NS;
+	b->restarts_end_ns = 0;
+	/* A second blackout would usually destroy the evidence of the first. */
+	return s->now_ns < b->blackout_end_ns && rng_chance(&s->fault_rng, 700000)
+		       ? b->blackout_end_ns
+		       : SIM_NEVER;
 }
 
 /* Keep a minority down, usually including the last victim. */
@@ -166,7 +170,7 @@ uint64_t sim_overlap_draw(struct sim *s)
 		return s->now_ns + 1 + rng_exponential(r, election_ns / RNG_PICK(r, 1, 4));
 	}
 	victim = draw_victim(s);
-	if (b->has_blackout || b->restarts != 0)
+	if (b->has_blackout || s->now_ns < b->restarts_end_ns)
 		return continue_blackout(s, victim);
 	if (b->faults_left == 0 && membership_supports(&s->service.newest, FEATURE_LOSS_EVIDENCE) &&
 	    rng_chance(r, s->plan.overlap.lost_tail_ppm)) {

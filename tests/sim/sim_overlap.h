@@ -59,9 +59,9 @@ struct sim_overlaps {
 /* The burst in progress. */
 struct sim_burst {
 	uint32_t faults_left;
-	bool has_blackout; /* the next fault is a power failure with late nodes */
-	uint32_t restarts; /* of the blackout's victim, while it waits for those nodes */
-	uint8_t victim;
+	bool has_blackout;	  /* the next fault is a power failure with late nodes */
+	uint8_t victim;		  /* of the blackout */
+	uint64_t restarts_end_ns; /* it restarts repeatedly until then */
 	uint64_t blackout_end_ns; /* the faults last until the first blackout is over */
 	uint64_t wait_end_ns;	  /* the next fault waits for a rejoin until then */
 };
