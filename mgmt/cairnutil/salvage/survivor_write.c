@@ -39,7 +39,11 @@ static bool needs_conf(const struct survivor *s, const struct survivor_stream *s
 	/* A partial replica cannot become leader anyway. */
 	if (s->from[shard] != stream->sb.node && (g->copying || g->index == 0))
 		return false;
-	return g->seen && !(s->begun && g->voters == 1u << s->from[shard]);
+	/* A shard without any record would otherwise bootstrap with the lost nodes as voters. */
+	if (!g->seen)
+		return stream->sb.engine == ENGINE_RAFT && shard < stream->sb.shard_count &&
+		       stream == &s->stream[shard % streams(s)];
+	return !(s->begun && g->voters == 1u << s->from[shard]);
 }
 
 /* Returns how many groups fit in `bytes` if each takes a block. */
@@ -185,7 +189,7 @@ static int append_group(const struct survivor *s, struct survivor_stream *at, ui
 		record.entry.bytes += membership_state_encode(data + RAFT_CONF_BYTES, &s->state);
 	add(at, shard, &hard);
 	if (!view)
-		add_jump(at, shard, g->last, record.entry.index);
+		add_jump(at, shard, max_u64(g->last, 1), record.entry.index);
 	add(at, shard, &record);
 	return 0;
 }
