@@ -43,7 +43,7 @@ metadata:
 spec:
   serviceName: cairn
   replicas: 3
-  # No pod becomes ready before a majority is running.
+  # No pod becomes ready before all are running in a new cluster, or a majority later.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   selector:

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/membership/membership_priv.h"
+#include "replication/membership/split_brain.h"
 
 static uint8_t registered(const struct membership *m)
 {
@@ -18,6 +19,7 @@ bool founding_is_pending(const struct membership *m)
 bool membership_awaits_founders(const struct membership *m)
 {
 	return raft_leader(m->raft) == RAFT_NODE_NONE && watch_hears_majority(m) &&
+	       !split_brain_must_wait(m) &&
 	       !raft_conf_quorum(raft_conf(m->raft), watch_running(m) & registered(m));
 }
 
@@ -29,7 +31,7 @@ uint8_t founding_on_message(struct membership *m, const struct membership_event 
 	if (ev->message->type != RAFT_PRE_VOTE_ACK && ev->message->type != RAFT_VOTE_ACK)
 		return flags;
 	/* The first leader registers the disks that elected it, even if they never report. */
-	if (founding_is_pending(m) && m->peer_disk_id[ev->from] == 0)
+	if (founding_is_pending(m) && ev->message->term >= raft_term(m->raft))
 		m->peer_disk_id[ev->from] = ev->disk_id;
 	if (sender->disk_id == 0)
 		return m->life[ev->from].founder == ev->disk_id ? flags : flags | RAFT_BLANK;

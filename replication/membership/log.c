@@ -173,10 +173,9 @@ static void propose(struct membership *m, struct membership_actions *a)
 	}
 	ev.bytes = membership_state_encode(m->entry_out, &p->state);
 	m->proposed = membership_give(m, &ev, a);
-	m->proposed_term = raft_term(m->raft);
 	if (asked >= 0) {
 		m->asked[asked].index = m->proposed;
-		m->asked[asked].term = m->proposed_term;
+		m->asked[asked].term = raft_term(m->raft);
 	}
 }
 

@@ -391,6 +391,10 @@ static void on_message(struct membership *m, const struct membership_event *ev,
 		introduced(m, ev, a);
 		return;
 	}
+	/* A node that knows of a disk with data helps no empty log, even after an override. */
+	if (ev->message->type == RAFT_PRE_VOTE && ev->message->log_term <= 1 &&
+	    split_brain_must_wait(m))
+		return;
 	/* Late: as if lost on the way, or its followers would take it for a sign of life. */
 	if (ev->incarnation <= m->peer_down[ev->from])
 		return;

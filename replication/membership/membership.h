@@ -155,7 +155,6 @@ enum membership_result_code {
 	COMMAND_BAD,	     /* a value out of range */
 	COMMAND_CODE_COUNT
 };
-const char *membership_result_name(enum membership_result_code code);
 
 /* Why something happened; what cairnctl events shows. */
 enum membership_note {

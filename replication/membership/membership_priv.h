@@ -232,7 +232,6 @@ struct membership {
 	uint64_t stopped_ns; /* plan_look: since when */
 	uint64_t renewal_ns; /* renew_view: not before then */
 	uint64_t proposed;   /* index of the proposal under way; 0: none */
-	uint32_t proposed_term;
 	uint64_t all_gone_ns;  /* every member of the view is gone, since */
 	uint64_t hand_over_ns; /* it asked another one to lead; until then it waits */
 	uint32_t hand_overs;   /* in vain, in a row */

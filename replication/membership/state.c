@@ -201,22 +201,3 @@ void membership_view(const struct membership_state *s, struct view *ret_view)
 	}
 	*ret_view = v;
 }
-
-const char *membership_result_name(enum membership_result_code code)
-{
-	static const char *const names[COMMAND_CODE_COUNT] = {
-		[COMMAND_DONE] = "DONE",
-		[COMMAND_NO_LEADER] = "NO_LEADER",
-		[COMMAND_BUSY] = "BUSY",
-		[COMMAND_UNKNOWN] = "UNKNOWN",
-		[COMMAND_NO_SUCH_NODE] = "NO_SUCH_NODE",
-		[COMMAND_EXISTS] = "EXISTS",
-		[COMMAND_LAST_MEMBER] = "LAST_MEMBER",
-		[COMMAND_TOO_FEW] = "TOO_FEW",
-		[COMMAND_QUORUM] = "QUORUM",
-		[COMMAND_NOT_READY] = "NOT_READY",
-		[COMMAND_BAD] = "BAD",
-	};
-
-	return (uint32_t)code < COMMAND_CODE_COUNT ? names[code] : "INVALID";
-}

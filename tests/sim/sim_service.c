@@ -462,8 +462,7 @@ static void see_answer(struct sim *s, uint8_t node)
 		return;
 	n->command = 0;
 	s->service.answers[answer.code < COMMAND_CODE_COUNT ? answer.code : COMMAND_BAD]++;
-	sim_trace(s, "node %u answers the operator: %s", node,
-		  membership_result_name((enum membership_result_code)answer.code));
+	sim_trace(s, "node %u answers the operator: result code %u", node, answer.code);
 }
 
 /* show_state: in a disaster: for people. */

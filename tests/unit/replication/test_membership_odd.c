@@ -134,8 +134,6 @@ static void messages_are_read_with_care(void **state)
 	membership_command_encode(bytes, &c);
 	assert_false(membership_command_decode(bytes, MEMBERSHIP_COMMAND_BYTES, &c));
 	assert_false(membership_command_decode(bytes, MEMBERSHIP_COMMAND_BYTES - 1, &c));
-	for (uint32_t code = 0; code < COMMAND_CODE_COUNT; code++)
-		assert_true(membership_result_name((enum membership_result_code)code)[0] != 0);
 }
 
 /* odd: this node hears that; nothing is written down because of it. */
