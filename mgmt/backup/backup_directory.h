@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup_directory.h: scheduled backups (`cairnctl backup --keep`). Each is named after its time
- * and is incremental to the newest one in the directory. The functions print their errors and
+ * backup_directory.h: scheduled backups (`cairnctl backups export --keep`). Each is named after its
+ * time and is incremental to the newest one in the directory. The functions print their errors and
  * return an exit code.
  */
 #ifndef CAIRN_MGMT_KV_BACKUP_DIRECTORY_H

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_backup.c: `cairnctl backup`. A scan lists the keys and linearizable reads fetch their values,
- * so the backup reflects every write acknowledged before it started. backup_txns.c takes care
- * of the keys that transactions write meanwhile. Replicated logs follow, one at a time.
+ * kv_backup.c: `cairnctl backups export`. A scan lists the keys and linearizable reads fetch their
+ * values, so the backup reflects every write acknowledged before it started. backup_txns.c takes
+ * care of the keys that transactions write meanwhile. Replicated logs follow, one at a time.
  */
 #include <errno.h>
 #include <fcntl.h>

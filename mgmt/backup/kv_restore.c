@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_restore.c: `cairnctl restore`. The whole chain is verified before the first write. A piped
- * backup is verified as it is read, unless it may replace a log.
+ * kv_restore.c: `cairnctl backups restore`. The whole chain is verified before the first write. A
+ * piped backup is verified as it is read, unless it may replace a log.
  *
  * Clients may write during a restore. Each key is therefore written with a compare-and-set against
  * its state at the start of the restore, so that a client's newer value is never overwritten.

@@ -35,7 +35,7 @@ static void remove_empty_entries(char *list)
 
 static bool is_passed_on(const char *option)
 {
-	static const char *const own[] = { "dir", "output", "no-header", "host" };
+	static const char *const own[] = { "dir", "output", "no-header", "host", "context" };
 
 	for (size_t i = 0; i < ARRAY_LEN(own); i++)
 		if (strcmp(option, own[i]) == 0)
@@ -146,6 +146,10 @@ static int run_child(const struct bench_command *c)
 int bench_start(const struct ctl_call *call)
 {
 	struct bench_command c = { 0 };
+	const char *endpoints = getenv("CAIRN_ENDPOINTS");
+
+	if (endpoints && *endpoints)
+		kv_endpoints_preset(endpoints);
 	int rc = kv_endpoints(call, c.endpoints);
 
 	if (rc)

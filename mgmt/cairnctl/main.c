@@ -31,7 +31,6 @@
 #include "mgmt/cairnctl/options_backups.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/redis.h"
-#include "mgmt/cairnctl/remote/remote_serve.h"
 #include "mgmt/cairnctl/system.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/common/version.h"
@@ -137,7 +136,9 @@ static const struct ctl_command commands[] = {
 	 "After its machines have stopped uncleanly, the cluster waits for missing nodes:\n"
 	 "for a minute, or indefinitely with lossy_disks = 1. This command trusts the disks\n"
 	 "of the running nodes instead. If one of them has lost flushed writes, those writes\n"
-	 "are lost. Exits with 5 unless a majority of the voters is running.",
+	 "are lost. Exits with 5 unless a majority of the voters is running.\n"
+	 "A new cluster waits for all its initial members. --bootstrap starts it without\n"
+	 "them, and without any data that they have.",
 	 options_resume, cluster_resume, 0, 0, CTL_CHANGES},
 	{"cluster restart", "", "Perform a rolling restart of all dataplanes",
 	 "Validates every node's configuration file and takes a cluster-wide lock.\n"
@@ -156,7 +157,8 @@ static const struct ctl_command commands[] = {
 	 "or this machine has a lab or a node. DATA shows how data commands travel.",
 	 NULL, context_command_list, 0, 0, CTL_HERE},
 	{"context use", "NAME", "Make a context the current one",
-	 NULL, NULL, context_command_use, 1, 1, CTL_HERE},
+	 "Exits with 5 if a variable, a lab or this machine's node would override it.",
+	 NULL, context_command_use, 1, 1, CTL_HERE},
 	{"context set", "NAME [HOST...]", "Save how to reach a running cluster",
 	 "Each HOST is [USER@]NAME, as for --host. An existing context keeps its hosts\n"
 	 "for the other nodes. Without a credential, data commands run over SSH.",
@@ -671,7 +673,7 @@ static const struct ctl_command commands[] = {
 	 "  restrict,command=\"cairnctl remote --role viewer --name alice\" ssh-ed25519 AAAA..\n"
 	 "The key can then run only cairnctl. Changes made with an operator key are\n"
 	 "recorded under its name and appear in cairnctl events.",
-	 options_remote, remote_serve, 0, 0, CTL_HERE},
+	 options_remote, route_serve, 0, 0, CTL_HERE},
 	{"provision", "[STEP]", "Perform one step of a cluster command",
 	 "Those commands run this on each machine. Its input and output are not a stable\n"
 	 "interface.",

@@ -15,7 +15,7 @@ static const struct ctl_option common_options[] = {
 	  "output format (default: table on a terminal, otherwise plain)", 'o' },
 	{ "no-header", NULL, "omit the header line", 'H' },
 	{ "host", "[USER@]NAME", "run the command on this host over SSH (CAIRN_HOST)", 0 },
-	{ "context", "NAME", "use this saved cluster (CAIRN_CONTEXT)", 0 },
+	{ "context", "NAME", "use this saved cluster, or lab or local (CAIRN_CONTEXT)", 0 },
 	{ "help", NULL, "show this help", 'h' },
 	{ 0 },
 };

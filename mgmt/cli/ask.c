@@ -141,7 +141,8 @@ int ask_fail_silent(const struct ctl_call *call)
 	if (args_option(call, "hosts"))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602",
 				   "run 'cairnctl --host HOST status' to see the cause",
-				   "no cairnd is responding at '%s'", args_option(call, "hosts"));
+				   "cannot query any of the hosts '%s'",
+				   args_option(call, "hosts"));
 	if (path)
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0602", "start cairnd",
 				   "no cairnd is responding at '%s'", path);

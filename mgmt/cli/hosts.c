@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/os/saved_text.h"
 #include "replication/core/types.h"
@@ -128,6 +129,8 @@ int hosts_get(const char *host, const char *path, uint64_t timeout_ms, long *ret
 	int code = hosts_run(host, (const char *[]) { "api", path, NULL }, timeout_ms, &out, error);
 	json_t *body;
 
+	if (code == -ETIMEDOUT)
+		snprintf(error, PROCESS_ERROR_BYTES, ACCESS_ERROR_TIMEOUT);
 	if (code < 0)
 		return code;
 	body = json_loadf(out, 0, NULL);

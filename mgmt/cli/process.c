@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "mgmt/cli/access_error.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/os/process.h"
 
@@ -90,6 +91,19 @@ static int reap(pid_t pid, uint64_t timeout_ms)
 	return ended < 0 ? -errno : process_exit_code(status);
 }
 
+/* An access error follows what ssh has printed, which may start with a banner. */
+static void read_error(int fd, char error[PROCESS_ERROR_BYTES])
+{
+	char text[16384];
+	ssize_t bytes = pread(fd, text, sizeof(text) - 1, 0);
+
+	text[bytes > 0 ? bytes : 0] = '\0';
+	const char *line = access_error_find(text);
+
+	snprintf(error, PROCESS_ERROR_BYTES, "%.*s", PROCESS_ERROR_BYTES - 1, line ? line : text);
+	error[strcspn(error, line ? ";\r\n" : "\r\n")] = '\0';
+}
+
 int process_capture(const char *const *argv, uint64_t timeout_ms, FILE **ret_out,
 		    char error[PROCESS_ERROR_BYTES])
 {
@@ -98,11 +112,8 @@ int process_capture(const char *const *argv, uint64_t timeout_ms, FILE **ret_out
 	pid_t pid = out < 0 || err < 0 ? -EMFILE
 				       : process_start(argv, stdio, (struct process_options) { 0 });
 	int rc = pid < 0 ? pid : reap(pid, timeout_ms);
-	ssize_t n;
 
-	n = pread(err, error, PROCESS_ERROR_BYTES - 1, 0);
-	error[n > 0 ? n : 0] = '\0';
-	error[strcspn(error, "\r\n")] = '\0';
+	read_error(err, error);
 	close(err);
 	if (rc >= 0 && (lseek(out, 0, SEEK_SET) < 0 || !(*ret_out = fdopen(out, "r"))))
 		rc = -errno;

@@ -88,7 +88,7 @@ size_t config_reference(char *out, size_t bytes)
 	    "# \"witness\" and \"control\" repeat its [node] name, [node] witness and\n"
 	    "# [control] listen. A node may list itself, so all nodes can share the same\n"
 	    "# blocks. After bootstrap the cluster stores its own membership (see\n"
-	    "# \"cairnctl member\"), and the blocks are used only for crash notices and to\n"
+	    "# \"cairnctl node\"), and the blocks are used only for crash notices and to\n"
 	    "# find peers whose addresses have changed. A node formatted with --join can\n"
 	    "# start without any blocks.\n"
 	    "# If a direct cable leads to the peer, set \"device\" to the local port of that\n"

@@ -207,6 +207,7 @@ int lab_options_read(const struct ctl_call *call, struct lab *lab)
 	snprintf(lab->tag, sizeof(lab->tag), "%04x", random[0] & 0xffff);
 	snprintf(lab->memif_socket, sizeof(lab->memif_socket), "cairn-lab-%08x", random[1]);
 	lab->cluster = (uint64_t)random[2] << 32 | random[3] | 1;
+	lab->for_backup = args_option(call, "for-backup") != NULL;
 	/* In the place of that cluster: programs that used it go on. */
 	rc = backup_file_above(call, &lab->versions_above, &lab->cluster);
 	if (!rc && args_option(call, "for-backup"))

@@ -180,6 +180,7 @@ json_t *lab_state_json(const struct lab *lab)
 		      "shards", (json_int_t)lab->shards, "workers", (json_int_t)lab->workers,
 		      "port_base", (json_int_t)lab->port_base);
 	json_object_set_new(o, "cluster", json_string(hex));
+	json_object_set_new(o, "for_backup", json_boolean(lab->for_backup));
 	json_object_set_new(o, "idle", json_string(lab->idle));
 	json_object_set_new(o, "hugepages", json_boolean(lab->hugepages));
 	json_object_set_new(o, "keys", json_integer((json_int_t)lab->keys));
@@ -271,6 +272,7 @@ static bool lab_from_json(const json_t *o, struct lab *lab)
 	copy_text(o, "fault", lab->fault, sizeof(lab->fault));
 	copy_text(o, "cluster", text, sizeof(text));
 	lab->cluster = strtoull(text, NULL, 16);
+	lab->for_backup = !json_is_false(json_object_get(o, "for_backup"));
 	lab->nodes = (uint32_t)number(o, "nodes");
 	lab->shards = (uint32_t)number(o, "shards");
 	lab->workers = (uint32_t)number(o, "workers");

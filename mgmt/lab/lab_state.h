@@ -79,6 +79,7 @@ struct lab {
 	char engine[8];
 	struct lab_timers timers;
 	uint64_t cluster, keys, wal_bytes;
+	bool for_backup;	 /* it may have the ID of the cluster that was backed up */
 	uint64_t versions_above; /* while it is founded */
 	uint64_t value_bytes;	 /* memory of each node for keys and values */
 	uint32_t nodes, shards, workers;

@@ -129,8 +129,8 @@ def create(c):
     note(done.stderr + done.stdout)
     expect(done.stdout.count(f"pci:{DATA_PORT}") == 3, "the nodes bypass the kernel")
     expect("The cluster is HEALTHY" in done.stdout, "the cluster is healthy")
-    steps = [line for line in done.stdout.splitlines() if line.startswith("    ")][:3]
-    expect("kv put" in steps[2], f"three more steps lead to a write: {steps}")
+    steps = [line for line in done.stdout.splitlines() if line.startswith("    ")][:2]
+    expect("kv put" in steps[1], f"two more steps lead to a write: {steps}")
     c.desk("set -e\n" + "\n".join(steps).replace("INTERFACE", "data"))
     note("passed: a secured write from a fourth machine")
 

@@ -24,7 +24,7 @@ def follow_guide(desk, servers):
         on_all(targets, lambda machine, names=names: install(machine, *names))
     done = desk.shell(*create)
     note(done.stderr + done.stdout)
-    expect(all(command.split("#")[0].strip() in done.stdout for command in connect),
+    expect(all(command in done.stdout.replace(" --context cairn", "") for command in connect),
            "the command prints the remaining steps")
     expect(done.stdout.count("\t64MiB\t262144\t256MiB\n") == 3, "the sizes suit the machines")
     desk.shell("\n".join(connect))
@@ -92,7 +92,9 @@ def test(build, _args):
 
         on_all(servers[3:], lambda server: install(server, "cairn", "cairn-tools"))
         servers[2].power_off()
-        note(desk.shell(*documented(MEMBERSHIP, "Replacing a failed machine")).stderr)
+        replace = documented(MEMBERSHIP, "Replacing a failed machine")
+        expect(replace == documented("operations/disaster-recovery.md", "A disk is lost"), replace)
+        note(desk.shell(*replace).stderr)
         note(desk.shell(*documented(MEMBERSHIP, "Adding a node")).stderr)
         living = servers[:2] + servers[3:]
         until(lambda: members(desk) == {s.address: "SERVING" for s in living}, 60, "the members")

@@ -393,6 +393,7 @@ def test_restore(desk, servers):
         expect(is_closed(), f"clients are refused after {sent} bytes")
         note(f"interrupted after {sent} bytes, with a power failure of {len(victims)} machines")
     expect(list(requests), "the steps after the restore are interrupted too")
+    desk.shell("cairnctl context use cairn-2")
     desk.shell("cairnctl kv export key | sort | cmp - records")
     expect(desk.shell("cairnctl log tail orders | cut -f 2").stdout == "first\nsecond\n", "the log")
     expect(int(desk.shell("cairnctl lock job -- printenv CAIRN_LOCK_TOKEN").stdout) > token,
@@ -429,6 +430,7 @@ def test_restore_full(desk, servers):
     done = desk.shell("cairnctl cluster create root@node0 --from-backup sealed")
     expect("\t16MiB\t" in done.stdout, f"the sizes are the original ones: {done.stdout}")
     desk.shell("cairnctl cluster create root@node0 --from-backup sealed --wait 60s")
+    desk.shell("cairnctl context use cairn-2")
     refused(desk, servers, "cairnctl backups schedule /srv/unmounted", 1, "mount or create it")
     servers[0].shell("mkdir /srv/share && echo 'nas:/ /srv/share/ nfs noauto' >> /etc/fstab")
     for mount_point in "/srv/share", "/run":

@@ -98,6 +98,30 @@ def test_colleague(desk, servers):
     refused(desk, [], "cairnctl member list", 6, "--host")
 
 
+def test_access(desk, servers):
+    """Any sudo user administers any node, and an access error is not reported as an outage."""
+    desk.shell(f"cairnctl cluster create alice@node0 {SMALL} && cairnctl context export > shared")
+    on_all(servers[:2], lambda server: server.add_sudo_user("carol"))
+    carol = "CAIRN_CONFIG_DIR=/root/carols cairnctl"
+    for words in ("context import shared --user carol", "client add web --read web/ --out -",
+                  "node add carol@node1"):
+        desk.shell(f"{carol} {words}")
+    ctl(desk, "--host alice@node1 node restart")
+    for user in "alice", "carol":
+        expect("cairnd[" in ctl(desk, f"--host {user}@node0 support -").stdout, "the journal")
+    servers[0].shell("rm /etc/sudoers.d/carol")
+    refused(desk, [], "cairnctl --host carol@node0 status", 4, "CAIRN-0532")
+    desk.shell('echo "node0 $(cat .ssh/id_ed25519.pub)" > wrong')
+    for options, user, text in (
+            ("", "carol", "no permission"), ("", "nobody", "login was refused"),
+            ("-o UserKnownHostsFile=wrong", "alice", "host key has changed"),
+            ("-o UserKnownHostsFile=none -o StrictHostKeyChecking=yes", "alice", "not trusted"),
+            ("-p 23", "alice", "Connection refused")):
+        ssh = f"CAIRN_SSH='ssh -o BatchMode=yes {options}'"
+        done = refused(desk, [], f"{ssh} cairnctl health --hosts {user}@node0", 6, text)
+        expect("cairnd" not in done.stderr, done.stderr)
+
+
 def certify(desk, *names):
     desk.shell("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 "
                "-subj /CN=test -keyout server.key -out server.pem -addext subjectAltName=" +
@@ -249,6 +273,8 @@ def test_schedule(desk, servers):
     ctl(desk, "backups take sealed")
     ctl(desk, "cluster create alice@node2 --from-backup sealed")
     expect(servers[2].shell("redis-cli ping").stdout == "PONG\n", "the user is as in the backup")
+    refused(desk, [], "cairnctl backups stop", 2, "'cairn' or the context 'cairn-2'")
+    ctl(desk, "context use cairn-2")
     refused(desk, [], "cairnctl backups status", 3, "no backups are scheduled")
 
 
@@ -258,7 +284,7 @@ def test(build, names):
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         on_all(servers, lambda server: server.add_sudo_user("alice"))
         for name in names or ("commands", "colleague", "tls", "address", "destroy", "foreign",
-                              "firewall", "capacity", "retention", "schedule", "rename"):
+                              "firewall", "capacity", "retention", "schedule", "rename", "access"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             on_all(servers, Host.wipe)

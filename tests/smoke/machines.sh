@@ -3,8 +3,10 @@
 # machines.sh: the nodes of a lab as machines, so that a page can be typed as it stands. Linked as
 # ssh, scp, systemctl and ip, it does what these do, with node I of the lab for the machine nodeI.
 # Needs MACHINES, a folder for their homes; SOCKETS, the nodes' control sockets; NETWORKS, what
-# the names of their network namespaces begin with.
+# the names of their network namespaces begin with; LAB, the lab's directory.
 set -u
+export CAIRN_LAB_DIR=$LAB
+unset CAIRN_CONTEXT
 
 # machine root@nodeI: sets node and home.
 machine() {
@@ -47,6 +49,8 @@ start() {
 
 case ${0##*/} in
 ssh)
+	[ "$1" != -G ] || exit 1
+	[ "$1" != -T ] || shift 2
 	machine "$1"
 	shift
 	read -ra control <<< "$SOCKETS"

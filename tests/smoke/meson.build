@@ -62,7 +62,7 @@ smoke_tests = {
     'survivors': {'timeout': 120},
     'unreadable': {'timeout': 90},
     'verification': {'timeout': 400},
-    'disaster_recovery': {'timeout': 300, 'args': ['disks', 'drained', 'salvage'],
+    'disaster_recovery': {'timeout': 600, 'args': ['disks', 'drained', 'salvage'],
       'raft_args': ['anew', 'network', 'salvage']},
   },
   'clients': {
@@ -125,6 +125,7 @@ smoke_tests = {
     'settings': {'timeout': 180},
     'settings_interrupted': {'timeout': 600, 'script': 'settings', 'args': 'interruptions',
       'engines': ['hermes']},
+    'targets': {'timeout': 600, 'engines': ['hermes']},
     'supervised': {'timeout': 90, 'engines': ['hermes']},
     'monitoring': {'timeout': 240},
     'monitoring_short': {'timeout': 240, 'engines': ['hermes'], 'script': 'monitoring',

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * member.h: `cairnctl member ...`: who takes part. Any node answers; commands go to the leader
+ * member.h: `cairnctl node ...`: who takes part. Any node answers; commands go to the leader
  * by themselves. What takes time is waited for (--wait, --no-wait).
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_MEMBER_H

@@ -2,11 +2,14 @@
 #include "mgmt/cairnctl/context/commands.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/context/credentials.h"
+#include "mgmt/cairnctl/context/target.h"
 #include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/cli/user.h"
@@ -46,21 +49,9 @@ int context_command_list(const struct ctl_call *call)
 	return rc ? rc : output_flush();
 }
 
-static int use(const char *name)
-{
-	int rc = context_make_current(name);
-
-	if (!rc)
-		output_note("the current context is '%s'", name);
-	return rc;
-}
-
 int context_command_use(const struct ctl_call *call)
 {
-	json_t *context;
-	int rc = context_load(call->argument[0], &context);
-
-	return rc ? rc : use(call->argument[0]);
+	return target_select(call->argument[0]);
 }
 
 int context_command_delete(const struct ctl_call *call)
@@ -101,7 +92,7 @@ static int finish(json_t *context, const char *credential)
 	rc = context_save(context);
 	current = context_current();
 	if (rc || !current)
-		return rc ? rc : use(name);
+		return rc ? rc : target_adopt(name, false);
 	output_note("saved the context '%s'%s", name,
 		    strcmp(current, name) == 0
 			    ? ""
@@ -112,8 +103,11 @@ static int finish(json_t *context, const char *credential)
 static int add_host(const char *name, const char *host, json_t **context)
 {
 	const json_t *status = context_query(host);
-	const char *cluster = context_cluster_of(status);
+	const char *cluster = context_cluster_of(status), *reason = ask_text(status, "reason", "");
 
+	if (access_error_cure(reason))
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0932", access_error_cure(reason),
+				   "cannot query %s: %s", host, reason);
 	if (!cluster[0])
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0932",
 				   pool_text("omit it, or check cairnctl --host %s status", host),
@@ -155,10 +149,12 @@ int context_command_set(const struct ctl_call *call)
 
 int context_command_export(const struct ctl_call *call)
 {
-	const char *name = call->argument_count ? call->argument[0] : context_current(),
+	const char *name = call->argument_count ? call->argument[0] : getenv("CAIRN_CONTEXT"),
 		   *credential;
 	json_t *context;
 
+	if (call->argument_count == 0 && (!name || !*name))
+		name = context_current();
 	if (!name)
 		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0930",
 				   "name one that cairnctl context list shows",

@@ -110,13 +110,23 @@ bool context_exists(const char *name)
 	return is_name(name) && access(path_of(name, ".json"), F_OK) == 0;
 }
 
-const char *context_current(void)
+static const char *read_name(const char *file)
 {
 	char name[NAME_BYTES_MAX + 2];
 
-	if (!file_read_line(path_of("current", ""), name, sizeof(name)) || !context_exists(name))
+	if (!file_read_line(path_of(file, ""), name, sizeof(name)) || !context_exists(name))
 		return NULL;
 	return pool_text("%s", name);
+}
+
+const char *context_current(void)
+{
+	return read_name("current");
+}
+
+const char *context_candidate(void)
+{
+	return read_name("candidate");
 }
 
 bool context_is_valid(const json_t *context)
@@ -142,6 +152,11 @@ static json_t *read_context(const char *name)
 		return NULL;
 	json_object_set_new(context, "name", json_string(name));
 	return context;
+}
+
+json_t *context_find(const char *name)
+{
+	return context_exists(name) ? read_context(name) : NULL;
 }
 
 int context_load(const char *name, json_t **ret_context)
@@ -208,13 +223,24 @@ int context_save(const json_t *context)
 
 int context_make_current(const char *name)
 {
-	return write_file(path_of("current", ""), pool_text("%s\n", name));
+	int rc = write_file(path_of("current", ""), pool_text("%s\n", name));
+
+	if (!rc)
+		unlink(path_of("candidate", ""));
+	return rc;
+}
+
+int context_make_candidate(const char *name)
+{
+	return write_file(path_of("candidate", ""), pool_text("%s\n", name));
 }
 
 int context_delete(const char *name)
 {
-	const char *current = context_current();
+	const char *current = context_current(), *candidate = context_candidate();
 
+	if (candidate && strcmp(candidate, name) == 0)
+		unlink(path_of("candidate", ""));
 	/* No other context becomes current, because the next command would address its cluster. */
 	if (current && strcmp(current, name) == 0)
 		unlink(path_of("current", ""));

@@ -26,6 +26,13 @@
 json_t *context_names(void);
 const char *context_current(void);
 
+/* A candidate competes with the current context until the next context_make_current. */
+const char *context_candidate(void);
+int context_make_candidate(const char *name);
+
+/* Returns NULL, and prints nothing, if the context is missing or invalid. */
+json_t *context_find(const char *name);
+
 int context_check_name(const char *name);
 bool context_is_valid(const json_t *context);
 bool context_exists(const char *name);

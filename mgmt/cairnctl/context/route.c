@@ -7,21 +7,17 @@
 
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/context/credentials.h"
+#include "mgmt/cairnctl/context/target.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/remote/remote.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
+#include "mgmt/cairnctl/remote/remote_serve.h"
+#include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/catalog.h"
 #include "mgmt/cli/hosts.h"
-#include "mgmt/cli/lab_file.h"
-#include "mgmt/cli/local_node.h"
 #include "mgmt/cli/members.h"
-#include "mgmt/credentials/key_file.h"
 #include "mgmt/kv/kv_endpoints.h"
-#include "replication/core/base.h"
-
-/* What a command needs from a context. */
-enum need { NEED_NOTHING, NEED_ENDPOINTS, NEED_ALL_HOSTS, NEED_ANY_HOST, NEED_NAMED_HOST };
 
 static bool is_set(const char *variable)
 {
@@ -30,68 +26,9 @@ static bool is_set(const char *variable)
 	return value && *value;
 }
 
-static bool is_in(const struct ctl_call *call, const char *group)
-{
-	return strncmp(call->command->path, group, strlen(group)) == 0;
-}
-
 static bool is_about_members(const struct ctl_call *call)
 {
 	return strncmp(catalog_old_path(call->command->path), "member ", 7) == 0;
-}
-
-static bool accepts(const struct ctl_call *call, const char *name)
-{
-	for (const struct ctl_option *o = call->command->options; o && o->name; o++)
-		if (strcmp(o->name, name) == 0)
-			return true;
-	return false;
-}
-
-static enum need need_of(const struct ctl_call *call)
-{
-	bool is_reference = is_in(call, "metrics") &&
-			    (call->argument_count > 0 || args_option(call, "list") ||
-			     args_option(call, "alerts") || args_option(call, "dashboard"));
-
-	if (accepts(call, "endpoints") || is_in(call, "kv endpoints") || is_in(call, "bench "))
-		return NEED_ENDPOINTS;
-	if (accepts(call, "hosts"))
-		return NEED_ALL_HOSTS;
-	if (!accepts(call, "socket") || is_in(call, "system ") || is_reference)
-		return NEED_NOTHING;
-	return is_in(call, "node ") && strcmp(call->command->arguments, "[NODE]") == 0
-		       ? NEED_NAMED_HOST
-		       : NEED_ANY_HOST;
-}
-
-/* ---- choosing the context -------------------------------------------------------------------- */
-
-static bool has_target_option(const struct ctl_call *call)
-{
-	static const char *const names[] = {
-		"host", "hosts", "socket", "dir", "endpoints", "file"
-	};
-
-	for (size_t i = 0; i < ARRAY_LEN(names); i++)
-		if (args_option(call, names[i]))
-			return true;
-	return false;
-}
-
-/* Returns true if the environment or this machine supplies a cluster. */
-static bool has_other_target(const struct ctl_call *call, enum need need)
-{
-	struct local_node_diagnosis diagnosis;
-	char lab[LAB_DIR_BYTES];
-
-	if (is_set("CAIRN_HOST") || is_set("CAIRN_SOCKET") || is_set("CAIRN_LAB_DIR") ||
-	    (need == NEED_ENDPOINTS && is_set("CAIRN_ENDPOINTS")) ||
-	    (accepts(call, "file") && access(KEY_FILE_DEFAULT, F_OK) == 0))
-		return true;
-	return (lab_file_dir(call, lab) == 0 && lab_file_exists(lab)) ||
-	       json_array_size(pool_keep(ask_host_sockets())) > 0 ||
-	       local_node_diagnose(&diagnosis);
 }
 
 /* ---- choosing a host ------------------------------------------------------------------------- */
@@ -162,11 +99,14 @@ static struct choice choose(const struct ctl_call *call, json_t *context, const 
 
 static int fail_no_host(const json_t *context, struct choice choice)
 {
-	return output_fail(
-		CTL_EXIT_UNREACHABLE, "CAIRN-0932",
-		"check a host with cairnctl --host HOST status, or see cairnctl context list",
-		"cannot reach the cluster of the context '%s'; nothing was done%s",
-		ask_text(context, "name", ""), choice.reasons);
+	const char *cure = access_error_cure(choice.reasons);
+
+	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0932",
+			   cure ? cure
+				: "check a host with cairnctl --host HOST status, or see cairnctl "
+				  "context list",
+			   "cannot reach the cluster of the context '%s'; nothing was done%s",
+			   ask_text(context, "name", ""), choice.reasons);
 }
 
 /* ---- running --------------------------------------------------------------------------------- */
@@ -244,7 +184,7 @@ static int run_on_all(struct ctl_call *call, json_t *context)
 	return rc ? rc : call->command->run(call);
 }
 
-static int run_in_context(struct ctl_call *call, json_t *context, enum need need)
+static int run_in_context(struct ctl_call *call, json_t *context, enum target_need need)
 {
 	json_t *sockets;
 
@@ -274,44 +214,36 @@ static int run_without_context(const struct ctl_call *call)
 	return host ? remote_run(call, host) : call->command->run(call);
 }
 
-/* --context also overrides the variables that name a cluster, for this process and its children. */
-static void apply_option(const char *name)
-{
-	static const char *const overridden[] = { "CAIRN_HOST", "CAIRN_SOCKET", "CAIRN_LAB_DIR",
-						  "CAIRN_ENDPOINTS", "CAIRN_KEY" };
-
-	setenv("CAIRN_CONTEXT", name, 1);
-	for (size_t i = 0; i < ARRAY_LEN(overridden); i++)
-		unsetenv(overridden[i]);
-}
-
 int route_run(struct ctl_call *call)
 {
-	const char *option = args_option(call, "context"), *name = NULL;
-	enum need need = need_of(call);
-	bool wanted = need != NEED_NOTHING && !has_target_option(call);
-	json_t *context;
-
-	if (option && !wanted && !args_option(call, "host"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930", "omit --context",
-				   need == NEED_NOTHING
-					   ? "'%s' does not use --context"
-					   : "'%s' has another option that names a cluster",
-				   call->command->path);
-	if (option)
-		apply_option(option);
-	if (option || (wanted && is_set("CAIRN_CONTEXT")))
-		name = getenv("CAIRN_CONTEXT");
-	else if (wanted && context_current() && !has_other_target(call, need))
-		name = context_current();
-	if (!name)
-		return run_without_context(call);
-	int rc = context_load(name, &context);
+	struct target target;
+	json_t *context = NULL;
+	int rc = target_resolve(call, &target);
 
 	if (rc)
 		return rc;
+	bool uses_context = target.source.kind == SOURCE_CONTEXT;
+
+	/* With --host, a context supplies only the SSH command. */
+	if (uses_context)
+		rc = context_load(target.source.value, &context);
+	else if (args_option(call, "host") && args_option(call, "context"))
+		rc = context_load(args_option(call, "context"), &context);
+	if (rc)
+		return rc;
 	context_use_ssh(context);
-	if (need == NEED_ENDPOINTS && is_set("CAIRN_ENDPOINTS"))
-		unsetenv("CAIRN_ENDPOINTS");
-	return wanted ? run_in_context(call, context, need) : run_without_context(call);
+	rc = uses_context ? run_in_context(call, context, target.need) : run_without_context(call);
+	return target_conclude(call, &target, rc);
+}
+
+static int resolve_received(const struct ctl_call *call)
+{
+	struct target unused;
+
+	return target_resolve(call, &unused);
+}
+
+int route_serve(const struct ctl_call *call)
+{
+	return remote_serve(call, resolve_received);
 }

@@ -8,4 +8,7 @@
 /* Runs the command, to which it may add options. Returns its exit code. */
 int route_run(struct ctl_call *call);
 
+/* The handler of `cairnctl remote`. */
+int route_serve(const struct ctl_call *call);
+
 #endif

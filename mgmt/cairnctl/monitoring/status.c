@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "mgmt/cairnctl/monitoring/drift.h"
+#include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
@@ -504,6 +505,15 @@ static void print_catch_up(const json_t *answers)
 	}
 }
 
+static void print_unreachable(const char *socket, const char *reason)
+{
+	if (access_error_cure(reason))
+		output_note("%s: cannot query the node: %s\n  fix: %s", socket, reason,
+			    access_error_cure(reason));
+	else
+		output_note("%s: cairnd is not responding: %s", socket, reason);
+}
+
 /* Scripts run `health` regularly, so only `status` prints the notice about authentication. */
 static void print_reasons(const json_t *answers, bool all)
 {
@@ -530,8 +540,7 @@ static void print_reasons(const json_t *answers, bool all)
 		const char *id;
 
 		if (text && !all_responded(answers))
-			output_note("%s: cairnd is not responding: %s",
-				    ask_text(answer, "socket", "?"), text);
+			print_unreachable(ask_text(answer, "socket", "?"), text);
 		json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), j, reason)
 		{
 			id = ask_text(reason, CTL_FIELD_ID, "");

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/utsname.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "mgmt/backup/file/output.h"
 #include "mgmt/cli/ask.h"
@@ -25,6 +26,7 @@
 
 struct support {
 	FILE *out;
+	bool may_use_sudo;
 	bool journal;	  /* the journal has already been written */
 	uint32_t missing; /* number of sections that could not be collected */
 };
@@ -76,9 +78,12 @@ static void copy_log(struct support *s, FILE *log, const char *since)
 	fclose(log);
 }
 
-static void add_journal(struct support *s, const char *node)
+/* Returns false, and sets `error`, if this user gets no entries. */
+static bool copy_journal(struct support *s, bool with_sudo, char error[PROCESS_ERROR_BYTES])
 {
-	static const char *const argv[] = { "journalctl",
+	static const char *const argv[] = { "sudo",
+					    "-n",
+					    "journalctl",
 					    "-q",
 					    "--no-pager",
 					    "-o",
@@ -88,24 +93,29 @@ static void add_journal(struct support *s, const char *node)
 					    "+",
 					    "UNIT=cairn.service",
 					    NULL };
-	char error[PROCESS_ERROR_BYTES];
 	FILE *log;
-	int code, first;
+	int code = process_capture(with_sudo ? argv : argv + 2, JOURNAL_MS, &log, error);
+	int first = code < 0 ? EOF : ungetc(fgetc(log), log);
+
+	if (code >= 0)
+		copy_log(s, log, "");
+	if (code == 0 && first == EOF)
+		snprintf(error, PROCESS_ERROR_BYTES,
+			 "the journal has no entries, or this user is not in the group "
+			 "systemd-journal");
+	return code == 0 && first != EOF;
+}
+
+static void add_journal(struct support *s, const char *node)
+{
+	char error[PROCESS_ERROR_BYTES], unused[PROCESS_ERROR_BYTES];
 
 	if (s->journal)
 		return;
 	s->journal = true;
 	heading(s, node, "journal of the last hour");
-	code = process_capture(argv, JOURNAL_MS, &log, error);
-	first = code < 0 ? EOF : ungetc(fgetc(log), log);
-	if (code >= 0)
-		copy_log(s, log, "");
-	if (code != 0)
+	if (!copy_journal(s, false, error) && !(s->may_use_sudo && copy_journal(s, true, unused)))
 		report_missing(s, node, "log from journalctl", error);
-	else if (first == EOF)
-		report_missing(s, node, "log",
-			       "the journal has no entries, or this user is not in the group "
-			       "systemd-journal");
 }
 
 static void add_log(struct support *s, const char *node, const char *socket)
@@ -277,7 +287,7 @@ int support_write(const struct ctl_call *call)
 	const char *path = call->argument[0];
 	bool piped = strcmp(path, "-") == 0;
 	json_t *sockets = NULL;
-	struct support s = { .out = stdout };
+	struct support s = { .out = stdout, .may_use_sudo = geteuid() != 0 && !call->by };
 	int rc = ask_sockets(call, &sockets);
 
 	if (rc && rc != CTL_EXIT_UNREACHABLE) /* the journal is useful even without a daemon */

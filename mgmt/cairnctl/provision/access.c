@@ -201,6 +201,7 @@ int access_secure_redis(const struct fleet_host *host, const char *name)
 void access_explain(const struct fleet_host *host, const char *name, const json_t *report)
 {
 	const char *listen = plan_text(host->settings, "redis.listen", "");
+	const char *context = ask_text(report, "context", NULL);
 	const char *address = network_client_address(host);
 	const char *redis_host =
 		json_string_value(json_array_get(json_object_get(host->facts, "addresses"), 0));
@@ -211,9 +212,12 @@ void access_explain(const struct fleet_host *host, const char *name, const json_
 	if (address)
 		printf("    ip address add %s dev INTERFACE    # once, on the data network\n",
 		       address);
-	printf("    . ./%s.env\n    cairnctl kv put greeting hello\n", name);
+	if (context)
+		printf("    cairnctl --context %s kv put greeting hello\n", context);
+	else
+		printf("    cairnctl --host %s kv put greeting hello\n", host->name);
 	if (redis_host && strchr(listen, ':') && access(pool_text("%s.password", name), F_OK) == 0)
 		printf("    REDISCLI_AUTH=$(cat %s.password) redis-cli -h %s -p %s get greeting\n",
 		       name, redis_host, strrchr(listen, ':') + 1);
-	printf("    cairnctl --host %s status\n", host->name);
+	printf("\nApplications connect with the variables in %s.env.\n", name);
 }

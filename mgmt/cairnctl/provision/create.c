@@ -8,6 +8,7 @@
 #include <sys/random.h>
 
 #include "mgmt/cairnctl/context/context.h"
+#include "mgmt/cairnctl/context/target.h"
 #include "mgmt/cairnctl/provision/access.h"
 #include "mgmt/cairnctl/provision/from_backup.h"
 #include "mgmt/cairnctl/provision/installer.h"
@@ -278,10 +279,10 @@ static void complete_context(const struct create *c, json_t *report)
 	    (credential && context_save_credential(context, credential) != CTL_EXIT_OK))
 		return;
 	context_try_endpoints(context);
-	if (context_save(context) != CTL_EXIT_OK || context_make_current(name) != CTL_EXIT_OK)
+	if (context_save(context) != CTL_EXIT_OK ||
+	    target_adopt(name, c->backup.source != NULL) != CTL_EXIT_OK)
 		return;
 	json_object_set_new(report, "context", json_string(name));
-	output_note("saved the context '%s', which later commands use", name);
 }
 
 static bool has_listener(const json_t *settings)

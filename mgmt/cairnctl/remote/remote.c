@@ -18,6 +18,7 @@
 #include "mgmt/backup/restore_select.h"
 #include "mgmt/cairnctl/remote/remote_frame.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
+#include "mgmt/cli/access_error.h"
 #include "mgmt/cli/backup_source.h"
 #include "mgmt/cli/catalog.h"
 #include "mgmt/cli/user.h"
@@ -41,8 +42,10 @@ struct remote {
 	struct redis_url source; /* if remote_scope_has_url() */
 	pid_t ssh;
 	int to, signals;
-	int input; /* -1: not asked for, or over */
-	int file;  /* appended to; -1: none */
+	int errors;	     /* the standard error of ssh, or -1 after its end */
+	char messages[4096]; /* the last part of it */
+	int input;	     /* -1: not asked for, or over */
+	int file;	     /* appended to; -1: none */
 	uint32_t credit;
 	struct remote_frame_reader reader;
 	uint8_t queue[QUEUE_BYTES]; /* frames that ssh has not taken yet */
@@ -77,7 +80,7 @@ static int prepare_ssh(const void *context)
 }
 
 /* ssh shares the terminal, so that it can prompt for passwords. */
-static pid_t spawn_ssh(const char *host, int in, int out, const sigset_t *mask)
+static pid_t spawn_ssh(const char *host, const int stdio[3], const sigset_t *mask)
 {
 	struct process_options options = { .prepare = prepare_ssh, .context = mask };
 	const char *ssh = getenv("CAIRN_SSH");
@@ -87,7 +90,6 @@ static pid_t spawn_ssh(const char *host, int in, int out, const sigset_t *mask)
 		return -ENOMEM;
 	const char *argv[] = { "/bin/sh", "-c", text, "ssh", "-T", "--", host, REMOTE_FRAME_COMMAND,
 			       NULL };
-	const int stdio[] = { in, out, STDERR_FILENO };
 	pid_t pid = process_start(text ? argv : argv + 3, stdio, options);
 
 	free(text);
@@ -96,7 +98,7 @@ static pid_t spawn_ssh(const char *host, int in, int out, const sigset_t *mask)
 
 static int start_ssh(struct remote *r)
 {
-	int in[2], out[2];
+	int in[2], out[2], errors[2];
 	sigset_t set, old;
 
 	sigemptyset(&set);
@@ -107,16 +109,44 @@ static int start_ssh(struct remote *r)
 	sigprocmask(SIG_BLOCK, &set, &old);
 	signal(SIGPIPE, SIG_IGN);
 	r->signals = signalfd(-1, &set, SFD_CLOEXEC);
-	if (r->signals < 0 || pipe2(in, O_CLOEXEC) < 0 || pipe2(out, O_CLOEXEC) < 0)
+	if (r->signals < 0 || pipe2(in, O_CLOEXEC) < 0 || pipe2(out, O_CLOEXEC) < 0 ||
+	    pipe2(errors, O_CLOEXEC) < 0 || fcntl(errors[0], F_SETFL, O_NONBLOCK) < 0)
 		return -errno;
-	r->ssh = spawn_ssh(r->host, in[0], out[1], &old);
+	r->ssh = spawn_ssh(r->host, (int[]) { in[0], out[1], errors[1] }, &old);
 	if (r->ssh < 0)
 		return r->ssh;
 	close(in[0]);
 	close(out[1]);
+	close(errors[1]);
+	r->errors = errors[0];
 	r->to = in[1];
 	r->reader.fd = out[0];
 	return 0;
+}
+
+/* Shows what ssh has printed so far. A shared connection may keep the pipe open after ssh ends. */
+static void relay_errors(struct remote *r)
+{
+	const size_t half = sizeof(r->messages) / 2;
+
+	while (r->errors >= 0) {
+		size_t kept = strlen(r->messages);
+
+		if (kept > half) {
+			memmove(r->messages, r->messages + kept - half, half + 1);
+			kept = half;
+		}
+		ssize_t bytes = read(r->errors, r->messages + kept, half - 1);
+
+		if (bytes < 0)
+			return;
+		r->messages[kept + (size_t)bytes] = '\0';
+		(void)remote_frame_write(STDERR_FILENO, r->messages + kept, (size_t)bytes);
+		if (bytes == 0) {
+			close(r->errors);
+			r->errors = -1;
+		}
+	}
 }
 
 /* die_by: as the command itself would have: whoever called us sees the same end. */
@@ -150,10 +180,7 @@ static int fail_start(const struct remote *r, int status)
 	int code = WIFEXITED(status) ? WEXITSTATUS(status) : 255;
 
 	if (code == 255)
-		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0902",
-				   "see the ssh error above, and check the host name, SSH key and "
-				   "known_hosts until 'ssh HOST' works",
-				   "cannot connect to '%s'; nothing was done", r->host);
+		return access_error_fail_ssh(r->host, r->messages);
 	if (code == 127 || code == 126)
 		return output_fail(
 			CTL_EXIT_UNREACHABLE, "CAIRN-0903",
@@ -175,25 +202,48 @@ static int read_signal(const struct remote *r)
 	return read(r->signals, &info, sizeof(info)) == sizeof(info) ? (int)info.ssi_signo : 0;
 }
 
+/* Waits until the descriptor is readable. A signal ends the process. */
+static void await_readable(struct remote *r, int fd)
+{
+	for (bool ready = false; !ready;) {
+		struct pollfd fds[] = { { .fd = fd, .events = POLLIN },
+					{ .fd = r->signals, .events = POLLIN },
+					{ .fd = r->errors, .events = POLLIN } };
+
+		ready = poll(fds, ARRAY_LEN(fds), -1) > 0 && fds[0].revents;
+		if (fds[2].revents)
+			relay_errors(r);
+		if (fds[1].revents)
+			leave(r, read_signal(r));
+	}
+}
+
+/* Returns the wait status. The user can interrupt this, because the connection may have died. */
+static int wait_for_ssh(struct remote *r)
+{
+	int pidfd = (int)syscall(SYS_pidfd_open, r->ssh, 0u), status = 0;
+
+	if (pidfd >= 0) {
+		await_readable(r, pidfd);
+		close(pidfd);
+	}
+	waitpid(r->ssh, &status, 0);
+	relay_errors(r);
+	return status;
+}
+
 /* greet: waits until the far side speaks, for as long as ssh asks for passwords. */
 static int greet(struct remote *r)
 {
 	static const char greeting[] = REMOTE_FRAME_GREETING;
 	char line[sizeof(greeting)] = "", c;
-	struct pollfd fds[] = { { .fd = r->reader.fd, .events = POLLIN },
-				{ .fd = r->signals, .events = POLLIN } };
 	size_t n = 0;
-	int status;
 
 	for (uint32_t total = 0; total < BANNER_BYTES; total++) {
-		while (poll(fds, ARRAY_LEN(fds), -1) < 0)
-			;
-		if (fds[1].revents)
-			leave(r, read_signal(r));
+		await_readable(r, r->reader.fd);
 		if (read(r->reader.fd, &c, 1) != 1) {
 			close(r->to);
-			waitpid(r->ssh, &status, 0);
-			return fail_start(r, status);
+			return fail_start(r, wait_for_ssh(r));
 		}
 		if (c == '\n' && strcmp(line, greeting) == 0)
 			return CTL_EXIT_OK;
@@ -203,7 +253,7 @@ static int greet(struct remote *r)
 			line[n++] = c;
 	}
 	kill(r->ssh, SIGTERM);
-	waitpid(r->ssh, &status, 0);
+	(void)wait_for_ssh(r);
 	return fail_start(r, W_EXITCODE(1, 0));
 }
 
@@ -495,10 +545,13 @@ static int carry(struct remote *r)
 			{ .fd = r->signals, .events = POLLIN },
 			{ .fd = r->queued ? r->to : -1, .events = POLLOUT },
 			{ .fd = !r->queued && r->credit ? r->input : -1, .events = POLLIN },
+			{ .fd = r->errors, .events = POLLIN },
 		};
 		if (r->ended || !wait_for(r, fds, ARRAY_LEN(fds)))
 			continue;
 		fill = fds[0].revents != 0;
+		if (fds[4].revents)
+			relay_errors(r);
 		if (fds[2].revents)
 			flush_queue(r);
 		if (fds[1].revents)
@@ -584,18 +637,6 @@ static void send_command(struct remote *r, const struct words *w)
 	push_numbers(r, FRAME_START, 0, terminals, columns());
 }
 
-/* wait_for_ssh: its connection may have died behind the command. */
-static void wait_for_ssh(const struct remote *r)
-{
-	int pidfd = (int)syscall(SYS_pidfd_open, r->ssh, 0u);
-	struct pollfd fds[] = { { .fd = pidfd, .events = POLLIN },
-				{ .fd = r->signals, .events = POLLIN } };
-
-	if (fds[0].fd >= 0 && poll(fds, ARRAY_LEN(fds), -1) > 0 && fds[1].revents)
-		leave(r, read_signal(r));
-	waitpid(r->ssh, NULL, 0);
-}
-
 int remote_run(const struct ctl_call *call, const char *host)
 {
 	static struct remote r = { .input = -1, .file = -1 };
@@ -627,6 +668,6 @@ int remote_run(const struct ctl_call *call, const char *host)
 	rc = carry(&r);
 	close(r.to);
 	close(r.reader.fd);
-	wait_for_ssh(&r);
+	(void)wait_for_ssh(&r);
 	return rc;
 }

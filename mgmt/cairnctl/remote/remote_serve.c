@@ -20,11 +20,14 @@
 #include "mgmt/cairnctl/remote/audit.h"
 #include "mgmt/cairnctl/remote/remote_frame.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
+#include "mgmt/cli/access_error.h"
+#include "mgmt/cli/process.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/common/version.h"
 #include "replication/core/base.h"
 
 #define WORDS_MAX 128u
+#define SUDO_MS	  5000u
 #define GRACE_MS  5000 /* for a command whose user has gone */
 
 static const int user_signals[] = { SIGINT, SIGTERM, SIGHUP, SIGQUIT };
@@ -367,7 +370,8 @@ static void start_listener(void)
 }
 
 /* run: role NONE: name may be NULL. */
-static int run(const struct ctl_call *call, enum ctl_role role, const char *name)
+static int run(const struct ctl_call *call, enum ctl_role role, const char *name,
+	       int (*prepare)(const struct ctl_call *inner))
 {
 	char *argv[WORDS_MAX + 1];
 	struct ctl_call inner;
@@ -385,6 +389,8 @@ static int run(const struct ctl_call *call, enum ctl_role role, const char *name
 	inner.by = name;
 	inner.read_only = role == CTL_ROLE_VIEWER;
 	rc = remote_scope_check(&inner, role);
+	if (!rc)
+		rc = prepare(&inner);
 	if (!rc && role != CTL_ROLE_NONE && inner.command->effect == CTL_CHANGES)
 		rc = audit_record(&inner, name);
 	return rc ? rc : inner.command->run(&inner);
@@ -421,7 +427,31 @@ static bool is_called(enum ctl_role role)
 	return role == CTL_ROLE_NONE || (asked && strcmp(asked, REMOTE_FRAME_COMMAND) == 0);
 }
 
-int remote_serve(const struct ctl_call *call)
+/* Continues as root if the user cannot use the node otherwise, and sudo needs no password. */
+static void try_sudo(void)
+{
+	char self[512], error[PROCESS_ERROR_BYTES];
+	const char *argv[] = {
+		"sudo", "-n", "--preserve-env=SSH_CONNECTION", self, "version", NULL
+	};
+	FILE *out;
+
+	/* sudo would drop a variable that names another cluster. */
+	if (getenv("CAIRN_ENDPOINTS") || getenv("CAIRN_SOCKET") || getenv("CAIRN_LAB_DIR"))
+		return;
+	if (geteuid() == 0 || !access_error_is_denied(NULL) ||
+	    process_sibling("cairnctl", self) < 0)
+		return;
+	int code = process_capture(argv, SUDO_MS, &out, error);
+
+	if (code >= 0)
+		fclose(out);
+	argv[4] = "remote";
+	if (code == 0)
+		execvp(argv[0], (char *const *)argv);
+}
+
+int remote_serve(const struct ctl_call *call, int (*prepare)(const struct ctl_call *inner))
 {
 	enum ctl_role role;
 	int rc = read_role(call, &role);
@@ -432,6 +462,8 @@ int remote_serve(const struct ctl_call *call)
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0906",
 				   "on your own machine, run: cairnctl --host [USER@]NAME COMMAND",
 				   "this login runs only cairnctl and provides no shell");
+	if (role == CTL_ROLE_NONE)
+		try_sudo();
 	/* Whatever has started us may ignore them; the user here did not say so. */
 	for (size_t i = 0; i < ARRAY_LEN(user_signals); i++)
 		signal(user_signals[i], SIG_DFL);
@@ -443,7 +475,7 @@ int remote_serve(const struct ctl_call *call)
 				   "the input is not a request from 'cairnctl --host'");
 	start_listener();
 	use_far_streams();
-	rc = run(call, role, args_option(call, "name"));
+	rc = run(call, role, args_option(call, "name"), prepare);
 	fflush(stdout);
 	send_exit((uint32_t)rc, 0);
 	_exit(rc);

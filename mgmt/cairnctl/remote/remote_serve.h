@@ -9,6 +9,7 @@
 
 #include "mgmt/cli/args.h"
 
-int remote_serve(const struct ctl_call *call);
+/* Calls `prepare` before the received command, which runs only if that returns CTL_EXIT_OK. */
+int remote_serve(const struct ctl_call *call, int (*prepare)(const struct ctl_call *inner));
 
 #endif

@@ -335,7 +335,7 @@ static const struct command_refusal refusals[] = {
 	{ "swapdb",
 	  "a key's database is part of its stored name; use MOVE, or SELECT the other database" },
 	{ "replicaof slaveof sync psync replconf failover shutdown asking",
-	  "replication is automatic; use cairnctl member and cairnctl node" },
+	  "replication is automatic; use cairnctl node" },
 	{ "monitor slowlog latency debug", "use cairnctl top, trace and latency" },
 };
 /* clang-format on */

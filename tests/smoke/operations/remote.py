@@ -59,6 +59,7 @@ class Remote(Lab):
 
 def steady(text):
     """Without what time changes from one call to the next."""
+    text = re.sub(r"target: .*", "target:", text)
     text = re.sub(r"\b\d+(ms|us)\b|\"\w+_ms\": \d+|\b\d{3,}\b", "#", text)
     return re.sub(r"[* ]+", " ", text)  # the leader may change
 

@@ -60,16 +60,19 @@ class Night:
         for name in ("ssh", "scp", "systemctl", "ip"):
             os.symlink(os.path.join(HERE, "..", "machines.sh"), os.path.join(programs, name))
         description = lab.description()
-        self.env = dict(lab.env, MACHINES=lab.path("machines"),
+        self.env = dict(lab.env, MACHINES=lab.path("machines"), LAB=lab.dir,
                         SOCKETS=" ".join(description["control"]),
                         NETWORKS=f"cairn-{description['tag']}-n",
                         PATH=f"{programs}:{lab.bin}:{os.environ['PATH']}")
+        self.context = "cairn"
+        lab.ctl("context", "set", self.context, *(f"root@node{n}" for n in nodes), env=self.env,
+                code=0)
 
     def run(self, text, **env):
         """In a shell where the page's first commands have been typed."""
         first = fill(PAGE.blocks[FIRST][0], {
             "node0 node1 node2": names(self.nodes), "name=cairn": "name=lab",
-            "engine=hermes": f"engine={ENGINE}"})
+            "engine=hermes": f"engine={ENGINE}", "CONTEXT=cairn": f"CONTEXT={self.context}"})
         return subprocess.run(["bash", "-c", first + text], cwd=self.desk, capture_output=True,
                               text=True, timeout=180, stdin=subprocess.DEVNULL,
                               env=dict(self.env, **env), check=False)
@@ -87,7 +90,7 @@ class Night:
         self.type("Diagnosis")
 
         def row():
-            done = self.run("all cairnctl health")
+            done = self.run("cairnctl health")
             return any(go == heading or f"[{heading}]" in go
                        for go in PAGE.row(done.stdout + done.stderr))
 
@@ -134,10 +137,10 @@ def has_all(night, *nodes):
         until(whole, 60, f"node {node} has all keys")
 
 
-def new_disk(night, node, by=0):
-    """For a machine whose disk is lost and whose configuration has the cluster's id; by serves."""
-    night.type("A disk is lost", words={
-        "good=node0": f"good=node{by}", "lost=node2": f"lost=node{node}", "id=2": f"id={node}",
+def new_disk(night, node):
+    """For a machine whose disk is lost and whose configuration has the cluster's id."""
+    night.type("A disk is lost", 1, words={
+        "lost=node2": f"lost=node{node}", "id=2": f"id={node}",
         "10.77.0.3": f"10.77.0.{node + 1}",
         "$address": "$address" + (" --witness" if RAFT and node == WITNESS else "")})
     until(lambda: night.lab.state(node) in ("SERVING", "VOTING"), 60, f"node {node} is back")
@@ -147,7 +150,7 @@ def all_well(night):
     """Of three data nodes."""
     def well():
         said = night.type("Verifying the cluster")
-        return (len(re.findall(r"^node\d:\nHEALTHY$", said, re.M)) == 3 and
+        return (said.startswith("HEALTHY\n") and
                 "members\t3\n" in said and "copies_min\t2\n" in said)
 
     until(well, 30, "all is well")
@@ -179,6 +182,7 @@ def write_id(night, cluster):
     with open(path, "w") as f:
         f.write(text.replace(json.loads(text)["cluster"], cluster))
     night.type("Setting the new cluster ID", words={"NEW": cluster})
+    night.context = f"recovered-{cluster}"
 
 
 def damage(lab, node):
@@ -270,7 +274,7 @@ def give_old_data_up(night):
     night.run("ssh root@node0 systemctl stop cairn")
     night.type("Nodes were reformatted by mistake")
     night.lab.await_word("DEGRADED", seconds=60)
-    new_disk(night, 0, by=1)
+    new_disk(night, 0)
     night.wanted = ""
     has_all(night, 0, 1, 2)
 
@@ -378,7 +382,8 @@ def network(build):
 
 def test(build, parts):
     """Without names of parts all of them, and then nothing on the page was left out."""
-    typed = set()
+    typed = {("A disk is lost", 0)}  # needs servers, so tests/provision/guide.py runs it
+    typed |= {("Acknowledged writes were lost", i) for i in range(4)}  # see lost_writes.py
     if not parts or "disks" in parts:
         typed |= disks(build)
     if not parts or "anew" in parts:

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cli/access_error.h"
+
+#include <errno.h>
+#include <pwd.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cli/output.h"
+#include "replication/core/base.h"
+
+enum { KEY_CHANGED, KEY_UNKNOWN, LOGIN, CONNECTION, TIMEOUT, PROGRAM, PERMISSION };
+
+static const struct {
+	const char *text, *cure;
+	const char *signs[2]; /* what OpenSSH prints */
+} errors[] = {
+	[KEY_CHANGED] = { "the SSH host key has changed",
+			  "verify the new fingerprint on that machine, and only then remove the "
+			  "old key with 'ssh-keygen -R HOST'",
+			  { "IDENTIFICATION HAS CHANGED" } },
+	[KEY_UNKNOWN] = { "the SSH host key is not trusted",
+			  "run 'ssh HOST' once, and verify the fingerprint that it shows",
+			  { "Host key verification failed" } },
+	[LOGIN] = { "the SSH login was refused",
+		    "check the user name and your SSH key until 'ssh HOST' works",
+		    { "Permission denied (", "Too many authentication failures" } },
+	[CONNECTION] = { "SSH cannot connect",
+			 "check the host name, the network and the machine until 'ssh HOST' works",
+			 { NULL } },
+	[TIMEOUT] = { ACCESS_ERROR_TIMEOUT,
+		      "check that 'ssh HOST' logs in without a prompt or a delay",
+		      { NULL } },
+	[PROGRAM] = { "CAIRN-0903", "check that 'ssh HOST cairnctl version' works", { NULL } },
+	[PERMISSION] = { "no permission to use the node's control socket",
+			 "add the user to the group cairn, or use sudo, which over SSH must work "
+			 "without a password",
+			 { NULL } },
+};
+
+bool access_error_is_denied(const char *socket)
+{
+	if (socket)
+		return access(socket, W_OK) < 0 && errno == EACCES;
+	return access(CTL_RUNTIME_DEFAULT, R_OK | X_OK) < 0 && errno == EACCES;
+}
+
+int access_error_fail_denied(void)
+{
+	const struct passwd *user = getpwuid(geteuid());
+
+	return output_fail(CTL_EXIT_DENIED, "CAIRN-0532", errors[PERMISSION].cure,
+			   "%s as user '%s'", errors[PERMISSION].text, user ? user->pw_name : "?");
+}
+
+int access_error_fail_ssh(const char *host, const char *messages)
+{
+	/* As in "ssh: connect to host a port 22: Connection refused". */
+	const char *cause = strrchr(messages, ':');
+	size_t i = 0;
+
+	while (i < CONNECTION && !strstr(messages, errors[i].signs[0]) &&
+	       !(errors[i].signs[1] && strstr(messages, errors[i].signs[1])))
+		i++;
+	if (!cause || i != CONNECTION)
+		cause = "";
+	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0902", errors[i].cure,
+			   "%s%.*s (host '%s'); nothing was done", errors[i].text,
+			   (int)strcspn(cause, "\r\n"), cause, host);
+}
+
+const char *access_error_find(const char *text)
+{
+	for (size_t i = 0; i < ARRAY_LEN(errors); i++)
+		if (strstr(text, errors[i].text))
+			return strstr(text, errors[i].text);
+	return NULL;
+}
+
+const char *access_error_cure(const char *text)
+{
+	for (size_t i = 0; i < ARRAY_LEN(errors); i++)
+		if (strstr(text, errors[i].text))
+			return errors[i].cure;
+	return NULL;
+}
