@@ -248,6 +248,21 @@ static int measure_failover(const struct options *o)
 											       : 1;
 }
 
+static int print_plans(const struct options *o)
+{
+	struct plan plan;
+
+	for (uint64_t i = 0; i < o->count; i++) {
+		if (o->disaster)
+			plan_disaster(&plan, o->from + i, o->choice);
+		else
+			plan_draw(&plan, o->from + i, &o->choice);
+		plan_write(&plan, stdout);
+		putchar('\n');
+	}
+	return 0;
+}
+
 int main(int argc, char **argv)
 {
 	struct options o;
@@ -256,6 +271,8 @@ int main(int argc, char **argv)
 
 	setvbuf(stderr, NULL, _IOLBF, 0); /* keeps the lines of several processes apart */
 	options_parse(argc, argv, &o);
+	if (o.plans)
+		return print_plans(&o);
 	if (o.failover)
 		return measure_failover(&o);
 	board = mmap(NULL, sizeof(*board), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1,

@@ -7,6 +7,7 @@ sim_rig_sources = files(
   'plan_busy.c',
   'plan_compaction.c',
   'plan_disaster.c',
+  'plan_settings.c',
   'plan_swarm.c',
   'plan_switches.c',
   'report.c',
@@ -183,6 +184,7 @@ if not meson.is_cross_build()
     args: ['--seed', '587645276164'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
+  test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])
   test('sim_command_line', python, suite: 'sim', timeout: 300,
     args: [files('command_line.py'), cairn_sim])
 endif

@@ -50,6 +50,7 @@ static const char usage_text[] =
 	"  --trace             also print every frame and client operation\n"
 	"  --history FILE      write the client history for cairn-check\n"
 	"  --digest-only       print only the digest of the run\n"
+	"  --plans             print the parameters of each seed instead of running it\n"
 	"\n"
 	"When a seed fails:\n"
 	"  --keep-going        report it without shrinking, and run the other seeds\n"
@@ -209,6 +210,8 @@ static void parse_other(struct options *o, int code, const char *name)
 		o->no_audits = true;
 	} else if (code == 'd') {
 		o->digest_only = true;
+	} else if (code == 'L') {
+		o->plans = true;
 	} else if (code == 'h') {
 		o->history = optarg;
 	} else if (code == 'S') {
@@ -248,6 +251,7 @@ static const struct option longs[] = {
 	{ "check-replay", no_argument, NULL, 'R' },
 	{ "engine", required_argument, NULL, 'g' },
 	{ "digest-only", no_argument, NULL, 'd' },
+	{ "plans", no_argument, NULL, 'L' },
 	{ "history", required_argument, NULL, 'h' },
 	{ "profile", required_argument, NULL, 'p' },
 	{ "no-shrink", no_argument, NULL, 'S' },

@@ -14,7 +14,7 @@ struct options {
 	uint32_t jobs;
 	struct plan_choice choice;
 	bool trace, events, digest_only, one, shrink, keep_going, no_audits, failover, disaster;
-	bool check_replay;
+	bool check_replay, plans;
 	const char *history, *replay, *output;
 };
 

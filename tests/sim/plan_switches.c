@@ -6,6 +6,7 @@
 
 #include "replication/core/crc.h"
 #include "replication/core/wire/squeeze.h"
+#include "tests/sim/plan_settings.h"
 #include "tests/sim/sim.h"
 
 #define US     1000ull
@@ -662,6 +663,10 @@ const struct plan_switch plan_switches[] = {
 	  "a change of the worker count, and a lap of the log" },
 	{ "sizes", 30, SWITCH_SERVICE, vary_sizes, BY(ops),
 	  "nodes of different capacities and worker counts" },
+	{ "lazy", 30, 0, plan_settings_lazy, BY(ops), "idle workers delay their housekeeping" },
+	{ "paced", 20, 0, plan_settings_paced, BY(ops), "a minimum interval between log writes" },
+	{ "settings", 20, 0, plan_settings_vary, BY(ops),
+	  "other batch sizes, scrub intervals, ports and secrets" },
 };
 
 const uint32_t plan_switch_count = ARRAY_LEN(plan_switches);
