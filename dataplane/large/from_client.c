@@ -38,12 +38,11 @@ static enum status check_promises(const struct large *l, const struct wire_messa
 	enum status status;
 
 	if (lock_is_record(m->key, m->key_bytes))
-		return reserve_is_cleanup(m) ? STATUS_OK
-					     : commit_space_admit(l->shards, bytes, true);
+		return commit_space_admit_record(l->shards, m, bytes);
 	if ((l->shards->promised == 0 && l->log->held_bytes == 0) || lock_is_step(m) ||
 	    hosted_owns_key(m->key, m->key_bytes))
 		return STATUS_OK;
-	status = commit_space_admit(l->shards, bytes, false);
+	status = commit_space_admit_value(l->shards, bytes);
 	return status == STATUS_BUSY ? STATUS_WAIT : status;
 }
 

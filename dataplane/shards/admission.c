@@ -44,8 +44,13 @@ enum status admission_of_edit(struct shards *s, uint16_t shard, const struct wir
 	struct replica_status status;
 
 	if (edit.change == EDIT_RECORD && !(m->flags & WIRE_META))
-		return reserve_is_cleanup(m) ? STATUS_OK
-					     : commit_space_admit(s, m->value_bytes, true);
+		return commit_space_admit_record(s, m, m->value_bytes);
+	if (edit_locks(&edit) && reserve_is_neutral(m)) {
+		enum status space = commit_space_admit_lock(s, m);
+
+		if (space != STATUS_OK)
+			return m->prior != 0 ? STATUS_BUSY : space;
+	}
 	if (!edit_locks(&edit) || m->ts.version == 0 || m->prior != 0)
 		return STATUS_OK;
 	status = replica_status(s->base->replica[shard]);

@@ -270,7 +270,12 @@ uint64_t commit_space_headroom(const struct shards *s);
  * Checks that a record or a large value leaves the promised space free. Returns OK, NO_SPACE, or
  * BUSY if it may fit once the transfers and transactions in flight have ended.
  */
-enum status commit_space_admit(struct shards *s, uint32_t bytes, bool is_record);
+enum status commit_space_admit_value(struct shards *s, uint32_t bytes);
+enum status commit_space_admit_record(struct shards *s, const struct wire_message *m,
+				      uint32_t bytes);
+
+/* Checks that the reserve has a key slot for a lock of a neutral transaction. Same results. */
+enum status commit_space_admit_lock(struct shards *s, const struct wire_message *m);
 
 /* Returns whether a plain large value must queue, so that uploads do not starve commits. */
 bool commit_space_defers_upload(const struct shards *s, uint32_t bytes);

@@ -87,7 +87,7 @@ def exceed_limits(lab):
 
 def use_locks_in_a_full_store(lab):
     with Client(lab.redis(0)) as c:
-        c.many([("set", key, "token", "ex", 600) for key in "xyz"])
+        c.many([("set", key, "token", "ex", 600) for key in "vwxyz"])
         for start in range(0, 100000, 50):
             if set(c.many([("set", f"fill{start + i}", 1) for i in range(50)])) != {"OK"}:
                 break
@@ -96,11 +96,11 @@ def use_locks_in_a_full_store(lab):
         for action in "'expire', key, 900", "'set', key, 'token', 'ex', 900", "'del', key":
             script = f"""for _, key in ipairs(KEYS) do
                 assert(redis.call('get', key) == 'token') redis.call({action}) end return #KEYS"""
-            c.says(Error("OOM"), "eval", script, 2, "x", "y")
+            c.says(2, "eval", script, 2, "v", "w")
             c.says(1, "eval", script, 1, "z")
         c.says(2, "evalsha", REDLOCK_RENEW, 2, "x", "y", "token", 900000)
         c.says(2, "evalsha", REDLOCK_RELEASE, 2, "x", "y", "token")
-        c.says(0, "exists", *"xyz")
+        c.says(0, "exists", *"vwxyz")
 
 
 def test(build, _):

@@ -4,8 +4,10 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/txn/txn_program.h"
+#include "dataplane/worker_priv.h"
 #include "replication/core/number.h"
 #include "replication/core/slot.h"
+#include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
 
 #define STREAM	       92u
@@ -39,6 +41,7 @@ struct flooder {
 struct sim_flood {
 	struct rng rng;
 	uint64_t served;
+	bool lacked_reserve; /* some worker could not admit a neutral transaction */
 	struct counter counters[COUNTERS];
 	struct flooder flooders[SIM_FLOOD_CLIENTS];
 };
@@ -194,10 +197,33 @@ static void check_result(struct sim *s, const struct call *call, int64_t number)
 	}
 }
 
+void sim_flood_note_reserve(struct sim *s, const struct worker *w)
+{
+	for (uint16_t i = 0; s->plan.flood_ops != 0 && i < w->base.shard_count; i++) {
+		const struct replica *r = w->base.own[i];
+
+		s->flood->lacked_reserve |=
+			reserve_level(r) < RESERVE_TTL ||
+			(reserve_is_in_use(r) && replica_view(r)->version != RELEASE_CURRENT);
+	}
+}
+
+/* Up to three digits fit the padding of an existing counter, so its transactions are neutral. */
+static void check_refusal(struct sim *s, const struct call *call)
+{
+	if (call->kind >= KIND_CODE && call->floor != 0 && !s->flood->lacked_reserve &&
+	    s->flood->counters[call->counter].possible < 1000)
+		sim_violation(s,
+			      "X-QUOTA: a transaction on counter %u needs no space, but is refused",
+			      call->counter);
+}
+
 static void end_call(struct sim *s, uint64_t tag, enum status status, int64_t number)
 {
 	const struct call *call = call_of(s, tag);
 
+	if (status == STATUS_NO_SPACE)
+		check_refusal(s, call);
 	s->ops_open--;
 	s->flood->flooders[(uint32_t)tag / SIM_FLOOD_OPS].open--;
 	sim_event(s, tag << 8 | status);

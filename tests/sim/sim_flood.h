@@ -40,4 +40,9 @@ void sim_flood_txn_done(struct sim *s, struct txn *txn, uint64_t tag);
 void sim_flood_quiet(struct sim *s);
 void sim_flood_count(const struct sim *s, struct sim_totals *totals);
 
+struct worker;
+
+/* Call after each poll of a worker. */
+void sim_flood_note_reserve(struct sim *s, const struct worker *w);
+
 #endif

@@ -164,6 +164,7 @@ void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker)
 
 	s->overlaps.polls_awaiting_shadow += awaits_shadow(s, w->worker);
 	sim_quota_poll(s, node, worker);
+	sim_flood_note_reserve(s, w->worker);
 	sim_ballast_note_shortage(s, node, worker);
 	if (is_queue_due(s, node))
 		sim_probe_create(s, 0, s->probe.queued, on_created);

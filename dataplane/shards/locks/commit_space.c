@@ -6,10 +6,15 @@
  */
 #include "dataplane/shards/shards.h"
 
+#include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
 #define YIELD_NS     10000000000ull
 #define UPLOAD_SHARE 4u /* uploads that yield may count for this fraction of the headroom */
+
+/* Neutral transactions may borrow this much, which RESERVE_TTL leaves free at every worker. */
+#define NEUTRAL_MEMORY_SHARE 8u	 /* of the memory reserve */
+#define NEUTRAL_LOG_SHARE    50u /* of the log */
 
 static uint64_t own_headroom(const struct shards *s)
 {
@@ -48,7 +53,7 @@ static uint64_t incoming_bytes(const struct shards *s)
  * One more copy ensures that the main record is admitted after a record of values. A plain value
  * needs space only at this worker.
  */
-enum status commit_space_admit(struct shards *s, uint32_t bytes, bool is_record)
+static enum status admit(struct shards *s, uint32_t bytes, bool is_record, uint64_t reserve)
 {
 	const struct worker_config *c = &s->base->config;
 	uint64_t headroom = commit_space_headroom(s), incoming = incoming_bytes(s) + bytes;
@@ -64,6 +69,7 @@ enum status commit_space_admit(struct shards *s, uint32_t bytes, bool is_record)
 			headroom = min_u64(headroom, c->space[w].headroom);
 		incoming += c->space[w].incoming_bytes;
 	}
+	headroom += reserve;
 	if (log_promised_bytes(s->log) + log_with_overhead(copies * incoming + bytes) <= headroom)
 		return STATUS_OK;
 	if (log_with_overhead(copies * bytes + bytes) > headroom + log_record_bytes(s->log))
@@ -73,6 +79,47 @@ enum status commit_space_admit(struct shards *s, uint32_t bytes, bool is_record)
 	if (c->space)
 		c->space[c->worker_index].yield_end_ns = s->yield_end_ns;
 	return STATUS_BUSY;
+}
+
+enum status commit_space_admit_value(struct shards *s, uint32_t bytes)
+{
+	return admit(s, bytes, false, 0);
+}
+
+enum status commit_space_admit_record(struct shards *s, const struct wire_message *m,
+				      uint32_t bytes)
+{
+	uint64_t reserve = 0;
+
+	if (reserve_is_cleanup(m))
+		return STATUS_OK;
+	if (reserve_is_neutral(m))
+		reserve = min_u64(s->low_blob / NEUTRAL_MEMORY_SHARE,
+				  log_quota_size(s->log) / NEUTRAL_LOG_SHARE);
+	return admit(s, bytes, true, reserve);
+}
+
+/*
+ * Records and placeholders take key slots until their tombstones are collected. They leave 3/8 of
+ * the reserve, so that its level does not fall. A transaction may have more absent keys than ever
+ * fit, so its placeholders wait only while tombstones are being collected.
+ */
+enum status commit_space_admit_lock(struct shards *s, const struct wire_message *m)
+{
+	struct store_usage u = quota_usage(s);
+	uint64_t spare = u.keys_max - u.keys, open = 0;
+
+	if (store_find(s->store, store_hash(s->store, m->key, m->key_bytes), m->key, m->key_bytes))
+		return STATUS_OK;
+	spare = min_u64(spare - min_u64(spare, s->low_keys * 3 / 8), s->low_keys / 4 + 1);
+	for (uint16_t i = 0; i < s->base->shard_count; i++)
+		open += replica_ops(s->base->own[i]);
+	if (open * log_coordinators(s->log) < spare)
+		return STATUS_OK;
+	if (spare != 0 || lock_is_record(m->key, m->key_bytes) ||
+	    s->base->count.store_tombstones != 0 || s->base->now_ns < s->collected_until_ns)
+		return STATUS_BUSY;
+	return STATUS_NO_SPACE;
 }
 
 bool commit_space_defers_upload(const struct shards *s, uint32_t bytes)

@@ -41,9 +41,19 @@ bool reserve_is_cleanup(const struct wire_message *m)
 	       lock_owner(id) == RESERVE_TXN_OWNER;
 }
 
+bool reserve_is_neutral(const struct wire_message *m)
+{
+	if (m->type != WIRE_EDIT)
+		return false;
+	struct edit edit = edit_of(m);
+
+	return (edit_locks(&edit) || edit.change == EDIT_RECORD) &&
+	       edit.deadline.due_ms == RESERVE_NEUTRAL_MARK;
+}
+
 bool reserve_is_candidate(const struct wire_message *m)
 {
-	return is_general_candidate(m) || is_hosted(m);
+	return is_general_candidate(m) || is_hosted(m) || reserve_is_neutral(m);
 }
 
 uint8_t reserve_level(const struct replica *r)
@@ -129,7 +139,11 @@ bool reserve_is_open(const struct replica *r, const struct wire_message *m)
 {
 	if (fits_hosted_space(r, m))
 		return true;
-	return is_general_candidate(m) && lowest_level(r) >= level_for(m);
+	if (is_general_candidate(m))
+		return lowest_level(r) >= level_for(m);
+	/* Like a TTL, a lock leaves metadata on a key that the transaction only compares. */
+	return reserve_is_neutral(m) && lowest_level(r) >= RESERVE_TTL &&
+	       release_supports(r->view.version, FEATURE_NEUTRAL_TXNS);
 }
 
 static uint32_t client_length(struct value v)
@@ -145,7 +159,7 @@ static bool fits_reserve(const struct replica *r, const struct wire_message *m,
 	if (!reserve_is_open(r, m))
 		return false;
 	if (lock_is_step(m))
-		return true; /* the write of a committed transaction, or the end of a lease */
+		return true; /* of a committed or neutral transaction, or the end of a lease */
 	/* An update of an absent key changes nothing, and its client needs to learn why. */
 	if (is_essential_key(m) || !e || !entry_exists(e))
 		return true;

@@ -18,7 +18,7 @@ enum reserve_level {
 	RESERVE_NONE,
 	RESERVE_COMMITTED, /* the writes of committed transactions */
 	RESERVE_REPLACE,   /* updates that do not enlarge a key, and changes to Redis users */
-	RESERVE_TTL,	   /* adding a TTL, which takes META_TIMED_BYTES */
+	RESERVE_TTL,	   /* adding a TTL (META_TIMED_BYTES), and neutral transactions */
 };
 
 struct replica;
@@ -54,9 +54,16 @@ uint64_t reserve_peer_headroom(const struct replica *r);
 bool reserve_is_cleanup(const struct wire_message *m);
 
 /*
+ * Returns whether the request is a lock or record of a neutral transaction, whose coordinator
+ * commits only writes that add neither keys nor bytes. Its EDITs have the mark in `ms`.
+ */
+#define RESERVE_NEUTRAL_MARK 1u
+bool reserve_is_neutral(const struct wire_message *m);
+
+/*
  * Returns whether the request is of a kind that may use the reserve: it cannot create its key, it
  * serves to end leases, it is a conditional update of .redis/users, so that an operator can lock
- * out a client, or it belongs to a hosted database (hosted_space.h).
+ * out a client, or it belongs to a neutral transaction or a hosted database (hosted_space.h).
  */
 bool reserve_is_candidate(const struct wire_message *m);
 

@@ -189,7 +189,7 @@ static void promises_limit_other_updates(void **state)
 	space[0][1].record_bytes = 1000;
 	admission_refresh(s);
 	/* The other worker is full, but a plain value does not go there. */
-	assert_int_equal(commit_space_admit(s, 10000, false), STATUS_OK);
+	assert_int_equal(commit_space_admit_value(s, 10000), STATUS_OK);
 	s->upload_bytes = 10000;
 	assert_false(commit_space_defers_upload(s, 10000));
 	space[0][1].yield_end_ns = UINT64_MAX;

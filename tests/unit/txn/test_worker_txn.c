@@ -35,6 +35,7 @@ static struct load {
 	uint32_t jobs, keys, value_bytes;
 	const char *hot; /* the only key, or NULL for new keys in every transaction */
 	uint32_t running, commits, next_key;
+	uint32_t deletes; /* the first keys of each transaction are deleted */
 	bool stops;
 	struct job job[JOBS_MAX];
 } load;
@@ -64,6 +65,8 @@ static enum status decide(struct txn *t)
 	for (uint32_t i = 0; i < t->key_count; i++)
 		t->keys[i].write =
 			(struct txn_write) { TXN_PUT, EDIT_CLEAR, load.value_bytes, value, 0 };
+	for (uint32_t i = 0; i < load.deletes; i++)
+		t->keys[i].write.change = TXN_DELETE;
 	return STATUS_OK;
 }
 
@@ -196,6 +199,60 @@ static void fill(void **state)
 	while (load.running != 0);
 	assert_in_range(load.commits * f->keys, f->stored_min, f->keys_max);
 	finish(STATUS_NO_SPACE);
+}
+
+/* Runs one transaction on consecutive keys. */
+static enum status run_one(uint32_t first, uint32_t keys, uint32_t deletes, uint32_t value_bytes)
+{
+	load = (struct load) {
+		.keys = keys, .value_bytes = value_bytes, .next_key = first, .deletes = deletes
+	};
+	start_job(0);
+	while (load.running != 0)
+		turn();
+	return load.job[0].txn.status;
+}
+
+static void overwrite_when_full(uint32_t keys_max, uint32_t memory, uint32_t bytes)
+{
+	const uint32_t first = 1000;
+	uint32_t end = first;
+	struct view view;
+
+	rig_make(RIG_NODES, 3);
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		rig.node[n].config.store.keys_max = keys_max;
+		rig.node[n].config.store.blob_bytes = memory;
+		rig.node[n].config.space_low_permille = 200;
+	}
+	start();
+	view = *replica_view(worker_replica(rig.node[0].worker, 0));
+	view.epoch++;
+	view.version = RELEASE_CURRENT;
+	rig_install(&view);
+	rig_turn(100 * MS);
+	for (uint32_t keys = 32; keys != 0; keys /= 2) {
+		while (run_one(end, keys, 0, bytes) == STATUS_OK)
+			end += keys;
+		rig_turn(100 * MS);
+	}
+	/* The tombstones of these records would exhaust the reserve of the small key table. */
+	for (uint32_t i = 0; i < 100; i++)
+		assert_int_equal(run_one(first + i, 2, 0, bytes), STATUS_OK);
+	assert_int_equal(run_one(first, 2, 0, bytes + 8), STATUS_NO_SPACE);
+	if (end - first > keys_max / 2) /* otherwise there is still space for a shorter record */
+		assert_int_equal(run_one(end - 1, 2, 0, bytes / 4), STATUS_NO_SPACE);
+	assert_int_equal(run_one(end - 1, 2, 1, bytes), STATUS_OK); /* a rename */
+	assert_int_equal(run_one(first, 8, 8, 0), STATUS_OK);
+	finish(STATUS_OK);
+}
+
+static void full_cluster_admits_neutral_transactions(void **state)
+{
+	(void)state;
+	overwrite_when_full(400, 2 * MIB, 100);
+	overwrite_when_full(20000, MIB, 800);
+	overwrite_when_full(20000, 16 * MIB, 3000);
 }
 
 /* The store's reserve is larger than the promise, but it cannot make up for log space. */
@@ -601,6 +658,7 @@ int main(void)
 		FILL("out_of_memory_with_large_records", 20000, 2 * MIB, 1, 32, 800, 1400),
 		FILL("one_node_out_of_memory", 20000, MIB, 8, 16, 800, 700),
 		FILL("out_of_log", 20000, 16 * MIB, 1, 2, 15000, 150),
+		cmocka_unit_test(full_cluster_admits_neutral_transactions),
 		cmocka_unit_test(uploads_do_not_starve_commits),
 		cmocka_unit_test(largest_entry_is_locked_at_small_mtu),
 		cmocka_unit_test(read_passes_pending_transaction),

@@ -4,6 +4,7 @@
 
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
+#include "replication/core/space/reserve.h"
 
 #define GRACE_NS	   1000000000ull
 #define TIMEOUT_MAX_NS	   (UINT64_MAX / 4)
@@ -234,6 +235,8 @@ void txn_op_edit(const struct txn_job *j, enum edit_guard guard, enum edit_chang
 				   .change = (uint8_t)change,
 				   .timing = EDIT_CLEAR,
 				   .number = (int64_t)j->id };
+	if (j->keeps_charge && (edit_locks(&op->edit) || change == EDIT_RECORD))
+		op->edit.deadline.due_ms = RESERVE_NEUTRAL_MARK;
 }
 
 void txn_op_value(const uint8_t *value, uint32_t bytes, struct client_op *op)

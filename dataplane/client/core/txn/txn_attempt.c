@@ -4,10 +4,10 @@
 
 #define HOLDS_PER_JOB 4u /* a client that is always slower than a hold needs locks */
 
-/* A transaction that relies on an absent key takes locks only once it has decided to write. */
+/* If it relies on an absent key or the cluster is full, it locks only after deciding to write. */
 static bool starts_as_snapshot(const struct txn_job *j)
 {
-	return j->read_only || j->txn->proves_absence;
+	return j->read_only || j->txn->proves_absence || j->keeps_charge;
 }
 
 static uint32_t facts_of(struct txn_job *j)
@@ -19,6 +19,8 @@ static uint32_t facts_of(struct txn_job *j)
 		facts |= TXN_FACT(TXN_ABSENCE);
 	if (j->count > PROGRAM_KEYS_MAX)
 		facts |= TXN_FACT(TXN_OVERSIZED);
+	if (j->keeps_charge)
+		facts |= TXN_FACT(TXN_LOW_SPACE);
 	if (t->code)
 		facts |= TXN_FACT(TXN_HAS_CODE);
 	if (t->wants_hold)

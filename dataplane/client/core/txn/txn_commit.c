@@ -26,7 +26,8 @@ static void delete_finish(struct txn_job *j)
 		txn_release_reported(j);
 		return;
 	}
-	txn_delay(j, TXN_RETRY_NS);
+	if (!j->keeps_charge || j->outcome != STATUS_NO_SPACE)
+		txn_delay(j, TXN_RETRY_NS);
 	if (j->retries && !txn_is_late(j)) {
 		txn_attempt(j);
 		return;
@@ -156,7 +157,8 @@ void txn_abort(struct txn_job *j, enum status cause)
 	if (txn_is_unknown(cause))
 		cause = STATUS_NOT_SERVING;
 	j->retries = cause == STATUS_BUSY || cause == STATUS_NOT_SERVING ||
-		     (cause == STATUS_NO_SPACE && j->read_only);
+		     (cause == STATUS_NO_SPACE && (j->read_only || !j->keeps_charge));
+	j->keeps_charge |= cause == STATUS_NO_SPACE && !j->read_only;
 	j->delay_ns = 0;
 	txn_conclude(j, cause, false);
 }
@@ -293,6 +295,8 @@ void txn_decide(struct txn_job *j)
 		j->txn->hold = j->sequencing.hold;
 		j->sequencing.hold = 0;
 	}
+	if (status == STATUS_OK && j->keeps_charge && !txn_charge_admits(j))
+		return;
 	if (status != STATUS_OK || !writes)
 		txn_conclude(j, status, false);
 	else if (j->id == 0)

@@ -142,7 +142,7 @@ void txn_many_request(struct txn_job *j, uint32_t index, bool with_values, struc
 
 	for (uint32_t i = 0, at = b->first; i < b->count; i++, at = j->items[at].batch_next) {
 		const struct txn_item *item = &j->items[at];
-		bool wants_value = with_values && (item->user->access & TXN_READ);
+		bool wants_value = with_values && txn_item_reads_value(item);
 
 		store_u16(list + bytes,
 			  (uint16_t)(item->key_bytes | (wants_value ? 0 : GET_MANY_NO_VALUE)));

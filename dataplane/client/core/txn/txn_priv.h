@@ -12,6 +12,7 @@
  *   txn_many.c     combines a snapshot's reads into multi-gets
  *   txn_commit.c   commits or aborts, unlocks the keys and deletes the record
  *   txn_sequenced.c  commits through the sequencer instead
+ *   txn_charge.c   decides whether a full cluster may admit the writes
  *   txn_record.c   encodes the record
  *   txn_resolve.c  finishes the transactions of other clients
  *   txn_combine.c  queues and combines the jobs that need the same keys
@@ -47,6 +48,7 @@ struct txn_item {
 	uint16_t key_bytes;
 	uint8_t lock; /* enum item_lock */
 	bool is_read;
+	bool is_measured;    /* its value is read only to learn its length */
 	bool has_grown;	     /* its buffer was enlarged in this read */
 	bool in_batch;	     /* a multi-get reads it in this phase */
 	bool needs_get;	     /* a multi-get has failed to read it */
@@ -174,6 +176,7 @@ struct txn_job {
 	uint8_t level; /* for the next ID */
 	enum status outcome;
 	bool committed;
+	bool keeps_charge;	     /* the cluster has refused an earlier attempt with NO_SPACE */
 	bool retries;		     /* another attempt follows the cleanup */
 	uint8_t split;		     /* number of separate records that hold the values */
 	struct txn_buffer record[2]; /* the main record, and those values */
@@ -312,8 +315,22 @@ bool txn_many_result(struct txn_job *j, uint32_t index, const struct client_comp
 
 static inline bool txn_item_is_wanted(const struct txn_item *item)
 {
-	return (item->user->access & (TXN_STAT | TXN_READ)) != 0;
+	return (item->user->access & (TXN_STAT | TXN_READ)) != 0 || item->is_measured;
 }
+
+static inline bool txn_item_reads_value(const struct txn_item *item)
+{
+	return (item->user->access & TXN_READ) != 0 || item->is_measured;
+}
+
+/*
+ * txn_charge.c. Returns true if the decided writes need no more space than they free. Otherwise it
+ * reads further values for another decision, or ends the transaction with NO_SPACE.
+ */
+bool txn_charge_admits(struct txn_job *j);
+
+/* Returns the status for a failed read. It is NO_SPACE if the job cannot measure its keys. */
+enum status txn_charge_read_error(const struct txn_job *j);
 
 /*
  * txn_attempt.c. txn_attempt starts an attempt. txn_proceed continues one that holds no locks, on

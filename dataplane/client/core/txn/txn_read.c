@@ -39,7 +39,7 @@ static bool batch_request(struct txn_job *j, uint32_t index, bool with_values, s
 static bool handle_failure(struct txn_job *j)
 {
 	if (j->error != STATUS_OK) {
-		txn_abort(j, j->error);
+		txn_abort(j, txn_charge_read_error(j));
 	} else if (!j->conflict) {
 		return false;
 	} else if (txn_is_late(j)) {
@@ -105,7 +105,7 @@ static bool read_request(struct txn_job *j, uint32_t index, struct client_op *op
 	item = &j->items[index];
 	if (item->is_read || !stat_request(j, index, op))
 		return false;
-	op->only_left = !(item->user->access & TXN_READ);
+	op->only_left = !txn_item_reads_value(item);
 	op->body = item->value.data;
 	op->body_bytes = item->value.bytes;
 	return true;
@@ -131,7 +131,7 @@ static void read_result(struct txn_job *j, uint32_t index, const struct client_c
 
 	if (done->status == STATUS_OK || done->status == STATUS_NOT_FOUND) {
 		k->exists = done->status == STATUS_OK;
-		if (k->exists && (k->access & TXN_READ))
+		if (k->exists && txn_item_reads_value(item))
 			take_value(j, item, done);
 		k->value = k->exists ? item->value.data : NULL;
 		k->value_bytes = k->exists ? item->value.bytes : 0;
@@ -191,7 +191,7 @@ void txn_read_describe(struct txn_job *j, uint32_t index, struct client_op *op)
 	const struct txn_item *item = &j->items[index];
 
 	txn_op_item(item, op);
-	op->only_left = j->phase == &validate_phase || !(item->user->access & TXN_READ);
+	op->only_left = j->phase == &validate_phase || !txn_item_reads_value(item);
 	op->body = item->value.data;
 	op->body_bytes = item->value.bytes;
 }

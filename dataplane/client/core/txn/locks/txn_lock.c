@@ -198,7 +198,7 @@ static uint64_t take_spare(struct txn_client *c, uint8_t server, uint8_t level)
 void txn_open(struct txn_job *j)
 {
 	j->window = j->count;
-	j->id = j->level < TXN_SPARE_LEVELS && !j->txn->uses_reserve
+	j->id = j->level < TXN_SPARE_LEVELS && !j->txn->uses_reserve && !j->keeps_charge
 			? take_spare(j->client, j->server, j->level)
 			: 0;
 	if (j->id != 0)
