@@ -4,6 +4,9 @@
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/machine.h"
 
+#define SHARED_DETECT_US 200000u
+#define IDLE_US		 40000u
+
 static bool sets_timers(const struct config *c)
 {
 	for (uint32_t i = 0; i < config_keys_count; i++)
@@ -45,8 +48,17 @@ void config_timers_choose(struct config *c, const char *root)
 	lengthen(c, &c->timers_lease_us, CONFIG_SHARED_LEASE_US,
 		 min_u64(c->timers_recover_ms, c->timers_holddown_ms) * 1000);
 	lengthen(c, &c->timers_slow_ms, 2000, UINT64_MAX);
-	lengthen(c, &c->timers_detect_us, 200000, c->timers_slow_ms * 1000);
+	lengthen(c, &c->timers_detect_us, SHARED_DETECT_US, c->timers_slow_ms * 1000);
 	lengthen(c, &c->timers_slow_floor_us, 50000, UINT64_MAX);
+}
+
+uint64_t config_timers_idle_us(const struct config *c)
+{
+	bool tolerates = c->timers_election_us >= CONFIG_SHARED_ELECTION_US &&
+			 c->timers_lease_us >= CONFIG_SHARED_LEASE_US &&
+			 c->timers_detect_us >= SHARED_DETECT_US;
+
+	return tolerates && c->timers_heartbeat_us < IDLE_US ? IDLE_US : 0;
 }
 
 const char *config_timers_name(const struct config *c)

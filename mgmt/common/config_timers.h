@@ -12,10 +12,12 @@
 
 #define CONFIG_SHARED_LEASE_US	  300000u
 #define CONFIG_SHARED_ELECTION_US 150000u
-#define CONFIG_SHARED_IDLE_US	  40000u
 
 /* Sets timers_source, and the timers that the file does not set. `root` is as in machine.h. */
 void config_timers_choose(struct config *c, const char *root);
+
+/* Returns the heartbeat interval for idle times, or 0 if the timers in effect allow none. */
+uint64_t config_timers_idle_us(const struct config *c);
 
 /* Returns "dedicated", "shared" or "configured". */
 const char *config_timers_name(const struct config *c);

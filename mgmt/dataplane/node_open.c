@@ -345,7 +345,7 @@ static void membership_settings(const struct config *c, struct membership_config
 	if (c->node_named)
 		memcpy(m->name, c->node_name, sizeof(m->name));
 	m->heartbeat_ns = c->timers_heartbeat_us * 1000u;
-	m->idle_ns = c->timers_source == CONFIG_TIMERS_SHARED ? CONFIG_SHARED_IDLE_US * 1000u : 0;
+	m->idle_ns = config_timers_idle_us(c) * 1000u;
 	m->election_ns = c->timers_election_us * 1000u;
 	m->lease_ns = c->timers_lease_us * 1000u;
 	m->detect_ns = c->timers_detect_us * 1000u;

@@ -84,7 +84,9 @@ static void write_settings(const struct lab *lab, uint32_t node, FILE *f)
 		fprintf(f, "\n[metrics]\nlisten = \"%s\"\n", lab_state_metrics(lab, node, listen));
 	}
 	fprintf(f, "\n[timers]\n");
-#define LAB_TIMER(name, value) fprintf(f, #name " = %" PRIu64 "\n", lab->timers.name);
+#define LAB_TIMER(name, value)                  \
+	if (lab->timers.name != LAB_TIMER_AUTO) \
+		fprintf(f, #name " = %" PRIu64 "\n", lab->timers.name);
 	LAB_TIMERS(LAB_TIMER)
 #undef LAB_TIMER
 	for (uint32_t i = 0; i < (node < lab->founders ? lab->founders : node + 1); i++) {

@@ -102,7 +102,7 @@ static void fit_heartbeat(struct lab_timers *t)
 	t->heartbeat_us = min_u64(t->heartbeat_us, most_us);
 }
 
-/* lab, production, and NAME=VALUE pairs that change single ones; what fits is the node's to say. */
+/* Reads a preset, and NAME=VALUE pairs that change single timers. The nodes validate them. */
 static int read_timers(const char *text, struct lab_timers *timers)
 {
 	*timers = (struct lab_timers) {
@@ -121,14 +121,16 @@ static int read_timers(const char *text, struct lab_timers *timers)
 		if (bytes == 10 && strncmp(at, "production", 10) == 0)
 			*timers = (struct lab_timers) { 2000, 20000, 40000, 30000, 1000,
 							2000, 250,   1000,  20 };
+		else if (bytes == 4 && strncmp(at, "auto", 4) == 0)
+			memset(timers, 0xff, sizeof(*timers)); /* LAB_TIMER_AUTO */
 		else if ((bytes != 3 || strncmp(at, "lab", 3) != 0) &&
 			 (!timer || !args_u64(value, timer)))
 			return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
-					   "use lab, production, or [timers] settings such as "
+					   "use lab, production, auto or [timers] settings such as "
 					   "lease_us=200000,detect_us=120000",
 					   "--timers '%.*s' is invalid", (int)bytes, at);
 	}
-	if (!text || !strstr(text, "heartbeat_us="))
+	if (timers->heartbeat_us != LAB_TIMER_AUTO && (!text || !strstr(text, "heartbeat_us=")))
 		fit_heartbeat(timers);
 	return CTL_EXIT_OK;
 }

@@ -141,8 +141,9 @@ static void service_json(const struct lab *lab, json_t *o)
 {
 	json_t *timers = json_object(), *witnesses = json_array(), *ports = json_array();
 
-#define LAB_TIMER(name, value) \
-	json_object_set_new(timers, #name, json_integer((json_int_t)lab->timers.name));
+#define LAB_TIMER(name, value)                  \
+	if (lab->timers.name != LAB_TIMER_AUTO) \
+		json_object_set_new(timers, #name, json_integer((json_int_t)lab->timers.name));
 	LAB_TIMERS(LAB_TIMER)
 #undef LAB_TIMER
 	for (uint32_t i = 0; i < NODES_MAX; i++) {
@@ -235,7 +236,8 @@ static void service_from_json(const json_t *o, struct lab *lab)
 	size_t i;
 
 	copy_text(o, "engine", lab->engine, sizeof(lab->engine));
-#define LAB_TIMER(name, value) lab->timers.name = number(timers, #name);
+#define LAB_TIMER(name, value) \
+	lab->timers.name = json_object_get(timers, #name) ? number(timers, #name) : LAB_TIMER_AUTO;
 	LAB_TIMERS(LAB_TIMER)
 #undef LAB_TIMER
 	lab->founders = (uint32_t)number(o, "founders");

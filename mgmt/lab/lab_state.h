@@ -53,6 +53,8 @@
 	X(slow_floor_us, 50000) \
 	X(slow_factor, 20)
 
+#define LAB_TIMER_AUTO UINT64_MAX /* the node chooses it */
+
 struct lab_timers {
 #define LAB_TIMER(name, value) uint64_t name;
 	LAB_TIMERS(LAB_TIMER)

@@ -73,3 +73,6 @@ with Lab(sys.argv[1]) as node:
             "lease_us=3000000,recover_ms=3000,holddown_ms=3000")
     for case in (shorter_timers_wait_for_old_leases, cpu_quota, memory_limit):
         case(node)
+with Lab(sys.argv[1]) as node:  # still under the CPU quota
+    node.up("--nodes", 1, "--links", "udp", "--wal-bytes", "16MiB", "--timers", "auto")
+    expect(node.nodes()[0]["dataplane"]["timers"] == "shared", node.nodes())

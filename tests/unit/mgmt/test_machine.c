@@ -117,7 +117,11 @@ static void shared_machines_get_longer_timers(void **state)
 	assert_string_equal(timers_of(NODE), "shared");
 	put("proc/cpuinfo", "processor\t: 0\nflags\t\t: fpu lahf_lm");
 	assert_string_equal(timers_of(NODE), "dedicated");
+	assert_int_equal(config_timers_idle_us(&config), 0);
 	const struct config dedicated = config;
+
+	timers_of(NODE "[timers]\nlease_us = 300000\ndetect_us = 200000\nelection_us = 150000\n");
+	assert_int_equal(config_timers_idle_us(&config), 40000);
 
 	put(GROUPS "cpu.max", "200000 100000");
 	assert_string_equal(timers_of(NODE), "shared");
@@ -129,8 +133,10 @@ static void shared_machines_get_longer_timers(void **state)
 	/* One setting leaves the other timers alone, unless they would contradict it. */
 	assert_string_equal(timers_of(NODE "[timers]\nrecover_ms = 5000\n"), "configured");
 	assert_int_equal(config.timers_lease_us, shared.timers_lease_us);
+	assert_int_equal(config_timers_idle_us(&config), 40000);
 	timers_of(NODE "[timers]\nlease_us = 40000\n");
 	assert_int_equal(config.timers_lease_us, 40000);
+	assert_int_equal(config_timers_idle_us(&config), 0);
 	assert_int_equal(config.timers_detect_us, shared.timers_detect_us);
 	timers_of(NODE "[timers]\nrecover_ms = 50\nslow_ms = 60\n");
 	assert_int_equal(config.timers_lease_us, 50000);
