@@ -218,7 +218,7 @@ const struct membership *worker_membership(const struct worker *w)
 
 bool worker_wants_restart(const struct worker *w, uint32_t *ret_above)
 {
-	uint64_t restart = atomic_load_explicit(&w->service.restart, memory_order_relaxed);
+	uint64_t restart = atomic_load_explicit(&w->service.restart, memory_order_acquire);
 
 	if (restart != 0)
 		*ret_above = (uint32_t)restart;

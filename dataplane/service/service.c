@@ -128,7 +128,7 @@ static void restart(struct view_service *s, uint32_t above)
 	uint64_t before = atomic_load_explicit(&s->restart, memory_order_relaxed);
 
 	atomic_store_explicit(&s->restart, max_u64(before, 1ull << 32 | above),
-			      memory_order_relaxed);
+			      memory_order_release); /* publishes s->forgot */
 }
 
 /* order_peer_down: it may have led shards of any worker. true: an order for them. */
