@@ -89,7 +89,8 @@ struct node {
 	struct membership_state first; /* of founding nodes */
 	uint64_t locked_ns;	       /* no earlier process of this node has run since then */
 	bool has_equal_stores;	       /* see node_memory_equalize */
-	bool net_started, memory_huge;
+	bool net_started;
+	atomic_bool memory_huge; /* any worker may clear it */
 	bool has_local; /* the port has a netdev for programs of this machine */
 	bool port_missing;
 	uint64_t port_failing_ns[PORT_STATS_MAX]; /* when each port stopped working, or 0 */

@@ -24,7 +24,7 @@ configure() {
 
 configure_sanitized() {
 	CC=clang CXX=clang++ configure "$@" --buildtype=debug -Dbenchmarks=disabled \
-		-Db_sanitize=address,undefined -Db_lundef=false
+		-Db_sanitize="${sanitizers:-address,undefined}" -Db_lundef=false
 }
 
 configure_cross() {
@@ -72,6 +72,7 @@ build() {
 		configure_sanitized asan -Doptimization=1 \
 			-Dc_args='-fno-sanitize-recover=all -gline-tables-only'
 		;;
+	tsan) sanitizers=thread configure_sanitized tsan -Dc_args=-gline-tables-only ;;
 	fuzz) configure_sanitized fuzz -Doptimization=1 -Dc_args=-fsanitize=fuzzer-no-link ;;
 	coverage) CC=gcc CXX=g++ configure coverage --buildtype=debug -Db_coverage=true ;;
 	arm64) configure_cross arm64 ;;

@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The parts of the test suite, and the rule that assigns each Meson test to exactly one of them."""
+import os
 import platform
 from dataclasses import dataclass
 
 X86 = platform.machine() == "x86_64"
 CONTAINER_IMAGE = f".build/container/cairn-{'amd64' if X86 else 'arm64'}.tar"
+# The test store_reader is absent because its reader races by design, and then validates its copy.
+# Tests that use DPDK are absent because the sanitizer cannot see how its rings synchronise.
+THREADED_TESTS = {"blockdev_file", "client", "client_names", "control", "liveness", "local_store"}
 
 
 @dataclass(frozen=True)
@@ -42,6 +46,12 @@ def long_sanitizers(runner):
     # Detecting stack use after return slows the tests by a quarter, so the short suite omits it.
     runner.build_and_test("asan", lambda _, suites: suites & {"unit", "replay", "fuzz", "sim"},
                           ASAN_OPTIONS="strict_string_checks=1:detect_stack_use_after_return=1")
+
+
+def threads(runner):
+    suppressions = os.path.abspath("tests/tsan-suppressions.txt")
+    runner.build_and_test("tsan", lambda name, _: name in THREADED_TESTS,
+                          TSAN_OPTIONS=f"suppressions='{suppressions}'")
 
 
 def cost(runner):
@@ -114,6 +124,8 @@ PARTS = {
     "mutants": Part("every injected bug is detected", build="mutants"),
     "sanitizers": Part("all unit tests and the simulator under ASan and UBSan", "clang",
                        root=True, build="", after=long_sanitizers),
+    "threads": Part("multi-threaded unit tests under ThreadSanitizer", "clang",
+                    build="", after=threads),
     "coverage": Part("line and branch coverage of replication/", build="", after=coverage),
     "cluster": Part("membership, networking and fault injection", "lab network", root=True),
     "storage": Part("crashes, corruption, compaction and recovery", "lab network", root=True),

@@ -134,7 +134,7 @@ static void open_refuses(void **state)
 	struct blockdev *dev = NULL, *second = NULL;
 
 	(void)state;
-	assert_int_equal(blockdev_file_open("/nonexistent", NULL, &dev), -ENOENT);
+	assert_int_equal(blockdev_file_open("/nonexistent/file", NULL, &dev), -ENOENT);
 	assert_int_equal(blockdev_file_open("/dev/null", NULL, &dev), -ENOTBLK);
 	assert_null(dev);
 	assert_int_equal(blockdev_file_open(path, &backend, &dev), 0);
