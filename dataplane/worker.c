@@ -113,7 +113,7 @@ void worker_save_clocks(struct worker *w, uint64_t now_ns)
 bool worker_flush(struct worker *w, uint64_t now_ns)
 {
 	(void)wal_poll(w->log.wal);
-	return !wal_busy(w->log.wal) || wal_submit(w->log.wal, now_ns) != 0;
+	return !wal_busy(w->log.wal) || wal_flush(w->log.wal, now_ns) != 0;
 }
 
 void worker_end(struct worker *w, uint64_t now_ns)

@@ -331,7 +331,7 @@ uint64_t wal_latency_ns(const struct wal *w, uint64_t now_ns)
 	return max_u64(latency_ns, now_ns - min_u64(now_ns, oldest->written_ns));
 }
 
-int wal_submit(struct wal *w, uint64_t now_ns)
+static int submit(struct wal *w, uint64_t now_ns, bool is_paced)
 {
 	int rc = 0;
 
@@ -351,7 +351,8 @@ int wal_submit(struct wal *w, uint64_t now_ns)
 	}
 	while (rc == 0 && in_flight(w) < w->config.batches_in_flight_max && may_write(w)) {
 		if (w->submitted + 1 == w->open) {
-			if (w->batch->record_count == 0 || now_ns < pace_next_ns(&w->pace))
+			if (w->batch->record_count == 0 ||
+			    (is_paced && now_ns < pace_next_ns(&w->pace)))
 				break;
 			close_open(w);
 		}
@@ -361,6 +362,16 @@ int wal_submit(struct wal *w, uint64_t now_ns)
 	if (rc == 0 && !wal_can_append(w, 1))
 		w->counters.full++;
 	return rc;
+}
+
+int wal_submit(struct wal *w, uint64_t now_ns)
+{
+	return submit(w, now_ns, true);
+}
+
+int wal_flush(struct wal *w, uint64_t now_ns)
+{
+	return submit(w, now_ns, false);
 }
 
 static void complete_mark(struct wal *w, int32_t result)

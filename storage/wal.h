@@ -155,6 +155,9 @@ uint64_t wal_used_bytes(const struct wal *w);
 /* wal_submit: starts what may be started. 0 or a negative errno, which is final (wal_failed). */
 int wal_submit(struct wal *w, uint64_t now_ns);
 
+/* Like wal_submit, but without pacing. A caller that then blocks on the disk must use this. */
+int wal_flush(struct wal *w, uint64_t now_ns);
+
 /*
  * wal_poll: takes completions. Returns the highest sequence up to which every record is durable.
  * After an error it never moves again.

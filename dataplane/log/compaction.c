@@ -770,7 +770,7 @@ static int flush(struct log *l, struct blockdev *disk)
 	int rc = 0;
 
 	while (rc == 0 && wal_busy(l->wal)) {
-		rc = wal_submit(l->wal, l->base->now_ns);
+		rc = wal_flush(l->wal, l->base->now_ns);
 		if (rc == 0)
 			blockdev_wait(disk);
 		(void)wal_poll(l->wal);

@@ -182,6 +182,9 @@ if not meson.is_cross_build()
   # The only standby has a stale disk, so it must not keep an alarm for lost writes open.
   test('sim_stale_standby', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '587645276164'])
+  # The migration to another worker count blocks, and must not wait for the batch interval.
+  test('sim_paced_migration', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--only', 'shards,workers,paced', '--seeds', '2'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

@@ -27,7 +27,7 @@ struct writer {
 static void flush(struct writer *w)
 {
 	while (w->error == 0 && wal_busy(w->wal)) {
-		w->error = wal_submit(w->wal, 0);
+		w->error = wal_flush(w->wal, 0);
 		if (w->error != 0)
 			return;
 		blockdev_wait(w->dev);

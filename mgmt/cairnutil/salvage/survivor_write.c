@@ -92,7 +92,7 @@ static int flush(struct survivor_stream *s)
 	int rc = wal_failed(s->wal);
 
 	while (rc == 0 && wal_busy(s->wal)) {
-		rc = wal_submit(s->wal, 0);
+		rc = wal_flush(s->wal, 0);
 		if (rc == 0)
 			blockdev_wait(s->dev);
 		(void)wal_poll(s->wal);
