@@ -42,7 +42,7 @@ static struct {
 	const char *memory;
 	int socket; /* to ask the kernel about interfaces; -1: none */
 	struct port *port[NETDEV_PORTS_MAX];
-	uint32_t port_count;
+	_Atomic uint32_t port_count; /* DPDK's interrupt thread reads the ports below it */
 } dpdk = { .memory = "none", .socket = -1 };
 
 /* ---- start ---- */
@@ -433,7 +433,8 @@ int netdev_dpdk_open(const struct netdev_dpdk_port *wanted, struct netdev **ret_
 	}
 	for (uint16_t q = 0; q < port->queue_count; q++)
 		ret_queues[q] = &port->queue[q];
-	dpdk.port[dpdk.port_count++] = port;
+	dpdk.port[port->number] = port;
+	dpdk.port_count++;
 	return 0;
 }
 
