@@ -82,6 +82,10 @@ jobs:
         with:
           path: release
           merge-multiple: true
+      - name: Extract this release's notes
+        run: |
+          mgmt/packaging/release_notes.sh "${GITHUB_REF_NAME#v}" \
+            "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/docs" > "$RUNNER_TEMP/notes.md"
       - name: Import the signing key
         env:
           SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
@@ -122,7 +126,7 @@ jobs:
       - name: Create a draft release
         run: |
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag \
-            --title "Cairn ${GITHUB_REF_NAME#v}" --notes-file docs/CHANGELOG.md release/*
+            --title "Cairn ${GITHUB_REF_NAME#v}" --notes-file "$RUNNER_TEMP/notes.md" release/*
 
   repositories:
     needs: publish
