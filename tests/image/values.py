@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""values.py BUILD_DIR: the appliance's scripts take values from configurations, sticks and other
-programs: none of them is run as shell text, or leads to a file that is not meant. Needs neither
-root nor a guest: copies of the scripts see a folder in place of the machine, and what would change
-the machine is played, and taken down."""
+"""values.py BUILD_DIR: no value from a configuration, drive or other program may make the
+appliance's scripts run shell text or access an unintended file. Needs neither root nor a guest:
+copies of the scripts use a directory as their root, and commands that would change the machine are
+mocked and recorded."""
 import json
 import os
 import re
@@ -33,7 +33,7 @@ address = "10.77.0.1/24"
 
 
 class Folder:
-    """What the scripts see: two ports of the kernel's, a card, and one of Hyper-V's."""
+    """A mock machine with two kernel interfaces, a PCI NIC and a Hyper-V NIC."""
 
     def __init__(self, root, build):
         self.root, self.hacked = root, os.path.join(root, "hacked")
@@ -65,7 +65,7 @@ class Folder:
             return f.read()
 
     def nics(self, lacks):
-        """What cairnctl misses at each card; its cures are for people."""
+        """Set the problems that cairnctl reports for each NIC. Their fixes are prose."""
         cure = f"touch {self.hacked}"
         missing = [{"what": what, "cure": cure} for what in lacks]
         self.write("nics", json.dumps({"nics": [
@@ -75,7 +75,7 @@ class Folder:
             {"device": None, "interface": None, "address": HYPERV, "missing": missing}]}, indent=2))
 
     def run(self, script, *arguments, cwd=".", data=""):
-        """Exit code, what it said, and what it asked of the machine."""
+        """Return the exit code, the output and the recorded commands."""
         self.write("calls", "")
         done = subprocess.run([f"{self.root}/usr/lib/cairn/{script}", *arguments], text=True,
                               env={"PATH": self.path, "LC_ALL": "C.UTF-8"}, capture_output=True,
@@ -85,7 +85,7 @@ class Folder:
         return done.returncode, done.stdout + done.stderr, self.read("calls")
 
     def files(self):
-        """All that a script may have written, with its size."""
+        """Return every file that a script may have written, with its size."""
         found = {}
         for folder, _, names in os.walk(self.root):
             for name in names:
@@ -95,7 +95,7 @@ class Folder:
 
 
 def bad_devices(folder):
-    """Each would be a command, a pattern or a way out of its folder."""
+    """Values that would act as a command, a pattern or a path traversal."""
     touch = f"touch {folder.hacked}"
     names = ["", "..", ".", "*", "eth?", "eth[01]", "../../../../elsewhere", "eth1/../eth0", "-a",
              f"$({touch})", f"`{touch}`", f"x;{touch}", f"x\n{touch}", ".*", "eth1 eth0",
@@ -123,7 +123,7 @@ def test_port(folder):
 
 
 def test_cards(folder):
-    """Bound to the driver that they lack; no text of a cure is run."""
+    """NICs are bound to the driver that they need, without running the text of a fix."""
     for lacks, called in ((["driver vfio-pci", "huge pages"], "modprobe vfio-pci\n"),
                           ([f"driver $(touch {folder.hacked})", "driver ../x"], ""),
                           (["IOMMU"], ""), ([], "")):
@@ -143,7 +143,7 @@ def test_cards(folder):
 
 
 def test_setup(folder):
-    """A wrong configuration is refused before anything is made of its values."""
+    """An invalid configuration is refused before any of its values is used."""
     os.makedirs(os.path.join(folder.root, "var/lib/cairn"))
     touch = f"touch${{IFS}}{folder.hacked}"
     for device in ("pci:../../../../elsewhere", "af_packet:*", f"pci:x;{touch}"):
@@ -184,7 +184,7 @@ def test_others(folder):
 
 
 def test_bundle(folder):
-    """Whatever the machine is called, its bundle lies on the stick."""
+    """The support bundle is written to the drive, whatever the host name is."""
     folder.write("bin/uname", "#!/bin/sh\necho '../../../elsewhere/$(reboot) x'\n", 0o755)
     before = folder.files()
     code, said, _ = folder.run("bundle", "/dev/disk/by-label/STICK")
@@ -194,7 +194,7 @@ def test_bundle(folder):
 
 
 def test_on_record(folder):
-    """Who asks for it is on the disk before it is done."""
+    """The requesting user is recorded on disk before the action runs."""
     _, said, calls = folder.run("request", data="restart otto\n")
     expect(re.fullmatch(r"systemd-cat .*\n? otto: system restart\njournalctl --sync\n"
                         r"systemctl reboot\n", calls, re.S), f"{said} {calls}")

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""backup.py BUILD_DIR [short | latency [MIB]]: a backup of a cluster under load has all that was
-acknowledged before, also when a node dies meanwhile; restored elsewhere the export is identical;
-what was cut, damaged or interrupted is void. `short` ends after the first restore. Writes keep
-their latency beside a backup: `latency 1000` shows that with 1 GB."""
+"""backup.py BUILD_DIR [short | latency [MIB]]: a backup under load has every write that was
+acknowledged before it began, even if a node fails. A restored cluster gives an identical export.
+Truncated, damaged and interrupted backups are invalid. `short` ends after the first restore.
+`latency 1000` measures write latency during a backup of 1 GB."""
 import glob
 import os
 import signal
@@ -29,7 +29,7 @@ def export(lab):
 
 
 def anew(lab, *args):
-    """Another cluster, with nothing in it."""
+    """Create another, empty cluster."""
     lab.ctl("lab", "down", code=0)
     lab.up(*args)
 
@@ -43,7 +43,7 @@ def under_load(lab):
                      stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     until(lambda: os.path.exists(acked) and os.path.getsize(acked) > 1000000, 60, "a start")
     with open(acked) as f:
-        # At once: the file grows, and line by line the rest of a cut line would pass for one.
+        # Read the growing file in one call, or the rest of a partial line would look like a line.
         before = [line.rpartition("\t")[0] for line in f.read().split("\n")[:-1]]
     child = lab.spawn("backup", lab.path("full"), "--rate", "2MiB")
     until(lambda: os.path.exists(lab.path("full.partial")) or child.poll() is not None, 30,
@@ -80,7 +80,7 @@ def util(lab, *args):
 
 
 def void(lab):
-    """An interrupted one leaves nothing; what is not whole restores nothing."""
+    """An interrupted backup leaves no file, and an incomplete one restores nothing."""
     child = lab.spawn("backup", lab.path("part"), "--rate", "100KiB", stderr=subprocess.DEVNULL)
     until(lambda: os.path.exists(lab.path("part.partial")), 30, "it has begun")
     child.send_signal(signal.SIGINT)
@@ -123,7 +123,7 @@ def restored(lab, before):
 
 
 def from_elsewhere(lab):
-    """By SSH a backup goes through standard output, and one file comes back."""
+    """Over SSH, a backup goes through standard output, and a single file can be restored."""
     wanted = export(lab)
     with open(lab.path("far"), "wb") as f:
         f.write(lab.there("backup", "-", text=False, code=0).out)
@@ -137,7 +137,7 @@ def from_elsewhere(lab):
 
 
 def format_all(lab, *args):
-    """All nodes lose their disks, and begin anew with the same configuration."""
+    """All nodes lose their disks, and are reformatted with the same configuration."""
     for node in range(3):
         lab.ctl("lab", "kill", node, code=0)
     for node in range(3):
@@ -150,8 +150,8 @@ def format_all(lab, *args):
 
 
 def lost_again(lab, name):
-    """The disks are lost once more while a backup is restored, which then goes on in the next
-    cluster: that has not all, and stays closed."""
+    """The disks are lost again during a restore, which continues in the next cluster. That cluster
+    is incomplete, so it stays closed to clients."""
     anew(lab, "--for-backup", lab.path(name))
     child = lab.spawn("restore", lab.path(name), stderr=subprocess.PIPE, text=True)
     until(lambda: max(int(n["store"]["keys"]) for n in lab.nodes()) > 1000, 30, "it has begun")
@@ -165,7 +165,7 @@ def lost_again(lab, name):
 
 
 def same_id(lab):
-    """Whether a cluster is that of the backup, or was made anew with its id, its versions tell."""
+    """Versions distinguish the backup's cluster from one recreated with the same ID."""
     anew(lab)
     lab.ctl("kv", "put", "key", "1", code=0)
     lab.ctl("kv", "put", "key", "2", code=0)
@@ -180,8 +180,8 @@ def same_id(lab):
 
 
 def two_clusters(lab):
-    """The nodes that a restore writes to are of another cluster than the one here: that one stays
-    as it is, and the restore does not say that programs are let in."""
+    """A restore writes to another cluster than the local one. The local cluster is unchanged, and
+    the restore does not report that clients are admitted."""
     anew(lab, "--for-backup", lab.path("far"))
     other = {"CAIRN_LAB_DIR": lab.path("other")}
     lab.ctl("lab", "up", "--nodes", 1, "--engine", ENGINE, "--for-backup", lab.path("foreign"),
@@ -201,7 +201,7 @@ def two_clusters(lab):
 
 
 def other_engine(lab):
-    """Who has lost all disks need not know which engine the cluster had."""
+    """An operator who has lost all disks need not know the cluster's engine."""
     wanted = export(lab)
     backup(lab, "either")
     lab.ctl("lab", "down", code=0)
@@ -213,7 +213,7 @@ def other_engine(lab):
 
 
 def latency(lab, mib):
-    """p99 of writes at half the highest load, beside a backup and without, in turn."""
+    """Measure write p99 at half of the peak load, alternately with and without a backup."""
     def run(*args):
         return lab.bench("--keys", 1000, *args)
 
@@ -222,7 +222,7 @@ def latency(lab, mib):
     lab.ctl("kv", "import", lab.path("large"), code=0, timeout=600)
     half = int(run("--closed")[0] / 2)
     ratios = []
-    # Single pairs say little on a shared machine: those in doubt get more.
+    # Single pairs are noisy on a shared machine, so doubtful results get more samples.
     while len(ratios) < PAIRS or (len(ratios) < PAIRS_MAX and median(ratios) > RATIO_MAX):
         name = lab.path(f"b{len(ratios)}")
         alone = run("--rate", half)[2]

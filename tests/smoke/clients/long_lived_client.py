@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""long_lived_client.py BUILD_DIR [REPLACEMENTS [SECONDS]]: a program connects once, to two nodes,
-and counts. It is stopped for longer than an operation may take, all nodes are replaced, one after
-the other, and the cluster is built anew from a backup. What it was told is there, and nothing
-counts twice. Needs root."""
+"""long_lived_client.py BUILD_DIR [REPLACEMENTS [SECONDS]]: a client connects once, to two nodes,
+and increments a counter. It is suspended beyond its timeout, all nodes are replaced in turn, and
+the cluster is rebuilt from a backup. Every acknowledged increment must count exactly once. Needs
+root."""
 import os
 import shutil
 import signal
@@ -22,7 +22,7 @@ STOPPED = 8  # seconds; an operation has 5
 
 
 def program(build, endpoints, path):
-    """Says after each operation how many were OK, and how many may or may not have been done."""
+    """After each operation, print the numbers of successful and unknown outcomes."""
     lib = libcairn.library(build)
     handle, result = libcairn.connect(lib, endpoints), libcairn.Outcome()
     one = libcairn.Op(INCR, ANY_SERVER, libcairn.Key(b"count", 5), delta=1)
@@ -50,7 +50,7 @@ def goes_on(path, what):
 
 
 def set_up_again(lab, node):
-    """The machine of one that was replaced, with an empty disk."""
+    """Reuse a replaced node's machine with an empty disk."""
     home = os.path.join(lab.dir, f"node{node}")
     shutil.rmtree(os.path.join(home, "data"))
     os.mkdir(os.path.join(home, "data"))
@@ -60,7 +60,7 @@ def set_up_again(lab, node):
 
 
 def replace(lab, turn):
-    """The oldest member goes. Numbers come round again."""
+    """Replace the oldest member. Node IDs are reused."""
     node, new = turn % NUMBERS, (turn + NODES) % NUMBERS
     lab.ctl("lab", "kill", node, code=0)
     lab.await_state(node, "DEAD", "SILENT")
@@ -75,7 +75,7 @@ def replace(lab, turn):
 
 
 def rebuild(lab, child):
-    """The program goes on while the new cluster is still empty: it must not begin at 0."""
+    """The client keeps running while the new cluster is empty, and must not restart from 0."""
     child.send_signal(signal.SIGSTOP)  # what is written after a backup is lost with the cluster
     lab.ctl("backup", lab.path("backup"), code=0)
     lab.ctl("lab", "down", code=0)

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""scheduled_backups.py BUILD_DIR: backups as operators have them: every night into one folder,
-beside another one, while the cluster is away for a while; and a restore while programs write
-already."""
+"""scheduled_backups.py BUILD_DIR: nightly backups into one directory, concurrent backups, backups
+during an outage, and a restore while clients are writing."""
 import json
 import os
 import re
@@ -37,8 +36,8 @@ def wanted():
 
 
 def away(lab, child=None):
-    """The cluster is away for longer than a request may take; whoever has begun goes on, and who
-    begins meanwhile (child None: a backup) waits."""
+    """Stop the cluster for longer than the request timeout. A running command must resume. If
+    `child` is None, a backup starts during the outage and must wait."""
     lab.ctl("lab", "kill", "all", code=0)
     child = child or lab.spawn("backup", lab.path("late"), *PATIENCE)
     lab.error("CAIRN-0430", 6, "kv", "count", *PATIENCE)
@@ -52,10 +51,10 @@ def outage(lab):
     child = lab.spawn("backup", lab.path("long"), "--rate", "200KiB", *PATIENCE)
     until(lambda: os.path.exists(lab.path("long.partial")), 30, "it has begun")
     away(lab, child)
-    # What was looked at before is looked at again, since the node is another one.
+    # Keys are scanned again, because the node has changed.
     text = util(lab, "verify", "--restore", "-o", "json", lab.path("long"))
     expect(json.loads(text)["values"] >= RECORDS, f"all of it: {text}")
-    # Whoever reads slowly makes it last.
+    # A slow reader prolongs the command.
     with open(lab.path("text"), "wb") as f:
         child = lab.spawn("kv", "export", "key", "--window", "1", *PATIENCE,
                           stdout=subprocess.PIPE)
@@ -71,7 +70,7 @@ def outage(lab):
 
 
 def outage_of_scan(lab):
-    """The cluster goes away while the next keys are looked for, not while a value is read."""
+    """The outage starts during a scan for keys, not during the read of a value."""
     lab.ctl("kv", "import", "-", data="".join(f"more{i}\t\n" for i in range(20000)), code=0)
     lab.ctl("backup", lab.path("more"), code=0)
     for command in (("backup", "-", "--since", lab.path("more")),
@@ -90,7 +89,7 @@ def outage_of_scan(lab):
 
 
 def given_up(lab):
-    """An export that ends because nobody answers any more never says that this was all."""
+    """An export that ends because no node responds never reports success."""
     child = lab.spawn("kv", "export", "key", "--window", "2", "--patience", "10s", *PATIENCE,
                       stdout=subprocess.PIPE)
     child.stdout.read(1000)
@@ -102,7 +101,7 @@ def given_up(lab):
 
 
 def one_name(lab):
-    """Two backups to one name; then something else gets the name meanwhile."""
+    """Two backups compete for one name, and then another file takes the name during a backup."""
     path = lab.path("name")
     child = lab.spawn("backup", path, "--rate", "500KiB")
     until(lambda: os.path.exists(path + ".partial"), 30, "it has begun")
@@ -117,7 +116,7 @@ def one_name(lab):
 
 
 def nights(lab):
-    """Each builds on the one before; the oldest are joined, and the last ones stay."""
+    """Each backup is incremental. The oldest are merged, and the newest are kept."""
     folder, names = lab.path("nights"), []
     os.mkdir(folder)
     lab.error("CAIRN-0432", 1, "backup", lab.path("none"), "--keep", KEEP)
@@ -141,7 +140,7 @@ def nights(lab):
 
 
 def timer(lab, folder):
-    """What the timer of the packages starts, with a command of the operator's."""
+    """Run the job of the packages' timer, with an operator's command."""
     far = lab.path("far")
     os.mkdir(far)
     env = dict(lab.env, FOLDER=folder, KEEP=str(KEEP), THEN=f'cp "$FOLDER"/* {far}')
@@ -155,7 +154,7 @@ def timer(lab, folder):
 
 
 def damaged(lab, folder):
-    """The next backup builds on nothing, and can be restored."""
+    """The next backup is a full one, and can be restored."""
     with open(os.path.join(folder, sorted(os.listdir(folder))[-2]), "r+b") as f:
         f.seek(200)
         f.write(b"damaged")
@@ -166,7 +165,7 @@ def damaged(lab, folder):
 
 
 def beside_writers(lab, folder, newest):
-    """Programs are let in before the restore ends: what they are told OK is newer, and stays."""
+    """Clients are admitted before the restore ends. Their acknowledged writes are kept."""
     lab.ctl("lab", "down", code=0)
     lab.up("--nodes", 1, "--for-backup", folder)
     with open(newest, "rb") as f:
@@ -188,11 +187,11 @@ def beside_writers(lab, folder, newest):
     lab.ctl("restore", folder, "--force", code=0)
     text = lab.ctl("kv", "export", "key", code=0).out
     expect(sorted(text.splitlines()) == wanted(), "as it was")
-    lab.histories.clear()  # they do not have what restore has written
+    lab.histories.clear()  # they lack the restore's writes
 
 
 def half_forced(lab, data):
-    """A restore --force whose pipe has given the first half, and pauses: it, and the last key."""
+    """Start restore --force with half of its input. Return the process and the last key."""
     first, *_, last = (f"key{int(n[:-200])}" for n in re.findall(rb"key(\d{201,})", data))
     lab.ctl("kv", "put", first, "wrong", code=0)
     child = lab.spawn("restore", "-", "--force", stdin=subprocess.PIPE, stderr=subprocess.PIPE)
@@ -203,8 +202,8 @@ def half_forced(lab, data):
 
 
 def forced(lab, newest):
-    """--force writes over what was there when it began, and no more. A signal ends it while its
-    pipe is silent, and it says what is to be done."""
+    """--force overwrites only the versions that existed at its start. A signal ends it while its
+    input is idle, and it reports how to continue."""
     with open(newest, "rb") as f:
         data = f.read()
     child, last = half_forced(lab, data)

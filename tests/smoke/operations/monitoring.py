@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""monitoring.py BUILD_DIR [PART...]: metrics, the port for them, `top`, `trace`, `support` and
-`cluster restart`: from this machine, and from one that reaches each node by an ssh of the test's
-own."""
+"""monitoring.py BUILD_DIR [PART...]: metrics and their port, `top`, `trace`, `support` and `cluster
+restart`, both locally and through a mock ssh."""
 import contextlib
 import glob
 import http.client
@@ -52,7 +51,7 @@ def writing(lab, key, node=1):
 
 
 def tap_is_off(lab, node):
-    """The head of its first ring stands still while it writes."""
+    """Whether the head of the node's first tap ring stays unchanged during a write."""
     def head():
         with open(os.path.join(lab.env["RUN"], f"node{node}", "tap"), "rb") as f:
             return f.read(256)
@@ -98,7 +97,7 @@ def metrics(lab):
 
 
 def port(lab):
-    """It shows no keys, changes nothing, and whoever fills it keeps nobody from the socket."""
+    """The port exposes no keys and changes nothing. Flooding it does not block the socket."""
     address = lab.description()["metrics"][0]
     status, kind, text = ask(address, "/metrics", Accept="application/openmetrics-text")
     expect(status == 200 and "openmetrics" in kind and "# TYPE cairn_requests counter\n" in text and
@@ -126,7 +125,7 @@ def port(lab):
 
 
 def taken(lab):
-    """A port that is taken is a warning, until it is free."""
+    """A port that is in use causes a warning until it is free."""
     host = lab.description()["metrics"][1].partition(":")[0]
     path = os.path.join(lab.dir, "node1", "node.toml")
     with socket.create_server((host, 0)) as other, open(path, "r+") as f:
@@ -231,7 +230,7 @@ def support(lab):
     lab.ctl("lab", "kill", 2, "--only", "daemon", code=0)
     text = lab.error("CAIRN-0618", 1, "support", "-").out
     expect("started node=node2" in text, "the log of a dead daemon is there")
-    if not glob.glob("/run/cairn/*/cairnd.sock"):  # else that node would be asked
+    if not glob.glob("/run/cairn/*/cairnd.sock"):  # or that node is queried
         lab.error("CAIRN-0618", 1, "support", "-", "--dir", lab.path("nothing"))
     lab.error("CAIRN-0604", 6, "cluster", "restart")
     lab.ctl("lab", "start", 2, code=0)
@@ -242,7 +241,7 @@ def lives(lab):
 
 
 def set_copies(lab, count):
-    """A status shows what was agreed on a moment later."""
+    """Status shows a committed change after a short delay."""
     until(lambda: lab.ctl("cluster", "copies", count).code == 0, 60, f"{count} copies")
     until(lambda: all(n["cluster"]["copies_min"] == count for n in lab.nodes()), 60, "all know")
 
@@ -260,7 +259,7 @@ def restart(lab):
         told, unsure = told + (code == 0), unsure + (code == 7)
     expect(child.returncode == 0 and all(a > b for a, b in zip(lives(lab), before)), "all anew")
     expect(told <= int(lab.ctl("kv", "get", "count").out) <= told + unsure, "nothing is lost")
-    # The first that it comes to cannot start any more.
+    # The first node of the rolling restart fails to start.
     lab.serving()
     before, paths = lives(lab), [os.path.join(lab.dir, f"node{n}", "data") for n in range(3)]
     for path in paths:
@@ -280,7 +279,7 @@ def restart(lab):
 
 
 def spared(lab):
-    """What it could spare at the beginning it may need later."""
+    """A node that was redundant when the rolling restart began may be needed later."""
     set_copies(lab, 2)
     lab.serving()
     child = lab.spawn("cluster", "restart", stderr=subprocess.PIPE, text=True)

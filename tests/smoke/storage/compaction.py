@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""compaction.py BUILD_DIR [SEED]: however a log is filled and written over, it never stands still:
-writes are done all the time while it goes round, and every record is there, also after all nodes
-were killed. Draws some points anew each time, with small logs.
+"""compaction.py BUILD_DIR [SEED]: however a log is filled and overwritten, writes never stall while
+it wraps, and every record survives a kill of all nodes. Each run draws new configurations (points)
+with small logs.
 
-compaction.py BUILD_DIR measure COUNT [SEED]: so many points, with logs of up to 1 GiB; first the
-corners.
-compaction.py BUILD_DIR point NAME=VALUE..: one again; its line begins with what to give here."""
+compaction.py BUILD_DIR measure COUNT [SEED]: COUNT points with logs of up to 1 GiB, corners first.
+
+compaction.py BUILD_DIR point NAME=VALUE..: repeats a point, given the start of its output line."""
 import dataclasses
 import itertools
 import json
@@ -23,16 +23,16 @@ from harness.write_load import PLACES, Load
 MIB = 1 << 20
 ENGINES = "hermes", "raft"
 LAPS = 3
-ALLOWED = 0.85  # of the log, as the status counts it: what is stored may be so much
+ALLOWED = 0.85  # the limit on live data, as a fraction of the log in the status
 READ_KEYS, READ_BYTES = 3000, 64 * MIB
-# Of a slow machine; alone: one under way. They decide only what is drawn.
+# Rates of a slow machine, used only to draw points. ALONE means one write in flight.
 DISK_BYTES_S, WRITES_S, WRITES_S_ALONE = 100e6, 20000, 800
-FILL_BYTES = 16 * MIB  # under way at once
-QUICK_SECS = 35  # no further point is begun then
+FILL_BYTES = 16 * MIB  # in flight
+QUICK_SECS = 35  # no point starts after this time
 PATIENT_SECS = 240
 # (log, live, value, inflight), and nodes
 CORNERS = (((1024, 50, MIB, 16), 1), ((256, 90, MIB, 4), 3), ((16, 90, 8, 4096), 3),
-           ((160, 40, 900, 4096), 3))  # the smallest values that come in pieces
+           ((160, 40, 900, 4096), 3))  # the smallest fragmented values
 
 
 @dataclasses.dataclass
@@ -43,7 +43,7 @@ class Point:
     live: int = 50  # percent of what is allowed
     value: int = 200  # bytes
     inflight: int = 64
-    over: float = 1.0  # part of the keys that is written over
+    over: float = 1.0  # fraction of the keys to overwrite
     secs: int = 30  # for the laps; a slow machine does fewer
     seed: int = 1
 
@@ -51,19 +51,19 @@ class Point:
         return " ".join(f"{name}={value}" for name, value in dataclasses.asdict(self).items())
 
     def keys(self):
-        """About as many as make up what is live."""
+        """The approximate number of keys in the live data."""
         return int(self.log * MIB * ALLOWED * self.live / 100 / (self.value * 1.1 + 64)) + 1
 
 
 def room(point):
-    """Keys that the lab is made for: for each it takes 384 bytes of memory. A quarter of the log is
-    what the manual gives to the store."""
+    """The lab's key limit. Each key takes 384 bytes of memory, and the manual sizes the store at a
+    quarter of the log."""
     stored = point.keys() * (point.value + 32) * 3 // 2
     return max(point.keys() * 5 // 4 + 4096, max(stored, point.log * MIB // 4) // 384)
 
 
 def pace(seconds):
-    """Of the writes done in each second."""
+    """Summarize the writes completed in each second."""
     seconds = seconds or [0]
     median, least = statistics.median(seconds), min(seconds)
     text = f"{median:.0f} writes a second, {least} in the slowest: {least / max(median, 1):.2f}"
@@ -71,25 +71,25 @@ def pace(seconds):
 
 
 def filled(lab):
-    """The part of its log that counts, of the node where it is largest."""
+    """Return the highest fraction of live data in any node's log."""
     return max(node["log"]["bytes"] / node["log"]["bytes_max"] for node in lab.nodes())
 
 
 def fill(lab, load, point):
-    """New keys until so much is live: how many."""
+    """Write new keys until the live data reaches its target. Return their number."""
     wanted, keys, more = ALLOWED * point.live / 100, 0, point.keys() // 4 + 1
     load.in_flight = min(1024, FILL_BYTES // point.value + 1)
     while more:
         load.write(iter(range(keys, keys + more)))
         keys += more
-        share = max(filled(lab), 0.001)  # it is told in thousandths
+        share = max(filled(lab), 0.001)  # reported in steps of 0.1%
         more = min(int(keys * (wanted / share - 1)), 2 * keys) if share < 0.98 * wanted else 0
     return keys
 
 
 def write_over(lab, load, point, keys):
-    """Some keys, side by side as they were written, until the log has gone round: how often it did,
-    and the writes of each second."""
+    """Overwrite adjacent keys until the log has wrapped. Return the number of laps and the writes
+    of each second."""
     rng, count = random.Random(point.seed), max(int(keys * point.over), 1)
     first = rng.randrange(keys)
     begun, end = lab.logged(), time.monotonic() + point.secs
@@ -110,7 +110,7 @@ def write_over(lab, load, point, keys):
 
 
 def check(lab, load, keys):
-    """All records are there, and some thousands are right."""
+    """Check that all records exist, and verify several thousand values."""
     found = lab.ctl("kv", "count", "-o", "json", code=0).json()["keys"]
     expect(found == keys, f"{keys} keys were written, {found} are there")
     count = min(keys, READ_KEYS, READ_BYTES // load.value_bytes)
@@ -118,7 +118,7 @@ def check(lab, load, keys):
 
 
 def keep(lab, folder):
-    """Logs and counters, for whoever looks for the reason."""
+    """Save logs and counters for diagnosis."""
     shutil.rmtree(folder, ignore_errors=True)
     os.makedirs(folder)
     with open(os.path.join(folder, "counters.json"), "w") as f:
@@ -131,7 +131,7 @@ def keep(lab, folder):
 
 
 def run(build, point):
-    """One point in a lab of its own. False: it failed, which is told."""
+    """Run one point in its own lab. Report a failure and return False."""
     noise = random.Random(point.seed).randbytes(PLACES + point.value)
     with Lab(build) as lab:
         lab.ctl("lab", "up", "--engine", point.engine, "--nodes", point.nodes, "--wal-bytes",
@@ -162,7 +162,7 @@ def run(build, point):
 
 
 def again(words):
-    """A point as its line gives it."""
+    """Parse a point from its output line."""
     point = Point()
     for name, _, value in (word.partition("=") for word in words):
         setattr(point, name, type(getattr(point, name))(value))
@@ -170,16 +170,15 @@ def again(words):
 
 
 def log_max(point):
-    """MiB that can go round in time."""
+    """The largest log, in MiB, that can wrap within the time limit."""
     record = max(point.value + 64, 4096 / point.inflight)  # a batch has whole blocks
     written = min(WRITES_S_ALONE * point.inflight, WRITES_S) * record
-    written /= 1 - ALLOWED * point.live / 100  # with what is written again
+    written /= 1 - ALLOWED * point.live / 100  # including relocations
     return int(point.secs * min(written, DISK_BYTES_S / point.nodes) / LAPS / MIB)
 
 
 def draw(seed, quick):
-    """A point of the grid. Its log is no larger than can go round in time, and what is under way is
-    little beside it."""
+    """Draw a point whose log can wrap in time and is much larger than the data in flight."""
     rng = random.Random(seed)
     while True:
         point = Point(rng.choice(ENGINES), rng.choice((1, 3)), 0, rng.randint(10, 90),
@@ -192,8 +191,8 @@ def draw(seed, quick):
 
 
 def many(build, count, seed):
-    """The corners of the grid, which are seldom drawn, then drawn points. Each gets the time for
-    all its laps, also where the machine is slower than was thought."""
+    """Run the corners of the grid, which are rarely drawn, and then random points. Each completes
+    all its laps, even on a slow machine."""
     corners = [Point(engine, nodes, *corner) for corner, nodes in CORNERS for engine in ENGINES]
     points = itertools.chain(corners, (draw(seed + i, False) for i in itertools.count()))
     return sum(not run(build, dataclasses.replace(point, secs=PATIENT_SECS))
@@ -201,8 +200,8 @@ def many(build, count, seed):
 
 
 def few(build, seed):
-    """Where a log once filled up for good, then as many others as fit the time, at least one. The
-    engines take turns."""
+    """Run the regression case of a permanently full log, and then as many points as fit the time,
+    at least one. The engines alternate."""
     end, failed = time.monotonic() + QUICK_SECS, 0
     for i in itertools.count():
         if i > 1 and time.monotonic() > end:

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""damaged.py BUILD_DIR: all nodes die; of one the log is damaged, of another both superblocks, and
-the third has everything, with damage to one copy of its superblock. Each cure that health, inspect
-and refusals name is typed: the cluster is whole again, nobody serves a log that was begun anew, and
-nothing is given up without --unsafe."""
+"""damaged.py BUILD_DIR: all nodes crash. One has a damaged log, another has two damaged
+superblocks, and the third has all data but one damaged superblock. The test runs each fix that
+health, inspect and errors suggest. The cluster must recover, no node may serve from a reformatted
+log, and nothing is discarded without --unsafe."""
 import os
 import re
 import shutil
@@ -43,7 +43,7 @@ def has_all(lab, node):
 
 
 def night(lab):
-    """What health says, and what becomes of the commands that need a majority."""
+    """Check the output of health, and of the commands that need a majority."""
     for key, value in ROWS.items():
         lab.ctl("kv", "put", key, value, code=0)
     lab.ctl("lab", "kill", "all", code=0)
@@ -64,7 +64,7 @@ def night(lab):
 
 
 def reports(lab):
-    """Who cannot go on is named, whether its folder or a report is looked at; the rest is typed."""
+    """Inspecting directories or reports names the unusable nodes. Run the suggested commands."""
     files = []
     damage(lab, WHOLE, 16)
     for node in range(3):

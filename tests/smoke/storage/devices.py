@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""devices.py BUILD_DIR: a node whose log is a block device: made, used, grown, damaged, mended.
+"""devices.py BUILD_DIR: formats, uses, grows, damages and repairs a log on a block device.
 
-Loop devices over files of the test's own; as root."""
+Needs root, for loop devices over the test's own files."""
 import os
 import shutil
 import subprocess
@@ -19,7 +19,7 @@ def run(*command, code=0):
 
 
 class Device:
-    """A file that the kernel shows as a disk."""
+    """A loop device over a file."""
 
     def __init__(self, path, size):
         self.path = path
@@ -54,7 +54,7 @@ def text_of(lab, node):
 
 
 def refusals(lab, device):
-    """What holds anything is not taken, and nothing is changed."""
+    """A device that holds any data is refused and left unchanged."""
     util = os.path.join(lab.bin, "cairnutil")
     command = [util, "format", "--data", lab.path("x"), "--cluster", "1", "--node", "0",
                "--device"]

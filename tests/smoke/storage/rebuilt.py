@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""rebuilt.py BUILD_DIR: all nodes are down, two of three disks are lost, and their machines are set
-up as on the first day. Nothing founds an empty cluster over the third's data; what the messages say
-brings them back, or gives them up.
+"""rebuilt.py BUILD_DIR: all nodes are down, and two of three are reformatted with their initial
+configuration. No empty cluster may replace the third node's data. The advice in the messages
+recovers or discards that data.
 
-rebuilt.py BUILD_DIR measure [COUNT]: the same with 3, 4 and 5 nodes, each number of lost disks, a
-witness and none, short and long histories, in any order; or so many of these, drawn."""
+rebuilt.py BUILD_DIR measure [COUNT]: the same with 3, 4 and 5 nodes, any number of lost disks, with
+and without a witness, short and long histories, and any order. COUNT draws a sample."""
 import itertools
 import os
 import random
@@ -30,7 +30,7 @@ def folder(lab, node):
 
 
 def util(lab, *args):
-    """What must not be done."""
+    """Run a cairnutil command that must be refused, and return its error."""
     done = subprocess.run([os.path.join(lab.bin, "cairnutil"), *args], capture_output=True,
                           text=True, timeout=60, check=False)
     expect(done.returncode == 5, f"refused: {done}")
@@ -44,7 +44,7 @@ def format_anew(lab, node, *args):
 
 
 def own(lab, node):
-    """Its state, and the ids of its warnings, as it says itself."""
+    """Return the state and the warning IDs that the node itself reports."""
     status = lab.status(*lab.socket(node))["nodes"][0]
     return status["state"], {w["id"] for w in status.get("warnings", ())}
 
@@ -55,7 +55,7 @@ def says(lab, node, state):
 
 
 def start(lab, *nodes):
-    """Without waiting: it is for the test to say what comes of it."""
+    """Start without waiting, so that the caller can check the outcome."""
     for node in nodes:
         started = lab.ctl("lab", "start", node, "-w", "100ms")
         expect(started.code == 0 or "CAIRN-0518" in started.err, f"it runs: {started}")
@@ -76,7 +76,7 @@ def rename(lab, cluster):
 
 
 def alone(lab, node):
-    """It goes on without the others."""
+    """Recover the node without its peers."""
     lab.ctl("lab", "kill", "all", code=0)
     done = subprocess.run([os.path.join(lab.bin, "cairnutil"), "recover", "--unsafe", "--config",
                            config(lab, node), "--yes", "--outdated"], capture_output=True,
@@ -87,7 +87,7 @@ def alone(lab, node):
 
 
 def program(lab):
-    """One that is connected: it reads a key, and says how that ended."""
+    """Connect a client, and return a function that reads a key and returns the status."""
     lib = libcairn.library(os.path.dirname(lab.bin))
     handle = libcairn.connect(lib, libcairn.endpoints_of(lab), timeout_ns=10**9)
     result = libcairn.Outcome()
@@ -96,7 +96,7 @@ def program(lab):
 
 
 def keep(lab, read):
-    """The old one is there first: nobody serves; then the old data are chosen."""
+    """The old node starts first, and no node serves until the old data is chosen."""
     for node in (1, 2):
         format_anew(lab, node)
     start(lab, 0)
@@ -105,7 +105,7 @@ def keep(lab, read):
     for node in range(3):
         says(lab, node, "APART")
     expect(lab.word() in ("NO_QUORUM", "RECOVERING"), lab.word())
-    lab.ctl("lab", "kill", 0, code=0)  # what it says does not depend on this life
+    lab.ctl("lab", "kill", 0, code=0)  # the state must survive a restart
     start(lab, 0)
     says(lab, 0, "APART")
     lab.ctl("lab", "kill", "all", code=0)
@@ -156,7 +156,7 @@ def write(lab, text):
 
 
 def history(lab, data, long):
-    """What was acknowledged last. long: each node was away once, and came back."""
+    """Return the last acknowledged values. With `long`, each node has also rejoined once."""
     keys = write(lab, "first")
     for node in data if long else ():
         lab.ctl("lab", "kill", node, code=0)
@@ -168,19 +168,19 @@ def history(lab, data, long):
 
 
 def wrong(lab, node, keys):
-    """Keys of which it does not give back what was acknowledged last."""
+    """Return the keys for which the node does not return the last acknowledged value."""
     found = lab.export(node, keys, code=None)
     return [key for key, value in keys.items() if found.get(key, "?")[0] != value]
 
 
 def never_absent(lab, node):
-    """A disk that was there may answer nothing yet, but never that there is no such key."""
+    """A surviving node may refuse a read, but must never report the key as absent."""
     found = lab.ctl("kv", "get", "key1", "--node", node, "--timeout", "300ms", judge=False)
     expect(found.code != 3, f"node {node} has forgotten a key: {found}")
 
 
 def many_lost(build, nodes, lost, witness, long):
-    """Where most disks are there the cluster goes on whole; else each old one can still go on."""
+    """A surviving majority resumes with all data. Otherwise, each old disk stays recoverable."""
     note(f"{ENGINE}: {nodes} nodes, {lost} lost, {'a witness' if witness else 'no witness'}, "
          f"{'long' if long else 'short'} history")
     data = range(nodes - witness)

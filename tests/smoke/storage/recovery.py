@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""recovery.py BUILD_DIR: unsafe recovery, begun on a node that missed much, is interrupted after
-each of its writes, since the others are back. All are started: no old value comes back, and the
-node waits until recovery has been finished, or the copy of its logs is put back."""
+"""recovery.py BUILD_DIR: unsafe recovery of a stale node is interrupted after each of its writes,
+and then all nodes start. No old value may return. The node waits until recovery is complete or its
+saved logs are restored."""
 import json
 import os
 import re
@@ -52,7 +52,7 @@ def write(lab, text):
 
 
 def read(lab, *args):
-    """How many keys have which value."""
+    """Count the keys that have each value."""
     found = lab.ctl("kv", "export", "--keys", "-", *args, data="\n".join(KEYS) + "\n", code=0).out
     values = [line.split("\t")[1] for line in found.splitlines()]
     return {value: values.count(value) for value in set(values)}
@@ -64,7 +64,7 @@ def log_of(recovery):
 
 
 def waits(lab, recovery):
-    """Node 0 does not start: it says why, and what finishes recovery, or the id that it has now."""
+    """Node 0 refuses to start, and reports why, with the command to finish or its new ID."""
     begun = recovery.inspect()[0]["recovery_begun"]
     error, cure = (("CAIRN-0220", "cairnutil recover --unsafe --config") if begun else
                    ("CAIRN-0203", "set [cluster] id ="))
@@ -78,7 +78,7 @@ def waits(lab, recovery):
 
 
 def interrupted(lab, recovery, copy):
-    """After each write; and with a full disk. Each time it is finished, and says the same."""
+    """Interrupt after each write, and with a full disk. Resuming always gives the same result."""
     said, writes = "", 1
     while True:
         recovery.put_back(copy)
@@ -104,8 +104,8 @@ def interrupted(lab, recovery, copy):
 
 
 def rehearsed(recovery, copy):
-    """On a copy of the folder, which is named: the node's own stays as it is. A damaged log beside
-    it, which a node removes when it has copied everything, is kept."""
+    """Recovering a copy of the directory leaves the original unchanged. It also keeps a quarantined
+    log, which a node would delete after catching up."""
     trial = copy + "-trial"
     subprocess.run(["cp", "-a", "--sparse=always", copy, trial], check=True)
     damaged = os.path.join(trial, "stream-0.wal.damaged")
@@ -120,7 +120,7 @@ def rehearsed(recovery, copy):
 
 
 def back(lab, recovery, said):
-    """The logs as they were are put back as the output says; the node is one of the old cluster."""
+    """Restoring the saved logs as the output advises returns the node to the old cluster."""
     command = re.search(r"\n +(mv .*/)\n +then set \[cluster\] id back to ([0-9a-f]{16})\n", said)
     expect(command[2] == lab.description()["cluster"], f"the old id: {said}")
     subprocess.run(["sh", "-c", command[1]], check=True)

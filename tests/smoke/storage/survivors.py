@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""survivors.py BUILD_DIR: two of four nodes are lost for good. Of the two that are left none is the
-newest in all: with engine raft each has old copies of half of the shards, with engine hermes one
-was away. The tools say so, and the two go on together, with every newest value."""
+"""survivors.py BUILD_DIR: two of four nodes are lost permanently, and neither survivor is the
+newest in everything. With Raft, each has stale replicas of half of the shards. With Hermes, one was
+down. The tools report this, and the survivors recover together with all the newest values."""
 import json
 import os
 import shutil
@@ -42,7 +42,7 @@ def util(lab, *args, code=0, **env):
 
 
 def disaster(lab):
-    """Nodes 2 and 3 are gone. What 0 and 1 have, no third knows."""
+    """Lose nodes 2 and 3, so that only nodes 0 and 1 have the data."""
     write(lab, "old")
     if not RAFT:
         lab.ctl("lab", "kill", 1, code=0)
@@ -65,7 +65,7 @@ def disaster(lab):
 
 
 def report(lab):
-    """A file on each; what inspect says of them."""
+    """Write a report file for each survivor, and check what inspect makes of them."""
     files = []
     for node in LEFT:
         files.append(lab.path(f"node{node}.json"))
@@ -85,7 +85,7 @@ def report(lab):
 
 
 def bad_reports(lab, files):
-    """What is none, and what is of another node, is refused, and nothing has changed."""
+    """Invalid reports and those of another node are refused without any change."""
     with open(files[0]) as f:
         good = json.load(f)
     bad = lab.path("bad.json")
@@ -113,7 +113,8 @@ def recover(lab, node, files, code=0, **env):
 
 
 def together(lab, build, files):
-    """On each, in any order of the reports; one is interrupted. The new id, from both the same."""
+    """Recover both nodes, with one interruption. Return the new ID, on which they must agree
+    whatever the order of the reports."""
     shim = os.path.join(os.path.abspath(build), "tests", "smoke", "liblast_write.so")
     recover(lab, 0, files, code=-9, LD_PRELOAD=shim, LAST_WRITE="5")
     expect("CAIRN-0816" in recover(lab, 0, (), code=5), "it is not finished without the reports")
@@ -128,7 +129,7 @@ def together(lab, build, files):
 
 
 def other_is_lost(lab):
-    """The other one dies before they have served together: this one has to go on alone."""
+    """One survivor fails before both have served, so the other must recover alone."""
     before, old = lab.description()["cluster"], lab.path("recovered")
     copy(data(lab, 0), old)
     lab.ctl("lab", "start", 0, "-w", "1s")
@@ -150,13 +151,13 @@ def other_is_lost(lab):
 
 
 def before(lab, node, cluster):
-    """Of which cluster the copy of its logs is that recovery has kept."""
+    """Return the cluster ID in the copy of the logs that recovery has kept."""
     return json.loads(util(lab, "inspect", "-o", "json", "--data", os.path.join(
         data(lab, node), f"before-{cluster}")))["streams"][0]["cluster"]
 
 
 def typed_again(lab, files, old, served):
-    """The same command once more, after nodes were started: the way back stays, and what is new."""
+    """Repeating the command after a start keeps both the saved logs and the new writes."""
     lab.ctl("lab", "kill", "all", code=0)
     for node in LEFT:
         said = recover(lab, node, files, code=5 if served else 0)
@@ -208,7 +209,7 @@ def test(build, _):
         lab.ctl("lab", "start", 1, code=0)
         until(lambda: has_all(lab, 0), 30, "nothing has changed")
         note("survivors: both go on, with everything")
-        # The disks that are lost come back as new ones.
+        # Add a lost node again with a new disk.
         os.mkdir(data(lab, 2))
         lab.ctl("cluster", "init", "--config", os.path.join(lab.dir, "node2", "node.toml"),
                 "--engine", ENGINE, "--join", code=0)

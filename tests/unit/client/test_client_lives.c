@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Handles that outlive what they began with: their process, its running, nodes, the cluster.
- * Servers are those of client_server.h.
+ * Handles that survive a fork, a suspended process, replaced nodes or a recreated cluster. The
+ * servers come from client_server.h.
  */
 #include "tests/unit/client/client_server.h"
 
@@ -35,8 +35,8 @@ static uint16_t port_of(const struct cairn *c)
 }
 
 /*
- * new_process: 0: what was open is UNKNOWN here, and then it is another client. daemon: it has
- * closed all descriptors, and a file has got the socket's.
+ * Returns 0 if open operations end as UNKNOWN in the child, which then becomes a new client. With
+ * `daemon`, the child has closed all descriptors, and a file has reused the socket's.
  */
 static int new_process(struct cairn *c, struct server *s, bool daemon)
 {
@@ -66,7 +66,7 @@ static int new_process(struct cairn *c, struct server *s, bool daemon)
 	return fstat(fd, &st) == 0 ? !daemon * 8 : daemon * 8;
 }
 
-/* A server connects, forks, and both go on with the handle. */
+/* An application connects and forks, and both processes keep using the handle. */
 static void test_fork(void **state)
 {
 	struct cairn_result r;
@@ -96,7 +96,7 @@ static void test_fork(void **state)
 	close(s.fd);
 }
 
-/* result_of: an operation's, while the servers are stepped. one: an update's. */
+/* result_of() steps the servers until an operation ends. one() does so for an update. */
 static struct cairn_result result_of(struct cairn *c, struct server *s, uint32_t count,
 				     const struct cairn_op *op)
 {
@@ -118,7 +118,7 @@ static struct cairn_result one(struct cairn *c, struct server *s, uint32_t count
 	return result_of(c, s, count, &put);
 }
 
-/* learn: works until server 0 has been asked for all these nodes once more. */
+/* Runs until the client has queried server 0 for all these nodes again. */
 static void learn(struct cairn *c, struct server *s, uint32_t count, uint8_t nodes)
 {
 	s[0].asked = 0;
@@ -126,7 +126,7 @@ static void learn(struct cairn *c, struct server *s, uint32_t count, uint8_t nod
 		assert_int_equal(one(c, s, count).status, CAIRN_OK);
 }
 
-/* replace: node 1 gives way to another machine, with this number; then node 0 goes, too. */
+/* Replaces node 1 with a machine that has this ID, and then removes node 0. */
 static void replace(uint8_t number)
 {
 	struct server s[3];
@@ -171,7 +171,7 @@ static void test_replaced(void **state)
 	replace(1);
 }
 
-/* Another node is where one was that had been told of: answers from there are the new one's. */
+/* A new node takes over a known address. Responses from there count as the new node's. */
 static void test_renumbered(void **state)
 {
 	struct server s[2];
@@ -199,7 +199,7 @@ static void test_renumbered(void **state)
 	close(s[1].fd);
 }
 
-/* wait_until: the server's socket has something, or the child has ended: false. */
+/* Waits until the server's socket is readable. Returns false if the child exits first. */
 static bool wait_until(const struct server *s, pid_t child)
 {
 	struct pollfd p = { .fd = s->fd, .events = POLLIN };
@@ -211,9 +211,9 @@ static bool wait_until(const struct server *s, pid_t child)
 }
 
 /*
- * stop_call: a program is stopped with an update under way, for longer than that may take.
- * answered: the answer lies in its socket then, and none comes later; else it asks again. Returns
- * the update's status; -1: it ended before it could be stopped.
+ * Suspends a client with an update in flight, for longer than its timeout. With `answered`, the
+ * only response is already in its socket. Otherwise, the client retransmits. Returns the update's
+ * status, or -1 if it ended before the client could be suspended.
  */
 static int stop_call(bool answered)
 {
@@ -246,7 +246,7 @@ static int stop_call(bool answered)
 	s.mute = !answered;
 	while (server_step(&s, false))
 		;
-	if (s.requests + s.unanswered == 0) { /* it was an OPEN once more */
+	if (s.requests + s.unanswered == 0) { /* a retransmitted OPEN */
 		kill(child, SIGKILL);
 		waitpid(child, &status, 0);
 		return -1;
@@ -276,9 +276,9 @@ static void test_stopped(void **state)
 }
 
 /*
- * Another cluster is at the address. Nothing is written there: its data may be others, or be
- * restored just now. If it has recovered those of ours, programs go on; but who insists on the old
- * one.
+ * Another cluster has the address. The client writes nothing there, because the data may be
+ * unrelated or still being restored. If that cluster has recovered the old one's data, clients
+ * continue unless they require the old cluster ID.
  */
 static void test_other_cluster(void **state)
 {
@@ -317,8 +317,8 @@ static void test_other_cluster(void **state)
 }
 
 /*
- * All nodes are set up anew, with the same cluster id: they have started less often than before.
- * One is a witness by now: that it answers does not keep programs where nobody serves them.
+ * All nodes are reformatted with the same cluster ID, so their incarnations are lower. One is now a
+ * witness, whose responses must not keep clients from finding a node that serves.
  */
 static void set_up_anew(uint64_t cluster)
 {
@@ -352,12 +352,12 @@ static void test_set_up_anew(void **state)
 {
 	(void)state;
 	set_up_anew(0);
-	set_up_anew(77); /* it insists on that id */
+	set_up_anew(77); /* it requires that ID */
 }
 
 /*
- * An update is under way when the cluster is lost. The new one has its id, and its node has started
- * as often; the backup may have the update, of which nobody knows there: it is not done again.
+ * An update is in flight when the cluster is lost. The new cluster has the same ID and incarnation.
+ * Its backup may include the update but not the session, so the update must not be repeated.
  */
 static void test_backup_may_have_it(void **state)
 {
@@ -391,7 +391,7 @@ static void test_backup_may_have_it(void **state)
 	close(s.fd);
 }
 
-/* What the name of the server stands for: this program is its own name server. */
+/* The server name's address. This test replaces the resolver. */
 static _Atomic uint32_t address = INADDR_LOOPBACK;
 
 int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints,
@@ -416,8 +416,8 @@ void freeaddrinfo(struct addrinfo *found)
 }
 
 /*
- * All nodes come back at other addresses, as containers do: their names know. The old address may
- * be another cluster's by then.
+ * All nodes return at new addresses, as containers do, and DNS reflects that. Another cluster may
+ * have the old address by then.
  */
 static void test_names(void **state)
 {

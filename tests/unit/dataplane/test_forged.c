@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Frames that nobody meant to send reach the workers of a small cluster (forger.h). What they do to
- * its data is not the question: no process ends, and none is busy with them for ever. Nor does any
- * find something on its disk, when it starts again, that ends it.
+ * Sends forged frames (forger.h) to the workers of a small cluster. The frames may corrupt data,
+ * but no worker may crash or hang, either immediately or when it recovers its log.
  *
- *   test_forged FIRST COUNT    other seeds than those of the test suite
+ * test_forged FIRST COUNT runs other seeds than those of the test suite.
  */
 #include <sys/time.h>
 
@@ -14,7 +13,7 @@
 
 static uint64_t first = 1, count = 24;
 
-/* work: clients go on meanwhile: updates are under way when a frame comes. */
+/* Sends client requests, so that updates are in flight when a forged frame arrives. */
 static void work(struct forger *f)
 {
 	static const enum wire_type types[] = { WIRE_PUT, WIRE_PUT, WIRE_GET, WIRE_DEL, WIRE_PUT };
@@ -28,7 +27,7 @@ static void work(struct forger *f)
 	ask(node, type, key, type == WIRE_PUT ? "0123456789" : "");
 }
 
-/* restart: one of them begins anew, and copies from the others. */
+/* Restarts one node, which catches up from its peers. */
 static void restart(struct forger *f)
 {
 	uint8_t node = (uint8_t)rng_below(&f->rng, rig.count);
@@ -43,7 +42,7 @@ static void forge(uint8_t engine, uint8_t workers, uint64_t seed)
 {
 	static const uint8_t kinds[] = { FORGE_PEERS,	FORGE_REQUESTS | FORGE_PATHS, FORGE_SHARDS,
 					 FORGE_SERVICE, FORGE_PEERS | FORGE_REQUESTS, FORGE_ALL };
-	/* Of the processor's time: a busy machine is no fault. */
+	/* The limit is on CPU time, so that a busy machine causes no failure. */
 	static const struct itimerval limit = { .it_value.tv_sec = 50 }, none;
 	uint8_t kind = kinds[seed / 4 % ARRAY_LEN(kinds)];
 	struct forger f;

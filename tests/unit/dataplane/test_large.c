@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Large values from end to end: the client core on one side, whole workers on the other, with loss
- * between them, nodes that die and come back, and joiners that copy.
+ * Large values between the client core and complete workers, with packet loss, restarts and state
+ * transfers.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -110,7 +110,7 @@ static void expect(uint8_t server, const char *key, uint64_t seed, uint32_t byte
 	assert_memory_equal(room, value, bytes);
 }
 
-/* begin_ops: stores, logs: their scale; ops_max: at once. */
+/* `stores` and `logs` scale their sizes, and `ops_max` limits concurrent operations. */
 static void begin_ops(uint8_t nodes, uint8_t engine, uint32_t stores, uint32_t logs,
 		      uint32_t ops_max)
 {
@@ -235,7 +235,7 @@ static void updates_of_all_kinds(void **state)
 	begin(3, *state ? ENGINE_RAFT : ENGINE_HERMES);
 	assert_int_equal(put("k", 1, 30000), STATUS_OK);
 	ts = done.ts;
-	op = op_of(WIRE_GET, "k"); /* a program that knows nothing of large values */
+	op = op_of(WIRE_GET, "k"); /* a client without large values */
 	assert_int_equal(run(&op)->status, STATUS_TOO_LARGE);
 	assert_int_equal(done.number, 30000);
 	assert_int_equal(done.value_bytes, 0);
@@ -272,7 +272,7 @@ static void updates_of_all_kinds(void **state)
 	end();
 }
 
-/* turn: a moment for all; true: an operation has ended, into `done`. */
+/* Steps all nodes and the client. Returns true if an operation has ended, into `done`. */
 static bool turn(void)
 {
 	client_core_tick(core, rig.now_ns);
@@ -281,7 +281,7 @@ static bool turn(void)
 	return client_core_complete(core, &done);
 }
 
-/* More at once than there is memory for: some wait, and all succeed. */
+/* Concurrent values exceed the memory. Some wait, and all succeed. */
 static void many_at_once(void **state)
 {
 	struct client_op op;
@@ -311,8 +311,8 @@ static void many_at_once(void **state)
 }
 
 /*
- * Far more at once than may be under way: who waits has its turn, and nobody has to ask again,
- * which takes 20 ms and more.
+ * Far more operations start than may be in flight. Each gets its turn without a retransmission,
+ * which would take at least 20 ms.
  */
 static void far_more_at_once(void **state)
 {
@@ -344,7 +344,7 @@ static void far_more_at_once(void **state)
 	end();
 }
 
-/* Two are read at once from one node, with loss: neither ever gets a piece of the other. */
+/* Two concurrent reads from one node never mix their fragments, despite packet loss. */
 static void two_reads_at_once(void **state)
 {
 	struct client_op op;
@@ -376,8 +376,7 @@ static void two_reads_at_once(void **state)
 	end();
 }
 
-/* The node that has half of the value dies: another one is given it, and the update happens once.
- */
+/* A node crashes halfway through an upload. The client fails over, and the update runs once. */
 static void its_node_dies(void **state)
 {
 	struct view v = { .epoch = 2, .members = 6 };
@@ -406,7 +405,7 @@ static void its_node_dies(void **state)
 	end();
 }
 
-/* Several of the largest, each read at every node, also after all have started again. */
+/* Every node returns several values of the maximum size, also after a full restart. */
 static void the_largest(void **state)
 {
 	char key[8];
@@ -423,8 +422,8 @@ static void the_largest(void **state)
 }
 
 /*
- * Engine raft: a node that lags is sent entries whose bodies nobody has any more. It takes them
- * without, and in the end has what all have.
+ * A lagging Raft node receives entries whose bodies no node has any more. It accepts them without
+ * the bodies, and converges.
  */
 static void who_lags_does_without(void **state)
 {
@@ -442,8 +441,8 @@ static void who_lags_does_without(void **state)
 }
 
 /*
- * Engine raft: a node that lacks many bodies fetches them side by side, and takes the entries in
- * their order as soon as it can. It once took one with each heartbeat.
+ * A Raft node that lacks many bodies fetches them concurrently. It accepts the entries in order as
+ * soon as it can, instead of one per heartbeat.
  */
 static void catch_up(uint32_t bytes)
 {
@@ -477,8 +476,8 @@ static void who_lags_catches_up(void **state)
 }
 
 /*
- * Engine raft: who starts while another node is away never hears what that one takes. That makes it
- * no older release.
+ * A Raft node that starts while a peer is down never learns that peer's capabilities. It must not
+ * assume an older release.
  */
 static void while_one_is_away(void **state)
 {
@@ -507,8 +506,8 @@ static void while_one_is_away(void **state)
 }
 
 /*
- * Far more is written than memory holds, to few keys, and then all start at once: what a start
- * reads again needs no more memory than there was, and each node has its values itself.
+ * Overwrites of a few keys total far more than the memory, and then all nodes restart. Recovery
+ * needs no additional memory, and each node recovers its values locally.
  */
 static void all_start_again(void **state)
 {
@@ -546,7 +545,7 @@ static void all_start_again(void **state)
 	end();
 }
 
-/* go_on_without_2: the others are the members. take_in_2: it starts, and copies what there is. */
+/* go_on_without_2() excludes node 2. take_in_2() starts it and lets it catch up. */
 static void go_on_without_2(struct view *v)
 {
 	for (uint8_t n = 0; n < 3; n++) {
@@ -569,7 +568,7 @@ static void take_in_2(struct view *v)
 	assert_true(worker_joined(rig.node[2].worker));
 }
 
-/* A node that was away copies what it missed, large values too. */
+/* A returning node catches up on large values too. */
 static void a_joiner_gets_them(void **state)
 {
 	struct view v = { .epoch = 2, .members = 3 };
@@ -637,7 +636,7 @@ static void snapshot_refers_to_freed_body(void **state)
 	end();
 }
 
-/* fill_logs: all nodes are sent the largest values at once, until none takes any more. */
+/* Sends values of the maximum size to all nodes concurrently, until all refuse them. */
 static void fill_logs(uint32_t bytes)
 {
 	static char key[1000][12];
@@ -666,7 +665,7 @@ static void fill_logs(uint32_t bytes)
 	}
 }
 
-/* However large the values, the members' logs never hold more than a new disk's takes in. */
+/* However large the values are, the members' data always fits a new disk. */
 static void a_joiner_of_full_logs(void **state)
 {
 	struct view v = { .epoch = 2, .members = 3 };

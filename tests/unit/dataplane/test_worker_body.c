@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Large values through whole workers: written, read, logged, copied, and still right after loss,
- * restarts and many laps of the log. The client here speaks the protocol of its own.
+ * Large values in complete workers: writes, reads, logging and state transfer, with packet loss,
+ * restarts and many laps of the log. The test implements the client protocol itself.
  */
 #include <errno.h>
 #include <setjmp.h>
@@ -27,9 +27,9 @@
 
 static uint8_t value[LARGEST + 1], got[LARGEST + 1];
 static uint64_t request_id;
-static bool first_is_late; /* the first piece is not given yet */
-static bool only_last;	   /* of the pieces that were asked for only the last one is given yet */
-static bool garbled;	   /* the next piece has a wrong byte */
+static bool first_is_late; /* withhold the first fragment */
+static bool only_last;	   /* send only the last of the requested fragments */
+static bool garbled;	   /* corrupt the next fragment */
 
 /* ---- a client -------------------------------------------------------------------------------- */
 
@@ -84,7 +84,7 @@ static uint64_t open_session(uint8_t n)
 	return open_session_of(n, 700);
 }
 
-/* give: the pieces that the node asked for. */
+/* Sends the fragments that the node requested. */
 static void give(uint8_t n, uint64_t session, const struct reply *want, uint32_t bytes)
 {
 	uint64_t wanted = load_u64(want->value);
@@ -148,8 +148,8 @@ static enum status put(uint8_t n, uint64_t session, const char *key, uint64_t se
 }
 
 /*
- * put_most: all but the first piece of a value of LATE_BYTES, as if that was lost; returns the
- * request. put_rest: the same request again, and now that piece, too.
+ * put_most() sends all but the first fragment of a value of LATE_BYTES, and returns the request.
+ * put_rest() repeats the request and includes that fragment.
  */
 static uint64_t put_most(uint64_t session, const char *key, uint64_t seed)
 {
@@ -168,7 +168,7 @@ static void put_rest(uint64_t session, const char *key, uint64_t seed, uint64_t 
 	request_id = last;
 }
 
-/* fetch: the body that an answer refers to; false: it has gone. */
+/* Fetches the body that a response refers to. Returns false if it no longer exists. */
 static bool fetch(uint8_t n, uint64_t session, const struct reference *r)
 {
 	uint8_t bitmap[WIRE_WANT_BYTES];
@@ -317,7 +317,7 @@ static void through_loss(void **state)
 	rig_end();
 }
 
-/* Newer values take the place of older ones, in memory and in the log, for ever. */
+/* New values keep reusing the space of old ones, in memory and in the log. */
 static void over_many_laps(void **state)
 {
 	uint64_t session;
@@ -350,8 +350,8 @@ static void over_many_laps(void **state)
 }
 
 /*
- * The store has room for many old values that may still be read, and the log has not: they make way
- * for new ones there, too, and no writer waits until they go by themselves.
+ * The store can retain more replaced values for readers than the log can. They must be evicted for
+ * new values, so that no writer waits for them to expire.
  */
 static void a_small_log_beside_a_large_store(void **state)
 {
@@ -372,8 +372,8 @@ static void a_small_log_beside_a_large_store(void **state)
 }
 
 /*
- * Many large values may begin at the same moment, none of which has a piece in the log yet: no more
- * than the log has room for, beside what counts there. The others wait for their turn.
+ * Many uploads start before any has logged a fragment. The node admits only as many as fit the log
+ * in addition to its live data, and queues the rest.
  */
 static void many_begin_at_once(void **state)
 {
@@ -405,8 +405,8 @@ static void many_begin_at_once(void **state)
 }
 
 /*
- * A piece that was lost comes late, when another segment of the log has begun. After a start the
- * segment before must not go until the value was written again.
+ * A lost fragment arrives after a new segment has started. After a restart, the earlier segment
+ * must be retained until the value is relocated.
  */
 static void a_late_piece(void **state)
 {
@@ -441,10 +441,10 @@ static void a_late_piece(void **state)
 }
 
 /*
- * Two updates stand between each other's pieces in the log, one of them of a key that had a large
- * value already. A start with less memory than the three need frees what the log still names. It
- * must say that it lacks memory: a log that counts as damaged is replaced. With enough memory all
- * is there.
+ * The fragments of two updates are interleaved in the log, and one replaces a large value. Recovery
+ * with too little memory for all three frees a body that the log still refers to. It must report a
+ * lack of memory, because a damaged log would be replaced. With enough memory, it recovers
+ * everything.
  */
 static void a_start_with_less_memory(void **state)
 {
@@ -455,7 +455,7 @@ static void a_start_with_less_memory(void **state)
 	assert_int_equal(put(0, session, "b", 1, LATE_BYTES), STATUS_OK);
 	request = put_most(session, "a", 2);
 	assert_int_equal(put(0, session, "b", 3, LATE_BYTES), STATUS_OK);
-	/* This one takes the room of the old value, of whose end the log tells. */
+	/* This value reuses the old value's memory, whose release is logged. */
 	assert_int_equal(put(0, session, "c", 4, 12000), STATUS_OK);
 	put_rest(session, "a", 2, request);
 	rig_stop(0);
@@ -474,7 +474,7 @@ static void a_start_with_less_memory(void **state)
 	rig_end();
 }
 
-/* Bytes that are not what the update announced never become a value: they are asked for again. */
+/* Bytes that do not match the update's checksum are requested again, and never stored. */
 static void a_wrong_byte(void **state)
 {
 	uint64_t session;
@@ -489,7 +489,7 @@ static void a_wrong_byte(void **state)
 	rig_end();
 }
 
-/* asked_for: how many frames that begin with a question for pieces have come to node 1. */
+/* Counts the frames at node 1 that start with a request for fragments. */
 static uint32_t asked_for(void)
 {
 	struct netdev *net = &rig.node[1].net;
@@ -505,8 +505,8 @@ static uint32_t asked_for(void)
 }
 
 /*
- * Who waits for a node to have a value says so again and again. That once put off the moment at
- * which pieces count as lost, for ever: they were never asked for again.
+ * Retransmissions from a sender that waits for a node to have a value must not postpone the
+ * fragment timeout, or lost fragments would never be requested again.
  */
 static void offered_again_and_again(void **state)
 {
@@ -524,7 +524,7 @@ static void offered_again_and_again(void **state)
 	h.from_incarnation = rig.node[1].sb.incarnation;
 	h.to_incarnation = rig.node[0].sb.incarnation;
 	rig_stop(1);
-	rig.node[1].net.down = false; /* what is sent there arrives, and no piece comes back */
+	rig.node[1].net.down = false; /* requests arrive, but no fragment returns */
 	store_u32(offer, 5000);
 	store_u32(offer + 4, 1);
 	for (uint32_t i = 0; i < 500; i++) {
@@ -537,9 +537,8 @@ static void offered_again_and_again(void **state)
 }
 
 /*
- * Clients that are gone once kept their places for ever, when there were so many that their values
- * took turns: then nobody else could write a large one. Those that wait for a place leave with
- * them.
+ * The uploads of departed clients must release their slots, even if there are so many that they
+ * take turns. Queued uploads expire with them.
  */
 static void clients_that_are_gone(void **state)
 {
@@ -557,7 +556,7 @@ static void clients_that_are_gone(void **state)
 	begin(1, ENGINE_HERMES);
 	session = open_session(0);
 	reference_encode(meta, &r);
-	for (uint32_t i = 0; i < 30; i++) { /* 3 find room */
+	for (uint32_t i = 0; i < 30; i++) { /* 3 of them fit */
 		m.id = ++request_id;
 		send(0, session, &m);
 		rig_turn(100000);
@@ -593,7 +592,7 @@ static void limits_are_told(void **state)
 	rig_end();
 }
 
-/* small: one of the updates that keep the log going; nobody waits for its answer. */
+/* Sends a small update to advance the log, without waiting for the response. */
 static void small(uint64_t session)
 {
 	struct wire_message m = { .type = WIRE_PUT,
@@ -608,7 +607,7 @@ static void small(uint64_t session)
 	rig.replies = 0;
 }
 
-/* half_moved: of a value in the segments that are emptied now so many pieces were written again. */
+/* Whether compaction has relocated this many fragments of a value in its current pass. */
 static bool half_moved(const struct worker *w, uint32_t pieces)
 {
 	uint32_t from = log_body_progress(&w->log).from;
@@ -617,9 +616,9 @@ static bool half_moved(const struct worker *w, uint32_t pieces)
 }
 
 /*
- * Of a value one piece came first, and those before it when another segment had begun: after a
- * start they count as written again. That must not make short lives forget how far they got with
- * the values in front of it: the log would fill with beginnings.
+ * One fragment arrives a segment earlier than those that precede it, so recovery counts those as
+ * relocated. Repeated restarts must still keep the progress on earlier values, or partial
+ * relocations would fill the log.
  */
 static void short_lives(void **state)
 {
@@ -659,7 +658,7 @@ static void short_lives(void **state)
 	rig_end();
 }
 
-/* begin_all: as many small bodies as may come for this reason. */
+/* Starts as many small bodies as the node admits for this reason. */
 static void begin_all(struct worker *w, enum need need)
 {
 	struct wire_header h = { .kind = need == NEED_CLIENT ? WIRE_REQUEST : WIRE_PEER,
@@ -674,8 +673,8 @@ static void begin_all(struct worker *w, enum need need)
 }
 
 /*
- * A follower that lags needs more bodies at once than there are places. Clients and offers have
- * shares of their own, but no places then, in whatever order they come; later they have.
+ * A lagging follower needs more bodies than there are slots. Clients and offers have their own
+ * shares, but get slots only later, in whatever order they arrive.
  */
 static void all_places_are_taken(void **state)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_worker_once.c: what clients asked for is done once, also when a node that dies again and
- * again has told only some of what it knows about them to a small log.
+ * Requests execute at most once, even if a node crashes repeatedly while it checkpoints its
+ * sessions to a small log.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -17,16 +17,16 @@
 #include "tests/unit/dataplane/worker_client.h"
 
 #define CLIENTS	  120u
-#define COUNTERS  8u /* of each client: so many of its requests are under way at once */
+#define COUNTERS  8u /* requests in flight per client */
 #define AT_ONCE	  64u
 #define FEW	  40u
 #define SOME	  50u
 #define A_FRAME	  16u
-#define WRITER	  1u	      /* a client that turns the log */
-#define SELDOM	  2u	      /* one that asks for little */
-#define LOG_BYTES (16u << 20) /* told of a 32nd of it */
+#define WRITER	  1u	      /* a client whose writes wrap the log */
+#define SELDOM	  2u	      /* a client with few requests */
+#define LOG_BYTES (16u << 20) /* sessions may take 1/32 of it */
 
-static uint64_t asked[CLIENTS]; /* requests of each, all of them done */
+static uint64_t asked[CLIENTS]; /* completed requests per client */
 static uint64_t session[CLIENTS];
 static uint64_t writer, written, random_state;
 
@@ -56,7 +56,7 @@ static void make(uint8_t engine)
 static void live(void)
 {
 	rig_start(0);
-	/* What was told completely stays until the next telling has ended. */
+	/* A complete checkpoint is retained until the next one is complete. */
 	if (wal_segment(rig.node[0].worker->log.wal) != 0)
 		assert_true(rig.node[0].worker->log.ring.below <=
 			    rig.node[0].worker->log.ring.checkpoint_segment[0]);
@@ -81,8 +81,7 @@ static const char *counter(uint32_t client, uint64_t request)
 	return name;
 }
 
-/* count: the client's requests from this one on, one more each; answers come within so many turns.
- */
+/* Sends the client's increments from this request on, and waits the given number of turns. */
 static void count(uint32_t client, uint64_t first, uint32_t requests, uint8_t flags, uint32_t turns)
 {
 	static const uint64_t one = 1;
@@ -118,8 +117,8 @@ static void count_up(uint32_t client, uint32_t requests)
 }
 
 /*
- * repeat: it asks once more for what was done; whatever it is told, nothing is done again. Returns
- * how often it was told that it is done.
+ * Repeats completed requests, none of which may execute again. Returns how many were reported as
+ * successful.
  */
 static uint32_t repeat(uint32_t client)
 {
@@ -153,7 +152,7 @@ static void repeat_all(void)
 			repeat(c);
 }
 
-/* write_some: the log gets some more. */
+/* Appends some records to the log. */
 static void write_some(void)
 {
 	static char value[201];
@@ -172,7 +171,7 @@ static void write_some(void)
 	assert_int_equal(rig.replies, ARRAY_LEN(m));
 }
 
-/* put: old: asked for before, in another life of the node. */
+/* `old` marks a request that was first sent to an earlier incarnation of the node. */
 static void put(uint64_t to, uint64_t request, const char *key, const char *value, uint8_t old)
 {
 	struct wire_message m = message(WIRE_PUT, request, key, value);
@@ -191,7 +190,7 @@ static const struct ring *ring(void)
 	return &rig.node[0].worker->log.ring;
 }
 
-/* go_round: until nothing is needed any more that the log has now. */
+/* Writes until all current records of the log are obsolete. */
 static void go_round(void)
 {
 	uint32_t segment = wal_segment(rig.node[0].worker->log.wal);
@@ -201,8 +200,8 @@ static void go_round(void)
 }
 
 /*
- * tell: until so many bytes of what it knows of its clients have been written again, or all; or the
- * log has gone round: of few it tells at once.
+ * Runs until the session checkpoint has this size or is complete. Also stops when the log wraps,
+ * because a small checkpoint is written in one step.
  */
 static void tell(uint64_t bytes)
 {
@@ -226,7 +225,7 @@ static void tell(uint64_t bytes)
 	}
 }
 
-/* Much is under way of many clients: more than a small log is told. None is told by half. */
+/* The sessions exceed what a small log checkpoints. No session may be logged in part. */
 static void a_small_log_is_told_of_whole_clients(void **state)
 {
 	make(*state ? ENGINE_RAFT : ENGINE_HERMES);
@@ -241,8 +240,8 @@ static void a_small_log_is_told_of_whole_clients(void **state)
 }
 
 /*
- * A node dies while it tells of its clients. Before the next life does so, more have come than a
- * small log is told of: who was not told of then is not taken for one that never was there.
+ * A node crashes during a session checkpoint. Before the next one, the sessions outgrow what a
+ * small log checkpoints. An omitted client must not be mistaken for a new one.
  */
 static void who_was_not_told_of_was_there(void **state)
 {
@@ -273,9 +272,9 @@ static void who_was_not_told_of_was_there(void **state)
 }
 
 /*
- * A node dies when it has told of some of its clients, and that there are no others. Before the
- * next life goes on with it, so many have come that it tells only of those heard of lately. Who was
- * silent was there, too, wherever the log begins: so many segments before that.
+ * A node crashes during a checkpoint that claims to include all sessions. Before it resumes, so
+ * many clients arrive that it logs only the recently active ones. Idle clients must not be mistaken
+ * for new ones, at whichever segment the log starts.
  */
 static void who_was_silent_was_there(void **state)
 {
@@ -315,9 +314,8 @@ static void who_was_silent_was_there(void **state)
 }
 
 /*
- * Many clients have asked for little each: all of that fits, though it might be more than a small
- * log is told. A node that dies when most of it was told goes on with the rest, and forgets
- * nothing.
+ * Many sessions with few requests each fit the checkpoint, although full sessions would not. A node
+ * that crashes late in the checkpoint resumes it and loses no session.
  */
 static void what_fits_is_told_in_the_end(void **state)
 {
@@ -339,7 +337,7 @@ static void what_fits_is_told_in_the_end(void **state)
 	rig_end();
 }
 
-/* Clients come and go, and so does the node. */
+/* Clients come and go while the node restarts repeatedly. */
 static void by_chance(void **state)
 {
 	for (uint32_t seed = 1; seed <= 3; seed++) {

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * test_worker_ring.c: workers whose logs go round many times: what a start finds is what was there
- * when the node died, whenever that is.
- */
+/* Workers whose logs wrap many times. Whenever a node crashes, recovery must restore its state. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,8 +15,8 @@
 #include "tests/unit/dataplane/worker_client.h"
 
 #define COUNTERS  1000u
-#define RESTING	  64000u /* keys that nobody touches any more */
-#define FULL_KEYS 24000u /* what a log of 16 MiB can keep of 200 bytes each, or nearly so */
+#define RESTING	  64000u /* keys that are never updated */
+#define FULL_KEYS 24000u /* about as many 200-byte values as a 16 MiB log holds */
 #define AT_ONCE	  64u
 #define A_FRAME	  4u
 #define CLIENTS	  120u
@@ -41,7 +38,7 @@ static uint64_t rnd(uint64_t below)
 	return (random_state >> 33) % below;
 }
 
-/* serve: node 0 begins to, and its client has a session. */
+/* Runs until node 0 serves, and opens a client session. */
 static void serve(void)
 {
 	rig_serve();
@@ -49,7 +46,7 @@ static void serve(void)
 	session = open_session(0, 1, request + 1);
 }
 
-/* make_alone: one node, engine raft, with a log of 15 segments. */
+/* Creates one Raft node with a log of 15 segments. */
 static void make_alone(void)
 {
 	request = 0;
@@ -61,7 +58,7 @@ static void make_alone(void)
 	rig.node[0].config.store.keys_max = 4096;
 }
 
-/* done: like call, but time passes only until the answer is here. */
+/* Like call(), but advances time only until the response arrives. */
 static const struct reply *done(struct wire_message m)
 {
 	m.id = ++request;
@@ -98,8 +95,8 @@ static int64_t number_at(const char *key)
 }
 
 /*
- * Each of many counters is counted up once in some twenty segments: what it rests on was written
- * again meanwhile. After a death at any moment all have the sums that were told.
+ * Each counter is incremented about once in 20 segments, so compaction relocates its base value in
+ * between. After a crash at any time, all counters have their acknowledged sums.
  */
 static void counters_rest_on_what_was_moved(void **state)
 {
@@ -128,9 +125,9 @@ static void counters_rest_on_what_was_moved(void **state)
 }
 
 /*
- * One counter that is counted up about once a round of the log, among keys that are written all the
- * time: nothing has to be moved when the segment goes that its sum rests on. What the last entry
- * made of it must be in the log by then: the entry alone would begin at 0.
+ * One counter is incremented about once per lap of the log, among hot keys. The segment with its
+ * base value is freed without any relocation. The last entry's result must be logged by then,
+ * because replaying the entry alone would start from 0.
  */
 static void a_counter_rests_on_what_goes(void **state)
 {
@@ -163,8 +160,8 @@ static void a_counter_rests_on_what_goes(void **state)
 }
 
 /*
- * What is told of a shard counts together with what the log has since some segment. Each segment
- * here begins with a state that rests on the first one, and is far from the truth without it.
+ * A shard's checkpoint is valid only with the log from a certain segment on. Here, every segment
+ * starts with a state that depends on the first segment, and is wrong without it.
  */
 static void no_state_without_what_it_rests_on(void **state)
 {
@@ -205,8 +202,8 @@ static void no_state_without_what_it_rests_on(void **state)
 }
 
 /*
- * A client counts up once, and rests while the log goes round. Its request comes again after a
- * start, and is not done twice.
+ * A client increments once, and is idle while the log wraps. Its retry after a restart must not
+ * execute again.
  */
 static void clients_are_known_for_long(void **state)
 {
@@ -219,7 +216,7 @@ static void clients_are_known_for_long(void **state)
 	m.value_bytes = sizeof(one);
 	make_alone();
 	if (!*state)
-		rig_format(0, 1, 4 << 20); /* engine hermes */
+		rig_format(0, 1, 4 << 20); /* with Hermes */
 	rig_start(0);
 	serve();
 	other = open_session(0, 2, 1);
@@ -247,7 +244,7 @@ static const char *resting_key(uint32_t i)
 	return key[i % AT_ONCE];
 }
 
-/* stored: how many of the last AT_ONCE requests; an answer may come twice. */
+/* Counts the successes among the last AT_ONCE requests. Responses may be duplicated. */
 static uint32_t stored(void)
 {
 	uint64_t done = 0;
@@ -255,7 +252,7 @@ static uint32_t stored(void)
 	for (uint32_t k = 0; k < rig.replies; k++) {
 		uint64_t place = rig.reply[k].id - (request + 1 - AT_ONCE);
 
-		if (place >= AT_ONCE) /* an earlier one's, once more */
+		if (place >= AT_ONCE) /* a duplicate of an earlier response */
 			continue;
 		assert_int_equal(rig.reply[k].status, STATUS_OK);
 		done |= 1ull << place;
@@ -263,7 +260,7 @@ static uint32_t stored(void)
 	return (uint32_t)__builtin_popcountll(done);
 }
 
-/* put_many: AT_ONCE of the resting keys, from the first on, round at `end`; all are stored. */
+/* Stores AT_ONCE cold keys, starting at the first and wrapping at `end`. */
 static void put_many(uint32_t first, uint32_t end, const char *value)
 {
 	struct wire_message m[AT_ONCE];
@@ -279,8 +276,8 @@ static void put_many(uint32_t first, uint32_t end, const char *value)
 }
 
 /*
- * A log of many parts, half full of keys that rest, then others that are written all the time: the
- * oldest parts are full of what must move, one behind the other, and there is room for few.
+ * Cold keys fill half of a log with many segments, and hot keys follow. Many consecutive segments
+ * then need relocation, with free space for only a few.
  */
 static void full_parts_go_one_by_one(void **state)
 {
@@ -310,8 +307,8 @@ static void full_parts_go_one_by_one(void **state)
 }
 
 /*
- * Nearly as much rests in the log as may, and a few keys are written over again and again, many at
- * once, by a node that dies now and then: it always begins to serve again, and has room.
+ * The log is nearly full of cold keys, and a few keys are overwritten concurrently. After each
+ * crash, the node must serve again and have free space.
  */
 static void a_full_log_serves_on(void **state)
 {
@@ -359,8 +356,8 @@ static enum status put_one(uint32_t key, const char *value)
 }
 
 /*
- * What exceeds the log is refused, by the same limit before and after a restart, and deletes make
- * room again.
+ * Writes beyond the log's capacity are refused, at the same limit before and after a restart.
+ * Deletes free space again.
  */
 static void the_limit_stays(void **state)
 {
@@ -393,7 +390,7 @@ static void the_limit_stays(void **state)
 	rig_end();
 }
 
-/* fill_with_clients: what is known about many clients takes a part of a log that is nearly full. */
+/* Nearly fills the log, partly with the sessions of many clients. */
 static void fill_with_clients(uint8_t engine)
 {
 	uint32_t keys = 0;
@@ -415,14 +412,14 @@ static void fill_with_clients(uint8_t engine)
 		session = open_session(0, 100 + c, request + 1);
 		for (uint32_t i = 0; i < KEYS_EACH; i += AT_ONCE, keys += AT_ONCE)
 			put_many(keys, FULL_KEYS, long_value);
-		asked[c] = request - 1; /* what is told of a client ends with this one */
+		asked[c] = request - 1; /* the last request in the client's checkpoint */
 	}
 	session = open_session(0, 1, request + 1);
 	for (; keys < FULL_KEYS; keys += AT_ONCE)
 		put_many(keys, FULL_KEYS, long_value);
 }
 
-/* tell_of_clients: they go on until nearly all there is to tell about them was written again. */
+/* Writes until the session checkpoint is nearly complete. */
 static void tell_of_clients(void)
 {
 	const struct worker *w = rig.node[0].worker;
@@ -436,9 +433,8 @@ static void tell_of_clients(void)
 }
 
 /*
- * A node with many clients dies when it has written again nearly all that it knows about them, and
- * not yet that this was all. What was written in vain must not have taken the room that the next
- * life needs to do it once more.
+ * A node with many clients crashes just before it completes a session checkpoint. The incomplete
+ * checkpoint must not take the space that the next incarnation needs for its own.
  */
 static void dies_while_it_tells_of_clients(void **state)
 {
@@ -448,13 +444,13 @@ static void dies_while_it_tells_of_clients(void **state)
 		rig_stop(0);
 		rig_start(0);
 		assert_int_equal(worker_log_lacks(rig.node[0].worker), 0);
-		rig_turn(2000000); /* to make room */
+		rig_turn(2000000); /* to free space */
 		serve();
 	}
 	rig_end();
 }
 
-/* restart: node 0 dies. To read a log takes a while. */
+/* Crashes and restarts node 0. Reading the log takes time. */
 static void restart(void)
 {
 	rig_stop(0);
@@ -462,7 +458,7 @@ static void restart(void)
 	rig_start(0);
 }
 
-/* live_a_moment: node 0 dies while the first that it writes again is under way. */
+/* Crashes node 0 while its first compaction write is in flight. */
 static void live_a_moment(void)
 {
 	struct worker *w = rig.node[0].worker;
@@ -482,7 +478,7 @@ static void live_a_moment(void)
 	restart();
 }
 
-/* know_of_clients: what each asked for is not done once more. */
+/* Checks that no client's request executes again. */
 static void know_of_clients(void)
 {
 	for (uint32_t c = 4; c < CLIENTS; c++) { /* keys of the first ones have changed */
@@ -496,8 +492,8 @@ static void know_of_clients(void)
 }
 
 /*
- * The same node, short of room, dies again and again, each time a moment after it has begun to tell
- * of its clients: the next life goes on with that. When the log has gone round, all is known.
+ * The same nearly full node crashes repeatedly, just after starting its session checkpoint. Each
+ * incarnation resumes the checkpoint, and all sessions survive a lap of the log.
  */
 static void many_lives_tell_of_clients(void **state)
 {
@@ -527,7 +523,7 @@ static void many_lives_tell_of_clients(void **state)
 	rig_end();
 }
 
-/* Who would take the room that moving needs waits; moving itself does not, and makes room. */
+/* Writes wait if they would take compaction's reserve. Compaction proceeds and frees space. */
 static void others_wait_for_what_moves(void **state)
 {
 	struct wire_message m = message(WIRE_PUT, 1, "key", "v");
@@ -554,8 +550,8 @@ static void others_wait_for_what_moves(void **state)
 }
 
 /*
- * A start does not know which entries are agreed on: all since the last state count as open. They
- * lie no further back than that state, or the start would lack room that the node had not kept.
+ * Recovery treats all entries since the last state record as uncommitted. They must not precede
+ * that record, or recovery would need more space than the node had reserved.
  */
 static void open_entries_lie_behind_the_state(void **state)
 {

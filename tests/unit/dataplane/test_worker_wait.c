@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_worker_wait.c: a worker whose log takes no new records, since its disk stands still. Once it
- * heard nobody then: reads, acknowledgements and all that keeps a node among the others need no
- * room in the log.
+ * A worker whose disk has stalled, so that its log accepts no records. It must still process reads,
+ * acknowledgements and heartbeats, which need no log space.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -26,7 +25,7 @@
 
 static char large[VALUE_BYTES_MAX + 1];
 
-/* make: with a log that has one batch beside the one that is being written. */
+/* Creates a cluster whose logs have one batch in addition to the one being written. */
 static uint64_t make(uint8_t engine, uint8_t nodes)
 {
 	uint64_t session;
@@ -48,7 +47,7 @@ static uint64_t make(uint8_t engine, uint8_t nodes)
 	return session;
 }
 
-/* stand_still: the disk of node 0 is busy with one write for so long, or a few times as long. */
+/* Stalls one write of node 0 for this duration, or a small multiple of it. */
 static void stand_still(uint64_t session, uint64_t ns)
 {
 	struct wire_message put = message(WIRE_PUT, 2, "under way", "v");
@@ -61,7 +60,7 @@ static void stand_still(uint64_t session, uint64_t ns)
 		rig_turn(RIG_TURN_NS);
 }
 
-/* put_many: so many keys get values, one after the other; from SENT on they are copies. */
+/* Writes the keys in turn. Requests after the first SENT are duplicates. */
 static void put_many(uint64_t session, uint32_t keys, uint32_t count)
 {
 	char key[16];
@@ -81,7 +80,7 @@ static void put_many(uint64_t session, uint32_t keys, uint32_t count)
 	rig_turn(10 * RIG_TURN_NS);
 }
 
-/* soon: the answer comes within a few rounds, or not. */
+/* Returns the response if it arrives within a few polls, and otherwise NULL. */
 static const struct reply *soon(uint64_t session, enum wire_type type, uint64_t id, const char *key)
 {
 	struct wire_message m = message(type, id, key, type == WIRE_PUT ? "late" : "");
@@ -102,7 +101,7 @@ static void expect_soon(uint64_t session, enum wire_type type, uint64_t id, cons
 	assert_int_equal(r->status, status);
 }
 
-/* Reads are answered at once. Updates wait, in order, and nobody has to send one again. */
+/* Reads are served immediately. Updates wait in order, and need no retransmission. */
 static void reads_need_no_room(void **state)
 {
 	uint64_t session = make(*state ? ENGINE_RAFT : ENGINE_HERMES, 1);
@@ -130,7 +129,7 @@ static void reads_need_no_room(void **state)
 	rig_end();
 }
 
-/* What the others have acknowledged is not sent to them again. */
+/* Updates that the peers have acknowledged are not retransmitted. */
 static void acknowledgements_are_heard(void **state)
 {
 	uint64_t session = make(ENGINE_HERMES, RIG_NODES);
@@ -145,7 +144,7 @@ static void acknowledgements_are_heard(void **state)
 	rig_end();
 }
 
-/* A disk that hangs: clients are told so; what had come before is done when it is back. */
+/* Clients get an error while the disk hangs. Earlier updates complete when it recovers. */
 static void who_waits_in_vain_is_told(void **state)
 {
 	uint64_t session = make(*state ? ENGINE_RAFT : ENGINE_HERMES, 1);
@@ -173,7 +172,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(reads_need_no_room),
-		cmocka_unit_test_prestate(reads_need_no_room, &rig), /* engine raft */
+		cmocka_unit_test_prestate(reads_need_no_room, &rig), /* with Raft */
 		cmocka_unit_test(acknowledgements_are_heard),
 		cmocka_unit_test(who_waits_in_vain_is_told),
 		cmocka_unit_test_prestate(who_waits_in_vain_is_told, &rig),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_backup_chain.c: backups that build on each other, read and joined as one; and the files that
- * backups are written to, beside whoever else wants the name.
+ * Reading and merging chains of incremental backups, and creating backup files while other
+ * processes compete for their names.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -43,7 +43,7 @@ static int leave_folder(void **state)
 	return chdir("/") == 0 && system(command) == 0 ? 0 : -1;
 }
 
-/* put: version 0: the key is gone; value NULL: as it was. */
+/* Version 0 means that the key was deleted, and a NULL value that it is unchanged. */
 static void put(struct backup_writer *w, const char *key, uint64_t version, const char *value,
 		const char *was)
 {
@@ -81,8 +81,8 @@ static void end(struct backup_writer *w)
 }
 
 /*
- * night: night i of a cluster: key "day" changes every night, "dayJ" came in night J and stays, and
- * "brief" is there in even nights.
+ * Writes the backup of night i. The key "day" changes every night, "dayJ" exists from night J on,
+ * and "brief" exists in even nights.
  */
 static void night(uint32_t i)
 {
@@ -103,7 +103,7 @@ static void night(uint32_t i)
 	end(&w);
 }
 
-/* expect_night: that the files restore to what was there in night i. */
+/* Checks that the files restore the data of night i. */
 static void expect_night(const char *const *names, uint32_t count, uint32_t i)
 {
 	struct backup_chain c = { 0 };
@@ -171,7 +171,7 @@ static void corrections_cancel_earlier_records(void **state)
 	expect_night(&name, 1, 3);
 }
 
-/* Any number of them, in any order; or the newest alone, with the others beside it. */
+/* A chain opens from its files in any order, or from the newest if they share a directory. */
 static void many_nights(void **state)
 {
 	static const char *const all[] = { "night4", "night9", "night1", "night7", "night2",
@@ -191,7 +191,7 @@ static void many_nights(void **state)
 	assert_int_equal(rename("/tmp/cairn-backup-elsewhere", "night5"), 0);
 }
 
-/* What was joined takes the place of the newest of them: the next ones build on it. */
+/* A merged backup replaces its newest input as the base of later backups. */
 static void joined(void **state)
 {
 	const char *name = "night5";
@@ -219,7 +219,7 @@ static void joined(void **state)
 	expect_night((const char *[]) { "night7", "joined" }, 2, 7);
 }
 
-/* After a disaster the cluster is another one: its first backup builds on nothing. */
+/* After a disaster, the new cluster's first backup is a full one. */
 static void another_cluster(void **state)
 {
 	struct backup_writer w;
@@ -252,14 +252,14 @@ static void what_is_not_whole(void **state)
 	assert_int_equal(stat("night3", &st), 0);
 	assert_int_equal(truncate("night3", st.st_size - 1), 0);
 	assert_int_equal(open_named("night3", NULL), -ENODATA);
-	expect_night(&(const char *) { folder }, 1, 2); /* the newest that is whole */
+	expect_night(&(const char *) { folder }, 1, 2); /* the newest intact one */
 	assert_int_equal(open_named("none", NULL), -ENOENT);
-	/* It says that it builds on the first night, which has another value. */
+	/* The backup names the first night as its base, but that has a different value. */
 	begin(&w, "wrong", (struct backup_head) { .cluster = 7, .id = 4, .base = 1 });
 	put(&w, "day1", 1, NULL, "of 9");
 	end(&w);
 	assert_int_equal(open_named("wrong", NULL), -ENXIO);
-	/* They go round in a circle: forged. */
+	/* A forged chain with a cycle. */
 	begin(&w, "a", (struct backup_head) { .cluster = 7, .id = 5, .base = 6 });
 	end(&w);
 	begin(&w, "b", (struct backup_head) { .cluster = 7, .id = 6, .base = 5 });
@@ -268,7 +268,7 @@ static void what_is_not_whole(void **state)
 	assert_true(open_named("a", NULL) < 0);
 }
 
-/* A key that is there twice, since it changed: the newer value counts. */
+/* If a key changed and appears twice, the newer value wins. */
 static void changed_meanwhile(void **state)
 {
 	const char *name = "second";
@@ -351,7 +351,7 @@ static void others_keep_their_names(void **state)
 	assert_int_equal(backup_output_open(&o, "z"), -EEXIST);
 }
 
-/* Whatever became of the process before, it leaves nothing in the way. */
+/* However the previous process ended, its leftovers do not block the next one. */
 static void interrupted(void **state)
 {
 	struct backup_output o = { 0 };

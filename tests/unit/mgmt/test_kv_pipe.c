@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What import, export, restore, backup and del --prefix share: many operations at once, and
- * patience while nobody serves. The client library is this program's own, and so is the clock.
+ * The pipeline of import, export, restore, backup and del --prefix: concurrent operations, and
+ * retries during an outage. The client library and the clock are mocks.
  */
 #include <setjmp.h>
 #include <signal.h>
@@ -33,14 +33,14 @@ static uint64_t now_ns = 1000 * NS_PER_S;
 struct cairn {
 	struct cairn_result flying[KV_PIPE_WINDOW_MAX];
 	uint32_t open;
-	uint32_t attempts[RECORDS]; /* at each record */
+	uint32_t attempts[RECORDS]; /* per record */
 	uint32_t polls;
-	uint64_t poll_ns;   /* so long takes each */
-	uint64_t stop_ns;   /* and the first one so much longer */
-	bool silent;	    /* nothing is answered */
-	uint64_t answer_ns; /* who waits less hears nothing */
-	bool drawn;	    /* anything may happen */
-	/* Else: how an attempt ends. */
+	uint64_t poll_ns;   /* duration of each */
+	uint64_t stop_ns;   /* extra time for the first */
+	bool silent;	    /* no request gets a response */
+	uint64_t answer_ns; /* a shorter timeout gets no response */
+	bool drawn;	    /* random outcomes */
+	/* Otherwise, this decides the outcome of an attempt. */
 	enum cairn_status (*end)(uint32_t record, uint32_t attempt);
 };
 
@@ -134,7 +134,7 @@ uint64_t cairn_cluster(const struct cairn *c)
 	return 1;
 }
 
-/* What a scan says, and how long it takes, one call after the other. */
+/* The result and duration of each successive scan call. */
 static struct answer {
 	enum cairn_status status;
 	uint64_t ns;
@@ -195,7 +195,7 @@ void output_note(const char *format, ...)
 struct feed {
 	struct kv_pipe *pipe;
 	uint32_t given, count, told_count;
-	uint64_t each_ns; /* so long after one record comes the next one */
+	uint64_t each_ns; /* interval between records */
 	uint64_t next_ns;
 	uint32_t told[RECORDS];
 	enum cairn_status status[RECORDS];
@@ -233,7 +233,7 @@ static bool done(void *user, const struct kv_record *record, const struct cairn_
 	return true;
 }
 
-/* play: each record that was taken is told of exactly once. */
+/* Runs the pipeline, and checks that each accepted record is reported exactly once. */
 static void play(struct cairn *c, struct kv_pipe *p, struct feed *f, uint32_t count)
 {
 	*f = (struct feed) { .pipe = p, .count = count, .each_ns = f->each_ns };
@@ -249,7 +249,7 @@ static void play(struct cairn *c, struct kv_pipe *p, struct feed *f, uint32_t co
 		assert_int_equal(f->told[i], 1);
 }
 
-/* Records 0, 4, 8..: the first attempt may have been done, and then nobody serves any more. */
+/* For records 0, 4, 8 and so on, the first attempt's outcome is unknown, and an outage follows. */
 static enum cairn_status lost(uint32_t record, uint32_t attempt)
 {
 	if (record % 4 == 3)
@@ -259,7 +259,7 @@ static enum cairn_status lost(uint32_t record, uint32_t attempt)
 	return record % 4 == 0 && attempt == 0 ? CAIRN_UNKNOWN : CAIRN_NOT_SERVING;
 }
 
-/* That the last attempt changed nothing says nothing of the first. */
+/* A refusal of the last attempt does not settle the outcome of the first. */
 static void test_unsure(void **unused)
 {
 	static const enum cairn_status wanted[] = { CAIRN_UNKNOWN, CAIRN_NOT_SERVING,
@@ -286,7 +286,7 @@ static enum cairn_status never(uint32_t record, uint32_t attempt)
 	return CAIRN_NOT_SERVING;
 }
 
-/* It does not go through the whole input when nobody serves. */
+/* During an outage, the pipeline does not consume the whole input. */
 static void test_gives_up(void **unused)
 {
 	struct kv_pipe p = {
@@ -302,7 +302,10 @@ static void test_gives_up(void **unused)
 	assert_true(now_ns - begun_ns < 35 * NS_PER_S);
 }
 
-/* What was refused each time is not in doubt because the last attempt had no time for an answer. */
+/*
+ * A record that was always refused must not become unknown through a last attempt that has no time
+ * for a response.
+ */
 static void test_refused_to_the_end(void **unused)
 {
 	struct kv_pipe p = {
@@ -323,7 +326,7 @@ static enum cairn_status first_never(uint32_t record, uint32_t attempt)
 	return record == 0 ? CAIRN_NOT_SERVING : CAIRN_OK;
 }
 
-/* Where a record comes now and then, the time between them is no silence of the nodes. */
+/* Pauses in the input do not count as an outage. */
 static void test_slow_input(void **unused)
 {
 	struct kv_pipe p = { .kind = CAIRN_PUT,
@@ -348,7 +351,7 @@ static enum cairn_status second(uint32_t record, uint32_t attempt)
 	return attempt == 0 ? CAIRN_NOT_SERVING : CAIRN_OK;
 }
 
-/* A hundred seconds with Ctrl-Z use up nothing of the patience. */
+/* A suspension of 100 seconds with Ctrl-Z does not count towards the timeout. */
 static void test_stopped(void **unused)
 {
 	struct kv_pipe p = {
@@ -364,7 +367,7 @@ static void test_stopped(void **unused)
 		assert_int_equal(f.status[i], CAIRN_OK);
 }
 
-/* Whatever happens, however long it is stopped. */
+/* Random outcomes and suspensions. */
 static void test_anything(void **unused)
 {
 	static const enum cairn_kind kinds[] = { CAIRN_GET, CAIRN_PUT, CAIRN_CAS,
@@ -388,9 +391,9 @@ static void test_anything(void **unused)
 	}
 }
 
-/* ---- patience -------------------------------------------------------------------------------- */
+/* ---- timeouts -------------------------------------------------------------------------------- */
 
-/* asked: how the scan ends, and how often it was asked. */
+/* Returns the scan's result and its number of attempts. */
 static enum cairn_status asked(const struct answer *list, uint32_t count, uint32_t *ret_times)
 {
 	const struct cairn_found *found;
@@ -418,7 +421,7 @@ static void test_patience(void **unused)
 			 CAIRN_NOT_SERVING);
 	assert_int_equal(times, 6);
 	assert_int_equal(asked(&old, 1, &times), CAIRN_OLD_RELEASE);
-	/* Two hours and a half with Ctrl-Z are no outage. */
+	/* A suspension of 2.5 hours with Ctrl-Z is not an outage. */
 	memcpy(answers, (const struct answer[]) { no, stopped, no, yes }, 4 * sizeof(no));
 	answered = 0;
 	assert_int_equal(kv_scan_count(NULL, 600 * NS_PER_S, &sum), CAIRN_OK);
@@ -426,9 +429,9 @@ static void test_patience(void **unused)
 	assert_int_equal(sum.keys, 7);
 }
 
-/* ---- what was there -------------------------------------------------------------------------- */
+/* ---- existing keys --------------------------------------------------------------------------- */
 
-/* A scan may meet a key again: what was written since is not what was there. */
+/* If a scan returns a key again, a version written meanwhile does not count as preexisting. */
 static void test_there(void **unused)
 {
 	struct existing_keys t = { 0 };
@@ -453,7 +456,7 @@ static void test_there(void **unused)
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
-/* Last: nothing takes it back. */
+/* This test runs last, because a caught signal cannot be reset. */
 static void test_signals(void **unused)
 {
 	struct kv_pipe p = { .kind = CAIRN_PUT, .window = 8, .record_ns = 30 * NS_PER_S };
@@ -470,7 +473,7 @@ static void test_signals(void **unused)
 	assert_int_equal(kv_signal_caught(), SIGTERM);
 	play(&c, &p, &f, RECORDS);
 	assert_true(f.given <= 8 && now_ns - begun_ns <= 2 * NS_PER_S);
-	/* What is never answered is waited for a second, and is in doubt. */
+	/* A request without a response ends as unknown after one second. */
 	c = (struct cairn) { .poll_ns = NS_PER_S / 20, .silent = true, .end = never };
 	begun_ns = now_ns;
 	play(&c, &p, &f, RECORDS);

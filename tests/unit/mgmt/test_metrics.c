@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_metrics.c: the table of metrics, what is made from it, and what strangers may read. */
+/* The table of metrics, the output generated from it, and unauthenticated access. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -89,7 +89,7 @@ static void values_are_in_base_units(void **state)
 	expect_line("# TYPE cairn_requests_total counter");
 }
 
-/* A counter of 0 would look like a start, and its next value like a jump. */
+/* A counter of 0 would look like a restart, and its next value like a jump. */
 static void what_is_not_known_is_left_out(void **state)
 {
 	(void)state;
@@ -185,7 +185,7 @@ static void strangers_read_no_keys_and_no_names(void **state)
 		assert_string_equal(display_redacted(cases[i][0], out), cases[i][1]);
 }
 
-/* It was taken for news, however long ago it had come. */
+/* Gossip that arrived before the daemon started must not count as recent. */
 static void gossip_before_the_daemon_is_stale(void **state)
 {
 	static struct gossip_region gossip = { .magic = GOSSIP_MAGIC, .pid = 77 };

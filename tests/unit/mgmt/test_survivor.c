@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_survivor.c: unsafe recovery of a node with two logs, interrupted at each of its writes, and
- * again while it is finished: the node is as it was, or does not start until recovery is finished;
- * and then all is as if nothing had happened. An interrupted one once left half of the shards with
- * a configuration of this node alone, and old values came back while the cluster was healthy.
+ * Unsafe recovery of a node with two logs, interrupted at each write, and again while it resumes.
+ * The node must either be unchanged or refuse to start until recovery is complete. The result must
+ * equal that of an uninterrupted run. If only some shards had the new configuration, a healthy
+ * cluster could return old values.
  */
 #include <errno.h>
 #include <setjmp.h>
@@ -90,7 +90,7 @@ static void found(struct membership_state *state, uint8_t engine)
 		state->node[n] = (struct membership_node) { .want = WANT_DATA, .incarnation = 4 };
 }
 
-/* format: the logs of node 1 of three, when all have died. */
+/* Writes the logs that node 1 of three has after all nodes have crashed. */
 static void format(uint64_t seed, uint8_t engine)
 {
 	const struct wal_config config = { 16 * BLOCK_BYTES, 1, 0, 0 };
@@ -146,7 +146,7 @@ static void look(void)
 	assert_true(survivor.agreed);
 }
 
-/* starts: a node would start on these logs, as one of this cluster; 0: as none. */
+/* Returns the cluster ID with which a node would start on these logs, or 0 if it would not. */
 static uint64_t starts(void)
 {
 	struct superblock sb[STREAMS];
@@ -160,7 +160,7 @@ static uint64_t starts(void)
 	return sb[0].cluster;
 }
 
-/* alone: how many groups have a configuration of this node alone as their last word. */
+/* Counts the groups whose latest configuration has only this node. */
 static uint32_t alone(void)
 {
 	uint32_t count = 0;
@@ -191,7 +191,7 @@ static void check_done(uint32_t groups)
 	assert_int_equal(survivor.stream[0].group[SURVIVOR_VIEW].last, LAST + 1);
 }
 
-/* interrupt: nothing comes after this write to that disk, which may be there in part. */
+/* Interrupts recovery at this write to this disk. The write may be torn. */
 static bool interrupt(uint32_t stream, uint64_t write)
 {
 	int rc;
@@ -204,7 +204,7 @@ static bool interrupt(uint32_t stream, uint64_t write)
 	return rc != 0;
 }
 
-/* begun_or_not: after an interruption. True: all is as it was. */
+/* Checks the logs after an interruption. Returns true if they are unchanged. */
 static bool begun_or_not(uint32_t groups)
 {
 	uint64_t cluster = starts();
@@ -220,7 +220,7 @@ static bool begun_or_not(uint32_t groups)
 	return cluster == OLD_CLUSTER;
 }
 
-/* at_each_write: and once more, at each write, while it is finished. */
+/* Interrupts recovery at each write, and then the resumed recovery at each write. */
 static void at_each_write(uint8_t engine, uint32_t groups)
 {
 	uint32_t untouched = 0, begun = 0;
@@ -263,8 +263,8 @@ static void hermes_at_each_write(void **state)
 }
 
 /*
- * join: by the reports on this node and on node 2, which has more of every third shard, and knows
- * of more of the view service's log. Returns what the plan makes of the state.
+ * Plans with the reports of this node and node 2, which is ahead in every third shard and in the
+ * view service's log. Returns the planned state.
  */
 static struct plan join(struct report reports[2])
 {
@@ -288,7 +288,7 @@ static void make_reports(struct report reports[2])
 		reports[1].shard[s].last++;
 }
 
-/* Of two nodes that go on together each shard has one beginning, and both have the same state. */
+/* Two nodes that recover together choose one source per shard, and the same state. */
 static void together(void **state)
 {
 	struct report reports[2];
@@ -320,7 +320,7 @@ static void together(void **state)
 	}
 }
 
-/* What has begun with some reports is not finished with others, nor without any. */
+/* An interrupted recovery can be resumed only with the same reports. */
 static void other_reports(void **state)
 {
 	struct report reports[2];
@@ -340,7 +340,7 @@ static void other_reports(void **state)
 	end();
 }
 
-/* live: a start that hears nobody; or, with a state, one of a majority that goes on. */
+/* Simulates a start that reaches no peer or, given a state, one that reaches a majority. */
 static void live(const struct membership_state *state)
 {
 	uint8_t data[MEMBERSHIP_STATE_BYTES];
@@ -365,10 +365,9 @@ static void live(const struct membership_state *state)
 }
 
 /*
- * The command is typed once more, since another node was not ready. This one has been started
- * meanwhile, in vain: it is done, as before. Or they have served: then it changes nothing. Once it
- * began anew in both cases, from what the reports know, and its new copy of the logs took the place
- * of that from before the disaster.
+ * The operator repeats the command because another node was not ready. If this node has started
+ * without serving, the command succeeds as before. If it has served, the command changes nothing.
+ * Starting over would replace the copy of the logs from before the disaster.
  */
 static void typed_again(void **state)
 {
@@ -395,8 +394,8 @@ static void typed_again(void **state)
 }
 
 /*
- * Two have been recovered together, and one is lost before both have served: the other one can go
- * on alone, and gives no version that the lost one may have given. That may be interrupted, too.
+ * Two nodes recover together, and one is lost before both have served. The other can recover alone,
+ * even if interrupted, and issues no version that the lost node may have issued.
  */
 static void other_is_lost(void **state)
 {
@@ -440,8 +439,8 @@ static void other_is_lost(void **state)
 }
 
 /*
- * A log that began empty, and the first copy of a shard is not whole, or has not begun: the shard
- * does not go on from there. It did, with those keys that had come.
+ * A log that started empty is no source for a shard until its first state transfer is complete,
+ * because it has only some of the keys.
  */
 static void half_a_copy(void **state)
 {
@@ -478,7 +477,7 @@ static void half_a_copy(void **state)
 	end();
 }
 
-/* However often it is interrupted, it needs no more room than at first. */
+/* Repeated interruptions do not increase the space that recovery needs. */
 static void takes_no_more_room(void **state)
 {
 	uint64_t used;
@@ -505,7 +504,7 @@ static void takes_no_more_room(void **state)
 	end();
 }
 
-/* A log without room is found before anything is written. */
+/* A full log is detected before anything is written. */
 static void full(void **state)
 {
 	struct wal *w;
@@ -529,7 +528,7 @@ static void full(void **state)
 	end();
 }
 
-/* A log of another node, or of another cluster, is none of this node's. */
+/* A log of another node or cluster is rejected. */
 static void strangers(void **state)
 {
 	struct superblock sb;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Nodes that lack processor time. One of three had a fifth of it: writes fell to a tenth, and
- * nobody said why. On shared cores all were taken for dead in turn, and leaders came and went.
+ * CPU starvation. One starved node must be reported and excluded. If all nodes share busy cores,
+ * they must not declare each other dead or keep changing leaders.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -16,13 +16,11 @@
 #define SECOND (1000 * RIG_MS)
 #define WINDOW (125 * RIG_MS)
 
-#define FIFTH                                                                                  \
-	0x6cu /* as stall_encode has it: three quarters of the time lost, 32 to 64 ms in a row \
-	       */
+#define FIFTH  0x6cu /* stall_encode: 75% of the time lost, in stalls of 32 to 64 ms */
 #define THIRD  0x65u /* a third of it lost */
-#define SELDOM 0x60u /* as long, now and then */
+#define SELDOM 0x60u /* equally long stalls, but rare */
 
-/* run: so long with a look every 2 ms. stand: and then so long without one. */
+/* run() advances time with a poll every 2 ms. stand() advances it without one. */
 static void run(struct stall *l, uint64_t *now_ns, uint64_t ns)
 {
 	for (uint64_t end_ns = *now_ns + ns; *now_ns < end_ns;) {
@@ -71,7 +69,7 @@ static void the_latest_thread_counts(void **state)
 	assert_int_equal(stall_worst(0x00, 0x1f), 0x1f);
 }
 
-/* Whichever it is, the others go on without it, and not for a moment only. */
+/* Whichever node is starved, its peers exclude it and keep it excluded. */
 static void one_of_three_is_left_out(void **state)
 {
 	(void)state;
@@ -84,7 +82,7 @@ static void one_of_three_is_left_out(void **state)
 		assert_true(rig_until(r, rig_members, others, 400 * RIG_MS));
 		assert_true(rig_newest(r)->node[node].flags & MEMBER_LATE);
 		assert_int_equal(r->node[rig_leader(r)].notes[NOTE_LATE], 1);
-		/* There it has nothing to do, and is well. */
+		/* The excluded node is idle, so it looks healthy. */
 		r->node[node].late = 0;
 		rig_run(r, 10 * SECOND);
 		assert_true(rig_members(r, others));
@@ -94,7 +92,7 @@ static void one_of_three_is_left_out(void **state)
 	}
 }
 
-/* Without some of them the others would be no faster. */
+/* Excluding some of these nodes would not make the rest faster. */
 static void all_or_most_of_them_stay(void **state)
 {
 	(void)state;
@@ -112,7 +110,7 @@ static void all_or_most_of_them_stay(void **state)
 	}
 }
 
-/* 55 of each 100 ms, as a container's limit has it: the share goes up and down. */
+/* Stalls for 55 ms of every 100, as under a container's CPU quota, so the share fluctuates. */
 static void half_is_enough(void **state)
 {
 	struct rig *r = rig_served(3, 0);
@@ -133,7 +131,7 @@ static void half_is_enough(void **state)
 	rig_destroy(r);
 }
 
-/* Each time it comes back it is late again: it stays out longer and longer. */
+/* The node is starved after every rejoin, so its hold-down grows. */
 static void who_is_late_again_stays_out_for_longer(void **state)
 {
 	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
@@ -156,8 +154,7 @@ static void who_is_late_again_stays_out_for_longer(void **state)
 	rig_destroy(r);
 }
 
-/* It copies for long, and is late whenever it takes part: most of the time the others are rid of
- * it. */
+/* A node that catches up slowly, and is starved whenever it participates, is mostly excluded. */
 static void who_copies_in_vain_stays_out_for_longer(void **state)
 {
 	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
@@ -183,7 +180,7 @@ static void who_copies_in_vain_stays_out_for_longer(void **state)
 	rig_destroy(r);
 }
 
-/* lead: that node is asked to, whether it is well or not. */
+/* Transfers leadership to the node, whether or not it is healthy. */
 static void lead(struct rig *r, uint8_t node)
 {
 	struct membership_command c = { .verb = VERB_TRANSFER, .node = node };
@@ -191,7 +188,7 @@ static void lead(struct rig *r, uint8_t node)
 	assert_int_equal(rig_command(r, rig_leader(r), c), COMMAND_DONE);
 }
 
-/* Elections do not look at who is late, nor does who hands over because it goes itself. */
+/* An election, or a transfer by a departing leader, may choose a starved node. */
 static void whoever_is_late_does_not_lead_for_long(void **state)
 {
 	(void)state;
@@ -214,7 +211,7 @@ static void whoever_is_late_does_not_lead_for_long(void **state)
 	}
 }
 
-/* Engine raft: it stays, and leads nothing. */
+/* With the Raft engine, the starved node remains a member but leads nothing. */
 static void a_late_leader_gives_way(void **state)
 {
 	struct rig *r = rig_create(3, 0, ENGINE_RAFT);
@@ -232,7 +229,7 @@ static void a_late_leader_gives_way(void **state)
 	rig_destroy(r);
 }
 
-/* pause_all: one after the other stands still for 50 ms; true: nothing came of it. */
+/* Stalls each node in turn for 50 ms. Returns true if that had no effect. */
 static bool pause_all(struct rig *r)
 {
 	uint32_t epoch = rig_newest(r)->epoch;
@@ -247,7 +244,7 @@ static bool pause_all(struct rig *r)
 	       raft_term(membership_raft(r->node[leader].service)) == term;
 }
 
-/* Where all stand still now and then, nobody is dead for that, and leads on; the dead still go. */
+/* If all nodes stall occasionally, the view and leader stay. Dead nodes are still excluded. */
 static void where_all_pause_nobody_is_dead(void **state)
 {
 	struct rig *r = rig_served(3, 0);
@@ -259,7 +256,7 @@ static void where_all_pause_nobody_is_dead(void **state)
 		r->node[n].late = SELDOM;
 	rig_run(r, 100 * RIG_MS);
 	assert_true(pause_all(r));
-	/* A write that had to wait for one says nothing about the disk. */
+	/* A write that a stall has delayed is no evidence of a slow disk. */
 	r->node[1].disk_ns = 40 * RIG_MS;
 	rig_run(r, SECOND);
 	assert_true(rig_members(r, 7));
@@ -270,7 +267,7 @@ static void where_all_pause_nobody_is_dead(void **state)
 	rig_destroy(r);
 }
 
-/* stutter: these nodes stand still for half of each 100 ms. */
+/* Stalls these nodes for half of every 100 ms. */
 static void stutter(struct rig *r, uint8_t nodes, uint32_t times)
 {
 	for (uint32_t i = 0; i < times; i++) {
@@ -281,7 +278,7 @@ static void stutter(struct rig *r, uint8_t nodes, uint32_t times)
 	}
 }
 
-/* Who stands still again and again still notices who is dead. */
+/* Nodes that stall repeatedly still detect a dead peer. */
 static void where_all_stand_still_the_dead_go(void **state)
 {
 	struct rig *r = rig_served(3, 0);
@@ -297,12 +294,12 @@ static void where_all_stand_still_the_dead_go(void **state)
 	rig_kill(r, dead);
 	stutter(r, 7, 10);
 	assert_true(rig_members(r, 7u & ~(1u << dead)));
-	/* As a dead one: it may come back at once. */
+	/* It is excluded as dead, so it may return without a hold-down. */
 	assert_false(rig_newest(r)->node[dead].flags & MEMBER_LEFT_OUT);
 	rig_destroy(r);
 }
 
-/* Nor is who starts again on a machine that does not know its last life refused as its twin. */
+/* A node that restarts without a record of its previous instance is not refused as a clone. */
 static void where_all_stand_still_who_died_comes_back(void **state)
 {
 	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
@@ -325,7 +322,7 @@ static void where_all_stand_still_who_died_comes_back(void **state)
 	rig_destroy(r);
 }
 
-/* What a dead node said last is no reason to wait for the others. */
+/* A dead node's last report does not extend the timeouts for other nodes. */
 static void the_dead_do_not_ask_for_patience(void **state)
 {
 	struct rig *r = rig_served(3, 0);
@@ -341,7 +338,7 @@ static void the_dead_do_not_ask_for_patience(void **state)
 	rig_destroy(r);
 }
 
-/* One that pauses does not make the others patient. */
+/* One node's pauses do not extend its peers' timeouts. */
 static void one_that_pauses_is_not_waited_for(void **state)
 {
 	struct rig *r = rig_served(3, 0);
@@ -359,7 +356,7 @@ static bool is_shadow(const struct rig *r, uint8_t node)
 	return rig_newest(r)->shadows >> node & 1;
 }
 
-/* Two stop for a moment, one after the other: the third alone takes no updates. */
+/* Two nodes pause briefly, one after the other. The third could not accept updates alone. */
 static void who_is_needed_is_not_held_down(void **state)
 {
 	struct rig *r = rig_served(3, 0);
@@ -377,8 +374,8 @@ static void who_is_needed_is_not_held_down(void **state)
 }
 
 /*
- * One copies for long when another one stops for a moment. If that went, too, there would be no
- * updates before one of them had copied everything.
+ * One node pauses during another's long catch-up. Excluding it too would block updates until one of
+ * them had caught up.
  */
 static void who_is_needed_is_waited_for(void **state)
 {
@@ -400,14 +397,14 @@ static void who_is_needed_is_waited_for(void **state)
 	rig_run(r, SECOND);
 	assert_int_equal(rig_newest(r)->members, members);
 	assert_int_equal(rig_newest(r)->epoch, epoch);
-	/* Who does not come back goes. */
+	/* A node that does not return is excluded. */
 	rig_kill(r, other);
 	rig_run(r, 2 * SECOND);
 	assert_int_equal(rig_newest(r)->members, members & ~(1u << other));
 	rig_destroy(r);
 }
 
-/* Nor is one whose disk is slow, once another one has died. */
+/* A node with a slow disk is readmitted once another node has died. */
 static void slow_is_better_than_nobody(void **state)
 {
 	struct rig *r = rig_served(3, 0);
@@ -425,7 +422,7 @@ static void slow_is_better_than_nobody(void **state)
 	rig_destroy(r);
 }
 
-/* It is short of processor time only while it copies: a limit that it does not reach otherwise. */
+/* The node reaches its CPU quota only while it catches up. */
 static void who_is_late_while_it_copies_gets_in(void **state)
 {
 	struct rig *r = rig_served(3, 0);
@@ -439,7 +436,7 @@ static void who_is_late_while_it_copies_gets_in(void **state)
 		bool is = is_shadow(r, 2);
 
 		if (is && !was)
-			r->node[2].joined_ns = r->now_ns + SECOND; /* so long it copies */
+			r->node[2].joined_ns = r->now_ns + SECOND; /* duration of the catch-up */
 		was = is;
 		r->node[2].late = is ? FIFTH : 0;
 		rig_run(r, RIG_MS);
@@ -448,7 +445,7 @@ static void who_is_late_while_it_copies_gets_in(void **state)
 	rig_destroy(r);
 }
 
-/* Nor is its disk a slow one because nobody else writes anything: at night. */
+/* Its disk does not count as slow merely because its peers are idle. */
 static void who_alone_writes_is_not_slow(void **state)
 {
 	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
@@ -477,7 +474,7 @@ static void who_alone_writes_is_not_slow(void **state)
 	rig_destroy(r);
 }
 
-/* The same, with the pauses of a container's limit, which others see, too. */
+/* The same, with the pauses of a container's CPU quota, which its peers also observe. */
 static void who_stands_still_while_it_copies_gets_in(void **state)
 {
 	struct rig *r = rig_served(3, 0);
@@ -503,8 +500,7 @@ static void who_stands_still_while_it_copies_gets_in(void **state)
 	rig_destroy(r);
 }
 
-/* A learner that has copied everything is a shadow for good: nobody waits for ever for a late one.
- */
+/* A learner remains a shadow after its catch-up, so a starved one must be excluded. */
 static void a_late_learner_goes(void **state)
 {
 	struct rig *r = rig_served(3, 0);
@@ -532,8 +528,8 @@ static void a_late_learner_goes(void **state)
 }
 
 /*
- * One has a slow disk, and is held down; then updates wait for another one, which lives, and may
- * lead. Later it comes back, and is as it was: it goes again, and not the slow one.
+ * A node with a slow disk is in hold-down. Then a live node, possibly the leader, blocks updates.
+ * When that node returns and blocks them again, it is excluded instead of the slow one.
  */
 static void slow_is_better_than_stuck(void **state)
 {
@@ -557,7 +553,7 @@ static void slow_is_better_than_stuck(void **state)
 	}
 }
 
-/* One is slow, updates wait for another one, and only one of them can go. */
+/* One node is slow, another blocks updates, and only one of them can be excluded. */
 static void who_stops_updates_goes_first(void **state)
 {
 	struct rig *r = rig_served(3, 0);
@@ -592,7 +588,7 @@ static void the_slowest_disk_is_a_slow_one(void **state)
 	rig_destroy(r);
 }
 
-/* Nobody hears anybody for a while. The one that is heard last is no dead one. */
+/* After a total network outage, the last node to reconnect is not declared dead. */
 static void who_is_needed_may_be_heard_last(void **state)
 {
 	struct rig *r = rig_served(3, 0);

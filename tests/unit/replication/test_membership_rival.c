@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The view service: disks are lost while all nodes are down, and their machines are formatted as if
- * there had never been a cluster. The story: two of three were, they founded an empty cluster, and
- * the third, which had all data, followed it.
- *
- * With --sample it tries every fourth combination of lost disks, engine and order.
+ * Split-brain protection: disks are lost while all nodes are down, and their replacements are
+ * formatted for a new cluster. A surviving node must never follow the empty cluster. With --sample,
+ * the test tries every fourth combination of lost disks, engine and order.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -27,7 +25,7 @@ struct disaster {
 	uint8_t lost; /* bitmap */
 	enum membership_engine engine;
 	enum order order;
-	bool is_long; /* the log was cut short, so a start knows what was agreed on */
+	bool is_long; /* the log was compacted, so recovery knows the committed state */
 };
 
 static bool is_sample;
@@ -84,8 +82,7 @@ static enum membership_apart apart(const struct rig *r, uint8_t node)
 	return membership_apart(r->node[node].service, &rivals);
 }
 
-/* serve: they are members, in the life that runs now; others may stay members while they are dead.
- */
+/* Whether these nodes are members in their current incarnation. Dead nodes may be members too. */
 static bool serve(struct rig *r, uint32_t set)
 {
 	for (uint8_t n = 0; n < RIG_NODES; n++)
@@ -95,7 +92,7 @@ static bool serve(struct rig *r, uint32_t set)
 	return true;
 }
 
-/* check_refused: who was formatted anew has founded nothing, and is in no view. */
+/* Checks that the reformatted nodes have not bootstrapped and are in no view. */
 static void check_refused(const struct rig *r, const struct disaster *d)
 {
 	for (uint8_t n = 0; n < d->data + d->witnesses; n++)
@@ -103,7 +100,7 @@ static void check_refused(const struct rig *r, const struct disaster *d)
 			assert_int_equal(r->node[n].view.epoch, 0);
 }
 
-/* check_kept: no old disk is in any view of this life, and each says why. */
+/* Checks that no old disk has joined a view since its restart, and that each reports why. */
 static void check_kept(const struct rig *r, const struct disaster *d)
 {
 	for (uint8_t n = 0; n < d->data + d->witnesses; n++) {
@@ -146,14 +143,16 @@ static void try_disaster(const struct disaster *d)
 		if (!(d->lost >> n & 1))
 			continue;
 		assert_int_equal(r->node[n].view.epoch != 0, founds);
-		/* Who has no majority himself sends nobody away. */
+		/* Nodes without a majority remove no peer. */
 		assert_true(founds || membership_state(r->node[n].service)->revision == 1);
 		assert_int_equal(apart(r, n), founds ? APART_LEADS : APART_WAITS);
 	}
 	rig_destroy(r);
 }
 
-/* is_tried: of three nodes any; of more the first ones, or the last ones, which may be witnesses.
+/*
+ * With three nodes, any may be lost. With more, only the first or the last ones, which may
+ * be witnesses.
  */
 static bool is_tried(uint8_t lost, uint8_t all)
 {
@@ -210,10 +209,9 @@ static void with_a_witness(void **state)
 	try_sizes(4, 1);
 }
 
-/* ---- who ran, or was cut off, meanwhile -------------------------------------------------------
- */
+/* ---- survivors that kept running or were partitioned ----------------------------------------- */
 
-/* founded: they, and nobody else, are members; another one may have a view of its own. */
+/* Whether exactly these nodes are members. Another node may have a view of its own. */
 static bool founded(struct rig *r, uint32_t set)
 {
 	for (uint8_t n = 0; n < RIG_NODES; n++)
@@ -224,7 +222,7 @@ static bool founded(struct rig *r, uint32_t set)
 
 static const struct disaster two_of_three = { .data = 3, .lost = 6 };
 
-/* The survivor never stopped: it is known as the node of its number, and says so. */
+/* The survivor never stopped, so its identity is already confirmed, and it reports that. */
 static void survivor_never_stopped(void **state)
 {
 	(void)state;
@@ -252,7 +250,7 @@ static void survivor_never_stopped(void **state)
 	}
 }
 
-/* The same, but it was cut off, and they have founded when they hear it. */
+/* The survivor is partitioned until the reformatted nodes have bootstrapped. */
 static void survivor_was_cut_off(void **state)
 {
 	(void)state;
@@ -288,8 +286,8 @@ static void survivor_was_cut_off(void **state)
 }
 
 /*
- * The new cluster has removed the survivor's number, or given it to another disk: that is no news
- * of the survivor's own cluster, and no reason to say that its disk may be emptied.
+ * The new cluster has removed or reassigned the survivor's ID. That does not apply to the
+ * survivor's own cluster, so the survivor must not report that its disk may be erased.
  */
 static void survivor_is_not_dismissed(void **state)
 {
@@ -376,7 +374,7 @@ static void third_had_never_come(void **state)
 	}
 }
 
-/* Whoever gives the old data up formats that disk to join: it is the third of the new cluster. */
+/* To discard the old data, the operator formats that disk to join the new cluster. */
 static void given_up(void **state)
 {
 	(void)state;
@@ -406,8 +404,8 @@ static void given_up(void **state)
 }
 
 /*
- * The survivor was added later: the machines that are set up again have the configuration of the
- * first day, and do not know that there is such a number.
+ * The survivor was added later. The reformatted nodes have the initial configuration, which lacks
+ * its ID.
  */
 static void survivor_came_later(void **state)
 {
@@ -444,7 +442,7 @@ static void survivor_came_later(void **state)
 	}
 }
 
-/* show: a node is shown what another one knows to be agreed on: a late answer. */
+/* Delivers one node's committed state to another node, as a late response. */
 static void show(struct rig *r, uint8_t from, uint8_t to)
 {
 	static uint8_t bytes[MEMBERSHIP_GRANT_MAX];
@@ -466,10 +464,9 @@ static void show(struct rig *r, uint8_t from, uint8_t to)
 }
 
 /*
- * Two of three had been removed, by an operator or by unsafe recovery, and were formatted as on the
- * first day. The third one is a cluster by itself. The story: to it their state, which had got
- * further than its own, looked like an older one of its own cluster, and it served no more
- * (simulator, seed 1432).
+ * Two of three nodes were removed, by an operator or by unsafe recovery, and then formatted with
+ * the initial configuration. The third must keep serving alone, and must not mistake their state,
+ * which has a higher revision, for a state of its own cluster.
  */
 static void survivor_was_alone(void **state)
 {
@@ -508,7 +505,7 @@ static void survivor_was_alone(void **state)
 	rig_destroy(r);
 }
 
-/* The old disk will never run again. The new ones wait for it, until they are started anew. */
+/* The old disk never returns. The new nodes wait for it until they are restarted. */
 static void old_disk_is_gone(void **state)
 {
 	struct disaster d = two_of_three;
@@ -530,10 +527,9 @@ static void old_disk_is_gone(void **state)
 	rig_destroy(r);
 }
 
-/* ---- who is no rival --------------------------------------------------------------------------
- */
+/* ---- cases that are not a split brain -------------------------------------------------------- */
 
-/* Formatted to join they know no cluster, and say so: nobody takes them for another one. */
+/* Nodes that are formatted to join report no cluster, so they are not taken for a second one. */
 static void joiners_are_no_cluster(void **state)
 {
 	(void)state;
@@ -557,7 +553,7 @@ static void joiners_are_no_cluster(void **state)
 	}
 }
 
-/* One disk is lost, and formatted as new; the others go on. Its number is given to it as it is. */
+/* One disk is reformatted while its peers serve. It gets its node ID without another format. */
 static void operator_takes_it_in(void **state)
 {
 	const struct membership_command away = { .verb = VERB_REMOVE, .node = 2 };
@@ -586,9 +582,9 @@ static void operator_takes_it_in(void **state)
 }
 
 /*
- * A disk is replaced, and then a node is lost while all are down. Of the two that are left, one
- * knows from its log alone that the other's disk is the new one. The story: it went by the older
- * state that it surely knew, did not listen, and there was no majority (simulator, seed 234).
+ * A disk is replaced, and then a node is lost while all are down. One survivor knows the other's
+ * new disk only from log entries that it does not know to be committed. It must accept that disk,
+ * or there is no majority.
  */
 static void replaced_and_one_is_lost(void **state)
 {
@@ -628,10 +624,9 @@ static void replaced_and_one_is_lost(void **state)
 }
 
 /*
- * One of five is away while a disk is replaced. Then power fails, and two disks are lost. Those
- * that are left are a majority, but who was away knows the former disk: it learns of the new one
- * from the log of the third, which had not been told either what is agreed on. The story: it took
- * the new disk for a stranger, and that one never began.
+ * One of five nodes is down while a disk is replaced. Then power fails, and two disks are lost. The
+ * survivors are a majority, but the node that was down knows only the former disk. It must learn of
+ * the new one from the third survivor, which does not know what has committed either.
  */
 static void replaced_while_one_was_away(void **state)
 {
@@ -666,9 +661,9 @@ static void replaced_while_one_was_away(void **state)
 }
 
 /*
- * A witness is replaced: what names its disk is the last state in the log. A machine that had been
- * removed runs again. Then power fails. The story: the new witness took the removed disk for one of
- * a cluster that had been there before, and waited for ever.
+ * A witness is replaced, and the last log entry registers its disk. A removed machine starts again,
+ * and then power fails. The new witness must not mistake the removed disk for an earlier cluster's
+ * and wait forever.
  */
 static void removed_disk_runs_again(void **state)
 {
@@ -705,8 +700,8 @@ static void removed_disk_runs_again(void **state)
 }
 
 /*
- * Founders of the release before say that all is well, as they always do: they know nothing. That
- * is no word for a disk whose cluster had other ones under their numbers.
+ * Initial members that run an earlier release accept every identity probe. Their acceptance does
+ * not count for a node whose cluster has registered other disks under their IDs.
  */
 static void earlier_release_vouches(void **state)
 {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Bodies over a network that loses, repeats and delays pieces: every one comes whole, what is lost
- * is asked for alone, and no more is under way than may be. Metadata of values, byte by byte.
+ * Body transfer over a network that loses, duplicates and delays fragments. Every body arrives
+ * intact, only lost fragments are requested again, and the window is respected. Also tests the
+ * encoding of value metadata.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,7 +30,7 @@ static uint32_t draw(uint32_t below)
 	return (uint32_t)((z ^ z >> 31) % below);
 }
 
-/* A part of a piece on its way. */
+/* A part of a fragment in flight. */
 struct flying {
 	uint32_t offset, bytes;
 };
@@ -39,7 +40,7 @@ struct line {
 	uint32_t count;
 	uint32_t loss_percent, repeat_percent, swap_percent;
 	uint32_t part_bytes;
-	uint32_t sent; /* pieces, repeats not counted */
+	uint32_t sent; /* fragments, excluding duplicates */
 };
 
 static void put(struct line *l, struct flying f)
@@ -52,7 +53,7 @@ static void put(struct line *l, struct flying f)
 	}
 }
 
-/* answer: what a sender does with a question. */
+/* Handles a request as a sender would. */
 static void answer(struct line *l, uint32_t body_bytes, uint32_t first, uint64_t wanted)
 {
 	for (uint32_t i = 0; i < 64; i++) {
@@ -84,7 +85,7 @@ static void ask_all(struct pieces *p, struct line *l)
 	}
 }
 
-/* fetch: a body of so many bytes; returns how many times nothing came any more. */
+/* Fetches a body of this size. Returns the number of stalls. */
 static uint32_t fetch(struct line *l, uint32_t bytes)
 {
 	static uint8_t here[BODY_BYTES_MAX];
@@ -131,8 +132,7 @@ static void bodies_come_whole(void **state)
 	}
 }
 
-/* Without loss each piece is asked for once. With 5 % of loss few more, and it seldom stands still.
- */
+/* Without loss, each fragment is requested once. 5% loss causes few repeats and few stalls. */
 static void what_is_lost_is_asked_for_alone(void **state)
 {
 	struct line l = { .part_bytes = PIECE_BYTES };
@@ -147,7 +147,7 @@ static void what_is_lost_is_asked_for_alone(void **state)
 	assert_in_range(l.sent, PIECES_MAX, PIECES_MAX + PIECES_MAX / 10);
 }
 
-/* Pieces of nobody's asking do no harm, and what is no part of a piece is refused. */
+/* Unrequested fragments are harmless, and malformed parts are rejected. */
 static void odd_pieces_are_refused(void **state)
 {
 	struct pieces p;
@@ -198,7 +198,7 @@ static void metadata_is_documented(void **state)
 	assert_false(value_meta_ok(v, 24));
 }
 
-/* What a later release may put there is passed on, and the value behind it is found. */
+/* Metadata from a later release is preserved, and the value after it is found. */
 static void other_metadata_is_passed_on(void **state)
 {
 	uint8_t v[17] = { 12, META_DEADLINE };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Raft: a log that is full of what leaders began. Who may add something, and what is committed when
- * nobody may.
+ * A Raft log that is full of leaders' initial entries: which leader may append, and what commits
+ * when none may.
  */
 #include "tests/unit/replication/raft_rig.h"
 
@@ -27,7 +27,7 @@ static struct raft *core(uint8_t node)
 	return rig.node[node].raft;
 }
 
-/* begun_in_vain: node 0 leads, and is cut off once it has begun, or cannot. */
+/* Elects node 0, and partitions it once it has appended its initial entry or cannot do so. */
 static void begun_in_vain(bool appends)
 {
 	uint64_t before = raft_last(core(0));
@@ -59,7 +59,7 @@ static void two(void)
 	rig_settle();
 }
 
-/* Leader after leader that reaches nobody: their first entries leave room for those that will. */
+/* The initial entries of successive isolated leaders leave space for a later leader. */
 static void noops_leave_room(void **state)
 {
 	(void)state;
@@ -72,7 +72,7 @@ static void noops_leave_room(void **state)
 	assert_true(raft_ready(core(rig_leader())));
 }
 
-/* 5.4.2: where there is little room what every voter holds is committed, whatever its term. */
+/* 5.4.2: in a nearly full log, an entry that every voter holds commits, whatever its term. */
 static void full_log_is_settled(void **state)
 {
 	(void)state;
@@ -89,7 +89,7 @@ static void full_log_is_settled(void **state)
 	assert_int_not_equal(rig_propose(rig_leader(), "room"), 0);
 }
 
-/* leads_unheard: this node is elected, and nothing that it sends as leader arrives. */
+/* Elects this node, and drops everything that it sends as leader. */
 static void leads_unheard(uint8_t node)
 {
 	for (uint32_t i = 0; i < 400 && raft_role(core(node)) != RAFT_LEADER; i++) {
@@ -102,8 +102,8 @@ static void leads_unheard(uint8_t node)
 }
 
 /*
- * "Every voter" is of the confs in between, too: who voted in one of them may have a newer entry of
- * its own behind that, and lead the others.
+ * "Every voter" includes intermediate configurations. One of their voters may have a later entry of
+ * its own, and could become leader.
  */
 static void confs_in_between_count(void **state)
 {
@@ -119,14 +119,14 @@ static void confs_in_between_count(void **state)
 		rig_propose(0, "all"), rig_settle();
 	rig_configure(0, learns), rig_run(3 * ELECTION);
 	rig_configure(0, four), rig_run(3 * HEARTBEAT);
-	rig_transfer(0, 1); /* its log was cut for 3, that of 1 goes back to the beginning */
+	rig_transfer(0, 1); /* compacted for node 3, whereas node 1 has the full log */
 	rig_run(2 * HEARTBEAT);
-	joint = rig_configure(1, three); /* everybody has that; what follows, 1 alone */
+	joint = rig_configure(1, three); /* on all nodes; only node 1 gets the rest */
 	do
 		while (raft_last(core(1)) > joint && rig_drop(RAFT_NODE_ANY, RAFT_APPEND))
 			;
 	while (rig_deliver() || rig_propose(1, "alone") != 0);
-	assert_int_equal(raft_last(core(1)), 65); /* no room is left for a new leader's first */
+	assert_int_equal(raft_last(core(1)), 65); /* no space for a new leader's initial entry */
 	rig_crash(1);
 	rig_cut(0, 2);
 	rig_pass(ELECTION);
@@ -143,10 +143,10 @@ static void confs_in_between_count(void **state)
 		while (rig_deliver())
 			for (uint32_t i = 0; i < rig.packets_count; i++)
 				if (rig.packets[i].message.index == joint && rig.packets[i].to == 1)
-					rig.packets[i].to = 3; /* lost: nobody says "up to joint" */
+					rig.packets[i].to = 3; /* lose the ACKs of `joint` */
 	assert_int_equal(raft_match(core(1), 0), 65);
 	assert_int_equal(raft_match(core(1), 2), 65);
-	assert_true(raft_commit(core(1)) <= joint); /* 3 leads them, if 1 dies now */
+	assert_true(raft_commit(core(1)) <= joint); /* node 3 would lead if node 1 failed now */
 	rig_heal();
 	rig_run(20 * ELECTION);
 	assert_int_equal(raft_commit(core(3)), 65);
@@ -170,7 +170,7 @@ static void remove_voter_and_fill(bool removed_is_down)
 	for (uint8_t i = 0; i < 2; i++) {
 		rig_crash(i);
 		rig_restart(i);
-		assert_int_equal(raft_commit(core(i)), 1); /* no update behind that tells of more */
+		assert_int_equal(raft_commit(core(i)), 1); /* no later update proves more */
 	}
 	rig_pass(4 * ELECTION);
 	for (uint32_t i = 0; i < 80; i++)

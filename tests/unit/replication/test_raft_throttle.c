@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Clients write more during one pass of a copy than the leader's log holds. The node must return
- * all the same; and clients must not pay for one that never will.
+ * During one snapshot pass, clients write more than the leader's log holds. The node must still
+ * catch up, and clients must not be throttled for a node that never will.
  */
 #include "tests/unit/replication/raft_shard_rig.h"
 
@@ -9,7 +9,7 @@
 #define STEP_MS 5u
 #define DISK_US 3000u
 
-/* Bytes a second of the copy: a pass takes a fifth of a second, or eight. */
+/* Transfer rates in bytes per second, at which a pass takes 0.2 or 8 seconds. */
 #define SLOW	 150000u
 #define CRAWLING 4000u
 
@@ -48,7 +48,7 @@ static bool is_back(void)
 	       shard_of(away)->applied + CLIENTS >= committed();
 }
 
-/* updates: committed in so many milliseconds. */
+/* Returns the number of updates that commit in this many milliseconds. */
 static uint64_t updates(uint64_t ms)
 {
 	uint64_t from = committed();
@@ -76,7 +76,7 @@ static void begin_with(uint8_t nodes, uint64_t bytes_per_s)
 	rig_run(500);
 }
 
-/* take_away: the node so many places behind the leader. */
+/* Takes down the node at this offset from the leader. */
 static uint8_t take_away(int places, int nodes)
 {
 	uint8_t node = (uint8_t)((rig_leader() + places) % nodes);
@@ -86,7 +86,7 @@ static uint8_t take_away(int places, int nodes)
 	return node;
 }
 
-/* begin: a node has been away and starts. Returns the updates of 100 ms without it. */
+/* Starts a node that has been down. Returns the number of updates in 100 ms without it. */
 static uint64_t begin(uint64_t bytes_per_s)
 {
 	uint64_t usual;
@@ -139,7 +139,7 @@ static void await_fetch(const struct raft_shard *leader, uint8_t node)
 	}
 }
 
-/* The second begins to ask while clients pay for the first, and must not cut that one short. */
+/* A second receiver arrives while clients are throttled for the first, and must not preempt it. */
 static void two_return_one_after_the_other(void **state)
 {
 	const struct raft_shard *leader;
@@ -158,7 +158,9 @@ static void two_return_one_after_the_other(void **state)
 		assert_true(ms < 3000);
 		rig_run(1);
 	}
-	/* The first has its copy. The rest of the log is late, and the second asks meanwhile. */
+	/*
+	 * The first has its snapshot but not yet the rest of the log when the second requests one.
+	 */
 	assert_true(is_throttled());
 	rig.cut[rig_leader()] = (uint8_t)(1u << away);
 	await_fetch(leader, second);
@@ -170,7 +172,7 @@ static void two_return_one_after_the_other(void **state)
 	end();
 }
 
-/* The story: at full rate the first fell behind again before the second was back. */
+/* At the full rate, the first would fall behind again before the second had caught up. */
 static void the_second_takes_over_the_rate(void **state)
 {
 	uint64_t usual;
@@ -229,7 +231,7 @@ static void ends_when_the_node_dies(void **state)
 	end();
 }
 
-/* It says that it is still there, and fetches nothing. */
+/* The receiver stays responsive but fetches nothing. */
 static void ends_when_the_copy_stands_still(void **state)
 {
 	uint64_t usual = begin(SLOW);

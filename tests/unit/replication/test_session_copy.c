@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sessions as bytes: what a node that joins, or starts, knows of clients; and what it cannot. */
+/* Session encoding: what a joining or restarting node can and cannot know about clients. */
 #include "replication/hermes/hermes_priv.h"
 #include "tests/unit/replication/session_rig.h"
 
@@ -49,7 +49,7 @@ static void a_shadow_gets_every_outcome(void **state)
 	assert_int_equal(session_of(&other, 1)->id, 0);
 }
 
-/* What the shadow saw by itself while the copy was under way is newer than the copy. */
+/* What the shadow observed during the transfer is newer than the transferred state. */
 static void a_copy_changes_nothing_newer(void **state)
 {
 	struct op_ts ts = { 10, 7 }, later = { 20, 7 };
@@ -66,7 +66,7 @@ static void a_copy_changes_nothing_newer(void **state)
 	copy_all();
 	assert_int_equal(copied(1, 1)->ts.version, 20);
 	assert_int_equal(copied(1, 2)->fate, OUTCOME_TOOK);
-	assert_int_equal(copied(1, 3)->fate, OUTCOME_TOOK); /* the donor knew how it ended */
+	assert_int_equal(copied(1, 3)->fate, OUTCOME_TOOK); /* the donor knew the outcome */
 	assert_int_equal(copied(1, 4 + WINDOW)->ts.version, 20);
 }
 
@@ -102,7 +102,7 @@ static void a_start_forgets_between_two_packs(void **state)
 	assert_true(session_of(&other, 5)->floor > 32);
 }
 
-/* tell_all: a node writes its four sessions again; true: a start from that has forgotten nobody. */
+/* Checkpoints four sessions. Returns true if recovery from that reports no eviction. */
 static bool tell_all(bool newcomer)
 {
 	static struct hermes_shard shards[2];
@@ -136,7 +136,7 @@ static bool tell_all(bool newcomer)
 	return started->sessions.complete;
 }
 
-/* The log has no record of an OPEN, so it must say that one has taken somebody's place. */
+/* An OPEN is not logged, so the checkpoint must record that it has evicted a session. */
 static void one_makes_room_while_all_are_told(void **state)
 {
 	(void)state;
@@ -156,7 +156,7 @@ static void floors_and_gaps_are_copied(void **state)
 	assert_false(other.complete);
 	assert_int_equal(session_of(&other, COUNT + 1)->floor, 50);
 	assert_int_equal(session_of(&other, COUNT)->floor, 0);
-	/* A shadow with no room for all of them knows that it forgets. */
+	/* A shadow that cannot hold all sessions records that it has evicted some. */
 	make_table(&other, &other_mem, 2, WINDOW);
 	copy_all();
 	assert_false(other.complete);
@@ -201,7 +201,7 @@ static void malformed_packs_are_refused(void **state)
 		if (value < OUTCOME_SEEN || value > OUTCOME_UNSURE)
 			assert_false(session_unpack(&other, bad, n, 1));
 	}
-	assert_null(session_of(&other, 1)); /* nothing of what was refused has arrived */
+	assert_null(session_of(&other, 1)); /* no rejected pack had any effect */
 	assert_true(session_unpack(&other, good, n, 1));
 	assert_int_equal(copied(1, 2)->fate, OUTCOME_SEEN);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * When tombstones go while the view stays: once everybody has finished with what was begun before.
- * What a new view does for them is in test_view.c.
+ * Within one view, a tombstone is collected once all nodes have finished their earlier updates.
+ * test_view.c covers collection after a view change.
  */
 #include "tests/unit/replication/replica_rig.h"
 
@@ -44,7 +44,7 @@ static void collect(uint8_t n)
 	rig_forget(n, KEY);
 }
 
-/* settle_but: no INV gets from one of these nodes to the other. */
+/* Settles the cluster, but drops every INV from one of these nodes to the other. */
 static void settle_but(int from, int to)
 {
 	bool moved = true;
@@ -78,7 +78,7 @@ static void put_and_delete_but(int from, int to)
 
 static void put_and_delete(void)
 {
-	put_and_delete_but(-2, -2); /* every one gets there */
+	put_and_delete_but(-2, -2); /* all are delivered */
 }
 
 static void they_go_without_a_new_view(void **state)
@@ -135,7 +135,7 @@ static void a_late_invalidation_brings_nothing_back(void **state)
 	rig_answered(3, STATUS_NOT_FOUND, 0);
 }
 
-/* A refusal tells of an update by an INV that belongs to no operation. */
+/* A refusal reports an update with an INV that belongs to no operation. */
 static void nor_does_a_late_refusal(void **state)
 {
 	struct rig_packet late;
@@ -162,7 +162,7 @@ static void nor_does_a_late_refusal(void **state)
 	assert_int_equal(rig_entry(low, KEY)->version, 0);
 }
 
-/* An earlier release says nothing of what it has finished: then only a new view helps. */
+/* An earlier release does not report its finished updates, so collection needs a new view. */
 static void an_earlier_release_holds_them_back(void **state)
 {
 	(void)state;
@@ -183,7 +183,7 @@ static void an_earlier_release_holds_them_back(void **state)
 	assert_false(can_go(2));
 }
 
-/* The next life asks with the same numbers: answers to the last one are none. */
+/* A new incarnation reuses request numbers, and must ignore responses to the previous one. */
 static void an_answer_is_for_one_life(void **state)
 {
 	struct rig_packet late[2];
@@ -213,8 +213,7 @@ static void an_answer_is_for_one_life(void **state)
 	assert_false(can_go(0));
 }
 
-/* The word that all have it is sent once. Who missed it finds out, though nobody asks for the key.
- */
+/* A VAL is sent once. A node that misses it must recover even if no client reads the key. */
 static void a_lost_validation_is_made_up_for(void **state)
 {
 	struct event ev = { .kind = EVENT_ASSURE, .entry = rig_entry(2, KEY) };
@@ -234,7 +233,7 @@ static void a_lost_validation_is_made_up_for(void **state)
 	rig_drop(WIRE_VAL, 0, 2);
 	rig_settle();
 	assert_false(replica_tombstone(rig_nodes[2].r, rig_entry(2, KEY)) ==
-		     TOMBSTONE_UNSURE); /* it may yet come */
+		     TOMBSTONE_UNSURE); /* it may still arrive */
 	rig_run(100);
 	rig_holds(2, KEY, HERMES_INVALID, 4, "");
 	assert_false(can_go(2));
@@ -245,7 +244,7 @@ static void a_lost_validation_is_made_up_for(void **state)
 	rig_run(100);
 	rig_holds(2, KEY, HERMES_VALID, 4, "");
 	assert_int_equal(replica_ops(rig_nodes[2].r), 0);
-	assert_int_equal(rig_answers[0], 0); /* nobody had asked */
+	assert_int_equal(rig_answers[0], 0); /* no client requested it */
 	rig_run(100);
 	collect(2);
 }
@@ -376,7 +375,7 @@ static void a_shadow_that_has_joined_forgets_too(void **state)
 	collect(2);
 }
 
-/* Nobody is left whose frames could bring anything back. */
+/* No remaining node can send a frame that would resurrect the key. */
 static void a_node_alone_forgets_at_once(void **state)
 {
 	struct view v = *replica_view(rig_nodes[0].r);
