@@ -34,6 +34,7 @@ static void housekeep(struct worker *w)
 		seal_housekeep(&w->tx);
 	expiry_housekeep(&w->shards);
 	lock_monitor_housekeep(&w->shards);
+	scan_index_check(&w->shards);
 	quota_housekeep(&w->shards);
 	hosted_space_housekeep(&w->shards);
 	commit_space_publish(&w->shards, false);
@@ -99,6 +100,8 @@ uint32_t worker_poll(struct worker *w, uint64_t now_ns)
 	shards_sweep(&w->shards);
 	did += compaction_poll(&w->log);
 	send_and_write(w);
+	if (w->shards.scans.order->backlog != 0)
+		scan_index_poll(&w->shards, did == 0);
 	w->base.count.polls++;
 	w->base.count.polls_idle += did == 0;
 	return did;

@@ -257,6 +257,17 @@ bool replica_scan(const struct replica *r, const struct wire_message *scan, uint
 	return true;
 }
 
+struct op_ts replica_scan_start(const struct replica *r)
+{
+	return (struct op_ts) { (uint64_t)r->emptied << 32,
+				writer_make(r->config.node, r->config.incarnation) };
+}
+
+bool replica_serves_ranges(const struct replica *r)
+{
+	return r->member && !r->failed;
+}
+
 void replica_retire(struct replica *r)
 {
 	must(!is_raft(r));

@@ -35,6 +35,12 @@ bool replica_skips(const struct replica *r, const struct entry *e);
  */
 bool replica_scan(const struct replica *r, const struct wire_message *scan, uint32_t *ret_place);
 
+/* Returns the cursor that the replica would issue now. */
+struct op_ts replica_scan_start(const struct replica *r);
+
+/* Returns whether a range with a valid cursor may read the store. */
+bool replica_serves_ranges(const struct replica *r);
+
 /* ---- tombstones and expiry ------------------------------------------------------------------- */
 
 enum tombstone replica_tombstone(const struct replica *r, const struct entry *e);

@@ -2,12 +2,13 @@
 /*
  * store.c: the entries, and what each needs of the index and the pool of blobs. All is carved from
  * one piece of memory in this order: struct store, index, entries, segments, seals, shards,
- * schedule, bodies, pool.
+ * schedule, ordered index, bodies, pool.
  */
 #include "storage/store.h"
 
 #include <errno.h>
 
+#include "replication/core/database.h"
 #include "replication/core/hidden_data.h"
 #include "replication/core/space/hosted_space.h"
 #include "replication/core/txn/sequence.h"
@@ -17,23 +18,28 @@
 #include "storage/body.h"
 #include "storage/store_hidden.h"
 #include "storage/store_layout.h"
+#include "storage/store_order.h"
 
 #define LINE_BYTES	64u
 #define SHARD_NONE	UINT8_MAX
 #define CANDIDATES_MAX	8u
+#define REMOVALS_AHEAD	64u /* slots in which a removal looks for the next ones */
 #define SEGMENTS_A_LOOK 16u /* a line of them */
 
 /*
  * Where an entry's newest record lies: the low bits of the segment's number, then the record's
  * length in units of 8 bytes, which is never 0. All segments in use are close to each other, so
- * these bits tell which is older.
+ * these bits tell which is older. Two flags in between record how store_tally counts the entry.
  */
-#define LENGTH_BITS 8u
-#define LENGTH_MASK ((1u << LENGTH_BITS) - 1)
-#define LENGTH_UNIT 8u
+#define LENGTH_MASK   0xffu
+#define LENGTH_UNIT   8u
+#define PLACE_DELETED 0x100u
+#define PLACE_LOCKED  0x200u
+#define SEGMENT_SHIFT 10u
+#define SEGMENT_MASK  (~0u << SEGMENT_SHIFT)
 
 _Static_assert((RECORD_HEAD_BYTES + ENTRY_BYTES_MAX) / LENGTH_UNIT <= LENGTH_MASK, "it fits");
-_Static_assert(SEGMENTS_MAX < 1u << (31 - LENGTH_BITS), "half of all numbers are older");
+_Static_assert(SEGMENTS_MAX < 1u << (31 - SEGMENT_SHIFT), "half of all numbers are older");
 _Static_assert(SHARDS_MAX <= SHARD_NONE, "a shard number fits a byte");
 
 struct store {
@@ -56,6 +62,9 @@ struct store {
 	struct blob_pool pool;
 	struct bodies bodies;
 	struct space_amount charge[SHARDS_MAX]; /* store_charge, without bodies */
+	struct key_order order;
+	uint32_t prefetched, prefetched_end; /* slots whose removal has been prepared */
+	struct store_tally tally[SHARDS_MAX][DATABASE_COUNT + 1];
 };
 
 static uint64_t entries_bytes(const struct store_config *config)
@@ -89,7 +98,8 @@ uint64_t store_size(const struct store_config *nominal)
 	return round_up(sizeof(struct store), LINE_BYTES) + key_index_size(config->keys_max) +
 	       entries_bytes(config) + segments_bytes(config) + seals_bytes(config) +
 	       round_up(config->keys_max, LINE_BYTES) + schedule_size(config->keys_max) +
-	       bodies_size(config->blob_bytes) + blob_pool_size(config->blob_bytes);
+	       key_order_size(config->keys_max) + bodies_size(config->blob_bytes) +
+	       blob_pool_size(config->blob_bytes);
 }
 
 static uint64_t key_from(uint64_t *seed)
@@ -140,6 +150,11 @@ struct store *store_init(void *mem, const struct store_config *nominal)
 	p += round_up(config->keys_max, LINE_BYTES);
 	schedule_init(&s->schedule, p, config->keys_max);
 	p += schedule_size(config->keys_max);
+	s->order.entries = s->entries;
+	s->order.shards = s->shards;
+	s->order.layout = &s->head.layout;
+	key_order_init(&s->order, p, config->keys_max);
+	p += key_order_size(config->keys_max);
 	blob_pool_init(&s->pool, p + bodies_size(config->blob_bytes), config->blob_bytes,
 		       s->entries);
 	bodies_init(&s->bodies, p, config->blob_bytes, &s->pool);
@@ -245,6 +260,7 @@ static struct entry *create(struct store *s, uint64_t hash, const uint8_t *key, 
 	__atomic_thread_fence(__ATOMIC_RELEASE); /* no reader sees a version without that mark */
 	s->shards[e - s->entries] = (uint8_t)slot_shard_of_key(key, key_bytes, s->shard_count);
 	key_index_add(&s->index, e);
+	key_order_add(&s->order, store_index(s, e));
 	return e;
 }
 
@@ -305,13 +321,14 @@ static inline uint32_t place_of(const struct entry *e, uint32_t segment)
 {
 	uint32_t bytes = RECORD_HEAD_BYTES + e->key_bytes + e->value_bytes;
 
-	return segment == 0 ? 0 : segment << LENGTH_BITS | (bytes + LENGTH_UNIT - 1) / LENGTH_UNIT;
+	return segment == 0 ? 0
+			    : segment << SEGMENT_SHIFT | (bytes + LENGTH_UNIT - 1) / LENGTH_UNIT;
 }
 
 /* bytes_in: what the records of that segment have, by any number that has its low bits. */
 static inline uint64_t *bytes_in(struct store *s, uint32_t place)
 {
-	return &s->in_segment[(place >> LENGTH_BITS) % SEGMENTS_MAX];
+	return &s->in_segment[(place >> SEGMENT_SHIFT) % SEGMENTS_MAX];
 }
 
 /* Returns how much of a transaction record's logged size consists of writes. */
@@ -329,12 +346,39 @@ static uint64_t slot_of_record(const struct store *s, uint64_t bytes)
 	return blob_pool_capacity(&s->pool, (uint32_t)bytes - RECORD_HEAD_BYTES) + sizeof(uint32_t);
 }
 
+static inline void tally_add(struct store_tally *tally, uint32_t place, uint32_t sign)
+{
+	if (place & PLACE_LOCKED)
+		tally->locked += sign;
+	else if (place != 0 && !(place & PLACE_DELETED))
+		tally->keys += sign;
+}
+
+/* Sets the flags of the entry's new place, and counts that place instead of the old one. */
+static inline void tally_change(struct store *s, const struct entry *e, uint32_t old)
+{
+	uint32_t *place = &s->segments[store_index(s, e)];
+	struct store_tally *tally;
+
+	if (*place != 0 && (e->flags & STORE_SWEPT_FLAGS))
+		*place |= entry_is_locked(e) ? PLACE_LOCKED : entry_exists(e) ? 0 : PLACE_DELETED;
+	if (old != 0 && *place != 0 && !((old ^ *place) & (PLACE_LOCKED | PLACE_DELETED)))
+		return;
+	if (lock_is_record(e->blob, e->key_bytes))
+		return;
+	tally = &s->tally[s->shards[store_index(s, e)]][database_of(e->blob, e->key_bytes)];
+	tally_add(tally, old, -1u);
+	tally_add(tally, *place, 1);
+}
+
 /* The slow path of store_set_segment, which an overwrite of a plain value of equal size skips. */
 static __attribute__((noinline)) uint64_t note_change(struct store *s, const struct entry *e,
-						      uint64_t old_bytes, uint64_t new_bytes)
+						      uint32_t old, uint64_t new_bytes)
 {
+	uint64_t old_bytes = (uint64_t)(old & LENGTH_MASK) * LENGTH_UNIT;
 	uint64_t *charge = s->charge[s->shards[store_index(s, e)]].of;
 
+	tally_change(s, e, old);
 	charge[RESOURCE_KEYS] += (uint64_t)(new_bytes != 0) - (old_bytes != 0);
 	charge[RESOURCE_MEMORY] += slot_of_record(s, new_bytes) - slot_of_record(s, old_bytes);
 	charge[RESOURCE_LOG] += new_bytes - old_bytes;
@@ -366,8 +410,8 @@ uint64_t store_set_segment(struct store *s, const struct entry *e, uint32_t segm
 	*bytes_in(s, old) -= old_bytes;
 	*bytes_in(s, new) += new_bytes;
 	*of = new;
-	if (new_bytes != old_bytes || (e->flags & STORE_SWEPT_FLAGS))
-		return note_change(s, e, old_bytes, new_bytes);
+	if (((old ^ new) & ~SEGMENT_MASK) || (e->flags & STORE_SWEPT_FLAGS))
+		return note_change(s, e, old, new_bytes);
 	return old_bytes;
 }
 
@@ -386,6 +430,7 @@ static void remove_entry(struct store *s, struct entry *e)
 	uint32_t number = (uint32_t)(e - s->entries);
 
 	must(e->blob != NULL);
+	key_order_remove(&s->order, number);
 	key_index_remove(&s->index, e);
 	body_settle(&s->bodies, number, 0, NULL);
 	store_set_segment(s, e, 0);
@@ -400,9 +445,28 @@ static void remove_entry(struct store *s, struct entry *e)
 	s->keys--;
 }
 
+/* The sweep collects tombstones in slot order, so the next ones can share their cache misses. */
+static __attribute__((noinline)) void prefetch_removals(struct store *s, uint32_t first)
+{
+	uint32_t numbers[KEY_ORDER_BATCH], count = 0, i;
+	uint32_t end = min_u32(first + REMOVALS_AHEAD, s->keys_end);
+
+	if (first >= s->prefetched && first < s->prefetched_end)
+		return;
+	for (i = first; i < end && count < KEY_ORDER_BATCH; i++)
+		if ((s->segments[i] & PLACE_DELETED) && key_order_is_linked(&s->order, i))
+			numbers[count++] = i;
+	s->prefetched = first;
+	s->prefetched_end = i;
+	if (count > 1)
+		key_order_prefetch(&s->order, numbers, count);
+}
+
 void store_remove(struct store *s, struct entry *e)
 {
 	must(e->op == OP_NONE && e->wait == OP_NONE);
+	if (key_order_is_linked(&s->order, store_index(s, e)))
+		prefetch_removals(s, store_index(s, e));
 	remove_entry(s, e);
 }
 
@@ -422,6 +486,7 @@ uint32_t store_drop_shard(struct store *s, uint16_t shard)
 {
 	uint32_t before = s->keys;
 
+	key_order_unlink_shard(&s->order, shard);
 	for (uint32_t i = 0; i < s->keys_end; i++)
 		if (s->shards[i] == shard)
 			remove_entry(s, &s->entries[i]);
@@ -625,6 +690,16 @@ struct schedule *store_schedule(struct store *s)
 	return &s->schedule;
 }
 
+struct key_order *store_order(struct store *s)
+{
+	return &s->order;
+}
+
+struct store_tally store_tally(const struct store *s, uint16_t shard, uint32_t database)
+{
+	return s->tally[shard][database];
+}
+
 uint32_t store_walk(struct store *s, uint16_t shard, uint64_t above, uint32_t *cursor,
 		    struct entry **out, uint32_t max)
 {
@@ -646,7 +721,7 @@ uint32_t store_walk(struct store *s, uint16_t shard, uint64_t above, uint32_t *c
 /* is_in: it has a segment that is not newer than that one, whose place has no length. */
 static inline bool is_in(uint32_t place, uint32_t newest)
 {
-	return (place != 0) & ((int32_t)(newest - (place & ~LENGTH_MASK)) >= 0);
+	return (place != 0) & ((int32_t)(newest - (place & SEGMENT_MASK)) >= 0);
 }
 
 /* none_in: without a branch in it, so that the compiler compares several at once. */
@@ -664,7 +739,7 @@ uint32_t store_next_in(struct store *s, uint32_t *cursor, uint32_t segment_max, 
 {
 	uint32_t from = (uint32_t)min_u64(*cursor, s->keys_end), i = from;
 	uint32_t end = from + (uint32_t)min_u64(s->keys_end - from, looks_max);
-	uint32_t newest = segment_max << LENGTH_BITS;
+	uint32_t newest = segment_max << SEGMENT_SHIFT;
 
 	*ret_entry = NULL;
 	while (end - i >= SEGMENTS_A_LOOK && none_in(&s->segments[i], newest))

@@ -12,7 +12,7 @@
  *
  * The shards of a worker share its store; the key says which shard an entry is of (slot.h).
  *
- * Memory: 84 bytes for each of keys_max; and of blob_bytes a key takes its length, its value's and
+ * Memory: 96 bytes for each of keys_max; and of blob_bytes a key takes its length, its value's and
  * 4, rounded up by a sixth at most (with less than 8 MiB: by a third). What sizes there were before
  * makes no difference: a store refuses when what it holds fills blob_bytes.
  */

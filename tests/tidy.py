@@ -116,6 +116,7 @@ MAY_ALLOC |= {f"dataplane/client/core/txn/txn{part}.c"
 MAY_ALLOC |= {f"dataplane/client/core/txn/locks/txn_{part}.c"
               for part in ("combine", "consult", "record", "resolve")}
 MAY_ALLOC |= {f"dataplane/client/core/watch/watch{part}.c" for part in ("", "_expiry", "_keys")}
+MAY_ALLOC |= {"dataplane/client/core/watch/watch_lane.c", "dataplane/client/handle/range.c"}
 MAY_ALLOC |= {f"dataplane/client/handle/{part}_api.c" for part in ("txn", "watch", "log")}
 MAY_ALLOC |= {f"dataplane/client/core/log/clog{part}.c"
               for part in ("", "_append", "_chain", "_range", "_read", "_snapshot",

@@ -4,11 +4,12 @@
 #include "replication/core/expiry/lease_record.h"
 #include "replication/core/txn/get_many.h"
 #include "replication/core/txn/lock.h"
+#include "replication/core/wire/range.h"
 
 #define READ_WRITE     (KEYRING_READ | KEYRING_WRITE)
 #define NEVER	       0x80u /* a right that no rule grants */
 #define GATEWAY_PREFIX ".redis/"
-#define SCAN_FLAGS     (WIRE_COUNT | WIRE_SUMS | WIRE_EXCEPT | WIRE_HIDDEN)
+#define SCAN_FLAGS     (WIRE_COUNT | WIRE_SUMS | WIRE_EXCEPT | WIRE_HIDDEN | RANGE_FLAGS)
 
 static bool starts_with(const struct wire_message *m, const void *prefix, size_t bytes)
 {

@@ -26,6 +26,11 @@ void integrity_fail(const struct log *l, const struct entry *e)
 	require(l, false, e->blob);
 }
 
+void integrity_fail_at(const struct log *l, const void *address)
+{
+	require(l, false, address);
+}
+
 void integrity_check_name(const struct log *l, const struct entry *e)
 {
 	require(l, store_hash(l->store, e->blob, e->key_bytes) == e->hash, e->blob);

@@ -16,6 +16,9 @@
 /* The cold path of integrity_check. */
 void integrity_fail(const struct log *l, const struct entry *e);
 
+/* Reports damage that the caller has found at this address. */
+void integrity_fail_at(const struct log *l, const void *address);
+
 /* Checks the key, value, flags and timestamp. For a large value, that covers only its reference. */
 static inline void integrity_check(const struct log *l, const struct entry *e)
 {

@@ -1,94 +1,84 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Walks the store for a SCAN request. The replica then sends the result.
+ * Schedules SCAN requests, including ranges, and sends their responses.
  *
- * The walk advances in slices, so that it never delays other requests for long. If the first slice
+ * A search advances in slices, so that it never delays other requests for long. If the first slice
  * does not complete the response, the request is parked, and each poll iteration runs one slice of
  * one parked request. A response may end at any position, so clients need not know about parking.
  */
 #include "dataplane/shards/shards.h"
 
-#include "dataplane/log/integrity.h"
-#include "replication/core/hidden.h"
+#include "replication/core/database.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
-#define SLICE_KEYS  512u /* about 10 us */
-#define BATCH_KEYS  64u	 /* prefetched together */
-#define VISIT_BYTES 128u /* checking this much of a value takes as long as visiting a key */
 #define MS	    1000000ull
 #define PARKED_NS   (5 * MS) /* well below the interval at which clients retransmit */
 #define SLICES_MAX  4096u    /* per response, so that its 32-bit totals cannot overflow */
+#define BACKLOG_MAX 2048u    /* a scan walks the store instead of waiting for more entries */
 
 _Static_assert(SCAN_END == STORE_END, "the store's cursor is the protocol's");
-_Static_assert(SLICES_MAX <= UINT32_MAX / SLICE_KEYS / KEY_BYTES_MAX, "total key bytes");
+_Static_assert(SCAN_BY_KEY > STORE_KEYS_MAX, "no slot has that position");
 
-static bool matches(const struct wire_message *m, const struct entry *e)
+static bool is_range(const struct scan_request *q)
 {
-	bool has_prefix = m->key_bytes == 0 || (e->key_bytes >= m->key_bytes &&
-						key_index_same(e->blob, m->key, m->key_bytes));
-
-	if (m->flags & WIRE_EXCEPT)
-		return !has_prefix && hidden_prefix_bytes(e->blob, e->key_bytes) == 0;
-	return has_prefix && ((m->flags & WIRE_HIDDEN) ||
-			      hidden_prefix_bytes(e->blob, e->key_bytes) <= m->key_bytes);
-}
-
-/*
- * One checksum covers the value and the timestamp. A count reports neither, and reads the value
- * only for its metadata.
- */
-static bool depends_on_value(const struct wire_message *m, const struct entry *e)
-{
-	return !(m->flags & WIRE_COUNT) || (e->flags & ENTRY_META);
-}
-
-/* Examines up to `max` keys and reduces *budget. Returns false if the response is full. */
-static bool scan_batch(struct shards *s, struct scan_request *q, uint32_t max, uint32_t *budget)
-{
-	struct replica *r = s->base->replica[q->header.shard];
-	struct entry *batch[BATCH_KEYS];
-	uint32_t next = q->answer.place;
-	uint32_t count = store_walk(s->store, q->header.shard, 0, &next, batch, max);
-
-	*budget -= max_u32(count, (max + 3) / 4); /* skipping other shards also takes time */
-	for (uint32_t i = 0; i < count; i++)
-		__builtin_prefetch(batch[i]->blob);
-	for (uint32_t i = 0; i < count; i++) {
-		const struct entry *e = batch[i];
-		bool overdue;
-
-		if (!matches(&q->message, e)) {
-			integrity_check_name(s->log, e); /* damage must not hide a key */
-			continue;
-		}
-		if (depends_on_value(&q->message, e)) {
-			integrity_check(s->log, e);
-			*budget -= min_u32(*budget, e->value_bytes / VISIT_BYTES);
-		} else {
-			integrity_check_name(s->log, e);
-		}
-		overdue = (e->flags & ENTRY_META) &&
-			  replica_left_ms(r, value_of_entry(e), s->base->now_ns) <= 0;
-		if (!scan_add(&q->answer, e, store_index(s->store, e) + 1, overdue)) {
-			q->answer.place = store_index(s->store, e);
-			return false;
-		}
-	}
-	q->answer.place = next;
-	return true;
+	return q->message.flags & WIRE_RANGE;
 }
 
 /* Runs one slice. Returns true if the response is ready. */
 static bool scan_slice(struct shards *s, struct scan_request *q)
 {
-	uint32_t budget = s->base->config.scan_keys != 0 ? s->base->config.scan_keys : SLICE_KEYS;
+	bool is_last = s->base->now_ns >= q->respond_ns;
 
-	while (budget != 0)
-		if (!scan_batch(s, q, min_u32(budget, BATCH_KEYS), &budget) ||
-		    q->answer.place == SCAN_END)
-			return true;
-	return ++q->slices == SLICES_MAX || s->base->now_ns >= q->respond_ns;
+	if (q->answer.place == SCAN_END)
+		return true;
+	if (q->method != SCAN_WALK && !scan_index_await(s, q)) {
+		if (is_range(q) || (!is_last && s->scans.order->backlog <= BACKLOG_MAX))
+			return is_last;
+		scan_index_missed(s);
+		q->method = SCAN_WALK;
+	}
+	q->slices++;
+	return scan_search(s, q) || q->slices == SLICES_MAX || is_last;
+}
+
+/* ---- responses ------------------------------------------------------------------------------- */
+
+/* Returns the size of the largest value in one datagram to the client. */
+static uint32_t part_bytes(const struct shards *s, const struct scan_request *q)
+{
+	uint32_t datagram = max_u32(routes_client_bytes(s->tx, q->from.ip), 3 * WIRE_HEADER_BYTES);
+
+	return min_u32(datagram - WIRE_HEADER_BYTES - WIRE_MESSAGE_BYTES, PIECE_BYTES);
+}
+
+static void send_page(struct shards *s, struct scan_request *q)
+{
+	struct action reply = { .kind = ACTION_REPLY,
+				.session = q->header.session,
+				.client = q->from };
+	struct wire_message *m = &reply.message;
+	struct scan_answer *page = &q->answer;
+	uint32_t part_max = part_bytes(s, q);
+
+	*m = (struct wire_message) { .type = WIRE_RESULT, .id = q->message.id };
+	m->status = q->slices == 0 ? STATUS_BUSY : STATUS_OK;
+	sampler_reply(&s->base->sampler, s->base->now_ns, q->header.session, m);
+	if (m->status == STATUS_BUSY) {
+		scan_index_missed(s);
+		tx_client(s->tx, q->header.shard, &reply);
+		return;
+	}
+	replica_count_reads(s->base->replica[q->header.shard], 1, 0);
+	page->value[page->bytes++] = page->place == SCAN_END;
+	m->type = WIRE_VALUES;
+	m->ts.version = ++s->get_many_count;
+	m->prior = page->bytes;
+	for (; m->ts.writer < page->bytes; m->ts.writer += m->value_bytes) {
+		m->value = page->value + m->ts.writer;
+		m->value_bytes = (uint16_t)min_u32(page->bytes - m->ts.writer, part_max);
+		tx_client(s->tx, q->header.shard, &reply);
+	}
 }
 
 /* If the cursor is invalid, or has become so while parked, the replica issues a new one. */
@@ -97,12 +87,70 @@ static void respond(struct shards *s, struct scan_request *q)
 	struct event ev = {
 		.kind = EVENT_REQUEST, .header = &q->header, .message = &q->message, .from = q->from
 	};
+	struct replica *r = s->base->replica[q->header.shard];
 	uint32_t place;
+	bool is_valid = replica_scan(r, &q->message, &place);
 
-	if (replica_scan(s->base->replica[q->header.shard], &q->message, &place))
-		ev.scan = &q->answer;
 	s->scans.parked &= ~(1u << (q - s->scans.request));
+	if (q->passed.bytes != 0 && q->answer.place != SCAN_END)
+		scan_add_passed(&q->answer, q->passed.key, q->passed.bytes);
+	if (is_valid && is_range(q) && replica_serves_ranges(r) && replica_accept_reads(r, &ev)) {
+		send_page(s, q);
+		return;
+	}
+	if (is_valid && !is_range(q))
+		ev.scan = &q->answer;
 	s->base->count.drop_no_room += !shards_step(s, q->header.shard, &ev);
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+/* Returns the counters of the database whose size the request asks for, or else zeros. */
+static struct store_tally tally_of(const struct shards *s, const struct scan_request *q)
+{
+	const struct wire_message *m = &q->message;
+	uint32_t database = m->flags & WIRE_EXCEPT ? 0 : database_of(m->key, m->key_bytes);
+
+	if (!(m->flags & WIRE_TALLY) || database == DATABASE_NONE ||
+	    !hidden_match(m->key, m->key_bytes, DATABASE_PREFIX) ||
+	    m->key_bytes != database_prefix_bytes(database))
+		return (struct store_tally) { 0 };
+	return store_tally(s->store, q->header.shard, database);
+}
+
+static void begin_scan(struct shards *s, struct scan_request *q)
+{
+	const struct store_tally tally = tally_of(s, q);
+	bool by_key = q->message.flags & WIRE_BY_KEY;
+
+	q->method = SCAN_WALK;
+	if (by_key && q->answer.place == SCAN_BY_KEY) {
+		q->method = SCAN_ORDERED;
+		q->drains = 0; /* its first page has waited */
+	} else if (q->answer.place == 0 && tally.keys > SCAN_FEW_KEYS) {
+		if (tally.locked == 0)
+			scan_end_with_count(&q->answer, tally.keys);
+	} else if (q->answer.place == 0 && by_key) {
+		q->method = SCAN_ORDERED;
+	} else if (q->range.prefix_bytes != 0 && !by_key) {
+		q->method = SCAN_PICK;
+	}
+}
+
+/* O-FRESH: a read lease replaces the cursor, which the replica issues after the check of a GET. */
+static void begin_range(struct shards *s, struct scan_request *q, const struct wire_message *m)
+{
+	const struct replica *r = s->base->replica[q->header.shard];
+	uint32_t page_bytes = load_u16(m->value) != 0 ? load_u16(m->value) : part_bytes(s, q);
+
+	if (base_clock_ns(s->base) < replica_local_reads_end_ns(r) &&
+	    !(s->stalled >> q->header.shard & 1))
+		q->message.ts = replica_scan_start(r);
+	q->method = SCAN_ORDERED;
+	q->keys_left = load_u16(m->value + 2);
+	q->answer.bytes_max = min_u32(page_bytes, RANGE_PAGE_BYTES_MAX) - 1;
+	q->answer.values = q->range.values;
+	q->answer.read_only &= q->range.latest;
 }
 
 static struct scan_request *find_parked(struct scans *scans, const struct wire_header *h,
@@ -121,11 +169,11 @@ static struct scan_request *find_parked(struct scans *scans, const struct wire_h
 void shards_scan(struct shards *s, const struct client_addr *from, const struct wire_header *h,
 		 const struct wire_message *m)
 {
-	uint32_t headers = WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES;
 	uint32_t slot = (uint32_t)__builtin_ctz(~s->scans.parked);
 	uint64_t limit_ns = m->patience_ms != 0 ? m->patience_ms * MS / 4 : PARKED_NS;
 	struct scan_request *q = find_parked(&s->scans, h, m->id);
 	struct replica *r = s->base->replica[h->shard];
+	uint32_t place;
 
 	s->base->extra.scan_requests++;
 	if (q) { /* a retransmission: respond before the client fails over */
@@ -138,14 +186,26 @@ void shards_scan(struct shards *s, const struct client_addr *from, const struct 
 	q->message = *m;
 	q->message.key = q->prefix;
 	q->message.value = NULL;
+	q->message.value_bytes = 0;
 	if (m->key_bytes != 0)
 		memcpy(q->prefix, m->key, m->key_bytes);
-	q->respond_ns = s->base->now_ns + min_u64(limit_ns, PARKED_NS);
+	q->respond_ns =
+		s->base->now_ns + (slot == SCANS_PARKED_MAX ? 0 : min_u64(limit_ns, PARKED_NS));
+	q->drains = s->scans.drains + 1;
 	q->slices = 0;
-	scan_begin(&q->answer, m->flags, routes_client_bytes(s->tx, from->ip) - headers);
+	q->passed.bytes = 0;
+	q->keys_left = UINT32_MAX;
+	range_decode(m, &q->range);
+	scan_begin(&q->answer, m->flags, part_bytes(s, q));
 	q->answer.read_only = replica_view(r)->read_only;
-	if (!replica_scan(r, m, &q->answer.place) || !replica_client(r, h->session).known ||
-	    scan_slice(s, q) || slot == SCANS_PARKED_MAX)
+	if (is_range(q)) {
+		begin_range(s, q, m);
+	} else {
+		q->answer.place = scan_place(m->ts);
+		begin_scan(s, q);
+	}
+	if (!replica_scan(r, &q->message, &place) || !replica_client(r, h->session).known ||
+	    scan_slice(s, q))
 		respond(s, q);
 	else
 		s->scans.parked |= 1u << slot;

@@ -15,6 +15,7 @@ void shards_init(struct shards *s, struct tx *tx, struct log *log)
 	fence_activate(&s->fence, false);
 	s->nodes = (uint8_t)((1u << s->base->sb.node_count) - 1);
 	quota_init(s);
+	s->scans.order = store_order(s->store);
 }
 
 void shards_fail(struct shards *s)
@@ -77,8 +78,8 @@ uint32_t shards_tick(struct shards *s)
 
 uint64_t shards_deadline_ns(const struct shards *s)
 {
-	uint64_t deadline =
-		s->scans.parked != 0 ? s->base->now_ns : watchers_deadline_ns(&s->watchers);
+	bool is_due = s->scans.parked != 0 || scan_index_is_due(s);
+	uint64_t deadline = is_due ? s->base->now_ns : watchers_deadline_ns(&s->watchers);
 
 	if (!lock_queue_is_empty(&s->lock_queue))
 		deadline = min_u64(deadline, lock_queue_deadline_ns(&s->lock_queue));

@@ -14,30 +14,11 @@
 #include "dataplane/shards/quota.h"
 #include "dataplane/shards/results.h"
 #include "dataplane/shards/sample.h"
+#include "dataplane/shards/scan.h"
 #include "dataplane/shards/watchers.h"
 #include "dataplane/tx/tx.h"
-#include "replication/core/wire/scan.h"
 
 _Static_assert(SHARDS_MAX <= 64, "stalled is one word");
-
-#define SCANS_PARKED_MAX 8u
-
-/* A SCAN request and its response so far (scan.c). */
-struct scan_request {
-	struct wire_header header;
-	struct wire_message message;
-	struct client_addr from;
-	uint64_t respond_ns; /* when to send the response even if it is not full */
-	uint32_t slices;
-	struct scan_answer answer;
-	uint8_t prefix[KEY_BYTES_MAX];
-};
-
-struct scans {
-	uint32_t parked; /* bitmap of the requests that continue in later poll iterations */
-	uint32_t turn;	 /* the parked request that ran last */
-	struct scan_request request[SCANS_PARKED_MAX + 1]; /* the last is never parked */
-};
 
 struct tombstone_usage {
 	uint32_t keys;
@@ -92,6 +73,7 @@ struct shards {
 	uint64_t collected_until_ns;	     /* one period after the end of the latest */
 	struct tombstone_usage kept, pinned; /* so far in this pass; `kept` includes `pinned` */
 	uint64_t sweep_ns, sweep_seq;	     /* time and next log sequence at the last sweep step */
+	uint32_t sweep_owed;		     /* distance that the last step has left to the next */
 	uint64_t sweep_visits;		     /* entries visited since startup */
 
 	struct lock_monitor locks;
@@ -113,7 +95,7 @@ struct shards {
 		uint64_t lease_ns, reader_ns; /* simultaneous readings of both clocks */
 	} reader_clock;
 	uint64_t clocks_changed; /* bitmap of the shards whose readers need a new clocks_bound */
-	uint64_t get_many_count; /* multi-gets executed since startup */
+	uint64_t get_many_count; /* multi-gets and range pages sent since startup */
 
 	struct quota quota;
 	struct watchers watchers;

@@ -14,6 +14,7 @@
 #define PASS_LEAST   262144u	   /* entries; a smaller one is through sooner */
 #define IDLE_NS	     20000000ull   /* at least so often, if nobody writes */
 #define VISITS_MAX   4096u	   /* per step */
+#define FORKS_MAX    2048u	   /* of the ordered index per step: about 100 removals */
 #define ASSURE_MAX   32u
 #define LAG_HELLOS   10u /* until the peers can collect the same tombstones */
 #define MS	     1000000u
@@ -26,9 +27,9 @@ static uint32_t distance(const struct shards *s, uint32_t end)
 	uint64_t ns = min_u64(s->base->now_ns - s->sweep_ns, IDLE_NS);
 	uint64_t pass_ns = s->base->config.sweep_ns != 0 ? s->base->config.sweep_ns : PASS_NS;
 
-	if (wal_seq_next(s->wal) == s->sweep_seq && ns < IDLE_NS)
+	if (wal_seq_next(s->wal) == s->sweep_seq && ns < IDLE_NS && s->sweep_owed == 0)
 		return 0;
-	return (uint32_t)min_u64(ns * (end + PASS_LEAST) / pass_ns, end);
+	return (uint32_t)min_u64(ns * (end + PASS_LEAST) / pass_ns + s->sweep_owed, end);
 }
 
 static uint32_t tick_of(const struct shards *s, uint64_t ns)
@@ -191,6 +192,7 @@ void shards_sweep(struct shards *s)
 {
 	const struct store_usage u = store_usage(s->store);
 	uint32_t left = distance(s, u.keys_end), asked = 0;
+	uint64_t forks_end;
 
 	if (left == 0 || s->stalled != 0 || s->waits_since_ns != 0 || s->base->failed)
 		return;
@@ -198,9 +200,15 @@ void shards_sweep(struct shards *s)
 	if (s->base->apart)
 		return;
 	tell_tight(s);
+	forks_end = s->scans.order->steps + FORKS_MAX;
+	s->sweep_owed = 0;
 	for (uint32_t i = 0; left != 0 && i < VISITS_MAX && fits(s); i++) {
 		uint32_t end, index, next;
 
+		if (s->scans.order->steps >= forks_end) {
+			s->sweep_owed = left;
+			break;
+		}
 		if (s->sweep >= u.keys_end)
 			start_pass(s);
 		end = min_u32(s->sweep + left, u.keys_end);

@@ -55,6 +55,7 @@ sim_rig_sources = files(
   'sim_restart.c',
   'sim_retention.c',
   'sim_return.c',
+  'sim_range.c',
   'sim_scan.c',
   'sim_service.c',
   'sim_shrink.c',

@@ -39,6 +39,7 @@
 #include "tests/sim/sim_probe.h"
 #include "tests/sim/sim_quota.h"
 #include "tests/sim/sim_raft.h"
+#include "tests/sim/sim_range.h"
 #include "tests/sim/sim_recovery.h"
 #include "tests/sim/sim_remedy.h"
 #include "tests/sim/sim_restart.h"
@@ -215,6 +216,7 @@ void sim_return_look(struct sim *s);
 
 struct sim_scan {
 	struct client_scan walk;
+	struct sim_range range; /* replaces the walk while it is running */
 	bool running;
 	uint8_t server;	 /* that answered last */
 	uint64_t due_ns; /* next question, or scan; SIM_NEVER: one is open, or there are no more */

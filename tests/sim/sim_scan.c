@@ -16,7 +16,9 @@ static void ask(struct sim *s)
 	struct sim_scan *scan = &s->scan;
 	struct client_op op = { .server = scan->server, .any = true, .tag = SIM_SCAN_TAG };
 
-	if (scan->unsure != 0) {
+	if (scan->range.running) {
+		sim_range_ask(s, &op);
+	} else if (scan->unsure != 0) {
 		uint32_t key = (uint32_t)__builtin_ctz(scan->unsure);
 
 		op.type = WIRE_GET;
@@ -116,10 +118,16 @@ static void begin(struct sim *s)
 	scan->count++;
 	scan->running = true;
 	scan->begun_ns = s->now_ns;
+	if (scan->count % 2 == 1 && sim_range_begin(s)) {
+		ask(s);
+		return;
+	}
 	scan->listed = scan->there = scan->maybe = 0;
 	scan->walk = (struct client_scan) { .prefix_bytes = (uint16_t)strlen(prefix) };
-	if (s->plan.worker.scan_keys != 0 && scan->count % 4 == 0)
+	if (s->plan.worker.scan_keys != 0 && scan->count % 8 == 0)
 		scan->walk.flags = WIRE_EXCEPT;
+	if (scan->count % 3 == 0)
+		scan->walk.flags |= WIRE_BY_KEY;
 	memcpy(scan->walk.prefix, prefix, scan->walk.prefix_bytes);
 	for (uint32_t k = 0; k < s->plan.keys; k++) {
 		const struct sim_key *key = &s->key[k];
@@ -142,16 +150,24 @@ void sim_scan_done(struct sim *s, const struct client_completion *done)
 {
 	struct sim_scan *scan = &s->scan;
 	/* A single key is asked for without room for a large value. */
-	bool there = done->status == STATUS_OK ||
-		     (scan->unsure != 0 && done->status == STATUS_TOO_LARGE);
+	bool there = done->status == STATUS_OK || ((scan->unsure != 0 || scan->range.unsure) &&
+						   done->status == STATUS_TOO_LARGE);
 	bool definite = there || done->status == STATUS_NOT_FOUND;
 
 	scan->due_ns = s->now_ns + (definite ? 0 : RETRY_NS);
 	scan->server = done->server;
-	if (done->status == STATUS_OLD_RELEASE)
-		scan->running = false; /* the next scan does not use WIRE_EXCEPT */
-	if (!definite) {	       /* in some seeds the client core looks for no other node */
+	if (done->status == STATUS_OLD_RELEASE) { /* a plain scan will follow */
+		scan->running = scan->range.running = false;
+		scan->range.unsure = false;
+	}
+	if (!definite) { /* in some seeds the client core looks for no other node */
 		scan->server = (uint8_t)((done->server + 1) % s->plan.nodes);
+		return;
+	}
+	if (scan->range.running) {
+		sim_range_done(s, done);
+		scan->running = scan->range.running;
+		scan->due_ns += scan->running ? 0 : s->plan.scan_ns;
 		return;
 	}
 	if (scan->unsure != 0) {

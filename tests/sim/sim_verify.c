@@ -547,6 +547,7 @@ void sim_verify_quiet(struct sim *s)
 			sim_violation(s, "X-LEAK: port %u still holds %u buffers", port,
 				      sim_net_held(s->net, port));
 	}
+	sim_range_audit(s);
 }
 
 #define SEARCH_STEPS_MAX 400000000ull /* a few CPU seconds, after which a key is undecided */

@@ -140,6 +140,7 @@ static const struct {
 	[CAIRN_MESSAGE_NEXT] = { bridge_stream_next, false },
 	[CAIRN_MESSAGE_CLOSE] = { bridge_stream_close, false },
 	[CAIRN_MESSAGE_SYNC] = { bridge_watch_sync, false },
+	[CAIRN_MESSAGE_RANGE] = { bridge_scan_open, false },
 	[CAIRN_MESSAGE_SCAN] = { bridge_scan_open, false },
 	[CAIRN_MESSAGE_WATCH] = { bridge_watch_open, false },
 	[CAIRN_MESSAGE_OBSERVE] = { bridge_observer_open, false },

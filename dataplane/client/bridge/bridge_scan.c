@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "dataplane/client/handle/local_limit.h"
 
 #define SCAN_OPERATIONS_MAX 64u
@@ -24,18 +25,26 @@ struct bridge_scan {
 	char reason[CAIRN_ERROR_BYTES]; /* of a local failure, or empty */
 	struct cairn_scan *scan;
 	enum cairn_status error; /* has ended the scan, or OK */
-	struct cairn_scan_options options;
-	uint8_t prefix[CAIRN_KEY_BYTES_MAX];
+	bool is_range;
+	struct cairn_range_options options;
+	uint8_t keys[4][CAIRN_KEY_BYTES_MAX]; /* the prefix and the bounds */
 };
 
 /* ---- the scanner's thread -------------------------------------------------------------------- */
+
+static int open_items(struct bridge_scan *s)
+{
+	if (s->is_range)
+		return cairn_range_open(s->scanner->c, &s->options, &s->scan);
+	return direct_listing_open(s->scanner->c, s->options.prefix, s->options.values, &s->scan);
+}
 
 /* An error that follows items is returned for the next request. */
 static enum cairn_status fetch_items(struct bridge_scan *s, struct bridge_call *call)
 {
 	const struct cairn_found *found;
 
-	if (!s->scan && cairn_scan_open(s->scanner->c, &s->options, &s->scan) != 0) {
+	if (!s->scan && open_items(s) != 0) {
 		call->out_of_memory = true;
 		return CAIRN_BUSY;
 	}
@@ -222,15 +231,50 @@ static void scan_stream_close(struct cairn_bridge *b, struct bridge_stream *stre
 		bridge_respond(b, call, CAIRN_OK);
 }
 
+/* Returns why the request is invalid, or NULL. The keys of *o point into the request. */
+static const char *parse_options(const struct bridge_part *request, struct cairn_range_options *o)
+{
+	struct cairn_bytes *bounds[] = { &o->start, &o->after, &o->before };
+	struct cairn_bytes parts = request->parts;
+	struct bridge_part part;
+
+	o->prefix = request->key;
+	o->values = !(request->header.code & CAIRN_MESSAGE_KEYS_ONLY);
+	if (request->header.kind != CAIRN_MESSAGE_RANGE)
+		return NULL;
+	o->reverse = request->header.code & CAIRN_MESSAGE_REVERSE;
+	o->limit = (uint64_t)request->header.number;
+	for (size_t i = 0; i < ARRAY_LEN(bounds) && bridge_part_take(&parts, &part); i++)
+		*bounds[i] = part.key;
+	return request->header.number < 0 ? "the limit must not be negative" : cairn_range_error(o);
+}
+
+static void copy_keys(struct bridge_scan *s)
+{
+	struct cairn_bytes *keys[] = { &s->options.prefix, &s->options.start, &s->options.after,
+				       &s->options.before };
+
+	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+		if (keys[i]->bytes != 0)
+			memcpy(s->keys[i], keys[i]->data, keys[i]->bytes);
+		keys[i]->data = s->keys[i];
+	}
+}
+
 /* Takes the least used of BRIDGE_SCANNERS. On failure, responds to the call and returns NULL. */
 static struct bridge_scan *scan_create(struct cairn_bridge *b, struct bridge_call *call,
 				       struct bridge_scanner *scanners)
 {
-	struct cairn_bytes prefix = call->request.key;
+	struct cairn_range_options options = { 0 };
+	const char *error = parse_options(&call->request, &options);
 	struct bridge_scan *s;
 
-	if (prefix.bytes > CAIRN_KEY_BYTES_MAX) {
+	if (options.prefix.bytes > CAIRN_KEY_BYTES_MAX) {
 		bridge_respond(b, call, CAIRN_TOO_LARGE);
+		return NULL;
+	}
+	if (error) {
+		bridge_fail(b, call, CAIRN_BAD_REQUEST, error);
 		return NULL;
 	}
 	s = calloc(1, sizeof(*s));
@@ -243,9 +287,9 @@ static struct bridge_scan *scan_create(struct cairn_bridge *b, struct bridge_cal
 		if (scanners[i].user_count < s->scanner->user_count)
 			s->scanner = &scanners[i];
 	s->scanner->user_count++;
-	memcpy(s->prefix, prefix.data, prefix.bytes);
-	s->options.prefix = (struct cairn_bytes) { s->prefix, prefix.bytes };
-	s->options.values = !(call->request.header.code & CAIRN_MESSAGE_KEYS_ONLY);
+	s->is_range = call->request.header.kind == CAIRN_MESSAGE_RANGE;
+	s->options = options;
+	copy_keys(s);
 	return s;
 }
 

@@ -1,6 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/client/core/client_scan.h"
 
+void scan_resume_take(struct scan_resume *resume, uint32_t prefix_bytes, const uint8_t *value,
+		      uint32_t value_bytes)
+{
+	struct scan_item last;
+
+	if (!scan_item_last(value, value_bytes, &last) || last.key_bytes < prefix_bytes)
+		return;
+	resume->bytes = (uint16_t)(last.key_bytes - prefix_bytes);
+	memcpy(resume->suffix, last.key + prefix_bytes, resume->bytes);
+}
+
+void scan_resume_ask(const struct scan_resume *resume, struct client_op *op)
+{
+	if (op->key_bytes == 0) { /* for all keys, a walk is faster than the index */
+		op->flags &= (uint8_t)~WIRE_BY_KEY;
+		return;
+	}
+	op->flags |= WIRE_BY_KEY;
+	if (resume && scan_place(op->expected) == SCAN_BY_KEY) {
+		op->value = resume->suffix;
+		op->value_bytes = resume->bytes;
+	}
+}
+
 void client_scan_ask(const struct client_scan *s, struct client_op *op)
 {
 	must(!s->ended);
@@ -10,6 +34,8 @@ void client_scan_ask(const struct client_scan *s, struct client_op *op)
 	op->shard = s->shard;
 	op->expected = s->cursor;
 	op->flags = s->flags;
+	if (s->flags & WIRE_BY_KEY)
+		scan_resume_ask(&s->resume, op);
 }
 
 static void shard_end(struct client_scan *s, uint32_t shard_count)
@@ -35,6 +61,9 @@ void client_scan_answer(struct client_scan *s, struct op_ts cursor, const uint8_
 	s->part.keys += load_u32(value);
 	s->part.key_bytes += load_u32(value + 4);
 	s->part.value_bytes += load_u64(value + 8);
+	if (scan_place(cursor) == SCAN_BY_KEY)
+		scan_resume_take(&s->resume, s->flags & WIRE_EXCEPT ? 0 : s->prefix_bytes, value,
+				 value_bytes);
 	if (scan_place(cursor) == SCAN_END)
 		shard_end(s, shard_count);
 }

@@ -14,6 +14,19 @@ struct client_scan_sum {
 	uint64_t keys, key_bytes, value_bytes;
 };
 
+/* Where a scan with WIRE_BY_KEY continues: the last key, without the prefix. */
+struct scan_resume {
+	uint16_t bytes;
+	uint8_t suffix[KEY_BYTES_MAX];
+};
+
+/* Records the end of a response. */
+void scan_resume_take(struct scan_resume *resume, uint32_t prefix_bytes, const uint8_t *value,
+		      uint32_t value_bytes);
+
+/* Completes a request whose cursor is set. `resume` may be NULL unless the cursor needs it. */
+void scan_resume_ask(const struct scan_resume *resume, struct client_op *op);
+
 struct client_scan {
 	uint8_t prefix[KEY_BYTES_MAX];
 	uint16_t prefix_bytes;
@@ -23,7 +36,8 @@ struct client_scan {
 	struct op_ts cursor;	    /* within `shard`; {0, 0} at its start */
 	struct client_scan_sum sum; /* finished shards, plus keys resolved by a GET */
 	struct client_scan_sum part;
-	uint64_t versions_above; /* the cluster's version base, sent with the last cursor */
+	struct scan_resume resume; /* with WIRE_BY_KEY, the cursor alone is no position */
+	uint64_t versions_above;   /* the cluster's version base, sent with the last cursor */
 };
 
 /* Fills in the next request. The caller sets server, any, timeout_ns and tag. */

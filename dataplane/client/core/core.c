@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/client/core/owners.h"
 #include "replication/core/wire/changes.h"
+#include "replication/core/wire/range.h"
 #include "replication/core/hidden_data.h"
 
 #define RETRY_BACKOFF_MAX 2u
@@ -637,6 +638,8 @@ static struct op *next_op(const struct client_core *c, const struct server_sessi
 static bool is_known(const struct client_core *c, const struct server_session *ss,
 		     const struct op *op)
 {
+	if (op->many && op->type == WIRE_SCAN)
+		return release_supports(ss->release, FEATURE_RANGES);
 	if (op->many || op->poll)
 		return release_supports(ss->release, op->many ? FEATURE_GET_MANY : FEATURE_WATCHES);
 	if (op->type == WIRE_TXN)
@@ -663,6 +666,19 @@ static void refuse_unknown(struct client_core *c, struct server_session *ss)
 		retry_refused(c, op, STATUS_OLD_RELEASE);
 }
 
+static void adapt_scan(const struct client_core *c, const struct server_session *ss,
+		       const struct op *op, struct wire_message *m)
+{
+	/* An older node walks its store. It restarts the shard if the cursor is another node's. */
+	if (!release_supports(ss->release, FEATURE_RANGES)) {
+		m->flags &= (uint8_t)~RANGE_FLAGS;
+		m->value_bytes = 0;
+	}
+	/* A retransmitted range asks for one datagram, which is rarely lost. */
+	if (op->many && op->state == OP_RESEND)
+		store_u16(op_blob(c, op) + op->key_bytes, 0);
+}
+
 static uint32_t output_requests(struct client_core *c, struct server_session *ss, uint8_t *payload)
 {
 	uint32_t offset = WIRE_HEADER_BYTES;
@@ -686,7 +702,9 @@ static uint32_t output_requests(struct client_core *c, struct server_session *ss
 
 		if (!datagram_max_fits(c, ss, op, offset) || !is_known(c, ss, op))
 			break;
-		if (op->many) { /* a retransmission asks for one datagram, which is rarely lost */
+		if (m.type == WIRE_SCAN) {
+			adapt_scan(c, ss, op, &m);
+		} else if (op->many) { /* a retransmission asks for one datagram */
 			m.type = WIRE_GET_MANY;
 			m.ts = (struct op_ts) { op->state == OP_RESEND ? 0 : op->many->bytes_max,
 						0 };

@@ -163,7 +163,10 @@ struct client_op {
 	bool watch, poll;
 	uint8_t hold_ms; /* without `poll`: is added to each wait before the request is repeated */
 	uint8_t owner; /* enum client_owner */
-	/* Makes a GET a multi-get of the keys in `value`. The core owns it until the completion. */
+	/*
+	 * Makes a GET a multi-get of the keys in `value`, or receives the page of a SCAN with
+	 * WIRE_RANGE. The core owns it until the completion.
+	 */
 	struct client_many *many;
 };
 

@@ -224,6 +224,8 @@ static bool result_fits(const struct op *op, const struct wire_message *m)
 		return false;
 	if (m->value_bytes > VALUE_BYTES_MAX)
 		return op->type == WIRE_GET && !op->many && m->status == STATUS_OK;
+	if (op->many && op->type == WIRE_SCAN) /* a page, or a cursor instead */
+		return m->value_bytes <= 8 && m->flags == 0;
 	if (op->many)
 		return m->value_bytes == 0 && m->flags == 0 &&
 		       (m->status == STATUS_OK) == (m->type == WIRE_VALUES);
@@ -406,6 +408,8 @@ static void on_values(struct client_core *c, struct server_session *ss, const st
 		c->counters.drop_unmatched++;
 	} else if (append_part(op->many, session_index(c, ss), m)) {
 		m->value_bytes = 0;
+		if (op->type == WIRE_SCAN) /* a page has no cursor */
+			m->ts = (struct op_ts) { 0 };
 		on_result(c, ss, h, m);
 	}
 }

@@ -205,7 +205,7 @@ uint8_t route_server(struct client_core *c, const struct client_op *submitted, u
 
 	if (!submitted->any)
 		return submitted->server;
-	if (!submitted->starts_there && !names_shard(submitted->type))
+	if (!submitted->starts_there && (!names_shard(submitted->type) || submitted->many))
 		server = leader_server(c, shard);
 	if (server != SERVER_NONE) {
 		if (op)

@@ -13,6 +13,7 @@ static uint64_t value_bytes(const struct client_op *op)
 	case WIRE_CAS:
 	case WIRE_UNLOCK:
 	case WIRE_TXN:
+	case WIRE_SCAN:
 		return value;
 	case WIRE_CASV:
 		return (uint64_t)op->compare_bytes + value;

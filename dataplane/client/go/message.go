@@ -35,6 +35,7 @@ const (
 	kindClose     = C.CAIRN_MESSAGE_CLOSE
 	kindSync      = C.CAIRN_MESSAGE_SYNC
 	kindScan      = C.CAIRN_MESSAGE_SCAN
+	kindRange     = C.CAIRN_MESSAGE_RANGE
 	kindWatch     = C.CAIRN_MESSAGE_WATCH
 	kindObserve   = C.CAIRN_MESSAGE_OBSERVE
 	kindLock      = C.CAIRN_MESSAGE_LOCK
@@ -44,6 +45,7 @@ const (
 
 	flagPrefix   = C.CAIRN_MESSAGE_PREFIX
 	flagKeysOnly = C.CAIRN_MESSAGE_KEYS_ONLY
+	flagReverse  = C.CAIRN_MESSAGE_REVERSE
 	flagTry      = C.CAIRN_MESSAGE_TRY
 
 	headerBytes = C.sizeof_struct_cairn_message

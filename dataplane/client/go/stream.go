@@ -56,7 +56,7 @@ func (s stream) each(ctx context.Context, visit func(*message) error) error {
 	}
 }
 
-// A ReadOption modifies a scan or a watch.
+// A ReadOption modifies a scan, a range or a watch.
 type ReadOption uint16
 
 // KeysOnly omits the values.
@@ -72,7 +72,31 @@ func flags(options []ReadOption) (code uint16) {
 // Scan calls visit for the keys with a prefix, until that returns an error, which Scan then
 // returns. The keys are unordered and may repeat. A scan is not a snapshot.
 func (c *Client) Scan(ctx context.Context, prefix string, visit func(Entry) error, options ...ReadOption) error {
-	s, err := c.open(ctx, message{kind: kindScan, key: prefix, code: flags(options)})
+	return c.entries(ctx, message{kind: kindScan, key: prefix, code: flags(options)}, visit)
+}
+
+// A Range selects keys. Its bounds are whole keys that start with the prefix, or empty.
+type Range struct {
+	Prefix  string
+	Start   string // only keys from this one upwards; excludes After
+	After   string // only greater keys
+	Before  string // only smaller keys
+	Limit   int    // the maximum number of keys, or 0 for all
+	Reverse bool   // descending order
+}
+
+// Range is like Scan, but visits the keys in byte order and at most once. It is not a snapshot.
+func (c *Client) Range(ctx context.Context, r Range, visit func(Entry) error, options ...ReadOption) error {
+	request := message{kind: kindRange, key: r.Prefix, code: flags(options), number: int64(r.Limit),
+		parts: []message{{key: r.Start}, {key: r.After}, {key: r.Before}}}
+	if r.Reverse {
+		request.code |= flagReverse
+	}
+	return c.entries(ctx, request, visit)
+}
+
+func (c *Client) entries(ctx context.Context, request message, visit func(Entry) error) error {
+	s, err := c.open(ctx, request)
 	if err != nil {
 		return err
 	}

@@ -39,6 +39,13 @@ enum cairn_status direct_scan(struct cairn *c, const struct client_scan *s,
 			      const struct cairn_op *op);
 uint32_t direct_shard_count(const struct cairn *c);
 
+/*
+ * Opens a range of all keys with a prefix, which is available whenever a scan is. If the nodes
+ * cannot serve ranges, the remaining keys come from a scan, and may be unordered or repeat.
+ */
+int direct_listing_open(struct cairn *c, struct cairn_bytes prefix, bool values,
+			struct cairn_scan **ret);
+
 /* Makes this configured endpoint the current server, until an operation fails over. */
 void direct_prefer(struct cairn *c, uint32_t server);
 

@@ -177,8 +177,7 @@ static bool append(struct ids *ids, uint64_t id)
 static enum cairn_status scan_timers(struct cairn *c, uint32_t owner_digits, struct ids *ids)
 {
 	uint8_t prefix[LEASE_KEY_BYTES];
-	const struct cairn_scan_options options = { .prefix = { prefix,
-								LEASE_HEAD_BYTES + owner_digits } };
+	const struct cairn_bytes timers = { prefix, LEASE_HEAD_BYTES + owner_digits };
 	const struct cairn_found *found;
 	enum cairn_status status;
 	struct cairn_scan *scan;
@@ -186,7 +185,7 @@ static enum cairn_status scan_timers(struct cairn *c, uint32_t owner_digits, str
 
 	lease_record_key(prefix, LEASE_RECORD_TIMER,
 			 (uint64_t)client_core_principal(c->core) << LEASE_OWNER_SHIFT);
-	if (cairn_scan_open(c, &options, &scan) != 0)
+	if (direct_listing_open(c, timers, false, &scan) != 0)
 		return CAIRN_BUSY;
 	while ((status = cairn_scan_next(scan, &found)) == CAIRN_OK) {
 		if (found->key.bytes == LEASE_KEY_BYTES &&

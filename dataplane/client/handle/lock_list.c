@@ -47,15 +47,14 @@ static int compare_keys(const void *left, const void *right)
 
 static enum cairn_status find_queues(struct lister *l, struct cairn_bytes prefix)
 {
-	const struct cairn_scan_options options = { .prefix = { l->buffer,
-								LEASE_HEAD_BYTES + prefix.bytes } };
+	const struct cairn_bytes queues = { l->buffer, LEASE_HEAD_BYTES + prefix.bytes };
 	const struct cairn_found *found;
 	enum cairn_status status;
 	struct cairn_scan *scan;
 
 	lease_record_key(l->buffer, LEASE_RECORD_QUEUE, 0);
 	memcpy(l->buffer + LEASE_HEAD_BYTES, prefix.data, prefix.bytes);
-	if (cairn_scan_open(l->c, &options, &scan) != 0)
+	if (direct_listing_open(l->c, queues, false, &scan) != 0)
 		return CAIRN_BUSY;
 	do {
 		status = cairn_scan_next(scan, &found);

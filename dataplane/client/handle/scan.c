@@ -7,8 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "dataplane/client/core/client_scan.h"
-#include "dataplane/client/handle/client_priv.h"
+#include "dataplane/client/handle/scan_priv.h"
 #include "replication/core/crc.h"
 
 #define RETRY_NS 20000000u
@@ -18,26 +17,6 @@
 
 _Static_assert(sizeof(struct cairn_scan_options) == 64, "interface");
 _Static_assert(sizeof(struct cairn_sum) == 24, "interface");
-
-struct cairn_scan {
-	struct cairn *c;
-	struct client_scan scan; /* position after the current response */
-	bool values;
-	uint64_t cluster; /* cluster ID in the first response */
-	uint8_t server;	  /* server that issued the cursor */
-	bool lost;	  /* that server is unresponsive, so another may restart the shard */
-	/* The current response, with the shard and cursor of its request. */
-	uint16_t shard;
-	struct op_ts from;
-	uint32_t count, next; /* number of keys; next one to return */
-	struct scan_item item[SCAN_ITEMS_MAX];
-	bool read[SCAN_ITEMS_MAX]; /* result[i] is valid */
-	struct cairn_result result[SCAN_ITEMS_MAX];
-	uint8_t answer[SCAN_BYTES_MAX];
-	struct cairn_found found;
-	uint8_t *large; /* the current value, if too large for a result */
-	size_t large_bytes;
-};
 
 static int cursor_parse(const char *text, struct client_scan *ret_scan)
 {
@@ -65,6 +44,7 @@ int cairn_scan_open(struct cairn *c, const struct cairn_scan_options *options,
 	if (!s)
 		return -ENOMEM;
 	s->c = c;
+	s->left = UINT64_MAX;
 	s->values = options->values != 0;
 	s->scan.flags = options->checksums != 0 ? WIRE_SUMS : 0;
 	s->server = (uint8_t)c->current;
@@ -81,8 +61,10 @@ int cairn_scan_open(struct cairn *c, const struct cairn_scan_options *options,
 
 void cairn_scan_close(struct cairn_scan *scan)
 {
-	if (scan)
-		free(scan->large);
+	if (!scan)
+		return;
+	free(scan->merge.lanes);
+	free(scan->large);
 	free(scan);
 }
 
@@ -92,6 +74,9 @@ char *cairn_scan_place(const struct cairn_scan *s, char *text)
 	uint16_t shard = s->scan.shard;
 	struct op_ts at = s->scan.cursor;
 
+	text[0] = '\0';
+	if (s->ordered)
+		return text;
 	if (s->next < s->count) {
 		shard = s->shard;
 		at = s->from;
@@ -125,7 +110,8 @@ static void on_response(struct cairn_scan *s, uint32_t shard_count)
 	memcpy(s->answer, r->value, bytes);
 	while (s->count < SCAN_ITEMS_MAX &&
 	       scan_item_read(s->answer, bytes, &offset, &s->item[s->count]))
-		s->read[s->count++] = false;
+		if (range_contains(&s->rest, s->item[s->count].key, s->item[s->count].key_bytes))
+			s->read[s->count++] = false;
 }
 
 static enum cairn_status request_page(struct cairn_scan *s)
@@ -161,7 +147,7 @@ static enum cairn_status request_page(struct cairn_scan *s)
 
 static bool needs_read(const struct cairn_scan *s, uint32_t i)
 {
-	return (s->values || s->item[i].unsure) && !s->read[i];
+	return ((s->values && !s->item[i].value) || s->item[i].unsure) && !s->read[i];
 }
 
 /* Reads the next key, and as many following keys as there are free operation slots. */
@@ -226,6 +212,7 @@ static bool yield_key(struct cairn_scan *s, enum cairn_status *ret_status)
 	s->next++;
 	s->found = (struct cairn_found) {
 		.key = { item->key, item->key_bytes },
+		.value = { item->value, item->value ? item->value_bytes : 0 },
 		.value_bytes = item->value_bytes,
 		.checksum = item->crc,
 		.version = { item->ts.version, writer_node(item->ts.writer),
@@ -234,11 +221,20 @@ static bool yield_key(struct cairn_scan *s, enum cairn_status *ret_status)
 	if (!read)
 		return true;
 	s->found.value_bytes = r->value_bytes;
-	s->found.checksum = s->scan.flags ? crc32c(value, r->value_bytes) : 0;
+	s->found.checksum = s->scan.flags & WIRE_SUMS ? crc32c(value, r->value_bytes) : 0;
 	s->found.version = r->version;
 	if (s->values)
 		s->found.value = (struct cairn_bytes) { value, r->value_bytes };
 	return r->status == CAIRN_OK;
+}
+
+/* Returns whether a listing must give up on order, because the nodes have no complete index. */
+static bool must_scan(const struct cairn_scan *s, enum cairn_status status, uint64_t start_ns)
+{
+	if (!s->ordered || !s->may_scan || s->next < s->count)
+		return false;
+	return status == CAIRN_OLD_RELEASE ||
+	       (status == CAIRN_BUSY && client_clock_ns() - start_ns >= s->c->timeout_ns / 2);
 }
 
 enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found **ret_found)
@@ -248,13 +244,14 @@ enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found
 	for (;;) {
 		enum cairn_status status = CAIRN_OK;
 
-		if (s->next == s->count && s->scan.ended)
+		if (s->left == 0 || (s->next == s->count && s->scan.ended))
 			return CAIRN_NOT_FOUND;
 		/* The cluster has been replaced, which invalidates the cursor. */
 		if (s->cluster != 0 && s->cluster != client_core_cluster(s->c->core))
 			return CAIRN_CONFLICT;
 		if (s->next < s->count && !needs_read(s, s->next)) {
 			if (yield_key(s, &status)) {
+				s->left--;
 				*ret_found = &s->found;
 				return CAIRN_OK;
 			}
@@ -263,10 +260,15 @@ enum cairn_status cairn_scan_next(struct cairn_scan *s, const struct cairn_found
 		} else if (s->next < s->count) {
 			read_ahead(s);
 		} else {
-			status = request_page(s);
+			status = s->ordered ? range_fill(s) : request_page(s);
 		}
 		if (status == CAIRN_OK)
 			continue;
+		if (must_scan(s, status, start_ns)) {
+			s->ordered = false;
+			start_ns = client_clock_ns();
+			continue;
+		}
 		/* Keep retrying, since a failover is normally shorter than the timeout. */
 		if ((status != CAIRN_NOT_SERVING && status != CAIRN_BUSY) ||
 		    client_clock_ns() - start_ns >= s->c->timeout_ns)
@@ -285,7 +287,7 @@ enum cairn_status cairn_count(struct cairn *c, struct cairn_bytes prefix, struct
 
 	if (rc)
 		return rc == -EINVAL ? CAIRN_TOO_LARGE : CAIRN_BUSY;
-	s->scan.flags = WIRE_COUNT;
+	s->scan.flags = WIRE_COUNT | WIRE_BY_KEY;
 	/* Only keys that needed a GET are returned individually. */
 	while ((status = cairn_scan_next(s, &found)) == CAIRN_OK) {
 		s->scan.sum.keys++;

@@ -46,8 +46,9 @@ struct cairn_message {
 
 /* The bits of `code` in requests that open a stream. */
 #define CAIRN_MESSAGE_PREFIX	1u /* WATCH */
-#define CAIRN_MESSAGE_KEYS_ONLY 2u /* WATCH, SCAN */
+#define CAIRN_MESSAGE_KEYS_ONLY 2u /* WATCH, SCAN, RANGE */
 #define CAIRN_MESSAGE_TRY	4u /* LOCK; see CAIRN_LOCK_TRY */
+#define CAIRN_MESSAGE_REVERSE	8u /* RANGE */
 
 /* Each comment lists the fields of the request and, after the arrow, those of the response. */
 enum cairn_message_kind {
@@ -104,6 +105,11 @@ enum cairn_message_kind {
 	 */
 	CAIRN_MESSAGE_LOCK = 51,    /* key (a name), value, code, ttl_ns */
 	CAIRN_MESSAGE_SESSION = 52, /* ttl_ns */
+	/*
+	 * key (a prefix), code, number (the limit, or 0). The keys of up to three parts are the
+	 * bounds start, after and before of cairn_range_open. Items are PUT.
+	 */
+	CAIRN_MESSAGE_RANGE = 53,
 
 	/* Items. A PUT has key, value and version, and in a watch ttl_ns. A DELETE has a key. */
 	CAIRN_MESSAGE_SYNCED = 64,

@@ -73,6 +73,39 @@ enum cairn_status cairn_scan_next(struct cairn_scan *scan, const struct cairn_fo
 char *cairn_scan_place(const struct cairn_scan *scan, char *text);
 
 /*
+ * A range is a scan that returns keys in byte order and at most once, also across a failover. Its
+ * cost depends on the keys that it returns, and not on the size of the store. It returns every key
+ * that exists from cairn_range_open to the end, up to the limit. Each value was current at some
+ * moment in that time. A range is not a snapshot, and misses a key created behind its position.
+ *
+ * Bounds are whole keys that start with the prefix, and need not exist. An empty bound is absent.
+ * To continue in a later range, pass the last key as `after`, or as `before` in reverse.
+ * Zero-initialise the options before setting fields. All keys are copied.
+ */
+struct cairn_range_options {
+	struct cairn_bytes prefix; /* empty for all keys */
+	struct cairn_bytes start;  /* only keys from this one upwards; excludes `after` */
+	struct cairn_bytes after;  /* only greater keys */
+	struct cairn_bytes before; /* only smaller keys */
+	uint64_t limit;		   /* maximum number of keys, or 0 for all */
+	uint32_t reverse;	   /* nonzero for descending order */
+	uint32_t values;	   /* nonzero to fetch values */
+	uint64_t zeros[4];	   /* reserved */
+};
+
+/*
+ * cairn_range_open returns 0, -ENOMEM, or -EINVAL if the options are invalid. cairn_range_error
+ * returns a constant text that explains why, or NULL for valid options.
+ *
+ * Use cairn_scan_next and cairn_scan_close on the result. A range has no cairn_scan_place, which
+ * writes an empty text. It fails with CAIRN_OLD_RELEASE if all reachable nodes are older than
+ * 0.5.0, and with CAIRN_BUSY if they are still indexing their keys after the handle's timeout.
+ */
+int cairn_range_open(struct cairn *c, const struct cairn_range_options *options,
+		     struct cairn_scan **ret);
+const char *cairn_range_error(const struct cairn_range_options *options);
+
+/*
  * Counts the keys with this prefix and the total sizes of those keys and their values. The result
  * is exact if there are no concurrent writes. Fails like cairn_scan_next, and sets *ret only on
  * CAIRN_OK.

@@ -11,7 +11,7 @@ void scan_begin(struct scan_answer *a, uint8_t flags, uint32_t bytes_max)
 	a->place = 0;
 	a->summed = 0;
 	a->flags = flags;
-	a->read_only = false;
+	a->read_only = a->values = false;
 	a->bytes = SCAN_HEAD_BYTES;
 	a->bytes_max = (uint32_t)min_u64(bytes_max, SCAN_BYTES_MAX);
 	memset(a->value, 0, SCAN_HEAD_BYTES);
@@ -22,18 +22,26 @@ static uint32_t length_of(const struct entry *e)
 	return value_length(e->flags, entry_value(e), e->value_bytes);
 }
 
+/* The client reads a value with GET if it is large, or too long even for an empty response. */
+static bool includes_value(const struct scan_answer *a, const struct entry *e)
+{
+	return a->values && entry_is_settled(e) && value_plain(value_of_entry(e)).flags == 0 &&
+	       !lock_is_record(e->blob, e->key_bytes) &&
+	       SCAN_HEAD_BYTES + SCAN_ITEM_BYTES + e->key_bytes + length_of(e) <= a->bytes_max;
+}
+
 /* Appends an item for the key. Returns false if the response is full. */
 static bool append_item(struct scan_answer *a, const struct entry *e, uint32_t place, bool unsure)
 {
-	uint32_t bytes = SCAN_ITEM_BYTES + e->key_bytes;
+	bool has_value = !unsure && includes_value(a, e);
+	uint32_t bytes = e->key_bytes + (has_value ? length_of(e) : 0);
 	bool sum = (a->flags & WIRE_SUMS) != 0 && !unsure;
 	uint8_t *out = a->value + a->bytes;
 	struct op_ts ts = entry_visible_ts(e);
 
-	if (a->bytes != SCAN_HEAD_BYTES &&
-	    (a->bytes + bytes > a->bytes_max || a->summed > SCAN_SUMS_MAX))
+	if (!scan_fits(a, bytes) || a->summed > SCAN_SUMS_MAX)
 		return false;
-	out[0] = unsure;
+	out[0] = unsure ? SCAN_UNSURE : has_value ? SCAN_VALUE : SCAN_KEY;
 	store_u16(out + 1, e->key_bytes);
 	store_u32(out + 3, unsure ? 0 : length_of(e));
 	store_u64(out + 7, unsure ? 0 : ts.version);
@@ -42,7 +50,10 @@ static bool append_item(struct scan_answer *a, const struct entry *e, uint32_t p
 	store_u32(out + 23, sum ? value_crc(e->flags, entry_value(e), e->value_bytes) : 0);
 	a->summed += sum ? e->value_bytes : 0;
 	memcpy(out + SCAN_ITEM_BYTES, e->blob, e->key_bytes);
-	a->bytes += bytes;
+	if (has_value)
+		memcpy(out + SCAN_ITEM_BYTES + e->key_bytes, value_plain(value_of_entry(e)).data,
+		       length_of(e));
+	a->bytes += SCAN_ITEM_BYTES + bytes;
 	return true;
 }
 
@@ -54,6 +65,11 @@ bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool
 	bool unsure = overdue ||
 		      (!exists && e->version != 0 && e->state != HERMES_VALID && !a->read_only);
 
+	/* A range reports only committed writes. */
+	if ((a->flags & WIRE_RANGE) && exists && !entry_is_settled(e) && !a->read_only) {
+		unsure = true;
+		exists = false;
+	}
 	/* Its transaction may have committed. */
 	if (entry_is_locked(e) || (entry_is_pending(e) && !a->read_only) ||
 	    sequence_is_key(e->blob, e->key_bytes)) {
@@ -71,26 +87,64 @@ bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool
 	return true;
 }
 
-bool scan_item_read(const uint8_t *value, uint32_t bytes, uint32_t *offset,
-		    struct scan_item *ret_item)
+void scan_add_passed(struct scan_answer *a, const uint8_t *key, uint16_t key_bytes)
+{
+	uint8_t *out = a->value + a->bytes;
+
+	must(scan_fits(a, key_bytes));
+	memset(out, 0, SCAN_ITEM_BYTES);
+	out[0] = SCAN_PASSED;
+	store_u16(out + 1, key_bytes);
+	memcpy(out + SCAN_ITEM_BYTES, key, key_bytes);
+	a->bytes += SCAN_ITEM_BYTES + key_bytes;
+}
+
+void scan_end_with_count(struct scan_answer *a, uint32_t keys)
+{
+	store_u32(a->value, keys);
+	a->place = SCAN_END;
+}
+
+static bool read_any(const uint8_t *value, uint32_t bytes, uint32_t *offset,
+		     struct scan_item *ret_item)
 {
 	const uint8_t *in = value + *offset;
-	uint32_t left = bytes - *offset, key_bytes;
+	uint32_t left = bytes - *offset, key_bytes, value_bytes;
 
-	if (left < SCAN_ITEM_BYTES)
+	if (*offset > bytes || left < SCAN_ITEM_BYTES)
 		return false;
 	key_bytes = load_u16(in + 1);
 	if (key_bytes == 0 || key_bytes > KEY_BYTES_MAX || left - SCAN_ITEM_BYTES < key_bytes)
 		return false;
+	value_bytes = in[0] == SCAN_VALUE ? load_u32(in + 3) : 0;
+	if (left - SCAN_ITEM_BYTES - key_bytes < value_bytes)
+		return false;
 	*ret_item = (struct scan_item) {
 		.key = in + SCAN_ITEM_BYTES,
+		.value = in[0] == SCAN_VALUE ? in + SCAN_ITEM_BYTES + key_bytes : NULL,
 		.ts = { load_u64(in + 7), load_u32(in + 15) },
 		.value_bytes = load_u32(in + 3),
 		.place = load_u32(in + 19),
 		.crc = load_u32(in + 23),
 		.key_bytes = (uint16_t)key_bytes,
-		.unsure = in[0] != 0,
+		.unsure = in[0] == SCAN_UNSURE,
 	};
-	*offset += SCAN_ITEM_BYTES + key_bytes;
+	*offset += SCAN_ITEM_BYTES + key_bytes + value_bytes;
 	return true;
+}
+
+bool scan_item_read(const uint8_t *value, uint32_t bytes, uint32_t *offset,
+		    struct scan_item *ret_item)
+{
+	return *offset < bytes && value[*offset] != SCAN_PASSED &&
+	       read_any(value, bytes, offset, ret_item);
+}
+
+bool scan_item_last(const uint8_t *value, uint32_t bytes, struct scan_item *ret_item)
+{
+	uint32_t offset = SCAN_HEAD_BYTES;
+
+	while (read_any(value, bytes, &offset, ret_item))
+		continue;
+	return offset != SCAN_HEAD_BYTES;
 }

@@ -18,7 +18,7 @@
  *
  * One item follows for each listed key:
  *
- *    0  u8 1 if possibly deleted (check with GET; not in the totals)   1  u16 key bytes
+ *    0  u8 enum scan_kind   1  u16 key bytes
  *    3  u32 value bytes   7  u64 version   15  u32 writer   19  u32 position after the key
  *   23  u32 CRC32C of the value with WIRE_SUMS, otherwise 0   27  the key
  */
@@ -26,25 +26,36 @@
 #define CAIRN_REPLICATION_CORE_WIRE_SCAN_H
 
 #include "replication/core/entry.h"
+#include "replication/core/wire/range.h"
 
 #define SCAN_BYTES_MAX	848u
 #define SCAN_HEAD_BYTES 16u
 #define SCAN_ITEM_BYTES 27u
-#define SCAN_SUMS_MAX	65536u	   /* value bytes checksummed per request */
-#define SCAN_END	UINT32_MAX /* the position after the last key */
+#define SCAN_SUMS_MAX	65536u	       /* value bytes checksummed per request */
+#define SCAN_END	UINT32_MAX     /* the position after the last key */
+#define SCAN_BY_KEY	(SCAN_END - 1) /* the position is a key (range.h) */
 #define SCAN_ITEMS_MAX	((SCAN_BYTES_MAX - SCAN_HEAD_BYTES) / (SCAN_ITEM_BYTES + 1u))
+
+enum scan_kind {
+	SCAN_KEY,
+	SCAN_UNSURE, /* possibly deleted: check with GET; not in the totals */
+	SCAN_VALUE,  /* ranges: the value follows the key */
+	SCAN_PASSED, /* in key order, the last item may only report how far the node has searched */
+};
 
 struct scan_answer {
 	uint32_t place; /* position at which the next request resumes */
 	uint32_t bytes, bytes_max;
 	uint32_t summed; /* value bytes checksummed */
-	uint8_t flags;	 /* from the request: WIRE_COUNT, WIRE_SUMS */
+	uint8_t flags;	 /* from the request: WIRE_COUNT, WIRE_SUMS, WIRE_RANGE */
+	bool values;	 /* RANGE_VALUES */
 	bool read_only;	 /* of the view, in which no GET could settle an update in flight */
-	uint8_t value[SCAN_BYTES_MAX];
+	uint8_t value[RANGE_PAGE_BYTES_MAX];
 };
 
 struct scan_item {
 	const uint8_t *key;
+	const uint8_t *value; /* NULL unless the response contains it */
 	struct op_ts ts;
 	uint64_t value_bytes;
 	uint32_t place;
@@ -67,7 +78,22 @@ void scan_begin(struct scan_answer *a, uint8_t flags, uint32_t bytes_max);
  */
 bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool overdue);
 
-/* Decodes the item at *offset (initially SCAN_HEAD_BYTES) and advances. False at the end. */
+/* Returns whether the response has space for an item with this many bytes of key and value. */
+static inline bool scan_fits(const struct scan_answer *a, uint32_t bytes)
+{
+	return a->bytes == SCAN_HEAD_BYTES || a->bytes + SCAN_ITEM_BYTES + bytes <= a->bytes_max;
+}
+
+/* Adds an item of the kind SCAN_PASSED, which must fit. */
+void scan_add_passed(struct scan_answer *a, const uint8_t *key, uint16_t key_bytes);
+
+/* Makes an empty response the last one of a count. */
+void scan_end_with_count(struct scan_answer *a, uint32_t keys);
+
+/* Decodes the last item of any kind. Returns false if the response has none. */
+bool scan_item_last(const uint8_t *value, uint32_t bytes, struct scan_item *ret_item);
+
+/* Decodes the key at *offset (initially SCAN_HEAD_BYTES) and advances. False at the end. */
 bool scan_item_read(const uint8_t *value, uint32_t bytes, uint32_t *offset,
 		    struct scan_item *ret_item);
 

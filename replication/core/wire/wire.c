@@ -7,6 +7,7 @@
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
 #include "replication/core/txn/get_many.h"
+#include "replication/core/wire/range.h"
 #include "replication/core/hidden.h"
 #include "replication/core/hidden_data.h"
 
@@ -79,8 +80,8 @@ static const struct shape shapes[] = {
 	[WIRE_CAS] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
 	[WIRE_INCR] = { REQUEST, UPDATE_FLAGS, true, KEY, EXACTLY(8) },
 	[WIRE_CASV] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
-	[WIRE_SCAN] = { REQUEST, WIRE_COUNT | WIRE_SUMS | WIRE_EXCEPT | WIRE_HIDDEN, false, 0,
-			KEY_BYTES_MAX, EXACTLY(0) },
+	[WIRE_SCAN] = { REQUEST, WIRE_COUNT | WIRE_SUMS | WIRE_EXCEPT | WIRE_HIDDEN | RANGE_FLAGS,
+			false, 0, KEY_BYTES_MAX, 0, RANGE_REQUEST_BYTES_MAX },
 	[WIRE_EDIT] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, EDIT_HEAD_BYTES,
 			EDIT_VALUE_BYTES_MAX },
 	[WIRE_EDIT_DEL] = { REQUEST, UPDATE_FLAGS, true, KEY, EDIT_HEAD_BYTES,
@@ -394,12 +395,14 @@ static __attribute__((noinline)) enum wire_verdict decode_any(const uint8_t *in,
 		return WIRE_SHORT;
 	if ((in[1] & ~shape->flags) != 0 || (load_u32(in + 20) != 0 && !shape->prior))
 		return WIRE_BAD_FIELD;
-	if ((in[1] & WIRE_TOMBSTONE) && value_bytes != 0)
+	if ((in[1] & WIRE_TOMBSTONE) && value_bytes != 0 && in[0] != WIRE_SCAN)
 		return WIRE_BAD_FIELD;
 	if (!fields_ok(in, kind))
 		return WIRE_BAD_FIELD;
 	fill(&m, in, kind);
 	if ((kind == WIRE_REQUEST && !edit_ok(&m)) || !meta_ok(&m, kind, shape->value_max))
+		return WIRE_BAD_FIELD;
+	if (m.type == WIRE_SCAN && !range_request_ok(&m))
 		return WIRE_BAD_FIELD;
 	if (m.type == WIRE_GET_MANY && (!get_many_keys_ok(m.value, m.value_bytes) ||
 					(m.flags != 0 && m.key_bytes != GET_MANY_MERGED_KEY_BYTES)))

@@ -220,9 +220,7 @@ static void park(struct wire_message *m, uint32_t count)
 
 static void a_request_spans_poll_iterations(void **state)
 {
-	struct wire_message m = { .type = WIRE_SCAN,
-				  .key = (const uint8_t *)"t89",
-				  .key_bytes = 3 };
+	struct wire_message m = { .type = WIRE_SCAN, .flags = WIRE_COUNT };
 
 	start(state);
 	fill();
@@ -234,7 +232,7 @@ static void a_request_spans_poll_iterations(void **state)
 	rig_turn(2ull * STAY * RIG_TURN_NS);
 	assert_int_equal(rig.replies, 1);
 	assert_int_equal(scan_place(rig.reply[0].ts), SCAN_END);
-	assert_int_equal(load_u32(rig.reply[0].value), 1);
+	assert_int_equal(load_u32(rig.reply[0].value), 2 * STAY);
 
 	/* A retransmission gets the partial result. */
 	park(&m, 1);

@@ -500,9 +500,9 @@ static void what_a_key_costs(void **state)
 	uint64_t n = 0;
 
 	(void)state;
-	assert_in_range(store_size(&config), 83ull * config.keys_max, 85ull * config.keys_max);
+	assert_in_range(store_size(&config), 95ull * config.keys_max, 97ull * config.keys_max);
 	config.keys_max = 1u << 31;
-	assert_in_range(store_size(&config), 83ull * config.keys_max, 85ull * config.keys_max);
+	assert_in_range(store_size(&config), 95ull * config.keys_max, 97ull * config.keys_max);
 	for (; insert(s, key, 16, 16) != NULL; n++)
 		store_u64(key, n + 1);
 	assert_in_range(n, (32 << 20) / 37, (32 << 20) / 36);

@@ -6,8 +6,8 @@
  */
 #include <stdlib.h>
 
+#include "dataplane/client/core/client_scan.h"
 #include "dataplane/client/core/log/clog_priv.h"
-#include "replication/core/wire/scan.h"
 
 #define SCANS_MAX 4u
 #define BATCH_MAX 512u
@@ -29,6 +29,7 @@ struct clog_sweep {
 	uint32_t pending, count, next;
 	bool again; /* another pass is needed */
 	struct suspect batch[BATCH_MAX];
+	struct scan_resume resume[SHARDS_MAX];
 };
 
 _Static_assert(SHARDS_MAX <= 64, "a bitmap of shards");
@@ -101,6 +102,7 @@ static void on_page(const struct clog_request *q, const struct client_completion
 {
 	struct clog_sweep *s = q->log->trim.sweep;
 	uint32_t offset = SCAN_HEAD_BYTES;
+	uint8_t prefix[CLOG_KEY_BYTES];
 	struct scan_item item;
 
 	s->pending--;
@@ -116,6 +118,8 @@ static void on_page(const struct clog_request *q, const struct client_completion
 	while (s->count < BATCH_MAX &&
 	       scan_item_read(done->value, done->value_bytes, &offset, &item))
 		note(q->log, &item);
+	scan_resume_take(&s->resume[q->number], clog_prefix_write(q->log->name, prefix),
+			 done->value, done->value_bytes);
 	if (scan_place(done->ts) == SCAN_END)
 		s->finished |= 1ull << q->number;
 }
@@ -132,6 +136,8 @@ static bool list_keys(struct clog *log, struct clog_sweep *s)
 	bool unfinished = false;
 
 	for (uint16_t shard = 0; shard < log->client->core->shard_count; shard++) {
+		struct client_op op = { .type = WIRE_SCAN, .key = prefix, .shard = shard };
+
 		if (s->finished >> shard & 1)
 			continue;
 		unfinished = true;
@@ -140,13 +146,11 @@ static bool list_keys(struct clog *log, struct clog_sweep *s)
 			continue;
 		s->lanes[shard].busy = true;
 		s->pending++;
+		op.key_bytes = clog_prefix_write(log->name, prefix);
+		op.expected = s->lanes[shard].cursor;
+		scan_resume_ask(&s->resume[shard], &op);
 		clog_submit((struct clog_request) { log, on_page, .number = shard },
-			    (struct clog_key) { .kind = CLOG_KEY_OTHER },
-			    (struct client_op) { .type = WIRE_SCAN,
-						 .key = prefix,
-						 .key_bytes = clog_prefix_write(log->name, prefix),
-						 .shard = shard,
-						 .expected = s->lanes[shard].cursor });
+			    (struct clog_key) { .kind = CLOG_KEY_OTHER }, op);
 	}
 	return unfinished;
 }

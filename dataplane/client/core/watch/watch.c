@@ -26,6 +26,8 @@ static void destroy(struct watch *w)
 	LIST_REMOVE(w, all);
 	watch_keys_free(w);
 	free(w->timers);
+	for (uint32_t i = 0; w->lanes && i < w->lane_count; i++)
+		free(w->lanes[i].resume);
 	free(w->lanes);
 	free(w);
 }

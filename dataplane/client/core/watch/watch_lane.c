@@ -4,6 +4,8 @@
  * gap. A barrier is a SCAN without a cursor, which a node serves only if it has every committed
  * update. Barriers choose the node, detect that it is cut off, and begin each sync.
  */
+#include <stdlib.h>
+
 #include "dataplane/client/core/watch/watch_priv.h"
 
 #define MS		    1000000u
@@ -185,6 +187,15 @@ static void on_page(struct watch_request *q, const struct client_completion *don
 	while (scan_item_read(done->value, done->value_bytes, &offset, &item))
 		watch_keys_note(w, l, (struct cairn_bytes) { item.key, item.key_bytes },
 				item.unsure ? NULL : &item);
+	if (scan_place(done->ts) == SCAN_BY_KEY) {
+		if (!l->resume)
+			l->resume = calloc(1, sizeof(*l->resume));
+		if (!l->resume) {
+			w->error = STATUS_BUSY;
+			return;
+		}
+		scan_resume_take(l->resume, w->config.key_bytes, done->value, done->value_bytes);
+	}
 	l->scan_cursor = done->ts;
 	l->scanning = scan_place(done->ts) != SCAN_END;
 	if (!l->scanning)
@@ -205,6 +216,7 @@ static void send_scan(struct watch *w, struct lane *l)
 	op.flags = w->config.kind == CHANGES_LOCKS ? WIRE_COUNT : 0; /* still lists locked keys */
 	op.flags |= watch_has_sums(w) ? WIRE_SUMS : 0;
 	op.expected = l->scan_cursor;
+	scan_resume_ask(l->resume, &op);
 	l->listing = true;
 	watch_submit(&(struct watch_request) { w, on_page, l, .number = l->scan }, &op);
 }

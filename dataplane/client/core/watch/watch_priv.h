@@ -9,9 +9,9 @@
 
 #include <sys/queue.h>
 
+#include "dataplane/client/core/client_scan.h"
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/watch/watch.h"
-#include "replication/core/wire/scan.h"
 
 #define WATCH_EVENTS_MAX 64u /* reads in flight plus events that have not been taken */
 
@@ -43,10 +43,11 @@ struct lane {
 	struct op_ts origin; /* the response to the last barrier: a cursor that starts a scan */
 	struct op_ts cursor; /* in the change feed; {0, 0} before the first poll at this node */
 	struct op_ts scan_cursor;
-	uint64_t barrier_ns; /* when the next barrier is due */
-	uint64_t served_ns;  /* since when the lane has been failing, if it is */
-	uint32_t scan;	     /* counts the scans */
-	uint32_t operation;  /* the poll in flight, for core_hurry, or NONE */
+	struct scan_resume *resume; /* NULL until a scan needs more than one page */
+	uint64_t barrier_ns;	    /* when the next barrier is due */
+	uint64_t served_ns;	    /* since when the lane has been failing, if it is */
+	uint32_t scan;		    /* counts the scans */
+	uint32_t operation;	    /* the poll in flight, for core_hurry, or NONE */
 	uint16_t shard;
 	uint8_t server;
 	uint8_t first;	  /* the server that the next barrier tries first */

@@ -381,6 +381,12 @@ class AsyncClient(BaseClient[_LoopBridge]):
         request = m.encode(m.SCAN, prefix, code=0 if values else m.KEYS_ONLY)
         return AsyncStream(self, request, m.as_entry)
 
+    def range(self, prefix: Data = b"", *, start: Data | None = None, after: Data | None = None,
+              before: Data | None = None, limit: int | None = None, reverse: bool = False,
+              values: bool = True) -> AsyncStream[Entry]:
+        request = m.encode_range(prefix, (start, after, before), limit, reverse, values)
+        return AsyncStream(self, request, m.as_entry)
+
     async def count(self, prefix: Data = b"") -> int:
         return m.decode(await self._call(m.encode(m.COUNT, prefix))).number
 

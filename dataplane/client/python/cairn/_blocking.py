@@ -416,6 +416,14 @@ class Client(BaseClient[_ThreadBridge]):
         """Iterates over the keys with a prefix. They are unordered and may repeat."""
         return Stream(self, m.encode(m.SCAN, prefix, code=0 if values else m.KEYS_ONLY), m.as_entry)
 
+    def range(self, prefix: Data = b"", *, start: Data | None = None, after: Data | None = None,
+              before: Data | None = None, limit: int | None = None, reverse: bool = False,
+              values: bool = True) -> Stream[Entry]:
+        """Iterates over the keys with a prefix in byte order. The bounds are whole keys, of which
+        only `start` is inclusive. A range is not a snapshot."""
+        request = m.encode_range(prefix, (start, after, before), limit, reverse, values)
+        return Stream(self, request, m.as_entry)
+
     def count(self, prefix: Data = b"") -> int:
         """Counts the keys with a prefix."""
         return m.decode(self._scan_all(m.encode(m.COUNT, prefix))).number

@@ -16,8 +16,8 @@ from ._types import (AnyLease, Data, Duration, Entry, Event, EventType, Leader, 
  LEADER) = range(1, 15)
 IF_VERSION, IF_VALUE, IF_NUMBER, ELSE = range(16, 20)
 NEXT, CLOSE, SYNC = range(32, 35)
-SCAN, WATCH, OBSERVE, LOCK, SESSION = range(48, 53)
-PREFIX, KEYS_ONLY, TRY = 1, 2, 4
+SCAN, WATCH, OBSERVE, LOCK, SESSION, RANGE = range(48, 54)
+PREFIX, KEYS_ONLY, TRY, REVERSE = 1, 2, 4, 8
 
 UPDATES = {PUT, DELETE, INCR, EXPIRE, TXN, RENEW, REVOKE}
 ABSENT = Version(0, 0, 0)
@@ -104,6 +104,15 @@ def encode_lock(name: Data, value: Data, ttl: Duration, code: int) -> bytes:
 
 def encode_watch(key: Data, prefix: bool, values: bool) -> bytes:
     return encode(WATCH, key, code=(PREFIX if prefix else 0) | (0 if values else KEYS_ONLY))
+
+
+def encode_range(prefix: Data, bounds: tuple[Data | None, ...], limit: int | None, reverse: bool,
+                 values: bool) -> bytes:
+    if limit is not None and limit < 1:
+        raise BadRequestError(f"limit={limit!r}: must be at least 1, or None for all keys")
+    keys = [to_bytes(b"" if bound is None else bound, "bound", KEY_BYTES_MAX) for bound in bounds]
+    return encode(RANGE, prefix, code=(REVERSE if reverse else 0) | (0 if values else KEYS_ONLY),
+                  number=limit or 0, parts=[encode(0, key) for key in keys])
 
 
 def kind_of(request: bytes) -> int:

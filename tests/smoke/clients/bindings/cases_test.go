@@ -168,6 +168,24 @@ func TestScans(t *testing.T) {
 	is(t, c.Scan(ctx, k, func(e cairn.Entry) error { equal(t, len(e.Value), 0); return stop }, cairn.KeysOnly), stop)
 }
 
+func TestRanges(t *testing.T) {
+	c, k := start(t)
+	for _, letter := range "fbdaec" {
+		must(c.Put(ctx, k+string(letter), []byte{byte(letter)}))
+	}
+	for want, r := range map[string]cairn.Range{
+		"abcdef": {Prefix: k},
+		"cd":     {Prefix: k, After: k + "b", Limit: 2},
+		"dcb":    {Start: k + "b", Before: k + "e", Reverse: true},
+	} {
+		got := ""
+		is(t, c.Range(ctx, r, func(e cairn.Entry) error { got += string(e.Value); return nil }), nil)
+		equal(t, got, want)
+	}
+	is(t, c.Range(ctx, cairn.Range{Prefix: k, After: "!"}, nil), cairn.ErrBadRequest)
+	is(t, c.Range(ctx, cairn.Range{Limit: -1}, nil), cairn.ErrBadRequest)
+}
+
 func TestWatches(t *testing.T) {
 	c, k := start(t)
 	version := must(c.Put(ctx, k+"/key", large))

@@ -154,6 +154,18 @@ class Operations(Shared):
                          dict.fromkeys(wanted, b""))
         self.assertEqual(await done(self.c.count(self.k)), len(wanted))
 
+    async def test_ranges(self):
+        keys = [f"{self.k}/{i:02}".encode() for i in range(20)]
+        await done(self.c.txn(then=[txn.put(key, key) for key in keys]))
+        for options, wanted in (({}, keys), ({"after": keys[3], "limit": 2}, keys[4:6]),
+                                ({"start": keys[3], "before": keys[6], "reverse": True},
+                                 keys[5:2:-1])):
+            self.assertEqual([e.value for e in await drain(self.c.range(self.k, **options))],
+                             wanted)
+        for text, options in ("the prefix", {"after": "!"}), ("limit=0", {"limit": 0}):
+            with self.assertRaisesRegex(cairn.BadRequestError, text):
+                await drain(self.c.range(self.k, **options))
+
     async def test_watches(self):
         c, k = self.c, self.k + "/key"
         version = await done(c.put(k, LARGE[:200000]))
