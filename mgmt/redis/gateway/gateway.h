@@ -55,6 +55,7 @@ struct gateway {
 	uint64_t started_ns;
 	uint64_t split_ns; /* when a command was last divided, or 0 */
 	uint64_t random, random_cursor;
+	size_t flush_versions; /* held by the running flushes */
 	struct {
 		uint64_t connections, rejected, evicted, protocol_errors, wrong_passwords;
 		uint64_t bytes_in, bytes_out;

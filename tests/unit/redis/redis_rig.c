@@ -204,8 +204,8 @@ static void scan(struct rig *r, struct operation *o)
 		struct rig_key *k = &r->key[place ^ (r->life * 37 % 64)];
 		struct entry e = { .blob = k->name.data,
 				   .key_bytes = (uint16_t)k->name.bytes,
-				   .version = 1,
-				   .writer = 1 };
+				   .version = k->version,
+				   .writer = writer_make(1, 1) };
 
 		if (exists(r, k) && text_begins(buffer_text(&k->name), prefix) != except &&
 		    text_hash(buffer_text(&k->name), 0) % RIG_SHARDS == o->scan.shard &&

@@ -439,6 +439,31 @@ static void test_flushdb_fails_with_deletes_in_flight(void **state)
 	talk(&a, "flushdb;dbsize", "+OK;:0 ");
 }
 
+/* A flush used to delete keys that were written after other keys had disappeared. */
+static void test_flushdb_keeps_later_writes(void **state)
+{
+	char command[1024] = "mset";
+	uint32_t updates;
+
+	(void)state;
+	for (uint32_t i = 0; i < 500; i++) {
+		char old[80];
+
+		snprintf(old, sizeof(old), "mset a%u 1 b%u 1 c%u 1 d%u 1", i, i, i, i);
+		talk(&a, old, "+OK");
+	}
+	for (uint32_t i = 0; i < 500; i += 25)
+		snprintf(command + strlen(command), 32, " a%u 2 new%u 2", i, i);
+	updates = rig->count.updates;
+	say(&a, "flushdb async");
+	while (rig->count.updates == updates)
+		rig_step(rig);
+	talk(&b, command, "+OK");
+	assert_true(rig->count.updates < updates + 1500);
+	hears(&a, "+OK");
+	talk(&a, "dbsize", ":40 ");
+}
+
 static void test_who_does_not_read_is_bounded(void **state)
 {
 	struct rig_client deaf[12];
@@ -934,6 +959,7 @@ int main(void)
 		TEST(test_messages_leave_the_store_to_the_data),
 		TEST(test_a_scan_outlives_its_node),
 		TEST(test_dbsize_counts_one_database),
+		TEST(test_flushdb_keeps_later_writes),
 		TEST(test_flushdb_fails_with_deletes_in_flight),
 		TEST(test_who_does_not_read_is_bounded),
 		TEST(test_strangers_and_the_stubborn_are_closed),

@@ -3,14 +3,21 @@
 
 #include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/store/version_set.h"
 #include "mgmt/redis/store/walk.h"
+#include "replication/core/database.h"
 
 #define COUNT_DEFAULT 10
-#define PAGES_MIN     64   /* SCAN reads this many pages before returning fewer than COUNT keys */
-#define FLUSH_BATCH   256u /* deletes that start together, so that they share log writes */
-#define FLUSH_WINDOW  512u /* FLUSHDB stops scanning while this many deletes are unfinished */
+#define PAGES_MIN     64     /* SCAN reads this many pages before returning fewer than COUNT keys */
+#define FLUSH_BATCH   256u   /* deletes that start together, so that they share log writes */
+#define FLUSH_WINDOW  512u   /* FLUSHDB stops scanning while this many deletes are unfinished */
+#define FLUSH_SMALL   65536u /* a flush of fewer keys is never refused */
+#define FLUSH_SHARED  (1u << 20) /* versions that concurrent flushes may always hold */
 
-enum purpose { FOR_SCAN, FOR_KEYS, FOR_RANDOM, FOR_SIZE, FOR_FLUSH };
+_Static_assert(CALL_DATABASES == DATABASE_COUNT, "the nodes count each database");
+
+/* FOR_VERSIONS is the first pass of a flush. */
+enum purpose { FOR_SCAN, FOR_KEYS, FOR_RANDOM, FOR_SIZE, FOR_VERSIONS, FOR_FLUSH };
 
 /* A listed key that must be read or deleted. */
 struct candidate {
@@ -19,6 +26,7 @@ struct candidate {
 	struct list link; /* in search.held */
 	struct text name;
 	struct buffer key;
+	struct cairn_version version; /* FOR_VERSIONS */
 	bool is_wanted;
 	uint8_t name_data[];
 };
@@ -31,6 +39,7 @@ struct search {
 	int64_t wanted, pages;
 	bool has_wrapped; /* RANDOMKEY has restarted from cursor 0 */
 
+	struct version_set versions; /* that a flush deletes */
 	struct reply found;
 	size_t count;
 	struct { /* the results at the start of the shard, to roll back to if it restarts */
@@ -59,6 +68,8 @@ static void finish(struct search *s, enum outcome outcome)
 
 	while ((link = list_take(&s->held)))
 		candidate_free(CONTAINER(link, struct candidate, link));
+	r->gateway->flush_versions -= s->versions.count;
+	version_set_free(&s->versions);
 	buffer_free(&s->found.out);
 	buffer_release(&r->connection->account, s, sizeof(*s));
 	request_finish(r, outcome_after(outcome, r->changed));
@@ -68,6 +79,10 @@ static void begin_walk(struct search *s, struct text prefix, uint64_t cursor, ui
 {
 	s->mark.shard = -1;
 	s->is_walking = true;
+	if (s->purpose != FOR_SCAN && s->purpose != FOR_RANDOM) /* those need a numeric cursor */
+		flags |= WIRE_BY_KEY;
+	if (flags & WIRE_COUNT)
+		flags |= WIRE_TALLY;
 	walk_begin(&s->walk, prefix, cursor, flags);
 }
 
@@ -92,6 +107,24 @@ static void wrap(struct search *s)
 	begin_matching(s, 0);
 }
 
+static void begin_deleting(struct search *s)
+{
+	s->purpose = FOR_FLUSH;
+	begin_matching(s, 0);
+}
+
+/* Clients retry a slow flush. Smaller flushes yield, so that the retries cannot exhaust memory. */
+static void record_version(struct search *s, struct text name, struct cairn_version version)
+{
+	size_t *all = &s->request->gateway->flush_versions;
+	size_t own = s->versions.count, others = *all - own;
+
+	if ((own >= FLUSH_SMALL && others > max_u64(own, FLUSH_SHARED)) ||
+	    !version_set_add(&s->versions, name, version))
+		s->outcome = OUTCOME_BUSY;
+	*all = others + s->versions.count;
+}
+
 static void reply_found(struct search *s)
 {
 	struct reply *reply = &s->request->reply;
@@ -101,7 +134,7 @@ static void reply_found(struct search *s)
 		reply_array(reply, 2);
 		reply_bulk(reply, text_of_integer((int64_t)walk_cursor(&s->walk), buf));
 	}
-	if (s->purpose == FOR_FLUSH)
+	if (s->purpose >= FOR_VERSIONS)
 		reply_ok(reply);
 	else if (s->purpose == FOR_SIZE)
 		reply_integer(reply, (int64_t)s->count);
@@ -123,8 +156,10 @@ static void page_done(struct search *s)
 
 	if (ended && (s->walk.scan.flags & WIRE_COUNT))
 		s->count += s->walk.scan.sum.keys;
-	if (s->outcome != OUTCOME_OK || (is_dead && s->purpose != FOR_FLUSH))
+	if (s->outcome != OUTCOME_OK || (is_dead && s->purpose < FOR_VERSIONS))
 		finish(s, s->outcome);
+	else if (ended && s->purpose == FOR_VERSIONS && s->versions.count != 0)
+		begin_deleting(s);
 	else if (ended && s->purpose == FOR_RANDOM && s->count == 0 && !s->has_wrapped)
 		wrap(s);
 	else if (ended && (s->walk.scan.flags & WIRE_EXCEPT))
@@ -164,7 +199,7 @@ static bool is_wanted(const struct search *s, struct text key)
 	const struct user *user = request_user(s->request);
 
 	return text_matches(s->pattern, key) && user &&
-	       user_may_use(user, key, s->purpose == FOR_FLUSH);
+	       user_may_use(user, key, s->purpose >= FOR_VERSIONS);
 }
 
 static size_t candidate_run(struct job *j, struct item *item)
@@ -177,6 +212,10 @@ static size_t candidate_run(struct job *j, struct item *item)
 		m->is_wanted = item_exists(item, true);
 		return 0;
 	}
+	if (s->purpose == FOR_VERSIONS) {
+		m->version = item_version(item);
+		return 0;
+	}
 	layout_key(m->name, &key);
 	if (layout_is_long(m->name) && item_type(item) != ITEM_NONE && item->key.data)
 		key.text = item->key;
@@ -184,7 +223,8 @@ static size_t candidate_run(struct job *j, struct item *item)
 		       (!s->type.data || text_is(s->type, keys_type_name(item_type(item))));
 	m->key.bytes = 0;
 	buffer_add(&m->key, key.text);
-	if (m->is_wanted && s->purpose == FOR_FLUSH)
+	if (m->is_wanted && s->purpose == FOR_FLUSH &&
+	    version_set_has(&s->versions, m->name, item_version(item)))
 		item_delete(item);
 	return 0;
 }
@@ -197,6 +237,8 @@ static void candidate_done(struct job *j, enum outcome outcome)
 	s->request->changed |= (j->wrote && outcome == OUTCOME_OK) || outcome == OUTCOME_UNKNOWN;
 	if (outcome != OUTCOME_OK)
 		s->outcome = outcome;
+	else if (m->version.number != 0)
+		record_version(s, m->name, m->version);
 	else if (m->is_wanted)
 		take(s, buffer_text(&m->key));
 	candidate_free(m);
@@ -213,6 +255,13 @@ static void visit(struct search *s, const struct scan_item *item)
 	if (!layout_key(name, &key) || (key.db != s->request->db && !s->all_databases) ||
 	    (!is_long && s->purpose != FOR_SIZE && !is_wanted(s, key.text)))
 		return;
+	if (!item->unsure && s->purpose == FOR_VERSIONS) {
+		record_version(s, name,
+			       (struct cairn_version) { item->ts.version,
+							writer_node(item->ts.writer),
+							writer_incarnation(item->ts.writer) });
+		return;
+	}
 	if (!item->unsure && (!is_long || s->purpose == FOR_SIZE) && !s->type.data &&
 	    s->purpose != FOR_FLUSH) {
 		take(s, key.text);
@@ -224,6 +273,7 @@ static void visit(struct search *s, const struct scan_item *item)
 	*m = (struct candidate) { .job = { .run = candidate_run, .done = candidate_done },
 				  .search = s,
 				  .name = { m->name_data, name.bytes } };
+	m->job.needs_version = s->purpose >= FOR_VERSIONS;
 	memcpy(m->name_data, name.data, name.bytes);
 	list_init(&m->link);
 	list_add(&s->held, &m->link);
@@ -373,8 +423,9 @@ bool keyspace_parse_flush(struct request *r)
 
 void keyspace_flush(struct request *r)
 {
-	struct search *s = search_new(r, FOR_FLUSH);
+	struct search *s = search_new(r, FOR_VERSIONS);
 
+	s->versions.seed = r->gateway->queues.by_name.seed;
 	s->all_databases = text_is(r->argv[0], "flushall");
 	if (keyspace_parse_flush(r))
 		begin_matching(s, 0);

@@ -2,6 +2,9 @@
 /*
  * keyspace.h: commands that scan a database: SCAN, KEYS, RANDOMKEY, DBSIZE, FLUSHDB and FLUSHALL.
  * They do not block other clients, and list or delete only keys that the user may access.
+ *
+ * A flush first records the version of every key, and then deletes the keys that still have those
+ * versions. It therefore never deletes a write that follows its first visible effect.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_KEYSPACE_H
 #define CAIRN_MGMT_REDIS_GATEWAY_KEYSPACE_H
