@@ -481,11 +481,11 @@ static const struct ctl_command commands[] = {
 	 "--prune 0 imports, and lists the keys to prune without deleting them.",
 	 options_import, kv_import, 1, 1, CTL_CHANGES},
 	{"kv list", "[PREFIX]", "List keys, one per line",
-	 "Keys are unordered. A key that exists throughout the scan is listed at least\n"
-	 "once; a key written or deleted during the scan may or may not be listed. The\n"
+	 "Keys are in byte order. For the next page, pass the last key to --after. A key\n"
+	 "that is written or deleted during the listing may or may not appear. The\n"
 	 "output is valid input for kv export --keys. With -o json, prints one object per\n"
 	 "line, including the version and size.",
-	 options_nodes, kv_list, 0, 1, CTL_LOOKS},
+	 options_kv_list, kv_list, 0, 1, CTL_LOOKS},
 	{"kv count", "[PREFIX]", "Count keys and the total size of keys and values",
 	 NULL, options_nodes, kv_count, 0, 1, CTL_LOOKS},
 	{"kv endpoints", "", "Print the endpoints that kv commands use by default",
@@ -500,7 +500,7 @@ static const struct ctl_command commands[] = {
 	 "and \\xHH. With -o json, prints one object per line and encodes data that is not\n"
 	 "UTF-8 as {\"base64\": \"..\"}. kv import reads both formats.\n"
 	 "With --keys, records follow the order of that file; otherwise they are\n"
-	 "unordered. With --node, all keys are read from that replica.\n"
+	 "in byte order. With --node, all keys are read from that replica.\n"
 	 "An export omits TTLs, and warns if any key has one. A backup preserves them.",
 	 options_export, kv_export, 0, 1, CTL_LOOKS},
 	{"lease grant", "TTL", "Create a lease and print its ID",

@@ -363,8 +363,15 @@ static const struct ctl_option options_hosted_export[] = {
 static const struct ctl_option options_hosted_delete[] = {
 	{"yes", NULL, "do not ask for confirmation", 'y'}, OPTION_SOCKET, OPTION_DIR, {0},
 };
+#define OPTIONS_RANGE \
+	{"start", "KEY", "only this key and greater ones", 0}, \
+	{"after", "KEY", "only keys greater than this one", 0}, \
+	{"before", "KEY", "only keys less than this one", 0}, \
+	{"limit", "N", "stop after N keys", 0}, \
+	{"reverse", NULL, "use descending order", 0}
+static const struct ctl_option options_kv_list[] = {OPTIONS_NODES, OPTIONS_RANGE, {0}};
 static const struct ctl_option options_export[] = {
-	OPTIONS_KV, OPTIONS_PIPE,
+	OPTIONS_KV, OPTIONS_PIPE, OPTIONS_RANGE,
 	{"keys", "FILE", "export only the keys in the first column of FILE (- for stdin)", 'k'},
 	{"keys-format", "tsv|..", "format of the --keys file; see kv import --format", 0},
 	{"with-version", NULL, "print KEY<TAB>VALUE<TAB>VERSION", 0},

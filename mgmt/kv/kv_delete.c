@@ -144,7 +144,8 @@ static int run(const struct ctl_call *call, struct deletion *d, const char *text
 	if (sum.keys > 0) {
 		rc = confirm(call, prefix, &sum);
 		if (!rc)
-			rc = kv_scan_open(&d->pipe.target, text, &d->scan);
+			d->scan = kv_range_open(client,
+						&(struct kv_range) { .options.prefix = prefix });
 		if (!rc)
 			rc = kv_record_open(call, &d->pipe.history);
 		if (!rc)

@@ -15,6 +15,8 @@
 struct export
 {
 	struct kv_source keys;
+	struct kv_range range;
+	uint64_t limit;		 /* of the records, or 0 */
 	struct cairn_scan *scan; /* NULL: the keys are given */
 	enum cairn_status ended; /* why it found no more */
 	uint64_t found, missing, failed, large, malformed;
@@ -25,11 +27,17 @@ struct export
 	struct kv_pipe *pipe;
 };
 
+static bool is_at_limit(const struct export *ex)
+{
+	return ex->limit != 0 && ex->found + ex->failed >= ex->limit;
+}
+
 static bool next_scanned(struct export *ex, struct kv_record *record)
 {
 	const struct cairn_found *found;
 
-	ex->ended = kv_scan_next(ex->scan, ex->pipe->record_ns, &found);
+	ex->ended = is_at_limit(ex) ? CAIRN_NOT_FOUND
+				    : kv_scan_next(ex->scan, ex->pipe->record_ns, &found);
 	if (ex->ended != CAIRN_OK)
 		return false;
 	return kv_record_set(record, 0, found->key, (struct cairn_bytes) { 0 });
@@ -94,6 +102,8 @@ static bool export_done(void *user, const struct kv_record *r, const struct cair
 	struct export *ex = user;
 	uint64_t count;
 
+	if (is_at_limit(ex))
+		return true;
 	if (result->status == CAIRN_OK) {
 		ex->found++;
 		ex->timed += result->number != 0;
@@ -158,7 +168,11 @@ static int open_keys(const struct ctl_call *call, struct export *ex)
 	const char *keys = args_option(call, "keys");
 
 	if (!keys)
-		return CTL_EXIT_OK;
+		return kv_range_parse(call, call->argument[0], &ex->range);
+	if (kv_range_option(call))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "specify only one of them",
+				   "kv export takes --%s or --keys, not both",
+				   kv_range_option(call));
 	if (call->argument_count > 0)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0424", "specify only one of them",
 				   "kv export takes a PREFIX or --keys, not both");
@@ -186,8 +200,13 @@ int kv_export(const struct ctl_call *call)
 		rc = open_keys(call, &ex);
 	if (!rc)
 		rc = kv_pipe_connect(&pipe, call);
+	/* A key that is deleted before it is read must not count towards the limit. */
+	ex.limit = ex.range.options.limit;
+	ex.range.options.limit = 0;
+	if (ex.limit != 0)
+		pipe.window = (uint32_t)min_u64(pipe.window, ex.limit);
 	if (!rc && !args_option(call, "keys"))
-		rc = kv_scan_open(&pipe.target, call->argument[0], &ex.scan);
+		ex.scan = kv_range_open(pipe.target.client, &ex.range);
 	if (!rc)
 		rc = kv_record_open(call, &pipe.history);
 	if (rc)

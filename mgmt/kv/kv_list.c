@@ -25,8 +25,11 @@ int kv_scan_open(const struct kv_target *target, const char *prefix, struct cair
 
 int kv_scan_fail(enum cairn_status status)
 {
-	return output_fail(kv_exit(status), "CAIRN-0430",
-			   kv_fix(status, "check cairnctl health, then retry"),
+	const char *fix = status == CAIRN_BUSY
+				  ? "retry; a node that has just started must first index its keys"
+				  : "check cairnctl health, then retry";
+
+	return output_fail(kv_exit(status), "CAIRN-0430", kv_fix(status, fix),
 			   "the key scan did not complete: %s", cairn_status_name(status));
 }
 
@@ -50,19 +53,20 @@ int kv_list(const struct ctl_call *call)
 	struct kv_target target;
 	struct cairn_scan *scan;
 	enum cairn_status status;
-	int rc = kv_connect(call, 64, &target);
+	struct kv_range range;
+	int rc = kv_range_parse(call, call->argument[0], &range);
 
+	if (!rc)
+		rc = kv_connect(call, 64, &target);
 	if (rc)
 		return rc;
-	rc = kv_scan_open(&target, call->argument[0], &scan);
-	if (!rc) {
-		while ((status = cairn_scan_next(scan, &found)) == CAIRN_OK && !output_broken())
-			print_key(call, found);
-		cairn_scan_close(scan);
-		rc = output_flush();
-		if (!rc && status != CAIRN_NOT_FOUND)
-			rc = kv_scan_fail(status);
-	}
+	scan = kv_range_open(target.client, &range);
+	while ((status = cairn_scan_next(scan, &found)) == CAIRN_OK && !output_broken())
+		print_key(call, found);
+	cairn_scan_close(scan);
+	rc = output_flush();
+	if (!rc && status != CAIRN_NOT_FOUND)
+		rc = kv_scan_fail(status);
 	cairn_close(target.client);
 	return rc;
 }

@@ -8,6 +8,20 @@
 /* A NULL prefix selects all keys. Prints any error and returns an exit code. */
 int kv_scan_open(const struct kv_target *target, const char *prefix, struct cairn_scan **ret_scan);
 
+/* The keys that a command selects. `options` points into `keys`. */
+struct kv_range {
+	struct cairn_range_options options;
+	bool needs_order; /* otherwise nodes without an ordered index will do */
+	uint8_t keys[4][CAIRN_KEY_BYTES_MAX];
+};
+
+/* Returns the name of a range option that the command has, or NULL. */
+const char *kv_range_option(const struct ctl_call *call);
+
+/* A NULL prefix selects all keys. Prints any error and returns an exit code. */
+int kv_range_parse(const struct ctl_call *call, const char *prefix, struct kv_range *range);
+struct cairn_scan *kv_range_open(struct cairn *client, const struct kv_range *range);
+
 /*
  * Like cairn_scan_next() and cairn_count() over all keys, but wait up to patience_ns for an
  * unavailable cluster, so that an outage does not abort a long job. A suspension of this process

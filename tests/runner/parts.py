@@ -79,6 +79,10 @@ def prometheus(runner):
     runner.check("download Prometheus", "unpack_programs prometheus")
 
 
+def etcd(runner):
+    runner.check("download etcd", "unpack_programs etcd-server")
+
+
 def valkey(runner):
     runner.check("download Valkey and the newest Redis",
                  "fetch_current_programs valkey-server redis-server && { ! apt-cache show "
@@ -130,7 +134,7 @@ PARTS = {
     "cluster": Part("membership, networking and fault injection", "lab network", root=True),
     "storage": Part("crashes, corruption, compaction and recovery", "lab network", root=True),
     "clients": Part("libcairn and its bindings, import, backup and TTLs",
-                    "lab network bindings backups", root=True),
+                    "lab network bindings backups", root=True, before=etcd),
     "operations": Part("command line, remote access and monitoring", "lab network browser",
                        root=True, before=prometheus),
     "redis": Part("the gateway against Redis's tests and client libraries", "lab network redis",

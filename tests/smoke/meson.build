@@ -96,6 +96,7 @@ smoke_tests = {
     'scheduled_backups': {'timeout': 180},
     'overload': {'timeout': 120},
     'programs': {'timeout': 120},
+    'ranges': {'timeout': 300},
     'restore_full': {'timeout': 180},
     'retries': {'timeout': 180},
     'shard_count': {'timeout': 180},
