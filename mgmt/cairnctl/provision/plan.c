@@ -14,7 +14,7 @@
 #define VALUES_MIN	 (16 * MIB)
 #define VALUES_MAX	 (256ull << 30)
 #define BYTES_PER_KEY	 256u /* the assumed average size of a key and its value */
-#define INDEX_BYTES	 84u  /* of memory for each of keys_max */
+#define INDEX_BYTES	 96u  /* of memory for each of keys_max */
 #define LOG_FACTOR	 4u
 #define WITNESS_LOG	 "64MiB"
 #define WAIT_NS		 600000000000ull

@@ -12,6 +12,7 @@
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/release_files.h"
+#include "mgmt/cairnctl/provision/upgrade_memory.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
@@ -81,6 +82,8 @@ static int inspect(struct upgrade *u, size_t i, const json_t *files)
 		return CTL_EXIT_OK;
 	int rc = installer_inspect(m, files);
 
+	if (!rc)
+		rc = upgrade_memory_check(m, status_of(u, i));
 	if (rc)
 		return rc;
 	u->pending[i] = m->state != INSTALLER_CURRENT;

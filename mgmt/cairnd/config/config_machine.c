@@ -20,7 +20,7 @@
 #include "mgmt/os/file.h"
 #include "storage/superblock.h"
 
-#define BYTES_OF_A_KEY 84u /* what each of keys_max takes (storage/store.h) */
+#define BYTES_OF_A_KEY 96u /* what each of keys_max takes (storage/store.h) */
 #define TABLES_SHARE 32u /* the store's page and body tables add up to 1/32 of value_bytes */
 
 #define PAGES_SYSCTL "/proc/sys/vm/nr_hugepages"

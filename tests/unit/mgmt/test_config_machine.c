@@ -280,7 +280,7 @@ static void advice_follows_the_machine(void **state)
 	config_defaults(&fresh);
 	snprintf(fresh.node_data, sizeof(fresh.node_data), "/nonexistent");
 	fresh.memory_value_bytes = 4ull << 30;
-	assert_int_equal(config_machine_pages(&fresh, 2 << 20), 2208);
+	assert_int_equal(config_machine_pages(&fresh, 2 << 20), 2214);
 	assert_int_equal(config_machine_pages(&fresh, 32 << 20), 139);
 	fresh.redis_listen.port = 6379;
 	fresh.memory_value_bytes = 512 << 20; /* the gateway needs no further page */
