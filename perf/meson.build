@@ -78,8 +78,8 @@ foreach name : ['kv_load', 'udp_floor']
       '"$0" gateway /absent set 1 64 0 1 2>&1 | grep "is not a load"', generator])
   endif
 endforeach
-foreach name : ['txn_load', 'lease_load', 'flood_load']
-  executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'load/histogram.c'],
+foreach name : ['txn_load', 'lease_load', 'flood_load', 'range_load']
+  executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'load/histogram.c', 'load/zipf.c'],
     include_directories: root, link_with: cairn_shared,
     dependencies: [cc.find_library('m'), dependency('threads')])
 endforeach

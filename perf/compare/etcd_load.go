@@ -21,7 +21,7 @@ import (
 	"go.etcd.io/etcd/clientv3"
 )
 
-const keys = 10000
+const group = 100 // keys under each prefix of the range loads
 
 func clock() int64 {
 	var t syscall.Timespec
@@ -50,6 +50,48 @@ func all(clients int, work func(client int)) {
 	running.Wait()
 }
 
+// The keys and loads of -ranges mirror range_load.c.
+func scrambled(table string, n int) string {
+	return fmt.Sprintf("%s%016x", table, uint64(n)*0x9e3779b97f4a7c15)
+}
+
+var record = strings.Repeat("v", 1024)
+
+func fill(etcd *clientv3.Client, keys, clients int, records bool) {
+	groups := keys / group
+	all(clients, func(client int) {
+		for batch := client; batch < groups; batch += clients {
+			var puts []clientv3.Op
+			for n := batch * group; n < (batch+1)*group; n++ {
+				key, value := scrambled("user", n), record
+				if !records {
+					key, value = fmt.Sprintf("%s/%06d", scrambled("g", n%groups), n/groups), record[:64]
+				}
+				puts = append(puts, clientv3.OpPut(key, value))
+			}
+			_, err := etcd.Txn(context.Background()).Then(puts...).Commit()
+			check(err)
+		}
+	})
+}
+
+func readRange(etcd *clientv3.Client, least int, key string, options ...clientv3.OpOption) error {
+	response, err := etcd.Get(context.Background(), key, options...)
+	if err == nil && len(response.Kvs) < least {
+		return fmt.Errorf("the range at %s has only %d keys", key, len(response.Kvs))
+	}
+	return err
+}
+
+func ycsbE(etcd *clientv3.Client, chance *rand.Rand, rank int) error {
+	if chance.Intn(100) < 5 {
+		_, err := etcd.Put(context.Background(), scrambled("user", int(clock())), record)
+		return err
+	}
+	return readRange(etcd, 1, scrambled("user", rank), clientv3.WithRange("uses"),
+		clientv3.WithLimit(1+chance.Int63n(group)))
+}
+
 func main() {
 	endpoint := flag.String("endpoint", "", "")
 	puts := flag.Int("puts", 100, "percentage of writes; the rest are linearizable reads")
@@ -58,9 +100,16 @@ func main() {
 	size := flag.Int("value", 64, "")
 	warmup := flag.Float64("warmup", 1, "")
 	secs := flag.Float64("secs", 2, "")
+	ranges := flag.String("ranges", "", "fill, fill-ycsb, range or ycsb-e")
+	var keys int
+	flag.IntVar(&keys, "keys", 10000, "")
 	flag.Parse()
 	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{*endpoint}, DialTimeout: 5 * time.Second})
 	check(err)
+	if strings.HasPrefix(*ranges, "fill") {
+		fill(etcd, keys, *clients, *ranges != "fill")
+		return
+	}
 	ctx, value := context.Background(), strings.Repeat("v", *size)
 	key := func(n int) string { return fmt.Sprintf("key:%08d", n) }
 	cumulative, total := make([]float64, keys), 0.0
@@ -83,9 +132,14 @@ func main() {
 		chance := rand.New(rand.NewSource(int64(client)))
 		for {
 			var err error
-			name := key(sort.SearchFloat64s(cumulative, chance.Float64()*total))
+			rank := sort.SearchFloat64s(cumulative, chance.Float64()*total)
+			name := key(rank)
 			sent := clock()
-			if chance.Intn(100) >= *puts {
+			if *ranges == "range" {
+				err = readRange(etcd, group, scrambled("g", rank%(keys/group)), clientv3.WithPrefix())
+			} else if *ranges == "ycsb-e" {
+				err = ycsbE(etcd, chance, rank)
+			} else if chance.Intn(100) >= *puts {
 				_, err = etcd.Get(ctx, name)
 			} else {
 				_, err = etcd.Put(ctx, name, value)
