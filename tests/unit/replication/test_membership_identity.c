@@ -792,7 +792,8 @@ static void a_late_founder_forms_no_majority_with_an_empty_disk(void **state)
 	for (uint32_t i = 0; i < 2; i++) {
 		struct rig *r = with_late_founder(i ? ENGINE_RAFT : ENGINE_HERMES);
 
-		rig_kill(r, 1);
+		rig_isolate(r, 1, true);
+		rig_run(r, SECOND);
 		rig_cut(r, 0, 2, false);
 		assert_false(rig_until(r, rig_led, 0, 4 * SECOND));
 		assert_int_equal(self(r, 0), LIFE_KNOWN);
@@ -800,7 +801,6 @@ static void a_late_founder_forms_no_majority_with_an_empty_disk(void **state)
 		assert_true(membership_peer(r->node[2].service, 0)->incarnation <
 			    r->node[0].incarnation);
 		rig_isolate(r, 2, false);
-		rig_start(r, 1);
 		rig_skip_founders(r, 1);
 		rig_run(r, 4 * SECOND);
 		assert_int_equal(membership_state(r->node[2].service)->node[3].want, WANT_DATA);
