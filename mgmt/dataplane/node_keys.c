@@ -50,7 +50,7 @@ struct node_keys {
 
 static bool is_due(const struct node_keys *k, const struct attempt *a)
 {
-	return k->sync.now_ns >= a->due_ns;
+	return k->sync.paxos.now_ns >= a->due_ns;
 }
 
 /* Records the result of an attempt, and returns whether it succeeded. */
@@ -58,7 +58,7 @@ static bool attempted(const struct node_keys *k, struct attempt *a, int rc, cons
 {
 	if (rc < 0 && !a->failing)
 		log_problem(LOG_LEVEL_WARNING, "keys_failed", p);
-	*a = (struct attempt) { rc < 0 ? k->sync.now_ns + RETRY_NS : 0, rc < 0 };
+	*a = (struct attempt) { rc < 0 ? k->sync.paxos.now_ns + RETRY_NS : 0, rc < 0 };
 	return rc == 0;
 }
 
@@ -95,8 +95,8 @@ static void post(struct node_keys *k)
 static int save_state(const struct node *node, struct problem *p)
 {
 	const struct node_keys *k = node->keys;
-	struct key_ballots ballots = { .promised = k->sync.own.promised,
-				       .accepted = k->sync.own.accepted,
+	struct key_ballots ballots = { .promised = k->sync.paxos.own.promised,
+				       .accepted = k->sync.paxos.own.accepted,
 				       .cluster = k->cluster_id,
 				       .incarnation = node->incarnation,
 				       .ignored = k->ignored };
@@ -140,7 +140,8 @@ static int load(struct node *node, struct problem *p)
 		k->known_stamp = k->watch.stamp;
 	/* The incarnation must be stored here before it is in the log. */
 	if (replaced || ballots.accepted != 0)
-		k->sync.unsaved = !attempted(k, &k->saving, save_state(node, &unsaved), &unsaved);
+		k->sync.paxos.unsaved =
+			!attempted(k, &k->saving, save_state(node, &unsaved), &unsaved);
 	return 0;
 }
 
@@ -218,7 +219,7 @@ static void receive(struct node_keys *k)
 
 		if (seqlock_version(&box->version) != k->received[n] &&
 		    seqlock_read(&box->version, box->words, &mail, sizeof(mail), &k->received[n]))
-			key_sync_receive(&k->sync, n, &mail);
+			paxos_receive(&k->sync.paxos, n, &mail);
 	}
 	for (uint32_t i = 0; i < KEYRING_CLIENTS_MAX; i++) {
 		uint64_t use = atomic_load_explicit(&k->exchange.old_uses[i], memory_order_relaxed);
@@ -242,14 +243,14 @@ static void apply(struct node *node)
 		k->publish = !attempted(k, &k->publishing, publish_credential(node, &p), &p);
 	if (s->changed)
 		post(k);
-	atomic_store_explicit(&k->exchange.current_until_ns, s->current_until_ns,
+	atomic_store_explicit(&k->exchange.current_until_ns, s->paxos.current_until_ns,
 			      memory_order_release);
 	if (k->status.file_state == KEY_FILE_DIVERGED && k->ignored != k->status.file.fingerprint) {
 		k->ignored = k->status.file.fingerprint;
-		s->unsaved = true;
+		s->paxos.unsaved = true;
 	}
-	if (s->unsaved && is_due(k, &k->saving))
-		s->unsaved = !attempted(k, &k->saving, save_state(node, &p), &p);
+	if (s->paxos.unsaved && is_due(k, &k->saving))
+		s->paxos.unsaved = !attempted(k, &k->saving, save_state(node, &p), &p);
 }
 
 static void send_mail(struct node *node)
@@ -260,7 +261,7 @@ static void send_mail(struct node *node)
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		struct key_mailbox *box = &k->exchange.out[n];
 
-		if (!key_sync_output(&k->sync, n, &mail))
+		if (!paxos_output(&k->sync.paxos, n, &mail))
 			continue;
 		seqlock_write(&box->version, box->words, &mail, sizeof(mail));
 		sleeper_ring(&node->worker[0].poller.sleeper);
@@ -299,12 +300,12 @@ static enum key_file_state reconcile_file(struct node_keys *k, const char *path)
 	if (order == KEY_DIVERGED &&
 	    (key_history_is_recorded(file) || k->watch.stamp != k->known_stamp))
 		return KEY_FILE_DIVERGED;
-	if (k->sync.committed)
+	if (k->sync.paxos.committed)
 		k->known_stamp = k->watch.stamp;
 	if (order == KEY_SAME && file->serial == keys->serial &&
 	    file->history_count == keys->history_count)
 		return KEY_FILE_CURRENT;
-	if (k->sync.committed && is_due(k, &k->rewriting))
+	if (k->sync.paxos.committed && is_due(k, &k->rewriting))
 		rewrite_file(k, path);
 	return k->rewriting.failing ? KEY_FILE_READ_ONLY : KEY_FILE_OUTDATED;
 }
@@ -314,14 +315,14 @@ static enum key_file_state reconcile_file(struct node_keys *k, const char *path)
 static void report(struct node_keys *k, enum key_file_state file_state)
 {
 	const struct key_sync *s = &k->sync;
-	uint32_t running = k->cluster.voters & (k->cluster.alive | 1u << s->node);
+	uint32_t running = k->cluster.voters & (k->cluster.alive | 1u << s->paxos.node);
 	struct key_status *status = &k->status;
 	bool outdated;
 
-	if (s->now_ns < s->current_until_ns ||
+	if (s->paxos.now_ns < s->paxos.current_until_ns ||
 	    2 * __builtin_popcount(running) <= __builtin_popcount(k->cluster.voters))
-		k->excused_ns = s->now_ns;
-	outdated = s->now_ns - k->excused_ns >= OUTDATED_NS;
+		k->excused_ns = s->paxos.now_ns;
+	outdated = s->paxos.now_ns - k->excused_ns >= OUTDATED_NS;
 	if (outdated && !status->outdated)
 		log_event(LOG_LEVEL_WARNING, "keys_outdated", "serial=%u", s->keys.serial);
 	if (file_state == KEY_FILE_DIVERGED && status->file_state != file_state)
@@ -372,7 +373,7 @@ void node_keys_watch(struct node *node)
 	observe_cluster(node, &k->cluster);
 	key_sync_begin(&k->sync, &k->cluster, idle_clock_ns());
 	if (k->excused_ns == 0)
-		k->excused_ns = k->sync.now_ns;
+		k->excused_ns = k->sync.paxos.now_ns;
 	if (is_due(k, &k->reading) || secret_file_stamp(path) != k->watch.stamp) {
 		(void)key_watch_poll(&k->watch, path);
 		(void)attempted(k, &k->reading, k->watch.problem.id == PROBLEM_NONE ? 0 : -EINVAL,
@@ -384,10 +385,10 @@ void node_keys_watch(struct node *node)
 	send_mail(node);
 	report(k, reconcile_file(k, path));
 	for (uint32_t why = 0; why < GUARD_REJECTION_COUNT; why++)
-		log_rejections(node, (enum guard_rejection)why, k->sync.now_ns);
+		log_rejections(node, (enum guard_rejection)why, k->sync.paxos.now_ns);
 }
 
 bool node_is_exchanging_keys(const struct node *node)
 {
-	return node->keys && node->keys->sync.now_ns < node->keys->sync.busy_until_ns;
+	return node->keys && node->keys->sync.paxos.now_ns < node->keys->sync.paxos.busy_until_ns;
 }

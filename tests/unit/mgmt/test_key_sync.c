@@ -283,21 +283,21 @@ static void step(uint8_t n)
 	key_sync_begin(&x->sync, &cluster, now_ns);
 	for (uint8_t from = 0; from < node_count; from++) {
 		if (loss_percent != 0 && below(200) == 0)
-			key_sync_receive(&x->sync, from, &x->replay[from]);
-		key_sync_receive(&x->sync, from, &x->inbox[from]);
+			paxos_receive(&x->sync.paxos, from, &x->replay[from]);
+		paxos_receive(&x->sync.paxos, from, &x->inbox[from]);
 		if (x->inbox[from].bytes != 0 && below(20) == 0)
 			x->replay[from] = x->inbox[from];
 		x->inbox[from].bytes = 0;
 	}
 	key_sync_advance(&x->sync, x->editing ? &x->file : NULL);
-	if (x->sync.unsaved && !x->disk_full) {
+	if (x->sync.paxos.unsaved && !x->disk_full) {
 		x->stored = x->sync.keys;
-		x->ballots = (struct key_ballots) { .promised = x->sync.own.promised,
-						    .accepted = x->sync.own.accepted };
-		x->sync.unsaved = false;
+		x->ballots = (struct key_ballots) { .promised = x->sync.paxos.own.promised,
+						    .accepted = x->sync.paxos.own.accepted };
+		x->sync.paxos.unsaved = false;
 	}
 	for (uint8_t to = 0; to < node_count; to++) {
-		if (!key_sync_output(&x->sync, to, &mail))
+		if (!paxos_output(&x->sync.paxos, to, &mail))
 			continue;
 		assert_null(memmem(mail.data, mail.bytes, "secret", 6));
 		if (node[to].side == x->side && below(100) >= loss_percent)
@@ -312,13 +312,13 @@ static void check(const struct key_sync *s)
 {
 	bool present[PRINCIPALS] = { 0 };
 
-	if (now_ns >= s->current_until_ns)
+	if (now_ns >= s->paxos.current_until_ns)
 		return;
 	for (uint32_t i = 0; i < s->keys.client_count; i++)
 		present[s->keys.client[i].credential.principal] = true;
 	for (uint16_t c = 1; c < next_client; c++)
 		if (client[c] >= ADDED && present[c] != (client[c] == ADDED))
-			fail_msg("node %u is wrong about client %u", s->node, c);
+			fail_msg("node %u is wrong about client %u", s->paxos.node, c);
 }
 
 static void run(uint32_t ticks)
@@ -339,8 +339,9 @@ static void expect_agreement(void)
 {
 	for (uint8_t n = 0; n < node_count; n++) {
 		assert_int_equal(node[n].editing, 0);
-		assert_int_equal(node[n].sync.own.digest, node[0].sync.own.digest);
-		assert_true(node[n].sync.committed && now_ns < node[n].sync.current_until_ns);
+		assert_int_equal(node[n].sync.paxos.own.digest, node[0].sync.paxos.own.digest);
+		assert_true(node[n].sync.paxos.committed &&
+			    now_ns < node[n].sync.paxos.current_until_ns);
 	}
 }
 
@@ -397,7 +398,7 @@ static void returning_node_waits_for_a_majority(void **state)
 	assert_int_equal(client[1], REMOVED);
 	boot(2);
 	run(2 * SECOND);
-	assert_int_equal(node[2].sync.current_until_ns, 0);
+	assert_int_equal(node[2].sync.paxos.current_until_ns, 0);
 	node[2].side = false;
 	run(SECOND);
 	expect_agreement();
@@ -497,7 +498,7 @@ static void delayed_proposal_keeps_a_revocation(void **state)
 	begin_edit(&node[0], 1);
 	run(5 * SECOND);
 	assert_int_equal(client[1], REMOVED);
-	assert_true(node[2].sync.ballot > node[0].sync.own.accepted);
+	assert_true(node[2].sync.paxos.ballot > node[0].sync.paxos.own.accepted);
 	node[2].side = false;
 	run(6 * SECOND);
 	expect_agreement();
