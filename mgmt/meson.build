@@ -25,7 +25,7 @@ switch_program_sources = []
 switch_sources = []
 telemetry_sources = []
 foreach directory : ['backup', 'cli', 'common', 'credentials', 'dataplane', 'formats', 'hosted',
-    'import', 'kv', 'lab', 'redis', 'telemetry']
+    'import', 'kv', 'lab', 'redis', 'shared', 'telemetry']
   subdir(directory)
 endforeach
 

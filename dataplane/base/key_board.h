@@ -7,8 +7,9 @@
 #include "dataplane/telemetry/seqlock.h"
 #include "replication/core/raft_types.h"
 
-#define KEY_MAIL_TYPE  (RAFT_TYPE_USER + 30) /* message type in view service frames */
-#define KEY_MAIL_BYTES 960u
+#define KEY_MAIL_TYPE	 (RAFT_TYPE_USER + 30) /* message type in view service frames */
+#define SHARED_MAIL_TYPE (RAFT_TYPE_USER + 28) /* likewise, for the shared configuration */
+#define KEY_MAIL_BYTES	 960u
 
 /* A message between the managing threads of two nodes. Worker 0 relays it without reading it. */
 struct key_mail {
@@ -22,13 +23,18 @@ struct key_mailbox {
 	_Atomic uint64_t words[SEQLOCK_WORDS(struct key_mail)];
 };
 
+struct key_mailboxes {
+	struct key_mailbox out[NODES_MAX]; /* written by the managing thread */
+	struct key_mailbox in[NODES_MAX];  /* written by worker 0 */
+	uint32_t sent[NODES_MAX];	   /* worker 0's: the last relayed version of `out` */
+	uint32_t received[NODES_MAX]; /* the managing thread's: the last read version of `in` */
+};
+
 struct key_exchange {
+	struct key_mailboxes keys, shared;
 	/* Written by the managing thread. */
 	_Atomic uint64_t current_until_ns; /* from this time on, only local clients are served */
-	struct key_mailbox out[NODES_MAX];
 	/* Written by worker 0. */
-	struct key_mailbox in[NODES_MAX];
-	uint32_t sent[NODES_MAX];      /* the last relayed version of `out` */
 	_Atomic uint8_t keyless_peers; /* see struct guard */
 	/* See guard_config.old_uses. The managing thread resets the entries to 0. */
 	_Atomic uint64_t old_uses[KEYRING_CLIENTS_MAX];

@@ -374,7 +374,8 @@ void view_service_receive(struct view_service *s, const struct frame_info *info,
 			return;
 		}
 		s->base->count.rx_messages++;
-		if (m.type == GOSSIP_TYPE || m.type == KEY_MAIL_TYPE || m.type == PULSE_TYPE)
+		if (m.type == GOSSIP_TYPE || m.type == KEY_MAIL_TYPE || m.type == PULSE_TYPE ||
+		    m.type == SHARED_MAIL_TYPE)
 			view_service_gossip(s, h, &m);
 		else
 			s->base->count.drop_no_room += !step(s, &ev);

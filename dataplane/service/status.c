@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Publishes the view service's status to cairnd, takes its commands, and relays gossip (gossip.h),
- * pulses (pulse.h) and the messages about the key file (key_board.h).
+ * pulses (pulse.h) and the messages about the key file and the shared configuration
+ * (key_board.h).
  */
 #include "dataplane/service/service.h"
 #include "replication/membership/evidence.h"
@@ -16,18 +17,17 @@ static struct key_exchange *key_exchange_of(const struct view_service *s)
 	return s->base->config.keys ? s->base->config.keys->exchange : NULL;
 }
 
-static void send_key_mail(struct view_service *s)
+static void send_key_mail(struct view_service *s, struct key_mailboxes *x, uint8_t type)
 {
-	struct key_exchange *x = key_exchange_of(s);
 	struct key_mail mail;
 
-	for (uint8_t n = 0; x && !s->base->apart && n < NODES_MAX; n++) {
+	for (uint8_t n = 0; !s->base->apart && n < NODES_MAX; n++) {
 		const struct key_mailbox *box = &x->out[n];
 
 		if (seqlock_version(&box->version) != x->sent[n] && s->tx->peer_known[n] &&
 		    seqlock_read(&box->version, box->words, &mail, sizeof(mail), &x->sent[n]))
 			tx_raft(s->tx, WIRE_SHARD_VIEW, n,
-				&(struct raft_message) { .type = KEY_MAIL_TYPE,
+				&(struct raft_message) { .type = type,
 							 .payload = mail.data,
 							 .payload_bytes = (uint16_t)mail.bytes });
 	}
@@ -40,8 +40,10 @@ static void receive_key_mail(struct view_service *s, uint8_t from, const struct 
 
 	if (!x || mail.bytes > sizeof(mail.data))
 		return;
+	struct key_mailbox *box = &(m->type == KEY_MAIL_TYPE ? &x->keys : &x->shared)->in[from];
+
 	memcpy(mail.data, m->payload, mail.bytes);
-	seqlock_write(&x->in[from].version, x->in[from].words, &mail, sizeof(mail));
+	seqlock_write(&box->version, box->words, &mail, sizeof(mail));
 }
 
 static void send_to_all(struct view_service *s, const struct raft_message *m)
@@ -109,7 +111,7 @@ void view_service_gossip(struct view_service *s, const struct wire_header *h,
 
 	if (m->payload_bytes == 0 || !view_service_owns(s, h->from, h->disk_id))
 		return;
-	if (m->type == KEY_MAIL_TYPE)
+	if (m->type == KEY_MAIL_TYPE || m->type == SHARED_MAIL_TYPE)
 		receive_key_mail(s, h->from, m);
 	if (m->type == PULSE_TYPE)
 		receive_pulses(s, h->from, m);
@@ -212,7 +214,10 @@ void view_service_housekeep(struct view_service *s)
 	publish(s);
 	send_gossip(s);
 	send_pulses(s);
-	send_key_mail(s);
+	if (key_exchange_of(s)) {
+		send_key_mail(s, &key_exchange_of(s)->keys, KEY_MAIL_TYPE);
+		send_key_mail(s, &key_exchange_of(s)->shared, SHARED_MAIL_TYPE);
+	}
 	if (!control_take(s->base->config.control, &s->command_number, &s->command))
 		return;
 	s->command.id = (uint64_t)s->base->sb.incarnation << 32 | s->command_number;

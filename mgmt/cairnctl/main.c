@@ -160,8 +160,8 @@ static const struct ctl_command commands[] = {
 	 "Exits with 5 if a variable, a lab or this machine's node would override it.",
 	 NULL, context_command_use, 1, 1, CTL_HERE},
 	{"context set", "NAME [HOST...]", "Save how to reach a running cluster",
-	 "Each HOST is [USER@]NAME, as for --host. An existing context keeps its hosts\n"
-	 "for the other nodes. Without a credential, data commands run over SSH.",
+	 "Each HOST is [USER@]NAME, as for --host. One is enough if the cluster knows\n"
+	 "the others. Without a credential, data commands run over SSH.",
 	 options_context_set, context_command_set, 1, NODES_MAX + 1, CTL_HERE},
 	{"context export", "[NAME]", "Print a context, including its credential",
 	 "A colleague reads the output with context import, and needs SSH access too.",
@@ -211,6 +211,10 @@ static const struct ctl_command commands[] = {
 	 NULL, options_change, member_undrain, 1, 1, CTL_CHANGES},
 	{"node remove", "NODE", "Remove a node from the cluster permanently",
 	 NULL, options_change, member_remove, 1, 1, CTL_CHANGES},
+	{"node wipe", "HOST", "Stop a removed node, and delete its data and secrets",
+	 "The machine can then join a cluster again. The command refuses a machine that\n"
+	 "is still a member, or that belongs to another cluster.",
+	 options_node_wipe, provision_wipe, 1, 1, CTL_HERE},
 	{"node start", "[NODE]", "Start a stopped or failed dataplane",
 	 "The node must be on this machine or in the context. NODE is a name or an ID\n"
 	 "and can be omitted if only one cairnd is reachable. Exits with 1 if the node\n"

@@ -64,13 +64,16 @@ static const struct ctl_option options_cluster_upgrade[] = {
 };
 static const struct ctl_option options_cluster_tls[] = {
 	{"port", "PORT", "TLS port of the gateways (default: unchanged, or 6380)", 'p'},
-	{"ca", "PEM", "require client certificates from these authorities", 0},
+	{"ca", "PEM", "CAs that clients must use (default: unchanged)", 0},
 	OPTION_HOSTS, {0},
 };
 static const struct ctl_option options_cluster_destroy[] = {
 	{"force", NULL, "skip machines that cannot be reached", 0},
 	{"yes", NULL, "do not ask for confirmation", 'y'},
 	{0},
+};
+static const struct ctl_option options_node_wipe[] = {
+	{"yes", NULL, "do not ask for confirmation", 'y'}, OPTION_HOSTS, {0},
 };
 static const struct ctl_option options_context_set[] = {
 	{"key", "FILE", "credential for data commands, such as cairn.key", 0}, {0},

@@ -69,6 +69,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.monitor = &d->monitor,
 		.growth = &d->growth,
 		.unix_s = daemon_unix_ns() / 1000000000u,
+		.follow = &d->follow,
 		.backups = &d->backups,
 		.backup_s = d->backups.schedule ? backups_newest_s(&d->backups) : d->backup_s,
 		.daemon_started_ns = d->started_ns,
@@ -238,6 +239,7 @@ static void watch(struct daemon *d)
 			       strcmp(api_state(&view), CTL_NODE_VOTING) == 0;
 	d->redis.node_starts = view.region && view.region->state == DATAPLANE_STARTING;
 	hosted_poll(&d->hosted, &view, &d->service.events);
+	config_follow_poll(d, view.now_ns);
 	backups_poll(&d->backups, &d->config, d->redis.node_serves, view.now_ns);
 	monitor_poll(&d->monitor, &view, daemon_unix_ns());
 	verification_add_events(d, &view);

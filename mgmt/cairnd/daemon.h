@@ -8,6 +8,7 @@
 
 #include "mgmt/cairnd/api/api.h"
 #include "mgmt/cairnd/monitoring/capture.h"
+#include "mgmt/cairnd/config/config_follow.h"
 #include "mgmt/cairnd/config/config_trial.h"
 #include "mgmt/cairnd/cluster/down_sender.h"
 #include "mgmt/cairnd/supervision/backups.h"
@@ -59,6 +60,7 @@ struct daemon {
 	uint64_t backup_s; /* Unix time of the last backup, or 0 */
 	struct restart_guard guard;
 	struct config_trial trial;
+	struct config_follow follow;
 	struct notify notify;
 	bool exit_failed; /* asked for: exit when the dataplane is given up */
 	bool leaving;	  /* exit when the dataplane has stopped */

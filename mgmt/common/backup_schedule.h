@@ -15,13 +15,18 @@
 
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#define APPLIANCE_CONFIG      "/data/config/node.toml"
 #define BACKUP_SCHEDULE_FILE  "backups.json"
 #define BACKUP_SCHEDULE_FIELD "backups" /* in a node's status */
 
 static inline const char *backup_schedule_path(const char *config_path, char out[PATH_MAX])
 {
+	/* On an appliance, the file in /etc is a link to the only persistent directory. */
+	if (realpath(config_path, out) && strcmp(out, APPLIANCE_CONFIG) == 0)
+		config_path = APPLIANCE_CONFIG;
 	const char *slash = strrchr(config_path, '/');
 
 	snprintf(out, PATH_MAX, "%.*s" BACKUP_SCHEDULE_FILE,

@@ -225,6 +225,7 @@
 	X(HOSTED_INCOMPLETE, 193, "run cairnctl hosted delete NAME, or create it again")           \
 	X(HOSTED_FAILED, 194,                                                                      \
 	  "check the cairnd log for the cause; cairnd restarts cairn-host automatically")          \
+	X(SHARED_OUTDATED, 197, "check that the data and configuration directories are writable")  \
 	X(BACKUP_FAILED, 198, "correct the cause, then run: cairnctl backups take")                \
 	X(BACKUP_MISSING, 199, "run cairnctl backups status to see which node is taking it")       \
 	X(DATA_UNUSABLE, 201, "create the directory and give this user read and write permission") \

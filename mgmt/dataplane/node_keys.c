@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Connects key_sync.h to the node's files and workers, publishes the local credential and logs
- * rejections.
+ * Connects key_sync.h and node_shared.h to the node's files and workers, publishes the local
+ * credential and logs rejections.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -16,6 +16,7 @@
 #include "mgmt/credentials/key_history.h"
 #include "mgmt/credentials/key_sync.h"
 #include "mgmt/dataplane/node_priv.h"
+#include "mgmt/dataplane/node_shared.h"
 
 #define ALIVE_NS    1000000000ull  /* a peer that was heard this recently is running */
 #define RETRY_NS    1000000000ull  /* after a failure to read or write a file */
@@ -38,7 +39,7 @@ struct node_keys {
 	struct key_cluster cluster;
 	struct key_board board;
 	struct key_exchange exchange;
-	uint32_t received[NODES_MAX]; /* the last version read from each mailbox */
+	struct node_shared shared;
 	struct key_status status;
 	struct key_status_region *region;
 	uint64_t excused_ns; /* when the node was last current, or without a majority */
@@ -169,13 +170,15 @@ int node_keys_start(struct node *node, struct problem *p)
 	snprintf(state_path, sizeof(state_path), "%s/" KEY_FILE_STATE, node->config->node_data);
 	if (!node->config->cluster_keys[0]) {
 		key_file_remove_state(state_path);
+		unlink(shared_state_path(node->config, state_path));
 		return publish_credential(node, p);
 	}
 	k = node->keys = calloc(1, sizeof(*k));
 	if (!k)
 		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory during startup");
 	memcpy(k->state_path, state_path, sizeof(state_path));
-	if (load(node, p) < 0 || create_region(k, node->config, p) < 0)
+	if (load(node, p) < 0 || create_region(k, node->config, p) < 0 ||
+	    node_shared_start(&k->shared, node, &k->sync.keys, p) < 0)
 		return -EINVAL;
 	k->board.cipher = crypto_fastest();
 	k->board.exchange = &k->exchange;
@@ -194,6 +197,7 @@ static void observe_cluster(const struct node *node, struct key_cluster *c)
 
 	if (!control_status(node->control, &status) || status.self != LIFE_KNOWN)
 		return;
+	node_shared_observe(&node->keys->shared, &status.state);
 	lag_ns = idle_shown_ns();
 	lag_ns -= min_u64(lag_ns, status.updated_ns);
 	*c = (struct key_cluster) { .voters = status.conf.voters,
@@ -210,17 +214,22 @@ static void observe_cluster(const struct node *node, struct key_cluster *c)
 	}
 }
 
-static void receive(struct node_keys *k)
+static void receive_mail(struct paxos *paxos, struct key_mailboxes *x)
 {
 	struct key_mail mail;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		const struct key_mailbox *box = &k->exchange.in[n];
+		const struct key_mailbox *box = &x->in[n];
 
-		if (seqlock_version(&box->version) != k->received[n] &&
-		    seqlock_read(&box->version, box->words, &mail, sizeof(mail), &k->received[n]))
-			paxos_receive(&k->sync.paxos, n, &mail);
+		if (seqlock_version(&box->version) != x->received[n] &&
+		    seqlock_read(&box->version, box->words, &mail, sizeof(mail), &x->received[n]))
+			paxos_receive(paxos, n, &mail);
 	}
+}
+
+static void receive(struct node_keys *k)
+{
+	receive_mail(&k->sync.paxos, &k->exchange.keys);
 	for (uint32_t i = 0; i < KEYRING_CLIENTS_MAX; i++) {
 		uint64_t use = atomic_load_explicit(&k->exchange.old_uses[i], memory_order_relaxed);
 
@@ -253,15 +262,14 @@ static void apply(struct node *node)
 		s->paxos.unsaved = !attempted(k, &k->saving, save_state(node, &p), &p);
 }
 
-static void send_mail(struct node *node)
+static void send_mail(struct node *node, struct paxos *paxos, struct key_mailboxes *x)
 {
-	struct node_keys *k = node->keys;
 	struct key_mail mail;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
-		struct key_mailbox *box = &k->exchange.out[n];
+		struct key_mailbox *box = &x->out[n];
 
-		if (!paxos_output(&k->sync.paxos, n, &mail))
+		if (!paxos_output(paxos, n, &mail))
 			continue;
 		seqlock_write(&box->version, box->words, &mail, sizeof(mail));
 		sleeper_ring(&node->worker[0].poller.sleeper);
@@ -382,7 +390,12 @@ void node_keys_watch(struct node *node)
 	receive(k);
 	key_sync_advance(&k->sync, k->reading.failing ? NULL : &k->watch.keys);
 	apply(node);
-	send_mail(node);
+	send_mail(node, &k->sync.paxos, &k->exchange.keys);
+	if (node_shared_begin(&k->shared, &k->cluster)) {
+		receive_mail(&k->shared.paxos, &k->exchange.shared);
+		node_shared_advance(&k->shared);
+		send_mail(node, &k->shared.paxos, &k->exchange.shared);
+	}
 	report(k, reconcile_file(k, path));
 	for (uint32_t why = 0; why < GUARD_REJECTION_COUNT; why++)
 		log_rejections(node, (enum guard_rejection)why, k->sync.paxos.now_ns);
@@ -390,5 +403,8 @@ void node_keys_watch(struct node *node)
 
 bool node_is_exchanging_keys(const struct node *node)
 {
-	return node->keys && node->keys->sync.paxos.now_ns < node->keys->sync.paxos.busy_until_ns;
+	const struct node_keys *k = node->keys;
+
+	return k && (k->sync.paxos.now_ns < k->sync.paxos.busy_until_ns ||
+		     k->shared.paxos.now_ns < k->shared.paxos.busy_until_ns);
 }

@@ -48,6 +48,7 @@ enum feature {
 	FEATURE_RECONCILED_RESTART, /* a restart view is read-only until its members reconcile */
 	FEATURE_LOSS_EVIDENCE,	    /* nodes record and keep evidence of lost writes */
 	FEATURE_NEUTRAL_TXNS,	    /* a full cluster admits transactions that add no data */
+	FEATURE_SHARED_CONFIG,	    /* a replicated backup schedule, certificate and hosts */
 	FEATURE_LONG_VALUES, /* inline values above 848 bytes; also in responses to clients */
 	FEATURE_QUOTA,	     /* recorded capacities, and overwrites in a full cluster */
 	FEATURE_PULSES,	     /* nodes relay the pulses of hosted databases */
@@ -79,6 +80,7 @@ static inline bool release_supports(uint8_t release, enum feature feature)
 		[FEATURE_RECONCILED_RESTART] = RELEASE_0_4_0,
 		[FEATURE_LOSS_EVIDENCE] = RELEASE_0_4_0,
 		[FEATURE_NEUTRAL_TXNS] = RELEASE_0_5_0,
+		[FEATURE_SHARED_CONFIG] = RELEASE_0_5_0,
 		[FEATURE_LONG_VALUES] = RELEASE_0_4_0,
 		[FEATURE_QUOTA] = RELEASE_0_4_0,
 		[FEATURE_PULSES] = RELEASE_0_4_0,

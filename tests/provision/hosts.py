@@ -90,7 +90,7 @@ class Host(Machine):
     def files(self):
         """Omits the files that a running node writes by itself."""
         return self.shell("find /etc/cairn /var/lib/cairn /etc/sysctl.d -type f "
-                          "! -name '*keys.state*' ! -name '*trusted*' "
+                          "! -name '*keys.state*' ! -name '*trusted*' ! -name 'shared.state*' "
                           "-printf '%p %i\\n' | sort", code=None).stdout
 
 

@@ -88,10 +88,9 @@ def test_colleague(desk, servers):
 
     refused(desk, [], "cairnctl context set second root@node0\rroot@node1", 2, "a line break")
     ctl(desk, "context set second root@node0")
-    expect("no host for node1" in ctl(desk, "--context second kv get greeting").stderr, "a gap")
-    refused(desk, servers, "cairnctl cluster destroy second --yes", 5, "no host for")
+    refused(desk, servers, "cairnctl cluster destroy second", 2, "on root@node1")
     ctl(desk, "context use second")
-    ctl(desk, "context set second root@node1 root@node2 --key cairn.key")
+    ctl(desk, "context set second --key cairn.key")
     expect(hosts(desk) == {f"node{n}": f"root@node{n}" for n in range(3)}, "all hosts")
     expect(all(c["direct"] for c in report(desk, "context list")["contexts"]), "data uses UDP")
     ctl(desk, "context delete second")
@@ -265,7 +264,7 @@ def test_schedule(desk, servers):
     refused(desk, servers, "cairnctl cluster add alice@node1", 5, "install age and rclone")
     servers[1].shell("mv age /usr/local/bin")
     ctl(desk, "cluster add alice@node1")
-    ctl(desk, "backups stop --hosts alice@node1")
+    servers[1].shell("rm /etc/cairn/backups.json")
     until(lambda: "backup destination differs" in ctl(desk, "health", None).stderr, 60, "a notice")
 
     schedule = "/etc/cairn/backups.json"  # as an interrupted cluster add leaves it

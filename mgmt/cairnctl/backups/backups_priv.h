@@ -59,6 +59,9 @@ int backups_seal(const char *host, const json_t *schedule, const json_t *descrip
  */
 int backups_run_once(json_t *schedule, const char *config, struct fleet_host *host);
 
+/* Fails unless the node with this configuration file has this schedule and has missed no change. */
+int backups_confirm_schedule(const char *config, const json_t *schedule);
+
 /* Waits until one of the daemons reports a backup that started at requested_s or later. */
 int backups_await(const json_t *sockets, uint64_t requested_s, uint64_t wait_ms);
 

@@ -21,7 +21,8 @@
 
 struct run {
 	const json_t *schedule, *description;
-	const char *host; /* NULL: the local node */
+	const char *host;   /* NULL: the local node */
+	const char *config; /* of the node whose schedule this is, or NULL */
 	uint64_t cluster;
 	struct backup_store store;
 };
@@ -65,6 +66,41 @@ static bool has_work(const struct run *r)
 	return is_due(r);
 }
 
+static int fail_step(const json_t *response)
+{
+	const json_t *error = json_object_get(response, CTL_FIELD_ERROR);
+
+	return output_fail(CTL_EXIT_FAILED, ask_text(error, CTL_FIELD_ID, ""),
+			   ask_text(error, CTL_FIELD_CURE, NULL), "%s",
+			   ask_text(error, CTL_FIELD_TEXT, ""));
+}
+
+int backups_confirm_schedule(const char *config, const json_t *schedule)
+{
+	static struct step_machine m;
+	struct shared_config shared = { 0 };
+	char path[PATH_MAX];
+
+	m = (struct step_machine) { .config_path = config, .staged_path = "", .keys_path = "" };
+	const json_t *error = step_read_state(&m, STEP_DATA_DEFAULT);
+
+	if (!error && shared_state_exists(&m.config))
+		error = step_read_shared(&m.config, &shared);
+	if (error)
+		return fail_step(error);
+	if (shared_config_is_applied(&m.config, &shared, BACKUP_SCHEDULE_FILE) &&
+	    json_equal(schedule,
+		       pool_keep(json_load_file(backup_schedule_path(config, path), 0, NULL))))
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0951", "check cairnctl health",
+			   "the cluster has a newer schedule than this node");
+}
+
+static int confirm(const struct run *r)
+{
+	return r->config ? backups_confirm_schedule(r->config, r->schedule) : CTL_EXIT_OK;
+}
+
 static int list(struct run *r)
 {
 	return backup_store_list(&r->store) ? CTL_EXIT_OK : backup_store_fail(&r->store);
@@ -86,12 +122,19 @@ static int take(struct run *r)
 
 static int prune(struct run *r)
 {
-	for (size_t i = 0; i < r->store.copies.count; i++)
-		if (is_obsolete(r, i) && !backup_store_delete(&r->store, &r->store.copies.all[i]))
+	for (size_t i = 0; i < r->store.copies.count; i++) {
+		if (!is_obsolete(r, i))
+			continue;
+		int rc = confirm(r);
+
+		if (rc)
+			return rc;
+		if (!backup_store_delete(&r->store, &r->store.copies.all[i]))
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0940",
 					   "permit deletion, or use --keep 0",
 					   "'%s': cannot delete an old backup: %s",
 					   r->store.location, r->store.error);
+	}
 	return CTL_EXIT_OK;
 }
 
@@ -117,12 +160,8 @@ static int describe_local(struct run *r, const char *config)
 
 	m = (struct step_machine) { .config_path = config, .staged_path = "", .keys_path = "" };
 	r->description = step_describe(&m, NULL);
-	const json_t *error = json_object_get(r->description, CTL_FIELD_ERROR);
-
-	if (error)
-		return output_fail(CTL_EXIT_FAILED, ask_text(error, CTL_FIELD_ID, ""),
-				   ask_text(error, CTL_FIELD_CURE, NULL), "%s",
-				   ask_text(error, CTL_FIELD_TEXT, ""));
+	if (json_object_get(r->description, CTL_FIELD_ERROR))
+		return fail_step(r->description);
 	select_node(&m.config, config);
 	return CTL_EXIT_OK;
 }
@@ -206,7 +245,7 @@ static int do_work(struct run *r)
 		return CTL_EXIT_OK;
 	}
 	rc = list(r); /* the previous holder may have just finished */
-	if (!rc && is_due(r))
+	if (!rc && is_due(r) && !(rc = confirm(r)))
 		rc = take(r);
 	if (rc)
 		return rc;
@@ -228,6 +267,7 @@ int backups_run(const struct ctl_call *call)
 		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
 				   "run cairnctl backups schedule", "cannot read the schedule: %s",
 				   error.text);
+	r.config = config;
 	r.store.is_scheduled = true;
 	int rc = begin(&r, config, NULL);
 

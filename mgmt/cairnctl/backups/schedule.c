@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands that run on the administrator's machine and change the nodes' schedules. */
+/* The commands that run on the administrator's machine and change the schedule. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,16 +9,17 @@
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
+#include "mgmt/shared/shared_config.h"
 
 struct nodes {
-	json_t *sockets;
-	struct fleet_host hosts[NODES_MAX];
-	size_t count;
+	struct publish at;
+	json_t *loaded;	      /* a copy of the schedule that this command changes, or NULL */
 	const json_t *status; /* of the node that choose_node() kept */
 	uint64_t wait_ms;
 };
@@ -30,10 +31,10 @@ static int find_nodes(const struct ctl_call *call, struct nodes *n)
 	int rc = plan_read_wait(call, &n->wait_ms);
 
 	if (!rc)
-		rc = fleet_of_option(call, n->hosts, &n->count);
+		rc = fleet_of_option(call, n->at.hosts, &n->at.count);
 	if (!rc)
-		rc = hosts_sockets(args_option(call, "hosts"), &n->sockets);
-	pool_keep(n->sockets);
+		rc = hosts_sockets(args_option(call, "hosts"), &n->at.sockets);
+	pool_keep(n->at.sockets);
 	return rc;
 }
 
@@ -48,10 +49,10 @@ static bool is_foreign(const char *cluster, const char *usual)
 static int choose_node(struct nodes *n)
 {
 	uint32_t answered;
-	const json_t *answers = pool_keep(ask_all(n->sockets, CTL_PATH_STATUS, &answered));
-	size_t best = n->count;
+	const json_t *answers = pool_keep(ask_all(n->at.sockets, CTL_PATH_STATUS, &answered));
+	size_t best = n->at.count;
 
-	for (size_t i = n->count; i-- > 0;) {
+	for (size_t i = n->at.count; i-- > 0;) {
 		const json_t *answer = json_array_get(answers, i);
 
 		if (strcmp(ask_text(answer, CTL_FIELD_STATE, ""), CTL_STATE_SERVING) == 0 &&
@@ -60,31 +61,31 @@ static int choose_node(struct nodes *n)
 		     !json_object_get(json_array_get(answers, best), BACKUP_SCHEDULE_FIELD)))
 			best = i;
 	}
-	if (best == n->count)
+	if (best == n->at.count)
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0942", "run cairnctl status",
 				   "no data node is serving");
-	n->sockets = pool_keep(json_pack("[O]", json_array_get(n->sockets, best)));
-	n->hosts[0] = n->hosts[best];
+	n->at.sockets = pool_keep(json_pack("[O]", json_array_get(n->at.sockets, best)));
+	n->at.hosts[0] = n->at.hosts[best];
 	n->status = json_array_get(answers, best);
-	n->count = 1;
+	n->at.count = 1;
 	return CTL_EXIT_OK;
 }
 
 /* `verb` is a field of step_schedule's request, or NULL to read, which must come first. */
 static int step(struct nodes *n, const char *verb, json_t *schedule)
 {
-	for (size_t i = 0; i < n->count; i++)
-		n->hosts[i].request =
+	for (size_t i = 0; i < n->at.count; i++)
+		n->at.hosts[i].request =
 			pool_keep(verb ? json_pack("{s:O}", verb, schedule) : json_object());
-	int rc = fleet_step(n->hosts, n->count, "schedule");
+	int rc = fleet_step(n->at.hosts, n->at.count, "schedule");
 
-	for (size_t i = 0; i < n->count && !rc; i++) {
-		const char *cluster = ask_text(n->hosts[i].response, "cluster", "");
+	for (size_t i = 0; i < n->at.count && !rc; i++) {
+		const char *cluster = ask_text(n->at.hosts[i].response, "cluster", "");
 
-		if (is_foreign(cluster, ask_text(n->hosts[0].response, "cluster", "")))
+		if (is_foreign(cluster, ask_text(n->at.hosts[0].response, "cluster", "")))
 			return output_fail(
 				CTL_EXIT_CONFLICT, "CAIRN-0932", "correct the context or --hosts",
-				"%s belongs to another cluster, %s", n->hosts[i].name, cluster);
+				"%s belongs to another cluster, %s", n->at.hosts[i].name, cluster);
 	}
 	return rc;
 }
@@ -95,20 +96,24 @@ static int load_schedule(struct nodes *n, json_t **ret_schedule)
 	int rc = step(n, NULL, NULL);
 
 	*ret_schedule = NULL;
-	for (size_t i = 0; i < n->count && !rc; i++) {
-		json_t *found = json_object_get(n->hosts[i].response, "schedule");
+	for (size_t i = 0; i < n->at.count && !rc; i++) {
+		json_t *found = json_object_get(n->at.hosts[i].response, "schedule");
 
 		if (!*ret_schedule ||
 		    ask_number(found, "requested_s") > ask_number(*ret_schedule, "requested_s"))
 			*ret_schedule = found;
 	}
+	n->loaded = pool_keep(json_deep_copy(*ret_schedule));
 	return rc;
 }
 
-/* A JSON null removes the schedule. */
-static int store_schedule(struct nodes *n, json_t *schedule)
+/* A JSON null removes the schedule. `what` is as for publish_change. */
+static int store_schedule(struct nodes *n, json_t *schedule, const char *what)
 {
-	return step(n, "install", schedule);
+	return publish_change(
+		&n->at, "schedule",
+		pool_keep(json_pack("{s:O, s:O?}", "install", schedule, "previous", n->loaded)),
+		what);
 }
 
 /* Has the nodes try the schedule, and count the cluster's backups at its destination. */
@@ -117,26 +122,27 @@ static int check_schedule(struct nodes *n, json_t *schedule, uint64_t *ret_exist
 	int rc = step(n, "check", schedule);
 
 	*ret_existing = 0;
-	for (size_t i = 0; i < n->count && !rc; i++)
+	for (size_t i = 0; i < n->at.count && !rc; i++)
 		*ret_existing =
-			max_u64(*ret_existing, ask_number(n->hosts[i].response, "existing"));
+			max_u64(*ret_existing, ask_number(n->at.hosts[i].response, "existing"));
 	return rc;
 }
 
 /* Installs the schedule with a request for an immediate backup, and waits for that. */
-static int install(struct nodes *n, json_t *schedule)
+static int install(struct nodes *n, json_t *schedule, const char *what)
 {
 	uint64_t requested_s = 0, previous_s = ask_number(schedule, "requested_s");
 	int rc;
 
-	for (size_t i = 0; i < n->count; i++)
-		requested_s = max_u64(requested_s, ask_number(n->hosts[i].response, "now_s") + 1);
+	for (size_t i = 0; i < n->at.count; i++)
+		requested_s =
+			max_u64(requested_s, ask_number(n->at.hosts[i].response, "now_s") + 1);
 	/* The backup of the previous request lacks the writes since then, even within a second. */
 	if (previous_s >= requested_s && previous_s + 1 < requested_s + BACKUP_COPY_SKEW_S)
 		requested_s = previous_s + 1;
 	backups_set_number(schedule, "requested_s", requested_s);
-	rc = store_schedule(n, schedule);
-	return rc ? rc : backups_await(n->sockets, requested_s, n->wait_ms);
+	rc = store_schedule(n, schedule, what);
+	return rc ? rc : backups_await(n->at.sockets, requested_s, n->wait_ms);
 }
 
 /* ---- one node, without SSH ------------------------------------------------------------------- */
@@ -179,8 +185,11 @@ static int schedule_locally(const struct ctl_call *call, const char *config, jso
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
 				   "run age-keygen on another machine, and pass its public key",
 				   "--config needs --recipient");
-	if (call->argument_count > 0)
-		json_object_del(schedule, "rclone");
+	if (call->argument_count == 0 && json_object_get(previous, "rclone"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "use a context or --hosts instead",
+				   "--config would change the cluster's schedule on only one node");
+	if (json_object_del(schedule, "rclone") == 0)
+		output_note("warning: the other nodes keep the cluster's schedule");
 	(void)backups_warn_of_retention(previous, schedule);
 	backup_schedule_path(config, path);
 	backups_set_number(schedule, "requested_s",
@@ -202,8 +211,9 @@ static int schedule_locally(const struct ctl_call *call, const char *config, jso
 static int take_locally(const char *config)
 {
 	json_t *schedule = load_locally(config);
+	int rc = schedule ? backups_confirm_schedule(config, schedule) : backups_fail_unscheduled();
 
-	return schedule ? backups_run_once(schedule, config, NULL) : backups_fail_unscheduled();
+	return rc ? rc : backups_run_once(schedule, config, NULL);
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
@@ -216,8 +226,10 @@ int backups_schedule(const struct ctl_call *call)
 
 	if (args_option(call, "config"))
 		return schedule_locally(call, args_option(call, "config"), schedule);
-	int rc = find_nodes(call, &n);
+	int rc = plan_read_wait(call, &n.wait_ms);
 
+	if (!rc)
+		rc = publish_open(call, &n.at);
 	if (!rc)
 		rc = load_schedule(&n, &previous);
 	if (!rc)
@@ -232,25 +244,27 @@ int backups_schedule(const struct ctl_call *call)
 		backups_warn_of_key(json_object_get(schedule, "recipients"));
 	else if (!rc)
 		rc = backups_use_own_key(
-			schedule, strtoull(ask_text(n.hosts[0].response, "cluster", ""), NULL, 16),
+			schedule,
+			strtoull(ask_text(n.at.hosts[0].response, "cluster", ""), NULL, 16),
 			existing);
 	if (!rc)
-		rc = backups_review(call, n.sockets, previous, schedule, existing);
-	return rc ? rc : install(&n, schedule);
+		rc = backups_review(call, n.at.sockets, previous, schedule, existing);
+	return rc ? rc : install(&n, schedule, "the schedule");
 }
 
 int backups_stop(const struct ctl_call *call)
 {
 	struct nodes n = { 0 };
-	json_t *previous;
-	int rc = find_nodes(call, &n);
+	json_t *previous = NULL;
+	int rc = publish_open(call, &n.at);
 
 	if (!rc)
 		rc = load_schedule(&n, &previous);
 	if (!rc)
-		rc = store_schedule(&n, json_null());
+		rc = store_schedule(&n, json_null(),
+				    previous ? "the removal of the schedule" : NULL);
 	if (!rc)
-		output_note("the schedule was removed; the existing backups remain");
+		output_note(previous ? "the existing backups remain" : "no backups were scheduled");
 	return rc;
 }
 
@@ -270,11 +284,13 @@ static int take_scheduled(const struct ctl_call *call)
 	rc = find_nodes(call, &n);
 	if (!rc)
 		rc = choose_node(&n);
+	if (!rc && json_object_get(n.status, SHARED_FIELD)) /* any node may take the backup */
+		rc = publish_open(call, &n.at);
 	if (!rc)
 		rc = load_schedule(&n, &schedule);
 	if (!rc && !schedule)
 		return backups_fail_unscheduled();
-	return rc ? rc : install(&n, schedule);
+	return rc ? rc : install(&n, schedule, NULL);
 }
 
 int backups_take(const struct ctl_call *call)
@@ -301,5 +317,5 @@ int backups_take(const struct ctl_call *call)
 		rc = backups_edit_recipients(call, false, schedule);
 	if (!rc && json_object_get(schedule, "recipients"))
 		backups_warn_of_key(json_object_get(schedule, "recipients"));
-	return rc ? rc : backups_run_once(schedule, config, n.hosts);
+	return rc ? rc : backups_run_once(schedule, config, n.at.hosts);
 }

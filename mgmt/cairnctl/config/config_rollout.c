@@ -5,11 +5,15 @@
 
 #include "mgmt/cairnctl/cluster/restart.h"
 #include "mgmt/cairnctl/config/config_node.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/shared/shared_config.h"
+#include "mgmt/shared/shared_settings.h"
 #include "replication/core/base.h"
 #include "replication/core/types.h"
 
@@ -29,6 +33,8 @@ struct rollout {
 	struct restart restart; /* first, so that restart_with_settings can find the rest */
 	const struct ctl_call *call;
 	json_t *settings;
+	json_t *tls;	 /* see config_rollout_tls, or NULL */
+	uint32_t absent; /* bitmap of the nodes for which the cluster keeps the change */
 	struct target node[NODES_MAX];
 	uint32_t changed; /* number of nodes that have adopted the settings */
 };
@@ -101,8 +107,9 @@ static int choose_targets(struct rollout *o)
 
 		if (r->plan && own[n] != restart_own_status(r, n))
 			own[n] = NULL; /* it belongs to another cluster */
-		if (!only && member && !own[n])
-			return fail_unreachable(ask_text(member, "name", "?"));
+		if (json_is_null(json_array_get(o->settings, n)))
+			own[n] = NULL;
+		o->absent |= (uint32_t)(!only && member && !own[n]) << n;
 		if (own[n])
 			json_array_append(r->lock.sockets, json_object_get(own[n], "socket"));
 		if (!own[n] || (only ? !config_rollout_is_node(own[n], only) : r->plan && !member))
@@ -117,6 +124,47 @@ static int choose_targets(struct rollout *o)
 	if (count == 0 && only && r->plan && !members_find(r->plan, only))
 		return members_fail(r->plan, only);
 	return count > 0 ? CTL_EXIT_OK : only ? fail_unreachable(only) : ask_fail_silent(o->call);
+}
+
+/* The other nodes must validate the settings, so they must be a majority. */
+static int check_absent(const struct rollout *o)
+{
+	const json_t *plan = o->restart.plan;
+	const char *node = members_name(plan, (uint64_t)__builtin_ctz(o->absent)), *name;
+	bool is_minority = 2 * (size_t)__builtin_popcount(o->absent) <
+			   json_array_size(json_object_get(plan, CTL_FIELD_MEMBERS));
+	json_t *value;
+
+	if (!json_object_get(plan, SHARED_FIELD) || !args_option(o->call, "hosts") ||
+	    !(o->tls || (is_minority && json_object_size(o->settings) > 0)))
+		return fail_unreachable(node);
+	json_object_foreach(o->settings, name, value)
+	{
+		if (!shared_settings_is_reloaded(name))
+			return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+					   "start, replace or remove that node first",
+					   "cannot reach cairnd on %s, and %s needs a rolling "
+					   "restart" UNCHANGED,
+					   node, name);
+	}
+	/* An empty request shows that this user can change the shared configuration. */
+	return o->tls ? CTL_EXIT_OK : publish_share(plan, pool_keep(json_object()));
+}
+
+static int queue_for_absent(const struct rollout *o)
+{
+	int rc = publish_share(
+		o->restart.plan,
+		pool_keep(json_pack("{s:i, s:{s:O}}", "absent", (int)o->absent, "change",
+				    o->tls ? "tls" : "settings", o->tls ? o->tls : o->settings)));
+
+	for (uint32_t n = 0; n < NODES_MAX; n++)
+		if (o->absent >> n & 1)
+			output_note(
+				"%s: %s", members_name(o->restart.plan, n),
+				rc ? "unlike the other nodes, it may not get the settings"
+				   : "not reached; it will fetch the settings from the cluster");
+	return rc;
 }
 
 static int fail_interrupted(void)
@@ -530,6 +578,8 @@ static int prepare(struct rollout *o, bool dry_run)
 
 	if (!rc)
 		rc = choose_targets(o);
+	if (!rc && o->absent)
+		rc = check_absent(o);
 	kv_signal_catch();
 	if (!rc && !dry_run)
 		rc = take_lock(o);
@@ -547,15 +597,17 @@ static int prepare(struct rollout *o, bool dry_run)
 	return rc ? rc : show_plan(o);
 }
 
-int config_rollout(const struct ctl_call *call, json_t *settings)
+int config_rollout_tls(const struct ctl_call *call, json_t *settings, json_t *tls)
 {
-	struct rollout o = { .call = call, .settings = settings };
+	struct rollout o = { .call = call, .settings = settings, .tls = tls };
 	bool dry_run = args_option(call, "dry-run") != NULL;
 	uint64_t began_ms = clock_now_ms();
 	int rc = prepare(&o, dry_run);
 
 	if (!rc && !dry_run)
 		rc = change_all(&o);
+	if (!rc && !dry_run && o.absent)
+		rc = queue_for_absent(&o);
 	for (uint32_t n = 0; n < NODES_MAX; n++) {
 		json_decref(o.node[n].status);
 		json_decref(o.node[n].plan);
@@ -563,5 +615,11 @@ int config_rollout(const struct ctl_call *call, json_t *settings)
 	restart_close(&o.restart);
 	if (rc || dry_run)
 		return rc;
-	return change_report(call, o.changed ? "applied" : "nothing to change", began_ms);
+	return change_report(call, o.changed || o.absent || tls ? "applied" : "nothing to change",
+			     began_ms);
+}
+
+int config_rollout(const struct ctl_call *call, json_t *settings)
+{
+	return config_rollout_tls(call, settings, NULL);
 }

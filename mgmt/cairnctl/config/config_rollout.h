@@ -10,10 +10,16 @@
 #include "mgmt/cli/args.h"
 
 /*
- * `settings` maps names to strings, or to null for the default. It may also be an array with such a
- * map for each node ID. Returns an exit code.
+ * `settings` maps names to strings, or to null for the default. If a minority is unreachable, the
+ * cluster keeps settings that need no restart for those nodes. Returns an exit code.
  */
 int config_rollout(const struct ctl_call *call, json_t *settings);
+
+/*
+ * Likewise for `cairnctl cluster tls`. `settings` has an object for each node ID, or null for a
+ * node that is to derive its settings from `tls` (shared_settings.h) when it returns.
+ */
+int config_rollout_tls(const struct ctl_call *call, json_t *settings, json_t *tls);
 
 /* Returns whether the status response is from the node with this name or ID. */
 bool config_rollout_is_node(const json_t *status, const char *name);

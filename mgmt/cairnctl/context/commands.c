@@ -183,6 +183,7 @@ static json_t *adopt(const json_t *file, const char *name, const char *user)
 	size_t i;
 
 	json_object_set(context, "nodes", json_object_get(file, "nodes"));
+	json_object_set(context, "recorded", json_object_get(file, "recorded"));
 	json_object_set_new(context, "endpoints", json_string(ask_text(file, "endpoints", "")));
 	json_array_foreach(json_object_get(context, "nodes"), i, node)
 	{

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/cairnctl/context/shared_hosts.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
@@ -374,6 +375,8 @@ void context_learn(json_t *context, const char *host, const json_t *status)
 			json_array_remove(nodes, i);
 	}
 	context_add(context, node, name, host);
+	if (current)
+		shared_hosts_learn(context, host, status);
 	if (!current && ask_text(context, "endpoints", "")[0])
 		return;
 	revision = ask_number(json_object_get(status, CTL_FIELD_CLUSTER), "revision");
@@ -393,6 +396,9 @@ int context_update(json_t *context, const char *host, const json_t *status)
 		json_object_update_new(context, json_deep_copy(saved));
 	if (!context_is_foreign(context, status))
 		context_learn(context, host, status);
+	if (!context_is_foreign(context, status) && is_current(context, status) &&
+	    access(path_of(".", ""), W_OK) == 0)
+		shared_hosts_offer(context, host, status);
 	/* A read-only context is usable as it is. */
 	if (saved && !json_equal(saved, context) && access(path_of(".", ""), W_OK) == 0)
 		rc = context_save(context);

@@ -9,6 +9,8 @@
  *   nodes      "node", "name" and "host" of each node; the one that responded last comes first
  *   endpoints  as for CAIRN_ENDPOINTS
  *   revision   of the member list from which "nodes" and "endpoints" were updated
+ *   recorded   the cluster's own list of hosts, as last seen (shared_hosts.h)
+ *   offered    the hosts that were last offered for that list
  *   direct     whether data commands use the endpoints instead of SSH
  *
  * Results belong to the pool. Functions that return an exit code have printed its error.

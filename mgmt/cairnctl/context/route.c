@@ -9,6 +9,7 @@
 #include "mgmt/cairnctl/context/credentials.h"
 #include "mgmt/cairnctl/context/target.h"
 #include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/wipe.h"
 #include "mgmt/cairnctl/remote/remote.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
 #include "mgmt/cairnctl/remote/remote_serve.h"
@@ -92,6 +93,9 @@ static struct choice choose(const struct ctl_call *call, json_t *context, const 
 			break;
 		} else if (!choice.host) {
 			choice.host = host;
+			if (json_is_true(json_object_get(
+				    status, CTL_FIELD_HEALTHY))) /* such as a witness */
+				(void)context_update(context, host, status);
 		}
 	}
 	return choice;
@@ -120,9 +124,16 @@ static int run_on_one(struct ctl_call *call, json_t *context, const json_t *node
 		return fail_no_host(context, choice);
 	if (credentials_are_issued(call))
 		return credentials_run(call, context, choice.host);
+	const json_t *leaving =
+		strcmp(call->command->path, "node remove") == 0
+			? pool_keep(json_deep_copy(context_node(context, call->argument[0])))
+			: NULL;
+
 	rc = remote_run(call, choice.host);
 	if (!rc && is_about_members(call) && call->command->effect == CTL_CHANGES)
 		(void)choose(call, context, json_object_get(context, "nodes"));
+	if (!rc && leaving)
+		wipe_offer(call, ask_text(leaving, "host", ""), choice.host);
 	return rc;
 }
 

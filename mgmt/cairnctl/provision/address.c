@@ -11,6 +11,7 @@
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
+#include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/hosts.h"
@@ -178,6 +179,10 @@ static int await_move(struct move *m, uint64_t wait_ms)
 		    strcmp(ask_text(member, "address", ""), m->ip) == 0) {
 			output_note("%s is at %s; update the endpoints of its clients", m->node,
 				    m->ip);
+			publish_hosts(
+				&(struct fleet_host) { .name = m->host,
+						       .node = (uint32_t)members_number(member) },
+				1);
 			return m->context ? context_update(m->context, m->host, status)
 					  : CTL_EXIT_OK;
 		}

@@ -16,6 +16,7 @@
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
+#include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
@@ -320,6 +321,7 @@ static int finish(struct create *c, json_t *report)
 		rc = access_write(c->hosts, c->count, files, report);
 	if (rc)
 		return rc;
+	publish_hosts(c->hosts, c->count);
 	if (c->context)
 		complete_context(c, report);
 	json_object_set_new(report, CTL_FIELD_CLUSTER, json_string(setting(c, "cluster.id", "")));

@@ -9,6 +9,7 @@
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cairnctl/provision/wipe.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
@@ -72,26 +73,21 @@ static int check_complete(const struct destroy *d)
 	return CTL_EXIT_OK;
 }
 
-static int destroy_nodes(struct destroy *d)
+/* Learns the hosts of the nodes that other administrators have added. */
+static void refresh(json_t *context)
 {
-	const json_t *kept;
-	size_t i;
+	const json_t *nodes = json_object_get(context, "nodes");
 
-	for (size_t h = 0; h < d->count; h++) {
-		output_note("%s: stopping the node and deleting its data", d->hosts[h].name);
-		d->hosts[h].request = pool_keep(json_pack("{s:s}", "cluster", d->cluster));
-	}
-	int rc = fleet_step(d->hosts, d->count, "destroy");
+	for (size_t i = 0; i < json_array_size(nodes); i++) {
+		const char *host = pool_text("%s", ask_text(json_array_get(nodes, i), "host", ""));
+		const json_t *status = context_query(host);
 
-	for (size_t h = 0; h < d->count; h++) {
-		json_array_foreach(json_object_get(d->hosts[h].response, "devices"), i, kept)
-		{
-			output_note(
-				"warning: %s: the device %s still holds a log; erase it yourself",
-				d->hosts[h].name, json_string_value(kept));
+		if (!context_is_foreign(context, status) &&
+		    json_is_true(json_object_get(status, CTL_FIELD_HEALTHY))) {
+			(void)context_update(context, host, status);
+			return;
 		}
 	}
-	return rc;
 }
 
 int provision_destroy(const struct ctl_call *call)
@@ -104,11 +100,12 @@ int provision_destroy(const struct ctl_call *call)
 
 	if (rc)
 		return rc;
-	const json_t *nodes = json_object_get(d.context, "nodes");
-
 	d.cluster = ask_text(d.context, "cluster", "");
 	context_use_ssh(d.context);
 	ssh_share();
+	refresh(d.context);
+	const json_t *nodes = json_object_get(d.context, "nodes");
+
 	for (size_t i = 0; i < json_array_size(nodes) && !rc; i++)
 		rc = add_host(&d, json_array_get(nodes, i));
 	if (d.unreachable == json_array_size(nodes))
@@ -126,7 +123,7 @@ int provision_destroy(const struct ctl_call *call)
 			pool_text("all data of cluster %s will be deleted permanently%s", d.cluster,
 				  d.list));
 	if (!rc)
-		rc = destroy_nodes(&d);
+		rc = wipe_hosts(d.hosts, d.count, d.cluster);
 	if (!rc)
 		rc = context_delete(d.name);
 	return rc ? rc : change_report(call, "destroyed", began_ms);

@@ -15,7 +15,9 @@
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
+#include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cairnctl/provision/wipe.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
@@ -151,7 +153,7 @@ static int configure(struct extend *e)
 				   "omit it, and run cairnctl cluster tls afterwards",
 				   "--certificate was given, but the cluster does not use TLS");
 	if (!rc && path && !(rc = certificate_read(path, NULL, &certificate)))
-		json_object_set_new(e->files, STEP_FILE_CERTIFICATE, json_string(certificate));
+		json_object_set_new(e->files, SHARED_CERTIFICATE, json_string(certificate));
 	if (!rc)
 		rc = inherit_settings(&e->model, &e->host, e->overrides, e->files, &settings);
 	if (rc)
@@ -548,13 +550,21 @@ static int extend(const struct ctl_call *call, const char *old, const char *host
 	if (args_option(call, "dry-run")) {
 		output_note("dry run: nothing was changed");
 	} else {
+		const json_t *leaving = e.old_node < NODES_MAX && context_in_use()
+						? context_node(context_in_use(), old)
+						: NULL;
+		const char *old_host = pool_text("%s", ask_text(leaving, "host", host));
+
 		rc = carry_out(&e);
 		if (rc)
 			return rc;
+		publish_hosts(&e.host, 1);
 		update_context(&e);
 		output_note("%s is in service as node %u at %s:%s", plan_node_name(&e.host),
 			    e.host.node, plan_ip(&e.host),
 			    plan_text(e.host.settings, "net.port", "7400"));
+		if (strcmp(old_host, host) != 0)
+			wipe_offer(call, old_host, host);
 	}
 	return call->format == CTL_JSON ? output_json("cairn.plan/1", json_incref(report))
 					: output_flush();

@@ -216,8 +216,8 @@ int from_backup_adapt(const struct from_backup *b, const struct fleet_host *host
 
 	if (rc)
 		return rc;
-	name_file(b, host, *settings, "redis.tls_cert", STEP_FILE_CERTIFICATE);
-	name_file(b, host, *settings, "redis.tls_ca", STEP_FILE_CLIENT_CA);
+	name_file(b, host, *settings, "redis.tls_cert", SHARED_CERTIFICATE);
+	name_file(b, host, *settings, "redis.tls_ca", SHARED_CLIENT_CA);
 	return CTL_EXIT_OK;
 }
 

@@ -134,12 +134,12 @@ static int inherit_file(const struct fleet_host *host, json_t *settings, json_t 
 static int inherit_tls(const struct fleet_host *model, const struct fleet_host *host,
 		       json_t *settings, json_t *files)
 {
-	int rc = inherit_file(host, settings, files, "redis.tls_cert", STEP_FILE_CERTIFICATE);
-	const char *certificate = ask_text(files, STEP_FILE_CERTIFICATE, NULL);
+	int rc = inherit_file(host, settings, files, "redis.tls_cert", SHARED_CERTIFICATE);
+	const char *certificate = ask_text(files, SHARED_CERTIFICATE, NULL);
 
 	json_object_del(settings, "redis.tls_key");
 	if (!rc)
-		rc = inherit_file(host, settings, files, "redis.tls_ca", STEP_FILE_CLIENT_CA);
+		rc = inherit_file(host, settings, files, "redis.tls_ca", SHARED_CLIENT_CA);
 	if (rc || !certificate || !covers(certificate, model, model->settings) ||
 	    covers(certificate, host, settings))
 		return rc;

@@ -15,6 +15,7 @@ int provision_replace(const struct ctl_call *call);
 int provision_address(const struct ctl_call *call);
 int provision_tls(const struct ctl_call *call);
 int provision_upgrade(const struct ctl_call *call);
+int provision_wipe(const struct ctl_call *call);
 int provision_destroy(const struct ctl_call *call);
 
 /* These run on the machine that becomes a node: `cairnctl provision` and `cairnctl nic bind`. */

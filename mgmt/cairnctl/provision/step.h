@@ -8,13 +8,9 @@
 #define CAIRN_MGMT_CAIRNCTL_PROVISION_STEP_H
 
 #include "mgmt/cli/args.h"
-#include "mgmt/common/config.h"
+#include "mgmt/shared/shared_config.h"
 
 #define STEP_DATA_DEFAULT "/var/lib/cairn"
-
-/* Secrets that are stored next to the configuration. */
-#define STEP_FILE_CERTIFICATE "certificate" /* with its private key */
-#define STEP_FILE_CLIENT_CA   "client-ca"
 
 /* The values of "state" in the response of step_inspect. */
 #define STEP_BLANK	"blank"
@@ -28,9 +24,10 @@
 #define STEP_CURE_APPLIANCE                                                                  \
 	"use another machine or, to destroy the data on this one, delete everything with a " \
 	"factory reset at its console"
-#define STEP_CURE_SERVER                                                                          \
-	"use another machine or, to destroy the data on this one, stop cairn.service and delete " \
-	"/etc/cairn/* and the data directory; cairnctl cluster destroy does that on all nodes"
+#define STEP_CURE_SERVER                                                                         \
+	"use another machine or, to destroy the data on this one, remove its node from its "     \
+	"cluster and run cairnctl node wipe HOST; without that cluster, stop cairn.service and " \
+	"delete /etc/cairn/* and the data directory"
 
 struct step_machine {
 	bool appliance;
@@ -99,7 +96,10 @@ json_t *step_reach(struct step_machine *m, const json_t *request);
  */
 json_t *step_keys(struct step_machine *m, const json_t *request);
 
-/* Writes "files", which maps STEP_FILE_ names to a text or to null, on a machine of "cluster". */
+/*
+ * Writes "files", which maps file names to a text or to null, on a machine of "cluster". With
+ * "publish", a node that has the shared configuration passes the TLS files to step_publish instead.
+ */
 json_t *step_files(struct step_machine *m, const json_t *request);
 
 /* Returns the node's own "files" in that form, from the pool. */
@@ -114,10 +114,27 @@ const char *step_file_path(bool appliance, const char *name);
 json_t *step_describe(struct step_machine *m, const json_t *request);
 
 /*
- * Tests the backup schedule in "check", or stores the one in "install", where null removes it.
- * Response: "cluster", "now_s", the Unix time, and "schedule" if the node has one.
+ * Reads the backup schedule, tests the one in "check", or stores the one in "install", where null
+ * removes it. Storing goes through step_publish if possible, and fails if the schedule is no longer
+ * "previous". Response: "cluster", "now_s", the Unix time, and "schedule" if the node has one.
  */
 json_t *step_schedule(struct step_machine *m, const json_t *request);
+
+/*
+ * Changes the shared configuration of "cluster". "hosts" has a host or null for each node ID, and
+ * overwrites a known host only with "replace". "change" (shared_settings.h) is queued for the nodes
+ * in the bitmap "absent". Response: as for step_publish.
+ */
+json_t *step_share(struct step_machine *m, const json_t *request);
+
+/* Reads the shared configuration linearizably. Returns NULL or an error response. */
+json_t *step_read_shared(const struct config *c, struct shared_config *ret_shared);
+
+/*
+ * Commits entries (shared_config_entry), unless another command has changed one of them since
+ * `shared` was read. Response: "revision".
+ */
+json_t *step_publish(const struct config *c, const struct shared_config *shared, json_t *entries);
 
 /* Fills in the state of the machine. Returns NULL or an error response. */
 json_t *step_read_state(struct step_machine *m, const char *data);

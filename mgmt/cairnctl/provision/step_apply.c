@@ -89,8 +89,8 @@ static bool names_paths(const struct config *c)
 {
 	return c->node_runtime[0] || c->control_socket[0] || c->redis_socket[0] ||
 	       c->redis_endpoints[0] || c->redis_tls_key[0] ||
-	       names_other_file(c->redis_tls_ca, STEP_FILE_CLIENT_CA) ||
-	       names_other_file(c->redis_tls_cert, STEP_FILE_CERTIFICATE);
+	       names_other_file(c->redis_tls_ca, SHARED_CLIENT_CA) ||
+	       names_other_file(c->redis_tls_cert, SHARED_CERTIFICATE);
 }
 
 json_t *step_stage(struct step_machine *m, const json_t *request)
@@ -114,6 +114,7 @@ json_t *step_stage(struct step_machine *m, const json_t *request)
 		return fail_changed(m);
 	/* An earlier cluster's schedule would send this one's data to that cluster's owners. */
 	remove_file(step_file_path(m->appliance, BACKUP_SCHEDULE_FILE));
+	remove_file(step_file_path(m->appliance, SHARED_APPLIED));
 	error = put_file(m->staged_path, pool_dump(request), 0600);
 	return error ? error
 		     : pool_keep(json_pack("{s:O*}", "versions_above",
@@ -446,10 +447,10 @@ json_t *step_withdraw(struct step_machine *m, const json_t *request)
 /* ---- destroying a node ----------------------------------------------------------------------- */
 
 /* The data directory may be shared, so only the files that a node creates are deleted. */
-#define DATA_FILES                                                                                 \
-	"{stream-[0-9]*.wal*,streams-*.next,lost-writes*,last-backup,sole-data-"                   \
-	"node," KEY_FILE_STATE "{,.spare}," CTL_FILE_TRUSTED "," CTL_FILE_REJOIN "," CTL_FILE_LOCK \
-	"}"
+#define DATA_FILES                                                                        \
+	"{stream-[0-9]*.wal*,streams-*.next,lost-writes*,last-backup,sole-data-"          \
+	"node," KEY_FILE_STATE "{,.spare}," SHARED_STATE_FILE "{,.new}," CTL_FILE_TRUSTED \
+	"," CTL_FILE_REJOIN "," CTL_FILE_LOCK "}"
 
 /* Adds the block devices among the files to `devices`. */
 static json_t *remove_matches(const char *directory, const char *pattern, json_t *devices)

@@ -32,6 +32,7 @@ json_t *step_describe(struct step_machine *m, const json_t *request)
 		return error;
 	json_t *description = step_inspect(m, request), *files = step_collect_files(m);
 
+	json_object_del(files, SHARED_APPLIED);
 	json_object_del(files, BACKUP_SCHEDULE_FILE);
 	json_object_set(description, "files", files);
 	json_object_update(description, step_keys(m, NULL)); /* or its error */
@@ -82,26 +83,66 @@ static json_t *install_schedule(const char *path, const json_t *schedule)
 				    pool_text("cannot change %s: %s", path, strerror(-rc)));
 }
 
+static json_t *fail_superseded(void)
+{
+	return step_error(
+		CTL_EXIT_CONFLICT, "CAIRN-0951", "run the command again",
+		"another command has changed the schedule meanwhile; nothing was changed");
+}
+
+/* Returns the response's fields "schedule" or "revision", or an error. */
+static json_t *access_schedule(const struct step_machine *m, json_t *install,
+			       const json_t *previous)
+{
+	/* A schedule from --config, which lacks that field, belongs to its node alone. */
+	bool is_shared = shared_state_exists(&m->config) &&
+			 (!json_is_object(install) || json_object_get(install, "rclone"));
+	struct shared_config shared = { 0 };
+	json_t *error = is_shared ? step_read_shared(&m->config, &shared) : NULL;
+	json_t *current = shared_config_get(&shared, BACKUP_SCHEDULE_FILE, "value");
+	char path[PATH_MAX];
+
+	backup_schedule_path(m->config_path, path);
+	if (!error && install && !is_shared)
+		error = install_schedule(path, install);
+	if (error)
+		return error;
+	if (install && previous && json_is_object(current) && !json_equal(current, previous))
+		return fail_superseded();
+	if (!json_is_object(current) &&
+	    shared_config_is_applied(&m->config, &shared, BACKUP_SCHEDULE_FILE))
+		current = pool_keep(json_load_file(path, 0, NULL));
+	if (!install || !is_shared)
+		return pool_keep(
+			json_pack("{s:O*}", "schedule", json_is_object(current) ? current : NULL));
+	if (json_is_object(install) && json_object_get(previous, "rclone") &&
+	    !json_is_object(current))
+		return fail_superseded();
+	return step_publish(
+		&m->config, &shared,
+		pool_keep(json_pack("{s:o}", BACKUP_SCHEDULE_FILE, shared_config_entry(install))));
+}
+
 json_t *step_schedule(struct step_machine *m, const json_t *request)
 {
 	json_t *error = require_node(m);
 	uint64_t existing = 0;
-	char path[PATH_MAX];
 
 	/* A configuration of rclone can name any file or command. */
 	if (m->appliance || json_object_get(request, "by"))
 		return step_error(CTL_EXIT_DENIED, "CAIRN-0943",
 				  "run cairnctl backups take DESTINATION regularly on this machine",
 				  "an appliance or a restricted SSH key cannot schedule backups");
-	backup_schedule_path(m->config_path, path);
 	if (!error && json_object_get(request, "check"))
 		error = check_schedule(json_object_get(request, "check"),
 				       strtoull(step_cluster(m), NULL, 16), &existing);
-	if (!error && json_object_get(request, "install"))
-		error = install_schedule(path, json_object_get(request, "install"));
-	return error ? error
-		     : pool_keep(json_pack("{s:s, s:o*, s:I, s:I}", "cluster", step_cluster(m),
-					   "schedule", json_load_file(path, 0, NULL), "now_s",
-					   (json_int_t)(clock_unix_ms() / 1000), "existing",
-					   (json_int_t)existing));
+	if (error)
+		return error;
+	json_t *response = access_schedule(m, json_object_get(request, "install"),
+					   json_object_get(request, "previous"));
+
+	json_object_update_new(response, json_pack("{s:s, s:I, s:I}", "cluster", step_cluster(m),
+						   "now_s", (json_int_t)(clock_unix_ms() / 1000),
+						   "existing", (json_int_t)existing));
+	return response;
 }

@@ -11,7 +11,8 @@
 #include "mgmt/os/file.h"
 #include "replication/core/base.h"
 
-static const char *const names[] = { STEP_FILE_CERTIFICATE, STEP_FILE_CLIENT_CA,
+/* SHARED_APPLIED is read first, so that it never describes newer files than those collected. */
+static const char *const names[] = { SHARED_APPLIED, SHARED_CERTIFICATE, SHARED_CLIENT_CA,
 				     BACKUP_SCHEDULE_FILE };
 
 const char *step_file_path(bool appliance, const char *name)
@@ -29,9 +30,9 @@ static const char *read_named(const struct step_machine *m, const char *name)
 {
 	const struct config *c = &m->config;
 
-	if (strcmp(name, STEP_FILE_CLIENT_CA) == 0)
+	if (strcmp(name, SHARED_CLIENT_CA) == 0)
 		return read_setting(c->redis_tls_ca);
-	if (strcmp(name, STEP_FILE_CERTIFICATE) != 0)
+	if (strcmp(name, SHARED_CERTIFICATE) != 0)
 		return pool_read_file(step_file_path(m->appliance, name));
 	const char *chain = read_setting(c->redis_tls_cert), *key = read_setting(c->redis_tls_key);
 
@@ -55,6 +56,20 @@ void step_remove_files(const struct step_machine *m)
 		unlink(step_file_path(m->appliance, names[i]));
 }
 
+static json_t *publish_tls(const struct config *c, const json_t *files)
+{
+	static const char *const tls[] = { SHARED_CERTIFICATE, SHARED_CLIENT_CA };
+	json_t *entries = pool_keep(json_object());
+	struct shared_config shared;
+	json_t *error = step_read_shared(c, &shared);
+
+	for (size_t i = 0; i < ARRAY_LEN(tls); i++)
+		if (json_is_string(json_object_get(files, tls[i])))
+			json_object_set_new(entries, tls[i],
+					    shared_config_entry(json_object_get(files, tls[i])));
+	return error ? error : step_publish(c, &shared, entries);
+}
+
 json_t *step_files(struct step_machine *m, const json_t *request)
 {
 	const json_t *files = json_object_get(request, "files");
@@ -65,6 +80,8 @@ json_t *step_files(struct step_machine *m, const json_t *request)
 	if (strcmp(step_cluster(m), ask_text(request, "cluster", "")) != 0)
 		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922", "check the list of hosts",
 				  "the machine does not belong to this cluster");
+	if (json_object_get(request, "publish") && shared_state_exists(&m->config))
+		return publish_tls(&m->config, files);
 	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
 		const char *path = step_file_path(m->appliance, names[i]);
 		const json_t *text = json_object_get(files, names[i]);

@@ -1,44 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* `cairnctl cluster tls`: installs a certificate on every node, and then opens the TLS ports. */
-#include <inttypes.h>
-#include <string.h>
-
+/* `cairnctl cluster tls`: stores a certificate in the cluster, and then opens the TLS ports. */
 #include "mgmt/cairnctl/config/config_rollout.h"
 #include "mgmt/cairnctl/provision/certificate.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
+#include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
-
-#define PORT_DEFAULT 6380u
-
-/* Takes the address, and unless `port` is set also the port, from an existing listener. */
-static const char *choose_listener(const struct fleet_host *host, uint64_t port)
-{
-	const char *listen = plan_text(host->settings, "redis.tls_listen", "");
-
-	if (listen[0] && port == 0)
-		return listen;
-	if (!listen[0])
-		listen = plan_text(host->settings, "redis.listen", "");
-	if (!strchr(listen, ':'))
-		listen = "0.0.0.0:";
-	return pool_text("%.*s:%" PRIu64, (int)(strrchr(listen, ':') - listen), listen,
-			 port ? port : PORT_DEFAULT);
-}
-
-static json_t *choose_settings(const struct fleet_host *host, uint64_t port, const json_t *files)
-{
-	bool appliance = fleet_is_appliance(host);
-
-	return json_pack("{s:s, s:s, s:n, s:s*}", "redis.tls_listen", choose_listener(host, port),
-			 "redis.tls_cert", step_file_path(appliance, STEP_FILE_CERTIFICATE),
-			 "redis.tls_key", "redis.tls_ca",
-			 json_object_get(files, STEP_FILE_CLIENT_CA)
-				 ? step_file_path(appliance, STEP_FILE_CLIENT_CA)
-				 : NULL);
-}
+#include "mgmt/shared/shared_settings.h"
 
 static int read_files(const struct ctl_call *call, json_t **ret_files)
 {
@@ -50,40 +20,69 @@ static int read_files(const struct ctl_call *call, json_t **ret_files)
 	if (!rc && ca)
 		rc = certificate_read_authorities(ca, &authorities);
 	if (!rc)
-		*ret_files = pool_keep(json_pack("{s:s, s:s*}", STEP_FILE_CERTIFICATE, certificate,
-						 STEP_FILE_CLIENT_CA, authorities));
+		*ret_files = pool_keep(json_pack("{s:s, s:s*}", SHARED_CERTIFICATE, certificate,
+						 SHARED_CLIENT_CA, authorities));
+	return rc;
+}
+
+static int inspect(struct publish *p)
+{
+	for (struct fleet_host *h = p->hosts; h < p->hosts + p->count; h++) {
+		int rc = fleet_inspect(h, STEP_DATA_DEFAULT);
+
+		if (rc)
+			return rc;
+		if (!fleet_state_is(h, STEP_CONFIGURED))
+			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922",
+					   "check the list of hosts",
+					   "%s has no node; nothing was changed", h->name);
+		plan_recall(h);
+	}
+	return CTL_EXIT_OK;
+}
+
+static int open_ports(const struct ctl_call *call, const struct publish *p, uint64_t port)
+{
+	json_t *tls = pool_keep(
+		json_pack("{s:i, s:b}", "port", (int)port, "ca", args_option(call, "ca") != NULL));
+	json_t *settings = pool_keep(json_array());
+
+	for (uint32_t node = 0; node < NODES_MAX; node++)
+		json_array_append_new(settings, json_null());
+	for (const struct fleet_host *h = p->hosts; h < p->hosts + p->count; h++)
+		json_array_set_new(
+			settings, h->node,
+			shared_settings_for_tls(tls, step_file_path(fleet_is_appliance(h), ""),
+						plan_text(h->settings, "redis.listen", ""),
+						plan_text(h->settings, "redis.tls_listen", "")));
+	int rc = config_rollout_tls(call, settings, tls);
+
+	if (rc)
+		output_note(
+			"that error concerns the TLS settings; the new certificate remains "
+			"installed");
 	return rc;
 }
 
 int provision_tls(const struct ctl_call *call)
 {
-	json_t *settings = pool_keep(json_array()), *files = NULL;
-	struct fleet_host hosts[NODES_MAX];
+	json_t *files = NULL;
+	struct publish p;
 	uint64_t port = 0;
-	size_t count = 0;
 	int rc = args_number(call, "port", (struct ctl_range) { 1, UINT16_MAX }, &port);
 
 	if (!rc)
 		rc = read_files(call, &files);
 	if (!rc)
-		rc = fleet_of_option(call, hosts, &count);
-	for (size_t i = 0; i < count && !rc; i++) {
-		rc = fleet_inspect(&hosts[i], STEP_DATA_DEFAULT);
-		if (!rc && !fleet_state_is(&hosts[i], STEP_CONFIGURED))
-			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0922",
-					   "check the list of hosts",
-					   "%s has no node; nothing was changed", hosts[i].name);
-	}
-	if (rc)
-		return rc;
-	for (uint32_t node = 0; node < NODES_MAX; node++)
-		json_array_append_new(settings, json_object());
-	for (struct fleet_host *h = hosts; h < hosts + count; h++) {
-		plan_recall(h);
-		json_array_set_new(settings, h->node, choose_settings(h, port, files));
-	}
-	rc = fleet_put_files(hosts, count, ask_text(hosts->facts, "cluster", ""), files);
+		rc = publish_open(call, &p);
 	if (!rc)
-		output_note("installed the certificate on every host");
-	return rc ? rc : config_rollout(call, settings);
+		rc = inspect(&p);
+	if (!rc)
+		rc = publish_change(&p, "files",
+				    pool_keep(json_pack("{s:s, s:O, s:b}", "cluster",
+							ask_text(p.hosts->facts, "cluster", ""),
+							"files", files, "publish", true)),
+				    args_option(call, "ca") ? "the certificate with its client CA"
+							    : "the certificate");
+	return rc ? rc : open_ports(call, &p, port);
 }

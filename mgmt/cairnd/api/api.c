@@ -9,6 +9,7 @@
 #include "mgmt/cairnd/api/api_ports.h"
 #include "mgmt/cairnd/monitoring/monitor.h"
 #include "mgmt/cairnd/cluster/verification.h"
+#include "mgmt/cairnd/config/config_follow.h"
 #include "mgmt/cairnd/supervision/backups.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/config_timers.h"
@@ -346,6 +347,8 @@ json_t *api_status(const struct api_view *view)
 	status_totals(&seen, &totals, object);
 	api_capacity_status(view, object);
 	api_hosted_status(view, object);
+	if (view->follow && view->follow->is_active)
+		api_set(object, SHARED_FIELD, config_follow_status(view->follow));
 	if (view->backups && view->backups->stamp != 0)
 		api_set(object, BACKUP_SCHEDULE_FIELD, backups_status(view->backups));
 	api_set(object, CTL_FIELD_WARNINGS, api_warnings(view));

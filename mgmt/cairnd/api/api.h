@@ -19,6 +19,7 @@
 #include "mgmt/common/config.h"
 
 struct backups;
+struct config_follow;
 struct events;
 struct hosted;
 struct monitor;
@@ -29,6 +30,7 @@ struct api_view {
 	const struct supervisor *supervisor;
 	const struct redis *redis;	      /* NULL: none */
 	const struct hosted *hosted;	      /* NULL: none */
+	const struct config_follow *follow;   /* NULL: none */
 	const struct backups *backups;	      /* NULL: none */
 	const struct stats_region *region;    /* a copy of the running dataplane's; NULL: none */
 	const struct control_status *service; /* likewise, of its view service */

@@ -5,6 +5,7 @@
 #include "mgmt/cairnd/monitoring/events.h"
 #include "mgmt/cairnd/monitoring/monitor.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/shared/shared_config.h"
 #include "mgmt/telemetry/display.h"
 
 #define EVENTS_SHOWN 40u
@@ -113,6 +114,7 @@ json_t *api_overview(const struct api_view *view, const struct events *events, u
 		json_object_del(json_object_get(status, "authentication"), "revision");
 	if (redacted)
 		json_object_del(status, BACKUP_SCHEDULE_FIELD);
+	json_object_del(status, SHARED_FIELD);
 	api_set(object, "status", status);
 	api_set(object, "links", links_json(view, json_object_get(status, CTL_FIELD_MEMBERS)));
 	api_set(object, "samples", history_json(&view->monitor->history, after));

@@ -9,6 +9,7 @@
 #include "mgmt/cairnd/api/api_ports.h"
 #include "mgmt/cairnd/config/config_machine.h"
 #include "mgmt/cairnd/cluster/verification.h"
+#include "mgmt/cairnd/config/config_follow.h"
 #include "mgmt/cairnd/supervision/backups.h"
 
 __attribute__((format(printf, 3, 4))) static void warn(json_t *list, enum problem_id id,
@@ -417,6 +418,8 @@ json_t *api_warnings(const struct api_view *view)
 		must(json_array_append_new(list, api_problem(view->sender)) == 0);
 	if (view->metrics && view->metrics->id != PROBLEM_NONE)
 		add_problem(list, view->metrics);
+	if (view->follow && view->follow->problem.id != PROBLEM_NONE)
+		add_problem(list, &view->follow->problem);
 	if (view->backups && view->backups->problem.id != PROBLEM_NONE)
 		add_problem(list, &view->backups->problem);
 	api_redis_warnings(view, list);

@@ -9,6 +9,7 @@
 
 #include "mgmt/cairnd/api/api_priv.h"
 #include "mgmt/common/config_edit.h"
+#include "mgmt/shared/shared_settings.h"
 
 #define VALUE_BYTES (CONFIG_PATH_BYTES * 2 + 64)
 #define NO_VALUE    "\"\""
@@ -39,8 +40,6 @@ static const struct {
 	{ "control.socket_mode", DAEMON, RESTART_DAEMON },
 };
 
-static const char *const reloaded[] = { "metrics.*",	  "redis.*",	    "hosted.*",
-					"control.listen", "peer.?.control", NULL };
 static const char *const tls_files[] = { "redis.tls_cert", "redis.tls_key", "redis.tls_ca", NULL };
 static const char *const privileged[] = { "cluster.keys",    "*device",	      "redis.socket*",
 					  "redis.endpoints", "hosted.server", NULL };
@@ -117,7 +116,7 @@ bool config_change_needs_restart(const json_t *changes)
 
 	json_object_foreach((json_t *)changes, name, change)
 	{
-		if (!matches(name, reloaded))
+		if (!shared_settings_is_reloaded(name))
 			return true;
 	}
 	return false;

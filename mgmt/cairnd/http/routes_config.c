@@ -158,6 +158,30 @@ static int apply(struct daemon *d, struct change *c, struct problem *p)
 				  (uint64_t)c->wait_ms * 1000000, p);
 }
 
+static void release(struct change *c)
+{
+	config_file_close(&c->file);
+	json_decref(c->request);
+	json_decref(c->changes);
+	free(c->old_text);
+	free(c->text);
+}
+
+int routes_config_reload(struct daemon *d, json_t *settings, bool privileged, struct problem *p)
+{
+	struct change c = { .settings = settings,
+			    .allow = "reload",
+			    .wait_ms = WAIT_MS,
+			    .privileged = privileged,
+			    .file = { .directory = -1, .lock = -1 } };
+	int rc = validate(d, &c, p);
+
+	if (rc == 0 && strcmp(action_of(&c), "none") != 0)
+		rc = apply(d, &c, p);
+	release(&c);
+	return rc;
+}
+
 unsigned routes_config_post(struct daemon *d, const struct http_request *request,
 			    struct http_body *body)
 {
@@ -181,10 +205,8 @@ unsigned routes_config_post(struct daemon *d, const struct http_request *request
 		api_set(body->json, "changes", json_incref(c.changes));
 		api_set(body->json, "down", json_boolean(down));
 	}
-	config_file_close(&c.file);
-	json_decref(c.request);
-	json_decref(c.changes);
-	free(c.old_text);
-	free(c.text);
+	if (status < 400 && c.allow)
+		config_follow_note_request(&d->follow, c.settings);
+	release(&c);
 	return status;
 }

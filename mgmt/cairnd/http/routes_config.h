@@ -10,4 +10,7 @@ unsigned routes_config_get(struct daemon *d, const struct http_request *request,
 unsigned routes_config_post(struct daemon *d, const struct http_request *request,
 			    struct http_body *body);
 
+/* Changes settings that need no restart, as a POST would. Returns 0, or -EINVAL and sets *p. */
+int routes_config_reload(struct daemon *d, json_t *settings, bool privileged, struct problem *p);
+
 #endif

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/provision/publish.h"
+
+#include <string.h>
+
+#include "mgmt/cairnctl/context/context.h"
+#include "mgmt/cairnctl/context/shared_hosts.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/hosts.h"
+#include "mgmt/cli/members.h"
+#include "mgmt/shared/shared_config.h"
+
+#define POLL_MS	 200u
+#define APPLY_MS 15000u
+
+static uint32_t id_of(const json_t *status)
+{
+	return (uint32_t)ask_number(json_object_get(status, CTL_FIELD_NODE), "id") % NODES_MAX;
+}
+
+/* Returns the names of the members in the bitmap. */
+static const char *names_of(const json_t *status, uint32_t nodes)
+{
+	const char *list = "";
+
+	for (uint32_t node = 0; node < NODES_MAX; node++)
+		if ((nodes >> node & 1) && members_at(status, node))
+			list = pool_text("%s%s%s", list, list[0] ? ", " : "",
+					 members_name(status, node));
+	return list;
+}
+
+static int keep_host(struct publish *p, const json_t *status, bool is_shared)
+{
+	const char *host = hosts_name(ask_text(status, "socket", "")),
+		   *cluster = context_cluster_of(status);
+
+	if (p->status && cluster[0] && strcmp(cluster, context_cluster_of(p->status)) != 0)
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0932", "correct the context or --hosts",
+			"%s belongs to another cluster, %s; nothing was changed", host, cluster);
+	if (is_shared &&
+	    !json_is_true(json_object_get(json_object_get(status, CTL_FIELD_CLUSTER), "quorum"))) {
+		output_note("%s: skipped: %s", host,
+			    ask_trouble(status) ? ask_trouble(status)
+						: "it cannot reach a majority");
+	} else if (!is_shared || json_object_get(status, SHARED_FIELD)) {
+		p->hosts[p->count++] = (struct fleet_host) { .name = host, .node = id_of(status) };
+		json_array_append(p->sockets, json_object_get(status, "socket"));
+	}
+	return CTL_EXIT_OK;
+}
+
+int publish_open(const struct ctl_call *call, struct publish *p)
+{
+	json_t *sockets = NULL, *statuses, *status;
+	uint32_t answered, reached = 0;
+	bool is_shared = false;
+	size_t i;
+	int rc = fleet_of_option(call, p->hosts, &p->count);
+
+	if (rc || (rc = hosts_sockets(args_option(call, "hosts"), &sockets)))
+		return rc;
+	statuses = pool_keep(ask_all(pool_keep(sockets), CTL_PATH_STATUS, &answered));
+	*p = (struct publish) { .sockets = pool_keep(json_array()), .status = ask_best(statuses) };
+	json_array_foreach(statuses, i, status)
+	{
+		is_shared |= json_object_get(status, SHARED_FIELD) != NULL;
+		reached |= ask_trouble(status) ? 0 : 1u << id_of(status);
+	}
+	for (i = 0; i < json_array_size(statuses) && !rc; i++)
+		rc = keep_host(p, json_array_get(statuses, i), is_shared);
+	if (!rc && p->count == 0)
+		return output_fail(
+			CTL_EXIT_UNREACHABLE, "CAIRN-0950", "start a majority of the nodes",
+			"no host can reach a majority of the cluster; nothing was changed");
+	if (!rc && !is_shared && context_in_use() && names_of(p->status, ~reached)[0])
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0950",
+				   "start that node, or add its host with cairnctl context set",
+				   "cannot reach %s, which catches up only with authentication and "
+				   "cluster version 0.5.0; nothing was changed",
+				   names_of(p->status, ~reached));
+	return rc;
+}
+
+/* Returns the bitmap of the nodes that have written the files of this revision or a later one. */
+static uint32_t await_revision(const struct publish *p, uint64_t revision)
+{
+	uint32_t answered, done = 0;
+	const json_t *status;
+	size_t i;
+
+	for (uint64_t end_ms = clock_now_ms() + APPLY_MS; clock_now_ms() < end_ms;) {
+		clock_sleep_ms(POLL_MS);
+		const json_t *statuses = pool_keep(ask_all(p->sockets, CTL_PATH_STATUS, &answered));
+
+		json_array_foreach(statuses, i, status)
+		{
+			if (ask_number(json_object_get(status, SHARED_FIELD), "revision") >=
+			    revision)
+				done |= 1u << id_of(status);
+		}
+		if ((uint32_t)__builtin_popcount(done) >= answered)
+			break;
+	}
+	return done;
+}
+
+int publish_change(struct publish *p, const char *step, json_t *request, const char *what)
+{
+	uint64_t revision = 0;
+	uint32_t done = 0;
+	int rc = CTL_EXIT_OK;
+
+	/* A node that returns no revision has changed only its own file. */
+	for (size_t i = 0; i < p->count && !rc && revision == 0; i++) {
+		p->hosts[i].request = request;
+		rc = fleet_step(&p->hosts[i], 1, step);
+		revision = ask_number(p->hosts[i].response, "revision");
+		done |= rc ? 0 : 1u << p->hosts[i].node;
+	}
+	if (revision != 0)
+		done = await_revision(p, revision);
+	const char *have = names_of(p->status, done), *lack = names_of(p->status, ~done);
+
+	if (what && have[0])
+		output_note("%s is in effect on %s", what, have);
+	if (what && lack[0] && revision != 0)
+		output_note(
+			"%s is stored in the cluster, and not yet confirmed by %s, which will "
+			"catch up automatically",
+			what, lack);
+	else if (what && lack[0] && have[0])
+		output_note("warning: %s has not reached %s", what, lack);
+	return rc;
+}
+
+int publish_share(const json_t *status, json_t *request)
+{
+	struct fleet_host host = { .name = hosts_name(ask_text(status, "socket", "")),
+				   .request = request };
+
+	json_object_set_new(request, "cluster", json_string(context_cluster_of(status)));
+	return fleet_step(&host, 1, "share");
+}
+
+void publish_hosts(const struct fleet_host *hosts, size_t count)
+{
+	const json_t *status = context_query(hosts->name);
+	const char *names[NODES_MAX] = { 0 };
+
+	for (size_t i = 0; i < count; i++)
+		names[hosts[i].node % NODES_MAX] = hosts[i].name;
+	if (json_object_get(status, SHARED_FIELD) &&
+	    !shared_hosts_record(hosts->name, status, names, true))
+		output_note(
+			"warning: the cluster has not recorded the host; other administrators may "
+			"need cairnctl context set");
+}

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cairnctl/provision/wipe.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cairnctl/context/context.h"
+#include "mgmt/cairnctl/provision/plan.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/provision.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/change.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/members.h"
+#include "mgmt/cli/user.h"
+
+int wipe_hosts(struct fleet_host *hosts, size_t count, const char *cluster)
+{
+	const json_t *kept;
+	size_t i;
+
+	for (size_t h = 0; h < count; h++) {
+		output_note("%s: stopping the node and deleting its data", hosts[h].name);
+		hosts[h].request = pool_keep(json_pack("{s:s}", "cluster", cluster));
+	}
+	int rc = fleet_step(hosts, count, "destroy");
+
+	for (size_t h = 0; h < count; h++) {
+		json_array_foreach(json_object_get(hosts[h].response, "devices"), i, kept)
+		{
+			output_note(
+				"warning: %s: the device %s still holds a log; erase it yourself",
+				hosts[h].name, json_string_value(kept));
+		}
+	}
+	return rc;
+}
+
+/* A new node may have reused the ID, and a member's name or address may be changing. */
+static bool is_member(const struct fleet_host *host, const json_t *status)
+{
+	const json_t *member = members_at(status, host->node);
+
+	if (!member)
+		return false;
+	const json_t *own = context_query(host->name);
+
+	return !json_is_true(json_object_get(member, "heard")) ||
+	       strcmp(ask_text(member, "address", ""), plan_ip(host)) == 0 ||
+	       json_is_true(json_object_get(json_object_get(own, CTL_FIELD_CLUSTER), "quorum"));
+}
+
+/* Succeeds only if the cluster no longer needs the host's data. */
+static int check_removed(struct fleet_host *host, const json_t *status)
+{
+	const char *cluster = ask_text(host->facts, "cluster", "");
+
+	if (!json_is_true(json_object_get(json_object_get(status, CTL_FIELD_CLUSTER), "quorum")))
+		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0953", "check cairnctl status",
+				   "no majority confirms that %s was removed; nothing was changed",
+				   host->name);
+	if (strcmp(cluster, context_cluster_of(status)) != 0)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0953",
+				   "check the host and the context",
+				   "%s has no node of cluster %s; nothing was changed", host->name,
+				   context_cluster_of(status));
+	plan_recall(host);
+	if (is_member(host, status))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0953",
+				   "remove its node first, with cairnctl node remove",
+				   "%s has the ID of the member %s; nothing was changed",
+				   host->name, members_name(status, host->node));
+	return CTL_EXIT_OK;
+}
+
+void wipe_offer(const struct ctl_call *call, const char *host, const char *member)
+{
+	struct fleet_host removed = { .name = host };
+	char line[16];
+
+	output_note(
+		"%s still has the node's data and secrets; to stop and wipe it, run: cairnctl node "
+		"wipe %s",
+		host, host);
+	if (args_option(call, "yes") || args_option(call, "no-wait") ||
+	    !user_is_terminal(STDIN_FILENO) || ask_trouble(context_query(host)))
+		return;
+	fprintf(stderr, "wipe it now? [y/N] ");
+	if (!fgets(line, sizeof(line), stdin) || (line[0] != 'y' && line[0] != 'Y'))
+		return;
+	const json_t *status = context_query(member);
+
+	if (!fleet_inspect(&removed, STEP_DATA_DEFAULT) && !check_removed(&removed, status) &&
+	    !wipe_hosts(&removed, 1, context_cluster_of(status)))
+		output_note("%s: wiped", host);
+}
+
+int provision_wipe(const struct ctl_call *call)
+{
+	struct fleet_host host = { .name = call->argument[0] };
+	uint64_t began_ms = clock_now_ms();
+	json_t *status = NULL;
+	int rc = ask_cluster(call, &status);
+
+	pool_keep(status);
+	if (!rc)
+		rc = fleet_inspect(&host, STEP_DATA_DEFAULT);
+	if (!rc && fleet_state_is(&host, STEP_BLANK))
+		return change_report(call, "nothing to change", began_ms);
+	if (!rc)
+		rc = check_removed(&host, status);
+	if (!rc)
+		rc = change_confirm(
+			call, status,
+			pool_text("the data and secrets of the removed node on %s will be deleted",
+				  host.name));
+	if (!rc)
+		rc = wipe_hosts(&host, 1, context_cluster_of(status));
+	return rc ? rc : change_report(call, "wiped", began_ms);
+}
