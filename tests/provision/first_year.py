@@ -2,35 +2,49 @@
 # SPDX-License-Identifier: Apache-2.0
 """first_year.py BUILD_DIR: a cluster's life, from its creation through the loss of every machine to
 its end. An ordinary user on another machine runs one command from the manual for each event, and
-reaches the servers through sudo. No file is edited or copied. Needs root."""
+reaches the servers through sudo. No file is edited or copied. A colleague helps while a host is
+down. His own cluster and her forgotten lab must never change. Needs root."""
 import json
 import re
 import shlex
+import time
 
 import off_site
-from hosts import (ROOT, TIMERS, Host, expect, install, machines, main, note, on_all, repack, until,
-                   upgraded)
+from hosts import (ROOT, SMALL, TIMERS, Host, expect, install, machines, main, note, on_all, repack,
+                   until, upgraded)
 
 BACKUPS = "operations/backup-restore.md"
 MEMBERSHIP = "operations/membership.md"
+REMOTE = "operations/remote-access.md"
 NEW_ADDRESS = "10.77.0.151"  # as in the manual
 REDIS = "REDISCLI_AUTH=$(cat cairn.password) redis-cli --tls --cacert server.pem"
 
 
 class Administrator:
-    def __init__(self, desk):
-        self.desk = desk
-        desk.shell("useradd -m alice && cp -r .ssh ~alice && chown -R alice: ~alice")
+    def __init__(self, desk, name):
+        self.desk, self.name = desk, name
+        self.context = ""  # the value of CAIRN_CONTEXT in this user's shell
+        desk.shell(f"useradd -m {name} && cp -r .ssh ~{name} && chown -R {name}: ~{name}")
 
     def run(self, command, code=0):
-        return self.desk.shell(f"runuser -l alice -c {shlex.quote(command)}", code=code)
+        if self.context:
+            command = f"export CAIRN_CONTEXT={self.context}; {command}"
+        return self.desk.shell(f"runuser -l {self.name} -c {shlex.quote(command)}", code=code)
+
+    def certify(self, name):
+        self.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 "
+                 f"-subj /CN={name} -keyout server.key -out server.pem")
+
+    def send(self, name, colleague):
+        self.desk.shell(f"install -D -o {colleague.name} ~{self.name}/{name} "
+                        f"~{colleague.name}/{name}")
 
     def follow(self, page, start, changes=None, options=""):
         """Run the page's first example that starts with these words, with this site's values."""
         found = re.search(rf"^    (cairnctl {start}\b[^#\n]*)", (ROOT / "docs" / page).read_text(),
                           re.M)
         expect(found, f"{page} shows cairnctl {start}")
-        command = found[1].replace("root@", "alice@").strip()
+        command = found[1].replace("root@", f"{self.name}@").strip()
         for pattern, value in (changes or {}).items():
             expect(re.search(pattern, command), f"{command} has {pattern}")
             command = re.sub(pattern, value, command)
@@ -66,14 +80,14 @@ class Administrator:
 def prepare(server):
     install(server, "cairn", "cairn-tools")
     server.add_sudo_user("alice")
+    server.add_sudo_user("bob")
     server.shell("rm .ssh/authorized_keys")
 
 
 def first_day(admin, servers):
     admin.follow("getting-started.md", "cluster create", options=f"--redis {TIMERS}")
     admin.follow("operations/authentication.md", "client add")
-    admin.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 "
-              "-subj /CN=cache.example -keyout server.key -out server.pem")
+    admin.certify("cache.example")
     admin.follow("clients/redis.md", "cluster tls")
     admin.follow("clients/hosted-databases.md", "hosted create", {"512MiB": "16MiB"},
                  "--tls-port 6391")
@@ -82,6 +96,46 @@ def first_day(admin, servers):
     admin.redis(servers, 6391, "rpush queue first")
     expect("backup key" in admin.follow(BACKUPS, "backups schedule").stderr, "the key is announced")
     expect(len(admin.stored()) == 2, f"one backup is stored: {admin.stored()}")
+
+
+def create_bystanders(admin, colleague, server):
+    """Create the colleague's own cluster and a lab. Return a function that reads their state."""
+    colleague.run("mkdir -p .config/rclone")
+    admin.send(".config/rclone/rclone.conf", colleague)
+    colleague.run(f"cairnctl cluster create bob@{server.name} {SMALL} --set cluster.name=staging")
+    colleague.run("cairnctl kv put orders/paid/1 staged")
+    much_later = time.strftime("%H:%M", time.gmtime(time.time() + 12 * 3600))
+    colleague.run(f"cairnctl backups schedule far:staging --keep 1 --at {much_later}")
+    colleague.follow(REMOTE, "context set", {" bob@.*": " bob@node1"})
+
+    admin.follow(BACKUPS, "lab up", options="--nodes 1")
+    admin.follow(BACKUPS, "backups restore far:cairn --context lab")
+    expect("CAIRN-0530" in admin.run("cairnctl kv del --prefix orders/ --yes", code=2).stderr,
+           "the forgotten lab makes the target ambiguous")
+    admin.context, colleague.context = "cairn", "prod"
+    return lambda: (
+        server.files(), server.shell("pidof cairn-dataplane").stdout,
+        colleague.run("cairnctl kv export --context staging && rclone lsl far:staging").stdout,
+        sorted(admin.run("cairnctl kv export orders/ --context lab").stdout.splitlines()))
+
+
+def host_is_down(admin, colleague, servers):
+    """The colleague renews the certificate and extends the retention. Then the host returns."""
+    admin.run("cairnctl backups schedule --keep 1")
+    servers[0].power_off()
+    colleague.certify("renewed.example")
+    colleague.follow("clients/redis.md", "cluster tls")
+    colleague.send("server.pem", admin)
+    colleague.run("cairnctl backups schedule --keep 30")
+    admin.run("cairnctl backups take")
+    stored = admin.stored()
+    servers[0].boot()
+    for server in servers:
+        expect(admin.redis([server], 6380, "get session") == "open", "the new certificate")
+    admin.run(f"cairnctl backups take --hosts alice@{servers[0].name}")
+    until(lambda: set(admin.backup_states().values()) == {"OK"}, 120, "all nodes are idle")
+    expect(stored < admin.stored(), "the returning node has deleted no backup")
+    admin.run("cairnctl backups verify")
 
 
 def outage_of_the_store(admin):
@@ -95,10 +149,10 @@ def outage_of_the_store(admin):
     admin.follow(BACKUPS, "backups schedule")
 
 
-def maintenance(admin, servers):
+def maintenance(admin, colleague, servers):
     first, mover, dead, spare = servers
     dead.power_off()
-    admin.follow(MEMBERSHIP, "node replace")
+    colleague.follow(MEMBERSHIP, "node replace")
     admin.redis([spare], 6380, "ping")
     until(lambda: admin.backup_states() == {s.name: "OK" for s in (first, mover, spare)}, 120,
           "the new node has the schedule")
@@ -124,6 +178,7 @@ def disaster(admin, old, new):
     token, stored = admin.token(), admin.stored()
     on_all(old, Host.power_off)
     admin.follow(BACKUPS, "cluster create")
+    admin.context = "cairn-2"
 
     expect(admin.application("kv get orders/paid/1") == "january", "the oldest value is back")
     expect(admin.application("kv get orders/paid/2") == "december", "the newest value is back")
@@ -137,21 +192,26 @@ def disaster(admin, old, new):
 
 def test(build, _args):
     Host.MEMORY_MIB = 384
-    with machines(build, 7) as (desk, servers):
-        install(desk, "cairn-tools")
+    with machines(build, 8) as (desk, servers):
+        install(desk, "cairn", "cairn-tools", "cairn-lab")
         on_all(servers, prepare)
-        admin = Administrator(desk)
+        staging = servers.pop()
+        admin, colleague = Administrator(desk, "alice"), Administrator(desk, "bob")
         off_site.start(build, desk, admin.run)
         blank = on_all(servers[4:], Host.files)
 
         first_day(admin, servers[:3])
         outage_of_the_store(admin)
-        maintenance(admin, servers[:4])
+        bystanders = create_bystanders(admin, colleague, staging)
+        before = bystanders()
+        host_is_down(admin, colleague, servers[:3])
+        maintenance(admin, colleague, servers[:4])
         disaster(admin, servers[:2] + servers[3:4], servers[4:])
         stored = admin.stored()
         admin.follow(MEMBERSHIP, "cluster destroy", {"cairn$": "cairn-2"}, "--yes")
         expect(on_all(servers[4:], Host.files) == blank, "the machines are blank again")
         expect(admin.stored() == stored, "the backups outlive the cluster")
+        expect(bystanders() == before, f"the other cluster and the lab still have {before}")
         note("passed: the first year")
 
 
