@@ -63,9 +63,12 @@ def test(machine):
            "an initial member keeps its logs")
     expect("7654321" in machine.do("cairnutil", "inspect", "--data", "/var/lib/cairn").stdout,
            "the logs have the version floor of a backup")
-    expect("error" in step(machine, "schedule") and
-           step(machine, "describe")["keys"] == step(machine, "keys")["keys"],
-           "an appliance cannot schedule backups, but describes itself for them")
+    expect(step(machine, "describe")["keys"] == step(machine, "keys")["keys"], "the description")
+    schedule = {"destination": "far:cairn", "rclone": "[far]\ntype = local\n"}
+    expect("error" in step(machine, "schedule", install=schedule), "a local remote is refused")
+    schedule["rclone"] = "[far]\ntype = s3\n"
+    succeed(machine, "schedule", "configured", install=schedule)
+    expect(json.loads(machine.read("data/config/backups.json")) == schedule, "the schedule")
     succeed(machine, "files", "configured", files={"certificate": "secret"})
     expect(machine.read("data/config/certificate") == "secret", "the certificate is stored")
     expect("error" in step(machine, "destroy", cluster="01"), "another cluster's node is kept")

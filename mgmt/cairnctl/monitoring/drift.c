@@ -78,7 +78,7 @@ static void compare(json_t *nodes, const char *name, json_t *answer)
 	if (is_tls)
 		cure = "install a certificate on all nodes with cairnctl cluster tls";
 	else if (strcmp(name, SCHEDULE) == 0)
-		cure = "unless only appliances lack it, run cairnctl backups schedule again";
+		cure = "run cairnctl backups schedule again";
 	json_object_foreach(groups, value, names)
 	{
 		size_t used = strlen(text);

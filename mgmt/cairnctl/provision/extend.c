@@ -124,8 +124,7 @@ static int check_software(const struct extend *e)
 			"%s has release %s, but the cluster needs %s; nothing was changed",
 			fleet_name(&e->host), ask_text(e->host.facts, "version", "?"),
 			cluster_text(e->status, "version"));
-	if (!e->host.witness && !fleet_is_appliance(&e->host) &&
-	    json_object_get(e->files, BACKUP_SCHEDULE_FILE) &&
+	if (!e->host.witness && json_object_get(e->files, BACKUP_SCHEDULE_FILE) &&
 	    json_is_false(json_object_get(e->host.facts, "has_backup_tools")))
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0933",
 				   "install age and rclone there, as on the other nodes",

@@ -127,6 +127,13 @@ json_t *step_schedule(struct step_machine *m, const json_t *request);
  */
 json_t *step_share(struct step_machine *m, const json_t *request);
 
+/*
+ * Refuses a schedule that an appliance would not run. It would spread to any servers in the
+ * cluster, where the appliance's operator must not gain root access. Returns NULL or an error
+ * response.
+ */
+json_t *step_check_remote(const struct step_machine *m, const json_t *schedule);
+
 /* Reads the shared configuration linearizably. Returns NULL or an error response. */
 json_t *step_read_shared(const struct config *c, struct shared_config *ret_shared);
 

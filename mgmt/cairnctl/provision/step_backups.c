@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mgmt/backup/file/remotes.h"
 #include "mgmt/cairnctl/provision/child.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
@@ -68,6 +69,18 @@ static json_t *check_schedule(const json_t *schedule, uint64_t cluster, uint64_t
 				   pool_text("'%s': %s", store.location, store.error));
 }
 
+json_t *step_check_remote(const struct step_machine *m, const json_t *schedule)
+{
+	char reason[PROBLEM_TEXT_BYTES];
+
+	if (!m->appliance || !json_is_object(schedule) ||
+	    backup_remote_is_confined(ask_text(schedule, "destination", ""),
+				      ask_text(schedule, "rclone", ""), reason, sizeof(reason)))
+		return NULL;
+	return step_error(CTL_EXIT_DENIED, "CAIRN-0943", "schedule the backups to another remote",
+			  reason);
+}
+
 static json_t *install_schedule(const char *path, const json_t *schedule)
 {
 	struct file_options options = { .mode = 0600, .temporary = pool_text("%s.new", path) };
@@ -128,11 +141,8 @@ json_t *step_schedule(struct step_machine *m, const json_t *request)
 	json_t *error = require_node(m);
 	uint64_t existing = 0;
 
-	/* A configuration of rclone can name any file or command. */
-	if (m->appliance || json_object_get(request, "by"))
-		return step_error(CTL_EXIT_DENIED, "CAIRN-0943",
-				  "run cairnctl backups take DESTINATION regularly on this machine",
-				  "an appliance or a restricted SSH key cannot schedule backups");
+	if (!error)
+		error = step_check_remote(m, json_object_get(request, "install"));
 	if (!error && json_object_get(request, "check"))
 		error = check_schedule(json_object_get(request, "check"),
 				       strtoull(step_cluster(m), NULL, 16), &existing);

@@ -87,8 +87,10 @@ json_t *step_files(struct step_machine *m, const json_t *request)
 		const json_t *text = json_object_get(files, names[i]);
 		int rc = 0;
 
-		if (m->appliance && strcmp(names[i], BACKUP_SCHEDULE_FILE) == 0)
-			continue; /* see step_schedule */
+		if (strcmp(names[i], BACKUP_SCHEDULE_FILE) == 0 &&
+		    step_check_remote(
+			    m, pool_keep(json_loads(ask_text(files, names[i], ""), 0, NULL))))
+			continue; /* the servers take these backups */
 		if (json_is_string(text))
 			rc = file_replace(path, json_string_value(text),
 					  (struct file_options) { .mode = 0600 });
