@@ -146,6 +146,7 @@ def prepare(desk, servers, packages):
         # There is no package archive, and apt would parse its lists again in every command.
         machine.shell("rm -rf /etc/apt/sources.list* /var/lib/apt/lists/*")
         machine.shell("rm -rf .config/cairn .config/rclone")  # those of the real machine's root
+    run("cp", *glob.glob(f"{packages}/cairn-lab_*"), desk.path("/root/"))
     desk.write("/root/.ssh/config", SSH_CONFIG)
     desk.write("/etc/hosts", "".join(f"{m.address} {m.name}\n" for m in servers))
     desk.shell("ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")
