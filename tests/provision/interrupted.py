@@ -212,6 +212,8 @@ def test_create(desk, servers):
 def test_power(desk, servers):
     cut_power(desk, CREATE, servers[0], "before the check")
     cut_power(desk, CREATE, servers[2], "after formatting")
+    until(lambda: servers[0].shell("cairnctl cluster resume --bootstrap --yes",
+                                   code=None).returncode == 0, 120, "a start without node2")
     write_early(servers)
     cut_power(desk, CREATE, servers[1], "before the start")
     desk.shell(CREATE)
