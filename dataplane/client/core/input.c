@@ -396,6 +396,33 @@ static bool append_part(struct client_many *many, uint32_t session, const struct
 	return many->bytes == total;
 }
 
+/*
+ * Likewise for the page of a range, whose parts may arrive in any order. A SCAN holds no lock, so
+ * op->holder is free to mark the 64ths of the buffer in which the received parts start.
+ */
+static bool place_part(struct op *op, uint32_t session, const struct wire_message *m)
+{
+	uint32_t offset = m->ts.writer, total = m->prior;
+	struct client_many *many = op->many;
+	uint64_t bit;
+
+	if (total > many->bytes_max || offset >= total || m->value_bytes > total - offset)
+		return false;
+	if (many->session != session || many->execution != m->ts.version) {
+		many->session = session;
+		many->execution = m->ts.version;
+		many->bytes = 0;
+		op->holder = 0;
+	}
+	bit = 1ull << (64ull * offset / many->bytes_max);
+	if (op->holder & bit)
+		return false;
+	op->holder |= bit;
+	memcpy(many->data + offset, m->value, m->value_bytes);
+	many->bytes += m->value_bytes;
+	return many->bytes == total;
+}
+
 static void on_values(struct client_core *c, struct server_session *ss, const struct wire_header *h,
 		      struct wire_message *m)
 {
@@ -406,7 +433,8 @@ static void on_values(struct client_core *c, struct server_session *ss, const st
 		c->counters.drop_session++;
 	} else if (!op || op->id != m->id || !op->many || !(op->asked & server_bit(ss->server))) {
 		c->counters.drop_unmatched++;
-	} else if (append_part(op->many, session_index(c, ss), m)) {
+	} else if (op->type == WIRE_SCAN ? place_part(op, session_index(c, ss), m)
+					 : append_part(op->many, session_index(c, ss), m)) {
 		m->value_bytes = 0;
 		if (op->type == WIRE_SCAN) /* a page has no cursor */
 			m->ts = (struct op_ts) { 0 };

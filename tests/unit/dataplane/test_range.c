@@ -155,7 +155,35 @@ static void any_node_continues_a_range(void **state)
 	}
 }
 
-/* On a path that reorders, a client that failed over after each page never completed one. */
+/* Delivers the second datagram twice, and then the first. */
+static void swap_datagrams(uint8_t from, const uint8_t *payload, uint32_t bytes)
+{
+	static uint8_t first[FRAME_PAYLOAD_MAX];
+	static uint32_t first_bytes;
+
+	if (first_bytes == 0) {
+		first_bytes = bytes;
+		memcpy(first, payload, bytes);
+		return;
+	}
+	to_client(from, payload, bytes);
+	to_client(from, payload, bytes);
+	to_client(from, first, first_bytes);
+	first_bytes = 0;
+}
+
+static void reordered_parts_need_no_retransmission(void **state)
+{
+	uint64_t retransmits = client_core_counters(core)->retransmits;
+
+	(void)state;
+	rig.to_client = swap_datagrams;
+	open_range("k", false);
+	expect_keys(0, 99, 1);
+	assert_int_equal(client_core_counters(core)->retransmits, retransmits);
+}
+
+/* On a path that loses parts, a client that failed over after each page never completed one. */
 static void repeated_failures_shorten_the_page(void **state)
 {
 	(void)state;
@@ -326,6 +354,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		BOTH(any_node_continues_a_range),
 		HERMES(repeated_failures_shorten_the_page),
+		HERMES(reordered_parts_need_no_retransmission),
 		HERMES(every_page_needs_a_lease),
 		HERMES(a_write_in_flight_is_unsure),
 		BOTH(requests_wait_for_the_index),
