@@ -46,11 +46,12 @@ struct shards {
 	uint64_t failed_allocations; /* for committed Raft entries, and for INVs at a member */
 
 	/* Space for committed transactions (commit_space.c). */
-	uint64_t promised;	  /* log_promised_bytes at the last admission_refresh */
-	uint64_t shadow_check_ns; /* until then, a full Raft shadow waits for the sweep */
-	uint64_t upload_bytes;	  /* log size of the large values being fetched from clients */
-	uint64_t yield_end_ns;	  /* plain uploads yield until then, because a commit got BUSY */
-	bool admitted;		  /* admitted commits may still be in flight */
+	uint64_t promised;	   /* log_promised_bytes at the last admission_refresh */
+	uint64_t shadow_check_ns;  /* until then, a full Raft shadow waits for the sweep */
+	uint64_t upload_bytes;	   /* log size of the large values being fetched from clients */
+	uint64_t yield_end_ns;	   /* plain uploads yield until then, because a commit got BUSY */
+	uint64_t slot_wait_end_ns; /* neutral records wait for a key slot until then, or 0 */
+	bool admitted;		   /* admitted commits may still be in flight */
 
 	/* This worker's share of the space of hosted databases (hosted_space.c). */
 	struct {

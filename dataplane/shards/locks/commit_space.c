@@ -16,6 +16,8 @@
 #define NEUTRAL_MEMORY_SHARE 8u	 /* of the memory reserve */
 #define NEUTRAL_LOG_SHARE    50u /* of the log */
 
+#define SLOT_WAIT_NS 500000000ull /* less than the default timeouts of clients */
+
 static uint64_t own_headroom(const struct shards *s)
 {
 	struct store_usage u = quota_usage(s);
@@ -102,22 +104,28 @@ enum status commit_space_admit_record(struct shards *s, const struct wire_messag
 /*
  * Records and placeholders take key slots until their tombstones are collected. They leave 3/8 of
  * the reserve, so that its level does not fall. A transaction may have more absent keys than ever
- * fit, so its placeholders wait only while tombstones are being collected.
+ * fit, so its placeholders wait only while tombstones are being collected. A record also waits
+ * for other transactions to end, but only briefly, because live keys may hold the slots.
  */
 enum status commit_space_admit_lock(struct shards *s, const struct wire_message *m)
 {
 	struct store_usage u = quota_usage(s);
-	uint64_t spare = u.keys_max - u.keys, open = 0;
+	uint64_t spare = u.keys_max - u.keys, open = 0, now_ns = s->base->now_ns;
+	bool is_collecting = s->base->count.store_tombstones != 0 || now_ns < s->collected_until_ns;
 
 	if (store_find(s->store, store_hash(s->store, m->key, m->key_bytes), m->key, m->key_bytes))
 		return STATUS_OK;
 	spare = min_u64(spare - min_u64(spare, s->low_keys * 3 / 8), s->low_keys / 4 + 1);
+	if (spare != 0 || is_collecting)
+		s->slot_wait_end_ns = 0;
+	else if (s->slot_wait_end_ns == 0)
+		s->slot_wait_end_ns = now_ns + SLOT_WAIT_NS;
 	for (uint16_t i = 0; i < s->base->shard_count; i++)
 		open += replica_ops(s->base->own[i]);
 	if (open * log_coordinators(s->log) < spare)
 		return STATUS_OK;
-	if (spare != 0 || lock_is_record(m->key, m->key_bytes) ||
-	    s->base->count.store_tombstones != 0 || s->base->now_ns < s->collected_until_ns)
+	if (spare != 0 || is_collecting ||
+	    (lock_is_record(m->key, m->key_bytes) && now_ns < s->slot_wait_end_ns))
 		return STATUS_BUSY;
 	return STATUS_NO_SPACE;
 }

@@ -213,10 +213,8 @@ static enum status run_one(uint32_t first, uint32_t keys, uint32_t deletes, uint
 	return load.job[0].txn.status;
 }
 
-static void overwrite_when_full(uint32_t keys_max, uint32_t memory, uint32_t bytes)
+static void start_with_quota(uint32_t keys_max, uint32_t memory, uint32_t disk_bytes)
 {
-	const uint32_t first = 1000;
-	uint32_t end = first;
 	struct view view;
 
 	rig_make(RIG_NODES, 3);
@@ -224,6 +222,7 @@ static void overwrite_when_full(uint32_t keys_max, uint32_t memory, uint32_t byt
 		rig.node[n].config.store.keys_max = keys_max;
 		rig.node[n].config.store.blob_bytes = memory;
 		rig.node[n].config.space_low_permille = 200;
+		rig_format(n, 3, disk_bytes);
 	}
 	start();
 	view = *replica_view(worker_replica(rig.node[0].worker, 0));
@@ -231,11 +230,26 @@ static void overwrite_when_full(uint32_t keys_max, uint32_t memory, uint32_t byt
 	view.version = RELEASE_CURRENT;
 	rig_install(&view);
 	rig_turn(100 * MS);
+}
+
+/* Creates keys from `end` on until the cluster is full, and returns the first absent one. */
+static uint32_t fill_from(uint32_t end, uint32_t bytes)
+{
 	for (uint32_t keys = 32; keys != 0; keys /= 2) {
 		while (run_one(end, keys, 0, bytes) == STATUS_OK)
 			end += keys;
 		rig_turn(100 * MS);
 	}
+	return end;
+}
+
+static void overwrite_when_full(uint32_t keys_max, uint32_t memory, uint32_t bytes)
+{
+	const uint32_t first = 1000;
+	uint32_t end;
+
+	start_with_quota(keys_max, memory, RIG_DISK_BYTES);
+	end = fill_from(first, bytes);
 	/* The tombstones of these records would exhaust the reserve of the small key table. */
 	for (uint32_t i = 0; i < 100; i++)
 		assert_int_equal(run_one(first + i, 2, 0, bytes), STATUS_OK);
@@ -253,6 +267,44 @@ static void full_cluster_admits_neutral_transactions(void **state)
 	overwrite_when_full(400, 2 * MIB, 100);
 	overwrite_when_full(20000, MIB, 800);
 	overwrite_when_full(20000, 16 * MIB, 3000);
+}
+
+/* After NO_SPACE, unlike BUSY, the Redis gateway deletes the keys one at a time. */
+static void live_keys_in_the_reserve_end_the_wait(void **state)
+{
+	enum status status = STATUS_BUSY;
+
+	(void)state;
+	start_with_quota(400, 2 * MIB, RIG_DISK_BYTES);
+	fill_from(1000, 8);
+	for (uint32_t i = 0; i < 20; i++)
+		rig_turn(100 * MS);
+	/* A third of the reserve remains, as after a reduction of the quota. */
+	for (uint8_t n = 0; n < RIG_NODES; n++) {
+		struct shards *s = &rig.node[n].worker->shards;
+
+		s->low_keys = 3 * (quota_usage(s).keys_max - quota_usage(s).keys);
+	}
+	assert_int_equal(run_one(1000, 2, 2, 0), STATUS_BUSY);
+	for (uint32_t i = 0; i < 10 && status == STATUS_BUSY; i++)
+		status = run_one(1000, 2, 2, 0);
+	assert_int_equal(status, STATUS_NO_SPACE);
+	finish(STATUS_OK);
+}
+
+static void large_neutral_transaction_lacks_space(void **state)
+{
+	const uint32_t bytes = MIB / KEYS_MAX + 8;
+
+	(void)state;
+	start_with_quota(400, 32 * MIB, 32 * MIB);
+	for (uint32_t i = 0; i < KEYS_MAX; i++)
+		assert_int_equal(run_one(1000 + i, 1, 0, bytes), STATUS_OK);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig.node[n].worker->shards.low_blob = 32 * MIB;
+	rig_turn(100 * MS);
+	assert_int_equal(run_one(1000, KEYS_MAX, 0, bytes), STATUS_NO_SPACE);
+	finish(STATUS_OK);
 }
 
 /* The store's reserve is larger than the promise, but it cannot make up for log space. */
@@ -659,6 +711,8 @@ int main(void)
 		FILL("one_node_out_of_memory", 20000, MIB, 8, 16, 800, 700),
 		FILL("out_of_log", 20000, 16 * MIB, 1, 2, 15000, 150),
 		cmocka_unit_test(full_cluster_admits_neutral_transactions),
+		cmocka_unit_test(live_keys_in_the_reserve_end_the_wait),
+		cmocka_unit_test(large_neutral_transaction_lacks_space),
 		cmocka_unit_test(uploads_do_not_starve_commits),
 		cmocka_unit_test(largest_entry_is_locked_at_small_mtu),
 		cmocka_unit_test(read_passes_pending_transaction),

@@ -230,7 +230,10 @@ static const struct txn_phase commit_phase = { record_request, txn_note, commit_
 
 static void values_finish(struct txn_job *j)
 {
-	if (j->split > 1 && (j->error == STATUS_OLD_RELEASE || j->error == STATUS_NO_SPACE))
+	/* In a full cluster, NO_SPACE does not imply that the values could never fit. */
+	bool never_fits = j->error == STATUS_NO_SPACE && !j->keeps_charge;
+
+	if (j->split > 1 && (j->error == STATUS_OLD_RELEASE || never_fits))
 		txn_abort(j, STATUS_TOO_LARGE);
 	else if (j->error == STATUS_OK && j->end <= j->split)
 		txn_run(j, j->phase, j->end, j->end + 1);
