@@ -33,9 +33,12 @@ static bool scan_slice(struct shards *s, struct scan_request *q)
 	if (q->answer.place == SCAN_END)
 		return true;
 	if (q->method != SCAN_WALK && !scan_index_await(s, q)) {
-		if (is_range(q) || (!is_last && s->scans.order->backlog <= BACKLOG_MAX))
+		bool waits = is_range(q) || s->scans.order->backlog <= BACKLOG_MAX;
+
+		if (is_last || !waits)
+			scan_index_missed(s);
+		if (waits) /* after an empty page, the client repeats its request */
 			return is_last;
-		scan_index_missed(s);
 		q->method = SCAN_WALK;
 	}
 	q->slices++;
@@ -127,12 +130,11 @@ static void begin_scan(struct shards *s, struct scan_request *q)
 	if (by_key && q->answer.place == SCAN_BY_KEY) {
 		q->method = SCAN_ORDERED;
 		q->drains = 0; /* its first page has waited */
-	} else if (q->answer.place == 0 && tally.keys > SCAN_FEW_KEYS) {
-		if (tally.locked == 0)
-			scan_end_with_count(&q->answer, tally.keys);
+	} else if (q->answer.place == 0 && tally.keys > SCAN_FEW_KEYS && tally.locked == 0) {
+		scan_end_with_count(&q->answer, tally.keys);
 	} else if (q->answer.place == 0 && by_key) {
 		q->method = SCAN_ORDERED;
-	} else if (q->range.prefix_bytes != 0 && !by_key) {
+	} else if (q->range.prefix_bytes != 0) {
 		q->method = SCAN_PICK;
 	}
 }

@@ -5,7 +5,6 @@
 #include "replication/replica_storage.h"
 
 #define IDLE_LINKS 4u		/* about 4 us if every path misses the cache */
-#define GROWTH_MAX 256u		/* of the backlog that one poll iteration makes up for */
 #define RETRY_NS   100000000ull /* longer than a client's pause after BUSY */
 
 void scan_index_check(const struct shards *s)
@@ -19,7 +18,7 @@ static uint32_t growth_of(const struct scans *scans)
 {
 	uint32_t backlog = scans->order->backlog;
 
-	return min_u32(backlog - min_u32(backlog, scans->backlog), GROWTH_MAX);
+	return backlog - min_u32(backlog, scans->backlog);
 }
 
 /* While a request waits, the backlog must shrink however fast clients create keys. */

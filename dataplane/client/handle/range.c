@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/handle/direct.h"
 #include "dataplane/client/handle/scan_priv.h"
 
@@ -114,7 +115,7 @@ static bool request_pages(struct cairn_scan *s, enum cairn_status *status)
 	bool advanced = false;
 
 	for (uint32_t i = 0; i < s->merge.lane_count && count < ARRAY_LEN(slots); i++) {
-		struct client_op op = { .server = s->server };
+		struct client_op op = { .server = s->server, .starts_there = s->lost };
 
 		lanes[count] = &s->merge.lanes[i];
 		if (!client_range_needs_page(lanes[count]) || !client_has_slot(s->c))
@@ -136,6 +137,12 @@ static bool request_pages(struct cairn_scan *s, enum cairn_status *status)
 		s->cluster = client_core_cluster(s->c->core);
 	if (*status == CAIRN_OK && !s->c->completion.to_leader)
 		s->server = s->c->completion.server;
+	if (*status == CAIRN_BUSY) { /* the node is still indexing, even if it is a leader */
+		s->lost = true;
+		do
+			s->server = (uint8_t)((s->server + 1u) % CLIENT_SERVERS_MAX);
+		while (!(client_core_used(s->c->core) & server_bit(s->server)));
+	}
 	return advanced;
 }
 
@@ -156,6 +163,16 @@ static bool has_current_lanes(const struct cairn_scan *s)
 	return s->merge.lanes && s->shard_count == direct_shard_count(s->c);
 }
 
+/* A request reports only the last server's status, which may hide that the others are too old. */
+static bool knows_old_node(const struct client_core *core)
+{
+	for (uint32_t i = 0; i < core->session_count; i++)
+		if (core->sessions[i].state == SESSION_OPEN &&
+		    !release_supports(core->sessions[i].release, FEATURE_RANGES))
+			return true;
+	return false;
+}
+
 enum cairn_status range_fill(struct cairn_scan *s)
 {
 	enum cairn_status status = CAIRN_OK;
@@ -166,8 +183,14 @@ enum cairn_status range_fill(struct cairn_scan *s)
 			continue;
 		}
 		take_keys(s);
-		if (s->count != 0 || s->scan.ended || request_pages(s, &status))
-			return status;
+		if (s->count != 0 || s->scan.ended)
+			return CAIRN_OK;
+		if (s->may_scan && knows_old_node(s->c->core))
+			return CAIRN_OLD_RELEASE;
+		if (request_pages(s, &status) && status == CAIRN_OK)
+			return CAIRN_OK;
 	}
+	if (status == CAIRN_NOT_SERVING && s->may_scan && knows_old_node(s->c->core))
+		return CAIRN_OLD_RELEASE;
 	return status == CAIRN_OK ? CAIRN_NOT_SERVING : status;
 }
