@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_delete.c: `cairnctl kv del --prefix`. Each delete is conditional on the version that the scan
- * found, so neither it nor a delayed duplicate can remove a newer value.
+ * kv_delete.c: `cairnctl kv del --prefix`. Each delete is conditional on the version that a first
+ * pass has found, so no write is lost that follows the first delete.
  */
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "mgmt/cli/user.h"
+#include "mgmt/common/version_set.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_guard.h"
 #include "mgmt/kv/kv_pipe.h"
@@ -17,14 +18,46 @@
 
 #define WINDOW	    512u
 #define PATIENCE_NS 30000000000ull
+#define ANY_VERSION ((struct cairn_version) { 0 })
 
 struct deletion {
 	struct kv_pipe pipe;
 	struct cairn_scan *scan;
-	enum cairn_status ended; /* the status that ended the scan */
+	struct version_set listed; /* each key with its version, and with ANY_VERSION */
+	enum cairn_status ended;   /* the status that ended the scan */
 	uint64_t deleted, changed, unknown, failed;
 	enum cairn_status worst;
 };
+
+/* Records the keys' versions, and opens d->scan for the second pass. */
+static int list_versions(struct deletion *d, struct cairn_bytes prefix)
+{
+	const struct kv_range range = { .options.prefix = prefix };
+	struct cairn_scan *scan = kv_range_open(d->pipe.target.client, &range);
+	const struct cairn_found *found;
+	enum cairn_status status;
+
+	d->listed.seed = kv_record_now();
+	while ((status = kv_scan_next(scan, d->pipe.record_ns, &found)) == CAIRN_OK) {
+		if (!version_set_add(&d->listed, found->key, found->version) ||
+		    !version_set_add(&d->listed, found->key, ANY_VERSION))
+			output_no_memory();
+	}
+	cairn_scan_close(scan);
+	if (status != CAIRN_NOT_FOUND)
+		return kv_scan_fail(status);
+	d->scan = kv_range_open(d->pipe.target.client, &range);
+	return CTL_EXIT_OK;
+}
+
+/* Returns whether the key is newer than the first pass, and counts it if it existed then. */
+static bool is_newer(struct deletion *d, const struct cairn_found *found)
+{
+	if (version_set_has(&d->listed, found->key, found->version))
+		return false;
+	d->changed += version_set_has(&d->listed, found->key, ANY_VERSION);
+	return true;
+}
 
 static bool delete_next(void *user, struct kv_record *record)
 {
@@ -33,7 +66,7 @@ static bool delete_next(void *user, struct kv_record *record)
 
 	do
 		d->ended = kv_scan_next(d->scan, d->pipe.record_ns, &found);
-	while (d->ended == CAIRN_OK && kv_guard_covers(found->key));
+	while (d->ended == CAIRN_OK && (kv_guard_covers(found->key) || is_newer(d, found)));
 	if (d->ended != CAIRN_OK)
 		return false;
 	kv_record_set(record, 0, found->key, (struct cairn_bytes) { 0 });
@@ -144,8 +177,7 @@ static int run(const struct ctl_call *call, struct deletion *d, const char *text
 	if (sum.keys > 0) {
 		rc = confirm(call, prefix, &sum);
 		if (!rc)
-			d->scan = kv_range_open(client,
-						&(struct kv_range) { .options.prefix = prefix });
+			rc = list_versions(d, prefix);
 		if (!rc)
 			rc = kv_record_open(call, &d->pipe.history);
 		if (!rc)
@@ -174,6 +206,7 @@ int kv_delete(const struct ctl_call *call, const char *prefix)
 		return rc;
 	rc = run(call, &d, prefix);
 	cairn_scan_close(d.scan);
+	version_set_free(&d.listed);
 	cairn_close(d.pipe.target.client);
 	return rc;
 }

@@ -22,6 +22,7 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	list_init(&g->connections);
 	list_init(&g->ready);
 	list_init(&g->later);
+	flush_gate_init(&g->flush_gate);
 	list_init(&g->notified);
 	list_init(&g->unauthenticated);
 	g->memory.limit = g->settings.memory_bytes;

@@ -18,6 +18,7 @@
 #include "mgmt/redis/gateway/connection/connection.h"
 #include "mgmt/redis/gateway/connection/contact.h"
 #include "mgmt/redis/gateway/connection/drain.h"
+#include "mgmt/redis/gateway/execution/flush_gate.h"
 #include "mgmt/redis/gateway/execution/library.h"
 #include "mgmt/redis/gateway/execution/throttle.h"
 #include "mgmt/redis/gateway/group.h"
@@ -44,6 +45,7 @@ struct gateway {
 	struct cache scripts;		 /* see eval_cache() */
 	struct library library;
 	struct throttle throttle;
+	struct flush_gate flush_gate;
 	struct list convoys;   /* their leaders (convoy.h) */
 	struct account memory; /* the parent of all connections' accounts */
 

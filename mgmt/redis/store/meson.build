@@ -1,4 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
 redis_layout_sources += files('layout.c')
 redis_sources += files('alarm.c', 'bus.c', 'census.c', 'executor.c', 'outcome.c', 'queue.c',
-  'roster.c', 'stepwise.c', 'task.c', 'txn_item.c', 'version_set.c', 'walk.c')
+  'roster.c', 'stepwise.c', 'task.c', 'txn_item.c', 'walk.c')

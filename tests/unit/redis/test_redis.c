@@ -439,6 +439,60 @@ static void test_flushdb_fails_with_deletes_in_flight(void **state)
 	talk(&a, "flushdb;dbsize", "+OK;:0 ");
 }
 
+static void fill_for_flush(void)
+{
+	char command[80];
+
+	for (uint32_t i = 0; i < 500; i++) {
+		snprintf(command, sizeof(command), "mset a%u 1 b%u 1 c%u 1 d%u 1", i, i, i, i);
+		talk(&a, command, "+OK");
+	}
+}
+
+static void await_first_delete(void)
+{
+	for (uint32_t updates = rig->count.updates; rig->count.updates == updates;)
+		rig_step(rig);
+}
+
+/* An edit must not carry a key's old contents past a flush. */
+static void test_edits_wait_for_a_flush(void **state)
+{
+	struct rig_client c;
+
+	(void)state;
+	rig_open(&c, rig, 0, a.connection->origin);
+	fill_for_flush();
+	talk(&c, "hset h old 1", ":1");
+	say(&a, "flushdb");
+	await_first_delete();
+	talk(&c, "incr d499;hset h new 1;hlen h;expire c499 100;dbsize", ":1;:1;:1;:0;:2 ");
+	hears(&a, "+OK");
+	rig->backend[0].delay_ns = 50 * ALARM_MS;
+	say(&c, "incr d499");
+	rig_run(rig, 1);
+	rig->backend[0].delay_ns = 0;
+	talk(&a, "flushdb;dbsize", "+OK;:0 ");
+	hears(&c, ":2");
+	rig_close(&c);
+}
+
+static void test_an_abandoned_retry_deletes_nothing(void **state)
+{
+	struct rig_client c;
+
+	(void)state;
+	rig_open(&c, rig, 0, a.connection->origin);
+	fill_for_flush();
+	say(&a, "flushdb");
+	await_first_delete();
+	talk(&c, "set new 1", "+OK");
+	say(&c, "flushdb");
+	rig_close(&c);
+	hears(&a, "+OK");
+	talk(&a, "incr new", ":2");
+}
+
 /* A flush used to delete keys that were written after other keys had disappeared. */
 static void test_flushdb_keeps_later_writes(void **state)
 {
@@ -446,18 +500,12 @@ static void test_flushdb_keeps_later_writes(void **state)
 	uint32_t updates;
 
 	(void)state;
-	for (uint32_t i = 0; i < 500; i++) {
-		char old[80];
-
-		snprintf(old, sizeof(old), "mset a%u 1 b%u 1 c%u 1 d%u 1", i, i, i, i);
-		talk(&a, old, "+OK");
-	}
+	fill_for_flush();
 	for (uint32_t i = 0; i < 500; i += 25)
 		snprintf(command + strlen(command), 32, " a%u 2 new%u 2", i, i);
 	updates = rig->count.updates;
 	say(&a, "flushdb async");
-	while (rig->count.updates == updates)
-		rig_step(rig);
+	await_first_delete();
 	talk(&b, command, "+OK");
 	assert_true(rig->count.updates < updates + 1500);
 	hears(&a, "+OK");
@@ -959,6 +1007,8 @@ int main(void)
 		TEST(test_messages_leave_the_store_to_the_data),
 		TEST(test_a_scan_outlives_its_node),
 		TEST(test_dbsize_counts_one_database),
+		TEST(test_edits_wait_for_a_flush),
+		TEST(test_an_abandoned_retry_deletes_nothing),
 		TEST(test_flushdb_keeps_later_writes),
 		TEST(test_flushdb_fails_with_deletes_in_flight),
 		TEST(test_who_does_not_read_is_bounded),

@@ -244,6 +244,7 @@ static void ended(struct request *ended_one)
 {
 	struct connection *c = ended_one->connection;
 
+	flush_gate_leave(ended_one);
 	if (ended_one->changed)
 		c->wrote_ns = c->gateway->alarms.now_ns;
 	if (ended_one->outcome != OUTCOME_OK)
@@ -517,7 +518,7 @@ static void begin_all(struct connection *c)
 			return;
 		enum acl_state state = r->argc ? cache_state(c) : ACL_CURRENT;
 
-		if (state == ACL_WAIT)
+		if (state == ACL_WAIT || !flush_gate_enter(r))
 			return;
 		prefetched = prefetched != 0 ? prefetched - 1 : direct_prefetch(r);
 		c->next = NULL;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/execution/keyspace.h"
 
+#include "mgmt/common/version_set.h"
 #include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/gateway/gateway.h"
-#include "mgmt/redis/store/version_set.h"
 #include "mgmt/redis/store/walk.h"
 #include "replication/core/database.h"
 
@@ -35,11 +35,17 @@ struct search {
 	struct request *request;
 	enum purpose purpose;
 	bool all_databases;
+	bool lacks_except;	   /* a walk with WIRE_EXCEPT has failed */
 	struct text pattern, type; /* type.data is NULL if any type matches */
 	int64_t wanted, pages;
 	bool has_wrapped; /* RANDOMKEY has restarted from cursor 0 */
 
 	struct version_set versions; /* that a flush deletes */
+	uint32_t flushed;	     /* bitmap of its databases */
+	bool is_repeated;	     /* it started while another flush of them was running */
+	struct alarm poll;	     /* while it waits for edits in flight */
+	uint64_t began_ns;
+
 	struct reply found;
 	size_t count;
 	struct { /* the results at the start of the shard, to roll back to if it restarts */
@@ -55,6 +61,11 @@ struct search {
 	uint32_t pending; /* candidates that have started */
 };
 
+static struct cairn_bytes as_key(struct text name)
+{
+	return (struct cairn_bytes) { name.data, name.bytes };
+}
+
 static void candidate_free(struct candidate *m)
 {
 	buffer_free(&m->key);
@@ -69,6 +80,7 @@ static void finish(struct search *s, enum outcome outcome)
 	while ((link = list_take(&s->held)))
 		candidate_free(CONTAINER(link, struct candidate, link));
 	r->gateway->flush_versions -= s->versions.count;
+	flush_gate_open(r, s->flushed);
 	version_set_free(&s->versions);
 	buffer_free(&s->found.out);
 	buffer_release(&r->connection->account, s, sizeof(*s));
@@ -96,9 +108,15 @@ static void begin_matching(struct search *s, uint64_t cursor)
 {
 	uint8_t buf[LAYOUT_NAME_BYTES];
 	struct key beginning = { text_literal(s->pattern), s->request->db };
+	struct text prefix = s->all_databases ? text_of("") : layout_prefix(beginning, buf);
 
-	begin_walk(s, s->all_databases ? text_of("") : layout_prefix(beginning, buf), cursor,
-		   s->purpose == FOR_SIZE && beginning.db != 0 ? WIRE_COUNT : 0);
+	/* Like DBSIZE, leave out the other databases. */
+	if (prefix.bytes == 0 && !s->all_databases && !s->lacks_except &&
+	    (s->purpose == FOR_KEYS || s->purpose >= FOR_VERSIONS))
+		begin_walk(s, text_of(LAYOUT_OWN), 0, WIRE_EXCEPT);
+	else
+		begin_walk(s, prefix, cursor,
+			   s->purpose == FOR_SIZE && beginning.db != 0 ? WIRE_COUNT : 0);
 }
 
 static void wrap(struct search *s)
@@ -120,7 +138,7 @@ static void record_version(struct search *s, struct text name, struct cairn_vers
 	size_t own = s->versions.count, others = *all - own;
 
 	if ((own >= FLUSH_SMALL && others > max_u64(own, FLUSH_SHARED)) ||
-	    !version_set_add(&s->versions, name, version))
+	    !version_set_add(&s->versions, as_key(name), version))
 		s->outcome = OUTCOME_BUSY;
 	*all = others + s->versions.count;
 }
@@ -156,14 +174,18 @@ static void page_done(struct search *s)
 
 	if (ended && (s->walk.scan.flags & WIRE_COUNT))
 		s->count += s->walk.scan.sum.keys;
+	/* An abandoned retry would delete what was written after the first flush became visible. */
+	if (s->purpose == FOR_VERSIONS && s->is_repeated &&
+	    (is_dead || s->request->connection->input_ended || !s->request->connection->owner))
+		s->outcome = OUTCOME_BUSY;
 	if (s->outcome != OUTCOME_OK || (is_dead && s->purpose < FOR_VERSIONS))
 		finish(s, s->outcome);
-	else if (ended && s->purpose == FOR_VERSIONS && s->versions.count != 0)
-		begin_deleting(s);
 	else if (ended && s->purpose == FOR_RANDOM && s->count == 0 && !s->has_wrapped)
 		wrap(s);
 	else if (ended && (s->walk.scan.flags & WIRE_EXCEPT))
 		begin_walk(s, text_of(LAYOUT_OWN "0/"), 0, 0);
+	else if (ended && s->purpose == FOR_VERSIONS && s->versions.count != 0)
+		begin_deleting(s);
 	else if (ended || enough || s->found.too_long)
 		reply_found(s);
 	else
@@ -224,7 +246,7 @@ static size_t candidate_run(struct job *j, struct item *item)
 	m->key.bytes = 0;
 	buffer_add(&m->key, key.text);
 	if (m->is_wanted && s->purpose == FOR_FLUSH &&
-	    version_set_has(&s->versions, m->name, item_version(item)))
+	    version_set_has(&s->versions, as_key(m->name), item_version(item)))
 		item_delete(item);
 	return 0;
 }
@@ -318,8 +340,11 @@ static void failed(struct walk *w, enum outcome outcome)
 {
 	struct search *s = CONTAINER(w, struct search, walk);
 
-	if (w->scan.flags & WIRE_EXCEPT) { /* the reachable nodes may be older than 0.2.0 */
-		s->count = 0;
+	/* The reachable nodes may be older than 0.2.0. */
+	if ((w->scan.flags & WIRE_EXCEPT) &&
+	    (s->purpose == FOR_SIZE || outcome == OUTCOME_OLD_RELEASE)) {
+		s->lacks_except = true;
+		s->found.out.bytes = s->count = 0;
 		begin_matching(s, 0);
 		return;
 	}
@@ -421,14 +446,32 @@ bool keyspace_parse_flush(struct request *r)
 	       reply_error(&r->reply, REPLY_SYNTAX);
 }
 
+static void await_edits(struct alarm *t)
+{
+	struct search *s = CONTAINER(t, struct search, poll);
+	struct gateway *g = s->request->gateway;
+
+	if (!flush_gate_has_edits(s->request, s->flushed))
+		begin_matching(s, 0);
+	else if (g->alarms.now_ns - s->began_ns > 2 * g->queues.timeout_ns)
+		finish(s, OUTCOME_BUSY);
+	else
+		alarm_set(&g->alarms, t, FLUSH_GATE_POLL_NS);
+}
+
 void keyspace_flush(struct request *r)
 {
 	struct search *s = search_new(r, FOR_VERSIONS);
 
 	s->versions.seed = r->gateway->queues.by_name.seed;
 	s->all_databases = text_is(r->argv[0], "flushall");
-	if (keyspace_parse_flush(r))
-		begin_matching(s, 0);
-	else
+	if (!keyspace_parse_flush(r)) {
 		finish(s, OUTCOME_OK);
+		return;
+	}
+	s->flushed = s->all_databases ? (1u << CALL_DATABASES) - 1 : 1u << r->db;
+	s->is_repeated = flush_gate_close(r, s->flushed);
+	s->began_ns = r->gateway->alarms.now_ns;
+	alarm_init(&s->poll, await_edits);
+	await_edits(&s->poll);
 }

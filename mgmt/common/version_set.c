@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/redis/store/version_set.h"
+#include "mgmt/common/version_set.h"
 
 #include <stdlib.h>
+
+#include "storage/store_layout.h"
 
 #define TABLE_BITS 10u
 #define SLOTS_MIN  4u
@@ -12,11 +14,16 @@ struct version_table {
 	uint32_t count, capacity;
 };
 
-static uint64_t fingerprint(const struct version_set *set, struct text name, struct cairn_version v)
+static uint64_t fingerprint(const struct version_set *set, struct cairn_bytes name,
+			    struct cairn_version v)
 {
-	const uint64_t words[] = { text_hash(name, set->seed), v.number, v.node, v.incarnation };
-	uint64_t hash =
-		text_hash((struct text) { (const uint8_t *)words, sizeof(words) }, set->seed);
+	const uint64_t k = set->seed;
+	const struct store_layout keyed = { .hash_key = { k ^ 0x9e3779b97f4a7c15ull,
+							  k ^ 0xbf58476d1ce4e5b9ull,
+							  k ^ 0x94d049bb133111ebull } };
+	const uint64_t words[] = { store_layout_hash(&keyed, name.data, (uint32_t)name.bytes),
+				   v.number, v.node, v.incarnation };
+	uint64_t hash = store_layout_hash(&keyed, (const uint8_t *)words, sizeof(words));
 
 	return hash != 0 ? hash : 1;
 }
@@ -46,7 +53,7 @@ static bool grow(struct version_table *t)
 	return true;
 }
 
-bool version_set_add(struct version_set *set, struct text name, struct cairn_version version)
+bool version_set_add(struct version_set *set, struct cairn_bytes name, struct cairn_version version)
 {
 	uint64_t hash = fingerprint(set, name, version), *slot;
 	struct version_table *t;
@@ -65,7 +72,8 @@ bool version_set_add(struct version_set *set, struct text name, struct cairn_ver
 	return true;
 }
 
-bool version_set_has(const struct version_set *set, struct text name, struct cairn_version version)
+bool version_set_has(const struct version_set *set, struct cairn_bytes name,
+		     struct cairn_version version)
 {
 	uint64_t hash = fingerprint(set, name, version);
 	const struct version_table *t =
