@@ -26,11 +26,13 @@ FEW_KEYS, LEASES, YCSB_CLIENTS = 10_000, 10, 16
 class Store(Lab):
     """A filled lab. The load generator always comes from the measured build."""
 
-    def __init__(self, work: Workspace, engine: str, keys: int, build: str = "") -> None:
+    def __init__(self, work: Workspace, args: argparse.Namespace, keys: int,
+                 build: str = "") -> None:
         capacity = 4 * keys + 200_000
-        super().__init__(work, "--engine", engine, "--shards", 4, "--links", "udp",
+        super().__init__(work, "--engine", args.engine, "--shards", 4, "--links", "udp",
                          "--keys", capacity, "--value-bytes", f"{capacity // 6000 + 64}MiB",
-                         "--wal-bytes", f"{capacity // 3000 + 128}MiB", build=build)
+                         "--wal-bytes", f"{capacity // 3000 + 128}MiB",
+                         *(("--timers", args.timers) if args.timers else ()), build=build)
         self.keys = keys
         command.progress(f"filling {self.version} with {keys:,} keys")
         run(*self.load("fill", 1))
@@ -84,7 +86,7 @@ def rate(load: list[object]) -> float:
 
 
 def by_size(large: Store, args: argparse.Namespace) -> None:
-    with Store(large.work, args.engine, FEW_KEYS) as small:
+    with Store(large.work, args, FEW_KEYS) as small:
         for name, title in (("range", "read 100 keys with values"),
                             ("watches", "start 100 watches of 100 keys"),
                             ("leases", f"list {LEASES} leases")):
@@ -116,7 +118,7 @@ def against_etcd(ours: Store, args: argparse.Namespace) -> None:
 
 
 def upkeep(ours: Store, args: argparse.Namespace) -> None:
-    with Store(ours.work, args.engine, ours.keys, args.baseline) as old:
+    with Store(ours.work, args, ours.keys, args.baseline) as old:
         rounds.compare("this build / baseline: time until a restarted node serves",
                        ours.restart_secs, old.restart_secs, args.rounds, " s")
         rounds.compare("this build with ten ranges per second / baseline: new keys with a 1 s TTL",
@@ -130,13 +132,14 @@ def main() -> None:
     parser.add_argument("--engine", choices=("hermes", "raft"), default="hermes")
     parser.add_argument("--baseline", type=command.real_path, metavar="BUILD_DIR",
                         help="a build of release 0.4.0, which has no index")
+    parser.add_argument("--timers", help="as for cairnctl lab up, if a busy machine excludes nodes")
     parser.add_argument("--only", type=command.names("part", PARTS), metavar="PARTS")
     args = parser.parse_args()
     parts = args.only or PARTS[:3 if args.baseline else 2]
     if "upkeep" in parts and not args.baseline:
         parser.error("the part upkeep needs --baseline")
     print(command.machine())
-    with Workspace(args.build, args.dir) as work, Store(work, args.engine, args.keys) as large:
+    with Workspace(args.build, args.dir) as work, Store(work, args, args.keys) as large:
         for name, part in ("size", by_size), ("upkeep", upkeep), ("etcd", against_etcd):
             if name in parts:
                 part(large, args)
