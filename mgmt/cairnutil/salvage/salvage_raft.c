@@ -481,7 +481,10 @@ static const struct raft_entry *entry_at(const struct salvage_replica *r,
 static bool is_complete(const struct salvage_replica *r, const struct raft_entry *write,
 			const struct salvage_raft *newest)
 {
-	const uint64_t last = (newest ? newest : &r->raft)->last;
+	const struct salvage_raft *log = newest ? newest : &r->raft;
+	const uint64_t *end = salvage_table_find(&log->term_end, &write->term, sizeof(write->term));
+	/* A group ends with its term. An unsafe recovery starts the next one 2^40 entries later. */
+	const uint64_t last = end ? min_u64(*end, log->last) : 0;
 	enum group_link link = GROUP_CONTINUES;
 
 	for (uint64_t index = write->index + 1; index <= last && link == GROUP_CONTINUES; index++) {
