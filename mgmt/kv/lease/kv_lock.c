@@ -160,11 +160,12 @@ static struct lock_relay_signal next_signal(struct holder *h)
 	return lock_relay_receive(&h->relay);
 }
 
-/* Waits for a change of the lock or the job, a signal for cairnctl, or the deadline. */
-static struct lock_relay_signal await(struct holder *h, uint64_t deadline_ns)
+/* Waits for a change of the lock or the job, a signal for cairnctl, `fd` or the deadline. */
+static struct lock_relay_signal await_fd(struct holder *h, int fd, uint64_t deadline_ns)
 {
 	struct pollfd fds[] = { { h->signals, POLLIN, 0 },
 				{ h->relay.fd, POLLIN, 0 },
+				{ fd, POLLIN, 0 },
 				{ cairn_lock_fd(h->lock), POLLIN, 0 } };
 	uint64_t now_ns = lock_job_now_ns(), left_ns = max_u64(deadline_ns, now_ns) - now_ns;
 	struct lock_relay_signal signal;
@@ -174,6 +175,11 @@ static struct lock_relay_signal await(struct holder *h, uint64_t deadline_ns)
 	signal = next_signal(h);
 	h->is_interrupted |= is_ending(signal.number);
 	return signal;
+}
+
+static struct lock_relay_signal await(struct holder *h, uint64_t deadline_ns)
+{
+	return await_fd(h, -1, deadline_ns);
 }
 
 static void die_by(const struct holder *h, int number)
@@ -318,7 +324,8 @@ static enum outcome supervise(struct holder *h, struct lock_job *job)
 {
 	uint64_t note_ns = 0;
 
-	while (!lock_job_reap(job) && !(job->exited && h->leave_running)) {
+	while (!lock_job_reap(job) && !lock_job_is_over(job) &&
+	       !(job->exited && h->leave_running)) {
 		if (!lock_job_is_unattended(job))
 			extend(h, job);
 		uint64_t now_ns = lock_job_now_ns();
@@ -333,7 +340,7 @@ static enum outcome supervise(struct holder *h, struct lock_job *job)
 		}
 		uint64_t wake_ns = now_ns + min_u64(h->ttl_ns / WATCHDOG_SHARE, LINGER_NOTE_NS);
 		struct lock_relay_signal signal =
-			await(h, min_u64(h->until_ns - h->grace_ns, wake_ns));
+			await_fd(h, job->pipe, min_u64(h->until_ns - h->grace_ns, wake_ns));
 
 		if (signal.number == SIGKILL)
 			return RELAY_KILLED;
@@ -410,8 +417,9 @@ static int run_command(struct holder *h, const struct cairn_leader *self)
 		return rc;
 	enum outcome outcome = supervise(h, &job);
 
-	if (outcome != JOB_ENDED)
-		stop(h, &job, outcome == LOCK_LOST ? h->grace_ns : 0);
+	/* A killed command may have been waiting for a step that closed its descriptors. */
+	if (outcome != JOB_ENDED || (WIFSIGNALED(job.status) && !h->leave_running))
+		stop(h, &job, outcome == RELAY_KILLED ? 0 : h->grace_ns);
 	lock_job_close(&job);
 	if (job.killed[0])
 		output_note("%ssent SIGKILL to %s",

@@ -10,7 +10,8 @@
 
 #include "replication/core/base.h"
 
-#define NS_PER_S 1000000000ull
+#define NS_PER_S	 1000000000ull
+#define INHERITED_FD_MIN 10 /* shell scripts redirect the lower descriptors */
 
 uint64_t lock_job_now_ns(void)
 {
@@ -29,10 +30,11 @@ void lock_job_extend(struct lock_job *job, uint64_t deadline_ns)
 }
 
 static _Noreturn void become_command(const struct lock_relay *relay, char *const *variables,
-				     int report)
+				     int inherited, int report)
 {
 	/* This is the last defence if the keeper and the relay are killed together. */
-	bool ready = prctl(PR_SET_PDEATHSIG, SIGKILL) == 0;
+	bool ready = prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
+		     fcntl(inherited, F_DUPFD, INHERITED_FD_MIN) >= 0;
 
 	for (; *variables; variables++)
 		ready = ready && putenv(*variables) == 0;
@@ -44,7 +46,7 @@ static _Noreturn void become_command(const struct lock_relay *relay, char *const
 	_exit(write(report, &error, sizeof(error)) < 0 ? 126 : 127);
 }
 
-static int spawn(struct lock_job *job, char *const *variables)
+static int spawn(struct lock_job *job, char *const *variables, int inherited)
 {
 	int report[2], error = 0;
 
@@ -52,7 +54,7 @@ static int spawn(struct lock_job *job, char *const *variables)
 		return -errno;
 	job->first = fork();
 	if (job->first == 0)
-		become_command(job->relay, variables, report[1]);
+		become_command(job->relay, variables, inherited, report[1]);
 	if (job->first < 0)
 		error = errno;
 	close(report[1]);
@@ -66,14 +68,16 @@ int lock_job_start(struct lock_job *job, const struct lock_relay *relay, char *c
 		   uint64_t deadline_ns)
 {
 	struct sigevent fatal = { .sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL };
-	int rc;
+	int ends[2], rc;
 
 	*job = (struct lock_job) { .relay = relay };
-	if (prctl(PR_SET_CHILD_SUBREAPER, 1) < 0 ||
+	if (prctl(PR_SET_CHILD_SUBREAPER, 1) < 0 || pipe2(ends, O_CLOEXEC | O_NONBLOCK) < 0 ||
 	    timer_create(CLOCK_BOOTTIME, &fatal, &job->watchdog) < 0)
 		return -errno;
 	lock_job_extend(job, deadline_ns);
-	rc = spawn(job, variables);
+	job->pipe = ends[0];
+	rc = spawn(job, variables, ends[1]);
+	close(ends[1]);
 	if (rc)
 		lock_job_close(job);
 	else
@@ -149,6 +153,17 @@ bool lock_job_reap(struct lock_job *job)
 	return pid < 0;
 }
 
+bool lock_job_is_over(struct lock_job *job)
+{
+	char ignored[256];
+
+	if (job->pipe >= 0 && read(job->pipe, ignored, sizeof(ignored)) == 0) {
+		close(job->pipe);
+		job->pipe = -1;
+	}
+	return job->exited && job->pipe < 0;
+}
+
 bool lock_job_is_unattended(const struct lock_job *job)
 {
 	return job->stopped == 0 && lock_relay_is_stopped(job->relay);
@@ -157,4 +172,6 @@ bool lock_job_is_unattended(const struct lock_job *job)
 void lock_job_close(struct lock_job *job)
 {
 	timer_delete(job->watchdog);
+	if (job->pipe >= 0)
+		close(job->pipe);
 }

@@ -17,6 +17,8 @@ struct lock_job {
 	pid_t first;
 	pid_t stopped; /* the process whose stop the relay has imitated, or 0 */
 	timer_t watchdog;
+	int pipe; /* the read end of a pipe that the job inherits, or -1 once the job has closed it
+		   */
 	bool exited; /* the first process has ended */
 	int status;  /* its wait status */
 
@@ -50,6 +52,12 @@ void lock_job_kill(struct lock_job *job);
 
 /* Call this after SIGCHLD. Returns true once all processes have ended. */
 bool lock_job_reap(struct lock_job *job);
+
+/*
+ * Call this when job->pipe is readable, and after lock_job_reap. Returns true if flock(1) would
+ * release its lock: the first process has ended, and no other has the inherited descriptor open.
+ */
+bool lock_job_is_over(struct lock_job *job);
 
 /* Returns whether the relay is stopped although the job is not, as after a SIGSTOP for cairnctl. */
 bool lock_job_is_unattended(const struct lock_job *job);

@@ -232,6 +232,19 @@ def descendants(lab):
     os.kill(pid, signal.SIGKILL)
 
 
+def daemons(lab):
+    """Like gpg-agent, a child of Python closes the descriptors that it has inherited."""
+    lab.start("--nodes", 1)
+    script = ("import os, subprocess as s; "
+              "print(s.Popen(['sleep', '600'], stdout=s.DEVNULL, stderr=s.DEVNULL).pid)")
+    python = "lock", "job", "--wait", "0s", sys.executable, "-u", "-c"
+    pid = int(lab.out(*python, script))
+    expect(is_running(pid), "the daemon was stopped")
+    os.kill(pid, signal.SIGKILL)
+    pid = int(lab.ctl(*python, script + "; os.kill(os.getpid(), 15)", code=143).out)
+    expect(not is_running(pid), "a step of a killed command runs without the lock")
+
+
 def minimum_hold(lab):
     lab.start("--nodes", 1)
     start = time.monotonic()
@@ -518,8 +531,9 @@ def many_keys(lab):
     until(lambda: existing() == 0, 60, "the lease expires")
 
 
-PARTS = (commands, signals, descendants, minimum_hold, processes, terminal, outage, quiet_renewals,
-         backup, live_restore, gateway, permissions, limited_credentials, full_store, many_keys)
+PARTS = (commands, signals, descendants, daemons, minimum_hold, processes, terminal, outage,
+         quiet_renewals, backup, live_restore, gateway, permissions, limited_credentials,
+         full_store, many_keys)
 
 
 def test(build, args):
