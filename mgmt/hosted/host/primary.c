@@ -11,9 +11,10 @@
  * Commands wait while the cluster is silent or commits nothing. This limits the pops that a
  * successor repeats, and those that commit after their clients have timed out.
  */
-#define SILENT_NS (500 * HOST_MS)
-#define POPS_MAX  256u /* early replies that may not be durable yet, at which commands wait */
-#define SLOW_NS	  (1000 * HOST_MS) /* after which the server may be in a long script */
+#define SILENT_NS    (500 * HOST_MS)
+#define POPS_MAX     256u /* early replies that may not be durable yet, at which commands wait */
+#define KEEPALIVE_NS (500 * HOST_MS)
+#define SLOW_NS	     (1000 * HOST_MS) /* after which the server may be in a long script */
 
 /* The transaction has not committed, so it ends with this server. */
 _Noreturn static void discard_transaction(struct host *h)
@@ -42,6 +43,12 @@ void primary_tick(struct host *h)
 		child_open_link(&h->child, &p->barrier);
 	if (p->is_attached && is_stuck(h))
 		discard_transaction(h);
+	/* INFO reports the time since a replica last sent something as its lag. */
+	if (p->is_attached && h->now_ns >= p->keepalive_ns) {
+		p->keepalive_ns = h->now_ns + KEEPALIVE_NS;
+		buffer_add(&p->stream.out, text_of("\n"));
+		link_flush(&p->stream);
+	}
 	/* Subscribers wait for the end of a long script, and is_busy must follow its course. */
 	if (p->hold.released_all < p->hold.released || p->is_busy ||
 	    (p->is_attached && admin_busy_ns(h) >= SLOW_NS))

@@ -13,7 +13,8 @@ static const char *const setups[] = { "auth", "hello", "select", NULL };
 static const char *const transactions[] = { "multi", "exec", "discard", NULL };
 static const char *const endings[] = { "reset", "quit", NULL };
 /* The subcommands of CLIENT that are known not to affect reads. */
-static const char *const labels[] = { "setname", "getname", "setinfo", "id", "info", "list", NULL };
+static const char *const labels[] = { "setname", "getname", "setinfo", "id",
+				      "info",	 "list",    "capa",    NULL };
 
 static bool is_among(struct text word, const char *const *names)
 {
@@ -35,6 +36,14 @@ static void add_setup(struct session *s, struct text input, uint64_t bytes)
 	s->setup_count++;
 }
 
+static void note_change(struct session *s, uint64_t number)
+{
+	uint64_t distance = number + 1 - s->stable_from;
+
+	s->setups = (distance < 64 ? s->setups << distance : 0) | 1;
+	s->stable_from = number + 1;
+}
+
 void session_take_command(struct session *s, uint64_t number, const struct framer *f,
 			  struct text input)
 {
@@ -44,24 +53,33 @@ void session_take_command(struct session *s, uint64_t number, const struct frame
 		return;
 	s->reads_from = number + 1;
 	if (is_among(name, setups)) {
-		s->stable_from = number + 1;
+		note_change(s, number);
 		add_setup(s, input, f->bytes);
 	} else if (is_among(name, transactions)) {
-		s->stable_from = number + 1;
+		note_change(s, number);
 		s->in_transaction = text_is(name, "multi");
+	} else if (text_is(name, "client") && !is_among(framer_word(f, 1), labels)) {
+		s->is_private = s->doubtful != 0;
+		s->doubtful = number + 1;
 	} else {
-		s->is_private = is_among(name, endings) ||
-				(text_is(name, "client") && !is_among(framer_word(f, 1), labels));
+		s->is_private = is_among(name, endings);
 	}
 }
 
-/* R13: a command that has failed here might succeed on another connection. */
+/*
+ * R13: a setup command that has failed here might succeed on another connection. Any other refused
+ * command has changed no state.
+ */
 void session_take_error(struct session *s, uint64_t number)
 {
-	s->is_private |= number < s->stable_from;
+	uint64_t age = s->stable_from - 1 - number;
+
+	if (number + 1 == s->doubtful)
+		s->doubtful = 0;
+	s->is_private |= number < s->stable_from && (age >= 64 || (s->setups >> age & 1));
 }
 
 bool session_can_share(const struct session *s, uint64_t first)
 {
-	return !s->is_private && !s->in_transaction && first >= s->reads_from;
+	return !s->is_private && s->doubtful == 0 && !s->in_transaction && first >= s->reads_from;
 }

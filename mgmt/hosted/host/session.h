@@ -19,7 +19,9 @@ struct session {
 	struct buffer setup; /* every AUTH, HELLO and SELECT so far */
 	uint32_t setup_count;
 	uint64_t stable_from; /* the number after the last command that changes the state */
+	uint64_t setups;      /* bit N is set if command stable_from - 1 - N changes the state */
 	uint64_t reads_from;  /* the number after the last command that is not a simple read */
+	uint64_t doubtful; /* the number after a CLIENT command that has not been refused, or 0 */
 	bool in_transaction, is_private;
 };
 

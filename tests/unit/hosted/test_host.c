@@ -190,6 +190,10 @@ static void only_reads_of_a_known_session_are_shareable(void **state)
 		{ "MULTI;DISCARD", "+OK\r\n-NOPERM\r\n", "GET a", NULL },
 		{ "MULTI;SELECT 1;DISCARD", "+OK\r\n+QUEUED\r\n+OK\r\n", "GET a", NULL },
 		{ "CLIENT TRACKING on;SELECT 1", "+OK\r\n+OK\r\n", "GET a", NULL },
+		{ "CLIENT SETINFO a b;CLIENT MAINT_NOTIFICATIONS on;SELECT 1",
+		  "-ERR\r\n-ERR\r\n+OK\r\n", "GET a;GET b", "SELECT 1" },
+		{ "CLIENT TRACKING on;CLIENT NEW", "+OK\r\n-ERR\r\n", "GET a", NULL },
+		{ "AUTH u p;PING;SELECT 1", "-WRONGPASS\r\n+PONG\r\n+OK\r\n", "GET a", NULL },
 		{ "RESET", "+RESET\r\n", "GET a", NULL },
 		{ "PING", "+PONG\r\n", "GET a;SUBSCRIBE c", NULL },
 	};
