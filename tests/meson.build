@@ -314,6 +314,7 @@ unit_tests = [
   {'name': 'supervise', 'deps': cairnd_dep},
   {'name': 'redis', 'deps': redis_rig_dep},
   {'name': 'redis_atomic', 'deps': redis_rig_dep},
+  {'name': 'redis_services', 'deps': redis_rig_dep},
   {'name': 'redis_roster', 'deps': redis_rig_dep},
   {'name': 'redis_faults', 'deps': redis_rig_dep},
   {'name': 'redis_random', 'deps': redis_rig_dep},

@@ -61,7 +61,7 @@ PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "
                               "transfer": ["wire"], "txn": ["expiry"], "wire": ["expiry", "txn"]},
          "mgmt/cairnctl": {"cluster": ["credentials", "hosted", "monitoring"],
                            "config": ["cluster", "provision"],
-                           "credentials": [], "hosted": [], "monitoring": [], "nic": [],
+                           "credentials": [], "hosted": [], "monitoring": ["hosted"], "nic": [],
                            "backups": ["context", "provision"],
                            "context": ["provision", "remote"], "remote": [],
                            "provision": ["cluster", "config", "context", "credentials", "nic"]},
@@ -75,7 +75,7 @@ PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "
          "mgmt/kv": {"lease": [], "log": []},
          "dataplane/client/core/txn": {"locks": []}, "dataplane/shards": {"locks": []},
          "mgmt/redis/gateway": {"acl": ["admin", "connection"], "pubsub": ["admin"],
-                                "execution": ["admin", "connection"],
+                                "execution": ["acl", "admin", "connection"],
                                 "connection": ["acl", "execution", "pubsub"],
                                 "admin": ["connection", "execution"]}}
 # What the folders above may include of replication/, besides replica*.h.

@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: Apache-2.0
-mgmt_sources += files('hosted_catalog.c', 'owner.c')
+mgmt_sources += files('hosted_catalog.c', 'owner.c', 'service_names.c')
 subdir('host')

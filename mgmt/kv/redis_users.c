@@ -57,6 +57,12 @@ void redis_users_warn(const struct redis_users *cluster, struct cairn_bytes back
 
 		if (has_line(kept, line))
 			continue;
+		if (!memchr(line.data, ' ', line.bytes)) {
+			output_note("warning: the Redis gateway's setting %s was %s",
+				    kv_text_show(line),
+				    restored ? "replaced with the backup's" : "not restored");
+			continue;
+		}
 		split(&line, ' '); /* "user NAME RULES" */
 		output_note("warning: Redis user '%s' %s", kv_text_show(split(&line, ' ')),
 			    restored ? "was removed or changed, because the backup's users replace "

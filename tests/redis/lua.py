@@ -88,9 +88,9 @@ def exceed_limits(lab):
 def use_locks_in_a_full_store(lab):
     with Client(lab.redis(0)) as c:
         c.many([("set", key, "token", "ex", 600) for key in "vwxyz"])
-        for start in range(0, 100000, 50):
-            if set(c.many([("set", f"fill{start + i}", 1) for i in range(50)])) != {"OK"}:
-                break
+        full = lab.ctl("kv", "import", "-", "--patience", "2s",
+                       data="".join(f"fill{n}\t1\n" for n in range(9000)))
+        expect(full.code != 0, f"a native client fills the gateways' margin too: {full}")
         labs.until(lambda: c("set", time.time(), 1).startswith("OOM"), 30, "a full cluster")
         c.says(Error("OOM"), "eval", "redis.call('set', KEYS[1], 1)", 1, "another")
         for action in "'expire', key, 900", "'set', key, 'token', 'ex', 900", "'del', key":

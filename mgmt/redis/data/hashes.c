@@ -92,10 +92,11 @@ static void index_close(struct index *x)
 static bool fits(struct call *c, size_t bytes, size_t count)
 {
 	return (bytes <= HASHES_BYTES_MAX && count <= HASHES_FIELDS_MAX) ||
-	       reply_error(c->reply,
-			   "ERR hash exceeds maximum allowed size (64 KiB, %u fields); store the "
-			   "fields as separate keys",
-			   HASHES_FIELDS_MAX);
+	       reply_error(
+		       c->reply,
+		       "ERR hash exceeds maximum allowed size (64 KiB, %u fields)" REPLY_USE_HOSTED
+		       ", or separate keys",
+		       HASHES_FIELDS_MAX);
 }
 
 /*

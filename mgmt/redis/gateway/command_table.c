@@ -279,8 +279,8 @@ static const struct command commands[] = {
 	{ "lolwut", -1, FAST, OFFLINE, HERE(info_version), "Returns the Cairn version" },
 	{ "config", -2, PARENT, "Manages this gateway's settings" },
 	{ "config|get", -3, ADMIN, OFFLINE, HERE(settings_get), "Returns the matching settings" },
-	{ "config|set", -4, ADMIN, 0, HERE(settings_set),
-	  "Changes settings until the gateway restarts" },
+	{ "config|set", -4, ADMIN, ASYNC, HERE(settings_set),
+	  "Stores maxmemory in the cluster, or changes this gateway until it restarts" },
 	{ "config|resetstat", 2, ADMIN, 0, HERE(info_reset), "Resets the INFO counters" },
 	{ "config|rewrite", 2, ADMIN, 0, HERE(settings_rewrite),
 	  "Not supported; edit [redis] instead" },
@@ -305,7 +305,7 @@ static const struct command commands[] = {
 	{ "cluster|help", HELP(0) },
 };
 
-#define USE_HOSTED "; use a hosted database (cairnctl hosted create)"
+#define USE_HOSTED REPLY_USE_HOSTED
 
 static const struct command_refusal refusals[] = {
 	{ "lpush rpush lpushx rpushx lpop rpop lmpop blpop brpop blmpop lmove blmove rpoplpush"
@@ -326,17 +326,21 @@ static const struct command_refusal refusals[] = {
 	  "the gateway has no streams" USE_HOSTED },
 	{ "pfadd pfcount pfmerge", "the gateway has no HyperLogLog" USE_HOSTED },
 	{ "hexpire hpexpire hexpireat hpexpireat hpersist httl hpttl hexpiretime hpexpiretime",
-	  "hash fields cannot expire; store them as separate keys" },
+	  "the gateway's hash fields cannot expire" USE_HOSTED ", or separate keys" },
 	{ "fcall fcall_ro", "the gateway has no functions" USE_HOSTED ", or EVAL" },
 	{ "module", "Cairn has no modules; use EVAL" },
-	{ "ssubscribe sunsubscribe spublish", "use SUBSCRIBE and PUBLISH, which reach all nodes" },
-	{ "save bgsave bgrewriteaof lastsave dump restore migrate",
-	  "every acknowledged write is already on disk; use cairnctl backups to copy data" },
+	{ "ssubscribe sunsubscribe spublish",
+	  "the gateway has no sharded channels" USE_HOSTED ", or SUBSCRIBE and PUBLISH" },
+	{ "dump restore", "the gateway cannot serialize values" USE_HOSTED },
+	{ "save bgsave bgrewriteaof lastsave migrate",
+	  "every acknowledged write is already on disk; use cairnctl backups export to copy data" },
 	{ "swapdb",
-	  "a key's database is part of its stored name; use MOVE, or SELECT the other database" },
+	  "a key's database is part of its stored name" USE_HOSTED ", or MOVE" },
 	{ "replicaof slaveof sync psync replconf failover shutdown asking",
 	  "replication is automatic; use cairnctl node" },
-	{ "monitor slowlog latency debug", "use cairnctl top, trace and latency" },
+	{ "slowlog latency",
+	  "the gateway does not time commands" USE_HOSTED ", or cairnctl latency" },
+	{ "monitor debug", "use cairnctl top, trace and latency" },
 };
 /* clang-format on */
 

@@ -39,6 +39,7 @@ struct gateway {
 	struct pubsub pubsub;
 	struct roster roster;
 	struct owners owners;
+	struct claims claims;
 	struct contact contact;
 	struct drain drain;
 	struct interpreter *interpreter; /* NULL until the first script */

@@ -3,6 +3,7 @@
 
 #include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/data/strings.h"
+#include "mgmt/redis/gateway/acl/server_commands.h"
 #include "mgmt/redis/gateway/execution/direct.h"
 #include "mgmt/redis/gateway/execution/eval.h"
 #include "mgmt/redis/gateway/execution/sequence.h"
@@ -166,7 +167,7 @@ struct task_use request_use(const struct request *r, uint32_t index)
 
 static bool unknown_command(struct request *r)
 {
-	const char *reason = command_refusal(r->argv[0]);
+	const char *reason = server_commands_refusal(r->argv[0]);
 	struct buffer words = { 0 };
 
 	if (reason)
@@ -182,8 +183,11 @@ static bool unknown_command(struct request *r)
 
 void request_unknown_subcommand(struct request *r)
 {
-	reply_error(&r->reply, "ERR unknown subcommand '%.*s'. Try %s HELP.",
-		    TEXT_SHOWN(r->argv[1]), r->command->name);
+	reply_error(&r->reply, "ERR unknown subcommand '%.*s'. Try %s HELP%s.",
+		    TEXT_SHOWN(r->argv[1]), r->command->name,
+		    server_commands_offers(r->command->name, r->argv[1])
+			    ? ", or use a hosted database"
+			    : "");
 }
 
 void request_refuse_keys(struct reply *reply)

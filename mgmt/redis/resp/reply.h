@@ -11,7 +11,8 @@
 #define REPLY_FLOAT	 "ERR value is not a valid float"
 #define REPLY_WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define REPLY_ARITY	 "ERR wrong number of arguments for '%s' command"
-#define REPLY_TOO_LONG	 "ERR string exceeds maximum allowed size (1 MiB)"
+#define REPLY_USE_HOSTED "; use a hosted database (see cairnctl hosted list)"
+#define REPLY_TOO_LONG	 "ERR string exceeds maximum allowed size (1 MiB)" REPLY_USE_HOSTED
 #define REPLY_OOM	 "OOM command not allowed when used memory > 'maxmemory'."
 #define REPLY_NO_DB	 "ERR DB index is out of range"
 

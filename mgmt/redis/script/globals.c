@@ -6,6 +6,7 @@
 #include <lua-cjson.h>
 #include <lualib.h>
 
+#include "mgmt/redis/resp/reply.h"
 #include "mgmt/redis/script/convert.h"
 #include "mgmt/redis/script/runtime.h"
 
@@ -327,8 +328,12 @@ void globals_open(lua_State *lua)
 
 static int refuse_read(lua_State *lua)
 {
-	return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'",
-			  luaL_checkstring(lua, 2));
+	const char *name = luaL_checkstring(lua, 2);
+	bool is_library = strcmp(name, "cmsgpack") == 0 || strcmp(name, "struct") == 0;
+
+	return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'%s",
+			  name,
+			  is_library ? ": the gateway lacks this library" REPLY_USE_HOSTED : "");
 }
 
 static int refuse_write(lua_State *lua)

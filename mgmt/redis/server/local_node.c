@@ -9,11 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "dataplane/telemetry/stats.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/redis/server/local_space.h"
 
 #define LOOPBACK 0x7f000001u
-#define STORE_NS 100000000u /* interval for rereading the store's size */
 
 int local_node_init(struct local_node *n, const struct config *config, struct problem *p)
 {
@@ -54,21 +53,30 @@ static void unmap(struct local_node *n)
 {
 	if (n->control)
 		munmap((void *)n->control, sizeof(*n->control));
+	if (n->stats)
+		munmap((void *)n->stats, sizeof(*n->stats));
 	n->control = NULL;
+	n->stats = NULL;
+}
+
+static const void *map_file(const struct local_node *n, const char *name, size_t bytes)
+{
+	int fd = open_file(n, name);
+	void *region = MAP_FAILED;
+	struct stat st;
+
+	if (fd >= 0 && fstat(fd, &st) == 0 && st.st_size >= (off_t)bytes)
+		region = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd, 0);
+	if (fd >= 0)
+		close(fd);
+	return region == MAP_FAILED ? NULL : region;
 }
 
 static void map(struct local_node *n, uint64_t started_ns)
 {
-	int fd = open_file(n, CTL_FILE_CONTROL);
-	void *region = MAP_FAILED;
-	struct stat st;
-
 	unmap(n);
-	if (fd >= 0 && fstat(fd, &st) == 0 && st.st_size >= (off_t)sizeof(*n->control))
-		region = mmap(NULL, sizeof(*n->control), PROT_READ, MAP_SHARED, fd, 0);
-	if (fd >= 0)
-		close(fd);
-	n->control = region == MAP_FAILED ? NULL : region;
+	n->control = map_file(n, CTL_FILE_CONTROL, sizeof(*n->control));
+	n->stats = map_file(n, CTL_FILE_STATS, sizeof(*n->stats));
 	if (n->control && (!control_valid(n->control) || n->control->started_ns != started_ns))
 		unmap(n);
 }
@@ -125,24 +133,6 @@ void local_node_endpoints(struct local_node *n, struct endpoint ret_endpoint[NOD
 	}
 }
 
-static void read_store(struct local_node *n, uint64_t now_ns)
-{
-	struct stats_region *stats = n->scratch;
-
-	if (now_ns - n->store_ns < STORE_NS)
-		return;
-	n->store_ns = now_ns;
-	if (!read_file(n, CTL_FILE_STATS, stats, sizeof(*stats)) || stats_is_foreign(stats))
-		return;
-	n->store_bytes = n->store_keys = 0;
-	for (uint32_t i = 0; i < min_u32(stats->worker_count, WORKERS_MAX); i++) {
-		const struct worker_stats *w = &stats->worker[i];
-
-		n->store_bytes += w->store_blob_used;
-		n->store_keys += w->store_keys - min_u64(w->store_tombstones, w->store_keys);
-	}
-}
-
 /*
  * With the Hermes engine, every member stores every write. A member that holds a lease took part in
  * all earlier writes, so its view is at least as new as theirs and gives the replica count. In
@@ -153,18 +143,20 @@ struct backend_facts local_node_facts(struct local_node *n, uint64_t since_ns, u
 	const struct control_status *s = &n->status;
 
 	read_status(n);
-	read_store(n, now_ns);
 	bool is_fresh = s->updated_ns > since_ns && now_ns < s->updated_ns + s->lease_left_ns;
 	bool is_member = s->installed.members >> n->config->node_id & 1;
 	struct backend_facts facts = {
 		.disks = max_u32(s->state.copies_min, 1),
 		.raft = s->state.engine == ENGINE_RAFT,
 		.node = (uint32_t)n->config->node_id,
-		.store_bytes = n->store_bytes,
-		.keys = n->store_keys,
 		.store_bytes_max = n->config->memory_value_bytes,
 	};
+	uint32_t gateways = (uint32_t)__builtin_popcount(s->installed.members) *
+			    (uint32_t)n->config->redis_threads;
 
+	/* The store of any other node is outdated, and must not be a reason to refuse writes. */
+	if (n->stats && !stats_is_foreign(n->stats))
+		local_space_measure(n->stats, is_member && n->pid != 0 ? gateways : 0, &facts);
 	facts.exact = facts.raft || !is_member || is_fresh;
 	if (!facts.raft && is_member && is_fresh)
 		facts.disks = (uint32_t)__builtin_popcount(s->installed.members);

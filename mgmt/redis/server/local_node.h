@@ -22,10 +22,10 @@ struct local_node {
 	struct endpoint given[NODES_MAX]; /* from [redis] endpoints */
 	int pid; /* the dataplane's process ID, or 0 if it is not running */
 	const struct control_region *control; /* the dataplane's control region, or NULL */
-	struct control_status status; /* as last read; updated_ns is 0 before the first read */
-	struct local_region local;    /* as last read */
-	struct stats_region *scratch; /* read buffer; lasts until the process exits */
-	uint64_t store_bytes, store_keys, store_ns;
+	struct control_status status;	  /* as last read; updated_ns is 0 before the first read */
+	struct local_region local;	  /* as last read */
+	struct stats_region *scratch;	  /* read buffer; lasts until the process exits */
+	const struct stats_region *stats; /* mapped together with `control`, or NULL */
 };
 
 /* Returns 0, or -EINVAL with *p set. */

@@ -12,6 +12,7 @@
 #include "dataplane/client/include/cairn.h"
 #include "mgmt/redis/resp/list.h"
 #include "mgmt/redis/resp/text.h"
+#include "replication/core/space/capacity.h"
 #include "replication/core/transfer/pieces.h"
 
 #define BACKEND_OPERATIONS_MAX 1024u
@@ -84,15 +85,26 @@ struct backend_watcher {
 bool backend_watch(struct backend *b, struct text name, struct backend_watcher *w);
 void backend_unwatch(struct backend *b);
 
+#define BACKEND_SPACE_NS 2000000u /* the interval at which a node measures its space */
+
+/* For each resource, the figures of the local worker that has least left above its margin. */
+struct backend_space {
+	struct space_amount free;   /* until the cluster is full */
+	struct space_amount margin; /* the part that gateways leave to other clients */
+	uint32_t gateways;	    /* threads in the cluster; 0 if the figures are unknown */
+};
+
 struct backend_facts {
 	uint32_t disks; /* every write acknowledged by since_ns is on at least this many disks */
 	bool exact;	/* if false, a call shortly afterwards may report more disks */
 	bool raft;
 	uint32_t node;
-	uint32_t gateway;	  /* unique in the cluster: node + NODES_MAX * thread */
-	uint64_t store_bytes;	  /* the local node's memory in use for keys and values */
-	uint64_t store_bytes_max; /* its capacity, divided by the number of threads */
-	uint64_t keys;		  /* the local node's estimate, for all databases together */
+	uint32_t gateway;	    /* unique in the cluster: node + NODES_MAX * thread */
+	uint64_t store_bytes;	    /* the local node's memory in use, except by hosted databases */
+	uint64_t store_bytes_limit; /* the value of store_bytes at the margin, or 0 if unknown */
+	uint64_t store_bytes_max;   /* the capacity, divided by the number of threads */
+	uint64_t keys;		    /* the local node's estimate, for all databases together */
+	struct backend_space space;
 };
 
 struct backend_facts backend_facts(struct backend *b, uint64_t since_ns);

@@ -36,6 +36,7 @@ struct gate {
 	struct queue_hold hold;
 	struct item item;	   /* during decide() */
 	const struct txn_key *key; /* likewise */
+	size_t old_bytes;	   /* of the item's value before the tasks ran */
 	uint8_t name[];
 };
 
@@ -50,6 +51,8 @@ struct batch {
 	uint32_t task_count, read_scale;
 	bool reads_values;
 	bool writes_too_much;
+	struct margin_claim claim;
+	enum margin_verdict verdict;
 	bool is_blind;	   /* its gates are private, and it holds no queue */
 	uint32_t unheld;   /* queues that have yet to pause */
 	uint64_t since_ns; /* of the newest task */
@@ -238,6 +241,17 @@ static bool run_tasks(struct batch *b)
 	return true;
 }
 
+static enum status claim_writes(struct batch *b)
+{
+	struct queues *all = b->executor->queues;
+
+	margin_release(&all->margin, &b->claim);
+	for (struct gate *g = b->gates; g; g = g->next)
+		margin_add(&b->claim, &g->item, g->entry.name.bytes, g->old_bytes);
+	b->verdict = margin_request(&all->margin, all->backend, all->alarms->now_ns, &b->claim);
+	return b->verdict == MARGIN_GRANTED ? STATUS_OK : STATUS_NO_SPACE;
+}
+
 static enum status decide(struct txn *txn)
 {
 	struct batch *b = CONTAINER(txn, struct batch, txn);
@@ -248,6 +262,7 @@ static enum status decide(struct txn *txn)
 		g->key = k;
 		task_init_item(e, &g->item);
 		txn_item_load(&g->item, k++);
+		g->old_bytes = g->item.value.bytes;
 	}
 	bool fits = run_tasks(b);
 
@@ -256,10 +271,12 @@ static enum status decide(struct txn *txn)
 	for (struct gate *g = b->gates; g; g = g->next)
 		fits = fits &&
 		       txn_item_store(&g->item, k++, &e->queues->values, TXN_VALUES_BYTES_MAX);
+	enum status status = fits ? claim_writes(b) : STATUS_TOO_LARGE;
+
 	for (struct gate *g = b->gates; g; g = g->next)
 		item_free(&g->item);
 	b->writes_too_much = !fits;
-	return fits ? STATUS_OK : STATUS_TOO_LARGE;
+	return status;
 }
 
 /* ---- transactions ---- */
@@ -317,6 +334,13 @@ static void answered(struct backend_waiter *w, const struct cairn_result *result
 	uint64_t now_ns = all->alarms->now_ns;
 	enum outcome outcome = result->status == CAIRN_OK ? OUTCOME_OK : outcome_of(result->status);
 
+	margin_release(&all->margin, &b->claim);
+	if (outcome == OUTCOME_FULL && b->verdict == MARGIN_WAIT) {
+		b->verdict = MARGIN_GRANTED;
+		b->began_ns = now_ns;
+		alarm_set(all->alarms, &b->pause, MARGIN_PAUSE_NS);
+		return;
+	}
 	if (outcome == OUTCOME_OK) {
 		all->served_ns = now_ns;
 		put_back(b, b->unrun);

@@ -33,17 +33,17 @@ void outcome_reply(struct reply *r, enum outcome o)
 			"cairnctl status",
 		[OUTCOME_FULL] =
 			"OOM command not allowed when the cluster's memory or log is full."
-			" Delete keys; see cairnctl status",
+			" Delete keys; see cairnctl status. Only a hosted database evicts keys",
 		[OUTCOME_TOO_LARGE] =
 			"ERR string exceeds maximum allowed size (1 MiB; less with a"
-			" small store, log or MTU)",
+			" small store, log or MTU)" REPLY_USE_HOSTED,
 		[OUTCOME_OLD_RELEASE] =
 			"ERR a node of the cluster is too old for this command;"
 			" nothing was changed. Upgrade all nodes",
 		[OUTCOME_OVER_LIMIT] =
 			"ERR the command does not fit in one transaction (at most 1024 keys and 1 "
 			"MiB of new values, and no KEYS, SCAN or FLUSHDB in MULTI); nothing was "
-			"changed. Divide it",
+			"changed. Divide it, or use a hosted database",
 		[OUTCOME_TOO_SLOW] =
 			"ERR the scripts of this transaction together exceed [redis] script_ms; "
 			"nothing was changed. Divide it",

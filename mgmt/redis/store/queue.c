@@ -40,6 +40,7 @@ struct queue {
 	size_t buf_bytes; /* size of the read buffer; grows if the value does not fit */
 	size_t large_bytes, large_wanted;
 	struct queue_txn *txn;
+	struct margin_claim claim;
 
 	/* Fallback strategies, enabled after a failure. */
 	bool contended, no_adding, no_txns, rewrites;
@@ -341,6 +342,7 @@ static struct queue *answered(struct backend_waiter *w, enum cairn_status status
 	struct queue *q = CONTAINER(w, struct queue, waiter);
 
 	q->all->active--;
+	margin_release(&q->all->margin, &q->claim);
 	if (status == CAIRN_OK || status == CAIRN_NOT_FOUND || status == CAIRN_CONFLICT)
 		q->all->served_ns = q->all->alarms->now_ns;
 	return q;
@@ -526,6 +528,42 @@ static enum cairn_kind simplest_kind(const struct cairn_op *op)
 	return op->guard == CAIRN_IF_ANY ? CAIRN_PUT : CAIRN_CAS;
 }
 
+/* The users and the roster are exempt, because operators and failovers depend on them. */
+static enum margin_verdict request_claim(struct queue *q)
+{
+	struct queues *all = q->all;
+
+	return q->waiter.is_urgent
+		       ? MARGIN_GRANTED
+		       : margin_request(&all->margin, all->backend, all->alarms->now_ns, &q->claim);
+}
+
+static enum margin_verdict claim_item(struct queue *q, const struct item *i, size_t old_bytes)
+{
+	margin_release(&q->all->margin, &q->claim);
+	margin_add(&q->claim, i, q->entry.name.bytes, old_bytes);
+	return request_claim(q);
+}
+
+/* Return true if the write may start. Otherwise the batch fails, or runs again later. */
+static bool keeps_margin(struct queue *q, const struct item *i, size_t old_bytes)
+{
+	enum margin_verdict verdict = claim_item(q, i, old_bytes);
+
+	if (verdict == MARGIN_GRANTED)
+		return true;
+	if (i->known != ITEM_VALUE) {
+		read_item(q, ITEM_VALUE); /* the write may not enlarge the key */
+	} else if (verdict == MARGIN_REFUSED) {
+		failed(q, CAIRN_NO_SPACE);
+	} else {
+		q->began_ns = 0;
+		release_large(q);
+		alarm_set(q->all->alarms, &q->pause, PAUSE_NS);
+	}
+	return false;
+}
+
 static void write_item(struct queue *q, const struct item *i)
 {
 	struct cairn_op op = edit_for(i);
@@ -543,6 +581,8 @@ static void write_item(struct queue *q, const struct item *i)
 	if (has_space(q, op.value.bytes)) {
 		q->all->count.writes++;
 		submit(q, &op, write_done);
+	} else {
+		margin_release(&q->all->margin, &q->claim);
 	}
 	buffer_free(&buf);
 }
@@ -595,6 +635,9 @@ static bool add_all(struct queue *q)
 		j->wrote = true;
 	}
 	if (count < q->taken && !q->contended)
+		return false;
+	q->claim = margin_new_key(q->entry.name.bytes);
+	if (request_claim(q) != MARGIN_GRANTED)
 		return false;
 	q->taken = count;
 	q->delta = op.delta;
@@ -653,6 +696,7 @@ static uint32_t run_jobs(struct queue *q, struct item *item)
 /* Run the batch, then read, write or finish as it requires. Frees the item. */
 static void run(struct queue *q, struct item *item)
 {
+	size_t old_bytes = item->value.bytes;
 	uint32_t with_value = run_jobs(q, item);
 
 	/* WATCH must notice a key that the batch creates and deletes, so that takes two writes. */
@@ -674,10 +718,10 @@ static void run(struct queue *q, struct item *item)
 		transact(q);
 	else if (item->relied > item->known && !(item->relied == ITEM_EXISTENCE && differs))
 		read_item(q, item->relied);
-	else if (differs)
-		write_item(q, item);
-	else
+	else if (!differs)
 		finish(q, OUTCOME_OK);
+	else if (keeps_margin(q, item, old_bytes))
+		write_item(q, item);
 	item_free(item);
 }
 
@@ -691,13 +735,16 @@ static enum status decide(struct txn *txn)
 
 	item_init(&item);
 	txn_item_load(&item, &t->key);
+	size_t old_bytes = item.value.bytes;
+
 	q->taken = t->offered;
 	(void)run_jobs(q, &item);
 	q->all->values.bytes = 0;
 	bool fits = txn_item_store(&item, &t->key, &q->all->values, ITEM_BYTES_MAX);
+	bool is_granted = claim_item(q, &item, old_bytes) == MARGIN_GRANTED;
 
 	item_free(&item);
-	return fits ? STATUS_OK : STATUS_TOO_LARGE;
+	return !fits ? STATUS_TOO_LARGE : is_granted ? STATUS_OK : STATUS_NO_SPACE;
 }
 
 static void txn_answered(struct backend_waiter *w, const struct cairn_result *result)

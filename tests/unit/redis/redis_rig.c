@@ -488,6 +488,7 @@ struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
 					.gateway = (uint32_t)(b - b->rig->backend) +
 						   NODES_MAX * b->thread,
 					.store_bytes = 1000,
+					.space = b->rig->space,
 					.store_bytes_max = 64u << 20 };
 }
 

@@ -48,6 +48,7 @@ struct rig {
 	enum cairn_status updates_end; /* not OK: all do so, and are not done */
 	uint32_t direct_percent;       /* of the possible direct reads, how many succeed */
 	bool is_down;
+	struct backend_space space;
 	bool is_full; /* updates that add data get NO_SPACE (replication/core/space/reserve.h) */
 	const char *locked;    /* transactions that use this key get BUSY; may be NULL */
 	const char *undecided; /* keys with this prefix cannot be read; may be NULL */

@@ -8,7 +8,7 @@
 #include "mgmt/redis/gateway/connection/auth.h"
 #include "mgmt/redis/gateway/gateway.h"
 
-#define USERS_KEY	LAYOUT_OWN "users"
+#define MAXMEMORY	"maxmemory="
 #define DEFAULT_USER	"user default on nopass ~* &* +@all"
 #define OPERATOR	"user operator on ~* &* +@all"
 #define LINES_BYTES_MAX (256u << 10)
@@ -102,6 +102,36 @@ static void load_users(struct gateway *g, struct text lines)
 		reauthorize(CONTAINER(link, struct connection, link));
 }
 
+/* Return the limit, or 0. Appends all other lines to `others`, if not NULL. */
+static uint64_t maxmemory_in(struct text lines, struct buffer *others)
+{
+	int64_t bytes = 0;
+
+	while (lines.bytes > 0) {
+		struct text line = text_split(&lines, '\n');
+
+		if (text_begins(line, text_of(MAXMEMORY))) {
+			(void)text_integer(text_from(line, strlen(MAXMEMORY)), &bytes);
+		} else if (others) {
+			buffer_add(others, line);
+			buffer_add(others, text_of("\n"));
+		}
+	}
+	return (uint64_t)max_i64(bytes, 0);
+}
+
+void acl_store_maxmemory(struct item *item, uint64_t bytes)
+{
+	struct buffer lines = { 0 };
+	bool differs = maxmemory_in(item_value(item), &lines) != bytes;
+
+	if (bytes != 0)
+		buffer_printf(&lines, MAXMEMORY "%llu\n", (unsigned long long)bytes);
+	if (differs)
+		item_copy(item, ITEM_STRING, buffer_text(&lines), ITEM_CLEAR);
+	buffer_free(&lines);
+}
+
 static size_t read_run(struct job *j, struct item *item)
 {
 	struct acl *a = CONTAINER(j, struct acl, job);
@@ -121,6 +151,7 @@ static void read_done(struct job *j, enum outcome outcome)
 		a->asked_ns = a->reading_ns;
 		g->pubsub.bus.trusted_ns = a->asked_ns + ACL_LEASE_NS;
 		load_users(g, buffer_text(&a->fresh));
+		g->settings.maxmemory = maxmemory_in(buffer_text(&a->fresh), NULL);
 	}
 	contact_note(g, outcome == OUTCOME_OK, a->reading_ns);
 	a->reading_ns = 0;
@@ -136,7 +167,7 @@ void acl_refresh(struct gateway *g)
 		return;
 	a->reading_ns = g->alarms.now_ns;
 	a->job = (struct job) { .run = read_run, .done = read_done, .is_periodic = true };
-	queue_add_urgent(&g->queues, text_of(USERS_KEY), &a->job);
+	queue_add_urgent(&g->queues, text_of(ACL_KEY), &a->job);
 }
 
 enum acl_state acl_state(struct connection *c, bool must_wait)
@@ -309,7 +340,7 @@ static struct text line_of(struct text lines, struct text name, struct buffer *o
 	while (lines.bytes > 0) {
 		struct text line = text_split(&lines, '\n');
 
-		if (text_equal(name_in(line), name)) {
+		if (name.bytes > 0 && text_equal(name_in(line), name)) {
 			found = is_first ? line : found;
 			is_first = false;
 		} else if (others) {
@@ -328,7 +359,7 @@ static void confirmed(struct alarm *t)
 	request_finish(c->waits, OUTCOME_OK);
 }
 
-static void job_done(struct job *j, enum outcome outcome)
+void acl_finish_job(struct job *j, enum outcome outcome)
 {
 	struct request *r = CONTAINER(j, struct request, job);
 
@@ -348,8 +379,8 @@ static void begin(struct request *r, size_t (*run)(struct job *j, struct item *i
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
-	r->job = (struct job) { .run = run, .done = job_done };
-	queue_add_urgent(&r->gateway->queues, text_of(USERS_KEY), &r->job);
+	r->job = (struct job) { .run = run, .done = acl_finish_job };
+	queue_add_urgent(&r->gateway->queues, text_of(ACL_KEY), &r->job);
 }
 
 static struct request *request_of(struct job *j)
@@ -471,8 +502,10 @@ static void reply_user(struct reply *reply, const struct user *u)
 static void reply_lines_of(struct request *r, struct text lines)
 {
 	struct reply listed = reply_temporary(&r->reply);
-	struct buffer others = { 0 };
-	struct text line = line_of(lines, text_of("default"), &others);
+	struct buffer users = { 0 }, others = { 0 };
+
+	(void)maxmemory_in(lines, &users);
+	struct text line = line_of(buffer_text(&users), text_of("default"), &others);
 	size_t count = 1;
 
 	for (lines = buffer_text(&others);; line = text_split(&lines, '\n'), count++) {
@@ -483,6 +516,7 @@ static void reply_lines_of(struct request *r, struct text lines)
 	reply_array(&r->reply, count);
 	reply_take(&r->reply, &listed);
 	buffer_free(&others);
+	buffer_free(&users);
 }
 
 static size_t show_run(struct job *j, struct item *item)

@@ -5,6 +5,9 @@
  * The key .redis/users holds one line per user, and each gateway caches it. The cache is valid for
  * commands received within ACL_LEASE_NS of the start of the read. A change is acknowledged only
  * after the same interval, so every gateway applies the new rules to commands sent after that.
+ *
+ * The line "maxmemory=BYTES" in the same key is the gateways' limit. It thereby shares the cache,
+ * and can be changed in a full cluster. Releases before 0.5.0 preserve and ignore it.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_ACL_H
 #define CAIRN_MGMT_REDIS_GATEWAY_ACL_H
@@ -12,6 +15,7 @@
 #include "mgmt/redis/gateway/acl/user.h"
 #include "mgmt/redis/gateway/request.h"
 
+#define ACL_KEY	     LAYOUT_OWN "users"
 #define ACL_LEASE_NS (200 * ALARM_MS)
 
 enum acl_refusal_kind { ACL_LOGIN_FAILED, ACL_DENIED, ACL_REFUSAL_KINDS };
@@ -72,6 +76,12 @@ bool acl_allows(struct request *r);
 
 /* Check only the keys and channels. The request must have a user. */
 bool acl_allows_arguments(struct request *r);
+
+/* Change the limit in the item of ACL_KEY. 0 removes it. */
+void acl_store_maxmemory(struct item *item, uint64_t bytes);
+
+/* Finish the request of a job on ACL_KEY, once every gateway applies its change. */
+void acl_finish_job(struct job *j, enum outcome outcome);
 
 request_function acl_setuser, acl_deluser, acl_show, acl_whoami, acl_cat, acl_genpass;
 

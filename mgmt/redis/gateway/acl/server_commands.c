@@ -44,3 +44,26 @@ bool server_commands_has(struct text name)
 	}
 	return command_refusal(name) != NULL;
 }
+
+const char *server_commands_refusal(struct text name)
+{
+	const char *reason = command_refusal(name);
+
+	return reason || !server_commands_has(name) ? reason
+						    : "the gateway lacks it" REPLY_USE_HOSTED;
+}
+
+bool server_commands_offers(const char *parent, struct text name)
+{
+	static const char *const denied[] = { "acl|load", "acl|save", "client|pause",
+					      "script|debug" };
+	struct buffer full = { 0 };
+
+	buffer_printf(&full, "%s|%.*s", parent, TEXT_SHOWN(name));
+	bool offers = server_commands_has(buffer_text(&full));
+
+	for (size_t i = 0; i < ARRAY_LEN(denied); i++)
+		offers &= !text_is(buffer_text(&full), denied[i]);
+	buffer_free(&full);
+	return offers;
+}

@@ -8,4 +8,10 @@
 /* Return true for such a command, subcommand or @category of Valkey 9.1 or Redis 8.8. */
 bool server_commands_has(struct text name);
 
+/* Return why the gateway refuses a command, or NULL if no server is known to have it. */
+const char *server_commands_refusal(struct text name);
+
+/* Return true if the clients of a hosted database can run this subcommand. */
+bool server_commands_offers(const char *parent, struct text name);
+
 #endif

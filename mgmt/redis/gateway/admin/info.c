@@ -84,12 +84,15 @@ static void clients(struct gateway *g, struct buffer *out)
 static void memory(struct gateway *g, struct buffer *out)
 {
 	struct cache_usage scripts = cache_usage(eval_cache(g));
+	uint64_t limit = backend_facts(g->queues.backend, 0).store_bytes_limit;
 
+	if (limit == 0 || (g->settings.maxmemory != 0 && g->settings.maxmemory < limit))
+		limit = g->settings.maxmemory;
 	number(out, "used_memory", gateway_used_bytes(g));
 	number(out, "used_memory_scripts", scripts.bytes);
 	number(out, "number_of_cached_scripts", scripts.count);
 	number(out, "mem_clients_normal", TOTAL(g, memory.bytes));
-	number(out, "maxmemory", g->settings.maxmemory);
+	number(out, "maxmemory", limit);
 	buffer_printf(out, "maxmemory_policy:noeviction\r\nmem_allocator:libc\r\n");
 }
 

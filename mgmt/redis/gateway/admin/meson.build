@@ -1,2 +1,3 @@
 # SPDX-License-Identifier: Apache-2.0
-redis_sources += files('command_info.c', 'info.c', 'owners.c', 'sentinel.c', 'settings.c')
+redis_sources += files('claims.c', 'command_info.c', 'info.c', 'owners.c', 'sentinel.c',
+  'settings.c')

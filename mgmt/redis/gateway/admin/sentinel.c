@@ -171,6 +171,20 @@ static void name_gateway(struct request *r, reply_function *reply)
 	roster_join(&r->gateway->roster, start_lookup(r, NULL, joined));
 }
 
+static void claimed(struct bus_waiter *w, enum outcome outcome)
+{
+	struct lookup l = end_lookup(w);
+	struct request *r = l.request;
+
+	(void)outcome;
+	if (!claims_is_hosted(&r->gateway->claims, r->argv[2])) {
+		name_gateway(r, l.reply);
+		return;
+	}
+	l.reply(&r->reply, r->argv[2], NULL);
+	request_finish(r, OUTCOME_OK);
+}
+
 /* Without a catalog, the gateway cannot tell whether a name belongs to a hosted database. */
 static void refreshed(struct bus_waiter *w, enum outcome outcome)
 {
@@ -183,7 +197,7 @@ static void refreshed(struct bus_waiter *w, enum outcome outcome)
 	struct address a;
 
 	if (!is_hosted(service) && owners->has_catalog && !owners_has(owners, service)) {
-		name_gateway(r, l.reply);
+		claims_request(&r->gateway->claims, service, start_lookup(r, l.reply, claimed));
 		return;
 	}
 	if (e)
@@ -451,10 +465,12 @@ void sentinel_init(struct gateway *g)
 	g->owners =
 		(struct owners) { .queues = &g->queues, .is_wanted = wants_owners, .moved = moved };
 	owners_init(&g->owners);
+	claims_init(&g->claims, &g->queues);
 }
 
 void sentinel_free(struct gateway *g)
 {
+	claims_free(&g->claims);
 	owners_free(&g->owners);
 	roster_free(&g->roster);
 }

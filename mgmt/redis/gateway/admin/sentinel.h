@@ -11,11 +11,12 @@
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_SENTINEL_H
 #define CAIRN_MGMT_REDIS_GATEWAY_SENTINEL_H
 
+#include "mgmt/redis/gateway/admin/claims.h"
 #include "mgmt/redis/gateway/admin/owners.h"
 #include "mgmt/redis/gateway/request.h"
 #include "mgmt/redis/store/roster.h"
 
-/* Initialize and release gateway.roster and gateway.owners. */
+/* Initialize and release gateway.roster, gateway.owners and gateway.claims. */
 void sentinel_init(struct gateway *g);
 void sentinel_free(struct gateway *g);
 

@@ -14,6 +14,7 @@ static const struct setting {
 	const char *name;
 	enum kind kind;
 	bool may_change;
+	bool is_hosted; /* a hosted database supports other values */
 	const char *fixed;
 	size_t offset;
 	uint64_t min; /* the lowest number that CONFIG SET accepts */
@@ -26,7 +27,7 @@ static const struct setting {
 	{ "client-query-buffer-limit", NUMBER, .offset = AT(query_bytes) },
 	{ "save", TEXT, true, .offset = AT(save) },
 	{ "repl-backlog-size", NUMBER, true, .offset = AT(backlog_bytes) },
-	{ "maxmemory-policy", .fixed = "noeviction" },
+	{ "maxmemory-policy", .fixed = "noeviction", .is_hosted = true },
 	{ "maxmemory-samples", .fixed = "0" },
 	{ "proto-max-bulk-len", .fixed = "1048576" },
 	{ "appendonly", .fixed = "yes" },
@@ -37,7 +38,7 @@ static const struct setting {
 	{ "cluster-enabled", .fixed = "no" },
 	{ "replicaof", .fixed = "" },
 	{ "slaveof", .fixed = "" },
-	{ "notify-keyspace-events", .fixed = "" },
+	{ "notify-keyspace-events", .fixed = "", .is_hosted = true },
 };
 
 static struct text value_of(const struct settings *from, const struct setting *s, uint8_t *buf)
@@ -109,6 +110,9 @@ static const char *change(struct settings *to, const struct setting *s, struct t
 
 	if (text_equal(value, value_of(to, s, buf)))
 		return NULL;
+	if (s->is_hosted)
+		return "can't set immutable config: the gateway supports no other "
+		       "value" REPLY_USE_HOSTED;
 	if (!s->may_change)
 		return s->kind == FIXED
 			       ? "can't set immutable config: Cairn supports no other value"
@@ -153,14 +157,12 @@ static bool change_all(struct request *r, struct settings *to)
 	return true;
 }
 
-void settings_set(struct request *r)
+static void apply(struct request *r)
 {
 	group_lock(r->gateway);
 	struct settings changed = r->gateway->settings;
 
-	if (r->argc % 2 != 0) {
-		reply_error(&r->reply, REPLY_ARITY, r->command->name);
-	} else if (change_all(r, &changed)) {
+	if (change_all(r, &changed)) {
 		GROUP_FOREACH (m, r->gateway) {
 			m->settings = changed;
 			m->memory.limit = changed.memory_bytes;
@@ -168,6 +170,42 @@ void settings_set(struct request *r)
 		reply_ok(&r->reply);
 	}
 	group_unlock(r->gateway);
+}
+
+static size_t store_maxmemory(struct job *j, struct item *item)
+{
+	struct request *r = CONTAINER(j, struct request, job);
+	struct settings changed = r->gateway->settings;
+
+	reply_clear(&r->reply);
+	if (change_all(r, &changed))
+		acl_store_maxmemory(item, changed.maxmemory);
+	return 0;
+}
+
+static void stored(struct job *j, enum outcome outcome)
+{
+	struct request *r = CONTAINER(j, struct request, job);
+
+	if (outcome == OUTCOME_OK && !reply_is_error(&r->reply))
+		apply(r);
+	acl_finish_job(j, outcome);
+}
+
+void settings_set(struct request *r)
+{
+	for (uint32_t i = 2; r->argc % 2 == 0 && i < r->argc; i += 2) {
+		if (!text_is(r->argv[i], "maxmemory"))
+			continue;
+		r->job = (struct job) { .run = store_maxmemory, .done = stored };
+		queue_add_urgent(&r->gateway->queues, text_of(ACL_KEY), &r->job);
+		return;
+	}
+	if (r->argc % 2 != 0)
+		reply_error(&r->reply, REPLY_ARITY, r->command->name);
+	else
+		apply(r);
+	request_finish(r, OUTCOME_OK);
 }
 
 void settings_rewrite(struct request *r)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * settings.h: the [redis] configuration, and the CONFIG command that exposes it under Redis's
- * names. CONFIG SET affects only this gateway and lasts until it restarts.
+ * names. CONFIG SET stores maxmemory in the cluster (acl.h). Its other changes affect only this
+ * gateway, and last until it restarts.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_SETTINGS_H
 #define CAIRN_MGMT_REDIS_GATEWAY_SETTINGS_H

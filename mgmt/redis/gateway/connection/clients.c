@@ -83,8 +83,10 @@ void clients_tracking(struct request *r)
 	if (text_is(r->argv[2], "off"))
 		reply_ok(&r->reply);
 	else
-		reply_error(&r->reply,
-			    "ERR Cairn does not support key tracking; disable client-side caching");
+		reply_error(
+			&r->reply,
+			"ERR Cairn does not support key tracking at the gateway" REPLY_USE_HOSTED
+			", or disable client-side caching");
 }
 
 /* ---- CLIENT INFO, LIST and KILL ---- */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/execution/eval_host.h"
 
+#include "mgmt/redis/gateway/acl/server_commands.h"
 #include "mgmt/redis/gateway/admin/info.h"
 #include "mgmt/redis/gateway/connection/basics.h"
 #include "mgmt/redis/gateway/execution/eval_keyspace.h"
@@ -23,7 +24,7 @@ static bool is_available(const struct request *r)
 
 static bool is_well_formed(struct request *r)
 {
-	const char *reason = r->command ? NULL : command_refusal(r->argv[0]);
+	const char *reason = r->command ? NULL : server_commands_refusal(r->argv[0]);
 
 	if (!r->command)
 		return reply_error(
