@@ -530,10 +530,11 @@ static const struct ctl_command commands[] = {
 	 "after one TTL. Exits with 3 if the lease has already ended.",
 	 options_nodes, kv_lease_revoke, 1, 1, CTL_CHANGES},
 	{"lock", "NAME [-- COMMAND...]", "Run a command while holding a lock",
-	 "Waits for the lock, in the order of the requests, and holds it until COMMAND and\n"
-	 "all its descendants have ended. Options must precede COMMAND, which gets all later\n"
-	 "arguments, and the fencing token in CAIRN_LOCK_TOKEN. It receives the signals sent\n"
-	 "to cairnctl, which exits with its exit code.\n"
+	 "Waits for the lock, in the order of the requests. Like flock, holds it until COMMAND\n"
+	 "and its descendants have ended, except daemons that close inherited descriptors.\n"
+	 "Options must precede COMMAND, which gets all later arguments, and the fencing token\n"
+	 "in CAIRN_LOCK_TOKEN. It receives the signals sent to cairnctl, which exits with its\n"
+	 "exit code.\n"
 	 "If the lease cannot be renewed, all these processes get SIGTERM and then SIGKILL\n"
 	 "before another client can acquire the lock. If cairnctl dies, they get SIGKILL.\n"
 	 "Without COMMAND, prints the token and holds the lock until interrupted.\n"
@@ -627,10 +628,11 @@ static const struct ctl_command commands[] = {
 	{"backups run", "", "Take this node's scheduled backup if it is due",
 	 "cairnd runs this command. Its output is not a stable interface.",
 	 options_backups_run, backups_run, 0, 0, CTL_HERE},
-	{"redis", "COMMAND [KEY] [VALUE...]", "Run a Redis command on the gateway as administrator",
-	 "Needs no password and has full permissions. For example, to create a user on all\n"
-	 "nodes:\n"
+	{"redis", "COMMAND [KEY] [VALUE...]", "Run a command on the gateway or a hosted database",
+	 "On the gateway, needs no password and has full permissions. To create a user:\n"
 	 "  cairnctl redis --password-file pw -- acl setuser shop on '~shop:*' +@all -@admin\n"
+	 "With --hosted, connects to the database's owner as an ordinary client:\n"
+	 "  cairnctl redis --hosted jobs --user shop --password-file pw llen shop:queue\n"
 	 "Put -- before arguments that start with a hyphen. Prints one reply element per\n"
 	 "line. Exits with 1 on an error reply, 6 if the command was not executed, or 7 if\n"
 	 "the outcome is unknown.",
@@ -643,6 +645,7 @@ static const struct ctl_command commands[] = {
 	 "  cairnctl hosted create jobs --port 6390 --memory 512MiB\n"
 	 "--from takes an RDB file, or a URL as for kv import. Stop the writers of a\n"
 	 "running server first, or pass --follow and stop them when the command asks.\n"
+	 "Exits with 8 if the database was created, but the source has later writes.\n"
 	 "If the command is interrupted, run it again.",
 	 options_hosted_create, hosted_command_create, 1, 1, CTL_CHANGES},
 	{"hosted list", "", "List the hosted databases and their owners",

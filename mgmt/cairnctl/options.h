@@ -70,7 +70,13 @@ static const struct ctl_option options_lab_add[] = {
 };
 static const struct ctl_option options_status[] = {OPTION_DIR, OPTION_SOCKET, {0}};
 static const struct ctl_option options_redis[] = {
-	{"password-file", "FILE", "acl setuser: add the password in FILE; - is standard input", 0},
+	{"password-file", "FILE", "password for acl setuser or --hosted; - is standard input", 0},
+	{"hosted", "NAME", "use this hosted database instead of the gateway", 0},
+	{"user", "NAME", "--hosted: log in as this user", 0},
+	{"cacert", "PEM", "--hosted: use TLS, and trust these CA certificates", 0},
+	{"server-name", "NAME", "--hosted: use TLS, and expect this name in the certificate", 0},
+	{"cert", "PEM", "--hosted: TLS client certificate", 0},
+	{"key", "PEM", "--hosted: private key of the client certificate", 0},
 	OPTION_DIR, OPTION_SOCKET, {0},
 };
 static const struct ctl_option options_overview[] = {
@@ -340,6 +346,7 @@ static const struct ctl_option options_import[] = {
 	OPTION_SOCKET, OPTION_DIR
 static const struct ctl_option options_hosted_create[] = {
 	OPTIONS_HOSTED,
+	{"take-name", NULL, "the gateway's Sentinel clients of this name have been stopped", 0},
 	{"from", "FILE|URL", "load this RDB file, or a copy of this running server", 0},
 	{"follow", NULL, "--from: keep copying the server's writes until a line of input", 0},
 	{"cacert", "PEM", "--from: trusted CA certificates (default: the system's)", 0},

@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "mgmt/cairnctl/hosted/connect.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_print.h"
@@ -45,7 +46,7 @@ static int connect_to(const char *path)
 }
 
 /* Connect to the first gateway that accepts. */
-static int find_gateway(const struct ctl_call *call, int *ret_fd)
+static int find_gateway(const struct ctl_call *call, FILE **ret_stream)
 {
 	json_t *sockets, *answers;
 	const json_t *answer;
@@ -67,7 +68,7 @@ static int find_gateway(const struct ctl_call *call, int *ret_fd)
 	json_decref(sockets);
 	if (answered == 0)
 		return ask_fail_silent(call);
-	*ret_fd = fd;
+	*ret_stream = fd >= 0 ? fdopen(fd, "r+") : NULL;
 	return fd >= 0 ? CTL_EXIT_OK
 		       : output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0440",
 				     "set [redis] listen and run 'systemctl reload cairn'; if it "
@@ -133,11 +134,15 @@ static int fail_reply(const char *line)
 
 	for (size_t i = 0; line && i < sizeof(kinds) / sizeof(kinds[0]); i++)
 		if (strncmp(line, kinds[i].kind, strlen(kinds[i].kind)) == 0)
-			return output_fail(kinds[i].code, "CAIRN-0441", NULL, "%.*s",
-					   (int)strcspn(line + 1, "\r\n"), line + 1);
+			return output_fail(kinds[i].code, "CAIRN-0441",
+					   strstr(line, "use a hosted database")
+						   ? "pass --hosted NAME, after cairnctl hosted "
+						     "create if there is none"
+						   : NULL,
+					   "%.*s", (int)strcspn(line + 1, "\r\n"), line + 1);
 	return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0442",
 			   "check cairnctl health, and verify the result before retrying",
-			   "the gateway did not respond; the command may have been executed");
+			   "the server did not respond; the command may have been executed");
 }
 
 /* Reads the first line into `line`, without its line end. Returns its length, or -1 with errno. */
@@ -185,10 +190,12 @@ static int read_password(const struct ctl_call *call, char password[PASSWORD_LIN
 
 	if (!path)
 		return CTL_EXIT_OK;
-	if (call->argument_count < 3 || strcasecmp(call->argument[0], "acl") != 0 ||
-	    strcasecmp(call->argument[1], "setuser") != 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0451", "omit the option",
-				   "--password-file applies only to 'acl setuser NAME'");
+	if (!args_option(call, "hosted") &&
+	    (call->argument_count < 3 || strcasecmp(call->argument[0], "acl") != 0 ||
+	     strcasecmp(call->argument[1], "setuser") != 0))
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0451", "omit the option",
+			"--password-file applies only to 'acl setuser NAME' and --hosted");
 	bytes = read_line(path, password, PASSWORD_LINE_BYTES);
 	if (bytes < 0)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0451",
@@ -205,25 +212,38 @@ static int read_password(const struct ctl_call *call, char password[PASSWORD_LIN
 	return CTL_EXIT_OK;
 }
 
+/* A password becomes the last rule of ACL SETUSER. After a failure, no reply arrives. */
+static void send_command(FILE *out, const struct ctl_call *call, const char *password)
+{
+	fprintf(out, "*%u\r\n", call->argument_count + (password[0] != 0));
+	for (unsigned i = 0; i < call->argument_count; i++)
+		fprintf(out, "$%zu\r\n%s\r\n", strlen(call->argument[i]), call->argument[i]);
+	if (password[0])
+		fprintf(out, "$%zu\r\n>%s\r\n", strlen(password) + 1, password);
+	(void)fflush(out);
+	clearerr(out);
+}
+
 int redis_run(const struct ctl_call *call)
 {
 	struct answer a = { .prints = call->format != CTL_JSON };
 	char password[PASSWORD_LINE_BYTES + 1] = "";
-	int fd = -1, rc = read_password(call, password);
+	bool is_hosted = args_option(call, "hosted") != NULL;
+	int rc = connect_check_options(call);
 
+	signal(SIGPIPE, SIG_IGN);
 	if (!rc)
-		rc = find_gateway(call, &fd);
+		rc = read_password(call, password);
+	if (!rc)
+		rc = is_hosted ? connect_to_owner(call, password, &a.in)
+			       : find_gateway(call, &a.in);
 	if (rc)
 		return rc;
-	signal(SIGPIPE, SIG_IGN);
-	dprintf(fd, "*%u\r\n", call->argument_count + (password[0] != 0));
-	for (unsigned i = 0; i < call->argument_count; i++)
-		dprintf(fd, "$%zu\r\n%s\r\n", strlen(call->argument[i]), call->argument[i]);
-	if (password[0])
-		dprintf(fd, "$%zu\r\n>%s\r\n", strlen(password) + 1, password);
+	if (!a.in)
+		output_no_memory();
+	send_command(a.in, call, is_hosted ? "" : password);
 	explicit_bzero(password, sizeof(password));
-	a.in = fdopen(fd, "r");
-	json_t *reply = a.in ? read_reply(&a, 0) : NULL;
+	json_t *reply = read_reply(&a, 0);
 
 	if (!reply)
 		rc = fail_reply(a.line);
@@ -233,7 +253,6 @@ int redis_run(const struct ctl_call *call)
 		rc = output_json("cairn.redis/1", json_pack("{s:O}", "reply", reply));
 	json_decref(reply);
 	free(a.line);
-	if (a.in)
-		fclose(a.in);
+	fclose(a.in);
 	return rc;
 }

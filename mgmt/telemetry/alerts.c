@@ -121,8 +121,10 @@ const struct alert alerts[] = {
 	  "0s", "warning", "A hosted database on " NODE " crashed or hung and was restarted",
 	  "Check the cairnd log for the cause" },
 	{ "CairnHostedMemory", "cairn_hosted_memory_bytes",
-	  "max by (job, database) (@ / cairn_hosted_memory_max_bytes) > 0.9", "2m", "warning",
-	  "The hosted database " DATABASE " is near its memory budget",
+	  "max by (job, database) (@ / cairn_hosted_memory_max_bytes unless "
+	  "(cairn_hosted_evicts == 1 unless increase(cairn_hosted_refused_writes_total[5m]) > 0)"
+	  ") > 0.9",
+	  "2m", "warning", "The hosted database " DATABASE " is near its memory budget",
 	  "Add consumers, delete data, or raise the budget with cairnctl hosted set" },
 	{ "CairnCertificateExpiring", "cairn_redis_certificate_remaining_seconds",
 	  "(@ > 0 < 14 * 86400)" NAMED, "5m", "warning",

@@ -16,6 +16,7 @@ fuzz_targets = {
   'group': replication_dep,
   'txn_record': client_core_dep,
   'txn_script': declare_dependency(sources: files('../../mgmt/kv/txn_script.c'), dependencies: [kv_text_dep, cli_dep]),
+  'rdb': [redis_import_dep, mgmt_dep],
   'redis': redis_rig_dep,
 }
 fuzz_must = static_library('fuzz_must', 'must.c', include_directories: root)

@@ -95,6 +95,17 @@ def npm(build, name, packages):
          "--no-audit", "--no-fund", *packages], folder))
 
 
+def redis_py(build):
+    """A directory with conda-forge's redis-py, or without micromamba that of Debian 13."""
+    if not shutil.which("micromamba"):
+        return unpacked(build, "redis-py-1", "trixie", ["python3-redis"]) + \
+            "/usr/lib/python3/dist-packages"
+    root = once(build, "redis-py-current", lambda folder: run(
+        ["micromamba", "create", "-y", "-p", f"{folder}/tree", "--override-channels", "-c",
+         "conda-forge", "python=3.11", "redis-py", "async-timeout"], folder))
+    return f"{root}/tree/lib/python3.11/site-packages"
+
+
 def redis_server(folder):
     """redis-tools has the server, too: it goes by the name that it is called by."""
     path = os.path.join(folder, "redis-server")

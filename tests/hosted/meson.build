@@ -6,7 +6,10 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   hosted_tests = {
     'access': [300, ['hermes_redis', 'hermes_valkey']],
     'background': [900, ['hermes_redis', 'raft_valkey']],
+    'bullmq_move': [600, ['hermes_valkey']],
+    'clients': [900, ['hermes_valkey']],
     'compared': [600, ['hermes_redis', 'raft_valkey']],
+    'cutover': [600, ['hermes_valkey']],
     'faults': [900, ['hermes_redis', 'raft_valkey']],
     'holding': [300, ['hermes_redis', 'hermes_valkey']],
     'idle': [300, ['hermes_redis', 'raft_redis']],
@@ -23,6 +26,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'partial_restore': [300, ['hermes_redis']],
     'restored': [300, ['hermes_redis', 'raft_redis']],
     'rolling': [900, ['hermes_redis', 'raft_redis']],
+    'services': [600, ['hermes_valkey', 'raft_redis']],
     'space': [600, ['hermes_valkey', 'raft_redis']],
     'suite': [3600, ['hermes_redis']],
     'upgraded': [1800, ['hermes_redis', 'raft_redis']],
@@ -30,6 +34,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   }
   foreach name, how : hosted_tests
     part = {'queues': 'hosted-queues', 'suite': 'hosted-suite', 'upgraded': 'upgrade'}.get(name, 'hosted')
+    part = name in ['bullmq_move', 'clients'] ? 'hosted-queues' : part
     foreach pair : how[1]
       words = pair.split('_')
       test('hosted_' + name + '_' + pair, python,

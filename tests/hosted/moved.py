@@ -137,4 +137,5 @@ def test(build, args):
         move_out(lab, program, queue, move_in(lab, program, queue))
 
 
-labs.main(test)
+if __name__ == "__main__":
+    labs.main(test)

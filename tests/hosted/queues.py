@@ -91,8 +91,8 @@ def stored(database, keys):
 class Application:
     """A producer that maintains the backlog, and workers that are restarted when they exit."""
 
-    def __init__(self, lab, name, library, env, settings):
-        self.name, self.library, self.env = name, library, env
+    def __init__(self, lab, name, library, env, settings, first=0):
+        self.name, self.library, self.env, self.first = name, library, env, first
         self.directory = pathlib.Path(lab.path(name))
         self.directory.mkdir()
         (self.directory / library.settings).write_text(settings)
@@ -113,7 +113,7 @@ class Application:
 
     def produce(self):
         self.version = self.producer.stdout.readline().strip()
-        for number in itertools.count():
+        for number in itertools.count(self.first):
             while self.is_producing and len(self.missing()) > 2 * self.backlog + self.stuck:
                 time.sleep(0.2)
             if not self.is_producing:

@@ -80,7 +80,8 @@ class Lab(resp.Lab):
     def recorded(self, args):
         """`cairnctl hosted` and the hosts write these keys without recording a history."""
         args = list(map(str, args))
-        return args if any(arg.startswith(".redis/") for arg in args) else super().recorded(args)
+        is_exempt = any(arg.startswith(".redis/") or arg == "--dry-run" for arg in args)
+        return args if is_exempt else super().recorded(args)
 
     def program(self, server):
         """The path of "redis" or "valkey", where the server's own user can reach it."""

@@ -87,6 +87,7 @@ def valkey(runner):
     runner.check("download Valkey and the newest Redis",
                  "fetch_current_programs valkey-server redis-server && { ! apt-cache show "
                  "valkey-server &> /dev/null || unpack_programs valkey-tools valkey-server; }")
+    runner.check("download redis_exporter", "unpack_programs prometheus-redis-exporter")
 
 
 def guests(runner):

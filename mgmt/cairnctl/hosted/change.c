@@ -8,7 +8,8 @@
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
 
-#define STANDBY_MS 5000u /* for which a handover waits for a standby */
+#define EVICTION_MS 10000u /* without progress, after which nothing is left to evict */
+#define STANDBY_MS  5000u  /* for which a handover waits for a standby */
 
 static int run(const struct ctl_call *call, int (*command)(struct manager *m))
 {
@@ -91,12 +92,34 @@ static int check_shrink(const struct manager *m, const struct hosted_definition 
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483",
 				   "run cairnctl hosted status, or skip this check with --force",
 				   "this node does not know how much memory %s uses", m->name);
-	if (bytes <= next->memory_bytes)
+	if (bytes <= next->memory_bytes || next->eviction != 0)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483", "delete data from the database first",
 			   "%s uses %s, which exceeds --memory %s", m->name,
 			   manager_size((int64_t)bytes, used),
 			   manager_size((int64_t)next->memory_bytes, budget));
+}
+
+/* A busy cache hovers around its budget. A volatile policy evicts only keys that have a TTL. */
+static int await_eviction(struct manager *m, const struct hosted_definition *next)
+{
+	uint64_t began_ms = clock_now_ms(), progress_ms = began_ms, least = UINT64_MAX;
+	char used[MANAGER_SIZE_BYTES];
+
+	for (; clock_now_ms() - progress_ms < EVICTION_MS; clock_pause(began_ms)) {
+		manager_refresh(m);
+		uint64_t bytes = ask_number(manager_database(m->best, m->name), "memory_bytes");
+
+		if (bytes <= next->memory_bytes + next->memory_bytes / 20)
+			return CTL_EXIT_OK;
+		if (bytes < least)
+			progress_ms = clock_now_ms();
+		least = min_u64(least, bytes);
+	}
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483",
+			   "delete data from the database, or use --eviction allkeys-lru",
+			   "%s still uses %s after evicting what it could, so it keeps its budget",
+			   m->name, manager_size((int64_t)least, used));
 }
 
 static int reduce_reservation(struct manager *m, struct hosted_catalog *catalog, void *definition)
@@ -174,12 +197,17 @@ static int set(struct manager *m)
 		rc = manager_update(m, apply_options, &old);
 	if (rc)
 		return rc;
-	rc = grows ? check_reservation(m, &next) : CTL_EXIT_OK;
+	bool shrinks = args_option(m->call, "memory") && next.reserved_bytes < old.reserved_bytes;
+
+	if (grows)
+		rc = check_reservation(m, &next);
+	else if (shrinks && next.eviction != 0)
+		rc = await_eviction(m, &next);
 	if (rc) {
 		(void)manager_update(m, restore_definition, &old);
 		return rc;
 	}
-	if (args_option(m->call, "memory") && next.reserved_bytes < old.reserved_bytes)
+	if (shrinks)
 		rc = release_space(m, &next);
 	if (!rc && (next.port != old.port || next.tls_port != old.tls_port))
 		rc = await_owner(m, &next, has_ports);

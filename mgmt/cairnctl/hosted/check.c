@@ -41,6 +41,15 @@ static int read_eviction(const struct ctl_call *call, struct hosted_definition *
 				    "--eviction '%.40s' is not a policy", given);
 }
 
+uint16_t check_event_bits(const char *letters)
+{
+	uint16_t bits = 0;
+
+	for (size_t i = 0; HOSTED_EVENT_LETTERS[i]; i++)
+		bits |= (uint16_t)((strchr(letters, HOSTED_EVENT_LETTERS[i]) != NULL) << i);
+	return bits;
+}
+
 static int read_events(const struct ctl_call *call, struct hosted_definition *d)
 {
 	static const char letters[] = HOSTED_EVENT_LETTERS;
@@ -57,8 +66,7 @@ static int read_events(const struct ctl_call *call, struct hosted_definition *d)
 			CTL_EXIT_USAGE, "CAIRN-0480",
 			"use K or E with some of the letters g$lshzxetdmnA, such as Ex, or use off",
 			"--keyspace-events '%.40s' does not select events", given);
-	for (size_t i = 0; letters[i]; i++)
-		d->keyspace_events |= (uint16_t)((strchr(given, letters[i]) != NULL) << i);
+	d->keyspace_events = check_event_bits(given);
 	return CTL_EXIT_OK;
 }
 

@@ -9,6 +9,8 @@
 #include <unistd.h>
 
 #include "mgmt/cairnctl/hosted/follow.h"
+#include "mgmt/cairnctl/hosted/name.h"
+#include "mgmt/cairnctl/hosted/source_settings.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/user.h"
@@ -264,7 +266,9 @@ static int adopt(struct manager *m, struct hosted_definition *d, const struct ca
 			manager_size((int64_t)d->memory_bytes, budget));
 	output_note("using the existing data of an earlier database %s", m->name);
 	d->phase = HOSTED_READY;
-	return manager_update(m, add_definition, d);
+	int rc = name_claim(m);
+
+	return rc ? rc : manager_update(m, add_definition, d);
 }
 
 static int build(struct manager *m, struct hosted_definition *d, struct rdb_source *source)
@@ -275,6 +279,8 @@ static int build(struct manager *m, struct hosted_definition *d, struct rdb_sour
 	if (rc)
 		return rc;
 	rc = check_reservation(m, d);
+	if (!rc)
+		rc = name_claim(m);
 	if (!rc)
 		rc = create_log(m, d, source, &has_created_log);
 	if (!rc && kv_signal_caught())
@@ -291,7 +297,8 @@ static int build(struct manager *m, struct hosted_definition *d, struct rdb_sour
 	return rc;
 }
 
-static int load_and_build(struct manager *m, struct hosted_definition *d)
+static int load_and_build(struct manager *m, struct hosted_definition *d,
+			  struct redis_activity *ret_copied)
 {
 	struct hosted_catalog trial = m->catalog;
 	struct rdb_source source;
@@ -300,14 +307,31 @@ static int load_and_build(struct manager *m, struct hosted_definition *d)
 	if (!args_option(m->call, "from"))
 		return build(m, d, NULL);
 	rc = add_definition(m, &trial, d); /* before a long download */
+	if (!rc)
+		rc = source_settings_adopt(m->call, d);
 	if (rc)
 		return rc;
 	rc = open_source(m, d, &source);
 	manager_refresh(m);
 	if (!rc)
 		rc = build(m, d, &source);
+	*ret_copied = source.copied;
 	rdb_source_close(&source);
 	return rc;
+}
+
+/* A source that has been shut down has no writers either. */
+static int check_source(const struct manager *m, const struct redis_activity *copied)
+{
+	struct redis_activity now;
+
+	if (copied->taken_ms == 0 || rdb_source_read_activity(m->call, true, &now) != CTL_EXIT_OK ||
+	    redis_activity_between(copied, &now) != REDIS_ACTIVITY_WRITTEN)
+		return CTL_EXIT_OK;
+	return output_fail(
+		CTL_EXIT_WARNINGS, "CAIRN-0447",
+		"if those writes matter, stop the client, delete the database and create it again",
+		"%s was created, but a client has written to the source since the copy", m->name);
 }
 
 static int create(struct manager *m)
@@ -315,6 +339,7 @@ static int create(struct manager *m)
 	struct hosted_definition d = { .phase = HOSTED_CREATING,
 				       .created_s = (uint64_t)time(NULL) };
 	struct cairn_log_status log = { 0 };
+	struct redis_activity copied = { 0 };
 	int rc = check_read_options(m->call, &d);
 
 	snprintf(d.name, sizeof(d.name), "%s", m->name);
@@ -328,16 +353,20 @@ static int create(struct manager *m)
 		rc = manager_read_catalog(m);
 	if (!rc)
 		rc = clear_name(m, &log);
+	if (!rc)
+		rc = name_check(m);
 	if (rc)
 		return rc;
 	signal(SIGPIPE, SIG_IGN);
 	kv_signal_catch();
-	rc = log.exists ? adopt(m, &d, &log) : load_and_build(m, &d);
+	rc = log.exists ? adopt(m, &d, &log) : load_and_build(m, &d, &copied);
 	kv_signal_release();
 	if (rc && kv_signal_caught())
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0425", "run the command again",
 				   "interrupted by a signal; the database was not created");
-	return rc ? rc : show_when_ready(m, &d);
+	if (!rc)
+		rc = show_when_ready(m, &d);
+	return rc ? rc : check_source(m, &copied);
 }
 
 int hosted_command_create(const struct ctl_call *call)

@@ -50,6 +50,44 @@ static bool has_input(const struct follow *f)
 	return poll(&input, 1, 0) > 0;
 }
 
+static int sample(struct follow *f)
+{
+	int rc = rdb_source_read_activity(f->m->call, false, &f->end);
+
+	if (rc || f->end.offset >= f->source->offset)
+		return rc;
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0447", "run the command again",
+			   "%s has restarted, or reports no replication offset",
+			   f->source->stream->url.shown);
+}
+
+/* At a terminal, the operator can stop a forgotten writer without starting a new copy. */
+static int check_writers(struct follow *f)
+{
+	const struct redis_activity before = f->end;
+	int rc = sample(f);
+	enum redis_activity_verdict verdict = redis_activity_between(&before, &f->end);
+
+	if (rc || verdict == REDIS_ACTIVITY_UNKNOWN)
+		return rc;
+	f->is_quiet = verdict == REDIS_ACTIVITY_QUIET;
+	if (f->is_quiet && f->end.blocked != 0)
+		output_note("warning: %llu consumers are still waiting at the source",
+			    (unsigned long long)f->end.blocked);
+	if (f->is_quiet)
+		return CTL_EXIT_OK;
+	if (!user_is_terminal(STDIN_FILENO))
+		return fail(
+			"find the client with CLIENT LIST or MONITOR, stop it, and run the command "
+			"again",
+			"a client is still writing to the source");
+	output_note(
+		"warning: a client is still writing to the source; find it with CLIENT LIST or "
+		"MONITOR");
+	f->is_cutting_over = f->has_prompted = false;
+	return CTL_EXIT_OK;
+}
+
 static int read_input(struct follow *f)
 {
 	char byte = 0;
@@ -61,7 +99,7 @@ static int read_input(struct follow *f)
 			    "the input ended before the cutover");
 	/* An Enter that was typed during the copy does not mean that the writers have stopped. */
 	f->is_cutting_over = byte == '\n' && (f->has_prompted || !user_is_terminal(STDIN_FILENO));
-	return f->is_cutting_over ? rdb_source_read_offset(f->source, &f->end) : CTL_EXIT_OK;
+	return f->is_cutting_over ? sample(f) : CTL_EXIT_OK;
 }
 
 static int wait_for_source(struct follow *f, const struct stream *s)
@@ -74,7 +112,8 @@ static int wait_for_source(struct follow *f, const struct stream *s)
 			    link->url.shown);
 		f->has_prompted = true;
 	}
-	if (f->is_cutting_over && clock_now_ms() - s->received_ms >= link->timeout_ms)
+	if (f->is_quiet &&
+	    clock_now_ms() - max_u64(s->received_ms, f->end.taken_ms) >= link->timeout_ms)
 		return fail("check the source, then run the command again",
 			    "the source has not sent its last writes");
 	poll(&source, 1, POLL_MS);
@@ -97,8 +136,8 @@ static int step(struct follow *f, struct stream *s)
 
 	if (link->rc == CTL_EXIT_UNREACHABLE)
 		output_note(
-			"if the source has disconnected its replica, raise its repl-timeout and "
-			"its client-output-buffer-limit for replicas");
+			"if the source has disconnected its replica, raise its "
+			"client-output-buffer-limit for replicas");
 	if (link->rc)
 		return link->rc;
 	if (bytes > 0 && !changes_add(c, (struct text) { data, bytes }))
@@ -113,7 +152,9 @@ static int step(struct follow *f, struct stream *s)
 		rc = wait_for_source(f, s);
 	if (!rc && !f->is_cutting_over)
 		rc = read_input(f);
-	f->is_complete = !rc && f->is_cutting_over && c->complete >= f->end;
+	else if (!rc && !f->is_quiet && now_ms >= f->end.taken_ms + REDIS_ACTIVITY_QUIET_MS)
+		rc = check_writers(f);
+	f->is_complete = !rc && f->is_quiet && c->complete >= f->end.offset;
 	if (!rc && (f->is_complete || c->complete - c->taken >= READ_BYTES ||
 		    now_ms - s->appended_ms >= BATCH_MS))
 		rc = append(f, s);
@@ -134,11 +175,13 @@ int follow_source(struct follow *f)
 	struct stream s = { .received_ms = clock_now_ms() };
 	int rc = CTL_EXIT_OK;
 
+	redis_keepalive_stop(&f->source->keepalive);
 	changes_init(&s.changes, f->source->offset);
 	while (!rc && !f->is_complete && !is_full(f))
 		rc = cairn_log_status(f->log)->stop == CAIRN_LOG_RUNNING
 			     ? step(f, &s)
 			     : manager_fail_log(f->log, CAIRN_CONFLICT);
 	changes_free(&s.changes);
+	f->source->copied = f->end;
 	return rc;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * follow.h: `hosted create --follow` appends the replication stream of the source to the new
- * database's log, until the operator requests the cutover with a line of input.
+ * database's log, until the operator requests the cutover with a line of input. The cutover
+ * requires that the source then has no write for REDIS_ACTIVITY_QUIET_MS.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_HOSTED_FOLLOW_H
 #define CAIRN_MGMT_CAIRNCTL_HOSTED_FOLLOW_H
@@ -18,8 +19,9 @@ struct follow {
 	int input; /* a descriptor */
 
 	bool has_prompted, is_cutting_over;
-	uint64_t end;	  /* the source's offset at the cutover */
-	bool is_complete; /* the log has everything up to that offset */
+	bool is_quiet;		   /* the writers have stopped */
+	struct redis_activity end; /* the latest sample during the cutover */
+	bool is_complete;	   /* the log has everything up to end.offset */
 };
 
 /*

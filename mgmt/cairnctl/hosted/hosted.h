@@ -16,6 +16,9 @@ int hosted_command_snapshot(const struct ctl_call *call);
 int hosted_command_export(const struct ctl_call *call);
 int hosted_command_delete(const struct ctl_call *call);
 
+/* Prints the table of `cairnctl status` from the daemons' statuses, if there is a database. */
+void hosted_print_summary(const struct ctl_call *call, const json_t *answers);
+
 /*
  * Has each database compare its standbys with its owner, until clock_now_ms() reaches end_ms at the
  * latest. Returns a new array with the databases that have more than one data node.

@@ -82,11 +82,16 @@ static int fail_unanswered(const struct manager *m)
 
 int manager_open(struct manager *m, const struct ctl_call *call)
 {
+	return manager_open_named(m, call, call->argument_count > 0 ? call->argument[0] : NULL);
+}
+
+int manager_open_named(struct manager *m, const struct ctl_call *call, const char *name)
+{
 	uint64_t wait_ns = WAIT_NS;
 	int rc = args_duration(call, "wait", (struct ctl_range) { 0, 86400000000000ull }, &wait_ns);
 
 	*m = (struct manager) { .call = call,
-				.name = call->argument_count > 0 ? call->argument[0] : NULL,
+				.name = name,
 				.began_ms = clock_now_ms(),
 				.wait_ms = wait_ns / 1000000,
 				.force = args_option(call, "force") != NULL };

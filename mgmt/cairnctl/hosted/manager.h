@@ -32,6 +32,7 @@ struct manager {
 
 /* Checks the name and --wait, and queries the daemons. Always call manager_close afterwards. */
 int manager_open(struct manager *m, const struct ctl_call *call);
+int manager_open_named(struct manager *m, const struct ctl_call *call, const char *name);
 void manager_close(struct manager *m);
 
 /* Queries the daemons again. */
@@ -85,6 +86,9 @@ const char *manager_size(int64_t bytes, char out[MANAGER_SIZE_BYTES]);
 
 /* Applies the options that `hosted create` and `hosted set` share. */
 int check_read_options(const struct ctl_call *call, struct hosted_definition *d);
+
+/* Returns hosted_definition.keyspace_events for these letters, ignoring unknown ones. */
+uint16_t check_event_bits(const char *letters);
 
 /* Checks the ports of d against the other databases in the catalog. */
 int check_ports(const struct hosted_catalog *catalog, const struct hosted_definition *d);

@@ -2,7 +2,7 @@
 /* `hosted list` and `hosted status`, and the result that the other commands print. */
 #include "mgmt/cairnctl/hosted/hosted.h"
 
-#include "mgmt/cairnctl/hosted/manager.h"
+#include "mgmt/cairnctl/hosted/name.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 
@@ -80,6 +80,7 @@ static json_t *describe(struct manager *m, const json_t *seen, bool is_expected)
 					     "connections",   "log_bytes",	 "log_entries",
 					     "snapshot_bytes" };
 	json_t *database = json_object(), *nodes = json_array();
+	const char *name = ask_text(seen, "name", "");
 	const json_t *node;
 	size_t i;
 
@@ -91,7 +92,7 @@ static json_t *describe(struct manager *m, const json_t *seen, bool is_expected)
 	json_array_foreach(json_object_get(seen, "nodes"), i, node)
 	{
 		json_t *id = json_object_get(node, "node");
-		const json_t *own = entry_of(m, id, ask_text(seen, "name", ""));
+		const json_t *own = entry_of(m, id, name);
 		json_t *o = json_pack("{s:O, s:O, s:O, s:O}", "node", id, "name",
 				      json_object_get(node, "name"), "role",
 				      json_object_get(node, "role"), "has_problem",
@@ -104,6 +105,11 @@ static json_t *describe(struct manager *m, const json_t *seen, bool is_expected)
 	}
 	json_object_set_new(database, "nodes", nodes);
 	add_owner(m, database, is_expected);
+	if (name_is_configured(m, name))
+		output_note(
+			"warning: the Sentinel name '%s' means the gateway, because it is in "
+			"[redis] service_names; use 'hosted:%s' for the database",
+			name, name);
 	return database;
 }
 
@@ -183,6 +189,32 @@ static int print_rows(const struct ctl_call *call, const char *const *columns, c
 	output_rows(call->format, call->no_header, columns, rows);
 	json_decref(rows);
 	return output_flush();
+}
+
+static json_t *summary_row(const json_t *database)
+{
+	json_t *row = list_row(database);
+
+	json_object_set(row, "HOSTED", json_object_get(row, "NAME"));
+	json_object_set(
+		row, "PORT",
+		json_object_get(database, ask_number(database, "port") ? "port" : "tls_port"));
+	return row;
+}
+
+void hosted_print_summary(const struct ctl_call *call, const json_t *answers)
+{
+	static const char *const columns[] = { "HOSTED", "STATE",  "OWNER", "PORT",
+					       "MEMORY", "BUDGET", NULL };
+	const json_t *databases = json_object_get(ask_best(answers), CTL_FIELD_HOSTED);
+
+	/* A witness has no catalog. */
+	for (size_t i = 0; !databases && i < json_array_size(answers); i++)
+		databases = json_object_get(json_array_get(answers, i), CTL_FIELD_HOSTED);
+	if (!databases || call->format != CTL_TABLE || call->no_header)
+		return;
+	putchar('\n');
+	(void)print_rows(call, columns, databases, summary_row);
 }
 
 /* Takes the reference. */

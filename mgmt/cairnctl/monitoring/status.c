@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/cairnctl/hosted/hosted.h"
 #include "mgmt/cairnctl/monitoring/drift.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
@@ -657,6 +658,7 @@ int status_show(const struct ctl_call *call)
 		rc = output_json("cairn.cluster-status/1", whole_json(answers));
 	} else {
 		print_rows(call, answers);
+		hosted_print_summary(call, answers);
 		rc = output_flush();
 		print_reasons(answers, true);
 	}

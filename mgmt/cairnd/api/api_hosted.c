@@ -184,6 +184,7 @@ json_t *api_hosted(const struct api_view *view)
 			     (view->hosted->summary.flags & SUMMARY_HOSTED_SERVES)));
 	api_set(o, "name", api_text(api_name(view)));
 	api_set(o, "has_catalog", json_boolean(view->hosted && view->hosted->has_catalog));
+	api_set(o, "service_names", api_text(view->config->redis_service_names));
 	api_set(o, "server_program",
 		view->hosted && view->hosted->program[0] ? api_text(view->hosted->program)
 							 : json_null());
@@ -352,7 +353,7 @@ int api_hosted_check_config(const struct api_view *view, const struct config *ne
 
 #define UNKNOWN UINT64_MAX
 
-enum gauge { HAS_OWNER, IS_OWNER, HEALTHY, STANDBYS, RESTARTS, BUDGET, RESERVED, SKEW };
+enum gauge { HAS_OWNER, IS_OWNER, HEALTHY, STANDBYS, RESTARTS, BUDGET, RESERVED, EVICTS, SKEW };
 
 static uint64_t gauge_of(const struct api_view *view, uint32_t index, enum gauge gauge)
 {
@@ -376,6 +377,8 @@ static uint64_t gauge_of(const struct api_view *view, uint32_t index, enum gauge
 		return d->memory_bytes;
 	case RESERVED:
 		return d->reserved_bytes;
+	case EVICTS:
+		return d->eviction != 0;
 	case SKEW:
 		return r ? (uint64_t)(r->skew_ms < 0 ? -r->skew_ms : r->skew_ms) * 1000 : UNKNOWN;
 	}
@@ -392,6 +395,7 @@ static void emit_gauges(const struct api_view *view, struct exposition *e)
 		[RESTARTS] = "cairn_hosted_restarts_total",
 		[BUDGET] = "cairn_hosted_memory_max_bytes",
 		[RESERVED] = "cairn_hosted_reserved_bytes",
+		[EVICTS] = "cairn_hosted_evicts",
 		[SKEW] = "cairn_hosted_clock_skew_seconds",
 	};
 
@@ -431,6 +435,7 @@ void api_hosted_metrics(const struct api_view *view, struct exposition *e)
 		{ "cairn_hosted_snapshot_bytes", FIELD(snapshot_bytes), 1 },
 		{ "cairn_hosted_snapshots_total", FIELD(snapshots), 1 },
 		{ "cairn_hosted_repairs_total", FIELD(repairs), 1 },
+		{ "cairn_hosted_evicted_keys_total", FIELD(evicted_keys), 1 },
 	};
 #undef FIELD
 

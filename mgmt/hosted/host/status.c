@@ -193,6 +193,7 @@ static void describe_owner(struct host *h, struct hosted_report *r)
 	r->refused_writes = relay->dialogs.refused_writes;
 	r->appended_bytes = h->primary.appended_bytes;
 	r->repairs = h->primary.compare.repairs;
+	r->evicted_keys = h->admin.info.evicted_keys;
 	r->snapshots = h->snapshot.count;
 	r->throttled_ms = h->snapshot.throttled_ns / HOST_MS;
 }

@@ -18,6 +18,7 @@
 #include "mgmt/cli/output.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/formats/foreign_formats.h"
+#include "mgmt/import/redis/rdb_translate.h"
 #include "mgmt/kv/kv_signal.h"
 #include "replication/core/base.h"
 
@@ -332,6 +333,44 @@ static enum load load(struct rdb_server *s, const char *program, struct redis_ur
 	return LOAD_FAILED;
 }
 
+/* Makes the translation of `file` the server's input. Returns false with `problem` filled. */
+static bool use_translation(struct rdb_server *s, struct text file, char *problem)
+{
+	int fd = rdb_server_temporary_file();
+	FILE *out = fd >= 0 ? fdopen(fd, "w") : NULL;
+	bool ok = out && rdb_translate(file, out, problem) > 0 && fflush(out) == 0 &&
+		  !ferror(out) && dup3(fd, s->data, O_CLOEXEC) >= 0 &&
+		  unlinkat(s->directory, DATA_NAME, 0) == 0 &&
+		  symlinkat("/proc/self/fd/0", s->directory, DATA_NAME) == 0;
+
+	if (!ok && !problem[0])
+		snprintf(problem, RDB_TRANSLATE_PROBLEM_BYTES, "cannot write to TMPDIR: %s",
+			 strerror(errno));
+	if (out)
+		(void)fclose(out);
+	return ok;
+}
+
+/* If this fails, the server gets the original data and decides for itself. */
+static void translate(struct rdb_server *s)
+{
+	char problem[RDB_TRANSLATE_PROBLEM_BYTES] = "";
+	size_t bytes = (size_t)lseek(s->data, 0, SEEK_END);
+	void *data = mmap(NULL, bytes, PROT_READ, MAP_PRIVATE, s->data, 0);
+	struct text file = { data, bytes };
+
+	if (data == MAP_FAILED)
+		return;
+	int64_t count = rdb_translate(file, NULL, problem);
+
+	s->is_log = count > 0 && use_translation(s, file, problem);
+	if (s->is_log)
+		output_note("converted %lld streams and hashes for Valkey", (long long)count);
+	else if (count != 0)
+		output_note("cannot convert the data: %s", problem);
+	munmap(data, bytes);
+}
+
 /* From release 8.1, Valkey can read a later format, as long as it knows every value's type. */
 static bool load_relaxed(struct rdb_server *s, const char *program, struct redis_url *url)
 {
@@ -339,6 +378,8 @@ static bool load_relaxed(struct rdb_server *s, const char *program, struct redis
 
 	rdb_server_valkey_version(program, version);
 	s->is_relaxed = strverscmp(version, "8.1") >= 0;
+	if (s->is_relaxed && !s->is_log)
+		translate(s);
 	s->is_log |= s->keeps_expired;
 	if (s->is_relaxed)
 		output_note("trying again without the check of the format's version");

@@ -38,12 +38,7 @@ int rdb_source_check_options(const struct ctl_call *call)
 		if (!url.tls && args_option(call, names[i]))
 			rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "omit the option",
 					 "--%s needs --from with a rediss:// URL", names[i]);
-	/* OpenSSL does not check an empty name, and treats a leading dot as a wildcard. */
-	if (!rc && name && (name[0] == '\0' || name[0] == '.'))
-		rc = output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
-				 "specify the host name or address in the server's certificate",
-				 "--server-name '%s' is not a host name", name);
-	return rc;
+	return rc ? rc : redis_link_check_name(name);
 }
 
 static int fail_size(const char *name, uint64_t bytes)
@@ -157,22 +152,22 @@ int rdb_source_fetch(struct redis_link *l, const char *version, int fd)
 	return receive_data(l, fd, INT64_MAX);
 }
 
-int rdb_source_read_offset(const struct rdb_source *s, uint64_t *ret_offset)
+bool rdb_source_connect(const struct ctl_call *call, struct redis_link *l, struct redis_info *info)
 {
-	static struct redis_link l;
-	struct redis_info info = { 0 };
-	int64_t offset = 0;
+	redis_link_take_options(l, call);
+	l->timeout_ms = TIMEOUT_MS;
+	l->rc = redis_url_parse(args_option(call, "from"), &l->url);
+	return redis_link_open(l) && redis_info_refresh(info, l);
+}
 
-	l = (struct redis_link) { s->stream->url,	  s->stream->ca_file,
-				  s->stream->cert_file,	  s->stream->key_file,
-				  s->stream->server_name, .timeout_ms = TIMEOUT_MS };
-	if (redis_link_open(&l) && redis_info_refresh(&info, &l) &&
-	    (!text_integer(redis_info_field(&info, "master_repl_offset"), &offset) ||
-	     offset < (int64_t)s->offset))
-		l.rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0447", "run the command again",
-				   "%s has restarted, or reports no replication offset",
-				   l.url.shown);
-	*ret_offset = (uint64_t)offset;
+int rdb_source_read_activity(const struct ctl_call *call, bool is_quiet,
+			     struct redis_activity *ret_activity)
+{
+	struct redis_link l = { .is_quiet = is_quiet };
+	struct redis_info info = { 0 };
+
+	if (rdb_source_connect(call, &l, &info))
+		*ret_activity = redis_activity_of(&info);
 	free(info.text);
 	redis_link_close(&l);
 	return l.rc;
@@ -212,16 +207,14 @@ static int download(struct rdb_source *s, const struct ctl_call *call, struct re
 	char version[RDB_SERVER_VERSION_BYTES];
 	struct redis_info info = { 0 };
 
-	l->ca_file = args_option(call, "cacert");
-	l->server_name = args_option(call, "server-name");
-	l->cert_file = args_option(call, "cert");
-	l->key_file = args_option(call, "key");
 	rdb_server_valkey_version(program, version);
-	bool ok = redis_link_open(l) && redis_info_refresh(&info, l) &&
-		  (!s->stream || require_primary(l, &info));
+	bool ok = rdb_source_connect(call, l, &info) && (!s->stream || require_primary(l, &info));
 	bool converts = ok && converts_data(&info, version);
 
-	s->release = ok ? redis_info_release(&info) : 0;
+	if (ok) {
+		s->release = redis_info_release(&info);
+		s->copied = redis_activity_of(&info);
+	}
 	free(info.text);
 	if (!ok || !introduce(l, version, s->stream != NULL))
 		return l->rc;
@@ -338,7 +331,7 @@ static int validate(struct rdb_source *s, const char *name, int fd, const char *
 int rdb_source_open(struct rdb_source *s, const struct ctl_call *call, const char *program,
 		    uint64_t memory_bytes)
 {
-	static struct redis_link link = { .timeout_ms = TIMEOUT_MS };
+	static struct redis_link link;
 	const char *from = args_option(call, "from");
 	bool is_url = redis_url_is(from);
 	uint32_t unused;
@@ -353,11 +346,12 @@ int rdb_source_open(struct rdb_source *s, const struct ctl_call *call, const cha
 	if (program && access(program, X_OK) != 0)
 		program = NULL;
 	if (is_url) {
-		rc = redis_url_parse(from, &link.url);
 		s->stream = args_option(call, "follow") ? &link : NULL;
-		rc = rc ? rc : download(s, call, &link, fd, program, memory_bytes);
+		rc = download(s, call, &link, fd, program, memory_bytes);
 		if (!s->stream)
 			redis_link_close(&link);
+		else if (!rc)
+			redis_keepalive_start(&s->keepalive, &link);
 	}
 	if (!rc)
 		rc = validate(s, is_url ? link.url.shown : from, fd, program, memory_bytes);
@@ -379,6 +373,7 @@ void rdb_source_close(struct rdb_source *s)
 	if (s->fd >= 0)
 		close(s->fd);
 	s->fd = -1;
+	redis_keepalive_stop(&s->keepalive);
 	if (s->stream)
 		redis_link_close(s->stream);
 }

@@ -11,10 +11,10 @@
 #include <sys/stat.h>
 
 #include "mgmt/cli/args.h"
+#include "mgmt/import/redis/redis_activity.h"
+#include "mgmt/import/redis/redis_keepalive.h"
 
 #define RDB_SOURCE_DATABASES 16u /* that a hosted server has */
-
-struct redis_link;
 
 struct rdb_source {
 	int fd; /* of a regular file that holds the validated data, or -1 */
@@ -23,8 +23,10 @@ struct rdb_source {
 	/* With --follow, and otherwise NULL: the link on which the server sends its later writes.
 	 */
 	struct redis_link *stream;
-	uint64_t offset;  /* the server's replication offset at which those start */
-	uint64_t release; /* from redis_info_release() */
+	uint64_t offset;		  /* the server's replication offset at which those start */
+	uint64_t release;		  /* from redis_info_release() */
+	struct redis_keepalive keepalive; /* stop it before using `stream` */
+	struct redis_activity copied; /* of a server, at a time that the copy includes; or zeros */
 };
 
 /* Rejects options that do not apply to the given --from, or to its absence. */
@@ -38,8 +40,12 @@ int rdb_source_open(struct rdb_source *s, const struct ctl_call *call, const cha
 		    uint64_t memory_bytes);
 void rdb_source_close(struct rdb_source *s);
 
-/* Asks the server of s->stream for its current replication offset. */
-int rdb_source_read_offset(const struct rdb_source *s, uint64_t *ret_offset);
+/* Connects to the URL in --from and fetches INFO. Returns false after failing the link. */
+bool rdb_source_connect(const struct ctl_call *call, struct redis_link *l, struct redis_info *info);
+
+/* Queries the server on a new connection. `is_quiet` is as in struct redis_link. */
+int rdb_source_read_activity(const struct ctl_call *call, bool is_quiet,
+			     struct redis_activity *ret_activity);
 
 /*
  * Writes the data of the server on an open link to the empty file `fd`, and rewinds that. Valkey

@@ -9,6 +9,7 @@
 #include "mgmt/cli/user.h"
 #include "mgmt/import/redis/rdb_server.h"
 #include "mgmt/import/redis/redis_copy.h"
+#include "mgmt/import/redis/redis_settings.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/redis/data/call.h"
 
@@ -162,6 +163,24 @@ static void describe_source(const struct redis_copy *c, bool is_file)
 			    expired);
 }
 
+static void describe_settings(struct redis_copy *c)
+{
+	struct redis_settings s = redis_settings_review(&c->link, &c->info);
+
+	if (s.maxmemory != 0)
+		output_note("not copied: maxmemory %" PRIu64
+			    "; set it with cairnctl redis config set",
+			    s.maxmemory);
+	if (s.policy[0])
+		output_note("not copied: maxmemory-policy '%s'; only a hosted database evicts keys",
+			    s.policy);
+	if (s.events[0])
+		output_note(
+			"not copied: notify-keyspace-events '%s'; only a hosted database sends "
+			"them",
+			s.events);
+}
+
 static void set_count(json_t *o, const char *name, uint64_t count)
 {
 	json_object_set_new(o, name, json_integer((json_int_t)count));
@@ -293,6 +312,8 @@ static int run(struct redis_copy *c, const struct ctl_call *call, const struct k
 		rc = c->link.rc;
 	if (!rc) {
 		describe_source(c, rdb != NULL);
+		if (!rdb)
+			describe_settings(c);
 		complete = redis_copy_run(c);
 	}
 	redis_link_close(&c->link);

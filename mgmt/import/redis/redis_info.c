@@ -19,6 +19,13 @@ struct text redis_info_field(const struct redis_info *info, const char *name)
 	return text_of("");
 }
 
+uint64_t redis_info_number(const struct redis_info *info, const char *name)
+{
+	int64_t number = 0;
+
+	return text_integer(redis_info_field(info, name), &number) ? (uint64_t)number : 0;
+}
+
 static bool has(const struct redis_info *info, const char *name, const char *value)
 {
 	return text_is(redis_info_field(info, name), value);

@@ -25,6 +25,9 @@ bool redis_info_refresh(struct redis_info *info, struct redis_link *l);
 /* Return the value of a field, or an empty text. */
 struct text redis_info_field(const struct redis_info *info, const char *name);
 
+/* Return the value of a numeric field, or 0. */
+uint64_t redis_info_number(const struct redis_info *info, const char *name);
+
 /* Return redis_version << 32 | valkey_version, with a byte for each part of a version. */
 uint64_t redis_info_release(const struct redis_info *info);
 

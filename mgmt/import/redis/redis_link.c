@@ -13,7 +13,7 @@
 #define IO_BYTES	16384
 #define REPLY_BYTES_MAX (128u << 20) /* a page of SCAN in which every key has the maximum size */
 
-#define FIX_CONNECTION "check the server and the URL (TLS needs rediss://), then import again"
+#define FIX_CONNECTION "check the server and the URL (TLS needs rediss://), then try again"
 #define FIX_TLS                                                                                    \
 	"check that the port uses TLS; pass a private CA with --cacert, and a client certificate " \
 	"with --cert and --key"
@@ -29,9 +29,15 @@ bool redis_link_ok(struct redis_link *l)
 static bool fail(struct redis_link *l, const char *fix, const char *what, const char *reason)
 {
 	if (redis_link_ok(l))
-		l->rc = output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0445", fix, "%s: %s: %s",
-				    l->url.shown, what, reason);
+		l->rc = l->is_quiet ? CTL_EXIT_UNREACHABLE
+				    : output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0445", fix,
+						  "%s: %s: %s", l->url.shown, what, reason);
 	return false;
+}
+
+static const char *login_fix(const struct redis_link *l)
+{
+	return l->login_fix ? l->login_fix : FIX_LOGIN;
 }
 
 bool redis_link_reject(struct redis_link *l, const char *command, const redisReply *reply)
@@ -44,7 +50,7 @@ bool redis_link_reject(struct redis_link *l, const char *command, const redisRep
 		return fail(l, "check the server, then import again", command,
 			    reply->type == REDIS_REPLY_ERROR ? reply->str : "unexpected reply");
 	l->rc = output_fail(CTL_EXIT_DENIED, "CAIRN-0446",
-			    anonymous ? FIX_LOGIN : "grant the user ~* +@read +info +select",
+			    anonymous ? login_fix(l) : "grant the user ~* +@read +info +select",
 			    "%s: %s: %s", l->url.shown, command, reply->str);
 	return false;
 }
@@ -195,6 +201,24 @@ const redisReply *redis_link_read(struct redis_link *l)
 
 /* ---- connecting ---- */
 
+/* OpenSSL does not check an empty name, and treats a leading dot as a wildcard. */
+int redis_link_check_name(const char *name)
+{
+	if (!name || (name[0] != '\0' && name[0] != '.'))
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0706",
+			   "specify the host name or address in the server's certificate",
+			   "--server-name '%s' is not a host name", name);
+}
+
+void redis_link_take_options(struct redis_link *l, const struct ctl_call *call)
+{
+	l->ca_file = args_option(call, "cacert");
+	l->server_name = args_option(call, "server-name");
+	l->cert_file = args_option(call, "cert");
+	l->key_file = args_option(call, "key");
+}
+
 /* Return the name of the file that could not be loaded, or NULL. */
 static const char *load_certificates(const struct redis_link *l, SSL_CTX *tls)
 {
@@ -258,7 +282,7 @@ static bool authenticate(struct redis_link *l)
 		return redis_link_reject(l, "AUTH", reply);
 	/* Other errors are not printed, because they may quote the command's arguments. */
 	l->rc = output_fail(
-		CTL_EXIT_DENIED, "CAIRN-0446", FIX_LOGIN,
+		CTL_EXIT_DENIED, "CAIRN-0446", login_fix(l),
 		"%s: the server rejected the user or password%s", l->url.shown,
 		redis_link_is_error(reply, "WRONGPASS") ? "" : ", or does not use passwords");
 	return false;

@@ -12,6 +12,7 @@
 #include <hiredis/hiredis.h>
 #include <openssl/types.h>
 
+#include "mgmt/cli/args.h"
 #include "mgmt/import/redis/redis_url.h"
 #include "mgmt/redis/resp/buffer.h"
 
@@ -21,6 +22,8 @@ struct redis_link {
 	const char *ca_file, *cert_file, *key_file; /* each may be NULL */
 	const char *server_name; /* to verify and send as SNI, or NULL for the URL's host */
 	uint64_t timeout_ms;	 /* for a server that makes no progress */
+	const char *login_fix;	 /* advice after a failed login, or NULL for that of an import */
+	bool is_quiet;		 /* do not print connection failures */
 
 	int rc; /* an exit code */
 	uint32_t db;
@@ -29,6 +32,12 @@ struct redis_link {
 	struct buffer output;
 	redisReply *reply;
 };
+
+/* Check --server-name, which may be NULL. Returns an exit code, and has printed any error. */
+int redis_link_check_name(const char *name);
+
+/* Apply --cacert, --server-name, --cert and --key. */
+void redis_link_take_options(struct redis_link *l, const struct ctl_call *call);
 
 /* Close any previous connection, connect, authenticate and select l->db. Returns success. */
 bool redis_link_open(struct redis_link *l);

@@ -13,6 +13,9 @@ HEALTHY = {'cairn_node_info{node="node0"}': 1, "cairn_cluster_has_quorum{}": 1,
            f"cairn_member_heard{{{PEER}}}": 1, "cairn_redis_healthy{}": 1,
            "cairn_redis_connections_max{}": 100, "cairn_redis_connections{}": 50,
            "cairn_redis_certificate_remaining_seconds{}": 9e6, "cairn_backup_age_seconds{}": 9e4,
+           'cairn_hosted_evicts{database="cache"}': 1,
+           'cairn_hosted_memory_bytes{database="cache"}': 100,
+           'cairn_hosted_memory_max_bytes{database="cache"}': 100,
            'cairn_hosted_is_owner{database="jobs"}': 1,
            'cairn_hosted_memory_max_bytes{database="jobs"}': 100}
 # A series, its value, and the only alert that may result, with the node that it names.
@@ -32,6 +35,7 @@ CASES = [
     ('cairn_hosted_is_owner{database="jobs"}', 0, "CairnHostedDown", None),
     ('cairn_hosted_restarts_total{database="jobs"}', "0+1", "CairnHostedRestarts", "node0"),
     ('cairn_hosted_memory_bytes{database="jobs"}', 95, "CairnHostedMemory", None),
+    ('cairn_hosted_refused_writes_total{database="cache"}', "0+1", "CairnHostedMemory", None),
     ("cairn_backup_age_seconds{}", 2e5, "CairnBackupOld", None),
     ('cairn_node_warning{id="CAIRN-0198"}', 1, "CairnBackupFailing", None),
     ("cairn_backup_age_seconds{}", "_", "CairnNoBackup", None),
