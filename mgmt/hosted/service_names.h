@@ -2,14 +2,14 @@
 /*
  * service_names.h: records which service a Sentinel name has meant, so that it never means both the
  * gateway and a hosted database. Gateways and cairnctl claim names by compare-and-set on one key.
- * It has a line "KIND NAME" for each, oldest first. Backups omit the key.
+ * It has a line "KIND NAME" for each, oldest first. Scans and backups omit the key.
  */
 #ifndef CAIRN_MGMT_HOSTED_SERVICE_NAMES_H
 #define CAIRN_MGMT_HOSTED_SERVICE_NAMES_H
 
 #include "mgmt/hosted/hosted_catalog.h"
 
-#define SERVICE_NAMES_KEY   ".redis/sentinels/names"
+#define SERVICE_NAMES_KEY   HOSTED_CATALOG_KEY "/names"
 #define SERVICE_NAMES_MAX   64u /* of each kind, because lookups need no authentication */
 #define SERVICE_NAMES_BYTES ((size_t)2 * SERVICE_NAMES_MAX * (HOSTED_NAME_BYTES + 2))
 

@@ -28,7 +28,8 @@ def create(source):
 
 def expect_nothing(lab):
     for prefix in ".redis/hosted", ".redis/log/":
-        expect(lab.ctl("kv", "list", prefix, code=0).out == "", f"keys remain under {prefix}")
+        keys = lab.ctl("kv", "list", prefix, code=0).out
+        expect(keys in ("", ".redis/hosted/names\n"), f"keys remain: {keys}")
 
 
 def loads(lab, source, wanted):

@@ -182,7 +182,7 @@ def deletion(lab, jobs):
     until(lambda: names(lab) == [], 30, "the list is empty")
     for prefix in ".redis/hosted", ".redis/log/":
         keys = lab.ctl("kv", "list", prefix, code=0).out
-        expect(keys == "", f"keys remain: {keys}")
+        expect(keys in ("", ".redis/hosted/names\n"), f"keys remain: {keys}")
     with lab.create("jobs", *SMALL).connect() as client:
         client.says(0, "LLEN", "queue")
     note("deletion")

@@ -33,6 +33,7 @@ def names(lab):
         expect((port_of("app"), port_of("other")) == (database.port, gateway), "one name moves")
         lab.ctl("hosted", "delete", "app", "--yes", code=0)
         expect(port_of("app") is None, "a deleted database's clients do not reach the gateway")
+    eventually(lambda: expect("CAIRN-0192" not in lab.ctl("health").err, "names need no space"))
 
 
 def command_line(lab):
