@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "mgmt/hosted/service_names.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/log/log_access.h"
 #include "replication/core/space/hosted_space.h"
@@ -316,6 +317,19 @@ static const char *database_of(const struct restored_log *log)
 	return strncmp(log->name, HOSTED_LOG_PREFIX, bytes) == 0 ? log->name + bytes : NULL;
 }
 
+/* Sentinel clients that looked the name up before the restore are using the gateway. */
+static bool is_name_of_gateway(const struct restore_logs *l, const char *name)
+{
+	char value[SERVICE_NAMES_BYTES];
+	struct service_names names;
+	struct cairn_result result;
+	enum cairn_status status = cairn_read(l->pipe->target.client, cairn_text(SERVICE_NAMES_KEY),
+					      value, sizeof(value), &result);
+
+	service_names_decode(value, status == CAIRN_OK ? result.value_bytes : 0, &names);
+	return service_names_find(&names, name) == SERVICE_GATEWAY;
+}
+
 /* A definition follows its log. The cluster's other databases keep theirs. */
 static void merge(const struct restore_logs *l, const struct restored_log *log,
 		  struct hosted_catalog *c)
@@ -333,7 +347,7 @@ static void merge(const struct restore_logs *l, const struct restored_log *log,
 		}
 		*old = next;
 	} else if (d && !old && (log->published || log->skipped) && c->count < HOSTED_MAX &&
-		   has_free_ports(c, d)) {
+		   has_free_ports(c, d) && !is_name_of_gateway(l, name)) {
 		c->database[c->count++] = *d;
 	}
 }
@@ -383,15 +397,19 @@ static int define_databases(const struct restore_logs *l)
 			"cairnctl hosted create %s, which keeps the data, or cairnctl hosted "
 			"delete",
 			name, name);
+		if (is_name_of_gateway(l, name))
+			output_note(
+				"  Sentinel clients of that name are using the gateway; stop them, "
+				"and add --take-name");
 		if (!rc && hosted_catalog_find(&l->catalog, name))
 			rc = CTL_EXIT_CONFLICT;
 	}
 	return !rc ? rc
-		   : output_fail(
-			     rc, "CAIRN-0482", "see the warnings above",
-			     "a restored database cannot start, because another uses its port or "
-			     "the cluster already has %u",
-			     HOSTED_MAX);
+		   : output_fail(rc, "CAIRN-0482", "see the warnings above",
+				 "a restored database cannot start, because its name or port is in "
+				 "use or "
+				 "the cluster already has %u",
+				 HOSTED_MAX);
 }
 
 /* ---- the end --------------------------------------------------------------------------------- */

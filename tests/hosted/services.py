@@ -31,9 +31,17 @@ def names(lab):
     for options in ["--take-name"], []:
         database = lab.create("app", "--memory", "16MiB", *options)
         expect((port_of("app"), port_of("other")) == (database.port, gateway), "one name moves")
+        lab.ctl("backups", "export", lab.path(f"backup{len(options)}"), code=0)
+        lab.ctl("kv", "del", ".redis/hosted/names", code=0)  # as after an upgrade
         lab.ctl("hosted", "delete", "app", "--yes", code=0)
         expect(port_of("app") is None, "a deleted database's clients do not reach the gateway")
     eventually(lambda: expect("CAIRN-0192" not in lab.ctl("health").err, "names need no space"))
+    lab.ctl("kv", "del", ".redis/hosted/names", code=0)  # as in a new cluster
+    expect(port_of("app") == gateway, "a client is faster than the restore")
+    said = lab.error("CAIRN-0482", 5, "backups", "restore", lab.path("backup0"), "--missing").err
+    expect("--take-name" in said and port_of("app") == gateway, said)
+    database = lab.create("app", "--memory", "16MiB", "--take-name")
+    expect(port_of("app") == database.port, "the restored database has the name")
 
 
 def command_line(lab):
@@ -70,7 +78,8 @@ def cache(lab):
             client.many([("SET", start + n, os.urandom(10000)) for n in range(100)])
         until(lambda: lab.hosted_state(0)["databases"][0]["keys"] == 2000, 30, "a report")
         lower = "hosted", "set", "cache", "--memory", "16MiB"
-        lab.error("CAIRN-0483", 5, *lower)  # no key has a TTL
+        expect("--force" in lab.error("CAIRN-0483", 5, *lower).err, "nothing is evicted unasked")
+        lab.error("CAIRN-0483", 5, *lower, "--force")  # no key has a TTL
         eventually(lambda: client.says("OK", "SET", "more", 1))
         lab.ctl(*lower, "--eviction", "allkeys-lru", code=0)
         client.says("OK", "SET", "more", 2)

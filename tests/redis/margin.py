@@ -36,6 +36,7 @@ def test(build, _):
             lab.ctl("lock", "job", "--", "true", code=0)
             with Client(lab.redis(0)) as client:
                 client.says("OK", "SET", stored[0], "short")
+                client.says("OK", "MSET", stored[1], "short", stored[2], "short")
                 client.many([("DEL", key) for key in stored[:len(stored) // 5]])
                 until(lambda: client("SET", "new", 1) == "OK", 60, "deleting keys frees space")
 

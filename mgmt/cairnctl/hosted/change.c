@@ -2,7 +2,7 @@
 /* `hosted set`, `hosted handover` and `hosted delete`. */
 #include "mgmt/cairnctl/hosted/hosted.h"
 
-#include "mgmt/cairnctl/hosted/manager.h"
+#include "mgmt/cairnctl/hosted/name.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
@@ -80,6 +80,14 @@ static int restore_definition(struct manager *m, struct hosted_catalog *catalog,
 	return CTL_EXIT_OK;
 }
 
+/* A volatile policy might evict all keys that have a TTL, and still not reach the budget. */
+static bool may_evict(const struct manager *m, const struct hosted_definition *d)
+{
+	const char *policy = hosted_eviction_name(d->eviction);
+
+	return d->eviction != 0 && policy && (m->force || strstr(policy, "allkeys"));
+}
+
 /* The next snapshot must fit the smaller reservation. */
 static int check_shrink(const struct manager *m, const struct hosted_definition *next)
 {
@@ -92,9 +100,12 @@ static int check_shrink(const struct manager *m, const struct hosted_definition 
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483",
 				   "run cairnctl hosted status, or skip this check with --force",
 				   "this node does not know how much memory %s uses", m->name);
-	if (bytes <= next->memory_bytes || next->eviction != 0)
+	if (bytes <= next->memory_bytes || may_evict(m, next))
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483", "delete data from the database first",
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483",
+			   next->eviction != 0
+				   ? "pass --force, which may evict every key that has a TTL"
+				   : "delete data from the database first",
 			   "%s uses %s, which exceeds --memory %s", m->name,
 			   manager_size((int64_t)bytes, used),
 			   manager_size((int64_t)next->memory_bytes, budget));
@@ -108,14 +119,20 @@ static int await_eviction(struct manager *m, const struct hosted_definition *nex
 
 	for (; clock_now_ms() - progress_ms < EVICTION_MS; clock_pause(began_ms)) {
 		manager_refresh(m);
-		uint64_t bytes = ask_number(manager_database(m->best, m->name), "memory_bytes");
+		const json_t *database = manager_database(m->best, m->name);
+		const char *role = ask_text(database, "role", "");
+		uint64_t bytes = ask_number(database, "memory_bytes");
 
+		if (strcmp(role, "owner") != 0 && strcmp(role, "standby") != 0)
+			continue;
 		if (bytes <= next->memory_bytes + next->memory_bytes / 20)
 			return CTL_EXIT_OK;
 		if (bytes < least)
 			progress_ms = clock_now_ms();
 		least = min_u64(least, bytes);
 	}
+	if (least == UINT64_MAX)
+		return check_shrink(m, next);
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483",
 			   "delete data from the database, or use --eviction allkeys-lru",
 			   "%s still uses %s after evicting what it could, so it keeps its budget",
@@ -351,6 +368,9 @@ static int delete_database(struct manager *m)
 	if (!rc)
 		rc = change_confirm(m->call, answer, what);
 	json_decref(answer);
+	/* Neither a restore nor a release before 0.5.0 has recorded the name. */
+	if (!rc && d && d->phase == HOSTED_READY)
+		name_assign(m, SERVICE_HOSTED);
 	if (!rc)
 		rc = manager_remove(m, id, true);
 	return rc ? rc : change_report(m->call, "deleted", m->began_ms);

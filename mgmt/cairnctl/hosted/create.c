@@ -294,6 +294,8 @@ static int build(struct manager *m, struct hosted_definition *d, struct rdb_sour
 	/* A command that deleted the definition may have finished before the log existed. */
 	if (!manager_remove(m, d->id, false) && has_created_log && rc == CTL_EXIT_CONFLICT)
 		(void)manager_remove(m, 0, false);
+	if (args_option(m->call, "take-name") && !hosted_catalog_find(&m->catalog, m->name))
+		name_assign(m, SERVICE_GATEWAY);
 	return rc;
 }
 
@@ -320,13 +322,20 @@ static int load_and_build(struct manager *m, struct hosted_definition *d,
 	return rc;
 }
 
-/* A source that has been shut down has no writers either. */
 static int check_source(const struct manager *m, const struct redis_activity *copied)
 {
+	enum redis_activity_verdict verdict = REDIS_ACTIVITY_UNKNOWN;
 	struct redis_activity now;
 
-	if (copied->taken_ms == 0 || rdb_source_read_activity(m->call, true, &now) != CTL_EXIT_OK ||
-	    redis_activity_between(copied, &now) != REDIS_ACTIVITY_WRITTEN)
+	if (copied->taken_ms == 0)
+		return CTL_EXIT_OK;
+	if (rdb_source_read_activity(m->call, true, &now) == CTL_EXIT_OK)
+		verdict = redis_activity_between(copied, &now);
+	if (verdict == REDIS_ACTIVITY_UNKNOWN)
+		output_note(
+			"warning: cannot verify that the source has had no writes since the copy, "
+			"because it has saved, restarted, failed over or stopped responding");
+	if (verdict != REDIS_ACTIVITY_WRITTEN)
 		return CTL_EXIT_OK;
 	return output_fail(
 		CTL_EXIT_WARNINGS, "CAIRN-0447",

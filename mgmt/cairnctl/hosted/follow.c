@@ -54,10 +54,10 @@ static int sample(struct follow *f)
 {
 	int rc = rdb_source_read_activity(f->m->call, false, &f->end);
 
-	if (rc || f->end.offset >= f->source->offset)
+	if (rc || (f->end.offset >= f->source->offset && f->end.server == f->source->copied.server))
 		return rc;
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0447", "run the command again",
-			   "%s has restarted, or reports no replication offset",
+			   "%s has restarted or failed over, or reports no replication offset",
 			   f->source->stream->url.shown);
 }
 

@@ -2,7 +2,6 @@
 #include "mgmt/cairnctl/hosted/name.h"
 
 #include "mgmt/cli/ask.h"
-#include "mgmt/hosted/service_names.h"
 #include "mgmt/redis/resp/text.h"
 
 #define ATTEMPTS_MAX 20u
@@ -27,7 +26,7 @@ bool name_is_configured(const struct manager *m, const char *name)
 	return false;
 }
 
-static int read_and_check(struct manager *m, struct record *r)
+static int read_record(struct manager *m, struct record *r)
 {
 	char value[SERVICE_NAMES_BYTES];
 	struct cairn_result result = { 0 };
@@ -38,6 +37,15 @@ static int read_and_check(struct manager *m, struct record *r)
 	service_names_decode(value, status == CAIRN_OK ? result.value_bytes : 0, &r->names);
 	if (status != CAIRN_OK && status != CAIRN_NOT_FOUND)
 		return manager_fail_request(status, "cannot read " SERVICE_NAMES_KEY);
+	return CTL_EXIT_OK;
+}
+
+static int read_and_check(struct manager *m, struct record *r)
+{
+	int rc = read_record(m, r);
+
+	if (rc)
+		return rc;
 	if (name_is_configured(m, m->name))
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0482",
 				   "choose another name, or first move the gateway's clients to "
@@ -63,7 +71,7 @@ int name_check(struct manager *m)
 	return read_and_check(m, &r);
 }
 
-int name_claim(struct manager *m)
+static int store(struct manager *m, enum service_kind kind, bool checks)
 {
 	enum cairn_status status = CAIRN_CONFLICT;
 	char value[SERVICE_NAMES_BYTES + 1];
@@ -71,11 +79,11 @@ int name_claim(struct manager *m)
 	struct record r;
 
 	for (uint32_t i = 0; i < ATTEMPTS_MAX; i++) {
-		int rc = read_and_check(m, &r);
+		int rc = checks ? read_and_check(m, &r) : read_record(m, &r);
 
-		if (rc || service_names_find(&r.names, m->name) == SERVICE_HOSTED)
+		if (rc || service_names_find(&r.names, m->name) == kind)
 			return rc;
-		service_names_set(&r.names, m->name, SERVICE_HOSTED);
+		service_names_set(&r.names, m->name, kind);
 		status = cairn_cas(
 			m->target.client, cairn_text(SERVICE_NAMES_KEY), r.version,
 			(struct cairn_bytes) { value, service_names_encode(&r.names, value) },
@@ -87,4 +95,14 @@ int name_claim(struct manager *m)
 	return status == CAIRN_OK
 		       ? CTL_EXIT_OK
 		       : manager_fail_request(status, "cannot reserve the Sentinel name");
+}
+
+int name_claim(struct manager *m)
+{
+	return store(m, SERVICE_HOSTED, true);
+}
+
+void name_assign(struct manager *m, enum service_kind kind)
+{
+	(void)store(m, kind, false);
 }

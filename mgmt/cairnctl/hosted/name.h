@@ -6,6 +6,7 @@
 #define CAIRN_MGMT_CAIRNCTL_HOSTED_NAME_H
 
 #include "mgmt/cairnctl/hosted/manager.h"
+#include "mgmt/hosted/service_names.h"
 
 /* Returns true if a node on this machine has the name in [redis] service_names. */
 bool name_is_configured(const struct manager *m, const char *name);
@@ -16,5 +17,8 @@ bool name_is_configured(const struct manager *m, const char *name);
  */
 int name_check(struct manager *m);
 int name_claim(struct manager *m);
+
+/* Records the meaning of m->name without a check. It prints any error, which is not fatal. */
+void name_assign(struct manager *m, enum service_kind kind);
 
 #endif

@@ -5,9 +5,14 @@
 
 struct redis_activity redis_activity_of(const struct redis_info *info)
 {
+	static const char count[] = "rdb_changes_since_last_save";
+	bool has_count = redis_info_field(info, count).bytes != 0;
+
 	return (struct redis_activity) {
 		.taken_ms = clock_now_ms(),
-		.changes = redis_info_number(info, "rdb_changes_since_last_save"),
+		.changes = redis_info_number(info, has_count ? count : "master_repl_offset"),
+		.server = text_hash(redis_info_field(info, "run_id"),
+				    text_hash(redis_info_field(info, "role"), 0)),
 		.saved_s = redis_info_number(info, "rdb_last_save_time"),
 		.is_saving = redis_info_number(info, "rdb_bgsave_in_progress") != 0,
 		.offset = redis_info_number(info, "master_repl_offset"),
@@ -18,6 +23,8 @@ struct redis_activity redis_activity_of(const struct redis_info *info)
 enum redis_activity_verdict redis_activity_between(const struct redis_activity *before,
 						   const struct redis_activity *after)
 {
+	if (after->server != before->server)
+		return REDIS_ACTIVITY_UNKNOWN;
 	if (after->changes > before->changes)
 		return REDIS_ACTIVITY_WRITTEN;
 	if (after->changes == before->changes && after->saved_s == before->saved_s)

@@ -13,6 +13,7 @@
 struct redis_activity {
 	uint64_t taken_ms; /* by clock_now_ms() */
 	uint64_t changes;  /* since the start of the last completed save */
+	uint64_t server;   /* changes if the server restarts, is replaced or gets another role */
 	uint64_t saved_s;
 	bool is_saving;
 	uint64_t offset;  /* of the replication stream */
@@ -22,7 +23,7 @@ struct redis_activity {
 enum redis_activity_verdict {
 	REDIS_ACTIVITY_QUIET,
 	REDIS_ACTIVITY_WRITTEN,
-	REDIS_ACTIVITY_UNKNOWN, /* a save has reset the count */
+	REDIS_ACTIVITY_UNKNOWN, /* a save has reset the count, or `server` has changed */
 };
 
 struct redis_activity redis_activity_of(const struct redis_info *info);

@@ -3,6 +3,8 @@
 
 #include "mgmt/redis/store/margin.h"
 
+#define TOMBSTONE_BYTES 32u /* a low estimate */
+
 static uint64_t minus(uint64_t a, uint64_t b)
 {
 	return a - min_u64(a, b);
@@ -43,18 +45,27 @@ static struct usage usage_of(const struct stats_region *stats, uint32_t worker, 
 	const struct quota_stats *q = &stats->extra[worker].stats.quota;
 	const struct hosted_stats *h = &stats->extra[worker].stats.hosted;
 	uint64_t hosted = amount_of(h->used_keys, h->used_bytes).of[r], used = q->used.of[r];
-	/* Raft collects these before the margin is reached, unless space is reserved. */
-	uint64_t tombstones =
-		r == RESOURCE_KEYS ? minus(stats->worker[worker].store_keys, used) : 0;
+	uint64_t tombstones = minus(stats->worker[worker].store_keys, q->used.of[RESOURCE_KEYS]);
 	int64_t spare = r == RESOURCE_KEYS     ? h->spare_keys
 			: r == RESOURCE_MEMORY ? h->spare_bytes
 					       : h->spare_log_bytes;
 	struct usage u = { .used = minus(used, hosted) };
 
+	/*
+	 * Raft may keep tombstones until the cluster is full, so they count as free. Only when keys
+	 * are short and none is reserved does it collect them before the margin.
+	 */
+	uint64_t collectable = r != RESOURCE_KEYS ? tombstones * TOMBSTONE_BYTES
+			       : reserved != 0	  ? tombstones
+						  : 0;
+
+	if (r == RESOURCE_KEYS)
+		used += tombstones;
 	if (reserved == 0)
-		u.left = minus(q->limit.of[r], used + tombstones);
+		u.left = minus(q->limit.of[r] + collectable, used);
 	else
-		u.left = minus((uint64_t)max_i64(spare, 0) + tombstones, max_u64(reserved, hosted));
+		u.left =
+			minus((uint64_t)max_i64(spare, 0) + collectable, max_u64(reserved, hosted));
 	u.margin = (u.used + u.left) / MARGIN_SHARE;
 	return u;
 }

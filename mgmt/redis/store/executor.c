@@ -327,6 +327,20 @@ static void retry_refused(struct batch *b, enum outcome outcome)
 	put_back(b, b->tasks.next);
 }
 
+/* Only the old values show whether an overwrite needs space. Returns false if all were read. */
+static bool read_old_values(struct batch *b)
+{
+	bool reads_more = false;
+
+	for (struct txn_key *k = b->txn.keys; k < b->txn.keys + b->txn.key_count; k++) {
+		if ((k->access & (TXN_WRITE | TXN_READ)) != TXN_WRITE)
+			continue;
+		k->access = TXN_WRITE | TXN_READ;
+		b->reads_values = reads_more = true;
+	}
+	return reads_more;
+}
+
 static void answered(struct backend_waiter *w, const struct cairn_result *result)
 {
 	struct batch *b = CONTAINER(w, struct batch, waiter);
@@ -335,7 +349,8 @@ static void answered(struct backend_waiter *w, const struct cairn_result *result
 	enum outcome outcome = result->status == CAIRN_OK ? OUTCOME_OK : outcome_of(result->status);
 
 	margin_release(&all->margin, &b->claim);
-	if (outcome == OUTCOME_FULL && b->verdict == MARGIN_WAIT) {
+	if (outcome == OUTCOME_FULL &&
+	    (b->verdict == MARGIN_WAIT || (b->verdict == MARGIN_REFUSED && read_old_values(b)))) {
 		b->verdict = MARGIN_GRANTED;
 		b->began_ns = now_ns;
 		alarm_set(all->alarms, &b->pause, MARGIN_PAUSE_NS);

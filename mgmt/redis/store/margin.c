@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/store/margin.h"
 
+#define STALE_NS     600000000000ull /* for which figures at the margin outlast the local node */
 #define TTL_BYTES    32u
 #define RECORD_BYTES 96u /* headers in the store or the log, and a TTL */
 
@@ -33,6 +34,14 @@ void margin_add(struct margin_claim *c, const struct item *item, size_t name_byt
 	c->adds_data = true;
 }
 
+static bool is_at_margin(const struct backend_space *space)
+{
+	for (enum resource r = 0; r < RESOURCE_COUNT; r++)
+		if (space->gateways != 0 && space->free.of[r] <= space->margin.of[r])
+			return true;
+	return false;
+}
+
 /* The node's figures include a write a few intervals after its end. */
 static void sample(struct margin *m, struct backend *b, uint64_t now_ns)
 {
@@ -43,7 +52,12 @@ static void sample(struct margin *m, struct backend *b, uint64_t now_ns)
 	memmove(m->ended + 1, m->ended, last * sizeof(*m->ended));
 	m->ended[0] = (struct margin_sum) { 0 };
 	m->sampled_ns = now_ns;
-	m->space = backend_facts(b, 0).space;
+	const struct backend_space space = backend_facts(b, 0).space;
+
+	if (space.gateways != 0)
+		m->known_ns = now_ns;
+	if (space.gateways != 0 || !is_at_margin(&m->space) || now_ns - m->known_ns >= STALE_NS)
+		m->space = space;
 }
 
 static enum margin_verdict judge(const struct margin *m, const struct margin_claim *c,

@@ -22,7 +22,7 @@ struct margin_claim {
 /* Owned by the gateway's thread. Initially zero. */
 struct margin {
 	struct backend_space space;
-	uint64_t sampled_ns;
+	uint64_t sampled_ns, known_ns; /* the last sample, and the last one with figures */
 	struct margin_sum {
 		uint64_t keys, bytes;
 	} pending,

@@ -96,6 +96,10 @@ static void only_growth_stops_at_the_margin(void **state)
 		     "-OOM;-OOM;-OOM;-OOM;-OOM;-OOM");
 		talk(&a, "set s xyz;incr n;expire s 100;hdel h f;acl setuser u off;exists new x y",
 		     "+OK;:10;:1;:1;+OK;:0");
+		talk(&a, "mset n 11 t y", "+OK");
+		rig->space.gateways = 0; /* the local node has stopped */
+		rig_run(rig, 100);
+		talk(&a, "set new 1", "-OOM");
 		set_free(r, 200);
 		talk(&a, "expire s 200;expire t 100;del s n",
 		     r == RESOURCE_KEYS ? ":1;:1;:2" : ":1;-OOM;:2");
