@@ -125,7 +125,7 @@ def table(lab):
             expect(raw(lab, VIEWER, *words).code == 0, f"a viewer may ask for {path}")
     expect(played.posts == [], f"a viewer has changed something: {played.posts}")
     raw(lab, OPERATOR, "member", "remove", "--yes", "--no-wait", "node1")
-    expect(played.posts[0] == {"by": "otto@laptop", "text": "node remove node1 --yes --no-wait"}
+    expect(played.posts[0] == {"by": "otto@laptop", "text": "member remove node1 --yes --no-wait"}
            and played.posts[1]["verb"] == "remove", f"on record before it is done: {played.posts}")
     for played.kept in False, True:  # a power cut leaves no change that nobody has made
         played.posts.clear()
