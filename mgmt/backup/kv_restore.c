@@ -47,6 +47,7 @@ struct restore {
 	struct existing_keys existing; /* with --force */
 	struct redis_users users;      /* of the cluster before the restore */
 	struct backup_set streamed;    /* the versions restored from a pipe */
+	struct backup_set lease_lists; /* for --dry-run */
 	struct cairn_bytes cancelled;  /* the key of a DELETED record that is still to be applied */
 	struct restore_leftovers leftovers;
 	struct restore_marker marker;
@@ -74,6 +75,7 @@ static void note_record(void *user, const struct backup_record *r)
 
 	restore_space_note(&re->space, r);
 	restore_logs_note(&re->logs, r);
+	restore_plan_note(&re->lease_lists, r);
 }
 
 /*
@@ -452,7 +454,8 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 		return CTL_EXIT_OK;
 	return output_fail(
 		CTL_EXIT_CONFLICT, "CAIRN-0434",
-		"use --missing to add only absent keys, or --force to overwrite existing keys",
+		"use --missing to add only absent keys, or --force to overwrite existing keys; "
+		"--dry-run shows the effect of either",
 		"the cluster already has %" PRIu64 " keys%s", sum.keys,
 		re->users.bytes ? ", including its list of Redis users" : "");
 }
@@ -671,7 +674,8 @@ static int run(struct restore *re, const struct ctl_call *call)
 		return rc;
 	warn_of_versions(re, false);
 	if (args_option(call, "dry-run"))
-		return restore_plan_print(call, &re->chain, &re->logs);
+		return restore_plan_print(call, &re->chain, &re->logs, &re->lease_lists,
+					  &re->leftovers);
 	backup_progress_step(&re->progress, "restoring", re->chain.values);
 	re->chain.reader.nonblocking = re->chain.piped;
 	kv_signal_catch();
@@ -714,6 +718,7 @@ int kv_restore(const struct ctl_call *call)
 	restore_leases_free(&re.leases);
 	restore_logs_free(&re.logs);
 	backup_set_free(&re.streamed);
+	backup_set_free(&re.lease_lists);
 	cairn_close(re.pipe.target.client);
 	if (kv_signal_caught()) /* scripts expect termination by the signal */
 		raise(kv_signal_caught());

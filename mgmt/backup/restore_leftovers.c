@@ -84,6 +84,28 @@ int restore_leftovers_load(struct restore_leftovers *l, const struct backup_link
 	return rc;
 }
 
+static bool is_corrected(const struct restore_leftovers *l, const struct cancelled_value *c)
+{
+	uint64_t latest = *backup_set_find(&l->latest, c->key, c->key_bytes);
+
+	return (latest & MARK_CORRECTED) && latest != (c->mark | MARK_CORRECTED);
+}
+
+void restore_leftovers_each(const struct restore_leftovers *l,
+			    void (*visit)(void *context, const struct backup_record *r),
+			    void *context)
+{
+	for (const struct cancelled_value *c = l->cancelled; c; c = c->next) {
+		const struct backup_record r = { .key = c->key,
+						 .key_bytes = c->key_bytes,
+						 .value_bytes = (uint32_t)(c->mark >> 32) - 1,
+						 .value_crc = (uint32_t)c->mark };
+
+		if (is_corrected(l, c))
+			visit(context, &r);
+	}
+}
+
 int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_pipe *pipe,
 			    const struct existing_keys *replaceable,
 			    const struct restore_marker *marker)
@@ -94,12 +116,10 @@ int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_p
 
 	for (const struct cancelled_value *c = l->cancelled; c; c = c->next) {
 		struct cairn_bytes key = { c->key, c->key_bytes };
-		uint64_t latest = *backup_set_find(&l->latest, key.data, key.bytes);
 		struct cairn_result r;
 
-		if (!(latest & MARK_CORRECTED) || latest == (c->mark | MARK_CORRECTED) ||
-		    cairn_read(pipe->target.client, key, value, sizeof(value), &r) ==
-			    CAIRN_NOT_FOUND)
+		if (!is_corrected(l, c) || cairn_read(pipe->target.client, key, value,
+						      sizeof(value), &r) == CAIRN_NOT_FOUND)
 			continue;
 		if (r.status != CAIRN_OK)
 			return kv_scan_fail(r.status);

@@ -39,6 +39,11 @@ int restore_leftovers_check(const struct restore_leftovers *l, const struct kv_p
 			    const struct existing_keys *replaceable,
 			    const struct restore_marker *marker);
 
+/* Visit each cancelled value that restore_leftovers_check() looks for. */
+void restore_leftovers_each(const struct restore_leftovers *l,
+			    void (*visit)(void *context, const struct backup_record *r),
+			    void *context);
+
 void restore_leftovers_free(struct restore_leftovers *l);
 
 #endif

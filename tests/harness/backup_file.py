@@ -5,14 +5,15 @@ import struct
 from harness.lab import crc32c
 
 
-def backup_chunks(records):
+def backup_chunks(records, expiry=None):
     """Encodes a full backup (mgmt/backup/file/format.h) as its header, a chunk for each record
-    and the trailer. An empty value starts a correction."""
+    and the trailer. An empty value starts a correction. `expiry` maps keys to Unix ms."""
     fields = struct.pack("<QQ64x", 1, 1)
     crc = crc32c(fields)
     chunks = [b"CAIRNBAK" + struct.pack("<II", 1, crc) + fields]
-    bodies = [struct.pack("<BxHIQII8x", 1 if value else 3, len(key), len(value), bool(value),
-                          bool(value), crc32c(value)) + key + value for key, value in records]
+    bodies = [struct.pack("<BxHIQIIQ", 1 if value else 3, len(key), len(value), bool(value),
+                          bool(value), crc32c(value), (expiry or {}).get(key, 0)) + key + value
+              for key, value in records]
     keys, values = zip(*(record for record in records if record[1]))
     deleted = len(records) - len(keys)
     trailer = struct.pack("<8Q", len(keys), 0, deleted, len(b"".join(keys)), len(b"".join(values)),

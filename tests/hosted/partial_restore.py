@@ -4,9 +4,11 @@
 what a restore does."""
 from pathlib import Path
 
+from harness.backup_file import backup_chunks
 from rig import Lab, expect, labs, until
 
 RESTORE = "backups", "restore"
+LEASE_MARK = (1 << 43) - 2
 
 
 def contents(lab):
@@ -67,11 +69,29 @@ def leases(lab):
     for lease in shared, other:
         lab.ctl("lease", "revoke", lease, code=0)
     put(lab, "new", "sibling")
+    expect(plan(lab, backup, "--prefix", "app/selected") == ["add key app/selected"], "the plan")
     lab.ctl(*RESTORE, backup, "--prefix", "app/selected", code=0)
     expect(contents(lab) == {**before, "app/sibling": "new", "app/selected": "saved"}, "the key")
     expect(other not in lab.ctl("lease", "list", code=0).out, "the other lease stays revoked")
     lab.ctl("lease", "revoke", shared, code=0)
     expect(contents(lab) == {**before, "app/sibling": "new"}, "the lease has only the restored key")
+
+
+def deletions(lab):
+    """During this backup, a transaction deleted two keys, and a lease ended."""
+    before, backup = contents(lab), Path(lab.path("deletions"))
+    saved = b"app/deleted", b"app/rewritten", b"app/leased", b"app/absent", b"app/timed"
+    backup.write_bytes(b"".join(backup_chunks(
+        [(key, b"saved") for key in saved] + [(key, b"") for key in saved[:2]],
+        {b"app/leased": LEASE_MARK, b"app/absent": LEASE_MARK, b"app/timed": 1 << 42})))
+    put(lab, "saved", "deleted", "timed")
+    put(lab, "new", "rewritten", "leased")
+    expect(plan(lab, backup, "--missing") == ["keep key app/leased"], "--missing deletes nothing")
+    lines = plan(lab, backup, "--force")
+    expect(lines == ["delete key app/deleted", "delete key app/leased", "overwrite key app/timed"],
+           f"{lines}")
+    lab.ctl(*RESTORE, backup, "--force", code=0)
+    expect(contents(lab) == {**before, "app/rewritten": "new", "app/timed": "saved"}, "as planned")
 
 
 def databases(lab):
@@ -117,7 +137,7 @@ def closed_cluster(lab):
 def test(build, _):
     with Lab(build) as lab:
         lab.up("--nodes", 1, "--wal-bytes", "1GiB")
-        for case in prefixes, leases, databases, closed_cluster:
+        for case in prefixes, leases, deletions, databases, closed_cluster:
             case(lab)
             lab.histories.clear()  # they lack the writes of a restore
 
