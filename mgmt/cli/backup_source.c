@@ -15,6 +15,13 @@
 #include "mgmt/cli/output.h"
 #include "mgmt/os/clock.h"
 
+static uint64_t target_cluster;
+
+void backup_source_set_target(uint64_t cluster)
+{
+	target_cluster = cluster;
+}
+
 static bool has_copies(const char *directory)
 {
 	DIR *dir = opendir(directory);
@@ -83,6 +90,14 @@ static int choose(struct backup_store *s, char path[PATH_MAX])
 				   other->keys > 2 * newest->keys
 					   ? "has far more keys"
 					   : "is from another cluster that ran at the same time");
+	const struct backup_copy *own =
+		backup_copies_newest(&s->copies, target_cluster, UINT64_MAX);
+
+	if (own && own->cluster != newest->cluster)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", fix,
+				   "the newest backup, '%s', is from another cluster; this "
+				   "cluster's newest is '%s'",
+				   path, backup_store_path(s, own, other_path));
 	output_note("using %s", path);
 	return CTL_EXIT_OK;
 }

@@ -4,9 +4,13 @@
 #define CAIRN_MGMT_CLI_BACKUP_SOURCE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /* Returns true for an encrypted file, a directory of encrypted backups, or REMOTE:PATH. */
 bool backup_source_is_encrypted(const char *source);
+
+/* Sets the ID of the cluster that will receive the backup, or 0 if it is unknown. */
+void backup_source_set_target(uint64_t cluster);
 
 /*
  * Opens the decrypted backup at its start. A directory stands for its newest backup. A process has

@@ -137,6 +137,9 @@ def test_migration(build, desk, servers):
 
     install(desk, "cairn-tools")
     refused(desk, [], "CAIRN_CONFIG_DIR=stale cairnctl backups stop", 6, "cannot reach node2")
+    expect("warning: the next backup replaces" in desk.shell(
+        "echo no | script -qec 'cairnctl backups schedule --keep 1' /dev/null", code=2).stdout,
+        "the backups are counted although the nodes cannot")
     desk.shell("cairnctl backups take --hosts root@node2")
     backups = stored(desk)
     desk.shell(repack(desk, 1))

@@ -65,4 +65,10 @@ int backups_confirm_schedule(const char *config, const json_t *schedule);
 /* Waits until one of the daemons reports a backup that started at requested_s or later. */
 int backups_await(const json_t *sockets, uint64_t requested_s, uint64_t wait_ms);
 
+/* Returns true if this machine can try to list a destination that a node has reported. */
+bool backups_is_readable_here(const char *destination);
+
+/* Counts the cluster's backups at the destination. If it cannot, it warns and returns 0. */
+uint64_t backups_count_from_here(const json_t *schedule, uint64_t cluster);
+
 #endif

@@ -33,11 +33,16 @@ static const char *time_text(uint64_t time_s)
 }
 
 /* A node must not choose rclone's options on this machine, which a connection string could. */
+bool backups_is_readable_here(const char *destination)
+{
+	return destination[0] == '/'
+		       ? access(destination, F_OK) == 0
+		       : destination[0] != ':' && destination[strcspn(destination, ",:")] == ':';
+}
+
 static int check_destination(const char *destination)
 {
-	if (destination[0] == '/'
-		    ? access(destination, F_OK) == 0
-		    : destination[0] != ':' && destination[strcspn(destination, ",:")] == ':')
+	if (backups_is_readable_here(destination))
 		return CTL_EXIT_OK;
 	return output_fail(
 		CTL_EXIT_NOT_FOUND, "CAIRN-0940",

@@ -125,6 +125,11 @@ static int check_schedule(struct nodes *n, json_t *schedule, uint64_t *ret_exist
 	for (size_t i = 0; i < n->at.count && !rc; i++)
 		*ret_existing =
 			max_u64(*ret_existing, ask_number(n->at.hosts[i].response, "existing"));
+	/* Release 0.4.0 does not count them. */
+	if (!rc && *ret_existing == 0 && !json_object_get(n->at.hosts[0].response, "existing"))
+		*ret_existing = backups_count_from_here(
+			schedule,
+			strtoull(ask_text(n->at.hosts[0].response, "cluster", ""), NULL, 16));
 	return rc;
 }
 

@@ -15,6 +15,7 @@
 #include "mgmt/cairnctl/remote/remote_serve.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/backup_source.h"
 #include "mgmt/cli/catalog.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
@@ -243,6 +244,9 @@ int route_run(struct ctl_call *call)
 	if (rc)
 		return rc;
 	context_use_ssh(context);
+	if (strcmp(call->command->path, "backups restore") == 0 &&
+	    backup_source_is_encrypted(call->argument[0]))
+		backup_source_set_target(source_cluster(&target.source));
 	rc = uses_context ? run_in_context(call, context, target.need) : run_without_context(call);
 	return target_conclude(call, &target, rc);
 }

@@ -146,6 +146,12 @@ static bool identify(struct source *s)
 	return s->cluster != 0;
 }
 
+uint64_t source_cluster(struct source *s)
+{
+	read_files(s);
+	return identify(s) ? s->cluster : 0;
+}
+
 enum source_verdict source_compare(struct source *first, struct source *second)
 {
 	read_files(first);

@@ -42,6 +42,9 @@ enum source_verdict {
 /* Contacts a cluster, for a few seconds at most, only if local files do not decide. */
 enum source_verdict source_compare(struct source *first, struct source *second);
 
+/* Returns the cluster's ID, or 0 if it is unknown. It may likewise contact the cluster. */
+uint64_t source_cluster(struct source *s);
+
 /* Returns the environment variable for this kind of source, or NULL. */
 const char *source_variable(enum source_kind kind);
 

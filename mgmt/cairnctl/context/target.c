@@ -272,8 +272,10 @@ static int settle(const struct ctl_call *call, const struct source *chosen,
 		  const struct source *other)
 {
 	bool is_silent = chosen->cluster == 0 && chosen->origin == SOURCE_BY_VARIABLE;
+	/* A rehearsal's lab has the original's ID, so its backups would replace the original's. */
+	bool prunes = chosen->kind == SOURCE_LAB && args_option(call, "keep");
 
-	if (!is_destructive(call)) {
+	if (!is_destructive(call) && !prunes) {
 		output_note("warning: using %s, not %s", source_describe(chosen),
 			    source_describe(other));
 		return CTL_EXIT_OK;

@@ -190,6 +190,19 @@ def list_and_verify(lab):
               env={"CAIRN_BACKUP_KEY": lab.path("wrong")})
 
 
+def shared_destination(lab):
+    """The first backup of a drill must not stand in for those of the live cluster."""
+    own = take(lab, lab.path("shared"))
+    drill = shutil.copy(own, own.with_name(re.sub(r"Z-\w+", "Z-" + "1" * 16, own.name)))
+    own = own.rename(own.with_name("cairn-2020" + own.name[10:]))
+    restore = "backups", "restore", "--force", "--dry-run"
+    for options in (), ("--prefix", "key"):
+        expect(str(own) in lab.error("CAIRN-0435", 2, *restore, own.parent, *options).err, "advice")
+    lab.ctl(*restore, drill, code=0)
+    own.unlink()
+    lab.ctl(*restore, own.parent, code=0)
+
+
 def sized_lab(lab):
     """The default lab cannot hold a hosted database."""
     lab.ctl("hosted", "create", "jobs", "--port", free_port(), "--memory", "32MiB", "--force",
@@ -219,7 +232,7 @@ def test(build, _):
         lab.up("--secure", "--wal-bytes", "1GiB")
         lab.ctl("kv", "import", "-", data=RECORDS, code=0)
         for step in (encryption, scheduled, local_schedule, omitted_options, other_key,
-                     list_and_verify, sized_lab):
+                     list_and_verify, shared_destination, sized_lab):
             step(lab)
             note(f"passed: {step.__name__}")
 
