@@ -18,9 +18,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define APPLIANCE_CONFIG      "/data/config/node.toml"
-#define BACKUP_SCHEDULE_FILE  "backups.json"
-#define BACKUP_SCHEDULE_FIELD "backups" /* in a node's status */
+#define APPLIANCE_CONFIG       "/data/config/node.toml"
+#define BACKUPS_RECIPIENTS_MAX 24u
+#define BACKUP_SCHEDULE_FILE   "backups.json"
+#define BACKUP_SCHEDULE_FIELD  "backups" /* in a node's status */
 
 static inline const char *backup_schedule_path(const char *config_path, char out[PATH_MAX])
 {

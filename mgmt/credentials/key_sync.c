@@ -185,7 +185,7 @@ static bool adopt(struct paxos *r, const char *text, uint32_t bytes)
 void key_sync_init(struct key_sync *s, uint8_t node, const struct keyring *keys,
 		   struct key_ballots stored, const uint8_t *seed)
 {
-	static const struct paxos_kind kind = { "cairn key sync", adopt, put_uses, on_uses };
+	static const struct paxos_kind kind = { "cairn key sync", adopt, put_uses, on_uses, false };
 
 	memset(s, 0, sizeof(*s));
 	paxos_init(&s->paxos, &kind, node, seed);

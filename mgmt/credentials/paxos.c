@@ -366,7 +366,7 @@ static void renew_lease(struct paxos *s, uint32_t confirming)
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		struct paxos_peer *p = &s->peer[n];
 
-		if (p->speaks &&
+		if (p->speaks && !(p->unsaved && s->kind->may_forget) &&
 		    (p->state.digest == s->own.digest || !outranks(&p->state, &s->own)))
 			p->confirmed_ns = max_u64(p->confirmed_ns, p->echo_ns);
 		if (confirming >> n & 1)

@@ -52,6 +52,7 @@ struct paxos_kind {
 	/* Optional: write and read up to PAXOS_CHUNK_BYTES for a peer that has the same text. */
 	uint32_t (*put_note)(struct paxos *s, uint8_t to, uint8_t *data);
 	void (*on_note)(struct paxos *s, const uint8_t *data, uint32_t bytes);
+	bool may_forget; /* an unsaved peer may have lost its state, so it confirms nothing */
 };
 
 struct paxos {

@@ -35,6 +35,7 @@ static void load(struct node_shared *s, bool is_new)
 	}
 	s->is_active = true;
 	if (rc < 0) { /* the peers supply the text */
+		s->has_forgotten = s->paxos.unsaved = true;
 		log_event(LOG_LEVEL_WARNING, "shared_unreadable", "file=\"%s\" errno=%d", path,
 			  -rc);
 		return;
@@ -47,7 +48,9 @@ static void load(struct node_shared *s, bool is_new)
 int node_shared_start(struct node_shared *s, const struct node *node, const struct keyring *keys,
 		      struct problem *p)
 {
-	static const struct paxos_kind kind = { .label = "cairn shared config", .adopt = set_text };
+	static const struct paxos_kind kind = { .label = "cairn shared config",
+						.adopt = set_text,
+						.may_forget = true };
 	uint8_t seed[CRYPTO_SECRET_BYTES];
 	char path[SHARED_PATH_BYTES];
 
@@ -113,11 +116,25 @@ static void save(struct node_shared *s)
 	s->save_ns = rc < 0 ? s->paxos.now_ns + RETRY_NS : 0;
 }
 
+/* Returns true if the node has caught up with another member of every majority, or with all. */
+static bool has_relearned(const struct paxos *paxos)
+{
+	uint32_t heard = paxos_reachable(paxos), intact = heard & ~(1u << paxos->node);
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		intact &= ~((uint32_t)paxos->peer[n].unsaved << n);
+	return paxos->cluster.voters != 0 && paxos->fetch.digest == 0 &&
+	       (!paxos_is_quorum(paxos, ~intact) || (paxos->cluster.voters & ~heard) == 0);
+}
+
 void node_shared_advance(struct node_shared *s)
 {
 	struct paxos *paxos = &s->paxos;
 
 	paxos_catch_up(paxos);
+	s->has_forgotten = s->has_forgotten && !has_relearned(paxos);
+	if (s->has_forgotten)
+		return;
 	if (paxos_run_round(paxos, has_proposal(s)))
 		must(set_text(paxos, s->proposal.text, (uint32_t)strlen(s->proposal.text)));
 	if (paxos->unsaved && paxos->now_ns >= s->save_ns)

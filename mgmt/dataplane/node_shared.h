@@ -15,6 +15,7 @@ struct node_shared {
 	const struct keyring *keys;
 	uint64_t cluster;
 	bool is_active;
+	bool has_forgotten; /* the state file is unreadable, and the node does not vote yet */
 	struct shared_state stored, proposal;
 	uint64_t proposal_end_ns;
 	uint64_t save_ns; /* when to retry a failed save, or 0 */

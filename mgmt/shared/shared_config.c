@@ -124,14 +124,35 @@ bool shared_config_is_host(const char *host)
 	return true;
 }
 
+/* Keeps as many backups as `other`, and for as long. 0 keeps all. */
+static void extend_retention(json_t *merged, const json_t *other)
+{
+	json_int_t a = number(merged, "keep"), b = number(other, "keep");
+	json_int_t every_s = max_i64(number(merged, "every_s"), 1);
+
+	b = max_i64(b, (b * number(other, "every_s") + every_s - 1) / every_s);
+	json_object_set_new(merged, "keep", json_integer(a == 0 || b == 0 ? 0 : max_i64(a, b)));
+}
+
+static void add_recipient(json_t *recipients, json_t *key)
+{
+	for (size_t i = 0; i < json_array_size(recipients); i++)
+		if (json_equal(json_array_get(recipients, i), key))
+			return;
+	if (json_array_size(recipients) < BACKUPS_RECIPIENTS_MAX)
+		json_array_append(recipients, key);
+}
+
 json_t *shared_config_merge_schedules(const json_t *cluster, const json_t *own)
 {
 	bool own_wins = !cluster || number(own, "requested_s") > number(cluster, "requested_s");
+	const json_t *other = own_wins ? cluster : own;
+	const json_t *keys = json_object_get(other, "recipients");
 	json_t *merged = json_deep_copy(own_wins ? own : cluster);
-	json_int_t a = number(cluster, "keep"), b = number(own, "keep");
 
-	if (cluster) /* 0 retains all backups */
-		json_object_set_new(merged, "keep",
-				    json_integer(a == 0 || b == 0 ? 0 : max_i64(a, b)));
+	if (other)
+		extend_retention(merged, other);
+	for (size_t i = 0; i < json_array_size(keys); i++)
+		add_recipient(json_object_get(merged, "recipients"), json_array_get(keys, i));
 	return merged;
 }

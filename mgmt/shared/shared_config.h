@@ -67,7 +67,7 @@ bool shared_config_is_host(const char *host);
 
 /*
  * Combines the schedules that two nodes had before they shared one, and returns a new reference.
- * The later one wins, but retains as many backups as either did. `cluster` may be NULL.
+ * The later one wins, but with the retention and the recipients of both. `cluster` may be NULL.
  */
 json_t *shared_config_merge_schedules(const json_t *cluster, const json_t *own);
 

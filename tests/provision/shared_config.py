@@ -77,7 +77,6 @@ def test_minority(_build, desk, servers):
     desk.shell("cairnctl config set metrics.listen=127.0.0.1:7391")
     refused(desk, servers, "cairnctl config set cpu.idle=spin", 6, "needs a rolling restart")
     await_certificates(desk, "first", "first")
-    check_secrets(desk, servers[0])
     backups = stored(desk)
     expect(len(backups) == 2, f"the outdated schedule would delete one of {backups}")
 
@@ -86,7 +85,12 @@ def test_minority(_build, desk, servers):
     servers[0].shell("systemctl stop cairn")
     # The returning node cannot replace its schedule at first.
     servers[2].shell("mkdir /etc/cairn/backups.json.new && systemctl start test-sshd")
-    on_all(servers, lambda server: server.shell("systemctl start cairn"))
+    # Nor may it form a majority with a node that has lost the change.
+    servers[1].shell("truncate -s 40 /var/lib/cairn/shared.state")
+    on_all(servers[1:], lambda server: server.shell("systemctl start cairn"))
+    expect("CAIRN-0950" in servers[2].shell("echo {} | cairnctl provision schedule").stdout,
+           "no majority confirms the outdated schedule")
+    servers[0].shell("systemctl start cairn")
     until(lambda: all(code in servers[2].shell("cairnctl health", code=None).stderr
                       for code in ("CAIRN-0197", "CAIRN-0951")), 180, "the node refuses to prune")
     servers[2].shell("rmdir /etc/cairn/backups.json.new")
@@ -95,6 +99,7 @@ def test_minority(_build, desk, servers):
     await_certificates(desk, "first", "first", "first")
     until(lambda: ":7391" in desk.shell("cairnctl config get metrics --node node2").stdout, 120,
           "the node has the setting that it missed")
+    check_secrets(desk, servers[0])
 
 
 def test_wipe(_build, desk, servers):
@@ -135,6 +140,7 @@ def test_migration(build, desk, servers):
                "CAIRN_CONFIG_DIR=stale cairnctl backups schedule far:cairn --keep 30")
     expect("0.4.0" in desk.shell("cairnctl cluster info").stdout, "the old release is running")
 
+    desk.shell("cp /usr/bin/cairnctl .")
     install(desk, "cairn-tools")
     refused(desk, [], "CAIRN_CONFIG_DIR=stale cairnctl backups stop", 6, "cannot reach node2")
     expect("warning: the next backup replaces" in desk.shell(
@@ -154,7 +160,7 @@ def test_migration(build, desk, servers):
     await_keep(desk, 40)
     await_certificates(desk, "second", "second", "second")
     expect(stored(desk) > backups, "no backup was deleted")
-    desk.shell("cairnctl backups verify")
+    desk.shell("cairnctl backups verify && ./cairnctl backups stop")
 
 
 def test(build, names):

@@ -10,8 +10,7 @@
 #include "mgmt/cairnctl/backups/backups.h"
 #include "mgmt/cairnctl/provision/fleet.h"
 #include "mgmt/cli/backup_store.h"
-
-#define BACKUPS_RECIPIENTS_MAX 24u
+#include "mgmt/common/backup_schedule.h"
 
 void backups_set_number(json_t *schedule, const char *name, uint64_t value);
 const char *backups_interval_text(uint64_t seconds);
@@ -59,7 +58,10 @@ int backups_seal(const char *host, const json_t *schedule, const json_t *descrip
  */
 int backups_run_once(json_t *schedule, const char *config, struct fleet_host *host);
 
-/* Fails unless the node with this configuration file has this schedule and has missed no change. */
+/*
+ * Checks that the node with this configuration file has this schedule and has missed no change.
+ * Returns CTL_EXIT_CONFLICT if the schedule is outdated, or CTL_EXIT_FAILED if that is unknown.
+ */
 int backups_confirm_schedule(const char *config, const json_t *schedule);
 
 /* Waits until one of the daemons reports a backup that started at requested_s or later. */

@@ -245,7 +245,8 @@ static int do_work(struct run *r)
 		return CTL_EXIT_OK;
 	}
 	rc = list(r); /* the previous holder may have just finished */
-	if (!rc && is_due(r) && !(rc = confirm(r)))
+	/* Without a majority's confirmation, only the deletions must wait. */
+	if (!rc && is_due(r) && (rc = confirm(r)) != CTL_EXIT_CONFLICT)
 		rc = take(r);
 	if (rc)
 		return rc;

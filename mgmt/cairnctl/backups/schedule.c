@@ -218,6 +218,11 @@ static int take_locally(const char *config)
 	json_t *schedule = load_locally(config);
 	int rc = schedule ? backups_confirm_schedule(config, schedule) : backups_fail_unscheduled();
 
+	if (rc == CTL_EXIT_FAILED) {
+		output_note("taking the backup without deleting older ones");
+		backups_set_number(schedule, "keep", 0);
+		rc = CTL_EXIT_OK;
+	}
 	return rc ? rc : backups_run_once(schedule, config, NULL);
 }
 
@@ -289,12 +294,15 @@ static int take_scheduled(const struct ctl_call *call)
 	rc = find_nodes(call, &n);
 	if (!rc)
 		rc = choose_node(&n);
-	if (!rc && json_object_get(n.status, SHARED_FIELD)) /* any node may take the backup */
-		rc = publish_open(call, &n.at);
 	if (!rc)
 		rc = load_schedule(&n, &schedule);
 	if (!rc && !schedule)
 		return backups_fail_unscheduled();
+	/* Any node may take the backup of a shared schedule. */
+	if (!rc && json_object_get(n.status, SHARED_FIELD) && json_object_get(schedule, "rclone")) {
+		rc = publish_open(call, &n.at);
+		rc = rc ? rc : step(&n, NULL, NULL);
+	}
 	return rc ? rc : install(&n, schedule, NULL);
 }
 

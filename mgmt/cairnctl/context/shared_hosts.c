@@ -8,7 +8,10 @@
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/shared/shared_config.h"
+
+#define RETRY_MS 3600000u
 
 static const char *host_at(const json_t *hosts, uint64_t node)
 {
@@ -106,7 +109,7 @@ void shared_hosts_offer(json_t *context, const char *host, const json_t *status)
 		json_object_del(context, "offered");
 		return;
 	}
-	offer = pool_text("%s%llu", offer, (unsigned long long)ask_number(context, "revision"));
+	offer = pool_text("%s%llu", offer, (unsigned long long)clock_unix_ms() / RETRY_MS);
 	if (strcmp(offer, ask_text(context, "offered", "")) != 0)
 		(void)shared_hosts_record(host, status, names, false);
 	json_object_set_new(context, "offered", json_string(offer));

@@ -16,7 +16,7 @@
  */
 void shared_hosts_learn(json_t *context, const char *host, const json_t *status);
 
-/* Supplies the hosts that the cluster lacks. It tries only once for each member list. */
+/* Supplies the hosts that the cluster lacks. After a failure, it tries once an hour. */
 void shared_hosts_offer(json_t *context, const char *host, const json_t *status);
 
 /* Stores `names`, which has a host or NULL for each node ID. Prints nothing. */

@@ -64,7 +64,9 @@ static json_t *run_as_root(const json_t *request, bool appliance)
 	/* Children inherit the lock, so a new step also waits for those of an interrupted one. */
 	int lock = open(LOCK_PATH, O_RDWR | O_CREAT, 0600);
 
-	if (lock < 0 || TEMP_FAILURE_RETRY(flock(lock, LOCK_EX)) < 0)
+	/* Even cairnctl status may run "share", which changes nothing on this machine. */
+	if (lock < 0 ||
+	    (strcmp(name, "share") != 0 && TEMP_FAILURE_RETRY(flock(lock, LOCK_EX)) < 0))
 		return step_error(CTL_EXIT_FAILED, "CAIRN-0925", "make /run writable",
 				  pool_text("cannot lock " LOCK_PATH ": %s", strerror(errno)));
 	m.appliance = appliance;

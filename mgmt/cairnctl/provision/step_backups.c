@@ -96,6 +96,15 @@ static json_t *install_schedule(const char *path, const json_t *schedule)
 				    pool_text("cannot change %s: %s", path, strerror(-rc)));
 }
 
+/* A request for a backup conflicts with no other change. */
+static bool have_same_options(const json_t *current, const json_t *previous)
+{
+	json_t *copy = pool_keep(json_deep_copy(previous));
+
+	json_object_set(copy, "requested_s", json_object_get(current, "requested_s"));
+	return json_equal(copy, current);
+}
+
 static json_t *fail_superseded(void)
 {
 	return step_error(
@@ -120,8 +129,11 @@ static json_t *access_schedule(const struct step_machine *m, json_t *install,
 		error = install_schedule(path, install);
 	if (error)
 		return error;
-	if (install && previous && json_is_object(current) && !json_equal(current, previous))
+	if (install && previous && json_is_object(current) && !have_same_options(current, previous))
 		return fail_superseded();
+	if (previous && !json_equal(current, previous) &&
+	    ask_number(current, "requested_s") > ask_number(install, "requested_s"))
+		json_object_set(install, "requested_s", json_object_get(current, "requested_s"));
 	if (!json_is_object(current) &&
 	    shared_config_is_applied(&m->config, &shared, BACKUP_SCHEDULE_FILE))
 		current = pool_keep(json_load_file(path, 0, NULL));
@@ -148,9 +160,15 @@ json_t *step_schedule(struct step_machine *m, const json_t *request)
 				       strtoull(step_cluster(m), NULL, 16), &existing);
 	if (error)
 		return error;
-	json_t *response = access_schedule(m, json_object_get(request, "install"),
-					   json_object_get(request, "previous"));
+	json_t *response;
+	unsigned attempts = 0;
 
+	do
+		response = access_schedule(m, json_object_get(request, "install"),
+					   json_object_get(request, "previous"));
+	while (ask_number(json_object_get(response, CTL_FIELD_ERROR), "exit") ==
+		       CTL_EXIT_CONFLICT &&
+	       ++attempts < NODES_MAX);
 	json_object_update_new(response, json_pack("{s:s, s:I, s:I}", "cluster", step_cluster(m),
 						   "now_s", (json_int_t)(clock_unix_ms() / 1000),
 						   "existing", (json_int_t)existing));

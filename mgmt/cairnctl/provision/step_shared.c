@@ -47,6 +47,24 @@ static bool have_same(json_t *names, const json_t *a, const json_t *b)
 	return true;
 }
 
+/* Release 0.4.0 sends one change to all nodes concurrently, so an equal value also counts. */
+static bool is_stored(json_t *entries, const struct shared_config *before,
+		      const struct shared_config *now)
+{
+	const char *name;
+	json_t *entry;
+
+	json_object_foreach(entries, name, entry)
+	{
+		if (json_equal(shared_config_get(before, name, "id"),
+			       shared_config_get(now, name, "id")) ||
+		    !json_equal(json_object_get(entry, "value"),
+				shared_config_get(now, name, "value")))
+			return false;
+	}
+	return true;
+}
+
 static json_t *fail_proposal(int error)
 {
 	if (error == EFBIG)
@@ -67,7 +85,7 @@ json_t *step_publish(const struct config *c, const struct shared_config *shared,
 	     clock_sleep_ms(POLL_MS)) {
 		if (!try_read(c, shared->status.confirmed_ns, &now))
 			continue;
-		if (have_same(entries, now.entries, entries))
+		if (is_stored(entries, shared, &now))
 			return pool_keep(
 				json_pack("{s:I}", "revision",
 					  (json_int_t)ask_number(now.entries, "revision")));

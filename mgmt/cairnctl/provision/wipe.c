@@ -37,18 +37,17 @@ int wipe_hosts(struct fleet_host *hosts, size_t count, const char *cluster)
 	return rc;
 }
 
-/* A new node may have reused the ID, and a member's name or address may be changing. */
+/* A new node may have reused the ID. A copy of the cluster may have its ID but other members. */
 static bool is_member(const struct fleet_host *host, const json_t *status)
 {
-	const json_t *member = members_at(status, host->node);
+	const json_t *member = members_at(status, host->node), *own = context_query(host->name);
 
-	if (!member)
-		return false;
-	const json_t *own = context_query(host->name);
-
-	return !json_is_true(json_object_get(member, "heard")) ||
-	       strcmp(ask_text(member, "address", ""), plan_ip(host)) == 0 ||
-	       json_is_true(json_object_get(json_object_get(own, CTL_FIELD_CLUSTER), "quorum"));
+	if (json_is_true(json_object_get(json_object_get(own, CTL_FIELD_CLUSTER), "quorum")) &&
+	    !members_state_is(own, CTL_NODE_REMOVED) && !members_state_is(own, CTL_NODE_LEAVING) &&
+	    members_at(own, host->node) && !members_state_is(own, CTL_NODE_OTHER))
+		return true;
+	return member && (!json_is_true(json_object_get(member, "heard")) ||
+			  strcmp(ask_text(member, "address", ""), plan_ip(host)) == 0);
 }
 
 /* Succeeds only if the cluster no longer needs the host's data. */
@@ -67,10 +66,11 @@ static int check_removed(struct fleet_host *host, const json_t *status)
 				   context_cluster_of(status));
 	plan_recall(host);
 	if (is_member(host, status))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0953",
-				   "remove its node first, with cairnctl node remove",
-				   "%s has the ID of the member %s; nothing was changed",
-				   host->name, members_name(status, host->node));
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0953",
+			"remove its node first, with cairnctl node remove",
+			"%s has the ID of the member %s; nothing was changed", host->name,
+			ask_text(members_at(status, host->node), "name", plan_node_name(host)));
 	return CTL_EXIT_OK;
 }
 
@@ -104,6 +104,11 @@ int provision_wipe(const struct ctl_call *call)
 	int rc = ask_cluster(call, &status);
 
 	pool_keep(status);
+	/* A lab that was made for a backup has the ID of the original cluster. */
+	if (!rc && !args_option(call, "hosts"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0930",
+				   "pass --context NAME or --hosts LIST",
+				   "'node wipe' needs the host of a remaining node");
 	if (!rc)
 		rc = fleet_inspect(&host, STEP_DATA_DEFAULT);
 	if (!rc && fleet_state_is(&host, STEP_BLANK))

@@ -24,8 +24,10 @@ static void report(struct daemon *d, const char *event, const char *text)
 
 /* Offers the node's schedule from before the cluster shared one. Returns true until that is done.
  */
-static bool offer_schedule(const struct config *c, const struct shared_config *s)
+static bool offer_schedule(struct daemon *d)
 {
+	const struct shared_config *s = &d->follow.shared;
+	const struct config *c = &d->config;
 	const json_t *current = shared_config_get(s, BACKUP_SCHEDULE_FILE, "value");
 	char path[PATH_MAX];
 
@@ -45,6 +47,13 @@ static bool offer_schedule(const struct config *c, const struct shared_config *s
 		json_object_set_new(entry, "adopted", json_true());
 		(void)shared_config_propose(c, s, entries);
 		json_decref(entries);
+	}
+	json_object_del(merged, "requested_s");
+	json_object_del(own, "requested_s");
+	if (merged && !offers && !json_equal(merged, own) && !d->follow.has_merged) {
+		d->follow.has_merged = true;
+		report(d, "schedule_merged",
+		       "the nodes' schedules differed; check cairnctl backups status");
 	}
 	json_decref(merged);
 	json_decref(own);
@@ -180,7 +189,7 @@ static bool apply_files(struct daemon *d)
 	if (f->digest == f->shared.status.digest)
 		return true;
 	if (!apply_file(d, SHARED_CERTIFICATE) || !apply_file(d, SHARED_CLIENT_CA) ||
-	    offer_schedule(&d->config, &f->shared) || !apply_file(d, BACKUP_SCHEDULE_FILE))
+	    offer_schedule(d) || !apply_file(d, BACKUP_SCHEDULE_FILE))
 		return false;
 	f->digest = f->shared.status.digest;
 	f->revision = json_integer_value(json_object_get(f->shared.entries, "revision"));

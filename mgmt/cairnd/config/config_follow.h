@@ -11,6 +11,7 @@
 /* Zero-initialise it. It belongs to cairnd's only thread. */
 struct config_follow {
 	bool is_active;
+	bool has_merged;	     /* the event schedule_merged has been logged */
 	struct shared_config shared; /* as last read */
 	json_int_t revision;	     /* whose files the node has written */
 	uint64_t digest;	     /* of that revision */

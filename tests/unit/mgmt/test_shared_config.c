@@ -134,6 +134,25 @@ static void merged_schedule_retains_the_most(void **state)
 	}
 }
 
+/* In release 0.4.0, `backups take` could make an outdated node's schedule the latest. */
+static void merged_schedule_keeps_all_recipients_and_the_longest_period(void **state)
+{
+	const char *format = "{s:i, s:i, s:i, s:[s, s*]}";
+	json_t *old = json_pack(format, "requested_s", 1, "keep", 7, "every_s", 24, "recipients",
+				"a", "b");
+	json_t *new = json_pack(format, "requested_s", 2, "keep", 7, "every_s", 5, "recipients",
+				"a", NULL);
+	json_t *merged = shared_config_merge_schedules(old, new);
+	json_t *again = shared_config_merge_schedules(merged, old);
+
+	(void)state;
+	assert_int_equal(json_integer_value(json_object_get(merged, "keep")), 34);
+	assert_true(json_equal(json_object_get(merged, "recipients"),
+			       json_object_get(old, "recipients")));
+	assert_true(json_equal(again, merged));
+	json_decref(json_pack("[oooo]", old, new, merged, again));
+}
+
 static void renewal_keeps_the_listener_and_the_client_ca(void **state)
 {
 	json_t *settings =
@@ -165,6 +184,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_reused_id_inherits_nothing, setup, teardown),
 		cmocka_unit_test_setup_teardown(oversized_proposal_is_refused, setup, teardown),
 		cmocka_unit_test(merged_schedule_retains_the_most),
+		cmocka_unit_test(merged_schedule_keeps_all_recipients_and_the_longest_period),
 		cmocka_unit_test(renewal_keeps_the_listener_and_the_client_ca),
 		cmocka_unit_test(hosts_are_plain_names),
 	};
