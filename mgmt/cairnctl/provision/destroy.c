@@ -100,10 +100,10 @@ int provision_destroy(const struct ctl_call *call)
 
 	if (rc)
 		return rc;
-	d.cluster = ask_text(d.context, "cluster", "");
 	context_use_ssh(d.context);
 	ssh_share();
 	refresh(d.context);
+	d.cluster = ask_text(d.context, "cluster", "");
 	const json_t *nodes = json_object_get(d.context, "nodes");
 
 	for (size_t i = 0; i < json_array_size(nodes) && !rc; i++)
