@@ -27,6 +27,21 @@ bool sim_loss_has_alarm(const struct sim *s)
 	return false;
 }
 
+bool sim_loss_alarm_remains(const struct sim *s, uint8_t node)
+{
+	uint64_t since_ns = max_u64(s->disturbed_ns, s->availability.start_ns);
+	bool is_calm = s->availability.active || s->phase != PHASE_FAULTS || s->remedy.is_active;
+
+	if (!is_alarmed(s, node))
+		return false;
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		is_calm &= s->node[n].up;
+		since_ns = max_u64(since_ns, s->node[n].ready_ns);
+	}
+	return sim_node_service(s, node)->evidence.is_final ||
+	       (is_calm && s->now_ns > since_ns + 2 * sim_loss_settle_ns(s));
+}
+
 static uint8_t rolled_back(const struct sim *s)
 {
 	uint8_t set = 0;
@@ -230,7 +245,7 @@ void sim_loss_poll(struct sim *s, uint8_t node)
 	look_exposure(s, node, &m->view);
 	loss->is_possible &= rolled_back(s) != 0;
 	if (is_alarmed(s, node) && !loss->has_begun)
-		check_cause(s, node, m->evidence.is_final);
+		check_cause(s, node, sim_loss_alarm_remains(s, node));
 }
 
 /* ---- who has evidence ------------------------------------------------------------------------ */

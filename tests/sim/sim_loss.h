@@ -67,6 +67,9 @@ bool sim_loss_explains_any(struct sim *s, const char *violation);
 /* Test whether a running node stays out because it has evidence. */
 bool sim_loss_has_alarm(const struct sim *s);
 
+/* Test whether the alarm is final, or has lasted although all nodes run. */
+bool sim_loss_alarm_remains(const struct sim *s, uint8_t node);
+
 /* Return the time that a cluster needs to resume, including its wait for missing nodes. */
 uint64_t sim_loss_settle_ns(const struct sim *s);
 void sim_loss_end_faults(struct sim *s);

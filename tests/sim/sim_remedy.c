@@ -95,7 +95,7 @@ static void attend(struct sim *s, uint8_t node)
 
 	if (m && membership_leads(m))
 		s->service.newest = m->agreed;
-	if (m && m->evidence.is_final)
+	if (sim_loss_alarm_remains(s, node))
 		rejoin(s, node);
 	else if (m && n->disk_error_ns <= s->now_ns)
 		sim_node_crash(s, node);
