@@ -408,6 +408,9 @@ static int check_selection(struct restore *re, const struct ctl_call *call)
 	re->force = args_option(call, "force") != NULL;
 	re->logs = (struct restore_logs) { &re->pipe, re->force, .verified = true };
 	re->space = (struct restore_space) { call, re->pipe.target.client, .force = re->force };
+	if (!rc && re->force && args_option(call, "missing"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0434", fix,
+				   "--missing cannot be combined with --force");
 	if (rc || re->force || args_option(call, "missing"))
 		return rc;
 	if (re->existing.keys.count != 0)

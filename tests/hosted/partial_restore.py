@@ -47,6 +47,7 @@ def prefixes(lab):
     expect((totals["add"], totals["overwrite"], totals["identical"]) == (2, 2, 1), f"{totals}")
     expect(plan(lab, *selection, "--missing") ==
            ["add key app/a/deleted", "keep key app/a/changed"], "the plan for --missing")
+    lab.ctl(*RESTORE, *selection, "--missing", "--force", code=2)
     lab.ctl(*RESTORE, *selection, "--missing", code=0)
     expect(contents(lab) == {**before, "app/a/deleted": "saved"}, "only one key was added")
     expect(plan(lab, *selection, "--force") == ["overwrite key app/a/changed"], "the plan")
