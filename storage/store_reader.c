@@ -6,6 +6,7 @@
  */
 #include "storage/store_reader.h"
 
+#include "replication/core/space/hosted_space.h"
 #include "replication/core/value_meta.h"
 #include "storage/blob_pool.h"
 #include "storage/record.h"
@@ -219,4 +220,49 @@ bool store_reader_is_unchanged(const struct store_copy *copy)
 	return load_shape(mark->entry) == mark->shape &&
 	       op_ts_same(load_ts(mark->entry), mark->ts) &&
 	       __atomic_load_n(mark->move_counter, __ATOMIC_RELAXED) == mark->moves;
+}
+
+/* The store allocates entries in order, and only those that it has never used have no shape. */
+static uint64_t used_entries(const struct store_reader *r)
+{
+	uint64_t low = 0, high = r->layout.entry_count;
+
+	while (low < high) {
+		uint64_t middle = low + (high - low) / 2;
+
+		if (load_shape(&r->index.entries[middle]) != 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+static void sample_entry(const struct store_reader *r, const struct entry *e,
+			 struct store_sample *sample)
+{
+	uint64_t shape = load_shape(e), at = blob_offset(r, e);
+	struct entry seen = { .version = load_ts(e).version };
+
+	memcpy((uint8_t *)&seen + SHAPE_AT, &shape, sizeof(shape));
+	if (!entry_exists(&seen) || at > r->bytes ||
+	    (uint64_t)seen.key_bytes + seen.value_bytes > r->bytes - at ||
+	    hosted_owns_key(r->memory + at, seen.key_bytes))
+		return;
+	sample->keys++;
+	sample->timed += seen.value_bytes >= META_HEAD_BYTES &&
+			 value_is_timed(seen.flags, r->memory + at + seen.key_bytes);
+}
+
+/* A fixed stride could coincide with a pattern in which a client created its keys. */
+void store_reader_sample(const struct store_reader *r, uint32_t count, struct store_sample *sample)
+{
+	uint64_t used = used_entries(r), parts = min_u64(count, used);
+
+	for (uint64_t i = 0; i < parts; i++) {
+		uint64_t start = used * i / parts, end = used * (i + 1) / parts;
+		uint64_t random = store_layout_hash(&r->layout, (const uint8_t *)&i, sizeof(i));
+
+		sample_entry(r, &r->index.entries[start + random % (end - start)], sample);
+	}
 }

@@ -6,6 +6,7 @@
 #include "dataplane/client/handle/direct.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/os/clock.h"
+#include "mgmt/redis/store/backend_sample.h"
 
 #define REFRESH_NS  (50 * ALARM_MS)   /* interval for rereading the node's files while busy */
 #define CLEANUP_NS  (2000 * ALARM_MS) /* after a transaction's timeout */
@@ -150,6 +151,11 @@ enum backend_direct backend_read_direct(struct backend *b, struct text *names, u
 void backend_prefetch(struct backend *b, const struct text *names, uint32_t count)
 {
 	local_store_prefetch(&b->store, names, count);
+}
+
+double backend_ttl_share(struct backend *b)
+{
+	return local_store_ttl_share(&b->store, b->alarms->now_ns);
 }
 
 uint32_t backend_shard_count(const struct backend *b)

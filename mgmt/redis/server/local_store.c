@@ -14,6 +14,9 @@
 #include "replication/core/slot.h"
 #include "replication/core/txn/lock.h"
 
+#define SAMPLE_ENTRIES 1024u
+#define SAMPLE_NS      1000000000ull /* some clients send INFO on every connection */
+
 struct local_key {
 	const struct store_reader *reader;
 	uint16_t shard;
@@ -319,4 +322,17 @@ enum backend_direct local_store_read(struct local_store *s, const struct control
 		keys[i] = (struct text) { k->copy.value, k->copy.value_bytes };
 	}
 	return BACKEND_DIRECT_OK;
+}
+
+double local_store_ttl_share(struct local_store *s, uint64_t now_ns)
+{
+	const struct local_mapping *m = s->mapping;
+
+	if (m && m->count != 0 && now_ns >= s->sample_due_ns) {
+		s->sample_due_ns = now_ns + SAMPLE_NS;
+		s->sample = (struct store_sample) { 0 };
+		for (uint32_t i = 0; i < m->count; i++)
+			store_reader_sample(&m->reader[i], SAMPLE_ENTRIES / m->count, &s->sample);
+	}
+	return (double)s->sample.timed / max_u32(s->sample.keys, 1);
 }

@@ -25,6 +25,8 @@ struct local_store {
 	const struct config *config;
 	struct local_mapping *mapping; /* NULL while no dataplane has been reached */
 	struct local_scratch *scratch; /* lasts until the process exits */
+	struct store_sample sample;
+	uint64_t sample_due_ns;
 };
 
 void local_store_init(struct local_store *s, const struct config *config);
@@ -41,5 +43,8 @@ void local_store_prefetch(struct local_store *s, const struct text *keys, uint32
 /* Implements backend_read_direct(). */
 enum backend_direct local_store_read(struct local_store *s, const struct control_region *control,
 				     struct text *keys, uint32_t count);
+
+/* Implements backend_ttl_share(). */
+double local_store_ttl_share(struct local_store *s, uint64_t now_ns);
 
 #endif

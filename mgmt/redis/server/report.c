@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "mgmt/common/log.h"
+#include "mgmt/redis/gateway/pubsub/notifications.h"
 #include "mgmt/redis/server/cluster.h"
 
 #define INTERVAL_NS (250 * ALARM_MS)
@@ -56,6 +57,17 @@ static void log_refusals(struct acl *acl)
 	}
 }
 
+/* One line per process, whichever thread has the subscriber. */
+static void log_keyspace_subscriber(void)
+{
+	static atomic_flag is_logged = ATOMIC_FLAG_INIT;
+
+	if (pubsub_had_keyspace_subscriber() && !atomic_flag_test_and_set(&is_logged))
+		log_event(LOG_LEVEL_WARNING, "keyspace_subscription",
+			  "message=\"a client subscribed to keyspace notifications, which the "
+			  "gateway does not send; use a hosted database with --keyspace-events\"");
+}
+
 static void publish(struct alarm *t)
 {
 	struct reporter *r = CONTAINER(t, struct reporter, alarm);
@@ -99,6 +111,7 @@ static void publish(struct alarm *t)
 		report.routed[reason] = cluster_routed(g->queues.backend, reason);
 	seqlock_write(&r->slot->seq, r->slot->word, &report, sizeof(report));
 	log_refusals(&g->acl);
+	log_keyspace_subscriber();
 	alarm_set(&g->alarms, t, INTERVAL_NS);
 }
 

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "mgmt/redis/store/backend_sample.h"
 #include "replication/core/number.h"
 
 #define STEP_NS	   200000u
@@ -689,4 +690,10 @@ struct text rig_await(struct rig_client *c)
 		rig_listen(c);
 	}
 	return reply;
+}
+
+double backend_ttl_share(struct backend *b)
+{
+	(void)b;
+	return 0;
 }

@@ -9,6 +9,7 @@
 #include "mgmt/redis/gateway/connection/basics.h"
 #include "mgmt/redis/gateway/execution/eval.h"
 #include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/store/backend_sample.h"
 
 #define NS_PER_S 1000000000u
 
@@ -206,13 +207,15 @@ static void consensus(struct gateway *g, struct buffer *out)
 	       TOTAL(g, count.direct[BACKEND_DIRECT_UNAVAILABLE]));
 }
 
-/* Counting by database would take a full scan. Tools require the two TTL fields. */
+/* Counting by database would take a full scan. As in Redis, an avg_ttl of 0 means unknown. */
 static void keyspace(struct gateway *g, struct buffer *out)
 {
 	uint64_t keys = backend_facts(g->queues.backend, 0).keys;
+	double expires = (double)keys * backend_ttl_share(g->queues.backend);
 
 	if (keys > 0)
-		buffer_printf(out, "db0:keys=%" PRIu64 ",expires=0,avg_ttl=0\r\n", keys);
+		buffer_printf(out, "db0:keys=%" PRIu64 ",expires=%.0f,avg_ttl=0\r\n", keys,
+			      expires);
 }
 
 static const struct section {

@@ -3,6 +3,7 @@
 
 #include "mgmt/redis/gateway/admin/sentinel.h"
 #include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/gateway/pubsub/notifications.h"
 
 _Static_assert(PUBSUB_KINDS == CENSUS_KINDS, "the census stores the kind");
 
@@ -61,6 +62,19 @@ static bool is_guest(struct table_entry *subscribed)
 	return CONTAINER(subscribed, struct subscription, entry)->topic->is_guest;
 }
 
+static atomic_bool had_keyspace_subscriber;
+
+bool pubsub_had_keyspace_subscriber(void)
+{
+	return had_keyspace_subscriber;
+}
+
+static bool is_keyspace_channel(struct text name)
+{
+	return text_begins(name, text_of("__keyspace")) ||
+	       text_begins(name, text_of("__keyevent")) || text_begins(name, text_of("__key*"));
+}
+
 static void subscribe(struct connection *c, enum pubsub_kind kind, struct text name, bool as_guest)
 {
 	struct pubsub *p = &c->gateway->pubsub;
@@ -95,6 +109,8 @@ static void subscribe(struct connection *c, enum pubsub_kind kind, struct text n
 	list_add(&p->pages[hash % CENSUS_PAGES], &t->page);
 	census_touch(&p->census, hash % CENSUS_PAGES);
 	p->bus.listens = true;
+	if (is_keyspace_channel(name))
+		had_keyspace_subscriber = true;
 }
 
 static void unsubscribe(struct connection *c, enum pubsub_kind kind, struct table_entry *e)
