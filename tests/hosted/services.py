@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """services.py BUILD_DIR [PART...]: a hosted database beside the gateway: Sentinel names, the
 command line, an evicting cache, and the figures of redis_exporter."""
-import contextlib
 import itertools
 import os
 import re
@@ -90,34 +89,11 @@ def cache(lab):
     expect(not database.problem(0), database.problem(0))
 
 
-def buffers(lab):
-    """Incomplete commands that add up to more than the budget do not empty a cache."""
-    database = lab.create("cache", "--memory", "16MiB", "--eviction", "allkeys-lru")
-    with database.connect() as client, contextlib.ExitStack() as stack:
-        client.says("OK", "SET", "largest", bytes(4 << 20))
-        expect(len(client("GETDEL", "largest")) == 4 << 20, "the largest value still fits")
-        client.many([("SETRANGE", n, 10000, "x") for n in range(1000)])
-        for _ in range(40):
-            with contextlib.suppress(ConnectionError):
-                stack.enter_context(database.connect()).socket.sendall(
-                    b"*2\r\n$4\r\nECHO\r\n$500000\r\n" + bytes(499000))
-        until(lambda: int(client.info()["evicted_clients"]) > 0, 30, "clients are disconnected")
-        expect(client("DBSIZE") > 300, f"the cache kept only {client('DBSIZE')} keys")
-        lab.ctl("hosted", "set", "cache", "--eviction", "noeviction", code=0)
-        until(lambda: int(client("CONFIG", "GET", "maxmemory-clients")[1]) == 16 << 20, 30,
-              "without eviction, clients may use the whole budget")
-
-
 def exporter(lab):
     def scrape(target):
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
                 f"http://{listen}/scrape?target=redis://{target}") as page:
             return page.read().decode()
-
-    def has_caught_up():
-        page = scrape(database.address(0))
-        return metric(page, "redis_connected_slave_offset_bytes") == metric(
-            page, "redis_master_repl_offset")
 
     database, listen = lab.create("jobs", "--memory", "24MiB"), f"127.0.0.1:{free_port()}"
     lab.children.append(subprocess.Popen(
@@ -126,19 +102,13 @@ def exporter(lab):
     with database.connect() as client:
         for number in range(100):
             client.says("OK", "SET", number, os.urandom(50000))
-        client.socket.sendall(b"INCR n\r\nWAIT 1 0\r\n")  # the host does not rewrite these
-        expect((client.read(), client.read()) == (1, 1), "a WAIT that blocks is acknowledged")
         until(lambda: int(client.info()["uptime_in_seconds"]) > 5, 30, "the server ages")
     eventually(lambda: expect(metric(scrape(database.address(0)),
                                      "redis_connected_slave_lag_seconds") <= 1, "no lag"))
-    until(has_caught_up, 30, "the replica's offset is that of the primary")
     expect(metric(scrape(database.address(0)), "redis_memory_max_bytes") == 24 << 20, "the budget")
     empty = scrape(lab.redis(0))
     expect(metric(empty, "redis_memory_used_bytes") < 1 << 20, "hosted data does not count")
     with Client(lab.redis(0)) as client:
-        client.many([("SETEX", n, 900, 1) for n in range(50)])
-        until(lambda: 45 <= metric(scrape(lab.redis(0)), "redis_db_keys_expiring") <= 55, 30,
-              "the keys with a TTL are counted")
         for size in 20000, 500:
             next(n for n in itertools.count()
                  if client("SET", f"{size}:{n}", bytes(size)).startswith("OOM"))
@@ -149,7 +119,7 @@ def exporter(lab):
 
 
 def test(build, args):
-    for part in args or ("names", "command_line", "cache", "buffers", "exporter"):
+    for part in args or ("names", "command_line", "cache", "exporter"):
         with Lab(build) as lab:
             lab.up("--nodes", 1)
             globals()[part](lab)

@@ -118,8 +118,7 @@ uint64_t admin_value_bytes_max(const struct host *h)
 /*
  * Clients' buffers count towards maxmemory, so unread replies take memory from the data. Their
  * limit exceeds the largest value and its allocator overhead, so that a slow client can read a
- * popped job. With an eviction policy, they get only half of the budget, or they could evict every
- * key.
+ * popped job.
  */
 static void start_limits(struct host *h)
 {
@@ -129,14 +128,12 @@ static void start_limits(struct host *h)
 	char events[HOSTED_EVENTS_BYTES];
 
 	a->next_limits = wanted_limits(h);
-	unsigned long long clients = a->next_limits.eviction != 0 ? budget / 2 : budget;
-
 	buffer_printf(&a->link.out,
 		      "CONFIG SET maxmemory %llu maxmemory-clients %llu proto-max-bulk-len %llu "
 		      "client-query-buffer-limit %llu repl-timeout 2147483647 "
 		      "client-output-buffer-limit \"normal 0 %llu %u\" "
 		      "maxmemory-policy %s notify-keyspace-events \"%s\"\r\n",
-		      (unsigned long long)a->next_limits.memory_bytes, clients, value, 2 * value,
+		      (unsigned long long)a->next_limits.memory_bytes, budget, value, 2 * value,
 		      budget / 8 * 3, UNREAD_S, hosted_eviction_name(a->next_limits.eviction),
 		      hosted_events_text(&h->definition, events));
 }

@@ -32,8 +32,6 @@ static void end_command(struct changes *c, uint64_t end)
 	if (c->framer.count == 2 && text_is(framer_word(&c->framer, 0), "select") &&
 	    text_integer(framer_word(&c->framer, 1), &database) && database > c->database_max)
 		c->database_max = database;
-	if (c->framer.count == 3 && text_is(framer_word(&c->framer, 0), "replconf"))
-		c->wants_ack = true;
 	if (c->framer.count == 1 && text_is(framer_word(&c->framer, 0), "multi"))
 		c->in_transaction = true;
 	else if (c->framer.count == 1 && text_is(framer_word(&c->framer, 0), "exec"))

@@ -37,7 +37,6 @@ struct changes {
 	struct framer framer;
 	enum changes_gate gate;
 	bool in_transaction;
-	bool wants_ack;	      /* REPLCONF GETACK has arrived; the caller clears this */
 	int64_t database_max; /* the highest number that a SELECT has named */
 };
 

@@ -33,25 +33,6 @@ static bool is_stuck(struct host *h)
 		       2 * hosted_log_bytes_max(&h->definition);
 }
 
-/*
- * INFO reports this offset, and the time since the last message as the lag. The offset need not be
- * durable yet, because the replies to INFO, WAIT and WAITAOF are held until it is.
- */
-static void acknowledge(struct host *h)
-{
-	struct primary *p = &h->primary;
-	unsigned long long offset = p->changes.received;
-
-	if (offset == p->acknowledged)
-		buffer_add(&p->stream.out, text_of("\n"));
-	else
-		buffer_printf(&p->stream.out, "REPLCONF ACK %llu FACK %llu\r\n", offset, offset);
-	link_flush(&p->stream);
-	p->acknowledged = offset;
-	p->changes.wants_ack = false;
-	p->keepalive_ns = h->now_ns + KEEPALIVE_NS;
-}
-
 void primary_tick(struct host *h)
 {
 	struct primary *p = &h->primary;
@@ -62,8 +43,12 @@ void primary_tick(struct host *h)
 		child_open_link(&h->child, &p->barrier);
 	if (p->is_attached && is_stuck(h))
 		discard_transaction(h);
-	if (p->is_attached && h->now_ns >= p->keepalive_ns)
-		acknowledge(h);
+	/* INFO reports the time since a replica last sent something as its lag. */
+	if (p->is_attached && h->now_ns >= p->keepalive_ns) {
+		p->keepalive_ns = h->now_ns + KEEPALIVE_NS;
+		buffer_add(&p->stream.out, text_of("\n"));
+		link_flush(&p->stream);
+	}
 	/* Subscribers wait for the end of a long script, and is_busy must follow its course. */
 	if (p->hold.released_all < p->hold.released || p->is_busy ||
 	    (p->is_attached && admin_busy_ns(h) >= SLOW_NS))
@@ -96,7 +81,10 @@ static void attach(struct host *h)
 			  TEXT_SHOWN(line));
 	p->is_attached = true;
 	link_close(&h->standby.feed);
-	acknowledge(h);
+	/* No WAIT or WAITAOF need block for this replica, because its reply is held anyway. */
+	buffer_printf(&p->stream.out, "REPLCONF ACK %lld FACK %lld\r\n", (long long)INT64_MAX,
+		      (long long)INT64_MAX);
+	link_flush(&p->stream);
 	cluster_tick(h);
 	listeners_tick(h);
 	peers_tick(h);
@@ -112,8 +100,6 @@ static void take_stream(struct host *h)
 	if (input.bytes > 0 && !changes_add(&p->changes, input))
 		host_fail(h, PROBLEM_HOSTED_SERVER_FAILED, "the replication stream is invalid");
 	link_skip(&p->stream, input.bytes);
-	if (p->changes.wants_ack)
-		acknowledge(h);
 	if (p->changes.received - p->changes.complete >= TRANSACTION_BYTES)
 		discard_transaction(h);
 }

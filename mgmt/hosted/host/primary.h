@@ -26,7 +26,6 @@ struct primary {
 	/* Of dialogs.answered_pops: those known to be durable, and those that pops_round covers. */
 	uint64_t durable_pops, covered_pops, pops_round;
 	uint64_t appended_bytes;
-	uint64_t acknowledged;	      /* the offset last reported to the server */
 	uint64_t keepalive_ns;	      /* when the next one is due */
 	uint64_t awaited, awaited_ns; /* the log's end at a sampled time, until it has committed */
 };
