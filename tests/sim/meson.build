@@ -126,6 +126,9 @@ if not meson.is_cross_build()
   # While a node catches up, its peers log only its positions, and must keep compacting.
   test('sim_only_positions', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '369066089214'])
+  # A transaction that reads nothing is retried at a drained node, and must pause between attempts.
+  test('sim_blind_retry', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '975829163383'])
   # A salvage meets an unfinished transaction from before an earlier unsafe recovery.
   test('sim_salvage_after_recovery', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '975829156720'])

@@ -171,6 +171,10 @@ static void read_finish(struct txn_job *j)
 		wanted += txn_item_is_wanted(&j->items[i]);
 		complete &= j->items[i].is_read || !txn_item_is_wanted(&j->items[i]);
 	}
+	/* Without a key to read, no request has taken the pause that precedes a retry. */
+	if (wanted == 0 && j->id == 0 &&
+	    (j->outcome == STATUS_NOT_SERVING || j->outcome == STATUS_BUSY))
+		txn_delay(j, TXN_RETRY_NS);
 	if (!complete)
 		read_missing(j);
 	else if (j->id == 0 && wanted > 1 && !j->reading.is_snapshot)
