@@ -6,6 +6,7 @@
 
 #include "dataplane/service/view_board.h"
 #include "dataplane/telemetry/control.h"
+#include "dataplane/worker_priv.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -397,6 +398,10 @@ static void look_quiet(struct sim *s)
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		if (sim_node_ops(s, n) != 0 || (sim_is_raft(s) && !caught_up(s, n)))
 			return;
+		/* A worker keeps a received packet until it has processed all its datagrams. */
+		for (uint16_t w = 0; s->node[n].up && w < sim_workers(s, n); w++)
+			if (rx_due(&s->node[n].worker[w].worker->rx))
+				return;
 		if (s->plan.service.on && s->node[n].up &&
 		    membership_forgot(sim_node_service(s, n)))
 			return;
