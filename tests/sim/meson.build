@@ -129,6 +129,9 @@ if not meson.is_cross_build()
   # A transaction that reads nothing is retried at a drained node, and must pause between attempts.
   test('sim_blind_retry', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '975829163383'])
+  # A transaction that adds no data reaches its deadline just as a full cluster first refuses it.
+  test('sim_late_neutral', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '975829165172'])
   # A salvage meets an unfinished transaction from before an earlier unsafe recovery.
   test('sim_salvage_after_recovery', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--seed', '975829156720'])

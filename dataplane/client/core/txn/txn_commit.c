@@ -32,6 +32,9 @@ static void delete_finish(struct txn_job *j)
 		txn_attempt(j);
 		return;
 	}
+	/* The deadline came before the attempt that would show whether it needs space. */
+	if (j->retries && j->keeps_charge && j->outcome == STATUS_NO_SPACE)
+		j->outcome = STATUS_BUSY;
 	txn_report(j, j->outcome);
 	txn_job_end(j);
 }
