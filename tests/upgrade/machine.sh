@@ -6,6 +6,20 @@
 set -eu
 folder=$1
 root=$folder/root
+# Each machine needs its own cgroup tree, or one systemd removes the groups of another's services.
+if [ $# -eq 2 ]; then
+	mkdir -p "$folder/cgroup"
+	mount -t cgroup2 cgroup2 "$folder/cgroup"
+	# Remove the trees of machines that have exited. Another machine may be doing the same.
+	find "$folder/cgroup" -maxdepth 1 -name 'cairn-machine.*' -mmin +10 \
+		-exec grep -q 'populated 0' {}/cgroup.events ';' \
+		-exec find {} -type d -delete ';' || true
+	group=$(mktemp -d "$folder/cgroup/cairn-machine.XXXXXX")
+	chmod 755 "$group"
+	echo 0 > "$group/cgroup.procs"
+	umount "$folder/cgroup"
+	exec unshare --cgroup "$0" "$@" isolated
+fi
 [ -d "$folder/upper" ] && new= || new=yes
 mkdir -p "$folder"/{upper,work,root}
 mount --make-rprivate /
