@@ -422,7 +422,7 @@ static void batches_keep_the_minimum_interval(void **state)
 		wal_rig_append(&rig, 700);
 	wal_submit(rig.wal, due_ns + 1);
 	assert_int_equal(wal_counters(rig.wal)->batches, 3);
-	/* The clock of a caller that blocks stands still, so a flush ignores the interval. */
+	/* A blocking caller does not advance the clock, so a flush ignores the interval. */
 	while (wal_busy(rig.wal)) {
 		assert_int_equal(wal_flush(rig.wal, due_ns + 1), 0);
 		blockdev_wait(rig.dev);
