@@ -67,25 +67,25 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
 endif
 
 # Load generators for `./quickstart compare`, which itself builds those that need other systems.
-load_generators = []
-foreach name : ['kv_load', 'udp_floor']
-  generator = executable(name,
-    ['compare' / name + '.c', 'compare/outcome.c', 'load/histogram.c', 'load/zipf.c'],
-    include_directories: root, dependencies: cc.find_library('m'))
-  load_generators += generator
-  if name == 'kv_load' and not meson.is_cross_build()
-    test('kv_load_unknown_name', find_program('sh'), suite: 'unit', args: ['-c',
-      '"$0" gateway /absent set 1 64 0 1 2>&1 | grep "is not a load"', generator])
-  endif
-endforeach
-foreach name : ['txn_load', 'lease_load', 'flood_load', 'range_load']
-  executable(name, ['compare' / name + '.c', 'compare/outcome.c', 'load/histogram.c', 'load/zipf.c'],
-    include_directories: root, link_with: cairn_shared,
-    dependencies: [cc.find_library('m'), dependency('threads')])
+outcome_dep = declare_dependency(include_directories: root, dependencies: cc.find_library('m'),
+  link_with: static_library('outcome', 'compare/outcome.c', 'compare/stream.c', 'load/histogram.c',
+    'load/zipf.c', include_directories: root))
+kv_load = executable('kv_load', 'compare/kv_load.c', dependencies: outcome_dep)
+load_generators = [kv_load, executable('udp_floor', 'compare/udp_floor.c', dependencies: outcome_dep)]
+if not meson.is_cross_build()
+  test('kv_load_unknown_name', find_program('sh'), suite: 'unit', args: ['-c',
+    '"$0" gateway /absent set 1 64 0 1 2>&1 | grep "is not a load"', kv_load])
+endif
+foreach name, sources : {'range_load': 'compare/range_load.c', 'service_load':
+    ['services/flood.c', 'services/lease.c', 'services/service_load.c', 'services/txn.c']}
+  load_generators += executable(name, sources, link_with: cairn_shared,
+    dependencies: [outcome_dep, dependency('threads')])
 endforeach
 
-# The load generator of the per-core benchmark.
+# The load generators of the per-core and latency benchmarks.
 load_generators += executable('packet_load',
-  ['packets/link.c', 'packets/packet_load.c', 'packets/sessions.c', 'compare/outcome.c',
-   'load/histogram.c'],
-  include_directories: root, dependencies: [dataplane_links_dep, cc.find_library('m')])
+  ['packets/link.c', 'packets/packet_load.c', 'packets/sessions.c'],
+  dependencies: [outcome_dep, dataplane_links_dep])
+load_generators += executable('paced_load',
+  ['paced/drive_cairn.c', 'paced/drive_echo.c', 'paced/drive_redis.c', 'paced/paced_load.c',
+   'paced/schedule.c'], dependencies: [outcome_dep, cairn_dep, dataplane_links_dep])

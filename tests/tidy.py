@@ -54,7 +54,7 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "cairnctl": ["backup", "hosted/host", "import", "shared", "telemetry"]},
           "perf": {"cli": [], "results": ["cli"], "load": ["results"], "floor": ["load"],
                    "rigs": ["load"], "qualify": ["load"], "compare": ["load"],
-                   "packets": ["compare"]}}
+                   "packets": ["compare"], "paced": ["compare"], "services": ["compare"]}}
 # Subdirectories that share their parent's state, and so its position in INSIDE. Each names the
 # sibling directories that it may include.
 PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "txn"],

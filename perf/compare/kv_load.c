@@ -14,18 +14,16 @@
  * The environment may set KV_LOAD_KEYS (default 10,000), KV_LOAD_SEED, KV_LOAD_REPLICAS (the number
  * that WAIT requires, default 2) and KV_LOAD_TTL (the seconds that each SET gives its key).
  */
-#include <arpa/inet.h>
 #include <errno.h>
-#include <netinet/tcp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "perf/compare/outcome.h"
+#include "perf/compare/stream.h"
 #include "perf/load/zipf.h"
 
 #define KEYS	      10000u
@@ -234,35 +232,6 @@ static uint64_t receive(struct kv_load *l, struct connection *c)
 	return now_ns;
 }
 
-static int connect_unix(const char *path)
-{
-	struct sockaddr_un to = { .sun_family = AF_UNIX };
-	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-
-	snprintf(to.sun_path, sizeof(to.sun_path), "%s", path);
-	if (connect(fd, (const struct sockaddr *)&to, sizeof(to)) != 0)
-		outcome_fail("%s: %s", path, strerror(errno));
-	return fd;
-}
-
-static int connect_tcp(const char *where)
-{
-	const char *colon = strchr(where, ':');
-	uint16_t port = (uint16_t)outcome_number(colon ? colon + 1 : where, 1, UINT16_MAX);
-	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(port) };
-	int on = 1, fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	char host[64] = "127.0.0.1";
-
-	if (colon)
-		snprintf(host, sizeof(host), "%.*s", (int)(colon - where), where);
-	if (inet_pton(AF_INET, host, &to.sin_addr) != 1)
-		outcome_fail("expected an IPv4 address before the port");
-	if (connect(fd, (const struct sockaddr *)&to, sizeof(to)) != 0 ||
-	    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) != 0)
-		outcome_fail("port %u: %s", port, strerror(errno));
-	return fd;
-}
-
 static int open_connections(struct kv_load *l, const char *where)
 {
 	int poll = epoll_create1(EPOLL_CLOEXEC);
@@ -274,7 +243,7 @@ static int open_connections(struct kv_load *l, const char *where)
 		c->reply = calloc(l->pipelined + 2, TEXT_MAX);
 		if (!c->reply)
 			outcome_fail("out of memory");
-		c->socket = where[0] == '/' ? connect_unix(where) : connect_tcp(where);
+		c->socket = stream_connect(where);
 		if (epoll_ctl(poll, EPOLL_CTL_ADD, c->socket, &event) != 0)
 			outcome_fail("epoll_ctl: %s", strerror(errno));
 	}

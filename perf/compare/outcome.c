@@ -22,17 +22,17 @@ uint64_t outcome_clock_ns(void)
 
 void outcome_print(const struct histogram *latency, uint64_t begin_ns, uint64_t end_ns)
 {
-	outcome_print_expired(latency, begin_ns, end_ns, 0);
+	outcome_print_figures(latency, begin_ns, end_ns, "");
 }
 
-void outcome_print_expired(const struct histogram *latency, uint64_t begin_ns, uint64_t end_ns,
-			   uint64_t expired)
+void outcome_print_figures(const struct histogram *latency, uint64_t begin_ns, uint64_t end_ns,
+			   const char *figures)
 {
 	printf("{\"requests\": %" PRIu64
 	       ", \"p50_us\": %.2f, \"p99_us\": %.2f, \"begin_ns\": %" PRIu64
-	       ", \"end_ns\": %" PRIu64 ", \"expired\": %" PRIu64 "}\n",
+	       ", \"end_ns\": %" PRIu64 ", \"figures\": {%s}}\n",
 	       latency->count, (double)histogram_percentile(latency, 50) / 1e3,
-	       (double)histogram_percentile(latency, 99) / 1e3, begin_ns, end_ns, expired);
+	       (double)histogram_percentile(latency, 99) / 1e3, begin_ns, end_ns, figures);
 	fflush(stdout);
 }
 

@@ -14,9 +14,9 @@ uint64_t outcome_clock_ns(void);
 /* Prints the result for the requests completed between begin_ns and end_ns. */
 void outcome_print(const struct histogram *latency, uint64_t begin_ns, uint64_t end_ns);
 
-/* Likewise, with the number of leases that have expired although they were renewed. */
-void outcome_print_expired(const struct histogram *latency, uint64_t begin_ns, uint64_t end_ns,
-			   uint64_t expired);
+/* Likewise, with further numbers. `figures` holds the members of a JSON object. */
+void outcome_print_figures(const struct histogram *latency, uint64_t begin_ns, uint64_t end_ns,
+			   const char *figures);
 
 /* Prints an error to stderr and exits with status 1. */
 __attribute__((format(printf, 1, 2))) _Noreturn void outcome_fail(const char *format, ...);

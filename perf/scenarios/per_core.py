@@ -3,7 +3,6 @@
 """Measure what one core serves: a Cairn worker behind DPDK memif, the same worker behind the
 kernel's UDP stack, and Redis. This needs two cores, but neither root nor huge pages."""
 import collections
-import contextlib
 import dataclasses
 import functools
 import os
@@ -14,7 +13,7 @@ from typing import NamedTuple
 from benchlib import command, paired
 from benchlib.paired import Row, Side
 from benchlib.servers import ALL, Lab, Redis, Server
-from benchlib.workspace import Sample, Workspace, outcome, sample
+from benchlib.workspace import Sample, Workspace, outcome, pin, sample
 
 REDIS_PIPELINE = 16
 WARMUP_SECS = 0.1
@@ -49,13 +48,6 @@ LOADS = {
     "put": Load("Replicated PUT per CPU second, one request per packet", "put", 128, 1),
     "put-full": Load("Replicated PUT per CPU second, full packets", "put", 64, 13),
 }
-
-
-def pin(pid: int, core: int) -> None:
-    """Move all threads of a process. Later threads inherit the core."""
-    for thread in os.listdir(f"/proc/{pid}/task"):
-        with contextlib.suppress(ProcessLookupError):
-            os.sched_setaffinity(int(thread), {core})
 
 
 class Nodes(Lab):

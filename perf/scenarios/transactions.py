@@ -14,7 +14,7 @@ from typing import NamedTuple
 from benchlib import command, network, paired
 from benchlib.paired import Row, Side
 from benchlib.servers import DISKS, Cluster, Etcd, Server
-from benchlib.workspace import Failed, Sample, Workspace, outcome, sample
+from benchlib.workspace import Sample, Workspace, outcome, sample
 
 WARMUP_SECS = 0.3
 
@@ -41,13 +41,8 @@ LOADS = {
 
 
 def take_cairn(load: Load, secs: float, cluster: Cluster) -> Sample:
-    tool = "txn_load" if load.workload in ("txn", "hot", "watch") else "lease_load"
-    found = cluster.measure(cluster.client(tool, cluster.endpoints(), load.workload, load.size,
-                                           WARMUP_SECS, secs), secs)
-    with open(cluster.work.path("load.out"), encoding="utf-8") as f:
-        if expired := json.load(f)["expired"]:
-            raise Failed(f"{expired:,} leases expired although they were being renewed")
-    return found
+    return cluster.measure(cluster.client("service_load", cluster.endpoints(), load.workload,
+                                          load.size, WARMUP_SECS, secs), secs)
 
 
 def take_etcd(load: Load, workload: str, secs: float, etcd: Etcd) -> Sample:

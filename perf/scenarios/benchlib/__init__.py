@@ -5,6 +5,7 @@
   workspace  a temporary directory, child processes and their CPU time
   network    veth links between network namespaces
   servers    Cairn labs, Redis, Valkey and etcd, and their load generators
+  paced      those servers under the load of paced_load
   rounds     interleaved samples, medians and paired ratios
   paired     tables of paired comparisons, and their result files
   charts     SVG charts of those tables

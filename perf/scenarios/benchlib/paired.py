@@ -33,6 +33,7 @@ class Row:
     sides: list[Side]
     figure: str = "rate"  # the field of Sample that is compared; for the others, less is better
     isolates: bool = False  # a sample leaves work behind, so each one gets a new server
+    details: tuple[str, ...] = ()  # figures to print, each with its own ratio and best peer
 
 
 @dataclass
@@ -43,7 +44,10 @@ class Series:
     samples: list[Sample]
 
     def values(self, figure: str) -> list[float]:
-        return [getattr(sample, figure) for sample in self.samples]
+        return [(vars(sample) | sample.figures)[figure] for sample in self.samples]
+
+    def has(self, figure: str) -> bool:
+        return all(figure in vars(sample) | sample.figures for sample in self.samples)
 
     def median(self, figure: str) -> float:
         return statistics.median(self.values(figure))
@@ -58,18 +62,20 @@ class Measured:
     figure: str
     series: list[Series] = field(default_factory=list)
     fault: str = ""
+    details: list[str] = field(default_factory=list)
 
     def subjects(self) -> list[Series]:
         return [series for series in self.series if not series.is_peer]
 
-    def best_peer(self) -> Series:
-        sign = 1 if self.figure == "rate" else -1
+    def best_peer(self, figure: str = "") -> Series:
+        figure = figure if figure in self.details else self.figure
+        sign = 1 if figure == "rate" else -1
         return max((series for series in self.series if series.is_peer),
-                   key=lambda series: sign * series.median(self.figure))
+                   key=lambda series: sign * series.median(figure))
 
     def ratios(self, series: Series, figure: str = "") -> list[float]:
         figure = figure or self.figure
-        return ratios(series.values(figure), self.best_peer().values(figure))
+        return ratios(series.values(figure), self.best_peer(figure).values(figure))
 
 
 @dataclass
@@ -88,6 +94,7 @@ class Table:
         """Return JSON with one line per row. Sample times are rounded to nanoseconds."""
         found = json.loads(json.dumps(asdict(self)), parse_float=lambda text: round(float(text), 3))
         rows = ",\n".join(json.dumps(row) for row in found.pop("rows"))
+        rows = rows.replace(', "figures": {}', "").replace(', "details": []', "")
         return f'{json.dumps({"schema": SCHEMA, **found})[:-1]}, "rows": [\n{rows}\n]}}\n'
 
 
@@ -128,7 +135,7 @@ def measure(table: Table, rows: list[Row], servers: Mapping[str, Callable[[], Se
 
     try:
         for row in rows:
-            result = Measured(row.name, row.title, row.disks, row.figure)
+            result = Measured(row.name, row.title, row.disks, row.figure, details=list(row.details))
             keep_only({side.server for side in row.sides})
             command.progress(row.title)
             try:
@@ -146,10 +153,28 @@ def measure(table: Table, rows: list[Row], servers: Mapping[str, Callable[[], Se
         keep_only(set())
 
 
+def number(value: float) -> str:
+    return f"{value:,.{0 if value >= 100 else 1 if value >= 10 else 2}f}"
+
+
+def details_text(row: Measured) -> list[str]:
+    """Return a line for each figure, with the ratio of the first side to the best peer."""
+    lines = [f"{'':18}" + "".join(f"  {series.name:>10}" for series in row.series)]
+    for figure in row.details:
+        cells = [(number(s.median(figure)) if s.has(figure) else "").rjust(max(10, len(s.name)))
+                 for s in row.series]
+        if all(s.has(figure) and all(s.values(figure)) for s in row.series):
+            cells.append("ratio " + spread(row.ratios(row.series[0], figure), ".3f"))
+        lines.append(f"  {figure:18}{'  '.join(cells)}".rstrip())
+    return lines
+
+
 def row_text(row: Measured) -> list[str]:
     lines = [f"{row.name}: {row.title}" + (f"; {row.disks}" if row.disks else "")]
     if row.fault:
         return [*lines, f"  not measured: {row.fault}"]
+    if row.details:
+        return lines + details_text(row)
     for series in row.series:
         servers = "" if None in series.values("server_us") else f"{series.median('server_us'):.2f}"
         line = (f"  {series.name:22}{series.median('rate'):11,.0f}{series.median('p50_us'):10,.0f}"
@@ -172,6 +197,7 @@ def warning(others: float) -> str:
 def text(table: Table) -> str:
     lines = [f"{'':24}{'per second':>11}{'p50 us':>10}{'p99 us':>10}{'CPU us':>9}{'servers':>9}  "
              f"{'ratio (range)':22}{'of p99':>6}"]
+    lines = [] if all(row.details for row in table.rows) else lines
     lines += [line for row in table.rows for line in row_text(row)]
     lines += ["", f"Medians of {table.rounds} rounds of {table.secs:g} s; {table.machine}; "
               f"{table.network}.", ", ".join(table.versions) + ".",

@@ -54,15 +54,15 @@ def compile_load(command: list[str], package: str, **env: str) -> None:
         raise Failed(f"is {package} installed? {(reason or [done.stderr.strip()[:200]])[0]}")
 
 
-def await_reply(address: str, command: str, wanted: str) -> None:
-    """Repeat a Redis command until its reply contains the wanted text."""
+def await_reply(address: str, command: str, wanted: str) -> str:
+    """Repeat a Redis command until its reply contains the wanted text, and return the reply."""
     host, port = address.split(":")
     end = time.monotonic() + SETTLE_SECS
     while time.monotonic() < end:
         with contextlib.suppress(OSError), socket.create_connection((host, int(port)), 2) as link:
             link.sendall(f"{command}\r\n".encode())
-            if wanted in link.recv(65536).decode():
-                return
+            if wanted in (reply := link.recv(65536).decode()):
+                return reply
         time.sleep(0.05)
     raise Failed(f"{address} did not answer '{command}' with '{wanted}'")
 
@@ -121,6 +121,12 @@ class Lab(Server):
 
     def json(self, *arguments: object) -> Any:
         return json.loads(self.ctl(*arguments, "-o", "json"))
+
+    def metrics(self) -> dict[str, float]:
+        """Return the first node's metrics, by name and labels."""
+        text = run(f"{self.build}/mgmt/cairnctl", "metrics", "--socket",
+                   self.json("status")["nodes"][0]["socket"])
+        return {name: float(value) for name, value in re.findall(r"^(\w.*) (\S+)$", text, re.M)}
 
     def find_processes(self) -> None:
         self.processes = [p for p in self.json("lab", "status")["processes"] if p.get("PID")]
@@ -188,11 +194,12 @@ class Cluster(Lab):
     that authenticate. Without veth links, `device` must be udp or memif."""
 
     def __init__(self, work: Workspace, net: Network, engine: str, device: str = "udp",
-                 shards: int = 4, wal_bytes: str = "512MiB", build: str = "") -> None:
+                 shards: int = 4, wal_bytes: str = "512MiB", build: str = "",
+                 options: tuple[object, ...] = ()) -> None:
         veth = net.kind == "veth" and device != "memif"
         # All veth labs use the same addresses, so each needs its own namespace.
         super().__init__(work, "--engine", engine, "--shards", shards, "--wal-bytes", wal_bytes,
-                         "--links", "veth" if veth else device, build=build,
+                         "--links", "veth" if veth else device, *options, build=build,
                          host=network.private_host() if veth else Host())
         if veth:
             self.reconfigure(lambda node, text: self.connect(node, text, device, net.mtu))
@@ -233,8 +240,8 @@ class Cluster(Lab):
 
 
 class Redis(Server):
-    """Redis or Valkey. If `durable`, it has two replicas, and all three sync every write. They
-    never rewrite their logs, which spares them the counterpart of Cairn's compaction."""
+    """Redis or Valkey. If `durable`, it has two replicas, and all three sync every write. By
+    default they never rewrite their logs, which spares them the counterpart of compaction."""
 
     def __init__(self, work: Workspace, net: Network = Network(), durable: bool = False,
                  name: str = "redis-server", options: tuple[str, ...] = ()) -> None:
@@ -242,7 +249,8 @@ class Redis(Server):
         kind = "Valkey" if "valkey" in os.path.basename(path) else "Redis"
         super().__init__(work, f"{kind} {version_of(path)}")
         ports = free_ports(3 if durable else 1)
-        self.address = f"{net.hosts[0].address}:{ports[0]}"
+        self.addresses = [f"{host.address}:{port}" for host, port in zip(net.hosts, ports)]
+        self.address = self.addresses[0]
         if durable:
             options += ("--appendonly", "yes", "--appendfsync", "always",
                         "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0")

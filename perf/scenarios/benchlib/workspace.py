@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A temporary directory, child processes that exit with it, and their CPU accounting."""
+import contextlib
 import json
 import os
 import select
@@ -9,7 +10,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -40,6 +41,7 @@ class Sample:
     cpu_us: float  # all processes, including the client
     server_us: float | None  # excluding the client; None if it was not measured separately
     others: float  # cores used by unrelated processes
+    figures: dict[str, float] = field(default_factory=dict)  # others, such as read_p90_us
 
 
 def run(*command: object, lines: str = "", **env: str) -> str:
@@ -63,6 +65,13 @@ def tree(pid: int) -> list[int]:
     """Return a process and its descendants."""
     with open(f"/proc/{pid}/task/{pid}/children", encoding="ascii") as f:
         return [pid] + [p for child in f.read().split() for p in tree(int(child))]
+
+
+def pin(pid: int, core: int) -> None:
+    """Move all threads of a process. Later threads inherit the core."""
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        with contextlib.suppress(ProcessLookupError):
+            os.sched_setaffinity(int(thread), {core})
 
 
 def cpu_secs(pids: list[int]) -> float:
@@ -95,6 +104,7 @@ class Outcome:
     begin_ns: int
     end_ns: int
     durability: str | None  # reported only by Cairn
+    figures: dict[str, float] = field(default_factory=dict)
 
     @property
     def rate(self) -> float:
@@ -108,7 +118,8 @@ def outcome(text: str) -> Outcome:
         figures = found.get("all", found)  # only cairn-bench run nests them under "all"
         requests = figures["count"] if "all" in found else figures["requests"]
         out = Outcome(int(requests), float(figures["p50_us"]), float(figures["p99_us"]),
-                      int(found["begin_ns"]), int(found["end_ns"]), found.get("durability"))
+                      int(found["begin_ns"]), int(found["end_ns"]), found.get("durability"),
+                      found.get("figures", {}))
     except (ValueError, KeyError, TypeError, AttributeError) as e:
         raise Failed(f"the load generator printed no results: {text[:60]!r}") from e
     refused = {status: count for kind in found.get("ops", {}).values()
@@ -133,7 +144,8 @@ def sample(found: Outcome, marks: list[Mark], own_servers: bool) -> Sample:
     rate = found.rate
     others = (last.machine - first.machine - load - servers) / secs
     return Sample(rate, found.p50_us, found.p99_us, (load + servers) / secs / rate * 1e6,
-                  servers / secs / rate * 1e6 if own_servers else None, max(0.0, others))
+                  servers / secs / rate * 1e6 if own_servers else None, max(0.0, others),
+                  found.figures)
 
 
 def core_sample(text: str, marks: list[Mark]) -> tuple[Outcome, Sample]:

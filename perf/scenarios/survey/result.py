@@ -36,7 +36,7 @@ class Result:
         if row in self.faults or len(self.samples.get(row, [])) < needed:
             return None
         values: list[Any] = [None if None in column else statistics.median(column)
-                             for column in zip(*map(astuple, self.samples[row]))]
+                             for column in zip(*(astuple(s)[:-1] for s in self.samples[row]))]
         return Sample(*values)
 
     def ratio(self, a: Row, b: Row, figure: str) -> float:

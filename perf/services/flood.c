@@ -1,26 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * flood_load ENDPOINTS put|increment|transaction|attach|one-lock|many-locks|watch|append
- * flood_load ENDPOINTS neighbour SECS
- *
- * The first form makes 1,000 concurrent calls from one client, again and again until it is killed.
+ * A flood makes 1,000 concurrent calls from one client, again and again until it is killed.
  * It prints a line when it starts, and after each 1,000 calls.
  *
- * The second takes and releases a free lock, and runs a transaction on two keys, every 2 ms. It
+ * The neighbour takes and releases a free lock, and runs a transaction on two keys, every 2 ms. It
  * prints the median and the longest time of each.
  */
 #include <poll.h>
 #include <stdio.h>
 
-#include "dataplane/client/include/cairn_lease.h"
 #include "dataplane/client/include/cairn_log.h"
 #include "dataplane/client/include/cairn_watch.h"
-#include "perf/compare/outcome.h"
+#include "perf/services/service_load.h"
 
-#define CALLS	   1000u
-#define NS_PER_S   1000000000ull
-#define TIMEOUT_NS (30 * NS_PER_S)
-#define PAUSE_MS   2
+#define CALLS	 1000u
+#define PAUSE_MS 2
 
 static struct {
 	struct cairn *client;
@@ -30,10 +24,10 @@ static struct {
 	struct cairn_txn_result results[CALLS];
 } load;
 
-static void check(enum cairn_status status)
+static void open_client(void)
 {
-	if (status != CAIRN_OK)
-		outcome_fail("a request failed: %s", cairn_status_name(status));
+	load.client = service_connect(1024);
+	load.session = service_open_session();
 }
 
 /* ---- floods ---------------------------------------------------------------------------------- */
@@ -44,10 +38,10 @@ static void await_results(void)
 
 	while (cairn_open(load.client) != 0) {
 		if (cairn_poll(load.client, &result, 1) == 0) {
-			cairn_wait(load.client, TIMEOUT_NS);
+			cairn_wait(load.client, SERVICE_TIMEOUT_NS);
 			continue;
 		}
-		check(result.status);
+		service_check(result.status);
 		cairn_txn_result_free(&load.results[result.tag]);
 	}
 }
@@ -62,7 +56,7 @@ static void update(enum cairn_kind kind)
 
 		if (kind == CAIRN_PUT)
 			op.key = op.value = cairn_text(load.keys[i]);
-		check(cairn_submit(load.client, &op));
+		service_check(cairn_submit(load.client, &op));
 	}
 	await_results();
 }
@@ -86,7 +80,7 @@ static void transact(void)
 		};
 		const struct cairn_txn_request request = { .then_ops = ops, .then_count = 2 };
 
-		check(cairn_submit_txn(load.client, &request, i, &load.results[i]));
+		service_check(cairn_submit_txn(load.client, &request, i, &load.results[i]));
 	}
 	await_results();
 }
@@ -95,7 +89,7 @@ static void attach(void)
 {
 	uint64_t id;
 
-	check(cairn_lease_grant(load.client, TIMEOUT_NS, &id));
+	service_check(cairn_lease_grant(load.client, SERVICE_TIMEOUT_NS, &id));
 	for (uint32_t i = 0; i < CALLS; i++) {
 		const struct cairn_txn_op op = { CAIRN_TXN_PUT, cairn_text(load.keys[i]),
 						 cairn_text("up"), .ttl_ns = CAIRN_ATTACH };
@@ -104,10 +98,10 @@ static void attach(void)
 						     .request = &request,
 						     .result = &load.results[i] };
 
-		check(cairn_submit_lease(load.client, &call));
+		service_check(cairn_submit_lease(load.client, &call));
 	}
 	await_results();
-	check(cairn_lease_revoke(load.client, id));
+	service_check(cairn_lease_revoke(load.client, id));
 }
 
 /* Requests for one name need not enter its queue in order, so each is polled. */
@@ -117,8 +111,9 @@ static void lock(bool has_one_name)
 	bool is_done[CALLS] = { 0 };
 
 	for (uint32_t i = 0; i < CALLS; i++)
-		check(cairn_lock_start(load.session, cairn_text(load.keys[has_one_name ? 0 : i]),
-				       cairn_text(""), 0, &locks[i]));
+		service_check(cairn_lock_start(load.session,
+					       cairn_text(load.keys[has_one_name ? 0 : i]),
+					       cairn_text(""), 0, &locks[i]));
 	for (uint32_t left = CALLS, before = 0; left != 0;) {
 		if (left == before)
 			poll(NULL, 0, 1);
@@ -126,14 +121,14 @@ static void lock(bool has_one_name)
 		for (uint32_t i = 0; i < CALLS; i++) {
 			if (is_done[i] || cairn_lock_poll(locks[i]) == CAIRN_LOCK_WAITING)
 				continue;
-			check(cairn_lock_wait(locks[i], 0));
+			service_check(cairn_lock_wait(locks[i], 0));
 			cairn_lock_cancel(locks[i]);
 			is_done[i] = true;
 			left--;
 		}
 	}
 	for (uint32_t i = 0; i < CALLS; i++)
-		check(cairn_lock_release(locks[i], TIMEOUT_NS));
+		service_check(cairn_lock_release(locks[i], SERVICE_TIMEOUT_NS));
 }
 
 static void lock_one(void)
@@ -156,10 +151,10 @@ static void watch(void)
 		for (uint32_t i = 0; i < ARRAY_LEN(watchers); i++) {
 			struct cairn_watch_options o = { .key = cairn_text(load.keys[first + i]) };
 
-			check(cairn_watch(load.client, &o, &watchers[i]));
+			service_check(cairn_watch(load.client, &o, &watchers[i]));
 		}
 		for (uint32_t i = 0; i < ARRAY_LEN(watchers); i++)
-			check(cairn_watch_next(watchers[i], TIMEOUT_NS, &event));
+			service_check(cairn_watch_next(watchers[i], SERVICE_TIMEOUT_NS, &event));
 		for (uint32_t i = 0; i < ARRAY_LEN(watchers); i++)
 			cairn_watch_close(watchers[i]);
 	}
@@ -170,10 +165,10 @@ static void open_log(void)
 	const struct cairn_log_options options = { .name = "flood", .create = 1 };
 	const struct cairn_log_event *event;
 
-	check(cairn_log_open(load.client, &options, &load.log));
-	check(cairn_log_claim(load.log, 0));
+	service_check(cairn_log_open(load.client, &options, &load.log));
+	service_check(cairn_log_claim(load.log, 0));
 	do
-		check(cairn_log_read(load.log, TIMEOUT_NS, &event));
+		service_check(cairn_log_read(load.log, SERVICE_TIMEOUT_NS, &event));
 	while (event->kind != CAIRN_LOG_EVENT_WRITER);
 }
 
@@ -182,11 +177,12 @@ static void append(void)
 	if (!load.log)
 		open_log();
 	for (uint32_t i = 0; i < CALLS; i++)
-		check(cairn_log_append(load.log, cairn_text(load.keys[i]), TIMEOUT_NS, NULL));
-	check(cairn_log_commit(load.log, TIMEOUT_NS));
+		service_check(cairn_log_append(load.log, cairn_text(load.keys[i]),
+					       SERVICE_TIMEOUT_NS, NULL));
+	service_check(cairn_log_commit(load.log, SERVICE_TIMEOUT_NS));
 }
 
-static _Noreturn void run_flood(const char *name)
+_Noreturn void flood_run(const char *name)
 {
 	static const struct {
 		const char *name;
@@ -201,6 +197,7 @@ static _Noreturn void run_flood(const char *name)
 	while (strcmp(floods[kind].name, name) != 0)
 		if (++kind == ARRAY_LEN(floods))
 			outcome_fail("'%s' is not a flood; use one such as put or attach", name);
+	open_client();
 	for (uint32_t i = 0; i < CALLS; i++)
 		snprintf(load.keys[i], sizeof(load.keys[i]), "{flood}/%u", i);
 	for (uint64_t calls = 0;; calls += CALLS) {
@@ -216,9 +213,9 @@ static void take_free_lock(void)
 {
 	struct cairn_lock *held;
 
-	check(cairn_lock_acquire(load.session, cairn_text("neighbour"), cairn_text(""), TIMEOUT_NS,
-				 &held));
-	check(cairn_lock_release(held, TIMEOUT_NS));
+	service_check(cairn_lock_acquire(load.session, cairn_text("neighbour"), cairn_text(""),
+					 SERVICE_TIMEOUT_NS, &held));
+	service_check(cairn_lock_release(held, SERVICE_TIMEOUT_NS));
 }
 
 /* With Raft, the hash tag puts its keys into the shard of the flood. */
@@ -228,9 +225,9 @@ static void run_transaction(void)
 					    { CAIRN_TXN_INCR, cairn_text("{flood}/b"),
 					      .delta = 1 } };
 
-	check(cairn_txn(load.client,
-			&(struct cairn_txn_request) { .then_ops = ops, .then_count = 2 },
-			load.results));
+	service_check(cairn_txn(load.client,
+				&(struct cairn_txn_request) { .then_ops = ops, .then_count = 2 },
+				load.results));
 	cairn_txn_result_free(load.results);
 }
 
@@ -242,10 +239,11 @@ static void time_call(void (*call)(void), struct histogram *latency)
 	histogram_record(latency, outcome_clock_ns() - sent_ns);
 }
 
-static void run_neighbour(double secs)
+void flood_run_neighbour(double secs)
 {
 	static struct histogram locks, txns;
 
+	open_client();
 	histogram_init(&locks);
 	histogram_init(&txns);
 	take_free_lock(); /* these two open the sessions */
@@ -260,29 +258,6 @@ static void run_neighbour(double secs)
 	       (double)histogram_percentile(&locks, 100) / 1e6,
 	       (double)histogram_percentile(&txns, 50) / 1e6,
 	       (double)histogram_percentile(&txns, 100) / 1e6);
-}
-
-int main(int argc, char **argv)
-{
-	static char error[CAIRN_ERROR_BYTES];
-	struct cairn_options options = { .timeout_ns = TIMEOUT_NS,
-					 .operations_max = 1024,
-					 .error = error };
-	uint64_t id;
-
-	if (argc < 3 || argc != 3 + (strcmp(argv[2], "neighbour") == 0))
-		outcome_fail(
-			"usage: flood_load ENDPOINTS FLOOD, or flood_load ENDPOINTS neighbour "
-			"SECS");
-	options.endpoints = argv[1];
-	if (cairn_connect(&options, &load.client) != 0 ||
-	    cairn_session_open(&options, 0, &load.session) != 0)
-		outcome_fail("%s", error);
-	check(cairn_session_lease(load.session, TIMEOUT_NS, &id));
-	if (argc == 3)
-		run_flood(argv[2]);
-	run_neighbour(outcome_number(argv[3], 0.1, 600));
 	cairn_session_close(load.session);
 	cairn_close(load.client);
-	return 0;
 }

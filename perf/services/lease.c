@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lease_load ENDPOINTS lock|locks|renew COUNT WARMUP SECS
- *
  * lock   COUNT threads, each with its own session, acquire and release one lock. Counts the changes
  *        of holder, and measures each wait.
  * locks  COUNT threads share one session, and each acquires and releases its own lock. Counts the
  *        acquisitions, and measures each together with its release.
  * renew  COUNT leases with a TTL of 3 s and one key each. Renews each once a second, evenly spaced,
- *        and reports how many keys are missing at the end.
+ *        and fails if a key is missing at the end.
  *
  * For locks, the warm-up starts after COUNT acquisitions, when the initial burst has been queued.
  */
@@ -16,17 +14,11 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#include "dataplane/client/include/cairn_lease.h"
-#include "perf/compare/outcome.h"
+#include "perf/services/service_load.h"
 
-#define CONTENDERS_MAX	 1000u
-#define LEASES_MAX	 60000u
 #define GRANTS_IN_FLIGHT 64u
-#define BATCH		 256u
-#define VALUE_BYTES	 64
 #define NS_PER_S	 1000000000ull
 #define TTL_NS		 (3 * NS_PER_S)
-#define TIMEOUT_NS	 (30 * NS_PER_S)
 #define TICK_NS		 1000000u
 #define PREFIX		 "leased/"
 
@@ -37,84 +29,47 @@ struct lease {
 };
 
 static struct {
-	struct cairn_options options;
-	char error[CAIRN_ERROR_BYTES];
 	uint32_t count;
-	uint64_t warmup_ns, run_ns;
-	_Atomic uint64_t begin_ns, end_ns; /* UINT64_MAX until start() */
 	atomic_uint acquisitions;
-	struct histogram latency;
-	/* lock: only the holder accesses `latency`, `previous` and `token`. */
+	/* lock: only the holder accesses `previous` and `token`. */
 	atomic_uint holders;
 	const struct cairn_session *previous;
 	uint64_t token;
 	/* locks */
 	struct cairn_session *session;
-	pthread_mutex_t latency_mutex;
 	/* renew */
 	struct cairn *client;
 	uint32_t started, ready;
-	struct lease leases[LEASES_MAX];
-} load = { .begin_ns = UINT64_MAX,
-	   .end_ns = UINT64_MAX,
-	   .latency_mutex = PTHREAD_MUTEX_INITIALIZER };
-
-static void check(enum cairn_status status)
-{
-	if (status != CAIRN_OK)
-		outcome_fail("a request failed: %s", cairn_status_name(status));
-}
-
-static void start(void)
-{
-	load.begin_ns = outcome_clock_ns() + load.warmup_ns;
-	load.end_ns = load.begin_ns + load.run_ns;
-}
-
-static void record(uint64_t sent_ns)
-{
-	uint64_t now_ns = outcome_clock_ns();
-
-	if (now_ns >= load.begin_ns && now_ns < load.end_ns)
-		histogram_record(&load.latency, now_ns - sent_ns);
-}
+	struct lease leases[LEASE_COUNT_MAX];
+} load;
 
 static struct cairn_lock *acquire(struct cairn_session *session, const char *name)
 {
 	struct cairn_lock *lock;
 
-	check(cairn_lock_acquire(session, cairn_text(name), cairn_text(""), TIMEOUT_NS, &lock));
+	service_check(cairn_lock_acquire(session, cairn_text(name), cairn_text(""),
+					 SERVICE_TIMEOUT_NS, &lock));
 	if (++load.acquisitions == load.count)
-		start();
+		service_start();
 	return lock;
-}
-
-static struct cairn_session *open_session(void)
-{
-	struct cairn_session *session;
-	uint64_t id;
-
-	if (cairn_session_open(&load.options, 0, &session) != 0)
-		outcome_fail("%s", load.error);
-	check(cairn_session_lease(session, TIMEOUT_NS, &id));
-	return session;
 }
 
 /* ---- lock handovers -------------------------------------------------------------------------- */
 
 static void *contend(void *session)
 {
-	for (uint64_t sent_ns; (sent_ns = outcome_clock_ns()) < load.end_ns;) {
+	while (service_is_running()) {
+		uint64_t sent_ns = outcome_clock_ns();
 		struct cairn_lock *lock = acquire(session, "lock");
 
 		if (load.holders++ != 0 || cairn_lock_token(lock) <= load.token)
 			outcome_fail("two clients hold the lock, or its token did not increase");
 		if (load.previous != session)
-			record(sent_ns);
+			service_record(sent_ns);
 		load.previous = session;
 		load.token = cairn_lock_token(lock);
 		load.holders--;
-		check(cairn_lock_release(lock, TIMEOUT_NS));
+		service_check(cairn_lock_release(lock, SERVICE_TIMEOUT_NS));
 	}
 	return NULL;
 }
@@ -126,51 +81,51 @@ static void *close_session(void *session)
 	return NULL;
 }
 
-static void run_handovers(void)
+void lease_run_handovers(uint32_t count)
 {
-	static struct cairn_session *sessions[CONTENDERS_MAX];
-	static pthread_t threads[CONTENDERS_MAX];
+	static struct cairn_session *sessions[LEASE_CONTENDERS_MAX];
+	static pthread_t threads[LEASE_CONTENDERS_MAX];
 
-	for (uint32_t i = 0; i < load.count; i++)
-		sessions[i] = open_session();
-	for (uint32_t i = 0; i < load.count; i++)
+	load.count = count;
+	for (uint32_t i = 0; i < count; i++)
+		sessions[i] = service_open_session();
+	for (uint32_t i = 0; i < count; i++)
 		must(pthread_create(&threads[i], NULL, contend, sessions[i]) == 0);
-	for (uint32_t i = 0; i < load.count; i++)
+	for (uint32_t i = 0; i < count; i++)
 		pthread_join(threads[i], NULL);
-	for (uint32_t i = 0; i < load.count; i++)
+	for (uint32_t i = 0; i < count; i++)
 		must(pthread_create(&threads[i], NULL, close_session, sessions[i]) == 0);
-	for (uint32_t i = 0; i < load.count; i++)
+	for (uint32_t i = 0; i < count; i++)
 		pthread_join(threads[i], NULL);
-	outcome_print(&load.latency, load.begin_ns, load.end_ns);
 }
 
 /* ---- different locks ------------------------------------------------------------------------- */
 
 static void *cycle(void *name)
 {
-	for (uint64_t sent_ns; (sent_ns = outcome_clock_ns()) < load.end_ns;) {
-		check(cairn_lock_release(acquire(load.session, name), TIMEOUT_NS));
-		pthread_mutex_lock(&load.latency_mutex);
-		record(sent_ns);
-		pthread_mutex_unlock(&load.latency_mutex);
+	while (service_is_running()) {
+		uint64_t sent_ns = outcome_clock_ns();
+
+		service_check(cairn_lock_release(acquire(load.session, name), SERVICE_TIMEOUT_NS));
+		service_record(sent_ns);
 	}
 	return NULL;
 }
 
-static void run_different_locks(void)
+void lease_run_locks(uint32_t count)
 {
-	static char names[CONTENDERS_MAX][32];
-	static pthread_t threads[CONTENDERS_MAX];
+	static char names[LEASE_CONTENDERS_MAX][32];
+	static pthread_t threads[LEASE_CONTENDERS_MAX];
 
-	load.session = open_session();
-	for (uint32_t i = 0; i < load.count; i++) {
+	load.count = count;
+	load.session = service_open_session();
+	for (uint32_t i = 0; i < count; i++) {
 		snprintf(names[i], sizeof(names[i]), "locks/%08u", i);
 		must(pthread_create(&threads[i], NULL, cycle, names[i]) == 0);
 	}
-	for (uint32_t i = 0; i < load.count; i++)
+	for (uint32_t i = 0; i < count; i++)
 		pthread_join(threads[i], NULL);
 	cairn_session_close(load.session);
-	outcome_print(&load.latency, load.begin_ns, load.end_ns);
 }
 
 /* ---- renewals -------------------------------------------------------------------------------- */
@@ -188,12 +143,12 @@ static void submit(uint32_t index, enum cairn_lease_kind kind,
 
 	if (kind == CAIRN_LEASE_RENEW)
 		lease->sent_ns = outcome_clock_ns();
-	check(cairn_submit_lease(load.client, &op));
+	service_check(cairn_submit_lease(load.client, &op));
 }
 
 static void attach(uint32_t index)
 {
-	char key[32], value[VALUE_BYTES];
+	char key[32], value[SERVICE_VALUE_BYTES];
 
 	snprintf(key, sizeof(key), PREFIX "key:%08u", index);
 	memset(value, 'v', sizeof(value));
@@ -211,31 +166,30 @@ static void on_result(const struct cairn_result *result)
 	uint64_t kind = result->tag >> 32;
 
 	if (result->status != CAIRN_NOT_FOUND)
-		check(result->status);
+		service_check(result->status);
 	if (kind == CAIRN_LEASE_GRANT) {
 		lease->id = (uint64_t)result->number;
 		attach((uint32_t)result->tag);
 	} else if (kind == CAIRN_LEASE_TXN) {
 		cairn_txn_result_free(&lease->attached);
 		if (++load.ready == load.count)
-			start();
+			service_start();
 	} else {
 		if (result->status == CAIRN_OK)
-			record(lease->sent_ns);
+			service_record(lease->sent_ns);
 		lease->sent_ns = 0;
 	}
 }
 
-static void run_renewals(void)
+void lease_run_renewals(uint32_t leases)
 {
-	static struct cairn_result results[BATCH];
+	static struct cairn_result results[SERVICE_BATCH];
 	uint64_t first_ns = outcome_clock_ns(), turn = 0;
 	struct cairn_sum sum;
 
-	load.options.operations_max = load.count + BATCH;
-	if (cairn_connect(&load.options, &load.client) != 0)
-		outcome_fail("%s", load.error);
-	while (outcome_clock_ns() < load.end_ns) {
+	load.count = leases;
+	load.client = service_connect(leases + SERVICE_BATCH);
+	while (service_is_running()) {
 		uint64_t due = (outcome_clock_ns() - first_ns) * load.count / NS_PER_S;
 		uint32_t count;
 
@@ -247,7 +201,7 @@ static void run_renewals(void)
 			if (load.leases[index].id != 0 && load.leases[index].sent_ns == 0)
 				submit(index, CAIRN_LEASE_RENEW, NULL);
 		}
-		count = cairn_poll(load.client, results, BATCH);
+		count = cairn_poll(load.client, results, SERVICE_BATCH);
 		for (uint32_t i = 0; i < count; i++)
 			on_result(&results[i]);
 		if (count == 0 && cairn_open(load.client) == 0)
@@ -255,29 +209,8 @@ static void run_renewals(void)
 		else if (count == 0)
 			cairn_wait(load.client, TICK_NS);
 	}
-	check(cairn_count(load.client, cairn_text(PREFIX), &sum));
-	outcome_print_expired(&load.latency, load.begin_ns, load.end_ns, load.count - sum.keys);
-}
-
-int main(int argc, char **argv)
-{
-	const char *workload = argc == 6 ? argv[2] : "";
-	bool renews = strcmp(workload, "renew") == 0, contends = strcmp(workload, "lock") == 0;
-
-	if (!renews && !contends && strcmp(workload, "locks") != 0)
-		outcome_fail("usage: lease_load ENDPOINTS lock|locks|renew COUNT WARMUP SECS");
-	load.options = (struct cairn_options) { .endpoints = argv[1],
-						.timeout_ns = TIMEOUT_NS,
-						.error = load.error };
-	load.count = (uint32_t)outcome_number(argv[3], 2, renews ? LEASES_MAX : CONTENDERS_MAX);
-	load.warmup_ns = (uint64_t)(outcome_number(argv[4], 0, 600) * 1e9);
-	load.run_ns = (uint64_t)(outcome_number(argv[5], 0.1, 600) * 1e9);
-	histogram_init(&load.latency);
-	if (renews)
-		run_renewals();
-	else if (contends)
-		run_handovers();
-	else
-		run_different_locks();
-	return 0;
+	service_check(cairn_count(load.client, cairn_text(PREFIX), &sum));
+	if (sum.keys != load.count)
+		outcome_fail("%u leases expired although they were being renewed",
+			     load.count - (uint32_t)sum.keys);
 }

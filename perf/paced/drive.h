@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Each driver connects to a system, starts the schedule and sends its requests until it is over.
+ * An error or a wrong value ends the program.
+ */
+#ifndef CAIRN_PERF_PACED_DRIVE_H
+#define CAIRN_PERF_PACED_DRIVE_H
+
+#include "perf/paced/schedule.h"
+
+#define DRIVE_WINDOW	      1000u /* requests of each kind in a handle or a pipeline */
+#define DRIVE_CONNECTIONS_MAX 16u
+
+struct drive {
+	const char *address;
+	bool polls;	      /* never sleep */
+	uint32_t connections; /* Redis: for reads, and as many again for writes */
+	uint32_t replicas;    /* Redis: that each pipeline of writes waits for */
+};
+
+/* Uses one libcairn handle, and submits each request as it arrives. */
+void drive_cairn(const struct drive *d, struct schedule *s);
+
+/* Each idle connection sends all queued requests of its kind as one pipeline. */
+void drive_redis(const struct drive *d, struct schedule *s);
+
+/* Sends a frame for each read to drive_reflect, which returns it. `address` is a DPDK device. */
+void drive_echo(const struct drive *d, struct schedule *s);
+_Noreturn void drive_reflect(const struct drive *d, struct schedule *s);
+
+#endif

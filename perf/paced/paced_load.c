@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The load generator of perf/scenarios/latency.py, which gives every system the same arrivals. */
+#include <sys/prctl.h>
+
+#include "perf/paced/drive.h"
+
+static const char usage[] =
+	"usage: paced_load cairn|redis|echo|reflect ADDRESS [NAME=VALUE...]\n"
+	"  rate=R         Poisson arrivals per second (default: a closed loop)\n"
+	"  inflight=N     requests in the closed loop (default 1)\n"
+	"  writes=SHARE   from 0 (the default) to 1\n"
+	"  keys=N         default 10000\n"
+	"  fill=1         request each key once\n"
+	"  secs=S, warmup=S, seed=N\n"
+	"  poll=1         never sleep\n"
+	"  connections=N  Redis: for reads, and for writes (default 1)\n"
+	"  replicas=N     Redis: WAIT for all N replicas after writes";
+
+/* Returns the value of a setting, or NULL, and removes it from the NULL-terminated list. */
+static const char *take(char **words, const char *name)
+{
+	size_t bytes = strlen(name);
+	const char *value = NULL;
+
+	for (; *words; words++) {
+		if (!value && strncmp(*words, name, bytes) == 0 && (*words)[bytes] == '=')
+			value = *words + bytes + 1;
+		if (value)
+			words[0] = words[1];
+	}
+	return value;
+}
+
+static double number(char **words, const char *name, double standard, double min, double max)
+{
+	const char *text = take(words, name);
+
+	return text ? outcome_number(text, min, max) : standard;
+}
+
+static void parse(char **words, struct drive *d, struct schedule *s)
+{
+	s->rate = number(words, "rate", 0, 1, 1e7);
+	s->in_flight = (uint32_t)number(words, "inflight", 1, 1, DRIVE_WINDOW);
+	s->write_share = number(words, "writes", 0, 0, 1);
+	s->keys = (uint32_t)number(words, "keys", 10000, 1, 1e8);
+	s->fills = number(words, "fill", 0, 0, 1) != 0;
+	s->secs = number(words, "secs", 1, 0.01, 86400);
+	s->warmup = number(words, "warmup", 0.15, 0, 3600);
+	s->random = (uint64_t)number(words, "seed", 1, 0, 1e15);
+	d->polls = number(words, "poll", 0, 0, 1) != 0;
+	d->connections = (uint32_t)number(words, "connections", 1, 1, DRIVE_CONNECTIONS_MAX);
+	d->replicas = (uint32_t)number(words, "replicas", 0, 0, 9);
+	if (*words)
+		outcome_fail("'%s' is unknown or repeated\n%s", *words, usage);
+}
+
+int main(int argc, char **argv)
+{
+	static const struct {
+		const char *name;
+		void (*run)(const struct drive *d, struct schedule *s);
+	} drivers[] = { { "cairn", drive_cairn },
+			{ "redis", drive_redis },
+			{ "echo", drive_echo },
+			{ "reflect", drive_reflect } };
+	static struct schedule schedule;
+
+	for (size_t i = 0; argc >= 3 && i < ARRAY_LEN(drivers); i++) {
+		struct drive d = { .address = argv[2] };
+
+		if (strcmp(argv[1], drivers[i].name) != 0)
+			continue;
+		parse(argv + 3, &d, &schedule);
+		prctl(PR_SET_TIMERSLACK, 1); /* the default would delay each arrival by 50 us */
+		drivers[i].run(&d, &schedule);
+		schedule_print(&schedule);
+		return 0;
+	}
+	outcome_fail("%s", usage);
+}

@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The servers of latency.py. Each holds its keys, and takes samples with perf/paced/paced_load."""
+import collections
+import os
+import re
+from pathlib import Path
+
+from benchlib.network import Network
+from benchlib.servers import Cluster, Lab, Redis, Server, await_reply
+from benchlib.workspace import Failed, Sample, Workspace, pin, run
+
+# Saturated cores must not cause an exclusion, after which a write would reach fewer disks.
+TIMERS = "lab,lease_us=1000000,detect_us=800000,election_us=600000,slow_factor=0"
+CORES = sorted(os.sched_getaffinity(0))
+CLIENT_CORE, SERVER_CORE = CORES[0], CORES[-1]
+ON_CLIENT_CORE = ["taskset", "-c", str(CLIENT_CORE)]
+LOG_WRITTEN = "cairn_disk_wal_write_bytes_total"
+
+
+def proc_number(pid: int, file: str, name: str) -> int:
+    return int(re.findall(rf"^{name}:\s*(\d+)", Path(f"/proc/{pid}/{file}").read_text(), re.M)[0])
+
+
+def capacity(keys: int) -> tuple[object, ...]:
+    """Return the options of a lab that holds these keys with 10% to spare."""
+    return ("--timers", TIMERS, "--keys", keys * 11 // 10 + 20000,
+            "--value-bytes", f"{keys // 8000 + 8}MiB")
+
+
+def log_size(keys: int) -> str:
+    """Return about four times the memory for values, as the manual recommends."""
+    return f"{max(32, keys * 512 // 1000000)}MiB"
+
+
+class Paced(Server):
+    def attach(self, generator: list[str], keys: int, first: int) -> None:
+        """Write every key. `first` is the process that receives the requests."""
+        self.generator, self.keys, self.first = [*generator, f"keys={keys}"], keys, first
+        self.turns: collections.Counter[str] = collections.Counter()
+        self.fill()
+
+    def fill(self) -> None:
+        run(*self.generator, "writes=1", "fill=1", "inflight=1000")
+
+    def load(self, settings: str, secs: float) -> Sample:
+        """The seed is the number of the round, so that all sides get the same arrivals."""
+        self.turns[settings] += 1
+        found = self.measure([*self.generator, *settings.split(), f"secs={secs}",
+                              f"seed={self.turns[settings]}"], secs)
+        resident = proc_number(self.first, "status", "VmRSS") * 1024
+        found.figures["resident_per_key"] = resident / self.keys
+        return found
+
+
+class PacedLab(Paced, Lab):
+    def wrap_log(self) -> None:
+        """Overwrite random keys until the log has wrapped, so that every write costs compaction."""
+        while (found := self.metrics())[LOG_WRITTEN] < 1.1 * found["cairn_log_size_bytes"]:
+            self.load("writes=1 inflight=1000", 1)
+
+
+class Replicated(PacedLab, Cluster):
+    """The three nodes of `./quickstart compare`."""
+
+    def __init__(self, work: Workspace, net: Network, keys: int, wraps: bool) -> None:
+        super().__init__(work, net, "hermes", wal_bytes=log_size(keys) if wraps else "256MiB",
+                         options=capacity(keys))
+        self.attach(self.client("paced_load", "cairn", self.endpoints()), keys,
+                    self.dataplanes()[0])
+        if wraps:
+            self.wrap_log()
+
+
+class ReplicatedRedis(Paced, Redis):
+    """A primary and two replicas. With `rewrites`, they rewrite their logs as Redis does by
+    default."""
+
+    def __init__(self, work: Workspace, net: Network, keys: int, rewrites: bool) -> None:
+        super().__init__(work, net, durable=True)
+        for address in self.addresses if rewrites else ():
+            await_reply(address, "config set auto-aof-rewrite-percentage 100", "OK")
+        self.attach([work.tool("paced_load"), "redis", self.address, "replicas=2"], keys,
+                    self.pids[0])
+        self.rewrites = self.finish_rewrites()
+
+    def finish_rewrites(self) -> int:
+        """Keep rewrites out of another system's turn. Return the primary's total."""
+        replies = [await_reply(address, "info persistence", "aof_rewrite_in_progress:0")
+                   for address in self.addresses]
+        return int(re.findall(r"aof_rewrites:(\d+)", replies[0])[0])
+
+    def load(self, settings: str, secs: float) -> Sample:
+        found = super().load(settings, secs)
+        before, self.rewrites = self.rewrites, self.finish_rewrites()
+        found.figures["rewrites"] = self.rewrites - before
+        return found
+
+
+class Single(PacedLab):
+    """One node whose worker polls on its own core. All other threads share the client's core."""
+
+    def __init__(self, work: Workspace, device: str, keys: int, wraps: bool = False) -> None:
+        super().__init__(work, "--nodes", 1, "--links", device, "--idle", "spin",
+                         "--wal-bytes", log_size(keys), *capacity(keys))
+        self.env = {"CAIRN_KEY": f"{self.dir}/bench.key"}
+        self.ctl("client", "add", "bench", "--read", "", "--write", "",
+                 "--out", self.env["CAIRN_KEY"])
+        target = [self.endpoints()]
+        self.isolate_worker()
+        self.attach([*ON_CLIENT_CORE, *self.client("paced_load", "cairn", *target)], keys,
+                    self.dataplanes()[0])
+        if wraps:
+            self.wrap_log()
+
+    def isolate_worker(self) -> None:
+        for pid in self.pids:
+            pin(pid, CLIENT_CORE)
+        for thread in Path(f"/proc/{self.dataplanes()[0]}/task").iterdir():
+            if (thread / "comm").read_text() == "cairn-w0\n":
+                os.sched_setaffinity(int(thread.name), {SERVER_CORE})
+                return
+        raise Failed("the node has no thread named cairn-w0")
+
+
+class SingleRedis(Paced, Redis):
+    """One server on its own core, without a log."""
+
+    def __init__(self, work: Workspace, keys: int) -> None:
+        super().__init__(work)
+        pin(self.pids[0], SERVER_CORE)
+        self.attach([*ON_CLIENT_CORE, work.tool("paced_load"), "redis", self.address], keys,
+                    self.pids[0])
+
+
+def echo(work: Workspace, secs: float) -> Sample:
+    """Measure a frame's round trip over memif between the same two cores."""
+    tool, link = work.tool("paced_load"), f"cairn-echo-{os.getpid()}:0"
+    peer = work.spawn("reflect", ["taskset", "-c", str(SERVER_CORE), tool, "reflect",
+                                  f"memif-server:{link}"]).pid
+    try:
+        return work.measure([*ON_CLIENT_CORE, tool, "echo", f"memif:{link}", f"secs={secs}"],
+                            [peer], secs)[1]
+    finally:
+        work.stop([peer])
