@@ -336,6 +336,8 @@ if not meson.is_cross_build()
   unit_tests += {'name': 'netdev_flow',
     'deps': [replication_dep, dpdk_headers, declare_dependency(link_with: dataplane_lib)]}
   unit_tests += {'name': 'netdev_queue', 'deps': dataplane_links_dep}
+  unit_tests += {'name': 'netdev_reconnect', 'deps': [dataplane_links_dep,
+    declare_dependency(link_args: '-Wl,--wrap=rte_eth_dev_stop')]}
   unit_tests += {'name': 'netdev_udp', 'deps': [dataplane_links_dep,
     declare_dependency(link_args: '-Wl,--wrap=sendmmsg,--wrap=recvmmsg')]}
   unit_tests += {'name': 'udp_socket', 'long': true, 'deps': replication_dep,

@@ -32,6 +32,7 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                         "client/bridge": ["client/handle"],
                         "telemetry": ["auth"], "base": ["telemetry"],
                         "tx": ["base"], "links": ["tx"], "log": ["base"], "shards": ["tx", "log"],
+                        "client/dpdk": ["client/include", "links"],
                         "large": ["shards"], "service": ["links", "shards"],
                         "verify": ["shards"], "sequencer": ["large", "service"],
                         "rx": ["sequencer", "verify"], "local": ["service"]},
@@ -86,8 +87,8 @@ MAY_ENTER = {f"mgmt/cairnutil/salvage/{name}.c"
 CORE_HEADERS = {"stdint.h", "stdbool.h", "stddef.h", "string.h"}
 SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
                        for part in ("bond", "dpdk", "flow", "pool", "probe", "queue", "setup",
-                                    "udp", "wake")]
-              + ["tests/unit/dataplane/test_netdev_flow.c"],
+                                    "reconnect", "udp", "wake")]
+              + ["dataplane/client/dpdk/dpdk_queue.c", "tests/unit/dataplane/test_netdev_flow.c"],
               "liburing.h": ["storage/blockdev_file.c", "mgmt/redis/net/batch_io.c"]}
 LINE_MAX = 100
 FUNCTION, FUNCTION_EXCEPTION, EXCEPTIONS_MAX = (50, 70), 120, 6
@@ -129,7 +130,7 @@ MAY_ALLOC |= {f"dataplane/client/bridge/bridge{part}.c" for part in
               ("", "_lock", "_message", "_observer", "_scan", "_session", "_txn", "_watch")}
 MAY_PRINT = {"dataplane/client/examples/example.c",  # programs, for readers of cairn.h
              "dataplane/client/examples/example_election.c",
-             "dataplane/client/examples/example_log.c",
+             "dataplane/client/examples/example_dpdk.c", "dataplane/client/examples/example_log.c",
              "dataplane/client/examples/example_lock.c", "dataplane/client/examples/example_txn.c"}
 MAY_CLOCK = {"dataplane/client/handle/credential_file.c", "dataplane/client/handle/txn_api.c",
              "dataplane/client/handle/session_api.c",
@@ -140,7 +141,8 @@ MAY_CLOCK = {"dataplane/client/handle/credential_file.c", "dataplane/client/hand
 INSTALLED = {"dataplane/client/include/cairn.h", "dataplane/client/include/cairn_scan.h",
              "dataplane/client/include/cairn_lease.h", "dataplane/client/include/cairn_log.h",
              "dataplane/client/include/cairn_txn.h", "dataplane/client/include/cairn_watch.h"}
-INSTALLED.add("dataplane/client/include/cairn_bridge.h")
+INSTALLED |= {f"dataplane/client/include/cairn_{part}.h"
+              for part in ("bridge", "dpdk", "transport")}
 # Writers of a field called `state` besides the movers (*_move) and constructors (*_init).
 MAY_SET_STATE = {("storage/store.c", "store_merge"),
                  ("dataplane/worker_publish.c", "worker_publish")}  # a copy in the statistics

@@ -32,7 +32,7 @@ enum message {
 	MESSAGE_CONNECTED = 7,
 };
 
-/* Locked, because a polling thread may close its link during another link's handshake. */
+/* Locked, because the main thread may add a link during another link's handshake. */
 static struct {
 	pthread_mutex_t mutex;
 	struct memif_link *links;

@@ -41,7 +41,9 @@ struct memif_link {
 	_Atomic uint16_t *receive_flags, *send_flags;
 	int receive_event, send_event;
 
-	bool signalled; /* receive_event was readable; private to the polling thread */
+	atomic_bool
+		restarting; /* the interrupt thread has yet to finish netdev_reconnect's request */
+	bool signalled;	    /* receive_event was readable; private to the polling thread */
 
 	/* Handshake state. */
 	int socket; /* -1 before the handshake */

@@ -126,6 +126,9 @@ int netdev_port_start(struct port *port);
  */
 void netdev_port_refresh(struct port *port);
 
+/* The part of netdev_maintain that restarts a memif client whose link is down. */
+void netdev_reconnect(struct netdev *dev, uint64_t now_ns);
+
 /* The part of netdev_maintain that runs the watchdog. Cables have keepalives instead. */
 void netdev_watchdog_run(struct netdev *dev, uint64_t now_ns);
 

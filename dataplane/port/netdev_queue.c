@@ -9,9 +9,6 @@
 #include "dataplane/port/netdev_priv.h"
 
 #define LINK_CHECK_NS 10000000u
-#define LINK_RETRY_NS 50000000u /* nobody listened: try again */
-#define LINK_CONNECT_NS \
-	500000000u /* somebody did: the handshake may take so long on a busy machine */
 #define MAC_MASK       0xffffffffffffull /* of `identity`, and of a frame's first bytes */
 #define VLAN_ID_MASK   0xfffu
 #define VLAN_FRAME_MIN 18u
@@ -462,25 +459,6 @@ void netdev_free(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)
 		rte_pktmbuf_free(bufs[i].handle);
 }
 
-/* The memif client connects only in its start, and neither retries nor reconnects by itself. */
-static void link_restart(struct netdev *dev, uint64_t now_ns)
-{
-	if (dev->link_restart_ns == 0) /* first time here: netdev_dpdk_open has just started it */
-		dev->link_restart_ns = now_ns + (dev->started ? LINK_CONNECT_NS : LINK_RETRY_NS);
-	if (now_ns < dev->link_restart_ns)
-		return;
-	if (dev->started) {
-		(void)rte_eth_dev_stop(dev->port->pair[0].device);
-		dev->started = false;
-	}
-	if (netdev_port_start(dev->port) == 0) {
-		dev->counters.link_restarts++;
-		dev->link_restart_ns = now_ns + LINK_CONNECT_NS;
-	} else {
-		dev->link_restart_ns = now_ns + LINK_RETRY_NS;
-	}
-}
-
 /* What others have found out about the port goes into the counters, which are its owner's. */
 static void count(struct netdev *dev, struct netdev_counters *counters)
 {
@@ -519,8 +497,8 @@ bool netdev_queue_maintain(struct netdev *dev, uint64_t now_ns, struct netdev_co
 	dev->link_up = dev->started && port->up && port->carrier;
 	if (dev == first)
 		count(dev, counters);
-	if (!dev->link_up && port->device.kind == NETDEV_MEMIF && dev == first)
-		link_restart(dev, now_ns);
+	if (port->device.kind == NETDEV_MEMIF)
+		netdev_reconnect(dev, now_ns);
 	return dev->link_up;
 }
 
