@@ -50,6 +50,7 @@ subdir('dataplane/client')
 if not client_only
   subdir('storage')
   subdir('dataplane')
+  subdir('dataplane/client/dpdk')
   subdir('mgmt')
   subdir('perf')
   subdir('tests/check') # cairn-check is also packaged
@@ -66,7 +67,7 @@ endif
 
 # `ninja product` builds exactly what is installed. Generating the man pages runs the programs, so
 # instrumented builds omit them.
-product = [cairn_static, cairn_shared]
+product = [cairn_static, cairn_shared] + (client_only ? [] : [cairn_dpdk_shared])
 if get_option('b_sanitize') == 'none' and not get_option('b_coverage')
   subdir('mgmt/packaging')
 endif

@@ -79,6 +79,11 @@ dpdk_links_dep = declare_dependency(dependencies: dpdk_libs,
   link_args: [dpdk_whole + '.a,--no-whole-archive', dpdk_rest + '.a,--end-group', dpdk_wrap])
 
 dpdk_whole += '.a,-l:librte_' + '.a,-l:librte_'.join(dpdk_nics)
+# For libcairn-dpdk. The static libraries of rdma-core are not position-independent.
+dpdk_shared_dep = declare_dependency(sources: files('port/netdev_drivers.c'),
+  compile_args: '-DCAIRN_SHARED_VERBS', dependencies: dpdk_libs,
+  link_args: [dpdk_whole + '.a,--no-whole-archive', dpdk_rest + '.a,--end-group', dpdk_wrap,
+    '-Wl,--wrap=rte_vmbus_map_device,-l' + ',-l'.join(dpdk_nic_parts)])
 dpdk_rest += '.a,-l:lib' + '.a,-l:lib'.join(dpdk_nic_parts)
 dpdk_dep = declare_dependency(sources: files('port/netdev_drivers.c'),
   dependencies: [dpdk_libs, cc.find_library('nl-route-3'), cc.find_library('nl-3')],

@@ -15,7 +15,7 @@ client_core_dep = declare_dependency(link_with: client_core_lib, include_directo
   dependencies: auth_dep)
 
 cairn_sources = files('handle/client.c', 'handle/credential_file.c', 'handle/datagrams.c', 'handle/gso.c', 'handle/rings.c', 'handle/shm_link.c', 'handle/endpoint.c', 'handle/sync_api.c', 'handle/lookup.c', 'handle/must.c', 'handle/server_list.c', 'handle/scan.c', 'handle/text.c',
-  'handle/local_limit.c', 'handle/lock_list.c', 'handle/range.c',
+  'handle/local_limit.c', 'handle/lock_list.c', 'handle/range.c', 'handle/transport.c',
   'handle/log_api.c', 'handle/lease_api.c', 'handle/session_api.c', 'handle/txn_api.c', 'handle/watch_api.c')
 subdir('bridge')
 cairn_static = static_library('cairn', cairn_sources, include_directories: root,
@@ -29,7 +29,7 @@ cairn_dep = declare_dependency(link_with: cairn_static, include_directories: roo
 
 assert(fs.read('include/cairn.h').contains('"@0@"'.format(meson.project_version())),
   'LIBCAIRN_VERSION in cairn.h must equal the project version, ' + meson.project_version())
-install_headers('include/cairn.h', 'include/cairn_lease.h', 'include/cairn_log.h', 'include/cairn_scan.h', 'include/cairn_txn.h', 'include/cairn_watch.h')
+install_headers('include/cairn.h', 'include/cairn_lease.h', 'include/cairn_log.h', 'include/cairn_scan.h', 'include/cairn_transport.h', 'include/cairn_txn.h', 'include/cairn_watch.h')
 foreach name : ['cairn', 'libcairn']
   import('pkgconfig').generate(libraries: ['-L${libdir}', '-lcairn'], name: name, filebase: name,
     version: meson.project_version(),

@@ -12,8 +12,10 @@
  */
 void netdev_drivers_prepare(void)
 {
+#ifndef CAIRN_SHARED_VERBS
 	ibv_static_providers(NULL, &verbs_provider_mana, &verbs_provider_mlx4, &verbs_provider_mlx5,
 			     NULL);
+#endif
 }
 
 /*

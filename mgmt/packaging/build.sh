@@ -32,7 +32,7 @@ contained() {
 copyrights() {
 	local package program name parts=
 	package=$(basename "$1" .install)
-	for program in $(sed -n 's|^usr/bin/||p' "$1"); do
+	for program in $(sed -n 's|^usr/bin/||p; s|.*/\(.*-dpdk.so\)\..*|\1[.0-9]*|p' "$1"); do
 		parts+=" $(contained "$program")"
 	done
 	parts=$(printf '%s\n' $parts | sort -u)
@@ -94,7 +94,8 @@ if [ "$arch" != "$(dpkg --print-architecture)" ]; then
 	sed "s/:$arch//" /var/lib/dpkg/info/*.shlibs | LC_ALL=C sort -u > debian/shlibs.local
 fi
 
-dh_install
+dh_install -N libcairn-dev
+dh_install -p libcairn-dev -X cairn_dpdk.h -X cairn-dpdk.pc
 dh_installdocs
 dh_installdocs -p cairn-tools docs/*
 dh_installexamples -p libcairn-dev example*.c

@@ -29,7 +29,7 @@ END
 step "apt resolves what they need"
 # shellcheck source=/dev/null
 mmdebstrap --quiet --arch=arm64 --variant=extract --extract-hook="sh $work/known \"\$1\"" \
-	--include=systemd-standalone-sysusers,cairn,cairn-tools,cairn-lab,libcairn-dev \
+	--include=systemd-standalone-sysusers,cairn,cairn-tools,cairn-lab,libcairn-dpdk-dev \
 	"$(. /etc/os-release && echo "$VERSION_CODENAME")" "$root" \
 	"deb [trusted=yes] copy://$work/repository ./" /etc/apt/sources.list.d/*.sources
 rm -rf "$root"/etc/cairn "$root"/usr/bin/cairn* # dpkg brings them

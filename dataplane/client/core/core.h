@@ -276,6 +276,9 @@ bool client_core_is(const struct client_core *c, uint8_t server, uint8_t node);
  */
 void client_core_carries(struct client_core *c, uint8_t server, uint32_t bytes);
 
+/* Sets whether the transport sends larger datagrams as IP fragments, which is the default. */
+void client_core_fragments(struct client_core *c, bool enabled);
+
 /*
  * Ends the sessions with a server because the client's address is about to change. They reopen on
  * demand. Returns false and changes nothing while a request to that server is in flight.

@@ -194,6 +194,7 @@ struct peer_search {
 struct datagram_max {
 	uint16_t relay; /* limit of a relay on an authenticated path, or 0 */
 	uint16_t ours, theirs;
+	bool unfragmented; /* a datagram larger than `ours` cannot be sent at all */
 	/* Detection of a path that silently drops large datagrams: */
 	uint8_t probe_shard;
 	uint8_t small_answers; /* since a probe of the full size was last answered */

@@ -37,8 +37,9 @@ static bool gets_there(const struct client_core *c, uint8_t server, uint32_t byt
 	const struct datagram_max *datagram_max = &c->datagram_max[server];
 
 	bytes += c->trailer_bytes;
-	return datagram_max->theirs == 0 || bytes <= datagram_max->theirs ||
-	       bytes > datagram_max->ours;
+	if (bytes > datagram_max->ours)
+		return !datagram_max->unfragmented;
+	return datagram_max->theirs == 0 || bytes <= datagram_max->theirs;
 }
 
 static uint32_t request_bytes(const struct op *op)
@@ -60,6 +61,12 @@ void client_core_carries(struct client_core *c, uint8_t server, uint32_t bytes)
 		(uint16_t)max_u64(min_u64(bytes, FRAME_PAYLOAD_MAX), WIRE_HEADER_BYTES * 4);
 	if (c->now_ns >= c->datagram_max[server].narrow_ns)
 		c->datagram_max[server].narrow_ns = 0;
+}
+
+void client_core_fragments(struct client_core *c, bool enabled)
+{
+	for (uint32_t i = 0; i < CLIENT_SERVERS_MAX; i++)
+		c->datagram_max[i].unfragmented = !enabled;
 }
 
 void datagram_max_on_timeout(struct client_core *c, const struct op *op)

@@ -694,7 +694,8 @@ uint64_t cairn_sleep_ns(const struct cairn *c)
 {
 	uint64_t timer_ns;
 
-	if (c->unsent || c->kept_head || client_core_finished(c->core) || client_has_forked(c))
+	if (c->unsent || c->kept_head || client_core_finished(c->core) || client_has_forked(c) ||
+	    client_has_transport(c))
 		return 0;
 	timer_ns = client_core_deadline_ns(c->core);
 	if (c->rings->paused)

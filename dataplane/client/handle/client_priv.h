@@ -17,7 +17,7 @@
 #include "dataplane/client/handle/gso.h"
 #include "dataplane/client/handle/lookup.h"
 #include "dataplane/client/handle/rings.h"
-#include "dataplane/client/include/cairn.h"
+#include "dataplane/client/include/cairn_transport.h"
 
 #define BATCH 32u /* datagrams per system call */
 #define NONE  UINT32_MAX
@@ -67,6 +67,9 @@ struct cairn {
 	int fd;		    /* -1 if the socket could not be opened */
 	uint64_t fd_device, fd_inode;
 	struct rings *rings;
+	struct cairn_transport transport; /* all zero while the handle uses its socket */
+	uint32_t transport_bytes;	  /* the transport's largest payload */
+	uint64_t poll_ns;		  /* see cairn_set_polling */
 	enum gso_mode gso;
 	uint64_t udp_sent_ns; /* when a datagram last went to the socket */
 	uint32_t *own;	      /* reads 0 in a forked child; if NULL, compare `pid` instead */
@@ -159,17 +162,35 @@ void datagrams_close(struct cairn *c);
 /* Sends the core's output. Datagrams that do not fit in the socket buffer stay queued. */
 void datagrams_send(struct cairn *c);
 
-/* Passes one datagram from either transport to the core. */
+static inline uint16_t datagrams_port(const struct endpoint *e, uint16_t shard)
+{
+	return (uint16_t)(e->port + (e->gateway ? 0 : shard));
+}
+
+/* Pass a packet, which may be a bundle, or a single datagram to the core. */
+void datagrams_input_packet(struct cairn *c, const struct cairn_packet *packet);
 void datagrams_input(struct cairn *c, uint8_t server, uint8_t *payload, uint32_t bytes);
 
-/* Passes input to the core without blocking and sets c->now_ns. `all` drains the socket. */
-void datagrams_receive(struct cairn *c, bool all);
+/*
+ * Passes input to the core without blocking and sets c->now_ns. `all` drains the socket. Returns
+ * whether there was any input.
+ */
+bool datagrams_receive(struct cairn *c, bool all);
 
 /*
  * Like datagrams_receive, but sleeps until input, the core's next timer, or c->now_ns + timeout_ns.
  * Returns 0, or -EINTR if a signal handler ran.
  */
 int datagrams_wait(struct cairn *c, uint64_t timeout_ns);
+
+static inline bool client_has_transport(const struct cairn *c)
+{
+	return c->transport.send != NULL;
+}
+
+/* The parts of datagrams_send and datagrams_receive for a handle with a transport. */
+void transport_send(struct cairn *c, const struct client_datagram *d, uint32_t count);
+bool transport_receive(struct cairn *c, uint32_t batches_max);
 
 /* Returns whether another operation can be started. */
 static inline bool client_has_slot(const struct cairn *c)

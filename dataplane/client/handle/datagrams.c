@@ -3,7 +3,8 @@
  * The handle's UDP socket. It is unconnected, because shards use different ports and event loops
  * prefer a single descriptor. The source address identifies the server. A system call costs as much
  * as several requests, so the usual cycle makes only two: one to send, and one to sleep and
- * receive. Datagrams for a node on this machine may use shared memory instead (rings.h).
+ * receive. Datagrams for a node on this machine may use shared memory instead (rings.h), and
+ * the application may replace the socket with a transport (transport.c).
  */
 #include "dataplane/auth/channel.h"
 #include "dataplane/client/handle/client_priv.h"
@@ -93,6 +94,8 @@ static bool owns_fd(const struct cairn *c)
 
 void datagrams_close(struct cairn *c)
 {
+	if (c->transport.close && !client_has_forked(c))
+		c->transport.close(c->transport.context);
 	if (owns_fd(c))
 		close(c->fd);
 	c->fd = -1;
@@ -103,6 +106,7 @@ void datagrams_reopen(struct cairn *c)
 	int number = owns_fd(c) ? c->fd : -1;
 
 	c->out.count = 0;
+	c->transport = (struct cairn_transport) { 0 };
 	rings_close(c->rings, true);
 	(void)datagrams_open(c); /* on failure datagrams_send retries */
 	if (number < 0)
@@ -143,19 +147,10 @@ static bool next_datagram(struct cairn *c, struct client_datagram *d)
 	return d->bytes != 0;
 }
 
-/* Fills the empty batch from the core. Returns false if there is no more output. */
-static bool fill(struct cairn *c)
+static void enqueue(struct cairn *c, const struct client_datagram *d, uint32_t count)
 {
-	struct client_datagram d[BATCH];
 	struct batch *b = &c->out;
-	uint32_t count = 0;
 
-	for (; count < BATCH; count++) {
-		d[count].payload = b->data[count];
-		if (!next_datagram(c, &d[count]))
-			break;
-	}
-	client_bundler_pack(&c->bundler, c->core, d, count, c->now_ns);
 	for (uint32_t i = 0; i < count; i++) {
 		const struct endpoint *e = &c->server[d[i].server];
 
@@ -166,10 +161,28 @@ static bool fill(struct cairn *c)
 		b->address[b->count++] = (struct sockaddr_in) {
 			.sin_family = AF_INET,
 			.sin_addr.s_addr = htonl(e->ip),
-			.sin_port = htons((uint16_t)(e->port + (e->gateway ? 0 : d[i].shard))),
+			.sin_port = htons(datagrams_port(e, d[i].shard)),
 		};
 	}
 	b->pending = (1ull << b->count) - 1;
+}
+
+/* Fills the empty batch from the core. Returns false if there is no more output. */
+static bool fill(struct cairn *c)
+{
+	struct client_datagram d[BATCH];
+	uint32_t count = 0;
+
+	for (; count < BATCH; count++) {
+		d[count].payload = c->out.data[count];
+		if (!next_datagram(c, &d[count]))
+			break;
+	}
+	client_bundler_pack(&c->bundler, c->core, d, count, c->now_ns);
+	if (client_has_transport(c))
+		transport_send(c, d, count);
+	else
+		enqueue(c, d, count);
 	return count == BATCH || client_bundler_has_control(&c->bundler);
 }
 
@@ -195,10 +208,8 @@ void datagrams_send(struct cairn *c)
  * Returns the server that sends from this address, or NONE. If nodes on one host have overlapping
  * port ranges, the highest matching base port wins.
  */
-static uint32_t server_of(const struct cairn *c, const struct sockaddr_in *from)
+static uint32_t server_of(const struct cairn *c, uint32_t ip, uint32_t port)
 {
-	uint32_t ip = ntohl(from->sin_addr.s_addr);
-	uint32_t port = ntohs(from->sin_port);
 	uint32_t best = NONE;
 
 	for (uint32_t i = 0; i < c->place_count; i++) {
@@ -234,17 +245,17 @@ void datagrams_input(struct cairn *c, uint8_t server, uint8_t *payload, uint32_t
 	bool encrypted = c->credential.memory && bytes >= CHANNEL_FRAME_MIN &&
 			 (channel_trailer(payload, bytes).flags & CHANNEL_ENCRYPTED);
 
-	if (encrypted || payload[WIRE_HEADER_BYTES] == WIRE_OPENED)
+	if (encrypted || (bytes > WIRE_HEADER_BYTES && payload[WIRE_HEADER_BYTES] == WIRE_OPENED))
 		detect_suspend(c);
 	client_core_input(c->core, server, payload, bytes, c->now_ns);
 }
 
-static void packet_input(struct cairn *c, uint8_t server, const struct gso_packet *packet)
+static void packet_input(struct cairn *c, uint8_t server, const struct cairn_packet *packet)
 {
 	struct client_datagram d = {
 		.payload = packet->payload,
 		.bytes = packet->bytes,
-		.shard = (uint16_t)(ntohs(packet->from->sin_port) - c->server[server].port),
+		.shard = (uint16_t)(packet->port - c->server[server].port),
 		.server = server,
 	};
 
@@ -262,6 +273,18 @@ static void packet_input(struct cairn *c, uint8_t server, const struct gso_packe
 	} while (d.bytes != 0);
 }
 
+void datagrams_input_packet(struct cairn *c, const struct cairn_packet *packet)
+{
+	uint32_t server = server_of(c, packet->ip, packet->port);
+
+	if (server == NONE)
+		c->foreign_source++;
+	else if (packet->bytes > BUNDLE_BYTES_MAX)
+		c->oversized++;
+	else
+		packet_input(c, (uint8_t)server, packet);
+}
+
 /* Receives one batch with these recvmmsg flags. Returns the number of messages or -EINTR. */
 static int receive(struct cairn *c, int flags)
 {
@@ -270,16 +293,12 @@ static int receive(struct cairn *c, int flags)
 
 	c->now_ns = client_clock_ns();
 	while (gso_next(&c->in, &packet)) {
-		uint32_t server = server_of(c, packet.from);
+		struct cairn_packet p = { packet.payload, packet.bytes,
+					  ntohl(packet.from->sin_addr.s_addr),
+					  ntohs(packet.from->sin_port) };
 
-		if (packet.bytes == 0 && c->rings->sent != 0)
-			continue; /* a wakeup for the rings */
-		if (server == NONE)
-			c->foreign_source++;
-		else if (packet.bytes > BUNDLE_BYTES_MAX)
-			c->oversized++;
-		else
-			packet_input(c, (uint8_t)server, &packet);
+		if (p.bytes != 0 || c->rings->sent == 0) /* otherwise a wakeup for the rings */
+			datagrams_input_packet(c, &p);
 	}
 	return count > 0 || count == -EINTR ? count : 0;
 }
@@ -298,16 +317,34 @@ static bool expects_udp(const struct cairn *c)
 	       c->now_ns - c->udp_sent_ns < UDP_ACTIVE_NS;
 }
 
-void datagrams_receive(struct cairn *c, bool all)
+bool datagrams_receive(struct cairn *c, bool all)
 {
+	uint32_t rounds = all ? RECEIVE_ALL_MAX : RECEIVE_ROUNDS_MAX;
+
 	client_check_fork(c);
+	if (client_has_transport(c))
+		return transport_receive(c, rounds);
 	if (all || expects_udp(c)) {
-		receive_rest(c, receive(c, MSG_DONTWAIT),
-			     all ? RECEIVE_ALL_MAX : RECEIVE_ROUNDS_MAX);
-		(void)rings_receive(c);
-	} else if (rings_receive(c) == 0) {
-		c->now_ns = client_clock_ns();
+		int count = receive(c, MSG_DONTWAIT);
+
+		receive_rest(c, count, rounds);
+		return rings_receive(c) != 0 || count > 0;
 	}
+	if (rings_receive(c) != 0)
+		return true;
+	c->now_ns = client_clock_ns();
+	return false;
+}
+
+/* Polls at least once. Returns false if no input arrives within poll_ns. */
+static bool poll_for(struct cairn *c, uint64_t poll_ns)
+{
+	uint64_t start_ns = c->now_ns;
+
+	while (!datagrams_receive(c, false))
+		if (c->now_ns - start_ns >= poll_ns)
+			return false;
+	return true;
 }
 
 static int sleep_on_socket(struct cairn *c, uint64_t sleep_ns)
@@ -342,6 +379,19 @@ int datagrams_wait(struct cairn *c, uint64_t timeout_ns)
 	if (c->rings->paused)
 		timer_ns = min_u64(timer_ns, c->rings->pause_end_ns);
 	sleep_ns = min_u64(timeout_ns, timer_ns - min_u64(c->now_ns, timer_ns));
+	if (client_has_transport(c) || (c->poll_ns != 0 && c->out.count == 0)) {
+		bool can_sleep = !client_has_transport(c) || c->transport.wait;
+		uint64_t poll_ns = can_sleep ? min_u64(c->poll_ns, sleep_ns) : sleep_ns;
+
+		if (poll_for(c, poll_ns) || poll_ns == sleep_ns)
+			return 0;
+		sleep_ns -= poll_ns;
+	}
+	if (client_has_transport(c)) {
+		c->transport.wait(c->transport.context, sleep_ns);
+		datagrams_receive(c, false);
+		return 0;
+	}
 	if (c->rings->active != 0 &&
 	    (sleep_ns == 0 || rings_spin(c, sleep_ns) || rings_arm(c->rings))) {
 		datagrams_receive(c, false);

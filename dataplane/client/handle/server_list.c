@@ -20,10 +20,12 @@ static void refresh_mtu(struct cairn *c)
 {
 	c->mtu_checked_ns = c->now_ns;
 	c->bundler.offload = 0;
+	client_core_fragments(c->core, !client_has_transport(c));
 	for (uint32_t i = 0; i < c->place_count; i++) {
 		if (c->server[i].ip == 0)
 			continue;
-		uint32_t bytes = endpoint_carries(&c->server[i]);
+		uint32_t bytes = client_has_transport(c) ? c->transport_bytes
+							 : endpoint_carries(&c->server[i]);
 
 		client_core_carries(c->core, (uint8_t)i, bytes);
 		/* A relay forwards no jumbo frames and no trains. */

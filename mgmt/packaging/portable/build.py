@@ -34,7 +34,7 @@ def files_of(tree: Path) -> list[Path]:
 
 
 def binaries_of(tree: Path) -> list[Path]:
-    return [*(tree / "bin").iterdir(), *(tree / "lib").glob("libcairn.so.*.*")]
+    return [*(tree / "bin").iterdir(), *(tree / "lib").glob("libcairn*.so.*.*")]
 
 
 def substitute(path: Path, pattern: str, replacement: str) -> None:
@@ -70,7 +70,7 @@ def add_libraries(tree: Path, sysroot: Path, machine: str) -> None:
     pending = LOADED[machine] + [name for path in binaries_of(tree) for name in needed_by(path)]
     while pending:
         copy = tree / PRIVATE / pending.pop()
-        if copy.exists() or GLIBC_LIBRARY.fullmatch(copy.name):
+        if copy.exists() or copy.name == "libcairn.so.0" or GLIBC_LIBRARY.fullmatch(copy.name):
             continue
         found = [source / copy.name for source in sources if (source / copy.name).exists()]
         if not found:
@@ -132,7 +132,7 @@ def make_rpm(tree: Path, version: str, machine: str, out: Path) -> None:
     (root / "etc").mkdir()
     (root / "usr/share/cairn").rename(root / "etc/cairn")
     (root / "usr/lib64").mkdir()
-    for path in [*(root / "usr/lib").glob("libcairn.*"), root / "usr/lib/pkgconfig"]:
+    for path in [*(root / "usr/lib").glob("libcairn*"), root / "usr/lib/pkgconfig"]:
         path.rename(root / "usr/lib64" / path.name)
     files = [f"/{path.relative_to(root)}" for path in files_of(root)]
     directories = {str(parent) for file in files for parent in Path(file).parents

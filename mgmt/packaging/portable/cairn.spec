@@ -18,6 +18,7 @@ License: Apache-2.0
 # The private libraries must neither be required from the system nor be offered to it.
 AutoReqProv: no
 Provides: libcairn.so.0()(64bit)
+Provides: libcairn-dpdk.so.0()(64bit)
 Requires: glibc >= %{cairn_glibc}
 Requires: systemd
 Requires(post): systemd
