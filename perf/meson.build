@@ -27,13 +27,13 @@ endforeach
 cairn_bench = executable('cairn-bench',
   ['load/bench_client.c', 'rigs/bench_core.c', 'floor/bench_floor.c', 'cli/bench_options.c', 'load/bench_run.c',
    'cli/cairn_bench.c', 'rigs/core_clients.c', 'rigs/core_nodes.c', 'floor/floor.c', 'floor/floor_node.c',
-   'load/load.c', 'load/load_value.c', 'rigs/memory_disk.c', 'rigs/memory_port.c', 'load/port.c', 'load/report.c', 'load/target.c',
+   'load/generator.c', 'load/load.c', 'load/load_value.c', 'rigs/memory_disk.c', 'rigs/memory_port.c', 'load/port.c', 'load/report.c', 'load/target.c',
    'load/zipf.c', 'qualify/bench_qualify.c', 'load/bench_sweep.c', 'load/run.c', 'load/run_context.c',
    'load/run_options.c', 'results/bench_report.c', 'results/result_file.c',
    '../tests/check/check.c', '../tests/check/check_absent.c', '../tests/check/check_file.c',
    '../tests/check/check_hidden.c', '../tests/check/check_sort.c', '../tests/check/check_text.c'],
   include_directories: root, link_with: node_lib,
-  dependencies: [cairn_dep, client_core_dep, switch_dep, dataplane_dep, blockdev_file_dep, mgmt_dep,
+  dependencies: [cairn_dpdk_dep, client_core_dep, switch_dep, dataplane_dep, blockdev_file_dep, mgmt_dep,
     bench_results_dep, jansson_dep, cc.find_library('m')],
   link_args: [memory_disk_wrap, memory_port_wrap], install: true)
 if not build_benchmarks

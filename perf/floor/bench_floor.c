@@ -259,7 +259,7 @@ static int check_load(const struct load *l)
 static int measure(const struct settings *s, const struct target *target, struct floor *f)
 {
 	static struct slices slices;
-	struct port port;
+	struct port port = { .target = target };
 	struct load_config config = {
 		.target = target,
 		.port = &port,
@@ -267,6 +267,7 @@ static int measure(const struct settings *s, const struct target *target, struct
 		.keys = 1000,
 		.value_bytes = (uint32_t)s->value,
 		.in_flight = 1,
+		.threads = 1,
 		.server = -1,
 		.seed = 1,
 		.client = (uint32_t)s->client,
@@ -277,7 +278,7 @@ static int measure(const struct settings *s, const struct target *target, struct
 	struct load *l;
 	int rc;
 
-	if (port_memif(&port, target, (uint32_t)s->client) < 0 || floor_connect(f) < 0 ||
+	if (port_open_lab(&port, (uint32_t)s->client, 1, s->idle) < 0 || floor_connect(f) < 0 ||
 	    load_create(&config, &l) < 0)
 		return BENCH_EXIT_FAILED;
 	rc = load_prepare(l) < 0 || take_slices(s, f, l, &slices) < 0 ? BENCH_EXIT_FAILED : 0;
@@ -286,6 +287,7 @@ static int measure(const struct settings *s, const struct target *target, struct
 	if (rc == 0)
 		rc = print_latency(s, &slices);
 	load_destroy(l);
+	port_close(&port);
 	return rc;
 }
 
@@ -294,7 +296,6 @@ int bench_latency(int argc, char **argv)
 	struct settings s = {
 		.help = latency_help, .secs = 1, .value = 64, .slices = 5, .latency = true
 	};
-	char device[NETDEV_DEVICE_BYTES];
 	struct target target;
 	static struct floor f;
 	int rc = parse_options(argc, argv, &s);
@@ -307,10 +308,7 @@ int bench_latency(int argc, char **argv)
 		return bench_fail(BENCH_EXIT_FAILED, "this lab has no memif client port %lu",
 				  (unsigned long)s.client);
 	s.idle = target.idle;
-	port_device(&target, (uint32_t)s.client, device);
 	rc = floor_start(&f, s.dir ? s.dir : target.dir, (uint32_t)s.value, s.idle);
-	if (rc == 0)
-		rc = start_dpdk((const char *const[]) { f.device, device }, 2);
 	rc = rc < 0 ? BENCH_EXIT_FAILED : measure(&s, &target, &f);
 	floor_stop(&f);
 	return rc;

@@ -99,16 +99,12 @@ static int measure_step(struct sweep *w)
 		return BENCH_EXIT_FAILED;
 	if (!w->result)
 		start_result(w);
-	struct client_counters counters = *client_core_counters(load_core(w->run.load));
 	double cpu = clock_secs(CLOCK_THREAD_CPUTIME_ID), wall = clock_secs(CLOCK_MONOTONIC);
 
 	load_run(w->run.load, s->warmup, s->secs, &result);
 	cpu = (clock_secs(CLOCK_THREAD_CPUTIME_ID) - cpu) / (clock_secs(CLOCK_MONOTONIC) - wall);
 	if (run_check(&w->run, &result, &report) != 0)
 		return BENCH_EXIT_FAILED;
-	counters.retransmits = report.core->retransmits - counters.retransmits;
-	counters.pauses = report.core->pauses - counters.pauses;
-	report.core = &counters;
 	record_step(w, &report, cpu);
 
 	/* Save after every step, so that an interrupted sweep leaves its measurements. */
@@ -130,7 +126,7 @@ static int conclude(const struct sweep *w)
 		bench_fail(
 			0,
 			"the load generator used over %.0f%% of a core, so the cluster may sustain "
-			"more; run several generators with different --client numbers",
+			"more; raise --threads",
 			100 * CLIENT_CPU_LIMIT);
 	if (w->plan.sustained == 0)
 		return bench_fail(

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * load.h: puts load on a cluster through one client core and one port, and remembers every
- * operation for the checker. Single thread, polled.
+ * load.h: generates load through libcairn, with one handle per thread, and records every operation
+ * for the checker. All threads use the same keys and share one history.
  *
  * Open loop (the default): operations arrive as a Poisson process at a given rate, whatever the
  * cluster does, and latency counts from the moment an operation should have been sent. Closed loop:
@@ -44,11 +44,12 @@ struct load_config {
 	 * waits; 0: it waits for one of LOAD_OPS_OPEN places.
 	 */
 	uint32_t in_flight;
-	int32_t server;	 /* the only node asked, or -1: CLIENT_SPREAD */
+	uint32_t threads; /* 1..CAIRN_DPDK_HANDLES_MAX; they divide `rate` and `in_flight` */
+	int32_t server;	 /* the only node asked, or -1: CAIRN_SPREAD */
 	uint32_t client; /* distinguishes loads that run at the same time */
 	uint64_t seed;
 	uint64_t timeout_ns;
-	uint64_t failover_ns; /* struct client_core_config; 0: never */
+	uint64_t failover_ns; /* as in struct cairn_options; 0: never */
 	uint64_t records_max; /* operations that can be remembered */
 	enum idle_policy idle;
 	struct series *series; /* filled by load_run; may be NULL */
@@ -66,6 +67,7 @@ struct load_result {
 	uint64_t completed;
 	uint64_t missing;  /* reads of keys that should have been preloaded */
 	uint64_t unsent;   /* open loop: arrivals given up because the cluster was too slow */
+	uint64_t retransmits, refused; /* requests, including those of the warm-up */
 	bool records_full; /* ended early because nothing more could be remembered */
 	enum durability durability; /* as the replies to updates said; of reads if there are none */
 };
@@ -91,7 +93,8 @@ int load_restart(struct load *l, double rate, uint64_t records_max);
 
 /*
  * load_run: load for warmup + secs seconds, then waits for the last answers. Only operations that
- * should have been sent in the last `secs` seconds count in the result. May be called again.
+ * should have been sent in the last `secs` seconds count in the result. With several
+ * threads, call load_restart before another run.
  */
 void load_run(struct load *l, double warmup, double secs, struct load_result *ret_result);
 
@@ -101,7 +104,8 @@ const struct check_op *load_history(const struct load *l, uint64_t *ret_count);
 /* load_key_text: a key of the history as it was sent. Returns its bytes; a zero follows. */
 uint32_t load_key_text(const struct load *l, uint64_t key, char out[64]);
 
-const struct client_core *load_core(const struct load *l);
+/* Returns the first thread's handle. */
+const struct cairn *load_handle(const struct load *l);
 
 void load_destroy(struct load *l);
 

@@ -69,6 +69,8 @@ static void print_head(const struct report *r)
 	       c->target->node_count, c->server < 0 ? "round-robin" : "one targeted",
 	       durability_name(r->result->durability), c->value_bytes, c->keys, r->transport,
 	       idle_policy_name(c->idle), r->result->secs);
+	if (c->threads > 1)
+		printf("%u threads\n", c->threads);
 	if (c->skew > 0)
 		printf("key popularity: Zipf %g\n", c->skew);
 	if (c->read_first)
@@ -92,10 +94,10 @@ void report_table(const struct report *r)
 	if (kinds > 1)
 		print_row("all", &r->result->all, r->result->secs);
 	print_outcomes(r);
-	if (r->core->retransmits > 0)
-		printf("      requests retransmitted: %" PRIu64 "\n", r->core->retransmits);
-	if (r->core->pauses > 0)
-		printf("      refused with BUSY and retried: %" PRIu64 "\n", r->core->pauses);
+	if (r->result->retransmits > 0)
+		printf("      requests retransmitted: %" PRIu64 "\n", r->result->retransmits);
+	if (r->result->refused > 0)
+		printf("      refused with BUSY and retried: %" PRIu64 "\n", r->result->refused);
 	if (r->result->unsent > 0)
 		printf("      overload: %" PRIu64 " operations were due and could not be sent\n",
 		       r->result->unsent);
@@ -170,14 +172,15 @@ json_t *report_json(const struct report *r)
 		json_object_set_new(o, "rate", json_real(c->rate));
 	else
 		json_object_set_new(o, "in_flight", json_integer(c->in_flight));
+	json_object_set_new(o, "threads", json_integer(c->threads));
 	json_object_set_new(o, "zipf", json_real(c->skew));
 	json_object_set_new(o, "begin_ns", json_integer((json_int_t)r->result->begin_ns));
 	json_object_set_new(o, "end_ns", json_integer((json_int_t)r->result->end_ns));
 	json_object_set_new(o, "all", histogram_json(&r->result->all, r->result->secs));
 	json_object_set_new(o, "ops", kinds_json(r));
 	json_object_set_new(o, "unsent", json_integer((json_int_t)r->result->unsent));
-	json_object_set_new(o, "retransmits", json_integer((json_int_t)r->core->retransmits));
-	json_object_set_new(o, "refused", json_integer((json_int_t)r->core->pauses));
+	json_object_set_new(o, "retransmits", json_integer((json_int_t)r->result->retransmits));
+	json_object_set_new(o, "refused", json_integer((json_int_t)r->result->refused));
 	json_object_set_new(o, "ended_early", json_boolean(r->result->records_full));
 	json_object_set_new(o, "checked", json_integer((json_int_t)r->checked));
 	json_object_set_new(o, "linearizable", json_boolean(r->check.ok));

@@ -12,7 +12,6 @@
 struct report {
 	const struct load_config *load;
 	const struct load_result *result;
-	const struct client_counters *core;
 	const char *transport;
 	struct check_result check;
 	uint64_t checked;  /* operations judged */

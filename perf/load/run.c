@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "dataplane/port/netdev_dpdk.h"
 #include "perf/cli/cairn_bench.h"
 
 #define SHED_RATE_MAX 2e5 /* operations per second that are sent when most are skipped */
@@ -32,23 +31,20 @@ static int find_target(struct run_settings *s, struct target *t)
 			"--servers %d: this node is a witness; choose one that stores data",
 			s->load.server);
 	if (!s->idle_given)
-		s->load.idle = t->idle;
+		s->load.idle = s->dpdk.device ? IDLE_SPIN : t->idle;
 	return BENCH_EXIT_OK;
 }
 
 static int open_port(const struct run_settings *s, const struct target *t, struct port *port)
 {
-	char device[NETDEV_DEVICE_BYTES];
-	const char *devices[] = { device };
-	struct netdev_dpdk_options options = { .devices = devices, .device_count = 1 };
-	struct netdev_error error;
+	struct cairn_dpdk_options options = s->dpdk;
 
-	if (!s->memif)
-		return port_udp(port, t);
-	port_device(t, s->load.client, device);
-	if (netdev_dpdk_start(&options, &error) < 0)
-		return bench_fail(-EIO, "%s", error.text);
-	return port_memif(port, t, s->load.client);
+	*port = (struct port) { .target = t };
+	options.handles = s->load.threads;
+	options.idle = (enum cairn_dpdk_idle)s->load.idle;
+	if (options.device)
+		return port_open_device(port, options);
+	return s->memif ? port_open_lab(port, s->load.client, s->load.threads, s->load.idle) : 0;
 }
 
 /* The size of the history. A closed loop is assumed to stay below these rates. */
@@ -67,7 +63,7 @@ static uint64_t records_for(const struct run_settings *s)
 	if (s->load.preloaded && !s->cleanup)
 		keys = 0;
 	return (uint64_t)((s->secs + s->warmup) * rate * 1.1) + keys + min_u64(10 * keys, 1000000) +
-	       100000;
+	       100000ull * s->load.threads;
 }
 
 int run_open(struct run *r)
@@ -100,8 +96,7 @@ int run_check(const struct run *r, const struct load_result *result, struct repo
 
 	*report = (struct report) { .load = &r->settings.load,
 				    .result = result,
-				    .core = client_core_counters(load_core(r->load)),
-				    .transport = r->settings.memif ? "memif" : "udp",
+				    .transport = run_options_transport(&r->settings),
 				    .checked = count };
 	if (result->missing > 0)
 		return bench_fail(
@@ -133,7 +128,5 @@ int run_close(struct run *r, int exit_code)
 		exit_code = BENCH_EXIT_FAILED;
 	load_destroy(r->load);
 	port_close(&r->port);
-	if (r->settings.memif)
-		netdev_dpdk_stop();
 	return exit_code;
 }

@@ -7,6 +7,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/common/version.h"
 #include "perf/cli/cairn_bench.h"
@@ -41,7 +42,7 @@ static json_t *client_json(void)
 
 static json_t *cluster_json(const struct run *r)
 {
-	const struct client_core *core = load_core(r->load);
+	const struct cairn *handle = load_handle(r->load);
 	json_t *endpoints = json_array();
 	char id[24];
 
@@ -55,9 +56,9 @@ static json_t *cluster_json(const struct run *r)
 		json_array_append_new(
 			endpoints, json_sprintf("%s%s:%u", relay ? "gw:" : "", text, server->port));
 	}
-	snprintf(id, sizeof(id), "%016" PRIx64, client_core_cluster(core));
+	snprintf(id, sizeof(id), "%016" PRIx64, cairn_cluster(handle));
 	return json_pack("{s:s, s:i, s:b, s:o}", "id", id, "shards",
-			 (int)client_core_shard_count(core), "lab", r->target.dir[0] != '\0',
+			 (int)direct_shard_count(handle), "lab", r->target.dir[0] != '\0',
 			 "endpoints", endpoints);
 }
 
@@ -78,7 +79,7 @@ static json_t *settings_json(const struct run_settings *s)
 		"warmup_s", s->warmup, "timeout_s", (double)c->timeout_ns / 1e9, "failover_s",
 		c->failover_ns ? json_real((double)c->failover_ns / 1e9) : json_null(), "server",
 		c->server >= 0 ? json_integer(c->server) : json_null(), "seed", (json_int_t)c->seed,
-		"transport", s->memif ? "memif" : "udp", "idle", idle_policy_name(c->idle),
+		"transport", run_options_transport(s), "idle", idle_policy_name(c->idle),
 		"credential", credential && credential[0]);
 }
 

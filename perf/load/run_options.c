@@ -16,6 +16,10 @@
 	"  --target lab[:DIR]   lab started by 'cairnctl lab up' (default lab)\n" \
 	"  --endpoints LIST     use these nodes instead: [gw:]ADDRESS:PORT,... in node order\n" \
 	"  --transport memif|udp  memif polls a port of the lab's switch (default for a lab)\n" \
+	"  --device DEVICE      reach --endpoints through DPDK, such as pci:0000:3b:00.1\n" \
+	"  --address IP/PREFIX  unused address for --device, such as 10.0.0.50/24\n" \
+	"  --gateway IP         router between --device and the nodes\n" \
+	"  --threads N          threads that share the load, 1 to 16 (default 1)\n" \
 	"  --op KIND            get, put, del, cas, incr or casv (default put)\n" \
 	"  --mix KIND:N,...     weighted mix of operations, such as get:50,put:50\n" \
 	"  --workload a|b|c|f   YCSB: 50%, 5% or no writes, or 50% read-then-write\n" \
@@ -29,7 +33,8 @@
 	"  --timeout SECONDS    timeout per operation (default 5)\n" \
 	"  --failover SECONDS|never  try another node after this much silence (default 0.14)\n" \
 	"  --client J           client port of the lab, and part of the key names (default 0)\n" \
-	"  --idle wait|spin|adaptive  idle policy (default: that of the lab's nodes)\n" \
+	"  --idle wait|spin|adaptive  idle policy (default: that of the lab's nodes,\n" \
+	"                       or spin with --device)\n" \
 	"  --label TEXT         name of this result in charts\n" \
 	"  -o table|json        output format (default table)\n"
 
@@ -42,6 +47,8 @@
 	{ "warmup", "V", NULL, 'w' }, { "servers", "V", NULL, 'a' }, { "seed", "V", NULL, 'S' }, \
 	{ "timeout", "V", NULL, 'T' }, { "failover", "V", NULL, 'F' }, \
 	{ "client", "V", NULL, 'j' }, { "idle", "V", NULL, 'i' }, { "label", "V", NULL, 'L' }, \
+	{ "device", "V", NULL, 'd' }, { "address", "V", NULL, 'A' }, \
+	{ "gateway", "V", NULL, 'g' }, { "threads", "V", NULL, 'u' }, \
 	{ "save", "V", NULL, 'W' }, { "output", "V", NULL, 'o' }, { "help", NULL, NULL, 'h' }
 
 static const char run_help[] =
@@ -187,6 +194,30 @@ static bool parse_result_option(int option, const char *text, struct run_setting
 	}
 }
 
+static bool parse_client_option(int option, const char *text, struct run_settings *s)
+{
+	uint64_t threads;
+
+	switch (option) {
+	case 'd':
+		s->dpdk.device = text;
+		return true;
+	case 'A':
+		s->dpdk.address = text;
+		return true;
+	case 'g':
+		s->dpdk.gateway = text;
+		return true;
+	case 'u':
+		if (!bench_size("threads", text, 1, CAIRN_DPDK_HANDLES_MAX, &threads))
+			return false;
+		s->load.threads = (uint32_t)threads;
+		return true;
+	default:
+		return parse_result_option(option, text, s);
+	}
+}
+
 static bool parse_number_option(int option, const char *text, struct run_settings *s)
 {
 	double number = 0;
@@ -232,7 +263,7 @@ static bool parse_number_option(int option, const char *text, struct run_setting
 		s->load.client = (uint32_t)size;
 		return ok;
 	default:
-		return parse_result_option(option, text, s);
+		return parse_client_option(option, text, s);
 	}
 }
 
@@ -299,6 +330,21 @@ static bool parse_option(int option, const char *text, void *settings)
 	}
 }
 
+static int check_client(const struct run_settings *s)
+{
+	if (s->dpdk.device && (!s->dpdk.address || !s->endpoints))
+		return bench_fail(BENCH_EXIT_USAGE, "--device needs --address and --endpoints");
+	if (s->dpdk.device && (s->udp || s->memif))
+		return bench_fail(BENCH_EXIT_USAGE, "--device cannot be combined with --transport");
+	if (!s->dpdk.device && (s->dpdk.address || s->dpdk.gateway))
+		return bench_fail(BENCH_EXIT_USAGE, "--address and --gateway need --device");
+	if (s->load.in_flight != 0 && s->load.in_flight < s->load.threads)
+		return bench_fail(BENCH_EXIT_USAGE,
+				  "--inflight %u: expected at least one for each of the %u threads",
+				  s->load.in_flight, s->load.threads);
+	return BENCH_EXIT_OK;
+}
+
 static int check_workload(struct run_settings *s)
 {
 	if (s->load.weight[CHECK_CASV] && 2 * s->load.value_bytes > VALUE_BYTES_MAX)
@@ -317,7 +363,7 @@ static int check_workload(struct run_settings *s)
 		s->load.value_bytes = 1024;
 	if (!s->op_given)
 		s->load.weight[CHECK_PUT] = 1;
-	return BENCH_EXIT_OK;
+	return check_client(s);
 }
 
 static struct run_settings defaults(double warmup, double secs)
@@ -331,6 +377,7 @@ static struct run_settings defaults(double warmup, double secs)
 						 .value_bytes = 64,
 						 .rate = 10000,
 						 .in_flight = 64,
+						 .threads = 1,
 						 .server = -1,
 						 .seed = 1,
 						 .timeout_ns = 5000000000ull,

@@ -11,6 +11,7 @@
 struct run_settings {
 	const char *lab_dir, *endpoints, *record, *label, *save;
 	struct load_config load;
+	struct cairn_dpdk_options dpdk;
 	double secs, warmup, interval;
 	bool udp, memif, json, result, halt, versions;
 	bool idle_given, op_given, rate_given, inflight_given, closed;
@@ -25,5 +26,13 @@ struct run_settings {
 /* Both return BENCH_EXIT_OK, or print an error and return BENCH_EXIT_USAGE. */
 int run_options_parse(int argc, char **argv, struct run_settings *s);
 int run_options_parse_sweep(int argc, char **argv, struct run_settings *s);
+
+/* Returns the transport's name in results. */
+static inline const char *run_options_transport(const struct run_settings *s)
+{
+	if (s->dpdk.device)
+		return "dpdk";
+	return s->memif ? "memif" : "udp";
+}
 
 #endif

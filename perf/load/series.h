@@ -15,7 +15,8 @@ struct series;
 struct series *series_create(uint64_t interval_ns, uint64_t duration_ns);
 void series_destroy(struct series *s);
 
-/* Records an operation that ended at at_ns, which must not decrease or exceed the duration. */
+/* Records an operation that ended at at_ns, within the duration. A late call counts in the current
+ * interval. */
 void series_record(struct series *s, uint64_t at_ns, uint64_t latency_ns, bool succeeded);
 
 /* Ends the series, possibly before its planned duration. Call this before the functions below. */

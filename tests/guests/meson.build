@@ -4,6 +4,9 @@ if host_machine.cpu_family() == 'x86_64' and get_option('b_sanitize') == 'none'
   test('smoke_nics', files('nics.sh'), suite: ['smoke', 'appliance'], is_parallel: false, timeout: 700,
     args: [meson.project_build_root(), '--records', '1000', 'virtio:4:4', 'vmxnet3:4:4'],
     depends: [cairnctl, cairn_dataplane, cairnutil])
+  test('smoke_pci_client', python, suite: ['smoke', 'appliance'],
+    args: [files('client.py'), meson.project_build_root()], is_parallel: false, timeout: 600,
+    depends: lab_programs + [cairn_bench, cairn_check, cairn_example_dpdk])
   foreach mode : ['active-backup', 'lacp']
     test('smoke_bond_' + mode.underscorify(), python, suite: ['smoke', 'appliance'],
       args: [files('bond.py'), meson.project_build_root(), mode], is_parallel: false, timeout: 600,

@@ -13,6 +13,8 @@ programs += executable('bank', 'clients/bank.c', dependencies: cairn_dep)
 programs += executable('watch_api', 'clients/watch_api.c', dependencies: cairn_dep)
 programs += [cairn_example_election,
   executable('lease_api', 'clients/lease_api.c', dependencies: [cairn_dep, dependency('threads')])]
+programs += [cairn_example_dpdk, executable('dpdk_api', 'clients/dpdk_api.c', include_directories: root,
+  link_with: [cairn_dpdk_shared, cairn_shared], dependencies: dependency('threads'))]
 # Fault injection through LD_PRELOAD.
 foreach name : ['last_write', 'paused_disk', 'unreadable']
   programs += shared_library(name, 'storage' / name + '.c', dependencies: dependency('dl'))
@@ -81,6 +83,7 @@ smoke_tests = {
     'client_only': {'timeout': 120, 'engines': ['hermes']},
     'clients': {'timeout': 120},
     'deadlines': {'timeout': 180},
+    'dpdk': {'timeout': 400},
     'fencing': {'timeout': 600},
     'imports': {'timeout': 120},
     'interrupted': {'timeout': 240},

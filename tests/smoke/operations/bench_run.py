@@ -53,17 +53,26 @@ def preload_and_cleanup(lab):
     expect("--preload only" in bench(lab, "--preload no --op get", code=1), "no advice")
 
 
+def threads(lab):
+    for transport in "memif", "udp":
+        report = bench(lab, f"--threads 3 --transport {transport} --workload a")
+        count = report["all"]["count"]
+        expect(800 < count < 1200 and report["checked"] == 100 + count, report)
+    bench(lab, "--threads 3 --workload a --preload no")
+
+
 def witness(lab):
     bench(lab, "--endpoints " + ",".join(lab.description()["gateway"][:3]))
     expect("witness" in bench(lab, "--servers 2", code=2), "the witness was accepted")
 
 
 def bad_options(lab):
-    for options in ("--workload e", "--zipf 1", "--value 1048577", "--preload no --op cas"):
+    for options in ("--workload e", "--zipf 1", "--value 1048577", "--preload no --op cas",
+                    "--threads 17", "--inflight 2 --threads 3"):
         expect(options.split()[-1] in bench(lab, options, code=2), options)
 
 
 with Lab(sys.argv[1]) as cluster:
     cluster.up("--witness")
-    for case in (workloads, large_values, preload_and_cleanup, witness, bad_options):
+    for case in (workloads, large_values, preload_and_cleanup, threads, witness, bad_options):
         case(cluster)
