@@ -5,7 +5,8 @@
 #include "dataplane/service/view_board.h"
 #include "replication/replica.h"
 
-#define RETRY_SHARE 16u /* of retransmit_ns */
+#define RETRY_SHARE   16u /* of retransmit_ns */
+#define RESULT_QUEUES 32u /* full queues whose results are kept for retries */
 
 /* With the Hermes engine, several workers need the view board to find the memory that they share.
  */
@@ -28,7 +29,7 @@ static uint32_t requests_of(const struct worker_config *c)
 
 static uint32_t results_of(const struct worker_config *c)
 {
-	return SEQUENCE_REQUESTS_MAX * shared_requests_of(c);
+	return RESULT_QUEUES * shared_requests_of(c);
 }
 
 uint64_t sequencer_size(const struct worker_config *config, const struct superblock *sb)

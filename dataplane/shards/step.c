@@ -85,7 +85,10 @@ static void send(struct shards *s, uint16_t shard, const struct action *a)
 	follow_inv(s->base, shard, a);
 	if ((a->message.flags & WIRE_META) && a->message.type == WIRE_INV)
 		push_before_inv(s->tx, shard, a->to & s->nodes, &a->message);
-	tx_peers(s->tx, shard, a->to & s->nodes, &a->message);
+	if (a->message.type == WIRE_MANIFEST)
+		push_manifest(s->tx, shard, a->to & s->nodes, &a->message);
+	else
+		tx_peers(s->tx, shard, a->to & s->nodes, &a->message);
 }
 
 static void reply(struct shards *s, uint16_t shard, const struct action *a)

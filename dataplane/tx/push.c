@@ -70,6 +70,20 @@ void push_before_inv(struct tx *tx, uint16_t shard, uint32_t to, const struct wi
 		(void)push_to_peers(tx, shard, to, r.name);
 }
 
+void push_manifest(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m)
+{
+	uint32_t count = m->value_bytes / WIRE_MANIFEST_ITEM_BYTES;
+	struct wire_message fragment = *m;
+
+	for (uint32_t first = 0; first < count; first += COMBINE_MAX) {
+		fragment.id = count > COMBINE_MAX ? (uint64_t)count << 32 | first : 0;
+		fragment.value_bytes =
+			(uint16_t)(min_u32(count - first, COMBINE_MAX) * WIRE_MANIFEST_ITEM_BYTES);
+		tx_peers(tx, shard, to, &fragment);
+		fragment.value += fragment.value_bytes;
+	}
+}
+
 void push_before_raft(struct tx *tx, uint16_t shard, uint32_t to, const struct raft_message *m)
 {
 	struct reference r;

@@ -190,6 +190,9 @@ void push_before_inv(struct tx *tx, uint16_t shard, uint32_t to, const struct wi
 void push_before_raft(struct tx *tx, uint16_t shard, uint32_t to, const struct raft_message *m);
 void push_before_reply(struct tx *tx, uint16_t shard, const struct action *a);
 
+/* Sends a MANIFEST, in fragments if it has more than COMBINE_MAX items. */
+void push_manifest(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m);
+
 /* Remembers how many bytes may be pushed with the response to this GET. */
 void push_grant(struct tx *tx, const struct wire_header *h, const struct wire_message *get);
 

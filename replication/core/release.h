@@ -52,6 +52,7 @@ enum feature {
 	FEATURE_LONG_VALUES, /* inline values above 848 bytes; also in responses to clients */
 	FEATURE_QUOTA,	     /* recorded capacities, and overwrites in a full cluster */
 	FEATURE_PULSES,	     /* nodes relay the pulses of hosted databases */
+	FEATURE_WIDE_BATCHES, /* sequence records of more than 32 transactions */
 	FEATURE_COUNT
 };
 
@@ -84,6 +85,7 @@ static inline bool release_supports(uint8_t release, enum feature feature)
 		[FEATURE_LONG_VALUES] = RELEASE_0_4_0,
 		[FEATURE_QUOTA] = RELEASE_0_4_0,
 		[FEATURE_PULSES] = RELEASE_0_4_0,
+		[FEATURE_WIDE_BATCHES] = RELEASE_0_5_0,
 	};
 
 	return release >= since[feature];

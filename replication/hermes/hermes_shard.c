@@ -20,8 +20,7 @@ static uint64_t layout(const struct replica_config *c, uint8_t *base, struct her
 	uint8_t *values = replica_carve(base, &offset, (uint64_t)c->ops_max * FIELD_BYTES_MAX);
 	struct held *held = replica_carve(base, &offset, c->held_max * sizeof(struct held));
 	uint32_t *ready = replica_carve(base, &offset, c->ops_max * sizeof(uint32_t));
-	struct manifest *manifests =
-		replica_carve(base, &offset, manifest_slots(c->ops_max) * sizeof(*manifests));
+	void *manifests = replica_carve(base, &offset, manifest_size(c));
 	struct reconcile_pass *pass =
 		c->reconcile ? replica_carve(base, &offset, sizeof(*pass)) : NULL;
 	uint32_t buckets = c->reconcile ? digest_buckets_for(c->keys_max) : 0;
@@ -42,7 +41,7 @@ static uint64_t layout(const struct replica_config *c, uint8_t *base, struct her
 		h->held = held;
 		h->held_mask = c->held_max - 1;
 		h->ready = ready;
-		manifest_init(&h->manifests, manifests, c->ops_max);
+		manifest_init(&h->manifests, manifests, c);
 		previous_init(&h->previous, hot, previous, slots);
 		h->reconcile.pass = pass;
 		h->digest = (struct digest) { .buckets = buckets, .sums = sums, .flags = flags };

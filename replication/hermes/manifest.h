@@ -7,11 +7,15 @@
  * The INV and the record carry the request ID {0, tag}, where the tag is a hash of the manifest and
  * the timestamp. Releases without combining read this as an update by an unknown client and execute
  * no retries for the key. A node that no longer has the manifest sends {0, 0}, to the same effect.
+ *
+ * Only the sequence record can have a "wide" manifest, of more than COMBINE_MAX requests. The worker
+ * sends it as several messages (push_manifest), and each of its notes holds several requests.
  */
 #ifndef CAIRN_REPLICATION_HERMES_MANIFEST_H
 #define CAIRN_REPLICATION_HERMES_MANIFEST_H
 
 #include "replication/core/replica_common.h"
+#include "replication/core/txn/sequence.h"
 
 /* Has the layout of an item of a MANIFEST message. */
 struct manifest_item {
@@ -27,30 +31,39 @@ struct manifest {
 	uint64_t key;	 /* entry->hash, once attached */
 	uint64_t serial; /* order of attachment; 0 once the outcomes are settled */
 	uint32_t count;
-	struct manifest_item item[COMBINE_MAX];
+	uint32_t received; /* items of a wide manifest, including duplicates */
+	struct manifest_item *item;
 };
 
 /* Owned by the shard. Both tables overwrite their oldest manifests when full. */
 struct manifests {
 	struct manifest *staged;   /* ring: received or built, awaiting the INV */
 	struct manifest *attached; /* of keys' current updates; entry->outcome is the index + 1 */
+	/* NULL without wide manifests. The attached one, and then one staged for each sender. */
+	struct manifest *wide;
 	uint32_t staged_count, attached_count;
+	uint32_t items_max; /* of one manifest */
 	uint64_t staged_next, attached_next;
 	uint64_t recovered_count; /* notes read from the log, of which the latest are kept */
-	struct manifest_item recovered[COMBINE_MAX];
+	struct manifest_item *recovered; /* ring of items_max */
 };
 
-/* Returns the number of manifests that manifest_init needs. */
-uint32_t manifest_slots(uint32_t ops_max);
-void manifest_init(struct manifests *t, struct manifest *slots, uint32_t ops_max);
+/* Returns the bytes of memory that manifest_init needs. */
+uint64_t manifest_size(const struct replica_config *c);
+void manifest_init(struct manifests *t, void *mem, const struct replica_config *c);
 
-/* Returns the timestamp of request `index` of the `count` that share an update with `ts`. */
+/*
+ * Returns the timestamp of request `index` of the `count` that share an update with `ts`. It must
+ * stay above the update's base, so the first requests of a wide manifest share one.
+ */
 static inline struct op_ts manifest_item_ts(struct op_ts ts, uint32_t count, uint32_t index)
 {
-	return (struct op_ts) { ts.version - (count - 1 - index), ts.writer };
+	uint32_t behind = min_u32(count - 1 - index, COMBINE_MAX - 1);
+
+	return (struct op_ts) { ts.version - behind, ts.writer };
 }
 
-/* Copies 1 to COMBINE_MAX items into the ring. The result is valid until the step ends. */
+/* Stages a copy of 1 to items_max items. The result is valid until the step ends. */
 const struct manifest *manifest_stage(struct replica *r, struct op_ts ts, const void *items,
 				      uint32_t count);
 void manifest_on_message(struct replica *r, const struct event *ev, struct actions *a);
@@ -80,7 +93,7 @@ uint32_t manifest_attach(struct replica *r, const struct manifest *f, uint64_t k
 /* Returns the manifest of the key's combined update, or NULL if this node does not have it. */
 struct manifest *manifest_of(const struct replica *r, const struct entry *e);
 
-/* Adds one note per request. The update's record must follow in the same step. */
+/* Adds the notes of the requests. The update's record must follow in the same step. */
 void manifest_log(struct replica *r, const struct manifest *f, struct actions *a);
 
 /* Log recovery: collects such a note, and stages the notes that belong to an update's record. */

@@ -104,7 +104,8 @@ struct recover_result hermes_shard_recover(struct replica *r, const struct recov
 			generation_unpack(r, m->request_id.request);
 			break;
 		}
-		if ((m->flags & NOTE_MANIFEST) && m->key_bytes == sizeof(int64_t)) {
+		if ((m->flags & NOTE_MANIFEST) &&
+		    m->key_bytes % WIRE_MANIFEST_ITEM_BYTES == sizeof(int64_t)) {
 			manifest_recover_note(r, m);
 			break;
 		}

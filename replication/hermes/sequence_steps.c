@@ -35,6 +35,15 @@ static bool has_record_op(const struct replica *r)
 	return hermes_of(r)->ops_open < r->config.ops_max;
 }
 
+/* A manifest that is not wide must fit one message, which a very small MTU prevents. */
+static uint32_t requests_max(const struct replica *r)
+{
+	if (combine_requests_max(r) < COMBINE_MAX ||
+	    !release_supports(r->view.version, FEATURE_WIDE_BATCHES))
+		return combine_requests_max(r);
+	return hermes_of(r)->manifests.items_max;
+}
+
 struct sequence_terms replica_sequence_terms(struct replica *r)
 {
 	uint8_t space = r->space;
@@ -46,7 +55,7 @@ struct sequence_terms replica_sequence_terms(struct replica *r)
 						    (r->limits.crowded || r->limits.tight)),
 		.is_understood = combine_is_supported(r),
 		.may_time = deadlines_may_begin(r),
-		.requests_max = combine_requests_max(r),
+		.requests_max = requests_max(r),
 		.deleted = max_u64(r->floor, r->deleted_version),
 	};
 }

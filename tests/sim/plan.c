@@ -307,6 +307,7 @@ static const struct field fields[] = {
 	FIELD(lease_tick_ns),
 	FIELD(watches),
 	FIELD(flood_ops),
+	FIELD(flood_batches),
 	FIELD(logs),
 	FIELD(sequenced),
 	FIELD(no_transactions),

@@ -146,6 +146,7 @@ struct plan {
 	uint64_t
 		txn_think_ns; /* between the operations of a slot of sim_txn.h; 0: there are none */
 	uint32_t flood_ops; /* in one burst of sim_flood.h */
+	bool flood_batches; /* more bursts, all of transactions for the sequencer */
 	bool logs;	      /* sim_logs.h */
 	uint64_t lease_tick_ns; /* of the expirers of sim_lease.h; 0: there are no leases */
 	bool watches;	      /* sim_feed.h */

@@ -320,6 +320,15 @@ static void flood_nodes(struct plan *p, struct rng *r)
 	}
 }
 
+static void fill_batches(struct plan *p, struct rng *r)
+{
+	flood_nodes(p, r);
+	p->flood_ops = PICK32(r, 50, 130, 260);
+	p->flood_batches = p->sequenced = true;
+	p->worker.ops_max = 1024;
+	p->worker.held_max = 4 * p->worker.ops_max;
+}
+
 /* A slow sweep lets requests meet keys that have expired but are still stored. */
 static void run_edits(struct plan *p, struct rng *r)
 {
@@ -617,6 +626,8 @@ const struct plan_switch plan_switches[] = {
 	  "leases, locks and elections, with holders that pause or die" },
 	{ "flood", 6, SWITCH_LOAD, flood_nodes, BY(flood_ops),
 	  "clients with hundreds of open requests and transactions" },
+	{ "batches", 6, SWITCH_LOAD, fill_batches, BY(flood_ops),
+	  "floods of transactions that fill the sequencer's batches" },
 	{ "edits", 25, SWITCH_LOAD, run_edits, BY(edits), "EDITs, TTLs and wrong wall clocks" },
 
 	{ "loss", 35, SWITCH_FAULT, lose_frames, BY(lost), "lost frames" },

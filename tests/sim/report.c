@@ -52,6 +52,7 @@ static void print_counters(const struct sim_totals *t)
 	print_count("ballast", t->ballast_ops);
 	print_count("no_space", t->full);
 	print_count("combined", t->combined);
+	print_count("wide_batches", t->wide_batches);
 	print_count("edits", t->edits);
 	print_count("transactions", t->txn_commits);
 	print_count("sequenced", t->sequenced);

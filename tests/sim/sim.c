@@ -162,6 +162,33 @@ static void reset_disk_checks(struct sim *s)
 		  p->worker.store.keys_max, (unsigned long long)p->log_bytes >> 10);
 }
 
+static void reset_counters(struct sim *s)
+{
+	s->copies = 0;
+	s->crashes = s->step_crashes = s->torn_writes = s->refused_starts = s->careless = 0;
+	s->op_count = s->ops_open = s->ops_unknown = s->ops_large = s->shown_count = 0;
+	s->ops_merged = 0;
+	memset(s->renewed_ns, 0, sizeof(s->renewed_ns));
+	s->renewals = 0;
+	s->combined = s->wide_batches = s->planted = 0;
+	s->ballast_ops = s->ballast_refused = s->edits_ops = 0;
+}
+
+static void format_nodes(struct sim *s)
+{
+	for (uint8_t n = 0; n < SIM_NODES_MAX; n++) {
+		reset_node(&s->node[n]);
+		s->node[n].cluster = SIM_CLUSTER;
+		s->node[n].number = n;
+		s->node[n].engine = s->plan.service.engine;
+		s->node[n].first = NULL;
+		s->node[n].joining = s->plan.service.on && n >= s->plan.service.founders;
+		s->node[n].witness = sim_service_is_witness(s, n);
+	}
+	for (uint8_t n = 0; n < s->plan.nodes; n++)
+		sim_node_format(s, n);
+}
+
 static void reset(struct sim *s, uint64_t seed)
 {
 	s->stepping = false;
@@ -174,14 +201,7 @@ static void reset(struct sim *s, uint64_t seed)
 	s->events = 0;
 	s->digest = rng_mix(seed + 1);
 	s->phase = PHASE_FAULTS;
-	s->copies = 0;
-	s->crashes = s->step_crashes = s->torn_writes = s->refused_starts = s->careless = 0;
-	s->op_count = s->ops_open = s->ops_unknown = s->ops_large = s->shown_count = 0;
-	s->ops_merged = 0;
-	memset(s->renewed_ns, 0, sizeof(s->renewed_ns));
-	s->renewals = 0;
-	s->combined = s->planted = 0;
-	s->ballast_ops = s->ballast_refused = s->edits_ops = 0;
+	reset_counters(s);
 	s->violated = s->returned = s->abandoned = s->is_disaster = false;
 	s->level = LEVEL_A;
 	s->remedy = (struct sim_remedy) { 0 };
@@ -208,17 +228,7 @@ static void reset(struct sim *s, uint64_t seed)
 	sim_adversary_reset(s);
 	sim_service_reset(s);
 	sim_raft_reset(s->rafts, s->plan.service.engine == ENGINE_RAFT ? s->plan.shards + 1u : 1);
-	for (uint8_t n = 0; n < SIM_NODES_MAX; n++) {
-		reset_node(&s->node[n]);
-		s->node[n].cluster = SIM_CLUSTER;
-		s->node[n].number = n;
-		s->node[n].engine = s->plan.service.engine;
-		s->node[n].first = NULL;
-		s->node[n].joining = s->plan.service.on && n >= s->plan.service.founders;
-		s->node[n].witness = sim_service_is_witness(s, n);
-	}
-	for (uint8_t n = 0; n < s->plan.nodes; n++)
-		sim_node_format(s, n);
+	format_nodes(s);
 	sim_ballast_reset(s);
 	sim_edits_reset(s);
 	sim_txn_stop(s->txn); /* while their cores are intact */
@@ -608,6 +618,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->merged += s->ops_merged;
 	t->full += s->ballast_refused;
 	t->combined += s->combined;
+	t->wide_batches += s->wide_batches;
 	t->planted += s->planted;
 	t->undecided += s->undecided;
 	t->violations += s->violated;

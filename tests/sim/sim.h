@@ -313,7 +313,7 @@ struct sim {
 	uint32_t edits_ops;
 	struct sim_ballast *ballast;
 	uint32_t ballast_ops, ballast_refused; /* for want of room */
-	uint64_t undecided, combined;	       /* as in sim_totals */
+	uint64_t undecided, combined, wide_batches; /* as in sim_totals */
 	struct check_op op[SIM_OPS_MAX];
 	/* Engine raft: every version that a store showed, as a read of it that ended then. */
 	uint32_t shown_count;

@@ -12,9 +12,10 @@
 
 #define STREAM	       92u
 #define BURSTS	       2u /* of each client, at most */
+#define BATCH_BURSTS 6u /* likewise, with plan.flood_batches */
 #define COUNTERS       8u
 #define NAME_BYTES     8u
-#define INCREMENTS_MAX (SIM_FLOOD_CLIENTS * BURSTS * SIM_FLOOD_OPS)
+#define INCREMENTS_MAX (SIM_FLOOD_CLIENTS * BATCH_BURSTS * SIM_FLOOD_OPS)
 
 enum kind { KIND_GET, KIND_INCR, KIND_CODE, KIND_GUARDED, KIND_COUNT };
 
@@ -125,12 +126,15 @@ static void start_burst(struct sim *s, uint32_t client, struct txn_client *txns)
 {
 	struct sim_flood *f = s->flood;
 	struct flooder *flooder = &f->flooders[client];
+	uint32_t bursts = s->plan.flood_batches ? BATCH_BURSTS : BURSTS;
 	uint64_t kind = rng_range(&f->rng, KIND_INCR, KIND_COUNT + 1),
 		 counter = rng_below(&f->rng, 2ull * COUNTERS);
 	struct client_op op = { .any = true,
 				.delta = 1,
 				.timeout_ns = RNG_PICK(&f->rng, 1, 3) * s->plan.timeout_ns };
 
+	if (s->plan.flood_batches)
+		kind = KIND_CODE;
 	op.server = (uint8_t)rng_below(&f->rng, s->plan.nodes);
 	if (!sim_view_holds(s, op.server))
 		op.server = (uint8_t)((op.server + 1) % s->plan.nodes);
@@ -152,8 +156,8 @@ static void start_burst(struct sim *s, uint32_t client, struct txn_client *txns)
 	}
 	flooder->open = s->plan.flood_ops;
 	s->ops_open += flooder->open;
-	flooder->due_ns = ++flooder->bursts < BURSTS
-				  ? s->now_ns + rng_below(&f->rng, s->plan.safety_ns)
+	flooder->due_ns = ++flooder->bursts < bursts
+				  ? s->now_ns + rng_below(&f->rng, s->plan.safety_ns / (bursts - 1))
 				  : SIM_NEVER;
 }
 

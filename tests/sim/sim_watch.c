@@ -53,13 +53,19 @@ struct session_owner {
 	uint32_t client;
 };
 
+struct sent_manifest {
+	struct op_ts ts;
+	uint32_t count;
+	struct manifest_item item[COMBINE_MAX];
+};
+
 struct sim_watch {
 	struct promise promise[NODES_MAX][SIM_KEYS_MAX][EPOCHS_KEPT];
 	struct op_ts kept[NODES_MAX][SIM_KEYS_MAX]; /* promised to be on its disk */
 	struct op_id op_id[NODES_MAX][SHARDS][OPS];
 	uint64_t client_number[SIM_CLIENTS_MAX][SHARDS];
 	struct session_owner owner[NODES_MAX][SHARDS][SESSIONS];
-	struct manifest manifest[NODES_MAX][NODES_MAX][SHARDS]; /* the latest on each link */
+	struct sent_manifest manifest[NODES_MAX][NODES_MAX][SHARDS]; /* the latest on each link */
 	uint32_t requests;
 	struct request *used[REQUEST_SLOTS]; /* a reset clears only these, not the whole table */
 	struct request request[REQUEST_SLOTS];
@@ -207,15 +213,22 @@ static uint32_t key_acked(struct sim *s, const struct wire_header *h, const stru
 	return m->id != 0 && id->id == m->id ? id->key : SIM_NONE;
 }
 
-static struct manifest *manifest_on_link(struct sim *s, const struct wire_header *h)
+static struct sent_manifest *manifest_on_link(struct sim *s, const struct wire_header *h)
 {
 	return &s->watch->manifest[h->from][h->to][h->shard % SHARDS];
 }
 
 static void on_manifest(struct sim *s, const struct wire_header *h, const struct wire_message *m)
 {
-	struct manifest *f = manifest_on_link(s, h);
+	struct sent_manifest *f = manifest_on_link(s, h);
 
+	if (m->id != 0) { /* a fragment, of the sequence record's */
+		s->wide_batches += (uint32_t)m->id == 0;
+		if (!release_supports(sim_node_release(s, h->to), FEATURE_WIDE_BATCHES) &&
+		    s->node[h->to].incarnation == h->to_incarnation)
+			sim_violation(s, "M-VERSION: old node %u is sent a wide manifest", h->to);
+		return;
+	}
 	f->ts = m->ts;
 	f->count = m->value_bytes / WIRE_MANIFEST_ITEM_BYTES;
 	memcpy(f->item, m->value, m->value_bytes);
@@ -224,7 +237,7 @@ static void on_manifest(struct sim *s, const struct wire_header *h, const struct
 /* Enters the earlier requests of a combined update in the ledger, and completes the last one. */
 static void see_combined(struct sim *s, const struct wire_header *h, struct sim_update *last)
 {
-	struct manifest *f = manifest_on_link(s, h);
+	struct sent_manifest *f = manifest_on_link(s, h);
 
 	if (!op_ts_same(f->ts, last->ts))
 		return; /* the node could not send the manifest */

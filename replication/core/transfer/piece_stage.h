@@ -14,7 +14,7 @@
 #define STAGE_SLOTS_MAX 256u
 
 /* Only the sequence record is pushed beyond PUSH_BYTES_MAX, because just one is in flight. */
-#define STAGE_BYTES_MAX (32u * PIECE_BYTES)
+#define STAGE_BYTES_MAX (48u * PIECE_BYTES)
 
 struct stage_key {
 	uint64_t sender; /* any number that distinguishes the receiver's sources */

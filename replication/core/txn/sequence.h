@@ -27,7 +27,7 @@
 
 #define SEQUENCE_BYTES_MAX    (96u << 10)
 #define SEQUENCE_PARTS_MAX    PROGRAM_KEYS_MAX
-#define SEQUENCE_REQUESTS_MAX COMBINE_MAX
+#define SEQUENCE_REQUESTS_MAX 255u /* the record and its manifest count them in one byte */
 #define SEQUENCE_HEAD_BYTES   16u
 #define SEQUENCE_PART_BYTES   25u
 #define SEQUENCE_RESULT_BYTES 26u

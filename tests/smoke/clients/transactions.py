@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """transactions.py BUILD_DIR [PART...]: cairnctl kv txn, the example and the resolver.
 
-The parts write_fixture and write_sequence_fixture replace the stored logs that other parts open.
+The parts named write_*fixture replace the stored logs that other parts open.
 """
 import json
 import lzma
@@ -24,6 +24,7 @@ from harness.txn_steps import (KIND_TXN, LONGEST_TIMEOUT, TXN_INCR, TXN_PUT, Coo
 
 FIXTURE = Path(__file__).parent / "fixtures" / f"locks-{ENGINE}.wal.xz"
 SEQUENCE_FIXTURE = FIXTURE.with_name("sequence-hermes.wal.xz")
+BATCH_FIXTURE = FIXTURE.with_name("wide-batch-hermes.wal.xz")
 FEATURE_LOCKS, FEATURE_SEQUENCE = 0x80, 0x100
 NEEDS_LOCKS = "v" * 70000  # too large for the sequencer
 MIB = 1 << 20
@@ -364,9 +365,35 @@ def sequence_fixture(lab):
            "the stored values")
 
 
+def write_batch_fixture(lab):
+    log, lib = single_node(lab), libcairn.library(os.path.dirname(lab.bin))
+    handle = libcairn.connect(lib, example_of(lab)[1], operations_max=256)
+    ops = (TxnOp * 2)(*(TxnOp(TXN_INCR, (key, 1), delta=1) for key in (b"x", b"y")))
+    request, results = TxnRequest(then_ops=ops, then_count=2), (c_uint64 * 4 * 250)()
+    for tag, result in enumerate(results):
+        lib.cairn_submit_txn(handle, byref(request), c_uint64(tag), result)
+    while lib.cairn_wait(handle, 60 * 10**9) == 1:
+        lib.cairn_poll(handle, byref(libcairn.Outcome()), 1)
+    lab.ctl("lab", "kill", "all", code=0)
+    full_note = rb"(?s)\x00\x02\x00\x00.{12}\x00\x00\x01\x01"  # with a key of 512 bytes
+    expect(re.search(full_note, log.read_bytes()), "no batch had more than 32 transactions")
+    BATCH_FIXTURE.write_bytes(lzma.compress(log.read_bytes()))
+
+
+def batch_fixture(lab):
+    """A stored log opens whose notes hold several requests each."""
+    if ENGINE != "hermes":
+        return
+    log = single_node(lab)
+    lab.txn("del a")
+    start_with(lab, log, lzma.decompress(BATCH_FIXTURE.read_bytes()), FEATURE_SEQUENCE)
+    lab.txn("incr x 1")
+    expect(lab.values("x", "y") == ["251", "250"], "the stored values")
+
+
 def test(build, args):
     for part in args or ("commands", "resolver", "fill", "uneven", "small_cluster", "permissions",
-                         "smaller_node", "fixture", "sequence_fixture"):
+                         "smaller_node", "fixture", "sequence_fixture", "batch_fixture"):
         with TxnLab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")
