@@ -54,6 +54,13 @@ static void free_keys(struct sequencer *q)
 			       sequencer_word(q->leader.keys_serial, KEYS_FREE));
 }
 
+/* Each phase of a large batch takes long, so peers and clients should not wait for the next one. */
+static void transmit_early(struct sequencer *q)
+{
+	if (q->leader.request_count > COMBINE_MAX)
+		tx_flush(q->shards->tx);
+}
+
 /* ---- starting a record ----------------------------------------------------------------------- */
 
 /*
@@ -86,6 +93,7 @@ static bool start(struct sequencer *q, const struct sequence_step *step)
 	}
 	q->leader.ts = entry_ts(e);
 	q->shards->fence.record_changed = true;
+	transmit_early(q);
 	leader_move(q, LEADER_COMMITTING);
 	return true;
 }
@@ -366,6 +374,7 @@ static void answer(struct sequencer *q)
 		q->base->extra.txn_commits += has_run(r);
 		l->requests[i] = NULL;
 	}
+	transmit_early(q);
 	l->request_count = 0;
 	l->select_ns = 0;
 	leader_move(q, LEADER_IDLE);

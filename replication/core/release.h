@@ -49,9 +49,9 @@ enum feature {
 	FEATURE_LOSS_EVIDENCE,	    /* nodes record and keep evidence of lost writes */
 	FEATURE_NEUTRAL_TXNS,	    /* a full cluster admits transactions that add no data */
 	FEATURE_SHARED_CONFIG,	    /* a replicated backup schedule, certificate and hosts */
-	FEATURE_LONG_VALUES, /* inline values above 848 bytes; also in responses to clients */
-	FEATURE_QUOTA,	     /* recorded capacities, and overwrites in a full cluster */
-	FEATURE_PULSES,	     /* nodes relay the pulses of hosted databases */
+	FEATURE_LONG_VALUES,  /* inline values above 848 bytes; also in responses to clients */
+	FEATURE_QUOTA,	      /* recorded capacities, and overwrites in a full cluster */
+	FEATURE_PULSES,	      /* nodes relay the pulses of hosted databases */
 	FEATURE_WIDE_BATCHES, /* sequence records of more than 32 transactions */
 	FEATURE_COUNT
 };

@@ -8,8 +8,9 @@
  * the timestamp. Releases without combining read this as an update by an unknown client and execute
  * no retries for the key. A node that no longer has the manifest sends {0, 0}, to the same effect.
  *
- * Only the sequence record can have a "wide" manifest, of more than COMBINE_MAX requests. The worker
- * sends it as several messages (push_manifest), and each of its notes holds several requests.
+ * Only the sequence record can have a "wide" manifest, of more than COMBINE_MAX requests. The
+ * worker sends it as several messages (push_manifest), and each of its notes holds several
+ * requests.
  */
 #ifndef CAIRN_REPLICATION_HERMES_MANIFEST_H
 #define CAIRN_REPLICATION_HERMES_MANIFEST_H
@@ -44,7 +45,7 @@ struct manifests {
 	uint32_t staged_count, attached_count;
 	uint32_t items_max; /* of one manifest */
 	uint64_t staged_next, attached_next;
-	uint64_t recovered_count; /* notes read from the log, of which the latest are kept */
+	uint64_t recovered_count;	 /* notes read from the log, of which the latest are kept */
 	struct manifest_item *recovered; /* ring of items_max */
 };
 

@@ -97,6 +97,9 @@ sim_long = get_option('buildtype') == 'release' and not meson.is_cross_build()
 test('sim', cairn_sim, args: ['--seeds', meson.is_cross_build() ? '20' : '200'],
   suite: 'sim', timeout: 900, is_parallel: false)
 
+# These switches are newer than the seeds that use this list, and would change their plans.
+pinned = ['--without', 'batches']
+
 if not meson.is_cross_build()
   test('sim_disaster', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--disaster', '--seeds', sim_long ? '80' : '40'])
@@ -104,94 +107,94 @@ if not meson.is_cross_build()
     args: ['--profile', 'scripted', '--seeds', '20'])
   # A restarted node returns EVICTED for a request, and then replays the update from its log.
   test('sim_evicted_replay', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--profile', 'scripted', '--seed', '2402'])
+    args: ['--profile', 'scripted', pinned, '--seed', '2402'])
   # A large write waits for the memory of two uploads whose sessions were evicted.
   test('sim_abandoned_upload', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--profile', 'scripted', '--seed', '2836'])
+    args: ['--profile', 'scripted', pinned, '--seed', '2836'])
   # A cluster that seemed lost recovers, and a log client is still at work after the final reads.
   test('sim_late_recovery', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '9315949049'])
+    args: [pinned, '--seed', '9315949049'])
   # A salvage moves an update that the only member logged but never sent to another node.
   test('sim_salvaged_update', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '12714'])
+    args: [pinned, '--seed', '12714'])
   # A Hermes learner loses its log tail, catches up, and is not promoted during the check.
   test('sim_damaged_learner', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '13451'])
+    args: [pinned, '--seed', '13451'])
   # After the final restart, delayed frames point a node to a peer's former MAC address.
   test('sim_former_mac', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '13535'])
+    args: [pinned, '--seed', '13535'])
   # An evicted shadow rolls back an uncommitted update whose version exceeds a later write's.
   test('sim_abandoned_update', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '14950'])
+    args: [pinned, '--seed', '14950'])
   # While a node catches up, its peers log only its positions, and must keep compacting.
   test('sim_only_positions', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '369066089214'])
+    args: [pinned, '--seed', '369066089214'])
   # A transaction that reads nothing is retried at a drained node, and must pause between attempts.
   test('sim_blind_retry', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '975829163383'])
+    args: [pinned, '--seed', '975829163383'])
   # A transaction that adds no data reaches its deadline just as a full cluster first refuses it.
   test('sim_late_neutral', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '975829165172'])
+    args: [pinned, '--seed', '975829165172'])
   # A salvage meets an unfinished transaction from before an earlier unsafe recovery.
   test('sim_salvage_after_recovery', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '975829156720'])
+    args: [pinned, '--seed', '975829156720'])
   # The only disk loses the write that opened a replicated log's segment, and the writer must stop.
   test('sim_lost_log_head', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '369066090964'])
+    args: [pinned, '--seed', '369066090964'])
   # Two of three logs end near an old unreadable block. That counts as the loss of a majority.
   test('sim_latent_bad_blocks', cairn_sim, suite: ['sim', 'long'], timeout: 300,
-    args: ['--seed', '369066090679'])
+    args: [pinned, '--seed', '369066090679'])
   # An idle sequencer's last record must not make large writes wait in a nearly full cluster.
   test('sim_idle_sequence_record', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '756578924271'])
+    args: [pinned, '--seed', '756578924271'])
   # A full, deposed Raft leader must not refuse to overwrite a key that its successor has created.
   test('sim_deposed_refusal', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '756578924784'])
+    args: [pinned, '--seed', '756578924784'])
   # Neither must a Hermes node that has been evicted.
   test('sim_evicted_refusal', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '756578925823'])
+    args: [pinned, '--seed', '756578925823'])
   # With confirmed reads, that holds even if the node's clock stands still.
   test('sim_unconfirmed_refusal', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '756578930875'])
+    args: [pinned, '--seed', '756578930875'])
   # A disk loses the view that made a node a member. That node must raise the alarm for lost writes.
   test('sim_lost_promotion', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '756578930726'])
+    args: [pinned, '--seed', '756578930726'])
   # The values of abandoned uploads must not keep a committed entry out of a follower's store.
   test('sim_abandoned_values', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '99062', '--with', 'raft,full,crash,sizes'])
+    args: [pinned, '--seed', '99062', '--with', 'raft,full,crash,sizes'])
   # The only data member fails just after the shard has removed another. No node can lead then.
   test('sim_removed_voter', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '756578946966'])
+    args: [pinned, '--seed', '756578946966'])
   # A removal lowers copies_min to 1, and the only member's disk then loses writes.
   test('sim_lowered_copies', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '386794728791'])
+    args: [pinned, '--seed', '386794728791'])
   # One of two nodes has evidence of lost writes, so no view can accept writes without it.
   test('sim_evidence_of_two', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '13604'])
+    args: [pinned, '--seed', '13604'])
   # The disks stall more often than once per TTL. A dead holder's lease must still end.
   test('sim_recurring_stalls', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '470134985746'])
+    args: [pinned, '--seed', '470134985746'])
   # A leader whose own disk is not yet registered must not accept a member's empty disk.
   test('sim_unregistered_leader', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '470134989400'])
+    args: [pinned, '--seed', '470134989400'])
   # A Hermes member's table is full of tombstones that the coordinator has already collected.
   test('sim_unswept_tombstones', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '587645234346'])
+    args: [pinned, '--seed', '587645234346'])
   # It cannot collect them yet, and the coordinator must not fill their space at once.
   test('sim_young_tombstones', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '587645268991'])
+    args: [pinned, '--seed', '587645268991'])
   # An abandoned joint configuration must not keep a majority from passing the identity check.
   test('sim_abandoned_joint', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '587645256828'])
+    args: [pinned, '--seed', '587645256828'])
   # A quorum needs a new voter whose registered disk has lost its whole log.
   test('sim_emptied_voter', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '587645260388'])
+    args: [pinned, '--seed', '587645260388'])
   # Only a stale disk has the entry that makes its node the sole voter.
   test('sim_stale_sole_voter', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '587645264029'])
+    args: [pinned, '--seed', '587645264029'])
   # The only standby has a stale disk, so it must not keep an alarm for lost writes open.
   test('sim_stale_standby', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--seed', '587645276164'])
+    args: [pinned, '--seed', '587645276164'])
   # The migration to another worker count blocks, and must not wait for the batch interval.
   test('sim_paced_migration', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'shards,workers,paced', '--seeds', '2'])

@@ -12,7 +12,7 @@
 
 #define STREAM	       92u
 #define BURSTS	       2u /* of each client, at most */
-#define BATCH_BURSTS 6u /* likewise, with plan.flood_batches */
+#define BATCH_BURSTS   6u /* likewise, with plan.flood_batches */
 #define COUNTERS       8u
 #define NAME_BYTES     8u
 #define INCREMENTS_MAX (SIM_FLOOD_CLIENTS * BATCH_BURSTS * SIM_FLOOD_OPS)
