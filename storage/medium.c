@@ -3,8 +3,10 @@
 
 #include <fcntl.h>
 #include <glob.h>
+#include <limits.h>
 #include <linux/fs.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -97,6 +99,8 @@ static bool is_direct(const struct medium_facts *f, const struct known *k)
 
 static void note(const struct medium_facts *f, const struct known *k, struct medium *m)
 {
+	if (f->journal && m->note == MEDIUM_FINE && !has_option(f->options, "lazytime"))
+		m->note = MEDIUM_JOURNAL;
 	if (k->magic == BTRFS_MAGIC && (f->attributes & FS_NOCOW_FL) == 0)
 		m->note = MEDIUM_COPIES;
 	for (size_t i = 0; i < ARRAY_LEN(unsafe); i++) {
@@ -255,6 +259,25 @@ static bool on_sd_card(dev_t device)
 	return medium_is_sd_card(directory);
 }
 
+/* ext4 reports the process ID of its journal thread, or "<none>". */
+static bool has_journal(dev_t device)
+{
+	char path[PATH_MAX], target[PATH_MAX];
+	FILE *f;
+	int first;
+
+	snprintf(path, sizeof(path), "/sys/dev/block/%u:%u", major(device), minor(device));
+	if (!realpath(path, target))
+		return false;
+	snprintf(path, sizeof(path), "/sys/fs/ext4%.255s/journal_task", strrchr(target, '/'));
+	f = fopen(path, "re");
+	if (!f)
+		return false;
+	first = fgetc(f);
+	fclose(f);
+	return first >= '0' && first <= '9';
+}
+
 void medium_find(int fd, bool accepts_direct, struct medium *ret_medium)
 {
 	struct medium_facts facts = { .type = "", .options = "", .accepts_direct = accepts_direct };
@@ -267,6 +290,7 @@ void medium_find(int fd, bool accepts_direct, struct medium *ret_medium)
 	facts.magic = (uint32_t)fs.f_type;
 	facts.block_device = S_ISBLK(st.st_mode);
 	facts.sd_card = on_sd_card(facts.block_device ? st.st_rdev : st.st_dev);
+	facts.journal = !facts.block_device && has_journal(st.st_dev);
 	facts.attributes = attributes_of(fd);
 	facts.dio = ask_direct(fd);
 	facts.kernel = kernel_of();

@@ -25,6 +25,7 @@ enum medium_note {
 	MEDIUM_UNSAFE,	/* `option`, a mount option, keeps durable writes from the disk */
 	MEDIUM_COPIES,	/* btrfs, a file without the attribute C: each write is a copy, and slow */
 	MEDIUM_SD_CARD,
+	MEDIUM_JOURNAL, /* updating the file's mtime can wait for a commit of the journal */
 };
 
 struct medium {
@@ -54,6 +55,7 @@ struct medium_facts {
 	bool accepts_direct; /* O_DIRECT was accepted */
 	bool block_device;
 	bool sd_card;
+	bool journal; /* ext4 with a journal */
 };
 
 /* medium_judge: what the facts mean. Pure. */

@@ -361,7 +361,8 @@ static void tell_disks(struct node *node)
 
 		uring = uring && strcmp(blockdev_file_backend(disk), "io_uring") == 0;
 		direct = direct && blockdev_file_direct(disk);
-		if (i != 0 && medium->note == MEDIUM_FINE)
+		if (i != 0 && (medium->note == MEDIUM_FINE ||
+			       (medium->note == MEDIUM_JOURNAL && r->disk_note != MEDIUM_FINE)))
 			continue;
 		r->disk_note = (uint8_t)medium->note;
 		memcpy(r->disk_type, medium->type, sizeof(r->disk_type));

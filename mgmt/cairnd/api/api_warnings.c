@@ -257,6 +257,14 @@ static void warn_disk(const struct stats_region *r, json_t *list)
 		warn(list, PROBLEM_SD_CARD,
 		     "the log is on an SD card, which may stall, wear out or lose acknowledged "
 		     "writes in a power failure");
+	if (r->disk_note == MEDIUM_JOURNAL && r->idle_spin == 1 && r->disk_uring) {
+		problem_set(&p, PROBLEM_DISK_BACKEND,
+			    "the log's file system is mounted without lazytime, so a polling worker "
+			    "can pause for milliseconds while the journal commits");
+		problem_cure(&p, "add lazytime to its options in /etc/fstab, remount it, and run "
+				 "cairnctl node restart");
+		add_problem(list, &p);
+	}
 	if (r->disk_note == MEDIUM_COPIES) {
 		problem_set(&p, PROBLEM_DISK_BACKEND,
 			    "the log is on btrfs with copy-on-write, so writes take a slower path "

@@ -202,9 +202,25 @@ static void sd_cards(void **state)
 	assert_int_equal(system(text), 0);
 }
 
+static void a_journal_needs_lazytime(void **state)
+{
+	struct medium_facts facts = { .magic = 0xef53, .type = "ext4", .journal = true };
+	const char *options[] = { "rw,noatime", "rw,lazytime", "rw,nobarrier" };
+	const enum medium_note notes[] = { MEDIUM_JOURNAL, MEDIUM_FINE, MEDIUM_UNSAFE };
+	struct medium m;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(options); i++) {
+		facts.options = options[i];
+		medium_judge(&facts, &m);
+		assert_int_equal(m.note, notes[i]);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_journal_needs_lazytime),
 		cmocka_unit_test(sd_cards),
 		cmocka_unit_test(file_systems),
 		cmocka_unit_test(kernels_that_skip_the_flush),
