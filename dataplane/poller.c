@@ -103,7 +103,8 @@ int poller_run(struct poller *p)
 		linger.worked |= did > 0;
 		if (did > 0)
 			sleeper_work(&p->sleeper);
-		else if (p->policy == IDLE_WAIT && linger_wanted(&linger, now_ns))
+		else if (p->policy == IDLE_WAIT && linger_wanted(&linger, now_ns) &&
+			 !worker_is_gathering(p->worker))
 			yield(p, &linger, now_ns);
 		else
 			rest(p, now_ns);

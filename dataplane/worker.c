@@ -3,10 +3,9 @@
  * The polling loop: frames in, protocol steps, log and frames out. The loop itself is worker_poll;
  * everything above it is one of its calls.
  */
-#include "dataplane/tx/seal.h"
 #include "dataplane/worker_priv.h"
 
-/* ---- disk, timers, housekeeping -------------------------------------------------------------- */
+/* ---- disk ------------------------------------------------------------------------------------ */
 
 static uint32_t complete(struct worker *w)
 {
@@ -24,31 +23,6 @@ static uint32_t complete(struct worker *w)
 	return shards_durable(&w->shards);
 }
 
-static void housekeep(struct worker *w)
-{
-	w->housekeeping_ns = w->base.now_ns + w->base.config.housekeeping_ns;
-	w->link_up = netdev_maintain(w->base.net, w->base.now_ns);
-	links_housekeep(&w->links);
-	bundler_housekeep(&w->tx);
-	if (w->base.guard)
-		seal_housekeep(&w->tx);
-	expiry_housekeep(&w->shards);
-	lock_monitor_housekeep(&w->shards);
-	scan_index_check(&w->shards);
-	quota_housekeep(&w->shards);
-	hosted_space_housekeep(&w->shards);
-	commit_space_publish(&w->shards, false);
-	feed_expire(&w->shards.watchers.feed, w->base.now_ns);
-	verify_housekeep(&w->verify);
-	w->shards.observed =
-		w->shards.watchers.feed.topic_count != 0 || w->shards.follows.count != 0;
-	wal_scrub(w->log.wal, w->base.now_ns, w->base.config.scrub_ns);
-	w->log.fits_seq = 0; /* it may have found that the disk fails */
-	worker_publish(w);
-	if (w->base.config.service)
-		view_service_housekeep(&w->service);
-}
-
 /* ---- the loop -------------------------------------------------------------------------------- */
 
 /* send: pieces of large values leave behind all else. */
@@ -59,13 +33,13 @@ static void send(struct worker *w)
 		tx_flush(&w->tx);
 }
 
-/* send_and_write: frames first: peers write their logs while we write ours. */
-static void send_and_write(struct worker *w)
+/* Call this after transmitting, so that the peers write their logs at the same time. */
+static void write_log(struct worker *w)
 {
-	send(w);
 	if (sampler_poll(&w->base.sampler, w->base.now_ns, wal_seq_next(w->log.wal) - 1))
 		sampler_sent(&w->base.sampler, w->base.now_ns, base_clock_ns(&w->base));
 	w->log.fits_seq = 0; /* batches are closed */
+	wal_hold(w->log.wal, background_hold_ns(w));
 	if (wal_submit(w->log.wal, w->base.now_ns) != 0 && !w->base.failed)
 		shards_fail(&w->shards);
 	if (sampler_waits(&w->base.sampler))
@@ -74,34 +48,57 @@ static void send_and_write(struct worker *w)
 		tapping_log(&w->base, wal_submitted(w->log.wal), w->log.durable);
 }
 
-uint32_t worker_poll(struct worker *w, uint64_t now_ns)
+static void send_and_write(struct worker *w)
 {
+	send(w);
+	write_log(w);
+}
+
+static uint32_t run_timers(struct worker *w)
+{
+	uint64_t visits = w->shards.walk_visits;
 	uint32_t did;
 
-	w->base.now_ns = max_u64(w->base.now_ns, now_ns);
-	w->service.round_ns = w->base.now_ns;
-	if (w->base.config.tap)
-		w->base.tap.want =
-			atomic_load_explicit(&w->base.config.tap->want, memory_order_acquire);
-	links_refresh(&w->links);
-	admission_refresh(&w->shards);
-	did = complete(w);
-	did += rx_poll(&w->rx);
 	large_poll(&w->large);
-	did += shards_tick(&w->shards);
+	did = shards_tick(&w->shards);
 	did += sequencer_poll(w->sequencer);
 	did += confirm_poll(&w->tx);
 	if (w->base.config.service)
 		did += view_service_poll(&w->service);
-	if (now_ns >= w->housekeeping_ns)
-		housekeep(w);
-	if (w->base.now_ns >= w->verify.due_ns)
-		verify_step(&w->verify);
-	shards_sweep(&w->shards);
-	did += compaction_poll(&w->log);
-	send_and_write(w);
-	if (w->shards.scans.order->backlog != 0)
-		scan_index_poll(&w->shards, did == 0);
+	if (did != 0)
+		worker_lap(w, visits != w->shards.walk_visits ? LOOP_CATCH_UP : LOOP_TIMERS);
+	return did;
+}
+
+uint32_t worker_poll(struct worker *w, uint64_t now_ns)
+{
+	const struct worker_config *c = &w->base.config;
+	uint64_t batches = wal_counters(w->log.wal)->batches, sent = w->base.count.tx_messages;
+	uint32_t did;
+
+	loop_start(&w->loop, c->cpu_ns ? c->cpu_ns(c->clock_context) : now_ns);
+	w->base.now_ns = max_u64(w->base.now_ns, now_ns);
+	w->service.round_ns = w->base.now_ns;
+	if (c->tap)
+		w->base.tap.want = atomic_load_explicit(&c->tap->want, memory_order_acquire);
+	links_refresh(&w->links);
+	admission_refresh(&w->shards);
+	did = complete(w);
+	did += rx_poll(&w->rx);
+	if (did != 0)
+		worker_lap(w, LOOP_REQUESTS);
+	did += run_timers(w);
+	send(w);
+	if (did != 0 || sent != w->base.count.tx_messages)
+		worker_lap(w, LOOP_TRANSMIT);
+	did += background_poll(w, did == 0);
+	if (tx_is_pending(&w->tx)) {
+		tx_flush(&w->tx);
+		worker_lap(w, LOOP_TRANSMIT);
+	}
+	write_log(w);
+	if (batches != wal_counters(w->log.wal)->batches)
+		worker_lap(w, LOOP_LOG);
 	w->base.count.polls++;
 	w->base.count.polls_idle += did == 0;
 	return did;
@@ -127,15 +124,9 @@ void worker_end(struct worker *w, uint64_t now_ns)
 	send(w);
 }
 
-/* housekeeping_due: a link that is down has nobody who would wake us. */
-static uint64_t housekeeping_due(const struct worker *w)
-{
-	return w->housekeeping_ns + (w->link_up ? w->base.config.lazy_ns : 0);
-}
-
 uint64_t worker_deadline_ns(const struct worker *w)
 {
-	uint64_t deadline = min_u64(housekeeping_due(w), wal_deadline_ns(w->log.wal));
+	uint64_t deadline = min_u64(background_deadline_ns(w), wal_deadline_ns(w->log.wal));
 
 	if (rx_due(&w->rx))
 		return w->base.now_ns;
@@ -143,7 +134,7 @@ uint64_t worker_deadline_ns(const struct worker *w)
 	deadline = min_u64(deadline, large_deadline_ns(&w->large));
 	deadline = min_u64(deadline, shards_deadline_ns(&w->shards));
 	deadline = min_u64(deadline, sequencer_deadline_ns(w->sequencer));
-	deadline = min_u64(deadline, w->verify.due_ns);
+	deadline = min_u64(deadline, gather_deadline_ns(&w->rx.gather));
 	if (w->base.config.service)
 		deadline = min_u64(deadline, view_service_deadline_ns(&w->service));
 	return deadline;
@@ -152,6 +143,11 @@ uint64_t worker_deadline_ns(const struct worker *w)
 bool worker_is_writing(const struct worker *w)
 {
 	return wal_submitted(w->log.wal) > w->log.durable;
+}
+
+bool worker_is_gathering(const struct worker *w)
+{
+	return w->tx.pace_hint != 0;
 }
 
 bool worker_has_news(struct worker *w)

@@ -121,6 +121,9 @@ bool worker_has_news(struct worker *w);
 
 /* Returns whether records have been submitted to the disk and are not yet durable. */
 bool worker_is_writing(const struct worker *w);
+
+/* Returns whether updates currently start in timed rounds (rx/gather.h). */
+bool worker_is_gathering(const struct worker *w);
 void worker_count_ends(struct worker *w, const struct worker_ends *ends);
 
 /*

@@ -3,6 +3,7 @@
 #ifndef CAIRN_DATAPLANE_WORKER_PRIV_H
 #define CAIRN_DATAPLANE_WORKER_PRIV_H
 
+#include "dataplane/background.h"
 #include "dataplane/rx/rx.h"
 #include "dataplane/worker.h"
 
@@ -31,6 +32,8 @@ struct worker {
 	struct worker_stats *stats;
 	uint64_t housekeeping_ns; /* next one due */
 	bool link_up;
+	struct background background;
+	struct loop_timer loop;
 	struct worker_logs logs;
 	struct worker_ahead ahead;
 
@@ -49,5 +52,14 @@ struct worker {
 
 /* worker_publish: counters and state, for whoever reads them outside. */
 void worker_publish(struct worker *w);
+
+/* Ends a step of the poll iteration. Steps are timed only if the result is published. */
+static inline void worker_lap(struct worker *w, enum loop_step step)
+{
+	const struct worker_config *c = &w->base.config;
+
+	if (c->extra)
+		loop_lap(&w->loop, step, (c->cpu_ns ? c->cpu_ns : c->clock_ns)(c->clock_context));
+}
 
 #endif

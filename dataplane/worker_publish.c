@@ -114,6 +114,7 @@ void worker_publish(struct worker *w)
 	c->wal_device_bytes = w->base.sb.device_bytes;
 	tell_wait(w, c);
 	measure_catch_up(&w->base);
+	w->base.extra.loop = loop_recent(&w->loop, w->base.now_ns);
 	c->wal = *wal_counters(w->log.wal);
 	c->netdev = *netdev_counters(w->base.net);
 	*w->stats = *c;

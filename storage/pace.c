@@ -8,7 +8,7 @@ static void stalled(struct pace *p, uint64_t now_ns)
 	if (now_ns < p->stalled_ns + PACE_APART_NS)
 		return;
 	p->stalled_ns = p->eased_ns = now_ns;
-	if (now_ns < p->rest_ns || p->records < PACE_FEW)
+	if (now_ns < p->rest_ns || p->records < PACE_FEW || p->usual_ns < PACE_FAST_NS)
 		return;
 	p->failures = longer_ns >= max_ns ? p->failures + 1 : 0;
 	p->pause_ns = min_u64(max_u64(p->usual_ns, longer_ns), max_ns);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Adaptive pacing of log writes.
+ * Adaptive pacing of log writes. The log measures its disk, and dataplane/rx/gather.c applies the
+ * resulting interval to the updates that this node receives from clients.
  *
  * Most disks need no pacing. Many virtual disks, however, allow a fixed number of writes per time
  * slice and then block until the slice ends, for example for 16 ms in every 100 ms. Fewer, larger
@@ -10,14 +11,14 @@
  *
  * A load is exempt if waiting does not make its batches larger. That is true of a light load, and
  * of one that sends its next records only when the previous ones are durable, as the sequencer
- * does. An operator may also set a fixed minimum interval to limit flash wear, and that applies to
- * every load.
+ * does.
  */
 #ifndef CAIRN_STORAGE_PACE_H
 #define CAIRN_STORAGE_PACE_H
 
 #include "replication/core/base.h"
 
+#define PACE_FAST_NS	  100000u      /* a disk with a shorter typical write is never paced */
 #define PACE_STALL_NS	  3000000u     /* a stall takes at least this long */
 #define PACE_STALL_TIMES  8u	       /* and at least this multiple of a typical write */
 #define PACE_APART_NS	  20000000u    /* stalls closer together count as one */
@@ -30,9 +31,8 @@
 #define PACE_VAIN_MAX	  8u	       /* from half of this, the load is exempt */
 #define PACE_SKIPS	  32u	       /* batches that are exempt before one waits again */
 
-/* The initial state is all zeros, except for floor_ns. */
+/* The initial state is all zeros. */
 struct pace {
-	uint64_t floor_ns;   /* the configured minimum interval */
 	uint64_t pause_ns;   /* adaptive interval between batch starts, or 0 */
 	uint64_t usual_ns;   /* typical write time, excluding stalls */
 	uint64_t began_ns;   /* start of the latest batch */
@@ -41,7 +41,7 @@ struct pace {
 	uint64_t rest_ns;  /* pacing is disabled until then */
 	uint32_t failures; /* consecutive stalls despite the maximum interval */
 	uint32_t records;  /* new records in the last durable batch */
-	uint32_t gathered; /* new records in the open batch */
+	uint32_t gathered; /* updates that wait for the next batch */
 	uint32_t bursts;   /* calls of pace_gather that have found more of them */
 	uint32_t vain;	   /* counts up for each wait that has not paid, and down for the others */
 	uint32_t skips;	   /* batches that are still exempt */
@@ -50,26 +50,26 @@ struct pace {
 /* Records a completed write. `records` counts only those that an operation was waiting for. */
 void pace_done(struct pace *p, uint64_t now_ns, uint64_t took_ns, uint32_t records);
 
-/* Call this once per poll iteration, with the number of new records in the open batch. */
+/* Call this once per poll iteration, with the number of waiting updates. */
 static inline void pace_gather(struct pace *p, uint32_t records)
 {
 	p->bursts += records > p->gathered;
 	p->gathered = records;
 }
 
-/* Records the start of a write. */
+/* Records the start of a batch. */
 void pace_began(struct pace *p, uint64_t now_ns);
 
-/* Returns the adaptive interval that applies to the open batch. */
+/* Returns the adaptive interval that applies to the next batch. */
 static inline uint64_t pace_pause_ns(const struct pace *p)
 {
 	return p->records < PACE_FEW || p->skips != 0 ? 0 : p->pause_ns;
 }
 
-/* Returns the earliest time at which to submit a batch that is not full. */
+/* Returns the earliest time at which to start a batch that is not full. */
 static inline uint64_t pace_next_ns(const struct pace *p)
 {
-	uint64_t interval_ns = max_u64(p->floor_ns, pace_pause_ns(p));
+	uint64_t interval_ns = pace_pause_ns(p);
 
 	return interval_ns == 0 ? 0 : p->began_ns + interval_ns;
 }

@@ -751,3 +751,21 @@ uint32_t store_next_in(struct store *s, uint32_t *cursor, uint32_t segment_max, 
 	*cursor = i < s->keys_end ? i : STORE_END;
 	return i - from;
 }
+
+uint32_t store_prefetch_in(struct store *s, uint32_t cursor, uint32_t segment_max,
+			   uint32_t looks_max)
+{
+	struct entry *found[8];
+	uint32_t count = 0;
+
+	for (; count < ARRAY_LEN(found); count++) {
+		looks_max -= store_next_in(s, &cursor, segment_max, looks_max, &found[count]);
+		if (!found[count])
+			break;
+		__builtin_prefetch(found[count]);
+		__builtin_prefetch(&s->seals[found[count] - s->entries]);
+	}
+	for (uint32_t i = 0; i < count; i++)
+		store_prefetch_value(found[i]);
+	return cursor;
+}

@@ -259,4 +259,11 @@ uint64_t store_logged_bytes(const struct store *s);
 uint32_t store_next_in(struct store *s, uint32_t *cursor, uint32_t segment_max, uint32_t looks_max,
 		       struct entry **ret_entry);
 
+/*
+ * Prefetches the next few entries that store_next_in will return, so that their cache misses
+ * overlap. Returns the cursor after them.
+ */
+uint32_t store_prefetch_in(struct store *s, uint32_t cursor, uint32_t segment_max,
+			   uint32_t looks_max);
+
 #endif

@@ -35,7 +35,6 @@ struct wal *wal_init(void *mem, const struct wal_config *config, struct blockdev
 	memset(w, 0, sizeof(*w));
 	w->dev = dev;
 	w->config = *config;
-	w->pace.floor_ns = config->interval_ns;
 	w->sb = *sb;
 	w->writer = sb->incarnation;
 	w->mode = WAL_RECOVERING;
@@ -254,7 +253,7 @@ static int write_batch(struct wal *w, uint64_t now_ns)
 		return rc;
 	}
 	b->written_ns = now_ns;
-	pace_began(&w->pace, now_ns);
+	w->interval_end_ns = w->config.interval_ns != 0 ? now_ns + w->config.interval_ns : 0;
 	w->chain_crc = head.crc;
 	w->submitted = seq;
 	w->tail_sealed = b->record_count == 0;
@@ -293,9 +292,30 @@ static bool idle(const struct wal *w)
 	       w->batch->record_count == 0;
 }
 
+/* Returns the earliest time at which to submit a batch that is not full. */
+static uint64_t open_until_ns(const struct wal *w)
+{
+	return max_u64(w->interval_end_ns, w->hold_ns);
+}
+
+void wal_hold(struct wal *w, uint64_t until_ns)
+{
+	w->hold_ns = until_ns;
+}
+
+uint32_t wal_open_bytes(const struct wal *w)
+{
+	return w->batch->used;
+}
+
+struct pace *wal_pace(struct wal *w)
+{
+	return &w->pace;
+}
+
 uint64_t wal_deadline_ns(const struct wal *w)
 {
-	uint64_t next_ns = pace_next_ns(&w->pace);
+	uint64_t next_ns = open_until_ns(w);
 
 	if (w->mode != WAL_WRITABLE || w->failed != 0)
 		return UINT64_MAX;
@@ -340,7 +360,6 @@ static int submit(struct wal *w, uint64_t now_ns, bool is_paced)
 	must(w->mode == WAL_WRITABLE);
 	if (w->done_written_ns != 0)
 		measure(w, now_ns);
-	pace_gather(&w->pace, w->batch->record_count - w->batch->again_count);
 	rc = renew_superblock(w);
 	if (rc == 0 && idle(w)) {
 		if (now_ns < wal_deadline_ns(w))
@@ -352,7 +371,7 @@ static int submit(struct wal *w, uint64_t now_ns, bool is_paced)
 	while (rc == 0 && in_flight(w) < w->config.batches_in_flight_max && may_write(w)) {
 		if (w->submitted + 1 == w->open) {
 			if (w->batch->record_count == 0 ||
-			    (is_paced && now_ns < pace_next_ns(&w->pace)))
+			    (is_paced && now_ns < open_until_ns(w)))
 				break;
 			close_open(w);
 		}

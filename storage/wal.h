@@ -3,8 +3,8 @@
  * wal.h: the write-ahead log of one worker: one device, one stream of batches, group commit.
  * Records are appended to an open batch; wal_submit seals it and starts one contiguous durable
  * write, as soon as fewer than batches_in_flight_max are under way. While they are, the next batch
- * grows: that is the group commit. It never waits to fill, but on a disk that lets its users wait
- * when they write too often (pace.h). Batches become durable in order: completions that overtake
+ * grows: that is the group commit. It waits for more records only for the configured interval, or
+ * if its caller asks (wal_hold). Batches become durable in order: completions that overtake
  * are held.
  *
  * A log that has been idle for seal_ns writes an empty batch, whose head states that the batch
@@ -155,7 +155,16 @@ uint64_t wal_used_bytes(const struct wal *w);
 /* wal_submit: starts what may be started. 0 or a negative errno, which is final (wal_failed). */
 int wal_submit(struct wal *w, uint64_t now_ns);
 
-/* Like wal_submit, but without pacing. A caller that then blocks on the disk must use this. */
+/* Until then, wal_submit writes the open batch only if it is full. 0 ends the hold. */
+void wal_hold(struct wal *w, uint64_t until_ns);
+
+/* Returns the size of the open batch. */
+uint32_t wal_open_bytes(const struct wal *w);
+
+/* The log reports its write times to this estimator, and the caller paces updates by it. */
+struct pace *wal_pace(struct wal *w);
+
+/* Like wal_submit, but without waiting. A caller that then blocks on the disk must use this. */
 int wal_flush(struct wal *w, uint64_t now_ns);
 
 /*

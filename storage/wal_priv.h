@@ -141,6 +141,8 @@ struct wal {
 	uint32_t done_records;	  /* new ones in that write */
 	uint64_t active_ns;	  /* the last time the log was seen busy */
 	struct pace pace;
+	uint64_t interval_end_ns; /* config.interval_ns after the start of the last write, or 0 */
+	uint64_t hold_ns;	  /* see wal_hold */
 	struct wal_counters counters;
 	struct wal_batch batches[WAL_DEPTH_MAX + 1];
 	struct wal_recovery recovery;

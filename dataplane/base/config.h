@@ -61,6 +61,7 @@ struct worker_config {
 	uint64_t join_floor_bytes_per_s;	  /* likewise; ignored if there is a limit */
 	uint32_t join_streams, join_places;	  /* as in replica_config */
 	uint64_t sweep_ns;			  /* time to sweep a large store; 0 means 4 s */
+	uint32_t slice_keys;			  /* see background.h; 0 means the default */
 	uint32_t scan_keys;			  /* scanned per poll iteration; 0 means 512 */
 	/*
 	 * clock_ns reads the lease clock, which is also the source of now_ns. It must not cache.
@@ -70,10 +71,13 @@ struct worker_config {
 	 * may slew it, so the worker measures nothing with it. If NULL, now_ns is used.
 	 *
 	 * wall_ms returns Unix time, which may be wrong or jump. If NULL, TTLs cannot be set.
+	 *
+	 * cpu_ns, unless it is NULL, replaces clock_ns for timing the loop (telemetry/loop.h).
 	 */
 	uint64_t (*clock_ns)(void *context);
 	uint64_t (*shown_ns)(void *context);
 	uint64_t (*wall_ms)(void *context);
+	uint64_t (*cpu_ns)(void *context);
 	void *clock_context;
 	/*
 	 * With `service`, views come from the view service. Worker 0 hosts it and the other workers

@@ -17,13 +17,10 @@
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
-#define SCAN_SLOTS	  4096u		    /* store slots scanned per poll iteration */
-#define SCAN_SLOTS_TIGHT  (64 * SCAN_SLOTS) /* the same while writers wait for space */
-#define POLL_BYTES	  (32u << 10)	    /* bytes relocated per poll iteration */
-#define POLL_BYTES_DUE	  (128u << 10)	    /* the maximum when there is a backlog */
-#define AHEAD_BYTES	  (64 << 10)	    /* may be relocated early to fill padding */
-#define LATE_BYTES	  (16 << 10)	    /* backlog that may wait for padding */
-#define HEADER_PARTS	  3u		    /* state and Raft records, which are written together */
+#define SCAN_SLOTS	  256u	     /* store slots scanned per step of the budget */
+#define AHEAD_BYTES	  (64 << 10) /* may be relocated early to fill padding */
+#define LATE_BYTES	  (16 << 10) /* backlog that may wait for padding */
+#define HEADER_PARTS	  3u	     /* state and Raft records, which are written together */
 #define SERVICE_BYTES	  (MEMBERSHIP_ACTIONS_MAX * RECORD_BYTES_MAX)
 #define COUNTS		  16u	      /* checkpoint size updates per segment */
 #define TRANSFER_BYTES	  (64u << 10) /* bound on session bytes received per poll iteration */
@@ -288,7 +285,8 @@ uint64_t compaction_append(struct log *l, const struct record *record)
 	l->ring.moved += bytes;
 	l->ring.moved_idle += bytes;
 	l->ring.records++;
-	l->ring.due -= bytes;
+	/* The rate is a share of all writes, which include this record. */
+	l->ring.due -= bytes - bytes * l->ring.rate / RATE_UNIT;
 	return wal_append_again(l->wal, record);
 }
 
@@ -345,6 +343,7 @@ static bool move_key(struct log *l, struct entry *e)
 	    body_at(l->bodies, body)->segment <= l->ring.upto && !log_body_move(l, body))
 		return false;
 	compaction_append(l, &record);
+	l->ring.relocations++;
 	store_logged(l->store, e, wal_segment(l->wal));
 	return true;
 }
@@ -355,6 +354,9 @@ static bool move_keys(struct log *l, uint32_t *scan_budget)
 	struct entry *e = NULL;
 	uint32_t cursor = l->ring.cursor;
 
+	if (cursor == 0 || cursor >= l->ring.prefetched)
+		l->ring.prefetched =
+			store_prefetch_in(l->store, cursor, l->ring.upto, *scan_budget);
 	*scan_budget -= store_next_in(l->store, &l->ring.cursor, l->ring.upto, *scan_budget, &e);
 	if (!e)
 		return *scan_budget != 0;
@@ -545,7 +547,7 @@ static uint32_t pass_end(const struct log *l)
 	int64_t available = space_free(l) / 2, live = space_retained_in(l, below);
 	uint32_t end = below;
 
-	while (end + 1 < newest && end - below < (newest + 1 - below) / 16) {
+	while (end + 1 < newest && end - below < (newest + 1 - below) / PASS_SHARE) {
 		live += space_retained_in(l, end + 1);
 		if (live > available)
 			break;
@@ -628,6 +630,23 @@ uint64_t compaction_other_records(const struct log *l)
 	return c->records - c->segments - l->ring.records - l->ring.positions;
 }
 
+/*
+ * Returns the bytes that other writers have caused since the last call. The padding of compaction's
+ * own batches does not count, or an idle log might never come to rest.
+ */
+static uint64_t bytes_to_follow(struct log *l, uint64_t others)
+{
+	struct ring *ring = &l->ring;
+	uint64_t bytes = wal_counters(l->wal)->bytes - ring->written;
+
+	bytes -= min_u64(bytes, ring->moved - ring->moved_at_write);
+	if (others == ring->others_at_write)
+		bytes = 0;
+	ring->others_at_write = others;
+	ring->moved_at_write = ring->moved;
+	return bytes;
+}
+
 /* Adds compaction work in proportion to the bytes written since the last poll iteration. */
 static void account(struct log *l)
 {
@@ -636,7 +655,8 @@ static void account(struct log *l)
 	uint64_t others = compaction_other_records(l) + ring->positions; /* they take space too */
 	uint64_t counts = space_retained(l);
 
-	ring->due += (int64_t)((c->bytes - ring->written) * ring->rate / RATE_UNIT);
+	if (c->bytes != ring->written)
+		ring->due += (int64_t)(bytes_to_follow(l, others) * ring->rate / RATE_UNIT);
 	if (ring->early)
 		ring->due = min_i64(ring->due, 0);
 	ring->written = c->bytes;
@@ -645,14 +665,6 @@ static void account(struct log *l)
 		ring->moved_idle = 0;
 	ring->others = others;
 	ring->counted = counts;
-}
-
-/* Returns the bytes to relocate in this poll iteration. */
-static uint64_t poll_budget(const struct log *l)
-{
-	if (space_is_tight(l))
-		return UINT64_MAX;
-	return (uint64_t)max_i64(POLL_BYTES, min_i64(l->ring.due, POLL_BYTES_DUE));
 }
 
 /*
@@ -675,6 +687,7 @@ bool compaction_log_releases(struct log *l)
 {
 	for (uint16_t i = 0; i < l->base->shard_count && l->ring.unlogged != 0; i++) {
 		uint64_t moved = l->ring.moved;
+		int64_t due = l->ring.due;
 
 		if (l->ring.unlogged_of[i] == 0)
 			continue;
@@ -682,7 +695,7 @@ bool compaction_log_releases(struct log *l)
 			return false;
 		compaction_log_effects(l, l->base->shard[i]);
 		/* These records can be numerous, and they relocate nothing. */
-		l->ring.due += (int64_t)(l->ring.moved - moved);
+		l->ring.due = due;
 		l->ring.moved = moved;
 	}
 	return true;
@@ -716,31 +729,38 @@ static void log_all_effects(struct log *l)
 	l->ring.effects_written = l->ring.written;
 }
 
-bool compaction_poll(struct log *l)
+enum compaction_state compaction_poll(struct log *l, uint32_t budget)
 {
-	uint32_t scan_budget = space_is_tight(l) ? SCAN_SLOTS_TIGHT : SCAN_SLOTS;
-	uint32_t damaged = l->base->apart ? 0 : repair(l);
+	uint32_t damaged = l->base->apart ? 0 : repair(l), scan_budget;
 	/* Repair at full speed while there is nothing else to write. */
-	bool idle = damaged != 0 && !wal_busy(l->wal);
-	uint64_t moved = l->ring.moved, end;
+	bool idle = damaged != 0 && wal_submitted(l->wal) <= l->durable;
+	uint64_t moved = l->ring.moved;
 
 	account(l);
 	space_poll(l);
+	if (l->ring.entries || space_is_throttled(l))
+		budget *= COMPACTION_TIGHT_TIMES;
+	budget = min_u32(budget, COMPACTION_STEPS_MAX);
+	scan_budget = budget * SCAN_SLOTS;
 	/* Writing to the log implies that peers have accepted this process (identity.c). */
 	l->ring.active = false;
 	if (l->base->apart || l->base->failed)
-		return false;
+		return COMPACTION_IDLE;
 	if (l->base->sb.engine == ENGINE_RAFT && are_effects_due(l))
 		log_all_effects(l);
 	if (l->ring.below >= wal_segment(l->wal))
-		return false;
-	end = moved + min_u64(poll_budget(l), UINT64_MAX - moved);
-	while (scan_budget != 0 && l->ring.moved < end &&
-	       ((idle && l->ring.below <= damaged) || is_due(l)))
-		if (!pass_step(l, &scan_budget))
+		return COMPACTION_IDLE;
+	for (; budget != 0 && scan_budget != 0; budget--) {
+		if (!(idle && l->ring.below <= damaged) && !is_due(l))
 			break;
-	l->ring.active = l->ring.moved != moved || scan_budget == 0;
-	return l->ring.active;
+		if (pass_step(l, &scan_budget))
+			continue;
+		if (l->ring.moved == moved && scan_budget != 0)
+			return COMPACTION_BLOCKED;
+		break;
+	}
+	l->ring.active = l->ring.moved != moved || scan_budget == 0 || budget == 0;
+	return l->ring.active ? COMPACTION_ACTIVE : COMPACTION_IDLE;
 }
 
 void compaction_recover_stated(struct log *l, const struct record *record)
@@ -788,7 +808,7 @@ int compaction_migrate(struct log *l, uint32_t last, struct blockdev *disk)
 	for (uint32_t i = 0; i <= l->base->shard_count; i++)
 		l->ring.checkpoint_segment[i] = last;
 	while (rc == 0 && l->ring.upto != 0) {
-		uint32_t scan_budget = SCAN_SLOTS;
+		uint32_t scan_budget = COMPACTION_STEPS_MAX * SCAN_SLOTS;
 
 		if (pass_step(l, &scan_budget))
 			continue;

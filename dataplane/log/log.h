@@ -204,8 +204,17 @@ void space_refresh(struct log *l);
 /* ---- compaction.c
  * ---------------------------------------------------------------------------------- */
 
-/* Does the compaction that is due in this poll iteration. Returns whether it did any work. */
-bool compaction_poll(struct log *l);
+#define COMPACTION_TIGHT_TIMES 8u   /* multiplies the budget while writers wait for compaction */
+#define COMPACTION_STEPS_MAX   256u /* the most in any case */
+
+enum compaction_state {
+	COMPACTION_IDLE,    /* nothing is due */
+	COMPACTION_ACTIVE,  /* it made progress, and may continue in the next poll iteration */
+	COMPACTION_BLOCKED, /* it may be waiting for its records to be written */
+};
+
+/* Does up to `budget` steps of the compaction that is due. A step relocates about one record. */
+enum compaction_state compaction_poll(struct log *l, uint32_t budget);
 
 /* Admits the client sessions of incoming state transfers once the log has space for them. */
 void compaction_admit_transfers(struct log *l);

@@ -7,7 +7,8 @@
 #include "storage/wal.h"
 
 #define RATE_UNIT      1024u
-#define SEGMENTS_KNOWN 8u /* recent segments whose starting Raft index is remembered */
+#define PASS_SHARE     16u /* a pass empties about this fraction of the used segments */
+#define SEGMENTS_KNOWN 8u  /* recent segments whose starting Raft index is remembered */
 
 /*
  * The location of live data (compaction.c) and the space that remains for other writers (space.c).
@@ -15,25 +16,28 @@
  * view service, which follows the last shard.
  */
 struct ring {
-	uint32_t below;	  /* segments before this one hold no live data */
-	uint32_t upto;	  /* last segment that the current pass empties; 0 between passes */
-	uint32_t urgent;  /* segments up to this one are emptied without pacing */
-	uint32_t cursor;  /* the pass's position in the store; STORE_END after the last key */
-	uint32_t segment; /* newest segment at the last check */
+	uint32_t below;	     /* segments before this one hold no live data */
+	uint32_t upto;	     /* last segment that the current pass empties; 0 between passes */
+	uint32_t urgent;     /* segments up to this one are emptied without pacing */
+	uint32_t cursor;     /* the pass's position in the store; STORE_END after the last key */
+	uint32_t prefetched; /* the live entries before this position have been prefetched */
+	uint32_t segment;    /* newest segment at the last check */
 	uint32_t effects_segment; /* last segment in which all shards logged their effects */
 	uint64_t effects_written; /* bytes written to the log at that time */
 	uint64_t written;	  /* bytes written to the log at the last check */
 	uint64_t moved;		  /* bytes written by compaction */
 	uint64_t records;	  /* records written by compaction */
+	uint64_t relocations;	  /* of those, the records of keys */
 	uint64_t positions;	  /* records of the peers' positions (membership/evidence.h) */
 	uint64_t others;	  /* records from other writers at the last check */
-	uint64_t counted;	  /* retained bytes at the last check */
-	uint64_t moved_idle;	  /* bytes moved since `others` grew or `counted` shrank */
-	uint32_t unit;		  /* unit being checkpointed */
-	uint64_t piece;		  /* cursor in its checkpoint; 0 before the start */
-	bool goes_on;		  /* the checkpoint resumes one that a crash interrupted */
-	bool entries;		  /* the checkpoint includes unapplied Raft entries */
-	uint64_t from;		  /* log sequence from which those entries are rewritten */
+	uint64_t others_at_write, moved_at_write; /* when `written` last grew */
+	uint64_t counted;			  /* retained bytes at the last check */
+	uint64_t moved_idle; /* bytes moved since `others` grew or `counted` shrank */
+	uint32_t unit;	     /* unit being checkpointed */
+	uint64_t piece;	     /* cursor in its checkpoint; 0 before the start */
+	bool goes_on;	     /* the checkpoint resumes one that a crash interrupted */
+	bool entries;	     /* the checkpoint includes unapplied Raft entries */
+	uint64_t from;	     /* log sequence from which those entries are rewritten */
 
 	int64_t owed;		     /* space that compaction needed at the last space_refresh */
 	uint64_t moved_at_refresh;   /* `moved` at that time */

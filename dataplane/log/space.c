@@ -194,6 +194,14 @@ static uint64_t crash_reserve(const struct log *l)
 	return largest + largest / PADDING;
 }
 
+/* Compaction starts one pass ahead, so that it can run at an even rate and no writer waits. */
+static int64_t lead_bytes(const struct log *l)
+{
+	int64_t segment = space_per_segment(l);
+
+	return segment / 2 + segment * min_u32(used(l) / PASS_SHARE + 2, used(l) / SEGMENTS_USED);
+}
+
 void space_refresh(struct log *l)
 {
 	struct ring *ring = &l->ring;
@@ -226,7 +234,7 @@ void space_refresh(struct log *l)
 	ring->written_at_refresh = wal_counters(l->wal)->bytes;
 	rate.part += rate.part / RATE_ABOVE;
 	ring->rate = (uint32_t)min_u64(rate.part * RATE_UNIT / rate.of, RATE_MAX);
-	ring->early = ring->rate < RATE_EARLY && until > space_per_segment(l) / 2;
+	ring->early = ring->rate < RATE_EARLY && until > lead_bytes(l);
 }
 
 void space_poll(struct log *l)

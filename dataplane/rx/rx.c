@@ -18,6 +18,7 @@ void rx_init(struct rx *rx, struct large *large, struct sequencer *sequencer,
 	rx->sequencer = sequencer;
 	rx->service = service;
 	rx->verify = verify;
+	rx->gather.shards = large->shards;
 	rx->burst.base = large->base;
 	rx->burst.store = large->log->store;
 }
@@ -269,7 +270,7 @@ static void on_raft(struct rx *rx, const struct frame_info *info, const struct w
 	(1ull << WIRE_OFFER | 1ull << WIRE_WANT | 1ull << WIRE_PIECE | 1ull << WIRE_SCAN |      \
 	 1ull << WIRE_CLOCKS | 1ull << WIRE_EDIT | 1ull << WIRE_CHANGES | 1ull << WIRE_PAUSE |  \
 	 1ull << WIRE_COPY | 1ull << WIRE_COPIED | 1ull << WIRE_WAITING | 1ull << WIRE_VERIFY | \
-	 1ull << WIRE_GET_MANY | 1ull << WIRE_TXN | 1ull << WIRE_HELLO)
+	 1ull << WIRE_GET_MANY | 1ull << WIRE_TXN | 1ull << WIRE_HELLO | 1ull << WIRE_FETCH)
 
 /* Handles RARE types and messages with metadata. Returns false to request normal delivery. */
 static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_frame *f,
@@ -288,6 +289,10 @@ static __attribute__((noinline)) bool on_rare(struct rx *rx, const struct burst_
 	}
 	if (m->type == WIRE_SCAN) {
 		shards_scan(rx->shards, from, &f->header, m);
+		return true;
+	}
+	if (m->type == WIRE_FETCH) {
+		fetch_queue_add(rx->shards, &f->header, m);
 		return true;
 	}
 	if (m->type == WIRE_GET_MANY) {
@@ -337,6 +342,8 @@ static inline __attribute__((always_inline)) void on_messages(struct rx *rx, str
 			continue;
 		if (((RARE >> m->type & 1) || (m->flags & WIRE_META)) &&
 		    on_rare(rx, f, &from, &in->m, named))
+			continue;
+		if (rx->gather.is_active && gather_add(&rx->gather, &from, h, in))
 			continue;
 		if (h->kind == WIRE_PEER ? !deliver_peer(rx->shards, h, in)
 					 : !deliver_request(rx->shards, &from, h, in,
@@ -522,8 +529,10 @@ uint32_t rx_poll(struct rx *rx)
 	struct burst *b = &rx->burst;
 	uint32_t frames = admission_frames(rx->shards), kept = 0, did = 0, count;
 
-	if (frames < NETDEV_BURST || waiting(rx) != 0 || rx->shards->waits_since_ns != 0)
-		did = apply_backpressure(rx, frames);
+	if (frames < NETDEV_BURST || waiting(rx) != 0 || rx->shards->waits_since_ns != 0) {
+		did = gather_suspend(&rx->gather);
+		did += apply_backpressure(rx, did != 0 ? admission_frames(rx->shards) : frames);
+	}
 	count = unbundle_receive(&rx->unbundle, rx->tx, b->bufs);
 	did += count;
 	if (rx->base->guard)
@@ -544,5 +553,5 @@ uint32_t rx_poll(struct rx *rx)
 	b->filter = BURST_ALL;
 	if (kept > 0)
 		netdev_free(rx->base->net, b->bufs, kept);
-	return did;
+	return did + gather_poll(&rx->gather);
 }

@@ -13,6 +13,7 @@
 
 #include "dataplane/large/large.h"
 #include "dataplane/rx/burst.h"
+#include "dataplane/rx/gather.h"
 #include "dataplane/rx/unbundle.h"
 #include "dataplane/sequencer/sequencer.h"
 #include "dataplane/service/service.h"
@@ -45,6 +46,7 @@ struct rx {
 	bool burst_timed; /* the clock has been read since this burst arrived */
 	struct unbundle unbundle;
 	struct burst burst;
+	struct gather gather;
 	struct rx_backlog wait;
 };
 

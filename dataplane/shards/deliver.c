@@ -40,11 +40,16 @@ static struct entry *reserve_entry(struct shards *s, const struct keyed_message 
 static void walk_filtered(struct shards *s, uint16_t shard, struct event *ev, uint32_t max,
 			  uint32_t end)
 {
-	while (ev->walk_count < max && ev->walk_next < end) {
+	uint64_t visits_end = s->walk_visits + FETCH_VISITS_MAX;
+
+	while (ev->walk_count < max && ev->walk_next < end && s->walk_visits < visits_end) {
 		struct entry **found = s->walk + ev->walk_count;
 		uint32_t count =
 			store_walk(s->store, shard, 0, &ev->walk_next, found, max - ev->walk_count);
 
+		s->walk_visits += count;
+		for (uint32_t i = 0; i < count; i++)
+			__builtin_prefetch(found[i]->blob);
 		for (uint32_t i = 0; i < count; i++)
 			if (!replica_skips(s->base->replica[shard], found[i]))
 				s->walk[ev->walk_count++] = found[i];
@@ -67,6 +72,8 @@ static __attribute__((noinline)) void walk(struct shards *s, uint16_t shard, str
 		walk_filtered(s, shard, ev, max, filter_end);
 	else if (max != 0)
 		ev->walk_count = store_walk(s->store, shard, above, &ev->walk_next, s->walk, max);
+	/* A walk for the newer entries only may have passed many others. */
+	s->walk_visits += above != 0 && ev->walk_count < max ? FETCH_VISITS_MAX : ev->walk_count;
 	for (uint32_t i = 0; i < ev->walk_count; i++)
 		integrity_check(s->log, s->walk[i]);
 }

@@ -68,18 +68,13 @@ uint32_t shards_tick(struct shards *s)
 		did += watchers_poll(s);
 	if (!lock_queue_is_empty(&s->lock_queue))
 		did += lock_queue_poll(s);
-	if (s->scans.parked != 0) {
-		shards_resume_scan(s);
-		did++;
-	}
 	readers_update_all(s);
 	return did;
 }
 
 uint64_t shards_deadline_ns(const struct shards *s)
 {
-	bool is_due = s->scans.parked != 0 || scan_index_is_due(s);
-	uint64_t deadline = is_due ? s->base->now_ns : watchers_deadline_ns(&s->watchers);
+	uint64_t deadline = watchers_deadline_ns(&s->watchers);
 
 	if (!lock_queue_is_empty(&s->lock_queue))
 		deadline = min_u64(deadline, lock_queue_deadline_ns(&s->lock_queue));

@@ -9,6 +9,7 @@
 
 #include "dataplane/log/log.h"
 #include "dataplane/shards/fence.h"
+#include "dataplane/shards/fetch_queue.h"
 #include "dataplane/shards/locks/lock_monitor.h"
 #include "dataplane/shards/locks/lock_queue.h"
 #include "dataplane/shards/quota.h"
@@ -75,6 +76,9 @@ struct shards {
 	struct tombstone_usage kept, pinned; /* so far in this pass; `kept` includes `pinned` */
 	uint64_t sweep_ns, sweep_seq;	     /* time and next log sequence at the last sweep step */
 	uint32_t sweep_owed;		     /* distance that the last step has left to the next */
+	uint32_t sweep_asked;		     /* tombstones assured since that distance grew */
+	uint64_t walk_visits;		     /* entries that catch-up has examined since startup */
+	uint64_t walk_flush_ns;		     /* the last iteration that transmitted before a walk */
 	uint64_t sweep_visits;		     /* entries visited since startup */
 
 	struct lock_monitor locks;
@@ -103,6 +107,7 @@ struct shards {
 	struct results results;
 	struct fence fence;
 	struct scans scans;
+	struct fetch_queue fetches;
 	struct follows follows;
 	struct lock_queue lock_queue;
 };
@@ -114,11 +119,12 @@ void shards_fail(struct shards *s);
 
 /*
  * Called from the poll loop to deliver log progress, run timers, and sweep tombstones and expired
- * keys. The first two return the amount of work done.
+ * keys. The first two return the amount of work done. The sweep visits at most `budget` entries,
+ * and returns whether it was due.
  */
 uint32_t shards_durable(struct shards *s);
 uint32_t shards_tick(struct shards *s);
-void shards_sweep(struct shards *s);
+bool shards_sweep(struct shards *s, uint32_t budget);
 uint64_t shards_deadline_ns(const struct shards *s);
 
 /*

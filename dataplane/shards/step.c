@@ -281,6 +281,10 @@ static __attribute__((noinline)) void fit_recovered(struct shards *s, struct ent
 /* walk_own: the next entries of the shard, for a replica that looks through them. */
 static void walk_own(struct shards *s, uint16_t shard, struct event *ev)
 {
+	if (s->walk_flush_ns != s->base->now_ns) /* responses must not wait for the walk */
+		tx_flush(s->tx);
+	s->walk_flush_ns = s->base->now_ns;
+	s->walk_visits += WALK_MAX;
 	ev->kind = EVENT_WALK;
 	ev->walk = s->walk;
 	ev->walk_next = s->actions.walk_from;

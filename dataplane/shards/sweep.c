@@ -13,23 +13,22 @@
 #define PASS_NS	     4000000000ull /* one round through a large store */
 #define PASS_LEAST   262144u	   /* entries; a smaller one is through sooner */
 #define IDLE_NS	     20000000ull   /* at least so often, if nobody writes */
-#define VISITS_MAX   4096u	   /* per step */
-#define FORKS_MAX    2048u	   /* of the ordered index per step: about 100 removals */
+#define RECLAIM_MAX  4096u	   /* entries examined for an update that lacks space */
+#define STRIDE_MAX   4096u	   /* entries that the cursor passes for one key of the budget */
+#define FORKS_PER_KEY 16u	   /* of the ordered index; a removal passes about 20 */
 #define ASSURE_MAX   32u
 #define LAG_HELLOS   10u /* until the peers can collect the same tombstones */
 #define MS	     1000000u
 #define TICK_SHIFT   28u    /* the schedule's unit of time is 2^28 ns, or 0.27 s */
 #define SLEEP_MS_MAX 600000 /* bounds the effect of clock drift on a wake-up time */
 
-/* Returns how far the cursor may move in this step. */
+/* Returns how far the cursor has fallen behind since its last run began. */
 static uint32_t distance(const struct shards *s, uint32_t end)
 {
 	uint64_t ns = min_u64(s->base->now_ns - s->sweep_ns, IDLE_NS);
 	uint64_t pass_ns = s->base->config.sweep_ns != 0 ? s->base->config.sweep_ns : PASS_NS;
 
-	if (wal_seq_next(s->wal) == s->sweep_seq && ns < IDLE_NS && s->sweep_owed == 0)
-		return 0;
-	return (uint32_t)min_u64(ns * (end + PASS_LEAST) / pass_ns + s->sweep_owed, end);
+	return (uint32_t)min_u64(ns * (end + PASS_LEAST) / pass_ns, end);
 }
 
 static uint32_t tick_of(const struct shards *s, uint64_t ns)
@@ -133,7 +132,7 @@ bool shards_reclaim(struct shards *s)
 
 	if (s->base->failed || s->base->apart)
 		return false;
-	for (uint32_t i = 0; left != 0 && i < VISITS_MAX; i++) {
+	for (uint32_t i = 0; left != 0 && i < RECLAIM_MAX; i++) {
 		uint32_t from = s->reclaim < keys_end ? s->reclaim : 0;
 		uint32_t end = min_u32(from + left, keys_end);
 		uint32_t index = schedule_take(store_schedule(s->store), from, end, 0);
@@ -188,30 +187,40 @@ static void visit(struct shards *s, uint32_t index, uint32_t *asked)
 				tick_of(s, s->base->now_ns + (uint64_t)wait_ms * MS));
 }
 
-void shards_sweep(struct shards *s)
+bool shards_sweep(struct shards *s, uint32_t budget)
 {
-	const struct store_usage u = store_usage(s->store);
-	uint32_t left = distance(s, u.keys_end), asked = 0;
+	uint32_t left = s->sweep_owed, keys_end;
 	uint64_t forks_end;
 
-	if (left == 0 || s->stalled != 0 || s->waits_since_ns != 0 || s->base->failed)
-		return;
+	s->sweep_owed = 0;
+	if (left == 0 && wal_seq_next(s->wal) == s->sweep_seq &&
+	    s->base->now_ns - s->sweep_ns < IDLE_NS)
+		return false;
+	if (s->stalled != 0 || s->waits_since_ns != 0 || s->base->failed)
+		return false;
 	/* A record of this incarnation would hide from the peers that the disk is an older copy. */
 	if (s->base->apart)
-		return;
+		return false;
+	keys_end = store_usage(s->store).keys_end;
+	if (left == 0) {
+		left = distance(s, keys_end);
+		if (left == 0)
+			return false;
+		s->sweep_ns = s->base->now_ns;
+		s->sweep_asked = 0;
+	}
 	tell_tight(s);
-	forks_end = s->scans.order->steps + FORKS_MAX;
-	s->sweep_owed = 0;
-	for (uint32_t i = 0; left != 0 && i < VISITS_MAX && fits(s); i++) {
+	forks_end = s->scans.order->steps + (uint64_t)budget * FORKS_PER_KEY;
+	for (uint32_t i = 0; left != 0 && fits(s); i++) {
 		uint32_t end, index, next;
 
-		if (s->scans.order->steps >= forks_end) {
+		if (i == budget || s->scans.order->steps >= forks_end) {
 			s->sweep_owed = left;
 			break;
 		}
-		if (s->sweep >= u.keys_end)
+		if (s->sweep >= keys_end)
 			start_pass(s);
-		end = min_u32(s->sweep + left, u.keys_end);
+		end = min_u32(s->sweep + min_u32(left, STRIDE_MAX), keys_end);
 		index = schedule_take(store_schedule(s->store), s->sweep, end,
 				      s->recheck != 0 ? SCHEDULE_TIME_MAX
 						      : tick_of(s, s->base->now_ns));
@@ -219,8 +228,8 @@ void shards_sweep(struct shards *s)
 		left -= next - s->sweep;
 		s->sweep = next;
 		if (index != end)
-			visit(s, index, &asked);
+			visit(s, index, &s->sweep_asked);
 	}
-	s->sweep_ns = s->base->now_ns;
 	s->sweep_seq = wal_seq_next(s->wal);
+	return true;
 }

@@ -12,6 +12,7 @@
 #include "dataplane/port/frame.h"
 #include "dataplane/port/netdev.h"
 #include "dataplane/port/port_stats.h"
+#include "dataplane/telemetry/loop.h"
 #include "replication/core/checkpoint.h"
 #include "replication/core/expiry/clocks.h"
 #include "replication/core/edit.h"
@@ -143,6 +144,7 @@ struct worker_extra {
 	struct quota_stats quota;
 	/* The store_charge of each of the worker's shards, in units of capacity_unit. */
 	uint32_t shard_charge[SHARDS_MAX][RESOURCE_COUNT];
+	struct loop_maxima loop;
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

@@ -496,6 +496,7 @@ static __attribute__((noinline)) bool begin_client(struct tx *tx, struct tx_fram
 		.shard = shard,
 	};
 
+	tx->client_open = true;
 	f->session = a->session;
 	f->client = a->client;
 	return frame_open(tx, f, &header);
@@ -516,6 +517,16 @@ static __attribute__((noinline)) void add_leader_hint(const struct tx *tx, struc
 		store_u32(frame_payload(f) + f->bytes + WIRE_PRIOR_AT,
 			  m->prior | hint << WIRE_LEADER_SHIFT |
 				  raft_term(replica_raft(r)) << WIRE_TERM_SHIFT);
+}
+
+static __attribute__((noinline)) void add_pace_hint(const struct tx *tx, struct tx_frame *f,
+						    const struct wire_message *m)
+{
+	struct replica *r = tx->base->replica[f->shard];
+
+	if (m->type == WIRE_RESULT &&
+	    release_supports(replica_client(r, f->session).release, FEATURE_PACE_HINTS))
+		frame_payload(f)[f->bytes + WIRE_PRIOR_AT] = tx->pace_hint;
 }
 
 void tx_client(struct tx *tx, uint16_t shard, const struct action *a)
@@ -554,6 +565,8 @@ void tx_client(struct tx *tx, uint16_t shard, const struct action *a)
 		wire_message_encode(frame_payload(f) + f->bytes, m);
 	if (f->messages == 1 && tx->base->sb.engine == ENGINE_RAFT)
 		add_leader_hint(tx, f, m);
+	if (f->messages == 1 && tx->pace_hint != 0)
+		add_pace_hint(tx, f, m);
 	f->bytes += bytes;
 	tx->base->count.tx_messages++;
 }
@@ -580,8 +593,9 @@ void tx_flush(struct tx *tx)
 	close_slots(tx, tx->to_peer, tx->peer_open);
 	close_slots(tx, tx->to_raft, tx->raft_open);
 	tx->peer_open = tx->raft_open = 0;
-	for (uint32_t i = 0; i < CLIENT_FRAMES; i++)
+	for (uint32_t i = 0; i < CLIENT_FRAMES && tx->client_open; i++)
 		close_client(tx, &tx->to_client[i]);
+	tx->client_open = false;
 	transmit(tx);
 	tx->merged_shards = 0;
 }

@@ -76,6 +76,8 @@ struct tx {
 	struct tx_frame to_raft[NODES_MAX * PEER_LANES], to_client[CLIENT_FRAMES];
 	uint64_t peer_open, raft_open; /* bitmaps of the frames that may be open */
 	uint8_t lane[SHARDS_MAX];
+	uint8_t pace_hint; /* the interval to announce to clients, in WIRE_PACE_UNIT_NS */
+	bool client_open;  /* a frame to a client may be open */
 	uint32_t client_turn;
 	uint8_t fitted[FIELD_BYTES_MAX]; /* a value converted for its client */
 	struct tx_frame *client_last;	 /* the to_client frame used most recently */
@@ -135,6 +137,12 @@ void tx_merged_part(struct tx *tx, uint16_t shard, struct action *a, uint64_t sh
 /* tx_buf queues a complete frame and takes ownership of it. tx_flush sends everything queued. */
 void tx_buf(struct tx *tx, const struct netdev_buf *buf);
 void tx_flush(struct tx *tx);
+
+/* Returns false if tx_flush has nothing to do. */
+static inline bool tx_is_pending(const struct tx *tx)
+{
+	return (tx->peer_open | tx->raft_open | tx->out_count) != 0 || tx->client_open;
+}
 
 /* Copies each field, because a wider load would stall until the recent store to `bytes` is done. */
 static inline void tx_copy_buf(struct netdev_buf *to, const struct netdev_buf *from)

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "dataplane/background.h"
 #include "mgmt/common/config_timers.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/lock.h"
@@ -318,6 +319,16 @@ int node_disks_agree(const struct node *node, struct problem *p)
 	return one_is_new(node, p);
 }
 
+/* This is a system call, so it suits only diagnosis. */
+static uint64_t cpu_ns(void *context)
+{
+	struct timespec t;
+
+	(void)context;
+	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+}
+
 static uint64_t clock_ns(void *context)
 {
 	(void)context;
@@ -379,8 +390,10 @@ static void service_settings(const struct node_worker *w, struct worker_config *
 {
 	struct node *node = w->node;
 	const struct superblock *first = &node->worker[0].sb;
+	const char *loop_clock = getenv("CAIRN_LOOP_CLOCK");
 
 	ret->service = true;
+	ret->cpu_ns = loop_clock && strcmp(loop_clock, "cpu") == 0 ? cpu_ns : NULL;
 	ret->clock_ns = clock_ns;
 	ret->shown_ns = shown_ns;
 	ret->wall_ms = wall_ms;
@@ -449,6 +462,7 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.join_streams = join_streams(w->sb.shard_count),
 		.housekeeping_ns = NODE_HOUSEKEEPING_NS,
 		.lazy_ns = w->node->idle == IDLE_WAIT ? NODE_LAZY_NS : 0,
+		.slice_keys = w->node->idle == IDLE_SPIN ? SLICE_KEYS_SPIN : SLICE_KEYS_DEFAULT,
 		.scrub_ns = c->storage_scrub_hours * 3600 * 1000000000u,
 		.store = node_memory_store(w),
 		.wal = { .batch_bytes_max = NODE_BATCH_BYTES,

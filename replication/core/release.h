@@ -43,6 +43,7 @@ enum feature {
 	FEATURE_TRAINS,		 /* segmentation offload, if both devices and the path allow it */
 	FEATURE_PREVIOUS_VALUES, /* WIRE_PREVIOUS */
 	FEATURE_RANGES,		 /* the forms of SCAN in range.h */
+	FEATURE_PACE_HINTS,	 /* WIRE_PACE_UNIT_NS */
 	/* Between nodes. These start when the cluster version allows them. */
 	FEATURE_CLUSTER_VERSION,    /* the long encoding of the cluster state */
 	FEATURE_RECONCILED_RESTART, /* a restart view is read-only until its members reconcile */
@@ -77,6 +78,7 @@ static inline bool release_supports(uint8_t release, enum feature feature)
 		[FEATURE_TRAINS] = RELEASE_0_4_0,
 		[FEATURE_PREVIOUS_VALUES] = RELEASE_0_4_0,
 		[FEATURE_RANGES] = RELEASE_0_5_0,
+		[FEATURE_PACE_HINTS] = RELEASE_0_5_0,
 		[FEATURE_CLUSTER_VERSION] = RELEASE_0_4_0,
 		[FEATURE_RECONCILED_RESTART] = RELEASE_0_4_0,
 		[FEATURE_LOSS_EVIDENCE] = RELEASE_0_4_0,

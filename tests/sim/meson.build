@@ -44,6 +44,7 @@ sim_rig_sources = files(
   'sim_move.c',
   'sim_net.c',
   'sim_node.c',
+  'sim_loop.c',
   'sim_operator.c',
   'sim_overlap.c',
   'sim_probe.c',

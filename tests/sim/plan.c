@@ -135,6 +135,8 @@ static const struct field fields[] = {
 	FIELD(sizes.doubled),
 	FIELD(sizes.single),
 	FIELD(poll_gap_ns),
+	FIELD(gather_ns),
+	FIELD(worker.slice_keys),
 	FIELD(net.delay_min_ns),
 	FIELD(net.delay_jitter_ns),
 	FIELD(net.fifo),

@@ -74,6 +74,7 @@ struct plan {
 	uint64_t switches; /* that produced this plan; a trace does not keep them */
 	uint8_t nodes;
 	uint16_t shards, workers;
+	uint64_t gather_ns;   /* the interval between rounds of updates, if pacing is forced */
 	uint64_t poll_gap_ns; /* a worker's round takes this long: frames gather meanwhile */
 
 	struct sim_net_faults net;

@@ -23,4 +23,6 @@ void plan_settings_vary(struct plan *p, struct rng *r)
 	c->port_base = (uint16_t)rng_range(r, 1024, 30000);
 	c->secret[0] = rng_next(r);
 	c->secret[1] = rng_next(r);
+	c->slice_keys = (uint32_t)RNG_PICK(r, 4, 4, 64);
+	p->gather_ns = c->retransmit_ns * RNG_PICK(r, 0, 1, 2) / 8;
 }

@@ -15,6 +15,7 @@
 #include "tests/sim/sim_compare.h"
 #include "tests/sim/sim_quorum.h"
 #include "tests/sim/sim_retention.h"
+#include "tests/sim/sim_loop.h"
 #include "tests/sim/sim_trust.h"
 
 #define CLUSTER_ID SIM_CLUSTER
@@ -699,7 +700,7 @@ static bool round_of(struct sim *s, uint8_t node, uint16_t worker, uint32_t *ret
 		s->stepping = false;
 		return false;
 	}
-	*ret_did = worker_poll(n->worker[worker].worker, now_ns);
+	*ret_did = sim_loop_poll(s, n->worker[worker].worker, now_ns);
 	sequencer_check(n->worker[worker].worker->sequencer);
 	s->stepping = false;
 	return true;

@@ -747,10 +747,13 @@ static struct server_session *next_session(struct client_core *c)
 		datagram_max_refuse(c, ss);
 		refuse_unknown(c, ss);
 		note_held(c, ss);	  /* others may have filled the window before its turn */
-		if (session_wants(c, ss)) /* its operations may have ended meanwhile */
-			break;
+		if (!session_wants(c, ss)) /* its operations may have ended meanwhile */
+			continue;
+		if (c->now_ns >= c->pacing.expiry_ns || !pacing_holds(c, ss))
+			return ss;
 	}
-	return ss;
+	c->pacing.is_sending = false;
+	return NULL;
 }
 
 uint32_t core_output(struct client_core *c, uint8_t *payload, uint8_t *ret_server,
@@ -845,6 +848,8 @@ void client_core_tick(struct client_core *c, uint64_t now_ns)
 	uint32_t timer;
 
 	c->now_ns = now_ns;
+	if (c->pacing.release_ns != 0 && now_ns >= c->pacing.release_ns)
+		pacing_release(c);
 	wheel_collect(&c->wheel, now_ns);
 	while ((timer = wheel_take(&c->wheel)) != WHEEL_NONE) {
 		if (timer < c->config.ops_max)
@@ -864,7 +869,9 @@ uint64_t client_core_rest(struct client_core *c, uint64_t now_ns)
 
 uint64_t client_core_deadline_ns(const struct client_core *c)
 {
-	return min_u64(wheel_soonest_ns(&c->wheel), owners_deadline_ns(c));
+	uint64_t due_ns = min_u64(wheel_soonest_ns(&c->wheel), owners_deadline_ns(c));
+
+	return c->pacing.release_ns != 0 ? min_u64(due_ns, c->pacing.release_ns) : due_ns;
 }
 
 bool client_core_finished(const struct client_core *c)

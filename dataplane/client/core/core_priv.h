@@ -11,6 +11,7 @@
 #include "dataplane/client/core/core.h"
 #include "dataplane/client/core/locked_reads.h"
 #include "dataplane/client/core/merge.h"
+#include "dataplane/client/core/pacing.h"
 #include "dataplane/client/core/retry.h"
 #include "dataplane/client/core/route.h"
 #include "dataplane/client/core/wheel.h"
@@ -270,6 +271,7 @@ struct client_core {
 	struct client_counters counters;
 	struct client_route route;
 	struct merges *merges; /* NULL without config.merge_reads */
+	struct client_pacing pacing;
 	struct client_push push;
 	struct locked_reads locked_reads;
 	struct client_secure *secure; /* NULL without a credential */

@@ -337,8 +337,10 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
 		c->counters.drop_session++;
 		return;
 	}
-	if (m->prior != 0 && m->type == WIRE_RESULT)
+	if (m->prior != 0 && m->type == WIRE_RESULT) {
 		route_on_hint(c, ss, m->prior);
+		pacing_on_hint(c, m->prior);
+	}
 	op = index == NONE ? NULL : &c->ops[index];
 	if (!op || op->id != m->id || (op->asked & server_bit(ss->server)) == 0) {
 		c->counters.drop_unmatched++;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* libcairn: the client core (core.h) behind one UDP socket (datagrams.c). */
+#include "dataplane/client/core/pacing.h"
 #include "dataplane/client/core/log/clog.h"
 #include "dataplane/client/core/lease/lease.h"
 #include "dataplane/client/handle/client_priv.h"
@@ -846,6 +847,7 @@ enum cairn_status cairn_read(struct cairn *c, struct cairn_bytes key, void *room
 
 int cairn_fd(const struct cairn *c)
 {
+	pacing_disable(c->core); /* many event loops round their timeouts to milliseconds */
 	rings_watch(c);
 	return c->fd;
 }

@@ -23,7 +23,8 @@ static const char legend[] =
 	"  durable    from then until the batch is durable\n"
 	"  by NODE    from sending the write to NODE until NODE acknowledges it\n"
 	"  answered   the whole request, from receipt to response\n"
-	"  processor  wait for a CPU each time the worker had work (mean only)\n";
+	"  processor  wait for a CPU each time the worker had work (mean only)\n"
+	"  loop       longest poll iteration of the last 15 to 30 seconds, and its cause\n";
 
 /* The measurements of one node. */
 struct node_times {
@@ -31,12 +32,14 @@ struct node_times {
 	uint8_t node;
 	struct latency stage[LATENCY_STAGES];
 	uint64_t waited_us, times, rounds; /* as in the API */
+	json_t *loop;			   /* borrowed from the response, or NULL */
 };
 
 /* The combined measurements of all queried nodes. */
 struct measurement {
 	struct node_times *list;
 	size_t count;
+	json_t *answers;
 	const json_t *best; /* status from the most up-to-date node, or NULL */
 	bool since_start;   /* the figures cover the time since startup */
 	struct latency_verdict verdict;
@@ -66,6 +69,7 @@ static void read_answer(const json_t *answer, struct node_times *t)
 		}
 	}
 	t->waited_us = ask_number(core, "waited_us");
+	t->loop = json_object_get(answer, "loop");
 	t->times = ask_number(core, "times");
 	t->rounds = ask_number(core, "rounds");
 }
@@ -261,10 +265,11 @@ static int print_json(const struct measurement *l)
 						    latency_stage_name((enum latency_stage)s),
 						    stage_json(&t->stage[s]));
 		if (t->reported)
-			json_array_append_new(nodes, json_pack("{s:i, s:o, s:o, s:I}", "node",
-							       t->node, "name", name_of(l, t->node),
-							       "stages", stages, "core_wait_us",
-							       (json_int_t)wait_us(t)));
+			json_array_append_new(nodes,
+					      json_pack("{s:i, s:o, s:o, s:I, s:O*}", "node",
+							t->node, "name", name_of(l, t->node),
+							"stages", stages, "core_wait_us",
+							(json_int_t)wait_us(t), "loop", t->loop));
 		else
 			json_decref(stages);
 	}
@@ -327,6 +332,23 @@ static json_t *wait_row(const struct measurement *l, const char *const *columns)
 	return row;
 }
 
+static json_t *loop_row(const struct measurement *l, const char *const *columns)
+{
+	json_t *row = json_pack("{s:s}", STAGE, "loop");
+	char text[24];
+
+	for (size_t i = 0; i < l->count; i++) {
+		const json_t *loop = l->list[i].loop;
+		uint64_t us = ask_number(loop, "longest_us");
+
+		if (us != 0)
+			json_object_set_new(row, columns[i + 1],
+					    json_sprintf("%s:%s", time_text(us, text),
+							 ask_text(loop, "cause", "unknown")));
+	}
+	return row;
+}
+
 /* Print one column per queried node. */
 static int print_table(const struct ctl_call *call, const struct measurement *l,
 		       const json_t *sockets)
@@ -353,6 +375,7 @@ static int print_table(const struct ctl_call *call, const struct measurement *l,
 	}
 	json_array_append_new(rows, stage_row(l, LATENCY_ANSWERED, columns));
 	json_array_append_new(rows, wait_row(l, columns));
+	json_array_append_new(rows, loop_row(l, columns));
 	output_rows(call->format, call->no_header, columns, rows);
 	if (call->format == CTL_TABLE && !call->no_header)
 		puts(legend);
@@ -400,7 +423,7 @@ static void measure(struct measurement *l, const json_t *sockets, uint64_t watch
 		if (writes(l, false) != 0 || (!all && written(l)))
 			break;
 	}
-	json_decref(answers);
+	l->answers = answers;
 	free(before);
 }
 
@@ -429,6 +452,7 @@ int latency_show(const struct ctl_call *call)
 		print_verdict(&measurement);
 	json_decref(status);
 	json_decref(sockets);
+	json_decref(measurement.answers);
 	free(measurement.list);
 	if (answered > 0)
 		return rc;

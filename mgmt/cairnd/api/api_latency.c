@@ -35,6 +35,20 @@ static json_t *stages(const struct latency_region *r)
 	return object;
 }
 
+static json_t *loop_json(const struct stats_region *r)
+{
+	struct loop_maxima all = { 0 };
+	json_t *steps = json_object();
+
+	must(steps != NULL);
+	for (uint16_t w = 0; w < totals_workers(r); w++)
+		loop_merge(&all, &r->extra[w].stats.loop);
+	for (uint32_t i = 0; i < LOOP_STEPS; i++)
+		api_set(steps, loop_step_name(i), api_number(all.step_ns[i] / 1000));
+	return json_pack("{s:o, s:s, s:o}", "longest_us", api_number(all.iteration_ns / 1000),
+			 "cause", loop_step_name(all.cause), "steps_us", steps);
+}
+
 json_t *api_latency(const struct api_view *view, const struct latency_region *latency,
 		    const struct core_wait *wait)
 {
@@ -42,6 +56,8 @@ json_t *api_latency(const struct api_view *view, const struct latency_region *la
 
 	api_set(object, CTL_FIELD_NODE, json_integer((json_int_t)view->config->node_id));
 	api_set(object, "stages", latency ? stages(latency) : json_null());
+	if (view->region)
+		api_set(object, "loop", loop_json(view->region));
 	api_set(object, "core",
 		!wait ? json_null()
 		      : json_pack("{s:o, s:o, s:o}", "waited_us", api_number(wait->waited_us),

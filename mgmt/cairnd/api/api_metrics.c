@@ -350,6 +350,11 @@ static void emit_network(struct scrape *s)
 	emit_value(s, "cairn_worker_wait_seconds_total",
 		   s->counts && s->view->monitor->wait.times != 0,
 		   s->view->monitor->wait.waited_us);
+	counted(s, "cairn_worker_longest_iteration_seconds",
+		s->totals.extra.loop.iteration_ns / 1000);
+	exposition_begin(&s->e, "cairn_worker_longest_step_seconds");
+	for (uint32_t i = 0; i < LOOP_STEPS; i++)
+		counted_as(s, loop_step_name(i), s->totals.extra.loop.step_ns[i] / 1000);
 }
 
 static void emit_raw_counter(void *context, const char *group, const char *name, uint64_t value)

@@ -259,8 +259,8 @@ static void warn_disk(const struct stats_region *r, json_t *list)
 		     "writes in a power failure");
 	if (r->disk_note == MEDIUM_JOURNAL && r->idle_spin == 1 && r->disk_uring) {
 		problem_set(&p, PROBLEM_DISK_BACKEND,
-			    "the log's file system is mounted without lazytime, so a polling worker "
-			    "can pause for milliseconds while the journal commits");
+			    "the log's file system is mounted without lazytime, so a polling "
+			    "worker can pause for milliseconds while the journal commits");
 		problem_cure(&p, "add lazytime to its options in /etc/fstab, remount it, and run "
 				 "cairnctl node restart");
 		add_problem(list, &p);

@@ -23,6 +23,7 @@ static void add_extra(struct worker_extra *sum, const struct worker_extra *e)
 	ADD(leases_expired)
 	ADD(leases_revoked)
 	sum->watch_refused_ns = max_u64(sum->watch_refused_ns, e->watch_refused_ns);
+	loop_merge(&sum->loop, &e->loop);
 	ADD(auth.handshakes)
 	ADD(auth.anonymous)
 	for (uint32_t why = 0; why < GUARD_REJECTION_COUNT; why++)

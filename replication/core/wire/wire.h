@@ -146,6 +146,9 @@ enum wire_read {
 #define WIRE_TERM_SHIFT	    16u
 #define WIRE_LEADER_UNKNOWN 0xffu
 
+/* FEATURE_PACE_HINTS: the low byte of a RESULT's `prior` is the interval between rounds, or 0. */
+#define WIRE_PACE_UNIT_NS 16384u
+
 #define WIRE_MANIFEST_ITEM_BYTES 24u
 
 #define WIRE_COMPARE_BYTES 512u

@@ -61,6 +61,7 @@ static void idle_cluster_with_full_logs_stops_writing(void **state)
 		snprintf(key, sizeof(key), "key%u", 8 * i);
 		assert_int_equal(call(0, WIRE_DEL, key, ""), STATUS_OK);
 	}
+	turn(300 * MS); /* the sweep logs the collection of these tombstones */
 	/* Compaction's pace depends on where the log ends, so try many positions. */
 	for (uint32_t round = 0; round < 16; round++) {
 		for (uint32_t i = 0; i < 100; i++)

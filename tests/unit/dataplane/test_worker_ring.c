@@ -650,7 +650,7 @@ static void checkpoint_waits_for_a_newer_segment(void **state)
 	while (wal_segment(log->wal) < 2)
 		count = count_up("counter");
 	log->ring.deferred_bytes = 1; /* as when a state transfer waits for space */
-	assert_true(compaction_poll(log));
+	assert_int_equal(compaction_poll(log, COMPACTION_STEPS_MAX), COMPACTION_ACTIVE);
 	log->ring.deferred_bytes = 0;
 	while (log->ring.below < 3)
 		count = count_up("counter");

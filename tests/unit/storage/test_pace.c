@@ -102,6 +102,18 @@ static void a_disk_with_a_limit_stalls_seldom(void **state)
 	assert_int_equal(run(&p, &d, &now_ns, 50ull * SECOND, 20).waited_ns, 0);
 }
 
+static void a_fast_disk_is_not_paced(void **state)
+{
+	struct disk d = { .write_ns = 20 * US, .allowed = 4000 };
+	struct pace p = { 0 };
+	uint64_t now_ns = SECOND;
+	struct outcome o = run(&p, &d, &now_ns, 2ull * SECOND, 20);
+
+	(void)state;
+	assert_true(o.stalls > 2);
+	assert_int_equal(o.waited_ns, 0);
+}
+
 static void few_records_wait_for_nobody(void **state)
 {
 	struct disk d = { .write_ns = 300 * US, .allowed = 250 };
@@ -140,7 +152,7 @@ static void what_does_not_help_is_given_up(void **state)
 		uint64_t now_ns = SECOND + i * 10 * MS;
 
 		pace_began(&p, now_ns);
-		pace_done(&p, now_ns + 5 * MS, i % 20 == 19 ? 5 * MS : 50 * US, 20);
+		pace_done(&p, now_ns + 5 * MS, i % 20 == 19 ? 5 * MS : 200 * US, 20);
 		paused += p.pause_ns > 0;
 	}
 	assert_true(paused > 0 && paused < 1500);
@@ -151,6 +163,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_disk_without_stalls_gets_all_at_once),
 		cmocka_unit_test(a_disk_with_a_limit_stalls_seldom),
+		cmocka_unit_test(a_fast_disk_is_not_paced),
 		cmocka_unit_test(few_records_wait_for_nobody),
 		cmocka_unit_test(a_load_that_gains_nothing_from_waiting_is_exempt),
 		cmocka_unit_test(what_does_not_help_is_given_up),

@@ -333,9 +333,8 @@ static void several(struct wal_rig *rig, uint64_t took_ns)
 	wal_rig_turn(rig, took_ns);
 }
 
-/* Where writes stall, the next batch waits for more records: until its time, or until it is full.
- */
-static void after_a_stall_batches_are_apart(void **state)
+/* A stall is only reported. A held batch waits until its time, or until it is full. */
+static void only_a_held_batch_waits(void **state)
 {
 	const struct wal_counters *c;
 	struct wal_rig rig;
@@ -351,7 +350,11 @@ static void after_a_stall_batches_are_apart(void **state)
 		assert_int_equal(c->batches, batches + 1); /* at once */
 	}
 	several(&rig, 2 * PACE_STALL_NS);
-	several(&rig, 50000); /* this one began long after the one before */
+	several(&rig, 50000);
+	several(&rig, 50000);
+	assert_int_equal(c->batches, batches + 4);
+	assert_true(wal_pace(rig.wal)->pause_ns > 50000);
+	wal_hold(rig.wal, rig.now_ns + 500000);
 	batches = c->batches;
 	several(&rig, 0);
 	assert_int_equal(c->batches, batches);
@@ -362,11 +365,13 @@ static void after_a_stall_batches_are_apart(void **state)
 	wal_submit(rig.wal, next_ns);
 	assert_int_equal(c->batches, batches + 1);
 	rig.now_ns = next_ns;
+	wal_hold(rig.wal, next_ns + 1);
 	while (wal_rig_can_append(&rig) && c->batches == batches + 1) {
 		wal_rig_append(&rig, 800);
 		wal_submit(rig.wal, next_ns);
 	}
 	assert_int_equal(c->batches, batches + 2);
+	wal_hold(rig.wal, 0);
 	wal_rig_drain(&rig);
 	assert_int_equal(wal_rig_recover(&rig), rig.appended);
 	wal_rig_free(&rig);
@@ -680,7 +685,7 @@ int main(void)
 		cmocka_unit_test(fail_every_write),
 		cmocka_unit_test(failed_write_in_the_cache),
 		cmocka_unit_test(failed_write_fails_again),
-		cmocka_unit_test(after_a_stall_batches_are_apart),
+		cmocka_unit_test(only_a_held_batch_waits),
 		cmocka_unit_test(sealing),
 		cmocka_unit_test(batches_keep_the_minimum_interval),
 		cmocka_unit_test(rot_everywhere),
