@@ -34,7 +34,7 @@ endforeach
 foreach variable, directories : {
     'cairnctl_sources': ['cairnctl', 'cairnctl/backups', 'cairnctl/cluster', 'cairnctl/config',
       'cairnctl/context', 'cairnctl/credentials', 'cairnctl/hosted', 'cairnctl/monitoring',
-      'cairnctl/nic', 'cairnctl/provision', 'cairnctl/remote'],
+      'cairnctl/nic', 'cairnctl/provision', 'cairnctl/remote', 'cairnctl/bench'],
     'cairnd_sources': ['cairnd', 'cairnd/api', 'cairnd/cluster', 'cairnd/config', 'cairnd/http',
       'cairnd/monitoring', 'cairnd/supervision'],
     'cairnutil_sources': ['cairnutil'],
@@ -148,7 +148,7 @@ kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: ro
 curl_dep = [dependency('libcurl', include_type: 'system').partial_dependency(compile_args: true),
   dependency('dl')]
 smartcols_dep = dependency('smartcols', include_type: 'system')
-cli_deps = [mgmt_dep, jansson_dep, curl_dep, smartcols_dep]
+cli_deps = [mgmt_dep, jansson_dep, curl_dep, smartcols_dep, cc.find_library('m')]
 cli_lib = static_library('cli', cli_sources, dependencies: cli_deps, override_options: mgmt_options)
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_deps)
 

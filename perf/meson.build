@@ -2,7 +2,7 @@
 qualify_deps = [mgmt_dep, blockdev_file_dep, nic_ids_dep, jansson_dep, cc.find_library('m')]
 qualify_lib = static_library('qualify',
   'qualify/cpus.c', 'qualify/disks.c', 'qualify/findings.c', 'qualify/lab.c', 'qualify/latency.c',
-  'qualify/peers.c', 'qualify/polling.c',
+  'qualify/inventory.c', 'qualify/peers.c', 'qualify/polling.c',
   'qualify/ports.c', 'qualify/sysfs.c', 'load/histogram.c', '../mgmt/cairnctl/nic/nic.c',
   '../mgmt/cairnctl/nic/nic_use.c',
   '../dataplane/port/hugepage.c', dependencies: qualify_deps, override_options: mgmt_options)
@@ -10,7 +10,7 @@ qualify_dep = declare_dependency(link_with: [qualify_lib, cli_lib], dependencies
 
 # The parts of cairn-bench that need no cluster.
 bench_results_lib = static_library('bench_results',
-  'load/distribution.c', 'load/series.c', 'load/sweep_plan.c', 'results/chart.c',
+  'load/distribution.c', 'load/series.c',
   'results/result_chart.c', include_directories: root, dependencies: jansson_dep)
 bench_results_dep = declare_dependency(link_with: bench_results_lib, dependencies: qualify_dep)
 
@@ -29,7 +29,7 @@ cairn_bench = executable('cairn-bench',
    'cli/cairn_bench.c', 'rigs/core_clients.c', 'rigs/core_nodes.c', 'floor/floor.c', 'floor/floor_node.c',
    'load/generator.c', 'load/load.c', 'load/load_value.c', 'rigs/memory_disk.c', 'rigs/memory_port.c', 'load/port.c', 'load/report.c', 'load/target.c',
    'load/zipf.c', 'qualify/bench_qualify.c', 'load/bench_sweep.c', 'load/run.c', 'load/run_context.c',
-   'load/run_options.c', 'results/bench_report.c', 'results/result_file.c',
+   'load/run_options.c', 'cli/bench_context.c', 'results/bench_report.c', 'results/result_file.c',
    '../tests/check/check.c', '../tests/check/check_absent.c', '../tests/check/check_file.c',
    '../tests/check/check_hidden.c', '../tests/check/check_sort.c', '../tests/check/check_text.c'],
   include_directories: root, link_with: node_lib,
@@ -88,4 +88,4 @@ load_generators += executable('packet_load',
   dependencies: [outcome_dep, dataplane_links_dep])
 load_generators += executable('paced_load',
   ['paced/drive_cairn.c', 'paced/drive_echo.c', 'paced/drive_redis.c', 'paced/paced_load.c',
-   'paced/schedule.c'], dependencies: [outcome_dep, cairn_dep, dataplane_links_dep])
+   'paced/schedule.c'], dependencies: [outcome_dep, cairn_dpdk_dep])

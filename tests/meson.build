@@ -311,6 +311,8 @@ unit_tests = [
   {'name': 'trace', 'deps': [telemetry_dep, sim_disk_dep], 'rigs': ['worker', 'worker_client']},
   {'name': 'machine', 'deps': mgmt_dep},
   {'name': 'qualify', 'deps': qualify_dep},
+  {'name': 'bottleneck', 'deps': [replication_dep, jansson_dep],
+    'sources': files('../mgmt/cairnctl/bench/bottleneck.c')},
   {'name': 'bench_results', 'deps': bench_results_dep},
   {'name': 'api_capacity', 'deps': cairnd_dep},
   {'name': 'api_log', 'deps': cairnd_dep},

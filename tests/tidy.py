@@ -63,7 +63,7 @@ PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "
          "mgmt/cairnctl": {"cluster": ["credentials", "hosted", "monitoring"],
                            "config": ["cluster", "provision"],
                            "credentials": [], "hosted": [], "monitoring": ["hosted"], "nic": [],
-                           "backups": ["context", "provision"],
+                           "backups": ["context", "provision"], "bench": ["provision"],
                            "context": ["provision", "remote"], "remote": [],
                            "provision": ["cluster", "config", "context", "credentials", "nic"]},
          "mgmt/cairnd": {"api": ["cluster", "config", "monitoring", "supervision"],

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "mgmt/cairnctl/backups/backups.h"
-#include "mgmt/cairnctl/bench.h"
+#include "mgmt/cairnctl/bench/bench.h"
 #include "mgmt/cairnctl/cluster/cluster.h"
 #include "mgmt/cairnctl/cluster/cluster_verify.h"
 #include "mgmt/cairnctl/cluster/leader.h"
@@ -29,6 +29,7 @@
 #include "mgmt/cairnctl/options.h"
 #include "mgmt/cairnctl/options_admin.h"
 #include "mgmt/cairnctl/options_backups.h"
+#include "mgmt/cairnctl/options_bench.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/redis.h"
 #include "mgmt/cairnctl/system.h"
@@ -287,6 +288,14 @@ static const struct ctl_command commands[] = {
 	{"metrics", "[NAME]", "Print metrics, alert rules or a dashboard",
 	 "With NAME, lists the metrics whose name or etcd equivalent contains NAME.",
 	 options_metrics, metrics_show, 0, 1, CTL_LOOKS},
+	{"bench report", "", "Measure the cluster and its hardware, and write a report",
+	 "Qualifies each node, measures the floor of network and disk, and raises the load\n"
+	 "until reads and writes saturate. This takes a few minutes and slows down other\n"
+	 "clients. It uses only temporary keys, and the report contains no secrets.",
+	 options_bench_report, bench_report, 0, 0, CTL_HERE},
+	{"bench load", "", "Generate one machine's share of the load for bench report",
+	 "Its options and output are not a stable interface.",
+	 options_bench_load, bench_start, 0, 0, CTL_CHANGES},
 	{"bench run", "", "Generate load on the cluster and report latencies",
 	 "Runs cairn-bench run, which overwrites keys whose names start with bench.\n"
 	 "Save the output of -o json to chart it with cairn-bench report.",

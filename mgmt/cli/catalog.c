@@ -52,6 +52,7 @@ static const struct {
 
 static const char *const hidden[] = {
 	"backups run",
+	"bench load",
 	"kv keep",
 	"member replace",
 	"node configure",

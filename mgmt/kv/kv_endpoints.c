@@ -140,10 +140,13 @@ int kv_endpoints_print(const struct ctl_call *call)
 			return rc;
 		endpoints = found;
 	}
+	const char *local = kv_endpoints_credential();
+
 	if (call->format == CTL_JSON)
 		return output_json("cairn.endpoints/1",
-				   json_pack("{s:s?, s:s?}", "endpoints", endpoints,
-					     "local_credential", kv_endpoints_credential()));
+				   json_pack("{s:s?, s:s?, s:s*}", "endpoints", endpoints,
+					     "local_credential", local, "credential",
+					     local ? local : getenv("CAIRN_KEY")));
 	puts(endpoints);
 	return output_flush();
 }

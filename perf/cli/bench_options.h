@@ -6,6 +6,9 @@
 #ifndef CAIRN_PERF_BENCH_OPTIONS_H
 #define CAIRN_PERF_BENCH_OPTIONS_H
 
+#include <jansson.h>
+
+#include "mgmt/cli/process.h"
 #include "mgmt/common/options.h"
 #include "perf/cli/cairn_bench.h"
 
@@ -23,6 +26,12 @@ bool bench_word(const char *option, const char *text, const char *a, const char 
 
 /* Parses "lab" or "lab:DIR". Sets *ret_lab_dir only for the latter. */
 bool bench_target(const char *text, const char **ret_lab_dir);
+
+/* Looks up a context of cairnctl, and selects it and its credential in the environment. */
+bool bench_context(const char *name, const char **ret_endpoints);
+
+/* Sets argv[0] to cairnctl and runs it. Returns its JSON output, or NULL and the reason. */
+json_t *bench_cairnctl(const char **argv, char error[PROCESS_ERROR_BYTES]);
 
 struct bench_options {
 	const char *help; /* printed by --help */

@@ -25,6 +25,7 @@ static const char help[] =
 	"Measure the client-side CPU time per request.\n\n"
 	"  --target lab[:DIR]  lab started by 'cairnctl lab up' (default lab)\n"
 	"  --endpoints LIST    use these nodes instead: HOST:PORT,gw:HOST:PORT,...\n"
+	"  --context NAME      use the endpoints and credential of this cairnctl context\n"
 	"  --op get|put        operation (default get)\n"
 	"  --batch N           read N keys per request with cairn_get_many; the counts\n"
 	"                      and rates in the result are then per key\n"
@@ -98,6 +99,8 @@ static bool parse_option(int option, const char *text, void *settings)
 	case 'e':
 		s->endpoints = text;
 		return true;
+	case 'X':
+		return bench_context(text, &s->endpoints);
 	case 'm':
 		if (!bench_word("op", text, "get", "put", &put))
 			return false;
@@ -130,21 +133,14 @@ static bool parse_option(int option, const char *text, void *settings)
 static int parse_options(int argc, char **argv, struct settings *s)
 {
 	static const struct ctl_option options[] = {
-		{ "target", "V", NULL, 't' },
-		{ "endpoints", "V", NULL, 'e' },
-		{ "op", "V", NULL, 'm' },
-		{ "inflight", "V", NULL, 'n' },
-		{ "requests", "V", NULL, 'r' },
-		{ "take", "V", NULL, 'T' },
-		{ "warmup", "V", NULL, 'w' },
-		{ "keys", "V", NULL, 'k' },
-		{ "value", "V", NULL, 'v' },
-		{ "servers", "V", NULL, 'a' },
-		{ "output", "V", NULL, 'o' },
-		{ "help", NULL, NULL, 'h' },
-		{ "wait", "V", NULL, 'W' },
-		{ "batch", "V", NULL, 'b' },
-		{ 0 },
+		{ "target", "V", NULL, 't' },	{ "endpoints", "V", NULL, 'e' },
+		{ "context", "V", NULL, 'X' },	{ "op", "V", NULL, 'm' },
+		{ "inflight", "V", NULL, 'n' }, { "requests", "V", NULL, 'r' },
+		{ "take", "V", NULL, 'T' },	{ "warmup", "V", NULL, 'w' },
+		{ "keys", "V", NULL, 'k' },	{ "value", "V", NULL, 'v' },
+		{ "servers", "V", NULL, 'a' },	{ "output", "V", NULL, 'o' },
+		{ "help", NULL, NULL, 'h' },	{ "wait", "V", NULL, 'W' },
+		{ "batch", "V", NULL, 'b' },	{ 0 },
 	};
 	const struct bench_options o = { help, options, parse_option };
 

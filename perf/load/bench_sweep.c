@@ -3,10 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "mgmt/cli/sweep_plan.h"
 #include "mgmt/os/clock.h"
 #include "perf/cli/cairn_bench.h"
 #include "perf/load/run_context.h"
-#include "perf/load/sweep_plan.h"
 #include "perf/results/result_file.h"
 
 #define CLIENT_CPU_LIMIT 0.9 /* above this, the load generator may be the bottleneck */

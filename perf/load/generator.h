@@ -19,7 +19,7 @@ struct generator_shared {
 	uint64_t key_count;    /* including the counters */
 	struct zipf zipf;
 	uint32_t weight_sum;
-	char key_prefix[24];
+	char key_prefix[LOAD_PREFIX_MAX + sizeof("99-")];
 	uint32_t key_prefix_bytes;
 	pthread_mutex_t series_mutex;
 };

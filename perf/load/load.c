@@ -125,8 +125,9 @@ int load_create(const struct load_config *config, struct load **ret_load)
 	must(config->threads > 0);
 	l->config = *config;
 	pthread_mutex_init(&s->series_mutex, NULL);
-	s->key_prefix_bytes = (uint32_t)snprintf(s->key_prefix, sizeof(s->key_prefix), "bench%u-",
-						 config->client);
+	s->key_prefix_bytes =
+		(uint32_t)snprintf(s->key_prefix, sizeof(s->key_prefix), "%s%u-",
+				   config->prefix ? config->prefix : "bench", config->client);
 	s->zipf = zipf_make(config->keys, config->skew);
 	s->key_count = config->keys * (config->weight[CHECK_INCR] ? 2 : 1);
 	for (uint32_t i = 0; i < CHECK_KIND_COUNT; i++)
@@ -165,7 +166,7 @@ void load_destroy(struct load *l)
 static int probe_nodes(struct load *l)
 {
 	struct cairn_op read = { .kind = CAIRN_GET,
-				 .key = cairn_text("bench"),
+				 .key = cairn_text(l->shared.key_prefix),
 				 .timeout_ns = PROBE_NS };
 	uint32_t node_count = l->config.target->node_count, refusing = 0;
 	struct cairn *c = l->generator->cairn;

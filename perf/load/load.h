@@ -27,6 +27,8 @@
 /* The maximum in flight. In an open loop, the wait for a free slot counts as latency. */
 #define LOAD_OPS_OPEN 8192u
 
+#define LOAD_PREFIX_MAX 20u
+
 #define LOAD_RETRANSMIT_NS 20000000ull
 
 struct load_config {
@@ -47,6 +49,7 @@ struct load_config {
 	uint32_t threads; /* 1..CAIRN_DPDK_HANDLES_MAX; they divide `rate` and `in_flight` */
 	int32_t server;	 /* the only node asked, or -1: CAIRN_SPREAD */
 	uint32_t client; /* distinguishes loads that run at the same time */
+	const char *prefix; /* of the keys, up to LOAD_PREFIX_MAX bytes; NULL: "bench" */
 	uint64_t seed;
 	uint64_t timeout_ns;
 	uint64_t failover_ns; /* as in struct cairn_options; 0: never */

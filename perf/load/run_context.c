@@ -10,9 +10,7 @@
 #include "dataplane/client/handle/direct.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/common/version.h"
-#include "perf/cli/cairn_bench.h"
-
-#define STATUS_TIMEOUT_MS 20000u
+#include "perf/cli/bench_options.h"
 
 static json_t *cpu_model(void)
 {
@@ -100,25 +98,16 @@ void run_context_add(const struct run *r, json_t *result)
 /* Returns the output of `cairnctl status -o json`, or NULL. */
 static json_t *cluster_status(const struct target *target)
 {
-	char ctl[512], error[PROCESS_ERROR_BYTES];
-	const char *argv[] = { ctl, "status", "-o", "json", NULL, NULL, NULL };
-	FILE *out;
+	const char *argv[] = { NULL, "status", "-o", "json", NULL, NULL, NULL };
+	char error[PROCESS_ERROR_BYTES];
 
-	/* The second location is that of a build tree. */
-	if (process_sibling("cairnctl", ctl) < 0 && process_sibling("../mgmt/cairnctl", ctl) < 0)
-		snprintf(ctl, sizeof(ctl), "cairnctl");
 	if (target->dir[0]) {
 		unsetenv("CAIRN_HOST");
 		unsetenv("CAIRN_SOCKET");
 		argv[4] = "--dir";
 		argv[5] = target->dir;
 	}
-	if (process_capture(argv, STATUS_TIMEOUT_MS, &out, error) < 0)
-		return NULL;
-	json_t *status = json_loadf(out, 0, NULL);
-
-	fclose(out);
-	return status;
+	return bench_cairnctl(argv, error);
 }
 
 /* Copies the fields of a NULL-terminated list that exist in `from`. */

@@ -15,6 +15,7 @@
 #define HELP_SHARED \
 	"  --target lab[:DIR]   lab started by 'cairnctl lab up' (default lab)\n" \
 	"  --endpoints LIST     use these nodes instead: [gw:]ADDRESS:PORT,... in node order\n" \
+	"  --context NAME       use the endpoints and credential of this cairnctl context\n" \
 	"  --transport memif|udp  memif polls a port of the lab's switch (default for a lab)\n" \
 	"  --device DEVICE      reach --endpoints through DPDK, such as pci:0000:3b:00.1\n" \
 	"  --address IP/PREFIX  unused address for --device, such as 10.0.0.50/24\n" \
@@ -26,6 +27,7 @@
 	"                       (shown as put); defaults become --zipf 0.99 --value 1024\n" \
 	"  --zipf SKEW          key popularity, from 0 (uniform, the default) to 0.999\n" \
 	"  --keys N             number of keys (default 10k)\n" \
+	"  --prefix TEXT        start of the keys' names (default bench)\n" \
 	"  --value BYTES        value size, 8 to 1048576 (default 64)\n" \
 	"  --cleanup            delete the keys at the end\n" \
 	"  --servers all|I      all data nodes round-robin, or only node I (default all)\n" \
@@ -49,6 +51,7 @@
 	{ "client", "V", NULL, 'j' }, { "idle", "V", NULL, 'i' }, { "label", "V", NULL, 'L' }, \
 	{ "device", "V", NULL, 'd' }, { "address", "V", NULL, 'A' }, \
 	{ "gateway", "V", NULL, 'g' }, { "threads", "V", NULL, 'u' }, \
+	{ "context", "V", NULL, 'X' }, { "prefix", "V", NULL, 'K' }, \
 	{ "save", "V", NULL, 'W' }, { "output", "V", NULL, 'o' }, { "help", NULL, NULL, 'h' }
 
 static const char run_help[] =
@@ -60,6 +63,7 @@ static const char run_help[] =
 	"                       open loop: skip operations while N are in flight\n"
 	"  --secs S             duration of the measurement (default 5); SIGUSR1 ends it\n"
 	"  --warmup S           duration of the warm-up (default 1)\n"
+	"  --start-after S      start the warm-up S seconds after the program, to align clients\n"
 	"  --interval S         resolution of the time series (default 1)\n"
 	"  --preload yes|no|only  write all keys first (default yes); with no, reuse the keys\n"
 	"                       of an earlier run; with only, measure nothing\n"
@@ -73,6 +77,7 @@ static const char run_help[] =
 static const struct ctl_option run_options[] = {
 	{ "rate", "V", NULL, 'R' }, { "closed", NULL, NULL, 'c' }, { "inflight", "V", NULL, 'n' },
 	{ "interval", "V", NULL, 'I' }, { "record", "V", NULL, 'f' }, { "result", NULL, NULL, 'r' },
+	{ "start-after", "V", NULL, 'D' },
 	{ "halt", NULL, NULL, 'H' }, { "versions", NULL, NULL, 'V' }, OPTIONS_SHARED,
 	{ 0 },
 };
@@ -199,6 +204,15 @@ static bool parse_client_option(int option, const char *text, struct run_setting
 	uint64_t threads;
 
 	switch (option) {
+	case 'X':
+		return bench_context(text, &s->endpoints);
+	case 'D':
+		return bench_number("start-after", text, 0, 3600, &s->start_after);
+	case 'K':
+		s->load.prefix = text;
+		return (text[0] && strlen(text) <= LOAD_PREFIX_MAX) ||
+		       bench_fail(0, "--prefix '%s': expected 1 to %u bytes", text,
+				  LOAD_PREFIX_MAX);
 	case 'd':
 		s->dpdk.device = text;
 		return true;

@@ -12,7 +12,7 @@ struct run_settings {
 	const char *lab_dir, *endpoints, *record, *label, *save;
 	struct load_config load;
 	struct cairn_dpdk_options dpdk;
-	double secs, warmup, interval;
+	double secs, warmup, interval, start_after;
 	bool udp, memif, json, result, halt, versions;
 	bool idle_given, op_given, rate_given, inflight_given, closed;
 	bool ycsb, skew_given, value_given, preload_only, cleanup;

@@ -55,7 +55,8 @@ int target_endpoints(const char *list, struct target *ret_target)
 {
 	struct target t = { .udp_port_per_shard = true };
 
-	for (const char *p = list; *p;) {
+	/* `cairnctl kv endpoints` leaves an empty entry for each unused node ID. */
+	for (const char *p = list + strspn(list, ","); *p;) {
 		size_t bytes = strcspn(p, ",");
 
 		if (t.node_count == NODES_MAX)
@@ -67,7 +68,7 @@ int target_endpoints(const char *list, struct target *ret_target)
 				"--endpoints '%s': expected ADDRESS:PORT,ADDRESS:PORT,... with one "
 				"IPv4 address per node",
 				list);
-		p += bytes + (p[bytes] == ',');
+		p += bytes + strspn(p + bytes, ",");
 	}
 	t.idle = IDLE_WAIT;
 	if (t.node_count == 0)

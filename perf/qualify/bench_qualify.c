@@ -131,8 +131,9 @@ static void print_table(const struct qualify *q)
 
 static void print_json(const struct qualify *q)
 {
-	json_t *report = json_pack("{s:s, s:s, s:O}", "schema", "cairn.qualify/1", "result",
-				   qualify_result_name(q->worst), "findings", q->findings);
+	json_t *report = json_pack("{s:s, s:s, s:O, s:O, s:I}", "schema", "cairn.qualify/1",
+				   "result", qualify_result_name(q->worst), "findings", q->findings,
+				   "inventory", q->inventory, "rtt_us", (json_int_t)q->rtt_us);
 
 	json_dumpf(report, stdout, JSON_INDENT(2));
 	putchar('\n');
@@ -144,6 +145,7 @@ static void run_checks(struct qualify *q, const struct settings *s)
 	json_t *status = NULL, *latency = NULL;
 	bool unused = query_node(q, &status, &latency);
 
+	qualify_inventory(q);
 	qualify_ports(q);
 	qualify_cpus(q);
 	qualify_disks(q);
@@ -190,6 +192,7 @@ int bench_qualify(int argc, char **argv)
 	else
 		print_table(&q);
 	json_decref(q.findings);
+	json_decref(q.inventory);
 	if (fflush(stdout) != 0 || ferror(stdout))
 		return bench_fail(BENCH_EXIT_FAILED, "cannot write the report to standard output");
 	return q.worst == QUALIFY_FAILED ? BENCH_EXIT_FAILED : BENCH_EXIT_OK;

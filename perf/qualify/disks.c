@@ -108,6 +108,7 @@ static void check_disk(struct qualify *q, const char *disk)
 		qualify_flag(q, QUALIFY_WARNING,
 			     "move the log to an SSD with power-loss protection");
 	}
+	qualify_inventory_disk(q, disk);
 	check_cache(q, disk);
 	cpus_check_numa(q, name, numa_node_of(disk));
 }

@@ -24,6 +24,7 @@ struct qualify {
 	char scratch[PATH_MAX]; /* directory for temporary files; if empty, qualify_disks sets it */
 	json_t *findings;	/* an array */
 
+	json_t *inventory; /* set by qualify_inventory; the caller releases it */
 	enum qualify_result worst;
 	bool scratch_elsewhere; /* the scratch directory is not on the log's disk */
 	uint64_t flush_us;	/* median, or 0 if unknown */
@@ -31,6 +32,7 @@ struct qualify {
 };
 
 /* Run the checks in this order, because later ones use earlier results. */
+void qualify_inventory(struct qualify *q);
 void qualify_ports(struct qualify *q);
 void qualify_cpus(struct qualify *q);
 void qualify_disks(struct qualify *q);
@@ -39,6 +41,9 @@ void qualify_polling(struct qualify *q);
 void qualify_peers(struct qualify *q);
 void qualify_latency(struct qualify *q);
 void qualify_lab(struct qualify *q); /* runs `cairn-bench latency` on a temporary lab */
+
+/* Add a disk, given by its sysfs directory, to the inventory if there is one. */
+void qualify_inventory_disk(struct qualify *q, const char *disk);
 
 /* Append a finding with the result QUALIFY_OK. */
 __attribute__((format(printf, 3, 4))) void qualify_add(struct qualify *q, const char *check,

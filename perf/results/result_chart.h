@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "perf/results/chart.h"
+#include "mgmt/cli/chart.h"
 
 #define RESULT_CHART_MAX  CHART_COLOURS
 #define RESULT_TEXT_BYTES 320u

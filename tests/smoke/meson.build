@@ -115,6 +115,7 @@ smoke_tests = {
   'operations': {
     'bad_input': {'timeout': 120, 'short': ['hermes']},
     'bench_core': {'timeout': 120, 'engines': ['hermes']},
+    'bench_report': {'timeout': 400},
     'bench_run': {'timeout': 120},
     'bench_sweep': {'timeout': 180},
     'capacity': {'timeout': 400},

@@ -61,7 +61,8 @@ static enum target_need need_of(const struct ctl_call *call)
 {
 	if (is_offline(call) || is_in(call, "system "))
 		return NEED_NOTHING;
-	if (accepts(call, "endpoints") || is_command(call, "kv endpoints") || is_in(call, "bench "))
+	if (accepts(call, "endpoints") || is_command(call, "kv endpoints") ||
+	    (is_in(call, "bench ") && !accepts(call, "hosts")))
 		return NEED_ENDPOINTS;
 	if (accepts(call, "hosts"))
 		return NEED_ALL_HOSTS;

@@ -310,6 +310,9 @@ static int inspect_fresh(struct installer *i, const json_t *files)
 	rc = select_file(i, files, facts, format, NODE_PACKAGE);
 	if (!rc && strcmp(format, RELEASE_DEB) == 0)
 		rc = select_file(i, files, facts, format, "cairn-tools");
+	/* `bench report` runs cairn-bench on each node. */
+	if (!rc && json_array_size(find_files(files, facts, format, "cairn-lab")) != 0)
+		rc = select_file(i, files, facts, format, "cairn-lab");
 	return rc;
 }
 

@@ -58,6 +58,7 @@ static json_t *run_as_root(const json_t *request, bool appliance)
 		{ "reach", step_reach },       { "files", step_files },
 		{ "destroy", step_destroy },   { "describe", step_describe },
 		{ "schedule", step_schedule }, { "share", step_share },
+		{ "qualify", step_qualify },
 	};
 	static struct step_machine m;
 	const char *name = ask_text(request, "step", "");

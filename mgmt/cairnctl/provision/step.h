@@ -134,6 +134,13 @@ json_t *step_share(struct step_machine *m, const json_t *request);
  */
 json_t *step_check_remote(const struct step_machine *m, const json_t *schedule);
 
+/* Response: the JSON of `cairn-bench qualify`, for the machine's node or for that of a lab. */
+json_t *step_qualify(struct step_machine *m, const json_t *request);
+json_t *step_qualify_config(const char *config);
+
+/* Returns the path of cairn-bench, or its name if it is not installed next to cairnctl. */
+const char *step_bench_program(void);
+
 /* Reads the shared configuration linearizably. Returns NULL or an error response. */
 json_t *step_read_shared(const struct config *c, struct shared_config *ret_shared);
 

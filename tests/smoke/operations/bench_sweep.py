@@ -70,7 +70,7 @@ def saturation(lab):
 
 
 def report(lab):
-    finish(start(lab, f"run {BRIEF} --rate 200 --save single"), 0)
+    finish(start(lab, f"run {BRIEF} --rate 200 --save single --context lab"), 0)
     finish(start(lab, "report single.json --chart runs.svg"), 0)
     expect("Latency histogram" in chart_text(lab, "runs"), "a run is plotted over time")
     out = finish(start(lab, "report a.json b.json single.json"), 0)
@@ -84,6 +84,7 @@ def bad_input(lab):
                               ("sweep --closed", 2, "--closed"),
                               ("sweep --save absent/x", 1, "absent"),
                               ("run --secs 86400 --interval 0.01", 2, "--interval"),
+                              ("run --context absent", 2, "absent"),
                               ("report", 2, "result files"),
                               ("report absent.json", 1, "absent.json"),
                               ("report lab/lab.json", 1, "no measurements"),

@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
+#include "mgmt/cli/sweep_plan.h"
 #include "perf/load/distribution.h"
 #include "perf/load/series.h"
-#include "perf/load/sweep_plan.h"
 #include "perf/results/result_chart.h"
 
 #define MS 1000000ull

@@ -250,9 +250,30 @@ static void polling_that_starves_the_disk_is_reported(void **state)
 	json_decref(slow);
 }
 
+static void the_inventory_names_the_hardware(void **state)
+{
+	(void)state;
+	put("proc/cpuinfo", "processor\t: 0\nCPU implementer\t: 0x41\nCPU part\t: 0xd0c");
+	put("proc/meminfo", "MemTotal:       2097152 kB");
+	put(DISK "device/model", "Some SSD   ");
+	put(DISK "size", "1875385008");
+	qualify_inventory(&q);
+	qualify_inventory_disk(&q, "sys/devices/host/sda");
+	char *all = json_dumps(q.inventory, JSON_COMPACT);
+
+	assert_non_null(
+		strstr(all, "part 0xd0c\",\"cpus\":8,\"numa_nodes\":2,\"memory_mib\":2048"));
+	assert_non_null(strstr(all, "0000:03:00.0 [8086:10fb]"));
+	assert_non_null(strstr(all, "sda: Some SSD, 960 GB"));
+	free(all);
+	json_decref(q.inventory);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(the_inventory_names_the_hardware, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(bypass_ports, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(kernel_ports, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(polling_that_starves_the_disk_is_reported, set_up,

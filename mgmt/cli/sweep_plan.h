@@ -4,8 +4,8 @@
  * saturate the cluster, so that one brief stall does not end the sweep. Two more steps then bisect
  * the gap above the highest sustained rate.
  */
-#ifndef CAIRN_PERF_SWEEP_PLAN_H
-#define CAIRN_PERF_SWEEP_PLAN_H
+#ifndef CAIRN_MGMT_CLI_SWEEP_PLAN_H
+#define CAIRN_MGMT_CLI_SWEEP_PLAN_H
 
 #include "replication/core/base.h"
 

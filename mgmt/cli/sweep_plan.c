@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "perf/load/sweep_plan.h"
+#include "mgmt/cli/sweep_plan.h"
 
 #include <math.h>
 

@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/cairnctl/bench.h"
+#include "mgmt/cairnctl/bench/bench.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "mgmt/cli/process.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/os/process.h"
 #include "replication/core/base.h"
@@ -17,25 +21,16 @@
 #define EXIT_NOT_STARTED 127
 
 struct bench_command {
-	char program[512], endpoints[KV_ENDPOINTS_BYTES];
+	const char *program;
+	char endpoints[KV_ENDPOINTS_BYTES];
 	char option[CTL_OPTIONS_MAX][32];
 	const char *argv[2 * CTL_OPTIONS_MAX + 8];
 };
 
-/* Unused node IDs leave empty entries in the list, which cairn-bench does not accept. */
-static void remove_empty_entries(char *list)
-{
-	char *to = list;
-
-	for (const char *from = list; *from; from++)
-		if (*from != ',' || (to > list && to[-1] != ','))
-			*to++ = *from;
-	*to = '\0';
-}
-
 static bool is_passed_on(const char *option)
 {
-	static const char *const own[] = { "dir", "output", "no-header", "host", "context" };
+	static const char *const own[] = { "dir",  "output",  "no-header",
+					   "host", "context", "endpoints" };
 
 	for (size_t i = 0; i < ARRAY_LEN(own); i++)
 		if (strcmp(option, own[i]) == 0)
@@ -46,18 +41,16 @@ static bool is_passed_on(const char *option)
 static void build_arguments(const struct ctl_call *call, struct bench_command *c)
 {
 	const char *verb = strchr(call->command->path, ' ') + 1, **word = c->argv;
+	bool is_load = strcmp(verb, "load") == 0;
 
-	/* The second location is that of a build tree. */
-	if (process_sibling("cairn-bench", c->program) < 0 &&
-	    process_sibling("../perf/cairn-bench", c->program) < 0)
-		snprintf(c->program, sizeof(c->program), "cairn-bench");
-	remove_empty_entries(c->endpoints);
+	c->program = step_bench_program();
 	*word++ = c->program;
-	*word++ = verb;
+	*word++ = is_load ? "run" : verb;
 	*word++ = "--endpoints";
 	*word++ = c->endpoints;
 	*word++ = call->format == CTL_JSON ? "--output=json" : "--output=table";
-	*word++ = strcmp(verb, "sweep") == 0 ? "--no-save" : "--versions";
+	if (!is_load)
+		*word++ = strcmp(verb, "sweep") == 0 ? "--no-save" : "--versions";
 	for (unsigned i = 0; i < call->option_count; i++) {
 		if (!is_passed_on(call->option[i]->name))
 			continue;
@@ -77,6 +70,24 @@ static void set_environment(const struct ctl_call *call)
 	if (args_option(call, "dir"))
 		setenv("CAIRN_LAB_DIR", args_option(call, "dir"), 1);
 	unsetenv("CAIRN_HOST");
+}
+
+/* The credential stays in memory, so that it never reaches this machine's disk. */
+static int receive_credential(void)
+{
+	uint32_t unused;
+	const char *text = pool_read(user_open("-", &unused));
+
+	unsetenv("CAIRN_KEY");
+	if (text && !text[0])
+		return CTL_EXIT_OK;
+	int fd = text ? memfd_create("credential", MFD_CLOEXEC) : -1;
+
+	if (fd < 0 || fchmod(fd, 0600) < 0 || dprintf(fd, "%s", text) < 0)
+		return output_fail(CTL_EXIT_FAILED, "CAIRN-0914", NULL,
+				   "cannot read the credential: %s", strerror(errno));
+	setenv("CAIRN_KEY", pool_text("/proc/%d/fd/%d", (int)getpid(), fd), 1);
+	return CTL_EXIT_OK;
 }
 
 /* If memory runs out, the kernel must kill the benchmark rather than the node. */
@@ -146,12 +157,19 @@ static int run_child(const struct bench_command *c)
 int bench_start(const struct ctl_call *call)
 {
 	struct bench_command c = { 0 };
-	const char *endpoints = getenv("CAIRN_ENDPOINTS");
+	const char *named = args_option(call, "endpoints");
+	const char *endpoints = named ? named : getenv("CAIRN_ENDPOINTS");
 
+	/* A restricted SSH key cannot pass --endpoints. */
+	if (args_option(call, "device") && !named)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-1090", NULL,
+				   "--device needs --endpoints");
 	if (endpoints && *endpoints)
 		kv_endpoints_preset(endpoints);
 	int rc = kv_endpoints(call, c.endpoints);
 
+	if (!rc && named)
+		rc = receive_credential();
 	if (rc)
 		return rc;
 	build_arguments(call, &c);

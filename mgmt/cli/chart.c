@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "perf/results/chart.h"
+#include "mgmt/cli/chart.h"
 
 #include <jansson.h>
 #include <math.h>
@@ -189,7 +189,7 @@ void chart_add_panel(struct chart *c, const struct chart_panel *panel,
 	c->height = bottom + 44;
 }
 
-static void write_escaped(FILE *out, const char *text)
+void chart_write_escaped(FILE *out, const char *text)
 {
 	json_t *utf8 = json_string(text); /* NULL if the encoding is invalid */
 
@@ -210,9 +210,9 @@ void chart_add_legend(struct chart *c, uint32_t colour, const char *label, const
 		"<path d='M%d %uh24' stroke='%s' stroke-width='4'/>\n"
 		"<text x='%d' y='%u' font-weight='bold'>",
 		LEFT - 34, y - 4, colours[colour], LEFT, y);
-	write_escaped(c->body, label);
+	chart_write_escaped(c->body, label);
 	fprintf(c->body, "</text>\n<text x='%d' y='%u' font-size='11' fill='#666'>", LEFT, y + 15);
-	write_escaped(c->body, detail);
+	chart_write_escaped(c->body, detail);
 	fputs("</text>\n", c->body);
 	c->height = y + 16;
 }

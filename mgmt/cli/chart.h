@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Line charts as self-contained SVG. Panels and legend entries are stacked from top to bottom. */
-#ifndef CAIRN_PERF_CHART_H
-#define CAIRN_PERF_CHART_H
+#ifndef CAIRN_MGMT_CLI_CHART_H
+#define CAIRN_MGMT_CLI_CHART_H
 
 #include <stdio.h>
 
@@ -51,5 +51,8 @@ void chart_add_panel(struct chart *c, const struct chart_panel *panel,
 
 /* The strings may contain any bytes. */
 void chart_add_legend(struct chart *c, uint32_t colour, const char *label, const char *detail);
+
+/* Writes any bytes as the text of an SVG or HTML element. */
+void chart_write_escaped(FILE *out, const char *text);
 
 #endif

@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the report records about the nodes: their hardware, and their state under load. */
+#include <inttypes.h>
+#include <math.h>
+
+#include "mgmt/cairnctl/bench/report_priv.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/hosts.h"
+#include "mgmt/cli/members.h"
+#include "mgmt/kv/kv_signal.h"
+
+json_t *report_pick(const json_t *from, const char *const *names)
+{
+	json_t *to = pool_keep(json_object());
+
+	for (; *names; names++)
+		json_object_set(to, *names, json_object_get(from, *names));
+	return to;
+}
+
+static json_t *ask_nodes(const struct report *r, const char *path)
+{
+	uint32_t answered;
+
+	return pool_keep(ask_all(r->sockets, path, &answered));
+}
+
+static uint64_t id_of(const json_t *status)
+{
+	return ask_number(json_object_get(status, CTL_FIELD_NODE), "id");
+}
+
+/* ---- qualification --------------------------------------------------------------------------- */
+
+/* Returns the result of `cairn-bench qualify`, or NULL after a warning. */
+static json_t *qualify(const struct report *r, size_t index)
+{
+	const json_t *status = json_array_get(r->statuses, index), *error;
+	struct fleet_host host = { .name = hosts_name(ask_text(status, "socket", "")) };
+	struct child c = { .input = "{}", .errors = "" };
+	json_t *response;
+
+	output_note("node %" PRIu64 ": checking the hardware", id_of(status));
+	if (r->is_lab) {
+		response = step_qualify_config(
+			ask_text(json_array_get(ask_nodes(r, CTL_PATH_CONFIG), index), "file", ""));
+	} else {
+		(void)fleet_run(&host, (const char *[]) { "provision", "qualify", NULL }, &c);
+		response = pool_keep(json_loads(c.output, 0, NULL));
+	}
+	if (json_object_get(response, "findings"))
+		return response;
+	error = json_object_get(response, CTL_FIELD_ERROR);
+	output_note("warning: the report omits the hardware of %s: %s\n  fix: %s",
+		    fleet_name(&host), ask_text(error, CTL_FIELD_TEXT, c.errors),
+		    ask_text(error, CTL_FIELD_CURE, "check the access to that machine"));
+	return NULL;
+}
+
+/* A node's own warnings may quote addresses, clients or a backup remote, so only their IDs stay. */
+static void add_finding(json_t *node, json_t *finding)
+{
+	const char *check = ask_text(finding, "check", ""), *text = ask_text(finding, "text", "");
+
+	if (strcmp(check, "node") == 0) {
+		if (strncmp(text, "CAIRN-", 6) != 0)
+			return;
+		json_object_set_new(finding, "text", json_stringn(text, strcspn(text, ":")));
+		json_object_set_new(finding, "fix", json_string("see cairnctl health"));
+	}
+	if (strcmp(check, "flush") == 0) {
+		json_object_set(node, "flush_p50_us", json_object_get(finding, "p50_us"));
+		json_object_set(node, "flush_p99_us", json_object_get(finding, "p99_us"));
+	}
+	if (strncmp(text, "cannot ping", 11) != 0)
+		json_array_append(json_object_get(node, "findings"), finding);
+}
+
+static json_t *describe_node(const json_t *status, const json_t *qualified)
+{
+	const json_t *findings = json_object_get(qualified, "findings");
+	json_t *node = pool_keep(
+		json_pack("{s:I, s:O*, s:s, s:[]}", "node", (json_int_t)id_of(status), "state",
+			  json_object_get(status, CTL_FIELD_STATE), "qualification",
+			  ask_text(qualified, "result", "not checked"), "findings"));
+
+	json_object_update(
+		node, report_pick(json_object_get(status, CTL_FIELD_DATAPLANE),
+				  (const char *[]) { "version", "device", "path", "workers", "idle",
+						     "hugepages", "file_system", NULL }));
+	json_object_update(node, report_pick(json_array_get(json_object_get(status, "ports"), 0),
+					     (const char *[]) { "driver", "mtu", "queues", NULL }));
+	json_object_update(node, json_object_get(qualified, "inventory"));
+	json_object_set(node, "rtt_us", json_object_get(qualified, "rtt_us"));
+	for (size_t i = 0; i < json_array_size(findings); i++)
+		add_finding(node, json_array_get(findings, i));
+	return node;
+}
+
+/* The floor is a lower bound, so it takes the best-placed coordinator and the fastest disk. */
+static void lower_floor(json_t *floor, const json_t *node, const char *name)
+{
+	double us = report_number(node, name);
+
+	if (us > 0 && (!json_object_get(floor, name) || us < report_number(floor, name)))
+		json_object_set(floor, name, json_object_get(node, name));
+}
+
+/* The nodes take turns, because they may share a disk. */
+void report_qualify(struct report *r)
+{
+	json_t *nodes = json_array(), *floor = json_object();
+
+	for (size_t i = 0; i < json_array_size(r->statuses); i++) {
+		json_t *node = describe_node(json_array_get(r->statuses, i),
+					     kv_signal_caught() ? NULL : qualify(r, i));
+
+		json_array_append(nodes, node);
+		if (strcmp(ask_text(node, "state", ""), CTL_STATE_SERVING) != 0)
+			continue;
+		lower_floor(floor, node, "flush_p50_us");
+		lower_floor(floor, node, "rtt_us");
+	}
+	json_object_set_new(r->result, "nodes", nodes);
+	json_object_set_new(r->result, "floor", floor);
+}
+
+/* ---- under load ------------------------------------------------------------------------------ */
+
+struct snapshot {
+	const json_t *statuses, *counters;
+	uint64_t at_ms;
+};
+
+static struct snapshot take_snapshot(const struct report *r)
+{
+	struct snapshot s = { .counters = ask_nodes(r, CTL_PATH_COUNTERS) };
+
+	s.statuses = ask_nodes(r, CTL_PATH_STATUS);
+	s.at_ms = clock_now_ms();
+	return s;
+}
+
+/* Returns the growth of a counter, whose name has a dot, or of a figure of the main port. */
+static double growth(const struct snapshot s[2], size_t index, const char *name)
+{
+	const json_t *objects[2];
+
+	for (int i = 0; i < 2; i++) {
+		const json_t *ports =
+			json_object_get(json_array_get(s[i].statuses, index), "ports");
+
+		objects[i] =
+			strchr(name, '.')
+				? json_object_get(json_array_get(s[i].counters, index), "counters")
+				: json_array_get(ports, 0);
+	}
+	return objects[0]
+		       ? fmax(0, report_number(objects[1], name) - report_number(objects[0], name))
+		       : 0;
+}
+
+static json_t *node_load(const struct report *r, const struct snapshot s[2], size_t i)
+{
+	uint64_t id = id_of(json_array_get(r->statuses, i));
+	const json_t *member = members_at(json_array_get(s[1].statuses, i), id);
+	const json_t *node = json_array_get(json_object_get(r->result, "nodes"), i);
+	double polls = growth(s, i, "worker.polls"), speed = report_number(node, "link_mbit_s");
+	double mbit_s = fmax(growth(s, i, "rx_bytes"), growth(s, i, "tx_bytes")) * 8e-3 /
+			(double)(s[1].at_ms - s[0].at_ms);
+	double drops = growth(s, i, "rx_dropped") + growth(s, i, "tx_dropped");
+	double frames = growth(s, i, "rx_frames") + growth(s, i, "tx_frames");
+
+	return json_pack("{s:I, s:f, s:f, s:f, s:o*, s:f}", "node", (json_int_t)id, "busy_percent",
+			 100 * (polls - growth(s, i, "worker.polls_idle")) / fmax(polls, 1),
+			 "cpu_wait_percent",
+			 report_number(json_object_get(member, "load"), "wait_permille") / 10,
+			 "mbit_s", mbit_s, "link_percent",
+			 speed > 0 ? json_real(100 * mbit_s / speed) : NULL, "dropped_percent",
+			 100 * drops / fmax(frames + drops, 1));
+}
+
+static uint64_t count_exclusions(const json_t *status)
+{
+	const json_t *members = json_object_get(status, CTL_FIELD_MEMBERS);
+	uint64_t count = 0;
+
+	for (size_t i = 0; i < json_array_size(members); i++)
+		count += ask_number(json_array_get(members, i), "evictions");
+	return count;
+}
+
+static uint64_t count_members(const json_t *status)
+{
+	return ask_number(json_object_get(status, CTL_FIELD_CLUSTER), "members");
+}
+
+bool report_lost_member(struct report *r)
+{
+	const json_t *before = r->last_status ? r->last_status : r->status;
+	uint64_t start_ms = clock_now_ms();
+
+	r->last_status = ask_best(ask_nodes(r, CTL_PATH_STATUS));
+	r->query_ms = clock_now_ms() - start_ms;
+	return count_exclusions(r->last_status) > count_exclusions(before) ||
+	       min_u64(count_members(before), count_members(r->last_status)) <
+		       count_members(r->status);
+}
+
+void report_observe(const struct report *r, json_t *step)
+{
+	const char *hosts = args_option(r->call, "hosts");
+	const char *period = pool_text("--for=%ums", REPORT_OBSERVE_MS);
+	json_t *nodes = json_array();
+	struct child c = { 0 };
+	struct snapshot s[2];
+
+	fleet_start(&(struct fleet_host) { 0 },
+		    (const char *[]) { "latency", period, "--output=json", hosts ? "--hosts" : NULL,
+				       hosts, NULL },
+		    &c);
+	s[0] = take_snapshot(r);
+	clock_sleep_ms(REPORT_OBSERVE_MS);
+	s[1] = take_snapshot(r);
+	for (size_t i = 0; i < json_array_size(r->statuses); i++)
+		json_array_append_new(nodes, node_load(r, s, i));
+	json_object_set_new(step, "nodes", nodes);
+	(void)child_wait(&c);
+	json_object_set(step, "slowest_stage",
+			json_object_get(pool_keep(json_loads(c.output, 0, NULL)), "verdict"));
+}

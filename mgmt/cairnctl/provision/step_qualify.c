@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Runs `cairn-bench qualify` for `cairnctl bench report`. */
+#include "mgmt/cairnctl/provision/child.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/process.h"
+
+const char *step_bench_program(void)
+{
+	char path[512];
+
+	/* The second location is that of a build tree. */
+	if (process_sibling("cairn-bench", path) < 0 &&
+	    process_sibling("../perf/cairn-bench", path) < 0)
+		return "cairn-bench";
+	return pool_text("%s", path);
+}
+
+json_t *step_qualify_config(const char *config)
+{
+	struct child c = { 0 };
+
+	(void)child_run(&c, (const char *[]) { step_bench_program(), "qualify", "--config", config,
+					       "--lab=no", "--secs=1", "--output=json", NULL });
+	json_t *result = pool_keep(json_loads(c.output, 0, NULL));
+
+	return result ? result
+		      : step_error(CTL_EXIT_FAILED, "CAIRN-0914", "install the package cairn-lab",
+				   c.errors);
+}
+
+json_t *step_qualify(struct step_machine *m, const json_t *request)
+{
+	(void)request;
+	return step_qualify_config(m->config_path);
+}
