@@ -13,6 +13,8 @@
 
 struct drive {
 	const char *address;
+	const char *device, *own_address; /* Cairn: a DPDK port instead of a socket, or NULL */
+	uint64_t ttl_ns;      /* Cairn: if not 0, half of the writes create keys that expire */
 	bool polls;	      /* never sleep */
 	uint32_t connections; /* Redis: for reads, and as many again for writes */
 	uint32_t replicas;    /* Redis: that each pipeline of writes waits for */

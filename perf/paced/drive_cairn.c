@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include <time.h>
 
-#include "dataplane/client/include/cairn.h"
+#include "dataplane/client/include/cairn_dpdk.h"
 #include "perf/paced/drive.h"
 
 #define BATCH	     64u
@@ -14,7 +14,8 @@ struct window {
 	uint32_t used;
 };
 
-static void submit(struct cairn *c, struct schedule *s, enum schedule_kind kind, struct window *w)
+static void submit(struct cairn *c, uint64_t ttl_ns, struct schedule *s, enum schedule_kind kind,
+		   struct window *w)
 {
 	char key[SCHEDULE_KEY_BYTES], value[SCHEDULE_VALUE_BYTES];
 
@@ -29,6 +30,13 @@ static void submit(struct cairn *c, struct schedule *s, enum schedule_kind kind,
 			schedule_value(w->requests[op.tag].key, value);
 			op.kind = CAIRN_PUT;
 			op.value = (struct cairn_bytes) { value, sizeof(value) };
+		}
+		if (kind == SCHEDULE_WRITE && ttl_ns != 0 && w->requests[op.tag].key % 2 == 1) {
+			schedule_key(w->requests[op.tag].key + s->keys, key);
+			op.kind = CAIRN_EDIT;
+			op.change = CAIRN_CHANGE_PUT;
+			op.expiry = CAIRN_EXPIRY_IN;
+			op.time_ns = ttl_ns;
 		}
 		must(cairn_submit(c, &op) == CAIRN_OK);
 	}
@@ -76,7 +84,20 @@ static bool await(struct cairn *c, const struct schedule *s)
 	return false;
 }
 
-static struct cairn *open_handle(const struct drive *d)
+static struct cairn_dpdk *open_port(const struct drive *d)
+{
+	char error[CAIRN_DPDK_ERROR_BYTES];
+	const struct cairn_dpdk_options options = { .device = d->device,
+						    .address = d->own_address,
+						    .error = error };
+	struct cairn_dpdk *port = NULL;
+
+	if (d->device && cairn_dpdk_open(&options, &port) != 0)
+		outcome_fail("%s", error);
+	return port;
+}
+
+static struct cairn *open_handle(const struct drive *d, struct cairn_dpdk *port)
 {
 	char error[CAIRN_ERROR_BYTES];
 	const struct cairn_options options = { .endpoints = d->address,
@@ -87,6 +108,8 @@ static struct cairn *open_handle(const struct drive *d)
 
 	if (cairn_connect(&options, &c) != 0)
 		outcome_fail("%s", error);
+	if (port)
+		must(cairn_dpdk_attach(port, c) == 0);
 	/* Open a session with every shard before the clock starts. */
 	for (uint32_t i = 0; i < WARMUP_READS; i++)
 		if (cairn_get(c, (struct cairn_bytes) { &i, sizeof(i) }, &result) !=
@@ -98,16 +121,18 @@ static struct cairn *open_handle(const struct drive *d)
 void drive_cairn(const struct drive *d, struct schedule *s)
 {
 	static struct window windows[SCHEDULE_KINDS];
-	struct cairn *c = open_handle(d);
+	struct cairn_dpdk *port = open_port(d);
+	struct cairn *c = open_handle(d, port);
 
 	for (uint32_t i = 0; i < DRIVE_WINDOW; i++)
 		windows[SCHEDULE_READ].tags[i] = windows[SCHEDULE_WRITE].tags[i] = i;
 	for (schedule_start(s); schedule_advance(s);) {
-		submit(c, s, SCHEDULE_READ, &windows[SCHEDULE_READ]);
-		submit(c, s, SCHEDULE_WRITE, &windows[SCHEDULE_WRITE]);
+		submit(c, d->ttl_ns, s, SCHEDULE_READ, &windows[SCHEDULE_READ]);
+		submit(c, d->ttl_ns, s, SCHEDULE_WRITE, &windows[SCHEDULE_WRITE]);
 		if (d->polls || await(c, s))
 			while (collect(c, s, windows) == BATCH && cairn_open(c) != 0)
 				continue;
 	}
 	cairn_close(c);
+	cairn_dpdk_close(port);
 }

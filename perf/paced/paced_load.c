@@ -13,6 +13,8 @@ static const char usage[] =
 	"  fill=1         request each key once\n"
 	"  secs=S, warmup=S, seed=N\n"
 	"  poll=1         never sleep\n"
+	"  device=DEVICE, address=IP/PREFIX  Cairn: use DPDK\n"
+	"  ttl=S          Cairn: half of the writes create further keys, which expire\n"
 	"  connections=N  Redis: for reads, and for writes (default 1)\n"
 	"  replicas=N     Redis: WAIT for all N replicas after writes";
 
@@ -43,11 +45,14 @@ static void parse(char **words, struct drive *d, struct schedule *s)
 	s->rate = number(words, "rate", 0, 1, 1e7);
 	s->in_flight = (uint32_t)number(words, "inflight", 1, 1, DRIVE_WINDOW);
 	s->write_share = number(words, "writes", 0, 0, 1);
-	s->keys = (uint32_t)number(words, "keys", 10000, 1, 1e8);
+	s->keys = (uint32_t)number(words, "keys", 10000, 1, 5e7);
 	s->fills = number(words, "fill", 0, 0, 1) != 0;
 	s->secs = number(words, "secs", 1, 0.01, 86400);
 	s->warmup = number(words, "warmup", 0.15, 0, 3600);
 	s->random = (uint64_t)number(words, "seed", 1, 0, 1e15);
+	d->device = take(words, "device");
+	d->own_address = take(words, "address");
+	d->ttl_ns = (uint64_t)(number(words, "ttl", 0, 0, 86400) * 1e9);
 	d->polls = number(words, "poll", 0, 0, 1) != 0;
 	d->connections = (uint32_t)number(words, "connections", 1, 1, DRIVE_CONNECTIONS_MAX);
 	d->replicas = (uint32_t)number(words, "replicas", 0, 0, 9);

@@ -3,18 +3,24 @@
 """Measure latency under loads that resemble production. Without a PART, all run, which takes about
 ten minutes. Each part has its own default for --rounds and --secs.
 
+  lone          5 x 0.4 s  one GET over memif and over sockets, beside a bare echo and Redis
+  compaction    5 x 2 s    reads over memif while the log is compacted, against reads alone
+  background    3 x 3 s    the longest background step in CPU time, against a lone GET
   curve         5 x 1 s    Cairn and Redis on three disks, at equal offered loads
   sustained     3 x 30 s   256 PUTs in flight on a million keys, while both rewrite their logs
   transactions  5 x 1 s    256 transactions in flight, against 32
+  per-core      7 x 0.5 s  reads from one core, against the build in --baseline
 
 Each part saves its samples as PART.json. The run ends with the ratios that have a target."""
 import argparse
+import dataclasses
 import functools
 import os
 import statistics
 from collections.abc import Callable
 from typing import NamedTuple
 
+import per_core
 import transactions
 from benchlib import command, network, paced, paired
 from benchlib.paired import Row, Side, Table
@@ -22,7 +28,8 @@ from benchlib.rounds import spread
 from benchlib.servers import ALL, Cluster, Server
 from benchlib.workspace import Sample, Workspace
 
-FEW_KEYS = 10000
+FEW_KEYS, MANY_KEYS = 10000, 1000000
+READS, READS_AND_WRITES = "poll=1 rate=40000", "poll=1 rate=60000 writes=0.3333"
 Rows = tuple[list[Row], dict[str, Callable[[], Server]]]
 
 
@@ -34,6 +41,7 @@ class Plan(NamedTuple):
     """Builds the rows and servers of each part."""
     args: argparse.Namespace
     work: Workspace
+    memory: Workspace  # on tmpfs
     net: network.Network
     secs: float
 
@@ -54,6 +62,60 @@ class Plan(NamedTuple):
         return {"cairn": lambda: paced.Replicated(self.work, self.net, keys, wraps),
                 "redis": lambda: paced.ReplicatedRedis(self.work, self.net, keys, wraps)}
 
+    def lone(self) -> Rows:
+        """The baseline is Redis with a client that sleeps, as its client libraries do."""
+        keys = self.args.keys or FEW_KEYS
+        sides = [self.side("memif", "memif", "poll=1"),
+                 self.side("UDP, polling", "udp", "poll=1"), self.side("UDP", "udp", ""),
+                 Side("bare memif", "", lambda _: paced.echo(self.work, self.secs)),
+                 self.side("Redis, polling", "redis", "poll=1"),
+                 self.side("Redis", "redis", "", True)]
+        return ([Row("lone", "One GET in flight", "", sides, "p50_us",
+                     details=("p50_us", "p99_us"))],
+                {"redis": lambda: paced.SingleRedis(self.work, keys),
+                 "memif": lambda: paced.Paused(self.work, "memif", keys),
+                 "udp": lambda: paced.Paused(self.work, "udp", keys)})
+
+    def wrapped(self) -> dict[str, Callable[[], Server]]:
+        return {name: functools.partial(paced.Single, work, "memif", self.args.keys or MANY_KEYS,
+                                        wraps=True)
+                for name, work in (("disk", self.work), ("tmpfs", self.memory))}
+
+    def compaction(self) -> Rows:
+        return [Row(f"compaction-{log}", f"40,000 GETs and 20,000 PUTs per second, log on {log}",
+                    "", [self.side("compacting", log, READS_AND_WRITES),
+                         self.side("reads alone", log, READS, True)], "read_p90_us",
+                    details=percentiles("read", "p50", "p90", "p99") + ("write_p50_us",))
+                for log in self.args.logs], self.wrapped()
+
+    def background(self) -> Rows:
+        """The CPU clock slows the loop, so the node restarts without it for the lone GET."""
+        def steps(node: paced.Single) -> Sample:
+            node.restart("cpu")
+            found = node.load(f"{READS_AND_WRITES} ttl=1", self.secs)
+            times = node.background_steps()
+            return dataclasses.replace(found, figures=times | {"time_us": max(times.values())})
+
+        def get(node: paced.Single) -> Sample:
+            node.restart("wall")
+            found = node.load("poll=1", min(self.secs, 0.5))
+            return dataclasses.replace(found, figures={"time_us": found.p50_us})
+
+        log = self.args.logs[-1]
+        return [Row("background", f"Background steps during compaction and expiry, log on {log}",
+                    "", [Side("longest step", log, steps), Side("lone GET", log, get, True)],
+                    "time_us", details=("time_us", *paced.BACKGROUND))], self.wrapped()
+
+    def per_core(self) -> Rows:
+        os.sched_setaffinity(0, paced.CORES[:-1] or paced.CORES)
+        take = functools.partial(per_core.Sampler(self.secs).take, per_core.LOADS["get-full"], "")
+        builds = {"Cairn": self.args.build, "baseline": self.args.baseline}
+        return ([Row("per-core", "GETs from one core, full packets over memif", "",
+                     [Side(name, name, take, name == "baseline") for name in builds],
+                     details=("rate", "server_us"))],
+                {name: functools.partial(per_core.Nodes, self.work, "memif", paced.SERVER_CORE,
+                                         build) for name, build in builds.items()})
+
     def curve(self) -> Rows:
         writes = (*percentiles("write", "p50", "p99"), "rate", "server_us", "cpu_us")
         rows = [self.against_redis(f"put-{rate}", f"{rate:,} PUTs per second",
@@ -66,7 +128,7 @@ class Plan(NamedTuple):
         return rows, self.replicated(self.args.keys or FEW_KEYS, False)
 
     def sustained(self) -> Rows:
-        keys = self.args.keys or 1000000
+        keys = self.args.keys or MANY_KEYS
         return [self.against_redis(
             "sustained", f"256 PUTs in flight on {keys:,} keys", "inflight=256 writes=1", (2,),
             ("rate", *percentiles("write", "p50", "p99", "p999", "max"), "resident_per_key",
@@ -82,15 +144,23 @@ class Plan(NamedTuple):
                                           options=("--timers", paced.TIMERS))})
 
 
-PARTS = {"curve": (Plan.curve, 5, 1.0), "sustained": (Plan.sustained, 3, 30.0),
-         "transactions": (Plan.transactions, 5, 1.0)}
+PARTS = {"lone": (Plan.lone, 5, 0.4), "compaction": (Plan.compaction, 5, 2.0),
+         "background": (Plan.background, 3, 3.0),
+         "curve": (Plan.curve, 5, 1.0), "sustained": (Plan.sustained, 3, 30.0),
+         "transactions": (Plan.transactions, 5, 1.0), "per-core": (Plan.per_core, 7, 0.5)}
+REPLICATED = ("curve", "sustained", "transactions")
 
 # The title, the prefix of the rows' names, the figure, and the target for the worst of these rows.
-TARGETS = (("Sustained PUT rate / Redis", "sustained", "rate", 2.5),
+TARGETS = (("Lone GET over memif / Redis", "lone", "p50_us", 0.125),
+           ("Read p90, compacting on disk / reads alone", "compaction-disk", "read_p90_us", 1.5),
+           ("Read p90, compacting on tmpfs / reads alone", "compaction-tmpfs", "read_p90_us", 1.5),
+           ("Longest background step / lone GET", "background", "time_us", 30),
+           ("Sustained PUT rate / Redis", "sustained", "rate", 2.5),
            ("Sustained PUT p99.9 / Redis", "sustained", "write_p999_us", 0.1),
            ("Worst PUT p50 / Redis, at equal rates", "put-", "write_p50_us", 0.7),
            ("Worst PUT p99 / Redis, at equal rates", "put-", "write_p99_us", 1.0),
-           ("Transactions, 256 / 32 in flight", "transactions", "rate", 2.5))
+           ("Transactions, 256 / 32 in flight", "transactions", "rate", 2.5),
+           ("Reads per core / baseline", "per-core", "rate", 1.25))
 
 
 def targets(tables: list[Table]) -> list[tuple[str, str, str, str]]:
@@ -121,9 +191,16 @@ def options() -> argparse.Namespace:
                         help="curve: rates with 10%% PUTs, or none (default %(default)s)")
     parser.add_argument("--keys", type=command.at_least(1000), metavar="N",
                         help="default: a million where the log wraps, otherwise 10,000")
+    parser.add_argument("--logs", type=command.names("medium", ["disk", "tmpfs"]), metavar="LIST",
+                        default="disk,tmpfs", help="compaction: where the log is (default "
+                        "%(default)s); background uses the last")
+    parser.add_argument("--baseline", type=command.real_path, metavar="BUILD_DIR",
+                        help="an earlier build, without which per-core is omitted")
     parser.add_argument("--save", metavar="DIR", help="default: .build/latency")
     args = parser.parse_intermixed_args()
-    args.parts = sum(args.parts, []) or list(PARTS)
+    args.parts = sum(args.parts, []) or [p for p in PARTS if p != "per-core" or args.baseline]
+    if "per-core" in args.parts and not os.path.exists(f"{args.baseline}/mgmt/cairnctl"):
+        parser.error("per-core: --baseline must name a build directory with mgmt/cairnctl")
     args.save = args.save or os.path.join(os.path.dirname(args.build), "latency")
     return args
 
@@ -134,10 +211,12 @@ def main() -> int:
     net = network.create()
     for part in args.parts:
         build, rounds, secs = PARTS[part]
-        tables.append(table := Table(args.rounds or rounds, args.secs or secs, net.describe()))
-        with Workspace(args.build, args.dir) as work:
-            rows, servers = build(Plan(args, work, net, table.secs))
+        links = net.describe() if part in REPLICATED else "memif and loopback"
+        tables.append(table := Table(args.rounds or rounds, args.secs or secs, links))
+        with Workspace(args.build, args.dir) as work, Workspace(args.build, "/dev/shm") as memory:
+            rows, servers = build(Plan(args, work, memory, net, table.secs))
             status |= paired.report(table, rows, servers, f"{args.save}/{part}.json")
+        os.sched_setaffinity(0, paced.CORES)
         print()
     for line in targets(tables):
         print("{:46}{:26}{:16}{}".format(*line))

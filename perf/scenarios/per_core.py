@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from benchlib import command, paired
 from benchlib.paired import Row, Side
-from benchlib.servers import ALL, Lab, Redis, Server
+from benchlib.servers import ALL, DIRECT_ENDPOINT, Lab, Redis, Server
 from benchlib.workspace import Sample, Workspace, outcome, pin, sample
 
 REDIS_PIPELINE = 16
@@ -54,24 +54,22 @@ class Nodes(Lab):
     """With memif, the load generator takes the place of the switch on node 0's link, and the nodes
     replicate over direct links."""
 
-    def __init__(self, work: Workspace, device: str, core: int) -> None:
+    def __init__(self, work: Workspace, device: str, core: int, build: str = "") -> None:
         super().__init__(work, "--links", "mesh" if device == "memif" else "udp",
-                         "--timers", TIMERS, "--keys", 20000, "--wal-bytes", "64MiB")
+                         "--timers", TIMERS, "--keys", 20000, "--wal-bytes", "64MiB", build=build)
         self.key = f"{self.dir}/bench.key"
         self.ctl("client", "add", "bench", "--read", "", "--write", "", "--out", self.key)
         self.link = ["udp", self.description["gateway"][0]]
         if device == "memif":
-            name = self.description["memif_socket"]
-            self.link = [f"memif-server:{name}-load:0", "10.77.0.1:7400"]
-            self.reconfigure(lambda _, text: text.replace(f'"memif:{name}:0"',
-                                                          f'"memif:{name}-load:0"'))
+            self.link = [self.link_directly(), DIRECT_ENDPOINT]
         self.measured = self.dataplanes()[0]
         self.members = self.membership()
         pin(self.measured, core)
 
     def generator(self, load: Load, secs: float) -> list[str]:
-        return self.client("packet_load", *self.link, self.description["cluster"], self.key,
-                           load.request, load.clients, load.batch, WARMUP_SECS, secs)
+        """Every build gets the same load generator."""
+        return [self.work.tool("packet_load"), *self.link, self.description["cluster"], self.key,
+                *map(str, (load.request, load.clients, load.batch, WARMUP_SECS, secs))]
 
 
 class PinnedRedis(Redis):

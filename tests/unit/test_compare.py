@@ -19,6 +19,7 @@ from unittest import mock
 from xml.etree import ElementTree
 
 import compare
+import latency
 import publish
 from benchlib import charts, paired
 from benchlib.network import Network
@@ -310,6 +311,17 @@ class Paired(unittest.TestCase):
             self.assertEqual(found.best_peer().name, "steady")
             self.assertEqual(found.ratios(found.series[0]), wanted)
         self.assertRegex(paired.text(result), r"Cairn +4 .* 0.50 \(0.50 to 2.00\) +0.50\n")
+
+    def test_a_target_takes_the_worst_row_and_the_best_peer_of_its_figure(self):
+        details = ["write_p50_us", "write_p99_us"]
+        result = paired.Table(1, 1, "", rows=[paired.Measured(name, "", "", details[0], [
+            paired.Series(str(i), i > 0, [Sample(1, 1, 1, 1, 1, 0, dict(zip(details, pair)))])
+            for i, pair in enumerate(sides)], details=details) for name, sides in (
+                ("put-1", ((1, 30), (2, 60), (4, 20))), ("put-2", ((3, 10), (5, 20), (6, 20))))])
+        self.assertEqual([(line[1][:4], line[3]) for line in latency.targets([result])],
+                         [("0.60", "met"), ("1.50", "missed")])
+        result.rows[0].fault = "it fell over"
+        self.assertEqual(latency.targets([result]), [])
 
     def test_servers_run_only_for_their_rows(self):
         events = []

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 from benchlib.network import Network
-from benchlib.servers import Cluster, Lab, Redis, Server, await_reply
+from benchlib.servers import DIRECT_ENDPOINT, Cluster, Lab, Redis, Server, await_reply
 from benchlib.workspace import Failed, Sample, Workspace, pin, run
 
 # Saturated cores must not cause an exclusion, after which a write would reach fewer disks.
@@ -14,6 +14,7 @@ TIMERS = "lab,lease_us=1000000,detect_us=800000,election_us=600000,slow_factor=0
 CORES = sorted(os.sched_getaffinity(0))
 CLIENT_CORE, SERVER_CORE = CORES[0], CORES[-1]
 ON_CLIENT_CORE = ["taskset", "-c", str(CLIENT_CORE)]
+BACKGROUND = ("compaction", "sweep", "housekeeping", "verification", "scan", "catch_up")
 LOG_WRITTEN = "cairn_disk_wal_write_bytes_total"
 
 
@@ -37,9 +38,6 @@ class Paced(Server):
         """Write every key. `first` is the process that receives the requests."""
         self.generator, self.keys, self.first = [*generator, f"keys={keys}"], keys, first
         self.turns: collections.Counter[str] = collections.Counter()
-        self.fill()
-
-    def fill(self) -> None:
         run(*self.generator, "writes=1", "fill=1", "inflight=1000")
 
     def load(self, settings: str, secs: float) -> Sample:
@@ -102,24 +100,55 @@ class Single(PacedLab):
     def __init__(self, work: Workspace, device: str, keys: int, wraps: bool = False) -> None:
         super().__init__(work, "--nodes", 1, "--links", device, "--idle", "spin",
                          "--wal-bytes", log_size(keys), *capacity(keys))
-        self.env = {"CAIRN_KEY": f"{self.dir}/bench.key"}
+        self.env = {"CAIRN_KEY": f"{self.dir}/bench.key", "CAIRN_TRANSPORT": "udp"}
         self.ctl("client", "add", "bench", "--read", "", "--write", "",
                  "--out", self.env["CAIRN_KEY"])
         target = [self.endpoints()]
+        if device == "memif":
+            target = [f"{DIRECT_ENDPOINT},", f"device={self.link_directly()}",
+                      "address=10.77.0.100/24"]
         self.isolate_worker()
         self.attach([*ON_CLIENT_CORE, *self.client("paced_load", "cairn", *target)], keys,
                     self.dataplanes()[0])
         if wraps:
             self.wrap_log()
 
+    def restart(self, clock: str) -> None:
+        """Reset the maxima of the polling loop, and choose the clock that times its steps."""
+        self.ctl("lab", "kill", "all")
+        run(f"{self.build}/mgmt/cairnctl", "lab", "start", "all", "--dir", self.dir,
+            CAIRN_LOOP_CLOCK=clock)
+        self.find_processes()
+        self.isolate_worker()
+
+    def background_steps(self) -> dict[str, float]:
+        """Return the longest step of each kind in microseconds."""
+        steps = self.json("latency", "--for", "0s")["nodes"][0]["loop"]["steps_us"]
+        return {name: steps[name] for name in BACKGROUND}
+
     def isolate_worker(self) -> None:
+        self.first = self.dataplanes()[0]
         for pid in self.pids:
             pin(pid, CLIENT_CORE)
-        for thread in Path(f"/proc/{self.dataplanes()[0]}/task").iterdir():
+        for thread in Path(f"/proc/{self.first}/task").iterdir():
             if (thread / "comm").read_text() == "cairn-w0\n":
                 os.sched_setaffinity(int(thread.name), {SERVER_CORE})
                 return
         raise Failed("the node has no thread named cairn-w0")
+
+
+class Paused(Single):
+    """A polling node never leaves its core, so this one is stopped between its turns."""
+
+    def __init__(self, work: Workspace, device: str, keys: int) -> None:
+        super().__init__(work, device, keys)
+        self.ctl("lab", "kill", "all")
+
+    def load(self, settings: str, secs: float) -> Sample:
+        self.restart("wall")
+        found = super().load(settings, secs)
+        self.ctl("lab", "kill", "all")
+        return found
 
 
 class SingleRedis(Paced, Redis):

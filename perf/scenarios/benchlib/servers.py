@@ -22,6 +22,7 @@ from harness.ports import free_ports
 ROOT = Path(__file__).resolve().parents[3]
 SETTLE_SECS = 30  # timeout for forming a cluster
 REDIS_PORT = 6379
+DIRECT_ENDPOINT = "10.77.0.1:7400"  # of node 0, after Lab.link_directly
 VALUE_BYTES, YCSB_BYTES = 64, 1024
 ALL, MAJORITY, NONE = "3 of 3 disks", "2 of 3 disks", "memory"  # where an acknowledged write is
 DISKS = {"hermes": ALL, "raft": MAJORITY}
@@ -147,6 +148,13 @@ class Lab(Server):
             path = Path(self.dir, f"node{node}", "node.toml")
             path.write_text(edit(node, path.read_text()))
         self.start()
+
+    def link_directly(self) -> str:
+        """Detach node 0 from the memif switch, and return the device that a client uses instead."""
+        name = self.description["memif_socket"]
+        self.reconfigure(lambda _, text: text.replace(f'"memif:{name}:0"',
+                                                      f'"memif:{name}-load:0"'))
+        return f"memif-server:{name}-load:0"
 
     def membership(self) -> list[tuple[str, int]]:
         return [(m["role"], m["evictions"]) for m in self.json("status")["members"]]
