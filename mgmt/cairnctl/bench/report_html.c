@@ -42,7 +42,8 @@ static const struct field load_fields[] = {
 };
 static const struct field floor_fields[] = {
 	{ "node", "Node" }, { "rtt_us", "Round trip to replicas (&micro;s)" },
-	{ "flush_p50_us", "Flush p50 (&micro;s)" }, { "flush_p99_us", "Flush p99 (&micro;s)" }, { 0 },
+	{ "flush_p50_us", "Flush p50 (&micro;s)" }, { "flush_p99_us", "Flush p99 (&micro;s)" },
+	{ 0 },
 };
 static const struct field node_fields[] = {
 	{ "node", "Node" }, { "state", "State" }, { "qualification", "Qualification" },
@@ -55,7 +56,8 @@ static const struct field node_fields[] = {
 	{ "hugepages", "Huge pages" }, { 0 },
 };
 static const struct field finding_fields[] = {
-	{ "nodes", "Nodes" }, { "result", "Result" }, { "text", "Finding" }, { "fix", "Fix" }, { 0 },
+	{ "nodes", "Nodes" }, { "result", "Result" }, { "text", "Finding" }, { "fix", "Fix" },
+	{ 0 },
 };
 static const struct field cluster_fields[] = {
 	{ "engine", "Engine" }, { "nodes", "Nodes" }, { "shards", "Shards" },
