@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/shards/flush_guard.h"
 #include "dataplane/tx/seal.h"
 #include "dataplane/worker_priv.h"
 
@@ -19,6 +20,7 @@ static void housekeep(struct worker *w)
 	scan_index_check(&w->shards);
 	quota_housekeep(&w->shards);
 	hosted_space_housekeep(&w->shards);
+	flush_guard_housekeep(&w->shards);
 	commit_space_publish(&w->shards, false);
 	feed_expire(&w->shards.watchers.feed, w->base.now_ns);
 	verify_housekeep(&w->verify);

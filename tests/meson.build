@@ -320,6 +320,8 @@ unit_tests = [
   {'name': 'member_display', 'deps': [cairnd_dep, cli_dep]},
   {'name': 'supervise', 'deps': cairnd_dep},
   {'name': 'redis', 'deps': redis_rig_dep},
+  {'name': 'redis_connections', 'deps': redis_rig_dep},
+  {'name': 'redis_keyspace', 'deps': redis_rig_dep},
   {'name': 'redis_atomic', 'deps': redis_rig_dep},
   {'name': 'redis_services', 'deps': redis_rig_dep},
   {'name': 'redis_roster', 'deps': redis_rig_dep},

@@ -9,6 +9,7 @@
 #include "dataplane/telemetry/latency.h"
 #include "dataplane/telemetry/stats.h"
 #include "dataplane/telemetry/tap.h"
+#include "replication/core/flush_marker.h"
 
 /* A log batch and a segment must each hold the records of one step, with space to spare. */
 #define WORKER_BATCH_BYTES_MIN	 (128u * 1024u)
@@ -23,6 +24,8 @@ struct space_share {
 	_Atomic uint64_t record_max;	 /* upper bound on the size of each */
 	_Atomic uint64_t reserved_bytes; /* for hosted databases, if it stores their catalog */
 	_Atomic uint64_t reserved_keys;
+	/* In worker 0's share, for all workers (flush_guard.h). */
+	_Atomic uint64_t flush_rules[FLUSH_RULES_MAX];
 	uint8_t gap[THREAD_LINE_BYTES];	 /* the fields below change far more often */
 	_Atomic uint64_t incoming_bytes; /* records and large values in flight */
 	_Atomic uint64_t headroom;	 /* see commit_space_headroom */

@@ -4,6 +4,7 @@
 
 #include "dataplane/auth/access.h"
 #include "dataplane/auth/guard.h"
+#include "dataplane/shards/flush_guard.h"
 #include "replication/replica_deny.h"
 #include "replication/replica_storage.h"
 
@@ -191,6 +192,8 @@ void queue_admit(struct sequencer *q, struct request *r, const struct inbound *n
 	if (program_is_valid(r->data, r->bytes)) {
 		(void)program_get_head(r->data, &r->head);
 		status = may_stay(&q->queue, r) ? STATUS_OK : STATUS_BUSY;
+		if (flush_guard_refuses_program(q->shards, r->data, r->bytes))
+			status = STATUS_BUSY;
 	}
 	if (status != STATUS_BAD_REQUEST && named && !is_permitted(q, r, named))
 		deny(q, r, named);

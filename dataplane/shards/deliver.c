@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Delivers each message to its replica, together with the store entries that it needs. */
 #include "dataplane/log/integrity.h"
+#include "dataplane/shards/flush_guard.h"
 #include "dataplane/shards/shards.h"
 #include "replication/core/slot.h"
 #include "replication/core/space/prune.h"
@@ -226,6 +227,8 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 		ev.refusal = (uint8_t)admission_of_edit(s, h->shard, m);
 		crowded |= ev.refusal != STATUS_OK;
 	}
+	if (m->type >= WIRE_CAS && flush_guard_refuses(s, m))
+		crowded = true;
 	if (m->type == WIRE_OPEN)
 		routes_set_client(s->tx, from->ip, load_u16(m->value + WIRE_OPEN_PAYLOAD));
 	if (m->type == WIRE_GET || m->type == WIRE_DEL || m->type == WIRE_DELV ||

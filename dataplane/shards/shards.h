@@ -102,6 +102,8 @@ struct shards {
 	uint64_t clocks_changed; /* bitmap of the shards whose readers need a new clocks_bound */
 	uint64_t get_many_count; /* multi-gets and range pages sent since startup */
 
+	_Atomic uint64_t flush_rules[FLUSH_RULES_MAX]; /* used if there is no space_share */
+
 	struct quota quota;
 	struct watchers watchers;
 	struct results results;

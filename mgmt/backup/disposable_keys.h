@@ -28,7 +28,7 @@ static inline bool key_is_disposable(struct cairn_bytes key)
 {
 	static const char *const prefixes[] = {
 		RESTORE_MARKER_PREFIX, ".redis/messages", ".redis/scripts", ".redis/sentinels",
-		".redis/subscribers/", ".redis/turns/",	  ".redis/hosted/",
+		".redis/subscribers/", ".redis/turns/",	  ".redis/hosted/", ".redis/flush",
 	};
 	uint8_t lease = lease_record_of(key.data, (uint32_t)key.bytes);
 

@@ -46,6 +46,9 @@ uint32_t direct_shard_count(const struct cairn *c);
 int direct_listing_open(struct cairn *c, struct cairn_bytes prefix, bool values,
 			struct cairn_scan **ret);
 
+/* Lets a new scan of a prefix follow the nodes' index. It then has no valid cairn_scan_place. */
+void direct_scan_by_key(struct cairn_scan *scan);
+
 /* Makes this configured endpoint the current server, until an operation fails over. */
 void direct_prefer(struct cairn *c, uint32_t server);
 

@@ -82,6 +82,11 @@ int direct_listing_open(struct cairn *c, struct cairn_bytes prefix, bool values,
 	return rc;
 }
 
+void direct_scan_by_key(struct cairn_scan *scan)
+{
+	scan->scan.flags |= WIRE_BY_KEY;
+}
+
 /* A new handle learns the number of shards from the response to any request. */
 static enum cairn_status create_lanes(struct cairn_scan *s)
 {

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "dataplane/client/handle/direct.h"
 #include "mgmt/formats/kv_text.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
@@ -17,6 +18,7 @@ struct cairn_scan *log_access_scan(struct cairn *client, const char *name, bool 
 		options.prefix = (struct cairn_bytes) { prefix, clog_prefix_write(name, prefix) };
 	if (cairn_scan_open(client, &options, &scan) != 0)
 		output_no_memory();
+	direct_scan_by_key(scan);
 	return scan;
 }
 

@@ -14,6 +14,7 @@
 #include "mgmt/redis/gateway/connection/basics.h"
 #include "mgmt/redis/gateway/connection/clients.h"
 #include "mgmt/redis/gateway/execution/eval.h"
+#include "mgmt/redis/gateway/execution/flush.h"
 #include "mgmt/redis/gateway/execution/keyspace.h"
 #include "mgmt/redis/gateway/execution/library.h"
 #include "mgmt/redis/gateway/execution/transaction.h"
@@ -123,9 +124,9 @@ static const struct command commands[] = {
 	{ "randomkey", 1, R | KEY, WALKS, HERE(keyspace_random), "Returns a random key" },
 	{ "dbsize", 1, R | KEY | FAST, WALKS, HERE(keyspace_size),
 	  "Counts the keys with a full scan" },
-	{ "flushdb", -1, W | KEY | DANGER, WALKS, HERE(keyspace_flush),
+	{ "flushdb", -1, W | KEY | DANGER, WALKS, HERE(flush_serve),
 	  "Deletes the keys of a database, one by one" },
-	{ "flushall", -1, W | KEY | DANGER, WALKS, HERE(keyspace_flush),
+	{ "flushall", -1, W | KEY | DANGER, WALKS, HERE(flush_serve),
 	  "Deletes the keys of all databases, one by one" },
 	{ "object", -2, PARENT, "Describes a key" },
 	{ "object|encoding", 3, R | KEY, 0, KEYS(2, 2, 1, keys_encoding),

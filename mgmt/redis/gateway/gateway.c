@@ -16,6 +16,7 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 	contact_init(&g->contact);
 	drain_init(&g->drain);
 	cache_init(&g->scripts, seed);
+	pthread_mutex_init(&g->bookmarks.lock, NULL);
 	library_init(g);
 	list_init(&g->convoys);
 	throttle_init(&g->throttle);
@@ -42,6 +43,8 @@ void gateway_free(struct gateway *g)
 	alarm_stop(&g->contact.alarm);
 	alarm_stop(&g->drain.alarm);
 	alarm_stop(&g->throttle.pause);
+	alarm_stop(&g->flush_gate.poll);
+	bookmarks_free(&g->bookmarks);
 	interpreter_free(g->interpreter);
 	cache_free(&g->scripts);
 	sentinel_free(g);

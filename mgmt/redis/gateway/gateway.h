@@ -24,6 +24,7 @@
 #include "mgmt/redis/gateway/group.h"
 #include "mgmt/redis/script/cache.h"
 #include "mgmt/redis/script/interpreter.h"
+#include "mgmt/redis/store/bookmarks.h"
 #include "mgmt/redis/store/executor.h"
 
 struct gateway_calls {
@@ -44,6 +45,7 @@ struct gateway {
 	struct drain drain;
 	struct interpreter *interpreter; /* NULL until the first script */
 	struct cache scripts;		 /* see eval_cache() */
+	struct bookmarks bookmarks; /* the group uses those of its first member */
 	struct library library;
 	struct throttle throttle;
 	struct flush_gate flush_gate;
@@ -58,7 +60,6 @@ struct gateway {
 	uint64_t started_ns;
 	uint64_t split_ns; /* when a command was last divided, or 0 */
 	uint64_t random, random_cursor;
-	size_t flush_versions; /* held by the running flushes */
 	struct {
 		uint64_t connections, rejected, evicted, protocol_errors, wrong_passwords;
 		uint64_t bytes_in, bytes_out;

@@ -29,7 +29,6 @@ struct request {
 	bool silent;  /* CLIENT REPLY suppresses the reply */
 	bool one_key; /* the command refers to exactly one distinct key */
 	uint8_t db, target_db;
-	uint8_t edited_db;	   /* 1 + the database in which flush_gate.h counts it, or 0 */
 	uint32_t key_count;	   /* 0 if the arity is wrong */
 	size_t query_bytes, bytes; /* size on the wire, and size of this allocation */
 	uint32_t keys_found;	   /* keys that existed after the last run */

@@ -18,7 +18,7 @@
 #define BACKEND_OPERATIONS_MAX 1024u
 #define BACKEND_TXNS_MAX       512u	      /* transactions in flight, in addition */
 #define BACKEND_THREADS_MAX    8u	      /* per node */
-#define BACKEND_URGENT_MAX     4u	      /* urgent operations in flight, in addition */
+#define BACKEND_URGENT_MAX     5u	      /* urgent operations in flight, in addition */
 #define BACKEND_SHORT_BYTES    PUSH_BYTES_MAX /* values up to this size take one round trip */
 
 struct backend;

@@ -4,6 +4,7 @@
 #define SHARD_AT       32u
 #define NODE_AT	       38u
 #define INCARNATION_AT 41u
+#define KEYS_MIN       65536u /* that a walk may take from the index */
 #define PAUSE_NS       (20 * ALARM_MS)
 
 _Static_assert(SHARDS_MAX <= 1u << (NODE_AT - SHARD_AT), "room in a cursor");
@@ -28,6 +29,47 @@ uint64_t walk_cursor(const struct walk *w)
 		return 0;
 	return cursor_owner(s->cursor) << NODE_AT | (uint64_t)s->shard << SHARD_AT |
 	       scan_place(s->cursor);
+}
+
+static uint64_t prefix_hash(const struct walk *w)
+{
+	return text_hash((struct text) { w->scan.prefix, w->scan.prefix_bytes }, 0);
+}
+
+uint64_t walk_suspend(const struct walk *w, uint64_t random)
+{
+	const struct client_scan *s = &w->scan;
+
+	if (s->ended || scan_place(s->cursor) != SCAN_BY_KEY)
+		return walk_cursor(w);
+	const struct bookmark b = { .id = (random >> 52 | 1) << INCARNATION_AT |
+					  (uint64_t)s->shard << SHARD_AT | (uint32_t)random,
+				    .prefix_hash = prefix_hash(w),
+				    .keys_left = w->keys_left,
+				    .cursor = s->cursor,
+				    .resume = s->resume };
+
+	return bookmarks_save(w->bookmarks, &b, w->bookmark);
+}
+
+/* Follows the index from the start of a shard or from a bookmark. */
+static void choose_order(struct walk *w, uint64_t cursor)
+{
+	struct bookmark b;
+
+	if (cursor >> NODE_AT == 0) {
+		w->keys_left = KEYS_MIN + 2 * backend_facts(w->queues->backend, 0).keys;
+	} else if (bookmarks_find(w->bookmarks, cursor, &b) && b.prefix_hash == prefix_hash(w) &&
+		   b.keys_left != 0) {
+		w->bookmark = cursor;
+		w->keys_left = b.keys_left;
+		w->scan.cursor = b.cursor;
+		w->scan.resume = b.resume;
+		w->resumes = 0;
+	} else {
+		return;
+	}
+	w->scan.flags |= WIRE_BY_KEY;
 }
 
 static void request_page(struct walk *w)
@@ -59,6 +101,7 @@ static void take_page(struct walk *w, const struct cairn_result *r)
 	while (count < SCAN_ITEMS_MAX && r->value_bytes >= SCAN_HEAD_BYTES &&
 	       scan_item_read(w->answer, r->value_bytes, &offset, &items[count]))
 		count++;
+	w->keys_left -= min_u64(w->keys_left, count);
 	w->page(w, items, count);
 }
 
@@ -122,6 +165,8 @@ void walk_begin(struct walk *w, struct text prefix, uint64_t cursor, uint8_t fla
 	};
 	memcpy(w->scan.prefix, prefix.data, prefix.bytes);
 	w->resumes = cursor;
+	if (w->bookmarks && prefix.bytes != 0)
+		choose_order(w, cursor);
 	w->lost = false;
 	w->waiter.done = answered;
 	alarm_init(&w->pause, pause_over);

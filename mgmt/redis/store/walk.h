@@ -9,14 +9,19 @@
  *
  * If that node is down or has restarted, the shard is scanned again from the start. Keys may then
  * repeat, but none is missed.
+ *
+ * With bookmarks, a walk of a prefix follows the ordered index. Its cursor then has no node, and is
+ * random apart from the shard. Without the bookmark, the shard is scanned again in slot order.
  */
 #ifndef CAIRN_MGMT_REDIS_STORE_WALK_H
 #define CAIRN_MGMT_REDIS_STORE_WALK_H
 
+#include "mgmt/redis/store/bookmarks.h"
 #include "mgmt/redis/store/queue.h"
 
 struct walk {
 	struct queues *queues;
+	struct bookmarks *bookmarks; /* may be NULL */
 	/* Each walk_next() leads to one of these calls. Items are valid until the next one. */
 	void (*page)(struct walk *w, const struct scan_item *items, uint32_t count);
 	void (*failed)(struct walk *w, enum outcome outcome);
@@ -24,6 +29,8 @@ struct walk {
 	uint16_t shard;		 /* the shard of the current page */
 	bool shard_started;	 /* the page starts, or restarts, its shard */
 
+	uint64_t bookmark; /* from which the walk has resumed, or 0 */
+	uint64_t keys_left; /* then it reverts to slot order, which ends however fast keys appear */
 	uint64_t resumes; /* the client's cursor until its node responds, then 0 */
 	bool lost;	  /* the node did not respond, so any node may be used */
 	bool learns;	  /* the request in flight only discovers the shard count */
@@ -42,5 +49,8 @@ void walk_next(struct walk *w);
 
 /* Return the cursor that follows the last page, or 0 at the end of the walk. */
 uint64_t walk_cursor(const struct walk *w);
+
+/* Like walk_cursor(), for a walk with bookmarks. */
+uint64_t walk_suspend(const struct walk *w, uint64_t random);
 
 #endif

@@ -2,17 +2,21 @@
 #include "replication/core/space/reserve.h"
 
 #include "replication/core/expiry/lease_record.h"
+#include "replication/core/flush_marker.h"
 #include "replication/core/replica_common.h"
 #include "replication/core/space/hosted_space.h"
 #include "replication/core/txn/lock.h"
 
+static bool is_key(const struct wire_message *m, const char *key)
+{
+	return m->key_bytes == strlen(key) && memcmp(m->key, key, m->key_bytes) == 0;
+}
+
 static bool is_essential_key(const struct wire_message *m)
 {
-	static const char users[] = ".redis/users";
-
 	if (m->key_bytes == LEASE_HEAD_BYTES)
 		return lease_record_of(m->key, m->key_bytes) == LEASE_RECORD_EXPIRER;
-	return m->key_bytes == sizeof(users) - 1 && memcmp(m->key, users, m->key_bytes) == 0;
+	return is_key(m, ".redis/users") || is_key(m, FLUSH_MARKER_KEY);
 }
 
 static bool is_hosted(const struct wire_message *m)

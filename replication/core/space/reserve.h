@@ -62,8 +62,9 @@ bool reserve_is_neutral(const struct wire_message *m);
 
 /*
  * Returns whether the request is of a kind that may use the reserve: it cannot create its key, it
- * serves to end leases, it is a conditional update of .redis/users, so that an operator can lock
- * out a client, or it belongs to a neutral transaction or a hosted database (hosted_space.h).
+ * serves to end leases, it is a conditional update of .redis/users or of the flush marker, so that
+ * an operator can lock out a client and delete its keys, or it belongs to a neutral transaction or
+ * a hosted database (hosted_space.h).
  */
 bool reserve_is_candidate(const struct wire_message *m);
 

@@ -287,6 +287,19 @@ bool user_may_use(const struct user *u, struct text key, bool writes)
 	return false;
 }
 
+uint32_t user_write_prefixes(const struct user *u, struct text *prefixes, uint32_t max)
+{
+	uint32_t count = 0;
+
+	RULE_FOREACH (rule, u, USER_KEYS)
+		if (rule.data[0] != '%' && count++ < max)
+			prefixes[count - 1] = text_literal(text_from(rule, 1));
+	if (!u->has_all_keys && count != 0 && count <= max)
+		return count;
+	prefixes[0] = text_of("");
+	return 1;
+}
+
 bool user_may_use_channel(const struct user *u, struct text channel, bool is_pattern)
 {
 	RULE_FOREACH (rule, u, USER_CHANNELS) {

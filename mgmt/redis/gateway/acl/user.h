@@ -62,6 +62,9 @@ bool user_has_password(const struct user *u, const uint8_t hash[USER_HASH_BYTES]
 
 bool user_may_use(const struct user *u, struct text key, bool writes);
 
+/* Store up to `max` prefixes that cover all keys that the user may write. Returns their number. */
+uint32_t user_write_prefixes(const struct user *u, struct text *prefixes, uint32_t max);
+
 /* Check the right to subscribe or publish. A pattern must equal one of the user's patterns. */
 bool user_may_use_channel(const struct user *u, struct text channel, bool is_pattern);
 

@@ -244,7 +244,6 @@ static void ended(struct request *ended_one)
 {
 	struct connection *c = ended_one->connection;
 
-	flush_gate_leave(ended_one);
 	if (ended_one->changed)
 		c->wrote_ns = c->gateway->alarms.now_ns;
 	if (ended_one->outcome != OUTCOME_OK)
@@ -331,7 +330,8 @@ static bool read_next(struct connection *c)
 
 static enum connection_order order_of(const struct connection *c, const struct request *r)
 {
-	if (!r->command || c->transaction.is_open || c->gateway->settings.strict)
+	if (!r->command || c->transaction.is_open || c->gateway->settings.strict ||
+	    (c->gateway->flush_gate.marker.rule_count != 0 && flush_gate_covers(r)))
 		return CONNECTION_EXCLUSIVE;
 	if (r->command->run && r->key_count > 0 && r->key_count <= TASK_KEYS_MAX)
 		return CONNECTION_KEYS;
@@ -518,7 +518,7 @@ static void begin_all(struct connection *c)
 			return;
 		enum acl_state state = r->argc ? cache_state(c) : ACL_CURRENT;
 
-		if (state == ACL_WAIT || !flush_gate_enter(r))
+		if (state == ACL_WAIT || (state == ACL_CURRENT && !flush_gate_admits(r)))
 			return;
 		prefetched = prefetched != 0 ? prefetched - 1 : direct_prefetch(r);
 		c->next = NULL;

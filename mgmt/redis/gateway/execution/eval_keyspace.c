@@ -2,6 +2,7 @@
 #include "mgmt/redis/gateway/execution/eval_keyspace.h"
 
 #include "mgmt/redis/data/keys.h"
+#include "mgmt/redis/gateway/execution/flush.h"
 #include "mgmt/redis/gateway/execution/keyspace.h"
 #include "mgmt/redis/gateway/gateway.h"
 
@@ -129,7 +130,7 @@ static bool flush(struct scope *s, struct request *r, struct buffer *keys)
 {
 	bool is_complete = true;
 
-	if (!keyspace_parse_flush(r))
+	if (!flush_parse(r))
 		return true;
 	for (uint8_t db = 0; db < CALL_DATABASES; db++)
 		if (db == r->db || text_is(r->argv[0], "flushall"))
@@ -145,7 +146,7 @@ static bool run(struct scope *s, struct request *r, uint64_t random, struct buff
 
 	if (serve == keyspace_scan)
 		return scan(s, r, keys);
-	if (serve == keyspace_flush)
+	if (serve == flush_serve)
 		return flush(s, r, keys);
 	if (!call_is_pattern(&r->reply, pattern))
 		return true;

@@ -1,95 +1,111 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Each side raises its own counter before it reads the other's, so at least one of them waits. */
 #include "mgmt/redis/gateway/execution/flush_gate.h"
 
 #include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/data/strings.h"
 #include "mgmt/redis/gateway/gateway.h"
 
-static void retry_held(struct alarm *t)
+static size_t read_run(struct job *j, struct item *item)
+{
+	CONTAINER(j, struct flush_gate, job)->fresh = flush_lease_read(item);
+	return 0;
+}
+
+/* If the marker cannot be read, commands proceed, and the nodes refuse what they must. */
+static void read_done(struct job *j, enum outcome outcome)
+{
+	struct gateway *g = CONTAINER(j, struct gateway, flush_gate.job);
+	struct flush_gate *gate = &g->flush_gate;
+
+	gate->has_failed = outcome != OUTCOME_OK;
+	gate->marker = gate->has_failed ? (struct flush_marker) { 0 } : gate->fresh;
+	gate->read_ns = gate->has_failed ? g->alarms.now_ns : gate->reading_ns;
+	gate->reading_ns = 0;
+	list_join(&g->ready, &gate->held);
+}
+
+static void start_read(struct alarm *t)
 {
 	struct gateway *g = CONTAINER(t, struct gateway, flush_gate.poll);
+	struct flush_gate *gate = &g->flush_gate;
 
-	list_join(&g->ready, &g->flush_gate.held);
+	if (gate->reading_ns != 0)
+		return;
+	gate->reading_ns = g->alarms.now_ns;
+	gate->job = (struct job) { .run = read_run, .done = read_done, .is_periodic = true };
+	queue_add_urgent(&g->queues, text_of(FLUSH_MARKER_KEY), &gate->job);
 }
 
 void flush_gate_init(struct flush_gate *gate)
 {
 	list_init(&gate->held);
-	alarm_init(&gate->poll, retry_held);
+	alarm_init(&gate->poll, start_read);
+}
+
+static bool is_write(const struct request *r)
+{
+	if (!r->command || r->connection->transaction.is_open)
+		return r->command && r->command->serve == transaction_exec;
+	return command_writes(r->command);
 }
 
 static bool is_edit(const struct request *r)
 {
 	const struct command *c = r->command;
 
-	if (!c || r->connection->transaction.is_open)
-		return c && c->serve == transaction_exec;
-	return command_writes(c) && !(c->flags & COMMAND_ALL_KEYS) && c->run != strings_set &&
-	       c->run != strings_setex && c->run != strings_mset && c->run != keys_del;
+	if (c->run != strings_set)
+		return c->run != strings_setex && (c->run != keys_del || r->key_count > 1);
+	for (uint32_t i = 3; i < r->argc; i++) {
+		struct item_expiry unit;
+
+		if (call_unit(r->argv[i], &unit))
+			i++;
+		else if (!text_is(r->argv[i], "nx"))
+			return true;
+	}
+	return false;
 }
 
-static bool is_flushing(const struct gateway *g, uint32_t db)
+static bool rule_covers(uint64_t rule, const struct request *r)
 {
-	GROUP_FOREACH (member, g)
-		if (member->flush_gate.flushes[db] != 0)
+	if (r->command->serve == transaction_exec || request_is_script(r)) /* keys are unknown */
+		return flush_rule_databases(rule) & (1u << r->db | 1u << r->connection->db);
+	for (uint32_t i = 0; i < r->key_count; i++) {
+		struct key key = request_key(r, i);
+
+		if (key.db < DATABASE_COUNT &&
+		    flush_rule_covers(rule, key.db, key.text.data, key.text.bytes))
+			return true;
+	}
+	return false;
+}
+
+bool flush_gate_covers(const struct request *r)
+{
+	const struct flush_marker *marker = &r->gateway->flush_gate.marker;
+
+	for (uint32_t i = 0; i < marker->rule_count; i++)
+		if (is_write(r) && rule_covers(marker->rules[i], r))
 			return true;
 	return false;
 }
 
-bool flush_gate_enter(struct request *r)
+bool flush_gate_admits(struct request *r)
 {
-	struct connection *c = r->connection;
-	struct flush_gate *gate = &c->gateway->flush_gate;
+	struct gateway *g = r->gateway;
+	struct flush_gate *gate = &g->flush_gate;
 
-	if (!is_edit(r))
+	if (!is_write(r))
 		return true;
-	if (!is_flushing(c->gateway, r->db)) {
-		gate->edits[r->db]++;
-		r->edited_db = r->db + 1;
-		if (!is_flushing(c->gateway, r->db))
-			return true;
-		flush_gate_leave(r);
-	}
-	if (list_is_empty(&gate->poll.link))
-		alarm_set(&c->gateway->alarms, &gate->poll, FLUSH_GATE_POLL_NS);
-	list_add(&gate->held, &c->turn);
-	return false;
-}
+	if (gate->read_ns == 0 || g->alarms.now_ns - gate->read_ns >= FLUSH_CACHE_NS / 2)
+		start_read(&gate->poll);
+	bool is_current =
+		gate->read_ns != 0 && r->connection->received_ns < gate->read_ns + FLUSH_CACHE_NS;
 
-void flush_gate_leave(struct request *r)
-{
-	if (r->edited_db != 0)
-		r->gateway->flush_gate.edits[r->edited_db - 1]--;
-	r->edited_db = 0;
-}
-
-bool flush_gate_close(struct request *r, uint32_t databases)
-{
-	bool is_repeated = true;
-
-	if (r->connection->first) /* an EXEC that contains the flush must not wait for itself */
-		flush_gate_leave(r->connection->first);
-	for (uint32_t db = 0; db < CALL_DATABASES; db++) {
-		if (!(databases >> db & 1))
-			continue;
-		is_repeated &= is_flushing(r->gateway, db);
-		r->gateway->flush_gate.flushes[db]++;
-	}
-	return is_repeated;
-}
-
-void flush_gate_open(struct request *r, uint32_t databases)
-{
-	for (; databases != 0; databases &= databases - 1)
-		r->gateway->flush_gate.flushes[__builtin_ctz(databases)]--;
-}
-
-bool flush_gate_has_edits(const struct request *r, uint32_t databases)
-{
-	for (; databases != 0; databases &= databases - 1)
-		GROUP_FOREACH (member, r->gateway)
-			if (member->flush_gate.edits[__builtin_ctz(databases)] != 0)
-				return true;
+	if (gate->has_failed || (is_current && !(flush_gate_covers(r) && is_edit(r))))
+		return true;
+	if (is_current && list_is_empty(&gate->poll.link))
+		alarm_set(&g->alarms, &gate->poll, FLUSH_POLL_NS);
+	list_add(&gate->held, &r->connection->turn);
 	return false;
 }

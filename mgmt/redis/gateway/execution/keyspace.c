@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/execution/keyspace.h"
 
-#include "mgmt/common/version_set.h"
 #include "mgmt/redis/data/keys.h"
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/store/walk.h"
@@ -11,13 +10,12 @@
 #define PAGES_MIN     64     /* SCAN reads this many pages before returning fewer than COUNT keys */
 #define FLUSH_BATCH   256u   /* deletes that start together, so that they share log writes */
 #define FLUSH_WINDOW  512u   /* FLUSHDB stops scanning while this many deletes are unfinished */
-#define FLUSH_SMALL   65536u /* a flush of fewer keys is never refused */
-#define FLUSH_SHARED  (1u << 20) /* versions that concurrent flushes may always hold */
+#define TASK_NAME_BYTES_MAX (256u << 10) /* of all keys that keyspace_collect() takes */
 
 _Static_assert(CALL_DATABASES == DATABASE_COUNT, "the nodes count each database");
 
-/* FOR_VERSIONS is the first pass of a flush. */
-enum purpose { FOR_SCAN, FOR_KEYS, FOR_RANDOM, FOR_SIZE, FOR_VERSIONS, FOR_FLUSH };
+/* The last three are the passes of a flush. */
+enum purpose { FOR_SCAN, FOR_KEYS, FOR_RANDOM, FOR_SIZE, FOR_TASK, FOR_VERSIONS, FOR_FLUSH };
 
 /* A listed key that must be read or deleted. */
 struct candidate {
@@ -28,6 +26,7 @@ struct candidate {
 	struct buffer key;
 	struct cairn_version version; /* FOR_VERSIONS */
 	bool is_wanted;
+	uint8_t db;
 	uint8_t name_data[];
 };
 
@@ -40,11 +39,8 @@ struct search {
 	int64_t wanted, pages;
 	bool has_wrapped; /* RANDOMKEY has restarted from cursor 0 */
 
-	struct version_set versions; /* that a flush deletes */
-	uint32_t flushed;	     /* bitmap of its databases */
-	bool is_repeated;	     /* it started while another flush of them was running */
-	struct alarm poll;	     /* while it waits for edits in flight */
-	uint64_t began_ns;
+	struct keyspace_pass *pass; /* NULL except in a flush */
+	size_t task_bytes;
 
 	struct reply found;
 	size_t count;
@@ -74,17 +70,18 @@ static void candidate_free(struct candidate *m)
 
 static void finish(struct search *s, enum outcome outcome)
 {
+	struct keyspace_pass *pass = s->pass;
 	struct request *r = s->request;
 	struct list *link;
 
 	while ((link = list_take(&s->held)))
 		candidate_free(CONTAINER(link, struct candidate, link));
-	r->gateway->flush_versions -= s->versions.count;
-	flush_gate_open(r, s->flushed);
-	version_set_free(&s->versions);
 	buffer_free(&s->found.out);
 	buffer_release(&r->connection->account, s, sizeof(*s));
-	request_finish(r, outcome_after(outcome, r->changed));
+	if (pass)
+		pass->done(pass, outcome);
+	else
+		request_finish(r, outcome);
 }
 
 static void begin_walk(struct search *s, struct text prefix, uint64_t cursor, uint8_t flags)
@@ -112,7 +109,7 @@ static void begin_matching(struct search *s, uint64_t cursor)
 
 	/* Like DBSIZE, leave out the other databases. */
 	if (prefix.bytes == 0 && !s->all_databases && !s->lacks_except &&
-	    (s->purpose == FOR_KEYS || s->purpose >= FOR_VERSIONS))
+	    (s->purpose == FOR_KEYS || s->pass))
 		begin_walk(s, text_of(LAYOUT_OWN), 0, WIRE_EXCEPT);
 	else
 		begin_walk(s, prefix, cursor,
@@ -131,16 +128,10 @@ static void begin_deleting(struct search *s)
 	begin_matching(s, 0);
 }
 
-/* Clients retry a slow flush. Smaller flushes yield, so that the retries cannot exhaust memory. */
 static void record_version(struct search *s, struct text name, struct cairn_version version)
 {
-	size_t *all = &s->request->gateway->flush_versions;
-	size_t own = s->versions.count, others = *all - own;
-
-	if ((own >= FLUSH_SMALL && others > max_u64(own, FLUSH_SHARED)) ||
-	    !version_set_add(&s->versions, as_key(name), version))
+	if (!version_set_add(&s->pass->versions, as_key(name), version))
 		s->outcome = OUTCOME_BUSY;
-	*all = others + s->versions.count;
 }
 
 static void reply_found(struct search *s)
@@ -149,12 +140,12 @@ static void reply_found(struct search *s)
 	uint8_t buf[TEXT_INTEGER_BYTES];
 
 	if (s->purpose == FOR_SCAN) {
+		uint64_t cursor = walk_suspend(&s->walk, gateway_random(s->request->gateway));
+
 		reply_array(reply, 2);
-		reply_bulk(reply, text_of_integer((int64_t)walk_cursor(&s->walk), buf));
+		reply_bulk(reply, text_of_integer((int64_t)cursor, buf));
 	}
-	if (s->purpose >= FOR_VERSIONS)
-		reply_ok(reply);
-	else if (s->purpose == FOR_SIZE)
+	if (s->purpose == FOR_SIZE)
 		reply_integer(reply, (int64_t)s->count);
 	else if (s->purpose != FOR_RANDOM)
 		reply_array(reply, s->count);
@@ -174,18 +165,16 @@ static void page_done(struct search *s)
 
 	if (ended && (s->walk.scan.flags & WIRE_COUNT))
 		s->count += s->walk.scan.sum.keys;
-	/* An abandoned retry would delete what was written after the first flush became visible. */
-	if (s->purpose == FOR_VERSIONS && s->is_repeated &&
-	    (is_dead || s->request->connection->input_ended || !s->request->connection->owner))
-		s->outcome = OUTCOME_BUSY;
-	if (s->outcome != OUTCOME_OK || (is_dead && s->purpose < FOR_VERSIONS))
+	if (s->outcome != OUTCOME_OK || (is_dead && !s->pass))
 		finish(s, s->outcome);
 	else if (ended && s->purpose == FOR_RANDOM && s->count == 0 && !s->has_wrapped)
 		wrap(s);
 	else if (ended && (s->walk.scan.flags & WIRE_EXCEPT))
 		begin_walk(s, text_of(LAYOUT_OWN "0/"), 0, 0);
-	else if (ended && s->purpose == FOR_VERSIONS && s->versions.count != 0)
+	else if (ended && s->purpose == FOR_VERSIONS && s->pass->versions.count != 0)
 		begin_deleting(s);
+	else if (ended && s->pass)
+		finish(s, OUTCOME_OK);
 	else if (ended || enough || s->found.too_long)
 		reply_found(s);
 	else
@@ -204,16 +193,27 @@ static void advance(struct search *s)
 		next_page(s);
 }
 
-static void take(struct search *s, struct text key)
+static void add_to_task(struct search *s, struct key key)
+{
+	s->task_bytes += key.text.bytes;
+	if (s->task_bytes > TASK_NAME_BYTES_MAX || task_key_count(&s->pass->task) == TASK_KEYS_MAX)
+		s->outcome = OUTCOME_OVER_LIMIT;
+	else
+		task_add(&s->pass->task, key, (struct task_use) { .writes = true });
+}
+
+static void take(struct search *s, struct key key)
 {
 	s->count++;
-	if (s->purpose == FOR_SIZE || s->purpose == FOR_FLUSH)
+	if (s->purpose == FOR_TASK)
+		add_to_task(s, key);
+	if (s->purpose == FOR_SIZE || s->pass)
 		return;
 	if (s->purpose == FOR_RANDOM && gateway_random(s->request->gateway) % s->count != 0)
 		return;
 	if (s->purpose == FOR_RANDOM)
 		reply_clear(&s->found);
-	reply_bulk(&s->found, key);
+	reply_bulk(&s->found, key.text);
 }
 
 static bool is_wanted(const struct search *s, struct text key)
@@ -221,7 +221,7 @@ static bool is_wanted(const struct search *s, struct text key)
 	const struct user *user = request_user(s->request);
 
 	return text_matches(s->pattern, key) && user &&
-	       user_may_use(user, key, s->purpose >= FOR_VERSIONS);
+	       user_may_use(user, key, s->pass != NULL);
 }
 
 static size_t candidate_run(struct job *j, struct item *item)
@@ -245,9 +245,12 @@ static size_t candidate_run(struct job *j, struct item *item)
 		       (!s->type.data || text_is(s->type, keys_type_name(item_type(item))));
 	m->key.bytes = 0;
 	buffer_add(&m->key, key.text);
-	if (m->is_wanted && s->purpose == FOR_FLUSH &&
-	    version_set_has(&s->versions, as_key(m->name), item_version(item)))
+	if (!m->is_wanted || s->purpose != FOR_FLUSH)
+		return 0;
+	if (version_set_has(&s->pass->versions, as_key(m->name), item_version(item)))
 		item_delete(item);
+	else
+		s->pass->has_kept = true;
 	return 0;
 }
 
@@ -262,7 +265,7 @@ static void candidate_done(struct job *j, enum outcome outcome)
 	else if (m->version.number != 0)
 		record_version(s, m->name, m->version);
 	else if (m->is_wanted)
-		take(s, buffer_text(&m->key));
+		take(s, (struct key) { buffer_text(&m->key), m->db });
 	candidate_free(m);
 	s->pending--;
 	advance(s);
@@ -286,7 +289,7 @@ static void visit(struct search *s, const struct scan_item *item)
 	}
 	if (!item->unsure && (!is_long || s->purpose == FOR_SIZE) && !s->type.data &&
 	    s->purpose != FOR_FLUSH) {
-		take(s, key.text);
+		take(s, key);
 		return;
 	}
 	struct candidate *m =
@@ -294,6 +297,7 @@ static void visit(struct search *s, const struct scan_item *item)
 
 	*m = (struct candidate) { .job = { .run = candidate_run, .done = candidate_done },
 				  .search = s,
+.db = key.db,
 				  .name = { m->name_data, name.bytes } };
 	m->job.needs_version = s->purpose >= FOR_VERSIONS;
 	memcpy(m->name_data, name.data, name.bytes);
@@ -402,6 +406,7 @@ void keyspace_scan(struct request *r)
 	s->pattern = options.pattern;
 	s->type = options.type;
 	s->wanted = options.count;
+	s->walk.bookmarks = &r->gateway->group->member[0]->bookmarks;
 	begin_matching(s, (uint64_t)options.cursor);
 }
 
@@ -439,39 +444,21 @@ void keyspace_size(struct request *r)
 		begin_matching(s, 0);
 }
 
-bool keyspace_parse_flush(struct request *r)
+static void begin_pass(struct keyspace_pass *p, enum purpose purpose)
 {
-	return r->argc == 1 ||
-	       (r->argc == 2 && (text_is(r->argv[1], "sync") || text_is(r->argv[1], "async"))) ||
-	       reply_error(&r->reply, REPLY_SYNTAX);
+	struct search *s = search_new(p->request, purpose);
+
+	s->pass = p;
+	s->all_databases = p->all_databases;
+	begin_matching(s, 0);
 }
 
-static void await_edits(struct alarm *t)
+void keyspace_collect(struct keyspace_pass *p)
 {
-	struct search *s = CONTAINER(t, struct search, poll);
-	struct gateway *g = s->request->gateway;
-
-	if (!flush_gate_has_edits(s->request, s->flushed))
-		begin_matching(s, 0);
-	else if (g->alarms.now_ns - s->began_ns > 2 * g->queues.timeout_ns)
-		finish(s, OUTCOME_BUSY);
-	else
-		alarm_set(&g->alarms, t, FLUSH_GATE_POLL_NS);
+	begin_pass(p, FOR_TASK);
 }
 
-void keyspace_flush(struct request *r)
+void keyspace_delete_unchanged(struct keyspace_pass *p)
 {
-	struct search *s = search_new(r, FOR_VERSIONS);
-
-	s->versions.seed = r->gateway->queues.by_name.seed;
-	s->all_databases = text_is(r->argv[0], "flushall");
-	if (!keyspace_parse_flush(r)) {
-		finish(s, OUTCOME_OK);
-		return;
-	}
-	s->flushed = s->all_databases ? (1u << CALL_DATABASES) - 1 : 1u << r->db;
-	s->is_repeated = flush_gate_close(r, s->flushed);
-	s->began_ns = r->gateway->alarms.now_ns;
-	alarm_init(&s->poll, await_edits);
-	await_edits(&s->poll);
+	begin_pass(p, FOR_VERSIONS);
 }

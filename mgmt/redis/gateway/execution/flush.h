@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * FLUSHDB and FLUSHALL, which delete the keys that the user may write. A flush never deletes a write
+ * that follows its first visible effect, and no edit carries a key's old contents past it.
+ *
+ * A small flush is one transaction. A large one stops all edits (store/flush_lease.h), records the
+ * version of every key, and then deletes the keys that still have those versions.
+ */
+#ifndef CAIRN_MGMT_REDIS_GATEWAY_FLUSH_H
+#define CAIRN_MGMT_REDIS_GATEWAY_FLUSH_H
+
+#include "mgmt/redis/gateway/request.h"
+
+request_function flush_serve;
+
+/* Checks the arguments. Returns false with an error reply. */
+bool flush_parse(struct request *r);
+
+#endif
