@@ -57,7 +57,8 @@ static bool is_covered(struct shards *s, const uint8_t *key, uint32_t key_bytes)
 	return false;
 }
 
-/* A transaction that has its locks may finish, and so may the end of a lease, which only deletes. */
+/* A transaction that has its locks may finish, and so may the end of a lease, which only deletes.
+ */
 static bool may_keep_contents(const struct wire_message *m)
 {
 	struct edit edit = edit_of(m);

@@ -5,6 +5,7 @@
  */
 #include "dataplane/shards/shards.h"
 
+#include "dataplane/telemetry/client_space.h"
 #include "replication/core/crc.h"
 #include "replication/replica_inspect.h"
 
@@ -105,4 +106,22 @@ void hosted_space_hold(struct shards *s)
 	s->hosted.held.bytes = unused_bytes + s->low_blob;
 	s->hosted.held.keys = reserved.keys - min_u64(reserved.keys, used.keys) + s->low_keys;
 	s->log->held_bytes = unused_bytes + log_reserve_margin(s->log);
+}
+
+void hosted_space_report(const struct shards *s, struct scan_answer *answer)
+{
+	uint8_t figures[CLIENT_SPACE_BYTES];
+
+	store_u64(figures, s->base->shard_count);
+	for (size_t r = 0; r < RESOURCE_COUNT; r++) {
+		struct client_space space = client_space_of(
+			&s->base->extra, s->base->count.store_keys, (enum resource)r,
+			r == RESOURCE_KEYS ? s->hosted.reserved.keys : s->hosted.reserved.bytes);
+
+		store_u64(figures + 8 + 16 * r, space.used);
+		store_u64(figures + 16 + 16 * r, space.left);
+	}
+	scan_add_passed(answer, figures, sizeof(figures));
+	answer->value[SCAN_HEAD_BYTES] = SCAN_KEY;
+	scan_end_with_count(answer, 0);
 }

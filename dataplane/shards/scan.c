@@ -8,6 +8,7 @@
  */
 #include "dataplane/shards/shards.h"
 
+#include "dataplane/telemetry/client_space.h"
 #include "replication/core/database.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
@@ -127,7 +128,10 @@ static void begin_scan(struct shards *s, struct scan_request *q)
 	bool by_key = q->message.flags & WIRE_BY_KEY;
 
 	q->method = SCAN_WALK;
-	if (by_key && q->answer.place == SCAN_BY_KEY) {
+	if ((q->message.flags & WIRE_TALLY) &&
+	    hidden_match(q->prefix, q->message.key_bytes, CLIENT_SPACE_PREFIX)) {
+		hosted_space_report(s, &q->answer);
+	} else if (by_key && q->answer.place == SCAN_BY_KEY) {
 		q->method = SCAN_ORDERED;
 		q->drains = 0; /* its first page has waited */
 	} else if (q->answer.place == 0 && tally.keys > SCAN_FEW_KEYS && tally.locked == 0) {

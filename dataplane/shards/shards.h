@@ -245,6 +245,9 @@ uint32_t admission_frames(const struct shards *s);
 /* Reads the catalog of hosted databases, and publishes it with the worker's spare space. */
 void hosted_space_housekeep(struct shards *s);
 
+/* Completes the response to a request for the worker's space (telemetry/client_space.h). */
+void hosted_space_report(const struct shards *s, struct scan_answer *answer);
+
 /* Updates hosted.held and the log's held_bytes. */
 void hosted_space_hold(struct shards *s);
 

@@ -173,6 +173,9 @@
 	X(OUTDATED_NODE, 154,                                                                      \
 	  "upgrade that node; to upgrade from a release before 0.3.0, stop all nodes first")       \
 	X(UPGRADE_UNFINISHED, 155, "upgrade and start those nodes, or remove them")                \
+	X(REDIS_FULL, 158, \
+	  "delete keys, raise the limit with 'cairnctl redis config set maxmemory' or enlarge " \
+	  "the cluster; only a hosted database evicts keys") \
 	X(UNAUTHENTICATED, 160, "enable authentication; cairnctl help keys new lists the steps")   \
 	X(KEYS_MISMATCH, 161,                                                                      \
 	  "copy the cluster's key file to the node that lacks it, and name it in [cluster] keys")  \

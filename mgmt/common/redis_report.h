@@ -16,6 +16,9 @@
 #define REDIS_REPORT_RECENT_MINUTES \
 	10u /* split_recently is 1 for this long after a divided command */
 
+#define REDIS_REPORT_AT_MAXMEMORY 1u
+#define REDIS_REPORT_AT_MARGIN	  2u
+
 /* The fields that cairnd sums over the event loops. */
 /* clang-format off */
 #define REDIS_REPORT_SUMS(X) \
@@ -35,6 +38,7 @@ struct redis_report {
 	REDIS_REPORT_SUMS(REDIS_REPORT_FIELD)
 #undef REDIS_REPORT_FIELD
 	uint64_t routed[TXN_REASONS]; /* also summed */
+	uint64_t limits;	      /* REDIS_REPORT_AT_* */
 };
 
 _Static_assert(sizeof(struct redis_report) <= REDIS_REPORT_BYTES, "a report must fit its slot");

@@ -95,6 +95,11 @@ def exporter(lab):
                 f"http://{listen}/scrape?target=redis://{target}") as page:
             return page.read().decode()
 
+    def has_caught_up():
+        page = scrape(database.address(0))
+        return metric(page, "redis_connected_slave_offset_bytes") == metric(
+            page, "redis_master_repl_offset")
+
     database, listen = lab.create("jobs", "--memory", "24MiB"), f"127.0.0.1:{free_port()}"
     lab.children.append(subprocess.Popen(
         [os.path.join(lab.bin, "../../peers/usr/bin/prometheus-redis-exporter"), "-redis.addr=",
@@ -102,9 +107,12 @@ def exporter(lab):
     with database.connect() as client:
         for number in range(100):
             client.says("OK", "SET", number, os.urandom(50000))
+        replies = client.many([("MULTI",), ("INCR", "n"), ("WAIT", 1, 0), ("EXEC",)])
+        expect(replies[-1] == [1, 1], f"WAIT in MULTI counts the replica: {replies}")
         until(lambda: int(client.info()["uptime_in_seconds"]) > 5, 30, "the server ages")
     eventually(lambda: expect(metric(scrape(database.address(0)),
                                      "redis_connected_slave_lag_seconds") <= 1, "no lag"))
+    until(has_caught_up, 30, "the replica's offset is that of the primary")
     expect(metric(scrape(database.address(0)), "redis_memory_max_bytes") == 24 << 20, "the budget")
     empty = scrape(lab.redis(0))
     expect(metric(empty, "redis_memory_used_bytes") < 1 << 20, "hosted data does not count")

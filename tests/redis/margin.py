@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """margin.py BUILD_DIR: locks and elections work after Redis clients at all gateways have written
-as many keys or bytes as they can."""
+as many keys or bytes as they can, and also at a gateway whose own node is down."""
 import concurrent.futures
 import itertools
+import os
+import signal
 
 from harness import lab as labs
 from harness.lab import expect, note, until
@@ -23,7 +25,35 @@ def fill(where, prefix, size):
             stored += [key for key, reply in zip(keys, replies) if reply == "OK"]
 
 
+def await_warning(lab, text):
+    until(lambda: text in lab.ctl("health", *lab.socket(0)).out, 30, f"health reports '{text}'")
+
+
+def without_own_node(build):
+    with Lab(build) as lab:
+        lab.up_patient("--keys", 20000, "--wal-bytes", "64MiB", "--shards", 4, "--links", "udp")
+        daemon = lab.pid("cairnd", 2)
+        os.kill(daemon, signal.SIGSTOP)  # so that it does not restart the dataplane
+        try:
+            os.kill(lab.pid("cairn-dataplane", 2), signal.SIGKILL)
+            with Client(lab.redis(2)) as client:
+                until(lambda: client("SET", "k", 1) == "OK", 60, "the other nodes serve")
+                client.says("OK", "CONFIG", "SET", "maxmemory", 200000)
+                count = len(fill(lab.redis(2), "a", 10))
+                expect(count < 10000, f"maxmemory admitted {count} keys")
+                client.says("OK", "CONFIG", "SET", "maxmemory", 1000)
+                await_warning(lab, "maxmemory is reached")
+                client.says("OK", "CONFIG", "SET", "maxmemory", 0)
+            count += len(fill(lab.redis(2), "b", 10))
+            expect(17000 < count < 19000, f"the margin admitted {count} keys")
+            await_warning(lab, "kept for locks")
+            lab.ctl("lock", "job", "--", "true", code=0)
+        finally:
+            os.kill(daemon, signal.SIGCONT)
+
+
 def test(build, _):
+    without_own_node(build)
     for options, sizes in (("--keys", 20000, "--wal-bytes", "64MiB"), [10]), \
                           (("--wal-bytes", "32MiB"), [20000, 500]):
         with Lab(build) as lab, concurrent.futures.ThreadPoolExecutor(12) as pool:

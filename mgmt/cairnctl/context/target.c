@@ -10,6 +10,7 @@
 #include "mgmt/cairnctl/remote/remote.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/effect.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/cli/local_node.h"
 #include "mgmt/cli/user.h"
@@ -85,7 +86,7 @@ static bool is_destructive(const struct ctl_call *call)
 	for (size_t i = 0; i < ARRAY_LEN(harmless); i++)
 		if (is_command(call, harmless[i]))
 			return false;
-	return call->command->effect != CTL_LOOKS && !args_option(call, "dry-run");
+	return effect_of(call) != CTL_LOOKS && !args_option(call, "dry-run");
 }
 
 static bool can_use(const struct ctl_call *call, const struct source *s)

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "mgmt/cli/effect.h"
 #include "mgmt/import/redis/redis_url.h"
 #include "replication/core/base.h"
 
@@ -115,7 +116,7 @@ int remote_scope_check(const struct ctl_call *call, enum ctl_role role)
 	if (c->effect != CTL_LOOKS && c->effect != CTL_CHANGES)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0904", "run the command on that machine",
 				   "'%s' cannot be used with --host", c->path);
-	if (c->effect != CTL_LOOKS && role == CTL_ROLE_VIEWER)
+	if (effect_of(call) != CTL_LOOKS && role == CTL_ROLE_VIEWER)
 		return output_fail(CTL_EXIT_DENIED, "CAIRN-0905",
 				   "use an SSH key with the operator role",
 				   "'%s' makes changes, but this SSH key is read-only", c->path);

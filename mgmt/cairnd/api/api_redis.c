@@ -74,6 +74,17 @@ static void add_expiry(uint64_t expires_s, const char *verb, json_t *list)
 	json_array_append_new(list, api_problem(&p));
 }
 
+static void add_limit(const struct redis *r, json_t *list)
+{
+	struct problem p;
+
+	problem_set(&p, PROBLEM_REDIS_FULL, "the Redis gateway refuses to add data, because %s",
+		    r->total.limits & REDIS_REPORT_AT_MAXMEMORY
+			    ? "its maxmemory is reached"
+			    : "the rest of the quota is kept for locks and elections");
+	json_array_append_new(list, api_problem(&p));
+}
+
 void api_redis_warnings(const struct api_view *view, json_t *list)
 {
 	const struct redis *r = view->redis;
@@ -84,6 +95,8 @@ void api_redis_warnings(const struct api_view *view, json_t *list)
 		json_array_append_new(list, api_problem(&r->trouble));
 	if (outage_persists(r))
 		add_outage(r, list);
+	if (r->total.limits != 0)
+		add_limit(r, list);
 	if (r->total.certificate_expires_s != 0 && r->total.certificate_expires_s <= view->unix_s)
 		add_expiry(r->total.certificate_expires_s, "expired", list);
 }

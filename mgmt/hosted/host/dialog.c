@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/hosted/host/dialog.h"
 
-enum special { SPECIAL_WAIT, SPECIAL_WAITAOF, SPECIAL_POP, SPECIAL_NONE };
+enum special { SPECIAL_WAIT, SPECIAL_WAITAOF, SPECIAL_POP, SPECIAL_INFO, SPECIAL_NONE };
 
 /*
  * In a command, '#' is a digit that becomes 0, so a wait for ten or more replicas is not changed.
@@ -96,6 +96,8 @@ static void take_command(struct dialog *d, struct buffer *input, size_t end)
 		add_special(d, SPECIAL_POP);
 	else if (initial == 'w')
 		change_wait(d, input, end);
+	else if (initial == 'i' && text_is(name, "info"))
+		add_special(d, SPECIAL_INFO);
 	session_take_command(&d->session, d->commands++, f, (struct text) { input->data, end });
 }
 
@@ -155,6 +157,16 @@ static void change_reply(const struct dialog *d, const char *form, uint8_t *part
 			part[i - from] = '0' + (form[i] == '#' ? d->shared->replicas : 1);
 }
 
+static void change_info(const struct dialog *d, uint8_t *part, size_t bytes)
+{
+	static const char maximum[] = ",offset=9223372036854775807";
+	uint8_t *field = memmem(part, bytes, maximum, strlen(maximum));
+	uint64_t offset = d->shared->offset;
+
+	for (size_t i = strlen(maximum) - 1; field && maximum[i] != '='; i--, offset /= 10)
+		field[i] = (uint8_t)('0' + offset % 10);
+}
+
 size_t dialog_output(struct dialog *d, uint8_t *data, size_t bytes)
 {
 	struct text rest = { data, bytes };
@@ -180,6 +192,8 @@ size_t dialog_output(struct dialog *d, uint8_t *data, size_t bytes)
 			session_take_error(&d->session, d->replies);
 		if (kind == SPECIAL_POP && early == start)
 			early = end;
+		if (kind == SPECIAL_INFO)
+			change_info(d, data + start, end - start);
 		if (kind < SPECIAL_POP)
 			change_reply(d, waits[kind].reply, data + start, before);
 		if (verdict == FRAMER_COMPLETE && kind != SPECIAL_NONE)

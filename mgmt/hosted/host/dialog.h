@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * dialog.h: matches one connection's replies to its commands, for the two kinds of command that
+ * dialog.h: matches one connection's replies to its commands, for the commands that
  * the host does not relay blindly:
  *
  * - The reply to a blocking pop may leave before the pop is durable, so that a failover delivers
  *   the element twice instead of losing it.
  * - WAIT is changed to wait for no replica, and its reply to count the cluster's replicas. Like any
  *   other reply, it leaves only when the earlier writes are durable. WAITAOF is treated alike.
+ * - INFO would show the maximum offset, which the host acknowledges so that no WAIT blocks. The
+ *   true offset replaces it, padded with zeros.
  *
  * Matching needs one reply per command. After a subscription, CLIENT REPLY, an inline command or a
  * protocol error, the dialog is opaque, and later commands get no special treatment.
@@ -23,6 +25,7 @@
 struct dialog_shared {
 	bool early_pops;
 	uint8_t replicas;	/* the reply to WAIT, at most 9 */
+	uint64_t offset;	/* of the replication stream, as far as the host has received it */
 	uint64_t pops;		/* early pops whose reply is incomplete */
 	uint64_t answered_pops; /* the total of those whose reply is complete */
 	uint64_t commands, refused_writes;

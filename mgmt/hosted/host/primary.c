@@ -80,6 +80,7 @@ static void attach(struct host *h)
 		host_fail(h, PROBLEM_HOSTED_SERVER_FAILED, "the server refused to take over: %.*s",
 			  TEXT_SHOWN(line));
 	p->is_attached = true;
+	h->relay.dialogs.offset = p->changes.received;
 	link_close(&h->standby.feed);
 	/* No WAIT or WAITAOF need block for this replica, because its reply is held anyway. */
 	buffer_printf(&p->stream.out, "REPLCONF ACK %lld FACK %lld\r\n", (long long)INT64_MAX,
@@ -100,6 +101,7 @@ static void take_stream(struct host *h)
 	if (input.bytes > 0 && !changes_add(&p->changes, input))
 		host_fail(h, PROBLEM_HOSTED_SERVER_FAILED, "the replication stream is invalid");
 	link_skip(&p->stream, input.bytes);
+	h->relay.dialogs.offset = p->changes.received;
 	if (p->changes.received - p->changes.complete >= TRANSACTION_BYTES)
 		discard_transaction(h);
 }

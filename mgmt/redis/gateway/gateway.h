@@ -45,7 +45,7 @@ struct gateway {
 	struct drain drain;
 	struct interpreter *interpreter; /* NULL until the first script */
 	struct cache scripts;		 /* see eval_cache() */
-	struct bookmarks bookmarks; /* the group uses those of its first member */
+	struct bookmarks bookmarks;	 /* the group uses those of its first member */
 	struct library library;
 	struct throttle throttle;
 	struct flush_gate flush_gate;

@@ -9,7 +9,7 @@
 
 #include "mgmt/redis/server/local_node.h"
 #include "mgmt/redis/server/local_store.h"
-#include "mgmt/redis/store/alarm.h"
+#include "mgmt/redis/store/remote_space.h"
 
 enum cluster_handle {
 	CLUSTER_READS,
@@ -24,6 +24,7 @@ struct backend {
 	struct alarms *alarms;
 	struct local_node node;
 	struct local_store store;
+	struct remote_space *remote_space; /* optional; set it after cluster_open() */
 	uint32_t thread;
 	uint64_t refreshed_ns;
 	bool has_endpoints;

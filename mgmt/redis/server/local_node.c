@@ -12,7 +12,8 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/redis/server/local_space.h"
 
-#define LOOPBACK 0x7f000001u
+#define LOOPBACK  0x7f000001u
+#define SILENT_NS 1000000000u /* without a new status, after which the dataplane counts as hung */
 
 int local_node_init(struct local_node *n, const struct config *config, struct problem *p)
 {
@@ -144,6 +145,7 @@ struct backend_facts local_node_facts(struct local_node *n, uint64_t since_ns, u
 
 	read_status(n);
 	bool is_fresh = s->updated_ns > since_ns && now_ns < s->updated_ns + s->lease_left_ns;
+	bool is_running = n->pid != 0 && now_ns < s->updated_ns + SILENT_NS;
 	bool is_member = s->installed.members >> n->config->node_id & 1;
 	struct backend_facts facts = {
 		.disks = max_u32(s->state.copies_min, 1),
@@ -156,7 +158,7 @@ struct backend_facts local_node_facts(struct local_node *n, uint64_t since_ns, u
 
 	/* The store of any other node is outdated, and must not be a reason to refuse writes. */
 	if (n->stats && !stats_is_foreign(n->stats))
-		local_space_measure(n->stats, is_member && n->pid != 0 ? gateways : 0, &facts);
+		local_space_measure(n->stats, is_member && is_running ? gateways : 0, &facts);
 	facts.exact = facts.raft || !is_member || is_fresh;
 	if (!facts.raft && is_member && is_fresh)
 		facts.disks = (uint32_t)__builtin_popcount(s->installed.members);

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/server/local_space.h"
 
+#include "dataplane/telemetry/client_space.h"
 #include "mgmt/redis/store/margin.h"
-
-#define TOMBSTONE_BYTES 32u /* a low estimate */
 
 static uint64_t minus(uint64_t a, uint64_t b)
 {
@@ -34,42 +33,6 @@ static struct space_amount reserved_on_node(const struct stats_region *stats, ui
 	return amount_of(keys, bytes);
 }
 
-struct usage {
-	uint64_t used, left, margin;
-};
-
-/* `reserved` is this worker's share of the reservations. */
-static struct usage usage_of(const struct stats_region *stats, uint32_t worker, enum resource r,
-			     uint64_t reserved)
-{
-	const struct quota_stats *q = &stats->extra[worker].stats.quota;
-	const struct hosted_stats *h = &stats->extra[worker].stats.hosted;
-	uint64_t hosted = amount_of(h->used_keys, h->used_bytes).of[r], used = q->used.of[r];
-	uint64_t tombstones = minus(stats->worker[worker].store_keys, q->used.of[RESOURCE_KEYS]);
-	int64_t spare = r == RESOURCE_KEYS     ? h->spare_keys
-			: r == RESOURCE_MEMORY ? h->spare_bytes
-					       : h->spare_log_bytes;
-	struct usage u = { .used = minus(used, hosted) };
-
-	/*
-	 * Raft may keep tombstones until the cluster is full, so they count as free. Only when keys
-	 * are short and none is reserved does it collect them before the margin.
-	 */
-	uint64_t collectable = r != RESOURCE_KEYS ? tombstones * TOMBSTONE_BYTES
-			       : reserved != 0	  ? tombstones
-						  : 0;
-
-	if (r == RESOURCE_KEYS)
-		used += tombstones;
-	if (reserved == 0)
-		u.left = minus(q->limit.of[r] + collectable, used);
-	else
-		u.left =
-			minus((uint64_t)max_i64(spare, 0) + collectable, max_u64(reserved, hosted));
-	u.margin = (u.used + u.left) / MARGIN_SHARE;
-	return u;
-}
-
 void local_space_measure(const struct stats_region *stats, uint32_t gateways,
 			 struct backend_facts *facts)
 {
@@ -88,16 +51,10 @@ void local_space_measure(const struct stats_region *stats, uint32_t gateways,
 		if (extra->quota.limit.of[RESOURCE_KEYS] == 0) /* a witness, or still starting */
 			least->gateways = 0;
 		for (enum resource r = 0; r < RESOURCE_COUNT; r++) {
-			struct usage u = usage_of(stats, w, r, reserved.of[r] * own / shards);
+			struct client_space u = client_space_of(extra, stats->worker[w].store_keys,
+								r, reserved.of[r] * own / shards);
 
-			if (w == 0 || u.left + least->margin.of[r] < least->free.of[r] + u.margin) {
-				least->free.of[r] = u.left;
-				least->margin.of[r] = u.margin;
-			}
-			if (r != RESOURCE_MEMORY)
-				continue;
-			facts->store_bytes += u.used;
-			facts->store_bytes_limit += u.used + u.left - u.margin;
+			margin_add_worker(facts, r, u.used, u.left, 1);
 		}
 	}
 }

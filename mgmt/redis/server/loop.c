@@ -142,6 +142,8 @@ int loop_open_all(struct loops *all, const struct config *config, const struct s
 		l->gateway.settings = *settings;
 		read_clocks(&l->gateway.alarms);
 		gateway_init(&l->gateway, &l->backend, seed);
+		remote_space_init(&l->remote_space, &l->gateway.queues);
+		l->backend.remote_space = &l->remote_space;
 		clients_init(&l->clients, &l->gateway, l->poll, (uint32_t)config->redis_threads);
 		group_join(&all->group, &l->gateway);
 	}

@@ -21,6 +21,7 @@
 struct loop {
 	_Alignas(THREAD_LINE_BYTES) struct gateway gateway;
 	struct backend backend;
+	struct remote_space remote_space;
 	struct clients clients;
 	struct reporter reporter;
 	struct loops *all;

@@ -68,6 +68,15 @@ static void log_keyspace_subscriber(void)
 			  "gateway does not send; use a hosted database with --keyspace-events\"");
 }
 
+static uint64_t limits_reached(struct gateway *g)
+{
+	const struct backend_space space = backend_facts(g->queues.backend, 0).space;
+
+	if (g->settings.maxmemory != 0 && gateway_used_bytes(g) > g->settings.maxmemory)
+		return REDIS_REPORT_AT_MAXMEMORY;
+	return margin_is_reached(&space) ? REDIS_REPORT_AT_MARGIN : 0;
+}
+
 static void publish(struct alarm *t)
 {
 	struct reporter *r = CONTAINER(t, struct reporter, alarm);
@@ -93,6 +102,7 @@ static void publish(struct alarm *t)
 		.split_recently =
 			g->split_ns != 0 && g->alarms.now_ns - g->split_ns <
 						    ALARM_MS * 60000 * REDIS_REPORT_RECENT_MINUTES,
+		.limits = limits_reached(g),
 		.open_users = g->acl.open_users,
 		.direct_reads = g->count.direct[BACKEND_DIRECT_OK],
 		.direct_changing = g->count.direct[BACKEND_DIRECT_CHANGING],

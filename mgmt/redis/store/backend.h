@@ -92,6 +92,8 @@ struct backend_space {
 	struct space_amount free;   /* until the cluster is full */
 	struct space_amount margin; /* the part that gateways leave to other clients */
 	uint32_t gateways;	    /* threads in the cluster; 0 if the figures are unknown */
+	uint32_t measured;	    /* bitmap of the resources that have figures */
+	uint64_t measured_ns; /* when they were requested from another node; 0 if they are local */
 };
 
 struct backend_facts {

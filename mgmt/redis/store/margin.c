@@ -34,7 +34,7 @@ void margin_add(struct margin_claim *c, const struct item *item, size_t name_byt
 	c->adds_data = true;
 }
 
-static bool is_at_margin(const struct backend_space *space)
+bool margin_is_reached(const struct backend_space *space)
 {
 	for (enum resource r = 0; r < RESOURCE_COUNT; r++)
 		if (space->gateways != 0 && space->free.of[r] <= space->margin.of[r])
@@ -46,17 +46,19 @@ static bool is_at_margin(const struct backend_space *space)
 static void sample(struct margin *m, struct backend *b, uint64_t now_ns)
 {
 	const size_t last = ARRAY_LEN(m->ended) - 1;
+	const struct backend_space space = backend_facts(b, 0).space;
 
+	m->sampled_ns = now_ns;
+	if (space.measured_ns != 0 && space.measured_ns == m->space.measured_ns)
+		return;
 	m->pending.keys -= m->ended[last].keys;
 	m->pending.bytes -= m->ended[last].bytes;
 	memmove(m->ended + 1, m->ended, last * sizeof(*m->ended));
 	m->ended[0] = (struct margin_sum) { 0 };
-	m->sampled_ns = now_ns;
-	const struct backend_space space = backend_facts(b, 0).space;
-
 	if (space.gateways != 0)
 		m->known_ns = now_ns;
-	if (space.gateways != 0 || !is_at_margin(&m->space) || now_ns - m->known_ns >= STALE_NS)
+	if (space.gateways != 0 || !margin_is_reached(&m->space) ||
+	    now_ns - m->known_ns >= STALE_NS)
 		m->space = space;
 }
 

@@ -35,6 +35,27 @@ enum margin_verdict {
 	MARGIN_REFUSED,
 };
 
+/* Adds a worker's figures to facts that started as zeros. Call it `times` times for that worker. */
+static inline void margin_add_worker(struct backend_facts *facts, enum resource r, uint64_t used,
+				     uint64_t left, uint64_t times)
+{
+	struct backend_space *least = &facts->space;
+	uint64_t margin = (used + left) / MARGIN_SHARE;
+
+	if (!(least->measured >> r & 1) ||
+	    left + least->margin.of[r] < least->free.of[r] + margin) {
+		least->free.of[r] = left;
+		least->margin.of[r] = margin;
+	}
+	least->measured |= 1u << r;
+	if (r != RESOURCE_MEMORY)
+		return;
+	facts->store_bytes += used / times;
+	facts->store_bytes_limit += (used + left - margin) / times;
+}
+
+bool margin_is_reached(const struct backend_space *space);
+
 /* Adds the write of a changed item to a claim. old_bytes is the size of its value, if it was read.
  */
 void margin_add(struct margin_claim *c, const struct item *item, size_t name_bytes,

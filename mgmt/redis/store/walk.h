@@ -29,11 +29,11 @@ struct walk {
 	uint16_t shard;		 /* the shard of the current page */
 	bool shard_started;	 /* the page starts, or restarts, its shard */
 
-	uint64_t bookmark; /* from which the walk has resumed, or 0 */
+	uint64_t bookmark;  /* from which the walk has resumed, or 0 */
 	uint64_t keys_left; /* then it reverts to slot order, which ends however fast keys appear */
-	uint64_t resumes; /* the client's cursor until its node responds, then 0 */
-	bool lost;	  /* the node did not respond, so any node may be used */
-	bool learns;	  /* the request in flight only discovers the shard count */
+	uint64_t resumes;   /* the client's cursor until its node responds, then 0 */
+	bool lost;	    /* the node did not respond, so any node may be used */
+	bool learns;	    /* the request in flight only discovers the shard count */
 	uint64_t began_ns;
 	struct backend_waiter waiter;
 	struct alarm pause;

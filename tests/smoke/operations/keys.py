@@ -184,6 +184,9 @@ def on_record(lab):
     env["CAIRN_TEST_FORCED"] = VIEWER
     lab.error("CAIRN-0905", 4, "--host", "there", "kv", "put", "a key", "x", env=env)
     expect(lab.there("kv", "get", "a key", code=0, env=env).out == "new\n", "a viewer reads")
+    expect(lab.there("redis", "GET", "a key", code=0, env=env).out == "new\n", "a Redis read")
+    for words in ("getdel", "a key"), ("acl", "list"), ("config", "set", "maxmemory", 1):
+        lab.error("CAIRN-0905", 4, "--host", "there", "redis", *words, env=env)
     lab.there("cluster", "verify", code=0, env=env)
 
 

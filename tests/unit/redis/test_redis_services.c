@@ -80,7 +80,7 @@ static void set_free(enum resource resource, uint64_t amount)
 {
 	rig->space = (struct backend_space) { { { 1u << 30, 1u << 30, 1u << 30 } },
 					      { { 1000, 1000, 1000 } },
-					      RIG_GATEWAYS };
+					      .gateways = RIG_GATEWAYS };
 	rig->space.free.of[resource] = amount;
 	rig_run(rig, 10);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * FLUSHDB and FLUSHALL, which delete the keys that the user may write. A flush never deletes a write
- * that follows its first visible effect, and no edit carries a key's old contents past it.
+ * FLUSHDB and FLUSHALL, which delete the keys that the user may write. A flush never deletes a
+ * write that follows its first visible effect, and no edit carries a key's old contents past it.
  *
  * A small flush is one transaction. A large one stops all edits (store/flush_lease.h), records the
  * version of every key, and then deletes the keys that still have those versions.

@@ -6,10 +6,10 @@
 #include "mgmt/redis/store/walk.h"
 #include "replication/core/database.h"
 
-#define COUNT_DEFAULT 10
-#define PAGES_MIN     64     /* SCAN reads this many pages before returning fewer than COUNT keys */
-#define FLUSH_BATCH   256u   /* deletes that start together, so that they share log writes */
-#define FLUSH_WINDOW  512u   /* FLUSHDB stops scanning while this many deletes are unfinished */
+#define COUNT_DEFAULT	    10
+#define PAGES_MIN	    64 /* SCAN reads this many pages before returning fewer than COUNT keys */
+#define FLUSH_BATCH	    256u /* deletes that start together, so that they share log writes */
+#define FLUSH_WINDOW	    512u /* FLUSHDB stops scanning while this many deletes are unfinished */
 #define TASK_NAME_BYTES_MAX (256u << 10) /* of all keys that keyspace_collect() takes */
 
 _Static_assert(CALL_DATABASES == DATABASE_COUNT, "the nodes count each database");
@@ -220,8 +220,7 @@ static bool is_wanted(const struct search *s, struct text key)
 {
 	const struct user *user = request_user(s->request);
 
-	return text_matches(s->pattern, key) && user &&
-	       user_may_use(user, key, s->pass != NULL);
+	return text_matches(s->pattern, key) && user && user_may_use(user, key, s->pass != NULL);
 }
 
 static size_t candidate_run(struct job *j, struct item *item)
@@ -297,7 +296,7 @@ static void visit(struct search *s, const struct scan_item *item)
 
 	*m = (struct candidate) { .job = { .run = candidate_run, .done = candidate_done },
 				  .search = s,
-.db = key.db,
+				  .db = key.db,
 				  .name = { m->name_data, name.bytes } };
 	m->job.needs_version = s->purpose >= FOR_VERSIONS;
 	memcpy(m->name_data, name.data, name.bytes);
