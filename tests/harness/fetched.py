@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""fetched.py: other people's programs and tests, from where this machine has its packages. They are
-kept beside the build folder, and never installed."""
+"""Downloads third-party programs and tests from this machine's package sources. They are cached
+next to the build directory, and never installed."""
 import glob
 import os
 import re
@@ -18,7 +18,7 @@ def run(command, folder):
 
 
 def once(build, name, make):
-    """The folder of that name, which make(folder) has filled."""
+    """Returns the cached directory of that name, which make(folder) fills on first use."""
     cache = os.path.join(os.path.dirname(os.path.abspath(build)), "fetched")
     folder = os.path.join(cache, name)
     if not os.path.exists(folder):
@@ -34,7 +34,7 @@ def once(build, name, make):
 
 
 def mirror():
-    """The first of this machine's sources that has Debian 12 itself."""
+    """Returns the first apt source that provides Debian 12."""
     for path in ["/etc/apt/sources.list", *sorted(glob.glob("/etc/apt/sources.list.d/*"))]:
         if os.path.isfile(path):
             with open(path) as f:
@@ -89,7 +89,7 @@ def source(build, package, suite):
 
 
 def npm(build, name, packages):
-    """A folder in which Node finds these packages."""
+    """Returns a directory in which Node.js finds these packages."""
     return once(build, name, lambda folder: run(
         ["npm", "install", "--prefix", folder, "--ignore-scripts", "--legacy-peer-deps",
          "--no-audit", "--no-fund", *packages], folder))
@@ -107,7 +107,7 @@ def redis_py(build):
 
 
 def redis_server(folder):
-    """redis-tools has the server, too: it goes by the name that it is called by."""
+    """redis-tools includes the server, whose mode depends on its program name."""
     path = os.path.join(folder, "redis-server")
     if not os.path.exists(path):
         os.symlink(shutil.which("redis-check-rdb"), path)

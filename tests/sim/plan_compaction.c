@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Seeds in which the logs are full. What is small in others is so here, too, but for the timers. */
+/* Plans seeds with full logs. All limits but the timers are as small as in other seeds. */
 #include "replication/core/step.h"
 #include "replication/core/transfer/pieces.h"
 #include "tests/sim/plan.h"
@@ -9,16 +9,16 @@
 #define US 1000ull
 #define MS 1000000ull
 
-#define SPARE_SEGMENTS	3u /* of a log, that what counts may not take */
+#define SPARE_SEGMENTS	3u /* of a log, which live data may not use */
 #define LOG_BYTES_MAX	(16ull << 20)
 #define LOG_BYTES_TURNS (4ull << 20)
-#define VALUE_SHARE	16u	       /* of a log: the largest power of two in it may be a value */
-#define WRITTEN_MAX	(120ull << 20) /* at all nodes together: that is what a seed costs */
+#define VALUE_SHARE	16u	       /* of a log; bounds the size of a value */
+#define WRITTEN_MAX	(120ull << 20) /* over all nodes; bounds a seed's cost */
 #define ROUNDS_A_LEASE	20u
 #define KEY_BYTES_USUAL 5u
-#define TURNS		250000 /* ppm of seeds in which all that there is changes */
+#define TURNS		250000 /* ppm of seeds that replace all keys */
 
-/* record_bytes_of: what a value takes in a log, with its key. */
+/* Returns the log space of a value and its key. */
 static uint64_t record_bytes_of(uint32_t value_bytes)
 {
 	uint64_t small = RECORD_HEAD_BYTES + round_up(KEY_BYTES_USUAL + value_bytes, 8);
@@ -49,7 +49,7 @@ static void draw_logs(struct plan *p, struct rng *r, bool hard)
 		p->log_bytes -= p->segment_bytes;
 }
 
-/* draw_values: the more are under way at once, the smaller they are. */
+/* Values are smaller when more of them are in flight. */
 static void draw_values(struct plan *p, struct rng *r)
 {
 	uint64_t most = SIM_BALLAST_LARGE_MAX;
@@ -66,8 +66,8 @@ static void draw_values(struct plan *p, struct rng *r)
 }
 
 /*
- * fill: so many keys that they take this part of the log that has the most shards. Then so many
- * writes that the logs go round some times; the fuller they are, the fewer that takes.
+ * Chooses enough keys to fill this share of the log with the most shards, and enough writes to wrap
+ * the logs several times. Fuller logs need fewer writes.
  */
 static void fill(struct plan *p, struct rng *r, uint64_t seed, bool hard)
 {
@@ -92,8 +92,8 @@ static void fill(struct plan *p, struct rng *r, uint64_t seed, bool hard)
 }
 
 /*
- * slow_rounds: a worker that shares its core with others comes round late: so much has come in by
- * then that what the log moves must keep up with it. Timers are such that this is no fault.
+ * A worker that shares its core polls rarely, and compaction must keep up with the resulting
+ * bursts. The timers tolerate these delays.
  */
 static void slow_rounds(struct plan *p, uint64_t gap_ns)
 {
@@ -121,17 +121,14 @@ static void slow_rounds(struct plan *p, uint64_t gap_ns)
 	v->slow_floor_ns += 5 * gap_ns;
 }
 
-/*
- * stay_away: who comes back finds that all it had made way for other keys, which do not fit beside
- * that.
- */
+/* A returning node finds all its keys replaced by others, and both sets do not fit together. */
 static void stay_away(struct plan *p, uint64_t length_ns)
 {
 	p->crash.every_ns = 2 * length_ns;
 	p->crash.length_ns = 3 * length_ns;
 }
 
-/* hard: all that is known to make it hard for a log to move what counts in time. */
+/* `hard` combines all conditions that are known to delay compaction. */
 static void enlarge(struct plan *p, uint64_t seed, struct rng *r)
 {
 	uint64_t length_ns = max_u64(p->safety_ns, 100 * MS);
@@ -144,7 +141,7 @@ static void enlarge(struct plan *p, uint64_t seed, struct rng *r)
 	fill(p, r, seed, hard);
 	slow_rounds(p, hard ? 200 * US : RNG_PICK(r, 0, 50 * US, 200 * US));
 	p->disk.latency_tail_ns = min_u64(p->disk.latency_tail_ns, 80 * US);
-	p->worker.join_bytes_per_s *= 100; /* there is so much more to copy */
+	p->worker.join_bytes_per_s *= 100; /* state transfers are much larger */
 	p->worker.join_places *= 20;
 	p->worker.scan_keys *= 32;
 	p->worker.sweep_ns = 0; /* a slow sweep of so many keys would outlast the seed */
@@ -155,7 +152,7 @@ static void enlarge(struct plan *p, uint64_t seed, struct rng *r)
 	p->worker.held_max = 4 * p->worker.ops_max;
 	p->ballast_burst = (uint32_t)max_u64(p->ballast_again / RNG_PICK(r, 1, 3, 10), 1);
 	p->ballast_every_ns = length_ns / (p->ballast_again / p->ballast_burst + 1);
-	/* It takes a while to read such a log: who starts again and again never gets to work. */
+	/* Recovery of such a log is slow, so frequent crashes would prevent any progress. */
 	if (p->crash.every_ns != 0)
 		p->crash.every_ns = max_u64(p->crash.every_ns, length_ns / RNG_PICK(r, 3, 10));
 	p->crash_again_ppm = (uint32_t)RNG_PICK(r, 0, 200000, 600000);

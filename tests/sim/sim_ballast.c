@@ -13,22 +13,22 @@
 #include "storage/body.h"
 #include "tests/sim/sim.h"
 
-#define STREAM	      14u	   /* of chance, for what is done when */
-#define VALUES	      (1ull << 60) /* from here on each write has one of its own */
-#define OPEN_MAX      6u /* a key with so many writes of unknown outcome rests from then on */
+#define STREAM	      14u	   /* random stream for the schedule */
+#define VALUES	      (1ull << 60) /* first of the per-write random streams */
+#define OPEN_MAX      6u	   /* unknown outcomes after which a key is retired */
 #define SERVICE_BYTES (MEMBERSHIP_ACTIONS_MAX * RECORD_BYTES_MAX) /* the view service, at most */
 #define TRIES	      8u
 #define RETRY_NS      200000ull
-#define PATIENCE      10u /* times that of others: so much is under way */
-#define DELETED_OF    10u /* writes, one deletes */
+#define PATIENCE      10u /* multiplies the timeout, for the deep queues */
+#define DELETED_OF    10u /* one in this many writes is a delete */
 #define SMALL_LEAST   16u /* a value begins with its key and number */
 #define SMALL_COMMON  (VALUE_BYTES_MAX - 48u)
 
 /* Writes of a key are numbered from 1 on. */
 struct ballast_key {
 	uint32_t begun;
-	uint32_t acked;		 /* the newest that has taken effect; 0: none */
-	uint32_t open[OPEN_MAX]; /* those that may have, or may yet */
+	uint32_t acked;		 /* the newest applied write, or 0 */
+	uint32_t open[OPEN_MAX]; /* writes with an unknown outcome */
 	uint32_t open_count;
 	bool busy;
 };
@@ -36,7 +36,7 @@ struct ballast_key {
 struct ballast_slot {
 	uint64_t due_ns;
 	uint64_t submitted_ns;
-	uint32_t key; /* that it works on, or SIM_NONE */
+	uint32_t key; /* the current key, or SIM_NONE */
 };
 
 struct sim_ballast {
@@ -44,11 +44,11 @@ struct sim_ballast {
 	uint32_t first;		       /* keys whose first write has started */
 	uint32_t again;		       /* writes of keys that have been written before */
 	uint32_t active;	       /* slots with a key */
-	uint64_t burst_ns;	       /* the next one does not begin before */
+	uint64_t burst_ns;	       /* earliest start of the next burst */
 	uint64_t short_ns[SHARDS_MAX]; /* by shard: when a refusal was last justified */
 	struct ballast_key key[SIM_BALLAST_MAX];
 	struct ballast_slot slot[SIM_CLIENTS_MAX][SIM_BALLAST_SLOTS_MAX];
-	uint8_t body[SIM_CLIENTS_MAX][SIM_BALLAST_LARGE_MAX]; /* each slot has its part */
+	uint8_t body[SIM_CLIENTS_MAX][SIM_BALLAST_LARGE_MAX]; /* divided among the slots */
 };
 
 struct sim_ballast *sim_ballast_create(void)
@@ -111,7 +111,7 @@ static bool is_delete(const struct sim *s, uint32_t key, uint32_t number)
 	return number > 1 && rng_mix(chance_of(s->seed, key, number).state) % DELETED_OF == 0;
 }
 
-/* Most are as large as fits a message: they fill a log with the least work. */
+/* Most values fill a message, which fills the log with the least work. */
 static uint32_t draw_bytes(const struct plan *p, struct rng *r)
 {
 	if (rng_chance(r, p->ballast_large_ppm))
@@ -128,7 +128,7 @@ uint32_t sim_ballast_bytes(const struct plan *plan, uint64_t seed, uint32_t key,
 	return draw_bytes(plan, &r);
 }
 
-/* value_of: into out, which has room for the largest; returns its length. */
+/* Returns the value's length. `out` must fit the largest value. */
 static uint32_t value_of(const struct sim *s, uint32_t key, uint32_t number, uint8_t *out)
 {
 	struct rng r = chance_of(s->seed, key, number);
@@ -146,7 +146,7 @@ static uint32_t value_of(const struct sim *s, uint32_t key, uint32_t number, uin
 
 /* ---- clients --------------------------------------------------------------------------------- */
 
-/* draw_again: a key that has been written before, and nobody works on; SIM_NONE: none was found. */
+/* Returns an idle key that has been written before, or SIM_NONE. */
 static uint32_t draw_again(struct sim *s)
 {
 	for (uint32_t i = 0; i < TRIES; i++) {
@@ -161,7 +161,7 @@ static uint32_t draw_again(struct sim *s)
 	return SIM_NONE;
 }
 
-/* take_key: what the slot works on next. */
+/* Chooses the slot's next key. */
 static void take_key(struct sim *s, struct ballast_slot *slot)
 {
 	struct sim_ballast *b = s->ballast;
@@ -183,7 +183,7 @@ static uint8_t draw_server(struct sim *s)
 {
 	uint8_t node = (uint8_t)rng_below(&s->ballast->rng, s->plan.nodes);
 
-	/* Who waits for the node that is to return would write less, and make it easy. */
+	/* Waiting for the returning node would reduce the load that it must catch up with. */
 	if (s->plan.return_ns != 0 && (!s->node[node].up || s->node[node].incarnation > 1))
 		return (uint8_t)((node + 1) % s->plan.nodes);
 	return sim_view_holds(s, node) ? node : (uint8_t)((node + 1) % s->plan.nodes);
@@ -271,7 +271,7 @@ bool sim_ballast_over(const struct sim *s)
 	return b->first == s->plan.ballast && b->again == s->plan.ballast_again && b->active == 0;
 }
 
-/* told: what the log must hold besides keys and values: of the view service, and of clients. */
+/* Returns the log space for the view service's records and client sessions. */
 static uint64_t told(struct worker *w, const struct plan *p)
 {
 	uint64_t bytes = 0;
@@ -293,9 +293,8 @@ static bool remembers_shortage(const struct sim *s, const struct replica *r)
 }
 
 /*
- * has_room_at: less than half of what there may be is in the store, and in the log, of the worker:
- * values of which nobody knows any more also count here, as they do there. Each node leaves room
- * for what all may have begun.
+ * Returns whether the worker's store and log are less than half full, including unreferenced
+ * values. Each node reserves space for the updates in flight at all nodes.
  */
 static bool has_room_at(const struct sim *s, struct worker *w)
 {
@@ -317,7 +316,7 @@ static bool has_room(const struct sim *s, uint16_t shard)
 		struct worker *w = s->node[n].worker[shard % sim_workers(s, n)].worker;
 
 		if (!sim_node_holds(s, n))
-			return false; /* perhaps that one had none */
+			return false; /* that node may have been full */
 		if (remembers_shortage(s, worker_replica(w, shard)) || !has_room_at(s, w))
 			return false;
 	}
@@ -425,14 +424,14 @@ void sim_ballast_done(struct sim *s, const struct client_completion *done)
 	b->active--;
 }
 
-/* ---- when all is quiet ----------------------------------------------------------------------- */
+/* ---- final checks ---------------------------------------------------------------------------- */
 
 static bool is_there(const struct entry *e)
 {
 	return e && e->version != 0 && !(e->flags & ENTRY_TOMBSTONE);
 }
 
-/* holds: the entry has this value, also if it is large. */
+/* Returns whether the entry has this value, which may be large. */
 static bool holds(struct worker *w, const struct entry *e, const uint8_t *value, uint32_t bytes)
 {
 	const struct bodies *bodies = store_bodies(worker_store(w));
@@ -453,11 +452,11 @@ static bool holds(struct worker *w, const struct entry *e, const uint8_t *value,
 	return true;
 }
 
-/* is_right: what the key has at a node is what one of the writes made of it that may have. */
+/* Returns whether the node's value is that of a write that may have taken effect. */
 static bool is_right(struct sim *s, struct worker *w, uint32_t key, const struct entry *e)
 {
 	const struct ballast_key *k = &s->ballast->key[key];
-	uint8_t *value = s->ballast->body[0]; /* nobody writes any more */
+	uint8_t *value = s->ballast->body[0]; /* all writes have ended */
 
 	if (!is_there(e) && k->acked == 0)
 		return true;

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The worst night, and what must hold after it:
+ * Runs a disaster, and checks these properties:
  *
- * - Without unsafe recovery nothing that was acknowledged disappears from the disks that are left,
- *   and no answer of their cluster is older than what was acknowledged before the question.
- * - With it, the same holds for what the disks had that it was done to; and a node on which it is
- *   not finished does not run.
- * - Once faults are over, a cluster that can serve does: a majority of the old disks is there, or
- *   all that were recovered.
+ * - Without unsafe recovery, no acknowledged write disappears from the surviving disks, and their
+ *   cluster returns no stale value.
+ * - With it, the same holds for the contents of the recovered disks, and a node whose recovery is
+ *   incomplete does not run.
+ * - After the faults, the cluster serves if it has a majority of the old disks or all recovered
+ *   ones.
  */
 #include "tests/sim/sim.h"
 
@@ -16,7 +16,7 @@
 #define HEARD_ELECTIONS 5u
 #define BOUND_NS	9000000000ull /* as for a whole cluster (sim.c) */
 
-/* What a start finds on the disks. */
+/* The contents of the disks at startup. */
 struct remains {
 	uint32_t nodes; /* bitmap */
 	struct op_ts held[SIM_NODES_MAX][SIM_KEYS_MAX];
@@ -51,10 +51,10 @@ enum sim_line sim_disaster_line(struct sim *s, uint8_t machine)
 
 	if (disaster.machine[machine].has_old)
 		return line;
-	/* It may have been told of a cluster that does without it. */
+	/* The cluster that it has learned of may not include it. */
 	if (state->node[s->node[machine].number].disk_id != s->service.node[machine].disk_id)
 		return SIM_LINE_NEW;
-	/* A witness that had heard of nothing may found with new disks. */
+	/* A witness without any state may bootstrap a cluster with new disks. */
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (!s->node[n].witness && state->node[n].disk_id != 0 &&
 		    state->node[n].disk_id == disaster.old_disk[n])
@@ -62,7 +62,7 @@ enum sim_line sim_disaster_line(struct sim *s, uint8_t machine)
 	return SIM_LINE_NEW;
 }
 
-/* is_alone: no other machine says that it is the node of that number: frames find the old one. */
+/* Returns whether no other machine claims this node ID, so that frames reach the old one. */
 static bool is_alone(const struct sim *s, uint8_t number)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
@@ -72,22 +72,21 @@ static bool is_alone(const struct sim *s, uint8_t number)
 }
 
 /*
- * has_heard: for so long, or longer, the machine has been there beside an old disk with data, and
- * nothing between them was cut.
+ * Returns whether the machine has been connected to an old disk with data for at least this long.
  */
 static bool has_heard(const struct sim *s, uint8_t machine, uint64_t long_ns)
 {
-	/* An old disk believes no new one that speaks from the address of another number. */
+	/* An old node ignores a new one that uses the address of another node ID. */
 	if (s->node[machine].number != machine)
 		return false;
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		uint64_t ready_ns = max_u64(s->node[n].ready_ns, s->node[machine].ready_ns);
-		/* Where the others are a node looks up when it keeps house. */
+		/* A node updates its peers' addresses at housekeeping. */
 		uint64_t since_ns =
 			max_u64(ready_ns + s->plan.worker.housekeeping_ns + s->plan.worker.lazy_ns,
 				disaster.cut_ns);
 
-		/* One that its configuration does not name it cannot ask. */
+		/* It cannot query a node that its configuration lacks. */
 		if (!s->node[machine].first || s->node[machine].first->node[n].want == WANT_NONE)
 			continue;
 		if (n != machine && disaster.machine[n].has_old && s->node[n].up &&
@@ -99,8 +98,8 @@ static bool has_heard(const struct sim *s, uint8_t machine, uint64_t long_ns)
 }
 
 /*
- * sim_disaster_state: who is to found waits when it hears a disk with data: others may only do it
- * without it, if they are enough.
+ * An initial member that reaches a disk with data must not bootstrap. The other members may do so
+ * only if they suffice without it.
  */
 void sim_disaster_state(struct sim *s, uint8_t machine, const struct membership_state *state)
 {
@@ -122,7 +121,7 @@ void sim_disaster_state(struct sim *s, uint8_t machine, const struct membership_
 			sim_disaster_fail(s, "machine %u bootstraps without founder %u", machine,
 					  n);
 	}
-	/* An old disk may know no better, either: its node was away when there was a cluster. */
+	/* An old disk may lack state too, if its node was down while the cluster existed. */
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		others += !(disaster.machine[n].has_old && s->service.node[n].has_heard) &&
 			  s->node[n].up && s->node[n].cluster == SIM_CLUSTER &&
@@ -134,9 +133,9 @@ void sim_disaster_state(struct sim *s, uint8_t machine, const struct membership_
 		sim_disaster_fail(s, "machine %u founds, and has long heard of old data", machine);
 }
 
-/* ---- the evening ----------------------------------------------------------------------------- */
+/* ---- staggered shutdown ---------------------------------------------------------------------- */
 
-/* remember: the newest state that a node knows, and who votes by the longest log. */
+/* Records the newest known state, and the voters according to the longest log. */
 static void remember(struct sim *s)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
@@ -160,7 +159,7 @@ static uint32_t running(const struct sim *s)
 	return set;
 }
 
-/* evening: clients go on; some nodes go down, one after the other, and miss the rest of it. */
+/* Clients continue while some nodes stop, one after another, and miss the later writes. */
 static void evening(struct sim *s)
 {
 	struct rng *r = &disaster.rng;
@@ -188,9 +187,9 @@ static void evening(struct sim *s)
 	s->disasters.all_at_once += falls == 0;
 }
 
-/* ---- looking --------------------------------------------------------------------------------- */
+/* ---- inspection ------------------------------------------------------------------------------ */
 
-/* look: each of these starts by itself, for a moment; nobody hears anybody. */
+/* Starts each of these machines briefly and in isolation. */
 static void look(struct sim *s, struct remains *r)
 {
 	for (uint8_t n = 0; n < s->plan.nodes && !s->violated; n++) {
@@ -207,9 +206,9 @@ static void look(struct sim *s, struct remains *r)
 	}
 }
 
-/* ---- the night ------------------------------------------------------------------------------- */
+/* ---- disk loss and recovery ------------------------------------------------------------------ */
 
-/* write_down: who sets machines up again writes where the others are today into all of them. */
+/* The operator writes the current addresses into every machine's configuration. */
 static void write_down(struct sim *s)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
@@ -220,7 +219,7 @@ static void write_down(struct sim *s)
 	s->plan.service.move_ppm = 0;
 }
 
-/* strike: disks are lost, and good ones given up; not all that hold data. */
+/* Loses or discards disks, but keeps at least one with data. */
 static uint32_t strike(struct sim *s)
 {
 	struct rng *r = &disaster.rng;
@@ -240,7 +239,7 @@ static uint32_t strike(struct sim *s)
 	return lost;
 }
 
-/* recover: what is left, or some of it, by force. What that has is to be kept. */
+/* Applies unsafe recovery to some or all survivors, whose data must then be preserved. */
 static void recover(struct sim *s, uint32_t left)
 {
 	struct rng *r = &disaster.rng;
@@ -252,7 +251,7 @@ static void recover(struct sim *s, uint32_t left)
 	set = set == 0 ? left & -left : set;
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		disaster.machine[n].recovers = has(set, n);
-	/* With hermes others than members copy; one alone goes on with what it has. */
+	/* With Hermes, non-members get a state transfer. A sole survivor keeps its data. */
 	full = raft || (set & (set - 1)) == 0 ? set : set & disaster.last.members;
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		for (uint32_t key = 0; has(full, n) && key < s->plan.keys; key++)
@@ -261,7 +260,7 @@ static void recover(struct sim *s, uint32_t left)
 	sim_machine_recover(s, &disaster);
 }
 
-/* count_stale: disks that lack something that was acknowledged. */
+/* Counts the disks that lack an acknowledged write. */
 static void count_stale(struct sim *s, uint32_t left)
 {
 	const struct op_ts newest = { .version = UINT64_MAX };
@@ -291,7 +290,7 @@ static void night(struct sim *s)
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		if (!has(lost, n))
 			continue;
-		/* It was not lost for ever; but who recovers others by force keeps it out. */
+		/* The disk may return, unless the operator has recovered other nodes. */
 		if (disaster.recovered_id == 0 && rng_chance(r, 200000)) {
 			disaster.machine[n].has_old = true;
 			sim_machine_shelve(s, &disaster, n);
@@ -302,7 +301,7 @@ static void night(struct sim *s)
 		  (unsigned long long)disaster.recovered_id);
 }
 
-/* ---- the morning ----------------------------------------------------------------------------- */
+/* ---- restart under faults -------------------------------------------------------------------- */
 
 static void cut_links(struct sim *s, uint64_t length_ns)
 {
@@ -349,12 +348,12 @@ static void morning(struct sim *s)
 	sim_pass(s, s->now_ns + disaster.spread_ns);
 }
 
-/* ---- noon ------------------------------------------------------------------------------------ */
+/* ---- availability ---------------------------------------------------------------------------- */
 
 /*
- * can_serve: by what the cluster last agreed on: a majority of the voters is there, with the disks
- * that it knows. With hermes one of them was a member to the end; with raft they need no witness,
- * who could only say that they lack something; and who is out of the view has no vote in a shard.
+ * Returns whether a majority of the last agreed voters is present with their registered disks. With
+ * Hermes, one of them must have been a member to the end. With Raft, the majority must not depend
+ * on a witness, which has no data, or on a node outside the view, which has no vote in a shard.
  */
 static bool can_serve(const struct sim *s, uint32_t to_the_end, bool *ret_writes)
 {
@@ -374,7 +373,7 @@ static bool can_serve(const struct sim *s, uint32_t to_the_end, bool *ret_writes
 		seated += there && want == WANT_DATA && has(disaster.last.members, n);
 	}
 	*ret_writes = data >= disaster.last.copies_min;
-	/* Whatever a node finds in its log has to be agreed on again before it is read. */
+	/* Recovered entries must be committed again before they can be read. */
 	if (!*ret_writes || disaster.conf.voters_old != 0)
 		return false;
 	if (sim_is_raft(s))
@@ -382,7 +381,7 @@ static bool can_serve(const struct sim *s, uint32_t to_the_end, bool *ret_writes
 	return here * 2 > voters && members != 0;
 }
 
-/* is_recovered: all that are to go on together do. */
+/* Returns whether all nodes of the unsafe recovery have completed it. */
 static bool is_recovered(const struct sim *s)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
@@ -392,7 +391,7 @@ static bool is_recovered(const struct sim *s)
 	return true;
 }
 
-/* explain: what the machines are about, for people. */
+/* Describes the machines' states for a failure report. */
 static void explain(struct sim *s, char *out, size_t bytes)
 {
 	size_t used = 0;
@@ -451,11 +450,11 @@ static void noon(struct sim *s, uint32_t to_the_end)
 	s->disasters.recovered_served += line == SIM_LINE_RECOVERED;
 }
 
-/* ---- judgement ------------------------------------------------------------------------------- */
+/* ---- verdict --------------------------------------------------------------------------------- */
 
 /*
- * judge: a disk that stayed apart has all that it had; others may be copying from each other, and
- * have it together.
+ * An isolated disk must keep all its data. The others may be in a state transfer, so their union
+ * counts.
  */
 static void judge(struct sim *s, uint32_t set, uint32_t apart)
 {
@@ -491,8 +490,7 @@ static uint32_t who_stays_apart(struct sim *s)
 	return apart;
 }
 
-/* conclude: what is on the old disks now; those that were recovered by force are judged together.
- */
+/* Checks the final contents of the old disks. Recovered disks are checked together. */
 static void conclude(struct sim *s)
 {
 	uint32_t apart = who_stays_apart(s), recovered = 0;

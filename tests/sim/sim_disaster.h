@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sim_disaster.h: what is left after the worst night, after a seed that ended well. Nodes go down
- * one after the other while clients write, then all; disks are lost, and machines formatted in
- * every way that a person can; some survivors are recovered by force, cut short at any write; then
- * all start, in any order, while links and power fail. What must hold: sim_disaster.c.
+ * A disaster that follows a successful seed. Nodes stop one after another while clients write.
+ * Disks are lost, and machines are reformatted in every way that an operator could choose. Some
+ * survivors get an unsafe recovery, which may be interrupted at any write. Then all start in any
+ * order, under link and power failures. sim_disaster.c lists the properties.
  *
- * There may be several clusters now, so all other checks are silent. A *machine* is what was a node
- * of that number; the disk that it has now may be of another number, or cluster.
+ * Several clusters may result, so all other checks are disabled. A *machine* is the former node of
+ * that ID, whose current disk may belong to another node ID or cluster.
  */
 #ifndef CAIRN_TESTS_SIM_SIM_DISASTER_H
 #define CAIRN_TESTS_SIM_SIM_DISASTER_H
@@ -17,7 +17,7 @@
 
 struct sim;
 
-/* What was drawn, and what came of it, summed; for people, and for tests that want so many. */
+/* Totals of the faults and outcomes, for reports and for tests that require a minimum. */
 /* clang-format off */
 #define SIM_DISASTERS(X)                                                                           \
 	X(disasters) X(fell_before) X(stale_disks) X(all_at_once) X(disks_lost) X(good_formatted)  \
@@ -42,51 +42,51 @@ static inline void sim_disasters_add(struct sim_disasters *to, const struct sim_
 #undef SIM_DISASTER
 }
 
-/* Whose data an answer is of. */
+/* The cluster from which a response comes. */
 enum sim_line {
-	SIM_LINE_OLD,	    /* the cluster that was */
-	SIM_LINE_RECOVERED, /* what was made of some of its disks by force */
+	SIM_LINE_OLD,	    /* the original cluster */
+	SIM_LINE_RECOVERED, /* the result of unsafe recovery */
 	SIM_LINE_COUNT,
-	SIM_LINE_NEW = SIM_LINE_COUNT, /* disks that know nothing of it */
+	SIM_LINE_NEW = SIM_LINE_COUNT, /* disks without the original data */
 };
 
 struct sim_machine {
-	bool has_old;	 /* the disk that it had is in it */
-	bool is_kept;	 /* that lies on a shelf */
-	bool is_off;	 /* who recovers others by force keeps it off */
-	bool recovers;	 /* it is one of those */
-	bool left_half;	 /* and was cut short, for now */
-	uint32_t again;	 /* it starts so often once more */
-	uint64_t act_ns; /* then it gets another disk, or its old one, or recovery goes on */
-	struct membership_state first; /* if it founds */
+	bool has_old;		       /* it has its original disk */
+	bool is_kept;		       /* that disk is removed but intact */
+	bool is_off;		       /* kept off because others were recovered */
+	bool recovers;		       /* it gets an unsafe recovery */
+	bool left_half;		       /* which is currently interrupted */
+	uint32_t again;		       /* remaining restarts */
+	uint64_t act_ns;	       /* time of the next disk change or recovery attempt */
+	struct membership_state first; /* for a bootstrap */
 };
 
 struct sim_disaster {
 	struct rng rng;
 	uint64_t spread_ns;    /* in which machines start */
-	uint64_t new_id;       /* of whoever makes another cluster */
+	uint64_t new_id;       /* cluster ID for a separate new cluster */
 	uint64_t recovered_id; /* 0: there was no unsafe recovery */
 	bool together;
-	bool first_day; /* whoever formats machines does it as on the first day */
+	bool first_day; /* machines are formatted as initial members */
 	uint32_t old_disk[NODES_MAX];
-	uint64_t cut_ns;  /* links are whole again */
+	uint64_t cut_ns;  /* when the links are restored */
 	bool has_founded; /* machines with the old id, without the old data */
 	uint64_t view_last;
 	struct raft_conf conf;
-	struct membership_state last; /* newest that the cluster agreed on, that anybody knows */
+	struct membership_state last; /* the newest agreed one that any node knows */
 	struct sim_machine machine[NODES_MAX];
 };
 
-/* sim_disaster: all of it. sim_disaster_line: of the machine, which is up. */
+/* sim_disaster runs the whole scenario. sim_disaster_line needs a running machine. */
 void sim_disaster(struct sim *s);
 enum sim_line sim_disaster_line(struct sim *s, uint8_t machine);
-/* sim_disaster_state: the machine has learnt of another state. */
+/* Reports that the machine has learned of a new state. */
 void sim_disaster_state(struct sim *s, uint8_t machine, const struct membership_state *state);
 void sim_disaster_fail(struct sim *s, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
 
-/* sim_machine.c: disks, starts and stops. _turn: those that are due. _owns: as a start looks. */
-void sim_machines_begin(struct sim_disaster *d); /* _turn is about this one */
+/* sim_machine.c: disks, starts and stops. _turn runs due events; _owns is the startup check. */
+void sim_machines_begin(struct sim_disaster *d); /* sets the disaster for _turn */
 void sim_machine_stop(struct sim *s, uint8_t machine);
 void sim_machine_start(struct sim *s, uint8_t machine);
 void sim_machine_format(struct sim *s, struct sim_disaster *d, uint8_t machine);
@@ -94,12 +94,12 @@ void sim_machine_shelve(struct sim *s, struct sim_disaster *d, uint8_t machine);
 void sim_machine_recover(struct sim *s, struct sim_disaster *d);
 void sim_machines_schedule(struct sim *s, struct sim_disaster *d);
 void sim_machines_turn(struct sim *s);
-void sim_machines_mend(struct sim *s); /* who is down comes back; nothing is to happen any more */
+void sim_machines_mend(struct sim *s); /* restarts all machines, and ends the faults */
 int sim_machine_owns(struct sim *s, uint8_t machine, uint16_t log, const struct superblock *sb);
 
 /*
- * sim_asker.c: one client for each machine reads and writes there. floor: what no answer may be
- * older than. kept: the newest version told to a client that is no newer than this one.
+ * sim_asker.c: one client per machine reads and writes there. `floor` is the oldest version that a
+ * response may have. `kept` is the newest acknowledged version that does not exceed the given one.
  */
 void sim_askers_start(struct sim *s);
 void sim_asker_reset(struct sim *s, uint8_t machine); /* has started */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Machines in a disaster: which disk is in them, how it was formatted, when they run. */
+/* The machines of a disaster: their disks, formatting, starts and stops. */
 #include <errno.h>
 
 #include "tests/sim/sim.h"
@@ -64,7 +64,7 @@ void sim_machine_start(struct sim *s, uint8_t machine)
 
 /* ---- formatting ------------------------------------------------------------------------------ */
 
-/* where_is: the address that whoever sets this machine up writes down for a number; 0: none. */
+/* Returns the address that this machine's configuration has for a node ID, or 0. */
 static uint32_t where_is(const struct sim *s, const struct sim_disaster *d, uint8_t machine,
 			 uint8_t number)
 {
@@ -76,7 +76,7 @@ static uint32_t where_is(const struct sim *s, const struct sim_disaster *d, uint
 	return s->node[number].number == number ? s->move.ip[number] : 0;
 }
 
-/* is_new: a machine that was formatted anew has this number. */
+/* Returns whether a reformatted machine has this node ID. */
 static bool is_new(const struct sim *s, const struct sim_disaster *d, uint8_t number)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
@@ -85,7 +85,7 @@ static bool is_new(const struct sim *s, const struct sim_disaster *d, uint8_t nu
 	return false;
 }
 
-/* write_first: apart: it founds with other new machines only. */
+/* Sets the initial membership. With `apart`, it consists of new machines only. */
 static void write_first(struct sim *s, struct sim_disaster *d, uint8_t machine, bool apart)
 {
 	struct membership_state *first = &d->machine[machine].first;
@@ -111,7 +111,7 @@ static void write_first(struct sim *s, struct sim_disaster *d, uint8_t machine, 
 	s->node[machine].first = first;
 }
 
-/* sim_machine_shelve: its disk is taken out; what is in it from now on is formatted anew. */
+/* Removes the machine's disk. Its replacement will be formatted. */
 void sim_machine_shelve(struct sim *s, struct sim_disaster *d, uint8_t machine)
 {
 	struct sim_node *n = &s->node[machine];
@@ -181,7 +181,7 @@ static struct sim_logs logs_of(const struct sim *s, uint8_t machine)
 	return logs;
 }
 
-/* recover: until it is done; may_end: or given up for now. */
+/* Repeats the recovery until it completes or, with `may_end`, is postponed. */
 static enum sim_recovery recover(struct sim *s, struct sim_disaster *d, uint8_t machine,
 				 bool may_end)
 {
@@ -196,7 +196,7 @@ static enum sim_recovery recover(struct sim *s, struct sim_disaster *d, uint8_t 
 
 		if (rng_chance(&d->rng, 600000))
 			cut.n = (uint32_t)rng_range(&d->rng, 1, WRITES_MAX);
-		cluster = SIM_CLUSTER; /* nobody has changed the configuration yet */
+		cluster = SIM_CLUSTER; /* the configuration is still unchanged */
 		rc = sim_survivor_recover(&logs, d->together, &cut, &cluster);
 		if (rc != SIM_RECOVERY_REFUSED)
 			d->recovered_id = cluster;
@@ -242,9 +242,9 @@ void sim_machine_recover(struct sim *s, struct sim_disaster *d)
 		d->machine[n].is_off = d->machine[n].has_old && !d->machine[n].recovers;
 }
 
-/* ---- what happens when ----------------------------------------------------------------------- */
+/* ---- scheduling ------------------------------------------------------------------------------ */
 
-/* act: another disk, the old one, or the same command once more. */
+/* Inserts a new disk or the original one, or repeats the recovery. */
 static void act(struct sim *s, uint8_t machine)
 {
 	struct sim_machine *m = &night->machine[machine];

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Programs come and go: each client gives way to a new one now and then, with numbers of its own.
- * So nodes meet more of them than their tables hold. None is told EVICTED while some node must know
- * what became of its update (S-KNOWN).
+ * Periodically replaces each client with one that has a new ID, so that the nodes' session tables
+ * overflow. No client may get EVICTED while some node must know its update's outcome (S-KNOWN).
  */
 #include "dataplane/client/core/core_priv.h"
 #include "replication/core/replica_common.h"
 #include "tests/sim/sim.h"
 
-#define EARLIER_NS 5000000ull /* a node tells a little less than it remembers */
+#define EARLIER_NS 5000000ull /* a node understates its retention by this much */
 
 void sim_renew_client(struct sim *s, uint32_t client)
 {
@@ -20,7 +19,7 @@ void sim_renew_client(struct sim *s, uint32_t client)
 	for (uint32_t i = 0; i < c->session_count; i++)
 		if (c->sessions[i].state != SESSION_CLOSED)
 			session_move(c, &c->sessions[i], SESSION_CLOSED);
-	/* Requests go on from where they were: for those who watch it is one client. */
+	/* Request IDs continue, so that the checkers see a single client. */
 	for (uint32_t i = 0; i < c->shards_max; i++)
 		c->shards[i].client = core_random(c);
 	s->client[client].began_ns = s->now_ns;
@@ -42,10 +41,10 @@ uint64_t sim_first_attempt_ns(const struct sim *s, uint32_t client, uint16_t sha
 }
 
 /*
- * cannot_know: what a node tells about its memory counts from when its client hears that: if late,
- * the client cannot be sure of what it first sent at that time. Nor if the node had just forgotten
- * somebody when the session was opened: then it tells nothing. A large table has windows for few of
- * them: without one, newer outcomes take the place of older ones.
+ * Returns whether EVICTED is justified. A node's reported retention counts from when the client
+ * receives it, so a late report may not cover the first transmission. A node that had just evicted
+ * a session reports none. A large table has windows for few sessions, and in the others newer
+ * outcomes replace older ones.
  */
 static bool cannot_know(struct sim *s, uint32_t client, uint8_t node, uint16_t shard,
 			uint64_t first_ns)
@@ -54,7 +53,7 @@ static bool cannot_know(struct sim *s, uint32_t client, uint8_t node, uint16_t s
 	const struct session_table *t = &sim_node_replica(s, node, shard)->sessions;
 	const struct session *opened = session_of(t, c->shards[shard].client);
 
-	if (!opened || first_ns < s->client[client].began_ns) /* who asked has given way */
+	if (!opened || first_ns < s->client[client].began_ns) /* the client has been replaced */
 		return true;
 	if (opened->since_ns < opened->sure_ns + EARLIER_NS || (t->wides != 0 && opened->lost != 0))
 		return true;
@@ -69,15 +68,15 @@ static bool cannot_know(struct sim *s, uint32_t client, uint8_t node, uint16_t s
 }
 
 /*
- * had_no_entry: without one a node cannot tell whether an update without a name was of this key.
- * An answer leaves at the end of a round: an update that came behind it may have made one by then.
+ * Without an entry, a node cannot determine whether an anonymous update concerned this key. A
+ * response leaves at the end of a poll iteration, when a later update may have created the entry.
  */
 static bool had_no_entry(const struct entry *e)
 {
 	return !e || !entry_exists(e) || e->state != HERMES_VALID;
 }
 
-/* clients_since: so many different ones may have been heard of since then. */
+/* Returns an upper bound on the number of distinct clients since that time. */
 static uint32_t clients_since(const struct sim *s, uint64_t ns)
 {
 	uint32_t count = s->plan.clients;
@@ -94,17 +93,17 @@ void sim_renew_evicted(struct sim *s, uint8_t node, uint32_t client, uint32_t ke
 	const struct entry *e = sim_node_entry(s, node, key);
 	uint64_t age_ns = s->now_ns - first_ns;
 
-	/* Its shard has begun only now: what was before it has from its log, or by copy. */
+	/* The shard has just started, so its earlier state is from its log or a transfer. */
 	if (r->now_ns < r->sessions.began_ns + age_ns + EARLIER_NS)
 		return;
-	/* Sessions with something under way make no room: so some more are needed. */
+	/* Sessions with requests in flight cannot be evicted, so allow for them. */
 	if (life == 0 || life != s->node[node].incarnation || !sim_view_member(s, node) ||
 	    s->plan.service.confirmed || s->plan.ballast != 0 ||
 	    2 * clients_since(s, first_ns) > r->sessions.count)
 		return;
 	if (cannot_know(s, client, node, s->key[key].shard, first_ns))
 		return;
-	/* Nobody knows whose an update of this key was; or this node got a copy meanwhile. */
+	/* An update of this key has no known client, or this node has had a state transfer. */
 	if (r->counters.joins != 0 || session_may_be_stray(&r->sessions, e ? e->hash : 0, 0) ||
 	    (had_no_entry(e) && r->sessions.stray_ns != 0))
 		return;

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""disaster_recovery.py BUILD_DIR [PART...]: docs/operations/disaster-recovery.md, followed step by
-step: disks are lost, damaged and formatted anew, logs run full, ports are down. What the nodes say
-has to lead to the right part of the page, and its commands, typed as they stand there, bring back
-every key. Parts are disks, anew, drained, salvage and network."""
+"""disaster_recovery.py BUILD_DIR [PART...]: follows docs/operations/disaster-recovery.md after
+lost, damaged and reformatted disks, full logs and link failures. The nodes' messages must lead to
+the right section, whose unmodified commands must restore every key. The parts are disks, anew,
+drained, salvage and network."""
 import json
 import os
 import re
@@ -22,7 +22,7 @@ KEYS = 60
 
 
 class Page:
-    """{heading: its blocks of commands}; the rows of the table: [what nodes say, where to go]."""
+    """The page's command blocks by heading, and its diagnosis rows as [message, section]."""
 
     def __init__(self):
         self.blocks, self.rows, heading, before = {}, [], "", ""
@@ -40,7 +40,7 @@ class Page:
                 before = line
 
     def row(self, said):
-        """Where the first one goes that fits, and others with the same word or number."""
+        """Returns the sections of the first matching row and of rows with the same code."""
         for says, go in self.rows:
             for word in re.findall(r"[A-Z_]{6,}|\b0\d{3}\b", says.replace("CAIRN-", "")):
                 if re.search(rf"\b{word}\b", said):
@@ -69,7 +69,7 @@ class Night:
                 code=0)
 
     def run(self, text, **env):
-        """In a shell where the page's first commands have been typed."""
+        """Runs commands in a shell that has run the page's preamble."""
         first = fill(PAGE.blocks[FIRST][0], {
             "node0 node1 node2": names(self.nodes), "name=cairn": "name=lab",
             "engine=hermes": f"engine={ENGINE}", "CONTEXT=cairn": f"CONTEXT={self.context}"})
@@ -78,7 +78,7 @@ class Night:
                               env=dict(self.env, **env), check=False)
 
     def type(self, heading, block=0, words=None, **env):
-        """A block of the page, with the operator's own words in place of the page's."""
+        """Runs a block of the page, with its placeholders replaced."""
         text = fill(PAGE.blocks[heading][block], words or {})
         self.typed.add((heading, block))
         done = self.run(self.left + text, **env)
@@ -86,7 +86,7 @@ class Night:
         return done.stdout
 
     def leads(self, heading):
-        """What nodes say leads to that part of the page, or to these words."""
+        """Checks that the nodes' messages lead to this section or text."""
         self.type("Diagnosis")
 
         def row():
@@ -128,7 +128,7 @@ def write(night, text):
 
 
 def has_all(night, *nodes):
-    """Each of them gives back what was acknowledged."""
+    """Checks that each node returns all acknowledged writes."""
     for node in nodes:
         def whole():
             done = night.run(f"ssh root@node{node} cairnctl kv export key --node {node}")
@@ -147,7 +147,7 @@ def new_disk(night, node):
 
 
 def all_well(night):
-    """Of three data nodes."""
+    """Uses three data nodes."""
     def well():
         said = night.type("Verifying the cluster")
         return (said.startswith("HEALTHY\n") and
@@ -157,7 +157,7 @@ def all_well(night):
 
 
 def told_id(out):
-    """What recover has printed; None: nothing."""
+    """Returns the cluster ID that recover has printed, or None."""
     ids = set(re.findall("new cluster id: ([0-9a-f]{16})", out))
     expect(len(ids) < 2, f"one cluster: {ids}")
     return ids.pop() if ids else None
@@ -175,7 +175,7 @@ def recover(night, left, **env):
 
 
 def write_id(night, cluster):
-    """Those that are left start with it; the lab itself has to know it, too."""
+    """Starts the survivors with the new ID, and records it in the lab."""
     path = os.path.join(night.lab.dir, "lab.json")
     with open(path) as f:
         text = f.read()
@@ -208,7 +208,7 @@ def one_lost(night):
 
 
 def most_damaged(night):
-    """Two of four are left, and what brings them back is interrupted."""
+    """Two of four nodes survive, and their recovery is interrupted."""
     lab, left = night.lab, (0, 2)
     lab.ctl("lab", "kill", "all", code=0)
     subprocess.run(["cp", "-a", "--sparse=always", data(lab, 1), lab.path("kept")], check=True)
@@ -236,7 +236,7 @@ def going_back(night, old, new):
 
 
 def disks(build):
-    """Of four nodes; with engine raft the last one is a witness."""
+    """Uses four nodes. With the Raft engine, the last is a witness."""
     with Lab(build) as lab:
         lab.up("--nodes", 4, "--wal-bytes", "16MiB", "--keys", 10000,
                *(["--witness"] if RAFT else []))
@@ -249,7 +249,7 @@ def disks(build):
 
 
 def as_on_the_first_day(night, *nodes):
-    """All are down; these are formatted as if there had been no cluster."""
+    """Stops all nodes, and formats these as initial members of a new cluster."""
     night.lab.ctl("lab", "kill", "all", code=0)
     lose(night.lab, *nodes)
     for node in nodes:
@@ -269,7 +269,7 @@ def keep_old_data(night):
 
 
 def give_old_data_up(night):
-    """First its machine stays off, and is not waited for; then it gets a new disk."""
+    """The cluster first resumes without the machine, which then gets a new disk."""
     as_on_the_first_day(night, 1, 2)
     night.run("ssh root@node0 systemctl stop cairn")
     night.type("Nodes were reformatted by mistake")
@@ -291,7 +291,7 @@ def backup_left(night):
 
 
 def full(night):
-    """Until nothing more is stored. Then there is room again, and nothing was lost."""
+    """Fills the cluster, then frees space and checks that nothing was lost."""
     with open(os.path.join(night.desk, "much"), "w") as f:
         f.writelines(f"much{i}\t{'x' * 4000}\n" for i in range(3000))
     expect("NO_SPACE" in night.run("ssh root@node0 cairnctl kv import - < much").stderr, "full")
@@ -302,7 +302,7 @@ def full(night):
 
 
 def anew(build, keep):
-    """Of three nodes."""
+    """Uses three nodes."""
     with Lab(build) as lab:
         lab.up("--wal-bytes", "16MiB", "--keys", 10000)
         night = Night(lab, range(3))
@@ -316,8 +316,9 @@ def anew(build, keep):
 
 
 def drained(build):
-    """Of two data nodes and a witness one is drained, and the other one's disk is lost. The voters
-    are there, but no member of the last view comes back: what the drained one has goes on."""
+    """Of two data nodes and a witness, one data node is drained and the other loses its disk. A
+    majority of voters survives but no member of the last view, so the cluster resumes from the
+    drained node's data."""
     with Lab(build) as lab:
         lab.up("--witness", "--wal-bytes", "16MiB", "--keys", 10000)
         night = Night(lab, range(3))
@@ -368,7 +369,7 @@ def salvage(build):
 
 
 def network(build):
-    """All ports are down, as after a power cut when nobody has made them come up by themselves."""
+    """All links are down, as after a power failure if they do not come up at boot."""
     with Lab(build) as lab:
         lab.up("--links", "veth", "--wal-bytes", "16MiB", "--keys", 10000)
         night = Night(lab, range(3))
@@ -381,7 +382,7 @@ def network(build):
 
 
 def test(build, parts):
-    """Without names of parts all of them, and then nothing on the page was left out."""
+    """By default, runs all parts and checks that they cover the whole page."""
     typed = {("A disk is lost", 0)}  # needs servers, so tests/provision/guide.py runs it
     typed |= {("Acknowledged writes were lost", i) for i in range(4)}  # see lost_writes.py
     if not parts or "disks" in parts:
