@@ -26,7 +26,8 @@ def fill(where, prefix, size):
 
 
 def await_warning(lab, text):
-    until(lambda: text in lab.ctl("health", *lab.socket(0)).out, 30, f"health reports '{text}'")
+    until(lambda: text in lab.ctl("health", "-o", "json", *lab.socket(0)).out, 30,
+          f"health reports '{text}'")
 
 
 def without_own_node(build):

@@ -248,8 +248,6 @@ static size_t candidate_run(struct job *j, struct item *item)
 		return 0;
 	if (version_set_has(&s->pass->versions, as_key(m->name), item_version(item)))
 		item_delete(item);
-	else
-		s->pass->has_kept = true;
 	return 0;
 }
 
@@ -265,6 +263,8 @@ static void candidate_done(struct job *j, enum outcome outcome)
 		record_version(s, m->name, m->version);
 	else if (m->is_wanted)
 		take(s, (struct key) { buffer_text(&m->key), m->db });
+	if (outcome == OUTCOME_OK && s->purpose == FOR_FLUSH && m->is_wanted && !j->wrote)
+		s->pass->has_kept = true;
 	candidate_free(m);
 	s->pending--;
 	advance(s);
