@@ -75,10 +75,9 @@ PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "
          "mgmt/cairnutil": {"salvage": []},
          "mgmt/kv": {"lease": [], "log": []},
          "dataplane/client/core/txn": {"locks": []}, "dataplane/shards": {"locks": []},
-         "mgmt/redis/gateway": {"acl": ["admin", "connection"], "pubsub": ["admin"],
-                                "execution": ["acl", "admin", "connection"],
-                                "connection": ["acl", "execution", "pubsub"],
-                                "admin": ["connection", "execution"]}}
+         "mgmt/redis/gateway": {"admin": [], "acl": ["admin"], "pubsub": ["admin"],
+                                "execution": ["acl", "admin"],
+                                "connection": ["acl", "admin", "execution", "pubsub"]}}
 # What the folders above may include of replication/, besides replica*.h.
 OPEN = {"core", "membership"}
 # They read and write the records of raft shards without a replica.

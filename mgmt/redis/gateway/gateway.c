@@ -125,6 +125,11 @@ uint64_t gateway_used_bytes(struct gateway *g)
 	       group_other_bytes(g);
 }
 
+struct cache *gateway_scripts(const struct gateway *g)
+{
+	return &g->group->member[0]->scripts;
+}
+
 uint64_t gateway_random(struct gateway *g)
 {
 	g->random += 0x9e3779b97f4a7c15ull;

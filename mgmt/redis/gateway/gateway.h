@@ -44,7 +44,7 @@ struct gateway {
 	struct contact contact;
 	struct drain drain;
 	struct interpreter *interpreter; /* NULL until the first script */
-	struct cache scripts;		 /* see eval_cache() */
+	struct cache scripts;		 /* see gateway_scripts() */
 	struct bookmarks bookmarks;	 /* the group uses those of its first member */
 	struct library library;
 	struct throttle throttle;
@@ -97,6 +97,9 @@ bool gateway_is_listening(const struct gateway *g);
 
 /* Return the memory used by the local node's keys and values and by connections. */
 uint64_t gateway_used_bytes(struct gateway *g);
+
+/* Return the script cache that the gateway shares with its group. */
+struct cache *gateway_scripts(const struct gateway *g);
 
 uint64_t gateway_random(struct gateway *g);
 

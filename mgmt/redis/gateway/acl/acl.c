@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "mgmt/redis/gateway/admin/sentinel.h"
-#include "mgmt/redis/gateway/connection/auth.h"
 #include "mgmt/redis/gateway/gateway.h"
 
 #define MAXMEMORY	"maxmemory="
@@ -174,9 +173,6 @@ enum acl_state acl_state(struct connection *c, bool must_wait)
 {
 	struct acl *a = &c->gateway->acl;
 
-	/* The operator needs no permissions, but a login must see the current users. */
-	if (c->user == a->root && !auth_is_login(c->next))
-		return ACL_CURRENT;
 	/* Do not let each command of a long pipeline wait for its own timeout. */
 	if (c->gateway->cut_off && c->drain_ns != 0)
 		return ACL_STALE;

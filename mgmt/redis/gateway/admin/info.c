@@ -6,8 +6,7 @@
 #include <unistd.h>
 
 #include "mgmt/common/version.h"
-#include "mgmt/redis/gateway/connection/basics.h"
-#include "mgmt/redis/gateway/execution/eval.h"
+#include "mgmt/redis/gateway/admin/basics.h"
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/store/backend_sample.h"
 
@@ -84,7 +83,7 @@ static void clients(struct gateway *g, struct buffer *out)
 
 static void memory(struct gateway *g, struct buffer *out)
 {
-	struct cache_usage scripts = cache_usage(eval_cache(g));
+	struct cache_usage scripts = cache_usage(gateway_scripts(g));
 	uint64_t limit = backend_facts(g->queues.backend, 0).store_bytes_limit;
 
 	if (limit == 0 || (g->settings.maxmemory != 0 && g->settings.maxmemory < limit))

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "mgmt/redis/gateway/connection/basics.h"
+#include "mgmt/redis/gateway/admin/basics.h"
 #include "mgmt/redis/gateway/gateway.h"
 
 #define HOSTED_PREFIX  "hosted:"

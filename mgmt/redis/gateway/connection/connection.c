@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/connection/connection.h"
 
+#include "mgmt/redis/gateway/admin/basics.h"
 #include "mgmt/redis/gateway/connection/auth.h"
-#include "mgmt/redis/gateway/connection/basics.h"
 #include "mgmt/redis/gateway/connection/clients.h"
 #include "mgmt/redis/gateway/execution/direct.h"
 #include "mgmt/redis/gateway/gateway.h"
@@ -379,12 +379,19 @@ static bool sets_context(const struct request *r)
 		c->serve == clients_reply);
 }
 
+/* Return true if a stale ACL suffices, because the command neither uses data nor authenticates. */
+static bool is_offline(const struct request *r)
+{
+	return !r->command || (r->command->flags & COMMAND_OFFLINE) ||
+	       (r->command->serve == auth_hello && r->argc <= 2);
+}
+
 /* Return true if the command must wait for a reload of the ACL even though the last one failed. */
 static bool needs_current_acl(const struct connection *c, const struct request *r)
 {
 	if (sets_context(r))
 		return !c->user || !c->user->may[command_index(r->command)];
-	return !basics_is_offline(r);
+	return !is_offline(r);
 }
 
 /*
@@ -446,7 +453,7 @@ static bool admits(struct connection *c, struct request *r, enum acl_state state
 		return reply_error(&r->reply,
 				   "LOADING the gateway has not reached its cluster yet; see"
 				   " cairnctl status");
-	if (state == ACL_STALE && !basics_is_offline(r))
+	if (state == ACL_STALE && !is_offline(r))
 		return refuse_without_cluster(r);
 	return authorize_early_select(c, r) && request_is_allowed(r) &&
 	       (!pipeline_skips(r) || refuse(r, OUTCOME_SKIPPED));
@@ -495,7 +502,10 @@ static void begin(struct connection *c, struct request *r, enum acl_state state)
 /* Check the caches that the next command depends on: the ACL, and then the scripts. */
 static enum acl_state cache_state(struct connection *c)
 {
-	enum acl_state state = acl_state(c, needs_current_acl(c, c->next));
+	/* The operator needs no permissions, but a login must see the current users. */
+	bool is_exempt = c->user == c->gateway->acl.root && !auth_is_login(c->next);
+	enum acl_state state =
+		is_exempt ? ACL_CURRENT : acl_state(c, needs_current_acl(c, c->next));
 
 	return state == ACL_CURRENT && library_state(c) == LIBRARY_WAIT ? ACL_WAIT : state;
 }

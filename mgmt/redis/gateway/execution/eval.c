@@ -3,18 +3,13 @@
 
 #include <errno.h>
 
-#include "mgmt/redis/gateway/connection/basics.h"
+#include "mgmt/redis/gateway/admin/basics.h"
 #include "mgmt/redis/gateway/execution/eval_host.h"
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/script/interpreter.h"
 #include "mgmt/redis/script/preloaded.h"
 
 #define MEMORY_BYTES_MAX (64u << 20)
-
-struct cache *eval_cache(const struct gateway *g)
-{
-	return &g->group->member[0]->scripts;
-}
 
 static struct gateway *gateway_of(const struct call *c)
 {
@@ -70,7 +65,7 @@ static struct script *compile(struct call *c, struct text source, struct script_
 static struct script *by_source(struct call *c, struct text source, struct script_sha sha,
 				enum cache_origin origin)
 {
-	struct cache *cache = eval_cache(gateway_of(c));
+	struct cache *cache = gateway_scripts(gateway_of(c));
 	struct script *s = cache_find(cache, &sha);
 	bool is_compiled = s && !(s->flags & SCRIPT_UNCOMPILED);
 
@@ -85,7 +80,7 @@ static struct script *by_source(struct call *c, struct text source, struct scrip
 
 static struct script *by_sha(struct call *c, struct script_sha sha, const char *preloaded)
 {
-	struct cache *cache = eval_cache(gateway_of(c));
+	struct cache *cache = gateway_scripts(gateway_of(c));
 	struct script *s = cache_find(cache, &sha);
 
 	if (s && (s->flags & SCRIPT_UNCOMPILED)) {
@@ -188,7 +183,7 @@ void eval_exists(struct call *c)
 	reply_array(c->reply, c->argc - 2);
 	for (uint32_t i = 2; i < c->argc; i++) {
 		struct script_sha sha = script_sha_parse(c->argv[i]);
-		struct script *s = cache_find(eval_cache(gateway_of(c)), &sha);
+		struct script *s = cache_find(gateway_scripts(gateway_of(c)), &sha);
 
 		reply_integer(c->reply, s || preloaded_source(&sha));
 		script_release(s);

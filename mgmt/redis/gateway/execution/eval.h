@@ -6,9 +6,6 @@
 #include "mgmt/redis/gateway/request.h"
 #include "mgmt/redis/script/cache.h"
 
-/* Return the script cache that the gateway shares with its group. */
-struct cache *eval_cache(const struct gateway *g);
-
 /* These calls need a scope (scope.h). */
 call_function eval_run, eval_load, eval_exists;
 

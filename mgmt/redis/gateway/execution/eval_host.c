@@ -2,8 +2,8 @@
 #include "mgmt/redis/gateway/execution/eval_host.h"
 
 #include "mgmt/redis/gateway/acl/server_commands.h"
+#include "mgmt/redis/gateway/admin/basics.h"
 #include "mgmt/redis/gateway/admin/info.h"
-#include "mgmt/redis/gateway/connection/basics.h"
 #include "mgmt/redis/gateway/execution/eval_keyspace.h"
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/script/script.h"

@@ -30,7 +30,7 @@ static uint32_t shelf_of(const struct script_sha *sha)
 
 static bool is_cached(struct gateway *g, const struct script_sha *sha)
 {
-	struct script *s = cache_find(eval_cache(g), sha);
+	struct script *s = cache_find(gateway_scripts(g), sha);
 	bool found = s != NULL;
 
 	script_release(s);
@@ -54,7 +54,7 @@ static void cache_shelf(const struct library_reader *reader)
 
 		s->flags = SCRIPT_UNCOMPILED;
 		buffer_add(&s->code, source);
-		cache_offer(eval_cache(reader->gateway), s, reader->generation);
+		cache_offer(gateway_scripts(reader->gateway), s, reader->generation);
 		script_release(s);
 	}
 }
@@ -75,7 +75,7 @@ static void read_done(struct job *j, enum outcome outcome)
 	struct text value = buffer_text(&reader->value);
 
 	if (outcome == OUTCOME_OK && reader == &g->library.generation)
-		cache_set_generation(eval_cache(g),
+		cache_set_generation(gateway_scripts(g),
 				     value.bytes == sizeof(uint64_t) ? load_u64(value.data) : 0,
 				     reader->reading_ns);
 	else if (outcome == OUTCOME_OK)
@@ -91,7 +91,7 @@ static void read_done(struct job *j, enum outcome outcome)
 static void start_read(struct library_reader *reader)
 {
 	struct gateway *g = reader->gateway;
-	uint64_t generation = cache_generation(eval_cache(g));
+	uint64_t generation = cache_generation(gateway_scripts(g));
 
 	if (reader->reading_ns != 0)
 		return;
@@ -150,7 +150,7 @@ static enum library_state script_state(struct connection *c, struct text digest)
 	struct library_reader *reader = &g->library.shelf[shelf_of(&sha)];
 
 	if (reader->asked_ns >= c->received_ns &&
-	    reader->generation == cache_generation(eval_cache(g)))
+	    reader->generation == cache_generation(gateway_scripts(g)))
 		return LIBRARY_READY;
 	return await(c, reader);
 }
@@ -356,7 +356,7 @@ static void advance_done(struct job *j, enum outcome outcome)
 {
 	struct request *r = CONTAINER(j, struct request, job);
 
-	cache_clear(eval_cache(r->gateway));
+	cache_clear(gateway_scripts(r->gateway));
 	outcome = end_update(&r->gateway->library.generation_refusal, outcome);
 	if (outcome == OUTCOME_OK) /* 2% for clock drift */
 		connection_wait(r, LIBRARY_LEASE_NS + LIBRARY_LEASE_NS / 50, flushed);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/execution/transaction.h"
 
-#include "mgmt/redis/gateway/connection/basics.h"
+#include "mgmt/redis/gateway/admin/basics.h"
 #include "mgmt/redis/gateway/execution/sequence.h"
 #include "mgmt/redis/gateway/gateway.h"
 

@@ -11,7 +11,4 @@
 request_function basics_ping, basics_echo, basics_select, basics_quit, basics_reset, basics_wait,
 	basics_ok, basics_not_busy;
 
-/* Return true if a stale ACL suffices, because the command neither uses data nor authenticates. */
-bool basics_is_offline(const struct request *r);
-
 #endif

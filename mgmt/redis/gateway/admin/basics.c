@@ -1,17 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/redis/gateway/connection/basics.h"
+#include "mgmt/redis/gateway/admin/basics.h"
 
-#include "mgmt/redis/gateway/connection/auth.h"
 #include "mgmt/redis/gateway/gateway.h"
 
 #define POLL_NS		(ALARM_MS / 2)
 #define VIEW_TIMEOUT_NS (100 * ALARM_MS) /* longest wait for the local node's current view */
-
-bool basics_is_offline(const struct request *r)
-{
-	return !r->command || (r->command->flags & COMMAND_OFFLINE) ||
-	       (r->command->serve == auth_hello && r->argc <= 2);
-}
 
 void basics_ok(struct request *r)
 {
