@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The executables and their support libraries. They are all defined here rather than in their
 # subdirectories, so that BUILD/mgmt/cairnctl is the executable and BUILD/mgmt can go on the PATH.
+embed = find_program('embed.py')
 
 # Management code is not on the request path, so -O3 would only slow down the build.
 mgmt_options = get_option('optimization') == '3' ? ['optimization=2'] : []
@@ -29,6 +30,9 @@ foreach directory : ['backup', 'cli', 'common', 'credentials', 'dataplane', 'for
   subdir(directory)
 endforeach
 
+cairnctl_sources += custom_target(input: 'cairnctl/provision/installer.sh',
+  output: 'installer_sh.c', command: [embed, 'installer_sh', '@OUTPUT@', '@INPUT@'])
+
 # subdir() would create a build directory at the path of an executable, so these directories
 # list their sources in sources.txt.
 foreach variable, directories : {
@@ -47,7 +51,7 @@ foreach variable, directories : {
   endforeach
 endforeach
 
-# The commit ID is sandboxd to one file, so a new commit only causes relinking.
+# The commit ID is confined to one file, so a new commit only causes relinking.
 version_c = vcs_tag(input: 'common/version.c.in', output: 'version.c', fallback: 'unknown',
   command: ['git', '-c', 'safe.directory=*', 'describe', '--always', '--dirty', '--abbrev=8',
     '--exclude=*'])
@@ -71,7 +75,7 @@ hiredis_dep = dependency('hiredis', static: true, include_type: 'system')
 
 # Metrics, alerts and traces for cairnd and cairnctl. This code does no I/O.
 page_c = custom_target('page', input: 'telemetry/page.html', output: 'page.c',
-  command: [find_program('telemetry/page.py'), '@INPUT@', '@OUTPUT@'])
+  command: [embed, 'page_html', '@OUTPUT@', '@INPUT@'])
 telemetry_lib = static_library('telemetry', telemetry_sources, page_c, include_directories: root,
   dependencies: [mgmt_dep, dataplane_core_dep, jansson_dep], override_options: mgmt_options)
 telemetry_dep = declare_dependency(link_with: telemetry_lib,

@@ -9,12 +9,18 @@
   tests/lint.py mypy               Python types, outside tests/
   tests/lint.py gofmt              Go formatting
   tests/lint.py go-vet             likely bugs in Go code that needs no third-party module
+  tests/lint.py eslint             JavaScript, including that of the status page
+  tests/lint.py luacheck           Lua
+  tests/lint.py php                PHP syntax
+  tests/lint.py ruby               Ruby syntax and warnings
+  tests/lint.py yamllint           the workflows, and their commands with ShellCheck
   tests/lint.py headers CC...      every header outside tests/ compiles on its own
 
 All but the last skip the files listed in tests/before-linters.txt. The exit status is 0 if there
 are no findings, 1 if there are, and 77 if the tool is not installed.
 """
 import concurrent.futures
+import glob
 import json
 import os
 import platform
@@ -24,14 +30,15 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import textwrap
 
 ROOT = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
 MARCH = {"x86_64": "-march=x86-64-v2", "aarch64": "-march=armv8-a+crc"}
 FINDING = re.compile(r"^(\S+?)(:\d+:\d+: (?:warning|error|note): )", re.M)
 
 
-def run(*command):
-    return subprocess.run(command, capture_output=True, text=True, check=False)
+def run(*command, data=None):
+    return subprocess.run(command, input=data, capture_output=True, text=True, check=False)
 
 
 def said(result):
@@ -163,6 +170,49 @@ def go_vet():
     return "".join(found), "tests/lint.py go-vet"
 
 
+def eslint():
+    command = ["eslint", "--no-eslintrc", "--config", "tests/eslint.json", "--format", "unix"]
+    found = said(run(*command, "--env", "node", *tree(".js")))
+    for path in tree(".html"):
+        with open(path, encoding="utf-8") as f:
+            page = f.read()
+        for script in re.finditer(r"<script>(.*?)</script>", page, re.S):
+            found += said(run(*command, "--env", "browser", "--stdin", "--stdin-filename", path,
+                              data="\n" * page.count("\n", 0, script.start()) + script[1]))
+    return found, "tests/lint.py eslint"
+
+
+def luacheck():
+    result = run("luacheck", *tree(".lua"), "--formatter", "plain", "--std", "lua51",
+                 "--read-globals", "redis", "cmsgpack", "ARGV", "KEYS")
+    return said(result) if result.returncode else "", "tests/lint.py luacheck"
+
+
+def php():
+    results = [run("php", "-l", path) for path in tree(".php")]
+    return "".join(r.stderr + r.stdout for r in results if r.returncode), "tests/lint.py php"
+
+
+def ruby():
+    return "".join(run("ruby", "-wc", path).stderr for path in tree(".rb")), "tests/lint.py ruby"
+
+
+def yamllint():
+    paths = sorted(glob.glob(".github/workflows/*.yml"))
+    rules = "{extends: relaxed, rules: {line-length: disable}}"
+    found = said(run("yamllint", "--strict", "--format", "parsable", "-d", rules, *paths))
+    for path in paths:
+        with open(path, encoding="utf-8") as f:
+            text = re.sub(r"\$\{\{.*?\}\}", "expression", f.read()).replace(" - run:", "   run:")
+        for step in re.finditer(r"^( +)run: ([|>]-?)?(.*\n(?:\1 .*\n|\n)*)", text, re.M):
+            script = textwrap.dedent(step[3]) if "|" in (step[2] or "") else " ".join(
+                step[3].split())
+            result = run("shellcheck", "--shell=bash", "--severity=warning", "--format=gcc", "-",
+                         data="\n" * text.count("\n", 0, step.start()) + script)
+            found += re.sub(r"^-:", f"{path}:", said(result), flags=re.M)
+    return found, "tests/lint.py yamllint"
+
+
 def headers(*compiler):
     """The build already checks each header that some source file includes first."""
     unchecked = {path for path in all_files(".h") if not path.startswith("tests/")}
@@ -178,13 +228,15 @@ def headers(*compiler):
 
 def main():
     tools = {"clang-format": clang_format, "clang-tidy": clang_tidy, "shellcheck": shellcheck,
-             "flake8": flake8, "mypy": mypy, "gofmt": gofmt, "go-vet": go_vet, "headers": headers}
+             "flake8": flake8, "mypy": mypy, "gofmt": gofmt, "go-vet": go_vet, "headers": headers,
+             "eslint": eslint, "luacheck": luacheck, "php": php, "ruby": ruby, "yamllint": yamllint}
     name, *args = sys.argv[1:] or [""]
     if name not in tools or bool(args) != (name in ("clang-tidy", "headers")):
         sys.exit(__doc__)
-    program, package = ("go", "golang-go") if name.startswith("go") else (name, name)
+    program = "go" if name.startswith("go") else name
+    os.environ["PATH"] = f"{ROOT}/.build/eslint/node_modules/.bin:{os.environ['PATH']}"
     if name != "headers" and not shutil.which(program):
-        print(f"lint: {program} is not installed: apt install {package}")
+        print(f"lint: {program} is not installed; run ./quickstart test --part lint")
         return 77
     if name == "clang-tidy":
         args = [os.path.realpath(args[0])]

@@ -30,7 +30,8 @@ if not meson.is_cross_build()
 
   # Each linter, with its extra arguments.
   tools = {'clang-format': [], 'clang-tidy': [meson.project_build_root()], 'shellcheck': [],
-    'flake8': [], 'mypy': [], 'gofmt': [], 'go-vet': [], 'headers': cc.cmd_array()}
+    'flake8': [], 'mypy': [], 'gofmt': [], 'go-vet': [], 'headers': cc.cmd_array(),
+    'eslint': [], 'luacheck': [], 'php': [], 'ruby': [], 'yamllint': []}
   foreach tool, arguments : tools
     test('style_' + tool.underscorify(), python, args: [files('lint.py'), tool, arguments],
       suite: ['style', 'lint'], timeout: 300)

@@ -15,7 +15,8 @@ declare -A dependencies=(
 		lua-cjson-dev=liblua5.1-cjson.a lua-bitop-dev=lua5.1-bitop.pc"
 	[develop]="g++ libcmocka-dev=cmocka.pc libbenchmark-dev=benchmark.pc"
 	[clang]="clang llvm=llvm-symbolizer libclang-rt-dev=-"
-	[lint]="clang-format clang-tidy shellcheck flake8 mypy golang-go=go"
+	[lint]="clang-format clang-tidy shellcheck flake8 mypy golang-go=go lua-check=luacheck
+		php-cli=php ruby yamllint ca-certificates=-"
 	[lab]="curl gdb procps=ps util-linux=setsid redis-tools=redis-cli python3-redis=redis.py"
 	[network]="iproute2=ip iputils-ping=ping mount nftables=nft tcpdump openssh-client=ssh
 		dropbear-bin=dropbear systemd=systemctl"
@@ -46,7 +47,7 @@ declare -A dependencies=(
 	[caches]="redis-tools=redis-cli libevent-2.1-7=- libsasl2-2=-"
 )
 # Debian's npm would remove a Node.js from another source, which includes its own npm.
-command -v npm > /dev/null || dependencies[redis]+=" npm"
+command -v npm > /dev/null || dependencies[redis]+=" npm" dependencies[lint]+=" npm"
 
 has_apt() {
 	command -v apt-get > /dev/null && command -v dpkg-query > /dev/null
@@ -131,6 +132,12 @@ fetch_current_programs() {
 			report "Using the distribution's $program instead, if there is one"
 		fi
 	done
+}
+
+# fetch_eslint: installs ESLint into .build, because Debian's cannot parse current JavaScript.
+fetch_eslint() {
+	[ -x .build/eslint/node_modules/.bin/eslint ] || logged fetch-eslint \
+		npm install --no-audit --no-fund --ignore-scripts --prefix .build/eslint eslint@8.57.1
 }
 
 # fetch_kubernetes: downloads the programs of a single-machine Kubernetes into .build/peers.

@@ -3,9 +3,6 @@
 #ifndef CAIRN_MGMT_TELEMETRY_PAGE_H
 #define CAIRN_MGMT_TELEMETRY_PAGE_H
 
-#include <stddef.h>
-
-extern const unsigned char page_html[];
-extern const size_t page_bytes;
+extern const char page_html[];
 
 #endif

@@ -75,6 +75,10 @@ def arm64(runner):
                  "run tests/guests/mixed.py .build/release .build/arm64")
 
 
+def eslint(runner):
+    runner.check("download ESLint", "fetch_eslint")
+
+
 def prometheus(runner):
     runner.check("download Prometheus", "unpack_programs prometheus")
 
@@ -118,7 +122,7 @@ def deployment(runner):
 
 PARTS = {
     "short": Part("the short suite", "lab"),
-    "lint": Part("the linters and type checkers", "lint"),
+    "lint": Part("the linters and type checkers", "lint", before=eslint),
     "short-sanitizers": Part("the short suite's unit tests under ASan and UBSan", "clang", build="",
                              after=short_sanitizers),
     "unit": Part("slow and privileged unit tests, instruction counts", "cost", root=True,

@@ -18,75 +18,7 @@
 #define REVISION_DIGITS 4u /* at most; a build's suffix is a time stamp, which is longer */
 #define RETRY		"correct the cause shown above, then run the command again"
 
-/*
- * Runs on a server with the arguments `SCRIPT VERB FILE...`. The file "begun" exists from the first
- * change of a package until the node has restarted. The output goes to a file, so that a lost
- * connection cannot stop the installation, and the lock makes the next command wait for it.
- *
- * A server's format is the one that it has installed or, failing that, its distribution's. The
- * Debian packages need the libraries of Debian 12, which has glibc 2.36.
- */
-static const char script[] =
-	"[ \"$(id -u)\" = 0 ] || exec sudo -n sh -c 'eval \"$1\"' sh \"$@\"\n"
-	"export PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/bin\n"
-	"export DEBIAN_FRONTEND=noninteractive LC_ALL=C\n"
-	"dir=/var/cache/cairn-upgrade archive=/usr/local/lib/cairn/version\n"
-	"verb=$2; shift 2; trap '' HUP; umask 022\n"
-	"exec 9> /run/cairn-upgrade.lock && flock 9 || exit\n"
-	"main() { systemctl show -P MainPID cairn; }\n"
-	"logged() { \"$@\" > log 2>&1 < /dev/null || { tail -n 12 log >&2; exit 1; }; }\n"
-	"apt() { apt-get install -qy --reinstall --allow-downgrades --no-remove "
-	"--no-install-recommends -o DPkg::Lock::Timeout=5 -o Dpkg::Use-Pty=0 "
-	"-o Dpkg::Options::=--force-confold $first \"$@\"; }\n"
-	"packages() {\n"
-	"  if [ -e $archive ]; then echo 'format tar.gz'; echo \"cairn $(cat $archive)\"\n"
-	"  elif [ -e /var/lib/dpkg/info/cairn.list ] || dpkg --compare-versions \\\n"
-	"    \"$(dpkg-query -W -f '${Version}' libc-bin)\" ge 2.36; then echo 'format deb'\n"
-	"    dpkg-query -W -f '${db:Status-Status} ${Package} ${Version}\\n' '*cairn*' |\n"
-	"      sed -n '/^not-installed\\|^config-files/d; s/^[^ ]* //p'\n"
-	"  elif rpm -q --quiet glibc; then echo 'format rpm'\n"
-	"    rpm -qa --qf 'cairn %{VERSION}\\n' cairn\n"
-	"  else echo 'format tar.gz'; fi\n"
-	"}\n"
-	"receive() { cat > \"$1\" && case $1 in\n"
-	"  *.deb) dpkg-deb -c \"$1\" ;;\n"
-	"  *.rpm) rpm -K --nosignature \"$1\" ;;\n"
-	"  *) rm -rf tree && mkdir tree && tar -xzf \"$1\" -C tree --strip-components=1 ;;\n"
-	"esac; }\n"
-	"check() { case $1 in\n"
-	"  *.deb) [ -e begun ] || apt --simulate \"$@\" ;;\n"
-	"  *.rpm) rpm -U --oldpackage --replacepkgs --test \"$1\" ;;\n"
-	"  *) tree/bin/cairnd --version ;;\n"
-	"esac; }\n"
-	"change() { case $1 in\n"
-	"  *.deb) [ -z \"$first\" ] || apt-get -q update\n"
-	"    [ ! -e begun ] || dpkg --force-confold -i \"$@\" || dpkg --configure -a || apt -f\n"
-	"    : > begun && sync . && apt \"$@\" ;;\n"
-	"  *.rpm) : > begun && sync . && rpm -U --oldpackage --replacepkgs \"$1\" && sync -f /usr "
-	";;\n"
-	"  *) : > begun && sync . && tree/install.sh ;;\n"
-	"esac; }\n"
-	"install() {\n"
-	"  pid=$(main)\n"
-	"  change \"$@\" && { [ \"$(main)\" != \"$pid\" ] || systemctl restart cairn; } &&\n"
-	"    systemctl is-active cairn\n"
-	"}\n"
-	"first=\n"
-	"case $verb in\n"
-	"inspect) echo; packages 2> /dev/null\n"
-	"  echo \"architecture $(dpkg --print-architecture 2> /dev/null || uname -m)\"\n"
-	"  [ ! -e $dir/begun ] || echo 'begun yes'\n"
-	"  [ ! -e /etc/cairn/node.toml ] || echo 'configured yes'\n"
-	"  ! cairnd=$(command -v cairnd) || echo 'present yes'\n"
-	"  [ \"$(main)\" = 0 ] || [ /proc/$(main)/exe -ef \"$cairnd\" ] || echo 'stale yes' ;;\n"
-	"upload) mkdir -p $dir && cd $dir && receive \"$1\" > /dev/null ;;\n"
-	"check) cd $dir && logged check \"$@\" ;;\n"
-	"await) ! apt-get check -o DPkg::Lock::Timeout=300 2>&1 |\n"
-	"  grep 'Unable to acquire' >&2 ;;\n"
-	"install) cd $dir && logged install \"$@\" && rm -r $dir ;;\n"
-	"first) first='--install-recommends -o DPkg::Lock::Timeout=300'\n"
-	"  cd $dir && logged change \"$@\" && rm -r $dir ;;\n"
-	"esac\n";
+extern const char installer_sh[]; /* generated from installer.sh */
 
 /* ---- servers --------------------------------------------------------------------------------- */
 
@@ -116,7 +48,7 @@ static const char *remote_name(const json_t *file)
 static void start_script(const struct installer *i, const char *verb, const json_t *files,
 			 const char *input, struct child *c)
 {
-	const char *command = pool_text("sh -c 'eval \"$1\"' sh %s %s", quoted(script), verb);
+	const char *command = pool_text("sh -c 'eval \"$1\"' sh %s %s", quoted(installer_sh), verb);
 
 	for (size_t k = 0; k < json_array_size(files); k++)
 		command = pool_text("%s %s", command, remote_name(json_array_get(files, k)));

@@ -67,7 +67,7 @@ unsigned routes_telemetry_page(struct daemon *d, const struct http_request *requ
 {
 	(void)d;
 	(void)request;
-	*body = copy_of("text/html; charset=utf-8", page_html, page_bytes);
+	*body = copy_of("text/html; charset=utf-8", page_html, strlen(page_html));
 	return 200;
 }
 

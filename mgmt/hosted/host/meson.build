@@ -4,3 +4,7 @@ host_core_sources += files('changes.c', 'compare_script.c', 'dialog.c', 'framer.
 host_sources += files('admin.c', 'child.c', 'cluster.c', 'compare.c', 'confine.c', 'handover.c', 'host.c',
   'link.c', 'listeners.c', 'main.c', 'mux.c', 'peers.c', 'primary.c', 'relay.c', 'rest.c', 'snapshot.c',
   'standby.c', 'status.c')
+foreach name : ['compare_check', 'compare_step']
+  host_core_sources += custom_target(input: ['compare_shared.lua', name + '.lua'],
+    output: name + '_lua.c', command: [embed, name + '_lua', '@OUTPUT@', '@INPUT@'])
+endforeach

@@ -2,6 +2,7 @@
 // An ioredis or node-redis client. clients.py describes the interface.
 const timers = require("timers/promises");
 const [name, prefix, example] = process.argv.slice(2);
+// eslint-disable-next-line no-unused-vars -- the example uses it
 const Redis = require(name), { createSentinel } = Redis;
 
 async function main() {
