@@ -9,6 +9,9 @@ CONTAINER_IMAGE = f".build/container/cairn-{'amd64' if X86 else 'arm64'}.tar"
 # The test store_reader is absent because its reader races by design, and then validates its copy.
 # Tests that use DPDK are absent because the sanitizer cannot see how its rings synchronise.
 THREADED_TESTS = {"blockdev_file", "client", "client_names", "control", "liveness", "local_store"}
+BRIEF_PARTS = "short", "extended"
+# These run in the part "extended", as do the model checkers and the specific simulator tests.
+SLOW_TESTS = {"cluster_kill", "smoke_cluster_raft"}
 
 
 @dataclass(frozen=True)
@@ -26,7 +29,8 @@ def part_of(name, suites):
     if "lint" in suites:
         return "lint"
     if "short" in suites or not suites & {"long", "smoke"}:
-        return "short"
+        is_slow = name in SLOW_TESTS or (name != "sim" and suites & {"sim", "model"})
+        return "extended" if is_slow else "short"
     if "sim" in suites and name != "sim_all":
         return "sim-profiles"
     for part in PARTS:
@@ -37,7 +41,7 @@ def part_of(name, suites):
 
 def short_sanitizers(runner):
     def selected(name, suites):
-        return part_of(name, suites) == "short" and suites & {"unit", "replay", "fuzz"}
+        return part_of(name, suites) in BRIEF_PARTS and suites & {"unit", "replay", "fuzz"}
 
     runner.build_and_test("asan", selected)
 
@@ -122,6 +126,7 @@ def deployment(runner):
 
 PARTS = {
     "short": Part("the short suite", "lab"),
+    "extended": Part("regression seeds, brief model runs and a killed node", "lab"),
     "lint": Part("the linters and type checkers", "lint", before=eslint),
     "short-sanitizers": Part("the short suite's unit tests under ASan and UBSan", "clang", build="",
                              after=short_sanitizers),

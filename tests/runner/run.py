@@ -14,7 +14,7 @@ import sys
 import time
 
 import cleanup
-from parts import PARTS, part_of
+from parts import BRIEF_PARTS, PARTS, part_of
 from progress import Progress
 from selection import select
 
@@ -129,7 +129,7 @@ class Runner:
     def run_meson(self, directory, names, env):
         # The short suite's labs mostly wait, so they should not keep other tests off the CPUs.
         jobs = ["--num-processes", str(len(os.sched_getaffinity(0)) + WAITING_LABS)]
-        options = ["--logbase", self.part, *(jobs if self.part == "short" else [])]
+        options = ["--logbase", self.part, *(jobs if self.part in BRIEF_PARTS else [])]
         meson = self.start(["meson", "test", "-C", directory, "--no-rebuild", "--setup", "all",
                             *options, *names], env, stdout=subprocess.PIPE,
                            stderr=subprocess.STDOUT, text=True, errors="replace")
@@ -148,7 +148,7 @@ class Runner:
         if not self.check("configure (release)", "build release build.ninja"):
             return
         tests, targets = introspect(directory, "tests"), introspect(directory, "targets")
-        short = {t["name"] for t in tests if part_of(t["name"], suites_of(t)) == "short"}
+        short = {t["name"] for t in tests if part_of(t["name"], suites_of(t)) in BRIEF_PARTS}
         names = set()
         for word in words:
             found = select(word, tests, targets, short)

@@ -29,6 +29,12 @@ class Selection(unittest.TestCase):
                 self.assertTrue(PARTS[part].build)
                 self.assertEqual(part == "short", suite == "short")
 
+    def test_ci_runs_the_slow_tests_that_the_short_suite_omits(self):
+        self.assertEqual(part_of("sim", {"sim"}), "short")
+        self.assertEqual(part_of("sim_hot", {"sim"}), "extended")
+        self.assertEqual(part_of("cluster_kill", {"smoke", "short"}), "extended")
+        self.assertIn("--part extended", (ROOT / ".ci/run").read_text())
+
     def test_words_select_by_directory_or_name(self):
         short = {"wal", "wal_ring", "membership", "smoke_cluster"}
         os.chdir(ROOT)
