@@ -137,7 +137,7 @@ fetch_current_programs() {
 # fetch_eslint: installs ESLint into .build, because Debian's cannot parse current JavaScript.
 fetch_eslint() {
 	[ -x .build/eslint/node_modules/.bin/eslint ] || logged fetch-eslint \
-		npm install --no-audit --no-fund --ignore-scripts --prefix .build/eslint eslint@8.57.1
+		npm install --no-audit --ignore-scripts --prefix .build/eslint eslint@8.57.1
 }
 
 # fetch_kubernetes: downloads the programs of a single-machine Kubernetes into .build/peers.

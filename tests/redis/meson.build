@@ -15,7 +15,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'failover': [600, true],
     'sentinel': [300, true],
     'full_store': [300, true],
-    'keyspace': [600, true],
+    'flush_scan': [600, true],
     'margin': [600, true],
     'migration': [600, true],
     'lua': [600, true],

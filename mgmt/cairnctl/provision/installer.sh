@@ -16,7 +16,8 @@ main() { systemctl show -P MainPID cairn; }
 logged() { "$@" > log 2>&1 < /dev/null || { tail -n 12 log >&2; exit 1; }; }
 # shellcheck disable=SC2086 # $first is a list of options
 apt() { apt-get install -qy --reinstall --allow-downgrades --no-remove --no-install-recommends \
-	-o DPkg::Lock::Timeout=5 -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-confold $first "$@"; }
+	-o DPkg::Lock::Timeout=5 -o Dpkg::Use-Pty=0 \
+	-o Dpkg::Options::=--force-confold $first "$@"; }
 packages() {
 	if [ -e $archive ]; then echo 'format tar.gz'; echo "cairn $(cat $archive)"
 	elif [ -e /var/lib/dpkg/info/cairn.list ] || dpkg --compare-versions \

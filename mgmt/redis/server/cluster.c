@@ -221,7 +221,7 @@ struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
 	refresh(b);
 	struct backend_facts facts = local_node_facts(&b->node, since_ns, b->alarms->now_ns);
 
-	if (facts.space.gateways == 0 && b->remote_space)
+	if (b->remote_space)
 		remote_space_get(b->remote_space,
 				 NODES_MAX * (uint32_t)b->node.config->redis_threads, &facts);
 	facts.gateway = facts.node + NODES_MAX * b->thread;

@@ -13,7 +13,7 @@
 #include "mgmt/redis/server/local_space.h"
 
 #define LOOPBACK  0x7f000001u
-#define SILENT_NS 1000000000u /* without a new status, after which the dataplane counts as hung */
+#define SILENT_NS 250000000u /* without a new status, after which the dataplane counts as hung */
 
 int local_node_init(struct local_node *n, const struct config *config, struct problem *p)
 {

@@ -9,9 +9,10 @@
 #include "mgmt/redis/store/queue.h"
 #include "replication/core/flush_marker.h"
 
-#define FLUSH_CACHE_NS (200 * ALARM_MS) /* a gateway relies on a read of the marker for this long \
-					 */
-#define FLUSH_POLL_NS (20 * ALARM_MS)	/* between reads while it waits for a flush */
+#define FLUSH_CACHE_NS                                                                          \
+	(200 * ALARM_MS)	      /* a gateway relies on a read of the marker for this long \
+				       */
+#define FLUSH_POLL_NS (20 * ALARM_MS) /* between reads while it waits for a flush */
 
 struct flush_lease {
 	/* Set these, and zero the rest. The marker needs its rules and a random, nonzero owner. */

@@ -6,7 +6,7 @@
 #define INTERVAL_NS (5 * ALARM_MS)
 #define RETRY_NS    (100 * ALARM_MS)
 #define OLD_NODE_NS (10000 * ALARM_MS) /* a node before 0.5.0 walks its store for each request */
-#define VALID_NS    (2000 * ALARM_MS)
+#define VALID_NS    (5000 * ALARM_MS)
 
 static void end(struct remote_space *s, uint64_t pause_ns)
 {
@@ -25,6 +25,7 @@ static void page(struct walk *w, const struct scan_item *items, uint32_t count)
 	struct remote_space *s = CONTAINER(w, struct remote_space, walk);
 
 	if (count != 1 || items->key_bytes != CLIENT_SPACE_BYTES || load_u64(items->key) == 0) {
+		s->last.space.measured_ns = 0;
 		end(s, OLD_NODE_NS);
 		return;
 	}
@@ -57,6 +58,11 @@ void remote_space_get(struct remote_space *s, uint32_t gateways, struct backend_
 {
 	struct alarms *alarms = s->walk.queues->alarms;
 
+	if (facts->space.gateways != 0) {
+		s->last = *facts;
+		s->last.space.measured_ns = alarms->now_ns;
+		return;
+	}
 	if (!s->is_busy && alarms->now_ns >= s->next_ns) {
 		s->is_busy = true;
 		alarm_set(alarms, &s->start, 0);

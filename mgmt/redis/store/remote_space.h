@@ -17,8 +17,9 @@ struct remote_space {
 void remote_space_init(struct remote_space *s, struct queues *queues);
 
 /*
- * Copies the last measurement, if there is one, to space, store_bytes and store_bytes_limit, and
- * schedules the next. `gateways` is as in struct backend_space. It calls no backend function.
+ * If `facts` lacks local figures, copies the last measurement to space, store_bytes and
+ * store_bytes_limit, and schedules the next. Until the first, the last local figures apply.
+ * `gateways` is as in struct backend_space. It calls no backend function.
  */
 void remote_space_get(struct remote_space *s, uint32_t gateways, struct backend_facts *facts);
 

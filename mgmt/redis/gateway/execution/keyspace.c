@@ -6,10 +6,11 @@
 #include "mgmt/redis/store/walk.h"
 #include "replication/core/database.h"
 
-#define COUNT_DEFAULT	    10
-#define PAGES_MIN	    64 /* SCAN reads this many pages before returning fewer than COUNT keys */
-#define FLUSH_BATCH	    256u /* deletes that start together, so that they share log writes */
-#define FLUSH_WINDOW	    512u /* FLUSHDB stops scanning while this many deletes are unfinished */
+#define COUNT_DEFAULT 10
+#define PAGES_MIN     64   /* that SCAN reads before returning fewer than COUNT keys */
+#define FLUSH_BATCH   256u /* deletes that start together, so that they share log writes */
+#define FLUSH_WINDOW  512u /* FLUSHDB stops scanning while this many deletes are unfinished */
+
 #define TASK_NAME_BYTES_MAX (256u << 10) /* of all keys that keyspace_collect() takes */
 
 _Static_assert(CALL_DATABASES == DATABASE_COUNT, "the nodes count each database");

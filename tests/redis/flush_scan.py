@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""keyspace.py BUILD_DIR [PART...]: FLUSHDB while other gateways and native clients edit keys, and
+"""flush_scan.py BUILD_DIR [PART...]: FLUSHDB while other gateways and native clients edit keys, and
 SCAN of a large prefix."""
 import concurrent.futures
 import contextlib
