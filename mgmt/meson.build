@@ -94,7 +94,8 @@ cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
 # Node start-up, shared with the benchmarks.
 node_lib = static_library('node', node_sources, link_with: cairn_static, include_directories: root,
   override_options: mgmt_options)
-cairn_dataplane = executable('cairn-dataplane', 'dataplane/main.c', link_with: node_lib,
+subdir('tuning')
+cairn_dataplane = executable('cairn-dataplane', 'dataplane/main.c', tuned_worker, link_with: node_lib,
   dependencies: [mgmt_dep, dataplane_dep, blockdev_file_dep], install: true)
 
 # The Redis gateway. Only server/ does I/O; the rest is a library, which the tests link.

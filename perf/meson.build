@@ -16,14 +16,6 @@ bench_results_dep = declare_dependency(link_with: bench_results_lib, dependencie
 
 # cairn-bench, the installed load generator. It includes the linearizability checker. For its `core`
 # command, the linker redirects disk and port calls to in-memory implementations.
-memory_disk_wrap = []
-foreach name : ['bytes', 'cached', 'write', 'read', 'poll', 'wait']
-  memory_disk_wrap += '-Wl,--wrap=blockdev_' + name
-endforeach
-memory_port_wrap = []
-foreach name : ['link', 'receive', 'alloc', 'send', 'free', 'maintain', 'counters']
-  memory_port_wrap += '-Wl,--wrap=netdev_' + name
-endforeach
 cairn_bench = executable('cairn-bench',
   ['load/bench_client.c', 'rigs/bench_core.c', 'floor/bench_floor.c', 'cli/bench_options.c', 'load/bench_run.c',
    'cli/cairn_bench.c', 'rigs/core_clients.c', 'rigs/core_nodes.c', 'floor/floor.c', 'floor/floor_node.c',

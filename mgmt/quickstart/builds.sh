@@ -32,7 +32,7 @@ configure_cross() {
 }
 
 # hardening_flags ARCH VARIABLE: the distribution's flags, without its default -g -O2.
-# Link-time optimisation, which Ubuntu enables, is unreliable with the linker's --wrap.
+# Link-time optimisation of whole programs, which Ubuntu enables, is unreliable with --wrap.
 hardening_flags() {
 	DEB_HOST_ARCH=$1 DEB_BUILD_MAINT_OPTIONS='hardening=+all optimize=-lto reproducible=-all' \
 		DEB_CFLAGS_MAINT_STRIP='-g -O2' dpkg-buildflags --get "$2"
@@ -41,7 +41,7 @@ hardening_flags() {
 configure_package() {
 	local arch=$1 how=configure
 	[ "$arch" = "$host_arch" ] || how=configure_cross
-	$how "package-$arch" -Dtests=false -Dbenchmarks=disabled \
+	$how "package-$arch" -Dtests=false -Dbenchmarks=disabled -Dtuned=true \
 		--libdir="lib/$(dpkg-architecture -a "$arch" -q DEB_HOST_MULTIARCH 2> /dev/null)" \
 		-Dc_args="$(hardening_flags "$arch" CPPFLAGS) $(hardening_flags "$arch" CFLAGS)" \
 		-Dc_link_args="$(hardening_flags "$arch" LDFLAGS)"
@@ -55,19 +55,20 @@ build_jobs() {
 	}' /proc/meminfo
 }
 
-# build KIND [TARGET...]: configures and compiles. The first three kinds share .build/release.
+# build KIND [TARGET...]: configures and compiles. The first four kinds share .build/release.
 # The target build.ninja only configures.
 build() {
 	local kind=$1 name=$1 develop=(-Dtests=true -Dbenchmarks=enabled)
-	case $kind in product | mutants) name=release ;; esac
+	case $kind in product | mutants | tuned) name=release ;; esac
 	[ "${2:-}" = build.ninja ] || report "Building in .build/$name"
 	case $kind in
 	product)
 		[ -f .build/release/build.ninja ] ||
 			configure release -Dtests=false -Dbenchmarks=disabled
 		;;
-	release) configure release "${develop[@]}" -Dmutants=false ;;
-	mutants) configure release "${develop[@]}" -Dmutants=true ;;
+	release) configure release "${develop[@]}" -Dmutants=false -Dtuned=false ;;
+	tuned) configure release "${develop[@]}" -Dmutants=false -Dtuned=true ;;
+	mutants) configure release "${develop[@]}" -Dmutants=true -Dtuned=false ;;
 	asan)
 		configure_sanitized asan -Doptimization=1 \
 			-Dc_args='-fno-sanitize-recover=all -gline-tables-only'

@@ -10,20 +10,6 @@
 
 #include "perf/cli/cairn_bench.h"
 
-struct frame_addr target_node_addr(uint32_t node, uint16_t port)
-{
-	return (struct frame_addr) { { 0x02, 0xca, 0x1a, 0, 0, (uint8_t)(node + 1) },
-				     port,
-				     TARGET_NETWORK + node + 1 };
-}
-
-struct frame_addr target_client_addr(uint32_t client, uint16_t port)
-{
-	return (struct frame_addr) { { 0x02, 0xca, 0x1a, 0, 1, (uint8_t)client },
-				     port,
-				     TARGET_NETWORK + TARGET_CLIENT_HOST + client };
-}
-
 static bool parse_endpoint(const char *text, size_t bytes, struct target_server *ret_server)
 {
 	char copy[64], *colon, *end;

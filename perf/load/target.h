@@ -44,7 +44,18 @@ int target_lab(const char *dir, struct target *ret_target);
 int target_endpoints(const char *list, struct target *ret_target);
 
 /* target_node_addr, target_client_addr: addresses inside the lab's network. */
-struct frame_addr target_node_addr(uint32_t node, uint16_t port);
-struct frame_addr target_client_addr(uint32_t client, uint16_t port);
+static inline struct frame_addr target_node_addr(uint32_t node, uint16_t port)
+{
+	return (struct frame_addr) { { 0x02, 0xca, 0x1a, 0, 0, (uint8_t)(node + 1) },
+				     port,
+				     TARGET_NETWORK + node + 1 };
+}
+
+static inline struct frame_addr target_client_addr(uint32_t client, uint16_t port)
+{
+	return (struct frame_addr) { { 0x02, 0xca, 0x1a, 0, 1, (uint8_t)client },
+				     port,
+				     TARGET_NETWORK + TARGET_CLIENT_HOST + client };
+}
 
 #endif
