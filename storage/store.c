@@ -200,7 +200,11 @@ void store_prefetch(const struct store *s, uint64_t hash)
 
 struct entry *store_prefetch_entry(const struct store *s, uint64_t hash)
 {
-	return key_index_likely(&s->index, hash);
+	struct entry *e = key_index_likely(&s->index, hash);
+
+	if (e) /* a read verifies the seal, and a write renews it */
+		__builtin_prefetch(&s->seals[e - s->entries]);
+	return e;
 }
 
 void store_prefetch_blob(const struct store *s, uint64_t hash)
