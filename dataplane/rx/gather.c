@@ -15,7 +15,7 @@ static bool start_update(struct shards *s, const struct gathered *u)
 	if (s->base->apart ||
 	    deliver_request(s, &u->from, &u->header, &u->in, s->update_budget == 0))
 		return true;
-	if (admission_frames(s) == 0)
+	if (s->stalled != 0 || (!s->base->failed && !space_fits(s->log, ACTIONS_MAX, APPEND_NEW)))
 		return false;
 	s->base->count.drop_no_room++;
 	return true;
@@ -32,7 +32,8 @@ static uint32_t start_round(struct gather *g)
 	admission_count(s);
 	for (; g->started < g->count && start_update(s, &g->list[g->started]); count++)
 		g->started++;
-	if (g->started == g->count)
+	g->is_blocked = g->started != g->count;
+	if (!g->is_blocked)
 		g->started = g->count = g->bytes = 0;
 	return count;
 }
@@ -72,13 +73,13 @@ uint32_t gather_poll(struct gather *g)
 	struct pace *pace = wal_pace(g->shards->wal);
 	uint64_t units = (pace->pause_ns + WIRE_PACE_UNIT_NS - 1) / WIRE_PACE_UNIT_NS;
 
-	g->is_active = pace->pause_ns != 0;
+	g->is_active = pace->pause_ns != 0 && !g->is_blocked;
 	g->shards->tx->pace_hint =
 		pace->records < PACE_FEW ? 0 : (uint8_t)min_u64(units, UINT8_MAX);
 	if (g->count == 0)
 		return 0;
 	pace_gather(pace, g->count);
-	return g->shards->base->now_ns >= pace_next_ns(pace) ? start_round(g) : 0;
+	return g->is_blocked || g->shards->base->now_ns >= pace_next_ns(pace) ? start_round(g) : 0;
 }
 
 uint32_t gather_suspend(struct gather *g)
@@ -89,7 +90,7 @@ uint32_t gather_suspend(struct gather *g)
 
 uint64_t gather_deadline_ns(const struct gather *g)
 {
-	if (g->count == 0 || admission_frames(g->shards) == 0)
+	if (g->count == 0 || g->is_blocked || admission_frames(g->shards) == 0)
 		return UINT64_MAX;
 	return pace_next_ns(wal_pace(g->shards->wal));
 }

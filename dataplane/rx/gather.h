@@ -20,6 +20,7 @@
 struct gather {
 	struct shards *shards;
 	bool is_active;	       /* the caller must offer each message to gather_add */
+	bool is_blocked;       /* the rest of the round waits for log space */
 	uint32_t started;      /* updates of the round that started before the log filled up */
 	uint32_t count, bytes; /* used in `list` and `data` */
 	struct gathered {

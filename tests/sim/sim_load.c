@@ -2,6 +2,7 @@
 /* Clients: production client cores under a drawn load. Every operation is recorded. */
 #include <stdlib.h>
 
+#include "dataplane/client/core/pacing.h"
 #include "replication/core/slot.h"
 #include "tests/check/check_file.h"
 #include "tests/sim/sim.h"
@@ -80,6 +81,7 @@ static void start_client(struct sim *s, uint32_t index)
 		must(c->mem != NULL);
 	}
 	c->core = client_core_init(c->mem, &config);
+	(void)pacing_allow(c->core, true);
 	client_bundler_init(&c->bundler, s->plan.worker.bundle_timing);
 	sim_adversary_client(s, index);
 	c->addr = (struct frame_addr) { .mac = { 0x02, 0xca, 0x1a, 0, 1, (uint8_t)index },

@@ -8,7 +8,7 @@ void pacing_on_hint(struct client_core *c, uint32_t prior)
 {
 	struct client_pacing *p = &c->pacing;
 
-	if ((uint8_t)prior == 0 || p->is_disabled)
+	if ((uint8_t)prior == 0)
 		return;
 	p->interval_ns = (uint64_t)(uint8_t)prior * WIRE_PACE_UNIT_NS;
 	p->expiry_ns = c->now_ns + VALID_INTERVALS * p->interval_ns;
@@ -32,7 +32,8 @@ bool pacing_holds(struct client_core *c, const struct server_session *ss)
 	if (ss->open_due || ss->resend.head != NONE || ss->reads.head != NONE)
 		return false;
 	must(ss->updates.head != NONE);
-	if (!p->is_sending && is_busy && c->now_ns < p->round_ns + p->interval_ns &&
+	if (p->is_allowed && !p->is_sending && is_busy &&
+	    c->now_ns < p->round_ns + p->interval_ns &&
 	    ss->order_next - c->ops[ss->updates.head].order < PACING_UPDATES_MAX &&
 	    may_wait(c, ss->updates.head) && may_wait(c, ss->updates.tail)) {
 		p->release_ns = p->round_ns + p->interval_ns;
@@ -56,7 +57,11 @@ void pacing_release(struct client_core *c)
 	p->is_sending = true;
 }
 
-void pacing_disable(struct client_core *c)
+bool pacing_allow(struct client_core *c, bool is_allowed)
 {
-	c->pacing.is_disabled = true;
+	c->pacing.is_allowed = is_allowed;
+	if (is_allowed || c->pacing.release_ns == 0)
+		return false;
+	pacing_release(c);
+	return true;
 }

@@ -20,7 +20,7 @@ struct client_pacing {
 	uint64_t release_ns; /* when the waiting updates are sent; 0 if none waits */
 	uint32_t last;	     /* the last operation of that round */
 	bool is_sending;     /* a round has started, and the output has not yet run dry */
-	bool is_disabled;
+	bool is_allowed;
 };
 
 struct client_core;
@@ -35,7 +35,10 @@ bool pacing_holds(struct client_core *c, const struct server_session *ss);
 /* Starts a round, and wakes the sessions that have waited. */
 void pacing_release(struct client_core *c);
 
-/* For a caller whose timers may be too coarse. The node then batches its updates. */
-void pacing_disable(struct client_core *c);
+/*
+ * Updates wait only while the caller allows it, which implies that it runs the core's timers on
+ * time. Otherwise the node batches them. Returns true if this call has released waiting updates.
+ */
+bool pacing_allow(struct client_core *c, bool is_allowed);
 
 #endif

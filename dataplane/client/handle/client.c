@@ -199,6 +199,8 @@ void cairn_close(struct cairn *c)
 		return;
 	bool forked = client_has_forked(c);
 
+	if (!forked && c->open != 0 && pacing_allow(c->core, false))
+		datagrams_send(c);
 	txn_client_destroy(c->txns);
 	lease_client_destroy(c->leases);
 	watch_client_destroy(c->watches);
@@ -680,6 +682,7 @@ uint32_t cairn_poll(struct cairn *c, struct cairn_result *results, uint32_t max)
 	else if (c->unsent)
 		c->now_ns = client_clock_ns();
 	if (receive || c->unsent) {
+		(void)pacing_allow(c->core, false); /* the caller may not return soon */
 		go_on(c);
 		if (count < max)
 			count += collect(c, &results[count], max - count);
@@ -718,6 +721,7 @@ int cairn_wait(struct cairn *c, uint64_t timeout_ns)
 		return 1;
 	c->now_ns = client_clock_ns();
 	end_ns = add_saturated(c->now_ns, timeout_ns);
+	(void)pacing_allow(c->core, timeout_ns != 0);
 	go_on(c);
 	while (status == 0 && !over && !c->kept_head && !client_core_finished(c->core)) {
 		over = c->now_ns >= end_ns;
@@ -847,7 +851,6 @@ enum cairn_status cairn_read(struct cairn *c, struct cairn_bytes key, void *room
 
 int cairn_fd(const struct cairn *c)
 {
-	pacing_disable(c->core); /* many event loops round their timeouts to milliseconds */
 	rings_watch(c);
 	return c->fd;
 }

@@ -219,13 +219,13 @@ static void write_in_rounds(uint64_t datagrams_min, uint64_t datagrams_max)
 static void only_the_coordinator_delays_a_round(void **state)
 {
 	(void)state;
-	pacing_disable(core);
 	write_in_rounds(250, 250);
 }
 
 static void a_busy_client_fills_its_datagrams(void **state)
 {
 	(void)state;
+	assert_false(pacing_allow(core, true));
 	write_in_rounds(250 / 3, 160); /* a datagram holds three of these updates */
 }
 
@@ -245,6 +245,25 @@ static void a_waiting_update_blocks_no_read(void **state)
 	assert_int_equal(w->rx.gather.count, 1);
 	assert_true(gather_deadline_ns(&w->rx.gather) <= rig.now_ns + ROUND_NS);
 	assert_in_range(drain(), ROUND_NS / 2, 2 * ROUND_NS);
+}
+
+static void a_round_waits_for_log_space(void **state)
+{
+	struct worker *w = rig.node[0].worker;
+	int64_t owed = w->log.ring.owed;
+
+	(void)state;
+	wal_pace(w->log.wal)->pause_ns = ROUND_NS;
+	turn();
+	w->log.ring.owed += space_slack(&w->log) - 160000; /* no new update fits */
+	submit(WIRE_PUT, 0);
+	turn();
+	rig_turn(2 * ROUND_NS);
+	assert_int_equal(w->rx.gather.count, 1);
+	assert_true(worker_deadline_ns(w) > w->base.now_ns);
+	w->log.ring.owed = owed;
+	(void)drain();
+	assert_int_equal(client_core_counters(core)->retransmits, 0);
 }
 
 static void the_longest_iteration_is_reported_for_a_window(void **state)
@@ -279,6 +298,7 @@ int main(void)
 		CLUSTER_TEST(only_the_coordinator_delays_a_round),
 		CLUSTER_TEST(a_busy_client_fills_its_datagrams),
 		CLUSTER_TEST(a_waiting_update_blocks_no_read),
+		CLUSTER_TEST(a_round_waits_for_log_space),
 		cmocka_unit_test(the_longest_iteration_is_reported_for_a_window),
 	};
 
