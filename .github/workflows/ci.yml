@@ -8,6 +8,7 @@ on:
   schedule:
     - cron: '0 2 * * *'
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
@@ -16,11 +17,12 @@ permissions:
 # long suite creates namespaces and mounts. --init reaps the daemons of finished labs.
 jobs:
   short:
-    runs-on: ubuntu-latest
+    runs-on: ${{ matrix.runner }}
     strategy:
       fail-fast: false
       matrix:
         debian: [12, 13]
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
     container:
       image: debian:${{ matrix.debian }}
       options: --privileged --init
@@ -28,8 +30,24 @@ jobs:
       - uses: actions/checkout@v6
       - run: .ci/run
 
+  # Together, the parts would exceed the time limit of one job.
+  parts:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag'
+    runs-on: ubuntu-latest
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v6
+      - id: list
+        working-directory: tests/runner
+        run: python3 -c 'import json, parts; print("names=" + json.dumps(list(parts.PARTS)))' >> "$GITHUB_OUTPUT"
+
   long:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    needs: parts
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
     runs-on: ubuntu-latest
     container:
       image: debian:12
@@ -45,11 +63,11 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run --all
+      - run: .ci/run --part ${{ matrix.part }}
       - if: failure()
         uses: actions/upload-artifact@v6
         with:
-          name: logs
+          name: logs-${{ matrix.part }}
           path: .build/log
           include-hidden-files: true
 

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 name: Release
 
-# A tag publishes the container image and the package repositories, and creates a draft release.
-# A manual run only builds.
+# A tag that passes CI becomes a draft release, which publish.yml distributes once it has been
+# published. A manual run only builds.
 on:
   push:
     tags: ['v*']
@@ -12,6 +12,10 @@ permissions:
   contents: read
 
 jobs:
+  ci:
+    if: github.ref_type == 'tag'
+    uses: ./.github/workflows/ci.yml
+
   build:
     runs-on: ubuntu-latest
     strategy:
@@ -67,13 +71,12 @@ jobs:
           path: release
           compression-level: 0
 
-  publish:
+  draft:
     if: github.ref_type == 'tag'
-    needs: build
+    needs: [ci, build]
     runs-on: ubuntu-latest
     permissions:
       contents: write
-      packages: write
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
@@ -81,6 +84,7 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           path: release
+          pattern: release-*
           merge-multiple: true
       - name: Extract this release's notes
         run: |
@@ -90,50 +94,23 @@ jobs:
         env:
           SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
         run: gpg --batch --import <<< "${SIGNING_KEY:?see docs/development/releasing.md}"
-      - name: Publish one container image for both architectures
+      - name: Name the container image in the manifests and the chart
         run: |
           version=${GITHUB_REF_NAME#v}
           image=ghcr.io/${GITHUB_REPOSITORY,,}:$version
-          podman login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
-          podman manifest create cairn
-          for arch in amd64 arm64; do
-            podman manifest add cairn "oci-archive:release/cairn-container-$arch.tar"
-          done
-          podman manifest push --all cairn "docker://$image"
           for file in compose.yaml kubernetes.yaml; do
             sed "s|cairn:$version|$image|" "mgmt/container/$file" > "release/$file"
           done
           docker compose --file release/compose.yaml config --quiet
           sed -i "s|repository: cairn$|repository: ${image%:*}|" mgmt/container/chart/values.yaml
           helm package mgmt/container/chart --destination release
-      # The module has a commit of its own, because it contains a copy of libcairn's source.
-      - name: Publish the Go module
-        run: |
-          mgmt/packaging/go_module.py "github.com/$GITHUB_REPOSITORY/go" go
-          export GIT_INDEX_FILE=$RUNNER_TEMP/index
-          git add go
-          commit=$(git -c user.name="$GITHUB_ACTOR" -c user.email= commit-tree "$(git write-tree)" \
-            -m "Publish the Go module of $GITHUB_REF_NAME")
-          git push origin "$commit:refs/tags/go/$GITHUB_REF_NAME"
       - name: Sign the release and create the repositories
         run: |
           sudo apt-get update && sudo apt-get install -y apt-utils createrepo-c rpm
           mgmt/packaging/repositories.sh release site \
             "https://${GITHUB_REPOSITORY_OWNER,,}.github.io/${GITHUB_REPOSITORY#*/}"
-      - uses: actions/upload-pages-artifact@v5
-        with:
-          path: site
+          tar -chf release/repositories.tar -C site .
       - name: Create a draft release
         run: |
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag \
             --title "Cairn ${GITHUB_REF_NAME#v}" --notes-file "$RUNNER_TEMP/notes.md" release/*
-
-  repositories:
-    needs: publish
-    runs-on: ubuntu-latest
-    environment: github-pages
-    permissions:
-      pages: write
-      id-token: write
-    steps:
-      - uses: actions/deploy-pages@v5

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+name: Publish
+
+# Distributes the files that release.yml attached to the draft, without building anything again.
+on:
+  release:
+    types: [released]
+
+permissions:
+  contents: read
+
+jobs:
+  publish:
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/checkout@v6
+      - name: Download the reviewed files
+        run: |
+          gh release download "$GITHUB_REF_NAME" --dir release --pattern '*.tar'
+          mkdir site && tar -xf release/repositories.tar -C site
+      - name: Publish one container image for both architectures
+        run: |
+          image=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}
+          podman login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          podman manifest create cairn
+          for arch in amd64 arm64; do
+            podman manifest add cairn "oci-archive:release/cairn-container-$arch.tar"
+          done
+          podman manifest push --all cairn "docker://$image"
+      # The module has a commit of its own, because it contains a copy of libcairn's source.
+      - name: Publish the Go module
+        run: |
+          mgmt/packaging/go_module.py "github.com/$GITHUB_REPOSITORY/go" go
+          export GIT_INDEX_FILE=$RUNNER_TEMP/index
+          git add go
+          commit=$(git -c user.name="$GITHUB_ACTOR" -c user.email= commit-tree "$(git write-tree)" \
+            -m "Publish the Go module of $GITHUB_REF_NAME")
+          git push origin "$commit:refs/tags/go/$GITHUB_REF_NAME"
+      - uses: actions/upload-pages-artifact@v5
+        with:
+          path: site
+
+  repositories:
+    needs: publish
+    runs-on: ubuntu-latest
+    environment: github-pages
+    permissions:
+      pages: write
+      id-token: write
+    steps:
+      - uses: actions/deploy-pages@v5
