@@ -37,16 +37,16 @@ dataplane_core_dep = declare_dependency(link_with: dataplane_core_lib, include_d
 # of NVIDIA's drivers are static too, except libnl, which is under the LGPL.
 dpdk = dependency('libdpdk', include_type: 'system', version: '>=22.11',
   not_found_message: 'Install libdpdk-dev, or pass -Dclient_only=true to build only libcairn.')
-if dpdk.version().version_compare('>=25')
-  warning('Cairn supports DPDK 22.11 to 24.11. With DPDK ' + dpdk.version() +
+if dpdk.version().version_compare('>=26')
+  warning('Cairn supports DPDK 22.11 to 25.11. With DPDK ' + dpdk.version() +
     ', the library lists in dataplane/meson.build may need changes.')
 endif
 dpdk_headers = dpdk.partial_dependency(compile_args: true, includes: true)
 dpdk_links = ['bus_vdev', 'bus_pci', 'mempool_ring', 'net_memif', 'net_af_packet', 'net_af_xdp',
   'net_bond']
 dpdk_nics = [
-  'net_virtio', 'net_vmxnet3', 'net_e1000', 'net_igc', 'net_ixgbe', 'net_i40e', 'net_ice',
-  'net_iavf', 'common_iavf', 'net_mlx4', 'net_mlx5', 'common_mlx5', 'bus_auxiliary', 'net_bnxt',
+  'net_virtio', 'net_vmxnet3', 'net_e1000', 'net_ixgbe', 'net_i40e', 'net_ice',
+  'net_iavf', 'net_mlx4', 'net_mlx5', 'common_mlx5', 'bus_auxiliary', 'net_bnxt',
   'net_ena', 'net_gve', 'net_netvsc', 'bus_vmbus',
 ]
 dpdk_parts = [
@@ -59,7 +59,16 @@ if dpdk.version().version_compare('>=23.11')
 endif
 # Debian 12 does not build the MANA driver, and the idpf driver is incomplete before 24.11.
 if dpdk.version().version_compare('>=24.11')
-  dpdk_nics += ['net_idpf', 'common_idpf']
+  dpdk_nics += 'net_idpf'
+endif
+# Later versions have merged these into the drivers above.
+foreach name : ['net_igc', 'common_iavf'] + ('net_idpf' in dpdk_nics ? ['common_idpf'] : [])
+  if cc.find_library('rte_' + name, static: true, required: false).found()
+    dpdk_nics += name
+  endif
+endforeach
+if dpdk.version().version_compare('>=25.11')
+  dpdk_parts += 'rte_argparse'
 endif
 if cc.find_library('rte_net_mana', static: true, required: false).found()
   dpdk_nics += 'net_mana'
@@ -94,7 +103,7 @@ dpdk_dep = declare_dependency(sources: files('port/netdev_drivers.c'),
 nic_ids_c = custom_target('nic_ids', output: 'nic_ids.c', input: 'port/nic_ids.py',
   command: [find_program('python3'), '@INPUT@', '@OUTPUT@', dpdk_nics, '--', cc.cmd_array()])
 nic_ids_dep = declare_dependency(include_directories: root,
-  link_with: static_library('nic_ids', nic_ids_c, include_directories: root))
+  link_with: static_library('nic_ids', nic_ids_c, 'port/iommu_group.c', include_directories: root))
 
 dataplane_lib = static_library('dataplane',
   'local/gateway_udp.c', 'port/hugepage.c', 'port/idle.c', 'local/local.c', 'numa_placement.c', 'port/netdev_device.c', 'port/netdev_dpdk.c',

@@ -178,7 +178,11 @@ unit_tests = [
     'sources': files('../dataplane/port/netdev_memif.c')},
   {'name': 'netdev_plan', 'deps': dataplane_core_dep,
     'sources': files('../dataplane/port/hugepage.c', '../dataplane/port/netdev_device.c',
-      '../dataplane/port/netdev_plan.c')},
+      '../dataplane/port/iommu_group.c', '../dataplane/port/netdev_plan.c')},
+  {'name': 'pinning', 'deps': cli_dep, 'sources': files('../mgmt/cairnctl/provision/pinning.c',
+    '../mgmt/cairnctl/provision/plan.c', '../mgmt/cairnctl/provision/pool.c')},
+  {'name': 'port_suspension', 'deps': [mgmt_dep, storage_dep],
+    'sources': files('../mgmt/dataplane/port_suspension.c')},
   {'name': 'nic', 'deps': [nic_ids_dep, replication_dep, os_dep],
     'sources': files('../mgmt/cairnctl/nic/nic.c', '../mgmt/cairnctl/nic/nic_use.c',
       '../dataplane/port/hugepage.c')},
@@ -345,6 +349,7 @@ if not meson.is_cross_build()
     'sources': files('unit/storage/fuse_rig.c')}
   unit_tests += {'name': 'netdev_flow',
     'deps': [replication_dep, dpdk_headers, declare_dependency(link_with: dataplane_lib)]}
+  unit_tests += {'name': 'netdev_log', 'deps': dataplane_links_dep}
   unit_tests += {'name': 'netdev_queue', 'deps': dataplane_links_dep}
   unit_tests += {'name': 'netdev_reconnect', 'deps': [dataplane_links_dep,
     declare_dependency(link_args: '-Wl,--wrap=rte_eth_dev_stop')]}

@@ -32,7 +32,7 @@ static int add_member(struct bond *bond, const char *text, struct netdev_error *
 
 	if (netdev_device_parse(text, &nic, error) < 0 || !netdev_setup_find(&nic, &member) ||
 	    rte_eth_dev_info_get(member, &info) != 0)
-		return netdev_fail(error, -EIO, "DPDK has no driver for %s", text);
+		return netdev_fail(error, -EIO, "DPDK has not initialised %s", text);
 	/*
 	 * Make the bond poll this link, which it does only for NICs without a link interrupt. The
 	 * ixgbe driver delays the interrupt's callback by 4 s. DPDK has no function to clear the
@@ -43,7 +43,7 @@ static int add_member(struct bond *bond, const char *text, struct netdev_error *
 		return netdev_fail(error, -EIO,
 				   "cannot add %s to the bond (%s): use two NICs of the same model",
 				   text, netdev_log_last(said));
-	netdev_setup_watch(member, nic.name);
+	netdev_setup_watch(member, text);
 	*stats = (struct port_stats) { .role = PORT_BOND_MEMBER, .link = PORT_DOWN };
 	snprintf(stats->device, sizeof(stats->device), "%s", text);
 	snprintf(stats->driver, sizeof(stats->driver), "%s", info.driver_name);

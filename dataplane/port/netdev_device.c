@@ -16,6 +16,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "dataplane/port/iommu_group.h"
+
 #define DESCRIPTORS_MAX 1024 /* ports are opened early: theirs are among the first */
 
 int netdev_fail(struct netdev_error *error, int code, const char *format, ...)
@@ -193,11 +195,15 @@ int netdev_nic_check(const struct netdev_device *nic, struct netdev_error *error
 				   nic->name);
 	if (strcmp(driver, "vfio-pci") != 0 && strstr(driver, "uio") == NULL &&
 	    strncmp(driver, "mlx", 3) != 0)
+		return netdev_fail(error, -ENODEV,
+				   "NIC %s has the driver %s: bind it to vfio-pci with 'cairnctl "
+				   "nic bind pci:%s'",
+				   nic->name, driver, nic->name);
+	if (strcmp(driver, "vfio-pci") == 0 && iommu_group_is_shared("", nic->name, path))
 		return netdev_fail(
 			error, -ENODEV,
-			"NIC %s has the driver %s: bind it to vfio-pci, for example with "
-			"'dpdk-devbind.py -b vfio-pci %s'",
-			nic->name, driver, nic->name);
+			"NIC %s shares its IOMMU group with %.64s: see 'cairnctl nic list'",
+			nic->name, path);
 	return 0;
 }
 
@@ -295,6 +301,33 @@ int netdev_interface_check(const struct netdev_device *device, struct netdev_err
 	if (fd >= 0)
 		close(fd);
 	return 0;
+}
+
+int netdev_forwarding_check(const char *text, uint32_t ip, struct netdev_error *error)
+{
+	const struct sockaddr_in node = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(ip) };
+	char path[200], address[INET_ADDRSTRLEN];
+	struct netdev_device device;
+
+	if (netdev_device_parse(text, &device, error) < 0 || device.kind != NETDEV_AF_PACKET_IF)
+		return 0;
+	snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/forwarding", device.name);
+	FILE *f = fopen(path, "re");
+	int at = f && fgetc(f) == '1' ? socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+	/* This sends nothing, and fails unless the kernel has a usable route. */
+	bool routed = at >= 0 && connect(at, (const struct sockaddr *)&node, sizeof(node)) == 0;
+
+	if (f)
+		fclose(f);
+	if (at >= 0)
+		close(at);
+	if (!routed)
+		return 0;
+	return netdev_fail(
+		error, -ELOOP,
+		"IP forwarding is enabled on %s, so the kernel also routes the packets for this "
+		"node, unless a firewall drops them: run 'ip route add blackhole %s'",
+		device.name, inet_ntop(AF_INET, &node.sin_addr, address, sizeof(address)));
 }
 
 int netdev_interface_read(int at, const char *name, struct netdev_link *ret_link)

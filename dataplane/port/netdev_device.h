@@ -56,6 +56,9 @@ int netdev_nic_check(const struct netdev_device *nic, struct netdev_error *error
 /* netdev_interface_check: -ENODEV or -EPERM with *error filled. */
 int netdev_interface_check(const struct netdev_device *device, struct netdev_error *error);
 
+/* Returns -ELOOP with *error set if the host would forward what an af_packet: node receives. */
+int netdev_forwarding_check(const char *text, uint32_t ip, struct netdev_error *error);
+
 /*
  * netdev_interface_read: what the kernel says of an interface now; `at` as for ioctl(2): any
  * socket. The MTU may be a jumbo size. The kernel's index of it, above 0, or -ENODEV: there is none

@@ -41,6 +41,7 @@ static struct {
 	bool started;
 	const char *memory;
 	int socket; /* to ask the kernel about interfaces; -1: none */
+	uint32_t next_number;
 	struct port *port[NETDEV_PORTS_MAX];
 	_Atomic uint32_t port_count; /* DPDK's interrupt thread reads the ports below it */
 } dpdk = { .memory = "none", .socket = -1 };
@@ -84,7 +85,7 @@ int netdev_dpdk_start(const struct netdev_dpdk_options *options, struct netdev_e
 	if (options->device_count > NETDEV_PORTS_MAX)
 		return netdev_fail(ret_error, -EINVAL, "%u ports: at most %u are supported",
 				   options->device_count, NETDEV_PORTS_MAX);
-	FILE *log = netdev_log_open();
+	FILE *log = netdev_log_open(options->log, options->verbose);
 	if (!log)
 		return netdev_fail(ret_error, -ENOMEM, "no memory for a log stream");
 	rte_openlog_stream(log);
@@ -98,6 +99,7 @@ int netdev_dpdk_start(const struct netdev_dpdk_options *options, struct netdev_e
 	netdev_process.barrier_missing =
 		syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) != 0;
 	netdev_process.jumbo_mtu = options->mtu > NETDEV_MTU_MAX ? options->mtu : 0;
+	netdev_process.driver_args = options->driver_args;
 	dpdk.started = true;
 	return eal_start(&eal, options->memory_node, ret_error);
 }
@@ -365,7 +367,7 @@ static int port_open(struct port *port, struct netdev_error *error)
 	if (r == 0 && port_is_udp(port))
 		return netdev_port_start(port);
 	if (r == 0 && port_is_nic(port) && port->bond.count == 0)
-		netdev_setup_watch(port->pair[0].device, port->device.name);
+		netdev_setup_watch(port->pair[0].device, port->text);
 	if (r == 0)
 		r = port_start(port, error);
 	if (r < 0)
@@ -409,7 +411,7 @@ int netdev_dpdk_open(const struct netdev_dpdk_port *wanted, struct netdev **ret_
 		return netdev_fail(ret_error, -ENOMEM, "no memory for %s", wanted->device);
 	memset(port, 0, sizeof(*port));
 	port->device = device;
-	port->number = dpdk.port_count;
+	port->number = dpdk.next_number++;
 	port->wanted = *wanted;
 	snprintf(port->text, sizeof(port->text), "%s", wanted->device);
 	port->wanted.device = port->text;
@@ -426,14 +428,14 @@ int netdev_dpdk_open(const struct netdev_dpdk_port *wanted, struct netdev **ret_
 		r = port_open(port, ret_error);
 	if (r < 0) {
 		free(port->udp.reader);
-		/* The program ends; DPDK's half of it goes with the process, and memif's. */
+		/* DPDK's part of the port, and memif's, remain until the process ends. */
 		if (!port_is_memif(port))
 			free(port);
 		return r;
 	}
 	for (uint16_t q = 0; q < port->queue_count; q++)
 		ret_queues[q] = &port->queue[q];
-	dpdk.port[port->number] = port;
+	dpdk.port[dpdk.port_count] = port;
 	dpdk.port_count++;
 	return 0;
 }
@@ -470,6 +472,7 @@ void netdev_dpdk_stop(void)
 		if (kind != NETDEV_MEMIF && kind != NETDEV_MEMIF_SERVER)
 			queue_pairs_close(dpdk.port[i]);
 	}
+	netdev_log_flush();
 	netdev_process.pool[0] = NULL;
 }
 
@@ -630,6 +633,7 @@ enum netdev_presence netdev_dpdk_watch(void)
 	enum netdev_presence presence = NETDEV_PRESENT;
 
 	netdev_setup_run_timers();
+	netdev_log_flush();
 	if (netdev_setup_lost()) /* its driver might wait long for an answer */
 		return NETDEV_LOST;
 	for (uint32_t i = 0; i < dpdk.port_count; i++) {

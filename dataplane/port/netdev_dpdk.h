@@ -56,6 +56,9 @@ struct netdev_dpdk_options {
 	enum netdev_memory memory;
 	uint16_t mtu; /* of all ports; above NETDEV_MTU_MAX, every buffer holds a jumbo frame */
 	const int *memory_node; /* of each queue's thread (numa_placement.h); NULL: any */
+	const char *driver_args;       /* "DRIVER:NAME=VALUE,... DRIVER:...", or NULL; not copied */
+	void (*log)(const char *line); /* receives the drivers' messages, unless it is NULL */
+	bool verbose;		       /* include their debug messages */
 };
 
 enum netdev_bond { NETDEV_BOND_NONE, NETDEV_BOND_ACTIVE_BACKUP, NETDEV_BOND_LACP };
@@ -85,6 +88,15 @@ struct netdev_dpdk_port {
  * are in the text).
  */
 int netdev_dpdk_start(const struct netdev_dpdk_options *options, struct netdev_error *ret_error);
+
+/* Call after the start. Returns -EIO with *ret_error set for a NIC that its driver has rejected. */
+int netdev_dpdk_check(const char *device, struct netdev_error *ret_error);
+
+/*
+ * Sets huge pages aside for what the drivers allocate later, on each NIC's NUMA node. Call it once
+ * the ports are open. Returns 0, or -ENOMEM with *ret_error set.
+ */
+int netdev_dpdk_keep_margin(uint16_t queue_count, struct netdev_error *ret_error);
 
 /*
  * netdev_dpdk_open: opens a port; ret_queues gets queue_count netdevs, one for each worker's
@@ -160,6 +172,9 @@ enum netdev_presence {
  * memif's stays as it was at the start. Returns the worst of all ports.
  */
 enum netdev_presence netdev_dpdk_watch(void);
+
+/* Returns true if this device is a NIC that has caused NETDEV_LOST. */
+bool netdev_dpdk_is_lost(const char *device);
 
 /*
  * Describes the port of `dev`, then its bond members and its cables, and returns their number. Only

@@ -39,6 +39,16 @@ static const struct nic_id *nic_id_of(const char *address)
 	return nic_ids_find(pci_number(address, "vendor"), pci_number(address, "device"));
 }
 
+const char *netdev_eal_driver(const struct netdev_device *device)
+{
+	static const char *const names[NETDEV_UDP + 1] = { [NETDEV_AF_PACKET_IF] = "af_packet",
+							   [NETDEV_AF_XDP_IF] = "af_xdp",
+							   [NETDEV_VMBUS_NIC] = "netvsc" };
+
+	return device->kind == NETDEV_PCI_NIC ? nic_id_of(device->name)->driver
+					      : names[device->kind];
+}
+
 static void add_nic(struct netdev_eal *eal, const char *address, const char *arguments)
 {
 	long cpus = sysconf(_SC_NPROCESSORS_ONLN);
@@ -48,6 +58,7 @@ static void add_nic(struct netdev_eal *eal, const char *address, const char *arg
 
 	snprintf(text, sizeof(eal->text[0]), "%.63s%s%s", address, netdev_plan_arguments(driver),
 		 arguments);
+	netdev_plan_add_arguments(text, eal->driver_args, driver);
 	eal->driver_megabytes += netdev_plan_megabytes(driver, cpus > 0 ? (uint32_t)cpus : 1);
 	add(eal, "-a");
 	add(eal, text);
@@ -100,6 +111,7 @@ static void add_hyperv(struct netdev_eal *eal, const char *uuid)
 	char *text = eal->text[eal->text_count++];
 
 	snprintf(text, NETDEV_DEVICE_BYTES, "vmbus:%.36s", uuid);
+	netdev_plan_add_arguments(text, eal->driver_args, "netvsc");
 	add(eal, "-a");
 	add(eal, text);
 	add_functions(eal);
@@ -208,6 +220,7 @@ int netdev_eal_fill(struct netdev_eal *eal, const struct netdev_dpdk_options *op
 	cpu_set_t cpus;
 
 	memset(eal, 0, sizeof(*eal));
+	eal->driver_args = options->driver_args;
 	add(eal, "cairn");
 	int r = add_devices(eal, options, &physical, error);
 
@@ -228,6 +241,6 @@ int netdev_eal_fill(struct netdev_eal *eal, const struct netdev_dpdk_options *op
 		add(eal, eal->cores);
 	}
 	add(eal, "--no-telemetry");
-	add(eal, "--log-level=error");
+	add(eal, options->verbose ? "--log-level=*:debug" : "--log-level=warning");
 	return 0;
 }

@@ -18,7 +18,8 @@ struct netdev_eal {
 	bool huge;	     /* they lie on huge pages */
 	bool hyperv, vfio;   /* a NIC is on Hyper-V's bus, or bound to vfio-pci */
 	uint64_t vfio_pages; /* normal pages that vfio-pci must map */
-	char text[NETDEV_PORTS_MAX][2 * NETDEV_DEVICE_BYTES];
+	char text[NETDEV_PORTS_MAX][NETDEV_ARGS_BYTES];
+	const char *driver_args;
 	char cores[NETDEV_CORES_BYTES];
 	char megabytes[16];
 	uint32_t text_count;
@@ -32,5 +33,8 @@ struct netdev_eal {
  */
 int netdev_eal_fill(struct netdev_eal *eal, const struct netdev_dpdk_options *options,
 		    struct netdev_error *error);
+
+/* Returns the name of the device's DPDK driver, as `cairnctl nic list` shows it, or NULL. */
+const char *netdev_eal_driver(const struct netdev_device *device);
 
 #endif

@@ -1,73 +1,172 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/port/netdev_log.h"
 
+#include <pthread.h>
 #include <stdarg.h>
-#include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <bpf/libbpf.h>
 #include <xdp/libxdp.h>
 
+#include "replication/core/base.h"
+
+#define LINES	       64u
+#define VERBOSE_FACTOR 50u
+#define NO_REASON      "no reason given"
+
+/* The stream's lock protects all of it. */
 static struct {
 	FILE *stream;
-	char text[NETDEV_LOG_BYTES]; /* under the lock of the stream */
-} last;
+	void (*sink)(const char *line);
+	pthread_t owner;
+	bool verbose, panicking;
+	char line[LINES][NETDEV_LOG_BYTES];
+	uint64_t written, flushed, cleared; /* line numbers */
+	uint64_t tokens, refilled_s, dropped;
+} messages;
+
+static uint64_t oldest(void)
+{
+	return messages.written - min_u64(messages.written, LINES);
+}
+
+static void refill(void)
+{
+	uint64_t rate = messages.verbose ? VERBOSE_FACTOR : 1;
+	struct timespec now;
+
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	uint64_t now_s = (uint64_t)now.tv_sec + NETDEV_LOG_BURST; /* the bucket is full at boot */
+
+	messages.tokens = min_u64(messages.tokens + (now_s - messages.refilled_s) * rate,
+				  NETDEV_LOG_BURST * rate);
+	messages.refilled_s = now_s;
+}
+
+static bool take_line(char text[NETDEV_LOG_BYTES])
+{
+	bool found = false;
+
+	flockfile(messages.stream);
+	refill();
+	while (!found && messages.flushed < messages.written) {
+		bool overwritten = messages.flushed < oldest();
+		const char *line = messages.line[messages.flushed++ % LINES];
+
+		/* The memif driver reports each attempt to reach a lab's switch as an error. */
+		if (strstr(line, "memif") && !messages.verbose && !messages.panicking)
+			continue;
+		found = !overwritten && (messages.tokens > 0 || messages.panicking);
+		messages.dropped += !found;
+		if (found && messages.dropped > 0)
+			snprintf(text, NETDEV_LOG_BYTES, "%.340s (%llu earlier lines were dropped)",
+				 line, (unsigned long long)messages.dropped);
+		else
+			memcpy(text, line, NETDEV_LOG_BYTES);
+	}
+	if (found) {
+		messages.tokens -= messages.tokens > 0;
+		messages.dropped = 0;
+	}
+	funlockfile(messages.stream);
+	return found;
+}
+
+void netdev_log_flush(void)
+{
+	char text[NETDEV_LOG_BYTES];
+
+	while (messages.sink && take_line(text))
+		messages.sink(text);
+}
 
 static ssize_t log_write(void *cookie, const char *text, size_t bytes)
 {
-	size_t n = bytes < NETDEV_LOG_BYTES - 1 ? bytes : NETDEV_LOG_BYTES - 1;
+	size_t n = min_u64(bytes, NETDEV_LOG_BYTES - 1);
+	char *line = messages.line[messages.written % LINES];
 
 	(void)cookie;
-	if (bytes <= 1)
-		return (ssize_t)bytes;
-	/* DPDK aborts the process after these words: they are all that will be left of it. */
-	if (bytes > 5 && memcmp(text, "PANIC", 5) == 0 && write(STDERR_FILENO, text, bytes) < 0)
-		return (ssize_t)bytes;
-	memcpy(last.text, text, n);
-	while (n > 0 && last.text[n - 1] == '\n')
+	while (n > 0 && text[n - 1] == '\n')
 		n--;
-	last.text[n] = 0;
+	if (n == 0)
+		return (ssize_t)bytes;
+	for (size_t i = 0; i < n; i++)
+		line[i] = (char)(text[i] == '"'			? '\''
+				 : (unsigned char)text[i] < ' ' ? ' '
+								: text[i]);
+	line[n] = 0;
+	messages.written++;
+	/* DPDK writes the reason next, and then aborts the process. */
+	messages.panicking |= strstr(line, "PANIC in ") != NULL;
+	if (messages.panicking && !messages.sink)
+		(void)!write(STDERR_FILENO, text, bytes);
+	if (messages.panicking || pthread_equal(pthread_self(), messages.owner))
+		netdev_log_flush();
 	return (ssize_t)bytes;
 }
 
 void netdev_log_clear(void)
 {
-	flockfile(last.stream);
-	last.text[0] = 0;
-	funlockfile(last.stream);
+	flockfile(messages.stream);
+	messages.cleared = messages.written;
+	funlockfile(messages.stream);
 }
 
 const char *netdev_log_last(char text[NETDEV_LOG_BYTES])
 {
-	flockfile(last.stream);
-	memcpy(text, last.text, NETDEV_LOG_BYTES);
-	funlockfile(last.stream);
-	return text[0] ? text : "no reason given";
+	text[0] = 0;
+	flockfile(messages.stream);
+	if (messages.written > messages.cleared)
+		memcpy(text, messages.line[(messages.written - 1) % LINES], NETDEV_LOG_BYTES);
+	funlockfile(messages.stream);
+	return text[0] ? text : NO_REASON;
 }
 
-static int silent(enum libbpf_print_level level, const char *format, va_list args)
+/* Few drivers name the NIC, but the bus then adds "Requested device ADDRESS cannot be used". */
+const char *netdev_log_probe_failure(const char *address, char text[NETDEV_LOG_BYTES])
 {
-	(void)level, (void)format, (void)args;
-	return 0;
+	text[0] = 0;
+	flockfile(messages.stream);
+	for (uint64_t i = oldest(); i < messages.written && !text[0]; i++) {
+		const char *line = messages.line[i % LINES];
+		bool is_summary = i > oldest() && strstr(line, "Requested device");
+
+		if (strstr(line, address) && (is_summary || !messages.verbose))
+			memcpy(text, messages.line[(i - is_summary) % LINES], NETDEV_LOG_BYTES);
+	}
+	funlockfile(messages.stream);
+	return text[0] ? text : NO_REASON;
 }
 
-static int silent_xdp(enum libxdp_print_level level, const char *format, va_list args)
+__attribute__((format(printf, 2, 0))) static int from_libbpf(enum libbpf_print_level level,
+							     const char *format, va_list args)
 {
-	(void)level, (void)format, (void)args;
-	return 0;
+	return level == LIBBPF_WARN || messages.verbose ? vfprintf(messages.stream, format, args)
+							: 0;
 }
 
-FILE *netdev_log_open(void)
+__attribute__((format(printf, 2, 0))) static int from_libxdp(enum libxdp_print_level level,
+							     const char *format, va_list args)
+{
+	return level == LIBXDP_WARN || messages.verbose ? vfprintf(messages.stream, format, args)
+							: 0;
+}
+
+FILE *netdev_log_open(void (*sink)(const char *line), bool verbose)
 {
 	cookie_io_functions_t io = { .write = log_write };
 
-	if (last.stream)
-		return last.stream;
-	last.stream = fopencookie(NULL, "w", io);
-	if (!last.stream)
+	messages.sink = sink;
+	messages.verbose = verbose;
+	messages.owner = pthread_self();
+	if (messages.stream)
+		return messages.stream;
+	messages.stream = fopencookie(NULL, "w", io);
+	if (!messages.stream)
 		return NULL;
-	setvbuf(last.stream, NULL, _IOLBF, NETDEV_LOG_BYTES);
-	libbpf_set_print(silent);
-	libxdp_set_print(silent_xdp);
-	return last.stream;
+	setvbuf(messages.stream, NULL, _IOLBF, NETDEV_LOG_BYTES);
+	libbpf_set_print(from_libbpf);
+	libxdp_set_print(from_libxdp);
+	return messages.stream;
 }

@@ -69,6 +69,18 @@ const char *netdev_plan_arguments(const char *driver)
 	return arguments ? arguments : "";
 }
 
+void netdev_plan_add_arguments(char args[NETDEV_ARGS_BYTES], const char *all, const char *driver)
+{
+	for (const char *word = all; word && driver && *word; word += strspn(word, " ")) {
+		size_t bytes = strcspn(word, " "), name = strlen(driver), used = strlen(args);
+
+		if (strncmp(word, driver, name) == 0 && word[name] == ':')
+			snprintf(args + used, NETDEV_ARGS_BYTES - used, ",%.*s",
+				 (int)(bytes - name - 1), word + name + 1);
+		word += bytes;
+	}
+}
+
 uint16_t netdev_plan_queues(const struct netdev_offer *offer, uint16_t workers)
 {
 	const struct quirk *quirk = quirk_of(plain(offer->driver));

@@ -85,4 +85,9 @@ enum netdev_pages netdev_plan_pages(enum netdev_memory wanted, bool physical, ui
  */
 bool netdev_plan_cores(const cpu_set_t *set, char text[NETDEV_CORES_BYTES]);
 
+#define NETDEV_ARGS_BYTES 400u
+
+/* Appends the arguments that `all` (driver_args) has for the driver. Either may be NULL. */
+void netdev_plan_add_arguments(char args[NETDEV_ARGS_BYTES], const char *all, const char *driver);
+
 #endif

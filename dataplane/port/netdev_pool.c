@@ -6,12 +6,17 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include <rte_bus.h>
+#include <rte_eal.h>
+#include <rte_ethdev.h>
+#include <rte_malloc.h>
 #include <rte_mbuf.h>
 #include <rte_version.h>
 
 #include "dataplane/port/netdev_plan.h"
 #include "dataplane/port/netdev_priv.h"
 
+#define MARGIN_MIB     3u /* per NIC, and one more for each of its queues */
 #define MAPPINGS_LIMIT "/sys/module/vfio_iommu_type1/parameters/dma_entry_limit"
 
 static struct rte_mempool *create(uint32_t buffers, int node, uint16_t number)
@@ -41,6 +46,44 @@ bool netdev_pool_create(uint32_t buffers, const int *node, uint16_t workers)
 	return pool[0] != NULL;
 }
 
+/* Without the flag, rte_free would return the pages to the kernel, and the workers take them. */
+static void keep_pages(const uint8_t *memory, size_t bytes)
+{
+	for (const uint8_t *at = memory; at < memory + bytes;) {
+		struct rte_memseg *page = rte_mem_virt2memseg(at, NULL);
+
+		page->flags |= RTE_MEMSEG_FLAG_DO_NOT_FREE;
+		at = (const uint8_t *)page->addr + page->len;
+	}
+}
+
+int netdev_dpdk_keep_margin(uint16_t queue_count, struct netdev_error *ret_error)
+{
+	size_t bytes = (size_t)(MARGIN_MIB + queue_count) << 20;
+	void *margin[RTE_MAX_ETHPORTS] = { 0 };
+	struct rte_eth_dev_info info;
+	int r = 0;
+
+	for (uint16_t i = 0; i < RTE_MAX_ETHPORTS && rte_eal_has_hugepages(); i++) {
+		if (!rte_eth_dev_is_valid_port(i) || rte_eth_dev_info_get(i, &info) != 0 ||
+		    strcmp(rte_bus_name(rte_dev_bus(info.device)), "vdev") == 0)
+			continue;
+		int node = rte_eth_dev_socket_id(i);
+
+		margin[i] = rte_malloc_socket(NULL, bytes, 0, node);
+		if (margin[i])
+			keep_pages(margin[i], bytes);
+		else
+			r = netdev_fail(ret_error, -ENOMEM,
+					"NIC %s needs %zu MiB more of huge pages on NUMA node %d",
+					rte_dev_name(info.device), bytes >> 20,
+					node < 0 ? 0 : node);
+	}
+	for (uint16_t i = 0; i < RTE_MAX_ETHPORTS; i++)
+		rte_free(margin[i]);
+	return r;
+}
+
 /* DPDK 22.11 maps contiguous memory in one piece. Later versions map each page separately. */
 int netdev_pool_check_mappings(uint64_t pages, struct netdev_error *error)
 {
@@ -53,6 +96,11 @@ int netdev_pool_check_mappings(uint64_t pages, struct netdev_error *error)
 	if (fgets(text, sizeof(text), f))
 		limit = strtoull(text, NULL, 10);
 	fclose(f);
+	if (pages > 0 && getpagesize() > 4096)
+		return netdev_fail(error, -ENOTSUP,
+				   "%s maps normal memory in 4 KiB pieces, but this kernel has "
+				   "larger pages: use huge pages",
+				   rte_version());
 	if (pages <= limit)
 		return 0;
 	return netdev_fail(error, -ENOTSUP,

@@ -30,6 +30,7 @@ extern struct netdev_process {
 	struct rte_mempool *pool[WORKERS_MAX]; /* by worker; one for all at a NUMA node */
 	bool barrier_missing; /* no membarrier(): the bursts pay for a fence each */
 	uint16_t jumbo_mtu;   /* 0 without jumbo frames */
+	const char *driver_args;
 } netdev_process;
 
 struct port;
@@ -78,7 +79,7 @@ struct port {
 	struct netdev_device device;
 	struct netdev_dpdk_port wanted; /* its device is `text` */
 	char text[NETDEV_DEVICE_BYTES + 16];
-	uint32_t number;
+	uint32_t number; /* makes the names of its DPDK objects unique, even after a failed open */
 	int interface;	   /* the kernel's index of it; 0: none, or it is gone */
 	uint32_t patience; /* calls of netdev_dpdk_watch until it is tried again */
 	uint16_t queue_count, device_queues, port_base;

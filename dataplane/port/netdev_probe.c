@@ -6,7 +6,9 @@
 
 #include <rte_bus_vdev.h>
 #include <rte_ethdev.h>
+#include <rte_version.h>
 
+#include "dataplane/port/netdev_eal.h"
 #include "dataplane/port/netdev_log.h"
 #include "dataplane/port/netdev_plan.h"
 #include "dataplane/port/netdev_priv.h"
@@ -76,7 +78,7 @@ static int packet_probe(struct port *port, const char *name, const char *args)
 	const uint32_t frames[] = { port->queue_count < 4 ? 4096 : 2048, 512 };
 	/* The driver assumes that frames fill a block exactly, and a block consists of pages. */
 	uint32_t block_bytes = (uint32_t)getpagesize() * (buffer_bytes() / 1024);
-	char sized[360];
+	char sized[NETDEV_ARGS_BYTES + 64];
 	int r = -1;
 
 	for (size_t i = 0; r != 0 && i < ARRAY_LEN(frames); i++) {
@@ -92,19 +94,37 @@ static int packet_probe(struct port *port, const char *name, const char *args)
 	return r;
 }
 
-static int no_driver(const struct port *port, struct netdev_error *error)
+static int find_nic(const struct netdev_device *nic, uint16_t *ret_device,
+		    struct netdev_error *error)
 {
-	return netdev_fail(error, -EIO,
-			   "DPDK has no driver for %s, or the device was not listed at "
-			   "initialisation",
-			   port->text);
+	const char *driver = netdev_eal_driver(nic);
+	char said[NETDEV_LOG_BYTES];
+
+	if (netdev_setup_find(nic, ret_device))
+		return 0;
+	if (!driver)
+		return netdev_fail(error, -EIO, "this build (%s) has no driver for NIC %s",
+				   rte_version(), nic->name);
+	return netdev_fail(error, -EIO, "the %s driver cannot initialise NIC %s: %s", driver,
+			   nic->name, netdev_log_probe_failure(nic->name, said));
+}
+
+int netdev_dpdk_check(const char *device, struct netdev_error *ret_error)
+{
+	struct netdev_device nic;
+	uint16_t unused;
+	int r = netdev_device_parse(device, &nic, ret_error);
+
+	if (r < 0 || (nic.kind != NETDEV_PCI_NIC && nic.kind != NETDEV_VMBUS_NIC))
+		return r;
+	return find_nic(&nic, &unused, ret_error);
 }
 
 int netdev_port_probe(struct port *port, uint16_t pair, uint16_t *ret_device,
 		      struct netdev_error *error)
 {
 	const struct netdev_device *device = &port->device;
-	char name[RTE_DEV_NAME_MAX_LEN], args[256], said[NETDEV_LOG_BYTES];
+	char name[RTE_DEV_NAME_MAX_LEN], args[NETDEV_ARGS_BYTES], said[NETDEV_LOG_BYTES];
 	int r = 0;
 
 	netdev_log_clear();
@@ -114,9 +134,10 @@ int netdev_port_probe(struct port *port, uint16_t pair, uint16_t *ret_device,
 		return r;
 	}
 	if (port_is_nic(port))
-		return netdev_setup_find(device, ret_device) ? 0 : no_driver(port, error);
+		return find_nic(device, ret_device, error);
 	device_name(port, pair, name);
 	device_arguments(port, pair, args, sizeof(args));
+	netdev_plan_add_arguments(args, netdev_process.driver_args, netdev_eal_driver(device));
 	r = device->kind == NETDEV_AF_PACKET_IF ? packet_probe(port, name, args)
 						: rte_vdev_init(name, args);
 	if (r < 0 && device->kind == NETDEV_MEMIF_SERVER && strstr(netdev_log_last(said), "in use"))
@@ -124,10 +145,10 @@ int netdev_port_probe(struct port *port, uint16_t pair, uint16_t *ret_device,
 				   "the memif socket '%s' is in use: stop the other switch or "
 				   "choose another name",
 				   device->name);
-	if (r < 0)
+	if (r < 0 || rte_eth_dev_get_port_by_name(name, ret_device) != 0)
 		return netdev_fail(error, -EIO, "cannot open %s: %s", port->text,
 				   netdev_log_last(said));
-	return rte_eth_dev_get_port_by_name(name, ret_device) == 0 ? 0 : no_driver(port, error);
+	return 0;
 }
 
 void netdev_port_remove(const struct port *port)

@@ -12,7 +12,10 @@
 
 #include "dataplane/port/netdev_plan.h"
 
-static atomic_bool lost;
+static struct {
+	char text[NETDEV_DEVICE_BYTES];
+	atomic_bool lost;
+} watched[RTE_MAX_ETHPORTS];
 
 static bool is_nic(enum netdev_kind kind)
 {
@@ -175,18 +178,18 @@ bool netdev_setup_look(uint16_t device, uint64_t *ret_lost)
 }
 
 /* In DPDK's interrupt thread: the kernel asks for the NIC back, or it is gone already. */
-static void nic_removed(const char *name, enum rte_dev_event_type type, void *context)
+static void nic_removed(const char *name, enum rte_dev_event_type type, void *lost)
 {
-	(void)name, (void)context;
+	(void)name;
 	if (type == RTE_DEV_EVENT_REMOVE)
-		atomic_store(&lost, true);
+		atomic_store((atomic_bool *)lost, true);
 }
 
 /* Likewise: its driver gives up, or whoever lends it to this guest has reset it. */
 static int nic_failed(uint16_t device, enum rte_eth_event_type type, void *context, void *result)
 {
-	(void)device, (void)type, (void)context, (void)result;
-	atomic_store(&lost, true);
+	(void)type, (void)context, (void)result;
+	atomic_store(&watched[device].lost, true);
 	return 0;
 }
 
@@ -200,9 +203,14 @@ int netdev_setup_member(uint16_t device)
 	return r == 0 && reports_removal(&info) ? rte_eth_dev_configure(device, 1, 1, &conf) : r;
 }
 
-void netdev_setup_watch(uint16_t device, const char *name)
+void netdev_setup_watch(uint16_t device, const char *text)
 {
-	(void)rte_dev_event_callback_register(name, nic_removed, NULL);
+	struct netdev_device nic;
+	struct netdev_error error;
+
+	snprintf(watched[device].text, sizeof(watched[device].text), "%s", text);
+	if (netdev_device_parse(text, &nic, &error) == 0)
+		(void)rte_dev_event_callback_register(nic.name, nic_removed, &watched[device].lost);
 	(void)rte_eth_dev_callback_register(device, RTE_ETH_EVENT_INTR_RMV, nic_failed, NULL);
 	(void)rte_eth_dev_callback_register(device, RTE_ETH_EVENT_INTR_RESET, nic_failed, NULL);
 	(void)rte_eth_dev_callback_register(device, RTE_ETH_EVENT_RECOVERY_FAILED, nic_failed,
@@ -223,5 +231,16 @@ bool netdev_setup_can_poll(uint16_t device)
 
 bool netdev_setup_lost(void)
 {
-	return atomic_load(&lost);
+	for (size_t i = 0; i < ARRAY_LEN(watched); i++)
+		if (watched[i].lost)
+			return true;
+	return false;
+}
+
+bool netdev_dpdk_is_lost(const char *device)
+{
+	for (size_t i = 0; i < ARRAY_LEN(watched); i++)
+		if (watched[i].lost && strcmp(watched[i].text, device) == 0)
+			return true;
+	return false;
 }

@@ -49,8 +49,8 @@ uint32_t netdev_setup_buffers(uint16_t workers);
  */
 bool netdev_setup_look(uint16_t device, uint64_t *ret_lost);
 
-/* netdev_setup_watch: from now on netdev_setup_lost tells of this NIC, too. name: DPDK's. */
-void netdev_setup_watch(uint16_t device, const char *name);
+/* netdev_setup_watch: from now on netdev_setup_lost tells of this NIC, too. */
+void netdev_setup_watch(uint16_t device, const char *text);
 
 /* Runs the drivers' timers, such as ENA's watchdog. Call it in the thread that started the NICs. */
 void netdev_setup_run_timers(void);

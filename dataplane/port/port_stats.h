@@ -16,7 +16,7 @@ enum port_link {
 	PORT_DOWN,
 	PORT_SILENT,   /* has a carrier, but the peer or LACP partner does not respond */
 	PORT_MISWIRED, /* the cable leads to another node */
-	PORT_MISSING,  /* the device did not exist at startup */
+	PORT_MISSING,  /* the device was absent or failed at startup */
 	PORT_STALLED,  /* has a carrier, but the NIC transmits nothing (watchdog.h) */
 };
 

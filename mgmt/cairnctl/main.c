@@ -381,10 +381,11 @@ static const struct ctl_command commands[] = {
 	 "MISSING lists unmet requirements; the commands that meet them are printed to\n"
 	 "standard error. This command changes nothing and needs no running node.",
 	 NULL, nic_list_list, 0, 0, CTL_LOOKS},
-	{"nic bind", "DEVICE", "Bind a pci: or vmbus: device to its kernel bypass driver",
+	{"nic bind", "[DEVICE...]", "Bind pci: or vmbus: devices to their kernel bypass driver",
 	 "Runs the commands that nic list suggests, and refuses a port that the host is\n"
-	 "using. The binding lasts until the next boot.",
-	 NULL, provision_nic_bind, 1, 1, CTL_HERE},
+	 "using. The binding lasts until the next boot, after which cairn.service binds\n"
+	 "the configured devices again.",
+	 options_nic_bind, provision_nic_bind, 0, CTL_ARGUMENTS_MAX, CTL_HERE},
 	{"nic status", "", "Show the link state and traffic of each port in use",
 	 "Lists main ports, bond members and direct cables. RX and TX count frames.\n"
 	 "FALLBACK explains why a node with several workers uses no flow rules.",

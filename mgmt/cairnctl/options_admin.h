@@ -72,6 +72,9 @@ static const struct ctl_option options_cluster_destroy[] = {
 	{"yes", NULL, "do not ask for confirmation", 'y'},
 	{0},
 };
+static const struct ctl_option options_nic_bind[] = {
+	{"config", "FILE", "bind every device of this node configuration", 'c'}, {0},
+};
 static const struct ctl_option options_node_wipe[] = {
 	{"yes", NULL, "do not ask for confirmation", 'y'}, OPTION_HOSTS, {0},
 };

@@ -14,12 +14,14 @@
 #include <unistd.h>
 
 #include "dataplane/port/hugepage.h"
+#include "dataplane/port/netdev_device.h"
 #include "mgmt/cairnd/config/config_machine.h"
 #include "mgmt/cairnd/daemon.h"
 #include "mgmt/common/config_edit.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/machine.h"
+#include "mgmt/common/pages.h"
 #include "mgmt/common/version.h"
 
 #define EDITS_MAX	128u
@@ -192,6 +194,7 @@ static void print_problem(const struct problem *p)
 static int check_machine(const struct config *c, const char *file)
 {
 	uint32_t shards = config_machine_shard_advice(c, machine_cpu_count(""));
+	struct netdev_error error;
 	struct problem problem;
 
 	if (config_machine(c, file, &problem) < 0) {
@@ -209,9 +212,11 @@ static int check_machine(const struct config *c, const char *file)
 		print_problem(&problem);
 	if (config_machine_lacks_cpu(c, &problem))
 		print_problem(&problem);
+	if (netdev_forwarding_check(c->net_device, c->net_address.ip, &error) < 0)
+		fprintf(stderr, "warning: %s\n", error.text);
 	if (c->timers_source == CONFIG_TIMERS_SHARED)
 		fprintf(stderr,
-			"note: this is a virtual machine or has a CPU limit, so the node uses "
+			"note: the workers have no dedicated physical cores, so the node uses "
 			"longer timers, with a lease of %u ms (see docs/operations/timers.md)\n",
 			(unsigned)(c->timers_lease_us / 1000));
 	if (shards != 0)
@@ -266,8 +271,8 @@ int main(int argc, char **argv)
 	if (options.show)
 		return show_config(&d.config);
 	if (options.pages) {
-		printf("%llu\n", (unsigned long long)config_machine_pages(
-					 &d.config, hugepage_default_bytes("")));
+		printf("%llu\n",
+		       (unsigned long long)pages_needed(&d.config, hugepage_default_bytes("")));
 		return CTL_EXIT_OK;
 	}
 	if (options.check)

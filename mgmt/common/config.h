@@ -97,6 +97,8 @@ struct config {
 	char net_bond_device[CONFIG_DEVICE_BYTES]; /* "" without a bond */
 	uint64_t net_bond_mode;			   /* enum config_bond */
 	uint64_t net_steering;			   /* enum config_steering */
+	char net_driver_args[CONFIG_PATH_BYTES];
+	uint64_t net_driver_debug; /* 0 or 1 */
 	uint64_t net_mtu;
 	struct config_net_address net_address;
 	uint64_t net_port;
@@ -215,6 +217,13 @@ int config_owns_log(const struct config *c, const struct superblock *sb, uint16_
 
 /* config_ip_is_host: false: loopback, multicast, broadcast, reserved, of no network: no node's. */
 bool config_ip_is_host(uint32_t ip);
+
+/* Lists the main device, the bond's second NIC and the ports of direct cables. Returns how many. */
+#define CONFIG_DEVICES_MAX (NODES_MAX + 3u)
+uint32_t config_devices(const struct config *c, const char *ret_devices[CONFIG_DEVICES_MAX]);
+
+/* Returns whether DPDK drives the device itself, as it does with pci: and vmbus:. */
+bool config_is_nic(const char *device);
 
 /* Returns whether [net] device is "udp:", which uses the host's own address and routes. */
 bool config_is_udp(const struct config *c);

@@ -134,6 +134,13 @@ const struct config_key config_keys[] = {
 	  .choices = "auto rss",
 	  .help = "With \"auto\", a NIC that supports flow rules delivers each shard's frames\n"
 		  "directly to its worker. \"rss\" installs no rules." },
+	{ "net", "driver_args", CONFIG_TEXT, AT(net_driver_args), .value = "\"\"",
+	  .help = "Device arguments for DPDK's drivers, such as \"mlx5:mprq_en=1,rx_vec_en=0\".\n"
+		  "Separate several drivers with spaces. \"cairnctl nic list\" names the driver "
+		  "of\n"
+		  "each NIC; the others are af_xdp and af_packet." },
+	{ "net", "driver_debug", CONFIG_FLAG, AT(net_driver_debug), .value = "false",
+	  .help = "If true, the node logs the drivers' debug messages as well as their warnings." },
 	{ "net", "join_mib_s", CONFIG_NUMBER, AT(net_join_mib_s), .max = 100000, .value = "0",
 	  .help = "Rate in MiB/s for catch-up when this node joins or rejoins. With 0, catch-up\n"
 		  "runs at full speed on an idle cluster, and slows down to as little as\n"
@@ -175,9 +182,8 @@ const struct config_key config_keys[] = {
 	  .max = 10000000, .value = "2000",
 	  .help = "Interval between view service messages: reports to the voters, read lease\n"
 		  "requests and leader heartbeats. If you set this or the following timers, use\n"
-		  "the same values on every node. A node on a virtual machine or under a CPU\n"
-		  "quota replaces some defaults with longer ones; see\n"
-		  "docs/operations/timers.md." },
+		  "the same values on every node. A node without dedicated cores replaces some\n"
+		  "defaults with longer ones; see docs/operations/timers.md." },
 	{ "timers", "election_us", CONFIG_NUMBER, AT(timers_election_us), .min = 1000,
 	  .max = 60000000, .value = "20000",
 	  .help = "Election timeout. A node starts an election after one to two times this\n"

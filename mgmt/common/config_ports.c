@@ -13,6 +13,24 @@ static bool has_prefix(const char *device, const char *prefix)
 	return strncmp(device, prefix, strlen(prefix)) == 0;
 }
 
+bool config_is_nic(const char *device)
+{
+	return has_prefix(device, "pci:") || has_prefix(device, "vmbus:");
+}
+
+uint32_t config_devices(const struct config *c, const char *ret_devices[CONFIG_DEVICES_MAX])
+{
+	uint32_t count = 0;
+
+	ret_devices[count++] = c->net_device;
+	if (c->net_bond_device[0] != 0)
+		ret_devices[count++] = c->net_bond_device;
+	for (uint32_t i = 0; i < c->peer_count; i++)
+		if (c->peer[i].device[0] != 0)
+			ret_devices[count++] = c->peer[i].device;
+	return count;
+}
+
 static bool is_printable(const char *device)
 {
 	for (const char *at = device; *at; at++)
@@ -149,6 +167,24 @@ static int check_mtu(const struct config_check *k)
 	return 0;
 }
 
+static int check_driver_args(const struct config_check *k)
+{
+	for (const char *word = k->c->net_driver_args; *(word += strspn(word, " "));) {
+		size_t bytes = strcspn(word, " ");
+		size_t driver = strspn(word, "abcdefghijklmnopqrstuvwxyz0123456789_");
+
+		if (driver == 0 || word[driver] != ':' || !memchr(word, '=', bytes)) {
+			config_check_fail(k, "net.driver_args", PROBLEM_CONFIG_OUT_OF_RANGE,
+					  "\"driver_args\": \"%.*s\" is not DRIVER:NAME=VALUE",
+					  (int)bytes, word);
+			return problem_cure(k->p,
+					    "use a form such as \"mlx5:mprq_en=1,rx_vec_en=0\"");
+		}
+		word += bytes;
+	}
+	return 0;
+}
+
 static int fail_udp(const struct config_check *k, const char *name, const char *fix)
 {
 	config_check_fail(k, name, PROBLEM_CONFIG_CONFLICT,
@@ -175,8 +211,8 @@ static int check_udp(const struct config_check *k)
 
 int config_check_ports(const struct config_check *k)
 {
-	static const config_rule rules[] = { check_device, check_udp, check_bond, check_cables,
-					     check_mtu };
+	static const config_rule rules[] = { check_device, check_udp, check_bond,
+					     check_cables, check_mtu, check_driver_args };
 
 	return config_check_all(k, rules, ARRAY_LEN(rules));
 }

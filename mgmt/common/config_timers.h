@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The default timers assume that the node always gets a CPU within a few milliseconds. A hypervisor
- * or a CPU quota can withhold it for longer, so such a node chooses longer timeouts and leases.
- * Its heartbeat interval does not change, because its peers may use the short timeouts. It only
- * offers them a longer one for idle times (replication/membership/cadence.h).
+ * The default timers assume that the node always gets a CPU within a few milliseconds. A
+ * hypervisor, a CPU quota or, for unpinned workers, the scheduler can withhold it for longer, so
+ * such a node chooses longer timeouts and leases. Its heartbeat interval does not change, because
+ * its peers may use the short timeouts. It only offers them a longer one for idle times
+ * (replication/membership/cadence.h).
  */
 #ifndef CAIRN_MGMT_COMMON_CONFIG_TIMERS_H
 #define CAIRN_MGMT_COMMON_CONFIG_TIMERS_H

@@ -20,6 +20,7 @@
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
 #include "mgmt/dataplane/node.h"
+#include "mgmt/dataplane/port_suspension.h"
 
 #define WATCH_BUSY_NS 3000000
 #define WATCH_NS      10000000
@@ -124,6 +125,8 @@ static int run(const struct config *config)
 			  "action=\"exiting to rejoin as a new incarnation\"");
 	else
 		log_event(LOG_LEVEL_INFO, "stopping", "signal=%s", sigabbrev_np(stop_signal));
+	if (!restart) /* the operator may have repaired a NIC */
+		port_suspension_clear(config);
 	node_stop(node);
 	log_event(LOG_LEVEL_INFO, "stopped", "%s", "");
 	return restart ? CTL_EXIT_RESTART : CTL_EXIT_OK;

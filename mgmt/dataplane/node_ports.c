@@ -2,13 +2,17 @@
 /* Opens and monitors the node's main port and its direct cables. */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 
 #include "dataplane/numa_placement.h"
 #include "dataplane/port/cable.h"
 #include "dataplane/port/netdev_device.h"
+#include "dataplane/port/netdev_eal.h"
 #include "mgmt/common/log.h"
+#include "mgmt/common/pages.h"
 #include "mgmt/dataplane/node_priv.h"
+#include "mgmt/dataplane/port_suspension.h"
 
 #define RETRY_NS  20000000
 #define FAILED_NS 1000000000u /* shorter interruptions of a link are not reported */
@@ -28,6 +32,10 @@ static int port_problem(struct problem *p, const struct netdev_error *e, const c
 		    "%s device \"%s\": %s", cable ? "[[peer]]" : "[net]", device, e->text);
 	if (e->code == -ENOTSUP)
 		problem_cure(p, "apply one of the fixes in the message");
+	if (e->code == -EIO)
+		problem_cure(p,
+			     "see 'cairnctl nic list' and the driver's messages in the log; [net] "
+			     "driver_debug = true logs more");
 	if (e->code == -EADDRINUSE)
 		problem_cure(p,
 			     "stop the process that has the port (see 'ss -ulpn'), or change [net] "
@@ -35,21 +43,35 @@ static int port_problem(struct problem *p, const struct netdev_error *e, const c
 	return -EINVAL;
 }
 
-/* Adds the device unless it is missing. An invalid name is reported when DPDK starts. */
+static void warn_missing(const struct netdev_error *error, const char *device, bool cable)
+{
+	struct problem p;
+
+	port_problem(&p, error, device, cable);
+	log_problem(LOG_LEVEL_WARNING, "port_missing", &p);
+}
+
+/*
+ * Adds the device unless it is missing. An invalid name is reported when DPDK starts. After the
+ * `first` search has found no main port, even a suspended NIC is better than none.
+ */
 static void find(struct devices *found, const struct config *c, const char *device,
-		 const struct config_peer *peer, bool warn)
+		 const struct config_peer *peer, bool first)
 {
 	struct netdev_error error;
-	struct problem p;
 
 	if (device[0] == 0)
 		return;
-	if (netdev_main_find(device, c->net_address.ip, &error) != -ENODEV) {
+	int rc = netdev_main_find(device, c->net_address.ip, &error);
+
+	if (rc == 0 && first && port_suspension_applies(c, device))
+		rc = netdev_fail(&error, -ENODEV,
+				 "the NIC keeps failing: restart the node to try it again");
+	if (rc != -ENODEV) {
 		found->name[found->count] = device;
 		found->peer[found->count++] = peer;
-	} else if (warn) {
-		port_problem(&p, &error, device, peer != NULL);
-		log_problem(LOG_LEVEL_WARNING, "port_missing", &p);
+	} else if (first) {
+		warn_missing(&error, device, peer != NULL);
 	}
 }
 
@@ -73,6 +95,12 @@ static int await_devices(const struct node *node, struct devices *found)
 	return 0;
 }
 
+/* These have their own rate limit, so they cannot displace the node's messages. */
+static void log_driver(const char *line)
+{
+	(void)log_record("driver", "text=\"%s\"", line);
+}
+
 static int start_dpdk(struct node *node, const struct devices *found, struct problem *p)
 {
 	bool never = node->config->memory_hugepages == CONFIG_HUGEPAGES_NEVER;
@@ -85,6 +113,9 @@ static int start_dpdk(struct node *node, const struct devices *found, struct pro
 		.memory = never ? NETDEV_MEMORY_NORMAL : NETDEV_MEMORY_AUTO,
 		.memory_node = memory_node,
 		.mtu = (uint16_t)node->config->net_mtu,
+		.driver_args = node->config->net_driver_args,
+		.log = log_driver,
+		.verbose = node->config->net_driver_debug != 0,
 	};
 
 	for (uint16_t i = 0; i < node->worker_count; i++)
@@ -198,19 +229,82 @@ static void publish(struct node *node)
 	}
 }
 
+/* Omits a bond member that its driver has rejected. Returns -ERESTART to try another member. */
+static int open_main(struct node *node, struct devices found, struct problem *p)
+{
+	struct netdev_error error;
+	int rc;
+
+	for (uint32_t i = 0; i < found.main_count && found.main_count > 1; i++) {
+		if (netdev_dpdk_check(found.name[i], &error) == 0)
+			continue;
+		warn_missing(&error, found.name[i], false);
+		found.name[0] = found.name[1 - i];
+		found.main_count = 1;
+	}
+	if (netdev_dpdk_check(found.name[0], &error) < 0)
+		rc = port_problem(p, &error, found.name[0], false);
+	else
+		rc = open_port(node, &found, 0, p);
+	if (rc == 0 || !port_suspension_try_next_member(node->config))
+		return rc;
+	log_problem(LOG_LEVEL_WARNING, "bond_failed", p);
+	return -ERESTART;
+}
+
+/* DPDK aborts the process if it finds no memory when the link of an LACP member comes up. */
+static int keep_margin(const struct node *node, struct problem *p)
+{
+	struct netdev_error error;
+
+	if (netdev_dpdk_keep_margin(node->worker_count, &error) == 0 ||
+	    node->config->net_bond_mode != CONFIG_BOND_LACP)
+		return 0;
+	port_problem(p, &error, node->config->net_device, false);
+	return problem_cure(p, "reserve more huge pages on that NUMA node");
+}
+
+static void warn_of_settings(const struct config *c, const struct devices *found)
+{
+	char args[NETDEV_ARGS_BYTES] = "";
+	struct netdev_device device;
+	struct netdev_error error;
+
+	for (uint32_t i = 0; i < found->count; i++) {
+		if (netdev_forwarding_check(found->name[i], c->net_address.ip, &error) < 0)
+			log_event(LOG_LEVEL_WARNING, "host_forwards", "text=\"%s\"", error.text);
+		if (netdev_device_parse(found->name[i], &device, &error) == 0)
+			netdev_plan_add_arguments(args, c->net_driver_args,
+						  netdev_eal_driver(&device));
+	}
+	if (c->net_driver_args[0] != 0 && args[0] == 0)
+		log_event(
+			LOG_LEVEL_WARNING, "driver_args_unused", "text=\"%s\"",
+			"[net] driver_args names no driver of this node; see 'cairnctl nic list'");
+}
+
 int node_ports_open(struct node *node, struct problem *p)
 {
+	const char *reserve = getenv(PAGES_VARIABLE);
 	struct devices found = { 0 };
+	struct problem cable;
 	int rc = await_devices(node, &found);
 
+	if (rc < 0)
+		return rc;
 	/* In a lab, the switch relays the traffic of local clients. */
 	node->has_local = strncmp(node->config->net_device, "memif:", 6) != 0;
+	warn_of_settings(node->config, &found);
+	if (reserve && strcmp(reserve, "1") == 0) /* the status reports a shortage */
+		(void)pages_reserve(node->config, "");
+	rc = start_dpdk(node, &found, p);
 	if (rc == 0)
-		rc = start_dpdk(node, &found, p);
-	if (rc == 0)
-		rc = open_port(node, &found, 0, p);
+		rc = open_main(node, found, p);
 	for (uint32_t i = found.main_count; rc == 0 && i < found.count; i++)
-		rc = open_port(node, &found, i, p);
+		if (open_port(node, &found, i, &cable) < 0)
+			log_problem(LOG_LEVEL_WARNING, "port_missing", &cable);
+	if (rc == 0)
+		rc = keep_margin(node, p);
 	if (rc == 0)
 		publish_first(node);
 	port_restart_init(&node->port_restart, node->config->node_runtime);
@@ -220,6 +314,7 @@ int node_ports_open(struct node *node, struct problem *p)
 /* Only a new process can reinitialise a NIC. */
 static void restart_if_dead(struct node *node, bool lost)
 {
+	const char *devices[CONFIG_DEVICES_MAX], *device = node->config->net_device;
 	enum port_condition condition =
 		port_restart_condition(node->config->net_device, node->region->port);
 	const char *reason =
@@ -231,8 +326,13 @@ static void restart_if_dead(struct node *node, bool lost)
 	    (!lost && !port_restart_due(&node->port_restart, condition, idle_clock_ns())))
 		return;
 	node->port_lost = true;
-	log_event(LOG_LEVEL_WARNING, "port_restart", "device=%s reason=\"%s\"",
-		  node->config->net_device,
+	for (uint32_t i = config_devices(node->config, devices); i-- > 0;) {
+		if (!netdev_dpdk_is_lost(devices[i]))
+			continue;
+		device = devices[i];
+		port_suspension_count_failure(node->config, device);
+	}
+	log_event(LOG_LEVEL_WARNING, "port_restart", "device=%s reason=\"%s\"", device,
 		  lost ? "a device was reset, removed or reconfigured" : reason);
 }
 

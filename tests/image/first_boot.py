@@ -466,9 +466,6 @@ def test_card(machine):
     machine.plug(node_toml=config, network="address = 192.168.1.10/24")
     taken(machine)
     expect(machine.read(CARD + "/driver_override") == "vfio-pci\n", "the card is the node's")
-    expect(int(machine.read("test/nr_hugepages")) > 128, "there are huge pages for the values")
-    needed = machine.do("cairnd", "--config", "/etc/cairn/node.toml", "--print-hugepages").stdout
-    expect(int(machine.read("test/nr_hugepages")) >= int(needed), f"the node needs {needed} pages")
     is_running(machine, config)
 
 
@@ -487,13 +484,15 @@ def test_server_card(machine):
     expect([port["device"] for port in step("inspect")["ports"]] == [device], "the NIC is spare")
     step("stage", config=CONFIG.replace("af_packet:eth1", device))
     step("apply", cluster="0000000000c0ffee")
-    pages = machine.read("test/nr_hugepages").strip()
-    expect(int(pages) > 0 and machine.read("etc/sysctl.d/cairn.conf") ==
-           f"vm.nr_hugepages={pages}\n", f"{pages} huge pages, now and at boot")
+    expect(re.fullmatch(r"vm.nr_hugepages=[1-9]\d+\n", machine.read("etc/sysctl.d/cairn.conf")),
+           "huge pages are reserved at boot")
     expect(os.readlink(machine.path(CARD + "/driver")).endswith("vfio-pci"), "the NIC is bound")
     machine.bind_card("ixgbe")  # as after a reboot
-    unit = machine.read("etc/systemd/system/cairn.service.d/nic.conf")
-    done = machine.do(*re.search(r"^ExecStartPre=-\+(.*)", unit, re.M)[1].split())
+    # The reboot has interrupted a move to another device, which cairnd will roll back.
+    machine.write("etc/cairn/node.toml.previous", machine.read("etc/cairn/node.toml"))
+    for name in "node.toml", "node.toml.trial":
+        machine.write("etc/cairn/" + name, CONFIG)
+    done = machine.do("cairnctl", "nic", "bind", "--config", "/etc/cairn/node.toml")
     expect(done.returncode == 0 and
            os.readlink(machine.path(CARD + "/driver")).endswith("vfio-pci"), f"bound again: {done}")
 

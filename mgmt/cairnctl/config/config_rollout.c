@@ -297,7 +297,12 @@ static int check_scope(const struct rollout *o, const struct target *t)
 		return CTL_EXIT_OK;
 	json_object_foreach(json_object_get(t->plan, "changes"), name, change)
 	{
-		if (one && must_match(name))
+		/* Automatic timers follow the pinning, and may differ between nodes. */
+		bool follows = strncmp(name, "timers.", 7) == 0 &&
+			       !json_object_get(o->settings, name) &&
+			       json_object_get(json_object_get(t->plan, "changes"), "cpu.cores");
+
+		if (one && must_match(name) && !follows)
 			return output_fail(CTL_EXIT_USAGE, "CAIRN-0641", "omit --node",
 					   "%s would change from %s to %s only on %s, but must be "
 					   "the same on every node" UNCHANGED,

@@ -212,6 +212,25 @@ static void add_node(struct support *s, const json_t *status)
 	add_log(s, node, socket);
 }
 
+/* Describes the NICs, and adds the kernel's messages about them if this user may read those. */
+static void add_hardware(struct support *s, const char *machine)
+{
+	static const char *const commands[][5] = {
+		{ "/proc/self/exe", "nic", "list", "--output=json" },
+		{ "/bin/sh", "-c",
+		  "grep -m 1 'model name' /proc/cpuinfo; "
+		  "grep HugePages_ /sys/devices/system/node/node*/meminfo; "
+		  "dmesg | grep -iE 'vfio|iommu|dmar|amd-vi|smmu|mlx|aer:' | tail -n 100" },
+	};
+	char error[PROCESS_ERROR_BYTES];
+	FILE *text;
+
+	heading(s, machine, "hardware");
+	for (size_t i = 0; i < ARRAY_LEN(commands); i++)
+		if (process_capture(commands[i], JOURNAL_MS, &text, error) >= 0)
+			copy_log(s, text, "");
+}
+
 /* Run `support` on a remote host and include its output, even if incomplete. */
 static void add_host(struct support *s, const char *host)
 {
@@ -267,6 +286,8 @@ static void add_all(struct support *s, const json_t *sockets)
 		report_missing(s, machine.nodename, "status", "cairnd is not running");
 		add_journal(s, machine.nodename);
 	}
+	if (!hosts_name(ask_text(json_array_get(statuses, 0), "socket", "")))
+		add_hardware(s, machine.nodename);
 	report_unqueried(s, statuses);
 	json_decref(statuses);
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "dataplane/port/hugepage.h"
+#include "dataplane/port/iommu_group.h"
 #include "dataplane/port/nic_ids.h"
 #include "mgmt/cairnctl/nic/nic_use.h"
 #include "mgmt/os/file.h"
@@ -19,6 +20,7 @@
 #define CLASS_NETWORK 0x02u  /* of PCI: the upper byte */
 #define HUGE_KIB      65536u /* for the frame buffers of one worker */
 #define UPPERS_MAX    4u     /* bridge over bond over VLAN over port */
+#define ICE_FIRMWARE  "intel/ice/ddp/ice.pkg"
 #define HYPERV_NIC    "f8615163-df3e-46c5-913f-f2d2f965ed0e" /* class of such devices */
 
 /* ---- files ---- */
@@ -236,12 +238,12 @@ static void check_huge_pages(struct nic *nic, const char *root)
 	if (read_number(path_of("%s/sys/kernel/mm/hugepages/hugepages-%llukB/free_hugepages", root,
 				(unsigned long long)page_kib),
 			0) < pages)
-		lack(nic, "huge pages", "sysctl vm.nr_hugepages=%u", 2 * pages);
+		lack(nic, NIC_LACK_PAGES, "sysctl vm.nr_hugepages=%u", 2 * pages);
 }
 
 static void check_own(struct nic *nic, const char *root, const struct nic_id *id)
 {
-	char group[32];
+	char group[32], other[IOMMU_GROUP_TEXT_BYTES];
 	const char *pci = nic->address;
 	bool iommu = exists(path_of("%s/sys/bus/pci/devices/%s/iommu_group", root, pci));
 	bool vfio = strcmp(nic->kernel, "vfio-pci") == 0;
@@ -252,8 +254,6 @@ static void check_own(struct nic *nic, const char *root, const struct nic_id *id
 		  sizeof(group));
 	if (strncmp(group, "vfio-noiommu", 12) == 0)
 		iommu = false;
-	if (iommu && vfio)
-		return;
 	if (!iommu && !bound && !id->uio) {
 		lack(nic, "IOMMU",
 		     "enable it in the firmware (VT-d, AMD-Vi, SMMU) or hypervisor; on Intel, also "
@@ -264,6 +264,30 @@ static void check_own(struct nic *nic, const char *root, const struct nic_id *id
 		lack_driver(nic, iommu ? "vfio-pci" : "uio_pci_generic");
 	if (!iommu)
 		check_huge_pages(nic, root);
+	else if ((vfio || !bound) && iommu_group_is_shared(root, pci, other))
+		lack(nic, NIC_LACK_GROUP,
+		     "%s is in the same group; if the host does not need that device, bind it to "
+		     "vfio-pci too, or else enable ACS in the firmware or use another slot",
+		     other);
+}
+
+/* Without this file, an E810 has one queue at best. DPDK cannot read a compressed copy. */
+static void check_ice_firmware(struct nic *nic, const char *root)
+{
+	if (exists(path_of("%s/lib/firmware/" ICE_FIRMWARE, root)) ||
+	    exists(path_of("%s/lib/firmware/updates/" ICE_FIRMWARE, root)))
+		return;
+	bool xz = exists(path_of("%s/lib/firmware/" ICE_FIRMWARE ".xz", root));
+
+	if (xz || exists(path_of("%s/lib/firmware/" ICE_FIRMWARE ".zst", root)))
+		lack(nic, NIC_LACK_FIRMWARE,
+		     "%s < /lib/firmware/" ICE_FIRMWARE ".%s > /lib/firmware/" ICE_FIRMWARE,
+		     xz ? "xzcat" : "zstdcat", xz ? "xz" : "zst");
+	else
+		lack(nic, NIC_LACK_FIRMWARE,
+		     "install /lib/firmware/" ICE_FIRMWARE
+		     ", from firmware-misc-nonfree on Debian 12, firmware-intel-misc on Debian 13, "
+		     "or linux-firmware");
 }
 
 /* Both ports of a ConnectX-3 have the same PCI address. */
@@ -300,6 +324,8 @@ static void check_pci(struct nic *nic, const char *root)
 		append_port(nic, root);
 	if (nic->lack_count == 0)
 		snprintf(nic->device, sizeof(nic->device), "pci:%s", pci);
+	if (id->driver && strcmp(id->driver, "ice") == 0)
+		check_ice_firmware(nic, root);
 }
 
 static void check_hyperv(struct nic *nic, const char *root)

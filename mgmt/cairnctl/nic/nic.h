@@ -10,7 +10,12 @@
 #include <stdint.h>
 
 #define NIC_PORTS_MAX 64u
-#define NIC_LACKS_MAX 2u
+#define NIC_LACKS_MAX 4u
+
+/* Requirements that do not keep a NIC from being bound. */
+#define NIC_LACK_PAGES	  "huge pages"
+#define NIC_LACK_GROUP	  "its own IOMMU group"
+#define NIC_LACK_FIRMWARE "firmware"
 
 /* One thing that is missing. */
 struct nic_lack {

@@ -68,9 +68,12 @@ static json_t *link_text(const struct nic *nic)
 
 static json_t *nic_row(const struct nic *nic, const char *node)
 {
-	const char *what = nic->lack_count ? nic->lack[0].what : "";
+	char what[NIC_LACKS_MAX * (sizeof(nic->lack[0].what) + 2)] = "";
 	json_t *used = node ? json_sprintf("node %s", node) : text_or_null(nic->carries);
 
+	for (size_t i = 0, n = 0; i < nic->lack_count; i++)
+		n += (size_t)snprintf(what + n, sizeof(what) - n, "%s%s", i ? ", " : "",
+				      nic->lack[i].what);
 	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "PORT",
 			 text_or_null(nic->interface[0] ? nic->interface : nic->address), "DEVICE",
 			 text_or_null(nic->device), "DRIVER", text_or_null(nic->kernel), "DPDK",
@@ -78,15 +81,17 @@ static json_t *nic_row(const struct nic *nic, const char *node)
 			 text_or_null(nic->mac), "QUEUES",
 			 number_or_null(nic->queues, nic->queues != 0), "NUMA",
 			 number_or_null(nic->numa, nic->numa >= 0), "USED", used, "MISSING",
-			 nic->lack_count < 2 ? text_or_null(what)
-					     : json_sprintf("%s, %s", what, nic->lack[1].what));
+			 text_or_null(what));
 }
 
-static void advise(const struct nic *nic)
+static void advise(const struct nic *nic, bool in_use)
 {
 	for (uint32_t i = 0; i < nic->lack_count; i++)
-		output_note("%s needs %s: %s", nic->interface[0] ? nic->interface : nic->address,
-			    nic->lack[i].what, nic->lack[i].cure);
+		if (!in_use ||
+		    (!nic->interface[0] && strcmp(nic->lack[i].what, NIC_LACK_PAGES) != 0))
+			output_note("%s needs %s: %s",
+				    nic->interface[0] ? nic->interface : nic->address,
+				    nic->lack[i].what, nic->lack[i].cure);
 }
 
 int nic_list_list(const struct ctl_call *call)
@@ -115,10 +120,8 @@ int nic_list_list(const struct ctl_call *call)
 	} else {
 		output_rows(call->format, call->no_header, columns, rows);
 		rc = output_flush();
-		for (uint32_t i = 0; i < count && call->format == CTL_TABLE; i++) {
-			if (!node_at(answers, &nics[i]))
-				advise(&nics[i]);
-		}
+		for (uint32_t i = 0; i < count && call->format == CTL_TABLE; i++)
+			advise(&nics[i], node_at(answers, &nics[i]) != NULL);
 	}
 	json_decref(rows);
 	json_decref(answers);

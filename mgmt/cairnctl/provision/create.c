@@ -117,6 +117,8 @@ static int make_plan(struct create *c)
 	plan_set_text(c->shared, "cluster.keys", "");
 	plan_set_text(c->shared, "cluster.engine",
 		      plan_text(c->shared, "cluster.engine", "hermes"));
+	if (!rc && !c->backup.source)
+		plan_choose_workers(c->shared, c->hosts, c->count);
 	plan_choose_sizes(c->shared, c->hosts, c->count);
 	name_nodes(c);
 	for (size_t i = 0; i < c->count && !rc; i++) {

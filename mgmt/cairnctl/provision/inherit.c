@@ -6,6 +6,7 @@
 
 #include "mgmt/cairnctl/provision/certificate.h"
 #include "mgmt/cairnctl/provision/network.h"
+#include "mgmt/cairnctl/provision/pinning.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
@@ -179,6 +180,9 @@ int inherit_settings(const struct fleet_host *model, const struct fleet_host *ho
 
 		if (is_omitted(host, name) || json_object_get(overrides, name))
 			continue;
+		if (strcmp(name, "cpu.cores") == 0 &&
+		    pinning_cores(host, plan_parsed(model->settings)->cpu_workers))
+			continue; /* plan_configure chooses them */
 		if (is_tuning(name))
 			output_note(
 				"warning: %s is specific to %s and is not copied; pass it with "

@@ -130,6 +130,15 @@ static json_t *candidates(const struct fleet_host *host, const char *device)
 	return NULL;
 }
 
+/* Returns the VLAN of the `existing` settings, which may be NULL, unless --set overrides it. */
+static uint16_t vlan_of(const struct ctl_call *call, const json_t *existing)
+{
+	json_t *settings = pool_keep(existing ? json_deep_copy(existing) : json_object());
+
+	(void)plan_read_overrides(call, settings); /* the command has validated them */
+	return (uint16_t)plan_parsed(settings)->net_vlan;
+}
+
 /* Afterwards each host's response lists its ports with their devices and what they saw. */
 static int probe(struct fleet_host *hosts, size_t count, const char *device, json_t *targets,
 		 size_t expected)
@@ -138,7 +147,7 @@ static int probe(struct fleet_host *hosts, size_t count, const char *device, jso
 	size_t i;
 	int rc;
 
-	output_note("probing the data network");
+	output_note("probing the data network, which takes up to a minute with spanning tree");
 	for (struct fleet_host *h = hosts; h < hosts + count; h++) {
 		json_t *interfaces = json_array();
 
@@ -146,8 +155,9 @@ static int probe(struct fleet_host *hosts, size_t count, const char *device, jso
 		{
 			json_array_append(interfaces, json_object_get(port, "interface"));
 		}
-		h->request = pool_keep(json_pack("{s:o, s:O, s:i}", "interfaces", interfaces,
-						 "targets", targets, "expected", (int)expected));
+		h->request = pool_keep(json_pack("{s:i, s:o, s:O, s:i}", "vlan", h->vlan,
+						 "interfaces", interfaces, "targets", targets,
+						 "expected", (int)expected));
 	}
 	rc = fleet_step(hosts, count, "probe");
 	for (struct fleet_host *h = hosts; h < hosts + count && !rc; h++) {
@@ -333,14 +343,16 @@ int network_choose(const struct ctl_call *call, struct fleet_host *hosts, size_t
 		udp = !may_take_spare_nics(hosts, count);
 	if (!list)
 		invent_addresses(hosts, count);
+	for (size_t i = 0; i < count; i++)
+		hosts[i].vlan = vlan_of(call, NULL);
 	if (!rc && !udp)
 		rc = try_bypass(hosts, count, named_device(call), &obstacle);
 	if (!rc && obstacle && (device || list))
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
-				   "check cairnctl nic list and the cables, or omit --device and "
-				   "--addresses to use the hosts' own addresses",
-				   "cannot use a dedicated data network: %s; nothing was changed",
-				   obstacle);
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0923",
+			"check cairnctl nic list, the cables and net.vlan, or omit --device and "
+			"--addresses to use the hosts' own addresses",
+			"cannot use a dedicated data network: %s; nothing was changed", obstacle);
 	if (!rc && obstacle)
 		output_note("using udp: instead of kernel bypass, because %s", obstacle);
 	for (size_t i = 0; i < count && !rc && (udp || obstacle); i++)
@@ -406,6 +418,7 @@ int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
 			strchr(given, '/') ? given : format(parse(given).ip, subnet.prefix_bits);
 	else
 		host->address = next_address(subnet, members);
+	host->vlan = vlan_of(call, model->settings);
 	rc = find_members(host, named_device(call), members);
 	if (rc || host->device)
 		return rc;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Binds a NIC to the driver that kernel bypass needs, with the commands that `nic list` prints. */
 #include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -35,7 +37,9 @@ const char *step_bind_nic(const char *device)
 					 device);
 		const struct nic_lack *lack = &nic->lack[0];
 
-		if (nic->lack_count == 0 || strcmp(lack->what, "huge pages") == 0)
+		if (nic->lack_count == 0 || strcmp(lack->what, NIC_LACK_PAGES) == 0 ||
+		    strcmp(lack->what, NIC_LACK_GROUP) == 0 ||
+		    strcmp(lack->what, NIC_LACK_FIRMWARE) == 0)
 			return NULL;
 		if (strncmp(lack->what, "driver ", 7) != 0 &&
 		    strncmp(lack->what, "module ", 7) != 0)
@@ -59,22 +63,78 @@ static void write_sysfs(const char *path, const char *text)
 
 void step_release_nic(const char *device)
 {
-	const struct nic *nic = strncmp(device, "pci:", 4) == 0 ? find_nic(device) : NULL;
+	const struct nic *nic = config_is_nic(device) ? find_nic(device) : NULL;
 
 	if (!nic || nic->interface[0])
 		return;
+	if (strncmp(device, "vmbus:", 6) == 0) {
+		write_sysfs("/sys/bus/vmbus/drivers/uio_hv_generic/unbind", nic->address);
+		write_sysfs("/sys/bus/vmbus/drivers/hv_netvsc/bind", nic->address);
+		return;
+	}
 	write_sysfs(pool_text("/sys/bus/pci/devices/%s/driver_override", nic->address), "");
 	write_sysfs(pool_text("/sys/bus/pci/devices/%s/driver/unbind", nic->address), nic->address);
 	write_sysfs("/sys/bus/pci/drivers_probe", nic->address);
 }
 
+/* One failure does not stop the others, because a node can start without a redundant NIC. */
+static int bind_all(const char *const *devices, uint32_t count)
+{
+	int rc = CTL_EXIT_OK;
+
+	for (uint32_t i = 0; i < count; i++) {
+		const char *failure = step_bind_nic(devices[i]);
+
+		if (failure)
+			rc = output_fail(
+				CTL_EXIT_FAILED, "CAIRN-0925",
+				"run the command as root; cairnctl nic list shows the NICs", "%s",
+				failure);
+	}
+	for (uint32_t i = 0; i < count && !rc; i++) {
+		const struct nic *nic = find_nic(devices[i]);
+
+		for (uint32_t k = 0; nic && k < nic->lack_count; k++)
+			if (strcmp(nic->lack[k].what, NIC_LACK_PAGES) != 0)
+				output_note("warning: %s still needs %s: %s", devices[i],
+					    nic->lack[k].what, nic->lack[k].cure);
+	}
+	return rc;
+}
+
+static int bind_configured(const char *path)
+{
+	static struct config c;
+	const char *devices[CONFIG_DEVICES_MAX];
+	uint32_t nics = 0;
+	struct problem p;
+	char id[16];
+
+	if (config_load(path, &c, &p) < 0)
+		return output_fail(CTL_EXIT_USAGE, problem_code(p.id, id), p.cure, "%s", p.text);
+	for (uint32_t i = 0, count = config_devices(&c, devices); i < count; i++)
+		if (config_is_nic(devices[i]))
+			devices[nics++] = devices[i];
+	return bind_all(devices, nics);
+}
+
 int provision_nic_bind(const struct ctl_call *call)
 {
-	const char *failure = step_bind_nic(call->argument[0]);
+	const char *path = args_option(call, "config");
+	char real[PATH_MAX];
 
-	if (failure)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0925",
-				   "run the command as root; cairnctl nic list shows the NICs",
-				   "%s", failure);
-	return CTL_EXIT_OK;
+	if ((path != NULL) == (call->argument_count > 0))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", "cairnctl nic list shows the NICs",
+				   "specify either devices or --config FILE");
+	if (!path)
+		return bind_all(call->argument, call->argument_count);
+	/* cairnd is about to roll back a change that a reboot has interrupted (config_file.h). */
+	if (realpath(path, real) && access(pool_text("%s.trial", real), F_OK) == 0) {
+		const char *text = pool_read_file(real),
+			   *tried = pool_read_file(pool_text("%s.trial", real));
+
+		if (text && tried && strcmp(text, tried) == 0)
+			path = pool_text("%s.previous", real);
+	}
+	return bind_configured(path);
 }

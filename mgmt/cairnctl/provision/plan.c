@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "mgmt/cairnctl/provision/network.h"
+#include "mgmt/cairnctl/provision/pinning.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
@@ -15,6 +16,7 @@
 #define VALUES_MAX	 (256ull << 30)
 #define BYTES_PER_KEY	 256u /* the assumed average size of a key and its value */
 #define INDEX_BYTES	 96u  /* of memory for each of keys_max */
+#define WORKER_VALUES	 (128 * MIB) /* the least that justifies a worker */
 #define LOG_FACTOR	 4u
 #define WITNESS_LOG	 "64MiB"
 #define WAIT_NS		 600000000000ull
@@ -210,6 +212,32 @@ bool plan_fits(const json_t *settings, const struct fleet_host *hosts, size_t co
 	return true;
 }
 
+void plan_choose_workers(json_t *settings, const struct fleet_host *hosts, size_t count)
+{
+	uint64_t workers = WORKERS_MAX;
+
+	/* With Raft, each worker would add a shard; see plan_choose_sizes. */
+	if (json_object_get(settings, "cpu.workers") || json_object_get(settings, "cpu.cores") ||
+	    (parsed(settings)->cluster_engine == CONFIG_ENGINE_RAFT &&
+	     !json_object_get(settings, "cluster.shards")))
+		return;
+	for (const struct fleet_host *h = hosts; h < hosts + count; h++)
+		if (!h->witness)
+			workers = min_u64(workers, pinning_workers(h));
+	for (; workers > 1; workers /= 2) {
+		json_t *tried = pool_keep(json_deep_copy(settings));
+
+		default_number(tried, "cpu.workers", workers);
+		plan_choose_sizes(tried, hosts, count);
+		if (plan_fits(tried, hosts, count) &&
+		    parsed(tried)->cluster_shards % workers == 0 &&
+		    parsed(tried)->memory_value_bytes >= workers * WORKER_VALUES) {
+			default_number(settings, "cpu.workers", workers);
+			return;
+		}
+	}
+}
+
 static int check_capacity(const struct fleet_host *host, const struct config *c)
 {
 	uint64_t memory = memory_bytes(c);
@@ -288,7 +316,12 @@ int plan_configure(struct fleet_host *host, const json_t *shared, const struct f
 	if (host->witness) {
 		set_toml(own, "node.witness", "true");
 		plan_set_text(own, "storage.wal_bytes", WITNESS_LOG);
+		if (!json_object_get(own, "cpu.cores"))
+			json_object_del(own, "cpu.workers");
 	}
+	text = pinning_cores(host, parsed(own)->cpu_workers);
+	if (text && !json_object_get(own, "cpu.cores"))
+		set_toml(own, "cpu.cores", text);
 	text = render(own);
 	for (const struct fleet_host *peer = peers; peer < peers + peer_count; peer++)
 		text = pool_text("%s%s", text, peer_block(peer));
@@ -335,7 +368,8 @@ const char *plan_difference(const struct ctl_call *call, const struct fleet_host
 		return pool_text("net.address = %s, not %s", host->address, address);
 	for (uint32_t i = 0; i < config_key_count(); i++) {
 		if (!json_object_get(settings, config_key_name(i, name)) ||
-		    (host->witness && strcmp(name, "storage.wal_bytes") == 0))
+		    (host->witness &&
+		     (strcmp(name, "storage.wal_bytes") == 0 || strcmp(name, "cpu.workers") == 0)))
 			continue;
 		const char *has = canonical(host->settings, i), *wanted = canonical(settings, i);
 
@@ -356,8 +390,9 @@ int plan_refuse(const struct fleet_host *host, const char *difference)
 
 json_t *plan_show(const struct ctl_call *call, const struct fleet_host *hosts, size_t count)
 {
-	static const char *const columns[] = { "HOST",	 "ID",	   "ROLE", "DEVICE", "ADDRESS",
-					       "SHARDS", "VALUES", "KEYS", "LOG",    NULL };
+	static const char *const columns[] = { "HOST",	  "ID",	    "ROLE",   "DEVICE",
+					       "ADDRESS", "SHARDS", "VALUES", "KEYS",
+					       "LOG",	  "CORES",  NULL };
 	json_t *rows = pool_keep(json_array()), *nodes = json_array();
 	char values[32], log[32];
 
@@ -366,16 +401,16 @@ json_t *plan_show(const struct ctl_call *call, const struct fleet_host *hosts, s
 
 		json_array_append_new(
 			rows,
-			json_pack("{s:s, s:i, s:s, s:s, s:s, s:I, s:s?, s:o?, s:s}", "HOST",
-				  fleet_name(h), "ID", (int)h->node, "ROLE",
-				  h->witness ? "witness" : "data", "DEVICE", h->device, "ADDRESS",
-				  h->address, "SHARDS", (json_int_t)c->cluster_shards, "VALUES",
-				  h->witness ? NULL
-					     : config_size_text(c->memory_value_bytes, values),
-				  "KEYS",
-				  h->witness ? NULL : json_integer((json_int_t)c->memory_keys_max),
-				  "LOG",
-				  config_size_text(c->storage_wal_bytes * c->cpu_workers, log)));
+			json_pack(
+				"{s:s, s:i, s:s, s:s, s:s, s:I, s:s?, s:o?, s:s, s:s?}", "HOST",
+				fleet_name(h), "ID", (int)h->node, "ROLE",
+				h->witness ? "witness" : "data", "DEVICE", h->device, "ADDRESS",
+				h->address, "SHARDS", (json_int_t)c->cluster_shards, "VALUES",
+				h->witness ? NULL : config_size_text(c->memory_value_bytes, values),
+				"KEYS",
+				h->witness ? NULL : json_integer((json_int_t)c->memory_keys_max),
+				"LOG", config_size_text(c->storage_wal_bytes * c->cpu_workers, log),
+				"CORES", ask_text(h->settings, "cpu.cores", NULL)));
 		json_array_append_new(nodes, json_pack("{s:s, s:i, s:s, s:s, s:s}", "host",
 						       fleet_name(h), "node", (int)h->node,
 						       "device", h->device, "address", h->address,

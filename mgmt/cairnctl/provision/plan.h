@@ -23,6 +23,9 @@ const struct config *plan_parsed(const json_t *settings);
 /* Returns true if every data node has the memory and disk space for these settings. */
 bool plan_fits(const json_t *settings, const struct fleet_host *hosts, size_t count);
 
+/* Adds the number of workers that suits all hosts and their devices, unless [cpu] is set. */
+void plan_choose_workers(json_t *settings, const struct fleet_host *hosts, size_t count);
+
 /* Adds the shard count and the sizes that suit all hosts, unless they are already set. */
 void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t count);
 

@@ -11,6 +11,8 @@
 #include "mgmt/shared/shared_config.h"
 
 #define STEP_DATA_DEFAULT "/var/lib/cairn"
+#define STEP_APPLIANCE_PORT "/usr/lib/cairn/port"
+#define STEP_OLD_NIC_UNIT   "/etc/systemd/system/cairn.service.d/nic.conf" /* before 0.5.0 */
 
 /* The values of "state" in the response of step_inspect. */
 #define STEP_BLANK	"blank"
@@ -44,16 +46,18 @@ struct step_machine {
  * Request: "data", the directory for the logs, and "reached_at", the address of the SSH server.
  * Response: "version", "hostname", "has_server" (for hosted databases), "has_backup_tools",
  * "appliance", "keys_path", "state", "obstacle", "shards", "memory_bytes", "disk_bytes",
- * "addresses" (the preferred one first), "ports" (the spare NICs) and, if there is a
+ * "addresses" (the preferred one first), "ports" (the spare NICs), "cores" (the "cpu" and "numa"
+ * of each physical core), "nics" ("numa" and "queues" by address and interface) and, if there is a
  * configuration, "cluster", "node", "join", "settings" (name to TOML text) and "peers". If there
  * is a key file, it also has that file's "fingerprint" and "encrypt".
  */
 json_t *step_inspect(struct step_machine *m, const json_t *request);
 
 /*
- * Sends ARP probes for the addresses in "targets" on each of "interfaces", until "expected" other
- * machines have been seen or the time is up. Response: "ports", with "mac", "link", "heard" (the
- * MAC addresses that probed too) and "answered" (the targets in use) for each interface.
+ * Sends ARP probes for the addresses in "targets" on each of "interfaces", tagged with any "vlan",
+ * until "expected" other machines have been seen or the time is up. Response: "ports", with "mac",
+ * "link", "heard" (the MAC addresses that probed too) and "answered" (the targets in use) for each
+ * interface.
  */
 json_t *step_probe(struct step_machine *m, const json_t *request);
 
@@ -159,8 +163,11 @@ const char *step_cluster(const struct step_machine *m);
 /* Binds a pci: or vmbus: device to its bypass driver. Returns NULL or the reason for a failure. */
 const char *step_bind_nic(const char *device);
 
-/* Returns a pci: device to its kernel driver. */
+/* Returns a pci: or vmbus: device to its kernel driver. */
 void step_release_nic(const char *device);
+
+/* Likewise for any device, on a server or an appliance. */
+void step_release_device(const struct step_machine *m, const char *device);
 
 /* Returns the path of a program that is installed next to cairnctl. */
 const char *step_program(const char *name);

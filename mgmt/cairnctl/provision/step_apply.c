@@ -15,19 +15,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "dataplane/port/hugepage.h"
 #include "mgmt/cairnctl/provision/child.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/pages.h"
 #include "mgmt/common/streams.h"
 #include "mgmt/credentials/key_file.h"
 #include "mgmt/os/file.h"
 
 #define PENDING_CONFIG	"/etc/cairn/node.toml.staged"
 #define PAGES_FILE	"/etc/sysctl.d/cairn.conf"
-#define UNIT_DIRECTORY	"/etc/systemd/system/cairn.service.d"
-#define NIC_UNIT	UNIT_DIRECTORY "/nic.conf"
 #define SETUP		"/usr/lib/cairn/setup"
 #define SETUP_DIRECTORY "/run/cairn-provision"
 #define SETUP_LOCK	"/run/cairn-setup/lock"
@@ -88,7 +88,7 @@ static bool names_other_file(const char *path, const char *name)
 static bool names_paths(const struct config *c)
 {
 	return c->node_runtime[0] || c->control_socket[0] || c->redis_socket[0] ||
-	       c->redis_endpoints[0] || c->redis_tls_key[0] ||
+	       c->redis_endpoints[0] || c->redis_tls_key[0] || strchr(c->net_driver_args, '/') ||
 	       names_other_file(c->redis_tls_ca, SHARED_CLIENT_CA) ||
 	       names_other_file(c->redis_tls_cert, SHARED_CERTIFICATE);
 }
@@ -133,49 +133,52 @@ static uint64_t huge_pages(const char *kind)
 	return line ? strtoull(line + strlen(name), NULL, 10) : 0;
 }
 
-/* If the kernel cannot provide the pages now, the node runs without them and reports a warning. */
-static json_t *reserve_pages(void)
+/*
+ * The node reserves its pages whenever it starts. The file adds them to the pool at boot, so that
+ * the node does not take those of a program that starts later.
+ */
+static json_t *reserve_pages(const struct config *c)
 {
-	struct child c = { 0 };
-	uint64_t pages = 0;
-	json_t *error;
+	uint64_t pages = pages_needed(c, hugepage_default_bytes(""));
 
-	child_run(&c, (const char *[]) { step_program("cairnd"), "--config", PENDING_CONFIG,
-					 "--print-hugepages", NULL });
-	if (!args_u64(c.output, &pages))
-		return fail(c.errors);
 	if (pages == 0)
 		return NULL;
-	(void)mkdir("/etc/sysctl.d", 0755);
-	/* Other programs keep the pages that they use, and the pool never shrinks. */
 	pages = huge_pages("Total") + pages -
 		min_u64(pages, huge_pages("Free") - huge_pages("Rsvd"));
-	error = put_file(PAGES_FILE, pool_text("vm.nr_hugepages=%" PRIu64 "\n", pages), 0644);
+	(void)mkdir("/etc/sysctl.d", 0755);
+	json_t *error =
+		put_file(PAGES_FILE, pool_text("vm.nr_hugepages=%" PRIu64 "\n", pages), 0644);
+
 	if (!error)
-		child_run(&c, (const char *[]) { "sysctl", "-q", "-p", PAGES_FILE, NULL });
+		(void)pages_reserve(c, "");
 	return error;
 }
 
-static bool needs_binding(const struct config *c)
+static json_t *bind_nics(const struct config *c)
 {
-	return strncmp(c->net_device, "pci:", 4) == 0 || strncmp(c->net_device, "vmbus:", 6) == 0;
+	const char *devices[CONFIG_DEVICES_MAX], *failure = NULL;
+
+	for (uint32_t i = 0, count = config_devices(c, devices); i < count && !failure; i++)
+		failure = config_is_nic(devices[i]) ? step_bind_nic(devices[i]) : NULL;
+	return failure ? step_error(CTL_EXIT_FAILED, "CAIRN-0925",
+				    "correct the cause, or use --device udp:", failure)
+		       : NULL;
 }
 
-/* Binds the NIC now and whenever the service starts. */
-static json_t *bind_nic(const struct config *c)
+void step_release_device(const struct step_machine *m, const char *device)
 {
-	const char *failure = needs_binding(c) ? step_bind_nic(c->net_device) : NULL;
+	if (m->appliance)
+		(void)run((const char *[]) { STEP_APPLIANCE_PORT, "give", device, NULL });
+	else
+		step_release_nic(device);
+}
 
-	if (failure)
-		return step_error(CTL_EXIT_FAILED, "CAIRN-0925",
-				  "correct the cause, or use --device udp:", failure);
-	if (!needs_binding(c))
-		return NULL;
-	(void)mkdir(UNIT_DIRECTORY, 0755);
-	return put_file(NIC_UNIT,
-			pool_text("[Service]\nExecStartPre=-+%s nic bind %s\n",
-				  step_program("cairnctl"), c->net_device),
-			0644);
+static void release_devices(const struct step_machine *m)
+{
+	const char *devices[CONFIG_DEVICES_MAX];
+
+	for (uint32_t i = config_devices(&m->config, devices); i-- > 0;)
+		step_release_device(m, devices[i]);
 }
 
 /* step_read_state has verified that any logs are those of the staged plan. */
@@ -213,54 +216,46 @@ static json_t *prepare_package(const struct step_machine *m, bool format)
 		error = run((const char *[]) { "mkdir", "-p", "-m", "750", "--",
 					       m->config.node_data, NULL });
 	if (!error)
-		error = reserve_pages();
-	if (!error)
-		error = bind_nic(&m->config);
+		error = bind_nics(&m->config);
 	if (!error)
 		error = run((const char *[]) { step_program("cairnd"), "--config", PENDING_CONFIG,
 					       "--check", NULL });
 	if (!error && format)
 		error = run((const char *[]) { step_program("cairnutil"), "format", "--config",
 					       PENDING_CONFIG, format_option(m), NULL });
+	if (!error && format)
+		error = reserve_pages(&m->config);
 	return error;
 }
 
 /* Returns the machine to STEP_STAGED, so that the next command can choose another plan. */
-static void undo_package(const struct step_machine *m, uint64_t pages_before)
+static void undo_package(const struct step_machine *m)
 {
-	struct child sysctl = { 0 };
-
 	remove_unused_logs(&m->config);
-	step_release_nic(m->config.net_device);
-	remove_file(NIC_UNIT);
+	release_devices(m);
+	remove_file(STEP_OLD_NIC_UNIT);
 	remove_file(PENDING_CONFIG);
-	if (unlink(PAGES_FILE) == 0)
-		child_run(&sysctl,
-			  (const char *[]) { "sysctl", "-q",
-					     pool_text("vm.nr_hugepages=%" PRIu64, pages_before),
-					     NULL });
+	remove_file(PAGES_FILE);
 	remove_file(m->keys_path);
 }
 
 static json_t *rehearse_package(const struct step_machine *m)
 {
-	uint64_t pages_before = huge_pages("Total");
 	json_t *error = prepare_package(m, false);
 
-	undo_package(m, pages_before);
+	undo_package(m);
 	return error;
 }
 
 static json_t *apply_package(const struct step_machine *m)
 {
-	uint64_t pages_before = huge_pages("Total");
 	const char *user = getenv("SUDO_USER");
 	json_t *error = NULL;
 
 	if (strcmp(m->state, STEP_CONFIGURED) != 0) {
 		error = prepare_package(m, true);
 		if (error)
-			undo_package(m, pages_before);
+			undo_package(m);
 		else
 			error = rename_durably(PENDING_CONFIG, m->config_path);
 	}
@@ -417,11 +412,11 @@ static json_t *unconfigure(const struct step_machine *m)
 static void release_machine(const struct step_machine *m)
 {
 	if (!m->appliance) {
-		undo_package(m, huge_pages("Total"));
+		undo_package(m);
 		return;
 	}
 	unlink(CTL_CONFIG_PACKAGED); /* a link to the stored configuration */
-	(void)run((const char *[]) { "/usr/lib/cairn/port", "give", m->config.net_device, NULL });
+	release_devices(m);
 	remove_unused_logs(&m->config);
 	remove_appliance_keys(m);
 }

@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <ifaddrs.h>
 #include <inttypes.h>
 #include <libgen.h>
@@ -21,6 +20,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/common/streams.h"
+#include "mgmt/common/topology.h"
 #include "mgmt/common/version.h"
 #include "mgmt/credentials/key_file.h"
 #include "mgmt/hosted/hosted_catalog.h"
@@ -196,26 +196,6 @@ static json_t *kernel_addresses(const char *preferred)
 	return addresses;
 }
 
-/* vfio-pci refuses a NIC whose IOMMU group has another device that the kernel drives. */
-static bool shares_iommu_group(const struct nic *nic)
-{
-	const char *group = pool_text("/sys/bus/pci/devices/%s/iommu_group/devices", nic->address);
-	bool shared = false;
-	glob_t found;
-
-	if (glob(pool_text("%s/*/driver", group), 0, NULL, &found) != 0)
-		return false;
-	for (size_t i = 0; i < found.gl_pathc && !shared; i++) {
-		char *driver = realpath(found.gl_pathv[i], NULL);
-
-		shared = driver && !strstr(found.gl_pathv[i] + strlen(group), nic->address) &&
-			 !strstr(driver, "/pcieport") && !strstr(driver, "/vfio-pci");
-		free(driver);
-	}
-	globfree(&found);
-	return shared;
-}
-
 static bool is_spare(const struct nic *nic)
 {
 	if (!nic->dpdk || nic->carries[0] || !nic->interface[0] ||
@@ -225,21 +205,24 @@ static bool is_spare(const struct nic *nic)
 		const char *what = nic->lack[i].what;
 
 		if (strncmp(what, "driver ", 7) != 0 && strncmp(what, "module ", 7) != 0 &&
-		    strcmp(what, "huge pages") != 0)
-			return false;
-		if (strcmp(what, "driver vfio-pci") == 0 && shares_iommu_group(nic))
+		    strcmp(what, NIC_LACK_PAGES) != 0)
 			return false;
 	}
 	return true;
 }
 
-static json_t *spare_ports(void)
+static void add_nics(json_t *facts)
 {
 	static struct nic nics[NIC_PORTS_MAX];
 	uint32_t count = nic_scan("", nics);
-	json_t *ports = json_array();
+	json_t *ports = json_array(), *places = json_object();
 
 	for (const struct nic *nic = nics; nic < nics + count; nic++) {
+		json_t *place =
+			json_pack("{s:i, s:i}", "numa", nic->numa, "queues", (int)nic->queues);
+
+		json_object_set(places, nic->interface, place);
+		json_object_set_new(places, nic->address, place);
 		if (!is_spare(nic))
 			continue;
 		const char *bus = strcmp(nic->dpdk, "netvsc") == 0 ? "vmbus" : "pci";
@@ -249,7 +232,25 @@ static json_t *spare_ports(void)
 						pool_text("%s:%s", bus, nic->address), "interface",
 						nic->interface, "mac", nic->mac));
 	}
-	return ports;
+	json_object_set_new(facts, "ports", ports);
+	json_object_set_new(facts, "nics", places);
+}
+
+/* Under a CPU quota, no core is the node's own. */
+static json_t *physical_cores(void)
+{
+	json_t *cores = json_array();
+	cpu_set_t usable;
+
+	if (machine_cpu_quota("") != MACHINE_UNLIMITED || !machine_cores(&usable))
+		return cores;
+	for (uint32_t cpu = 0; cpu < CPU_SETSIZE; cpu++)
+		if (CPU_ISSET(cpu, &usable) && topology_is_first_thread("", cpu) &&
+		    topology_is_fast("", cpu))
+			json_array_append_new(cores,
+					      json_pack("{s:i, s:i}", "cpu", (int)cpu, "numa",
+							topology_node_of_cpu("", cpu)));
+	return cores;
 }
 
 static bool has_server(void)
@@ -289,7 +290,8 @@ json_t *step_inspect(struct step_machine *m, const json_t *request)
 		"appliance", m->appliance, "keys_path", m->keys_path, "state", m->state, "obstacle",
 		m->obstacle, "shards", (json_int_t)shards, "memory_bytes", (json_int_t)memory,
 		"disk_bytes", (json_int_t)free_disk_bytes(data), "addresses",
-		kernel_addresses(ask_text(request, "reached_at", "")), "ports", spare_ports());
+		kernel_addresses(ask_text(request, "reached_at", "")), "cores", physical_cores());
+	add_nics(facts);
 	(void)gethostname(hostname, sizeof(hostname) - 1);
 	json_object_set_new(facts, "hostname", json_string(hostname));
 	json_object_set_new(facts, "has_server", json_boolean(has_server()));

@@ -5,6 +5,7 @@
  * host that already uses an address replies.
  */
 #include <arpa/inet.h>
+#include <linux/filter.h>
 #include <net/if.h>
 #include <netinet/ether.h>
 #include <netpacket/packet.h>
@@ -19,7 +20,8 @@
 #include "mgmt/cli/clock.h"
 #include "replication/core/base.h"
 
-#define PROBE_MS    10000u /* includes link negotiation */
+#define LINK_MS	    20000u /* for link negotiation, on any of the machines */
+#define FORWARD_MS  35000u /* spanning tree then blocks a port for 30 s */
 #define LINGER_MS   1000u  /* lets the other machines see this one too */
 #define INTERVAL_MS 200u
 #define FRAMES_MAX  1024u /* read per port and interval */
@@ -28,6 +30,7 @@ struct port {
 	int fd;
 	struct ifreq interface; /* with its original flags */
 	struct sockaddr_ll broadcast;
+	uint16_t tag[2]; /* the VLAN ID or 0, and the inner protocol */
 	struct ether_arp probe;
 	json_t *heard, *answered; /* objects used as sets */
 };
@@ -38,16 +41,45 @@ static const char *mac_text(const uint8_t *mac)
 			 mac[5]);
 }
 
+/* Only a socket for all protocols sees the tag, and a NIC drops unknown VLANs unless promiscuous.
+ */
+static bool listen_on(const struct port *p, uint16_t vlan)
+{
+	struct sock_filter code[] = {
+		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)(SKF_AD_OFF + SKF_AD_PROTOCOL)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETH_P_ARP, 0, 6),
+		BPF_STMT(BPF_LD | BPF_W | BPF_ABS,
+			 (uint32_t)(SKF_AD_OFF + SKF_AD_VLAN_TAG_PRESENT)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0, 2, 0),
+		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)(SKF_AD_OFF + SKF_AD_VLAN_TAG)),
+		BPF_STMT(BPF_ALU | BPF_AND | BPF_K, 0xfff),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, vlan, 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, ETH_FRAME_LEN),
+		BPF_STMT(BPF_RET | BPF_K, 0),
+	};
+	struct sock_fprog filter = { ARRAY_LEN(code), code };
+	struct packet_mreq all = { .mr_ifindex = p->broadcast.sll_ifindex,
+				   .mr_type = PACKET_MR_PROMISC };
+	struct sockaddr_ll address = p->broadcast;
+
+	address.sll_protocol = htons(ETH_P_ALL);
+	if (vlan != 0)
+		(void)setsockopt(p->fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &all, sizeof(all));
+	return setsockopt(p->fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)) == 0 &&
+	       bind(p->fd, (struct sockaddr *)&address, sizeof(address)) == 0;
+}
+
 /* A port that cannot be opened has fd -1 and sees nothing. */
-static void open_port(struct port *p, const char *name)
+static void open_port(struct port *p, const char *name, uint16_t vlan)
 {
 	struct ifreq request = { 0 };
 
 	*p = (struct port) {
 		.broadcast = { .sll_family = AF_PACKET,
-			       .sll_protocol = htons(ETH_P_ARP),
+			       .sll_protocol = htons(vlan != 0 ? ETH_P_8021Q : ETH_P_ARP),
 			       .sll_ifindex = (int)if_nametoindex(name),
 			       .sll_halen = ETH_ALEN },
+		.tag = { htons(vlan), htons(ETH_P_ARP) },
 		.probe.ea_hdr = { htons(ARPHRD_ETHER), htons(ETH_P_IP), ETH_ALEN, sizeof(in_addr_t),
 				  htons(ARPOP_REQUEST) },
 		.heard = json_object(),
@@ -60,8 +92,7 @@ static void open_port(struct port *p, const char *name)
 	if (p->fd < 0)
 		return;
 	if (ioctl(p->fd, SIOCGIFHWADDR, &request) == 0 &&
-	    ioctl(p->fd, SIOCGIFFLAGS, &p->interface) == 0 &&
-	    bind(p->fd, (struct sockaddr *)&p->broadcast, sizeof(p->broadcast)) == 0) {
+	    ioctl(p->fd, SIOCGIFFLAGS, &p->interface) == 0 && listen_on(p, vlan)) {
 		memcpy(p->probe.arp_sha, request.ifr_hwaddr.sa_data, ETH_ALEN);
 		request = p->interface;
 		request.ifr_flags |= IFF_UP;
@@ -72,11 +103,16 @@ static void open_port(struct port *p, const char *name)
 	p->fd = -1;
 }
 
-static json_t *close_port(struct port *p)
+static bool has_link(const struct port *p)
 {
 	struct ifreq now = p->interface;
-	bool link = p->fd >= 0 && ioctl(p->fd, SIOCGIFFLAGS, &now) == 0 &&
-		    (now.ifr_flags & IFF_RUNNING);
+
+	return p->fd >= 0 && ioctl(p->fd, SIOCGIFFLAGS, &now) == 0 && (now.ifr_flags & IFF_RUNNING);
+}
+
+static json_t *close_port(struct port *p)
+{
+	bool link = has_link(p);
 
 	if (p->fd >= 0) {
 		(void)ioctl(p->fd, SIOCSIFFLAGS, &p->interface);
@@ -88,12 +124,18 @@ static json_t *close_port(struct port *p)
 
 static void send_probes(struct port *p, const json_t *targets)
 {
+	struct iovec parts[] = { { p->tag, p->tag[0] != 0 ? sizeof(p->tag) : 0 },
+				 { &p->probe, sizeof(p->probe) } };
+	struct msghdr message = { .msg_name = &p->broadcast,
+				  .msg_namelen = sizeof(p->broadcast),
+				  .msg_iov = parts,
+				  .msg_iovlen = ARRAY_LEN(parts) };
+
 	for (size_t i = 0; i < json_array_size(targets); i++) {
 		const char *target = json_string_value(json_array_get(targets, i));
 
 		if (target && inet_pton(AF_INET, target, p->probe.arp_tpa) == 1)
-			(void)sendto(p->fd, &p->probe, sizeof(p->probe), 0,
-				     (struct sockaddr *)&p->broadcast, sizeof(p->broadcast));
+			(void)sendmsg(p->fd, &message, 0);
 	}
 }
 
@@ -142,7 +184,8 @@ json_t *step_probe(struct step_machine *m, const json_t *request)
 	const json_t *interfaces = json_object_get(request, "interfaces");
 	const json_t *targets = json_object_get(request, "targets");
 	size_t count = min_u64(json_array_size(interfaces), NIC_PORTS_MAX);
-	uint64_t end_ms = clock_now_ms() + PROBE_MS, expected = ask_number(request, "expected");
+	uint64_t link_ms = clock_now_ms() + LINK_MS, end_ms = link_ms + FORWARD_MS;
+	uint64_t expected = ask_number(request, "expected");
 	json_t *error = step_read_state(m, STEP_DATA_DEFAULT), *results;
 
 	if (error)
@@ -154,10 +197,11 @@ json_t *step_probe(struct step_machine *m, const json_t *request)
 	for (size_t i = 0; i < count; i++) {
 		const char *name = json_string_value(json_array_get(interfaces, i));
 
-		open_port(&ports[i], name ? name : "");
+		open_port(&ports[i], name ? name : "", (uint16_t)ask_number(request, "vlan"));
 	}
-	while (clock_now_ms() < end_ms) {
+	for (bool link = false; clock_now_ms() < end_ms && (link || clock_now_ms() < link_ms);) {
 		for (struct port *p = ports; p < ports + count; p++) {
+			link |= has_link(p);
 			send_probes(p, targets);
 			receive(p, ports, count, targets);
 			if (expected > 0 &&

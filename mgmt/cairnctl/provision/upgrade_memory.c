@@ -54,14 +54,5 @@ int upgrade_memory_check(const struct installer *i, const json_t *status)
 				   "needs %" PRIu64 " MiB; nothing was changed",
 				   host.name, available >> 20, i->to, (needed >> 20) + 1);
 	}
-	/* An appliance reserves its huge pages when it boots. */
-	if (!i->appliance &&
-	    json_is_true(json_object_get(json_object_get(status, "dataplane"), "hugepages")))
-		output_note("warning: %s: the store grows by %" PRIu64
-			    " MiB. Without as many spare "
-			    "huge pages, it uses slower normal pages or loses direct reads\n"
-			    "  fix: raise vm.nr_hugepages to the output of the new "
-			    "cairnd --print-hugepages, and restart the node",
-			    host.name, (keys * INDEX_BYTES >> 20) + 1);
 	return CTL_EXIT_OK;
 }

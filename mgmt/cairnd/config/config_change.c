@@ -41,8 +41,10 @@ static const struct {
 };
 
 static const char *const tls_files[] = { "redis.tls_cert", "redis.tls_key", "redis.tls_ca", NULL };
-static const char *const privileged[] = { "cluster.keys",    "*device",	      "redis.socket*",
-					  "redis.endpoints", "hosted.server", NULL };
+static const char *const privileged[] = {
+	"cluster.keys",	   "*device", "redis.socket*", "redis.endpoints", "hosted.server",
+	"net.driver_args", NULL
+};
 
 static bool matches(const char *name, const char *const *patterns)
 {

@@ -13,24 +13,14 @@
 #include "dataplane/port/hugepage.h"
 #include "dataplane/port/netdev_device.h"
 #include "mgmt/common/config_keys.h"
-#include "mgmt/credentials/key_file.h"
 #include "mgmt/common/machine.h"
+#include "mgmt/common/pages.h"
 #include "mgmt/common/streams.h"
-#include "mgmt/common/worker_share.h"
+#include "mgmt/credentials/key_file.h"
 #include "mgmt/os/file.h"
 #include "storage/superblock.h"
 
-#define BYTES_OF_A_KEY 96u /* what each of keys_max takes (storage/store.h) */
-#define TABLES_SHARE 32u /* the store's page and body tables add up to 1/32 of value_bytes */
-
 #define PAGES_SYSCTL "/proc/sys/vm/nr_hugepages"
-
-/* MiB of a worker besides keys and values; of frame buffers, and for each worker's. */
-#define WORKER_MIB	   32u
-#define BUFFERS_MIB	   64u
-#define BUFFERS_WORKER_MIB 16u
-#define CHANNELS_MIB	   8u /* per worker, with a key file */
-#define JUMBO_FACTOR	   4u
 
 /* Lower bounds on what a node and each of its workers use besides keys and values. */
 #define LEAST_MIB	 48u
@@ -71,7 +61,7 @@ static int check_port(const struct config_check *k)
 	if (strncmp(device, "pci:", 4) == 0)
 		return problem_cure(k->p,
 				    "use pci:DDDD:BB:DD.F with the address from 'lspci -D', and "
-				    "bind the NIC to vfio-pci");
+				    "see what 'cairnctl nic list' needs for vfio-pci");
 	if (strncmp(device, "af_", 3) == 0 && strlen(name) >= IFNAMSIZ)
 		return problem_cure(k->p, "use an interface name of at most %u bytes",
 				    IFNAMSIZ - 1u);
@@ -138,7 +128,7 @@ static int check_cores(const struct config_check *k)
 static int check_memory(const struct config_check *k)
 {
 	const struct config *c = k->c;
-	uint64_t wanted = c->memory_value_bytes + c->memory_keys_max * BYTES_OF_A_KEY;
+	uint64_t wanted = c->memory_value_bytes + c->memory_keys_max * PAGES_KEY_BYTES;
 	uint64_t there = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
 
 	if (wanted <= there || c->node_witness)
@@ -163,7 +153,7 @@ static int check_memory_limit(const struct config_check *k)
 {
 	const struct config *c = k->c;
 	uint64_t limit = machine_memory_limit("");
-	uint64_t store = c->memory_value_bytes + c->memory_keys_max * BYTES_OF_A_KEY;
+	uint64_t store = c->memory_value_bytes + c->memory_keys_max * PAGES_KEY_BYTES;
 	uint64_t wanted = (c->node_witness ? 0 : store) +
 			  ((LEAST_MIB + LEAST_WORKER_MIB * c->cpu_workers) << 20);
 
@@ -317,54 +307,6 @@ bool config_machine_is_home(const struct config *c)
 	return access(c->node_data, F_OK) == 0;
 }
 
-static uint64_t buffers_mib(const struct config *c)
-{
-	uint64_t ports = 1 + (c->net_bond_device[0] != 0);
-
-	for (uint32_t i = 0; i < c->peer_count; i++)
-		ports += c->peer[i].device[0] != 0;
-	return (BUFFERS_MIB + BUFFERS_WORKER_MIB * c->cpu_workers * ports) *
-	       (c->net_mtu > NETDEV_MTU_MAX ? JUMBO_FACTOR : 1);
-}
-
-static uint64_t store_bytes(const struct config *c, uint32_t worker)
-{
-	uint64_t shards = c->cluster_shards != 0 ? c->cluster_shards : CONFIG_SHARDS_DEFAULT;
-	struct store_config s =
-		worker_share_store(c, (uint32_t)max_u64(shards, c->cpu_workers), worker);
-	uint32_t owned = worker_share_shards((uint32_t)shards, (uint32_t)c->cpu_workers, worker);
-	uint64_t bytes;
-
-	if (c->cluster_engine == CONFIG_ENGINE_RAFT)
-		quota_add_overdraft(&s, owned, WORKER_RAFT_ENTRIES);
-	bytes = s.blob_bytes + s.overdraft_bytes;
-	bytes += bytes / TABLES_SHARE + ((uint64_t)s.keys_max + s.overdraft_keys) * BYTES_OF_A_KEY;
-	return c->node_witness ? 0 : bytes >> 20 << 20;
-}
-
-/* Each worker has its own mapping. Pages are divided as in node_memory_divide. */
-static uint64_t workers_bytes(const struct config *c, uint64_t page_bytes)
-{
-	uint64_t rest = (uint64_t)(WORKER_MIB + (c->cluster_keys[0] ? CHANNELS_MIB : 0)) << 20;
-	uint64_t least = store_bytes(c, (uint32_t)c->cpu_workers - 1), bytes = 0;
-
-	for (uint32_t i = 0; i < c->cpu_workers; i++)
-		bytes += round_up(least + rest, page_bytes) +
-			 round_up(store_bytes(c, i) - least, page_bytes);
-	return bytes;
-}
-
-uint64_t config_machine_pages(const struct config *c, uint64_t page_bytes)
-{
-	uint64_t workers = workers_bytes(c, page_bytes);
-	uint64_t buffers = round_up(buffers_mib(c) << 20, page_bytes);
-
-	if (c->memory_hugepages == CONFIG_HUGEPAGES_NEVER)
-		return 0;
-	/* Frame buffers use huge pages only if twice their size is free (netdev_plan.h). */
-	return (buffers + max_u64(buffers, workers)) / page_bytes;
-}
-
 uint32_t config_machine_shards(uint32_t cpus)
 {
 	uint32_t shards = CONFIG_SHARDS_DEFAULT;
@@ -388,13 +330,14 @@ uint32_t config_machine_shard_advice(const struct config *c, uint32_t cpus)
 
 bool config_machine_lacks_pages(const struct config *c, struct problem *p)
 {
-	uint64_t wanted = config_machine_pages(c, hugepage_default_bytes(""));
+	uint64_t wanted = pages_needed(c, hugepage_default_bytes(""));
 	unsigned long long there = reserved_pages();
 
 	if (there >= wanted)
 		return false;
 	problem_set(p, PROBLEM_NO_HUGEPAGES,
-		    "%llu huge pages are reserved but this node needs %llu; it will use slower "
+		    "%llu huge pages are reserved but this node needs %llu; without them, it uses "
+		    "slower "
 		    "normal pages, and the cluster status will be WARNINGS",
 		    there, (unsigned long long)wanted);
 	config_machine_cure_pages(c, p);
@@ -408,10 +351,10 @@ void config_machine_cure_pages(const struct config *c, struct problem *p)
 			     "this kernel has no huge pages; set [memory] hugepages = \"never\"");
 		return;
 	}
-	problem_cure(p,
-		     "echo vm.nr_hugepages=%llu > /etc/sysctl.d/cairn.conf; sysctl -p "
-		     "/etc/sysctl.d/cairn.conf; cairnctl node restart (reserve more if other "
-		     "applications use huge pages). To accept slower memory instead, set [memory] "
-		     "hugepages = \"never\"",
-		     (unsigned long long)config_machine_pages(c, hugepage_default_bytes("")));
+	problem_cure(
+		p,
+		"cairn.service reserves them whenever the node starts, if enough memory is free. "
+		"Without that service, run 'sysctl vm.nr_hugepages=%llu' and restart the node. To "
+		"accept slower memory instead, set [memory] hugepages = \"never\"",
+		(unsigned long long)pages_needed(c, hugepage_default_bytes("")));
 }

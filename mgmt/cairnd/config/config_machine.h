@@ -24,9 +24,6 @@ bool config_machine_lacks_cpu(const struct config *c, struct problem *p);
 /* config_machine_is_home: the data folder is here, so this is the machine that c is meant for. */
 bool config_machine_is_home(const struct config *c);
 
-/* Returns how many huge pages of this size the node needs, including a margin. */
-uint64_t config_machine_pages(const struct config *c, uint64_t page_bytes);
-
 /* Returns the shard count for a new cluster of machines with `cpus` CPUs. */
 uint32_t config_machine_shards(uint32_t cpus);
 

@@ -21,6 +21,7 @@ PRIVATE = "lib/cairn/private"
 # Loaded with dlopen, so no ELF header names them.
 LOADED = {"x86_64": ["libcurl.so.4", "libnettle.so.8", "libIPSec_MB.so.1"],
           "aarch64": ["libcurl.so.4", "libnettle.so.8"]}
+STATIC_PACKAGES = ["libdpdk-dev", "libibverbs-dev", "libhiredis-dev", "lua-cjson-dev"]
 XDP_PROGRAMS = ["xdp-dispatcher.o", "xsk_def_xdp_prog.o", "xsk_def_xdp_prog_5.3.o"]
 
 
@@ -96,13 +97,26 @@ def check_glibc(tree: Path) -> None:
                          f"'objdump -T' lists with that version.")
 
 
-def add_copyrights(tree: Path) -> None:
+def bundled_packages(tree: Path) -> list[str]:
     """The libraries of another architecture have the same packages as those of this system."""
     patterns = [f"*/lib/*-linux-gnu/{path.name}" for path in (tree / PRIVATE).iterdir()]
-    owners = sorted(set(re.findall(r"^([^: ]+):", run("dpkg-query", "--search", *patterns), re.M)))
+    return sorted(set(re.findall(r"^([^: ]+):", run("dpkg-query", "--search", *patterns), re.M)))
+
+
+def bundled_provides(tree: Path) -> str:
+    """Vulnerability scanners find private and statically linked libraries by these names."""
+    sources = run("dpkg-query", "--show", "--showformat",
+                  "${source:Package} ${source:Upstream-Version}\n", *bundled_packages(tree),
+                  *STATIC_PACKAGES)
+    return ", ".join(f"bundled({name}) = {re.split('[-+~]', version)[0]}"
+                     for name, version in map(str.split, sorted(set(sources.splitlines()))))
+
+
+def add_copyrights(tree: Path) -> None:
+    owners = bundled_packages(tree)
     directory = tree / "share/doc/cairn/libraries"
     shutil.copytree("/usr/share/common-licenses", directory / "common-licenses")
-    for owner in owners:
+    for owner in owners + STATIC_PACKAGES:
         shutil.copyfile(f"/usr/share/doc/{owner}/copyright", directory / f"{owner}.copyright")
     (directory / "README").write_text(
         f"The files in {PRIVATE} and lib/cairn/bpf are unmodified copies from these Debian\n"
@@ -113,7 +127,7 @@ def add_copyrights(tree: Path) -> None:
 
 def make_archive(tree: Path, version: str, machine: str, out: Path) -> None:
     for unit in (tree / "lib/systemd/system").glob("*.service"):
-        substitute(unit, "=/usr/bin/cairn", "=/usr/local/bin/cairn")
+        substitute(unit, "(?<=[=+])/usr/bin/cairn", "/usr/local/bin/cairn")
     shutil.copy(HERE / "install.sh", tree / "lib/cairn")
     (tree / "lib/cairn/version").write_text(version + "\n")
     (tree / "lib/cairn/files").write_text("".join(
@@ -139,7 +153,8 @@ def make_rpm(tree: Path, version: str, machine: str, out: Path) -> None:
                    if "cairn" in str(parent)}
     (work / "files").write_text("\n".join(files + [f"%dir {name}" for name in sorted(directories)]))
     macros = {"_topdir": work, "_dbpath": work / "db", "_rpmdir": out, "cairn_version": version,
-              "cairn_work": work, "cairn_glibc": f"2.{GLIBC_MINOR_MAX}"}
+              "cairn_work": work, "cairn_glibc": f"2.{GLIBC_MINOR_MAX}",
+              "cairn_bundled": bundled_provides(tree)}
     run("rpmbuild", "-bb", "--quiet", "--target", f"{machine}-linux", HERE / "cairn.spec",
         *(f"--define={name} {value}" for name, value in macros.items()))
 

@@ -14,7 +14,9 @@ Name: cairn
 Version: %{cairn_version}
 Release: 1
 Summary: Replicated, durable, linearizable key-value store
-License: Apache-2.0
+# /usr/share/doc/cairn/libraries has the terms of each bundled library.
+License: Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND GPL-2.0-only AND LGPL-2.1-only AND LGPL-2.1-or-later AND LGPL-3.0-or-later AND MIT AND OLDAP-2.8 AND Zlib AND curl AND LicenseRef-Bundled
+Provides: %{cairn_bundled}
 # The private libraries must neither be required from the system nor be offered to it.
 AutoReqProv: no
 Provides: libcairn.so.0()(64bit)

@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #include "mgmt/cairnd/config/config_machine.h"
+#include "mgmt/common/pages.h"
 #include "storage/superblock.h"
 
 static char folder[] = "/tmp/cairn-machine-XXXXXX";
@@ -280,11 +281,11 @@ static void advice_follows_the_machine(void **state)
 	config_defaults(&fresh);
 	snprintf(fresh.node_data, sizeof(fresh.node_data), "/nonexistent");
 	fresh.memory_value_bytes = 4ull << 30;
-	assert_int_equal(config_machine_pages(&fresh, 2 << 20), 2214);
-	assert_int_equal(config_machine_pages(&fresh, 32 << 20), 139);
+	assert_int_equal(pages_needed(&fresh, 2 << 20), 2214);
+	assert_int_equal(pages_needed(&fresh, 32 << 20), 139);
 	fresh.redis_listen.port = 6379;
 	fresh.memory_value_bytes = 512 << 20; /* the gateway needs no further page */
-	assert_int_equal(config_machine_pages(&fresh, 1 << 30), 2);
+	assert_int_equal(pages_needed(&fresh, 1 << 30), 2);
 	fresh.memory_value_bytes = 4ull << 30;
 	assert_int_equal(config_machine_shard_advice(&fresh, 8), 0);
 	assert_int_equal(config_machine_shard_advice(&fresh, 16), 8);
@@ -292,7 +293,7 @@ static void advice_follows_the_machine(void **state)
 	assert_int_equal(config_machine_shards(1), CONFIG_SHARDS_DEFAULT);
 	assert_int_equal(config_machine_shards(10), 8);
 	fresh.cpu_workers = 6;
-	assert_int_equal(config_machine_pages(&fresh, 512 << 20), 1 + 6 * 2);
+	assert_int_equal(pages_needed(&fresh, 512 << 20), 1 + 6 * 2);
 	assert_int_equal(config_machine_shard_advice(&fresh, 8), 8);
 	fresh.cluster_shards = 6;
 	assert_int_equal(config_machine_shard_advice(&fresh, 256), 0);

@@ -95,6 +95,8 @@ static void a_container_sees_its_v1_group_at_the_top(void **state)
 	assert_int_equal(machine_cpu_quota(root), 2500);
 }
 
+#define PINNED NODE "[cpu]\ncores = [1]\n"
+
 static const char *timers_of(const char *text)
 {
 	struct problem p;
@@ -110,13 +112,14 @@ static void shared_machines_get_longer_timers(void **state)
 	(void)state;
 	put("sys/class/dmi/id/sys_vendor", "Amazon EC2");
 	put("sys/class/dmi/id/product_name", "c7g.large");
-	assert_string_equal(timers_of(NODE), "shared");
+	assert_string_equal(timers_of(PINNED), "shared");
 	put("sys/class/dmi/id/product_name", "c7g.metal");
-	assert_string_equal(timers_of(NODE), "dedicated");
+	assert_string_equal(timers_of(PINNED), "dedicated");
 	put("proc/cpuinfo", "processor\t: 0\nflags\t\t: fpu hypervisor lahf_lm");
-	assert_string_equal(timers_of(NODE), "shared");
+	assert_string_equal(timers_of(PINNED), "shared");
 	put("proc/cpuinfo", "processor\t: 0\nflags\t\t: fpu lahf_lm");
-	assert_string_equal(timers_of(NODE), "dedicated");
+	assert_string_equal(timers_of(NODE), "shared");
+	assert_string_equal(timers_of(PINNED), "dedicated");
 	assert_int_equal(config_timers_idle_us(&config), 0);
 	const struct config dedicated = config;
 
@@ -124,7 +127,7 @@ static void shared_machines_get_longer_timers(void **state)
 	assert_int_equal(config_timers_idle_us(&config), 40000);
 
 	put(GROUPS "cpu.max", "200000 100000");
-	assert_string_equal(timers_of(NODE), "shared");
+	assert_string_equal(timers_of(PINNED), "shared");
 	assert_true(config.timers_lease_us > 100000 && config.timers_detect_us > 100000);
 	/* Peers that keep the short timeouts must hear from this node as often as before. */
 	assert_int_equal(config.timers_heartbeat_us, dedicated.timers_heartbeat_us);

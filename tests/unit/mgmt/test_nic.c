@@ -13,6 +13,8 @@
 #include "mgmt/cairnctl/nic/nic.h"
 #include "replication/core/base.h"
 
+#define DDP "lib/firmware/intel/ice/ddp"
+
 static char root[] = "/tmp/cairn-nic-XXXXXX";
 static struct nic nics[NIC_PORTS_MAX];
 
@@ -37,6 +39,7 @@ static int tree_new(void **state)
 		return -1;
 	run("mkdir -p proc/net sys/class/net sys/bus/pci/devices sys/bus/pci/drivers "
 	    "sys/bus/vmbus/devices sys/devices sys/kernel/mm/hugepages/hugepages-2048kB");
+	run("mkdir -p " DDP "; touch " DDP "/ice.pkg");
 	run("printf 'Iface\\tDestination\\n' > proc/net/route");
 	return 0;
 }
@@ -171,6 +174,23 @@ static void card_that_is_ready(void **state)
 	assert_string_equal(nic->dpdk, "vmxnet3");
 	assert_int_equal(nic->lack_count, 0);
 	assert_int_equal(nic->link, -1);
+}
+
+static void shared_group_and_missing_firmware(void **state)
+{
+	(void)state;
+	card("0000:03:00.0", "0x8086:0x1593", "vfio-pci");
+	run("cd sys/bus/pci/devices/*; mkdir -p iommu_group/devices; cd iommu_group/devices; "
+	    "mkdir bridge unbound disk; ln -s ../pcieport bridge/driver");
+	assert_int_equal(only()->lack_count, 0);
+	run("mv " DDP "/ice.pkg " DDP "/ice.pkg.zst");
+	expect_lack(only(), 0, "firmware", "zstdcat < /" DDP "/ice.pkg.zst");
+	assert_string_equal(only()->device, "pci:0000:03:00.0");
+	run("rm " DDP
+	    "/*; cd sys/bus/pci/devices/*/iommu_group/devices; ln -s ../nvme disk/driver");
+	expect_lack(only(), 0, "its own IOMMU group", "disk (nvme)");
+	expect_lack(only(), 1, "firmware", "firmware-intel-misc");
+	assert_string_equal(only()->device, "");
 }
 
 static void no_iommu(void **state)
@@ -417,6 +437,7 @@ int main(void)
 		CASE(no_port),
 		CASE(card_of_the_kernel),
 		CASE(card_that_is_ready),
+		CASE(shared_group_and_missing_firmware),
 		CASE(no_iommu),
 		CASE(who_can_do_without_an_iommu),
 		CASE(nobody_loses_the_port),
