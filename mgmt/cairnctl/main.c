@@ -99,6 +99,11 @@ static const struct ctl_command commands[] = {
 	 "If the command is interrupted, run it again. It never formats over data, and\n"
 	 "exits with 5 if a machine has any.",
 	 options_create, provision_create, 1, NODES_MAX, CTL_HERE},
+	{"cluster device", "DEVICE", "Move the nodes between sockets and kernel bypass",
+	 "DEVICE is bypass for a spare NIC of each machine, udp: for sockets, or a device\n"
+	 "such as af_xdp:eth1. The nodes restart one at a time, and one that cannot reach\n"
+	 "its peers rolls back. To resume after a failure, run the command again.",
+	 options_cluster_device, provision_device, 1, 1, CTL_HERE},
 	{"cluster tls", "CERT [KEY]", "Install a TLS certificate on all nodes",
 	 "CERT is a PEM file with the certificate, its chain and, without KEY, its private\n"
 	 "key. The Redis gateways then also accept TLS, and hosted databases can have a\n"

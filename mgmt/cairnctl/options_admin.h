@@ -57,6 +57,12 @@ static const struct ctl_option options_client_add[] = {
 	{"force", NULL, "proceed even if a restart interrupts service", 0}, \
 	{"yes", NULL, "do not ask for confirmation", 'y'}
 static const struct ctl_option options_cluster_address[] = {OPTIONS_ROLLOUT, {0}};
+static const struct ctl_option options_cluster_device[] = {
+	{"addresses", "LIST", "the nodes' new addresses, in the order of their IDs", 0},
+	{"set", "NAME=VALUE", "also change a [net] or [cpu] setting; repeatable", 0},
+	{"node", "NODE", "move only this node", 'n'},
+	OPTIONS_ROLLOUT, {0},
+};
 static const struct ctl_option options_cluster_upgrade[] = {
 	{"node", "NODE", "upgrade only this node, even if it is down", 'n'},
 	{"downgrade", NULL, "allow an older version", 0},

@@ -7,7 +7,7 @@ import os
 import sys
 import tempfile
 
-from harness.image.machine import Machine, enter, make_ports, run
+from harness.image.machine import CARD, Machine, enter, make_ports, run
 from harness.lab import expect, note
 
 
@@ -37,6 +37,30 @@ def succeed(machine, name, state, **request):
     expect(step(machine, "inspect")["state"] == state, f"the machine is {state} after {name}")
 
 
+def changes_device(machine):
+    """A NIC stays bound while a change is on trial, and afterwards only if the node uses it."""
+    def is_bound():
+        return machine.read(CARD + "/driver_override") == "vfio-pci\n"
+
+    device, path = "pci:0000:03:00.0", "data/config/node.toml"
+    original, take = machine.read(path), {"settings": {"net.device": device}}
+    machine.write(path, original.replace("eth1", "eth2"))
+    expect("error" in step(machine, "take", **take) and not is_bound(), "the node keeps its port")
+    machine.write(path, original)
+    succeed(machine, "take", "configured", **take)
+    machine.write(path + ".trial", "")
+    succeed(machine, "release", "configured")
+    expect(is_bound(), "the NIC is bound during the trial")
+    os.unlink(machine.path(path + ".trial"))
+    machine.write(path, original.replace("af_packet:eth1", device))
+    succeed(machine, "release", "configured")
+    expect(is_bound(), "the node keeps its new NIC")
+    succeed(machine, "take", "configured", settings={"net.device": "udp:"})
+    machine.write(path, original)
+    succeed(machine, "release", "configured")
+    expect(not is_bound(), "the kernel has the NIC back")
+
+
 def test(machine):
     machine.do("cairnctl", "keys", "new", "/test/keys")
     plan = {"keys": machine.read("test/keys"), "join": True}
@@ -64,6 +88,7 @@ def test(machine):
     expect("7654321" in machine.do("cairnutil", "inspect", "--data", "/var/lib/cairn").stdout,
            "the logs have the version floor of a backup")
     expect(step(machine, "describe")["keys"] == step(machine, "keys")["keys"], "the description")
+    changes_device(machine)
     schedule = {"destination": "far:cairn", "rclone": "[far]\ntype = local\n"}
     expect("error" in step(machine, "schedule", install=schedule), "a local remote is refused")
     schedule["rclone"] = "[far]\ntype = s3\n"

@@ -5,7 +5,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     suite: ['smoke', 'provision'], is_parallel: false, timeout: 900, depends: product)
   test('provision_interrupted', python, args: [files('interrupted.py'), meson.project_build_root()],
     suite: ['smoke', 'provision'], is_parallel: false, timeout: 2400, depends: product)
-  foreach name : ['data_network', 'first_year', 'fresh', 'lifecycle', 'portable',
+  foreach name : ['data_network', 'device', 'first_year', 'fresh', 'lifecycle', 'portable',
       'rolling_upgrade', 'shared_config']
     test('provision_' + name, python, args: [files(name + '.py'), meson.project_build_root()],
       suite: ['smoke', 'provision'], is_parallel: false, timeout: 2400, depends: product)

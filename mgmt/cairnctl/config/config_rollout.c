@@ -9,6 +9,7 @@
 #include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
+#include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
@@ -34,6 +35,7 @@ struct rollout {
 	const struct ctl_call *call;
 	json_t *settings;
 	json_t *tls;	 /* see config_rollout_tls, or NULL */
+	bool as_root;	 /* see config_rollout_as_root */
 	uint32_t absent; /* bitmap of the nodes for which the cluster keeps the change */
 	struct target node[NODES_MAX];
 	uint32_t changed; /* number of nodes that have adopted the settings */
@@ -236,6 +238,18 @@ static int await_trial(struct rollout *o, const struct target *t, json_t **ret_t
 
 /* ---- validation ---- */
 
+static json_t *post_as_root(const struct target *t, json_t *request,
+			    char error[HTTP_CLIENT_ERROR_BYTES])
+{
+	struct fleet_host host = { .name = hosts_name(t->socket),
+				   .request = pool_keep(json_pack("{s:O}", "change", request)) };
+
+	if (fleet_step(&host, 1, "configure") == CTL_EXIT_OK)
+		return json_incref(json_object_get(host.response, "reply"));
+	snprintf(error, HTTP_CLIENT_ERROR_BYTES, "see the error above");
+	return NULL;
+}
+
 /* With `allow` NULL, the node only validates. */
 static json_t *post(const struct rollout *o, const struct target *t, const char *allow,
 		    char error[HTTP_CLIENT_ERROR_BYTES])
@@ -250,7 +264,8 @@ static json_t *post(const struct rollout *o, const struct target *t, const char 
 		json_object_set_new(request, "wait_ms",
 				    json_integer((json_int_t)o->restart.wait_ms));
 	}
-	body = config_node_post(o->call, t->socket, request, error);
+	body = o->as_root ? post_as_root(t, request, error)
+			  : config_node_post(o->call, t->socket, request, error);
 	json_decref(request);
 	return body;
 }
@@ -602,9 +617,9 @@ static int prepare(struct rollout *o, bool dry_run)
 	return rc ? rc : show_plan(o);
 }
 
-int config_rollout_tls(const struct ctl_call *call, json_t *settings, json_t *tls)
+static int roll_out(const struct ctl_call *call, json_t *settings, json_t *tls, bool as_root)
 {
-	struct rollout o = { .call = call, .settings = settings, .tls = tls };
+	struct rollout o = { .call = call, .settings = settings, .tls = tls, .as_root = as_root };
 	bool dry_run = args_option(call, "dry-run") != NULL;
 	uint64_t began_ms = clock_now_ms();
 	int rc = prepare(&o, dry_run);
@@ -626,5 +641,15 @@ int config_rollout_tls(const struct ctl_call *call, json_t *settings, json_t *tl
 
 int config_rollout(const struct ctl_call *call, json_t *settings)
 {
-	return config_rollout_tls(call, settings, NULL);
+	return roll_out(call, settings, NULL, false);
+}
+
+int config_rollout_tls(const struct ctl_call *call, json_t *settings, json_t *tls)
+{
+	return roll_out(call, settings, tls, false);
+}
+
+int config_rollout_as_root(const struct ctl_call *call, json_t *settings)
+{
+	return roll_out(call, settings, NULL, true);
 }

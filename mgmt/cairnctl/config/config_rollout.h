@@ -21,6 +21,9 @@ int config_rollout(const struct ctl_call *call, json_t *settings);
  */
 int config_rollout_tls(const struct ctl_call *call, json_t *settings, json_t *tls);
 
+/* Likewise, with an object for each node ID, and through step_configure, which may set devices. */
+int config_rollout_as_root(const struct ctl_call *call, json_t *settings);
+
 /* Returns whether the status response is from the node with this name or ID. */
 bool config_rollout_is_node(const json_t *status, const char *name);
 

@@ -2,12 +2,12 @@
 /* `cairnctl node address`: changes a node's settings, and waits until the cluster has moved it.
  */
 #include <arpa/inet.h>
-#include <inttypes.h>
 #include <string.h>
 
 #include "mgmt/cairnctl/config/config_rollout.h"
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/inherit.h"
+#include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
@@ -116,28 +116,6 @@ static int check_free(const struct move *m)
 	return CTL_EXIT_OK;
 }
 
-/* An outdated [[peer]] block could have the node's new address, or lie outside its new subnet. */
-static void update_peers(const struct move *m, const json_t *config, json_t *settings)
-{
-	const json_t *peer;
-	size_t i;
-
-	json_array_foreach(json_object_get(config, "peers"), i, peer)
-	{
-		uint64_t id = ask_number(peer, "id");
-		const json_t *member = members_at(m->members, id);
-		const char *addr = member == members_find(m->members, m->node)
-					   ? m->ip
-					   : ask_text(member, "address", "");
-
-		if (m->members && !member)
-			json_object_set_new(settings, pool_text("peer.%" PRIu64, id), json_null());
-		else if (member && strcmp(addr, ask_text(peer, "addr", "")) != 0)
-			json_object_set_new(settings, pool_text("peer.%" PRIu64 ".addr", id),
-					    json_string(addr));
-	}
-}
-
 static int change_settings(const struct move *m)
 {
 	json_t *sockets = pool_keep(json_pack("[s]", pool_text("ssh:%s", m->host))), *value;
@@ -164,7 +142,8 @@ static int change_settings(const struct move *m)
 			json_object_set_new(settings, name,
 					    json_sprintf("%s%s", m->ip, text + strlen(old)));
 	}
-	update_peers(m, config, settings);
+	network_update_peers(m->members, members_find(m->members, m->node), m->ip, config,
+			     settings);
 	return config_rollout(&m->call, settings);
 }
 

@@ -9,7 +9,9 @@
 
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/members.h"
 #include "mgmt/cli/user.h"
 
 #define PREFIX_BITS 24u
@@ -377,9 +379,11 @@ static const char *next_address(struct config_net_address subnet, const json_t *
 }
 
 /* Sets the device to a port on which a member answers, or to NULL. */
-static int find_members(struct fleet_host *host, const char *device, const json_t *members)
+static int find_members(struct fleet_host *host, const char *device, const json_t *members,
+			bool is_new_address)
 {
-	json_t *targets = pool_keep(json_pack("[s]", plan_ip(host))), *port;
+	json_t *targets = pool_keep(json_pack("[s*]", is_new_address ? plan_ip(host) : NULL)),
+	       *port;
 	size_t i;
 	int rc;
 
@@ -392,8 +396,10 @@ static int find_members(struct fleet_host *host, const char *device, const json_
 	rc = probe(host, 1, device, targets, 1);
 	json_array_foreach(json_object_get(host->response, "ports"), i, port)
 	{
-		if (saw(port, "answered", plan_ip(host)))
-			return fail_in_use(plan_ip(host), "address");
+		if (is_new_address && saw(port, "answered", plan_ip(host)))
+			return fail_in_use(plan_ip(host), fleet_state_is(host, STEP_CONFIGURED)
+								  ? "addresses"
+								  : "address");
 		if (!host->device && json_object_size(json_object_get(port, "answered")) > 0)
 			host->device = ask_text(port, "device", NULL);
 	}
@@ -419,7 +425,7 @@ int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
 	else
 		host->address = next_address(subnet, members);
 	host->vlan = vlan_of(call, model->settings);
-	rc = find_members(host, named_device(call), members);
+	rc = find_members(host, named_device(call), members, true);
 	if (rc || host->device)
 		return rc;
 	if (nearby && !device && !given)
@@ -429,6 +435,75 @@ int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
 			   "host from which the nodes are reachable",
 			   "%s has no NIC that reaches the other nodes; nothing was changed",
 			   fleet_name(host));
+}
+
+/* ---- a node that changes its device ---------------------------------------------------------- */
+
+static int fail_address(const struct fleet_host *host, const char *device)
+{
+	return output_fail(
+		CTL_EXIT_USAGE, "CAIRN-0923",
+		"pass --addresses with an unused address for each node, in the order of their IDs, "
+		"as in 10.0.1.51/24,10.0.1.52/24,10.0.1.53/24",
+		"with %s, the node on %s cannot share the host's address %s; nothing was changed",
+		device, fleet_name(host), plan_ip(host));
+}
+
+int network_choose_moving(struct fleet_host *host, const char *device, const char *given,
+			  const json_t *members)
+{
+	const char *router = plan_text(host->settings, "net.gateway", "");
+	bool any = strcmp(device, NETWORK_BYPASS) == 0;
+	bool stays = any ? config_is_nic(host->device) : strcmp(device, host->device) == 0;
+	struct config_net_address old = parse(host->address);
+	json_t *neighbours = pool_keep(json_deep_copy(members));
+	int rc = given ? check_address(given) : CTL_EXIT_OK;
+
+	if (rc || (stays && !given))
+		return rc;
+	if (strcmp(device, NETWORK_UDP) == 0)
+		return use_udp(host, given ? given : kernel_address(host, old));
+	if (given)
+		host->address =
+			strchr(given, '/') ? given : format(parse(given).ip, old.prefix_bits);
+	if (kernel_has(host, host->address))
+		return fail_address(host, device);
+	if (stays || strcmp(strchrnul(device, ':'), strchrnul(host->device, ':')) == 0) {
+		host->device = any ? host->device : device;
+		return CTL_EXIT_OK; /* the node is using that port, so it needs no probe */
+	}
+	if (router[0])
+		json_array_append_new(neighbours, json_pack("{s:s}", "address", router));
+	host->vlan = (uint16_t)plan_parsed(host->settings)->net_vlan;
+	rc = find_members(host, any ? NULL : device, neighbours, parse(host->address).ip != old.ip);
+	if (rc || host->device)
+		return rc;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
+			   "check cairnctl nic list, and connect the NIC to the nodes' present "
+			   "network or pass --set net.gateway=ROUTER or net.vlan=ID",
+			   "%s has no %s that reaches the other nodes; nothing was changed",
+			   fleet_name(host), any ? "spare NIC" : device);
+}
+
+/* An outdated [[peer]] block could have the node's new address, or lie outside its new subnet. */
+void network_update_peers(const json_t *status, const json_t *moved, const char *ip,
+			  const json_t *config, json_t *settings)
+{
+	const json_t *peer;
+	size_t i;
+
+	json_array_foreach(json_object_get(config, "peers"), i, peer)
+	{
+		uint64_t id = ask_number(peer, "id");
+		const json_t *member = members_at(status, id);
+		const char *addr = member == moved ? ip : ask_text(member, "address", "");
+
+		if (status && !member)
+			json_object_set_new(settings, pool_text("peer.%" PRIu64, id), json_null());
+		else if (member && strcmp(addr, ask_text(peer, "addr", "")) != 0)
+			json_object_set_new(settings, pool_text("peer.%" PRIu64 ".addr", id),
+					    json_string(addr));
+	}
 }
 
 /* ---- firewalls ------------------------------------------------------------------------------- */

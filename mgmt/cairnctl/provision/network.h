@@ -26,6 +26,17 @@ int network_choose_joining(const struct ctl_call *call, struct fleet_host *host,
 			   const struct fleet_host *model, const json_t *members);
 
 /*
+ * For a running node, whose recalled plan it changes. `device` may be NETWORK_BYPASS, and `given`
+ * is the new address or NULL. The host's settings must have the new VLAN and router.
+ */
+int network_choose_moving(struct fleet_host *host, const char *device, const char *given,
+			  const json_t *members);
+
+/* Adds the changes that update the [[peer]] blocks in `config` of the member that moves to `ip`. */
+void network_update_peers(const json_t *status, const json_t *moved, const char *ip,
+			  const json_t *config, json_t *settings);
+
+/*
  * Checks that the planned udp: nodes receive datagrams on their ports from each other, and from the
  * existing node `model` unless that is NULL.
  */

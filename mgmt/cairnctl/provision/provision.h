@@ -12,6 +12,7 @@
 int provision_create(const struct ctl_call *call);
 int provision_add(const struct ctl_call *call);
 int provision_replace(const struct ctl_call *call);
+int provision_device(const struct ctl_call *call);
 int provision_address(const struct ctl_call *call);
 int provision_tls(const struct ctl_call *call);
 int provision_upgrade(const struct ctl_call *call);

@@ -52,13 +52,14 @@ static json_t *run_as_root(const json_t *request, bool appliance)
 		const char *name;
 		json_t *(*run)(struct step_machine *m, const json_t *request);
 	} steps[] = {
-		{ "inspect", step_inspect },   { "probe", step_probe },
-		{ "stage", step_stage },       { "apply", step_apply },
-		{ "keys", step_keys },	       { "withdraw", step_withdraw },
-		{ "reach", step_reach },       { "files", step_files },
-		{ "destroy", step_destroy },   { "describe", step_describe },
-		{ "schedule", step_schedule }, { "share", step_share },
-		{ "qualify", step_qualify },
+		{ "inspect", step_inspect },	 { "probe", step_probe },
+		{ "stage", step_stage },	 { "apply", step_apply },
+		{ "keys", step_keys },		 { "withdraw", step_withdraw },
+		{ "reach", step_reach },	 { "files", step_files },
+		{ "destroy", step_destroy },	 { "describe", step_describe },
+		{ "schedule", step_schedule },	 { "share", step_share },
+		{ "take", step_take },		 { "release", step_release },
+		{ "configure", step_configure }, { "qualify", step_qualify },
 	};
 	static struct step_machine m;
 	const char *name = ask_text(request, "step", "");

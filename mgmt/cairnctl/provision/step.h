@@ -87,6 +87,15 @@ json_t *step_withdraw(struct step_machine *m, const json_t *request);
  */
 json_t *step_destroy(struct step_machine *m, const json_t *request);
 
+/* Binds the devices that "settings" names, in addition to those of the running node. */
+json_t *step_take(struct step_machine *m, const json_t *request);
+
+/* Releases those of the old and new devices that the node does not use, except during a trial. */
+json_t *step_release(struct step_machine *m, const json_t *request);
+
+/* Posts a "change" of network or CPU settings to cairnd as root. Response: its "reply". */
+json_t *step_configure(struct step_machine *m, const json_t *request);
+
 /*
  * Sends UDP probes from "address" to "count" ports from "port" at each of "targets", and listens
  * on those ports if there are "sources". Response: "blocked", with the "from" and "port" of a probe

@@ -186,14 +186,9 @@ json_t *step_probe(struct step_machine *m, const json_t *request)
 	size_t count = min_u64(json_array_size(interfaces), NIC_PORTS_MAX);
 	uint64_t link_ms = clock_now_ms() + LINK_MS, end_ms = link_ms + FORWARD_MS;
 	uint64_t expected = ask_number(request, "expected");
-	json_t *error = step_read_state(m, STEP_DATA_DEFAULT), *results;
+	json_t *results = json_array();
 
-	if (error)
-		return error;
-	if (strcmp(m->state, STEP_CONFIGURED) == 0)
-		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0922", NULL,
-				  "the machine already has a node");
-	results = json_array();
+	(void)m;
 	for (size_t i = 0; i < count; i++) {
 		const char *name = json_string_value(json_array_get(interfaces, i));
 

@@ -173,6 +173,11 @@ int config_change_check_unprivileged(const json_t *changes, const json_t *reques
 
 		if (!json_object_get(requested, name))
 			continue;
+		if (strcmp(name, "net.device") == 0) {
+			problem_set(p, PROBLEM_CONFIG_PRIVILEGED,
+				    "net.device names a device, so an operator cannot set it");
+			return problem_cure(p, "use cairnctl cluster device");
+		}
 		if (matches(name, privileged))
 			return problem_set(p, PROBLEM_CONFIG_PRIVILEGED,
 					   "%s names a file, device or server, so an operator "

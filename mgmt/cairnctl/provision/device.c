@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * `cairnctl cluster device`: binds the new NICs, and then rolls out the settings like `config set`,
+ * so that each cairnd rolls back by itself. A second run works out the rest from the hosts.
+ */
+#include <inttypes.h>
+
+#include "mgmt/cairnctl/config/config_rollout.h"
+#include "mgmt/cairnctl/context/context.h"
+#include "mgmt/cairnctl/provision/network.h"
+#include "mgmt/cairnctl/provision/pinning.h"
+#include "mgmt/cairnctl/provision/plan.h"
+#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cairnctl/provision/provision.h"
+#include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/clock.h"
+#include "mgmt/cli/members.h"
+#include "mgmt/cli/ssh.h"
+
+#define POLL_MS 500u
+
+struct move {
+	const struct ctl_call *call;
+	struct fleet_host hosts[NODES_MAX]; /* those that change, in the order of their IDs */
+	size_t count;
+	json_t *status;
+	json_t *overrides; /* of --set */
+	json_t *changes;   /* an object for each node ID */
+};
+
+/* cairnd would give a stopped node its settings without a trial, and so without a way back. */
+static int find_hosts(struct move *m)
+{
+	const char *only = args_option(m->call, "node"), *by_node[NODES_MAX] = { 0 };
+	const json_t *known = context_in_use();
+	json_t *statuses = pool_keep(json_array());
+	struct fleet_host all[NODES_MAX];
+	size_t count;
+	int rc = fleet_of_option(m->call, all, &count);
+
+	for (const struct fleet_host *h = all; !rc && h < all + count; h++) {
+		json_t *status = context_query(h->name);
+
+		if (context_is_foreign(known, status))
+			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0932", "check the hosts",
+					   "%s belongs to another cluster; nothing was changed",
+					   h->name);
+		if (!known && context_cluster_of(status)[0])
+			known = context_new("", context_cluster_of(status));
+		if (ask_trouble(status))
+			output_note("%s: %s", h->name, ask_trouble(status));
+		else if (!only || config_rollout_is_node(status, only))
+			by_node[ask_number(json_object_get(status, CTL_FIELD_NODE), "id") %
+				NODES_MAX] =
+				only || json_is_true(json_object_get(status, CTL_FIELD_HEALTHY))
+					? h->name
+					: NULL;
+		json_array_append(statuses, status);
+	}
+	m->status = ask_best(statuses);
+	if (rc || !m->status)
+		return rc ? rc : ask_fail_silent(m->call);
+	if (only && !members_find(m->status, only))
+		return members_fail(m->status, only);
+	for (uint32_t n = 0; n < NODES_MAX; n++) {
+		const json_t *member = members_at(m->status, n);
+
+		json_array_append_new(m->changes, json_object());
+		if (!member || (only && member != members_find(m->status, only)))
+			continue;
+		if (!by_node[n])
+			return output_fail(
+				CTL_EXIT_UNREACHABLE, "CAIRN-0604",
+				"check cairnctl status and the list of hosts",
+				"%s is unreachable or not in service; nothing was changed",
+				members_name(m->status, n));
+		m->hosts[m->count++] = (struct fleet_host) { .name = by_node[n], .node = n };
+	}
+	return CTL_EXIT_OK;
+}
+
+static int run_step(struct move *m, const char *step)
+{
+	for (struct fleet_host *h = m->hosts; h < m->hosts + m->count; h++)
+		h->request = pool_keep(
+			json_pack("{s:O}", "settings", json_array_get(m->changes, h->node)));
+	return fleet_step(m->hosts, m->count, step);
+}
+
+/* Removes what udp: rejects. The workers stay pinned, which does no harm. */
+static void drop_bypass_settings(const json_t *config, json_t *changes)
+{
+	static const char *const names[] = { "net.gateway", "net.vlan", "net.bond_device",
+					     "net.bond_mode", "net.driver_args" };
+	const json_t *peer;
+	size_t i;
+
+	for (i = 0; i < ARRAY_LEN(names); i++)
+		json_object_set_new(changes, names[i], json_null());
+	json_array_foreach(json_object_get(config, "peers"), i, peer)
+	{
+		json_object_set_new(changes,
+				    pool_text("peer.%" PRIu64 ".device", ask_number(peer, "id")),
+				    json_null());
+	}
+}
+
+static void list_changes(const struct move *m, const struct fleet_host *h, bool moves)
+{
+	json_t *sockets = pool_keep(json_pack("[s]", pool_text("ssh:%s", h->name))), *unused;
+	const struct config *c = plan_parsed(h->settings);
+	const char *cores = c->cpu_cores.count != c->cpu_workers ? pinning_cores(h, c->cpu_workers)
+								 : NULL,
+		   *name;
+	json_t *changes = json_array_get(m->changes, h->node);
+	uint32_t answered;
+
+	if (cores && (moves || json_object_get(m->overrides, "cpu.workers")))
+		json_object_set_new(changes, "cpu.cores", json_string(cores));
+	if (moves) {
+		const json_t *config =
+			json_array_get(pool_keep(ask_all(sockets, CTL_PATH_CONFIG, &answered)), 0);
+
+		json_object_set_new(changes, "net.device", json_string(h->device));
+		json_object_set_new(changes, "net.address", json_string(h->address));
+		if (strcmp(h->device, NETWORK_UDP) == 0)
+			drop_bypass_settings(config, changes);
+		network_update_peers(m->status, members_at(m->status, h->node), plan_ip(h), config,
+				     changes);
+	}
+	json_object_foreach(m->overrides, name, unused)
+	{
+		json_object_set_new(changes, name, json_string(plan_text(m->overrides, name, "")));
+	}
+}
+
+/* The nodes move one at a time, so none can take an address that another has or will get. */
+static int check_free(const struct move *m, const struct fleet_host *h)
+{
+	bool taken = false;
+
+	for (uint32_t n = 0; n < NODES_MAX; n++)
+		taken |= n != h->node &&
+			 strcmp(ask_text(members_at(m->status, n), "address", ""), plan_ip(h)) == 0;
+	for (const struct fleet_host *other = m->hosts; other < h; other++)
+		taken |= strcmp(plan_ip(other), plan_ip(h)) == 0;
+	return !taken ? CTL_EXIT_OK
+		      : output_fail(CTL_EXIT_CONFLICT, "CAIRN-0315", "choose another address",
+				    "two nodes would have the address %s; nothing was changed",
+				    plan_ip(h));
+}
+
+static int plan_host(struct move *m, struct fleet_host *h, const char *address)
+{
+	int rc = fleet_inspect(h, STEP_DATA_DEFAULT);
+
+	if (rc)
+		return rc;
+	plan_recall(h);
+	const struct fleet_host old = *h;
+
+	json_object_update(h->settings, m->overrides);
+	rc = network_choose_moving(h, m->call->argument[0], address,
+				   json_object_get(m->status, CTL_FIELD_MEMBERS));
+	if (!rc)
+		list_changes(m, h,
+			     strcmp(old.device, h->device) != 0 ||
+				     strcmp(old.address, h->address) != 0);
+	return rc ? rc : check_free(m, h);
+}
+
+static int plan(struct move *m)
+{
+	const char *list = args_option(m->call, "addresses");
+	size_t given = 1;
+	int rc = CTL_EXIT_OK;
+
+	for (const char *at = list; at && *at; at++)
+		given += *at == ',';
+	if (list && given != m->count)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+				   "list one address per node, in the order of their IDs",
+				   "--addresses has %zu addresses, but needs %zu", given, m->count);
+	for (struct fleet_host *h = m->hosts; !rc && h < m->hosts + m->count; h++) {
+		rc = plan_host(m, h,
+			       list ? pool_text("%.*s", (int)strcspn(list, ","), list) : NULL);
+		list = list ? strchrnul(list, ',') + 1 : NULL;
+	}
+	return rc;
+}
+
+/* cairnd cannot validate a device that is not bound yet, so a dry run ends with the plan. */
+static int show_plan(struct move *m)
+{
+	for (struct fleet_host *h = m->hosts; h < m->hosts + m->count; h++) {
+		json_t *changes = json_array_get(m->changes, h->node), *value;
+		const char *name;
+
+		json_object_foreach(changes, name, value)
+		{
+			if (json_is_null(value))
+				json_object_del(h->settings, name);
+		}
+		json_object_set(h->settings, "cpu.cores", json_object_get(changes, "cpu.cores"));
+		plan_set_text(h->settings, "net.device", h->device);
+		plan_set_text(h->settings, "net.address", h->address);
+	}
+	json_t *report = plan_show(m->call, m->hosts, m->count);
+
+	output_note("dry run: nothing was changed");
+	return m->call->format == CTL_JSON ? output_json("cairn.plan/1", json_incref(report))
+					   : output_flush();
+}
+
+static bool has_addresses(const struct move *m, const json_t *status)
+{
+	for (const struct fleet_host *h = m->hosts; h < m->hosts + m->count; h++)
+		if (strcmp(ask_text(members_at(status, h->node), "address", ""), plan_ip(h)) != 0)
+			return false;
+	return true;
+}
+
+static int await_addresses(const struct move *m, uint64_t wait_ms)
+{
+	json_t *context = context_in_use(), *status;
+
+	for (uint64_t end_ms = clock_now_ms() + wait_ms;
+	     !has_addresses(m, status = context_query(m->hosts->name)); clock_sleep_ms(POLL_MS))
+		if (clock_now_ms() >= end_ms)
+			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
+					   "check cairnctl status, then run the command again",
+					   "the cluster has not adopted the nodes' new addresses");
+	if (!has_addresses(m, m->status))
+		output_note(
+			"the nodes have new addresses; update CAIRN_ENDPOINTS of libcairn clients");
+	if (!context)
+		return CTL_EXIT_OK;
+	int rc = context_update(context, m->hosts->name, status);
+
+	context_try_endpoints(context);
+	return rc ? rc : context_save(context);
+}
+
+static int check_device(const char *device)
+{
+	if (strcmp(device, NETWORK_BYPASS) == 0 || strcmp(device, NETWORK_UDP) == 0 ||
+	    config_is_nic(device) || strncmp(device, "af_packet:", 10) == 0 ||
+	    strncmp(device, "af_xdp:", 7) == 0)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0920",
+			   "use bypass, udp: or a device such as pci:0000:03:00.0 or af_xdp:eth1",
+			   "'%s' is not a device", device);
+}
+
+int provision_device(const struct ctl_call *call)
+{
+	struct move m = { .call = call,
+			  .overrides = pool_keep(json_object()),
+			  .changes = pool_keep(json_array()) };
+	bool dry_run = args_option(call, "dry-run") != NULL;
+	uint64_t wait_ms;
+	int rc = plan_read_wait(call, &wait_ms), released;
+
+	rc = rc ? rc : check_device(call->argument[0]);
+	rc = rc ? rc : plan_read_overrides(call, m.overrides);
+	if (rc)
+		return rc;
+	ssh_share();
+	rc = find_hosts(&m);
+	if (!rc && !dry_run) /* an interrupted command may have left the spare NICs bound */
+		rc = run_step(&m, "release");
+	rc = rc ? rc : plan(&m);
+	if (rc || dry_run)
+		return rc ? rc : show_plan(&m);
+	rc = run_step(&m, "take");
+	rc = rc ? rc : config_rollout_as_root(call, m.changes);
+	released = run_step(&m, "release");
+	rc = rc ? rc : await_addresses(&m, wait_ms);
+	return rc ? rc : released;
+}
