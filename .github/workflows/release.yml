@@ -63,7 +63,7 @@ jobs:
             done
           fi
           xz -1 -T0 -c "$base.img" > "release/cairn-$ARCH.img.xz"
-          cp "$base.efi" ".build/packages/$ARCH"/*.{deb,rpm,tar.gz,whl} release/
+          cp "$base".{efi,iso} ".build/packages/$ARCH"/*.{deb,rpm,tar.gz,whl} release/
           cp ".build/container/cairn-$ARCH.tar" "release/cairn-container-$ARCH.tar"
       - uses: actions/upload-artifact@v6
         with:

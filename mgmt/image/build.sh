@@ -263,4 +263,5 @@ unified
 disk
 cp "$work/manifest" "${out%.img}.manifest"
 cp "$work/system.efi" "${out%.img}.efi"
-ls -sh "$out" "${out%.img}.efi"
+"$here/iso.sh" "$out" "${out%.img}.iso"
+ls -sh "$out" "${out%.img}".{efi,iso}

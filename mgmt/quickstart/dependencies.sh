@@ -37,7 +37,7 @@ declare -A dependencies=(
 	[portable]="binutils=readelf patchelf rpm=rpmbuild"
 	[repositories]="apt-utils=apt-ftparchive createrepo-c=createrepo_c gnupg=gpg dnf
 		busybox-static=busybox"
-	[image]="squashfs-tools=mksquashfs mtools dosfstools=mkfs.fat fdisk kmod cpio
+	[image]="squashfs-tools=mksquashfs mtools dosfstools=mkfs.fat fdisk kmod cpio xorriso
 		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=- mmdebstrap"
 	[container]="debian-archive-keyring=-"
 	[runtime]="runc umoci iproute2=ip nftables=nft"

@@ -12,8 +12,10 @@ if host_machine.cpu_family() == 'x86_64' and get_option('b_sanitize') == 'none'
       args: [files('bond.py'), meson.project_build_root(), mode], is_parallel: false, timeout: 600,
       depends: lab_programs + [cairn_check])
   endforeach
-  test('smoke_server', python, suite: ['smoke', 'appliance'], is_parallel: false, timeout: 900,
-    args: [files('server.py'), meson.project_build_root()], depends: lab_programs)
+  foreach name : ['installer', 'server']
+    test('smoke_' + name, python, suite: ['smoke', 'appliance'], is_parallel: false, timeout: 900,
+      args: [files(name + '.py'), meson.project_build_root()], depends: lab_programs)
+  endforeach
   foreach name : ['matrix', 'reset']
     test('smoke_pci_' + name, python, suite: ['smoke', 'appliance'],
       args: [files('pci.py'), meson.project_build_root(), name], is_parallel: false, timeout: 900,

@@ -448,6 +448,25 @@ def test_menu_access(machine):
            "shop/" in machine.read("data/keys/cluster.keys"), "the client has a credential")
 
 
+def test_install_menu(machine):
+    """Only the disk's code confirms an installation. tests/guests/installer.py covers the rest."""
+    machine.write("dev/vdb", "precious")
+    machine.write("boot/EFI/BOOT/BOOTX64.EFI", "")
+    machine.play({"lsblk": 'echo "/dev/vdb disk 0 $((4 << 30))"', "blockdev": "echo 512",
+                  "sfdisk": "echo partitioned >> /test/calls; false"})
+    menu = Menu(machine)
+    menu.answer("15  install on a disk.*?then Enter: ", "15")
+    menu.answer("1  /dev/vdb.*?Number: ", "1")
+    code = menu.see(r"destroy all data on /dev/vdb, type (\w{8})")[1]
+    menu.answer(": ", "yes")
+    menu.see("that is not")
+    expect("partitioned" not in machine.calls(), "the disk is untouched")
+    menu.answer(f"{code}: ", code)
+    menu.see("installation on /dev/vdb failed.*back to the menu")
+    expect("partitioned" in machine.calls(), "the installer ran")
+    menu.close()
+
+
 def test_card(machine):
     """The node's card leaves the kernel; it goes back when the rest of the file is refused, or when
     the new driver does not take it."""
