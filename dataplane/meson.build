@@ -81,6 +81,7 @@ dpdk_libs = [cc.find_library('bsd'), cc.find_library('numa'), cc.find_library('d
 dpdk_wrap = '-Wl,--wrap=memif_free_regions,--wrap=memif_connect,--wrap=sendmsg,--wrap=recvmsg'
 dpdk_wrap += ',--wrap=poll,--wrap=connect' # port/netdev_nowait.c
 dpdk_wrap += ',--wrap=xsk_umem__create' # port/netdev_pool.c
+dpdk_wrap += ',--wrap=rte_memzone_reserve,--wrap=rte_memzone_reserve_aligned' # likewise
 
 dpdk_whole = '-Wl,--whole-archive,-l:librte_' + '.a,-l:librte_'.join(dpdk_links)
 dpdk_rest = '-Wl,--start-group,-l:lib' + '.a,-l:lib'.join(dpdk_parts)

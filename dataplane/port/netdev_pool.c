@@ -84,6 +84,32 @@ int netdev_dpdk_keep_margin(uint16_t queue_count, struct netdev_error *ret_error
 	return r;
 }
 
+/*
+ * A pool asks for 1 GiB pages as a hint. DPDK then insists on growing its heap, and fails although
+ * the margin has enough space. The linker redirects these calls, which retry without the hint.
+ */
+__typeof__(rte_memzone_reserve) __wrap_rte_memzone_reserve;
+__typeof__(rte_memzone_reserve_aligned) __wrap_rte_memzone_reserve_aligned;
+
+const struct rte_memzone *__wrap_rte_memzone_reserve_aligned(const char *name, size_t bytes,
+							     int node, unsigned flags,
+							     unsigned align)
+{
+	const struct rte_memzone *zone =
+		rte_memzone_reserve_bounded(name, bytes, node, flags, align, 0);
+
+	if (zone || !(flags & RTE_MEMZONE_SIZE_HINT_ONLY))
+		return zone;
+	return rte_memzone_reserve_bounded(name, bytes, node, flags & RTE_MEMZONE_IOVA_CONTIG,
+					   align, 0);
+}
+
+const struct rte_memzone *__wrap_rte_memzone_reserve(const char *name, size_t bytes, int node,
+						     unsigned flags)
+{
+	return __wrap_rte_memzone_reserve_aligned(name, bytes, node, flags, RTE_CACHE_LINE_SIZE);
+}
+
 /* DPDK 22.11 maps contiguous memory in one piece. Later versions map each page separately. */
 int netdev_pool_check_mappings(uint64_t pages, struct netdev_error *error)
 {
