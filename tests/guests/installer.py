@@ -17,7 +17,14 @@ IMAGE = HERE.parents[1] / "mgmt/image"
 MODULES = ("virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci virtio_blk "
            "loop cdrom isofs nls_cp437 nls_ascii fat vfat crc16 crc32c_generic mbcache jbd2 ext4")
 PROGRAMS = ("busybox bash lsblk sfdisk mkfs.vfat mkfs.ext4 fsck.ext4 blockdev tar diff head mount "
-            "umount flock findfs")
+            "umount flock findfs blkid mountpoint")
+# lsblk reads labels and UUIDs from udev's database.
+UDEVADM = """#!/bin/bash
+mkdir -p /run/udev/data
+for d in /sys/class/block/vd*; do
+    blkid -p -o udev /dev/${d##*/} | sed 's/^/E:/' > /run/udev/data/b$(< $d/dev)
+done
+"""
 INSTALL, DISK = "/usr/lib/cairn/install", "/usr/lib/cairn/disk"
 ORIGIN = "/sys/firmware/efi/efivars/LoaderDevicePartUUID-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
 DRIVES = {"stick": 0, "cd": 0, "plain": 2048, "native": 2048, "small": 1024}  # vda to vde, in MiB
@@ -34,7 +41,9 @@ def boot(lab, kernel):
              for name in ("answers", "disk", "filesystem", "install")}
     for program in PROGRAMS.split():
         files.update(initrd.with_libraries(shutil.which(program)))
-    files |= {"bin/udevadm": "/bin/true", "usr/lib/cairn/system": "/bin/true"}
+    pathlib.Path(lab.path("udevadm")).write_text(UDEVADM)
+    os.chmod(lab.path("udevadm"), 0o755)
+    files |= {"bin/udevadm": lab.path("udevadm"), "usr/lib/cairn/system": "/bin/true"}
     args = "-m 400"
     for name, mib in DRIVES.items():
         if mib:
@@ -52,9 +61,10 @@ def boot(lab, kernel):
 
 def start_from(guest, partition):
     """Returns the output of the boot script. The firmware names no partition on a CD."""
-    guest.shell(f"umount /var/log/journal/1 /var/lib/cairn /data /boot; rm -f {ORIGIN}")
+    guest.shell("/bin/umount /var/log/journal/1 /var/lib/cairn /data /boot /run/cairn-iso; "
+                f"rm -f {ORIGIN}")
     if partition:
-        guest.shell(f"lsblk -no PARTUUID {partition} > {ORIGIN}")
+        guest.shell(f"udevadm settle; lsblk -no PARTUUID {partition} > {ORIGIN}")
     return guest.shell(f"{DISK}; true")
 
 

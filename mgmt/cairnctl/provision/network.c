@@ -149,7 +149,7 @@ static int probe(struct fleet_host *hosts, size_t count, const char *device, jso
 	size_t i;
 	int rc;
 
-	output_note("probing the data network, which takes up to a minute with spanning tree");
+	output_note("probing the data network, for up to a minute");
 	for (struct fleet_host *h = hosts; h < hosts + count; h++) {
 		json_t *interfaces = json_array();
 
