@@ -3,13 +3,12 @@
 
 #include <pthread.h>
 #include <stdarg.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <bpf/libbpf.h>
 #include <xdp/libxdp.h>
 
-#include "replication/core/base.h"
+#include "dataplane/port/idle.h"
 
 #define LINES	       64u
 #define VERBOSE_FACTOR 50u
@@ -34,10 +33,7 @@ static uint64_t oldest(void)
 static void refill(void)
 {
 	uint64_t rate = messages.verbose ? VERBOSE_FACTOR : 1;
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	uint64_t now_s = (uint64_t)now.tv_sec + NETDEV_LOG_BURST; /* the bucket is full at boot */
+	uint64_t now_s = idle_clock_ns() / 1000000000 + NETDEV_LOG_BURST; /* starts with a burst */
 
 	messages.tokens = min_u64(messages.tokens + (now_s - messages.refilled_s) * rate,
 				  NETDEV_LOG_BURST * rate);
@@ -139,18 +135,27 @@ const char *netdev_log_probe_failure(const char *address, char text[NETDEV_LOG_B
 	return text[0] ? text : NO_REASON;
 }
 
+__attribute__((format(printf, 1, 0))) static int add(const char *format, va_list args)
+{
+	char text[NETDEV_LOG_BYTES] = "";
+
+	vsnprintf(text, sizeof(text), format, args);
+	flockfile(messages.stream);
+	log_write(NULL, text, strlen(text));
+	funlockfile(messages.stream);
+	return 0;
+}
+
 __attribute__((format(printf, 2, 0))) static int from_libbpf(enum libbpf_print_level level,
 							     const char *format, va_list args)
 {
-	return level == LIBBPF_WARN || messages.verbose ? vfprintf(messages.stream, format, args)
-							: 0;
+	return level == LIBBPF_WARN || messages.verbose ? add(format, args) : 0;
 }
 
 __attribute__((format(printf, 2, 0))) static int from_libxdp(enum libxdp_print_level level,
 							     const char *format, va_list args)
 {
-	return level == LIBXDP_WARN || messages.verbose ? vfprintf(messages.stream, format, args)
-							: 0;
+	return level == LIBXDP_WARN || messages.verbose ? add(format, args) : 0;
 }
 
 FILE *netdev_log_open(void (*sink)(const char *line), bool verbose)

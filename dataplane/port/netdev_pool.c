@@ -46,15 +46,16 @@ bool netdev_pool_create(uint32_t buffers, const int *node, uint16_t workers)
 	return pool[0] != NULL;
 }
 
-/* Without the flag, rte_free would return the pages to the kernel, and the workers take them. */
-static void keep_pages(const uint8_t *memory, size_t bytes)
+/*
+ * Keeps rte_free from returning the margin to the kernel, where the workers would take it. DPDK
+ * ignores the flag after the first free page that lacks it, so every page gets it.
+ */
+static int keep_page(const struct rte_memseg_list *list, const struct rte_memseg *page,
+		     void *unused)
 {
-	for (const uint8_t *at = memory; at < memory + bytes;) {
-		struct rte_memseg *page = rte_mem_virt2memseg(at, NULL);
-
-		page->flags |= RTE_MEMSEG_FLAG_DO_NOT_FREE;
-		at = (const uint8_t *)page->addr + page->len;
-	}
+	(void)unused;
+	rte_mem_virt2memseg(page->addr, list)->flags |= RTE_MEMSEG_FLAG_DO_NOT_FREE;
+	return 0;
 }
 
 int netdev_dpdk_keep_margin(uint16_t queue_count, struct netdev_error *ret_error)
@@ -72,7 +73,7 @@ int netdev_dpdk_keep_margin(uint16_t queue_count, struct netdev_error *ret_error
 
 		margin[i] = rte_malloc_socket(NULL, bytes, 0, node);
 		if (margin[i])
-			keep_pages(margin[i], bytes);
+			(void)rte_memseg_walk(keep_page, NULL);
 		else
 			r = netdev_fail(ret_error, -ENOMEM,
 					"NIC %s needs %zu MiB more of huge pages on NUMA node %d",

@@ -25,6 +25,7 @@
 #define JUMBO_FACTOR	   4u
 
 #define NIC_MIB	       80u /* a driver's rings and tables, and netdev_dpdk_keep_margin */
+#define OTHER_NODE_MIB 16u
 #define MEMORY_PERCENT 80u /* of the free memory, at most */
 #define WHOLE_MACHINE  (-1)
 
@@ -53,6 +54,24 @@ static uint64_t store_bytes(const struct config *c, uint32_t worker)
 	return c->node_witness ? 0 : bytes >> 20 << 20;
 }
 
+static void path_of(const struct page_pool *pool, int node, const char *count, char path[PATH_MAX])
+{
+	char place[48] = "kernel/mm";
+
+	if (node != WHOLE_MACHINE)
+		snprintf(place, sizeof(place), "devices/system/node/node%d", node);
+	snprintf(path, PATH_MAX, "%s/sys/%s/hugepages/hugepages-%" PRIu64 "kB/%s_hugepages",
+		 pool->root, place, pool->page_bytes >> 10, count);
+}
+
+static bool has_memory(const struct page_pool *pool, int node)
+{
+	char path[PATH_MAX];
+
+	path_of(pool, node, "nr", path);
+	return access(path, F_OK) == 0;
+}
+
 static void add(struct need *need, const struct page_pool *pool, int node, uint64_t bytes)
 {
 	uint64_t pages = round_up(bytes, pool->page_bytes) / pool->page_bytes;
@@ -77,6 +96,7 @@ static struct need need_of_dpdk(const struct config *c, const struct page_pool *
 	uint64_t buffers = (BUFFERS_MIB + BUFFERS_WORKER_MIB * c->cpu_workers * count) *
 			   (c->net_mtu > NETDEV_MTU_MAX ? JUMBO_FACTOR : 1);
 	uint64_t mib[1 + TOPOLOGY_NODES_MAX] = { 0 };
+	bool placed = c->cpu_cores.count > 0;
 	struct need need = { 0 };
 
 	for (uint32_t i = 0; i < c->cpu_workers; i++)
@@ -84,11 +104,16 @@ static struct need need_of_dpdk(const struct config *c, const struct page_pool *
 	for (uint32_t i = 0; i < count; i++) {
 		int node = topology_node_of_device(pool->root, devices[i]);
 
+		placed |= config_is_nic(devices[i]);
 		if (config_is_nic(devices[i]))
 			mib[1 + (node >= 0 ? node : node_of_worker(c, pool, 0))] += NIC_MIB;
 	}
 	for (int node = WHOLE_MACHINE; node < TOPOLOGY_NODES_MAX; node++)
 		add(&need, pool, node, mib[1 + node] << 20);
+	/* DPDK also allocates on node 0, and on the node where its main thread happens to run. */
+	for (int node = 0; node < TOPOLOGY_NODES_MAX && placed; node++)
+		if (need.on[node] == 0 && has_memory(pool, node))
+			add(&need, pool, node, OTHER_NODE_MIB << 20);
 	return need;
 }
 
@@ -114,16 +139,6 @@ uint64_t pages_needed(const struct config *c, uint64_t page_bytes)
 	if (c->memory_hugepages == CONFIG_HUGEPAGES_NEVER)
 		return 0;
 	return need_of_node(c, &(struct page_pool) { "", page_bytes }).total;
-}
-
-static void path_of(const struct page_pool *pool, int node, const char *count, char path[PATH_MAX])
-{
-	char place[48] = "kernel/mm";
-
-	if (node != WHOLE_MACHINE)
-		snprintf(place, sizeof(place), "devices/system/node/node%d", node);
-	snprintf(path, PATH_MAX, "%s/sys/%s/hugepages/hugepages-%" PRIu64 "kB/%s_hugepages",
-		 pool->root, place, pool->page_bytes >> 10, count);
 }
 
 static uint64_t read_count(const struct page_pool *pool, int node, const char *count)

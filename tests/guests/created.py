@@ -63,8 +63,9 @@ class Fresh(Cluster):
             "interface management\nstart 192.168.77.100\nend 192.168.77.200\nmax_leases 10\n"
             f"option subnet 255.255.255.0\noption dns {DESK}\nlease_file {self.path('leases')}\n"
             f"pidfile {self.path('dhcp.pid')}\n{leases}")
-        self.children.append(subprocess.Popen(["busybox", "udhcpd", "-f", self.path("dhcp.conf")],
-                                              stderr=subprocess.DEVNULL))
+        self.dhcp = subprocess.Popen(["busybox", "udhcpd", "-f", self.path("dhcp.conf")],
+                                     stderr=subprocess.DEVNULL)
+        self.children.append(self.dhcp)
 
     def console(self, node, pattern):
         def found():

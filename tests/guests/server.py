@@ -87,7 +87,7 @@ class Server(ShellGuest):
 
     def await_log(self, pattern):
         def find():
-            log = self.shell("sleep 1; cat /tmp/log")
+            log = self.shell("sleep 2; cat /tmp/log")
             expect(not re.search("start_failed|PANIC", log), f"the node keeps running: {log}")
             return re.search(pattern, log, re.S) and log
         return until(find, 180, pattern)

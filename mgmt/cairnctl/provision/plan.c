@@ -14,8 +14,8 @@
 #define MIB		 (1ull << 20)
 #define VALUES_MIN	 (16 * MIB)
 #define VALUES_MAX	 (256ull << 30)
-#define BYTES_PER_KEY	 256u /* the assumed average size of a key and its value */
-#define INDEX_BYTES	 96u  /* of memory for each of keys_max */
+#define BYTES_PER_KEY	 256u	     /* the assumed average size of a key and its value */
+#define INDEX_BYTES	 96u	     /* of memory for each of keys_max */
 #define WORKER_VALUES	 (128 * MIB) /* the least that justifies a worker */
 #define LOG_FACTOR	 4u
 #define WITNESS_LOG	 "64MiB"

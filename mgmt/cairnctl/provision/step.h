@@ -10,7 +10,7 @@
 #include "mgmt/cli/args.h"
 #include "mgmt/shared/shared_config.h"
 
-#define STEP_DATA_DEFAULT "/var/lib/cairn"
+#define STEP_DATA_DEFAULT   "/var/lib/cairn"
 #define STEP_APPLIANCE_PORT "/usr/lib/cairn/port"
 #define STEP_OLD_NIC_UNIT   "/etc/systemd/system/cairn.service.d/nic.conf" /* before 0.5.0 */
 

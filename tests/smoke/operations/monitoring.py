@@ -223,6 +223,7 @@ def support(lab):
         for node in range(3):
             for part in "status", "events", "settings", "counters", "log of the last hour":
                 expect(f"======== node{node}: {part}\n" in text, f"{name}: {node}: {part}")
+        expect("cairn.nics/1" in text, f"{name}: the NICs")
         expect(text.count("somebody: kv put ...") >= 2 and text.count("] started node=") >= 3 and
                not re.search("-a-secret|otto|long_ago", text), f"{name}: what it has, and has not")
     lab.error("CAIRN-0431", 5, "support", lab.path("here"))
