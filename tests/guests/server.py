@@ -87,7 +87,9 @@ class Server(ShellGuest):
 
     def await_log(self, pattern):
         def find():
-            log = self.shell("sleep 2; cat /tmp/log")
+            # The serial console is too slow for all of the drivers' messages.
+            log = self.shell("sleep 2; grep -v '] driver ' /tmp/log; "
+                             "grep -m 9 -E 'PANIC|busy|25000' /tmp/log; true")
             expect(not re.search("start_failed|PANIC", log), f"the node keeps running: {log}")
             return re.search(pattern, log, re.S) and log
         return until(find, 180, pattern)
@@ -161,7 +163,7 @@ def reboot(server):
     log = server.start("memory.value_bytes=8MiB", "net.driver_debug=true",
                        "net.driver_args=virtio:speed=25000")
     expect("memory=huge" in log and "port_missing" not in log, f"NICs and pages are back: {log}")
-    expect("25000" in log, f"the driver has its argument: {log}")
+    expect(re.search("speed.*25000", log), f"the driver has its argument: {log}")
     server.serves()
 
 

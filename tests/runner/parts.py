@@ -105,6 +105,12 @@ def guests(runner):
                  "run tests/guests/created.py .build/release .build/image/cairn-amd64.img")
 
 
+def first_day(runner):
+    runner.check("from the image to a bypass cluster and a report",
+                 "CAIRN_IMAGE_FAST=1 build_image && build release product && "
+                 "run tests/guests/first_day.py .build/release .build/image/cairn-amd64.img")
+
+
 def container(runner):
     runner.check("one and three containers under runc",
                  f"build_container && run tests/container/run.py {CONTAINER_IMAGE}")
@@ -169,6 +175,9 @@ if X86:
                                after=kubernetes)
     PARTS["guests"] = Part("a cluster booted from the appliance image",
                            "lab network package guest image", root=True, build="", after=guests)
+    PARTS["first-day"] = Part("installation, kernel bypass and a report on three appliances",
+                              "lab network package guest image browser", root=True, build="",
+                              after=first_day)
     PARTS["deployment"] = Part("board images, U-Boot, data disks and appliance updates",
                                "lab network package guest image cross boards", root=True, build="",
                                after=deployment)

@@ -1,0 +1,126 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""first_day.py BUILD_DIR IMAGE: three machines go from the appliance image to a bypass cluster and
+a benchmark report, with the commands of the manual. One installs from a USB stick, and one from the
+ISO image next to IMAGE. Needs root."""
+import json
+import os
+import re
+import shutil
+import signal
+import socket
+import sys
+from pathlib import Path
+
+from created import BOOT_SECS, Fresh
+from guest import DATA_PORT, Guest
+from guest_cluster import TIMERS, enter, expect, note, run, until
+from harness.smoke.operations.browser import Browser
+
+DOCS = Path(__file__).resolve().parents[2] / "docs/operations"
+DISK_MIB = 2100
+
+
+class AttendedGuest(Guest):
+    """Its serial console also accepts input."""
+
+    def command(self):
+        chardev = (f"socket,id=console,path={self.path('keyboard')},server=on,wait=off,"
+                   f"logfile={self.path('console')},logappend=on")
+        return [chardev if word.startswith("file,id=console") else word
+                for word in super().command()]
+
+    def answer(self, text, response):
+        """Types a line, and returns the match of the pattern that follows it."""
+        self.restarts()
+        with socket.socket(socket.AF_UNIX) as keyboard:
+            keyboard.connect(self.path("keyboard"))
+            keyboard.settimeout(BOOT_SECS)
+            keyboard.sendall(f"{text}\r".encode())
+            shown = ""
+            while not (found := re.search(response, shown, re.S)):
+                more = keyboard.recv(4096).decode(errors="replace")
+                expect(more and "fix:" not in shown + more, f"the menu: {shown}{more}")
+                shown += more
+        return found
+
+
+def documented(page, start):
+    return re.search(rf"^    ({start}[^#\n]*)", (DOCS / page).read_text(), re.M)[1]
+
+
+def install(c, node, medium, kind):
+    guest = c.guests[node]
+    os.truncate(guest.disk, 0)
+    os.truncate(guest.disk, DISK_MIB << 20)
+    guest.options = ["-drive", f"if=none,id=medium,format=raw,readonly=on,media={kind},"
+                     f"file={medium}", "-device", "qemu-xhci,addr=0x9", "-device",
+                     "usb-storage,drive=medium,bootindex=0"]
+    c.start(node)
+    item = c.console(node, r"fix: choose.* (\d+)  install on a disk.*then Enter")[1]
+    disk = guest.answer(item, r"(\d)  /dev/vda.*Number: ")[1]
+    guest.answer(guest.answer(disk, r"type (\w{8}): ")[1], "Installed")
+    guest.cut_power()
+    guest.options = []
+    shutil.copyfile(guest.kind.variables, guest.path("variables.fd"))  # the default boot order
+    note(f"passed: installation from {medium}")
+
+
+def create(c):
+    c.start(0, 1, 2)
+    command = documented("appliance.md", "cairnctl cluster create")
+    for node in range(3):
+        c.await_ssh(node)
+        code = c.console(node, r"One-time code: +(\S+) ")[1]
+        Path(c.path(f"code-{c.management(node)}")).write_text(code + "\n")
+        command = command.replace(f"192.168.1.1{node + 1}", c.management(node))
+    timers = " ".join(f"--set timers.{name}={value}" for name, value in TIMERS.items())
+    c.desk(f"{command} {timers} && cairnctl kv put greeting hello")
+
+
+def move_to_bypass(c):
+    """The spare NICs join the same network, but get no address from DHCP."""
+    c.dhcp.terminate()
+    for node in range(3):
+        run("ip", "link", "set", f"data{node}", "master", "management")
+    c.desk(documented("networking.md", "cairnctl cluster device bypass")
+           .replace("10.0.1.", "192.168.77."))
+    c.serve_dhcp()
+    c.guests[0].cut_power()
+    c.start(0)
+    c.await_ssh(0)
+    c.await_health()
+    expect(c.desk("cairnctl kv get greeting").stdout.strip() == "hello", "the data is there")
+    note("passed: the move to kernel bypass, and a reboot")
+
+
+def report(c):
+    c.desk(documented("lab.md", "cairnctl bench report") +
+           " --yes --keys 200 --from 50 --to 200 --save report")
+    result = json.loads(Path(c.path("report.json")).read_text())
+    expect(result["complete"] and
+           [node["device"] for node in result["nodes"]] == 3 * [f"pci:{DATA_PORT}"], str(result))
+    with Browser(c) as browser:
+        browser.call("Page.navigate", url=f"file://{c.path('report.html')}")
+        until(lambda: "net_virtio" in browser.text("body"), 120, "the report shows the hardware")
+        expect(browser.value("document.querySelector('svg').getBoundingClientRect().height") > 0
+               and not browser.errors, f"the report shows a chart: {browser.errors}")
+    note("passed: the report")
+
+
+def main():
+    if len(sys.argv) != 3 or os.geteuid() != 0:
+        sys.exit(__doc__)
+    enter()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    image = os.path.abspath(sys.argv[2])
+    with Fresh(os.path.abspath(sys.argv[1]), image) as c:
+        c.guests = [AttendedGuest(c.path(f"m{node}"), "amd64", image, guest.ports)
+                    for node, guest in enumerate(c.guests[:3])]
+        install(c, 0, image, "disk")
+        install(c, 1, Path(image).with_suffix(".iso"), "cdrom")
+        for step in create, move_to_bypass, report:
+            step(c)
+
+
+main()
