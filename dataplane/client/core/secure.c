@@ -50,6 +50,13 @@ void client_secure_init(struct client_core *c, void *mem, const struct cipher *c
 	c->trailer_bytes = FRAME_TAG_BYTES;
 }
 
+void client_secure_move(struct client_core *c, void *mem, const struct cipher *cipher)
+{
+	c->secure = memcpy(mem, c->secure, state_bytes(c));
+	channel_cache_init(&c->secure->cache, cipher, CACHED_KEYS,
+			   c->secure->link + c->session_count);
+}
+
 bool client_secure_rotate(struct client_core *c, const struct credential *credential)
 {
 	struct client_secure *s = c->secure;

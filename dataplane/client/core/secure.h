@@ -20,6 +20,9 @@ uint64_t client_secure_size(const struct client_core *c, const struct cipher *ci
 void client_secure_init(struct client_core *c, void *mem, const struct cipher *cipher,
 			const struct credential *credential, const uint8_t *seed);
 
+/* Moves an unused core's state to `mem`, for another cipher. The caller frees the old memory. */
+void client_secure_move(struct client_core *c, void *mem, const struct cipher *cipher);
+
 /* Replaces the secrets. Returns false and changes nothing if the principal differs. */
 bool client_secure_rotate(struct client_core *c, const struct credential *credential);
 

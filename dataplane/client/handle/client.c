@@ -677,6 +677,9 @@ uint32_t cairn_poll(struct cairn *c, struct cairn_result *results, uint32_t max)
 	bool receive = (count < max || max == 0) && !c->waited;
 
 	c->waited = c->waited && count == max && max != 0;
+	/* A polling handle sends first, because a receive would delay its requests. */
+	if (receive && c->unsent && (client_has_transport(c) || c->poll_ns != 0))
+		direct_send(c);
 	if (receive)
 		datagrams_receive(c, false);
 	else if (c->unsent)

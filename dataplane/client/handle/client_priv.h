@@ -102,6 +102,7 @@ struct cairn {
 		char *path;   /* NULL if the handle has no credential file */
 		void *memory; /* for client_secure_init; NULL while the handle is anonymous */
 		bool local;   /* the file is a node's local credential, and may be absent */
+		bool fast;    /* see credential_file_accelerate */
 		uint64_t stamp, checked_ns;
 		char error[CAIRN_ERROR_BYTES]; /* why the last reload failed, or empty */
 	} credential;
@@ -149,6 +150,9 @@ void server_list_poll(struct cairn *c);
 int credential_file_open(struct cairn *c, const char *local_path, char *error);
 void credential_file_poll(struct cairn *c);
 void credential_file_close(struct cairn *c);
+
+/* Switches an unused handle to the fastest cipher implementation, if memory allows. */
+void credential_file_accelerate(struct cairn *c);
 
 /* Opens c->fd. Returns 0 or a negative errno, in which case c->fd may still need closing. */
 int datagrams_open(struct cairn *c);

@@ -13,10 +13,10 @@
 
 #define CHECK_NS 100000000u
 
-/* Applications are spared the larger library. */
+/* Applications that use sockets gain too little to load the larger library. */
 static const struct cipher *cipher_of(const struct cairn *c)
 {
-	return c->credential.local ? crypto_fastest() : crypto_portable();
+	return c->credential.local || c->credential.fast ? crypto_fastest() : crypto_portable();
 }
 
 static int adopt(struct cairn *c, const struct credential *credential, char *error)
@@ -111,6 +111,20 @@ int credential_file_open(struct cairn *c, const char *local_path, char *error)
 {
 	return credential_file_use(c, local_path ? local_path : secure_getenv("CAIRN_KEY"),
 				   local_path != NULL, error);
+}
+
+void credential_file_accelerate(struct cairn *c)
+{
+	void *old = c->credential.memory;
+	void *memory = old ? malloc(client_secure_size(c->core, crypto_fastest())) : NULL;
+
+	if (!memory)
+		return;
+	client_secure_move(c->core, memory, crypto_fastest());
+	explicit_bzero(old, client_secure_size(c->core, cipher_of(c)));
+	free(old);
+	c->credential.memory = memory;
+	c->credential.fast = true;
 }
 
 void credential_file_poll(struct cairn *c)

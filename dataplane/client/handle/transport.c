@@ -33,6 +33,7 @@ int cairn_set_transport(struct cairn *c, const struct cairn_transport *transport
 	c->rings->disabled = true;
 	client_core_buffers(c->core, transport->queue_packets ? transport->queue_packets
 							      : QUEUE_PACKETS_DEFAULT);
+	credential_file_accelerate(c);
 	c->mtu_checked_ns = 0;
 	server_list_poll(c);
 	return 0;
