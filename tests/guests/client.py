@@ -73,11 +73,11 @@ def test(build, _):
         expect(greeting == "hello\n", f"the example reads its value: {greeting}")
         shell(f"cairn-bench run --device {DEVICE} --address {ADDRESS} --endpoints {ENDPOINTS} "
               f"{dpdk_client.LOAD} --record /tmp/history > /tmp/report &")
-        dpdk_client.kill_node_under_load(lab)
+        killed = dpdk_client.kill_node_under_load(lab)
         shell("kill -USR1 $! && wait $!")
         history = pathlib.Path(lab.path("load.history"))
         history.write_text(shell("cat /tmp/history"))
-        dpdk_client.check_result(lab, json.loads(shell("cat /tmp/report")), history)
+        dpdk_client.check_result(lab, json.loads(shell("cat /tmp/report")), history, killed)
 
 
 main(test)

@@ -23,20 +23,26 @@ def start_lab(lab, links):
 
 def await_progress(lab):
     def counter():
-        return int(lab.ctl("kv", "get", "bench0-c0", "--node", 1).out or 0)
+        return int(lab.ctl("kv", "get", "bench0-c0").out or 0)
     goal = counter() + 4
     until(lambda: counter() >= goal, 120, "the client increments its counter")
     lab.histories.clear()  # they lack the writes that these reads have seen
 
 
 def kill_node_under_load(lab):
+    """Kills and returns the busiest node, because a Raft follower may receive no requests."""
     await_progress(lab)
-    lab.ctl("lab", "kill", 0, code=0)
+    before = lab.counted("port.rx_frames")
+    await_progress(lab)
+    received = [new - old for old, new in zip(before, lab.counted("port.rx_frames"))]
+    killed = received.index(max(received))
+    lab.ctl("lab", "kill", killed, code=0)
     await_progress(lab)
     await_progress(lab)
+    return killed
 
 
-def check_result(lab, report, history):
+def check_result(lab, report, history, killed):
     subprocess.run([lab.check_path, "--log", history], check=True)
     rows = [line.split() for line in pathlib.Path(history).read_text().splitlines()
             if not line.startswith("#")]
@@ -44,4 +50,4 @@ def check_result(lab, report, history):
     note(f"operations by node: {dict(served)}; {report['retransmits']} retransmissions")
     expect(report["linearizable"] and report["checked"] == len(rows), str(report))
     expect(report["failed"] == 0, f"every operation fails over: {report['ops']}")
-    expect(served["0"] > 0 and len(served) > 1, "the killed node and another one served requests")
+    expect(served[str(killed)] > 0 and len(served) > 1, "the killed node and others were used")

@@ -33,9 +33,9 @@ def load_while_node_dies(lab, key, options):
     history = lab.path("load.history")
     load = spawn(lab, key, "perf/cairn-bench",
                  f"run {options} {dpdk_client.LOAD} --record {history}")
-    dpdk_client.kill_node_under_load(lab)
+    killed = dpdk_client.kill_node_under_load(lab)
     load.send_signal(signal.SIGUSR1)
-    dpdk_client.check_result(lab, json.loads(output(load)), history)
+    dpdk_client.check_result(lab, json.loads(output(load)), history, killed)
 
 
 def memif(lab):
