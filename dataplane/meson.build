@@ -20,7 +20,7 @@ dataplane_core_sources = files(
   'shards/scan_index.c', 'shards/scan_search.c',
   'shards/flush_guard.c', 'shards/hosted_space.c', 'shards/quota.c',
   'shards/deliver.c', 'shards/expiry.c', 'shards/locks/lock_monitor.c', 'shards/locks/lock_queue.c', 'shards/scan.c', 'shards/shards.c', 'shards/step.c', 'shards/sweep.c',
-  'shards/locks/excerpt.c', 'shards/feed.c', 'shards/get_many.c', 'shards/readers.c', 'shards/sample.c', 'shards/watchers.c',
+  'shards/locks/excerpt.c', 'shards/feed.c', 'shards/get_many.c', 'shards/readers.c', 'shards/sample.c', 'shards/watchers.c', 'shards/write_pause.c',
   'tx/bundler.c', 'tx/confirm.c', 'tx/long_value.c', 'tx/push.c', 'tx/routes.c', 'tx/seal.c', 'tx/tx.c',
   'telemetry/control.c', 'telemetry/sampler.c', 'telemetry/latency.c', 'telemetry/tap.c',
   'verify/judge.c', 'verify/pass.c', 'verify/serve.c', 'verify/verify.c',

@@ -298,6 +298,7 @@ unit_tests = [
   {'name': 'backup', 'deps': mgmt_dep},
   {'name': 'backup_chain', 'deps': mgmt_dep},
   {'name': 'backup_copies', 'deps': mgmt_dep},
+  {'name': 'backup_deltas', 'deps': mgmt_dep},
   {'name': 'streams', 'deps': [mgmt_dep, storage_dep]},
   {'name': 'config', 'deps': mgmt_dep},
   {'name': 'config_edit', 'deps': cairnd_dep},

@@ -220,6 +220,8 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 	}
 	if (fence_may_screen(&s->fence, m) && fence_screens_request(s, from, h, in))
 		return true;
+	if (s->base->now_ns < s->watchers.writes.end_ns && !crowded)
+		crowded = ev.paused = write_pause_refuses(m);
 	if (s->locks.active &&
 	    ((!crowded && lock_queue_screens(s, from, h, in)) || lock_monitor_defers(s, h, m)))
 		return true;

@@ -4,18 +4,25 @@
 #include "replication/core/hidden.h"
 #include "replication/core/txn/lock.h"
 
-#define CHANGES_PER_TOPIC    2u
-#define NAME_BYTES_PER_TOPIC 64u
-#define EXPIRE_NS	     30000000000ull
-#define EVICT_NS	     2000000000ull /* a topic idle for this long gives way to a new one */
-#define EXPIRE_BATCH	     64u
-#define VICTIM_SAMPLES	     64u
-#define VICTIM_STRIDE	     37u /* odd, so that the search reaches every topic */
+#define NAME_BYTES_PER_CHANGE 32u
+#define SMALL_CAPACITY	      512u
+#define EXPIRE_NS	      30000000000ull
+#define EVICT_NS	      2000000000ull /* a topic idle for this long gives way to a new one */
+#define EXPIRE_BATCH	      64u
+#define VICTIM_SAMPLES	      64u
+#define VICTIM_STRIDE	      37u /* odd, so that the search reaches every topic */
+
+/* A backup follows all writes, so the ring must outlast a delay in the scheduling of its process.
+ */
+static uint32_t changes_max(uint32_t capacity)
+{
+	return capacity * (capacity <= SMALL_CAPACITY ? 2 : 8);
+}
 
 uint64_t feed_size(uint32_t capacity)
 {
-	return capacity * (sizeof(struct topic) + sizeof(struct topic_list) + sizeof(uint64_t) +
-			   CHANGES_PER_TOPIC * sizeof(struct change) + NAME_BYTES_PER_TOPIC) +
+	return capacity * (sizeof(struct topic) + sizeof(struct topic_list) + sizeof(uint64_t)) +
+	       changes_max(capacity) * (sizeof(struct change) + NAME_BYTES_PER_CHANGE) +
 	       KEY_BYTES_MAX;
 }
 
@@ -23,13 +30,16 @@ void feed_init(struct feed *f, void *mem, uint32_t capacity, const struct store 
 {
 	struct topic *topics = mem;
 
-	*f = (struct feed) { .capacity = capacity, .store = store, .topics = topics };
+	*f = (struct feed) { .capacity = capacity,
+			     .changes_max = changes_max(capacity),
+			     .store = store,
+			     .topics = topics };
 	/* A cluster that is created again reuses incarnations, but must not accept old cursors. */
 	f->tail = f->head = (store_hash(store, (const uint8_t *)"", 0) >> 34 << 32) + 1;
 	f->buckets = (void *)(topics + capacity);
 	f->recent = (void *)(f->buckets + capacity);
 	f->changes = (void *)(f->recent + capacity);
-	f->names = (void *)(f->changes + (size_t)capacity * CHANGES_PER_TOPIC);
+	f->names = (void *)(f->changes + f->changes_max);
 	TAILQ_INIT(&f->ready);
 	TAILQ_INIT(&f->lru);
 	for (uint32_t i = 0; i < capacity; i++) {
@@ -44,21 +54,20 @@ void feed_init(struct feed *f, void *mem, uint32_t capacity, const struct store 
 
 static struct change *change_at(const struct feed *f, uint64_t number)
 {
-	return &f->changes[number & (f->capacity * CHANGES_PER_TOPIC - 1)];
+	return &f->changes[number & (f->changes_max - 1)];
 }
 
 /* A name does not wrap around, but continues in the slack after the ring. */
 static uint8_t *name_of(const struct feed *f, const struct change *c)
 {
-	return f->names + (c->name_at & (f->capacity * NAME_BYTES_PER_TOPIC - 1));
+	return f->names + (c->name_at & (f->changes_max * NAME_BYTES_PER_CHANGE - 1));
 }
 
 static bool has_space(const struct feed *f, uint32_t name_bytes)
 {
-	return f->head == f->tail ||
-	       (f->head - f->tail < (uint64_t)f->capacity * CHANGES_PER_TOPIC &&
-		f->names_head + name_bytes - change_at(f, f->tail)->name_at <=
-			(uint64_t)f->capacity * NAME_BYTES_PER_TOPIC);
+	return f->head == f->tail || (f->head - f->tail < f->changes_max &&
+				      f->names_head + name_bytes - change_at(f, f->tail)->name_at <=
+					      (uint64_t)f->changes_max * NAME_BYTES_PER_CHANGE);
 }
 
 static void append(struct feed *f, struct topic *t, uint16_t name_bytes)
@@ -98,9 +107,9 @@ bool feed_is_lagging(const struct feed *f, const struct topic *t, uint64_t curso
 	if (cursor == t->last)
 		return false;
 	cursor = next_change(f, t, cursor);
-	return f->head - cursor > f->capacity * CHANGES_PER_TOPIC / 4 ||
+	return f->head - cursor > f->changes_max / 4 ||
 	       f->names_head - change_at(f, cursor)->name_at >
-		       f->capacity * NAME_BYTES_PER_TOPIC / 4;
+		       f->changes_max * NAME_BYTES_PER_CHANGE / 4;
 }
 
 uint16_t feed_read(struct feed *f, struct topic *t, uint64_t *cursor, uint8_t *value,
@@ -173,6 +182,8 @@ void feed_remove(struct feed *f, struct topic *t)
 {
 	must(t->holds == 0);
 	f->topic_count--;
+	if (t->kind & CHANGES_ALL)
+		f->all[t->shard] = NULL;
 	f->key_topics -= t->kind == CHANGES_KEY;
 	if (t->kind == 0 && --f->length_topics[t->name_bytes] == 0) {
 		uint32_t i = 0;
@@ -211,7 +222,7 @@ struct topic *feed_victim(struct feed *f, const struct client_addr *from)
 	for (uint32_t i = 0; i < VICTIM_SAMPLES; i++) {
 		struct topic *t = &f->topics[(f->hand += VICTIM_STRIDE) & (f->capacity - 1)];
 
-		if (t->start != 0 && t->kind != CHANGES_LOCKS && t->holds <= FEED_HOLDS_MAX &&
+		if (t->start != 0 && !(t->kind & CHANGES_LOCKS) && t->holds <= FEED_HOLDS_MAX &&
 		    has_larger_share(f, t->owner, owner))
 			return t;
 	}
@@ -236,6 +247,8 @@ static struct topic *create(struct feed *f, const struct topic *fields)
 	restart(f, t);
 	LIST_INSERT_HEAD(&f->buckets[t->id & (f->capacity - 1)], t, bucket);
 	f->topic_count++;
+	if (t->kind & CHANGES_ALL)
+		f->all[t->shard] = t;
 	f->key_topics += t->kind == CHANGES_KEY;
 	if (t->kind == 0 && f->length_topics[t->name_bytes]++ == 0)
 		f->lengths[f->length_count++] = t->name_bytes;
@@ -245,14 +258,14 @@ static struct topic *create(struct feed *f, const struct topic *fields)
 struct topic *feed_topic(struct feed *f, uint16_t shard, const struct wire_message *request,
 			 const struct client_addr *from, uint64_t now_ns)
 {
-	uint8_t kind = request->flags & (CHANGES_KEY | CHANGES_LOCKS);
+	uint8_t kind = request->flags & (CHANGES_KEY | CHANGES_LOCKS | CHANGES_ALL);
 	uint64_t id = topic_id(store_hash(f->store, request->key, request->key_bytes), shard, kind);
 	struct topic *t = find(f, id);
 
 	/* Watches leave a few topics free, so that they cannot prevent a backup. */
 	if (t)
 		unlist(f, t);
-	else if (f->topic_count < f->capacity - (kind == CHANGES_LOCKS ? 0 : f->capacity / 16) ||
+	else if (f->topic_count < f->capacity - (kind & CHANGES_LOCKS ? 0 : f->capacity / 16) ||
 		 remove_if_idle(f, now_ns, EVICT_NS))
 		t = create(f, &(struct topic) { .id = id,
 						.shard = shard,
@@ -280,10 +293,8 @@ static bool is_unread(const struct feed *f, const struct topic *t, uint64_t numb
 	       c->name_bytes == e->key_bytes && memcmp(name_of(f, c), e->blob, e->key_bytes) == 0;
 }
 
-static void note_prefix(struct feed *f, uint16_t shard, uint8_t kind, const struct entry *e,
-			uint32_t length)
+static void note_name(struct feed *f, struct topic *t, const struct entry *e)
 {
-	struct topic *t = find(f, topic_id(store_hash(f->store, e->blob, length), shard, kind));
 	uint64_t *recent = t ? &f->recent[(e->hash ^ t->id) & (f->capacity - 1)] : NULL;
 
 	if (!t || is_unread(f, t, *recent, e))
@@ -291,6 +302,12 @@ static void note_prefix(struct feed *f, uint16_t shard, uint8_t kind, const stru
 	append(f, t, e->key_bytes);
 	*recent = t->last;
 	memcpy(name_of(f, change_at(f, t->last)), e->blob, e->key_bytes);
+}
+
+static void note_prefix(struct feed *f, uint16_t shard, uint8_t kind, const struct entry *e,
+			uint32_t length)
+{
+	note_name(f, find(f, topic_id(store_hash(f->store, e->blob, length), shard, kind)), e);
 }
 
 /*
@@ -304,6 +321,8 @@ void feed_note(struct feed *f, uint16_t shard, const struct entry *e)
 
 	if (lock_is_record(e->blob, e->key_bytes))
 		return;
+	if (!(e->flags & ENTRY_EXPIRED)) /* a backup has the key's expiry date */
+		note_name(f, f->all[shard], e);
 	if ((value_lock_bits(e->flags, entry_value(e)) & META_WRITABLE) || entry_is_pending(e))
 		note_prefix(f, shard, CHANGES_LOCKS, e, 0);
 	t = f->key_topics != 0 ? find(f, topic_id(e->hash, shard, CHANGES_KEY)) : NULL;

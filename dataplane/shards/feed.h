@@ -41,7 +41,8 @@ struct topic {
 	uint32_t holds;		     /* the caller's references, which prevent expiry */
 	struct feed_owner owner;     /* the sender of the last request */
 	uint16_t shard, name_bytes;
-	uint8_t kind; /* CHANGES_KEY, CHANGES_LOCKS, or 0 for a prefix */
+	uint8_t kind; /* CHANGES_KEY, CHANGES_LOCKS with or without CHANGES_ALL, or 0 for a prefix
+		       */
 };
 
 struct change {
@@ -55,9 +56,11 @@ struct feed {
 	uint32_t topic_count;
 	uint32_t key_topics;
 	uint32_t capacity; /* of topics; a power of two that also sizes the other tables */
+	uint32_t changes_max;
 	const struct store *store;
 	struct topic *topics;
-	uint32_t hand; /* where the search for a topic to displace continues */
+	struct topic *all[SHARDS_MAX]; /* each shard's topic with CHANGES_ALL, or NULL */
+	uint32_t hand;		       /* where the search for a topic to displace continues */
 	struct watcher_list ready;
 	LIST_HEAD(topic_list, topic) * buckets, free;
 	TAILQ_HEAD(, topic) lru;

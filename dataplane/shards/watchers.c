@@ -66,13 +66,13 @@ uint64_t watchers_pause_end_ns(struct shards *s)
 
 	if (asked_ns != 0 && asked_ns + PAUSE_NS > s->base->now_ns)
 		extend_pause(&s->watchers, s->base->now_ns);
-	return s->watchers.pause_end_ns;
+	return max_u64(s->watchers.pause_end_ns, s->watchers.writes.end_ns);
 }
 
 static bool is_paused(const struct watchers *w, const struct wire_message *m, uint64_t now_ns)
 {
-	return now_ns < w->pause_end_ns && lock_is_record(m->key, m->key_bytes) &&
-	       edit_of(m).change == EDIT_LOCK_WRITE;
+	return now_ns < max_u64(w->pause_end_ns, w->writes.end_ns) &&
+	       lock_is_record(m->key, m->key_bytes) && edit_of(m).change == EDIT_LOCK_WRITE;
 }
 
 static void pause_all_nodes(struct shards *s, uint16_t shard)
@@ -81,6 +81,14 @@ static void pause_all_nodes(struct shards *s, uint16_t shard)
 
 	request_pause(s);
 	tx_peers(s->tx, shard, peers, &(struct wire_message) { .type = WIRE_PAUSE });
+}
+
+static void pause_writes(struct shards *s, uint16_t shard, const struct wire_message *m)
+{
+	write_pause_set(&s->watchers.writes, m->value, s->base->now_ns);
+	tx_peers(s->tx, shard, s->nodes & ~(1u << s->base->sb.node),
+		 &(struct wire_message) { WIRE_PAUSE, .value = m->value,
+					  .value_bytes = m->value_bytes });
 }
 
 /* ---- responses ------------------------------------------------------------------------------- */
@@ -175,6 +183,9 @@ uint32_t watchers_poll(struct shards *s)
 
 static bool is_valid(const struct wire_message *m)
 {
+	if (m->value_bytes != 0 &&
+	    (m->value_bytes != CHANGES_PAUSE_BYTES || !(m->flags & CHANGES_ALL)))
+		return false;
 	if (m->flags & CHANGES_LOCKS)
 		return m->key_bytes == 0 && !(m->flags & CHANGES_KEY);
 	return m->flags == 0 || (m->flags == CHANGES_KEY && m->key_bytes != 0);
@@ -199,6 +210,10 @@ static struct wire_message refusal(struct shards *s, const struct wire_header *h
 		return (struct wire_message) { .status = STATUS_BAD_REQUEST };
 	if (s->base->failed)
 		return (struct wire_message) { .status = STATUS_NOT_SERVING };
+	if ((m->flags & CHANGES_ALL) && !release_supports(replica_view(r)->version, FEATURE_CUTS))
+		return (struct wire_message) { .status = replica_status(r).linked
+								 ? STATUS_OLD_RELEASE
+								 : STATUS_NOT_SERVING };
 	return (struct wire_message) { .status = STATUS_OK };
 }
 
@@ -249,7 +264,9 @@ static void on_request(struct shards *s, const struct frame_info *info, const st
 	};
 
 	s->base->extra.watch_polls++;
-	if (refused.status != STATUS_OK) {
+	if (refused.status == STATUS_OK && m->value_bytes != 0)
+		pause_writes(s, h->shard, m);
+	if (refused.status != STATUS_OK || m->value_bytes != 0) {
 		reply(s, h->shard, &q, refused);
 		return;
 	}
@@ -275,7 +292,10 @@ bool watchers_receive(struct shards *s, const struct frame_info *info, const str
 		on_request(s, info, h, m);
 		return true;
 	case WIRE_PAUSE:
-		request_pause(s);
+		if (m->value_bytes == CHANGES_PAUSE_BYTES)
+			write_pause_set(&s->watchers.writes, m->value, s->base->now_ns);
+		else
+			request_pause(s);
 		return true;
 	case WIRE_EDIT:
 		return is_paused(&s->watchers, m, s->base->now_ns) &&

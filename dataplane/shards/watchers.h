@@ -7,6 +7,7 @@
 #define CAIRN_DATAPLANE_SHARDS_WATCHERS_H
 
 #include "dataplane/shards/feed.h"
+#include "dataplane/shards/write_pause.h"
 #include "replication/core/step.h"
 
 /* A request that is being held. */
@@ -19,6 +20,7 @@ struct watcher {
 };
 
 struct watchers {
+	struct write_pause writes;
 	struct watcher_list held; /* oldest first */
 	struct watcher_list free;
 	struct feed feed;

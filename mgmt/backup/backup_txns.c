@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "mgmt/backup/disposable_keys.h"
+#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
@@ -14,6 +14,9 @@
 #define NS_PER_MS	1000000u
 #define WAIT_NS		1000000000ull
 #define UNPAUSED_ROUNDS 3u /* read most keys before transactions are paused */
+#define CUT_ATTEMPTS	7u
+#define CUT_RESCANS	8u
+#define EXTRA_NAMES	(1u << 20)
 #define RESCANS_MAX	20u
 #define SPOOL_SHARE	40u	     /* the scan spools while more than 1 byte in 40 is deferred */
 #define BLOCKED_MAX_NS	100000000ull /* a round that waits longer for the output stops pausing */
@@ -21,7 +24,8 @@
 #define OVERFLOW_FACTOR 8u	     /* of the size of the data, at which the backup gives up */
 #define OVERFLOW_EXTRA	(16u << 20)
 
-#define FIX_TMPDIR "set TMPDIR to a directory with more free space"
+#define NO_SNAPSHOT "so this backup has complete transactions and logs, but is not a snapshot"
+#define FIX_TMPDIR  "set TMPDIR to a directory with more free space"
 
 /* ---- the output ------------------------------------------------------------------------------ */
 
@@ -56,6 +60,11 @@ static struct backup_record deletion_of(struct cairn_bytes key)
 	return (struct backup_record) { .kind = BACKUP_DELETED,
 					.key = key.data,
 					.key_bytes = (uint16_t)key.bytes };
+}
+
+static bool is_copied_apart(const struct backup_txns *t, struct cairn_bytes key)
+{
+	return !t->is_cut && key_is_of_log(key);
 }
 
 static void write_record(struct backup_txns *t, const struct backup_record *r)
@@ -104,6 +113,8 @@ static int flush_spool(struct backup_txns *t, bool last)
 	if (last)
 		backup_progress_step(t->watch.progress, "writing", t->spool.bytes);
 	while (!t->file_error && (rc = backup_spool_next(&t->spool, &r, &flags)) == 1) {
+		if (is_copied_apart(t, (struct cairn_bytes) { r.key, r.key_bytes }))
+			continue;
 		write_final(t, &r,
 			    (flags & SPOOL_CORRECTION) && (!exact || (flags & SPOOL_WRITTEN)));
 		if (last)
@@ -136,7 +147,8 @@ void backup_txns_add(struct backup_txns *t, const struct backup_record *r)
 {
 	bool is_value = r->kind == BACKUP_VALUE;
 
-	if (key_is_of_log((struct cairn_bytes) { r->key, r->key_bytes })) { /* never corrected */
+	if (is_copied_apart(t,
+			    (struct cairn_bytes) { r->key, r->key_bytes })) { /* never corrected */
 		t->file_error = t->file_error ? t->file_error : backup_add(t->file, r);
 		t->watch.progress->bytes = t->file->written;
 		return;
@@ -188,14 +200,14 @@ static enum cairn_status find_changed(struct backup_txns *t, const struct backup
 
 		if (mark && *mark == backup_set_value(held, &r))
 			*mark = 0;
-		else if (!key_is_of_log(f->key))
+		else if (!is_copied_apart(t, f->key) && !key_is_disposable(f->key))
 			backup_watch_add(&t->watch, f->key);
 	}
 	cairn_scan_close(scan);
 	return status;
 }
 
-/* The watch has missed locks. Add every key whose state differs from that in the backup to it. */
+/* The watch has missed changes. Add every key whose state differs from that in the backup to it. */
 static int compare_all(struct backup_txns *t)
 {
 	struct backup_set held = { 0 };
@@ -239,7 +251,7 @@ static int overflow(struct backup_txns *t, const struct backup_record *r)
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0432",
 			   FIX_TMPDIR ", or use a faster destination",
-			   "transactions change values faster than the output accepts them, and "
+			   "clients change values faster than the output accepts them, and "
 			   "they do not fit in the %" PRIu64 " MiB of temporary space",
 			   t->spool.bytes_max >> 20);
 }
@@ -288,7 +300,7 @@ static int await_sync(struct backup_txns *t, struct watch_event *ret_synced)
 		} else if (e->event.kind == CAIRN_EVENT_SYNCED) {
 			*ret_synced = *e;
 			break;
-		} else if (!key_is_disposable(e->event.key) && !key_is_of_log(e->event.key)) {
+		} else if (!key_is_disposable(e->event.key) && !is_copied_apart(t, e->event.key)) {
 			rc = correct(t, &e->event);
 			waited_ns = 0;
 		}
@@ -296,9 +308,21 @@ static int await_sync(struct backup_txns *t, struct watch_event *ret_synced)
 	return rc;
 }
 
+static int open_watch(struct backup_txns *t, bool for_cut)
+{
+	uint32_t names_max = (uint32_t)min_u64(2 * t->keys + EXTRA_NAMES, INT32_MAX);
+	int rc = check_status(t, backup_watch_open(&t->watch, for_cut ? names_max : 0));
+	struct watch_event synced = { 0 };
+
+	if (!rc)
+		rc = await_sync(t, &synced);
+	t->gaps = synced.gaps;
+	t->is_cut = for_cut && t->watch.watcher;
+	return rc;
+}
+
 int backup_txns_begin(struct backup_txns *t)
 {
-	struct watch_event synced = { 0 };
 	int rc = backup_spool_open(&t->spool, t->directory, 2 * t->data_bytes);
 
 	if (!rc)
@@ -306,10 +330,81 @@ int backup_txns_begin(struct backup_txns *t)
 	if (rc)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422", NULL, "%s", strerror(-rc));
 	backup_journal_open(&t->journal, backup_spool_temporary(&t->spool));
-	rc = check_status(t, backup_watch_open(&t->watch));
-	if (!rc)
+	rc = open_watch(t, t->wants_cut);
+	if (rc || t->is_cut || !t->wants_cut)
+		return rc;
+	output_note("warning: the cluster version is below 0.5.0, " NO_SNAPSHOT);
+	return open_watch(t, false);
+}
+
+/* The logs are consistent only as part of a cut, so their records are cancelled. */
+static int abandon_cut(struct backup_txns *t)
+{
+	struct backup_record r;
+	bool written;
+
+	output_note("warning: keys changed faster than they could be read, " NO_SNAPSHOT);
+	backup_watch_close(&t->watch);
+	t->is_cut = false;
+	t->gaps = 0; /* the new watch starts with a gap */
+	t->overflow_bytes = 0;
+	backup_journal_rewind(&t->journal);
+	while (!t->file_error && backup_journal_next(&t->journal, &r, &written)) {
+		const struct cairn_bytes key = { r.key, r.key_bytes };
+		const struct backup_record deletion = deletion_of(key);
+
+		if (written && key_is_of_log(key))
+			t->file_error = backup_add(t->file, &deletion);
+	}
+	return check_status(t, backup_watch_open(&t->watch, 0));
+}
+
+static void note_cut(struct backup_txns *t, uint64_t number)
+{
+	struct backup_record r = deletion_of(cairn_text(WATCH_CUT_COUNTER));
+
+	t->cut_ms = kv_ttl_now_ms();
+	r.kind = BACKUP_VALUE;
+	r.version = number;
+	if (number != 0)
+		write_record(t, &r);
+}
+
+int backup_txns_cut(struct backup_txns *t)
+{
+	uint32_t failures = 0, rescans = 0;
+	int rc = CTL_EXIT_OK;
+
+	backup_progress_step(t->watch.progress, "catching up", 0);
+	while (!rc && t->cut_ms == 0) {
+		struct watch_event synced = { 0 };
+
+		if (failures == CUT_ATTEMPTS || rescans == CUT_RESCANS ||
+		    t->overflow_bytes > t->data_bytes + OVERFLOW_EXTRA)
+			return abandon_cut(t);
+		t->pausing = failures != 0;
+		t->blocked_ns = 0;
+		backup_watch_cut(&t->watch,
+				 (struct watch_cut_options) { t->gaps, t->numbered, t->pausing });
 		rc = await_sync(t, &synced);
-	t->gaps = synced.gaps;
+		if (rc || t->file_error)
+			return rc;
+		if (!t->watch.watcher)
+			return abandon_cut(t);
+		const struct watch_cut_result result = backup_watch_cut_result(&t->watch);
+
+		t->paused_ns += result.paused_ns;
+		t->numbered &= result.counter == STATUS_OK;
+		if (synced.quiet) {
+			note_cut(t, result.number);
+		} else if (synced.gaps != t->gaps) {
+			t->gaps = synced.gaps;
+			rescans++;
+			rc = compare_all(t);
+		} else {
+			failures += backup_watch_gaps(&t->watch) == t->gaps;
+		}
+	}
 	return rc;
 }
 
@@ -351,11 +446,11 @@ int backup_txns_finish(struct backup_txns *t)
 {
 	int rc;
 
-	backup_progress_step(t->watch.progress, "catching up with transactions", 0);
-	rc = t->watch.watcher ? converge(t) : CTL_EXIT_OK;
+	backup_progress_step(t->watch.progress, "catching up", 0);
+	rc = t->watch.watcher && !t->is_cut ? converge(t) : CTL_EXIT_OK;
 	/* An older node may have been upgraded since it refused the watch, so try a new one. */
 	if (!rc && !t->watch.watcher) {
-		rc = check_status(t, backup_watch_open(&t->watch));
+		rc = check_status(t, backup_watch_open(&t->watch, 0));
 		rc = rc ? rc : converge(t);
 	}
 	backup_watch_close(&t->watch);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup_txns.h: keeps a backup from holding half a transaction (docs/internals/backups.md). A lock
- * watch collects the keys that transactions write during the scan. Afterwards they are read into a
- * spool until no transaction has interfered, and only then written to the output.
+ * Makes a backup consistent (docs/internals/cuts.md). A cut watch collects the keys that change
+ * during the scan. Afterwards they are read into a spool until a round is quiet, and only then
+ * written to the output. If no cut is possible, a lock watch does the same for the keys of
+ * transactions alone.
  */
 #ifndef CAIRN_MGMT_KV_BACKUP_TXNS_H
 #define CAIRN_MGMT_KV_BACKUP_TXNS_H
@@ -17,8 +18,13 @@ struct backup_txns {
 	struct backup_writer *file;
 	const char *directory; /* of the output, or NULL */
 	uint64_t data_bytes;   /* the expected size of a full backup */
+	uint64_t keys;
 	uint64_t patience_ns;
+	bool wants_cut;
+	bool numbered; /* store the cut's number, as the version of WATCH_CUT_COUNTER */
 
+	bool is_cut; /* otherwise the caller must copy the logs with backup_logs.h */
+	uint64_t cut_ms, paused_ns;
 	int file_error;	 /* from writing the backup */
 	uint64_t reread; /* reads after the scan */
 
@@ -35,11 +41,13 @@ struct backup_txns {
 
 /*
  * Call backup_txns_begin() before the scan, backup_txns_add() for each of its records, and
- * backup_txns_finish() after the last one. The first and the last print any error and return an
- * exit code. The caller must also check file_error.
+ * backup_txns_finish() after the last one. If is_cut is set, backup_txns_cut() precedes that, and
+ * may clear it. Those that return an exit code have printed its error. The caller must also check
+ * file_error.
  */
 int backup_txns_begin(struct backup_txns *t);
 void backup_txns_add(struct backup_txns *t, const struct backup_record *r);
+int backup_txns_cut(struct backup_txns *t);
 int backup_txns_finish(struct backup_txns *t);
 void backup_txns_free(struct backup_txns *t);
 

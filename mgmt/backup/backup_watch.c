@@ -5,6 +5,7 @@
 #include <signal.h>
 
 #include "dataplane/client/handle/direct.h"
+#include "mgmt/backup/file/disposable_keys.h"
 
 #define SLEEP_NS  20000000u
 #define LOCKED_NS 2000000u
@@ -55,12 +56,12 @@ void backup_watch_stop(struct backup_watch *w)
 	backup_progress_end(w->progress);
 }
 
-enum cairn_status backup_watch_open(struct backup_watch *w)
+enum cairn_status backup_watch_open(struct backup_watch *w, uint32_t cut_names_max)
 {
 	enum cairn_status status;
 
 	pthread_mutex_lock(&w->lock);
-	status = direct_watch_locks(w->client, &w->watcher);
+	status = direct_watch_cuts(w->client, cut_names_max, key_is_disposable, &w->watcher);
 	pthread_mutex_unlock(&w->lock);
 	return status;
 }
@@ -71,6 +72,23 @@ void backup_watch_close(struct backup_watch *w)
 	cairn_watch_close(w->watcher);
 	w->watcher = NULL;
 	pthread_mutex_unlock(&w->lock);
+}
+
+void backup_watch_cut(struct backup_watch *w, struct watch_cut_options options)
+{
+	pthread_mutex_lock(&w->lock);
+	watch_cut(direct_watch(w->watcher), options);
+	pthread_mutex_unlock(&w->lock);
+}
+
+struct watch_cut_result backup_watch_cut_result(struct backup_watch *w)
+{
+	struct watch_cut_result result;
+
+	pthread_mutex_lock(&w->lock);
+	result = *watch_cut_result(direct_watch(w->watcher));
+	pthread_mutex_unlock(&w->lock);
+	return result;
 }
 
 void backup_watch_drain(struct backup_watch *w, bool pause)

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup_watch.h: the lock watch of a backup, on a handle of its own. A background thread polls it
- * and reports progress whenever the main thread does something else. A blocked output therefore
- * neither makes the watch miss locks, nor makes the nodes delay transactions for it.
+ * backup_watch.h: the cut or lock watch of a backup, on a handle of its own. A background thread
+ * polls it and reports progress whenever the main thread does something else. A blocked output
+ * therefore neither makes the watch miss locks, nor makes the nodes delay transactions for it.
  */
 #ifndef CAIRN_MGMT_BACKUP_WATCH_H
 #define CAIRN_MGMT_BACKUP_WATCH_H
 
 #include <pthread.h>
 
-#include "dataplane/client/core/watch/watch.h"
+#include "dataplane/client/core/watch/watch_cut.h"
 #include "mgmt/backup/backup_progress.h"
 
 struct backup_watch {
@@ -27,8 +27,10 @@ struct backup_watch {
 int backup_watch_start(struct backup_watch *w);
 void backup_watch_stop(struct backup_watch *w);
 
-/* The remaining functions need the thread. They work like those of watch.h. */
-enum cairn_status backup_watch_open(struct backup_watch *w);
+/* The remaining functions need the thread. They work like those of watch.h and watch_cut.h. */
+enum cairn_status backup_watch_open(struct backup_watch *w, uint32_t cut_names_max);
+void backup_watch_cut(struct backup_watch *w, struct watch_cut_options options);
+struct watch_cut_result backup_watch_cut_result(struct backup_watch *w);
 void backup_watch_close(struct backup_watch *w);
 void backup_watch_drain(struct backup_watch *w, bool pause);
 void backup_watch_pause(struct backup_watch *w, bool pause);

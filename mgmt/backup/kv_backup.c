@@ -2,7 +2,7 @@
 /*
  * kv_backup.c: `cairnctl backups export`. A scan lists the keys and linearizable reads fetch their
  * values, so the backup reflects every write acknowledged before it started. backup_txns.c takes
- * care of the keys that transactions write meanwhile. Replicated logs follow, one at a time.
+ * care of the keys that change meanwhile.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -18,8 +18,8 @@
 #include "mgmt/backup/backup_directory.h"
 #include "mgmt/backup/backup_logs.h"
 #include "mgmt/backup/backup_txns.h"
-#include "mgmt/backup/disposable_keys.h"
 #include "mgmt/backup/file/chain.h"
+#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/backup/file/output.h"
 #include "mgmt/backup/kv_backup.h"
 #include "mgmt/cli/ask.h"
@@ -33,6 +33,7 @@
 #include "replication/core/types.h"
 
 #define WINDOW	  64u
+#define WATCH_OPS 512u
 #define RATE	  (16u << 20) /* bytes per second */
 #define CREDIT_NS 2000000ull  /* burst allowance of the rate limit */
 #define MARK_SEEN 1ull	      /* flag in a key's mark: the key still exists */
@@ -42,6 +43,8 @@ struct backup {
 	struct cairn_scan *scan;
 	enum cairn_status ended; /* the status that ended the scan */
 	struct backup_log *log;	 /* whose keys are being scanned, or NULL */
+	bool scans_logs;	 /* all of them, as ordinary keys */
+	bool wants_cut, numbered;
 	struct backup_writer file;
 	struct backup_txns txns;
 	struct kv_target watch_target;
@@ -140,7 +143,8 @@ static bool backup_next_key(void *user, struct kv_record *record)
 		b->ended = kv_scan_next(b->scan, b->pipe.record_ns, &found);
 		if (b->ended != CAIRN_OK)
 			return false;
-		if (b->log ? !backup_log_wants(b->log, found) : key_is_of_log(found->key))
+		if (b->log ? !backup_log_wants(b->log, found)
+			   : key_is_of_log(found->key) != b->scans_logs)
 			continue;
 		b->progress.done++;
 		if (key_is_disposable(found->key) || is_unchanged(b, found))
@@ -386,6 +390,25 @@ static int copy_logs(struct backup *b, const char *path)
 	return rc;
 }
 
+/* Logs change fastest, and a piped restore needs the hosted databases' definitions before them. */
+static int scan_logs(struct backup *b, const char *path)
+{
+	cairn_scan_close(b->scan);
+	b->scan = log_access_scan(b->pipe.target.client, NULL, b->base != 0);
+	b->scans_logs = true;
+	int rc = kv_pipe_run(&b->pipe);
+
+	return rc ? rc : verdict(b, path);
+}
+
+static int take_cut(struct backup *b, const char *path)
+{
+	int rc = backup_txns_cut(&b->txns);
+
+	b->error = b->txns.file_error;
+	return rc || b->error || b->txns.is_cut ? rc : copy_logs(b, path);
+}
+
 static int finish(struct backup *b, const char *path, const char *since)
 {
 	struct backup_end scanned;
@@ -394,16 +417,19 @@ static int finish(struct backup *b, const char *path, const char *since)
 
 	rc = verdict(b, path);
 	if (!rc)
-		rc = copy_logs(b, path);
+		rc = b->txns.is_cut ? scan_logs(b, path) : copy_logs(b, path);
 	if (!rc && b->base)
 		rc = read_base(b, since, &cluster);
 	scanned = b->file.end;
+	if (!rc && !b->error && b->txns.is_cut)
+		rc = take_cut(b, path);
 	if (!rc && !b->error) {
 		rc = backup_txns_finish(&b->txns);
 		b->error = b->txns.file_error;
 	}
 	if (!rc && !b->error)
-		b->error = backup_finish(&b->file, kv_ttl_now_ms());
+		b->error =
+			backup_finish(&b->file, b->txns.is_cut ? b->txns.cut_ms : kv_ttl_now_ms());
 	backup_watch_stop(&b->txns.watch);
 	if (!rc && b->error)
 		rc = fail_file(path, b->error);
@@ -418,6 +444,8 @@ static int finish(struct backup *b, const char *path, const char *since)
 		output_note("%" PRIu64 " reads and %" PRIu64
 			    " corrections for keys that changed during the backup",
 			    b->txns.reread, b->file.end.corrected);
+	if (!rc && b->txns.paused_ns != 0)
+		output_note("writes were paused for %.1f ms", (double)b->txns.paused_ns / 1e6);
 	if (!rc && b->txns.overflow_bytes != 0)
 		output_note(
 			"the backup is larger than necessary, because the changed values did not "
@@ -434,7 +462,8 @@ static int begin(struct backup *b, const char *path, FILE *out)
 	struct backup_head head = { .cluster = cairn_cluster(b->pipe.target.client),
 				    .base = b->base,
 				    .begun_ms = kv_ttl_now_ms(),
-				    .after = b->after };
+				    .after = b->after,
+				    .has_open_logs = b->wants_cut };
 	static char directory[PATH_MAX];
 	int rc;
 
@@ -455,7 +484,10 @@ static int begin(struct backup *b, const char *path, FILE *out)
 		.directory = output.file ? dirname(directory) : NULL,
 		.data_bytes =
 			b->all.keys * BACKUP_RECORD_HEAD + b->all.key_bytes + b->all.value_bytes,
+		.keys = b->all.keys,
 		.patience_ns = b->pipe.record_ns,
+		.wants_cut = b->wants_cut,
+		.numbered = b->numbered,
 	};
 	rc = backup_txns_begin(&b->txns);
 	return rc ? rc : kv_pipe_run(&b->pipe);
@@ -530,6 +562,8 @@ int kv_backup(const struct ctl_call *call)
 				    .next = backup_next_key,
 				    .done = backup_done_key };
 	b.rate = RATE;
+	b.wants_cut = !args_option(call, "no-snapshot");
+	b.numbered = args_option(call, "numbered") && !call->read_only;
 	rc = args_bytes(call, "rate", (struct ctl_range) { 0, 1ull << 40 }, &b.rate);
 	if (!rc)
 		rc = args_number(call, "keep", (struct ctl_range) { 1, 10000 }, &keep);
@@ -540,7 +574,7 @@ int kv_backup(const struct ctl_call *call)
 	if (rc)
 		return rc;
 	direct_for_backup(b.pipe.target.client);
-	rc = kv_connect(call, WINDOW, &b.watch_target);
+	rc = kv_connect(call, WATCH_OPS, &b.watch_target);
 	if (!rc)
 		direct_for_backup(b.watch_target.client);
 	if (!rc && keep) {

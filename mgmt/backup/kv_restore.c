@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "mgmt/backup/backup_progress.h"
-#include "mgmt/backup/disposable_keys.h"
 #include "mgmt/backup/existing_keys.h"
+#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/backup/kv_backup.h"
 #include "mgmt/backup/restore_leases.h"
 #include "mgmt/backup/restore_leftovers.h"
@@ -40,6 +40,10 @@
 #define WINDOW	   256u
 #define NAMED_MAX  10u
 #define LISTED_MAX 1000u /* see count_data() */
+
+#define FIX_CHOOSE                                                                                \
+	"use --missing to add only what is absent, or --force to overwrite; --dry-run shows the " \
+	"effect of either"
 
 struct restore {
 	struct kv_pipe pipe;
@@ -397,9 +401,6 @@ static int count_logs(struct restore *re, uint64_t *keys)
 /* Only what is selected has to be absent. */
 static int check_selection(struct restore *re, const struct ctl_call *call)
 {
-	static const char fix[] =
-		"use --missing to add only what is absent, or --force to overwrite; --dry-run "
-		"shows the effect of either";
 	char log[HOSTED_TEXT_BYTES];
 	bool exists = false;
 	int rc = scan_existing(re, call);
@@ -408,13 +409,10 @@ static int check_selection(struct restore *re, const struct ctl_call *call)
 	re->force = args_option(call, "force") != NULL;
 	re->logs = (struct restore_logs) { &re->pipe, re->force, .verified = true };
 	re->space = (struct restore_space) { call, re->pipe.target.client, .force = re->force };
-	if (!rc && re->force && args_option(call, "missing"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0434", fix,
-				   "--missing cannot be combined with --force");
 	if (rc || re->force || args_option(call, "missing"))
 		return rc;
 	if (re->existing.keys.count != 0)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0434", fix,
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0434", FIX_CHOOSE,
 				   "the cluster already has %" PRIu64 " keys that match --prefix",
 				   re->existing.keys.count);
 	for (unsigned i = 0; i < call->option_count && !rc; i++) {
@@ -422,7 +420,7 @@ static int check_selection(struct restore *re, const struct ctl_call *call)
 			rc = restore_logs_exists(&re->pipe, hosted_log_name(call->value[i], log),
 						 &exists);
 		if (exists)
-			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0434", fix,
+			return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0434", FIX_CHOOSE,
 					   "the cluster already has the hosted database '%s'",
 					   call->value[i]);
 	}
@@ -675,6 +673,7 @@ static int run(struct restore *re, const struct ctl_call *call)
 		rc = restore_space_check(&re->space);
 	if (rc)
 		return rc;
+	re->logs.are_open = backup_chain_newest(&re->chain)->head.has_open_logs;
 	warn_of_versions(re, false);
 	if (args_option(call, "dry-run"))
 		return restore_plan_print(call, &re->chain, &re->logs, &re->lease_lists,
@@ -701,6 +700,9 @@ int kv_restore(const struct ctl_call *call)
 	static struct restore re;
 	int rc;
 
+	if (args_option(call, "force") && args_option(call, "missing"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0434", FIX_CHOOSE,
+				   "--missing cannot be combined with --force");
 	re.pipe = (struct kv_pipe) { .kind = CAIRN_CAS,
 				     .window = WINDOW,
 				     .retry_unknown = true,

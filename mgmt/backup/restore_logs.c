@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "mgmt/backup/log_end.h"
 #include "mgmt/hosted/service_names.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/log/log_access.h"
@@ -18,7 +19,8 @@
 struct restored_log {
 	char name[CLOG_NAME_BYTES];
 	bool prepared, skipped, marked, has_head, incomplete, published;
-	uint64_t stored;	      /* keys other than the head */
+	bool is_wanted;		      /* the verified backup has its head */
+	uint64_t stored, expected;    /* entries and chunks */
 	uint64_t term;		      /* of the log that it replaces */
 	struct cairn_version version; /* of the head that marks the restore */
 	struct clog_head head;
@@ -212,9 +214,13 @@ void restore_logs_note(struct restore_logs *l, const struct backup_record *r)
 	struct clog_head head;
 	struct clog_key key;
 
-	if (clog_key_parse((struct cairn_bytes) { r->key, r->key_bytes }, name, &key) &&
-	    key.kind == CLOG_KEY_HEAD && parse_head(r, &head) && !find(l, name))
-		add(l, name);
+	if (!clog_key_parse((struct cairn_bytes) { r->key, r->key_bytes }, name, &key))
+		return;
+	struct restored_log *log = find(l, name);
+
+	log = log ? log : add(l, name);
+	log->is_wanted |= key.kind == CLOG_KEY_HEAD && parse_head(r, &head);
+	log->expected += key.kind == CLOG_KEY_ENTRY || key.kind == CLOG_KEY_CHUNK;
 }
 
 static bool take_catalog(struct restore_logs *l, const struct backup_record *r)
@@ -236,10 +242,12 @@ bool restore_logs_take(struct restore_logs *l, const struct backup_record *r)
 
 	if (!clog_key_parse((struct cairn_bytes) { r->key, r->key_bytes }, name, &key))
 		return take_catalog(l, r);
+	log = find(l, name);
+	if (log && key.kind == CLOG_KEY_HEAD) /* a pipe may cancel it */
+		log->has_head = false;
 	if (r->kind != BACKUP_VALUE || key.kind == CLOG_KEY_PIN || key.kind == CLOG_KEY_OTHER)
 		return true;
-	log = find(l, name);
-	if (!log && l->verified)
+	if (l->verified && (!log || !log->is_wanted))
 		return true;
 	log = log ? log : add(l, name);
 	if (!log->prepared && !l->exit_code)
@@ -258,6 +266,7 @@ bool restore_logs_done(struct restore_logs *l, const struct kv_record *r, enum c
 	char name[CLOG_NAME_BYTES];
 	struct cairn_result result;
 	struct clog_key key;
+	uint64_t *unused;
 
 	if (!clog_key_parse(put.key, name, &key))
 		return false;
@@ -267,11 +276,49 @@ bool restore_logs_done(struct restore_logs *l, const struct kv_record *r, enum c
 
 	log->incomplete |= *ret_status != CAIRN_OK;
 	log->stored++;
+	if ((!l->keys.slots && backup_set_init(&l->keys) != 0) ||
+	    backup_set_add(
+		    &l->keys,
+		    &(struct backup_record) { .key = r->key, .key_bytes = (uint16_t)r->key_bytes },
+		    &unused) != 0)
+		output_no_memory();
 	return true;
+}
+
+struct tail {
+	const struct restore_logs *logs;
+	const char *name;
+	enum cairn_status status;
+	uint8_t value[CLOG_ENTRY_BYTES_MAX];
+};
+
+/* The cluster may still have later entries of the same writer, which must not count. */
+static struct cairn_bytes load_entry(void *context, struct clog_key key)
+{
+	struct tail *t = context;
+	const struct restore_logs *l = t->logs;
+	uint8_t text[CLOG_KEY_BYTES];
+	const struct cairn_bytes name = { text, clog_key_write(t->name, key, text) };
+	uint64_t start_ns = kv_record_now();
+	struct cairn_result result;
+
+	if (!l->keys.slots || !backup_set_find(&l->keys, name.data, name.bytes))
+		return (struct cairn_bytes) { 0 };
+	for (;;) {
+		t->status = cairn_read(l->pipe->target.client, name, t->value, sizeof(t->value),
+				       &result);
+		if ((t->status != CAIRN_BUSY && t->status != CAIRN_NOT_SERVING) ||
+		    kv_record_now() - start_ns > l->pipe->record_ns)
+			return (struct cairn_bytes) { t->value, t->status == CAIRN_OK
+									? result.value_bytes
+									: 0 };
+		nanosleep(&(struct timespec) { .tv_nsec = RETRY_NS }, NULL);
+	}
 }
 
 static int publish(const struct restore_logs *l, struct restored_log *log)
 {
+	struct tail tail = { l, log->name, .status = CAIRN_OK };
 	struct clog_head *h = &log->head;
 	enum cairn_status status;
 	struct log_access a;
@@ -285,11 +332,8 @@ static int publish(const struct restore_logs *l, struct restored_log *log)
 	}
 	h->history = random_history();
 	h->term = max_u64(h->term, log->term);
-	h->token = 0;
-	/* A backup by a release before 0.3.0 has the head as it was. */
-	if (h->phase == CLOG_OPEN)
-		h->phase = CLOG_CLAIMED;
-	status = write_head(l, log, h);
+	log_end_close(h, load_entry, &tail);
+	status = tail.status != CAIRN_OK ? tail.status : write_head(l, log, h);
 	if (status != CAIRN_OK)
 		return fail_write("log", log->name, status);
 	log->published = true;
@@ -414,10 +458,12 @@ static int define_databases(const struct restore_logs *l)
 
 /* ---- the end --------------------------------------------------------------------------------- */
 
-/* A backup holds each key of a closed head's range once, and no others. */
-static bool has_all_keys(const struct restored_log *log)
+/* A backup without open logs holds each key of a closed head's range once, and no others. */
+static bool has_all_keys(const struct restore_logs *l, const struct restored_log *log)
 {
-	return log->has_head && log->head.phase == CLOG_CLOSED &&
+	if (l->verified)
+		return log->has_head && log->stored == log->expected;
+	return !l->are_open && log->has_head && log->head.phase == CLOG_CLOSED &&
 	       log->stored == clog_range_keys(&(struct clog_range) { .head = log->head });
 }
 
@@ -427,7 +473,7 @@ int restore_logs_finish(struct restore_logs *l, bool has_ended)
 	int rc = CTL_EXIT_OK;
 
 	for (struct restored_log *log = l->logs; log < l->logs + l->count; log++) {
-		bool is_complete = !log->incomplete && (has_ended || has_all_keys(log));
+		bool is_complete = !log->incomplete && (has_ended || has_all_keys(l, log));
 		int log_rc = log->marked && is_complete ? publish(l, log) : CTL_EXIT_OK;
 
 		rc = rc ? rc : log_rc;
@@ -443,5 +489,6 @@ int restore_logs_finish(struct restore_logs *l, bool has_ended)
 
 void restore_logs_free(struct restore_logs *l)
 {
+	backup_set_free(&l->keys);
 	free(l->logs);
 }

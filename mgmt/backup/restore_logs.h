@@ -8,6 +8,7 @@
 #define CAIRN_MGMT_BACKUP_RESTORE_LOGS_H
 
 #include "mgmt/backup/file/chain.h"
+#include "mgmt/backup/file/key_set.h"
 #include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/kv/kv_pipe.h"
 
@@ -21,6 +22,8 @@ struct restore_logs {
 	size_t count, recent;
 	struct hosted_catalog catalog; /* in the backup */
 	int exit_code;		       /* of the first error, which has been printed */
+	bool are_open;		       /* backup_head.has_open_logs */
+	struct backup_set keys;	       /* of logs, that have been written */
 };
 
 /*

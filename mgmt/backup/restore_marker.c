@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <time.h>
 
-#include "mgmt/backup/disposable_keys.h"
+#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_signal.h"
 

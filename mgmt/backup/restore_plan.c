@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "dataplane/client/handle/direct.h"
-#include "mgmt/backup/disposable_keys.h"
+#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/backup/restore_select.h"
 #include "mgmt/backup/restore_source.h"
 #include "mgmt/formats/kv_text.h"

@@ -5,8 +5,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "mgmt/backup/disposable_keys.h"
 #include "mgmt/backup/file/crypt.h"
+#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/backup/restore_source.h"
 #include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/kv/kv_scan.h"

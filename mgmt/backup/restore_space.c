@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "mgmt/backup/disposable_keys.h"
+#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_scan.h"

@@ -612,29 +612,28 @@ static const struct ctl_command commands[] = {
 	{"backups status", "", "Show each node's backup schedule and the newest backup",
 	 "Exits with 1 if backups are failing or overdue, or 3 if none are scheduled.",
 	 options_backups_status, backups_show, 0, 0, CTL_LOOKS},
-	{"backups list", "[SOURCE]", "List the encrypted backups at a destination",
+	{"backups list", "[SOURCE]", "List the backups and the restorable periods",
 	 "SOURCE is REMOTE:PATH or a directory, by default that of the schedule. KEYS\n"
 	 "omits logs and keys that expire. Exits with 3 if there is no complete backup.",
 	 options_backups_status, backups_list, 0, 1, CTL_HERE},
 	{"backups verify", "[SOURCE]", "Download and decrypt a backup, and check every value",
-	 "SOURCE is a backup, or a directory or REMOTE:PATH whose newest backup is used.\n"
-	 "It needs no cluster. The default is the cluster's newest scheduled backup.",
-	 options_backups_status, backups_verify, 0, 1, CTL_HERE},
+	 "SOURCE is a backup, or a directory or REMOTE:PATH whose latest state is used.\n"
+	 "It needs no cluster. The default is the destination of the cluster's schedule.",
+	 options_backups_verify, backups_verify, 0, 1, CTL_HERE},
 	{"backups restore", "FILE...", "Restore a backup, a prefix or a hosted database",
 	 "Verifies the backup files before writing. The bases of an incremental backup are\n"
 	 "found in the same directory, or can be listed as further arguments. A directory\n"
-	 "or an rclone REMOTE:PATH selects the newest backup in it. An encrypted backup\n"
-	 "needs the backup key, as for backups schedule.\n"
+	 "or an rclone REMOTE:PATH selects its latest state. An encrypted backup needs the\n"
+	 "backup key, as for backups schedule. --until takes a time such as 14:05 (local),\n"
+	 "2027-01-31T14:05:00Z or '10 minutes ago'.\n"
 	 "If the cluster, or the selected part, has data, pass --missing or --force.\n"
 	 "Writes that clients make during the restore are kept. Keys keep their expiry\n"
 	 "times, and are skipped if those have passed by this machine's clock.",
 	 options_restore, kv_restore, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
 	{"backups export", "TO|-", "Write an unencrypted backup of the data to a file",
-	 "The backup includes every write acknowledged before it started. A key modified\n"
-	 "during the backup is saved with a value that it held at some point during the\n"
-	 "backup. The file gets its final name only when complete, and never overwrites an\n"
+	 "The backup is a snapshot of one instant near its end, for which writes pause\n"
+	 "briefly. The file gets its final name only when complete, and never overwrites an\n"
 	 "existing file. A truncated backup is invalid.\n"
-	 "Each transaction is included entirely or not at all.\n"
 	 "With --keep, each run adds an incremental backup and prints its file name. When\n"
 	 "there are twice N backups, the oldest are merged.",
 	 options_backup, kv_backup, 1, 1, CTL_LOOKS},

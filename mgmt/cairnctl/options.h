@@ -6,6 +6,8 @@
 #include "mgmt/cli/args.h"
 
 /* clang-format off */
+#define OPTION_UNTIL \
+	{"until", "TIME", "use the last backed-up state up to this time, such as 14:05", 0}
 #define OPTION_DIR {"dir", "DIR", "lab directory (default /var/tmp/cairn-lab-UID)", 'd'}
 #define OPTION_WAIT {"wait", "TIME", "time to wait for the nodes to serve (default 60s)", 'w'}
 #define OPTIONS_NODES \
@@ -52,6 +54,7 @@ static const struct ctl_option options_lab_up[] = {
 	{"gateway-port", "PORT", "UDP port of node 0 on 127.0.0.1 (default: any free port)", 0},
 	{"port-base", "PORT", "UDP port of shard 0 on the nodes (default 7400)", 0},
 	{"for-backup", "FILE", "prepare the cluster for restoring this backup", 0},
+	OPTION_UNTIL,
 	{0},
 };
 static const struct ctl_option options_lab[] = {OPTION_DIR, {0}};
@@ -161,6 +164,7 @@ static const struct ctl_option options_events[] = {
 	OPTIONS_PROVISION
 static const struct ctl_option options_create[] = {
 	{"from-backup", "SOURCE", "restore this file, directory or rclone REMOTE:PATH", 0},
+	OPTION_UNTIL,
 	{"redis", NULL, "serve Redis clients on port 6379, with a password", 0},
 	{"engine", "hermes|raft", "replication engine (default hermes)", 0},
 	{"witnesses", "N", "make the last N hosts witnesses, which store no data", 0},
@@ -182,6 +186,7 @@ static const struct ctl_option options_init[] = {
 	{"join", NULL, "format the node to join an existing cluster", 0},
 	{"witness", NULL, "make the node a witness, which votes but stores no data", 0},
 	{"for-backup", "FILE", "prepare the cluster for restoring this backup", 0},
+	OPTION_UNTIL,
 	{0},
 };
 static const struct ctl_option options_change[] = {
@@ -365,6 +370,7 @@ static const struct ctl_option options_hosted_snapshot[] = {
 };
 static const struct ctl_option options_hosted_export[] = {
 	{"backup", "FILE", "read the database from this backup instead of the cluster", 0},
+	OPTION_UNTIL,
 	OPTION_SOCKET, OPTION_DIR, {0},
 };
 static const struct ctl_option options_hosted_delete[] = {
@@ -407,6 +413,8 @@ static const struct ctl_option options_backup[] = {
 	OPTIONS_NODES,
 	{"since", "FILE", "make an incremental backup based on FILE", 0},
 	{"keep", "N", "add a backup to the directory TO and keep at least the last N", 0},
+	{"no-snapshot", NULL, "never pause single-key writes; keeps transactions whole", 0},
+	{"numbered", NULL, "for backups run: let deltas continue from this backup", 0},
 	{"rate", "SIZE", "bytes per second; 0 means unlimited (default 16MiB)", 0},
 	{"window", "N", "operations in flight, 1 to 1024 (default 64)", 0},
 	OPTION_PATIENCE,
@@ -416,6 +424,7 @@ static const struct ctl_option options_restore[] = {
 	OPTIONS_NODES,
 	{"prefix", "PREFIX", "restore only the keys with this prefix; repeatable", 0},
 	{"hosted", "NAME", "restore only this hosted database; repeatable", 0},
+	OPTION_UNTIL,
 	{"dry-run", NULL, "list what would be added, overwritten or kept", 0},
 	{"missing", NULL, "restore only keys that do not exist in the cluster", 0},
 	{"force", NULL, "overwrite existing keys; keys not in the backup are kept", 0},

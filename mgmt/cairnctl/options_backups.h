@@ -15,6 +15,7 @@ static const struct ctl_option options_backups_schedule[] = {
 	{"every", "TIME", "interval between backups, at most 24h (default 24h)", 0},
 	{"at", "HH:MM", "time in UTC from which the intervals count (default 02:00)", 0},
 	{"keep", "N", "number of backups to retain; 0 never deletes one (default 7)", 0},
+	{"continuous", "TIME", "also upload the changes this often, 1s to 1h, or off", 0},
 	{"remove-recipient", "KEY", "stop encrypting for this public key; repeatable", 0},
 	{"yes", NULL, "do not ask for confirmation", 'y'},
 	{"config", "FILE", "schedule only the local node that has this configuration", 0},
@@ -28,9 +29,13 @@ static const struct ctl_option options_backups_take[] = {
 static const struct ctl_option options_backups_status[] = {
 	OPTION_HOSTS, OPTION_SOCKET, OPTION_DIR, {0},
 };
+static const struct ctl_option options_backups_verify[] = {
+	OPTION_UNTIL, OPTION_HOSTS, OPTION_SOCKET, OPTION_DIR, {0},
+};
 static const struct ctl_option options_backups_stop[] = {OPTION_HOSTS, {0}};
 static const struct ctl_option options_backups_run[] = {
-	{"config", "FILE", "configuration of the node (default /etc/cairn/node.toml)", 0}, {0},
+	{"config", "FILE", "configuration of the node (default /etc/cairn/node.toml)", 0},
+	{"record", NULL, "run the recorder of the continuous backup instead", 0}, {0},
 };
 /* clang-format on */
 

@@ -12,9 +12,9 @@
 #include <unistd.h>
 
 #include "dataplane/port/netdev_device.h"
+#include "mgmt/cairnd/http/routes.h"
 #include "mgmt/cairnd/monitoring/last_backup.h"
 #include "mgmt/cairnd/monitoring/region.h"
-#include "mgmt/cairnd/http/routes.h"
 #include "mgmt/cairnd/monitoring/totals.h"
 #include "mgmt/common/config_keys.h"
 #include "mgmt/common/ctl_proto.h"
@@ -71,6 +71,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.unix_s = daemon_unix_ns() / 1000000000u,
 		.follow = &d->follow,
 		.backups = &d->backups,
+		.restorable_s = backups_restorable_s(&d->backups),
 		.backup_s = d->backups.schedule ? backups_newest_s(&d->backups) : d->backup_s,
 		.daemon_started_ns = d->started_ns,
 		.daemon_pid = (int)getpid(),
@@ -240,7 +241,7 @@ static void watch(struct daemon *d)
 	d->redis.node_starts = view.region && view.region->state == DATAPLANE_STARTING;
 	hosted_poll(&d->hosted, &view, &d->service.events);
 	config_follow_poll(d, view.now_ns);
-	backups_poll(&d->backups, &d->config, d->redis.node_serves, view.now_ns);
+	backups_poll(&d->backups, &d->config, d->redis.node_serves, d->supervisor.pid, view.now_ns);
 	monitor_poll(&d->monitor, &view, daemon_unix_ns());
 	verification_add_events(d, &view);
 	if (s->pid == d->seen_pid)

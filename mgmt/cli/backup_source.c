@@ -5,17 +5,33 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/backup/file/format.h"
-#include "mgmt/cli/backup_store.h"
+#include "mgmt/backup/file/moment.h"
+#include "mgmt/cli/backup_replay.h"
 #include "mgmt/cli/output.h"
 #include "mgmt/os/clock.h"
 
-static uint64_t target_cluster;
+#define FUTURE_MS 60000u /* a later --until probably has the wrong time zone */
+
+static uint64_t target_cluster, only_cluster, until_ms = UINT64_MAX;
+static bool has_until, is_broken;
+
+void backup_source_set_cluster(uint64_t cluster)
+{
+	only_cluster = cluster;
+	has_until = true;
+}
+
+bool backup_source_is_broken(void)
+{
+	return is_broken;
+}
 
 void backup_source_set_target(uint64_t cluster)
 {
@@ -51,6 +67,46 @@ bool backup_source_is_encrypted(const char *source)
 	return encrypted;
 }
 
+static const char *source_of(const struct ctl_call *call)
+{
+	static const char *const options[] = { "from-backup", "for-backup", "backup" };
+
+	for (size_t i = 0; i < sizeof(options) / sizeof(*options); i++)
+		if (args_option(call, options[i]))
+			return args_option(call, options[i]);
+	return strstr(call->command->path, "backups ") && call->argument_count == 1
+		       ? call->argument[0]
+		       : NULL;
+}
+
+int backup_source_read_until(const struct ctl_call *call)
+{
+	const char *text = args_option(call, "until"), *source = source_of(call);
+	char time[BACKUP_MOMENT_BYTES];
+
+	if (!text)
+		return CTL_EXIT_OK;
+	has_until = true;
+	if (!backup_moment_parse(text, clock_unix_ms(), &until_ms))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0680",
+				   "write it like 2027-01-31T14:05:00Z, '2027-01-31 15:05 +01:00', "
+				   "14:05 or '10 minutes ago'",
+				   "--until '%s' is not a valid time", text);
+	if (until_ms != UINT64_MAX && until_ms > clock_unix_ms() + FUTURE_MS)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0680",
+				   "add the date and the time zone, or use --until now",
+				   "--until '%s' is %s, which is in the future", text,
+				   backup_moment_text(until_ms, time));
+	if (source ? backup_source_is_encrypted(source)
+		   : strcmp(call->command->path, "backups verify") == 0)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0680",
+			   "specify the destination of cairnctl backups schedule",
+			   source ? "--until needs encrypted backups, but '%s' has none"
+				  : "--until '%s' needs one source of backups",
+			   source ? source : text);
+}
+
 /* The user may have meant a local file whose name contains a colon. */
 static int fail_store(const struct backup_store *s)
 {
@@ -62,14 +118,48 @@ static int fail_store(const struct backup_store *s)
 			   s->error);
 }
 
-static int choose(struct backup_store *s, char path[PATH_MAX])
+static int fail_too_early(const struct backup_store *s)
+{
+	char time[BACKUP_MOMENT_BYTES];
+
+	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0680",
+			   "cairnctl backups list shows the restorable periods",
+			   "'%s' has no backup as of %s or earlier", s->location,
+			   backup_moment_text(until_ms, time));
+}
+
+/* Hides the copies that --until and the choice of a cluster or file rule out. */
+static void restrict_copies(struct backup_copies *l, const struct backup_copy *named)
+{
+	const struct backup_copy *last = backup_copies_newest(l, only_cluster, until_ms / 1000);
+
+	for (size_t i = 0; i < l->count; i++) {
+		struct backup_copy *c = &l->all[i];
+
+		/* A name can be slightly later than the backup's instant. */
+		if (last && c->cluster != last->cluster && c->time_s > last->time_s)
+			c->complete = false;
+		if ((only_cluster && c->cluster != only_cluster) ||
+		    (named && c->time_s != named->time_s))
+			c->complete = false;
+	}
+}
+
+/* Returns false if another cluster has stored a backup since the first one of this cluster. */
+static bool is_only_writer(const struct backup_copies *l, const struct backup_copy *newest)
+{
+	for (size_t i = 0; i < l->count; i++)
+		if (l->all[i].complete && l->all[i].cluster != newest->cluster &&
+		    backup_copies_newest(l, newest->cluster, l->all[i].time_s))
+			return false;
+	return true;
+}
+
+static int choose_cluster(struct backup_store *s, uint64_t *ret_cluster)
 {
 	static const char fix[] =
 		"specify a file from cairnctl backups list instead of the directory";
-	char other_path[PATH_MAX];
-
-	if (!backup_store_list(s))
-		return fail_store(s);
+	char path[PATH_MAX], other_path[PATH_MAX];
 	const struct backup_copy *newest = backup_copies_newest(&s->copies, 0, UINT64_MAX);
 
 	if (!newest)
@@ -79,11 +169,12 @@ static int choose(struct backup_store *s, char path[PATH_MAX])
 	const struct backup_copy *other = backup_copies_alternative(&s->copies, newest);
 
 	backup_store_path(s, newest, path);
-	if (newest->time_s > clock_unix_ms() / 1000 + BACKUP_COPY_SKEW_S)
+	if (until_ms == UINT64_MAX && !only_cluster &&
+	    newest->time_s > clock_unix_ms() / 1000 + BACKUP_COPY_SKEW_S)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", fix,
 				   "'%s' is dated in the future, and may not be the newest backup",
 				   path);
-	if (other)
+	if (other && !(has_until && is_only_writer(&s->copies, newest)))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", fix,
 				   "the newest backup is '%s', but '%s' %s", path,
 				   backup_store_path(s, other, other_path),
@@ -98,7 +189,7 @@ static int choose(struct backup_store *s, char path[PATH_MAX])
 				   "the newest backup, '%s', is from another cluster; this "
 				   "cluster's newest is '%s'",
 				   path, backup_store_path(s, own, other_path));
-	output_note("using %s", path);
+	*ret_cluster = newest->cluster;
 	return CTL_EXIT_OK;
 }
 
@@ -114,18 +205,11 @@ static int fail_file(const char *path, int error)
 			   path, reason);
 }
 
-static int fetch(struct backup_store *s, int *ret_fd)
+static int fetch_file(struct backup_store *s, const char *path, int *ret_fd)
 {
-	char path[PATH_MAX];
-	struct stat st;
-	bool is_local = stat(s->location, &st) == 0;
+	bool is_local = access(path, F_OK) == 0;
 	int rc = CTL_EXIT_OK;
 
-	snprintf(path, sizeof(path), "%s", s->location);
-	if (is_local ? S_ISDIR(st.st_mode) : fnmatch("*.age", path, 0) != 0)
-		rc = choose(s, path);
-	if (rc)
-		return rc;
 	if (access(backup_crypt_key_path(), R_OK) < 0) /* before a long download */
 		return fail_file(path, -ENOKEY);
 	int fd = is_local ? open(path, O_RDONLY | O_CLOEXEC) : backup_crypt_temporary();
@@ -141,6 +225,92 @@ static int fetch(struct backup_store *s, int *ret_fd)
 		return rc ? rc : fail_file(path, plain);
 	*ret_fd = plain;
 	return CTL_EXIT_OK;
+}
+
+/* Only the file itself has the instant of a copy without an anchor. */
+static int fetch_base(struct backup_replay *r, const struct backup_copy **ret_copy,
+		      uint64_t *ret_ms)
+{
+	struct backup_store *s = r->store;
+	const struct backup_copy *c;
+	char path[PATH_MAX];
+
+	while ((c = backup_deltas_base(&s->deltas, &s->copies, until_ms, ret_ms)) != NULL) {
+		struct backup_end end = { 0 };
+
+		*ret_copy = c;
+		output_note("using %s", backup_store_path(s, c, path));
+		int rc = fetch_file(s, path, &r->fd);
+
+		if (rc || !backup_read_end(r->fd, &end) || (*ret_ms = end.ended_ms) <= until_ms)
+			return rc;
+		output_note("that backup ended after the time of --until");
+		close(r->fd);
+		s->copies.all[c - s->copies.all].complete = false;
+	}
+	return fail_too_early(s);
+}
+
+static int fetch_instant(struct backup_store *s, const struct backup_copy *named, int *ret_fd)
+{
+	struct backup_replay r = { s, .until_ms = until_ms };
+	const struct backup_copy *base = NULL;
+	char time[BACKUP_MOMENT_BYTES];
+	uint64_t cluster = 0, ms = 0;
+
+	if (!backup_store_list(s))
+		return fail_store(s);
+	restrict_copies(&s->copies, named);
+	int rc = choose_cluster(s, &cluster);
+
+	if (!rc)
+		rc = backup_store_list_deltas(s, cluster) ? fetch_base(&r, &base, &ms)
+							  : fail_store(s);
+	if (!rc && (r.at = backup_deltas_anchor(&s->deltas, base)) != NULL)
+		rc = backup_replay(&r);
+	if (rc)
+		return rc;
+	ms = r.at ? r.at->time_ms : ms;
+	backup_moment_text(ms, time);
+	if (!has_until && r.applied != 0 && base->keys > 2 * r.keys)
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0435",
+			"pass --until with a time before the keys were deleted, or --until now",
+			"the latest state, of %s, has %" PRIu64
+			" keys, but the last full backup has %" PRIu64,
+			time, r.keys, base->keys);
+	if (until_ms != UINT64_MAX)
+		output_note("using the state as of %s, %.1f s before the requested time", time,
+			    (double)(until_ms - ms) / 1000);
+	else
+		output_note("using the state as of %s", time);
+	is_broken = r.is_broken;
+	*ret_fd = r.fd;
+	return CTL_EXIT_OK;
+}
+
+static int fetch(struct backup_store *s, int *ret_fd)
+{
+	static char directory[PATH_MAX];
+	const char *name = s->location + strlen(s->location);
+	struct backup_copy named;
+	struct stat st;
+
+	if (stat(s->location, &st) == 0 ? S_ISDIR(st.st_mode)
+					: fnmatch("*.age", s->location, 0) != 0)
+		return fetch_instant(s, NULL, ret_fd);
+	if (!has_until)
+		return fetch_file(s, s->location, ret_fd);
+	while (name > s->location && !strchr("/:", name[-1]))
+		name--;
+	if (!backup_copy_parse(name, 0, &named))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0680",
+				   "specify the destination, or a path from cairnctl backups list",
+				   "--until cannot start from '%s'", s->location);
+	snprintf(directory, sizeof(directory), "%.*s", (int)(name - s->location), s->location);
+	s->location = directory[0] ? directory : ".";
+	only_cluster = named.cluster;
+	return fetch_instant(s, &named, ret_fd);
 }
 
 int backup_source_decrypt(const char *source, int *ret_fd)

@@ -92,19 +92,24 @@ bool backup_store_configure(struct backup_store *s, const char *text)
 	return true;
 }
 
-static void add_line(struct backup_copies *l, char *line)
+static void add_copy(struct backup_store *s, const char *name, uint64_t bytes)
 {
-	char *name;
-	uint64_t bytes = strtoull(line, &name, 10);
-	struct backup_copy c;
+	struct backup_copies *l = &s->copies;
 
-	name[strcspn(name, "\n")] = '\0';
-	if (*name != ';' || !backup_copy_parse(name + 1, bytes, &c))
-		return;
-	l->all = reallocarray(l->all, l->count + 1, sizeof(c));
+	l->all = reallocarray(l->all, l->count + 1, sizeof(*l->all));
 	if (!l->all)
 		output_no_memory();
-	l->all[l->count++] = c;
+	l->count += backup_copy_parse(name, bytes, &l->all[l->count]);
+}
+
+static void add_delta(struct backup_store *s, const char *name, uint64_t bytes)
+{
+	struct backup_deltas *l = &s->deltas;
+
+	l->all = reallocarray(l->all, l->count + 1, sizeof(*l->all));
+	if (!l->all)
+		output_no_memory();
+	l->count += backup_delta_parse(name, bytes, &l->all[l->count]);
 }
 
 /* Compares only names, because resolving the other entries could block on a dead share. */
@@ -138,7 +143,8 @@ static bool is_mount_point(const char *path)
 
 static bool check_directory(struct backup_store *s, bool exists)
 {
-	if (exists && !is_mount_point(s->location))
+	if (!s->is_scheduled || backup_store_is_remote(s->location) ||
+	    (exists && !is_mount_point(s->location)))
 		return true;
 	snprintf(s->error, sizeof(s->error), "%s",
 		 exists ? "the directory is a mount point, which exists even while nothing is "
@@ -147,48 +153,67 @@ static bool check_directory(struct backup_store *s, bool exists)
 	return false;
 }
 
-bool backup_store_list(struct backup_store *s)
+/* Returns as run() does. */
+static int list_files(struct backup_store *s, const char *directory,
+		      void (*add)(struct backup_store *s, const char *name, uint64_t bytes))
 {
 	const char *argv[] = {
-		RCLONE, "lsf", "--files-only", "--format=sp", "--", s->location, NULL
+		RCLONE, "lsf", "--files-only", "--format=sp", "--", directory, NULL
 	};
 	FILE *listing = fdopen(memfd_create("listing", MFD_CLOEXEC), "r");
-	char line[PATH_MAX];
+	char line[PATH_MAX], *name;
 
-	if (!listing)
-		return fail_errno(s);
+	if (!listing) {
+		fail_errno(s);
+		return -EIO;
+	}
 	int code = run(s, argv, PROCESS_NULL, fileno(listing));
 
-	s->copies.count = 0;
 	rewind(listing);
-	while (code == 0 && fgets(line, sizeof(line), listing))
-		add_line(&s->copies, line);
+	while (code == 0 && fgets(line, sizeof(line), listing)) {
+		uint64_t bytes = strtoull(line, &name, 10);
+
+		name[strcspn(name, "\n")] = '\0';
+		if (*name == ';')
+			add(s, name + 1, bytes);
+	}
 	fclose(listing);
-	if (code != 0 && code != EXIT_NOT_FOUND)
-		return false;
-	return !s->is_scheduled || backup_store_is_remote(s->location) ||
-	       check_directory(s, code == 0);
+	return code;
+}
+
+bool backup_store_list(struct backup_store *s)
+{
+	s->copies.count = 0;
+	int code = list_files(s, s->location, add_copy);
+
+	return (code == 0 || code == EXIT_NOT_FOUND) && check_directory(s, code == 0);
+}
+
+static const char *separator(const struct backup_store *s)
+{
+	const char *end = s->location + strlen(s->location);
+
+	return end == s->location || end[-1] == '/' ||
+			       (end[-1] == ':' && backup_store_is_remote(s->location))
+		       ? ""
+		       : "/";
 }
 
 const char *backup_store_path(const struct backup_store *s, const struct backup_copy *c,
 			      char out[PATH_MAX])
 {
-	const char *end = s->location + strlen(s->location);
-	bool separated = end == s->location || end[-1] == '/' ||
-			 (end[-1] == ':' && backup_store_is_remote(s->location));
 	char name[BACKUP_COPY_NAME_BYTES];
 
-	snprintf(out, PATH_MAX, "%s%s%s", s->location, separated ? "" : "/",
-		 backup_copy_name(c, name));
+	snprintf(out, PATH_MAX, "%s%s%s", s->location, separator(s), backup_copy_name(c, name));
 	return out;
 }
 
-bool backup_store_put(struct backup_store *s, const struct backup_copy *c, int fd)
+static bool upload(struct backup_store *s, const char *path, int fd)
 {
-	char path[PATH_MAX], size[32];
-	const char *argv[] = { RCLONE, "rcat", size, "--", backup_store_path(s, c, path), NULL };
+	char size[32];
+	const char *argv[] = { RCLONE, "rcat", size, "--", path, NULL };
 
-	snprintf(size, sizeof(size), "--size=%" PRIu64, c->bytes);
+	snprintf(size, sizeof(size), "--size=%" PRId64, (int64_t)lseek(fd, 0, SEEK_END));
 	if (lseek(fd, 0, SEEK_SET) < 0)
 		return fail_errno(s);
 	int code = run(s, argv, fd, PROCESS_NULL);
@@ -196,7 +221,14 @@ bool backup_store_put(struct backup_store *s, const struct backup_copy *c, int f
 	if (code > 0 && strstr(s->error, UNKNOWN_FLAG)) /* rclone 1.53, which has read nothing */
 		code = run(s, (const char *[]) { RCLONE, "rcat", "--", path, NULL }, fd,
 			   PROCESS_NULL);
-	if (code != 0 || !backup_store_list(s))
+	return code == 0;
+}
+
+bool backup_store_put(struct backup_store *s, const struct backup_copy *c, int fd)
+{
+	char path[PATH_MAX];
+
+	if (!upload(s, backup_store_path(s, c, path), fd) || !backup_store_list(s))
 		return false;
 	const struct backup_copy *found = backup_copies_newest(&s->copies, c->cluster, c->time_s);
 
@@ -238,6 +270,80 @@ bool backup_store_peek(struct backup_store *s, const struct backup_copy *c, uint
 	return download(s, argv, fd);
 }
 
+static const char *delta_path(const struct backup_store *s, const char *name, char out[PATH_MAX])
+{
+	snprintf(out, PATH_MAX, "%s%sdeltas-%016" PRIx64 "/%s", s->location, separator(s),
+		 s->deltas.cluster, name);
+	return out;
+}
+
+bool backup_store_list_deltas(struct backup_store *s, uint64_t cluster)
+{
+	char path[PATH_MAX];
+
+	s->deltas.cluster = cluster;
+	s->deltas.count = 0;
+	delta_path(s, "", path);
+	if (!backup_store_is_remote(path) && access(path, F_OK) < 0 && errno == ENOENT)
+		return true;
+	int code = list_files(s, path, add_delta);
+
+	backup_deltas_sort(&s->deltas);
+	return code == 0 || code == EXIT_NOT_FOUND;
+}
+
+bool backup_store_put_delta(struct backup_store *s, const struct backup_delta *d, int fd)
+{
+	char name[BACKUP_COPY_NAME_BYTES], path[PATH_MAX];
+
+	return check_directory(s, access(s->location, F_OK) == 0) &&
+	       upload(s, delta_path(s, backup_delta_name(d, name), path), fd);
+}
+
+static bool run_on_deltas(struct backup_store *s, const char *const *argv,
+			  const struct backup_delta *const *list, size_t count)
+{
+	int names = memfd_create("names", MFD_CLOEXEC);
+	char name[BACKUP_COPY_NAME_BYTES];
+	bool ok = names >= 0;
+
+	for (size_t i = 0; i < count && ok; i++)
+		ok = dprintf(names, "%s\n", backup_delta_name(list[i], name)) > 0;
+	ok = ok && lseek(names, 0, SEEK_SET) == 0 ? run(s, argv, names, PROCESS_NULL) == 0
+						  : fail_errno(s);
+	if (names >= 0)
+		close(names);
+	return ok;
+}
+
+bool backup_store_delete_deltas(struct backup_store *s, const struct backup_delta *const *list,
+				size_t count)
+{
+	char path[PATH_MAX];
+	const char *argv[] = { RCLONE, "delete", "--files-from=-", "--", delta_path(s, "", path),
+			       NULL };
+
+	return count == 0 || run_on_deltas(s, argv, list, count);
+}
+
+bool backup_store_get_deltas(struct backup_store *s, const struct backup_delta *const *list,
+			     size_t count, const char *directory)
+{
+	char path[PATH_MAX];
+	const char *argv[] = { RCLONE,
+			       "copy",
+			       "--files-from=-",
+			       "--no-traverse",
+			       "--transfers=16",
+			       "--ignore-checksum",
+			       "--",
+			       delta_path(s, "", path),
+			       directory,
+			       NULL };
+
+	return run_on_deltas(s, argv, list, count);
+}
+
 int backup_store_fail(const struct backup_store *s)
 {
 	return output_fail(
@@ -248,6 +354,8 @@ int backup_store_fail(const struct backup_store *s)
 
 void backup_store_free(struct backup_store *s)
 {
+	free(s->deltas.all);
+	s->deltas = (struct backup_deltas) { 0 };
 	free(s->copies.all);
 	s->copies = (struct backup_copies) { 0 };
 }

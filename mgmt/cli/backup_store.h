@@ -8,7 +8,7 @@
 
 #include <limits.h>
 
-#include "mgmt/backup/file/copies.h"
+#include "mgmt/backup/file/deltas.h"
 
 #define BACKUP_STORE_ERROR_BYTES 400u
 
@@ -18,6 +18,7 @@ struct backup_store {
 	bool is_scheduled;	     /* see backup_store_list */
 	const char *configuration;   /* borrowed by backup_store_configure */
 	struct backup_copies copies; /* as of the latest listing */
+	struct backup_deltas deltas; /* likewise */
 	char error[BACKUP_STORE_ERROR_BYTES];
 	bool is_unknown; /* the error is that rclone or the remote does not exist */
 };
@@ -49,6 +50,18 @@ bool backup_store_peek(struct backup_store *s, const struct backup_copy *c, uint
 /* Returns `out`, filled with the location and the copy's name. */
 const char *backup_store_path(const struct backup_store *s, const struct backup_copy *c,
 			      char out[PATH_MAX]);
+
+/* Lists one cluster's deltas and anchors, which are in a subdirectory. */
+bool backup_store_list_deltas(struct backup_store *s, uint64_t cluster);
+
+/* The next three use the subdirectory of s->deltas.cluster. An upload is not confirmed. */
+bool backup_store_put_delta(struct backup_store *s, const struct backup_delta *d, int fd);
+bool backup_store_delete_deltas(struct backup_store *s, const struct backup_delta *const *list,
+				size_t count);
+
+/* Copies the deltas into a local directory, and skips those that do not exist. */
+bool backup_store_get_deltas(struct backup_store *s, const struct backup_delta *const *list,
+			     size_t count, const char *directory);
 
 /* Prints `error`, and returns an exit code. */
 int backup_store_fail(const struct backup_store *s);

@@ -8,6 +8,7 @@
  *   recipients    the public keys for age
  *   every_s, at_s a backup is due at each Unix time that equals at_s modulo every_s
  *   requested_s   a backup is also due unless one started at this time or later
+ *   continuous_s  the interval between deltas; absent unless the backup is continuous
  *   keep, rate    as the options of `cairnctl backups schedule`
  */
 #ifndef CAIRN_MGMT_COMMON_BACKUP_SCHEDULE_H
@@ -21,7 +22,9 @@
 #define APPLIANCE_CONFIG       "/data/config/node.toml"
 #define BACKUPS_RECIPIENTS_MAX 24u
 #define BACKUP_SCHEDULE_FILE   "backups.json"
-#define BACKUP_SCHEDULE_FIELD  "backups" /* in a node's status */
+#define BACKUP_SCHEDULE_FIELD  "backups"       /* in a node's status */
+#define BACKUP_LOSS_FIELD      "backup_loss_s" /* likewise: the age of the last restorable state */
+#define BACKUP_REPORT_BYTES    1024u /* a recorder overwrites this much JSON in its output file */
 
 static inline const char *backup_schedule_path(const char *config_path, char out[PATH_MAX])
 {

@@ -231,6 +231,7 @@
 	X(SHARED_OUTDATED, 197, "check that the data and configuration directories are writable")  \
 	X(BACKUP_FAILED, 198, "correct the cause, then run: cairnctl backups take")                \
 	X(BACKUP_MISSING, 199, "run cairnctl backups status to see which node is taking it")       \
+	X(BACKUP_BEHIND, 1160, "run cairnctl backups status to see each node's recorder")          \
 	X(DATA_UNUSABLE, 201, "create the directory and give this user read and write permission") \
 	X(NOT_FORMATTED, 202,                                                                      \
 	  "run 'cairnutil format --engine E'. To join an existing cluster, use that cluster's "    \

@@ -9,7 +9,8 @@
 bool kv_guard_covers(struct cairn_bytes key)
 {
 	return hidden_prefix_bytes(key.data, (uint32_t)key.bytes) != 0 &&
-	       !hidden_match(key.data, (uint32_t)key.bytes, HIDDEN_HOSTED);
+	       !hidden_match(key.data, (uint32_t)key.bytes, HIDDEN_HOSTED) &&
+	       !hidden_match(key.data, (uint32_t)key.bytes, HIDDEN_CUTS);
 }
 
 int kv_guard(struct cairn_bytes key)

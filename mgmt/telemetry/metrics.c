@@ -119,6 +119,8 @@ const struct metric metrics[] = {
 	  "Age of the newest scheduled backup or, without a schedule, of the last one taken on "
 	  "this machine.",
 	  NULL },
+	{ NULL, "cairn_backup_loss_seconds", METRIC_GAUGE, "seconds", "", NULL,
+	  "Age of the last state that the continuous backup can restore.", NULL },
 	{ "Transactions", "cairn_txn_commits_total", METRIC_COUNTER, "", "", "Commits",
 	  "Transactions with writes that committed through this node.", NULL },
 	{ NULL, "cairn_txn_aborts_total", METRIC_COUNTER, "", "", NULL,

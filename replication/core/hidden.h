@@ -13,6 +13,7 @@
 #define HIDDEN_LEASES ".redis/{lease}/"
 #define HIDDEN_LOGS   ".redis/log/"
 #define HIDDEN_HOSTED ".redis/hosted"
+#define HIDDEN_CUTS   ".redis/restore/cuts/"
 
 /* A flag of SCAN that selects hidden keys too, for backups. Releases before 0.3.0 reject it. */
 #define WIRE_HIDDEN 0x08u
@@ -31,7 +32,8 @@ static inline uint32_t hidden_prefix_bytes(const uint8_t *key, uint32_t key_byte
 		return 0;
 	return hidden_match(key, key_bytes, HIDDEN_LEASES) +
 	       hidden_match(key, key_bytes, HIDDEN_LOGS) +
-	       hidden_match(key, key_bytes, HIDDEN_HOSTED);
+	       hidden_match(key, key_bytes, HIDDEN_HOSTED) +
+	       hidden_match(key, key_bytes, HIDDEN_CUTS);
 }
 
 #endif

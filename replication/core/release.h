@@ -54,6 +54,7 @@ enum feature {
 	FEATURE_QUOTA,	      /* recorded capacities, and overwrites in a full cluster */
 	FEATURE_PULSES,	      /* nodes relay the pulses of hosted databases */
 	FEATURE_WIDE_BATCHES, /* sequence records of more than 32 transactions */
+	FEATURE_CUTS,	      /* CHANGES_ALL, and the pause of all writes */
 	FEATURE_COUNT
 };
 
@@ -84,6 +85,7 @@ static inline bool release_supports(uint8_t release, enum feature feature)
 		[FEATURE_LOSS_EVIDENCE] = RELEASE_0_4_0,
 		[FEATURE_NEUTRAL_TXNS] = RELEASE_0_5_0,
 		[FEATURE_SHARED_CONFIG] = RELEASE_0_5_0,
+		[FEATURE_CUTS] = RELEASE_0_5_0,
 		[FEATURE_LONG_VALUES] = RELEASE_0_4_0,
 		[FEATURE_QUOTA] = RELEASE_0_4_0,
 		[FEATURE_PULSES] = RELEASE_0_4_0,

@@ -8,9 +8,9 @@
 #define CAIRN_REPLICATION_CORE_STEP_H
 
 #include "replication/core/entry.h"
-#include "replication/core/txn/lock.h"
 #include "replication/core/number.h"
 #include "replication/core/raft_types.h"
+#include "replication/core/txn/lock.h"
 #include "replication/core/view.h"
 #include "replication/core/wire/wire.h"
 
@@ -65,6 +65,8 @@ struct event {
 		struct { /* REQUEST */
 			struct client_addr from;
 			bool crowded; /* enough updates wait here: another one is BUSY */
+			bool paused;  /* with `crowded`: report that BUSY as if the key were locked
+				       */
 			/* With `crowded`: the status to return instead of BUSY, or 0. */
 			uint8_t refusal;
 			/* SCAN: what is there from its cursor on; NULL: replica_scan says no. */
@@ -82,9 +84,9 @@ struct event {
 			uint32_t walk_next;
 			uint32_t walk_end; /* FETCH: the index after the store's last entry */
 		};
-		uint64_t durable_seq;		 /* DURABLE */
-		const struct view *view;	 /* VIEW, valid during the step */
-		const struct raft_message *raft; /* RAFT, likewise */
+		uint64_t durable_seq;		      /* DURABLE */
+		const struct view *view;	      /* VIEW, valid during the step */
+		const struct raft_message *raft;      /* RAFT, likewise */
 		const struct sequence_step *sequence; /* SEQUENCE, likewise */
 		struct {
 			uint64_t lease_end_ns; /* LEASE: this node's clock; 0 gives it up */

@@ -6,8 +6,8 @@
  * before waits until that node can finish nothing any more; a raft shard hands it to its leader,
  * whose log tells whether it was done (raft_shard/request.c).
  */
-#include "replication/core/wire/changes.h"
 #include "replication/core/txn/replica_sequence.h"
+#include "replication/core/wire/changes.h"
 #include "replication/hermes/execute.h"
 #include "replication/hermes/hermes_priv.h"
 
@@ -167,6 +167,7 @@ static APART void turn_down(struct replica *r, const struct event *ev, uint32_t 
 		m.status = STATUS_NOT_SERVING;
 	if (retry) /* nothing final can be said now */
 		m.status = STATUS_WAIT;
+	m.ts.version = m.status == STATUS_BUSY && ev->paused;
 	if (ev->message->type == WIRE_TXN && m.status == PROGRAM_REDIRECTED)
 		(void)sequence_refusal(r, &m.ts);
 	fill_op(r, &refused, ev);
@@ -426,8 +427,8 @@ static void on_get(struct replica *r, const struct event *ev, struct actions *a)
 	if (reads_in_flight(r, ev))
 		read_in_flight(r, ev, a);
 	else if (!ev->entry || ev->message->ts.writer == WIRE_READ_HELD ||
-	    value_lock_bits(ev->entry->flags, entry_value(ev->entry)) != 0 ||
-	    deadlines_passed(r, ev->entry) || !read_at_once(r, ev, ENTRY_TOMBSTONE, a))
+		 value_lock_bits(ev->entry->flags, entry_value(ev->entry)) != 0 ||
+		 deadlines_passed(r, ev->entry) || !read_at_once(r, ev, ENTRY_TOMBSTONE, a))
 		queue_get(r, ev, a);
 }
 

@@ -54,6 +54,7 @@ static void refuse(struct replica *r, const struct event *ev, enum status status
 {
 	struct wire_message m = { .type = WIRE_RESULT,
 				  .status = (uint8_t)status,
+				  .ts.version = status == STATUS_BUSY && ev->paused,
 				  .id = ev->message->id };
 
 	if (status == PROGRAM_REDIRECTED)

@@ -112,3 +112,10 @@ def redis_server(folder):
     if not os.path.exists(path):
         os.symlink(shutil.which("redis-check-rdb"), path)
     return path
+
+
+def seaweedfs(build):
+    """The path of conda-forge's SeaweedFS, an S3 server. It needs micromamba."""
+    return once(build, "seaweedfs", lambda directory: run(
+        ["micromamba", "create", "-y", "-p", f"{directory}/prefix", "--override-channels", "-c",
+         "conda-forge", "seaweedfs"], directory)) + "/prefix/bin/weed"

@@ -89,7 +89,8 @@ def suspended(lab):
         writer = Writer(client)
         lab.ctl("backup", lab.path("full"), "--rate", 0, code=0)
         writer.write(KEYS // 4)
-        backup = lab.spawn("backup", lab.path("next"), "--since", lab.path("full"), "--rate",
+        backup = lab.spawn("backup", lab.path("next"), "--since", lab.path("full"),
+                           "--no-snapshot", "--rate",
                            "64KiB", stderr=subprocess.PIPE, text=True)
         until(lambda: any(pin["position"] and pin["instance"] == "backup" for pin in lab.ctl(
             "log", "info", "hosted.jobs", "-o", "json").json()["pins"]), 60, "the backup's pin")

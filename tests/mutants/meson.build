@@ -62,7 +62,7 @@ test('model_kills', python, suite: ['mutants', 'long'], timeout: 900, is_paralle
 mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
   'worker_watch', 'integrity', 'auth', 'auth_worker', 'key_sync',
   'service_overlap', 'worker_reserve', 'txn', 'lease', 'lease_load',
-  'backup_copies',
+  'backup_copies', 'backup_deltas',
   'blob_pool', 'blockdev_file', 'body', 'burst', 'client_core', 'client_retry', 'clocks', 'combine',
   'confirm', 'deadlines', 'digest', 'hermes', 'previous',
   'join', 'large', 'membership', 'membership_address',
@@ -90,6 +90,8 @@ mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
 # Patched sources that a test needs in addition to mutant_core.
 mutant_extra_sources = {
   'backup_copies': files('../../mgmt/backup/file/copies.c'),
+  'backup_deltas': files('../../mgmt/backup/file/copies.c', '../../mgmt/backup/file/deltas.c',
+    '../../mgmt/backup/file/moment.c'),
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
     '../../storage/io_thread.c', '../../storage/medium.c'),
   'local_store': files('../../mgmt/redis/server/local_store.c', '../../mgmt/common/liveness.c'),

@@ -14,9 +14,7 @@ IDENTITIES = {"identities": [{"name": USER, "actions": ["Admin", "Read", "Write"
 
 
 def start_seaweedfs(build, machine):
-    program = fetched.once(build, "seaweedfs", lambda directory: fetched.run(
-        ["micromamba", "create", "-y", "-p", f"{directory}/prefix", "--override-channels", "-c",
-         "conda-forge", "seaweedfs"], directory)) + "/prefix/bin/weed"
+    program = fetched.seaweedfs(build)
     if not os.path.exists(machine.path(program)):  # it is on another file system
         os.makedirs(os.path.dirname(machine.path(program)))
         shutil.copy(program, machine.path(program))

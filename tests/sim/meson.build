@@ -29,6 +29,7 @@ sim_rig_sources = files(
   'sim_edits.c',
   'sim_failover.c',
   'sim_fault.c',
+  'sim_cuts.c',
   'sim_feed.c',
   'sim_flood.c',
   'sim_image.c',

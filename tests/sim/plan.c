@@ -308,6 +308,7 @@ static const struct field fields[] = {
 	FIELD(txn_think_ns),
 	FIELD(lease_tick_ns),
 	FIELD(watches),
+	FIELD(cuts),
 	FIELD(flood_ops),
 	FIELD(flood_batches),
 	FIELD(logs),

@@ -151,6 +151,7 @@ struct plan {
 	bool logs;	      /* sim_logs.h */
 	uint64_t lease_tick_ns; /* of the expirers of sim_lease.h; 0: there are no leases */
 	bool watches;	      /* sim_feed.h */
+	bool cuts;	      /* sim_cuts.h; only without `watches` */
 	bool sequenced;	      /* most coordinators use the sequencer */
 	bool no_transactions; /* sim_txn.h runs only its single-key operations */
 	uint64_t scan_ns;     /* between two scans of client 0; 0: it does none */

@@ -285,6 +285,12 @@ static void run_watches(struct plan *p, struct rng *r)
 	add_txn_keys(p, r);
 }
 
+static void take_cuts(struct plan *p, struct rng *r)
+{
+	p->cuts = true;
+	add_txn_keys(p, r);
+}
+
 static void run_logs(struct plan *p, struct rng *r)
 {
 	(void)r;
@@ -620,6 +626,8 @@ const struct plan_switch plan_switches[] = {
 	{ "sequencer", 45, SWITCH_LOAD, use_sequencer, BY(sequenced),
 	  "transactions that prefer the sequencer to locks" },
 	{ "watch", 20, SWITCH_LOAD, run_watches, BY(watch_events), "watches" },
+	{ "cuts", 20, SWITCH_LOAD, take_cuts, BY(cuts),
+	  "backup cuts and their pauses, unless watches run" },
 	{ "log", 15, SWITCH_LOAD, run_logs, BY(log_records),
 	  "a replicated log with competing writers" },
 	{ "lease", 15, SWITCH_LOAD | SWITCH_SERVICE, run_leases, BY(lock_holders),

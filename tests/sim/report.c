@@ -66,6 +66,7 @@ static void print_counters(const struct sim_totals *t)
 	print_count("leases_expired", t->leases_expired);
 	print_count("watch_events", t->watch_events);
 	print_count("watch_snapshots", t->watch_snapshots);
+	print_count("cuts", t->cuts);
 	putchar('\n');
 }
 

@@ -26,12 +26,12 @@
 #include "tests/sim/sim_edits.h"
 #include "tests/sim/sim_failover.h"
 #include "tests/sim/sim_fault.h"
+#include "tests/sim/sim_flood.h"
 #include "tests/sim/sim_image.h"
 #include "tests/sim/sim_lap.h"
 #include "tests/sim/sim_large.h"
-#include "tests/sim/sim_logs.h"
-#include "tests/sim/sim_flood.h"
 #include "tests/sim/sim_lease.h"
+#include "tests/sim/sim_logs.h"
 #include "tests/sim/sim_loss.h"
 #include "tests/sim/sim_move.h"
 #include "tests/sim/sim_net.h"
@@ -66,9 +66,9 @@ struct sim_worker {
 	void *mem;
 	uint64_t mem_bytes;
 	uint64_t due_ns, polled_ns;
-	uint32_t verified_segment; /* the open segment at the last sim_retention_check */
-	uint32_t sampled;	   /* entries that sim_stores_sample has checked */
-	uint32_t polls_with_space; /* sim_quota.c: consecutive polls below the quota */
+	uint32_t verified_segment;    /* the open segment at the last sim_retention_check */
+	uint32_t sampled;	      /* entries that sim_stores_sample has checked */
+	uint32_t polls_with_space;    /* sim_quota.c: consecutive polls below the quota */
 	uint64_t short_ns, census_ns; /* sim_space.c: start of a shortage, and its last check */
 };
 
@@ -353,7 +353,7 @@ static inline bool sim_is_aside(const struct sim *s, const uint8_t *key, uint32_
 {
 	return sim_ballast_is(s, key, key_bytes) || sim_edits_is(s, key, key_bytes) ||
 	       lock_is_record(key, key_bytes) || sim_logs_is(key, key_bytes) ||
-	       sim_lease_is_key(key, key_bytes) ||
+	       sim_lease_is_key(key, key_bytes) || hidden_match(key, key_bytes, HIDDEN_CUTS) ||
 	       (key_bytes != 0 && (key[0] == SIM_CANARY_PREFIX || key[0] == TXN_LOAD_PREFIX ||
 				   key[0] == SIM_FLOOD_PREFIX));
 }

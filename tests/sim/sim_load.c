@@ -61,7 +61,7 @@ static void start_client(struct sim *s, uint32_t index)
 			   (s->plan.txn_think_ns ? SIM_TXN_OPS : 0) +
 			   (s->plan.logs ? SIM_LOGS_OPS : 0) + 2 * sim_flood_ops(s, index) +
 			   (s->plan.lease_tick_ns ? SIM_LEASE_OPS : 0) +
-			   (s->plan.watches ? 2 * SIM_FEED_SLOTS : 0) +
+			   (s->plan.watches || s->plan.cuts ? 2 * SIM_FEED_SLOTS : 0) +
 			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 3: scan and checks */
 		.server_count = s->plan.nodes,
 		.shard_count = s->plan.shards,
@@ -573,8 +573,7 @@ static void on_completion(struct sim *s, const struct client_completion *done)
 	sim_trace_detail(s, "c%u op %u ends %s at %llu.%u", more->client, (uint32_t)done->tag,
 			 status_name(done->status), (unsigned long long)o->version, o->writer);
 	c->slot_ns[more->slot] =
-		s->follow ? scripted_ns(s, more->client, more->slot)
-			  : next_start_ns(s);
+		s->follow ? scripted_ns(s, more->client, more->slot) : next_start_ns(s);
 	if (!s->follow && s->op_count >= s->plan.ops)
 		c->slot_ns[more->slot] = SIM_NEVER;
 	if (s->phase == PHASE_FAULTS)

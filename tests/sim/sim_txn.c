@@ -9,6 +9,7 @@
 #include "replication/core/slot.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
+#include "tests/sim/sim_cuts.h"
 #include "tests/sim/sim_space.h"
 
 #define US	1000ull
@@ -24,6 +25,7 @@ struct sim_txn {
 	struct txn_client *client[SIM_CLIENTS_MAX];
 	struct txn_load load;
 	struct sim_feed feed;
+	struct sim_cuts cuts;
 };
 
 struct sim_txn *sim_txn_create(void)
@@ -38,6 +40,7 @@ void sim_txn_stop(struct sim_txn *t)
 {
 	t->sim = NULL;
 	sim_feed_stop(&t->feed);
+	sim_cuts_stop(&t->cuts);
 	for (uint32_t i = 0; i < SIM_CLIENTS_MAX; i++) {
 		txn_client_destroy(t->client[i]);
 		t->client[i] = NULL;
@@ -118,6 +121,8 @@ void sim_txn_reset(struct sim *s)
 	txn_load_init(&t->load, &options, s->seed, &s->now_ns);
 	if (s->plan.watches)
 		sim_feed_start(s, &t->feed, &t->load);
+	else if (s->plan.cuts)
+		sim_cuts_start(s, &t->cuts, &t->load);
 	memset(t->due_ns, 0, sizeof(t->due_ns));
 	for (uint32_t i = 0; i < s->plan.clients; i++) {
 		struct txn_client_config config = { .core = s->client[i].core,
@@ -171,7 +176,8 @@ uint64_t sim_txn_turn(struct sim *s, uint32_t client)
 	txn_client_poll(t->client[client], s->now_ns);
 	txn_client_check(t->client[client]);
 	if (client == 0)
-		due_ns = min_u64(due_ns, sim_feed_turn(s, &t->feed));
+		due_ns = min_u64(due_ns, s->plan.watches ? sim_feed_turn(s, &t->feed)
+							 : sim_cuts_turn(s, &t->cuts));
 	for (uint32_t i = client; i < TXN_LOAD_SLOTS; i += s->plan.clients)
 		due_ns = min_u64(due_ns, t->due_ns[i]);
 	return due_ns;
@@ -238,7 +244,7 @@ bool sim_txn_resolved(struct sim *s)
 {
 	if (!s->txn->sim)
 		return true;
-	if (s->now_ns < s->txn->look_ns)
+	if (s->now_ns < s->txn->look_ns || !sim_cuts_are_idle(&s->txn->cuts))
 		return false;
 	if (find_locked_store(s)) {
 		s->txn->look_ns = s->now_ns + LOOK_NS;
@@ -300,6 +306,7 @@ void sim_txn_count(const struct sim *s, struct sim_totals *totals)
 		return;
 	totals->watch_events += s->txn->feed.events;
 	totals->watch_snapshots += s->txn->feed.snapshots;
+	totals->cuts += s->txn->cuts.count;
 	totals->txn_commits += s->txn->load.commits;
 	totals->sequenced += s->txn->load.verdicts;
 	totals->txn_snapshots += s->txn->load.snapshots;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/client/core/owners.h"
+#include "replication/core/hidden_data.h"
 #include "replication/core/wire/changes.h"
 #include "replication/core/wire/range.h"
-#include "replication/core/hidden_data.h"
 
 #define RETRY_BACKOFF_MAX 2u
 
@@ -640,6 +640,8 @@ static bool is_known(const struct client_core *c, const struct server_session *s
 {
 	if (op->many && op->type == WIRE_SCAN)
 		return release_supports(ss->release, FEATURE_RANGES);
+	if (op->poll && (op->flags & CHANGES_ALL))
+		return release_supports(ss->release, FEATURE_CUTS);
 	if (op->many || op->poll)
 		return release_supports(ss->release, op->many ? FEATURE_GET_MANY : FEATURE_WATCHES);
 	if (op->type == WIRE_TXN)

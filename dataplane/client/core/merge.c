@@ -154,7 +154,8 @@ static bool may_merge(const struct client_core *c, const struct op *op,
 	const struct merges *all = c->merges;
 	const struct merge_server *known = &all->server[ss->server];
 
-	if (op->type != WIRE_GET || op->state == OP_PAUSED || op->txn || op->watch || op->many ||
+	if (op->type != WIRE_GET || op->state == OP_PAUSED || op->txn ||
+	    (op->watch && !c->locked_reads.for_backup) || op->many ||
 	    op->owner != CLIENT_OWNER_NONE)
 		return false;
 	if (ss->state != SESSION_OPEN || !release_supports(ss->release, FEATURE_MERGED_READS) ||

@@ -82,8 +82,10 @@ typedef void direct_lock_visit(void *context, struct cairn_bytes name,
 enum cairn_status direct_lock_list(struct cairn *c, struct cairn_bytes prefix,
 				   direct_lock_visit *visit, void *context);
 
-/* Open a lock watch, and reach its functions in watch.h. Its events are struct watch_event. */
-enum cairn_status direct_watch_locks(struct cairn *c, struct cairn_watcher **ret);
+/* Open a cut watch, or a lock watch if names_max is 0. Its events are struct watch_event. */
+enum cairn_status direct_watch_cuts(struct cairn *c, uint32_t names_max,
+				    bool (*ignores)(struct cairn_bytes key),
+				    struct cairn_watcher **ret);
 struct watch *direct_watch(struct cairn_watcher *watcher);
 
 /* Sends submitted operations without reading the socket. */

@@ -68,9 +68,15 @@ enum cairn_status cairn_watch(struct cairn *c, const struct cairn_watch_options 
 	return open_watch(c, &config, ret);
 }
 
-enum cairn_status direct_watch_locks(struct cairn *c, struct cairn_watcher **ret)
+enum cairn_status direct_watch_cuts(struct cairn *c, uint32_t names_max,
+				    bool (*ignores)(struct cairn_bytes key),
+				    struct cairn_watcher **ret)
 {
-	return open_watch(c, &(struct watch_config) { .kind = CHANGES_LOCKS }, ret);
+	struct watch_config config = { .kind = CHANGES_LOCKS,
+				       .cut_names_max = names_max,
+				       .cut_ignores = ignores };
+
+	return open_watch(c, &config, ret);
 }
 
 struct watch *direct_watch(struct cairn_watcher *watcher)

@@ -23,8 +23,7 @@ const char *backup_copy_name(const struct backup_copy *c, char out[BACKUP_COPY_N
 	return out;
 }
 
-/* Reads a number, and moves *at past it and the next hyphen. */
-static uint64_t next_number(const char **at, int base)
+uint64_t backup_name_number(const char **at, int base)
 {
 	uint64_t number = strtoull(*at, NULL, base);
 
@@ -43,9 +42,9 @@ bool backup_copy_parse(const char *name, uint64_t file_bytes, struct backup_copy
 	if (!at || tm.tm_year < 70)
 		return false;
 	c.time_s = (uint64_t)timegm(&tm);
-	c.cluster = next_number(&at, 16);
-	c.keys = next_number(&at, 10);
-	c.bytes = next_number(&at, 10);
+	c.cluster = backup_name_number(&at, 16);
+	c.keys = backup_name_number(&at, 10);
+	c.bytes = backup_name_number(&at, 10);
 	c.complete = c.bytes == file_bytes;
 	if (strcmp(name, backup_copy_name(&c, canonical)) != 0)
 		return false;

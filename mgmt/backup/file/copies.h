@@ -33,6 +33,9 @@ const char *backup_copy_name(const struct backup_copy *c, char out[BACKUP_COPY_N
 /* Returns false unless backup_copy_name() could have produced the name. */
 bool backup_copy_parse(const char *name, uint64_t file_bytes, struct backup_copy *ret_copy);
 
+/* Reads a number in a name, and moves *at past it and the next hyphen. */
+uint64_t backup_name_number(const char **at, int base);
+
 /* Counts the complete copies of one cluster. */
 uint64_t backup_copies_count(const struct backup_copies *l, uint64_t cluster);
 

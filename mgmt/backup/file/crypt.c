@@ -77,12 +77,17 @@ int backup_crypt_open_key(void)
 	return fd == -1 ? -ENOMEM : fd;
 }
 
+const char *backup_crypt_directory(void)
+{
+	return variable("TMPDIR", "/var/tmp");
+}
+
 int backup_crypt_temporary(void)
 {
 	char path[PATH_MAX];
 	int fd;
 
-	snprintf(path, sizeof(path), "%s/cairn-backup-XXXXXX", variable("TMPDIR", "/var/tmp"));
+	snprintf(path, sizeof(path), "%s/cairn-backup-XXXXXX", backup_crypt_directory());
 	fd = mkostemp(path, O_CLOEXEC);
 	if (fd < 0)
 		return -errno;

@@ -20,7 +20,10 @@ const char *backup_crypt_key_path(void);
  */
 int backup_crypt_open_key(void);
 
-/* Creates a file without a name in TMPDIR or /var/tmp. */
+/* Returns TMPDIR, or /var/tmp. */
+const char *backup_crypt_directory(void);
+
+/* Creates a file without a name in that directory. */
 int backup_crypt_temporary(void);
 
 /*

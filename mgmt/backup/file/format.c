@@ -12,6 +12,7 @@
 #include "replication/core/types.h"
 
 #define HEAD_MAGIC   0x4b41424e52494143ull /* BACKUP_MAGIC */
+#define DELTA_MAGIC  0x544c444e52494143ull /* CAIRNDLT */
 #define CHUNK_MAGIC  0x4b4e4843u	   /* CHNK */
 #define KEY_BYTES    512u
 #define KIND_RECORDS 1u
@@ -45,13 +46,14 @@ int backup_begin(struct backup_writer *w, FILE *out, const struct backup_head *h
 	w->chunk = malloc(BACKUP_CHUNK_HEAD + BACKUP_CHUNK_MAX);
 	if (!w->chunk)
 		return -ENOMEM;
-	store_u64(bytes, HEAD_MAGIC);
+	store_u64(bytes, head->is_delta ? DELTA_MAGIC : HEAD_MAGIC);
 	store_u32(bytes + 8, BACKUP_FORMAT);
 	store_u64(bytes + 16, head->cluster);
 	store_u64(bytes + 24, head->id);
 	store_u64(bytes + 32, head->base);
 	store_u64(bytes + 40, head->begun_ms);
 	store_u64(bytes + 48, head->after);
+	store_u64(bytes + 56, head->has_open_logs);
 	w->crc = crc32c(bytes + 16, BACKUP_HEAD_BYTES - 16);
 	store_u32(bytes + 12, w->crc);
 	return write_all(w, bytes, sizeof(bytes));
@@ -162,8 +164,10 @@ int backup_open(struct backup_reader *r, int fd)
 		return rc;
 	if (rc == 1 && memcmp(in, BACKUP_AGE_MAGIC, strlen(BACKUP_AGE_MAGIC)) == 0)
 		return -EMEDIUMTYPE;
-	if (rc == 0 || load_u64(in) != HEAD_MAGIC)
+	if (rc == 0 || (load_u64(in) != HEAD_MAGIC && load_u64(in) != DELTA_MAGIC))
 		return -EBADMSG;
+	if ((load_u64(in) == DELTA_MAGIC) != r->wants_delta)
+		return -ENOMSG;
 	if (load_u32(in + 8) > BACKUP_FORMAT)
 		return -EPROTONOSUPPORT;
 	r->crc = crc32c(in + 16, BACKUP_HEAD_BYTES - 16);
@@ -175,7 +179,8 @@ int backup_open(struct backup_reader *r, int fd)
 	r->offset = BACKUP_HEAD_BYTES;
 	r->bytes = r->at = r->have = 0;
 	r->head = (struct backup_head) { load_u64(in + 16), load_u64(in + 24), load_u64(in + 32),
-					 load_u64(in + 40), load_u64(in + 48) };
+					 load_u64(in + 40), load_u64(in + 48), in[56] & 1,
+					 r->wants_delta };
 	return 0;
 }
 
@@ -285,6 +290,8 @@ static const char *describe(int rc)
 		return "its versions exceed the supported range";
 	case EBADMSG:
 		return "not a Cairn backup";
+	case ENOMSG:
+		return "a delta is no backup by itself; specify its destination and --until";
 	case EMEDIUMTYPE:
 		return "an encrypted backup cannot come from a pipe or serve as a base";
 	case ENOKEY:

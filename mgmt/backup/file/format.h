@@ -6,7 +6,11 @@
  * File header (96 bytes):
  *    0  u64 magic "CAIRNBAK"   8  u32 format (1)   12  u32 CRC32C of bytes 16..95
  *   16  u64 cluster ID   24  u64 random backup ID   32  u64 ID of the base; 0 for a full backup
- *   40  u64 start time, Unix ms   48  u64 ID of the preceding backup; 0 if unknown   56  zeros
+ *   40  u64 start time, Unix ms   48  u64 ID of the preceding backup; 0 if unknown
+ *   56  u64 flags: 1 if logs are stored as they were, with open heads   64  zeros
+ *
+ * A delta (deltas.h) has the magic "CAIRNDLT", its span at offsets 32 and 48, and its instant
+ * at 40.
  *
  * Chunks follow, each with a header (24 bytes):
  *    0  u32 magic "CHNK"   4  u32 kind: 1 records, 2 trailer   8  u32 payload length
@@ -47,6 +51,7 @@ enum backup_kind {
 
 struct backup_head {
 	uint64_t cluster, id, base, begun_ms, after;
+	bool has_open_logs, is_delta;
 };
 
 struct backup_record {
@@ -64,7 +69,7 @@ struct backup_end {
 	uint64_t values, unchanged, deleted; /* record counts */
 	uint64_t key_bytes, value_bytes;     /* totals of the BACKUP_VALUE records */
 	uint64_t version_max;		     /* the highest version in any record */
-	uint64_t ended_ms;
+	uint64_t ended_ms;		     /* of a snapshot, its instant */
 	uint64_t corrected; /* DELETED records that start a correction; counted by the caller */
 };
 
@@ -103,6 +108,7 @@ struct backup_reader {
 	uint32_t crc;
 	uint32_t bytes, at; /* size of the current chunk, and position in it */
 	uint32_t have;	    /* bytes of the next chunk read so far, including its header */
+	bool wants_delta;   /* set by the caller; the other kind of file fails with -ENOMSG */
 	bool nonblocking;   /* set by the caller */
 	uint64_t offset;    /* file offset of the current chunk */
 	struct backup_head head;

@@ -7,10 +7,12 @@
 #ifndef CAIRN_MGMT_CAIRNCTL_BACKUPS_BACKUPS_PRIV_H
 #define CAIRN_MGMT_CAIRNCTL_BACKUPS_BACKUPS_PRIV_H
 
+#include "mgmt/backup/file/merge.h"
 #include "mgmt/cairnctl/backups/backups.h"
 #include "mgmt/cairnctl/provision/fleet.h"
 #include "mgmt/cli/backup_store.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/common/config.h"
 
 void backups_set_number(json_t *schedule, const char *name, uint64_t value);
 const char *backups_interval_text(uint64_t seconds);
@@ -47,16 +49,29 @@ void backups_warn_of_key(const json_t *recipients);
 /*
  * Takes a full backup on the host (NULL: here), adds the description of the cluster and encrypts
  * the result into a temporary file. `copy` has its time and cluster set, and receives its totals.
+ * If `anchor` has a history, it receives the instant and, if possible, the number of the cut.
  */
 int backups_seal(const char *host, const json_t *schedule, const json_t *description,
-		 struct backup_copy *copy, int *ret_fd);
+		 struct backup_copy *copy, struct backup_delta *anchor, int *ret_fd);
+
+/* Likewise encrypts finished changes as a delta. `description` may be NULL. */
+int backups_seal_delta(const json_t *schedule, const json_t *description,
+		       const struct backup_head *head, struct backup_merge *changes, int *ret_fd);
+
+/* Describes the node with this configuration file, and directs later commands to it. */
+int backups_describe_node(const char *config, const json_t **ret_description,
+			  const struct config **ret_node);
+
+/* Runs the node's recorder until it fails or is killed. */
+int backups_record(const struct ctl_call *call, const char *config);
 
 /*
  * Takes one backup from this machine, prints its path and applies "keep". It reads the node that
  * has the configuration file `config` or, if that is NULL, the host. Without "recipients", it uses
  * this machine's backup key.
  */
-int backups_run_once(json_t *schedule, const char *config, struct fleet_host *host);
+int backups_run_once(const struct ctl_call *call, json_t *schedule, const char *config,
+		     struct fleet_host *host);
 
 /*
  * Checks that the node with this configuration file has this schedule and has missed no change.

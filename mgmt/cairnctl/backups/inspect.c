@@ -1,16 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `backups list` and `backups verify`, which read a destination from this machine. */
+#include <dirent.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "mgmt/backup/disposable_keys.h"
+#include "mgmt/backup/file/disposable_keys.h"
+#include "mgmt/backup/file/moment.h"
 #include "mgmt/backup/restore_source.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/backup_source.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/hosted/hosted_catalog.h"
 #include "mgmt/kv/log/log_access.h"
@@ -79,6 +84,8 @@ static int list(const struct ctl_call *call, struct backup_store *s, uint64_t *r
 	s->location = call->argument[0];
 	int rc = call->argument_count > 0 ? CTL_EXIT_OK : find_destination(call, s, ret_cluster);
 
+	if (!rc && access(s->location, R_OK) == 0 && !backup_source_is_encrypted(s->location))
+		return CTL_EXIT_OK; /* a directory of exports needs no rclone */
 	return rc || backup_store_list(s) ? rc : backup_store_fail(s);
 }
 
@@ -86,7 +93,7 @@ static int fail_empty(const struct backup_store *s, uint64_t cluster)
 {
 	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0433",
 			   "check the destination in cairnctl backups status",
-			   "'%s' contains no complete encrypted backup%s", s->location,
+			   "'%s' contains no complete backup%s", s->location,
 			   cluster ? " of this cluster" : "");
 }
 
@@ -99,45 +106,153 @@ static int by_time(const void *left, const void *right)
 	return (a->time_s > b->time_s) - (a->time_s < b->time_s);
 }
 
-static json_t *make_row(const struct ctl_call *call, const struct backup_store *s,
-			const struct backup_copy *c)
+static json_t *make_row(const struct backup_copy *c, const char *path, bool is_encrypted)
+{
+	return json_pack("{s:s, s:s, s:I, s:I, s:b, s:b, s:o?}", "time", time_text(c->time_s),
+			 "cluster", pool_text("%016" PRIx64, c->cluster), "keys",
+			 (json_int_t)c->keys, "bytes", (json_int_t)c->bytes, "complete",
+			 c->complete, "encrypted", is_encrypted, "path", json_string(path));
+}
+
+static bool read_export(const char *path, struct backup_copy *ret_copy)
+{
+	struct backup_reader r = { 0 };
+	struct stat st;
+	int fd =
+		stat(path, &st) == 0 && S_ISREG(st.st_mode) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+	bool is_export = fd >= 0 && backup_open(&r, fd) == 0;
+
+	if (is_export) {
+		bool complete = backup_read_end(fd, &r.end);
+		uint64_t keys = r.end.values + r.end.unchanged;
+
+		*ret_copy = (struct backup_copy) { r.head.begun_ms / 1000, r.head.cluster,
+						   keys - min_u64(keys, r.end.corrected),
+						   (uint64_t)st.st_size, complete };
+	}
+	backup_reader_free(&r);
+	if (fd >= 0)
+		close(fd);
+	return is_export;
+}
+
+/* Inserts the unencrypted backups of a local directory. Returns whether one is complete. */
+static bool add_exports(const char *directory, json_t *rows)
+{
+	DIR *dir = opendir(directory);
+	bool has_complete = false;
+	struct backup_copy c;
+
+	if (!dir)
+		return false;
+	for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+		const char *path = pool_text("%s/%s", directory, e->d_name);
+		size_t at = json_array_size(rows);
+
+		if (!read_export(path, &c))
+			continue;
+		const char *time = time_text(c.time_s);
+
+		while (at > 0 &&
+		       strcmp(ask_text(json_array_get(rows, at - 1), "time", ""), time) > 0)
+			at--;
+		json_array_insert_new(rows, at, make_row(&c, path, false));
+		has_complete |= c.complete;
+	}
+	closedir(dir);
+	return has_complete;
+}
+
+/* A full backup within a period, or just after its last delta, extends that period. */
+static void add_periods(const struct backup_store *s, json_t *periods)
+{
+	const struct backup_delta *end = NULL;
+	char time[BACKUP_MOMENT_BYTES];
+	json_t *period = NULL;
+
+	for (size_t i = 0; i < s->copies.count; i++) {
+		const struct backup_delta *anchor =
+			backup_deltas_anchor(&s->deltas, &s->copies.all[i]);
+
+		if (!anchor)
+			continue;
+		if (!end || end->history != anchor->history ||
+		    (end->to < anchor->to && backup_deltas_stranded(&s->deltas, end))) {
+			period = json_pack("{s:s, s:s}", "cluster",
+					   pool_text("%016" PRIx64, s->deltas.cluster), "from",
+					   backup_moment_text(anchor->time_ms, time));
+			json_array_append_new(periods, period);
+		}
+		end = backup_deltas_end(&s->deltas, anchor, UINT64_MAX);
+		json_object_set_new(period, "to",
+				    json_string(backup_moment_text(end->time_ms, time)));
+		json_object_set_new(period, "broken",
+				    json_boolean(backup_deltas_stranded(&s->deltas, end)));
+	}
+}
+
+static int add_copies(struct backup_store *s, json_t *rows, json_t *periods)
 {
 	char path[PATH_MAX];
 
-	backup_store_path(s, c, path);
-	if (call->format == CTL_JSON)
-		return json_pack("{s:s, s:s, s:I, s:I, s:b, s:o?}", "time", time_text(c->time_s),
-				 "cluster", pool_text("%016" PRIx64, c->cluster), "keys",
-				 (json_int_t)c->keys, "bytes", (json_int_t)c->bytes, "complete",
-				 c->complete, "path", json_string(path));
-	return json_pack("{s:s, s:I, s:b, s:o?}", "TIME", time_text(c->time_s), "KEYS",
-			 (json_int_t)c->keys, "COMPLETE", c->complete, "PATH", json_string(path));
-}
-
-static int print_list(const struct ctl_call *call, struct backup_store *s)
-{
-	static const char *const columns[] = { "TIME", "KEYS", "COMPLETE", "PATH", NULL };
-	json_t *rows = pool_keep(json_array());
-
 	if (s->copies.count != 0)
 		qsort(s->copies.all, s->copies.count, sizeof(*s->copies.all), by_time);
-	for (size_t i = 0; i < s->copies.count; i++)
-		json_array_append_new(rows, make_row(call, s, &s->copies.all[i]));
+	for (size_t i = 0; i < s->copies.count; i++) {
+		const struct backup_copy *c = &s->copies.all[i];
+
+		json_array_append_new(rows, make_row(c, backup_store_path(s, c, path), true));
+		if (c != backup_copies_newest(&s->copies, c->cluster, UINT64_MAX))
+			continue;
+		if (!backup_store_list_deltas(s, c->cluster))
+			return backup_store_fail(s);
+		add_periods(s, periods);
+	}
+	return CTL_EXIT_OK;
+}
+
+static int print_list(const struct ctl_call *call, json_t *rows, json_t *periods)
+{
+	static const char *const columns[] = { "TIME", "KEYS", "COMPLETE", "PATH", NULL };
+	static const char *const fields[] = { "time", "keys", "complete", "path" };
+	json_t *row;
+	size_t i;
+
 	if (call->format == CTL_JSON)
-		return output_json("cairn.backup-list/1", json_pack("{s:O}", "backups", rows));
+		return output_json("cairn.backup-list/1",
+				   json_pack("{s:O, s:O}", "backups", rows, "periods", periods));
+	json_array_foreach(rows, i, row)
+	{
+		for (size_t k = 0; k < ARRAY_LEN(fields); k++)
+			json_object_set(row, columns[k], json_object_get(row, fields[k]));
+	}
 	output_rows(call->format, call->no_header, columns, rows);
-	return output_flush();
+	int rc = output_flush();
+
+	json_array_foreach(periods, i, row)
+	{
+		output_note("restorable from %s to %s (cluster %s)%s", ask_text(row, "from", ""),
+			    ask_text(row, "to", ""), ask_text(row, "cluster", ""),
+			    json_is_true(json_object_get(row, "broken"))
+				    ? "; the next delta is missing or incomplete"
+				    : "");
+	}
+	return rc;
 }
 
 int backups_list(const struct ctl_call *call)
 {
+	json_t *rows = pool_keep(json_array()), *periods = pool_keep(json_array());
 	struct backup_store s = { 0 };
 	uint64_t cluster = 0;
 	int rc = list(call, &s, &cluster);
 
 	if (!rc)
-		rc = print_list(call, &s);
-	if (!rc && !backup_copies_newest(&s.copies, cluster, UINT64_MAX))
+		rc = add_copies(&s, rows, periods);
+	bool has_export = !rc && add_exports(s.location, rows) && cluster == 0;
+
+	if (!rc)
+		rc = print_list(call, rows, periods);
+	if (!rc && !has_export && !backup_copies_newest(&s.copies, cluster, UINT64_MAX))
 		rc = fail_empty(&s, cluster);
 	backup_store_free(&s);
 	return rc;
@@ -155,8 +270,10 @@ static int find_newest(const struct ctl_call *call, char path[PATH_MAX])
 
 	if (!rc && !newest)
 		rc = fail_empty(&s, cluster);
-	if (!rc)
-		output_note("using %s", backup_store_path(&s, newest, path));
+	if (!rc) {
+		snprintf(path, PATH_MAX, "%s", s.location);
+		backup_source_set_cluster(cluster);
+	}
 	backup_store_free(&s);
 	return rc;
 }
@@ -218,6 +335,9 @@ int backups_verify(const struct ctl_call *call)
 
 	if (!rc)
 		rc = restore_source_open(&c, &source, 1, true);
+	if (!rc && backup_source_is_broken())
+		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0681", "run cairnctl backups take",
+				 "the chain of deltas is broken");
 	if (!rc) {
 		rc = backup_chain_check(&c);
 		rc = rc ? restore_source_fail(&c, rc)

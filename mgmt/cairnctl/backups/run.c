@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mgmt/cairnctl/backups/backups_priv.h"
+#include "mgmt/cairnctl/backups/continuity.h"
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
@@ -20,11 +20,14 @@
 #define LOCK_NAME ".redis/backups"
 
 struct run {
+	const struct ctl_call *call;
 	const json_t *schedule, *description;
 	const char *host;   /* NULL: the local node */
 	const char *config; /* of the node whose schedule this is, or NULL */
 	uint64_t cluster;
 	struct backup_store store;
+	struct cairn *client;	    /* NULL unless the backup is continuous */
+	struct recording recording; /* as of just before the listing */
 };
 
 static uint64_t now_s(void)
@@ -52,8 +55,26 @@ static bool is_due(const struct run *r)
 	return !newest(r) || newest(r)->time_s < max_u64(period_start, requested_s(r));
 }
 
+static bool is_broken(const struct run *r)
+{
+	return r->recording.history != 0 && !continuity_holds(&r->store, &r->recording);
+}
+
+static bool needs_repair(const struct run *r)
+{
+	return is_broken(r) &&
+	       continuity_may_repair(&r->store, ask_number(r->schedule, "every_s"), now_s());
+}
+
 static bool is_obsolete(const struct run *r, size_t index)
 {
+	const struct backup_copy *c = &r->store.copies.all[index];
+	uint64_t every_s = ask_number(r->schedule, "every_s");
+
+	/* The full backups that repair a chain must not shorten the restorable period. */
+	if (r->client && c->complete &&
+	    c->time_s + ask_number(r->schedule, "keep") * every_s > now_s() + every_s / 2)
+		return false;
 	return backup_copies_is_obsolete(&r->store.copies, &r->store.copies.all[index], newest(r),
 					 ask_number(r->schedule, "keep"));
 }
@@ -63,7 +84,7 @@ static bool has_work(const struct run *r)
 	for (size_t i = 0; i < r->store.copies.count; i++)
 		if (is_obsolete(r, i))
 			return true;
-	return is_due(r);
+	return is_due(r) || needs_repair(r);
 }
 
 static int fail_step(const json_t *response)
@@ -103,25 +124,58 @@ static int confirm(const struct run *r)
 
 static int list(struct run *r)
 {
-	return backup_store_list(&r->store) ? CTL_EXIT_OK : backup_store_fail(&r->store);
+	if (r->client)
+		(void)continuity_read(r->client, &r->recording, NULL);
+	if (backup_store_list(&r->store) &&
+	    (!r->client || backup_store_list_deltas(&r->store, r->cluster)))
+		return CTL_EXIT_OK;
+	return backup_store_fail(&r->store);
 }
 
 /* The name follows all earlier ones, even within one second or if the clocks differ. */
-static int take(struct run *r)
+static int take(struct run *r, uint64_t history)
 {
 	uint64_t earliest_s = max_u64(requested_s(r), newest(r) ? newest(r)->time_s + 1 : 0);
 	struct backup_copy copy = { .time_s = max_u64(now_s(), earliest_s), .cluster = r->cluster };
-	int fd, rc = backups_seal(r->host, r->schedule, r->description, &copy, &fd);
+	struct backup_delta anchor = { .history = history, .copy_s = copy.time_s };
+	int fd, rc = backups_seal(r->host, r->schedule, r->description, &copy, &anchor, &fd);
 
 	if (rc)
 		return rc;
 	rc = backup_store_put(&r->store, &copy, fd) ? CTL_EXIT_OK : backup_store_fail(&r->store);
 	close(fd);
+	return rc || anchor.to == 0 ? rc : continuity_anchor(&r->store, &anchor);
+}
+
+static int fail_delete(const struct run *r)
+{
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0940", "permit deletion, or use --keep 0",
+			   "'%s': cannot delete an old backup: %s", r->store.location,
+			   r->store.error);
+}
+
+/* Deltas remain from any time at which the backup was continuous. */
+static int prune_deltas(struct run *r)
+{
+	struct backup_store *s = &r->store;
+
+	if (!backup_store_list_deltas(s, r->cluster) ||
+	    (s->deltas.count != 0 && !backup_store_list(s)))
+		return backup_store_fail(s);
+	const struct backup_delta **obsolete =
+		output_allocate((s->deltas.count + 1) * sizeof(struct backup_delta *));
+	size_t count = backup_deltas_obsolete(&s->deltas, &s->copies,
+					      ask_number(r->schedule, "keep"), obsolete);
+	int rc = backup_store_delete_deltas(s, obsolete, count) ? CTL_EXIT_OK : fail_delete(r);
+
+	free(obsolete);
 	return rc;
 }
 
 static int prune(struct run *r)
 {
+	bool has_deleted = false;
+
 	for (size_t i = 0; i < r->store.copies.count; i++) {
 		if (!is_obsolete(r, i))
 			continue;
@@ -130,12 +184,10 @@ static int prune(struct run *r)
 		if (rc)
 			return rc;
 		if (!backup_store_delete(&r->store, &r->store.copies.all[i]))
-			return output_fail(CTL_EXIT_FAILED, "CAIRN-0940",
-					   "permit deletion, or use --keep 0",
-					   "'%s': cannot delete an old backup: %s",
-					   r->store.location, r->store.error);
+			return fail_delete(r);
+		has_deleted = true;
 	}
-	return CTL_EXIT_OK;
+	return has_deleted ? prune_deltas(r) : CTL_EXIT_OK;
 }
 
 /*
@@ -154,25 +206,32 @@ static void select_node(const struct config *c, const char *config)
 	setenv("CAIRN_LAB_DIR", realpath(config, path) ? dirname(dirname(path)) : "/", 1);
 }
 
-static int describe_local(struct run *r, const char *config)
+int backups_describe_node(const char *config, const json_t **ret_description,
+			  const struct config **ret_node)
 {
 	static struct step_machine m;
 
 	m = (struct step_machine) { .config_path = config, .staged_path = "", .keys_path = "" };
-	r->description = step_describe(&m, NULL);
-	if (json_object_get(r->description, CTL_FIELD_ERROR))
-		return fail_step(r->description);
+	const json_t *description = step_describe(&m, NULL);
+
+	if (json_object_get(description, CTL_FIELD_ERROR))
+		return fail_step(description);
+	*ret_description = description;
+	*ret_node = &m.config;
 	select_node(&m.config, config);
 	return CTL_EXIT_OK;
 }
 
 static int begin(struct run *r, const char *config, struct fleet_host *host)
 {
+	const struct config *node = NULL;
 	const char *rclone = ask_text(r->schedule, "rclone", NULL);
 	int rc;
 
 	if (config) {
-		rc = describe_local(r, config);
+		rc = backups_describe_node(config, &r->description, &node);
+		if (!rc && ask_number(r->schedule, "continuous_s") != 0)
+			rc = continuity_connect(r->call, node, &r->client);
 	} else {
 		host->request = pool_keep(json_object());
 		rc = fleet_step(host, 1, "describe");
@@ -188,9 +247,10 @@ static int begin(struct run *r, const char *config, struct fleet_host *host)
 	return list(r);
 }
 
-int backups_run_once(json_t *schedule, const char *config, struct fleet_host *host)
+int backups_run_once(const struct ctl_call *call, json_t *schedule, const char *config,
+		     struct fleet_host *host)
 {
-	struct run r = { .schedule = schedule };
+	struct run r = { call, .schedule = schedule };
 	int rc = begin(&r, config, host);
 	char path[PATH_MAX];
 
@@ -198,11 +258,12 @@ int backups_run_once(json_t *schedule, const char *config, struct fleet_host *ho
 		rc = backups_use_own_key(schedule, r.cluster,
 					 backup_copies_count(&r.store.copies, r.cluster));
 	if (!rc)
-		rc = take(&r);
+		rc = take(&r, r.client ? continuity_await(r.client) : 0);
 	if (!rc && newest(&r)) {
 		puts(backup_store_path(&r.store, newest(&r), path));
 		rc = prune(&r);
 	}
+	cairn_close(r.client);
 	backup_store_free(&r.store);
 	return rc ? rc : output_flush();
 }
@@ -229,10 +290,19 @@ static void report(const struct run *r, bool busy)
 {
 	const struct backup_copy *c = newest(r);
 	char name[BACKUP_COPY_NAME_BYTES];
+	bool holds = continuity_holds(&r->store, &r->recording);
+	json_t *line = json_pack("{s:I, s:s*, s:b}", "newest_s", (json_int_t)(c ? c->time_s : 0),
+				 "newest", c ? backup_copy_name(c, name) : NULL, "busy",
+				 busy || (r->client && !holds));
+	uint64_t ms = 0;
 
-	puts(pool_dump(pool_keep(json_pack("{s:I, s:s*, s:b}", "newest_s",
-					   (json_int_t)(c ? c->time_s : 0), "newest",
-					   c ? backup_copy_name(c, name) : NULL, "busy", busy))));
+	if (r->client) {
+		backup_deltas_base(&r->store.deltas, &r->store.copies,
+				   (now_s() + BACKUP_COPY_SKEW_S) * 1000, &ms);
+		backups_set_number(line, "restorable_ms", ms);
+		backups_set_number(line, "history", holds ? r->recording.history : 0);
+	}
+	puts(pool_dump(pool_keep(line)));
 	fflush(stdout);
 }
 
@@ -244,10 +314,13 @@ static int do_work(struct run *r)
 		report(r, true);
 		return CTL_EXIT_OK;
 	}
+	uint64_t history = r->client ? continuity_await(r->client) : 0;
+
 	rc = list(r); /* the previous holder may have just finished */
 	/* Without a majority's confirmation, only the deletions must wait. */
-	if (!rc && is_due(r) && (rc = confirm(r)) != CTL_EXIT_CONFLICT)
-		rc = take(r);
+	if (!rc && (is_due(r) || (history != 0 && needs_repair(r))) &&
+	    (rc = confirm(r)) != CTL_EXIT_CONFLICT)
+		rc = take(r, history);
 	if (rc)
 		return rc;
 	report(r, false);
@@ -261,8 +334,10 @@ int backups_run(const struct ctl_call *call)
 	json_error_t error;
 
 	config = config ? config : CTL_CONFIG_PACKAGED;
-	struct run r = { .schedule = pool_keep(
-				 json_load_file(backup_schedule_path(config, path), 0, &error)) };
+	if (args_option(call, "record"))
+		return backups_record(call, config);
+	struct run r = { call, .schedule = pool_keep(json_load_file(
+				       backup_schedule_path(config, path), 0, &error)) };
 
 	if (!r.schedule)
 		return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
@@ -276,6 +351,7 @@ int backups_run(const struct ctl_call *call)
 		report(&r, false);
 	if (!rc && has_work(&r))
 		rc = do_work(&r);
+	cairn_close(r.client);
 	backup_store_free(&r.store);
 	return rc;
 }

@@ -125,6 +125,12 @@ static int check_schedule(struct nodes *n, json_t *schedule, uint64_t *ret_exist
 	for (size_t i = 0; i < n->at.count && !rc; i++)
 		*ret_existing =
 			max_u64(*ret_existing, ask_number(n->at.hosts[i].response, "existing"));
+	for (size_t i = 0; i < n->at.count && !rc && ask_number(schedule, "continuous_s") != 0; i++)
+		if (!json_object_get(n->at.hosts[i].response, "existing"))
+			return output_fail(
+				CTL_EXIT_CONFLICT, "CAIRN-0943", "upgrade all nodes first",
+				"--continuous needs release 0.5.0, but %s has an earlier one",
+				n->at.hosts[i].name);
 	/* Release 0.4.0 does not count them. */
 	if (!rc && *ret_existing == 0 && !json_object_get(n->at.hosts[0].response, "existing"))
 		*ret_existing = backups_count_from_here(
@@ -213,7 +219,7 @@ static int schedule_locally(const struct ctl_call *call, const char *config, jso
 				     strerror(-rc));
 }
 
-static int take_locally(const char *config)
+static int take_locally(const struct ctl_call *call, const char *config)
 {
 	json_t *schedule = load_locally(config);
 	int rc = schedule ? backups_confirm_schedule(config, schedule) : backups_fail_unscheduled();
@@ -223,7 +229,7 @@ static int take_locally(const char *config)
 		backups_set_number(schedule, "keep", 0);
 		rc = CTL_EXIT_OK;
 	}
-	return rc ? rc : backups_run_once(schedule, config, NULL);
+	return rc ? rc : backups_run_once(call, schedule, config, NULL);
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
@@ -290,7 +296,7 @@ static int take_scheduled(const struct ctl_call *call)
 			return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "omit it, or add one",
 					   "--%s needs a destination", own[i]);
 	if (args_option(call, "config"))
-		return take_locally(args_option(call, "config"));
+		return take_locally(call, args_option(call, "config"));
 	rc = find_nodes(call, &n);
 	if (!rc)
 		rc = choose_node(&n);
@@ -330,5 +336,5 @@ int backups_take(const struct ctl_call *call)
 		rc = backups_edit_recipients(call, false, schedule);
 	if (!rc && json_object_get(schedule, "recipients"))
 		backups_warn_of_key(json_object_get(schedule, "recipients"));
-	return rc ? rc : backups_run_once(schedule, config, n.at.hosts);
+	return rc ? rc : backups_run_once(call, schedule, config, n.at.hosts);
 }

@@ -7,8 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/backup/disposable_keys.h"
+#include "dataplane/client/core/watch/watch_cut.h"
 #include "mgmt/backup/file/crypt.h"
+#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/backup/file/format.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
 #include "mgmt/cairnctl/provision/pool.h"
@@ -23,6 +24,7 @@ struct seal {
 	pid_t backup, age;
 	struct backup_reader reader;
 	struct backup_writer writer;
+	struct backup_delta *anchor;
 	FILE *to_age;
 	int read_error, write_error;
 };
@@ -41,7 +43,9 @@ static void start_backup(struct seal *s, const char *host, const json_t *schedul
 
 	must(pipe2(ends, O_CLOEXEC) == 0);
 	ssh_command(step_program("cairnctl"), host,
-		    (const char *[]) { "backup", "-", "--rate", rate, NULL }, argv);
+		    (const char *[]) { "backup", "-", "--rate", rate,
+				       s->anchor->history ? "--numbered" : NULL, NULL },
+		    argv);
 	s->backup = start(argv, PROCESS_NULL, ends[1]);
 	close(ends[1]);
 	s->reader.fd = ends[0];
@@ -89,11 +93,15 @@ static void copy_records(struct seal *s, const json_t *description, struct backu
 	if (!s->write_error)
 		s->write_error = add_description(s, description);
 	while (!s->write_error && (rc = backup_next(&s->reader, &r)) == 1) {
-		copy->keys += r.kind == BACKUP_VALUE && r.expires_ms == 0 &&
-			      !key_is_of_log((struct cairn_bytes) { r.key, r.key_bytes });
+		if (hidden_match(r.key, r.key_bytes, WATCH_CUT_COUNTER) == r.key_bytes)
+			s->anchor->to = r.version;
+		else
+			copy->keys += r.kind == BACKUP_VALUE && r.expires_ms == 0 &&
+				      !key_is_of_log((struct cairn_bytes) { r.key, r.key_bytes });
 		s->write_error = backup_add(&s->writer, &r);
 	}
 	s->read_error = rc < 0 ? rc : 0;
+	s->anchor->time_ms = s->reader.end.ended_ms;
 	s->writer.end.corrected = s->reader.end.corrected;
 	if (!s->write_error && !s->read_error)
 		s->write_error = backup_finish(&s->writer, s->reader.end.ended_ms);
@@ -117,7 +125,8 @@ static int finish(struct seal *s, uint64_t cluster)
 
 	if (fclose(s->to_age) != 0 && !s->write_error)
 		s->write_error = -errno;
-	close(s->reader.fd);
+	if (s->reader.fd >= 0)
+		close(s->reader.fd);
 	if (s->backup > 0 && (s->write_error || is_foreign))
 		kill(s->backup, SIGTERM);
 	int backup = s->backup > 0 ? process_wait(s->backup) : s->backup;
@@ -139,16 +148,52 @@ static int finish(struct seal *s, uint64_t cluster)
 	return s->read_error ? backup_file_fail("-", &s->reader, s->read_error) : CTL_EXIT_OK;
 }
 
-int backups_seal(const char *host, const json_t *schedule, const json_t *description,
-		 struct backup_copy *copy, int *ret_fd)
+static int fail_temporary(int error)
+{
+	return output_fail(CTL_EXIT_FAILED, "CAIRN-0941",
+			   "set TMPDIR to a directory with space for the backup",
+			   "cannot create a temporary file: %s", strerror(-error));
+}
+
+static int add_change(void *writer, const struct backup_record *r)
+{
+	return backup_add(writer, r);
+}
+
+int backups_seal_delta(const json_t *schedule, const json_t *description,
+		       const struct backup_head *head, struct backup_merge *changes, int *ret_fd)
 {
 	int fd = backup_crypt_temporary(), rc;
-	struct seal s = { 0 };
+	struct seal s = { .reader.fd = -1 };
 
 	if (fd < 0)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0941",
-				   "set TMPDIR to a directory with space for the backup",
-				   "cannot create a temporary file: %s", strerror(-fd));
+		return fail_temporary(fd);
+	signal(SIGPIPE, SIG_IGN);
+	start_age(&s, schedule, fd);
+	rc = backup_begin(&s.writer, s.to_age, head);
+	if (!rc && description)
+		rc = add_description(&s, description);
+	if (!rc)
+		rc = backup_merge_index(changes);
+	if (!rc)
+		rc = backup_merge_visit(changes, add_change, &s.writer);
+	s.write_error = rc ? rc : backup_finish(&s.writer, head->begun_ms);
+	rc = finish(&s, head->cluster);
+	if (rc)
+		close(fd);
+	else
+		*ret_fd = fd;
+	return rc;
+}
+
+int backups_seal(const char *host, const json_t *schedule, const json_t *description,
+		 struct backup_copy *copy, struct backup_delta *anchor, int *ret_fd)
+{
+	int fd = backup_crypt_temporary(), rc;
+	struct seal s = { .anchor = anchor };
+
+	if (fd < 0)
+		return fail_temporary(fd);
 	signal(SIGPIPE, SIG_IGN);
 	start_age(&s, schedule, fd);
 	start_backup(&s, host, schedule);

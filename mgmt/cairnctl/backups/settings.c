@@ -64,6 +64,24 @@ static int read_times(const struct ctl_call *call, const json_t *previous, json_
 	return rc;
 }
 
+static int read_continuous(const struct ctl_call *call, json_t *schedule)
+{
+	const char *text = args_option(call, "continuous");
+	uint64_t ns = 0;
+
+	if (!text)
+		return CTL_EXIT_OK;
+	json_object_del(schedule, "continuous_s");
+	if (strcmp(text, "off") == 0 || strcmp(text, "0") == 0)
+		return CTL_EXIT_OK;
+	if (!args_time(text, &ns) || ns < SECOND_NS || ns > 3600 * SECOND_NS)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0706", NULL,
+				   "--continuous '%s': expected an interval from 1s to 1h, or off",
+				   text);
+	backups_set_number(schedule, "continuous_s", ns / SECOND_NS);
+	return CTL_EXIT_OK;
+}
+
 int backups_read_options(const struct ctl_call *call, const json_t *previous, json_t *schedule)
 {
 	uint64_t rate = stored(previous, "rate", RATE_DEFAULT);
@@ -75,6 +93,8 @@ int backups_read_options(const struct ctl_call *call, const json_t *previous, js
 		rc = args_bytes(call, "rate", (struct ctl_range) { 0, 1ull << 40 }, &rate);
 	if (!rc)
 		rc = read_times(call, previous, schedule);
+	if (!rc)
+		rc = read_continuous(call, schedule);
 	if (rc)
 		return rc;
 	backups_set_number(schedule, "keep", keep);
@@ -206,6 +226,7 @@ int backups_review(const struct ctl_call *call, const json_t *sockets, const jso
 {
 	const char *destination = ask_text(schedule, "destination", "");
 	uint64_t keep = ask_number(schedule, "keep"), at_s = ask_number(schedule, "at_s");
+	uint64_t continuous_s = ask_number(schedule, "continuous_s");
 	bool is_new = strcmp(destination, ask_text(previous, "destination", "")) != 0;
 	bool deletes =
 		keep != 0 && existing > keep && (is_new || keep != ask_number(previous, "keep"));
@@ -218,9 +239,11 @@ int backups_review(const struct ctl_call *call, const json_t *sockets, const jso
 			" backups of this cluster, but the schedule would retain only %" PRIu64
 			"; nothing was changed",
 			destination, existing, keep);
-	output_note("schedule: %s --every %s --at %02" PRIu64 ":%02" PRIu64 " --keep %" PRIu64,
+	output_note("schedule: %s --every %s --at %02" PRIu64 ":%02" PRIu64 " --keep %" PRIu64
+		    "%s%s",
 		    destination, backups_interval_text(ask_number(schedule, "every_s")),
-		    at_s / 3600, at_s / 60 % 60, keep);
+		    at_s / 3600, at_s / 60 % 60, keep, continuous_s ? " --continuous " : "",
+		    continuous_s ? backups_interval_text(continuous_s) : "");
 	if (keep != 0 && existing >= keep)
 		output_note("%sthe next backup replaces up to %" PRIu64 " of the %" PRIu64
 			    " existing ones",

@@ -74,11 +74,17 @@ static const char *state_of(const json_t *answer, const json_t *b)
 
 static json_t *make_row(const json_t *answer, const json_t *b)
 {
-	return json_pack("{s:s, s:s, s:O*, s:s*, s:O*, s:O*}", "NODE", node_name(answer), "STATE",
-			 state_of(answer, b), "DESTINATION", json_object_get(b, "destination"),
-			 "EVERY", b ? backups_interval_text(ask_number(b, "every_s")) : NULL,
-			 "KEEP", json_object_get(b, "keep"), "NEWEST",
-			 json_object_get(b, "newest"));
+	const char *loss =
+		json_object_get(answer, BACKUP_LOSS_FIELD)
+			? backups_interval_text(max_u64(ask_number(answer, BACKUP_LOSS_FIELD), 1))
+			: NULL;
+
+	return json_pack("{s:s*, s:O*, s:s, s:s, s:O*, s:s*, s:O*, s:O*}", "LOSS", loss, "RECORDER",
+			 json_object_get(json_object_get(b, "recorder"), "role"), "NODE",
+			 node_name(answer), "STATE", state_of(answer, b), "DESTINATION",
+			 json_object_get(b, "destination"), "EVERY",
+			 b ? backups_interval_text(ask_number(b, "every_s")) : NULL, "KEEP",
+			 json_object_get(b, "keep"), "NEWEST", json_object_get(b, "newest"));
 }
 
 static int judge(const json_t *answers)
@@ -104,8 +110,8 @@ static int judge(const json_t *answers)
 
 int backups_show(const struct ctl_call *call)
 {
-	static const char *const columns[] = { "NODE", "STATE",	 "DESTINATION", "EVERY",
-					       "KEEP", "NEWEST", NULL };
+	const char *columns[] = { "NODE",   "STATE", "DESTINATION", "EVERY", "KEEP",
+				  "NEWEST", NULL,    "LOSS",	    NULL };
 	json_t *rows = pool_keep(json_array()), *sockets, *answer;
 	const json_t *recipients = NULL;
 	int rc = ask_sockets(call, &sockets);
@@ -125,6 +131,9 @@ int backups_show(const struct ctl_call *call)
 					 state_of(answer, b));
 
 		recipients = recipients ? recipients : json_object_get(b, "recipients");
+		if (json_object_get(b, "continuous_s"))
+			columns[6] = "RECORDER";
+		json_object_set(node, "loss_s", json_object_get(answer, BACKUP_LOSS_FIELD));
 		json_object_update(pool_keep(node), (json_t *)b);
 		json_array_append_new(rows, call->format == CTL_JSON ? json_incref(node)
 								     : make_row(answer, b));

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/backup/disposable_keys.h"
+#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_file.h"
 #include "mgmt/cli/backup_source.h"

@@ -7,6 +7,7 @@
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
 #include "replication/core/types.h"
@@ -221,6 +222,22 @@ static bool standbys_are_warm(const struct restart *r, char text[RESTART_TEXT_BY
 	return true;
 }
 
+/* Whether each node could take over a continuous backup that is working. */
+static bool recorders_are_ready(const struct restart *r)
+{
+	for (size_t i = 0; i < json_array_size(r->answers); i++) {
+		const json_t *b =
+			json_object_get(json_array_get(r->answers, i), BACKUP_SCHEDULE_FIELD);
+
+		if (json_object_get(b, "continuous_s") && !json_object_get(b, "late") &&
+		    !json_object_get(b, "error") &&
+		    strcmp(ask_text(json_object_get(b, "recorder"), "role", "joining"),
+			   "joining") == 0)
+			return false;
+	}
+	return true;
+}
+
 /* Whether a hosted database that was healthy on the node still exists, but is not healthy now. */
 static bool lost_database(const json_t *before, const json_t *own, char text[RESTART_TEXT_BYTES])
 {
@@ -277,7 +294,9 @@ static int await_healthy(struct restart *r, uint64_t node, const json_t *before)
 			return fail(name, "interrupted by a signal");
 		if (!rc && restart_all_healthy(r, text) &&
 		    (r->force || standbys_are_warm(r, text)) &&
-		    (!before || is_back(before, own, text)))
+		    (!before || is_back(before, own, text)) &&
+		    (!before || r->force || recorders_are_ready(r) ||
+		     clock_now_ms() - began_ms >= r->wait_ms / 2))
 			return CTL_EXIT_OK;
 		if (members_state_is(own, CTL_STATE_FAILED) ||
 		    members_state_is(own, CTL_STATE_DISK_FAILED))

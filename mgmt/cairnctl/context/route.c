@@ -230,8 +230,10 @@ int route_run(struct ctl_call *call)
 {
 	struct target target;
 	json_t *context = NULL;
-	int rc = target_resolve(call, &target);
+	int rc = backup_source_read_until(call);
 
+	if (!rc)
+		rc = target_resolve(call, &target);
 	if (rc)
 		return rc;
 	bool uses_context = target.source.kind == SOURCE_CONTEXT;

@@ -5,6 +5,8 @@
 #include <unistd.h>
 
 #include "mgmt/backup/file/chain.h"
+#include "mgmt/backup/log_end.h"
+#include "mgmt/cli/backup_source.h"
 #include "mgmt/import/redis/rdb_server.h"
 #include "mgmt/kv/log/log_access.h"
 
@@ -100,7 +102,8 @@ static void collect(struct collection *all, const char *log, const struct backup
 	    strcmp(name, log) != 0 || r->value_bytes > sizeof(all->value))
 		return;
 	if (key.kind == CLOG_KEY_HEAD)
-		all->has_head = clog_head_parse(r->value, r->value_bytes, &all->head);
+		all->has_head = clog_head_parse(r->value, r->value_bytes, &all->head) &&
+				all->head.phase != CLOG_RESTORING;
 	if (all->count == all->capacity) {
 		all->capacity = 2 * all->capacity + 64;
 		all->keys = reallocarray(all->keys, all->capacity, sizeof(*all->keys));
@@ -117,8 +120,12 @@ static int read_backup(struct collection *all, const char *path, const char *log
 	char reason[BACKUP_CHAIN_REASON_BYTES];
 	struct backup_chain chain = { 0 };
 	struct backup_record record;
-	int rc = backup_chain_open(&chain, &path, 1, -1);
+	int fd = -1,
+	    rc = backup_source_is_encrypted(path) ? backup_source_decrypt(path, &fd) : CTL_EXIT_OK;
 
+	if (rc)
+		return rc;
+	rc = backup_chain_open(&chain, &path, 1, fd);
 	if (!rc)
 		rc = backup_chain_check(&chain);
 	while (!rc && (rc = backup_chain_next(&chain, &record)) == 1) {
@@ -156,6 +163,14 @@ static struct stored *load(struct collection *all, struct clog_key key)
 	return s && pread(fileno(all->spool), all->value, s->bytes, (off_t)s->offset) == s->bytes
 		       ? s
 		       : NULL;
+}
+
+static struct cairn_bytes load_value(void *context, struct clog_key key)
+{
+	struct collection *all = context;
+	const struct stored *s = load(all, key);
+
+	return (struct cairn_bytes) { all->value, s ? s->bytes : 0 };
 }
 
 static bool copy_snapshot(struct log_copy *c, struct collection *all)
@@ -225,6 +240,8 @@ static bool copy_records(struct log_copy *c, struct collection *all, const struc
 
 static bool assemble(struct log_copy *c, struct collection *all)
 {
+	qsort(all->keys, all->count, sizeof(*all->keys), compare_keys);
+	log_end_close(&all->head, load_value, all);
 	const struct clog_head *h = &all->head;
 	uint64_t count = h->committed.entry - h->trimmed.entry;
 	struct stored *order = count <= all->count ? calloc(count + 1, sizeof(*order)) : NULL;
@@ -232,7 +249,6 @@ static bool assemble(struct log_copy *c, struct collection *all)
 	c->writers = writers_decode((struct text) { h->note, h->note_bytes });
 	c->first = h->snapshot.position;
 	c->end = h->committed.position;
-	qsort(all->keys, all->count, sizeof(*all->keys), compare_keys);
 	bool is_complete = order && copy_snapshot(c, all) && find_entries(all, order, count) &&
 			   copy_records(c, all, order, count);
 

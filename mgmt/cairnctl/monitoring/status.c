@@ -11,6 +11,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/telemetry/catch_up.h"
 #include "replication/core/base.h"
@@ -591,6 +592,20 @@ static json_t *find_capacity(const json_t *answers)
 	return fullest;
 }
 
+/* A node that has not seen the latest upload overestimates the loss. Returns NULL if none knows. */
+static json_t *find_loss(const json_t *answers)
+{
+	json_t *least = NULL;
+
+	for (size_t i = 0; i < json_array_size(answers); i++) {
+		json_t *loss = json_object_get(json_array_get(answers, i), BACKUP_LOSS_FIELD);
+
+		if (loss && (!least || json_integer_value(loss) < json_integer_value(least)))
+			least = loss;
+	}
+	return least;
+}
+
 static void print_heading(const json_t *answers, bool wide)
 {
 	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
@@ -610,16 +625,20 @@ static void print_heading(const json_t *answers, bool wide)
 	putchar('\n');
 	if (find_capacity(answers))
 		output_line(" capacity %s", ask_text(find_capacity(answers), CTL_FIELD_TEXT, "-"));
+	if (find_loss(answers))
+		output_line(" backup lacks the last %" JSON_INTEGER_FORMAT " s of writes",
+			    json_integer_value(find_loss(answers)));
 }
 
 static json_t *whole_json(const json_t *answers)
 {
 	json_t *best = ask_best(answers);
 
-	return json_pack("{s:s, s:O?, s:O?, s:O?, s:O}", CTL_FIELD_STATE, status_word(answers),
-			 CTL_FIELD_CLUSTER, json_object_get(best, CTL_FIELD_CLUSTER),
-			 CTL_FIELD_MEMBERS, json_object_get(best, CTL_FIELD_MEMBERS), "capacity",
-			 find_capacity(answers), "nodes", answers);
+	return json_pack(
+		"{s:s, s:O?, s:O?, s:O?, s:O*, s:O}", CTL_FIELD_STATE, status_word(answers),
+		CTL_FIELD_CLUSTER, json_object_get(best, CTL_FIELD_CLUSTER), CTL_FIELD_MEMBERS,
+		json_object_get(best, CTL_FIELD_MEMBERS), "capacity", find_capacity(answers),
+		BACKUP_LOSS_FIELD, find_loss(answers), "nodes", answers);
 }
 
 static void print_rows(const struct ctl_call *call, const json_t *answers)

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/backup/disposable_keys.h"
+#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/backup/file/retention.h"
 #include "mgmt/cairnctl/provision/inherit.h"
 #include "mgmt/cairnctl/provision/plan.h"

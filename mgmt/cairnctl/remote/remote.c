@@ -595,7 +595,8 @@ static bool spell(const struct remote *r, struct words *w)
 	for (unsigned i = 0; i < call->option_count; i++) {
 		const struct ctl_option *o = call->option[i];
 
-		if (strcmp(o->name, "host") != 0 && strcmp(o->name, "context") != 0)
+		if (strcmp(o->name, "host") != 0 && strcmp(o->name, "context") != 0 &&
+		    strcmp(o->name, "until") != 0)
 			fits &= add_word(w, "--", o->name, "") &&
 				(!o->value || add_word(w, call->value[i], "", ""));
 	}

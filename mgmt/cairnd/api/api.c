@@ -7,9 +7,9 @@
 #include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
-#include "mgmt/cairnd/monitoring/monitor.h"
 #include "mgmt/cairnd/cluster/verification.h"
 #include "mgmt/cairnd/config/config_follow.h"
+#include "mgmt/cairnd/monitoring/monitor.h"
 #include "mgmt/cairnd/supervision/backups.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/config_timers.h"
@@ -351,6 +351,9 @@ json_t *api_status(const struct api_view *view)
 		api_set(object, SHARED_FIELD, config_follow_status(view->follow));
 	if (view->backups && view->backups->stamp != 0)
 		api_set(object, BACKUP_SCHEDULE_FIELD, backups_status(view->backups));
+	if (view->restorable_s != 0)
+		api_set(object, BACKUP_LOSS_FIELD,
+			json_integer(max_i64((int64_t)(view->unix_s - view->restorable_s), 0)));
 	api_set(object, CTL_FIELD_WARNINGS, api_warnings(view));
 	api_set(object, CTL_FIELD_NOTICES, api_notices(view));
 	return object;

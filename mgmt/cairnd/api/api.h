@@ -48,7 +48,8 @@ struct api_view {
 	uint32_t former_ip;	       /* of this node, as far as its log knows; 0: none */
 	uint64_t now_ns;	       /* CLOCK_MONOTONIC, as in the region */
 	uint64_t unix_s;
-	uint64_t backup_s; /* Unix time of the last backup, or 0 */
+	uint64_t backup_s;     /* Unix time of the last backup, or 0 */
+	uint64_t restorable_s; /* likewise for the last state of a continuous backup */
 	uint64_t daemon_started_ns;
 	uint64_t mismatch_end_ns; /* as in struct service */
 	int daemon_pid;

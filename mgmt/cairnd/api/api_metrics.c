@@ -256,6 +256,8 @@ static void emit_storage(struct scrape *s)
 	counted(s, "cairn_log_stalled_seconds", t->log_wait_ds * 100000ull);
 	emit_value(s, "cairn_backup_age_seconds", s->view->backup_s != 0,
 		   interval_us(s->view->backup_s, s->view->unix_s));
+	emit_value(s, "cairn_backup_loss_seconds", s->view->restorable_s != 0,
+		   interval_us(s->view->restorable_s, s->view->unix_s));
 	counted(s, "cairn_txn_commits_total", t->extra.txn_commits);
 	counted(s, "cairn_txn_aborts_total", t->extra.txn_aborts);
 	counted(s, "cairn_txn_locks_resolved_total", t->extra.txn_locks_resolved);

@@ -7,9 +7,9 @@
 #include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
-#include "mgmt/cairnd/config/config_machine.h"
 #include "mgmt/cairnd/cluster/verification.h"
 #include "mgmt/cairnd/config/config_follow.h"
+#include "mgmt/cairnd/config/config_machine.h"
 #include "mgmt/cairnd/supervision/backups.h"
 
 __attribute__((format(printf, 3, 4))) static void warn(json_t *list, enum problem_id id,
@@ -430,6 +430,8 @@ json_t *api_warnings(const struct api_view *view)
 		add_problem(list, &view->follow->problem);
 	if (view->backups && view->backups->problem.id != PROBLEM_NONE)
 		add_problem(list, &view->backups->problem);
+	if (view->backups && view->backups->behind.id != PROBLEM_NONE)
+		add_problem(list, &view->backups->behind);
 	api_redis_warnings(view, list);
 	api_hosted_warnings(view, list);
 	api_auth_warnings(view, list);

@@ -23,6 +23,7 @@
 #define RETRY_S	    30u	 /* after the first failure; it doubles up to 32 minutes */
 #define TIMEOUT_S   (20 * 3600u)
 #define GRACE_MIN_S 10u
+#define BEHIND_S    15u /* in addition to two intervals of a continuous backup */
 #define ERROR_MARK  "error CAIRN-"
 
 static uint64_t number(const json_t *object, const char *name)
@@ -35,10 +36,22 @@ uint64_t backups_newest_s(const struct backups *b)
 	return number(b->report, "newest_s");
 }
 
+/* The recorders' cuts count only if a full backup at the destination leads to them. */
+uint64_t backups_restorable_s(const struct backups *b)
+{
+	const json_t *recorder = b->recorder.report;
+	bool counts = b->report && number(b->report, "history") == number(recorder, "history");
+
+	return max_u64(number(b->report, "restorable_ms"),
+		       counts ? number(recorder, "cut_ms") : 0) /
+	       1000;
+}
+
 static void forget_results(struct backups *b)
 {
 	json_decref(b->report);
 	b->report = NULL;
+	b->recorder.history = 0;
 	b->since_s = clock_unix_ms() / 1000;
 }
 
@@ -49,7 +62,8 @@ static void load(struct backups *b, const char *path)
 	b->schedule = json_load_file(path, 0, NULL);
 	json_object_del(b->schedule, "rclone");
 	b->problem = (struct problem) { .id = PROBLEM_NONE };
-	b->failures = 0;
+	b->behind = b->problem;
+	b->failures = b->waits = 0;
 	b->due_ns = 0;
 	b->is_cancelled = b->pid != 0;
 	if (b->stamp == 0 || number(b->schedule, "every_s") != 0)
@@ -60,38 +74,43 @@ static void load(struct backups *b, const char *path)
 	problem_cure(&b->problem, "run cairnctl backups schedule again");
 }
 
-/* The backup must yield the CPU and memory to the node. */
-static int lower_priority(const void *unused)
+/* The backup must yield the CPU and memory to the node, but a continuous one must keep up. */
+static int lower_priority(const void *schedule)
 {
 	int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
 
-	(void)unused;
 	if (fd >= 0)
 		(void)!write(fd, "0", 1);
-	(void)setpriority(PRIO_PROCESS, 0, 19);
+	if (number(schedule, "continuous_s") == 0)
+		(void)setpriority(PRIO_PROCESS, 0, 19);
 	return 0;
 }
 
-static pid_t start_command(const struct backups *b, const struct config *c)
+static pid_t start_command(const struct backups *b, const struct config *c, const char *option,
+			   int *ret_output, int *ret_errors)
 {
 	char directory[PATH_MAX] = "", program[PATH_MAX + 16];
-	const char *argv[] = { program, "backups", "run", "--config", c->file, NULL };
+	const char *argv[] = { program, "backups", "run", "--config", c->file, option, NULL };
 
-	if (b->output_fd < 0 || b->errors_fd < 0 ||
+	*ret_output = memfd_create("report", MFD_CLOEXEC);
+	*ret_errors = memfd_create("errors", MFD_CLOEXEC);
+	if (*ret_output < 0 || *ret_errors < 0 ||
 	    readlink("/proc/self/exe", directory, sizeof(directory) - 1) < 0)
 		return -errno;
 	*strrchr(directory, '/') = '\0';
 	snprintf(program, sizeof(program), "%s/cairnctl", directory);
-	return process_start(argv, (const int[]) { PROCESS_NULL, b->output_fd, b->errors_fd },
+	return process_start(argv, (const int[]) { PROCESS_NULL, *ret_output, *ret_errors },
 			     (struct process_options) { .death_signal = SIGTERM,
 							.detached = true,
-							.prepare = lower_priority });
+							.prepare = lower_priority,
+							.context = b->schedule });
 }
 
 /* `failure` is NULL after a success. */
 static void finish(struct backups *b, const char *failure, uint64_t now_ns)
 {
-	uint64_t pause_s = json_is_true(json_object_get(b->report, "busy")) ? BUSY_S : CHECK_S;
+	b->waits = json_is_true(json_object_get(b->report, "busy")) ? b->waits + 1 : 0;
+	uint64_t pause_s = b->waits != 0 ? min_u64(2ull * b->waits, BUSY_S) : CHECK_S;
 
 	close(b->output_fd);
 	close(b->errors_fd);
@@ -105,7 +124,8 @@ static void finish(struct backups *b, const char *failure, uint64_t now_ns)
 		problem_set(&b->problem, PROBLEM_BACKUP_FAILED,
 			    "the scheduled backup failed: %.450s", failure);
 		log_problem(LOG_LEVEL_WARNING, "backup_failed", &b->problem);
-		pause_s = (uint64_t)RETRY_S << min_u32(b->failures - 1, 6);
+		pause_s = (uint64_t)RETRY_S
+			  << min_u32(b->failures - 1, b->recorder.pid != 0 ? 3 : 6);
 	}
 	b->due_ns = now_ns + min_u64(pause_s, number(b->schedule, "every_s") / 4 + 1) * SECOND_NS;
 }
@@ -114,11 +134,10 @@ static void start(struct backups *b, const struct config *c, uint64_t now_ns)
 {
 	char text[128];
 
-	b->output_fd = memfd_create("report", MFD_CLOEXEC);
-	b->errors_fd = memfd_create("errors", MFD_CLOEXEC);
+	b->recorder.history = number(b->recorder.report, "history");
 	b->is_cancelled = false;
 	b->due_ns = now_ns + TIMEOUT_S * SECOND_NS;
-	b->pid = start_command(b, c);
+	b->pid = start_command(b, c, NULL, &b->output_fd, &b->errors_fd);
 	if (b->pid > 0)
 		return;
 	snprintf(text, sizeof(text), "cannot run cairnctl: %s", strerror(-b->pid));
@@ -190,7 +209,85 @@ static void check_age(struct backups *b)
 			    (now_s - last_s + 59) / 60, (every_s + 59) / 60);
 }
 
-void backups_poll(struct backups *b, const struct config *c, bool serves, uint64_t now_ns)
+/* ---- the recorder ---------------------------------------------------------------------------- */
+
+static void end_recorder(struct backups_recorder *r, uint64_t now_ns)
+{
+	char text[BACKUP_REPORT_BYTES];
+
+	read_text(r->errors_fd, text, sizeof(text));
+	text[strcspn(text, "\n")] = '\0';
+	r->report = r->report ? r->report : json_object();
+	json_object_set_new(r->report, "role", json_string("joining"));
+	json_object_set_new(r->report, "trouble",
+			    json_string(text[0] ? text : "the recorder has stopped"));
+	close(r->output_fd);
+	close(r->errors_fd);
+	r->pid = 0;
+	r->due_ns = now_ns + (text[0] ? 5 * SECOND_NS : 0);
+}
+
+/* It outlasts a short loss of service, after which it may still be able to continue the chain. */
+static void watch_recorder(struct backups_recorder *r, pid_t dataplane, uint64_t now_ns)
+{
+	char text[BACKUP_REPORT_BYTES + 1];
+
+	read_text(r->output_fd, text, sizeof(text));
+	json_t *report = json_loads(text, 0, NULL);
+
+	if (report) {
+		json_decref(r->report);
+		r->report = report;
+	}
+	if (waitpid(r->pid, NULL, WNOHANG) != 0) {
+		end_recorder(r, now_ns);
+	} else if (dataplane != r->dataplane) {
+		kill(r->pid, SIGKILL);
+		json_object_set_new(r->report, "role", json_string("joining"));
+	}
+}
+
+static void start_recorder(struct backups *b, const struct config *c, pid_t dataplane,
+			   uint64_t now_ns)
+{
+	struct backups_recorder *r = &b->recorder;
+
+	r->dataplane = dataplane;
+	r->pid = start_command(b, c, "--record", &r->output_fd, &r->errors_fd);
+	if (r->pid < 0)
+		end_recorder(r, now_ns);
+}
+
+static void check_loss(struct backups *b)
+{
+	uint64_t interval_s = number(b->schedule, "continuous_s"), now_s = clock_unix_ms() / 1000;
+	uint64_t last_s = backups_restorable_s(b), limit_s = 2 * interval_s + BEHIND_S;
+	const char *trouble = json_string_value(json_object_get(b->recorder.report, "trouble"));
+
+	b->behind = (struct problem) { .id = PROBLEM_NONE };
+	if (interval_s == 0 || now_s <= max_u64(last_s, b->since_s) + limit_s)
+		return;
+	if (!trouble || !trouble[0])
+		trouble = now_s <= number(b->recorder.report, "cut_ms") / 1000 + limit_s
+				  ? "it is waiting for a full backup"
+				  : "no recorder has completed an upload";
+	problem_set(&b->behind, PROBLEM_BACKUP_BEHIND,
+		    "the continuous backup lacks %s %" PRIu64 " s of writes: %.400s",
+		    last_s ? "the last" : "at least", now_s - (last_s ? last_s : b->since_s),
+		    trouble);
+}
+
+/* A new history needs a full backup. */
+static bool is_due(const struct backups *b, uint64_t now_ns)
+{
+	uint64_t history = number(b->recorder.report, "history");
+
+	return now_ns >= b->due_ns ||
+	       (history != b->recorder.history && history != number(b->report, "history"));
+}
+
+void backups_poll(struct backups *b, const struct config *c, bool serves, pid_t dataplane,
+		  uint64_t now_ns)
 {
 	char path[PATH_MAX];
 
@@ -205,13 +302,18 @@ void backups_poll(struct backups *b, const struct config *c, bool serves, uint64
 	}
 	if (b->pid != 0)
 		watch_command(b, now_ns);
+	if (b->recorder.pid != 0)
+		watch_recorder(&b->recorder, dataplane, now_ns);
+	else if (serves && number(b->schedule, "continuous_s") != 0 && now_ns >= b->recorder.due_ns)
+		start_recorder(b, c, dataplane, now_ns);
 	if (!b->schedule)
 		return;
 	if (!serves)
 		forget_results(b);
-	else if (b->pid == 0 && now_ns >= b->due_ns)
+	else if (b->pid == 0 && is_due(b, now_ns))
 		start(b, c, now_ns);
 	check_age(b);
+	check_loss(b);
 }
 
 json_t *backups_status(const struct backups *b)
@@ -223,6 +325,10 @@ json_t *backups_status(const struct backups *b)
 	json_object_update(status, b->schedule);
 	json_object_update(status, b->report);
 	json_object_set_new(status, "running", json_boolean(b->pid != 0));
+	if (number(b->schedule, "continuous_s") != 0)
+		json_object_set(status, "recorder", b->recorder.report);
+	if (b->behind.id != PROBLEM_NONE)
+		json_object_set_new(status, "late", json_string(b->behind.text));
 	if (b->problem.id != PROBLEM_NONE)
 		json_object_set_new(status,
 				    b->problem.id == PROBLEM_BACKUP_FAILED ? "error" : "late",

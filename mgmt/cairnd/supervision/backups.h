@@ -2,6 +2,7 @@
 /*
  * Runs `cairnctl backups run` regularly if the node has a backup schedule, and keeps its results.
  * That command checks the destination, and takes a backup if one is due and no other node does.
+ * With a continuous backup, it also keeps the node's recorder running.
  */
 #ifndef CAIRN_MGMT_CAIRND_SUPERVISION_BACKUPS_H
 #define CAIRN_MGMT_CAIRND_SUPERVISION_BACKUPS_H
@@ -10,6 +11,15 @@
 #include <sys/types.h>
 
 #include "mgmt/common/config.h"
+
+struct backups_recorder {
+	pid_t pid;	 /* or 0 */
+	pid_t dataplane; /* that it follows */
+	int output_fd, errors_fd;
+	uint64_t due_ns;  /* when it may start */
+	json_t *report;	  /* its latest, or NULL */
+	uint64_t history; /* in the report when the destination was last checked */
+};
 
 /* Zero-initialize it. It belongs to cairnd's only thread. */
 struct backups {
@@ -21,13 +31,20 @@ struct backups {
 	int output_fd, errors_fd;
 	bool is_cancelled; /* the command's result does not count */
 	uint64_t polled_ns;
-	uint64_t due_ns;	/* when to start the command, or to kill it if it is running */
-	uint32_t failures;	/* in a row */
+	uint64_t due_ns;   /* when to start the command, or to kill it if it is running */
+	uint32_t failures; /* in a row */
+	uint32_t waits;	   /* runs in a row that have left work to another node or a later run */
+	struct backups_recorder recorder;
+	struct problem behind;	/* the continuous backup is late, or PROBLEM_NONE */
 	struct problem problem; /* why backups are failing or missing, or PROBLEM_NONE */
 };
 
 /* Call it in every event loop iteration. Only a data node that `serves` runs the command. */
-void backups_poll(struct backups *b, const struct config *c, bool serves, uint64_t now_ns);
+void backups_poll(struct backups *b, const struct config *c, bool serves, pid_t dataplane,
+		  uint64_t now_ns);
+
+/* Returns the Unix time of the last restorable state of a continuous backup, or 0 if unknown. */
+uint64_t backups_restorable_s(const struct backups *b);
 
 /* Returns the Unix time of the newest backup at the destination, or 0 if that is unknown. */
 uint64_t backups_newest_s(const struct backups *b);

@@ -49,12 +49,14 @@ backups:
   every: 24h
   at: "02:00"             # UTC
   keep: 7
+  continuous: ""          # how often to upload the changes, such as 10s
   rcloneSecret: ""        # a Secret with rclone.conf
   existingClaim: ""       # a ReadWriteMany claim, which is mounted on /backups
 
 # Fills a new cluster from a backup, using backups.rcloneSecret or backups.existingClaim.
 restore:
-  from: ""                # a backup, or a destination whose newest backup is used
+  from: ""                # a backup, or a destination whose latest state is used
+  until: ""               # an earlier time, such as "2027-01-31T14:05:00Z"
   keySecret: ""           # a Secret with backup-key.txt. Delete it after the restore.
 
 monitoring:

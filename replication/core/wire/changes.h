@@ -18,10 +18,21 @@
 #define CHANGES_KEY   0x01u /* watches a single key, whose changes are reported as gaps */
 #define CHANGES_LOCKS 0x04u /* reports write locks instead of changes; the prefix must be empty */
 #define CHANGES_PAUSE 0x08u /* with CHANGES_LOCKS: briefly keeps new transactions from starting */
+#define CHANGES_ALL   0x02u /* with CHANGES_LOCKS: reports every update other than an expiry */
+
+/*
+ * A request with CHANGES_ALL and a value is no poll, but pauses the shard's writes on all nodes.
+ * The value is a u32 ID and a u32 duration in microseconds. A duration of 0 ends the pause with
+ * that ID.
+ */
+#define CHANGES_PAUSE_BYTES 8u
 
 /* Flags of the response. */
 #define CHANGES_GAP  0x01u /* any watched key may have changed before the new cursor */
 #define CHANGES_MORE 0x02u /* further names did not fit */
+
+/* The flags of a SCAN that lists only the keys with a lock or an update in flight. */
+#define WIRE_UNSETTLED (WIRE_COUNT | WIRE_SUMS)
 
 #define CHANGES_HOLD_MS_MAX 250u
 

@@ -2,6 +2,7 @@
 #include "replication/core/wire/scan.h"
 
 #include "replication/core/txn/sequence.h"
+#include "replication/core/wire/changes.h"
 
 _Static_assert(SCAN_HEAD_BYTES + SCAN_ITEM_BYTES + KEY_BYTES_MAX <= SCAN_BYTES_MAX, "one key");
 _Static_assert(SCAN_BYTES_MAX <= VALUE_BYTES_MAX, "it travels as a value");
@@ -70,6 +71,8 @@ bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool
 		unsure = true;
 		exists = false;
 	}
+	if ((a->flags & WIRE_UNSETTLED) == WIRE_UNSETTLED && !entry_is_settled(e)) /* X-UNSETTLED */
+		unsure = !lock_is_record(e->blob, e->key_bytes);
 	/* Its transaction may have committed. */
 	if (entry_is_locked(e) || (entry_is_pending(e) && !a->read_only) ||
 	    sequence_is_key(e->blob, e->key_bytes)) {

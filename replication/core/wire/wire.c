@@ -2,14 +2,14 @@
 /* Frames and messages: the one place that knows their byte layout. */
 #include "replication/core/wire/wire.h"
 
-#include "replication/core/wire/changes.h"
-#include "replication/core/expiry/clocks.h"
 #include "replication/core/crc.h"
 #include "replication/core/edit.h"
-#include "replication/core/txn/get_many.h"
-#include "replication/core/wire/range.h"
+#include "replication/core/expiry/clocks.h"
 #include "replication/core/hidden.h"
 #include "replication/core/hidden_data.h"
+#include "replication/core/txn/get_many.h"
+#include "replication/core/wire/changes.h"
+#include "replication/core/wire/range.h"
 
 static const char *const verdict_names[WIRE_VERDICT_COUNT] = {
 	[WIRE_OK] = "ok",
@@ -87,10 +87,12 @@ static const struct shape shapes[] = {
 	[WIRE_EDIT_DEL] = { REQUEST, UPDATE_FLAGS, true, KEY, EDIT_HEAD_BYTES,
 			    EDIT_VALUE_BYTES_MAX },
 	[WIRE_UNLOCK] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
-	[WIRE_CHANGES] = { REQUEST, CHANGES_KEY | CHANGES_LOCKS | CHANGES_PAUSE | CHANGES_HIDDEN,
-			   false, 0, KEY_BYTES_MAX, EXACTLY(0) },
+	[WIRE_CHANGES] = { REQUEST,
+			   CHANGES_KEY | CHANGES_LOCKS | CHANGES_PAUSE | CHANGES_HIDDEN |
+				   CHANGES_ALL,
+			   false, 0, KEY_BYTES_MAX, 0, CHANGES_PAUSE_BYTES },
 	[WIRE_VERIFY] = { PEER, 0, true, NO_KEY, VALUE },
-	[WIRE_PAUSE] = { PEER, 0, false, NO_KEY, EXACTLY(0) },
+	[WIRE_PAUSE] = { PEER, 0, false, NO_KEY, 0, CHANGES_PAUSE_BYTES },
 	[WIRE_WAITING] = { PEER, 0, false, KEY, EXACTLY(0) },
 	[WIRE_OPENED] = { REPLY, 0, true, NO_KEY, EXACTLY(WIRE_OPEN_BYTES) },
 	[WIRE_TXN] = { REQUEST, UPDATE_FLAGS | WIRE_META, true, KEY, VALUE },
@@ -395,7 +397,8 @@ static __attribute__((noinline)) enum wire_verdict decode_any(const uint8_t *in,
 		return WIRE_SHORT;
 	if ((in[1] & ~shape->flags) != 0 || (load_u32(in + 20) != 0 && !shape->prior))
 		return WIRE_BAD_FIELD;
-	if ((in[1] & WIRE_TOMBSTONE) && value_bytes != 0 && in[0] != WIRE_SCAN)
+	if ((in[1] & WIRE_TOMBSTONE) && value_bytes != 0 && in[0] != WIRE_SCAN &&
+	    in[0] != WIRE_CHANGES)
 		return WIRE_BAD_FIELD;
 	if (!fields_ok(in, kind))
 		return WIRE_BAD_FIELD;

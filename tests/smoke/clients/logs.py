@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 from harness.backup_file import backup_chunks, backup_records
@@ -227,7 +228,7 @@ def backups(lab):
         expect(state["end"] >= floors[i] and state["snapshot_bytes"] == MIB, f"b{i}: {state}")
         expect(lab.records("idle") == ["a", "b"], "the idle log")
 
-    lab.ctl("backup", lab.path("full"), code=0)
+    lab.ctl("backup", lab.path("full"), "--no-snapshot", code=0)
     lab.ctl("backup", lab.path("next"), "--since", lab.path("full"), code=0)
     expect(os.path.getsize(lab.path("next")) < MIB // 10, "the snapshot is not stored again")
     data = Path(lab.path("full")).read_bytes()
@@ -246,10 +247,36 @@ def backups(lab):
     lost_pin(lab)
 
 
+def outrun(lab):
+    """A backup that gets too little CPU time for a cut still has complete logs."""
+    def is_no_snapshot():
+        path.unlink(missing_ok=True)
+        backup = lab.spawn("backup", path, stderr=subprocess.PIPE, text=True)
+        while backup.poll() is None:
+            for number, seconds in (signal.SIGSTOP, 0.1), (signal.SIGCONT, 0.002):
+                backup.send_signal(number)
+                time.sleep(seconds)
+        said = backup.communicate()[1]
+        expect(backup.returncode == 0, said)
+        return "is not a snapshot" in said
+
+    path = Path(lab.path("backup"))
+    lab.up("--nodes", 1, "--keys", 2000, "--value-bytes", "32MiB")  # a feed of 256 names
+    lab.ctl("log", "append", "idle", "a", "b", code=0)
+    load = Process(lab, f"{lab.bin}/../perf/cairn-bench", "run", "--target", f"lab:{lab.dir}",
+                   "--closed", "--inflight", 64, "--keys", 1000, "--mix", "put:100", "--secs", 200)
+    until(is_no_snapshot, 150, "the writes outrun a backup")
+    load.kill()
+    for source in path, "-":
+        lab.ctl("log", "delete", "idle", "--yes", code=0)
+        lab.ctl("restore", source, "--missing", data=path.read_bytes(), text=False, code=0)
+        expect(lab.records("idle") == ["a", "b"], "the log is restored")
+
+
 def lost_pin(lab):
     lab.load("busy", "store", 8 * MIB)
-    backup = lab.spawn("backup", lab.path("lost"), "--rate", "256KiB", stderr=subprocess.PIPE,
-                       text=True)
+    backup = lab.spawn("backup", lab.path("lost"), "--rate", "256KiB", "--no-snapshot",
+                       stderr=subprocess.PIPE, text=True)
     until(lambda: any(pin["position"] and pin["instance"] == "backup"
                       for pin in lab.info("busy")["pins"]), 60, "the backup pins the log")
     backup.send_signal(signal.SIGSTOP)
@@ -323,7 +350,7 @@ def speed(lab):
 
 def test(build, args):
     for part in args or ("commands", "permissions", "example", "backups", "partial", "full",
-                         "large"):
+                         "large", "outrun"):
         with LogLab(build) as lab:
             globals()[part](lab)
             note(f"{part}: passed")

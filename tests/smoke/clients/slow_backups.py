@@ -137,7 +137,7 @@ def gibibyte(lab):
 
 
 def plain_writes(lab):
-    """Writes outside transactions need no corrections."""
+    """Writes outside transactions need few corrections too."""
     bank = Bank(lab, 150, 16 * KIB)
     bank.start(atomic=False)
     for _ in range(3):
@@ -147,7 +147,7 @@ def plain_writes(lab):
 
 def blocked_pipe(lab):
     """Nodes delay transactions only for a lock watch that lags or catches up."""
-    bank = Bank(lab, 3000, 400, "--keys", 10000)  # a change feed of 2,048 names
+    bank = Bank(lab, 3000, 400, "--keys", 8000)  # a change feed of 1,024 names
     child = bank.backup()
     until(lambda: bank.metric("cairn_watchers") == 1, 60, "the backup watches locks")
     bank.start()
@@ -157,7 +157,9 @@ def blocked_pipe(lab):
     head = bytearray()
 
     def in_last_step():
-        if bank.metric("cairn_watchers") != 0:  # also 0 between two polls of an open watch
+        polls = bank.metric("cairn_watch_polls_total")
+        time.sleep(0.3)
+        if bank.metric("cairn_watch_polls_total") != polls:
             head.extend(child.stdout.read1(16 * KIB))
         return "writing: " in bank.report()
 

@@ -279,6 +279,14 @@ static bool reads_keys(const struct watch *w)
 	return w->config.kind != CHANGES_LOCKS || w->draining;
 }
 
+void watch_report_synced(struct watch *w, bool quiet, uint32_t gaps)
+{
+	w->draining = w->pausing = false;
+	w->synced = true;
+	w->synced_after = w->event_count;
+	w->synced_event = (struct watch_event) { { .kind = CAIRN_EVENT_SYNCED }, quiet, gaps };
+}
+
 static void check_synced(struct watch *w)
 {
 	if (!w->counted && lanes_are_synced(w)) {
@@ -287,11 +295,11 @@ static void check_synced(struct watch *w)
 	}
 	if (!w->counted || (w->owed != 0 && reads_keys(w)))
 		return;
-	w->syncing = w->counted = w->draining = w->pausing = false;
-	w->synced = true;
-	w->synced_after = w->event_count;
-	w->synced_event =
-		(struct watch_event) { { .kind = CAIRN_EVENT_SYNCED }, w->quiet, w->gaps };
+	w->syncing = w->counted = false;
+	if (w->cut.step != CUT_IDLE)
+		watch_cut_on_round(w);
+	else
+		watch_report_synced(w, w->quiet, w->gaps);
 }
 
 static void advance(struct watch *w)
@@ -304,6 +312,8 @@ static void advance(struct watch *w)
 		return;
 	if (w->syncing)
 		check_synced(w);
+	if (watch_is_cut(w))
+		watch_cut_run(w);
 	for (uint32_t i = 0, first = w->scan_turn; i < w->lane_count; i++)
 		lane_run(w, &w->lanes[(first + i) % w->lane_count]);
 	if (reads_keys(w))

@@ -28,6 +28,9 @@ struct watch_config {
 	 */
 	void (*ready)(void *context);
 	void *context;
+	/* Makes a lock watch a cut watch (watch_cut.h), which has a gap beyond this many names. */
+	uint32_t cut_names_max;
+	bool (*cut_ignores)(struct cairn_bytes key);
 };
 
 struct watch_event {

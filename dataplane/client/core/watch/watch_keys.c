@@ -137,6 +137,7 @@ void watch_keys_note(struct watch *w, struct lane *l, struct cairn_bytes name,
 	}
 	k->lane = (uint8_t)(l - w->lanes);
 	k->scan = l->scan;
+	k->generation = w->cut.generation;
 	if (!listed || k->reading || !op_ts_same(listed->ts, k->version) ||
 	    (watch_has_sums(w) && listed->crc != k->crc))
 		watch_keys_mark_stale(w, k);
@@ -148,6 +149,22 @@ void watch_keys_note_unlisted(struct watch *w, const struct lane *l)
 		for (struct watch_key *k = w->buckets[i]; k; k = k->next)
 			if (k->lane == l - w->lanes && k->scan != l->scan)
 				watch_keys_mark_stale(w, k);
+}
+
+void watch_keys_forget_before(struct watch *w, uint32_t generation)
+{
+	struct watch_key *k = STAILQ_FIRST(&w->stale), *next;
+
+	STAILQ_INIT(&w->stale);
+	for (; k; k = next) {
+		next = STAILQ_NEXT(k, queue);
+		if (k->generation >= generation) {
+			STAILQ_INSERT_TAIL(&w->stale, k, queue);
+		} else {
+			w->stale_count--;
+			forget(w, k);
+		}
+	}
 }
 
 void watch_keys_count_owed(struct watch *w)
@@ -239,7 +256,8 @@ static void on_state(struct watch_request *q, const struct client_completion *do
 		w->error = STATUS_CONFLICT;
 		return;
 	}
-	if (w->config.kind == CHANGES_LOCKS || !op_ts_same(version, k->version))
+	if (watch_is_cut(w) ? watch_cut_on_read(w, k, version)
+			    : w->config.kind == CHANGES_LOCKS || !op_ts_same(version, k->version))
 		deliver(q, done, version);
 	if (w->config.kind != CHANGES_LOCKS) {
 		k->version = version;
@@ -326,7 +344,9 @@ static void read_key(struct watch *w, struct watch_key *k)
 
 void watch_keys_read(struct watch *w)
 {
-	while (!STAILQ_EMPTY(&w->stale) && w->reads + w->event_count < WATCH_EVENTS_MAX &&
+	uint32_t events_max = watch_is_cut(w) ? WATCH_CUT_EVENTS_MAX : WATCH_EVENTS_MAX;
+
+	while (!STAILQ_EMPTY(&w->stale) && w->reads + w->event_count < events_max &&
 	       watch_may_read(w))
 		read_key(w, STAILQ_FIRST(&w->stale));
 }

@@ -101,6 +101,13 @@ static void send_barrier(struct watch *w, struct lane *l)
 
 /* ---- polls ----------------------------------------------------------------------------------- */
 
+static void note(struct watch *w, struct lane *l, struct cairn_bytes name,
+		 const struct scan_item *listed)
+{
+	if (!watch_is_cut(w) || watch_cut_keeps(w, name))
+		watch_keys_note(w, l, name, listed);
+}
+
 static void note_names(struct watch *w, struct lane *l, const struct client_completion *done)
 {
 	for (uint32_t at = 1; at + 2 <= done->value_bytes;) {
@@ -108,7 +115,7 @@ static void note_names(struct watch *w, struct lane *l, const struct client_comp
 
 		at += 2 + (uint32_t)name.bytes;
 		if (name.bytes != 0 && name.bytes <= KEY_BYTES_MAX && at <= done->value_bytes)
-			watch_keys_note(w, l, name, NULL);
+			note(w, l, name, NULL);
 	}
 }
 
@@ -141,6 +148,7 @@ static void on_poll(struct watch_request *q, const struct client_completion *don
 	l->failing = false;
 	l->failures = 0;
 	l->cursor = done->ts;
+	l->has_more = done->value[0] & CHANGES_MORE;
 	if (done->value[0] & CHANGES_GAP)
 		on_gap(w, l);
 	note_names(w, l, done);
@@ -155,7 +163,12 @@ static void send_poll(struct watch *w, struct lane *l)
 
 	op.poll = true;
 	op.flags = w->config.kind | (w->pausing ? CHANGES_PAUSE : 0);
+	op.flags |= watch_is_cut(w) ? CHANGES_ALL : 0;
 	op.expected = l->cursor;
+	/* Nothing waits for these names, so they may accumulate into full datagrams. */
+	if (watch_is_cut(w) && l->sync == SYNC_DONE && !l->has_more && !w->cut.is_paused &&
+	    (!w->draining || w->stale_count > SCAN_STALE_MAX))
+		op.delay_ns = retransmit_ns(w) / 2;
 	if (l->sync == SYNC_DONE && !l->failing)
 		op.hold_ms = (uint8_t)min_u64(hold_ns / MS + 1, CHANGES_HOLD_MS_MAX);
 	op.timeout_ns += (uint64_t)op.hold_ms * MS;
@@ -185,8 +198,8 @@ static void on_page(struct watch_request *q, const struct client_completion *don
 		return;
 	}
 	while (scan_item_read(done->value, done->value_bytes, &offset, &item))
-		watch_keys_note(w, l, (struct cairn_bytes) { item.key, item.key_bytes },
-				item.unsure ? NULL : &item);
+		note(w, l, (struct cairn_bytes) { item.key, item.key_bytes },
+		     item.unsure ? NULL : &item);
 	if (scan_place(done->ts) == SCAN_BY_KEY) {
 		if (!l->resume)
 			l->resume = calloc(1, sizeof(*l->resume));
@@ -215,6 +228,7 @@ static void send_scan(struct watch *w, struct lane *l)
 	}
 	op.flags = w->config.kind == CHANGES_LOCKS ? WIRE_COUNT : 0; /* still lists locked keys */
 	op.flags |= watch_has_sums(w) ? WIRE_SUMS : 0;
+	op.flags |= watch_is_cut(w) ? WIRE_UNSETTLED | WIRE_HIDDEN : 0;
 	op.expected = l->scan_cursor;
 	scan_resume_ask(l->resume, &op);
 	l->listing = true;

@@ -11,9 +11,10 @@
 
 #include "dataplane/client/core/client_scan.h"
 #include "dataplane/client/core/core_priv.h"
-#include "dataplane/client/core/watch/watch.h"
+#include "dataplane/client/core/watch/watch_cut.h"
 
-#define WATCH_EVENTS_MAX 64u /* reads in flight plus events that have not been taken */
+#define WATCH_EVENTS_MAX     64u /* reads in flight plus events that have not been taken */
+#define WATCH_CUT_EVENTS_MAX 256u
 
 struct watch_key {
 	struct watch_key *next; /* in its bucket */
@@ -25,6 +26,7 @@ struct watch_key {
 	uint32_t hash;
 	uint32_t scan;	     /* the last scan of its lane that listed it */
 	uint32_t body_bytes; /* the buffer that its next read needs for a large value */
+	uint32_t generation; /* cut.generation when it was last named */
 	uint16_t bytes;
 	uint8_t lane;
 	uint8_t overdue; /* consecutive reads that found it about to expire */
@@ -58,12 +60,34 @@ struct lane {
 	bool scanning;
 	bool scan_due;
 	bool failing;
+	bool has_more;	/* the last poll did not reach the end of the feed */
+	bool pause_due; /* the shard has yet to be sent the current pause, or its end */
 };
 
 struct queued_event {
 	STAILQ_ENTRY(queued_event) queue;
 	struct watch_event event;
 	uint8_t data[]; /* the key, the value and a NUL */
+};
+
+enum cut_step { CUT_IDLE, CUT_MARKING, CUT_CATCHING_UP, CUT_CLOSING };
+
+/* The part of a cut watch that belongs to watch_cut.c. */
+struct cut {
+	enum cut_step step;
+	struct watch_cut_options options;
+	struct watch_cut_result result;
+	uint64_t from, mark; /* 0 if there is none; valid while watch.gaps equals from_gaps */
+	uint32_t from_gaps;
+	uint32_t generation;	/* counts the marks */
+	uint64_t written, seen; /* versions of the counter */
+	uint32_t round_gaps;	/* watch.gaps at the start of the round */
+	uint32_t round_reads, fewest_reads, rounds_left;
+	uint64_t pause_start_ns, repaid_ns;
+	uint32_t pause_id, doublings;
+	bool is_paused, number_due;
+	bool has_delivered; /* states that belong to no numbered cut yet */
+	bool has_dropped;   /* a name, since the last scan */
 };
 
 struct watch {
@@ -93,6 +117,7 @@ struct watch {
 	bool quiet, draining, pausing;
 	uint32_t owed, synced_after;
 	struct watch_event synced_event;
+	struct cut cut;
 
 	struct watch_key **buckets;
 	uint32_t bucket_count, key_count;
@@ -157,6 +182,28 @@ bool watch_check_fatal(struct watch *w, const struct client_completion *done);
 /* Reports NOT_SERVING and resets *since_ns if a failure has lasted for the handle's timeout. */
 void watch_check_stall(struct watch *w, uint64_t *since_ns);
 
+/* Queues the SYNCED event. */
+void watch_report_synced(struct watch *w, bool quiet, uint32_t gaps);
+
+/* watch_cut.c */
+
+static inline bool watch_is_cut(const struct watch *w)
+{
+	return w->config.cut_names_max != 0;
+}
+
+/* Returns whether a cut watch keeps a name that a node has reported. */
+bool watch_cut_keeps(struct watch *w, struct cairn_bytes name);
+
+/* Notes the result of a read, and returns whether to deliver it. */
+bool watch_cut_on_read(struct watch *w, const struct watch_key *k, struct op_ts version);
+
+/* Continues a cut or a mark after a sync. */
+void watch_cut_on_round(struct watch *w);
+
+/* Submits the requests for the counter and the pause. */
+void watch_cut_run(struct watch *w);
+
 /* watch_lane.c */
 
 /* Submits the lane's next requests. */
@@ -180,6 +227,9 @@ void watch_keys_note(struct watch *w, struct lane *l, struct cairn_bytes name,
 
 /* Marks the lane's keys that its scan did not list as stale. */
 void watch_keys_note_unlisted(struct watch *w, const struct lane *l);
+
+/* Drops the stale keys that were last named before this generation. */
+void watch_keys_forget_before(struct watch *w, uint32_t generation);
 
 /* Sets w->owed to the number of reads that the keys noted so far still need. */
 void watch_keys_count_owed(struct watch *w);

@@ -67,6 +67,7 @@ redis-tls: 6380
 {{- define "cairn.backups" -}}
 {{- with .Values.backups }}
   {{- printf "%s --every %s --at %s --keep %d" .destination .every .at (int .keep) }}
+  {{- printf " --continuous %s" (default "off" .continuous) }}
   {{- range .recipients }} --recipient {{ . }}{{ end }}
 {{- end }}
 {{- end }}

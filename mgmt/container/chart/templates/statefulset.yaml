@@ -69,6 +69,9 @@ spec:
             {{- with .Values.restore.from }}
             - {name: CAIRN_RESTORE, value: {{ quote . }}}
             {{- end }}
+            {{- with .Values.restore.until }}
+            - {name: CAIRN_RESTORE_UNTIL, value: {{ quote . }}}
+            {{- end }}
             {{- if .Values.restore.keySecret }}
             - {name: CAIRN_BACKUP_KEY, value: /etc/cairn/restore/backup-key.txt}
             {{- end }}

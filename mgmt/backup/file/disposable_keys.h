@@ -18,7 +18,6 @@
 /* Exists only in encrypted backups, and holds the cluster's settings and secrets. */
 #define RESTORE_DESCRIPTION_KEY RESTORE_MARKER_PREFIX "cluster"
 
-/* A backup does not take these from its scan of all keys, but from backup_logs.h. */
 static inline bool key_is_of_log(struct cairn_bytes key)
 {
 	return hidden_match(key.data, (uint32_t)key.bytes, HIDDEN_LOGS) != 0;
