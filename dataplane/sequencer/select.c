@@ -3,6 +3,7 @@
  */
 #include "dataplane/sequencer/sequencer_priv.h"
 
+#include "dataplane/shards/flush_guard.h"
 #include "replication/core/slot.h"
 
 #define RECHECK_SHARE 8u /* of a hold's duration */
@@ -142,7 +143,9 @@ static bool is_postponed(struct sequencer *q, struct selection *s, const struct 
 	uint64_t now_ns = q->base->now_ns, hold_ns = holds_duration_ns(q);
 	uint64_t again_ns = now_ns + hold_ns / RECHECK_SHARE + 1;
 
-	if (holds_block(q, r)) {
+	if (flush_guard_refuses_program(q->shards, r->data, r->bytes)) {
+		again_ns = now_ns + q->base->config.housekeeping_ns;
+	} else if (holds_block(q, r)) {
 		if (now_ns - r->arrived_ns > hold_ns)
 			claim_keys(s, r);
 	} else if (r->head.mode != PROGRAM_HOLD || !(has_claimed_key(s, r) || lacks_slot(q, r))) {

@@ -65,8 +65,10 @@ static bool may_keep_contents(const struct wire_message *m)
 
 	if (edit_is_txn(&edit))
 		return edit.change == EDIT_LOCK_WRITE && !reserve_is_cleanup(m);
-	if (edit.guard == EDIT_IF_ABSENT || edit.change == EDIT_DELETE)
+	if (edit.change == EDIT_DELETE)
 		return false;
+	if (edit.guard == EDIT_IF_ABSENT) /* with a TTL, it is a lock that could not be renewed */
+		return edit.timing > EDIT_CLEAR;
 	return edit.change != EDIT_PUT || edit.guard >= EDIT_IF_VERSION ||
 	       edit.timing == EDIT_KEEP || edit.timing >= EDIT_LATER;
 }

@@ -33,16 +33,18 @@ def edits(lab):
     def natively():
         while not ended.is_set():
             lab.ctl("kv", "incr", "native")
+            lab.ctl("kv", "txn", "-", data="incr native\nincr other\n")
 
     for count in 100, 20000:
         fill(lab, "page:", count)
         ended = threading.Event()
-        with Client(lab.redis(0)) as client, concurrent.futures.ThreadPoolExecutor(4) as pool:
+        with Client(lab.redis(0)) as client, concurrent.futures.ThreadPoolExecutor(5) as pool:
             client.says("OK", "MSET", "n", OLD, "native", OLD, "session", OLD)
             client("HSET", "h", "n", OLD)
             jobs = [pool.submit(through_gateway, 1, "INCR", "n"),
                     pool.submit(through_gateway, 2, "HINCRBY", "h", "n", 1),
                     pool.submit(through_gateway, 2, "EXPIRE", "session", 900),
+                    pool.submit(through_gateway, 1, "SET", "plain", 1),
                     pool.submit(natively)]
             try:
                 until(lambda: int(client("GET", "native")) > OLD, 30, "the edits have started")

@@ -24,7 +24,7 @@ static size_t update_run(struct job *j, struct item *item)
 		    (stored.rule_count == 0 && l->marker.stage == FLUSH_ANNOUNCED);
 	if (l->is_own)
 		item_set(item, ITEM_STRING, value, item_in(TTL_MS));
-	l->rival = l->is_own ? (struct flush_marker) { 0 } : stored;
+	l->has_rival = !l->is_own && stored.rule_count != 0;
 	return 0;
 }
 
@@ -95,7 +95,7 @@ void flush_lease_acquire(struct flush_lease *l, void (*done)(struct flush_lease 
 {
 	l->done = done;
 	l->marker.stage = FLUSH_ANNOUNCED;
-	l->rival = (struct flush_marker) { 0 };
+	l->has_rival = false;
 	alarm_init(&l->alarm, NULL);
 	start_update(&l->alarm);
 }

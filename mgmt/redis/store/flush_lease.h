@@ -19,8 +19,8 @@ struct flush_lease {
 	struct queues *queues;
 	struct flush_marker marker;
 
-	struct flush_marker rival; /* has rules if another flush held the marker */
-	bool is_intact;		   /* the marker has been held without interruption */
+	bool has_rival; /* another flush held the marker */
+	bool is_intact; /* the marker has been held without interruption */
 
 	/* Private. */
 	void (*done)(struct flush_lease *l, enum outcome outcome);

@@ -485,6 +485,7 @@ struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
 
 	return (struct backend_facts) { .disks = exact ? 3 : 2,
 					.exact = exact,
+					.has_old_nodes = b->rig->lacks_except,
 					.node = (uint32_t)(b - b->rig->backend),
 					.gateway = (uint32_t)(b - b->rig->backend) +
 						   NODES_MAX * b->thread,

@@ -112,6 +112,7 @@ static void test_edits_at_every_gateway_wait_for_a_flush(void **state)
 		{ "hset h new 1;hlen h", ":1;:1" },
 		{ "expire c299 100", ":0" },
 		{ "set b299 2 xx", "$-1" },
+		{ "set b298 2 nx ex 99", "+OK" },
 		{ "multi;append a299 x;exec", "+OK;+QUEUED;*1 :1" },
 		{ "copy a298 copy", ":0" },
 	};
@@ -129,7 +130,7 @@ static void test_edits_at_every_gateway_wait_for_a_flush(void **state)
 		hears(&clients[i], edits[i][1]);
 		rig_close(&clients[i]);
 	}
-	talk(&a, "dbsize", "+OK;:3 ");
+	talk(&a, "dbsize", "+OK;:4 ");
 }
 
 static void test_a_flush_keeps_later_writes_and_does_not_delay_them(void **state)
@@ -142,8 +143,8 @@ static void test_a_flush_keeps_later_writes_and_does_not_delay_them(void **state
 	uint32_t commits = rig->count.commits;
 
 	for (uint32_t i = 0; i < 300; i += 30) {
-		snprintf(command, sizeof(command), "set a%u 2;setex b%u 99 2;set n%u 2 nx ex 99", i,
-			 i, i);
+		snprintf(command, sizeof(command), "set a%u 2;setex b%u 99 2;set n%u 2 ex 99", i, i,
+			 i);
 		talk(&b, command, "+OK;+OK;+OK");
 	}
 	talk(&b, "select 1;incr other", "+OK;:1");
@@ -159,7 +160,7 @@ static void test_a_flush_delays_only_the_keys_of_its_user(void **state)
 	fill();
 	talk(&a, "acl setuser u on nopass ~a* ~b* ~c* ~d* %R~* +@all;auth u x", "+OK;+OK");
 	begin_slow_flush();
-	talk(&b, "incr lock", ":1");
+	talk(&b, "incr lock;multi;incr lock;exec;eval return(1) 1 lock", ":1;+OK;+QUEUED;*1 :2;:1");
 	assert_non_null(marker());
 	talk(&b, "incr d299;dbsize", ":1;:2 ");
 	hears(&a, "+OK");
@@ -198,13 +199,24 @@ static void test_a_flush_that_loses_its_marker_reports_kept_keys(void **state)
 	hears(&a, "-UNKNOWN");
 }
 
+static void test_a_flush_with_old_nodes_reports_kept_keys(void **state)
+{
+	(void)state;
+	fill();
+	rig->lacks_except = true;
+	begin_slow_flush();
+	talk(&b, "set a299 2;set b299 2;set c299 2;set d299 2", "+OK;+OK;+OK;+OK");
+	hears(&a, "-UNKNOWN");
+	talk(&a, "flushdb;dbsize", "+OK;:0 ");
+}
+
 static void test_an_abandoned_retry_deletes_nothing(void **state)
 {
 	(void)state;
 	fill();
 	begin_slow_flush();
 	talk(&b, "set new 1", "+OK");
-	say(&b, "flushdb");
+	say(&b, "flushall");
 	rig_close(&b);
 	hears(&a, "+OK");
 	rig_run(rig, 1000);
@@ -235,6 +247,7 @@ int main(void)
 		TEST(test_the_marker_ends_with_its_gateway),
 		TEST(test_a_long_flush_renews_its_marker),
 		TEST(test_a_flush_that_loses_its_marker_reports_kept_keys),
+		TEST(test_a_flush_with_old_nodes_reports_kept_keys),
 		TEST(test_an_abandoned_retry_deletes_nothing),
 		TEST(test_concurrent_flushes_take_turns),
 	};

@@ -11,7 +11,8 @@ struct flush {
 	struct flush_marker running; /* as the last check found it */
 	struct alarm pause;
 	uint16_t databases;
-	bool is_repeated; /* another flush of the same keys was running */
+	bool has_waited;    /* for another flush */
+	bool has_old_nodes; /* they ignore the marker */
 	bool is_large;
 	enum outcome outcome;
 };
@@ -26,9 +27,9 @@ static void finish(struct flush *f, enum outcome outcome)
 	request_finish(r, outcome_after(outcome, r->changed));
 }
 
-static void wait_for_rival(struct flush *f, const struct flush_marker *rival)
+static void wait_for_rival(struct flush *f)
 {
-	f->is_repeated |= memcmp(rival->rules, f->lease.marker.rules, sizeof(rival->rules)) == 0;
+	f->has_waited = true;
 	alarm_set(f->lease.queues->alarms, &f->pause, FLUSH_POLL_NS);
 }
 
@@ -41,7 +42,8 @@ static void released(struct flush_lease *l, enum outcome outcome)
 
 	(void)outcome; /* the marker expires anyway */
 	f->pass.request->gateway->flush_gate.read_ns = 0;
-	finish(f, f->pass.has_kept && !l->is_intact ? OUTCOME_PARTLY : f->outcome);
+	finish(f, f->pass.has_kept && (!l->is_intact || f->has_old_nodes) ? OUTCOME_PARTLY
+									  : f->outcome);
 }
 
 static void release(struct keyspace_pass *p, enum outcome outcome)
@@ -60,8 +62,8 @@ static void acquired(struct flush_lease *l, enum outcome outcome)
 	f->pass.done = release;
 	if (outcome == OUTCOME_OK || outcome == OUTCOME_FULL)
 		keyspace_delete_unchanged(&f->pass);
-	else if (l->rival.rule_count != 0)
-		wait_for_rival(f, &l->rival);
+	else if (l->has_rival)
+		wait_for_rival(f);
 	else
 		release(&f->pass, outcome);
 }
@@ -69,6 +71,7 @@ static void acquired(struct flush_lease *l, enum outcome outcome)
 static void begin_large(struct flush *f)
 {
 	f->is_large = true;
+	f->has_old_nodes = backend_facts(f->lease.queues->backend, 0).has_old_nodes;
 	flush_lease_acquire(&f->lease, acquired);
 }
 
@@ -133,13 +136,13 @@ static void check_done(struct job *j, enum outcome outcome)
 	const struct connection *c = f->pass.request->connection;
 	uint16_t busy = flush_rule_databases(f->running.rules[0]);
 
-	/* An abandoned retry would delete what was written after the first flush became visible. */
-	if (f->is_repeated && (c->account.closed || c->input_ended))
+	/* An abandoned retry would delete what was written after another flush became visible. */
+	if (f->has_waited && (c->account.closed || c->input_ended))
 		finish(f, OUTCOME_BUSY);
 	else if (outcome != OUTCOME_OK)
 		finish(f, outcome);
 	else if (f->is_large ? busy : busy & f->databases)
-		wait_for_rival(f, &f->running);
+		wait_for_rival(f);
 	else
 		begin_small(f);
 }

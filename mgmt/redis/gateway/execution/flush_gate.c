@@ -49,27 +49,21 @@ static bool is_write(const struct request *r)
 	return command_writes(r->command);
 }
 
+/* SET NX waits too, because the lock that it takes could not be renewed. */
 static bool is_edit(const struct request *r)
 {
 	const struct command *c = r->command;
+	struct item_expiry unit;
 
-	if (c->run != strings_set)
-		return c->run != strings_setex && (c->run != keys_del || r->key_count > 1);
-	for (uint32_t i = 3; i < r->argc; i++) {
-		struct item_expiry unit;
-
-		if (call_unit(r->argv[i], &unit))
-			i++;
-		else if (!text_is(r->argv[i], "nx"))
-			return true;
-	}
-	return false;
+	if (c->run == strings_set)
+		return r->argc != 3 && (r->argc != 5 || !call_unit(r->argv[3], &unit));
+	return c->run != strings_setex && (c->run != keys_del || r->key_count > 1);
 }
 
-static bool rule_covers(uint64_t rule, const struct request *r)
+static bool covers_keys(uint64_t rule, const struct request *r)
 {
-	if (r->command->serve == transaction_exec || request_is_script(r)) /* keys are unknown */
-		return flush_rule_databases(rule) & (1u << r->db | 1u << r->connection->db);
+	if (r->key_count == 0 && request_is_script(r))
+		return flush_rule_databases(rule) >> r->db & 1;
 	for (uint32_t i = 0; i < r->key_count; i++) {
 		struct key key = request_key(r, i);
 
@@ -78,6 +72,20 @@ static bool rule_covers(uint64_t rule, const struct request *r)
 			return true;
 	}
 	return false;
+}
+
+static bool rule_covers(uint64_t rule, const struct request *r)
+{
+	struct text queued = buffer_text(&r->connection->transaction.queued);
+	bool covers = covers_keys(rule, r);
+
+	while (r->command->serve == transaction_exec && queued.bytes > 0 && !covers) {
+		struct request *inner = request_unpack(r->connection, &queued);
+
+		covers = command_writes(inner->command) && covers_keys(rule, inner);
+		request_free(inner);
+	}
+	return covers;
 }
 
 bool flush_gate_covers(const struct request *r)
