@@ -28,6 +28,8 @@
 #define OTHER_NODE_MIB 16u
 #define MEMORY_PERCENT 80u /* of the free memory, at most */
 #define WHOLE_MACHINE  (-1)
+#define RECORD_FILE    "dataplane.pages" /* in the runtime directory */
+#define RECORD_BYTES   ((1 + TOPOLOGY_NODES_MAX) * 22)
 
 struct need {
 	uint64_t total;
@@ -190,24 +192,73 @@ static void arrange(const struct page_pool *pool, const struct need *need, uint6
 		set_free(pool, WHOLE_MACHINE, total);
 }
 
+/* Returns the free pages, less those that earlier starts have added according to the record. */
+static struct need read_baseline(const struct page_pool *pool, const char *record)
+{
+	char text[RECORD_BYTES], *at = text;
+	struct need base;
+
+	file_read_text(record, text, sizeof(text));
+	for (int node = WHOLE_MACHINE; node < TOPOLOGY_NODES_MAX; node++) {
+		uint64_t pages = free_on(pool, node);
+
+		*(node < 0 ? &base.total : &base.on[node]) =
+			pages - min_u64(pages, strtoull(at, &at, 10));
+	}
+	return base;
+}
+
+static void record_added(const struct page_pool *pool, const char *record, const struct need *base)
+{
+	char text[RECORD_BYTES];
+	size_t used = 0;
+
+	for (int node = WHOLE_MACHINE; node < TOPOLOGY_NODES_MAX; node++) {
+		uint64_t pages = free_on(pool, node);
+
+		pages -= min_u64(pages, node < 0 ? base->total : base->on[node]);
+		used += (size_t)snprintf(text + used, sizeof(text) - used, "%" PRIu64 " ", pages);
+	}
+	(void)file_replace(record, text, (struct file_options) { .transient = true });
+}
+
+/* Pages stay where an administrator has put them, unless they come from Cairn's own sysctl file. */
+static bool provide(const struct page_pool *pool, struct need need, const struct need *base)
+{
+	uint64_t now = free_on(pool, WHOLE_MACHINE), placed = 0;
+	uint64_t memory = machine_memory_available(pool->root) / pool->page_bytes + now;
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s" PAGES_FILE, pool->root);
+	bool may_move = access(path, F_OK) == 0;
+
+	for (int node = 0; node < TOPOLOGY_NODES_MAX; node++) {
+		need.on[node] = max_u64(need.on[node], may_move ? 0 : base->on[node]);
+		placed += need.on[node];
+	}
+	uint64_t total = max_u64(max_u64(need.total, base->total), placed);
+
+	if (total <= max_u64(now, memory * MEMORY_PERCENT / 100))
+		arrange(pool, &need, total);
+	return free_on(pool, WHOLE_MACHINE) >= need.total;
+}
+
 bool pages_reserve(const struct config *c, const char *root)
 {
 	const struct page_pool pool = { root, hugepage_default_bytes(root) };
-	uint64_t before = free_on(&pool, WHOLE_MACHINE);
-	uint64_t memory = machine_memory_available(root) / pool.page_bytes + before;
-	uint64_t limit = max_u64(before, memory * MEMORY_PERCENT / 100);
-	struct need need = need_of_node(c, &pool);
+	bool never = c->memory_hugepages == CONFIG_HUGEPAGES_NEVER;
+	char record[CONFIG_PATH_BYTES + 32] = "";
+	const struct need none = { 0 };
 
-	if (c->memory_hugepages == CONFIG_HUGEPAGES_NEVER)
-		return true;
-	if (need.total <= limit) {
-		arrange(&pool, &need, max_u64(before, need.total));
-		if (free_on(&pool, WHOLE_MACHINE) >= need.total)
-			return true;
-	}
+	if (c->node_runtime[0] != 0)
+		config_runtime_path(c, RECORD_FILE, record);
+	struct need base = read_baseline(&pool, record);
+	bool complete = provide(&pool, never ? none : need_of_node(c, &pool), &base);
+
 	/* A shared store cannot mix page sizes, so a part of its pages would be wasted. */
-	need = config_is_udp(c) ? (struct need) { 0 } : need_of_dpdk(c, &pool);
-	if (need.total <= limit)
-		arrange(&pool, &need, max_u64(before, need.total));
-	return false;
+	if (!complete)
+		provide(&pool, config_is_udp(c) ? none : need_of_dpdk(c, &pool), &base);
+	if (record[0] != 0)
+		record_added(&pool, record, &base);
+	return complete;
 }

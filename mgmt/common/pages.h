@@ -5,6 +5,7 @@
 
 #include "mgmt/common/config.h"
 
+#define PAGES_FILE	"/etc/sysctl.d/cairn.conf"
 #define PAGES_KEY_BYTES 96u /* for each of keys_max (storage/store.h) */
 
 /* If this variable is 1, as in cairn.service, the dataplane calls pages_reserve when it starts. */
@@ -14,9 +15,9 @@
 uint64_t pages_needed(const struct config *c, uint64_t page_bytes);
 
 /*
- * Makes that many pages free, on the NUMA nodes of the workers and NICs. Free pages move between
- * NUMA nodes, but their total never shrinks. If the machine cannot spare them all, it reserves only
- * those for DPDK and returns false. The node must hold no pages. `root` is as in machine.h.
+ * Makes that many pages free, on the NUMA nodes of the workers and NICs. Releases the surplus of
+ * earlier calls. If the machine cannot spare them all, it reserves only those for DPDK and returns
+ * false. The node must hold no pages. `root` is as in machine.h.
  */
 bool pages_reserve(const struct config *c, const char *root);
 

@@ -107,6 +107,7 @@ class Server(ShellGuest):
 
     def spread_pages(self):
         """The kernel divides vm.nr_hugepages equally between the sockets."""
+        self.shell("mkdir -p /etc/sysctl.d; touch /etc/sysctl.d/cairn.conf")
         self.shell("echo 0 > /proc/sys/vm/nr_hugepages")
         return self.shell(f"{CAIRND} --print-hugepages | tee /proc/sys/vm/nr_hugepages")
 

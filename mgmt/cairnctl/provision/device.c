@@ -33,6 +33,7 @@ struct move {
 static int find_hosts(struct move *m)
 {
 	const char *only = args_option(m->call, "node"), *by_node[NODES_MAX] = { 0 };
+	bool may_be_down = only && strcmp(m->call->argument[0], NETWORK_UDP) == 0; /* a rescue */
 	const json_t *known = context_in_use();
 	json_t *statuses = pool_keep(json_array());
 	struct fleet_host all[NODES_MAX];
@@ -53,7 +54,8 @@ static int find_hosts(struct move *m)
 		else if (!only || config_rollout_is_node(status, only))
 			by_node[ask_number(json_object_get(status, CTL_FIELD_NODE), "id") %
 				NODES_MAX] =
-				only || json_is_true(json_object_get(status, CTL_FIELD_HEALTHY))
+				may_be_down || json_is_true(
+						       json_object_get(status, CTL_FIELD_HEALTHY))
 					? h->name
 					: NULL;
 		json_array_append(statuses, status);

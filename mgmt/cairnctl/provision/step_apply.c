@@ -27,7 +27,6 @@
 #include "mgmt/os/file.h"
 
 #define PENDING_CONFIG	"/etc/cairn/node.toml.staged"
-#define PAGES_FILE	"/etc/sysctl.d/cairn.conf"
 #define SETUP		"/usr/lib/cairn/setup"
 #define SETUP_DIRECTORY "/run/cairn-provision"
 #define SETUP_LOCK	"/run/cairn-setup/lock"

@@ -12,6 +12,8 @@
 
 #include "mgmt/common/config_timers.h"
 #include "mgmt/common/machine.h"
+#include "mgmt/common/pages.h"
+#include "mgmt/os/file.h"
 
 #define GROUPS "sys/fs/cgroup/"
 #define NODE                                                     \
@@ -149,9 +151,29 @@ static void shared_machines_get_longer_timers(void **state)
 		"dedicated");
 }
 
+#define POOL "sys/kernel/mm/hugepages/hugepages-2048kB/"
+
+static void only_the_nodes_own_huge_pages_are_released(void **state)
+{
+	char path[256], line[16];
+
+	(void)state;
+	timers_of(NODE "[memory]\nhugepages = \"never\"\n");
+	snprintf(config.node_runtime, sizeof(config.node_runtime), "%s/run", root);
+	snprintf(path, sizeof(path), "%s/" POOL "nr_hugepages", root);
+	put(POOL "nr_hugepages", "500");
+	put(POOL "free_hugepages", "400");
+	put("run/dataplane.pages", "300");
+	assert_true(pages_reserve(&config, root));
+	assert_true(file_read_line(path, line, sizeof(line)));
+	assert_string_equal(line, "200");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(only_the_nodes_own_huge_pages_are_released, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(an_ancestor_limits_a_v2_group, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_container_sees_its_v1_group_at_the_top, set_up,
 						tear_down),
