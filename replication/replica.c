@@ -113,6 +113,14 @@ void replica_set_patience(struct replica *r, uint64_t pause_ns)
 		raft_shard_set_patience(r, pause_ns);
 }
 
+void replica_set_paths(struct replica *r, const struct congestion_path *paths)
+{
+	memcpy(r->limits.paths, paths, sizeof(r->limits.paths));
+	r->limits.worst_path = congestion_worst(paths, r->view.members | r->view.shadows);
+	if (is_raft(r))
+		raft_shard_set_paths(r);
+}
+
 void replica_trust_disk(struct replica *r)
 {
 	if (is_raft(r))

@@ -63,6 +63,9 @@ void replica_set_patience(struct replica *r, uint64_t pause_ns);
 void replica_trust_disk(struct replica *r); /* raft_trust */
 void replica_peer_down(struct replica *r, uint8_t node, uint32_t incarnation, uint64_t now_ns);
 
+/* Sets the windows and round trips of the paths to all NODES_MAX nodes. */
+void replica_set_paths(struct replica *r, const struct congestion_path *paths);
+
 /* replica_fail: the disk failed. No more promises: every request gets NOT_SERVING from here on. */
 void replica_fail(struct replica *r);
 

@@ -229,6 +229,8 @@ unit_tests = [
     'timeout': 240, 'sample': true},
   {'name': 'fairness', 'deps': [worker_deps, client_core_dep], 'rigs': ['flood', 'service']},
   {'name': 'batches', 'deps': [worker_deps, client_core_dep], 'rigs': ['flood', 'service']},
+  {'name': 'congestion', 'deps': [worker_deps, client_core_dep], 'rigs': ['flood', 'service'],
+    'timeout': 240, 'long': true},
   {'name': 'lease_load', 'deps': [worker_deps, client_core_dep], 'rigs': ['flood', 'service']},
   {'name': 'txn_route', 'deps': client_core_dep},
   {'name': 'sequencer_lost', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},

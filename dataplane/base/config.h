@@ -44,6 +44,7 @@ struct verify_config {
 struct worker_config {
 	uint64_t seed;
 	uint64_t retransmit_ns, replay_ns, hello_ns; /* as in replica_config */
+	uint64_t queue_ns; /* target of congestion control (congestion.h); 0 keeps windows fixed */
 	uint64_t housekeeping_ns; /* interval for updating counters, space, link state and ARP */
 	/* How long an otherwise idle worker may delay housekeeping and health reports. */
 	uint64_t lazy_ns;

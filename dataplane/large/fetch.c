@@ -8,6 +8,7 @@
 #include "dataplane/large/large_priv.h"
 #include "replication/core/crc.h"
 #include "replication/core/space/prune.h"
+#include "replication/replica.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
@@ -48,6 +49,7 @@ static uint64_t shortest_wait_ns(const struct large *l)
 static bool must_yield(const struct large *l, const struct transfer *t)
 {
 	uint32_t asked = 0, same = 0;
+	struct congestion_path path;
 
 	if (t->pieces.asked_count != 0 || l->open == 1)
 		return false;
@@ -58,14 +60,16 @@ static bool must_yield(const struct large *l, const struct transfer *t)
 		if (other->state != TRANSFER_FETCHING || other->from != t->from ||
 		    l->base->now_ns >= other->received_ns + WAIT_MAX_NS)
 			continue;
-		asked += other->pieces.asked_count;
+		asked += min_u32(other->pieces.asked_count, PIECES_WINDOW);
 		if (t->from == WIRE_NODE_CLIENT && other->header.session != t->header.session)
 			continue;
 		same += other->pieces.asked_count;
 		if (other->pieces.asked_count == 0 && other->turn < t->turn)
 			return true;
 	}
-	return same >= PIECES_WINDOW || asked >= CLIENT_PIECES;
+	path = transfer_path(l, t);
+	return same >= congestion_limit(path.window, pieces_window_for(path.base_ms)) ||
+	       (t->from == WIRE_NODE_CLIENT && asked >= CLIENT_PIECES);
 }
 
 /* A client identifies its value by the request ID, since it does not know the body's name. */
@@ -90,7 +94,7 @@ void large_request(struct large *l, struct transfer *t)
 		t->retry_ns = l->base->now_ns + RECHECK_NS;
 		return;
 	}
-	while ((wanted = pieces_request(&t->pieces, &first)) != 0) {
+	while ((wanted = pieces_request(&t->pieces, &first, l->base->now_ns)) != 0) {
 		store_u64(bitmap, wanted);
 		m.id = first | (client ? 0 : (uint64_t)t->turn << 32);
 		if (client)
@@ -98,7 +102,8 @@ void large_request(struct large *l, struct transfer *t)
 		else
 			tx_peers(l->tx, t->shard, 1u << t->from, &m);
 	}
-	t->retry_ns = l->base->now_ns + l->wait_ns;
+	t->retry_ns = l->base->now_ns + max_u64(pieces_timeout_ns(&t->pieces, l->wait_ns),
+						congestion_timeout_ns(transfer_path(l, t)));
 }
 
 /*
@@ -322,7 +327,7 @@ static void on_piece(struct large *l, struct transfer *t, const struct wire_mess
 		l->base->count.drop_no_room++; /* it will be requested again */
 		return;
 	}
-	if (m->id > UINT32_MAX || !pieces_take(&t->pieces, offset, m->value_bytes))
+	if (m->id > UINT32_MAX || !pieces_take(&t->pieces, offset, m->value_bytes, l->base->now_ns))
 		return;
 	memcpy(body_piece(l->bodies, t->body, piece) + offset % PIECE_BYTES, m->value,
 	       m->value_bytes);

@@ -47,6 +47,9 @@ enum exclusive_verdict {
 enum exclusive_verdict exclusive_judge(struct large *l, const struct wire_header *h,
 				       const struct reference *r, enum need need);
 
+/* Returns what is known about the path from the sender, which for a client is nothing. */
+struct congestion_path transfer_path(const struct large *l, const struct transfer *t);
+
 /* Aborts a transfer and discards the received data. */
 void transfer_drop(struct large *l, struct transfer *t);
 

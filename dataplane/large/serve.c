@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Serves fragment requests round-robin. Each poll iteration sends a few fragments, after all other
- * messages.
+ * Serves fragment requests in order of arrival, because receivers take reordering for loss. Each
+ * poll iteration sends a few fragments, after all other messages.
  */
 #include "dataplane/large/large_priv.h"
 #include "dataplane/log/integrity.h"
@@ -120,11 +120,8 @@ uint32_t large_serve(struct large *l)
 {
 	uint32_t sent = 0;
 
-	for (; sent < PIECES_PER_POLL && l->wants_head != l->wants_tail; sent++) {
-		struct piece_want want = l->wants[l->wants_head++ % PIECE_WANTS_MAX];
-
-		if (serve(l, &want)) /* its own slot has just been freed */
-			l->wants[l->wants_tail++ % PIECE_WANTS_MAX] = want;
-	}
+	for (; sent < PIECES_PER_POLL && l->wants_head != l->wants_tail; sent++)
+		if (!serve(l, &l->wants[l->wants_head % PIECE_WANTS_MAX]))
+			l->wants_head++;
 	return sent;
 }

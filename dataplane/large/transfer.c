@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of incoming transfers and their resource limits. */
 #include "dataplane/large/large_priv.h"
+#include "replication/replica.h"
 
 #define TO(state) (1u << (state))
 
@@ -166,6 +167,13 @@ struct transfer *transfer_begin(struct large *l, const struct frame_info *info,
 	return transfer_open(l, info, h, r);
 }
 
+struct congestion_path transfer_path(const struct large *l, const struct transfer *t)
+{
+	if (t->from == WIRE_NODE_CLIENT)
+		return (struct congestion_path) { 0 };
+	return replica_limits(l->base->replica[t->shard])->paths[t->from];
+}
+
 struct transfer *transfer_open(struct large *l, const struct frame_info *info,
 			       const struct wire_header *h, const struct reference *r)
 {
@@ -198,6 +206,8 @@ struct transfer *transfer_open(struct large *l, const struct frame_info *info,
 	t->turn = ++l->turn;
 	transfer_move(l, t, TRANSFER_FETCHING);
 	pieces_begin(&t->pieces, r->bytes);
+	pieces_adapt(&t->pieces, l->base->config.queue_ns,
+		     congestion_limit(transfer_path(l, t).window, PIECES_WINDOW_MAX));
 	return t;
 }
 

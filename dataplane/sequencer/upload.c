@@ -15,12 +15,13 @@ static void request_pieces(struct sequencer *q, struct request *r)
 	uint64_t wanted;
 	uint32_t first;
 
-	while ((wanted = pieces_request(&r->pieces, &first)) != 0) {
+	while ((wanted = pieces_request(&r->pieces, &first, q->base->now_ns)) != 0) {
 		store_u64(bitmap, wanted);
 		want.id = first;
 		tx_reply(q->shards->tx, r->header.shard, r->header.session, &r->source, &want);
 	}
-	r->retry_ns = q->base->now_ns + q->base->config.retransmit_ns / 2;
+	r->retry_ns =
+		q->base->now_ns + pieces_timeout_ns(&r->pieces, q->base->config.retransmit_ns / 2);
 	sequencer_wake(q, r->retry_ns);
 }
 
@@ -30,6 +31,7 @@ void upload_begin(struct sequencer *q, struct request *r, uint32_t crc)
 	r->crc = crc;
 	q->queue.uploads++;
 	pieces_begin(&r->pieces, r->bytes);
+	pieces_adapt(&r->pieces, q->base->config.queue_ns, PIECES_WINDOW_MAX);
 	request_pieces(q, r);
 }
 
@@ -53,7 +55,8 @@ void upload_on_piece(struct sequencer *q, struct request *r, const struct wire_m
 		queue_remove(q, r);
 		return;
 	}
-	if (m->id > UINT32_MAX || !pieces_take(&r->pieces, (uint32_t)m->id, m->value_bytes))
+	if (m->id > UINT32_MAX ||
+	    !pieces_take(&r->pieces, (uint32_t)m->id, m->value_bytes, q->base->now_ns))
 		return;
 	memcpy(r->data + m->id, m->value, m->value_bytes);
 	r->arrived_ns = q->base->now_ns;

@@ -285,6 +285,10 @@ static bool step(struct view_service *s, struct membership_event *ev)
 	s->order.pause_ns = membership_pause_ns(s->membership);
 	ordered |= s->order.idle_ns != membership_idle_ns(s->membership);
 	s->order.idle_ns = membership_idle_ns(s->membership);
+	if (memcmp(s->order.paths, membership_paths(s->membership), sizeof(s->order.paths)) != 0) {
+		memcpy(s->order.paths, membership_paths(s->membership), sizeof(s->order.paths));
+		ordered = true;
+	}
 	if (!s->order.current && membership_is_current(s->membership))
 		ordered = s->order.current = true;
 	if (s->base->config.membership.suspect && !s->order.trusted &&
@@ -414,6 +418,7 @@ static bool carry_out(struct view_service *s)
 		replica_limits(s->base->own[i])->old_view = !s->order.current;
 		replica_limits(s->base->own[i])->stale_disk = s->order.stale_disk;
 		replica_limits(s->base->own[i])->idle_ns = s->order.idle_ns;
+		replica_set_paths(s->base->own[i], s->order.paths);
 		if (s->order.trusted)
 			replica_trust_disk(s->base->own[i]);
 		for (uint8_t n = 0; n < NODES_MAX; n++)
@@ -794,6 +799,7 @@ void view_service_init(struct view_service *s, struct shards *shards, struct lin
 		s->first = *s->base->config.first;
 	memcpy(s->base->config.membership.ip, s->base->config.ip, sizeof(s->base->config.ip));
 	s->base->config.membership.has_evidence = (s->base->sb.features & FEATURE_EVIDENCE) != 0;
+	s->base->config.membership.queue_ns = s->base->config.queue_ns;
 	s->membership = s->log->service = membership_init(mem, &s->base->config.membership);
 }
 

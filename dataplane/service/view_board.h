@@ -14,6 +14,7 @@
 #include "dataplane/links/board.h"
 #include "dataplane/telemetry/seqlock.h"
 #include "replication/core/space/capacity.h"
+#include "replication/core/transfer/congestion.h"
 #include "replication/core/types.h"
 #include "replication/core/view.h"
 #include "replication/membership/voter_summary.h"
@@ -35,6 +36,7 @@ struct view_board_order {
 	struct capacity capacity[NODES_MAX]; /* capacities_in_force */
 	uint64_t pause_ns;	       /* membership_pause_ns */
 	uint64_t idle_ns;	       /* membership_idle_ns */
+	struct congestion_path paths[NODES_MAX]; /* membership_paths */
 };
 
 /* How one worker is. */

@@ -456,6 +456,7 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.retransmit_ns = c->timers_retransmit_us * 1000u,
 		.replay_ns = c->timers_replay_us * 1000u,
 		.hello_ns = c->timers_hello_us * 1000u,
+		.queue_ns = min_u64(CONGESTION_QUEUE_NS, c->timers_detect_us * 1000u / 4),
 		.join_delta = true,
 		.join_bytes_per_s = join_rate(c, w->sb.shard_count),
 		.join_floor_bytes_per_s = NODE_JOIN_FLOOR / w->sb.shard_count,

@@ -37,6 +37,7 @@ struct replica_config {
 	uint64_t retransmit_ns; /* message-loss timeout of a coordinator (mlt) */
 	uint64_t replay_ns;	/* how long a waited-for key may stay Invalid before a replay */
 	uint64_t hello_ns;	/* interval of HELLO to each peer */
+	uint64_t queue_ns;	/* target of congestion control; 0 keeps windows fixed */
 	/*
 	 * A joiner (docs/internals/hermes.md, Join). join_delta: with engine Hermes a node that
 	 * comes back compares what it holds with a member's, else it drops it. How fast it may copy

@@ -3,6 +3,7 @@
 #ifndef CAIRN_REPLICATION_CORE_REPLICA_QUERY_H
 #define CAIRN_REPLICATION_CORE_REPLICA_QUERY_H
 
+#include "replication/core/transfer/congestion.h"
 #include "replication/core/types.h"
 
 #define CALM_HELLOS 3u /* intervals between the HELLOs of an idle cluster */
@@ -51,6 +52,8 @@ struct replica_limits {
 	 * flight. */
 	uint8_t reserve;
 	uint16_t reserve_updates;
+	/* See replica_set_paths. The worst one is among the members and shadows. */
+	struct congestion_path paths[NODES_MAX], worst_path;
 };
 
 struct replica_status {

@@ -120,6 +120,7 @@ inline void hermes_arm_resend(struct replica *r, struct op *op, uint32_t shift)
 	uint64_t retransmit_ns = r->config.retransmit_ns;
 	uint64_t slow_ns = min_u64(2 * hermes_of(r)->commit_ns, retransmit_ns << SLOW_SHIFT_MAX);
 
+	slow_ns = max_u64(slow_ns, congestion_timeout_ns(r->limits.worst_path));
 	timer_arm(r, op, max_u64(retransmit_ns << shift, slow_ns));
 }
 
@@ -144,6 +145,11 @@ WITHIN void hermes_broadcast(struct replica *r, const struct entry *e, struct op
 	op->target = entry_ts(e);
 	op->acks = 0;
 	op->newer = false;
+	if (r->limits.worst_path.window != 0 && !window_admits(r, op)) {
+		op->attempts = 0;
+		hermes_arm_resend(r, op, BACKOFF_SHIFT_MAX);
+		return;
+	}
 	hermes_count_self(r, e, op);
 	send_inv_of(r, e, replica_others(r), op_id(op), request_id, a);
 	op->attempts = 1;
@@ -159,6 +165,8 @@ static void reply_committed(struct replica *r, struct op *op, struct actions *a)
 		min_u64(r->now_ns - op->began_ns, r->config.retransmit_ns << SLOW_SHIFT_MAX);
 
 	hermes_of(r)->commit_ns += took_ns / 8 - hermes_of(r)->commit_ns / 8;
+	hermes_of(r)->window.committed_ns = r->now_ns;
+	hermes_of(r)->window.committed_began_ns = op->began_ns;
 	r->counters.commits++;
 	if (op->type == WIRE_TXN)
 		return; /* the sequencer answers the requests of its record */
@@ -173,6 +181,8 @@ static void reply_committed(struct replica *r, struct op *op, struct actions *a)
  */
 static void stop_replicating(struct replica *r, struct op *op)
 {
+	if (op->window_place != WINDOW_OUTSIDE)
+		window_leave(r, op);
 	op->target = (struct op_ts) { 0, 0 };
 	timer_disarm(r, op);
 }
@@ -283,6 +293,8 @@ static void await_valid(struct replica *r, struct entry *e, struct op *op)
 	/* Replayers are spread, so that one of them usually gets there first. */
 	uint64_t delay = view_orphan(r, e) ? 0 : r->config.replay_ns;
 
+	if (delay != 0) /* the coordinator needs a round trip, and may have to retransmit */
+		delay = max_u64(delay, 2 * congestion_timeout_ns(r->limits.worst_path));
 	delay += delay / 8 * ((e->hash + r->config.node) % r->config.node_count);
 	op->attempts = 0;
 	timer_arm(r, op, delay);

@@ -20,6 +20,7 @@
 #include "replication/hermes/outcome.h"
 #include "replication/hermes/previous.h"
 #include "replication/hermes/reconcile.h"
+#include "replication/hermes/window.h"
 
 #define WHEEL_SLOTS	     256u
 #define TICKS_PER_RETRANSMIT 8u
@@ -69,6 +70,8 @@ struct op {
 	bool exclusive;	  /* has been part of an exclusive update, and keeps RMW rules */
 	bool finished;	  /* its combined update has ended with `status`; only the reply is left */
 	uint8_t status;
+	uint8_t window_place; /* enum window_place */
+	uint16_t window_next, window_prev;
 	uint32_t wheel_next, wheel_prev;
 	uint32_t next; /* free list, or the key's queue (circular) */
 };
@@ -159,6 +162,7 @@ struct hermes_shard {
 	uint64_t commit_ns;	  /* from start to commit, as updates have taken lately, smoothed */
 	bool requests_wait;	  /* see prune_request_wait */
 	uint8_t peers_pruning;	  /* bitmap: peers whose last HELLO asked to wait */
+	struct window window;
 	struct join join;
 	struct periods periods;
 	struct generation generation;
@@ -313,6 +317,7 @@ void hermes_count_self(struct replica *r, const struct entry *e, struct op *op);
 void hermes_broadcast(struct replica *r, const struct entry *e, struct op *op,
 		      struct request_id request_id, struct actions *a);
 void hermes_arm_resend(struct replica *r, struct op *op, uint32_t shift);
+void hermes_resend(struct replica *r, struct op *op, struct actions *a); /* retransmit.c */
 /* Ends the superseded blind write of an Invalid key's front op with UNKNOWN. */
 void hermes_abandon(struct replica *r, struct entry *e, struct actions *a);
 uint64_t hermes_no_op_id(struct replica *r);

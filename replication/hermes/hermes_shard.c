@@ -208,6 +208,7 @@ static void on_tick(struct replica *r, uint64_t ready_limit, struct actions *a)
 	if (reconcile_is_running(&hermes_of(r)->reconcile) && reconcile_tick(r, a))
 		return;
 	timer_turn(r, a);
+	window_tick(r, a);
 	if (generation_deadline_ns(r) <= r->now_ns)
 		generation_tick(r, a);
 	view_send_hellos(r, a);
@@ -313,7 +314,7 @@ uint64_t hermes_shard_deadline_ns(const struct replica *r)
 {
 	uint64_t deadline = min_u64(join_deadline_ns(r), timer_deadline_ns(r));
 
-	if (walk_is_due(r))
+	if (walk_is_due(r) || window_is_due(r))
 		return 0;
 	deadline = min_u64(deadline, generation_deadline_ns(r));
 	if (reconcile_is_running(&hermes_of(r)->reconcile))

@@ -504,6 +504,7 @@ static void advance(struct replica *r, struct fetch_stream *stream, struct actio
 	if (!fetch_stream_complete(stream))
 		return;
 	fetch_stream_back_off(&j->streams, stream, r->now_ns, r->config.join_floor_bytes_per_s);
+	fetch_stream_measure(&j->streams, stream, r->now_ns, r->config.queue_ns);
 	fetch_stream_answered(&j->streams, stream, r->now_ns);
 	if (chunk_done(j, stream)) {
 		j->timeouts = 0;

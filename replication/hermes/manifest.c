@@ -6,8 +6,7 @@
 #define STAGED_MAX    64u
 #define ATTACHED_MAX  256u
 #define ATTACH_PROBES 16u
-#define NOTE_ITEMS    22u /* of a wide manifest: as many as fit a note \
-			   */
+#define NOTE_ITEMS    22u /* of a wide manifest: as many as fit a note */
 
 _Static_assert(STAGED_MAX >= ACTIONS_MAX, "a step does not overwrite a manifest that it sends");
 _Static_assert(COMBINE_MAX + ACTIONS_PER_EVENT <= ACTIONS_MAX, "one step logs a manifest");

@@ -51,6 +51,8 @@ void op_free(struct replica *r, struct op *op)
 	struct hermes_shard *h = hermes_of(r);
 
 	must(op->seq != 0 && !op->armed);
+	if (op->window_place != WINDOW_OUTSIDE)
+		window_leave(r, op);
 	op->seq = 0;
 	op->target.version = 0;
 	op->entry = NULL;

@@ -48,6 +48,44 @@ void hermes_on_epoch(struct replica *r, struct op *op)
 	timer_arm(r, op, 0);
 }
 
+/* Sends the op's update to the replicas that have not acknowledged it. */
+void hermes_resend(struct replica *r, struct op *op, struct actions *a)
+{
+	uint8_t self = replica_bit(r->config.node);
+	uint8_t missing = hermes_of(r)->write_set & (uint8_t)~op->acks;
+	struct entry *e = op->entry;
+
+	/*
+	 * Queue the local acknowledgement only once. Otherwise every timeout on a slow disk would
+	 * take another slot from other operations.
+	 */
+	if ((missing & self) && (op->attempts == 0 || e->persist_seq <= r->durable_seq))
+		hermes_count_self(r, e, op);
+	if (missing & ~self) {
+		r->counters.retransmits += op->attempts != 0 || op->window_place != WINDOW_SENT;
+		if (e->state == HERMES_TRANS) {
+			/* Send the newer update first: a peer needs it to accept the older one. */
+			hermes_send_inv(r, e, missing & (uint8_t)~self, hermes_no_op_id(r), a);
+			send_own(r, op, missing & (uint8_t)~self, a);
+		} else {
+			hermes_send_inv(r, e, missing & (uint8_t)~self, op_id(op), a);
+		}
+	}
+	arm_backoff(r, op);
+	if (hermes_is_held_by_all(r, op))
+		hermes_commit(r, op, a);
+}
+
+/* While earlier updates keep committing, this one is probably queued behind them, and not lost. */
+static bool is_in_line(const struct replica *r, const struct op *op)
+{
+	const struct window *w = &hermes_of(r)->window;
+
+	return r->config.queue_ns != 0 && op->attempts != 0 && op_started(op) &&
+	       w->committed_began_ns <= op->began_ns &&
+	       r->now_ns - w->committed_ns < r->config.retransmit_ns / 2;
+}
+
 void hermes_on_timer(struct replica *r, struct op *op, struct actions *a)
 {
 	struct entry *e = op->entry;
@@ -55,35 +93,14 @@ void hermes_on_timer(struct replica *r, struct op *op, struct actions *a)
 	switch ((enum hermes_state)e->state) {
 	case HERMES_WRITE:
 	case HERMES_TRANS:
-	case HERMES_REPLAY: {
-		uint8_t self = replica_bit(r->config.node);
-		uint8_t missing = hermes_of(r)->write_set & (uint8_t)~op->acks;
-
-		/*
-		 * Queue the local acknowledgement only once. Otherwise every timeout on a slow disk
-		 * would take another slot from other operations.
-		 */
-		if ((missing & self) && (op->attempts == 0 || e->persist_seq <= r->durable_seq))
-			hermes_count_self(r, e, op);
-		if (missing & ~self) {
-			r->counters.retransmits++;
-			if (e->state == HERMES_TRANS) {
-				/*
-				 * Send the newer update first: a peer needs it to accept the older
-				 * one.
-				 */
-				hermes_send_inv(r, e, missing & (uint8_t)~self, hermes_no_op_id(r),
-						a);
-				send_own(r, op, missing & (uint8_t)~self, a);
-			} else {
-				hermes_send_inv(r, e, missing & (uint8_t)~self, op_id(op), a);
-			}
-		}
-		arm_backoff(r, op);
-		if (hermes_is_held_by_all(r, op))
-			hermes_commit(r, op, a);
+	case HERMES_REPLAY:
+		if (is_in_line(r, op))
+			hermes_arm_resend(r, op, 0);
+		else if (window_admits(r, op))
+			hermes_resend(r, op, a);
+		else
+			hermes_arm_resend(r, op, BACKOFF_SHIFT_MAX);
 		return;
-	}
 	case HERMES_INVALID:
 		if (entry_is_pending(e)) { /* Q-WHOLE: the record is replayed instead */
 			timer_arm(r, op, r->config.replay_ns);

@@ -444,14 +444,6 @@ void lease_on_report(struct membership *m, const struct membership_event *ev,
 
 /* ---- grants ---------------------------------------------------------------------------------- */
 
-static void measure(struct membership *m, uint8_t node, uint64_t sent_ns)
-{
-	uint64_t rtt_ns = m->now_ns - sent_ns;
-	struct membership_peer *p = &m->peer[node];
-
-	p->rtt_ns = p->rtt_ns == 0 ? rtt_ns : (7u * p->rtt_ns + rtt_ns) / 8u;
-}
-
 /*
  * granted_since: when the lease may be counted from. Timers may differ while they are changed: a
  * voter that promises less than this node would count has promised that much earlier.
@@ -484,7 +476,7 @@ void lease_on_grant(struct membership *m, const struct membership_event *ev,
 	    g.seq >> MEMBERSHIP_LIFE_SHIFT != m->report_seq >> MEMBERSHIP_LIFE_SHIFT ||
 	    g.sent_ns > m->now_ns)
 		return;
-	measure(m, ev->from, g.sent_ns);
+	watch_measure(m, ev->from, g.sent_ns);
 	if ((g.flags & GRANT_LOW) && g.floor >= m->config.incarnation)
 		membership_want_restart(m, g.floor, a);
 	if ((g.flags & GRANT_STATE) && g.state.revision > m->agreed.revision)

@@ -19,6 +19,7 @@
 #define CAIRN_REPLICATION_MEMBERSHIP_MEMBERSHIP_H
 
 #include "replication/core/checkpoint.h"
+#include "replication/core/transfer/congestion.h"
 #include "replication/membership/state.h"
 #include "replication/raft/raft.h"
 
@@ -42,6 +43,7 @@ struct membership_config {
 	uint64_t holddown_ns;	/* a node left out alive stays out for so long, at least */
 	uint64_t slow_ns;	/* slower than slow_factor x the others for so long: left out */
 	uint64_t slow_floor_ns; /* what is faster than this is never slow */
+	uint64_t queue_ns;	/* target of congestion control; 0 leaves all paths unlimited */
 	uint32_t slow_factor;	/* 0: nobody is left out for being slow */
 	uint32_t incarnation;
 	uint32_t disk_id;
@@ -412,6 +414,9 @@ struct membership_peer {
 	struct membership_usage usage;
 };
 const struct membership_peer *membership_peer(const struct membership *m, uint8_t node);
+
+/* Returns the state of the paths to all NODES_MAX nodes. */
+const struct congestion_path *membership_paths(const struct membership *m);
 
 /*
  * membership_pause_ns: most nodes stand still for so long now and then, for want of processor time:

@@ -228,6 +228,8 @@ struct membership {
 
 	/* Leader. */
 	struct membership_watch watch[NODES_MAX];
+	struct congestion congestion[NODES_MAX];
+	struct congestion_path paths[NODES_MAX];
 	uint64_t pause_ns;   /* membership_pause_ns */
 	uint64_t stopped_ns; /* plan_look: since when */
 	uint64_t renewal_ns; /* renew_view: not before then */
@@ -416,6 +418,7 @@ void watch_was_away(struct membership *m, uint64_t ns);
 /* watch_has_down_member: one such node is still in the write set. */
 bool watch_has_down_member(const struct membership *m);
 void watch_look(struct membership *m);
+void watch_measure(struct membership *m, uint8_t node, uint64_t sent_ns); /* of a report */
 /* watch_worst_connected: nodes of `set` that cannot stay in a view with the others. */
 uint8_t watch_worst_connected(struct membership *m, uint8_t set);
 bool watch_is_slow(const struct membership *m, uint8_t node);

@@ -14,6 +14,10 @@
 #define PAUSE_TIMES   3u
 #define IN_VAIN_TIMES 4u /* a hold-down is as long as so many copies that were of no use */
 
+#define WINDOW_MIN 4u /* as in struct congestion_path */
+#define WINDOW_MAX 512u
+#define RTT_MS_MAX 150u
+
 uint64_t membership_pause_ns(const struct membership *m)
 {
 	return m->pause_ns;
@@ -227,6 +231,15 @@ static bool is_needed(const struct membership *m, uint8_t node)
 	       raft_bits(m->agreed.members) < m->agreed.copies_min;
 }
 
+/* A node that is catching up fills its own link. Its round trips count again once it has joined. */
+static bool has_slow_link(const struct membership *m, uint8_t node)
+{
+	if (m->config.queue_ns != 0 && membership_has(m->agreed.shadows, node) &&
+	    !m->peer[node].joined)
+		return false;
+	return exceeds(m, best_rtt_ns(m, node, false), best_rtt_ns(m, node, true));
+}
+
 /* looks_slow: now; against whoever can be compared with it. */
 static bool looks_slow(const struct membership *m, uint8_t node)
 {
@@ -240,7 +253,7 @@ static bool looks_slow(const struct membership *m, uint8_t node)
 	    stall_share(m->peer[node].usage.late) > STALL_LOW)
 		return false;
 	return m->watch[node].late || exceeds(m, disk_ns(m, node), median_disk_ns(m, node)) ||
-	       exceeds(m, best_rtt_ns(m, node, false), best_rtt_ns(m, node, true));
+	       has_slow_link(m, node);
 }
 
 bool watch_is_slow(const struct membership *m, uint8_t node)
@@ -267,6 +280,40 @@ void watch_tell_slow(struct membership *m, uint8_t node)
 bool watch_is_hung(const struct membership *m, uint8_t node)
 {
 	return since_lasts(m->watch[node].hung_ns, watch_patience_ns(m, node), m->now_ns);
+}
+
+/* ---- congestion ------------------------------------------------------------------------------ */
+
+/* Before a node is excluded for a slow link, the senders rule out that the queue is their own. */
+static bool must_drain(const struct membership *m, uint8_t node)
+{
+	return since_lasts(m->watch[node].slow_ns, m->config.slow_ns / 4, m->now_ns) &&
+	       !watch_is_slow(m, node) && has_slow_link(m, node);
+}
+
+void watch_measure(struct membership *m, uint8_t node, uint64_t sent_ns)
+{
+	const struct congestion_terms terms = { m->config.queue_ns, WINDOW_MIN, WINDOW_MAX,
+						must_drain(m, node) ||
+							must_drain(m, m->config.node) };
+	struct congestion *c = &m->congestion[node];
+	struct membership_peer *p = &m->peer[node];
+	uint64_t rtt_ns = m->now_ns - sent_ns;
+
+	p->rtt_ns = p->rtt_ns == 0 ? rtt_ns : (7u * p->rtt_ns + rtt_ns) / 8u;
+	if (terms.queue_ns == 0)
+		return;
+	congestion_sample(c, &terms, sent_ns, m->now_ns);
+	m->paths[node] = (struct congestion_path) {
+		.window = (uint16_t)c->window,
+		.base_ms = (uint16_t)min_u64(c->base_ns / 1000000, RTT_MS_MAX),
+		.rtt_ms = (uint16_t)min_u64(c->rtt_ns / 1000000, RTT_MS_MAX),
+	};
+}
+
+const struct congestion_path *membership_paths(const struct membership *m)
+{
+	return m->paths;
 }
 
 /* ---- who cannot reach whom ------------------------------------------------------------------- */
@@ -406,6 +453,8 @@ static void look_at(struct membership *m, uint8_t node)
 		since_note(&w->apart_ns[n], both && apart(m, node, n), m->now_ns);
 		since_note(&w->stuck_ns[n], both && stuck, m->now_ns);
 	}
+	if (!watch_alive(m, node))
+		m->paths[node] = (struct congestion_path) { 0 };
 	see_disk(m, w, m->peer[node].disk_ns);
 	w->late = looks_late(m, node);
 	since_note(&w->slow_ns, looks_slow(m, node), m->now_ns);

@@ -50,13 +50,24 @@ void raft_append_fresh(struct raft *r, uint8_t node)
 	p->resent_round = r->round;
 }
 
+/* Returns when the follower should have responded to a message that is sent now. */
+static uint64_t raft_append_due_ns(const struct raft *r, const struct raft_peer *p)
+{
+	return r->now_ns + max_u64(r->config.heartbeat_ns, congestion_timeout_ns(p->path));
+}
+
 void raft_append_lost(struct raft *r, struct raft_peer *p, uint64_t received)
 {
 	p->window = p->window > 1 ? p->window / 2 : 1;
-	p->rewind_ns = r->now_ns + r->config.heartbeat_ns;
+	p->rewind_ns = raft_append_due_ns(r, p);
 	p->next = received + 1;
 	p->resent_round = r->round;
 	r->counters.retransmits++;
+}
+
+void raft_set_path(struct raft *r, uint8_t node, struct congestion_path path)
+{
+	r->peers[node].path = path;
 }
 
 void raft_append_ask(struct raft *r, struct raft_peer *p)
@@ -190,7 +201,7 @@ static void raft_append_refused(struct raft *r, struct raft_peer *p, const struc
 		raft_append_lost(r, p, m->commit); /* only a gap */
 		return;
 	}
-	p->rewind_ns = r->now_ns + r->config.heartbeat_ns;
+	p->rewind_ns = raft_append_due_ns(r, p);
 	hint = raft_log_below(r, min_u64(m->id, r->last), m->log_term);
 	p->next = max_u64(p->match, min_u64(m->index - 1, hint)) + 1;
 	p->resent_round = r->round;
@@ -525,7 +536,7 @@ static uint8_t raft_append_ready(const struct raft *r, uint8_t nodes, uint8_t wi
 		uint8_t node = nodes & -nodes;
 
 		if (p->next > (node & witnesses ? shown : r->last) || p->next > next ||
-		    p->next - 1 - p->match >= p->window)
+		    p->next - 1 - p->match >= congestion_limit(p->path.window, p->window))
 			continue;
 		ready = (uint8_t)((p->next < next ? 0 : ready) | node);
 		next = p->next;

@@ -14,6 +14,7 @@
 #define CAIRN_REPLICATION_RAFT_RAFT_H
 
 #include "replication/core/raft_types.h"
+#include "replication/core/transfer/congestion.h"
 
 struct raft;
 
@@ -149,6 +150,9 @@ void raft_set_commit_max(struct raft *r, uint64_t index);
  * promises stay as they are.
  */
 void raft_set_patience(struct raft *r, uint64_t pause_ns);
+
+/* Adapts the entries in flight to a follower, and their retransmission, to the path. */
+void raft_set_path(struct raft *r, uint8_t node, struct congestion_path path);
 
 /*
  * A leader delays each heartbeat by delay_ns if every follower holds the whole log and has just

@@ -66,6 +66,7 @@ struct raft_peer {
 	uint64_t retry_ns;	     /* PROBE, SNAPSHOTS: when to send again */
 	uint64_t rewind_ns;	     /* REPLICATE: goes back for what was lost not before */
 	uint32_t window;	     /* entries under way at most: halved by a loss, grows slowly */
+	struct congestion_path path;
 	enum raft_progress state;
 	enum raft_owed pre_vote, vote; /* answers it waits for */
 	uint32_t pre_vote_term;

@@ -221,6 +221,12 @@ void raft_shard_set_patience(struct replica *r, uint64_t pause_ns)
 	raft_set_idle(raft_shard_of(r)->raft, r->limits.idle_ns);
 }
 
+void raft_shard_set_paths(struct replica *r)
+{
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		raft_set_path(raft_shard_of(r)->raft, n, r->limits.paths[n]);
+}
+
 void raft_shard_trust_disk(struct replica *r)
 {
 	r->config.raft.suspect = false;

@@ -50,13 +50,22 @@ static void list_remove(struct raft_shard *rs, struct pending_request *k)
 
 uint64_t pending_interval_ns(const struct replica *r)
 {
-	return r->config.retransmit_ns;
+	return max_u64(r->config.retransmit_ns, congestion_timeout_ns(r->limits.worst_path));
+}
+
+/* The interval may shrink, but the timer list must stay in order. */
+static uint64_t next_attempt_ns(const struct replica *r)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+
+	return max_u64(r->now_ns + pending_interval_ns(r),
+		       rs->newest != OP_NONE ? rs->pending[rs->newest].again_ns : 0);
 }
 
 void pending_reschedule(struct replica *r, struct pending_request *k)
 {
 	list_remove(raft_shard_of(r), k);
-	k->again_ns = r->now_ns + pending_interval_ns(r);
+	k->again_ns = next_attempt_ns(r);
 	list_append(raft_shard_of(r), k);
 }
 
@@ -114,7 +123,7 @@ struct pending_request *pending_alloc(struct replica *r, uint64_t client, const 
 					.chain = *head,
 					.queue = OP_NONE };
 	*head = pending_number(rs, k);
-	k->again_ns = r->now_ns + pending_interval_ns(r);
+	k->again_ns = next_attempt_ns(r);
 	list_append(rs, k);
 	return k;
 }

@@ -58,6 +58,7 @@ void raft_shard_peer_down(struct replica *r, uint8_t node, uint32_t incarnation,
 
 /* Calls raft_set_patience, and raft_set_idle with replica_limits.idle_ns. */
 void raft_shard_set_patience(struct replica *r, uint64_t pause_ns);
+void raft_shard_set_paths(struct replica *r);
 void raft_shard_trust_disk(struct replica *r);
 
 /* raft_shard_set_room: the store has room for so many new keys; UINT32_MAX: for any number. */

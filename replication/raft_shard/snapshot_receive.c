@@ -471,6 +471,7 @@ static void advance(struct replica *r, struct fetch_stream *stream, struct actio
 	if (!fetch_stream_complete(stream))
 		return;
 	fetch_stream_back_off(&p->streams, stream, r->now_ns, r->config.join_floor_bytes_per_s);
+	fetch_stream_measure(&p->streams, stream, r->now_ns, r->config.queue_ns);
 	fetch_stream_answered(&p->streams, stream, r->now_ns);
 	if (!fetch_stream_advance(&p->streams, stream)) {
 		if (!is_newer(raft_shard_of(r))) {

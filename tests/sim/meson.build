@@ -100,7 +100,7 @@ test('sim', cairn_sim, args: ['--seeds', meson.is_cross_build() ? '20' : '200'],
   suite: 'sim', timeout: 900, is_parallel: false)
 
 # These switches are newer than the seeds that use this list, and would change their plans.
-pinned = ['--without', 'batches']
+pinned = ['--without', 'batches,narrow,windows']
 
 if not meson.is_cross_build()
   test('sim_disaster', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,

@@ -26,7 +26,7 @@ uint64_t plan_profile_switches(enum plan_profile profile)
 	case PROFILE_COMPACTION:
 		return ~plan_switches_named("shards,ballast,full,overlap");
 	case PROFILE_BUSY:
-		return plan_switches_named("raft,confirmed,onecopy,mtu,scan");
+		return plan_switches_named("raft,confirmed,onecopy,mtu,scan,windows");
 	case PROFILE_PRODUCTION:
 		return plan_switches_named("raft,confirmed");
 	case PROFILE_SWARM:
@@ -69,6 +69,7 @@ static void production(struct plan *p, uint64_t seed, const struct plan_choice *
 			    .retransmit_ns = 10 * MS,
 			    .replay_ns = 20 * MS,
 			    .hello_ns = 50 * MS,
+			    .queue_ns = 7500 * US,
 			    .housekeeping_ns = 2 * MS,
 			    /* far more than a log holds, as there: nobody waits for room */
 			    .store = { .keys_max = 1 << 16,
@@ -156,6 +157,9 @@ static const struct field fields[] = {
 	FIELD(net.nodes),
 	FIELD(net.new_mac),
 	FIELD(net.train_seed),
+	FIELD(net.narrow_ports),
+	FIELD(net.narrow_mbit_s),
+	FIELD(net.narrow_queue_ns),
 	FIELD(key_bytes),
 	FIELD(attack_ppm),
 	FAULT(crash),
@@ -239,6 +243,7 @@ static const struct field fields[] = {
 	FIELD(worker.retransmit_ns),
 	FIELD(worker.replay_ns),
 	FIELD(worker.hello_ns),
+	FIELD(worker.queue_ns),
 	FIELD(worker.sweep_ns),
 	FIELD(worker.housekeeping_ns),
 	FIELD(worker.lazy_ns),

@@ -386,6 +386,21 @@ static void delay_frames(struct plan *p, struct rng *r)
 		p->clog = recurring(p, r, 5, 30);
 }
 
+/* Production's target is up to a quarter of the detection time. Lower ones close windows often. */
+static void adapt_windows(struct plan *p, struct rng *r)
+{
+	p->worker.queue_ns = p->service.election_ns / PICK(r, 4, 4, 20, 200);
+}
+
+static void narrow_links(struct plan *p, struct rng *r)
+{
+	uint32_t one = 1u << rng_below(r, p->nodes);
+
+	p->net.narrow_ports = PICK32(r, one, one, (1u << p->nodes) - 1, UINT32_MAX);
+	p->net.narrow_mbit_s = PICK32(r, 50, 100, 300, 1000);
+	p->net.narrow_queue_ns = p->service.election_ns / PICK(r, 1, 2, 8);
+}
+
 static void garble_frames(struct plan *p, struct rng *r)
 {
 	p->net.corrupt_ppm = PICK32(r, 2000, 20000, 100000);
@@ -643,6 +658,8 @@ const struct plan_switch plan_switches[] = {
 	  "duplicated and replayed frames" },
 	{ "delay", 35, SWITCH_FAULT, delay_frames, BY(spiked),
 	  "delayed frames, and slow or clogged links" },
+	{ "narrow", 20, SWITCH_FAULT, narrow_links, BY(queued),
+	  "links with a low bandwidth and a finite queue" },
 	{ "garble", 20, SWITCH_FAULT, garble_frames, BY(corrupted),
 	  "corrupt, truncated and misdelivered frames" },
 	{ "partition", 55, SWITCH_FAULT, cut_links, BY(partitions),
@@ -682,6 +699,7 @@ const struct plan_switch plan_switches[] = {
 	  "a change of the worker count, and a lap of the log" },
 	{ "sizes", 30, SWITCH_SERVICE, vary_sizes, BY(ops),
 	  "nodes of different capacities and worker counts" },
+	{ "windows", 80, 0, adapt_windows, BY(ops), "congestion control, as in production" },
 	{ "lazy", 30, 0, plan_settings_lazy, BY(ops), "idle workers delay their housekeeping" },
 	{ "paced", 20, 0, plan_settings_paced, BY(ops), "a minimum interval between log writes" },
 	{ "settings", 20, 0, plan_settings_vary, BY(ops),

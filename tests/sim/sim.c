@@ -573,6 +573,8 @@ static void add_net_totals(const struct sim_net_counters *net, struct sim_totals
 	t->replayed += net->replayed;
 	t->cut += net->cut;
 	t->clogged += net->clogged;
+	t->queued += net->queued;
+	t->tail_dropped += net->tail_dropped;
 }
 
 static void add_membership_totals(const struct sim *s, struct sim_totals *t)

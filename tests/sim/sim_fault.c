@@ -135,7 +135,7 @@ static void fill_first(struct sim *s)
 	struct sim_net_faults calm = s->plan.net;
 
 	calm.loss_ppm = calm.burst_enter_ppm = calm.duplicate_ppm = calm.spike_ppm = 0;
-	calm.corrupt_ppm = calm.truncate_ppm = calm.misdeliver_ppm = 0;
+	calm.corrupt_ppm = calm.truncate_ppm = calm.misdeliver_ppm = calm.narrow_ports = 0;
 	for (uint32_t f = 0; f < FAULT_COUNT; f++)
 		s->fault_ns[f] = SIM_NEVER;
 	s->change_ns = SIM_NEVER;

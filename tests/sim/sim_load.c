@@ -57,6 +57,7 @@ static void start_client(struct sim *s, uint32_t index)
 		.retransmit_ns = s->plan.retransmit_ns,
 		.timeout_ns = s->plan.timeout_ns,
 		.failover_ns = s->plan.failover_ns,
+		.queue_ns = s->plan.worker.queue_ns,
 		.ops_max = SIM_SLOTS_MAX + 3 + s->plan.ballast_slots +
 			   (s->plan.txn_think_ns ? SIM_TXN_OPS : 0) +
 			   (s->plan.logs ? SIM_LOGS_OPS : 0) + 2 * sim_flood_ops(s, index) +

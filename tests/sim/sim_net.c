@@ -50,6 +50,7 @@ struct port {
 	uint8_t ip[4];	/* as seen in what it sends */
 	uint32_t armed; /* frames until fire, 0: never */
 	uint32_t restarts;
+	uint64_t drained_ns; /* when its bottleneck will be idle */
 	void (*fire)(void *context);
 	void *context;
 	struct netdev queue[SIM_QUEUES_MAX];
@@ -423,6 +424,23 @@ static bool wire_drops_train(const struct sim_net *net, uint16_t from, uint16_t 
 	       bytes == FRAME_PAYLOAD_MAX;
 }
 
+/* Returns the time that a frame spends at the port's bottleneck, or UINT64_MAX if it is dropped. */
+static uint64_t bottleneck_ns(struct sim_net *net, uint16_t to, uint32_t bytes)
+{
+	const struct sim_net_faults *f = &net->wire.faults;
+	uint64_t now_ns = net->wire.now_ns, start_ns = max_u64(net->port[to].drained_ns, now_ns);
+
+	if (!(f->narrow_ports >> to & 1) || f->narrow_mbit_s == 0 || net->wire.prompt)
+		return 0;
+	if (start_ns - now_ns > f->narrow_queue_ns) {
+		net->wire.counters.tail_dropped++;
+		return UINT64_MAX;
+	}
+	net->wire.counters.queued += start_ns > now_ns;
+	net->port[to].drained_ns = start_ns + 8000ull * bytes / f->narrow_mbit_s;
+	return net->port[to].drained_ns - now_ns;
+}
+
 /* wire_copy: sends frame towards one queue. */
 static void wire_copy(struct sim_net *net, uint32_t frame, uint16_t to, uint16_t queue)
 {
@@ -432,6 +450,7 @@ static void wire_copy(struct sim_net *net, uint32_t frame, uint16_t to, uint16_t
 	uint64_t word = rng_next(&l->rng);
 	struct sim_fate fate = sim_wire_fate(&net->wire, l, data, f->bytes, word);
 	struct flight flight = { .to = to, .queue = queue };
+	uint64_t queued_ns;
 
 	if (net->wire.faults.keep_old)
 		remember(net, frame, to, word);
@@ -445,10 +464,11 @@ static void wire_copy(struct sim_net *net, uint32_t frame, uint16_t to, uint16_t
 		net->wire.counters.oversized++;
 		return;
 	}
-	if (fate.lost)
+	if (fate.lost || (queued_ns = bottleneck_ns(net, to, f->bytes)) == UINT64_MAX)
 		return;
 	for (uint64_t i = 0; i < 1u + fate.duplicated; i++) {
-		flight.due_ns = sim_wire_arrival(&net->wire, l, &fate, rng_mix(word + i));
+		flight.due_ns =
+			queued_ns + sim_wire_arrival(&net->wire, l, &fate, rng_mix(word + i));
 		wire_launch(net, data, f->bytes, f->port, flight, &fate);
 	}
 }

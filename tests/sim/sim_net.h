@@ -42,6 +42,12 @@ struct sim_net_faults {
 	 * drop them. While frames are lost, some links pass train probes but drop padded packets.
 	 */
 	uint64_t train_seed;
+	/*
+	 * The ports in this bitmap receive through a bottleneck that all senders share. It carries
+	 * narrow_mbit_s, and drops a frame that would wait for longer than narrow_queue_ns.
+	 */
+	uint32_t narrow_ports, narrow_mbit_s;
+	uint64_t narrow_queue_ns;
 };
 
 struct sim_net_counters {
@@ -52,6 +58,7 @@ struct sim_net_counters {
 	uint64_t oversized; /* larger than a link carries */
 	uint64_t clogged;   /* came late because of a slow or clogged link */
 	uint64_t overflow;  /* out of frames, or a receive queue was full */
+	uint64_t queued, tail_dropped; /* at a bottleneck */
 };
 
 /* What sim_net_pop took off the wire. */

@@ -123,6 +123,7 @@ static void arm_timers(struct client_core *c, struct body_fetch *f)
 	struct op *op = &c->ops[f->op];
 	uint64_t wait_ns = (c->config.retransmit_ns / 4 + 1) << f->doublings;
 
+	wait_ns = pieces_timeout_ns(&f->pieces, wait_ns);
 	op->silent_ns = op_again_at(c, op, c->config.failover_ns);
 	op_arm(c, op, min_u64(op_again_at(c, op, wait_ns), idle_end_ns(c, f)));
 }
@@ -138,6 +139,7 @@ static void fetch_begin(struct client_core *c, struct body_fetch *f, const struc
 	f->doublings = f->doublings_min = f->doublings_last = 0;
 	f->reference = *r;
 	pieces_begin(&f->pieces, r->bytes);
+	pieces_adapt(&f->pieces, c->config.queue_ns, max_u32(c->push.receive_max, PIECES_WINDOW));
 	c->fetch_count++;
 	arm_timers(c, f);
 }
@@ -269,7 +271,8 @@ void body_on_piece(struct client_core *c, struct server_session *ss, const struc
 		read_again(c, f);
 		return;
 	}
-	if (m->id > BODY_BYTES_MAX || !pieces_take(&f->pieces, (uint32_t)m->id, m->value_bytes)) {
+	if (m->id > BODY_BYTES_MAX ||
+	    !pieces_take(&f->pieces, (uint32_t)m->id, m->value_bytes, c->now_ns)) {
 		/* A duplicate shows that the node is slow, so keep the longer timeout. */
 		f->doublings_min = (uint8_t)max_u32(f->doublings_min, f->doublings_last);
 		return;
@@ -339,7 +342,7 @@ static uint32_t output_want(struct client_core *c, struct body_fetch *f, uint8_t
 		f->came_ns = c->now_ns; /* yielding does not count towards the timeout */
 		return 0;
 	}
-	wanted = ss->state == SESSION_OPEN ? pieces_request(&f->pieces, &first) : 0;
+	wanted = ss->state == SESSION_OPEN ? pieces_request(&f->pieces, &first, c->now_ns) : 0;
 	f->due = wanted != 0;
 	if (wanted == 0)
 		return 0;

@@ -190,7 +190,8 @@ void client_shards_init(struct client_core *c)
 		*s = (struct shard) { .client = core_random(c),
 				      .id_next = 1,
 				      .id_low = 1,
-				      .window = SESSION_WINDOW };
+				      .window = SESSION_WINDOW,
+				      .window_max = SESSION_WINDOW };
 		for (uint32_t j = 0; j < ARRAY_LEN(s->ring); j++)
 			s->ring[j] = NONE;
 	}
@@ -547,6 +548,8 @@ static uint32_t output_open(struct client_core *c, struct server_session *ss, ui
 	if (ss->first == 0)
 		ss->first = s->id_next;
 	ss->open_due = ss->ask != 0;
+	if (ss->ask == 0)
+		paths_on_open(c, ss);
 	if (ss->state == SESSION_OPENING && ss->ask == 0)
 		wheel_arm(&c->wheel, session_timer(c, ss),
 			  c->now_ns + backoff_ns(c, &ss->attempts));
@@ -825,7 +828,7 @@ void op_timer(struct client_core *c, struct op *op)
 	if (c->now_ns >= op->deadline_ns && !spared(c, op)) {
 		c->counters.timeouts++;
 		op_give_up(c, op);
-	} else if (!op->body || !body_timer(c, op)) {
+	} else if ((!op->body || !body_timer(c, op)) && !paths_defer(c, op)) {
 		retry_timer(c, op);
 	}
 }

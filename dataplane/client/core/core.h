@@ -95,6 +95,8 @@ struct client_core_config {
 	 * an operation whose time ended meanwhile gets what was left of it, once. 0: it does not.
 	 */
 	uint64_t away_ns;
+	uint64_t queue_ns; /* target of congestion control (paths.h); 0 keeps windows fixed */
+	bool find_nearest; /* measure the servers for client_core_nearer; needs queue_ns */
 };
 
 /* What a node has told of one: of itself first. */
@@ -268,6 +270,9 @@ void client_core_ask_peers(struct client_core *c);
 void client_core_use(struct client_core *c, uint8_t server, uint8_t node);
 void client_core_leave(struct client_core *c, uint8_t server);
 uint16_t client_core_used(const struct client_core *c);
+
+/* Takes the server in use, and returns it or a clearly nearer one. It may queue probes. */
+uint8_t client_core_nearer(struct client_core *c, uint8_t server);
 bool client_core_is(const struct client_core *c, uint8_t server, uint8_t node);
 
 /*

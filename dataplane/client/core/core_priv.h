@@ -12,6 +12,7 @@
 #include "dataplane/client/core/locked_reads.h"
 #include "dataplane/client/core/merge.h"
 #include "dataplane/client/core/pacing.h"
+#include "dataplane/client/core/paths.h"
 #include "dataplane/client/core/retry.h"
 #include "dataplane/client/core/route.h"
 #include "dataplane/client/core/wheel.h"
@@ -143,6 +144,7 @@ struct server_session {
 	struct op_list updates, reads; /* waiting; separate, so that neither blocks the other */
 	uint32_t order_next;
 	struct op_list resend;
+	struct session_timing timing;
 };
 
 /*
@@ -161,7 +163,8 @@ struct shard {
 	uint64_t id_low;  /* lowest open request id; id_next when none is open */
 	uint64_t spare_next;
 	uint32_t reads;	 /* in flight, at most `window` */
-	uint32_t window; /* the smallest a server told */
+	uint32_t window; /* window_max, or less on a congested path */
+	uint32_t window_max; /* the smallest that a server has announced */
 	bool held;	 /* some session waits for the window */
 	uint8_t turn;	 /* the server whose session is told first when it opens */
 	uint16_t term;	       /* the low bits of the Raft term that a node named last */
@@ -270,6 +273,7 @@ struct client_core {
 	struct body_fetch fetches[BODY_FETCHES];
 	struct client_counters counters;
 	struct client_route route;
+	struct client_paths paths;
 	struct merges *merges; /* NULL without config.merge_reads */
 	struct client_pacing pacing;
 	struct client_push push;

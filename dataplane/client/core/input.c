@@ -174,6 +174,7 @@ static void on_opened(struct client_core *c, struct server_session *ss, uint8_t 
 
 	if (m->id == s->client && m->status == STATUS_OK) {
 		datagram_max_told(c, ss, m->value);
+		paths_on_opened(c, ss);
 		route_on_hint(c, ss, m->prior);
 	}
 	if (ss->state == SESSION_OPEN && ss->pinged_ns != 0 && m->id == s->client) {
@@ -210,7 +211,8 @@ static void on_opened(struct client_core *c, struct server_session *ss, uint8_t 
 	ss->knows = m->value[WIRE_OPENED_KNOWS];
 	ss->release = wire_release(m);
 	retry_opened(c, ss, was);
-	s->window = (uint32_t)min_u64(window, s->window);
+	s->window_max = min_u32(window, s->window_max);
+	s->window = congestion_limit(c->paths.window, s->window_max);
 	if (!c->shard_count)
 		shards_learned(c, shards);
 	session_wake(c, ss);
@@ -361,6 +363,8 @@ static void on_result(struct client_core *c, struct server_session *ss, const st
 	heard(ss);
 	if ((op->prior == 0 || (op->to_leader && ss->server == op->home)) && !op->poll)
 		session_note_time(c, ss->server, op->sent_ns);
+	if (op->prior == 0 && !op->poll)
+		paths_on_response(c, ss, op_is_update(op), op->sent_ns);
 	if (c->merges && op->type == WIRE_GET && !op->many)
 		merge_note_value(c, m->value_bytes);
 	if (status == STATUS_BUSY && m->ts.version != 0) {

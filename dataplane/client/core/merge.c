@@ -355,6 +355,7 @@ bool merge_on_response(struct client_core *c, struct server_session *ss,
 	    m->session != session_index(c, ss))
 		return false;
 	session_note_time(c, ss->server, m->sent_ns);
+	paths_on_response(c, &c->sessions[session_index(c, ss)], false, m->sent_ns);
 	if (response->type == WIRE_VALUES && response->value_bytes >= GET_MANY_HEAD_BYTES) {
 		on_part(c, m, response);
 	} else if (response->status != STATUS_NO_SESSION) { /* usually DENIED, for some key */

@@ -96,6 +96,7 @@ static uint8_t retrier_after(const struct client_core *c, const struct op *op, u
 
 static void avoid(struct client_core *c, struct server_session *ss)
 {
+	paths_on_failure(c, ss->server);
 	if (ss->avoid_ns == 0)
 		ss->avoid_ns = c->now_ns + AVOID_FACTOR * c->config.failover_ns;
 }
@@ -150,6 +151,7 @@ static bool elsewhere(struct client_core *c, struct op *op)
 	uint32_t server = op->session / c->shards_max;
 	uint8_t next;
 
+	paths_on_failure(c, (uint8_t)server);
 	op->refused |= server_bit(server);
 	next = server_after(c, server, op->refused);
 	if (next == SERVER_NONE && !op->told) {
@@ -223,6 +225,7 @@ bool retry_locked(struct client_core *c, struct op *op)
 static void retry_begin(struct client_core *c, struct op *op, uint32_t incarnation, uint8_t retrier)
 {
 	op->prior = writer_make(c->sessions[op_session_at(c, op, op->home)].node, incarnation);
+	paths_on_failure(c, op->home);
 	op->forgotten = false;
 	op->retrier = retrier;
 	op->copies = op->answers = 0;

@@ -7,6 +7,7 @@
 #include "dataplane/client/handle/direct.h"
 #include "dataplane/client/handle/local_limit.h"
 #include "replication/core/expiry/lease_record.h"
+#include "replication/core/transfer/congestion.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -270,6 +271,8 @@ int direct_connect(const struct cairn_options *options, const char *local_creden
 	config.away_ns = AWAY_NS;
 	config.follow_leaders = config.merge_reads = true;
 	config.find_peers = may_find(c, config.failover_ns);
+	config.find_nearest = config.find_peers && !options->preferred_server && !local_credential;
+	config.queue_ns = CONGESTION_QUEUE_NS;
 	c->place_count = c->server_count + (config.find_peers ? NODES_MAX : 0);
 	config.server_count = c->place_count;
 	for (uint32_t i = 0; i < config.server_count; i++)
@@ -598,7 +601,7 @@ static void prefer(struct cairn *c)
 	enum status status = c->completion.status;
 
 	if (status != STATUS_NOT_SERVING && status != STATUS_UNKNOWN)
-		c->current = c->completion.server;
+		c->current = client_core_nearer(c->core, c->completion.server);
 	else if (c->completion.server == c->current)
 		c->current = next_server(c, c->current);
 }

@@ -298,7 +298,8 @@ void cairn_close(struct cairn *c);
  * - CAIRN_ANY_SERVER starts at the handle's current server and fails over if that is silent for
  *   failover_ns or cannot serve. The next node first determines what the silent node did, and
  *   executes an update only once that node no longer can. If the timeout expires first, the result
- *   is CAIRN_UNKNOWN. The node that responds becomes the current server.
+ *   is CAIRN_UNKNOWN. The node that responds becomes the current server. So does a clearly nearer
+ *   one, if preferred_server is 0 and discovery is on.
  * - CAIRN_SPREAD does the same, but the servers take turns, which balances their load. Each batch
  *   starts at one server, whose turn lasts up to 20 ms. Increments, conditional updates and edits
  *   instead start at a node that depends on the key and is the same for all clients, so that

@@ -67,6 +67,7 @@ monitoring:
   labels: {}              # labels of those three objects
 
 antiAffinity: required    # or preferred, to try Cairn on fewer Kubernetes nodes than replicas
+zoneSpread: preferred     # or required, or none. topologySpreadConstraints replaces it.
 nodeSelector: {}
 tolerations: []
 topologySpreadConstraints: []

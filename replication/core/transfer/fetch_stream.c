@@ -92,10 +92,23 @@ struct fetch_stream *fetch_stream_due(struct fetch_streams *l, uint32_t *at, uin
 	return NULL;
 }
 
+static bool is_window_full(const struct fetch_streams *l)
+{
+	uint32_t in_flight = 0;
+
+	for (uint32_t i = 0; i < l->count; i++)
+		in_flight += l->list[i].open && l->list[i].chunk != 0;
+	return in_flight >= l->congestion.window;
+}
+
 bool fetch_stream_may_ask(struct fetch_streams *l, struct fetch_stream *stream, uint64_t now_ns)
 {
 	uint64_t allowed_ns = max_u64(l->paid_ns, stream->resume_ns);
 
+	if (stream->silent != 0)
+		congestion_lose(&l->congestion, &l->terms, stream->asked_ns, now_ns);
+	else if (l->congestion.window != 0 && stream->chunk == 0 && is_window_full(l))
+		allowed_ns = max_u64(allowed_ns, now_ns + l->terms.queue_ns);
 	stream->paced = allowed_ns > now_ns;
 	if (stream->paced)
 		stream->ask_ns = allowed_ns;
@@ -121,6 +134,7 @@ uint64_t fetch_stream_ask(struct fetch_streams *l, struct fetch_stream *stream, 
 	stream->paced = false;
 	stream->asked_ns = now_ns;
 	stream->patience_ns = min_u64(patience_ns, retransmit_ns * PATIENCE_MAX);
+	stream->patience_ns = max_u64(stream->patience_ns, 2 * l->congestion.base_ns);
 	stream->ask_ns = now_ns + stream->patience_ns;
 	return (uint64_t)stream->chunk << 32 | stream->cursor;
 }
@@ -187,6 +201,14 @@ void fetch_stream_back_off(struct fetch_streams *l, struct fetch_stream *stream,
 	end_ns = min_u64(now_ns + PAUSE_FACTOR * (took_ns - l->least_ns),
 			 stream->asked_ns + cycle_ns);
 	stream->resume_ns = end_ns - end_ns % PAUSE_GRID_NS;
+}
+
+void fetch_stream_measure(struct fetch_streams *l, const struct fetch_stream *stream,
+			  uint64_t now_ns, uint64_t queue_ns)
+{
+	l->terms = (struct congestion_terms) { queue_ns, 1, max_u32(l->count, 2), false };
+	if (queue_ns != 0)
+		congestion_sample(&l->congestion, &l->terms, stream->asked_ns, now_ns);
 }
 
 void fetch_stream_answered(struct fetch_streams *l, struct fetch_stream *stream, uint64_t now_ns)

@@ -16,6 +16,7 @@
 #define CAIRN_REPLICATION_CORE_FETCH_STREAM_H
 
 #include "replication/core/step.h"
+#include "replication/core/transfer/congestion.h"
 
 #define FETCH_STREAMS_MAX   16u
 #define FETCH_STREAM_PLACES 4096u /* of a range, unless configured */
@@ -53,6 +54,8 @@ struct fetch_streams {
 	uint64_t paid_ns;   /* when what has come is paid for, at the rate */
 	uint64_t least_ns;  /* shortest response time of this walk */
 	uint32_t slots;	    /* in the donor's store; 0: not known in this walk */
+	struct congestion congestion; /* limits the requests in flight */
+	struct congestion_terms terms;
 	struct fetch_stream list[FETCH_STREAMS_MAX];
 };
 
@@ -79,7 +82,7 @@ uint64_t fetch_streams_deadline_ns(const struct fetch_streams *l);
  */
 struct fetch_stream *fetch_stream_due(struct fetch_streams *l, uint32_t *at, uint64_t now_ns);
 
-/* fetch_stream_may_ask: false: the rate is used up; ask_ns says until when. */
+/* fetch_stream_may_ask: false: the rate or the window is used up; ask_ns says until when. */
 bool fetch_stream_may_ask(struct fetch_streams *l, struct fetch_stream *stream, uint64_t now_ns);
 
 /*
@@ -127,6 +130,10 @@ void fetch_stream_answered(struct fetch_streams *l, struct fetch_stream *stream,
  */
 void fetch_stream_back_off(struct fetch_streams *l, struct fetch_stream *stream, uint64_t now_ns,
 			   uint64_t floor_bytes_per_s);
+
+/* Call before fetch_stream_answered. Adapts the window to the target queue_ns, unless that is 0. */
+void fetch_stream_measure(struct fetch_streams *l, const struct fetch_stream *stream,
+			  uint64_t now_ns, uint64_t queue_ns);
 
 /* fetch_stream_advance: the chunk is done. False: so is the walk. */
 bool fetch_stream_advance(struct fetch_streams *l, struct fetch_stream *stream);

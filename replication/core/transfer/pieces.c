@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/core/transfer/pieces.h"
 
+#define PIECES_WINDOW_MIN 4u
+#define PIECES_GROWTH	  13u	/* per prompt fragment: one round trip can open the whole window */
+#define PIECES_PROMPT_US  2500u /* times the growth, this bounds the queue after an overshoot */
+#define PIECES_RTT_US_MAX 150000u
+
 void pieces_begin(struct pieces *p, uint32_t bytes)
 {
 	must(bytes >= 1 && bytes <= BODY_BYTES_MAX);
-	memset(p, 0, sizeof(*p));
+	memset(p, 0, offsetof(struct pieces, asked));
+	p->window = p->window_max = PIECES_WINDOW;
 	p->bytes = bytes;
 	p->count = p->missing = pieces_of(bytes);
 }
@@ -20,6 +26,44 @@ bool pieces_has(const struct pieces *p, uint32_t piece)
 	return p->parts[piece] == parts_until(piece_length(p->bytes, piece));
 }
 
+/* ---- the window ------------------------------------------------------------------------------ */
+
+void pieces_adapt(struct pieces *p, uint64_t queue_ns, uint32_t window_max)
+{
+	if (queue_ns == 0)
+		return;
+	p->queue_us = (uint32_t)(queue_ns / 1000 + 1);
+	p->window_max = max_u32(window_max, PIECES_WINDOW_MIN);
+	p->window = min_u32(p->window, p->window_max);
+}
+
+uint64_t pieces_timeout_ns(const struct pieces *p, uint64_t least_ns)
+{
+	return max_u64(least_ns, 2000ull * p->rtt_us);
+}
+
+/*
+ * A transfer lasts too few round trips for congestion.h. The fragments of a burst queue behind each
+ * other, however, so the number that arrive promptly shows the path's bandwidth immediately.
+ */
+static void adapt_window(struct pieces *p, uint32_t rtt_us)
+{
+	uint32_t queued_us;
+
+	p->rtt_us = min_u32(max_u32(rtt_us, 1), PIECES_RTT_US_MAX);
+	if (p->base_us == 0 || p->rtt_us < p->base_us)
+		p->base_us = p->rtt_us;
+	queued_us = p->rtt_us - p->base_us;
+	if (queued_us <= min_u32(p->base_us / 4, PIECES_PROMPT_US))
+		p->window += PIECES_GROWTH;
+	else if (queued_us > p->queue_us)
+		p->window -= p->window > PIECES_WINDOW_MIN;
+	else if (queued_us < p->queue_us / 4)
+		p->window++;
+	p->window =
+		min_u32(p->window, min_u32(p->window_max, pieces_window_for(p->base_us / 1000)));
+}
+
 /* ---- requests -------------------------------------------------------------------------------- */
 
 static bool is_lost(const struct pieces *p, uint32_t piece)
@@ -31,6 +75,8 @@ static void lose(struct pieces *p, uint32_t piece)
 {
 	p->lost[piece / 64] |= 1ull << piece % 64;
 	p->lost_count++;
+	if (p->window > PIECES_WINDOW) /* a buffer on the path may be too small for the burst */
+		p->window_max = --p->window;
 }
 
 static void find(struct pieces *p, uint32_t piece)
@@ -49,14 +95,16 @@ static uint32_t first_lost(const struct pieces *p)
 }
 
 /* Requests among the 64 fragments from `first`, within the window. Returns 0 if none is needed. */
-static uint64_t ask_from(struct pieces *p, uint32_t first)
+static uint64_t ask_from(struct pieces *p, uint32_t first, uint32_t now_us)
 {
 	uint64_t wanted = 0;
 
 	for (uint32_t i = first; i < p->count && i < first + 64; i++) {
-		if (p->asked_count == PIECES_WINDOW)
+		bool is_repeated = is_lost(p, i);
+
+		if (p->asked_count >= p->window)
 			break;
-		if (is_lost(p, i))
+		if (is_repeated)
 			find(p, i);
 		else if (i == p->next)
 			p->next++;
@@ -65,27 +113,45 @@ static uint64_t ask_from(struct pieces *p, uint32_t first)
 		if (pieces_has(p, i))
 			continue;
 		wanted |= 1ull << (i - first);
-		p->asked[p->asked_count].piece = (uint16_t)i;
-		p->asked[p->asked_count++].overtaken = 0;
+		p->asked[p->asked_count++] =
+			(struct piece_asked) { now_us, (uint16_t)i, 0, is_repeated };
 	}
 	return wanted;
 }
 
-uint64_t pieces_request(struct pieces *p, uint32_t *ret_first)
+/* If the last fragment arrives first, the earlier ones or their request were lost. */
+static uint32_t ask_probe(struct pieces *p)
+{
+	for (uint32_t i = 0; i < p->asked_count; i++)
+		p->asked[i].overtaken = PIECES_OVERTAKEN - 1;
+	p->is_probing = false;
+	p->asked[p->asked_count - 1].is_repeated = true;
+	return p->asked[p->asked_count - 1].piece;
+}
+
+uint64_t pieces_request(struct pieces *p, uint32_t *ret_first, uint64_t now_ns)
 {
 	uint64_t wanted = 0;
 
-	if (PIECES_WINDOW - p->asked_count < PIECES_AT_ONCE)
+	if (p->is_probing) {
+		*ret_first = ask_probe(p);
+		return 1;
+	}
+	/* Wait for enough space in the window to be worth a request. */
+	if (p->asked_count + min_u32(p->window / 4, PIECES_WINDOW) > p->window)
 		return 0;
 	while (wanted == 0 && (p->lost_count != 0 || p->next != p->count)) {
 		*ret_first = p->lost_count != 0 ? first_lost(p) : p->next;
-		wanted = ask_from(p, *ret_first);
+		wanted = ask_from(p, *ret_first, (uint32_t)(now_ns / 1000));
 	}
 	return wanted;
 }
 
 void pieces_timeout(struct pieces *p)
 {
+	p->is_probing = p->queue_us != 0 && p->missing == p->count && p->asked_count != 0;
+	if (p->is_probing)
+		return;
 	for (uint32_t i = 0; i < p->asked_count; i++)
 		lose(p, p->asked[i].piece);
 	p->asked_count = 0;
@@ -94,7 +160,7 @@ void pieces_timeout(struct pieces *p)
 /* ---- responses ------------------------------------------------------------------------------- */
 
 /* Handles a completed fragment. Any fragment requested before it should already have arrived. */
-static void arrived(struct pieces *p, uint32_t piece)
+static void arrived(struct pieces *p, uint32_t piece, uint32_t now_us)
 {
 	uint32_t at = 0, kept = 0;
 
@@ -105,18 +171,19 @@ static void arrived(struct pieces *p, uint32_t piece)
 			find(p, piece);
 		return;
 	}
-	for (uint32_t i = 0; i < p->asked_count; i++) {
-		if (i == at)
-			continue;
-		if (i < at && ++p->asked[i].overtaken == PIECES_OVERTAKEN)
+	if (p->queue_us != 0 && !p->asked[at].is_repeated)
+		adapt_window(p, now_us - p->asked[at].at_us);
+	for (uint32_t i = 0; i < at; i++) {
+		if (++p->asked[i].overtaken == PIECES_OVERTAKEN)
 			lose(p, p->asked[i].piece);
 		else
 			p->asked[kept++] = p->asked[i];
 	}
-	p->asked_count = kept;
+	memmove(p->asked + kept, p->asked + at + 1, (p->asked_count - at - 1) * sizeof(*p->asked));
+	p->asked_count -= at + 1 - kept;
 }
 
-bool pieces_take(struct pieces *p, uint32_t offset, uint32_t bytes)
+bool pieces_take(struct pieces *p, uint32_t offset, uint32_t bytes, uint64_t now_ns)
 {
 	uint32_t piece = offset / PIECE_BYTES, from = offset % PIECE_BYTES, end = from + bytes;
 	uint32_t length, parts;
@@ -134,6 +201,7 @@ bool pieces_take(struct pieces *p, uint32_t offset, uint32_t bytes)
 	if (!pieces_has(p, piece))
 		return true;
 	p->missing--;
-	arrived(p, piece);
+	p->is_probing = false;
+	arrived(p, piece, (uint32_t)(now_ns / 1000));
 	return true;
 }

@@ -13,12 +13,12 @@
 
 #include "replication/core/types.h"
 
-#define PIECES_MAX	 ((BODY_BYTES_MAX + PIECE_BYTES - 1) / PIECE_BYTES)
-#define PIECES_WINDOW	 32u /* fragments in flight */
-#define PIECES_AT_ONCE	 8u  /* window space needed before the next request */
-#define PIECES_OVERTAKEN 8u
-#define PIECE_PARTS	 4u
-#define PIECE_PART_BYTES (PIECE_BYTES / PIECE_PARTS)
+#define PIECES_MAX	  ((BODY_BYTES_MAX + PIECE_BYTES - 1) / PIECE_BYTES)
+#define PIECES_WINDOW	  32u /* fragments in flight at first */
+#define PIECES_WINDOW_MAX 448u
+#define PIECES_OVERTAKEN  8u
+#define PIECE_PARTS	  4u
+#define PIECE_PART_BYTES  (PIECE_BYTES / PIECE_PARTS)
 
 /* A value up to this size is sent with its message, without waiting for a request. */
 #define PUSH_PIECES_MAX 7u
@@ -32,27 +32,48 @@ struct pieces {
 	uint32_t next; /* first fragment not yet requested */
 	uint32_t lost_count;
 	uint32_t asked_count;
-	struct {
-		uint16_t piece;
-		uint16_t overtaken; /* later fragments that have arrived */
-	} asked[PIECES_WINDOW];	    /* in request order */
+	uint32_t window, window_max;
+	uint32_t queue_us;	  /* see pieces_adapt */
+	uint32_t base_us, rtt_us; /* the shortest and the latest round trip; 0 if unknown */
+	bool is_probing;	  /* the next request repeats only the last fragment in flight */
 	uint64_t lost[(PIECES_MAX + 63) / 64];
 	uint8_t parts[PIECES_MAX]; /* per fragment: bitmap of received parts */
+	struct piece_asked {
+		uint32_t at_us;
+		uint16_t piece;
+		uint8_t overtaken;  /* later fragments that have arrived */
+		bool is_repeated;   /* so its round trip is ambiguous */
+	} asked[PIECES_WINDOW_MAX]; /* in request order */
 };
 
 /* Starts the transfer of a value of 1..BODY_BYTES_MAX bytes. */
 void pieces_begin(struct pieces *p, uint32_t bytes);
 
+/*
+ * Call after pieces_begin to let the window follow the round trip, up to window_max fragments and
+ * a queueing delay of queue_ns. If that is 0, the window stays fixed.
+ */
+void pieces_adapt(struct pieces *p, uint64_t queue_ns, uint32_t window_max);
+
+/* Returns the largest window for a round trip. It is small within a rack, for other messages. */
+static inline uint32_t pieces_window_for(uint32_t base_ms)
+{
+	return min_u32(max_u32(base_ms * 2 * PIECES_WINDOW, PIECES_WINDOW), PIECES_WINDOW_MAX);
+}
+
+/* Returns the timeout for the next fragment, which is at least least_ns. */
+uint64_t pieces_timeout_ns(const struct pieces *p, uint64_t least_ns);
+
 /* Returns the next request, in which bit i stands for fragment *ret_first + i, or 0 if none. */
-uint64_t pieces_request(struct pieces *p, uint32_t *ret_first);
+uint64_t pieces_request(struct pieces *p, uint32_t *ret_first, uint64_t now_ns);
 
 /* Records a received range. Returns false if it is a duplicate or not a valid part. */
-bool pieces_take(struct pieces *p, uint32_t offset, uint32_t bytes);
+bool pieces_take(struct pieces *p, uint32_t offset, uint32_t bytes, uint64_t now_ns);
 
 /* Returns whether the fragment is complete. */
 bool pieces_has(const struct pieces *p, uint32_t piece);
 
-/* Marks all fragments in flight as lost. */
+/* Marks all fragments in flight as lost, or probes if the round trip may exceed the timeout. */
 void pieces_timeout(struct pieces *p);
 
 static inline uint32_t pieces_of(uint32_t bytes)

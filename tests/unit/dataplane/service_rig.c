@@ -121,6 +121,16 @@ void to_node(uint8_t n, uint8_t from, const struct netdev_buf *buf)
 		return;
 	keep(n, buf);
 	node->peer_bytes += from < NODES ? buf->bytes : 0;
+	if (rig.carries)
+		rig.carries(n, from, buf);
+	else
+		arrive(n, buf);
+}
+
+void arrive(uint8_t n, const struct netdev_buf *buf)
+{
+	struct node *node = &rig.node[n];
+
 	for (uint8_t w = 0; w < rig.workers; w++)
 		if (node->worker[w] && w == (rig.shared ? 0 : worker_of(buf)))
 			deliver(&node->net[w], buf);
@@ -249,7 +259,7 @@ void make_node(uint8_t n, uint8_t flags)
 		struct superblock sb = { .cluster = CLUSTER,
 					 .disk_id = 77u + n * 7u + w + node->disks * 100u,
 					 .fingerprint = 5,
-					 .device_bytes = DISK_BYTES,
+					 .device_bytes = rig.disk_bytes,
 					 .shard_count = SHARDS,
 					 .stream = w,
 					 .stream_count = rig.workers,
@@ -261,7 +271,7 @@ void make_node(uint8_t n, uint8_t flags)
 		node->net[w].link = (struct netdev_link) { .mac = { 2, 0, 0, 0, 0, n },
 							   .mtu = 1500,
 							   .up = true };
-		node->disk[w] = sim_disk_create(DISK_BYTES, 1u + n, NULL);
+		node->disk[w] = sim_disk_create(rig.disk_bytes, 1u + n, NULL);
 		assert_int_equal(superblock_format(node->disk[w], scratch, &sb), 0);
 	}
 }
@@ -270,6 +280,7 @@ void make_rig_of(uint8_t engine, uint8_t founders, uint8_t witnesses, uint8_t wo
 {
 	memset(&rig, 0, sizeof(rig));
 	rig.workers = workers;
+	rig.disk_bytes = DISK_BYTES;
 	rig.cluster = CLUSTER;
 	rig.now_ns = MS;
 	rig.first.revision = 1;
@@ -354,6 +365,8 @@ void turn(uint64_t ns)
 {
 	for (uint64_t end = rig.now_ns + ns; rig.now_ns < end;) {
 		rig.now_ns += TURN_NS;
+		if (rig.on_turn)
+			rig.on_turn();
 		for (uint32_t i = 0; i < (uint32_t)rig.count * rig.workers; i++) {
 			uint8_t n = (uint8_t)(i / rig.workers), w = (uint8_t)(i % rig.workers);
 			struct node *node = &rig.node[n];

@@ -75,6 +75,10 @@ struct rig {
 	struct netdev_buf kept[2048];
 	/* If set, it decides which frames between nodes are lost. */
 	bool (*drops)(uint8_t to, const struct netdev_buf *buf);
+	/* If set, it gets all frames to nodes, and passes them on with arrive(). */
+	void (*carries)(uint8_t to, uint8_t from, const struct netdev_buf *buf);
+	void (*on_turn)(void); /* if set, it runs whenever the clock has advanced */
+	uint32_t disk_bytes;   /* for make_node */
 	/* If set, it gets the datagrams to the client. */
 	void (*to_client)(uint8_t from, const uint8_t *payload, uint32_t bytes);
 };
@@ -83,6 +87,7 @@ extern struct rig rig;
 
 /* to_node: a frame reaches a node: UDP by its port; ARP comes to one worker, the last. */
 void to_node(uint8_t n, uint8_t from, const struct netdev_buf *buf);
+void arrive(uint8_t n, const struct netdev_buf *buf);
 /* Sends a client's datagram, which starts FRAME_HEADERS_BYTES into `frame`. */
 void from_client(uint8_t n, uint16_t shard, uint8_t *frame, uint32_t bytes);
 struct worker_config config_of(uint8_t n);

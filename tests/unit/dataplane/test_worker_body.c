@@ -181,7 +181,7 @@ static bool fetch(uint8_t n, uint64_t session, const struct reference *r)
 
 	pieces_begin(&p, r->bytes);
 	for (uint32_t i = 0; i < TRIES && p.missing != 0; i++) {
-		while ((wanted = pieces_request(&p, &first)) != 0) {
+		while ((wanted = pieces_request(&p, &first, 0)) != 0) {
 			store_u64(bitmap, wanted);
 			m.id = first;
 			send(n, session, &m);
@@ -195,7 +195,7 @@ static bool fetch(uint8_t n, uint64_t session, const struct reference *r)
 				continue;
 			if (x->value_bytes == 0)
 				return false;
-			if (pieces_take(&p, (uint32_t)x->id, x->value_bytes))
+			if (pieces_take(&p, (uint32_t)x->id, x->value_bytes, 0))
 				memcpy(got + x->id, x->value, x->value_bytes);
 		}
 		if (rig.replies == 0)

@@ -79,7 +79,7 @@ static void ask_all(struct pieces *p, struct line *l)
 	uint32_t first;
 	uint64_t wanted;
 
-	while ((wanted = pieces_request(p, &first)) != 0) {
+	while ((wanted = pieces_request(p, &first, 0)) != 0) {
 		assert_true(p->asked_count <= PIECES_WINDOW);
 		answer(l, p->bytes, first, wanted);
 	}
@@ -105,7 +105,7 @@ static uint32_t fetch(struct line *l, uint32_t bytes)
 		}
 		f = l->list[0];
 		memmove(l->list, l->list + 1, --l->count * sizeof(f));
-		if (pieces_take(&p, f.offset, f.bytes))
+		if (pieces_take(&p, f.offset, f.bytes, 0))
 			memset(here + f.offset, 1, f.bytes);
 	}
 	for (uint32_t i = 0; i < bytes; i++)
@@ -154,16 +154,16 @@ static void odd_pieces_are_refused(void **state)
 
 	(void)state;
 	pieces_begin(&p, 3 * PIECE_BYTES + 100);
-	assert_false(pieces_take(&p, 1, PIECE_BYTES));
-	assert_false(pieces_take(&p, 0, 0));
-	assert_false(pieces_take(&p, 0, 341));
-	assert_false(pieces_take(&p, 340, PIECE_BYTES));
-	assert_false(pieces_take(&p, 3 * PIECE_BYTES, 101));
-	assert_false(pieces_take(&p, 3 * PIECE_BYTES + 340, 340));
-	assert_false(pieces_take(&p, UINT32_MAX - 3, PIECE_BYTES));
+	assert_false(pieces_take(&p, 1, PIECE_BYTES, 0));
+	assert_false(pieces_take(&p, 0, 0, 0));
+	assert_false(pieces_take(&p, 0, 341, 0));
+	assert_false(pieces_take(&p, 340, PIECE_BYTES, 0));
+	assert_false(pieces_take(&p, 3 * PIECE_BYTES, 101, 0));
+	assert_false(pieces_take(&p, 3 * PIECE_BYTES + 340, 340, 0));
+	assert_false(pieces_take(&p, UINT32_MAX - 3, PIECE_BYTES, 0));
 	assert_int_equal(p.missing, 4);
-	assert_true(pieces_take(&p, 3 * PIECE_BYTES, 100));
-	assert_false(pieces_take(&p, 3 * PIECE_BYTES, 100));
+	assert_true(pieces_take(&p, 3 * PIECE_BYTES, 100, 0));
+	assert_false(pieces_take(&p, 3 * PIECE_BYTES, 100, 0));
 	assert_true(pieces_has(&p, 3) && !pieces_has(&p, 0));
 	assert_int_equal(p.missing, 3);
 	assert_int_equal(piece_part_bytes(1400), 1360);

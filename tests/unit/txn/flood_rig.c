@@ -57,10 +57,13 @@ static void on_attached(void *context, const struct lease_outcome *outcome)
 
 static void start_update(struct flood_client *c, struct cairn_bytes key)
 {
+	static const uint8_t value[VALUE_BYTES_MAX];
 	const struct client_op op = { .type = c->kind == FLOOD_PUT ? WIRE_PUT : WIRE_INCR,
 				      .any = true,
 				      .key = key.data,
 				      .key_bytes = (uint32_t)key.bytes,
+				      .value = value,
+				      .value_bytes = c->value_bytes,
 				      .delta = 1,
 				      .tag = c->started };
 
@@ -263,14 +266,16 @@ static void await_writer(struct flood_client *c)
 
 void flood_start(struct flood_client *c, enum flood_kind kind, uint32_t count, uint32_t window)
 {
-	assert_true(flood_is_done(c) && count <= FLOOD_CALLS_MAX);
+	assert_true(flood_is_done(c));
+	free(c->calls);
+	c->calls = calloc(count, sizeof(*c->calls));
+	c->started = c->ended = c->oldest = c->count = 0;
 	if (kind == FLOOD_APPEND && !c->log)
 		await_writer(c);
 	c->kind = kind;
 	c->run++;
 	c->count = count;
 	c->window = window;
-	c->started = c->ended = c->oldest = 0;
 	c->began_ns = rig.now_ns;
 	c->slowest_ns = 0;
 	c->has_input = true;
@@ -313,13 +318,14 @@ struct flood_client *flood_add_client(uint32_t ops)
 						   .retransmit_ns = 20 * MS,
 						   .failover_ns = 140 * MS,
 						   .timeout_ns = TIMEOUT_NS,
+						   .queue_ns = CONGESTION_QUEUE_NS,
+						   .find_nearest = true,
 						   .ops_max = (1 + CLIENT_POOLS) * ops,
 						   .server_count = 3 };
 	uint64_t id;
 
 	assert_true(flood.count < FLOOD_CLIENTS_MAX);
 	*c = (struct flood_client) { .index = flood.count++, .has_input = true };
-	c->calls = calloc(FLOOD_CALLS_MAX, sizeof(*c->calls));
 	c->core = client_core_init(aligned_alloc(64, round_up(client_core_size(&config), 64)),
 				   &config);
 	c->txns = txn_client_create(&(struct txn_client_config) {
@@ -346,6 +352,7 @@ static void configure(struct worker_config *c)
 {
 	c->retransmit_ns = 10 * MS;
 	c->replay_ns = 20 * MS;
+	c->queue_ns = CONGESTION_QUEUE_NS;
 	c->hello_ns = 50 * MS;
 	c->housekeeping_ns = 2 * MS;
 	c->store.keys_max = 16384;
@@ -374,12 +381,15 @@ void flood_set_flush(uint64_t flush_ns)
 		sim_disk_slow(rig.node[n].disk[0], (uint32_t)(flush_ns / plain_ns), UINT64_MAX);
 }
 
-void flood_begin(uint8_t engine, uint64_t flush_ns)
+void flood_begin_with(uint8_t engine, uint64_t flush_ns, void (*adjust)(uint8_t node))
 {
 	memset(&flood, 0, sizeof(flood));
 	make_rig_of(engine, 3, 0, 1, false);
-	for (uint8_t n = 0; n < rig.count; n++)
+	for (uint8_t n = 0; n < rig.count; n++) {
 		configure(&rig.node[n].config);
+		if (adjust)
+			adjust(n);
+	}
 	start_all(3);
 	await(7);
 	turn(300 * MS); /* for the shards' elections */

@@ -48,6 +48,7 @@ struct flood_client {
 	struct clog *log;
 	uint32_t index;
 	bool has_input;
+	uint32_t value_bytes; /* of FLOOD_PUT */
 
 	/* The current run. Each one uses new keys. */
 	enum flood_kind kind;
@@ -70,7 +71,9 @@ static inline uint8_t flood_engine(void *const *state)
 	return *state ? ENGINE_RAFT : ENGINE_HERMES;
 }
 
-void flood_begin(uint8_t engine, uint64_t flush_ns);
+/* `adjust`, unless NULL, may change each node before it starts. */
+void flood_begin_with(uint8_t engine, uint64_t flush_ns, void (*adjust)(uint8_t node));
+#define flood_begin(engine, flush_ns) flood_begin_with(engine, flush_ns, NULL)
 void flood_set_flush(uint64_t flush_ns);
 void flood_end(void);
 
