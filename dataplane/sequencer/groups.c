@@ -394,6 +394,8 @@ static void take_turn(struct sequencer *q, uint16_t shard)
 		raise_fence(q, &t);
 		return;
 	}
+	if (q->leader.request_count > COMBINE_MAX)
+		tx_flush(q->shards->tx); /* finished responses should not wait for a large batch */
 	evaluate(q, &t);
 	(void)shards_step(q->shards, shard, &(struct event) { .kind = EVENT_TICK });
 	finish(q);

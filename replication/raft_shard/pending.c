@@ -118,6 +118,7 @@ struct pending_request *pending_alloc(struct replica *r, uint64_t client, const 
 					.request = m->id,
 					.session = ev->header->session,
 					.addr = ev->from,
+					.arrived_ns = r->now_ns,
 					.expires_ns = replica_patience_ns(r, m),
 					.type = (uint8_t)m->type,
 					.chain = *head,
@@ -143,6 +144,10 @@ void pending_release(struct raft_shard *rs, struct pending_request *k)
 {
 	rs->common.locks.commit_bytes -= k->commit_bytes;
 	rs->common.locks.wait_slots += k->waits;
+	if (k->sent) {
+		rs->ended_ns = rs->common.now_ns;
+		rs->ended_arrived_ns = k->arrived_ns;
+	}
 	k->type = 0;
 	k->chain = rs->pending_free;
 	rs->pending_free = pending_number(rs, k);

@@ -69,7 +69,7 @@ struct pending_request {
 	uint64_t request;
 	uint64_t session;
 	struct client_addr addr;
-	uint64_t expires_ns;	/* 0: never */
+	uint64_t arrived_ns, expires_ns; /* the latter is 0 for never */
 	uint64_t again_ns;	/* when to look after it again; the timer list is in this order */
 	uint64_t index;		/* read, ready: may be served once this is applied */
 	struct op_ts read;	/* read: the timestamp field of its request (enum wire_read) */
@@ -204,6 +204,7 @@ struct raft_shard {
 	uint32_t *heads; /* of hash chains; as many as ops_max, rounded up to a power of two */
 	uint32_t head_mask;
 	uint32_t pending_free, open;
+	uint64_t ended_ns, ended_arrived_ns; /* of the latest update that was `sent` */
 	uint32_t oldest, newest;				      /* timer list */
 	struct request_queue reads_waiting, reads_asked, reads_ready; /* reads */
 	struct request_queue reads_overdue; /* were ready, and wait for an expiry or an unlock */

@@ -832,6 +832,17 @@ static bool lacks_space(const struct replica *r, const struct pending_request *k
 	       !needs_verdict(r, pending_data(raft_shard_of(r), k), k->bytes);
 }
 
+/* While earlier updates keep ending, a forwarded one is probably queued behind them. */
+static bool is_in_line(const struct replica *r, const struct pending_request *k)
+{
+	const struct raft_shard *rs = raft_shard_of(r);
+
+	return r->config.queue_ns != 0 && k->sent && k->visits != 0 && k->again_ns != 0 &&
+	       !raft_shard_leads(rs) && rs->ended_arrived_ns <= k->arrived_ns &&
+	       rs->ended_ns > k->arrived_ns &&
+	       r->now_ns - rs->ended_ns < pending_interval_ns(r) + r->config.queue_ns;
+}
+
 static void visit(struct replica *r, struct pending_request *k, struct actions *a)
 {
 	bool lost = !r->member || r->failed || leaderless(r);
@@ -845,7 +856,7 @@ static void visit(struct replica *r, struct pending_request *k, struct actions *
 		give_up(r, k, STATUS_BUSY, a);
 	} else if (lost) {
 		give_up(r, k, STATUS_NOT_SERVING, a);
-	} else if (k->type == WIRE_GET) {
+	} else if (k->type == WIRE_GET || is_in_line(r, k)) {
 		pending_reschedule(r, k);
 	} else if (settled(r, k, a)) {
 		return;

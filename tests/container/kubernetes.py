@@ -177,6 +177,10 @@ def check_templates():
                            "hosted.jobs.memory=32MiB,hosted.jobs.tlsPort=6390": "tls.secret",
                            "monitoring.podMonitor=true": "monitoring.enabled"}.items():
         expect(error in render(setting).stderr, f"{setting} is not rejected with '{error}'")
+    for spread, policy in ("preferred", "ScheduleAnyway"), ("required", "DoNotSchedule"):
+        expect(policy in render(f"zoneSpread={spread}").stdout, f"zoneSpread={spread} is ignored")
+    for setting in "zoneSpread=none", "topologySpreadConstraints[0].topologyKey=rack":
+        expect("kubernetes.io/zone" not in render(setting).stdout, f"{setting} keeps the zones")
     own = render("existingSecret=own").stdout
     expect('until: "0"' in own and "kind: Secret" not in own, "helm template permits formatting")
     full = render("tls.secret=tls,tls.plaintext=true,tls.clientCertificates=true",

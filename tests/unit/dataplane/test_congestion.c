@@ -115,6 +115,7 @@ static void write_all(struct flood_client *c, struct link *l)
 		      (uint32_t)(c->took_ns / MS));
 }
 
+/* The rig's client does not follow Raft leaders, so its updates are forwarded, without a window. */
 static void expect_no_waste(struct flood_client *c, struct link *l)
 {
 	uint64_t free_bytes;
@@ -125,7 +126,7 @@ static void expect_no_waste(struct flood_client *c, struct link *l)
 	if (rig.engine == ENGINE_RAFT) /* a leader would leave a single slow follower behind */
 		peers[0].byte_ns = peers[1].byte_ns = NARROW_BYTE_NS;
 	write_all(c, l);
-	assert_in_range(l->bytes, 0, free_bytes * 12 / 10);
+	assert_in_range(l->bytes, 0, free_bytes * (rig.engine == ENGINE_RAFT ? 15 : 12) / 10);
 	assert_in_range(l->queued_ns / l->frames, 0, 2 * CONGESTION_QUEUE_NS);
 	assert_in_range(c->took_ns, 0, free_bytes * NARROW_BYTE_NS * 14 / 10);
 	end();
