@@ -18,6 +18,8 @@
 #define WINDOW_MAX 512u
 #define RTT_MS_MAX 150u
 
+#define JOIN_QUEUES 4u /* a catch-up may overshoot the target queue by this factor */
+
 uint64_t membership_pause_ns(const struct membership *m)
 {
 	return m->pause_ns;
@@ -231,13 +233,15 @@ static bool is_needed(const struct membership *m, uint8_t node)
 	       raft_bits(m->agreed.members) < m->agreed.copies_min;
 }
 
-/* A node that is catching up fills its own link. Its round trips count again once it has joined. */
+/* A node that is catching up fills its own link, so the queue that it may cause does not count. */
 static bool has_slow_link(const struct membership *m, uint8_t node)
 {
-	if (m->config.queue_ns != 0 && membership_has(m->agreed.shadows, node) &&
+	uint64_t rtt_ns = best_rtt_ns(m, node, false);
+
+	if (rtt_ns != UINT64_MAX && membership_has(m->agreed.shadows, node) &&
 	    !m->peer[node].joined)
-		return false;
-	return exceeds(m, best_rtt_ns(m, node, false), best_rtt_ns(m, node, true));
+		rtt_ns -= min_u64(rtt_ns, JOIN_QUEUES * m->config.queue_ns);
+	return exceeds(m, rtt_ns, best_rtt_ns(m, node, true));
 }
 
 /* looks_slow: now; against whoever can be compared with it. */

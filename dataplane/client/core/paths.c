@@ -23,6 +23,26 @@ static void note_least(struct client_path *path, uint64_t took_ns)
 
 /* ---- probes and the window ------------------------------------------------------------------- */
 
+static void note_input(struct client_core *c)
+{
+	if (c->now_ns - c->paths.input_ns > c->config.queue_ns / 2)
+		c->paths.resumed_ns = c->now_ns;
+	c->paths.input_ns = c->now_ns;
+}
+
+/*
+ * A saturated link delivers responses steadily. After a gap, the probe may instead have waited for
+ * the application to poll, so it counts as having met no queue.
+ */
+static uint64_t probe_start_ns(const struct client_core *c, const struct server_session *ss)
+{
+	uint64_t base_ns = c->paths.server[ss->server].congestion.base_ns;
+
+	if (base_ns == 0 || c->paths.resumed_ns <= ss->timing.probe_ns)
+		return ss->timing.probe_ns;
+	return max_u64(ss->timing.probe_ns, c->now_ns - base_ns);
+}
+
 void paths_on_open(const struct client_core *c, struct server_session *ss)
 {
 	struct session_timing *t = &ss->timing;
@@ -68,7 +88,8 @@ void paths_on_opened(struct client_core *c, struct server_session *ss)
 	path->sampled_ns = c->now_ns;
 	path->samples++;
 	note_least(path, c->now_ns - t->probe_ns);
-	congestion_sample(&path->congestion, &terms, t->probe_ns, c->now_ns);
+	note_input(c);
+	congestion_sample(&path->congestion, &terms, probe_start_ns(c, ss), c->now_ns);
 	update_window(c);
 }
 
@@ -155,6 +176,7 @@ void paths_on_response(struct client_core *c, struct server_session *ss, bool is
 	if (t->answered_ns[is_update] == c->now_ns || c->config.queue_ns == 0)
 		return;
 	t->answered_ns[is_update] = c->now_ns;
+	note_input(c);
 	note_least(path, took_ns);
 	if (c->now_ns >= path->probe_ns &&
 	    (c->paths.window != 0 || took_ns > path->congestion.base_ns + c->config.queue_ns))

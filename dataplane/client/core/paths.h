@@ -32,6 +32,7 @@ struct client_path {
 struct client_paths {
 	struct client_path server[CLIENT_SERVERS_MAX];
 	uint32_t window; /* for each shard's reads, and for its updates; 0 for no limit */
+	uint64_t input_ns, resumed_ns; /* the latest response, and the first one after a gap */
 	uint32_t survey_rounds;
 	uint64_t survey_ns; /* earliest time of the next round */
 	uint16_t far;	    /* bitmap of the servers that are clearly farther than `nearest` */

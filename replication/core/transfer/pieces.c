@@ -39,7 +39,7 @@ void pieces_adapt(struct pieces *p, uint64_t queue_ns, uint32_t window_max)
 
 uint64_t pieces_timeout_ns(const struct pieces *p, uint64_t least_ns)
 {
-	return max_u64(least_ns, 2000ull * p->rtt_us);
+	return max_u64(least_ns, 2000ull * min_u32(p->rtt_us, PIECES_RTT_US_MAX));
 }
 
 /*
@@ -50,7 +50,7 @@ static void adapt_window(struct pieces *p, uint32_t rtt_us)
 {
 	uint32_t queued_us;
 
-	p->rtt_us = min_u32(max_u32(rtt_us, 1), PIECES_RTT_US_MAX);
+	p->rtt_us = max_u32(rtt_us, 1);
 	if (p->base_us == 0 || p->rtt_us < p->base_us)
 		p->base_us = p->rtt_us;
 	queued_us = p->rtt_us - p->base_us;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Whole nodes and clients on narrow and long links, in virtual time. */
+#include "dataplane/client/core/core_priv.h"
 #include "tests/unit/txn/flood_rig.h"
 
 #define NARROW_BYTE_NS 800u /* 10 Mbit/s */
@@ -233,6 +234,19 @@ static void a_client_moves_only_to_a_clearly_nearer_node(void **state)
 	end();
 }
 
+static void a_client_that_polls_rarely_keeps_its_window(void **state)
+{
+	struct flood_client *c = begin(flood_engine(state), 50 * MS);
+
+	flood_start(c, FLOOD_PUT, WRITES / 2, 500);
+	clients[0].delay_ns = 100 * MS; /* each batch of responses is seen that late */
+	while (!flood_is_done(c)) {
+		flood_turn();
+		assert_int_equal(c->core->paths.window, 0);
+	}
+	end();
+}
+
 static void a_longer_route_does_not_keep_the_window_closed(void **state)
 {
 	const struct congestion_terms terms = { CONGESTION_QUEUE_NS, 4, 512, false };
@@ -258,6 +272,7 @@ int main(int argc, char **argv)
 		FLOOD_TESTS(a_catch_up_keeps_the_queue_short),
 		FLOOD_TESTS(a_large_value_takes_few_round_trips),
 		cmocka_unit_test(a_client_moves_only_to_a_clearly_nearer_node),
+		cmocka_unit_test(a_client_that_polls_rarely_keeps_its_window),
 		cmocka_unit_test(a_longer_route_does_not_keep_the_window_closed),
 	};
 
