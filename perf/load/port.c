@@ -8,8 +8,7 @@
 #include "dataplane/port/netdev_dpdk.h"
 #include "perf/cli/cairn_bench.h"
 
-#define ENDPOINT_BYTES	     sizeof("gw:255.255.255.255:65535,")
-#define RECEIVE_BUFFER_BYTES (4 << 20)
+#define ENDPOINT_BYTES sizeof("gw:255.255.255.255:65535,")
 
 static const char *ip_text(uint32_t ip, char text[INET_ADDRSTRLEN])
 {
@@ -67,7 +66,6 @@ int port_connect(const struct port *p, struct cairn_options options, uint32_t sk
 		 struct cairn **ret)
 {
 	char endpoints[NODES_MAX * ENDPOINT_BYTES], error[CAIRN_ERROR_BYTES];
-	int bytes = RECEIVE_BUFFER_BYTES;
 
 	list_endpoints(p, skipped, endpoints);
 	options.endpoints = endpoints;
@@ -81,8 +79,6 @@ int port_connect(const struct port *p, struct cairn_options options, uint32_t sk
 		return bench_fail(rc, "%s", error);
 	if (p->dpdk)
 		must(cairn_dpdk_attach(p->dpdk, *ret) == 0);
-	else /* an open loop can have thousands of responses in flight */
-		(void)setsockopt(cairn_fd(*ret), SOL_SOCKET, SO_RCVBUFFORCE, &bytes, sizeof(bytes));
 	return 0;
 }
 

@@ -93,6 +93,20 @@ static void help(struct dpdk_queue *q)
 	unlock(other);
 }
 
+/* A handle without a device queue sends through another handle's, which it then polls. */
+static void flush_sender(struct dpdk_queue *q)
+{
+	uint32_t index = (uint32_t)(q - q->port->queue), shared = q->port->shared_queues;
+
+	if (shared == 0 || index < shared)
+		return;
+	struct dpdk_queue *sender = &q->port->queue[index % shared];
+
+	lock(sender);
+	stack_poll(&sender->stack);
+	unlock(sender);
+}
+
 static uint32_t queue_send(void *context, const struct cairn_packet *packets, uint32_t count)
 {
 	struct dpdk_queue *q = context;
@@ -101,6 +115,7 @@ static uint32_t queue_send(void *context, const struct cairn_packet *packets, ui
 	lock(q);
 	count = stack_send(&q->stack, packets, count);
 	unlock(q);
+	flush_sender(q);
 	return count;
 }
 
