@@ -449,7 +449,7 @@ static void execute(struct replica *r, const struct command *c, struct entry *e,
 		derived = run(r, e, c, index, o);
 		note_locks(r, c, e, (enum status)o->status);
 		if (derived && rs->started)
-			replica_persist(r, e, (struct request_id) { 0, 0 }, a);
+			replica_persist(r, e, (struct request_id) { 0, index }, a);
 	}
 	r->counters.commits++;
 	r->counters.conflicts += o->status == STATUS_CONFLICT;

@@ -411,6 +411,13 @@ struct recover_result raft_shard_recover(struct replica *r, const struct recover
 			raft_recover_committed(rs->raft, rs->replayed);
 		break;
 	case RECOVER_UPDATE:
+		/*
+		 * The result of an applied entry names its index, and precedes its effects. It is
+		 * now in the store, so no leader may replace that entry unnoticed.
+		 */
+		if (m->request_id.request != 0 && !in->moved)
+			raft_set_proven(rs->raft, m->request_id.request);
+		break;
 	case RECOVER_NOTE:
 	case RECOVER_REJOIN:
 	case RECOVER_STATED:

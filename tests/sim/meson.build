@@ -137,6 +137,9 @@ if not meson.is_cross_build()
   # A transaction that adds no data reaches its deadline just as a full cluster first refuses it.
   test('sim_late_neutral', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: [pinned, '--seed', '975829165172'])
+  # The others lose an entry whose result a node has logged, but not yet its effects.
+  test('sim_lost_applied_entry', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
+    args: ['--seed', '37', '--with', 'cuts', '--without', 'watch'])
   # A salvage meets an unfinished transaction from before an earlier unsafe recovery.
   test('sim_salvage_after_recovery', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: [pinned, '--seed', '975829156720'])
