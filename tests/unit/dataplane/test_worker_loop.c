@@ -253,14 +253,17 @@ static void a_round_waits_for_log_space(void **state)
 	int64_t owed = w->log.ring.owed;
 
 	(void)state;
-	wal_pace(w->log.wal)->pause_ns = ROUND_NS;
+	rig_turn(5 * MS); /* any further log write could refresh the accounting */
+	*wal_pace(w->log.wal) =
+		(struct pace) { .pause_ns = ROUND_NS, .began_ns = rig.now_ns, .records = PACE_FEW };
 	turn();
-	w->log.ring.owed += space_slack(&w->log) - 160000; /* no new update fits */
 	submit(WIRE_PUT, 0);
 	turn();
+	assert_int_equal(w->rx.gather.count, 1);
+	w->log.ring.owed = space_free(&w->log); /* no update fits */
 	rig_turn(2 * ROUND_NS);
 	assert_int_equal(w->rx.gather.count, 1);
-	assert_true(worker_deadline_ns(w) > w->base.now_ns);
+	assert_true(gather_deadline_ns(&w->rx.gather) > rig.now_ns);
 	w->log.ring.owed = owed;
 	(void)drain();
 	assert_int_equal(client_core_counters(core)->retransmits, 0);
