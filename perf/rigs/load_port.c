@@ -274,6 +274,24 @@ int netdev_dpdk_open(const struct netdev_dpdk_port *port, struct netdev **ret_qu
 	return 0;
 }
 
+int netdev_dpdk_check(const char *device, struct netdev_error *ret_error)
+{
+	(void)device, (void)ret_error;
+	return 0;
+}
+
+bool netdev_dpdk_is_lost(const char *device)
+{
+	(void)device;
+	return false;
+}
+
+int netdev_dpdk_keep_margin(uint16_t queue_count, struct netdev_error *ret_error)
+{
+	(void)queue_count, (void)ret_error;
+	return 0;
+}
+
 int netdev_dpdk_thread_start(void)
 {
 	return 0;
