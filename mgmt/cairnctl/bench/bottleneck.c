@@ -55,6 +55,9 @@ json_t *bottleneck_find(const json_t *step)
 	if (!json_is_string(json_object_get(step, "saturation")))
 		return verdict(step, "none", json_string("The cluster did not saturate."),
 			       "Raise or omit --to.");
+	if (strcmp(json_string_value(json_object_get(step, "saturation")), "exclusion") == 0)
+		return verdict(step, "node", json_string("The cluster excluded a node."),
+			       "See cairnctl events for the reason.");
 	if (report_number(step, "client_cpu") > CLIENT_CPU_MAX)
 		return verdict(step, "client",
 			       json_sprintf("A load generator used %.0f%% of a core per thread.",

@@ -8,7 +8,7 @@
 /*
  * `step` is the sweep's first saturated step above the sustained rate, or otherwise its last one.
  * Returns a new object with that step's "rate", a "resource", the evidence as "text", and a "fix".
- * The resource is none, client, network, cpu, worker, disk or unknown.
+ * The resource is none, node, client, network, cpu, worker, disk or unknown.
  */
 json_t *bottleneck_find(const json_t *step);
 

@@ -179,6 +179,8 @@ static int check_space(const struct report *r)
 
 static bool is_in_use(const struct report *r)
 {
+	bool is_known = false; /* a witness has no keys, whatever its cluster holds */
+
 	for (size_t i = 0; i < json_array_size(r->statuses); i++) {
 		const json_t *status = json_array_get(r->statuses, i);
 		const json_t *store = json_object_get(status, CTL_FIELD_STORE);
@@ -186,8 +188,9 @@ static bool is_in_use(const struct report *r)
 		if (ask_number(store, "keys") > ask_number(store, "tombstones") ||
 		    ask_number(json_object_get(status, "redis"), "connections") > 0)
 			return true;
+		is_known |= strcmp(ask_text(status, CTL_FIELD_STATE, ""), CTL_STATE_SERVING) == 0;
 	}
-	return false;
+	return !is_known;
 }
 
 static int find_cluster(struct report *r)
@@ -239,7 +242,7 @@ static const char *find_endpoints(const struct report *r)
 	char lab[KV_ENDPOINTS_BYTES];
 	const char *list = "";
 
-	if (r->is_lab && kv_endpoints(r->call, lab) == CTL_EXIT_OK)
+	if (r->is_lab && !r->clients[0].address && kv_endpoints(r->call, lab) == CTL_EXIT_OK)
 		return pool_text("%s", lab);
 	for (size_t i = 0; i < json_array_size(members); i++)
 		list = pool_text("%s%s%s:%" PRIu64, list, i ? "," : "",
@@ -259,6 +262,7 @@ static int admit_clients(struct report *r)
 		return CTL_EXIT_OK;
 	int code = fleet_run(&r->admin, words, &c);
 
+	r->may_have_credential = true;
 	r->credential = c.output[0] ? pool_text("%s\n", c.output) : NULL;
 	return code == 0 ? CTL_EXIT_OK
 			 : output_fail(CTL_EXIT_FAILED, "CAIRN-1092", NULL,
@@ -270,10 +274,15 @@ static int undo(const struct report *r, const char *const *words)
 	const char *cure = "run: cairnctl";
 	struct child c = { 0 };
 
-	/* A write that is still in flight can make the first deletion fail. */
-	for (int attempt = 0; attempt < 2; attempt++)
-		if (fleet_run(&r->admin, words, &c) == 0)
+	/* A node may have failed, and a write that is still in flight makes a deletion fail. */
+	for (size_t i = 0, count = json_array_size(r->sockets); i <= count; i++) {
+		const char *socket = json_string_value(json_array_get(r->sockets, i % count));
+		int code =
+			fleet_run(&(struct fleet_host) { .name = hosts_name(socket) }, words, &c);
+
+		if (code == CTL_EXIT_OK || code == CTL_EXIT_NOT_FOUND)
 			return CTL_EXIT_OK;
+	}
 	for (; *words; words++)
 		cure = pool_text("%s %s", cure, *words);
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-1092", cure, "cannot clean up:\n%s", c.errors);
@@ -281,7 +290,7 @@ static int undo(const struct report *r, const char *const *words)
 
 static int clean_up(const struct report *r)
 {
-	int revoked = r->credential
+	int revoked = r->may_have_credential
 			      ? undo(r, (const char *[]) { "client", "remove", r->name, NULL })
 			      : CTL_EXIT_OK;
 	int deleted = undo(r, (const char *[]) { "kv", "del", "--prefix", r->name, "--yes", NULL });

@@ -223,6 +223,8 @@ static int diagnose(struct report *r, const char *op, json_t *step)
 			json_object_update(step, seen);
 		secs = took_ms / 500 + 1;
 		rc = await_clients(r, children, r->client_count, pool_keep(json_array()));
+		if (report_lost_member(r))
+			break;
 	}
 	if (strcmp(op, "put") != 0)
 		json_object_del(step, "slowest_stage");
@@ -273,6 +275,11 @@ int report_sweep(struct report *r, const char *op)
 		output_note("%s, %.0f per second: p50 %.0f us, p99 %.0f us%s", op, plan.rate,
 			    report_number(step, "p50_us"), report_number(step, "p99_us"),
 			    saturation ? pool_text(", saturated (%s)", saturation) : "");
+		/* Never repeat a load that has cost the cluster a replica. */
+		if (saturation && strcmp(saturation, "exclusion") == 0) {
+			json_object_set_new(sweep, "bottleneck", bottleneck_find(step));
+			return report_await_members(r);
+		}
 		sweep_plan_advance(&plan, saturation != NULL);
 		json_object_set_new(sweep, "sustained_rate", json_real(plan.sustained));
 	}
@@ -282,5 +289,5 @@ int report_sweep(struct report *r, const char *op)
 
 	if (!rc)
 		json_object_set_new(sweep, "bottleneck", bottleneck_find(limit));
-	return rc;
+	return rc ? rc : report_await_members(r);
 }

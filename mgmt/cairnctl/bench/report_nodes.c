@@ -10,6 +10,8 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/kv/kv_signal.h"
 
+#define RECOVERY_MS 60000u
+
 json_t *report_pick(const json_t *from, const char *const *names)
 {
 	json_t *to = pool_keep(json_object());
@@ -206,6 +208,16 @@ bool report_lost_member(struct report *r)
 	return count_exclusions(r->last_status) > count_exclusions(before) ||
 	       min_u64(count_members(before), count_members(r->last_status)) <
 		       count_members(r->status);
+}
+
+int report_await_members(struct report *r)
+{
+	for (uint64_t end_ms = clock_now_ms() + RECOVERY_MS; report_lost_member(r);
+	     clock_sleep_ms(500))
+		if (clock_now_ms() > end_ms || kv_signal_caught())
+			return output_fail(CTL_EXIT_FAILED, "CAIRN-1092", "cairnctl health",
+					   "a node was excluded, and has not returned");
+	return CTL_EXIT_OK;
 }
 
 void report_observe(const struct report *r, json_t *step)

@@ -26,7 +26,7 @@ struct report {
 	json_t *sockets, *statuses; /* of the nodes, in the same order as "nodes" in the result */
 	const json_t *status;	    /* the one that knows the cluster best */
 	struct fleet_host admin;    /* runs the commands that need any one node */
-	bool is_lab;
+	bool is_lab, may_have_credential;
 
 	struct report_client clients[REPORT_CLIENTS_MAX];
 	size_t client_count;
@@ -59,6 +59,9 @@ void report_observe(const struct report *r, json_t *step);
 
 /* Returns true if a node is excluded, or has been since the last call. Sets query_ms. */
 bool report_lost_member(struct report *r);
+
+/* Waits up to a minute until no node is excluded. */
+int report_await_members(struct report *r);
 
 /* Writes the keys and adds "lone", the latency with one request in flight. */
 int report_measure_lone(struct report *r);

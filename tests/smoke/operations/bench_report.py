@@ -70,13 +70,41 @@ def failure(lab):
     expect(result["nodes"][0]["findings"] and state(lab) == before, result)
 
 
-def interruption(lab):
-    before = state(lab)
-    child = subprocess.Popen([lab.ctl_path, *BRIEF, "--yes", "--clients=local", "--save",
-                              lab.path("d")], env=lab.env, stderr=subprocess.PIPE, text=True,
+def start(lab, *words):
+    child = subprocess.Popen([lab.ctl_path, *words], env=lab.env, stderr=subprocess.PIPE, text=True,
                              start_new_session=True)
     lab.children.append(child)
     expect(any("one in flight" in line for line in child.stderr), "the load starts")
+    return child
+
+
+def exclusion(lab):
+    """The rate is not raised while the cluster lacks a replica."""
+    if ENGINE != "hermes":
+        return
+    child = start(lab, *BRIEF, "--yes", "--from=200", "--save", lab.path("x"))
+    child.send_signal(signal.SIGSTOP)
+    lab.ctl("lab", "kill", 2, code=0)
+    lab.ctl("kv", "put", "written-without-node-2", "1", "--timeout=60s", code=0)
+    child.send_signal(signal.SIGCONT)
+    expect(any("(exclusion)" in line for line in child.stderr), "the exclusion is noticed")
+    lab.ctl("lab", "start", 2, code=0)
+    child.communicate(timeout=200)
+    reads, writes = saved(lab, "x")[0]["sweeps"]
+    expect(len(reads["steps"]) == 1 and reads["bottleneck"]["resource"] == "node", reads)
+    expect(writes["steps"], "the run continues once the node is back")
+
+
+def bypass(lab):
+    device = "memif:{memif_socket}:{memif_client_first}".format(**lab.description())
+    lab.ctl(*BRIEF, "--yes", "--save", lab.path("p"), "--clients=local", f"--device={device}",
+            "--addresses=10.77.0.100/24", code=0, timeout=200)
+    expect(saved(lab, "p")[0]["clients"][0]["transport"] == "dpdk", "the client uses DPDK")
+
+
+def interruption(lab):
+    before = state(lab)
+    child = start(lab, *BRIEF, "--yes", "--clients=local", "--save", lab.path("d"))
     os.killpg(child.pid, signal.SIGTERM)
     expect("interrupted" in child.communicate(timeout=100)[1] and child.returncode, "it stops")
     expect(not saved(lab, "d")[0]["complete"] and state(lab) == before, "it cleans up")
@@ -100,9 +128,10 @@ def refusals(lab):
 
 def test(build, args):
     with Remote(build) as lab:
-        lab.up("--secure", "--links", "udp", "--keys", 4096, "--wal-bytes", "32MiB")
+        lab.up("--secure", "--keys", 4096, "--wal-bytes", "32MiB")
         lab.serving()
-        play_parts(lab, args, (unused, clients, failure, interruption, refusals))
+        play_parts(lab, args,
+                   (unused, clients, bypass, failure, interruption, exclusion, refusals))
 
 
 main(test)
