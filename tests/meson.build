@@ -301,6 +301,7 @@ unit_tests = [
   {'name': 'backup_chain', 'deps': mgmt_dep},
   {'name': 'backup_copies', 'deps': mgmt_dep},
   {'name': 'backup_deltas', 'deps': mgmt_dep},
+  {'name': 'recording', 'deps': mgmt_dep},
   {'name': 'streams', 'deps': [mgmt_dep, storage_dep]},
   {'name': 'config', 'deps': mgmt_dep},
   {'name': 'config_edit', 'deps': cairnd_dep},

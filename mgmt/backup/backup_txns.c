@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "mgmt/backup/file/disposable_keys.h"
+#include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
@@ -15,6 +16,7 @@
 #define WAIT_NS		1000000000ull
 #define UNPAUSED_ROUNDS 3u /* read most keys before transactions are paused */
 #define CUT_ATTEMPTS	7u
+#define REST_MS		50u
 #define CUT_RESCANS	8u
 #define EXTRA_NAMES	(1u << 20)
 #define RESCANS_MAX	20u
@@ -25,6 +27,7 @@
 #define OVERFLOW_EXTRA	(16u << 20)
 
 #define NO_SNAPSHOT "so this backup has complete transactions and logs, but is not a snapshot"
+#define TOO_FAST    "keys changed faster than they could be read"
 #define FIX_TMPDIR  "set TMPDIR to a directory with more free space"
 
 /* ---- the output ------------------------------------------------------------------------------ */
@@ -281,14 +284,38 @@ static int check_status(struct backup_txns *t, enum cairn_status status)
 	return CTL_EXIT_OK;
 }
 
+struct gap_count {
+	uint64_t check_ns;
+	uint32_t gaps, seconds;
+};
+
+/* Each gap makes a round scan again, so a round of a cut watch that keeps having gaps never ends.
+ */
+static bool is_outrun(struct backup_txns *t, struct gap_count *c, uint64_t now_ns)
+{
+	if (!t->is_cut || now_ns < c->check_ns)
+		return false;
+	uint32_t gaps = backup_watch_gaps(&t->watch);
+
+	*c = (struct gap_count) { now_ns + WAIT_NS, gaps, c->seconds + (gaps != c->gaps) };
+	return c->seconds > CUT_RESCANS;
+}
+
 /* Collects corrections until the SYNCED event. Counting waits excludes time spent suspended. */
 static int await_sync(struct backup_txns *t, struct watch_event *ret_synced)
 {
+	struct gap_count gaps = { 0 };
 	int rc = CTL_EXIT_OK;
 
 	for (uint64_t waited_ns = 0; !rc && !t->file_error;) {
 		uint64_t start_ns = kv_record_now();
 		const struct watch_event *e;
+
+		if (is_outrun(t, &gaps, start_ns)) {
+			backup_watch_close(&t->watch);
+			t->is_outrun = true;
+			break;
+		}
 		enum cairn_status status = backup_watch_next(&t->watch, WAIT_NS, &e);
 
 		if (status == CAIRN_NOT_FOUND || status == CAIRN_NOT_SERVING) {
@@ -314,6 +341,7 @@ static int open_watch(struct backup_txns *t, bool for_cut)
 	int rc = check_status(t, backup_watch_open(&t->watch, for_cut ? names_max : 0));
 	struct watch_event synced = { 0 };
 
+	t->is_cut = for_cut;
 	if (!rc)
 		rc = await_sync(t, &synced);
 	t->gaps = synced.gaps;
@@ -333,7 +361,8 @@ int backup_txns_begin(struct backup_txns *t)
 	rc = open_watch(t, t->wants_cut);
 	if (rc || t->is_cut || !t->wants_cut)
 		return rc;
-	output_note("warning: the cluster version is below 0.5.0, " NO_SNAPSHOT);
+	output_note("warning: %s, " NO_SNAPSHOT,
+		    t->is_outrun ? TOO_FAST : "the cluster version is below 0.5.0");
 	return open_watch(t, false);
 }
 
@@ -343,7 +372,7 @@ static int abandon_cut(struct backup_txns *t)
 	struct backup_record r;
 	bool written;
 
-	output_note("warning: keys changed faster than they could be read, " NO_SNAPSHOT);
+	output_note("warning: " TOO_FAST ", " NO_SNAPSHOT);
 	backup_watch_close(&t->watch);
 	t->is_cut = false;
 	t->gaps = 0; /* the new watch starts with a gap */
@@ -353,8 +382,10 @@ static int abandon_cut(struct backup_txns *t)
 		const struct cairn_bytes key = { r.key, r.key_bytes };
 		const struct backup_record deletion = deletion_of(key);
 
-		if (written && key_is_of_log(key))
-			t->file_error = backup_add(t->file, &deletion);
+		if (!written || !key_is_of_log(key))
+			continue;
+		t->file->end.corrected++;
+		t->file_error = backup_add(t->file, &deletion);
 	}
 	return check_status(t, backup_watch_open(&t->watch, 0));
 }
@@ -402,7 +433,9 @@ int backup_txns_cut(struct backup_txns *t)
 			rescans++;
 			rc = compare_all(t);
 		} else {
-			failures += backup_watch_gaps(&t->watch) == t->gaps;
+			failures++;
+			if (result.paused_ns != 0) /* lets the heartbeats of logs through */
+				clock_sleep_ms(REST_MS);
 		}
 	}
 	return rc;

@@ -34,6 +34,7 @@ struct backup_txns {
 	uint32_t gaps; /* of the watch, at the start of the last scan */
 	uint64_t scanned_bytes, deferred_bytes;
 	uint32_t flushes;
+	bool is_outrun;		 /* the cut watch was closed because of its gaps */
 	bool pausing;		 /* the current round asks the nodes to delay new transactions */
 	uint64_t overflow_bytes; /* written early because the spool was full */
 	uint64_t blocked_ns;	 /* the time that this has taken in the current round */

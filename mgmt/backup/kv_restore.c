@@ -409,6 +409,9 @@ static int check_selection(struct restore *re, const struct ctl_call *call)
 	re->force = args_option(call, "force") != NULL;
 	re->logs = (struct restore_logs) { &re->pipe, re->force, .verified = true };
 	re->space = (struct restore_space) { call, re->pipe.target.client, .force = re->force };
+	if (!rc && re->force && args_option(call, "missing"))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0434", FIX_CHOOSE,
+				   "--missing cannot be combined with --force");
 	if (rc || re->force || args_option(call, "missing"))
 		return rc;
 	if (re->existing.keys.count != 0)
@@ -446,6 +449,10 @@ static int check_cluster(struct restore *re, const struct ctl_call *call)
 	if (sum.keys > 0)
 		redis_users_read(&re->users, re->pipe.target.client);
 	re->force = sum.keys > 0 && args_option(call, "force");
+	if (re->force && args_option(call, "missing")) {
+		output_note("warning: --missing keeps existing keys, so --force has no effect");
+		re->force = false;
+	}
 	re->logs = (struct restore_logs) { &re->pipe, re->force, .verified = !re->chain.piped };
 	re->space = (struct restore_space) { call, re->pipe.target.client, re->force,
 					     .is_empty = sum.keys == 0 && !re->chain.piped };
@@ -700,9 +707,6 @@ int kv_restore(const struct ctl_call *call)
 	static struct restore re;
 	int rc;
 
-	if (args_option(call, "force") && args_option(call, "missing"))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0434", FIX_CHOOSE,
-				   "--missing cannot be combined with --force");
 	re.pipe = (struct kv_pipe) { .kind = CAIRN_CAS,
 				     .window = WINDOW,
 				     .retry_unknown = true,

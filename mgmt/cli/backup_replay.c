@@ -19,6 +19,7 @@
 #include "mgmt/backup/file/merge.h"
 #include "mgmt/backup/file/moment.h"
 #include "mgmt/cli/output.h"
+#include "mgmt/os/clock.h"
 
 #define BATCH_FILES 256u
 #define BATCH_BYTES (64u << 20)
@@ -69,7 +70,7 @@ static int copy_value(void *context, const struct backup_record *r)
 	if (has_key(r, WATCH_CUT_COUNTER) && r->version == p->base_number)
 		p->base_number = 0;
 	if (r->kind != BACKUP_VALUE || key_is_disposable(key) ||
-	    (r->expires_ms != 0 && r->expires_ms <= p->head.begun_ms))
+	    (r->expires_ms != 0 && r->expires_ms <= min_u64(p->head.begun_ms, clock_unix_ms())))
 		return 0;
 	p->r->keys += r->expires_ms == 0 && !key_is_of_log(key);
 	return backup_add(&p->out, r);
@@ -241,6 +242,19 @@ static int apply_batch(struct replay *p)
 	return rc;
 }
 
+static void warn_of_clocks(const struct backup_replay *r)
+{
+	const struct backup_delta *d = r->at;
+
+	while ((d = backup_deltas_next(&r->store->deltas, d, UINT64_MAX)) &&
+	       d->time_ms > r->until_ms)
+		;
+	if (d)
+		output_note(
+			"warning: a node's clock was wrong, so a later state is also dated before "
+			"the time of --until");
+}
+
 int backup_replay(struct backup_replay *r)
 {
 	struct replay p = { r, .base_number = r->at->to };
@@ -252,6 +266,8 @@ int backup_replay(struct backup_replay *r)
 	if (!rc && p.changes.writer.out)
 		rc = fold(&p);
 	backup_merge_close(&p.changes);
+	if (!rc)
+		warn_of_clocks(r);
 	const struct backup_delta *last = backup_deltas_stranded(&r->store->deltas, r->at);
 
 	if (rc || !last || r->at->time_ms == r->until_ms)

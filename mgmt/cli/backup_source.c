@@ -136,8 +136,8 @@ static void restrict_copies(struct backup_copies *l, const struct backup_copy *n
 	for (size_t i = 0; i < l->count; i++) {
 		struct backup_copy *c = &l->all[i];
 
-		/* A name can be slightly later than the backup's instant. */
-		if (last && c->cluster != last->cluster && c->time_s > last->time_s)
+		if (last &&
+		    !backup_copies_newest(l, c->cluster, last->time_s)) /* a later cluster */
 			c->complete = false;
 		if ((only_cluster && c->cluster != only_cluster) ||
 		    (named && c->time_s != named->time_s))
@@ -155,10 +155,33 @@ static bool is_only_writer(const struct backup_copies *l, const struct backup_co
 	return true;
 }
 
+/* The cluster before the newest backup's may still be uploading deltas. */
+static int check_predecessor(struct backup_store *s, const struct backup_copy *newest,
+			     const char *fix)
+{
+	const struct backup_copy *other = newest;
+	char path[PATH_MAX];
+
+	while (other && other->cluster == newest->cluster && other->time_s != 0)
+		other = backup_copies_newest(&s->copies, 0, other->time_s - 1);
+	if (!other)
+		return CTL_EXIT_OK;
+	if (!backup_store_list_deltas(s, other->cluster))
+		return fail_store(s);
+	for (size_t i = 0; i < s->deltas.count; i++)
+		if (s->deltas.all[i].time_ms > newest->time_s * 1000)
+			return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", fix,
+					   "two clusters were writing there, and '%s' has deltas "
+					   "after the newest backup",
+					   backup_store_path(s, other, path));
+	return CTL_EXIT_OK;
+}
+
 static int choose_cluster(struct backup_store *s, uint64_t *ret_cluster)
 {
 	static const char fix[] =
-		"specify a file from cairnctl backups list instead of the directory";
+		"specify a file from cairnctl backups list instead of the directory; --until adds "
+		"its deltas";
 	char path[PATH_MAX], other_path[PATH_MAX];
 	const struct backup_copy *newest = backup_copies_newest(&s->copies, 0, UINT64_MAX);
 
@@ -174,7 +197,8 @@ static int choose_cluster(struct backup_store *s, uint64_t *ret_cluster)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", fix,
 				   "'%s' is dated in the future, and may not be the newest backup",
 				   path);
-	if (other && !(has_until && is_only_writer(&s->copies, newest)))
+	if (other &&
+	    !(has_until && other->cluster == newest->cluster && is_only_writer(&s->copies, newest)))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435", fix,
 				   "the newest backup is '%s', but '%s' %s", path,
 				   backup_store_path(s, other, other_path),
@@ -190,7 +214,7 @@ static int choose_cluster(struct backup_store *s, uint64_t *ret_cluster)
 				   "cluster's newest is '%s'",
 				   path, backup_store_path(s, own, other_path));
 	*ret_cluster = newest->cluster;
-	return CTL_EXIT_OK;
+	return check_predecessor(s, newest, fix);
 }
 
 static int fail_file(const char *path, int error)
@@ -237,16 +261,26 @@ static int fetch_base(struct backup_replay *r, const struct backup_copy **ret_co
 
 	while ((c = backup_deltas_base(&s->deltas, &s->copies, until_ms, ret_ms)) != NULL) {
 		struct backup_end end = { 0 };
+		uint64_t ms = 0;
 
 		*ret_copy = c;
 		output_note("using %s", backup_store_path(s, c, path));
 		int rc = fetch_file(s, path, &r->fd);
 
-		if (rc || !backup_read_end(r->fd, &end) || (*ret_ms = end.ended_ms) <= until_ms)
+		if (!rc && (!backup_read_end(r->fd, &end) || (*ret_ms = end.ended_ms) <= until_ms))
 			return rc;
-		output_note("that backup ended after the time of --until");
-		close(r->fd);
 		s->copies.all[c - s->copies.all].complete = false;
+		if (rc &&
+		    (is_broken || !backup_deltas_base(&s->deltas, &s->copies, until_ms, &ms) ||
+		     ms < *ret_ms))
+			return rc;
+		output_note(rc ? "warning: trying an earlier backup, whose deltas reach the same "
+				 "instant"
+			       : "that backup ended after the time of --until");
+		if (rc)
+			is_broken = true;
+		else
+			close(r->fd);
 	}
 	return fail_too_early(s);
 }
@@ -272,6 +306,10 @@ static int fetch_instant(struct backup_store *s, const struct backup_copy *named
 		return rc;
 	ms = r.at ? r.at->time_ms : ms;
 	backup_moment_text(ms, time);
+	if (r.applied != 0 && ms / 1000 > clock_unix_ms() / 1000 + BACKUP_COPY_SKEW_S)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435",
+				   "correct this machine's clock, or pass a time to --until",
+				   "the last delta is dated in the future, %s", time);
 	if (!has_until && r.applied != 0 && base->keys > 2 * r.keys)
 		return output_fail(
 			CTL_EXIT_USAGE, "CAIRN-0435",
@@ -284,7 +322,9 @@ static int fetch_instant(struct backup_store *s, const struct backup_copy *named
 			    (double)(until_ms - ms) / 1000);
 	else
 		output_note("using the state as of %s", time);
-	is_broken = r.is_broken;
+	if (r.applied != 0)
+		output_note("to resume or repeat with the same state, pass --until %s", time);
+	is_broken |= r.is_broken;
 	*ret_fd = r.fd;
 	return CTL_EXIT_OK;
 }

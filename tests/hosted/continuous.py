@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """continuous.py BUILD_DIR [CASE...]: snapshots, and a continuous backup through mistakes, node
 failures, an outage of its destination and damaged files."""
+import os
 import re
 import shutil
+import signal
 import time
 from pathlib import Path
 
@@ -42,7 +44,9 @@ def snapshot(lab, jobs, _):
     until(lambda: lab.ctl("kv", "get", "announced").code == 0, 60, "the first job")
     note(lab.ctl("backups", "export", exports / "one", code=0).err.strip())
     load.stop()
-    lab.error("CAIRN-0434", 2, *RESTORE, exports, "--missing", "--force")
+    lab.ctl("kv", "put", "marker", "newer", code=0)
+    lab.ctl(*RESTORE, exports, "--missing", "--force", code=0)
+    expect(lab.ctl("kv", "get", "marker").out == "newer\n", "--missing keeps existing keys")
     lab.error("CAIRN-0680", 2, *RESTORE, exports, "--force", "--until", "1m")
     expect(f"{exports}/one" in lab.ctl("backups", "list", exports, code=0).out, "it is listed")
     replace(lab, jobs, exports)
@@ -118,7 +122,7 @@ def damage(lab, _, far):
     lab.ctl("backups", "verify", code=0)
     copy = Path(shutil.copytree(far, lab.path("copy")))
     victim = deltas(copy)[count]
-    data = victim.read_bytes()
+    data, victim_s = victim.read_bytes(), victim.stat().st_mtime
     for harm in (lambda: victim.write_bytes(data[:-1] + bytes([data[-1] ^ 1])),
                  lambda: victim.write_bytes(data[:-1]), victim.unlink):
         harm()
@@ -126,6 +130,11 @@ def damage(lab, _, far):
         lab.error("CAIRN-0681", 1, "backups", "verify", copy)
     periods = lab.ctl("backups", "list", copy, "-o", "json", code=0).json()["periods"]
     expect(periods[-1]["broken"], f"{periods}")
+
+    stranger = time.strftime("cairn-%Y-%m-%dT%H%M%SZ-0000000000000001-9999keys-1bytes.age",
+                             time.gmtime(victim_s - 1))
+    (copy / stranger).write_text("x")
+    lab.error("CAIRN-0435", 2, "backups", "verify", copy, "--until", "now")
 
     anchors = set(far.glob("*/*.anchor"))
     deltas(far)[count].unlink()
@@ -144,6 +153,39 @@ def retention(lab, _, far):
     until(lambda: time.sleep(1) or "RUNNING" not in lab.ctl("backups", "status").out, 60, "no run")
     put(lab, "last")
     restores(lab, min(far.glob("*.age")), "last", "--until", "now")
+
+
+def recorder_pids(lab):
+    daemons = [lab.pid("cairnd", node) for node in range(3)]
+    children = " ".join(Path(f"/proc/{pid}/task/{pid}/children").read_text() for pid in daemons)
+    return [int(pid) for pid in children.split()
+            if b"--record" in Path(f"/proc/{pid}/cmdline").read_bytes()]
+
+
+def outrun(lab, _, far):
+    """The writes overflow every recorder's feed, so a new history starts."""
+    history, pids = lab.recorders()[0]["history"], eventually(lambda: recorder_pids(lab))
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    lab.ctl("kv", "import", "-", data="".join(f"{i:0500}\tx\n" for i in range(10000)), code=0)
+    lab.ctl("kv", "put", "marker", "outrun", code=0)
+    until(lambda: lab.recorders() and "CAIRN-1160" in lab.ctl("health").err, 90, "the warning")
+    for pid in pids:
+        os.kill(pid, signal.SIGCONT)
+    lab.await_cut()
+    expect(lab.recorders()[0]["history"] != history, "the chain has ended")
+    restores(lab, far, "outrun")
+
+
+def large(lab, _, far):
+    """A restore merges a chain of more than 64 MiB in several steps."""
+    with Client(lab.redis(0)) as gateway:
+        for turn in range(6):
+            for key in range(16):
+                gateway.says("OK", "SET", f"marker{key}", str(turn) * 900000)
+            put(lab, turn)
+        restores(lab, far, 5)
+        expect(gateway("GET", "marker1") == b"5" * 900000, "the last value is restored")
 
 
 def credentials(lab, _, far):
@@ -169,7 +211,8 @@ def test(build, names):
         lab.schedule(far, "--continuous", "1s")
         put(lab, "start")
         put(lab, "again")
-        for case in snapshot, mistake, idle, credentials, outage, node_failures, damage, retention:
+        for case in (snapshot, mistake, idle, credentials, outage, node_failures, damage, outrun,
+                     large, retention):
             if case.__name__ in names or not names:
                 note(case.__name__)
                 case(lab, jobs, far)

@@ -20,7 +20,7 @@ def late_catalog(lab, backup):
                      key=lambda record: not record[0].startswith(b".redis/log/"))
     said = lab.error("CAIRN-0483", 5, "restore", "-", "--missing",
                      data=b"".join(backup_chunks(records)), text=False).err
-    expect("has data but no definition" in str(said), said)
+    expect("is unusable until a restore" in str(said), said)
     expect("jobs" not in lab.ctl("hosted", "list", code=0).out, "the database is not defined")
 
 

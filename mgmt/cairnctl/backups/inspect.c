@@ -337,7 +337,7 @@ int backups_verify(const struct ctl_call *call)
 		rc = restore_source_open(&c, &source, 1, true);
 	if (!rc && backup_source_is_broken())
 		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0681", "run cairnctl backups take",
-				 "the chain of deltas is broken");
+				 "a file of the continuous backup is missing or damaged");
 	if (!rc) {
 		rc = backup_chain_check(&c);
 		rc = rc ? restore_source_fail(&c, rc)

@@ -27,6 +27,7 @@
 #define RETRY_MS       100u
 #define REOPEN_MS      2000u
 #define MARK_MS	       60000u /* a mark costs the node a scan of its keys */
+#define SLOW_CUT_MS    30000u /* after which a standby may try */
 #define NAMES_MAX      (4u << 20)
 #define NAME_BYTES     160u
 #define MEMORY_SHARE   4u
@@ -313,9 +314,7 @@ static void advance(struct recorder *r)
 	uint64_t now_ms = clock_now_ms();
 	bool is_mark_due = watch_cut_names(w) > 1 && now_ms >= r->mark_ms + MARK_MS;
 
-	if (watch_gaps(w) != r->gaps) {
-		close_watch(r, TOO_FAST, ", or its node has missed writes");
-	} else if (watch_cut_from(w) == UINT64_MAX || (may_mark && (is_crowded || is_mark_due))) {
+	if (watch_cut_from(w) == UINT64_MAX || (may_mark && (is_crowded || is_mark_due))) {
 		watch_cut_mark(w);
 		r->mark_ms = now_ms;
 		r->is_syncing = true;
@@ -326,6 +325,12 @@ static void advance(struct recorder *r)
 }
 
 /* ---- the recording --------------------------------------------------------------------------- */
+
+static bool is_failing(const struct recorder *r)
+{
+	return r->upload.failures != 0 ||
+	       (is_cutting(r) && clock_now_ms() > r->cut_ms + SLOW_CUT_MS);
+}
 
 static enum cairn_status update_recording(struct recorder *r)
 {
@@ -344,9 +349,9 @@ static enum cairn_status update_recording(struct recorder *r)
 	next = found;
 	if (r->cut.to != 0 && !is_uploading(r))
 		recording_publish(&next, r->id, &r->cut);
-	recording_step(&next, &(struct recording_member) { r->id, covered_from(r),
-							   clock_now_ms() - r->heard_ms,
-							   r->upload.failures != 0 });
+	recording_step(&next,
+		       &(struct recording_member) { r->id, covered_from(r),
+						    clock_now_ms() - r->heard_ms, is_failing(r) });
 	if (memcmp(&next, &found, sizeof(next)) != 0 &&
 	    (status = cairn_call(r->client, &cas, &result)) != CAIRN_OK)
 		return status;
@@ -417,6 +422,8 @@ int backups_record(const struct ctl_call *call, const char *config)
 	if (rc)
 		return rc;
 	for (load_schedule(&r); ask_number(r.schedule, "continuous_s") != 0;) {
+		if (r.watcher && r.gaps != 0 && watch_gaps(direct_watch(r.watcher)) != r.gaps)
+			close_watch(&r, TOO_FAST, ", or its node has missed writes");
 		if (!r.is_syncing && clock_now_ms() >= r.resume_ms)
 			(r.watcher ? advance : open_watch)(&r);
 		consume(&r);

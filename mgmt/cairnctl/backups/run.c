@@ -66,6 +66,18 @@ static bool needs_repair(const struct run *r)
 	       continuity_may_repair(&r->store, ask_number(r->schedule, "every_s"), now_s());
 }
 
+/* Later deltas need it, however many full backups without a cut have followed (X-RETAIN). */
+static bool is_last_anchored(const struct run *r, const struct backup_copy *c)
+{
+	const struct backup_store *s = &r->store;
+
+	for (size_t i = 0; i < s->copies.count; i++)
+		if (s->copies.all[i].time_s > c->time_s &&
+		    backup_deltas_anchor(&s->deltas, &s->copies.all[i]))
+			return false;
+	return backup_deltas_anchor(&s->deltas, c) != NULL;
+}
+
 static bool is_obsolete(const struct run *r, size_t index)
 {
 	const struct backup_copy *c = &r->store.copies.all[index];
@@ -76,7 +88,8 @@ static bool is_obsolete(const struct run *r, size_t index)
 	    c->time_s + ask_number(r->schedule, "keep") * every_s > now_s() + every_s / 2)
 		return false;
 	return backup_copies_is_obsolete(&r->store.copies, &r->store.copies.all[index], newest(r),
-					 ask_number(r->schedule, "keep"));
+					 ask_number(r->schedule, "keep")) &&
+	       !is_last_anchored(r, c);
 }
 
 static bool has_work(const struct run *r)

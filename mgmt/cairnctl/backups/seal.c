@@ -25,6 +25,7 @@ struct seal {
 	struct backup_reader reader;
 	struct backup_writer writer;
 	struct backup_delta *anchor;
+	uint64_t cancelled; /* 1 + the checksum of the last record's key, if it lowered the count */
 	FILE *to_age;
 	int read_error, write_error;
 };
@@ -84,6 +85,18 @@ static int add_description(struct seal *s, const json_t *description)
 				      });
 }
 
+/* A correction that has a value leaves the count as it is. */
+static void count_key(struct seal *s, const struct backup_record *r, struct backup_copy *copy)
+{
+	uint64_t key = crc32c(r->key, r->key_bytes) + 1ull;
+
+	if (key_is_of_log((struct cairn_bytes) { r->key, r->key_bytes }))
+		return;
+	copy->keys += r->kind == BACKUP_VALUE && (r->expires_ms == 0 || key == s->cancelled);
+	s->cancelled = r->kind == BACKUP_DELETED && copy->keys != 0 ? key : 0;
+	copy->keys -= s->cancelled != 0;
+}
+
 static void copy_records(struct seal *s, const json_t *description, struct backup_copy *copy)
 {
 	struct backup_record r;
@@ -96,8 +109,7 @@ static void copy_records(struct seal *s, const json_t *description, struct backu
 		if (hidden_match(r.key, r.key_bytes, WATCH_CUT_COUNTER) == r.key_bytes)
 			s->anchor->to = r.version;
 		else
-			copy->keys += r.kind == BACKUP_VALUE && r.expires_ms == 0 &&
-				      !key_is_of_log((struct cairn_bytes) { r.key, r.key_bytes });
+			count_key(s, &r, copy);
 		s->write_error = backup_add(&s->writer, &r);
 	}
 	s->read_error = rc < 0 ? rc : 0;

@@ -244,12 +244,13 @@ int from_backup_check(const struct from_backup *b, const struct fleet_host *host
 
 	if (!b->source || from_backup_cluster_id(b, id >> 32) == id)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0945",
-			   "specify the file with which the cluster was begun, or use other "
-			   "machines; cairnctl backups restore restores into a running cluster",
-			   "%s belongs to cluster %s, which was not created from this backup; "
-			   "nothing was changed",
-			   fleet_name(host), cluster);
+	return output_fail(
+		CTL_EXIT_CONFLICT, "CAIRN-0945",
+		"specify the file or --until with which the cluster was begun, or use "
+		"other machines; cairnctl backups restore restores into a running cluster",
+		"%s belongs to cluster %s, which was not created from this backup; "
+		"nothing was changed",
+		fleet_name(host), cluster);
 }
 
 /* ---- restoring ------------------------------------------------------------------------------- */

@@ -10,7 +10,7 @@
 #define PAUSED_READS_MAX  8192u /* a longer round would keep writers waiting for too long */
 #define FUTILE_ROUNDS	  4u	/* in a row without progress, which end an attempt */
 #define UNPAUSED_ROUNDS	  3u	/* in which an almost idle cluster may be quiet without a pause */
-#define DOUBLINGS_MAX	  5u	/* of a pause, which starts at one retransmission interval */
+#define DOUBLINGS_MAX	  4u	/* of a pause, which starts at one retransmission interval */
 #define PAUSE_SHARE	  100u
 #define BURST_RETRANSMITS 100u /* of pauses beyond that share */
 

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The continuous backup's ownership, its stored deltas, and the ends of the logs in a cut. */
+#include <errno.h>
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "mgmt/backup/file/merge.h"
+#include "mgmt/backup/log_end.h"
+#include "mgmt/backup/recording.h"
+
+static void a_standby_takes_over_before_a_newcomer(void **state)
+{
+	struct recording r = {
+		.history = 1, .stored = 5, .current = 7, .owner = 1, .heartbeats = 1
+	};
+
+	(void)state;
+	recording_step(&r, &(struct recording_member) { 2, 6, RECORDING_TAKEOVER_MS - 1, false });
+	recording_step(&r, &(struct recording_member) { 3, 8, RECORDING_RESTART_MS - 1, false });
+	assert_true(r.owner == 1 && r.wanted == 8);
+	recording_step(&r, &(struct recording_member) { 3, 8, RECORDING_RESTART_MS, false });
+	assert_true(r.owner == 3 && r.mode == RECORDING_RESTARTS);
+	recording_step(&r, &(struct recording_member) { 2, 6, 0, false });
+	recording_publish(&r, 3, &(struct recording_cut) { 9, 8, 10, .is_first = true });
+	assert_true(r.owner == 2 && r.history == 1);
+	recording_step(&r, &(struct recording_member) { 2, UINT64_MAX, 0, false });
+	assert_int_equal(r.owner, 0);
+}
+
+static void only_a_covering_cut_extends_the_chain(void **state)
+{
+	struct recording r = { .history = 1, .stored = 5, .current = 7 };
+
+	(void)state;
+	recording_publish(&r, 1, &(struct recording_cut) { 1, 8, .to = 9 });
+	recording_publish(&r, 1, &(struct recording_cut) { 2, 7, .to = 9 });
+	recording_publish(&r, 1, &(struct recording_cut) { 1, 5, .to = 6 });
+	assert_int_equal(r.current, 7);
+	recording_publish(&r, 1, &(struct recording_cut) { 1, 7, 9, .is_empty = true });
+	assert_true(r.stored == 5 && r.current == 9);
+	recording_publish(&r, 1, &(struct recording_cut) { 1, 8, .to = 10 });
+	assert_true(r.stored == 10 && r.current == 10);
+}
+
+static int print_record(void *out, const struct backup_record *r)
+{
+	fprintf(out, "%.*s%c%.*s ", r->key_bytes, r->key, r->kind == BACKUP_VALUE ? '=' : '-',
+		(int)r->value_bytes, r->value);
+	return 0;
+}
+
+static void a_delta_of_0_5_0_is_readable(void **state)
+{
+	int fd = open(SOURCE_ROOT "/tests/upgrade/fixtures/0.5.0.delta", O_RDONLY | O_CLOEXEC);
+	char text[64] = "";
+	FILE *out = fmemopen(text, sizeof(text), "w");
+	struct backup_head head;
+
+	(void)state;
+	assert_int_equal(backup_open(&(struct backup_reader) { 0 }, fd), -ENOMSG);
+	assert_int_equal(backup_merge_read(fd, print_record, out, &head), 0);
+	fclose(out);
+	close(fd);
+	assert_string_equal(text, "kept=value gone- ");
+	assert_true(head.base == 7 && head.after == 9 && head.begun_ms == 1800000000000);
+}
+
+/* Entry 4 has a record of 4 bytes, and entries 5 and 6 share one of 12. */
+static struct cairn_bytes load_entry(void *missing, struct clog_key key)
+{
+	static const struct {
+		struct clog_part part;
+		uint32_t words[2];
+	} entries[] = { { { 100, 0, 0 }, { 4 } },
+			{ { 104, 0, 1 }, { 12 } },
+			{ { 104, 1, 0 }, { 0 } } };
+
+	if (key.number == *(uint64_t *)missing)
+		return (struct cairn_bytes) { 0 };
+	return (struct cairn_bytes) { &entries[key.number - 4], sizeof(entries[0]) };
+}
+
+static void a_log_ends_with_its_last_complete_group(void **state)
+{
+	static const struct clog_place ends[] = { { 4, 100 }, { 5, 104 }, { 5, 104 }, { 7, 116 } };
+
+	(void)state;
+	for (uint64_t missing = 4; missing < 8; missing++) {
+		struct clog_head h = { CLOG_MAGIC, CLOG_OPEN, .token = 3, .last = { 3, 2 },
+				       .committed = { 4, 100 } };
+
+		log_end_close(&h, load_entry, &missing);
+		assert_memory_equal(&h.committed, &ends[missing - 4], sizeof(h.committed));
+		assert_true(h.phase == CLOG_CLOSED && h.previous.id == 3 && h.last.id == 0);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_standby_takes_over_before_a_newcomer),
+		cmocka_unit_test(only_a_covering_cut_extends_the_chain),
+		cmocka_unit_test(a_delta_of_0_5_0_is_readable),
+		cmocka_unit_test(a_log_ends_with_its_last_complete_group),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
