@@ -391,7 +391,7 @@ static int run(const struct ctl_call *call, enum ctl_role role, const char *name
 	rc = remote_scope_check(&inner, role);
 	if (!rc)
 		rc = prepare(&inner);
-	if (!rc && role != CTL_ROLE_NONE && inner.command->effect == CTL_CHANGES)
+	if (!rc && role == CTL_ROLE_OPERATOR && inner.command->effect == CTL_CHANGES)
 		rc = audit_record(&inner, name);
 	return rc ? rc : inner.command->run(&inner);
 }
