@@ -82,8 +82,6 @@ class Plan:
         """The peers do best with one or two connections, or with up to four if reads dominate."""
         return [
             self.native("put", 1, (1,)),
-            self.native("put", 64, (1, 2)),
-            self.native("put", 256, (1, 2)),
             self.native("get", 64, (1, 2, 4)),
             self.native("ycsb a", 64, (1, 2)),
             self.native("ycsb b", 64, (1, 2)),

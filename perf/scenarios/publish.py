@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Regenerate the charts and figures of the README and the Benchmarks page.
+"""Regenerate the charts and figures of the README and the manual.
 
 They come from the result files in docs/reference/results. In a page, the script replaces the text
 between the comments `<!-- generated: NAME -->` and `<!-- end -->`."""
@@ -10,18 +10,29 @@ import statistics
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+import latency
 from benchlib import charts, command, paired
-from benchlib.paired import Measured, Series, Table
+from benchlib.paired import Measured, Series, Table, number
 from benchlib.rounds import spread
 from benchlib.servers import ROOT
 from benchlib.workspace import Failed
 
 RESULTS = "docs/reference/results"
-PAGES = ("README.md", "docs/reference/benchmarks.md")
+PAGES = ("README.md", "docs/reference/benchmarks.md", "docs/development/performance.md")
 COMMANDS = {"comparison": "compare --rows all", "per-core": "bench per-core",
-            "transactions": "transactions"}
+            "transactions": "transactions",
+            **{f"latency/{part}": f"latency {part}" for part in latency.PARTS}}
 BLOCK = re.compile(r"(<!-- generated: ([\w-]+) -->\n).*?(<!-- end -->)", re.S)
 UNITS = {"rate": "per second", "p50_us": "p50 in µs", "server_us": "CPU µs per request"}
+FIGURES = {"rate": "Requests per second", "resident_per_key": "Resident bytes per key and node",
+           "server_us": "Server CPU per request (µs)", "rewrites": "AOF rewrites per sample"}
+BARS = {"bare memif": ("Bare echo over memif (the floor)", charts.PALE),
+        "memif": ("Cairn, DPDK over memif", charts.OWN),
+        "UDP": ("Cairn, kernel UDP", charts.OWN_KERNEL),
+        "udp": ("Cairn, kernel UDP", charts.OWN_KERNEL),
+        "Redis, polling": ("Redis, kernel TCP, polling client", charts.PEER),
+        "Redis": ("Redis, kernel TCP", charts.PEER)}
+NO_NIC = "memif is shared memory, not a physical NIC."
 
 
 def caption(table: Table) -> str:
@@ -29,13 +40,15 @@ def caption(table: Table) -> str:
             f"{', '.join(table.versions)}. {paired.warning(table.others())}").strip()
 
 
+def grid(heading: Sequence[str], lines: Sequence[Sequence[str]]) -> str:
+    return "".join(f"| {' | '.join([*cells] + [''] * (len(heading) - len(cells)))} |\n"
+                   for cells in (heading, ["---"] * len(heading), *lines))
+
+
 def markdown(heading: Sequence[str], rows: list[Measured],
              cells: Callable[[Measured], list[str]]) -> str:
-    lines = [list(heading), ["---"] * len(heading)]
-    for row in rows:
-        found = [row.title, f"Not measured: {row.fault}"] if row.fault else cells(row)
-        lines.append(found + [""] * (len(heading) - len(found)))
-    return "".join(f"| {' | '.join(found)} |\n" for found in lines)
+    return grid(heading, [[row.title, f"Not measured: {row.fault}"] if row.fault else cells(row)
+                          for row in rows])
 
 
 def figure(row: Measured, series: Series) -> str:
@@ -73,18 +86,56 @@ def sentence(table: Table, name: str, text: Callable[[Measured, Series], str]) -
                    if row.name == name and not row.fault)
 
 
-def versus_etcd(table: Table) -> str:
-    return "".join(sentence(table, name, lambda row, ours: text.format(
-        f"{ours.median('rate'):,.0f}", f"{statistics.median(row.ratios(ours)):.1f}"))
-        for name, text in (
-            ("txn", "Cairn commits {} two-key transactions per second, {} times as many as etcd."),
-            ("lock-16", "A lock with 16 contenders changes hands {} times per second, {} times as "
-             "often as with etcd.")))
+def figure_title(name: str) -> str:
+    return FIGURES.get(name) or (
+        name.removesuffix("_us").replace("_", " ").replace("999", "99.9").capitalize() + " (µs)")
+
+
+def pairs(table: Table, figures: Sequence[str]) -> str:
+    """Give each figure a cell with the first side, the best peer and their ratio."""
+    def cells(row: Measured) -> list[str]:
+        ours = row.series[0]
+        return [row.title, *(f"{number(ours.median(f))} / {number(row.best_peer(f).median(f))} "
+                             f"({statistics.median(row.ratios(ours, f)):.2f})"
+                             if ours.has(f) else "" for f in figures)]
+
+    return f"{markdown(['Load', *map(figure_title, figures)], table.rows, cells)}\n" \
+           f"{caption(table)}\n"
+
+
+def columns(table: Table) -> str:
+    """Show a table's only row, with a column for each side."""
+    row = table.rows[0]
+    lines = [[figure_title(f), *(number(s.median(f)) if s.has(f) else "" for s in row.series)]
+             for f in row.details]
+    return f"{grid([row.fault, *(s.name for s in row.series)], lines)}\n{caption(table)}\n"
+
+
+def bars(row: Measured) -> list[charts.Bar]:
+    return [charts.Bar(label, series.median(row.figure), fill)
+            for name, (label, fill) in BARS.items() for series in row.series if series.name == name]
+
+
+def headlines(parts: dict[str, Table]) -> str:
+    def both(row: Measured, name: str, scale: float = 1) -> list[str]:
+        return [number(s.median(name) / scale) for s in (row.series[0], row.best_peer(name))]
+
+    def extent(series: Series) -> str:
+        return " to ".join(f"{pick(series.values('p50_us')):.1f}" for pick in (min, max))
+
+    return sentence(parts["lone"], "lone", lambda row, _: (
+        "With kernel bypass at both ends, the median read takes **{} µs**, against {} µs with "
+        "Redis over TCP.").format(*map(extent, (row.series[0], row.best_peer())))) + sentence(
+        parts["sustained"], "sustained", lambda row, _: (
+            "With ordinary sockets, three nodes sustain **{} durable writes per second** on a "
+            "million keys, against {} with Redis.\nTheir p99.9 latency is {} ms, against {} ms."
+        ).format(*both(row, "rate"), *both(row, "write_p999_us", 1000)))
 
 
 def render(tables: dict[str, Table]) -> tuple[dict[str, str], dict[str, str]]:
     """Return the text blocks and the charts, by name."""
-    compared, core, etcd = (tables[name] for name in COMMANDS)
+    compared, core, etcd = (tables[name] for name in list(COMMANDS)[:3])
+    parts = {part: tables[f"latency/{part}"] for part in latency.PARTS}
     rates = [row for row in compared.rows if row.figure == "rate"]
     hermes = [row for row in rates if not row.name.startswith("raft")]
     gateway = [row for row in hermes if row.name.startswith("gateway")]
@@ -99,18 +150,27 @@ def render(tables: dict[str, Table]) -> tuple[dict[str, str], dict[str, str]]:
             f"{spread(row.ratios(ours))}.")),
         "per-core": f"{side_by_side(core.rows, 'Redis')}\n{caption(core)}\n",
         "transactions": f"{side_by_side(etcd.rows, 'etcd', True)}\n{caption(etcd)}\n",
-        "headlines": sentence(compared, "put-1", lambda row, ours: (
-            f"A lone durable write takes {ours.median('p50_us'):,.0f} µs, against "
-            f"{row.best_peer().median('p50_us'):,.0f} µs with "
-            f"{row.best_peer().name.partition(',')[0]}.")) + versus_etcd(etcd)}
+        "headlines": headlines(parts),
+        "lone": columns(parts["lone"]),
+        "sustained": columns(parts["sustained"]),
+        "compaction": pairs(parts["compaction"], latency.percentiles("read", "p50", "p90", "p99")),
+        "curve": pairs(parts["curve"], (*latency.percentiles("write", "p50", "p99"),
+                                        *latency.percentiles("read", "p50", "p99"), "server_us")),
+        "targets": grid(("Measurement", "Ratio (range)", "Target", "Result"),
+                        latency.targets(list(parts.values())))}
     pictures = {
-        "comparison": charts.ratio_chart(
-            "Throughput relative to the better of Redis and Valkey, at equal durability", hermes,
-            ["Bars are medians of paired ratios, and lines their range. p99 is the ratio of tail "
-             "latencies, where less is better.", caption(compared)]),
-        "per-core": charts.rate_chart(
-            "Reads per second from one core", [row for row in core.rows if not row.disks],
-            ["memif is shared memory, not a physical NIC.", caption(core)])}
+        "lone": charts.bar_chart("Median latency of one read (less is better)",
+                                 bars(parts["lone"].rows[0]), " µs",
+                                 [sentence(parts["lone"], "lone", lambda row, ours: (
+                                     f"{NO_NIC} Within a round, its ratio to Redis was "
+                                     f"{spread(row.ratios(ours))}.")), caption(parts["lone"])]),
+        "curve": charts.latency_chart(
+            "Latency of durable writes at equal offered load (less is better)",
+            [row for row in parts["curve"].rows if row.name.startswith("put") and not row.fault],
+            {"write_p50_us": "Median (ms)", "write_p99_us": "99th percentile (ms)"},
+            [caption(parts["curve"])]),
+        "per-core": charts.bar_chart("Reads per second from one core, one request per packet",
+                                     bars(core.rows[0]), "", [NO_NIC, caption(core)])}
     return blocks, pictures
 
 
@@ -119,9 +179,9 @@ def generate(root: Path, source: Path) -> dict[Path, str]:
     files, tables = {}, {}
     for name, how in COMMANDS.items():
         stored = root / RESULTS / f"{name}.json"
-        path = source / stored.name if (source / stored.name).exists() else stored
+        path = fresh if (fresh := source / f"{name}.json").exists() else stored
         if not path.exists():
-            raise Failed(f"{source / stored.name} is missing; run ./quickstart {how}")
+            raise Failed(f"{fresh} is missing; run ./quickstart {how}")
         tables[name] = table = paired.load(str(path))
         files[stored] = table.dump()
         for problem in filter(None, [paired.warning(table.others()), *(

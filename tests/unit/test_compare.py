@@ -377,13 +377,15 @@ class Publishing(unittest.TestCase):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
         self.root = Path(directory.name)
-        (self.root / publish.RESULTS).mkdir(parents=True)
-        for page, block in zip(publish.PAGES, ("headlines", "comparison")):
+        (self.root / publish.RESULTS / "latency").mkdir(parents=True)
+        (self.root / "latency").mkdir()
+        (self.root / "docs/development").mkdir()
+        for page, block in zip(publish.PAGES, ("headlines", "comparison", "targets")):
             (self.root / page).write_text(self.PAGE.format(block))
         for name in publish.COMMANDS:
             (self.root / f"{name}.json").write_text(measured([paired.Row(row, row.title(), "", [
-                side("memif", rates), side("Redis, 1 x 1", (1000, 1000, 1000), True)])
-                for row, rates in (("txn", (2000, 3000, 4000)), ("slow", (500, 500, 500)),
+                side("memif", rates), side("Redis", (1000, 1000, 1000), True)])
+                for row, rates in (("lone", (2000, 3000, 4000)), ("slow", (500, 500, 500)),
                                    ("broken", [Failed("a < b")]))]).dump())
 
     def generate(self, source):
@@ -392,20 +394,21 @@ class Publishing(unittest.TestCase):
 
     def test_pages_show_good_and_bad_results(self):
         files = self.generate(self.root)
-        readme, benchmarks = (files[self.root / page] for page in publish.PAGES)
-        self.assertEqual(readme, self.PAGE.format("headlines").replace(
-            "Stale.", "\nCairn commits 3,000 two-key transactions per second, 3.0 times as many as "
-            "etcd.\n"))
-        self.assertIn("| Txn |  | 3,000 | 1,000 | Redis, 1 × 1 | 3.00 (2.00 to 4.00) |", benchmarks)
+        readme, benchmarks, targets = (files[self.root / page] for page in publish.PAGES)
+        self.assertRegex(readme,
+                         r"(?s)^Kept.*-->\n\nWith .*1.0 to 1.0 µs[^\n]*\n\n<!-- end -->\nKept")
+        self.assertIn("| at most 0.125 | missed |", targets)
+        self.assertIn("| Lone |  | 3,000 | 1,000 | Redis | 3.00 (2.00 to 4.00) |", benchmarks)
         self.assertIn("| 0.50 (0.50 to 0.50) |", benchmarks)
         self.assertIn("| Broken | Not measured: a < b |", benchmarks)
 
     def test_bars_are_proportional(self):
         files = self.generate(self.root)
-        for name, wanted in ("comparison", [6, 1]), ("per-core", [6, 2, 1, 2]):
+        for name, wanted in ("lone", [3, 1]), ("per-core", [3, 1]):
             svg = ElementTree.fromstring(files[self.root / publish.RESULTS / f"{name}.svg"])
             bars = [float(r.get("width")) for r in svg.iter(SVG + "rect")][1:]
             self.assertEqual([round(width / min(bars), 1) for width in bars], wanted)
+            self.assertIn("3.00×", list(svg.itertext()))
             for t in svg.iter(SVG + "text"):
                 self.assertLess(float(t.get("x")), charts.WIDTH)
                 self.assertLess(float(t.get("y")), float(svg.get("height")))

@@ -1,18 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Draws paired results as SVG bar charts. Every axis is linear and starts at zero."""
-import math
-import statistics
 import textwrap
+from typing import NamedTuple
 from xml.sax.saxutils import escape
 
-from benchlib.paired import Measured
+from benchlib.paired import Measured, number
 
 WIDTH, MARGIN, LINE = 860, 16, 25
-INK, PALE, GRID = "#1f2328", "#59636e", "#d8dee4"
+INK, PALE = "#1f2328", "#59636e"
 OWN, OWN_KERNEL, PEER = "#1f6feb", "#8cb8f7", "#8c959f"
-BOLD, RIGHT, CENTRE = ' font-weight="bold"', ' text-anchor="end"', ' text-anchor="middle"'
+BOLD, RIGHT = ' font-weight="bold"', ' text-anchor="end"'
 SMALL = ' font-size="12"'
-DEVICES = {"memif": ("Cairn, DPDK over memif", OWN), "udp": ("Cairn, kernel UDP", OWN_KERNEL)}
 
 
 def times(ratio: float) -> str:
@@ -21,10 +19,6 @@ def times(ratio: float) -> str:
 
 def words(x: float, y: float, value: str, more: str = "", fill: str = INK) -> str:
     return f'<text x="{x:.1f}" y="{y:g}" fill="{fill}"{more}>{escape(value)}</text>'
-
-
-def line(x1: float, y1: float, x2: float, y2: float, stroke: str) -> str:
-    return f'<line x1="{x1:.1f}" y1="{y1:g}" x2="{x2:.1f}" y2="{y2:g}" stroke="{stroke}"/>'
 
 
 def bar(x: float, y: float, width: float, fill: str) -> str:
@@ -45,51 +39,38 @@ def svg(title: str, body: list[str], bottom: float, notes: list[str]) -> str:
         "</svg>", ""])
 
 
-def ratio_chart(title: str, rows: list[Measured], notes: list[str]) -> str:
-    """Draw one bar per row: the median ratio to the best peer, and the range over the rounds."""
-    left, plot, top = 270, 290, 84
-    columns = {"Ratio": 620, "Cairn/s": 700, "Peer/s": 780, "p99": WIDTH - MARGIN}
-    found = {row.name: row.ratios(row.subjects()[0]) for row in rows if not row.fault}
-    most = math.ceil(max([1.5, *(max(ratios) for ratios in found.values())]))
-    scale, end = plot / most, top + LINE * len(rows) - 14
-    body = [words(x, top - 26, name, RIGHT + SMALL, PALE) for name, x in columns.items()]
-    for tick in range(0, most + 1, math.ceil(most / 6)):
-        body += [line(left + tick * scale, top - 20, left + tick * scale, end, GRID),
-                 words(left + tick * scale, top - 26, f"{tick}×", CENTRE + SMALL, PALE)]
-    for i, row in enumerate(rows):
-        y = top + LINE * i
-        body.append(words(MARGIN, y, row.title))
-        if row.fault:
-            body.append(words(left + 6, y, "not measured", fill=PALE))
-            continue
-        ours, ratios = row.subjects()[0], found[row.name]
-        figures = (times(statistics.median(ratios)), f"{ours.median('rate'):,.0f}",
-                   f"{row.best_peer().median('rate'):,.0f}",
-                   times(statistics.median(row.ratios(ours, "p99_us"))))
-        body += [bar(left, y, statistics.median(ratios) * scale, OWN),
-                 line(left + min(ratios) * scale, y - 4.5, left + max(ratios) * scale, y - 4.5,
-                      INK),
-                 *(words(x, y, figure, RIGHT + (BOLD if name == "Ratio" else ""))
-                   for (name, x), figure in zip(columns.items(), figures))]
-    body += [line(left + scale, top - 20, left + scale, end, INK),
-             words(left + scale, end + 14, "equal to the peer", CENTRE + SMALL, PALE)]
-    return svg(title, body, end + 24, notes)
+class Bar(NamedTuple):
+    label: str
+    value: float
+    fill: str
 
 
-def rate_chart(title: str, rows: list[Measured], notes: list[str]) -> str:
-    """Draw a group of bars per row, with one bar per side, all on the same scale."""
-    left, plot, y = 200, 450, 32.0
-    most = max((series.median("rate") for row in rows for series in row.series), default=1)
-    body = []
-    for row in rows:
-        y += LINE + 6
-        body.append(words(MARGIN, y, row.title + (": not measured" if row.fault else ""), BOLD))
-        for series in row.series:
-            y += LINE
-            name, fill = DEVICES.get(series.name, (f"{series.name}, kernel TCP", PEER))
-            width, figure = plot * series.median("rate") / most, f"{series.median('rate'):,.0f}"
-            if not series.is_peer:
-                figure += f" ({times(statistics.median(row.ratios(series)))} Redis)"
-            body += [words(MARGIN, y, name), bar(left, y, width, fill),
-                     words(left + width + 8, y, figure)]
+def bar_chart(title: str, bars: list[Bar], unit: str, notes: list[str]) -> str:
+    """Label each bar with its value, and with the quotient of that and the last bar's."""
+    left, plot, y, body = 270, 430, 58.0, []
+    for label, value, fill in bars:
+        y += LINE
+        width = plot * value / max(b.value for b in bars)
+        body += [words(MARGIN, y, label), bar(left, y, width, fill),
+                 words(left + width + 8, y, number(value) + unit),
+                 words(WIDTH - MARGIN, y, times(value / bars[-1].value), RIGHT + BOLD)]
+    body.append(words(WIDTH - MARGIN, 58, "relative to the last row", RIGHT + SMALL, PALE))
     return svg(title, body, y + 14, notes)
+
+
+def latency_chart(title: str, rows: list[Measured], figures: dict[str, str],
+                  notes: list[str]) -> str:
+    """Draw a panel for each of two figures, with a bar for Cairn and one for Redis in each row."""
+    plot, top, step = 165, 86, 48
+    body = [words(MARGIN, top + step * i + 10, row.title) for i, row in enumerate(rows)]
+    for left, (figure, heading) in zip((200, 540), figures.items()):
+        pairs = [[s.median(figure) / 1000 for s in (row.series[0], row.best_peer(figure))]
+                 for row in rows]
+        body.append(words(left, 60, heading, BOLD))
+        for i, pair in enumerate(pairs):
+            for down, name, fill, ms in zip((0, 19), ("Cairn", "Redis"), (OWN, PEER), pair):
+                y, width = top + step * i + down, plot * ms / max(max(p) for p in pairs)
+                ratio = "" if down else f" ({times(ms / pair[1])})"
+                body += [bar(left, y, width, fill),
+                         words(left + width + 6, y, f"{name} {number(ms)}{ratio}")]
+    return svg(title, body, top + step * len(rows) - 14, notes)
