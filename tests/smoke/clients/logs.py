@@ -251,22 +251,21 @@ def outrun(lab):
     """A backup that gets too little CPU time for a cut still has complete logs."""
     def is_no_snapshot():
         path.unlink(missing_ok=True)
-        backup = lab.spawn("backup", path, stderr=subprocess.PIPE, text=True)
-        while backup.poll() is None:
-            for number, seconds in (signal.SIGSTOP, 0.1), (signal.SIGCONT, 0.002):
-                backup.send_signal(number)
-                time.sleep(seconds)
-        said = backup.communicate()[1]
-        expect(backup.returncode == 0, said)
-        return "is not a snapshot" in said
+        with report.open("w") as out:
+            backup = lab.spawn("backup", path, stderr=out)
+        while backup.poll() is None and "not a snapshot" not in report.read_text():
+            backup.send_signal(signal.SIGSTOP)
+            lab.ctl("kv", "import", "-", data=records, code=0)
+            backup.send_signal(signal.SIGCONT)
+            time.sleep(0.002)
+        expect(backup.wait(120) == 0, report.read_text())
+        return "not a snapshot" in report.read_text()
 
-    path = Path(lab.path("backup"))
+    path, report = Path(lab.path("backup")), Path(lab.path("report"))
     lab.up("--nodes", 1, "--keys", 2000, "--value-bytes", "32MiB")  # a feed of 256 names
     lab.ctl("log", "append", "idle", "a", "b", code=0)
-    load = Process(lab, f"{lab.bin}/../perf/cairn-bench", "run", "--target", f"lab:{lab.dir}",
-                   "--closed", "--inflight", 64, "--keys", 1000, "--mix", "put:100", "--secs", 200)
+    records = "".join(f"{i:0200}\tx\n" for i in range(100))
     until(is_no_snapshot, 150, "the writes outrun a backup")
-    load.kill()
     for source in path, "-":
         lab.ctl("log", "delete", "idle", "--yes", code=0)
         lab.ctl("restore", source, "--missing", data=path.read_bytes(), text=False, code=0)

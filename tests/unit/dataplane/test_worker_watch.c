@@ -10,8 +10,9 @@
 #include <cmocka.h>
 
 #include "dataplane/client/core/core_priv.h"
-#include "dataplane/client/core/watch/watch.h"
+#include "dataplane/client/core/watch/watch_cut.h"
 #include "dataplane/worker_priv.h"
+#include "replication/replica_inspect.h"
 #include "tests/unit/dataplane/worker_rig.h"
 
 #define MS	 1000000ull
@@ -177,6 +178,63 @@ static const struct cairn_event *expect_event(struct watch *w, enum cairn_event_
 	return &e->event;
 }
 
+static bool ignores_nothing(struct cairn_bytes key)
+{
+	(void)key;
+	return false;
+}
+
+/* The feed has named the update before the mark, but a later cut may still lack it. */
+static void a_mark_keeps_the_names_of_updates_in_flight(void **state)
+{
+	const struct watch_config config = { .kind = CHANGES_LOCKS,
+					     .cut_names_max = 100,
+					     .cut_ignores = ignores_nothing };
+	struct view view = *replica_view(rig.node[0].worker->base.own[0]);
+	struct store *store = worker_store(rig.node[0].worker);
+	const uint8_t key[] = { 'b' };
+
+	(void)state;
+	if (rig_engine == ENGINE_RAFT) /* it names only committed updates */
+		return;
+	view.epoch++;
+	view.version = RELEASE_CURRENT;
+	rig_install(&view);
+	rig_turn(50 * MS);
+	struct watch *w = watch_open(client, &config);
+
+	expect_event(w, CAIRN_EVENT_SYNCED);
+	put("a", "1", 0);
+	put("b", "1", 0);
+	watch_sync(w);
+	expect_event(w, CAIRN_EVENT_SYNCED);
+	struct entry *e = store_find(store, store_hash(store, key, 1), key, 1);
+
+	e->state = HERMES_INVALID;
+	watch_cut_mark(w);
+	expect_event(w, CAIRN_EVENT_SYNCED);
+	e->state = HERMES_VALID;
+	assert_true(watch_cut_stored(w, watch_cut_from(w) + 1));
+	assert_false(watch_is_stale(w, (struct cairn_bytes) { "a", 1 }));
+	assert_true(watch_is_stale(w, (struct cairn_bytes) { "b", 1 }));
+}
+
+static void a_client_cannot_pause_writes_indefinitely(void **state)
+{
+	uint8_t value[CHANGES_PAUSE_BYTES];
+	struct write_pause p = { 0 };
+	uint32_t paused_ms = 0;
+
+	(void)state;
+	store_u32(value + 4, UINT32_MAX);
+	for (uint32_t ms = 1; ms <= 100000; ms++) {
+		store_u32(value, ms);
+		write_pause_set(&p, value, ms * MS);
+		paused_ms += ms * MS < p.end_ns;
+	}
+	assert_in_range(paused_ms, 10000, 14000);
+}
+
 /* Both clusters give the key the same version, at nodes with the same incarnation. */
 static void a_new_cluster_with_another_value_ends_the_watch(void **state)
 {
@@ -335,6 +393,8 @@ int main(void)
 		cmocka_unit_test_prestate_setup_teardown(
 			a_new_cluster_with_another_value_ends_the_watch, setup, teardown, &sender),
 		CASE(a_new_cluster_with_a_lower_version_ends_the_watch),
+		CASE(a_mark_keeps_the_names_of_updates_in_flight),
+		cmocka_unit_test(a_client_cannot_pause_writes_indefinitely),
 		CASE(expiry_does_not_wait_for_the_sweep),
 		CASE(watches_use_the_tables_of_all_nodes),
 		CASE(watches_that_cannot_wait_stay_at_their_node),
