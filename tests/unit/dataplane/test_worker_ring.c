@@ -474,6 +474,9 @@ static void live_a_moment(void)
 	assert_true(worker_set_lease(w, v.epoch, UINT64_MAX, rig.now_ns));
 	for (uint32_t i = 0; i < 50 && w->log.ring.moved == 0; i++)
 		rig_turn(RIG_TURN_NS);
+	/* Compaction fills its batches over several iterations. */
+	for (uint32_t i = 0; i < 50 && w->log.ring.active && !worker_is_writing(w); i++)
+		rig_turn(RIG_TURN_NS);
 	rig_turn(RIG_TURN_NS);
 	restart();
 }
