@@ -323,8 +323,8 @@ int plan_configure(struct fleet_host *host, const json_t *shared, const struct f
 	if (text && !json_object_get(own, "cpu.cores"))
 		set_toml(own, "cpu.cores", text);
 	text = render(own);
-	for (const struct fleet_host *peer = peers; peer < peers + peer_count; peer++)
-		text = pool_text("%s%s", text, peer_block(peer));
+	for (size_t i = 0; i < peer_count; i++)
+		text = pool_text("%s%s", text, peer_block(&peers[i]));
 	if (config_parse_text(text, strlen(text), "node.toml", &c, &p) < 0 ||
 	    config_validate(&c, "node.toml", &p) < 0)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0920", p.cure,

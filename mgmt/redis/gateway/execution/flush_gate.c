@@ -100,11 +100,11 @@ bool flush_gate_covers(const struct request *r)
 
 bool flush_gate_admits(struct request *r)
 {
+	if (!is_write(r))
+		return true;
 	struct gateway *g = r->gateway;
 	struct flush_gate *gate = &g->flush_gate;
 
-	if (!is_write(r))
-		return true;
 	if (gate->read_ns == 0 || g->alarms.now_ns - gate->read_ns >= FLUSH_CACHE_NS / 2)
 		start_read(&gate->poll);
 	bool is_current =
