@@ -62,11 +62,13 @@ static void background_and_back(void **state)
 	idle_background(&idle, true);
 	assert_int_equal(sched_getscheduler(0), idle.background_ns ? SCHED_IDLE : SCHED_OTHER);
 	if (idle.background_ns != 0) {
-		work(2 * IDLE_BUSY_SHARE * IDLE_BUSY_NS);
+		idle.given_ns = idle_clock_ns() - 2 * IDLE_BUSY_SHARE * IDLE_BUSY_NS;
+		idle_busy(&idle);
 		assert_true(idle.sleeps >= 1);
 		assert_int_equal(sched_getscheduler(0), SCHED_IDLE);
 		idle.background_ns -= 2 * IDLE_BACKGROUND_NS; /* it has not got on */
-		work(2 * IDLE_BUSY_SHARE * IDLE_BUSY_NS);
+		idle.given_ns = idle_clock_ns() - 2 * IDLE_BUSY_SHARE * IDLE_BUSY_NS;
+		idle_busy(&idle);
 		assert_int_equal(idle.background_ns, 0);
 		assert_int_equal(sched_getscheduler(0), SCHED_OTHER);
 		idle_background(&idle, true);
