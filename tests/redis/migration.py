@@ -178,7 +178,9 @@ def access(lab, old, _):
 
     old("save")
     ssh = {"CAIRN_SSH": script(lab, "ssh", "unset CAIRN_REDIS_PASSWORD; SSH_ORIGINAL_COMMAND=$4 "
+                               f"CAIRN_LAB_DIR='{lab.path('lab')}' "
                                f"exec '{lab.ctl_path}' remote $ROLE"),
+           "CAIRN_LAB_DIR": lab.path("absent"),  # only the remote side has the cluster
            "CAIRN_HOST": "there", "CAIRN_REDIS_PASSWORD": PASSWORD, "ROLE": ""}
     lab.imports(url, "--skipped", lab.path("denied"), env=ssh, code=1, denied=1)
     expect(json.loads(Path(lab.path("denied")).read_text())["key"] == "b", "the list is local")
