@@ -15,11 +15,10 @@ import shutil
 from collections.abc import Callable
 from typing import Any
 
-from benchlib import command, network, paired
+from benchlib import command, network, paired, survey
 from benchlib.paired import Row, Side
 from benchlib.servers import ALL, DISKS, MAJORITY, Cluster, Etcd, Redis, Server
 from benchlib.workspace import Sample, Workspace
-from survey import run as survey
 
 WARMUP_SECS = 0.15  # long enough for a path to negotiate segmentation offload
 PEERS = {"Redis": "redis-server", "Valkey": "valkey-server"}

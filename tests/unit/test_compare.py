@@ -21,15 +21,13 @@ from xml.etree import ElementTree
 import compare
 import latency
 import publish
-from benchlib import charts, paired
+from benchlib import charts, paired, survey
 from benchlib.network import Network
 from benchlib.rounds import interleave
 from benchlib.servers import ALL, MAJORITY, Redis, Server
+from benchlib.survey import Result
+from benchlib.systems import NOTES, Load, System, Systems
 from benchlib.workspace import Failed, Mark, Sample, Workspace, core_sample, outcome, sample
-from survey import run as survey
-from survey.picture import LEFT, PLOT, picture
-from survey.result import Result, Row, cores, load, ratios, table, text
-from survey.systems import SYSTEMS, Setting
 
 S = 1_000_000_000
 SVG = "{http://www.w3.org/2000/svg}"
@@ -40,7 +38,7 @@ FLOOR = {"requests": 500, "p50_us": 3.0, "p99_us": 4.0, "begin_ns": S, "end_ns":
 
 
 def row(system, request="put", in_flight=1, durable="3 of 3 disks"):
-    return Row(system, request, in_flight, 64, durable)
+    return Load(system, request, in_flight, 64, durable)
 
 
 def stored():
@@ -100,84 +98,45 @@ class Loads(unittest.TestCase):
 
 
 class Shown(unittest.TestCase):
-    def test_medians(self):
-        result = stored()
-        self.assertEqual(result.median(row("hermes, memif")), Sample(2000, 500, 1000, 80, 60, 0))
-        self.assertIsNone(result.median(row("floor, UDP")).server_us)
-        self.assertIsNone(result.median(row("etcd")))
-        del result.faults[row("etcd")]
-        self.assertIsNone(result.median(row("etcd")), "a turn is missing")
-
     def test_table(self):
-        lines = table(stored()).splitlines()
-        self.assertEqual(lines[1].split(), "put 1 64 hermes, memif 3 of 3 disks 2,000 500 1,000 "
-                         "80.0 60.0".split())
-        self.assertRegex(table(stored()), r"etcd +3 of 3 disks +not measured: etcd has no leader")
-        self.assertEqual([line.split()[:2] for line in lines[1:] if line],
-                         [["put", "1"]] * 4 + [["put", "64"]] * 2 + [["get", "64"]])
-        self.assertNotIn("nan", text(stored()))
-        self.assertLessEqual(max(map(len, text(stored()).splitlines())), 100)
+        lines = [" ".join(line.split()) for line in stored().text().splitlines()]
+        self.assertEqual(lines[1:10], [
+            "put-1: put, 1 in flight, 64 bytes",
+            "hermes, memif (3 of 3 disks) 2,000 500 1,000 80.00 60.00 baseline of p50_us",
+            "redis (3 of 3 disks) 1,500 250 500 90.00 50.00 0.50 (0.03 to 0.62) 0.50",
+            "floor, UDP (3 of 3 disks) 2,500 250 2,000 70.00 0.50 (0.03 to 0.62) 2.00",
+            "put-1: etcd", "not measured: etcd has no leader: a < b & c",
+            "put-64: put, 64 in flight, 64 bytes",
+            "hermes, memif (3 of 3 disks) 40,000 900 5,000 30.00 20.00 baseline",
+            "redis (3 of 3 disks) 20,000 3,000 4,000 45.00 30.00 0.50 (0.50 to 0.50) 0.80"])
 
-    def test_ratios(self):
-        lines = [line.split() for line in ratios(stored()).splitlines()]
-        self.assertIn(["redis", "2.00", "2.00", "2.00", "1.25"], lines)
-        self.assertIn(["floor,", "UDP", "2.00", "0.50"], lines)
-        self.assertNotIn("etcd", ratios(stored()))
-
-    def test_one_core(self):
-        """They are a table of their own, and in no other."""
-        result = stored()
-        before = table(result), ratios(result), picture(result)
-        self.assertEqual(cores(result), "")
-        for system, us in (("hermes", 0.2), ("redis", 1.0), ("memcached", None)):
-            core = Row(system, "get", 1024, 64, "memory", core=True)
-            result.samples[core] = [Sample(1e6, 0, 0, 2, us, 0)] * 3 if us else []
-        lines = [line.split() for line in cores(result).splitlines()[1:]]
-        self.assertEqual(lines[0][3:], ["hermes", "5,000,000", "200", "1.00"])
-        self.assertEqual(lines[1][3:], ["redis", "1,000,000", "1,000", "5.00"])
-        self.assertEqual(lines[2][3:6], ["memcached", "not", "measured:"])
-        self.assertEqual((table(result), ratios(result), picture(result)), before)
-        self.assertEqual(load(result.dump()), result)
-        self.assertLessEqual(max(map(len, text(result).splitlines())), 100)
-
-    def test_the_heading_names_the_system_that_is_divided(self):
+    def test_saturating_loads_are_compared_by_cpu_time(self):
         result = Result(1, 1, "")
-        for system, request, us in (("gateway", "get", 4), ("hermes", "put", 2),
-                                    ("hermes", "get", 1)):
-            core = Row(system, request, 1024, 64, "memory", core=True)
-            result.samples[core] = [Sample(1, 0, 0, us, us, 0)]
-        heading, *lines = cores(result).splitlines()
-        self.assertIn("hermes / this system", heading)
-        self.assertEqual([line.split()[-1] for line in lines], ["1.00", "4.00", "1.00"])
-
-    def test_ratios_are_paired_by_run(self):
-        result = Result(3, 1, "")
-        result.samples = {row(system): [Sample(rate, 1, 1, 1, 1, 0) for rate in rates]
-                          for system, rates in (("a", (2, 4, 6)), ("b", (1, 6, 3)))}
-        self.assertEqual(result.ratio(row("a"), row("b"), "rate"), 2)
+        for system, us in ("hermes", 0.2), ("redis", 1.0):
+            load = Load(system, "get", 1024, 64, "memory", core=True)
+            result.samples[load] = [Sample(1e6, 0, 0, 2, us, 0)]
+        self.assertRegex(result.text(), r"baseline of server_us\n  redis .* 5.00 ")
 
     def test_others_at_work(self):
         result = stored()
-        self.assertNotIn("Other processes", text(result))
+        self.assertNotIn("Other processes", result.text())
         result.samples[row("redis")] = [Sample(1500, 250, 500, 90, 50, 0.9)] * 3
-        self.assertIn("Other processes used up to 0.9 cores", text(result))
+        self.assertIn("Other processes used up to 0.9 cores", result.text())
 
     def test_picture(self):
-        svg = ElementTree.fromstring(picture(stored()))
+        svg = ElementTree.fromstring(charts.table_chart(stored().table()))
         width, height = (float(n) for n in svg.get("viewBox").split()[2:])
-        words = [t.text for t in svg.iter(SVG + "text")]
-        for wanted in ("hermes, memif", "redis", "memcached", "not measured", "500 / 1,000 us",
-                       "20,000/s, p99 4,000 us"):
-            self.assertIn(wanted, words)
+        for wanted in "memcached (memory)", "put-1, etcd: not measured", "20,000, p99 4,000 µs":
+            self.assertIn(wanted, list(svg.itertext()))
         bars = [float(r.get("width")) for r in svg.iter(SVG + "rect")][1:]
-        self.assertEqual(bars, [PLOT, PLOT / 2, PLOT])
-        for line in svg.iter(SVG + "line"):
-            self.assertTrue(LEFT < float(line.get("x1")) < float(line.get("x2")) < LEFT + PLOT)
+        self.assertEqual([bar / bars[0] for bar in bars], [1, 0.5, 0.5, 1, 0.5, 1])
         for t in svg.iter(SVG + "text"):
             self.assertTrue(0 < float(t.get("x")) < width and 0 < float(t.get("y")) < height)
 
-    def test_stored(self):
-        self.assertEqual(load(stored().dump()), stored())
+
+def selected(network=Network(), **options):
+    args = argparse.Namespace(**{"devices": None, "ycsb": False, "short": False, **options})
+    return survey.select(args, Systems(None, network, 1))
 
 
 class Command(unittest.TestCase):
@@ -198,11 +157,14 @@ class Command(unittest.TestCase):
                 f.write(result.dump())
             done = self.run_command("--from", path, "--picture", svg)
             self.assertEqual(done.returncode, code, done.stderr)
-            self.assertTrue(done.stdout.startswith(text(result)))
+            self.assertTrue(done.stdout.startswith(result.text()))
             self.assertIn(count, done.stdout)
             with open(svg, encoding="utf-8") as f:
-                self.assertEqual(f.read(), picture(result))
+                self.assertEqual(f.read(), charts.table_chart(result.table()))
+            self.assertEqual(survey.read(path), result)
             result.samples.pop(row("etcd"), None)
+            result.faults.clear()
+        self.assertIn("is not a result in the format", self.run_command("--from", svg).stderr)
 
     def test_wrong_arguments(self):
         for wrong in (["--only", "oracle"], ["--turns", "0"], ["--secs", "0.1"],
@@ -211,30 +173,15 @@ class Command(unittest.TestCase):
 
     def test_a_failing_system(self):
         """Its other rows are measured, with fresh servers."""
-        result = Result(1, 1, "")
-
-        class Broken:
-            name, answer, starts = "broken", None, 0
-
-            def rows(self, _):
-                return [row("broken"), row("broken", in_flight=64)]
-
-            def start(self):
-                self.starts += 1
-
-            def measure(self, which):
-                if which.in_flight == 1:
-                    raise Failed("it fell over")
-                return outcome(json.dumps(FLOOR)), Sample(1, 1, 1, 1, 1, 0)
-
-            stop = start
-        system = Broken()
-        result.samples = {r: [] for r in system.rows(False)}
+        loads, start = [row("broken"), row("broken", in_flight=64)], mock.MagicMock()
+        take = mock.Mock(side_effect=[Failed("it fell over"), "first", "second"])
+        result = Result(2, 1, "", samples={load: [] for load in loads})
         with contextlib.redirect_stderr(io.StringIO()):
-            survey.run_system(system, result, False)
-        self.assertEqual(result.faults, {row("broken"): "it fell over"})
-        self.assertEqual(result.missing(), [row("broken")])
-        self.assertEqual(system.starts, 4, "two starts, two stops")
+            for _ in range(2):
+                survey.take_turn(System("broken", loads, take, start), result, mock.Mock())
+        self.assertEqual(result.faults, {loads[0]: "it fell over"})
+        self.assertEqual(result.samples[loads[1]], ["first", "second"])
+        self.assertEqual((start.call_count, start.return_value.__exit__.call_count), (3, 3))
 
     def test_an_interrupted_run_prints_its_samples(self):
         def measure(_args, _net, result):
@@ -244,35 +191,31 @@ class Command(unittest.TestCase):
         with mock.patch.object(survey, "measure", measure), \
                 contextlib.redirect_stdout(io.StringIO()) as out, self.assertRaises(SystemExit):
             survey.report(args, Network())
-        self.assertRegex(out.getvalue(), r"(?s)redis .* 1,234 .*etcd .*not measured.*interrupted")
+        self.assertRegex(out.getvalue(), r"(?s)redis .* 1,234 .*etcd.*not measured.*interrupted")
 
     def test_rows_follow_the_network(self):
         def systems(name, network):
-            kind = next(s for s in SYSTEMS if s.name == name)
-            made = kind(Setting(None, 1, network))
-            return list(dict.fromkeys(r.system for r in made.rows(False)))
+            return list(dict.fromkeys(load.system for system in selected(network, only=[name])
+                                      for load in system.loads))
         self.assertEqual(systems("hermes", Network()), ["hermes, udp", "hermes, memif"])
         self.assertEqual(systems("raft", Network("veth")),
                          ["raft, af_packet", "raft, udp", "raft, af_xdp", "raft, memif"])
         self.assertEqual(systems("valkey", Network()), ["valkey", "valkey, pipelined"])
 
     def test_valkey_gets_the_same_load_as_redis(self):
-        def loads(name):
-            made = next(s for s in SYSTEMS if s.name == name)(Setting(Workspace(self.folder), 1))
-            return [made.load(r) for r in made.rows(False)]
-        self.assertEqual(loads("valkey"), loads("redis"))
+        servers = {"redis": mock.Mock(), "valkey": mock.Mock()}
+        for system in selected(only=list(servers)):
+            for load in system.loads:
+                system.take(servers[system.name], load)
+        self.assertEqual(servers["valkey"].kv_load.mock_calls, servers["redis"].kv_load.mock_calls)
+        servers["redis"].kv_load.assert_any_call("put", 1, 64, 0.5, 1)
 
-    def test_names(self):
-        names = [s.name for s in SYSTEMS]
-        self.assertEqual(len(set(names)), len(names))
-        with Workspace(self.folder) as work:
-            for system in SYSTEMS:
-                made = system(Setting(work, 1))
-                puts = [r for r in made.rows(False) if r.request == "put"]
-                self.assertTrue(made.rows(False), system.name)
-                self.assertEqual(bool(made.rows(True)), bool(puts), system.name)
-                self.assertTrue(all(r.request == "put" for r in made.rows(True)), system.name)
-                self.assertTrue(system.note and len(system.note) <= 100, system.name)
+    def test_names_and_subsets(self):
+        self.assertEqual({system.name for system in selected(only=NOTES)}, set(NOTES))
+        for subset, wanted in ("short", {"put"}), ("ycsb", {"ycsb a", "ycsb b"}):
+            loads = [x for system in selected(only=NOTES, **{subset: True}) for x in system.loads]
+            self.assertEqual({load.request for load in loads}, wanted)
+            self.assertEqual(len(set(loads)), len(loads))
 
 
 def side(name, rates, is_peer=False, server=""):

@@ -9,4 +9,6 @@
   rounds     interleaved samples, medians and paired ratios
   paired     tables of paired comparisons, and their result files
   charts     SVG charts of those tables
+  systems    the systems and loads of the survey
+  survey     measures each of those on its own, for such a table
 """

@@ -4,7 +4,7 @@ import textwrap
 from typing import NamedTuple
 from xml.sax.saxutils import escape
 
-from benchlib.paired import Measured, number
+from benchlib.paired import Measured, Table, number, warning
 
 WIDTH, MARGIN, LINE = 860, 16, 25
 INK, PALE = "#1f2328", "#59636e"
@@ -56,6 +56,27 @@ def bar_chart(title: str, bars: list[Bar], unit: str, notes: list[str]) -> str:
                  words(WIDTH - MARGIN, y, times(value / bars[-1].value), RIGHT + BOLD)]
     body.append(words(WIDTH - MARGIN, 58, "relative to the last row", RIGHT + SMALL, PALE))
     return svg(title, body, y + 14, notes)
+
+
+def table_chart(table: Table) -> str:
+    """Draw a panel for each row of the survey, with a bar for each system."""
+    left, plot, y, body = 270, 380, 40.0, []
+    units = {"rate": "requests per second", "p50_us": "p50 in µs (less is better)",
+             "server_us": "µs of server CPU time (less is better)"}
+    for row in table.rows:
+        y += LINE + 10
+        body.append(words(MARGIN, y, f"{row.name}, {row.title}: not measured", fill=PALE)
+                    if row.fault else words(MARGIN, y, f"{row.title}: {units[row.figure]}", BOLD))
+        for s in row.series:
+            y += LINE
+            value, p99 = s.median(row.figure), s.median("p99_us")
+            width = plot * value / max(other.median(row.figure) for other in row.series)
+            fill = OWN if s.name.startswith(("hermes", "raft", "gateway")) else PEER
+            label = number(value) + (f", p99 {number(p99)} µs" if p99 else "")
+            body += [words(MARGIN, y, s.name), bar(left, y, width, fill),
+                     words(left + width + 8, y, label)]
+    return svg("Cairn compared with other systems", body, y + 14,
+               [table.caption(), warning(table.others())])
 
 
 def latency_chart(title: str, rows: list[Measured], figures: dict[str, str],

@@ -90,6 +90,10 @@ class Table:
     def others(self) -> float:
         return max((s.median("others") for row in self.rows for s in row.series), default=0.0)
 
+    def caption(self) -> str:
+        return (f"Medians of {self.rounds} rounds of {self.secs:g} s; {self.machine}; "
+                f"{self.network}.")
+
     def dump(self) -> str:
         """Return JSON with one line per row. Sample times are rounded to nanoseconds."""
         found = json.loads(json.dumps(asdict(self)), parse_float=lambda text: round(float(text), 3))
@@ -169,7 +173,7 @@ def details_text(row: Measured) -> list[str]:
     return lines
 
 
-def row_text(row: Measured) -> list[str]:
+def row_text(row: Measured, width: int = 22) -> list[str]:
     lines = [f"{row.name}: {row.title}" + (f"; {row.disks}" if row.disks else "")]
     if row.fault:
         return [*lines, f"  not measured: {row.fault}"]
@@ -177,8 +181,9 @@ def row_text(row: Measured) -> list[str]:
         return lines + details_text(row)
     for series in row.series:
         servers = "" if None in series.values("server_us") else f"{series.median('server_us'):.2f}"
-        line = (f"  {series.name:22}{series.median('rate'):11,.0f}{series.median('p50_us'):10,.0f}"
-                f"{series.median('p99_us'):10,.0f}{series.median('cpu_us'):9.2f}{servers:>9}")
+        p50, p99 = (f"{us:,.0f}" if us else "" for us in map(series.median, ("p50_us", "p99_us")))
+        line = (f"  {series.name:{width}}{series.median('rate'):11,.0f}{p50:>10}{p99:>10}"
+                f"{series.median('cpu_us'):9.2f}{servers:>9}")
         if series is row.best_peer():
             line += "  baseline" + ("" if row.figure == "rate" else f" of {row.figure}")
         elif not series.is_peer:
@@ -195,12 +200,12 @@ def warning(others: float) -> str:
 
 
 def text(table: Table) -> str:
-    lines = [f"{'':24}{'per second':>11}{'p50 us':>10}{'p99 us':>10}{'CPU us':>9}{'servers':>9}  "
-             f"{'ratio (range)':22}{'of p99':>6}"]
+    width = max([22, *(len(series.name) for row in table.rows for series in row.series)])
+    lines = [f"  {'':{width}}{'per second':>11}{'p50 us':>10}{'p99 us':>10}{'CPU us':>9}"
+             f"{'servers':>9}  {'ratio (range)':22}{'of p99':>6}"]
     lines = [] if all(row.details for row in table.rows) else lines
-    lines += [line for row in table.rows for line in row_text(row)]
-    lines += ["", f"Medians of {table.rounds} rounds of {table.secs:g} s; {table.machine}; "
-              f"{table.network}.", ", ".join(table.versions) + ".",
+    lines += [line for row in table.rows for line in row_text(row, width)]
+    lines += ["", table.caption(), *([", ".join(table.versions) + "."] if table.versions else []),
               "CPU: CPU time per request over all processes; servers: the same without the client.",
               warning(table.others())]
     return "\n".join(lines).rstrip() + "\n"

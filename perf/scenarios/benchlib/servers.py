@@ -279,6 +279,21 @@ class Redis(Server):
                        request, connections, depth, warmup, secs, replicas=2 if disks == ALL else 1)
 
 
+class Memcached(Server):
+    def __init__(self, work: Workspace, net: Network) -> None:
+        super().__init__(work, "memcached " + version_of(program("memcached")))
+        host, port = net.hosts[0], free_ports(1)[0]
+        self.address = f"{host.address}:{port}"
+        self.pids = [work.serve("memcached", [
+            *host.enter, program("memcached"), "-l", host.address, "-p", str(port), "-U", "0",
+            *(["-u", "root"] if os.getuid() == 0 else [])], port, host.address)]
+
+    def kv_load(self, request: str, connections: int, depth: int, warmup: float,
+                secs: float) -> list[str]:
+        return kv_load(self.work, "memcached", self.address, request, connections, depth, warmup,
+                       secs)
+
+
 class Etcd(Server):
     """Three members with the default settings, which sync the log. Clients use the leader."""
 
