@@ -17,7 +17,8 @@ bench_results_dep = declare_dependency(link_with: bench_results_lib, dependencie
 # cairn-bench, the installed load generator. It includes the linearizability checker. For its `core`
 # command, the linker redirects disk and port calls to in-memory implementations.
 cairn_bench = executable('cairn-bench',
-  ['load/bench_client.c', 'rigs/bench_core.c', 'floor/bench_floor.c', 'cli/bench_options.c', 'load/bench_run.c',
+  ['load/bench_client.c', 'rigs/bench_core.c', 'rigs/bench_workers.c',
+   'floor/bench_floor.c', 'cli/bench_options.c', 'load/bench_run.c',
    'cli/cairn_bench.c', 'rigs/core_clients.c', 'rigs/core_nodes.c', 'floor/floor.c', 'floor/floor_node.c',
    'load/generator.c', 'load/load.c', 'load/load_value.c', 'rigs/memory_disk.c', 'rigs/memory_port.c', 'load/port.c', 'load/report.c', 'load/target.c',
    'load/zipf.c', 'qualify/bench_qualify.c', 'load/bench_sweep.c', 'load/run.c', 'load/run_context.c',
@@ -41,22 +42,14 @@ cairn_bench_micro = executable('cairn-bench-micro',
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   test('bench_micro', cairn_bench_micro, args: '--benchmark_min_time=0.001', suite: 'unit',
     timeout: 120)
+  test('workers', cairn_bench, suite: 'unit', timeout: 60,
+    args: ['workers', '--op', 'put', '--workers', '4', '--requests', '2000'])
   test('bench_floor', cairn_bench, args: ['floor', '--secs', '0.2'], suite: 'smoke',
     is_parallel: false, timeout: 120)
 endif
 
 # cairn-cost performs a fixed number of operations, whose instructions cost.sh counts.
 executable('cairn-cost', ['rigs/cost.c', 'rigs/trio.c'], include_directories: root, dependencies: storage_dep)
-
-# cairn-workers measures how one node scales with its workers. It uses an in-memory port.
-cairn_workers = executable('cairn-workers',
-  ['rigs/load_port.c', 'rigs/one_node.c', 'rigs/workers.c'],
-  include_directories: root, link_with: [node_lib, dataplane_lib],
-  dependencies: [client_core_dep, dataplane_core_dep, mgmt_dep, blockdev_file_dep, nic_ids_dep,
-    cc.find_library('numa')])
-if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
-  test('workers', cairn_workers, args: ['put', '4', '2000'], suite: 'unit', timeout: 60)
-endif
 
 # Load generators for `./quickstart compare`, which itself builds those that need other systems.
 outcome_dep = declare_dependency(include_directories: root, dependencies: cc.find_library('m'),

@@ -4,21 +4,21 @@
 # with up to 16 workers. Callgrind counts from request to response and excludes the clients. As in
 # cost.sh, each figure is the difference between two runs.
 set -u
-program=$(cd "${1:?usage: workers.sh BUILD_DIR}" && pwd)/perf/cairn-workers || exit 1
-count=16000 # total reads over all workers
+program=$(cd "${1:?usage: workers.sh BUILD_DIR}" && pwd)/perf/cairn-bench || exit 1
+count=16384 # total reads; each worker gets a multiple of its 512 in flight
 toggles=()
-for function in rx_poll tx_flush netdev_receive netdev_send; do
+for function in rx_poll tx_flush; do
 	toggles+=("--toggle-collect=$function")
 done
 
 # instructions WORKERS COUNT prints the instruction count of one run.
 instructions() {
-	valgrind --tool=callgrind --callgrind-out-file=/dev/null "${toggles[@]}" \
-		"$program" get "$@" 2>&1 |
+	valgrind --tool=callgrind --fair-sched=yes --callgrind-out-file=/dev/null "${toggles[@]}" \
+		"$program" workers --workers "$1" --requests "$2" 2>&1 |
 		sed -n 's/^==[0-9]*== Collected *: *\([0-9]*\)$/\1/p'
 }
 
-"$program" get 2 && "$program" put 2 || exit 1
+"$program" workers --op get && "$program" workers --op put || exit 1
 for workers in 1 2 4 8 16; do
 	one=$(instructions $workers $((count / workers)))
 	three=$(instructions $workers $((3 * count / workers)))

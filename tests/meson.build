@@ -368,7 +368,7 @@ if not meson.is_cross_build()
   unit_tests += {'name': 'netdev_eal', 'long': true, 'deps': dataplane_links_dep}
   unit_tests += {'name': 'node_workers',
     'deps': [mgmt_dep, dataplane_links_dep, blockdev_file_dep, declare_dependency(link_with: node_lib)],
-    'sources': files('../perf/rigs/one_node.c')}
+    'sources': files('unit/mgmt/one_node.c')}
   unit_tests += {'name': 'poller', 'deps': [dataplane_links_dep, blockdev_file_dep,
     declare_dependency(link_args: [
     '-Wl,--wrap=sched_yield,--wrap=idle_clock_ns,--wrap=worker_poll,--wrap=worker_is_writing',

@@ -40,6 +40,7 @@ static const struct command commands[] = {
 	  "measure this machine's minimum cost of a replicated durable write" },
 	{ "latency", bench_latency, "compare durable write latency with that floor" },
 	{ "core", bench_core, "measure throughput per CPU core" },
+	{ "workers", bench_workers, "measure how a node scales with its workers" },
 	{ "qualify", bench_qualify, "check this machine's hardware and report what to fix" },
 	{ "floor-switch", bench_floor_switch, NULL },
 	{ "floor-node", bench_floor_node, NULL },

@@ -20,6 +20,7 @@ int bench_client(int argc, char **argv);       /* what a request costs a program
 int bench_floor(int argc, char **argv);	       /* the bare echo with bare durable writes */
 int bench_latency(int argc, char **argv);      /* both in turn, and their ratio */
 int bench_core(int argc, char **argv);	       /* three nodes on one core */
+int bench_workers(int argc, char **argv);      /* one node on several cores */
 int bench_qualify(int argc, char **argv);      /* hardware checks */
 int bench_floor_switch(int argc, char **argv); /* hidden: a process of the floor */
 int bench_floor_node(int argc, char **argv);   /* hidden: a process of the floor */

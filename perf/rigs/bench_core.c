@@ -276,7 +276,7 @@ static int measure_rows(struct core *c, const struct core_nodes_options *o, stru
 	if (o->key_board)
 		clients.credential = &c->keys.client[0].credential;
 	c->clients = core_clients_create(&clients);
-	c->echo = memory_port_open(nowhere);
+	c->echo = memory_port_open(0, nowhere);
 	if (!c->clients || !c->echo)
 		return bench_fail(-1, "no memory for %" PRIu64 " clients", s->clients);
 	rc = run(c, CORE_FILL, 0, 0, &t);

@@ -10,11 +10,13 @@
 #include "perf/load/target.h"
 #include "perf/rigs/core_nodes.h"
 #include "perf/rigs/memory_port.h"
+#include "replication/core/slot.h"
 
 #define CLIENT_PORT   9000u /* of the first client */
 #define RETRANSMIT_NS 1000000000u
 #define FAILOVER_NS   2000000000u
 #define TIMEOUT_NS    20000000000u
+#define NAME_BYTES    16u
 #define UPDATES_MAX   1024u /* with more in flight a node replies BUSY */
 
 struct written {
@@ -31,6 +33,7 @@ struct core_clients {
 	uint64_t random;
 	uint32_t writes;	 /* issued so far by CORE_PUT */
 	struct written *written; /* newest write per key; NULL without CORE_PUT */
+	uint32_t *number;	 /* with workers: the number in the name of each key */
 	char fault[160];
 	struct client_core *core[CORE_CLIENTS_MAX];
 	void *secure[CORE_CLIENTS_MAX];
@@ -51,16 +54,16 @@ static uint64_t random_key(struct core_clients *c)
 
 /* ---- construction ---------------------------------------------------------------------------- */
 
-static struct client_core *make_core(uint32_t i, uint32_t in_flight)
+static struct client_core *make_core(const struct core_clients_options *o, uint32_t i)
 {
-	struct client_core_config config = { .seed = i + 1,
+	struct client_core_config config = { .seed = o->worker * CORE_CLIENTS_MAX + i + 1,
 					     .cluster = CORE_CLUSTER,
 					     .retransmit_ns = RETRANSMIT_NS,
 					     .timeout_ns = TIMEOUT_NS,
 					     .failover_ns = FAILOVER_NS,
-					     .ops_max = in_flight,
-					     .server_count = CORE_NODES,
-					     .shard_count = 1 };
+					     .ops_max = o->in_flight,
+					     .server_count = o->workers ? 1 : CORE_NODES,
+					     .shard_count = o->workers ? o->workers : 1 };
 	uint64_t bytes = round_up(client_core_size(&config), 64);
 	void *mem = aligned_alloc(64, bytes);
 
@@ -81,6 +84,23 @@ static bool authenticate(struct core_clients *c, uint32_t i)
 	return c->secure[i] != NULL;
 }
 
+static uint32_t name_key(uint32_t number, char text[NAME_BYTES])
+{
+	return (uint32_t)snprintf(text, NAME_BYTES, "key:%08u", number);
+}
+
+static bool choose_keys(struct core_clients *c)
+{
+	const struct core_clients_options *o = &c->options;
+	char text[NAME_BYTES];
+
+	c->number = calloc(o->keys, sizeof(*c->number));
+	for (uint32_t n = 0, count = 0; c->number && count < o->keys; n++)
+		if (slot_shard_of_key((uint8_t *)text, name_key(n, text), o->workers) == o->worker)
+			c->number[count++] = n;
+	return c->number != NULL;
+}
+
 struct core_clients *core_clients_create(const struct core_clients_options *options)
 {
 	struct core_clients *c = calloc(1, sizeof(*c));
@@ -92,12 +112,12 @@ struct core_clients *core_clients_create(const struct core_clients_options *opti
 	c->options = *options;
 	c->updates = min_u32(options->in_flight, UPDATES_MAX / options->clients);
 	c->self = target_client_addr(0, CLIENT_PORT);
-	c->port = memory_port_open(c->self.mac);
+	c->port = memory_port_open(options->worker, c->self.mac);
 	if (options->writes)
 		c->written = calloc(options->keys, sizeof(*c->written));
-	ok = c->port && (c->written || !options->writes);
+	ok = c->port && (c->written || !options->writes) && (!options->workers || choose_keys(c));
 	for (uint32_t i = 0; ok && i < options->clients; i++) {
-		c->core[i] = make_core(i, options->in_flight);
+		c->core[i] = make_core(options, i);
 		ok = c->core[i] && (!options->credential || authenticate(c, i));
 	}
 	if (ok)
@@ -112,8 +132,10 @@ void core_clients_destroy(struct core_clients *c)
 		free(c->core[i]);
 		free(c->secure[i]);
 	}
-	if (c)
+	if (c) {
 		free(c->written);
+		free(c->number);
+	}
 	free(c);
 }
 
@@ -142,14 +164,15 @@ static void submit(struct core_clients *c, uint32_t i, enum core_request request
 	bool get = request == CORE_GET;
 	uint64_t key = request == CORE_FILL ? c->filled++ : random_key(c);
 	uint8_t value[CORE_VALUE_BYTES];
-	char text[16];
+	char text[NAME_BYTES];
 	struct client_op op = { .type = get ? WIRE_GET : WIRE_PUT,
-				.server = get ? c->options.reader : (uint8_t)(i % CORE_NODES),
+				.server = get || c->options.workers ? c->options.reader
+								    : (uint8_t)(i % CORE_NODES),
 				.any = true,
 				.key = (const uint8_t *)text,
 				.tag = tag_of(key, request == CORE_PUT ? ++c->writes : 0) };
 
-	op.key_bytes = (uint32_t)snprintf(text, sizeof(text), "key:%08u", (uint32_t)key);
+	op.key_bytes = name_key(c->number ? c->number[key] : (uint32_t)key, text);
 	if (get) {
 		op.tag |= TAG_GET;
 	} else {

@@ -26,6 +26,8 @@ struct core_clients_options {
 	uint8_t reader; /* the node that serves reads */
 	bool writes;	/* CORE_PUT will be used, so track each key's last write */
 	const struct credential *credential; /* NULL for anonymous clients */
+	uint16_t workers;		     /* as in core_nodes_options */
+	uint16_t worker;		     /* whose network and keys the clients use */
 };
 
 struct core_clients;

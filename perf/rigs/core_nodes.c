@@ -24,7 +24,8 @@
 #define REST_NS		1000000u
 #define STEADY_NS	400000000u
 #define STEP_MAX_NS	100000u
-#define ALL		((1u << CORE_NODES) - 1)
+
+_Static_assert(WORKERS_MAX <= MEMORY_DISKS_MAX, "each worker has a disk");
 
 struct core_node {
 	struct config config;
@@ -33,7 +34,9 @@ struct core_node {
 
 struct core_nodes {
 	struct core_nodes_options options;
-	uint8_t reader;
+	uint8_t count, reader;
+	uint16_t worker_count; /* of each node */
+	uint64_t (*clock_ns)(void *context);
 	struct pollfd disk[CORE_NODES]; /* completion events of file-backed logs */
 	struct core_node *of[CORE_NODES];
 };
@@ -66,6 +69,13 @@ static uint64_t clock_ns(void *context)
 	return advance_clock(STEP_MAX_NS);
 }
 
+/* Threads cannot share the virtual clock. */
+static uint64_t real_clock_ns(void *context)
+{
+	(void)context;
+	return idle_clock_ns();
+}
+
 /* ---- start ----------------------------------------------------------------------------------- */
 
 static void configure(struct config *c, const struct core_nodes_options *o, uint8_t n)
@@ -78,7 +88,13 @@ static void configure(struct config *c, const struct core_nodes_options *o, uint
 	c->memory_keys_max = o->keys * 5 / 4 + 1024;
 	c->memory_value_bytes = round_up(o->keys * BYTES_PER_KEY + (64u << 20), 4096);
 	c->storage_scrub_hours = 0; /* a discarded log cannot be read back */
-	for (uint8_t p = 0; p < CORE_NODES; p++)
+	if (o->workers) {
+		c->cpu_workers = o->workers;
+		/* A briefly preempted worker must not cost the node its lease. */
+		c->timers_lease_us = 2000000;
+		c->timers_detect_us = 1000000;
+	}
+	for (uint8_t p = 0; p < CORE_NODES && !o->workers; p++)
 		if (p != n)
 			c->peer[c->peer_count++] =
 				(struct config_peer) { .id = p, .ip = target_node_addr(p, 0).ip };
@@ -100,15 +116,15 @@ static int make_file(const struct core_nodes *c, uint8_t n, struct superblock *s
 	return rc == 0 ? 0 : problem_set(p, PROBLEM_DATA_UNUSABLE, "%s: %s", path, strerror(-rc));
 }
 
-static int make_log(const struct core_nodes *c, uint8_t n, struct problem *p)
+static int make_log(const struct core_nodes *c, uint8_t n, struct node_worker *w, struct problem *p)
 {
 	_Alignas(BLOCK_BYTES) uint8_t scratch[BLOCK_BYTES];
-	struct node_worker *w = worker_of(c, n);
 	struct superblock sb = { .format = SUPERBLOCK_FORMAT,
 				 .cluster = CORE_CLUSTER,
 				 .disk_id = 77u + n,
-				 .shard_count = 1,
-				 .stream_count = 1,
+				 .shard_count = c->worker_count,
+				 .stream = w->index,
+				 .stream_count = c->worker_count,
 				 .node = n,
 				 .node_count = NODES_MAX,
 				 .engine = (uint8_t)c->options.engine };
@@ -133,7 +149,7 @@ static int make_log(const struct core_nodes *c, uint8_t n, struct problem *p)
 /* Allocates the node's telemetry regions and its workers' shared board. */
 static bool make_regions(struct node *node)
 {
-	size_t verify_bytes = round_up(verify_region_bytes(1), THREAD_LINE_BYTES);
+	size_t verify_bytes = round_up(verify_region_bytes(node->worker_count), THREAD_LINE_BYTES);
 
 	node->region = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->region));
 	node->control = aligned_alloc(THREAD_LINE_BYTES, sizeof(*node->control));
@@ -152,43 +168,21 @@ static bool make_regions(struct node *node)
 	return true;
 }
 
-static int make_node(struct core_nodes *c, uint8_t n, struct problem *p)
+static int make_worker(const struct core_nodes *c, struct node_worker *w, struct problem *p)
 {
-	struct core_node *own = aligned_alloc(THREAD_LINE_BYTES, sizeof(*own));
 	struct idle idle = { .policy = IDLE_SPIN };
 	struct worker_config config;
-	struct node_worker *w;
 	uint64_t offset = 0;
 	int rc;
 
-	if (!own)
-		return problem_set(p, PROBLEM_NO_MEMORY, "no memory for a node");
-	memset(own, 0, sizeof(*own));
-	c->of[n] = own;
-	configure(&own->config, &c->options, n);
-	own->node.config = &own->config;
-	own->node.worker_count = own->node.log_count = 1;
-	own->node.idle = IDLE_SPIN;
-	own->node.key_board = c->options.key_board;
-	own->node.life = membership_life(n + 1u);
-	config_founding(&own->config, c->options.engine, &own->node.first);
-	w = worker_of(c, n);
-	w->node = &own->node;
-	w->net = memory_port_open(target_node_addr(n, 0).mac);
-	if (!w->net || !make_regions(&own->node))
-		return problem_set(p, PROBLEM_NO_MEMORY, "no memory for a node");
-	rc = make_log(c, n, p);
-	if (rc < 0)
-		return rc;
 	node_worker_config(w, &config);
-	config.clock_ns = clock_ns;
+	config.clock_ns = c->clock_ns;
 	w->mem_bytes = worker_size(&config, &w->sb);
-	node_memory_divide(&own->node);
 	w->mem = node_memory(w, w->mem_bytes, &idle, p);
 	if (!w->mem)
 		return -EINVAL;
-	w->worker =
-		worker_init(w->mem, &config, &w->sb, w->net, w->disk, &own->node.region->worker[0]);
+	w->worker = worker_init(w->mem, &config, &w->sb, w->net, w->disk,
+				&w->node->region->worker[w->index]);
 	do
 		rc = worker_recover(w->worker, UINT32_MAX, &offset);
 	while (rc == 1);
@@ -197,16 +191,52 @@ static int make_node(struct core_nodes *c, uint8_t n, struct problem *p)
 				     strerror(-rc));
 }
 
+static int make_node(struct core_nodes *c, uint8_t n, struct problem *p)
+{
+	struct core_node *own = aligned_alloc(THREAD_LINE_BYTES, sizeof(*own));
+	int rc = 0;
+
+	if (!own)
+		return problem_set(p, PROBLEM_NO_MEMORY, "no memory for a node");
+	memset(own, 0, sizeof(*own));
+	c->of[n] = own;
+	configure(&own->config, &c->options, n);
+	own->node.config = &own->config;
+	own->node.worker_count = own->node.log_count = c->worker_count;
+	own->node.idle = IDLE_SPIN;
+	own->node.key_board = c->options.key_board;
+	own->node.life = membership_life(n + 1u);
+	config_founding(&own->config, c->options.engine, &own->node.first);
+	if (!make_regions(&own->node))
+		return problem_set(p, PROBLEM_NO_MEMORY, "no memory for a node");
+	for (uint16_t i = 0; i < c->worker_count; i++) {
+		struct node_worker *w = &own->node.worker[i];
+
+		w->node = &own->node;
+		w->index = i;
+		w->net = memory_port_open(i, target_node_addr(n, 0).mac);
+		rc = w->net ? make_log(c, n, w, p)
+			    : problem_set(p, PROBLEM_NO_MEMORY, "no memory for a port");
+		if (rc < 0)
+			return rc;
+	}
+	node_memory_divide(&own->node);
+	for (uint16_t i = 0; rc == 0 && i < c->worker_count; i++)
+		rc = make_worker(c, &own->node.worker[i], p);
+	return rc;
+}
+
 /* Returns whether all nodes have the full view, plus a lease (Hermes) or a leader (Raft). */
 static bool all_serve(const struct core_nodes *c, uint64_t now_ns, uint8_t *ret_reader)
 {
 	bool raft = c->options.engine == ENGINE_RAFT;
 	uint8_t reader = raft ? CORE_NODES : 0;
 
-	for (uint8_t n = 0; n < CORE_NODES; n++) {
+	for (uint8_t n = 0; n < c->count; n++) {
 		const struct replica *r = worker_replica(worker_of(c, n)->worker, 0);
 
-		if (replica_view(r)->members != ALL || replica_view(r)->shadows != 0)
+		if (replica_view(r)->members != (1u << c->count) - 1 ||
+		    replica_view(r)->shadows != 0)
 			return false;
 		if (!raft && replica_lease_end_ns(r) <= now_ns)
 			return false;
@@ -220,17 +250,18 @@ static bool all_serve(const struct core_nodes *c, uint64_t now_ns, uint8_t *ret_
 /* Waits until the cluster is stable, since the first leader may soon transfer leadership. */
 static int await_service(struct core_nodes *c, struct problem *p)
 {
-	uint64_t start_ns = clock_ns(NULL), now_ns = start_ns, since_ns = start_ns;
+	uint64_t start_ns = c->clock_ns(NULL), now_ns = start_ns, since_ns = start_ns;
 
 	while (now_ns < since_ns + STEADY_NS) {
 		uint8_t reader = c->reader;
 
 		if (now_ns > start_ns + TIMEOUT_NS)
 			return problem_set(p, PROBLEM_CONFIG_CONFLICT,
-					   "the three nodes did not form a cluster");
-		for (uint8_t n = 0; n < CORE_NODES; n++)
-			worker_poll(worker_of(c, n)->worker, now_ns);
-		now_ns = clock_ns(NULL);
+					   "the nodes did not form a cluster");
+		for (uint8_t n = 0; n < c->count; n++)
+			for (uint16_t i = 0; i < c->worker_count; i++)
+				worker_poll(c->of[n]->node.worker[i].worker, now_ns);
+		now_ns = c->clock_ns(NULL);
 		if (!all_serve(c, now_ns, &c->reader) || c->reader != reader)
 			since_ns = now_ns;
 	}
@@ -246,7 +277,10 @@ int core_nodes_start(const struct core_nodes_options *options, struct core_nodes
 	if (!c)
 		return problem_set(p, PROBLEM_NO_MEMORY, "no memory for three nodes");
 	c->options = *options;
-	for (uint8_t n = 0; rc == 0 && n < CORE_NODES; n++) {
+	c->count = options->workers ? 1 : CORE_NODES;
+	c->worker_count = options->workers ? options->workers : 1;
+	c->clock_ns = options->workers ? real_clock_ns : clock_ns;
+	for (uint8_t n = 0; rc == 0 && n < c->count; n++) {
 		rc = make_node(c, n, p);
 		c->disk[n] = (struct pollfd) { -1, POLLIN, 0 };
 		if (rc == 0 && options->dir)
@@ -264,15 +298,17 @@ int core_nodes_start(const struct core_nodes_options *options, struct core_nodes
 void core_nodes_stop(struct core_nodes *c)
 {
 	for (uint8_t n = 0; c && n < CORE_NODES && c->of[n]; n++) {
-		struct node_worker *w = worker_of(c, n);
 		struct node *node = &c->of[n]->node;
 
-		if (w->disk && c->options.dir)
-			blockdev_file_close(w->disk);
-		else if (w->disk)
-			memory_disk_destroy(w->disk);
-		if (w->mem)
-			munmap(w->mem, round_up(w->mem_bytes, HUGE_PAGE_BYTES));
+		for (struct node_worker *w = node->worker; w < node->worker + c->worker_count;
+		     w++) {
+			if (w->disk && c->options.dir)
+				blockdev_file_close(w->disk);
+			else if (w->disk)
+				memory_disk_destroy(w->disk);
+			if (w->mem)
+				munmap(w->mem, round_up(w->mem_bytes, HUGE_PAGE_BYTES));
+		}
 		free(node->region);
 		free(node->control);
 		free(node->latency);
@@ -303,6 +339,15 @@ void core_nodes_serve(struct core_nodes *c, uint8_t node)
 	do
 		worker_poll(w->worker, clock_ns(NULL));
 	while (memory_port_waiting(w->net) > 0);
+}
+
+bool core_nodes_drain(struct core_nodes *c, uint16_t worker)
+{
+	bool did = false;
+
+	while (worker_poll(c->of[0]->node.worker[worker].worker, idle_clock_ns()) > 0)
+		did = true;
+	return did;
 }
 
 /* Sleeps until a disk write completes or a node's timer is due. */

@@ -12,7 +12,7 @@
 
 #define CORE_NODES   3u
 #define CORE_CLUSTER 0xc04eu
-#define CORE_PORT    7400u /* of shard 0, the only one */
+#define CORE_PORT    7400u /* of shard 0 */
 
 struct core_nodes;
 
@@ -21,6 +21,12 @@ struct core_nodes_options {
 	uint64_t keys;	 /* capacity of each node */
 	const char *dir; /* directory for unlinked log files, or NULL to discard log writes */
 	const struct key_board *key_board; /* NULL for no authentication */
+
+	/*
+	 * If not 0, the cluster is one node with that many workers and shards, and `dir` must be
+	 * NULL. Worker N has its port on network N. Use only core_nodes_drain to poll them.
+	 */
+	uint16_t workers;
 };
 
 /*
@@ -44,5 +50,9 @@ void core_nodes_serve(struct core_nodes *c, uint8_t node);
  * only the disks are busy. Returns false on timeout.
  */
 bool core_nodes_answer(struct core_nodes *c, const struct netdev *clients);
+
+/* Polls a worker until it is idle, and returns whether it did work. Each may have its own thread.
+ */
+bool core_nodes_drain(struct core_nodes *c, uint16_t worker);
 
 #endif

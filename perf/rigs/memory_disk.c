@@ -2,7 +2,7 @@
 #include "perf/rigs/memory_disk.h"
 
 struct blockdev {
-	uint64_t bytes; /* 0: free */
+	_Alignas(THREAD_LINE_BYTES) uint64_t bytes; /* 0: free */
 	uint32_t count; /* completions not yet taken */
 	struct blockdev_completion done[BLOCKDEV_DEPTH];
 };

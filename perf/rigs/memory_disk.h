@@ -10,7 +10,7 @@
 
 #include "storage/blockdev.h"
 
-#define MEMORY_DISKS_MAX 3u
+#define MEMORY_DISKS_MAX 16u
 
 /* memory_disk_create: reads as zeros. NULL: there are MEMORY_DISKS_MAX. */
 struct blockdev *memory_disk_create(uint64_t bytes);

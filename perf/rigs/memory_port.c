@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "replication/core/types.h"
+
 /* As in DPDK, an odd number of cache lines spreads frames over the cache sets. */
 #define BUFFER_BYTES 2368u
 #define HEADROOM     256u
@@ -11,6 +13,7 @@
 _Static_assert(HEADROOM + NETDEV_FRAME_MAX <= BUFFER_BYTES, "a frame fits its buffer");
 
 struct netdev {
+	struct network *net;
 	struct netdev_link link;
 	uint64_t mac;
 	uint32_t head, tail; /* reset to 0 when empty, to keep the working set small */
@@ -18,13 +21,13 @@ struct netdev {
 	struct netdev_buf queue[MEMORY_FRAMES_MAX];
 };
 
-static struct {
-	struct netdev port[MEMORY_PORTS_MAX];
+static struct network {
+	_Alignas(THREAD_LINE_BYTES) struct netdev port[MEMORY_PORTS_MAX];
 	uint32_t port_count;
 	uint8_t *memory;
 	uint32_t free_count;
 	uint8_t *free[MEMORY_BUFFERS_MAX]; /* a stack, so that reused buffers are cache-hot */
-} net;
+} networks[WORKERS_MAX];
 
 /* The real functions and their wrappers. */
 __typeof__(netdev_link) __real_netdev_link, __wrap_netdev_link;
@@ -37,27 +40,28 @@ __typeof__(netdev_counters) __real_netdev_counters, __wrap_netdev_counters;
 
 static inline bool is_ours(const struct netdev *dev)
 {
-	return (uintptr_t)dev - (uintptr_t)net.port < sizeof(net.port);
+	return (uintptr_t)dev - (uintptr_t)networks < sizeof(networks);
 }
 
-struct netdev *memory_port_open(const uint8_t mac[6])
+struct netdev *memory_port_open(uint16_t network, const uint8_t mac[6])
 {
-	struct netdev *dev = &net.port[net.port_count];
+	struct network *net = &networks[network];
+	struct netdev *dev = &net->port[net->port_count];
 
-	if (!net.memory) {
-		net.memory = aligned_alloc(64, (size_t)MEMORY_BUFFERS_MAX * BUFFER_BYTES);
-		if (!net.memory)
+	if (!net->memory) {
+		net->memory = aligned_alloc(64, (size_t)MEMORY_BUFFERS_MAX * BUFFER_BYTES);
+		if (!net->memory)
 			return NULL;
-		while (net.free_count < MEMORY_BUFFERS_MAX) {
-			uint64_t at = (uint64_t)net.free_count * BUFFER_BYTES + HEADROOM;
+		while (net->free_count < MEMORY_BUFFERS_MAX) {
+			uint64_t at = (uint64_t)net->free_count * BUFFER_BYTES + HEADROOM;
 
-			net.free[net.free_count++] = net.memory + at;
+			net->free[net->free_count++] = net->memory + at;
 		}
 	}
-	if (net.port_count == MEMORY_PORTS_MAX)
+	if (net->port_count == MEMORY_PORTS_MAX)
 		return NULL;
-	net.port_count++;
-	*dev = (struct netdev) { .link = { .mtu = NETDEV_MTU_MAX, .up = true } };
+	net->port_count++;
+	*dev = (struct netdev) { .net = net, .link = { .mtu = NETDEV_MTU_MAX, .up = true } };
 	memcpy(dev->link.mac, mac, sizeof(dev->link.mac));
 	memcpy(&dev->mac, mac, sizeof(dev->link.mac));
 	return dev;
@@ -65,9 +69,11 @@ struct netdev *memory_port_open(const uint8_t mac[6])
 
 void memory_ports_close(void)
 {
-	free(net.memory);
-	net.memory = NULL;
-	net.port_count = net.free_count = 0;
+	for (struct network *net = networks; net < networks + WORKERS_MAX; net++) {
+		free(net->memory);
+		net->memory = NULL;
+		net->port_count = net->free_count = 0;
+	}
 }
 
 uint32_t memory_port_waiting(const struct netdev *dev)
@@ -75,16 +81,16 @@ uint32_t memory_port_waiting(const struct netdev *dev)
 	return dev->tail - dev->head;
 }
 
-static inline void put_back(uint8_t *data)
+static inline void put_back(struct network *net, uint8_t *data)
 {
-	net.free[net.free_count++] = data;
+	net->free[net->free_count++] = data;
 }
 
 static inline void arrive(struct netdev *dev, const struct netdev_buf *buf)
 {
 	if (memory_port_waiting(dev) == MEMORY_FRAMES_MAX) {
 		dev->counters.rx_no_buffer++;
-		put_back(buf->data);
+		put_back(dev->net, buf->data);
 		return;
 	}
 	dev->queue[dev->tail++ % MEMORY_FRAMES_MAX] = *buf;
@@ -115,17 +121,18 @@ void memory_port_copy(const struct netdev *dev, const struct netdev *sender, str
 static inline void deliver(const struct netdev *from, const struct netdev_buf *buf)
 {
 	uint64_t target = load_u64(buf->data) & MAC_MASK;
+	struct network *net = from->net;
 
-	for (uint32_t i = 0; i < net.port_count; i++) {
-		if (net.port[i].mac == target) {
-			arrive(&net.port[i], buf);
+	for (uint32_t i = 0; i < net->port_count; i++) {
+		if (net->port[i].mac == target) {
+			arrive(&net->port[i], buf);
 			return;
 		}
 	}
-	for (uint32_t i = 0; i < net.port_count && target == MAC_MASK; i++)
-		if (&net.port[i] != from && net.port[i].mac != 0)
-			arrive_copy(&net.port[i], buf);
-	put_back(buf->data);
+	for (uint32_t i = 0; i < net->port_count && target == MAC_MASK; i++)
+		if (&net->port[i] != from && net->port[i].mac != 0)
+			arrive_copy(&net->port[i], buf);
+	put_back(net, buf->data);
 }
 
 /* ---- netdev.h -------------------------------------------------------------------------------- */
@@ -155,11 +162,11 @@ bool __wrap_netdev_alloc(struct netdev *dev, struct netdev_buf *ret_buf)
 {
 	if (!is_ours(dev))
 		return __real_netdev_alloc(dev, ret_buf);
-	if (net.free_count == 0) {
+	if (dev->net->free_count == 0) {
 		dev->counters.alloc_failed++;
 		return false;
 	}
-	*ret_buf = (struct netdev_buf) { .data = net.free[--net.free_count] };
+	*ret_buf = (struct netdev_buf) { .data = dev->net->free[--dev->net->free_count] };
 	return true;
 }
 
@@ -182,7 +189,7 @@ void __wrap_netdev_free(struct netdev *dev, struct netdev_buf *bufs, uint32_t co
 		return;
 	}
 	for (uint32_t i = 0; i < count; i++)
-		put_back(bufs[i].data);
+		put_back(dev->net, bufs[i].data);
 }
 
 bool __wrap_netdev_maintain(struct netdev *dev, uint64_t now_ns)

@@ -12,13 +12,13 @@
 
 #define MEMORY_PORTS_MAX   8u
 #define MEMORY_FRAMES_MAX  4096u  /* queued per port; excess frames are dropped */
-#define MEMORY_BUFFERS_MAX 16384u /* shared by all ports */
+#define MEMORY_BUFFERS_MAX 16384u /* per network */
 
 /*
- * Opens a port. With an all-zero address it receives only explicit copies. Returns NULL if out of
- * memory or ports.
+ * Opens a port on one of WORKERS_MAX networks, each of which belongs to one thread at a time. With
+ * an all-zero address it receives only explicit copies. Returns NULL if out of memory or ports.
  */
-struct netdev *memory_port_open(const uint8_t mac[6]);
+struct netdev *memory_port_open(uint16_t network, const uint8_t mac[6]);
 
 /* Closes all ports and frees their frames. */
 void memory_ports_close(void);

@@ -121,7 +121,7 @@ static void run_client(struct core_nodes *nodes, const struct credential *creden
 						   .ops_max = IN_FLIGHT,
 						   .server_count = CORE_NODES,
 						   .shard_count = 1 };
-	struct netdev *port = memory_port_open(target_client_addr(0, CLIENT_PORT).mac);
+	struct netdev *port = memory_port_open(0, target_client_addr(0, CLIENT_PORT).mac);
 	void *memory = aligned_alloc(64, round_up(client_core_size(&config), 64)), *secure;
 	struct client_completion done;
 	struct client_core *c;
@@ -168,7 +168,8 @@ int main(void)
 	keyring_finish(&keys);
 	key_board_post(&board, &keys);
 	for (size_t i = 0; i < ARRAY_LEN(engines); i++) {
-		const struct core_nodes_options options = { engines[i], 2ull * KEYS, NULL, &board };
+		const struct core_nodes_options options = { engines[i], 2ull * KEYS, NULL, &board,
+							    0 };
 		struct core_nodes *nodes;
 		struct problem p;
 

@@ -16,7 +16,7 @@
 
 #include "dataplane/port/netdev_priv.h"
 #include "mgmt/dataplane/node_priv.h"
-#include "perf/rigs/one_node.h"
+#include "tests/unit/mgmt/one_node.h"
 
 #define LOG_BYTES   (8u << 20)
 #define PATIENCE_NS 20000000000ull

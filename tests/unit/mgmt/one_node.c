@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "perf/rigs/one_node.h"
+#include "tests/unit/mgmt/one_node.h"
 
 #include <dirent.h>
 #include <errno.h>

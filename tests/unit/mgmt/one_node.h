@@ -3,8 +3,8 @@
  * Prepares a single-node cluster with new log files in a temporary directory. node_start
  * (mgmt/dataplane/node.h) can then run it in this process, as cairn-dataplane does.
  */
-#ifndef CAIRN_PERF_ONE_NODE_H
-#define CAIRN_PERF_ONE_NODE_H
+#ifndef CAIRN_TESTS_ONE_NODE_H
+#define CAIRN_TESTS_ONE_NODE_H
 
 #include "mgmt/common/config.h"
 
