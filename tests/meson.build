@@ -23,6 +23,7 @@ if not meson.is_cross_build()
   test('runner', python, args: [files('runner/test_runner.py'), meson.project_build_root()],
     suite: 'runner')
   test('reference', reference_script, args: ['--check', reference_programs], suite: 'unit')
+  test('errors', python, args: files('unit/test_errors.py'), suite: 'unit')
   test('compare', python, args: files('unit/test_compare.py'), suite: 'unit',
     env: {'PYTHONPATH': meson.project_source_root() / 'perf/scenarios'})
   test('published_figures', python, args: [files('../perf/scenarios/publish.py'), '--check'],

@@ -6,29 +6,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "replication/core/base.h"
-
-static const struct {
-	enum problem_id id;
-	const char *name;
-	const char *cure;
-} table[] = {
-#define PROBLEM_ROW(name, number, cure) { PROBLEM_##name, #name, cure },
-	PROBLEMS(PROBLEM_ROW)
-#undef PROBLEM_ROW
-};
-
-#define PROBLEM_FITS(name, number, cure) \
-	_Static_assert(sizeof(cure) <= PROBLEM_CURE_BYTES, "the fix for " #name " is too long");
-PROBLEMS(PROBLEM_FITS)
-#undef PROBLEM_FITS
-
-static int find(enum problem_id id)
+static const struct problem_row *find(enum problem_id id)
 {
-	for (size_t i = 0; i < ARRAY_LEN(table); i++)
-		if (table[i].id == id)
-			return (int)i;
-	return -1;
+	const struct problem_row *row = problem_table;
+
+	while (row->id != id && row->id != PROBLEM_NONE)
+		row++;
+	return row;
 }
 
 /* A message may quote bytes of a file: keep it on one line and harmless to a terminal. */
@@ -71,21 +55,10 @@ const char *problem_code(enum problem_id id, char out[16])
 
 const char *problem_name(enum problem_id id)
 {
-	int i = find(id);
-
-	return i < 0 ? "NONE" : table[i].name;
+	return find(id)->name;
 }
 
 const char *problem_default_cure(enum problem_id id)
 {
-	int i = find(id);
-
-	return i < 0 ? "" : table[i].cure;
-}
-
-enum problem_id problem_next(enum problem_id id)
-{
-	size_t next = id == PROBLEM_NONE ? 0 : (size_t)(find(id) + 1);
-
-	return next < ARRAY_LEN(table) ? table[next].id : PROBLEM_NONE;
+	return find(id)->cure;
 }

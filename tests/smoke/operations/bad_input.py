@@ -3,11 +3,9 @@
 """bad_input.py BUILD_DIR: what users and networks get wrong: each gives a typed error that names
 the value and the cure, with the right exit code; nothing running is disturbed."""
 import ctypes
-import glob
 import json
 import os
 import random
-import re
 import resource
 import shutil
 import socket
@@ -17,25 +15,6 @@ import subprocess
 from harness.lab import Lab, crc32c, expect, main, note, until
 
 MIB = 1 << 20
-
-
-def ids_documented(_lab):
-    """docs/reference/error-codes.md lists every error ID in the sources and the problem table."""
-    root = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
-    with open(os.path.join(root, "docs/reference/error-codes.md")) as f:
-        text_of_docs = f.read()
-    documented = set(re.findall(r"CAIRN-0\d{3}", text_of_docs))
-    used = set()
-    for path in glob.glob(os.path.join(root, "mgmt", "**", "*.c"), recursive=True):
-        with open(path) as f:
-            used |= set(re.findall(r"CAIRN-0\d{3}", f.read()))
-    with open(os.path.join(root, "mgmt", "common", "problem.h")) as f:
-        table = re.findall(r"\tX\((\w+), (\d+),", text := f.read())
-    expect(len(table) > 35 and len(table) == text.count("\tX("), f"the problem table: {table}")
-    for name, number in table:
-        expect(f"| CAIRN-{int(number):04d} | {name} |" in text_of_docs,
-               f"not documented: {number} {name}")
-    expect(len(used) > 40 and used <= documented, f"not documented: {used - documented}")
 
 
 def command_lines(lab):
@@ -358,7 +337,7 @@ def full_log(lab):
 
 def test(build, _args):
     with Lab(build) as lab:
-        for step in (ids_documented, command_lines, full_store, full_log):
+        for step in (command_lines, full_store, full_log):
             note(f"bad_input: {step.__name__}")
             step(lab)
         lab.up()

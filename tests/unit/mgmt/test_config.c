@@ -517,26 +517,6 @@ static void survives_damage(void **state)
 	}
 }
 
-/* Every problem id the programs can print is explained in the manual. */
-static void manual_lists_every_problem(void **state)
-{
-	static char manual[131072];
-	FILE *f = fopen(SOURCE_ROOT "/docs/reference/error-codes.md", "re");
-	char code[16];
-
-	(void)state;
-	assert_non_null(f);
-	size_t n = fread(manual, 1, sizeof(manual) - 1, f);
-	manual[n] = 0;
-	fclose(f);
-	for (enum problem_id id = problem_next(PROBLEM_NONE); id != PROBLEM_NONE;
-	     id = problem_next(id)) {
-		if (!strstr(manual, problem_code(id, code)))
-			fail_msg("docs/reference/error-codes.md does not list %s", code);
-		assert_true(problem_default_cure(id)[0] != 0);
-	}
-}
-
 static void endpoints_have_one_canonical_form(void **state)
 {
 	static const char *const bad[] = { "::1:80",	   "[::1]",  "[::1]:0", "[::1]:80x",
@@ -572,7 +552,6 @@ int main(void)
 		cmocka_unit_test(says_why_it_cannot_read),
 		cmocka_unit_test(reference_is_true),
 		cmocka_unit_test(survives_damage),
-		cmocka_unit_test(manual_lists_every_problem),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,51 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""The error table is complete, and mgmt/common/errors.py reports mistakes in a copy of it."""
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+TABLE, PAGE = "mgmt/common/errors.ini", "docs/reference/error-codes.md"
+
+
+def run(root, *options):
+    done = subprocess.run([sys.executable, ROOT / "mgmt/common/errors.py", "--root", root,
+                           *options], capture_output=True, text=True, check=False)
+    return f"{done.returncode} {done.stderr}".strip()
+
+
+class Errors(unittest.TestCase):
+    def copy_with(self, name, addition):
+        root = Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, root)
+        for path in TABLE, PAGE, "mgmt/common/problem_id.h":
+            (root / path).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / path, root / path)
+        with open(root / name, "a", encoding="utf-8") as f:
+            f.write(addition)
+        return root
+
+    def test_the_tree_is_current(self):
+        self.assertEqual(run(ROOT, "--check"), "0")
+
+    def test_mistakes(self):
+        for name, addition, message in (
+                ("mgmt/script", "echo CAIRN-9999", "mgmt/script: add CAIRN-9999"),
+                (TABLE, "[CAIRN-0001]\nmeaning = Twice.", "already exists"),
+                (TABLE, "[CAIRN-9999]\nmeaning = New.", "no group 99xx"),
+                (TABLE, "[CAIRN-9999]\nmeaning = New.\nname = NEW", "both name and fix")):
+            self.assertRegex(run(self.copy_with(name, addition), "--check"), "^1 .*" + message)
+
+    def test_a_new_id_reaches_the_page(self):
+        root = self.copy_with(TABLE, "[CAIRN-9999]\ngroup = 04xx\nmeaning = 100%\n  new.")
+        self.assertRegex(run(root, "--check"), "^1 .*out of date")
+        self.assertEqual(run(root), "0")
+        self.assertIn(b"| CAIRN-9999 | 100% new. |", (root / PAGE).read_bytes())
+
+
+if __name__ == "__main__":
+    unittest.main()
