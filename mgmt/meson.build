@@ -39,8 +39,8 @@ foreach variable, directories : {
     'cairnctl_sources': ['cairnctl', 'cairnctl/backups', 'cairnctl/cluster', 'cairnctl/config',
       'cairnctl/context', 'cairnctl/credentials', 'cairnctl/hosted', 'cairnctl/monitoring',
       'cairnctl/nic', 'cairnctl/provision', 'cairnctl/remote', 'cairnctl/bench'],
-    'cairnd_sources': ['cairnd', 'cairnd/api', 'cairnd/cluster', 'cairnd/config', 'cairnd/http',
-      'cairnd/monitoring', 'cairnd/supervision'],
+    'cairnd_sources': ['cairnd/api', 'cairnd/cluster', 'cairnd/config', 'cairnd/daemon',
+      'cairnd/http', 'cairnd/monitoring', 'cairnd/node', 'cairnd/supervision'],
     'cairnutil_sources': ['cairnutil'],
     'survivor_sources': ['cairnutil/salvage'],
   }

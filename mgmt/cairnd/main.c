@@ -15,8 +15,8 @@
 
 #include "dataplane/port/hugepage.h"
 #include "dataplane/port/netdev_device.h"
-#include "mgmt/cairnd/config/config_machine.h"
-#include "mgmt/cairnd/daemon.h"
+#include "mgmt/cairnd/node/config_machine.h"
+#include "mgmt/cairnd/daemon/daemon.h"
 #include "mgmt/common/config_edit.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"

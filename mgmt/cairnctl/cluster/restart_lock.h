@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The cluster-wide lock of a rolling restart. It consists of one lease per cairnd
- * (mgmt/cairnd/cluster/restart_guard.h), so it survives dataplane restarts and needs no space in
+ * (mgmt/cairnd/config/restart_guard.h), so it survives dataplane restarts and needs no space in
  * the store. Callers list the nodes in ID order, so that one of two competing commands gets every
  * lease.
  */

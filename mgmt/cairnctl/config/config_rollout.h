@@ -2,7 +2,7 @@
 /*
  * Applies settings to the nodes of a cluster. Every node validates them first. The nodes then adopt
  * them one at a time, and each rolls back by itself if it does not return to service
- * (mgmt/cairnd/config/config_trial.h). The command keeps no state, so running it again resumes it.
+ * (mgmt/cairnd/daemon/config_trial.h). The command keeps no state, so running it again resumes it.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_CONFIG_CONFIG_ROLLOUT_H
 #define CAIRN_MGMT_CAIRNCTL_CONFIG_CONFIG_ROLLOUT_H

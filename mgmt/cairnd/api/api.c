@@ -7,19 +7,15 @@
 #include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
-#include "mgmt/cairnd/cluster/verification.h"
-#include "mgmt/cairnd/config/config_follow.h"
-#include "mgmt/cairnd/monitoring/monitor.h"
+#include "mgmt/cairnd/node/verification.h"
+#include "mgmt/cairnd/node/followed.h"
+#include "mgmt/cairnd/node/monitor.h"
 #include "mgmt/cairnd/supervision/backups.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/config_timers.h"
 #include "mgmt/common/version.h"
 
 #define EXACT_MAX (1ull << 53) /* above it a JSON number loses bits in most readers */
-
-static const char *const state_names[] = { CTL_STATE_STARTING,	  CTL_STATE_RECOVERING,
-					   CTL_STATE_WAITING,	  CTL_STATE_SERVING,
-					   CTL_STATE_DISK_FAILED, CTL_STATE_STOPPED };
 
 json_t *api_number(uint64_t n)
 {
@@ -58,74 +54,6 @@ json_t *api_answer(const char *schema)
 	must(object != NULL);
 	api_set(object, CTL_FIELD_SCHEMA, json_string(schema));
 	return object;
-}
-
-bool api_stalled(const struct api_view *view, const struct totals *t)
-{
-	return totals_polling(view->region) && view->now_ns > t->updated_ns &&
-	       view->now_ns - t->updated_ns > cluster_patience_ns(view->config);
-}
-
-const struct membership_node *api_agreed_self(const struct control_status *s)
-{
-	const struct membership_node *n = s ? &s->state.node[s->node] : NULL;
-
-	/* What founders begin with is their own configuration. */
-	return n && s->state.revision > 1 && n->want != WANT_NONE && n->disk_id == s->disk_id
-		       ? n
-		       : NULL;
-}
-
-uint32_t api_former_ip(const struct api_view *view)
-{
-	const struct membership_node *self = api_agreed_self(view->service);
-	uint32_t known = self ? self->ip : view->former_ip;
-
-	return known != view->config->net_address.ip ? known : 0;
-}
-
-struct cluster_look api_look(const struct api_view *view)
-{
-	return (struct cluster_look) {
-		.config = view->config,
-		.service = view->supervisor->state == SUPERVISOR_RUNNING ? view->service : NULL,
-		.disconnected = view->disconnected,
-		.now_ns = view->now_ns,
-		.moved = api_former_ip(view) != 0,
-		.log_failed = view->region && view->region->state == DATAPLANE_DISK_FAILED,
-		.leaderless = view->leaderless,
-		.offline = view->region && !view->foreign && port_stats_offline(view->region->port),
-	};
-}
-
-static const char *state_of(const struct api_view *view)
-{
-	struct cluster_look look = api_look(view);
-	struct totals totals;
-
-	if (view->supervisor->state != SUPERVISOR_RUNNING || !view->region ||
-	    view->region->state >= ARRAY_LEN(state_names))
-		return supervise_state_name(view->supervisor->state);
-	totals_sum(view->region, &totals);
-	if (api_stalled(view, &totals))
-		return CTL_STATE_STALLED;
-	/* Once it polls, it is the view service that knows what it does. */
-	if (look.service &&
-	    (view->region->state == DATAPLANE_WAITING || view->region->state == DATAPLANE_SERVING))
-		return look.service->state.revision == 0
-			       ? CTL_STATE_WAITING
-			       : cluster_node_state(&look, look.service->node);
-	return state_names[view->region->state];
-}
-
-bool api_is_copying(const struct api_view *view)
-{
-	return strcmp(state_of(view), CTL_STATE_SERVING) == 0 && totals_copying(view->region) != 0;
-}
-
-const char *api_state(const struct api_view *view)
-{
-	return api_is_copying(view) ? CTL_NODE_JOINING : state_of(view);
 }
 
 bool api_other_engine(const struct api_view *view, struct problem *p)
@@ -169,16 +97,6 @@ bool api_healthy(const struct api_view *view)
 }
 
 /* ---- status ---------------------------------------------------------------------------------- */
-
-/* As in its configuration; without one there, as the others call its disk. */
-const char *api_name(const struct api_view *view)
-{
-	const struct control_status *s = view->service;
-	const struct membership_node *n = s ? &s->state.node[s->node] : NULL;
-	bool given = n && n->disk_id == s->disk_id && n->name[0] != 0;
-
-	return given && !view->config->node_named ? n->name : view->config->node_name;
-}
 
 static json_t *status_node(const struct api_view *view)
 {

@@ -9,56 +9,11 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "dataplane/local/local.h"
-#include "dataplane/telemetry/control.h"
 #include "dataplane/telemetry/latency.h"
-#include "dataplane/telemetry/stats.h"
 #include "mgmt/cairnd/monitoring/core_wait.h"
-#include "mgmt/cairnd/monitoring/growth.h"
-#include "mgmt/cairnd/supervision/redis.h"
-#include "mgmt/common/config.h"
+#include "mgmt/cairnd/node/view.h"
 
-struct backups;
-struct config_follow;
 struct events;
-struct hosted;
-struct monitor;
-struct verify_status;
-
-struct api_view {
-	const struct config *config;
-	const struct supervisor *supervisor;
-	const struct redis *redis;	      /* NULL: none */
-	const struct hosted *hosted;	      /* NULL: none */
-	const struct config_follow *follow;   /* NULL: none */
-	const struct backups *backups;	      /* NULL: none */
-	const struct stats_region *region;    /* a copy of the running dataplane's; NULL: none */
-	const struct control_status *service; /* likewise, of its view service */
-	const struct local_region *local;     /* likewise, of programs of this machine */
-	const struct verify_status *verify;   /* likewise, of replica verification */
-	const uint8_t *disconnected;	      /* as in struct cluster_look */
-	const uint32_t *stray; /* by node: who says to be it speaks from there; 0; NULL: none */
-	const struct problem *sender;  /* why other nodes get no down notices; NULL, id NONE */
-	const struct problem *keys;    /* why the key file is unusable; NULL, id NONE */
-	const struct problem *small;   /* api_too_small of a life before; NULL, id NONE */
-	const struct problem *port;    /* it is not there now; NULL, id NONE */
-	const struct problem *metrics; /* why nobody can scrape; NULL, id NONE */
-	const struct monitor *monitor; /* NULL: nothing is measured */
-	const struct growth *growth;   /* of what counts in the log; NULL: not known */
-	uint32_t former_ip;	       /* of this node, as far as its log knows; 0: none */
-	uint64_t now_ns;	       /* CLOCK_MONOTONIC, as in the region */
-	uint64_t unix_s;
-	uint64_t backup_s;     /* Unix time of the last backup, or 0 */
-	uint64_t restorable_s; /* likewise for the last state of a continuous backup */
-	uint64_t daemon_started_ns;
-	uint64_t mismatch_end_ns; /* as in struct service */
-	int daemon_pid;
-	bool leaderless; /* as in struct cluster_look */
-	bool foreign;	 /* the view service is of another release: nothing is known of it */
-};
-
-/* api_state: the state of the node, CTL_STATE_* or CTL_NODE_*. */
-const char *api_state(const struct api_view *view);
 
 /*
  * api_too_small: true and *p: a worker has failed without an error of its disk: what the members

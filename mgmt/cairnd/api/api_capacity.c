@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "mgmt/cairnd/api/api_priv.h"
-#include "mgmt/cairnd/supervision/hosted.h"
+#include "mgmt/cairnd/node/hosted.h"
 #include "replication/membership/capacities.h"
 
 /* Thresholds in thousandths of the limit. A filling log is reported earlier, since it slows down.

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 
 #include "mgmt/cairnd/api/api_priv.h"
-#include "mgmt/cairnd/monitoring/monitor.h"
-#include "mgmt/cairnd/supervision/hosted.h"
+#include "mgmt/cairnd/node/hosted.h"
+#include "mgmt/cairnd/node/monitor.h"
 
 #define OWNERLESS_NS 10000000000ull
 #define ALONE_NS     30000000000ull /* a restarted standby normally loads its snapshot sooner */

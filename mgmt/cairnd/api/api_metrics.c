@@ -5,9 +5,9 @@
 #include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
-#include "mgmt/cairnd/cluster/verification.h"
 #include "mgmt/cairnd/monitoring/exposition.h"
-#include "mgmt/cairnd/monitoring/monitor.h"
+#include "mgmt/cairnd/node/monitor.h"
+#include "mgmt/cairnd/node/verification.h"
 #include "mgmt/common/version.h"
 
 #define LABELS(...) ((const char *const[]) { __VA_ARGS__ })

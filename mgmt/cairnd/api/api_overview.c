@@ -2,8 +2,8 @@
 /* The overview behind the status page and `top`, and the monitoring fields of the status. */
 #include "mgmt/cairnd/api/api_priv.h"
 
-#include "mgmt/cairnd/monitoring/events.h"
-#include "mgmt/cairnd/monitoring/monitor.h"
+#include "mgmt/cairnd/cluster/events.h"
+#include "mgmt/cairnd/node/monitor.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/shared/shared_config.h"
 #include "mgmt/telemetry/display.h"

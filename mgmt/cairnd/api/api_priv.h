@@ -25,10 +25,7 @@ json_t *api_text(const char *bytes);
 
 /* ---- the node -------------------------------------------------------------------------------- */
 
-struct cluster_look api_look(const struct api_view *view);
-
-/* api_name: of this node. api_healthy: it does its part; what others lack is their matter. */
-const char *api_name(const struct api_view *view);
+/* api_healthy: it does its part; what others lack is their matter. */
 bool api_healthy(const struct api_view *view);
 
 /* api_each_counter: calls tell with all that there are, as "group" and "name". */
@@ -37,18 +34,6 @@ void api_each_counter(const struct api_view *view, api_tell_counter *tell, void 
 
 /* api_add_monitored: to the "members" of a status answer, and beside them what is slow. */
 void api_add_monitored(const struct api_view *view, json_t *status);
-
-/* api_stalled: its workers have made no round for long. */
-bool api_stalled(const struct api_view *view, const struct totals *t);
-
-/* api_is_copying: engine raft: a member that was away for long; reads wait until it has copied. */
-bool api_is_copying(const struct api_view *view);
-
-/* api_agreed_self: what the cluster has agreed on about this node and its disk; NULL: nothing. */
-const struct membership_node *api_agreed_self(const struct control_status *s);
-
-/* api_former_ip: where the cluster looks for this node, which is elsewhere now; 0: it is there. */
-uint32_t api_former_ip(const struct api_view *view);
 
 /* api_warnings: what is not all right, and what cures it; a new array. */
 json_t *api_warnings(const struct api_view *view);

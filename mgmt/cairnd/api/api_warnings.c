@@ -7,9 +7,9 @@
 #include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
-#include "mgmt/cairnd/cluster/verification.h"
-#include "mgmt/cairnd/config/config_follow.h"
-#include "mgmt/cairnd/config/config_machine.h"
+#include "mgmt/cairnd/node/verification.h"
+#include "mgmt/cairnd/node/followed.h"
+#include "mgmt/cairnd/node/config_machine.h"
 #include "mgmt/cairnd/supervision/backups.h"
 
 __attribute__((format(printf, 3, 4))) static void warn(json_t *list, enum problem_id id,
@@ -418,7 +418,8 @@ json_t *api_warnings(const struct api_view *view)
 	struct problem now;
 
 	must(list != NULL);
-	verification_warn(view, list);
+	if (verification_warning(view, &now))
+		add_problem(list, &now);
 	warn_process(view, list);
 	if (port_missing(view))
 		add_problem(list, view->port);

@@ -7,7 +7,7 @@
 #define CAIRN_MGMT_CAIRND_SERVICE_H
 
 #include "dataplane/telemetry/stats.h"
-#include "mgmt/cairnd/monitoring/events.h"
+#include "mgmt/cairnd/cluster/events.h"
 #include "mgmt/common/liveness.h"
 
 struct service {

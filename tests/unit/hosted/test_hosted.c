@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "mgmt/cairnd/api/api_hosted.h"
-#include "mgmt/cairnd/monitoring/monitor.h"
-#include "mgmt/cairnd/supervision/hosted.h"
+#include "mgmt/cairnd/node/hosted.h"
+#include "mgmt/cairnd/node/monitor.h"
 
 #define MIB (1ull << 20)
 

@@ -12,7 +12,7 @@
 
 #include "dataplane/telemetry/verify_region.h"
 #include "mgmt/cairnd/api/api.h"
-#include "mgmt/cairnd/monitoring/events.h"
+#include "mgmt/cairnd/cluster/events.h"
 #include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/common/ctl_proto.h"
 

@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/config/config_machine.h"
+#include "mgmt/cairnd/node/config_machine.h"
 #include "mgmt/common/pages.h"
 #include "storage/superblock.h"
 

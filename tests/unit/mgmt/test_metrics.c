@@ -8,7 +8,8 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/monitoring/monitor.h"
+#include "mgmt/cairnd/api/api.h"
+#include "mgmt/cairnd/node/monitor.h"
 #include "mgmt/telemetry/display.h"
 #include "mgmt/telemetry/metrics.h"
 

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnd/cluster/restart_guard.h"
+#include "mgmt/cairnd/config/restart_guard.h"
 #include "mgmt/cairnd/monitoring/last_backup.h"
 #include "mgmt/common/ctl_proto.h"
 
