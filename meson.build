@@ -53,7 +53,6 @@ if not client_only
   subdir('dataplane/client/dpdk')
   subdir('mgmt')
   subdir('perf')
-  subdir('tests/check') # cairn-check is also packaged
   # The programs that `cairnctl lab` starts, and those that ./quickstart runs.
   lab_programs = [cairnctl, cairnd, cairn_dataplane, cairn_redis, cairn_host, cairn_switch,
     cairnutil]
@@ -74,6 +73,7 @@ endif
 alias_target('product', product)
 
 if build_tests
+  subdir('tests/check')
   subdir('tests')
 endif
 

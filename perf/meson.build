@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
+subdir('check')
+
 qualify_deps = [mgmt_dep, blockdev_file_dep, nic_ids_dep, jansson_dep, cc.find_library('m')]
 qualify_lib = static_library('qualify',
   'qualify/cpus.c', 'qualify/disks.c', 'qualify/findings.c', 'qualify/lab.c', 'qualify/latency.c',
@@ -22,10 +24,8 @@ cairn_bench = executable('cairn-bench',
    'cli/cairn_bench.c', 'rigs/core_clients.c', 'rigs/core_nodes.c', 'floor/floor.c', 'floor/floor_node.c',
    'load/generator.c', 'load/load.c', 'load/load_value.c', 'rigs/memory_disk.c', 'rigs/memory_port.c', 'load/port.c', 'load/report.c', 'load/target.c',
    'load/zipf.c', 'qualify/bench_qualify.c', 'load/bench_sweep.c', 'load/run.c', 'load/run_context.c',
-   'load/run_options.c', 'cli/bench_context.c', 'results/bench_report.c', 'results/result_file.c',
-   '../tests/check/check.c', '../tests/check/check_absent.c', '../tests/check/check_file.c',
-   '../tests/check/check_hidden.c', '../tests/check/check_sort.c', '../tests/check/check_text.c'],
-  include_directories: root, link_with: node_lib,
+   'load/run_options.c', 'cli/bench_context.c', 'results/bench_report.c', 'results/result_file.c'],
+  include_directories: root, link_with: [history_lib, node_lib],
   dependencies: [cairn_dpdk_dep, client_core_dep, switch_dep, dataplane_dep, blockdev_file_dep, mgmt_dep,
     bench_results_dep, jansson_dep, cc.find_library('m')],
   link_args: [memory_disk_wrap, memory_port_wrap], install: true)

@@ -59,7 +59,8 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "kv": ["formats", "lab"], "backup": ["hosted", "kv"],
                    "import/redis": ["kv", "redis/store"], "import": ["import/redis"],
                    "cairnctl": ["backup", "hosted/host", "import", "shared", "telemetry"]},
-          "perf": {"cli": [], "results": ["cli"], "load": ["results"], "floor": ["load"],
+          "perf": {"check": [], "cli": [], "results": ["cli"], "load": ["check", "results"],
+                   "floor": ["load"],
                    "rigs": ["load"], "qualify": ["load"], "compare": ["load"],
                    "packets": ["compare"], "paced": ["compare"], "services": ["compare"]}}
 # Subdirectories that share their parent's state, and so its position in INSIDE. Each names the
@@ -315,7 +316,7 @@ def check_includes(t, path, text):
         elif folder in LINE and (target not in LINE or LINE.index(target) > LINE.index(folder)):
             t.error(path, line, f"{folder} may not include {target} ({' < '.join(LINE)})")
         elif folder != target and target in ("tests", "perf"):
-            if not (folder in ("tests", "perf") and {folder, target} == {"tests", "perf"}):
+            if folder != "tests":
                 t.error(path, line, f"nobody includes {target}")
         elif folder == target:
             check_inside(t, path, line, name)

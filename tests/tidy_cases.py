@@ -26,6 +26,8 @@ CASES = [
     ("mgmt/x.c", C + '#include "tests/sim/sim.h"\n', "mgmt may not include tests"),
     ("dataplane/x.c", C + '#include "replication/hermes/hermes.h"\n', "use replica.h"),
     ("mgmt/cli/x.c", C + '#include "mgmt/lab/lab.h"\n', "mgmt/cli may not include mgmt/lab/lab.h"),
+    ("perf/x.c", C + '#include "tests/sim/sim.h"\n', "nobody includes tests"),
+    ("mgmt/cairnd/node/x.c", C + '#include "mgmt/cairnd/api/api.h"\n', "node may not include"),
     ("mgmt/cairnd/x.c", C + '#include "mgmt/cairnctl/kv.h"\n', "only mgmt/cairnd and"),
     ("mgmt/common/x.c", C + '#include "mgmt/x.h"\n', "mgmt/common may not include mgmt/x.h"),
     ("dataplane/log/x.c", C + '#include "dataplane/shards/shards.h"\n', "dataplane/log may not"),

@@ -22,7 +22,7 @@
 #include "perf/load/load_value.h"
 #include "perf/load/port.h"
 #include "perf/load/series.h"
-#include "tests/check/check.h"
+#include "perf/check/check.h"
 
 /* The maximum in flight. In an open loop, the wait for a free slot counts as latency. */
 #define LOAD_OPS_OPEN 8192u

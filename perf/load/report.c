@@ -9,7 +9,7 @@
 #include "perf/cli/cairn_bench.h"
 #include "perf/load/distribution.h"
 #include "perf/results/result_file.h"
-#include "tests/check/check_file.h"
+#include "perf/check/check_file.h"
 
 static const double percents[] = { 50, 90, 99, 99.9 };
 static const char *const percent_names[] = { "p50_us", "p90_us", "p99_us", "p99_9_us" };

@@ -1,23 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-# Sanitized and emulated builds check fewer histories and abandon a search earlier.
-few = meson.is_cross_build() or get_option('b_sanitize') != 'none'
-check_lib = static_library('check', ['check.c', 'check_absent.c', 'check_edit.c', 'check_file.c', 'check_hidden.c',
-  'check_sort.c', 'check_text.c', 'check_txn.c'], c_args: few ? ['-DCHECK_SEARCH_MAX=100000000ull'] : [],
+check_lib = static_library('check', 'check_edit.c', 'check_txn.c', link_with: history_lib,
   include_directories: root)
 check_dep = declare_dependency(link_with: check_lib, dependencies: [replication_dep],
   include_directories: root)
-cairn_check = executable('cairn-check', ['brute.c', 'main.c', 'make.c'], dependencies: check_dep,
-  include_directories: root, install: true)
-if not build_tests
-  subdir_done()
-endif
 
 # The other test directories use these too.
 bash = find_program('bash')
 cmocka_dep = dependency('cmocka')
 
 test_check = executable('test_check',
-  ['../unit/test_check.c', '../unit/must.c', 'brute.c', 'make.c'],
+  ['../unit/test_check.c', '../unit/must.c'],
   dependencies: [check_dep, cmocka_dep], include_directories: root)
 # The case that exhausts the search limit is left to the long suite.
 test('check', test_check, args: few ? ['10000'] : ['10000', 'test_undecided'], suite: 'unit',

@@ -28,7 +28,7 @@
 #include <time.h>
 
 #include "dataplane/client/include/cairn.h"
-#include "tests/check/check_file.h"
+#include "perf/check/check_file.h"
 
 #define SLOTS_MAX    128u
 #define KEYS_MAX     100000u

@@ -75,7 +75,7 @@ def arm64(runner):
     runner.check("the simulator digest is the same on x86-64 and arm64",
                  "build release tests/sim/cairn-sim && logged digest tests/cross/digest.sh")
     runner.check("x86-64 and arm64 nodes form an encrypted cluster",
-                 "build release product tests/check/cairn-check && "
+                 "build release product perf/check/cairn-check && "
                  "run tests/guests/mixed.py .build/release .build/arm64")
 
 
@@ -126,7 +126,7 @@ def deployment(runner):
     images = ".build/image"
     runner.check("build both images", "build_image amd64 && build_image arm64")
     runner.check("board images", f"run tests/image/boards.py {images}/cairn-arm64.img")
-    runner.check("server, board and update", "build release product tests/check/cairn-check && "
+    runner.check("server, board and update", "build release product perf/check/cairn-check && "
                  f"run tests/guests/deployment.py .build/release {images}")
 
 

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "tests/check/check.h"
+#include "perf/check/check.h"
 #include "tests/sim/sim_large.h"
 #include "tests/sim/sim_move.h"
 

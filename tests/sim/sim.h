@@ -14,7 +14,7 @@
 #include "dataplane/client/core/bundler.h"
 #include "dataplane/client/core/client_scan.h"
 #include "dataplane/worker.h"
-#include "tests/check/check.h"
+#include "perf/check/check.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/script.h"
 #include "tests/sim/sim_authority.h"

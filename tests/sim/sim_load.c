@@ -4,7 +4,7 @@
 
 #include "dataplane/client/core/pacing.h"
 #include "replication/core/slot.h"
-#include "tests/check/check_file.h"
+#include "perf/check/check_file.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
 

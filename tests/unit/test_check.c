@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The checker against hand-written violations, against an exhaustive search (tests/check/brute.h)
+ * The checker against hand-written violations, against an exhaustive search (perf/check/brute.h)
  * on random small histories, and on five million operations. Arguments: how many small histories,
  * and a test to leave out.
  */
@@ -11,9 +11,9 @@
 
 #include <cmocka.h>
 
-#include "tests/check/brute.h"
-#include "tests/check/check.h"
-#include "tests/check/make.h"
+#include "perf/check/brute.h"
+#include "perf/check/check.h"
+#include "perf/check/make.h"
 
 /* ---- building histories ---- */
 

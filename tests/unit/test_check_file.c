@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "tests/check/check_file.h"
+#include "perf/check/check_file.h"
 
 static struct check_file_problem problem;
 

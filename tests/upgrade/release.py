@@ -7,7 +7,7 @@ import subprocess
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 TARGETS = ["mgmt/cairnctl", "mgmt/cairnd", "mgmt/cairn-dataplane", "mgmt/cairn-switch",
-           "mgmt/cairnutil", "tests/check/cairn-check"]
+           "mgmt/cairnutil"]
 RECORDERS = ["tests/cluster/cairn-recorder", "tests/rig2/cairn-recorder"]  # now, and before
 
 
@@ -51,9 +51,11 @@ def build(commit, beside):
     shutil.rmtree(top, ignore_errors=True)
     source(commit, os.path.join(top, "source"))
     log = os.path.join(top, "log")
+    checker = "perf/check" if os.path.isdir(f"{top}/source/perf/check") else "tests/check"
     with open(log, "w") as f:
         for command in (["meson", "setup", out, os.path.join(top, "source")],
-                        ["ninja", "-C", out, *TARGETS, recorder(os.path.join(top, "source"))]):
+                        ["ninja", "-C", out, *TARGETS, f"{checker}/cairn-check",
+                         recorder(os.path.join(top, "source"))]):
             if subprocess.run(command, stdout=f, stderr=f, check=False).returncode:
                 raise RuntimeError(f"{' '.join(command[:2])} of release {commit} failed: see {log}")
     with open(done, "w"):

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tests/check/brute.h"
+#include "perf/check/brute.h"
 
 #define NAMES_MAX  (2 * BRUTE_OPS_MAX)
 #define SEEN_SLOTS (1u << 16)

@@ -45,8 +45,8 @@
  * no version, where their first places are wrong, a number of others (check_absent.c). A key on
  * which it gives up counts as undecided, and the history is not ok.
  */
-#ifndef CAIRN_TESTS_CHECK_H
-#define CAIRN_TESTS_CHECK_H
+#ifndef CAIRN_PERF_CHECK_H
+#define CAIRN_PERF_CHECK_H
 
 #include "replication/core/types.h"
 

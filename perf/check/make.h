@@ -2,10 +2,10 @@
 /*
  * make.h: histories made for testing the checker, each from a seed.
  */
-#ifndef CAIRN_TESTS_MAKE_H
-#define CAIRN_TESTS_MAKE_H
+#ifndef CAIRN_PERF_MAKE_H
+#define CAIRN_PERF_MAKE_H
 
-#include "tests/check/check.h"
+#include "perf/check/check.h"
 
 #define MAKE_SMALL_MAX 8u
 

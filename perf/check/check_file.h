@@ -8,12 +8,12 @@
  * ones mean nothing. Keys appear in struct check_op as numbers: the reader counts the distinct
  * ones.
  */
-#ifndef CAIRN_TESTS_CHECK_FILE_H
-#define CAIRN_TESTS_CHECK_FILE_H
+#ifndef CAIRN_PERF_CHECK_FILE_H
+#define CAIRN_PERF_CHECK_FILE_H
 
 #include <stdio.h>
 
-#include "tests/check/check.h"
+#include "perf/check/check.h"
 
 #define CHECK_FILE_HEAD "# client op key argument result version start_ns end_ns outcome\n"
 

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "tests/check/brute.h"
-#include "tests/check/check_file.h"
-#include "tests/check/make.h"
+#include "perf/check/brute.h"
+#include "perf/check/check_file.h"
+#include "perf/check/make.h"
 
 #define EXIT_LINEARIZABLE 0
 #define EXIT_VIOLATION	  1

@@ -17,7 +17,7 @@
  * number higher. Shorter ones first. A version of which nobody knows the content, on which nothing
  * depends, is met by any blind update that its readers allow: ANY_BLIND.
  */
-#include "tests/check/check_priv.h"
+#include "perf/check/check_priv.h"
 
 #include <stdlib.h>
 

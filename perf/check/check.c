@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tests/check/check_priv.h"
+#include "perf/check/check_priv.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -15,7 +15,7 @@
  */
 #include <stdlib.h>
 
-#include "tests/check/check_priv.h"
+#include "perf/check/check_priv.h"
 
 #define PLACES_TRIED_MAX (1u << 20)
 #define REFS_TRIED_MAX	 ((uint64_t)1 << 24)

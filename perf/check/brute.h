@@ -4,10 +4,10 @@
  * every choice of version for each UNKNOWN update. Shares no code with the checker, which it is
  * there to contradict.
  */
-#ifndef CAIRN_TESTS_BRUTE_H
-#define CAIRN_TESTS_BRUTE_H
+#ifndef CAIRN_PERF_BRUTE_H
+#define CAIRN_PERF_BRUTE_H
 
-#include "tests/check/check.h"
+#include "perf/check/check.h"
 
 #define BRUTE_OPS_MAX 12u
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tests/check/make.h"
+#include "perf/check/make.h"
 
 /* A correct register, and how the history is drawn. */
 struct maker {

@@ -6,10 +6,10 @@
  * version. check_sort.c brings the history into version order,
  * check_text.c explains.
  */
-#ifndef CAIRN_TESTS_CHECK_PRIV_H
-#define CAIRN_TESTS_CHECK_PRIV_H
+#ifndef CAIRN_PERF_CHECK_PRIV_H
+#define CAIRN_PERF_CHECK_PRIV_H
 
-#include "tests/check/check.h"
+#include "perf/check/check.h"
 
 #define NONE UINT32_MAX
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "tests/check/check_file.h"
+#include "perf/check/check_file.h"
 
 #include <errno.h>
 #include <inttypes.h>
