@@ -105,7 +105,7 @@ bool members_node_settled(const json_t *answer, uint64_t node)
 		if ((n == node || removed) &&
 		    json_is_false(json_object_get(members_at(answer, n), "changing")))
 			return true;
-	return members_settled(answer); /* release 0.1.0 has no field per node */
+	return false;
 }
 
 bool members_is_wanted(const json_t *member)

@@ -139,11 +139,6 @@ static int enlist(struct restart *r, const json_t *member)
 
 	if (!error)
 		json_array_append_new(r->lock.sockets, json_string(socket));
-	else if (strcmp(ask_text(error, CTL_FIELD_ID, ""), "CAIRN-0301") == 0)
-		output_note(
-			"warning: cairnd on %s is too old to check its configuration or take the "
-			"restart lock",
-			name);
 	else
 		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
 				 ask_text(error, CTL_FIELD_CURE, NULL),

@@ -89,13 +89,8 @@ int restart_lock_await(struct restart_lock *l, char error[HTTP_CLIENT_ERROR_BYTE
 int restart_lock_restart(const struct restart_lock *l, const char *socket,
 			 char error[HTTP_CLIENT_ERROR_BYTES])
 {
-	bool locked = false;
-
-	for (size_t i = 0; i < json_array_size(l->sockets); i++)
-		locked |= strcmp(socket_at(l, i), socket) == 0;
-	/* Release 0.1.0 has neither the lock nor the option. */
 	const char *const words[] = {
-		"node", "restart", "--wait", "0s", locked ? "--owner" : NULL, l->owner, NULL
+		"node", "restart", "--wait", "0s", "--owner", l->owner, NULL
 	};
 
 	return post(l, socket, CTL_PATH_RESTART, words, error);

@@ -55,12 +55,6 @@ static void follow_process(struct redis *r)
 		unmap(r);
 }
 
-/* A gateway of release 0.1.0 that cairnd has adopted publishes no reports. */
-static bool expects_reports(const struct redis *r)
-{
-	return r->pid != 0 && (r->region || !r->supervisor.attached);
-}
-
 static void read_slot(struct redis_loop *loop, const struct redis_report_slot *slot)
 {
 	struct redis_report report;
@@ -91,7 +85,7 @@ static void read_reports(struct redis *r, uint64_t elapsed_ns)
 	r->total = (struct redis_report) { 0 };
 	r->silent_ns = 0;
 	r->has_report = r->region != NULL;
-	for (uint32_t i = 0; i < loops && expects_reports(r); i++) {
+	for (uint32_t i = 0; i < loops && r->pid != 0; i++) {
 		struct redis_loop *loop = &r->loop[i];
 
 		loop->silent_ns += elapsed_ns;
@@ -108,9 +102,6 @@ bool redis_is_healthy(const struct redis *r)
 {
 	if (r->supervisor.state != SUPERVISOR_RUNNING || r->pid != r->supervisor.pid)
 		return false;
-	if (!expects_reports(r))
-		return r->trouble.id != PROBLEM_REDIS_LISTEN &&
-		       r->trouble.id != PROBLEM_REDIS_NO_USERS;
 	return r->has_report && r->silent_ns < REDIS_STALLED_NS && r->total.closed_listeners == 0 &&
 	       !r->total.cut_off;
 }

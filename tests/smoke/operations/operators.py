@@ -21,6 +21,7 @@ from harness.lab import Lab, expect, main, note, until
 
 def member(node, state="SERVING", role="member", **more):
     return {"node": node, "name": f"node{node}", "address": f"10.77.0.{node + 1}", "role": role,
+            "changing": False,
             "state": state, "heard": state != "DEAD", "drained": False, "joined": True,
             "incarnation": "1", **more}
 

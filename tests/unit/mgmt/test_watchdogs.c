@@ -146,14 +146,13 @@ static void a_paused_machine_is_not_a_hang(void **state)
 	assert_false(redis.supervisor.hung);
 }
 
-static void an_adopted_old_gateway_needs_no_reports(void **state)
+static void an_adopted_gateway_must_report(void **state)
 {
 	(void)state;
 	redis.region = NULL;
 	redis.supervisor.attached = true;
-	run(2 * REDIS_HUNG_NS, 0, serving);
-	assert_true(redis_is_healthy(&redis));
-	assert_false(redis.supervisor.hung);
+	run(REDIS_STALLED_NS, 0, serving);
+	assert_false(redis_is_healthy(&redis));
 }
 
 static void the_restart_lock_is_a_lease(void **state)
@@ -177,7 +176,7 @@ int main(void)
 		cmocka_unit_test_setup(health_needs_listeners_and_the_cluster, set_up),
 		cmocka_unit_test_setup(one_hung_loop_restarts_the_gateway, set_up),
 		cmocka_unit_test_setup(a_paused_machine_is_not_a_hang, set_up),
-		cmocka_unit_test_setup(an_adopted_old_gateway_needs_no_reports, set_up),
+		cmocka_unit_test_setup(an_adopted_gateway_must_report, set_up),
 		cmocka_unit_test_setup(a_busy_gateway_gets_more_time, set_up),
 		cmocka_unit_test_setup(a_stalled_gateway_does_not_delay_its_dataplane, set_up),
 		cmocka_unit_test_setup(a_slow_start_gets_more_time, set_up),
