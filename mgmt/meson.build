@@ -60,6 +60,11 @@ version_lib = static_library('version', version_c, include_directories: root,
 
 subdir('os')
 
+# A program names one of these among its sources, which overrides libcairn's silent must_failed.
+must_print = files('os/must.c')
+must_log = files('common/must_log.c')
+redis_server_sources += must_log
+
 # Code shared by the executables. It needs only libc.
 mgmt_lib = static_library('mgmt', mgmt_sources, include_directories: root,
   dependencies: storage_dep, override_options: mgmt_options)
@@ -88,7 +93,7 @@ cairnd_lib = static_library('cairnd', cairnd_sources, '../dataplane/port/netdev_
 # cairnd predicts capacities with the log's own formulas, whose files also refer to the disk.
 cairnd_dep = declare_dependency(link_with: cairnd_lib, include_directories: root,
   dependencies: [telemetry_dep, microhttpd_dep, client_core_dep, blockdev_file_dep])
-cairnd = executable('cairnd', 'cairnd/main.c', dependencies: cairnd_dep,
+cairnd = executable('cairnd', 'cairnd/main.c', must_log, dependencies: cairnd_dep,
   install: true)
 
 # Node start-up, shared with the benchmarks.
@@ -125,14 +130,14 @@ cairn_redis = executable('cairn-redis', redis_server_sources, dependencies: redi
 host_lib = static_library('host', host_core_sources, include_directories: root,
   dependencies: redis_dep)
 host_dep = declare_dependency(link_with: host_lib, dependencies: redis_dep)
-cairn_host = executable('cairn-host', host_sources, dependencies: [host_dep, redis_server_deps],
-  install: true)
+cairn_host = executable('cairn-host', host_sources, must_log,
+  dependencies: [host_dep, redis_server_deps], install: true)
 
 # Log inspection and unsafe recovery, shared with the simulator.
 survivor_lib = static_library('survivor', survivor_sources,
   include_directories: root, dependencies: storage_dep)
 survivor_dep = declare_dependency(link_with: survivor_lib, dependencies: [mgmt_dep, storage_dep])
-cairnutil = executable('cairnutil', cairnutil_sources,
+cairnutil = executable('cairnutil', cairnutil_sources, must_print,
   dependencies: [mgmt_dep, survivor_dep, blockdev_file_dep, jansson_dep], install: true,
   override_options: mgmt_options)
 
@@ -140,7 +145,7 @@ cairnutil = executable('cairnutil', cairnutil_sources,
 switch_lib = static_library('switch', switch_sources, include_directories: root,
   dependencies: dataplane_core_dep)
 switch_dep = declare_dependency(link_with: switch_lib, include_directories: root)
-cairn_switch = executable('cairn-switch', switch_program_sources,
+cairn_switch = executable('cairn-switch', switch_program_sources, must_print,
   dependencies: [switch_dep, dataplane_links_dep, os_dep], install: true)
 
 # The import and export formats.
@@ -162,6 +167,6 @@ redis_import_deps = [kv_text_dep, hiredis_dep, openssl_dep]
 redis_import_lib = static_library('redis_import', redis_import_sources, link_with: redis_layout_lib,
   dependencies: redis_import_deps, override_options: mgmt_options)
 redis_import_dep = declare_dependency(link_with: redis_import_lib, dependencies: redis_import_deps)
-cairnctl = executable('cairnctl', cairnctl_sources,
+cairnctl = executable('cairnctl', cairnctl_sources, must_print,
   dependencies: [telemetry_dep, cairn_dep, kv_text_dep, nic_ids_dep, redis_import_dep, cli_dep,
   dependency('threads')], install: true, override_options: mgmt_options)

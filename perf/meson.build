@@ -18,7 +18,7 @@ bench_results_dep = declare_dependency(link_with: bench_results_lib, dependencie
 
 # cairn-bench, the installed load generator. It includes the linearizability checker. For its `core`
 # command, the linker redirects disk and port calls to in-memory implementations.
-cairn_bench = executable('cairn-bench',
+cairn_bench = executable('cairn-bench', must_print,
   ['load/bench_client.c', 'rigs/bench_core.c', 'rigs/bench_workers.c',
    'floor/bench_floor.c', 'cli/bench_options.c', 'load/bench_run.c',
    'cli/cairn_bench.c', 'rigs/core_clients.c', 'rigs/core_nodes.c', 'floor/floor.c', 'floor/floor_node.c',
@@ -33,7 +33,7 @@ if not build_benchmarks
   subdir_done()
 endif
 
-cairn_bench_micro = executable('cairn-bench-micro',
+cairn_bench_micro = executable('cairn-bench-micro', must_print,
   ['rigs/bench.cc', 'rigs/bench_micro.c', 'rigs/memory_disk.c', 'rigs/trio.c'], include_directories: root,
   dependencies: [blockdev_file_dep, client_core_dep, dependency('benchmark', include_type: 'system')],
   link_args: memory_disk_wrap)
@@ -49,10 +49,12 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
 endif
 
 # cairn-cost performs a fixed number of operations, whose instructions cost.sh counts.
-executable('cairn-cost', ['rigs/cost.c', 'rigs/trio.c'], include_directories: root, dependencies: storage_dep)
+executable('cairn-cost', ['rigs/cost.c', 'rigs/trio.c'], must_print, include_directories: root,
+  dependencies: storage_dep)
 
 # Load generators for `./quickstart compare`, which itself builds those that need other systems.
 outcome_dep = declare_dependency(include_directories: root, dependencies: cc.find_library('m'),
+  sources: must_print,
   link_with: static_library('outcome', 'compare/outcome.c', 'compare/stream.c', 'load/histogram.c',
     'load/zipf.c', include_directories: root))
 kv_load = executable('kv_load', 'compare/kv_load.c', dependencies: outcome_dep)

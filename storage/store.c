@@ -10,12 +10,13 @@
 
 #include "replication/core/database.h"
 #include "replication/core/hidden_data.h"
-#include "replication/core/space/hosted_space.h"
-#include "replication/core/txn/sequence.h"
 #include "replication/core/slot.h"
-#include "storage/crc_long.h"
+#include "replication/core/space/hosted_space.h"
+#include "replication/core/splitmix.h"
+#include "replication/core/txn/sequence.h"
 #include "storage/blob_pool.h"
 #include "storage/body.h"
+#include "storage/crc_long.h"
 #include "storage/store_hidden.h"
 #include "storage/store_layout.h"
 #include "storage/store_order.h"
@@ -102,21 +103,12 @@ uint64_t store_size(const struct store_config *nominal)
 	       blob_pool_size(config->blob_bytes);
 }
 
-static uint64_t key_from(uint64_t *seed)
-{
-	uint64_t z = *seed += 0x9e3779b97f4a7c15ull;
-
-	z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ z >> 27) * 0x94d049bb133111ebull;
-	return z ^ z >> 31;
-}
-
 static void describe(struct store *s, uint64_t seed)
 {
 	struct store_layout *l = &s->head.layout;
 
 	for (uint32_t i = 0; i < ARRAY_LEN(l->hash_key); i++)
-		l->hash_key[i] = key_from(&seed);
+		l->hash_key[i] = splitmix_next(&seed);
 	l->address = (uintptr_t)s;
 	l->buckets_at = (uintptr_t)s->index.buckets - l->address;
 	l->bucket_count = s->index.bucket_count;

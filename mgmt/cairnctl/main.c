@@ -43,12 +43,6 @@
 #include "mgmt/lab/lab_fault.h"
 #include "replication/core/types.h"
 
-_Noreturn void must_failed(const char *expression, const char *file, int line)
-{
-	fprintf(stderr, "cairnctl: %s:%d: must(%s) failed\n", file, line, expression);
-	abort();
-}
-
 static int run_help(const struct ctl_call *call);
 static int run_version(const struct ctl_call *call);
 

@@ -27,13 +27,6 @@
 #define EDITS_MAX	128u
 #define REFERENCE_BYTES 32768u
 
-void must_failed(const char *expression, const char *file, int line)
-{
-	log_event(LOG_LEVEL_ERROR, "abort", "expression=\"%s\" file=%s line=%d", expression, file,
-		  line);
-	abort();
-}
-
 static void usage(FILE *out)
 {
 	fputs("usage: cairnd -c FILE [-n] [--dataplane PROGRAM] [--exit-on-failure]\n"

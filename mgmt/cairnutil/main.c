@@ -63,13 +63,6 @@ static const struct command commands[] = {
 	  cairnutil_rejoin },
 };
 
-_Noreturn void must_failed(const char *expression, const char *file, int line)
-{
-	fprintf(stderr, "cairnutil: %s:%d: assertion %s failed; please report this bug\n", file,
-		line, expression);
-	abort();
-}
-
 int cairnutil_fail(enum cairnutil_exit code, const char *id, const char *cure, const char *format,
 		   ...)
 {

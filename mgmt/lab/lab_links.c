@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/process.h"
+#include "mgmt/os/process.h"
 
 #define LAB_NETWORK 0x0a4d0000u /* 10.77.0.0/24 */
 #define ROUTER	    "10.77.0.253"
@@ -127,8 +128,7 @@ static void netns_configure(const char *netns, bool router)
 	if (pid < 0)
 		return;
 	if (pid > 0) {
-		while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-			;
+		(void)process_wait(pid);
 		return;
 	}
 	snprintf(path, sizeof(path), "/run/netns/%s", netns);

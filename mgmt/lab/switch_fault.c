@@ -3,23 +3,16 @@
 
 #include <errno.h>
 
+#include "replication/core/splitmix.h"
+
 #define NS_PER_US   1000u
 #define HOLD_MIN_US 50u
 #define HOLD_MAX_US 500u
 
-static uint64_t draw(uint64_t *state)
-{
-	uint64_t z = (*state += 0x9e3779b97f4a7c15ull);
-
-	z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ (z >> 27)) * 0x94d049bb133111ebull;
-	return z ^ (z >> 31);
-}
-
 /* Uniform in [0, limit), as nearly as limits far below 2^64 make it. */
 static uint64_t draw_below(uint64_t *state, uint64_t limit)
 {
-	return draw(state) % limit;
+	return splitmix_next(state) % limit;
 }
 
 static bool chance(uint64_t *state, uint32_t ppm)
@@ -173,7 +166,7 @@ void switch_fault_set(struct switch_fault *fault, const struct switch_fault_spec
 			uint64_t link =
 				spec->seed ^ ((uint64_t)in << 32 | out) * 0xd6e8feb86659fd93ull;
 
-			fault->state[in][out] = draw(&link);
+			fault->state[in][out] = splitmix_next(&link);
 		}
 	}
 	refresh(fault);
@@ -254,7 +247,7 @@ void switch_fault_draw(struct switch_fault *fault, uint32_t in, uint32_t out, ui
 		for (uint32_t i = 0; i < plan.copies; i++)
 			plan.hold_ns[i] = draw_hold(fault, state);
 		plan.replay = chance(state, fault->spec.replay);
-		plan.replay_draw = plan.replay ? draw(state) : 0;
+		plan.replay_draw = plan.replay ? splitmix_next(state) : 0;
 	}
 	*ret_plan = plan;
 }

@@ -59,12 +59,6 @@ struct running {
 static atomic_bool stop;
 static struct sleeper sleeper;
 
-_Noreturn void must_failed(const char *expression, const char *file, int line)
-{
-	fprintf(stderr, "cairn-switch: %s:%d: must(%s) failed\n", file, line, expression);
-	abort();
-}
-
 static void on_signal(int number)
 {
 	(void)number;

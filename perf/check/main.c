@@ -34,12 +34,6 @@ static const char usage[] =
 	"             histories, starting with seed FROM\n"
 	"Exit codes: 0 linearizable, 1 not linearizable or undecided, 2 invalid input.\n";
 
-_Noreturn void must_failed(const char *expression, const char *file, int line)
-{
-	fprintf(stderr, "%s:%d: must(%s) failed\n", file, line, expression);
-	abort();
-}
-
 /* ---- files ---- */
 
 static int read_one(struct check_file *f, const char *path)

@@ -7,12 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-_Noreturn void must_failed(const char *expression, const char *file, int line)
-{
-	fprintf(stderr, "cairn-bench: %s:%d: must(%s) failed\n", file, line, expression);
-	abort();
-}
-
 int bench_fail(int code, const char *format, ...)
 {
 	va_list args;

@@ -9,12 +9,6 @@
 
 #include "mgmt/os/clock.h"
 
-_Noreturn void must_failed(const char *expression, const char *file, int line)
-{
-	fprintf(stderr, "%s:%d: must(%s) failed\n", file, line, expression);
-	abort();
-}
-
 uint64_t outcome_clock_ns(void)
 {
 	return clock_read_ns(CLOCK_MONOTONIC_RAW);

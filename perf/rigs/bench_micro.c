@@ -15,12 +15,6 @@
 #define KEY_BYTES 16u
 #define KEYS	  100000u
 
-_Noreturn void must_failed(const char *expression, const char *file, int line)
-{
-	fprintf(stderr, "cairn-bench-micro: %s:%d: must(%s) failed\n", file, line, expression);
-	abort();
-}
-
 static uint8_t value[FRAME_PAYLOAD_MAX];
 
 static void make_key(uint8_t *key, uint64_t i)

@@ -11,6 +11,7 @@
 #include "perf/rigs/core_nodes.h"
 #include "perf/rigs/memory_port.h"
 #include "replication/core/slot.h"
+#include "replication/core/splitmix.h"
 
 #define CLIENT_PORT   9000u /* of the first client */
 #define RETRANSMIT_NS 1000000000u
@@ -40,16 +41,9 @@ struct core_clients {
 	struct client_completion completion;
 };
 
-static uint64_t mix(uint64_t x)
-{
-	x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9ull;
-	x = (x ^ x >> 27) * 0x94d049bb133111ebull;
-	return x ^ x >> 31;
-}
-
 static uint64_t random_key(struct core_clients *c)
 {
-	return mix(c->random += 0x9e3779b97f4a7c15ull) % c->options.keys;
+	return splitmix_next(&c->random) % c->options.keys;
 }
 
 /* ---- construction ---------------------------------------------------------------------------- */

@@ -16,12 +16,6 @@
 #define WARM_WRITES (10u * KEYS)
 #define COUNT_MAX   10000000ull
 
-_Noreturn void must_failed(const char *expression, const char *file, int line)
-{
-	fprintf(stderr, "cairn-cost: %s:%d: must(%s) failed\n", file, line, expression);
-	abort();
-}
-
 static void make_key(uint8_t *key, uint64_t i)
 {
 	memcpy(key, "cost key", 8);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The door of a Raft member: memory, recovery, events in, timers, actions out. */
+#include "replication/core/splitmix.h"
 #include "replication/raft/raft_priv.h"
 
 #define PATIENCE_TIMES 3u /* election_ns: raft_set_patience */
@@ -202,11 +203,7 @@ void raft_start(struct raft *r, uint64_t now_ns)
 
 uint64_t raft_random(struct raft *r, uint64_t below)
 {
-	uint64_t z = r->random += 0x9e3779b97f4a7c15ull; /* splitmix64 */
-
-	z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ z >> 27) * 0x94d049bb133111ebull;
-	return (z ^ z >> 31) % below;
+	return splitmix_next(&r->random) % below;
 }
 
 struct raft_action *raft_act(struct raft_actions *a, enum raft_action_kind kind)

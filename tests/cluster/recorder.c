@@ -29,6 +29,7 @@
 
 #include "dataplane/client/include/cairn.h"
 #include "perf/check/check_file.h"
+#include "replication/core/splitmix.h"
 
 #define SLOTS_MAX    128u
 #define KEYS_MAX     100000u
@@ -100,11 +101,7 @@ static uint64_t now_ns(void)
 
 static uint64_t draw(struct recorder *r, uint64_t below)
 {
-	uint64_t x = r->random += 0x9e3779b97f4a7c15ull;
-
-	x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9ull;
-	x = (x ^ x >> 27) * 0x94d049bb133111ebull;
-	return (x ^ x >> 31) % below;
+	return splitmix_next(&r->random) % below;
 }
 
 static uint64_t key_count(const struct settings *set)

@@ -8,6 +8,7 @@
 #define CAIRN_TESTS_SIM_RNG_H
 
 #include "replication/core/base.h"
+#include "replication/core/splitmix.h"
 
 struct rng {
 	uint64_t state;
@@ -16,9 +17,7 @@ struct rng {
 /* rng_mix: a strong 64-bit mixer (splitmix64's finaliser, public domain). */
 static inline uint64_t rng_mix(uint64_t z)
 {
-	z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ (z >> 27)) * 0x94d049bb133111ebull;
-	return z ^ (z >> 31);
+	return splitmix(z);
 }
 
 /* rng_make: the stream of one part; parts are small numbers. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
+#include "replication/core/splitmix.h"
 #include "storage/superblock.h"
 
 #define FLIP_BYTES 128u		/* a batch header and the start of its first record */
@@ -61,11 +62,7 @@ struct blockdev {
 
 static uint64_t next_random(struct blockdev *dev)
 {
-	uint64_t z = dev->random += 0x9e3779b97f4a7c15ull;
-
-	z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ z >> 27) * 0x94d049bb133111ebull;
-	return z ^ z >> 31;
+	return splitmix_next(&dev->random);
 }
 
 /* sum_of: whether whole blocks changed; four lanes, where a CRC's steps wait for each other. */

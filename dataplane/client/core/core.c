@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/client/core/owners.h"
 #include "replication/core/hidden_data.h"
+#include "replication/core/splitmix.h"
 #include "replication/core/wire/changes.h"
 #include "replication/core/wire/range.h"
 
@@ -171,14 +172,10 @@ static void config_check(const struct client_core_config *config)
 	must(config->failover_ns <= UINT64_MAX >> 8);
 }
 
-/* splitmix64 (public domain, S. Vigna): one step of a well-mixed sequence. */
 uint64_t core_random(struct client_core *c)
 {
-	uint64_t z = (c->nonce_state += 0x9e3779b97f4a7c15ull);
+	uint64_t z = splitmix_next(&c->nonce_state);
 
-	z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ (z >> 27)) * 0x94d049bb133111ebull;
-	z ^= z >> 31;
 	return z ? z : 1;
 }
 

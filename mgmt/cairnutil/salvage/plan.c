@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnutil/salvage/plan.h"
 
+#include "replication/core/splitmix.h"
+
 uint64_t plan_new_id(uint64_t cluster, uint64_t disk_id)
 {
-	uint64_t z = cluster ^ (disk_id + 0x9e3779b97f4a7c15ull); /* splitmix64 */
+	uint64_t z = splitmix(cluster ^ (disk_id + SPLITMIX_STEP));
 
-	z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ z >> 27) * 0x94d049bb133111ebull;
-	z ^= z >> 31;
 	return z != 0 && z != cluster ? z : cluster + 1;
 }
 

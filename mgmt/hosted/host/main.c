@@ -9,13 +9,6 @@
 #include "mgmt/common/version.h"
 #include "mgmt/hosted/host/host.h"
 
-void must_failed(const char *expression, const char *file, int line)
-{
-	log_event(LOG_LEVEL_ERROR, "abort", "expression=\"%s\" file=%s line=%d", expression, file,
-		  line);
-	abort();
-}
-
 static int usage(FILE *out, int exit_code)
 {
 	fputs("usage: cairn-host -c FILE -n NAME\n"

@@ -6,7 +6,6 @@
 #include <hiredis/hiredis.h>
 #include <limits.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -20,6 +19,7 @@
 #include "mgmt/formats/foreign_formats.h"
 #include "mgmt/import/redis/rdb_translate.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/process.h"
 #include "replication/core/base.h"
 
 #define SOCKET_NAME    "redis.sock"
@@ -490,28 +490,23 @@ int rdb_server_replay(struct rdb_server *s, const char *name, int fd, bool prefe
 
 static void reap(pid_t pid)
 {
-	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-		;
+	if (pid > 0)
+		(void)process_wait(pid);
 }
 
 void rdb_server_valkey_version(const char *program, char out[RDB_SERVER_VERSION_BYTES])
 {
 	const char *chosen = program ? program : getenv("CAIRN_REDIS_SERVER");
-	char *const arguments[] = { (char *)(chosen && *chosen ? chosen : "valkey-server"),
-				    (char *)"--version", NULL };
+	const char *const arguments[] = { chosen && *chosen ? chosen : "valkey-server", "--version",
+					  NULL };
 	int fd = memfd_create("version", MFD_CLOEXEC);
-	posix_spawn_file_actions_t files;
 	char line[128] = "";
-	pid_t pid;
 
 	out[0] = '\0';
 	if (fd < 0)
 		return;
-	posix_spawn_file_actions_init(&files);
-	posix_spawn_file_actions_adddup2(&files, fd, STDOUT_FILENO);
-	if (posix_spawnp(&pid, arguments[0], &files, NULL, arguments, environ) == 0)
-		reap(pid);
-	posix_spawn_file_actions_destroy(&files);
+	reap(process_start(arguments, (const int[]) { PROCESS_NULL, fd, STDERR_FILENO },
+			   (struct process_options) { 0 }));
 	(void)!pread(fd, line, sizeof(line) - 1, 0);
 	close(fd);
 	(void)sscanf(line, "Valkey server v=%15[0-9.]", out);

@@ -17,13 +17,6 @@
 #include "mgmt/redis/gateway/admin/command_info.h"
 #include "mgmt/redis/server/server.h"
 
-void must_failed(const char *expression, const char *file, int line)
-{
-	log_event(LOG_LEVEL_ERROR, "abort", "expression=\"%s\" file=%s line=%d", expression, file,
-		  line);
-	abort();
-}
-
 static int usage(FILE *out, int exit_code)
 {
 	fputs("usage: cairn-redis -c FILE\n"

@@ -81,7 +81,8 @@ class Systems:
         if not os.path.exists(tool):
             servers.compile_load(["cc", "-O2", "-D_GNU_SOURCE", "-I.", "-o", tool,
                                   "perf/compare/raft_load.c", "perf/compare/outcome.c",
-                                  "perf/load/histogram.c", "-lraft", "-luv"], "libraft-dev")
+                                  "perf/load/histogram.c", "mgmt/os/must.c", "-lraft", "-luv"],
+                                 "libraft-dev")
         nodes = [f"{host.address}:{port}@{host.namespace}"
                  for host, port in zip(self.net.hosts, free_ports(3))]
         return server.measure([tool, self.work.fresh("raft"), *nodes, *self.arguments(load)],

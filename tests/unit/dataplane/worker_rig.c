@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "dataplane/worker_priv.h"
+#include "replication/core/splitmix.h"
 
 #define PORT 4420u
 
@@ -120,13 +121,11 @@ static void to_client(const struct netdev_buf *buf)
 
 static bool is_lost(void)
 {
-	uint64_t z = rig.random += 0x9e3779b97f4a7c15ull;
+	uint64_t z = splitmix_next(&rig.random);
 
 	if (rig.loss_percent == 0)
 		return false;
-	z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ z >> 27) * 0x94d049bb133111ebull;
-	return (z ^ z >> 31) % 100 < rig.loss_percent;
+	return z % 100 < rig.loss_percent;
 }
 
 uint32_t netdev_send(struct netdev *dev, struct netdev_buf *bufs, uint32_t count)

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "replication/core/splitmix.h"
+
 #define STEP_NS	  100000ull /* the world moves on in steps of this */
 #define RESEND_NS (30 * RIG_MS)
 #define PACKETS	  40000u
@@ -26,11 +28,9 @@ static uint32_t net_end;
 
 uint64_t rig_rand(uint64_t below)
 {
-	uint64_t z = (rig.random += 0x9e3779b97f4a7c15ull);
+	uint64_t z = splitmix_next(&rig.random);
 
-	z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ z >> 27) * 0x94d049bb133111ebull;
-	return below == 0 ? 0 : (z ^ z >> 31) % below;
+	return below == 0 ? 0 : z % below;
 }
 
 static uint8_t key_of(const uint8_t *bytes)

@@ -12,6 +12,7 @@
 
 #include <cmocka.h>
 
+#include "replication/core/splitmix.h"
 #include "storage/blob_pool.h"
 
 #define ENTRIES	   60000u
@@ -27,11 +28,7 @@ struct rig {
 
 static uint32_t draw(struct rig *rig, uint32_t below)
 {
-	uint64_t z = rig->random += 0x9e3779b97f4a7c15ull;
-
-	z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ z >> 27) * 0x94d049bb133111ebull;
-	return (uint32_t)((z ^ z >> 31) % below);
+	return (uint32_t)(splitmix_next(&rig->random) % below);
 }
 
 static struct rig *rig_new(uint64_t blob_bytes, uint64_t seed)

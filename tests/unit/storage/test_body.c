@@ -12,6 +12,7 @@
 
 #include <cmocka.h>
 
+#include "replication/core/splitmix.h"
 #include "replication/core/transfer/pieces.h"
 #include "storage/body.h"
 #include "storage/store.h"
@@ -24,11 +25,7 @@ static uint64_t random_state;
 
 static uint32_t draw(uint32_t below)
 {
-	uint64_t z = random_state += 0x9e3779b97f4a7c15ull;
-
-	z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ z >> 27) * 0x94d049bb133111ebull;
-	return (uint32_t)((z ^ z >> 31) % below);
+	return (uint32_t)(splitmix_next(&random_state) % below);
 }
 
 struct rig {

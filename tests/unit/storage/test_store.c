@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "replication/core/slot.h"
+#include "replication/core/splitmix.h"
 #include "storage/store.h"
 
 #define MODEL_KEYS 100000u
@@ -19,11 +20,7 @@ static uint64_t random_state = 1;
 
 static uint64_t random_next(void)
 {
-	uint64_t z = random_state += 0x9e3779b97f4a7c15ull;
-
-	z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9ull;
-	z = (z ^ z >> 27) * 0x94d049bb133111ebull;
-	return z ^ z >> 31;
+	return splitmix_next(&random_state);
 }
 
 static struct store *make(uint32_t keys_max, uint64_t blob_bytes, uint64_t seed)
