@@ -408,6 +408,8 @@ void generator_run(struct generator *g)
 	uint64_t now_ns = idle_clock_ns();
 
 	g->next_ns = (double)now_ns;
+	if (g->config.rate > 0) /* otherwise every thread would add one request to the rate */
+		g->next_ns += random_exponential(g, 1e9 / g->config.rate);
 	while (now_ns < g->end_ns || cairn_open(g->cairn) > 0 || backlog(g, now_ns)) {
 		step(g, now_ns);
 		now_ns = idle_clock_ns();

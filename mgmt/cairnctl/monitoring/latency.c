@@ -17,7 +17,7 @@
 #define STAGE	    "STAGE"
 
 static const char legend[] =
-	"\nEach cell is median/99th percentile, measured on the node in that column.\n"
+	"\nEach column is measured on its node. Stages show median/99th percentile.\n"
 	"  appended   from receiving a write until it is in the next log batch\n"
 	"  submitted  from then until the batch is submitted to the disk\n"
 	"  durable    from then until the batch is durable\n"
