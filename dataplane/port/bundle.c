@@ -9,6 +9,8 @@
 #define LOSS_RATIO	8u    /* trains are suspended if more than one packet in 8 is lost */
 #define BACKOFF_MAX	6u
 
+#define CONGESTED_PROBES 25u /* intervals for which a confirmation lasts at a congested end */
+
 /* Layout of a control datagram. */
 #define BYTES_AT     4u
 #define BYTES_MAX_AT 6u
@@ -145,6 +147,8 @@ static bool confirm(const struct bundle_end *end, const struct bundle_route *rou
 	uint64_t age_ns = (uint64_t)age << TOKEN_TIME_BITS, valid_ns = end->timing.probe_ns * 5 / 2;
 	struct bundle_path *path = route->path;
 
+	if (end->is_congested)
+		valid_ns = end->timing.probe_ns * CONGESTED_PROBES;
 	if (age_ns >= valid_ns || c->echo != token_of(end, route, c->bytes, time))
 		return false;
 	check_loss(end, path, c, now_ns);
@@ -249,7 +253,11 @@ static bool has_company(const struct bundle_item *items, uint32_t count,
 
 static bool is_due(const struct bundle_end *end, const struct bundle_path *path, uint64_t now_ns)
 {
-	return path && now_ns >= path->probed_ns + end->timing.probe_ns;
+	uint64_t probe_ns = end->timing.probe_ns;
+
+	if (!path || now_ns < path->probed_ns + probe_ns)
+		return false;
+	return !end->is_congested || now_ns + probe_ns * CONGESTED_PROBES / 5 >= path->valid_ns;
 }
 
 /* A train probe confirms bundles too. Unless the last one succeeded, a plain one accompanies it. */

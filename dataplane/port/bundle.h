@@ -102,6 +102,8 @@ struct bundle_end {
 	uint64_t secret[2]; /* must differ between workers */
 	struct bundle_timing timing;
 	uint8_t node; /* or WIRE_NODE_CLIENT */
+	/* Confirmations last longer, because frequent probes would fill a narrow link. */
+	bool is_congested;
 };
 
 /* The part of a path that concerns trains. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "replication/membership/cadence.h"
 
+#include "replication/core/transfer/narrow.h"
 #include "replication/membership/membership_priv.h"
 
 /* In idle intervals. */
@@ -46,21 +47,35 @@ static bool misses_peer(const struct membership *m)
 }
 
 /* Every change of the cluster state is a log write, so the mark covers that work too. */
-static bool has_work(const struct membership *m)
+static bool has_load(const struct membership *m)
 {
 	const struct cadence *c = &m->cadence;
 
 	return m->health.mark != c->mark || m->health.reads - c->reads > READS_MAX ||
-	       m->health.lags || m->health.failed || m->evidence.changed_ns != 0 ||
-	       !identity_is_known(m) || raft_leader(m->raft) >= NODES_MAX ||
-	       m->applied < raft_last(m->raft) || m->agreed.shadows != 0 || m->view.read_only ||
-	       misses_peer(m);
+	       m->evidence.changed_ns != 0;
+}
+
+static bool is_unsettled(const struct membership *m)
+{
+	return m->health.lags || m->health.failed || !identity_is_known(m) ||
+	       raft_leader(m->raft) >= NODES_MAX || m->applied < raft_last(m->raft) ||
+	       m->agreed.shadows != 0 || m->view.read_only || misses_peer(m);
+}
+
+/* Reports would take much of a narrow link, and each waits in its queue for this long anyway. */
+static uint64_t congested_offer_ns(const struct membership *m)
+{
+	uint32_t window = congestion_worst(m->paths, membership_write_set(&m->agreed)).window;
+
+	if (!congestion_is_narrow(window) || is_unsettled(m))
+		return 0;
+	return min_u64(m->config.queue_ns, m->config.idle_ns);
 }
 
 static uint64_t own_offer_ns(struct membership *m)
 {
 	struct cadence *c = &m->cadence;
-	bool is_active = has_work(m);
+	bool is_active = has_load(m) || is_unsettled(m);
 
 	if (is_active || m->now_ns - c->counted_ns >= m->config.idle_ns) {
 		c->reads = m->health.reads;
@@ -70,7 +85,9 @@ static uint64_t own_offer_ns(struct membership *m)
 		c->mark = m->health.mark;
 		c->active_ns = m->now_ns;
 	}
-	return m->now_ns - c->active_ns >= CALM_BEATS * m->config.idle_ns ? m->config.idle_ns : 0;
+	if (m->now_ns - c->active_ns >= CALM_BEATS * m->config.idle_ns)
+		return m->config.idle_ns;
+	return congested_offer_ns(m);
 }
 
 void cadence_update(struct membership *m)

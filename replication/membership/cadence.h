@@ -5,6 +5,7 @@
  * A node that has nothing to do offers config.idle_ns in its reports. It uses a longer interval
  * only while every registered node offers one, so a peer with short timeouts or of an older release
  * keeps the whole cluster at config.heartbeat_ns. No safety rule depends on the interval.
+ * A busy node with a congested path offers config.queue_ns.
  */
 #ifndef CAIRN_REPLICATION_MEMBERSHIP_CADENCE_H
 #define CAIRN_REPLICATION_MEMBERSHIP_CADENCE_H

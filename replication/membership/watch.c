@@ -14,7 +14,7 @@
 #define PAUSE_TIMES   3u
 #define IN_VAIN_TIMES 4u /* a hold-down is as long as so many copies that were of no use */
 
-#define WINDOW_MIN 4u /* as in struct congestion_path */
+#define WINDOW_MIN 1u /* as in struct congestion_path; up to 64 shards share the link */
 #define WINDOW_MAX 512u
 #define RTT_MS_MAX 150u
 

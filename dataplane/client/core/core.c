@@ -250,7 +250,16 @@ static uint32_t session_timer(const struct client_core *c, const struct server_s
 
 static bool window_open(const struct shard *s)
 {
-	return s->id_next - s->id_low < s->window;
+	return s->id_next - s->id_low < s->window_max && !s->is_draining;
+}
+
+/* A congested window reopens only when half of it is free, so that updates share packets. */
+void shard_check_window(struct shard *s)
+{
+	if (s->window == s->window_max || s->updates <= s->window / 2)
+		s->is_draining = false;
+	else if (s->updates >= s->window)
+		s->is_draining = true;
 }
 
 static bool may_read(const struct shard *s)
@@ -379,6 +388,8 @@ void op_forget_id(struct client_core *c, struct op *op)
 
 	s->ring[id_slot(op->id)] = NONE;
 	s->reads -= !op_is_update(op) && !op->poll;
+	s->updates -= op_is_update(op);
+	shard_check_window(s);
 	op->id = 0;
 	while (s->id_low < s->id_next && s->ring[s->id_low & (SESSION_WINDOW - 1)] == NONE)
 		s->id_low++;
@@ -495,6 +506,8 @@ static uint64_t patient_ns(const struct client_core *c, uint8_t server, uint64_t
 {
 	uint64_t slow_ns = min_u64(2 * c->answer_ns[server], c->config.retransmit_ns << SLOW_MAX);
 
+	if (c->paths.window != 0) /* the queue varies faster than it is measured */
+		slow_ns += 2 * c->config.queue_ns;
 	return max_u64(wait_ns, slow_ns);
 }
 
@@ -567,6 +580,8 @@ static void id_take(struct client_core *c, struct op *op)
 		while (s->ring[id_slot(op->id)] != NONE);
 	}
 	s->reads += !op_is_update(op) && !op->poll;
+	s->updates += op_is_update(op);
+	shard_check_window(s);
 	must_dbg(s->ring[id_slot(op->id)] == NONE);
 	s->ring[id_slot(op->id)] = (uint32_t)(op - c->ops);
 }

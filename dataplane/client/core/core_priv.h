@@ -163,6 +163,8 @@ struct shard {
 	uint64_t id_low;  /* lowest open request id; id_next when none is open */
 	uint64_t spare_next;
 	uint32_t reads;	 /* in flight, at most `window` */
+	uint32_t updates; /* likewise */
+	bool is_draining; /* updates have filled a congested path's window, and most are in flight */
 	uint32_t window; /* window_max, or less on a congested path */
 	uint32_t window_max; /* the smallest that a server has announced */
 	bool held;	 /* some session waits for the window */
@@ -349,6 +351,7 @@ void op_arm(struct client_core *c, const struct op *op, uint64_t at_ns);
 void op_start(struct client_core *c, struct op *op, uint32_t session); /* queues a new operation */
 void op_timer(struct client_core *c, struct op *op);
 uint64_t op_resend_at(const struct client_core *c, const struct op *op); /* for a first request */
+void shard_check_window(struct shard *s); /* call when its window or its updates change */
 void op_forget_id(struct client_core *c, struct op *op);
 void op_finish(struct client_core *c, struct op *op, enum status status);
 void op_give_up(struct client_core *c, struct op *op);

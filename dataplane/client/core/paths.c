@@ -3,7 +3,8 @@
 
 #include "dataplane/client/core/core_priv.h"
 
-#define WINDOW_MIN	   8u
+#define WINDOW_MIN	   2u
+#define SLOW_QUEUES	   3u	   /* a mean response time of this many targets is slow */
 #define NEAR_NS		   250000u /* a smaller difference in round trips is no reason to move */
 #define SURVEY_SAMPLES	   6u	   /* of a server, before it counts as far */
 #define SURVEY_ROUNDS	   (2 * SURVEY_SAMPLES)
@@ -68,8 +69,10 @@ static void update_window(struct client_core *c)
 	if (window == c->paths.window)
 		return;
 	c->paths.window = window;
-	for (uint32_t i = 0; i < c->shards_max; i++)
+	for (uint32_t i = 0; i < c->shards_max; i++) {
 		c->shards[i].window = congestion_limit(window, c->shards[i].window_max);
+		shard_check_window(&c->shards[i]);
+	}
 	for (uint32_t i = 0; i < c->session_count; i++)
 		session_wake(c, &c->sessions[i]);
 }
@@ -178,6 +181,8 @@ void paths_on_response(struct client_core *c, struct server_session *ss, bool is
 	t->answered_ns[is_update] = c->now_ns;
 	note_input(c);
 	note_least(path, took_ns);
+	if (c->answer_ns[ss->server] > SLOW_QUEUES * c->config.queue_ns)
+		c->paths.slow_until_ns = c->now_ns + SLOW_QUEUES * c->config.queue_ns;
 	if (c->now_ns >= path->probe_ns &&
 	    (c->paths.window != 0 || took_ns > path->congestion.base_ns + c->config.queue_ns))
 		send_probe(c, ss);
@@ -188,8 +193,12 @@ bool paths_defer(struct client_core *c, struct op *op)
 	const struct session_timing *t = &op_session(c, op)->timing;
 	uint64_t answered_ns = t->answered_ns[op_is_update(op)], wait_ns;
 
-	if (op->state != OP_SENT || op->prior != 0 || op->poll || answered_ns <= op->sent_ns ||
-	    t->answered_sent_ns[op_is_update(op)] > op->sent_ns)
+	if (op->state != OP_SENT || op->prior != 0 || op->poll || answered_ns <= op->sent_ns)
+		return false;
+	/* Under congestion, a failover from a server that responds would only add traffic. */
+	if ((c->paths.window != 0 || c->now_ns < c->paths.slow_until_ns) && !is_outdated(c, op->sent_ns))
+		op->silent_ns = max_u64(op->silent_ns, answered_ns + c->config.failover_ns);
+	if (t->answered_sent_ns[op_is_update(op)] > op->sent_ns)
 		return false;
 	wait_ns = op_resend_at(c, op) - c->now_ns;
 	if (c->now_ns - answered_ns >= wait_ns / 2)

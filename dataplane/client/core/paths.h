@@ -33,6 +33,7 @@ struct client_paths {
 	struct client_path server[CLIENT_SERVERS_MAX];
 	uint32_t window; /* for each shard's reads, and for its updates; 0 for no limit */
 	uint64_t input_ns, resumed_ns; /* the latest response, and the first one after a gap */
+	uint64_t slow_until_ns;	       /* responses were slow shortly before this time */
 	uint32_t survey_rounds;
 	uint64_t survey_ns; /* earliest time of the next round */
 	uint16_t far;	    /* bitmap of the servers that are clearly farther than `nearest` */
@@ -53,6 +54,7 @@ void paths_on_failure(struct client_core *c, uint8_t server);
 /*
  * Call this when an operation's timer expires. While its server keeps answering earlier requests,
  * it is probably queued and not lost. In that case, this sets the timer again and returns true.
+ * Under congestion, it also postpones the failover from a server that responds.
  */
 bool paths_defer(struct client_core *c, struct op *op);
 

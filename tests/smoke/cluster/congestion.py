@@ -57,8 +57,7 @@ def writes(lab):
         began, narrow = time.monotonic(), lab.write(40000)
         note(f"{name}: {narrow:.0f} bytes per write against {free:.0f} ({narrow / free:.2f}), "
              f"in {time.monotonic() - began:.1f} s")
-        # The goal is 1.2, which the headers of smaller packets still prevent.
-        expect(narrow <= 2 * free, "congestion multiplies the traffic")
+        expect(narrow <= 1.2 * free, "congestion multiplies the traffic")
         lab.expect_no_exclusion()
 
 

@@ -247,6 +247,24 @@ static void a_client_that_polls_rarely_keeps_its_window(void **state)
 	end();
 }
 
+static void one_slow_update_does_not_close_a_small_window(void **state)
+{
+	struct flood_client *c = begin(flood_engine(state), 50 * MS);
+	struct client_op op = { .type = WIRE_PUT, .key = (const uint8_t *)"k", .key_bytes = 1 };
+
+	flood_call(c, &op);
+	op.server = 1;
+	flood_call(c, &op);
+	for (uint32_t i = 0; i < c->core->shards_max; i++)
+		c->core->shards[i].window = 4;
+	clients[1].delay_ns = 10000 * MS;
+	assert_int_equal(client_core_submit(c->core, &op, rig.now_ns), 0);
+	flood_turn();
+	flood_start(c, FLOOD_PUT, 40, 40);
+	assert_in_range(flood_finish(c), 0, 50 * MS);
+	end();
+}
+
 static void a_longer_route_does_not_keep_the_window_closed(void **state)
 {
 	const struct congestion_terms terms = { CONGESTION_QUEUE_NS, 4, 512, false };
@@ -273,6 +291,7 @@ int main(int argc, char **argv)
 		FLOOD_TESTS(a_large_value_takes_few_round_trips),
 		cmocka_unit_test(a_client_moves_only_to_a_clearly_nearer_node),
 		cmocka_unit_test(a_client_that_polls_rarely_keeps_its_window),
+		cmocka_unit_test(one_slow_update_does_not_close_a_small_window),
 		cmocka_unit_test(a_longer_route_does_not_keep_the_window_closed),
 	};
 
