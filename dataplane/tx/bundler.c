@@ -3,9 +3,9 @@
 
 #include "dataplane/tx/tx.h"
 #include "replication/core/session/session_id.h"
-#include "replication/replica_inspect.h"
 #include "replication/core/transfer/narrow.h"
 #include "replication/replica.h"
+#include "replication/replica_inspect.h"
 
 #define IP_UDP_BYTES  28u
 #define IP_TARGET_AT  30u
@@ -35,7 +35,7 @@ void bundler_housekeep(struct tx *tx)
 	}
 	/* One narrow link slows all updates, so the other paths carry little traffic too. */
 	b->end.is_congested = base->shard_count != 0 &&
-	       congestion_is_narrow(replica_limits(base->own[0])->worst_path.window);
+			      congestion_is_narrow(replica_limits(base->own[0])->worst_path.window);
 	/* A bundle gains nothing as IP fragments. */
 	if (link.fragment_mtu != 0)
 		mtu = min_u32(mtu, link.fragment_mtu);

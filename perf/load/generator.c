@@ -4,6 +4,8 @@
 #include <math.h>
 #include <time.h>
 
+#include "replication/core/splitmix.h"
+
 #define PREPARE_IN_FLIGHT     64u
 #define PREPARE_IN_FLIGHT_MAX 512u
 #define BACKLOG_NS	      5000000000ull
@@ -19,16 +21,9 @@ union tag {
 	uint64_t word;
 };
 
-static uint64_t mix64(uint64_t x)
-{
-	x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9ull;
-	x = (x ^ x >> 27) * 0x94d049bb133111ebull;
-	return x ^ x >> 31;
-}
-
 static uint64_t random_u64(struct generator *g)
 {
-	return mix64(g->random += 0x9e3779b97f4a7c15ull);
+	return splitmix(g->random += 0x9e3779b97f4a7c15ull);
 }
 
 static double random_exponential(struct generator *g, double mean)

@@ -53,7 +53,8 @@ uint64_t pending_interval_ns(const struct replica *r)
 	/* On a congested path, a forwarded update queues four times before its result returns. */
 	uint64_t queues_ns = r->limits.worst_path.window != 0 ? 4 * r->config.queue_ns : 0;
 
-	return max_u64(r->config.retransmit_ns, congestion_timeout_ns(r->limits.worst_path) + queues_ns);
+	return max_u64(r->config.retransmit_ns,
+		       congestion_timeout_ns(r->limits.worst_path) + queues_ns);
 }
 
 /* The interval may shrink, but the timer list must stay in order. */

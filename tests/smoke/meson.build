@@ -35,7 +35,7 @@ smoke_tests = {
     'catch_up': {'timeout': 240},
     'cluster': {'timeout': 90, 'short': ['hermes', 'raft']},
     'confirmed': {'timeout': 90},
-    'congestion': {'timeout': 400},
+    'congestion': {'timeout': 700},
     'device_matrix': {'timeout': 900, 'engines': ['hermes']},
     'faults': {'timeout': 120},
     'membership': {'timeout': 240},

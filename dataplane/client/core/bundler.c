@@ -17,7 +17,9 @@ void client_bundler_init(struct client_bundler *b, struct bundle_timing timing)
 
 static struct bundle_end end_of(const struct client_bundler *b, const struct client_core *core)
 {
-	return (struct bundle_end) { { core->config.seed }, b->timing, WIRE_NODE_CLIENT,
+	return (struct bundle_end) { { core->config.seed },
+				     b->timing,
+				     WIRE_NODE_CLIENT,
 				     core->now_ns < core->paths.slow_until_ns };
 }
 

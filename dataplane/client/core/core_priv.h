@@ -164,7 +164,7 @@ struct shard {
 	uint64_t spare_next;
 	uint32_t reads;	 /* in flight, at most `window` */
 	uint32_t updates; /* likewise */
-	bool is_draining; /* updates have filled a congested path's window, and most are in flight */
+	bool is_draining; /* see shard_check_window */
 	uint32_t window; /* window_max, or less on a congested path */
 	uint32_t window_max; /* the smallest that a server has announced */
 	bool held;	 /* some session waits for the window */

@@ -196,7 +196,8 @@ bool paths_defer(struct client_core *c, struct op *op)
 	if (op->state != OP_SENT || op->prior != 0 || op->poll || answered_ns <= op->sent_ns)
 		return false;
 	/* Under congestion, a failover from a server that responds would only add traffic. */
-	if ((c->paths.window != 0 || c->now_ns < c->paths.slow_until_ns) && !is_outdated(c, op->sent_ns))
+	if ((c->paths.window != 0 || c->now_ns < c->paths.slow_until_ns) &&
+	    !is_outdated(c, op->sent_ns))
 		op->silent_ns = max_u64(op->silent_ns, answered_ns + c->config.failover_ns);
 	if (t->answered_sent_ns[op_is_update(op)] > op->sent_ns)
 		return false;

@@ -93,7 +93,8 @@ int dpdk_config_parse(const struct cairn_dpdk_options *o, struct dpdk_config *co
 	};
 	if (!strchr(device, ':'))
 		return netdev_fail(error, -EINVAL,
-				   "device '%s': expected KIND:NAME, such as pci:0000:3b:00.0", device);
+				   "device '%s': expected KIND:NAME, such as pci:0000:3b:00.0",
+				   device);
 	if (netdev_device_parse(device, &config->device, error) < 0 ||
 	    check_numbers(o, error) < 0 || parse_addresses(o, config, error) < 0)
 		return -EINVAL;
