@@ -8,6 +8,7 @@
 #include "replication/hermes/hermes.h"
 
 #include "replication/core/absent.h"
+#include "replication/core/transfer/narrow.h"
 #include "replication/hermes/combine.h"
 #include "replication/hermes/execute.h"
 #include "replication/hermes/hermes_priv.h"
@@ -121,7 +122,8 @@ inline void hermes_arm_resend(struct replica *r, struct op *op, uint32_t shift)
 	uint64_t slow_ns = min_u64(2 * hermes_of(r)->commit_ns, retransmit_ns << SLOW_SHIFT_MAX);
 
 	slow_ns = max_u64(slow_ns, congestion_timeout_ns(r->limits.worst_path));
-	if (r->limits.worst_path.window != 0) /* the queue varies faster than it is measured */
+	/* The queue of a narrow link varies faster than it is measured. */
+	if (congestion_is_narrow(r->limits.worst_path.window))
 		slow_ns += 2 * r->config.queue_ns;
 	timer_arm(r, op, max_u64(retransmit_ns << shift, slow_ns));
 }

@@ -4,6 +4,7 @@
  * and request ID, and linked in the order of their retry times. All have the same retry interval,
  * so the list needs no sorting.
  */
+#include "replication/core/transfer/narrow.h"
 #include "replication/raft_shard/raft_shard_priv.h"
 
 static uint32_t *chain_of(const struct raft_shard *rs, uint64_t client, uint64_t request)
@@ -51,7 +52,8 @@ static void list_remove(struct raft_shard *rs, struct pending_request *k)
 uint64_t pending_interval_ns(const struct replica *r)
 {
 	/* On a congested path, a forwarded update queues four times before its result returns. */
-	uint64_t queues_ns = r->limits.worst_path.window != 0 ? 4 * r->config.queue_ns : 0;
+	uint64_t queues_ns =
+		congestion_is_narrow(r->limits.worst_path.window) ? 4 * r->config.queue_ns : 0;
 
 	return max_u64(r->config.retransmit_ns,
 		       congestion_timeout_ns(r->limits.worst_path) + queues_ns);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Tells a narrow link from a brief delay. Heartbeats and bundle probes are sent per unit of time,
- * so they would take much of such a link. Their senders therefore hold back.
+ * Distinguishes a narrow link from a brief delay. Heartbeats and bundle probes are sent per unit of
+ * time, so they would take much of such a link. Their senders therefore hold back.
  */
 #ifndef CAIRN_REPLICATION_CORE_TRANSFER_NARROW_H
 #define CAIRN_REPLICATION_CORE_TRANSFER_NARROW_H
