@@ -33,6 +33,8 @@ static inline bool key_is_disposable(struct cairn_bytes key)
 
 	if (lease != LEASE_RECORD_NONE) /* see restore_leases.h */
 		return lease != LEASE_RECORD_LIST;
+	if (!hidden_match(key.data, (uint32_t)key.bytes, ".redis/"))
+		return false;
 	for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
 		if (key.bytes >= strlen(prefixes[i]) &&
 		    memcmp(key.data, prefixes[i], strlen(prefixes[i])) == 0)

@@ -9,8 +9,9 @@
 #include "replication/core/crc.h"
 #include "replication/core/expiry/lease_record.h"
 
-#define BUCKETS_MIN 4u
-#define NS_PER_MS   1000000u
+#define BUCKETS_MIN    4u
+#define BUCKETS_CACHED 4096u
+#define NS_PER_MS      1000000u
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
@@ -53,6 +54,34 @@ static struct watch_key *find(const struct watch *w, struct cairn_bytes name, ui
 		     memcmp(k->name, name.data, name.bytes) != 0))
 		k = k->next;
 	return k;
+}
+
+static inline __attribute__((always_inline)) void prefetch_key(const struct watch_key *k)
+{
+	if (!k)
+		return;
+	__builtin_prefetch(k);
+	__builtin_prefetch(k->name);
+}
+
+void watch_keys_prefetch(const struct watch *w, const struct cairn_bytes *names, uint32_t count)
+{
+	const struct watch_key *first[WATCH_BATCH];
+	uint32_t hashes[WATCH_BATCH];
+
+	if (w->bucket_count < BUCKETS_CACHED)
+		return;
+	for (uint32_t i = 0; i < count; i++) {
+		hashes[i] = hash_of(w, names[i]);
+		__builtin_prefetch(&w->buckets[hashes[i] & (w->bucket_count - 1)]);
+	}
+	for (uint32_t i = 0; i < count; i++) {
+		first[i] = w->buckets[hashes[i] & (w->bucket_count - 1)];
+		prefetch_key(first[i]);
+	}
+	for (uint32_t i = 0; i < count; i++)
+		if (first[i] && first[i]->hash != hashes[i])
+			prefetch_key(first[i]->next);
 }
 
 bool watch_is_stale(const struct watch *w, struct cairn_bytes key)

@@ -110,12 +110,21 @@ static void note(struct watch *w, struct lane *l, struct cairn_bytes name,
 
 static void note_names(struct watch *w, struct lane *l, const struct client_completion *done)
 {
+	struct cairn_bytes names[WATCH_BATCH];
+	uint32_t count = 0;
+
 	for (uint32_t at = 1; at + 2 <= done->value_bytes;) {
 		struct cairn_bytes name = { done->value + at + 2, load_u16(done->value + at) };
 
 		at += 2 + (uint32_t)name.bytes;
 		if (name.bytes != 0 && name.bytes <= KEY_BYTES_MAX && at <= done->value_bytes)
-			note(w, l, name, NULL);
+			names[count++] = name;
+		if (count < WATCH_BATCH && at + 2 <= done->value_bytes)
+			continue;
+		watch_keys_prefetch(w, names, count);
+		for (uint32_t i = 0; i < count; i++)
+			note(w, l, names[i], NULL);
+		count = 0;
 	}
 }
 

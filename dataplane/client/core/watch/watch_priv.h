@@ -221,6 +221,10 @@ void watch_expiry_run(struct watch *w);
 
 void watch_keys_mark_stale(struct watch *w, struct watch_key *k);
 
+/* Overlaps the cache misses of looking up these names, of which there may be WATCH_BATCH. */
+#define WATCH_BATCH 32u
+void watch_keys_prefetch(const struct watch *w, const struct cairn_bytes *names, uint32_t count);
+
 /* Marks a key as stale, unless `listed` is not NULL and matches the state last delivered. */
 void watch_keys_note(struct watch *w, struct lane *l, struct cairn_bytes name,
 		     const struct scan_item *listed);
