@@ -403,6 +403,11 @@ int64_t replica_ttl_ms(struct replica *r, struct value v, uint64_t now_ns)
 	return deadlines_ttl_ms(r, v, now_ns);
 }
 
+uint64_t replica_agreed_ms(const struct replica *r, uint64_t now_ns)
+{
+	return deadlines_agreed_ms(r, now_ns);
+}
+
 uint64_t replica_wall_ms(const struct replica *r, uint64_t now_ns, uint32_t *ret_news)
 {
 	*ret_news = r->clocks.revision;

@@ -71,6 +71,9 @@ void replica_clocks_bound(const struct replica *r, uint64_t at_ns, uint64_t now_
  */
 uint64_t replica_wall_ms(const struct replica *r, uint64_t now_ns, uint32_t *ret_news);
 
+/* Returns the Unix time on which a majority of the nodes' clocks agree, or 0. */
+uint64_t replica_agreed_ms(const struct replica *r, uint64_t now_ns);
+
 /*
  * ---- large values (docs/internals/large-values.md) ----
  *

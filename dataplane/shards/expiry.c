@@ -102,6 +102,14 @@ static void log_clocks(struct shards *s, uint16_t index)
 		*last = now;
 }
 
+static void publish_correction(struct shards *s, int64_t offset_ms)
+{
+	int64_t agreed_ms = (int64_t)replica_agreed_ms(s->base->own[0], s->base->now_ns);
+	int64_t own_ms = (int64_t)(s->base->now_ns / MS) + offset_ms;
+
+	s->base->extra.clock_correction_ms = agreed_ms != 0 ? (agreed_ms - own_ms) | 1 : 0;
+}
+
 void expiry_housekeep(struct shards *s)
 {
 	const struct worker_config *c = &s->base->config;
@@ -124,4 +132,6 @@ void expiry_housekeep(struct shards *s)
 		if (!s->base->apart && !s->base->failed && s->stalled == 0)
 			log_clocks(s, i);
 	}
+	if (s->base->shard_count != 0)
+		publish_correction(s, offset_ms);
 }

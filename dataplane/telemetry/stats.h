@@ -145,6 +145,7 @@ struct worker_extra {
 	/* The store_charge of each of the worker's shards, in units of capacity_unit. */
 	uint32_t shard_charge[SHARDS_MAX][RESOURCE_COUNT];
 	struct loop_maxima loop;
+	int64_t clock_correction_ms; /* replica_agreed_ms less the wall clock; 0 only if unknown */
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

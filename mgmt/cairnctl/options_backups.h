@@ -10,7 +10,7 @@
 	{"recipient", "KEY", "age public key that can decrypt the backups; repeatable", 0}, \
 	{"rate", "SIZE", "bytes per second; 0 means unlimited (default 16MiB)", 0}, \
 	{"wait", "TIME", "time to wait for a node to take the backup (default 10m)", 'w'}, \
-	OPTION_HOSTS
+	OPTION_HOSTS, OPTION_DIR
 static const struct ctl_option options_backups_schedule[] = {
 	{"every", "TIME", "interval between backups, at most 24h (default 24h)", 0},
 	{"at", "HH:MM", "time in UTC from which the intervals count (default 02:00)", 0},
@@ -32,7 +32,7 @@ static const struct ctl_option options_backups_status[] = {
 static const struct ctl_option options_backups_verify[] = {
 	OPTION_UNTIL, OPTION_HOSTS, OPTION_SOCKET, OPTION_DIR, {0},
 };
-static const struct ctl_option options_backups_stop[] = {OPTION_HOSTS, {0}};
+static const struct ctl_option options_backups_stop[] = {OPTION_HOSTS, OPTION_DIR, {0}};
 static const struct ctl_option options_backups_run[] = {
 	{"config", "FILE", "configuration of the node (default /etc/cairn/node.toml)", 0},
 	{"record", NULL, "run the recorder of the continuous backup instead", 0}, {0},

@@ -242,19 +242,6 @@ static int apply_batch(struct replay *p)
 	return rc;
 }
 
-static void warn_of_clocks(const struct backup_replay *r)
-{
-	const struct backup_delta *d = r->at;
-
-	while ((d = backup_deltas_next(&r->store->deltas, d, UINT64_MAX)) &&
-	       d->time_ms > r->until_ms)
-		;
-	if (d)
-		output_note(
-			"warning: a node's clock was wrong, so a later state is also dated before "
-			"the time of --until");
-}
-
 int backup_replay(struct backup_replay *r)
 {
 	struct replay p = { r, .base_number = r->at->to };
@@ -266,8 +253,6 @@ int backup_replay(struct backup_replay *r)
 	if (!rc && p.changes.writer.out)
 		rc = fold(&p);
 	backup_merge_close(&p.changes);
-	if (!rc)
-		warn_of_clocks(r);
 	const struct backup_delta *last = backup_deltas_stranded(&r->store->deltas, r->at);
 
 	if (rc || !last || r->at->time_ms == r->until_ms)

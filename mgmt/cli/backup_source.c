@@ -16,6 +16,7 @@
 #include "mgmt/cli/backup_replay.h"
 #include "mgmt/cli/output.h"
 #include "mgmt/os/clock.h"
+#include "replication/core/base.h"
 
 #define FUTURE_MS 60000u /* a later --until probably has the wrong time zone */
 
@@ -91,8 +92,10 @@ int backup_source_read_until(const struct ctl_call *call)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0680",
 				   "write it like 2027-01-31T14:05:00Z, '2027-01-31 15:05 +01:00', "
 				   "14:05 or '10 minutes ago'",
-				   "--until '%s' is not a valid time", text);
-	if (until_ms != UINT64_MAX && until_ms > clock_unix_ms() + FUTURE_MS)
+				   "--until '%s' is not a valid time, or needs a time zone", text);
+	/* An instant that a command has printed may stem from clocks that were ahead. */
+	if (until_ms != UINT64_MAX && until_ms > clock_unix_ms() + FUTURE_MS &&
+	    strcmp(text, backup_moment_text(until_ms, time)) != 0)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0680",
 				   "add the date and the time zone, or use --until now",
 				   "--until '%s' is %s, which is in the future", text,
@@ -259,7 +262,7 @@ static int fetch_base(struct backup_replay *r, const struct backup_copy **ret_co
 	const struct backup_copy *c;
 	char path[PATH_MAX];
 
-	while ((c = backup_deltas_base(&s->deltas, &s->copies, until_ms, ret_ms)) != NULL) {
+	while ((c = backup_deltas_base(&s->deltas, &s->copies, r->until_ms, ret_ms)) != NULL) {
 		struct backup_end end = { 0 };
 		uint64_t ms = 0;
 
@@ -267,11 +270,12 @@ static int fetch_base(struct backup_replay *r, const struct backup_copy **ret_co
 		output_note("using %s", backup_store_path(s, c, path));
 		int rc = fetch_file(s, path, &r->fd);
 
-		if (!rc && (!backup_read_end(r->fd, &end) || (*ret_ms = end.ended_ms) <= until_ms))
+		if (!rc &&
+		    (!backup_read_end(r->fd, &end) || (*ret_ms = end.ended_ms) <= r->until_ms))
 			return rc;
 		s->copies.all[c - s->copies.all].complete = false;
 		if (rc &&
-		    (is_broken || !backup_deltas_base(&s->deltas, &s->copies, until_ms, &ms) ||
+		    (is_broken || !backup_deltas_base(&s->deltas, &s->copies, r->until_ms, &ms) ||
 		     ms < *ret_ms))
 			return rc;
 		output_note(rc ? "warning: trying an earlier backup, whose deltas reach the same "
@@ -283,6 +287,50 @@ static int fetch_base(struct backup_replay *r, const struct backup_copy **ret_co
 			close(r->fd);
 	}
 	return fail_too_early(s);
+}
+
+static int check_dates(struct backup_replay *r)
+{
+	const struct backup_choice c = backup_deltas_choose(&r->store->deltas, until_ms);
+	char earlier[BACKUP_MOMENT_BYTES], later[BACKUP_MOMENT_BYTES];
+
+	if (c.rival)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435",
+				   "pass one of these dates to --until",
+				   "the time is ambiguous, probably because the cluster's clocks "
+				   "were set back: the state dated %s precedes the one dated %s",
+				   backup_moment_text(c.rival->time_ms, earlier),
+				   backup_moment_text(c.cut->time_ms, later));
+	if (c.cut) {
+		backup_deltas_end_at(&r->store->deltas, &r->store->copies, *c.cut);
+		r->until_ms = UINT64_MAX;
+	}
+	uint64_t last_ms = 0;
+
+	for (size_t i = 0; i < r->store->deltas.count; i++)
+		last_ms = max_u64(last_ms, r->store->deltas.all[i].time_ms);
+	if (r->until_ms != UINT64_MAX && last_ms > clock_unix_ms() + FUTURE_MS)
+		output_note(
+			"warning: a delta is dated in the future, %s, so this machine's clock "
+			"or the cluster's is wrong",
+			backup_moment_text(last_ms, later));
+	return CTL_EXIT_OK;
+}
+
+/* Otherwise the time between two histories would look like a time without writes. */
+static void warn_of_interruption(const struct backup_deltas *l, const struct backup_delta *at)
+{
+	bool has_later = false;
+
+	for (size_t i = 0; i < l->count; i++) {
+		if (l->all[i].to > at->to && l->all[i].history == at->history)
+			return;
+		has_later |= l->all[i].to > at->to;
+	}
+	if (has_later && at->time_ms != until_ms)
+		output_note(
+			"warning: the continuous backup was interrupted after that instant; "
+			"cairnctl backups list shows the restorable periods");
 }
 
 static int fetch_instant(struct backup_store *s, const struct backup_copy *named, int *ret_fd)
@@ -298,17 +346,19 @@ static int fetch_instant(struct backup_store *s, const struct backup_copy *named
 	int rc = choose_cluster(s, &cluster);
 
 	if (!rc)
-		rc = backup_store_list_deltas(s, cluster) ? fetch_base(&r, &base, &ms)
-							  : fail_store(s);
+		rc = backup_store_list_deltas(s, cluster) ? check_dates(&r) : fail_store(s);
+	if (!rc)
+		rc = fetch_base(&r, &base, &ms);
 	if (!rc && (r.at = backup_deltas_anchor(&s->deltas, base)) != NULL)
 		rc = backup_replay(&r);
 	if (rc)
 		return rc;
 	ms = r.at ? r.at->time_ms : ms;
 	backup_moment_text(ms, time);
-	if (r.applied != 0 && ms / 1000 > clock_unix_ms() / 1000 + BACKUP_COPY_SKEW_S)
+	if (r.applied != 0 && ms != until_ms &&
+	    ms / 1000 > clock_unix_ms() / 1000 + BACKUP_COPY_SKEW_S)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435",
-				   "correct this machine's clock, or pass a time to --until",
+				   "correct this machine's clock, or pass that date to --until",
 				   "the last delta is dated in the future, %s", time);
 	if (!has_until && r.applied != 0 && base->keys > 2 * r.keys)
 		return output_fail(
@@ -317,11 +367,13 @@ static int fetch_instant(struct backup_store *s, const struct backup_copy *named
 			"the latest state, of %s, has %" PRIu64
 			" keys, but the last full backup has %" PRIu64,
 			time, r.keys, base->keys);
-	if (until_ms != UINT64_MAX)
+	if (until_ms != UINT64_MAX && until_ms > ms)
 		output_note("using the state as of %s, %.1f s before the requested time", time,
 			    (double)(until_ms - ms) / 1000);
 	else
 		output_note("using the state as of %s", time);
+	if (r.at)
+		warn_of_interruption(&s->deltas, r.at);
 	if (r.applied != 0)
 		output_note("to resume or repeat with the same state, pass --until %s", time);
 	is_broken |= r.is_broken;

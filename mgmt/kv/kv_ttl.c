@@ -3,7 +3,7 @@
 
 #include <time.h>
 
-#include "mgmt/os/clock.h"
+#include "mgmt/common/backup_clock.h"
 
 #define NS_PER_S 1000000000ull
 
@@ -49,5 +49,5 @@ int kv_ttl_options(const struct ctl_call *call, struct cairn_op *op)
 
 uint64_t kv_ttl_now_ms(void)
 {
-	return clock_unix_ms();
+	return backup_clock_ms();
 }

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measure the cost of a continuous backup in a three-node lab that writes to a local directory.
 
-Each turn measures the peak write rate, and the p99 at half of the first turn's peak, with the
-backup off or on. The backup's interval is the length of a sample, so each sample has one cut.
+Each turn measures the peak write rate, and the p99 at half of the first turn's peak. The
+backup is off or on. Its interval is the length of a sample, so each sample has one cut.
 With --rates, the script instead reports how far the backup falls behind at each write rate.
 """
 import argparse
@@ -23,11 +23,8 @@ def nodes(lab: Lab) -> list[dict[str, Any]]:
 
 
 def schedule(lab: Lab, interval: str) -> None:
-    recipient = run("age-keygen", "-y", lab.work.path("key")).strip()
-    for node in range(3):
-        run(f"{lab.build}/mgmt/cairnctl", "backups", "schedule", lab.work.path("far"), "--rate", 0,
-            "--recipient", recipient, "--continuous", interval,
-            "--config", f"{lab.dir}/node{node}/node.toml")
+    lab.ctl("backups", "schedule", lab.work.path("far"), "--rate", 0, "--continuous", interval,
+            "--recipient", run("age-keygen", "-y", lab.work.path("key")).strip())
     for _ in range(120):
         time.sleep(1)
         if all(not b["running"] and not b.get("busy") and
@@ -58,13 +55,14 @@ def sample(lab: Lab, args: argparse.Namespace, load: str, secs: float) -> Outcom
 def compare(lab: Lab, args: argparse.Namespace) -> None:
     peaks: dict[bool, list[float]] = {False: [], True: []}
     tails: dict[bool, list[float]] = {False: [], True: []}
+    sample(lab, args, "--closed --inflight 256", args.secs)  # until compaction has started
     for turn in range(2 * args.rounds):
         is_on = turn % 4 in (1, 2)
         if turn % 2:
             schedule(lab, f"{args.secs:.0f}s" if is_on else "off")
         peaks[is_on].append(sample(lab, args, "--closed --inflight 256", args.secs).rate)
-        tails[is_on].append(
-            sample(lab, args, f"--rate {peaks[False][0] / 2:.0f}", args.secs).p99_us)
+        rate = args.half_load or peaks[False][0] / 2
+        tails[is_on].append(sample(lab, args, f"--rate {rate:.0f}", args.secs).p99_us)
     print("write rate on / off:", spread(ratios(peaks[True], peaks[False]), ".2f"))
     print("p99 at half load on / off:", spread(ratios(tails[True], tails[False]), ".2f"))
 
@@ -73,6 +71,8 @@ def main() -> None:
     parser = command.parser(__doc__, 2, 10, secs_min=1)
     parser.add_argument("--engine", choices=DISKS, default="hermes")
     parser.add_argument("--keys", type=command.at_least(1), default=100000)
+    parser.add_argument("--half-load", type=command.at_least(1), metavar="N",
+                        help="writes per second, if an open loop saturates far below the peak")
     parser.add_argument("--rates", type=command.at_least(0), nargs="+", metavar="N",
                         help="writes per second; 0 is the lab's peak")
     args = parser.parse_args()

@@ -253,6 +253,7 @@ bool deadlines_may_begin(const struct replica *r);
 
 /* As replica_left_ms and replica_ttl_ms. deadlines_passed: the key has one, and it has. */
 uint64_t deadlines_wall_ms(const struct replica *r, uint64_t now_ns);
+uint64_t deadlines_agreed_ms(const struct replica *r, uint64_t now_ns);
 int64_t deadlines_left_ms(struct replica *r, struct value v, uint64_t now_ns);
 int64_t deadlines_ttl_ms(struct replica *r, struct value v, uint64_t now_ns);
 

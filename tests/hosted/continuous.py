@@ -9,25 +9,10 @@ import signal
 import time
 from pathlib import Path
 
-from recorded import Lab, Load, audit, open_accounts
+from recorded import Lab, Load, audit, deltas, open_accounts, put, restores
 from rig import Client, eventually, expect, labs, note, until
 
 RESTORE = "backups", "restore"
-
-
-def deltas(far):
-    return sorted(far.glob("deltas-*/*.age"))
-
-
-def put(lab, value):
-    lab.ctl("kv", "put", "marker", value, code=0)
-    return lab.await_cut()
-
-
-def restores(lab, far, value, *options):
-    said = lab.ctl(*RESTORE, far, "--prefix", "marker", "--force", *options, code=0).err
-    expect(lab.ctl("kv", "get", "marker", code=0).out == f"{value}\n", f"not {value}: {said}")
-    return said
 
 
 def replace(lab, jobs, *arguments):
@@ -68,6 +53,10 @@ def mistake(lab, jobs, far):
     lab.ctl("hosted", "export", "jobs", lab.path("rdb"), "--backup", far, "--until", before_ms,
             env={"CAIRN_REDIS_SERVER": lab.program("redis")}, code=0)
     expect(b"made" in Path(lab.path("rdb")).read_bytes(), "the export has the keys")
+    replace(lab, jobs, far, "--hosted", "jobs", "--until", before_ms)
+    with jobs.connect() as queue:
+        expect(queue("GET", "made"), "the hosted database is restored")
+    lab.ctl("kv", "get", "announced", code=3)
     said = replace(lab, jobs, far, "--until", before_ms)
     expect("using the state as of" in said, said)
     expect(eventually(lambda: audit(lab, jobs)) * 1000 <= before_ms, "no later write is restored")
@@ -164,17 +153,20 @@ def recorder_pids(lab):
 
 def outrun(lab, _, far):
     """The writes overflow every recorder's feed, so a new history starts."""
+    put(lab, "followed")
     history, pids = lab.recorders()[0]["history"], eventually(lambda: recorder_pids(lab))
     for pid in pids:
         os.kill(pid, signal.SIGSTOP)
     lab.ctl("kv", "import", "-", data="".join(f"{i:0500}\tx\n" for i in range(10000)), code=0)
     lab.ctl("kv", "put", "marker", "outrun", code=0)
     until(lambda: lab.recorders() and "CAIRN-1160" in lab.ctl("health").err, 90, "the warning")
+    between = int(time.time())
     for pid in pids:
         os.kill(pid, signal.SIGCONT)
     lab.await_cut()
     expect(lab.recorders()[0]["history"] != history, "the chain has ended")
     restores(lab, far, "outrun")
+    expect("interrupted" in restores(lab, far, "followed", "--until", between), "the gap is named")
 
 
 def large(lab, _, far):

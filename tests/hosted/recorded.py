@@ -78,6 +78,21 @@ class Lab(rig.Lab):
                      150, "a restorable cut")[0]
 
 
+def deltas(far):
+    return sorted(far.glob("deltas-*/*.age"))
+
+
+def put(lab, value):
+    lab.ctl("kv", "put", "marker", value, code=0)
+    return lab.await_cut()
+
+
+def restores(lab, far, value, *options):
+    said = lab.ctl("backups", "restore", far, "--prefix", "marker", "--force", *options, code=0).err
+    expect(lab.ctl("kv", "get", "marker", code=0).out == f"{value}\n", f"not {value}: {said}")
+    return said
+
+
 class Load:
     """Transfers between accounts, and a job queue in a hosted database. After each job, the
     producer stores its number in the gateway, so a snapshot has the job if it has the number."""

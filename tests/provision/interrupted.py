@@ -446,6 +446,28 @@ def test_restore_full(desk, servers):
     desk.shell("cairnctl kv get key900000-1 > /dev/null")
 
 
+def test_until(desk, servers):
+    """A new cluster gets the state before a mistake, which only a delta has."""
+    def put(value):
+        desk.shell(f"cairnctl kv put state {value}")
+        after_ms = int(desk.shell("date +%s%3N").stdout) + 500
+        until(lambda: json.loads(desk.shell("cairnctl backups status -o json").stdout)["nodes"][0]
+              .get("recorder", {}).get("cut_ms", 0) > after_ms, 60, "a delta is stored")
+        return int(desk.shell("date +%s%3N").stdout)
+
+    servers[3].shell("mkdir /srv/far")
+    desk.shell(f"cairnctl cluster create root@node3 {SMALL} && "
+               "cairnctl backups schedule /srv/far --continuous 1s")
+    before_ms = put("right")
+    put("wrong")
+    desk.shell("ssh root@node3 tar -C /srv -c far | tar -x")
+    create = f"cairnctl cluster create root@node0 {TIMERS} --from-backup far --until"
+    for _ in range(2):
+        expect("using the state as of" in desk.shell(f"{create} {before_ms}").stderr, "the instant")
+        expect(servers[0].shell("cairnctl kv get state").stdout == "right\n", "the earlier value")
+    refused(desk, servers, f"{create} now", 5, "not created from this backup")
+
+
 def test(build, names):
     with machines(build, 4) as (desk, servers):
         install(desk, "cairn-tools")
@@ -453,7 +475,7 @@ def test(build, names):
         desk.write("/root/killer", KILLER, "755")
         for name in names or ("refusals", "options", "sudo", "create", "power", "replace",
                               "changed_options", "outdated", "reused", "unsecured", "restore",
-                              "abandoned", "restore_full"):
+                              "abandoned", "restore_full", "until"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             reset(desk, servers)

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "replication/core/base.h"
+
 #define START "cairn-%Y-%m-%dT%H%M%SZ-"
 
 const char *backup_copy_name(const struct backup_copy *c, char out[BACKUP_COPY_NAME_BYTES])
@@ -94,6 +96,20 @@ bool backup_copies_is_obsolete(const struct backup_copies *l, const struct backu
 		next = other->time_s < next->time_s ? other : next;
 	}
 	return c->complete ? later >= keep && c->keys <= 2 * next->keys : later > 0;
+}
+
+uint64_t backup_copies_age_s(const struct backup_copies *l, const struct backup_copy *c,
+			     uint64_t now_s, uint64_t every_s)
+{
+	uint64_t age_s = 0;
+
+	while (now_s > c->time_s) {
+		const struct backup_copy *before = backup_copies_newest(l, c->cluster, now_s - 1);
+
+		age_s += min_u64(now_s - before->time_s, every_s + every_s / 2);
+		now_s = before->time_s;
+	}
+	return age_s;
 }
 
 const struct backup_copy *backup_copies_alternative(const struct backup_copies *l,

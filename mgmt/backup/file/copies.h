@@ -52,6 +52,13 @@ bool backup_copies_is_obsolete(const struct backup_copies *l, const struct backu
 			       const struct backup_copy *newest, uint64_t keep);
 
 /*
+ * Returns the age of a complete copy in the list. The time between two copies counts as at most one
+ * and a half periods, because the clocks may have jumped.
+ */
+uint64_t backup_copies_age_s(const struct backup_copies *l, const struct backup_copy *c,
+			     uint64_t now_s, uint64_t every_s);
+
+/*
  * Returns a copy that the user may want instead of the newest one, or NULL. It has more than twice
  * as many keys, or comes from another cluster that was running at the same time.
  */

@@ -7,7 +7,10 @@
 #include <string.h>
 #include <time.h>
 
-#define START "%Y-%m-%dT%H%M%S."
+#include "replication/core/base.h"
+
+#define START	      "%Y-%m-%dT%H%M%S."
+#define DATE_ERROR_MS 3000u /* between nodes whose clocks count as right */
 
 const char *backup_delta_name(const struct backup_delta *d, char out[BACKUP_COPY_NAME_BYTES])
 {
@@ -128,12 +131,92 @@ const struct backup_copy *backup_deltas_base(const struct backup_deltas *l,
 	return best;
 }
 
+static bool is_dated_after(const struct backup_delta *a, const struct backup_delta *b)
+{
+	return a->time_ms > b->time_ms + DATE_ERROR_MS;
+}
+
+/* Returns the cut with the highest number below `below` that is dated up to that time, or NULL. */
+static const struct backup_delta *highest(const struct backup_deltas *l, uint64_t below,
+					  uint64_t until_ms)
+{
+	const struct backup_delta *best = NULL;
+
+	for (size_t i = 0; i < l->count; i++)
+		if (l->all[i].to < below && l->all[i].time_ms <= until_ms &&
+		    (!best || l->all[i].to > best->to))
+			best = &l->all[i];
+	return best;
+}
+
+struct backup_choice backup_deltas_choose(const struct backup_deltas *l, uint64_t until_ms)
+{
+	const struct backup_delta *last = highest(l, UINT64_MAX, until_ms), *latest = last;
+	uint64_t beyond = UINT64_MAX; /* the first cut that is dated after until_ms */
+	bool is_disordered = false;
+
+	for (size_t i = 0; last && i < l->count; i++) {
+		const struct backup_delta *d = &l->all[i];
+
+		is_disordered |= d->to < last->to && is_dated_after(d, last); /* X-DATE */
+		if (d->time_ms > until_ms)
+			beyond = min_u64(beyond, d->to);
+		else if (d->time_ms > latest->time_ms)
+			latest = d;
+	}
+	if (last && latest->time_ms == until_ms && (latest != last || beyond < last->to))
+		return (struct backup_choice) { .cut = latest };
+	if (!is_disordered)
+		return (struct backup_choice) { 0 };
+	if (until_ms == UINT64_MAX && latest->history == last->history)
+		return (struct backup_choice) { .cut = last };
+	return (struct backup_choice) { last,
+					latest != last ? latest : highest(l, beyond, until_ms) };
+}
+
+void backup_deltas_end_at(struct backup_deltas *l, struct backup_copies *copies,
+			  struct backup_delta cut)
+{
+	const struct backup_copy *base = NULL;
+	size_t count = 0;
+	uint64_t reach = 0;
+
+	for (size_t i = 0; i < l->count; i++)
+		if (l->all[i].history == cut.history && l->all[i].to <= cut.to)
+			l->all[count++] = l->all[i];
+	l->count = count;
+	for (size_t i = 0; i < copies->count; i++) {
+		const struct backup_delta *anchor = backup_deltas_anchor(l, &copies->all[i]);
+
+		if (anchor && anchor->to > reach) {
+			reach = anchor->to;
+			base = &copies->all[i];
+		}
+	}
+	for (size_t i = 0; i < copies->count; i++)
+		copies->all[i].complete = &copies->all[i] == base;
+}
+
+bool backup_deltas_retain(const struct backup_deltas *l, const struct backup_copies *copies,
+			  const struct backup_copy *c, uint64_t newest_s)
+{
+	const struct backup_delta *own = backup_deltas_anchor(l, c);
+
+	for (size_t i = 0; own && i < copies->count; i++) {
+		const struct backup_delta *other = backup_deltas_anchor(l, &copies->all[i]);
+
+		if (other && other->to > own->to && other->copy_s <= newest_s)
+			return false;
+	}
+	return own != NULL;
+}
+
 size_t backup_deltas_obsolete(const struct backup_deltas *l, const struct backup_copies *copies,
-			      uint64_t keep, const struct backup_delta **out)
+			      uint64_t keep, uint64_t until_s, const struct backup_delta **out)
 {
 	const struct backup_copy *c =
-		keep != 0 ? backup_copies_newest(copies, l->cluster, UINT64_MAX) : NULL;
-	bool is_needed = false;
+		keep != 0 ? backup_copies_newest(copies, l->cluster, until_s) : NULL;
+	bool is_needed = false, is_recent = false;
 	size_t count = 0;
 
 	while (c && --keep != 0)
@@ -145,11 +228,13 @@ size_t backup_deltas_obsolete(const struct backup_deltas *l, const struct backup
 			const struct backup_copy *own =
 				backup_copies_newest(copies, l->cluster, d->copy_s);
 
-			is_needed = own && own->time_s == d->copy_s;
+			is_needed = is_recent || (own && own->time_s == d->copy_s);
+			is_recent |= is_needed && d->copy_s >= c->time_s && d->copy_s <= until_s;
 		}
 		if (!is_needed && d->time_ms < c->time_s * 1000) /* X-RETAIN */
 			out[count++] = d;
 		is_needed &= successor(l, d) != NULL;
+		is_recent &= is_needed;
 	}
 	return count;
 }

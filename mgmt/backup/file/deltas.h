@@ -57,11 +57,30 @@ const struct backup_copy *backup_deltas_base(const struct backup_deltas *l,
 					     const struct backup_copies *copies, uint64_t until_ms,
 					     uint64_t *ret_ms);
 
+/* Both are NULL if the dates around the time follow the numbers, as they normally do. */
+struct backup_choice {
+	const struct backup_delta *cut;
+	const struct backup_delta
+		*rival; /* an earlier cut that the time could also mean, or NULL */
+};
+
+/* Resolves a time although the clocks were set back. The exact date of a cut selects that cut. */
+struct backup_choice backup_deltas_choose(const struct backup_deltas *l, uint64_t until_ms);
+
+/* Hides all but the last copy up to this cut, and the deltas that lead to the cut. */
+void backup_deltas_end_at(struct backup_deltas *l, struct backup_copies *copies,
+			  struct backup_delta cut);
+
+/* Returns whether `c` has an anchor, and no copy dated up to newest_s has a later one. */
+bool backup_deltas_retain(const struct backup_deltas *l, const struct backup_copies *copies,
+			  const struct backup_copy *c, uint64_t newest_s);
+
 /*
  * Fills `out`, which has l->count elements, with the files that may be deleted, and returns their
- * number. These precede the last `keep` copies, and follow an anchor whose copy is gone, or none.
+ * number. By date and by number, these precede the last `keep` copies up to until_s. They follow an
+ * anchor whose copy is gone, or none.
  */
 size_t backup_deltas_obsolete(const struct backup_deltas *l, const struct backup_copies *copies,
-			      uint64_t keep, const struct backup_delta **out);
+			      uint64_t keep, uint64_t until_s, const struct backup_delta **out);
 
 #endif

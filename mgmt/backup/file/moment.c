@@ -133,6 +133,20 @@ static void set_day(struct tm *tm, time_t now_s, bool has_zone, int days_ago)
 	tm->tm_mday = day.tm_mday;
 }
 
+/* A change to or from daylight saving time skips or repeats an hour of local time. */
+static bool occurs_once(const struct tm *given)
+{
+	int count = 0;
+
+	for (int is_dst = 0; is_dst < 2; is_dst++) {
+		struct tm tm = *given;
+
+		tm.tm_isdst = is_dst;
+		count += mktime(&tm) >= 0 && tm.tm_isdst == is_dst;
+	}
+	return count == 1;
+}
+
 static bool parse_date(const char *at, uint64_t now_ms, uint64_t *ret_ms)
 {
 	static const char *const dates[] = { "%Y-%m-%d",    "%Y/%m/%d", "%a, %d %b %Y",
@@ -159,7 +173,8 @@ static bool parse_date(const char *at, uint64_t now_ms, uint64_t *ret_ms)
 	time_t seconds = has_zone ? timegm(&tm) - given.tm_gmtoff : mktime(&tm);
 
 	*ret_ms = (uint64_t)seconds * 1000 + ms;
-	return !*at && seconds >= 0 && tm.tm_mday == given.tm_mday;
+	return !*at && seconds >= 0 && tm.tm_mday == given.tm_mday &&
+	       (given.tm_isdst >= 0 || occurs_once(&given));
 }
 
 bool backup_moment_parse(const char *text, uint64_t now_ms, uint64_t *ret_ms)

@@ -68,7 +68,7 @@ int backups_record(const struct ctl_call *call, const char *config);
 /*
  * Takes one backup from this machine, prints its path and applies "keep". It reads the node that
  * has the configuration file `config` or, if that is NULL, the host. Without "recipients", it uses
- * this machine's backup key.
+ * this machine's backup key. With "has_deltas", it keeps the base of a continuous backup.
  */
 int backups_run_once(const struct ctl_call *call, json_t *schedule, const char *config,
 		     struct fleet_host *host);

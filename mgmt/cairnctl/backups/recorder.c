@@ -18,6 +18,7 @@
 #include "mgmt/cairnctl/backups/upload.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/clock.h"
+#include "mgmt/common/backup_clock.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/os/file.h"
 #include "replication/core/crc.h"
@@ -243,7 +244,7 @@ static void on_cut(struct recorder *r, const struct watch_cut_result *result)
 
 	r->pause_ns = result->paused_ns;
 	c->to = result->number;
-	c->time_ms = clock_unix_ms();
+	c->time_ms = backup_clock_ms();
 	c->keys_crc = key_file_crc(r);
 	c->is_empty &= c->keys_crc == r->shared.keys_crc;
 	c->is_first = c->from > r->shared.current;

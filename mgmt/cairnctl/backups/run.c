@@ -13,8 +13,8 @@
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/common/backup_clock.h"
 #include "mgmt/common/backup_schedule.h"
-#include "mgmt/os/clock.h"
 #include "mgmt/os/process.h"
 
 #define LOCK_NAME ".redis/backups"
@@ -32,7 +32,7 @@ struct run {
 
 static uint64_t now_s(void)
 {
-	return clock_unix_ms() / 1000;
+	return backup_clock_ms() / 1000;
 }
 
 static const struct backup_copy *newest(const struct run *r)
@@ -66,30 +66,23 @@ static bool needs_repair(const struct run *r)
 	       continuity_may_repair(&r->store, ask_number(r->schedule, "every_s"), now_s());
 }
 
-/* Later deltas need it, however many full backups without a cut have followed (X-RETAIN). */
-static bool is_last_anchored(const struct run *r, const struct backup_copy *c)
-{
-	const struct backup_store *s = &r->store;
-
-	for (size_t i = 0; i < s->copies.count; i++)
-		if (s->copies.all[i].time_s > c->time_s &&
-		    backup_deltas_anchor(&s->deltas, &s->copies.all[i]))
-			return false;
-	return backup_deltas_anchor(&s->deltas, c) != NULL;
-}
-
+/*
+ * The full backups that repair a chain must not shorten the restorable period. The latest deltas
+ * need their base, however many full backups without a cut have followed (X-RETAIN).
+ */
 static bool is_obsolete(const struct run *r, size_t index)
 {
-	const struct backup_copy *c = &r->store.copies.all[index];
+	const struct backup_copies *l = &r->store.copies;
+	const struct backup_copy *c = &l->all[index];
 	uint64_t every_s = ask_number(r->schedule, "every_s");
+	uint64_t keep = ask_number(r->schedule, "keep");
 
-	/* The full backups that repair a chain must not shorten the restorable period. */
-	if (r->client && c->complete &&
-	    c->time_s + ask_number(r->schedule, "keep") * every_s > now_s() + every_s / 2)
+	if (!backup_copies_is_obsolete(l, c, newest(r), keep))
 		return false;
-	return backup_copies_is_obsolete(&r->store.copies, &r->store.copies.all[index], newest(r),
-					 ask_number(r->schedule, "keep")) &&
-	       !is_last_anchored(r, c);
+	if (r->client && c->complete &&
+	    backup_copies_age_s(l, c, now_s(), every_s) + every_s / 2 < keep * every_s)
+		return false;
+	return !backup_deltas_retain(&r->store.deltas, l, c, newest(r)->time_s);
 }
 
 static bool has_work(const struct run *r)
@@ -137,10 +130,12 @@ static int confirm(const struct run *r)
 
 static int list(struct run *r)
 {
+	bool has_deltas = r->client || json_object_get(r->schedule, "has_deltas");
+
 	if (r->client)
 		(void)continuity_read(r->client, &r->recording, NULL);
 	if (backup_store_list(&r->store) &&
-	    (!r->client || backup_store_list_deltas(&r->store, r->cluster)))
+	    (!has_deltas || backup_store_list_deltas(&r->store, r->cluster)))
 		return CTL_EXIT_OK;
 	return backup_store_fail(&r->store);
 }
@@ -177,8 +172,9 @@ static int prune_deltas(struct run *r)
 		return backup_store_fail(s);
 	const struct backup_delta **obsolete =
 		output_allocate((s->deltas.count + 1) * sizeof(struct backup_delta *));
-	size_t count = backup_deltas_obsolete(&s->deltas, &s->copies,
-					      ask_number(r->schedule, "keep"), obsolete);
+	size_t count =
+		backup_deltas_obsolete(&s->deltas, &s->copies, ask_number(r->schedule, "keep"),
+				       now_s() + BACKUP_COPY_SKEW_S, obsolete);
 	int rc = backup_store_delete_deltas(s, obsolete, count) ? CTL_EXIT_OK : fail_delete(r);
 
 	free(obsolete);
@@ -215,6 +211,7 @@ static void select_node(const struct config *c, const char *config)
 
 	for (size_t i = 0; i < ARRAY_LEN(unset); i++)
 		unsetenv(unset[i]);
+	backup_clock_follow(c->control_socket);
 	setenv("CAIRN_SOCKET", c->control_socket, 1);
 	setenv("CAIRN_LAB_DIR", realpath(config, path) ? dirname(dirname(path)) : "/", 1);
 }

@@ -11,8 +11,8 @@
 #include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/hosts.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/lab/lab_state.h"
 #include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
 #include "mgmt/shared/shared_config.h"
@@ -22,19 +22,57 @@ struct nodes {
 	json_t *loaded;	      /* a copy of the schedule that this command changes, or NULL */
 	const json_t *status; /* of the node that choose_node() kept */
 	uint64_t wait_ms;
+	uint64_t rehearsed; /* the ID of a lab that was created for a backup, or 0 */
 };
 
 /* ---- the nodes ------------------------------------------------------------------------------- */
 
 static int find_nodes(const struct ctl_call *call, struct nodes *n)
 {
+	char dir[LAB_DIR_BYTES];
+	struct lab lab;
 	int rc = plan_read_wait(call, &n->wait_ms);
 
-	if (!rc)
-		rc = fleet_of_option(call, n->at.hosts, &n->at.count);
-	if (!rc)
-		rc = hosts_sockets(args_option(call, "hosts"), &n->at.sockets);
-	pool_keep(n->at.sockets);
+	if (rc || args_option(call, "hosts") || (rc = lab_file_dir(call, dir)) ||
+	    (!lab_file_exists(dir) && !args_option(call, "dir")))
+		return rc ? rc : publish_find(call, &n->at);
+	if ((rc = lab_state_load(dir, &lab)) || (rc = lab_file_sockets(dir, &n->at.sockets)))
+		return rc;
+	n->at.count = json_array_size(pool_keep(n->at.sockets));
+	n->rehearsed = lab.for_backup ? lab.cluster : 0;
+	for (size_t i = 0; i < n->at.count; i++)
+		n->at.hosts[i] = (struct fleet_host) { pool_text("node%zu", i),
+						       .lab_config = pool_text(
+							       "%s/node%zu/node.toml", dir, i) };
+	return CTL_EXIT_OK;
+}
+
+static int find_majority(const struct ctl_call *call, struct nodes *n)
+{
+	int rc = find_nodes(call, n);
+
+	return rc ? rc : publish_select(&n->at);
+}
+
+static bool has_same(const json_t *a, const json_t *b, const char *name)
+{
+	return json_equal(json_object_get(a, name), json_object_get(b, name));
+}
+
+static int check_rehearsal(const struct nodes *n, const json_t *stored, const json_t *schedule)
+{
+	struct backup_store s = { .location = ask_text(schedule, "destination", "") };
+
+	if (n->rehearsed == 0 || has_same(stored, schedule, "destination"))
+		return CTL_EXIT_OK;
+	int rc = backup_store_list(&s) ? CTL_EXIT_OK : backup_store_fail(&s);
+
+	if (!rc && backup_copies_count(&s.copies, n->rehearsed) != 0)
+		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0943", "choose an empty destination",
+				 "this lab has the ID of the cluster that it was restored from, so "
+				 "its backups would replace those in '%s'",
+				 s.location);
+	backup_store_free(&s);
 	return rc;
 }
 
@@ -165,11 +203,6 @@ static json_t *load_locally(const char *config)
 	return pool_keep(json_load_file(backup_schedule_path(config, path), 0, NULL));
 }
 
-static bool has_same(const json_t *a, const json_t *b, const char *name)
-{
-	return json_equal(json_object_get(a, name), json_object_get(b, name));
-}
-
 /*
  * A container does this at every start, so the destination need not be reachable, and only a new
  * destination or key makes a backup due. The node will read its own rclone configuration.
@@ -242,10 +275,8 @@ int backups_schedule(const struct ctl_call *call)
 
 	if (args_option(call, "config"))
 		return schedule_locally(call, args_option(call, "config"), schedule);
-	int rc = plan_read_wait(call, &n.wait_ms);
+	int rc = find_majority(call, &n);
 
-	if (!rc)
-		rc = publish_open(call, &n.at);
 	if (!rc)
 		rc = load_schedule(&n, &previous);
 	if (!rc)
@@ -254,6 +285,8 @@ int backups_schedule(const struct ctl_call *call)
 		rc = backups_read_rclone(schedule);
 	if (!rc)
 		rc = backups_edit_recipients(call, false, schedule);
+	if (!rc)
+		rc = check_rehearsal(&n, previous, schedule);
 	if (!rc)
 		rc = check_schedule(&n, schedule, &existing);
 	if (!rc && json_object_get(schedule, "recipients"))
@@ -272,7 +305,7 @@ int backups_stop(const struct ctl_call *call)
 {
 	struct nodes n = { 0 };
 	json_t *previous = NULL;
-	int rc = publish_open(call, &n.at);
+	int rc = find_majority(call, &n);
 
 	if (!rc)
 		rc = load_schedule(&n, &previous);
@@ -306,7 +339,7 @@ static int take_scheduled(const struct ctl_call *call)
 		return backups_fail_unscheduled();
 	/* Any node may take the backup of a shared schedule. */
 	if (!rc && json_object_get(n.status, SHARED_FIELD) && json_object_get(schedule, "rclone")) {
-		rc = publish_open(call, &n.at);
+		rc = find_majority(call, &n);
 		rc = rc ? rc : step(&n, NULL, NULL);
 	}
 	return rc ? rc : install(&n, schedule, NULL);
@@ -329,6 +362,10 @@ int backups_take(const struct ctl_call *call)
 	const json_t *stored =
 		config ? load_locally(config) : json_object_get(n.status, BACKUP_SCHEDULE_FIELD);
 
+	config = config ? config : n.at.hosts[0].lab_config;
+	json_object_set(schedule, "has_deltas", json_object_get(stored, "continuous_s"));
+	if (!rc)
+		rc = check_rehearsal(&n, stored, schedule);
 	/* The schedule's recipients must be able to restore the newest backup there. */
 	if (has_same(stored, schedule, "destination"))
 		json_object_set(schedule, "recipients", json_object_get(stored, "recipients"));

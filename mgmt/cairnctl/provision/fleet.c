@@ -62,11 +62,24 @@ int fleet_run(const struct fleet_host *host, const char *const *words, struct ch
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
+/* The files of a lab belong to its user, so the step needs neither SSH nor root. */
+static json_t *step_in_lab(const struct fleet_host *host, const char *step)
+{
+	static struct step_machine m;
+
+	must(strcmp(step, "schedule") == 0);
+	m = (struct step_machine) { .config_path = host->lab_config,
+				    .staged_path = "",
+				    .keys_path = "" };
+	return step_schedule(&m, pool_keep(json_deep_copy(host->request)));
+}
+
 static int finish_step(struct fleet_host *host, const char *step, struct child *c)
 {
-	int code = child_wait(c);
+	int code = host->lab_config ? CTL_EXIT_OK : child_wait(c);
 
-	host->response = pool_keep(json_loads(c->output, 0, NULL));
+	host->response = host->lab_config ? step_in_lab(host, step)
+					  : pool_keep(json_loads(c->output, 0, NULL));
 	const json_t *error = json_object_get(host->response, CTL_FIELD_ERROR);
 	uint64_t refusal = ask_number(error, "exit");
 
@@ -95,7 +108,9 @@ int fleet_step(struct fleet_host *hosts, size_t count, const char *step)
 	for (size_t i = 0; i < count; i++) {
 		children[i] = (struct child) { .input = pool_dump(hosts[i].request),
 					       .show_errors = true };
-		fleet_start(&hosts[i], (const char *[]) { "provision", step, NULL }, &children[i]);
+		if (!hosts[i].lab_config)
+			fleet_start(&hosts[i], (const char *[]) { "provision", step, NULL },
+				    &children[i]);
 	}
 	for (size_t i = 0; i < count; i++) {
 		int one = finish_step(&hosts[i], step, &children[i]);

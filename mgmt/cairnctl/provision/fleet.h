@@ -11,8 +11,9 @@
 #include "replication/core/types.h"
 
 struct fleet_host {
-	const char *name; /* as for --host; NULL means this machine */
-	json_t *facts;	  /* the response of step_inspect */
+	const char *name;	/* as for --host; NULL means this machine */
+	const char *lab_config; /* of a lab's node, which supports only the step "schedule" */
+	json_t *facts;		/* the response of step_inspect */
 
 	/* The plan for this machine. */
 	uint32_t node;

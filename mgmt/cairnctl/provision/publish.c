@@ -32,10 +32,10 @@ static const char *names_of(const json_t *status, uint32_t nodes)
 	return list;
 }
 
-static int keep_host(struct publish *p, const json_t *status, bool is_shared)
+static int keep_host(struct publish *p, struct fleet_host found, const json_t *status,
+		     bool is_shared)
 {
-	const char *host = hosts_name(ask_text(status, "socket", "")),
-		   *cluster = context_cluster_of(status);
+	const char *host = found.name, *cluster = context_cluster_of(status);
 
 	if (p->status && cluster[0] && strcmp(cluster, context_cluster_of(p->status)) != 0)
 		return output_fail(
@@ -47,7 +47,8 @@ static int keep_host(struct publish *p, const json_t *status, bool is_shared)
 			    ask_trouble(status) ? ask_trouble(status)
 						: "it cannot reach a majority");
 	} else if (!is_shared || json_object_get(status, SHARED_FIELD)) {
-		p->hosts[p->count++] = (struct fleet_host) { .name = host, .node = id_of(status) };
+		found.node = id_of(status);
+		p->hosts[p->count++] = found;
 		json_array_append(p->sockets, json_object_get(status, "socket"));
 	}
 	return CTL_EXIT_OK;
@@ -55,23 +56,38 @@ static int keep_host(struct publish *p, const json_t *status, bool is_shared)
 
 int publish_open(const struct ctl_call *call, struct publish *p)
 {
-	json_t *sockets = NULL, *statuses, *status;
-	uint32_t answered, reached = 0;
-	bool is_shared = false;
-	size_t i;
+	int rc = publish_find(call, p);
+
+	return rc ? rc : publish_select(p);
+}
+
+int publish_find(const struct ctl_call *call, struct publish *p)
+{
 	int rc = fleet_of_option(call, p->hosts, &p->count);
 
-	if (rc || (rc = hosts_sockets(args_option(call, "hosts"), &sockets)))
-		return rc;
-	statuses = pool_keep(ask_all(pool_keep(sockets), CTL_PATH_STATUS, &answered));
-	*p = (struct publish) { .sockets = pool_keep(json_array()), .status = ask_best(statuses) };
+	if (!rc && (rc = hosts_sockets(args_option(call, "hosts"), &p->sockets)) == CTL_EXIT_OK)
+		pool_keep(p->sockets);
+	return rc;
+}
+
+int publish_select(struct publish *p)
+{
+	uint32_t answered, reached = 0;
+	json_t *statuses = pool_keep(ask_all(p->sockets, CTL_PATH_STATUS, &answered)), *status;
+	bool is_shared = false;
+	int rc = CTL_EXIT_OK;
+	size_t i;
+
+	p->count = 0;
+	p->sockets = pool_keep(json_array());
+	p->status = ask_best(statuses);
 	json_array_foreach(statuses, i, status)
 	{
 		is_shared |= json_object_get(status, SHARED_FIELD) != NULL;
 		reached |= ask_trouble(status) ? 0 : 1u << id_of(status);
 	}
 	for (i = 0; i < json_array_size(statuses) && !rc; i++)
-		rc = keep_host(p, json_array_get(statuses, i), is_shared);
+		rc = keep_host(p, p->hosts[i], json_array_get(statuses, i), is_shared);
 	if (!rc && p->count == 0)
 		return output_fail(
 			CTL_EXIT_UNREACHABLE, "CAIRN-0950", "start a majority of the nodes",

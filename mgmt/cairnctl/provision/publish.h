@@ -21,6 +21,10 @@ struct publish {
  */
 int publish_open(const struct ctl_call *call, struct publish *p);
 
+/* Its two halves. The first only sets the hosts, their count and their sockets. */
+int publish_find(const struct ctl_call *call, struct publish *p);
+int publish_select(struct publish *p);
+
 /* Performs a step that calls step_publish, and reports which nodes have applied `what`, unless that
  * is NULL. */
 int publish_change(struct publish *p, const char *step, json_t *request, const char *what);

@@ -11,8 +11,8 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_store.h"
+#include "mgmt/common/backup_clock.h"
 #include "mgmt/common/backup_schedule.h"
-#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
 
 static json_t *require_node(struct step_machine *m)
@@ -169,8 +169,9 @@ json_t *step_schedule(struct step_machine *m, const json_t *request)
 	while (ask_number(json_object_get(response, CTL_FIELD_ERROR), "exit") ==
 		       CTL_EXIT_CONFLICT &&
 	       ++attempts < NODES_MAX);
+	backup_clock_follow(m->config.control_socket);
 	json_object_update_new(response, json_pack("{s:s, s:I, s:I}", "cluster", step_cluster(m),
-						   "now_s", (json_int_t)(clock_unix_ms() / 1000),
+						   "now_s", (json_int_t)(backup_clock_ms() / 1000),
 						   "existing", (json_int_t)existing));
 	return response;
 }

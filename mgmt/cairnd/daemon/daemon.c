@@ -241,7 +241,9 @@ static void watch(struct daemon *d)
 	d->redis.node_starts = view.region && view.region->state == DATAPLANE_STARTING;
 	hosted_poll(&d->hosted, &view, &d->service.events);
 	config_follow_poll(d, view.now_ns);
-	backups_poll(&d->backups, &d->config, d->redis.node_serves, d->supervisor.pid, view.now_ns);
+	backups_poll(&d->backups, &d->config, d->redis.node_serves, d->supervisor.pid,
+		     view.region ? view.region->extra[0].stats.clock_correction_ms : 0,
+		     view.now_ns);
 	monitor_poll(&d->monitor, &view, daemon_unix_ns());
 	verification_add_events(&d->verification, &view, &d->service.events);
 	if (s->pid == d->seen_pid)

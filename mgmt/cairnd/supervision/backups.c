@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <sched.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 
 #include "dataplane/auth/secret_file.h"
+#include "mgmt/common/backup_clock.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/log.h"
 #include "mgmt/os/clock.h"
@@ -24,6 +26,7 @@
 #define TIMEOUT_S   (20 * 3600u)
 #define GRACE_MIN_S 10u
 #define BEHIND_S    15u /* in addition to two intervals of a continuous backup */
+#define FUTURE_MS   5000u
 #define ERROR_MARK  "error CAIRN-"
 
 static uint64_t number(const json_t *object, const char *name)
@@ -31,20 +34,38 @@ static uint64_t number(const json_t *object, const char *name)
 	return (uint64_t)max_i64(json_integer_value(json_object_get(object, name)), 0);
 }
 
+/* Converts a time of the backup clock, unless it is 0. */
+static uint64_t local_s(uint64_t time_s)
+{
+	int64_t error_s = ((int64_t)clock_unix_ms() - (int64_t)backup_clock_ms()) / 1000;
+
+	return time_s != 0 ? (uint64_t)max_i64((int64_t)time_s + error_s, 1) : 0;
+}
+
 uint64_t backups_newest_s(const struct backups *b)
 {
-	return number(b->report, "newest_s");
+	return local_s(number(b->report, "newest_s"));
+}
+
+/* A date from before the clocks were set back must not hide a loss. */
+static uint64_t past_s(const json_t *report, const char *name)
+{
+	return number(report, name) <= backup_clock_ms() + FUTURE_MS ? number(report, name) / 1000
+								     : 0;
 }
 
 /* The recorders' cuts count only if a full backup at the destination leads to them. */
-uint64_t backups_restorable_s(const struct backups *b)
+static uint64_t restorable_s(const struct backups *b)
 {
 	const json_t *recorder = b->recorder.report;
 	bool counts = b->report && number(b->report, "history") == number(recorder, "history");
 
-	return max_u64(number(b->report, "restorable_ms"),
-		       counts ? number(recorder, "cut_ms") : 0) /
-	       1000;
+	return max_u64(past_s(b->report, "restorable_ms"), counts ? past_s(recorder, "cut_ms") : 0);
+}
+
+uint64_t backups_restorable_s(const struct backups *b)
+{
+	return local_s(restorable_s(b));
 }
 
 static void forget_results(struct backups *b)
@@ -52,7 +73,7 @@ static void forget_results(struct backups *b)
 	json_decref(b->report);
 	b->report = NULL;
 	b->recorder.history = 0;
-	b->since_s = clock_unix_ms() / 1000;
+	b->since_s = backup_clock_ms() / 1000;
 }
 
 static void load(struct backups *b, const char *path)
@@ -83,6 +104,8 @@ static int lower_priority(const void *schedule)
 		(void)!write(fd, "0", 1);
 	if (number(schedule, "continuous_s") == 0)
 		(void)setpriority(PRIO_PROCESS, 0, 19);
+	else /* keeps its share of the CPU, but does not preempt a worker whenever it wakes up */
+		(void)sched_setscheduler(0, SCHED_BATCH, &(struct sched_param) { 0 });
 	return 0;
 }
 
@@ -194,8 +217,8 @@ static void watch_command(struct backups *b, uint64_t now_ns)
 /* This also covers a backup that hangs, here or on the node that holds the lock. */
 static void check_age(struct backups *b)
 {
-	uint64_t every_s = number(b->schedule, "every_s"), now_s = clock_unix_ms() / 1000;
-	uint64_t last_s = b->report ? backups_newest_s(b) : b->since_s;
+	uint64_t every_s = number(b->schedule, "every_s"), now_s = backup_clock_ms() / 1000;
+	uint64_t last_s = b->report ? number(b->report, "newest_s") : b->since_s;
 
 	if (b->problem.id == PROBLEM_BACKUP_FAILED)
 		return;
@@ -260,15 +283,15 @@ static void start_recorder(struct backups *b, const struct config *c, pid_t data
 
 static void check_loss(struct backups *b)
 {
-	uint64_t interval_s = number(b->schedule, "continuous_s"), now_s = clock_unix_ms() / 1000;
-	uint64_t last_s = backups_restorable_s(b), limit_s = 2 * interval_s + BEHIND_S;
+	uint64_t interval_s = number(b->schedule, "continuous_s"), now_s = backup_clock_ms() / 1000;
+	uint64_t last_s = restorable_s(b), limit_s = 2 * interval_s + BEHIND_S;
 	const char *trouble = json_string_value(json_object_get(b->recorder.report, "trouble"));
 
 	b->behind = (struct problem) { .id = PROBLEM_NONE };
 	if (interval_s == 0 || now_s <= max_u64(last_s, b->since_s) + limit_s)
 		return;
 	if (!trouble || !trouble[0])
-		trouble = now_s <= number(b->recorder.report, "cut_ms") / 1000 + limit_s
+		trouble = now_s <= past_s(b->recorder.report, "cut_ms") + limit_s
 				  ? "it is waiting for a full backup"
 				  : "no recorder has completed an upload";
 	problem_set(&b->behind, PROBLEM_BACKUP_BEHIND,
@@ -287,13 +310,17 @@ static bool is_due(const struct backups *b, uint64_t now_ns)
 }
 
 void backups_poll(struct backups *b, const struct config *c, bool serves, pid_t dataplane,
-		  uint64_t now_ns)
+		  int64_t correction_ms, uint64_t now_ns)
 {
 	char path[PATH_MAX];
 
 	if (c->node_witness || now_ns < b->polled_ns + POLL_NS)
 		return;
 	b->polled_ns = now_ns;
+	backup_clock_publish(c->control_socket, serves && correction_ms != 0
+							? clock_unix_ms() + (uint64_t)correction_ms
+							: 0);
+	b->since_s = min_u64(b->since_s, backup_clock_ms() / 1000);
 	uint64_t stamp = secret_file_stamp(backup_schedule_path(c->file, path));
 
 	if (stamp != b->stamp) {

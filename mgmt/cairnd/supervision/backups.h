@@ -39,9 +39,12 @@ struct backups {
 	struct problem problem; /* why backups are failing or missing, or PROBLEM_NONE */
 };
 
-/* Call it in every event loop iteration. Only a data node that `serves` runs the command. */
+/*
+ * Call it in every event loop iteration. Only a data node that `serves` runs the command.
+ * correction_ms is worker_extra.clock_correction_ms.
+ */
 void backups_poll(struct backups *b, const struct config *c, bool serves, pid_t dataplane,
-		  uint64_t now_ns);
+		  int64_t correction_ms, uint64_t now_ns);
 
 /* Returns the Unix time of the last restorable state of a continuous backup, or 0 if unknown. */
 uint64_t backups_restorable_s(const struct backups *b);

@@ -170,11 +170,9 @@ bool clocks_bound_precedes(const struct clocks_bound *b, const struct deadline *
 	return i != 0 && d->due_ms > d->began_ms;
 }
 
-uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, uint64_t within_ns,
-			uint64_t now_ns)
+static void read_walls(const struct clocks *c, uint8_t nodes, uint64_t own_ms, uint64_t within_ns,
+		       uint64_t now_ns, uint64_t ms[NODES_MAX])
 {
-	uint64_t ms[NODES_MAX] = { 0 }, best = 0;
-
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (!(nodes >> n & 1))
 			continue;
@@ -183,6 +181,14 @@ uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, 
 		else if ((c->reported >> n & 1) && now_ns - c->reported_ns[n] < within_ns)
 			ms[n] = (uint64_t)max_i64((int64_t)(now_ns / MS) + c->wall_offset_ms[n], 1);
 	}
+}
+
+uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, uint64_t within_ns,
+			uint64_t now_ns)
+{
+	uint64_t ms[NODES_MAX] = { 0 }, best = 0;
+
+	read_walls(c, nodes, own_ms, within_ns, now_ns, ms);
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		int reached = 0;
 
@@ -192,6 +198,19 @@ uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, 
 			best = max_u64(best, ms[n]);
 	}
 	return best;
+}
+
+uint64_t clocks_agreed_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms,
+			  uint64_t within_ns, uint64_t now_ns)
+{
+	uint64_t ms[NODES_MAX] = { 0 },
+		 median = clocks_wall_ms(c, nodes, own_ms, within_ns, now_ns);
+	int agreeing = 0;
+
+	read_walls(c, nodes, own_ms, within_ns, now_ns, ms);
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		agreeing += max_u64(ms[n], median) - min_u64(ms[n], median) <= CLOCKS_AGREE_MS;
+	return 2 * agreeing > __builtin_popcount(nodes) ? median : 0;
 }
 
 uint16_t clocks_pack(struct clocks *c, uint64_t wall_ms, uint64_t now_ns, uint8_t *out)

@@ -86,6 +86,11 @@ bool clocks_bound_precedes(const struct clocks_bound *b, const struct deadline *
 uint64_t clocks_wall_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms, uint64_t within_ns,
 			uint64_t now_ns);
 
+/* Likewise, but return 0 unless a majority is also within CLOCKS_AGREE_MS of that time. */
+#define CLOCKS_AGREE_MS 1000
+uint64_t clocks_agreed_ms(const struct clocks *c, uint8_t nodes, uint64_t own_ms,
+			  uint64_t within_ns, uint64_t now_ns);
+
 /* clocks_pack() returns the encoded size. clocks_merge() returns false for malformed input. */
 uint16_t clocks_pack(struct clocks *c, uint64_t wall_ms, uint64_t now_ns, uint8_t *out);
 bool clocks_merge(struct clocks *c, uint8_t from, const uint8_t *in, uint32_t bytes,

@@ -25,6 +25,12 @@ static uint64_t wall_ms(const struct replica *r, uint8_t nodes, uint64_t now_ns)
 	return clocks_wall_ms(&r->clocks, nodes, own_wall_ms(r, now_ns), r->silent_ns, now_ns);
 }
 
+uint64_t deadlines_agreed_ms(const struct replica *r, uint64_t now_ns)
+{
+	return clocks_agreed_ms(&r->clocks, present(r) | r->view.homes, own_wall_ms(r, now_ns),
+				r->silent_ns, now_ns);
+}
+
 uint64_t deadlines_wall_ms(const struct replica *r, uint64_t now_ns)
 {
 	uint64_t majority_ms = wall_ms(r, present(r) | r->view.homes, now_ns);

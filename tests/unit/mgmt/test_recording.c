@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -31,6 +32,19 @@ static void a_standby_takes_over_before_a_newcomer(void **state)
 	assert_true(r.owner == 2 && r.history == 1);
 	recording_step(&r, &(struct recording_member) { 2, UINT64_MAX, 0, false });
 	assert_int_equal(r.owner, 0);
+}
+
+static void a_failing_owner_yields_only_to_a_working_standby(void **state)
+{
+	struct recording r = { .history = 1, .current = 7, .owner = 1, .heartbeats = 1 };
+
+	(void)state;
+	recording_step(&r, &(struct recording_member) { 1, 7, 0, true });
+	recording_step(&r, &(struct recording_member) { 2, 6, 0, true });
+	recording_step(&r, &(struct recording_member) { 3, 8, 0, false });
+	assert_int_equal(r.owner, 1);
+	recording_step(&r, &(struct recording_member) { 2, 6, 0, false });
+	assert_true(r.owner == 2 && r.mode == RECORDING_UPLOADS);
 }
 
 static void only_a_covering_cut_extends_the_chain(void **state)
@@ -71,6 +85,27 @@ static void a_delta_of_0_5_0_is_readable(void **state)
 	assert_true(head.base == 7 && head.after == 9 && head.begun_ms == 1800000000000);
 }
 
+static void any_truncation_or_changed_byte_is_detected(void **state)
+{
+	int fixture = open(SOURCE_ROOT "/tests/upgrade/fixtures/0.5.0.delta", O_RDONLY | O_CLOEXEC);
+	int fd = memfd_create("delta", MFD_CLOEXEC);
+	uint8_t data[512];
+	ssize_t bytes = read(fixture, data, sizeof(data));
+
+	(void)state;
+	assert_true(bytes > 0);
+	for (ssize_t at = 0; at < bytes; at++) {
+		data[at] ^= 1;
+		assert_int_equal(pwrite(fd, data, (size_t)bytes, 0), bytes);
+		assert_int_not_equal(backup_merge_read(fd, NULL, NULL, NULL), 0);
+		assert_int_equal(ftruncate(fd, at), 0);
+		assert_int_not_equal(backup_merge_read(fd, NULL, NULL, NULL), 0);
+		data[at] ^= 1;
+	}
+	close(fixture);
+	close(fd);
+}
+
 /* Entry 4 has a record of 4 bytes, and entries 5 and 6 share one of 12. */
 static struct cairn_bytes load_entry(void *missing, struct clog_key key)
 {
@@ -105,8 +140,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_standby_takes_over_before_a_newcomer),
+		cmocka_unit_test(a_failing_owner_yields_only_to_a_working_standby),
 		cmocka_unit_test(only_a_covering_cut_extends_the_chain),
 		cmocka_unit_test(a_delta_of_0_5_0_is_readable),
+		cmocka_unit_test(any_truncation_or_changed_byte_is_detected),
 		cmocka_unit_test(a_log_ends_with_its_last_complete_group),
 	};
 

@@ -162,6 +162,21 @@ static void the_wall_clock_is_a_majority_s(void **state)
 	assert_int_equal(clocks_wall_ms(&a, 7, 6000, S, 2 * S), 0); /* nor who is silent */
 }
 
+static void agreement_needs_a_majority_of_close_clocks(void **state)
+{
+	struct clocks a = clocks_of(0, 1), b = clocks_of(1, 1), c = clocks_of(2, 1);
+
+	(void)state;
+	assert_int_equal(clocks_agreed_ms(&a, 1, 5000, S, S), 5000);
+	assert_int_equal(clocks_agreed_ms(&a, 7, 5000, S, S), 0);
+	tell(&b, S, &a, S, 9001);
+	assert_int_equal(clocks_agreed_ms(&a, 7, 5000, S, S), 0);
+	assert_int_equal(clocks_agreed_ms(&a, 7, 9500, S, S), 9000);
+	tell(&c, S, &a, S, 9101);
+	assert_int_equal(clocks_agreed_ms(&a, 7, 5000, S, S), 9000);
+	assert_int_equal(clocks_agreed_ms(&a, 7, 99000, S, S), 9100);
+}
+
 static void nonsense_is_refused(void **state)
 {
 	struct clocks a = clocks_of(0, 1), b = clocks_of(1, 1);
@@ -194,6 +209,7 @@ int main(void)
 		cmocka_unit_test(a_ttl_outside_the_lineage_starts_over_only_once),
 		cmocka_unit_test(time_without_nodes_does_not_count),
 		cmocka_unit_test(the_wall_clock_is_a_majority_s),
+		cmocka_unit_test(agreement_needs_a_majority_of_close_clocks),
 		cmocka_unit_test(nonsense_is_refused),
 	};
 
