@@ -17,6 +17,8 @@ from benchlib.rounds import ratios, spread
 from benchlib.servers import DISKS, Lab
 from benchlib.workspace import Failed, Outcome, Workspace, outcome, run
 
+SETTLE_SECS = 3  # a virtual machine may stall about 2 s after the previous sample has ended
+
 
 def nodes(lab: Lab) -> list[dict[str, Any]]:
     return list(lab.json("status")["nodes"])
@@ -35,8 +37,7 @@ def schedule(lab: Lab, interval: str) -> None:
 
 
 def sample(lab: Lab, args: argparse.Namespace, load: str, secs: float) -> Outcome:
-    bench = lab.bench("run", f"{load} --keys {args.keys} --preload no --mix put:100 --secs {secs} "
-                      "--warmup 0.5")
+    bench = lab.bench("run", f"{load} --keys {args.keys} --preload no --mix put:100 --secs {secs}")
     loss_s, pause_us = 0, 0
     with ThreadPoolExecutor(1) as pool:
         printed = pool.submit(run, *bench)
@@ -61,7 +62,8 @@ def compare(lab: Lab, args: argparse.Namespace) -> None:
         if turn % 2:
             schedule(lab, f"{args.secs:.0f}s" if is_on else "off")
         peaks[is_on].append(sample(lab, args, "--closed --inflight 256", args.secs).rate)
-        rate = args.half_load or peaks[False][0] / 2
+        rate = peaks[False][0] / 2
+        time.sleep(SETTLE_SECS)
         tails[is_on].append(sample(lab, args, f"--rate {rate:.0f}", args.secs).p99_us)
     print("write rate on / off:", spread(ratios(peaks[True], peaks[False]), ".2f"))
     print("p99 at half load on / off:", spread(ratios(tails[True], tails[False]), ".2f"))
@@ -71,8 +73,6 @@ def main() -> None:
     parser = command.parser(__doc__, 2, 10, secs_min=1)
     parser.add_argument("--engine", choices=DISKS, default="hermes")
     parser.add_argument("--keys", type=command.at_least(1), default=100000)
-    parser.add_argument("--half-load", type=command.at_least(1), metavar="N",
-                        help="writes per second, if an open loop saturates far below the peak")
     parser.add_argument("--rates", type=command.at_least(0), nargs="+", metavar="N",
                         help="writes per second; 0 is the lab's peak")
     args = parser.parse_args()
