@@ -24,8 +24,8 @@ static void housekeep(struct worker *w)
 	commit_space_publish(&w->shards, false);
 	feed_expire(&w->shards.watchers.feed, w->base.now_ns);
 	verify_housekeep(&w->verify);
-	w->shards.observed =
-		w->shards.watchers.feed.topic_count != 0 || w->shards.follows.count != 0;
+	w->shards.observed = w->shards.watchers.feed.topic_count != 0 ||
+			     w->shards.follows.count != 0 || flush_guard_is_active(&w->shards);
 	wal_scrub(w->log.wal, w->base.now_ns, w->base.config.scrub_ns);
 	w->log.fits_seq = 0; /* it may have found that the disk fails */
 	worker_publish(w);

@@ -518,6 +518,11 @@ uint32_t replica_ops(const struct replica *r)
 	return is_raft(r) ? raft_shard_ops(r) : hermes_shard_ops(r);
 }
 
+bool replica_next_rmw(const struct replica *r, uint32_t *cursor, struct wire_message *ret_request)
+{
+	return !is_raft(r) && hermes_shard_next_rmw(r, cursor, ret_request);
+}
+
 void replica_check(const struct replica *r)
 {
 	must(r->counters.contradicted == 0); /* among nodes that do right */

@@ -96,6 +96,9 @@ void replica_count_reads(struct replica *r, uint32_t keys, uint32_t not_found);
 /* Returns the number of operations that are in flight or queued. */
 uint32_t replica_ops(const struct replica *r);
 
+/* Hermes: iterates over the single-key RMW requests among them. Start with a cursor of 0. */
+bool replica_next_rmw(const struct replica *r, uint32_t *cursor, struct wire_message *ret_request);
+
 /* Returns false if the replica has no capacity for an INV, which the caller must then drop. */
 bool replica_can_hold(const struct replica *r);
 

@@ -234,6 +234,7 @@ unit_tests = [
     'timeout': 240, 'long': true},
   {'name': 'lease_load', 'deps': [worker_deps, client_core_dep], 'rigs': ['flood', 'service']},
   {'name': 'txn_route', 'deps': client_core_dep},
+  {'name': 'flush_guard', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'sequencer_lost', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'sequencer_raft', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},
   {'name': 'sequencer_tail', 'deps': [worker_deps, client_core_dep], 'rigs': ['sequencer', 'service']},

@@ -15,6 +15,13 @@
 #define WORKER_BATCH_BYTES_MIN	 (128u * 1024u)
 #define WORKER_SEGMENT_BYTES_MIN (2u * WORKER_BATCH_BYTES_MIN)
 
+/* The flush marker that a node enforces (flush_guard.h). The worker that stores it writes this. */
+struct flush_share {
+	_Atomic uint64_t owner;	 /* 0 without a marker, and while the rules change */
+	_Atomic uint64_t period; /* incremented after the rules have changed */
+	_Atomic uint64_t rules[FLUSH_RULES_MAX]; /* 0 ends the list */
+};
+
 /*
  * What a worker shares about its space. A transaction's record and its keys may belong to
  * different workers, so every worker must keep space for the writes of every record.
@@ -24,8 +31,7 @@ struct space_share {
 	_Atomic uint64_t record_max;	 /* upper bound on the size of each */
 	_Atomic uint64_t reserved_bytes; /* for hosted databases, if it stores their catalog */
 	_Atomic uint64_t reserved_keys;
-	/* In worker 0's share, for all workers (flush_guard.h). */
-	_Atomic uint64_t flush_rules[FLUSH_RULES_MAX];
+	struct flush_share flush;	 /* in worker 0's share, for all workers */
 	uint8_t gap[THREAD_LINE_BYTES];	 /* the fields below change far more often */
 	_Atomic uint64_t incoming_bytes; /* records and large values in flight */
 	_Atomic uint64_t headroom;	 /* see commit_space_headroom */

@@ -26,6 +26,7 @@ static void leader_move(struct sequencer *q, enum leader_state to)
 {
 	must(moves[q->leader.state] & TO(to));
 	q->leader.state = to;
+	q->shards->flush.has_batch = to != LEADER_IDLE;
 	q->work++;
 }
 
@@ -405,6 +406,7 @@ static void begin_batch(struct sequencer *q)
 {
 	struct leader *l = &q->leader;
 
+	q->shards->flush.batch_period = flush_guard_period(q->shards);
 	if (q->base->now_ns < max_u64(l->select_ns, watchers_pause_end_ns(q->shards)) ||
 	    !all_report(q) || !may_start(q, false) ||
 	    !select_batch(q, 0, replica_sequence_terms(shard_of(q)).requests_max))

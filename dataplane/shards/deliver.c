@@ -230,7 +230,7 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 		crowded |= ev.refusal != STATUS_OK;
 	}
 	if (m->type >= WIRE_CAS && flush_guard_refuses(s, m))
-		crowded = true;
+		crowded = ev.paused = true;
 	if (m->type == WIRE_OPEN)
 		routes_set_client(s->tx, from->ip, load_u16(m->value + WIRE_OPEN_PAYLOAD));
 	if (m->type == WIRE_GET || m->type == WIRE_DEL || m->type == WIRE_DELV ||

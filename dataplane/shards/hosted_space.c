@@ -121,7 +121,5 @@ void hosted_space_report(const struct shards *s, struct scan_answer *answer)
 		store_u64(figures + 8 + 16 * r, space.used);
 		store_u64(figures + 16 + 16 * r, space.left);
 	}
-	scan_add_passed(answer, figures, sizeof(figures));
-	answer->value[SCAN_HEAD_BYTES] = SCAN_KEY;
-	scan_end_with_count(answer, 0);
+	scan_end_with_report(answer, figures, sizeof(figures));
 }

@@ -109,13 +109,18 @@ static void respond(struct shards *s, struct scan_request *q)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
+static bool is_tally(const struct scan_request *q)
+{
+	return (q->message.flags & WIRE_TALLY) && (q->message.flags & WIRE_COUNT);
+}
+
 /* Returns the counters of the database whose size the request asks for, or else zeros. */
 static struct store_tally tally_of(const struct shards *s, const struct scan_request *q)
 {
 	const struct wire_message *m = &q->message;
 	uint32_t database = m->flags & WIRE_EXCEPT ? 0 : database_of(m->key, m->key_bytes);
 
-	if (!(m->flags & WIRE_TALLY) || database == DATABASE_NONE ||
+	if (!is_tally(q) || database == DATABASE_NONE ||
 	    !hidden_match(m->key, m->key_bytes, DATABASE_PREFIX) ||
 	    m->key_bytes != database_prefix_bytes(database))
 		return (struct store_tally) { 0 };
@@ -128,9 +133,10 @@ static void begin_scan(struct shards *s, struct scan_request *q)
 	bool by_key = q->message.flags & WIRE_BY_KEY;
 
 	q->method = SCAN_WALK;
-	if ((q->message.flags & WIRE_TALLY) &&
-	    hidden_match(q->prefix, q->message.key_bytes, CLIENT_SPACE_PREFIX)) {
+	if (is_tally(q) && hidden_match(q->prefix, q->message.key_bytes, CLIENT_SPACE_PREFIX)) {
 		hosted_space_report(s, &q->answer);
+	} else if (is_tally(q) && hidden_match(q->prefix, q->message.key_bytes, FLUSH_MARKER_KEY)) {
+		flush_guard_report(s, q->header.shard, &q->answer);
 	} else if (by_key && q->answer.place == SCAN_BY_KEY) {
 		q->method = SCAN_ORDERED;
 		q->drains = 0; /* its first page has waited */

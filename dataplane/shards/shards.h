@@ -10,6 +10,7 @@
 #include "dataplane/log/log.h"
 #include "dataplane/shards/fence.h"
 #include "dataplane/shards/fetch_queue.h"
+#include "dataplane/shards/flush_guard.h"
 #include "dataplane/shards/locks/lock_monitor.h"
 #include "dataplane/shards/locks/lock_queue.h"
 #include "dataplane/shards/quota.h"
@@ -33,7 +34,7 @@ struct shards {
 	struct store *store; /* store and wal are the same as in `log` */
 	struct wal *wal;
 	uint8_t nodes;	  /* bitmap of all valid node IDs */
-	bool observed;	  /* `watchers` or `follows` may need to see updates */
+	bool observed;	  /* `watchers`, `follows` or `flush` may need to see updates */
 	uint64_t stalled; /* bitmap of shards whose actions are waiting for log space */
 
 	/* Admission. */
@@ -102,8 +103,6 @@ struct shards {
 	uint64_t clocks_changed; /* bitmap of the shards whose readers need a new clocks_bound */
 	uint64_t get_many_count; /* multi-gets and range pages sent since startup */
 
-	_Atomic uint64_t flush_rules[FLUSH_RULES_MAX]; /* used if there is no space_share */
-
 	struct quota quota;
 	struct watchers watchers;
 	struct results results;
@@ -112,6 +111,7 @@ struct shards {
 	struct fetch_queue fetches;
 	struct follows follows;
 	struct lock_queue lock_queue;
+	struct flush_guard flush;
 };
 
 void shards_init(struct shards *s, struct tx *tx, struct log *log);

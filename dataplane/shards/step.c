@@ -112,9 +112,10 @@ static __attribute__((noinline)) void observe(struct shards *s, uint16_t shard,
 }
 
 static __attribute__((noinline)) void observe_applied(struct shards *s, uint16_t shard,
-						      const struct entry *e)
+						      const struct entry *e, bool is_edit)
 {
 	observe(s, shard, e);
+	flush_guard_on_apply(s, shard, e, is_edit);
 	if (s->watchers.feed.topic_count != 0 && replica_group_wrote(s->base->replica[shard], e))
 		feed_note_written(&s->watchers.feed, shard, e); /* G-BACKUP */
 }
@@ -355,13 +356,14 @@ static __attribute__((noinline)) enum step_next step_apply(struct shards *s, uin
 							   struct event *ev)
 {
 	uint64_t before = ev->entry ? ev->entry->version : 0;
+	bool is_edit = s->observed && flush_guard_refuses(s, s->actions.apply);
 	enum step_next next = replica_step(s->base->replica[shard], ev, &s->actions);
 
 	if (!ev->entry || ev->entry->version == before)
 		return next;
 	compaction_on_apply(s->log, shard, ev->entry);
 	if (s->observed)
-		observe_applied(s, shard, ev->entry);
+		observe_applied(s, shard, ev->entry, is_edit);
 	if (ev->entry->flags & ENTRY_EXPIRED)
 		s->base->count.keys_expired++;
 	return next;

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-replication_sources += files('edit.c', 'number.c', 'replica_common.c', 'slot.c', 'types.c',
+replication_sources += files('edit.c', 'flush_marker.c', 'number.c',
+  'replica_common.c', 'slot.c', 'types.c',
   'value_meta.c')
 subdir('expiry')
 subdir('session')

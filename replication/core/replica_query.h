@@ -52,6 +52,8 @@ struct replica_limits {
 	 * flight. */
 	uint8_t reserve;
 	uint16_t reserve_updates;
+	/* Raft engine: a leader proposes no edit that these cover (flush_marker.h). May be NULL. */
+	const uint64_t *flush_rules;
 	/* See replica_set_paths. The worst one is among the members and shadows. */
 	struct congestion_path paths[NODES_MAX], worst_path;
 };

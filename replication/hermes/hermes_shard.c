@@ -337,6 +337,21 @@ uint32_t hermes_shard_ops(const struct replica *r)
 	return hermes_of(r)->ops_open;
 }
 
+bool hermes_shard_next_rmw(const struct replica *r, uint32_t *cursor, struct wire_message *ret)
+{
+	while (hermes_of(r)->ops_open != 0 && *cursor < r->config.ops_max) {
+		const struct op *op = &hermes_of(r)->ops[(*cursor)++];
+
+		if (op->seq == 0 || op->type < WIRE_CAS || op->type == WIRE_TXN || !op->entry)
+			continue;
+		*ret = op_request(op, op_value(r, op));
+		ret->key = op->entry->blob;
+		ret->key_bytes = op->entry->key_bytes;
+		return true;
+	}
+	return false;
+}
+
 void hermes_shard_check(const struct replica *r)
 {
 	const struct hermes_shard *h = hermes_of(r);

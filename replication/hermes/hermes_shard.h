@@ -24,6 +24,7 @@ bool hermes_shard_can_hold(const struct replica *r);
 void hermes_shard_status(const struct replica *r, struct replica_status *s);
 uint8_t hermes_shard_stuck(struct replica *r, uint64_t older_ns);
 uint32_t hermes_shard_ops(const struct replica *r);
+bool hermes_shard_next_rmw(const struct replica *r, uint32_t *cursor, struct wire_message *ret);
 void hermes_shard_check(const struct replica *r);
 
 /*

@@ -6,6 +6,7 @@
  * read is answered at once by a leader with a lease, else at a read index, one for all that came
  * meanwhile.
  */
+#include "replication/core/flush_marker.h"
 #include "replication/core/wire/changes.h"
 #include "replication/raft_shard/cancel.h"
 #include "replication/raft_shard/delete.h"
@@ -493,6 +494,18 @@ static void pass_on(struct replica *r, struct pending_request *k, struct actions
 	r->counters.retransmits += k->visits > 0;
 }
 
+/* The node that has admitted the update may not have known of the flush. */
+static bool awaits_flush(const struct replica *r, const uint8_t *data, uint32_t bytes)
+{
+	struct wire_message m;
+	struct command c;
+
+	if (!r->limits.flush_rules || !shard_apply_decode(data, bytes, &c) || shard_delete_is(&c))
+		return false;
+	m = shard_apply_update(&c);
+	return flush_rules_refuse(r->limits.flush_rules, &m);
+}
+
 /* move_on: brings an update nearer to the leader's log. An `undecided` one may need a verdict. */
 static void move_on(struct replica *r, struct pending_request *k, bool undecided, struct actions *a)
 {
@@ -501,6 +514,8 @@ static void move_on(struct replica *r, struct pending_request *k, bool undecided
 
 	if (raft_shard_leads(rs)) {
 		if (k->term == raft_term(rs->raft) || read_only(r))
+			return;
+		if (awaits_flush(r, pending_data(rs, k), k->bytes))
 			return;
 		if (k->type == WIRE_DELV || k->waits || undecided) {
 			k->sent = true;
@@ -698,6 +713,8 @@ void shard_request_on_forward(struct replica *r, const struct event *ev, struct 
 	    !uses_reserve(r, m->payload, m->payload_bytes))
 		return;
 	if (shard_apply_outcome(rs, c.request_id, &old) || old)
+		return;
+	if (awaits_flush(r, m->payload, m->payload_bytes))
 		return;
 	if (shard_delete_is(&c) || (c.flags & RAFT_SHARD_WAITS) || undecided)
 		shard_delete_take(rs, c.request_id, m->payload, m->payload_bytes);

@@ -4,6 +4,7 @@
 SCAN of a large prefix."""
 import concurrent.futures
 import contextlib
+import itertools
 import os
 import signal
 import threading
@@ -58,6 +59,71 @@ def edits(lab):
             expect(int(client("GET", "native") or 0) < OLD, "the native counter was flushed")
 
 
+def moving_keys(lab, disturb=contextlib.nullcontext, rounds=30):
+    """Clients keep renaming, copying and incrementing old values. None survives a flush."""
+    def repeat(node, command_of):
+        with Client(lab.redis(node)) as client:
+            for n in itertools.count():
+                reply = client(*command_of(n))
+                expect(disturb is not contextlib.nullcontext or "TRYAGAIN" not in str(reply),
+                       f"{command_of(n)} waits for the flush: {reply}")
+                if n == 2:
+                    started.wait(60)
+                if ended.is_set() and n >= 2:
+                    return
+
+    commands = [lambda n: ("RENAME", f"r{n}", f"r{n + 1}"),
+                lambda n: ("COPY", f"c{n}", f"c{n + 1}"),
+                lambda n: ("INCR", "n"),
+                lambda n: ("SETEX", "plain", 900, 1)]
+    succeeded = 0
+    with Client(lab.redis(0)) as client, concurrent.futures.ThreadPoolExecutor(4) as pool:
+        for turn in range(rounds):
+            started, ended = threading.Barrier(len(commands) + 1), threading.Event()
+            until(lambda: client("MSET", "r0", OLD, "c0", OLD, "n", OLD) == "OK", 30, "a write")
+            jobs = [pool.submit(repeat, (turn + n) % 3, c) for n, c in enumerate(commands)]
+            try:
+                started.wait(60)
+                with disturb():
+                    reply = client("FLUSHDB")
+            finally:
+                ended.set()
+            for job in jobs:
+                job.result()
+            if str(reply).startswith(("UNKNOWN", "TRYAGAIN")):  # a Raft leader may have moved
+                continue
+            succeeded += 1
+            old = [key for key in client("KEYS", "*") if int(client("GET", key)) >= OLD]
+            expect(reply == "OK" and not old, f"FLUSHDB returned {reply} and left {old}")
+    labs.note(f"{succeeded} of {rounds} flushes succeeded")
+    expect(succeeded > rounds * 2 / 3, "most flushes succeed")
+
+
+def lagging_node(lab):
+    @contextlib.contextmanager
+    def pause():
+        pid = lab.pid("cairn-dataplane", 2)
+        resume = threading.Timer(0.15, os.kill, (pid, signal.SIGCONT))
+        os.kill(pid, signal.SIGSTOP)
+        resume.start()
+        yield
+        resume.join()
+
+    moving_keys(lab, pause, 9)
+
+
+def killed_node(lab):
+    fill(lab, "page:", 20000)
+    with Client(lab.redis(0)) as client, Client(lab.redis(1)) as other:
+        client.send("FLUSHDB")
+        until(lambda: other("DBSIZE") < 20000, 60, "the flush deletes keys")
+        lab.ctl("lab", "kill", 2, code=0)
+        reply = client.read()
+        expect(other("DBSIZE") == 0 if reply == "OK" else "UNKNOWN" in str(reply), str(reply))
+        until(lambda: client("SET", "k", 1) == client("FLUSHDB") == "OK", 60, "a flush succeeds")
+        other.says(0, "DBSIZE")
+
+
 def killed_gateway(lab):
     """Nodes refuse edits while the marker lasts, and it ends without its gateway."""
     def is_refused():
@@ -107,7 +173,8 @@ def scan(lab):
 def test(build, args):
     with Lab(build) as lab:
         lab.up_patient("--shards", 4, "--workers", 2, "--keys", 200000, "--wal-bytes", "64MiB")
-        for part in args or ("killed_gateway", "edits", "scan"):
+        for part in args or ("moving_keys", "lagging_node", "killed_gateway", "edits", "scan",
+                             "killed_node"):
             globals()[part](lab)
         lab.histories.clear()  # they lack the gateways' writes
 

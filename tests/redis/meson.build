@@ -31,7 +31,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
       part = name == 'first_use' and engine == 'hermes' ? 'short' : 'redis'
       test('redis_' + name + (engine == 'raft' ? '_raft' : ''), python,
         args: [files(name + '.py'), meson.project_build_root()], suite: ['smoke', part], depends: programs,
-        env: ['CAIRN_SMOKE_ENGINE=' + engine] + (part == 'short' ? tolerant_env : []),
+        env: ['CAIRN_SMOKE_ENGINE=' + engine] + (part == 'short' or name == 'flush_scan' ? tolerant_env : []),
         is_parallel: part == 'short', priority: part == 'short' ? 2 : 0, timeout: how[0])
     endforeach
   endforeach

@@ -8,7 +8,10 @@ void gateway_init(struct gateway *g, struct backend *backend, uint64_t seed)
 				      .alarms = &g->alarms,
 				      .timeout_ns = g->settings.timeout_ms * ALARM_MS,
 				      .by_name.seed = seed };
+	g->flush_queues = g->queues;
 	queue_init_all(&g->queues);
+	queue_init_all(&g->flush_queues);
+	list_init(&g->flushes);
 	executor_init(&g->executor, &g->queues);
 	acl_init(&g->acl, seed);
 	pubsub_init(&g->pubsub, &g->queues, seed);
@@ -52,6 +55,7 @@ void gateway_free(struct gateway *g)
 	acl_free(&g->acl);
 	executor_free(&g->executor);
 	queue_free_all(&g->queues);
+	queue_free_all(&g->flush_queues);
 }
 
 static size_t eviction_rank(const struct connection *c)
@@ -98,6 +102,8 @@ void gateway_run(struct gateway *g)
 		census_run(&g->pubsub.census);
 		bus_run(&g->pubsub.bus);
 		executor_run(&g->executor);
+		if (g->is_flushing)
+			queue_run(&g->flush_queues);
 		queue_run(&g->queues);
 	} while (!list_is_empty(&g->ready));
 	throttle_run(&g->throttle, &g->alarms);
@@ -108,7 +114,7 @@ uint64_t gateway_due_ns(const struct gateway *g)
 	const struct queues *q = &g->queues;
 
 	if (!list_is_empty(&g->ready) || !list_is_empty(&g->later) || !list_is_empty(&q->urgent) ||
-	    executor_is_due(&g->executor) ||
+	    executor_is_due(&g->executor) || !list_is_empty(&g->flush_queues.ready) ||
 	    (!list_is_empty(&q->ready) && q->active < BACKEND_OPERATIONS_MAX))
 		return 0;
 	return min_u64(alarm_next_ns(&g->alarms), bus_due_ns(&g->pubsub.bus));

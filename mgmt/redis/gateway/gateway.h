@@ -49,8 +49,11 @@ struct gateway {
 	struct library library;
 	struct throttle throttle;
 	struct flush_gate flush_gate;
-	struct list convoys;   /* their leaders (convoy.h) */
-	struct account memory; /* the parent of all connections' accounts */
+	struct list flushes; /* waiting FLUSHDB and FLUSHALL commands (flush.h) */
+	bool is_flushing;
+	struct queues flush_queues; /* a flush must not queue behind the edits that wait for it */
+	struct list convoys;	    /* their leaders (convoy.h) */
+	struct account memory;	    /* the parent of all connections' accounts */
 
 	struct list connections, ready, notified, unauthenticated;
 	struct list later;	   /* ready connections that have used up this iteration's budget */

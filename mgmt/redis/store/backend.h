@@ -100,7 +100,6 @@ struct backend_facts {
 	uint32_t disks; /* every write acknowledged by since_ns is on at least this many disks */
 	bool exact;	/* if false, a call shortly afterwards may report more disks */
 	bool raft;
-	bool has_old_nodes; /* the cluster's version is below 0.5.0, or unknown */
 	uint32_t node;
 	uint32_t gateway;	    /* unique in the cluster: node + NODES_MAX * thread */
 	uint64_t store_bytes;	    /* the local node's memory in use, except by hosted databases */

@@ -2,4 +2,4 @@
 redis_layout_sources += files('layout.c')
 redis_sources += files('alarm.c', 'bus.c', 'census.c', 'executor.c', 'outcome.c', 'queue.c',
   'roster.c', 'stepwise.c', 'task.c', 'txn_item.c', 'walk.c')
-redis_sources += files('bookmarks.c', 'flush_lease.c', 'margin.c', 'remote_space.c')
+redis_sources += files('bookmarks.c', 'flush_lease.c', 'flush_probe.c', 'margin.c', 'remote_space.c')

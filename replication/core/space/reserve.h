@@ -44,13 +44,7 @@ bool reserve_is_in_use(const struct replica *r);
 /* Returns the least space that a reachable replica has announced, or UINT64_MAX. */
 uint64_t reserve_peer_headroom(const struct replica *r);
 
-/*
- * The owner in the ID of a transaction that cleans up after a lease. No credential has this number,
- * so only unrestricted clients can use it.
- */
-#define RESERVE_TXN_OWNER 0xffffu
-
-/* Returns whether the request is a step of such a transaction. */
+/* Returns whether the request is a step of a transaction with RESERVE_TXN_OWNER. */
 bool reserve_is_cleanup(const struct wire_message *m);
 
 /*

@@ -52,6 +52,12 @@ static inline bool lock_is_snapshot_read(struct op_ts request)
 	return (request.writer & ~WIRE_READ_CONSULTS) == WIRE_READ_SNAPSHOT;
 }
 
+/*
+ * The owner in the ID of a transaction that cleans up after a lease. No credential has this number,
+ * so only unrestricted clients can use it.
+ */
+#define RESERVE_TXN_OWNER 0xffffu
+
 static inline uint16_t lock_owner(uint64_t id)
 {
 	return (uint16_t)(id >> LOCK_OWNER_SHIFT);

@@ -71,8 +71,6 @@ bool range_request_ok(const struct wire_message *m)
 {
 	uint32_t low_bytes, bounds_bytes;
 
-	if ((m->flags & WIRE_TALLY) && !(m->flags & WIRE_COUNT))
-		return false;
 	if (!(m->flags & WIRE_RANGE))
 		return m->value_bytes <=
 		       (m->flags & WIRE_BY_KEY ? KEY_BYTES_MAX - prefix_bytes_of(m) : 0);

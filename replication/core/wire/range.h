@@ -8,6 +8,8 @@
  *
  * WIRE_TALLY, with WIRE_COUNT, requests only the number of keys. For a large Redis database
  * (database.h), the node returns its counter, which includes expired keys until they are deleted.
+ * Without WIRE_COUNT, that flag is WIRE_SETTLED: a key with an update in flight is listed as
+ * unsure.
  *
  * WIRE_RANGE requests one page of a range, and is valid at any node. Its value is:
  *
@@ -25,10 +27,11 @@
 
 #include "replication/core/types.h"
 
-#define WIRE_BY_KEY 0x10u
-#define WIRE_TALLY  0x20u
-#define WIRE_RANGE  0x40u
-#define RANGE_FLAGS (WIRE_BY_KEY | WIRE_TALLY | WIRE_RANGE)
+#define WIRE_BY_KEY  0x10u
+#define WIRE_TALLY   0x20u
+#define WIRE_SETTLED WIRE_TALLY
+#define WIRE_RANGE   0x40u
+#define RANGE_FLAGS  (WIRE_BY_KEY | WIRE_TALLY | WIRE_RANGE)
 
 #define RANGE_REVERSE 0x01u
 #define RANGE_VALUES  0x02u

@@ -31,6 +31,13 @@ static bool includes_value(const struct scan_answer *a, const struct entry *e)
 	       SCAN_HEAD_BYTES + SCAN_ITEM_BYTES + e->key_bytes + length_of(e) <= a->bytes_max;
 }
 
+/* The end of a lease only deletes keys, and no flush refuses its locks. */
+static bool has_client_lock(const struct entry *e)
+{
+	return entry_is_locked(e) &&
+	       lock_owner(value_lock(value_of_entry(e)).holder) != RESERVE_TXN_OWNER;
+}
+
 /* Appends an item for the key. Returns false if the response is full. */
 static bool append_item(struct scan_answer *a, const struct entry *e, uint32_t place, bool unsure)
 {
@@ -49,6 +56,8 @@ static bool append_item(struct scan_answer *a, const struct entry *e, uint32_t p
 	store_u32(out + 15, unsure ? 0 : ts.writer);
 	store_u32(out + 19, place);
 	store_u32(out + 23, sum ? value_crc(e->flags, entry_value(e), e->value_bytes) : 0);
+	if ((a->flags & WIRE_SETTLED) && has_client_lock(e))
+		store_u32(out + 23, SCAN_LOCKED);
 	a->summed += sum ? e->value_bytes : 0;
 	memcpy(out + SCAN_ITEM_BYTES, e->blob, e->key_bytes);
 	if (has_value)
@@ -66,8 +75,9 @@ bool scan_add(struct scan_answer *a, const struct entry *e, uint32_t place, bool
 	bool unsure = overdue ||
 		      (!exists && e->version != 0 && e->state != HERMES_VALID && !a->read_only);
 
-	/* A range reports only committed writes. */
-	if ((a->flags & WIRE_RANGE) && exists && !entry_is_settled(e) && !a->read_only) {
+	/* These report only committed writes. */
+	if ((a->flags & (WIRE_RANGE | WIRE_SETTLED)) && !count && exists && !entry_is_settled(e) &&
+	    !a->read_only) {
 		unsure = true;
 		exists = false;
 	}
@@ -100,6 +110,13 @@ void scan_add_passed(struct scan_answer *a, const uint8_t *key, uint16_t key_byt
 	store_u16(out + 1, key_bytes);
 	memcpy(out + SCAN_ITEM_BYTES, key, key_bytes);
 	a->bytes += SCAN_ITEM_BYTES + key_bytes;
+}
+
+void scan_end_with_report(struct scan_answer *a, const uint8_t *report, uint16_t bytes)
+{
+	scan_add_passed(a, report, bytes);
+	a->value[SCAN_HEAD_BYTES] = SCAN_KEY;
+	a->place = SCAN_END;
 }
 
 void scan_end_with_count(struct scan_answer *a, uint32_t keys)

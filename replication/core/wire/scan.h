@@ -36,6 +36,9 @@
 #define SCAN_BY_KEY	(SCAN_END - 1) /* the position is a key (range.h) */
 #define SCAN_ITEMS_MAX	((SCAN_BYTES_MAX - SCAN_HEAD_BYTES) / (SCAN_ITEM_BYTES + 1u))
 
+/* With WIRE_SETTLED, the `crc` of an unsure key that a client's transaction has locked. */
+#define SCAN_LOCKED 1u
+
 enum scan_kind {
 	SCAN_KEY,
 	SCAN_UNSURE, /* possibly deleted: check with GET; not in the totals */
@@ -86,6 +89,9 @@ static inline bool scan_fits(const struct scan_answer *a, uint32_t bytes)
 
 /* Adds an item of the kind SCAN_PASSED, which must fit. */
 void scan_add_passed(struct scan_answer *a, const uint8_t *key, uint16_t key_bytes);
+
+/* Makes an empty response the last one, with a report in place of its only key. */
+void scan_end_with_report(struct scan_answer *a, const uint8_t *report, uint16_t bytes);
 
 /* Makes an empty response the last one of a count. */
 void scan_end_with_count(struct scan_answer *a, uint32_t keys);

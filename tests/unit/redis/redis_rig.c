@@ -70,7 +70,7 @@ static enum cairn_status get(struct rig *r, struct operation *o, const struct ri
 	r->count.reads++;
 	if (!k)
 		return CAIRN_NOT_FOUND;
-	o->result.version = (struct cairn_version) { k->version, 1, 1 };
+	o->result.version = (struct cairn_version) { k->version, 1 + k->is_stray, 1 };
 	o->result.number = k->due_ms ? (int64_t)((k->due_ms - now_ms(r)) * ALARM_MS) : 0;
 	if (o->op.kind == CAIRN_TTL)
 		return CAIRN_OK;
@@ -170,6 +170,7 @@ static enum cairn_status update(struct rig *r, struct operation *o, struct rig_k
 		return CAIRN_NO_SPACE;
 	must(op.expiry < CAIRN_EXPIRY_IN || (op.time_ns > 0 && op.time_ns <= CAIRN_TIME_MAX));
 	k->version = ++r->last_version;
+	k->is_stray = false;
 	o->result.version = (struct cairn_version) { k->version, 1, 1 };
 	if (op.expiry != CAIRN_EXPIRY_KEEP)
 		k->due_ms = op.time_ns / ALARM_MS + (op.expiry == CAIRN_EXPIRY_IN ? now_ms(r) : 0);
@@ -182,6 +183,47 @@ static enum cairn_status update(struct rig *r, struct operation *o, struct rig_k
 		buffer_add(&k->value, buffer_text(&o->value));
 	}
 	return CAIRN_OK;
+}
+
+static struct flush_marker enforced_marker(struct rig *r)
+{
+	const struct rig_key *k = rig_find(r, text_of(FLUSH_MARKER_KEY));
+	struct flush_marker m =
+		flush_marker_decode(k ? k->value.data : NULL, k ? k->value.bytes : 0);
+
+	return m.stage == FLUSH_ENFORCED && !r->ignores_flush && !r->lacks_except
+		       ? m
+		       : (struct flush_marker) { 0 };
+}
+
+static bool refuses_edit(struct rig *r, struct text name)
+{
+	struct flush_marker m = enforced_marker(r);
+	struct key key;
+
+	for (uint32_t i = 0; i < m.rule_count && layout_key(name, &key); i++)
+		if (flush_rule_covers(m.rules[i], key.db, key.text.data, key.text.bytes))
+			return true;
+	r->flush_period += m.rule_count == 0;
+	return false;
+}
+
+static bool is_edit(struct cairn_op op)
+{
+	op = as_edit(op);
+	return op.change != CAIRN_CHANGE_DELETE &&
+	       (op.change != CAIRN_CHANGE_PUT || op.guard == CAIRN_IF_VERSION);
+}
+
+static void report_flush(struct rig *r, struct scan_answer *answer)
+{
+	const struct flush_report report = { enforced_marker(r).owner, r->flush_period, 1,
+					     writer_make(1, 1), 1u << 1 };
+	uint8_t encoded[FLUSH_REPORT_BYTES];
+
+	r->has_flushed = true;
+	flush_report_encode(&report, encoded);
+	scan_end_with_report(answer, encoded, sizeof(encoded));
 }
 
 /* In each life the keys lie in another order, as at another node. */
@@ -201,12 +243,16 @@ static void scan(struct rig *r, struct operation *o)
 	if (o->scan.cursor.writer != writer_make(1, r->life))
 		return;
 	scan_begin(&answer, o->scan.flags, SCAN_BYTES_MAX);
+	if (text_is(prefix, FLUSH_MARKER_KEY) && !r->lacks_except) {
+		report_flush(r, &answer);
+		end = 0;
+	}
 	for (; place < end && looks > 0; place++, looks--) {
 		struct rig_key *k = &r->key[place ^ (r->life * 37 % 64)];
 		struct entry e = { .blob = k->name.data,
 				   .key_bytes = (uint16_t)k->name.bytes,
 				   .version = k->version,
-				   .writer = writer_make(1, 1) };
+				   .writer = writer_make(1 + k->is_stray, 1) };
 
 		if (exists(r, k) && text_begins(buffer_text(&k->name), prefix) != except &&
 		    text_hash(buffer_text(&k->name), 0) % RIG_SHARDS == o->scan.shard &&
@@ -281,6 +327,9 @@ static enum cairn_status transact(struct rig *r, struct txn *t)
 	for (uint32_t i = 0; r->locked && i < t->key_count; i++)
 		if (text_is(name_of(&t->keys[i]), r->locked))
 			return CAIRN_BUSY;
+	for (uint32_t i = 0; r->has_flushed && i < t->key_count; i++)
+		if ((t->keys[i].access & TXN_WRITE) && refuses_edit(r, name_of(&t->keys[i])))
+			return CAIRN_BUSY;
 	if (locks && (r->is_full || r->key_count + t->key_count > RIG_KEYS_MAX))
 		return CAIRN_NO_SPACE;
 	if (r->record_bytes_max != 0 && t->record_bytes > r->record_bytes_max)
@@ -321,6 +370,8 @@ static void execute(struct rig *r, struct operation *o)
 		scan(r, o);
 	else if (reads)
 		o->result.status = get(r, o, k);
+	else if (r->has_flushed && is_edit(o->op) && refuses_edit(r, buffer_text(&o->key)))
+		o->result.status = CAIRN_BUSY;
 	else
 		o->result.status = r->updates_end != CAIRN_OK ? r->updates_end : update(r, o, k);
 }
@@ -485,7 +536,6 @@ struct backend_facts backend_facts(struct backend *b, uint64_t since_ns)
 
 	return (struct backend_facts) { .disks = exact ? 3 : 2,
 					.exact = exact,
-					.has_old_nodes = b->rig->lacks_except,
 					.node = (uint32_t)(b - b->rig->backend),
 					.gateway = (uint32_t)(b - b->rig->backend) +
 						   NODES_MAX * b->thread,

@@ -18,6 +18,7 @@
 struct rig_key {
 	struct buffer name, value; /* a name without bytes: the place is free */
 	uint64_t version, due_ms;
+	bool is_stray; /* a failed node has written this version */
 };
 
 struct backend {
@@ -41,6 +42,7 @@ struct rig {
 	struct rig_key key[RIG_KEYS_MAX];
 	uint32_t key_count;
 	uint64_t last_version;
+	bool has_flushed;		     /* until then, edits need not look for a marker */
 	uint64_t deleted[RIG_DELETED_SLOTS]; /* version of the last delete, by hash of the key */
 
 	/* For tests to set. */
@@ -58,6 +60,8 @@ struct rig {
 	bool lacks_txns;	   /* transactions get OLD_RELEASE */
 	uint32_t record_bytes_max; /* on what a transaction declares, or 0 */
 	bool lacks_except;	   /* the nodes do not support WIRE_EXCEPT */
+	bool ignores_flush;	   /* the node has not noticed the flush marker */
+	uint64_t flush_period;	   /* counts the edits that pass a marker */
 	uint32_t life;		   /* of the node that answers scans */
 
 	struct {

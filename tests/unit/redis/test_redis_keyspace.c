@@ -84,14 +84,112 @@ static struct rig_key *marker(void)
 	return rig_find(rig, text_of(FLUSH_MARKER_KEY));
 }
 
-static void test_a_small_flush_is_one_transaction(void **state)
+static void test_a_small_flush_waits_for_no_timer(void **state)
 {
 	(void)state;
 	talk(&a, "mset k 1 .redis/k 2 @600 3;select 1;set k 1", "+OK;+OK;+OK");
-	memset(&rig->count, 0, sizeof(rig->count));
-	talk(&b, "flushall;dbsize;select 1;dbsize", "+OK;:0 ;+OK;:0 ");
-	assert_int_equal(rig->count.commits, 1);
-	assert_int_equal(rig->count.updates, 4);
+	uint64_t began_ns = rig->now_ns;
+
+	talk(&b, "flushall", "+OK");
+	assert_true(rig->now_ns - began_ns < FLUSH_CACHE_NS / 2);
+	talk(&b, "dbsize;select 1;dbsize", ":0 ;+OK;:0 ");
+}
+
+/* The edit starts at each step of the flush in turn, and at either gateway. */
+static void test_no_rename_or_copy_survives_a_flush(void **state)
+{
+	static const char *const edits[] = { "rename k new", "copy k new", "expire k 99" };
+
+	(void)state;
+	rig_open(&far, rig, 0, CONNECTION_TRUSTED);
+	for (uint32_t turn = 0; turn < 600; turn++) {
+		struct rig_client *c = turn % 2 ? &b : &far;
+
+		talk(c, "set k old", "+OK");
+		say(&a, "flushdb");
+		for (uint32_t step = 0; step < turn / 3; step++)
+			rig_step(rig);
+		say(c, edits[turn % 3]);
+		assert_false(text_begins(rig_await(c), text_of("-TRYAGAIN")));
+		talk(&a, "exists k new", "+OK;:0");
+	}
+}
+
+/* Changes a key as a native client would, at a node that does not enforce the marker. */
+static struct rig_key *edit_any_key(void)
+{
+	struct rig_key *k = rig->key + 1100;
+
+	while (k->name.bytes == 0)
+		k--;
+	k->version = ++rig->last_version;
+	return k;
+}
+
+static void test_a_flush_waits_for_a_lagging_node(void **state)
+{
+	(void)state;
+	fill();
+	rig->ignores_flush = true;
+	say(&a, "flushdb");
+	for (uint32_t i = 0; i < 200; i++) {
+		edit_any_key();
+		rig_run(rig, 10);
+	}
+	talk(&b, "dbsize", ":1200 ");
+	rig->ignores_flush = false;
+	talk(&a, "dbsize", "+OK;:0 ");
+	rig->ignores_flush = true;
+	talk(&a, "set k 1;flushdb", "+OK;-TRYAGAIN");
+	talk(&b, "incr k", ":2");
+}
+
+static void test_a_flush_reports_an_edit_that_has_passed(void **state)
+{
+	(void)state;
+	fill();
+	begin_slow_flush();
+	edit_any_key();
+	rig->flush_period++;
+	talk(&a, "dbsize", "-UNKNOWN;:1 ");
+}
+
+static void test_a_flush_reports_the_edit_of_a_failed_node(void **state)
+{
+	(void)state;
+	fill();
+	begin_slow_flush();
+	edit_any_key()->is_stray = true;
+	hears(&a, "-UNKNOWN");
+	talk(&b, "flushdb;dbsize", "+OK;:0 ");
+}
+
+static void test_a_flush_that_leaves_no_key_outlives_its_node(void **state)
+{
+	(void)state;
+	fill();
+	begin_slow_flush();
+	rig->life++;
+	talk(&a, "dbsize", "+OK;:0 ");
+}
+
+static void test_equal_flushes_share_one_run(void **state)
+{
+	struct rig_client clients[50];
+
+	(void)state;
+	talk(&a, "set k 1;select 1;set k 1;select 2;set k 1", "+OK;+OK;+OK;+OK;+OK");
+	rig->count.updates = 0;
+	for (uint32_t i = 0; i < ARRAY_LEN(clients); i++) {
+		rig_open(&clients[i], rig, 0, CONNECTION_TRUSTED);
+		say(&clients[i], i % 2 ? "select 1;flushdb;get k" : "select 0;flushdb;get k");
+	}
+	for (uint32_t i = 0; i < ARRAY_LEN(clients); i++) {
+		hears(&clients[i], "+OK;+OK;$-1");
+		rig_close(&clients[i]);
+	}
+	assert_int_equal(rig->count.updates, 6);
+	talk(&a, "dbsize", ":1 ");
 }
 
 static void test_a_flush_needs_neither_transactions_nor_space(void **state)
@@ -239,7 +337,13 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(test_a_scan_outlives_its_node),
 		TEST(test_dbsize_counts_one_database),
-		TEST(test_a_small_flush_is_one_transaction),
+		TEST(test_a_small_flush_waits_for_no_timer),
+		TEST(test_no_rename_or_copy_survives_a_flush),
+		TEST(test_a_flush_waits_for_a_lagging_node),
+		TEST(test_a_flush_reports_an_edit_that_has_passed),
+		TEST(test_a_flush_reports_the_edit_of_a_failed_node),
+		TEST(test_a_flush_that_leaves_no_key_outlives_its_node),
+		TEST(test_equal_flushes_share_one_run),
 		TEST(test_a_flush_needs_neither_transactions_nor_space),
 		TEST(test_edits_at_every_gateway_wait_for_a_flush),
 		TEST(test_a_flush_keeps_later_writes_and_does_not_delay_them),

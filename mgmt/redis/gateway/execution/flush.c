@@ -3,157 +3,264 @@
 
 #include "mgmt/redis/gateway/execution/keyspace.h"
 #include "mgmt/redis/gateway/gateway.h"
+#include "mgmt/redis/store/flush_probe.h"
 
+/*
+ * The first attempt is not announced to the gateways, so it must end before the edits that the
+ * nodes refuse time out. Each further attempt waits twice as long for edits to stop. Correctness
+ * depends on none of these limits.
+ */
+#define FIRST_KEYS_MAX 1024u
+#define FIRST_NS       (100 * ALARM_MS)
+#define RETRIES_MAX    5u
+#define ANNOUNCE_NS    (FLUSH_CACHE_NS + 100 * ALARM_MS)
+#define PAUSE_NS       (2 * ALARM_MS)
+
+struct flush_command {
+	struct list link; /* in gateway.flushes or flush.commands */
+	struct request *request;
+	bool has_waited; /* for another flush */
+};
+
+/* Serves all equal commands that were waiting when it got the marker. */
 struct flush {
+	struct gateway *gateway;
+	struct list commands;
 	struct keyspace_pass pass;
 	struct flush_lease lease;
-	struct job check;
-	struct flush_marker running; /* as the last check found it */
+	struct flush_probe probe;
 	struct alarm pause;
-	uint16_t databases;
-	bool has_waited;    /* for another flush */
-	bool has_old_nodes; /* they ignore the marker */
-	bool is_large;
+	uint32_t retries;
+	uint64_t end_ns;   /* of the attempt's wait for edits to stop */
+	uint64_t stamp;	   /* from before the listing */
+	bool is_unguarded; /* the marker has found no space, or a node ignores it */
+	bool has_deleted;  /* a further listing only checks that no key is left */
 	enum outcome outcome;
 };
 
-static void finish(struct flush *f, enum outcome outcome)
-{
-	struct request *r = f->pass.request;
+static void begin_next(struct gateway *g);
+static void enforce(struct alarm *t);
+static void await_quiet(struct alarm *t);
 
-	version_set_free(&f->pass.versions);
-	buffer_release(&r->connection->account, f, sizeof(*f));
+/* ---- commands ---- */
+
+static uint16_t databases_of(const struct request *r)
+{
+	return text_is(r->argv[0], "flushall") ? UINT16_MAX : (uint16_t)(1u << r->db);
+}
+
+static void complete(struct flush_command *c, enum outcome outcome)
+{
+	struct request *r = c->request;
+
+	list_remove(&c->link);
+	buffer_release(&r->connection->account, c, sizeof(*c));
 	reply_ok(&r->reply);
-	request_finish(r, outcome_after(outcome, r->changed));
+	request_finish(r, outcome);
 }
 
-static void wait_for_rival(struct flush *f)
+/* Such a retry would delete what was written after another flush became visible. */
+static bool is_abandoned(const struct flush_command *c)
 {
-	f->has_waited = true;
-	alarm_set(f->lease.queues->alarms, &f->pause, FLUSH_POLL_NS);
+	const struct connection *connection = c->request->connection;
+
+	return c->has_waited && (connection->account.closed || connection->input_ended);
 }
 
-/* ---- a large flush ---- */
+/* Takes the waiting commands that equal the flush's first one. Returns false if all are abandoned.
+ */
+static bool take_commands(struct flush *f)
+{
+	struct list *waiting = &f->gateway->flushes;
+	bool is_wanted = false;
 
-/* Without the marker, a key that the flush has kept may have been edited. */
+	for (struct list *link = waiting->next, *next; link != waiting; link = next) {
+		const struct request *r = CONTAINER(link, struct flush_command, link)->request;
+
+		next = link->next;
+		if (databases_of(r) == databases_of(f->pass.request) &&
+		    request_user(r) == request_user(f->pass.request))
+			list_add(&f->commands, link);
+	}
+	LIST_FOREACH (link, &f->commands) {
+		struct flush_command *c = CONTAINER(link, struct flush_command, link);
+
+		c->has_waited |= f->lease.has_rival;
+		is_wanted |= !is_abandoned(c);
+	}
+	return is_wanted;
+}
+
+/* ---- ending and retrying ---- */
+
 static void released(struct flush_lease *l, enum outcome outcome)
 {
 	struct flush *f = CONTAINER(l, struct flush, lease);
+	struct gateway *g = f->gateway;
 
-	(void)outcome; /* the marker expires anyway */
-	f->pass.request->gateway->flush_gate.read_ns = 0;
-	finish(f, f->pass.has_kept && (!l->is_intact || f->has_old_nodes) ? OUTCOME_PARTLY
-									  : f->outcome);
+	/* The release may have failed, but the marker expires anyway. */
+	outcome = outcome_after(f->outcome, f->pass.request->changed);
+	g->flush_gate.read_ns = 0;
+	while (!list_is_empty(&f->commands))
+		complete(CONTAINER(f->commands.next, struct flush_command, link), outcome);
+	version_set_free(&f->pass.versions);
+	buffer_release(NULL, f, 0);
+	begin_next(g);
 }
 
-static void release(struct keyspace_pass *p, enum outcome outcome)
+static void finish(struct flush *f, enum outcome outcome)
 {
-	struct flush *f = CONTAINER(p, struct flush, pass);
-
 	f->outcome = outcome;
 	flush_lease_release(&f->lease, released);
 }
 
-/* A flush must also work in a cluster that has no space left for the marker. */
-static void acquired(struct flush_lease *l, enum outcome outcome)
+static void pause_for(struct flush *f, uint64_t ns, void (*then)(struct alarm *t))
 {
-	struct flush *f = CONTAINER(l, struct flush, lease);
+	f->pause.run = then;
+	alarm_set(&f->gateway->alarms, &f->pause, ns);
+}
 
-	f->pass.done = release;
-	if (outcome == OUTCOME_OK || outcome == OUTCOME_FULL)
-		keyspace_delete_unchanged(&f->pass);
-	else if (l->has_rival)
-		wait_for_rival(f);
+static void announced(struct flush_lease *l, enum outcome outcome)
+{
+	(void)outcome; /* the next write reports a lasting failure */
+	pause_for(CONTAINER(l, struct flush, lease), ANNOUNCE_NS, enforce);
+}
+
+/* Nodes accept edits again for a while, so that a transaction can get its remaining locks. */
+static void next_attempt(struct flush *f)
+{
+	if (f->retries++ == RETRIES_MAX)
+		finish(f, OUTCOME_BUSY);
 	else
-		release(&f->pass, outcome);
+		flush_lease_hold(&f->lease, FLUSH_ANNOUNCED, announced);
 }
 
-static void begin_large(struct flush *f)
+static void retry(struct flush *f)
 {
-	f->is_large = true;
-	f->has_old_nodes = backend_facts(f->lease.queues->backend, 0).has_old_nodes;
-	flush_lease_acquire(&f->lease, acquired);
-}
-
-/* ---- a small flush ---- */
-
-static size_t delete_run(struct task *t)
-{
-	for (struct task_key *k = t->keys; k; k = k->next)
-		item_delete(k->item);
-	return 0;
-}
-
-static void delete_done(struct task *t, enum outcome outcome)
-{
-	struct flush *f = CONTAINER(t, struct flush, pass.task);
-
-	f->pass.request->changed = t->wrote && outcome == OUTCOME_OK;
-	task_clear(t);
-	if (outcome == OUTCOME_OK || outcome == OUTCOME_UNKNOWN || outcome == OUTCOME_DOWN)
-		finish(f, outcome);
+	if (f->gateway->alarms.now_ns < f->end_ns)
+		pause_for(f, PAUSE_NS, await_quiet);
 	else
-		begin_large(f);
+		next_attempt(f);
 }
 
-static void collected(struct keyspace_pass *p, enum outcome outcome)
+/* ---- the steps, from last to first ---- */
+
+static void probe(struct flush *f, uint64_t end_ns,
+		  void (*done)(struct flush_probe *, enum outcome))
+{
+	if (f->is_unguarded)
+		done(&f->probe, OUTCOME_OK);
+	else
+		flush_probe_start(&f->probe, end_ns, done);
+}
+
+static void confirm(struct flush *f, void (*done)(struct flush_probe *, enum outcome))
+{
+	probe(f, f->gateway->alarms.now_ns + f->gateway->queues.timeout_ns / 2, done);
+}
+
+/* F-QUIET: no edit has run since before the listing. */
+static bool was_quiet(const struct flush *f, enum outcome outcome)
+{
+	return outcome == OUTCOME_OK && f->probe.stamp == f->stamp;
+}
+
+static void deletes_confirmed(struct flush_probe *p, enum outcome outcome)
+{
+	struct flush *f = CONTAINER(p, struct flush, probe);
+
+	f->has_deleted = true;
+	f->end_ns = f->gateway->alarms.now_ns + f->gateway->queues.timeout_ns;
+	if (was_quiet(f, outcome) && !f->is_unguarded && !f->pass.has_stray)
+		finish(f, OUTCOME_OK);
+	else
+		retry(f);
+}
+
+static void deleted(struct keyspace_pass *p, enum outcome outcome)
 {
 	struct flush *f = CONTAINER(p, struct flush, pass);
 
-	if (outcome == OUTCOME_OK) {
-		task_start(&p->task);
-		return;
-	}
-	task_clear(&p->task);
-	if (outcome == OUTCOME_OVER_LIMIT)
-		begin_large(f);
+	if (outcome == OUTCOME_OK)
+		confirm(f, deletes_confirmed);
 	else
 		finish(f, outcome);
 }
 
-static void begin_small(struct flush *f)
+static void listing_confirmed(struct flush_probe *p, enum outcome outcome)
 {
-	struct request *r = f->pass.request;
+	struct flush *f = CONTAINER(p, struct flush, probe);
 
-	task_init(&f->pass.task, &r->gateway->executor, &r->connection->account);
-	f->pass.task.run = delete_run;
-	f->pass.task.done = delete_done;
-	f->pass.done = collected;
-	keyspace_collect(&f->pass);
-}
-
-/* ---- waiting for another flush ---- */
-
-static size_t check_run(struct job *j, struct item *item)
-{
-	CONTAINER(j, struct flush, check)->running = flush_lease_read(item);
-	return 0;
-}
-
-static void check_done(struct job *j, enum outcome outcome)
-{
-	struct flush *f = CONTAINER(j, struct flush, check);
-	const struct connection *c = f->pass.request->connection;
-	uint16_t busy = flush_rule_databases(f->running.rules[0]);
-
-	/* An abandoned retry would delete what was written after another flush became visible. */
-	if (f->has_waited && (c->account.closed || c->input_ended))
-		finish(f, OUTCOME_BUSY);
-	else if (outcome != OUTCOME_OK)
-		finish(f, outcome);
-	else if (f->is_large ? busy : busy & f->databases)
-		wait_for_rival(f);
+	f->pass.done = deleted;
+	if (!was_quiet(f, outcome))
+		retry(f);
+	else if (f->pass.versions.count == 0)
+		finish(f, OUTCOME_OK);
 	else
-		begin_small(f);
+		keyspace_delete_unchanged(&f->pass);
 }
 
-static void check(struct alarm *t)
+static void listed(struct keyspace_pass *p, enum outcome outcome)
+{
+	struct flush *f = CONTAINER(p, struct flush, pass);
+
+	if (f->has_deleted && p->versions.count != 0)
+		finish(f, OUTCOME_PARTLY);
+	else if (outcome == OUTCOME_OK)
+		confirm(f, listing_confirmed);
+	else if (outcome == OUTCOME_OVER_LIMIT)
+		next_attempt(f);
+	else if (outcome == OUTCOME_BUSY)
+		retry(f);
+	else
+		finish(f, outcome);
+}
+
+static void edits_stopped(struct flush_probe *p, enum outcome outcome)
+{
+	struct flush *f = CONTAINER(p, struct flush, probe);
+
+	f->is_unguarded |= outcome == OUTCOME_OLD_RELEASE;
+	f->stamp = p->stamp;
+	f->pass.done = listed;
+	f->pass.keys_max = f->retries == 0 ? FIRST_KEYS_MAX : SIZE_MAX;
+	f->pass.end_ns = f->retries == 0 ? f->end_ns : UINT64_MAX;
+	if (outcome == OUTCOME_OK)
+		keyspace_record(&f->pass);
+	else
+		next_attempt(f);
+}
+
+static void await_quiet(struct alarm *t)
 {
 	struct flush *f = CONTAINER(t, struct flush, pause);
 
-	f->check = (struct job) { .run = check_run, .done = check_done };
-	queue_add_urgent(f->lease.queues, text_of(FLUSH_MARKER_KEY), &f->check);
+	probe(f, f->end_ns, edits_stopped);
 }
+
+/* A flush must also work in a cluster that has no space left for the marker. */
+static void enforced(struct flush_lease *l, enum outcome outcome)
+{
+	struct flush *f = CONTAINER(l, struct flush, lease);
+
+	f->is_unguarded |= outcome == OUTCOME_FULL;
+	f->end_ns = f->gateway->alarms.now_ns + (FIRST_NS << f->retries);
+	if (!f->has_deleted && !take_commands(f))
+		finish(f, OUTCOME_BUSY);
+	else if (l->has_rival)
+		pause_for(f, PAUSE_NS, enforce);
+	else if (outcome == OUTCOME_OK || outcome == OUTCOME_FULL)
+		await_quiet(&f->pause);
+	else
+		finish(f, outcome);
+}
+
+static void enforce(struct alarm *t)
+{
+	flush_lease_hold(&CONTAINER(t, struct flush, pause)->lease, FLUSH_ENFORCED, enforced);
+}
+
+/* ---- starting ---- */
 
 /* Covers only the user's prefixes, so that its flush does not stop the edits of other users. */
 static void set_rules(struct flush_marker *m, const struct user *user, uint16_t databases)
@@ -163,6 +270,34 @@ static void set_rules(struct flush_marker *m, const struct user *user, uint16_t 
 	m->rule_count = user ? user_write_prefixes(user, prefixes, FLUSH_RULES_MAX) : 1;
 	for (uint32_t i = 0; i < m->rule_count; i++)
 		m->rules[i] = flush_rule(databases, prefixes[i].data, prefixes[i].bytes);
+}
+
+static void begin_next(struct gateway *g)
+{
+	g->is_flushing = !list_is_empty(&g->flushes);
+	if (!g->is_flushing)
+		return;
+	struct request *r = CONTAINER(g->flushes.next, struct flush_command, link)->request;
+	struct flush *f = buffer_alloc(NULL, sizeof(*f));
+	uint64_t owner = gateway_random(g) | 1;
+
+	*f = (struct flush) {
+		.gateway = g,
+		.pass = { .request = r,
+			  .all_databases = databases_of(r) == UINT16_MAX,
+			  .versions.seed = g->queues.by_name.seed,
+			  .writers = f->probe.writers },
+		.lease = { .queues = &g->queues, .marker.owner = owner },
+		.probe = { .queues = &g->queues, .owner = owner },
+	};
+	list_init(&f->commands);
+	set_rules(&f->lease.marker, request_user(r), databases_of(r));
+	alarm_init(&f->pause, NULL);
+	/* The pause gives a turn to edits, and to the flushes of other gateways. */
+	if (CONTAINER(g->flushes.next, struct flush_command, link)->has_waited)
+		pause_for(f, 2 * PAUSE_NS, enforce);
+	else
+		enforce(&f->pause);
 }
 
 bool flush_parse(struct request *r)
@@ -178,18 +313,11 @@ void flush_serve(struct request *r)
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
-	struct flush *f = buffer_alloc(&r->connection->account, sizeof(*f));
-	bool all = text_is(r->argv[0], "flushall");
+	struct flush_command *c = buffer_alloc(&r->connection->account, sizeof(*c));
 
-	*f = (struct flush) {
-		.pass = { .request = r,
-			  .all_databases = all,
-			  .versions.seed = r->gateway->queues.by_name.seed },
-		.lease = { .queues = &r->gateway->queues,
-			   .marker.owner = gateway_random(r->gateway) | 1 },
-		.databases = all ? UINT16_MAX : (uint16_t)(1u << r->db),
-	};
-	set_rules(&f->lease.marker, request_user(r), f->databases);
-	alarm_init(&f->pause, check);
-	check(&f->pause);
+	*c = (struct flush_command) { .request = r, .has_waited = r->gateway->is_flushing };
+	list_init(&c->link);
+	list_add(&r->gateway->flushes, &c->link);
+	if (!c->has_waited)
+		begin_next(r->gateway);
 }

@@ -3,8 +3,9 @@
  * FLUSHDB and FLUSHALL, which delete the keys that the user may write. A flush never deletes a
  * write that follows its first visible effect, and no edit carries a key's old contents past it.
  *
- * A small flush is one transaction. A large one stops all edits (store/flush_lease.h), records the
- * version of every key, and then deletes the keys that still have those versions.
+ * A flush stops all edits (store/flush_lease.h), records the version of every key, and deletes the
+ * keys that still have those versions. It succeeds only if the nodes confirm that no edit has run
+ * meanwhile (store/flush_probe.h), or if it then finds no key.
  */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_FLUSH_H
 #define CAIRN_MGMT_REDIS_GATEWAY_FLUSH_H

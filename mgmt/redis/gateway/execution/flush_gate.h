@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A large flush keeps the keys that change while it runs. An *edit*, which is any write but a plain
+ * A flush keeps the keys that change while it runs. An *edit*, which is any write but a plain
  * SET or DEL of one key, could thereby preserve old contents. Each gateway therefore caches the
  * flush marker, and delays the edits of the keys that it covers.
  */

@@ -11,12 +11,10 @@
 #define FLUSH_BATCH   256u /* deletes that start together, so that they share log writes */
 #define FLUSH_WINDOW  512u /* FLUSHDB stops scanning while this many deletes are unfinished */
 
-#define TASK_NAME_BYTES_MAX (256u << 10) /* of all keys that keyspace_collect() takes */
-
 _Static_assert(CALL_DATABASES == DATABASE_COUNT, "the nodes count each database");
 
-/* The last three are the passes of a flush. */
-enum purpose { FOR_SCAN, FOR_KEYS, FOR_RANDOM, FOR_SIZE, FOR_TASK, FOR_VERSIONS, FOR_FLUSH };
+/* The last two are the passes of a flush. */
+enum purpose { FOR_SCAN, FOR_KEYS, FOR_RANDOM, FOR_SIZE, FOR_VERSIONS, FOR_FLUSH };
 
 /* A listed key that must be read or deleted. */
 struct candidate {
@@ -25,7 +23,7 @@ struct candidate {
 	struct list link; /* in search.held */
 	struct text name;
 	struct buffer key;
-	struct cairn_version version; /* FOR_VERSIONS */
+	struct cairn_version version; /* in a flush */
 	bool is_wanted;
 	uint8_t db;
 	uint8_t name_data[];
@@ -41,7 +39,6 @@ struct search {
 	bool has_wrapped; /* RANDOMKEY has restarted from cursor 0 */
 
 	struct keyspace_pass *pass; /* NULL except in a flush */
-	size_t task_bytes;
 
 	struct reply found;
 	size_t count;
@@ -93,6 +90,8 @@ static void begin_walk(struct search *s, struct text prefix, uint64_t cursor, ui
 		flags |= WIRE_BY_KEY;
 	if (flags & WIRE_COUNT)
 		flags |= WIRE_TALLY;
+	if (s->purpose == FOR_VERSIONS)
+		flags |= WIRE_SETTLED;
 	walk_begin(&s->walk, prefix, cursor, flags);
 }
 
@@ -123,10 +122,18 @@ static void wrap(struct search *s)
 	begin_matching(s, 0);
 }
 
-static void begin_deleting(struct search *s)
+static bool is_known_writer(const struct keyspace_pass *p, struct cairn_version version)
 {
-	s->purpose = FOR_FLUSH;
-	begin_matching(s, 0);
+	for (uint32_t node = 0; node < NODES_MAX; node++)
+		if (p->writers[node] == writer_make((uint8_t)version.node, version.incarnation))
+			return true;
+	return false;
+}
+
+static bool is_over_limit(const struct search *s)
+{
+	return s->purpose == FOR_VERSIONS && (s->pass->versions.count > s->pass->keys_max ||
+					      s->request->gateway->alarms.now_ns > s->pass->end_ns);
 }
 
 static void record_version(struct search *s, struct text name, struct cairn_version version)
@@ -172,10 +179,10 @@ static void page_done(struct search *s)
 		wrap(s);
 	else if (ended && (s->walk.scan.flags & WIRE_EXCEPT))
 		begin_walk(s, text_of(LAYOUT_OWN "0/"), 0, 0);
-	else if (ended && s->purpose == FOR_VERSIONS && s->pass->versions.count != 0)
-		begin_deleting(s);
 	else if (ended && s->pass)
 		finish(s, OUTCOME_OK);
+	else if (is_over_limit(s))
+		finish(s, OUTCOME_OVER_LIMIT);
 	else if (ended || enough || s->found.too_long)
 		reply_found(s);
 	else
@@ -194,21 +201,10 @@ static void advance(struct search *s)
 		next_page(s);
 }
 
-static void add_to_task(struct search *s, struct key key)
-{
-	s->task_bytes += key.text.bytes;
-	if (s->task_bytes > TASK_NAME_BYTES_MAX || task_key_count(&s->pass->task) == TASK_KEYS_MAX)
-		s->outcome = OUTCOME_OVER_LIMIT;
-	else
-		task_add(&s->pass->task, key, (struct task_use) { .writes = true });
-}
-
 static void take(struct search *s, struct key key)
 {
 	s->count++;
-	if (s->purpose == FOR_TASK)
-		add_to_task(s, key);
-	if (s->purpose == FOR_SIZE || s->pass)
+	if (s->purpose == FOR_SIZE)
 		return;
 	if (s->purpose == FOR_RANDOM && gateway_random(s->request->gateway) % s->count != 0)
 		return;
@@ -234,10 +230,6 @@ static size_t candidate_run(struct job *j, struct item *item)
 		m->is_wanted = item_exists(item, true);
 		return 0;
 	}
-	if (s->purpose == FOR_VERSIONS) {
-		m->version = item_version(item);
-		return 0;
-	}
 	layout_key(m->name, &key);
 	if (layout_is_long(m->name) && item_type(item) != ITEM_NONE && item->key.data)
 		key.text = item->key;
@@ -245,9 +237,11 @@ static size_t candidate_run(struct job *j, struct item *item)
 		       (!s->type.data || text_is(s->type, keys_type_name(item_type(item))));
 	m->key.bytes = 0;
 	buffer_add(&m->key, key.text);
-	if (!m->is_wanted || s->purpose != FOR_FLUSH)
+	if (!m->is_wanted || !s->pass)
 		return 0;
-	if (version_set_has(&s->pass->versions, as_key(m->name), item_version(item)))
+	m->version = item_version(item);
+	if (s->purpose == FOR_FLUSH &&
+	    version_set_has(&s->pass->versions, as_key(m->name), m->version))
 		item_delete(item);
 	return 0;
 }
@@ -260,12 +254,13 @@ static void candidate_done(struct job *j, enum outcome outcome)
 	s->request->changed |= (j->wrote && outcome == OUTCOME_OK) || outcome == OUTCOME_UNKNOWN;
 	if (outcome != OUTCOME_OK)
 		s->outcome = outcome;
-	else if (m->version.number != 0)
+	else if (m->is_wanted && s->purpose == FOR_VERSIONS)
 		record_version(s, m->name, m->version);
+	else if (m->is_wanted && s->purpose == FOR_FLUSH)
+		s->pass->has_stray |= !j->wrote && !is_known_writer(s->pass, m->version);
 	else if (m->is_wanted)
 		take(s, (struct key) { buffer_text(&m->key), m->db });
-	if (outcome == OUTCOME_OK && s->purpose == FOR_FLUSH && m->is_wanted && !j->wrote)
-		s->pass->has_kept = true;
+	s->request->gateway->queues.count.changes += j->wrote && outcome == OUTCOME_OK;
 	candidate_free(m);
 	s->pending--;
 	advance(s);
@@ -280,7 +275,9 @@ static void visit(struct search *s, const struct scan_item *item)
 	if (!layout_key(name, &key) || (key.db != s->request->db && !s->all_databases) ||
 	    (!is_long && s->purpose != FOR_SIZE && !is_wanted(s, key.text)))
 		return;
-	if (!item->unsure && s->purpose == FOR_VERSIONS) {
+	if (s->purpose == FOR_VERSIONS && item->crc == SCAN_LOCKED)
+		s->outcome = OUTCOME_BUSY;
+	if (!item->unsure && !is_long && s->purpose == FOR_VERSIONS) {
 		record_version(s, name,
 			       (struct cairn_version) { item->ts.version,
 							writer_node(item->ts.writer),
@@ -449,16 +446,19 @@ static void begin_pass(struct keyspace_pass *p, enum purpose purpose)
 	struct search *s = search_new(p->request, purpose);
 
 	s->pass = p;
+	s->walk.queues = &p->request->gateway->flush_queues;
 	s->all_databases = p->all_databases;
 	begin_matching(s, 0);
 }
 
-void keyspace_collect(struct keyspace_pass *p)
+void keyspace_record(struct keyspace_pass *p)
 {
-	begin_pass(p, FOR_TASK);
+	version_set_free(&p->versions);
+	p->versions = (struct version_set) { .seed = p->versions.seed };
+	begin_pass(p, FOR_VERSIONS);
 }
 
 void keyspace_delete_unchanged(struct keyspace_pass *p)
 {
-	begin_pass(p, FOR_VERSIONS);
+	begin_pass(p, FOR_FLUSH);
 }

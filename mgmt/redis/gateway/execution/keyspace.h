@@ -19,20 +19,24 @@ struct keyspace_scan {
 /* Parse the arguments of SCAN. Returns false with an error reply. */
 bool keyspace_parse_scan(struct request *r, struct keyspace_scan *ret);
 
-/* A scan for a flush. The caller initializes and frees `task` and `versions`. */
+/* A scan for a flush. The caller initializes and frees `versions`. */
 struct keyspace_pass {
 	struct request *request;
 	bool all_databases;
 	void (*done)(struct keyspace_pass *p, enum outcome outcome);
-	struct task task;
 	struct version_set versions;
-	bool has_kept; /* a key had a version that is not in `versions` */
+
+	size_t keys_max; /* keyspace_record() ends with OUTCOME_OVER_LIMIT beyond either limit */
+	uint64_t end_ns;
+
+	const uint32_t *writers; /* by node, as in struct flush_probe */
+	bool has_stray;		 /* a key was kept whose version is from none of those writers */
 };
 
-/* Add all keys to the task, or end with OUTCOME_OVER_LIMIT. */
-void keyspace_collect(struct keyspace_pass *p);
+/* Record the versions of all keys. Ends with OUTCOME_BUSY if a transaction has locked one. */
+void keyspace_record(struct keyspace_pass *p);
 
-/* Record the versions of all keys, and then delete the keys that still have them. */
+/* Delete the keys that still have their recorded versions. */
 void keyspace_delete_unchanged(struct keyspace_pass *p);
 
 #endif
