@@ -17,6 +17,8 @@
 #define DEPTH_MAX     (9 * KEY_BYTES_MAX + 2)
 #define DEPTH_USUAL   64u
 
+#define SUBTREE_FORKS_MAX 32u
+
 _Static_assert(KEY_BYTES_MAX << SYMBOL_SHIFT <= POSITION_MASK, "a position fits");
 
 struct key {
@@ -169,12 +171,15 @@ static bool descend(struct key_order *o, uint16_t shard, struct key key, struct 
 	return true;
 }
 
-static inline void prefetch_node(const struct key_order *o, uint32_t node)
+static inline __attribute__((always_inline)) void prefetch_node(const struct key_order *o,
+								uint32_t node)
 {
-	if (!(node & LEAF))
-		__builtin_prefetch(&o->forks[node]);
-	else if (node != NIL)
+	if (!(node & LEAF)) { /* one fork in eight spans two cache lines */
+		__builtin_prefetch(o->forks[node].child);
+		__builtin_prefetch(&o->forks[node].check);
+	} else if (node != NIL) {
 		__builtin_prefetch(&o->entries[node & ~LEAF]);
+	}
 }
 
 /* The forks are not checked here, so a child is followed only if it is within the array. */
@@ -374,12 +379,29 @@ static uint32_t seek(struct key_order *o, const struct key_search *search, struc
 	return depth;
 }
 
+/* Visits up to `max` unchecked forks breadth first, so that each level shares its cache misses. */
+static inline __attribute__((always_inline)) void prefetch_subtree(const struct key_order *o,
+								   uint32_t root, uint32_t max)
+{
+	uint32_t queue[2 * SUBTREE_FORKS_MAX + 1], count = 0;
+
+	queue[count++] = root;
+	for (uint32_t i = 0; i < count && count < 2 * min_u32(max, SUBTREE_FORKS_MAX); i++) {
+		for (uint32_t side = 0; side < 2 && queue[i] < o->forks_end; side++) {
+			queue[count] = o->forks[queue[i]].child[side];
+			prefetch_node(o, queue[count++]);
+		}
+	}
+}
+
 uint32_t key_order_search(struct key_order *o, const struct key_search *search, uint32_t *numbers,
 			  uint32_t max)
 {
 	struct path stack;
 	uint32_t depth = seek(o, search, &stack), count = 0;
 
+	if (depth != 0)
+		prefetch_subtree(o, stack.node[depth - 1], max);
 	while (depth != 0 && count < max) {
 		uint32_t node = stack.node[--depth];
 

@@ -671,6 +671,14 @@ struct entry *store_entry(struct store *s, uint32_t index)
 	return s->entries[index].blob == NULL ? NULL : &s->entries[index];
 }
 
+void store_prefetch_entries(const struct store *s, const uint32_t *indexes, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		__builtin_prefetch(&s->seals[indexes[i]]);
+		store_prefetch_value(&s->entries[indexes[i]]);
+	}
+}
+
 uint32_t store_index(const struct store *s, const struct entry *e)
 {
 	return (uint32_t)(e - s->entries);

@@ -214,6 +214,9 @@ struct space_amount store_charge(const struct store *s, uint16_t shard);
 struct entry *store_entry(struct store *s, uint32_t index);
 uint32_t store_index(const struct store *s, const struct entry *e);
 
+/* Loads the keys, values and checksums of these entries into the cache. */
+void store_prefetch_entries(const struct store *s, const uint32_t *indexes, uint32_t count);
+
 /* Returns the index of the entry whose value contains `address`, or else one beyond keys_end. */
 uint32_t store_index_of(const struct store *s, const uint8_t *address);
 

@@ -179,8 +179,7 @@ static bool follow(struct shards *s, struct scan_request *q, uint32_t max, uint3
 
 	max = min_u32(max, max_u32(q->keys_left, 8));
 	count = search_index(s, q, numbers, max, budget);
-	for (uint32_t i = 0; i < count; i++)
-		store_prefetch_value(store_entry(s->store, numbers[i]));
+	store_prefetch_entries(s->store, numbers, count);
 	for (uint32_t i = 0; i < count; i++) {
 		const struct entry *e = store_entry(s->store, numbers[i]);
 		bool is_inside = range_contains(&q->range, e->blob, e->key_bytes);
