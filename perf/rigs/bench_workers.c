@@ -150,14 +150,14 @@ static bool run(void)
 	struct problem p;
 	uint64_t rate = 0;
 
-	if (core_nodes_start(&node, &rig.node, &p) < 0)
-		return bench_fail(0, "%s", p.text);
 	for (uint16_t i = 0; i < clients.workers; i++) {
 		rig.lane[i].worker = clients.worker = i;
 		rig.lane[i].clients = core_clients_create(&clients);
 		if (!rig.lane[i].clients)
 			return bench_fail(0, "no memory for the clients");
 	}
+	if (core_nodes_start(&node, &rig.node, &p) < 0)
+		return bench_fail(0, "%s", p.text);
 	return take_turn(CORE_FILL, -1, &rate) &&
 	       (rig.requests ? take_turn(request, -1, &rate) : measure(request));
 }

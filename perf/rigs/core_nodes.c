@@ -35,8 +35,7 @@ struct core_node {
 struct core_nodes {
 	struct core_nodes_options options;
 	uint8_t count, reader;
-	uint16_t worker_count; /* of each node */
-	uint64_t (*clock_ns)(void *context);
+	uint16_t worker_count;		/* of each node */
 	struct pollfd disk[CORE_NODES]; /* completion events of file-backed logs */
 	struct core_node *of[CORE_NODES];
 };
@@ -51,16 +50,18 @@ static struct node_worker *worker_of(const struct core_nodes *c, uint8_t n)
  * which a node would otherwise take for a stalled disk or silent peers.
  */
 static struct {
-	uint64_t real_ns, shown_ns;
+	uint64_t real_ns;
+	_Atomic uint64_t shown_ns;
 } now;
 
 static uint64_t advance_clock(uint64_t max_ns)
 {
 	uint64_t real_ns = idle_clock_ns();
+	uint64_t shown_ns = now.shown_ns + min_u64(real_ns - now.real_ns, max_ns);
 
-	now.shown_ns += min_u64(real_ns - now.real_ns, max_ns);
+	atomic_store_explicit(&now.shown_ns, shown_ns, memory_order_relaxed);
 	now.real_ns = real_ns;
-	return now.shown_ns;
+	return shown_ns;
 }
 
 static uint64_t clock_ns(void *context)
@@ -69,11 +70,11 @@ static uint64_t clock_ns(void *context)
 	return advance_clock(STEP_MAX_NS);
 }
 
-/* Threads cannot share the virtual clock. */
-static uint64_t real_clock_ns(void *context)
+/* With several threads, only that of worker 0 advances the clock. */
+static uint64_t shared_clock_ns(void *context)
 {
 	(void)context;
-	return idle_clock_ns();
+	return now.shown_ns;
 }
 
 /* ---- start ----------------------------------------------------------------------------------- */
@@ -136,7 +137,8 @@ static int make_log(const struct core_nodes *c, uint8_t n, struct node_worker *w
 		if (rc < 0)
 			return rc;
 	} else {
-		sb.device_bytes = MEMORY_BYTES;
+		/* Under a profiler, the recovery of many large logs would take minutes. */
+		sb.device_bytes = c->options.workers ? FILE_BYTES : MEMORY_BYTES;
 		sb.segment_bytes = superblock_segment_bytes(sb.device_bytes);
 		w->disk = memory_disk_create(sb.device_bytes);
 		must(w->disk);
@@ -176,7 +178,7 @@ static int make_worker(const struct core_nodes *c, struct node_worker *w, struct
 	int rc;
 
 	node_worker_config(w, &config);
-	config.clock_ns = c->clock_ns;
+	config.clock_ns = c->options.workers ? shared_clock_ns : clock_ns;
 	w->mem_bytes = worker_size(&config, &w->sb);
 	w->mem = node_memory(w, w->mem_bytes, &idle, p);
 	if (!w->mem)
@@ -250,7 +252,7 @@ static bool all_serve(const struct core_nodes *c, uint64_t now_ns, uint8_t *ret_
 /* Waits until the cluster is stable, since the first leader may soon transfer leadership. */
 static int await_service(struct core_nodes *c, struct problem *p)
 {
-	uint64_t start_ns = c->clock_ns(NULL), now_ns = start_ns, since_ns = start_ns;
+	uint64_t start_ns = clock_ns(NULL), now_ns = start_ns, since_ns = start_ns;
 
 	while (now_ns < since_ns + STEADY_NS) {
 		uint8_t reader = c->reader;
@@ -261,7 +263,7 @@ static int await_service(struct core_nodes *c, struct problem *p)
 		for (uint8_t n = 0; n < c->count; n++)
 			for (uint16_t i = 0; i < c->worker_count; i++)
 				worker_poll(c->of[n]->node.worker[i].worker, now_ns);
-		now_ns = c->clock_ns(NULL);
+		now_ns = advance_clock(c->options.workers ? REST_NS : STEP_MAX_NS);
 		if (!all_serve(c, now_ns, &c->reader) || c->reader != reader)
 			since_ns = now_ns;
 	}
@@ -279,7 +281,6 @@ int core_nodes_start(const struct core_nodes_options *options, struct core_nodes
 	c->options = *options;
 	c->count = options->workers ? 1 : CORE_NODES;
 	c->worker_count = options->workers ? options->workers : 1;
-	c->clock_ns = options->workers ? real_clock_ns : clock_ns;
 	for (uint8_t n = 0; rc == 0 && n < c->count; n++) {
 		rc = make_node(c, n, p);
 		c->disk[n] = (struct pollfd) { -1, POLLIN, 0 };
@@ -345,7 +346,9 @@ bool core_nodes_drain(struct core_nodes *c, uint16_t worker)
 {
 	bool did = false;
 
-	while (worker_poll(c->of[0]->node.worker[worker].worker, idle_clock_ns()) > 0)
+	if (worker == 0)
+		advance_clock(REST_NS);
+	while (worker_poll(c->of[0]->node.worker[worker].worker, now.shown_ns) > 0)
 		did = true;
 	return did;
 }
