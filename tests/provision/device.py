@@ -3,6 +3,7 @@
 """device.py BUILD_DIR: a sudo user moves a cluster from udp: to another device and back, with a
 rollback and power failures. These machines have no PCI NICs; see appliance_steps.py. Needs root."""
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 from harness.lab import expect, note, until
 from hosts import SMALL, Host, await_health, install, machines, main, on_all, refused
@@ -36,6 +37,20 @@ def bad_input(desk, servers):
         refused(desk, servers, command, code, text)
 
 
+def concurrent(desk, servers):
+    """One command stalls in its first step for longer than the lease of the restart lock."""
+    lock = "/run/cairn-provision.lock"
+    servers[2].shell(f"systemd-run --unit stall flock {lock} sleep infinity")
+    until(lambda: servers[2].shell(f"flock -n {lock} true", code=None).returncode, 60, "the stall")
+    first = ThreadPoolExecutor().submit(desk.shell, f"{MOVE} {ADDRESSES}")
+    until(lambda: servers[2].shell("pgrep -f 'cairnctl [p]rovision$'", code=None).stdout, 120,
+          "the first command's step")
+    second = refused(desk, servers, f"{MOVE} --node node0 --addresses 10.77.0.9", 5, "CAIRN-0619")
+    expect("inspecting" not in second.stderr, f"the second command runs no step: {second.stderr}")
+    servers[2].shell("systemctl stop stall")
+    note(first.result().stdout + first.result().stderr)
+
+
 def rolls_back(desk, servers):
     """A firewall blocks the first node's sockets."""
     servers[0].shell("ip rule add ipproto udp dport 7400-7463 blackhole")
@@ -61,8 +76,7 @@ def test(build, _):
         desk.shell(f"cairnctl cluster create admin@node0 admin@node1 admin@node2 {SMALL} "
                    "--set memory.hugepages=never && cairnctl kv put kept yes")
         bad_input(desk, servers)
-        done = desk.shell(f"{MOVE} {ADDRESSES}")
-        note(done.stdout + done.stderr)
+        concurrent(desk, servers)
         expect_device(desk, servers, DEVICE)
         expect("restarting" not in refused(desk, servers, f"{MOVE} {ADDRESSES}", 0, "").stderr,
                "a second run does nothing")

@@ -33,9 +33,10 @@ struct target {
 struct rollout {
 	struct restart restart; /* first, so that restart_with_settings can find the rest */
 	const struct ctl_call *call;
+	const struct config_rollout_hooks *as_root; /* see config_rollout_as_root, or NULL */
+	bool has_lock;
 	json_t *settings;
 	json_t *tls;	 /* see config_rollout_tls, or NULL */
-	bool as_root;	 /* see config_rollout_as_root */
 	uint32_t absent; /* bitmap of the nodes for which the cluster keeps the change */
 	struct target node[NODES_MAX];
 	uint32_t changed; /* number of nodes that have adopted the settings */
@@ -190,21 +191,28 @@ static int take_lock(struct rollout *o)
 		return output_fail(CTL_EXIT_FAILED, "CAIRN-0620",
 				   "check that you can run cairnctl as an operator on every node",
 				   "cannot take the restart lock: %s" UNCHANGED, error);
+	o->has_lock = true;
 	return CTL_EXIT_OK;
 }
 
-/* Pauses between two polls, and renews the lock. */
-static int pause_locked(struct rollout *o, uint64_t began_ms)
+static int renew_lock(void *rollout)
 {
 	char error[HTTP_CLIENT_ERROR_BYTES];
+	struct rollout *o = rollout;
 
-	clock_pause(began_ms);
 	if (kv_signal_caught())
 		return fail_interrupted();
 	if (restart_lock_hold(&o->restart.lock, error) != CTL_EXIT_CONFLICT)
 		return CTL_EXIT_OK;
+	o->has_lock = false;
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0642", "run the command again when it has ended",
 			   "another rolling restart has taken over the lock");
+}
+
+static int pause_locked(struct rollout *o, uint64_t began_ms)
+{
+	clock_pause(began_ms);
+	return renew_lock(o);
 }
 
 /* Waits until the node has no change on trial. Sets *ret_trial to its report, a new reference. */
@@ -611,13 +619,18 @@ static int prepare(struct rollout *o, bool dry_run)
 			rc = await_trial(o, &o->node[n], &trial);
 		json_decref(trial);
 	}
+	if (!rc && o->as_root) {
+		fleet_guard_steps(renew_lock, o);
+		rc = o->as_root->before(o->as_root->context);
+	}
 	for (uint32_t n = 0; !rc && n < NODES_MAX; n++)
 		if (o->node[n].status)
 			rc = validate(o, &o->node[n]);
 	return rc ? rc : show_plan(o);
 }
 
-static int roll_out(const struct ctl_call *call, json_t *settings, json_t *tls, bool as_root)
+static int roll_out(const struct ctl_call *call, json_t *settings, json_t *tls,
+		    const struct config_rollout_hooks *as_root)
 {
 	struct rollout o = { .call = call, .settings = settings, .tls = tls, .as_root = as_root };
 	bool dry_run = args_option(call, "dry-run") != NULL;
@@ -628,6 +641,9 @@ static int roll_out(const struct ctl_call *call, json_t *settings, json_t *tls, 
 		rc = change_all(&o);
 	if (!rc && !dry_run && o.absent)
 		rc = queue_for_absent(&o);
+	if (as_root && o.has_lock && !kv_signal_caught())
+		rc = as_root->after(as_root->context, rc);
+	fleet_guard_steps(NULL, NULL);
 	for (uint32_t n = 0; n < NODES_MAX; n++) {
 		json_decref(o.node[n].status);
 		json_decref(o.node[n].plan);
@@ -641,15 +657,16 @@ static int roll_out(const struct ctl_call *call, json_t *settings, json_t *tls, 
 
 int config_rollout(const struct ctl_call *call, json_t *settings)
 {
-	return roll_out(call, settings, NULL, false);
+	return roll_out(call, settings, NULL, NULL);
 }
 
 int config_rollout_tls(const struct ctl_call *call, json_t *settings, json_t *tls)
 {
-	return roll_out(call, settings, tls, false);
+	return roll_out(call, settings, tls, NULL);
 }
 
-int config_rollout_as_root(const struct ctl_call *call, json_t *settings)
+int config_rollout_as_root(const struct ctl_call *call, json_t *settings,
+			   const struct config_rollout_hooks *hooks)
 {
-	return roll_out(call, settings, NULL, true);
+	return roll_out(call, settings, NULL, hooks);
 }

@@ -21,8 +21,18 @@ int config_rollout(const struct ctl_call *call, json_t *settings);
  */
 int config_rollout_tls(const struct ctl_call *call, json_t *settings, json_t *tls);
 
-/* Likewise, with an object for each node ID, and through step_configure, which may set devices. */
-int config_rollout_as_root(const struct ctl_call *call, json_t *settings);
+/* Work that needs the restart lock, which fleet_step renews meanwhile. Both return an exit code. */
+struct config_rollout_hooks {
+	/* Appends an object for each node ID to the settings. No target has a change on trial. */
+	int (*before)(void *context);
+	/* Takes the exit code so far. It is skipped after a signal or the loss of the lock. */
+	int (*after)(void *context, int rc);
+	void *context;
+};
+
+/* Like config_rollout, but through step_configure, which may set devices. It has no dry run. */
+int config_rollout_as_root(const struct ctl_call *call, json_t *settings,
+			   const struct config_rollout_hooks *hooks);
 
 /* Returns whether the status response is from the node with this name or ID. */
 bool config_rollout_is_node(const json_t *status, const char *name);

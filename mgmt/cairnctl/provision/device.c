@@ -2,6 +2,7 @@
 /*
  * `cairnctl cluster device`: binds the new NICs, and then rolls out the settings like `config set`,
  * so that each cairnd rolls back by itself. A second run works out the rest from the hosts.
+ * The restart lock covers every step, because a concurrent command would release the new NICs.
  */
 #include <inttypes.h>
 
@@ -27,6 +28,8 @@ struct move {
 	json_t *status;
 	json_t *overrides; /* of --set */
 	json_t *changes;   /* an object for each node ID */
+	uint64_t wait_ms;
+	bool holds_devices;
 };
 
 /* cairnd would give a stopped node its settings without a trial, and so without a way back. */
@@ -223,11 +226,11 @@ static bool has_addresses(const struct move *m, const json_t *status)
 	return true;
 }
 
-static int await_addresses(const struct move *m, uint64_t wait_ms)
+static int await_addresses(const struct move *m)
 {
 	json_t *context = context_in_use(), *status;
 
-	for (uint64_t end_ms = clock_now_ms() + wait_ms;
+	for (uint64_t end_ms = clock_now_ms() + m->wait_ms;
 	     !has_addresses(m, status = context_query(m->hosts->name)); clock_sleep_ms(POLL_MS))
 		if (clock_now_ms() >= end_ms)
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
@@ -255,29 +258,43 @@ static int check_device(const char *device)
 			   "'%s' is not a device", device);
 }
 
+static int take_devices(void *move)
+{
+	struct move *m = move;
+	int rc = find_hosts(m);
+
+	/* An interrupted command may have left the spare NICs bound. */
+	rc = rc ? rc : run_step(m, "release");
+	rc = rc ? rc : plan(m);
+	m->holds_devices = !rc;
+	return rc ? rc : run_step(m, "take");
+}
+
+static int release_devices(void *move, int rc)
+{
+	struct move *m = move;
+	int released = m->holds_devices ? run_step(m, "release") : CTL_EXIT_OK;
+
+	rc = rc ? rc : await_addresses(m);
+	return rc ? rc : released;
+}
+
 int provision_device(const struct ctl_call *call)
 {
 	struct move m = { .call = call,
 			  .overrides = pool_keep(json_object()),
 			  .changes = pool_keep(json_array()) };
-	bool dry_run = args_option(call, "dry-run") != NULL;
-	uint64_t wait_ms;
-	int rc = plan_read_wait(call, &wait_ms), released;
+	const struct config_rollout_hooks hooks = { take_devices, release_devices, &m };
+	int rc = plan_read_wait(call, &m.wait_ms);
 
 	rc = rc ? rc : check_device(call->argument[0]);
 	rc = rc ? rc : plan_read_overrides(call, m.overrides);
 	if (rc)
 		return rc;
 	ssh_share();
+	if (!args_option(call, "dry-run"))
+		return config_rollout_as_root(call, m.changes, &hooks);
 	rc = find_hosts(&m);
-	if (!rc && !dry_run) /* an interrupted command may have left the spare NICs bound */
-		rc = run_step(&m, "release");
 	rc = rc ? rc : plan(&m);
-	if (rc || dry_run)
-		return rc ? rc : show_plan(&m);
-	rc = run_step(&m, "take");
-	rc = rc ? rc : config_rollout_as_root(call, m.changes);
-	released = run_step(&m, "release");
-	rc = rc ? rc : await_addresses(&m, wait_ms);
-	return rc ? rc : released;
+	return rc ? rc : show_plan(&m);
 }

@@ -12,6 +12,7 @@
 #include "mgmt/cli/ssh.h"
 
 #define POLL_MS	    500u
+#define GUARD_MS    20u
 #define HINT_MS	    30000u
 #define WARNINGS_MS 10000u
 
@@ -99,11 +100,22 @@ static int finish_step(struct fleet_host *host, const char *step, struct child *
 			   "%s: the step '%s' did not complete", fleet_name(host), step);
 }
 
+static int (*step_guard)(void *context);
+static void *step_guard_context;
+
+void fleet_guard_steps(int (*guard)(void *context), void *context)
+{
+	step_guard = guard;
+	step_guard_context = context;
+}
+
 int fleet_step(struct fleet_host *hosts, size_t count, const char *step)
 {
 	struct child children[NODES_MAX];
-	int rc = CTL_EXIT_OK;
+	int rc = step_guard ? step_guard(step_guard_context) : CTL_EXIT_OK;
 
+	if (rc)
+		return rc;
 	must(count <= NODES_MAX);
 	for (size_t i = 0; i < count; i++) {
 		children[i] = (struct child) { .input = pool_dump(hosts[i].request),
@@ -112,6 +124,9 @@ int fleet_step(struct fleet_host *hosts, size_t count, const char *step)
 			fleet_start(&hosts[i], (const char *[]) { "provision", step, NULL },
 				    &children[i]);
 	}
+	for (size_t i = 0; i < count && step_guard; i++)
+		for (; !rc && child_is_running(&children[i]); clock_sleep_ms(GUARD_MS))
+			rc = step_guard(step_guard_context);
 	for (size_t i = 0; i < count; i++) {
 		int one = finish_step(&hosts[i], step, &children[i]);
 
