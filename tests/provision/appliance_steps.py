@@ -4,6 +4,7 @@
 scripts and a stand-in for systemd. Needs root."""
 import json
 import os
+import socket
 import sys
 import tempfile
 
@@ -61,6 +62,27 @@ def changes_device(machine):
     expect(not is_bound(), "the kernel has the NIC back")
 
 
+def takes_leased_nic(machine):
+    """A NIC with an address is spare only if that is an unused lease in the subnet of SSH."""
+    def is_taken(address, reached_at):
+        run("ip", "address", "add", f"{address}/24", "dev", "eth2")
+        ports = step(machine, "inspect", reached_at=reached_at)["ports"]
+        response = step(machine, "take", reached_at=reached_at,
+                        settings={"net.device": "pci:0000:03:00.0"})
+        expect(bool(ports) != ("error" in response), f"the steps agree: {ports} {response}")
+        succeed(machine, "release", "configured")
+        run("ip", "address", "flush", "dev", "eth2")
+        return bool(ports)
+
+    run("ip", "link", "set", "eth2", "up")
+    expect(not is_taken("10.77.0.8", "10.77.0.9"), "a static address stays")
+    machine.write(f"run/systemd/netif/leases/{socket.if_nametoindex('eth2')}", "")
+    expect(not is_taken("10.77.0.9", "10.77.0.9"), "the SSH address stays")
+    expect(not is_taken("10.77.0.1", "10.77.0.9"), "the node's address stays")
+    expect(not is_taken("10.78.0.8", "10.77.0.9"), "another subnet stays")
+    expect(is_taken("10.77.0.8", "10.77.0.9"), "a second lease is given up")
+
+
 def test(machine):
     machine.do("cairnctl", "keys", "new", "/test/keys")
     plan = {"keys": machine.read("test/keys"), "join": True}
@@ -89,6 +111,7 @@ def test(machine):
            "the logs have the version floor of a backup")
     expect(step(machine, "describe")["keys"] == step(machine, "keys")["keys"], "the description")
     changes_device(machine)
+    takes_leased_nic(machine)
     schedule = {"destination": "far:cairn", "rclone": "[far]\ntype = local\n"}
     expect("error" in step(machine, "schedule", install=schedule), "a local remote is refused")
     schedule["rclone"] = "[far]\ntype = s3\n"

@@ -344,6 +344,15 @@ static void check_hyperv(struct nic *nic, const char *root)
 
 /* ---- all of them ---- */
 
+static bool is_bindable(const struct nic *nic)
+{
+	for (const struct nic_lack *l = nic->lack; l < nic->lack + nic->lack_count; l++)
+		if (strncmp(l->what, "driver ", 7) != 0 && strncmp(l->what, "module ", 7) != 0 &&
+		    strcmp(l->what, NIC_LACK_PAGES) != 0)
+			return false;
+	return true;
+}
+
 /* bus: "pci", "vmbus" or any other. */
 static void port_finish(struct nic *nic, const char *root, const char *bus)
 {
@@ -366,7 +375,8 @@ static void port_finish(struct nic *nic, const char *root, const char *bus)
 	else
 		lack(nic, "a DPDK driver",
 		     "no driver is available for ports that are not on a PCI bus");
-	/* Whoever followed a cure would cut the branch that he sits on. */
+	nic->is_bindable = is_bindable(nic);
+	/* The usual fixes would disconnect the host. */
 	if (nic->dpdk && nic->carries[0]) {
 		nic->device[0] = 0;
 		nic->lack_count = 0;

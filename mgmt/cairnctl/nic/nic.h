@@ -35,6 +35,7 @@ struct nic {
 	int64_t speed_mbits; /* 0: unknown */
 	uint32_t queues;     /* receive queues that the kernel uses; 0: unknown */
 	int numa;	     /* node; -1: none */
+	bool is_bindable; /* it lacks at most a driver and huge pages, even if the host uses it */
 	uint32_t lack_count;
 	struct nic_lack lack[NIC_LACKS_MAX]; /* to be polled past the kernel */
 };

@@ -169,6 +169,14 @@ json_t *step_read_state(struct step_machine *m, const char *data);
 /* Returns the cluster ID as 16 hex digits, or "" for a machine without a configuration. */
 const char *step_cluster(const struct step_machine *m);
 
+/*
+ * An appliance runs DHCP on every port, so a spare NIC on the management network has an address
+ * too. Returns true if the interface has such a lease in the subnet of the request's "reached_at",
+ * and neither that SSH session nor the node's configuration uses the address.
+ */
+bool step_has_surplus_lease(const struct step_machine *m, const json_t *request,
+			    const char *interface);
+
 /* Binds a pci: or vmbus: device to its bypass driver. Returns NULL or the reason for a failure. */
 const char *step_bind_nic(const char *device);
 

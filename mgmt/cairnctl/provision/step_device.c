@@ -3,8 +3,12 @@
  * The steps of `cairnctl cluster device`. The old and the new NICs stay bound throughout the
  * change, so that cairnd can roll it back without help.
  */
+#include <arpa/inet.h>
+#include <ctype.h>
 #include <fnmatch.h>
+#include <ifaddrs.h>
 #include <limits.h>
+#include <net/if.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -18,6 +22,7 @@
 
 /* The set of devices to release unless the node uses them. A reboot releases them anyway. */
 #define HELD_FILE "/run/cairn-provision.devices"
+#define LEASES	  "/run/systemd/netif/leases"
 
 static json_t *read_node(struct step_machine *m)
 {
@@ -51,8 +56,46 @@ static bool uses_port(const struct config *c, const char *port)
 	return false;
 }
 
+static bool mentions(const char *text, const char *address)
+{
+	for (const char *at = text; (at = strstr(at, address)); at++)
+		if (!isdigit((unsigned char)at[strlen(address)]))
+			return true;
+	return false;
+}
+
+bool step_has_surplus_lease(const struct step_machine *m, const json_t *request,
+			    const char *interface)
+{
+	const char *config = m->appliance ? pool_read_file(m->config_path) : NULL;
+	bool is_surplus = true;
+	struct in_addr ssh;
+	struct ifaddrs *all;
+	char text[16];
+
+	if (!config || access(pool_text(LEASES "/%u", if_nametoindex(interface)), F_OK) < 0 ||
+	    inet_pton(AF_INET, ask_text(request, "reached_at", ""), &ssh) != 1 ||
+	    getifaddrs(&all) < 0)
+		return false;
+	for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
+		struct sockaddr_in own, mask;
+
+		if (!a->ifa_addr || a->ifa_addr->sa_family != AF_INET ||
+		    strcmp(a->ifa_name, interface) != 0)
+			continue;
+		memcpy(&own, a->ifa_addr, sizeof(own));
+		memcpy(&mask, a->ifa_netmask, sizeof(mask));
+		is_surplus &= own.sin_addr.s_addr != ssh.s_addr &&
+			      ((own.sin_addr.s_addr ^ ssh.s_addr) & mask.sin_addr.s_addr) == 0 &&
+			      !mentions(config, config_ip_text(ntohl(own.sin_addr.s_addr), text));
+	}
+	freeifaddrs(all);
+	return is_surplus;
+}
+
 /* Returns why taking the device would disconnect the host or the running node, or NULL. */
-static const char *find_obstacle(const struct step_machine *m, const char *device)
+static const char *find_obstacle(const struct step_machine *m, const json_t *request,
+				 const char *device)
 {
 	static struct nic nics[NIC_PORTS_MAX];
 
@@ -63,7 +106,7 @@ static const char *find_obstacle(const struct step_machine *m, const char *devic
 		if (strcmp(config_is_nic(device) ? nic->address : nic->interface,
 			   port_of(device)) != 0)
 			continue;
-		if (nic->carries[0])
+		if (nic->carries[0] && !step_has_surplus_lease(m, request, nic->interface))
 			return pool_text("the host is using %s (%s)", device, nic->carries);
 		if (other_name[0] && uses_port(&m->config, other_name))
 			return pool_text("the node is using %s as %s, so move it to udp: first",
@@ -81,14 +124,15 @@ static const char *hold(json_t *held, const char *device)
 	return rc < 0 ? pool_text("cannot write " HELD_FILE ": %s", strerror(-rc)) : NULL;
 }
 
-static const char *take(const struct step_machine *m, json_t *held, const char *device)
+static const char *take(const struct step_machine *m, const json_t *request, json_t *held,
+			const char *device)
 {
 	struct child port = { 0 };
 	const char *failure;
 
 	if (!port_of(device)[0] || (!m->appliance && !config_is_nic(device)))
 		return NULL;
-	failure = uses_port(&m->config, port_of(device)) ? NULL : find_obstacle(m, device);
+	failure = uses_port(&m->config, port_of(device)) ? NULL : find_obstacle(m, request, device);
 	if (!failure)
 		failure = hold(held, device);
 	if (failure || !m->appliance)
@@ -111,7 +155,7 @@ json_t *step_take(struct step_machine *m, const json_t *request)
 	json_object_foreach(json_object_get(request, "settings"), name, value)
 	{
 		if (!failure && json_is_string(value) && fnmatch("*device", name, 0) == 0)
-			failure = take(m, held, json_string_value(value));
+			failure = take(m, request, held, json_string_value(value));
 	}
 	return failure ? step_error(CTL_EXIT_CONFLICT, "CAIRN-0923",
 				    "cairnctl nic list shows the NICs", failure)

@@ -196,26 +196,11 @@ static json_t *kernel_addresses(const char *preferred)
 	return addresses;
 }
 
-static bool is_spare(const struct nic *nic)
-{
-	if (!nic->dpdk || nic->carries[0] || !nic->interface[0] ||
-	    exists(pool_text("/sys/class/net/%s/master", nic->interface)))
-		return false;
-	for (uint32_t i = 0; i < nic->lack_count; i++) {
-		const char *what = nic->lack[i].what;
-
-		if (strncmp(what, "driver ", 7) != 0 && strncmp(what, "module ", 7) != 0 &&
-		    strcmp(what, NIC_LACK_PAGES) != 0)
-			return false;
-	}
-	return true;
-}
-
-static void add_nics(json_t *facts)
+static void add_nics(json_t *facts, const struct step_machine *m, const json_t *request)
 {
 	static struct nic nics[NIC_PORTS_MAX];
 	uint32_t count = nic_scan("", nics);
-	json_t *ports = json_array(), *places = json_object();
+	json_t *ports = json_array(), *leased = pool_keep(json_array()), *places = json_object();
 
 	for (const struct nic *nic = nics; nic < nics + count; nic++) {
 		json_t *place =
@@ -223,15 +208,18 @@ static void add_nics(json_t *facts)
 
 		json_object_set(places, nic->interface, place);
 		json_object_set_new(places, nic->address, place);
-		if (!is_spare(nic))
+		if (!nic->is_bindable || !nic->interface[0] ||
+		    exists(pool_text("/sys/class/net/%s/master", nic->interface)) ||
+		    (nic->carries[0] && !step_has_surplus_lease(m, request, nic->interface)))
 			continue;
 		const char *bus = strcmp(nic->dpdk, "netvsc") == 0 ? "vmbus" : "pci";
 
-		json_array_append_new(ports,
+		json_array_append_new(nic->carries[0] ? leased : ports,
 				      json_pack("{s:s, s:s, s:s}", "device",
 						pool_text("%s:%s", bus, nic->address), "interface",
 						nic->interface, "mac", nic->mac));
 	}
+	json_array_extend(ports, leased); /* the plan prefers a NIC without an address */
 	json_object_set_new(facts, "ports", ports);
 	json_object_set_new(facts, "nics", places);
 }
@@ -291,7 +279,7 @@ json_t *step_inspect(struct step_machine *m, const json_t *request)
 		m->obstacle, "shards", (json_int_t)shards, "memory_bytes", (json_int_t)memory,
 		"disk_bytes", (json_int_t)free_disk_bytes(data), "addresses",
 		kernel_addresses(ask_text(request, "reached_at", "")), "cores", physical_cores());
-	add_nics(facts);
+	add_nics(facts, m, request);
 	(void)gethostname(hostname, sizeof(hostname) - 1);
 	json_object_set_new(facts, "hostname", json_string(hostname));
 	json_object_set_new(facts, "has_server", json_boolean(has_server()));
