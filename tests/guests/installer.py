@@ -26,6 +26,9 @@ for d in /sys/class/block/vd*; do
 done
 """
 INSTALL, DISK = "/usr/lib/cairn/install", "/usr/lib/cairn/disk"
+# No disk has a system, and the CD appears only after 40 pauses of the script.
+LATE_CD = ("bash -c 'lsblk() { :; }; udevadm() { :; }; n=0; sleep() { n=$((n + 1)); }; "
+           f"findfs() {{ [ $n -ge 40 ] && command findfs $1; }}; . {DISK}'")
 ORIGIN = "/sys/firmware/efi/efivars/LoaderDevicePartUUID-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
 DRIVES = {"stick": 0, "cd": 0, "plain": 2048, "native": 2048, "small": 1024}  # vda to vde, in MiB
 
@@ -59,13 +62,13 @@ def boot(lab, kernel):
     return guest
 
 
-def start_from(guest, partition):
+def start_from(guest, partition, script=DISK):
     """Returns the output of the boot script. The firmware names no partition on a CD."""
     guest.shell("/bin/umount /var/log/journal/1 /var/lib/cairn /data /boot /run/cairn-iso; "
                 f"rm -f {ORIGIN}")
     if partition:
         guest.shell(f"udevadm settle; lsblk -no PARTUUID {partition} > {ORIGIN}")
-    return guest.shell(f"{DISK}; true")
+    return guest.shell(f"{script}; true")
 
 
 def write(disk):
@@ -85,6 +88,7 @@ def test(build, _):
     kernel = pathlib.Path(subprocess.check_output([HERE / "kernel.sh", build], text=True).strip())
     with Lab(build) as lab:
         guest = boot(lab, kernel)
+        expect("ISO" in start_from(guest, None, LATE_CD), "a late CD is found")
         expect("read-only" in start_from(guest, "/dev/vda1"), "the medium is recognised")
         offered = re.findall(r"/dev/\w+", guest.shell(f"{INSTALL} list"))
         expect(offered == ["/dev/vdc", "/dev/vdd"], f"the suitable disks: {offered}")
