@@ -10,6 +10,7 @@ import shutil
 import signal
 import socket
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from created import BOOT_SECS, Fresh
@@ -67,6 +68,8 @@ def install(c, node, medium, kind):
 
 
 def create(c):
+    """All NICs are on one switch, so the spare ones also get addresses from DHCP."""
+    plug_spare_nics("master", "management")
     c.start(0, 1, 2)
     command = documented("appliance.md", "cairnctl cluster create")
     for node in range(3):
@@ -76,27 +79,58 @@ def create(c):
         command = command.replace(f"192.168.1.1{node + 1}", c.management(node))
     timers = " ".join(f"--set timers.{name}={value}" for name, value in TIMERS.items())
     c.desk(f"{command} {timers} && cairnctl kv put greeting hello")
+    note("passed: a cluster on sockets")
+
+
+def expect_device(c, device):
+    c.await_health()
+    for node in range(3):
+        status = c.query(f"--host cairn@{c.management(node)} api /v1/status")
+        expect(status["dataplane"]["device"] == device, f"node {node} uses {device}: {status}")
+    expect(c.desk("cairnctl kv get greeting").stdout.strip() == "hello", "the data is there")
+
+
+def bypass_command():
+    command = documented("networking.md", "cairnctl cluster device bypass")
+    return command.replace("10.0.1.", "192.168.77.")
+
+
+def plug_spare_nics(*bridge):
+    for node in range(3):
+        run("ip", "link", "set", f"data{node}", *bridge)
+
+
+def roll_back(c):
+    """The switch stops forwarding for the new NICs after they have passed the probe."""
+    plan = Path(c.path("plan"))
+    plan.write_text("")
+    move = ThreadPoolExecutor().submit(c.desk, f"{bypass_command()} --wait 45s > plan", 1)
+    until(lambda: move.done() or "net.device" in plan.read_text(), BOOT_SECS, "the plan")
+    plug_spare_nics("nomaster")
+    errors = move.result().stderr
+    plug_spare_nics("master", "management")
+    expect("rolled back" in errors, errors)
+    expect_device(c, "udp:")
+    note(f"{errors}passed: a rollback from kernel bypass")
 
 
 def move_to_bypass(c):
-    """The spare NICs join the same network, but get no address from DHCP."""
-    c.dhcp.terminate()
-    for node in range(3):
-        run("ip", "link", "set", f"data{node}", "master", "management")
-    c.desk(documented("networking.md", "cairnctl cluster device bypass")
-           .replace("10.0.1.", "192.168.77."))
-    c.serve_dhcp()
+    done = c.desk(bypass_command())
+    expect_device(c, f"pci:{DATA_PORT}")
+    note(f"{done.stdout}{done.stderr}passed: the move to kernel bypass")
+
+
+def reboot(c):
     c.guests[0].cut_power()
     c.start(0)
     c.await_ssh(0)
-    c.await_health()
-    expect(c.desk("cairnctl kv get greeting").stdout.strip() == "hello", "the data is there")
-    note("passed: the move to kernel bypass, and a reboot")
+    expect_device(c, f"pci:{DATA_PORT}")
+    note("passed: a reboot")
 
 
 def report(c):
     c.desk(documented("lab.md", "cairnctl bench report") +
-           " --yes --keys 200 --from 50 --to 200 --save report")
+           " --yes --keys 200 --from 100 --to 400 --save report")
     result = json.loads(Path(c.path("report.json")).read_text())
     expect(result["complete"] and
            [node["device"] for node in result["nodes"]] == 3 * [f"pci:{DATA_PORT}"], str(result))
@@ -119,8 +153,9 @@ def main():
                     for node, guest in enumerate(c.guests[:3])]
         install(c, 0, image, "disk")
         install(c, 1, Path(image).with_suffix(".iso"), "cdrom")
-        for step in create, move_to_bypass, report:
+        for step in create, roll_back, move_to_bypass, reboot, report:
             step(c)
 
 
-main()
+if __name__ == "__main__":
+    main()
