@@ -20,10 +20,16 @@ from harness.smoke.operations.browser import Browser
 
 DOCS = Path(__file__).resolve().parents[2] / "docs/operations"
 DISK_MIB = 2100
+# The benchmark and the provisioning steps compete with the node for one emulated CPU.
+SLOW_TIMERS = {name: 5 * value for name, value in TIMERS.items()}
 
 
 class AttendedGuest(Guest):
-    """Its serial console also accepts input."""
+    """Its serial console also accepts input. It has no screen, so it runs no menu for one."""
+
+    def __init__(self, *args):
+        super().__init__(*args)
+        self.kernel_arguments += " systemd.mask=cairn-console@tty1.service"
 
     def command(self):
         chardev = (f"socket,id=console,path={self.path('keyboard')},server=on,wait=off,"
@@ -50,7 +56,7 @@ def documented(page, start):
     return re.search(rf"^    ({start}[^#\n]*)", (DOCS / page).read_text(), re.M)[1]
 
 
-def install(c, node, medium, kind):
+def install_from(c, node, medium, kind):
     guest = c.guests[node]
     os.truncate(guest.disk, 0)
     os.truncate(guest.disk, DISK_MIB << 20)
@@ -67,18 +73,32 @@ def install(c, node, medium, kind):
     note(f"passed: installation from {medium}")
 
 
+def install(c):
+    image = Path(c.images["amd64"])
+    c.guests = [AttendedGuest(c.path(f"m{node}"), "amd64", image, guest.ports)
+                for node, guest in enumerate(c.guests[:3])]
+    from_stick = ThreadPoolExecutor().submit(install_from, c, 0, image, "disk")
+    install_from(c, 1, image.with_suffix(".iso"), "cdrom")
+    from_stick.result()
+
+
 def create(c):
     """All NICs are on one switch, so the spare ones also get addresses from DHCP."""
     plug_spare_nics("master", "management")
-    c.start(0, 1, 2)
+    for guest in c.guests:
+        guest.start()
     command = documented("appliance.md", "cairnctl cluster create")
     for node in range(3):
         c.await_ssh(node)
         code = c.console(node, r"One-time code: +(\S+) ")[1]
         Path(c.path(f"code-{c.management(node)}")).write_text(code + "\n")
         command = command.replace(f"192.168.1.1{node + 1}", c.management(node))
-    timers = " ".join(f"--set timers.{name}={value}" for name, value in TIMERS.items())
-    c.desk(f"{command} {timers} && cairnctl kv put greeting hello")
+    timers = " ".join(f"--set timers.{name}={value}" for name, value in SLOW_TIMERS.items())
+    c.desk(f"{command} {timers}")
+    # Under emulation, a login can take longer than cairnctl waits for a node's status.
+    c.ssh += f" -o ControlMaster=auto -o ControlPersist=yes -o ControlPath={c.path('ssh-%h')}"
+    c.await_health()
+    c.desk("cairnctl kv put greeting hello")
     note("passed: a cluster on sockets")
 
 
@@ -104,7 +124,7 @@ def roll_back(c):
     """The switch stops forwarding for the new NICs after they have passed the probe."""
     plan = Path(c.path("plan"))
     plan.write_text("")
-    move = ThreadPoolExecutor().submit(c.desk, f"{bypass_command()} --wait 45s > plan", 1)
+    move = ThreadPoolExecutor().submit(c.desk, f"{bypass_command()} --wait 90s > plan", 1)
     until(lambda: move.done() or "net.device" in plan.read_text(), BOOT_SECS, "the plan")
     plug_spare_nics("nomaster")
     errors = move.result().stderr
@@ -149,11 +169,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     image = os.path.abspath(sys.argv[2])
     with Fresh(os.path.abspath(sys.argv[1]), image) as c:
-        c.guests = [AttendedGuest(c.path(f"m{node}"), "amd64", image, guest.ports)
-                    for node, guest in enumerate(c.guests[:3])]
-        install(c, 0, image, "disk")
-        install(c, 1, Path(image).with_suffix(".iso"), "cdrom")
-        for step in create, roll_back, move_to_bypass, reboot, report:
+        for step in install, create, roll_back, move_to_bypass, report, reboot:
             step(c)
 
 

@@ -56,6 +56,9 @@ class Guest:
         self.process: subprocess.Popen | None = None
         self.sticks: list[str] = []
         self.options: list[str] = []  # further arguments for QEMU
+        # Random addresses make QEMU translate every program again on each start. On a busy host,
+        # Linux would replace the TSC with the HPET, which is very slow under emulation.
+        self.kernel_arguments = "norandmaps tsc=reliable mitigations=off"
         self.bios: str | None = None  # replaces the UEFI firmware
         self.cores, self.sector_bytes = 1, 512
         self.said_before = 0  # bytes on the console, at earlier starts
@@ -92,8 +95,8 @@ class Guest:
                 *(["-bios", self.bios] if self.bios else []), "-device",
                 f"virtio-blk-pci,drive=system,addr=0x8,logical_block_size={self.sector_bytes},"
                 f"physical_block_size={self.sector_bytes}", *self.options,
-                # Random addresses make QEMU translate every program again on each start.
-                "-smbios", "type=11,value=io.systemd.stub.kernel-cmdline-extra=norandmaps,"
+                "-smbios", "type=11,"
+                f"value=io.systemd.stub.kernel-cmdline-extra={self.kernel_arguments},"
                 "value=io.systemd.credential:sysctl.extra=kernel.randomize_va_space=0",
                 "-m", str(self.memory_mib), "-nodefaults", "-display", "none",
                 "-device", "virtio-rng-pci",  # the other processor has no such instruction
