@@ -81,9 +81,10 @@ bool flush_guard_refuses(struct shards *s, const struct wire_message *m)
 	return flush_guard_is_active(s) && flush_rules_refuse(s->flush.rules, m);
 }
 
-static bool writes_covered_key(struct shards *s, const uint8_t *program, uint32_t bytes)
+/* MOVE and COPY could also carry old contents to a key that is not covered. */
+static bool is_covered_edit(struct shards *s, const uint8_t *program, uint32_t bytes)
 {
-	bool covered[PROGRAM_KEYS_MAX] = { false };
+	bool is_hidden[PROGRAM_KEYS_MAX] = { false }, has_covered = false;
 	struct program_head head;
 	const uint8_t *in = program_get_head(program, &head);
 
@@ -92,14 +93,15 @@ static bool writes_covered_key(struct shards *s, const uint8_t *program, uint32_
 		uint16_t key_bytes;
 
 		in = program_get_key(in, &key, &key_bytes);
-		covered[i] = flush_rules_cover(s->flush.rules, key, key_bytes);
+		is_hidden[i] = hidden_prefix_bytes(key, key_bytes) != 0;
+		has_covered |= flush_rules_cover(s->flush.rules, key, key_bytes);
 	}
-	while (in < program + bytes) {
+	while (has_covered && in < program + bytes) {
 		struct program_statement statement;
 
 		in = program_get_statement(in, &statement);
 		if (statement.kind > PROGRAM_GET && statement.kind != PROGRAM_DELETE &&
-		    covered[statement.key])
+		    !is_hidden[statement.key])
 			return true;
 	}
 	return false;
@@ -107,7 +109,7 @@ static bool writes_covered_key(struct shards *s, const uint8_t *program, uint32_
 
 bool flush_guard_refuses_program(struct shards *s, const uint8_t *program, uint32_t bytes)
 {
-	return flush_guard_is_active(s) && writes_covered_key(s, program, bytes);
+	return flush_guard_is_active(s) && is_covered_edit(s, program, bytes);
 }
 
 /* ---- reports ---- */
@@ -115,6 +117,8 @@ bool flush_guard_refuses_program(struct shards *s, const uint8_t *program, uint3
 /* A leader can still propose an edit that has waited for a lock or for space. */
 void flush_guard_on_apply(struct shards *s, uint16_t shard, const struct entry *e, bool is_edit)
 {
+	if (raft_role(replica_raft(s->base->replica[shard])) != RAFT_LEADER)
+		return; /* it may be catching up, and only leaders report */
 	s->flush.edits +=
 		is_edit || (entry_exists(e) && replica_group_wrote(s->base->replica[shard], e) &&
 			    flush_rules_cover(s->flush.rules, e->blob, e->key_bytes));

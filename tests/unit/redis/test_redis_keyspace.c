@@ -173,6 +173,32 @@ static void test_a_flush_that_leaves_no_key_outlives_its_node(void **state)
 	talk(&a, "dbsize", "+OK;:0 ");
 }
 
+static void test_a_flush_keeps_the_permissions_that_it_started_with(void **state)
+{
+	(void)state;
+	fill();
+	talk(&a, "acl setuser u on nopass ~* +@all;auth u x", "+OK;+OK");
+	begin_slow_flush();
+	rig->backend[0].delay_ns = 100 * ALARM_MS;
+	talk(&b, "acl setuser u resetkeys ~a*", "+OK");
+	rig_run(rig, 3000);
+	rig->backend[0].delay_ns = 0;
+	hears(&a, "+OK");
+	talk(&b, "dbsize", ":0 ");
+}
+
+static void test_a_flush_repeats_deletes_that_time_out(void **state)
+{
+	(void)state;
+	fill();
+	begin_slow_flush();
+	talk(&b, "set new 1", "+OK");
+	rig->backend[0].is_cut_off = true;
+	rig_run(rig, 1000);
+	rig->backend[0].is_cut_off = false;
+	talk(&a, "dbsize", "+OK;:1 ");
+}
+
 static void test_equal_flushes_share_one_run(void **state)
 {
 	struct rig_client clients[50];
@@ -343,6 +369,8 @@ int main(void)
 		TEST(test_a_flush_reports_an_edit_that_has_passed),
 		TEST(test_a_flush_reports_the_edit_of_a_failed_node),
 		TEST(test_a_flush_that_leaves_no_key_outlives_its_node),
+		TEST(test_a_flush_keeps_the_permissions_that_it_started_with),
+		TEST(test_a_flush_repeats_deletes_that_time_out),
 		TEST(test_equal_flushes_share_one_run),
 		TEST(test_a_flush_needs_neither_transactions_nor_space),
 		TEST(test_edits_at_every_gateway_wait_for_a_flush),

@@ -236,6 +236,31 @@ static void a_report_waits_for_a_batch(void **state)
 	assert_int_equal(value_at(1), '5');
 }
 
+static void a_move_to_another_database_waits(void **state)
+{
+	const struct cairn_txn_op ops[] = {
+		{ .kind = CAIRN_TXN_DEL, .key = { &key, 1 } },
+		{ .kind = CAIRN_TXN_PUT, .key = { ".redis/1/k", 10 }, .value = { "3", 1 } }
+	};
+	const struct cairn_txn_request request = { .then_ops = ops, .then_count = 2 };
+	struct cairn_txn_result result = { 0 };
+
+	(void)state;
+	set_marker(0, FLUSH_ENFORCED);
+	await_quiet(0, 0);
+	has_txn = true;
+	assert_int_equal(
+		txn_start(client.txns, txn_program_create(&request, &result), 0, 0, rig.now_ns),
+		STATUS_OK);
+	run_for(100 * MS);
+	assert_int_equal(value_at(0), '3');
+	set_marker(0, FLUSH_ANNOUNCED);
+	while (has_txn)
+		sequencer_rig_turn();
+	assert_int_equal(result.status, CAIRN_OK);
+	cairn_txn_result_free(&result);
+}
+
 static void a_leader_drops_the_edit_of_a_lagging_follower(void **state)
 {
 	uint8_t node = orderer_of(key_shard);
@@ -283,6 +308,7 @@ int main(void)
 		HERMES(a_report_waits_for_an_edit_in_flight),
 		RAFT(a_report_waits_for_an_edit_in_flight),
 		HERMES(a_report_waits_for_a_batch),
+		HERMES(a_move_to_another_database_waits),
 		RAFT(a_leader_drops_the_edit_of_a_lagging_follower),
 		HERMES(a_listing_marks_locks_and_updates_in_flight),
 	};

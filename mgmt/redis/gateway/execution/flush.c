@@ -16,6 +16,8 @@
 #define ANNOUNCE_NS    (FLUSH_CACHE_NS + 100 * ALARM_MS)
 #define PAUSE_NS       (2 * ALARM_MS)
 
+#define DELETE_RETRIES_MAX 3u
+
 struct flush_command {
 	struct list link; /* in gateway.flushes or flush.commands */
 	struct request *request;
@@ -30,7 +32,7 @@ struct flush {
 	struct flush_lease lease;
 	struct flush_probe probe;
 	struct alarm pause;
-	uint32_t retries;
+	uint32_t retries, delete_retries;
 	uint64_t end_ns;   /* of the attempt's wait for edits to stop */
 	uint64_t stamp;	   /* from before the listing */
 	bool is_unguarded; /* the marker has found no space, or a node ignores it */
@@ -59,7 +61,7 @@ static void complete(struct flush_command *c, enum outcome outcome)
 	request_finish(r, outcome);
 }
 
-/* Such a retry would delete what was written after another flush became visible. */
+/* An abandoned retry would delete what was written after another flush became visible. */
 static bool is_abandoned(const struct flush_command *c)
 {
 	const struct connection *connection = c->request->connection;
@@ -177,12 +179,20 @@ static void deletes_confirmed(struct flush_probe *p, enum outcome outcome)
 		retry(f);
 }
 
+static void delete_again(struct alarm *t)
+{
+	keyspace_delete_unchanged(&CONTAINER(t, struct flush, pause)->pass);
+}
+
+/* A client's retry would also delete the writes since the listing, so the gateway retries first. */
 static void deleted(struct keyspace_pass *p, enum outcome outcome)
 {
 	struct flush *f = CONTAINER(p, struct flush, pass);
 
 	if (outcome == OUTCOME_OK)
 		confirm(f, deletes_confirmed);
+	else if (outcome_is_timeout(outcome) && f->delete_retries++ < DELETE_RETRIES_MAX)
+		pause_for(f, PAUSE_NS, delete_again);
 	else
 		finish(f, outcome);
 }
@@ -223,6 +233,7 @@ static void edits_stopped(struct flush_probe *p, enum outcome outcome)
 	f->is_unguarded |= outcome == OUTCOME_OLD_RELEASE;
 	f->stamp = p->stamp;
 	f->pass.done = listed;
+	f->pass.ignores_locks = f->is_unguarded;
 	f->pass.keys_max = f->retries == 0 ? FIRST_KEYS_MAX : SIZE_MAX;
 	f->pass.end_ns = f->retries == 0 ? f->end_ns : UINT64_MAX;
 	if (outcome == OUTCOME_OK)
@@ -309,12 +320,16 @@ bool flush_parse(struct request *r)
 
 void flush_serve(struct request *r)
 {
-	if (!flush_parse(r)) {
+	if (!request_user(r))
+		reply_error(&r->reply, "NOAUTH Authentication required.");
+	if (!request_user(r) || !flush_parse(r)) {
 		request_finish(r, OUTCOME_OK);
 		return;
 	}
 	struct flush_command *c = buffer_alloc(&r->connection->account, sizeof(*c));
 
+	if (!r->user) /* an ACL change must not alter which keys the flush covers */
+		r->user = user_retain(r->connection->user);
 	*c = (struct flush_command) { .request = r, .has_waited = r->gateway->is_flushing };
 	list_init(&c->link);
 	list_add(&r->gateway->flushes, &c->link);

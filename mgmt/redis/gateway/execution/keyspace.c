@@ -275,7 +275,7 @@ static void visit(struct search *s, const struct scan_item *item)
 	if (!layout_key(name, &key) || (key.db != s->request->db && !s->all_databases) ||
 	    (!is_long && s->purpose != FOR_SIZE && !is_wanted(s, key.text)))
 		return;
-	if (s->purpose == FOR_VERSIONS && item->crc == SCAN_LOCKED)
+	if (s->purpose == FOR_VERSIONS && item->crc == SCAN_LOCKED && !s->pass->ignores_locks)
 		s->outcome = OUTCOME_BUSY;
 	if (!item->unsure && !is_long && s->purpose == FOR_VERSIONS) {
 		record_version(s, name,

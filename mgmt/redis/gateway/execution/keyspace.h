@@ -28,6 +28,7 @@ struct keyspace_pass {
 
 	size_t keys_max; /* keyspace_record() ends with OUTCOME_OVER_LIMIT beyond either limit */
 	uint64_t end_ns;
+	bool ignores_locks; /* because nodes still grant them */
 
 	const uint32_t *writers; /* by node, as in struct flush_probe */
 	bool has_stray;		 /* a key was kept whose version is from none of those writers */
