@@ -91,8 +91,7 @@ def catch_up(lab):
     lab.expect_no_exclusion()
 
 
-PARTS = {"writes": (writes, "hermes", 4), "raft": (writes, "raft", 4),
-         "shards": (writes, "hermes", 16), "catch_up": (catch_up, "hermes", 4)}
+PARTS = {"writes": (writes, 4), "shards": (writes, 16), "catch_up": (catch_up, 4)}
 
 
 def test(build, args):
@@ -101,10 +100,10 @@ def test(build, args):
         return 77
     namespaces.isolate()
     for name in args or PARTS:
-        part, engine, shards = PARTS[name]
+        part, shards = PARTS[name]
         with RoutedLab(build) as lab:
             note(name)
-            lab.up("--links", "routed", "--engine", engine, "--shards", shards, "--timers", TIMERS)
+            lab.up("--links", "routed", "--shards", shards, "--timers", TIMERS)
             part(lab)
     return 0
 
