@@ -80,6 +80,20 @@ static const char *source_of(const struct ctl_call *call)
 		       : NULL;
 }
 
+static bool is_future(void)
+{
+	return until_ms != UINT64_MAX && until_ms > clock_unix_ms() + FUTURE_MS;
+}
+
+static int fail_future(void)
+{
+	char time[BACKUP_MOMENT_BYTES];
+
+	return output_fail(
+		CTL_EXIT_USAGE, "CAIRN-0680", "add the date and the time zone, or use --until now",
+		"--until is %s, which is in the future", backup_moment_text(until_ms, time));
+}
+
 int backup_source_read_until(const struct ctl_call *call)
 {
 	const char *text = args_option(call, "until"), *source = source_of(call);
@@ -92,14 +106,12 @@ int backup_source_read_until(const struct ctl_call *call)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0680",
 				   "write it like 2027-01-31T14:05:00Z, '2027-01-31 15:05 +01:00', "
 				   "14:05 or '10 minutes ago'",
-				   "--until '%s' is not a valid time, or needs a time zone", text);
+				   "--until '%s' is not a valid time, or needs a zone because "
+				   "daylight saving time changes then",
+				   text);
 	/* An instant that a command has printed may stem from clocks that were ahead. */
-	if (until_ms != UINT64_MAX && until_ms > clock_unix_ms() + FUTURE_MS &&
-	    strcmp(text, backup_moment_text(until_ms, time)) != 0)
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0680",
-				   "add the date and the time zone, or use --until now",
-				   "--until '%s' is %s, which is in the future", text,
-				   backup_moment_text(until_ms, time));
+	if (is_future() && strcmp(text, backup_moment_text(until_ms, time)) != 0)
+		return fail_future();
 	if (source ? backup_source_is_encrypted(source)
 		   : strcmp(call->command->path, "backups verify") == 0)
 		return CTL_EXIT_OK;
@@ -289,11 +301,33 @@ static int fetch_base(struct backup_replay *r, const struct backup_copy **ret_co
 	return fail_too_early(s);
 }
 
+static void warn_of_clocks(const struct backup_deltas *l, uint64_t last_ms)
+{
+	if (last_ms > clock_unix_ms() + FUTURE_MS)
+		output_note(
+			"warning: a delta is dated in the future, so this machine's clock or the "
+			"cluster's is wrong");
+	else if (backup_deltas_go_back(l))
+		output_note("warning: the cluster's clocks were set back, so some dates are wrong");
+	else if (last_ms != 0 && until_ms > last_ms + FUTURE_MS)
+		output_note(
+			"warning: --until is after the last recorded change, so it excludes "
+			"nothing; check this machine's clock and time zone");
+}
+
 static int check_dates(struct backup_replay *r)
 {
-	const struct backup_choice c = backup_deltas_choose(&r->store->deltas, until_ms);
+	struct backup_store *s = r->store;
+	const struct backup_choice c = backup_deltas_choose(&s->deltas, until_ms);
+	const struct backup_copy *newest =
+		backup_copies_newest(&s->copies, s->deltas.cluster, until_ms / 1000);
 	char earlier[BACKUP_MOMENT_BYTES], later[BACKUP_MOMENT_BYTES];
+	uint64_t last_ms = 0;
 
+	for (size_t i = 0; i < s->deltas.count; i++)
+		last_ms = max_u64(last_ms, s->deltas.all[i].time_ms);
+	if (newest && newest->time_s * 1000 > last_ms && !backup_deltas_anchor(&s->deltas, newest))
+		return CTL_EXIT_OK; /* it follows all deltas */
 	if (c.rival)
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435",
 				   "pass one of these dates to --until",
@@ -301,19 +335,12 @@ static int check_dates(struct backup_replay *r)
 				   "were set back: the state dated %s precedes the one dated %s",
 				   backup_moment_text(c.rival->time_ms, earlier),
 				   backup_moment_text(c.cut->time_ms, later));
+	if (until_ms != UINT64_MAX)
+		warn_of_clocks(&s->deltas, last_ms);
 	if (c.cut) {
-		backup_deltas_end_at(&r->store->deltas, &r->store->copies, *c.cut);
+		backup_deltas_end_at(&s->deltas, &s->copies, *c.cut);
 		r->until_ms = UINT64_MAX;
 	}
-	uint64_t last_ms = 0;
-
-	for (size_t i = 0; i < r->store->deltas.count; i++)
-		last_ms = max_u64(last_ms, r->store->deltas.all[i].time_ms);
-	if (r->until_ms != UINT64_MAX && last_ms > clock_unix_ms() + FUTURE_MS)
-		output_note(
-			"warning: a delta is dated in the future, %s, so this machine's clock "
-			"or the cluster's is wrong",
-			backup_moment_text(last_ms, later));
 	return CTL_EXIT_OK;
 }
 
@@ -354,6 +381,8 @@ static int fetch_instant(struct backup_store *s, const struct backup_copy *named
 	if (rc)
 		return rc;
 	ms = r.at ? r.at->time_ms : ms;
+	if (is_future() && ms != until_ms)
+		return fail_future();
 	backup_moment_text(ms, time);
 	if (r.applied != 0 && ms != until_ms &&
 	    ms / 1000 > clock_unix_ms() / 1000 + BACKUP_COPY_SKEW_S)

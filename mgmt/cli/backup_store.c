@@ -208,7 +208,7 @@ const char *backup_store_path(const struct backup_store *s, const struct backup_
 	return out;
 }
 
-static bool upload(struct backup_store *s, const char *path, int fd)
+static bool send_file(struct backup_store *s, const char *path, int fd)
 {
 	char size[32];
 	const char *argv[] = { RCLONE, "rcat", size, "--", path, NULL };
@@ -222,6 +222,25 @@ static bool upload(struct backup_store *s, const char *path, int fd)
 		code = run(s, (const char *[]) { RCLONE, "rcat", "--", path, NULL }, fd,
 			   PROCESS_NULL);
 	return code == 0;
+}
+
+/*
+ * rclone would create a directory again on the local disk if its share has just been unmounted, so
+ * it gets a descriptor. `path` starts with the location.
+ */
+static bool upload(struct backup_store *s, const char *path, int fd)
+{
+	int directory = backup_store_is_remote(s->location) ? -1 : open(s->location, O_DIRECTORY);
+	char pinned[PATH_MAX];
+
+	if (directory < 0)
+		return check_directory(s, false) && send_file(s, path, fd);
+	snprintf(pinned, sizeof(pinned), "/proc/self/fd/%d/%s", directory,
+		 path + strlen(s->location) + strlen(separator(s)));
+	bool is_sent = check_directory(s, true) && send_file(s, pinned, fd);
+
+	close(directory);
+	return is_sent;
 }
 
 bool backup_store_put(struct backup_store *s, const struct backup_copy *c, int fd)
@@ -296,8 +315,7 @@ bool backup_store_put_delta(struct backup_store *s, const struct backup_delta *d
 {
 	char name[BACKUP_COPY_NAME_BYTES], path[PATH_MAX];
 
-	return check_directory(s, access(s->location, F_OK) == 0) &&
-	       upload(s, delta_path(s, backup_delta_name(d, name), path), fd);
+	return upload(s, delta_path(s, backup_delta_name(d, name), path), fd);
 }
 
 static bool run_on_deltas(struct backup_store *s, const char *const *argv,

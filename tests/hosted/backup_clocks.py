@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 from recorded import Lab, put, restores
-from rig import expect, labs, note, until
+from rig import eventually, expect, labs, note, until
 
 DAY = 86400
 
@@ -53,6 +53,7 @@ def one_wrong_clock(lab, far):
         has_true_dates(lab, far, seconds % 7)
         nodes = lab.ctl("backups", "status", "-o", "json", code=0).json()["nodes"]
         expect(all(n["loss_s"] < 60 for n in nodes), f"{nodes}")
+    lab.error("CAIRN-0680", 2, "backups", "verify", "--until", "2099-01-01T00:00:00.000Z")
     expect(first.exists(), "retention has kept the first backup")
     set_clock(lab, node, 0)
 
@@ -89,6 +90,18 @@ def all_are_set_back(lab, far):
         restores(lab, far, value, "--until", date)
 
 
+def postdated(lab, far):
+    """An old backup whose wrong date is about to arrive must not become the newest."""
+    lab.ctl("backups", "schedule", "--continuous", "off", code=0)
+    lab.ctl("kv", "put", "marker", "newest", code=0)
+    old = max(far.glob("*.age"))
+    date = time.strftime("cairn-%Y-%m-%dT%H%M%S", time.gmtime(time.time() + 3000))
+    stale = old.rename(far / (date + old.name[len(date):]))
+    lab.ctl("backups", "schedule", "--keep", 3, code=0)
+    until(lambda: max(far.glob("*.age")) != stale, 60, "a new backup")
+    eventually(lambda: restores(lab, far, "newest"))
+
+
 def test(build, _):
     with Lab(build) as lab:
         far = Path(lab.path("far"))
@@ -99,7 +112,7 @@ def test(build, _):
             lab.ctl("lab", "kill", node, code=0)
             start(lab, node)
         lab.ctl("backups", "schedule", far, "--continuous", "1s", "--keep", 2, code=0)
-        for case in one_wrong_clock, takeover, all_are_set_back:
+        for case in one_wrong_clock, takeover, all_are_set_back, postdated:
             note(case.__name__)
             case(lab, far)
 

@@ -64,6 +64,18 @@ def corrections(lab, _):
     expect(idle["keys"] == busy["keys"], f"{idle} {busy}")
 
 
+def unmounted(lab, _):
+    """A directory that disappears just before an upload is not created again."""
+    share, wrapper = Path(lab.path("share")), Path(lab.path("rclone"))
+    share.mkdir()
+    wrapper.write_text(f'#!/bin/sh\ncase "$*" in *rcat*) mv {share} {share}.gone; esac\n'
+                       f'exec {shutil.which("rclone")} "$@"\n')
+    wrapper.chmod(0o755)
+    lab.error("CAIRN-0940", 1, "backups", "take", share,
+              env={"PATH": f"{lab.tmp}:{lab.env['PATH']}"})
+    expect(not share.exists(), "nothing is written to the local disk")
+
+
 def second_cluster(lab, far):
     alone_ms, own = put(lab, "alone"), min(far.glob("*.age"))
     with second_lab(lab) as other:
@@ -95,8 +107,8 @@ def test(build, names):
         far.mkdir()
         lab.up()
         lab.ctl("backups", "schedule", far, "--continuous", "1s", code=0)
-        for case in (rehearsal, damaged_base, manual_retention, corrections, second_cluster,
-                     node_down):
+        for case in (rehearsal, damaged_base, manual_retention, corrections, unmounted,
+                     second_cluster, node_down):
             if case.__name__ in names or not names:
                 note(case.__name__)
                 case(lab, far)

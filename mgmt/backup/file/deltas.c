@@ -174,6 +174,14 @@ struct backup_choice backup_deltas_choose(const struct backup_deltas *l, uint64_
 					latest != last ? latest : highest(l, beyond, until_ms) };
 }
 
+bool backup_deltas_go_back(const struct backup_deltas *l)
+{
+	for (size_t i = 0; i < l->count; i++)
+		if (successor(l, &l->all[i]) && is_dated_after(&l->all[i], &l->all[i + 1]))
+			return true;
+	return false;
+}
+
 void backup_deltas_end_at(struct backup_deltas *l, struct backup_copies *copies,
 			  struct backup_delta cut)
 {
@@ -193,8 +201,13 @@ void backup_deltas_end_at(struct backup_deltas *l, struct backup_copies *copies,
 			base = &copies->all[i];
 		}
 	}
-	for (size_t i = 0; i < copies->count; i++)
-		copies->all[i].complete = &copies->all[i] == base;
+	for (size_t i = 0; i < copies->count; i++) {
+		const struct backup_delta *anchor = backup_deltas_anchor(l, &copies->all[i]);
+
+		copies->all[i].complete =
+			&copies->all[i] == base ||
+			(anchor && backup_deltas_end(l, anchor, UINT64_MAX)->to == cut.to);
+	}
 }
 
 bool backup_deltas_retain(const struct backup_deltas *l, const struct backup_copies *copies,
@@ -209,6 +222,16 @@ bool backup_deltas_retain(const struct backup_deltas *l, const struct backup_cop
 			return false;
 	}
 	return own != NULL;
+}
+
+/* A copy that remains only because of its key count or a future date may do so for ever. */
+static bool keeps_all_later(const struct backup_deltas *l, const struct backup_copies *copies,
+			    const struct backup_copy *c, const struct backup_copy *oldest_kept,
+			    uint64_t until_s)
+{
+	return (c->time_s >= oldest_kept->time_s && c->time_s <= until_s) ||
+	       backup_copies_is_obsolete(copies, c, oldest_kept, 1) ||
+	       backup_deltas_retain(l, copies, c, until_s);
 }
 
 size_t backup_deltas_obsolete(const struct backup_deltas *l, const struct backup_copies *copies,
@@ -229,7 +252,8 @@ size_t backup_deltas_obsolete(const struct backup_deltas *l, const struct backup
 				backup_copies_newest(copies, l->cluster, d->copy_s);
 
 			is_needed = is_recent || (own && own->time_s == d->copy_s);
-			is_recent |= is_needed && d->copy_s >= c->time_s && d->copy_s <= until_s;
+			is_recent |= is_needed && !is_recent &&
+				     keeps_all_later(l, copies, own, c, until_s);
 		}
 		if (!is_needed && d->time_ms < c->time_s * 1000) /* X-RETAIN */
 			out[count++] = d;

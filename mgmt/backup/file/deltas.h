@@ -67,7 +67,10 @@ struct backup_choice {
 /* Resolves a time although the clocks were set back. The exact date of a cut selects that cut. */
 struct backup_choice backup_deltas_choose(const struct backup_deltas *l, uint64_t until_ms);
 
-/* Hides all but the last copy up to this cut, and the deltas that lead to the cut. */
+/* Returns whether the clocks were set back during any history. */
+bool backup_deltas_go_back(const struct backup_deltas *l);
+
+/* Hides all but the last copy up to this cut, and the files that lead to the cut. */
 void backup_deltas_end_at(struct backup_deltas *l, struct backup_copies *copies,
 			  struct backup_delta cut);
 

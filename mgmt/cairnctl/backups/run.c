@@ -17,7 +17,8 @@
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/os/process.h"
 
-#define LOCK_NAME ".redis/backups"
+#define LOCK_NAME   ".redis/backups"
+#define POSTDATED_S 600u
 
 struct run {
 	const struct ctl_call *call;
@@ -47,12 +48,23 @@ static uint64_t requested_s(const struct run *r)
 	return requested <= now_s() + BACKUP_COPY_SKEW_S ? requested : 0;
 }
 
+/* Such a copy may be old, so a new one must get the next second's name before that time comes. */
+static bool is_postdated(const struct run *r, const struct backup_copy *c)
+{
+	const struct backup_copy *previous =
+		backup_copies_newest(&r->store.copies, r->cluster, c->time_s - 1);
+
+	return c->time_s > max_u64(now_s() + POSTDATED_S, requested_s(r)) &&
+	       (!previous || previous->time_s + 1 != c->time_s);
+}
+
 static bool is_due(const struct run *r)
 {
 	uint64_t every = max_u64(ask_number(r->schedule, "every_s"), 1), now = now_s();
 	uint64_t period_start = now - (now - ask_number(r->schedule, "at_s")) % every;
 
-	return !newest(r) || newest(r)->time_s < max_u64(period_start, requested_s(r));
+	return !newest(r) || newest(r)->time_s < max_u64(period_start, requested_s(r)) ||
+	       is_postdated(r, newest(r));
 }
 
 static bool is_broken(const struct run *r)

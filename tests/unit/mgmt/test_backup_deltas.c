@@ -76,6 +76,8 @@ static void a_retained_backup_keeps_its_deltas(void **state)
 	const struct backup_delta *out[ARRAY_LEN(all)];
 
 	(void)state;
+	assert_int_equal(backup_deltas_obsolete(&l, &copies, 1, 99, out), 0); /* kept for its age */
+	full[0].keys = 1;
 	assert_int_equal(backup_deltas_obsolete(&l, &copies, 1, 99, out), 2);
 	assert_true(out[0] == &all[2] && out[1] == &all[3]);
 	for (uint64_t keep = 0; keep < 4; keep += 1 + (keep == 0))
@@ -94,6 +96,8 @@ static void wrong_dates_do_not_break_a_retained_chain(void **state)
 	const struct backup_delta *out[ARRAY_LEN(all)];
 
 	(void)state;
+	full[0].keys = 1;
+	assert_true(backup_deltas_go_back(&l));
 	assert_int_equal(backup_deltas_obsolete(&l, &copies, 2, 99, out), 0);
 	assert_int_equal(backup_deltas_obsolete(&l, &copies, 1, 99, out), 2);
 	assert_int_equal(backup_copies_age_s(&copies, full, 65, 20), 15);
