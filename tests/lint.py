@@ -132,13 +132,13 @@ def shellcheck():
 
 
 def flake8():
-    command = ["flake8", "--max-line-length=100"]
-    return said(run(*command, *tree(".py"))), "tests/lint.py flake8"
+    return said(run("flake8", *tree(".py"))), "tests/lint.py flake8"
 
 
 def mypy():
     files = [path for path in sorted(tree(".py")) if not path.startswith("tests/")]
-    command = ["mypy", "--strict", "--follow-imports=silent", "--cache-dir=/dev/null", *files]
+    command = ["env", "MYPYPATH=tests", "mypy", "--strict", "--follow-imports=silent",
+               "--cache-dir=/dev/null", *files]
     result = run(*command)
     return said(result) if result.returncode else "", " ".join(command)
 

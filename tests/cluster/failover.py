@@ -19,7 +19,9 @@ import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import (MS, WRITES, Failed, Rig, Skipped, expect, gap, note, percentile, read_history,
                  until)
 

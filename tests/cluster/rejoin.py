@@ -15,7 +15,9 @@ import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import MS, Failed, Rig, expect, note, percentile, read_history, until
 
 VALUE_BYTES = 800

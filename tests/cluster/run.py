@@ -10,7 +10,9 @@ import signal
 import sys
 import time
 import traceback
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from classes import CLASSES
 from rig import Failed, Rig, Skipped, note
 

@@ -5,9 +5,11 @@ other one. The lab is made up here; the judgement is that of every run."""
 import sys
 import tempfile
 import unittest
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import FORGETS, Failed, Rig  # noqa: E402
 
 

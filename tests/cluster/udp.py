@@ -12,6 +12,7 @@ import struct
 import subprocess
 import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 from rig import Lab, Rig, expect, note, until
 
 BUILD = sys.argv[1]

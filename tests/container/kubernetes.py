@@ -10,11 +10,14 @@ import json
 import os
 import re
 import ssl
+import sys
 import threading
 import time
 import urllib.request
 from base64 import b64decode, b64encode
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import ROOT
 from harness.kubernetes import NODE, STATE, attempt, create, poll, run, with_cluster
 from harness.lab import Failed, expect, main, note

@@ -14,9 +14,12 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
 import tempfile
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import ROOT
 from harness.lab import Failed, expect, main, note, until
 from harness.namespaces import isolate

@@ -10,8 +10,10 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
 import time
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 import initrd
 from harness.cabling import config, enable_jumbo, epoch, load, run
 from harness.lab import Lab, expect, main, note, until

@@ -9,7 +9,9 @@ import pathlib
 import re
 import shutil
 import subprocess
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 import initrd
 from harness import dpdk_client
 from harness.cabling import run

@@ -14,6 +14,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from guest import DATA_PORT, MANAGEMENT_SLOT, Guest
 from guest_cluster import TIMERS, Cluster, Failed, enter, expect, note, run, until
 from harness.lab import eventually

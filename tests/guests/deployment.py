@@ -11,6 +11,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from broken import SUM_BYTES, break_system
 from guest import DATA_SLOT, MANAGEMENT_SLOT
 from guest_cluster import Cluster, enter, expect, note, run, until

@@ -13,6 +13,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from created import BOOT_SECS, Fresh
 from guest import DATA_PORT, Guest
 from guest_cluster import TIMERS, enter, expect, note, run, until

@@ -9,7 +9,9 @@ import signal
 import sys
 import time
 from collections.abc import Callable
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from broken import break_system
 from guest import DATA_PORT
 from guest_cluster import LEASE_NS, Cluster, Failed, enter, expect, note, until

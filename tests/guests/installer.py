@@ -7,7 +7,9 @@ import pathlib
 import re
 import shutil
 import subprocess
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 import initrd
 from harness.lab import Lab, expect, main, note
 from shell_guest import ShellGuest

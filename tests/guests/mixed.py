@@ -8,7 +8,9 @@ this, because DPDK aligns the rings to each architecture's cache line size. Need
 import pathlib
 import re
 import subprocess
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 import initrd
 from harness.cabling import config, run
 from harness.lab import Lab, expect, main, note, until

@@ -15,8 +15,10 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
 import time
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 import initrd
 from harness.buffers import POOL_CYCLES, cycle_buffers
 from harness.cabling import run

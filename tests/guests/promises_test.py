@@ -5,7 +5,9 @@ and nothing that was acknowledged gets lost."""
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from promises import Stop, leave_out
 
 S = 1_000_000_000

@@ -8,7 +8,9 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 import initrd
 from harness.cabling import run
 from harness.lab import Lab, expect, main, note, until

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Python modules that tests and benchmarks share. docs/development/testing.md lists them.
+"""The Python modules that tests and benchmarks share.
 
-Each directory of scripts has a symbolic link to this package, so a script needs no PYTHONPATH.
+Each script adds tests/ to sys.path, so that it also runs without Meson or PYTHONPATH.
 The other directories of tests/ appear as subpackages, as in `harness.upgrade.release`."""
 from pathlib import Path
 

@@ -6,7 +6,10 @@ import os
 import socket
 import ssl
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.resp import answers
 from rig import SERVER, Client, Error, Lab, expect, free_port, labs, until
 

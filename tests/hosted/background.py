@@ -7,8 +7,11 @@ import os
 import random
 import signal
 import subprocess
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import Lab, Workers, expect, labs, note, until
 
 MIB = 1 << 20

@@ -4,9 +4,11 @@
 import os
 import re
 import struct
+import sys
 import time
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from recorded import Lab, put, restores
 from rig import eventually, expect, labs, note, until
 

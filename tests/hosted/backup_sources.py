@@ -2,9 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """backup_sources.py BUILD_DIR [CASE...]: a schedule in a lab, and which files a restore chooses."""
 import shutil
+import sys
 import time
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from recorded import Lab, put, restores
 from rig import Client, expect, labs, note, until
 

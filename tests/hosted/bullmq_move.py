@@ -6,7 +6,10 @@ import os
 import re
 import shlex
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import fetched
 from moved import start
 from queues import DOCS, Application, await_all, await_progress, example, libraries

@@ -9,9 +9,12 @@ pop, or the allowance is unjustified. It must never lose more than the allowance
 import contextlib
 import select
 import socket
+import sys
 import threading
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import reference
 from queues import Application, await_all, await_backlog, await_progress, example, install
 from rig import Client, Lab, expect, labs, note

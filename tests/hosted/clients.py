@@ -12,7 +12,9 @@ import os
 import pathlib
 import re
 import subprocess
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import fetched
 from queues import DEBIAN_PYTHON, DOCS, HERE
 from rig import Client, Lab, expect, labs, note, until

@@ -2,6 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """compared.py BUILD_DIR [SERVER...]: a pass finds no difference between equal servers, even under
 load, and finds and repairs each planted one."""
+import sys
+from pathlib import Path
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import Error, Lab, Workers, expect, labs, note, until
 
 LARGE = 700  # elements, which take several items

@@ -6,9 +6,11 @@ import os
 import re
 import shutil
 import signal
+import sys
 import time
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from recorded import Lab, Load, audit, deltas, open_accounts, put, restores
 from rig import Client, eventually, expect, labs, note, until
 

@@ -6,7 +6,9 @@ import os
 import pathlib
 import random
 import subprocess
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 from moved import Queue, start
 from rig import Client, Error, Lab, eventually, expect, free_port, labs, note
 

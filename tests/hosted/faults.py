@@ -5,8 +5,11 @@ and no element of a backlog, and leave equal servers. A planned handover loses n
 import contextlib
 import os
 import signal
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from isolation import Lab
 from rig import Client, Workers, expect, is_running, labs, note, until
 

@@ -6,8 +6,11 @@ import contextlib
 import re
 import select
 import socket
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.resp import encode
 from proxy import Proxy
 from rig import Client, Error, Lab, expect, labs, note, until

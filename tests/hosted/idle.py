@@ -5,8 +5,11 @@ still fails over."""
 import contextlib
 import os
 import signal
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from faults import killed_cluster, killed_host, killed_node, partition, paused_server
 from isolation import Lab
 from rig import Client, expect, labs, note, until

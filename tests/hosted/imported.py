@@ -5,7 +5,10 @@ leaves nothing behind if the data is invalid or the command is interrupted."""
 import os
 import signal
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import SERVER, Client, Lab, expect, free_port, labs, note, resp, until
 
 LIBRARY = "#!lua name=shop\nredis.register_function('answer', function() return 42 end)"

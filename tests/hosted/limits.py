@@ -9,8 +9,11 @@ import select
 import signal
 import socket
 import struct
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.resp import answers, encode
 from proxy import HEAD_UPDATES, SCANS, Proxy
 from rig import Client, Error, Lab, expect, free_port, labs, note, until

@@ -4,9 +4,12 @@
 import os
 import signal
 import socket
+import sys
 import urllib.error
 import urllib.request
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import (SERVER, Client, Database, Lab, eventually, expect, free_port, labs, note, resp,
                  until)
 

@@ -5,9 +5,12 @@ another server and back out, and loses no acknowledged job."""
 import contextlib
 import os
 import subprocess
+import sys
 import threading
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import SERVER, Client, Database, Lab, expect, free_port, labs, note, resp, until
 
 PADDING = "x" * 2000

@@ -4,7 +4,10 @@
 that their own connections would."""
 import contextlib
 import socket
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.resp import encode
 from rig import Error, Lab, eventually, expect, labs, note
 

@@ -4,7 +4,10 @@
 an import, the log and a snapshot. Without micromamba, the distribution's releases are tested."""
 import signal
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import Client, Error, Lab, expect, free_port, labs, note, resp, until
 
 FUTURE_MS = 4000000000000

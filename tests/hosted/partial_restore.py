@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """partial_restore.py BUILD_DIR: --prefix and --hosted restore nothing else, and --dry-run predicts
 what a restore does."""
+import sys
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.backup_file import backup_chunks
 from rig import Lab, expect, labs, until
 

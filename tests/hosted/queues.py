@@ -25,6 +25,7 @@ import sys
 import threading
 import time
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import fetched
 from harness.redis.program import DEBIAN_PYTHON
 from isolation import Lab

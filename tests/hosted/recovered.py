@@ -7,7 +7,10 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.resp import answers
 from rig import Client, Lab, expect, is_running, labs, until
 

@@ -5,8 +5,10 @@ log and in that of a hosted database, whose writer was running. `log repair` mak
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import Lab, expect, labs, until
 
 

@@ -4,7 +4,10 @@
 still commits, snapshots, serves pops and fails over, also after a restart and on a new node."""
 import os
 import signal
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import SERVER, Error, Lab, expect, free_port, labs, note, until
 
 # The lab's options, and the size of the values that exhaust that resource first.

@@ -3,8 +3,10 @@
 """restored.py BUILD_DIR: a restore refuses a cluster that is too small for the hosted databases,
 and completes their logs in a cluster that is full for other keys."""
 import random
+import sys
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.backup_file import backup_chunks, backup_records
 from rig import Database, Lab, expect, labs, until
 

@@ -4,7 +4,10 @@
 executed gets its reply, so the list ends with exactly the acknowledged elements."""
 import os
 import signal
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import SERVER, Lab, Workers, expect, free_port, is_running, labs, note, until
 
 

@@ -6,8 +6,11 @@ import itertools
 import os
 import re
 import subprocess
+import sys
 import urllib.request
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import Client, Lab, eventually, expect, free_port, labs, note, resp, until
 
 

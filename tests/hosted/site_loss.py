@@ -5,8 +5,11 @@ cluster from the continuous backup in an S3 store. Each new cluster is the next 
 import os
 import random
 import signal
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from recorded import FAR, Lab, Load, audit, open_accounts
 from rig import Database, expect, labs, note
 

@@ -6,8 +6,11 @@ import contextlib
 import os
 import random
 import signal
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import Error, Lab, expect, is_running, labs, note, until
 
 BUDGET = 16 << 20

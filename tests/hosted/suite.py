@@ -9,7 +9,10 @@ import collections
 import concurrent.futures
 import queue
 import re
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import reference, upstream
 from rig import Lab, expect, labs, note, until
 

@@ -7,7 +7,9 @@ import signal
 import struct
 import subprocess
 import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from rig import Lab, Workers, eventually, expect, is_running, labs, note, until
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "upgrade"))

@@ -4,7 +4,10 @@
 and a server that cannot apply the log or load the snapshot never takes over."""
 import os
 import signal
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.resp import answers
 from rig import Lab, expect, labs, until
 

@@ -7,7 +7,9 @@ import os
 import re
 import sys
 import tempfile
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from machine import ROOT, Machine, enter, run
 from harness.lab import Failed, expect, note
 

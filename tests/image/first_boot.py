@@ -10,7 +10,9 @@ import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from machine import CARD, PLAYED, Machine, Menu, enter, make_ports, run
 from harness.lab import Failed, expect, note, until
 from harness.smoke.operations.operators import Played

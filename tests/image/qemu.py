@@ -10,7 +10,9 @@ import socket
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.lab import Failed, expect, note, until
 from harness.ports import free_port
 

@@ -14,9 +14,11 @@ import stat
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.lab import Failed, Result, expect, note, until
 from harness.upgrade.machine import Machine, Network, run
 from harness.smoke.operations.operators import Played, member

@@ -8,8 +8,11 @@ import json
 import os
 import re
 import subprocess
+import sys
 import tempfile
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.lab import expect, main, note
 
 HERE = os.path.dirname(os.path.abspath(__file__))

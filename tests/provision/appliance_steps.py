@@ -7,7 +7,9 @@ import os
 import socket
 import sys
 import tempfile
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.image.machine import CARD, Machine, enter, make_ports, run
 from harness.lab import expect, note
 

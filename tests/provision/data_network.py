@@ -5,8 +5,10 @@ forwarding. Needs root."""
 import json
 import pathlib
 import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 from harness.cabling import run
 from harness.lab import expect, main
 from harness.namespaces import isolate

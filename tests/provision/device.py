@@ -3,8 +3,11 @@
 """device.py BUILD_DIR: a sudo user moves a cluster from udp: to another device and back, with a
 rollback and power failures. These machines have no PCI NICs; see appliance_steps.py. Needs root."""
 import json
+import sys
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.lab import expect, note, until
 from hosts import SMALL, Host, await_health, install, machines, main, on_all, refused
 

@@ -7,8 +7,11 @@ down. His own cluster and her forgotten lab must never change. Needs root."""
 import json
 import re
 import shlex
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 import off_site
 from hosts import (ROOT, SMALL, TIMERS, Host, expect, install, machines, main, note, on_all, repack,
                    until, upgraded)

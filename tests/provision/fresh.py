@@ -4,8 +4,11 @@
 run this machine's Debian, with package databases that make them resemble other distributions.
 Needs root."""
 import os
+import sys
 import tempfile
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from hosts import (SMALL, await_health, expect, machines, main, make_packages, note, on_all,
                    refused, run)
 from releases import base_rpm, one, two_releases

@@ -4,7 +4,10 @@
 the power, and then adds and replaces a node as the manual says. Needs root."""
 import json
 import re
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from hosts import (Host, await_health, documented, expect, install, machines, main, note, on_all,
                    until)
 

@@ -6,7 +6,10 @@ data. Also checks what they refuse. Needs root."""
 import itertools
 import json
 import os
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from hosts import (SMALL, TIMERS, Host, await_health, expect, install, machines, main, note, on_all,
                    refused, until)
 

@@ -3,7 +3,10 @@
 """lifecycle.py BUILD_DIR [TEST...]: manages a cluster through its context, as a sudo user on a
 fourth machine. Needs root."""
 import json
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from hosts import (SMALL, Host, documented, expect, install, machines, main, note, on_all, refused,
                    until)
 

@@ -8,6 +8,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.image.machine import Machine, enter, run
 from harness.lab import expect, note, until
 from openssh import fetch_openssh, install_openssh

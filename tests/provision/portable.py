@@ -7,9 +7,11 @@ import os
 import platform
 import shutil
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import fetched, resp
 from harness.libcairn import endpoints_of
 from harness.namespaces import isolate

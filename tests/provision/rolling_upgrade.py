@@ -6,7 +6,10 @@ import itertools
 import json
 import os
 import re
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from hosts import (SMALL, await_health, expect, install, machines, main, note, on_all, refused,
                    repack, until, upgraded)
 

@@ -5,7 +5,10 @@ hosts, and takes over those of release 0.4.0. Needs root and the Git history."""
 import json
 import os
 import shutil
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.upgrade import release
 from hosts import (SMALL, Host, expect, install, machines, main, note, on_all, refused, repack,
                    run, until)

@@ -3,7 +3,10 @@
 """beside_redis.py BUILD_DIR [ROUNDS [SEED]]: random commands on a few keys, good and bad ones, in
 pipelines of any length. A gateway and Debian's Redis must reply the same."""
 import random
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import lab as labs, reference
 from harness.lab import expect, note
 from harness.resp import Client, Error, Lab

@@ -4,7 +4,10 @@
 and affects no other client."""
 import ssl
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import lab as labs
 from harness.lab import expect, until
 from harness.resp import Client, Lab, answers, encode

@@ -7,9 +7,12 @@ import contextlib
 import os
 import re
 import subprocess
+import sys
 import threading
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 import program
 from harness import fetched, lab as labs
 from harness.lab import expect, note, until

@@ -3,7 +3,10 @@
 """first_use.py BUILD_DIR: the line that `lab up` prints, redis-cli, redis-py, all three nodes."""
 import re
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 import program
 from harness import lab as labs
 from harness.lab import expect

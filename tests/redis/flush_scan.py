@@ -7,8 +7,11 @@ import contextlib
 import itertools
 import os
 import signal
+import sys
 import threading
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import lab as labs
 from harness.lab import expect, until
 from harness.resp import Client, Lab

@@ -1,6 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """full_store.py BUILD_DIR: every gateway can free space and revoke users in a full cluster."""
+import sys
+from pathlib import Path
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import lab as labs
 from harness.lab import expect
 from harness.resp import Client, Error, Lab

@@ -7,9 +7,12 @@ import collections
 import itertools
 import math
 import random
+import sys
 import threading
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import gateway_faults, lab as labs
 from harness.lab import expect, note, until
 from harness.resp import Client, Error, Lab, encode

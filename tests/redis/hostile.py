@@ -4,8 +4,11 @@
 process, its memory bounded, and one client that was there all the time is served."""
 import random
 import resource
+import sys
 import threading
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import lab as labs
 from harness.lab import expect, note, until
 from harness.resp import Client, Error, Lab, answers, dial, encode

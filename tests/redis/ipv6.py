@@ -7,7 +7,9 @@ import os
 import pathlib
 import re
 import signal
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import lab as labs
 from harness.lab import expect, until
 from harness.namespaces import isolate

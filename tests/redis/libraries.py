@@ -9,7 +9,10 @@ exits with 0 if the library works. Every row must work on Redis."""
 import os
 import re
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 import program
 from harness import fetched, lab as labs, reference
 from harness.lab import expect, note

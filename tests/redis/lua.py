@@ -2,8 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """lua.py BUILD_DIR: Lua scripts compared with Redis, under contention and at their limits."""
 import concurrent.futures
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import lab as labs, reference
 from harness.lab import expect, note
 from harness.resp import Client, Error, Lab

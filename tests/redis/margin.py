@@ -6,7 +6,10 @@ import concurrent.futures
 import itertools
 import os
 import signal
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import lab as labs
 from harness.lab import expect, note, until
 from harness.resp import Client, Lab

@@ -11,10 +11,12 @@ import os
 import resource
 import signal
 import subprocess
+import sys
 import threading
 import time
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import lab as labs
 from harness.lab import expect
 from harness.ports import free_port

@@ -10,9 +10,11 @@ import signal
 import socket
 import ssl
 import subprocess
+import sys
 import time
 
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import lab as labs
 from harness.lab import expect, until
 from harness.resp import Client, Lab, answers

@@ -7,7 +7,10 @@ import signal
 import socket
 import ssl
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import lab as labs
 from harness.lab import expect, until
 from harness.ports import free_port

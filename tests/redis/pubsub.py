@@ -7,8 +7,11 @@ import os
 import signal
 import statistics
 import subprocess
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import fetched, lab as labs
 from harness.lab import expect, note, until
 from harness.resp import Client, Error, Lab

@@ -6,6 +6,10 @@ First they run against a Redis that has only the commands below: what passes the
 implementation of these commands passes. The gateway must pass all of that, but for the tests of
 suite_excused.txt; and those must fail, so that the list stays true.
 """
+import sys
+from pathlib import Path
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import lab as labs, reference, upstream
 from harness.lab import expect, note
 from harness.resp import Client, Lab

@@ -4,9 +4,11 @@
 import contextlib
 import pathlib
 import re
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import lab as labs
 from harness.lab import expect, until
 from harness.resp import Client, Lab, answers, encode

@@ -6,10 +6,13 @@ applied once and a refused one never, and pipelined writes become visible in ord
 import collections
 import itertools
 import random
+import sys
 import threading
 import time
 import traceback
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness import gateway_faults, lab as labs
 from harness.lab import expect, note, until
 from harness.resp import Client, Error, Lab, answers, encode

@@ -8,7 +8,9 @@ import os
 import shutil
 import struct
 import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 import release
 from harness.lab import Lab, crc32c, expect, main, note, until, version
 from harness.smoke.storage.devices import Device, run, text_of

@@ -3,7 +3,10 @@
 """old_backup.py BUILD_DIR [BUILD_DIR_OF_0.2.0]: the backup of release 0.2.0 fails while the cluster
 has a lease or a log, which it would omit. Other commands keep working."""
 import os
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 import release
 from harness.lab import Lab, expect, main
 

@@ -15,9 +15,11 @@ import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 import release
 from harness.lab import Failed, dpkg_records, expect, until
 from harness.lab import note as say

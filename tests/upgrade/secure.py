@@ -6,10 +6,12 @@ throughout. No request may fail, and the counter must equal the number of reques
 import os
 import signal
 import subprocess
+import sys
 import threading
 from collections import Counter
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 import release
 from harness import libcairn
 from harness.lab import Lab, expect, main, note, until

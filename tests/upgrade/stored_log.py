@@ -5,8 +5,10 @@ with their keys, and reach the current version. The logs include the records of 
 and a long inline value. --write stores the logs of this build for the current version."""
 import lzma
 import struct
+import sys
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from harness.lab import ENGINE, Lab, expect, main, until
 
 CURRENT = "0.5.0"

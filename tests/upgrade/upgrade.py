@@ -15,9 +15,11 @@ import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 import release  # noqa: E402
 from rig import MS, WRITES, Failed, Rig, expect, gap, note, read_history, until  # noqa: E402
 from harness.txn_steps import Coordinator  # noqa: E402

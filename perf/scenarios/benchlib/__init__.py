@@ -12,3 +12,7 @@
   systems    the systems and loads of the survey
   survey     measures each of those on its own, for such a table
 """
+import sys
+from pathlib import Path
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[3] / "tests"))  # for harness

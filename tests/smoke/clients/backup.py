@@ -8,9 +8,12 @@ import glob
 import os
 import signal
 import subprocess
+import sys
+from pathlib import Path
 from statistics import median
 
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, expect, main, note, until, version
 from harness.smoke.operations.remote import Remote
 

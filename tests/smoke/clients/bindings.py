@@ -16,6 +16,7 @@ import threading
 import zipfile
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note
 
 CASES = Path(__file__).resolve().parent / "bindings"

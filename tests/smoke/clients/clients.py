@@ -8,8 +8,11 @@ import json
 import os
 import signal
 import socket
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 VALUES = {

@@ -8,9 +8,12 @@ deadline is an hour away. What is checked is that none goes early."""
 import os
 import statistics
 import subprocess
+import sys
 import time
 from ctypes import byref
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import libcairn
 from harness.lab import ENGINE, Lab, expect, main, note, spent_ns, until
 

@@ -5,7 +5,10 @@ import errno
 import json
 import signal
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import dpdk_client
 from harness.cabling import run
 from harness.dpdk_client import ADDRESS, ENDPOINTS

@@ -9,9 +9,12 @@ import selectors
 import signal
 import socket
 import subprocess
+import sys
 import threading
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 TTL_SECS = 3

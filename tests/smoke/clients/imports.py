@@ -7,8 +7,11 @@ import os
 import pty
 import signal
 import subprocess
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 RED = "\x1b[31mred\x1b]0;title\x07\u009b2J"

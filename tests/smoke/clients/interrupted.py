@@ -8,9 +8,12 @@ import os
 import random
 import signal
 import subprocess
+import sys
 import time
 from collections import Counter
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 SIGNALS = {"TERM": signal.SIGTERM, "INT": signal.SIGINT, "KILL": signal.SIGKILL}

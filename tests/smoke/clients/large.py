@@ -4,7 +4,10 @@
 dies, after all were killed, and in a backup. `measure`: small reads beside them, through loss."""
 import random
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, Lab, expect, main, note
 
 MIB = 1 << 20

@@ -3,7 +3,10 @@
 """lease_library.py BUILD_DIR [PART...]: the leases and locks of libcairn, through lease_api.c."""
 import os
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 

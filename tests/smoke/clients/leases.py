@@ -12,6 +12,7 @@ import sys
 import time
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 UNKNOWN_LEASE = "00000000000000ff"

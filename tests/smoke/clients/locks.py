@@ -3,9 +3,12 @@
 """locks.py BUILD_DIR [PART...]: readers and updates that meet the locks of transactions."""
 import os
 import signal
+import sys
 import time
 from ctypes import byref, c_uint64
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import libcairn
 from harness.lab import ENGINE, expect, main, note, until
 from harness.resp import Client, Lab, encode

@@ -5,9 +5,11 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import time
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.backup_file import backup_chunks, backup_records
 from harness.lab import Lab, expect, main, note, until
 

@@ -11,7 +11,9 @@ import subprocess
 import sys
 import time
 from ctypes import byref
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import libcairn
 from harness.lab import ENGINE, Failed, Lab, expect, main, note, until
 

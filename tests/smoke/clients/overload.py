@@ -7,8 +7,11 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, Lab, expect, main, note, until
 
 CLIENTS, UNDER_WAY = 3, 4096

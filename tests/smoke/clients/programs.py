@@ -5,10 +5,13 @@ counters once a second, and a node is killed meanwhile. Nothing that they are to
 only what was under way at that node may be unsure."""
 import os
 import random
+import sys
 import time
 from collections import Counter
 from ctypes import byref
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import libcairn
 from harness.lab import ENGINE, Lab, expect, main, note
 

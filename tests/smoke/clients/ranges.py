@@ -13,6 +13,7 @@ import sys
 import zipfile
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import expect, main, note, until
 from harness.ports import free_ports
 from harness.resp import Client, Lab

@@ -3,6 +3,10 @@
 """restore_full.py BUILD_DIR: the backup of a full store fits a cluster with the same settings,
 whether the key table, the value memory or the log was the limit."""
 
+import sys
+from pathlib import Path
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note
 
 

@@ -4,7 +4,10 @@
 increment counts exactly once, those of the killed nodes too: the client library asks again,
 elsewhere or when the node is back."""
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note
 
 CLIENTS = 8

@@ -6,9 +6,12 @@ import os
 import random
 import select
 import signal
+import sys
 import traceback
 from ctypes import byref, c_uint64
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import libcairn
 from harness.lab import Lab, expect, main, note, until
 

@@ -2,7 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """An encrypted channel is bound to the client's address, which changes with the transport."""
 import os
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, main, note
 from shared_memory import event_loop, fallback
 

@@ -7,10 +7,12 @@ import os
 import random
 import resource
 import subprocess
+import sys
 import threading
 import time
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import lab as labs
 from harness.resp import Client, Lab
 

@@ -12,11 +12,13 @@ import resource
 import signal
 import struct
 import subprocess
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from ctypes import byref, c_uint64
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import libcairn
 from harness.lab import ENGINE, Lab, expect, main, note, until
 from harness.txn_steps import (KIND_TXN, LONGEST_TIMEOUT, TXN_INCR, TXN_PUT, Coordinator, TxnOp,

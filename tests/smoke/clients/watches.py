@@ -6,8 +6,10 @@ import json
 import os
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.backup_file import backup_chunks
 from harness.lab import Lab, expect, main, note, until, version
 

@@ -4,6 +4,10 @@
 cluster moves to another subnet. All are members again by themselves, with all data; and what a
 node calls itself in its configuration is what the others call it."""
 
+import sys
+from pathlib import Path
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 

@@ -5,8 +5,11 @@ import itertools
 import os
 import signal
 import socket
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.cabling import add_setting, enable_jumbo, epoch, load, run
 from harness.lab import Lab, expect, main, note, until
 from harness.namespaces import isolate

@@ -3,7 +3,9 @@
 """catch_up.py BUILD_DIR: status shows the progress and the remaining time of a catch-up."""
 import pathlib
 import subprocess
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, until
 
 KEYS = 40000  # of 200 bytes, which take about ten seconds at 1 MiB/s

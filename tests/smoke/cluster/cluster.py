@@ -7,9 +7,12 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 import threading
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, TIMERS, Lab, eventually, expect, main, note, until, version
 
 

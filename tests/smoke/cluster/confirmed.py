@@ -3,6 +3,10 @@
 """confirmed.py BUILD_DIR: [cluster] reads = "confirmed", set at one node after the other while
 the cluster is in use. Reads are right at each step; a node that is cut off answers none."""
 
+import sys
+from pathlib import Path
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note
 
 

@@ -8,10 +8,12 @@ import json
 import os
 import socket
 import subprocess
+import sys
 import threading
 import time
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import namespaces
 from harness.lab import Lab, expect, main, note, until
 

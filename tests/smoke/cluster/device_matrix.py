@@ -12,7 +12,9 @@ import pathlib
 import re
 import signal
 import subprocess
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[2]))
 from harness.buffers import POOL_CYCLES, cycle_buffers
 from harness.cabling import config, run
 from harness.lab import Lab, expect, main, note, until

@@ -4,9 +4,12 @@
 damages, cuts and replays frames; a node cut off by a partition; nothing is lost or made up. A slow
 network is named as what writes wait for."""
 import re
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.isolation import isolate
 from harness.lab import ENGINE, Lab, dpkg_records, expect, main, note, until
 

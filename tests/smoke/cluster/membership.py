@@ -11,9 +11,12 @@ import shutil
 import signal
 import struct
 import subprocess
+import sys
 import threading
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, Lab, crc32c, expect, main, note, until, version
 
 

@@ -9,7 +9,9 @@ import struct
 import subprocess
 import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Failed, Lab, expect, main, note, until
 
 LARGEST = 848

@@ -7,7 +7,10 @@ import contextlib
 import os
 import re
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.cabling import config, enable_offload, run
 from harness.lab import ENGINE, Lab, expect, main, note, until
 from harness.namespaces import isolate

@@ -5,7 +5,10 @@ has no way through the data port: from each to every node, with nothing configur
 import os
 import signal
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Failed, Lab, Result, expect, main, note, until
 from harness.smoke.clients.shared_memory import rings
 

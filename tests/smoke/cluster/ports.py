@@ -6,7 +6,10 @@ all queues of the interface, the next one does. Needs root."""
 import json
 import os
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, Failed, Lab, expect, main, note, until
 
 CONFIG = """[node]

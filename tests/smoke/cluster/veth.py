@@ -7,7 +7,10 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Failed, Lab, dpkg_records, expect, main, note, until
 
 

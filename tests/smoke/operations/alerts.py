@@ -4,7 +4,10 @@
 import json
 import shutil
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, Skipped, expect, main
 
 PEER = 'exported_node="node2",member="node2",node="host-a"'  # the target has a label `node`

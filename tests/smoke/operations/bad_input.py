@@ -11,7 +11,10 @@ import shutil
 import socket
 import struct
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, crc32c, expect, main, note, until
 
 MIB = 1 << 20

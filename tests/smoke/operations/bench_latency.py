@@ -6,7 +6,10 @@ import json
 import os
 import re
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import ROOT, fetched
 from harness.lab import Lab, expect, main
 

@@ -5,7 +5,10 @@ notices a wrong value and a refused request."""
 import json
 import os
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import ROOT, fetched
 from harness.lab import Lab, expect, main, until
 

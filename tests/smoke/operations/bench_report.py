@@ -7,8 +7,10 @@ import os
 import re
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, expect, main
 from keys import OPERATOR
 from remote import Remote, play_parts

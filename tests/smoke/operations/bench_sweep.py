@@ -7,7 +7,9 @@ import os
 import subprocess
 import sys
 import xml.etree.ElementTree as ET
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, expect, main, until
 from keys import OPERATOR, VIEWER
 from remote import Remote, play_parts

@@ -3,8 +3,10 @@
 """capacity.py BUILD_DIR: the cluster reports one capacity, names the node that limits it, and
 refuses settings and nodes that the data would not fit."""
 import re
+import sys
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, Lab, expect, main, note, until
 
 PATIENCE = 60

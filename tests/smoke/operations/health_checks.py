@@ -5,8 +5,11 @@ go."""
 import json
 import os
 import subprocess
+import sys
 import threading
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, until
 
 

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[2]))
 from harness.isolation import CGROUPS, run, write
 from harness.lab import Lab, expect, until
 from harness.namespaces import new_mounts

@@ -6,7 +6,9 @@ import pathlib
 import re
 import signal
 import subprocess
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, until
 from remote import play_parts
 

@@ -13,9 +13,12 @@ import os
 import shutil
 import statistics
 import subprocess
+import sys
 import threading
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from browser import Browser
 from harness.isolation import isolate, limit_cpu, limit_writes
 from harness.lab import Lab, Skipped, expect, main, note, spent_ns, until

@@ -10,7 +10,10 @@ import re
 import signal
 import socket
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, eventually, expect, main, until
 from remote import Remote, play_parts
 

@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, note, until
 
 

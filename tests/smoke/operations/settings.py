@@ -9,9 +9,12 @@ import re
 import signal
 import socket
 import subprocess
+import sys
 import threading
 import urllib.parse
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, Lab, expect, main, note, until
 from harness.ports import free_port
 

@@ -15,8 +15,11 @@ import random
 import shutil
 import statistics
 import subprocess
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Failed, Lab, expect, main, note
 from harness.write_load import PLACES, Load
 

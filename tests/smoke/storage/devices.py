@@ -6,7 +6,10 @@ Needs root, for loop devices over the test's own files."""
 import os
 import shutil
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 MIB = 1 << 20

@@ -9,7 +9,10 @@ import os
 import re
 import shutil
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, Lab, expect, main, note, until
 
 RAFT = ENGINE == "raft"

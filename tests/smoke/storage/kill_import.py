@@ -13,8 +13,11 @@ import argparse
 import os
 import random
 import signal
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Failed, Lab, dpkg_records, expect, main, note, until, version
 
 

@@ -8,8 +8,10 @@ import os
 import pathlib
 import shutil
 import subprocess
+import sys
 import time
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 from harness.ports import free_port
 

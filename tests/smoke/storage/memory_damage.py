@@ -4,7 +4,10 @@
 once with CAIRN-0172, recovers the value from its log, and passes the damage to no other node."""
 import ctypes
 import os
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 KEY = "account"

@@ -4,7 +4,10 @@
 during the pause, the waiting writes complete after it, and the missing io_uring is no warning."""
 import os
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 NODES = range(3)

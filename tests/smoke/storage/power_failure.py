@@ -11,8 +11,10 @@ import pathlib
 import re
 import shutil
 import signal
+import sys
 import time
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 BLOCK = 4096

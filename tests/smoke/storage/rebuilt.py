@@ -12,8 +12,11 @@ import random
 import re
 import shutil
 import subprocess
+import sys
 from ctypes import byref
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness import libcairn
 from harness.lab import ENGINE, Lab, expect, main, note, until
 

@@ -4,6 +4,10 @@
 takes twenty times their size in writes: none is refused, and every record is there, also after all
 nodes were killed. `measure`: what that costs beside a log that never reclaims, in bytes and p99."""
 
+import sys
+from pathlib import Path
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, Lab, expect, main, note
 
 LOG = 16 << 20

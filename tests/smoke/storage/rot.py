@@ -6,8 +6,11 @@ back by itself each time, and never has a wrong value."""
 import os
 import random
 import struct
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note
 
 NODE = 1

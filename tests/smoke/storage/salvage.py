@@ -6,8 +6,10 @@ import glob
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, until
 
 ROWS = {f"key{i}": f"value-{i:03}" for i in range(60)}

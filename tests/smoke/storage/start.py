@@ -4,8 +4,11 @@
 serves, beside dd reading the same file from the same disk."""
 import os
 import subprocess
+import sys
 import time
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, Lab, expect, main, note, until
 
 KEYS, LOG_MIB = 50000, 64

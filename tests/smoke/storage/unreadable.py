@@ -5,7 +5,10 @@ so, copies from the others what it may lack, and serves; alone it goes on with w
 import json
 import os
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, note, until
 
 SUPERBLOCKS = 8192

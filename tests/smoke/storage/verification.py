@@ -6,7 +6,10 @@ import glob
 import os
 import shutil
 import subprocess
+import sys
+from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import ENGINE, Lab, expect, main, note, until
 
 # Adding the CRC32C polynomial to any five bytes changes no checksum of the log.
