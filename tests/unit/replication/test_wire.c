@@ -456,7 +456,7 @@ static void bodies_are_checked(void **state)
 	assert_int_equal(decode_one(&m, WIRE_REQUEST, 0), WIRE_BAD_FIELD);
 	m = (struct wire_message) { .type = WIRE_SCAN, .flags = WIRE_COUNT, .ts = { ~0ull, ~0u } };
 	assert_int_equal(decode_one(&m, WIRE_REQUEST, 0), WIRE_OK);
-	m.flags = WIRE_OLD;
+	m.flags = WIRE_META;
 	assert_int_equal(decode_one(&m, WIRE_REQUEST, 0), WIRE_BAD_FIELD);
 }
 
