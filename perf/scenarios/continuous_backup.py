@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from benchlib import command
+from benchlib.paced import LOG_WRITTEN
 from benchlib.rounds import ratios, spread
 from benchlib.servers import DISKS, Lab
 from benchlib.workspace import Failed, Outcome, Workspace, outcome, run
@@ -56,7 +57,9 @@ def sample(lab: Lab, args: argparse.Namespace, load: str, secs: float) -> Outcom
 def compare(lab: Lab, args: argparse.Namespace) -> None:
     peaks: dict[bool, list[float]] = {False: [], True: []}
     tails: dict[bool, list[float]] = {False: [], True: []}
-    sample(lab, args, "--closed --inflight 256", args.secs)  # until compaction has started
+    # The peak is higher until the log has wrapped, which would favour the first turn.
+    while (found := lab.metrics())[LOG_WRITTEN] < 1.1 * found["cairn_log_size_bytes"]:
+        sample(lab, args, "--closed --inflight 256", args.secs)
     for turn in range(2 * args.rounds):
         is_on = turn % 4 in (1, 2)
         if turn % 2:
