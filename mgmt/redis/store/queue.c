@@ -820,6 +820,12 @@ static void begin(struct queue *q)
 	if (add_all(q))
 		return;
 	item_init(&item);
+	if (q->first->likely_version && q->taken == 1) {
+		item.known = ITEM_EXPIRY;
+		item.exists = item.existed = true;
+		item.version = *q->first->likely_version;
+		q->first->likely_version = NULL;
+	}
 	run(q, &item);
 }
 

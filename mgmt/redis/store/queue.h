@@ -48,6 +48,8 @@ struct job {
 	bool is_periodic;   /* a read of the gateway's own, whose timeout fails no other job */
 	bool adds;	    /* equivalent to INCRBY delta, which needs no read */
 	int64_t delta;
+	/* May be NULL. The first run of a job that only deletes assumes it, and needs no read. */
+	const struct cairn_version *likely_version;
 
 	bool wrote; /* result: the job changed the item, or tried to */
 	struct cairn_version

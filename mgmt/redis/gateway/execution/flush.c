@@ -10,8 +10,8 @@
  * nodes refuse time out. Each further attempt waits twice as long for edits to stop. Correctness
  * depends on none of these limits.
  */
-#define FIRST_KEYS_MAX 1024u
 #define FIRST_NS       (100 * ALARM_MS)
+#define WINDOW_WORK_NS (5 * ALARM_MS) /* CPU time of FLUSH_WINDOW deletes */
 #define RETRIES_MAX    5u
 #define ANNOUNCE_NS    (FLUSH_CACHE_NS + 100 * ALARM_MS)
 #define PAUSE_NS       (2 * ALARM_MS)
@@ -33,10 +33,11 @@ struct flush {
 	struct flush_probe probe;
 	struct alarm pause;
 	uint32_t retries, delete_retries;
-	uint64_t end_ns;   /* of the attempt's wait for edits to stop */
-	uint64_t stamp;	   /* from before the listing */
-	bool is_unguarded; /* the marker has found no space, or a node ignores it */
-	bool has_deleted;  /* a further listing only checks that no key is left */
+	uint64_t end_ns;		/* of the attempt's wait for edits to stop */
+	uint64_t enforced_ns, write_ns; /* the start and duration of the marker's last write */
+	uint64_t stamp;			/* from before the listing */
+	bool is_unguarded;		/* the marker has found no space, or a node ignores it */
+	bool has_deleted;		/* a further listing only checks that no key is left */
 	enum outcome outcome;
 };
 
@@ -226,6 +227,12 @@ static void listed(struct keyspace_pass *p, enum outcome outcome)
 		finish(f, outcome);
 }
 
+/* Estimates the deletes that fit into half of an edit's timeout. */
+static size_t first_keys_max(const struct flush *f)
+{
+	return FLUSH_WINDOW * (f->gateway->queues.timeout_ns / 2 / (f->write_ns + WINDOW_WORK_NS));
+}
+
 static void edits_stopped(struct flush_probe *p, enum outcome outcome)
 {
 	struct flush *f = CONTAINER(p, struct flush, probe);
@@ -234,7 +241,7 @@ static void edits_stopped(struct flush_probe *p, enum outcome outcome)
 	f->stamp = p->stamp;
 	f->pass.done = listed;
 	f->pass.ignores_locks = f->is_unguarded;
-	f->pass.keys_max = f->retries == 0 ? FIRST_KEYS_MAX : SIZE_MAX;
+	f->pass.keys_max = f->retries == 0 ? first_keys_max(f) : SIZE_MAX;
 	f->pass.end_ns = f->retries == 0 ? f->end_ns : UINT64_MAX;
 	if (outcome == OUTCOME_OK)
 		keyspace_record(&f->pass);
@@ -255,6 +262,7 @@ static void enforced(struct flush_lease *l, enum outcome outcome)
 	struct flush *f = CONTAINER(l, struct flush, lease);
 
 	f->is_unguarded |= outcome == OUTCOME_FULL;
+	f->write_ns = f->gateway->alarms.now_ns - f->enforced_ns;
 	f->end_ns = f->gateway->alarms.now_ns + (FIRST_NS << f->retries);
 	if (!f->has_deleted && !take_commands(f))
 		finish(f, OUTCOME_BUSY);
@@ -268,7 +276,10 @@ static void enforced(struct flush_lease *l, enum outcome outcome)
 
 static void enforce(struct alarm *t)
 {
-	flush_lease_hold(&CONTAINER(t, struct flush, pause)->lease, FLUSH_ENFORCED, enforced);
+	struct flush *f = CONTAINER(t, struct flush, pause);
+
+	f->enforced_ns = f->gateway->alarms.now_ns;
+	flush_lease_hold(&f->lease, FLUSH_ENFORCED, enforced);
 }
 
 /* ---- starting ---- */

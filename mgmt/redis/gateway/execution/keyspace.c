@@ -9,7 +9,6 @@
 #define COUNT_DEFAULT 10
 #define PAGES_MIN     64   /* that SCAN reads before returning fewer than COUNT keys */
 #define FLUSH_BATCH   256u /* deletes that start together, so that they share log writes */
-#define FLUSH_WINDOW  512u /* FLUSHDB stops scanning while this many deletes are unfinished */
 
 _Static_assert(CALL_DATABASES == DATABASE_COUNT, "the nodes count each database");
 
@@ -271,6 +270,8 @@ static void visit(struct search *s, const struct scan_item *item)
 	struct text name = { item->key, item->key_bytes };
 	bool is_long = layout_is_long(name);
 	struct key key = { name, 0 };
+	struct cairn_version version = { item->ts.version, writer_node(item->ts.writer),
+					 writer_incarnation(item->ts.writer) };
 
 	if (!layout_key(name, &key) || (key.db != s->request->db && !s->all_databases) ||
 	    (!is_long && s->purpose != FOR_SIZE && !is_wanted(s, key.text)))
@@ -278,10 +279,7 @@ static void visit(struct search *s, const struct scan_item *item)
 	if (s->purpose == FOR_VERSIONS && item->crc == SCAN_LOCKED && !s->pass->ignores_locks)
 		s->outcome = OUTCOME_BUSY;
 	if (!item->unsure && !is_long && s->purpose == FOR_VERSIONS) {
-		record_version(s, name,
-			       (struct cairn_version) { item->ts.version,
-							writer_node(item->ts.writer),
-							writer_incarnation(item->ts.writer) });
+		record_version(s, name, version);
 		return;
 	}
 	if (!item->unsure && (!is_long || s->purpose == FOR_SIZE) && !s->type.data &&
@@ -294,9 +292,13 @@ static void visit(struct search *s, const struct scan_item *item)
 
 	*m = (struct candidate) { .job = { .run = candidate_run, .done = candidate_done },
 				  .search = s,
+				  .version = version,
 				  .db = key.db,
 				  .name = { m->name_data, name.bytes } };
 	m->job.needs_version = s->purpose >= FOR_VERSIONS;
+	if (s->purpose == FOR_FLUSH && !is_long &&
+	    version_set_has(&s->pass->versions, as_key(name), version))
+		m->job.likely_version = &m->version;
 	memcpy(m->name_data, name.data, name.bytes);
 	list_init(&m->link);
 	list_add(&s->held, &m->link);

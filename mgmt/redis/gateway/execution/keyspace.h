@@ -19,6 +19,8 @@ struct keyspace_scan {
 /* Parse the arguments of SCAN. Returns false with an error reply. */
 bool keyspace_parse_scan(struct request *r, struct keyspace_scan *ret);
 
+#define FLUSH_WINDOW 512u /* a flush stops scanning while this many deletes are unfinished */
+
 /* A scan for a flush. The caller initializes and frees `versions`. */
 struct keyspace_pass {
 	struct request *request;
