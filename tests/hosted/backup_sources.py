@@ -31,6 +31,8 @@ def rehearsal(lab, far):
         expect(drill.ctl("kv", "get", "marker").out == "right\n", "the earlier state")
         for command in "schedule", "take":
             drill.error("CAIRN-0943", 5, "backups", command, far, "--keep", 1)
+        drill.error("CAIRN-0943", 5, "backups", "take", far, "--keep", 1,
+                    "--config", Path(drill.dir, "node0/node.toml"))
         drill.ctl("backups", "take", drill.path("own"), code=0)
 
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands that run on the administrator's machine and change the schedule. */
 #include <errno.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -45,6 +47,21 @@ static int find_nodes(const struct ctl_call *call, struct nodes *n)
 						       .lab_config = pool_text(
 							       "%s/node%zu/node.toml", dir, i) };
 	return CTL_EXIT_OK;
+}
+
+/* A lab keeps a node's configuration in LAB/nodeN/. */
+static int find_lab_of(const char *config, struct nodes *n)
+{
+	char path[PATH_MAX];
+	struct lab lab;
+	const char *dir = realpath(config, path) ? dirname(dirname(path)) : NULL;
+
+	if (!dir || !lab_file_exists(dir))
+		return CTL_EXIT_OK;
+	int rc = lab_state_load(dir, &lab);
+
+	n->rehearsed = !rc && lab.for_backup ? lab.cluster : 0;
+	return rc;
 }
 
 static int find_majority(const struct ctl_call *call, struct nodes *n)
@@ -355,8 +372,8 @@ int backups_take(const struct ctl_call *call)
 		return take_scheduled(call);
 	int rc = backups_read_options(call, pool_keep(json_pack("{s:i}", "keep", 0)), schedule);
 
-	if (!rc && !config)
-		rc = find_nodes(call, &n);
+	if (!rc)
+		rc = config ? find_lab_of(config, &n) : find_nodes(call, &n);
 	if (!rc && !config)
 		rc = choose_node(&n);
 	const json_t *stored =
