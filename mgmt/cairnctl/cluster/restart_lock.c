@@ -57,18 +57,26 @@ int restart_lock_hold(struct restart_lock *l, char error[HTTP_CLIENT_ERROR_BYTES
 {
 	const char *const words[] = { "node", "lock", "--owner", l->owner, NULL };
 	uint64_t now_ms = clock_now_ms();
+	int result = CTL_EXIT_OK;
 
 	if (l->renewed_ms != 0 && now_ms - l->renewed_ms < RENEW_MS)
 		return CTL_EXIT_OK;
 	for (size_t i = 0; i < json_array_size(l->sockets); i++) {
-		int rc = post(l, socket_at(l, i), CTL_PATH_LOCK, words, error);
+		char text[HTTP_CLIENT_ERROR_BYTES] = "";
+		int rc = post(l, socket_at(l, i), CTL_PATH_LOCK, words, text);
 
 		l->requested = max_u64(l->requested, i + 1);
-		if (rc)
-			return rc;
+		if (!rc)
+			continue;
+		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "%s", text);
+		result = rc;
+		/* An unreachable host must not let the leases of the other hosts expire. */
+		if (rc == CTL_EXIT_CONFLICT || l->renewed_ms == 0)
+			break;
 	}
-	l->renewed_ms = now_ms;
-	return CTL_EXIT_OK;
+	if (!result)
+		l->renewed_ms = now_ms;
+	return result;
 }
 
 int restart_lock_await(struct restart_lock *l, char error[HTTP_CLIENT_ERROR_BYTES])

@@ -272,6 +272,8 @@ static json_t *post(const struct rollout *o, const struct target *t, const char 
 		json_object_set_new(request, "wait_ms",
 				    json_integer((json_int_t)o->restart.wait_ms));
 	}
+	if (o->as_root && o->as_root->needs_trial)
+		json_object_set_new(request, "needs_trial", json_true());
 	body = o->as_root ? post_as_root(t, request, error)
 			  : config_node_post(o->call, t->socket, request, error);
 	json_decref(request);

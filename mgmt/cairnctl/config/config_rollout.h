@@ -28,6 +28,7 @@ struct config_rollout_hooks {
 	/* Takes the exit code so far. It is skipped after a signal or the loss of the lock. */
 	int (*after)(void *context, int rc);
 	void *context;
+	bool needs_trial; /* a node that is down refuses the settings */
 };
 
 /* Like config_rollout, but through step_configure, which may set devices. It has no dry run. */

@@ -32,11 +32,16 @@ struct move {
 	bool holds_devices;
 };
 
-/* cairnd would give a stopped node its settings without a trial, and so without a way back. */
+/* Only a rescue moves a stopped node, because cairnd cannot roll that back. */
+static bool is_rescue(const struct ctl_call *call)
+{
+	return args_option(call, "node") && strcmp(call->argument[0], NETWORK_UDP) == 0;
+}
+
 static int find_hosts(struct move *m)
 {
 	const char *only = args_option(m->call, "node"), *by_node[NODES_MAX] = { 0 };
-	bool may_be_down = only && strcmp(m->call->argument[0], NETWORK_UDP) == 0; /* a rescue */
+	bool may_be_down = is_rescue(m->call);
 	const json_t *known = context_in_use();
 	json_t *statuses = pool_keep(json_array());
 	struct fleet_host all[NODES_MAX];
@@ -284,7 +289,8 @@ int provision_device(const struct ctl_call *call)
 	struct move m = { .call = call,
 			  .overrides = pool_keep(json_object()),
 			  .changes = pool_keep(json_array()) };
-	const struct config_rollout_hooks hooks = { take_devices, release_devices, &m };
+	const struct config_rollout_hooks hooks = { take_devices, release_devices, &m,
+						    !is_rescue(call) };
 	int rc = plan_read_wait(call, &m.wait_ms);
 
 	rc = rc ? rc : check_device(call->argument[0]);

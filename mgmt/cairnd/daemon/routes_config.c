@@ -17,6 +17,7 @@ struct change {
 	json_t *settings; /* part of request */
 	const char *allow;
 	json_int_t owner, wait_ms;
+	int needs_trial;
 	bool privileged;
 
 	struct config_file file;
@@ -60,11 +61,11 @@ static int read_request(const struct http_request *request, struct change *c, st
 
 	c->request = text ? json_loads(text, 0, NULL) : NULL;
 	c->privileged = http_is_privileged(request) && !http_argument(request, "operator");
-	bool valid =
-		json_unpack(c->request, "{s:o, s?s, s?I, s?I !}", "settings", &c->settings, "allow",
-			    &c->allow, "owner", &c->owner, "wait_ms", &c->wait_ms) == 0 &&
-		json_is_object(c->settings) && c->wait_ms > 0 && c->wait_ms <= WAIT_MS_MAX &&
-		(!c->allow || !strcmp(c->allow, "reload") || !strcmp(c->allow, "restart"));
+	bool valid = json_unpack(c->request, "{s:o, s?s, s?I, s?I, s?b !}", "settings",
+				 &c->settings, "allow", &c->allow, "owner", &c->owner, "wait_ms",
+				 &c->wait_ms, "needs_trial", &c->needs_trial) == 0 &&
+		     json_is_object(c->settings) && c->wait_ms > 0 && c->wait_ms <= WAIT_MS_MAX &&
+		     (!c->allow || !strcmp(c->allow, "reload") || !strcmp(c->allow, "restart"));
 
 	json_object_foreach(c->settings, name, value)
 	{
@@ -106,6 +107,11 @@ static int validate(struct daemon *d, struct change *c, struct problem *p)
 		return problem_set(p, PROBLEM_API_REFUSED, "cairnd is stopping");
 	if (d->trial.phase != CONFIG_TRIAL_IDLE)
 		return problem_set(p, PROBLEM_RESTART_LOCKED, "another change is on trial");
+	if (c->needs_trial && config_trial_is_down(d)) {
+		problem_set(p, PROBLEM_API_REFUSED,
+			    "the dataplane is not running, so the change could not be rolled back");
+		return problem_cure(p, "start the node, then run the command again");
+	}
 	if (edit(c, d->config.file, p) < 0 ||
 	    config_edit_load(c->text, d->config.file, &d->fresh, p) < 0)
 		return -EINVAL;

@@ -175,6 +175,12 @@ def restarts(lab):
 def unavailable(lab):
     """A node that is stopped or drained can be changed, but the others then do not restart."""
     lab.ctl("node", "stop", 2, code=0)
+    request = urllib.parse.quote(json.dumps({"settings": {}, "needs_trial": True}))
+    for node, status in (0, b"200"), (2, b"409"):
+        with socket.socket(socket.AF_UNIX) as s:
+            s.connect(lab.socket(node)[1])
+            s.sendall(f"POST /v1/config?request={request} HTTP/1.0\r\n\r\n".encode())
+            expect(s.recv(100).split()[1] == status, f"node {node}: wanted status {status}")
     pids = dataplanes(lab)
     lab.error("CAIRN-0619", 5, "config", "set", "storage.scrub_hours=5")
     expect(dataplanes(lab) == pids, "a node restarted while another was down")
