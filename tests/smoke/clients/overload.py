@@ -18,7 +18,6 @@ CLIENTS, UNDER_WAY = 3, 4096
 SHARDS = 64  # a client has 256 requests under way in each
 FACTOR, AFTER, AFTER_SECS = 10, 0.7, 8
 BACK_WITHIN = 2.0
-ANSWERS_SECS = 5  # after its load a client waits for its last answers so long, at most
 HALT_SECS = 20
 GROWTH_MAX = 32 << 10  # KiB, of all processes
 SLICE, ENOUGH = 0.25, 0.95
@@ -63,17 +62,21 @@ def lives(lab):
 
 def overload(lab, most, secs):
     """Ten times `most` for so long, and 0.7 of it from shortly before the end on."""
+    for i in range(CLIENTS):  # under overload, a client would preload its keys too late
+        expect(load(lab, i, "--preload", "only").wait(60) == 0, "the keys are written")
     before = memory(lab)
     children = [load(lab, i, "--rate", FACTOR * most // CLIENTS, "--inflight", UNDER_WAY, "--secs",
-                     secs, "--halt") for i in range(CLIENTS)]
+                     secs, "--preload", "no", "--halt") for i in range(CLIENTS)]
     time.sleep(secs - 1)  # the length of the load: nothing is waited for
     grown = memory(lab) - before
-    after = load(lab, CLIENTS, "--rate", AFTER * most, "--secs", 1 + ANSWERS_SECS + AFTER_SECS,
+    after = load(lab, CLIENTS, "--rate", AFTER * most, "--secs", 2 * HALT_SECS + AFTER_SECS,
                  "--keys", 1000, "--record", lab.path("after"))
     # To check what they saw takes much of the cores that the nodes need: it waits.
     for child in children:
         await_halt(child)
-    then, alive = result(after, ANSWERS_SECS + AFTER_SECS), lives(lab)
+    time.sleep(AFTER_SECS + 1)
+    after.send_signal(signal.SIGUSR1)
+    then, alive = result(after, AFTER_SECS), lives(lab)
     for child in children:
         child.send_signal(signal.SIGCONT)
     results = [result(child, secs) for child in children]
