@@ -207,10 +207,11 @@ def complete(machine):
         _cairnctl cairnctl i kv; echo "${COMPREPLY[@]}"
         COMP_WORDS=(cairnctl cluster init --engine '') COMP_CWORD=4
         _cairnctl cairnctl '' --engine; echo "${COMPREPLY[@]}"
-        COMP_WORDS=(cairnctl help member re) COMP_CWORD=3
-        _cairnctl cairnctl re member; echo "${COMPREPLY[@]}" """
+        COMP_WORDS=(cairnctl help node re) COMP_CWORD=3
+        _cairnctl cairnctl re node; echo "${COMPREPLY[@]}" """
     got = machine.do("bash", "-c", script)
-    expect(got == "incr import\nhermes raft\nremove replace\n", f"bash completes: {got!r}")
+    expect(got == "incr import\nhermes raft\nreplace remove restart register\n",
+           f"bash completes: {got!r}")
 
 
 def hosted(machines):
