@@ -30,7 +30,7 @@ def repack(packages, out, suffix, change=lambda tree: None):
     machines have no package archive. `change` modifies the contents of the package cairn."""
     out.mkdir()
     for package in Path(packages).glob("*.deb"):
-        if not package.name.startswith(("cairn_", "cairn-tools_")):
+        if not package.name.startswith(("cairn_", "cairn-tools_", "cairn-lab_")):
             shutil.copy(package, out)
             continue
         with tempfile.TemporaryDirectory() as work:
