@@ -77,7 +77,7 @@ class Administrator:
         return {node["name"]: node["state"] for node in listed["nodes"]}
 
     def stored(self):
-        return set(self.run("rclone lsf far:cairn").stdout.split())
+        return set(self.run("rclone lsf --files-only far:cairn").stdout.split())
 
 
 def prepare(server):
@@ -124,12 +124,13 @@ def create_bystanders(admin, colleague, server):
 
 def host_is_down(admin, colleague, servers):
     """The colleague renews the certificate and extends the retention. Then the host returns."""
-    admin.run("cairnctl backups schedule --keep 1")
+    # A continuous schedule deletes no recent backup, so an outdated one would do no harm.
+    admin.run("cairnctl backups schedule --keep 1 --continuous off")
     servers[0].power_off()
     colleague.certify("renewed.example")
     colleague.follow("clients/redis.md", "cluster tls")
     colleague.send("server.pem", admin)
-    colleague.run("cairnctl backups schedule --keep 30")
+    colleague.run("cairnctl backups schedule --keep 30 --continuous 10s")
     admin.run("cairnctl backups take")
     stored = admin.stored()
     servers[0].boot()
@@ -189,7 +190,7 @@ def disaster(admin, old, new):
     expect(admin.token() > token, "fencing tokens increase, even over those after the backup")
     expect(admin.redis(new, 6380, "get session") == "open", "the password and certificate work")
     expect(admin.redis(new, 6391, "lrange queue 0 -1") == "first\nsecond", "the hosted database")
-    admin.follow(BACKUPS, "backups schedule", options="--keep 1")
+    admin.follow(BACKUPS, "backups schedule", {r" --continuous \S+": ""}, "--keep 1")
     expect(stored < admin.stored(), "the new cluster deletes nothing that it did not write")
 
 
