@@ -136,6 +136,72 @@ static void a_log_ends_with_its_last_complete_group(void **state)
 	}
 }
 
+static struct backup_record next_value(struct backup_reader *reader, const char *key)
+{
+	struct backup_record r;
+
+	assert_int_equal(backup_next(reader, &r), 1);
+	assert_true(r.kind == BACKUP_VALUE && r.key_bytes == strlen(key));
+	assert_memory_equal(r.key, key, r.key_bytes);
+	return r;
+}
+
+static struct cairn_bytes load_only_entry(void *record, struct clog_key key)
+{
+	const struct backup_record *r = record;
+
+	if (key.token != 0x22 || key.number != 0)
+		return (struct cairn_bytes) { 0 };
+	return (struct cairn_bytes) { r->value, r->value_bytes };
+}
+
+/* The log has one record of 5 bytes, which its open head does not count yet. */
+static void a_backup_of_0_5_0_with_an_open_log_is_readable(void **state)
+{
+	int fd = open(SOURCE_ROOT "/tests/upgrade/fixtures/0.5.0.backup", O_RDONLY | O_CLOEXEC);
+	struct backup_reader reader = { 0 };
+	const struct backup_head *head = &reader.head;
+	struct backup_record r;
+	struct clog_head log;
+
+	(void)state;
+	assert_int_equal(backup_open(&reader, fd), 0);
+	assert_true(head->has_open_logs && head->base == 0 && head->begun_ms == 1800000000000);
+	assert_true(head->cluster == 0xc0ffee && head->id == 11 && head->after == 10);
+	r = next_value(&reader, "kept");
+	assert_true(r.version == 3 && r.writer == 2 && r.expires_ms == 1800000060000);
+	assert_int_equal(r.value_bytes, 5);
+	assert_memory_equal(r.value, "value", 5);
+	r = next_value(&reader, ".redis/log/l/head");
+	assert_int_equal(r.value_bytes, sizeof(log));
+	memcpy(&log, r.value, sizeof(log));
+	assert_true(log.phase == CLOG_OPEN && log.committed.entry == 0);
+	r = next_value(&reader, ".redis/log/l/e/22/0");
+	log_end_close(&log, load_only_entry, &r);
+	assert_true(log.committed.entry == 1 && log.committed.position == 5);
+	assert_int_equal(backup_next(&reader, &r), 0);
+	assert_true(reader.end.values == 3 && reader.end.ended_ms == 1800000001000);
+	backup_reader_free(&reader);
+	close(fd);
+}
+
+/* continuity_read() copies the stored value into the structure in the same way. */
+static void a_recording_of_0_5_0_is_readable(void **state)
+{
+	static const uint64_t stored[] = { 0x11, 5, 7, 1800000000000, 0xabcd, 8, 0x22, 1, 40 };
+	struct recording r;
+
+	(void)state;
+	assert_string_equal(RECORDING_KEY, ".redis/restore/cuts/recording");
+	assert_true(RECORDING_UPLOADS == 0 && RECORDING_RESTARTS == 2);
+	assert_int_equal(sizeof(r), sizeof(stored));
+	memcpy(&r, stored, sizeof(r));
+	assert_true(r.history == 0x11 && r.stored == 5 && r.current == 7);
+	assert_true(r.current_ms == 1800000000000 && r.keys_crc == 0xabcd && r.wanted == 8);
+	assert_true(r.owner == 0x22 && r.mode == RECORDING_YIELDS && r.heartbeats == 40);
+	assert_true(recording_accepts(&r, &(struct recording_cut) { 0x11, 7, .to = 9 }));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -145,6 +211,8 @@ int main(void)
 		cmocka_unit_test(a_delta_of_0_5_0_is_readable),
 		cmocka_unit_test(any_truncation_or_changed_byte_is_detected),
 		cmocka_unit_test(a_log_ends_with_its_last_complete_group),
+		cmocka_unit_test(a_backup_of_0_5_0_with_an_open_log_is_readable),
+		cmocka_unit_test(a_recording_of_0_5_0_is_readable),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

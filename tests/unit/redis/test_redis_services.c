@@ -76,6 +76,26 @@ static void maxmemory_belongs_to_the_cluster(void **state)
 	talk(&a, "set k 2;acl users", "+OK;*2");
 }
 
+static void users_of_0_5_0_with_maxmemory_are_readable(void **state)
+{
+	static const char stored[] =
+		"user u on nopass ~* &* +@all\n"
+		"maxmemory=5368709120\n"
+		"user v on nopass ~* &* +@all\n";
+	struct rig_key *key;
+
+	(void)state;
+	talk(&a, "acl setuser replaced", "+OK");
+	key = rig_find(rig, text_of(".redis/users"));
+	assert_non_null(key);
+	key->value.bytes = 0;
+	buffer_add(&key->value, text_of(stored));
+	key->version = ++rig->last_version;
+	rig_run(rig, 2 * ACL_LEASE_NS / ALARM_MS);
+	talk(&b, "acl users;auth u any;auth v any", "*3 $7 default $1 u $1 v;+OK;+OK");
+	talk(&b, "config get maxmemory", "*2 $9 maxmemory $10 5368709120");
+}
+
 static void set_free(enum resource resource, uint64_t amount)
 {
 	rig->space = (struct backend_space) { { { 1u << 30, 1u << 30, 1u << 30 } },
@@ -172,6 +192,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(refusals_name_hosted_databases),
+		TEST(users_of_0_5_0_with_maxmemory_are_readable),
 		TEST(maxmemory_belongs_to_the_cluster),
 		TEST(only_growth_stops_at_the_margin),
 		TEST(writes_in_flight_share_the_free_space),

@@ -260,6 +260,49 @@ static void a_source_that_returns_keeps_its_first_position(void **state)
 	assert_true(has_evidence());
 }
 
+static const uint8_t evidence_of_0_5_0[] =
+	"\xe6\x01\x00\x00\x7f\x02\x00\x00"		   /* committed, holders, unsafe */
+	"\x10\x00\x00\x00\x01\x00\x00\x00\x01\x00\x00\x00" /* node 0 */
+	"\x11\x00\x00\x00\x01\x00\x00\x00\x02\x00\x00\x00" /* node 1 */
+	"\x12\x00\x00\x00\x01\x00\x00\x00\x03\x00\x00\x00" /* node 2 */
+	"\x13\x00\x00\x00\x01\x00\x00\x00\x04\x00\x00\x00" /* node 3 */
+	"\x14\x00\x00\x00\x01\x00\x00\x00\x05\x00\x00\x00" /* node 4 */
+	"\x15\x00\x00\x00\x01\x00\x00\x00\x06\x00\x00\x00" /* node 5 */
+	"\x16\x00\x00\x00\x01\x00\x00\x00\x07\x00\x00\x00" /* node 6 */
+	"\x20\x00\x00\x00\x02\x00\x00\x00\x85\x01\x00\x00\x09\x00\x00\x00"; /* origin */
+
+/* Replays the first `bytes` of that record, and checks the positions and the next checkpoint. */
+static void recover_evidence(uint16_t bytes)
+{
+	struct raft_record record = { .kind = RAFT_RECORD_USER,
+				      .entry = { .data = evidence_of_0_5_0, .bytes = bytes } };
+	const struct evidence_positions *p = &leader.evidence.known;
+
+	memset(&leader, 0, sizeof(leader));
+	leader.health.began = 0x300000000;
+	leader.health.entries = 500;
+	leader.health.wrote = 9;
+	membership_recover(&leader, &record);
+	evidence_find_origin(&leader);
+	assert_true(p->committed == 486 && p->holders == 0x7f && p->unsafe == 2);
+	for (uint32_t n = 0; n < 7; n++) {
+		assert_int_equal(p->mark[n], 0x100000010 + n);
+		assert_int_equal(p->incarnation[n], n + 1);
+	}
+	assert_true(evidence_restate(&leader, &record));
+	assert_int_equal(record.entry.bytes, bytes);
+	assert_memory_equal(record.entry.data, evidence_of_0_5_0, bytes);
+}
+
+static void evidence_of_0_5_0_is_readable_with_and_without_an_origin(void **state)
+{
+	(void)state;
+	recover_evidence(108);
+	assert_true(evidence_mark(&leader) == 0x200000020 && leader.self.entries == 389);
+	recover_evidence(92);
+	assert_true(evidence_mark(&leader) == 0x300000000 && leader.self.entries == 500);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -276,6 +319,7 @@ int main(void)
 		cmocka_unit_test_setup(the_restart_of_a_copy_changes_no_verdict, set_up),
 		cmocka_unit_test_setup(a_copy_stands_only_for_its_own_donors, set_up),
 		cmocka_unit_test_setup(a_source_that_returns_keeps_its_first_position, set_up),
+		cmocka_unit_test(evidence_of_0_5_0_is_readable_with_and_without_an_origin),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
