@@ -3,10 +3,13 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <math.h>
 
+#include "mgmt/common/machine.h"
 #include "perf/cli/cairn_bench.h"
 
-#define SHED_RATE_MAX 2e5 /* operations per second that are sent when most are skipped */
+#define SHED_RATE_MAX 2e5  /* operations per second that are sent when most are skipped */
+#define RECORD_BYTES  256u /* bounds a record and the memory for checking it */
 
 static int find_target(struct run_settings *s, struct target *t)
 {
@@ -47,23 +50,28 @@ static int open_port(const struct run_settings *s, const struct target *t, struc
 	return s->memif ? port_open_lab(port, s->load.client, s->load.threads, s->load.idle) : 0;
 }
 
-/* The size of the history. A closed loop is assumed to stay below these rates. */
-static uint64_t records_for(const struct run_settings *s)
+/* A closed loop is assumed to stay below these rates. */
+static double highest_rate(const struct run_settings *s)
 {
-	double rate = s->closed ? (s->load.weight[CHECK_PUT] ? 1e6 : 3e6) : s->load.rate;
+	if (s->preload_only)
+		return 0;
+	if (s->closed)
+		return s->load.weight[CHECK_PUT] || s->load.in_flight == 1 ? 1e6 : 3e6;
+	return s->inflight_given ? fmin(s->load.rate, SHED_RATE_MAX) : s->load.rate;
+}
+
+/* The size of the history. A run ends early if it has more than `ops_max` operations. */
+static uint64_t records_for(const struct run_settings *s, uint64_t ops_max)
+{
+	double rate = highest_rate(s) * (s->load.read_first ? 2.5 : 1);
+	uint64_t ops = min_u64((uint64_t)((s->secs + s->warmup) * rate * 1.1), ops_max);
 	uint64_t keys = s->load.keys * (s->load.weight[CHECK_INCR] ? 2 : 1);
 
-	if (!s->closed && s->inflight_given && rate > SHED_RATE_MAX)
-		rate = SHED_RATE_MAX;
-
-	if (s->preload_only)
-		rate = 0;
-	if (s->load.read_first || s->load.preloaded)
-		rate *= 2.5;
-	if (s->load.preloaded && !s->cleanup)
-		keys = 0;
-	return (uint64_t)((s->secs + s->warmup) * rate * 1.1) + keys + min_u64(10 * keys, 1000000) +
-	       100000ull * s->load.threads;
+	if (s->load.preloaded && !s->cleanup) /* the first read of a key records its value */
+		keys = min_u64(keys, ops);
+	else
+		keys += min_u64(10 * keys, 1000000);
+	return ops + keys + 100000ull * s->load.threads;
 }
 
 int run_open(struct run *r)
@@ -77,7 +85,7 @@ int run_open(struct run *r)
 		return BENCH_EXIT_FAILED;
 	s->load.target = &r->target;
 	s->load.port = &r->port;
-	s->load.records_max = records_for(s);
+	s->load.records_max = records_for(s, machine_memory_available("") / RECORD_BYTES);
 	r->started = time(NULL);
 	return load_create(&s->load, &r->load) < 0 ? BENCH_EXIT_FAILED : BENCH_EXIT_OK;
 }
@@ -85,8 +93,9 @@ int run_open(struct run *r)
 int run_set_rate(struct run *r, double rate)
 {
 	r->settings.load.rate = rate;
-	return load_restart(r->load, rate, records_for(&r->settings)) < 0 ? BENCH_EXIT_FAILED
-									  : BENCH_EXIT_OK;
+	return load_restart(r->load, rate, records_for(&r->settings, UINT64_MAX)) < 0
+		       ? BENCH_EXIT_FAILED
+		       : BENCH_EXIT_OK;
 }
 
 int run_check(const struct run *r, const struct load_result *result, struct report *report)

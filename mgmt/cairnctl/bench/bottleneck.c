@@ -58,6 +58,9 @@ json_t *bottleneck_find(const json_t *step)
 	if (strcmp(json_string_value(json_object_get(step, "saturation")), "exclusion") == 0)
 		return verdict(step, "node", json_string("The cluster excluded a node."),
 			       "See cairnctl events for the reason.");
+	if (json_object_get(step, "ended_early"))
+		return verdict(step, "client", json_string("A load generator ran out of memory."),
+			       "Lower --secs, or add machines with --clients.");
 	if (report_number(step, "client_cpu") > CLIENT_CPU_MAX)
 		return verdict(step, "client",
 			       json_sprintf("A load generator used %.0f%% of a core per thread.",

@@ -102,6 +102,8 @@ static void combine(json_t *step, const json_t *runs)
 		for (size_t n = 0; n < ARRAY_LEN(times); n++)
 			combine_field(step, all, times[n], false);
 		combine_field(step, all, "count", true);
+		if (json_is_true(json_object_get(run, "ended_early")))
+			json_object_set_new(step, "ended_early", json_true());
 		/* A polling client always uses a whole core, so its CPU time proves nothing. */
 		if (strcmp(ask_text(run, "idle", ""), "wait") == 0)
 			combine_field(step, run, "client_cpu", false);
@@ -218,11 +220,13 @@ static int diagnose(struct report *r, const char *op, json_t *step)
 
 		report_observe(r, seen);
 		uint64_t took_ms = clock_now_ms() - start_ms;
+		json_t *runs = pool_keep(json_array()), *load = pool_keep(json_object());
 
-		if (took_ms <= 1000 * secs)
+		rc = await_clients(r, children, r->client_count, runs);
+		combine(load, runs);
+		if (took_ms <= 1000 * secs && !json_object_get(load, "ended_early"))
 			json_object_update(step, seen);
 		secs = took_ms / 500 + 1;
-		rc = await_clients(r, children, r->client_count, pool_keep(json_array()));
 		if (report_lost_member(r))
 			break;
 	}
@@ -241,7 +245,9 @@ static const char *saturation_of(struct report *r, const json_t *step)
 			(uint64_t)llround(report_number(step, "completed_s") * (double)r->secs),
 	};
 
-	return report_lost_member(r) ? "exclusion" : sweep_plan_saturation(&counts, 0);
+	if (report_lost_member(r))
+		return "exclusion";
+	return json_object_get(step, "ended_early") ? "memory" : sweep_plan_saturation(&counts, 0);
 }
 
 /* Returns the position of the first step with at least this rate. */

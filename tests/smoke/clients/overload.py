@@ -69,7 +69,7 @@ def overload(lab, most, secs):
                      secs, "--preload", "no", "--halt") for i in range(CLIENTS)]
     time.sleep(secs - 1)  # the length of the load: nothing is waited for
     grown = memory(lab) - before
-    after = load(lab, CLIENTS, "--rate", AFTER * most, "--secs", 2 * HALT_SECS + AFTER_SECS,
+    after = load(lab, CLIENTS, "--rate", AFTER * most, "--secs", HALT_SECS,
                  "--keys", 1000, "--record", lab.path("after"))
     # To check what they saw takes much of the cores that the nodes need: it waits.
     for child in children:

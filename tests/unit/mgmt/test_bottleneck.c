@@ -41,6 +41,8 @@ static void a_cause_outranks_its_effects(void **state)
 	expect(step, "network", "Node 4 used 95%");
 	json_object_set_new(step, "client_cpu", json_real(0.97));
 	expect(step, "client", "97%");
+	json_object_set_new(step, "ended_early", json_true());
+	expect(step, "client", "memory");
 	json_object_set_new(step, "saturation", json_null());
 	expect(step, "none", "did not saturate");
 	json_decref(step);
