@@ -25,7 +25,10 @@ int lab_file_dir(const struct ctl_call *call, char out[LAB_DIR_BYTES])
 	while (strlen(text) > 1 && text[strlen(text) - 1] == '/')
 		text[strlen(text) - 1] = '\0';
 	real = realpath(text, NULL);
-	if (!real) {
+	if (!real && !(dir && *dir) && access("/var/tmp", F_OK) < 0) {
+		/* Every command looks for the default lab, even in a minimal container. */
+		snprintf(path, sizeof(path), "%s", text);
+	} else if (!real) {
 		/* Not there yet: its parent must be. */
 		slash = strrchr(text, '/');
 		if (slash)
