@@ -193,6 +193,25 @@ static bool is_in_use(const struct report *r)
 	return !is_known;
 }
 
+/* The hosts come in any order, but the report lists the nodes by ID. */
+static void sort_nodes(struct report *r)
+{
+	json_t *sockets = pool_keep(json_array()), *statuses = pool_keep(json_array());
+
+	for (uint64_t id = 0; id < NODES_MAX; id++)
+		for (size_t i = 0; i < json_array_size(r->statuses); i++) {
+			json_t *status = json_array_get(r->statuses, i);
+			const json_t *node = json_object_get(status, CTL_FIELD_NODE);
+
+			if (ask_number(node, "id") % NODES_MAX != id)
+				continue;
+			json_array_append(sockets, json_array_get(r->sockets, i));
+			json_array_append(statuses, status);
+		}
+	r->sockets = sockets;
+	r->statuses = statuses;
+}
+
 static int find_cluster(struct report *r)
 {
 	char lab[LAB_DIR_BYTES];
@@ -203,6 +222,7 @@ static int find_cluster(struct report *r)
 	if (rc)
 		return rc;
 	r->statuses = pool_keep(ask_all(pool_keep(r->sockets), CTL_PATH_STATUS, &answered));
+	sort_nodes(r);
 	r->status = ask_best(r->statuses);
 	r->admin.name = hosts_name(ask_text(r->status, "socket", ""));
 	r->is_lab = !args_option(r->call, "hosts") && lab_file_exists(lab);

@@ -220,6 +220,17 @@ int report_await_members(struct report *r)
 	return CTL_EXIT_OK;
 }
 
+/* A missing response would read as an idle node, and so hide the bottleneck. */
+static bool is_complete(const struct report *r, const struct snapshot *s)
+{
+	for (size_t i = 0; i < json_array_size(r->statuses); i++)
+		if (members_state_is(json_array_get(r->statuses, i), CTL_STATE_SERVING) &&
+		    (ask_trouble(json_array_get(s->statuses, i)) ||
+		     ask_trouble(json_array_get(s->counters, i))))
+			return false;
+	return true;
+}
+
 void report_observe(const struct report *r, json_t *step)
 {
 	const char *hosts = args_option(r->call, "hosts");
@@ -237,7 +248,9 @@ void report_observe(const struct report *r, json_t *step)
 	s[1] = take_snapshot(r);
 	for (size_t i = 0; i < json_array_size(r->statuses); i++)
 		json_array_append_new(nodes, node_load(r, s, i));
-	json_object_set_new(step, "nodes", nodes);
+	if (is_complete(r, &s[0]) && is_complete(r, &s[1]))
+		json_object_set(step, "nodes", nodes);
+	json_decref(nodes);
 	(void)child_wait(&c);
 	json_object_set(step, "slowest_stage",
 			json_object_get(pool_keep(json_loads(c.output, 0, NULL)), "verdict"));
