@@ -95,6 +95,23 @@ static void test_a_small_flush_waits_for_no_timer(void **state)
 	talk(&b, "dbsize;select 1;dbsize", ":0 ;+OK;:0 ");
 }
 
+static void test_a_flush_on_a_slow_disk_gives_notice(void **state)
+{
+	(void)state;
+	talk(&a, "set k 1", "+OK");
+	rig->backend[0].delay_ns = 250 * ALARM_MS;
+	say(&a, "flushdb");
+	for (uint32_t i = 0; !marker(); i++) {
+		assert_true(i < 100000);
+		rig_step(rig);
+	}
+	rig->backend[0].delay_ns = 0;
+	uint64_t began_ns = rig->now_ns;
+
+	talk(&a, "dbsize", "+OK;:0 ");
+	assert_true(rig->now_ns - began_ns > FLUSH_CACHE_NS);
+}
+
 /* The edit starts at each step of the flush in turn, and at either gateway. */
 static void test_no_rename_or_copy_survives_a_flush(void **state)
 {
@@ -364,6 +381,7 @@ int main(void)
 		TEST(test_a_scan_outlives_its_node),
 		TEST(test_dbsize_counts_one_database),
 		TEST(test_a_small_flush_waits_for_no_timer),
+		TEST(test_a_flush_on_a_slow_disk_gives_notice),
 		TEST(test_no_rename_or_copy_survives_a_flush),
 		TEST(test_a_flush_waits_for_a_lagging_node),
 		TEST(test_a_flush_reports_an_edit_that_has_passed),

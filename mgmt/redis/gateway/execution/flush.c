@@ -230,7 +230,10 @@ static void listed(struct keyspace_pass *p, enum outcome outcome)
 /* Estimates the deletes that fit into half of an edit's timeout. */
 static size_t first_keys_max(const struct flush *f)
 {
-	return FLUSH_WINDOW * (f->gateway->queues.timeout_ns / 2 / (f->write_ns + WINDOW_WORK_NS));
+	const struct queues *q = &f->gateway->queues;
+	uint32_t writes = backend_shard_count(q->backend) > 1 ? 1 : FLUSH_WINDOW / SESSION_WINDOW;
+
+	return FLUSH_WINDOW * (q->timeout_ns / 2 / (writes * f->write_ns + WINDOW_WORK_NS));
 }
 
 static void edits_stopped(struct flush_probe *p, enum outcome outcome)
