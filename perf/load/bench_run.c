@@ -66,6 +66,10 @@ static int measure(const struct run *r, uint64_t started_ms)
 		       (double)histogram_percentile(&result.all, 99) / 1e3);
 	if (run_verdict(&report) != 0)
 		return BENCH_EXIT_FAILED;
+	if (result.records_full && !s->closed && !s->inflight_given)
+		return bench_fail(
+			BENCH_EXIT_FAILED,
+			"not enough memory to record the whole run; reduce --secs or --rate");
 	if (result.all.count == 0)
 		return bench_fail(BENCH_EXIT_FAILED, "no operation succeeded");
 	return rc;

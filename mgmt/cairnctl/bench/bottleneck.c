@@ -66,6 +66,11 @@ json_t *bottleneck_find(const json_t *step)
 			       json_sprintf("A load generator used %.0f%% of a core per thread.",
 					    100 * report_number(step, "client_cpu")),
 			       FIX_CLIENT);
+	if (json_object_get(step, "observation_ended_early"))
+		return verdict(
+			step, "unknown",
+			json_string("A load generator ran out of memory during the diagnosis."),
+			"Add machines with --clients.");
 	if (!json_object_get(step, "nodes"))
 		return verdict(step, "unknown",
 			       json_string("The nodes responded too slowly to be observed."),

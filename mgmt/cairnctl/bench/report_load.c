@@ -224,7 +224,11 @@ static int diagnose(struct report *r, const char *op, json_t *step)
 
 		rc = await_clients(r, children, r->client_count, runs);
 		combine(load, runs);
-		if (took_ms <= 1000 * secs && !json_object_get(load, "ended_early"))
+		if (json_object_get(load, "ended_early")) {
+			json_object_set_new(step, "observation_ended_early", json_true());
+			break;
+		}
+		if (took_ms <= 1000 * secs)
 			json_object_update(step, seen);
 		secs = took_ms / 500 + 1;
 		if (report_lost_member(r))
