@@ -88,7 +88,9 @@ class Table:
     rows: list[Measured] = field(default_factory=list)
 
     def others(self) -> float:
-        return max((s.median("others") for row in self.rows for s in row.series), default=0.0)
+        """Redis's rewriting processes would count as unrelated, so its series is left out."""
+        return max((s.median("others") for row in self.rows for s in row.series
+                    if not any(x.figures.get("rewrites") for x in s.samples)), default=0.0)
 
     def caption(self) -> str:
         return (f"Medians of {self.rounds} rounds of {self.secs:g} s; {self.machine}; "
