@@ -203,6 +203,11 @@ if not meson.is_cross_build()
   # The migration to another worker count blocks, and must not wait for the batch interval.
   test('sim_paced_migration', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'shards,workers,paced', '--seeds', '2'])
+  # Both voters have stale disks, so the tiebreaker must wait until they have caught up.
+  test('sim_stale_voters', cairn_sim, suite: 'sim', timeout: 300, args: ['--seed', '455074215002'])
+  # A full cluster admits a neutral transaction before a new node's first HELLO.
+  test('sim_silent_new_node', cairn_sim, suite: 'sim', timeout: 300,
+    args: ['--seed', '985860612145'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])

@@ -25,10 +25,14 @@ static uint8_t due_in_shard(const struct replica *r)
 	const struct raft_shard *rs = raft_shard_of(r);
 	const struct raft_conf *c = raft_conf(rs->raft);
 	uint8_t due = r->view.may_vote & view_write_set(&r->view) & (uint8_t)~c->voters;
+	uint8_t stale = rs->stale_disks | (raft_shard_is_stale(r) ? sim_bit(r->config.node) : 0);
 
 	if (due == 0 || raft_bits(c->voters) % 2 != 0 || r->failed || rs->is_void ||
 	    r->limits.old_view || (c->voters & ~(r->view.may_vote | r->view.witnesses)))
 		return 0;
+	/* A leader adds no voter if stale disks would still be a majority, but it adds learners. */
+	if (2 * raft_bits(stale & c->voters) > raft_bits(c->voters) + 1)
+		due &= (uint8_t)~c->learners;
 	due &= shard_connectivity_heard(r) & (uint8_t)~rs->stale_disks;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		bool responds = r->now_ns - raft_heard_ns(rs->raft, n) < r->config.raft.election_ns;
