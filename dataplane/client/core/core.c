@@ -865,6 +865,7 @@ void client_core_tick(struct client_core *c, uint64_t now_ns)
 	uint32_t timer;
 
 	c->now_ns = now_ns;
+	paths_on_poll(c);
 	if (c->pacing.release_ns != 0 && now_ns >= c->pacing.release_ns)
 		pacing_release(c);
 	wheel_collect(&c->wheel, now_ns);

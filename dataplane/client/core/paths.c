@@ -24,24 +24,24 @@ static void note_least(struct client_path *path, uint64_t took_ns)
 
 /* ---- probes and the window ------------------------------------------------------------------- */
 
-static void note_input(struct client_core *c)
+void paths_on_poll(struct client_core *c)
 {
-	if (c->now_ns - c->paths.input_ns > c->config.queue_ns / 2)
-		c->paths.resumed_ns = c->now_ns;
-	c->paths.input_ns = c->now_ns;
+	struct client_paths *p = &c->paths;
+
+	if (c->now_ns > p->polled_ns + c->config.queue_ns / 2)
+		p->gaps_ns += c->now_ns - p->polled_ns;
+	p->polled_ns = max_u64(p->polled_ns, c->now_ns);
 }
 
-/*
- * A saturated link delivers responses steadily. After a gap, the probe may instead have waited for
- * the application to poll, so it counts as having met no queue.
- */
+/* During a gap between polls, the response may have waited for the application, not in a queue. */
 static uint64_t probe_start_ns(const struct client_core *c, const struct server_session *ss)
 {
+	const struct session_timing *t = &ss->timing;
 	uint64_t base_ns = c->paths.server[ss->server].congestion.base_ns;
 
-	if (base_ns == 0 || c->paths.resumed_ns <= ss->timing.probe_ns)
-		return ss->timing.probe_ns;
-	return max_u64(ss->timing.probe_ns, c->now_ns - base_ns);
+	if (base_ns == 0 || c->now_ns - t->probe_ns <= base_ns)
+		return t->probe_ns;
+	return min_u64(t->probe_ns + (c->paths.gaps_ns - t->gaps_ns), c->now_ns - base_ns);
 }
 
 void paths_on_open(const struct client_core *c, struct server_session *ss)
@@ -52,6 +52,7 @@ void paths_on_open(const struct client_core *c, struct server_session *ss)
 		return;
 	t->probes = 1;
 	t->probe_ns = c->now_ns;
+	t->gaps_ns = c->paths.gaps_ns;
 	t->is_timed = true;
 }
 
@@ -91,7 +92,7 @@ void paths_on_opened(struct client_core *c, struct server_session *ss)
 	path->sampled_ns = c->now_ns;
 	path->samples++;
 	note_least(path, c->now_ns - t->probe_ns);
-	note_input(c);
+	paths_on_poll(c);
 	congestion_sample(&path->congestion, &terms, probe_start_ns(c, ss), c->now_ns);
 	update_window(c);
 }
@@ -179,7 +180,7 @@ void paths_on_response(struct client_core *c, struct server_session *ss, bool is
 	if (t->answered_ns[is_update] == c->now_ns || c->config.queue_ns == 0)
 		return;
 	t->answered_ns[is_update] = c->now_ns;
-	note_input(c);
+	paths_on_poll(c);
 	note_least(path, took_ns);
 	if (c->answer_ns[ss->server] > SLOW_QUEUES * c->config.queue_ns)
 		c->paths.slow_until_ns = c->now_ns + SLOW_QUEUES * c->config.queue_ns;

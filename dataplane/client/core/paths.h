@@ -15,6 +15,7 @@ struct server_session;
 
 struct session_timing {
 	uint64_t probe_ns; /* when the oldest unanswered OPEN was sent */
+	uint64_t gaps_ns;  /* that of struct client_paths at that time */
 	uint32_t probes;   /* unanswered OPENs */
 	bool is_timed;	   /* the next OPENED answers the OPEN of probe_ns */
 	/* For reads and for updates: the latest response, and the newest request answered. */
@@ -32,13 +33,16 @@ struct client_path {
 struct client_paths {
 	struct client_path server[CLIENT_SERVERS_MAX];
 	uint32_t window; /* for each shard's reads, and for its updates; 0 for no limit */
-	uint64_t input_ns, resumed_ns; /* the latest response, and the first one after a gap */
-	uint64_t slow_until_ns;	       /* responses were slow shortly before this time */
+	uint64_t polled_ns, gaps_ns; /* the latest poll, and the sum of the long gaps before it */
+	uint64_t slow_until_ns;	     /* responses were slow shortly before this time */
 	uint32_t survey_rounds;
 	uint64_t survey_ns; /* earliest time of the next round */
 	uint16_t far;	    /* bitmap of the servers that are clearly farther than `nearest` */
 	uint8_t nearest;
 };
+
+/* Call this whenever the application has looked for responses. */
+void paths_on_poll(struct client_core *c);
 
 /* Call these when an OPEN has been sent, and when the server has accepted one. */
 void paths_on_open(const struct client_core *c, struct server_session *ss);

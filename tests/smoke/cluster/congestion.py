@@ -59,8 +59,10 @@ def writes(lab):
         began, narrow = time.monotonic(), lab.write(40000)
         note(f"{name}: {narrow:.0f} bytes per write against {free:.0f} ({narrow / free:.2f}), "
              f"in {time.monotonic() - began:.1f} s")
-        # The ratio depends on the machine's load. The unit test has the exact bound.
-        expect(narrow <= 1.7 * free, "congestion multiplies the traffic")
+        # The ratio depends on the machine's load, and a collapse makes it 3 or more. The unit
+        # test has the exact bound.
+        expect(narrow <= 2 * free, "congestion multiplies the traffic")
+        expect("UNKNOWN" not in Path(lab.histories[lab.dir]).read_text(), "a write has timed out")
         lab.expect_no_exclusion()
 
 

@@ -242,8 +242,26 @@ static void a_client_that_polls_rarely_keeps_its_window(void **state)
 	clients[0].delay_ns = 100 * MS; /* each batch of responses is seen that late */
 	while (!flood_is_done(c)) {
 		flood_turn();
+		turn(120 * MS);
 		assert_int_equal(c->core->paths.window, 0);
 	}
+	end();
+}
+
+/* A lagging Raft follower responds rarely, and not steadily as other congested nodes do. */
+static void a_client_sees_a_queue_despite_sparse_responses(void **state)
+{
+	struct flood_client *c = begin(flood_engine(state), 50 * MS);
+	uint32_t least = UINT32_MAX;
+
+	flood_start(c, FLOOD_PUT, 64, 8);
+	clients[0].delay_ns = 60 * MS;
+	while (!flood_is_done(c)) {
+		c->has_input = true;
+		flood_turn();
+		least = congestion_limit(c->core->paths.window, least);
+	}
+	assert_in_range(least, 1, SESSION_WINDOW / 4);
 	end();
 }
 
@@ -291,6 +309,7 @@ int main(int argc, char **argv)
 		FLOOD_TESTS(a_large_value_takes_few_round_trips),
 		cmocka_unit_test(a_client_moves_only_to_a_clearly_nearer_node),
 		cmocka_unit_test(a_client_that_polls_rarely_keeps_its_window),
+		cmocka_unit_test(a_client_sees_a_queue_despite_sparse_responses),
 		cmocka_unit_test(one_slow_update_does_not_close_a_small_window),
 		cmocka_unit_test(a_longer_route_does_not_keep_the_window_closed),
 	};
