@@ -19,6 +19,19 @@ static bool can_configure(const struct raft *r)
 	       r->transfer_to == RAFT_NODE_NONE && raft_log_room(r, RAFT_CONF_BYTES);
 }
 
+/* Counts those of the nodes that are members, and learners with the whole log. */
+static uint32_t count_ready(const struct replica *r, uint8_t nodes)
+{
+	const struct raft *raft = raft_shard_of(r)->raft;
+	uint32_t count = 0;
+
+	nodes &= raft_conf(raft)->learners & r->view.members;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		count += (nodes & sim_bit(n)) && raft_match(raft, n) >= raft_last(raft) &&
+			 r->now_ns - raft_heard_ns(raft, n) < r->config.raft.election_ns;
+	return count;
+}
+
 /* Return the nodes of which the shard's leader must add one, as a learner or as a voter. */
 static uint8_t due_in_shard(const struct replica *r)
 {
@@ -31,7 +44,8 @@ static uint8_t due_in_shard(const struct replica *r)
 	    r->limits.old_view || (c->voters & ~(r->view.may_vote | r->view.witnesses)))
 		return 0;
 	/* A leader adds no voter if stale disks would still be a majority, but it adds learners. */
-	if (2 * raft_bits(stale & c->voters) > raft_bits(c->voters) + 1)
+	if (2 * raft_bits(stale & c->voters) >
+	    raft_bits(c->voters) + max_u32(1, count_ready(r, due & (uint8_t)~stale)))
 		due &= (uint8_t)~c->learners;
 	due &= shard_connectivity_heard(r) & (uint8_t)~rs->stale_disks;
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
