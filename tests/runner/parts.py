@@ -10,8 +10,17 @@ CONTAINER_IMAGE = f".build/container/cairn-{'amd64' if X86 else 'arm64'}.tar"
 # Tests that use DPDK are absent because the sanitizer cannot see how its rings synchronise.
 THREADED_TESTS = {"blockdev_file", "client", "client_names", "control", "liveness", "local_store"}
 BRIEF_PARTS = "short", "extended"
-# These run in the part "extended", as do the model checkers and the specific simulator tests.
-SLOW_TESTS = {"cluster_kill", "smoke_cluster_raft"}
+# These take more than about four seconds of one core. They run in the part "extended", as do the
+# model checkers and the simulator.
+SLOW_TESTS = set("""
+    auth_worker client_lives cluster_kill deadlines fairness flood forged fuzz_config large
+    lease_load log_writer membership membership_identity membership_late membership_rival
+    raft_shard raft_throttle replicated_log salvage service_overlap service_pruning service_quota
+    service_rot service_snapshot service_survivors service_tombstones smoke_backup_short
+    smoke_bad_input smoke_bindings_short smoke_cluster_raft smoke_leases_short
+    smoke_monitoring_short smoke_remote_short worker worker_body worker_clients worker_copy
+    worker_ring worker_txn worker_wait
+""".split())
 
 
 @dataclass(frozen=True)
@@ -29,7 +38,7 @@ def part_of(name, suites):
     if "lint" in suites:
         return "lint"
     if "short" in suites or not suites & {"long", "smoke"}:
-        is_slow = name in SLOW_TESTS or (name != "sim" and suites & {"sim", "model"})
+        is_slow = name in SLOW_TESTS or suites & {"sim", "model"}
         return "extended" if is_slow else "short"
     if "sim" in suites and name != "sim_all":
         return "sim-profiles"
@@ -132,10 +141,10 @@ def deployment(runner):
 
 PARTS = {
     "short": Part("the short suite", "lab"),
-    "extended": Part("regression seeds, brief model runs and a killed node", "lab"),
+    "extended": Part("slower unit tests and labs, brief simulator and model runs", "lab"),
     "lint": Part("the linters and type checkers", "lint", before=eslint),
-    "short-sanitizers": Part("the short suite's unit tests under ASan and UBSan", "clang", build="",
-                             after=short_sanitizers),
+    "short-sanitizers": Part("short and extended unit tests under ASan and UBSan", "clang",
+                             build="", after=short_sanitizers),
     "unit": Part("slow and privileged unit tests, instruction counts", "cost", root=True,
                  after=cost),
     "sim": Part("thousands of simulator seeds"),

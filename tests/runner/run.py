@@ -44,6 +44,13 @@ def suites_of(test):
     return {suite.partition(":")[2] for suite in test["suite"]}
 
 
+def programs(targets: list[dict], tests: list[dict]) -> set[str]:
+    """The IDs of the default targets, except internal libraries and the programs of these tests."""
+    omitted = {test["cmd"][0] for test in tests}
+    return {t["id"] for t in targets if t["build_by_default"] and
+            (t["installed"] or (t["type"] != "static library" and t["filename"][0] not in omitted))}
+
+
 def read_results(path):
     """Meson's results by test name, up to the first unreadable one."""
     results = {}
@@ -95,13 +102,16 @@ class Runner:
         directory = ".build/" + ("release" if kind == "mutants" else kind)
         if not self.check(f"configure ({kind})", f"build {kind} build.ninja"):
             return
-        tests = [t for t in introspect(directory, "tests") if selected(t["name"], suites_of(t))]
-        targets = []  # everything, because scripts run programs that they do not declare
+        all_tests, targets = introspect(directory, "tests"), introspect(directory, "targets")
+        tests = [t for t in all_tests if selected(t["name"], suites_of(t))]
+        needed = {target for test in tests for target in test["depends"]}
         scripted = any(not test["cmd"][0].startswith(os.path.realpath(directory)) for test in tests)
-        if kind != "release" or not (everything or scripted):
-            needed = {target for test in tests for target in test["depends"]}
-            targets = [os.path.relpath(t["filename"][0], os.path.realpath(directory))
-                       for t in introspect(directory, "targets") if t["id"] in needed]
+        if self.part == "short":
+            needed |= programs(targets, all_tests)
+        elif kind == "release" and (everything or scripted):
+            needed = set()  # builds everything, because scripts run undeclared programs
+        targets = [os.path.relpath(t["filename"][0], os.path.realpath(directory))
+                   for t in targets if t["id"] in needed]
         if self.check(f"compile ({kind})", shlex.join(["build", kind, *targets])):
             self.test(directory, [test["name"] for test in tests], env)
 

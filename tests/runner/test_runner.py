@@ -30,7 +30,7 @@ class Selection(unittest.TestCase):
                 self.assertEqual(part == "short", suite == "short")
 
     def test_ci_runs_the_slow_tests_that_the_short_suite_omits(self):
-        self.assertEqual(part_of("sim", {"sim"}), "short")
+        self.assertEqual(part_of("worker_ring", {"unit"}), "extended")
         self.assertEqual(part_of("sim_hot", {"sim"}), "extended")
         self.assertEqual(part_of("cluster_kill", {"smoke", "short"}), "extended")
         self.assertIn("--part extended", (ROOT / ".ci/run").read_text())
