@@ -865,11 +865,11 @@ void client_core_tick(struct client_core *c, uint64_t now_ns)
 	uint32_t timer;
 
 	c->now_ns = now_ns;
-	paths_on_poll(c);
 	if (c->pacing.release_ns != 0 && now_ns >= c->pacing.release_ns)
 		pacing_release(c);
 	wheel_collect(&c->wheel, now_ns);
 	while ((timer = wheel_take(&c->wheel)) != WHEEL_NONE) {
+		paths_on_poll(c); /* callers read their input before a timer expires */
 		if (timer < c->config.ops_max)
 			op_timer(c, &c->ops[timer]);
 		else if (timer - c->config.ops_max < c->session_count)

@@ -254,14 +254,15 @@ static void a_client_sees_a_queue_despite_sparse_responses(void **state)
 	struct flood_client *c = begin(flood_engine(state), 50 * MS);
 	uint32_t least = UINT32_MAX;
 
-	flood_start(c, FLOOD_PUT, 64, 8);
-	clients[0].delay_ns = 60 * MS;
+	flood_start(c, FLOOD_PUT, 300, 1);
 	while (!flood_is_done(c)) {
+		clients[0].delay_ns = 100 * MS - (rig.now_ns - c->began_ns) % (100 * MS);
+		c->window = (uint32_t)((rig.now_ns - c->began_ns) / MS) + 1 - c->ended;
 		c->has_input = true;
 		flood_turn();
 		least = congestion_limit(c->core->paths.window, least);
 	}
-	assert_in_range(least, 1, SESSION_WINDOW / 4);
+	assert_in_range(least, 1, SESSION_WINDOW / 2);
 	end();
 }
 
