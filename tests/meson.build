@@ -24,6 +24,8 @@ if not meson.is_cross_build()
     suite: 'runner')
   test('reference', reference_script, args: ['--check', reference_programs], suite: 'unit')
   test('errors', python, args: files('unit/test_errors.py'), suite: 'unit')
+  test('go_module', python, args: [files('unit/test_go_module.py'), cc.cmd_array()],
+    suite: 'packaging')
   test('compare', python, args: files('unit/test_compare.py'), suite: 'unit',
     env: {'PYTHONPATH': meson.project_source_root() / 'perf/scenarios'})
   test('published_figures', python, args: [files('../perf/scenarios/publish.py'), '--check'],
