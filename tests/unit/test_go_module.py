@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """test_go_module.py COMPILER...: the published Go module contains every C source that it needs."""
 import platform
