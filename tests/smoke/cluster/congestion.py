@@ -61,7 +61,7 @@ def writes(lab):
              f"in {time.monotonic() - began:.1f} s")
         # The ratio depends on the machine's load, and a collapse makes it 3 or more. The unit
         # test has the exact bound.
-        expect(narrow <= 2 * free, "congestion multiplies the traffic")
+        expect(narrow <= 1.7 * free, "congestion multiplies the traffic")
         expect("UNKNOWN" not in Path(lab.histories[lab.dir]).read_text(), "a write has timed out")
         lab.expect_no_exclusion()
 

@@ -127,7 +127,7 @@ static void expect_no_waste(struct flood_client *c, struct link *l)
 	if (rig.engine == ENGINE_RAFT) /* a leader would leave a single slow follower behind */
 		peers[0].byte_ns = peers[1].byte_ns = NARROW_BYTE_NS;
 	write_all(c, l);
-	assert_in_range(l->bytes, 0, free_bytes * (rig.engine == ENGINE_RAFT ? 15 : 12) / 10);
+	assert_in_range(l->bytes, 0, free_bytes * (rig.engine == ENGINE_RAFT ? 14 : 12) / 10);
 	assert_in_range(l->queued_ns / l->frames, 0, 2 * CONGESTION_QUEUE_NS);
 	assert_in_range(c->took_ns, 0, free_bytes * NARROW_BYTE_NS * 14 / 10);
 	end();
