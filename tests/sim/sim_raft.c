@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "replication/core/crc.h"
-#include "replication/core/wire/raft_wire.h"
 #include "replication/core/replica_common.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/core/wire/wire.h"
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
@@ -188,6 +188,10 @@ static void see_committed(struct sim *s, uint8_t node, uint32_t group, const str
 /* hold: a disk that is replaced later was a copy all the same. */
 static void hold(struct sim_raft_member *m, uint64_t index, uint32_t term)
 {
+	struct sim_held *acked = &m->acked_in[term % SIM_TERMS_KEPT];
+
+	if (term != acked->term || index > acked->index)
+		*acked = (struct sim_held) { index, term };
 	if (term > m->held.term || (term == m->held.term && index > m->held.index))
 		m->held = (struct sim_held) { index, term };
 }
@@ -204,15 +208,25 @@ static void see_durable(struct sim *s, uint8_t node, uint32_t group, const struc
 	hold(&s->rafts->group[group].member[node], index, e.term);
 }
 
-/* copies_of: disks of data nodes, learners too, that hold the committed entry (log matching). */
-static uint32_t copies_of(const struct sim_group *g, const struct raft_conf *c, uint64_t index)
+/* A response to a newer leader does not withdraw an acknowledgement to the leader of `term`. */
+static bool holds(const struct sim_group *g, uint32_t node, uint64_t index, uint32_t term)
 {
+	const struct sim_raft_member *m = &g->member[node];
+	const struct sim_held *acked = &m->acked_in[term % SIM_TERMS_KEPT];
+
+	return (m->held.index >= index && m->held.term >= entry_of(g, index).term) ||
+	       (acked->index >= index && acked->term == term);
+}
+
+/* copies_of: disks of data nodes, learners too, that hold the committed entry (log matching). */
+static uint32_t copies_of(const struct sim_group *g, const struct raft *r, uint64_t index)
+{
+	const struct raft_conf *c = raft_conf(r);
 	uint8_t data = (c->voters | c->voters_old | c->learners) & (uint8_t)~c->witnesses;
 	uint32_t copies = 0;
 
 	for (uint32_t n = 0; n < NODES_MAX; n++)
-		copies += (data >> n & 1) && g->member[n].held.index >= index &&
-			  g->member[n].held.term >= entry_of(g, index).term;
+		copies += (data >> n & 1) && holds(g, n, index, raft_term(r));
 	return copies;
 }
 
@@ -240,7 +254,7 @@ static void look_copies(struct sim *s, uint8_t node, uint32_t group, const struc
 	if (e.kind != RAFT_ENTRY_DATA || wanted < 2 || raft_role(r) != RAFT_LEADER ||
 	    raft_conf_index(r) > g->member[node].commit)
 		return;
-	copies = copies_of(g, raft_conf(r), index);
+	copies = copies_of(g, r, index);
 	if (copies < wanted)
 		sim_violation(s,
 			      "M-MIN-SIZE: %s: node %u commits entry %llu with %u copies, %u "

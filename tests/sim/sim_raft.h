@@ -34,10 +34,11 @@ struct sim_raft_member {
 	uint64_t commit, acked; /* acked: to the leader of acked_term */
 	uint32_t term, acked_term, promised_term;
 	uint32_t forgotten_term; /* the group's leader_term when this member last lost writes */
-	struct sim_held { /* the furthest its log was ever durable, on any of its disks */
+	struct sim_held {	 /* the furthest its log was ever durable, on any of its disks */
 		uint64_t index;
 		uint32_t term; /* of the entry there, or of the leader it said so to */
 	} held;
+	struct sim_held acked_in[SIM_TERMS_KEPT]; /* the same for each term, modulo the size */
 	struct sim_voters_wait voters_wait;
 	uint8_t copies; /* that its view asked for when its last round ended */
 	uint8_t role;
