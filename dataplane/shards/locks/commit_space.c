@@ -51,12 +51,29 @@ static uint64_t incoming_bytes(const struct shards *s)
 }
 
 /*
- * Every node may be admitting as much as this one, and a record needs space again for its writes.
- * One more copy ensures that the main record is admitted after a record of values. A plain value
- * needs space only at this worker.
+ * Returns whether admit() can succeed once all other transactions have ended. The records that
+ * this transaction has already stored, `own` bytes, stay for as long as it waits.
  */
-static enum status admit(struct shards *s, uint32_t bytes, bool is_record, uint64_t reserve)
+static bool fits_alone(const struct shards *s, uint64_t bytes, uint64_t own, uint64_t copies,
+		       uint64_t headroom)
 {
+	uint64_t stored = log_record_bytes(s->log), promised;
+
+	own = min_u64(own, stored);
+	promised = own != 0 ? log_promised_bytes(s->log) * own / stored : 0;
+	return promised + log_with_overhead(copies * (own / 2 + bytes) + bytes) <=
+	       headroom + stored - own;
+}
+
+/*
+ * Every node may be admitting as much as this one, and a record needs space again for its writes.
+ * One more copy leaves space for the main record after a record of values. A plain value, for
+ * which `record` is NULL, needs space only at this worker.
+ */
+static enum status admit(struct shards *s, uint32_t bytes, const struct wire_message *record,
+			 uint64_t reserve)
+{
+	bool is_record = record != NULL;
 	const struct worker_config *c = &s->base->config;
 	uint64_t headroom = commit_space_headroom(s), incoming = incoming_bytes(s) + bytes;
 	uint64_t copies = (is_record ? 2 : 1) * log_coordinators(s->log);
@@ -74,7 +91,7 @@ static enum status admit(struct shards *s, uint32_t bytes, bool is_record, uint6
 	headroom += reserve;
 	if (log_promised_bytes(s->log) + log_with_overhead(copies * incoming + bytes) <= headroom)
 		return STATUS_OK;
-	if (log_with_overhead(copies * bytes + bytes) > headroom + log_record_bytes(s->log))
+	if (!fits_alone(s, bytes, is_record ? record->ts.writer : 0, copies, headroom))
 		return STATUS_NO_SPACE;
 	if (is_record)
 		s->yield_end_ns = s->base->now_ns + YIELD_NS;
@@ -85,7 +102,7 @@ static enum status admit(struct shards *s, uint32_t bytes, bool is_record, uint6
 
 enum status commit_space_admit_value(struct shards *s, uint32_t bytes)
 {
-	return admit(s, bytes, false, 0);
+	return admit(s, bytes, NULL, 0);
 }
 
 enum status commit_space_admit_record(struct shards *s, const struct wire_message *m,
@@ -98,7 +115,7 @@ enum status commit_space_admit_record(struct shards *s, const struct wire_messag
 	if (reserve_is_neutral(m))
 		reserve = min_u64(s->low_blob / NEUTRAL_MEMORY_SHARE,
 				  log_quota_size(s->log) / NEUTRAL_LOG_SHARE);
-	return admit(s, bytes, true, reserve);
+	return admit(s, bytes, m, reserve);
 }
 
 /*

@@ -213,6 +213,9 @@ static bool record_request(struct txn_job *j, uint32_t index, struct client_op *
 	txn_op_edit(j, index == LOCK_RECORD_MAIN ? EDIT_IF_PENDING : EDIT_IF_ABSENT, EDIT_RECORD,
 		    op);
 	txn_op_value(record->data + at, min_u32(record->bytes - at, BODY_BYTES_MAX), op);
+	/* The node must not make the transaction wait for the space of its own earlier records. */
+	op->expected.writer =
+		index == LOCK_RECORD_MAIN && j->split ? j->record[LOCK_RECORD_VALUES].bytes : at;
 	for (uint32_t i = 0; i < j->count; i++)
 		op->expected.version =
 			max_u64(op->expected.version, txn_unlock_bytes(&j->items[i]));
