@@ -30,6 +30,11 @@ void raft_set_proven(struct raft *r, uint64_t index)
 	r->proven = index <= r->last ? index : 0;
 }
 
+void raft_note_result(struct raft *r, uint64_t index)
+{
+	r->newest_result = max_u64(r->newest_result, index);
+}
+
 bool raft_has_diverged(const struct raft *r)
 {
 	return r->diverged;

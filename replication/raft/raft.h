@@ -182,6 +182,12 @@ bool raft_has_diverged(const struct raft *r);
 /* After recovery: the entries up to `index` were committed. Only raft_has_diverged uses this. */
 void raft_set_proven(struct raft *r, uint64_t index);
 
+/*
+ * The state machine holds the result of the entry at `index`, which may be beyond the log if it
+ * came with a snapshot. This node then supports no candidate whose log ends before that entry.
+ */
+void raft_note_result(struct raft *r, uint64_t index);
+
 /* Whether config.suspect still holds (suspect.c). raft_trust() accepts the disk as it is. */
 bool raft_is_suspect(const struct raft *r);
 void raft_trust(struct raft *r);
@@ -202,7 +208,7 @@ const struct raft_conf *raft_conf(const struct raft *r); /* the newest in the lo
 uint64_t raft_conf_index(const struct raft *r);		 /* of that one */
 uint64_t raft_commit(const struct raft *r);		 /* committed up to */
 uint32_t raft_commit_term(const struct raft *r);	 /* of the entry there */
-uint32_t raft_last_term(const struct raft *r); /* 0 for an empty log */
+uint32_t raft_last_term(const struct raft *r);		 /* 0 for an empty log */
 uint64_t raft_last(const struct raft *r);		 /* last index in the log */
 uint64_t raft_reads(const struct raft *r);		 /* reads asked, reads_before, too */
 uint64_t raft_base(const struct raft *r);		 /* entries above it are in memory */
@@ -323,7 +329,7 @@ static inline bool raft_covers_majorities(uint8_t voters, uint8_t present, uint8
 }
 
 static inline bool raft_conf_is_covered(const struct raft_conf *conf, uint8_t present,
-					  uint8_t suspects)
+					uint8_t suspects)
 {
 	return raft_covers_majorities(conf->voters, present, suspects) &&
 	       raft_covers_majorities(conf->voters_old, present, suspects);

@@ -130,15 +130,16 @@ struct raft {
 	uint64_t data_lap;	       /* data_tail, rounded down to a multiple of bytes_max */
 	uint64_t base, last;	       /* entries base < index <= last are here */
 	uint32_t base_term;
-	uint64_t base_seq; /* of the record of the snapshot at base */
-	uint64_t durable;  /* the log is durable up to this index */
+	uint64_t base_seq;	 /* of the record of the snapshot at base */
+	uint64_t durable;	 /* the log is durable up to this index */
 	uint64_t commit, proven; /* proven: see raft_set_proven */
-	uint64_t matched; /* follower: up to here the log is that of this term's leader */
-	bool floating;	  /* recovery: the log began in the middle, its snapshot is to come */
-	bool held;	  /* raft_hold_log */
-	bool began_late;  /* recovery: the oldest part of the log on disk is gone */
-	bool partly;	  /* recovery: it did so because the rest is gone: entries may be missing */
-	bool restated;	  /* recovery: the next snapshot says from where on none is */
+	uint64_t newest_result;	 /* see raft_note_result */
+	uint64_t matched;	 /* follower: up to here the log is that of this term's leader */
+	bool floating;	 /* recovery: the log began in the middle, its snapshot is to come */
+	bool held;	 /* raft_hold_log */
+	bool began_late; /* recovery: the oldest part of the log on disk is gone */
+	bool partly;	 /* recovery: it did so because the rest is gone: entries may be missing */
+	bool restated;	 /* recovery: the next snapshot says from where on none is */
 	uint32_t stripped;		  /* entries here without their data */
 	struct raft_conf conf, base_conf; /* newest in the log; at base */
 	uint64_t conf_index, base_conf_index;
@@ -166,15 +167,15 @@ struct raft {
 	uint64_t promised_round; /* then: in this round of its */
 	uint32_t promised_term;
 	uint64_t election_at_ns;
-	uint64_t patience_ns; /* raft_set_patience */
-	uint64_t retry_ns;    /* candidates: ask again */
+	uint64_t patience_ns;	 /* raft_set_patience */
+	uint64_t retry_ns;	 /* candidates: ask again */
 	struct raft_tally tally; /* empty unless this node stands */
-	uint8_t asked_by;     /* bitmap: who waits for an answer to a vote or a pre-vote */
-	bool by_transfer;     /* candidate: the leader asked for it */
-	bool leader_down;     /* the last leader is down, and there is none yet */
-	bool first_disk;      /* raft_set_first_disk */
-	uint64_t transfer_id; /* then: the leader's round */
-	uint8_t resign_to;    /* node that shall stand at once: this one cannot lead on */
+	uint8_t asked_by;	 /* bitmap: who waits for an answer to a vote or a pre-vote */
+	bool by_transfer;	 /* candidate: the leader asked for it */
+	bool leader_down;	 /* the last leader is down, and there is none yet */
+	bool first_disk;	 /* raft_set_first_disk */
+	uint64_t transfer_id;	 /* then: the leader's round */
+	uint8_t resign_to;	 /* node that shall stand at once: this one cannot lead on */
 	uint64_t resign_id;
 
 	/* cold_start.c */

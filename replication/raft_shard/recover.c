@@ -417,6 +417,7 @@ struct recover_result raft_shard_recover(struct replica *r, const struct recover
 		 */
 		if (m->request_id.request != 0 && !in->moved)
 			raft_set_proven(rs->raft, m->request_id.request);
+		raft_note_result(rs->raft, m->ts.version);
 		break;
 	case RECOVER_NOTE:
 	case RECOVER_REJOIN:

@@ -131,6 +131,7 @@ void snapshot_merge_key(struct replica *r, struct entry *e, const struct wire_me
 	e->writer = RAFT_SHARD_WRITER;
 	e->base = 0;
 	e->outcome = 0;
+	raft_note_result(raft_shard_of(r)->raft, e->version);
 	replica_persist(r, e, (struct request_id) { 0, 0 }, a);
 }
 

@@ -208,6 +208,12 @@ if not meson.is_cross_build()
   # A full cluster admits a neutral transaction before a new node's first HELLO.
   test('sim_silent_new_node', cairn_sim, suite: 'sim', timeout: 300,
     args: ['--seed', '985860612145'])
+  # A deposed leader commits with an acknowledgement from a follower that has a new leader by now.
+  test('sim_deposed_commit', cairn_sim, suite: 'sim', args: ['--seed', '319522594987'])
+  # A lock's main record does not fit beside its own record of values.
+  test('sim_own_record', cairn_sim, suite: 'sim', timeout: 300, args: ['--seed', '743396230340'])
+  # Only an unfinished snapshot shows that the other running node has lost committed entries.
+  test('sim_snapshot_ahead', cairn_sim, suite: 'sim', args: ['--seed', '342557012193'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--only', 'hot', '--seeds', '8', '--combined-min', '1000'])
   test('sim_settings', python, suite: 'sim', args: [files('settings.py'), cairn_sim])
