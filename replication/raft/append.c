@@ -13,6 +13,7 @@
  * that are heard are no majority. So what is committed is on the data nodes that live, and one of
  * them can lead after any single death (5.4.1 would refuse it otherwise).
  */
+#include "replication/core/transfer/narrow.h"
 #include "replication/raft/raft_priv.h"
 
 /* A follower unheard for so many heartbeats does not keep witnesses out. */
@@ -575,6 +576,12 @@ static bool raft_append_no_snapshot(const struct raft *r, uint8_t node)
 	       r->relay_above != 0;
 }
 
+/* On a narrow link, entries wait until half of the window is free, so that they share packets. */
+static bool awaits_window(const struct raft_peer *p)
+{
+	return congestion_is_narrow(p->path.window) && p->next - 1 - p->match > p->path.window / 2u;
+}
+
 bool raft_append_pump_leader(struct raft *r, struct raft_actions *a)
 {
 	uint8_t pipeline = 0;
@@ -589,7 +596,7 @@ bool raft_append_pump_leader(struct raft *r, struct raft_actions *a)
 		}
 		if (p->next <= max_u64(r->base, p->since) && p->state != RAFT_SNAPSHOTS)
 			raft_append_move(r, p, RAFT_SNAPSHOTS);
-		if (p->state == RAFT_REPLICATE)
+		if (p->state == RAFT_REPLICATE && !awaits_window(p))
 			pipeline |= raft_bit(i);
 		if (p->state == RAFT_REPLICATE || r->now_ns < p->retry_ns)
 			continue;
