@@ -86,7 +86,8 @@ unpack() {
 	done
 	while read -r deb; do
 		dpkg-deb --fsys-tarfile "$deb" | tar -x -C "$root" --numeric-owner \
-			--keep-directory-symlink --exclude-from="$here/left-out.list"
+			--keep-directory-symlink --exclude-from="$here/left-out.list" \
+			--exclude=./usr/bin/age-keygen
 		dpkg-deb -f "$deb" Package Version Architecture | paste -s -d ' ' |
 			sed 's/[A-Z][a-z]*: //g'
 	done < "$work/debs" | sort > "$work/manifest"

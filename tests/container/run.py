@@ -155,7 +155,8 @@ class Container:
         return self.wait()
 
     def log(self):
-        return read(self.host.path(self.name + ".log"))
+        path = self.host.path(self.name + ".log")
+        return read(path) if os.path.exists(path) else ""
 
     def execute(self, *words):
         expect(self.process.poll() is None, f"{self.name} has exited")
