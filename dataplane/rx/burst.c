@@ -22,7 +22,7 @@ static void expand(struct burst *b, struct frame_info *info)
 		return;
 	}
 	info->payload_bytes =
-		info->payload[WIRE_KIND_AT] == SQUEEZE_HEAD
+		squeeze_is_head(info->payload)
 			? squeeze_join(&b->tails, info->payload, info->payload_bytes, b->expanded)
 			: squeeze_expand(info->payload, info->payload_bytes, &self, b->expanded);
 	info->payload = b->expanded;

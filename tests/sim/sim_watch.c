@@ -654,9 +654,9 @@ static void reply_frame(struct sim *s, uint8_t node, const struct wire_header *h
 		return;
 	}
 	q = request_find(s, owner->client, h->shard, m->id);
-	if (q->id == 0 && (s->plan.ballast != 0 || s->plan.edits_ms != 0 || s->probe.count != 0 ||
-			   s->plan.txn_think_ns != 0 || s->availability.start_ns != 0 ||
-			   s->plan.logs))
+	if (q->id == 0 &&
+	    (s->plan.ballast != 0 || s->plan.edits_ms != 0 || s->probe.count != 0 ||
+	     s->plan.txn_think_ns != 0 || s->availability.start_ns != 0 || s->plan.logs))
 		return; /* what it was about is not written down for so many */
 	if (q->id == 0)
 		sim_violation(s, "node %u answers what client %u never asked", node, owner->client);
@@ -750,9 +750,8 @@ static bool unfold(const struct sim *s, const uint8_t *data, uint8_t *room, cons
 		return true;
 	self.cluster = s->node[self.node].cluster;
 	self.disk_id = s->service.node[self.node].disk_id;
-	*length = (*payload)[WIRE_KIND_AT] == SQUEEZE_HEAD
-			  ? squeeze_join(&tails, *payload, *length, room)
-			  : squeeze_expand(*payload, *length, &self, room);
+	*length = squeeze_is_head(*payload) ? squeeze_join(&tails, *payload, *length, room)
+					    : squeeze_expand(*payload, *length, &self, room);
 	*payload = room;
 	return wire_header_decode(room, *length, &h) != WIRE_BAD_CHECKSUM;
 }

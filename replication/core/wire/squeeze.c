@@ -173,9 +173,14 @@ uint32_t squeeze_expand(const uint8_t *payload, uint32_t bytes, const struct squ
 
 _Static_assert(SQUEEZE_PEER_SAVES + ENTRY_BYTES_MAX - UPDATE_BYTES_MAX <= SQUEEZE_CUT_BYTES,
 	       "an entry that fits the path still fits with a lock");
+_Static_assert(SQUEEZE_APPEND_SAVES <= SQUEEZE_CUT_BYTES,
+	       "a split APPEND fits like a compressed one");
 
 bool squeeze_needs_split(const uint8_t *payload, uint32_t bytes, uint32_t carries)
 {
+	if (payload[3] == WIRE_RAFT)
+		return bytes > carries && bytes <= carries + SQUEEZE_CUT_BYTES &&
+		       payload[MESSAGE(0)] == RAFT_APPEND && !is_shape(payload, bytes, &shapes[1]);
 	return bytes > carries + SQUEEZE_PEER_SAVES && bytes <= carries + SQUEEZE_CUT_BYTES &&
 	       is_shape(payload, bytes, &shapes[0]) && (payload[MESSAGE(1)] & WIRE_META);
 }
@@ -185,7 +190,7 @@ uint32_t squeeze_split(uint8_t *payload, uint32_t bytes, uint8_t tail[SQUEEZE_TA
 	memcpy(tail, payload, 8);
 	memcpy(tail + 8, payload + bytes - SQUEEZE_CUT_BYTES, SQUEEZE_CUT_BYTES);
 	tail[3] = SQUEEZE_TAIL;
-	payload[3] = SQUEEZE_HEAD;
+	payload[3] = payload[3] == WIRE_RAFT ? SQUEEZE_RAFT_HEAD : SQUEEZE_HEAD;
 	return bytes - SQUEEZE_CUT_BYTES;
 }
 
@@ -206,7 +211,7 @@ uint32_t squeeze_join(const struct squeeze_tails *tails, const uint8_t *payload,
 			continue;
 		memcpy(out, payload, bytes);
 		memcpy(out + bytes, tail + 8, SQUEEZE_CUT_BYTES);
-		out[3] = WIRE_PEER;
+		out[3] = payload[3] == SQUEEZE_HEAD ? WIRE_PEER : WIRE_RAFT;
 		return bytes + SQUEEZE_CUT_BYTES;
 	}
 	return 0;

@@ -22,11 +22,12 @@
 
 /* Kinds of frames, in the header where enum wire_kind is. */
 enum squeeze_kind {
-	SQUEEZE_PEER = 0x41,	/* an INV or COPY */
-	SQUEEZE_HEAD = 0x42,	/* an INV or COPY without its last SQUEEZE_CUT_BYTES */
-	SQUEEZE_TAIL = 0x43,	/* those bytes */
-	SQUEEZE_APPEND = 0x44,	/* engine raft: an APPEND with a client's update */
-	SQUEEZE_FORWARD = 0x45, /* engine raft: an update on its way to the leader */
+	SQUEEZE_PEER = 0x41,	  /* an INV or COPY */
+	SQUEEZE_HEAD = 0x42,	  /* an INV or COPY without its last SQUEEZE_CUT_BYTES */
+	SQUEEZE_TAIL = 0x43,	  /* those bytes */
+	SQUEEZE_APPEND = 0x44,	  /* engine raft: an APPEND with a client's update */
+	SQUEEZE_FORWARD = 0x45,	  /* engine raft: an update on its way to the leader */
+	SQUEEZE_RAFT_HEAD = 0x46, /* like SQUEEZE_HEAD, for an APPEND */
 };
 
 /* What the receiver fills in. */
@@ -46,7 +47,7 @@ uint32_t squeeze_frame(uint8_t *payload, uint32_t bytes);
 /* squeeze_is: looks like a squeezed frame. */
 static inline bool squeeze_is(const uint8_t *payload, uint32_t bytes)
 {
-	return bytes > 3 && payload[3] >= SQUEEZE_PEER && payload[3] <= SQUEEZE_FORWARD;
+	return bytes > 3 && payload[3] >= SQUEEZE_PEER && payload[3] <= SQUEEZE_RAFT_HEAD;
 }
 
 /*
@@ -57,8 +58,9 @@ uint32_t squeeze_expand(const uint8_t *payload, uint32_t bytes, const struct squ
 			uint8_t *out);
 
 /*
- * A lock can make an entry too large for the path even with compression. Its frame then travels in
- * two datagrams, the tail first. Both start with the frame's checksum, which pairs them.
+ * A lock can make an entry too large for the path even with compression, and an APPEND may hold a
+ * number that is too large to compress. Such a frame travels in two datagrams, the tail first. Both
+ * start with the frame's checksum, which pairs them.
  */
 #define SQUEEZE_CUT_BYTES  40u
 #define SQUEEZE_TAIL_BYTES (8u + SQUEEZE_CUT_BYTES)
@@ -74,6 +76,11 @@ bool squeeze_needs_split(const uint8_t *payload, uint32_t bytes, uint32_t carrie
 
 /* Turns the sealed frame into the head, and returns the head's length. */
 uint32_t squeeze_split(uint8_t *payload, uint32_t bytes, uint8_t tail[SQUEEZE_TAIL_BYTES]);
+
+static inline bool squeeze_is_head(const uint8_t *payload)
+{
+	return payload[3] == SQUEEZE_HEAD || payload[3] == SQUEEZE_RAFT_HEAD;
+}
 
 static inline bool squeeze_is_tail(const uint8_t *payload, uint32_t bytes)
 {

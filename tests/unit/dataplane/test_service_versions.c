@@ -143,12 +143,35 @@ static void closed_until_restored(void **state)
 	kept_closed(ENGINE_RAFT);
 }
 
+/* A restore derives the versions from the date, so they are too large for header compression. */
+static void the_largest_update_fits_a_small_mtu(void **state)
+{
+	char key[KEY_BYTES_MAX + 1] = "", value[VALUE_BYTES_MAX + 1] = "";
+
+	(void)state;
+	memset(key, 'k', KEY_BYTES_MAX);
+	memset(value, 'v', VALUE_BYTES_MAX);
+	for (uint8_t engine = ENGINE_HERMES; engine <= ENGINE_RAFT; engine++) {
+		make_rig_of(engine, 3, 0, 1, false);
+		rig.first.versions_above = 1ull << 50;
+		for (uint8_t n = 0; n < 3; n++)
+			rig.node[n].net[0].link.mtu = 1460;
+		start_all(3);
+		await(0x7);
+		turn(60 * MS);
+		for (uint8_t n = 0; n < 3; n++)
+			assert_int_equal(call(n, WIRE_PUT, key, value), STATUS_OK);
+		end_rig();
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(versions_begin_above),
 		cmocka_unit_test(one_number_for_all),
 		cmocka_unit_test(closed_until_restored),
+		cmocka_unit_test(the_largest_update_fits_a_small_mtu),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
