@@ -51,18 +51,15 @@ static uint64_t incoming_bytes(const struct shards *s)
 }
 
 /*
- * Returns whether admit() can succeed once all other transactions have ended. The records that
- * this transaction has already stored, `own` bytes, stay for as long as it waits.
+ * Returns whether only the earlier records of the same transaction, whose size the record declares,
+ * take up the space. They stay for as long as the transaction waits.
  */
-static bool fits_alone(const struct shards *s, uint64_t bytes, uint64_t own, uint64_t copies,
-		       uint64_t headroom)
+static bool waits_for_itself(const struct shards *s, const struct wire_message *record,
+			     uint64_t other_incoming)
 {
-	uint64_t stored = log_record_bytes(s->log), promised;
+	uint64_t stored = log_record_bytes(s->log);
 
-	own = min_u64(own, stored);
-	promised = own != 0 ? log_promised_bytes(s->log) * own / stored : 0;
-	return promised + log_with_overhead(copies * (own / 2 + bytes) + bytes) <=
-	       headroom + stored - own;
+	return stored <= record->ts.writer && other_incoming <= stored / 2;
 }
 
 /*
@@ -91,7 +88,8 @@ static enum status admit(struct shards *s, uint32_t bytes, const struct wire_mes
 	headroom += reserve;
 	if (log_promised_bytes(s->log) + log_with_overhead(copies * incoming + bytes) <= headroom)
 		return STATUS_OK;
-	if (!fits_alone(s, bytes, is_record ? record->ts.writer : 0, copies, headroom))
+	if (log_with_overhead(copies * bytes + bytes) > headroom + log_record_bytes(s->log) ||
+	    (is_record && waits_for_itself(s, record, incoming - bytes)))
 		return STATUS_NO_SPACE;
 	if (is_record)
 		s->yield_end_ns = s->base->now_ns + YIELD_NS;
