@@ -89,7 +89,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
 ]
 # Patched sources that a test needs in addition to mutant_core.
 mutant_extra_sources = {
-  'backup_copies': files('../../mgmt/backup/file/copies.c'),
+  'backup_copies': files('../../mgmt/backup/file/copies.c', '../../mgmt/backup/file/remotes.c'),
   'backup_deltas': files('../../mgmt/backup/file/copies.c', '../../mgmt/backup/file/deltas.c',
     '../../mgmt/backup/file/moment.c'),
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
