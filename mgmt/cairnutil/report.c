@@ -41,6 +41,7 @@ json_t *report_shards(const struct survivor *s, uint16_t stream)
 			json_object_set_new(j, "log_term", json_integer(at->log_term));
 			json_object_set_new(j, "term", json_integer(at->term));
 			json_object_set_new(j, "sealed_term", json_integer(at->sealed_term));
+			json_object_set_new(j, "version", report_u64("u", at->version));
 			json_object_set_new(j, "copying", json_boolean(at->copying));
 			json_object_set_new(j, "voters", report_nodes(at->conf.voters));
 			json_object_set_new(j, "voters_before", report_nodes(at->conf.voters_old));
@@ -154,6 +155,8 @@ static void parse_shard(const json_t *j, struct report *r, bool *ok)
 	s->log_term = (uint32_t)parse_number(j, "log_term", 10, ok);
 	if (json_object_get(j, "sealed_term"))
 		s->sealed_term = (uint32_t)parse_number(j, "sealed_term", 10, ok);
+	if (json_object_get(j, "version"))
+		s->version = parse_number(j, "version", 10, ok);
 	s->copying = json_is_true(json_object_get(j, "copying"));
 	s->conf.voters = parse_nodes(json_object_get(j, "voters"));
 	s->conf.voters_old = parse_nodes(json_object_get(j, "voters_before"));

@@ -213,6 +213,8 @@ static bool raft_election_current(const struct raft *r, const struct raft_messag
 {
 	uint32_t term = raft_log_term(r, r->last);
 
+	if (m->index != 0 && m->index < r->newest_result) /* a sealed candidate sends 0 */
+		return false;
 	if (r->sealed_term > term)
 		return m->log_term >= r->sealed_term;
 	return m->log_term > term || (m->log_term == term && m->index >= r->last);
@@ -273,7 +275,6 @@ void raft_election_on_pre_vote(struct raft *r, uint8_t from, const struct raft_m
 	struct raft_peer *p = &r->peers[from];
 	bool yes = m->term > r->term && !raft_election_promised(r) && raft_election_current(r, m);
 
-	yes &= m->index >= r->newest_result || m->index == 0; /* a sealed candidate sends 0 */
 	if (!raft_election_current(r, m))
 		raft_relay_on_shorter_log(r, m);
 	if (raft_election_may_not_vote(r, from, m))
@@ -400,9 +401,10 @@ void raft_election_settle(struct raft *r)
 	uint8_t flags = (uint8_t)(raft_suspect_flag(r) | (r->cold ? RAFT_COLD : 0) |
 				  (r->lacks_vote ? RAFT_OLD_COPY : 0));
 	enum raft_verdict verdict = raft_tally_decide(&r->tally, &r->conf, self, flags);
-	/* A node that cannot win still sends pre-votes, because they make other nodes relay. */
-	bool won = verdict >= RAFT_WON_ALL_COLD && r->last >= r->newest_result;
+	bool won = verdict >= RAFT_WON_ALL_COLD;
 
+	/* A node that cannot win still sends pre-votes, because they make other nodes relay. */
+	won &= r->last >= r->newest_result;
 	if (r->role == RAFT_PRE_CANDIDATE && !raft_cold_start_waits(r, verdict) && won)
 		raft_election_campaign(r, next_term(r, verdict != RAFT_WON), false, 0);
 	else if (r->role == RAFT_CANDIDATE && raft_hard_durable(r) && won)

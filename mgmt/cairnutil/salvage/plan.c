@@ -114,11 +114,25 @@ bool plan_ends_before(const struct report_shard *a, const struct report_shard *b
 	return a->log_term != b->log_term ? a->log_term < b->log_term : a->last < b->last;
 }
 
+/* Returns the nodes that support no candidate, because a key of theirs is newer than every log. */
+static uint8_t nodes_ahead(const struct report *reports, uint32_t count, uint16_t shard)
+{
+	uint64_t last = 0;
+	uint8_t nodes = 0;
+
+	for (uint32_t i = 0; i < count; i++)
+		last = max_u64(last, reports[i].shard[shard].last);
+	for (uint32_t i = 0; i < count; i++)
+		nodes |= (uint8_t)((reports[i].shard[shard].version > last) << reports[i].node);
+	return nodes;
+}
+
 /* Returns false if no node has a complete replica of the shard. */
 static bool choose_shard_source(const struct report *reports, uint32_t count, uint16_t shard,
 				struct plan *plan)
 {
 	const struct report *newest = NULL;
+	uint8_t voting = plan->voting & (uint8_t)~nodes_ahead(reports, count, shard);
 	bool seen = false;
 
 	for (uint32_t i = 0; i < count; i++) {
@@ -135,8 +149,7 @@ static bool choose_shard_source(const struct report *reports, uint32_t count, ui
 	plan->newest[shard] = newest ? newest->node : RAFT_NODE_NONE;
 	/* A drained or joining node may vote in the view service but not in this shard. */
 	if (newest && newest->shard[shard].conf.voters != 0)
-		plan->shard_lacks_quorum |=
-			!raft_conf_quorum(&newest->shard[shard].conf, plan->voting);
+		plan->shard_lacks_quorum |= !raft_conf_quorum(&newest->shard[shard].conf, voting);
 	return newest != NULL || !seen;
 }
 

@@ -23,6 +23,7 @@ struct report_shard {
 	uint32_t term;	       /* Raft: the highest term seen */
 	uint32_t log_term;     /* Raft: the term of the last entry */
 	uint64_t last;	       /* Raft: the last index; Hermes: the highest version */
+	uint64_t version;      /* Raft: the highest version, which a snapshot can put above last */
 	struct raft_conf conf; /* Raft: the newest configuration; no voters if unknown */
 };
 

@@ -245,6 +245,7 @@ void survivor_report(const struct survivor *s, struct report *ret_report)
 			.term = g->term,
 			.log_term = g->log_term,
 			.last = raft ? g->index : g->version,
+			.version = g->version,
 			.conf = g->conf,
 			.sealed_term = g->sealed_term,
 		};

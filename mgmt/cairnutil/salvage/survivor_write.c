@@ -174,7 +174,7 @@ static int append_group(const struct survivor *s, struct survivor_stream *at, ui
 				    .vote = RAFT_NODE_NONE };
 	struct raft_record record = {
 		.kind = RAFT_RECORD_SNAPSHOT,
-		.entry = { .index = g->last + (view ? 1 : jump(s)),
+		.entry = { .index = view ? g->last + 1 : max_u64(g->last, g->version) + jump(s),
 			   .term = g->term + 1,
 			   .kind = RAFT_ENTRY_NOOP,
 			   .data = data,

@@ -256,6 +256,10 @@ static void majority_in_every_shard(void **state)
 	reports[0].shard[1].conf.voters = 0x1f;
 	assert_int_equal(make(), PLAN_MADE);
 	assert_true(plan_is_majority(&plan));
+	reports[2].shard[1].version =
+		reports[0].shard[1].last + 1; /* from an unfinished snapshot */
+	assert_int_equal(make(), PLAN_MADE);
+	assert_false(plan_is_majority(&plan));
 	reports[1].shard[1].last++;
 	reports[1].shard[1].conf.voters = 0x1b; /* node 2 was drained */
 	assert_int_equal(make(), PLAN_MADE);
