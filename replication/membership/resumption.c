@@ -73,6 +73,15 @@ static bool is_shorter(const struct membership_source *source, uint64_t mark)
 }
 
 /*
+ * Compares sums of indexes modulo 2^32. A node that started without logs reports 0, which is the
+ * lowest sum even if the indexes of a restored cluster start far from it.
+ */
+static bool has_more_entries(uint32_t a, uint32_t b)
+{
+	return a != 0 && (b == 0 || (int32_t)(a - b) > 0);
+}
+
+/*
  * Raft engine: whether a node resumed from a shorter log when such nodes and the absent ones were a
  * majority, and no running voter had as many entries as are known to be committed. One guarded node
  * cannot cause a loss, because its shards elect no leader that depends on its vote alone.
@@ -84,7 +93,7 @@ static bool lacks_entries(const struct membership_resumption *r, uint8_t shorter
 		if (membership_has(shorter, n) &&
 		    !(r->source[n].is_guarded && shorter == membership_bit(n)) &&
 		    raft_is_majority(r->source[n].absent | shorter, voters) &&
-		    (int32_t)(committed - r->source[n].entries) > 0)
+		    has_more_entries(committed, r->source[n].entries))
 			return true;
 	return false;
 }
@@ -153,7 +162,7 @@ static uint32_t most_entries(const struct membership *m, uint8_t members, uint8_
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
 		if (membership_has(voters, n) && !identity_is_stale(m, n) &&
-		    (int32_t)(entries_of(m, n) - most) > 0)
+		    has_more_entries(entries_of(m, n), most))
 			most = entries_of(m, n);
 	return most;
 }

@@ -84,6 +84,19 @@ static void a_shorter_log_without_the_other_holders_is_evidence(void **state)
 	assert_true(has_evidence());
 }
 
+/* The indexes of a restored cluster start anywhere, but a node's first incarnation reports 0. */
+static void a_node_that_never_restarted_hides_no_loss(void **state)
+{
+	const uint32_t first = 3u << 30;
+
+	(void)state;
+	set_running(0x07);
+	leader.evidence.entries[2] = 0;
+	observed.committed += first;
+	resume(1, MARK - 1, first + ROLLED_BACK);
+	assert_true(has_evidence());
+}
+
 static void an_intact_log_is_no_evidence(void **state)
 {
 	(void)state;
@@ -308,6 +321,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(a_shorter_log_without_the_other_holders_is_evidence, set_up),
 		cmocka_unit_test_setup(an_intact_log_is_no_evidence, set_up),
+		cmocka_unit_test_setup(a_node_that_never_restarted_hides_no_loss, set_up),
 		cmocka_unit_test_setup(a_running_voter_with_the_entries_prevents_the_loss, set_up),
 		cmocka_unit_test_setup(an_earlier_absence_does_not_count_against_a_later_resumption,
 				       set_up),
