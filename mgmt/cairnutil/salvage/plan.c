@@ -114,16 +114,18 @@ bool plan_ends_before(const struct report_shard *a, const struct report_shard *b
 	return a->log_term != b->log_term ? a->log_term < b->log_term : a->last < b->last;
 }
 
-/* Returns the nodes that support no candidate, because a key of theirs is newer than every log. */
+/* Returns the nodes that support no candidate, because they have a key beyond the newest log. */
 static uint8_t nodes_ahead(const struct report *reports, uint32_t count, uint16_t shard)
 {
-	uint64_t last = 0;
+	const struct report_shard *best = &reports[0].shard[shard];
 	uint8_t nodes = 0;
 
 	for (uint32_t i = 0; i < count; i++)
-		last = max_u64(last, reports[i].shard[shard].last);
+		if (plan_ends_before(best, &reports[i].shard[shard]))
+			best = &reports[i].shard[shard];
 	for (uint32_t i = 0; i < count; i++)
-		nodes |= (uint8_t)((reports[i].shard[shard].version > last) << reports[i].node);
+		nodes |= (uint8_t)((reports[i].shard[shard].version > best->last)
+				   << reports[i].node);
 	return nodes;
 }
 
