@@ -5,7 +5,7 @@
 
 #include "dataplane/port/frame.h"
 #include "dataplane/shm/handshake.h"
-#include "replication/core/wire/wire.h"
+#include "replication/core/wire/squeeze.h"
 
 #define ETH_TYPE_AT  12u
 #define IP_TARGET_AT 30u
@@ -55,7 +55,8 @@ static bool is_between_nodes(const uint8_t *payload)
 {
 	uint8_t kind = payload[WIRE_KIND_AT] & KIND_MASK;
 
-	return kind == WIRE_PEER || kind == WIRE_RAFT || kind == WIRE_PATH;
+	return kind == WIRE_PEER || kind == WIRE_RAFT || kind == WIRE_PATH ||
+	       (kind >= SQUEEZE_PEER && kind <= SQUEEZE_RAFT_HEAD);
 }
 
 /* Builds a frame from the client's next datagram. Returns false if the ring is corrupt. */
