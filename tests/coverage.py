@@ -39,7 +39,7 @@ MODELS = {'cairn-model': ['again', 'cas', 'combine_retry', 'combine_exclusive'],
                                'view_drain']}
 # Tests outside tests/unit/replication that reach code which needs a worker or a client.
 WORKER_UNITS = ['confirm', 'deadlines', 'feed', 'forged', 'large', 'push', 'scan', 'service',
-                'range', 'flush_guard',
+                'range', 'flush_guard', 'batches', 'congestion',
                 'service_rot', 'service_snapshot', 'service_versions', 'service_workers', 'trace',
                 'txn', 'worker_body', 'worker_life', 'worker_once', 'worker_reserve', 'worker_seal',
                 'worker_txn']
