@@ -35,7 +35,11 @@ static void take_catalog(struct host *h, struct cluster_request *r,
 		host_exit(h, CTL_EXIT_RESTART, "replaced");
 	if (d->phase != HOSTED_READY)
 		return;
+	bool has_new_ports = d->port != old->port || d->tls_port != old->tls_port;
+
 	h->definition = *d;
+	if (has_new_ports && h->primary.is_attached)
+		listeners_tick(h); /* before the owner record announces the ports */
 	h->rest.slot = (uint32_t)(d - catalog.database);
 	if (d->handover_instance == h->instance)
 		handover_start(h, d->handover_node, CTL_EXIT_RESTART);
