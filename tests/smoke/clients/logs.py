@@ -230,10 +230,16 @@ def backups(lab):
         expect(state["end"] >= floors[i] and state["snapshot_bytes"] == MIB, f"b{i}: {state}")
         expect(lab.records("idle") == ["a", "b"], "the idle log")
 
+    # Only a cut includes the obsolete or unfinished snapshots that no writer has swept yet.
     lab.ctl("backup", lab.path("full"), "--no-snapshot", code=0)
-    lab.ctl("backup", lab.path("next"), "--since", lab.path("full"), code=0)
-    expect(os.path.getsize(lab.path("next")) < MIB // 10, "the snapshot is not stored again")
     data = Path(lab.path("full")).read_bytes()
+    said = lab.ctl("backup", lab.path("cut"), "--since", lab.path("full"), code=0).err
+    expect(f" {len(backup_records(data)) - 2} unchanged" in said,
+           f"of the base's keys, only the two heads are stored again: {said}")
+    for name, base, *options in ("pinned", "full", "--no-snapshot"), ("next", "cut"):
+        lab.ctl("backup", lab.path(name), "--since", lab.path(base), *options, code=0)
+        expect(os.path.getsize(lab.path(name)) < MIB // 10,
+               f"{name}: the snapshot is not stored again")
     cut = data[:MIB // 2]
     lab.ctl("restore", "-", "--force", data=cut, text=False, code=1)
     expect(lab.check("busy")["end"] == state["end"], "a truncated pipe replaces no log")
