@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """restored.py BUILD_DIR: a restore refuses a cluster that is too small for the hosted databases,
 and completes their logs in a cluster that is full for other keys."""
+import itertools
 import random
 import sys
 from pathlib import Path
@@ -32,6 +33,13 @@ def full_cluster(lab):
         lab.ctl("kv", "import", "-", "--patience", "2s", code=code,
                 data="".join(f"{prefix}{i}\tx\n" for i in range(count)))
 
+    def fill():
+        """Returns true if live keys fill the store. Tombstones would free their space later."""
+        load(f"filler{next(rounds)}-", 60000, 1)
+        store = lab.nodes()[0]["store"]
+        return store["space"] != "OK" and store["tombstones"] < 1000
+
+    rounds = itertools.count()
     backup, large = lab.path("full"), random.Random(1).randbytes(2 << 20)
     lab.up("--nodes", 1)
     lab.ctl("config", "set", "memory.keys_max=60000", "--force", "--yes", code=0, timeout=300)
@@ -45,7 +53,7 @@ def full_cluster(lab):
         lab.ctl("backup", backup, code=0)
         client.says("OK", "SET", "name", "changed")
     lab.ctl("kv", "del", "--prefix", "absent", "--yes", code=0)
-    load("filler", 60000, 1)
+    until(fill, 60, "live keys fill the cluster")
     owner = jobs.report(0).pid
     said = lab.error("CAIRN-0436", 1, "restore", backup, "--force").err
     expect("NO_SPACE" in said and "log 'hosted.jobs' restored" in said, said)
