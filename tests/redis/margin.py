@@ -28,9 +28,17 @@ def fill(where, prefix, size):
             stored += [key for key, reply in zip(keys, replies) if reply == "OK"]
 
 
-def await_warning(lab, text):
-    until(lambda: text in lab.ctl("health", "-o", "json", *lab.socket(0)).out, 30,
-          f"health reports '{text}'")
+def warns(lab, text):
+    return text in lab.ctl("health", "-o", "json", *lab.socket(0)).out
+
+
+def top_up(lab, client, stored):
+    """Takes the space that the records and tombstones of the pipelines' transactions have freed.
+    Returns true if health reports the margin."""
+    while (reply := client("SET", key := f"single:{len(stored)}", bytes(10))) == "OK":
+        stored.append(key)
+    expect(reply.startswith("OOM"), reply)
+    return warns(lab, "kept for locks")
 
 
 def without_own_node(build):
@@ -42,13 +50,14 @@ def without_own_node(build):
             os.kill(lab.pid("cairn-dataplane", 2), signal.SIGKILL)
             with Client(lab.redis(2)) as client:
                 until(lambda: client("SET", "k", 1) == "OK", 60, "the other nodes serve")
-                count = len(fill(lab.redis(2), "a", 10))
-                expect(17000 < count < 19000, f"the margin admitted {count} keys")
-                await_warning(lab, "kept for locks")
+                stored = fill(lab.redis(2), "a", 10)
+                expect(len(stored) > 17000, f"the margin admitted only {len(stored)} keys")
+                until(lambda: top_up(lab, client, stored), 30, "health reports the margin")
+                expect(len(stored) < 19000, f"the margin admitted {len(stored)} keys")
                 client.says("OK", "SET", "k", 2)
                 client.says("OK", "CONFIG", "SET", "maxmemory", 400000)
                 expect(client("SET", "k", 3).startswith("OOM"), "maxmemory counts the new keys")
-                await_warning(lab, "maxmemory is reached")
+                until(lambda: warns(lab, "maxmemory is reached"), 30, "health reports maxmemory")
             lab.ctl("lock", "job", "--", "true", code=0)
         finally:
             os.kill(daemon, signal.SIGCONT)
