@@ -11,6 +11,10 @@ out=$(cd "$3" && pwd)
 root=$(cd "$(dirname "$0")/../.." && pwd)
 work=$build/packages
 
+# Concurrent runs would reconfigure the same build and delete each other's staging directory.
+exec 9> "$work.lock"
+flock 9
+
 # contained PROGRAM: the Debian packages of the static libraries that are linked into it.
 contained() {
 	local target libraries owned
