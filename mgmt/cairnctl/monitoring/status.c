@@ -17,6 +17,7 @@
 #include "replication/core/base.h"
 
 #define SCREEN_COLUMNS 80u
+#define SETTLE_MS      3000u /* how long health --wait lets warnings clear */
 
 static const char *const brief_columns[] = { "NODE", "ID",  "ROLE", "STATE",  "RTT",
 					     "KEYS", "MEM", "LOG",  "BYPASS", NULL };
@@ -699,8 +700,7 @@ static int health_exit(const char *status, bool full)
 	return strcmp(status, ASK_UNREACHABLE) == 0 ? CTL_EXIT_UNREACHABLE : CTL_EXIT_FAILED;
 }
 
-/* is_missing: a node is silent, or no member yet: that may pass. Warnings stay until somebody acts.
- */
+/* Returns whether a node is unresponsive or not yet a member. */
 static bool is_missing(const json_t *answers, uint32_t answered)
 {
 	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
@@ -715,7 +715,7 @@ int status_health(const struct ctl_call *call)
 {
 	bool full = args_option(call, "full") != NULL;
 	json_t *sockets, *answers = NULL;
-	uint64_t wait_ns = 0, began = clock_now_ms(), end;
+	uint64_t wait_ns = 0, began = clock_now_ms(), unsettled_ms = began, end;
 	uint32_t answered;
 	const char *status;
 	int rc = args_duration(call, "wait", (struct ctl_range) { 0, 3600000000000ull }, &wait_ns);
@@ -730,9 +730,10 @@ int status_health(const struct ctl_call *call)
 		answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
 		status = status_word(answers);
 		rc = health_exit(status, full);
-		if (rc == CTL_EXIT_OK ||
-		    (rc == CTL_EXIT_WARNINGS && !is_missing(answers, answered)) ||
-		    clock_now_ms() >= end)
+		/* Warnings about a node briefly outlast its return. Others need an operator. */
+		if (rc != CTL_EXIT_WARNINGS || is_missing(answers, answered))
+			unsettled_ms = clock_now_ms();
+		if (rc == CTL_EXIT_OK || clock_now_ms() >= min_u64(end, unsettled_ms + SETTLE_MS))
 			break;
 		clock_pause(began);
 	}

@@ -7,7 +7,9 @@ import os
 import subprocess
 import sys
 import threading
+from http.server import BaseHTTPRequestHandler
 from pathlib import Path
+from socketserver import UnixStreamServer
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[2]))
 from harness.lab import Lab, expect, main, until
@@ -45,6 +47,27 @@ def waits(lab):
     expect(found["cluster"]["members"] == 3, f"all are there: {found['cluster']}")
 
 
+def warnings(lab):
+    """--wait outlasts a brief warning, but does not spend all its time on a lasting one."""
+    healthy = until(lambda: not (status := json.loads(ask(lab, "/v1/status")[1]))["warnings"]
+                    and status, 20, "a status without warnings")
+    warned = dict(healthy, warnings=[{"id": "CAIRN-0102", "text": "no response", "cure": "wait"}])
+    statuses = []
+
+    class Node(BaseHTTPRequestHandler):
+        def do_GET(self):
+            body = json.dumps(statuses.pop() if statuses else healthy).encode()
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
+    with UnixStreamServer(lab.path("node.sock"), Node) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        for count, code in (3, 0), (100000, 8):
+            statuses[:] = [warned] * count
+            lab.ctl("health", "--wait", "1h", "--socket", server.server_address, code=code,
+                    timeout=30)
+        server.shutdown()
+
+
 def settings(lab):
     """Those in force are what the dataplane that runs has read."""
     path = os.path.join(lab.dir, "node0", "node.toml")
@@ -66,6 +89,7 @@ def test(build, _args):
         lab.up()
         health(lab)
         waits(lab)
+        warnings(lab)
         settings(lab)
 
 
