@@ -75,13 +75,15 @@ def keep(lab, why):
     base = os.environ.get("CAIRN_EVIDENCE", "/var/tmp")
     os.makedirs(base, exist_ok=True)
     to = tempfile.mkdtemp(prefix="cairn-failed-", dir=base)
-    texts = {f"stacks-{pid}.txt": stacks(pid) for pid in lab.processes()}
-    texts.update(states(lab), why=f"{why}\n")
-    for name, text in texts.items():
+    for name, text in dict(states(lab), why=f"{why}\n").items():
         with open(os.path.join(to, name), "w") as f:
             f.write(text)
     for path in files(lab):
         shutil.copyfile(path, os.path.join(to, os.path.relpath(path, lab.tmp).replace("/", "_")))
+    # Stacks come last, because gdb stops each process long enough to cause a failover.
+    for pid in lab.processes():
+        with open(os.path.join(to, f"stacks-{pid}.txt"), "w") as f:
+            f.write(stacks(pid))
     return to
 
 
