@@ -43,7 +43,7 @@ def under_load(lab):
         f.writelines(f"key{i}\t{i:0200}\n" for i in range(RECORDS))
     acked = lab.path("acked")
     load = lab.spawn("kv", "import", lab.path("records"), "--acked", acked, "--window", "64",
-                     stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                     stdout=subprocess.DEVNULL)
     until(lambda: os.path.exists(acked) and os.path.getsize(acked) > 1000000, 60, "a start")
     with open(acked) as f:
         # Read the growing file in one call, or the rest of a partial line would look like a line.
