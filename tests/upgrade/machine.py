@@ -56,7 +56,10 @@ class Machine:
             self.network.plug(self.pid, port)
         until(lambda: self.try_do("systemctl", "is-system-running").stdout.strip()
               in ("running", "degraded"), 120, f"machine {self.number} is up")
-        # Either port may answer ARP for eth0, and neighbours keep that entry across a reboot.
+        # If eth1 answered ARP for eth0, neighbours would lose contact whenever eth1 goes down.
+        run("nsenter", "-t", self.pid, "--net", "sh", "-c",
+            "echo 1 > /proc/sys/net/ipv4/conf/eth1/arp_ignore")
+        # Neighbours keep their ARP entries across a reboot.
         for port in (0, 1):
             self.do("ip", "link", "set", f"eth{port}", "address",
                     f"02:00:00:00:{port:02x}:{self.number:02x}")
