@@ -16,7 +16,7 @@
  *     WAIT or a refusal, or when it said UNKNOWN: that it does not go on with it. A silent retrier
  *     is asked again, also after it restarted: its new incarnation takes part only where the old
  *     one no longer can. So is the home, in turn with it, while its session lives: it remembers
- *     what it did.
+ *     what it did. With Raft, whose log executes a request once, a dead retrier is left too.
  *  3. OK is taken from whoever says it. That nothing happened (CONFLICT, NOT_FOUND..) is taken
  *     from the home only if nobody was asked after it, and from the retrier only if it was the
  *     only one: a late copy of the request must find a node that remembers its answer. Otherwise
@@ -282,6 +282,23 @@ static void seek_sequencer(struct client_core *c, struct op *op)
 	}
 }
 
+/*
+ * A Raft node holds a request without a response during an election. Leaving it then would turn a
+ * negative result into UNKNOWN (rule 3), so it counts as dead only if it also ignores OPENs.
+ */
+static void leave_dead_retrier(struct client_core *c, struct op *op)
+{
+	struct server_session *ss = &c->sessions[op_session_at(c, op, op->retrier)];
+
+	if (!(ss->knows & WIRE_KNOWS_SHARD_TXN) || op->copies <= op->answers)
+		return;
+	session_ping(c, ss);
+	if (ss->ping_ns != 0 && c->now_ns >= ss->ping_ns + c->config.failover_ns) {
+		avoid(c, ss);
+		retrier_change(c, op);
+	}
+}
+
 /* retry_again: the home and the retrier in turn. */
 static void retry_again(struct client_core *c, struct op *op)
 {
@@ -296,6 +313,8 @@ static void retry_again(struct client_core *c, struct op *op)
 		seek_sequencer(c, op);
 	if (retry_can_move(c, op) && retrier_free(op) && (op->turns >= TURNS_MAX || unsent))
 		retrier_change(c, op);
+	else if (retry_can_move(c, op) && op->type != WIRE_TXN)
+		leave_dead_retrier(c, op);
 	if (home && op->session / c->shards_max != op->home)
 		visit(c, op, op_session_at(c, op, op->home));
 	else

@@ -2,6 +2,8 @@
 /* Retries of the client core (dataplane/client/core/retry.c), against servers driven by hand. */
 #include "tests/unit/client/client_rig.h"
 
+#include "replication/core/txn/program.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -328,6 +330,25 @@ static void test_unknown_of_a_node(void **state)
 	expect_request(r, 0, 2, 0);
 	say(r, 0, 2, STATUS_UNKNOWN);
 	expect(r, 2, STATUS_UNKNOWN);
+}
+
+static void a_raft_update_leaves_only_a_dead_retrier(void **state)
+{
+	struct rig *r = *state;
+
+	memset(r->knows, WIRE_KNOWS_SHARD_TXN, sizeof(r->knows));
+	submit(r, WIRE_PUT, "k", 1);
+	expect_request(r, 0, 1, 0);
+	say(r, 0, 1, STATUS_UNKNOWN);
+	for (uint64_t end_ns = r->now_ns + 2 * FAILOVER; r->now_ns < end_ns;)
+		expect_request(r, 1, 1, writer_make(0, 3));
+	r->dead = 1 << 1;
+	while (r->server == 1)
+		assert_true(next_request(r, 40 * RETRANSMIT));
+	assert_int_equal(r->server, 2);
+	assert_int_equal(r->seen[0].prior, writer_make(0, 3));
+	say(r, 2, 1, STATUS_OK);
+	expect(r, 1, STATUS_OK);
 }
 
 /* Nobody who is left can tell: that is the answer, and now, not when the time is over. */
@@ -973,6 +994,7 @@ int main(void)
 		TEST(test_retry_third_server_did_it),
 		TEST(test_evicted),
 		TEST(test_unknown_of_a_node),
+		TEST(a_raft_update_leaves_only_a_dead_retrier),
 		TEST(test_nobody_knows),
 		TEST(test_not_serving_moves_on),
 		TEST(test_too_large_for_one),
