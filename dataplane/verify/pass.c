@@ -5,12 +5,15 @@
  * a background pass pauses after each in proportion to the work that the request caused.
  */
 #include "dataplane/verify/verify_priv.h"
+#include "replication/core/transfer/narrow.h"
+#include "replication/replica.h"
 
 #define BYTES_PER_STEP 16384u /* hashing this much costs about as much as one request */
 #define FOLLOW_AFTER   2u     /* rounds; most keys that were being written are decided by then */
 #define FOLLOW_ROUNDS  4u     /* at least, before following starts again */
 #define PROBE_SHARE    5u     /* the probe takes at most this fraction of the timeout */
 #define TIMEOUTS_MAX   4u     /* batches that may stay undecided in one pass */
+#define NARROW_STEPS   128u   /* added between batches, which would fill much of a narrow link */
 
 static uint8_t self(const struct verify *v)
 {
@@ -20,6 +23,11 @@ static uint8_t self(const struct verify *v)
 static const struct replica *replica_of(const struct verify *v)
 {
 	return v->base->replica[v->pass.shard];
+}
+
+static struct congestion_path worst_path(const struct verify *v)
+{
+	return replica_limits(v->base->replica[v->pass.shard])->worst_path;
 }
 
 /* With the Raft engine, a drained node keeps replicating. */
@@ -64,6 +72,8 @@ static void pause_for(struct verify *v, uint64_t steps)
 {
 	if (v->pass.requested)
 		steps = v->pass.phase == VERIFY_COMPARE && v->pass.rounds > FOLLOW_AFTER;
+	else if (v->pass.phase == VERIFY_LIST && congestion_is_narrow(worst_path(v).window))
+		steps += NARROW_STEPS;
 	v->due_ns = v->base->now_ns + steps * v->base->config.verify.step_ns;
 }
 
@@ -304,7 +314,8 @@ static void send_request(struct verify *v)
 		m.value = limit;
 		m.value_bytes = sizeof(limit);
 	}
-	v->due_ns = v->base->now_ns + v->base->config.retransmit_ns;
+	v->due_ns = v->base->now_ns +
+		    max_u64(v->base->config.retransmit_ns, congestion_timeout_ns(worst_path(v)));
 	tx_peers(v->tx, p->shard, p->waiting & (uint8_t)~me, &m);
 	if ((p->waiting & me) && serve_request(v, p->shard, self(v), &m, &response)) {
 		p->hashed = response.hashed;

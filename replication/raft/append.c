@@ -324,6 +324,17 @@ static uint64_t raft_append_everywhere(const struct raft *r, const uint64_t valu
 	return least;
 }
 
+/* A follower behind a narrow link learns of a commit from the next entry or heartbeat instead. */
+static uint8_t notice_targets(const struct raft *r)
+{
+	uint8_t targets = raft_targets(r);
+
+	for (uint8_t left = targets; left != 0; left &= left - 1)
+		if (congestion_is_narrow(r->peers[__builtin_ctz(left)].path.window))
+			targets ^= left & -left;
+	return targets;
+}
+
 /*
  * raft_append_commit: what a quorum holds durably, and is of this term (5.4.2), or what is
  * everywhere or sealed, when there is no room for an entry of this term.
@@ -357,7 +368,7 @@ static void raft_append_commit(struct raft *r)
 		r->ready = r->settled = true;
 	/* With nothing behind it to say so, followers would hear of it a heartbeat later. */
 	if (commit == r->last)
-		r->notice_due = raft_targets(r);
+		r->notice_due = notice_targets(r);
 }
 
 /*
