@@ -275,6 +275,21 @@ static void put_many(uint32_t first, uint32_t end, const char *value)
 	assert_int_equal(stored(), AT_ONCE);
 }
 
+/* A pass frees nothing until it ends, so a new one leaves half of the free space to others. */
+static void check_new_pass(uint32_t *last_upto)
+{
+	const struct log *l = &rig.node[0].worker->log;
+	int64_t live = 0;
+
+	if (l->ring.upto <= *last_upto)
+		return;
+	*last_upto = l->ring.upto;
+	for (uint32_t segment = l->ring.below; segment <= l->ring.upto; segment++)
+		live += space_retained_in(l, segment);
+	if (l->ring.upto > l->ring.below) /* one update has been written since the pass began */
+		assert_in_range(live, 0, space_free(l) / 2 + 2 * BLOCK_BYTES);
+}
+
 /*
  * Cold keys fill half of a log with many segments, and hot keys follow. Many consecutive segments
  * then need relocation, with free space for only a few.
@@ -295,8 +310,10 @@ static void full_parts_go_one_by_one(void **state)
 	serve();
 	for (uint32_t i = 0; i < RESTING; i += AT_ONCE)
 		put_many(i, RESTING, value);
-	for (uint32_t i = 0; i < 16000; i++)
+	for (uint32_t i = 0, upto = 0; i < 16000; i++) {
 		done(message(WIRE_PUT, 0, resting_key(RESTING + i % 50), "v"));
+		check_new_pass(&upto);
+	}
 	assert_true(wal_first(worker_wal(rig.node[0].worker)) > 160);
 	rig_stop(0);
 	rig_start(0);
