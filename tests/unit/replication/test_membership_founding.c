@@ -137,6 +137,8 @@ static void one_entry_registers_all_founders(void **state)
 	absent = (uint8_t)((rig_leader(r) + 1) % 3);
 	assert_int_equal(rig_newest(r)->node[absent].disk_id, 0);
 	rig_stop(r, absent);
+	/* Without this report, the leader would still count the founder as alive. */
+	rig_peer_down(r, absent, rig_leader(r));
 	assert_true(rig_until(r, rig_members, 7 & ~(1u << absent), SECOND));
 	assert_int_equal(rig_newest(r)->node[absent].disk_id, r->node[absent].disk_id);
 	rig_destroy(r);

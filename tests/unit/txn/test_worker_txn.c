@@ -362,6 +362,36 @@ static void uploads_do_not_starve_commits(void **state)
 	finish(STATUS_OK);
 }
 
+/* No time passes once memory is short, so the periodic collection cannot free the body first. */
+static void replaced_bodies_are_evicted_before_space_is_low(void **state)
+{
+	struct client_completion put;
+	struct shards *s;
+
+	(void)state;
+	rig_make(RIG_NODES, 1);
+	for (uint8_t n = 0; n < RIG_NODES; n++)
+		rig.node[n].config.store.blob_bytes = 16 * MIB;
+	start();
+	load = (struct load) { 0 };
+	for (uint32_t i = 0; i < 2; i++) {
+		upload();
+		while (!client_core_complete(core, &put))
+			turn();
+		assert_int_equal(put.status, STATUS_OK);
+	}
+	rig_turn(100 * MS);
+	s = &rig.node[0].worker->shards;
+	s->low_blob = quota_usage(s).blob_bytes - quota_usage(s).blob_used;
+	admission_refresh(s);
+	assert_int_not_equal(s->log->bodies->loose_bytes, 0);
+	s->low_blob++; /* the replaced body now occupies one byte of the reserve */
+	admission_refresh(s);
+	assert_int_equal(s->base->count.space, SPACE_OK);
+	assert_int_equal(s->log->bodies->loose_bytes, 0);
+	finish(STATUS_OK);
+}
+
 static void largest_entry_is_locked_at_small_mtu(void **state)
 {
 	char key[KEY_BYTES_MAX + 1] = "";
@@ -714,6 +744,7 @@ int main(void)
 		cmocka_unit_test(live_keys_in_the_reserve_end_the_wait),
 		cmocka_unit_test(large_neutral_transaction_lacks_space),
 		cmocka_unit_test(uploads_do_not_starve_commits),
+		cmocka_unit_test(replaced_bodies_are_evicted_before_space_is_low),
 		cmocka_unit_test(largest_entry_is_locked_at_small_mtu),
 		cmocka_unit_test(read_passes_pending_transaction),
 		cmocka_unit_test(read_never_misses_a_commit),
