@@ -29,6 +29,17 @@ static uint64_t share(const struct sim *s, const struct worker *w, uint64_t amou
 	return amount * w->base.shard_count / most;
 }
 
+/* A salvage uses the default segment size, which may hold less than the plan's. */
+static uint64_t planned_log_bytes(const struct sim *s)
+{
+	uint64_t device = LOG_OFFSET + s->plan.log_bytes, memory = s->plan.worker.store.blob_bytes;
+	uint64_t bytes = log_nominal(device, s->plan.segment_bytes, memory);
+
+	if (s->overlaps.salvages == 0)
+		return bytes;
+	return min_u64(bytes, log_nominal(device, superblock_segment_bytes(device), memory));
+}
+
 /* A change of the worker count enlarges the nodes, but a node counts as before until it reports. */
 static bool has_outdated_capacity(const struct sim *s, const struct worker *w)
 {
@@ -161,9 +172,7 @@ bool sim_quota_has_space(const struct sim *s, struct worker *w, uint32_t bytes)
 	const uint64_t *extra = w->shards.quota.extra.of;
 	struct store_usage u = store_usage(worker_store(w));
 	uint64_t keys = share(s, w, c->store.keys_max), memory = share(s, w, c->store.blob_bytes);
-	uint64_t log = share(s, w,
-			     log_nominal(LOG_OFFSET + s->plan.log_bytes, s->plan.segment_bytes,
-					 c->store.blob_bytes));
+	uint64_t log = share(s, w, planned_log_bytes(s));
 	/* The worker counts the transaction records of this poll at the start of the next one. */
 	uint64_t promised = max_u64(w->shards.promised, log_promised_bytes(&w->log));
 	uint64_t added = promised + body_log_bytes(bytes) + bytes / 16;
