@@ -17,7 +17,8 @@
 #define SLOW_FADES_NS  8000000000ull
 #define TRANSFER_BYTES (128ull << 10) /* sessions and keys that any state transfer may copy */
 #define QUIET_LOOK_NS  500000ull
-#define UPLOAD_IDLE_NS 1100000000ull /* IDLE_TIMEOUT_NS + WAIT_MAX_NS in dataplane/large/fetch.c */
+#define UPLOAD_IDLE_NS 1100000000ull /* IDLE_TIMEOUT_NS + WAIT_MAX_NS in dataplane/large/fetch.c \
+				      */
 
 static struct sim *running; /* for must_failed */
 
@@ -359,6 +360,9 @@ static void next_phase(struct sim *s)
 		return;
 	if (s->phase == PHASE_FAULTS && s->record) {
 		s->record->end_ns = s->now_ns;
+		/* The last event may be a timer that drew no fault, which a replay lacks. */
+		script_add(s->record,
+			   &(struct script_event) { .ns = s->now_ns, .kind = SCRIPT_barrier });
 		sim_load_record_timers(s);
 	}
 	s->phase++;
