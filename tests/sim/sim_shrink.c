@@ -160,7 +160,7 @@ static bool record(struct sim *s, uint64_t seed, struct sim_totals *totals, stru
 	s->record = script;
 	passed = sim_run(s, seed, totals);
 	s->record = NULL;
-	if (s->phase == PHASE_FAULTS)
+	if (script->end_ns == 0) /* the run ended or was abandoned during the faults */
 		script->end_ns = s->now_ns + 1;
 	return passed;
 }
