@@ -31,7 +31,7 @@ def export(lab):
     return sorted(lab.ctl("kv", "export", code=0).out.splitlines())
 
 
-def anew(lab, *args):
+def recreate(lab, *args):
     """Create another, empty cluster."""
     lab.ctl("lab", "down", code=0)
     lab.up(*args)
@@ -44,16 +44,17 @@ def under_load(lab):
     acked = lab.path("acked")
     load = lab.spawn("kv", "import", lab.path("records"), "--acked", acked, "--window", "64",
                      stdout=subprocess.DEVNULL)
-    until(lambda: os.path.exists(acked) and os.path.getsize(acked) > 1000000, 60, "a start")
+    until(lambda: os.path.exists(acked) and os.path.getsize(acked) > 1000000, 60,
+          "the import starts")
     with open(acked) as f:
         # Read the growing file in one call, or the rest of a partial line would look like a line.
         before = [line.rpartition("\t")[0] for line in f.read().split("\n")[:-1]]
     child = lab.spawn("backup", lab.path("full"), "--rate", "2MiB")
     until(lambda: os.path.exists(lab.path("full.partial")) or child.poll() is not None, 30,
-          "it has begun")
+          "the backup starts")
     lab.ctl("lab", "kill", 1, code=0)
-    expect(child.wait(100) == 0, "a backup while a node dies")
-    expect(load.wait(100) == 0, "the import")
+    expect(child.wait(100) == 0, "the backup failed when a node was killed")
+    expect(load.wait(100) == 0, "the import failed")
     lab.ctl("lab", "start", 1, code=0)
     lab.serving()
     return before
@@ -73,7 +74,8 @@ def changes(lab):
     os.mkdir(lab.path("alone"))
     os.link(lab.path("third"), lab.path("alone", "third"))
     err = backup(lab, "fourth", "--since", lab.path("alone", "third")).err
-    expect("not in the same directory" in err and "\n0 keys copied" in err, f"what it needs: {err}")
+    expect("not in the same directory" in err and "\n0 keys copied" in err,
+           f"expected no copied keys, and a warning about the base: {err}")
 
 
 def util(lab, *args):
@@ -82,17 +84,17 @@ def util(lab, *args):
     return done.returncode, done.stdout + done.stderr
 
 
-def void(lab):
+def invalid_backups(lab):
     """An interrupted backup leaves no file, and an incomplete one restores nothing."""
     child = lab.spawn("backup", lab.path("part"), "--rate", "100KiB", stderr=subprocess.DEVNULL)
-    until(lambda: os.path.exists(lab.path("part.partial")), 30, "it has begun")
+    until(lambda: os.path.exists(lab.path("part.partial")), 30, "the backup starts")
     child.send_signal(signal.SIGINT)
     expect(child.wait(30) == 1, f"an interrupted backup exited with {child.returncode}")
-    expect(not [n for n in os.listdir(lab.tmp) if n.startswith("part")], "nothing is left")
+    expect(not [n for n in os.listdir(lab.tmp) if n.startswith("part")], "a partial file remains")
     with open(lab.path("full"), "rb") as f:
-        whole = f.read()
-    for name, data, word in (("cut", whole[:-1], "truncated"),
-                             ("wrong", whole[:99999] + b"!" + whole[100000:], "damaged")):
+        intact = f.read()
+    for name, data, word in (("cut", intact[:-1], "truncated"),
+                             ("wrong", intact[:99999] + b"!" + intact[100000:], "damaged")):
         with open(lab.path(name), "wb") as f:
             f.write(data)
         code, text = util(lab, "verify", lab.path(name))
@@ -105,38 +107,39 @@ def void(lab):
 def restored(lab, before):
     wanted = export(lab)
     third = lab.path("third")
-    anew(lab)
+    recreate(lab)
     lab.error("CAIRN-0435", 2, "restore", lab.path("alone", "third"))
     err = lab.ctl("restore", lab.path("full"), code=0).err
     expect("warning: this cluster may reuse versions" in err, f"versions: {err}")
-    expect(set(before) <= set(export(lab)), "acknowledged before the backup began, and not in it")
+    expect(set(before) <= set(export(lab)), "the backup lacks a previously acknowledged write")
     lab.error("CAIRN-0434", 5, "restore", lab.path("full"))
     err = backup(lab, "foreign", "--since", lab.path("full")).err
     expect("taking a full backup" in err and " 0 unchanged" in err, f"another cluster: {err}")
     code, text = util(lab, "verify", "--restore", lab.path("full"), lab.path("foreign"))
-    expect(code == 0, f"it is known to be the newer one: {text}")
-    anew(lab, "--for-backup", third)
+    expect(code == 0, f"verify must accept the new cluster's backup as the newer one: {text}")
+    recreate(lab, "--for-backup", third)
     err = lab.ctl("restore", third, code=0).err
-    expect("warning" not in err, f"made for it: {err}")
-    expect(export(lab) == wanted, "restored: the export is identical")
+    expect("warning" not in err, f"unexpected warning with --for-backup: {err}")
+    expect(export(lab) == wanted, "the export differs after the restore")
     for key in ("key9", "never-there"):
         made = version(lab.ctl("kv", "put", key, "x", code=0).out.strip())[0]
-        expect(made > VERSIONS_SINCE, f"above all versions of before: {made}")
+        expect(made > VERSIONS_SINCE, f"the version does not exceed the old cluster's: {made}")
     lab.ctl("kv", "del", "never-there", code=0)
 
 
-def from_elsewhere(lab):
+def over_ssh(lab):
     """Over SSH, a backup goes through standard output, and a single file can be restored."""
     wanted = export(lab)
     with open(lab.path("far"), "wb") as f:
         f.write(lab.there("backup", "-", text=False, code=0).out)
-    expect(util(lab, "verify", lab.path("far"))[0] == 0, "whole")
+    expect(util(lab, "verify", lab.path("far"))[0] == 0, "the remote backup is invalid")
     lab.error("CAIRN-0904", 2, "--host", "there", "backup", lab.path("x"))
-    anew(lab)
-    expect("warning" in lab.there("restore", lab.path("far"), code=0).err, "versions repeat")
-    anew(lab, "--for-backup", lab.path("far"))
+    recreate(lab)
+    expect("warning" in lab.there("restore", lab.path("far"), code=0).err,
+           "no warning about reused versions")
+    recreate(lab, "--for-backup", lab.path("far"))
     lab.there("restore", lab.path("far"), code=0)
-    expect(export(lab) == wanted, "the same from elsewhere")
+    expect(export(lab) == wanted, "the export differs after the remote restore")
 
 
 def format_all(lab, *args):
@@ -155,13 +158,14 @@ def format_all(lab, *args):
 def lost_again(lab, name):
     """The disks are lost again during a restore, which continues in the next cluster. That cluster
     is incomplete, so it stays closed to clients."""
-    anew(lab, "--for-backup", lab.path(name))
+    recreate(lab, "--for-backup", lab.path(name))
     child = lab.spawn("restore", lab.path(name), stderr=subprocess.PIPE, text=True)
-    until(lambda: max(int(n["store"]["keys"]) for n in lab.nodes()) > 1000, 30, "it has begun")
+    until(lambda: max(int(n["store"]["keys"]) for n in lab.nodes()) > 1000, 30,
+          "the restore starts")
     format_all(lab, "--for-backup", lab.path(name))
     err = child.communicate(timeout=100)[1]
     expect(child.returncode == 1 and "has lost keys" in err, f"{child.returncode}: {err}")
-    expect(lab.word() == "RECOVERING", f"half of it is there: {lab.word()}")
+    expect(lab.word() == "RECOVERING", f"a partly restored cluster must stay closed: {lab.word()}")
     lab.ctl("restore", lab.path(name), "--missing", code=0)
     text = util(lab, "inspect", lab.path(name))[1]
     expect(f"values       {len(export(lab))}," in text, f"keys of the backup are missing: {text}")
@@ -169,36 +173,36 @@ def lost_again(lab, name):
 
 def same_id(lab):
     """Versions distinguish the backup's cluster from one recreated with the same ID."""
-    anew(lab)
+    recreate(lab)
     lab.ctl("kv", "put", "key", "1", code=0)
     lab.ctl("kv", "put", "key", "2", code=0)
     backup(lab, "same")
     lab.ctl("kv", "del", "key", code=0)
     err = lab.ctl("restore", lab.path("same"), code=0).err
-    expect("warning" not in err, f"the same cluster: {err}")
+    expect("warning" not in err, f"unexpected warning for the same cluster: {err}")
     format_all(lab)
     lab.serving()
     err = lab.ctl("restore", lab.path("same"), code=0).err
-    expect("warning: this cluster may reuse versions" in err, f"made anew: {err}")
+    expect("warning: this cluster may reuse versions" in err, f"recreated cluster: {err}")
 
 
 def two_clusters(lab):
     """A restore writes to another cluster than the local one. The local cluster is unchanged, and
     the restore does not report that clients are admitted."""
-    anew(lab, "--for-backup", lab.path("far"))
+    recreate(lab, "--for-backup", lab.path("far"))
     other = {"CAIRN_LAB_DIR": lab.path("other")}
     lab.ctl("lab", "up", "--nodes", 1, "--engine", ENGINE, "--for-backup", lab.path("foreign"),
             "--dir", lab.path("other"), code=0)
-    there = ",".join("gw:" + e for e in lab.description()["gateway"])
+    endpoints = ",".join("gw:" + e for e in lab.description()["gateway"])
     try:
-        err = lab.ctl("restore", lab.path("far"), "-e", there, env=other, code=6).err
-        expect("still closed to clients" in err, f"it was not let in: {err}")
-        here = lab.ctl("status", "-o", "json", env=other).json()["cluster"]["id"]
-        expect(f"another cluster, {here}" in err, f"and the one here is named: {err}")
-        expect(lab.word() == "RECOVERING", f"restored, and closed: {lab.word()}")
+        err = lab.ctl("restore", lab.path("far"), "-e", endpoints, env=other, code=6).err
+        expect("still closed to clients" in err, f"restore must report the closed cluster: {err}")
+        local_id = lab.ctl("status", "-o", "json", env=other).json()["cluster"]["id"]
+        expect(f"another cluster, {local_id}" in err, f"restore must name the local cluster: {err}")
+        expect(lab.word() == "RECOVERING", f"the restored cluster must stay closed: {lab.word()}")
         lab.ctl("cluster", "open", code=0)
         word = lab.ctl("health", env=other).out.strip()
-        expect(word == "RECOVERING", f"the other one stays closed: {word}")
+        expect(word == "RECOVERING", f"the local cluster must stay closed: {word}")
     finally:
         lab.ctl("lab", "down", "--dir", lab.path("other"), judge=False)
 
@@ -211,7 +215,7 @@ def other_engine(lab):
     lab.ctl("lab", "up", "--engine", "raft" if ENGINE == "hermes" else "hermes", "--for-backup",
             lab.path("either"), code=0)
     lab.ctl("restore", lab.path("either"), code=0)
-    expect(wanted and export(lab) == wanted, "all is there")
+    expect(wanted and export(lab) == wanted, "the export differs with the other engine")
     lab.histories.clear()  # they would be judged by the rules of the first engine
 
 
@@ -228,14 +232,14 @@ def latency(lab, mib):
     # Single pairs are noisy on a shared machine, so doubtful results get more samples.
     while len(ratios) < PAIRS or (len(ratios) < PAIRS_MAX and median(ratios) > RATIO_MAX):
         name = lab.path(f"b{len(ratios)}")
-        alone = run("--rate", half)[2]
+        baseline = run("--rate", half)[2]
         child = lab.spawn("backup", name)
-        until(lambda name=name: os.path.exists(name + ".partial"), 60, "it has begun")
-        ratios.append(run("--rate", half)[2] / alone)
-        expect(child.poll() is None, "the backup went on all the time")
+        until(lambda name=name: os.path.exists(name + ".partial"), 60, "the backup starts")
+        ratios.append(run("--rate", half)[2] / baseline)
+        expect(child.poll() is None, "the backup ended before the measurement did")
         child.send_signal(signal.SIGINT)
         child.wait(600)
-    note(f"{ENGINE}: {half} writes a second; p99 beside a backup / alone: "
+    note(f"{ENGINE}: {half} writes per second; p99 with / without a backup: "
          + " ".join(f"{r:.2f}" for r in ratios))
     expect(median(ratios) <= RATIO_MAX, f"wanted at most {RATIO_MAX}")
     backup(lab, "whole")
@@ -250,14 +254,14 @@ def test(build, args):
             return
         lab.up()
         before = under_load(lab)
-        for case in (changes, void):
+        for case in (changes, invalid_backups):
             note(case.__name__)
             case(lab)
         note("restored")
         restored(lab, before)
         if args == ["short"]:
             return
-        from_elsewhere(lab)
+        over_ssh(lab)
         two_clusters(lab)
         same_id(lab)
         lost_again(lab, "full")

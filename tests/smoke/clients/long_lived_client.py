@@ -18,23 +18,23 @@ from harness import libcairn
 from harness.lab import ENGINE, Failed, Lab, expect, main, note, until
 
 INCR, ANY_SERVER = 5, 0xff
-NODES, NUMBERS = 3, 7
+NODES, NODE_IDS = 3, 7
 ROUNDS = 5
 STOPPED = 8  # seconds; an operation has 5
 
 
-def program(build, endpoints, path):
+def run_client(build, endpoints, path):
     """After each operation, print the numbers of successful and unknown outcomes."""
     lib = libcairn.library(build)
     handle, result = libcairn.connect(lib, endpoints), libcairn.Outcome()
     one = libcairn.Op(INCR, ANY_SERVER, libcairn.Key(b"count", 5), delta=1)
-    told, unsure = 0, 0
+    acked, unknown = 0, 0
     while not os.path.exists(path + ".end"):
         status = lib.cairn_call(handle, byref(one), byref(result))
-        told += status == libcairn.OK
-        unsure += status in (libcairn.UNKNOWN, libcairn.EVICTED)
+        acked += status == libcairn.OK
+        unknown += status in (libcairn.UNKNOWN, libcairn.EVICTED)
         with open(path + ".new", "w") as f:
-            f.write(f"{told} {unsure}")
+            f.write(f"{acked} {unknown}")
         os.rename(path + ".new", path)
     lib.cairn_close(handle)
 
@@ -44,14 +44,14 @@ def counts(path):
         return list(map(int, f.read().split()))
 
 
-def goes_on(path, what):
-    told = counts(path)[0]
+def await_progress(path, what):
+    acked = counts(path)[0]
     began = time.monotonic()
-    until(lambda: counts(path)[0] > told + 10, 60, f"the program goes on: {what}")
+    until(lambda: counts(path)[0] > acked + 10, 60, f"the client resumes: {what}")
     note(f"{what}: {time.monotonic() - began:.1f} s")
 
 
-def set_up_again(lab, node):
+def reformat(lab, node):
     """Reuse a replaced node's machine with an empty disk."""
     home = os.path.join(lab.dir, f"node{node}")
     shutil.rmtree(os.path.join(home, "data"))
@@ -63,13 +63,13 @@ def set_up_again(lab, node):
 
 def replace(lab, turn):
     """Replace the oldest member. Node IDs are reused."""
-    node, new = turn % NUMBERS, (turn + NODES) % NUMBERS
+    node, new = turn % NODE_IDS, (turn + NODES) % NODE_IDS
     lab.ctl("lab", "kill", node, code=0)
     lab.await_state(node, "DEAD", "SILENT")
-    if turn + NODES < NUMBERS:
+    if turn + NODES < NODE_IDS:
         lab.ctl("lab", "add", "--replaces", node, code=0)
     else:
-        set_up_again(lab, new)
+        reformat(lab, new)
         lab.ctl("member", "replace", node, f"node{new}", "--id", new, "--address",
                 f"10.77.0.{new + 1}", "--yes", code=0)
     until(lambda: node not in lab.members() and
@@ -84,41 +84,41 @@ def rebuild(lab, child):
     lab.up("--links", "veth", "--for-backup", lab.path("backup"))
     child.send_signal(signal.SIGCONT)
     time.sleep(STOPPED)
-    expect(lab.word() == "RECOVERING", f"an empty cluster says {lab.word()}")
+    expect(lab.word() == "RECOVERING", f"an empty cluster reports {lab.word()}")
     lab.ctl("restore", lab.path("backup"), code=0)
 
 
 def test(build, args):
     if args[:1] == ["program"]:
-        program(build, *args[1:])
+        run_client(build, *args[1:])
         return
     if os.geteuid() != 0:
-        raise Failed("needs root: programs find nodes only where these have addresses")
+        raise Failed("needs root: clients can discover only nodes that have their own addresses")
     rounds = int(args[0]) if args else ROUNDS
     with Lab(build) as lab:
         path = lab.path("told")
-        lab.up("--links", "veth", "--spare", min(rounds, NUMBERS - NODES))
+        lab.up("--links", "veth", "--spare", min(rounds, NODE_IDS - NODES))
         child = subprocess.Popen([sys.executable, __file__, build, "program",
                                   "10.77.0.1:7400,10.77.0.2:7400", path], env=lab.env)
         lab.children.append(child)
-        until(lambda: os.path.exists(path) and counts(path)[0] > 10, 60, "it counts")
+        until(lambda: os.path.exists(path) and counts(path)[0] > 10, 60, "the client starts")
         child.send_signal(signal.SIGSTOP)
         time.sleep(int(args[1]) if args[1:] else STOPPED)
         child.send_signal(signal.SIGCONT)
-        goes_on(path, "stopped")
-        expect(counts(path)[1] == 0, f"what was under way is found out: {counts(path)}")
+        await_progress(path, "stopped")
+        expect(counts(path)[1] == 0, f"an in-flight update ended as unknown: {counts(path)}")
         for turn in range(rounds):
             replace(lab, turn)
-            goes_on(path, f"replacement {turn + 1}")
+            await_progress(path, f"replacement {turn + 1}")
         rebuild(lab, child)
-        goes_on(path, "the cluster is built anew")
+        await_progress(path, "the cluster is rebuilt")
         with open(path + ".end", "w"):
             child.wait(60)
-        told, unsure = counts(path)
+        acked, unknown = counts(path)
         address = lab.members()[min(lab.members())]["address"]
         count = int(lab.ctl("kv", "get", "count", "-e", f"{address}:7400", code=0).out)
-        expect(told <= count <= told + unsure, f"{told} OK, {unsure} unsure: {count}")
-        note(f"lives: {told} told, {unsure} unsure, {count} counted")
+        expect(acked <= count <= acked + unknown, f"{acked} OK, {unknown} unknown: {count}")
+        note(f"increments: {acked} acknowledged, {unknown} unknown, {count} counted")
 
 
 main(test)

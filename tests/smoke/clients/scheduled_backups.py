@@ -16,7 +16,7 @@ from harness.lab import Lab, expect, main, note, until
 
 NIGHTS, KEEP = 5, 2
 RECORDS = 3000
-PATIENCE = "--timeout", "300ms"
+TIMEOUT = "--timeout", "300ms"
 UNIT = os.path.join(os.path.dirname(os.path.abspath(__file__)),
                     "../../../mgmt/packaging/cairn-backup.service.in")
 
@@ -38,38 +38,38 @@ def wanted():
     return sorted(f"key{i}\t{i:0200}" for i in range(RECORDS))
 
 
-def away(lab, child=None):
+def stop_cluster(lab, child=None):
     """Stop the cluster for longer than the request timeout. A running command must resume. If
     `child` is None, a backup starts during the outage and must wait."""
     lab.ctl("lab", "kill", "all", code=0)
-    child = child or lab.spawn("backup", lab.path("late"), *PATIENCE)
-    lab.error("CAIRN-0430", 6, "kv", "count", *PATIENCE)
-    lab.error("CAIRN-0430", 6, "kv", "count", *PATIENCE)
-    expect(child.poll() is None, "it waits")
+    child = child or lab.spawn("backup", lab.path("late"), *TIMEOUT)
+    lab.error("CAIRN-0430", 6, "kv", "count", *TIMEOUT)
+    lab.error("CAIRN-0430", 6, "kv", "count", *TIMEOUT)
+    expect(child.poll() is None, "the command ended during the outage")
     lab.ctl("lab", "start", "all", code=0)
-    expect(child.wait(100) == 0, "it has gone on")
+    expect(child.wait(100) == 0, "the command failed after the outage")
 
 
 def outage(lab):
-    child = lab.spawn("backup", lab.path("long"), "--rate", "200KiB", *PATIENCE)
-    until(lambda: os.path.exists(lab.path("long.partial")), 30, "it has begun")
-    away(lab, child)
+    child = lab.spawn("backup", lab.path("long"), "--rate", "200KiB", *TIMEOUT)
+    until(lambda: os.path.exists(lab.path("long.partial")), 30, "the backup starts")
+    stop_cluster(lab, child)
     # Keys are scanned again, because the node has changed.
     text = util(lab, "verify", "--restore", "-o", "json", lab.path("long"))
-    expect(json.loads(text)["values"] >= RECORDS, f"all of it: {text}")
+    expect(json.loads(text)["values"] >= RECORDS, f"the backup lacks values: {text}")
     # A slow reader prolongs the command.
     with open(lab.path("text"), "wb") as f:
-        child = lab.spawn("kv", "export", "key", "--window", "1", *PATIENCE,
+        child = lab.spawn("kv", "export", "key", "--window", "1", *TIMEOUT,
                           stdout=subprocess.PIPE)
         f.write(child.stdout.read(1000))
         lab.ctl("lab", "kill", "all", code=0)
-        lab.error("CAIRN-0430", 6, "kv", "count", *PATIENCE)
+        lab.error("CAIRN-0430", 6, "kv", "count", *TIMEOUT)
         lab.ctl("lab", "start", "all", code=0)
         f.write(child.stdout.read())
-    expect(child.wait(100) == 0, "the export has gone on")
+    expect(child.wait(100) == 0, "the export failed after the outage")
     with open(lab.path("text")) as f:
-        expect(sorted(set(f.read().splitlines())) == wanted(), "nothing is missing")
-    away(lab)
+        expect(sorted(set(f.read().splitlines())) == wanted(), "the export is incomplete")
+    stop_cluster(lab)
 
 
 def outage_of_scan(lab):
@@ -78,99 +78,99 @@ def outage_of_scan(lab):
     lab.ctl("backup", lab.path("more"), code=0)
     for command in (("backup", "-", "--since", lab.path("more")),
                     ("kv", "export", "more", "--window", 1024)):
-        with open(lab.path("said"), "w+") as said, ThreadPoolExecutor(1) as pool:
-            child = lab.spawn(*command, *PATIENCE, stdout=subprocess.PIPE, stderr=said)
+        with open(lab.path("said"), "w+") as errors, ThreadPoolExecutor(1) as pool:
+            child = lab.spawn(*command, *TIMEOUT, stdout=subprocess.PIPE, stderr=errors)
             child.stdout.read(1000)  # it cannot end before the rest is read
             lab.ctl("lab", "kill", "all", code=0)
             pool.submit(child.stdout.read)
             lab.error("CAIRN-0430", 6, "kv", "count", "--timeout", "2s")
             lab.ctl("lab", "start", "all", code=0)
             code = child.wait(100)
-            said.seek(0)
-            expect(code == 0, f"{command} has gone on: {code} {said.read()}")
+            errors.seek(0)
+            expect(code == 0, f"{command} failed after the outage: {code} {errors.read()}")
     lab.ctl("kv", "del", "--prefix", "more", "--yes", code=0)
 
 
-def given_up(lab):
+def export_times_out(lab):
     """An export that ends because no node responds never reports success."""
-    child = lab.spawn("kv", "export", "key", "--window", "2", "--patience", "10s", *PATIENCE,
+    child = lab.spawn("kv", "export", "key", "--window", "2", "--patience", "10s", *TIMEOUT,
                       stdout=subprocess.PIPE)
     child.stdout.read(1000)
     lab.ctl("lab", "kill", "all", code=0)
     text = child.stdout.read().decode()
-    expect(len(text.splitlines()) < RECORDS - 100, "it was not all")
-    expect(child.wait(100) in (1, 6), f"and it says so: exit {child.returncode}")
+    expect(len(text.splitlines()) < RECORDS - 100, "the export ended before the outage")
+    expect(child.wait(100) in (1, 6), f"the incomplete export exited with {child.returncode}")
     lab.ctl("lab", "start", "all", code=0)
 
 
-def one_name(lab):
+def name_conflict(lab):
     """Two backups compete for one name, and then another file takes the name during a backup."""
     path = lab.path("name")
     child = lab.spawn("backup", path, "--rate", "500KiB")
-    until(lambda: os.path.exists(path + ".partial"), 30, "it has begun")
+    until(lambda: os.path.exists(path + ".partial"), 30, "the backup starts")
     lab.error("CAIRN-0431", 5, "backup", path)
     with open(path, "w") as f:
         f.write("theirs")
-    expect(child.wait(60) == 5, "the name is taken")
+    expect(child.wait(60) == 5, "the backup must report that its name is taken")
     with open(path) as f:
-        expect(f.read() == "theirs", "what got the name has it still")
+        expect(f.read() == "theirs", "the backup overwrote another file")
     util(lab, "verify", path + ".1")
-    expect(not os.path.exists(path + ".partial"), "nothing else is left")
+    expect(not os.path.exists(path + ".partial"), "the partial file remains")
 
 
 def nights(lab):
     """Each backup is incremental. The oldest are merged, and the newest are kept."""
-    folder, names = lab.path("nights"), []
-    os.mkdir(folder)
+    directory, names = lab.path("nights"), []
+    os.mkdir(directory)
     lab.error("CAIRN-0432", 1, "backup", lab.path("none"), "--keep", KEEP)
-    with open(os.path.join(folder, "cairn-2001-01-01T000000Z.partial"), "w") as f:
+    with open(os.path.join(directory, "cairn-2001-01-01T000000Z.partial"), "w") as f:
         f.write("CAIRNBAK")
     for night in range(1, NIGHTS + 1):
         lab.ctl("kv", "put", "night", night, code=0)
-        result = lab.ctl("backup", folder, "--keep", KEEP, code=0)
+        result = lab.ctl("backup", directory, "--keep", KEEP, code=0)
         expect((night == 1) == (" 0 unchanged" in result.err), str(result))
         names.append(os.path.basename(result.out.strip()))
-        there = sorted(os.listdir(folder))
-        expect(min(night, KEEP) <= len(there) < 2 * KEEP and there == names[-len(there):],
-               f"night {night}: {there} of {names}")
-    text = util(lab, "verify", "--restore", folder)
+        present = sorted(os.listdir(directory))
+        expect(min(night, KEEP) <= len(present) < 2 * KEEP and present == names[-len(present):],
+               f"night {night}: {present} of {names}")
+    text = util(lab, "verify", "--restore", directory)
     expect(f"restores {RECORDS + 1} values" in text, text)
     os.mkdir(lab.path("alone"))
-    util(lab, "join", lab.path("alone", "joined"), os.path.join(folder, names[-1]))
+    util(lab, "join", lab.path("alone", "joined"), os.path.join(directory, names[-1]))
     text = util(lab, "verify", "--restore", lab.path("alone", "joined"))
-    expect(f"restores {RECORDS + 1} values" in text, f"it needs no other file: {text}")
-    return folder
+    expect(f"restores {RECORDS + 1} values" in text, f"the merged backup is incomplete: {text}")
+    return directory
 
 
-def timer(lab, folder):
+def timer(lab, directory):
     """Run the job of the packages' timer, with an operator's command."""
-    far = lab.path("far")
-    os.mkdir(far)
-    env = dict(lab.env, FOLDER=folder, KEEP=str(KEEP), THEN=f'cp "$FOLDER"/* {far}')
+    offsite = lab.path("far")
+    os.mkdir(offsite)
+    env = dict(lab.env, FOLDER=directory, KEEP=str(KEEP), THEN=f'cp "$FOLDER"/* {offsite}')
     with open(UNIT) as f:
         commands = [line.partition("=")[2].split() for line in f if line.startswith("ExecStart=")]
     for command in commands:
         words = [env.get(word.strip("${}"), word) for word in command]
         words[0] = words[0].replace("@bindir@", lab.bin)
         subprocess.run(words, env=env, check=True, timeout=60)
-    util(lab, "verify", "--restore", far)
+    util(lab, "verify", "--restore", offsite)
 
 
-def damaged(lab, folder):
+def damaged(lab, directory):
     """The next backup is a full one, and can be restored."""
-    with open(os.path.join(folder, sorted(os.listdir(folder))[-2]), "r+b") as f:
+    with open(os.path.join(directory, sorted(os.listdir(directory))[-2]), "r+b") as f:
         f.seek(200)
         f.write(b"damaged")
-    util(lab, "verify", "--restore", folder, code=1)
-    result = lab.ctl("backup", folder, "--keep", 10, code=0)
+    util(lab, "verify", "--restore", directory, code=1)
+    result = lab.ctl("backup", directory, "--keep", 10, code=0)
     expect(" 0 unchanged" in result.err and "taking a full backup" in result.err, str(result))
     return result.out.strip()
 
 
-def beside_writers(lab, folder, newest):
+def restore_with_writers(lab, directory, newest):
     """Clients are admitted before the restore ends. Their acknowledged writes are kept."""
     lab.ctl("lab", "down", code=0)
-    lab.up("--nodes", 1, "--for-backup", folder)
+    lab.up("--nodes", 1, "--for-backup", directory)
     with open(newest, "rb") as f:
         data = f.read()
     child = lab.spawn("restore", "-", "--missing", stdin=subprocess.PIPE, stderr=subprocess.PIPE)
@@ -181,15 +181,15 @@ def beside_writers(lab, folder, newest):
     lab.ctl("kv", "put", "key8", "new", code=0)
     err = child.communicate(data[1000:], timeout=100)[1].decode()
     expect(child.returncode == 0 and "2 keys have a newer" in err, err)
-    expect(lab.ctl("kv", "get", "key7", code=0).out == "new\n", "told OK, and gone")
+    expect(lab.ctl("kv", "get", "key7", code=0).out == "new\n", "restore overwrote a newer value")
     lab.ctl("kv", "del", "key9", code=0)
-    lab.error("CAIRN-0434", 5, "restore", folder)
-    err = lab.ctl("restore", folder, "--missing", code=0).err
+    lab.error("CAIRN-0434", 5, "restore", directory)
+    err = lab.ctl("restore", directory, "--missing", code=0).err
     expect("1 keys restored" in err, err)
-    expect(lab.ctl("kv", "get", "key7", code=0).out == "new\n", "it was there")
-    lab.ctl("restore", folder, "--force", code=0)
+    expect(lab.ctl("kv", "get", "key7", code=0).out == "new\n", "--missing overwrote a key")
+    lab.ctl("restore", directory, "--force", code=0)
     text = lab.ctl("kv", "export", "key", code=0).out
-    expect(sorted(text.splitlines()) == wanted(), "as it was")
+    expect(sorted(text.splitlines()) == wanted(), "--force did not restore the original values")
     lab.histories.clear()  # they lack the restore's writes
 
 
@@ -200,7 +200,7 @@ def half_forced(lab, data):
     child = lab.spawn("restore", "-", "--force", stdin=subprocess.PIPE, stderr=subprocess.PIPE)
     child.stdin.write(data[:len(data) // 2])
     child.stdin.flush()
-    until(lambda: lab.ctl("kv", "get", first).out != "wrong\n", 30, "it has begun to write")
+    until(lambda: lab.ctl("kv", "get", first).out != "wrong\n", 30, "the restore starts")
     return child, last
 
 
@@ -213,10 +213,10 @@ def forced(lab, newest):
     lab.ctl("kv", "put", last, "new", code=0)
     err = child.communicate(data[len(data) // 2:], timeout=100)[1].decode()
     expect(child.returncode == 0 and "1 keys have a newer" in err, err)
-    expect(lab.ctl("kv", "get", last, code=0).out == "new\n", "told OK, and gone")
+    expect(lab.ctl("kv", "get", last, code=0).out == "new\n", "restore overwrote a newer value")
     child, _ = half_forced(lab, data)
     child.terminate()
-    expect(child.wait(30) == -signal.SIGTERM, f"it ends by the signal: {child.returncode}")
+    expect(child.wait(30) == -signal.SIGTERM, f"expected death by SIGTERM: {child.returncode}")
     err = child.communicate()[1].decode()
     expect("keys restored" in err and "CAIRN-0425" in err and "again with --force" in err, err)
     lab.ctl("restore", newest, "--force", "--window", 1024, code=0)
@@ -230,9 +230,9 @@ def too_large(lab):
     lab.ctl("lab", "down", code=0)
     lab.up("--nodes", 1, "--wal-bytes", "8MiB", "--keys", 20000)
     err = lab.error("CAIRN-0436", 1, "restore", lab.path("large")).err
-    expect("'large': the value (900000 bytes)" in err, f"it is named: {err}")
+    expect("'large': the value (900000 bytes)" in err, f"the error omits the key: {err}")
     text = lab.ctl("kv", "export", "key", code=0).out
-    expect(sorted(text.splitlines()) == wanted(), "all others are there")
+    expect(sorted(text.splitlines()) == wanted(), "the other keys were not restored")
     lab.histories.clear()
 
 
@@ -240,16 +240,16 @@ def test(build, _):
     with Lab(build) as lab:
         lab.up("--nodes", 1)
         fill(lab)
-        for case in (outage, outage_of_scan, given_up, one_name):
+        for case in (outage, outage_of_scan, export_times_out, name_conflict):
             note(case.__name__)
             case(lab)
         note("nights")
-        folder = nights(lab)
+        directory = nights(lab)
         note("timer")
-        timer(lab, folder)
-        note("beside writers")
-        newest = damaged(lab, folder)
-        beside_writers(lab, folder, newest)
+        timer(lab, directory)
+        note("restore with writers")
+        newest = damaged(lab, directory)
+        restore_with_writers(lab, directory, newest)
         forced(lab, newest)
         too_large(lab)
 

@@ -26,12 +26,12 @@ exec cairnctl remote --role "${ROLE:-operator}" --name otto
 """
 
 
-def ask(address, path, method="GET", **headers):
+def fetch(address, path, method="GET", **headers):
     connection = http.client.HTTPConnection(address, timeout=20)
     with contextlib.closing(connection):
         connection.request(method, path, headers=headers)
-        answer = connection.getresponse()
-        return answer.status, answer.getheader("Content-Type"), answer.read().decode()
+        response = connection.getresponse()
+        return response.status, response.getheader("Content-Type"), response.read().decode()
 
 
 def samples(lab, node=0):
@@ -47,7 +47,7 @@ def writing(lab, key, node=1):
                        stdin=feeder.stdout, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     lab.children.append(feeder)
     feeder.stdout.close()
-    until(lambda: lab.ctl("kv", "get", key).code == 0, 30, "it writes")
+    until(lambda: lab.ctl("kv", "get", key).code == 0, 30, "the writer stores its key")
     yield
     writer.terminate()
     writer.wait(30)
@@ -90,10 +90,10 @@ def metrics(lab):
     version = lab.ctl("version", "-o", "json").json()["version"]
     expect(re.fullmatch(r"[\d.]+\+([0-9a-f]{8,}(-dirty)?|unknown)", version), version)
     until(lambda: [m["version"] for m in lab.status(*lab.socket(0))["members"]] == [version] * 3,
-          30, "one node knows the versions of all")
-    expect(version in lab.ctl("status", "--wide", "-o", "table").out, "status shows them")
+          30, "node 0 reports every member's version")
+    expect(version in lab.ctl("status", "--wide", "-o", "table").out, "status omits the version")
     expect(lab.ctl("metrics", "etcd_mvcc_put_total", "-H").out.startswith("cairn_requests_total\t"),
-           "a metric is found by etcd's name")
+           "the lookup by etcd's metric name failed")
     lab.error("CAIRN-0615", 3, "metrics", "nonsense")
     lab.error("CAIRN-0616", 2, "metrics", "--alerts", "--dashboard")
     lab.error("CAIRN-0612", 2, "api", "/v1/status")
@@ -102,29 +102,30 @@ def metrics(lab):
 def port(lab):
     """The port exposes no keys and changes nothing. Flooding it does not block the socket."""
     address = lab.description()["metrics"][0]
-    status, kind, text = ask(address, "/metrics", Accept="application/openmetrics-text")
+    status, kind, text = fetch(address, "/metrics", Accept="application/openmetrics-text")
     expect(status == 200 and "openmetrics" in kind and "# TYPE cairn_requests counter\n" in text and
            text.endswith("# EOF\n"), f"OpenMetrics: {kind}")
-    status, kind, text = ask(address, "/metrics")
+    status, kind, text = fetch(address, "/metrics")
     expect(kind.startswith("text/plain") and "# TYPE cairn_requests_total counter\n" in text,
-           f"who asks next for the older format gets that: {kind}")
+           f"the next request must get the Prometheus text format: {kind}")
     lab.ctl("kv", "put", "k", "2", "--node", 0, code=0)
     puts = re.compile(r'^cairn_requests_total\{op="put"\} (.*)', re.M)
-    until(lambda: puts.findall(ask(address, "/metrics")[2]) != puts.findall(text), 30,
-          "what is asked for again and again does not stay the same")
-    expect(ask(address, "/")[2].startswith("<!DOCTYPE html>"), "the page")
+    until(lambda: puts.findall(fetch(address, "/metrics")[2]) != puts.findall(text), 30,
+          "repeated scrapes show the new write")
+    expect(fetch(address, "/")[2].startswith("<!DOCTYPE html>"), "the status page is not HTML")
     lab.ctl("--host", "0", "kv", "put", "key-of-a-secret", "value-of-a-secret", code=0)
-    expect("otto: kv put key-of-a" in lab.ctl("api", "/v1/overview", *lab.socket(0)).out, "socket")
-    text = ask(address, "/v1/overview")[2]
+    expect("otto: kv put key-of-a" in lab.ctl("api", "/v1/overview", *lab.socket(0)).out,
+           "the control socket's overview omits the user or key")
+    text = fetch(address, "/v1/overview")[2]
     expect("somebody: kv put ..." in text and "secret" not in text and "otto" not in text, text)
     for path in "/v1/top", "/v1/trace?for_ms=9", "/v1/events", "/v1/config", "/v1/dataplane/stop":
         for method in "GET", "POST":
-            expect(ask(address, path, method)[0] == 404, f"{method} {path}")
+            expect(fetch(address, path, method)[0] == 404, f"{method} {path}")
     host, number = address.split(":")
     with contextlib.ExitStack() as stack:
         for _ in range(20):
             stack.enter_context(socket.create_connection((host, int(number))))
-        expect(lab.ctl("health", *lab.socket(0)).code in (0, 8), "the socket answers")
+        expect(lab.ctl("health", *lab.socket(0)).code in (0, 8), "the control socket is blocked")
 
 
 def taken(lab):
@@ -138,9 +139,9 @@ def taken(lab):
         f.write(text)
         f.flush()
         os.kill(lab.pid("cairnd", 1), signal.SIGHUP)
-        until(lambda: "CAIRN-0140" in lab.ctl("health").err, 30, "it says so")
-    until(lambda: "CAIRN-0140" not in lab.ctl("health").err, 30, "it listens")
-    until(lambda: ask(address, "/v1/health")[0] == 200, 30, "there")
+        until(lambda: "CAIRN-0140" in lab.ctl("health").err, 30, "health warns of the port")
+    until(lambda: "CAIRN-0140" not in lab.ctl("health").err, 30, "the warning ends")
+    until(lambda: fetch(address, "/v1/health")[0] == 200, 30, "the new port responds")
 
 
 def written_keys(seen):
@@ -167,13 +168,13 @@ def top(lab):
     with writing(lab, EVIL):
         for where in (), HOSTS:
             seen = until(lambda w=where: one_writer(lab, w), 30, "top shows the writer")
-            key, program = written_keys(seen)[0], seen["programs"][0]
+            key, client = written_keys(seen)[0], seen["programs"][0]
             expect(key["key"] == EVIL.replace("\x1b", r"\x1b") and
-                   key["writes_s"] == key["requests_s"] == program["requests_s"] and
-                   program["bytes_s"] > 100 * program["requests_s"], f"{seen}")
+                   key["writes_s"] == key["requests_s"] == client["requests_s"] and
+                   client["bytes_s"] > 100 * client["requests_s"], f"{seen}")
         screen = eventually(lambda: top_table(lab), 30)
         expect("\x1b" not in screen, screen)
-        expect("CLIENT" in screen and "OLDEST: " in screen, f"top has a legend: {screen}")
+        expect("CLIENT" in screen and "OLDEST: " in screen, f"top has no legend: {screen}")
         for style in "table", "plain":
             screen = lab.ctl("latency", "--for", "0s", "-o", style, code=0).out
             expect(("percentile" in screen) == (style == "table"), f"latency legend: {screen}")
@@ -181,9 +182,10 @@ def top(lab):
     with writing(lab, long + "1"), writing(lab, long + "2", 0), writing(lab, "\u009b2J"):
         os.kill(lab.pid("cairnd", 2), signal.SIGSTOP)
         until(lambda: len(written_keys(lab.ctl("top", "-o", "json", code=0).json())) == 3, 60,
-              "keys that begin alike stay apart, and a daemon that hangs hides none")
+              "top shows all three keys, despite a common prefix and a hung daemon")
         os.kill(lab.pid("cairnd", 2), signal.SIGCONT)
-        expect(lab.ctl("api", "/v1/top", *lab.socket(1), code=0).out.isascii(), "no key commands")
+        expect(lab.ctl("api", "/v1/top", *lab.socket(1), code=0).out.isascii(),
+               "a key's control characters were not escaped")
 
 
 def trace(lab):
@@ -193,21 +195,22 @@ def trace(lab):
                            *where, code=0, env={"ROLE": "viewer"}).json()
             expect({(r["key"], r["node"], r["op"]) for r in seen["requests"]} ==
                    {("traced", 1, "put")}, f"{seen}")
-            whole = [r["steps"] for r in seen["requests"] if r["status"] == "OK" and
-                     {s["node"] for s in r["steps"] if s["step"] == "durable"} == {0, 1, 2}]
-            expect(whole, f"each disk has it: {seen['requests'][:1]}")
-            for steps in whole:
+            complete = [r["steps"] for r in seen["requests"] if r["status"] == "OK" and
+                        {s["node"] for s in r["steps"] if s["step"] == "durable"} == {0, 1, 2}]
+            expect(complete, f"no request is durable on all nodes: {seen['requests'][:1]}")
+            for steps in complete:
                 order = [s["step"] for s in steps]
                 disks = order[:order.index("answered")].count("durable")
                 expect(order[0] == "asked" and disks >= (2 if ENGINE == "raft" else 3), f"{steps}")
     quiet = lab.ctl("trace", "--slower-than", "1m", "--for", "10ms", code=0)
     expect(quiet.out == "no matching requests\n", f"{quiet}")
     child = lab.spawn("trace", "--for", "50m", stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
-    expect(b"tracing" in child.stderr.readline(), "it has begun")
+    expect(b"tracing" in child.stderr.readline(), "the trace did not start")
     lab.ctl("lab", "kill", 1, "--only", "daemon", code=0)
     lab.ctl("lab", "start", 1, code=0)
     child.terminate()
-    expect(b"not traced" in child.stderr.read() and child.wait() == 0, "a signal ends the wait")
+    expect(b"not traced" in child.stderr.read() and child.wait() == 0,
+           "after SIGTERM, trace must report the untraced node and succeed")
     for node in range(3):
         until(lambda n=node: tap_is_off(lab, n), 30, f"the tap of node {node} is off")
     lab.error("CAIRN-0406", 2, "trace", "--key", "k" * 513)
@@ -226,51 +229,55 @@ def support(lab):
         for node in range(3):
             for part in "status", "events", "settings", "counters", "log of the last hour":
                 expect(f"======== node{node}: {part}\n" in text, f"{name}: {node}: {part}")
-        expect("cairn.nics/1" in text, f"{name}: the NICs")
+        expect("cairn.nics/1" in text, f"{name}: the NIC report is missing")
         expect(text.count("somebody: kv put ...") >= 2 and text.count("] started node=") >= 3 and
-               not re.search("-a-secret|otto|long_ago", text), f"{name}: what it has, and has not")
+               not re.search("-a-secret|otto|long_ago", text),
+               f"{name}: the bundle lacks events, or has private or old data")
     lab.error("CAIRN-0431", 5, "support", lab.path("here"))
     lab.error("CAIRN-0904", 2, "--host", "0", "support", lab.path("there"))
     lab.ctl("lab", "kill", 2, "--only", "daemon", code=0)
     text = lab.error("CAIRN-0618", 1, "support", "-").out
-    expect("started node=node2" in text, "the log of a dead daemon is there")
+    expect("started node=node2" in text, "the log of a dead daemon is missing")
     if not glob.glob("/run/cairn/*/cairnd.sock"):  # or that node is queried
         lab.error("CAIRN-0618", 1, "support", "-", "--dir", lab.path("nothing"))
     lab.error("CAIRN-0604", 6, "cluster", "restart")
     lab.ctl("lab", "start", 2, code=0)
 
 
-def lives(lab):
+def incarnations(lab):
     return [int(n["node"]["incarnation"]) for n in lab.nodes()]
 
 
 def set_copies(lab, count):
     """Status shows a committed change after a short delay."""
     until(lambda: lab.ctl("cluster", "copies", count).code == 0, 60, f"{count} copies")
-    until(lambda: all(n["cluster"]["copies_min"] == count for n in lab.nodes()), 60, "all know")
+    until(lambda: all(n["cluster"]["copies_min"] == count for n in lab.nodes()), 60,
+          "all nodes report the new copies_min")
 
 
 def restart(lab):
     lab.serving()
     lab.error("CAIRN-0604", 6, "cluster", "restart", *lab.socket(0))
     lab.error("CAIRN-0620", 1, "cluster", "restart", *HOSTS, env={"ROLE": "viewer"})
-    before = lives(lab)
+    before = incarnations(lab)
     child = lab.spawn("cluster", "restart", *HOSTS, stdout=subprocess.DEVNULL)
-    told = unsure = 0
+    acked = unknown = 0
     while child.poll() is None:
         code = lab.ctl("kv", "incr", "count", "--timeout", "30s").code
-        expect(code in (0, 7), f"it serves all the time: exit {code}")
-        told, unsure = told + (code == 0), unsure + (code == 7)
-    expect(child.returncode == 0 and all(a > b for a, b in zip(lives(lab), before)), "all anew")
-    expect(told <= int(lab.ctl("kv", "get", "count").out) <= told + unsure, "nothing is lost")
+        expect(code in (0, 7), f"an increment failed during the restart: exit {code}")
+        acked, unknown = acked + (code == 0), unknown + (code == 7)
+    expect(child.returncode == 0 and all(a > b for a, b in zip(incarnations(lab), before)),
+           "not all nodes were restarted")
+    expect(acked <= int(lab.ctl("kv", "get", "count").out) <= acked + unknown,
+           "increments were lost or repeated")
     # The first node of the rolling restart fails to start.
     lab.serving()
-    before, paths = lives(lab), [os.path.join(lab.dir, f"node{n}", "data") for n in range(3)]
+    before, paths = incarnations(lab), [os.path.join(lab.dir, f"node{n}", "data") for n in range(3)]
     for path in paths:
         os.rename(path, path + ".away")
     lab.error("CAIRN-0620", 1, "cluster", "restart", "--wait", "5s")
-    changed = [n for n, life in enumerate(lives(lab)) if life != before[n]]
-    expect(len(changed) == 1, f"it has stopped there: {changed}")
+    changed = [n for n, incarnation in enumerate(incarnations(lab)) if incarnation != before[n]]
+    expect(len(changed) == 1, f"the restart must stop at the first node: {changed}")
     lab.error("CAIRN-0619", 5, "cluster", "restart")
     for path in paths:
         os.rename(path + ".away", path)
@@ -278,8 +285,10 @@ def restart(lab):
     lab.serving()
     set_copies(lab, 3)
     lab.serving()
-    expect("--force" in lab.error("CAIRN-0619", 5, "cluster", "restart").err, "none can be spared")
-    until(lambda: lab.ctl("api", "/v1/health", *lab.socket(0)).json()["healthy"], 30, "api")
+    expect("--force" in lab.error("CAIRN-0619", 5, "cluster", "restart").err,
+           "without a redundant node, the error must suggest --force")
+    until(lambda: lab.ctl("api", "/v1/health", *lab.socket(0)).json()["healthy"], 30,
+          "the API reports a healthy node")
 
 
 def spared(lab):
@@ -292,7 +301,8 @@ def spared(lab):
     lab.ctl("node", "start", first, code=0)
     set_copies(lab, 3)
     child.send_signal(signal.SIGCONT)
-    expect("no longer serve" in child.stderr.read() and child.wait() == 1, "it goes no further")
+    expect("no longer serve" in child.stderr.read() and child.wait() == 1,
+           "the restart must stop before a node that is needed")
 
 
 def test(build, args):

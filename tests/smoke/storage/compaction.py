@@ -32,7 +32,7 @@ READ_KEYS, READ_BYTES = 3000, 64 * MIB
 DISK_BYTES_S, WRITES_S, WRITES_S_ALONE = 100e6, 20000, 800
 FILL_BYTES = 16 * MIB  # in flight
 QUICK_SECS = 35  # no point starts after this time
-PATIENT_SECS = 240
+MEASURE_SECS = 240
 # (log, live, value, inflight), and nodes
 CORNERS = (((1024, 50, MIB, 16), 1), ((256, 90, MIB, 4), 3), ((16, 90, 8, 4096), 3),
            ((160, 40, 900, 4096), 3))  # the smallest fragmented values
@@ -58,18 +58,18 @@ class Point:
         return int(self.log * MIB * ALLOWED * self.live / 100 / (self.value * 1.1 + 64)) + 1
 
 
-def room(point):
+def key_limit(point):
     """The lab's key limit. Each key takes 384 bytes of memory, and the manual sizes the store at a
     quarter of the log."""
     stored = point.keys() * (point.value + 32) * 3 // 2
     return max(point.keys() * 5 // 4 + 4096, max(stored, point.log * MIB // 4) // 384)
 
 
-def pace(seconds):
+def describe_rate(seconds):
     """Summarize the writes completed in each second."""
     seconds = seconds or [0]
     median, least = statistics.median(seconds), min(seconds)
-    text = f"{median:.0f} writes a second, {least} in the slowest: {least / max(median, 1):.2f}"
+    text = f"{median:.0f} writes per second, {least} in the slowest: {least / max(median, 1):.2f}"
     return text + (f", none in {seconds.count(0)} of {len(seconds)}" if least == 0 else "")
 
 
@@ -90,12 +90,12 @@ def fill(lab, load, point):
     return keys
 
 
-def write_over(lab, load, point, keys):
+def overwrite(lab, load, point, keys):
     """Overwrite adjacent keys until the log has wrapped. Return the number of laps and the writes
     of each second."""
     rng, count = random.Random(point.seed), max(int(keys * point.over), 1)
     first = rng.randrange(keys)
-    begun, end = lab.logged(), time.monotonic() + point.secs
+    initial, end = lab.logged(), time.monotonic() + point.secs
 
     def drawn():
         while True:
@@ -105,7 +105,7 @@ def write_over(lab, load, point, keys):
             yield (first + key) % keys
 
     def laps():
-        return (lab.logged() - begun) / point.log / MIB
+        return (lab.logged() - initial) / point.log / MIB
 
     load.in_flight = min(point.inflight, count)
     seconds = load.write(drawn(), lambda: laps() >= LAPS or time.monotonic() > end)
@@ -115,22 +115,22 @@ def write_over(lab, load, point, keys):
 def check(lab, load, keys):
     """Check that all records exist, and verify several thousand values."""
     found = lab.ctl("kv", "count", "-o", "json", code=0).json()["keys"]
-    expect(found == keys, f"{keys} keys were written, {found} are there")
+    expect(found == keys, f"{keys} keys were written, {found} exist")
     count = min(keys, READ_KEYS, READ_BYTES // load.value_bytes)
     load.check(random.sample(range(keys), count))
 
 
-def keep(lab, folder):
+def save_diagnostics(lab, directory):
     """Save logs and counters for diagnosis."""
-    shutil.rmtree(folder, ignore_errors=True)
-    os.makedirs(folder)
-    with open(os.path.join(folder, "counters.json"), "w") as f:
+    shutil.rmtree(directory, ignore_errors=True)
+    os.makedirs(directory)
+    with open(os.path.join(directory, "counters.json"), "w") as f:
         json.dump({"status": lab.status(), "counters": lab.counters()}, f, indent=1)
     for path, _, names in os.walk(lab.dir):
         for name in names:
             if name.endswith(".log"):
                 shutil.copy(os.path.join(path, name),
-                            os.path.join(folder, f"{os.path.basename(path)}-{name}"))
+                            os.path.join(directory, f"{os.path.basename(path)}-{name}"))
 
 
 def run(build, point):
@@ -138,33 +138,33 @@ def run(build, point):
     noise = random.Random(point.seed).randbytes(PLACES + point.value)
     with Lab(build) as lab:
         lab.ctl("lab", "up", "--engine", point.engine, "--nodes", point.nodes, "--wal-bytes",
-                f"{point.log}MiB", "--keys", room(point), code=0)
+                f"{point.log}MiB", "--keys", key_limit(point), code=0)
         load = Load(lab, point.value, noise)
-        told = str(point)
+        summary = str(point)
         try:
             keys = fill(lab, load, point)
-            told += f": {keys} keys"
-            laps, seconds = write_over(lab, load, point, keys)
-            told += f", {laps:.1f} laps, {pace(seconds)}"
+            summary += f": {keys} keys"
+            laps, seconds = overwrite(lab, load, point, keys)
+            summary += f", {laps:.1f} laps, {describe_rate(seconds)}"
             check(lab, load, keys)
             lab.ctl("lab", "kill", "all", code=0)
             lab.ctl("lab", "start", code=0)
             lab.serving()
             check(lab, load, keys)
             load.write(iter(random.sample(range(keys), min(keys, 1000))))
-            note(told + (f", refused {load.refusals()}" if load.refused else ""))
+            note(summary + (f", refused {load.refusals()}" if load.refused else ""))
             return True
         except (Failed, subprocess.SubprocessError) as failure:
-            folder = os.path.join(os.path.abspath(build), "laps", str(point.seed))
-            keep(lab, folder)
+            directory = os.path.join(os.path.abspath(build), "laps", str(point.seed))
+            save_diagnostics(lab, directory)
             taken = lab.logged() / point.log / MIB
-            note(f"{told}: FAILED: {failure}; log taken {taken:.1f} times; see {folder}")
+            note(f"{summary}: FAILED: {failure}; {taken:.1f} laps; see {directory}")
             return False
         finally:
             load.close()
 
 
-def again(words):
+def parse_point(words):
     """Parse a point from its output line."""
     point = Point()
     for name, _, value in (word.partition("=") for word in words):
@@ -193,16 +193,16 @@ def draw(seed, quick):
             return point
 
 
-def many(build, count, seed):
+def run_grid(build, count, seed):
     """Run the corners of the grid, which are rarely drawn, and then random points. Each completes
     all its laps, even on a slow machine."""
     corners = [Point(engine, nodes, *corner) for corner, nodes in CORNERS for engine in ENGINES]
     points = itertools.chain(corners, (draw(seed + i, False) for i in itertools.count()))
-    return sum(not run(build, dataclasses.replace(point, secs=PATIENT_SECS))
+    return sum(not run(build, dataclasses.replace(point, secs=MEASURE_SECS))
                for point in itertools.islice(points, count))
 
 
-def few(build, seed):
+def run_quick(build, seed):
     """Run the regression case of a permanently full log, and then as many points as fit the time,
     at least one. The engines alternate."""
     end, failed = time.monotonic() + QUICK_SECS, 0
@@ -217,13 +217,13 @@ def few(build, seed):
 
 def test(build, args):
     if args[:1] == ["point"]:
-        failed = not run(build, again(args[1:]))
+        failed = not run(build, parse_point(args[1:]))
     elif args[:1] == ["measure"]:
         first = int(args[2]) if args[2:] else random.randrange(1 << 20)
-        failed = many(build, int(args[1]), first)
+        failed = run_grid(build, int(args[1]), first)
     else:
-        failed = few(build, int(args[0]) if args else random.randrange(1 << 20))
-    expect(not failed, f"{failed} points")
+        failed = run_quick(build, int(args[0]) if args else random.randrange(1 << 20))
+    expect(not failed, f"{failed} points failed")
 
 
 main(test)

@@ -48,10 +48,10 @@ def log_of(lab, node):
 
 def text_of(lab, node):
     """What the node's programs have logged."""
-    text, folder = "", os.path.join(lab.dir, f"node{node}")
-    for name in os.listdir(folder):
+    text, directory = "", os.path.join(lab.dir, f"node{node}")
+    for name in os.listdir(directory):
         if name.endswith(".log"):
-            with open(os.path.join(folder, name), errors="replace") as f:
+            with open(os.path.join(directory, name), errors="replace") as f:
                 text += f.read()
     return text
 
@@ -65,15 +65,15 @@ def refusals(lab, device):
         with open(device.name, "r+b") as f:
             f.seek(at)
             f.write(data)
-        said = run(*command, device.name, code=5)
-        expect("CAIRN-0814" in said and what in said, said)
+        output = run(*command, device.name, code=5)
+        expect("CAIRN-0814" in output and what in output, output)
         with open(device.name, "r+b") as f:
             f.seek(at)
-            expect(f.read(len(data)) == data, "untouched")
+            expect(f.read(len(data)) == data, "the refused device was modified")
             f.seek(at)
             f.write(bytes(len(data)))
-    expect("CAIRN-0804" in run(*command, device.path, code=2), "a file is no device")
-    expect(not os.path.exists(lab.path("x")), "no folder was made")
+    expect("CAIRN-0804" in run(*command, device.path, code=2), "a regular file must be refused")
+    expect(not os.path.exists(lab.path("x")), "a refused command created the data directory")
 
 
 def put(lab, first, count):
@@ -88,7 +88,7 @@ def test(build, _args):
         refusals(lab, device)
         lab.up("--wal-bytes", "16MiB", "--keys", 20000)
         put(lab, 0, 2000)
-        note("devices: node 2 goes on with its log on a device")
+        note("devices: node 2 restarts with its log on a device")
         lab.ctl("lab", "kill", 2, code=0)
         path = log_of(lab, 2)
         run("dd", f"if={path}", f"of={device.name}", "bs=1M", "status=none")
@@ -96,52 +96,52 @@ def test(build, _args):
         os.symlink(device.name, path)
         lab.ctl("lab", "start", 2, code=0)
         lab.serving()
-        expect("log_grows" in text_of(lab, 2), "it takes all of the device")
+        expect("log_grows" in text_of(lab, 2), "the log did not grow to fill the device")
         put(lab, 2000, 2000)
         device.grow(96 * MIB)
         lab.ctl("lab", "kill", 2, code=0)
         lab.ctl("lab", "start", 2, code=0)
         lab.serving()
-        expect("to_mib=96" in text_of(lab, 2), "and what it has grown by")
+        expect("to_mib=96" in text_of(lab, 2), "the log did not grow with the device")
 
-        note("devices: damage is mended from the others")
+        note("devices: a damaged log is repaired from the peers")
         lab.ctl("lab", "kill", 2, code=0)
         with open(device.name, "r+b") as f:
             f.seek(8192 + 100)
             f.write(b"damage")
             os.fsync(f.fileno())
-        said = run(os.path.join(lab.bin, "cairnutil"), "verify", "--data", os.path.dirname(path),
-                   code=1)
-        expect("damaged at offset" in said, f"verify sees it: {said}")
+        output = run(os.path.join(lab.bin, "cairnutil"), "verify", "--data", os.path.dirname(path),
+                     code=1)
+        expect("damaged at offset" in output, f"verify missed the damage: {output}")
         lab.ctl("lab", "kill", "all", code=0)
         lab.ctl("lab", "start", 2, "-w", "1s")
-        until(lambda: "log_damaged" in text_of(lab, 2), 30, "the node says so")
+        until(lambda: "log_damaged" in text_of(lab, 2), 30, "node 2 reports the damage")
         with open(path + ".damaged", "rb") as f:
-            expect(b"key3999" in f.read(), "the device was copied before it was reused")
+            expect(b"key3999" in f.read(), "the device was not copied before it was reused")
         lab.ctl("lab", "start", code=0)
         lab.serving(60)
         keys = [f"key{i}" for i in range(0, 4000, 100)]
-        expect(lab.export(2, keys) == lab.export(0, keys), "all of it is there again")
+        expect(lab.export(2, keys) == lab.export(0, keys), "node 2 differs after the repair")
         lab.ctl("lab", "kill", 2, code=0)
         lab.ctl("lab", "start", 2, code=0)
         lab.serving()
         lab.ctl("lab", "down", code=0)
     with Lab(build) as lab, Device(lab.path("disk"), 64 * MIB) as device:
-        note("devices: a node that was formatted on one")
+        note("devices: a node is formatted on a device")
         lab.up("--nodes", 1)
         lab.ctl("lab", "kill", 0, code=0)
         path = log_of(lab, 0)
         os.unlink(path)
         run(os.path.join(lab.bin, "cairnutil"), "format", "--config",
             os.path.join(lab.dir, "node0", "node.toml"), "--device", device.name)
-        expect(os.readlink(path) == device.name, "a link in the data folder")
+        expect(os.readlink(path) == device.name, "the log is not a link to the device")
         lab.ctl("lab", "start", 0, code=0)
         lab.serving()
         put(lab, 0, 1000)
         lab.ctl("lab", "kill", 0, code=0)
         lab.ctl("lab", "start", 0, code=0)
         lab.serving()
-        expect(len(lab.export(0, ["key1", "key999"])) == 2, "it is there")
+        expect(len(lab.export(0, ["key1", "key999"])) == 2, "keys are missing after the restart")
         lab.ctl("lab", "down", code=0)
     return 0
 

@@ -42,23 +42,23 @@ class Page:
                     self.rows.append(line.strip("| ").split(" | "))
                 before = line
 
-    def row(self, said):
+    def row(self, reported):
         """Returns the sections of the first matching row and of rows with the same code."""
-        for says, go in self.rows:
-            for word in re.findall(r"[A-Z_]{6,}|\b0\d{3}\b", says.replace("CAIRN-", "")):
-                if re.search(rf"\b{word}\b", said):
-                    return [go for says, go in self.rows if word in says]
+        for symptom, section in self.rows:
+            for word in re.findall(r"[A-Z_]{6,}|\b0\d{3}\b", symptom.replace("CAIRN-", "")):
+                if re.search(rf"\b{word}\b", reported):
+                    return [section for symptom, section in self.rows if word in symptom]
         return []
 
 
-class Night:
+class Operator:
     """An operator, with the page and SSH."""
 
     def __init__(self, lab, nodes):
         self.lab, self.nodes, self.left = lab, nodes, ""
-        self.wanted, self.typed = "", {(FIRST, 0)}
-        self.desk, programs = lab.path("desk"), lab.path("programs")
-        os.mkdir(self.desk)
+        self.wanted, self.executed = "", {(FIRST, 0)}
+        self.workdir, programs = lab.path("desk"), lab.path("programs")
+        os.mkdir(self.workdir)
         os.mkdir(programs)
         for name in ("ssh", "scp", "systemctl", "ip"):
             os.symlink(os.path.join(HERE, "..", "machines.sh"), os.path.join(programs, name))
@@ -76,26 +76,26 @@ class Night:
         first = fill(PAGE.blocks[FIRST][0], {
             "node0 node1 node2": names(self.nodes), "name=cairn": "name=lab",
             "engine=hermes": f"engine={ENGINE}", "CONTEXT=cairn": f"CONTEXT={self.context}"})
-        return subprocess.run(["bash", "-c", first + text], cwd=self.desk, capture_output=True,
+        return subprocess.run(["bash", "-c", first + text], cwd=self.workdir, capture_output=True,
                               text=True, timeout=180, stdin=subprocess.DEVNULL,
                               env=dict(self.env, **env), check=False)
 
-    def type(self, heading, block=0, words=None, **env):
+    def run_block(self, heading, block=0, words=None, **env):
         """Runs a block of the page, with its placeholders replaced."""
         text = fill(PAGE.blocks[heading][block], words or {})
-        self.typed.add((heading, block))
+        self.executed.add((heading, block))
         done = self.run(self.left + text, **env)
         note(f"-- {heading}\n{text}{done.stdout}{done.stderr[-1500:]}")
         return done.stdout
 
-    def leads(self, heading):
+    def leads_to(self, heading):
         """Checks that the nodes' messages lead to this section or text."""
-        self.type("Diagnosis")
+        self.run_block("Diagnosis")
 
         def row():
             done = self.run("cairnctl health")
-            return any(go == heading or f"[{heading}]" in go
-                       for go in PAGE.row(done.stdout + done.stderr))
+            return any(section == heading or f"[{heading}]" in section
+                       for section in PAGE.row(done.stdout + done.stderr))
 
         until(row, 60, f"the page leads to: {heading}")
 
@@ -106,7 +106,7 @@ def names(nodes):
 
 def fill(text, words):
     for old, new in words.items():
-        expect(old in text, f"the page has no more '{old}' in: {text}")
+        expect(old in text, f"the page no longer has '{old}' in: {text}")
         text = text.replace(old, str(new))
     return text
 
@@ -121,48 +121,48 @@ def lose(lab, *nodes):
         os.mkdir(data(lab, node))
 
 
-def write(night, text):
+def write(operator, text):
     rows = "".join(f"key{i}\t{text}{i}\n" for i in range(KEYS))
-    with open(os.path.join(night.desk, "keys"), "w") as f:
+    with open(os.path.join(operator.workdir, "keys"), "w") as f:
         f.write(rows)
-    done = night.run("ssh root@node0 cairnctl kv import - < keys")
+    done = operator.run("ssh root@node0 cairnctl kv import - < keys")
     expect(done.returncode == 0, f"import: {done}")
-    night.wanted = rows
+    operator.wanted = rows
 
 
-def has_all(night, *nodes):
+def check_keys(operator, *nodes):
     """Checks that each node returns all acknowledged writes."""
     for node in nodes:
-        def whole():
-            done = night.run(f"ssh root@node{node} cairnctl kv export key --node {node}")
-            return sorted(done.stdout.splitlines()) == sorted(night.wanted.splitlines())
+        def is_complete():
+            done = operator.run(f"ssh root@node{node} cairnctl kv export key --node {node}")
+            return sorted(done.stdout.splitlines()) == sorted(operator.wanted.splitlines())
 
-        until(whole, 60, f"node {node} has all keys")
+        until(is_complete, 60, f"node {node} has all keys")
 
 
-def new_disk(night, node):
+def new_disk(operator, node):
     """For a machine whose disk is lost and whose configuration has the cluster's id."""
-    night.type("A disk is lost", 1, words={
+    operator.run_block("A disk is lost", 1, words={
         "lost=node2": f"lost=node{node}", "id=2": f"id={node}",
         "10.77.0.3": f"10.77.0.{node + 1}",
         "$address": "$address" + (" --witness" if RAFT and node == WITNESS else "")})
-    until(lambda: night.lab.state(node) in ("SERVING", "VOTING"), 60, f"node {node} is back")
+    until(lambda: operator.lab.state(node) in ("SERVING", "VOTING"), 60, f"node {node} rejoins")
 
 
-def all_well(night):
+def await_healthy(operator):
     """Uses three data nodes."""
-    def well():
-        said = night.type("Verifying the cluster")
-        return (said.startswith("HEALTHY\n") and
-                "members\t3\n" in said and "copies_min\t2\n" in said)
+    def is_healthy():
+        reported = operator.run_block("Verifying the cluster")
+        return (reported.startswith("HEALTHY\n") and
+                "members\t3\n" in reported and "copies_min\t2\n" in reported)
 
-    until(well, 30, "all is well")
+    until(is_healthy, 30, "the cluster is healthy, with three members")
 
 
-def told_id(out):
+def printed_id(out):
     """Returns the cluster ID that recover has printed, or None."""
     ids = set(re.findall("new cluster id: ([0-9a-f]{16})", out))
-    expect(len(ids) < 2, f"one cluster: {ids}")
+    expect(len(ids) < 2, f"several cluster IDs: {ids}")
     return ids.pop() if ids else None
 
 
@@ -170,22 +170,22 @@ def reports(nodes):
     return " ".join(f"node{n}.json" for n in nodes)
 
 
-def recover(night, left, **env):
-    night.left = f'left="{names(left)}"; reports="{reports(left)}"\n'
-    said = night.type("Most disks are lost", words={LEFT: night.left})
-    expect("recover these nodes together" in said, f"no majority is left: {said}")
-    return told_id(night.type("Most disks are lost", 1, **env))
+def recover(operator, left, **env):
+    operator.left = f'left="{names(left)}"; reports="{reports(left)}"\n'
+    reported = operator.run_block("Most disks are lost", words={LEFT: operator.left})
+    expect("recover these nodes together" in reported, f"inspect must advise recovery: {reported}")
+    return printed_id(operator.run_block("Most disks are lost", 1, **env))
 
 
-def write_id(night, cluster):
+def write_id(operator, cluster):
     """Starts the survivors with the new ID, and records it in the lab."""
-    path = os.path.join(night.lab.dir, "lab.json")
+    path = os.path.join(operator.lab.dir, "lab.json")
     with open(path) as f:
         text = f.read()
     with open(path, "w") as f:
         f.write(text.replace(json.loads(text)["cluster"], cluster))
-    night.type("Setting the new cluster ID", words={"NEW": cluster})
-    night.context = f"recovered-{cluster}"
+    operator.run_block("Setting the new cluster ID", words={"NEW": cluster})
+    operator.context = f"recovered-{cluster}"
 
 
 def damage(lab, node):
@@ -196,46 +196,47 @@ def damage(lab, node):
             f.write(b"damaged")
 
 
-def all_back(night):
-    night.lab.ctl("lab", "kill", "all", code=0)
-    night.leads("No recovery is needed.")
-    has_all(night, 0, 1, 2)
+def all_restart(operator):
+    operator.lab.ctl("lab", "kill", "all", code=0)
+    operator.leads_to("No recovery is needed.")
+    check_keys(operator, 0, 1, 2)
 
 
-def one_lost(night):
-    night.lab.ctl("lab", "kill", "all", code=0)
-    lose(night.lab, 3)
-    night.leads("A disk is lost")
-    new_disk(night, 3)
-    has_all(night, 0, 1, 2, *([] if RAFT else [3]))
+def one_lost(operator):
+    operator.lab.ctl("lab", "kill", "all", code=0)
+    lose(operator.lab, 3)
+    operator.leads_to("A disk is lost")
+    new_disk(operator, 3)
+    check_keys(operator, 0, 1, 2, *([] if RAFT else [3]))
 
 
-def most_damaged(night):
+def most_damaged(operator):
     """Two of four nodes survive, and their recovery is interrupted."""
-    lab, left = night.lab, (0, 2)
+    lab, left = operator.lab, (0, 2)
     lab.ctl("lab", "kill", "all", code=0)
     subprocess.run(["cp", "-a", "--sparse=always", data(lab, 1), lab.path("kept")], check=True)
     damage(lab, 1)
     damage(lab, 3)
-    night.leads("Damaged disks")
+    operator.leads_to("Damaged disks")
     shim = os.path.join(lab.bin, "..", "tests", "smoke", "liblast_write.so")
-    expect(not recover(night, left, LD_PRELOAD=shim, LAST_WRITE="3"), "it was interrupted")
-    night.leads("A recovery was interrupted")
-    new = told_id(night.type("A recovery was interrupted", words={LEFT: night.left}))
-    write_id(night, new)
-    has_all(night, *left)
-    new_disk(night, 3)
+    expect(not recover(operator, left, LD_PRELOAD=shim, LAST_WRITE="3"),
+           "the recovery was not interrupted")
+    operator.leads_to("A recovery was interrupted")
+    new = printed_id(operator.run_block("A recovery was interrupted", words={LEFT: operator.left}))
+    write_id(operator, new)
+    check_keys(operator, *left)
+    new_disk(operator, 3)
     return new
 
 
-def going_back(night, old, new):
+def undo_recovery(operator, old, new):
     """A third disk turns up."""
-    night.type("Undoing a recovery", 0, {"ID": new})
-    shutil.rmtree(data(night.lab, 1))
-    os.rename(night.lab.path("kept"), data(night.lab, 1))
-    write_id(night, old)
-    night.run("ssh root@node1 systemctl start cairn")
-    has_all(night, 0, 1, 2)
+    operator.run_block("Undoing a recovery", 0, {"ID": new})
+    shutil.rmtree(data(operator.lab, 1))
+    os.rename(operator.lab.path("kept"), data(operator.lab, 1))
+    write_id(operator, old)
+    operator.run("ssh root@node1 systemctl start cairn")
+    check_keys(operator, 0, 1, 2)
 
 
 def disks(build):
@@ -243,79 +244,80 @@ def disks(build):
     with Lab(build) as lab:
         lab.up("--nodes", 4, "--wal-bytes", "16MiB", "--keys", 10000,
                *(["--witness"] if RAFT else []))
-        night, cluster = Night(lab, range(4)), lab.description()["cluster"]
-        write(night, "first")
-        all_back(night)
-        one_lost(night)
-        going_back(night, cluster, most_damaged(night))
-    return night.typed
+        operator, cluster = Operator(lab, range(4)), lab.description()["cluster"]
+        write(operator, "first")
+        all_restart(operator)
+        one_lost(operator)
+        undo_recovery(operator, cluster, most_damaged(operator))
+    return operator.executed
 
 
-def as_on_the_first_day(night, *nodes):
+def reformat(operator, *nodes):
     """Stops all nodes, and formats these as initial members of a new cluster."""
-    night.lab.ctl("lab", "kill", "all", code=0)
-    lose(night.lab, *nodes)
+    operator.lab.ctl("lab", "kill", "all", code=0)
+    lose(operator.lab, *nodes)
     for node in nodes:
-        night.lab.ctl("cluster", "init", "--engine", ENGINE, "--config",
-                      os.path.join(night.lab.dir, f"node{node}", "node.toml"), code=0)
-    night.leads("Nodes were reformatted by mistake")
+        operator.lab.ctl("cluster", "init", "--engine", ENGINE, "--config",
+                         os.path.join(operator.lab.dir, f"node{node}", "node.toml"), code=0)
+    operator.leads_to("Nodes were reformatted by mistake")
 
 
-def keep_old_data(night):
-    as_on_the_first_day(night, 1, 2)
-    write_id(night, recover(night, (0,)))
-    has_all(night, 0)
-    new_disk(night, 1)
-    new_disk(night, 2)
-    has_all(night, 1, 2)
-    all_well(night)
+def keep_old_data(operator):
+    reformat(operator, 1, 2)
+    write_id(operator, recover(operator, (0,)))
+    check_keys(operator, 0)
+    new_disk(operator, 1)
+    new_disk(operator, 2)
+    check_keys(operator, 1, 2)
+    await_healthy(operator)
 
 
-def give_old_data_up(night):
+def discard_old_data(operator):
     """The cluster first resumes without the machine, which then gets a new disk."""
-    as_on_the_first_day(night, 1, 2)
-    night.run("ssh root@node0 systemctl stop cairn")
-    night.type("Nodes were reformatted by mistake")
-    night.lab.await_word("DEGRADED", seconds=60)
-    new_disk(night, 0)
-    night.wanted = ""
-    has_all(night, 0, 1, 2)
+    reformat(operator, 1, 2)
+    operator.run("ssh root@node0 systemctl stop cairn")
+    operator.run_block("Nodes were reformatted by mistake")
+    operator.lab.await_word("DEGRADED", seconds=60)
+    new_disk(operator, 0)
+    operator.wanted = ""
+    check_keys(operator, 0, 1, 2)
 
 
-def backup_left(night):
-    write(night, "kept")
-    night.run("ssh root@node0 cairnctl backup - > monday")
-    night.lab.ctl("lab", "kill", "all", code=0)
-    lose(night.lab, 0, 1, 2)
-    night.leads("Only a backup is left")
-    night.type("Only a backup is left")
-    has_all(night, 0, 1, 2)
-    all_well(night)
+def backup_left(operator):
+    write(operator, "kept")
+    operator.run("ssh root@node0 cairnctl backup - > monday")
+    operator.lab.ctl("lab", "kill", "all", code=0)
+    lose(operator.lab, 0, 1, 2)
+    operator.leads_to("Only a backup is left")
+    operator.run_block("Only a backup is left")
+    check_keys(operator, 0, 1, 2)
+    await_healthy(operator)
 
 
-def full(night):
+def full(operator):
     """Fills the cluster, then frees space and checks that nothing was lost."""
-    with open(os.path.join(night.desk, "much"), "w") as f:
+    with open(os.path.join(operator.workdir, "much"), "w") as f:
         f.writelines(f"much{i}\t{'x' * 4000}\n" for i in range(3000))
-    expect("NO_SPACE" in night.run("ssh root@node0 cairnctl kv import - < much").stderr, "full")
-    night.leads("Out of space")
-    night.type("Out of space", words={"32GiB": "64MiB"})
-    write(night, "more")
-    has_all(night, 0, 1, 2)
+    expect("NO_SPACE" in operator.run("ssh root@node0 cairnctl kv import - < much").stderr,
+           "the import did not fill the cluster")
+    operator.leads_to("Out of space")
+    operator.run_block("Out of space", words={"32GiB": "64MiB"})
+    write(operator, "more")
+    check_keys(operator, 0, 1, 2)
 
 
 def anew(build, keep):
     """Uses three nodes."""
     with Lab(build) as lab:
         lab.up("--wal-bytes", "16MiB", "--keys", 10000)
-        night = Night(lab, range(3))
-        write(night, "first")
+        operator = Operator(lab, range(3))
+        write(operator, "first")
         if keep:
-            keep_old_data(night)
-        give_old_data_up(night)
-        backup_left(night)
-        full(night)
-    return night.typed
+            keep_old_data(operator)
+        discard_old_data(operator)
+        backup_left(operator)
+        full(operator)
+    return operator.executed
 
 
 def drained(build):
@@ -324,32 +326,32 @@ def drained(build):
     drained node's data."""
     with Lab(build) as lab:
         lab.up("--witness", "--wal-bytes", "16MiB", "--keys", 10000)
-        night = Night(lab, range(3))
-        write(night, "first")
+        operator = Operator(lab, range(3))
+        write(operator, "first")
         lab.ctl("member", "drain", 0, "--force", "--yes", code=0)
         lab.ctl("kv", "put", "key0", "newest", code=0)
         lab.ctl("lab", "kill", 1, code=0)
         lose(lab, 1)
         lab.await_word("RECOVERING")
-        night.leads("Most disks are lost")
-        night.run("all systemctl stop cairn")
-        night.run("ssh root@node0 cairnutil inspect --data /var/lib/cairn -o json > node0.json")
-        said = night.run("cairnutil inspect node0.json").stderr
-        command = re.search("stop node 0 and run there: (cairnutil recover .*)\n", said)
-        expect(command, f"what to type: {said}")
+        operator.leads_to("Most disks are lost")
+        operator.run("all systemctl stop cairn")
+        operator.run("ssh root@node0 cairnutil inspect --data /var/lib/cairn -o json > node0.json")
+        reported = operator.run("cairnutil inspect node0.json").stderr
+        command = re.search("stop node 0 and run there: (cairnutil recover .*)\n", reported)
+        expect(command, f"inspect suggests no command: {reported}")
         text = command[1].replace("FILE", "/etc/cairn/node.toml") + " --confirm lab"
-        new = told_id(night.run(f"ssh root@node0 {text}").stdout)
-        night.left = 'left="node0"\n'
-        write_id(night, new)
-        has_all(night, 0)
+        new = printed_id(operator.run(f"ssh root@node0 {text}").stdout)
+        operator.left = 'left="node0"\n'
+        write_id(operator, new)
+        check_keys(operator, 0)
 
 
 def salvage(build):
     """Each node's log loses the value of another key."""
     with Lab(build) as lab:
         lab.up("--wal-bytes", "16MiB", "--keys", 10000)
-        night = Night(lab, range(3))
-        write(night, "first")
+        operator = Operator(lab, range(3))
+        write(operator, "first")
         for i in range(9):  # later batches prove that the keys were durable
             lab.ctl("kv", "put", "later", "x", "--node", i % 3, code=0)
         lab.ctl("lab", "kill", "all", code=0)
@@ -357,49 +359,50 @@ def salvage(build):
             with open(os.path.join(data(lab, node), "stream-0.wal"), "r+b") as f:
                 f.seek(f.read().index(f"first1{node}".encode()))
                 f.write(b"X")
-        night.leads("Damaged disks")
-        output = night.type("Salvaging damaged logs")
-        expect(", 0 skipped" in output, f"the logs repair each other: {output}")
+        operator.leads_to("Damaged disks")
+        output = operator.run_block("Salvaging damaged logs")
+        expect(", 0 skipped" in output, f"salvage skipped keys: {output}")
         expect(("no log has the result" if RAFT else "keys in doubt: 0 ") in output,
-               f"only the keys of the last Raft entries are in doubt: {output}")
-        night.left = "left=node0\n"
-        write_id(night, told_id(output))
-        new_disk(night, 1)
-        new_disk(night, 2)
-        has_all(night, 0, 1, 2)
-        all_well(night)
-    return night.typed
+               f"only the keys of the last Raft entries may be in doubt: {output}")
+        operator.left = "left=node0\n"
+        write_id(operator, printed_id(output))
+        new_disk(operator, 1)
+        new_disk(operator, 2)
+        check_keys(operator, 0, 1, 2)
+        await_healthy(operator)
+    return operator.executed
 
 
 def network(build):
     """All links are down, as after a power failure if they do not come up at boot."""
     with Lab(build) as lab:
         lab.up("--links", "veth", "--wal-bytes", "16MiB", "--keys", 10000)
-        night = Night(lab, range(3))
-        write(night, "first")
-        night.run("all ip link set eth1 down")
-        night.leads("Network failure")
-        night.type("Network failure")
-        has_all(night, 0, 1, 2)
-    return night.typed
+        operator = Operator(lab, range(3))
+        write(operator, "first")
+        operator.run("all ip link set eth1 down")
+        operator.leads_to("Network failure")
+        operator.run_block("Network failure")
+        check_keys(operator, 0, 1, 2)
+    return operator.executed
 
 
 def test(build, parts):
     """By default, runs all parts and checks that they cover the whole page."""
-    typed = {("A disk is lost", 0)}  # needs servers, so tests/provision/guide.py runs it
-    typed |= {("Acknowledged writes were lost", i) for i in range(4)}  # see lost_writes.py
+    executed = {("A disk is lost", 0)}  # needs servers, so tests/provision/guide.py runs it
+    executed |= {("Acknowledged writes were lost", i) for i in range(4)}  # see lost_writes.py
     if not parts or "disks" in parts:
-        typed |= disks(build)
+        executed |= disks(build)
     if not parts or "anew" in parts:
-        typed |= anew(build, not parts)
+        executed |= anew(build, not parts)
     if ENGINE == "hermes" and (not parts or "drained" in parts):
         drained(build)
     if not parts or "salvage" in parts:
-        typed |= salvage(build)
+        executed |= salvage(build)
     if not parts or "network" in parts:
-        typed |= network(build)
-    there = {(heading, i) for heading, blocks in PAGE.blocks.items() for i in range(len(blocks))}
-    expect(parts or typed == there, f"nobody has typed: {there - typed}")
+        executed |= network(build)
+    documented = {(heading, i) for heading,
+                  blocks in PAGE.blocks.items() for i in range(len(blocks))}
+    expect(parts or executed == documented, f"untested command blocks: {documented - executed}")
 
 
 PAGE = Page()

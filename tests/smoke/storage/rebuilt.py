@@ -28,7 +28,7 @@ def config(lab, node):
     return os.path.join(lab.dir, f"node{node}", "node.toml")
 
 
-def folder(lab, node):
+def data_dir(lab, node):
     return os.path.join(lab.dir, f"node{node}", "data")
 
 
@@ -36,37 +36,38 @@ def util(lab, *args):
     """Run a cairnutil command that must be refused, and return its error."""
     done = subprocess.run([os.path.join(lab.bin, "cairnutil"), *args], capture_output=True,
                           text=True, timeout=60, check=False)
-    expect(done.returncode == 5, f"refused: {done}")
+    expect(done.returncode == 5, f"the command was not refused: {done}")
     return done.stderr
 
 
-def format_anew(lab, node, *args):
-    shutil.rmtree(folder(lab, node))
-    os.mkdir(folder(lab, node))
+def reformat(lab, node, *args):
+    shutil.rmtree(data_dir(lab, node))
+    os.mkdir(data_dir(lab, node))
     lab.ctl("cluster", "init", "--config", config(lab, node), "--engine", ENGINE, *args, code=0)
 
 
-def own(lab, node):
+def own_status(lab, node):
     """Return the state and the warning IDs that the node itself reports."""
     status = lab.status(*lab.socket(node))["nodes"][0]
     return status["state"], {w["id"] for w in status.get("warnings", ())}
 
 
-def says(lab, node, state):
-    until(lambda: own(lab, node)[0] == state and "CAIRN-0135" in own(lab, node)[1], 30,
-          f"node {node} is {state}, and says that there are two clusters")
+def await_split_brain(lab, node, state):
+    until(lambda: own_status(lab, node)[0] == state and "CAIRN-0135" in own_status(lab, node)[1],
+          30, f"node {node} is {state}, and reports two clusters")
 
 
 def start(lab, *nodes):
     """Start without waiting, so that the caller can check the outcome."""
     for node in nodes:
         started = lab.ctl("lab", "start", node, "-w", "100ms")
-        expect(started.code == 0 or "CAIRN-0518" in started.err, f"it runs: {started}")
+        expect(started.code == 0 or "CAIRN-0518" in started.err,
+               f"the node did not start: {started}")
 
 
-def has_all(lab, node):
+def check_keys(lab, node):
     found = lab.ctl("kv", "count", "key", "--node", node, code=0).out
-    expect(str(KEYS) in found, f"node {node} has {KEYS} keys: {found}")
+    expect(str(KEYS) in found, f"node {node} should have {KEYS} keys: {found}")
 
 
 def rename(lab, cluster):
@@ -78,7 +79,7 @@ def rename(lab, cluster):
             f.write(text.replace(old, cluster))
 
 
-def alone(lab, node):
+def recover_alone(lab, node):
     """Recover the node without its peers."""
     lab.ctl("lab", "kill", "all", code=0)
     done = subprocess.run([os.path.join(lab.bin, "cairnutil"), "recover", "--unsafe", "--config",
@@ -89,7 +90,7 @@ def alone(lab, node):
     lab.ctl("lab", "start", node, code=0)
 
 
-def program(lab):
+def connect_reader(lab):
     """Connect a client, and return a function that reads a key and returns the status."""
     lib = libcairn.library(os.path.dirname(lab.bin))
     handle = libcairn.connect(lib, libcairn.endpoints_of(lab), timeout_ns=10**9)
@@ -98,59 +99,62 @@ def program(lab):
     return lambda: lib.cairn_call(handle, byref(read), byref(result))
 
 
-def keep(lab, read):
+def keep_old_data(lab, read):
     """The old node starts first, and no node serves until the old data is chosen."""
     for node in (1, 2):
-        format_anew(lab, node)
+        reformat(lab, node)
     start(lab, 0)
-    until(lambda: own(lab, 0)[0] == "WAITING", 30, "node 0 waits for others")
+    until(lambda: own_status(lab, 0)[0] == "WAITING", 30, "node 0 waits for its peers")
     start(lab, 2, 1)
     for node in range(3):
-        says(lab, node, "APART")
+        await_split_brain(lab, node, "APART")
     expect(lab.word() in ("NO_QUORUM", "RECOVERING"), lab.word())
     lab.ctl("lab", "kill", 0, code=0)  # the state must survive a restart
     start(lab, 0)
-    says(lab, 0, "APART")
+    await_split_brain(lab, 0, "APART")
     lab.ctl("lab", "kill", "all", code=0)
     for node in (1, 2):
-        said = util(lab, "recover", "--unsafe", "--yes", "--config", config(lab, node))
-        expect("its disk is new" in said, f"an empty disk is nothing to go on with: {said}")
-        said = util(lab, "inspect", "--data", folder(lab, 0), "--data", folder(lab, node))
-        expect("its disk is new" in said, f"nor is it one that has all: {said}")
-    alone(lab, 0)
-    has_all(lab, 0)
-    until(lambda: read() == libcairn.OK, 30, "a program that was connected before goes on")
+        output = util(lab, "recover", "--unsafe", "--yes", "--config", config(lab, node))
+        expect("its disk is new" in output, f"recover must reject an empty disk: {output}")
+        output = util(lab, "inspect", "--data", data_dir(lab, 0), "--data", data_dir(lab, node))
+        expect("its disk is new" in output, f"inspect must reject an empty disk: {output}")
+    recover_alone(lab, 0)
+    check_keys(lab, 0)
+    until(lambda: read() == libcairn.OK, 30, "the existing client can read again")
     for node in (1, 2):
-        format_anew(lab, node, "--join")
+        reformat(lab, node, "--join")
         lab.ctl("lab", "start", node, code=0)
         lab.ctl("member", "add", f"node{node}", "--address", f"10.77.0.{node + 1}", "--id", node,
                 code=0)
     lab.serving()
-    has_all(lab, 2)
+    check_keys(lab, 2)
 
 
-def give_up(lab):
+def discard_old_data(lab):
     """The empty nodes bootstrap only on an override, and then warn until node 0 is formatted."""
     lab.ctl("lab", "kill", "all", code=0)
     for node in (1, 2):
-        format_anew(lab, node)
+        reformat(lab, node)
     start(lab, 1, 2)
-    until(lambda: all("CAIRN-0175" in own(lab, n)[1] for n in (1, 2)), 30, "both wait for node 0")
+    until(lambda: all("CAIRN-0175" in own_status(lab, n)[1] for n in (1, 2)), 30,
+          "both wait for node 0")
     health = lab.ctl("health", judge=False)
-    expect(re.search("waiting for node ?0", health.out + health.err), f"it is named: {health}")
-    expect("CAIRN-0175" in lab.ctl("cluster", "resume", "--yes", code=5).err, "resume is refused")
+    expect(re.search("waiting for node ?0", health.out + health.err),
+           f"health does not name node 0: {health}")
+    expect("CAIRN-0175" in lab.ctl("cluster", "resume", "--yes", code=5).err, "wrong error ID")
     lab.ctl("cluster", "resume", "--bootstrap", "--yes", code=0)
     lab.await_word("DEGRADED")
     start(lab, 0)
-    says(lab, 0, "APART")
-    says(lab, 1, "SERVING")
-    says(lab, 2, "SERVING")
-    expect(lab.word() != "HEALTHY", "somebody has to decide")
+    await_split_brain(lab, 0, "APART")
+    await_split_brain(lab, 1, "SERVING")
+    await_split_brain(lab, 2, "SERVING")
+    expect(lab.word() != "HEALTHY", "the cluster is HEALTHY without an operator's decision")
     lab.ctl("lab", "kill", 0, code=0)
-    format_anew(lab, 0, "--join")
+    reformat(lab, 0, "--join")
     lab.ctl("lab", "start", 0, code=0)
     lab.serving()
-    until(lambda: all("CAIRN-0135" not in own(lab, n)[1] for n in range(3)), 30, "all is said")
+    until(lambda: all("CAIRN-0135" not in own_status(lab, n)[1] for n in range(3)), 30,
+          "the warning ends")
 
 
 def write(lab, text):
@@ -163,14 +167,14 @@ def history(lab, data, long):
     keys = write(lab, "first")
     for node in data if long else ():
         lab.ctl("lab", "kill", node, code=0)
-        until(lambda: lab.ctl("kv", "put", "away", node).code == 0, 30, "the others go on")
+        until(lambda: lab.ctl("kv", "put", "away", node).code == 0, 30, "writes resume")
         keys = write(lab, f"without{node}-")
         lab.ctl("lab", "start", node, code=0)
         lab.serving()
     return keys
 
 
-def wrong(lab, node, keys):
+def wrong_keys(lab, node, keys):
     """Return the keys for which the node does not return the last acknowledged value."""
     found = lab.export(node, keys, code=None)
     return [key for key, value in keys.items() if found.get(key, "?")[0] != value]
@@ -179,7 +183,7 @@ def wrong(lab, node, keys):
 def never_absent(lab, node):
     """A surviving node may refuse a read, but must never report the key as absent."""
     found = lab.ctl("kv", "get", "key1", "--node", node, "--timeout", "300ms", judge=False)
-    expect(found.code != 3, f"node {node} has forgotten a key: {found}")
+    expect(found.code != 3, f"node {node} reports a key as absent: {found}")
 
 
 def many_lost(build, nodes, lost, witness, long):
@@ -195,7 +199,7 @@ def many_lost(build, nodes, lost, witness, long):
         gone = random.sample(data, lost)
         left = [node for node in data if node not in gone]
         for node in gone:
-            format_anew(lab, node)
+            reformat(lab, node)
         start(lab, *random.sample(range(nodes), nodes))
         for _ in range(20):
             for node in left:
@@ -204,13 +208,14 @@ def many_lost(build, nodes, lost, witness, long):
             lab.await_word("DEGRADED", "READ_ONLY", "WARNINGS")
             if lab.word() == "READ_ONLY":  # fewer than the usual number of copies
                 lab.ctl("cluster", "copies", len(left), code=0)
-            until(lambda: not any(wrong(lab, n, keys) for n in left), 30,
+            until(lambda: not any(wrong_keys(lab, n, keys) for n in left), 30,
                   f"{left} serve with every key")
             return
-        expect(lab.word() != "HEALTHY", "somebody has to decide")
+        expect(lab.word() != "HEALTHY", "the cluster is HEALTHY without an operator's decision")
         node = random.choice(left)
-        alone(lab, node)
-        expect(not wrong(lab, node, keys), f"node {node} has lost {wrong(lab, node, keys)}")
+        recover_alone(lab, node)
+        expect(not wrong_keys(lab, node, keys),
+               f"node {node} has lost {wrong_keys(lab, node, keys)}")
 
 
 def measure(build, count):
@@ -230,11 +235,11 @@ def test(build, args):
         with open(lab.path("keys"), "w") as f:
             f.writelines(f"key{i}\t{i}\n" for i in range(KEYS))
         lab.ctl("kv", "import", lab.path("keys"), code=0)
-        read = program(lab)
-        expect(read() == libcairn.OK, "it is connected")
+        read = connect_reader(lab)
+        expect(read() == libcairn.OK, "the client's first read failed")
         lab.ctl("lab", "kill", "all", code=0)
-        keep(lab, read)
-        give_up(lab)
+        keep_old_data(lab, read)
+        discard_old_data(lab)
 
 
 main(test)

@@ -22,8 +22,8 @@ class Recovery:
 
     def __init__(self, lab, build):
         self.lab = lab
-        self.folder = os.path.join(lab.dir, "node0")
-        self.data = os.path.join(self.folder, "data")
+        self.directory = os.path.join(lab.dir, "node0")
+        self.data = os.path.join(self.directory, "data")
         self.shim = os.path.join(os.path.abspath(build), "tests", "smoke", "liblast_write.so")
 
     def run(self, *args, **env):
@@ -31,7 +31,7 @@ class Recovery:
             env["LD_PRELOAD"] = self.shim
         return subprocess.run(
             [os.path.join(self.lab.bin, "cairnutil"), "recover", "--unsafe", "--config",
-             os.path.join(self.folder, "node.toml"), *args], capture_output=True, text=True,
+             os.path.join(self.directory, "node.toml"), *args], capture_output=True, text=True,
             timeout=60, env=dict(os.environ, **env), stdin=subprocess.DEVNULL, check=False)
 
     def inspect(self):
@@ -40,7 +40,7 @@ class Recovery:
                               timeout=60, check=False)
         return json_of(done)
 
-    def put_back(self, copy):
+    def restore(self, copy):
         shutil.rmtree(self.data)
         subprocess.run(["cp", "-a", "--sparse=always", copy, self.data], check=True)
 
@@ -62,29 +62,30 @@ def read(lab, *args):
 
 
 def log_of(recovery):
-    with open(os.path.join(recovery.folder, "cairnd.log"), errors="replace") as f:
+    with open(os.path.join(recovery.directory, "cairnd.log"), errors="replace") as f:
         return f.read()
 
 
-def waits(lab, recovery):
+def refuses_to_start(lab, recovery):
     """Node 0 refuses to start, and reports why, with the command to finish or its new ID."""
     begun = recovery.inspect()[0]["recovery_begun"]
-    error, cure = (("CAIRN-0220", "cairnutil recover --unsafe --config") if begun else
-                   ("CAIRN-0203", "set [cluster] id ="))
+    error, fix = (("CAIRN-0220", "cairnutil recover --unsafe --config") if begun else
+                  ("CAIRN-0203", "set [cluster] id ="))
     before = len(log_of(recovery))
     lab.error("CAIRN-0518", 1, "lab", "start", 0)
-    said = log_of(recovery)[before:]
-    expect(f"gave_up id={error}" in said and cure in said, f"it says that it waits: {said}")
-    expect("If they are back, roll" in said or "if the other nodes are back" in said,
-           f"and that it must not go on alone beside the others: {said}")
+    output = log_of(recovery)[before:]
+    expect(f"gave_up id={error}" in output and fix in output,
+           f"the log lacks the error or its fix: {output}")
+    expect("If they are back, roll" in output or "if the other nodes are back" in output,
+           f"the log does not warn of a split brain: {output}")
     lab.ctl("lab", "kill", 0, code=0)
 
 
 def interrupted(lab, recovery, copy):
     """Interrupt after each write, and with a full disk. Resuming always gives the same result."""
-    said, writes = "", 1
+    output, writes = "", 1
     while True:
-        recovery.put_back(copy)
+        recovery.restore(copy)
         how = {"LAST_WRITE": str(writes)}
         if writes % 2 == 0:
             how["DISK_FULL"] = "1"
@@ -92,18 +93,19 @@ def interrupted(lab, recovery, copy):
         if done.returncode == 0:
             break
         expect(writes % 2 or "repeat the command" in done.stderr, f"a full disk: {done}")
-        waits(lab, recovery)
+        refuses_to_start(lab, recovery)
         expect(read(lab) == {"new": len(KEYS)}, f"after write {writes}: {read(lab)}")
         done = recovery.run("--yes")
-        expect(done.returncode == 0, f"finished after write {writes}: {done}")
+        expect(done.returncode == 0, f"resuming failed after write {writes}: {done}")
         again = recovery.run()
-        expect(again.returncode == 0 and again.stdout == done.stdout, f"the same: {again}")
-        said = said or done.stdout
-        expect(done.stdout == said, f"whenever it was interrupted: {done.stdout} {said}")
+        expect(again.returncode == 0 and again.stdout == done.stdout, f"the rerun differs: {again}")
+        output = output or done.stdout
+        expect(done.stdout == output,
+               f"the result depends on the interruption: {done.stdout} {output}")
         writes += 1
     note(f"recovery: interrupted after each of {writes - 1} writes")
     expect(writes > 5, f"only {writes} writes")
-    return said
+    return output
 
 
 def rehearsed(recovery, copy):
@@ -116,20 +118,22 @@ def rehearsed(recovery, copy):
         pass
     before = recovery.inspect()
     done = recovery.run("--yes", "--data", trial)
-    expect(done.returncode == 0 and f"{trial}/before-" in done.stdout, f"of the copy: {done}")
+    expect(done.returncode == 0 and f"{trial}/before-" in done.stdout,
+           f"recovering the copy failed: {done}")
     expect(damaged in done.stdout and os.path.exists(damaged), f"{done.stdout}")
-    expect(recovery.inspect() == before, "the folder in the configuration has changed")
-    expect(recovery.run("--yes", "--data", trial, "--data", copy).returncode == 2, "two folders")
+    expect(recovery.inspect() == before, "the configured data directory has changed")
+    expect(recovery.run("--yes", "--data", trial, "--data", copy).returncode == 2,
+           "two data directories must be a usage error")
 
 
-def back(lab, recovery, said):
+def roll_back(lab, recovery, output):
     """Restoring the saved logs as the output advises returns the node to the old cluster."""
-    command = re.search(r"\n +(mv .*/)\n +then set \[cluster\] id back to ([0-9a-f]{16})\n", said)
-    expect(command[2] == lab.description()["cluster"], f"the old id: {said}")
+    command = re.search(r"\n +(mv .*/)\n +then set \[cluster\] id back to ([0-9a-f]{16})\n", output)
+    expect(command[2] == lab.description()["cluster"], f"wrong old cluster ID: {output}")
     subprocess.run(["sh", "-c", command[1]], check=True)
     lab.ctl("lab", "start", code=0)
     lab.serving()
-    until(lambda: read(lab, "--node", 0) == {"new": len(KEYS)}, 20, "it has what it missed")
+    until(lambda: read(lab, "--node", 0) == {"new": len(KEYS)}, 20, "node 0 catches up")
 
 
 def test(build, _):
@@ -138,14 +142,14 @@ def test(build, _):
         recovery = Recovery(lab, build)
         write(lab, "old")
         lab.ctl("lab", "kill", 0, code=0)
-        until(lambda: lab.ctl("kv", "put", KEYS[0], "new").code == 0, 20, "two go on")
+        until(lambda: lab.ctl("kv", "put", KEYS[0], "new").code == 0, 20, "writes resume")
         write(lab, "new")
         copy = lab.path("copy")
         subprocess.run(["cp", "-a", "--sparse=always", recovery.data, copy], check=True)
         rehearsed(recovery, copy)
-        said = interrupted(lab, recovery, copy)
-        waits(lab, recovery)
-        back(lab, recovery, said)
+        output = interrupted(lab, recovery, copy)
+        refuses_to_start(lab, recovery)
+        roll_back(lab, recovery, output)
 
 
 main(test)

@@ -15,7 +15,7 @@ from harness.lab import ENGINE, Lab, expect, main, note, until
 
 RAFT = ENGINE == "raft"
 KEYS = [f"key{i}" for i in range(100)]
-LEFT = (0, 1)
+SURVIVORS = (0, 1)
 
 
 def rows(text):
@@ -49,10 +49,10 @@ def disaster(lab):
     write(lab, "old")
     if not RAFT:
         lab.ctl("lab", "kill", 1, code=0)
-        until(lambda: lab.ctl("kv", "del", KEYS[-1]).code == 0, 20, "three go on")
+        until(lambda: lab.ctl("kv", "del", KEYS[-1]).code == 0, 20, "writes resume")
     else:
         lab.ctl("lab", "kill", "all", code=0)
-        for node in LEFT:
+        for node in SURVIVORS:
             copy(data(lab, node), lab.path(f"old{node}"))
         lab.ctl("lab", "start", code=0)
         lab.serving()
@@ -60,7 +60,7 @@ def disaster(lab):
     write(lab, "new")
     lab.ctl("kv", "del", KEYS[0], code=0)
     lab.ctl("lab", "kill", "all", code=0)
-    for node in LEFT if RAFT else ():
+    for node in SURVIVORS if RAFT else ():
         log = f"stream-{1 - node}.wal"
         shutil.copy(lab.path(f"old{node}", log), os.path.join(data(lab, node), log))
     for node in (2, 3):
@@ -70,20 +70,20 @@ def disaster(lab):
 def report(lab):
     """Write a report file for each survivor, and check what inspect makes of them."""
     files = []
-    for node in LEFT:
+    for node in SURVIVORS:
         files.append(lab.path(f"node{node}.json"))
         with open(files[-1], "w") as f:
             f.write(util(lab, "inspect", "--data", data(lab, node), "-o", "json"))
-    said = json.loads(util(lab, "inspect", *files, "-o", "json"))
+    output = json.loads(util(lab, "inspect", *files, "-o", "json"))
     with open(files[0]) as f:
         voters = json.load(f)["streams"][0]["view"]["voters"]
-    expect(voters == list(range(4)), f"who votes: {voters}")
-    lacks = {node["node"]: node["lacks"] for node in said["nodes"]}
+    expect(voters == list(range(4)), f"wrong voters: {voters}")
+    lacks = {node["node"]: node["lacks"] for node in output["nodes"]}
     wanted = {0: [1, 3, 5, 7], 1: [0, 2, 4, 6]} if RAFT else {0: [], 1: list(range(8))}
-    expect(lacks == wanted, f"who lacks what: {said}")
-    folders = [word for node in LEFT for word in ("--data", data(lab, node))]
-    text = util(lab, "inspect", *folders)
-    expect("recover --unsafe --config FILE node0.json node1.json" in text, f"what to type: {text}")
+    expect(lacks == wanted, f"wrong stale shards: {output}")
+    data_args = [word for node in SURVIVORS for word in ("--data", data(lab, node))]
+    text = util(lab, "inspect", *data_args)
+    expect("recover --unsafe --config FILE node0.json node1.json" in text, f"wrong advice: {text}")
     return files
 
 
@@ -105,9 +105,10 @@ def bad_reports(lab, files):
         expect("CAIRN-0816" in util(lab, "inspect", files[1], bad, code=1), f"{path}")
     with open(bad, "w") as f:
         f.write('{"schema": 1, "streams"')
-    expect("CAIRN-0816" in util(lab, "inspect", bad, code=1), "half a file")
-    expect("CAIRN-0813" in util(lab, "inspect", files[0], files[0], code=5), "twice the same")
-    expect("CAIRN-0816" in recover(lab, 0, files[1:], code=5), "none on this node")
+    expect("CAIRN-0816" in util(lab, "inspect", bad, code=1), "wrong error for a truncated report")
+    expect("CAIRN-0813" in util(lab, "inspect", files[0], files[0], code=5),
+           "wrong error for a duplicate report")
+    expect("CAIRN-0816" in recover(lab, 0, files[1:], code=5), "the node's own report is required")
 
 
 def recover(lab, node, files, code=0, **env):
@@ -115,19 +116,19 @@ def recover(lab, node, files, code=0, **env):
                 os.path.join(lab.dir, f"node{node}", "node.toml"), *files, code=code, **env)
 
 
-def together(lab, build, files):
+def recover_together(lab, build, files):
     """Recover both nodes, with one interruption. Return the new ID, on which they must agree
     whatever the order of the reports."""
     shim = os.path.join(os.path.abspath(build), "tests", "smoke", "liblast_write.so")
     recover(lab, 0, files, code=-9, LD_PRELOAD=shim, LAST_WRITE="5")
-    expect("CAIRN-0816" in recover(lab, 0, (), code=5), "it is not finished without the reports")
+    expect("CAIRN-0816" in recover(lab, 0, (), code=5), "resuming must require the reports")
     ids = set()
-    for node in LEFT:
-        said = recover(lab, node, files if node else reversed(files))
-        expect("nodes 0 1 are the only nodes" in said, f"{said}")
-        expect(recover(lab, node, files) == said, "it says the same again")
-        ids.add(new_id(said))
-    expect(len(ids) == 1, f"one cluster: {ids}")
+    for node in SURVIVORS:
+        output = recover(lab, node, files if node else reversed(files))
+        expect("nodes 0 1 are the only nodes" in output, f"{output}")
+        expect(recover(lab, node, files) == output, "the repeated recovery's output differs")
+        ids.add(new_id(output))
+    expect(len(ids) == 1, f"several cluster IDs: {ids}")
     return ids.pop()
 
 
@@ -137,16 +138,16 @@ def other_is_lost(lab):
     copy(data(lab, 0), old)
     lab.ctl("lab", "start", 0, "-w", "1s")
     lab.ctl("lab", "kill", "all", code=0)
-    expect("CAIRN-0816" in recover(lab, 0, (), code=5), "it does not leave the others by itself")
+    expect("CAIRN-0816" in recover(lab, 0, (), code=5), "recovering alone must require a report")
     own = lab.path("alone.json")
     with open(own, "w") as f:
         f.write(util(lab, "inspect", "--data", data(lab, 0), "-o", "json"))
-    said = recover(lab, 0, (own,))
-    expect("node 0 is the only node" in said, f"{said}")
-    expect(recover(lab, 0, (own,)) == said, "it says the same again")
-    rename(lab, new_id(said))
+    output = recover(lab, 0, (own,))
+    expect("node 0 is the only node" in output, f"{output}")
+    expect(recover(lab, 0, (own,)) == output, "the repeated recovery's output differs")
+    rename(lab, new_id(output))
     lab.ctl("lab", "start", 0, code=0)
-    until(lambda: lab.ctl("kv", "get", KEYS[1]).code == 0, 30, "it serves alone")
+    until(lambda: lab.ctl("kv", "get", KEYS[1]).code == 0, 30, "node 0 serves alone")
     lab.ctl("lab", "kill", "all", code=0)
     shutil.rmtree(data(lab, 0))
     os.rename(old, data(lab, 0))
@@ -159,17 +160,18 @@ def before(lab, node, cluster):
         data(lab, node), f"before-{cluster}")))["streams"][0]["cluster"]
 
 
-def typed_again(lab, files, old, served):
+def repeat_recovery(lab, files, old, served):
     """Repeating the command after a start keeps both the saved logs and the new writes."""
     lab.ctl("lab", "kill", "all", code=0)
-    for node in LEFT:
-        said = recover(lab, node, files, code=5 if served else 0)
-        expect(("has served since" if served else "nodes 0 1 are the only nodes") in said, said)
-        expect(before(lab, node, lab.description()["cluster"]) == old, "the way back is there")
+    for node in SURVIVORS:
+        output = recover(lab, node, files, code=5 if served else 0)
+        expect(("has served since" if served else "nodes 0 1 are the only nodes") in output, output)
+        expect(before(lab, node, lab.description()["cluster"]) == old,
+               "the saved logs were replaced")
 
 
-def new_id(said):
-    return said.partition("new cluster id: ")[2].split()[0]
+def new_id(output):
+    return output.partition("new cluster id: ")[2].split()[0]
 
 
 def rename(lab, cluster):
@@ -196,29 +198,30 @@ def test(build, _):
         files = report(lab)
         bad_reports(lab, files)
         old = lab.description()["cluster"]
-        rename(lab, together(lab, build, files))
+        rename(lab, recover_together(lab, build, files))
         other_is_lost(lab)
-        lab.ctl("lab", "start", 0, "-w", "1s")  # alone it is no majority
+        lab.ctl("lab", "start", 0, "-w", "1s")  # one node is no majority
         until(lambda: lab.state(0) == "WAITING", 30, "node 0 waits")
-        typed_again(lab, files, old, served=False)
+        repeat_recovery(lab, files, old, served=False)
         lab.ctl("lab", "start", 0, "-w", "1s")
         lab.ctl("lab", "start", 1, code=0)
-        for node in LEFT:
+        for node in SURVIVORS:
             until(lambda: has_all(lab, node), 30, f"node {node} has every newest value")
         cluster = lab.status()["cluster"]
-        expect((cluster["members"], cluster["unsafe_recoveries"]) == (2, 1), f"both: {cluster}")
-        typed_again(lab, files, old, served=True)
+        expect((cluster["members"], cluster["unsafe_recoveries"]) == (2, 1),
+               f"expected two members and one unsafe recovery: {cluster}")
+        repeat_recovery(lab, files, old, served=True)
         lab.ctl("lab", "start", 0, "-w", "1s")
         lab.ctl("lab", "start", 1, code=0)
-        until(lambda: has_all(lab, 0), 30, "nothing has changed")
-        note("survivors: both go on, with everything")
+        until(lambda: has_all(lab, 0), 30, "node 0 still has all values")
+        note("survivors: both nodes serve all values")
         # Add a lost node again with a new disk.
         os.mkdir(data(lab, 2))
         lab.ctl("cluster", "init", "--config", os.path.join(lab.dir, "node2", "node.toml"),
                 "--engine", ENGINE, "--join", code=0)
         lab.ctl("lab", "start", 2, code=0)
         lab.ctl("member", "add", "node2", "--address", "10.77.0.3", "--id", 2, code=0)
-        until(lambda: lab.state(2) == "SERVING" and has_all(lab, 2), 30, "and a third one")
+        until(lambda: lab.state(2) == "SERVING" and has_all(lab, 2), 30, "node 2 catches up")
 
 
 main(test)
