@@ -14,7 +14,7 @@
 #define LOG_BYTES_TURNS (4ull << 20)
 #define VALUE_SHARE	16u	       /* of a log; bounds the size of a value */
 #define WRITTEN_MAX	(120ull << 20) /* over all nodes; bounds a seed's cost */
-#define ROUNDS_A_LEASE	20u
+#define POLLS_PER_LEASE 20u
 #define KEY_BYTES_USUAL 5u
 #define TURNS		250000 /* ppm of seeds that replace all keys */
 
@@ -95,7 +95,7 @@ static void fill(struct plan *p, struct rng *r, uint64_t seed, bool hard)
  * A worker that shares its core polls rarely, and compaction must keep up with the resulting
  * bursts. The timers tolerate these delays.
  */
-static void slow_rounds(struct plan *p, uint64_t gap_ns)
+static void slow_polls(struct plan *p, uint64_t gap_ns)
 {
 	struct plan_service *v = &p->service;
 	uint64_t times;
@@ -109,7 +109,7 @@ static void slow_rounds(struct plan *p, uint64_t gap_ns)
 	p->timeout_ns = max_u64(p->timeout_ns, 100 * gap_ns);
 	if (p->failover_ns != 0)
 		p->failover_ns = max_u64(p->failover_ns, 20 * gap_ns);
-	times = ROUNDS_A_LEASE * gap_ns / v->election_ns + 1;
+	times = POLLS_PER_LEASE * gap_ns / v->election_ns + 1;
 	v->heartbeat_ns *= times;
 	v->idle_ns *= times;
 	v->election_ns *= times;
@@ -122,7 +122,7 @@ static void slow_rounds(struct plan *p, uint64_t gap_ns)
 }
 
 /* A returning node finds all its keys replaced by others, and both sets do not fit together. */
-static void stay_away(struct plan *p, uint64_t length_ns)
+static void lengthen_outages(struct plan *p, uint64_t length_ns)
 {
 	p->crash.every_ns = 2 * length_ns;
 	p->crash.length_ns = 3 * length_ns;
@@ -139,7 +139,7 @@ static void enlarge(struct plan *p, uint64_t seed, struct rng *r)
 	draw_logs(p, r, hard);
 	draw_values(p, r);
 	fill(p, r, seed, hard);
-	slow_rounds(p, hard ? 200 * US : RNG_PICK(r, 0, 50 * US, 200 * US));
+	slow_polls(p, hard ? 200 * US : RNG_PICK(r, 0, 50 * US, 200 * US));
 	p->disk.latency_tail_ns = min_u64(p->disk.latency_tail_ns, 80 * US);
 	p->worker.join_bytes_per_s *= 100; /* state transfers are much larger */
 	p->worker.join_places *= 20;
@@ -157,7 +157,7 @@ static void enlarge(struct plan *p, uint64_t seed, struct rng *r)
 		p->crash.every_ns = max_u64(p->crash.every_ns, length_ns / RNG_PICK(r, 3, 10));
 	p->crash_again_ppm = (uint32_t)RNG_PICK(r, 0, 200000, 600000);
 	if (p->ballast_turns && p->crash.every_ns != 0)
-		stay_away(p, length_ns);
+		lengthen_outages(p, length_ns);
 }
 
 void plan_compaction(struct plan *p, uint64_t seed, struct plan_choice choice)

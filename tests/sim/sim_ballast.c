@@ -13,16 +13,16 @@
 #include "storage/body.h"
 #include "tests/sim/sim.h"
 
-#define STREAM	      14u	   /* random stream for the schedule */
-#define VALUES	      (1ull << 60) /* first of the per-write random streams */
-#define OPEN_MAX      6u	   /* unknown outcomes after which a key is retired */
-#define SERVICE_BYTES (MEMBERSHIP_ACTIONS_MAX * RECORD_BYTES_MAX) /* the view service, at most */
-#define TRIES	      8u
-#define RETRY_NS      200000ull
-#define PATIENCE      10u /* multiplies the timeout, for the deep queues */
-#define DELETED_OF    10u /* one in this many writes is a delete */
-#define SMALL_LEAST   16u /* a value begins with its key and number */
-#define SMALL_COMMON  (VALUE_BYTES_MAX - 48u)
+#define STREAM	       14u	    /* random stream for the schedule */
+#define VALUES	       (1ull << 60) /* first of the per-write random streams */
+#define OPEN_MAX       6u	    /* unknown outcomes after which a key is retired */
+#define SERVICE_BYTES  (MEMBERSHIP_ACTIONS_MAX * RECORD_BYTES_MAX) /* the view service, at most */
+#define TRIES	       8u
+#define RETRY_NS       200000ull
+#define TIMEOUT_FACTOR 10u /* multiplies the timeout, for the deep queues */
+#define DELETE_ONE_IN  10u /* one in this many writes is a delete */
+#define SMALL_MIN      16u /* a value begins with its key and number */
+#define SMALL_COMMON   (VALUE_BYTES_MAX - 48u)
 
 /* Writes of a key are numbered from 1 on. */
 struct ballast_key {
@@ -99,7 +99,7 @@ bool sim_ballast_is(const struct sim *s, const uint8_t *key, uint32_t key_bytes)
 	return number < s->plan.ballast;
 }
 
-static struct rng chance_of(uint64_t seed, uint32_t key, uint32_t number)
+static struct rng rng_of(uint64_t seed, uint32_t key, uint32_t number)
 {
 	return rng_make(seed, VALUES + ((uint64_t)key << 32) + number);
 }
@@ -108,7 +108,7 @@ static bool is_delete(const struct sim *s, uint32_t key, uint32_t number)
 {
 	if (s->plan.ballast_turns)
 		return (key + number) % 2 == 0;
-	return number > 1 && rng_mix(chance_of(s->seed, key, number).state) % DELETED_OF == 0;
+	return number > 1 && rng_mix(rng_of(s->seed, key, number).state) % DELETE_ONE_IN == 0;
 }
 
 /* Most values fill a message, which fills the log with the least work. */
@@ -117,13 +117,13 @@ static uint32_t draw_bytes(const struct plan *p, struct rng *r)
 	if (rng_chance(r, p->ballast_large_ppm))
 		return (uint32_t)rng_range(r, VALUE_BYTES_MAX + 1,
 					   p->ballast_large_max >> rng_below(r, 3));
-	return (uint32_t)rng_range(r, rng_chance(r, 200000) ? SMALL_LEAST : SMALL_COMMON,
+	return (uint32_t)rng_range(r, rng_chance(r, 200000) ? SMALL_MIN : SMALL_COMMON,
 				   VALUE_BYTES_MAX);
 }
 
 uint32_t sim_ballast_bytes(const struct plan *plan, uint64_t seed, uint32_t key, uint32_t number)
 {
-	struct rng r = chance_of(seed, key, number);
+	struct rng r = rng_of(seed, key, number);
 
 	return draw_bytes(plan, &r);
 }
@@ -131,9 +131,9 @@ uint32_t sim_ballast_bytes(const struct plan *plan, uint64_t seed, uint32_t key,
 /* Returns the value's length. `out` must fit the largest value. */
 static uint32_t value_of(const struct sim *s, uint32_t key, uint32_t number, uint8_t *out)
 {
-	struct rng r = chance_of(s->seed, key, number);
+	struct rng r = rng_of(s->seed, key, number);
 	uint32_t bytes = draw_bytes(&s->plan, &r);
-	char text[SMALL_LEAST + 1];
+	char text[SMALL_MIN + 1];
 
 	for (uint32_t at = 0; at < bytes; at += 8) {
 		uint64_t word = rng_next(&r);
@@ -147,7 +147,7 @@ static uint32_t value_of(const struct sim *s, uint32_t key, uint32_t number, uin
 /* ---- clients --------------------------------------------------------------------------------- */
 
 /* Returns an idle key that has been written before, or SIM_NONE. */
-static uint32_t draw_again(struct sim *s)
+static uint32_t draw_written_key(struct sim *s)
 {
 	for (uint32_t i = 0; i < TRIES; i++) {
 		uint32_t key =
@@ -169,7 +169,7 @@ static void take_key(struct sim *s, struct ballast_slot *slot)
 	if (b->first < s->plan.ballast) {
 		slot->key = b->first++;
 	} else if (b->again < s->plan.ballast_again && b->burst_ns <= s->now_ns) {
-		slot->key = draw_again(s);
+		slot->key = draw_written_key(s);
 		if (slot->key != SIM_NONE && ++b->again % s->plan.ballast_burst == 0)
 			b->burst_ns = s->now_ns + s->plan.ballast_every_ns;
 	}
@@ -192,7 +192,7 @@ static uint8_t draw_server(struct sim *s)
 /* A client asks for an unknown outcome until it times out, and the seed cannot end before that. */
 static uint64_t timeout_of(const struct plan *p)
 {
-	return min_u64(PATIENCE * p->timeout_ns, p->safety_ns / 2);
+	return min_u64(TIMEOUT_FACTOR * p->timeout_ns, p->safety_ns / 2);
 }
 
 static void submit(struct sim *s, uint32_t client, uint32_t index)
@@ -272,7 +272,7 @@ bool sim_ballast_over(const struct sim *s)
 }
 
 /* Returns the log space for the view service's records and client sessions. */
-static uint64_t told(struct worker *w, const struct plan *p)
+static uint64_t checkpoint_bytes(struct worker *w, const struct plan *p)
 {
 	uint64_t bytes = 0;
 
@@ -296,28 +296,28 @@ static bool remembers_shortage(const struct sim *s, const struct replica *r)
  * Returns whether the worker's store and log are less than half full, including unreferenced
  * values. Each node reserves space for the updates in flight at all nodes.
  */
-static bool has_room_at(const struct sim *s, struct worker *w)
+static bool worker_has_space(const struct sim *s, struct worker *w)
 {
 	uint64_t large = s->plan.nodes * body_log_bytes(s->plan.ballast_large_max);
-	uint32_t under_way = 2u * s->plan.nodes * s->plan.clients * s->plan.ballast_slots;
+	uint32_t in_flight = 2u * s->plan.nodes * s->plan.clients * s->plan.ballast_slots;
 	struct store_usage u = quota_usage(&w->shards);
-	uint64_t logged =
-		u.blob_used + (uint64_t)u.keys * RECORD_HEAD_BYTES + told(w, &s->plan) + large;
+	uint64_t logged = u.blob_used + (uint64_t)u.keys * RECORD_HEAD_BYTES +
+			  checkpoint_bytes(w, &s->plan) + large;
 
-	return u.keys_max - u.keys >= under_way &&
-	       store_updates_left(worker_store(w)) >= under_way &&
+	return u.keys_max - u.keys >= in_flight &&
+	       store_updates_left(worker_store(w)) >= in_flight &&
 	       2 * logged <= plan_log_holds(&s->plan) * 85 / 100 &&
 	       2 * u.blob_used <= u.blob_bytes && 2 * u.keys <= u.keys_max;
 }
 
-static bool has_room(const struct sim *s, uint16_t shard)
+static bool shard_has_space(const struct sim *s, uint16_t shard)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		struct worker *w = s->node[n].worker[shard % sim_workers(s, n)].worker;
 
 		if (!sim_node_holds(s, n))
 			return false; /* that node may have been full */
-		if (remembers_shortage(s, worker_replica(w, shard)) || !has_room_at(s, w))
+		if (remembers_shortage(s, worker_replica(w, shard)) || !worker_has_space(s, w))
 			return false;
 	}
 	return true;
@@ -340,11 +340,11 @@ void sim_ballast_note_reports(struct sim *s, uint8_t node, uint16_t worker)
 			s->ballast->short_ns[w->base.shard[i]] = s->now_ns;
 }
 
-/* With a quota, sim_quota_poll verifies that a worker is full whenever it says so. */
+/* With a quota, sim_quota_poll verifies that a worker is full whenever it reports that. */
 static bool justifies_refusal(const struct sim *s, struct worker *w, const struct replica *r)
 {
 	if (!s->plan.service.on)
-		return w->base.count.space != SPACE_OK && !has_room_at(s, w);
+		return w->base.count.space != SPACE_OK && !worker_has_space(s, w);
 	return has_full_peer(s, r) || w->base.count.space != SPACE_OK ||
 	       !sim_quota_has_space(s, w, max_u32(s->plan.ballast_large_max, VALUE_BYTES_MAX));
 }
@@ -384,11 +384,11 @@ static void refused(struct sim *s, const struct ballast_slot *slot, bool deletes
 
 	s->ballast_refused++;
 	if (deletes)
-		sim_violation(s, "X-SPACE: the delete of key b%u is refused for want of room", key);
+		sim_violation(s, "X-SPACE: the delete of key b%u is refused with NO_SPACE", key);
 	else if (sim_quota_applies(s, slot->submitted_ns) && keeps_charge(s, key))
 		sim_violation(s, "X-QUOTA: an overwrite of key b%u is refused", key);
 	else if (s->ballast->short_ns[shard] < slot->submitted_ns &&
-		 (sim_quota_applies(s, slot->submitted_ns) || has_room(s, shard)))
+		 (sim_quota_applies(s, slot->submitted_ns) || shard_has_space(s, shard)))
 		sim_violation(s, "X-SPACE: a write of key b%u is refused, although there is space",
 			      key);
 }
@@ -399,12 +399,12 @@ void sim_ballast_done(struct sim *s, const struct client_completion *done)
 	struct ballast_slot *slot = &b->slot[done->tag >> 8 & 0xff][done->tag & 0xff];
 	struct ballast_key *k = &b->key[slot->key];
 	bool deletes = is_delete(s, slot->key, k->begun);
-	bool done_it = done->status == STATUS_OK || (deletes && done->status == STATUS_NOT_FOUND);
+	bool applied = done->status == STATUS_OK || (deletes && done->status == STATUS_NOT_FOUND);
 
 	s->ops_open--;
 	s->ballast_ops++;
 	sim_acked_completed(s, s->plan.keys + slot->key, deletes, done);
-	if (done_it)
+	if (applied)
 		k->acked = k->begun;
 	if (done->status == STATUS_UNKNOWN || done->status == STATUS_EVICTED)
 		k->open[k->open_count++] = k->begun;
@@ -414,10 +414,10 @@ void sim_ballast_done(struct sim *s, const struct client_completion *done)
 	sim_trace_detail(s, "c%llu b%u write %u ends %s",
 			 (unsigned long long)(done->tag >> 8 & 0xff), slot->key, k->begun,
 			 status_name(done->status));
-	slot->due_ns = s->now_ns + (done_it			      ? 0
+	slot->due_ns = s->now_ns + (applied			      ? 0
 				    : done->status == STATUS_NO_SPACE ? 10 * RETRY_NS
 								      : RETRY_NS);
-	if (!done_it && done->status != STATUS_NO_SPACE && k->open_count < OPEN_MAX)
+	if (!applied && done->status != STATUS_NO_SPACE && k->open_count < OPEN_MAX)
 		return; /* the same key again */
 	k->busy = false;
 	slot->key = SIM_NONE;
@@ -426,7 +426,7 @@ void sim_ballast_done(struct sim *s, const struct client_completion *done)
 
 /* ---- final checks ---------------------------------------------------------------------------- */
 
-static bool is_there(const struct entry *e)
+static bool is_present(const struct entry *e)
 {
 	return e && e->version != 0 && !(e->flags & ENTRY_TOMBSTONE);
 }
@@ -453,20 +453,21 @@ static bool holds(struct worker *w, const struct entry *e, const uint8_t *value,
 }
 
 /* Returns whether the node's value is that of a write that may have taken effect. */
-static bool is_right(struct sim *s, struct worker *w, uint32_t key, const struct entry *e)
+static bool has_valid_value(struct sim *s, struct worker *w, uint32_t key, const struct entry *e)
 {
 	const struct ballast_key *k = &s->ballast->key[key];
 	uint8_t *value = s->ballast->body[0]; /* all writes have ended */
 
-	if (!is_there(e) && k->acked == 0)
+	if (!is_present(e) && k->acked == 0)
 		return true;
 	for (uint32_t i = 0; i <= k->open_count; i++) {
 		uint32_t number = i == 0 ? k->acked : k->open[i - 1];
 
 		if (number != 0 &&
 		    (is_delete(s, key, number)
-			     ? !is_there(e)
-			     : is_there(e) && holds(w, e, value, value_of(s, key, number, value))))
+			     ? !is_present(e)
+			     : is_present(e) &&
+				       holds(w, e, value, value_of(s, key, number, value))))
 			return true;
 	}
 	return false;
@@ -491,8 +492,8 @@ void sim_ballast_quiet(struct sim *s)
 				continue;
 			e = store_find(worker_store(w), store_hash(worker_store(w), text, bytes),
 				       text, bytes);
-			ts = is_there(e) ? entry_ts(e) : (struct op_ts) { 0, 0 };
-			if (!is_right(s, w, key, e))
+			ts = is_present(e) ? entry_ts(e) : (struct op_ts) { 0, 0 };
+			if (!has_valid_value(s, w, key, e))
 				sim_violation(s,
 					      "B-KEPT: node %u holds key b%u at %llu, write %u was "
 					      "acknowledged, and this is not its value",
@@ -504,7 +505,7 @@ void sim_ballast_quiet(struct sim *s)
 				continue;
 			if (any && op_ts_compare(first, ts) != 0)
 				sim_violation(
-					s, "H-AGREE: node %u differs on key b%u when all is quiet",
+					s, "H-AGREE: node %u differs on key b%u in an idle cluster",
 					n, key);
 			first = ts;
 			any = true;

@@ -17,12 +17,12 @@
 #define BOUND_NS	9000000000ull /* as for a whole cluster (sim.c) */
 
 /* The contents of the disks at startup. */
-struct remains {
+struct disk_contents {
 	uint32_t nodes; /* bitmap */
 	struct op_ts held[SIM_NODES_MAX][SIM_KEYS_MAX];
 };
 
-static struct remains before, after; /* one process, one simulation */
+static struct disk_contents before, after; /* one process, one simulation */
 static struct sim_disaster disaster;
 
 static bool has(uint32_t set, uint8_t node)
@@ -63,7 +63,7 @@ enum sim_line sim_disaster_line(struct sim *s, uint8_t machine)
 }
 
 /* Returns whether no other machine claims this node ID, so that frames reach the old one. */
-static bool is_alone(const struct sim *s, uint8_t number)
+static bool has_unique_id(const struct sim *s, uint8_t number)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if (n != number && s->node[n].number == number)
@@ -90,8 +90,8 @@ static bool has_heard(const struct sim *s, uint8_t machine, uint64_t long_ns)
 		if (!s->node[machine].first || s->node[machine].first->node[n].want == WANT_NONE)
 			continue;
 		if (n != machine && disaster.machine[n].has_old && s->node[n].up &&
-		    !s->node[n].witness && s->node[n].cluster == SIM_CLUSTER && is_alone(s, n) &&
-		    s->now_ns > since_ns + long_ns)
+		    !s->node[n].witness && s->node[n].cluster == SIM_CLUSTER &&
+		    has_unique_id(s, n) && s->now_ns > since_ns + long_ns)
 			return true;
 	}
 	return false;
@@ -118,25 +118,26 @@ void sim_disaster_state(struct sim *s, uint8_t machine, const struct membership_
 
 		wanted += first->node[n].want != WANT_NONE;
 		if (state->node[n].want != WANT_NONE && disk_id == 0)
-			sim_disaster_fail(s, "machine %u bootstraps without founder %u", machine,
-					  n);
+			sim_disaster_fail(s, "machine %u bootstraps without initial member %u",
+					  machine, n);
 	}
 	/* An old disk may lack state too, if its node was down while the cluster existed. */
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		others += !(disaster.machine[n].has_old && s->service.node[n].has_heard) &&
 			  s->node[n].up && s->node[n].cluster == SIM_CLUSTER &&
 			  !has_heard(s, n, HEARD_ELECTIONS * s->plan.service.election_ns);
-	sim_trace(s, "new disks have founded: of %u that are wanted %u know no better", wanted,
-		  others);
+	sim_trace(s, "new disks have bootstrapped: %u initial members, %u unaware of old data",
+		  wanted, others);
 	s->disasters.founded_anew++;
 	if (others * 2 <= wanted)
-		sim_disaster_fail(s, "machine %u founds, and has long heard of old data", machine);
+		sim_disaster_fail(s, "machine %u bootstraps although old data was reachable",
+				  machine);
 }
 
 /* ---- staggered shutdown ---------------------------------------------------------------------- */
 
 /* Records the newest known state, and the voters according to the longest log. */
-static void remember(struct sim *s)
+static void record_newest_state(struct sim *s)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		const struct membership *m = sim_node_service(s, n);
@@ -160,21 +161,21 @@ static uint32_t running(const struct sim *s)
 }
 
 /* Clients continue while some nodes stop, one after another, and miss the later writes. */
-static void evening(struct sim *s)
+static void staggered_shutdown(struct sim *s)
 {
 	struct rng *r = &disaster.rng;
 	uint64_t step_ns = 10 * s->plan.service.election_ns;
-	uint64_t falls = rng_chance(r, 600000) ? rng_below(r, s->plan.nodes) : 0;
+	uint64_t stops = rng_chance(r, 600000) ? rng_below(r, s->plan.nodes) : 0;
 
 	sim_pass(s, s->now_ns + rng_below(r, step_ns));
-	for (uint64_t i = 0; i < falls && !s->violated; i++) {
+	for (uint64_t i = 0; i < stops && !s->violated; i++) {
 		uint8_t n = (uint8_t)rng_below(r, s->plan.nodes);
 
 		if (!s->node[n].up || running(s) == 1u << n)
 			continue;
 		sim_trace(s, "machine %u goes down before the others", n);
 		s->disasters.fell_before++;
-		remember(s);
+		record_newest_state(s);
 		sim_machine_stop(s, n);
 		sim_pass(s, s->now_ns + rng_below(r, step_ns));
 	}
@@ -183,14 +184,14 @@ static void evening(struct sim *s)
 		sim_pass(s, s->now_ns + step_ns);
 		sim_askers_rest(s, false);
 	}
-	remember(s);
-	s->disasters.all_at_once += falls == 0;
+	record_newest_state(s);
+	s->disasters.all_at_once += stops == 0;
 }
 
 /* ---- inspection ------------------------------------------------------------------------------ */
 
 /* Starts each of these machines briefly and in isolation. */
-static void look(struct sim *s, struct remains *r)
+static void inspect_disks(struct sim *s, struct disk_contents *r)
 {
 	for (uint8_t n = 0; n < s->plan.nodes && !s->violated; n++) {
 		if (!has(r->nodes, n))
@@ -209,7 +210,7 @@ static void look(struct sim *s, struct remains *r)
 /* ---- disk loss and recovery ------------------------------------------------------------------ */
 
 /* The operator writes the current addresses into every machine's configuration. */
-static void write_down(struct sim *s)
+static void update_addresses(struct sim *s)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		for (uint8_t i = 0; i < s->plan.nodes; i++)
@@ -220,7 +221,7 @@ static void write_down(struct sim *s)
 }
 
 /* Loses or discards disks, but keeps at least one with data. */
-static uint32_t strike(struct sim *s)
+static uint32_t lose_disks(struct sim *s)
 {
 	struct rng *r = &disaster.rng;
 	uint32_t chance = (uint32_t)RNG_PICK(r, 0, 300000, 600000, 600000), lost = 0;
@@ -275,10 +276,10 @@ static void count_stale(struct sim *s, uint32_t left)
 	}
 }
 
-static void night(struct sim *s)
+static void lose_and_recover(struct sim *s)
 {
 	struct rng *r = &disaster.rng;
-	uint32_t lost = strike(s), left = 0;
+	uint32_t lost = lose_disks(s), left = 0;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		disaster.machine[n].has_old = !has(lost, n);
@@ -331,7 +332,7 @@ static void cut_power(struct sim *s)
 	sim_machines_turn(s);
 }
 
-static void morning(struct sim *s)
+static void restart_under_faults(struct sim *s)
 {
 	struct rng *r = &disaster.rng;
 	uint64_t faults = rng_below(r, 5);
@@ -355,30 +356,32 @@ static void morning(struct sim *s)
  * Hermes, one of them must have been a member to the end. With Raft, the majority must not depend
  * on a witness, which has no data, or on a node outside the view, which has no vote in a shard.
  */
-static bool can_serve(const struct sim *s, uint32_t to_the_end, bool *ret_writes)
+static bool can_serve(const struct sim *s, uint32_t last_running, bool *ret_writes)
 {
-	uint32_t voters = 0, here = 0, data = 0, members = 0, seats = 0, seated = 0;
+	uint32_t voters = 0, present = 0, data = 0, members = 0, shard_voters = 0,
+		 shard_voters_present = 0;
 
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		uint8_t want = disaster.last.node[n].want;
 		bool votes = has(disaster.conf.voters, n);
-		bool there = votes && disaster.machine[n].has_old && s->node[n].up &&
-			     disaster.last.node[n].disk_id == disaster.old_disk[n];
+		bool is_present = votes && disaster.machine[n].has_old && s->node[n].up &&
+				  disaster.last.node[n].disk_id == disaster.old_disk[n];
 
 		voters += votes;
-		here += there;
-		data += there && want == WANT_DATA;
-		members += there && has(disaster.last.members & to_the_end, n);
-		seats += votes && (want == WANT_WITNESS || has(disaster.last.members, n));
-		seated += there && want == WANT_DATA && has(disaster.last.members, n);
+		present += is_present;
+		data += is_present && want == WANT_DATA;
+		members += is_present && has(disaster.last.members & last_running, n);
+		shard_voters += votes && (want == WANT_WITNESS || has(disaster.last.members, n));
+		shard_voters_present +=
+			is_present && want == WANT_DATA && has(disaster.last.members, n);
 	}
 	*ret_writes = data >= disaster.last.copies_min;
 	/* Recovered entries must be committed again before they can be read. */
 	if (!*ret_writes || disaster.conf.voters_old != 0)
 		return false;
 	if (sim_is_raft(s))
-		return data * 2 > voters && seated * 2 > seats;
-	return here * 2 > voters && members != 0;
+		return data * 2 > voters && shard_voters_present * 2 > shard_voters;
+	return present * 2 > voters && members != 0;
 }
 
 /* Returns whether all nodes of the unsafe recovery have completed it. */
@@ -416,7 +419,7 @@ static void explain(struct sim *s, char *out, size_t bytes)
 	}
 }
 
-static void noon(struct sim *s, uint32_t to_the_end)
+static void check_availability(struct sim *s, uint32_t last_running)
 {
 	uint64_t end_ns = s->now_ns + BOUND_NS + 33 * s->plan.service.holddown_ns;
 	enum sim_line line = disaster.recovered_id ? SIM_LINE_RECOVERED : SIM_LINE_OLD;
@@ -427,13 +430,13 @@ static void noon(struct sim *s, uint32_t to_the_end)
 	disaster.cut_ns = min_u64(disaster.cut_ns, s->now_ns);
 	sim_machines_mend(s);
 	sim_askers_count(s);
-	can = line == SIM_LINE_OLD ? can_serve(s, to_the_end, &writes) : is_recovered(s);
-	sim_trace(s, "noon: line %u is to serve: %d, with writes: %d", line, can, writes);
+	can = line == SIM_LINE_OLD ? can_serve(s, last_running, &writes) : is_recovered(s);
+	sim_trace(s, "faults end: cluster %u must serve: %d, with writes: %d", line, can, writes);
 	if (!can) {
 		s->disasters.no_majority++;
 		sim_pass(s, s->now_ns + 50 * s->plan.service.election_ns);
 		explain(s, why, sizeof(why));
-		sim_trace(s, "nobody has to serve%s", why);
+		sim_trace(s, "no cluster is required to serve%s", why);
 		return;
 	}
 	while (!s->violated && !sim_askers_content(s, line, writes)) {
@@ -441,8 +444,8 @@ static void noon(struct sim *s, uint32_t to_the_end)
 		if (s->now_ns <= end_ns)
 			continue;
 		explain(s, why, sizeof(why));
-		sim_disaster_fail(s, "%s, and do not serve%s",
-				  line == SIM_LINE_OLD ? "most of the old disks are there"
+		sim_disaster_fail(s, "%s, but do not serve%s",
+				  line == SIM_LINE_OLD ? "most of the old disks are present"
 						       : "all survivors are recovered",
 				  why);
 	}
@@ -456,7 +459,7 @@ static void noon(struct sim *s, uint32_t to_the_end)
  * An isolated disk must keep all its data. The others may be in a state transfer, so their union
  * counts.
  */
-static void judge(struct sim *s, uint32_t set, uint32_t apart)
+static void check_disks(struct sim *s, uint32_t set, uint32_t apart)
 {
 	for (uint32_t key = 0; key < s->plan.keys; key++) {
 		struct op_ts had = { 0 }, has_now = { 0 };
@@ -471,14 +474,14 @@ static void judge(struct sim *s, uint32_t set, uint32_t apart)
 			if (op_ts_compare(after.held[n][key], has_now) > 0)
 				has_now = after.held[n][key];
 			if (has(apart, n) && op_ts_compare(after.held[n][key], kept) < 0)
-				sim_disaster_fail(s, "machine %u, apart, lost key %u", n, key);
+				sim_disaster_fail(s, "isolated machine %u lost key %u", n, key);
 		}
 		if (op_ts_compare(has_now, had) < 0)
 			sim_disaster_fail(s, "no disk of %x has key %u any more", set, key);
 	}
 }
 
-static uint32_t who_stays_apart(struct sim *s)
+static uint32_t isolated_nodes(struct sim *s)
 {
 	uint32_t apart = 0;
 	uint8_t rivals;
@@ -493,7 +496,7 @@ static uint32_t who_stays_apart(struct sim *s)
 /* Checks the final contents of the old disks. Recovered disks are checked together. */
 static void conclude(struct sim *s)
 {
-	uint32_t apart = who_stays_apart(s), recovered = 0;
+	uint32_t apart = isolated_nodes(s), recovered = 0;
 
 	s->disasters.apart += apart != 0;
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
@@ -504,16 +507,16 @@ static void conclude(struct sim *s)
 			after.nodes |= 1u << n;
 		recovered |= m->recovers ? 1u << n : 0;
 	}
-	look(s, &after);
+	inspect_disks(s, &after);
 	if (s->violated)
 		return;
-	judge(s, after.nodes & recovered, apart & recovered);
-	judge(s, after.nodes & ~recovered, apart & ~recovered);
+	check_disks(s, after.nodes & recovered, apart & recovered);
+	check_disks(s, after.nodes & ~recovered, apart & ~recovered);
 }
 
 void sim_disaster(struct sim *s)
 {
-	uint32_t to_the_end;
+	uint32_t last_running;
 
 	memset(&before, 0, sizeof(before));
 	memset(&after, 0, sizeof(after));
@@ -533,20 +536,20 @@ void sim_disaster(struct sim *s)
 	}
 	sim_askers_start(s);
 	sim_machines_begin(&disaster);
-	evening(s);
-	to_the_end = running(s);
+	staggered_shutdown(s);
+	last_running = running(s);
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
 		s->node[n].tear = rng_next(&disaster.rng);
 		sim_machine_stop(s, n);
 	}
-	look(s, &before);
-	write_down(s);
+	inspect_disks(s, &before);
+	update_addresses(s);
 	if (!s->violated)
-		night(s);
+		lose_and_recover(s);
 	if (!s->violated)
-		morning(s);
+		restart_under_faults(s);
 	if (!s->violated)
-		noon(s, to_the_end);
+		check_availability(s, last_running);
 	if (!s->violated)
 		conclude(s);
 	s->is_disaster = false;

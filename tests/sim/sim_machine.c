@@ -5,10 +5,10 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_survivor.h"
 
-#define AGAIN_MAX  4u
-#define WRITES_MAX 8u /* to one log; a recovery mostly has fewer */
+#define RESTARTS_MAX 4u
+#define WRITES_MAX   8u /* to one log; a recovery mostly has fewer */
 
-static struct sim_disaster *night;			      /* of the machines that run now */
+static struct sim_disaster *active_disaster;		      /* of the machines that run now */
 static struct blockdev *shelf[SIM_NODES_MAX][SIM_QUEUES_MAX]; /* old disks, and spare ones */
 static bool was_refused;
 
@@ -35,7 +35,7 @@ int sim_machine_owns(struct sim *s, uint8_t machine, uint16_t log, const struct 
 
 void sim_machines_begin(struct sim_disaster *d)
 {
-	night = d;
+	active_disaster = d;
 }
 
 void sim_machine_stop(struct sim *s, uint8_t machine)
@@ -65,8 +65,8 @@ void sim_machine_start(struct sim *s, uint8_t machine)
 /* ---- formatting ------------------------------------------------------------------------------ */
 
 /* Returns the address that this machine's configuration has for a node ID, or 0. */
-static uint32_t where_is(const struct sim *s, const struct sim_disaster *d, uint8_t machine,
-			 uint8_t number)
+static uint32_t address_of(const struct sim *s, const struct sim_disaster *d, uint8_t machine,
+			   uint8_t number)
 {
 	if (number == s->node[machine].number)
 		return s->move.ip[machine];
@@ -86,7 +86,7 @@ static bool is_new(const struct sim *s, const struct sim_disaster *d, uint8_t nu
 }
 
 /* Sets the initial membership. With `apart`, it consists of new machines only. */
-static void write_first(struct sim *s, struct sim_disaster *d, uint8_t machine, bool apart)
+static void set_initial_members(struct sim *s, struct sim_disaster *d, uint8_t machine, bool apart)
 {
 	struct membership_state *first = &d->machine[machine].first;
 	struct membership_node *own = &first->node[s->node[machine].number];
@@ -98,7 +98,7 @@ static void write_first(struct sim *s, struct sim_disaster *d, uint8_t machine, 
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		struct membership_node *node = &first->node[n];
 
-		node->ip = n < s->plan.nodes ? where_is(s, d, machine, n) : 0;
+		node->ip = n < s->plan.nodes ? address_of(s, d, machine, n) : 0;
 		if (node->ip == 0 || (apart && !is_new(s, d, n)))
 			*node = (struct membership_node) { 0 };
 	}
@@ -139,24 +139,25 @@ void sim_machine_format(struct sim *s, struct sim_disaster *d, uint8_t machine)
 	struct sim_node *n = &s->node[machine];
 	struct sim_disasters *count = &s->disasters;
 	struct rng *r = &d->rng;
-	bool by_the_book = d->recovered_id != 0 && rng_chance(r, 600000);
-	bool as_before = d->first_day && !by_the_book;
+	bool as_documented = d->recovered_id != 0 && rng_chance(r, 600000);
+	bool as_before = d->first_day && !as_documented;
 	bool apart = rng_chance(r, 200000) && !as_before;
 	uint8_t number = (uint8_t)rng_below(r, s->plan.nodes);
 
-	n->joining = by_the_book || (rng_chance(r, 300000) && !as_before);
-	n->cluster = by_the_book || (rng_chance(r, 200000) && !as_before) ? d->new_id : SIM_CLUSTER;
+	n->joining = as_documented || (rng_chance(r, 300000) && !as_before);
+	n->cluster =
+		as_documented || (rng_chance(r, 200000) && !as_before) ? d->new_id : SIM_CLUSTER;
 	n->engine = s->plan.service.engine;
 	if (rng_chance(r, 50000) && !as_before)
 		n->engine ^= ENGINE_HERMES ^ ENGINE_RAFT;
-	if (!d->first_day && !by_the_book && rng_chance(r, 200000) && number != machine) {
+	if (!d->first_day && !as_documented && rng_chance(r, 200000) && number != machine) {
 		n->number = number;
 		count->other_number++;
 		count->living_number += d->machine[number].has_old;
 	}
 	for (uint8_t i = 0; i < s->plan.nodes; i++)
-		s->move.file[machine][i] = where_is(s, d, machine, i);
-	write_first(s, d, machine, apart);
+		s->move.file[machine][i] = address_of(s, d, machine, i);
+	set_initial_members(s, d, machine, apart);
 	n->witness = n->first->node[n->number].want == WANT_WITNESS;
 	count->to_join += n->joining;
 	count->to_found += !n->joining;
@@ -165,7 +166,7 @@ void sim_machine_format(struct sim *s, struct sim_disaster *d, uint8_t machine)
 	count->other_engine += n->engine != s->plan.service.engine;
 	sim_node_reformat(s, machine);
 	sim_trace(s, "machine %u is formatted: number %u, cluster %llx, %s%s%s", machine, n->number,
-		  (unsigned long long)n->cluster, n->joining ? "to join" : "to found",
+		  (unsigned long long)n->cluster, n->joining ? "to join" : "to bootstrap",
 		  n->witness ? ", a witness" : "",
 		  n->engine != s->plan.service.engine ? ", for the other engine" : "");
 }
@@ -181,9 +182,9 @@ static struct sim_logs logs_of(const struct sim *s, uint8_t machine)
 	return logs;
 }
 
-/* Repeats the recovery until it completes or, with `may_end`, is postponed. */
+/* Repeats the recovery until it completes or, with `may_postpone`, is postponed. */
 static enum sim_recovery recover(struct sim *s, struct sim_disaster *d, uint8_t machine,
-				 bool may_end)
+				 bool may_postpone)
 {
 	struct sim_logs logs = logs_of(s, machine);
 	struct sim_machine *m = &d->machine[machine];
@@ -200,15 +201,15 @@ static enum sim_recovery recover(struct sim *s, struct sim_disaster *d, uint8_t 
 		rc = sim_survivor_recover(&logs, d->together, &cut, &cluster);
 		if (rc != SIM_RECOVERY_REFUSED)
 			d->recovered_id = cluster;
-		sim_trace(s, "machine %u is recovered by force: %s", machine,
+		sim_trace(s, "machine %u has an unsafe recovery: %s", machine,
 			  rc == SIM_RECOVERY_DONE  ? "done"
-			  : rc == SIM_RECOVERY_CUT ? "the power went"
+			  : rc == SIM_RECOVERY_CUT ? "power failure"
 						   : "refused");
 		s->disasters.unsafe_repeated += tries != 0;
 		if (rc != SIM_RECOVERY_CUT)
 			return rc;
 		s->disasters.unsafe_cut++;
-		m->left_half = may_end && rng_chance(&d->rng, 250000);
+		m->left_half = may_postpone && rng_chance(&d->rng, 250000);
 	}
 	s->disasters.unsafe_left_half++;
 	return SIM_RECOVERY_CUT;
@@ -247,20 +248,20 @@ void sim_machine_recover(struct sim *s, struct sim_disaster *d)
 /* Inserts a new disk or the original one, or repeats the recovery. */
 static void act(struct sim *s, uint8_t machine)
 {
-	struct sim_machine *m = &night->machine[machine];
+	struct sim_machine *m = &active_disaster->machine[machine];
 
 	m->act_ns = SIM_NEVER;
 	sim_machine_stop(s, machine);
 	if (m->left_half) {
-		(void)recover(s, night, machine, false);
+		(void)recover(s, active_disaster, machine, false);
 	} else if (m->is_kept) {
-		sim_machine_shelve(s, night, machine);
+		sim_machine_shelve(s, active_disaster, machine);
 		m->is_kept = false;
 		s->disasters.old_disks_back++;
 		sim_trace(s, "machine %u has its old disk again", machine);
 	} else {
 		s->disasters.formatted_twice++;
-		sim_machine_format(s, night, machine);
+		sim_machine_format(s, active_disaster, machine);
 	}
 	s->node[machine].restart_ns = s->now_ns;
 }
@@ -274,7 +275,7 @@ void sim_machines_schedule(struct sim *s, struct sim_disaster *d)
 		bool late = rng_chance(r, 200000);
 
 		s->node[n].restart_ns = s->now_ns + rng_below(r, d->spread_ns);
-		m->again = (uint32_t)rng_below(r, AGAIN_MAX + 1);
+		m->again = (uint32_t)rng_below(r, RESTARTS_MAX + 1);
 		m->act_ns = SIM_NEVER;
 		if (m->is_off) {
 			s->node[n].restart_ns = SIM_NEVER;
@@ -293,7 +294,7 @@ void sim_machines_turn(struct sim *s)
 {
 	s->fault_due_ns = SIM_NEVER;
 	for (uint8_t n = 0; n < s->plan.nodes && !s->violated; n++) {
-		struct sim_machine *m = &night->machine[n];
+		struct sim_machine *m = &active_disaster->machine[n];
 		struct sim_node *node = &s->node[n];
 
 		if (m->act_ns <= s->now_ns)
@@ -307,8 +308,9 @@ void sim_machines_turn(struct sim *s)
 			if (node->up && m->again != 0) {
 				m->again--;
 				s->disasters.restarts++;
-				node->disk_error_ns =
-					s->now_ns + 1 + rng_below(&night->rng, night->spread_ns);
+				node->disk_error_ns = s->now_ns + 1 +
+						      rng_below(&active_disaster->rng,
+								active_disaster->spread_ns);
 			}
 		}
 		s->fault_due_ns =
@@ -320,7 +322,7 @@ void sim_machines_turn(struct sim *s)
 void sim_machines_mend(struct sim *s)
 {
 	for (uint8_t n = 0; n < s->plan.nodes; n++) {
-		struct sim_machine *m = &night->machine[n];
+		struct sim_machine *m = &active_disaster->machine[n];
 
 		m->again = 0;
 		m->act_ns = m->act_ns == SIM_NEVER ? SIM_NEVER : s->now_ns;

@@ -108,8 +108,8 @@ void sim_renew_evicted(struct sim *s, uint8_t node, uint32_t client, uint32_t ke
 	    (had_no_entry(e) && r->sessions.stray_ns != 0))
 		return;
 	sim_violation(s,
-		      "S-KNOWN: node %u says EVICTED of an update of key %u that was first sent "
-		      "%llu ns ago, and has forgotten nothing since; it remembers %llu ns",
+		      "S-KNOWN: node %u returns EVICTED for an update of key %u first sent "
+		      "%llu ns ago, but has evicted nothing since; its retention is %llu ns",
 		      node, key, (unsigned long long)age_ns,
 		      (unsigned long long)session_remembers_ns(&r->sessions, r->now_ns));
 }
