@@ -96,7 +96,7 @@ static void test_fork(void **state)
 	close(s.fd);
 }
 
-/* result_of() steps the servers until an operation ends. one() does so for an update. */
+/* result_of() steps the servers until an operation ends. put_once() does so for an update. */
 static struct cairn_result result_of(struct cairn *c, struct server *s, uint32_t count,
 				     const struct cairn_op *op)
 {
@@ -113,7 +113,7 @@ static struct cairn_result result_of(struct cairn *c, struct server *s, uint32_t
 	return r;
 }
 
-static struct cairn_result one(struct cairn *c, struct server *s, uint32_t count)
+static struct cairn_result put_once(struct cairn *c, struct server *s, uint32_t count)
 {
 	return result_of(c, s, count, &put);
 }
@@ -123,7 +123,7 @@ static void learn(struct cairn *c, struct server *s, uint32_t count, uint8_t nod
 {
 	s[0].asked = 0;
 	while ((s[0].asked & nodes) != nodes)
-		assert_int_equal(one(c, s, count).status, CAIRN_OK);
+		assert_int_equal(put_once(c, s, count).status, CAIRN_OK);
 }
 
 /* Replaces node 1 with a machine that has this ID, and then removes node 0. */
@@ -146,13 +146,13 @@ static void replace(uint8_t number)
 	first.server = 1;
 	cairn_submit(c, &first);
 	run(c, s, 2, &r, 1);
-	assert_int_equal(one(c, s, 2).node, 0);
+	assert_int_equal(put_once(c, s, 2).node, 0);
 	s[1].mute = true;
 	s[0].tells[1] = 0;
 	s[0].tells[number] = s[2].port;
 	learn(c, s, 3, wanted);
 	s[0].mute = true;
-	r = one(c, s, 3);
+	r = put_once(c, s, 3);
 	assert_int_equal(r.status, CAIRN_OK);
 	assert_int_equal(r.node, number);
 	assert_true(s[2].requests > 0);
@@ -191,7 +191,7 @@ static void test_renumbered(void **state)
 	s[0].tells[1] = 0;
 	s[0].tells[2] = s[1].port;
 	learn(c, s, 2, 1u << 1 | 1u << 2);
-	assert_int_equal(one(c, s, 2).node, 0);
+	assert_int_equal(put_once(c, s, 2).node, 0);
 	s[0].mute = true;
 	assert_int_equal(result_of(c, s, 2, &get).node, 2);
 	cairn_close(c);
@@ -284,7 +284,7 @@ static void test_other_cluster(void **state)
 {
 	char endpoints[32];
 	struct cairn_options o = { .endpoints = endpoints, .timeout_ns = NS_PER_S / 10 };
-	struct cairn *c, *insists;
+	struct cairn *c, *pinned;
 	uint32_t requests;
 	struct server s;
 
@@ -293,26 +293,26 @@ static void test_other_cluster(void **state)
 	snprintf(endpoints, sizeof(endpoints), "gw:127.0.0.1:%u", s.port);
 	assert_int_equal(cairn_connect(&o, &c), 0);
 	o.cluster = s.cluster;
-	assert_int_equal(cairn_connect(&o, &insists), 0);
-	while (one(c, &s, 1).status != CAIRN_OK || one(insists, &s, 1).status != CAIRN_OK)
+	assert_int_equal(cairn_connect(&o, &pinned), 0);
+	while (put_once(c, &s, 1).status != CAIRN_OK || put_once(pinned, &s, 1).status != CAIRN_OK)
 		;
 	requests = s.requests;
 	s.cluster++;
-	while (one(c, &s, 1).status != CAIRN_NOT_SERVING) /* the first one was sent */
+	while (put_once(c, &s, 1).status != CAIRN_NOT_SERVING) /* the first one was sent */
 		;
 	for (uint32_t i = 0; i < 20; i++)
-		assert_int_equal(one(c, &s, 1).status, CAIRN_NOT_SERVING);
+		assert_int_equal(put_once(c, &s, 1).status, CAIRN_NOT_SERVING);
 	assert_int_equal(cairn_cluster(c), s.cluster - 1);
 	assert_int_equal(cairn_other_cluster(c), s.cluster);
 	assert_int_equal(s.requests, requests);
 	s.before = s.cluster - 1;
-	while (one(c, &s, 1).status != CAIRN_OK)
-		assert_int_not_equal(one(insists, &s, 1).status, CAIRN_OK);
+	while (put_once(c, &s, 1).status != CAIRN_OK)
+		assert_int_not_equal(put_once(pinned, &s, 1).status, CAIRN_OK);
 	assert_int_equal(cairn_cluster(c), s.cluster);
 	assert_int_equal(cairn_other_cluster(c), 0);
-	assert_int_not_equal(one(insists, &s, 1).status, CAIRN_OK);
+	assert_int_not_equal(put_once(pinned, &s, 1).status, CAIRN_OK);
 	cairn_close(c);
-	cairn_close(insists);
+	cairn_close(pinned);
 	close(s.fd);
 }
 
@@ -320,7 +320,7 @@ static void test_other_cluster(void **state)
  * All nodes are reformatted with the same cluster ID, so their incarnations are lower. One is now a
  * witness, whose responses must not keep clients from finding a node that serves.
  */
-static void set_up_anew(uint64_t cluster)
+static void reformat_cluster(uint64_t cluster)
 {
 	char endpoints[64];
 	struct cairn_options o = { .endpoints = endpoints,
@@ -335,12 +335,12 @@ static void set_up_anew(uint64_t cluster)
 	snprintf(endpoints, sizeof(endpoints), "gw:127.0.0.1:%u,gw:127.0.0.1:%u", s[0].port,
 		 s[1].port);
 	assert_int_equal(cairn_connect(&o, &c), 0);
-	while (one(c, s, 2).status != CAIRN_OK)
+	while (put_once(c, s, 2).status != CAIRN_OK)
 		;
 	number = s[0].number;
 	s[0].incarnation = s[1].incarnation = 1;
 	s[1].closed = true;
-	for (uint32_t i = 0; one(c, s, 2).status != CAIRN_OK; i++)
+	for (uint32_t i = 0; put_once(c, s, 2).status != CAIRN_OK; i++)
 		assert_true(i < 1000);
 	assert_int_not_equal(s[0].number, number);
 	cairn_close(c);
@@ -348,18 +348,18 @@ static void set_up_anew(uint64_t cluster)
 	close(s[1].fd);
 }
 
-static void test_set_up_anew(void **state)
+static void test_reformatted(void **state)
 {
 	(void)state;
-	set_up_anew(0);
-	set_up_anew(77); /* it requires that ID */
+	reformat_cluster(0);
+	reformat_cluster(77); /* it requires that ID */
 }
 
 /*
  * An update is in flight when the cluster is lost. The new cluster has the same ID and incarnation.
  * Its backup may include the update but not the session, so the update must not be repeated.
  */
-static void test_backup_may_have_it(void **state)
+static void test_no_retry_after_restore(void **state)
 {
 	struct cairn_result r;
 	struct server s;
@@ -372,7 +372,7 @@ static void test_backup_may_have_it(void **state)
 	s.origin = 1;
 	snprintf(endpoints, sizeof(endpoints), "gw:127.0.0.1:%u", s.port);
 	assert_int_equal(cairn_connect(&o, &c), 0);
-	assert_int_equal(one(c, &s, 1).status, CAIRN_OK);
+	assert_int_equal(put_once(c, &s, 1).status, CAIRN_OK);
 	s.mute = true;
 	assert_int_equal(cairn_submit(c, &put), CAIRN_OK);
 	while (s.unanswered == 0) {
@@ -386,7 +386,7 @@ static void test_backup_may_have_it(void **state)
 		server_step(&s, false);
 	assert_int_equal(r.status, CAIRN_UNKNOWN);
 	assert_int_equal(s.requests, 0);
-	assert_int_equal(one(c, &s, 1).status, CAIRN_OK);
+	assert_int_equal(put_once(c, &s, 1).status, CAIRN_OK);
 	cairn_close(c);
 	close(s.fd);
 }
@@ -421,8 +421,8 @@ void freeaddrinfo(struct addrinfo *found)
  */
 static void test_names(void **state)
 {
-	struct sockaddr_in there = { .sin_family = AF_INET,
-				     .sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1) };
+	struct sockaddr_in new_address = { .sin_family = AF_INET,
+					   .sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1) };
 	char endpoints[32];
 	struct cairn_options o = { .endpoints = endpoints, .timeout_ns = NS_PER_S / 10 };
 	struct server s[2];
@@ -433,15 +433,15 @@ static void test_names(void **state)
 		server_open(&s[i], i);
 	close(s[1].fd);
 	s[1].fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	there.sin_port = htons(s[0].port);
-	assert_int_equal(bind(s[1].fd, (struct sockaddr *)&there, sizeof(there)), 0);
+	new_address.sin_port = htons(s[0].port);
+	assert_int_equal(bind(s[1].fd, (struct sockaddr *)&new_address, sizeof(new_address)), 0);
 	snprintf(endpoints, sizeof(endpoints), "gw:node:%u", s[0].port);
 	assert_int_equal(cairn_connect(&o, &c), 0);
-	while (one(c, s, 2).status != CAIRN_OK)
+	while (put_once(c, s, 2).status != CAIRN_OK)
 		;
 	s[0].cluster++;
 	address = INADDR_LOOPBACK + 1;
-	while (one(c, s, 2).status != CAIRN_OK)
+	while (put_once(c, s, 2).status != CAIRN_OK)
 		;
 	assert_int_equal(cairn_cluster(c), s[1].cluster);
 	assert_true(s[1].requests > 0);
@@ -455,8 +455,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_fork),	      cmocka_unit_test(test_replaced),
 		cmocka_unit_test(test_renumbered),    cmocka_unit_test(test_stopped),
-		cmocka_unit_test(test_other_cluster), cmocka_unit_test(test_set_up_anew),
-		cmocka_unit_test(test_names),	      cmocka_unit_test(test_backup_may_have_it),
+		cmocka_unit_test(test_other_cluster), cmocka_unit_test(test_reformatted),
+		cmocka_unit_test(test_names),	      cmocka_unit_test(test_no_retry_after_restore),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

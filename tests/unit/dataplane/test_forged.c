@@ -83,7 +83,7 @@ static void forge(uint8_t engine, uint8_t workers, uint64_t seed)
 	setitimer(ITIMER_PROF, &none, NULL);
 }
 
-static void no_frame_ends_a_node(void **state)
+static void no_frame_crashes_a_node(void **state)
 {
 	(void)state;
 	for (uint64_t seed = first; seed < first + count; seed++)
@@ -93,7 +93,7 @@ static void no_frame_ends_a_node(void **state)
 
 int main(int argc, char **argv)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(no_frame_ends_a_node) };
+	const struct CMUnitTest tests[] = { cmocka_unit_test(no_frame_crashes_a_node) };
 
 	if (argc == 3) {
 		first = strtoull(argv[1], NULL, 10);

@@ -31,7 +31,7 @@
 #define HEARTBEAT_NS 1000000u /* of the rig */
 
 static struct client_core *core;
-static uint8_t value[LARGEST], room[LARGEST];
+static uint8_t value[LARGEST], read_buffer[LARGEST];
 static struct client_completion done;
 static uint8_t client_release; /* for the next begin() */
 
@@ -56,7 +56,7 @@ static void send_all(void)
 	}
 }
 
-/* run: one operation, to its end. */
+/* Runs one operation to completion. */
 static const struct client_completion *run(const struct client_op *op)
 {
 	assert_int_equal(client_core_submit(core, op, rig.now_ns), STATUS_OK);
@@ -67,7 +67,7 @@ static const struct client_completion *run(const struct client_op *op)
 		if (client_core_complete(core, &done))
 			return &done;
 	}
-	fail_msg("no end");
+	fail_msg("the operation did not complete");
 	return NULL;
 }
 
@@ -101,13 +101,13 @@ static void expect(uint8_t server, const char *key, uint64_t seed, uint32_t byte
 
 	op.server = server;
 	op.any = false;
-	op.body = room;
-	op.body_bytes = sizeof(room);
+	op.body = read_buffer;
+	op.body_bytes = sizeof(read_buffer);
 	assert_int_equal(run(&op)->status, STATUS_OK);
 	assert_true(done.is_body);
 	assert_int_equal(done.value_bytes, bytes);
 	fill(seed, bytes);
-	assert_memory_equal(room, value, bytes);
+	assert_memory_equal(read_buffer, value, bytes);
 }
 
 /* `stores` and `logs` scale their sizes, and `ops_max` limits concurrent operations. */
@@ -159,7 +159,7 @@ static void end(void)
 
 /* ---- tests ----------------------------------------------------------------------------------- */
 
-static void all_sizes_through_loss(void **state)
+static void all_sizes_with_packet_loss(void **state)
 {
 	static const uint32_t sizes[] = { 849, 1300, 1361, 20000, SMALL_RIG };
 
@@ -182,8 +182,8 @@ static void slow_node_is_not_flooded(void **state)
 	(void)state;
 	begin_at(1, ENGINE_HERMES, 8);
 	assert_int_equal(put("k", 1, LARGEST / 2), STATUS_OK);
-	op.body = room;
-	op.body_bytes = sizeof(room);
+	op.body = read_buffer;
+	op.body_bytes = sizeof(read_buffer);
 	rig.reply_frames = 0;
 	assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
 	for (uint32_t ms = 1; !client_core_complete(core, &done); ms++) {
@@ -194,7 +194,7 @@ static void slow_node_is_not_flooded(void **state)
 			rig_turn(100000);
 	}
 	assert_int_equal(done.status, STATUS_OK);
-	assert_memory_equal(room, value, LARGEST / 2);
+	assert_memory_equal(read_buffer, value, LARGEST / 2);
 	assert_in_range(rig.reply_frames, 1, 2 * (LARGEST / 2 / PIECE_BYTES));
 	end();
 }
@@ -220,10 +220,10 @@ static void read_survives_loss_with_duplicates(void **state)
 	begin_at(3, ENGINE_HERMES, 8);
 	assert_int_equal(put("k", 1, LARGEST / 3), STATUS_OK);
 	rig.to_client = take_unreliably;
-	op.body = room;
-	op.body_bytes = sizeof(room);
+	op.body = read_buffer;
+	op.body_bytes = sizeof(read_buffer);
 	assert_int_equal(run(&op)->status, STATUS_OK);
-	assert_memory_equal(room, value, LARGEST / 3);
+	assert_memory_equal(read_buffer, value, LARGEST / 3);
 	end();
 }
 
@@ -282,7 +282,7 @@ static bool turn(void)
 }
 
 /* Concurrent values exceed the memory. Some wait, and all succeed. */
-static void many_at_once(void **state)
+static void concurrent_values_exceed_memory(void **state)
 {
 	struct client_op op;
 	char key[OPS][8];
@@ -314,7 +314,7 @@ static void many_at_once(void **state)
  * Far more operations start than may be in flight. Each gets its turn without a retransmission,
  * which would take at least 20 ms.
  */
-static void far_more_at_once(void **state)
+static void queued_operations_need_no_retransmission(void **state)
 {
 	static char key[CROWD][8];
 
@@ -328,7 +328,7 @@ static void far_more_at_once(void **state)
 
 			snprintf(key[i], sizeof(key[i]), "k%u", i);
 			op = op_of(round == 0 ? WIRE_PUT : WIRE_GET, key[i]);
-			op.body = round == 0 ? value : room + i * CROWD_BYTES;
+			op.body = round == 0 ? value : read_buffer + i * CROWD_BYTES;
 			op.body_bytes = CROWD_BYTES;
 			assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
 		}
@@ -339,13 +339,13 @@ static void far_more_at_once(void **state)
 			}
 		assert_int_equal(client_core_counters(core)->retransmits, 0);
 		for (uint32_t i = 0; round == 1 && i < CROWD; i++)
-			assert_memory_equal(room + i * CROWD_BYTES, value, CROWD_BYTES);
+			assert_memory_equal(read_buffer + i * CROWD_BYTES, value, CROWD_BYTES);
 	}
 	end();
 }
 
 /* Two concurrent reads from one node never mix their fragments, despite packet loss. */
-static void two_reads_at_once(void **state)
+static void two_concurrent_reads(void **state)
 {
 	struct client_op op;
 	uint32_t ended = 0;
@@ -357,7 +357,7 @@ static void two_reads_at_once(void **state)
 	rig.loss_percent = 10;
 	for (uint32_t i = 0; i < 2; i++) {
 		op = op_of(WIRE_GET, i == 0 ? "a" : "b");
-		op.body = room + i * 50000;
+		op.body = read_buffer + i * 50000;
 		op.body_bytes = 50000;
 		assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
 	}
@@ -370,14 +370,14 @@ static void two_reads_at_once(void **state)
 	assert_int_equal(ended, 2);
 	for (uint32_t i = 0; i < 2; i++) {
 		fill(1 + i, 50000);
-		assert_memory_equal(room + i * 50000, value, 50000);
+		assert_memory_equal(read_buffer + i * 50000, value, 50000);
 	}
 	assert_int_equal(client_core_counters(core)->drop_wire[WIRE_BAD_CHECKSUM], 0);
 	end();
 }
 
 /* A node crashes halfway through an upload. The client fails over, and the update runs once. */
-static void its_node_dies(void **state)
+static void failover_during_upload(void **state)
 {
 	struct view v = { .epoch = 2, .members = 6 };
 	struct client_op op;
@@ -406,7 +406,7 @@ static void its_node_dies(void **state)
 }
 
 /* Every node returns several values of the maximum size, also after a full restart. */
-static void the_largest(void **state)
+static void maximum_size(void **state)
 {
 	char key[8];
 
@@ -425,7 +425,7 @@ static void the_largest(void **state)
  * A lagging Raft node receives entries whose bodies no node has any more. It accepts them without
  * the bodies, and converges.
  */
-static void who_lags_does_without(void **state)
+static void lagging_node_skips_freed_bodies(void **state)
 {
 	(void)state;
 	begin_at(3, ENGINE_RAFT, 4);
@@ -468,7 +468,7 @@ static void catch_up(uint32_t bytes)
 	end();
 }
 
-static void who_lags_catches_up(void **state)
+static void lagging_node_catches_up(void **state)
 {
 	(void)state;
 	catch_up(5000);
@@ -479,7 +479,7 @@ static void who_lags_catches_up(void **state)
  * A Raft node that starts while a peer is down never learns that peer's capabilities. It must not
  * assume an older release.
  */
-static void while_one_is_away(void **state)
+static void restart_while_a_peer_is_down(void **state)
 {
 	struct view v = { .epoch = 2, .members = 7 };
 	struct client_op op = op_of(WIRE_PUT, "k");
@@ -509,7 +509,7 @@ static void while_one_is_away(void **state)
  * Overwrites of a few keys total far more than the memory, and then all nodes restart. Recovery
  * needs no additional memory, and each node recovers its values locally.
  */
-static void all_start_again(void **state)
+static void all_nodes_restart(void **state)
 {
 	struct view v = { .epoch = 2, .members = 7, .recovered = 7 };
 	char key[8];
@@ -545,8 +545,8 @@ static void all_start_again(void **state)
 	end();
 }
 
-/* go_on_without_2() excludes node 2. take_in_2() starts it and lets it catch up. */
-static void go_on_without_2(struct view *v)
+/* Installs a view without node 2. rejoin_node_2() starts that node and lets it catch up. */
+static void exclude_node_2(struct view *v)
 {
 	for (uint8_t n = 0; n < 3; n++) {
 		v->incarnation[n] = rig.node[n].sb.incarnation;
@@ -555,7 +555,7 @@ static void go_on_without_2(struct view *v)
 	rig_install(v);
 }
 
-static void take_in_2(struct view *v)
+static void rejoin_node_2(struct view *v)
 {
 	rig_start(2);
 	v->epoch = 3;
@@ -569,7 +569,7 @@ static void take_in_2(struct view *v)
 }
 
 /* A returning node catches up on large values too. */
-static void a_joiner_gets_them(void **state)
+static void joiner_receives_large_values(void **state)
 {
 	struct view v = { .epoch = 2, .members = 3 };
 	char key[8];
@@ -577,12 +577,12 @@ static void a_joiner_gets_them(void **state)
 	begin_at(3, *state ? ENGINE_RAFT : ENGINE_HERMES, 16);
 	assert_int_equal(put("old", 77, LARGEST), STATUS_OK);
 	rig_stop(2);
-	go_on_without_2(&v);
+	exclude_node_2(&v);
 	for (uint32_t i = 0; i < 40; i++) {
 		snprintf(key, sizeof(key), "k%u", i);
 		assert_int_equal(put(key, i, 10000 + 9000 * i), STATUS_OK);
 	}
-	take_in_2(&v);
+	rejoin_node_2(&v);
 	v.epoch = 4;
 	v.members = 7;
 	v.shadows = 0;
@@ -666,7 +666,7 @@ static void fill_logs(uint32_t bytes)
 }
 
 /* However large the values are, the members' data always fits a new disk. */
-static void a_joiner_of_full_logs(void **state)
+static void full_logs_fit_a_new_disk(void **state)
 {
 	struct view v = { .epoch = 2, .members = 3 };
 
@@ -674,8 +674,8 @@ static void a_joiner_of_full_logs(void **state)
 	fill_logs(LARGEST / 2);
 	rig_stop(2);
 	rig_format(2, 1, RIG_DISK_BYTES);
-	go_on_without_2(&v);
-	take_in_2(&v);
+	exclude_node_2(&v);
+	rejoin_node_2(&v);
 	end();
 }
 
@@ -920,8 +920,8 @@ static void old_clients_fetch_long_values(void **state)
 		assert_int_equal(put("k", 1, 1024), STATUS_OK);
 		struct tx *tx = &rig.node[0].worker->tx;
 
-		op.body = room;
-		op.body_bytes = sizeof(room);
+		op.body = read_buffer;
+		op.body_bytes = sizeof(read_buffer);
 		assert_int_equal(client_core_submit(core, &op, rig.now_ns), STATUS_OK);
 		for (pieces_to_drop = 1; pieces_to_drop != 0;)
 			assert_false(turn());
@@ -933,7 +933,7 @@ static void old_clients_fetch_long_values(void **state)
 		assert_true(turn());
 		assert_int_equal(rig.reply_frames, 1);
 		assert_int_equal(done.value_bytes, 1024);
-		assert_memory_equal(room, value, 1024);
+		assert_memory_equal(read_buffer, value, 1024);
 		end();
 	}
 }
@@ -949,31 +949,31 @@ int main(void)
 		cmocka_unit_test(old_clients_fetch_long_values),
 		cmocka_unit_test(slow_node_is_not_flooded),
 		cmocka_unit_test(read_survives_loss_with_duplicates),
-		cmocka_unit_test(all_sizes_through_loss),
-		cmocka_unit_test_prestate(all_sizes_through_loss, &raft),
+		cmocka_unit_test(all_sizes_with_packet_loss),
+		cmocka_unit_test_prestate(all_sizes_with_packet_loss, &raft),
 		cmocka_unit_test(updates_of_all_kinds),
 		cmocka_unit_test_prestate(updates_of_all_kinds, &raft),
-		cmocka_unit_test(the_largest),
-		cmocka_unit_test_prestate(the_largest, &raft),
-		cmocka_unit_test(many_at_once),
-		cmocka_unit_test_prestate(many_at_once, &raft),
-		cmocka_unit_test(far_more_at_once),
-		cmocka_unit_test_prestate(far_more_at_once, &raft),
-		cmocka_unit_test(two_reads_at_once),
-		cmocka_unit_test(its_node_dies),
-		cmocka_unit_test_prestate(its_node_dies, &raft),
-		cmocka_unit_test(who_lags_does_without),
-		cmocka_unit_test(who_lags_catches_up),
-		cmocka_unit_test(all_start_again),
-		cmocka_unit_test_prestate(all_start_again, &raft),
+		cmocka_unit_test(maximum_size),
+		cmocka_unit_test_prestate(maximum_size, &raft),
+		cmocka_unit_test(concurrent_values_exceed_memory),
+		cmocka_unit_test_prestate(concurrent_values_exceed_memory, &raft),
+		cmocka_unit_test(queued_operations_need_no_retransmission),
+		cmocka_unit_test_prestate(queued_operations_need_no_retransmission, &raft),
+		cmocka_unit_test(two_concurrent_reads),
+		cmocka_unit_test(failover_during_upload),
+		cmocka_unit_test_prestate(failover_during_upload, &raft),
+		cmocka_unit_test(lagging_node_skips_freed_bodies),
+		cmocka_unit_test(lagging_node_catches_up),
+		cmocka_unit_test(all_nodes_restart),
+		cmocka_unit_test_prestate(all_nodes_restart, &raft),
 		cmocka_unit_test(body_reuses_memory_of_raft_entries),
 		cmocka_unit_test(shard_reuses_memory_of_another),
-		cmocka_unit_test(while_one_is_away),
-		cmocka_unit_test(a_joiner_gets_them),
-		cmocka_unit_test_prestate(a_joiner_gets_them, &raft),
+		cmocka_unit_test(restart_while_a_peer_is_down),
+		cmocka_unit_test(joiner_receives_large_values),
+		cmocka_unit_test_prestate(joiner_receives_large_values, &raft),
 		cmocka_unit_test(snapshot_refers_to_freed_body),
-		cmocka_unit_test(a_joiner_of_full_logs),
-		cmocka_unit_test_prestate(a_joiner_of_full_logs, &raft),
+		cmocka_unit_test(full_logs_fit_a_new_disk),
+		cmocka_unit_test_prestate(full_logs_fit_a_new_disk, &raft),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -85,7 +85,7 @@ static uint64_t open_session(uint8_t n)
 }
 
 /* Sends the fragments that the node requested. */
-static void give(uint8_t n, uint64_t session, const struct reply *want, uint32_t bytes)
+static void send_fragments(uint8_t n, uint64_t session, const struct reply *want, uint32_t bytes)
 {
 	uint64_t wanted = load_u64(want->value);
 
@@ -136,12 +136,12 @@ static enum status put(uint8_t n, uint64_t session, const char *key, uint64_t se
 		rig.replies = 0;
 		rig_turn(500000);
 		for (uint32_t k = 0; k < rig.replies; k++) {
-			const struct reply *answer = &rig.reply[k];
+			const struct reply *response = &rig.reply[k];
 
-			if (answer->type == WIRE_RESULT && answer->id == m.id)
-				return (enum status)answer->status;
-			if (answer->type == WIRE_WANT && answer->ts.version == m.id)
-				give(n, session, answer, bytes);
+			if (response->type == WIRE_RESULT && response->id == m.id)
+				return (enum status)response->status;
+			if (response->type == WIRE_WANT && response->ts.version == m.id)
+				send_fragments(n, session, response, bytes);
 		}
 	}
 	return STATUS_UNKNOWN;
@@ -252,7 +252,7 @@ static void begin(uint8_t nodes, uint8_t engine)
 
 static const uint32_t sizes[] = { 849, 1296, 1297, 1360, 1361, 5000, 40000, LARGEST };
 
-static void written_read_and_read_again(uint8_t nodes, uint8_t engine)
+static void write_read_and_restart(uint8_t nodes, uint8_t engine)
 {
 	uint64_t session;
 	char key[8];
@@ -287,22 +287,22 @@ static void written_read_and_read_again(uint8_t nodes, uint8_t engine)
 static void at_one_node(void **state)
 {
 	(void)state;
-	written_read_and_read_again(1, ENGINE_HERMES);
+	write_read_and_restart(1, ENGINE_HERMES);
 }
 
 static void at_three_nodes(void **state)
 {
 	(void)state;
-	written_read_and_read_again(3, ENGINE_HERMES);
+	write_read_and_restart(3, ENGINE_HERMES);
 }
 
-static void with_engine_raft(void **state)
+static void with_the_raft_engine(void **state)
 {
 	(void)state;
-	written_read_and_read_again(3, ENGINE_RAFT);
+	write_read_and_restart(3, ENGINE_RAFT);
 }
 
-static void through_loss(void **state)
+static void with_packet_loss(void **state)
 {
 	uint64_t session;
 
@@ -353,7 +353,7 @@ static void over_many_laps(void **state)
  * The store can retain more replaced values for readers than the log can. They must be evicted for
  * new values, so that no writer waits for them to expire.
  */
-static void a_small_log_beside_a_large_store(void **state)
+static void small_log_with_a_large_store(void **state)
 {
 	uint64_t session, began_ns;
 
@@ -375,7 +375,7 @@ static void a_small_log_beside_a_large_store(void **state)
  * Many uploads start before any has logged a fragment. The node admits only as many as fit the log
  * in addition to its live data, and queues the rest.
  */
-static void many_begin_at_once(void **state)
+static void concurrent_uploads_fit_the_log(void **state)
 {
 	struct reference r = { .bytes = 400u << 10, .crc = 1 };
 	uint8_t meta[META_REFERENCE_BYTES];
@@ -408,7 +408,7 @@ static void many_begin_at_once(void **state)
  * A lost fragment arrives after a new segment has started. After a restart, the earlier segment
  * must be retained until the value is relocated.
  */
-static void a_late_piece(void **state)
+static void late_fragment(void **state)
 {
 	uint64_t session, request;
 	char key[8];
@@ -490,7 +490,7 @@ static void a_wrong_byte(void **state)
 }
 
 /* Counts the frames at node 1 that start with a request for fragments. */
-static uint32_t asked_for(void)
+static uint32_t fragment_requests(void)
 {
 	struct netdev *net = &rig.node[1].net;
 	struct netdev_buf buf;
@@ -508,7 +508,7 @@ static uint32_t asked_for(void)
  * Retransmissions from a sender that waits for a node to have a value must not postpone the
  * fragment timeout, or lost fragments would never be requested again.
  */
-static void offered_again_and_again(void **state)
+static void repeated_offers_keep_the_timeout(void **state)
 {
 	struct frame_addr from = rig_addr(1, 0);
 	struct wire_header h = { .kind = WIRE_PEER, .cluster = RIG_CLUSTER, .epoch = 1, .from = 1 };
@@ -530,7 +530,7 @@ static void offered_again_and_again(void **state)
 	for (uint32_t i = 0; i < 500; i++) {
 		post(&h, &from, &m);
 		rig_turn(100000);
-		times += asked_for() != 0;
+		times += fragment_requests() != 0;
 	}
 	assert_in_range(times, 2, 100);
 	rig_end();
@@ -540,7 +540,7 @@ static void offered_again_and_again(void **state)
  * The uploads of departed clients must release their slots, even if there are so many that they
  * take turns. Queued uploads expire with them.
  */
-static void clients_that_are_gone(void **state)
+static void abandoned_uploads_expire(void **state)
 {
 	struct reference r = { .bytes = 32 * PIECE_BYTES, .crc = 1 };
 	uint8_t meta[META_REFERENCE_BYTES];
@@ -580,7 +580,7 @@ static void an_upload_ends_with_its_session(void **state)
 	rig_end();
 }
 
-static void limits_are_told(void **state)
+static void size_limit_is_reported(void **state)
 {
 	uint64_t session;
 
@@ -620,7 +620,7 @@ static bool half_moved(const struct worker *w, uint32_t pieces)
  * relocated. Repeated restarts must still keep the progress on earlier values, or partial
  * relocations would fill the log.
  */
-static void short_lives(void **state)
+static void relocation_survives_frequent_restarts(void **state)
 {
 	uint64_t session, request;
 	char key[8];
@@ -641,7 +641,7 @@ static void short_lives(void **state)
 	for (uint32_t i = 0; i < 5; i++)
 		assert_int_equal(put(0, session, "hot", i, LATE_BYTES), STATUS_OK);
 	put_rest(session, "late", 9, request);
-	for (uint32_t life = 0; life < 60; life++) {
+	for (uint32_t restarts = 0; restarts < 60; restarts++) {
 		for (uint32_t i = 0; i < 20000 && !half_moved(rig.node[0].worker, 20); i++)
 			small(session);
 		rig_stop(0);
@@ -676,7 +676,7 @@ static void begin_all(struct worker *w, enum need need)
  * A lagging follower needs more bodies than there are slots. Clients and offers have their own
  * shares, but get slots only later, in whatever order they arrive.
  */
-static void all_places_are_taken(void **state)
+static void all_transfer_slots_are_in_use(void **state)
 {
 	static const enum need needs[] = { NEED_CLIENT, NEED_OFFERED, NEED_NOW };
 
@@ -886,7 +886,7 @@ static void corrupt_body_in_the_log_stops_no_node(void **state)
 	body = body_at(bodies(0), damage_body(5000));
 	body->is_corrupt = true;
 	name = body->reference.name;
-	for (uint32_t life = 0; life < 2; life++) {
+	for (uint32_t restarts = 0; restarts < 2; restarts++) {
 		uint32_t segment = wal_segment(worker_wal(rig.node[0].worker));
 
 		while (wal_first(worker_wal(rig.node[0].worker)) <= segment)
@@ -965,22 +965,22 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(at_one_node),
 		cmocka_unit_test(at_three_nodes),
-		cmocka_unit_test(with_engine_raft),
-		cmocka_unit_test(through_loss),
+		cmocka_unit_test(with_the_raft_engine),
+		cmocka_unit_test(with_packet_loss),
 		cmocka_unit_test(over_many_laps),
-		cmocka_unit_test(limits_are_told),
-		cmocka_unit_test(a_small_log_beside_a_large_store),
-		cmocka_unit_test(many_begin_at_once),
-		cmocka_unit_test(a_late_piece),
-		cmocka_unit_test(short_lives),
+		cmocka_unit_test(size_limit_is_reported),
+		cmocka_unit_test(small_log_with_a_large_store),
+		cmocka_unit_test(concurrent_uploads_fit_the_log),
+		cmocka_unit_test(late_fragment),
+		cmocka_unit_test(relocation_survives_frequent_restarts),
 		cmocka_unit_test(a_wrong_byte),
 		cmocka_unit_test(a_start_with_less_memory),
 		cmocka_unit_test_prestate(a_start_with_less_memory, &raft),
 		cmocka_unit_test_prestate(over_many_laps, &raft),
-		cmocka_unit_test(offered_again_and_again),
-		cmocka_unit_test(clients_that_are_gone),
+		cmocka_unit_test(repeated_offers_keep_the_timeout),
+		cmocka_unit_test(abandoned_uploads_expire),
 		cmocka_unit_test(an_upload_ends_with_its_session),
-		cmocka_unit_test(all_places_are_taken),
+		cmocka_unit_test(all_transfer_slots_are_in_use),
 		cmocka_unit_test(dropped_while_the_disk_stalls),
 		cmocka_unit_test(recovery_separates_bodies_of_one_name),
 		cmocka_unit_test(a_body_in_a_skipped_segment_has_its_drop_logged),

@@ -16,17 +16,17 @@
 #include "replication/core/number.h"
 #include "tests/unit/dataplane/worker_client.h"
 
-#define CLIENTS	  120u
-#define COUNTERS  8u /* requests in flight per client */
-#define AT_ONCE	  64u
-#define FEW	  40u
-#define SOME	  50u
-#define A_FRAME	  16u
-#define WRITER	  1u	      /* a client whose writes wrap the log */
-#define SELDOM	  2u	      /* a client with few requests */
-#define LOG_BYTES (16u << 20) /* sessions may take 1/32 of it */
+#define CLIENTS	    120u
+#define COUNTERS    8u /* requests in flight per client */
+#define IN_FLIGHT   64u
+#define FEW	    40u
+#define SOME	    50u
+#define PER_FRAME   16u
+#define WRITER	    1u		/* a client whose writes wrap the log */
+#define IDLE_CLIENT 2u		/* a client with few requests */
+#define LOG_BYTES   (16u << 20) /* sessions may take 1/32 of it */
 
-static uint64_t asked[CLIENTS]; /* completed requests per client */
+static uint64_t completed[CLIENTS]; /* completed requests per client */
 static uint64_t session[CLIENTS];
 static uint64_t writer, written, random_state;
 
@@ -38,7 +38,7 @@ static uint64_t rnd(uint64_t below)
 
 static void make(uint8_t engine)
 {
-	memset(asked, 0, sizeof(asked));
+	memset(completed, 0, sizeof(completed));
 	memset(session, 0, sizeof(session));
 	writer = written = 0;
 	rig_engine = engine;
@@ -53,7 +53,7 @@ static void make(uint8_t engine)
 	rig.node[0].config.raft.bytes_max = 4 << 20;
 }
 
-static void live(void)
+static void start_node(void)
 {
 	rig_start(0);
 	/* A complete checkpoint is retained until the next one is complete. */
@@ -66,7 +66,7 @@ static void live(void)
 	writer = open_at_once(0, WRITER, written + 1);
 }
 
-static void die(void)
+static void crash_node(void)
 {
 	rig_stop(0);
 	rig.now_ns += 20000000;
@@ -74,8 +74,8 @@ static void die(void)
 
 static const char *counter(uint32_t client, uint64_t request)
 {
-	static char key[AT_ONCE][16];
-	char *name = key[request % AT_ONCE];
+	static char key[IN_FLIGHT][16];
+	char *name = key[request % IN_FLIGHT];
 
 	snprintf(name, sizeof(key[0]), "c%u.%u", client, (uint32_t)(request % COUNTERS));
 	return name;
@@ -85,11 +85,11 @@ static const char *counter(uint32_t client, uint64_t request)
 static void count(uint32_t client, uint64_t first, uint32_t requests, uint8_t flags, uint32_t turns)
 {
 	static const uint64_t one = 1;
-	struct wire_message m[AT_ONCE];
+	struct wire_message m[IN_FLIGHT];
 
-	assert_true(requests <= AT_ONCE);
+	assert_true(requests <= IN_FLIGHT);
 	if (session[client] == 0)
-		session[client] = open_at_once(0, 100 + client, asked[client] + 1);
+		session[client] = open_at_once(0, 100 + client, completed[client] + 1);
 	for (uint32_t i = 0; i < requests; i++) {
 		m[i] = message(WIRE_INCR, first + i, counter(client, first + i), "");
 		m[i].flags = flags;
@@ -98,8 +98,8 @@ static void count(uint32_t client, uint64_t first, uint32_t requests, uint8_t fl
 		m[i].value_bytes = sizeof(one);
 	}
 	rig.replies = 0;
-	for (uint32_t i = 0; i < requests; i += A_FRAME)
-		ask(0, session[client], m + i, min_u32(A_FRAME, requests - i));
+	for (uint32_t i = 0; i < requests; i += PER_FRAME)
+		ask(0, session[client], m + i, min_u32(PER_FRAME, requests - i));
 	for (uint32_t turn = 0; turn < turns && rig.replies < requests; turn++)
 		rig_turn(RIG_TURN_NS);
 }
@@ -107,12 +107,12 @@ static void count(uint32_t client, uint64_t first, uint32_t requests, uint8_t fl
 static void count_up(uint32_t client, uint32_t requests)
 {
 	for (uint32_t n; requests != 0; requests -= n) {
-		n = min_u32(requests, AT_ONCE);
-		count(client, asked[client] + 1, n, 0, 20000);
+		n = min_u32(requests, IN_FLIGHT);
+		count(client, completed[client] + 1, n, 0, 20000);
 		assert_int_equal(rig.replies, n);
 		for (uint32_t i = 0; i < n; i++)
 			assert_int_equal(rig.reply[i].status, STATUS_OK);
-		asked[client] += n;
+		completed[client] += n;
 	}
 }
 
@@ -123,11 +123,12 @@ static void count_up(uint32_t client, uint32_t requests)
 static uint32_t repeat(uint32_t client)
 {
 	uint32_t known = 0;
-	uint64_t sum = 0, first = asked[client] - min_u64(asked[client], SESSION_WINDOW) + 1;
+	uint64_t sum = 0,
+		 first = completed[client] - min_u64(completed[client], SESSION_WINDOW) + 1;
 
-	for (uint64_t i = first; i <= asked[client]; i += AT_ONCE) {
-		count(client, i, min_u32((uint32_t)(asked[client] + 1 - i), AT_ONCE), WIRE_OLD,
-		      200);
+	for (uint64_t i = first; i <= completed[client]; i += IN_FLIGHT) {
+		count(client, i, min_u32((uint32_t)(completed[client] + 1 - i), IN_FLIGHT),
+		      WIRE_OLD, 200);
 		for (uint32_t k = 0; k < rig.replies; k++)
 			known += rig.reply[k].status == STATUS_OK;
 	}
@@ -139,16 +140,17 @@ static uint32_t repeat(uint32_t client)
 			assert_true(number_parse(entry_value(e), e->value_bytes, &number));
 		sum += (uint64_t)number;
 	}
-	if (sum != asked[client])
-		print_error("client %u: asked %lu, done %lu\n", client, asked[client], sum);
-	assert_int_equal(sum, asked[client]);
+	if (sum != completed[client])
+		print_error("client %u: %lu requests, %lu executions\n", client, completed[client],
+			    sum);
+	assert_int_equal(sum, completed[client]);
 	return known;
 }
 
 static void repeat_all(void)
 {
 	for (uint32_t c = 0; c < CLIENTS; c++)
-		if (asked[c] != 0)
+		if (completed[c] != 0)
 			repeat(c);
 }
 
@@ -156,7 +158,7 @@ static void repeat_all(void)
 static void write_some(void)
 {
 	static char value[201];
-	struct wire_message m[A_FRAME / 4];
+	struct wire_message m[PER_FRAME / 4];
 	char key[ARRAY_LEN(m)][8];
 
 	memset(value, 'v', sizeof(value) - 1);
@@ -191,7 +193,7 @@ static const struct ring *ring(void)
 }
 
 /* Writes until all current records of the log are obsolete. */
-static void go_round(void)
+static void wrap_log(void)
 {
 	uint32_t segment = wal_segment(rig.node[0].worker->log.wal);
 
@@ -203,7 +205,7 @@ static void go_round(void)
  * Runs until the session checkpoint has this size or is complete. Also stops when the log wraps,
  * because a small checkpoint is written in one step.
  */
-static void tell(uint64_t bytes)
+static void run_checkpoint(uint64_t bytes)
 {
 	const struct wal *wal = rig.node[0].worker->log.wal;
 	uint32_t segment = wal_segment(wal);
@@ -226,15 +228,15 @@ static void tell(uint64_t bytes)
 }
 
 /* The sessions exceed what a small log checkpoints. No session may be logged in part. */
-static void a_small_log_is_told_of_whole_clients(void **state)
+static void small_log_checkpoints_complete_sessions(void **state)
 {
 	make(*state ? ENGINE_RAFT : ENGINE_HERMES);
-	live();
+	start_node();
 	for (uint32_t c = 0; c < CLIENTS; c++)
 		count_up(c, SESSION_WINDOW);
-	go_round();
-	die();
-	live();
+	wrap_log();
+	crash_node();
+	start_node();
 	repeat_all();
 	rig_end();
 }
@@ -243,30 +245,30 @@ static void a_small_log_is_told_of_whole_clients(void **state)
  * A node crashes during a session checkpoint. Before the next one, the sessions outgrow what a
  * small log checkpoints. An omitted client must not be mistaken for a new one.
  */
-static void who_was_not_told_of_was_there(void **state)
+static void omitted_client_is_not_new(void **state)
 {
-	uint32_t stated, some = CLIENTS / 4;
+	uint32_t checkpointed, some = CLIENTS / 4;
 
 	make(*state ? ENGINE_RAFT : ENGINE_HERMES);
-	live();
+	start_node();
 	for (uint32_t c = 0; c < some; c++)
 		count_up(c, SESSION_WINDOW);
-	go_round();
-	tell(80 << 10);
-	stated = ring()->checkpoint_segment[0];
-	die();
-	live();
-	assert_in_range(ring()->below, 1, stated);
+	wrap_log();
+	run_checkpoint(80 << 10);
+	checkpointed = ring()->checkpoint_segment[0];
+	crash_node();
+	start_node();
+	assert_in_range(ring()->below, 1, checkpointed);
 	for (uint32_t c = 0; c < some; c++)
 		count_up(c, 1);
 	for (uint32_t c = some; c < CLIENTS; c++)
 		count_up(c, SESSION_WINDOW);
 	while (ring()->partial_segment[0] != 0 || ring()->piece != 0)
 		write_some();
-	while (wal_first(rig.node[0].worker->log.wal) <= stated)
+	while (wal_first(rig.node[0].worker->log.wal) <= checkpointed)
 		write_some();
-	die();
-	live();
+	crash_node();
+	start_node();
 	repeat_all();
 	rig_end();
 }
@@ -276,27 +278,27 @@ static void who_was_not_told_of_was_there(void **state)
  * many clients arrive that it logs only the recently active ones. Idle clients must not be mistaken
  * for new ones, at whichever segment the log starts.
  */
-static void who_was_silent_was_there(void **state)
+static void idle_client_is_not_new(void **state)
 {
 	const uint32_t *before = *state;
 	uint32_t since;
-	uint64_t seldom;
+	uint64_t idle_session;
 
 	make(ENGINE_HERMES);
-	live();
+	start_node();
 	for (uint32_t c = 0; c < SOME / 4; c++)
 		count_up(c, SESSION_WINDOW - 1);
-	seldom = open_at_once(0, SELDOM, 1);
-	put(seldom, 1, "once", "first", 0);
+	idle_session = open_at_once(0, IDLE_CLIENT, 1);
+	put(idle_session, 1, "once", "first", 0);
 	for (uint32_t c = SOME / 4; c < SOME; c++)
 		count_up(c, SESSION_WINDOW - 1);
 	put(writer, ++written, "once", "last", 0);
-	go_round();
-	tell(16 << 10);
-	put(seldom, 2, "other", "v", 0);
+	wrap_log();
+	run_checkpoint(16 << 10);
+	put(idle_session, 2, "other", "v", 0);
 	assert_int_not_equal(ring()->piece, 0);
-	die();
-	live();
+	crash_node();
+	start_node();
 	since = ring()->partial_segment[0];
 	assert_int_not_equal(since, 0);
 	rig.now_ns += 61000000000;
@@ -305,10 +307,10 @@ static void who_was_silent_was_there(void **state)
 	assert_int_equal(ring()->partial_segment[0], since);
 	while (wal_first(rig.node[0].worker->log.wal) < since - *before)
 		write_some();
-	die();
-	live();
+	crash_node();
+	start_node();
 	repeat_all();
-	put(open_at_once(0, SELDOM, 3), 1, "once", "first", WIRE_OLD);
+	put(open_at_once(0, IDLE_CLIENT, 3), 1, "once", "first", WIRE_OLD);
 	assert_int_equal(find(0, "once")->value_bytes, strlen("last"));
 	rig_end();
 }
@@ -317,44 +319,44 @@ static void who_was_silent_was_there(void **state)
  * Many sessions with few requests each fit the checkpoint, although full sessions would not. A node
  * that crashes late in the checkpoint resumes it and loses no session.
  */
-static void what_fits_is_told_in_the_end(void **state)
+static void resumed_checkpoint_keeps_all_sessions(void **state)
 {
 	(void)state;
 	make(ENGINE_HERMES);
-	live();
+	start_node();
 	for (uint32_t c = 0; c < CLIENTS; c++)
 		count_up(c, FEW);
-	go_round();
-	tell(120 << 10);
+	wrap_log();
+	run_checkpoint(120 << 10);
 	assert_int_not_equal(ring()->piece, 0);
-	die();
-	live();
-	go_round();
-	die();
-	live();
+	crash_node();
+	start_node();
+	wrap_log();
+	crash_node();
+	start_node();
 	for (uint32_t c = 0; c < CLIENTS; c++)
 		assert_int_equal(repeat(c), FEW);
 	rig_end();
 }
 
 /* Clients come and go while the node restarts repeatedly. */
-static void by_chance(void **state)
+static void random_restarts(void **state)
 {
 	for (uint32_t seed = 1; seed <= 3; seed++) {
 		random_state = seed;
 		make(*state ? ENGINE_RAFT : ENGINE_HERMES);
-		live();
-		for (uint32_t life = 0; life < 6; life++) {
+		start_node();
+		for (uint32_t restarts = 0; restarts < 6; restarts++) {
 			uint32_t clients = 1 + (uint32_t)rnd(CLIENTS);
 
 			for (uint32_t i = (uint32_t)rnd(40); i != 0; i--)
 				count_up((uint32_t)rnd(clients), 1 + (uint32_t)rnd(SESSION_WINDOW));
 			if (rnd(3) == 0)
-				go_round();
+				wrap_log();
 			if (rnd(4) != 0)
-				tell(rnd(500) << 10);
-			die();
-			live();
+				run_checkpoint(rnd(500) << 10);
+			crash_node();
+			start_node();
 			for (uint32_t i = 0; i < 4; i++)
 				repeat((uint32_t)rnd(CLIENTS));
 		}
@@ -368,15 +370,15 @@ int main(void)
 	static char raft[] = "raft";
 	static uint32_t none = 0, some = 5;
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_prestate(a_small_log_is_told_of_whole_clients, NULL),
-		cmocka_unit_test_prestate(a_small_log_is_told_of_whole_clients, raft),
-		cmocka_unit_test_prestate(who_was_not_told_of_was_there, NULL),
-		cmocka_unit_test_prestate(who_was_not_told_of_was_there, raft),
-		cmocka_unit_test_prestate(who_was_silent_was_there, &none),
-		cmocka_unit_test_prestate(who_was_silent_was_there, &some),
-		cmocka_unit_test(what_fits_is_told_in_the_end),
-		cmocka_unit_test_prestate(by_chance, NULL),
-		cmocka_unit_test_prestate(by_chance, raft),
+		cmocka_unit_test_prestate(small_log_checkpoints_complete_sessions, NULL),
+		cmocka_unit_test_prestate(small_log_checkpoints_complete_sessions, raft),
+		cmocka_unit_test_prestate(omitted_client_is_not_new, NULL),
+		cmocka_unit_test_prestate(omitted_client_is_not_new, raft),
+		cmocka_unit_test_prestate(idle_client_is_not_new, &none),
+		cmocka_unit_test_prestate(idle_client_is_not_new, &some),
+		cmocka_unit_test(resumed_checkpoint_keeps_all_sessions),
+		cmocka_unit_test_prestate(random_restarts, NULL),
+		cmocka_unit_test_prestate(random_restarts, raft),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

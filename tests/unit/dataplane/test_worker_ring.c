@@ -15,13 +15,13 @@
 #include "tests/unit/dataplane/worker_client.h"
 
 #define COUNTERS  1000u
-#define RESTING	  64000u /* keys that are never updated */
+#define COLD_KEYS 64000u /* keys that are never updated */
 #define FULL_KEYS 24000u /* about as many 200-byte values as a 16 MiB log holds */
-#define AT_ONCE	  64u
-#define A_FRAME	  4u
+#define IN_FLIGHT 64u
+#define PER_FRAME 4u
 #define CLIENTS	  120u
-#define KEYS_EACH (2 * AT_ONCE)
-#define LIVES	  40u
+#define KEYS_EACH (2 * IN_FLIGHT)
+#define RESTARTS  40u
 
 static const char long_value[] =
 	"200 bytes: "
@@ -30,7 +30,7 @@ static const char long_value[] =
 	"...............................................................";
 
 static uint64_t session, request, random_state;
-static uint64_t asked[CLIENTS]; /* one request of each */
+static uint64_t saved_request[CLIENTS]; /* one request of each */
 
 static uint64_t rnd(uint64_t below)
 {
@@ -47,7 +47,7 @@ static void serve(void)
 }
 
 /* Creates one Raft node with a log of 15 segments. */
-static void make_alone(void)
+static void make_single_node(void)
 {
 	request = 0;
 	random_state = 7;
@@ -98,13 +98,13 @@ static int64_t number_at(const char *key)
  * Each counter is incremented about once in 20 segments, so compaction relocates its base value in
  * between. After a crash at any time, all counters have their acknowledged sums.
  */
-static void counters_rest_on_what_was_moved(void **state)
+static void counters_survive_relocation(void **state)
 {
 	int64_t count[COUNTERS] = { 0 };
 	char key[16];
 
 	(void)state;
-	make_alone();
+	make_single_node();
 	rig_start(0);
 	serve();
 	for (uint32_t i = 0; i < 12 * COUNTERS; i++) {
@@ -129,14 +129,14 @@ static void counters_rest_on_what_was_moved(void **state)
  * base value is freed without any relocation. The last entry's result must be logged by then,
  * because replaying the entry alone would start from 0.
  */
-static void a_counter_rests_on_what_goes(void **state)
+static void counter_survives_a_freed_base_value(void **state)
 {
 	int64_t count = 0;
 	uint32_t next = 0;
 	char key[16];
 
 	(void)state;
-	make_alone();
+	make_single_node();
 	rig.node[0].config.raft.entries_max = 4096;
 	rig.node[0].config.raft.bytes_max = 4 << 20;
 	rig_start(0);
@@ -163,7 +163,7 @@ static void a_counter_rests_on_what_goes(void **state)
  * A shard's checkpoint is valid only with the log from a certain segment on. Here, every segment
  * starts with a state that depends on the first segment, and is wrong without it.
  */
-static void no_state_without_what_it_rests_on(void **state)
+static void checkpoint_requires_its_segments(void **state)
 {
 	struct checkpoint_part piece = { 0 };
 	struct record early = { .kind = RECORD_STATE, .ts = { 1, 0 } };
@@ -173,7 +173,7 @@ static void no_state_without_what_it_rests_on(void **state)
 	char key[16];
 
 	(void)state;
-	make_alone();
+	make_single_node();
 	rig_start(0);
 	serve();
 	assert_true(replica_restate(worker_replica(rig.node[0].worker, 0), &cursor, &piece));
@@ -205,7 +205,7 @@ static void no_state_without_what_it_rests_on(void **state)
  * A client increments once, and is idle while the log wraps. Its retry after a restart must not
  * execute again.
  */
-static void clients_are_known_for_long(void **state)
+static void sessions_survive_log_wraps(void **state)
 {
 	const int64_t one = 1;
 	struct wire_message m = message(WIRE_INCR, 1, "once", "");
@@ -214,7 +214,7 @@ static void clients_are_known_for_long(void **state)
 
 	m.value = (const uint8_t *)&one;
 	m.value_bytes = sizeof(one);
-	make_alone();
+	make_single_node();
 	if (!*state)
 		rig_format(0, 1, 4 << 20); /* with Hermes */
 	rig_start(0);
@@ -236,43 +236,43 @@ static void clients_are_known_for_long(void **state)
 	rig_end();
 }
 
-static const char *resting_key(uint32_t i)
+static const char *cold_key(uint32_t i)
 {
-	static char key[AT_ONCE][16];
+	static char key[IN_FLIGHT][16];
 
-	snprintf(key[i % AT_ONCE], sizeof(key[0]), "r%u", i);
-	return key[i % AT_ONCE];
+	snprintf(key[i % IN_FLIGHT], sizeof(key[0]), "r%u", i);
+	return key[i % IN_FLIGHT];
 }
 
-/* Counts the successes among the last AT_ONCE requests. Responses may be duplicated. */
+/* Counts the successes among the last IN_FLIGHT requests. Responses may be duplicated. */
 static uint32_t stored(void)
 {
 	uint64_t done = 0;
 
 	for (uint32_t k = 0; k < rig.replies; k++) {
-		uint64_t place = rig.reply[k].id - (request + 1 - AT_ONCE);
+		uint64_t offset = rig.reply[k].id - (request + 1 - IN_FLIGHT);
 
-		if (place >= AT_ONCE) /* a duplicate of an earlier response */
+		if (offset >= IN_FLIGHT) /* a duplicate of an earlier response */
 			continue;
 		assert_int_equal(rig.reply[k].status, STATUS_OK);
-		done |= 1ull << place;
+		done |= 1ull << offset;
 	}
 	return (uint32_t)__builtin_popcountll(done);
 }
 
-/* Stores AT_ONCE cold keys, starting at the first and wrapping at `end`. */
+/* Stores IN_FLIGHT cold keys, starting at the first and wrapping at `end`. */
 static void put_many(uint32_t first, uint32_t end, const char *value)
 {
-	struct wire_message m[AT_ONCE];
+	struct wire_message m[IN_FLIGHT];
 
-	for (uint32_t k = 0; k < AT_ONCE; k++)
-		m[k] = message(WIRE_PUT, ++request, resting_key((first + k) % end), value);
+	for (uint32_t k = 0; k < IN_FLIGHT; k++)
+		m[k] = message(WIRE_PUT, ++request, cold_key((first + k) % end), value);
 	rig.replies = 0;
-	for (uint32_t k = 0; k < AT_ONCE; k += A_FRAME)
-		ask(0, session, m + k, A_FRAME);
-	for (uint32_t turn = 0; turn < 10000 && stored() < AT_ONCE; turn++)
+	for (uint32_t k = 0; k < IN_FLIGHT; k += PER_FRAME)
+		ask(0, session, m + k, PER_FRAME);
+	for (uint32_t turn = 0; turn < 10000 && stored() < IN_FLIGHT; turn++)
 		rig_turn(RIG_TURN_NS);
-	assert_int_equal(stored(), AT_ONCE);
+	assert_int_equal(stored(), IN_FLIGHT);
 }
 
 /* A pass frees nothing until it ends, so a new one leaves half of the free space to others. */
@@ -294,32 +294,32 @@ static void check_new_pass(uint32_t *last_upto)
  * Cold keys fill half of a log with many segments, and hot keys follow. Many consecutive segments
  * then need relocation, with free space for only a few.
  */
-static void full_parts_go_one_by_one(void **state)
+static void full_segments_are_compacted_gradually(void **state)
 {
 	const char *value =
 		"a value that is long enough for sixteen records to fill a block of the"
 		" log, or nearly so: 110 bytes";
 
 	(void)state;
-	make_alone();
+	make_single_node();
 	rig_format(0, 1, 40 << 20);
-	rig.node[0].config.session_window = AT_ONCE;
-	rig.node[0].config.store.keys_max = 2 * RESTING;
+	rig.node[0].config.session_window = IN_FLIGHT;
+	rig.node[0].config.store.keys_max = 2 * COLD_KEYS;
 	rig.node[0].config.store.blob_bytes = 32 << 20;
 	rig_start(0);
 	serve();
-	for (uint32_t i = 0; i < RESTING; i += AT_ONCE)
-		put_many(i, RESTING, value);
+	for (uint32_t i = 0; i < COLD_KEYS; i += IN_FLIGHT)
+		put_many(i, COLD_KEYS, value);
 	for (uint32_t i = 0, upto = 0; i < 16000; i++) {
-		done(message(WIRE_PUT, 0, resting_key(RESTING + i % 50), "v"));
+		done(message(WIRE_PUT, 0, cold_key(COLD_KEYS + i % 50), "v"));
 		check_new_pass(&upto);
 	}
 	assert_true(wal_first(worker_wal(rig.node[0].worker)) > 160);
 	rig_stop(0);
 	rig_start(0);
 	serve();
-	for (uint32_t i = 0; i < RESTING; i++)
-		assert_non_null(find(0, resting_key(i)));
+	for (uint32_t i = 0; i < COLD_KEYS; i++)
+		assert_non_null(find(0, cold_key(i)));
 	rig_end();
 }
 
@@ -327,7 +327,7 @@ static void full_parts_go_one_by_one(void **state)
  * The log is nearly full of cold keys, and a few keys are overwritten concurrently. After each
  * crash, the node must serve again and have free space.
  */
-static void a_full_log_serves_on(void **state)
+static void full_log_serves_after_crashes(void **state)
 {
 	const char *value =
 		"200 bytes: "
@@ -340,18 +340,18 @@ static void a_full_log_serves_on(void **state)
 	rig_make(1, 1);
 	rig_format(0, 1, 16 << 20);
 	rig_engine = ENGINE_HERMES;
-	rig.node[0].config.session_window = AT_ONCE;
-	rig.node[0].config.store.keys_max = 2 * RESTING;
+	rig.node[0].config.session_window = IN_FLIGHT;
+	rig.node[0].config.store.keys_max = 2 * COLD_KEYS;
 	rig.node[0].config.store.blob_bytes = 32 << 20;
 	rig.node[0].config.raft.entries_max = 4096;
 	rig.node[0].config.raft.bytes_max = 4 << 20;
 	rig_start(0);
 	serve();
-	for (uint32_t i = 0; i < FULL_KEYS; i += AT_ONCE)
+	for (uint32_t i = 0; i < FULL_KEYS; i += IN_FLIGHT)
 		put_many(i, FULL_KEYS, value);
-	for (uint32_t life = 0; life < 8; life++) {
+	for (uint32_t restarts = 0; restarts < 8; restarts++) {
 		for (uint32_t i = 0; i < 1000; i++) {
-			put_many(i * AT_ONCE, FULL_KEYS / 100, value);
+			put_many(i * IN_FLIGHT, FULL_KEYS / 100, value);
 			assert_true(worker_log_slack(rig.node[0].worker) >= 0);
 		}
 		rig_stop(0);
@@ -360,14 +360,14 @@ static void a_full_log_serves_on(void **state)
 		serve();
 	}
 	for (uint32_t i = 0; i < FULL_KEYS; i++)
-		assert_non_null(find(0, resting_key(i)));
+		assert_non_null(find(0, cold_key(i)));
 	rig_end();
 }
 
 /* put_one: the status of a PUT, whatever it is. */
 static enum status put_one(uint32_t key, const char *value)
 {
-	struct wire_message m = message(WIRE_PUT, ++request, resting_key(key), value);
+	struct wire_message m = message(WIRE_PUT, ++request, cold_key(key), value);
 
 	return call(0, session, &m)->status;
 }
@@ -376,7 +376,7 @@ static enum status put_one(uint32_t key, const char *value)
  * Writes beyond the log's capacity are refused, at the same limit before and after a restart.
  * Deletes free space again.
  */
-static void the_limit_stays(void **state)
+static void space_limit_survives_a_restart(void **state)
 {
 	char value[VALUE_BYTES_MAX];
 	uint32_t keys = 0;
@@ -388,7 +388,7 @@ static void the_limit_stays(void **state)
 	rig_make(1, 1);
 	rig_format(0, 1, 8 << 20);
 	rig_engine = ENGINE_HERMES;
-	rig.node[0].config.store.keys_max = 2 * RESTING;
+	rig.node[0].config.store.keys_max = 2 * COLD_KEYS;
 	rig.node[0].config.store.blob_bytes = 32 << 20;
 	rig_start(0);
 	serve();
@@ -401,7 +401,7 @@ static void the_limit_stays(void **state)
 	serve();
 	assert_int_equal(put_one(0, value), STATUS_NO_SPACE);
 	for (uint32_t i = 0; i < keys / 10; i++)
-		done(message(WIRE_DEL, 0, resting_key(i), ""));
+		done(message(WIRE_DEL, 0, cold_key(i), ""));
 	rig_turn(RIG_TURN_NS);
 	assert_int_equal(put_one(0, value), STATUS_OK);
 	rig_end();
@@ -419,7 +419,7 @@ static void fill_with_clients(uint8_t engine)
 	rig_engine = ENGINE_HERMES;
 	rig.node[0].config.sessions_max = CLIENTS + 8;
 	rig.node[0].config.session_window = KEYS_EACH;
-	rig.node[0].config.store.keys_max = 2 * RESTING;
+	rig.node[0].config.store.keys_max = 2 * COLD_KEYS;
 	rig.node[0].config.store.blob_bytes = 32 << 20;
 	rig.node[0].config.raft.entries_max = 4096;
 	rig.node[0].config.raft.bytes_max = 4 << 20;
@@ -427,22 +427,22 @@ static void fill_with_clients(uint8_t engine)
 	serve();
 	for (uint32_t c = 0; c < CLIENTS; c++) {
 		session = open_session(0, 100 + c, request + 1);
-		for (uint32_t i = 0; i < KEYS_EACH; i += AT_ONCE, keys += AT_ONCE)
+		for (uint32_t i = 0; i < KEYS_EACH; i += IN_FLIGHT, keys += IN_FLIGHT)
 			put_many(keys, FULL_KEYS, long_value);
-		asked[c] = request - 1; /* the last request in the client's checkpoint */
+		saved_request[c] = request - 1; /* the last request in the client's checkpoint */
 	}
 	session = open_session(0, 1, request + 1);
-	for (; keys < FULL_KEYS; keys += AT_ONCE)
+	for (; keys < FULL_KEYS; keys += IN_FLIGHT)
 		put_many(keys, FULL_KEYS, long_value);
 }
 
 /* Writes until the session checkpoint is nearly complete. */
-static void tell_of_clients(void)
+static void checkpoint_sessions(void)
 {
 	const struct worker *w = rig.node[0].worker;
 
 	for (uint32_t i = 0; w->log.ring.checkpoint_left < w->log.ring.state_bytes[0] / 2; i++)
-		put_many(i * AT_ONCE, FULL_KEYS / 100, long_value);
+		put_many(i * IN_FLIGHT, FULL_KEYS / 100, long_value);
 	for (uint32_t turns = 0; w->log.ring.checkpoint_left != 0; turns++) {
 		assert_true(turns < 50000);
 		rig_turn(RIG_TURN_NS);
@@ -453,11 +453,11 @@ static void tell_of_clients(void)
  * A node with many clients crashes just before it completes a session checkpoint. The incomplete
  * checkpoint must not take the space that the next incarnation needs for its own.
  */
-static void dies_while_it_tells_of_clients(void **state)
+static void crash_during_session_checkpoint(void **state)
 {
 	fill_with_clients(*state ? ENGINE_RAFT : ENGINE_HERMES);
-	for (uint32_t life = 0; life < 10; life++) {
-		tell_of_clients();
+	for (uint32_t restarts = 0; restarts < 10; restarts++) {
+		checkpoint_sessions();
 		rig_stop(0);
 		rig_start(0);
 		assert_int_equal(worker_log_lacks(rig.node[0].worker), 0);
@@ -476,7 +476,7 @@ static void restart(void)
 }
 
 /* Crashes node 0 while its first compaction write is in flight. */
-static void live_a_moment(void)
+static void crash_during_compaction(void)
 {
 	struct worker *w = rig.node[0].worker;
 	const struct view v = { .epoch = 1,
@@ -499,11 +499,11 @@ static void live_a_moment(void)
 }
 
 /* Checks that no client's request executes again. */
-static void know_of_clients(void)
+static void check_sessions(void)
 {
 	for (uint32_t c = 4; c < CLIENTS; c++) { /* keys of the first ones have changed */
-		const char *key = resting_key((c + 1) * KEYS_EACH - 2);
-		struct wire_message m = message(WIRE_PUT, asked[c], key, "once more");
+		const char *key = cold_key((c + 1) * KEYS_EACH - 2);
+		struct wire_message m = message(WIRE_PUT, saved_request[c], key, "once more");
 
 		session = open_session(0, 100 + c, request + 1);
 		assert_int_equal(call(0, session, &m)->status, STATUS_OK);
@@ -515,42 +515,42 @@ static void know_of_clients(void)
  * The same nearly full node crashes repeatedly, just after starting its session checkpoint. Each
  * incarnation resumes the checkpoint, and all sessions survive a lap of the log.
  */
-static void many_lives_tell_of_clients(void **state)
+static void session_checkpoint_spans_restarts(void **state)
 {
 	uint32_t segment;
 
 	fill_with_clients(*state ? ENGINE_RAFT : ENGINE_HERMES);
 	for (uint32_t i = 0;; i++) {
 		assert_true(i < 100);
-		tell_of_clients();
+		checkpoint_sessions();
 		restart();
 		if (space_is_tight(&rig.node[0].worker->log))
 			break;
 		serve();
 	}
-	for (uint32_t life = 0; life < LIVES; life++) {
-		live_a_moment();
+	for (uint32_t restarts = 0; restarts < RESTARTS; restarts++) {
+		crash_during_compaction();
 		assert_int_equal(worker_log_lacks(rig.node[0].worker), 0);
 	}
 	assert_false(space_is_tight(&rig.node[0].worker->log));
 	segment = wal_segment(rig.node[0].worker->log.wal);
 	serve();
 	for (uint32_t i = 0; wal_first(rig.node[0].worker->log.wal) <= segment; i++)
-		put_many(i * AT_ONCE, FULL_KEYS / 100, long_value);
+		put_many(i * IN_FLIGHT, FULL_KEYS / 100, long_value);
 	restart();
 	serve();
-	know_of_clients();
+	check_sessions();
 	rig_end();
 }
 
 /* Writes wait if they would take compaction's reserve. Compaction proceeds and frees space. */
-static void others_wait_for_what_moves(void **state)
+static void writes_wait_for_compaction(void **state)
 {
 	struct wire_message m = message(WIRE_PUT, 1, "key", "v");
 	struct worker *w;
 
 	(void)state;
-	make_alone();
+	make_single_node();
 	rig_start(0);
 	serve();
 	w = rig.node[0].worker;
@@ -573,23 +573,23 @@ static void others_wait_for_what_moves(void **state)
  * Recovery treats all entries since the last state record as uncommitted. They must not precede
  * that record, or recovery would need more space than the node had reserved.
  */
-static void open_entries_lie_behind_the_state(void **state)
+static void uncommitted_entries_follow_the_checkpoint(void **state)
 {
 	char value[400] = { 0 };
 	uint32_t seen = 0;
 
 	(void)state;
-	make_alone();
+	make_single_node();
 	rig_start(0);
 	serve();
 	memset(value, 'v', sizeof(value) - 1);
 	for (uint32_t i = 0; i < 2000; i++)
-		done(message(WIRE_PUT, 0, resting_key(100 + i), value));
-	for (uint32_t life = 0; life < 40; life++) {
+		done(message(WIRE_PUT, 0, cold_key(100 + i), value));
+	for (uint32_t restarts = 0; restarts < 40; restarts++) {
 		const struct ring *ring;
 
 		for (uint32_t i = 0; i < 500 + rnd(500); i++)
-			done(message(WIRE_PUT, 0, resting_key(i % 20), "v"));
+			done(message(WIRE_PUT, 0, cold_key(i % 20), "v"));
 		rig_stop(0);
 		rig_start(0);
 		ring = &rig.node[0].worker->log.ring;
@@ -613,7 +613,7 @@ static void skipped_segment_is_tracked(void **state)
 	struct log *l;
 
 	(void)state;
-	make_alone();
+	make_single_node();
 	rig_start(0);
 	serve();
 	l = &rig.node[0].worker->log;
@@ -635,7 +635,7 @@ static void empty_first_segment_is_tracked(void **state)
 	struct node *node = &rig.node[0];
 
 	(void)state;
-	make_alone();
+	make_single_node();
 	rig_start(0);
 	assert_true(space_begin_segment(&node->worker->log));
 	while (!worker_flush(node->worker, rig.now_ns))
@@ -662,7 +662,7 @@ static void checkpoint_waits_for_a_newer_segment(void **state)
 	int64_t count = 0;
 
 	(void)state;
-	make_alone();
+	make_single_node();
 	rig_start(0);
 	serve();
 	log = &rig.node[0].worker->log;
@@ -692,22 +692,22 @@ int main(void)
 		cmocka_unit_test(checkpoint_waits_for_a_newer_segment),
 		cmocka_unit_test(skipped_segment_is_tracked),
 		cmocka_unit_test(empty_first_segment_is_tracked),
-		cmocka_unit_test(counters_rest_on_what_was_moved),
-		cmocka_unit_test(a_counter_rests_on_what_goes),
-		cmocka_unit_test(no_state_without_what_it_rests_on),
-		cmocka_unit_test_prestate(clients_are_known_for_long, NULL),
-		cmocka_unit_test_prestate(clients_are_known_for_long, raft),
-		cmocka_unit_test(full_parts_go_one_by_one),
-		cmocka_unit_test(others_wait_for_what_moves),
-		cmocka_unit_test(open_entries_lie_behind_the_state),
-		cmocka_unit_test_prestate(a_full_log_serves_on, NULL),
-		cmocka_unit_test_prestate(a_full_log_serves_on, raft),
-		cmocka_unit_test_prestate(the_limit_stays, NULL),
-		cmocka_unit_test_prestate(the_limit_stays, raft),
-		cmocka_unit_test_prestate(dies_while_it_tells_of_clients, NULL),
-		cmocka_unit_test_prestate(dies_while_it_tells_of_clients, raft),
-		cmocka_unit_test_prestate(many_lives_tell_of_clients, NULL),
-		cmocka_unit_test_prestate(many_lives_tell_of_clients, raft),
+		cmocka_unit_test(counters_survive_relocation),
+		cmocka_unit_test(counter_survives_a_freed_base_value),
+		cmocka_unit_test(checkpoint_requires_its_segments),
+		cmocka_unit_test_prestate(sessions_survive_log_wraps, NULL),
+		cmocka_unit_test_prestate(sessions_survive_log_wraps, raft),
+		cmocka_unit_test(full_segments_are_compacted_gradually),
+		cmocka_unit_test(writes_wait_for_compaction),
+		cmocka_unit_test(uncommitted_entries_follow_the_checkpoint),
+		cmocka_unit_test_prestate(full_log_serves_after_crashes, NULL),
+		cmocka_unit_test_prestate(full_log_serves_after_crashes, raft),
+		cmocka_unit_test_prestate(space_limit_survives_a_restart, NULL),
+		cmocka_unit_test_prestate(space_limit_survives_a_restart, raft),
+		cmocka_unit_test_prestate(crash_during_session_checkpoint, NULL),
+		cmocka_unit_test_prestate(crash_during_session_checkpoint, raft),
+		cmocka_unit_test_prestate(session_checkpoint_spans_restarts, NULL),
+		cmocka_unit_test_prestate(session_checkpoint_spans_restarts, raft),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

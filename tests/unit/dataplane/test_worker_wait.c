@@ -48,7 +48,7 @@ static uint64_t make(uint8_t engine, uint8_t nodes)
 }
 
 /* Stalls one write of node 0 for this duration, or a small multiple of it. */
-static void stand_still(uint64_t session, uint64_t ns)
+static void stall_disk(uint64_t session, uint64_t ns)
 {
 	struct wire_message put = message(WIRE_PUT, 2, "under way", "v");
 
@@ -102,14 +102,14 @@ static void expect_soon(uint64_t session, enum wire_type type, uint64_t id, cons
 }
 
 /* Reads are served immediately. Updates wait in order, and need no retransmission. */
-static void reads_need_no_room(void **state)
+static void reads_need_no_log_space(void **state)
 {
 	uint64_t session = make(*state ? ENGINE_RAFT : ENGINE_HERMES, 1);
 	struct wire_message put = message(WIRE_PUT, 1, "k", "v");
 	char key[16], value[8];
 
 	expect_status(0, session, &put, STATUS_OK);
-	stand_still(session, 40 * MS);
+	stall_disk(session, 40 * MS);
 	put_many(session, KEYS, PUTS);
 	assert_int_equal(rig.node[0].net.head, rig.node[0].net.tail);
 	expect_soon(session, WIRE_GET, 50, "k", STATUS_OK);
@@ -130,13 +130,13 @@ static void reads_need_no_room(void **state)
 }
 
 /* Updates that the peers have acknowledged are not retransmitted. */
-static void acknowledgements_are_heard(void **state)
+static void acknowledgements_are_processed(void **state)
 {
 	uint64_t session = make(ENGINE_HERMES, RIG_NODES);
 	const struct replica *r = worker_replica(rig.node[0].worker, 0);
 
 	(void)state;
-	stand_still(session, 40 * MS);
+	stall_disk(session, 40 * MS);
 	put_many(session, PUTS, PUTS);
 	rig_turn(400 * MS);
 	assert_int_equal(replica_counters(r)->commits, PUTS + 1);
@@ -145,13 +145,13 @@ static void acknowledgements_are_heard(void **state)
 }
 
 /* Clients get an error while the disk hangs. Earlier updates complete when it recovers. */
-static void who_waits_in_vain_is_told(void **state)
+static void hung_disk_returns_busy(void **state)
 {
 	uint64_t session = make(*state ? ENGINE_RAFT : ENGINE_HERMES, 1);
 	const struct worker_stats *stats = &rig.node[0].stats;
 	struct wire_message again = message(WIRE_PUT, 301, "refused", "now");
 
-	stand_still(session, 5000 * MS);
+	stall_disk(session, 5000 * MS);
 	put_many(session, KEYS, WAIT_FRAMES + 300);
 	assert_int_equal(stats->log_wait, STATS_WAIT_NONE);
 	rig_turn(1100 * MS);
@@ -171,11 +171,11 @@ static void who_waits_in_vain_is_told(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(reads_need_no_room),
-		cmocka_unit_test_prestate(reads_need_no_room, &rig), /* with Raft */
-		cmocka_unit_test(acknowledgements_are_heard),
-		cmocka_unit_test(who_waits_in_vain_is_told),
-		cmocka_unit_test_prestate(who_waits_in_vain_is_told, &rig),
+		cmocka_unit_test(reads_need_no_log_space),
+		cmocka_unit_test_prestate(reads_need_no_log_space, &rig), /* with Raft */
+		cmocka_unit_test(acknowledgements_are_processed),
+		cmocka_unit_test(hung_disk_returns_busy),
+		cmocka_unit_test_prestate(hung_disk_returns_busy, &rig),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -25,21 +25,21 @@
 
 #define NIGHTS 9u
 
-static char folder[] = "/tmp/cairn-backup-XXXXXX";
+static char directory[] = "/tmp/cairn-backup-XXXXXX";
 
-static int enter_folder(void **state)
+static int enter_dir(void **state)
 {
 	(void)state;
-	memcpy(folder + sizeof(folder) - 7, "XXXXXX", 6);
-	return mkdtemp(folder) && chdir(folder) == 0 ? 0 : -1;
+	memcpy(directory + sizeof(directory) - 7, "XXXXXX", 6);
+	return mkdtemp(directory) && chdir(directory) == 0 ? 0 : -1;
 }
 
-static int leave_folder(void **state)
+static int leave_dir(void **state)
 {
 	char command[64];
 
 	(void)state;
-	snprintf(command, sizeof(command), "rm -r %s", folder);
+	snprintf(command, sizeof(command), "rm -r %s", directory);
 	return chdir("/") == 0 && system(command) == 0 ? 0 : -1;
 }
 
@@ -184,7 +184,7 @@ static void many_nights(void **state)
 	expect_night(&(const char *) { "night9" }, 1, 9);
 	expect_night(&(const char *) { "./night4" }, 1, 4);
 	expect_night((const char *[]) { "night1", "night6" }, 2, 6);
-	expect_night(&(const char *) { folder }, 1, 9);
+	expect_night(&(const char *) { directory }, 1, 9);
 	assert_int_equal(rename("night5", "/tmp/cairn-backup-elsewhere"), 0);
 	assert_int_equal(open_named("night9", NULL), -ENOLINK);
 	assert_int_equal(open_named("night4", NULL), 0);
@@ -240,7 +240,7 @@ static void another_cluster(void **state)
 	assert_int_equal(open_named("night1", "strange"), -ENOTUNIQ);
 }
 
-static void what_is_not_whole(void **state)
+static void incomplete_chains(void **state)
 {
 	struct backup_writer w;
 	struct stat st;
@@ -252,7 +252,7 @@ static void what_is_not_whole(void **state)
 	assert_int_equal(stat("night3", &st), 0);
 	assert_int_equal(truncate("night3", st.st_size - 1), 0);
 	assert_int_equal(open_named("night3", NULL), -ENODATA);
-	expect_night(&(const char *) { folder }, 1, 2); /* the newest intact one */
+	expect_night(&(const char *) { directory }, 1, 2); /* the newest intact one */
 	assert_int_equal(open_named("none", NULL), -ENOENT);
 	/* The backup names the first night as its base, but that has a different value. */
 	begin(&w, "wrong", (struct backup_head) { .cluster = 7, .id = 4, .base = 1 });
@@ -328,7 +328,7 @@ static void one_at_a_time(void **state)
 	expect_text("x", "first");
 }
 
-static void others_keep_their_names(void **state)
+static void existing_files_are_kept(void **state)
 {
 	struct backup_output o = { 0 };
 
@@ -536,31 +536,29 @@ static void retention_verifies_before_deleting(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup_teardown(many_nights, enter_folder, leave_folder),
-		cmocka_unit_test_setup_teardown(corrections_cancel_earlier_records, enter_folder,
-						leave_folder),
-		cmocka_unit_test_setup_teardown(largest_values_come_first, enter_folder,
-						leave_folder),
-		cmocka_unit_test_setup_teardown(retention_notices_lower_versions, enter_folder,
-						leave_folder),
-		cmocka_unit_test_setup_teardown(retention_ignores_expired_keys, enter_folder,
-						leave_folder),
-		cmocka_unit_test_setup_teardown(joined, enter_folder, leave_folder),
-		cmocka_unit_test_setup_teardown(another_cluster, enter_folder, leave_folder),
-		cmocka_unit_test_setup_teardown(what_is_not_whole, enter_folder, leave_folder),
-		cmocka_unit_test_setup_teardown(changed_meanwhile, enter_folder, leave_folder),
-		cmocka_unit_test_setup_teardown(one_at_a_time, enter_folder, leave_folder),
-		cmocka_unit_test_setup_teardown(others_keep_their_names, enter_folder,
-						leave_folder),
-		cmocka_unit_test_setup_teardown(interrupted, enter_folder, leave_folder),
-		cmocka_unit_test_setup_teardown(retention_spares_other_clusters, enter_folder,
-						leave_folder),
-		cmocka_unit_test_setup_teardown(retention_survives_an_empty_cluster, enter_folder,
-						leave_folder),
-		cmocka_unit_test_setup_teardown(retention_survives_a_refilled_cluster, enter_folder,
-						leave_folder),
-		cmocka_unit_test_setup_teardown(retention_verifies_before_deleting, enter_folder,
-						leave_folder),
+		cmocka_unit_test_setup_teardown(many_nights, enter_dir, leave_dir),
+		cmocka_unit_test_setup_teardown(corrections_cancel_earlier_records, enter_dir,
+						leave_dir),
+		cmocka_unit_test_setup_teardown(largest_values_come_first, enter_dir, leave_dir),
+		cmocka_unit_test_setup_teardown(retention_notices_lower_versions, enter_dir,
+						leave_dir),
+		cmocka_unit_test_setup_teardown(retention_ignores_expired_keys, enter_dir,
+						leave_dir),
+		cmocka_unit_test_setup_teardown(joined, enter_dir, leave_dir),
+		cmocka_unit_test_setup_teardown(another_cluster, enter_dir, leave_dir),
+		cmocka_unit_test_setup_teardown(incomplete_chains, enter_dir, leave_dir),
+		cmocka_unit_test_setup_teardown(changed_meanwhile, enter_dir, leave_dir),
+		cmocka_unit_test_setup_teardown(one_at_a_time, enter_dir, leave_dir),
+		cmocka_unit_test_setup_teardown(existing_files_are_kept, enter_dir, leave_dir),
+		cmocka_unit_test_setup_teardown(interrupted, enter_dir, leave_dir),
+		cmocka_unit_test_setup_teardown(retention_spares_other_clusters, enter_dir,
+						leave_dir),
+		cmocka_unit_test_setup_teardown(retention_survives_an_empty_cluster, enter_dir,
+						leave_dir),
+		cmocka_unit_test_setup_teardown(retention_survives_a_refilled_cluster, enter_dir,
+						leave_dir),
+		cmocka_unit_test_setup_teardown(retention_verifies_before_deleting, enter_dir,
+						leave_dir),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -31,7 +31,7 @@
 static uint64_t now_ns = 1000 * NS_PER_S;
 
 struct cairn {
-	struct cairn_result flying[KV_PIPE_WINDOW_MAX];
+	struct cairn_result in_flight[KV_PIPE_WINDOW_MAX];
 	uint32_t open;
 	uint32_t attempts[RECORDS]; /* per record */
 	uint32_t polls;
@@ -64,7 +64,7 @@ static enum cairn_status drawn_end(const struct cairn_op *op)
 
 static enum cairn_status submit(struct cairn *c, const struct cairn_op *op, void *room)
 {
-	struct cairn_result *r = &c->flying[c->open++];
+	struct cairn_result *r = &c->in_flight[c->open++];
 	uint32_t record = (uint32_t)strtoul(op->key.data, NULL, 10);
 
 	assert_true(c->open <= KV_PIPE_WINDOW_MAX && record < RECORDS);
@@ -98,14 +98,14 @@ uint32_t cairn_poll(struct cairn *c, struct cairn_result *results, uint32_t max)
 {
 	uint32_t count = 0;
 
-	assert_true(c->polls++ < POLLS_MAX); /* it ends */
+	assert_true(c->polls++ < POLLS_MAX); /* detects an endless loop */
 	now_ns += c->drawn && draw(50) == 0 ? draw(20) * NS_PER_S : c->poll_ns;
 	now_ns += c->polls == 1 ? c->stop_ns : 0;
 	while (!c->silent && count < max && c->open > 0 && !(c->drawn && draw(8) == 0)) {
 		uint32_t i = c->drawn ? draw(c->open) : 0;
 
-		results[count++] = c->flying[i];
-		c->flying[i] = c->flying[--c->open];
+		results[count++] = c->in_flight[i];
+		c->in_flight[i] = c->in_flight[--c->open];
 	}
 	return count;
 }
@@ -194,10 +194,10 @@ void output_note(const char *format, ...)
 
 struct feed {
 	struct kv_pipe *pipe;
-	uint32_t given, count, told_count;
+	uint32_t given, count, reported_count;
 	uint64_t each_ns; /* interval between records */
 	uint64_t next_ns;
-	uint32_t told[RECORDS];
+	uint32_t reported[RECORDS];
 	enum cairn_status status[RECORDS];
 };
 
@@ -224,17 +224,17 @@ static bool done(void *user, const struct kv_record *record, const struct cairn_
 	uint32_t i = (uint32_t)record->line - 1;
 	struct cairn_bytes value = kv_record_value(record, result);
 
-	f->told[i]++;
+	f->reported[i]++;
 	f->status[i] = result->status;
-	assert_true(!f->pipe->ordered || i == f->told_count);
-	f->told_count++;
+	assert_true(!f->pipe->ordered || i == f->reported_count);
+	f->reported_count++;
 	if (f->pipe->kind == CAIRN_GET && result->status == CAIRN_OK && value.bytes > 0)
 		assert_int_equal(((const char *)value.data)[LARGE_BYTES - 1], 'x');
 	return true;
 }
 
 /* Runs the pipeline, and checks that each accepted record is reported exactly once. */
-static void play(struct cairn *c, struct kv_pipe *p, struct feed *f, uint32_t count)
+static void run_pipe(struct cairn *c, struct kv_pipe *p, struct feed *f, uint32_t count)
 {
 	*f = (struct feed) { .pipe = p, .count = count, .each_ns = f->each_ns };
 	p->target = (struct kv_target) {
@@ -244,9 +244,9 @@ static void play(struct cairn *c, struct kv_pipe *p, struct feed *f, uint32_t co
 	p->next = next;
 	p->done = done;
 	assert_int_equal(kv_pipe_run(p), 0);
-	assert_int_equal(f->told_count, f->given);
+	assert_int_equal(f->reported_count, f->given);
 	for (uint32_t i = 0; i < f->given; i++)
-		assert_int_equal(f->told[i], 1);
+		assert_int_equal(f->reported[i], 1);
 }
 
 /* For records 0, 4, 8 and so on, the first attempt's outcome is unknown, and an outage follows. */
@@ -260,7 +260,7 @@ static enum cairn_status lost(uint32_t record, uint32_t attempt)
 }
 
 /* A refusal of the last attempt does not settle the outcome of the first. */
-static void test_unsure(void **unused)
+static void test_unknown_outcome(void **unused)
 {
 	static const enum cairn_status wanted[] = { CAIRN_UNKNOWN, CAIRN_NOT_SERVING,
 						    CAIRN_CONFLICT, CAIRN_OK };
@@ -273,7 +273,7 @@ static void test_unsure(void **unused)
 	struct feed f = { 0 };
 
 	(void)unused;
-	play(&c, &p, &f, 64);
+	run_pipe(&c, &p, &f, 64);
 	assert_int_equal(f.given, 64);
 	for (uint32_t i = 0; i < f.given; i++)
 		assert_int_equal(f.status[i], wanted[i % 4]);
@@ -297,7 +297,7 @@ static void test_gives_up(void **unused)
 	struct feed f = { 0 };
 
 	(void)unused;
-	play(&c, &p, &f, RECORDS);
+	run_pipe(&c, &p, &f, RECORDS);
 	assert_true(p.gave_up_ns >= 30 * NS_PER_S && f.given <= 16);
 	assert_true(now_ns - begun_ns < 35 * NS_PER_S);
 }
@@ -315,7 +315,7 @@ static void test_refused_to_the_end(void **unused)
 	struct feed f = { 0 };
 
 	(void)unused;
-	play(&c, &p, &f, 8);
+	run_pipe(&c, &p, &f, 8);
 	for (uint32_t i = 0; i < 8; i++)
 		assert_int_equal(f.status[i], CAIRN_NOT_SERVING);
 }
@@ -338,7 +338,7 @@ static void test_slow_input(void **unused)
 	struct feed f = { .each_ns = 90 * NS_PER_S };
 
 	(void)unused;
-	play(&c, &p, &f, 4);
+	run_pipe(&c, &p, &f, 4);
 	assert_int_equal(f.given, 4);
 	assert_int_equal(f.status[0], CAIRN_NOT_SERVING);
 	assert_int_equal(f.status[3], CAIRN_OK);
@@ -361,14 +361,14 @@ static void test_stopped(void **unused)
 	struct feed f = { 0 };
 
 	(void)unused;
-	play(&c, &p, &f, 32);
+	run_pipe(&c, &p, &f, 32);
 	assert_int_equal(p.gave_up_ns, 0);
 	for (uint32_t i = 0; i < 32; i++)
 		assert_int_equal(f.status[i], CAIRN_OK);
 }
 
 /* Random outcomes and suspensions. */
-static void test_anything(void **unused)
+static void test_random_outcomes(void **unused)
 {
 	static const enum cairn_kind kinds[] = { CAIRN_GET, CAIRN_PUT, CAIRN_CAS,
 						 CAIRN_DEL_VERSION };
@@ -387,14 +387,14 @@ static void test_anything(void **unused)
 				       .retry_unknown = draw(2),
 				       .attempt_ns = 1 + draw(NS_PER_S),
 				       .record_ns = 1 + draw(40) * NS_PER_S };
-		play(&c, &p, &f, draw(RECORDS));
+		run_pipe(&c, &p, &f, draw(RECORDS));
 	}
 }
 
 /* ---- timeouts -------------------------------------------------------------------------------- */
 
 /* Returns the scan's result and its number of attempts. */
-static enum cairn_status asked(const struct answer *list, uint32_t count, uint32_t *ret_times)
+static enum cairn_status run_scan(const struct answer *list, uint32_t count, uint32_t *ret_times)
 {
 	const struct cairn_found *found;
 	enum cairn_status status;
@@ -406,7 +406,7 @@ static enum cairn_status asked(const struct answer *list, uint32_t count, uint32
 	return status;
 }
 
-static void test_patience(void **unused)
+static void test_scan_timeout(void **unused)
 {
 	static const struct answer no = { CAIRN_NOT_SERVING, 5 * NS_PER_S };
 	static const struct answer stopped = { CAIRN_NOT_SERVING, 9000 * NS_PER_S };
@@ -415,12 +415,14 @@ static void test_patience(void **unused)
 	uint32_t times;
 
 	(void)unused;
-	assert_int_equal(asked((const struct answer[]) { no, no, no, yes }, 4, &times), CAIRN_OK);
+	assert_int_equal(run_scan((const struct answer[]) { no, no, no, yes }, 4, &times),
+			 CAIRN_OK);
 	assert_int_equal(times, 4);
-	assert_int_equal(asked((const struct answer[]) { no, no, no, no, no, no, yes }, 7, &times),
-			 CAIRN_NOT_SERVING);
+	assert_int_equal(
+		run_scan((const struct answer[]) { no, no, no, no, no, no, yes }, 7, &times),
+		CAIRN_NOT_SERVING);
 	assert_int_equal(times, 6);
-	assert_int_equal(asked(&old, 1, &times), CAIRN_OLD_RELEASE);
+	assert_int_equal(run_scan(&old, 1, &times), CAIRN_OLD_RELEASE);
 	/* A suspension of 2.5 hours with Ctrl-Z is not an outage. */
 	memcpy(answers, (const struct answer[]) { no, stopped, no, yes }, 4 * sizeof(no));
 	answered = 0;
@@ -432,7 +434,7 @@ static void test_patience(void **unused)
 /* ---- existing keys --------------------------------------------------------------------------- */
 
 /* If a scan returns a key again, a version written meanwhile does not count as preexisting. */
-static void test_there(void **unused)
+static void test_existing_keys(void **unused)
 {
 	struct existing_keys t = { 0 };
 	char key[16];
@@ -471,12 +473,12 @@ static void test_signals(void **unused)
 	assert_int_equal(kv_signal_caught(), 0);
 	raise(SIGTERM);
 	assert_int_equal(kv_signal_caught(), SIGTERM);
-	play(&c, &p, &f, RECORDS);
+	run_pipe(&c, &p, &f, RECORDS);
 	assert_true(f.given <= 8 && now_ns - begun_ns <= 2 * NS_PER_S);
 	/* A request without a response ends as unknown after one second. */
 	c = (struct cairn) { .poll_ns = NS_PER_S / 20, .silent = true, .end = never };
 	begun_ns = now_ns;
-	play(&c, &p, &f, RECORDS);
+	run_pipe(&c, &p, &f, RECORDS);
 	assert_in_range(now_ns - begun_ns, NS_PER_S, 2 * NS_PER_S);
 	assert_int_equal(f.status[0], CAIRN_UNKNOWN);
 }
@@ -484,10 +486,10 @@ static void test_signals(void **unused)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_unsure),	   cmocka_unit_test(test_gives_up),
-		cmocka_unit_test(test_slow_input), cmocka_unit_test(test_stopped),
-		cmocka_unit_test(test_anything),   cmocka_unit_test(test_patience),
-		cmocka_unit_test(test_there),	   cmocka_unit_test(test_refused_to_the_end),
+		cmocka_unit_test(test_unknown_outcome), cmocka_unit_test(test_gives_up),
+		cmocka_unit_test(test_slow_input),	cmocka_unit_test(test_stopped),
+		cmocka_unit_test(test_random_outcomes), cmocka_unit_test(test_scan_timeout),
+		cmocka_unit_test(test_existing_keys),	cmocka_unit_test(test_refused_to_the_end),
 		cmocka_unit_test(test_signals), /* the last: a signal stays caught */
 	};
 

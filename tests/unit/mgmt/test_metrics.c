@@ -91,7 +91,7 @@ static void values_are_in_base_units(void **state)
 }
 
 /* A counter of 0 would look like a restart, and its next value like a jump. */
-static void what_is_not_known_is_left_out(void **state)
+static void unknown_values_are_omitted(void **state)
 {
 	(void)state;
 	supervisor.state = SUPERVISOR_STOPPED;
@@ -111,7 +111,7 @@ static void a_forged_name_stays_in_its_label(void **state)
 	expect_line("cairn_member_heard{node=\"a?} 1???\",member=\"a?} 1???\"} 1");
 }
 
-static void rules_name_metrics_that_there_are(void **state)
+static void alerts_use_existing_metrics(void **state)
 {
 	char name[64];
 
@@ -168,7 +168,7 @@ static void the_manual_has_the_table(void **state)
 			"prints");
 }
 
-static void strangers_read_no_keys_and_no_names(void **state)
+static void keys_and_user_names_are_redacted(void **state)
 {
 	static const char *const cases[][2] = {
 		{ "otto: kv put secret ... --node 1", "somebody: kv put ..." },
@@ -191,12 +191,12 @@ static void gossip_before_the_daemon_is_stale(void **state)
 {
 	static struct gossip_region gossip = { .magic = GOSSIP_MAGIC, .pid = 77 };
 	struct summary old = { .version = "0.1\033[2J", .incarnation = 1, .writes_s = 1500 };
-	char folder[] = "/tmp/cairn-test-metrics-XXXXXX", path[CONFIG_PATH_BYTES + 32];
+	char directory[] = "/tmp/cairn-test-metrics-XXXXXX", path[CONFIG_PATH_BYTES + 32];
 	FILE *f;
 
 	(void)state;
-	assert_non_null(mkdtemp(folder));
-	snprintf(config.node_runtime, sizeof(config.node_runtime), "%s", folder);
+	assert_non_null(mkdtemp(directory));
+	snprintf(config.node_runtime, sizeof(config.node_runtime), "%s", directory);
 	config_runtime_path(&config, "gossip", path);
 	seqlock_write(&gossip.node[1].seq, gossip.node[1].word, &old, sizeof(old));
 	f = fopen(path, "we");
@@ -205,7 +205,7 @@ static void gossip_before_the_daemon_is_stale(void **state)
 	supervisor.pid = 77;
 	monitor_poll(&monitor, &view, 0);
 	remove(path);
-	remove(folder);
+	remove(directory);
 	assert_int_equal(monitor.node[1].writes_s, 0);
 	seqlock_write(&monitor.gossip->node[1].seq, monitor.gossip->node[1].word, &old,
 		      sizeof(old));
@@ -222,11 +222,11 @@ int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(values_are_in_base_units, make_node),
-		cmocka_unit_test_setup(what_is_not_known_is_left_out, make_node),
+		cmocka_unit_test_setup(unknown_values_are_omitted, make_node),
 		cmocka_unit_test_setup(a_forged_name_stays_in_its_label, make_node),
-		cmocka_unit_test_setup(rules_name_metrics_that_there_are, make_node),
+		cmocka_unit_test_setup(alerts_use_existing_metrics, make_node),
 		cmocka_unit_test_setup(the_manual_has_the_table, make_node),
-		cmocka_unit_test_setup(strangers_read_no_keys_and_no_names, make_node),
+		cmocka_unit_test_setup(keys_and_user_names_are_redacted, make_node),
 		cmocka_unit_test_setup(gossip_before_the_daemon_is_stale, make_node),
 	};
 

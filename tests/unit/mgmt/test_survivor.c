@@ -81,7 +81,7 @@ static void write_all(struct wal *w, struct blockdev *dev)
 	}
 }
 
-static void found(struct membership_state *state, uint8_t engine)
+static void initial_state(struct membership_state *state, uint8_t engine)
 {
 	*state = (struct membership_state) {
 		.revision = 5, .epoch = 5, .members = 7, .copies_min = 2, .engine = engine
@@ -98,7 +98,7 @@ static void format(uint64_t seed, uint8_t engine)
 	struct record record;
 	uint64_t offset;
 
-	found(&state, engine);
+	initial_state(&state, engine);
 	for (uint16_t i = 0; i < STREAMS; i++) {
 		struct superblock sb = { .cluster = OLD_CLUSTER,
 					 .disk_id = 77 + i,
@@ -138,7 +138,7 @@ static void end(void)
 	}
 }
 
-static void look(void)
+static void read_logs(void)
 {
 	survivor = (struct survivor) { 0 };
 	for (uint16_t i = 0; i < STREAMS; i++)
@@ -147,7 +147,7 @@ static void look(void)
 }
 
 /* Returns the cluster ID with which a node would start on these logs, or 0 if it would not. */
-static uint64_t starts(void)
+static uint64_t startup_cluster(void)
 {
 	struct superblock sb[STREAMS];
 
@@ -161,7 +161,7 @@ static uint64_t starts(void)
 }
 
 /* Counts the groups whose latest configuration has only this node. */
-static uint32_t alone(void)
+static uint32_t single_voter_groups(void)
 {
 	uint32_t count = 0;
 
@@ -176,11 +176,11 @@ static void check_done(uint32_t groups)
 {
 	const struct membership_state *state = &survivor.state;
 
-	look();
-	assert_true(starts() != 0 && starts() != OLD_CLUSTER);
+	read_logs();
+	assert_true(startup_cluster() != 0 && startup_cluster() != OLD_CLUSTER);
 	assert_true(survivor.stream[0].sb.before == OLD_CLUSTER);
 	assert_true(survivor_is_done(&survivor));
-	assert_int_equal(alone(), groups);
+	assert_int_equal(single_voter_groups(), groups);
 	assert_int_equal(state->members, 1u << NODE);
 	assert_int_equal(state->unsafe, 1);
 	assert_int_equal(state->epoch, LAST + 1);
@@ -205,17 +205,17 @@ static bool interrupt(uint32_t stream, uint64_t write)
 }
 
 /* Checks the logs after an interruption. Returns true if they are unchanged. */
-static bool begun_or_not(uint32_t groups)
+static bool check_interrupted(uint32_t groups)
 {
-	uint64_t cluster = starts();
+	uint64_t cluster = startup_cluster();
 
-	look();
+	read_logs();
 	if (cluster == OLD_CLUSTER) {
-		assert_int_equal(alone(), 0);
+		assert_int_equal(single_voter_groups(), 0);
 		assert_int_equal(survivor.state.members, 7);
 	} else if (cluster != 0) {
 		assert_true(survivor_is_done(&survivor));
-		assert_int_equal(alone(), groups);
+		assert_int_equal(single_voter_groups(), groups);
 	}
 	return cluster == OLD_CLUSTER;
 }
@@ -230,16 +230,16 @@ static void at_each_write(uint8_t engine, uint32_t groups)
 			bool first;
 
 			format(at * 100 + again, engine);
-			look();
+			read_logs();
 			assert_false(survivor_is_done(&survivor));
 			assert_true(survivor_fits(&survivor));
 			first = interrupt(at % STREAMS, 1 + at / STREAMS % WRITES);
-			untouched += begun_or_not(groups);
-			begun += starts() == 0;
+			untouched += check_interrupted(groups);
+			begun += startup_cluster() == 0;
 			if (!survivor_is_done(&survivor)) {
 				assert_true(first);
 				(void)interrupt(again % STREAMS, 1 + again / STREAMS);
-				(void)begun_or_not(groups);
+				(void)check_interrupted(groups);
 			}
 			if (!survivor_is_done(&survivor))
 				assert_int_equal(survivor_recover(&survivor), 0);
@@ -278,7 +278,7 @@ static struct plan join(struct report reports[2])
 
 static void make_reports(struct report reports[2])
 {
-	look();
+	read_logs();
 	survivor_report(&survivor, &reports[0]);
 	reports[1] = reports[0];
 	reports[1].node = NODE + 1;
@@ -300,14 +300,14 @@ static void together(void **state)
 		make_reports(reports);
 		plan = join(reports);
 		(void)interrupt(at % STREAMS, 1 + at / STREAMS);
-		look();
+		read_logs();
 		if (!survivor_is_done(&survivor)) {
 			assert_true(survivor_needs_plan(&survivor) == survivor.begun);
 			(void)join(reports);
 			assert_int_equal(survivor_recover(&survivor), 0);
-			look();
+			read_logs();
 		}
-		assert_true(survivor_is_done(&survivor) && starts() == plan.cluster);
+		assert_true(survivor_is_done(&survivor) && startup_cluster() == plan.cluster);
 		assert_int_equal(survivor.nodes, 6);
 		assert_int_equal(survivor.state.members, 6);
 		assert_int_equal(survivor.state.unsafe, 1);
@@ -332,7 +332,7 @@ static void other_reports(void **state)
 	make_reports(reports);
 	(void)join(reports);
 	assert_true(interrupt(0, WRITES_BEGIN + 1));
-	look();
+	read_logs();
 	assert_true(survivor.begun && survivor_needs_plan(&survivor));
 	reports[1].generation++;
 	assert_int_equal(plan_make(reports, 2, &plan, &at), PLAN_MADE);
@@ -341,7 +341,7 @@ static void other_reports(void **state)
 }
 
 /* Simulates a start that reaches no peer or, given a state, one that reaches a majority. */
-static void live(const struct membership_state *state)
+static void simulate_start(const struct membership_state *state)
 {
 	uint8_t data[MEMBERSHIP_STATE_BYTES];
 	struct survivor_stream *at = &survivor.stream[0];
@@ -351,7 +351,7 @@ static void live(const struct membership_state *state)
 						.data = data,
 						.bytes = sizeof(data) } };
 
-	look();
+	read_logs();
 	assert_int_equal(superblock_advance(disk[0], scratch, &at->sb, 0), 0);
 	wal_go_on(at->wal, &at->sb);
 	put(at->wal, RECORD_SHARD_VIEW, &hard);
@@ -361,7 +361,7 @@ static void live(const struct membership_state *state)
 		put(at->wal, RECORD_SHARD_VIEW, &entry);
 	}
 	write_all(at->wal, disk[0]);
-	look();
+	read_logs();
 }
 
 /*
@@ -369,7 +369,7 @@ static void live(const struct membership_state *state)
  * without serving, the command succeeds as before. If it has served, the command changes nothing.
  * Starting over would replace the copy of the logs from before the disaster.
  */
-static void typed_again(void **state)
+static void repeated_command(void **state)
 {
 	struct report reports[2];
 	struct membership_state next;
@@ -381,13 +381,13 @@ static void typed_again(void **state)
 		make_reports(reports);
 		plan = join(reports);
 		assert_int_equal(survivor_recover(&survivor), 0);
-		live(NULL);
+		simulate_start(NULL);
 		(void)join(reports);
-		assert_true(survivor_is_done(&survivor) && starts() == plan.cluster);
+		assert_true(survivor_is_done(&survivor) && startup_cluster() == plan.cluster);
 		assert_int_equal(survivor.state.epoch, LAST + 8);
 		next = survivor.state;
 		next.epoch++;
-		live(&next);
+		simulate_start(&next);
 		assert_int_equal(survivor_adopt_plan(&survivor, &plan), -EALREADY);
 		end();
 	}
@@ -409,26 +409,26 @@ static void other_is_lost(void **state)
 		make_reports(reports);
 		(void)join(reports);
 		assert_int_equal(survivor_recover(&survivor), 0);
-		look();
+		read_logs();
 		assert_true(survivor_is_done(&survivor) && survivor_needs_plan(&survivor));
 		(void)join(reports);
 		assert_true(survivor_is_done(&survivor));
 
-		look();
+		read_logs();
 		survivor_report(&survivor, &reports[0]);
 		assert_int_equal(plan_make(reports, 1, &plan, &at), PLAN_MADE);
-		look();
+		read_logs();
 		assert_int_equal(survivor_adopt_plan(&survivor, &plan), 0);
 		assert_true(!survivor_is_done(&survivor) && survivor_fits(&survivor));
 		(void)interrupt(write % STREAMS, 1 + write / STREAMS);
-		look();
+		read_logs();
 		assert_int_equal(survivor_adopt_plan(&survivor, &plan), 0);
 		if (!survivor_is_done(&survivor))
 			assert_int_equal(survivor_recover(&survivor), 0);
-		look();
+		read_logs();
 		assert_true(survivor_is_done(&survivor) && !survivor_needs_plan(&survivor));
-		assert_true(starts() == plan.cluster);
-		assert_int_equal(alone(), SHARDS + 1);
+		assert_true(startup_cluster() == plan.cluster);
+		assert_int_equal(single_voter_groups(), SHARDS + 1);
 		assert_int_equal(survivor.state.members, 1u << NODE);
 		assert_int_equal(survivor.state.unsafe, 2);
 		for (uint16_t s = 0; s < SHARDS; s += 3) /* which the other one has led */
@@ -442,7 +442,7 @@ static void other_is_lost(void **state)
  * A log that started empty is no source for a shard until its first state transfer is complete,
  * because it has only some of the keys.
  */
-static void half_a_copy(void **state)
+static void partial_state_transfer(void **state)
 {
 	const struct raft_record begun[] = {
 		{ .kind = RAFT_RECORD_HARD, .term = TERM, .vote = RAFT_NODE_NONE },
@@ -458,7 +458,7 @@ static void half_a_copy(void **state)
 	format(1, ENGINE_RAFT);
 	make_reports(reports);
 	for (uint32_t records = 0; records <= ARRAY_LEN(begun); records++) {
-		look();
+		read_logs();
 		survivor.stream[0].sb.flags |= SUPERBLOCK_JOINING;
 		survivor.stream[0].group[4] = (struct survivor_group) { 0 };
 		for (uint32_t i = 0; i < records; i++) {
@@ -478,23 +478,23 @@ static void half_a_copy(void **state)
 }
 
 /* Repeated interruptions do not increase the space that recovery needs. */
-static void takes_no_more_room(void **state)
+static void retries_need_no_more_space(void **state)
 {
 	uint64_t used;
 
 	(void)state;
 	format(1, ENGINE_RAFT);
-	look();
+	read_logs();
 	assert_int_equal(survivor_recover(&survivor), 0);
-	look();
+	read_logs();
 	used = wal_used_bytes(survivor.stream[0].wal) + wal_used_bytes(survivor.stream[1].wal);
 	end();
 	format(1, ENGINE_RAFT);
 	for (uint32_t i = 0; i < 100; i++) {
-		look();
+		read_logs();
 		assert_true(interrupt(1, WRITES_BEGIN + 1));
 	}
-	look();
+	read_logs();
 	assert_true(survivor.begun && survivor_fits(&survivor));
 	assert_int_equal(survivor_recover(&survivor), 0);
 	check_done(SHARDS + 1);
@@ -511,7 +511,7 @@ static void full(void **state)
 
 	(void)state;
 	format(1, ENGINE_RAFT);
-	look();
+	read_logs();
 	w = survivor.stream[1].wal;
 	assert_true(survivor_fits(&survivor));
 	while (wal_can_begin(w, 1)) {
@@ -522,14 +522,14 @@ static void full(void **state)
 		put_group(w, 1, NULL);
 		write_all(w, disk[1]);
 	}
-	look();
+	read_logs();
 	assert_false(survivor_fits(&survivor));
-	assert_true(starts() == OLD_CLUSTER);
+	assert_true(startup_cluster() == OLD_CLUSTER);
 	end();
 }
 
 /* A log of another node or cluster is rejected. */
-static void strangers(void **state)
+static void foreign_logs_are_rejected(void **state)
 {
 	struct superblock sb;
 
@@ -577,14 +577,14 @@ int main(void)
 		cmocka_unit_test(snapshot_without_keys),
 		cmocka_unit_test(raft_at_each_write),
 		cmocka_unit_test(hermes_at_each_write),
-		cmocka_unit_test(takes_no_more_room),
+		cmocka_unit_test(retries_need_no_more_space),
 		cmocka_unit_test(full),
-		cmocka_unit_test(strangers),
+		cmocka_unit_test(foreign_logs_are_rejected),
 		cmocka_unit_test(together),
 		cmocka_unit_test(other_reports),
-		cmocka_unit_test(typed_again),
+		cmocka_unit_test(repeated_command),
 		cmocka_unit_test(other_is_lost),
-		cmocka_unit_test(half_a_copy),
+		cmocka_unit_test(partial_state_transfer),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

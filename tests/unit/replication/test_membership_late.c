@@ -16,11 +16,11 @@
 #define SECOND (1000 * RIG_MS)
 #define WINDOW (125 * RIG_MS)
 
-#define FIFTH  0x6cu /* stall_encode: 75% of the time lost, in stalls of 32 to 64 ms */
-#define THIRD  0x65u /* a third of it lost */
-#define SELDOM 0x60u /* equally long stalls, but rare */
+#define STARVED	    0x6cu /* stall_encode: 75% of the time lost, in stalls of 32 to 64 ms */
+#define THIRD	    0x65u /* a third of it lost */
+#define RARE_STALLS 0x60u /* equally long stalls, but rare */
 
-/* run() advances time with a poll every 2 ms. stand() advances it without one. */
+/* run() advances time with a poll every 2 ms. stall_for() advances it without one. */
 static void run(struct stall *l, uint64_t *now_ns, uint64_t ns)
 {
 	for (uint64_t end_ns = *now_ns + ns; *now_ns < end_ns;) {
@@ -29,13 +29,13 @@ static void run(struct stall *l, uint64_t *now_ns, uint64_t ns)
 	}
 }
 
-static void stand(struct stall *l, uint64_t *now_ns, uint64_t ns)
+static void stall_for(struct stall *l, uint64_t *now_ns, uint64_t ns)
 {
 	*now_ns += ns;
 	stall_sample(l, *now_ns, ns, WINDOW);
 }
 
-static void a_fifth_is_noticed_and_one_pause_is_not(void **state)
+static void starvation_is_detected_but_one_pause_is_not(void **state)
 {
 	static const uint64_t off_ms[] = { 16, 80 };
 	struct stall l = { 0 };
@@ -46,14 +46,14 @@ static void a_fifth_is_noticed_and_one_pause_is_not(void **state)
 	assert_int_equal(stall_encode(&l), 0);
 	for (uint32_t i = 0; i < ARRAY_LEN(off_ms); i++) {
 		for (uint32_t k = 0; k < 100; k++) {
-			stand(&l, &now_ns, off_ms[i] * RIG_MS);
+			stall_for(&l, &now_ns, off_ms[i] * RIG_MS);
 			run(&l, &now_ns, off_ms[i] / 4 * RIG_MS);
 			assert_true(k < 20 || stall_share(stall_encode(&l)) >= STALL_HIGH);
 		}
 		run(&l, &now_ns, SECOND);
 		assert_true(stall_share(stall_encode(&l)) == 0);
 	}
-	stand(&l, &now_ns, 300 * RIG_MS);
+	stall_for(&l, &now_ns, 300 * RIG_MS);
 	run(&l, &now_ns, WINDOW);
 	assert_true(stall_share(stall_encode(&l)) < STALL_HIGH);
 	assert_true(stall_longest_ns(stall_encode(&l)) >= 300 * RIG_MS);
@@ -62,7 +62,7 @@ static void a_fifth_is_noticed_and_one_pause_is_not(void **state)
 	assert_int_equal(stall_encode(&l), 0);
 }
 
-static void the_latest_thread_counts(void **state)
+static void worst_thread_is_reported(void **state)
 {
 	(void)state;
 	assert_int_equal(stall_worst(0x35, 0x53), 0x55);
@@ -70,7 +70,7 @@ static void the_latest_thread_counts(void **state)
 }
 
 /* Whichever node is starved, its peers exclude it and keep it excluded. */
-static void one_of_three_is_left_out(void **state)
+static void starved_node_is_excluded(void **state)
 {
 	(void)state;
 	for (uint8_t node = 0; node < 3; node++) {
@@ -78,7 +78,7 @@ static void one_of_three_is_left_out(void **state)
 		uint8_t others = (uint8_t)(7u & ~(1u << node));
 
 		rig_run(r, SECOND);
-		r->node[node].late = FIFTH;
+		r->node[node].late = STARVED;
 		assert_true(rig_until(r, rig_members, others, 400 * RIG_MS));
 		assert_true(rig_newest(r)->node[node].flags & MEMBER_LATE);
 		assert_int_equal(r->node[rig_leader(r)].notes[NOTE_LATE], 1);
@@ -93,17 +93,17 @@ static void one_of_three_is_left_out(void **state)
 }
 
 /* Excluding some of these nodes would not make the rest faster. */
-static void all_or_most_of_them_stay(void **state)
+static void starved_majority_is_not_excluded(void **state)
 {
 	(void)state;
-	for (uint8_t well = 0; well <= 3; well++) {
+	for (uint8_t healthy = 0; healthy <= 3; healthy++) {
 		struct rig *r = rig_served(3, 0);
 		uint32_t epoch;
 
 		rig_run(r, SECOND);
 		epoch = rig_newest(r)->epoch;
 		for (uint8_t n = 0; n < 3; n++)
-			r->node[n].late = n == well ? 0 : FIFTH;
+			r->node[n].late = n == healthy ? 0 : STARVED;
 		rig_run(r, 5 * SECOND);
 		assert_int_equal(rig_newest(r)->epoch, epoch);
 		rig_destroy(r);
@@ -111,7 +111,7 @@ static void all_or_most_of_them_stay(void **state)
 }
 
 /* Stalls for 55 ms of every 100, as under a container's CPU quota, so the share fluctuates. */
-static void half_is_enough(void **state)
+static void half_starved_node_is_excluded(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	struct stall l = { 0 };
@@ -119,7 +119,7 @@ static void half_is_enough(void **state)
 
 	(void)state;
 	for (uint32_t i = 0; i < 20 && rig_members(r, 7); i++) {
-		stand(&l, &now_ns, 55 * RIG_MS);
+		stall_for(&l, &now_ns, 55 * RIG_MS);
 		for (uint32_t ms = 0; ms < 45; ms += 2) {
 			r->node[1].late = stall_encode(&l);
 			rig_run(r, 4 * RIG_MS);
@@ -132,7 +132,7 @@ static void half_is_enough(void **state)
 }
 
 /* The node is starved after every rejoin, so its hold-down grows. */
-static void who_is_late_again_stays_out_for_longer(void **state)
+static void repeated_starvation_extends_holddown(void **state)
 {
 	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
 	uint64_t out_ns = 0, last_ns = 0;
@@ -144,7 +144,7 @@ static void who_is_late_again_stays_out_for_longer(void **state)
 	for (uint32_t ms = 0; ms < 16000; ms += 5) {
 		bool in = rig_newest(r)->members >> 2 & 1;
 
-		r->node[2].late = in ? FIFTH : 0;
+		r->node[2].late = in ? STARVED : 0;
 		if (in && out_ns != 0)
 			last_ns = r->now_ns - out_ns;
 		out_ns = in ? 0 : out_ns != 0 ? out_ns : r->now_ns;
@@ -155,7 +155,7 @@ static void who_is_late_again_stays_out_for_longer(void **state)
 }
 
 /* A node that catches up slowly, and is starved whenever it participates, is mostly excluded. */
-static void who_copies_in_vain_stays_out_for_longer(void **state)
+static void wasted_catch_up_extends_holddown(void **state)
 {
 	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
 	uint32_t times = 0, in = 0;
@@ -172,7 +172,7 @@ static void who_copies_in_vain_stays_out_for_longer(void **state)
 		if (copies && !was)
 			r->node[2].joined_ns = r->now_ns + 2 * SECOND;
 		was = copies;
-		r->node[2].late = is ? FIFTH : 0;
+		r->node[2].late = is ? STARVED : 0;
 		in += is;
 		rig_run(r, 5 * RIG_MS);
 	}
@@ -189,7 +189,7 @@ static void lead(struct rig *r, uint8_t node)
 }
 
 /* An election, or a transfer by a departing leader, may choose a starved node. */
-static void whoever_is_late_does_not_lead_for_long(void **state)
+static void starved_node_does_not_stay_leader(void **state)
 {
 	(void)state;
 	for (uint8_t engine = ENGINE_HERMES; engine <= ENGINE_RAFT; engine++) {
@@ -197,14 +197,14 @@ static void whoever_is_late_does_not_lead_for_long(void **state)
 		uint32_t led;
 
 		assert_true(rig_until(r, rig_members, 31, 2 * SECOND));
-		r->node[0].late = FIFTH;
+		r->node[0].late = STARVED;
 		rig_run(r, SECOND);
 		assert_true(rig_newest(r)->node[0].flags & MEMBER_LATE);
 		lead(r, 0);
 		rig_run(r, SECOND);
 		assert_int_not_equal(rig_leader(r), 0);
 		led = r->node[0].notes[NOTE_LEADER];
-		r->node[rig_leader(r)].late = FIFTH;
+		r->node[rig_leader(r)].late = STARVED;
 		rig_run(r, SECOND);
 		assert_int_equal(r->node[0].notes[NOTE_LEADER], led);
 		rig_destroy(r);
@@ -212,7 +212,7 @@ static void whoever_is_late_does_not_lead_for_long(void **state)
 }
 
 /* With the Raft engine, the starved node remains a member but leads nothing. */
-static void a_late_leader_gives_way(void **state)
+static void starved_raft_leader_steps_down(void **state)
 {
 	struct rig *r = rig_create(3, 0, ENGINE_RAFT);
 	uint8_t late;
@@ -221,7 +221,7 @@ static void a_late_leader_gives_way(void **state)
 	assert_true(rig_until(r, rig_members, 7, 2 * SECOND));
 	rig_run(r, SECOND);
 	late = rig_leader(r);
-	r->node[late].late = FIFTH;
+	r->node[late].late = STARVED;
 	rig_run(r, SECOND);
 	assert_true(rig_members(r, 7));
 	assert_int_equal(r->node[late].view.slow, 1u << late);
@@ -245,7 +245,7 @@ static bool pause_all(struct rig *r)
 }
 
 /* If all nodes stall occasionally, the view and leader stay. Dead nodes are still excluded. */
-static void where_all_pause_nobody_is_dead(void **state)
+static void common_stalls_exclude_no_node(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	uint8_t dead;
@@ -253,7 +253,7 @@ static void where_all_pause_nobody_is_dead(void **state)
 	(void)state;
 	rig_run(r, SECOND);
 	for (uint8_t n = 0; n < 3; n++)
-		r->node[n].late = SELDOM;
+		r->node[n].late = RARE_STALLS;
 	rig_run(r, 100 * RIG_MS);
 	assert_true(pause_all(r));
 	/* A write that a stall has delayed is no evidence of a slow disk. */
@@ -279,14 +279,14 @@ static void stutter(struct rig *r, uint8_t nodes, uint32_t times)
 }
 
 /* Nodes that stall repeatedly still detect a dead peer. */
-static void where_all_stand_still_the_dead_go(void **state)
+static void stalling_nodes_exclude_a_dead_peer(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	uint8_t dead;
 
 	(void)state;
 	for (uint8_t n = 0; n < 3; n++)
-		r->node[n].late = FIFTH;
+		r->node[n].late = STARVED;
 	rig_run(r, 100 * RIG_MS);
 	stutter(r, 7, 10);
 	assert_true(rig_members(r, 7));
@@ -300,7 +300,7 @@ static void where_all_stand_still_the_dead_go(void **state)
 }
 
 /* A node that restarts without a record of its previous instance is not refused as a clone. */
-static void where_all_stand_still_who_died_comes_back(void **state)
+static void stalling_nodes_admit_a_restarted_peer(void **state)
 {
 	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
 	uint8_t dead;
@@ -310,7 +310,7 @@ static void where_all_stand_still_who_died_comes_back(void **state)
 	rig_found(r);
 	assert_true(rig_until(r, rig_members, 7, 2 * SECOND));
 	for (uint8_t n = 0; n < 3; n++)
-		r->node[n].late = FIFTH;
+		r->node[n].late = STARVED;
 	stutter(r, 7, 10);
 	dead = (uint8_t)((rig_leader(r) + 1) % 3);
 	rig_kill(r, dead);
@@ -323,13 +323,13 @@ static void where_all_stand_still_who_died_comes_back(void **state)
 }
 
 /* A dead node's last report does not extend the timeouts for other nodes. */
-static void the_dead_do_not_ask_for_patience(void **state)
+static void dead_node_extends_no_timeout(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	uint8_t dead = (uint8_t)((rig_leader(r) + 1) % 3);
 
 	(void)state;
-	r->node[dead].late = r->node[(dead + 1) % 3].late = SELDOM;
+	r->node[dead].late = r->node[(dead + 1) % 3].late = RARE_STALLS;
 	rig_run(r, 100 * RIG_MS);
 	assert_true(membership_pause_ns(r->node[rig_leader(r)].service) != 0);
 	rig_kill(r, dead);
@@ -339,13 +339,13 @@ static void the_dead_do_not_ask_for_patience(void **state)
 }
 
 /* One node's pauses do not extend its peers' timeouts. */
-static void one_that_pauses_is_not_waited_for(void **state)
+static void one_stalling_node_extends_no_timeout(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 
 	(void)state;
 	rig_run(r, SECOND);
-	r->node[1].late = SELDOM;
+	r->node[1].late = RARE_STALLS;
 	rig_run(r, 100 * RIG_MS);
 	assert_false(pause_all(r));
 	rig_destroy(r);
@@ -357,7 +357,7 @@ static bool is_shadow(const struct rig *r, uint8_t node)
 }
 
 /* Two nodes pause briefly, one after the other. The third could not accept updates alone. */
-static void who_is_needed_is_not_held_down(void **state)
+static void needed_node_is_not_held_down(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	uint8_t leader = rig_leader(r);
@@ -377,7 +377,7 @@ static void who_is_needed_is_not_held_down(void **state)
  * One node pauses during another's long catch-up. Excluding it too would block updates until one of
  * them had caught up.
  */
-static void who_is_needed_is_waited_for(void **state)
+static void needed_node_may_pause(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	uint8_t copying = (uint8_t)((rig_leader(r) + 1) % 3), other = (uint8_t)((copying + 1) % 3);
@@ -405,7 +405,7 @@ static void who_is_needed_is_waited_for(void **state)
 }
 
 /* A node with a slow disk is readmitted once another node has died. */
-static void slow_is_better_than_nobody(void **state)
+static void slow_node_replaces_a_dead_one(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	uint8_t leader = rig_leader(r);
@@ -423,7 +423,7 @@ static void slow_is_better_than_nobody(void **state)
 }
 
 /* The node reaches its CPU quota only while it catches up. */
-static void who_is_late_while_it_copies_gets_in(void **state)
+static void node_starved_during_catch_up_joins(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	bool was = false;
@@ -438,7 +438,7 @@ static void who_is_late_while_it_copies_gets_in(void **state)
 		if (is && !was)
 			r->node[2].joined_ns = r->now_ns + SECOND; /* duration of the catch-up */
 		was = is;
-		r->node[2].late = is ? FIFTH : 0;
+		r->node[2].late = is ? STARVED : 0;
 		rig_run(r, RIG_MS);
 	}
 	assert_true(rig_members(r, 7));
@@ -446,7 +446,7 @@ static void who_is_late_while_it_copies_gets_in(void **state)
 }
 
 /* Its disk does not count as slow merely because its peers are idle. */
-static void who_alone_writes_is_not_slow(void **state)
+static void only_busy_disk_is_not_slow(void **state)
 {
 	struct rig *r = rig_prepare(3, 0, ENGINE_HERMES);
 	bool was = false;
@@ -475,7 +475,7 @@ static void who_alone_writes_is_not_slow(void **state)
 }
 
 /* The same, with the pauses of a container's CPU quota, which its peers also observe. */
-static void who_stands_still_while_it_copies_gets_in(void **state)
+static void node_paused_during_catch_up_joins(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	uint8_t copying = (uint8_t)((rig_leader(r) + 1) % 3), others = 7u & ~(1u << copying);
@@ -491,7 +491,7 @@ static void who_stands_still_while_it_copies_gets_in(void **state)
 		if (is && !was)
 			r->node[copying].joined_ns = r->now_ns + SECOND;
 		was = is;
-		r->node[copying].late = is ? FIFTH : 0;
+		r->node[copying].late = is ? STARVED : 0;
 		if (is && ms % 100 == 0)
 			rig_pause(r, copying, 50 * RIG_MS);
 		rig_run(r, RIG_MS);
@@ -501,7 +501,7 @@ static void who_stands_still_while_it_copies_gets_in(void **state)
 }
 
 /* A learner remains a shadow after its catch-up, so a starved one must be excluded. */
-static void a_late_learner_goes(void **state)
+static void starved_learner_is_excluded(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	struct membership_command c = {
@@ -520,7 +520,7 @@ static void a_late_learner_goes(void **state)
 		rig_run(r, RIG_MS);
 	rig_run(r, SECOND);
 	assert_true(is_shadow(r, 3));
-	r->node[3].late = FIFTH;
+	r->node[3].late = STARVED;
 	rig_run(r, 400 * RIG_MS);
 	assert_false(is_shadow(r, 3));
 	assert_true(rig_newest(r)->node[3].flags & MEMBER_LATE);
@@ -531,7 +531,7 @@ static void a_late_learner_goes(void **state)
  * A node with a slow disk is in hold-down. Then a live node, possibly the leader, blocks updates.
  * When that node returns and blocks them again, it is excluded instead of the slow one.
  */
-static void slow_is_better_than_stuck(void **state)
+static void slow_node_replaces_a_blocking_one(void **state)
 {
 	(void)state;
 	for (uint32_t i = 0; i < 6; i++) {
@@ -554,7 +554,7 @@ static void slow_is_better_than_stuck(void **state)
 }
 
 /* One node is slow, another blocks updates, and only one of them can be excluded. */
-static void who_stops_updates_goes_first(void **state)
+static void blocking_node_is_excluded_first(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	uint8_t leader = rig_leader(r);
@@ -574,7 +574,7 @@ static void who_stops_updates_goes_first(void **state)
 }
 
 /* Each write takes 200 ms, one after the other. */
-static void the_slowest_disk_is_a_slow_one(void **state)
+static void very_slow_disk_is_detected(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 
@@ -589,7 +589,7 @@ static void the_slowest_disk_is_a_slow_one(void **state)
 }
 
 /* After a total network outage, the last node to reconnect is not declared dead. */
-static void who_is_needed_may_be_heard_last(void **state)
+static void needed_node_may_reconnect_last(void **state)
 {
 	struct rig *r = rig_served(3, 0);
 	uint8_t copying = (uint8_t)((rig_leader(r) + 1) % 3), last = (uint8_t)((copying + 1) % 3);
@@ -621,31 +621,31 @@ static void who_is_needed_may_be_heard_last(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_fifth_is_noticed_and_one_pause_is_not),
-		cmocka_unit_test(the_latest_thread_counts),
-		cmocka_unit_test(one_of_three_is_left_out),
-		cmocka_unit_test(all_or_most_of_them_stay),
-		cmocka_unit_test(half_is_enough),
-		cmocka_unit_test(who_is_late_again_stays_out_for_longer),
-		cmocka_unit_test(who_copies_in_vain_stays_out_for_longer),
-		cmocka_unit_test(whoever_is_late_does_not_lead_for_long),
-		cmocka_unit_test(a_late_leader_gives_way),
-		cmocka_unit_test(where_all_pause_nobody_is_dead),
-		cmocka_unit_test(where_all_stand_still_the_dead_go),
-		cmocka_unit_test(where_all_stand_still_who_died_comes_back),
-		cmocka_unit_test(the_dead_do_not_ask_for_patience),
-		cmocka_unit_test(one_that_pauses_is_not_waited_for),
-		cmocka_unit_test(who_is_needed_is_not_held_down),
-		cmocka_unit_test(slow_is_better_than_nobody),
-		cmocka_unit_test(who_is_needed_is_waited_for),
-		cmocka_unit_test(who_is_late_while_it_copies_gets_in),
-		cmocka_unit_test(who_stands_still_while_it_copies_gets_in),
-		cmocka_unit_test(who_alone_writes_is_not_slow),
-		cmocka_unit_test(a_late_learner_goes),
-		cmocka_unit_test(slow_is_better_than_stuck),
-		cmocka_unit_test(who_stops_updates_goes_first),
-		cmocka_unit_test(the_slowest_disk_is_a_slow_one),
-		cmocka_unit_test(who_is_needed_may_be_heard_last),
+		cmocka_unit_test(starvation_is_detected_but_one_pause_is_not),
+		cmocka_unit_test(worst_thread_is_reported),
+		cmocka_unit_test(starved_node_is_excluded),
+		cmocka_unit_test(starved_majority_is_not_excluded),
+		cmocka_unit_test(half_starved_node_is_excluded),
+		cmocka_unit_test(repeated_starvation_extends_holddown),
+		cmocka_unit_test(wasted_catch_up_extends_holddown),
+		cmocka_unit_test(starved_node_does_not_stay_leader),
+		cmocka_unit_test(starved_raft_leader_steps_down),
+		cmocka_unit_test(common_stalls_exclude_no_node),
+		cmocka_unit_test(stalling_nodes_exclude_a_dead_peer),
+		cmocka_unit_test(stalling_nodes_admit_a_restarted_peer),
+		cmocka_unit_test(dead_node_extends_no_timeout),
+		cmocka_unit_test(one_stalling_node_extends_no_timeout),
+		cmocka_unit_test(needed_node_is_not_held_down),
+		cmocka_unit_test(slow_node_replaces_a_dead_one),
+		cmocka_unit_test(needed_node_may_pause),
+		cmocka_unit_test(node_starved_during_catch_up_joins),
+		cmocka_unit_test(node_paused_during_catch_up_joins),
+		cmocka_unit_test(only_busy_disk_is_not_slow),
+		cmocka_unit_test(starved_learner_is_excluded),
+		cmocka_unit_test(slow_node_replaces_a_blocking_one),
+		cmocka_unit_test(blocking_node_is_excluded_first),
+		cmocka_unit_test(very_slow_disk_is_detected),
+		cmocka_unit_test(needed_node_may_reconnect_last),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -63,7 +63,7 @@ static struct rig *served(const struct disaster *d)
 	return r;
 }
 
-static struct rig *struck(const struct disaster *d)
+static struct rig *after_disk_loss(const struct disaster *d)
 {
 	struct rig *r = served(d);
 
@@ -116,20 +116,20 @@ static void check_kept(const struct rig *r, const struct disaster *d)
 static void try_disaster(const struct disaster *d)
 {
 	uint8_t all = all_of(d), old = all & (uint8_t)~d->lost;
-	bool goes_on = raft_is_majority(old, all);
-	bool founds = d->order == NEW_FIRST && raft_is_majority(d->lost, all);
-	struct rig *r = struck(d);
+	bool resumes = raft_is_majority(old, all);
+	bool bootstraps = d->order == NEW_FIRST && raft_is_majority(d->lost, all);
+	struct rig *r = after_disk_loss(d);
 
 	if (d->order == OLD_FIRST)
 		start(r, old);
 	if (d->order == NEW_FIRST)
 		start(r, d->lost);
-	if (founds)
+	if (bootstraps)
 		rig_skip_founders(r, (uint8_t)__builtin_ctz(d->lost));
 	if (d->order != TOGETHER)
 		rig_run(r, 3 * SECOND);
 	start(r, d->order == OLD_FIRST ? d->lost : d->order == NEW_FIRST ? old : all);
-	if (goes_on) {
+	if (resumes) {
 		assert_true(rig_until(r, serve, old & data_of(d), 8 * SECOND));
 		rig_run(r, 2 * SECOND);
 		assert_true(serve(r, old & data_of(d)));
@@ -142,10 +142,10 @@ static void try_disaster(const struct disaster *d)
 	for (uint8_t n = 0; n < d->data + d->witnesses; n++) {
 		if (!(d->lost >> n & 1))
 			continue;
-		assert_int_equal(r->node[n].view.epoch != 0, founds);
+		assert_int_equal(r->node[n].view.epoch != 0, bootstraps);
 		/* Nodes without a majority remove no peer. */
-		assert_true(founds || membership_state(r->node[n].service)->revision == 1);
-		assert_int_equal(apart(r, n), founds ? APART_LEADS : APART_WAITS);
+		assert_true(bootstraps || membership_state(r->node[n].service)->revision == 1);
+		assert_int_equal(apart(r, n), bootstraps ? APART_LEADS : APART_WAITS);
 	}
 	rig_destroy(r);
 }
@@ -212,7 +212,7 @@ static void with_a_witness(void **state)
 /* ---- survivors that kept running or were partitioned ----------------------------------------- */
 
 /* Whether exactly these nodes are members. Another node may have a view of its own. */
-static bool founded(struct rig *r, uint32_t set)
+static bool members_are(struct rig *r, uint32_t set)
 {
 	for (uint8_t n = 0; n < RIG_NODES; n++)
 		if ((set >> n & 1) && r->node[n].view.members != set)
@@ -251,7 +251,7 @@ static void survivor_never_stopped(void **state)
 }
 
 /* The survivor is partitioned until the reformatted nodes have bootstrapped. */
-static void survivor_was_cut_off(void **state)
+static void survivor_was_partitioned(void **state)
 {
 	(void)state;
 	for (uint32_t i = 0; i < 4; i++) {
@@ -269,7 +269,7 @@ static void survivor_was_cut_off(void **state)
 		}
 		start(r, 6);
 		rig_skip_founders(r, 1);
-		assert_true(rig_until(r, founded, 6, 4 * SECOND));
+		assert_true(rig_until(r, members_are, 6, 4 * SECOND));
 		rig_run(r, SECOND);
 		epoch = r->node[0].view.epoch;
 		rig_isolate(r, 0, false);
@@ -277,7 +277,7 @@ static void survivor_was_cut_off(void **state)
 		assert_int_equal(r->node[0].incarnation, 1);
 		assert_int_equal(r->node[0].view.epoch, epoch);
 		assert_int_equal(apart(r, 0), APART_KEEPS);
-		assert_true(founded(r, 6));
+		assert_true(members_are(r, 6));
 		assert_int_equal(membership_state(r->node[1].service)->node[0].disk_id, 0);
 		for (uint8_t n = 1; n < 3; n++)
 			assert_int_equal(apart(r, n), APART_LEADS);
@@ -291,7 +291,7 @@ static void survivor_was_cut_off(void **state)
  */
 static void survivor_is_not_dismissed(void **state)
 {
-	const struct membership_command away = { .verb = VERB_REMOVE, .node = 0 };
+	const struct membership_command removal = { .verb = VERB_REMOVE, .node = 0 };
 	struct membership_command add = { .verb = VERB_ADD, .want = WANT_DATA, .name = "n" };
 
 	(void)state;
@@ -302,11 +302,11 @@ static void survivor_is_not_dismissed(void **state)
 
 		d.engine = i % 2 ? ENGINE_RAFT : ENGINE_HERMES;
 		d.is_long = i / 2 % 2;
-		r = struck(&d);
+		r = after_disk_loss(&d);
 		start(r, 6);
 		rig_skip_founders(r, 1);
-		assert_true(rig_until(r, founded, 6, 4 * SECOND));
-		assert_int_equal(rig_command(r, 1, away), COMMAND_DONE);
+		assert_true(rig_until(r, members_are, 6, 4 * SECOND));
+		assert_int_equal(rig_command(r, 1, removal), COMMAND_DONE);
 		rig_run(r, SECOND);
 		if (i >= 4) {
 			old = r->node[0];
@@ -316,7 +316,7 @@ static void survivor_is_not_dismissed(void **state)
 			rig_start(r, 0);
 			add.ip = r->node[0].ip;
 			assert_int_equal(rig_command(r, 1, add), COMMAND_DONE);
-			assert_true(rig_until(r, founded, 7, 8 * SECOND));
+			assert_true(rig_until(r, members_are, 7, 8 * SECOND));
 			rig_kill(r, 0);
 			free(r->node[0].record);
 			free(r->node[0].mem);
@@ -335,7 +335,7 @@ static void survivor_is_not_dismissed(void **state)
  * Node 2 has never started, and node 1 is reformatted. The empty disks give node 0 no majority,
  * and form a second cluster only if an operator overrides their wait.
  */
-static void third_had_never_come(void **state)
+static void third_node_never_started(void **state)
 {
 	(void)state;
 	for (uint32_t i = 0; i < 8; i++) {
@@ -346,7 +346,7 @@ static void third_had_never_come(void **state)
 		rig_start(r, 0);
 		rig_start(r, 1);
 		rig_skip_founders(r, 1);
-		assert_true(rig_until(r, founded, 3, 8 * SECOND));
+		assert_true(rig_until(r, members_are, 3, 8 * SECOND));
 		rig_run(r, SECOND);
 		rig_kill(r, 0);
 		rig_kill(r, 1);
@@ -354,7 +354,7 @@ static void third_had_never_come(void **state)
 		if (!first) {
 			start(r, 6);
 			rig_skip_founders(r, 1);
-			assert_true(rig_until(r, founded, 6, 8 * SECOND));
+			assert_true(rig_until(r, members_are, 6, 8 * SECOND));
 			rig_run(r, SECOND);
 		}
 		start(r, first ? 7 : 1);
@@ -364,7 +364,7 @@ static void third_had_never_come(void **state)
 			assert_int_equal(r->node[2].view.epoch, 0);
 			assert_int_equal(r->node[1].view.epoch, 0);
 		} else {
-			assert_true(founded(r, 6));
+			assert_true(members_are(r, 6));
 			assert_int_equal(r->node[0].view.epoch, 0);
 			assert_int_equal(r->node[0].incarnation, 2);
 			assert_int_equal(apart(r, 0), APART_KEEPS);
@@ -375,7 +375,7 @@ static void third_had_never_come(void **state)
 }
 
 /* To discard the old data, the operator formats that disk to join the new cluster. */
-static void given_up(void **state)
+static void old_data_is_discarded(void **state)
 {
 	(void)state;
 	for (uint32_t i = 0; i < 8; i++) {
@@ -383,7 +383,7 @@ static void given_up(void **state)
 		struct rig *r;
 
 		d.engine = i % 2 ? ENGINE_RAFT : ENGINE_HERMES;
-		r = struck(&d);
+		r = after_disk_loss(&d);
 		start(r, i / 2 % 2 ? 7 : 6);
 		rig_run(r, 3 * SECOND);
 		if (i / 2 % 2 == 0)
@@ -395,7 +395,7 @@ static void given_up(void **state)
 		else
 			rig_new_disk(r, 0);
 		rig_start(r, 0);
-		assert_true(rig_until(r, founded, 7, 8 * SECOND));
+		assert_true(rig_until(r, members_are, 7, 8 * SECOND));
 		rig_run(r, 2 * SECOND);
 		for (uint8_t n = 0; n < 3; n++)
 			assert_int_equal(apart(r, n), APART_NOT);
@@ -407,7 +407,7 @@ static void given_up(void **state)
  * The survivor was added later. The reformatted nodes have the initial configuration, which lacks
  * its ID.
  */
-static void survivor_came_later(void **state)
+static void survivor_was_added_later(void **state)
 {
 	const struct membership_command add = {
 		.verb = VERB_ADD, .node = 3, .want = WANT_DATA, .ip = 0x0a000004, .name = "d"
@@ -443,7 +443,7 @@ static void survivor_came_later(void **state)
 }
 
 /* Delivers one node's committed state to another node, as a late response. */
-static void show(struct rig *r, uint8_t from, uint8_t to)
+static void deliver_state(struct rig *r, uint8_t from, uint8_t to)
 {
 	static uint8_t bytes[MEMBERSHIP_GRANT_MAX];
 	struct membership_grant g = { .flags = GRANT_STATE };
@@ -471,16 +471,16 @@ static void show(struct rig *r, uint8_t from, uint8_t to)
 static void survivor_was_alone(void **state)
 {
 	const struct disaster d = { .data = 3 };
-	struct membership_command away = { .verb = VERB_REMOVE, .flags = COMMAND_FORCE };
+	struct membership_command removal = { .verb = VERB_REMOVE, .flags = COMMAND_FORCE };
 	struct membership_command copies = { .verb = VERB_COPIES };
 	struct rig *r = served(&d);
 
 	(void)state;
-	for (away.node = 1; away.node < 3; away.node++) {
-		assert_int_equal(rig_command(r, 0, away), COMMAND_DONE);
+	for (removal.node = 1; removal.node < 3; removal.node++) {
+		assert_int_equal(rig_command(r, 0, removal), COMMAND_DONE);
 		rig_run(r, SECOND);
 	}
-	assert_true(founded(r, 1));
+	assert_true(members_are(r, 1));
 	for (uint8_t n = 0; n < 3; n++)
 		rig_kill(r, n);
 	rig_format(r, 1);
@@ -488,20 +488,20 @@ static void survivor_was_alone(void **state)
 	r->several = true;
 	start(r, 6);
 	rig_skip_founders(r, 1);
-	assert_true(rig_until(r, founded, 6, 4 * SECOND));
+	assert_true(rig_until(r, members_are, 6, 4 * SECOND));
 	for (uint32_t i = 0; i < 50; i++) {
 		copies.value = (uint8_t)(1 + i % 2);
 		assert_int_equal(rig_command(r, 1, copies), COMMAND_DONE);
 	}
 	start(r, 1);
-	assert_true(rig_until(r, founded, 1, 4 * SECOND));
+	assert_true(rig_until(r, members_are, 1, 4 * SECOND));
 	assert_true(membership_state(r->node[0].service)->revision <
 		    membership_state(r->node[1].service)->revision);
-	show(r, 1, 0);
+	deliver_state(r, 1, 0);
 	assert_int_equal(membership_state(r->node[0].service)->members, 1);
 	rig_run(r, 2 * SECOND);
-	assert_true(founded(r, 1));
-	assert_true(founded(r, 6));
+	assert_true(members_are(r, 1));
+	assert_true(members_are(r, 6));
 	rig_destroy(r);
 }
 
@@ -509,7 +509,7 @@ static void survivor_was_alone(void **state)
 static void old_disk_is_gone(void **state)
 {
 	struct disaster d = two_of_three;
-	struct rig *r = struck(&d);
+	struct rig *r = after_disk_loss(&d);
 
 	(void)state;
 	start(r, 7);
@@ -523,7 +523,7 @@ static void old_disk_is_gone(void **state)
 		rig_run(r, SECOND);
 	}
 	rig_skip_founders(r, 1);
-	assert_true(rig_until(r, founded, 6, 4 * SECOND));
+	assert_true(rig_until(r, members_are, 6, 4 * SECOND));
 	rig_destroy(r);
 }
 
@@ -554,9 +554,9 @@ static void joiners_are_no_cluster(void **state)
 }
 
 /* One disk is reformatted while its peers serve. It gets its node ID without another format. */
-static void operator_takes_it_in(void **state)
+static void operator_adds_reformatted_node(void **state)
 {
-	const struct membership_command away = { .verb = VERB_REMOVE, .node = 2 };
+	const struct membership_command removal = { .verb = VERB_REMOVE, .node = 2 };
 	struct membership_command add = {
 		.verb = VERB_ADD, .node = 2, .want = WANT_DATA, .name = "n"
 	};
@@ -567,12 +567,12 @@ static void operator_takes_it_in(void **state)
 		struct rig *r;
 
 		d.engine = i % 2 ? ENGINE_RAFT : ENGINE_HERMES;
-		r = struck(&d);
+		r = after_disk_loss(&d);
 		start(r, 7);
 		assert_true(rig_until(r, serve, 3, 8 * SECOND));
 		rig_run(r, SECOND);
 		assert_int_equal(apart(r, 0), APART_NOT);
-		assert_int_equal(rig_command(r, 0, away), COMMAND_DONE);
+		assert_int_equal(rig_command(r, 0, removal), COMMAND_DONE);
 		rig_run(r, SECOND);
 		add.ip = r->node[2].ip;
 		assert_int_equal(rig_command(r, 0, add), COMMAND_DONE);
@@ -588,7 +588,7 @@ static void operator_takes_it_in(void **state)
  */
 static void replaced_and_one_is_lost(void **state)
 {
-	const struct membership_command away = { .verb = VERB_REMOVE };
+	const struct membership_command removal = { .verb = VERB_REMOVE };
 	struct membership_command add = { .verb = VERB_ADD, .want = WANT_DATA, .name = "n" };
 
 	(void)state;
@@ -601,7 +601,7 @@ static void replaced_and_one_is_lost(void **state)
 		d.engine = i % 2 ? ENGINE_RAFT : ENGINE_HERMES;
 		r = served(&d);
 		before = *membership_state(r->node[1].service);
-		assert_int_equal(rig_command(r, 1, away), COMMAND_DONE);
+		assert_int_equal(rig_command(r, 1, removal), COMMAND_DONE);
 		rig_run(r, SECOND);
 		rig_kill(r, 0);
 		rig_new_disk(r, 0);
@@ -628,10 +628,10 @@ static void replaced_and_one_is_lost(void **state)
  * survivors are a majority, but the node that was down knows only the former disk. It must learn of
  * the new one from the third survivor, which does not know what has committed either.
  */
-static void replaced_while_one_was_away(void **state)
+static void replaced_while_one_was_down(void **state)
 {
 	struct membership_command add = { .verb = VERB_ADD, .want = WANT_DATA, .name = "n" };
-	const struct membership_command away = { .verb = VERB_REMOVE };
+	const struct membership_command removal = { .verb = VERB_REMOVE };
 
 	(void)state;
 	for (uint32_t i = 0; i < 4; i++) {
@@ -642,7 +642,7 @@ static void replaced_while_one_was_away(void **state)
 		r = served(&d);
 		rig_kill(r, 1);
 		rig_run(r, SECOND);
-		assert_int_equal(rig_command(r, 2, away), COMMAND_DONE);
+		assert_int_equal(rig_command(r, 2, removal), COMMAND_DONE);
 		rig_run(r, SECOND);
 		rig_kill(r, 0);
 		rig_new_disk(r, 0);
@@ -668,7 +668,7 @@ static void replaced_while_one_was_away(void **state)
 static void removed_disk_runs_again(void **state)
 {
 	struct membership_command add = { .verb = VERB_ADD, .node = 2, .want = WANT_WITNESS };
-	struct membership_command away = { .verb = VERB_REMOVE, .node = 1 };
+	struct membership_command removal = { .verb = VERB_REMOVE, .node = 1 };
 
 	(void)state;
 	for (uint32_t i = 0; i < 2; i++) {
@@ -679,9 +679,9 @@ static void removed_disk_runs_again(void **state)
 		r = served(&d);
 		rig_kill(r, 1);
 		rig_run(r, SECOND);
-		away.flags = COMMAND_FORCE;
-		for (away.node = 1; away.node < 3; away.node++) {
-			assert_int_equal(rig_command(r, 0, away), COMMAND_DONE);
+		removal.flags = COMMAND_FORCE;
+		for (removal.node = 1; removal.node < 3; removal.node++) {
+			assert_int_equal(rig_command(r, 0, removal), COMMAND_DONE);
 			rig_run(r, SECOND);
 		}
 		rig_kill(r, 2);
@@ -714,7 +714,7 @@ static void earlier_release_vouches(void **state)
 				       .incarnation = 1,
 				       .message = &m };
 	struct membership_actions a;
-	struct rig *r = struck(&d);
+	struct rig *r = after_disk_loss(&d);
 
 	(void)state;
 	start(r, 1);
@@ -781,17 +781,17 @@ int main(int argc, char **argv)
 		cmocka_unit_test(five_nodes),
 		cmocka_unit_test(with_a_witness),
 		cmocka_unit_test(survivor_never_stopped),
-		cmocka_unit_test(survivor_was_cut_off),
+		cmocka_unit_test(survivor_was_partitioned),
 		cmocka_unit_test(survivor_is_not_dismissed),
-		cmocka_unit_test(third_had_never_come),
-		cmocka_unit_test(survivor_came_later),
-		cmocka_unit_test(given_up),
+		cmocka_unit_test(third_node_never_started),
+		cmocka_unit_test(survivor_was_added_later),
+		cmocka_unit_test(old_data_is_discarded),
 		cmocka_unit_test(survivor_was_alone),
 		cmocka_unit_test(old_disk_is_gone),
 		cmocka_unit_test(joiners_are_no_cluster),
-		cmocka_unit_test(operator_takes_it_in),
+		cmocka_unit_test(operator_adds_reformatted_node),
 		cmocka_unit_test(replaced_and_one_is_lost),
-		cmocka_unit_test(replaced_while_one_was_away),
+		cmocka_unit_test(replaced_while_one_was_down),
 		cmocka_unit_test(removed_disk_runs_again),
 		cmocka_unit_test(earlier_release_vouches),
 		cmocka_unit_test(peers_were_replaced_before_its_first_view),

@@ -28,19 +28,19 @@ static uint32_t draw(uint32_t below)
 }
 
 /* A part of a fragment in flight. */
-struct flying {
+struct packet {
 	uint32_t offset, bytes;
 };
 
 struct line {
-	struct flying list[LINE_MAX];
+	struct packet list[LINE_MAX];
 	uint32_t count;
 	uint32_t loss_percent, repeat_percent, swap_percent;
 	uint32_t part_bytes;
 	uint32_t sent; /* fragments, excluding duplicates */
 };
 
-static void put(struct line *l, struct flying f)
+static void put(struct line *l, struct packet f)
 {
 	assert_true(l->count < LINE_MAX);
 	l->list[l->count++] = f;
@@ -51,7 +51,7 @@ static void put(struct line *l, struct flying f)
 }
 
 /* Handles a request as a sender would. */
-static void answer(struct line *l, uint32_t body_bytes, uint32_t first, uint64_t wanted)
+static void respond(struct line *l, uint32_t body_bytes, uint32_t first, uint64_t wanted)
 {
 	for (uint32_t i = 0; i < 64; i++) {
 		uint32_t from = (first + i) * PIECE_BYTES, end;
@@ -61,7 +61,7 @@ static void answer(struct line *l, uint32_t body_bytes, uint32_t first, uint64_t
 		l->sent++;
 		end = from + piece_length(body_bytes, first + i);
 		for (uint32_t at = from; at < end; at += l->part_bytes) {
-			struct flying f = { at, min_u32(l->part_bytes, end - at) };
+			struct packet f = { at, min_u32(l->part_bytes, end - at) };
 
 			if (draw(100) >= l->loss_percent)
 				put(l, f);
@@ -71,50 +71,50 @@ static void answer(struct line *l, uint32_t body_bytes, uint32_t first, uint64_t
 	}
 }
 
-static void ask_all(struct pieces *p, struct line *l)
+static void request_all(struct pieces *p, struct line *l)
 {
 	uint32_t first;
 	uint64_t wanted;
 
 	while ((wanted = pieces_request(p, &first, 0)) != 0) {
 		assert_true(p->asked_count <= PIECES_WINDOW);
-		answer(l, p->bytes, first, wanted);
+		respond(l, p->bytes, first, wanted);
 	}
 }
 
 /* Fetches a body of this size. Returns the number of stalls. */
 static uint32_t fetch(struct line *l, uint32_t bytes)
 {
-	static uint8_t here[BODY_BYTES_MAX];
+	static uint8_t received[BODY_BYTES_MAX];
 	struct pieces p;
-	uint32_t late = 0;
+	uint32_t stalls = 0;
 
-	memset(here, 0, bytes);
+	memset(received, 0, bytes);
 	pieces_begin(&p, bytes);
 	while (p.missing != 0) {
-		struct flying f;
+		struct packet f;
 
-		ask_all(&p, l);
+		request_all(&p, l);
 		if (l->count == 0) {
 			pieces_timeout(&p);
-			assert_true(++late < 1000);
+			assert_true(++stalls < 1000);
 			continue;
 		}
 		f = l->list[0];
 		memmove(l->list, l->list + 1, --l->count * sizeof(f));
 		if (pieces_take(&p, f.offset, f.bytes, 0))
-			memset(here + f.offset, 1, f.bytes);
+			memset(received + f.offset, 1, f.bytes);
 	}
 	for (uint32_t i = 0; i < bytes; i++)
-		assert_int_equal(here[i], 1);
+		assert_int_equal(received[i], 1);
 	l->count = 0;
-	return late;
+	return stalls;
 }
 
 static const uint32_t sizes[] = { 1,	339,  340,   341,   849,     1359,
 				  1360, 1361, 87041, 87040, 1048575, BODY_BYTES_MAX };
 
-static void bodies_come_whole(void **state)
+static void bodies_arrive_intact(void **state)
 {
 	(void)state;
 	for (uint32_t seed = 0; seed < 20; seed++) {
@@ -130,7 +130,7 @@ static void bodies_come_whole(void **state)
 }
 
 /* Without loss, each fragment is requested once. 5% loss causes few repeats and few stalls. */
-static void what_is_lost_is_asked_for_alone(void **state)
+static void only_lost_fragments_are_requested_again(void **state)
 {
 	struct line l = { .part_bytes = PIECE_BYTES };
 
@@ -145,7 +145,7 @@ static void what_is_lost_is_asked_for_alone(void **state)
 }
 
 /* Unrequested fragments are harmless, and malformed parts are rejected. */
-static void odd_pieces_are_refused(void **state)
+static void malformed_fragments_are_rejected(void **state)
 {
 	struct pieces p;
 
@@ -215,9 +215,9 @@ static void other_metadata_is_passed_on(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(bodies_come_whole),
-		cmocka_unit_test(what_is_lost_is_asked_for_alone),
-		cmocka_unit_test(odd_pieces_are_refused),
+		cmocka_unit_test(bodies_arrive_intact),
+		cmocka_unit_test(only_lost_fragments_are_requested_again),
+		cmocka_unit_test(malformed_fragments_are_rejected),
 		cmocka_unit_test(metadata_is_documented),
 		cmocka_unit_test(other_metadata_is_passed_on),
 	};

@@ -28,7 +28,7 @@ static struct raft *core(uint8_t node)
 }
 
 /* Elects node 0, and partitions it once it has appended its initial entry or cannot do so. */
-static void begun_in_vain(bool appends)
+static void elect_and_partition(bool appends)
 {
 	uint64_t before = raft_last(core(0));
 
@@ -49,7 +49,7 @@ static void begun_in_vain(bool appends)
 	assert_int_not_equal(raft_role(core(0)), RAFT_LEADER);
 }
 
-static void two(void)
+static void start_two_nodes(void)
 {
 	struct raft_conf conf = { .voters = 0x03 };
 
@@ -60,12 +60,12 @@ static void two(void)
 }
 
 /* The initial entries of successive isolated leaders leave space for a later leader. */
-static void noops_leave_room(void **state)
+static void noops_leave_space(void **state)
 {
 	(void)state;
-	two();
+	start_two_nodes();
 	for (uint32_t i = 0; i < 80; i++)
-		begun_in_vain(false);
+		elect_and_partition(false);
 	assert_in_range(raft_last(core(0)) - raft_commit(core(0)), 20, 40);
 	rig_heal();
 	rig_run(20 * ELECTION);
@@ -73,12 +73,12 @@ static void noops_leave_room(void **state)
 }
 
 /* 5.4.2: in a nearly full log, an entry that every voter holds commits, whatever its term. */
-static void full_log_is_settled(void **state)
+static void full_log_commits(void **state)
 {
 	(void)state;
-	two();
+	start_two_nodes();
 	for (uint32_t i = 0; i < 80; i++)
-		begun_in_vain(true);
+		elect_and_partition(true);
 	rig_heal();
 	rig_run(20 * ELECTION);
 	for (uint8_t i = 0; i < 2; i++)
@@ -90,7 +90,7 @@ static void full_log_is_settled(void **state)
 }
 
 /* Elects this node, and drops everything that it sends as leader. */
-static void leads_unheard(uint8_t node)
+static void elect_and_drop_messages(uint8_t node)
 {
 	for (uint32_t i = 0; i < 400 && raft_role(core(node)) != RAFT_LEADER; i++) {
 		rig.now_ns = max_u64(rig.now_ns, raft_deadline_ns(core(node)));
@@ -105,7 +105,7 @@ static void leads_unheard(uint8_t node)
  * "Every voter" includes intermediate configurations. One of their voters may have a later entry of
  * its own, and could become leader.
  */
-static void confs_in_between_count(void **state)
+static void intermediate_configurations_count(void **state)
 {
 	struct raft_conf learns = { .voters = 0x07, .learners = 0x08 }, four = { .voters = 0x0f };
 	uint64_t joint;
@@ -130,14 +130,14 @@ static void confs_in_between_count(void **state)
 	rig_crash(1);
 	rig_cut(0, 2);
 	rig_pass(ELECTION);
-	leads_unheard(3);
+	elect_and_drop_messages(3);
 	rig_heal();
 	rig_isolate(3);
 	for (uint8_t i = 0; i < 3; i++) {
 		rig_crash(i);
 		rig_restart(i);
 	}
-	leads_unheard(1);
+	elect_and_drop_messages(1);
 	assert_true(raft_conf_index(core(1)) == joint + 1 && raft_commit(core(1)) < joint);
 	for (uint32_t k = 0; k < 4; k++, rig_pass(HEARTBEAT), rig_tick(1))
 		while (rig_deliver())
@@ -174,7 +174,7 @@ static void remove_voter_and_fill(bool removed_is_down)
 	}
 	rig_pass(4 * ELECTION);
 	for (uint32_t i = 0; i < 80; i++)
-		begun_in_vain(true);
+		elect_and_partition(true);
 	rig_heal();
 	rig_run(20 * ELECTION);
 	for (uint8_t i = 0; i < 2; i++)
@@ -185,7 +185,7 @@ static void remove_voter_and_fill(bool removed_is_down)
 }
 
 /* Without seals the removed voter is needed, so it is asked however long ago it left. */
-static void who_left_is_asked(void **state)
+static void removed_voter_is_queried(void **state)
 {
 	(void)state;
 	remove_voter_and_fill(false);
@@ -212,12 +212,12 @@ static void seal_outranks_a_later_entry(void **state)
 	rig_crash(0);
 	rig_heal();
 	rig_pass(4 * ELECTION);
-	leads_unheard(2);
+	elect_and_drop_messages(2);
 	assert_int_equal(raft_last(core(2)), 61);
 	rig_crash(2);
 	rig_restart(0);
 	rig_pass(4 * ELECTION);
-	leads_unheard(0);
+	elect_and_drop_messages(0);
 	rig_run(2 * ELECTION);
 	assert_int_equal(raft_commit(core(0)), 65);
 
@@ -225,7 +225,7 @@ static void seal_outranks_a_later_entry(void **state)
 	rig_crash(1);
 	rig_restart(1);
 	rig_restart(2);
-	leads_unheard(2);
+	elect_and_drop_messages(2);
 	assert_int_not_equal(raft_role(core(2)), RAFT_LEADER);
 	rig_run(20 * ELECTION);
 	assert_int_equal(rig_leader(), 1);
@@ -238,7 +238,7 @@ static void held_log_commits_what_all_voters_have(void **state)
 	uint64_t index;
 
 	(void)state;
-	two();
+	start_two_nodes();
 	index = rig_propose(0, "on both disks");
 	rig_settle();
 	for (uint8_t i = 0; i < 2; i++) {
@@ -255,10 +255,10 @@ static void held_log_commits_what_all_voters_have(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_teardown(noops_leave_room, done),
-		cmocka_unit_test_teardown(full_log_is_settled, done),
-		cmocka_unit_test_teardown(confs_in_between_count, done),
-		cmocka_unit_test_teardown(who_left_is_asked, done),
+		cmocka_unit_test_teardown(noops_leave_space, done),
+		cmocka_unit_test_teardown(full_log_commits, done),
+		cmocka_unit_test_teardown(intermediate_configurations_count, done),
+		cmocka_unit_test_teardown(removed_voter_is_queried, done),
 		cmocka_unit_test_teardown(full_log_needs_no_removed_voter, done),
 		cmocka_unit_test_teardown(seal_outranks_a_later_entry, done),
 		cmocka_unit_test_teardown(held_log_commits_what_all_voters_have, done),

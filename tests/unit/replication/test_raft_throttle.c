@@ -14,7 +14,7 @@
 #define CRAWLING 4000u
 
 static uint64_t copy_bytes_per_s;
-static uint8_t away;
+static uint8_t lagging;
 
 static void slow_copy(struct replica_config *c)
 {
@@ -42,10 +42,10 @@ static bool is_throttled(void)
 	return replica_status(&shard_of(rig_leader())->common).throttled;
 }
 
-static bool is_back(void)
+static bool has_caught_up(void)
 {
-	return !replica_status(rig.node[away].r).copying &&
-	       shard_of(away)->applied + CLIENTS >= committed();
+	return !replica_status(rig.node[lagging].r).copying &&
+	       shard_of(lagging)->applied + CLIENTS >= committed();
 }
 
 /* Returns the number of updates that commit in this many milliseconds. */
@@ -57,9 +57,9 @@ static uint64_t updates(uint64_t ms)
 	return committed() - from;
 }
 
-static void run_until(bool (*is_so)(void), uint32_t ms_max)
+static void run_until(bool (*condition)(void), uint32_t ms_max)
 {
-	for (uint32_t ms = 0; !is_so(); ms += STEP_MS) {
+	for (uint32_t ms = 0; !condition(); ms += STEP_MS) {
 		assert_true(ms < ms_max);
 		rig_run(STEP_MS);
 	}
@@ -77,9 +77,9 @@ static void begin_with(uint8_t nodes, uint64_t bytes_per_s)
 }
 
 /* Takes down the node at this offset from the leader. */
-static uint8_t take_away(int places, int nodes)
+static uint8_t crash_follower(int offset, int nodes)
 {
-	uint8_t node = (uint8_t)((rig_leader() + places) % nodes);
+	uint8_t node = (uint8_t)((rig_leader() + offset) % nodes);
 
 	rig_crash(node);
 	rig.asked &= (uint8_t) ~(1u << node);
@@ -92,10 +92,10 @@ static uint64_t begin(uint64_t bytes_per_s)
 	uint64_t usual;
 
 	begin_with(3, bytes_per_s);
-	away = take_away(1, 3);
+	lagging = crash_follower(1, 3);
 	rig_run(300);
 	usual = updates(100);
-	rig_start(away, 0);
+	rig_start(lagging, 0);
 	return usual;
 }
 
@@ -106,7 +106,7 @@ static void end(void)
 	rig_adjust = NULL;
 }
 
-static uint64_t not_done(void)
+static uint64_t failed_updates(void)
 {
 	uint64_t sum = 0;
 
@@ -117,12 +117,12 @@ static uint64_t not_done(void)
 
 static void returns_though_clients_outrun_it(void **state)
 {
-	uint64_t usual = begin(SLOW), before = not_done();
+	uint64_t usual = begin(SLOW), before = failed_updates();
 
 	(void)state;
 	run_until(is_throttled, 2000);
-	run_until(is_back, 3000);
-	assert_int_equal(not_done(), before);
+	run_until(has_caught_up, 3000);
+	assert_int_equal(failed_updates(), before);
 	rig_run(2 * STEP_MS);
 	assert_true(updates(100) > usual * 3 / 4);
 	end();
@@ -148,13 +148,13 @@ static void two_return_one_after_the_other(void **state)
 	(void)state;
 	begin_with(5, SLOW);
 	leader = shard_of(rig_leader());
-	away = take_away(1, 5);
-	second = take_away(2, 5);
+	lagging = crash_follower(1, 5);
+	second = crash_follower(2, 5);
 	rig_run(400);
-	rig_start(away, 0);
+	rig_start(lagging, 0);
 	run_until(is_throttled, 2000);
 	rig_start(second, 0);
-	for (uint32_t ms = 0; leader->send.active && leader->send.to == away; ms++) {
+	for (uint32_t ms = 0; leader->send.active && leader->send.to == lagging; ms++) {
 		assert_true(ms < 3000);
 		rig_run(1);
 	}
@@ -162,13 +162,13 @@ static void two_return_one_after_the_other(void **state)
 	 * The first has its snapshot but not yet the rest of the log when the second requests one.
 	 */
 	assert_true(is_throttled());
-	rig.cut[rig_leader()] = (uint8_t)(1u << away);
+	rig.cut[rig_leader()] = (uint8_t)(1u << lagging);
 	await_fetch(leader, second);
-	assert_int_equal(leader->throttle.node, away);
+	assert_int_equal(leader->throttle.node, lagging);
 	rig.cut[rig_leader()] = 0;
-	run_until(is_back, 500);
-	away = second;
-	run_until(is_back, 2500);
+	run_until(has_caught_up, 500);
+	lagging = second;
+	run_until(has_caught_up, 2500);
 	end();
 }
 
@@ -180,17 +180,17 @@ static void the_second_takes_over_the_rate(void **state)
 
 	(void)state;
 	begin_with(5, SLOW);
-	away = take_away(1, 5);
-	second = take_away(2, 5);
+	lagging = crash_follower(1, 5);
+	second = crash_follower(2, 5);
 	rig_run(300);
 	usual = updates(100);
-	rig_start(away, 0);
+	rig_start(lagging, 0);
 	run_until(is_throttled, 2000);
 	rig_start(second, 0);
-	run_until(is_back, 3000);
-	away = second;
+	run_until(has_caught_up, 3000);
+	lagging = second;
 	assert_true(updates(100) < usual / 2);
-	run_until(is_back, 1000);
+	run_until(has_caught_up, 1000);
 	rig_run(2 * STEP_MS);
 	assert_true(updates(100) > usual * 3 / 4);
 	end();
@@ -204,7 +204,7 @@ static void the_third_takes_over_from_the_second(void **state)
 	(void)state;
 	begin_with(7, SLOW);
 	for (int i = 0; i < 3; i++)
-		node[i] = take_away(i + 1, 7);
+		node[i] = crash_follower(i + 1, 7);
 	rig_run(400);
 	rig_start(node[0], 0);
 	run_until(is_throttled, 3000);
@@ -225,24 +225,24 @@ static void ends_when_the_node_dies(void **state)
 
 	(void)state;
 	run_until(is_throttled, 2000);
-	rig_crash(away);
+	rig_crash(lagging);
 	rig_run(snapshot_send_timeout_ns(&shard_of(rig_leader())->common) / RIG_MS + 2 * STEP_MS);
 	assert_true(updates(100) > usual * 3 / 4);
 	end();
 }
 
 /* The receiver stays responsive but fetches nothing. */
-static void ends_when_the_copy_stands_still(void **state)
+static void ends_when_the_transfer_stalls(void **state)
 {
 	uint64_t usual = begin(SLOW);
 
 	(void)state;
 	run_until(is_throttled, 2000);
-	rig.node[away].r->config.join_bytes_per_s = 1;
+	rig.node[lagging].r->config.join_bytes_per_s = 1;
 	rig_run(4000);
-	assert_true(shard_throttle_in_cooldown(&shard_of(rig_leader())->common, away));
+	assert_true(shard_throttle_in_cooldown(&shard_of(rig_leader())->common, lagging));
 	assert_true(updates(100) > usual * 3 / 4);
-	rig_crash(away);
+	rig_crash(lagging);
 	end();
 }
 
@@ -253,7 +253,7 @@ static void returns_however_long_a_pass_takes(void **state)
 
 	(void)state;
 	run_until(is_throttled, 60000);
-	for (uint32_t seconds = 0; !is_back(); seconds++) {
+	for (uint32_t seconds = 0; !has_caught_up(); seconds++) {
 		assert_true(updates(1000) > 0);
 		assert_true(seconds < 200);
 	}
@@ -270,16 +270,16 @@ static void stalled_receiver_loses_its_turn(void **state)
 		uint8_t first;
 
 		begin_with(5, restarts ? CRAWLING : 1);
-		first = take_away(1, 5);
-		away = take_away(2, 5);
+		first = crash_follower(1, 5);
+		lagging = crash_follower(2, 5);
 		rig_run(400);
 		rig.quiet = true;
 		rig_start(first, 0);
 		rig_run(200);
 		assert_int_equal(shard_of(rig_leader())->send.to, first);
-		rig_start(away, 0);
-		rig.node[away].r->config.join_bytes_per_s = SLOW;
-		for (uint32_t ms = 0; !is_back(); ms += 200) {
+		rig_start(lagging, 0);
+		rig.node[lagging].r->config.join_bytes_per_s = SLOW;
+		for (uint32_t ms = 0; !has_caught_up(); ms += 200) {
 			assert_true(ms < 4000);
 			if (restarts) {
 				rig_crash(first);
@@ -301,7 +301,7 @@ static void two_slow_receivers_both_return(void **state)
 	(void)state;
 	begin_with(5, CRAWLING / 4);
 	for (int i = 0; i < 2; i++)
-		node[i] = take_away(i + 1, 5);
+		node[i] = crash_follower(i + 1, 5);
 	rig_run(400);
 	rig.quiet = true;
 	for (int i = 0; i < 2; i++)
@@ -313,31 +313,31 @@ static void two_slow_receivers_both_return(void **state)
 	end();
 }
 
-static bool is_free(void)
+static bool is_unthrottled(void)
 {
 	return !is_throttled();
 }
 
-static void a_hopeless_node_gives_way(void **state)
+static void outrun_receiver_is_preempted(void **state)
 {
 	uint8_t first, second;
 
 	(void)state;
 	begin_with(5, SLOW);
-	first = take_away(1, 5);
-	second = take_away(2, 5);
+	first = crash_follower(1, 5);
+	second = crash_follower(2, 5);
 	rig_run(400);
 	rig_start(first, 0);
 	run_until(is_throttled, 2000);
 	rig.node[first].r->config.join_bytes_per_s = 1;
-	run_until(is_free, 4000);
+	run_until(is_unthrottled, 4000);
 	rig_run(200); /* the log outruns its pass */
 	raft_shard_of(rig.node[rig_leader()].r)->progress.advanced_ns = rig.now;
 	rig_start(second, 0);
 	rig_run(300);
 	assert_int_equal(shard_of(rig_leader())->send.to, second);
-	away = second;
-	run_until(is_back, 2500);
+	lagging = second;
+	run_until(has_caught_up, 2500);
 	rig_crash(first);
 	end();
 }
@@ -351,18 +351,18 @@ static void long_first_pass_keeps_its_turn(void **state)
 	(void)state;
 	begin_with(7, SLOW);
 	leader = shard_of(rig_leader());
-	away = take_away(1, 7);
-	second = take_away(2, 7);
-	third = take_away(3, 7);
+	lagging = crash_follower(1, 7);
+	second = crash_follower(2, 7);
+	third = crash_follower(3, 7);
 	rig_run(400);
-	rig_start(away, 0);
+	rig_start(lagging, 0);
 	run_until(is_throttled, 3000);
 	rig_start(second, 0);
 	rig.node[second].r->config.join_bytes_per_s = 2 * CRAWLING;
-	run_until(is_back, 3000);
+	run_until(has_caught_up, 3000);
 	rig_run(100);
-	assert_true(shard_throttle_is_for_other(&leader->common, away));
-	run_until(is_free, 4000);
+	assert_true(shard_throttle_is_for_other(&leader->common, lagging));
+	run_until(is_unthrottled, 4000);
 	rig_run(200); /* the log outruns its pass */
 	rig_start(third, 0);
 	rig_run(300);
@@ -373,8 +373,8 @@ static void long_first_pass_keeps_its_turn(void **state)
 	end();
 }
 
-/* Nobody writes, so this pass is its last. */
-static void a_last_pass_does_not_give_way(void **state)
+/* No client writes, so this pass is its last. */
+static void last_pass_is_not_preempted(void **state)
 {
 	struct raft_shard *leader;
 	uint8_t second;
@@ -382,19 +382,19 @@ static void a_last_pass_does_not_give_way(void **state)
 	(void)state;
 	begin_with(5, CRAWLING);
 	leader = raft_shard_of(rig.node[rig_leader()].r);
-	away = take_away(1, 5);
-	second = take_away(2, 5);
+	lagging = crash_follower(1, 5);
+	second = crash_follower(2, 5);
 	rig_run(400);
 	rig.quiet = true;
 	rig_run(100);
-	leader->throttle.cooldown_ns[away] = UINT64_MAX;
-	rig_start(away, 0);
+	leader->throttle.cooldown_ns[lagging] = UINT64_MAX;
+	rig_start(lagging, 0);
 	rig_run(200);
 	rig_start(second, 0);
 	rig_run(500);
 	assert_true(leader->send.active);
-	assert_int_equal(leader->send.to, away);
-	rig_crash(away);
+	assert_int_equal(leader->send.to, lagging);
+	rig_crash(lagging);
 	rig_crash(second);
 	copy_bytes_per_s = 0;
 	end();
@@ -408,13 +408,13 @@ int main(void)
 		cmocka_unit_test(the_second_takes_over_the_rate),
 		cmocka_unit_test(the_third_takes_over_from_the_second),
 		cmocka_unit_test(ends_when_the_node_dies),
-		cmocka_unit_test(ends_when_the_copy_stands_still),
+		cmocka_unit_test(ends_when_the_transfer_stalls),
 		cmocka_unit_test(returns_however_long_a_pass_takes),
 		cmocka_unit_test(stalled_receiver_loses_its_turn),
 		cmocka_unit_test(two_slow_receivers_both_return),
-		cmocka_unit_test(a_hopeless_node_gives_way),
+		cmocka_unit_test(outrun_receiver_is_preempted),
 		cmocka_unit_test(long_first_pass_keeps_its_turn),
-		cmocka_unit_test(a_last_pass_does_not_give_way),
+		cmocka_unit_test(last_pass_is_not_preempted),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

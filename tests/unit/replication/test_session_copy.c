@@ -82,7 +82,7 @@ static void a_long_session_takes_several_packs(void **state)
 		assert_int_equal(copied(5, i)->ts.version, i);
 }
 
-static void a_start_forgets_between_two_packs(void **state)
+static void recovery_evicts_between_two_packs(void **state)
 {
 	uint8_t bytes[SESSION_PACK_BYTES];
 	uint32_t cursor = 0, n;
@@ -103,7 +103,7 @@ static void a_start_forgets_between_two_packs(void **state)
 }
 
 /* Checkpoints four sessions. Returns true if recovery from that reports no eviction. */
-static bool tell_all(bool newcomer)
+static bool checkpoint_all(bool newcomer)
 {
 	static struct hermes_shard shards[2];
 	struct replica *live = &shards[0].common, *started = &shards[1].common;
@@ -137,11 +137,11 @@ static bool tell_all(bool newcomer)
 }
 
 /* An OPEN is not logged, so the checkpoint must record that it has evicted a session. */
-static void one_makes_room_while_all_are_told(void **state)
+static void eviction_during_a_checkpoint(void **state)
 {
 	(void)state;
-	assert_true(tell_all(false));
-	assert_false(tell_all(true));
+	assert_true(checkpoint_all(false));
+	assert_false(checkpoint_all(true));
 }
 
 static void floors_and_gaps_are_copied(void **state)
@@ -210,8 +210,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(a_shadow_gets_every_outcome),	  CASE(a_copy_changes_nothing_newer),
-		CASE(a_long_session_takes_several_packs), CASE(a_start_forgets_between_two_packs),
-		CASE(one_makes_room_while_all_are_told),  CASE(floors_and_gaps_are_copied),
+		CASE(a_long_session_takes_several_packs), CASE(recovery_evicts_between_two_packs),
+		CASE(eviction_during_a_checkpoint),	  CASE(floors_and_gaps_are_copied),
 		CASE(malformed_packs_are_refused),
 	};
 

@@ -32,14 +32,14 @@ static int end(void **state)
 	return 0;
 }
 
-static bool can_go(uint8_t n)
+static bool can_collect(uint8_t n)
 {
 	return replica_tombstone(rig_nodes[n].r, rig_entry(n, KEY)) == TOMBSTONE_GOES;
 }
 
 static void collect(uint8_t n)
 {
-	assert_true(can_go(n));
+	assert_true(can_collect(n));
 	replica_collect(rig_nodes[n].r, rig_entry(n, KEY));
 	rig_forget(n, KEY);
 }
@@ -81,12 +81,12 @@ static void put_and_delete(void)
 	put_and_delete_but(-2, -2); /* all are delivered */
 }
 
-static void they_go_without_a_new_view(void **state)
+static void collection_needs_no_new_view(void **state)
 {
 	(void)state;
 	put_and_delete();
 	for (uint8_t n = 0; n < 3; n++)
-		assert_false(can_go(n));
+		assert_false(can_collect(n));
 	rig_run(100);
 	for (uint8_t n = 0; n < 3; n++)
 		collect(n);
@@ -97,7 +97,7 @@ static void they_go_without_a_new_view(void **state)
 	rig_holds(0, KEY, HERMES_VALID, 6, "y");
 }
 
-static void what_is_under_way_holds_them_back(void **state)
+static void update_in_flight_delays_collection(void **state)
 {
 	(void)state;
 	rig_put(1, OTHER, 5, "open");
@@ -107,7 +107,7 @@ static void what_is_under_way_holds_them_back(void **state)
 		for (uint8_t n = 0; n < 3; n++)
 			rig_tick(n, 0);
 		settle_but(1, 2); /* its INV is lost again and again */
-		assert_false(can_go(0));
+		assert_false(can_collect(0));
 	}
 	assert_int_equal(rig_answers[5], 0);
 	rig_run(300);
@@ -115,7 +115,7 @@ static void what_is_under_way_holds_them_back(void **state)
 	collect(0);
 }
 
-static void a_late_invalidation_brings_nothing_back(void **state)
+static void a_late_invalidation_resurrects_nothing(void **state)
 {
 	struct rig_packet late;
 
@@ -136,7 +136,7 @@ static void a_late_invalidation_brings_nothing_back(void **state)
 }
 
 /* A refusal reports an update with an INV that belongs to no operation. */
-static void nor_does_a_late_refusal(void **state)
+static void a_late_refusal_resurrects_nothing(void **state)
 {
 	struct rig_packet late;
 	uint8_t low = rig_newer(0, 1, 1) == 0 ? 1 : 0, high = (uint8_t)(1 - low);
@@ -163,7 +163,7 @@ static void nor_does_a_late_refusal(void **state)
 }
 
 /* An earlier release does not report its finished updates, so collection needs a new view. */
-static void an_earlier_release_holds_them_back(void **state)
+static void an_earlier_release_delays_collection(void **state)
 {
 	(void)state;
 	put_and_delete();
@@ -179,12 +179,12 @@ static void an_earlier_release_holds_them_back(void **state)
 		}
 		rig_settle();
 	}
-	assert_false(can_go(0));
-	assert_false(can_go(2));
+	assert_false(can_collect(0));
+	assert_false(can_collect(2));
 }
 
 /* A new incarnation reuses request numbers, and must ignore responses to the previous one. */
-static void an_answer_is_for_one_life(void **state)
+static void response_to_old_incarnation_is_ignored(void **state)
 {
 	struct rig_packet late[2];
 
@@ -210,11 +210,11 @@ static void an_answer_is_for_one_life(void **state)
 		late[i % 2].m.id = (late[i % 2].m.id & ~0xffffffffull) | (1 + i / 2);
 		rig_give(&late[i % 2]);
 	}
-	assert_false(can_go(0));
+	assert_false(can_collect(0));
 }
 
 /* A VAL is sent once. A node that misses it must recover even if no client reads the key. */
-static void a_lost_validation_is_made_up_for(void **state)
+static void a_lost_validation_is_replayed(void **state)
 {
 	struct event ev = { .kind = EVENT_ASSURE, .entry = rig_entry(2, KEY) };
 
@@ -236,7 +236,7 @@ static void a_lost_validation_is_made_up_for(void **state)
 		     TOMBSTONE_UNSURE); /* it may still arrive */
 	rig_run(100);
 	rig_holds(2, KEY, HERMES_INVALID, 4, "");
-	assert_false(can_go(2));
+	assert_false(can_collect(2));
 	assert_true(replica_tombstone(rig_nodes[2].r, rig_entry(2, KEY)) == TOMBSTONE_UNSURE);
 	assert_false(replica_tombstone(rig_nodes[0].r, rig_entry(0, KEY)) == TOMBSTONE_UNSURE);
 	rig_step(2, &ev);
@@ -308,7 +308,7 @@ static void a_delayed_copy_resurrects_nothing(void **state)
 	rig_do(0, WIRE_DEL, KEY, 2, NULL, none);
 	run_without(WIRE_COPY, 100);
 	rig_holds(2, KEY, HERMES_VALID, 4, "");
-	assert_false(can_go(2));
+	assert_false(can_collect(2));
 	run_without(WIRE_COPY, 600);
 	assert_false(replica_status(rig_nodes[2].r).joined);
 	collect(2);
@@ -334,7 +334,7 @@ static void a_shadow_replays_a_tombstone(void **state)
 	(void)state;
 	lose_val_at_shadow();
 	run_without(WIRE_VAL, 400);
-	assert_true(can_go(2));
+	assert_true(can_collect(2));
 	assert_false(replica_status(rig_nodes[2].r).joined);
 }
 
@@ -351,7 +351,7 @@ static void an_excluded_shadow_ends_its_replay(void **state)
 	assert_int_equal(rig_entry(2, KEY)->state, HERMES_INVALID);
 }
 
-static void a_shadow_that_has_joined_forgets_too(void **state)
+static void a_joined_shadow_collects_too(void **state)
 {
 	struct view v = *replica_view(rig_nodes[0].r);
 
@@ -370,13 +370,13 @@ static void a_shadow_that_has_joined_forgets_too(void **state)
 	rig_run(20);
 	assert_true(replica_status(rig_nodes[2].r).joined);
 	put_and_delete();
-	assert_false(can_go(2));
+	assert_false(can_collect(2));
 	rig_run(100);
 	collect(2);
 }
 
 /* No remaining node can send a frame that would resurrect the key. */
-static void a_node_alone_forgets_at_once(void **state)
+static void a_single_node_collects_immediately(void **state)
 {
 	struct view v = *replica_view(rig_nodes[0].r);
 
@@ -394,18 +394,18 @@ static void a_node_alone_forgets_at_once(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		CASE(they_go_without_a_new_view),
-		CASE(what_is_under_way_holds_them_back),
-		CASE(a_late_invalidation_brings_nothing_back),
-		CASE(nor_does_a_late_refusal),
-		CASE(an_earlier_release_holds_them_back),
-		CASE(an_answer_is_for_one_life),
-		CASE(a_lost_validation_is_made_up_for),
+		CASE(collection_needs_no_new_view),
+		CASE(update_in_flight_delays_collection),
+		CASE(a_late_invalidation_resurrects_nothing),
+		CASE(a_late_refusal_resurrects_nothing),
+		CASE(an_earlier_release_delays_collection),
+		CASE(response_to_old_incarnation_is_ignored),
+		CASE(a_lost_validation_is_replayed),
 		CASE(a_delayed_copy_resurrects_nothing),
 		CASE(a_shadow_replays_a_tombstone),
 		CASE(an_excluded_shadow_ends_its_replay),
-		CASE(a_shadow_that_has_joined_forgets_too),
-		CASE(a_node_alone_forgets_at_once),
+		CASE(a_joined_shadow_collects_too),
+		CASE(a_single_node_collects_immediately),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
