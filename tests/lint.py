@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs one linter. Each linter is a test in the style suite.
 
-  tests/lint.py clang-format       C formatting, configured in .clang-format
+  tests/lint.py clang-format       C and Java formatting, configured in .clang-format
   tests/lint.py clang-tidy BUILD   likely bugs in C, configured in .clang-tidy
   tests/lint.py shellcheck         shell scripts
   tests/lint.py flake8             Python style
@@ -77,7 +77,7 @@ def is_formatted(path):
 
 def clang_format():
     command = ["clang-format"]
-    result = run(*command, "--dry-run", *tree(".c", ".h", ".cc"))
+    result = run(*command, "--dry-run", *tree(".c", ".h", ".cc", ".java"))
     files = sorted(set(re.findall(r"^(\S+?):\d+:\d+: warning: ", result.stderr, re.M)))
     files = [path for path in files if not is_formatted(path)]
     found = "".join(f"{path}: not formatted\n" for path in files)

@@ -10,14 +10,19 @@ import redis.clients.jedis.exceptions.JedisException;
 
 public class Writer {
     public static void main(String[] args) throws InterruptedException {
-        var sentinels = Arrays.stream(args).skip(2).map(HostAndPort::from).collect(Collectors.toSet());
+        var sentinels =
+                Arrays.stream(args).skip(2).map(HostAndPort::from).collect(Collectors.toSet());
         var pool = new JedisSentinelPool(args[1], sentinels,
-                DefaultJedisClientConfig.builder().user("shop").password("PASSWORD").database(1).build(),
+                DefaultJedisClientConfig.builder()
+                        .user("shop")
+                        .password("PASSWORD")
+                        .database(1)
+                        .build(),
                 DefaultJedisClientConfig.builder().build());
 
-        System.out.println(Jedis.class.getProtectionDomain().getCodeSource().getLocation()
-                .getPath().replaceAll(".*-|.jar$", ""));
-        for (int number = 0; ; number++) {
+        var jar = Jedis.class.getProtectionDomain().getCodeSource().getLocation();
+        System.out.println(jar.getPath().replaceAll(".*-|.jar$", ""));
+        for (int number = 0;; number++) {
             try (Jedis client = pool.getResource()) {
                 client.set(args[0] + ":" + number, Integer.toString(number));
                 System.out.println(number);
