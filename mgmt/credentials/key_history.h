@@ -18,8 +18,8 @@ enum key_order {
 };
 
 /*
- * Compares `file` with `current`. With `mixed`, some node runs 0.2.0, whose cairnctl drops the
- * history, so a file without one needs only a higher serial. Otherwise such a file may only revoke.
+ * Compares `file` with `current`. With `mixed`, some running peer may have no key file, and a file
+ * without a history needs only a higher serial. Otherwise such a file may only revoke.
  */
 enum key_order key_history_compare(const struct keyring *file, const struct keyring *current,
 				   bool mixed);

@@ -32,8 +32,7 @@ void shard_request_decide(struct replica *r, struct command *c, const struct ent
 
 /*
  * Replaces the update's entry with its cancellation. Does nothing unless all data nodes are
- * reachable. A node's release is unknown until its HELLO arrives, and a release before 0.2.0 would
- * report CONFLICT to a retry.
+ * reachable and have sent a HELLO in their current incarnation.
  */
 void cancel_update(struct replica *r, struct pending_request *k);
 

@@ -18,7 +18,7 @@ struct key_edit {
 	json_t *sockets;	   /* of the local nodes that use the file; none with --file */
 	char state_path[PATH_MAX]; /* the cluster's revision on the first of them, or "" */
 	bool file_is_stale; /* that node reports that the file is not the cluster's revision */
-	bool mixed;	    /* some node may run 0.2.0 */
+	bool mixed;	    /* a running peer has no key file, or no revision was reported */
 	bool replicated;    /* the node has stored a revision of the cluster */
 	struct keyring keys, before;
 	uint64_t incoming; /* fingerprint of the file being installed, or 0 during an edit */
