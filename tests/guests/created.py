@@ -25,6 +25,9 @@ MACHINES = 5
 KEYS_MAX = 50000
 LATER_VERSION = "99.0.0+20990101000000"
 DESK = "192.168.77.254"  # this machine, on the management network
+# An emulated machine can take longer over a login than cairnctl waits.
+SLOW_LOGIN = re.compile(r"CAIRN-0932: .*nothing was done(\n.*)+: no response over SSH")
+LOGIN_ATTEMPTS = 10
 # ssh runs this instead of prompting. The prompt starts with "(USER@ADDRESS)".
 ASKPASS = """#!/bin/sh
 address=${1#*@}
@@ -92,9 +95,13 @@ class Fresh(Cluster):
         env = {"PATH": f"{self.bin}:{os.environ['PATH']}", "CAIRN_SSH": self.ssh,
                "CAIRN_CONFIG_DIR": self.path("contexts"),
                "SSH_ASKPASS": self.path("askpass"), "SSH_ASKPASS_REQUIRE": "force"}
-        done = subprocess.run(["sh", "-c", command], cwd=self.path(""), env=env, text=True,
-                              stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout,
-                              check=False)
+        for _ in range(LOGIN_ATTEMPTS):
+            done = subprocess.run(["sh", "-c", command], cwd=self.path(""), env=env, text=True,
+                                  stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout,
+                                  check=False)
+            if not SLOW_LOGIN.search(done.stderr):
+                break
+            note(f"no SSH login finished in time for: {command}")
         expect(code in (None, done.returncode), f"{command}: {done.stdout}{done.stderr}")
         return done
 
@@ -133,7 +140,8 @@ def create(c):
     expect("The cluster is HEALTHY" in done.stdout, "the cluster is healthy")
     steps = [line for line in done.stdout.splitlines() if line.startswith("    ")][:2]
     expect("kv put" in steps[1], f"two more steps lead to a write: {steps}")
-    c.desk("set -e\n" + "\n".join(steps).replace("INTERFACE", "data"))
+    for step in steps:
+        c.desk(step.replace("INTERFACE", "data"))
     note("passed: a secured write from a fourth machine")
 
 
