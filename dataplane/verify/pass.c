@@ -13,7 +13,6 @@
 #define FOLLOW_ROUNDS  4u     /* at least, before following starts again */
 #define PROBE_SHARE    5u     /* the probe takes at most this fraction of the timeout */
 #define TIMEOUTS_MAX   4u     /* batches that may stay undecided in one pass */
-#define NARROW_STEPS   128u   /* added between batches, which would fill much of a narrow link */
 
 static uint8_t self(const struct verify *v)
 {
@@ -73,7 +72,7 @@ static void pause_for(struct verify *v, uint64_t steps)
 	if (v->pass.requested)
 		steps = v->pass.phase == VERIFY_COMPARE && v->pass.rounds > FOLLOW_AFTER;
 	else if (v->pass.phase == VERIFY_LIST && congestion_is_narrow(worst_path(v).window))
-		steps += NARROW_STEPS;
+		steps += VERIFY_NARROW_STEPS;
 	v->due_ns = v->base->now_ns + steps * v->base->config.verify.step_ns;
 }
 
