@@ -655,7 +655,8 @@ static bool splits_exclusive(struct op_ts ts, uint8_t flags, uint64_t version, u
 	       op_ts_compare(ts, entry_base_ts(flags, version, base)) > 0;
 }
 
-void hermes_abandon(struct replica *r, struct entry *e, struct actions *a)
+/* Ends the superseded blind write of an Invalid key's front op with UNKNOWN. */
+static void abandon(struct replica *r, struct entry *e, struct actions *a)
 {
 	combine_finish(r, front(r, e), STATUS_UNKNOWN);
 	execute_reply(r, front(r, e), STATUS_UNKNOWN, (struct op_ts) { 0, 0 }, a);
@@ -668,8 +669,7 @@ void hermes_abandon(struct replica *r, struct entry *e, struct actions *a)
  * aborted RMW is given only when the newer update is known committed, because it runs again from
  * Valid.
  */
-static APART void make_way(struct replica *r, struct entry *e, const struct wire_message *m,
-			   struct actions *a)
+static APART void make_way(struct replica *r, struct entry *e, const struct wire_message *m)
 {
 	struct op *op = front(r, e);
 	bool unbased = entry_is_unbased(m->flags, m->ts.version, m->prior);
@@ -697,15 +697,7 @@ static APART void make_way(struct replica *r, struct entry *e, const struct wire
 		if (!unbased && !excluded)
 			return;
 		hermes_move(e, HERMES_INVALID);
-		/*
-		 * A delete superseded the PUT, and an update of the absent key now supersedes the
-		 * delete. The PUT took effect only if that delete caused the absence, which this
-		 * node cannot tell.
-		 */
-		if (unbased && (e->flags & ENTRY_TOMBSTONE))
-			hermes_abandon(r, e, a);
-		else
-			abort_update(r, op, m);
+		abort_update(r, op, m); /* a superseded write was never visible */
 		return;
 	case HERMES_VALID:
 	case HERMES_INVALID:
@@ -726,13 +718,12 @@ static void compare_value(struct replica *r, const struct event *ev)
 }
 
 /* overtake: m's update is newer than the key's. Returns the link to its outcome. */
-static uint32_t overtake(struct replica *r, struct entry *e, const struct wire_message *m,
-			 struct actions *a)
+static uint32_t overtake(struct replica *r, struct entry *e, const struct wire_message *m)
 {
 	if (e->state == HERMES_VALID)
 		hermes_move(e, HERMES_INVALID);
 	else
-		make_way(r, e, m, a);
+		make_way(r, e, m);
 	outcome_settle_by(r, e, m);
 	if (m->type == WIRE_INV && outcome_is_anonymous(r, m))
 		session_stray(&r->sessions, e->hash, r->now_ns);
@@ -769,7 +760,7 @@ static inline void install_value(struct replica *r, struct entry *e, const struc
 void hermes_adopt_part(struct replica *r, struct entry *e, const struct wire_message *m,
 		       struct actions *a)
 {
-	(void)overtake(r, e, m, a);
+	(void)overtake(r, e, m);
 	install(r, e, m, ENTRY_PENDING, a);
 	install_value(r, e, m);
 }
@@ -783,7 +774,7 @@ void hermes_on_copy(struct replica *r, const struct event *ev, struct actions *a
 	if (order < 0)
 		return; /* something newer came by itself */
 	if (order != 0) {
-		install(r, e, m, overtake(r, e, m, a), a);
+		install(r, e, m, overtake(r, e, m), a);
 		install_value(r, e, m);
 	} else {
 		compare_value(r, ev);
@@ -835,7 +826,7 @@ static APART enum step_next adopt(struct replica *r, const struct event *ev, str
 		previous_on_update(r, e, false);
 	if (f)
 		manifest_log(r, f, a);
-	install(r, e, m, overtake(r, e, m, a), a);
+	install(r, e, m, overtake(r, e, m), a);
 	acknowledge(r, ev, a);
 	install_value(r, e, m);
 	return op_left(r);
@@ -866,7 +857,7 @@ static APART enum step_next on_odd_inv(struct replica *r, const struct event *ev
 	    entry_is_exclusive(e->flags, e->base)) {
 		/* Without the base, the sender rejects our superseded write forever. */
 		hermes_move(e, HERMES_INVALID);
-		hermes_abandon(r, e, a);
+		abandon(r, e, a);
 		return op_left(r);
 	}
 	if (order == 0) {

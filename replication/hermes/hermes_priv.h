@@ -318,8 +318,6 @@ void hermes_broadcast(struct replica *r, const struct entry *e, struct op *op,
 		      struct request_id request_id, struct actions *a);
 void hermes_arm_resend(struct replica *r, struct op *op, uint32_t shift);
 void hermes_resend(struct replica *r, struct op *op, struct actions *a); /* retransmit.c */
-/* Ends the superseded blind write of an Invalid key's front op with UNKNOWN. */
-void hermes_abandon(struct replica *r, struct entry *e, struct actions *a);
 uint64_t hermes_no_op_id(struct replica *r);
 bool hermes_is_held_by_all(const struct replica *r, const struct op *op);
 /* hermes_validate_idle: the key's update is committed. A key with waiting ops is left to them. */

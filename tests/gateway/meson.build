@@ -22,6 +22,8 @@ if not meson.is_cross_build()
     args: [files('repeat.py'), gateway_sim])
 endif
 if sim_long
+  # A DEL supersedes a SET, and a transaction supersedes both.
+  test('gateway_sim_superseded', gateway_sim, suite: 'sim', env: unit_env, args: ['--seed', '1507'])
   test('gateway_sim_all', gateway_sim, suite: ['sim', 'long'], timeout: 900, env: unit_env,
     args: ['--seeds', '600', '--from', '1001'])
 endif
