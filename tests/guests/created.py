@@ -25,6 +25,7 @@ MACHINES = 5
 KEYS_MAX = 50000
 LATER_VERSION = "99.0.0+20990101000000"
 DESK = "192.168.77.254"  # this machine, on the management network
+NO_SCREEN = " systemd.mask=cairn-console@tty1.service"  # a second menu only costs CPU time
 # An emulated machine can take longer over a login than cairnctl waits.
 SLOW_LOGIN = re.compile(r"CAIRN-0932: .*nothing was done(\n.*)+: no response over SSH")
 LOGIN_ATTEMPTS = 10
@@ -45,6 +46,8 @@ class Fresh(Cluster):
         run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.path("key"))
         self.guests = [Guest(self.path(f"guest{node}"), "amd64", image, ports)
                        for node, ports in enumerate(self.make_networks())]
+        for guest in self.guests:
+            guest.kernel_arguments += NO_SCREEN
         key = base64.b64encode(Path(self.path("key.pub")).read_bytes()).decode()
         for guest in self.guests[2:]:
             guest.options += ["-smbios", f"type=11,value=cairn.operators={key}"]
@@ -81,6 +84,15 @@ class Fresh(Cluster):
         self.console(node, f"Management:[^\n]* {self.management(node)}/24[^\n]*\nSSH host key")
         until(lambda: self.desk(f"ssh-keyscan -T 20 -t ed25519 {self.management(node)}",
                                 code=None).stdout, BOOT_SECS, "the SSH server")
+
+    def share_logins(self):
+        """Under emulation, a login can take longer than cairnctl waits for a node's status."""
+        self.ssh += (" -o ControlMaster=auto -o ControlPersist=yes"
+                     f" -o ControlPath={self.path('ssh-%h')}")
+
+    def power_off(self, node):
+        self.guests[node].cut_power()
+        self.desk(f"{self.ssh} -O exit cairn@{self.management(node)}", code=None)
 
     def await_health(self):
         """Retries, because --wait ends at any warning, even one about a brief CPU shortage."""
@@ -140,6 +152,7 @@ def create(c):
     expect("The cluster is HEALTHY" in done.stdout, "the cluster is healthy")
     steps = [line for line in done.stdout.splitlines() if line.startswith("    ")][:2]
     expect("kv put" in steps[1], f"two more steps lead to a write: {steps}")
+    c.share_logins()
     for step in steps:
         c.desk(step.replace("INTERFACE", "data"))
     note("passed: a secured write from a fourth machine")
@@ -199,8 +212,8 @@ def check_hosted(c):
 
 
 def cut_power(c):
-    for guest in c.guests:
-        guest.cut_power()
+    for node in range(3):
+        c.power_off(node)
     c.ssh += " -o BatchMode=yes"
     c.start(0, 1, 2)
     check_secured(c)
@@ -274,7 +287,7 @@ def extend(c, verb, machine):
 
 
 def replace(c):
-    c.guests[0].cut_power()
+    c.power_off(0)
     extend(c, "replace --yes 0", 3)
     check_cluster(c, [1, 2, 3])
     note("passed: replacing a dead machine")

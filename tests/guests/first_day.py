@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
-from created import BOOT_SECS, Fresh
+from created import BOOT_SECS, NO_SCREEN, Fresh
 from guest import DATA_PORT, Guest
 from guest_cluster import TIMERS, enter, expect, note, run, until
 from harness.smoke.operations.browser import Browser
@@ -30,7 +30,7 @@ class AttendedGuest(Guest):
 
     def __init__(self, *args):
         super().__init__(*args)
-        self.kernel_arguments += " systemd.mask=cairn-console@tty1.service"
+        self.kernel_arguments += NO_SCREEN
 
     def command(self):
         chardev = (f"socket,id=console,path={self.path('keyboard')},server=on,wait=off,"
@@ -96,8 +96,7 @@ def create(c):
         command = command.replace(f"192.168.1.1{node + 1}", c.management(node))
     timers = " ".join(f"--set timers.{name}={value}" for name, value in SLOW_TIMERS.items())
     c.desk(f"{command} {timers}")
-    # Under emulation, a login can take longer than cairnctl waits for a node's status.
-    c.ssh += f" -o ControlMaster=auto -o ControlPersist=yes -o ControlPath={c.path('ssh-%h')}"
+    c.share_logins()
     c.await_health()
     c.desk("cairnctl kv put greeting hello")
     note("passed: a cluster on sockets")
@@ -142,7 +141,7 @@ def move_to_bypass(c):
 
 
 def reboot(c):
-    c.guests[0].cut_power()
+    c.power_off(0)
     c.start(0)
     c.await_ssh(0)
     expect_device(c, f"pci:{DATA_PORT}")
