@@ -697,7 +697,7 @@ static APART void make_way(struct replica *r, struct entry *e, const struct wire
 		if (!unbased && !excluded)
 			return;
 		hermes_move(e, HERMES_INVALID);
-		abort_update(r, op, m); /* a superseded write was never visible */
+		abort_update(r, op, m); /* no node has validated a superseded write */
 		return;
 	case HERMES_VALID:
 	case HERMES_INVALID:
