@@ -255,6 +255,17 @@ static void count_nodes(const json_t *database, uint32_t *ret_starting, uint32_t
 	}
 }
 
+static bool is_problem_reported(const struct manager *m, const char *name)
+{
+	for (size_t i = 0; i < json_array_size(m->answers); i++) {
+		const json_t *database = manager_database(json_array_get(m->answers, i), name);
+
+		if (json_is_object(json_object_get(database, "problem")))
+			return true;
+	}
+	return false;
+}
+
 int show_when_ready(struct manager *m, const struct hosted_definition *d)
 {
 	uint64_t began_ms = clock_now_ms(), hopeful_ms = began_ms, owned_ms = 0;
@@ -274,7 +285,9 @@ int show_when_ready(struct manager *m, const struct hosted_definition *d)
 		/* A drained node never starts its host. */
 		if (owned_ms && (starting == 0 || now_ms - owned_ms >= MANAGER_REPORT_MS))
 			break;
-		hopeful_ms = !is_known || starting + working != 0 ? now_ms : hopeful_ms;
+		/* Slow nodes report nothing for a while, which does not mean that they failed. */
+		if (!is_known || starting + working != 0 || !is_problem_reported(m, d->name))
+			hopeful_ms = now_ms;
 		if (owned_ms || (now_ms - began_ms < m->wait_ms && now_ms - hopeful_ms < FAILED_MS))
 			continue;
 		manager_print_problems(m, d->name);
