@@ -25,6 +25,8 @@ MACHINES = 5
 KEYS_MAX = 50000
 LATER_VERSION = "99.0.0+20990101000000"
 DESK = "192.168.77.254"  # this machine, on the management network
+# Provisioning, hosted databases and benchmarks compete with the node for one emulated CPU.
+SLOW_TIMERS = " ".join(f"--set timers.{name}={5 * value}" for name, value in TIMERS.items())
 NO_SCREEN = " systemd.mask=cairn-console@tty1.service"  # a second menu only costs CPU time
 # An emulated machine can take longer over a login than cairnctl waits.
 SLOW_LOGIN = re.compile(r"CAIRN-0932: .*nothing was done(\n.*)+: no response over SSH")
@@ -145,8 +147,7 @@ def check_clocks(c):
 
 def create(c):
     hosts = " ".join(f"cairn@{c.management(node)}" for node in range(3))
-    timers = " ".join(f"--set timers.{name}={value}" for name, value in TIMERS.items())
-    done = c.desk(f"cairnctl cluster create {hosts} {timers} --redis --device bypass")
+    done = c.desk(f"cairnctl cluster create {hosts} {SLOW_TIMERS} --redis --device bypass")
     note(done.stderr + done.stdout)
     expect(done.stdout.count(f"pci:{DATA_PORT}") == 3, "the nodes bypass the kernel")
     expect("The cluster is HEALTHY" in done.stdout, "the cluster is healthy")

@@ -14,15 +14,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
-from created import BOOT_SECS, NO_SCREEN, Fresh
+from created import BOOT_SECS, NO_SCREEN, SLOW_TIMERS, Fresh
 from guest import DATA_PORT, Guest
-from guest_cluster import TIMERS, enter, expect, note, run, until
+from guest_cluster import enter, expect, note, run, until
 from harness.smoke.operations.browser import Browser
 
 DOCS = Path(__file__).resolve().parents[2] / "docs/operations"
 DISK_MIB = 2100
-# The benchmark and the provisioning steps compete with the node for one emulated CPU.
-SLOW_TIMERS = {name: 5 * value for name, value in TIMERS.items()}
 
 
 class AttendedGuest(Guest):
@@ -94,8 +92,7 @@ def create(c):
         code = c.console(node, r"One-time code: +(\S+) ")[1]
         Path(c.path(f"code-{c.management(node)}")).write_text(code + "\n")
         command = command.replace(f"192.168.1.1{node + 1}", c.management(node))
-    timers = " ".join(f"--set timers.{name}={value}" for name, value in SLOW_TIMERS.items())
-    c.desk(f"{command} {timers}")
+    c.desk(f"{command} {SLOW_TIMERS}")
     c.share_logins()
     c.await_health()
     c.desk("cairnctl kv put greeting hello")
