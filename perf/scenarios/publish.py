@@ -161,9 +161,7 @@ def render(tables: dict[str, Table]) -> tuple[dict[str, str], dict[str, str]]:
     pictures = {
         "lone": charts.bar_chart("Median latency of one read (less is better)",
                                  bars(parts["lone"].rows[0]), " µs",
-                                 [sentence(parts["lone"], "lone", lambda row, ours: (
-                                     f"{NO_NIC} Within a round, its ratio to Redis was "
-                                     f"{spread(row.ratios(ours))}.")), caption(parts["lone"])]),
+                                 [NO_NIC, caption(parts["lone"])]),
         "curve": charts.latency_chart(
             "Latency of durable writes at equal offered load (less is better)",
             [row for row in parts["curve"].rows if row.name.startswith("put") and not row.fault],
