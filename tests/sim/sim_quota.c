@@ -210,6 +210,13 @@ void sim_quota_note_absence(struct sim *s, uint8_t node, uint16_t worker)
 	s->quota.was_exceeded |= s->plan.sizes.doubled != 0 && !sim_quota_has_space(s, w, 0);
 }
 
+static bool has_skew(const struct worker *w)
+{
+	const uint64_t *extra = w->shards.quota.extra.of;
+
+	return (extra[RESOURCE_KEYS] | extra[RESOURCE_MEMORY] | extra[RESOURCE_LOG]) != 0;
+}
+
 void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 {
 	struct sim_worker *sw = &s->node[node].worker[worker];
@@ -227,7 +234,7 @@ void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 		sim_violation(s, "X-QUOTA: worker %u of node %u cannot store an update", worker,
 			      node);
 	/* The worker judges its state before a poll, and updates quota.extra only then. */
-	if (w->shards.quota.extra.of[RESOURCE_KEYS] != 0 && log_live(&w->log) < s->quota.live_bytes)
+	if (has_skew(w) && log_live(&w->log) < s->quota.live_bytes)
 		has_space = false; /* if the emptier shard has shrunk, the skew has grown */
 	sw->polls_with_space = has_space && w->base.count.polls > 1 ? sw->polls_with_space + 1 : 0;
 	if (sw->polls_with_space > 2 && w->base.count.space != SPACE_OK)
