@@ -215,7 +215,7 @@ if not meson.is_cross_build()
   # Only an unfinished snapshot shows that the other running node has lost committed entries.
   test('sim_snapshot_ahead', cairn_sim, suite: 'sim', args: ['--seed', '342557012193'])
   # Background verification pauses for a narrow link, and still clears the alarm.
-  test('sim_narrow_pass', cairn_sim, suite: 'sim', args: ['--seed', '914958475252'])
+  test('sim_narrow_pass', cairn_sim, suite: 'sim', args: ['--seed', '170430550388'])
   # Two shards with equally many keys differ in bytes, and that skew fills the quota for one poll.
   test('sim_byte_skew', cairn_sim, suite: 'sim', args: ['--seed', '170430549725'])
   test('sim_hot', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,

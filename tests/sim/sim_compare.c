@@ -20,7 +20,6 @@ struct plant {
 	uint8_t nodes, victim, driver;
 	uint8_t suspects;   /* that the nodes must name now */
 	uint64_t evictions; /* before the difference was planted */
-	uint64_t paused_ns; /* the longest time that slow_passes_down() adds */
 };
 
 static struct verify_slot slots[SIM_NODES_MAX][SIM_QUEUES_MAX];
@@ -128,7 +127,7 @@ static bool is_over(const struct sim *s, const struct plant *p)
 static bool run_until(struct sim *s, const struct plant *p,
 		      bool (*condition)(struct sim *, const struct plant *))
 {
-	uint64_t end_ns = s->now_ns + sim_recovery_bound_ns(s) + p->paused_ns;
+	uint64_t end_ns = s->now_ns + sim_recovery_bound_ns(s);
 
 	while (!is_over(s, p) && s->now_ns < end_ns && !condition(s, p))
 		step(s);
@@ -221,7 +220,7 @@ static bool check_run(struct sim *s, const struct plant *p)
 }
 
 /* Makes each pause within a pass longer than the interval between passes, if passes are short. */
-static void slow_passes_down(struct sim *s, struct plant *p)
+static void slow_passes_down(struct sim *s, const struct plant *p)
 {
 	if (store_usage(worker_store(worker_of(s, p, p->driver))).keys > VERIFY_BATCH_MAX)
 		return;
@@ -230,10 +229,8 @@ static void slow_passes_down(struct sim *s, struct plant *p)
 
 		c->verify.interval_ns = 1;
 		c->verify.step_ns = c->housekeeping_ns;
-		/* On a narrow link, a pass pauses before and after each replica's list. */
-		if (c->queue_ns != 0)
-			p->paused_ns = c->verify.step_ns * VERIFY_NARROW_STEPS * 2 * s->plan.nodes *
-				       s->plan.shards;
+		if (c->queue_ns != 0) /* on a narrow link, the pass multiplies its pauses */
+			c->verify.step_ns /= VERIFY_NARROW_STEPS;
 	}
 }
 
