@@ -208,6 +208,8 @@ if not meson.is_cross_build()
   # A full cluster admits a neutral transaction before a new node's first HELLO.
   test('sim_silent_new_node', cairn_sim, suite: 'sim', timeout: 300,
     args: ['--seed', '985860612145'])
+  # Likewise after a restart of the Raft leader, while a member is down.
+  test('sim_silent_member', cairn_sim, suite: 'sim', args: ['--seed', '170430550071'])
   # A deposed leader commits with an acknowledgement from a follower that has a new leader by now.
   test('sim_deposed_commit', cairn_sim, suite: 'sim', args: ['--seed', '319522594987'])
   # A lock's main record does not fit beside its own record of values.

@@ -111,14 +111,13 @@ uint64_t reserve_peer_headroom(const struct replica *r)
 	return bytes;
 }
 
-/* A node that has just been added has no level until its first HELLO. */
+/* A peer has no level until its first HELLO, even if it does not count as silent yet. */
 static enum reserve_level lowest_level(const struct replica *r)
 {
 	uint32_t level = reserve_level(r);
 
 	for (uint8_t n = 0; n < r->config.node_count; n++)
-		if (is_replica(r, n) &&
-		    (r->peers[n].told != 0 || (r->view.members & replica_bit(n))))
+		if (is_replica(r, n) && r->peers[n].told != 0)
 			level = min_u32(level, r->peers[n].reserve);
 	return (enum reserve_level)level;
 }
