@@ -11,8 +11,7 @@
 #include "dataplane/verify/judge.h"
 
 #define VERIFY_BATCH_MAX    38u	 /* keys in one message */
-#define VERIFY_NARROW_STEPS 128u /* added between batches, which would fill much of a narrow link \
-				  */
+#define VERIFY_NARROW_STEPS 128u /* added between batches on a narrow link */
 
 /* A list of keys as messages carry it: for each key, a u16 length and the bytes. */
 struct verify_keys {
