@@ -229,8 +229,18 @@ static void slow_passes_down(struct sim *s, const struct plant *p)
 
 		c->verify.interval_ns = 1;
 		c->verify.step_ns = c->housekeeping_ns;
-		if (c->queue_ns != 0) /* on a narrow link, the pass multiplies its pauses */
-			c->verify.step_ns /= VERIFY_NARROW_STEPS;
+	}
+}
+
+/* A narrow link multiplies the pauses, and the time allowed for a pass does not cover that. */
+static void limit_narrow_pauses(struct sim *s, const struct plant *p)
+{
+	for (uint8_t n = 0; n < s->plan.nodes; n++) {
+		struct worker_config *c = &worker_of(s, p, n)->base.config;
+		uint64_t step_ns = c->housekeeping_ns / VERIFY_NARROW_STEPS;
+
+		if (c->queue_ns != 0)
+			c->verify.step_ns = min_u64(c->verify.step_ns, step_ns);
 	}
 }
 
@@ -272,6 +282,7 @@ static void check_planted(struct sim *s, struct plant *p)
 	p->suspects = 0;
 	if (s->seed % 4 == 0)
 		slow_passes_down(s, p);
+	limit_narrow_pauses(s, p);
 	if (!run_until(s, p, all_name_suspects))
 		sim_violation(s, "V-SHARED: the alarm does not clear");
 	s->planted += !is_over(s, p);
