@@ -339,16 +339,21 @@ static void measure(struct wal *w, uint64_t now_ns)
 	pace_done(&w->pace, now_ns, took_ns, w->done_records);
 }
 
-uint64_t wal_latency_ns(const struct wal *w, uint64_t now_ns)
+uint64_t wal_pending_ns(const struct wal *w, uint64_t now_ns)
 {
-	const struct wal_batch *oldest =
-		&w->batches[(w->durable_batch + 1) % buffer_count(&w->config)];
-	uint64_t idle_s = (now_ns - min_u64(now_ns, w->latency_at_ns)) / 1000000000u;
-	uint64_t latency_ns = idle_s < 64 ? w->latency_ns >> idle_s : 0;
+	const struct wal_batch *oldest;
 
 	if (in_flight(w) == 0)
-		return latency_ns;
-	return max_u64(latency_ns, now_ns - min_u64(now_ns, oldest->written_ns));
+		return 0;
+	oldest = &w->batches[(w->durable_batch + 1) % buffer_count(&w->config)];
+	return now_ns - min_u64(now_ns, oldest->written_ns);
+}
+
+uint64_t wal_latency_ns(const struct wal *w, uint64_t now_ns)
+{
+	uint64_t idle_s = (now_ns - min_u64(now_ns, w->latency_at_ns)) / 1000000000u;
+
+	return max_u64(idle_s < 64 ? w->latency_ns >> idle_s : 0, wal_pending_ns(w, now_ns));
 }
 
 static int submit(struct wal *w, uint64_t now_ns, bool is_paced)
@@ -370,8 +375,7 @@ static int submit(struct wal *w, uint64_t now_ns, bool is_paced)
 	}
 	while (rc == 0 && in_flight(w) < w->config.batches_in_flight_max && may_write(w)) {
 		if (w->submitted + 1 == w->open) {
-			if (w->batch->record_count == 0 ||
-			    (is_paced && now_ns < open_until_ns(w)))
+			if (w->batch->record_count == 0 || (is_paced && now_ns < open_until_ns(w)))
 				break;
 			close_open(w);
 		}

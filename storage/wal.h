@@ -197,6 +197,9 @@ int wal_failed(const struct wal *w);
 bool wal_busy(const struct wal *w);
 uint64_t wal_deadline_ns(const struct wal *w);
 
+/* Returns the age of the oldest write in flight, or 0 if there is none. */
+uint64_t wal_pending_ns(const struct wal *w, uint64_t now_ns);
+
 /*
  * wal_latency_ns: how long a durable write takes: mean of the last ones, halved for every second
  * without one; or the age of the oldest that is under way, if that is more.

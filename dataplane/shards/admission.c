@@ -280,6 +280,7 @@ static void limit_snapshots(struct shards *s, bool full)
 	bool prunes = (full || log.excess != 0) && !s->base->failed && can_evict_stale(s);
 	bool exhausted = !prunes && log.excess > s->base->sb.segment_bytes / 2;
 	bool may_free_space = prunes;
+	uint64_t disk_wait_ns = wal_pending_ns(s->wal, s->base->now_ns);
 
 	for (uint16_t i = 0; full && i < s->base->shard_count; i++)
 		may_free_space |= !replica_status(s->base->own[i]).linked;
@@ -291,6 +292,7 @@ static void limit_snapshots(struct shards *s, bool full)
 		limits->may_free_space = may_free_space;
 		limits->backlogged = log.backlogged;
 		limits->backlog_log2 = log.backlog_log2;
+		limits->disk_wait_ns = disk_wait_ns;
 	}
 	if (s->log->pruning_seq != 0)
 		log_poll_pruning(s->log);

@@ -616,6 +616,18 @@ static bool is_unanswered(const struct replica *r, struct fetch_stream *stream)
 	return p->donor != leader || stream->silent >= 4 * RECEIVE_TRIES_MAX;
 }
 
+/*
+ * A receiver whose disk hangs accepts no responses, but its requests make the donor pin tombstones.
+ * It starts no pass, and keeps the current one only while the donor reports enough space.
+ */
+static bool must_release_donor(const struct replica *r)
+{
+	const struct snapshot_receive *p = &raft_shard_of(r)->receive;
+
+	return r->limits.disk_wait_ns >= 2 * snapshot_send_timeout_ns(r) &&
+	       (!p->active || p->start == 0 || p->deletes.donor_crowded);
+}
+
 void snapshot_receive_tick(struct replica *r, struct actions *a)
 {
 	struct snapshot_receive *p = &raft_shard_of(r)->receive;
@@ -628,6 +640,10 @@ void snapshot_receive_tick(struct replica *r, struct actions *a)
 		p->prune_steps = 0;
 		p->resume_ns = 0;
 		return;
+	}
+	if (must_release_donor(r) && r->now_ns >= p->resume_ns) {
+		p->prune_steps = 0;
+		abandon(r, r->config.raft.election_ns);
 	}
 	snapshot_deletes_tick(r, a);
 	if (r->now_ns < p->resume_ns)

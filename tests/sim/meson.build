@@ -210,6 +210,9 @@ if not meson.is_cross_build()
     args: ['--seed', '985860612145'])
   # Likewise after a restart of the Raft leader, while a member is down.
   test('sim_silent_member', cairn_sim, suite: 'sim', args: ['--seed', '170430550071'])
+  # The disk of a snapshot's receiver hangs while clients delete keys.
+  test('sim_hung_receiver', cairn_sim, suite: 'sim',
+    args: ['--seed', '170430560668', '--without', 'cuts'])
   # A deposed leader commits with an acknowledgement from a follower that has a new leader by now.
   test('sim_deposed_commit', cairn_sim, suite: 'sim', args: ['--seed', '319522594987'])
   # A lock's main record does not fit beside its own record of values.

@@ -268,6 +268,29 @@ static void crashed_receiver_pins_until_timeout(void **state)
 	finish();
 }
 
+static void hung_disk_releases_crowded_donor(void **state)
+{
+	const struct snapshot_receive *p;
+	uint64_t timeout_ns;
+
+	(void)state;
+	fall_behind(1, false);
+	p = &shard(AWAY)->receive;
+	timeout_ns = snapshot_send_timeout_ns(rig.node[AWAY].r);
+	RUN_UNTIL(rig_value(AWAY, 1) == 7);
+	replica_limits(rig.node[AWAY].r)->disk_wait_ns = 2 * timeout_ns;
+	update(WIRE_DEL, 1);
+	rig_run(10);
+	assert_true(p->active); /* the donor still has space */
+	for (uint64_t ms = 0; ms < 2 * timeout_ns / RIG_MS; ms++)
+		step(LEADER);
+	assert_false(p->active || shard(LEADER)->send.active);
+	assert_false(rig.node[LEADER].present[1]);
+	assert_int_equal(replica_counters(rig.node[AWAY].r)->joins, 0);
+	replica_limits(rig.node[AWAY].r)->disk_wait_ns = 0;
+	finish();
+}
+
 /* Returns whether AWAY has dropped a tombstone above the start of a pass. */
 static bool run_with_faults(void)
 {
@@ -311,6 +334,7 @@ int main(void)
 		cmocka_unit_test(delayed_copy_resurrects_nothing),
 		cmocka_unit_test(sessions_do_not_delay_collection),
 		cmocka_unit_test(crashed_receiver_pins_until_timeout),
+		cmocka_unit_test(hung_disk_releases_crowded_donor),
 		cmocka_unit_test(replicas_agree_after_faults),
 	};
 
