@@ -9,6 +9,7 @@
 #include "dataplane/shards/shards.h"
 #include "dataplane/tx/seal.h"
 #include "replication/core/crc.h"
+#include "replication/core/hidden.h"
 #include "replication/core/wire/squeeze.h"
 
 #define RECORDED   256u
@@ -86,6 +87,10 @@ static const struct keyring *keys_at(uint32_t stage)
 	must(!keyring_add_rule(k, (struct keyring_rule) { KEYRING_WRITE, 0, (const uint8_t *)"" }));
 	must(!keyring_add_rule(
 		k, (struct keyring_rule) { KEYRING_WRITE, 11, (const uint8_t *)".redis/log/" }));
+	if (adversary.sim->plan.cuts)
+		must(!keyring_add_rule(k, (struct keyring_rule) { KEYRING_WRITE,
+								  sizeof(HIDDEN_CUTS) - 1,
+								  (const uint8_t *)HIDDEN_CUTS }));
 	set_secrets(&k->node.credential, stage, 0);
 	set_secrets(&k->client[0].credential, stage, 1);
 	keyring_finish(k);

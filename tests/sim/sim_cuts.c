@@ -23,17 +23,20 @@ static void reopen(struct sim *s, struct sim_cuts *c, struct cut_recorder *r)
 	must(r->watch != NULL);
 }
 
-void sim_cuts_start(struct sim *s, struct sim_cuts *c, struct txn_load *load)
+void sim_cuts_start(struct sim *s, struct sim_cuts *c, struct txn_load *load,
+		    struct watch_client *shared)
 {
 	*c = (struct sim_cuts) { .load = load, .rng = rng_make(s->seed, 119) };
-	c->client = watch_client_create(s->client[0].core, SIM_FEED_SLOTS);
+	c->owns_client = !shared;
+	c->client = shared ? shared : watch_client_create(s->client[0].core, SIM_FEED_SLOTS);
 	must(c->client != NULL && SIM_CUTS_RECORDERS * s->plan.shards <= SIM_FEED_SLOTS);
 	c->think_ns = RNG_PICK(&c->rng, 200 * US, 1000 * US, 5000 * US);
 }
 
 void sim_cuts_stop(struct sim_cuts *c)
 {
-	watch_client_destroy(c->client);
+	if (c->owns_client)
+		watch_client_destroy(c->client);
 	*c = (struct sim_cuts) { 0 };
 }
 

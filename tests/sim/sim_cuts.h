@@ -34,6 +34,7 @@ struct cut_recorder {
 
 struct sim_cuts {
 	struct watch_client *client; /* on the core of client 0; NULL without the switch */
+	bool owns_client;
 	struct txn_load *load;
 	struct rng rng;
 	uint64_t think_ns, count, newest;
@@ -42,7 +43,9 @@ struct sim_cuts {
 	struct cut_image stored[SIM_CUTS_STORED];
 };
 
-void sim_cuts_start(struct sim *s, struct sim_cuts *c, struct txn_load *load);
+/* A core has one watch client. `shared` is that of the switch "watch", or NULL. */
+void sim_cuts_start(struct sim *s, struct sim_cuts *c, struct txn_load *load,
+		    struct watch_client *shared);
 void sim_cuts_stop(struct sim_cuts *c);
 
 /* Returns the time of its next turn. */

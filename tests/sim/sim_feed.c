@@ -29,7 +29,8 @@ void sim_feed_start(struct sim *s, struct sim_feed *f, struct txn_load *load)
 	*f = (struct sim_feed) { .load = load, .rng = rng_make(s->seed, 73) };
 	f->client = watch_client_create(
 		s->client[0].core,
-		(uint32_t)RNG_PICK(&f->rng, 2u * s->plan.shards + 1, SIM_FEED_SLOTS));
+		(uint32_t)RNG_PICK(&f->rng, 2u * s->plan.shards + 1, SIM_FEED_SLOTS) +
+			s->plan.cuts * SIM_FEED_SLOTS);
 	must(f->client != NULL && 2u * s->plan.shards < SIM_FEED_SLOTS);
 	f->think_ns = RNG_PICK(&f->rng, 100 * US, 1000 * US, 5000 * US);
 	load->options.only_txns = rng_chance(&f->rng, 400000) && !load->options.no_txns;

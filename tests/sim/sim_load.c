@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/pacing.h"
-#include "replication/core/slot.h"
 #include "perf/check/check_file.h"
+#include "replication/core/slot.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
 
@@ -62,7 +62,7 @@ static void start_client(struct sim *s, uint32_t index)
 			   (s->plan.txn_think_ns ? SIM_TXN_OPS : 0) +
 			   (s->plan.logs ? SIM_LOGS_OPS : 0) + 2 * sim_flood_ops(s, index) +
 			   (s->plan.lease_tick_ns ? SIM_LEASE_OPS : 0) +
-			   (s->plan.watches || s->plan.cuts ? 2 * SIM_FEED_SLOTS : 0) +
+			   2 * SIM_FEED_SLOTS * (uint32_t)(s->plan.watches + s->plan.cuts) +
 			   (s->plan.edits_ms ? SIM_EDITS_SLOTS : 0), /* 3: scan and checks */
 		.server_count = s->plan.nodes,
 		.shard_count = s->plan.shards,

@@ -121,8 +121,8 @@ void sim_txn_reset(struct sim *s)
 	txn_load_init(&t->load, &options, s->seed, &s->now_ns);
 	if (s->plan.watches)
 		sim_feed_start(s, &t->feed, &t->load);
-	else if (s->plan.cuts)
-		sim_cuts_start(s, &t->cuts, &t->load);
+	if (s->plan.cuts)
+		sim_cuts_start(s, &t->cuts, &t->load, t->feed.client);
 	memset(t->due_ns, 0, sizeof(t->due_ns));
 	for (uint32_t i = 0; i < s->plan.clients; i++) {
 		struct txn_client_config config = { .core = s->client[i].core,
@@ -175,9 +175,10 @@ uint64_t sim_txn_turn(struct sim *s, uint32_t client)
 	due_ns = sim_flood_turn(s, client, t->client[client]);
 	txn_client_poll(t->client[client], s->now_ns);
 	txn_client_check(t->client[client]);
+	if (client == 0 && s->plan.watches)
+		due_ns = min_u64(due_ns, sim_feed_turn(s, &t->feed));
 	if (client == 0)
-		due_ns = min_u64(due_ns, s->plan.watches ? sim_feed_turn(s, &t->feed)
-							 : sim_cuts_turn(s, &t->cuts));
+		due_ns = min_u64(due_ns, sim_cuts_turn(s, &t->cuts));
 	for (uint32_t i = client; i < TXN_LOAD_SLOTS; i += s->plan.clients)
 		due_ns = min_u64(due_ns, t->due_ns[i]);
 	return due_ns;
