@@ -103,7 +103,7 @@ subdir('tuning')
 cairn_dataplane = executable('cairn-dataplane', 'dataplane/main.c', tuned_worker, link_with: node_lib,
   dependencies: [mgmt_dep, dataplane_dep, blockdev_file_dep], install: true)
 
-# The Redis gateway. Only server/ does I/O; the rest is a library, which the tests link.
+# The Redis gateway. Everything but server/ is a library, which the tests link.
 openssl_dep = dependency('openssl', include_type: 'system')
 # cjson bypasses Lua's allocator. This partial link redirects its allocations, and no others, to
 # redis/script/runtime.c, which enforces the memory limit.

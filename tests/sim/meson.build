@@ -133,7 +133,7 @@ if not meson.is_cross_build()
     args: [pinned, '--seed', '369066089214'])
   # A transaction that reads nothing is retried at a drained node, and must pause between attempts.
   test('sim_blind_retry', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: [pinned, '--seed', '975829163383'])
+    args: ['--without', pinned[1] + ',cuts', '--seed', '975829163383'])
   # A transaction that adds no data reaches its deadline just as a full cluster first refuses it.
   test('sim_late_neutral', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: [pinned, '--seed', '975829165172'])

@@ -128,7 +128,7 @@ void sim_disaster_state(struct sim *s, uint8_t machine, const struct membership_
 			  !has_heard(s, n, HEARD_ELECTIONS * s->plan.service.election_ns);
 	sim_trace(s, "new disks have bootstrapped: %u initial members, %u unaware of old data",
 		  wanted, others);
-	s->disasters.founded_anew++;
+	s->disasters.new_clusters++;
 	if (others * 2 <= wanted)
 		sim_disaster_fail(s, "machine %u bootstraps although old data was reachable",
 				  machine);

@@ -25,7 +25,7 @@ struct sim;
 	X(found_apart) X(formatted_twice) X(late_machines) X(old_disks_back) X(restarts)           \
 	X(links_cut) X(power_cuts) X(unsafe) X(unsafe_together) X(unsafe_cut) X(unsafe_repeated)   \
 	X(unsafe_left_half) X(unsafe_refused) X(starts_refused) X(reads) X(writes)                 \
-	X(founded_anew) X(answers_of_new_disks) X(apart) X(majority_served) X(recovered_served)    \
+	X(new_clusters) X(answers_of_new_disks) X(apart) X(majority_served) X(recovered_served)    \
 	X(no_majority)
 /* clang-format on */
 

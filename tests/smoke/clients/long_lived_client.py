@@ -96,7 +96,7 @@ def test(build, args):
         raise Failed("needs root: clients can discover only nodes that have their own addresses")
     rounds = int(args[0]) if args else ROUNDS
     with Lab(build) as lab:
-        path = lab.path("told")
+        path = lab.path("events")
         lab.up("--links", "veth", "--spare", min(rounds, NODE_IDS - NODES))
         child = subprocess.Popen([sys.executable, __file__, build, "program",
                                   "10.77.0.1:7400,10.77.0.2:7400", path], env=lab.env)

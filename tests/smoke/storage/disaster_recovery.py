@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """disaster_recovery.py BUILD_DIR [PART...]: follows docs/operations/disaster-recovery.md after
 lost, damaged and reformatted disks, full logs and link failures. The nodes' messages must lead to
-the right section, whose unmodified commands must restore every key. The parts are disks, anew,
+the right section, whose unmodified commands must restore every key. The parts are disks, rebuild,
 drained, salvage and network."""
 import json
 import os
@@ -306,7 +306,7 @@ def full(operator):
     check_keys(operator, 0, 1, 2)
 
 
-def anew(build, keep):
+def rebuild(build, keep):
     """Uses three nodes."""
     with Lab(build) as lab:
         lab.up("--wal-bytes", "16MiB", "--keys", 10000)
@@ -392,8 +392,8 @@ def test(build, parts):
     executed |= {("Acknowledged writes were lost", i) for i in range(4)}  # see lost_writes.py
     if not parts or "disks" in parts:
         executed |= disks(build)
-    if not parts or "anew" in parts:
-        executed |= anew(build, not parts)
+    if not parts or "rebuild" in parts:
+        executed |= rebuild(build, not parts)
     if ENGINE == "hermes" and (not parts or "drained" in parts):
         drained(build)
     if not parts or "salvage" in parts:

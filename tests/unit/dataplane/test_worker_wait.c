@@ -50,7 +50,7 @@ static uint64_t make(uint8_t engine, uint8_t nodes)
 /* Stalls one write of node 0 for this duration, or a small multiple of it. */
 static void stall_disk(uint64_t session, uint64_t ns)
 {
-	struct wire_message put = message(WIRE_PUT, 2, "under way", "v");
+	struct wire_message put = message(WIRE_PUT, 2, "in flight", "v");
 
 	uint64_t writes = sim_disk_writes(rig.node[0].disk);
 

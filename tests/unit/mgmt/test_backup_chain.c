@@ -227,14 +227,14 @@ static void another_cluster(void **state)
 	(void)state;
 	night(1);
 	night(2);
-	begin(&w, "anew", (struct backup_head) { .cluster = 8, .id = 3, .after = 2 });
+	begin(&w, "other", (struct backup_head) { .cluster = 8, .id = 3, .after = 2 });
 	put(&w, "day", 3, "3", NULL);
 	put(&w, "day1", 1, "of 1", NULL);
 	put(&w, "day2", 1, "of 2", NULL);
 	put(&w, "day3", 1, "of 3", NULL);
 	end(&w);
-	expect_night((const char *[]) { "anew", "night1", "night2" }, 3, 3);
-	expect_night((const char *[]) { "night1", "anew" }, 2, 3);
+	expect_night((const char *[]) { "other", "night1", "night2" }, 3, 3);
+	expect_night((const char *[]) { "night1", "other" }, 2, 3);
 	begin(&w, "strange", (struct backup_head) { .cluster = 9, .id = 9 });
 	end(&w);
 	assert_int_equal(open_named("night1", "strange"), -ENOTUNIQ);
