@@ -263,7 +263,7 @@ static int write_batch(struct wal *w, uint64_t now_ns)
 }
 
 /* renew_superblock: a disk that had forgotten something is whole, or the log has features. */
-static int renew_superblock(struct wal *w)
+static int renew_superblock(struct wal *w, uint64_t now_ns)
 {
 	int rc;
 
@@ -274,6 +274,7 @@ static int renew_superblock(struct wal *w)
 	/* What recovery read is not needed any more. */
 	rc = superblock_begin(w->dev, MARK_TOKEN, w->recovery.reader.data, &w->sb);
 	w->marking = rc == 0;
+	w->marking_ns = now_ns;
 	w->failed = rc;
 	return rc;
 }
@@ -341,12 +342,14 @@ static void measure(struct wal *w, uint64_t now_ns)
 
 uint64_t wal_pending_ns(const struct wal *w, uint64_t now_ns)
 {
-	const struct wal_batch *oldest;
+	uint64_t since_ns = w->marking ? w->marking_ns : now_ns;
 
-	if (in_flight(w) == 0)
-		return 0;
-	oldest = &w->batches[(w->durable_batch + 1) % buffer_count(&w->config)];
-	return now_ns - min_u64(now_ns, oldest->written_ns);
+	if (in_flight(w) != 0) {
+		uint64_t oldest = (w->durable_batch + 1) % buffer_count(&w->config);
+
+		since_ns = min_u64(since_ns, w->batches[oldest].written_ns);
+	}
+	return now_ns - min_u64(now_ns, since_ns);
 }
 
 uint64_t wal_latency_ns(const struct wal *w, uint64_t now_ns)
@@ -365,7 +368,7 @@ static int submit(struct wal *w, uint64_t now_ns, bool is_paced)
 	must(w->mode == WAL_WRITABLE);
 	if (w->done_written_ns != 0)
 		measure(w, now_ns);
-	rc = renew_superblock(w);
+	rc = renew_superblock(w, now_ns);
 	if (rc == 0 && idle(w)) {
 		if (now_ns < wal_deadline_ns(w))
 			return 0;

@@ -251,14 +251,17 @@ void replica_count_request(struct replica *r, enum wire_type type)
 
 static void fill_hello(struct replica *r)
 {
+	bool is_short = r->space != SPACE_OK && !replica_disk_hangs(r);
+
 	memset(r->hello, 0, sizeof(r->hello));
 	r->headroom_sent = r->headroom;
-	r->hello[8] = r->space;
+	r->hello[8] = is_short ? r->space : SPACE_OK;
 	r->hello[WIRE_HELLO_VALUES] = r->limits.values;
 	r->hello[WIRE_HELLO_KNOWS] = WIRE_KNOWS_EDIT | WIRE_KNOWS_PUSH | WIRE_KNOWS_VERIFY |
-				     WIRE_KNOWS_RELEASE | reserve_level(r);
+				     WIRE_KNOWS_RELEASE |
+				     (is_short ? reserve_level(r) : RESERVE_TTL);
 	r->hello[WIRE_HELLO_RELEASE] = RELEASE_CURRENT;
-	if (r->space != SPACE_OK && r->admits_hosted)
+	if (is_short && r->admits_hosted)
 		r->hello[WIRE_HELLO_HEARD] = WIRE_HELLO_HOSTED;
 }
 
@@ -266,7 +269,7 @@ uint8_t replica_send_hellos(struct replica *r, struct actions *a)
 {
 	struct wire_message m = {
 		.type = WIRE_HELLO,
-		.ts.writer = r->headroom,
+		.ts.writer = replica_disk_hangs(r) ? 0 : r->headroom,
 		.value = r->hello,
 		.value_bytes = WIRE_HELLO_BYTES,
 	};
@@ -277,8 +280,8 @@ uint8_t replica_send_hellos(struct replica *r, struct actions *a)
 
 		if (n == r->config.node || r->now_ns < p->hello_ns || !actions_room(a))
 			continue;
-		p->hello_ns = r->now_ns +
-			      r->config.hello_ns * (r->limits.idle_ns ? CALM_HELLOS : 1);
+		p->hello_ns =
+			r->now_ns + r->config.hello_ns * (r->limits.idle_ns ? CALM_HELLOS : 1);
 		if (r->failed) /* a node that promises nothing any more had better look dead */
 			continue;
 		*replica_send(r, a, replica_bit(n), m.type) = m;

@@ -371,7 +371,7 @@ static void skip(const struct entry *e, const struct command *c, uint64_t index,
  * because it collects tombstones later and its shards advance in a different order. It retries,
  * then fetches a snapshot (raft_shard_is_blocked), and fails only if neither helps. Time spent on a
  * transfer or without a donor does not count, because the next leader may depend on this node.
- * Neither does the time that another shard of the store needs to catch up.
+ * Neither does the time that another shard of the store needs to catch up, or a hung disk.
  */
 static void wait_for_space(struct replica *r)
 {
@@ -383,7 +383,8 @@ static void wait_for_space(struct replica *r)
 		rs->blocked_index = rs->applied + 1;
 		rs->blocked_ns = r->now_ns;
 		rs->blocked_idle_ns = 0;
-	} else if (!rs->receive.active && !rs->send.active && !r->limits.may_free_space) {
+	} else if (!rs->receive.active && !rs->send.active && !r->limits.may_free_space &&
+		   !replica_disk_hangs(r)) {
 		/* Capped, because a void state makes no attempts. */
 		rs->blocked_idle_ns +=
 			min_u64(retry_ns - rs->blocked_retry_ns, r->config.raft.election_ns);

@@ -56,7 +56,7 @@ static bool is_plain_ack(const struct raft_message *m)
 
 void sharing_mark(const struct replica *r, struct raft_message *m)
 {
-	if (is_plain_ack(m) && !r->admits_hosted)
+	if (is_plain_ack(m) && !r->admits_hosted && !replica_disk_hangs(r))
 		m->log_term = MARK;
 }
 

@@ -618,14 +618,15 @@ static bool is_unanswered(const struct replica *r, struct fetch_stream *stream)
 
 /*
  * A receiver whose disk hangs accepts no responses, but its requests make the donor pin tombstones.
- * It starts no pass, and keeps the current one only while the donor reports enough space.
+ * It therefore gives up a pass that has not begun, or whose pins leave the donor low on space.
  */
 static bool must_release_donor(const struct replica *r)
 {
 	const struct snapshot_receive *p = &raft_shard_of(r)->receive;
 
-	return r->limits.disk_wait_ns >= 2 * snapshot_send_timeout_ns(r) &&
-	       (!p->active || p->start == 0 || p->deletes.donor_crowded);
+	return replica_disk_hangs(r) &&
+	       (!p->active || p->start == 0 ||
+		(p->deletes.donor_crowded && r->peers[p->donor].space != SPACE_OK));
 }
 
 void snapshot_receive_tick(struct replica *r, struct actions *a)

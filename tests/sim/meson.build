@@ -109,7 +109,7 @@ if not meson.is_cross_build()
     args: ['--profile', 'scripted', '--seeds', '20'])
   # A restarted node returns EVICTED for a request, and then replays the update from its log.
   test('sim_evicted_replay', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
-    args: ['--profile', 'scripted', pinned, '--seed', '2402'])
+    args: ['--profile', 'scripted', '--without', pinned[1] + ',cuts', '--seed', '2402'])
   # A large write waits for the memory of two uploads whose sessions were evicted.
   test('sim_abandoned_upload', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
     args: ['--profile', 'scripted', pinned, '--seed', '2836'])

@@ -278,16 +278,37 @@ static void hung_disk_releases_crowded_donor(void **state)
 	p = &shard(AWAY)->receive;
 	timeout_ns = snapshot_send_timeout_ns(rig.node[AWAY].r);
 	RUN_UNTIL(rig_value(AWAY, 1) == 7);
-	replica_limits(rig.node[AWAY].r)->disk_wait_ns = 2 * timeout_ns;
+	replica_limits(rig.node[AWAY].r)->disk_wait_ns = UINT64_MAX;
 	update(WIRE_DEL, 1);
-	rig_run(10);
-	assert_true(p->active); /* the donor still has space */
+	for (uint32_t ms = 0; ms < 20; ms++)
+		step(LEADER);
+	assert_true(p->active && p->deletes.donor_crowded); /* the donor still has space */
+	replica_set_space(rig.node[LEADER].r, SPACE_LOW, 0);
 	for (uint64_t ms = 0; ms < 2 * timeout_ns / RIG_MS; ms++)
 		step(LEADER);
 	assert_false(p->active || shard(LEADER)->send.active);
 	assert_false(rig.node[LEADER].present[1]);
 	assert_int_equal(replica_counters(rig.node[AWAY].r)->joins, 0);
 	replica_limits(rig.node[AWAY].r)->disk_wait_ns = 0;
+	replica_set_space(rig.node[LEADER].r, SPACE_OK, UINT32_MAX);
+	finish();
+}
+
+static void full_follower_with_hung_disk_blocks_no_write(void **state)
+{
+	(void)state;
+	fall_behind(1, false);
+	replica_set_space(rig.node[AWAY].r, SPACE_LOW, 0);
+	for (uint32_t round = 0; round < 3; round++) {
+		bool hangs = round == 1;
+
+		replica_limits(rig.node[AWAY].r)->disk_wait_ns = hangs ? UINT64_MAX : 0;
+		update(WIRE_DEL, 1);
+		rig_run(20);
+		update(WIRE_PUT, 1);
+		assert_int_equal(rig.result.status, hangs ? STATUS_OK : STATUS_NO_SPACE);
+	}
+	replica_set_space(rig.node[AWAY].r, SPACE_OK, UINT32_MAX);
 	finish();
 }
 
@@ -335,6 +356,7 @@ int main(void)
 		cmocka_unit_test(sessions_do_not_delay_collection),
 		cmocka_unit_test(crashed_receiver_pins_until_timeout),
 		cmocka_unit_test(hung_disk_releases_crowded_donor),
+		cmocka_unit_test(full_follower_with_hung_disk_blocks_no_write),
 		cmocka_unit_test(replicas_agree_after_faults),
 	};
 

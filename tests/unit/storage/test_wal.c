@@ -168,6 +168,11 @@ static void latency_is_measured(void **state)
 	assert_in_range(slow_ns, 9000000, 12000000);
 	assert_int_equal(wal_latency_ns(rig.wal, rig.now_ns + 3000000000u), slow_ns >> 3);
 	assert_int_equal(wal_latency_ns(rig.wal, rig.now_ns + 100000000000u), 0);
+	/* No batch is submitted while the superblock announces a feature. */
+	wal_announce(rig.wal, FEATURE_PRUNING);
+	wal_rig_append(&rig, 10);
+	assert_int_equal(wal_submit(rig.wal, rig.now_ns), 0);
+	assert_int_equal(wal_latency_ns(rig.wal, rig.now_ns + 90000000), 90000000);
 	wal_rig_free(&rig);
 }
 
