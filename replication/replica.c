@@ -10,8 +10,8 @@
 #include "replication/hermes/hermes_shard.h"
 #include "replication/membership/membership.h"
 #include "replication/raft_shard/raft_shard.h"
-#include "replication/raft_shard/sharing.h"
 #include "replication/raft_shard/recover.h"
+#include "replication/raft_shard/sharing.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 #include "replication/replica_tail.h"
@@ -160,6 +160,9 @@ static bool others_have_room(const struct replica *r)
 		const struct peer *p = &r->peers[__builtin_ctz(members)];
 
 		if (!peer_is_heard(r, p) || (p->space != SPACE_OK && !p->admits_hosted))
+			return false;
+		/* A member whose disk hangs reports neither its headroom nor a shortage. */
+		if (is_raft(r) && p->headroom == 0)
 			return false;
 	}
 	return true;

@@ -342,7 +342,7 @@ static void measure(struct wal *w, uint64_t now_ns)
 
 uint64_t wal_pending_ns(const struct wal *w, uint64_t now_ns)
 {
-	uint64_t since_ns = w->marking ? w->marking_ns : now_ns;
+	uint64_t since_ns = w->marking && w->announcing ? w->marking_ns : now_ns;
 
 	if (in_flight(w) != 0) {
 		uint64_t oldest = (w->durable_batch + 1) % buffer_count(&w->config);

@@ -197,7 +197,7 @@ int wal_failed(const struct wal *w);
 bool wal_busy(const struct wal *w);
 uint64_t wal_deadline_ns(const struct wal *w);
 
-/* Returns the age of the oldest write in flight, or 0 if there is none. */
+/* Returns the age of the oldest write that records wait for, or 0 if there is none. */
 uint64_t wal_pending_ns(const struct wal *w, uint64_t now_ns);
 
 /*

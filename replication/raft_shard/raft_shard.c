@@ -433,6 +433,7 @@ static void on_durable(struct replica *r, uint64_t durable_seq, struct actions *
 
 	must(durable_seq >= r->durable_seq);
 	r->durable_seq = durable_seq;
+	r->limits.disk_wait_ns = 0; /* the acknowledgements that follow must report a shortage */
 	raft_shard_step_raft(r, &ev, a);
 }
 

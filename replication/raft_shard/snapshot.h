@@ -69,6 +69,7 @@ struct snapshot_receive {
 	bool resized;	      /* the current walk has added, removed or resized a key */
 	bool outgrown;	      /* see replica_status */
 	bool exhausted;	      /* another walk would free no space */
+	uint32_t hangs;	      /* passes given up for a hung disk since one finished */
 	uint32_t prune_at;    /* PRUNE: cursor in the local store */
 	uint32_t prune_steps; /* PRUNE: steps left before the worker does other work */
 	uint64_t resume_ns;   /* the next pass, or slice of pruning, does not start before this */

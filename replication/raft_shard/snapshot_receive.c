@@ -16,6 +16,7 @@
 #define RECEIVE_TRIES_MAX 8u  /* asked in vain so often: begin again with whoever leads */
 #define RECEIVE_WALKS_MAX 32u /* for want of room, in one pass */
 #define IDLE_WALKS_MAX	  2u  /* the second one may use the reserve of store and log */
+#define HANGS_MAX	  4u  /* doublings of the time for which the disk may hang */
 #define PRUNE_STEPS	  64u /* in one poll iteration */
 
 /* ---- sessions as bytes ----------------------------------------------------------------------- */
@@ -192,6 +193,7 @@ static void begin(struct replica *r)
 					 .starved = p->starved,
 					 .exhausted = p->exhausted && !p->active,
 					 .outgrown = p->outgrown,
+					 .hangs = p->hangs,
 					 .deletes = { .released = p->deletes.released,
 						      .synced = p->deletes.synced,
 						      .streams = p->deletes.streams } };
@@ -319,6 +321,7 @@ static void finish(struct replica *r, struct actions *a)
 	uint64_t applied = rs->erased ? 0 : rs->applied;
 
 	p->active = p->exhausted = p->outgrown = false;
+	p->hangs = 0;
 	p->floor = max_u64(p->floor, p->deletes.released);
 	p->deletes.released = p->deletes.synced = 0;
 	rs->knew = max_u64(rs->knew, applied);
@@ -618,15 +621,18 @@ static bool is_unanswered(const struct replica *r, struct fetch_stream *stream)
 
 /*
  * A receiver whose disk hangs accepts no responses, but its requests make the donor pin tombstones.
- * It therefore gives up a pass that has not begun, or whose pins leave the donor low on space.
+ * It therefore gives up a pass that has not begun, or whose pins crowd a donor that is low on
+ * space. Its patience then doubles, so that recurring stalls cannot restart a transfer for ever.
  */
 static bool must_release_donor(const struct replica *r)
 {
 	const struct snapshot_receive *p = &raft_shard_of(r)->receive;
+	uint64_t patience_ns = DISK_HANG_ELECTIONS * r->config.raft.election_ns << p->hangs;
 
-	return replica_disk_hangs(r) &&
-	       (!p->active || p->start == 0 ||
-		(p->deletes.donor_crowded && r->peers[p->donor].space != SPACE_OK));
+	if (!p->active || p->start == 0)
+		return replica_disk_hangs(r);
+	return r->limits.disk_wait_ns > patience_ns && p->deletes.donor_crowded &&
+	       r->peers[p->donor].space != SPACE_OK;
 }
 
 void snapshot_receive_tick(struct replica *r, struct actions *a)
@@ -643,6 +649,7 @@ void snapshot_receive_tick(struct replica *r, struct actions *a)
 		return;
 	}
 	if (must_release_donor(r) && r->now_ns >= p->resume_ns) {
+		p->hangs += p->active && p->start != 0 && p->hangs < HANGS_MAX;
 		p->prune_steps = 0;
 		abandon(r, r->config.raft.election_ns);
 	}

@@ -268,28 +268,40 @@ static void crashed_receiver_pins_until_timeout(void **state)
 	finish();
 }
 
+/* Runs while AWAY's worker reports a log write of this age. */
+static void hang(uint64_t age_ns, uint64_t length_ns)
+{
+	for (uint64_t ms = 0; ms < length_ns / RIG_MS; ms++) {
+		if (rig.node[AWAY].writing != 0)
+			rig.node[AWAY].durable_at_ns = rig.now + 2 * RIG_MS;
+		replica_limits(rig.node[AWAY].r)->disk_wait_ns = age_ns;
+		step(LEADER);
+	}
+	replica_limits(rig.node[AWAY].r)->disk_wait_ns = 0;
+}
+
 static void hung_disk_releases_crowded_donor(void **state)
 {
 	const struct snapshot_receive *p;
-	uint64_t timeout_ns;
+	uint64_t limit_ns;
 
 	(void)state;
 	fall_behind(1, false);
 	p = &shard(AWAY)->receive;
-	timeout_ns = snapshot_send_timeout_ns(rig.node[AWAY].r);
+	limit_ns = DISK_HANG_ELECTIONS * rig.node[AWAY].r->config.raft.election_ns;
 	RUN_UNTIL(rig_value(AWAY, 1) == 7);
-	replica_limits(rig.node[AWAY].r)->disk_wait_ns = UINT64_MAX;
 	update(WIRE_DEL, 1);
-	for (uint32_t ms = 0; ms < 20; ms++)
-		step(LEADER);
+	hang(limit_ns + 1, 20 * RIG_MS);
 	assert_true(p->active && p->deletes.donor_crowded); /* the donor still has space */
 	replica_set_space(rig.node[LEADER].r, SPACE_LOW, 0);
-	for (uint64_t ms = 0; ms < 2 * timeout_ns / RIG_MS; ms++)
-		step(LEADER);
+	hang(limit_ns + 1, limit_ns);
 	assert_false(p->active || shard(LEADER)->send.active);
 	assert_false(rig.node[LEADER].present[1]);
 	assert_int_equal(replica_counters(rig.node[AWAY].r)->joins, 0);
-	replica_limits(rig.node[AWAY].r)->disk_wait_ns = 0;
+
+	RUN_UNTIL(p->active && p->start != 0);
+	hang(limit_ns + 1, 20 * RIG_MS);
+	assert_true(p->active && p->deletes.donor_crowded); /* the same stall is tolerated now */
 	replica_set_space(rig.node[LEADER].r, SPACE_OK, UINT32_MAX);
 	finish();
 }
@@ -302,11 +314,11 @@ static void full_follower_with_hung_disk_blocks_no_write(void **state)
 	for (uint32_t round = 0; round < 3; round++) {
 		bool hangs = round == 1;
 
-		replica_limits(rig.node[AWAY].r)->disk_wait_ns = hangs ? UINT64_MAX : 0;
 		update(WIRE_DEL, 1);
-		rig_run(20);
-		update(WIRE_PUT, 1);
-		assert_int_equal(rig.result.status, hangs ? STATUS_OK : STATUS_NO_SPACE);
+		hang(hangs ? UINT64_MAX : 0, 20 * RIG_MS);
+		submit(WIRE_PUT, 1);
+		hang(hangs ? UINT64_MAX : 0, 20 * RIG_MS);
+		assert_int_equal(rig_value(LEADER, 1), hangs ? 7 : 0);
 	}
 	replica_set_space(rig.node[AWAY].r, SPACE_OK, UINT32_MAX);
 	finish();
