@@ -305,7 +305,8 @@ static void wait_is_rewritten_however_it_is_split(void **state)
 				"INCR a;wait 0 1000;WAIT 12 0;WaitAof 0 0 0;WAITAOF 0 0 0");
 		assert_int_equal(dialog_output(&d, output, first), 0);
 		assert_int_equal(dialog_output(&d, output + first, sizeof(output) - 1 - first), 0);
-		assert_string_equal(output, ":1\r\n:2\r\n:1\r\n*2\r\n:1\r\n:2\r\n-ERR unknown\r\n");
+		assert_string_equal((const char *)output,
+				    ":1\r\n:2\r\n:1\r\n*2\r\n:1\r\n:2\r\n-ERR unknown\r\n");
 		dialog_free(&d);
 		buffer_free(&input);
 		buffer_free(&forwarded);
