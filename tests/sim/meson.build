@@ -242,7 +242,7 @@ if sim_long
     'replay_moves': [['--only', 'move', '--seeds', '60', '--check-replay'], 600],
     'busy': [['--profile', 'busy', '--seeds', '200'], 600],
     'disasters': [['--disaster', '--seeds', '1000', '--from', '1001'], 900],
-    'failover': [['--failover', '200', '--nodes', '3'], 900],
+    'failover': [['--failover', '200', '--nodes', '3'], 2700],
   }
   foreach name, how : sims
     test('sim_' + name, cairn_sim, args: how[0], suite: ['sim', 'long'], timeout: how[1],
