@@ -273,6 +273,7 @@ unit_tests = [
   {'name': 'shm', 'deps': dataplane_core_dep,
     'sources': files('../dataplane/client/handle/shm_link.c', '../dataplane/port/shm_queue.c', '../dataplane/local/shm_server.c')},
   {'name': 'client_core', 'deps': client_core_dep, 'rigs': ['client']},
+  {'name': 'client_once', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_retry', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_path', 'deps': client_core_dep, 'rigs': ['client']},
   {'name': 'client_route', 'deps': client_core_dep, 'rigs': ['client']},
