@@ -69,9 +69,10 @@ def is_shell(path):
 
 def is_formatted(path):
     """Versions of clang-format disagree about the spaces around an operator or a string that
-    follows a parenthesis, so either form is accepted."""
+    follows a parenthesis, and after a pointer's star, so either form is accepted."""
     with open(path, encoding="utf-8") as f:
         texts = f.read(), run("clang-format", path).stdout
+    texts = [re.sub(r"(\}|struct \w+) \* ", r"\1 *", text) for text in texts]
     return len({re.sub(r'\) ?([-~&*"]) ?', r")\1", text) for text in texts}) == 1
 
 

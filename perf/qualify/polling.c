@@ -51,7 +51,7 @@ static void measure_core(struct qualify *q, unsigned core, double secs)
 	for (enum qualify_wait wait = 0; ok && wait < QUALIFY_WAITS; wait++) {
 		struct qualify_times t = { 0 };
 
-		ok = qualify_time_writes(q, wait, secs / QUALIFY_WAITS, &t) == 0;
+		ok = qualify_time_writes(q, wait, secs / (double)QUALIFY_WAITS, &t) == 0;
 		p50_us[wait] = t.p50_us;
 	}
 	if (ok) {

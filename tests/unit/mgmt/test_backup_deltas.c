@@ -12,18 +12,11 @@
 #include "mgmt/backup/file/moment.h"
 #include "replication/core/base.h"
 
-#define ANCHOR(s, history, to)                               \
-	{                                                    \
-		(s) * 1000ull, history, 0, to, .copy_s = (s) \
-	}
-#define DELTA(s, history, from, to)                                \
-	{                                                          \
-		(s) * 1000ull, history, from, to, .complete = true \
-	}
-#define COPY(s)                        \
-	{                              \
-		s, 1, .complete = true \
-	}
+/* clang-format off */
+#define ANCHOR(s, history, to)	    { (s) * 1000ull, history, 0, to, .copy_s = (s) }
+#define DELTA(s, history, from, to) { (s) * 1000ull, history, from, to, .complete = true }
+#define COPY(s)			    { s, 1, .complete = true }
+/* clang-format on */
 
 static void only_exact_names_are_recognized(void **state)
 {

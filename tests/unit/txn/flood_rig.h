@@ -60,11 +60,11 @@ struct flood_client {
 };
 
 /* Lists a cmocka test once for each engine, which flood_engine returns. */
-#define FLOOD_TESTS(test)                                               \
-	{ #test "_with_hermes", test, .initial_state = NULL },          \
-	{                                                               \
-#test "_with_raft", test, .initial_state = (void *)&rig \
-	}
+/* clang-format off */
+#define FLOOD_TESTS(test)                                      \
+	{ #test "_with_hermes", test, .initial_state = NULL }, \
+	{ #test "_with_raft", test, .initial_state = (void *)&rig }
+/* clang-format on */
 
 static inline uint8_t flood_engine(void *const *state)
 {
