@@ -237,20 +237,18 @@ static int stop_call(bool answered)
 			return -1;
 		server_step(&s, false);
 	}
-	if (!wait_until(&s, child))
-		return -1;
-	kill(child, SIGSTOP);
-	assert_int_equal(waitpid(child, &status, WUNTRACED), child);
-	if (!WIFSTOPPED(status))
-		return -1;
 	s.mute = !answered;
-	while (server_step(&s, false))
-		;
-	if (s.requests + s.unanswered == 0) { /* a retransmitted OPEN */
-		kill(child, SIGKILL);
-		waitpid(child, &status, 0);
-		return -1;
-	}
+	do { /* a slow client may first retransmit its OPEN */
+		kill(child, SIGCONT);
+		if (!wait_until(&s, child))
+			return -1;
+		kill(child, SIGSTOP);
+		assert_int_equal(waitpid(child, &status, WUNTRACED), child);
+		if (!WIFSTOPPED(status))
+			return -1;
+		while (server_step(&s, false))
+			;
+	} while (s.requests + s.unanswered == 0);
 	s.mute = answered;
 	poll(NULL, 0, 2500);
 	kill(child, SIGCONT);
