@@ -87,7 +87,10 @@ enum raft_type {
 #define RAFT_TRANSFER 0x02u
 #define RAFT_VOID     0x04u /* in a refused vote: a witness abstains (raft/suspect.c) */
 #define RAFT_PAIR     0x08u /* the sender knows of no third voter that decides with `to` */
-/* READ, READ_ACK: a node is regaining its vote. VOTE, PRE_VOTE: a blocking set has agreed. */
+/*
+ * READ, READ_ACK: a node is regaining its vote. VOTE, PRE_VOTE: a blocking set has agreed. In a
+ * response with RAFT_SUSPECT: the sender's disk is stale.
+ */
 #define RAFT_OLD_COPY 0x10u
 /*
  * HEARTBEAT: the nodes in the bitmap log_term are to seal the log, which ends at index

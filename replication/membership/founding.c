@@ -2,7 +2,7 @@
 #include "replication/membership/membership_priv.h"
 #include "replication/membership/split_brain.h"
 
-static uint8_t registered(const struct membership *m)
+uint8_t founding_registered(const struct membership *m)
 {
 	uint8_t set = 0;
 
@@ -20,7 +20,7 @@ bool membership_awaits_founders(const struct membership *m)
 {
 	return raft_leader(m->raft) == RAFT_NODE_NONE && watch_hears_majority(m) &&
 	       !split_brain_must_wait(m) &&
-	       !raft_conf_quorum(raft_conf(m->raft), watch_running(m) & registered(m));
+	       !raft_conf_quorum(raft_conf(m->raft), watch_running(m) & founding_registered(m));
 }
 
 uint8_t founding_on_message(struct membership *m, const struct membership_event *ev)

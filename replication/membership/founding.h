@@ -16,6 +16,9 @@ bool membership_awaits_founders(const struct membership *m);
 
 /* The remaining functions are internal to the view service. */
 
+/* Returns the bitmap of the nodes whose disks are registered. */
+uint8_t founding_registered(const struct membership *m);
+
 /* Whether this founder's log registers no disk yet. */
 bool founding_is_pending(const struct membership *m);
 

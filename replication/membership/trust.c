@@ -21,12 +21,21 @@ bool trust_covers(const struct membership *m, uint8_t nodes, uint8_t present)
 	return present == nodes || raft_bits(present) >= 2 || (present & ~membership_suspects(m));
 }
 
+/* While a voter is missing, the vote of an unregistered disk covers nothing (founding.h). */
 static uint8_t awaited_voters(const struct membership *m, uint8_t present)
 {
 	const struct raft_conf *conf = raft_conf(m->raft);
+	uint8_t votes = present & founding_registered(m), stale = 0;
 
+	/* Without a registered majority, an operator must first give all running disks a vote. */
+	if (!raft_conf_quorum(conf, votes))
+		votes = present;
+	for (uint8_t n = 0; n < NODES_MAX && m->config.lossy_disk; n++)
+		if (n == m->config.node ? m->self.forgot : m->life[n].forgot)
+			stale |= membership_bit(n);
 	if (raft_leader(m->raft) != RAFT_NODE_NONE || !raft_conf_quorum(conf, present) ||
-	    raft_conf_is_covered(conf, present, membership_suspects(m)))
+	    !raft_conf_is_covered(conf, votes, 0, stale) ||
+	    raft_conf_is_covered(conf, votes, membership_suspects(m), stale))
 		return 0;
 	return (conf->voters | conf->voters_old) & (uint8_t)~present;
 }

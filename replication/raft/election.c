@@ -31,6 +31,8 @@ void raft_election_move(struct raft *r, enum raft_role to)
 	must(raft_moves[r->role] & 1u << to);
 	r->role = to;
 	r->tally = (struct raft_tally) { 0 };
+	if (raft_suspect_flag(r) & RAFT_OLD_COPY)
+		r->tally.stale = raft_bit(r->config.node);
 }
 
 void raft_election_rearm(struct raft *r, uint64_t least_ns)
@@ -344,6 +346,7 @@ static void count_vote(struct raft *r, uint8_t from, const struct raft_message *
 	r->tally.granted |= m->flags & RAFT_BLANK ? 0 : raft_bit(from);
 	r->tally.blank |= m->flags & RAFT_BLANK ? raft_bit(from) : 0;
 	r->tally.suspect |= m->flags & RAFT_SUSPECT ? raft_bit(from) : 0;
+	r->tally.stale |= m->flags & RAFT_OLD_COPY ? raft_bit(from) : 0;
 	r->tally.cold |= m->flags & RAFT_COLD ? raft_bit(from) : 0;
 	r->tally.pair |= m->flags & RAFT_PAIR ? raft_bit(from) : 0;
 }

@@ -52,15 +52,18 @@ static bool is_pair(const struct raft *r, uint8_t to)
 
 static bool has_blocking_votes(const struct raft *r, enum raft_type type)
 {
+	uint8_t self = r->lacks_vote ? 0 : raft_bit(r->config.node);
+
 	return (type == RAFT_PRE_VOTE || type == RAFT_VOTE) &&
-	       raft_tally_blocks(&r->conf, r->tally.granted | raft_bit(r->config.node));
+	       raft_tally_blocks(&r->conf, r->tally.granted | self);
 }
 
 uint8_t raft_old_copy_flag(const struct raft *r, uint8_t to, enum raft_type type)
 {
-	if (!raft_old_copy_leads((uint8_t)type) || r->lacks_vote)
+	/* Among suspect disks, a stale candidate may need the votes of all other nodes. */
+	if (!raft_old_copy_leads((uint8_t)type) || (r->lacks_vote && !r->config.lossy_disk))
 		return 0;
-	return (uint8_t)((is_pair(r, to) ? RAFT_PAIR : 0) |
+	return (uint8_t)((!r->lacks_vote && is_pair(r, to) ? RAFT_PAIR : 0) |
 			 (has_blocking_votes(r, type) ? RAFT_OLD_COPY | RAFT_BLANK : 0));
 }
 

@@ -328,11 +328,16 @@ static inline bool raft_covers_majorities(uint8_t voters, uint8_t present, uint8
 	       absent + ((voters & present & suspects) != 0) <= raft_bits(voters) / 2;
 }
 
+/* A stale disk is known to have lost writes. It covers nothing, but nobody needs to wait for it. */
 static inline bool raft_conf_is_covered(const struct raft_conf *conf, uint8_t present,
-					uint8_t suspects)
+					uint8_t suspects, uint8_t stale)
 {
-	return raft_covers_majorities(conf->voters, present, suspects) &&
-	       raft_covers_majorities(conf->voters_old, present, suspects);
+	const uint8_t sets[] = { conf->voters, conf->voters_old };
+
+	for (uint32_t i = 0; i < ARRAY_LEN(sets); i++)
+		if ((sets[i] & ~present) && !raft_covers_majorities(sets[i], present & (uint8_t)~stale, suspects))
+			return false;
+	return true;
 }
 
 /* Discards matching data entries that were received out of order. The leader resends them. */

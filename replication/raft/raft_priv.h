@@ -76,6 +76,7 @@ struct raft_peer {
 	uint64_t regain_id;    /* its question (old_copy.c), answered when a quorum has answered */
 	uint64_t regain_round; /* this round; 0: it has not asked */
 	uint64_t suspect_round; /* newest round that it answered as a suspect (suspect.c) */
+	bool is_stale; /* according to that response */
 };
 
 /* Whether the peer can vote, but cannot acknowledge entries until it has received a snapshot. */

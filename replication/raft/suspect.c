@@ -3,7 +3,8 @@
  * A disk is suspect after an unclean stop of its machine: it may have lost its last flushed writes
  * without a trace. If at most one disk does so, a set of nodes is covered by one of its trusted
  * disks or by two of its suspect disks. Once every majority is covered, the responding nodes
- * know every committed entry and every term that had a leader.
+ * know every committed entry and every term that had a leader. With config.lossy_disk, a stale
+ * disk covers nothing, because it is not the one disk that may have failed unnoticed.
  *
  * A suspect node votes, but flags its vote. Every election needs votes that cover every majority
  * (tally.c). The user can end that wait with raft_trust().
@@ -32,7 +33,9 @@ bool raft_withholds_promises(const struct raft *r)
 
 uint8_t raft_suspect_flag(const struct raft *r)
 {
-	return r->suspect || raft_withholds_promises(r) ? RAFT_SUSPECT : 0;
+	if (r->config.lossy_disk && r->lacks_vote)
+		return RAFT_SUSPECT | RAFT_OLD_COPY;
+	return r->suspect ? RAFT_SUSPECT : 0;
 }
 
 /*
@@ -58,7 +61,7 @@ bool raft_suspect_pump(struct raft *r, struct raft_actions *a)
 		return true;
 	/* Release 0.3.0 ignores a response with RAFT_REJECT instead of counting it. */
 	m = raft_send(r, a, raft_bit(r->leader), RAFT_HEARTBEAT_ACK);
-	m->flags = RAFT_REJECT | RAFT_SUSPECT;
+	m->flags = RAFT_REJECT | RAFT_SUSPECT | raft_suspect_flag(r);
 	m->id = r->beat_round;
 	r->beat_ack_due = false;
 	return false;
@@ -66,17 +69,23 @@ bool raft_suspect_pump(struct raft *r, struct raft_actions *a)
 
 void raft_suspect_on_heartbeat_ack(struct raft *r, uint8_t from, const struct raft_message *m)
 {
-	if (r->role == RAFT_LEADER && m->id <= r->round)
-		r->peers[from].suspect_round = max_u64(r->peers[from].suspect_round, m->id);
+	if (r->role == RAFT_LEADER && m->id <= r->round && m->id >= r->peers[from].suspect_round) {
+		r->peers[from].suspect_round = m->id;
+		r->peers[from].is_stale = m->flags & RAFT_OLD_COPY;
+	}
 }
 
 bool raft_suspect_confirms(const struct raft *r, uint8_t followers, uint64_t round)
 {
-	uint8_t suspects = 0;
+	uint8_t suspects = 0, stale = 0;
 
-	for (uint8_t n = 0; n < NODES_MAX; n++)
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (r->peers[n].suspect_round >= round)
 			suspects |= raft_bit(n);
+		if (r->peers[n].is_stale)
+			stale |= raft_bit(n);
+	}
 	suspects &= (uint8_t)~followers;
-	return suspects != 0 && raft_conf_is_covered(&r->conf, followers | suspects, suspects);
+	return suspects != 0 &&
+	       raft_conf_is_covered(&r->conf, followers | suspects, suspects, stale & suspects);
 }

@@ -31,7 +31,7 @@ enum raft_verdict raft_tally_decide(const struct raft_tally *t, const struct raf
 	/* A stale candidate's own vote does not prove that its log is complete. */
 	if ((flags & RAFT_OLD_COPY) && !is_pair && !raft_tally_blocks(conf, votes ^ self))
 		return RAFT_NO_QUORUM;
-	if (!raft_conf_is_covered(conf, votes | abstained, suspect))
+	if (!raft_conf_is_covered(conf, votes | abstained, suspect, t->stale))
 		return RAFT_UNCOVERED;
 	if (cold == 0 || (missing & ~votes) == 0)
 		return RAFT_WON;

@@ -8,11 +8,12 @@
 
 #include "replication/raft/raft.h"
 
-/* A candidate starts each round with an empty tally. Its own vote is implied. */
+/* A candidate starts each round without responses. Its own vote is implied. */
 struct raft_tally {
 	uint8_t granted;   /* votes without RAFT_BLANK */
 	uint8_t blank;	   /* votes with RAFT_BLANK */
 	uint8_t suspect;   /* supporters whose disks may have lost writes (suspect.c) */
+	uint8_t stale;	   /* suspects, the candidate included, known to have lost writes */
 	uint8_t cold;	   /* supporters that have known no leader since they started */
 	uint8_t pair;	   /* supporters whose only fellow voter, by their logs, is the candidate */
 	uint8_t abstained; /* witnesses that can neither vote nor relay (suspect.c) */

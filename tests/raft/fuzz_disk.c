@@ -167,7 +167,7 @@ static bool lacks_commit(const struct rig *rig, const struct rig_mirror *m)
 
 /* The running nodes, and those of them whose disks are intact, suspect or blank. */
 struct census {
-	uint8_t running, intact, suspect, blank;
+	uint8_t running, intact, suspect, stale, blank;
 };
 
 static struct census take_census(const struct rig *rig)
@@ -182,6 +182,7 @@ static struct census take_census(const struct rig *rig)
 		c.intact |= !n->config.forgot && n->mirror.last != 0 ? bit : 0;
 		c.suspect |=
 			n->config.lossy_disk && (n->config.suspect || n->config.forgot) ? bit : 0;
+		c.stale |= n->config.lossy_disk && n->config.forgot ? bit : 0;
 		c.blank |= !n->config.forgot && n->mirror.last == 0 ? bit : 0;
 	}
 	return c;
@@ -197,7 +198,8 @@ static bool must_serve(const struct census *c, const struct raft_conf *conf, boo
 
 	if (is_changing)
 		voting = c->intact;
-	return raft_conf_quorum(conf, voting) && raft_conf_is_covered(conf, voting, c->suspect) &&
+	return raft_conf_quorum(conf, voting) &&
+	       raft_conf_is_covered(conf, voting, c->suspect, c->stale) &&
 	       !raft_is_majority((uint8_t)~c->intact, conf->voters);
 }
 

@@ -213,6 +213,10 @@ if not meson.is_cross_build()
   # The disk of a snapshot's receiver hangs while clients delete keys.
   test('sim_hung_receiver', cairn_sim, suite: 'sim',
     args: ['--seed', '170430560668', '--without', 'cuts'])
+  # A disk rolls back unnoticed while another one is stale and the third copy is down.
+  test('sim_stale_and_lossy', cairn_sim, suite: 'sim', args: ['--seed', '1390'])
+  # After a power failure, one founder is down and another has never been registered.
+  test('sim_unregistered_voter', cairn_sim, suite: 'sim', args: ['--seed', '9012'])
   # A deposed leader commits with an acknowledgement from a follower that has a new leader by now.
   test('sim_deposed_commit', cairn_sim, suite: 'sim', args: ['--seed', '319522594987'])
   # A lock's main record does not fit beside its own record of values.

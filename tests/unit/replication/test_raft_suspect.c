@@ -282,6 +282,52 @@ static void witness_waits_for_the_copy_on_a_learner(void **state)
 	assert_true(raft_commit(core(rig_leader())) > index);
 }
 
+/* Nodes 0, 1 and 3 commit an entry. Node 0 loses it unnoticed, and node 1 is known to be stale. */
+static void stale_disk_does_not_vouch_for_a_lossy_one(void **state)
+{
+	uint32_t records = start(4, true), leader_records = rig.node[0].records_count;
+	uint64_t index;
+
+	(void)state;
+	rig_isolate(2);
+	index = rig_propose(0, "acknowledged");
+	rig_run(HEARTBEAT);
+	assert_int_equal(raft_commit(core(0)), index);
+	for (uint8_t n = 0; n < 4; n++)
+		rig_crash(n);
+	rig.node[0].records_count = leader_records;
+	rig.node[1].records_count = records;
+	rig.node[1].config.forgot = true;
+	rig_heal();
+	for (uint8_t n = 0; n < 3; n++)
+		rig_restart(n);
+	rig_run(LONG_TIME);
+	assert_int_equal(rig_leader(), RAFT_NODE_NONE);
+	rig_restart(3);
+	rig_run(LONG_TIME);
+	assert_int_equal(rig_leader(), 3);
+	for (uint8_t n = 0; n < 4; n++)
+		assert_true(raft_commit(core(n)) > index);
+}
+
+static void stale_node_with_the_best_log_wins_if_all_run(void **state)
+{
+	(void)state;
+	start(5, true);
+	rig_isolate(0);
+	rig_propose(0, "uncommitted");
+	rig_run(HEARTBEAT);
+	for (uint8_t n = 0; n < 5; n++)
+		rig_crash(n);
+	rig.node[0].config.forgot = rig.node[1].config.forgot = true;
+	rig_heal();
+	for (uint8_t n = 0; n < 5; n++)
+		rig_restart(n);
+	rig_run(LONG_TIME);
+	assert_int_equal(rig_leader(), 0);
+	assert_true(raft_ready(core(0)));
+}
+
 /* Compares the formula with the definition, for all voters, responses and suspects of five nodes.
  */
 static void covering_matches_its_definition(void **state)
@@ -317,6 +363,8 @@ int main(void)
 		cmocka_unit_test_teardown(stale_disk_counts_as_a_suspect, done),
 		cmocka_unit_test_teardown(witness_with_a_lost_entry_abstains, done),
 		cmocka_unit_test_teardown(witness_waits_for_the_copy_on_a_learner, done),
+		cmocka_unit_test_teardown(stale_disk_does_not_vouch_for_a_lossy_one, done),
+		cmocka_unit_test_teardown(stale_node_with_the_best_log_wins_if_all_run, done),
 		cmocka_unit_test(covering_matches_its_definition),
 	};
 
