@@ -212,12 +212,59 @@ static void track_copies(const struct membership *m, struct membership_state *ne
 	}
 }
 
+/* The sources whose writes this member holds. */
+static uint8_t sources_of(const struct membership_resumption *r, uint8_t node)
+{
+	return membership_has(r->copies, node) ? r->source[node].donors : membership_bit(node);
+}
+
+/* A member is verified only after all members admitted with or before it have finished a pass. */
+static uint8_t reconciled(const struct membership *m)
+{
+	const struct membership_state *s = &m->agreed;
+	uint8_t verified = s->recovered & (uint8_t)~membership_unverified(m), set = 0;
+	uint32_t epoch = 0;
+
+	if (verified == 0)
+		return 0;
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (membership_has(verified, n))
+			epoch = max_u32(epoch, s->node[n].since);
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (membership_has(s->members, n) && s->node[n].since <= epoch)
+			set |= membership_bit(n);
+	return set;
+}
+
+/*
+ * Records reconciled members as copies of each other's sources, and returns whether `r` changed.
+ * Without lossy_disk, that would hide the loss if such a member rolled back and resumed alone.
+ */
+static bool track_reconciled(const struct membership *m, struct membership_resumption *r)
+{
+	uint8_t nodes = r->is_open && m->config.lossy_disk ? reconciled(m) : 0, donors = 0;
+	bool has_changed = false;
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (membership_has(nodes, n))
+			donors |= sources_of(r, n);
+	for (uint8_t n = 0; n < NODES_MAX; n++) {
+		if (!membership_has(nodes, n) || sources_of(r, n) == donors)
+			continue;
+		r->copies |= membership_bit(n);
+		r->source[n].donors = donors;
+		has_changed = true;
+	}
+	return has_changed;
+}
+
 /* The record is open from a restart view until the next view that accepts writes. */
 static void track_hermes(const struct membership *m, struct membership_state *next)
 {
 	struct membership_resumption *r = &next->resumption;
 	uint8_t outside = data_nodes(next) & (uint8_t)~next->members;
 
+	(void)track_reconciled(m, r);
 	if (membership_is_restart_view(next)) {
 		/* Also if no node is outside: a member may leave before it has reconciled. */
 		if (!r->is_open &&
@@ -301,7 +348,11 @@ void resumption_track(const struct membership *m, struct membership_state *next)
 
 bool resumption_plan(struct membership *m)
 {
-	if (m->agreed.engine != ENGINE_RAFT || (compared(m) | overridden(m)) == 0)
+	struct membership_resumption r = m->agreed.resumption;
+	bool is_outdated = m->agreed.engine == ENGINE_RAFT ? (compared(m) | overridden(m)) != 0
+							   : track_reconciled(m, &r);
+
+	if (!is_outdated)
 		return false;
 	(void)plan_edit(m);
 	return true;

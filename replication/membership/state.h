@@ -42,12 +42,12 @@ struct membership_resumption {
 	uint8_t awaited; /* bitmap of the data nodes that have yet to compare it */
 	uint8_t sources; /* bitmap of the nodes that resumed */
 	bool is_open;	 /* Hermes engine: no view has accepted writes since */
-	uint8_t copies;	 /* Hermes engine: bitmap of the shadows promoted while it was open */
+	uint8_t copies;	 /* Hermes engine: nodes that copied or reconciled while it was open */
 	struct membership_source {
 		uint64_t mark;	 /* the length of its logs, modulo 2^40 */
 		uint16_t before; /* the incarnation that the view named until then, modulo 2^16 */
 		uint8_t span;	 /* the new incarnation minus that one; 0: the mark is unknown */
-		uint8_t donors;	 /* for one of the `copies`: the sources at its promotion */
+		uint8_t donors;	 /* for one of the `copies`: the sources whose writes it holds */
 		/* For the Raft engine, at the time when this node resumed: */
 		uint8_t absent;	  /* bitmap of the nodes that were missing */
 		uint32_t entries; /* the highest membership_health.entries of a running voter */

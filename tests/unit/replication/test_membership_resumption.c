@@ -273,6 +273,23 @@ static void a_source_that_returns_keeps_its_first_position(void **state)
 	assert_true(has_evidence());
 }
 
+static void a_reconciled_member_stands_for_an_intact_one(void **state)
+{
+	for (uint32_t is_verified = 0; is_verified < 2; is_verified++) {
+		struct membership_state next;
+
+		set_up(state);
+		leader.config.lossy_disk = true;
+		observed.mark[1] = MARK + 1; /* only node 1 has a shorter log */
+		leader.last[1].flags = leader.last[2].flags = is_verified ? 0 : REPORT_UNVERIFIED;
+		restart_from(0x06, MARK);
+		next = leader.agreed;
+		commit(&next);
+		restart_from(0x02, 2 * MARK);
+		assert_int_equal(has_evidence(), !is_verified);
+	}
+}
+
 static const uint8_t evidence_of_0_5_0[] =
 	"\xe6\x01\x00\x00\x7f\x02\x00\x00"		   /* committed, holders, unsafe */
 	"\x10\x00\x00\x00\x01\x00\x00\x00\x01\x00\x00\x00" /* node 0 */
@@ -333,6 +350,7 @@ int main(void)
 		cmocka_unit_test_setup(the_restart_of_a_copy_changes_no_verdict, set_up),
 		cmocka_unit_test_setup(a_copy_stands_only_for_its_own_donors, set_up),
 		cmocka_unit_test_setup(a_source_that_returns_keeps_its_first_position, set_up),
+		cmocka_unit_test(a_reconciled_member_stands_for_an_intact_one),
 		cmocka_unit_test(evidence_of_0_5_0_is_readable_with_and_without_an_origin),
 	};
 
