@@ -335,7 +335,8 @@ static inline bool raft_conf_is_covered(const struct raft_conf *conf, uint8_t pr
 	const uint8_t sets[] = { conf->voters, conf->voters_old };
 
 	for (uint32_t i = 0; i < ARRAY_LEN(sets); i++)
-		if ((sets[i] & ~present) && !raft_covers_majorities(sets[i], present & (uint8_t)~stale, suspects))
+		if ((sets[i] & ~present) &&
+		    !raft_covers_majorities(sets[i], present & (uint8_t)~stale, suspects))
 			return false;
 	return true;
 }
