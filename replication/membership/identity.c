@@ -244,6 +244,7 @@ static void accept(struct membership *m, const struct membership_event *ev,
 		if (q->flags & QUESTION_FORGOT)
 			membership_note(m, NOTE_OLD_COPY, ev->from, ev->incarnation);
 	}
+	l->heard_ns = m->now_ns;
 	l->mark = max_u64(l->mark, q->mark);
 	l->forgot = (q->flags & QUESTION_FORGOT) != 0;
 	l->suspect = (q->flags & QUESTION_SUSPECT) != 0;

@@ -90,6 +90,8 @@ struct membership_life {
 	uint32_t next;	  /* has asked, and may begin; 0: nobody */
 	uint64_t next_ns;
 	uint64_t mark; /* its logs are at least so long */
+	/* When that process last introduced itself. */
+	uint64_t heard_ns;
 	bool forgot;   /* it is still making up for what its disk had forgotten */
 	bool suspect, overridden; /* trust.h */
 	uint32_t resumed; /* the life whose disk an operator has accepted */

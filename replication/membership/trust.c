@@ -15,6 +15,17 @@ uint8_t membership_suspects(const struct membership *m)
 	return set;
 }
 
+/* A node that has lost its whole log sends no reports, but it introduces itself and votes. */
+static uint8_t present_nodes(const struct membership *m)
+{
+	uint8_t set = watch_running(m);
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (m->life[n].forgot && m->now_ns - m->life[n].heard_ns <= watch_patience_ns(m, n))
+			set |= membership_bit(n);
+	return set;
+}
+
 bool trust_covers(const struct membership *m, uint8_t nodes, uint8_t present)
 {
 	present &= nodes;
@@ -69,7 +80,7 @@ uint8_t membership_awaited(const struct membership *m)
 
 	if (!identity_is_known(m))
 		return 0;
-	return awaited_voters(m, present) | awaited_members(m, present) |
+	return awaited_voters(m, present_nodes(m)) | awaited_members(m, present) |
 	       awaited_by_shards(m, present);
 }
 
@@ -137,7 +148,9 @@ void trust_look(struct membership *m, struct membership_actions *a)
 /* The command covers the processes that run now, so it cannot affect a later power failure. */
 uint8_t trust_resume(struct membership *m, bool may_found)
 {
-	if (!identity_is_known(m) || !watch_hears_majority(m))
+	uint8_t present = may_found ? watch_running(m) : present_nodes(m);
+
+	if (!identity_is_known(m) || !raft_conf_quorum(raft_conf(m->raft), present))
 		return COMMAND_QUORUM;
 	if (may_found)
 		founding_override(m);

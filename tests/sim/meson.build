@@ -217,6 +217,9 @@ if not meson.is_cross_build()
   test('sim_stale_and_lossy', cairn_sim, suite: 'sim', args: ['--seed', '1390'])
   # After a power failure, one founder is down and another has never been registered.
   test('sim_unregistered_voter', cairn_sim, suite: 'sim', args: ['--seed', '9012'])
+  # Two of four voters are suspect, one is down, and one has lost its log and sends no reports.
+  test('sim_resume_beside_lost_log', cairn_sim, suite: 'sim',
+    args: ['--seed', '221062017827', '--with', 'baddisk,overlap,power,lossy'])
   # A deposed leader commits with an acknowledgement from a follower that has a new leader by now.
   test('sim_deposed_commit', cairn_sim, suite: 'sim', args: ['--seed', '319522594987'])
   # A lock's main record does not fit beside its own record of values.
