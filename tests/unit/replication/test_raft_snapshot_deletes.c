@@ -294,6 +294,8 @@ static void hung_disk_releases_crowded_donor(void **state)
 	hang(limit_ns + 1, 20 * RIG_MS);
 	assert_true(p->active && p->deletes.donor_crowded); /* the donor still has space */
 	replica_set_space(rig.node[LEADER].r, SPACE_LOW, 0);
+	hang(limit_ns + 1, 20 * RIG_MS);
+	assert_false(p->active);
 	hang(limit_ns + 1, limit_ns);
 	assert_false(p->active || shard(LEADER)->send.active);
 	assert_false(rig.node[LEADER].present[1]);
