@@ -378,7 +378,8 @@ static int submit(struct wal *w, uint64_t now_ns, bool is_paced)
 	}
 	while (rc == 0 && in_flight(w) < w->config.batches_in_flight_max && may_write(w)) {
 		if (w->submitted + 1 == w->open) {
-			if (w->batch->record_count == 0 || (is_paced && now_ns < open_until_ns(w)))
+			if (w->batch->record_count == 0 ||
+			    (is_paced && now_ns < open_until_ns(w)))
 				break;
 			close_open(w);
 		}

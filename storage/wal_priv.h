@@ -117,18 +117,18 @@ struct wal {
 	struct superblock sb; /* as last written, or being written */
 	struct wal_ring ring;
 	uint64_t marking_ns; /* when the write of the superblock began */
-	bool marking;	     /* the superblock is being written */
-	bool renew;	     /* it is to be written as it is in sb */
-	bool renew_twice;    /* both copies of the superblock must be written */
-	bool clearing;	     /* sb.forgot is false, but not yet on the disk */
-	bool announcing;     /* it must name features first: until then no batch is written */
-	uint32_t wrote;	     /* as wal_last_incarnation */
-	uint32_t writer;     /* incarnation that its batches are of */
+	bool marking;	  /* the superblock is being written */
+	bool renew;	  /* it is to be written as it is in sb */
+	bool renew_twice; /* both copies of the superblock must be written */
+	bool clearing;	  /* sb.forgot is false, but not yet on the disk */
+	bool announcing;  /* it must name features first: until then no batch is written */
+	uint32_t wrote;	  /* as wal_last_incarnation */
+	uint32_t writer;  /* incarnation that its batches are of */
 	enum wal_mode mode;
 	int failed;
 	uint32_t chain_crc; /* of the last batch head sent (or recovered) */
 	bool seals_paused;
-	bool tail_sealed; /* nothing durable lacks a later head that says so */
+	bool tail_sealed;   /* nothing durable lacks a later head that says so */
 	uint64_t durable_batch;
 	uint64_t submitted;
 	uint64_t open;

@@ -280,8 +280,8 @@ uint8_t replica_send_hellos(struct replica *r, struct actions *a)
 
 		if (n == r->config.node || r->now_ns < p->hello_ns || !actions_room(a))
 			continue;
-		p->hello_ns =
-			r->now_ns + r->config.hello_ns * (r->limits.idle_ns ? CALM_HELLOS : 1);
+		p->hello_ns = r->now_ns +
+			      r->config.hello_ns * (r->limits.idle_ns ? CALM_HELLOS : 1);
 		if (r->failed) /* a node that promises nothing any more had better look dead */
 			continue;
 		*replica_send(r, a, replica_bit(n), m.type) = m;

@@ -8,12 +8,12 @@
 #ifndef CAIRN_REPLICATION_CORE_REPLICA_COMMON_H
 #define CAIRN_REPLICATION_CORE_REPLICA_COMMON_H
 
-#include "replication/core/edit.h"
 #include "replication/core/expiry/clocks.h"
+#include "replication/core/edit.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/replica_query.h"
-#include "replication/core/session/session.h"
 #include "replication/core/space/reserve.h"
+#include "replication/core/session/session.h"
 #include "replication/core/step.h"
 
 /* A peer silent for this many HELLO intervals makes updates fail fast instead of hanging. */
@@ -55,7 +55,7 @@ struct replica {
 	bool both_values;    /* a CASV travels with both its values, not with the new one alone */
 	uint8_t space;
 	uint8_t full_peers; /* bitmap; includes peers that have since fallen silent */
-	uint8_t suspects;   /* as in replica_status */
+	uint8_t suspects; /* as in replica_status */
 	struct replica_limits limits;
 	uint64_t lease_end_ns;
 	uint64_t floor;	  /* keys without entry get versions above it */

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/pacing.h"
-#include "perf/check/check_file.h"
 #include "replication/core/slot.h"
+#include "perf/check/check_file.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
 
