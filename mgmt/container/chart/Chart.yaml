@@ -2,6 +2,6 @@
 apiVersion: v2
 name: cairn
 description: A replicated key-value store with a Redis gateway
-version: 0.5.0
-appVersion: 0.5.0
+version: 0.6.0
+appVersion: 0.6.0
 kubeVersion: ">=1.25.0-0"
