@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "mgmt/backup/file/disposable_keys.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/crc.h"
 #include "replication/core/expiry/lease_record.h"
 

@@ -6,9 +6,9 @@
 
 #include "dataplane/client/handle/direct.h"
 #include "dataplane/client/include/cairn_lease.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/expiry/lease_record.h"
 
 #define NS_PER_MS 1000000u

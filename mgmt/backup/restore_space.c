@@ -6,9 +6,9 @@
 
 #include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
+#include "mgmt/os/clock.h"
 
 #define REPORT_MS 5000u /* for the figures of nodes that have just started */
 #define MIB	  (1u << 20)

@@ -10,8 +10,8 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
 #define SYSTEM_SOCKET "/run/cairn-system.sock"

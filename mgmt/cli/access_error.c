@@ -84,3 +84,13 @@ const char *access_error_cure(const char *text)
 			return errors[i].cure;
 	return NULL;
 }
+
+/* An access error follows what ssh has printed, which may start with a banner. */
+const char *access_error_line(const struct process *p, char out[ACCESS_ERROR_BYTES])
+{
+	const char *line = p->error ? strerror(p->error) : access_error_find(p->errors);
+
+	snprintf(out, ACCESS_ERROR_BYTES, "%.*s", ACCESS_ERROR_BYTES - 1, line ? line : p->errors);
+	out[strcspn(out, line ? ";\r\n" : "\r\n")] = '\0';
+	return out;
+}

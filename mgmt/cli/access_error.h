@@ -5,7 +5,10 @@
 
 #include <stdbool.h>
 
+#include "mgmt/os/process.h"
+
 #define ACCESS_ERROR_TIMEOUT "no response over SSH"
+#define ACCESS_ERROR_BYTES   256
 
 /* Returns true if this user may not open the control socket or, for NULL, that of the service. */
 bool access_error_is_denied(const char *socket);
@@ -16,6 +19,9 @@ int access_error_fail_ssh(const char *host, const char *messages);
 
 /* Returns the start of such an error in the standard error of a cairnctl, or NULL. */
 const char *access_error_find(const char *text);
+
+/* Writes one line about a finished child: such an error, or else its first message. */
+const char *access_error_line(const struct process *p, char out[ACCESS_ERROR_BYTES]);
 
 /* Returns the fix if the text has such an error, and otherwise NULL. */
 const char *access_error_cure(const char *text);

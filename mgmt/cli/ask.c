@@ -7,12 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/cli/local_node.h"
 #include "mgmt/common/place.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
 #define ANSWER_MS      3000u

@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/types.h"
 
 #define WAIT_NS	  600000000000ull

@@ -113,31 +113,38 @@ const char *hosts_name(const char *socket)
 	return strncmp(socket, PREFIX, strlen(PREFIX)) == 0 ? socket + strlen(PREFIX) : NULL;
 }
 
-int hosts_run(const char *host, const char *const *words, uint64_t timeout_ms, FILE **ret_out,
-	      char error[PROCESS_ERROR_BYTES])
+void hosts_start(const char *host, const char *const *words, struct process *p)
 {
 	const char *argv[SSH_ARGV_MAX];
 
 	ssh_command("/proc/self/exe", host, words, argv);
-	return process_capture(argv, SSH_MS + timeout_ms, ret_out, error);
+	process_launch(p, argv);
+	if (p->timeout_ms != 0)
+		p->end_ms += SSH_MS;
+}
+
+int hosts_run(const char *host, const char *const *words, struct process *p)
+{
+	hosts_start(host, words, p);
+	return pool_finish(p);
 }
 
 int hosts_get(const char *host, const char *path, uint64_t timeout_ms, long *ret_status,
-	      json_t **ret_body, char error[PROCESS_ERROR_BYTES])
+	      json_t **ret_body, char error[ACCESS_ERROR_BYTES])
 {
-	FILE *out;
-	int code = hosts_run(host, (const char *[]) { "api", path, NULL }, timeout_ms, &out, error);
-	json_t *body;
+	struct process p = { .timeout_ms = max_u64(timeout_ms, 1) };
 
-	if (code == -ETIMEDOUT)
-		snprintf(error, PROCESS_ERROR_BYTES, ACCESS_ERROR_TIMEOUT);
-	if (code < 0)
-		return code;
-	body = json_loadf(out, 0, NULL);
-	fclose(out);
-	if (!json_is_object(body)) {
+	hosts_start(host, (const char *[]) { "api", path, NULL }, &p);
+	int code = process_finish(&p);
+	json_t *body = json_loads(p.output, 0, NULL);
+
+	access_error_line(&p, error);
+	process_release(&p);
+	if (p.error == ETIMEDOUT)
+		snprintf(error, ACCESS_ERROR_BYTES, ACCESS_ERROR_TIMEOUT);
+	if (p.error || !json_is_object(body)) {
 		json_decref(body);
-		return -EIO;
+		return p.error ? -p.error : -EIO;
 	}
 	*ret_status = code == CTL_EXIT_OK ? 200 : 400;
 	*ret_body = body;

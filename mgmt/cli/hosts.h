@@ -7,7 +7,9 @@
 #ifndef CAIRN_MGMT_CLI_HOSTS_H
 #define CAIRN_MGMT_CLI_HOSTS_H
 
+#include "mgmt/cli/access_error.h"
 #include "mgmt/cli/args.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/process.h"
 
 /*
@@ -27,14 +29,20 @@ int hosts_normalize(struct ctl_call *call);
 const char *hosts_name(const char *socket);
 
 /*
- * Run cairnctl on the host with up to 16 arguments; see process_capture for the results. Time for
- * the SSH connection is added to timeout_ms.
+ * Launches cairnctl with up to 16 arguments on a host, or on this machine if host is NULL. If
+ * p->timeout_ms is set, time for the SSH connection is added. cairnctl on the host obtains the
+ * privileges that the command needs.
  */
-int hosts_run(const char *host, const char *const *words, uint64_t timeout_ms, FILE **ret_out,
-	      char error[PROCESS_ERROR_BYTES]);
+void hosts_start(const char *host, const char *const *words, struct process *p);
 
-/* Like a GET with http_client_request, except that every error response has status 400. */
+/* hosts_start followed by pool_finish. */
+int hosts_run(const char *host, const char *const *words, struct process *p);
+
+/*
+ * Like a GET with http_client_request, except that every error response has status 400. Any thread
+ * may call it.
+ */
 int hosts_get(const char *host, const char *path, uint64_t timeout_ms, long *ret_status,
-	      json_t **ret_body, char error[PROCESS_ERROR_BYTES]);
+	      json_t **ret_body, char error[ACCESS_ERROR_BYTES]);
 
 #endif

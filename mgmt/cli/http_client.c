@@ -19,7 +19,7 @@
 
 #define LIBCURL "libcurl.so.4"
 
-_Static_assert(HTTP_CLIENT_ERROR_BYTES >= PROCESS_ERROR_BYTES, "it takes the errors of hosts.h");
+_Static_assert(HTTP_CLIENT_ERROR_BYTES >= ACCESS_ERROR_BYTES, "it takes the errors of hosts.h");
 
 /*
  * libcurl brings thirty other libraries, and loading them takes several times as long as all of

@@ -5,16 +5,11 @@
 #include <fcntl.h>
 #include <linux/securebits.h>
 #include <sched.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#include "mgmt/cli/access_error.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/os/process.h"
 
 #define TAIL_LINES 8u
@@ -71,57 +66,6 @@ int process_run(const struct spawn *spawn)
 	int rc = process_spawn(spawn, &pid);
 
 	return rc ? rc : process_wait(pid);
-}
-
-/* reap: as process_run. */
-static int reap(pid_t pid, uint64_t timeout_ms)
-{
-	uint64_t began_ms = clock_now_ms();
-	int status;
-	pid_t ended;
-
-	while ((ended = waitpid(pid, &status, WNOHANG)) == 0 &&
-	       clock_now_ms() - began_ms < timeout_ms)
-		clock_pause(began_ms);
-	if (ended == 0) {
-		kill(pid, SIGKILL);
-		waitpid(pid, NULL, 0);
-		return -ETIMEDOUT;
-	}
-	return ended < 0 ? -errno : process_exit_code(status);
-}
-
-/* An access error follows what ssh has printed, which may start with a banner. */
-static void read_error(int fd, char error[PROCESS_ERROR_BYTES])
-{
-	char text[16384];
-	ssize_t bytes = pread(fd, text, sizeof(text) - 1, 0);
-
-	text[bytes > 0 ? bytes : 0] = '\0';
-	const char *line = access_error_find(text);
-
-	snprintf(error, PROCESS_ERROR_BYTES, "%.*s", PROCESS_ERROR_BYTES - 1, line ? line : text);
-	error[strcspn(error, line ? ";\r\n" : "\r\n")] = '\0';
-}
-
-int process_capture(const char *const *argv, uint64_t timeout_ms, FILE **ret_out,
-		    char error[PROCESS_ERROR_BYTES])
-{
-	int out = memfd_create("out", MFD_CLOEXEC), err = memfd_create("err", MFD_CLOEXEC);
-	int stdio[] = { PROCESS_NULL, out, err };
-	pid_t pid = out < 0 || err < 0 ? -EMFILE
-				       : process_start(argv, stdio, (struct process_options) { 0 });
-	int rc = pid < 0 ? pid : reap(pid, timeout_ms);
-
-	read_error(err, error);
-	close(err);
-	if (rc >= 0 && (lseek(out, 0, SEEK_SET) < 0 || !(*ret_out = fdopen(out, "r"))))
-		rc = -errno;
-	if (rc < 0) {
-		snprintf(error, PROCESS_ERROR_BYTES, "%s", strerror(-rc));
-		close(out);
-	}
-	return rc;
 }
 
 int process_sibling(const char *name, char out[512])

@@ -28,15 +28,6 @@ int process_spawn(const struct spawn *spawn, pid_t *ret_pid);
 /* process_run: spawn, then wait for the end. The exit status, 128 + signal, or a negative errno. */
 int process_run(const struct spawn *spawn);
 
-/*
- * process_capture: runs a program of the PATH, without input, and kills it after so long. Its
- * output is in *ret_out, the caller's to close; the first line of its errors in error. Returns as
- * process_run; when that is negative there is no output.
- */
-#define PROCESS_ERROR_BYTES 256
-int process_capture(const char *const *argv, uint64_t timeout_ms, FILE **ret_out,
-		    char error[PROCESS_ERROR_BYTES]);
-
 /* process_sibling: path of a program beside our own; out has 512 bytes. 0, or -ENOENT. */
 int process_sibling(const char *name, char out[512]);
 

@@ -61,22 +61,18 @@ bool ssh_may_share(const char *host)
 	const char *argv[] = {
 		"/bin/sh", "-c", "eval \"exec $0\" '-G -- \"$1\"'", ssh, host, NULL
 	};
-	char error[PROCESS_ERROR_BYTES], line[256];
-	bool has_no_master = false, has_path = false;
-	FILE *config;
+	struct process config = { .timeout_ms = CONFIG_MS };
 
 	if (shared.cleaner != 0)
 		return false;
 	if (strcmp(ssh, "ssh") != 0 && strncmp(ssh, "ssh ", 4) != 0)
 		return false;
-	if (process_capture(argv, CONFIG_MS, &config, error) < 0)
-		return false;
-	while (fgets(line, sizeof(line), config)) {
-		has_no_master |= strcmp(line, "controlmaster false\n") == 0;
-		has_path |= strncmp(line, "controlpath ", 12) == 0;
-	}
-	fclose(config);
-	return has_no_master && !has_path;
+	(void)process_capture(&config, argv);
+	bool may_share = strstr(config.output, "controlmaster false\n") &&
+			 !strstr(config.output, "\ncontrolpath ");
+
+	process_release(&config);
+	return may_share;
 }
 
 static pid_t start_script(const char *script, int input)

@@ -7,7 +7,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/kv/kv_guard.h"
 #include "mgmt/kv/kv_pipe.h"
@@ -17,6 +16,7 @@
 #include "mgmt/import/redis/redis_import.h"
 #include "mgmt/import/redis/redis_url.h"
 #include "mgmt/kv/redis_users.h"
+#include "mgmt/os/clock.h"
 
 #define SILENCE_NS 10000000000ull
 

@@ -5,9 +5,9 @@
 #include <unistd.h>
 
 #include "mgmt/cli/output.h"
+#include "mgmt/os/waiter.h"
 #include "replication/core/base.h"
 
-static volatile sig_atomic_t caught;
 static const char *volatile partial_path;
 
 static void set_handler(void (*handler)(int))
@@ -23,7 +23,7 @@ static void set_handler(void (*handler)(int))
 
 static void on_first(int signal)
 {
-	caught = signal;
+	waiter_interrupt(signal);
 	set_handler(SIG_DFL);
 }
 
@@ -49,7 +49,7 @@ void kv_signal_catch(void)
 
 int kv_signal_caught(void)
 {
-	return caught;
+	return waiter_signal();
 }
 
 void kv_signal_discard(const char *path)

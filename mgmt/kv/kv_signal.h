@@ -8,8 +8,8 @@
 #define CAIRN_MGMT_KV_KV_SIGNAL_H
 
 /*
- * After kv_signal_catch(), the first signal stops kv_pipe_run() and the second terminates the
- * process. kv_signal_caught() returns the signal received, or 0.
+ * After kv_signal_catch(), the first signal stops kv_pipe_run() and interruptible waiters, and the
+ * second terminates the process. kv_signal_caught() returns the signal received, or 0.
  */
 void kv_signal_catch(void);
 int kv_signal_caught(void);

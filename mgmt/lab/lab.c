@@ -8,7 +8,6 @@
 
 #include "mgmt/cli/add_node.h"
 #include "mgmt/cli/change.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/fit.h"
 #include "mgmt/lab/lab_folder.h"
 #include "mgmt/lab/lab_keys.h"
@@ -17,6 +16,7 @@
 #include "mgmt/lab/lab_options.h"
 #include "mgmt/lab/lab_process.h"
 #include "mgmt/lab/lab_state.h"
+#include "mgmt/os/clock.h"
 
 #define STOP_MS	  5000u
 #define SWITCH_MS 20000u

@@ -8,13 +8,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/lab/lab_keys.h"
 #include "mgmt/lab/lab_links.h"
 #include "mgmt/lab/lab_process.h"
+#include "mgmt/os/clock.h"
 
 #define POLL_MS	   10u
 #define ANSWER_MS 2000u

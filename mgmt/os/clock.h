@@ -39,6 +39,23 @@ static inline uint64_t clock_unix_ms(void)
 	return clock_unix_ns() / 1000000;
 }
 
+/* Sleeps once, or until a signal is handled. A loop that polls uses waiter.h instead. */
+static inline void clock_sleep_ms(uint64_t ms)
+{
+	struct timespec t = { .tv_sec = (time_t)(ms / 1000),
+			      .tv_nsec = (long)(ms % 1000) * 1000000 };
+
+	nanosleep(&t, NULL);
+}
+
+/* Sleeps as a waiter with WAITER_BACKOFF does that started at since_ms. */
+static inline void clock_pause(uint64_t since_ms)
+{
+	uint64_t ms = (clock_now_ms() - since_ms) / 32;
+
+	clock_sleep_ms(ms < 10 ? 10 : ms > 250 ? 250 : ms);
+}
+
 /* The CPU time that a process has used, or 0 if there is no such process. */
 static inline uint64_t clock_cpu_ns(pid_t pid)
 {

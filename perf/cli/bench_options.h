@@ -8,6 +8,7 @@
 
 #include <jansson.h>
 
+#include "mgmt/cli/access_error.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/common/options.h"
 #include "perf/cli/cairn_bench.h"
@@ -31,7 +32,7 @@ bool bench_target(const char *text, const char **ret_lab_dir);
 bool bench_context(const char *name, const char **ret_endpoints);
 
 /* Sets argv[0] to cairnctl and runs it. Returns its JSON output, or NULL and the reason. */
-json_t *bench_cairnctl(const char **argv, char error[PROCESS_ERROR_BYTES]);
+json_t *bench_cairnctl(const char **argv, char error[ACCESS_ERROR_BYTES]);
 
 struct bench_options {
 	const char *help; /* printed by --help */

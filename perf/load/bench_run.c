@@ -3,7 +3,6 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "mgmt/cli/clock.h"
 #include "mgmt/os/clock.h"
 #include "perf/cli/cairn_bench.h"
 #include "perf/load/run_context.h"

@@ -99,7 +99,7 @@ void run_context_add(const struct run *r, json_t *result)
 static json_t *cluster_status(const struct target *target)
 {
 	const char *argv[] = { NULL, "status", "-o", "json", NULL, NULL, NULL };
-	char error[PROCESS_ERROR_BYTES];
+	char error[ACCESS_ERROR_BYTES];
 
 	if (target->dir[0]) {
 		unsetenv("CAIRN_HOST");

@@ -6,6 +6,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "mgmt/cli/access_error.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/common/machine.h"
 #include "perf/qualify/qualify.h"
@@ -33,18 +35,16 @@ static void prepare_process(void)
 /* Run a program. Returns its output as JSON, or NULL after adding a finding. */
 static json_t *run(struct qualify *q, const char *const *argv)
 {
-	char error[PROCESS_ERROR_BYTES];
-	json_t *output = NULL;
-	FILE *out;
-	int rc = process_capture(argv, STEP_MS, &out, error);
+	char error[ACCESS_ERROR_BYTES];
+	struct process p = { .timeout_ms = STEP_MS };
 
-	if (rc == 0)
-		output = json_loadf(out, 0, NULL);
-	if (rc >= 0)
-		fclose(out);
-	if (rc == 0)
+	if (pool_run(&p, argv) == 0) {
+		json_t *output = json_loads(p.output, 0, NULL);
+
 		return output ? output : json_null();
-	qualify_add(q, "lab_latency", "the temporary cluster failed: %s", error);
+	}
+	qualify_add(q, "lab_latency", "the temporary cluster failed: %s",
+		    access_error_line(&p, error));
 	qualify_flag(q, QUALIFY_FAILED, "for details, run cairnctl lab up and cairn-bench latency");
 	return NULL;
 }

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "dataplane/client/handle/direct.h"
-#include "mgmt/cairnctl/provision/pool.h"
-#include "mgmt/cli/clock.h"
+#include "mgmt/cli/pool.h"
+#include "mgmt/os/clock.h"
 
 #define OPERATIONS 512u
 #define AWAIT_MS   20000u

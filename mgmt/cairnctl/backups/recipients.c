@@ -6,7 +6,7 @@
 
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
-#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/os/file.h"
 
 static int fail_key(const char *text)
@@ -20,12 +20,12 @@ static int create_key(void)
 {
 	const char *path = backup_crypt_key_path();
 	char directory[PATH_MAX];
-	struct child c = { 0 };
+	struct process c = { 0 };
 
 	snprintf(directory, sizeof(directory), "%s", path);
-	if (child_run(&c, (const char *[]) { "mkdir", "-p", "-m", "700", "--", dirname(directory),
-					     NULL }) != 0 ||
-	    child_run(&c, (const char *[]) { "age-keygen", NULL }) != 0)
+	if (pool_run(&c, (const char *[]) { "mkdir", "-p", "-m", "700", "--", dirname(directory),
+					    NULL }) != 0 ||
+	    pool_run(&c, (const char *[]) { "age-keygen", NULL }) != 0)
 		return fail_key(c.errors);
 	int rc = file_replace(path, pool_text("%s\n", c.output),
 			      (struct file_options) { .mode = 0600, .exclusive = true });
@@ -44,12 +44,12 @@ static json_t *own_recipients(const char **ret_error)
 {
 	json_t *recipients = pool_keep(json_array());
 	int fd = backup_crypt_open_key();
-	struct child c = { 0 };
+	struct process c = { 0 };
 
 	*ret_error = "it is unreadable or not in UTF-8";
 	if (fd < 0)
 		return NULL;
-	int code = child_run(
+	int code = pool_run(
 		&c, (const char *[]) { "age-keygen", "-y", pool_text("/dev/fd/%d", fd), NULL });
 
 	close(fd);

@@ -17,9 +17,9 @@
 #include "mgmt/cairnctl/backups/continuity.h"
 #include "mgmt/cairnctl/backups/upload.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/common/backup_clock.h"
 #include "mgmt/common/machine.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
 #include "replication/core/crc.h"
 

@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "mgmt/cairnctl/backups/continuity.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_clock.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/os/process.h"

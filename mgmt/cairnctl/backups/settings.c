@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "mgmt/cairnctl/backups/backups_priv.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
 
 #define SECOND_NS    1000000000ull
@@ -150,7 +150,7 @@ int backups_read_rclone(json_t *schedule)
 {
 	const char *destination = ask_text(schedule, "destination", "");
 	const char *name = pool_text("%.*s", (int)strcspn(destination, ":"), destination);
-	struct child c = { .show_errors = true };
+	struct process c = { .show_errors = true };
 
 	json_object_set_new(schedule, "rclone", json_string(""));
 	if (destination[0] == '/')
@@ -161,7 +161,7 @@ int backups_read_rclone(json_t *schedule)
 			"use REMOTE:PATH with a remote from rclone config, or a directory "
 			"that every node mounts",
 			"'%s' is neither a named remote nor an absolute path", name);
-	int code = child_run(&c, (const char *[]) { "rclone", "config", "dump", NULL });
+	int code = pool_run(&c, (const char *[]) { "rclone", "config", "dump", NULL });
 	json_t *remotes = pool_keep(json_loads(c.output, 0, NULL));
 
 	if (code != 0 || !json_object_get(remotes, name))

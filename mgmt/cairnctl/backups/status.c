@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "mgmt/cairnctl/backups/backups_priv.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/os/clock.h"
 
 #define POLL_MS 500u
 

@@ -275,12 +275,12 @@ static int admit_clients(struct report *r)
 {
 	const char *const words[] = { "client",	 "add",	  r->name, "--read", r->name,
 				      "--write", r->name, "--out", "-",	     NULL };
-	struct child c = { 0 };
+	struct process c = { 0 };
 
 	r->endpoints = find_endpoints(r);
 	if (!json_is_true(json_object_get(json_object_get(r->status, CTL_FIELD_AUTH), "enabled")))
 		return CTL_EXIT_OK;
-	int code = fleet_run(&r->admin, words, &c);
+	int code = hosts_run(r->admin.name, words, &c);
 
 	r->may_have_credential = true;
 	r->credential = c.output[0] ? pool_text("%s\n", c.output) : NULL;
@@ -292,13 +292,12 @@ static int admit_clients(struct report *r)
 static int undo(const struct report *r, const char *const *words)
 {
 	const char *cure = "run: cairnctl";
-	struct child c = { 0 };
+	struct process c = { 0 };
 
 	/* A node may have failed, and a write that is still in flight makes a deletion fail. */
 	for (size_t i = 0, count = json_array_size(r->sockets); i <= count; i++) {
 		const char *socket = json_string_value(json_array_get(r->sockets, i % count));
-		int code =
-			fleet_run(&(struct fleet_host) { .name = hosts_name(socket) }, words, &c);
+		int code = hosts_run(hosts_name(socket), words, &c);
 
 		if (code == CTL_EXIT_OK || code == CTL_EXIT_NOT_FOUND)
 			return CTL_EXIT_OK;

@@ -6,9 +6,9 @@
 #include "mgmt/cairnctl/bench/bottleneck.h"
 #include "mgmt/cairnctl/bench/report_priv.h"
 #include "mgmt/cairnctl/provision/step.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/sweep_plan.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/clock.h"
 
 #define WARMUP_MS 500u
 #define WORDS_MAX 32u
@@ -19,7 +19,7 @@ static const char *option(const char *name, uint64_t value)
 }
 
 static void start_client(const struct report *r, size_t index, const char *const *words,
-			 struct child *c)
+			 struct process *c)
 {
 	const struct report_client *client = &r->clients[index];
 	const char *argv[WORDS_MAX] = {
@@ -50,17 +50,18 @@ static void start_client(const struct report *r, size_t index, const char *const
 		must(n + 1 < WORDS_MAX);
 		argv[n++] = *words;
 	}
-	*c = (struct child) { .input = r->credential };
-	child_start(c, argv);
+	*c = (struct process) { .input = r->credential };
+	process_launch(c, argv);
 }
 
 /* Appends each client's result. One in which no operation succeeded is still a measurement. */
-static int await_clients(const struct report *r, struct child *children, size_t count, json_t *runs)
+static int await_clients(const struct report *r, struct process *children, size_t count,
+			 json_t *runs)
 {
 	int rc = CTL_EXIT_OK;
 
 	for (size_t i = 0; i < count; i++) {
-		int code = child_wait(&children[i]);
+		int code = pool_finish(&children[i]);
 		json_t *run = json_loads(children[i].output, 0, NULL);
 		const json_t *linearizable = json_object_get(run, "linearizable");
 
@@ -112,7 +113,7 @@ static void combine(json_t *step, const json_t *runs)
 
 static int preload(struct report *r)
 {
-	struct child children[REPORT_CLIENTS_MAX];
+	struct process children[REPORT_CLIENTS_MAX];
 
 	output_note("writing %" PRIu64 " temporary keys with the prefix %s", r->keys, r->name);
 	for (size_t i = 0; i < r->client_count; i++)
@@ -149,7 +150,7 @@ int report_measure_lone(struct report *r)
 	json_object_set_new(r->result, "lone", lone);
 	for (size_t i = 0; !rc && i < ARRAY_LEN(ops); i++) {
 		json_t *runs = pool_keep(json_array()), *step = pool_keep(json_object());
-		struct child c;
+		struct process c;
 
 		start_client(r, 0,
 			     (const char *[]) { "--preload=no", "--closed", "--inflight=1", "--op",
@@ -169,7 +170,7 @@ int report_measure_lone(struct report *r)
 
 /* The clients start after the same delay, so that they need no synchronized clocks. */
 static void start_load(const struct report *r, const char *op, double rate, uint64_t secs,
-		       struct child *children)
+		       struct process *children)
 {
 	const char *const words[] = {
 		"--preload=no",
@@ -188,7 +189,7 @@ static void start_load(const struct report *r, const char *op, double rate, uint
 
 static int measure_step(struct report *r, const char *op, json_t *step)
 {
-	struct child children[REPORT_CLIENTS_MAX];
+	struct process children[REPORT_CLIENTS_MAX];
 	json_t *runs = pool_keep(json_array());
 
 	start_load(r, op, report_number(step, "rate"), r->secs, children);
@@ -207,7 +208,7 @@ static int measure_step(struct report *r, const char *op, json_t *step)
 static int diagnose(struct report *r, const char *op, json_t *step)
 {
 	uint64_t secs = (REPORT_OBSERVE_MS + 10 * r->query_ms) / 1000 + 2;
-	struct child children[REPORT_CLIENTS_MAX];
+	struct process children[REPORT_CLIENTS_MAX];
 	int rc = CTL_EXIT_OK;
 
 	output_note("%s, %.0f per second: observing the nodes", op, report_number(step, "rate"));

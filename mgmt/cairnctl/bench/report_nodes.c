@@ -5,10 +5,10 @@
 
 #include "mgmt/cairnctl/bench/report_priv.h"
 #include "mgmt/cairnctl/provision/step.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/clock.h"
 
 #define RECOVERY_MS 60000u
 
@@ -40,7 +40,7 @@ static json_t *qualify(const struct report *r, size_t index)
 {
 	const json_t *status = json_array_get(r->statuses, index), *error;
 	struct fleet_host host = { .name = hosts_name(ask_text(status, "socket", "")) };
-	struct child c = { .input = "{}", .errors = "" };
+	struct process c = { .input = "{}", .errors = "" };
 	json_t *response;
 
 	output_note("node %" PRIu64 ": checking the hardware", id_of(status));
@@ -48,8 +48,8 @@ static json_t *qualify(const struct report *r, size_t index)
 		response = step_qualify_config(
 			ask_text(json_array_get(ask_nodes(r, CTL_PATH_CONFIG), index), "file", ""));
 	} else {
-		(void)fleet_run(&host, (const char *[]) { "provision", "qualify", NULL }, &c);
-		response = pool_keep(json_loads(c.output, 0, NULL));
+		(void)hosts_run(host.name, (const char *[]) { "provision", "qualify", NULL }, &c);
+		response = pool_json(&c);
 	}
 	if (json_object_get(response, "findings"))
 		return response;
@@ -236,10 +236,10 @@ void report_observe(const struct report *r, json_t *step)
 	const char *hosts = args_option(r->call, "hosts");
 	const char *period = pool_text("--for=%ums", REPORT_OBSERVE_MS);
 	json_t *nodes = json_array();
-	struct child c = { 0 };
+	struct process c = { 0 };
 	struct snapshot s[2];
 
-	fleet_start(&(struct fleet_host) { 0 },
+	hosts_start(NULL,
 		    (const char *[]) { "latency", period, "--output=json", hosts ? "--hosts" : NULL,
 				       hosts, NULL },
 		    &c);
@@ -251,7 +251,6 @@ void report_observe(const struct report *r, json_t *step)
 	if (is_complete(r, &s[0]) && is_complete(r, &s[1]))
 		json_object_set(step, "nodes", nodes);
 	json_decref(nodes);
-	(void)child_wait(&c);
-	json_object_set(step, "slowest_stage",
-			json_object_get(pool_keep(json_loads(c.output, 0, NULL)), "verdict"));
+	(void)pool_finish(&c);
+	json_object_set(step, "slowest_stage", json_object_get(pool_json(&c), "verdict"));
 }

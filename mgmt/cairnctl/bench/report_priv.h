@@ -9,8 +9,8 @@
 #define CAIRN_MGMT_CAIRNCTL_BENCH_REPORT_PRIV_H
 
 #include "mgmt/cairnctl/provision/fleet.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 
 #define REPORT_CLIENTS_MAX 16u
 #define REPORT_OBSERVE_MS  1500u

@@ -10,9 +10,9 @@
 #include "mgmt/cli/backup_file.h"
 #include "mgmt/cli/backup_source.h"
 #include "mgmt/cli/change.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/common/config.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
 #include "replication/core/types.h"
 

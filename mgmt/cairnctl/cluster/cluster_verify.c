@@ -6,10 +6,10 @@
 
 #include "mgmt/cairnctl/hosted/hosted.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/formats/kv_text.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/types.h"
 
 #define ANSWER_MS   5000u

@@ -5,8 +5,8 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/types.h"
 
 static bool leads(const struct change_goal *goal, const json_t *answer)

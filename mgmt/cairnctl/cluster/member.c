@@ -9,9 +9,9 @@
 #include "mgmt/cli/add_node.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/common/config.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/types.h"
 
 static bool is_member(const struct change_goal *goal, const json_t *answer)

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
+#include "mgmt/os/clock.h"
 
 #define ANSWER_MS 3000u
 #define POLL_MS	  50u

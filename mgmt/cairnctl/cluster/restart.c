@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "mgmt/cli/change.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/types.h"
 
 #define ANSWER_MS 3000u

@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <sys/random.h>
 
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
 #define ANSWER_MS 3000ull
@@ -28,13 +28,12 @@ static int post(const struct restart_lock *l, const char *socket, const char *ro
 	char path[ASK_PATH_BYTES];
 	json_t *body;
 	long status;
-	FILE *out;
 
 	if (hosts_name(socket)) {
-		int rc = hosts_run(hosts_name(socket), words, 4 * ANSWER_MS, &out, error);
+		struct process p = { .timeout_ms = 4ull * ANSWER_MS };
+		int rc = hosts_run(hosts_name(socket), words, &p);
 
-		if (rc >= 0)
-			fclose(out);
+		access_error_line(&p, error);
 		return rc == CTL_EXIT_OK || rc == CTL_EXIT_CONFLICT ? rc : CTL_EXIT_FAILED;
 	}
 	snprintf(path, sizeof(path), "%s?owner=%s", route, l->owner);

@@ -40,13 +40,15 @@ json_t *config_node_post(const struct ctl_call *call, const char *socket, const 
 	char *text = json_dumps(request, JSON_COMPACT);
 	const char *const words[] = { "node", "configure", text, NULL };
 	json_t *body = NULL;
-	FILE *out;
 
-	if (!hosts_name(socket)) {
+	if (hosts_name(socket)) {
+		struct process p = { .timeout_ms = ANSWER_MS };
+
+		(void)hosts_run(hosts_name(socket), words, &p);
+		access_error_line(&p, error);
+		body = json_loads(p.output, 0, NULL);
+	} else {
 		body = post_locally(call, socket, text, error);
-	} else if (hosts_run(hosts_name(socket), words, ANSWER_MS, &out, error) >= 0) {
-		body = json_loadf(out, 0, NULL);
-		fclose(out);
 	}
 	free(text);
 	return body;

@@ -13,10 +13,10 @@
 #include <unistd.h>
 
 #include "mgmt/cairnctl/context/shared_hosts.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/os/file.h"
 #include "replication/core/types.h"
@@ -285,7 +285,7 @@ const char *context_hosts(const json_t *context)
 
 json_t *context_query(const char *host)
 {
-	char error[PROCESS_ERROR_BYTES] = "";
+	char error[ACCESS_ERROR_BYTES] = "";
 	json_t *status;
 	long code;
 
@@ -411,19 +411,16 @@ void context_try_endpoints(json_t *context)
 {
 	const char *endpoints = ask_text(context, "endpoints", "");
 	const char *credential = context_credential(context);
-	char error[PROCESS_ERROR_BYTES], self[512];
-	int code = -ENOENT;
-	FILE *out;
+	struct process probe = { .timeout_ms = ANSWER_MS * 4ull };
+	char self[512];
+	int code = PROCESS_NOT_STARTED;
 
 	if (credential && process_sibling("cairnctl", self) == 0)
-		code = process_capture((const char *[]) { "env", "-u", "CAIRN_HOST",
-							  pool_text("CAIRN_KEY=%s", credential),
-							  self, "kv", "ttl", "probe",
-							  "--timeout=3s", "--endpoints", endpoints,
-							  NULL },
-				       ANSWER_MS * 4ull, &out, error);
-	if (code >= 0)
-		fclose(out);
+		code = pool_run(&probe,
+				(const char *[]) { "env", "-u", "CAIRN_HOST",
+						   pool_text("CAIRN_KEY=%s", credential), self,
+						   "kv", "ttl", "probe", "--timeout=3s",
+						   "--endpoints", endpoints, NULL });
 	bool direct = code == CTL_EXIT_OK || code == CTL_EXIT_NOT_FOUND || code == CTL_EXIT_DENIED;
 
 	json_object_set_new(context, "direct", json_boolean(direct));

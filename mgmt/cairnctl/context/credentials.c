@@ -11,10 +11,10 @@
 
 #include "dataplane/auth/keyring.h"
 #include "mgmt/cairnctl/context/context.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/remote/remote.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/os/file.h"
 
 #define LAST_LINE "\nend\n"
@@ -53,15 +53,10 @@ static int fail_write(const char *path, int error, const char *cure)
 static const char *default_directory(const char *host)
 {
 	const char *const words[] = { "keys", "status", "-o", "json", NULL };
-	char error[PROCESS_ERROR_BYTES];
-	json_t *status = NULL;
-	FILE *out;
+	struct process p = { .timeout_ms = ANSWER_MS };
 
-	if (hosts_run(host, words, ANSWER_MS, &out, error) >= 0) {
-		status = pool_keep(json_loadf(out, 0, NULL));
-		fclose(out);
-	}
-	return pool_text("credentials-%" PRIu64, ask_number(status, "serial") + 1);
+	(void)hosts_run(host, words, &p);
+	return pool_text("credentials-%" PRIu64, ask_number(pool_json(&p), "serial") + 1);
 }
 
 /* The secret is issued only once, so the destination must be known to be free and writable. */

@@ -8,7 +8,6 @@
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/context/credentials.h"
 #include "mgmt/cairnctl/context/target.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/wipe.h"
 #include "mgmt/cairnctl/remote/remote.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
@@ -19,6 +18,7 @@
 #include "mgmt/cli/catalog.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/kv/kv_endpoints.h"
 
 static bool is_set(const char *variable)

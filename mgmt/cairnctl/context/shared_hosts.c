@@ -5,9 +5,9 @@
 
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/fleet.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/os/clock.h"
 #include "mgmt/shared/shared_config.h"
 
@@ -80,7 +80,7 @@ bool shared_hosts_record(const char *host, const json_t *status, const char *con
 			 bool replace)
 {
 	json_t *hosts = json_array();
-	struct child c = { 0 };
+	struct process c = { 0 };
 
 	for (uint32_t node = 0; node < NODES_MAX; node++)
 		json_array_append_new(hosts, shared_config_is_host(names[node])
@@ -89,9 +89,8 @@ bool shared_hosts_record(const char *host, const json_t *status, const char *con
 	c.input = pool_dump(
 		pool_keep(json_pack("{s:s, s:o, s:b}", "cluster", context_cluster_of(status),
 				    "hosts", hosts, "replace", replace)));
-	return fleet_run(&(struct fleet_host) { .name = host },
-			 (const char *[]) { "provision", "share", NULL }, &c) == 0 &&
-	       json_object_get(pool_keep(json_loads(c.output, 0, NULL)), "revision");
+	return hosts_run(host, (const char *[]) { "provision", "share", NULL }, &c) == 0 &&
+	       json_object_get(pool_json(&c), "revision");
 }
 
 void shared_hosts_offer(json_t *context, const char *host, const json_t *status)

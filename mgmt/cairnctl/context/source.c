@@ -7,8 +7,8 @@
 
 #include "dataplane/client/include/cairn.h"
 #include "mgmt/cairnctl/context/context.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/common/config.h"
 
 #define PROBE_NS   3000000000ull

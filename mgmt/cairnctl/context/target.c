@@ -6,13 +6,13 @@
 #include <unistd.h>
 
 #include "mgmt/cairnctl/context/context.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/remote/remote.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/effect.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/cli/local_node.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/credentials/key_file.h"
 #include "replication/core/base.h"

@@ -6,11 +6,11 @@
 #include <unistd.h>
 
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/common/config.h"
 #include "mgmt/credentials/key_history.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
 
 #define ADOPT_MS    3000u

@@ -9,8 +9,8 @@
 #include "mgmt/cairnctl/credentials/key_edit.h"
 #include "mgmt/cairnctl/credentials/keys.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/os/clock.h"
 
 #define CREDENTIAL_PATH_BYTES (PATH_MAX + KEYRING_NAME_BYTES + 8)
 

@@ -5,8 +5,8 @@
 #include "mgmt/cairnctl/hosted/name.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/os/clock.h"
 
 #define EVICTION_MS 10000u /* without progress, after which nothing is left to evict */
 #define STANDBY_MS  5000u  /* for which a handover waits for a standby */

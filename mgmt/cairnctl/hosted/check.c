@@ -5,8 +5,8 @@
 #include <inttypes.h>
 
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/clock.h"
 
 #define PORT_MIN   1024u /* cairn-host listens without privileges */
 #define SERVER_RAM (32ull << 20)

@@ -12,10 +12,10 @@
 #include "mgmt/cairnctl/hosted/name.h"
 #include "mgmt/cairnctl/hosted/source_settings.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/hosted/host/writers.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/clock.h"
 
 /* ---- the catalog ----------------------------------------------------------------------------- */
 

@@ -4,10 +4,10 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/hosted/host/changes.h"
 #include "mgmt/import/redis/redis_link.h"
+#include "mgmt/os/clock.h"
 
 #define READ_BYTES 65536u
 #define POLL_MS	   10

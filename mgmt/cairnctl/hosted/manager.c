@@ -6,9 +6,9 @@
 
 #include "dataplane/client/core/log/clog_format.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/clock.h"
 
 #define WAIT_NS	       600000000000ull
 #define OPERATIONS_MAX 64u

@@ -4,7 +4,7 @@
 
 #include "mgmt/cairnctl/hosted/name.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
+#include "mgmt/os/clock.h"
 
 #define FAILED_MS 5000u /* a problem that lasts this long does not belong to a normal start */
 

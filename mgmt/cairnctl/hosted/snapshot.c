@@ -3,7 +3,7 @@
 #include "mgmt/cairnctl/hosted/hosted.h"
 
 #include "mgmt/cairnctl/hosted/manager.h"
-#include "mgmt/cli/clock.h"
+#include "mgmt/os/clock.h"
 
 static int read_log(struct manager *m, struct cairn_log_status *ret_status)
 {

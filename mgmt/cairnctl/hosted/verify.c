@@ -4,7 +4,7 @@
 
 #include "mgmt/cairnctl/hosted/manager.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
+#include "mgmt/os/clock.h"
 
 #define SILENT_MS 15000u /* without a change in the owner's record */
 

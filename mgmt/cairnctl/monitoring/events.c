@@ -7,7 +7,6 @@
 #include <time.h>
 
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/base.h"

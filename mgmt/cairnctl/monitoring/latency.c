@@ -9,8 +9,8 @@
 #include "mgmt/cairnctl/monitoring/latency_verdict.h"
 #include "mgmt/cairnctl/monitoring/status.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/os/clock.h"
 
 #define WATCH_NS    1000000000u
 #define FEW_RECORDS 5u /* fewer may be internal records rather than client writes */

@@ -9,10 +9,10 @@
 #include "mgmt/cairnctl/monitoring/drift.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/problem.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/telemetry/catch_up.h"
 #include "replication/core/base.h"
 

@@ -78,8 +78,18 @@ static void copy_log(struct support *s, FILE *log, const char *since)
 	fclose(log);
 }
 
+static void copy_output(struct support *s, const struct process *p)
+{
+	FILE *text = p->output[0] ? fmemopen((char *)p->output, strlen(p->output), "r") : NULL;
+
+	if (!text)
+		return;
+	copy_log(s, text, "");
+	fputc('\n', s->out);
+}
+
 /* Returns false, and sets `error`, if this user gets no entries. */
-static bool copy_journal(struct support *s, bool with_sudo, char error[PROCESS_ERROR_BYTES])
+static bool copy_journal(struct support *s, bool with_sudo, char error[ACCESS_ERROR_BYTES])
 {
 	static const char *const argv[] = { "sudo",
 					    "-n",
@@ -93,22 +103,21 @@ static bool copy_journal(struct support *s, bool with_sudo, char error[PROCESS_E
 					    "+",
 					    "UNIT=cairn.service",
 					    NULL };
-	FILE *log;
-	int code = process_capture(with_sudo ? argv : argv + 2, JOURNAL_MS, &log, error);
-	int first = code < 0 ? EOF : ungetc(fgetc(log), log);
+	struct process journal = { .timeout_ms = JOURNAL_MS };
+	int code = pool_run(&journal, with_sudo ? argv : argv + 2);
 
-	if (code >= 0)
-		copy_log(s, log, "");
-	if (code == 0 && first == EOF)
-		snprintf(error, PROCESS_ERROR_BYTES,
+	copy_output(s, &journal);
+	access_error_line(&journal, error);
+	if (code == 0 && !journal.output[0])
+		snprintf(error, ACCESS_ERROR_BYTES,
 			 "the journal has no entries, or this user is not in the group "
 			 "systemd-journal");
-	return code == 0 && first != EOF;
+	return code == 0 && journal.output[0];
 }
 
 static void add_journal(struct support *s, const char *node)
 {
-	char error[PROCESS_ERROR_BYTES], unused[PROCESS_ERROR_BYTES];
+	char error[ACCESS_ERROR_BYTES], unused[ACCESS_ERROR_BYTES];
 
 	if (s->journal)
 		return;
@@ -222,28 +231,26 @@ static void add_hardware(struct support *s, const char *machine)
 		  "grep HugePages_ /sys/devices/system/node/node*/meminfo; "
 		  "dmesg | grep -iE 'vfio|iommu|dmar|amd-vi|smmu|mlx|aer:' | tail -n 100" },
 	};
-	char error[PROCESS_ERROR_BYTES];
-	FILE *text;
+	struct process p = { .timeout_ms = JOURNAL_MS };
 
 	heading(s, machine, "hardware");
-	for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-		if (process_capture(commands[i], JOURNAL_MS, &text, error) >= 0)
-			copy_log(s, text, "");
+	for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
+		(void)pool_run(&p, commands[i]);
+		copy_output(s, &p);
+	}
 }
 
 /* Run `support` on a remote host and include its output, even if incomplete. */
 static void add_host(struct support *s, const char *host)
 {
-	char error[PROCESS_ERROR_BYTES];
-	FILE *text;
-	int code = hosts_run(host, (const char *[]) { "support", "-", NULL }, 2 * JOURNAL_MS, &text,
-			     error);
+	char error[ACCESS_ERROR_BYTES];
+	struct process p = { .timeout_ms = 2 * JOURNAL_MS };
+	int code = hosts_run(host, (const char *[]) { "support", "-", NULL }, &p);
 
 	heading(s, host, "machine");
-	if (code >= 0)
-		copy_log(s, text, "");
+	copy_output(s, &p);
 	if (code != 0)
-		report_missing(s, host, "a complete report", error);
+		report_missing(s, host, "a complete report", access_error_line(&p, error));
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */

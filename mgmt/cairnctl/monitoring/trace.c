@@ -9,10 +9,10 @@
 
 #include "mgmt/cairnctl/monitoring/status.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/common/terminal_text.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/telemetry/display.h"
 #include "mgmt/telemetry/spans.h"
 #include "mgmt/telemetry/timeline.h"

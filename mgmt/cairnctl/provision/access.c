@@ -10,9 +10,9 @@
 #include "mgmt/cairnctl/credentials/key_edit.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
+#include "mgmt/cli/pool.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
 
 #define CLIENT		"admin"
@@ -165,10 +165,10 @@ int access_write(struct fleet_host *hosts, size_t count, const char *name, json_
 /* ---- Redis ----------------------------------------------------------------------------------- */
 
 /* Retries while the gateway is starting. */
-static int redis(const struct fleet_host *host, const char *const *words, struct child *c)
+static int redis(const struct fleet_host *host, const char *const *words, struct process *c)
 {
 	for (uint32_t i = 0; i < REDIS_TRIES; i++) {
-		if (fleet_run(host, words, c) == CTL_EXIT_OK)
+		if (hosts_run(host->name, words, c) == CTL_EXIT_OK)
 			return CTL_EXIT_OK;
 		clock_sleep_ms(REDIS_PAUSE_MS);
 	}
@@ -180,7 +180,7 @@ static int redis(const struct fleet_host *host, const char *const *words, struct
 int access_secure_redis(const struct fleet_host *host, const char *name)
 {
 	const char *path = pool_text("%s.password", name);
-	struct child c = { 0 };
+	struct process c = { 0 };
 	int rc = redis(host, (const char *[]) { "redis", "acl", "list", NULL }, &c);
 
 	if (rc || !strstr(c.output, REDIS_UNSECURED))

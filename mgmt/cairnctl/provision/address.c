@@ -9,13 +9,13 @@
 #include "mgmt/cairnctl/provision/inherit.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/pool.h"
+#include "mgmt/os/clock.h"
 
 #define POLL_MS 500u
 

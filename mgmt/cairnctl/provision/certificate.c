@@ -6,8 +6,8 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/output.h"
+#include "mgmt/cli/pool.h"
 
 static X509 *parse_certificate(const char *text)
 {

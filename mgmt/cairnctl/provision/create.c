@@ -14,13 +14,13 @@
 #include "mgmt/cairnctl/provision/installer.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/os/clock.h"
 
 #define NAME_DEFAULT "cairn"
 
@@ -271,12 +271,11 @@ static void complete_context(const struct create *c, json_t *report)
 	const char *credential = pool_read_file(ask_text(report, "credential", ""));
 
 	for (size_t i = c->count; i-- > 0;) {
-		struct child status = { 0 };
+		struct process status = { 0 };
 
-		if (fleet_run(&c->hosts[i], (const char *[]) { "api", CTL_PATH_STATUS, NULL },
+		if (hosts_run(c->hosts[i].name, (const char *[]) { "api", CTL_PATH_STATUS, NULL },
 			      &status) == CTL_EXIT_OK)
-			context_learn(context, c->hosts[i].name,
-				      pool_keep(json_loads(status.output, 0, NULL)));
+			context_learn(context, c->hosts[i].name, pool_json(&status));
 	}
 	if (!context_is_valid(context) ||
 	    (credential && context_save_credential(context, credential) != CTL_EXIT_OK))

@@ -13,19 +13,19 @@
 #include "mgmt/cairnctl/provision/installer.h"
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/plan.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cairnctl/provision/wipe.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/fit.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/common/backup_schedule.h"
+#include "mgmt/os/clock.h"
 
 #define POLL_MS 500u
 
@@ -44,11 +44,12 @@ struct extend {
 
 static json_t *query_status(const struct fleet_host *host)
 {
-	struct child c = { 0 };
+	struct process c = { 0 };
 
-	if (fleet_run(host, (const char *[]) { "api", CTL_PATH_STATUS, NULL }, &c) != CTL_EXIT_OK)
+	if (hosts_run(host->name, (const char *[]) { "api", CTL_PATH_STATUS, NULL }, &c) !=
+	    CTL_EXIT_OK)
 		return pool_keep(json_pack("{s:s}", "reason", c.errors));
-	return pool_keep(json_loads(c.output, 0, NULL));
+	return pool_json(&c);
 }
 
 static const char *cluster_text(const json_t *status, const char *name)
@@ -403,12 +404,12 @@ static int check_fit(const struct extend *e)
 	const struct fit_sizes sizes = { config->memory_keys_max, config->memory_value_bytes,
 					 config->storage_wal_bytes, config->cpu_workers };
 	char path[ASK_PATH_BYTES];
-	struct child c = { 0 };
+	struct process c = { 0 };
 
 	if (e->host.witness || member_of(e, e->host.node) ||
-	    fleet_run(&e->model, (const char *[]) { "api", fit_path(&sizes, path), NULL }, &c))
+	    hosts_run(e->model.name, (const char *[]) { "api", fit_path(&sizes, path), NULL }, &c))
 		return CTL_EXIT_OK;
-	return fit_verdict(pool_keep(json_loads(c.output, 0, NULL)), fleet_name(&e->host));
+	return fit_verdict(pool_json(&c), fleet_name(&e->host));
 }
 
 /* ---- the membership change ------------------------------------------------------------------- */
@@ -416,8 +417,8 @@ static int check_fit(const struct extend *e)
 /* Runs a member command on the model, whose progress and errors the user sees. */
 static int change(const struct extend *e, const char *const *words)
 {
-	struct child c = { .show_errors = true };
-	int code = fleet_run(&e->model, words, &c);
+	struct process c = { .show_errors = true };
+	int code = hosts_run(e->model.name, words, &c);
 
 	if (code == CTL_EXIT_OK)
 		return code;

@@ -4,12 +4,12 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/hosts.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/os/clock.h"
 
 #define POLL_MS	    500u
 #define GUARD_MS    20u
@@ -47,20 +47,6 @@ int fleet_of_option(const struct ctl_call *call, struct fleet_host hosts[NODES_M
 	return rc;
 }
 
-void fleet_start(const struct fleet_host *host, const char *const *words, struct child *c)
-{
-	const char *argv[SSH_ARGV_MAX];
-
-	ssh_command(step_program("cairnctl"), host->name, words, argv);
-	child_start(c, argv);
-}
-
-int fleet_run(const struct fleet_host *host, const char *const *words, struct child *c)
-{
-	fleet_start(host, words, c);
-	return child_wait(c);
-}
-
 /* ---- steps ----------------------------------------------------------------------------------- */
 
 /* The files of a lab belong to its user, so the step needs neither SSH nor root. */
@@ -75,12 +61,11 @@ static json_t *step_in_lab(const struct fleet_host *host, const char *step)
 	return step_schedule(&m, pool_keep(json_deep_copy(host->request)));
 }
 
-static int finish_step(struct fleet_host *host, const char *step, struct child *c)
+static int finish_step(struct fleet_host *host, const char *step, struct process *c)
 {
-	int code = host->lab_config ? CTL_EXIT_OK : child_wait(c);
+	int code = host->lab_config ? CTL_EXIT_OK : pool_finish(c);
 
-	host->response = host->lab_config ? step_in_lab(host, step)
-					  : pool_keep(json_loads(c->output, 0, NULL));
+	host->response = host->lab_config ? step_in_lab(host, step) : pool_json(c);
 	const json_t *error = json_object_get(host->response, CTL_FIELD_ERROR);
 	uint64_t refusal = ask_number(error, "exit");
 
@@ -111,21 +96,21 @@ void fleet_guard_steps(int (*guard)(void *context), void *context)
 
 int fleet_step(struct fleet_host *hosts, size_t count, const char *step)
 {
-	struct child children[NODES_MAX];
+	struct process children[NODES_MAX];
 	int rc = step_guard ? step_guard(step_guard_context) : CTL_EXIT_OK;
 
 	if (rc)
 		return rc;
 	must(count <= NODES_MAX);
 	for (size_t i = 0; i < count; i++) {
-		children[i] = (struct child) { .input = pool_dump(hosts[i].request),
-					       .show_errors = true };
+		children[i] = (struct process) { .input = pool_dump(hosts[i].request),
+						 .show_errors = true };
 		if (!hosts[i].lab_config)
-			fleet_start(&hosts[i], (const char *[]) { "provision", step, NULL },
+			hosts_start(hosts[i].name, (const char *[]) { "provision", step, NULL },
 				    &children[i]);
 	}
 	for (size_t i = 0; i < count && step_guard; i++)
-		for (; !rc && child_is_running(&children[i]); clock_sleep_ms(GUARD_MS))
+		for (; !rc && process_is_running(&children[i]); clock_sleep_ms(GUARD_MS))
 			rc = step_guard(step_guard_context);
 	for (size_t i = 0; i < count; i++) {
 		int one = finish_step(&hosts[i], step, &children[i]);
@@ -264,9 +249,9 @@ int fleet_refuse(const struct fleet_host *host)
 
 /* ---- health ---------------------------------------------------------------------------------- */
 
-int fleet_health(const struct fleet_host *host, const char *option, struct child *c)
+int fleet_health(const struct fleet_host *host, const char *option, struct process *c)
 {
-	int code = fleet_run(host, (const char *[]) { "health", option, NULL }, c);
+	int code = hosts_run(host->name, (const char *[]) { "health", option, NULL }, c);
 	char too_few_members[16];
 
 	if (!host->may_be_full || strcmp(c->output, CTL_CLUSTER_READ_ONLY) != 0 ||
@@ -277,9 +262,9 @@ int fleet_health(const struct fleet_host *host, const char *option, struct child
 }
 
 /* Returns the least healthy state that a host reports. `c` then holds that host's reasons. */
-static const char *poll_health(const struct fleet_host *hosts, size_t count, struct child *c)
+static const char *poll_health(const struct fleet_host *hosts, size_t count, struct process *c)
 {
-	struct child worst = { .output = CTL_CLUSTER_HEALTHY, .errors = "" };
+	struct process worst = { .output = CTL_CLUSTER_HEALTHY, .errors = "" };
 
 	for (size_t i = 0; i < count; i++) {
 		int code = fleet_health(&hosts[i], "--full", c);
@@ -301,7 +286,7 @@ int fleet_await(const struct fleet_host *hosts, size_t count, uint64_t end_ms, b
 	bool hinted = false;
 
 	for (;;) {
-		struct child c = { 0 };
+		struct process c = { 0 };
 		const char *state = poll_health(hosts, count, &c);
 		bool warns = strcmp(state, CTL_CLUSTER_WARNINGS) == 0;
 		uint64_t now_ms = clock_now_ms();

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Performs the provisioning steps on other machines, through mgmt/cli/ssh.h.
+ * Performs the provisioning steps on other machines, through mgmt/cli/hosts.h.
  * Functions that return an exit code have printed its error.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_PROVISION_FLEET_H
 #define CAIRN_MGMT_CAIRNCTL_PROVISION_FLEET_H
 
-#include "mgmt/cairnctl/provision/child.h"
 #include "mgmt/cli/args.h"
+#include "mgmt/cli/hosts.h"
 #include "replication/core/types.h"
 
 struct fleet_host {
@@ -37,10 +37,6 @@ const char *fleet_machine(const struct fleet_host *host);
 /* Reads --hosts, which a context may have supplied. */
 int fleet_of_option(const struct ctl_call *call, struct fleet_host hosts[NODES_MAX],
 		    size_t *ret_count);
-
-/* Start or run cairnctl with up to 16 arguments, as child_start and child_run do. */
-void fleet_start(const struct fleet_host *host, const char *const *words, struct child *c);
-int fleet_run(const struct fleet_host *host, const char *const *words, struct child *c);
 
 /* Performs a step (step.h) on all hosts concurrently, and waits for all of them. */
 int fleet_step(struct fleet_host *hosts, size_t count, const char *step);
@@ -84,7 +80,7 @@ int fleet_files(struct fleet_host *host, json_t **ret_files);
 int fleet_put_files(struct fleet_host *hosts, size_t count, const char *cluster, json_t *files);
 
 /* Runs cairnctl health with this option or NULL, and returns its exit code. */
-int fleet_health(const struct fleet_host *host, const char *option, struct child *c);
+int fleet_health(const struct fleet_host *host, const char *option, struct process *c);
 
 /*
  * Waits until every host reports that all nodes are in service. If `patient`, it also gives any

@@ -13,14 +13,14 @@
 #include "mgmt/backup/file/retention.h"
 #include "mgmt/cairnctl/provision/inherit.h"
 #include "mgmt/cairnctl/provision/plan.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_file.h"
 #include "mgmt/cli/backup_source.h"
-#include "mgmt/cli/clock.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/kv/redis_users.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/os/process.h"
 
 #define POLL_MS 500u
@@ -306,7 +306,7 @@ int from_backup_restore(struct from_backup *b, const struct fleet_host *host, ui
 
 	problem_code(PROBLEM_UNRESTORED, unrestored);
 	while (b->source) {
-		struct child c = { 0 };
+		struct process c = { 0 };
 		int code = fleet_health(host, NULL, &c);
 
 		if (strstr(c.errors, unrestored))

@@ -8,9 +8,9 @@
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/pinning.h"
 #include "mgmt/cairnctl/provision/plan.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 
 #define NETWORK_BITS_MIN 16 /* that two addresses share if they are on one network */
 

@@ -3,13 +3,13 @@
 
 #include <string.h>
 
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/release_files.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/hosts.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/clock.h"
 
 #define POLL_MS		500u
 #define ANSWER_MS	5000u
@@ -46,24 +46,24 @@ static const char *remote_name(const json_t *file)
 }
 
 static void start_script(const struct installer *i, const char *verb, const json_t *files,
-			 const char *input, struct child *c)
+			 const char *input, struct process *c)
 {
 	const char *command = pool_text("sh -c 'eval \"$1\"' sh %s %s", quoted(installer_sh), verb);
 
 	for (size_t k = 0; k < json_array_size(files); k++)
 		command = pool_text("%s %s", command, remote_name(json_array_get(files, k)));
-	*c = (struct child) { .show_errors = true };
-	child_start(c,
-		    (const char *[]) { "/bin/sh", "-c",
-				       "exec < \"$0\" && eval \"exec ${CAIRN_SSH:-ssh}\" '\"$@\"'",
-				       input, "-T", "--", i->host.name, command, NULL });
+	*c = (struct process) { .show_errors = true };
+	process_launch(
+		c, (const char *[]) { "/bin/sh", "-c",
+				      "exec < \"$0\" && eval \"exec ${CAIRN_SSH:-ssh}\" '\"$@\"'",
+				      input, "-T", "--", i->host.name, command, NULL });
 }
 
 static int run_script(const struct installer *i, const char *verb, const json_t *files,
-		      const char *input, struct child *c)
+		      const char *input, struct process *c)
 {
 	start_script(i, verb, files, input, c);
-	return child_wait(c);
+	return pool_finish(c);
 }
 
 /* Returns the rest of the line that starts with the word, or NULL. */
@@ -79,7 +79,7 @@ static const char *find_fact(const char *output, const char *word)
 
 static int query_server(const struct installer *i, const char **ret_facts)
 {
-	struct child c;
+	struct process c;
 
 	if (run_script(i, "inspect", NULL, "/dev/null", &c) != 0 ||
 	    !find_fact(c.output, "format") || !find_fact(c.output, "architecture"))
@@ -161,7 +161,7 @@ static int fail_step(const struct installer *i, const char *what)
 
 static int upload(const struct installer *i)
 {
-	struct child c;
+	struct process c;
 	json_t *file;
 	size_t k;
 
@@ -177,7 +177,7 @@ static int upload(const struct installer *i)
 
 int installer_prepare(const struct installer *i)
 {
-	struct child c;
+	struct process c;
 
 	if (i->appliance)
 		return CTL_EXIT_OK;
@@ -197,17 +197,17 @@ static bool pause_once(struct installer_wait wait)
 	return !kv_signal_caught();
 }
 
-static bool succeeds(struct child *c, struct installer_wait wait)
+static bool succeeds(struct process *c, struct installer_wait wait)
 {
-	while (child_is_running(c))
+	while (process_is_running(c))
 		if (!pause_once(wait))
 			return false;
-	return child_wait(c) == 0;
+	return pool_finish(c) == 0;
 }
 
 static int await_package_lock(const struct installer *i, struct installer_wait wait)
 {
-	struct child c;
+	struct process c;
 
 	start_script(i, "await", NULL, "/dev/null", &c);
 	if (succeeds(&c, wait))
@@ -250,7 +250,7 @@ static int inspect_fresh(struct installer *i, const json_t *files)
 
 static int install_fresh(const struct installer *servers, size_t count)
 {
-	struct child children[NODES_MAX];
+	struct process children[NODES_MAX];
 	int rc = CTL_EXIT_OK;
 
 	for (size_t k = 0; k < count && !rc; k++)
@@ -263,7 +263,7 @@ static int install_fresh(const struct installer *servers, size_t count)
 		start_script(&servers[k], "first", servers[k].files, "/dev/null", &children[k]);
 	}
 	for (size_t k = 0; k < count; k++)
-		if (child_wait(&children[k]) != 0)
+		if (pool_finish(&children[k]) != 0)
 			rc = fail_step(&servers[k], "the installation failed");
 	return rc;
 }
@@ -304,15 +304,10 @@ int installer_supply(const struct ctl_call *call, const struct fleet_host *hosts
 static const json_t *query_systems(const struct installer *i, uint64_t timeout_ms)
 {
 	const char *const words[] = { "system", "status", "-o", "json", NULL };
-	char error[PROCESS_ERROR_BYTES];
-	json_t *status;
-	FILE *out;
+	struct process p = { .timeout_ms = timeout_ms };
 
-	if (hosts_run(i->host.name, words, timeout_ms, &out, error) < 0)
-		return NULL;
-	status = pool_keep(json_loadf(out, 0, NULL));
-	fclose(out);
-	return json_object_get(status, "systems");
+	(void)hosts_run(i->host.name, words, &p);
+	return json_object_get(pool_json(&p), "systems");
 }
 
 /* An image with other kernel arguments has a revision after its version. */
@@ -390,10 +385,10 @@ static int await_trial(const struct installer *i, struct installer_wait wait)
 static int stage_image(const struct installer *i, struct installer_wait wait)
 {
 	const char *path = ask_text(json_array_get(i->files, 0), "path", "");
-	struct child c = { .show_errors = true };
+	struct process c = { .show_errors = true };
 
 	output_note("%s: uploading the image", i->host.name);
-	fleet_start(&i->host, (const char *[]) { "system", "update", "--", path, NULL }, &c);
+	hosts_start(i->host.name, (const char *[]) { "system", "update", "--", path, NULL }, &c);
 	return succeeds(&c, wait) ? CTL_EXIT_OK : fail_step(i, "the image was not installed");
 }
 
@@ -401,8 +396,8 @@ static int stage_image(const struct installer *i, struct installer_wait wait)
 static int boot_image(const struct installer *i, struct installer_wait wait)
 {
 	const char *const words[] = { "system", "restart", "--force", "--yes", NULL };
-	struct child c = { .show_errors = true };
-	int code = fleet_run(&i->host, words, &c);
+	struct process c = { .show_errors = true };
+	int code = hosts_run(i->host.name, words, &c);
 
 	/* The reboot may close the connection before the response arrives. */
 	if (code != CTL_EXIT_OK && code != CTL_EXIT_UNKNOWN)
@@ -433,7 +428,7 @@ int installer_stage(const struct installer *i, struct installer_wait wait)
 
 int installer_install(const struct installer *i, struct installer_wait wait)
 {
-	struct child c;
+	struct process c;
 
 	output_note("%s: installing %s", i->host.name, i->to);
 	if (i->appliance)

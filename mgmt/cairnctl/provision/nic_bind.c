@@ -7,10 +7,9 @@
 #include <unistd.h>
 
 #include "mgmt/cairnctl/nic/nic.h"
-#include "mgmt/cairnctl/provision/child.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/pool.h"
 
 static const struct nic *find_nic(const char *device)
 {
@@ -26,7 +25,7 @@ static const struct nic *find_nic(const char *device)
 
 const char *step_bind_nic(const char *device)
 {
-	struct child shell = { .errors = "" };
+	struct process shell = { .errors = "" };
 
 	/* An NVIDIA card may need its driver, and then a module. */
 	for (uint32_t round = 0;; round++) {
@@ -47,7 +46,7 @@ const char *step_bind_nic(const char *device)
 		if (round == NIC_LACKS_MAX)
 			return pool_text("%s does not work with the %s: %s", device, lack->what,
 					 shell.errors);
-		child_run(&shell, (const char *[]) { "/bin/sh", "-c", lack->cure, NULL });
+		pool_run(&shell, (const char *[]) { "/bin/sh", "-c", lack->cure, NULL });
 	}
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnctl/provision/pinning.h"
 
-#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/common/config.h"
 
 #define CORES_MIN  4u /* a smaller machine cannot spare a core that only polls */

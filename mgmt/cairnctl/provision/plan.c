@@ -6,9 +6,9 @@
 
 #include "mgmt/cairnctl/provision/network.h"
 #include "mgmt/cairnctl/provision/pinning.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/common/config_keys.h"
 
 #define MIB		 (1ull << 20)

@@ -5,11 +5,11 @@
 
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/context/shared_hosts.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/pool.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/shared/shared_config.h"
 
 #define POLL_MS	 200u

@@ -6,10 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/cairnctl/provision/child.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/output.h"
+#include "mgmt/cli/pool.h"
 
 #define WORD_BYTES 64u /* for the %63 conversions below */
 
@@ -48,11 +47,11 @@ static json_t *identify_by_name(const char *name)
 static json_t *identify_by_dpkg(const char *path)
 {
 	char package[WORD_BYTES], version[WORD_BYTES], machine[WORD_BYTES];
-	struct child c = { 0 };
+	struct process c = { 0 };
 
-	if (child_run(&c, (const char *[]) { "dpkg-deb", "--showformat",
-					     "${Package} ${Version} ${Architecture}", "--show",
-					     "--", path, NULL }) != 0 ||
+	if (pool_run(&c, (const char *[]) { "dpkg-deb", "--showformat",
+					    "${Package} ${Version} ${Architecture}", "--show", "--",
+					    path, NULL }) != 0 ||
 	    sscanf(c.output, "%63s %63s %63s", package, version, machine) != 3)
 		return NULL;
 	return describe(package, version, machine, RELEASE_DEB);
@@ -62,12 +61,12 @@ static json_t *identify_by_dpkg(const char *path)
 static json_t *identify_image(const char *path)
 {
 	static const char field[] = "VERSION_ID=";
-	struct child c = { 0 };
+	struct process c = { 0 };
 	char version[80];
 
-	if (child_run(&c, (const char *[]) { "env", "LC_ALL=C", "grep", "-a", "-m1", "-oE",
-					     "^VERSION_ID=[A-Za-z0-9.+~-]{1,64}", "--", path,
-					     NULL }) != 0)
+	if (pool_run(&c, (const char *[]) { "env", "LC_ALL=C", "grep", "-a", "-m1", "-oE",
+					    "^VERSION_ID=[A-Za-z0-9.+~-]{1,64}", "--", path,
+					    NULL }) != 0)
 		return NULL;
 	snprintf(version, sizeof(version), "%s", c.output + strlen(field));
 	for (char *plus; (plus = strchr(version, '+'));)

@@ -11,10 +11,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "mgmt/cairnctl/provision/child.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/credentials/key_file.h"
@@ -111,10 +110,10 @@ static json_t *run_by_service(const json_t *request)
 
 static json_t *run_by_sudo(const json_t *request)
 {
-	struct child sudo = { .input = pool_dump(request) };
+	struct process sudo = { .input = pool_dump(request) };
 
-	child_run(&sudo,
-		  (const char *[]) { "sudo", "-n", step_program("cairnctl"), "provision", NULL });
+	pool_run(&sudo,
+		 (const char *[]) { "sudo", "-n", step_program("cairnctl"), "provision", NULL });
 	return parse_response(sudo.output,
 			      "log in as root, or as a user who can run sudo without a password",
 			      pool_text("this user is not root: %s", sudo.errors));

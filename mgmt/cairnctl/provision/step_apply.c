@@ -16,10 +16,9 @@
 #include <unistd.h>
 
 #include "dataplane/port/hugepage.h"
-#include "mgmt/cairnctl/provision/child.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/pages.h"
 #include "mgmt/common/streams.h"
@@ -62,9 +61,9 @@ static void remove_file(const char *path)
 
 static json_t *run(const char *const *argv)
 {
-	struct child c = { 0 };
+	struct process c = { 0 };
 
-	if (child_run(&c, argv) == 0)
+	if (pool_run(&c, argv) == 0)
 		return NULL;
 	return fail(pool_text("%s failed:\n%s%s%s", argv[0], c.output,
 			      c.output[0] && c.errors[0] ? "\n" : "", c.errors));
@@ -367,10 +366,10 @@ static bool is_unused(const struct step_machine *m, const json_t *log)
 /* A node logs every vote, entry and value before it acknowledges it. The node must be stopped. */
 static json_t *check_unused(const struct step_machine *m)
 {
-	struct child c = { 0 };
-	int code = child_run(&c, (const char *[]) { step_program("cairnutil"), "inspect", "--data",
-						    m->config.node_data, "-o", "json", NULL });
-	const json_t *logs = json_object_get(pool_keep(json_loads(c.output, 0, NULL)), "streams");
+	struct process c = { 0 };
+	int code = pool_run(&c, (const char *[]) { step_program("cairnutil"), "inspect", "--data",
+						   m->config.node_data, "-o", "json", NULL });
+	const json_t *logs = json_object_get(pool_json(&c), "streams");
 	bool unused = code == 0 && json_array_size(logs) > 0;
 
 	for (size_t i = 0; i < json_array_size(logs); i++)

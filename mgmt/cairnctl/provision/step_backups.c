@@ -6,11 +6,10 @@
 #include <unistd.h>
 
 #include "mgmt/backup/file/remotes.h"
-#include "mgmt/cairnctl/provision/child.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/backup_store.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_clock.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/os/file.h"
@@ -45,15 +44,15 @@ static json_t *check_schedule(const json_t *schedule, uint64_t cluster, uint64_t
 	struct backup_store store = { .location = ask_text(schedule, "destination", ""),
 				      .is_scheduled = true };
 	const json_t *recipients = json_object_get(schedule, "recipients");
-	struct child c = { 0 };
+	struct process c = { 0 };
 
-	if (child_run(&c, (const char *[]) { "age", "--version", NULL }) != 0)
+	if (pool_run(&c, (const char *[]) { "age", "--version", NULL }) != 0)
 		return step_error(CTL_EXIT_FAILED, "CAIRN-0941", "install the package age there",
 				  c.errors);
 	for (size_t i = 0; i < json_array_size(recipients); i++) {
 		const char *key = json_string_value(json_array_get(recipients, i));
 
-		if (child_run(&c, (const char *[]) { "age", "--armor", "-r", key, NULL }) != 0)
+		if (pool_run(&c, (const char *[]) { "age", "--armor", "-r", key, NULL }) != 0)
 			return step_error(CTL_EXIT_FAILED, "CAIRN-0941", "check --recipient",
 					  c.errors);
 	}

@@ -14,10 +14,9 @@
 
 #include "mgmt/cairnctl/config/config_node.h"
 #include "mgmt/cairnctl/nic/nic.h"
-#include "mgmt/cairnctl/provision/child.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/os/file.h"
 
 /* The set of devices to release unless the node uses them. A reboot releases them anyway. */
@@ -127,7 +126,7 @@ static const char *hold(json_t *held, const char *device)
 static const char *take(const struct step_machine *m, const json_t *request, json_t *held,
 			const char *device)
 {
-	struct child port = { 0 };
+	struct process port = { 0 };
 	const char *failure;
 
 	if (!port_of(device)[0] || (!m->appliance && !config_is_nic(device)))
@@ -137,7 +136,7 @@ static const char *take(const struct step_machine *m, const json_t *request, jso
 		failure = hold(held, device);
 	if (failure || !m->appliance)
 		return failure ? failure : step_bind_nic(device);
-	return child_run(&port, (const char *[]) { STEP_APPLIANCE_PORT, "take", device, NULL }) == 0
+	return pool_run(&port, (const char *[]) { STEP_APPLIANCE_PORT, "take", device, NULL }) == 0
 		       ? NULL
 		       : port.output;
 }
@@ -174,7 +173,7 @@ json_t *step_release(struct step_machine *m, const json_t *request)
 	bool on_trial = is_on_trial(m); /* a trial may end or begin while the file is read */
 	json_t *error = read_node(m), *held = read_held(), *unused;
 	const char *devices[CONFIG_DEVICES_MAX], *device;
-	struct child reload = { 0 };
+	struct process reload = { 0 };
 
 	(void)request;
 	if (error || on_trial || is_on_trial(m))
@@ -182,7 +181,7 @@ json_t *step_release(struct step_machine *m, const json_t *request)
 	for (uint32_t i = config_devices(&m->config, devices); i-- > 0;)
 		json_object_del(held, devices[i]);
 	if (unlink(STEP_OLD_NIC_UNIT) == 0)
-		child_run(&reload, (const char *[]) { "systemctl", "daemon-reload", NULL });
+		pool_run(&reload, (const char *[]) { "systemctl", "daemon-reload", NULL });
 	json_object_foreach(held, device, unused)
 	{
 		step_release_device(m, device);

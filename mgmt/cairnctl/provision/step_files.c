@@ -4,9 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/os/file.h"
 #include "replication/core/base.h"

@@ -14,10 +14,9 @@
 #include <unistd.h>
 
 #include "mgmt/cairnctl/nic/nic.h"
-#include "mgmt/cairnctl/provision/child.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/common/streams.h"
 #include "mgmt/common/topology.h"
@@ -254,9 +253,9 @@ static bool has_server(void)
 static bool has_backup_tools(void)
 {
 	const char *script = "PATH=$PATH:/usr/local/bin; command -v age && command -v rclone";
-	struct child c = { 0 };
+	struct process c = { 0 };
 
-	return child_run(&c, (const char *[]) { "/bin/sh", "-c", script, NULL }) == 0;
+	return pool_run(&c, (const char *[]) { "/bin/sh", "-c", script, NULL }) == 0;
 }
 
 json_t *step_inspect(struct step_machine *m, const json_t *request)
@@ -264,12 +263,12 @@ json_t *step_inspect(struct step_machine *m, const json_t *request)
 	const char *data = ask_text(request, "data", STEP_DATA_DEFAULT);
 	uint64_t memory = min_u64(machine_memory_available(""), INT64_MAX), shards;
 	json_t *error = step_read_state(m, data), *facts;
-	struct child cairnd = { 0 };
+	struct process cairnd = { 0 };
 	char hostname[HOST_NAME_MAX + 1] = "";
 
 	if (error)
 		return error;
-	child_run(&cairnd, (const char *[]) { step_program("cairnd"), "--recommend-shards", NULL });
+	pool_run(&cairnd, (const char *[]) { step_program("cairnd"), "--recommend-shards", NULL });
 	if (!args_u64(cairnd.output, &shards))
 		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0921", "install the package cairn",
 				  cairnd.errors);

@@ -14,10 +14,10 @@
 #include <unistd.h>
 
 #include "mgmt/cairnctl/nic/nic.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
+#include "mgmt/cli/pool.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
 #define LINK_MS	    20000u /* for link negotiation, on any of the machines */

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Runs `cairn-bench qualify` for `cairnctl bench report`. */
-#include "mgmt/cairnctl/provision/child.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/process.h"
 
 const char *step_bench_program(void)
@@ -18,11 +17,11 @@ const char *step_bench_program(void)
 
 json_t *step_qualify_config(const char *config)
 {
-	struct child c = { 0 };
+	struct process c = { 0 };
 
-	(void)child_run(&c, (const char *[]) { step_bench_program(), "qualify", "--config", config,
-					       "--lab=no", "--secs=1", "--output=json", NULL });
-	json_t *result = pool_keep(json_loads(c.output, 0, NULL));
+	(void)pool_run(&c, (const char *[]) { step_bench_program(), "qualify", "--config", config,
+					      "--lab=no", "--secs=1", "--output=json", NULL });
+	json_t *result = pool_json(&c);
 
 	return result ? result
 		      : step_error(CTL_EXIT_FAILED, "CAIRN-0914", "install the package cairn-lab",

@@ -10,10 +10,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
+#include "mgmt/cli/pool.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
 #define REACH_MS      10000u

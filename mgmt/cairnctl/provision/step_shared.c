@@ -3,10 +3,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/clock.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/os/clock.h"
 
 #define POLL_MS 50u

@@ -3,11 +3,11 @@
 #include "mgmt/cairnctl/config/config_rollout.h"
 #include "mgmt/cairnctl/provision/certificate.h"
 #include "mgmt/cairnctl/provision/plan.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/shared/shared_settings.h"
 
 static int read_files(const struct ctl_call *call, json_t **ret_files)

@@ -9,14 +9,14 @@
 #include "mgmt/cairnctl/config/config_rollout.h"
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/installer.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/release_files.h"
 #include "mgmt/cairnctl/provision/upgrade_memory.h"
 #include "mgmt/cli/change.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/clock.h"
 
 #define GRACE_MS 10000u /* for a cluster that is about to become healthy */
 #define POLL_MS	 500u

@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/common/ctl_proto.h"
 
 #define INDEX_RELEASE "0.5" /* added the ordered index */
@@ -21,10 +21,10 @@ static uint64_t service_available(const struct installer *i)
 		"/bin/sh", "-c",	 "eval \"exec ${CAIRN_SSH:-ssh}\" '\"$@\"'", "sh", "-T",
 		"--",	   i->host.name, "systemctl show -P MemoryAvailable cairn",  NULL
 	};
-	struct child c = { 0 };
+	struct process c = { 0 };
 	uint64_t bytes;
 
-	if (i->appliance || child_run(&c, argv) != 0 || !args_u64(c.output, &bytes))
+	if (i->appliance || pool_run(&c, argv) != 0 || !args_u64(c.output, &bytes))
 		return UINT64_MAX;
 	return bytes;
 }

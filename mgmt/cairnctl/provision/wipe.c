@@ -6,14 +6,14 @@
 
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/plan.h"
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/provision.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/os/clock.h"
 
 int wipe_hosts(struct fleet_host *hosts, size_t count, const char *cluster)
 {

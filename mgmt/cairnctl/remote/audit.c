@@ -7,9 +7,9 @@
 #include "mgmt/cairnctl/remote/remote_scope.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/catalog.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/import/redis/redis_url.h"
+#include "mgmt/os/clock.h"
 
 #define ANSWER_MS  3000u
 #define POLL_MS	   2u

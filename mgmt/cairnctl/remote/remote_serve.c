@@ -21,6 +21,7 @@
 #include "mgmt/cairnctl/remote/remote_frame.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
 #include "mgmt/cli/access_error.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/common/version.h"
@@ -430,11 +431,10 @@ static bool is_called(enum ctl_role role)
 /* Continues as root if the user cannot use the node otherwise, and sudo needs no password. */
 static void try_sudo(void)
 {
-	char self[512], error[PROCESS_ERROR_BYTES];
+	char self[512];
 	const char *argv[] = {
 		"sudo", "-n", "--preserve-env=SSH_CONNECTION", self, "version", NULL
 	};
-	FILE *out;
 
 	/* sudo would drop a variable that names another cluster. */
 	if (getenv("CAIRN_ENDPOINTS") || getenv("CAIRN_SOCKET") || getenv("CAIRN_LAB_DIR"))
@@ -442,10 +442,8 @@ static void try_sudo(void)
 	if (geteuid() == 0 || !access_error_is_denied(NULL) ||
 	    process_sibling("cairnctl", self) < 0)
 		return;
-	int code = process_capture(argv, SUDO_MS, &out, error);
+	int code = pool_run(&(struct process) { .timeout_ms = SUDO_MS }, argv);
 
-	if (code >= 0)
-		fclose(out);
 	argv[4] = "remote";
 	if (code == 0)
 		execvp(argv[0], (char *const *)argv);

@@ -13,12 +13,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/output.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/formats/foreign_formats.h"
 #include "mgmt/import/redis/rdb_translate.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/os/process.h"
 #include "replication/core/base.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/import/redis/redis_activity.h"
 
-#include "mgmt/cli/clock.h"
+#include "mgmt/os/clock.h"
 
 struct redis_activity redis_activity_of(const struct redis_info *info)
 {

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/output.h"
+#include "mgmt/os/clock.h"
 
 #define POLL_MS 100
 

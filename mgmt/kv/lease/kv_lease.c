@@ -3,9 +3,9 @@
 #include "mgmt/kv/lease/kv_lease.h"
 
 #include "dataplane/client/handle/direct.h"
-#include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_print.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
 #define NS_PER_MS	 1000000u

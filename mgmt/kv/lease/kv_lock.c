@@ -16,10 +16,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/lease/kv_lease.h"
 #include "mgmt/kv/lease/lock_job.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
 #define NS_PER_MS	     1000000u

@@ -10,9 +10,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "mgmt/cli/clock.h"
 #include "mgmt/cli/output.h"
 #include "mgmt/kv/lease/process_tree.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
 #define SETTLE_MS	 20u /* for senders such as systemd, which signal one process at a time */

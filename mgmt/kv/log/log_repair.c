@@ -3,11 +3,11 @@
  */
 #include <inttypes.h>
 
-#include "mgmt/cli/clock.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/log/log_priv.h"
 #include "mgmt/kv/log/log_segments.h"
+#include "mgmt/os/clock.h"
 
 #define RETRY_MS 20u
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* process_start: the child's streams, its descriptors, its lifetime, and failures to start. */
+/* Child processes: streams, descriptors, lifetime, failures to start, capture and deadlines. */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 #include <cmocka.h>
 
 #include "mgmt/os/process.h"
+#include "mgmt/os/waiter.h"
 
 #define SHELL(script) ((const char *[]) { "sh", "-c", script, NULL })
 
@@ -125,6 +127,81 @@ static void a_child_can_end_with_its_parent(void **state)
 	close(ends[0]);
 }
 
+static void output_is_captured(void **state)
+{
+	struct process p = { .input = "in\n\n" };
+
+	(void)state;
+	assert_int_equal(process_capture(&p, SHELL("cat; echo bad >&2; exit 3")), 3);
+	assert_string_equal(p.output, "in");
+	assert_string_equal(p.errors, "bad");
+	assert_int_equal(p.error, 0);
+	process_release(&p);
+
+	p.timeout_ms = 600000;
+	assert_int_equal(process_capture(&p, SHELL("head -c 9000000 /dev/zero | tr '\\0' x")), 0);
+	assert_int_equal(strlen(p.output), 9000000);
+	process_release(&p);
+
+	p.stdio = (const int[]) { PROCESS_CAPTURE, PROCESS_NULL, PROCESS_CAPTURE };
+	assert_int_equal(process_capture(&p, SHELL("echo lost; cat >&2")), 0);
+	assert_string_equal(p.output, "");
+	assert_string_equal(p.errors, "in");
+	process_release(&p);
+}
+
+static void a_failed_launch_is_reported_at_the_end(void **state)
+{
+	struct process p = { 0 };
+
+	(void)state;
+	process_launch(&p, (const char *[]) { "/nonexistent", NULL });
+	assert_false(process_is_running(&p));
+	process_signal(&p, SIGKILL);
+	assert_int_equal(process_finish(&p), PROCESS_NOT_STARTED);
+	assert_int_equal(p.error, ENOENT);
+	assert_non_null(strstr(p.errors, "cannot run /nonexistent"));
+	process_release(&p);
+}
+
+static void the_deadline_kills(void **state)
+{
+	struct process p = { .timeout_ms = 30 };
+
+	(void)state;
+	assert_int_equal(process_capture(&p, SHELL("trap '' TERM; exec sleep 600")), 128 + SIGKILL);
+	assert_int_equal(p.error, ETIMEDOUT);
+	assert_int_equal(waitpid(-1, NULL, WNOHANG), -1);
+	process_release(&p);
+}
+
+static int print_and_stay(const void *context)
+{
+	dprintf(STDOUT_FILENO, "%s", (const char *)context);
+	return pause();
+}
+
+static void a_running_child_can_be_read(void **state)
+{
+	struct process p = { .options = { .function = print_and_stay, .context = "ready" } };
+	struct waiter waiter = waiter_start(60000, WAITER_BACKOFF);
+	char text[16] = "";
+
+	(void)state;
+	process_launch(&p, NULL);
+	while (!text[0] && waiter_pause(&waiter))
+		process_peek(&p, text, sizeof(text));
+	assert_string_equal(text, "ready");
+	assert_true(process_is_running(&p));
+	process_signal(&p, SIGTERM);
+	while (process_is_running(&p))
+		assert_true(waiter_pause(&waiter));
+	assert_int_equal(process_finish(&p), 128 + SIGTERM);
+	assert_int_equal(p.error, 0);
+	assert_string_equal(p.output, "ready");
+	process_release(&p);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -133,6 +210,10 @@ int main(void)
 		cmocka_unit_test(streams_with_low_descriptors),
 		cmocka_unit_test(a_detached_child_inherits_nothing),
 		cmocka_unit_test(a_child_can_end_with_its_parent),
+		cmocka_unit_test(output_is_captured),
+		cmocka_unit_test(a_failed_launch_is_reported_at_the_end),
+		cmocka_unit_test(the_deadline_kills),
+		cmocka_unit_test(a_running_child_can_be_read),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

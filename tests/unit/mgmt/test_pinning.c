@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "mgmt/cairnctl/provision/plan.h"
-#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cli/pool.h"
 
 #define NIC "0000:81:00.0"
 

@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
-#include "mgmt/cairnctl/provision/pool.h"
 #include "mgmt/cairnctl/provision/upgrade_memory.h"
 #include "mgmt/cli/output.h"
+#include "mgmt/cli/pool.h"
 #include "storage/key_order.h"
 
 #define KEYS 100000000

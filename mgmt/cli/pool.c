@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mgmt/cairnctl/provision/pool.h"
+#include "mgmt/cli/pool.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -74,4 +74,26 @@ const char *pool_dump(const json_t *value)
 
 	free(text);
 	return kept;
+}
+
+int pool_finish(struct process *p)
+{
+	int code = process_finish(p);
+	const char *output = pool_text("%s", p->output), *errors = pool_text("%s", p->errors);
+
+	process_release(p);
+	p->output = output;
+	p->errors = errors;
+	return code;
+}
+
+int pool_run(struct process *p, const char *const *argv)
+{
+	process_launch(p, argv);
+	return pool_finish(p);
+}
+
+json_t *pool_json(const struct process *p)
+{
+	return pool_keep(json_loads(p->output, 0, NULL));
 }

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* JSON values and strings that live until the process exits. For one thread only. */
-#ifndef CAIRN_MGMT_CAIRNCTL_PROVISION_POOL_H
-#define CAIRN_MGMT_CAIRNCTL_PROVISION_POOL_H
+#ifndef CAIRN_MGMT_CLI_POOL_H
+#define CAIRN_MGMT_CLI_POOL_H
 
 #include <jansson.h>
+
+#include "mgmt/os/process.h"
 
 /* Takes over the caller's reference and returns the value, which may be NULL. */
 json_t *pool_keep(json_t *value);
@@ -16,5 +18,12 @@ const char *pool_read_file(const char *path);
 
 /* Returns the value as one line of JSON. */
 const char *pool_dump(const json_t *value);
+
+/* Like process_finish and process_capture, but the texts belong to the pool. */
+int pool_finish(struct process *p);
+int pool_run(struct process *p, const char *const *argv);
+
+/* Returns a finished child's output as JSON, or NULL if it is not valid JSON. */
+json_t *pool_json(const struct process *p);
 
 #endif
