@@ -68,7 +68,7 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
 PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "txn"],
                               "transfer": ["wire"], "txn": ["expiry"], "wire": ["expiry", "txn"]},
          "mgmt/cairnctl": {"cluster": ["credentials", "hosted", "monitoring"],
-                           "config": ["cluster", "provision"],
+                           "config": ["cluster"],
                            "credentials": [], "hosted": [], "monitoring": ["hosted"], "nic": [],
                            "backups": ["context", "provision"], "bench": ["provision"],
                            "context": ["provision", "remote"], "remote": [],

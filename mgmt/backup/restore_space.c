@@ -8,7 +8,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/kv_ttl.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define REPORT_MS 5000u /* for the figures of nodes that have just started */
 #define MIB	  (1u << 20)
@@ -81,11 +81,11 @@ static json_t *find_daemons(const struct restore_space *s)
 static json_t *query_nodes(const struct restore_space *s)
 {
 	json_t *sockets = find_daemons(s), *nodes = json_object(), *answer, *node;
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(REPORT_MS, WAITER_BACKOFF);
 	size_t wanted = 1, i, k;
 	uint32_t answered;
 
-	while (json_array_size(sockets) != 0 && clock_now_ms() - began_ms < REPORT_MS) {
+	while (json_array_size(sockets) != 0) {
 		json_t *answers = ask_all(sockets, CTL_PATH_HOSTED, &answered);
 
 		json_array_foreach(answers, i, answer)
@@ -98,9 +98,8 @@ static json_t *query_nodes(const struct restore_space *s)
 			}
 		}
 		json_decref(answers);
-		if (json_object_size(nodes) >= wanted)
+		if (json_object_size(nodes) >= wanted || !waiter_pause(&waiter))
 			break;
-		clock_pause(began_ms);
 	}
 	json_decref(sockets);
 	return nodes;

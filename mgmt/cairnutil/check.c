@@ -12,12 +12,12 @@
 #include "mgmt/cairnutil/cairnutil.h"
 #include "mgmt/cairnutil/report.h"
 #include "mgmt/common/streams.h"
+#include "mgmt/os/waiter.h"
 #include "storage/blockdev_file.h"
 #include "storage/wal.h"
 
-#define BUSY_TRIES	 50
-#define BUSY_TRIES_WRITE 300
-#define BUSY_PAUSE_US	 10000
+#define BUSY_MS	      500u
+#define BUSY_WRITE_MS 3000u
 
 struct stream_report {
 	char path[STREAMS_PATH_BYTES];
@@ -137,13 +137,11 @@ static void read_stream(struct stream_report *r, struct blockdev *dev, uint16_t 
 int cairnutil_open_log(const char *path, bool read_only, struct blockdev **ret_dev)
 {
 	const struct blockdev_file_options options = { .read_only = read_only };
-	int tries = read_only ? BUSY_TRIES : BUSY_TRIES_WRITE;
+	struct waiter waiter = waiter_start(read_only ? BUSY_MS : BUSY_WRITE_MS, WAITER_BACKOFF);
 	int rc = blockdev_file_open(path, &options, ret_dev);
 
-	while (rc == -EBUSY && tries-- > 0) {
-		usleep(BUSY_PAUSE_US);
+	while (rc == -EBUSY && waiter_pause(&waiter))
 		rc = blockdev_file_open(path, &options, ret_dev);
-	}
 	return rc;
 }
 

@@ -9,13 +9,13 @@
 #include <unistd.h>
 
 #include "mgmt/cairnutil/cairnutil.h"
+#include "mgmt/os/waiter.h"
 #include "storage/superblock.h"
 
 /* File systems, partition tables, volumes and logs all write to the first MiB. */
 #define HEAD_BYTES (1u << 20)
 
-#define BUSY_TRIES    50
-#define BUSY_PAUSE_US 10000
+#define BUSY_MS 500u
 
 static const char *describe_content(const uint8_t *head, char text[80])
 {
@@ -85,15 +85,14 @@ static int check_open(const char *device, int fd, uint64_t *ret_number)
  */
 static int open_exclusive(const char *device)
 {
-	int fd = -1;
+	struct waiter waiter = waiter_start(BUSY_MS, WAITER_BACKOFF);
+	int fd;
 
-	for (int i = 0; fd < 0 && i < BUSY_TRIES; i++) {
+	do {
 		fd = open(device, O_RDONLY | O_EXCL | O_CLOEXEC | O_NONBLOCK);
-		if (fd >= 0 || errno != EBUSY)
-			break;
-		usleep(BUSY_PAUSE_US);
-	}
-	return fd < 0 ? -errno : fd;
+		fd = fd < 0 ? -errno : fd;
+	} while (fd == -EBUSY && waiter_pause(&waiter));
+	return fd;
 }
 
 int cairnutil_check_device(const char *device, uint64_t *ret_number)

@@ -12,7 +12,7 @@
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/cli/local_node.h"
 #include "mgmt/common/place.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 #include "replication/core/base.h"
 
 #define ANSWER_MS      3000u
@@ -236,15 +236,14 @@ int ask_cluster(const struct ctl_call *call, json_t **ret_answer)
 	if (rc)
 		return rc;
 	/* A node that is stalled just now knows nothing for a moment. */
-	uint64_t end_ms = clock_now_ms() + max_u64(patience_ms(call, KNOWS_MS), KNOWS_MS);
-	for (;;) {
+	struct waiter waiter =
+		waiter_start(max_u64(patience_ms(call, KNOWS_MS), KNOWS_MS), RETRY_MS);
+
+	do {
 		answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
 		*ret_answer = json_incref(ask_best(answers));
 		json_decref(answers);
-		if (*ret_answer || answered == 0 || clock_now_ms() > end_ms)
-			break;
-		clock_sleep_ms(RETRY_MS);
-	}
+	} while (!*ret_answer && answered != 0 && waiter_pause(&waiter));
 	json_decref(sockets);
 	if (*ret_answer)
 		return CTL_EXIT_OK;
@@ -365,16 +364,15 @@ static int try_once(struct attempt *a, const char *arguments)
 		return rc;
 	snprintf(path, sizeof(path), CTL_PATH_COMMAND "?command=%s",
 		 ask_text(body, "command", "0"));
-	for (;;) {
+	for (struct waiter waiter = waiter_until(a->end_ms, POLL_MS);;) {
 		bool done = json_is_true(json_object_get(body, "done"));
 
 		json_decref(body);
 		body = NULL;
 		if (done)
 			return CTL_EXIT_OK;
-		if (clock_now_ms() >= a->end_ms)
+		if (!waiter_pause(&waiter))
 			return CTL_EXIT_UNKNOWN;
-		clock_sleep_ms(POLL_MS);
 		rc = request(a, path, false, &body);
 		if (rc != CTL_EXIT_OK)
 			return rc == CTL_EXIT_UNREACHABLE ? CTL_EXIT_UNKNOWN : rc;

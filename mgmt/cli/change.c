@@ -9,7 +9,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/user.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 #include "replication/core/types.h"
 
 #define WAIT_NS	  600000000000ull
@@ -118,7 +118,7 @@ static bool look_once(const json_t *sockets, struct change_goal *goal, char last
 
 int change_await(const struct ctl_call *call, struct change_goal *goal)
 {
-	uint64_t patience_ns = WAIT_NS, started = clock_now_ms(), end;
+	uint64_t patience_ns = WAIT_NS, started = clock_now_ms();
 	enum ended ended = ENDED_NOT;
 	char last[NAME_TEXT] = "";
 	json_t *sockets;
@@ -129,10 +129,11 @@ int change_await(const struct ctl_call *call, struct change_goal *goal)
 	rc = ask_sockets(call, &sockets);
 	if (rc)
 		return rc;
-	end = started + patience_ns / 1000000;
+	struct waiter waiter = waiter_until(started + patience_ns / 1000000, WAITER_BACKOFF);
+
 	goal->hint_ms = started + HINT_MS;
-	while (!look_once(sockets, goal, last, &ended) && clock_now_ms() < end)
-		clock_pause(started);
+	while (!look_once(sockets, goal, last, &ended) && waiter_pause(&waiter))
+		continue;
 	json_decref(sockets);
 	if (ended == ENDED_DONE)
 		return CTL_EXIT_OK;

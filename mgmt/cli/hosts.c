@@ -5,12 +5,15 @@
 #include <string.h>
 
 #include "mgmt/cli/access_error.h"
+#include "mgmt/cli/ask.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/os/saved_text.h"
+#include "mgmt/os/waiter.h"
 #include "replication/core/types.h"
 
-#define PREFIX "ssh:"
-#define SSH_MS 7000u
+#define PREFIX	 "ssh:"
+#define SSH_MS	 7000u
+#define GUARD_MS 20u
 
 static void share_connections(const json_t *sockets)
 {
@@ -117,7 +120,8 @@ void hosts_start(const char *host, const char *const *words, struct process *p)
 {
 	const char *argv[SSH_ARGV_MAX];
 
-	ssh_command("/proc/self/exe", host, words, argv);
+	ssh_command(program_invocation_name, host, words, argv);
+	p->options.program = "/proc/self/exe";
 	process_launch(p, argv);
 	if (p->timeout_ms != 0)
 		p->end_ms += SSH_MS;
@@ -149,4 +153,68 @@ int hosts_get(const char *host, const char *path, uint64_t timeout_ms, long *ret
 	*ret_status = code == CTL_EXIT_OK ? 200 : 400;
 	*ret_body = body;
 	return 0;
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+static int finish_step(struct hosts_step *call, const char *step, struct process *p)
+{
+	const char *name = call->host ? call->host : "this machine";
+	int code = call->response ? CTL_EXIT_OK : pool_finish(p);
+
+	if (!call->response)
+		call->response = pool_json(p);
+	const json_t *error = json_object_get(call->response, CTL_FIELD_ERROR);
+	uint64_t refusal = ask_number(error, "exit");
+
+	if (error)
+		return output_fail(refusal >= CTL_EXIT_FAILED && refusal <= CTL_EXIT_UNKNOWN
+					   ? (enum ctl_exit)refusal
+					   : CTL_EXIT_FAILED,
+				   ask_text(error, CTL_FIELD_ID, "CAIRN-0925"),
+				   ask_text(error, CTL_FIELD_CURE, NULL), "%s: %s", name,
+				   ask_text(error, CTL_FIELD_TEXT, "failed"));
+	if (code == CTL_EXIT_OK && json_is_object(call->response))
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0921",
+			   code == CTL_EXIT_USAGE
+				   ? "check the host's name, and that it has Cairn 0.3.0 or later"
+				   : "correct the cause shown above, then run the command again",
+			   "%s: the step '%s' did not complete", name, step);
+}
+
+static int (*step_guard)(void *context);
+static void *step_guard_context;
+
+void hosts_guard_steps(int (*guard)(void *context), void *context)
+{
+	step_guard = guard;
+	step_guard_context = context;
+}
+
+int hosts_step(struct hosts_step *calls, size_t count, const char *step)
+{
+	struct waiter waiter = waiter_start(WAITER_FOREVER, GUARD_MS);
+	struct process children[NODES_MAX];
+	int rc = step_guard ? step_guard(step_guard_context) : CTL_EXIT_OK;
+
+	if (rc)
+		return rc;
+	must(count <= NODES_MAX);
+	for (size_t i = 0; i < count; i++) {
+		children[i] = (struct process) { .input = pool_dump(calls[i].request),
+						 .show_errors = true };
+		if (!calls[i].response)
+			hosts_start(calls[i].host, (const char *[]) { "provision", step, NULL },
+				    &children[i]);
+	}
+	for (size_t i = 0; i < count && step_guard; i++)
+		while (!rc && process_is_running(&children[i]) && waiter_pause(&waiter))
+			rc = step_guard(step_guard_context);
+	for (size_t i = 0; i < count; i++) {
+		int one = finish_step(&calls[i], step, &children[i]);
+
+		rc = rc ? rc : one;
+	}
+	return rc;
 }

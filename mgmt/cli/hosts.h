@@ -38,6 +38,24 @@ void hosts_start(const char *host, const char *const *words, struct process *p);
 /* hosts_start followed by pool_finish. */
 int hosts_run(const char *host, const char *const *words, struct process *p);
 
+struct hosts_step {
+	const char *host;
+	const json_t *request;
+	json_t *response; /* belongs to the pool; if already set, it is only checked for an error */
+};
+
+/*
+ * Runs `cairnctl provision STEP` as root on up to NODES_MAX hosts concurrently, and waits for all
+ * of them. Returns an exit code, and has printed any error.
+ */
+int hosts_step(struct hosts_step *calls, size_t count, const char *step);
+
+/*
+ * Makes hosts_step call `guard` before a step and repeatedly while it runs, for example to renew a
+ * lock. If the guard returns an error, the step fails with that exit code. NULL removes the guard.
+ */
+void hosts_guard_steps(int (*guard)(void *context), void *context);
+
 /*
  * Like a GET with http_client_request, except that every error response has status 400. Any thread
  * may call it.

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "mgmt/common/wal_scan.h"
+#include "mgmt/os/clock.h"
 
 #define COPY_BYTES (64u << 10)
 
@@ -17,14 +18,14 @@
  */
 #define UNREADABLE_MAX 8u /* chunks of COPY_BYTES */
 #define READ_TRIES     3
-#define READ_PAUSE_US  100000
+#define READ_PAUSE_MS  100u
 
 static bool read_chunk(const struct wal_scan *scan, uint8_t *out, uint32_t bytes, uint64_t offset)
 {
 	for (int tries = 1; !wal_scan_read(scan, out, bytes, offset); tries++) {
 		if (tries == READ_TRIES)
 			return false;
-		usleep(READ_PAUSE_US);
+		clock_sleep_ms(READ_PAUSE_MS);
 	}
 	return true;
 }

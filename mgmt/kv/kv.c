@@ -18,8 +18,9 @@
 #include "mgmt/kv/kv_print.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_ttl.h"
+#include "mgmt/os/clock.h"
 
-#define ASK_AGAIN_NS 20000000
+#define ASK_AGAIN_MS 20u
 #define NS_PER_MS    1000000
 
 enum ctl_exit kv_exit(enum cairn_status status)
@@ -446,7 +447,6 @@ static void replace(const struct kv_target *t, const struct cairn_op *op,
 static void ask_patiently(const struct kv_target *t, struct cairn_op *op,
 			  struct cairn_result *ret_result)
 {
-	const struct timespec pause = { .tv_nsec = ASK_AGAIN_NS };
 	uint64_t start_ns = kv_record_now(), used_ns = 0;
 
 	do {
@@ -459,7 +459,7 @@ static void ask_patiently(const struct kv_target *t, struct cairn_op *op,
 			ask(t, op, ret_result);
 		if (ret_result->status != CAIRN_NOT_SERVING && ret_result->status != CAIRN_BUSY)
 			return;
-		nanosleep(&pause, NULL);
+		clock_sleep_ms(ASK_AGAIN_MS);
 		used_ns = kv_record_now() - start_ns;
 	} while (used_ns < t->timeout_ns);
 }

@@ -5,9 +5,10 @@
 #include <time.h>
 
 #include "mgmt/kv/kv_record.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
-#define RETRY_NS 20000000
+#define RETRY_MS 20u
 /* Cap per attempt; longer means that the process was suspended. */
 #define ATTEMPT_NS 60000000000ull
 
@@ -25,7 +26,6 @@ static struct retry begin(uint64_t patience_ns)
 /* If the failure is temporary and time remains, pause briefly and return true. */
 static bool should_retry(struct retry *p, enum cairn_status status)
 {
-	const struct timespec pause = { .tv_nsec = RETRY_NS };
 	uint64_t now_ns, took_ns;
 
 	if (status != CAIRN_NOT_SERVING && status != CAIRN_BUSY)
@@ -40,7 +40,7 @@ static bool should_retry(struct retry *p, enum cairn_status status)
 		output_note("no node is serving; waiting up to %" PRIu64 " s",
 			    p->left_ns / 1000000000);
 	p->warned = true;
-	nanosleep(&pause, NULL);
+	clock_sleep_ms(RETRY_MS);
 	return true;
 }
 

@@ -14,7 +14,7 @@
 #include "mgmt/lab/lab_keys.h"
 #include "mgmt/lab/lab_links.h"
 #include "mgmt/lab/lab_process.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define POLL_MS	   10u
 #define ANSWER_MS 2000u
@@ -258,7 +258,7 @@ int lab_nodes_switch(struct lab *lab, uint64_t timeout_ms)
 		"--idle",    idle,	  "--fault",	     lab->fault,     NULL
 	};
 	struct spawn spawn = { .argv = argv, .log = log };
-	uint64_t end = clock_now_ms() + timeout_ms;
+	struct waiter waiter = waiter_start(timeout_ms, POLL_MS);
 	int rc = need_program("cairn-switch", program);
 	pid_t pid;
 
@@ -280,9 +280,8 @@ int lab_nodes_switch(struct lab *lab, uint64_t timeout_ms)
 	while (!read_ready(lab, ready)) {
 		if (waitpid(pid, NULL, WNOHANG) == pid)
 			return fail_switch(lab, log, "did not start");
-		if (clock_now_ms() > end)
+		if (!waiter_pause(&waiter))
 			return fail_switch(lab, log, "did not become ready in time");
-		clock_sleep_ms(POLL_MS);
 	}
 	return CTL_EXIT_OK;
 }
@@ -402,7 +401,7 @@ static bool daemon_gone(const struct lab *lab, uint32_t node, char how[64])
 
 int lab_nodes_wait(const struct lab *lab, uint32_t nodes, bool serving, uint64_t timeout_ms)
 {
-	uint64_t began = clock_now_ms(), end = began + timeout_ms;
+	struct waiter waiter = waiter_start(timeout_ms, WAITER_BACKOFF);
 	char state[32], how[64];
 
 	for (uint32_t i = 0; i < lab->nodes; i++) {
@@ -414,10 +413,8 @@ int lab_nodes_wait(const struct lab *lab, uint32_t nodes, bool serving, uint64_t
 			verdict = ask_node(lab, i, serving, state);
 			if (verdict == NODE_NOT_YET && daemon_gone(lab, i, how))
 				return fail_node(lab, i, how);
-			if (verdict == NODE_NOT_YET && clock_now_ms() > end)
+			if (verdict == NODE_NOT_YET && !waiter_pause(&waiter))
 				return fail_node(lab, i, state);
-			if (verdict == NODE_NOT_YET)
-				clock_pause(began);
 		}
 		if (verdict == NODE_FAILED)
 			return fail_node(lab, i, state);

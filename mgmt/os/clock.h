@@ -48,14 +48,6 @@ static inline void clock_sleep_ms(uint64_t ms)
 	nanosleep(&t, NULL);
 }
 
-/* Sleeps as a waiter with WAITER_BACKOFF does that started at since_ms. */
-static inline void clock_pause(uint64_t since_ms)
-{
-	uint64_t ms = (clock_now_ms() - since_ms) / 32;
-
-	clock_sleep_ms(ms < 10 ? 10 : ms > 250 ? 250 : ms);
-}
-
 /* The CPU time that a process has used, or 0 if there is no such process. */
 static inline uint64_t clock_cpu_ns(pid_t pid)
 {

@@ -8,7 +8,7 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/kv/kv_signal.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define RECOVERY_MS 60000u
 
@@ -212,9 +212,11 @@ bool report_lost_member(struct report *r)
 
 int report_await_members(struct report *r)
 {
-	for (uint64_t end_ms = clock_now_ms() + RECOVERY_MS; report_lost_member(r);
-	     clock_sleep_ms(500))
-		if (clock_now_ms() > end_ms || kv_signal_caught())
+	struct waiter waiter = waiter_start(RECOVERY_MS, 500);
+
+	waiter.interruptible = true;
+	while (report_lost_member(r))
+		if (!waiter_pause(&waiter))
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-1092", "cairnctl health",
 					   "a node was excluded, and has not returned");
 	return CTL_EXIT_OK;

@@ -9,7 +9,7 @@
 #include "mgmt/cli/http_client.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/formats/kv_text.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 #include "replication/core/types.h"
 
 #define ANSWER_MS   5000u
@@ -18,7 +18,8 @@
 
 struct run {
 	const char *socket;
-	uint64_t began_ms, end_ms, progress_ms;
+	struct waiter waiter;
+	uint64_t progress_ms;
 	json_t *answer; /* the latest response */
 };
 
@@ -87,7 +88,7 @@ static int pause_run(struct run *run)
 {
 	uint64_t now_ms = clock_now_ms();
 
-	if (now_ms >= run->end_ms)
+	if (!waiter_pause(&run->waiter))
 		return output_fail(
 			CTL_EXIT_UNREACHABLE, "CAIRN-0171", "use a longer --timeout",
 			"the comparison did not finish in time; it continues on the node");
@@ -99,7 +100,6 @@ static int pause_run(struct run *run)
 			output_note("%" PRIu64 " keys compared so far",
 				    ask_number(run->answer, "keys"));
 	}
-	clock_pause(run->began_ms);
 	return CTL_EXIT_OK;
 }
 
@@ -309,7 +309,8 @@ static int report_hosted(const struct ctl_call *call, const json_t *database)
 /* The owners take their requests from the catalog, which a viewer may not change. */
 static int report_all(const struct ctl_call *call, const struct run *run, bool has_hosted)
 {
-	json_t *hosted = has_hosted && !call->read_only ? hosted_verify(call, run->end_ms) : NULL;
+	json_t *hosted =
+		has_hosted && !call->read_only ? hosted_verify(call, run->waiter.end_ms) : NULL;
 	const json_t *database;
 	size_t i;
 
@@ -330,7 +331,7 @@ static int report_all(const struct ctl_call *call, const struct run *run, bool h
 
 int cluster_verify(const struct ctl_call *call)
 {
-	struct run run = { .began_ms = clock_now_ms() };
+	struct run run = { .progress_ms = clock_now_ms() };
 	uint64_t timeout_ns = 0;
 	json_t *sockets, *answers;
 	const json_t *node;
@@ -346,8 +347,8 @@ int cluster_verify(const struct ctl_call *call)
 	json_decref(sockets);
 	node = choose_node(answers);
 	run.socket = ask_text(node, "socket", "");
-	run.progress_ms = run.began_ms;
-	run.end_ms = timeout_ns != 0 ? run.began_ms + timeout_ns / 1000000 : UINT64_MAX;
+	run.waiter =
+		waiter_start(timeout_ns ? timeout_ns / 1000000 : WAITER_FOREVER, WAITER_BACKOFF);
 	rc = node ? run_to_end(&run) : ask_fail_silent(call);
 	if (rc == 0)
 		rc = report_all(call, &run, json_object_get(node, CTL_FIELD_HOSTED) != NULL);

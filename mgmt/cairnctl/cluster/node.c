@@ -8,7 +8,7 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/http_client.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define ANSWER_MS 3000u
 #define POLL_MS	  50u
@@ -105,7 +105,7 @@ static bool on_its_way(const char *state, bool stop)
 static int await(const char *socket, const char *name, bool stop, uint64_t wait_ns)
 {
 	static const char *const failed[] = { CTL_STATE_FAILED, CTL_STATE_DISK_FAILED, NULL };
-	uint64_t end_ms = clock_now_ms() + wait_ns / 1000000;
+	struct waiter waiter = waiter_start(wait_ns / 1000000, POLL_MS);
 	char error[HTTP_CLIENT_ERROR_BYTES], last[32] = "";
 
 	while (true) {
@@ -124,13 +124,12 @@ static int await(const char *socket, const char *name, bool stop, uint64_t wait_
 			if (!on_its_way(last, stop))
 				break;
 		}
-		if (clock_now_ms() >= end_ms)
+		if (!waiter_pause(&waiter))
 			return output_fail(
 				CTL_EXIT_FAILED, "CAIRN-0613",
 				"the operation continues in the background; check cairnctl status",
 				"%s is %s after %.0f s", name, rc == 0 ? last : "not responding",
 				(double)wait_ns / 1e9);
-		clock_sleep_ms(POLL_MS);
 	}
 	if (stop || !is_one_of(last, failed))
 		return CTL_EXIT_OK;

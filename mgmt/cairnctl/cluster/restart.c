@@ -9,7 +9,7 @@
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 #include "replication/core/types.h"
 
 #define ANSWER_MS 3000u
@@ -274,7 +274,7 @@ static bool is_back(const json_t *before, const json_t *own, char text[RESTART_T
 static int await_healthy(struct restart *r, uint64_t node, const json_t *before)
 {
 	const char *name = members_name(r->plan, node);
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(r->wait_ms, WAITER_BACKOFF);
 	char text[HTTP_CLIENT_ERROR_BYTES];
 
 	for (;;) {
@@ -291,7 +291,7 @@ static int await_healthy(struct restart *r, uint64_t node, const json_t *before)
 		    (r->force || standbys_are_warm(r, text)) &&
 		    (!before || is_back(before, own, text)) &&
 		    (!before || r->force || recorders_are_ready(r) ||
-		     clock_now_ms() - began_ms >= r->wait_ms / 2))
+		     clock_now_ms() - waiter.started_ms >= r->wait_ms / 2))
 			return CTL_EXIT_OK;
 		if (members_state_is(own, CTL_STATE_FAILED) ||
 		    members_state_is(own, CTL_STATE_DISK_FAILED))
@@ -299,9 +299,8 @@ static int await_healthy(struct restart *r, uint64_t node, const json_t *before)
 				    ask_text(json_array_get(
 						     json_object_get(own, CTL_FIELD_WARNINGS), 0),
 					     CTL_FIELD_TEXT, text));
-		if (clock_now_ms() - began_ms >= r->wait_ms)
+		if (!waiter_pause(&waiter))
 			return fail(name, text);
-		clock_pause(began_ms);
 	}
 }
 

@@ -5,8 +5,7 @@
 #include <sys/random.h>
 
 #include "mgmt/cli/hosts.h"
-#include "mgmt/kv/kv_signal.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 #include "replication/core/base.h"
 
 #define ANSWER_MS 3000ull
@@ -80,16 +79,14 @@ int restart_lock_hold(struct restart_lock *l, char error[HTTP_CLIENT_ERROR_BYTES
 
 int restart_lock_await(struct restart_lock *l, char error[HTTP_CLIENT_ERROR_BYTES])
 {
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(CTL_RESTART_LOCK_MS + ANSWER_MS, 1000);
 	int rc = restart_lock_hold(l, error);
 
 	if (rc == CTL_EXIT_CONFLICT)
 		output_note("waiting for the restart lock, which another command holds");
-	while (rc == CTL_EXIT_CONFLICT && !kv_signal_caught() &&
-	       clock_now_ms() - began_ms < CTL_RESTART_LOCK_MS + ANSWER_MS) {
-		clock_sleep_ms(1000);
+	waiter.interruptible = true;
+	while (rc == CTL_EXIT_CONFLICT && waiter_pause(&waiter))
 		rc = restart_lock_hold(l, error);
-	}
 	return rc;
 }
 

@@ -5,14 +5,13 @@
 
 #include "mgmt/cairnctl/cluster/restart.h"
 #include "mgmt/cairnctl/config/config_node.h"
-#include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 #include "mgmt/shared/shared_config.h"
 #include "mgmt/shared/shared_settings.h"
 #include "replication/core/base.h"
@@ -129,6 +128,17 @@ static int choose_targets(struct rollout *o)
 	return count > 0 ? CTL_EXIT_OK : only ? fail_unreachable(only) : ask_fail_silent(o->call);
 }
 
+/* Changes the shared configuration through the node that supplied the plan. */
+static int share(const json_t *plan, json_t *request)
+{
+	struct hosts_step call = { .host = hosts_name(ask_text(plan, "socket", "")),
+				   .request = request };
+
+	json_object_set(request, "cluster",
+			json_object_get(json_object_get(plan, CTL_FIELD_CLUSTER), "id"));
+	return hosts_step(&call, 1, "share");
+}
+
 /* The other nodes must validate the settings, so they must be a majority. */
 static int check_absent(const struct rollout *o)
 {
@@ -151,12 +161,12 @@ static int check_absent(const struct rollout *o)
 					   node, name);
 	}
 	/* An empty request shows that this user can change the shared configuration. */
-	return o->tls ? CTL_EXIT_OK : publish_share(plan, pool_keep(json_object()));
+	return o->tls ? CTL_EXIT_OK : share(plan, pool_keep(json_object()));
 }
 
 static int queue_for_absent(const struct rollout *o)
 {
-	int rc = publish_share(
+	int rc = share(
 		o->restart.plan,
 		pool_keep(json_pack("{s:i, s:{s:O}}", "absent", (int)o->absent, "change",
 				    o->tls ? "tls" : "settings", o->tls ? o->tls : o->settings)));
@@ -209,16 +219,10 @@ static int renew_lock(void *rollout)
 			   "another rolling restart has taken over the lock");
 }
 
-static int pause_locked(struct rollout *o, uint64_t began_ms)
-{
-	clock_pause(began_ms);
-	return renew_lock(o);
-}
-
 /* Waits until the node has no change on trial. Sets *ret_trial to its report, a new reference. */
 static int await_trial(struct rollout *o, const struct target *t, json_t **ret_trial)
 {
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(2 * o->restart.wait_ms + REVERT_MS, WAITER_BACKOFF);
 	int rc = CTL_EXIT_OK;
 
 	while (!rc) {
@@ -235,11 +239,11 @@ static int await_trial(struct rollout *o, const struct target *t, json_t **ret_t
 			return CTL_EXIT_OK;
 		}
 		json_decref(trial);
-		if (clock_now_ms() - began_ms >= 2 * o->restart.wait_ms + REVERT_MS)
+		if (!waiter_pause(&waiter))
 			return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0642",
 					   "check cairnctl status, then run the command again",
 					   "stopped at %s: %s", t->name, error);
-		rc = pause_locked(o, began_ms);
+		rc = renew_lock(o);
 	}
 	return rc;
 }
@@ -249,10 +253,10 @@ static int await_trial(struct rollout *o, const struct target *t, json_t **ret_t
 static json_t *post_as_root(const struct target *t, json_t *request,
 			    char error[HTTP_CLIENT_ERROR_BYTES])
 {
-	struct fleet_host host = { .name = hosts_name(t->socket),
+	struct hosts_step host = { .host = hosts_name(t->socket),
 				   .request = pool_keep(json_pack("{s:O}", "change", request)) };
 
-	if (fleet_step(&host, 1, "configure") == CTL_EXIT_OK)
+	if (hosts_step(&host, 1, "configure") == CTL_EXIT_OK)
 		return json_incref(json_object_get(host.response, "reply"));
 	snprintf(error, HTTP_CLIENT_ERROR_BYTES, "see the error above");
 	return NULL;
@@ -402,7 +406,7 @@ static int show_plan(const struct rollout *o)
 static int begin(struct rollout *o, struct target *t)
 {
 	char error[HTTP_CLIENT_ERROR_BYTES] = "";
-	int rc = pause_locked(o, clock_now_ms());
+	int rc = renew_lock(o);
 	json_t *body = rc ? NULL : post(o, t, needs(t, "restart") ? "restart" : "reload", error);
 
 	t->pending = false;
@@ -455,7 +459,7 @@ static int restart_with_settings(struct restart *r, uint64_t node)
 /* Waits until a node that was down has read its log, so that a repeated failure is reported. */
 static int await_start(struct rollout *o, const struct target *t)
 {
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(o->restart.wait_ms, WAITER_BACKOFF);
 	int rc = CTL_EXIT_OK;
 
 	while (!rc) {
@@ -475,14 +479,14 @@ static int await_start(struct rollout *o, const struct target *t)
 				members_state_is(status, CTL_STATE_RECOVERING);
 
 		if (members_state_is(status, CTL_STATE_FAILED) ||
-		    (starting && clock_now_ms() - began_ms >= o->restart.wait_ms))
+		    (starting && !waiter_pause(&waiter)))
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0642",
 					   "run cairnctl status to see the cause",
 					   "%s has the new settings, but is still %s", t->name,
 					   state);
 		if (!starting)
 			return CTL_EXIT_OK;
-		rc = pause_locked(o, began_ms);
+		rc = renew_lock(o);
 	}
 	return rc;
 }
@@ -520,13 +524,13 @@ static uint32_t to_restart(const struct rollout *o)
 static int await_health(struct rollout *o, uint64_t ms)
 {
 	char text[RESTART_TEXT_BYTES];
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(ms, WAITER_BACKOFF);
 	int rc = CTL_EXIT_OK;
 
 	for (restart_refresh(&o->restart);
-	     !rc && !restart_all_healthy(&o->restart, text) && clock_now_ms() - began_ms < ms;
+	     !rc && !restart_all_healthy(&o->restart, text) && waiter_pause(&waiter);
 	     restart_refresh(&o->restart))
-		rc = pause_locked(o, began_ms);
+		rc = renew_lock(o);
 	return rc;
 }
 
@@ -622,7 +626,7 @@ static int prepare(struct rollout *o, bool dry_run)
 		json_decref(trial);
 	}
 	if (!rc && o->as_root) {
-		fleet_guard_steps(renew_lock, o);
+		hosts_guard_steps(renew_lock, o);
 		rc = o->as_root->before(o->as_root->context);
 	}
 	for (uint32_t n = 0; !rc && n < NODES_MAX; n++)
@@ -645,7 +649,7 @@ static int roll_out(const struct ctl_call *call, json_t *settings, json_t *tls,
 		rc = queue_for_absent(&o);
 	if (as_root && o.has_lock && !kv_signal_caught())
 		rc = as_root->after(as_root->context, rc);
-	fleet_guard_steps(NULL, NULL);
+	hosts_guard_steps(NULL, NULL);
 	for (uint32_t n = 0; n < NODES_MAX; n++) {
 		json_decref(o.node[n].status);
 		json_decref(o.node[n].plan);

@@ -10,8 +10,8 @@
 #include "mgmt/cli/lab_file.h"
 #include "mgmt/common/config.h"
 #include "mgmt/credentials/key_history.h"
-#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
+#include "mgmt/os/waiter.h"
 
 #define ADOPT_MS    3000u
 #define INSTALL_MS  5000u
@@ -61,7 +61,7 @@ static bool file_is(const json_t *revision, const char *state)
 /* Gives the node time to write the cluster's latest revision to the file. */
 static void inspect_file(struct key_edit *e)
 {
-	uint64_t started = clock_now_ms();
+	struct waiter waiter = waiter_start(ADOPT_MS, WAITER_BACKOFF);
 
 	for (bool waiting = true; waiting;) {
 		json_t *answers = key_edit_ask(e);
@@ -72,10 +72,8 @@ static void inspect_file(struct key_edit *e)
 		if (file_is(revision, "pending"))
 			output_note("warning: %s has a change that no majority has confirmed yet",
 				    e->path);
-		waiting = file_is(revision, "outdated") && clock_now_ms() - started < ADOPT_MS;
+		waiting = file_is(revision, "outdated") && waiter_pause(&waiter);
 		json_decref(answers);
-		if (waiting)
-			clock_pause(started);
 	}
 }
 
@@ -287,7 +285,7 @@ int key_edit_begin(const struct ctl_call *call, struct key_edit **ret_edit)
 
 	if (rc)
 		return rc;
-	for (uint64_t started = clock_now_ms();; clock_pause(started)) {
+	for (struct waiter waiter = waiter_start(COMMIT_MS, WAITER_BACKOFF);;) {
 		bool idle, running = ask_progress(e, &idle);
 
 		if (idle && key_edit_load(e, &p) < 0)
@@ -295,7 +293,7 @@ int key_edit_begin(const struct ctl_call *call, struct key_edit **ret_edit)
 		/* The file may hold a change that the node has not seen yet. */
 		if (idle && e->keys.fingerprint == e->before.fingerprint)
 			return CTL_EXIT_OK;
-		if (!running || clock_now_ms() - started >= COMMIT_MS)
+		if (!running || !waiter_pause(&waiter))
 			return fail_unconfirmed(
 				"no majority has confirmed this node's key file, so the "
 				"command made no further change to it");
@@ -345,9 +343,9 @@ json_t *key_edit_nodes(const struct key_edit *e)
  */
 static bool await_nodes(const struct key_edit *e, bool all, char list[32])
 {
-	uint64_t started = clock_now_ms();
+	struct waiter waiter = waiter_start(ADOPT_MS, WAITER_BACKOFF);
 
-	for (;; clock_pause(started)) {
+	for (;;) {
 		json_t *rows = key_edit_nodes(e), *row;
 		size_t i, used = 0;
 		bool done = true;
@@ -364,7 +362,7 @@ static bool await_nodes(const struct key_edit *e, bool all, char list[32])
 						 (unsigned)ask_number(row, "node"));
 		}
 		json_decref(rows);
-		if (done || clock_now_ms() - started >= ADOPT_MS)
+		if (done || !waiter_pause(&waiter))
 			return done;
 	}
 }
@@ -441,11 +439,11 @@ static void report_settled(const struct key_edit *e, const json_t *revision)
 
 static enum outcome await_outcome(const struct key_edit *e)
 {
-	uint64_t started = clock_now_ms(), limit_ms = e->incoming ? INSTALL_MS : COMMIT_MS;
+	struct waiter waiter = waiter_start(e->incoming ? INSTALL_MS : COMMIT_MS, WAITER_BACKOFF);
 	/* The other nodes keep serving while this one is stopped, so an edit is not complete. */
 	enum outcome best = e->replicated && !e->incoming ? OUTCOME_WAITING : OUTCOME_NO_NODE;
 
-	for (;; clock_pause(started)) {
+	for (;;) {
 		json_t *answers = key_edit_ask(e);
 
 		for (size_t i = 0; i < json_array_size(answers) && best != OUTCOME_SETTLED; i++) {
@@ -458,7 +456,7 @@ static enum outcome await_outcome(const struct key_edit *e)
 		}
 		json_decref(answers);
 		if (best != OUTCOME_WAITING || json_array_size(e->sockets) == 0 ||
-		    clock_now_ms() - started >= limit_ms)
+		    !waiter_pause(&waiter))
 			return best;
 	}
 }

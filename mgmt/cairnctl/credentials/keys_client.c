@@ -10,7 +10,7 @@
 #include "mgmt/cairnctl/credentials/keys.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/user.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define CREDENTIAL_PATH_BYTES (PATH_MAX + KEYRING_NAME_BYTES + 8)
 
@@ -473,10 +473,10 @@ static bool is_selected(const struct credential *c, const char *name)
 /* Waits for applications that are just adopting their new files. Returns the nodes' status. */
 static json_t *await_switch(const struct key_edit *e, const char *name)
 {
-	uint64_t started = clock_now_ms();
+	struct waiter waiter = waiter_start(SWITCH_MS, 100);
 
-	for (;; clock_sleep_ms(100)) {
-		uint64_t waited_ms = clock_now_ms() - started;
+	for (;;) {
+		uint64_t waited_ms = clock_now_ms() - waiter.started_ms;
 		json_t *answers = key_edit_ask(e);
 		bool waiting = false;
 
@@ -488,7 +488,7 @@ static json_t *await_switch(const struct key_edit *e, const char *name)
 				   (waited_ms < REPORT_MS ||
 				    (use && ask_number(use, "age_ms") < IN_USE_MS));
 		}
-		if (!waiting || waited_ms >= SWITCH_MS || json_array_size(answers) == 0)
+		if (!waiting || json_array_size(answers) == 0 || !waiter_pause(&waiter))
 			return answers;
 		json_decref(answers);
 	}

@@ -6,7 +6,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/members.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define EVICTION_MS 10000u /* without progress, after which nothing is left to evict */
 #define STANDBY_MS  5000u  /* for which a handover waits for a standby */
@@ -36,18 +36,16 @@ static int await_owner(struct manager *m, const struct hosted_definition *d,
 		       bool (*accepts)(const struct hosted_owner *o,
 				       const struct hosted_definition *d))
 {
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(m->wait_ms, WAITER_BACKOFF);
 	struct hosted_owner owner;
 
 	while (m->wait_ms != 0 && !(manager_read_owner(m, d->name, &owner) &&
-				    owner.role == HOSTED_ROLE_OWNER && accepts(&owner, d))) {
-		if (clock_now_ms() - began_ms >= m->wait_ms)
+				    owner.role == HOSTED_ROLE_OWNER && accepts(&owner, d)))
+		if (!waiter_pause(&waiter))
 			return output_fail(
 				CTL_EXIT_FAILED, "CAIRN-0486", "run cairnctl hosted status",
 				"the change was stored, but no node has applied it to %s yet",
 				d->name);
-		clock_pause(began_ms);
-	}
 	return CTL_EXIT_OK;
 }
 
@@ -114,10 +112,11 @@ static int check_shrink(const struct manager *m, const struct hosted_definition 
 /* A busy cache hovers around its budget. A volatile policy evicts only keys that have a TTL. */
 static int await_eviction(struct manager *m, const struct hosted_definition *next)
 {
-	uint64_t began_ms = clock_now_ms(), progress_ms = began_ms, least = UINT64_MAX;
+	struct waiter waiter = waiter_start(EVICTION_MS, WAITER_BACKOFF);
+	uint64_t least = UINT64_MAX;
 	char used[MANAGER_SIZE_BYTES];
 
-	for (; clock_now_ms() - progress_ms < EVICTION_MS; clock_pause(began_ms)) {
+	do {
 		manager_refresh(m);
 		const json_t *database = manager_database(m->best, m->name);
 		const char *role = ask_text(database, "role", "");
@@ -128,9 +127,9 @@ static int await_eviction(struct manager *m, const struct hosted_definition *nex
 		if (bytes <= next->memory_bytes + next->memory_bytes / 20)
 			return CTL_EXIT_OK;
 		if (bytes < least)
-			progress_ms = clock_now_ms();
+			waiter.end_ms = clock_now_ms() + EVICTION_MS;
 		least = min_u64(least, bytes);
-	}
+	} while (waiter_pause(&waiter));
 	if (least == UINT64_MAX)
 		return check_shrink(m, next);
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483",
@@ -157,7 +156,7 @@ static int reduce_reservation(struct manager *m, struct hosted_catalog *catalog,
  */
 static int release_space(struct manager *m, struct hosted_definition *next)
 {
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(m->wait_ms, WAITER_BACKOFF);
 
 	for (bool is_first = true;; is_first = false) {
 		struct cairn_log *log;
@@ -170,7 +169,7 @@ static int release_space(struct manager *m, struct hosted_definition *next)
 		cairn_log_close(log);
 		if (fits)
 			return manager_update(m, reduce_reservation, next);
-		if (clock_now_ms() - began_ms >= m->wait_ms)
+		if (!waiter_pause(&waiter))
 			return output_fail(
 				CTL_EXIT_FAILED, "CAIRN-0486",
 				"check cairnctl hosted status, then run the command again",
@@ -179,7 +178,6 @@ static int release_space(struct manager *m, struct hosted_definition *next)
 				m->name);
 		if (is_first)
 			output_note("waiting for %s to store a smaller snapshot", m->name);
-		clock_pause(began_ms);
 	}
 }
 
@@ -285,17 +283,15 @@ static bool has_standby(const struct manager *m, const struct hosted_owner *o, u
 /* The record trails a takeover and a standby's start, and a burst of writes delays a standby. */
 static int await_standby(struct manager *m, uint8_t node, struct hosted_owner *ret_owner)
 {
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(min_u64(m->wait_ms, STANDBY_MS), WAITER_BACKOFF);
 	bool serves;
 
-	for (;; clock_pause(began_ms)) {
+	do {
 		serves = manager_read_owner(m, m->name, ret_owner) &&
 			 ret_owner->role == HOSTED_ROLE_OWNER;
 		if (serves && has_standby(m, ret_owner, node))
 			return CTL_EXIT_OK;
-		if (clock_now_ms() - began_ms >= min_u64(m->wait_ms, STANDBY_MS))
-			break;
-	}
+	} while (waiter_pause(&waiter));
 	if (!serves)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0486", "run cairnctl hosted status",
 				   "no node serves the hosted database %s", m->name);

@@ -6,7 +6,7 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/kv/kv_signal.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define PORT_MIN   1024u /* cairn-host listens without privileges */
 #define SERVER_RAM (32ull << 20)
@@ -187,17 +187,15 @@ static int check_node(const json_t *node, const struct hosted_definition *d)
 
 int check_nodes(struct manager *m, const struct hosted_definition *d)
 {
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(MANAGER_REPORT_MS / 3, WAITER_BACKOFF);
 	const json_t *node;
 	int rc = CTL_EXIT_OK;
 	size_t i;
 
 	while ((!is_set(m->best, "serves") || (find_silent(m) && !m->force) ||
 		is_any_unprepared(m, d)) &&
-	       clock_now_ms() - began_ms < MANAGER_REPORT_MS / 3) {
-		clock_pause(began_ms);
+	       waiter_pause(&waiter))
 		manager_refresh(m);
-	}
 	if (!is_set(m->best, "serves"))
 		return output_fail(
 			CTL_EXIT_UNREACHABLE, "CAIRN-0484",
@@ -366,11 +364,10 @@ static json_t *await_space(const struct manager *m, struct demand others, struct
 {
 	json_t *nodes = json_incref(json_object_get(m->best, "nodes"));
 	struct manager later = { .sockets = m->sockets };
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(REPORT_LAG_MS, WAITER_BACKOFF);
 
-	while (!all_have_space(nodes, others, need) && !kv_signal_caught() &&
-	       clock_now_ms() - began_ms < REPORT_LAG_MS) {
-		clock_pause(began_ms);
+	waiter.interruptible = true;
+	while (!all_have_space(nodes, others, need) && waiter_pause(&waiter)) {
 		manager_refresh(&later);
 		if (!is_set(later.best, "serves"))
 			continue;
@@ -418,19 +415,18 @@ static const char *find_unaware(const struct manager *m, const json_t *database)
 
 int check_reservation(struct manager *m, const struct hosted_definition *d)
 {
-	uint64_t began_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(MANAGER_REPORT_MS, WAITER_BACKOFF);
 	const json_t *node;
 	size_t i;
 
 	for (manager_refresh(m); find_unaware(m, manager_current(m, d)); manager_refresh(m)) {
 		if (kv_signal_caught())
 			return CTL_EXIT_FAILED;
-		if (clock_now_ms() - began_ms >= MANAGER_REPORT_MS)
+		if (!waiter_pause(&waiter))
 			return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0484",
 					   "check cairnctl status, then run the command again",
 					   "%s did not confirm the reservation",
 					   find_unaware(m, manager_current(m, d)));
-		clock_pause(began_ms);
 	}
 	json_array_foreach(json_object_get(manager_current(m, d), "nodes"), i, node)
 	{

@@ -8,7 +8,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_signal.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define WAIT_NS	       600000000000ull
 #define OPERATIONS_MAX 64u
@@ -348,8 +348,7 @@ static int drop_definition(struct manager *m, struct hosted_catalog *catalog, vo
 /* A host that still runs would report the missing log as damage, and write its records again. */
 static void await_hosts(struct manager *m)
 {
-	for (uint64_t began_ms = clock_now_ms(); clock_now_ms() - began_ms < MANAGER_REPORT_MS;
-	     clock_pause(began_ms)) {
+	for (struct waiter waiter = waiter_start(MANAGER_REPORT_MS, WAITER_BACKOFF);;) {
 		manager_refresh(m);
 		const json_t *database = manager_database(m->best, m->name), *node;
 		bool runs = strcmp(ask_text(database, "phase", ""), "ready") == 0;
@@ -361,7 +360,7 @@ static void await_hosts(struct manager *m)
 
 			runs |= strcmp(role, "stopped") != 0 && strcmp(role, "unknown") != 0;
 		}
-		if (!runs)
+		if (!runs || !waiter_pause(&waiter))
 			return;
 	}
 }

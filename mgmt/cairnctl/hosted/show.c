@@ -4,7 +4,7 @@
 
 #include "mgmt/cairnctl/hosted/name.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define FAILED_MS 5000u /* a problem that lasts this long does not belong to a normal start */
 
@@ -268,9 +268,10 @@ static bool is_problem_reported(const struct manager *m, const char *name)
 
 int show_when_ready(struct manager *m, const struct hosted_definition *d)
 {
-	uint64_t began_ms = clock_now_ms(), hopeful_ms = began_ms, owned_ms = 0;
+	struct waiter waiter = waiter_start(WAITER_FOREVER, WAITER_BACKOFF);
+	uint64_t began_ms = waiter.started_ms, hopeful_ms = began_ms, owned_ms = 0;
 
-	for (; m->wait_ms != 0; clock_pause(began_ms)) {
+	for (; m->wait_ms != 0; waiter_pause(&waiter)) {
 		manager_refresh(m);
 		const json_t *database = manager_current(m, d);
 		bool is_known = strcmp(ask_text(database, "phase", ""), "ready") == 0;

@@ -3,7 +3,7 @@
 #include "mgmt/cairnctl/hosted/hosted.h"
 
 #include "mgmt/cairnctl/hosted/manager.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 static int read_log(struct manager *m, struct cairn_log_status *ret_status)
 {
@@ -32,11 +32,12 @@ static int store_request(struct manager *m, struct hosted_catalog *catalog, void
 /* A snapshot that was already in progress satisfies the request, but may lack recent writes. */
 static int await_snapshot(struct manager *m, const struct cairn_log_status *before)
 {
-	uint64_t began_ms = clock_now_ms(), position = before->snapshot_position;
+	struct waiter waiter = waiter_start(m->wait_ms, WAITER_BACKOFF);
+	uint64_t position = before->snapshot_position;
 	struct cairn_log_status now;
 	int rc;
 
-	for (; (rc = read_log(m, &now)) == CTL_EXIT_OK; clock_pause(began_ms)) {
+	while ((rc = read_log(m, &now)) == CTL_EXIT_OK) {
 		if (now.snapshot_position != position) {
 			if (now.snapshot_position >= before->committed)
 				return CTL_EXIT_OK;
@@ -45,7 +46,7 @@ static int await_snapshot(struct manager *m, const struct cairn_log_status *befo
 		}
 		if (rc)
 			return rc;
-		if (clock_now_ms() - began_ms >= m->wait_ms)
+		if (!waiter_pause(&waiter))
 			return output_fail(
 				CTL_EXIT_FAILED, "CAIRN-0486", "run cairnctl hosted status",
 				"the request was stored, but %s has no new snapshot yet", m->name);

@@ -4,7 +4,7 @@
 
 #include "mgmt/cairnctl/hosted/manager.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define SILENT_MS 15000u /* without a change in the owner's record */
 
@@ -21,11 +21,12 @@ static int request_pass(struct manager *m, struct hosted_catalog *catalog, void 
 /* A new owner ignores earlier requests. The result is empty if no owner has finished a pass. */
 static struct hosted_comparison await_pass(struct manager *m, uint64_t end_ms, uint8_t *ret_owner)
 {
-	uint64_t began_ms = clock_now_ms(), heard_ms = began_ms;
+	struct waiter waiter =
+		waiter_until(min_u64(end_ms, clock_now_ms() + SILENT_MS), WAITER_BACKOFF);
 	struct hosted_owner now, last = { 0 };
 	uint8_t request = 0;
 
-	for (; clock_now_ms() < min_u64(end_ms, heard_ms + SILENT_MS); clock_pause(began_ms)) {
+	while (waiter_pause(&waiter)) {
 		if (!manager_read_owner(m, m->name, &now) || now.role != HOSTED_ROLE_OWNER)
 			continue;
 		if (!now.comparison.is_supported ||
@@ -38,7 +39,7 @@ static struct hosted_comparison await_pass(struct manager *m, uint64_t end_ms, u
 			return now.comparison;
 		}
 		if (now.instance != last.instance || now.beat != last.beat)
-			heard_ms = clock_now_ms();
+			waiter.end_ms = min_u64(end_ms, clock_now_ms() + SILENT_MS);
 		last = now;
 	}
 	return (struct hosted_comparison) { 0 };

@@ -12,7 +12,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/problem.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 #include "mgmt/telemetry/catch_up.h"
 #include "replication/core/base.h"
 
@@ -715,7 +715,7 @@ int status_health(const struct ctl_call *call)
 {
 	bool full = args_option(call, "full") != NULL;
 	json_t *sockets, *answers = NULL;
-	uint64_t wait_ns = 0, began = clock_now_ms(), unsettled_ms = began, end;
+	uint64_t wait_ns = 0, unsettled_ms = clock_now_ms();
 	uint32_t answered;
 	const char *status;
 	int rc = args_duration(call, "wait", (struct ctl_range) { 0, 3600000000000ull }, &wait_ns);
@@ -724,8 +724,7 @@ int status_health(const struct ctl_call *call)
 		rc = ask_sockets(call, &sockets);
 	if (rc)
 		return rc;
-	end = began + wait_ns / 1000000;
-	for (;;) {
+	for (struct waiter waiter = waiter_start(wait_ns / 1000000, WAITER_BACKOFF);;) {
 		json_decref(answers);
 		answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
 		status = status_word(answers);
@@ -733,9 +732,9 @@ int status_health(const struct ctl_call *call)
 		/* Warnings about a node briefly outlast its return. Others need an operator. */
 		if (rc != CTL_EXIT_WARNINGS || is_missing(answers, answered))
 			unsettled_ms = clock_now_ms();
-		if (rc == CTL_EXIT_OK || clock_now_ms() >= min_u64(end, unsettled_ms + SETTLE_MS))
+		if (rc == CTL_EXIT_OK || clock_now_ms() >= unsettled_ms + SETTLE_MS ||
+		    !waiter_pause(&waiter))
 			break;
-		clock_pause(began);
 	}
 	json_decref(sockets);
 	drift_report(answers);

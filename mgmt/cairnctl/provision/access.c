@@ -12,13 +12,13 @@
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
-#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
+#include "mgmt/os/waiter.h"
 
 #define CLIENT		"admin"
 #define CLIENT_NUMBER	1u
 #define INTERNAL	".redis/"
-#define REDIS_TRIES	60u
+#define REDIS_WAIT_MS	60000u
 #define REDIS_PAUSE_MS	500u
 #define REDIS_UNSECURED "user default on nopass"
 
@@ -167,11 +167,12 @@ int access_write(struct fleet_host *hosts, size_t count, const char *name, json_
 /* Retries while the gateway is starting. */
 static int redis(const struct fleet_host *host, const char *const *words, struct process *c)
 {
-	for (uint32_t i = 0; i < REDIS_TRIES; i++) {
+	struct waiter waiter = waiter_start(REDIS_WAIT_MS, REDIS_PAUSE_MS);
+
+	do {
 		if (hosts_run(host->name, words, c) == CTL_EXIT_OK)
 			return CTL_EXIT_OK;
-		clock_sleep_ms(REDIS_PAUSE_MS);
-	}
+	} while (waiter_pause(&waiter));
 	return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
 			   "check cairnctl health on that machine, then run the command again",
 			   "%s: cannot set the Redis password:\n%s", fleet_name(host), c->errors);

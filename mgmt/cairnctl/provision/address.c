@@ -15,7 +15,7 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define POLL_MS 500u
 
@@ -149,7 +149,7 @@ static int change_settings(const struct move *m)
 
 static int await_move(struct move *m, uint64_t wait_ms)
 {
-	for (uint64_t end_ms = clock_now_ms() + wait_ms;; clock_sleep_ms(POLL_MS)) {
+	for (struct waiter waiter = waiter_start(wait_ms, POLL_MS);;) {
 		const json_t *status = context_query(m->host);
 		const json_t *member = members_find(status, m->node);
 
@@ -165,7 +165,7 @@ static int await_move(struct move *m, uint64_t wait_ms)
 			return m->context ? context_update(m->context, m->host, status)
 					  : CTL_EXIT_OK;
 		}
-		if (clock_now_ms() >= end_ms)
+		if (!waiter_pause(&waiter))
 			return output_fail(
 				CTL_EXIT_FAILED, "CAIRN-0926",
 				"check cairnctl status, then run the command again",

@@ -17,7 +17,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define POLL_MS 500u
 
@@ -234,10 +234,10 @@ static bool has_addresses(const struct move *m, const json_t *status)
 static int await_addresses(const struct move *m)
 {
 	json_t *context = context_in_use(), *status;
+	struct waiter waiter = waiter_start(m->wait_ms, POLL_MS);
 
-	for (uint64_t end_ms = clock_now_ms() + m->wait_ms;
-	     !has_addresses(m, status = context_query(m->hosts->name)); clock_sleep_ms(POLL_MS))
-		if (clock_now_ms() >= end_ms)
+	while (!has_addresses(m, status = context_query(m->hosts->name)))
+		if (!waiter_pause(&waiter))
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
 					   "check cairnctl status, then run the command again",
 					   "the cluster has not adopted the nodes' new addresses");

@@ -25,7 +25,7 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/common/backup_schedule.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define POLL_MS 500u
 
@@ -463,7 +463,7 @@ static int add_member(struct extend *e)
 /* Only the new node's own status shows that it, and no other machine, serves under its ID. */
 static int await_service(struct extend *e)
 {
-	for (uint64_t end_ms = clock_now_ms() + e->wait_ms;; clock_sleep_ms(POLL_MS)) {
+	for (struct waiter waiter = waiter_start(e->wait_ms, POLL_MS);;) {
 		e->status = query_status(&e->host);
 		const json_t *member = member_of(e, e->host.node);
 
@@ -472,7 +472,7 @@ static int await_service(struct extend *e)
 		    has_quorum(e->status) && members_node_settled(e->status, e->host.node) &&
 		    !member_of(e, e->old_node))
 			return CTL_EXIT_OK;
-		if (clock_now_ms() >= end_ms)
+		if (!waiter_pause(&waiter))
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
 					   "check cairnctl status, then run the command again",
 					   "the change is not complete; %s is %s",

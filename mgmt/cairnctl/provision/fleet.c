@@ -9,10 +9,9 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define POLL_MS	    500u
-#define GUARD_MS    20u
 #define HINT_MS	    30000u
 #define WARNINGS_MS 10000u
 
@@ -61,62 +60,21 @@ static json_t *step_in_lab(const struct fleet_host *host, const char *step)
 	return step_schedule(&m, pool_keep(json_deep_copy(host->request)));
 }
 
-static int finish_step(struct fleet_host *host, const char *step, struct process *c)
-{
-	int code = host->lab_config ? CTL_EXIT_OK : pool_finish(c);
-
-	host->response = host->lab_config ? step_in_lab(host, step) : pool_json(c);
-	const json_t *error = json_object_get(host->response, CTL_FIELD_ERROR);
-	uint64_t refusal = ask_number(error, "exit");
-
-	if (error)
-		return output_fail(refusal >= CTL_EXIT_FAILED && refusal <= CTL_EXIT_UNKNOWN
-					   ? (enum ctl_exit)refusal
-					   : CTL_EXIT_FAILED,
-				   ask_text(error, CTL_FIELD_ID, "CAIRN-0925"),
-				   ask_text(error, CTL_FIELD_CURE, NULL), "%s: %s",
-				   fleet_name(host), ask_text(error, CTL_FIELD_TEXT, "failed"));
-	if (code == CTL_EXIT_OK && json_is_object(host->response))
-		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0921",
-			   code == CTL_EXIT_USAGE
-				   ? "check the host's name, and that it has Cairn 0.3.0 or later"
-				   : "correct the cause shown above, then run the command again",
-			   "%s: the step '%s' did not complete", fleet_name(host), step);
-}
-
-static int (*step_guard)(void *context);
-static void *step_guard_context;
-
-void fleet_guard_steps(int (*guard)(void *context), void *context)
-{
-	step_guard = guard;
-	step_guard_context = context;
-}
-
 int fleet_step(struct fleet_host *hosts, size_t count, const char *step)
 {
-	struct process children[NODES_MAX];
-	int rc = step_guard ? step_guard(step_guard_context) : CTL_EXIT_OK;
+	struct hosts_step calls[NODES_MAX];
 
-	if (rc)
-		return rc;
 	must(count <= NODES_MAX);
-	for (size_t i = 0; i < count; i++) {
-		children[i] = (struct process) { .input = pool_dump(hosts[i].request),
-						 .show_errors = true };
-		if (!hosts[i].lab_config)
-			hosts_start(hosts[i].name, (const char *[]) { "provision", step, NULL },
-				    &children[i]);
-	}
-	for (size_t i = 0; i < count && step_guard; i++)
-		for (; !rc && process_is_running(&children[i]); clock_sleep_ms(GUARD_MS))
-			rc = step_guard(step_guard_context);
-	for (size_t i = 0; i < count; i++) {
-		int one = finish_step(&hosts[i], step, &children[i]);
+	for (size_t i = 0; i < count; i++)
+		calls[i] = (struct hosts_step) { .host = hosts[i].name,
+						 .request = hosts[i].request,
+						 .response = hosts[i].lab_config
+								     ? step_in_lab(&hosts[i], step)
+								     : NULL };
+	int rc = hosts_step(calls, count, step);
 
-		rc = rc ? rc : one;
-	}
+	for (size_t i = 0; i < count; i++)
+		hosts[i].response = calls[i].response;
 	return rc;
 }
 
@@ -281,7 +239,8 @@ static const char *poll_health(const struct fleet_host *hosts, size_t count, str
 int fleet_await(const struct fleet_host *hosts, size_t count, uint64_t end_ms, bool patient,
 		const char **ret_state)
 {
-	uint64_t since_ms = clock_now_ms();
+	struct waiter waiter = waiter_until(end_ms, POLL_MS);
+	uint64_t since_ms = waiter.started_ms;
 	const char *last = "";
 	bool hinted = false;
 
@@ -312,6 +271,6 @@ int fleet_await(const struct fleet_host *hosts, size_t count, uint64_t end_ms, b
 			output_note("%s", c.errors);
 			hinted = true;
 		}
-		clock_sleep_ms(POLL_MS);
+		(void)waiter_pause(&waiter);
 	}
 }

@@ -41,12 +41,6 @@ int fleet_of_option(const struct ctl_call *call, struct fleet_host hosts[NODES_M
 /* Performs a step (step.h) on all hosts concurrently, and waits for all of them. */
 int fleet_step(struct fleet_host *hosts, size_t count, const char *step);
 
-/*
- * Makes fleet_step call `guard` before a step and repeatedly while it runs, for example to renew a
- * lock. If the guard returns an error, the step fails with that exit code. NULL removes the guard.
- */
-void fleet_guard_steps(int (*guard)(void *context), void *context);
-
 /* Sets the host's facts. `data` is the directory for the logs. */
 int fleet_inspect(struct fleet_host *host, const char *data);
 

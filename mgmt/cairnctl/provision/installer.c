@@ -9,7 +9,7 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/kv/kv_signal.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define POLL_MS		500u
 #define ANSWER_MS	5000u
@@ -191,10 +191,12 @@ int installer_prepare(const struct installer *i)
 /* Returns false if the user has interrupted the command. */
 static bool pause_once(struct installer_wait wait)
 {
+	struct waiter waiter = waiter_start(WAITER_FOREVER, POLL_MS);
+
 	if (wait.tick)
 		wait.tick(wait.context);
-	clock_sleep_ms(POLL_MS);
-	return !kv_signal_caught();
+	waiter.interruptible = true;
+	return waiter_pause(&waiter);
 }
 
 static bool succeeds(struct process *c, struct installer_wait wait)

@@ -9,7 +9,7 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 #include "mgmt/shared/shared_config.h"
 
 #define POLL_MS	 200u
@@ -108,8 +108,7 @@ static uint32_t await_revision(const struct publish *p, uint64_t revision)
 	const json_t *status;
 	size_t i;
 
-	for (uint64_t end_ms = clock_now_ms() + APPLY_MS; clock_now_ms() < end_ms;) {
-		clock_sleep_ms(POLL_MS);
+	for (struct waiter waiter = waiter_start(APPLY_MS, POLL_MS); waiter_pause(&waiter);) {
 		const json_t *statuses = pool_keep(ask_all(p->sockets, CTL_PATH_STATUS, &answered));
 
 		json_array_foreach(statuses, i, status)
@@ -151,15 +150,6 @@ int publish_change(struct publish *p, const char *step, json_t *request, const c
 	else if (what && lack[0] && have[0])
 		output_note("warning: %s has not reached %s", what, lack);
 	return rc;
-}
-
-int publish_share(const json_t *status, json_t *request)
-{
-	struct fleet_host host = { .name = hosts_name(ask_text(status, "socket", "")),
-				   .request = request };
-
-	json_object_set_new(request, "cluster", json_string(context_cluster_of(status)));
-	return fleet_step(&host, 1, "share");
 }
 
 void publish_hosts(const struct fleet_host *hosts, size_t count)

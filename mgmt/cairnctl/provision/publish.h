@@ -29,9 +29,6 @@ int publish_select(struct publish *p);
  * is NULL. */
 int publish_change(struct publish *p, const char *step, json_t *request, const char *what);
 
-/* Performs step_share on the node that returned this status, which must be from ask_all. */
-int publish_share(const json_t *status, json_t *request);
-
 /* Records the hosts of these nodes. Nothing depends on this, so a failure is only a warning. */
 void publish_hosts(const struct fleet_host *hosts, size_t count);
 

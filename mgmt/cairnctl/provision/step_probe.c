@@ -17,7 +17,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 #include "replication/core/base.h"
 
 #define LINK_MS	    20000u /* for link negotiation, on any of the machines */
@@ -184,7 +184,8 @@ json_t *step_probe(struct step_machine *m, const json_t *request)
 	const json_t *interfaces = json_object_get(request, "interfaces");
 	const json_t *targets = json_object_get(request, "targets");
 	size_t count = min_u64(json_array_size(interfaces), NIC_PORTS_MAX);
-	uint64_t link_ms = clock_now_ms() + LINK_MS, end_ms = link_ms + FORWARD_MS;
+	uint64_t link_ms = clock_now_ms() + LINK_MS;
+	struct waiter waiter = waiter_until(link_ms + FORWARD_MS, INTERVAL_MS);
 	uint64_t expected = ask_number(request, "expected");
 	json_t *results = json_array();
 
@@ -194,16 +195,17 @@ json_t *step_probe(struct step_machine *m, const json_t *request)
 
 		open_port(&ports[i], name ? name : "", (uint16_t)ask_number(request, "vlan"));
 	}
-	for (bool link = false; clock_now_ms() < end_ms && (link || clock_now_ms() < link_ms);) {
+	for (bool link = false; link || clock_now_ms() < link_ms;) {
 		for (struct port *p = ports; p < ports + count; p++) {
 			link |= has_link(p);
 			send_probes(p, targets);
 			receive(p, ports, count, targets);
 			if (expected > 0 &&
 			    json_object_size(p->heard) + json_object_size(p->answered) >= expected)
-				end_ms = min_u64(end_ms, clock_now_ms() + LINGER_MS);
+				waiter.end_ms = min_u64(waiter.end_ms, clock_now_ms() + LINGER_MS);
 		}
-		clock_sleep_ms(INTERVAL_MS);
+		if (!waiter_pause(&waiter))
+			break;
 	}
 	for (size_t i = 0; i < count; i++)
 		json_array_append_new(results, close_port(&ports[i]));

@@ -13,7 +13,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 #include "replication/core/base.h"
 
 #define REACH_MS      10000u
@@ -120,7 +120,7 @@ json_t *step_reach(struct step_machine *m, const json_t *request)
 			   .count = (uint32_t)min_u64(ask_number(request, "count"), SHARDS_MAX),
 			   .awaited = pool_keep(json_object()) };
 	uint32_t listeners = json_array_size(sources) > 0 ? r.count : 0;
-	uint64_t end_ms = clock_now_ms() + REACH_MS;
+	struct waiter waiter = waiter_start(REACH_MS, INTERVAL_MS);
 
 	(void)m;
 	for (uint32_t i = 0; i < listeners; i++) {
@@ -132,14 +132,14 @@ json_t *step_reach(struct step_machine *m, const json_t *request)
 	if (r.sender < 0)
 		return fail_bind(&r, 0, -r.sender);
 	expect_probes(&r, sources, targets);
-	for (; clock_now_ms() < end_ms; clock_sleep_ms(INTERVAL_MS)) {
+	do {
 		send_probes(&r, targets);
 		receive(&r, r.sender);
 		for (uint32_t i = 0; i < listeners; i++)
 			receive(&r, r.listener[i]);
 		if (json_object_size(r.awaited) == 0)
-			end_ms = min_u64(end_ms, clock_now_ms() + LINGER_MS);
-	}
+			waiter.end_ms = min_u64(waiter.end_ms, clock_now_ms() + LINGER_MS);
+	} while (waiter_pause(&waiter));
 	return pool_keep(
 		json_pack("{s:O*}", "blocked",
 			  listeners ? json_object_iter_value(json_object_iter(r.awaited)) : NULL));

@@ -6,7 +6,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define POLL_MS 50u
 #define WAIT_MS 20000u
@@ -22,11 +22,13 @@ static bool try_read(const struct config *c, uint64_t since_ns, struct shared_co
 
 json_t *step_read_shared(const struct config *c, struct shared_config *ret_shared)
 {
-	uint64_t since_ns = clock_now_ns(), end_ms = clock_now_ms() + WAIT_MS;
+	uint64_t since_ns = clock_now_ns();
+	struct waiter waiter = waiter_start(WAIT_MS, POLL_MS);
 
-	for (; clock_now_ms() < end_ms; clock_sleep_ms(POLL_MS))
+	do {
 		if (try_read(c, since_ns, ret_shared))
 			return NULL;
+	} while (waiter_pause(&waiter));
 	return step_error(CTL_EXIT_UNREACHABLE, "CAIRN-0950", "check cairnctl health",
 			  "no majority of the nodes confirms the cluster's configuration");
 }
@@ -78,10 +80,10 @@ static json_t *fail_proposal(int error)
 
 json_t *step_publish(const struct config *c, const struct shared_config *shared, json_t *entries)
 {
+	struct waiter waiter = waiter_start(WAIT_MS, POLL_MS);
 	struct shared_config now;
 
-	for (uint64_t end_ms = clock_now_ms() + WAIT_MS; clock_now_ms() < end_ms;
-	     clock_sleep_ms(POLL_MS)) {
+	do {
 		if (!try_read(c, shared->status.confirmed_ns, &now))
 			continue;
 		if (is_stored(entries, shared, &now))
@@ -95,7 +97,7 @@ json_t *step_publish(const struct config *c, const struct shared_config *shared,
 
 		if (rc < 0)
 			return fail_proposal(-rc);
-	}
+	} while (waiter_pause(&waiter));
 	return step_error(
 		CTL_EXIT_UNKNOWN, "CAIRN-0950",
 		"check cairnctl health and the nodes' free disk space, then run the command again",

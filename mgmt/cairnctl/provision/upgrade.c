@@ -16,7 +16,7 @@
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/kv/kv_signal.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define GRACE_MS 10000u /* for a cluster that is about to become healthy */
 #define POLL_MS	 500u
@@ -170,12 +170,12 @@ static int install_now(struct upgrade *u, size_t i)
 	int rc = installer_install(&u->machine[i], wait);
 
 	u->pending[i] = false;
-	for (uint64_t end_ms = clock_now_ms() + wait.timeout_ms; !rc; clock_sleep_ms(POLL_MS)) {
+	for (struct waiter waiter = waiter_start(wait.timeout_ms, POLL_MS); !rc;) {
 		restart_refresh(&u->restart);
 		if (has_started(status_of(u, i)))
 			break;
 		if (members_state_is(status_of(u, i), CTL_STATE_FAILED) || kv_signal_caught() ||
-		    clock_now_ms() >= end_ms)
+		    !waiter_pause(&waiter))
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0937",
 					   "run cairnctl status to see the cause",
 					   "stopped at %s, whose node is %s",
@@ -235,25 +235,24 @@ static bool upgraded_nodes_work(const struct upgrade *u, char text[RESTART_TEXT_
 
 static int await_health(struct upgrade *u)
 {
-	uint64_t began_ms = clock_now_ms(), wait_ms = u->restart.wait_ms;
+	struct waiter waiter = waiter_start(
+		min_u64(u->restart.wait_ms, u->resumed ? WAITER_FOREVER : GRACE_MS), POLL_MS);
 	char text[RESTART_TEXT_BYTES];
 
-	if (!u->resumed && wait_ms > GRACE_MS)
-		wait_ms = GRACE_MS;
+	waiter.interruptible = true;
 	for (bool first = true;; first = false) {
 		restart_refresh(&u->restart);
 		if (restart_all_healthy(&u->restart, text) && upgraded_nodes_work(u, text))
 			return CTL_EXIT_OK;
 		if (!u->restart.plan)
 			snprintf(text, sizeof(text), "no node responds");
-		if (clock_now_ms() - began_ms >= wait_ms || kv_signal_caught())
+		if (!waiter_pause(&waiter))
 			return output_fail(
 				CTL_EXIT_CONFLICT, "CAIRN-0619",
 				"see cairnctl status; --node upgrades a node that is down",
 				"%s; no further node was upgraded", text);
 		if (first)
 			output_note("waiting for the cluster: %s", text);
-		clock_sleep_ms(POLL_MS);
 	}
 }
 

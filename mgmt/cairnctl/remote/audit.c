@@ -9,7 +9,7 @@
 #include "mgmt/cli/catalog.h"
 #include "mgmt/cli/http_client.h"
 #include "mgmt/import/redis/redis_url.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define ANSWER_MS  3000u
 #define POLL_MS	   2u
@@ -100,7 +100,7 @@ static bool is_own_record(const struct ctl_call *call)
 /* is_kept: on the disk: a power cut must not leave a change that nobody has made. */
 static bool is_kept(const char *socket, const json_t *record, char error[HTTP_CLIENT_ERROR_BYTES])
 {
-	uint64_t end_ms = clock_now_ms() + ANSWER_MS;
+	struct waiter waiter = waiter_start(ANSWER_MS, POLL_MS);
 	bool kept = false;
 	char path[64];
 	json_t *body;
@@ -110,14 +110,12 @@ static bool is_kept(const char *socket, const json_t *record, char error[HTTP_CL
 		return true; /* an earlier release, which does not tell */
 	snprintf(path, sizeof(path), CTL_PATH_AUDIT "?record=%" JSON_INTEGER_FORMAT,
 		 json_integer_value(record));
-	while (!kept && clock_now_ms() < end_ms) {
+	do {
 		if (http_client_request(socket, path, false, ANSWER_MS, &status, &body, error) < 0)
 			return false;
 		kept = json_is_true(json_object_get(body, "kept"));
 		json_decref(body);
-		if (!kept)
-			clock_sleep_ms(POLL_MS);
-	}
+	} while (!kept && waiter_pause(&waiter));
 	if (!kept)
 		snprintf(error, HTTP_CLIENT_ERROR_BYTES, "its log could not be synced to disk");
 	return kept;

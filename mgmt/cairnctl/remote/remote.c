@@ -25,6 +25,7 @@
 #include "mgmt/import/redis/redis_url.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/os/process.h"
+#include "mgmt/os/waiter.h"
 #include "replication/core/base.h"
 
 #define COLUMNS	     80u
@@ -166,10 +167,12 @@ _Noreturn static void die_by(int number)
 _Noreturn static void leave(const struct remote *r, int number)
 {
 	kill(r->ssh, SIGTERM);
-	for (int ms = 0; waitpid(r->ssh, NULL, WNOHANG) == 0; ms += NAP_MS) {
-		if (ms >= TERM_MS)
+	for (struct waiter waiter = waiter_start(TERM_MS, NAP_MS);
+	     waitpid(r->ssh, NULL, WNOHANG) == 0;) {
+		if (!waiter_pause(&waiter)) {
 			kill(r->ssh, SIGKILL);
-		poll(NULL, 0, NAP_MS);
+			(void)process_wait(r->ssh);
+		}
 	}
 	die_by(number);
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "mgmt/os/file.h"
+#include "mgmt/os/waiter.h"
 
 #define PATH_BYTES (CONFIG_PATH_BYTES + 32)
 
@@ -62,7 +63,8 @@ int last_backup_save(const struct config *c, uint64_t unix_s)
 		pthread_detach(thread);
 	else
 		record.result = -rc;
-	for (int ms = 0; ms < 50 && record.result == -EBUSY; ms++)
-		usleep(1000);
+	for (struct waiter waiter = waiter_start(50, 1); record.result == -EBUSY;)
+		if (!waiter_pause(&waiter))
+			break;
 	return record.result;
 }

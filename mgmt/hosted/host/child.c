@@ -19,7 +19,7 @@
 #include "mgmt/hosted/host/confine.h"
 #include "mgmt/hosted/host/users.h"
 #include "mgmt/hosted/hosted_catalog.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define SOCKET_NAME	"server.sock"
 #define SYSTEM_PATH	"/usr/local/bin:/usr/bin:/bin"
@@ -174,8 +174,9 @@ void child_stop(struct child *c)
 		return;
 	kill(-c->pid, SIGKILL); /* refused if the server has its own user */
 	close(c->lifeline);
-	for (uint32_t ms = 0; ms < STOP_MS && waitpid(c->pid, NULL, WNOHANG) == 0; ms++)
-		usleep(1000);
+	for (struct waiter waiter = waiter_start(STOP_MS, 1); waitpid(c->pid, NULL, WNOHANG) == 0;)
+		if (!waiter_pause(&waiter))
+			break;
 	c->pid = 0;
 }
 

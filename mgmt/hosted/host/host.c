@@ -13,7 +13,7 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 #include "mgmt/redis/net/batch_io.h"
 #include "mgmt/redis/server/sandbox.h"
 
@@ -90,13 +90,13 @@ void host_fail(struct host *h, enum problem_id id, const char *format, ...)
 
 void host_lose_server(struct host *h, enum problem_id id, const char *what)
 {
+	struct waiter waiter = waiter_start(LAST_WORDS_MS, 1);
 	struct problem problem;
 
-	for (uint32_t ms = 0; ms < LAST_WORDS_MS; ms++) {
+	do {
 		if (child_has_ended(&h->child, &problem))
 			host_fail(h, id, "%s", problem.text);
-		usleep(1000);
-	}
+	} while (waiter_pause(&waiter));
 	h->child.output.socket.readable = true;
 	child_log(&h->child);
 	host_fail(h, id, "%s%s%s", what, h->child.last_line[0] ? ": " : "", h->child.last_line);

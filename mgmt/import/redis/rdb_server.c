@@ -18,8 +18,8 @@
 #include "mgmt/formats/foreign_formats.h"
 #include "mgmt/import/redis/rdb_translate.h"
 #include "mgmt/kv/kv_signal.h"
-#include "mgmt/os/clock.h"
 #include "mgmt/os/process.h"
+#include "mgmt/os/waiter.h"
 #include "replication/core/base.h"
 
 #define SOCKET_NAME    "redis.sock"
@@ -302,7 +302,7 @@ static enum load explain_exit(const struct rdb_server *s, const char *program, i
 
 static enum load load(struct rdb_server *s, const char *program, struct redis_url *url)
 {
-	uint64_t start_ms = clock_now_ms();
+	struct waiter waiter = waiter_start(WAITER_FOREVER, WAITER_BACKOFF);
 	pid_t parent = getpid();
 	char directory[32];
 	int status;
@@ -326,9 +326,10 @@ static enum load load(struct rdb_server *s, const char *program, struct redis_ur
 		}
 		if (has_loaded(url->address))
 			return LOAD_DONE;
-		if (clock_now_ms() - start_ms > START_MS && access(url->address, F_OK) != 0)
+		if (clock_now_ms() - waiter.started_ms > START_MS &&
+		    access(url->address, F_OK) != 0)
 			kill(s->server, SIGKILL);
-		clock_pause(start_ms);
+		(void)waiter_pause(&waiter);
 	}
 	return LOAD_FAILED;
 }

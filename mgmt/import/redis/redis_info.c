@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "mgmt/cli/output.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define POLL_MS 100
 
@@ -141,14 +141,12 @@ bool redis_info_refresh(struct redis_info *info, struct redis_link *l)
 
 	info->text = NULL;
 	bool ok = fetch(info, l);
+	struct waiter waiter = waiter_start(l->timeout_ms, POLL_MS);
 
-	for (uint64_t ms = 0; ok && !old.text && is_loading(info) && ms < l->timeout_ms;
-	     ms += POLL_MS) {
-		if (ms == 0)
-			output_note("waiting for %s to load its data", l->url.shown);
-		clock_sleep_ms(POLL_MS);
+	if (ok && !old.text && is_loading(info))
+		output_note("waiting for %s to load its data", l->url.shown);
+	while (ok && !old.text && is_loading(info) && waiter_pause(&waiter))
 		ok = fetch(info, l);
-	}
 	if (ok && old.text &&
 	    !text_equal(redis_info_field(&old, "run_id"), redis_info_field(info, "run_id")))
 		problem = "restarted or failed over during the import";

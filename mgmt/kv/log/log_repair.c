@@ -7,7 +7,7 @@
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/log/log_priv.h"
 #include "mgmt/kv/log/log_segments.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
 #define RETRY_MS 20u
 
@@ -23,7 +23,7 @@ static struct cairn_bytes read_key(void *context, struct clog_key key)
 	const struct log_access *a = source->access;
 	uint8_t text[CLOG_KEY_BYTES];
 	const struct cairn_bytes name = { text, clog_key_write(a->name, key, text) };
-	uint64_t start_ns = kv_record_now();
+	struct waiter waiter = waiter_start(a->patience_ns / 1000000, RETRY_MS);
 	struct cairn_result result;
 
 	while (source->error == CAIRN_OK) {
@@ -34,9 +34,8 @@ static struct cairn_bytes read_key(void *context, struct clog_key key)
 			return (struct cairn_bytes) { source->value, result.value_bytes };
 		if (status == CAIRN_NOT_FOUND)
 			break;
-		if (kv_record_now() - start_ns > a->patience_ns)
+		if (!waiter_pause(&waiter))
 			source->error = status;
-		clock_sleep_ms(RETRY_MS);
 	}
 	return (struct cairn_bytes) { 0 };
 }

@@ -41,7 +41,7 @@ static void a_signal_ends_only_interruptible_waits(void **state)
 
 	(void)state;
 	waiter.interruptible = true;
-	signal(SIGALRM, waiter_interrupt);
+	sigaction(SIGALRM, &(struct sigaction) { .sa_handler = waiter_interrupt }, NULL);
 	ualarm(20000, 0);
 	assert_false(waiter_pause(&waiter));
 	assert_int_equal(waiter_signal(), SIGALRM);
