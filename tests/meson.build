@@ -420,7 +420,7 @@ foreach t : unit_tests
 endforeach
 
 foreach directory : ['raft', 'replay', 'model', 'gateway', 'fuzz', 'smoke', 'guests', 'image', 'cluster', 'upgrade',
-    'provision', 'redis', 'hosted']
+    'provision', 'operate', 'redis', 'hosted']
   subdir(directory)
 endforeach
 mutants = files('mutants/mutants.py')

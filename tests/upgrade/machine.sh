@@ -41,6 +41,7 @@ if [ -n "$new" ]; then # none of this machine's services, nor what is for device
 	cp /var/lib/dpkg/info/format "$folder/dpkg/info"
 fi
 mount --bind "$folder/dpkg" "$root/var/lib/dpkg"
+[ ! -d "$folder/srv" ] || mount --bind "$folder/srv" "$root/srv" # shared with other machines
 mount -t proc proc "$root/proc"
 mount --bind "$root/proc/sys" "$root/proc/sys"
 mount -o remount,bind,ro "$root/proc/sys" # what systemd would set there is the real machine's

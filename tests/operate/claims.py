@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The claims that are tried after every step."""
+import re
+
+from observe import data_command, observe
+
+ACCEPTING = "HEALTHY", "WARNINGS", "DEGRADED"
+REFUSING = "READ_ONLY", "RECOVERING", "NO_QUORUM"
+EXIT_CODES = {"HEALTHY": 0, "WARNINGS": 8, "DEGRADED": 8, "UNREACHABLE": 6}
+TICK = "key", "data/tick"
+
+
+def try_write(w, timeout):
+    """Each write has a new value, so the key also dates the state in a backup."""
+    value = f"t{w.unique()}"
+    change = w.model.begin(TICK, value)
+    result = w.ctl("kv", "put", TICK[1], value, "--timeout", timeout)
+    w.model.finish(TICK, change, {0: True, 4: False, 6: False}.get(result.code))
+    return result
+
+
+def object_to_status(w):
+    status = w.read_health()
+    write = try_write(w, "1500ms" if status in ACCEPTING else "300ms")
+    w.is_writable = write.code == 0
+    if status == "INCONSISTENT" or w.health.code != EXIT_CODES.get(status, 1):
+        return f"the status is {status}: {w.health}"
+    if status in ACCEPTING and not w.is_writable:
+        return f"the status is {status}, but writes fail: {write}\n{w.health}"
+    # A full store refuses only writes that need more space.
+    if status in REFUSING and w.is_writable and "store" not in w.faults:
+        return f"the status is {status}, but writes succeed: {w.health}"
+    if status == "HEALTHY" and w.faults:
+        for node, endpoint in w.serving().items():
+            if (read := data_command(w, endpoint, "kv", "get", TICK[1])).code:
+                return f"the status is HEALTHY, but {node} does not serve a client: {read}"
+    return None
+
+
+def check_status(w):
+    """A status that accepts writes, or refuses them, agrees with a real write."""
+    return w.insist("status", lambda: object_to_status(w))
+
+
+def expected_causes(w):
+    """Returns a pattern for each part of the site that health must report."""
+    causes = {}
+    for node in w.nodes():
+        if not w.model.is_surely(("member", node), True):
+            continue
+        if node in w.faults:
+            causes[node] = w.faults[node].cause
+        elif node in w.lost:
+            causes[node] = ""
+        elif w.model.is_surely(("stopped", node), True):
+            causes[node] = "CAIRN-0108"
+        elif w.model.is_surely(("drained", node), True) and w.is_writable:
+            causes[node] = "CAIRN-0113"
+    return {node: cause for node, cause in causes.items() if cause is not None}
+
+
+def retrying(w, objection):
+    """Returns an objection that first uses the latest status, and afterwards a new one."""
+    attempts = []
+
+    def attempt():
+        if attempts:
+            object_to_status(w)
+        attempts.append(None)
+        return objection()
+    return attempt
+
+
+def check_causes(w):
+    """Health names each faulty node, and its cause if the node can know it."""
+    def objection():
+        lines = [line for line in w.health.err.splitlines() if not line.startswith("  fix:")]
+        for node, cause in expected_causes(w).items():
+            if not any(re.search(rf"\b{node}\b", line) and re.search(cause, line)
+                       for line in lines):
+                return f"health does not report {cause or 'a problem'} for {node}: {w.health}"
+        return None
+    return w.insist("cause", retrying(w, objection))
+
+
+def check_effects(w):
+    """Every running node has the effects of the commands that succeeded, and none of those that
+    were refused."""
+    kinds, w.touched = w.touched, set()
+
+    def objection():
+        for fact, value, place in observe(w, kinds):
+            if not w.model.allows(fact, value, w.health.start):
+                text = (f"{' '.join(fact)} is {value!r} according to {place}, but must be "
+                        f"{' or '.join(sorted(map(repr, w.model.possible(fact))))}")
+                if fact[0] != "key":
+                    return text
+                w.violate("effect", text)  # reads are linearizable, and get no second attempt
+        return None
+    return w.insist("effect", retrying(w, objection))
+
+
+def check_still_serving(w, result):
+    """A command that stops a cluster's writes has been forced to, or prints a warning."""
+    if "--force" in result.words or re.search(r"\bwarning\b", result.err):
+        return
+
+    def objection():
+        return not w.is_writable and f"writes have failed since this command: {result}\n{w.health}"
+    w.insist("outage", retrying(w, objection))
+
+
+def check_all(w):
+    check_status(w)
+    check_causes(w)
+    check_effects(w)

@@ -1,0 +1,454 @@
+# SPDX-License-Identifier: Apache-2.0
+"""For each command of cairnctl: how to draw its arguments, and what its success promises.
+
+Every command of the table is in COMMANDS or EXEMPT, which covered.py checks."""
+from dataclasses import dataclass
+
+from machines import DESTINATION, HOME
+from model import ANY, Maybe, OneOf
+from world import NODES
+
+KEYS = [f"data/{n}" for n in range(6)]
+CLIENTS = "billing", "search"
+# The default comes first. Only the last setting needs a restart.
+SETTINGS = {"metrics.listen": ["", "127.0.0.1:7391", "0.0.0.0:7392"],
+            "redis.script_ms": ["250", "100", "200"],
+            "storage.scrub_hours": ["72", "24", "48"]}
+SCHEDULE = "destination", "keep", "continuous_s", "recipients"
+
+EXEMPT = {
+    "it manages a lab, and this test has servers": (
+        "lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
+        "lab partition"),
+    "it needs an appliance or a PCI NIC": (
+        "system status", "system update", "system back", "system restart", "nic bind"),
+    "it needs the packages of two releases, as in tests/provision": ("cluster upgrade",),
+    "other commands of this test run it": (
+        "cluster init", "node register", "member replace", "node lock", "node configure",
+        "backups run", "remote", "provision", "keys new"),
+    "every run and every restore uses it": ("cluster create", "cluster destroy"),
+    "it saturates the machine": ("bench report", "bench load", "bench run", "bench sweep"),
+    "it runs until it is interrupted; the application makes the same calls": (
+        "kv watch", "lease keep-alive"),
+    "hosted databases need larger nodes, and tests/hosted injects their faults": (
+        "hosted create", "hosted status", "hosted set", "hosted handover", "hosted snapshot",
+        "hosted export", "hosted delete"),
+}
+
+
+@dataclass
+class Command:
+    theme: str
+    weight: float
+    draw: object  # (world, random) -> the arguments, or None if the command makes no sense now
+    effects: object = None  # (world, call) -> {fact: value after success}
+    then: object = None  # (world, call, result), which may check the output
+    is_long: bool = False  # worth overlapping and interrupting
+    is_resumable: bool = False  # the manual says to repeat it after an interruption
+
+
+COMMANDS = {}
+
+
+def command(path, theme, weight, draw, effects=None, **more):
+    COMMANDS[path] = Command(theme, weight, draw if callable(draw) else lambda *_: draw, effects,
+                             **more)
+
+
+# ---- Data ---------------------------------------------------------------------------------------
+
+def key_and_value(w, r):
+    return f"{r.choice(KEYS)} v{w.unique()}"
+
+
+def put_effects(_w, c):
+    return {("key", c.arguments[0]): c.arguments[1]}
+
+
+def draw_cas(w, r):
+    key = r.choice(KEYS)
+    old = r.choice(sorted(w.model.possible(("key", key)) - {None, ANY}) + ["other"])
+    return f"{key} v{w.unique()} --value-is {old}"
+
+
+def del_effects(_w, c):
+    if "prefix" in c.options:
+        return {("key", key): None for key in KEYS if key.startswith(c.options["prefix"])}
+    return {("key", c.arguments[0]): None}
+
+
+def incr_effects(w, c):
+    old = w.model.possible(("key", c.arguments[0]))
+    is_known = len(old) == 1 and ANY not in old
+    return {("key", c.arguments[0]): str(int(old.pop() or 0) + 1) if is_known else ANY}
+
+
+def draw_records(prefix, separator):
+    return lambda w, r: "- <<< '{}'".format(";".join(
+        f"{prefix}{key}{separator}v{w.unique()}" for key in r.sample(KEYS, 3)))
+
+
+def record_effects(_w, c):
+    return {("key", line.split()[-2]): line.split()[-1] for line in c.input.splitlines()}
+
+
+def check_get(w, c, result):
+    value = result.out.strip() if result.code == 0 else None
+    if result.code in (0, 3) and not w.model.allows(("key", c.arguments[0]), value, result.start):
+        w.violate("effect", f"the value is wrong: {result}")
+
+
+def save_lease(w, _c, result):
+    if result.code == 0:
+        w.variables["$LEASE"] = result.out.strip()
+
+
+def with_lease(w, _r):
+    return "$LEASE" if "$LEASE" in w.variables else None
+
+
+def lease_effects(value):
+    return lambda w, _c: {("lease", w.variables.get("$LEASE")): value}
+
+
+def check_lock(w, _c, result):
+    if result.code == 5:
+        w.violate("exit", f"a lock that has no holder is reported as taken: {result}")
+
+
+command("kv put", "data", 8, key_and_value, put_effects)
+command("kv cas", "data", 2, draw_cas, put_effects)
+command("kv del", "data", 3, lambda w, r: r.choice([*KEYS, "--prefix data/1 --yes"]), del_effects)
+command("kv incr", "data", 2, "data/counter", incr_effects)
+command("kv txn", "data", 3, draw_records("put ", " "), record_effects)
+command("kv import", "data", 2, draw_records("", "\\t"), record_effects)
+command("kv expire", "data", 1, "timed --ttl 1h", lambda w, c: {("ttl",): True})
+for name in "kv persist", "kv keep":
+    command(name, "data", 0.5, "timed", lambda w, c: {("ttl",): None})
+command("kv get", "data", 2, lambda w, r: r.choice(KEYS), then=check_get)
+command("lease grant", "data", 1, "1h", then=save_lease)
+command("lease renew", "data", 0.5, with_lease, lease_effects(True))
+command("lease revoke", "data", 0.5, with_lease, lease_effects(None))
+command("lease show", "data", 0.3, with_lease)
+command("lock", "data", 1, lambda w, r: f"job{w.unique()} -- true", then=check_lock)
+command("elect campaign", "data", 0.5, lambda w, r: f"job{w.unique()} me -- true", then=check_lock)
+command("log append", "data", 1, lambda w, r: f"journal r{w.unique()}",
+        lambda w, c: {("log",): c.arguments[1]})
+command("log delete", "data", 0.3, "journal --yes", lambda w, c: {("log",): None})
+command("log trim", "data", 0.3, "journal")
+command("log repair", "data", 0.3, "journal --yes")
+command("redis", "data", 2, lambda w, r: f"set {key_and_value(w, r)}" if w.has_gateway else None,
+        lambda w, c: {("key", c.arguments[1]): c.arguments[2]})
+
+
+# ---- Nodes --------------------------------------------------------------------------------------
+
+def any_node(w, r):
+    node = r.choice(w.nodes())
+    return str(w.members[node]["node"]) if node in w.members and r.random() < 0.2 else node
+
+
+def node_with(kind):
+    return lambda w, r: r.choice(
+        [node for node in w.nodes() if w.model.allows((kind, node), True)] or [any_node(w, r)])
+
+
+def node_effects(kind, value):
+    return lambda w, c: {(kind, w.name_of(c.arguments[0])): value} if c.arguments else {}
+
+
+def restart_effects(w, c):
+    """A restart that overlaps node stop may undo it."""
+    return {("stopped", node): Maybe([None]) for node in w.nodes() if "&" in c.options}
+
+
+def outsiders(w, is_configured):
+    return [node for node in NODES if node not in w.faults and node not in w.nodes() and
+            w.servers[node].is_configured() == is_configured]
+
+
+def draw_outsider(is_configured, suffix=""):
+    return lambda w, r: next((f"root@{node}{suffix}" for node in outsiders(w, is_configured)), None)
+
+
+def may_shrink(w):
+    """Removing a node while another one's data is gone, or may be, can leave no copy."""
+    return not w.lost and not w.jobs and not w.unfinished
+
+
+def draw_replace(w, r):
+    if outsiders(w, False) and (w.lost or may_shrink(w)):
+        return f"{r.choice(sorted(w.lost) or w.nodes())} root@{outsiders(w, False)[0]} --yes"
+    return None
+
+
+def draw_remove(w, r):
+    return f"{any_node(w, r)} --yes" if may_shrink(w) and len(w.nodes()) > 2 else None
+
+
+def join_effects(w, node):
+    effects = {("member", node): True, ("configured", node): True, ("drained", node): None,
+               ("stopped", node): None, ("address", node): ANY, ("copies",): ANY}
+    for name in SETTINGS:
+        effects["setting", node, name] = OneOf(
+            value for other in w.nodes() for value in w.model.possible(("setting", other, name)))
+    return effects
+
+
+def add_effects(w, c):
+    node = w.name_of(c.arguments[0])
+    effects = join_effects(w, node)
+    if node in w.nodes():  # a repetition
+        effects |= {("drained", node): Maybe([None]), ("stopped", node): Maybe([None])}
+    return effects
+
+
+def remove_effects(w, c):
+    node = w.name_of(c.arguments[0])
+    return {("member", node): None, ("drained", node): ANY, ("copies",): ANY}
+
+
+def replace_effects(w, c):
+    old, new = w.name_of(c.arguments[0]), w.name_of(c.arguments[-1])
+    effects = remove_effects(w, c) | join_effects(w, new)
+    # While the command runs, the machine is briefly no member.
+    return effects | {("member", new): OneOf([True, None])} if old == new else effects
+
+
+def forget_loss(w, c, result):
+    if result.code == 0:
+        w.lost.discard(w.name_of(c.arguments[0]))
+
+
+def draw_address(w, r):
+    """Two of the initial addresses stay, so that an idle application can find the cluster."""
+    server = w.servers[r.choice(NODES[1::2])]
+    address = r.choice([server.address, server.second_address])
+    return f"{server.name} {address} --yes" if server.name in w.nodes() else None
+
+
+def draw_locate(w, r):
+    member = w.members[r.choice(sorted(w.members))]
+    return None if w.jobs or w.unfinished else f"{member['name']} {member['address']} --yes"
+
+
+def check_verify(w, _c, result):
+    if result.code == 1:
+        w.violate("effect", f"the replicas differ: {result}")
+
+
+command("node stop", "nodes", 3, any_node, node_effects("stopped", True))
+command("node start", "nodes", 2, node_with("stopped"), node_effects("stopped", None))
+command("node restart", "nodes", 2, any_node, node_effects("stopped", None), is_long=True)
+command("node drain", "nodes", 2, any_node, node_effects("drained", True), is_long=True)
+command("node undrain", "nodes", 2, node_with("drained"), node_effects("drained", None))
+command("node add", "nodes", 2, draw_outsider(False), add_effects, is_long=True, is_resumable=True)
+command("node replace", "nodes", 1, draw_replace, replace_effects, then=forget_loss, is_long=True,
+        is_resumable=True)
+command("node remove", "nodes", 1, draw_remove, remove_effects, then=forget_loss, is_long=True,
+        is_resumable=True)
+command("node wipe", "nodes", 4, draw_outsider(True, " --yes"), node_effects("configured", None))
+command("node address", "nodes", 0.5, draw_address,
+        lambda w, c: restart_effects(w, c) | {("address", c.arguments[0]): c.arguments[1],
+                                              ("stopped", c.arguments[0]): Maybe([None])},
+        is_long=True, is_resumable=True)
+command("node locate", "nodes", 0.3, draw_locate)
+command("node promote", "nodes", 0.3, any_node)
+command("leader transfer", "nodes", 1, any_node)
+command("cluster copies", "nodes", 1, lambda w, r: f"{r.choice((2, 2, 3))}",
+        lambda w, c: {("copies",): int(c.arguments[0])})
+command("cluster restart", "nodes", 0.4, "", restart_effects, is_long=True)
+command("cluster device", "nodes", 0.2, "udp: --yes", restart_effects)
+command("cluster resume", "nodes", 0.5, "--yes")
+command("cluster open", "nodes", 0.2, "--yes")
+command("cluster verify", "nodes", 0.5, "", then=check_verify)
+
+
+# ---- Settings -----------------------------------------------------------------------------------
+
+def draw_setting(form):
+    def draw(w, r):
+        name = r.choices(list(SETTINGS), (5, 5, 1))[0]
+        words = form.format(*name.split("."), value=r.choice(SETTINGS[name]))
+        return f"--node {r.choice(w.nodes())} {words}" if r.random() < 0.2 else words
+    return draw
+
+
+def setting_effects(w, c, name, value):
+    effects = restart_effects(w, c)
+    for node in [w.name_of(c.options["node"])] if "node" in c.options else w.nodes():
+        is_member = w.model.is_surely(("member", node), True)
+        effects["setting", node, name] = value if is_member else Maybe([value])
+    return effects if name in SETTINGS else {}
+
+
+def draw_file(w, r):
+    return f"- <<< '[redis];script_ms = {r.choice(SETTINGS['redis.script_ms'])}'"
+
+
+command("config set", "settings", 4, draw_setting("{}.{}={value}"),
+        lambda w, c: setting_effects(w, c, *c.arguments[0].split("=", 1)),
+        is_long=True, is_resumable=True)
+command("config unset", "settings", 1, draw_setting("{}.{}"),
+        lambda w, c: setting_effects(w, c, c.arguments[0], SETTINGS.get(c.arguments[0], [""])[0]),
+        is_long=True, is_resumable=True)
+command("config apply", "settings", 1, draw_file,
+        lambda w, c: c.input and setting_effects(w, c, "redis.script_ms", c.input.split()[-1]),
+        is_resumable=True)
+command("cluster tls", "settings", 0.5, lambda w, r: "server.pem" if w.has_gateway else None,
+        is_resumable=True)
+
+
+def save_output(name):
+    def then(_w, _c, result):
+        if result.code == 0:
+            (HOME / name).touch(0o600)
+            (HOME / name).write_text(result.out)
+    return then
+
+
+def with_file(name, words=""):
+    return lambda w, r: f"{name} {words}" if (HOME / name).exists() else None
+
+
+command("context use", "settings", 0.3, "cairn")
+command("context set", "settings", 0.5, lambda w, r: f"cairn root@{r.choice(w.nodes())}")
+command("context export", "settings", 0.5, "", then=save_output("saved.context"))
+command("context import", "settings", 0.3, with_file("saved.context", "copy"))
+command("context delete", "settings", 0.3, "copy")
+
+
+# ---- Credentials --------------------------------------------------------------------------------
+
+def draw_client(exists, form="{name}"):
+    """Usually draws a client for which the command should succeed."""
+    def draw(w, r):
+        names = [name for name in CLIENTS if w.model.allows(("client", name), exists)]
+        if not names and r.random() < 0.8:
+            return None
+        return form.format(name=r.choice(names or CLIENTS), n=w.unique())
+    return draw
+
+
+def credential_effects(_w, c):
+    name, path = c.arguments[0], c.options["out"]
+    return {} if (HOME / path).exists() else {("credential", name, path): True}
+
+
+def client_add_effects(w, c):
+    name = c.arguments[0]
+    return credential_effects(w, c) | {("client", name): True, ("grant", name): None}
+
+
+def client_remove_effects(w, c):
+    name = c.arguments[0]
+    return dict.fromkeys([("client", name), ("grant", name), *w.model.facts("credential", name)])
+
+
+def retire_effects(w, c):
+    valid = [fact for fact in w.model.facts("credential", c.arguments[0])
+             if w.model.allows(fact, True)]
+    if valid and w.model.is_surely(valid[-1], True):
+        return dict.fromkeys(valid[:-1])
+    return dict.fromkeys(valid, Maybe([None]))
+
+
+def grant_effects(value):
+    return lambda w, c: {("grant", c.arguments[0]): value}
+
+
+command("client add", "credentials", 4,
+        draw_client(None, "{name} --read {name}/ --out {name}{n}.key"), client_add_effects)
+command("client remove", "credentials", 3, draw_client(True), client_remove_effects)
+command("client grant", "credentials", 1, draw_client(True, "{name} --read data/"),
+        grant_effects(True))
+command("client revoke", "credentials", 1, draw_client(True, "{name} --read data/"),
+        grant_effects(None))
+command("client rotate", "credentials", 2, draw_client(True, "{name} --out {name}{n}.key"),
+        credential_effects)
+command("client retire", "credentials", 2, draw_client(True, "{name} --force"), retire_effects)
+command("keys rotate", "credentials", 1, "", lambda w, c: {("keys", "rotating"): True})
+command("keys retire", "credentials", 1, "", lambda w, c: {("keys", "rotating"): False})
+command("keys set", "credentials", 1, lambda w, r: f"--encrypt {r.choice(('yes', 'no'))}",
+        lambda w, c: {("keys", "encrypt"): c.options["encrypt"] == "yes"})
+command("keys export", "credentials", 0.5, "", then=save_output("saved.keys"))
+command("keys install", "credentials", 0.5, with_file("saved.keys"))
+
+
+# ---- Backups ------------------------------------------------------------------------------------
+
+def is_scheduled(w):
+    return w.model.allows(("schedule", "destination"), DESTINATION)
+
+
+def if_scheduled(words):
+    return lambda w, r: words if is_scheduled(w) else None
+
+
+def draw_schedule(w, r):
+    """The low rate makes a full backup last long enough for other steps to overlap it."""
+    if not w.model.is_surely(("schedule", "destination"), DESTINATION):
+        return (f"{DESTINATION} --recipient $A --rate 16KiB --keep 3 "
+                f"--continuous {r.choice(('2s', '2s', '2s', 'off'))} --yes")
+    has_a = w.model.allows(("schedule", "recipients"), frozenset([w.variables["$A"]]))
+    old, new = ("$A", "$B") if has_a else ("$B", "$A")
+    return r.choice([f"--keep {r.randint(1, 4)}", "--continuous 2s", "--continuous off",
+                     *2 * [f"--recipient {new} --remove-recipient {old}"]]) + " --yes"
+
+
+def schedule_effects(w, c):
+    effects = {"destination": DESTINATION}
+    if "keep" in c.options:
+        effects["keep"] = int(c.options["keep"])
+    if "continuous" in c.options:
+        effects["continuous_s"] = {"off": None, "2s": 2}.get(c.options["continuous"], ANY)
+    if "recipient" in c.options:
+        added, removed = (w.variables.get(c.options.get(name))
+                          for name in ("recipient", "remove-recipient"))
+        effects["recipients"] = OneOf(
+            old if old == ANY else (frozenset(old or ()) | {added}) - {removed}
+            for old in w.model.possible(("schedule", "recipients")))
+    return {("schedule", name): value for name, value in effects.items()}
+
+
+def save_export(w, c, result):
+    if result.code == 0:
+        w.exports[c.arguments[0]] = result.start, result.end
+
+
+def draw_restore(w, r):
+    if not w.exports:
+        return None
+    return f"{r.choice(sorted(w.exports))} --prefix data/ {r.choice(('--missing', '--force'))}"
+
+
+def restore_effects(w, c):
+    effects = {}
+    for fact in w.model.facts("key") if c.arguments[0] in w.exports else ():
+        if fact[1].startswith(c.options["prefix"]):
+            saved, now = w.model.possible(fact, *w.exports[c.arguments[0]]), w.model.possible(fact)
+            winner, loser = (now, saved) if "missing" in c.options else (saved, now)
+            effects[fact] = OneOf(winner - {None} | (loser if None in winner else set()))
+    return effects
+
+
+command("backups schedule", "backups", 2, draw_schedule, schedule_effects, is_resumable=True)
+command("backups take", "backups", 3, if_scheduled(""), is_long=True)
+command("backups stop", "backups", 0.2, if_scheduled(""),
+        lambda w, c: {("schedule", name): None for name in SCHEDULE}, is_resumable=True)
+command("backups status", "backups", 0.5, "")
+command("backups list", "backups", 0.3, if_scheduled(""))
+command("backups verify", "backups", 0.3, if_scheduled(""))
+command("backups export", "data", 1, lambda w, r: f"export{w.unique()}", then=save_export)
+command("backups restore", "data", 1, draw_restore, restore_effects)
+
+
+# ---- Commands that only read. They must end, explain a failure and change nothing. ---------------
+
+for line in ("cluster info", "context list", "config get", "node list", "leader show", "events",
+             "status", "health", "latency: --for 100ms", "top: --count 1", "trace: --for 100ms",
+             "metrics", "support: -", "api: /v1/counters", "keys status", "client list", "nic list",
+             "nic status", "kv ttl: timed", "kv list: data/", "kv count", "kv endpoints",
+             "kv export: data/", "lease list", "locks", "elect show: job", "log list",
+             "log info: journal", "log tail: journal", "hosted list", "help", "version"):
+    command(line.partition(":")[0], "reports", 0.3, line.partition(":")[2])

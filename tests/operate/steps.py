@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs one line of a script, and then tries the claims.
+
+    create ENGINE [redis]            the first step: a cluster on node0, node1 and node2
+    cairnctl WORDS [&]               a command; with &, the following steps overlap it
+    interrupt INT|KILL SECONDS WORDS a command that gets this signal
+    invalid WORDS                    a command that must be refused
+    FAULT [NODE...]                  a fault of faults.py
+    undo NODE|destination            the end of one fault
+    repair                           the end of all faults, and the fixes that health prints
+    restore latest a|b|ab            a restore of the latest state, with these backup keys
+    restore time|from|to INDEX       a restore of an instant that backups list prints
+    application KIND                 a call of application.py
+
+A step that makes no sense in the current state is skipped, so any line but the first can be
+dropped."""
+import re
+import shlex
+import signal
+import subprocess
+
+import claims
+import execute
+import faults
+import restores
+from application import PREFIX, Application
+from commands import SETTINGS
+from harness.lab import expect
+from machines import HOME
+from observe import EVERYTHING
+from repair import repair
+from world import NODES
+from world import SETTINGS as INITIAL_SETTINGS
+
+
+def must(w, *words, **options):
+    result = w.ctl(*words, **options)
+    expect(result.code == 0, str(result))
+
+
+def create(w, engine, redis=None):
+    w.start()
+    w.has_gateway = bool(redis)
+    must(w, "cluster", "create", *(f"root@{node}" for node in NODES[:3]), "--device", "udp:",
+         "--engine", engine, *(f"--set={setting}" for setting in INITIAL_SETTINGS),
+         *(["--redis"] if redis else []), CAIRN_CONTEXT=None)
+    # The ballast makes a full backup last a few seconds.
+    must(w, "kv", "import", "-", "--retry",
+         data="timed\tx\n" + "".join(f"ballast/{n}\t{n:0500}\n" for n in range(100)))
+    w.insist("exit", lambda: not (HOME / "app.key").exists() and (
+        result := w.ctl("client", "add", "app", "--read", PREFIX, "--write", PREFIX)).code and
+        str(result))
+    subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 "
+                   "-subj /CN=cache.example -keyout - > server.pem", shell=True, cwd=HOME,
+                   stderr=subprocess.DEVNULL, check=True)
+    for node in NODES[:3]:
+        for kind, value in (("member", True), ("configured", True),
+                            ("address", w.servers[node].address)):
+            w.model.set((kind, node), value)
+        for name, values in SETTINGS.items():
+            w.model.set(("setting", node, name), values[0])
+    for fact, value in (("copies",), 2), (("keys", "encrypt"), True), (("keys", "rotating"), False):
+        w.model.set(fact, value)
+    w.application = Application(f"{w.servers[NODES[0]].address}:7400")
+    claims.check_status(w)
+    call_application(w, "put")
+
+
+def call_application(w, kind):
+    def objection():
+        problem = w.application.attempt(kind, f"k{w.unique()}")
+        if isinstance(problem, str):
+            w.violate("application", f"{kind}: {problem}")
+        elif problem and w.is_writable and "store" not in w.faults:
+            return f"the cluster accepts writes, but '{kind}' fails: {problem!r}\n{w.health}"
+        return None
+    w.insist("application", claims.retrying(w, objection))
+
+
+def run_command(w, words, interrupt=None):
+    # Without other faults in progress, only the command can be the cause of an outage.
+    was_serving = w.is_writable and not w.jobs and not w.unfinished
+    result = execute.execute(w, words, interrupt)
+    expect(not re.search("CAIRN-070[1235]", result.err), f"the test's command is invalid: {result}")
+    claims.check_status(w)
+    if was_serving and not result.was_interrupted:
+        claims.check_still_serving(w, result)
+    return f"exit {result.code}"
+
+
+def perform(w, verb, words):
+    """Returns a short description of the outcome, or None if the step was skipped."""
+    if verb == "cairnctl" and words[-1] != "&":
+        return run_command(w, words)
+    if verb == "interrupt":
+        return run_command(w, words[2:], (signal.Signals["SIG" + words[0]], float(words[1])))
+    outcome = "done"
+    if verb == "create":
+        create(w, *words)
+    elif verb == "cairnctl":
+        execute.start(w, words[:-1])
+    elif verb == "invalid":
+        outcome = f"exit {execute.execute_wrong(w, words).code}"
+    elif verb == "application":
+        call_application(w, *words)
+    elif verb == "repair":
+        expect(repair(w), "the cluster cannot be repaired")
+        return outcome
+    elif verb == "restore" and "destination" not in w.faults:
+        if words[0] == "latest":
+            restores.restore_latest(w, words[1])
+        else:
+            restores.restore_listed(w, words[0], int(words[1]))
+    elif verb == "undo" and words[0] in w.faults:
+        faults.undo(w, words)
+    elif verb not in ("restore", "undo") and faults.is_possible(w, verb, words):
+        faults.inject(w, verb, words)
+    else:
+        return None
+    claims.check_status(w)
+    return outcome
+
+
+def run_step(w, line, number):
+    verb, *words = shlex.split(line)
+    w.collect_jobs()
+    outcome = perform(w, verb, words)
+    if number % 20 == 0:  # finds effects on facts that no command should have touched
+        w.touched |= EVERYTHING
+    claims.check_causes(w)
+    claims.check_effects(w)
+    return outcome or "skipped"
