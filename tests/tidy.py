@@ -112,7 +112,7 @@ MAY_ALLOC = {"dataplane/client/handle/credential_file.c",
              "storage/blockdev_file.c", "dataplane/port/netdev_dpdk.c",
              "dataplane/local/gateway_udp.c",
              "dataplane/client/handle/client.c", "dataplane/client/handle/scan.c",
-             "dataplane/client/handle/lock_list.c"}
+             "dataplane/client/handle/known_nodes.c", "dataplane/client/handle/lock_list.c"}
 MAY_ALLOC |= {f"dataplane/client/core/txn/txn{part}.c"
               for part in ("", "_many", "_program")}
 MAY_ALLOC |= {f"dataplane/client/core/txn/locks/txn_{part}.c"

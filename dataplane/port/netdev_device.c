@@ -207,6 +207,13 @@ int netdev_nic_check(const struct netdev_device *nic, struct netdev_error *error
 	return 0;
 }
 
+bool netdev_nic_uses_verbs(const struct netdev_device *nic)
+{
+	char target[200];
+
+	return nic->kind == NETDEV_PCI_NIC && strncmp(driver_of(nic, target), "mlx", 3) == 0;
+}
+
 static int interface_find(const struct netdev_device *device, struct netdev_error *error)
 {
 	if (if_nametoindex(device->name) != 0)

@@ -81,6 +81,9 @@ int netdev_socket_after(int fd, int family, unsigned interface);
 /* netdev_nic_interrupts: it is bound to the one driver that gives each queue an interrupt. */
 bool netdev_nic_interrupts(const struct netdev_device *nic);
 
+/* Returns whether DPDK reaches this PCI NIC through libibverbs and the kernel's driver. */
+bool netdev_nic_uses_verbs(const struct netdev_device *nic);
+
 /* netdev_interface_queues: receive queues that the kernel fills; at least 1. */
 uint16_t netdev_interface_queues(const char *name);
 

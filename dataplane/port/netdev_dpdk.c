@@ -572,7 +572,7 @@ ssize_t __wrap_recvmsg(int fd, struct msghdr *message, int flags);
 
 ssize_t __wrap_recvmsg(int fd, struct msghdr *message, int flags)
 {
-	ssize_t n = __real_recvmsg(fd, message, flags);
+	ssize_t n = __real_recvmsg(fd, message, flags | MSG_CMSG_CLOEXEC);
 
 	if (n > 0)
 		netdev_memif_observe(fd, message);

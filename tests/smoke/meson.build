@@ -15,6 +15,8 @@ programs += [cairn_example_election,
   executable('lease_api', 'clients/lease_api.c', dependencies: [cairn_dep, dependency('threads')])]
 programs += [cairn_example_dpdk, executable('dpdk_api', 'clients/dpdk_api.c', include_directories: root,
   link_with: [cairn_dpdk_shared, cairn_shared], dependencies: dependency('threads'))]
+programs += executable('dpdk_process', 'clients/dpdk_process.c', include_directories: root,
+  dependencies: dependency('dl'))
 # Fault injection through LD_PRELOAD.
 foreach name : ['last_write', 'paused_disk', 'unreadable']
   programs += shared_library(name, 'storage' / name + '.c', dependencies: dependency('dl'))
@@ -92,12 +94,14 @@ smoke_tests = {
     'leases': {'timeout': 600},
     'leases_short': {'timeout': 180, 'engines': ['hermes'], 'script': 'leases',
       'args': 'commands', 'short': ['hermes']},
+    'known_nodes': {'timeout': 400},
     'long_lived_client': {'timeout': 150},
     'locks': {'timeout': 400},
     'logs': {'timeout': 400},
     'logs_gibibyte': {'timeout': 900, 'engines': ['hermes'], 'script': 'logs', 'args': 'gibibyte'},
     'encrypted_backups': {'timeout': 400},
     'scheduled_backups': {'timeout': 180},
+    'manual_programs': {'timeout': 400, 'engines': ['hermes']},
     'overload': {'timeout': 120},
     'programs': {'timeout': 120},
     'ranges': {'timeout': 300},

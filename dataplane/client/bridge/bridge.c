@@ -15,6 +15,7 @@
 
 #define NS_PER_S	   1000000000ull
 #define TIMEOUT_DEFAULT_NS (5 * NS_PER_S)
+#define DISCOVERY_SLEEP_NS NS_PER_S
 #define RESULTS_MAX	   64u
 
 _Static_assert(BRIDGE_RUNNING_MAX == 256, "an error message names it");
@@ -139,7 +140,7 @@ static const struct {
 	[CAIRN_MESSAGE_LEADER] = { bridge_observer_get, false },
 	[CAIRN_MESSAGE_NEXT] = { bridge_stream_next, false },
 	[CAIRN_MESSAGE_CLOSE] = { bridge_stream_close, false },
-	[CAIRN_MESSAGE_SYNC] = { bridge_watch_sync, false },
+	[CAIRN_MESSAGE_SYNC] = { bridge_stream_sync, false },
 	[CAIRN_MESSAGE_RANGE] = { bridge_scan_open, false },
 	[CAIRN_MESSAGE_SCAN] = { bridge_scan_open, false },
 	[CAIRN_MESSAGE_WATCH] = { bridge_watch_open, false },
@@ -211,6 +212,7 @@ static void poll_handle(struct cairn_bridge *b)
 	struct cairn_result results[RESULTS_MAX];
 	uint32_t count = cairn_poll(b->c, results, RESULTS_MAX);
 
+	b->cluster = cairn_cluster(b->c);
 	for (uint32_t i = 0; i < count; i++) {
 		struct bridge_call *call = (struct bridge_call *)(uintptr_t)results[i].tag;
 
@@ -306,16 +308,19 @@ static void *run(void *argument)
 	sem_t *closed;
 
 	pthread_setname_np(pthread_self(), "cairn-bridge");
+	b->c->follows_when_idle = true;
 	while (!(closed = take_submitted(b))) {
+		uint64_t sleep_ns;
 		bool can_start;
 
 		start_queued(b);
 		poll_handle(b);
 		bridge_monitors_poll(b);
 		can_start = b->running_count < BRIDGE_RUNNING_MAX && !TAILQ_EMPTY(&b->queued);
-		publish_and_wait(
-			b,
-			can_start ? 0 : min_u64(cairn_sleep_ns(b->c), bridge_monitors_sleep_ns(b)));
+		sleep_ns = min_u64(cairn_sleep_ns(b->c), bridge_monitors_sleep_ns(b));
+		if (b->c->known)
+			sleep_ns = min_u64(sleep_ns, DISCOVERY_SLEEP_NS);
+		publish_and_wait(b, can_start ? 0 : sleep_ns);
 	}
 	shut_down(b, closed);
 	return NULL;
@@ -332,8 +337,10 @@ int bridge_connect(const struct cairn_bridge *b, uint32_t operations_max, char *
 					 .preferred_server = (uint32_t)strspn(b->endpoints, ","),
 					 .error = error };
 	struct cairn *c = NULL;
-	int status = direct_connect(&options, b->credential_is_local ? b->credential : "", &c);
+	int status = known_nodes_connect(&options, b->credential_is_local ? b->credential : "", &c);
 
+	if (status == 0)
+		server_list_join(c, b->cluster);
 	if (status == 0 && !b->credential_is_local)
 		status = credential_file_use(c, b->credential, false, error);
 	if (local_limit_is_cause(status))
@@ -349,6 +356,7 @@ int bridge_connect(const struct cairn_bridge *b, uint32_t operations_max, char *
  */
 static int copy_options(struct cairn_bridge *b, const struct cairn_bridge_options *options)
 {
+	const char *endpoints = endpoint_list_or_default(options->endpoints);
 	const char *path = options->credential;
 
 	if (!path || !path[0]) {
@@ -357,7 +365,7 @@ static int copy_options(struct cairn_bridge *b, const struct cairn_bridge_option
 					      : secure_getenv("CAIRN_KEY");
 	}
 	b->credential = path && path[0] ? credential_file_absolute(path) : strdup("");
-	b->endpoints = strdup(options->endpoints ? options->endpoints : "");
+	b->endpoints = strdup(endpoints ? endpoints : "");
 	b->timeout_ns = options->timeout_ns ? min_u64(options->timeout_ns, CAIRN_TIME_MAX)
 					    : TIMEOUT_DEFAULT_NS;
 	return b->credential && b->endpoints ? 0 : -ENOMEM;

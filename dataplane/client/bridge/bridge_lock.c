@@ -6,6 +6,8 @@
 
 #include "dataplane/client/handle/client_priv.h"
 
+#define ACCEPT_NS 1000000000ull /* in which a working cluster accepts a request */
+
 struct lock_stream {
 	struct bridge_stream stream;
 	struct bridge_monitor monitor;
@@ -13,8 +15,9 @@ struct lock_stream {
 	struct lease_lock *lock;
 	bool granted; /* a response has reported the token */
 	bool only_try;
-	uint64_t ttl_ns;
+	uint64_t ttl_ns, opened_ns;
 	struct cairn_bytes name, value;
+	struct bridge_call *sync;   /* waits until the request is accepted */
 	struct bridge_call *closer; /* waits for the release */
 	uint8_t data[];
 };
@@ -47,9 +50,8 @@ static bool request(struct cairn_bridge *b, struct lock_stream *s, struct bridge
 	return true;
 }
 
-static void examine_open(struct cairn_bridge *b, struct bridge_monitor *m, uint64_t now_ns)
+static void examine_next(struct cairn_bridge *b, struct lock_stream *s, uint64_t now_ns)
 {
-	struct lock_stream *s = BRIDGE_OWNER(m, struct lock_stream);
 	struct lease_lock_report r = lease_lock_report(s->lock, now_ns);
 	struct bridge_call *call = s->stream.waiting;
 	bool is_held = r.stage == CAIRN_LOCK_HELD;
@@ -72,6 +74,39 @@ static void examine_open(struct cairn_bridge *b, struct bridge_monitor *m, uint6
 		bridge_stream_respond(b, &s->stream, (enum cairn_status)r.status);
 	else if (!request(b, s, call))
 		s->stream.waiting = NULL;
+}
+
+static void examine_sync(struct cairn_bridge *b, struct lock_stream *s, uint64_t now_ns)
+{
+	enum status status = STATUS_OK;
+
+	if (lease_lock_report(s->lock, now_ns).stage == CAIRN_LOCK_WAITING)
+		status = lease_lock_status(s->lock, now_ns);
+	if (status == STATUS_NOT_SERVING &&
+	    now_ns < s->opened_ns + min_u64(ACCEPT_NS, b->timeout_ns))
+		return;
+	bridge_respond(b, s->sync, (enum cairn_status)status);
+	s->sync = NULL;
+}
+
+static void examine_open(struct cairn_bridge *b, struct bridge_monitor *m, uint64_t now_ns)
+{
+	struct lock_stream *s = BRIDGE_OWNER(m, struct lock_stream);
+
+	examine_next(b, s, now_ns);
+	if (s->sync)
+		examine_sync(b, s, now_ns);
+}
+
+static void lock_stream_sync(struct cairn_bridge *b, struct bridge_stream *stream,
+			     struct bridge_call *call)
+{
+	struct lock_stream *s = (struct lock_stream *)stream;
+
+	if (s->sync)
+		bridge_respond(b, s->sync, CAIRN_NOT_FOUND);
+	s->sync = call;
+	examine_open(b, &s->monitor, client_clock_ns());
 }
 
 static void lock_stream_next(struct cairn_bridge *b, struct bridge_stream *stream,
@@ -105,6 +140,8 @@ static void lock_stream_close(struct cairn_bridge *b, struct bridge_stream *stre
 {
 	struct lock_stream *s = (struct lock_stream *)stream;
 
+	if (s->sync)
+		bridge_respond(b, s->sync, CAIRN_NOT_FOUND);
 	if (!call) {
 		lock_free(b, s);
 		return;
@@ -132,8 +169,9 @@ bool bridge_lock_check(struct cairn_bridge *b, struct bridge_call *call)
 
 void bridge_lock_open(struct cairn_bridge *b, struct bridge_call *call)
 {
-	static const struct bridge_stream_type type = { lock_stream_next, lock_stream_close,
-							.can_recover = false };
+	static const struct bridge_stream_type type = { .next = lock_stream_next,
+							.close = lock_stream_close,
+							.sync = lock_stream_sync };
 	const struct bridge_part *r = &call->request;
 	struct lock_stream *s;
 
@@ -147,6 +185,7 @@ void bridge_lock_open(struct cairn_bridge *b, struct bridge_call *call)
 	memcpy(s->data, r->key.data, r->key.bytes + r->value.bytes);
 	s->name = (struct cairn_bytes) { s->data, r->key.bytes };
 	s->value = (struct cairn_bytes) { s->data + r->key.bytes, r->value.bytes };
+	s->opened_ns = client_clock_ns();
 	s->only_try = r->header.code & CAIRN_MESSAGE_TRY;
 	s->ttl_ns = r->header.ttl_ns ? r->header.ttl_ns : CAIRN_SESSION_TTL_NS;
 	if (!request(b, s, call)) {

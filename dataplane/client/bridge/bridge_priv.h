@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 #include <semaphore.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/queue.h>
@@ -82,6 +83,8 @@ struct bridge_stream_type {
 	void (*next)(struct cairn_bridge *b, struct bridge_stream *s, struct bridge_call *call);
 	/* Frees the stream, which is already unlisted. Responds to `call` unless that is NULL. */
 	void (*close)(struct cairn_bridge *b, struct bridge_stream *s, struct bridge_call *call);
+	/* Responds to SYNC, now or later. May be NULL. */
+	void (*sync)(struct cairn_bridge *b, struct bridge_stream *s, struct bridge_call *call);
 	bool can_recover; /* a renewal counts even after cairn_bridge_held_ns has returned 0 */
 };
 
@@ -102,6 +105,8 @@ struct cairn_bridge {
 	uint64_t timeout_ns;
 	int wake_fd, ready_fd; /* eventfds for the bridge's thread and for the collector */
 	pid_t pid;
+
+	_Atomic uint64_t cluster; /* of the first handle, or 0; all further handles join it */
 
 	pthread_mutex_t mutex; /* protects this group */
 	struct bridge_calls submitted, ready;
@@ -279,6 +284,6 @@ void bridge_observer_get(struct cairn_bridge *b, struct bridge_call *call);
 void bridge_scan_open(struct cairn_bridge *b, struct bridge_call *call);
 void bridge_scan_all(struct cairn_bridge *b, struct bridge_call *call);
 void bridge_watch_open(struct cairn_bridge *b, struct bridge_call *call);
-void bridge_watch_sync(struct cairn_bridge *b, struct bridge_call *call);
+void bridge_stream_sync(struct cairn_bridge *b, struct bridge_call *call);
 
 #endif

@@ -68,6 +68,16 @@ void bridge_stream_next(struct cairn_bridge *b, struct bridge_call *call)
 		bridge_respond(b, call, s ? CAIRN_BUSY : CAIRN_NOT_FOUND);
 }
 
+void bridge_stream_sync(struct cairn_bridge *b, struct bridge_call *call)
+{
+	struct bridge_stream *s = bridge_stream_find(b, call->request.header.stream, NULL);
+
+	if (s && s->type->sync)
+		s->type->sync(b, s, call);
+	else
+		bridge_respond(b, call, CAIRN_NOT_FOUND);
+}
+
 static void close_stream(struct cairn_bridge *b, struct bridge_stream *s, struct bridge_call *call)
 {
 	pthread_mutex_lock(&b->mutex);

@@ -88,8 +88,16 @@ static void watch_stream_close(struct cairn_bridge *b, struct bridge_stream *s,
 		bridge_respond(b, call, CAIRN_OK);
 }
 
+static void watch_stream_sync(struct cairn_bridge *b, struct bridge_stream *s,
+			      struct bridge_call *call)
+{
+	cairn_watch_sync(((struct watch_stream *)s)->watcher);
+	bridge_respond(b, call, CAIRN_OK);
+}
+
 static const struct bridge_stream_type watch_type = { .next = watch_stream_next,
-						      .close = watch_stream_close };
+						      .close = watch_stream_close,
+						      .sync = watch_stream_sync };
 
 void bridge_watch_open(struct cairn_bridge *b, struct bridge_call *call)
 {
@@ -114,13 +122,4 @@ void bridge_watch_open(struct cairn_bridge *b, struct bridge_call *call)
 		bridge_fail(b, call, status,
 			    "this client has reached its limit of 256 watches; close one, watch a "
 			    "common prefix, or create another client");
-}
-
-void bridge_watch_sync(struct cairn_bridge *b, struct bridge_call *call)
-{
-	struct watch_stream *w = watch_of(b, call);
-
-	if (w)
-		cairn_watch_sync(w->watcher);
-	bridge_respond(b, call, w ? CAIRN_OK : CAIRN_NOT_FOUND);
 }

@@ -271,6 +271,18 @@ void client_core_use(struct client_core *c, uint8_t server, uint8_t node);
 void client_core_leave(struct client_core *c, uint8_t server);
 uint16_t client_core_used(const struct client_core *c);
 
+/*
+ * Like client_core_ask_peers, for a client without operations, which therefore does not fail over.
+ * If no server responds to the search, it probes all of them.
+ */
+void client_core_follow_peers(struct client_core *c);
+
+/* Until the client knows its cluster, it accepts only this one from the servers in the bitmap. */
+void client_core_hint(struct client_core *c, uint16_t servers, uint64_t cluster);
+
+/* Makes a new client behave as if this cluster had responded first. 0 has no effect. */
+void client_core_assume_cluster(struct client_core *c, uint64_t cluster);
+
 /* Takes the server in use, and returns it or a clearly nearer one. It may queue probes. */
 uint8_t client_core_nearer(struct client_core *c, uint8_t server);
 bool client_core_is(const struct client_core *c, uint8_t server, uint8_t node);

@@ -239,6 +239,8 @@ struct client_core {
 	uint32_t shards_max;  /* sessions of each server */
 	uint8_t node[CLIENT_SERVERS_MAX]; /* that answered at each server last; first its index */
 	uint16_t answered;		  /* bitmap of servers of which that is known */
+	uint16_t hinted;		  /* see client_core_hint */
+	uint64_t hinted_cluster;
 	uint32_t origin;		  /* of its data (wire_origin); 0: nobody has told */
 	uint16_t heirs;	     /* bitmap of those whose cluster goes on with this one's data */
 	bool restores;	     /* it is let into a cluster that lacks its data still */

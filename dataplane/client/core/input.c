@@ -504,7 +504,8 @@ static struct server_session *input_session(struct client_core *c, uint8_t serve
 		c->counters.drop_server++;
 		return NULL;
 	}
-	if (c->cluster && h->cluster != c->cluster) {
+	if (c->cluster ? h->cluster != c->cluster
+		       : (c->hinted & server_bit(server)) && h->cluster != c->hinted_cluster) {
 		c->counters.drop_cluster++;
 		return NULL;
 	}

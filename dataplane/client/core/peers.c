@@ -136,6 +136,38 @@ void client_core_ask_peers(struct client_core *c)
 	}
 }
 
+void client_core_follow_peers(struct client_core *c)
+{
+	if (!c->config.find_peers || asking(&c->search))
+		return;
+	if (c->search.left == 0)
+		client_core_ask_peers(c);
+	if (asking(&c->search))
+		return;
+	c->search.left = 0;
+	for (uint32_t i = 0; i < c->config.server_count; i++) {
+		struct server_session *ss = &c->sessions[(size_t)i * c->shards_max];
+
+		if ((client_core_used(c) & server_bit(i)) == 0)
+			continue;
+		session_ping(c, ss);
+		if (ss->state == SESSION_OPENING)
+			ss->ask = (uint8_t)((1u << NODES_MAX) - 1);
+	}
+}
+
+void client_core_hint(struct client_core *c, uint16_t servers, uint64_t cluster)
+{
+	c->hinted = servers;
+	c->hinted_cluster = cluster;
+}
+
+void client_core_assume_cluster(struct client_core *c, uint64_t cluster)
+{
+	if (c->cluster == 0)
+		c->cluster = cluster;
+}
+
 bool client_core_peer(struct client_core *c, struct client_peer *ret_peer)
 {
 	uint32_t node;

@@ -6,6 +6,7 @@
 #include "dataplane/client/dpdk/dpdk_priv.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <time.h>
@@ -163,6 +164,24 @@ static int report(const struct cairn_dpdk_options *options, const struct netdev_
 	return error->code;
 }
 
+/* DPDK would report only that the NIC cannot be used. */
+static int check_access(const struct netdev_device *device, struct netdev_error *error)
+{
+	char path[128], target[256] = "";
+
+	if (device->kind != NETDEV_PCI_NIC || !netdev_nic_interrupts(device))
+		return 0;
+	snprintf(path, sizeof(path), "/sys/bus/pci/devices/%.32s/iommu_group", device->name);
+	const char *group =
+		readlink(path, target, sizeof(target) - 1) > 0 ? strrchr(target, '/') : NULL;
+
+	snprintf(path, sizeof(path), "/dev/vfio%.32s", group ? group : "");
+	if (faccessat(AT_FDCWD, path, R_OK | W_OK, AT_EACCESS) == 0 || !group || errno != EACCES)
+		return 0;
+	return netdev_fail(error, -EACCES, "this user may not open NIC %s: make it the owner of %s",
+			   device->name, path);
+}
+
 int cairn_dpdk_open(const struct cairn_dpdk_options *options, struct cairn_dpdk **ret)
 {
 	struct cairn_dpdk *port = &the_port;
@@ -170,7 +189,8 @@ int cairn_dpdk_open(const struct cairn_dpdk_options *options, struct cairn_dpdk 
 	struct dpdk_config config;
 
 	if (dpdk_config_parse(options, &config, &error) < 0 ||
-	    netdev_device_find(config.device_text, &error) < 0)
+	    netdev_device_find(config.device_text, &error) < 0 ||
+	    check_access(&config.device, &error) < 0)
 		return report(options, &error);
 	if (atomic_exchange(&is_claimed, true)) {
 		(void)netdev_fail(
@@ -180,7 +200,13 @@ int cairn_dpdk_open(const struct cairn_dpdk_options *options, struct cairn_dpdk 
 	}
 	port->config = config;
 	port->pid = getpid();
-	if (start_monitor(port) < 0)
+	if (dpdk_process_enter)
+		dpdk_process_enter(&config.device);
+	int rc = start_monitor(port);
+
+	if (dpdk_process_leave)
+		dpdk_process_leave();
+	if (rc < 0)
 		return report(options, &port->error);
 	*ret = port;
 	return 0;

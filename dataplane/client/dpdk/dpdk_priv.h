@@ -64,4 +64,12 @@ void dpdk_queue_poll_if_idle(struct dpdk_queue *q);
 /* The destructor of cache_key. It passes the exiting thread's buffer cache on to a later thread. */
 void dpdk_cache_release(void *port);
 
+/*
+ * dpdk_process.c, which only the shared library has. DPDK starts between `enter` and `leave`. A
+ * thread calls dpdk_process_use_device before it drives the device.
+ */
+__attribute__((weak)) void dpdk_process_enter(const struct netdev_device *device);
+__attribute__((weak)) void dpdk_process_leave(void);
+__attribute__((weak)) void dpdk_process_use_device(void);
+
 #endif

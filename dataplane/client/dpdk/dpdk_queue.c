@@ -42,6 +42,8 @@ void dpdk_cache_release(void *context)
 
 static bool try_lock(struct dpdk_queue *q)
 {
+	if (dpdk_process_use_device)
+		dpdk_process_use_device();
 	return !atomic_load_explicit(&q->locked, memory_order_relaxed) &&
 	       !atomic_exchange_explicit(&q->locked, true, memory_order_acquire);
 }

@@ -6,8 +6,10 @@ package cairn
 import "C"
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // Test for these errors with errors.Is.
@@ -66,6 +68,18 @@ type interruptedUpdate struct{ cause error }
 func (e interruptedUpdate) Error() string        { return fmt.Sprintf("%v (%v)", ErrUnknownOutcome, e.cause) }
 func (e interruptedUpdate) Is(target error) bool { return target == ErrUnknownOutcome }
 func (e interruptedUpdate) Unwrap() error        { return e.cause }
+
+// A shorter wait does not show that the cluster is unreachable.
+const outageTime = 900 * time.Millisecond
+
+// A deadlineInOutage ends the wait for a lock that may be free.
+type deadlineInOutage struct{}
+
+func (deadlineInOutage) Error() string {
+	return fmt.Sprintf("%v (%v)", ErrNotServing, context.DeadlineExceeded)
+}
+func (deadlineInOutage) Is(target error) bool { return target == ErrNotServing }
+func (deadlineInOutage) Unwrap() error        { return context.DeadlineExceeded }
 
 // interrupted returns the error for a request that was submitted and then abandoned.
 func interrupted(request *message, cause error) error {

@@ -86,8 +86,15 @@ func (c *Client) acquire(ctx context.Context, request message, limit time.Durati
 		limited, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
+	start := time.Now()
 	response, err := s.next(limited)
 	if err != nil {
+		if request.kind == kindLock && ctx.Err() == context.DeadlineExceeded && time.Since(start) >= outageTime {
+			_, state := c.call(context.Background(), message{kind: kindSync, stream: s.tag})
+			if errors.Is(state, ErrNotServing) {
+				err = deadlineInOutage{}
+			}
+		}
 		s.abandon()
 		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 			err = ErrNotServing

@@ -29,7 +29,8 @@ func (c *Client) lock(ctx context.Context, request message, limit time.Duration)
 }
 
 // Lock waits for a lock, in the order of the requests, and also through outages. The context covers
-// only that wait. After an error, the request is withdrawn.
+// only that wait. After an error, the request is withdrawn. If the deadline passes while the
+// cluster has been unreachable for a second, the error also matches ErrNotServing.
 func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration) (*Lock, error) {
 	return c.lock(ctx, message{key: name, ttl: ttl}, 0)
 }

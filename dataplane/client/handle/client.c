@@ -89,22 +89,24 @@ static uint64_t add_saturated(uint64_t a, uint64_t b)
 
 static int options_check(const struct cairn_options *o, struct cairn *c, char *error)
 {
+	const char *endpoints = endpoint_list_or_default(o->endpoints);
 	int count;
 
-	if (!o->endpoints) {
-		snprintf(error, CAIRN_ERROR_BYTES, "endpoints: missing; expected host:port,...");
+	if (!endpoints) {
+		snprintf(error, CAIRN_ERROR_BYTES,
+			 "endpoints: missing; pass host:port,... or set CAIRN_ENDPOINTS");
 		return -EINVAL;
 	}
-	count = endpoint_parse(o->endpoints, c->server, error);
+	count = endpoint_parse(endpoints, c->server, error);
 	if (count < 0)
 		return count;
 	error[0] = '\0';
 	c->entry_count = (uint32_t)count;
-	snprintf(c->endpoints, sizeof(c->endpoints), "%s", o->endpoints);
+	snprintf(c->endpoints, sizeof(c->endpoints), "%s", endpoints);
 	for (uint32_t i = 0; i < c->entry_count; i++)
 		c->named |= c->server[i].named;
 	c->server_count = c->named ? CAIRN_SERVERS_MAX : c->entry_count;
-	c->named &= strlen(o->endpoints) < ENDPOINTS_BYTES;
+	c->named &= strlen(endpoints) < ENDPOINTS_BYTES;
 	if (o->preferred_server >= c->entry_count || c->server[o->preferred_server].port == 0) {
 		snprintf(error, CAIRN_ERROR_BYTES,
 			 "preferred_server %u: no endpoint for it; %u entries given",
@@ -293,6 +295,7 @@ int direct_connect(const struct cairn_options *options, const char *local_creden
 		goto fail;
 	}
 	own_begin(c);
+	c->known = config.find_peers ? known_nodes_of(c->endpoints) : NULL;
 	c->now_ns = c->asked_ns = client_clock_ns();
 	server_list_poll(c);
 	*ret = c;

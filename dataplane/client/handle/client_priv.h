@@ -15,6 +15,7 @@
 #include "dataplane/client/core/watch/watch.h"
 #include "dataplane/client/handle/endpoint.h"
 #include "dataplane/client/handle/gso.h"
+#include "dataplane/client/handle/known_nodes.h"
 #include "dataplane/client/handle/lookup.h"
 #include "dataplane/client/handle/rings.h"
 #include "dataplane/client/include/cairn_transport.h"
@@ -61,10 +62,14 @@ struct cairn {
 	struct lookup *lookup;	 /* name resolution in progress, or NULL */
 	uint64_t looked_up_ns;	 /* start of the last name resolution */
 	char endpoints[ENDPOINTS_BYTES];
-	uint64_t asked_ns;  /* time of the last discovery request */
-	uint64_t asked_for; /* requests sent by that time */
-	uint32_t current;   /* first server for CAIRN_ANY_SERVER */
-	int fd;		    /* -1 if the socket could not be opened */
+	struct known_nodes *known; /* NULL if discovery is off */
+	uint32_t known_changes;	   /* when they were last adopted */
+	uint64_t known_cluster;	   /* of the adopted nodes, or 0 */
+	bool follows_when_idle;	   /* a thread polls the handle, so discovery needs no operation */
+	uint64_t asked_ns;	   /* time of the last discovery request */
+	uint64_t asked_for;	   /* requests sent by that time */
+	uint32_t current;	   /* first server for CAIRN_ANY_SERVER */
+	int fd;			   /* -1 if the socket could not be opened */
 	uint64_t fd_device, fd_inode;
 	struct rings *rings;
 	struct cairn_transport transport; /* all zero while the handle uses its socket */
@@ -141,6 +146,9 @@ static inline void client_check_fork(struct cairn *c)
  * successor cluster that has taken over the data.
  */
 void server_list_poll(struct cairn *c);
+
+/* Makes a new handle join this cluster, with the nodes that the process knows. 0 has no effect. */
+void server_list_join(struct cairn *c, uint64_t cluster);
 
 /*
  * credential_file_open loads `local_path` or, if that is NULL, the file that CAIRN_KEY names. It

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -157,6 +158,13 @@ bool endpoint_is_near(uint32_t first, uint32_t ip, uint16_t port)
 
 	return port != 0 && port <= UINT16_MAX - SHARDS_MAX + 1 && ip >> 24 != 0 &&
 	       ip >> 24 < 224 && local == (first >> 24 == 127) && link == (first >> 16 == 0xa9fe);
+}
+
+const char *endpoint_list_or_default(const char *text)
+{
+	const char *variable = text ? NULL : secure_getenv("CAIRN_ENDPOINTS");
+
+	return variable && variable[0] ? variable : text;
 }
 
 int endpoint_parse(const char *text, struct endpoint *list, char *error)

@@ -21,6 +21,9 @@ struct endpoint {
 	uint8_t entry; /* index of the entry in the text from which it comes */
 };
 
+/* Returns `text` or, if that is NULL, CAIRN_ENDPOINTS. Returns NULL if that is unset or empty. */
+const char *endpoint_list_or_default(const char *text);
+
 /*
  * Fills all of list[CAIRN_SERVERS_MAX], and returns the number of entries in the text. Each entry
  * has its first address at its own index. Further addresses of names follow, as far as they fit.

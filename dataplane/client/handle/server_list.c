@@ -71,6 +71,83 @@ static void apply_peer(struct cairn *c, const struct client_peer *peer)
 	client_core_use(c->core, place, peer->node);
 }
 
+/* ---- the nodes that the process knows -------------------------------------------------------- */
+
+/* Identifies the addresses of the configured endpoints, in any order. */
+static uint64_t resolved_sum(const struct cairn *c)
+{
+	uint64_t sum = 0;
+
+	for (uint32_t i = 0; i < c->server_count; i++) {
+		uint64_t mixed = c->server[i].ip * 0x9e3779b97f4a7c15ull;
+
+		sum += mixed ^ mixed >> 32;
+	}
+	return sum;
+}
+
+static void share_peer(struct cairn *c, const struct client_peer *peer)
+{
+	if (c->known)
+		known_nodes_add(c->known, client_core_cluster(c->core), resolved_sum(c), peer);
+}
+
+static void leave_discovered(struct cairn *c)
+{
+	for (uint32_t i = c->server_count; i < c->place_count; i++)
+		client_core_leave(c->core, (uint8_t)i);
+	c->known_cluster = 0;
+}
+
+/*
+ * A handle that has no cluster yet adopts the nodes only if its names have the same addresses as
+ * before, because the operator may have pointed them at another cluster.
+ */
+static void adopt_known(struct cairn *c)
+{
+	uint64_t own = client_core_cluster(c->core), cluster = c->known->cluster;
+	struct client_peer peer = { 0 };
+
+	c->known_changes = c->known->changes;
+	if (own != 0 ? own != cluster : c->known->resolved != resolved_sum(c))
+		return;
+	while (peer.server + 1u < c->server_count && c->server[peer.server].ip == 0)
+		peer.server++;
+	c->known_cluster = cluster;
+	client_core_hint(c->core, (uint16_t)(UINT16_MAX << c->server_count), cluster);
+	for (uint8_t node = 0; node < NODES_MAX; node++)
+		if (known_nodes_get(c->known, node, &peer))
+			apply_peer(c, &peer);
+}
+
+static void follow_known(struct cairn *c)
+{
+	uint64_t own = client_core_cluster(c->core);
+
+	if (own != 0 && c->known_cluster != 0 && own != c->known_cluster)
+		leave_discovered(c);
+	if (c->known && c->known->changes != c->known_changes)
+		adopt_known(c);
+}
+
+void server_list_join(struct cairn *c, uint64_t cluster)
+{
+	client_core_assume_cluster(c->core, cluster);
+	c->known_changes = 0;
+	server_list_poll(c);
+}
+
+/* ---- discovery ------------------------------------------------------------------------------- */
+
+static void end_discovery(struct cairn *c)
+{
+	client_core_peers_end(c->core);
+	leave_discovered(c);
+	if (c->known)
+		known_nodes_forget(c->known);
+	c->known = NULL;
+}
+
 /*
  * Applies discovery results. Advertised addresses are used only if some node was reached at its own
  * advertised address. Otherwise a gateway or NAT is in between.
@@ -82,10 +159,12 @@ static void apply_peers(struct cairn *c)
 	while (client_core_peer(c->core, &peer)) {
 		if (!peer.self) {
 			apply_peer(c, &peer);
+			share_peer(c, &peer);
 		} else if (is_at(&c->server[peer.server], &peer)) {
 			c->directly_reachable = true;
+			share_peer(c, &peer);
 		} else if (!c->directly_reachable) {
-			client_core_peers_end(c->core);
+			end_discovery(c);
 			return;
 		}
 	}
@@ -96,12 +175,20 @@ static void discover(struct cairn *c)
 	uint64_t requests = client_core_counters(c->core)->requests_sent;
 	uint64_t since_ns = c->now_ns - c->asked_ns;
 
-	if (c->open == 0 || since_ns < CHECK_NS ||
+	if (since_ns < CHECK_NS ||
 	    (since_ns < DISCOVER_NS && requests - c->asked_for < BUSY_REQUESTS))
+		return;
+	bool is_idle = client_core_open(c->core) == 0 && c->open == 0;
+	bool has_cluster = client_core_cluster(c->core) != 0 || c->known_cluster != 0;
+
+	if (is_idle && !(c->follows_when_idle && has_cluster))
 		return;
 	c->asked_ns = c->now_ns;
 	c->asked_for = requests;
-	client_core_ask_peers(c->core);
+	if (is_idle)
+		client_core_follow_peers(c->core);
+	else
+		client_core_ask_peers(c->core);
 }
 
 /* Re-enables the configured endpoints, since a node may have returned. */
@@ -116,8 +203,7 @@ static void use_list(struct cairn *c)
 static void switch_cluster(struct cairn *c)
 {
 	client_reset_identity(c, false);
-	for (uint32_t i = c->server_count; i < c->place_count; i++)
-		client_core_leave(c->core, (uint8_t)i);
+	leave_discovered(c);
 }
 
 /* Applies the result of a name resolution. */
@@ -163,6 +249,7 @@ void server_list_poll(struct cairn *c)
 	bool silent = client_core_silence_ns(c->core) >= SILENT_NS;
 
 	credential_file_poll(c);
+	follow_known(c);
 	apply_peers(c);
 	discover(c);
 	if (c->lookup && lookup_done(c->lookup))

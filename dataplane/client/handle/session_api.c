@@ -349,6 +349,7 @@ static int adopt(struct cairn *c, uint64_t ttl_ns, struct cairn_session **ret)
 	if (!s)
 		return -ENOMEM;
 	s->c = c;
+	c->follows_when_idle = true;
 	s->ttl_ns = ttl_ns != 0 ? ttl_ns : CAIRN_SESSION_TTL_NS;
 	s->returned = STATUS_NOT_SERVING;
 	pthread_mutex_init(&s->mutex, NULL);
@@ -377,7 +378,7 @@ int direct_session_open(const struct cairn_options *options, const char *local_c
 			 (unsigned long long)ttl_ns);
 		return -EINVAL;
 	}
-	rc = direct_connect(options, local_credential, &c);
+	rc = known_nodes_connect(options, local_credential, &c);
 	if (rc)
 		return rc;
 	rc = adopt(c, ttl_ns, ret);
@@ -517,6 +518,8 @@ static struct lease_lock_report await_state(struct cairn_lock *l, enum cairn_loc
 	do
 		r = examine_lock(l, client_clock_ns());
 	while (r.stage < wanted && notice_wait(l->session, &l->notice, deadline_ns));
+	if (r.stage == CAIRN_LOCK_WAITING && wanted == CAIRN_LOCK_HELD)
+		r.status = lease_lock_status(l->lock, client_clock_ns());
 	unlock(l->session);
 	return r;
 }

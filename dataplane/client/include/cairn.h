@@ -38,7 +38,7 @@
  * There, cairn_submit starts operations and cairn_poll collects results. To sleep, call cairn_wait
  * or, in an event loop, poll(2) cairn_fd for at most cairn_sleep_ns.
  *
- * Only one thread at a time may use a handle. Separate handles are independent. The library
+ * Only one thread at a time may use a handle. Separate handles need no lock. The library
  * allocates memory in cairn_connect and cairn_scan_open, for transactions and watches, and to write
  * or scan values larger than CAIRN_VALUE_BYTES_MAX. It installs no signal handlers, prints nothing,
  * and starts a thread only to resolve names again. Times are in nanoseconds. If a timeout expires
@@ -249,7 +249,10 @@ struct cairn_options {
 	 * CAIRN_ANY_SERVER, even after the listed nodes have been replaced. Results then report the
 	 * entry that led to the node. Discovery is off if an entry is empty (a trailing comma
 	 * suffices) or a gateway, if a node reports a different address for itself, or if
-	 * failover_ns is CAIRN_NEVER.
+	 * failover_ns is CAIRN_NEVER. All handles and sessions of a process that have the same list
+	 * share the nodes that they discover.
+	 *
+	 * NULL selects the environment variable CAIRN_ENDPOINTS. Set-user-ID programs ignore it.
 	 */
 	const char *endpoints;
 	uint64_t cluster;	/* required cluster ID; 0 accepts the first to respond */

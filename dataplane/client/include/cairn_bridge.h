@@ -88,7 +88,7 @@ enum cairn_message_kind {
 	 */
 	CAIRN_MESSAGE_NEXT = 32,  /* stream */
 	CAIRN_MESSAGE_CLOSE = 33, /* stream */
-	CAIRN_MESSAGE_SYNC = 34,  /* stream; see cairn_watch_sync */
+	CAIRN_MESSAGE_SYNC = 34,  /* stream; see cairn_watch_sync, and LOCK below */
 
 	/* These open a stream. */
 	CAIRN_MESSAGE_SCAN = 48,    /* key (a prefix), code. Items are PUT. */
@@ -102,6 +102,10 @@ enum cairn_message_kind {
 	 *
 	 * Up to 512 locks with equal TTLs share a lease. If it ends, waiting locks queue again with
 	 * a new one.
+	 *
+	 * SYNC reports why a lock's first NEXT is still waiting: BUSY or NOT_SERVING, as from
+	 * cairn_lock_wait. It succeeds if the wait is over. Within a second of LOCK, it waits for
+	 * the cluster instead of failing with NOT_SERVING.
 	 */
 	CAIRN_MESSAGE_LOCK = 51,    /* key (a name), value, code, ttl_ns */
 	CAIRN_MESSAGE_SESSION = 52, /* ttl_ns */

@@ -47,10 +47,12 @@ struct cairn_dpdk_options {
  *
  *   -EINVAL    an option is invalid
  *   -ENODEV    the device does not exist, or is not bound to a user-space driver
+ *   -EACCES    the user may not open the NIC's file in /dev/vfio
  *   -ENETDOWN  the link stayed down
  *   -EALREADY  an earlier call has started DPDK, which is possible only once per process
  *
- * After -EINVAL and -ENODEV, the call can be repeated.
+ * After -EINVAL, -ENODEV and -EACCES, the call can be repeated. For an NVIDIA or Hyper-V NIC, it
+ * sets environment variables until it returns, so no other thread may use the environment then.
  */
 int cairn_dpdk_open(const struct cairn_dpdk_options *options, struct cairn_dpdk **ret);
 

@@ -217,7 +217,8 @@ enum cairn_status cairn_lock_start(struct cairn_session *s, struct cairn_bytes n
  * request keeps its place:
  *
  *   BUSY         the request is queued behind another
- *   NOT_SERVING  the cluster has not accepted the request yet
+ *   NOT_SERVING  the cluster has not accepted the request yet, or has stopped responding, so
+ *                the lock may be free
  *
  * Any other result means that the state is ENDED:
  *

@@ -239,7 +239,7 @@ static int enqueue_again(struct holder *h)
 	return enqueue(h);
 }
 
-/* Without --wait, only a cluster that has never accepted the request is a reason to give up. */
+/* Without --wait, only a cluster that has never granted the lease is a reason to give up. */
 static int acquire(struct holder *h)
 {
 	bool patient = h->wait_ns == CAIRN_NEVER;
@@ -250,12 +250,14 @@ static int acquire(struct holder *h)
 	while (!rc) {
 		enum cairn_status status = cairn_lock_wait(h->lock, 0);
 		bool waiting = status == CAIRN_BUSY || status == CAIRN_NOT_SERVING;
+		uint64_t lease;
 
 		if (status == CAIRN_OK && lock_relay_is_stopped(&h->relay))
 			status = CAIRN_NOT_FOUND;
 		if (status == CAIRN_OK && cairn_lock_remaining_ns(h->lock) > h->grace_ns)
 			return CTL_EXIT_OK;
-		if (patient && (status == CAIRN_BUSY || status == CAIRN_NOT_FOUND))
+		if (patient && (status == CAIRN_NOT_FOUND ||
+				cairn_session_lease(h->target.session, 0, &lease) == CAIRN_OK))
 			deadline_ns = CAIRN_NEVER;
 		if (status == CAIRN_NOT_FOUND) {
 			rc = enqueue_again(h);

@@ -41,6 +41,21 @@ def load_while_node_dies(lab, key, options):
     dpdk_client.check_result(lab, json.loads(output(load)), history, killed)
 
 
+def keeps_process(lab, device):
+    library = f"{lab.bin}/../dataplane/client/dpdk/libcairn-dpdk.so"
+    text = output(spawn(lab, "", "tests/smoke/dpdk_process", f"{library} {device} {ADDRESS}"))
+    before, loaded, opened = text.split("----\n")
+    expect("billing: logged" in before and before == loaded == opened, f"{device}:\n{text}")
+
+
+def process(lab):
+    """Neither loading the library nor opening a port changes the application's process."""
+    for kind in "af_packet", "af_xdp":
+        run(f"ip link add {kind}0 up type veth peer name {kind}1")
+        run(f"ip link set {kind}1 up")
+        keeps_process(lab, f"{kind}:{kind}0")
+
+
 def memif(lab):
     """The threads share the device's only queue."""
     key = dpdk_client.start_lab(lab, "memif")
@@ -48,6 +63,7 @@ def memif(lab):
     example = "dataplane/client/dpdk/cairn-example-dpdk", f"{device} {ADDRESS} {FIRST}"
     expect(output(spawn(lab, key, *example)) == "hello\n", "the example reads its value")
     expect(output(spawn(lab, "", *example), 1) == "DENIED\n", "a credential is required")
+    keeps_process(lab, device)
     load_while_node_dies(lab, key, "--transport memif")
 
 
@@ -89,7 +105,7 @@ def api(lab):
 
 def test(build, args):
     isolate()
-    for case in memif, routed, api:
+    for case in process, memif, routed, api:
         if case.__name__ in args or not args:
             with Lab(build) as lab:
                 case(lab)

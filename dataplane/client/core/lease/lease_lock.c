@@ -9,6 +9,7 @@
  */
 #include "dataplane/client/core/lease/lease_lock.h"
 
+#define OUTAGE_NS	   1000000000ull /* longer than a failover */
 #define LINGER_RETRANSMITS 5u
 #define LINGER_RECORDS	   128u /* of the session add that time once more */
 #define FULL_RETRANSMITS   50u	/* between attempts to enter a full queue */
@@ -659,6 +660,28 @@ struct lease_lock_report lease_lock_report(struct lease_lock *l, uint64_t now_ns
 	if (l->report.stage == CAIRN_LOCK_HELD && now_ns >= l->report.until_ns) /* K-LAPSE */
 		set_ended(l, STATUS_NOT_FOUND);
 	return l->report;
+}
+
+static bool is_cut_off(const struct lease_lock *l, uint64_t now_ns)
+{
+	const struct lease_task *t = &l->queue.task;
+	const struct lease_session *s = l->session;
+
+	return now_ns >= min_u64(s->until_ns, s->renew_ns + OUTAGE_NS) ||
+	       client_core_silence_ns(t->client->config.core) >= OUTAGE_NS ||
+	       (t->watch && watch_is_failing(t->watch, OUTAGE_NS));
+}
+
+enum status lease_lock_status(struct lease_lock *l, uint64_t now_ns)
+{
+	struct lease_lock_report r = lease_lock_report(l, now_ns);
+
+	if (r.stage != CAIRN_LOCK_WAITING)
+		return r.status;
+	if (l->is_first || is_cut_off(l, now_ns))
+		return STATUS_NOT_SERVING;
+	return r.status == STATUS_BUSY || l->has_tidied || is_taken_locally(l) ? STATUS_BUSY
+									       : STATUS_NOT_SERVING;
 }
 
 void lease_lock_listen(struct lease_lock *l, void (*changed)(void *context), void *context)

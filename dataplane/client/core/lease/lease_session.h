@@ -37,7 +37,7 @@ struct lease_lock *lease_lock_start(struct lease_session *s, struct cairn_bytes 
 
 struct lease_lock_report {
 	enum cairn_lock_state stage;
-	enum status status; /* as from cairn_lock_wait */
+	enum status status; /* while WAITING: BUSY once the request has been queued */
 	uint64_t token;
 	uint64_t until_ns; /* HELD: when the lock is lost without another renewal */
 	bool is_released;  /* the request blocks no other client, now or later */
@@ -45,6 +45,12 @@ struct lease_lock_report {
 
 /* Evaluates the lock at now_ns. Once it has reported ENDED, it always does. */
 struct lease_lock_report lease_lock_report(struct lease_lock *l, uint64_t now_ns);
+
+/*
+ * Returns the result of cairn_lock_wait. A request that waits is BUSY only if it is known to be
+ * behind another, and the cluster still responds. Otherwise it is NOT_SERVING.
+ */
+enum status lease_lock_status(struct lease_lock *l, uint64_t now_ns);
 
 /* Calls `changed` whenever `stage` or `is_released` changes, until the lock is closed. */
 void lease_lock_listen(struct lease_lock *l, void (*changed)(void *context), void *context);

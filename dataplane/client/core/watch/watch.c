@@ -197,6 +197,14 @@ bool watch_check_fatal(struct watch *w, const struct client_completion *done)
 	return true;
 }
 
+bool watch_is_failing(const struct watch *w, uint64_t ns)
+{
+	for (uint32_t i = 0; w->lanes && i < w->lane_count; i++)
+		if (w->lanes[i].failing && w->client->now_ns - w->lanes[i].failed_ns >= ns)
+			return true;
+	return false;
+}
+
 void watch_check_stall(struct watch *w, uint64_t *since_ns)
 {
 	if (w->client->now_ns - *since_ns < w->client->core->config.timeout_ns)

@@ -58,6 +58,9 @@ void watch_close(struct watch *w);
 enum status watch_next(struct watch *w, const struct watch_event **ret_event);
 bool watch_is_ready(const struct watch *w);
 
+/* Returns whether no node has served one of its shards for at least this long. */
+bool watch_is_failing(const struct watch *w, uint64_t ns);
+
 /* Returns the node that caused STATUS_OLD_RELEASE. */
 uint8_t watch_node(const struct watch *w);
 

@@ -26,7 +26,7 @@ static void fail(struct watch *w, struct lane *l, const struct client_completion
 	if (watch_check_fatal(w, done))
 		return;
 	if (!l->failing)
-		l->served_ns = w->client->now_ns;
+		l->served_ns = l->failed_ns = w->client->now_ns;
 	l->failing = true;
 	l->failures = (uint8_t)min_u32(l->failures + 1u, UINT8_MAX);
 	l->barrier_ns = 0;

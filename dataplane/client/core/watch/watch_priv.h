@@ -47,7 +47,8 @@ struct lane {
 	struct op_ts scan_cursor;
 	struct scan_resume *resume; /* NULL until a scan needs more than one page */
 	uint64_t barrier_ns;	    /* when the next barrier is due */
-	uint64_t served_ns;	    /* since when the lane has been failing, if it is */
+	uint64_t failed_ns;	    /* since when the lane has been failing, if it is */
+	uint64_t served_ns;	    /* that time, or when the stall was last reported */
 	uint32_t scan;		    /* counts the scans */
 	uint32_t operation;	    /* the poll in flight, for core_hurry, or NONE */
 	uint16_t shard;

@@ -115,12 +115,14 @@ class _Channel:
     def advance(self) -> None:
         self._call = None
 
-    async def acquire(self, request: bytes, timeout: float | None) -> bytes:
+    async def acquire(self, request: bytes, timeout: float | None, queues: bool = False) -> bytes:
         """Opens a lock or session, and returns its first response. Closes it unless that is OK.
         After a concurrent close(), which may precede the opening, the response is NOT_FOUND."""
         try:
             m.decode(await self.bridge.start(request, self.tag))
             response = b"" if self._closed else await self.peek(timeout)
+            if queues and not response and not self._closed:
+                response = await self._explain_wait()
             self.advance()
             if response and m.status_of(response) == OK:
                 self.bridge.held.add(self)
@@ -133,6 +135,13 @@ class _Channel:
         except BaseException:
             self._withdraw()
             raise
+
+    async def _explain_wait(self) -> bytes:
+        """Returns an empty string only if the lock is known to be taken."""
+        response = await self.bridge.start(m.encode(m.SYNC, stream=self.tag))
+        if m.status_of(response) == OK:
+            return await self.peek(self._client._timeout) or m.failure(NOT_SERVING)
+        return b"" if m.status_of(response) == BUSY else response
 
     def _withdraw(self) -> None:
         self.bridge.held.discard(self)
@@ -265,7 +274,7 @@ class AsyncLock:
         channel = self._channel = _Channel(self._client)
         try:
             response = await channel.acquire(self._requests[once],
-                                             self._client._timeout if once else timeout)
+                                             self._client._timeout if once else timeout, not once)
             if not response and once:
                 raise error_for(NOT_SERVING)
             if response and m.status_of(response) not in (CONFLICT, NOT_FOUND):

@@ -12,8 +12,8 @@ from typing import Generic, TypeVar
 from . import _messages as m
 from . import _native, txn
 from ._bridge import BaseClient, Bridge, abandoned, lapse_pauses, when_collected
-from ._errors import (CLOSED, CONFLICT, NOT_FOUND, NOT_SERVING, OK, ClosedError, ConnectError,
-                      error_for)
+from ._errors import (BUSY, CLOSED, CONFLICT, NOT_FOUND, NOT_SERVING, OK, ClosedError,
+                      ConnectError, error_for)
 from ._threads import waiter_for
 from ._types import (AnyLease, Data, Duration, Entry, Event, Leader, LeaseInfo, TxnResult, Version)
 from .txn import Comparison, Operation
@@ -143,12 +143,14 @@ class _Channel:
     def advance(self) -> None:
         self._call = None
 
-    def acquire(self, request: bytes, timeout: float | None) -> bytes:
+    def acquire(self, request: bytes, timeout: float | None, queues: bool = False) -> bytes:
         """Opens a lock or session, and returns its first response. Closes it unless that is OK.
         After a concurrent close(), which may precede the opening, the response is NOT_FOUND."""
         try:
             self.open(request)
             response = b"" if self._closed else self.peek(timeout)
+            if queues and not response and not self._closed:
+                response = self._explain_wait()
             self.advance()
             if response and m.status_of(response) == OK:
                 self.bridge.held.add(self)
@@ -161,6 +163,13 @@ class _Channel:
         except BaseException:
             self._withdraw()
             raise
+
+    def _explain_wait(self) -> bytes:
+        """Returns an empty string only if the lock is known to be taken."""
+        response = self.bridge.call(m.encode(m.SYNC, stream=self.tag))
+        if m.status_of(response) == OK:
+            return self.peek(self._client._timeout) or m.failure(NOT_SERVING)
+        return b"" if m.status_of(response) == BUSY else response
 
     def _withdraw(self) -> None:
         self.bridge.held.discard(self)
@@ -277,15 +286,16 @@ class Lock:
         self.token = 0  # the fencing token of the latest acquisition
 
     def acquire(self, timeout: float | None = None) -> bool:
-        """Waits for the lock, in the order of the requests. Returns False after the timeout or,
-        if that is 0, when the lock is taken. Without a timeout, it also waits through outages."""
+        """Waits for the lock, in the order of the requests. Returns False if it is still taken
+        after the timeout, which may be 0. Raises NotServingError if the cluster is unreachable
+        then, which takes a second to establish. Without a timeout, it waits through outages."""
         if self._channel:
             raise RuntimeError("this Lock object is in use; release it first, or create another")
         once = timeout is not None and timeout <= 0
         channel = self._channel = _Channel(self._client)
         try:
             response = channel.acquire(self._requests[once],
-                                       self._client._timeout if once else timeout)
+                                       self._client._timeout if once else timeout, not once)
             if not response and once:
                 raise error_for(NOT_SERVING)
             if response and m.status_of(response) not in (CONFLICT, NOT_FOUND):

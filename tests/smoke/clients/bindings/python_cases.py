@@ -452,6 +452,17 @@ class Faults(Shared):
         await done(lock.release())
         self.assertTrue(await done(lock.acquire(WAIT)) and lock.token > token)
 
+    async def test_an_outage_is_not_a_taken_lock(self):
+        holder, waiter = self.c.lock(self.k, ttl=1000), self.connect().lock(self.k, ttl=1000)
+        await done(holder.acquire())
+        self.assertFalse(await done(waiter.acquire(0.001)))
+        with contextlib.ExitStack() as outage:  # it starts when the request is in the queue
+            pause = threading.Timer(1, outage.enter_context, [paused_cluster()])
+            pause.start()
+            await self.fails(cairn.NotServingError, "in time", waiter.acquire, 6)
+            pause.join()
+            await self.fails(cairn.NotServingError, "in time", self.c.lock("free").acquire, 0.1)
+
     async def test_renewal_needs_no_python(self):
         lock, lease = self.c.lock(self.k, ttl=2), await done(self.c.lease(2))
         await done(lock.acquire())
