@@ -146,6 +146,7 @@ struct worker_extra {
 	uint32_t shard_charge[SHARDS_MAX][RESOURCE_COUNT];
 	struct loop_maxima loop;
 	int64_t clock_correction_ms; /* replica_agreed_ms less the wall clock; 0 only if unknown */
+	uint64_t keys_lapsed_ns;     /* since when guard.outdated has been set (monotonic), or 0 */
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");
@@ -176,6 +177,7 @@ struct stats_region {
 		uint8_t reserved[STATS_EXTRA_BYTES];
 	} extra[WORKERS_MAX];
 	struct port_stats port[PORT_STATS_MAX]; /* written by the main thread */
+	uint64_t main_ns; /* when that thread last made progress (monotonic); 0 before 0.6.0 */
 };
 
 #define STATS_BASE_BYTES offsetof(struct stats_region, extra)

@@ -3,6 +3,7 @@
 
 #include "dataplane/auth/guard.h"
 #include "dataplane/base/key_board.h"
+#include "replication/core/since.h"
 #include "replication/core/value_meta.h"
 #include "replication/core/wire/squeeze.h"
 
@@ -72,6 +73,7 @@ static void adopt_keys(struct tx *tx)
 
 	seal_refresh(tx);
 	guard_publish(g);
+	since_note(&tx->base->extra.keys_lapsed_ns, g->outdated, base_shown_ns(tx->base));
 	if (!x || tx->base->config.worker_index != 0)
 		return;
 	atomic_store_explicit(&x->keyless_peers, g->keyless_peers, memory_order_relaxed);

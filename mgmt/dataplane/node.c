@@ -505,6 +505,7 @@ bool node_watch(struct node *node, uint32_t *ret_state)
 	struct stats_region *r = node->region;
 	uint32_t state = whole_state(r);
 
+	__atomic_store_n(&r->main_ns, idle_shown_ns(), __ATOMIC_RELAXED);
 	node_ports_watch(node);
 	node_damage_watch(node);
 	node_evidence_watch(node);
@@ -575,6 +576,7 @@ void node_summary(const struct node *node, char *out, size_t bytes)
 
 void node_stop(struct node *node)
 {
+	node_keys_stop(node);
 	atomic_store(&node->stop, true);
 	for (uint16_t i = 0; i < node->worker_count; i++)
 		sleeper_ring(&node->worker[i].poller.sleeper);

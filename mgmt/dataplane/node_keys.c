@@ -2,6 +2,10 @@
 /*
  * Connects key_sync.h and node_shared.h to the node's files and workers, publishes the local
  * credential and logs rejections.
+ *
+ * The workers serve named clients only under the key file's lease. The main thread normally renews
+ * it, but may block on a disk, a NIC or the log. The lease thread then takes over, and performs no
+ * I/O. Neither thread makes a blocking call while it holds the mutex.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -23,20 +27,40 @@
 #define OUTDATED_NS 5000000000ull  /* before the node reports that it refuses clients */
 #define LOG_NS	    60000000000ull /* between messages about one kind of rejection */
 
+#define TAKEOVER_NS PAXOS_HEARTBEAT_NS /* without a step, before the lease thread takes one */
+#define STANDIN_NS  3000000ull /* between its steps, because a mailbox holds only one message */
+
 /* A file operation that is repeated until it succeeds. */
 struct attempt {
 	uint64_t due_ns;
 	bool failing; /* the current problem has been logged */
 };
 
-/* Owned by the main thread. */
+/* The register after the main thread's latest step. The files are written from this copy. */
+struct snapshot {
+	uint64_t now_ns;
+	struct keyring keys;
+	struct paxos_acceptor own;
+	struct key_cluster cluster;
+	bool unsaved, committed, has_manual_peers;
+	bool is_current, is_busy;
+};
+
+/* Owned by the main thread, except where the mutex applies. */
 struct node_keys {
+	pthread_mutex_t mutex; /* for the next three fields, and for posting keys and their mail */
+	struct key_sync sync;
+	struct key_cluster cluster;
+	bool is_stopping;
+	pthread_cond_t stopping;
+	pthread_t thread;
+	bool has_thread;
+
+	struct snapshot seen;
 	struct key_watch watch; /* of the file in [cluster] keys */
 	uint64_t known_stamp;	/* of that file when the cluster was last known to include it */
 	uint64_t ignored;	/* see struct key_ballots */
-	struct key_sync sync;
 	uint64_t cluster_id;
-	struct key_cluster cluster;
 	struct key_board board;
 	struct key_exchange exchange;
 	struct node_shared shared;
@@ -51,7 +75,7 @@ struct node_keys {
 
 static bool is_due(const struct node_keys *k, const struct attempt *a)
 {
-	return k->sync.paxos.now_ns >= a->due_ns;
+	return k->seen.now_ns >= a->due_ns;
 }
 
 /* Records the result of an attempt, and returns whether it succeeded. */
@@ -59,7 +83,7 @@ static bool attempted(const struct node_keys *k, struct attempt *a, int rc, cons
 {
 	if (rc < 0 && !a->failing)
 		log_problem(LOG_LEVEL_WARNING, "keys_failed", p);
-	*a = (struct attempt) { rc < 0 ? k->sync.paxos.now_ns + RETRY_NS : 0, rc < 0 };
+	*a = (struct attempt) { rc < 0 ? k->seen.now_ns + RETRY_NS : 0, rc < 0 };
 	return rc == 0;
 }
 
@@ -69,7 +93,7 @@ static bool attempted(const struct node_keys *k, struct attempt *a, int rc, cons
  */
 static int publish_credential(const struct node *node, struct problem *p)
 {
-	const struct keyring *keys = node->keys ? &node->keys->sync.keys : NULL;
+	const struct keyring *keys = node->keys ? &node->keys->seen.keys : NULL;
 	char path[CONFIG_PATH_BYTES + 32];
 
 	config_runtime_path(node->config, CTL_FILE_CREDENTIAL, path);
@@ -79,12 +103,36 @@ static int publish_credential(const struct node *node, struct problem *p)
 	return 0;
 }
 
+/* Returns whether the keys have changed. Needs the mutex. */
+static bool take_snapshot(struct node_keys *k)
+{
+	const struct paxos *paxos = &k->sync.paxos;
+	struct snapshot *seen = &k->seen;
+	bool changed = k->sync.changed || paxos->own.digest != seen->own.digest;
+
+	if (changed)
+		seen->keys = k->sync.keys;
+	seen->now_ns = paxos->now_ns;
+	seen->own = paxos->own;
+	seen->cluster = k->cluster;
+	seen->unsaved = paxos->unsaved;
+	seen->committed = paxos->committed;
+	seen->has_manual_peers = key_sync_manual(&k->sync) != 0;
+	seen->is_current = paxos->now_ns < paxos->current_until_ns;
+	seen->is_busy = paxos->now_ns < paxos->busy_until_ns;
+	return changed;
+}
+
 static void post(struct node_keys *k)
 {
-	const struct keyring *keys = &k->sync.keys;
-
 	k->sync.changed = false;
-	key_board_post(&k->board, keys);
+	key_board_post(&k->board, &k->sync.keys);
+}
+
+static void log_keys(const struct node_keys *k)
+{
+	const struct keyring *keys = &k->seen.keys;
+
 	log_event(LOG_LEVEL_INFO, "keys_loaded",
 		  "fingerprint=%016" PRIx64
 		  " nodes=%s clients=%s encrypt=%s credentials=%u library=%s serial=%u",
@@ -96,13 +144,13 @@ static void post(struct node_keys *k)
 static int save_state(const struct node *node, struct problem *p)
 {
 	const struct node_keys *k = node->keys;
-	struct key_ballots ballots = { .promised = k->sync.paxos.own.promised,
-				       .accepted = k->sync.paxos.own.accepted,
+	struct key_ballots ballots = { .promised = k->seen.own.promised,
+				       .accepted = k->seen.own.accepted,
 				       .cluster = k->cluster_id,
 				       .incarnation = node->incarnation,
 				       .ignored = k->ignored };
 
-	return key_file_save_state(k->state_path, &k->sync.keys, ballots, p);
+	return key_file_save_state(k->state_path, &k->seen.keys, ballots, p);
 }
 
 /* ---- startup --------------------------------------------------------------------------------- */
@@ -133,6 +181,7 @@ static int load(struct node *node, struct problem *p)
 	replaced = key_sync_resume(&stored, &ballots, &k->watch.keys, sb->cluster, sb->incarnation);
 	key_sync_init(&k->sync, (uint8_t)config->node_id, &stored, ballots, seed);
 	explicit_bzero(&stored, sizeof(stored));
+	(void)take_snapshot(k);
 	k->cluster_id = sb->cluster;
 	k->ignored = ballots.ignored;
 	if (replaced)
@@ -162,10 +211,13 @@ static int create_region(struct node_keys *k, const struct config *config, struc
 	return 0;
 }
 
+static void *lease_thread(void *argument);
+
 int node_keys_start(struct node *node, struct problem *p)
 {
 	char state_path[sizeof(node->keys->state_path)];
 	struct node_keys *k;
+	int rc;
 
 	snprintf(state_path, sizeof(state_path), "%s/" KEY_FILE_STATE, node->config->node_data);
 	if (!node->config->cluster_keys[0]) {
@@ -178,13 +230,33 @@ int node_keys_start(struct node *node, struct problem *p)
 		return problem_set(p, PROBLEM_NO_MEMORY, "out of memory during startup");
 	memcpy(k->state_path, state_path, sizeof(state_path));
 	if (load(node, p) < 0 || create_region(k, node->config, p) < 0 ||
-	    node_shared_start(&k->shared, node, &k->sync.keys, p) < 0)
+	    node_shared_start(&k->shared, node, &k->seen.keys, p) < 0)
 		return -EINVAL;
 	k->board.cipher = crypto_fastest();
 	k->board.exchange = &k->exchange;
 	node->key_board = &k->board;
 	post(k);
+	log_keys(k);
+	pthread_mutex_init(&k->mutex, NULL);
+	pthread_cond_init(&k->stopping, NULL);
+	rc = pthread_create(&k->thread, NULL, lease_thread, node);
+	if (rc != 0)
+		return problem_set(p, PROBLEM_NO_MEMORY, "cannot start a thread: %s", strerror(rc));
+	k->has_thread = true;
 	return publish_credential(node, p);
+}
+
+void node_keys_stop(struct node *node)
+{
+	struct node_keys *k = node->keys;
+
+	if (!k || !k->has_thread)
+		return;
+	pthread_mutex_lock(&k->mutex);
+	k->is_stopping = true;
+	pthread_cond_signal(&k->stopping);
+	pthread_mutex_unlock(&k->mutex);
+	pthread_join(k->thread, NULL);
 }
 
 /* ---- agreement ------------------------------------------------------------------------------- */
@@ -197,7 +269,6 @@ static void observe_cluster(const struct node *node, struct key_cluster *c)
 
 	if (!control_status(node->control, &status) || status.self != LIFE_KNOWN)
 		return;
-	node_shared_observe(&node->keys->shared, &status.state);
 	lag_ns = idle_shown_ns();
 	lag_ns -= min_u64(lag_ns, status.updated_ns);
 	*c = (struct key_cluster) { .voters = status.conf.voters,
@@ -240,26 +311,22 @@ static void receive(struct node_keys *k)
 	}
 }
 
-/* A revision takes effect even if it cannot be stored. The node then does not count as a vote. */
-static void apply(struct node *node)
+/*
+ * Returns whether it has stored the snapshot. A revision takes effect even if it cannot be stored.
+ * The node then does not count as a vote.
+ */
+static bool write_files(struct node *node, bool changed)
 {
 	struct node_keys *k = node->keys;
-	struct key_sync *s = &k->sync;
 	struct problem p;
 
-	k->publish |= s->changed;
+	k->publish |= changed;
 	if (k->publish && is_due(k, &k->publishing))
 		k->publish = !attempted(k, &k->publishing, publish_credential(node, &p), &p);
-	if (s->changed)
-		post(k);
-	atomic_store_explicit(&k->exchange.current_until_ns, s->paxos.current_until_ns,
-			      memory_order_release);
-	if (k->status.file_state == KEY_FILE_DIVERGED && k->ignored != k->status.file.fingerprint) {
-		k->ignored = k->status.file.fingerprint;
-		s->paxos.unsaved = true;
-	}
-	if (s->paxos.unsaved && is_due(k, &k->saving))
-		s->paxos.unsaved = !attempted(k, &k->saving, save_state(node, &p), &p);
+	if (changed)
+		log_keys(k);
+	return k->seen.unsaved && is_due(k, &k->saving) &&
+	       attempted(k, &k->saving, save_state(node, &p), &p);
 }
 
 static void send_mail(struct node *node, struct paxos *paxos, struct key_mailboxes *x)
@@ -276,6 +343,72 @@ static void send_mail(struct node *node, struct paxos *paxos, struct key_mailbox
 	}
 }
 
+/* Needs the mutex. `file` is as for key_sync_advance. */
+static void step(struct node *node, const struct keyring *file)
+{
+	struct node_keys *k = node->keys;
+
+	observe_cluster(node, &k->cluster);
+	key_sync_begin(&k->sync, &k->cluster, idle_clock_ns());
+	receive(k);
+	key_sync_advance(&k->sync, file);
+}
+
+/* Passes the result of a step to the workers and the peers. Needs the mutex. */
+static void announce(struct node *node)
+{
+	struct node_keys *k = node->keys;
+
+	if (k->sync.changed)
+		post(k);
+	atomic_store_explicit(&k->exchange.current_until_ns, k->sync.paxos.current_until_ns,
+			      memory_order_release);
+	send_mail(node, &k->sync.paxos, &k->exchange.keys);
+}
+
+/* It adopts revocations too, but the node casts no vote until the main thread has stored them. */
+static void *lease_thread(void *argument)
+{
+	struct node *node = argument;
+	struct node_keys *k = node->keys;
+	struct timespec end;
+
+	pthread_setname_np(pthread_self(), "cairn-lease");
+	node_avoid_worker_cores(node->config);
+	pthread_mutex_lock(&k->mutex);
+	while (!k->is_stopping) {
+		uint64_t pause_ns = TAKEOVER_NS;
+
+		/* The main thread takes its first step once the workers poll. */
+		if (k->seen.now_ns != 0 && idle_clock_ns() - k->seen.now_ns >= TAKEOVER_NS) {
+			step(node, NULL);
+			announce(node);
+			pause_ns = STANDIN_NS;
+		}
+		clock_gettime(CLOCK_MONOTONIC, &end);
+		end.tv_nsec += (long)pause_ns;
+		end.tv_sec += end.tv_nsec / 1000000000;
+		end.tv_nsec %= 1000000000;
+		(void)pthread_cond_clockwait(&k->stopping, &k->mutex, CLOCK_MONOTONIC, &end);
+	}
+	pthread_mutex_unlock(&k->mutex);
+	return NULL;
+}
+
+static void advance_shared(struct node *node)
+{
+	static struct control_status status;
+	struct node_keys *k = node->keys;
+
+	if (control_status(node->control, &status) && status.self == LIFE_KNOWN)
+		node_shared_observe(&k->shared, &status.state);
+	if (!node_shared_begin(&k->shared, &k->seen.cluster))
+		return;
+	receive_mail(&k->shared.paxos, &k->exchange.shared);
+	node_shared_advance(&k->shared);
+	send_mail(node, &k->shared.paxos, &k->exchange.shared);
+}
+
 /* ---- the file in [cluster] keys -------------------------------------------------------------- */
 
 /* The lock and the stamp keep this from overwriting a change that cairnctl has just made. */
@@ -287,15 +420,15 @@ static void rewrite_file(struct node_keys *k, const char *path)
 	if (lock < 0 && errno == EWOULDBLOCK)
 		return;
 	if (secret_file_stamp(path) == k->watch.stamp)
-		(void)attempted(k, &k->rewriting, key_file_save(path, &k->sync.keys, true, &p), &p);
+		(void)attempted(k, &k->rewriting, key_file_save(path, &k->seen.keys, true, &p), &p);
 	if (lock >= 0)
 		close(lock);
 }
 
 static enum key_file_state reconcile_file(struct node_keys *k, const char *path)
 {
-	const struct keyring *file = &k->watch.keys, *keys = &k->sync.keys;
-	enum key_order order = key_history_compare(file, keys, key_sync_manual(&k->sync) != 0);
+	const struct keyring *file = &k->watch.keys, *keys = &k->seen.keys;
+	enum key_order order = key_history_compare(file, keys, k->seen.has_manual_peers);
 
 	k->status.file = (struct keyring_revision) { file->fingerprint, file->serial };
 	k->status.file_included = order == KEY_SAME || order == KEY_ANCESTOR;
@@ -308,12 +441,12 @@ static enum key_file_state reconcile_file(struct node_keys *k, const char *path)
 	if (order == KEY_DIVERGED &&
 	    (key_history_is_recorded(file) || k->watch.stamp != k->known_stamp))
 		return KEY_FILE_DIVERGED;
-	if (k->sync.paxos.committed)
+	if (k->seen.committed)
 		k->known_stamp = k->watch.stamp;
 	if (order == KEY_SAME && file->serial == keys->serial &&
 	    file->history_count == keys->history_count)
 		return KEY_FILE_CURRENT;
-	if (k->sync.paxos.committed && is_due(k, &k->rewriting))
+	if (k->seen.committed && is_due(k, &k->rewriting))
 		rewrite_file(k, path);
 	return k->rewriting.failing ? KEY_FILE_READ_ONLY : KEY_FILE_OUTDATED;
 }
@@ -322,21 +455,20 @@ static enum key_file_state reconcile_file(struct node_keys *k, const char *path)
 
 static void report(struct node_keys *k, enum key_file_state file_state)
 {
-	const struct key_sync *s = &k->sync;
-	uint32_t running = k->cluster.voters & (k->cluster.alive | 1u << s->paxos.node);
+	const struct snapshot *s = &k->seen;
+	uint32_t running = s->cluster.voters & (s->cluster.alive | 1u << k->shared.config->node_id);
 	struct key_status *status = &k->status;
 	bool outdated;
 
-	if (s->paxos.now_ns < s->paxos.current_until_ns ||
-	    2 * __builtin_popcount(running) <= __builtin_popcount(k->cluster.voters))
-		k->excused_ns = s->paxos.now_ns;
-	outdated = s->paxos.now_ns - k->excused_ns >= OUTDATED_NS;
+	if (s->is_current ||
+	    2 * __builtin_popcount(running) <= __builtin_popcount(s->cluster.voters))
+		k->excused_ns = s->now_ns;
+	outdated = s->now_ns - k->excused_ns >= OUTDATED_NS;
 	if (outdated && !status->outdated)
 		log_event(LOG_LEVEL_WARNING, "keys_outdated", "serial=%u", s->keys.serial);
 	if (file_state == KEY_FILE_DIVERGED && status->file_state != file_state)
 		log_event(LOG_LEVEL_WARNING, "keys_ignored", "serial=%u cluster_serial=%u",
 			  status->file.serial, s->keys.serial);
-	key_sync_status(s, status);
 	status->outdated = outdated;
 	status->file_state = (uint8_t)file_state;
 	seqlock_write(&k->region->version, k->region->words, status, sizeof(*status));
@@ -360,7 +492,7 @@ static void log_rejections(const struct node *node, enum guard_rejection why, ui
 	if (total <= k->logged[why] || now_ns < k->log_ns[why])
 		return;
 	if (why == GUARD_denied)
-		client = keyring_find(&k->sync.keys, most->denied_principal);
+		client = keyring_find(&k->seen.keys, most->denied_principal);
 	log_event(why == GUARD_unknown_channel || why == GUARD_replayed ? LOG_LEVEL_INFO
 									: LOG_LEVEL_WARNING,
 		  "auth_rejected", "reason=%s count=%" PRIu64 " source=%s%s%s",
@@ -375,36 +507,46 @@ void node_keys_watch(struct node *node)
 {
 	const char *path = node->config->cluster_keys;
 	struct node_keys *k = node->keys;
+	bool changed, saved;
 
 	if (!k)
 		return;
-	observe_cluster(node, &k->cluster);
-	key_sync_begin(&k->sync, &k->cluster, idle_clock_ns());
-	if (k->excused_ns == 0)
-		k->excused_ns = k->sync.paxos.now_ns;
 	if (is_due(k, &k->reading) || secret_file_stamp(path) != k->watch.stamp) {
 		(void)key_watch_poll(&k->watch, path);
 		(void)attempted(k, &k->reading, k->watch.problem.id == PROBLEM_NONE ? 0 : -EINVAL,
 				&k->watch.problem);
 	}
-	receive(k);
-	key_sync_advance(&k->sync, k->reading.failing ? NULL : &k->watch.keys);
-	apply(node);
-	send_mail(node, &k->sync.paxos, &k->exchange.keys);
-	if (node_shared_begin(&k->shared, &k->cluster)) {
-		receive_mail(&k->shared.paxos, &k->exchange.shared);
-		node_shared_advance(&k->shared);
-		send_mail(node, &k->shared.paxos, &k->exchange.shared);
+	pthread_mutex_lock(&k->mutex);
+	step(node, k->reading.failing ? NULL : &k->watch.keys);
+	if (k->status.file_state == KEY_FILE_DIVERGED && k->ignored != k->status.file.fingerprint) {
+		k->ignored = k->status.file.fingerprint;
+		k->sync.paxos.unsaved = true;
 	}
+	changed = take_snapshot(k);
+	key_sync_status(&k->sync, &k->status);
+	pthread_mutex_unlock(&k->mutex);
+
+	saved = write_files(node, changed);
+	k->status.unsaved &= k->saving.failing;
+
+	pthread_mutex_lock(&k->mutex);
+	/* The lease thread may have promised or accepted more during the write. */
+	if (saved && memcmp(&k->seen.own, &k->sync.paxos.own, sizeof(k->seen.own)) == 0)
+		k->sync.paxos.unsaved = false;
+	announce(node);
+	pthread_mutex_unlock(&k->mutex);
+
+	advance_shared(node);
+	if (k->excused_ns == 0)
+		k->excused_ns = k->seen.now_ns;
 	report(k, reconcile_file(k, path));
 	for (uint32_t why = 0; why < GUARD_REJECTION_COUNT; why++)
-		log_rejections(node, (enum guard_rejection)why, k->sync.paxos.now_ns);
+		log_rejections(node, (enum guard_rejection)why, k->seen.now_ns);
 }
 
 bool node_is_exchanging_keys(const struct node *node)
 {
 	const struct node_keys *k = node->keys;
 
-	return k && (k->sync.paxos.now_ns < k->sync.paxos.busy_until_ns ||
-		     k->shared.paxos.now_ns < k->shared.paxos.busy_until_ns);
+	return k && (k->seen.is_busy || k->shared.paxos.now_ns < k->shared.paxos.busy_until_ns);
 }

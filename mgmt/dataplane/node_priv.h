@@ -187,6 +187,9 @@ void node_floor_write(const struct node *node, uint32_t floor, bool forgot);
 int node_keys_start(struct node *node, struct problem *p);
 void node_keys_watch(struct node *node);
 
+/* Ends the thread that renews the key file's lease, if any. Call before the workers stop. */
+void node_keys_stop(struct node *node);
+
 /* node_trust.c. Begin before the superblocks advance, and end after the workers have stopped. */
 void node_trust_begin(struct node *node);
 void node_trust_watch(struct node *node);
