@@ -15,6 +15,8 @@ jobs:
     permissions:
       contents: write
       packages: write
+    outputs:
+      site: ${{ steps.site.outputs.name }}
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
@@ -38,11 +40,21 @@ jobs:
           mgmt/packaging/go_module.py "github.com/$GITHUB_REPOSITORY/go" go
           export GIT_INDEX_FILE=$RUNNER_TEMP/index
           git add go
-          commit=$(git -c user.name="$GITHUB_ACTOR" -c user.email= commit-tree "$(git write-tree)" \
-            -m "Publish the Go module of $GITHUB_REF_NAME")
-          git push origin "$commit:refs/tags/go/$GITHUB_REF_NAME"
+          tag=refs/tags/go/$GITHUB_REF_NAME tree=$(git write-tree)
+          published=$(git ls-remote origin "$tag")
+          if [ -z "$published" ]; then
+            commit=$(git -c user.name="$GITHUB_ACTOR" -c user.email= commit-tree "$tree" \
+              -m "Publish the Go module of $GITHUB_REF_NAME")
+            git push origin "$commit:$tag"
+          else # an earlier run has published it, and Go's checksum database forbids a change
+            git fetch origin "$tag"
+            git diff --exit-code --stat FETCH_HEAD "$tree"
+          fi
+      - id: site
+        run: echo "name=site-$GITHUB_RUN_ATTEMPT" >> "$GITHUB_OUTPUT"
       - uses: actions/upload-pages-artifact@v5
         with:
+          name: ${{ steps.site.outputs.name }}
           path: site
 
   repositories:
@@ -54,3 +66,5 @@ jobs:
       id-token: write
     steps:
       - uses: actions/deploy-pages@v5
+        with:
+          artifact_name: ${{ needs.publish.outputs.site }}
