@@ -41,7 +41,7 @@ static const struct field load_fields[] = {
 	{ "link_percent", "Link use (%)" }, { "dropped_percent", "Dropped frames (%)" }, { 0 },
 };
 static const struct field floor_fields[] = {
-	{ "node", "Node" }, { "rtt_us", "Round trip to replicas (&micro;s)" },
+	{ "node", "Node" }, { "rtt_us", "Heartbeat round trip (&micro;s)" },
 	{ "flush_p50_us", "Flush p50 (&micro;s)" }, { "flush_p99_us", "Flush p99 (&micro;s)" },
 	{ 0 },
 };
@@ -249,11 +249,15 @@ static void write_floor(FILE *out, const json_t *result)
 	if (flush > 0 && put > 0)
 		fprintf(out,
 			"<p>A write needs a round trip to the replicas (at best "
-			"%.0f&nbsp;&micro;s, by "
-			"heartbeats) and a flush (%.0f&nbsp;&micro;s). Including the client's own "
+			"%.0f&nbsp;&micro;s, %s) and a flush (%.0f&nbsp;&micro;s). Including the "
+			"client's own "
 			"round trip, a lone write took %.0f&nbsp;&micro;s, or <b>%.1f times that "
 			"floor</b>.</p>\n",
-			rtt, flush, put, put / (rtt + flush));
+			rtt,
+			strcmp(ask_text(floor, "rtt_source", ""), "read") == 0
+				? "the time of a lone read"
+				: "by heartbeats",
+			flush, put, put / (rtt + flush));
 	write_notice(out, put > 0 && put < rtt + flush,
 		     "The writes were faster than the floor, so other work or sleeping cores "
 		     "delayed its measurement.");

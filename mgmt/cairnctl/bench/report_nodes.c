@@ -60,23 +60,61 @@ static json_t *qualify(const struct report *r, size_t index)
 	return NULL;
 }
 
-/* A node's own warnings may quote addresses, clients or a backup remote, so only their IDs stay. */
-static void add_finding(json_t *node, json_t *finding)
+/*
+ * Only the messages of these checks enter the report, and only if they name no file. Other checks
+ * quote interfaces, whose names may contain a MAC address, or addresses and paths.
+ */
+static bool is_quotable(const char *check, const char *text)
 {
-	const char *check = ask_text(finding, "check", ""), *text = ask_text(finding, "text", "");
+	static const char *const checks[] = { "buffers",   "disk",	  "flush",	"governor",
+					      "isolation", "latency",	  "peer",	"polling",
+					      "smt",	   "write_cache", "lab_latency" };
 
-	if (strcmp(check, "node") == 0) {
-		if (strncmp(text, "CAIRN-", 6) != 0)
-			return;
-		json_object_set_new(finding, "text", json_stringn(text, strcspn(text, ":")));
-		json_object_set_new(finding, "fix", json_string("see cairnctl health"));
+	for (size_t i = 0; i < ARRAY_LEN(checks); i++)
+		if (strcmp(check, checks[i]) == 0)
+			return !strchr(text, '/');
+	return false;
+}
+
+/* A node's own warnings may quote addresses, clients or a backup remote, so only their IDs stay. */
+static void add_finding(json_t *node, const json_t *from)
+{
+	const char *check = ask_text(from, "check", ""), *text = ask_text(from, "text", "");
+	const char *fix = ask_text(from, "fix", NULL);
+	json_t *finding = report_pick(from, (const char *[]) { "check", "result", NULL }), *value;
+	const char *name;
+
+	if (strcmp(check, "node") == 0 && strncmp(text, "CAIRN-", 6) == 0) {
+		text = pool_text("%.*s", (int)strcspn(text, ":"), text);
+		fix = "see cairnctl health";
+	} else if (strcmp(check, "node") == 0 || strncmp(text, "cannot ping", 11) == 0) {
+		return;
+	} else if (!is_quotable(check, text) || (fix && !is_quotable(check, fix))) {
+		text = pool_text("the %s check: %s", check, ask_text(from, "result", ""));
+		fix = fix ? "run cairn-bench qualify on the node for details" : NULL;
+	}
+	json_object_update_new(finding, json_pack("{s:s, s:s*}", "text", text, "fix", fix));
+	json_object_foreach((json_t *)from, name, value)
+	{
+		if (json_is_number(value))
+			json_object_set(finding, name, value);
 	}
 	if (strcmp(check, "flush") == 0) {
 		json_object_set(node, "flush_p50_us", json_object_get(finding, "p50_us"));
 		json_object_set(node, "flush_p99_us", json_object_get(finding, "p99_us"));
 	}
-	if (strncmp(text, "cannot ping", 11) != 0)
-		json_array_append(json_object_get(node, "findings"), finding);
+	json_array_append(json_object_get(node, "findings"), finding);
+}
+
+/* A PCI address names only a slot. Other devices keep only their type. */
+static json_t *device_of(const json_t *status)
+{
+	const char *device = ask_text(json_object_get(status, CTL_FIELD_DATAPLANE), "device", "");
+	size_t type = strcspn(device, ":");
+
+	return json_stringn(device, strncmp(device, "pci:", 4) == 0 || !device[type]
+					    ? strlen(device)
+					    : type + 1);
 }
 
 static json_t *describe_node(const json_t *status, const json_t *qualified)
@@ -87,13 +125,18 @@ static json_t *describe_node(const json_t *status, const json_t *qualified)
 			  json_object_get(status, CTL_FIELD_STATE), "qualification",
 			  ask_text(qualified, "result", "not checked"), "findings"));
 
-	json_object_update(
-		node, report_pick(json_object_get(status, CTL_FIELD_DATAPLANE),
-				  (const char *[]) { "version", "device", "path", "workers", "idle",
-						     "hugepages", "file_system", NULL }));
+	json_object_update(node,
+			   report_pick(json_object_get(status, CTL_FIELD_DATAPLANE),
+				       (const char *[]) { "version", "path", "workers", "idle",
+							  "hugepages", "file_system", NULL }));
 	json_object_update(node, report_pick(json_array_get(json_object_get(status, "ports"), 0),
 					     (const char *[]) { "driver", "mtu", "queues", NULL }));
-	json_object_update(node, json_object_get(qualified, "inventory"));
+	json_object_set_new(node, "device", device_of(status));
+	json_object_update(
+		node,
+		report_pick(json_object_get(qualified, "inventory"),
+			    (const char *[]) { "system", "cpu", "cpus", "numa_nodes", "memory_mib",
+					       "kernel", "disks", "nics", "link_mbit_s", NULL }));
 	json_object_set(node, "rtt_us", json_object_get(qualified, "rtt_us"));
 	for (size_t i = 0; i < json_array_size(findings); i++)
 		add_finding(node, json_array_get(findings, i));
@@ -107,6 +150,18 @@ static void lower_floor(json_t *floor, const json_t *node, const char *name)
 
 	if (us > 0 && (!json_object_get(floor, name) || us < report_number(floor, name)))
 		json_object_set(floor, name, json_object_get(node, name));
+}
+
+/* An idle node answers a heartbeat late, so a lone read may show a much shorter round trip. */
+static void bound_round_trip(json_t *floor, const json_t *result)
+{
+	const json_t *read = json_object_get(json_object_get(result, "lone"), "get");
+	double us = report_number(read, "p50_us");
+	bool is_shorter = us > 0 && us < report_number(floor, "rtt_us");
+
+	if (is_shorter)
+		json_object_set(floor, "rtt_us", json_object_get(read, "p50_us"));
+	json_object_set_new(floor, "rtt_source", json_string(is_shorter ? "read" : "heartbeats"));
 }
 
 /* The nodes take turns, because they may share a disk. */
@@ -124,6 +179,7 @@ void report_qualify(struct report *r)
 		lower_floor(floor, node, "flush_p50_us");
 		lower_floor(floor, node, "rtt_us");
 	}
+	bound_round_trip(floor, r->result);
 	json_object_set_new(r->result, "nodes", nodes);
 	json_object_set_new(r->result, "floor", floor);
 }
@@ -254,5 +310,10 @@ void report_observe(const struct report *r, json_t *step)
 		json_object_set(step, "nodes", nodes);
 	json_decref(nodes);
 	(void)pool_finish(&c);
-	json_object_set(step, "slowest_stage", json_object_get(pool_json(&c), "verdict"));
+	const json_t *verdict = json_object_get(pool_json(&c), "verdict");
+
+	if (verdict)
+		json_object_set(step, "slowest_stage",
+				report_pick(verdict, (const char *[]) { "cause", "at", "node", "us",
+									NULL }));
 }

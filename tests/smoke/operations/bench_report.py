@@ -27,7 +27,8 @@ def saved(lab, name):
     text, page = (Path(lab.path(name + end)).read_text() for end in (".json", ".html"))
     secrets = re.findall(r"\b[0-9a-f]{32,}\b", Path(lab.dir, "cluster.keys").read_text())
     expect(secrets, "the key file has secrets")
-    for word in (*secrets, "precious", "loadhost", "<script"):
+    for word in (*secrets, "precious", "loadhost", "<script", lab.tmp,
+                 lab.description()["memif_socket"]):
         expect(word not in text + page, f"the report contains '{word}'")
     expect(not re.search(r"\b(127|10)(\.\d+){3}\b", text + page), "the report has an address")
     return json.loads(text), page
@@ -42,7 +43,8 @@ def unused(lab):
     for node in result["nodes"]:
         expect(node["cpus"] and node["memory_mib"] and node["findings"], node)
         expect(node["kernel"].startswith(os.uname().release) and node["kernel"] in page, node)
-    expect(result["floor"]["rtt_us"] > 0 and result["lone"]["put"]["p50_us"] > 0, result)
+    expect(0 < result["floor"]["rtt_us"] <= result["lone"]["get"]["p50_us"] and
+           result["lone"]["put"]["p50_us"] > 0, result)
     expect([s["op"] for s in result["sweeps"]] == ["get", "put"], result)
     expect(all(s["bottleneck"]["text"] in page for s in result["sweeps"]), page)
     expect(page.count("<svg") == 2 and state(lab) == ("", []), "two charts, and no keys")
