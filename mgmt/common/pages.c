@@ -28,7 +28,8 @@
 #define OTHER_NODE_MIB 16u
 #define MEMORY_PERCENT 80u /* of the free memory, at most */
 #define WHOLE_MACHINE  (-1)
-#define RECORD_FILE    "dataplane.pages" /* in the runtime directory */
+#define FILE_COUNT     "# Pages for Cairn: " /* in PAGES_FILE */
+#define RECORD_FILE    "dataplane.pages"     /* in the runtime directory */
 #define RECORD_BYTES   ((1 + TOPOLOGY_NODES_MAX) * 22)
 
 struct need {
@@ -222,18 +223,39 @@ static void record_added(const struct page_pool *pool, const char *record, const
 	(void)file_replace(record, text, (struct file_options) { .transient = true });
 }
 
-/* Pages stay where an administrator has put them, unless they come from Cairn's own sysctl file. */
-static bool provide(const struct page_pool *pool, struct need need, const struct need *base)
+static const char *file_path(const char *root, char path[PATH_MAX])
 {
-	uint64_t now = free_on(pool, WHOLE_MACHINE), placed = 0;
+	snprintf(path, PATH_MAX, "%s" PAGES_FILE, root);
+	return path;
+}
+
+/* Returns how many pages PAGES_FILE reserves for the node. Without a count, all are the node's. */
+static uint64_t installed_pages(const char *root)
+{
+	char path[PATH_MAX], text[512];
+
+	if (file_read_text(file_path(root, path), text, sizeof(text)) < 0)
+		return 0;
+	const char *count = strstr(text, FILE_COUNT);
+
+	return count ? strtoull(count + strlen(FILE_COUNT), NULL, 10) : UINT64_MAX;
+}
+
+/*
+ * Provides the needed pages and, if `spares`, leaves those of other programs free as well. Pages
+ * stay on the NUMA node where an administrator has put them, unless there is a PAGES_FILE.
+ */
+static bool provide(const struct page_pool *pool, struct need need, const struct need *base,
+		    bool spares)
+{
+	uint64_t now = free_on(pool, WHOLE_MACHINE), own = installed_pages(pool->root), placed = 0;
 	uint64_t memory = machine_memory_available(pool->root) / pool->page_bytes + now;
-	char path[PATH_MAX];
 
-	snprintf(path, sizeof(path), "%s" PAGES_FILE, pool->root);
-	bool may_move = access(path, F_OK) == 0;
-
+	need.total += spares ? base->total - min_u64(own, base->total) : 0;
 	for (int node = 0; node < TOPOLOGY_NODES_MAX; node++) {
-		need.on[node] = max_u64(need.on[node], may_move ? 0 : base->on[node]);
+		uint64_t kept = own != 0 ? 0 : base->on[node];
+
+		need.on[node] = spares ? need.on[node] + kept : max_u64(need.on[node], kept);
 		placed += need.on[node];
 	}
 	uint64_t total = max_u64(max_u64(need.total, base->total), placed);
@@ -243,22 +265,63 @@ static bool provide(const struct page_pool *pool, struct need need, const struct
 	return free_on(pool, WHOLE_MACHINE) >= need.total;
 }
 
-bool pages_reserve(const struct config *c, const char *root)
+static const char *record_path(const struct config *c, char path[CONFIG_PATH_BYTES + 32])
+{
+	path[0] = '\0';
+	if (c->node_runtime[0] != 0)
+		config_runtime_path(c, RECORD_FILE, path);
+	return path;
+}
+
+enum pages_result pages_reserve(const struct config *c, const char *root)
 {
 	const struct page_pool pool = { root, hugepage_default_bytes(root) };
-	bool never = c->memory_hugepages == CONFIG_HUGEPAGES_NEVER;
-	char record[CONFIG_PATH_BYTES + 32] = "";
 	const struct need none = { 0 };
-
-	if (c->node_runtime[0] != 0)
-		config_runtime_path(c, RECORD_FILE, record);
-	struct need base = read_baseline(&pool, record);
-	bool complete = provide(&pool, never ? none : need_of_node(c, &pool), &base);
+	struct need need =
+		c->memory_hugepages == CONFIG_HUGEPAGES_NEVER ? none : need_of_node(c, &pool);
+	char record[CONFIG_PATH_BYTES + 32];
+	struct need base = read_baseline(&pool, record_path(c, record));
+	enum pages_result result = provide(&pool, need, &base, true)	? PAGES_RESERVED
+				   : provide(&pool, need, &base, false) ? PAGES_BORROWED
+									: PAGES_LACKING;
 
 	/* A shared store cannot mix page sizes, so a part of its pages would be wasted. */
-	if (!complete)
-		provide(&pool, config_is_udp(c) ? none : need_of_dpdk(c, &pool), &base);
+	if (result == PAGES_LACKING)
+		provide(&pool, config_is_udp(c) ? none : need_of_dpdk(c, &pool), &base, true);
 	if (record[0] != 0)
 		record_added(&pool, record, &base);
-	return complete;
+	return result;
+}
+
+void pages_uninstall(const char *root)
+{
+	const struct page_pool pool = { root, hugepage_default_bytes(root) };
+	uint64_t own = installed_pages(root), now = free_on(&pool, WHOLE_MACHINE);
+	char path[PATH_MAX];
+
+	if (unlink(file_path(root, path)) < 0)
+		return;
+	(void)file_sync_parent(path);
+	if (own != UINT64_MAX)
+		set_free(&pool, WHOLE_MACHINE, now - min_u64(own, now));
+}
+
+int pages_install(const struct config *c, const char *root)
+{
+	const struct page_pool pool = { root, hugepage_default_bytes(root) };
+	uint64_t pages = need_of_node(c, &pool).total;
+	char path[PATH_MAX], text[160];
+
+	/* A file without a count does not show which pages belong to other programs. */
+	if (c->memory_hugepages == CONFIG_HUGEPAGES_NEVER || installed_pages(root) == UINT64_MAX)
+		return 0;
+	pages_uninstall(root);
+	uint64_t total = read_count(&pool, WHOLE_MACHINE, "nr") + pages;
+
+	if (pages_reserve(c, root) == PAGES_RESERVED)
+		total = read_count(&pool, WHOLE_MACHINE, "nr");
+	unlink(record_path(c, path)); /* from now on, the file accounts for these pages */
+	snprintf(text, sizeof(text), FILE_COUNT "%" PRIu64 "\nvm.nr_hugepages=%" PRIu64 "\n", pages,
+		 total);
+	return file_replace(file_path(root, path), text, (struct file_options) { .mode = 0644 });
 }

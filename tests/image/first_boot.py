@@ -505,7 +505,7 @@ def test_server_card(machine):
     expect([port["device"] for port in step("inspect")["ports"]] == [device], "the NIC is spare")
     step("stage", config=CONFIG.replace("af_packet:eth1", device))
     step("apply", cluster="0000000000c0ffee")
-    expect(re.fullmatch(r"vm.nr_hugepages=[1-9]\d+\n", machine.read("etc/sysctl.d/cairn.conf")),
+    expect(re.search(r"\nvm.nr_hugepages=[1-9]\d+\n", machine.read("etc/sysctl.d/cairn.conf")),
            "huge pages are reserved at boot")
     expect(os.readlink(machine.path(CARD + "/driver")).endswith("vfio-pci"), "the NIC is bound")
     machine.bind_card("ixgbe")  # as after a reboot

@@ -164,14 +164,72 @@ static void only_the_nodes_own_huge_pages_are_released(void **state)
 	put(POOL "nr_hugepages", "500");
 	put(POOL "free_hugepages", "400");
 	put("run/dataplane.pages", "300");
-	assert_true(pages_reserve(&config, root));
+	assert_int_equal(pages_reserve(&config, root), PAGES_RESERVED);
 	assert_true(file_read_line(path, line, sizeof(line)));
 	assert_string_equal(line, "200");
+}
+
+static uint64_t pool_pages(void)
+{
+	char line[16];
+
+	assert_true(file_read_line(POOL "nr_hugepages", line, sizeof(line)));
+	return strtoull(line, NULL, 10);
+}
+
+static void boot_with_pool(uint64_t pages)
+{
+	char text[24];
+
+	snprintf(text, sizeof(text), "%llu", (unsigned long long)pages);
+	put(POOL "nr_hugepages", text);
+	put(POOL "free_hugepages", text);
+}
+
+/* The node took the free pages that were reserved for a program that starts later. */
+static void huge_pages_of_other_programs_stay_free(void **state)
+{
+	char text[128], setting[64];
+
+	(void)state;
+	timers_of(NODE "[memory]\nkeys_max = 4096\nvalue_bytes = \"4MiB\"\n");
+	config.node_runtime[0] = '\0';
+	put("proc/meminfo", "MemAvailable: 100000000 kB\nHugepagesize: 2048 kB");
+	put("etc/sysctl.d/database.conf", "vm.nr_hugepages=1000");
+	boot_with_pool(0);
+	assert_int_equal(pages_install(&config, root), 0);
+	assert_true(file_read_text("." PAGES_FILE, text, sizeof(text)) > 0);
+	uint64_t need = strtoull(strchr(text, '=') + 1, NULL, 10);
+
+	assert_in_range(need, 50, 1000);
+	pages_uninstall(root);
+	boot_with_pool(1000);
+	(void)pages_reserve(&config, root);
+	assert_int_equal(pool_pages(), 1000 + need);
+
+	boot_with_pool(1000);
+	assert_int_equal(pages_install(&config, root), 0);
+	assert_true(file_read_text("." PAGES_FILE, text, sizeof(text)) > 0);
+	snprintf(setting, sizeof(setting), "\nvm.nr_hugepages=%llu\n", 1000ull + need);
+	assert_non_null(strstr(text, setting));
+	boot_with_pool(1000 + need);
+	assert_int_equal(pages_reserve(&config, root), PAGES_RESERVED);
+	assert_int_equal(pool_pages(), 1000 + need);
+	pages_uninstall(root);
+	assert_int_equal(pool_pages(), 1000);
+
+	put("proc/meminfo", "MemAvailable: 8000 kB\nHugepagesize: 2048 kB");
+	boot_with_pool(1000);
+	assert_int_equal(pages_reserve(&config, root), PAGES_BORROWED);
+	put("etc/sysctl.d/cairn.conf", "vm.nr_hugepages=1000"); /* all are the node's */
+	assert_int_equal(pages_reserve(&config, root), PAGES_RESERVED);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(huge_pages_of_other_programs_stay_free, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(only_the_nodes_own_huge_pages_are_released, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(an_ancestor_limits_a_v2_group, set_up, tear_down),
