@@ -280,13 +280,51 @@ def test_schedule(desk, servers):
     refused(desk, [], "cairnctl backups status", 3, "no backups are scheduled")
 
 
+def test_disk(desk, servers):
+    """The fix that health prints replaces a lost disk, and the node keeps its own settings."""
+    def lose_disk():
+        lost.shell("systemctl stop cairn && rm -r /var/lib/cairn/* && systemctl start cairn",
+                   code=None)
+        until(lambda: "CAIRN-0202" in ctl(desk, "health", None).stderr, 60, "health has the cause")
+
+    def expect_restored():
+        expect(lost.shell("cat /etc/cairn/node.toml").stdout == config, "the same configuration")
+        expect(lost.shell(f"cairnctl kv get k --node {node}").stdout == "v\n", "the data is back")
+        expect(hosts(desk)["node1"] == "alice@node1", f"the context has the host: {hosts(desk)}")
+
+    lost = servers[1]
+    desk.shell(CREATE)
+    ctl(desk, "kv put k v")
+    ctl(desk, "config set net.join_mib_s=77 --node node1")
+    config = lost.shell("cat /etc/cairn/node.toml").stdout
+    node = json.loads(lost.shell("cairnctl api /v1/status").stdout)["node"]["id"]
+    refused(desk, servers, "cairnctl node replace node1 --yes", 5, "CAIRN-0922")
+    lose_disk()
+    fix = "cairnctl node replace node1"
+    expect(f"{fix}. " in ctl(desk, "health", None).stderr, "health names the command")
+    refused(desk, [], fix, 2, "not confirmed")
+    lost.shell("touch /etc/fstab && cp /etc/fstab fstab && "
+               "echo '/dev/new /var/lib/cairn xfs noauto' >> /etc/fstab")
+    refused(desk, [], f"{fix} --yes", 5, "is not mounted")
+    lost.shell("cp fstab /etc/fstab")
+    ctl(desk, "keys rotate")
+    desk.shell(f"{fix} --yes")
+    expect_restored()
+
+    lose_disk()
+    ctl(desk, "node remove node1 --yes")  # as after an interruption
+    desk.shell(f"{fix} alice@node1 --yes")
+    expect_restored()
+
+
 def test(build, names):
     with machines(build, 3) as (desk, servers):
         install(desk, "cairn-tools")
         on_all(servers, lambda server: install(server, "cairn", "cairn-tools"))
         on_all(servers, lambda server: server.add_sudo_user("alice"))
         for name in names or ("commands", "colleague", "tls", "address", "destroy", "foreign",
-                              "firewall", "capacity", "retention", "schedule", "rename", "access"):
+                              "firewall", "capacity", "retention", "schedule", "rename", "access",
+                              "disk"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             on_all(servers, Host.wipe)

@@ -2,11 +2,15 @@
 /*
  * `cairnctl node add` and `node replace`. The new machine is prepared and started before the
  * membership changes. Its configuration and the member list show how far an earlier command got.
+ *
+ * A machine that has lost its disk is renewed instead. It keeps its configuration and node ID, so
+ * the cluster must remove the old node first.
  */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/cairnctl/config/config_rollout.h"
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cairnctl/provision/certificate.h"
 #include "mgmt/cairnctl/provision/inherit.h"
@@ -38,6 +42,7 @@ struct extend {
 	const char *old;   /* the node to replace, as the user named it, or NULL */
 	uint64_t old_node; /* NODES_MAX if there is none, or if it has been removed */
 	uint64_t wait_ms;
+	bool renews;
 	const char *config; /* NULL when continuing an earlier command */
 	json_t *files;	    /* that go with the configuration */
 };
@@ -374,6 +379,62 @@ static bool is_own_successor(const struct extend *e, const json_t *old)
 		      e->old) == 0;
 }
 
+/* Returns whether the host is configured as the node to replace, which may be removed already. */
+static bool is_old_machine(struct extend *e)
+{
+	const json_t *old = member_of(e, e->old_node);
+
+	if (!e->old ||
+	    strcmp(ask_text(e->host.facts, "cluster", ""), cluster_text(e->status, "id")) != 0 ||
+	    !(fleet_state_is(&e->host, STEP_NO_LOGS) || fleet_state_is(&e->host, STEP_CONFIGURED)))
+		return false;
+	plan_recall(&e->host);
+	if (old)
+		return e->host.node == e->old_node && has_new_address(e, old);
+	return !member_of(e, e->host.node) && (strcmp(e->old, plan_node_name(&e->host)) == 0 ||
+					       strcmp(e->old, pool_text("%u", e->host.node)) == 0);
+}
+
+static int plan_renewal(struct extend *e)
+{
+	const char *host = fleet_name(&e->host),
+		   *unmounted = ask_text(e->host.facts, "unmounted", NULL);
+
+	if (unmounted)
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0922",
+			"mount the disk. If it has the node's log, run cairnctl node start "
+			"instead",
+			"%s: %s is in /etc/fstab, but is not mounted; nothing was changed", host,
+			unmounted);
+	if (fleet_is_older(&e->host, "0.6.0"))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0933",
+				   pool_text("run: cairnctl node remove %s; cairnctl node wipe %s; "
+					     "cairnctl node add %s",
+					     e->old, host, host),
+				   "%s has a release before 0.6.0; nothing was changed", host);
+	if (find_difference(e))
+		return plan_refuse(&e->host, find_difference(e));
+	e->renews = true;
+	output_note("%s keeps its configuration, and copies the data from the other nodes", host);
+	return check_conflicts(e);
+}
+
+/* A damaged log may hold the last copy of some writes, so only an explicit wipe deletes it. */
+static int refuse_old_log(const struct extend *e, const json_t *own)
+{
+	const char *host = fleet_name(&e->host);
+
+	return output_fail(
+		CTL_EXIT_CONFLICT, "CAIRN-0922",
+		pool_text("install an empty disk first. To delete the log instead, run: "
+			  "cairnctl node remove %s; cairnctl node wipe %s; cairnctl node "
+			  "add %s",
+			  e->old, host, host),
+		"%s is %s, and still has its log; nothing was changed", e->old,
+		ask_text(own, CTL_FIELD_STATE, "?"));
+}
+
 static int inspect_and_plan(struct extend *e)
 {
 	int rc = find_model(e);
@@ -387,6 +448,15 @@ static int inspect_and_plan(struct extend *e)
 	const json_t *old = e->old ? members_find(e->status, e->old) : NULL;
 
 	e->old_node = old ? members_number(old) : NODES_MAX;
+	if (is_old_machine(e)) {
+		const json_t *own = query_status(&e->host);
+
+		if (fleet_state_is(&e->host, STEP_NO_LOGS) || members_state_is(own, CTL_NODE_OTHER))
+			return plan_renewal(e);
+		if (old && (members_state_is(own, CTL_STATE_FAILED) ||
+			    members_state_is(own, CTL_STATE_DISK_FAILED)))
+			return refuse_old_log(e, own);
+	}
 	/* An earlier command has replaced the node with one of the same name. */
 	if (old && is_own_successor(e, old))
 		e->old_node = NODES_MAX;
@@ -406,7 +476,7 @@ static int check_fit(const struct extend *e)
 	char path[ASK_PATH_BYTES];
 	struct process c = { 0 };
 
-	if (e->host.witness || member_of(e, e->host.node) ||
+	if (e->host.witness || (member_of(e, e->host.node) && !e->renews) ||
 	    hosts_run(e->model.name, (const char *[]) { "api", fit_path(&sizes, path), NULL }, &c))
 		return CTL_EXIT_OK;
 	return fit_verdict(pool_json(&c), fleet_name(&e->host));
@@ -422,11 +492,10 @@ static int change(const struct extend *e, const char *const *words)
 
 	if (code == CTL_EXIT_OK)
 		return code;
-	return output_fail(code <= CTL_EXIT_UNKNOWN ? (enum ctl_exit)code : CTL_EXIT_FAILED,
-			   "CAIRN-0926",
-			   "correct the cause shown above, then run the command again",
-			   "%s is running, but the membership change did not complete",
-			   plan_node_name(&e->host));
+	return output_fail(
+		code <= CTL_EXIT_UNKNOWN ? (enum ctl_exit)code : CTL_EXIT_FAILED, "CAIRN-0926",
+		"correct the cause shown above, then run the command again",
+		"the membership change for %s did not complete", plan_node_name(&e->host));
 }
 
 static const char *wait_option(const struct extend *e)
@@ -494,6 +563,34 @@ static int await_member(struct extend *e)
 	return rc;
 }
 
+/* The cluster removes the old node first, and refuses if it cannot spare that node's disk. */
+static int renew(struct extend *e)
+{
+	const char *keys = NULL, *cluster = cluster_text(e->status, "id");
+	int rc = change_confirm(
+		e->call, e->status,
+		pool_text("node '%s' will be removed, and join again with an empty disk", e->old));
+
+	if (!rc)
+		rc = fleet_keys(&e->model, &keys);
+	if (rc)
+		return rc;
+	output_note("if this is interrupted, run: cairnctl node replace %s %s", e->old,
+		    e->host.name);
+	rc = e->old_node < NODES_MAX ? remove_old(e) : CTL_EXIT_OK;
+	e->host.request = pool_keep(json_pack("{s:s, s:i, s:s, s:s*}", "cluster", cluster, "node",
+					      (int)e->host.node, "state",
+					      ask_text(e->host.facts, "state", ""), "keys", keys));
+	if (!rc)
+		rc = fleet_step(&e->host, 1, "renew");
+	json_object_set_new(e->host.facts, "state", json_string(STEP_BEGUN));
+	if (!rc)
+		rc = fleet_apply(&e->host, 1, cluster);
+	if (!rc)
+		rc = add_member(e);
+	return rc ? rc : await_service(e);
+}
+
 static int carry_out(struct extend *e)
 {
 	const char *keys = NULL;
@@ -555,7 +652,7 @@ static int extend(const struct ctl_call *call, const char *old, const char *host
 						: NULL;
 		const char *old_host = pool_text("%s", ask_text(leaving, "host", host));
 
-		rc = carry_out(&e);
+		rc = e.renews ? renew(&e) : carry_out(&e);
 		if (rc)
 			return rc;
 		publish_hosts(&e.host, 1);
@@ -563,7 +660,7 @@ static int extend(const struct ctl_call *call, const char *old, const char *host
 		output_note("%s is in service as node %u at %s:%s", plan_node_name(&e.host),
 			    e.host.node, plan_ip(&e.host),
 			    plan_text(e.host.settings, "net.port", "7400"));
-		if (strcmp(old_host, host) != 0)
+		if (!e.renews && strcmp(old_host, host) != 0)
 			wipe_offer(call, old_host, host);
 	}
 	return call->format == CTL_JSON ? output_json("cairn.plan/1", json_incref(report))
@@ -575,7 +672,31 @@ int provision_add(const struct ctl_call *call)
 	return extend(call, NULL, call->argument[0]);
 }
 
+/* Returns the host on which the node runs, according to the context or to --hosts, or NULL. */
+static const char *find_host(const struct ctl_call *call, const char *node)
+{
+	const char *host = ask_text(context_node(context_in_use(), node), "host", NULL);
+	struct fleet_host hosts[NODES_MAX];
+	size_t count = 0;
+
+	if (!host && args_option(call, "hosts"))
+		(void)fleet_of_option(call, hosts, &count);
+	for (size_t i = 0; !host && i < count; i++)
+		if (config_rollout_is_node(context_query(hosts[i].name), node))
+			host = hosts[i].name;
+	return host ? pool_text("%s", host) : NULL;
+}
+
 int provision_replace(const struct ctl_call *call)
 {
-	return extend(call, call->argument[0], call->argument[1]);
+	const char *old = call->argument[0];
+	const char *host = call->argument_count > 1 ? call->argument[1] : find_host(call, old);
+
+	if (!host)
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0930",
+			pool_text("name its machine, as in: cairnctl node replace %s root@%s", old,
+				  old),
+			"neither a context nor --hosts has the host of node '%s'", old);
+	return extend(call, old, host);
 }

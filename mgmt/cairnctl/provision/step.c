@@ -59,6 +59,7 @@ static json_t *run_as_root(const json_t *request, bool appliance)
 		{ "schedule", step_schedule },	 { "share", step_share },
 		{ "take", step_take },		 { "release", step_release },
 		{ "configure", step_configure }, { "qualify", step_qualify },
+		{ "renew", step_renew },
 	};
 	static struct step_machine m;
 	const char *name = ask_text(request, "step", "");

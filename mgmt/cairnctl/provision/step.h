@@ -49,7 +49,8 @@ struct step_machine {
  * "addresses" (the preferred one first), "ports" (the spare NICs), "cores" (the "cpu" and "numa"
  * of each physical core), "nics" ("numa" and "queues" by address and interface) and, if there is a
  * configuration, "cluster", "node", "join", "settings" (name to TOML text) and "peers". If there
- * is a key file, it also has that file's "fingerprint" and "encrypt".
+ * is a key file, it also has that file's "fingerprint" and "encrypt". "unmounted" is a mount point
+ * of /etc/fstab that should hold the data directory, but is not mounted.
  */
 json_t *step_inspect(struct step_machine *m, const json_t *request);
 
@@ -80,6 +81,12 @@ json_t *step_apply(struct step_machine *m, const json_t *request);
  * the node as it was, unless the logs prove that the cluster has never stored anything in them.
  */
 json_t *step_withdraw(struct step_machine *m, const json_t *request);
+
+/*
+ * Stops "node" of "cluster", which the cluster has removed, and deletes its data. Stages its own
+ * configuration with "keys", so that step_apply formats it to join. "state" is from step_inspect.
+ */
+json_t *step_renew(struct step_machine *m, const json_t *request);
 
 /*
  * Stops the node of "cluster", and deletes its data, its secrets and finally its configuration. It

@@ -2,7 +2,7 @@
 /*
  * The steps that change a machine. The staged file exists until the node can start, and node.toml
  * does not exist before then. Only logs that were created in between are ever deleted, and those
- * that step_withdraw has found to be unused, except by step_destroy.
+ * that step_withdraw has found to be unused, except by step_renew and step_destroy.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +15,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "dataplane/port/hugepage.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
@@ -121,35 +120,12 @@ json_t *step_stage(struct step_machine *m, const json_t *request)
 
 /* ---- packages -------------------------------------------------------------------------------- */
 
-/* Returns the value of a HugePages_ line in /proc/meminfo. */
-static uint64_t huge_pages(const char *kind)
-{
-	const char *meminfo = pool_read_file("/proc/meminfo");
-	const char *name = pool_text("HugePages_%s:", kind);
-	const char *line = meminfo ? strstr(meminfo, name) : NULL;
-
-	return line ? strtoull(line + strlen(name), NULL, 10) : 0;
-}
-
-/*
- * The node reserves its pages whenever it starts. The file adds them to the pool at boot, so that
- * the node does not take those of a program that starts later.
- */
 static json_t *reserve_pages(const struct config *c)
 {
-	uint64_t pages = pages_needed(c, hugepage_default_bytes(""));
-
-	if (pages == 0)
-		return NULL;
-	pages = huge_pages("Total") + pages -
-		min_u64(pages, huge_pages("Free") - huge_pages("Rsvd"));
 	(void)mkdir("/etc/sysctl.d", 0755);
-	json_t *error =
-		put_file(PAGES_FILE, pool_text("vm.nr_hugepages=%" PRIu64 "\n", pages), 0644);
+	int rc = pages_install(c, "");
 
-	if (!error)
-		(void)pages_reserve(c, "");
-	return error;
+	return rc < 0 ? fail(pool_text("cannot write " PAGES_FILE ": %s", strerror(-rc))) : NULL;
 }
 
 static json_t *bind_nics(const struct config *c)
@@ -233,7 +209,7 @@ static void undo_package(const struct step_machine *m)
 	release_devices(m);
 	remove_file(STEP_OLD_NIC_UNIT);
 	remove_file(PENDING_CONFIG);
-	remove_file(PAGES_FILE);
+	pages_uninstall("");
 	remove_file(m->keys_path);
 }
 
@@ -437,7 +413,7 @@ json_t *step_withdraw(struct step_machine *m, const json_t *request)
 	return pool_keep(json_object());
 }
 
-/* ---- destroying a node ----------------------------------------------------------------------- */
+/* ---- deleting a node's data ------------------------------------------------------------------ */
 
 /* The data directory may be shared, so only the files that a node creates are deleted. */
 #define DATA_FILES                                                                        \
@@ -491,6 +467,48 @@ static json_t *suspend_setup(void)
 	return fail(pool_text("cannot lock " SETUP_LOCK ": %s", strerror(errno)));
 }
 
+static json_t *stop_node(const struct step_machine *m)
+{
+	json_t *error = m->appliance ? suspend_setup() : NULL;
+
+	if (!error)
+		error = run((const char *[]) { "systemctl", "stop", "cairn", NULL });
+	if (!error && is_running(&m->config))
+		error = fail("the dataplane is still running, outside cairn.service");
+	return error;
+}
+
+json_t *step_renew(struct step_machine *m, const json_t *request)
+{
+	json_t *error = step_read_state(m, STEP_DATA_DEFAULT), *unused = pool_keep(json_array());
+	const char *keys = ask_text(request, "keys", NULL), *own_keys = m->config.cluster_keys;
+	json_t *plan =
+		pool_keep(json_pack("{s:s, s:s*, s:b}", "config", pool_read_file(m->config_path),
+				    "keys", keys, "join", true));
+
+	if (error)
+		return error;
+	if (!plan || strcmp(m->state, ask_text(request, "state", "")) != 0 ||
+	    strcmp(step_cluster(m), ask_text(request, "cluster", "")) != 0 ||
+	    m->config.node_id != ask_number(request, "node"))
+		return fail_changed(m);
+	error = stop_node(m);
+	if (!error)
+		error = remove_matches(m->config.node_data, DATA_FILES, unused);
+	if (!error)
+		error = remove_matches(CTL_RUNTIME_DEFAULT, m->config.node_name, unused);
+	/* The node may have missed a rotation. An appliance's operator may have chosen the path. */
+	if (!error && keys && own_keys[0] && !m->appliance)
+		error = put_file(own_keys, keys, 0600);
+	if (!error)
+		error = put_file(m->staged_path, pool_dump(plan), 0600);
+	if (!error)
+		error = rename_durably(m->config_path, pool_text("%s.withdrawn", m->config_path));
+	if (!error && m->appliance)
+		release_machine(m);
+	return error ? error : pool_keep(json_object());
+}
+
 json_t *step_destroy(struct step_machine *m, const json_t *request)
 {
 	json_t *error = step_read_state(m, STEP_DATA_DEFAULT), *devices = pool_keep(json_array());
@@ -500,11 +518,7 @@ json_t *step_destroy(struct step_machine *m, const json_t *request)
 	if (strcmp(step_cluster(m), ask_text(request, "cluster", "")) != 0 ||
 	    strcmp(m->state, STEP_OCCUPIED) == 0)
 		return fail_changed(m);
-	error = m->appliance ? suspend_setup() : NULL;
-	if (!error)
-		error = run((const char *[]) { "systemctl", "stop", "cairn", NULL });
-	if (!error && is_running(&m->config))
-		error = fail("the dataplane is still running, outside cairn.service");
+	error = stop_node(m);
 	if (!error)
 		error = remove_matches(m->config.node_data, DATA_FILES, devices);
 	if (!error)

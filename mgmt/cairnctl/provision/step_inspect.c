@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
+#include <mntent.h>
 #include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
@@ -128,6 +129,35 @@ static void add_keys(json_t *facts, const struct step_machine *m)
 	json_object_set_new(facts, "encrypt", json_string(keys.encrypt ? "yes" : "no"));
 }
 
+/* Returns the length of the longest mount point in the table that contains the path. */
+static size_t find_mount_point(const char *table, const char *path)
+{
+	FILE *f = setmntent(table, "re");
+	size_t longest = 0;
+
+	for (const struct mntent *e; f && (e = getmntent(f));) {
+		size_t bytes = strlen(e->mnt_dir);
+
+		while (bytes > 0 && e->mnt_dir[bytes - 1] == '/')
+			bytes--;
+		if (strncmp(path, e->mnt_dir, bytes) == 0 && (path[bytes] == '/' || !path[bytes]))
+			longest = max_u64(longest, bytes);
+	}
+	if (f)
+		endmntent(f);
+	return longest;
+}
+
+static void add_unmounted(json_t *facts, const char *data)
+{
+	char resolved[PATH_MAX];
+	const char *path = realpath(data, resolved) ? resolved : data;
+	size_t wanted = find_mount_point("/etc/fstab", path);
+
+	if (wanted > find_mount_point("/proc/self/mounts", path))
+		json_object_set_new(facts, "unmounted", json_stringn(path, wanted));
+}
+
 static void add_configuration(json_t *facts, const struct step_machine *m)
 {
 	char name[64], value[CONFIG_PATH_BYTES * 2 + 64], ip[16];
@@ -152,6 +182,7 @@ static void add_configuration(json_t *facts, const struct step_machine *m)
 						step_cluster(m), "node", (int)c->node_id, "join",
 						join, "settings", settings, "peers", peers));
 	add_keys(facts, m);
+	add_unmounted(facts, c->node_data);
 }
 
 /* ---- hardware -------------------------------------------------------------------------------- */
