@@ -24,6 +24,7 @@ if not meson.is_cross_build()
     suite: 'runner')
   test('reference', reference_script, args: ['--check', reference_programs], suite: 'unit')
   test('errors', python, args: files('unit/test_errors.py'), suite: 'unit')
+  test('publish', python, args: files('unit/test_publish.py'), suite: ['long', 'provision'])
   test('go_module', python, args: [files('unit/test_go_module.py'), cc.cmd_array()],
     suite: 'packaging')
   test('compare', python, args: files('unit/test_compare.py'), suite: 'unit',
@@ -332,6 +333,8 @@ unit_tests = [
   {'name': 'api_log', 'deps': cairnd_dep},
   {'name': 'cluster_reasons', 'deps': cairnd_dep},
   {'name': 'member_display', 'deps': [cairnd_dep, cli_dep]},
+  {'name': 'findings', 'deps': [cairnd_dep, cli_dep],
+    'sources': files('../mgmt/cairnctl/monitoring/findings.c')},
   {'name': 'supervise', 'deps': cairnd_dep},
   {'name': 'redis', 'deps': redis_rig_dep},
   {'name': 'redis_connections', 'deps': redis_rig_dep},

@@ -12,7 +12,6 @@
 
 #define LINES	       64u
 #define VERBOSE_FACTOR 50u
-#define NO_REASON      "no reason given"
 
 /* The stream's lock protects all of it. */
 static struct {
@@ -116,7 +115,7 @@ const char *netdev_log_last(char text[NETDEV_LOG_BYTES])
 	if (messages.written > messages.cleared)
 		memcpy(text, messages.line[(messages.written - 1) % LINES], NETDEV_LOG_BYTES);
 	funlockfile(messages.stream);
-	return text[0] ? text : NO_REASON;
+	return text[0] ? text : NETDEV_LOG_NO_REASON;
 }
 
 /* Few drivers name the NIC, but the bus then adds "Requested device ADDRESS cannot be used". */
@@ -132,7 +131,7 @@ const char *netdev_log_probe_failure(const char *address, char text[NETDEV_LOG_B
 			memcpy(text, messages.line[(i - is_summary) % LINES], NETDEV_LOG_BYTES);
 	}
 	funlockfile(messages.stream);
-	return text[0] ? text : NO_REASON;
+	return text[0] ? text : NETDEV_LOG_NO_REASON;
 }
 
 __attribute__((format(printf, 1, 0))) static int add(const char *format, va_list args)

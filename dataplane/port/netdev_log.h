@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #define NETDEV_LOG_BYTES 400u
+#define NETDEV_LOG_NO_REASON "no reason given" /* if the driver has logged nothing */
 #define NETDEV_LOG_BURST 200u /* lines; after that, one per second */
 
 /*

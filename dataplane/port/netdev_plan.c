@@ -69,15 +69,25 @@ const char *netdev_plan_arguments(const char *driver)
 	return arguments ? arguments : "";
 }
 
+const char *netdev_plan_match(const char *word, const char *driver)
+{
+	size_t bytes = driver ? strlen(driver) : 0;
+
+	word = plain(word);
+	return driver && strncmp(word, driver, bytes) == 0 && word[bytes] == ':' ? word + bytes + 1
+										 : NULL;
+}
+
 void netdev_plan_add_arguments(char args[NETDEV_ARGS_BYTES], const char *all, const char *driver)
 {
 	for (const char *word = all; word && driver && *word; word += strspn(word, " ")) {
-		size_t bytes = strcspn(word, " "), name = strlen(driver), used = strlen(args);
+		const char *values = netdev_plan_match(word, driver);
+		size_t used = strlen(args);
 
-		if (strncmp(word, driver, name) == 0 && word[name] == ':')
+		if (values)
 			snprintf(args + used, NETDEV_ARGS_BYTES - used, ",%.*s",
-				 (int)(bytes - name - 1), word + name + 1);
-		word += bytes;
+				 (int)strcspn(values, " "), values);
+		word += strcspn(word, " ");
 	}
 }
 

@@ -87,6 +87,12 @@ bool netdev_plan_cores(const cpu_set_t *set, char text[NETDEV_CORES_BYTES]);
 
 #define NETDEV_ARGS_BYTES 400u
 
+/*
+ * If a word of driver_args names the driver, with or without DPDK's prefix "net_", returns the
+ * start of its arguments. Otherwise, or if `driver` is NULL, returns NULL.
+ */
+const char *netdev_plan_match(const char *word, const char *driver);
+
 /* Appends the arguments that `all` (driver_args) has for the driver. Either may be NULL. */
 void netdev_plan_add_arguments(char args[NETDEV_ARGS_BYTES], const char *all, const char *driver);
 

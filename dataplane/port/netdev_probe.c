@@ -94,11 +94,28 @@ static int packet_probe(struct port *port, const char *name, const char *args)
 	return r;
 }
 
+#define REASON_BYTES (NETDEV_LOG_BYTES + NETDEV_ARGS_BYTES + 64)
+
+/* Adds the user's arguments to a driver's message. Most drivers reject an unknown one silently. */
+static const char *explain(const char *driver, const char *message, char out[REASON_BYTES])
+{
+	char args[NETDEV_ARGS_BYTES] = "";
+
+	netdev_plan_add_arguments(args, netdev_process.driver_args, driver);
+	if (!args[0])
+		return message;
+	bool is_silent = strcmp(message, NETDEV_LOG_NO_REASON) == 0;
+
+	snprintf(out, REASON_BYTES, "the driver may reject '%s' in [net] driver_args%s%s", args + 1,
+		 is_silent ? "" : ": ", is_silent ? "" : message);
+	return out;
+}
+
 static int find_nic(const struct netdev_device *nic, uint16_t *ret_device,
 		    struct netdev_error *error)
 {
 	const char *driver = netdev_eal_driver(nic);
-	char said[NETDEV_LOG_BYTES];
+	char said[NETDEV_LOG_BYTES], reason[REASON_BYTES];
 
 	if (netdev_setup_find(nic, ret_device))
 		return 0;
@@ -106,7 +123,8 @@ static int find_nic(const struct netdev_device *nic, uint16_t *ret_device,
 		return netdev_fail(error, -EIO, "this build (%s) has no driver for NIC %s",
 				   rte_version(), nic->name);
 	return netdev_fail(error, -EIO, "the %s driver cannot initialise NIC %s: %s", driver,
-			   nic->name, netdev_log_probe_failure(nic->name, said));
+			   nic->name,
+			   explain(driver, netdev_log_probe_failure(nic->name, said), reason));
 }
 
 int netdev_dpdk_check(const char *device, struct netdev_error *ret_error)
@@ -125,6 +143,7 @@ int netdev_port_probe(struct port *port, uint16_t pair, uint16_t *ret_device,
 {
 	const struct netdev_device *device = &port->device;
 	char name[RTE_DEV_NAME_MAX_LEN], args[NETDEV_ARGS_BYTES], said[NETDEV_LOG_BYTES];
+	char reason[REASON_BYTES];
 	int r = 0;
 
 	netdev_log_clear();
@@ -146,8 +165,9 @@ int netdev_port_probe(struct port *port, uint16_t pair, uint16_t *ret_device,
 				   "choose another name",
 				   device->name);
 	if (r < 0 || rte_eth_dev_get_port_by_name(name, ret_device) != 0)
-		return netdev_fail(error, -EIO, "cannot open %s: %s", port->text,
-				   netdev_log_last(said));
+		return netdev_fail(
+			error, -EIO, "cannot open %s: %s", port->text,
+			explain(netdev_eal_driver(device), netdev_log_last(said), reason));
 	return 0;
 }
 

@@ -157,6 +157,7 @@ static struct control_peer control_peer_of(const struct view_service *s, uint8_t
 							 : version_release_of(m, node),
 		.outdated = links_refuses(s->links, node) || version_refuses(m, node),
 		.version_logged = version_logged_at(m, node),
+		.exited = membership_has_exited(m, node),
 		.usage = p->usage,
 	};
 }

@@ -195,10 +195,12 @@ static const struct ctl_command commands[] = {
 	 "healthy data node. Exits with 5 if it could not serve clients as that node does.\n"
 	 "If the command is interrupted, run it again.",
 	 options_cluster_add, provision_add, 1, 1, CTL_HERE},
-	{"node replace", "OLD HOST", "Prepare a machine over SSH and replace a node with it",
+	{"node replace", "OLD [HOST]", "Replace a node with another machine, or after a lost disk",
 	 "Works like node add, and then removes OLD, which is a node's name or ID. If\n"
-	 "OLD is down and HOST has its address, OLD is removed first.",
-	 options_cluster_replace, provision_replace, 2, 2, CTL_HERE},
+	 "OLD is down and HOST has its address, OLD is removed first.\n"
+	 "HOST defaults to the node's own machine. If that has an empty disk, the node\n"
+	 "keeps its name, ID and settings, and copies the data from the other nodes.",
+	 options_cluster_replace, provision_replace, 1, 2, CTL_HERE},
 	{"node address", "NODE ADDRESS [HOST]", "Move a node to another IP address",
 	 "With the udp: device, give the machine the address first. Listeners on the old\n"
 	 "address move too. Pass HOST if SSH now reaches the machine under another name.",
@@ -222,11 +224,13 @@ static const struct ctl_command commands[] = {
 	 options_node, node_start, 0, 1, CTL_CHANGES},
 	{"node stop", "[NODE]", "Stop a node's dataplane until node start",
 	 "The other nodes treat this as a failure. To avoid a pause in service, run node\n"
-	 "drain first.",
-	 options_node, node_stop, 0, 1, CTL_CHANGES},
+	 "drain first. If the cluster cannot spare the node, the command prints a warning,\n"
+	 "and on a terminal asks for confirmation.",
+	 options_node_stop, node_stop, 0, 1, CTL_CHANGES},
 	{"node restart", "[NODE]", "Restart a node's dataplane",
 	 "A healthy node refuses if its configuration file is invalid or a rolling restart\n"
-	 "is in progress. To override these checks, use node stop and node start.",
+	 "is in progress. To override these checks, use node stop and node start. Like\n"
+	 "node stop, the command warns if the cluster cannot spare the node.",
 	 options_node_restart, node_restart, 0, 1, CTL_CHANGES},
 	{"node register", "NAME", "Add a node that was set up by hand or in a container",
 	 "The node catches up and becomes a member automatically. If it is not running\n"

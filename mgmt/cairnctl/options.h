@@ -221,10 +221,17 @@ static const struct ctl_option options_node[] = {
 	{"wait", "TIME", "time to wait for completion; 0s returns immediately (default 60s)", 'w'},
 	{0},
 };
+static const struct ctl_option options_node_stop[] = {
+	OPTION_DIR, OPTION_SOCKET,
+	{"wait", "TIME", "time to wait for completion; 0s returns immediately (default 60s)", 'w'},
+	{"yes", NULL, "do not ask, even if the cluster cannot spare the node", 'y'},
+	{0},
+};
 static const struct ctl_option options_node_restart[] = {
 	OPTION_DIR, OPTION_SOCKET,
 	{"wait", "TIME", "time to wait for completion; 0s returns immediately (default 60s)", 'w'},
 	{"owner", "N", "restart as the holder of the node lock", 0},
+	{"yes", NULL, "do not ask, even if the cluster cannot spare the node", 'y'},
 	{0},
 };
 static const struct ctl_option options_node_lock[] = {

@@ -10,6 +10,7 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
+#include "mgmt/cli/outage.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/base.h"
@@ -312,6 +313,13 @@ static int check_others(const struct ctl_call *call)
 				 "unavailable",
 				 ask_text(member, "name", "?"),
 				 ask_text(member, CTL_FIELD_STATE, "?"));
+	} else {
+		json_t *answers = json_pack("[O]", answer);
+
+		rc = outage_confirm(call, answers,
+				    ask_number(json_object_get(answer, CTL_FIELD_NODE), "id"),
+				    OUTAGE_STOP);
+		json_decref(answers);
 	}
 	json_decref(answer);
 	return rc;

@@ -16,6 +16,7 @@
 #include "dataplane/port/hugepage.h"
 #include "dataplane/port/netdev_device.h"
 #include "mgmt/cairnd/node/config_machine.h"
+#include "mgmt/cairnd/node/driver_args.h"
 #include "mgmt/cairnd/daemon/daemon.h"
 #include "mgmt/common/config_edit.h"
 #include "mgmt/common/ctl_proto.h"
@@ -205,6 +206,8 @@ static int check_machine(const struct config *c, const char *file)
 		print_problem(&problem);
 	if (config_machine_lacks_cpu(c, &problem))
 		print_problem(&problem);
+	if (driver_args_check(c, &problem) < 0 || driver_args_are_ignored(c, &problem))
+		print_problem(&problem);
 	if (netdev_forwarding_check(c->net_device, c->net_address.ip, &error) < 0)
 		fprintf(stderr, "warning: %s\n", error.text);
 	if (c->timers_source == CONFIG_TIMERS_SHARED)
@@ -226,21 +229,27 @@ static int check_machine(const struct config *c, const char *file)
 /* The file stays as it is unless the result is valid. */
 static int edit_file(const struct options *o, struct config *c)
 {
+	json_t *names = json_object();
 	struct config_file f;
 	struct problem p;
 	int rc = config_file_open(&f, o->file, &p);
 	char *text = rc == 0 && config_file_lock(&f, &p) == 0 ? config_file_read(f.path, &p) : NULL;
 
 	rc = text ? 0 : -1;
-	for (uint32_t i = 0; rc == 0 && i < o->edit_count; i++)
+	for (uint32_t i = 0; rc == 0 && i < o->edit_count; i++) {
 		rc = config_edit(&text, o->file, o->edit[i].name, o->edit[i].value, &p);
+		json_object_set_new(names, o->edit[i].name, json_null());
+	}
 	if (rc == 0)
 		rc = config_edit_load(text, o->file, c, &p);
+	if (rc == 0)
+		rc = config_file_note_request(&f, names, &p);
 	if (rc == 0)
 		rc = config_file_write(&f, text, NULL, &p);
 	if (rc < 0)
 		print_problem(&p);
 	config_file_close(&f);
+	json_decref(names);
 	free(text);
 	return rc < 0 ? CTL_EXIT_USAGE : CTL_EXIT_OK;
 }

@@ -58,6 +58,39 @@ const json_t *members_at(const json_t *answer, uint64_t node)
 	return NULL;
 }
 
+const json_t *members_own_status(const json_t *answers, uint64_t node)
+{
+	const char *cluster =
+		ask_text(json_object_get(ask_best(answers), CTL_FIELD_CLUSTER), "id", NULL);
+
+	for (size_t i = 0; i < json_array_size(answers); i++) {
+		const json_t *answer = json_array_get(answers, i);
+		const json_t *own = json_object_get(answer, CTL_FIELD_NODE);
+		const char *id = ask_text(json_object_get(answer, CTL_FIELD_CLUSTER), "id", "");
+
+		if (own && ask_number(own, "id") == node &&
+		    (!cluster || strcmp(id, cluster) == 0) &&
+		    !members_state_is(answer, CTL_NODE_REMOVED))
+			return answer;
+	}
+	return NULL;
+}
+
+bool members_is_down(const json_t *own)
+{
+	static const char *const states[] = {
+		CTL_STATE_STARTING, CTL_STATE_RECOVERING, CTL_STATE_STALLED,	 CTL_STATE_STOPPING,
+		CTL_STATE_STOPPED,  CTL_STATE_FAILED,	  CTL_STATE_DISK_FAILED, CTL_NODE_REMOVED,
+		CTL_NODE_OTHER,	    CTL_NODE_ENGINE,	  CTL_NODE_TWIN,	 CTL_NODE_APART,
+		CTL_NODE_EVIDENCE,  CTL_NODE_MOVED,
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(states); i++)
+		if (members_state_is(own, states[i]))
+			return true;
+	return false;
+}
+
 const char *members_name(const json_t *answer, uint64_t node)
 {
 	return ask_text(members_at(answer, node), "name", "?");

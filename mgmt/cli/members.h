@@ -13,6 +13,15 @@
 const json_t *members_find(const json_t *answer, const char *text);
 const json_t *members_at(const json_t *answer, uint64_t node);
 
+/*
+ * Returns the status that the node's own cairnd gave, or NULL. `answers` is the result of ask_all.
+ * Nodes of another cluster than the best informed one's are ignored, and so is a removed node.
+ */
+const json_t *members_own_status(const json_t *answers, uint64_t node);
+
+/* Returns whether a node's own status shows that it neither serves nor votes. NULL gives false. */
+bool members_is_down(const json_t *own);
+
 /* members_fail: the error: there is no node of that name or number; its exit code. */
 int members_fail(const json_t *answer, const char *text);
 

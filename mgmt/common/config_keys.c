@@ -138,7 +138,7 @@ const struct config_key config_keys[] = {
 	  .help = "Device arguments for DPDK's drivers, such as \"mlx5:mprq_en=1,rx_vec_en=0\".\n"
 		  "Separate several drivers with spaces. \"cairnctl nic list\" names the driver "
 		  "of\n"
-		  "each NIC; the others are af_xdp and af_packet." },
+		  "each NIC; the others are af_xdp and af_packet. The prefix net_ is optional." },
 	{ "net", "driver_debug", CONFIG_FLAG, AT(net_driver_debug), .value = "false",
 	  .help = "If true, the node logs the drivers' debug messages as well as their warnings." },
 	{ "net", "join_mib_s", CONFIG_NUMBER, AT(net_join_mib_s), .max = 100000, .value = "0",

@@ -191,7 +191,9 @@
  *              "heard": bool, "heard_ms", "rtt_us", "disk_us", "holddown_ms", "slow", "joined",
  *              "epoch", "lag", "incarnation": "N", "evictions", "drained", "leader": bool,
  *              "replaces", "keys", "space", "uptime_ms", "version", "load", "pending": bool,
- *              "changing": bool, "leaving": bool, "release": "0.4.0", "version_logged": "0.4.0"}]
+ *              "changing": bool, "leaving": bool, "release": "0.4.0", "version_logged": "0.4.0",
+ *              "voter": bool, "exited": bool}]
+ *              exited: it has announced its end, although it may still count as heard;
  *              changing: like the cluster's, but ignores postponed changes of other nodes;
  *              pending: the state is DEAD or OUT only because the node has not joined yet;
  *              lag: of the view service's log; from keys on: as that node says; load: its last
@@ -254,6 +256,8 @@
 #define CTL_FIELD_ID	    "id"
 #define CTL_FIELD_TEXT	    "text"
 #define CTL_FIELD_CURE	    "cure"
+#define CTL_FIELD_ABOUT "about" /* in a warning that is an observation of that node ID */
+#define CTL_FIELD_BACKUP_AGE "backup_age_s"
 
 /* Exit codes of every Cairn program. */
 enum ctl_exit {

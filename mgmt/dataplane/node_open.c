@@ -119,12 +119,16 @@ void node_floor_write(const struct node *node, uint32_t floor, bool forgot)
 
 static int not_formatted(struct node_worker *w, const char *path, const char *what)
 {
+	const struct config *c = w->node->config;
+
 	problem_set(&w->problem, PROBLEM_NOT_FORMATTED, "%s: %s", path, what);
 	return problem_cure(&w->problem,
-			    "check that the disk is mounted. For a new node, run cairnctl cluster "
-			    "init -c %s, adding --join if the cluster exists. If the node had "
-			    "data, see docs/operations/disaster-recovery.md",
-			    w->node->config->file);
+			    "check that the disk is mounted, then run: cairnctl node start %s. If "
+			    "the disk is lost and a majority is running, run: cairnctl node "
+			    "replace %s. Otherwise see docs/operations/disaster-recovery.md. "
+			    "Format a new node with cairnctl cluster init -c %s, adding --join if "
+			    "the cluster exists",
+			    c->node_name, c->node_name, c->file);
 }
 
 /* A log file only ever has the size it was formatted with, so waiting cures nothing. */

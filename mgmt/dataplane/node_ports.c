@@ -8,7 +8,6 @@
 #include "dataplane/numa_placement.h"
 #include "dataplane/port/cable.h"
 #include "dataplane/port/netdev_device.h"
-#include "dataplane/port/netdev_eal.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/pages.h"
 #include "mgmt/dataplane/node_priv.h"
@@ -264,23 +263,13 @@ static int keep_margin(const struct node *node, struct problem *p)
 	return problem_cure(p, "reserve more huge pages on that NUMA node");
 }
 
-static void warn_of_settings(const struct config *c, const struct devices *found)
+static void warn_of_forwarding(const struct config *c, const struct devices *found)
 {
-	char args[NETDEV_ARGS_BYTES] = "";
-	struct netdev_device device;
 	struct netdev_error error;
 
-	for (uint32_t i = 0; i < found->count; i++) {
+	for (uint32_t i = 0; i < found->count; i++)
 		if (netdev_forwarding_check(found->name[i], c->net_address.ip, &error) < 0)
 			log_event(LOG_LEVEL_WARNING, "host_forwards", "text=\"%s\"", error.text);
-		if (netdev_device_parse(found->name[i], &device, &error) == 0)
-			netdev_plan_add_arguments(args, c->net_driver_args,
-						  netdev_eal_driver(&device));
-	}
-	if (c->net_driver_args[0] != 0 && args[0] == 0)
-		log_event(
-			LOG_LEVEL_WARNING, "driver_args_unused", "text=\"%s\"",
-			"[net] driver_args names no driver of this node; see 'cairnctl nic list'");
 }
 
 int node_ports_open(struct node *node, struct problem *p)
@@ -294,9 +283,13 @@ int node_ports_open(struct node *node, struct problem *p)
 		return rc;
 	/* In a lab, the switch relays the traffic of local clients. */
 	node->has_local = strncmp(node->config->net_device, "memif:", 6) != 0;
-	warn_of_settings(node->config, &found);
-	if (reserve && strcmp(reserve, "1") == 0) /* the status reports a shortage */
-		(void)pages_reserve(node->config, "");
+	warn_of_forwarding(node->config, &found);
+	/* The status reports a shortage. */
+	if (reserve && strcmp(reserve, "1") == 0 &&
+	    pages_reserve(node->config, "") == PAGES_BORROWED)
+		log_event(LOG_LEVEL_WARNING, "hugepages_borrowed", "text=\"%s\"",
+			  "the machine has no memory for more huge pages, so the node uses some "
+			  "that may be reserved for another program");
 	rc = start_dpdk(node, &found, p);
 	if (rc == 0)
 		rc = open_main(node, found, p);

@@ -19,6 +19,11 @@ const struct alert alerts[] = {
 	{ "CairnNoQuorum", "cairn_cluster_has_quorum", "max by (job) (@) == 0", "15s", "critical",
 	  "The cluster has no quorum and cannot serve requests",
 	  "Start the missing nodes or repair the network" },
+	{ "CairnUnavailable", "cairn_cluster_state",
+	  "max by (job) (@{state=~\"NO_QUORUM|RECOVERING\"}" IN_QUORUM ") unless on (job) "
+	  "cairn_cluster_state{state=~\"HEALTHY|DEGRADED|READ_ONLY\"}",
+	  "30s", "critical", "A majority is running, but the cluster serves no requests",
+	  "Run cairnctl health to see the cause" },
 	{ "CairnNodeDown", "cairn_member_heard", BY_MEMBER("@" IN_QUORUM) " == 0", "15s",
 	  "critical", NODE " is unreachable",
 	  "Start the node and check its link. If it is permanently lost, run cairnctl node "
@@ -33,9 +38,11 @@ const struct alert alerts[] = {
 	{ "CairnDaemonDown", "cairn_node_info", "up == 0 and on (job) last_over_time(@[7d])", "1m",
 	  "warning", "cairnd at {{ $labels.instance }} is not responding",
 	  "Run systemctl status cairn on that machine" },
-	{ "CairnReadOnly", "cairn_cluster_state", "max by (job) (@{state=\"READ_ONLY\"}) == 1",
-	  "15s", "critical", "The cluster has too few members and rejects writes",
-	  "Restore the missing members, or accept fewer replicas with cairnctl cluster copies N" },
+	{ "CairnReadOnly", "cairn_cluster_state",
+	  "max by (job) (@{state=\"READ_ONLY\"}) == 1 unless on (job) "
+	  "(cairn_log_full == 1 or cairn_store_full == 1)",
+	  "15s", "critical", "The cluster does not accept writes",
+	  "Run cairnctl health to see the cause" },
 	{ "CairnReplicasDiffer", "cairn_member_inconsistent", BY_MEMBER("@") " == 1", "0s",
 	  "critical", "The data on " NODE " differs from the other replicas",
 	  "Run cairnctl cluster verify to list the keys, then overwrite them or rebuild the node" },

@@ -19,7 +19,7 @@ const struct metric metrics[] = {
 	{ NULL, "cairn_dataplane_restarts_total", METRIC_COUNTER, "", "", NULL,
 	  "Dataplane restarts after a crash since cairnd started.", NULL },
 	{ "Cluster", "cairn_cluster_state", METRIC_GAUGE, "", "state", "Cluster status",
-	  "Always 1. The label gives the cluster status as seen by this node.", NULL },
+	  "Always 1. The label gives the cluster status for a client of this node.", NULL },
 	{ NULL, "cairn_cluster_has_quorum", METRIC_GAUGE, "", "", NULL,
 	  "1 if this node can reach a majority of the voters.", NULL },
 	{ NULL, "cairn_cluster_writes_lost", METRIC_GAUGE, "", "", NULL,

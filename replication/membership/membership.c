@@ -682,6 +682,11 @@ const struct membership_peer *membership_peer(const struct membership *m, uint8_
 	return &m->peer[node];
 }
 
+bool membership_has_exited(const struct membership *m, uint8_t node)
+{
+	return watch_is_down(m, node);
+}
+
 uint64_t membership_heard_ns(const struct membership *m, uint8_t node)
 {
 	return max_u64(m->peer[node].heard_ns,

@@ -424,6 +424,9 @@ const struct congestion_path *membership_paths(const struct membership *m);
  */
 uint64_t membership_pause_ns(const struct membership *m);
 
+/* Returns whether the node's latest known process has announced its end. */
+bool membership_has_exited(const struct membership *m, uint8_t node);
+
 /* membership_heard_ns: also an answer by which this node may begin; 0: it was never heard. */
 uint64_t membership_heard_ns(const struct membership *m, uint8_t node);
 

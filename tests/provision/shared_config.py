@@ -77,7 +77,8 @@ def test_minority(_build, desk, servers):
     said = desk.shell(f"{COLLEAGUE} backups schedule --keep 0").stderr
     expect("in effect on node0, node1\n" in said and "not yet confirmed by node2" in said, said)
     desk.shell(f"cairnctl cluster tls {certify(desk, 'first')}")
-    desk.shell("cairnctl config set metrics.listen=127.0.0.1:7391")
+    desk.shell("cairnctl config set metrics.listen=127.0.0.1:7391 redis.connections_max=50")
+    servers[2].shell("cairnd -c /etc/cairn/node.toml --set redis.connections_max=60")
     refused(desk, servers, "cairnctl config set cpu.idle=spin", 6, "needs a rolling restart")
     await_certificates(desk, "first", "first")
     backups = stored(desk)
@@ -102,6 +103,7 @@ def test_minority(_build, desk, servers):
     await_certificates(desk, "first", "first", "first")
     until(lambda: ":7391" in desk.shell("cairnctl config get metrics --node node2").stdout, 120,
           "the node has the setting that it missed")
+    servers[2].shell("grep -x 'connections_max = 60' /etc/cairn/node.toml")  # the later change wins
     check_secrets(desk, servers[0])
 
 

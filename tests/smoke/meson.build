@@ -124,6 +124,7 @@ smoke_tests = {
     'bench_run': {'timeout': 120},
     'bench_sweep': {'timeout': 180},
     'capacity': {'timeout': 400},
+    'claims': {'timeout': 400},
     'limits': {'timeout': 120, 'engines': ['hermes']},
     'qualify': {'timeout': 300, 'engines': ['hermes']},
     'keys': {'timeout': 120, 'engines': ['hermes']},

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """The error table is complete, and mgmt/common/errors.py reports mistakes in a copy of it."""
+import configparser
+import re
 import shutil
 import subprocess
 import sys
@@ -31,6 +33,23 @@ class Errors(unittest.TestCase):
 
     def test_the_tree_is_current(self):
         self.assertEqual(run(ROOT, "--check"), "0")
+
+    def test_fixes_of_warnings_are_complete_commands(self):
+        """A command that a fix tells the operator to run exists, and has its arguments."""
+        usage = dict(re.findall(r'^\t\{"([a-z ]+)", "([^"]*)",',
+                                (ROOT / "mgmt/cairnctl/main.c").read_text(), re.M))
+        table = configparser.ConfigParser(interpolation=None)
+        table.read(ROOT / TABLE)
+        fixes = [table[code].get("fix", "").replace("\n", " ") for code in table.sections()
+                 if code[6:8] in ("01", "02")]
+        commands = re.findall(r"(?:^|: |')cairnctl ([^,;'\n]*?)(?=[,;']|\. |$)", "\n".join(fixes),
+                              re.M)
+        self.assertGreater(len(commands), 25)
+        for command in commands:
+            path = max((p for p in usage if (command + " ").startswith(p + " ")), key=len)
+            # Without its optional NODE, a node command fails in a context.
+            needed = [w for w in usage[path].split() if usage[path] == "[NODE]" or w[0] != "["]
+            self.assertGreaterEqual(len(command[len(path):].split()), len(needed), command)
 
     def test_mistakes(self):
         for name, addition, message in (

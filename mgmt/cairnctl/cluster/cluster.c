@@ -185,15 +185,16 @@ int cluster_copies(const struct ctl_call *call)
 	return rc ? rc : change_report(call, "agreed on", started);
 }
 
-static bool awaits_founders(const json_t *status)
+/* Returns the fix of CAIRN-0175 if the node reports it, and otherwise NULL. */
+static const char *awaits_founders(const json_t *status)
 {
 	const json_t *warning;
 	size_t i;
 
 	json_array_foreach(json_object_get(status, CTL_FIELD_WARNINGS), i, warning)
 		if (strcmp(ask_text(warning, "id", ""), "CAIRN-0175") == 0)
-			return true;
-	return false;
+			return ask_text(warning, CTL_FIELD_CURE, "");
+	return NULL;
 }
 
 int cluster_resume(const struct ctl_call *call)
@@ -215,9 +216,9 @@ int cluster_resume(const struct ctl_call *call)
 				 "cannot resume: only %u of %u voters are running", heard, voters);
 	if (!rc && !bootstraps && awaits_founders(answer))
 		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0175",
-				 problem_default_cure(PROBLEM_AWAITING_FOUNDERS),
-				 "cannot resume: the running nodes have new disks, and wait for "
-				 "the other initial members");
+				 awaits_founders(answer),
+				 "cannot resume: running nodes have new disks, and wait for the "
+				 "other initial members");
 	if (!rc)
 		rc = change_confirm(call, answer,
 				    bootstraps ? "the cluster starts without any data that only "

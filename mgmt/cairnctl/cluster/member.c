@@ -10,6 +10,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/outage.h"
 #include "mgmt/common/config.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/types.h"
@@ -78,6 +79,21 @@ static int refuse_change(const struct change *change, const json_t *member)
 			   ask_text(member, "name", "?"));
 }
 
+/* Without --force, the view service refuses a change that would cause an outage. */
+static int warn_of_outage(const struct ctl_call *call, const struct change *change, json_t *answer,
+			  const json_t *member)
+{
+	bool drains = strcmp(change->verb, "drain") == 0;
+	json_t *answers = json_pack("[O]", answer);
+	int rc = CTL_EXIT_OK;
+
+	if (drains || strcmp(change->verb, "remove") == 0)
+		rc = outage_confirm(call, answers, members_number(member),
+				    drains ? OUTAGE_DRAIN : OUTAGE_REMOVE);
+	json_decref(answers);
+	return rc;
+}
+
 /* A command about one node that exists. */
 static int change_node(const struct ctl_call *call, const struct change *change)
 {
@@ -99,6 +115,8 @@ static int change_node(const struct ctl_call *call, const struct change *change)
 		rc = refuse_change(change, member);
 	snprintf(what, sizeof(what), change->danger ? change->danger : "--force: '%s' at %s",
 		 ask_text(member, "name", "?"), ask_text(member, "address", "?"));
+	if (!rc && force)
+		rc = warn_of_outage(call, change, answer, member);
 	if (!rc && (change->danger || force))
 		rc = change_confirm(call, answer, what);
 	struct change_goal goal = { .node = member ? members_number(member) : 0,

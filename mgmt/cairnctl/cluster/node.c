@@ -8,6 +8,7 @@
 
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/http_client.h"
+#include "mgmt/cli/outage.h"
 #include "mgmt/os/waiter.h"
 
 #define ANSWER_MS 3000u
@@ -154,6 +155,11 @@ static int act(const struct ctl_call *call, const char *path, uint64_t wait_ns)
 	answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
 	json_decref(sockets);
 	rc = choose(call, answers, &node);
+	if (!rc && (strcmp(path, CTL_PATH_STOP) == 0 ||
+		    strncmp(path, CTL_PATH_RESTART, strlen(CTL_PATH_RESTART)) == 0))
+		rc = outage_confirm(call, answers,
+				    ask_number(json_object_get(node, CTL_FIELD_NODE), "id"),
+				    OUTAGE_STOP);
 	if (!rc) {
 		const char *socket = ask_text(node, "socket", "");
 		const char *name = ask_text(json_object_get(node, CTL_FIELD_NODE), "name", "?");

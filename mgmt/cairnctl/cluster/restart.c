@@ -6,6 +6,7 @@
 
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/cli/outage.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
@@ -109,13 +110,17 @@ bool restart_all_healthy(const struct restart *r, char text[RESTART_TEXT_BYTES])
 	return best && members_settled(best);
 }
 
-/* Whether the cluster keeps serving with any one node down. */
-static bool can_spare_one(const json_t *status)
+/* Whether the cluster keeps serving while each of these nodes is down in turn. */
+static bool can_spare(const struct restart *r, uint32_t nodes)
 {
-	const json_t *c = json_object_get(status, CTL_FIELD_CLUSTER);
+	struct problem p;
 
-	return ask_number(c, "voters_heard") > ask_number(c, "voters") / 2 + 1 &&
-	       ask_number(c, "members") > ask_number(c, "copies_min");
+	for (uint64_t node = 0; node < NODES_MAX; node++)
+		if ((nodes >> node & 1) &&
+		    members_is_wanted(members_at(ask_best(r->answers), node)) &&
+		    outage_follows(r->answers, node, OUTAGE_STOP, &p))
+			return false;
+	return true;
 }
 
 /* Validate a node's configuration file, and add the node to those to lock. */
@@ -180,7 +185,7 @@ int restart_check(const struct ctl_call *call, struct restart *r)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0619",
 				   "run cairnctl status to see the cause",
 				   "%s; nothing was restarted", text);
-	if (r->nodes == 0 || can_spare_one(ask_best(r->answers)))
+	if (can_spare(r, r->nodes))
 		return CTL_EXIT_OK;
 	if (r->force)
 		return change_confirm(call, r->plan,
@@ -317,7 +322,7 @@ static int restart_one(struct restart *r, uint64_t node)
 		return rc;
 	uint64_t began_ms = clock_now_ms();
 
-	if (!r->force && !can_spare_one(ask_best(r->answers)))
+	if (!r->force && !can_spare(r, 1u << node))
 		return fail(name, "the cluster can no longer serve without it");
 	json_t *before = json_deep_copy(restart_own_status(r, node));
 

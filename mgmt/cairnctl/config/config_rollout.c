@@ -363,6 +363,41 @@ static int validate(struct rollout *o, struct target *t)
 	return check_scope(o, t);
 }
 
+/* A cluster may mix NICs, so a driver's arguments are ignored only if no node uses the driver. */
+static int check_drivers(const struct rollout *o)
+{
+	json_t *drivers = pool_keep(json_object()), *used;
+	const char *name, *ignored = NULL;
+	bool any_used = false;
+
+	for (const struct target *t = o->node; t < o->node + NODES_MAX; t++) {
+		/* A node that already has the value, or that runs an older release, may use it. */
+		any_used |= t->plan && !json_object_get(t->plan, "drivers");
+		json_object_foreach(json_object_get(t->plan, "drivers"), name, used)
+		{
+			any_used |= json_is_true(used);
+			if (!json_is_true(json_object_get(drivers, name)))
+				json_object_set(drivers, name, used);
+		}
+	}
+	json_object_foreach(drivers, name, used)
+	{
+		if (!json_is_true(used))
+			ignored = ignored ? pool_text("%s, %s", ignored, name) : name;
+	}
+	if (ignored && !any_used && !args_option(o->call, "force"))
+		return output_fail(
+			CTL_EXIT_CONFLICT, "CAIRN-0159",
+			"name the driver that cairnctl nic list shows for the device, or "
+			"keep the value for a later device with --force",
+			"net.driver_args would be ignored, because no node uses %s" UNCHANGED,
+			ignored);
+	if (ignored)
+		output_note("warning CAIRN-0159: the changed nodes ignore the arguments for %s",
+			    ignored);
+	return CTL_EXIT_OK;
+}
+
 static json_t *list_changes(const struct rollout *o)
 {
 	json_t *rows = json_array(), *change;
@@ -632,6 +667,8 @@ static int prepare(struct rollout *o, bool dry_run)
 	for (uint32_t n = 0; !rc && n < NODES_MAX; n++)
 		if (o->node[n].status)
 			rc = validate(o, &o->node[n]);
+	if (!rc)
+		rc = check_drivers(o);
 	return rc ? rc : show_plan(o);
 }
 

@@ -7,14 +7,16 @@
 
 #include "mgmt/cairnctl/hosted/hosted.h"
 #include "mgmt/cairnctl/monitoring/drift.h"
+#include "mgmt/cairnctl/monitoring/findings.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/lab_file.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/os/waiter.h"
 #include "mgmt/telemetry/catch_up.h"
-#include "replication/core/base.h"
+#include "replication/core/types.h"
 
 #define SCREEN_COLUMNS 80u
 #define SETTLE_MS      3000u /* how long health --wait lets warnings clear */
@@ -55,18 +57,22 @@ static void set_us(json_t *row, const char *column, const json_t *us)
 			 n < 10000 ? n : n / 1000);
 }
 
+static const char *duration_text(uint64_t s, char text[32])
+{
+	if (s >= 86400)
+		snprintf(text, 32, "%" PRIu64 "d%02" PRIu64 "h", s / 86400, s / 3600 % 24);
+	else if (s >= 3600)
+		snprintf(text, 32, "%" PRIu64 "h%02" PRIu64 "m", s / 3600, s / 60 % 60);
+	else
+		snprintf(text, 32, "%" PRIu64 "m%02" PRIu64 "s", s / 60, s % 60);
+	return text;
+}
+
 static void set_uptime(json_t *row, const json_t *ms)
 {
-	uint64_t s = (uint64_t)json_integer_value(ms) / 1000;
 	char text[32];
 
-	if (s >= 86400)
-		snprintf(text, sizeof(text), "%" PRIu64 "d%02" PRIu64 "h", s / 86400,
-			 s / 3600 % 24);
-	else if (s >= 3600)
-		snprintf(text, sizeof(text), "%" PRIu64 "h%02" PRIu64 "m", s / 3600, s / 60 % 60);
-	else
-		snprintf(text, sizeof(text), "%" PRIu64 "m%02" PRIu64 "s", s / 60, s % 60);
+	duration_text((uint64_t)json_integer_value(ms) / 1000, text);
 	json_object_set_new(row, "UP", json_string(text));
 }
 
@@ -396,29 +402,62 @@ static bool is_stranger(const char *state)
 	       strcmp(state, CTL_NODE_APART) == 0;
 }
 
-static bool replicas_differ(const json_t *answers)
+static bool has_warning(const json_t *answer, enum problem_id id)
 {
-	const json_t *answer, *warning;
+	const json_t *warning;
 	char code[16];
-	size_t i, k;
+	size_t i;
 
-	problem_code(PROBLEM_REPLICAS_DIFFER, code);
-	json_array_foreach((json_t *)answers, i, answer)
+	json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), i, warning)
 	{
-		json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), k, warning)
-		{
-			if (strcmp(ask_text(warning, CTL_FIELD_ID, ""), code) == 0)
-				return true;
-		}
+		if (strcmp(ask_text(warning, CTL_FIELD_ID, ""), problem_code(id, code)) == 0)
+			return true;
 	}
 	return false;
+}
+
+static bool replicas_differ(const json_t *answers)
+{
+	for (size_t i = 0; i < json_array_size(answers); i++)
+		if (has_warning(json_array_get(answers, i), PROBLEM_REPLICAS_DIFFER))
+			return true;
+	return false;
+}
+
+static bool reports(const json_t *answer, const char *status)
+{
+	return members_state_is(json_object_get(answer, CTL_FIELD_CLUSTER), status);
+}
+
+/*
+ * Each node reports what its own clients can do. If one node serves them and another cannot,
+ * clients fail over, and the cluster is degraded.
+ */
+static const char *merged_status(const json_t *answers)
+{
+	const json_t *best = ask_best(answers), *cluster = json_object_get(best, CTL_FIELD_CLUSTER);
+	bool is_local = reports(best, CTL_CLUSTER_NO_QUORUM) &&
+			json_is_true(json_object_get(cluster, "quorum")) &&
+			json_object_get(best, "leaders");
+
+	for (uint64_t node = 0; node < NODES_MAX; node++) {
+		const json_t *own = members_own_status(answers, node);
+
+		if (!members_state_is(own, CTL_STATE_SERVING))
+			continue;
+		if (is_local &&
+		    (reports(own, CTL_CLUSTER_HEALTHY) || reports(own, CTL_CLUSTER_DEGRADED)))
+			return CTL_CLUSTER_DEGRADED;
+		if (reports(best, CTL_CLUSTER_HEALTHY) && has_warning(own, PROBLEM_KEYS_DIFFER))
+			return CTL_CLUSTER_DEGRADED;
+	}
+	return ask_text(cluster, CTL_FIELD_STATE, "");
 }
 
 const char *status_word(const json_t *answers)
 {
 	const json_t *best = ask_best(answers);
-	const json_t *cluster = json_object_get(best, CTL_FIELD_CLUSTER);
-	const char *status = ask_text(cluster, CTL_FIELD_STATE, "");
+	const char *status = merged_status(answers);
 
 	if (!best)
 		return status_of_strangers(answers);
@@ -448,17 +487,17 @@ const char *status_word(const json_t *answers)
 	return status;
 }
 
-/* Said by several nodes, it is printed once. */
-static void print_reason(const json_t *answer, const json_t *reason, json_t *said)
+static void print_finding(const json_t *finding)
 {
-	const char *text = ask_text(reason, CTL_FIELD_TEXT, "");
-	const char *name = json_string_value(group(answer, CTL_FIELD_NODE, "name"));
+	const json_t *nodes = json_object_get(finding, "nodes");
+	char names[NODES_MAX * 20] = "";
+	size_t used = 0;
 
-	if (json_object_get(said, text))
-		return;
-	json_object_set_new(said, text, json_true());
-	output_note("%s: %s %s\n  fix: %s", name ? name : "-", ask_text(reason, CTL_FIELD_ID, "-"),
-		    text, ask_text(reason, CTL_FIELD_CURE, "-"));
+	for (size_t i = 0; i < json_array_size(nodes) && used < sizeof(names); i++)
+		used += (size_t)snprintf(names + used, sizeof(names) - used, "%s%s", i ? ", " : "",
+					 json_string_value(json_array_get(nodes, i)));
+	output_note("%s: %s %s\n  fix: %s", names, ask_text(finding, CTL_FIELD_ID, ""),
+		    ask_text(finding, CTL_FIELD_TEXT, ""), ask_text(finding, CTL_FIELD_CURE, ""));
 }
 
 /* Once the quota is reached, larger members refuse growth too, although they are not full. */
@@ -508,22 +547,29 @@ static void print_catch_up(const json_t *answers)
 	}
 }
 
-static void print_unreachable(const char *socket, const char *reason)
+static void print_unreachable(const struct ctl_call *call, const char *socket, const char *reason)
 {
+	char lab[LAB_DIR_BYTES];
+	bool is_lab = !args_option(call, "hosts") && !args_option(call, "socket") &&
+		      !getenv("CAIRN_SOCKET") && lab_file_dir(call, lab) == CTL_EXIT_OK &&
+		      lab_file_exists(lab);
+
 	if (access_error_cure(reason))
 		output_note("%s: cannot query the node: %s\n  fix: %s", socket, reason,
 			    access_error_cure(reason));
 	else
-		output_note("%s: cairnd is not responding: %s", socket, reason);
+		output_note("%s: cairnd is not responding: %s\n  fix: %s", socket, reason,
+			    is_lab ? "cairnctl lab start"
+				   : "check the machine, and run on it: systemctl start cairn");
 }
 
 /* Scripts run `health` regularly, so only `status` prints the notice about authentication. */
-static void print_reasons(const json_t *answers, bool all)
+static void print_reasons(const struct ctl_call *call, const json_t *answers, bool all)
 {
-	const json_t *answer, *reason, *best = ask_best(answers);
+	const json_t *answer, *finding, *best = ask_best(answers);
 	const json_t *other = other_cluster(answers);
-	json_t *said = json_object();
-	size_t i, j;
+	json_t *findings = findings_merge(answers);
+	size_t i;
 
 	if (other)
 		output_note(
@@ -533,36 +579,21 @@ static void print_reasons(const json_t *answers, bool all)
 			ask_text(json_object_get(other, CTL_FIELD_NODE), "name", "-"),
 			json_string_value(group(best, CTL_FIELD_CLUSTER, "id")),
 			json_string_value(group(other, CTL_FIELD_CLUSTER, "id")));
-	json_array_foreach(json_object_get(best, CTL_FIELD_WARNINGS), j, reason)
-	{
-		print_reason(best, reason, said);
-	}
 	json_array_foreach((json_t *)answers, i, answer)
 	{
 		const char *text = ask_text(answer, "reason", NULL);
-		const char *id;
 
 		if (text && !all_responded(answers))
-			print_unreachable(ask_text(answer, "socket", "?"), text);
-		json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), j, reason)
-		{
-			id = ask_text(reason, CTL_FIELD_ID, "");
-			/* What another node knows less well than the best informed. */
-			if (best &&
-			    (strcmp(id, "CAIRN-0102") == 0 || strcmp(id, "CAIRN-0119") == 0 ||
-			     (strcmp(id, "CAIRN-0111") >= 0 && strcmp(id, "CAIRN-0116") <= 0)))
-				continue;
-			print_reason(answer, reason, said);
-		}
-		json_array_foreach(json_object_get(answer, CTL_FIELD_NOTICES), j, reason)
-		{
-			if (all || strcmp(ask_text(reason, CTL_FIELD_ID, ""), "CAIRN-0160") != 0)
-				print_reason(answer, reason, said);
-		}
+			print_unreachable(call, ask_text(answer, "socket", "?"), text);
+	}
+	json_array_foreach(findings, i, finding)
+	{
+		if (all || strcmp(ask_text(finding, CTL_FIELD_ID, ""), "CAIRN-0160") != 0)
+			print_finding(finding);
 	}
 	print_full_members(answers);
 	print_catch_up(answers);
-	json_decref(said);
+	json_decref(findings);
 }
 
 void status_say_slow(const json_t *answer)
@@ -593,42 +624,63 @@ static json_t *find_capacity(const json_t *answers)
 	return fullest;
 }
 
-/* A node that has not seen the latest upload overestimates the loss. Returns NULL if none knows. */
-static json_t *find_loss(const json_t *answers)
+/* A node that has not seen the latest upload overestimates an age. Returns NULL if none knows. */
+static json_t *find_least(const json_t *answers, const char *field)
 {
 	json_t *least = NULL;
 
 	for (size_t i = 0; i < json_array_size(answers); i++) {
-		json_t *loss = json_object_get(json_array_get(answers, i), BACKUP_LOSS_FIELD);
+		json_t *age = json_object_get(json_array_get(answers, i), field);
 
-		if (loss && (!least || json_integer_value(loss) < json_integer_value(least)))
-			least = loss;
+		if (age && (!least || json_integer_value(age) < json_integer_value(least)))
+			least = age;
 	}
 	return least;
+}
+
+static uint64_t count_serving(const json_t *answers)
+{
+	uint64_t count = 0;
+
+	if (strcmp(status_word(answers), CTL_CLUSTER_NO_QUORUM) == 0)
+		return 0;
+	for (uint64_t node = 0; node < NODES_MAX; node++) {
+		const json_t *own = members_own_status(answers, node);
+
+		count += members_state_is(members_at(ask_best(answers), node), CTL_STATE_SERVING) &&
+			 (!own || members_state_is(own, CTL_STATE_SERVING));
+	}
+	return count;
 }
 
 static void print_heading(const json_t *answers, bool wide)
 {
 	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
+	const json_t *loss = find_least(answers, BACKUP_LOSS_FIELD);
+	const json_t *age = find_least(answers, CTL_FIELD_BACKUP_AGE);
+	char text[32];
 
 	printf(" %s  %s", ask_text(cluster, "name", "-"), status_word(answers));
 	if (cluster)
 		printf("   %s   epoch %" PRIu64 "%s%s, %" PRIu64 " of %" PRIu64
-		       " voters up   %" PRIu64 " of %" PRIu64 " members   leader %s",
+		       " voters up   %" PRIu64 " of %" PRIu64 " members serving   leader %s",
 		       ask_text(cluster, "engine", "-"), ask_number(cluster, "epoch"),
 		       wide ? "   " : "\n ",
 		       json_is_true(json_object_get(cluster, "quorum")) ? "quorum" : "NO QUORUM",
 		       ask_number(cluster, "voters_heard"), ask_number(cluster, "voters"),
-		       ask_number(cluster, "members"), ask_number(cluster, "members_wanted"),
+		       count_serving(answers), ask_number(cluster, "members_wanted"),
 		       ask_text(cluster, "leader_name", "none"));
 	if (cluster && wide)
 		printf(", term %" PRIu64, ask_number(cluster, "term"));
 	putchar('\n');
 	if (find_capacity(answers))
 		output_line(" capacity %s", ask_text(find_capacity(answers), CTL_FIELD_TEXT, "-"));
-	if (find_loss(answers))
+	if (loss)
 		output_line(" backup lacks the last %" JSON_INTEGER_FORMAT " s of writes",
-			    json_integer_value(find_loss(answers)));
+			    json_integer_value(loss));
+	else if (age)
+		output_line(" the newest known backup is %s old",
+			    duration_text((uint64_t)json_integer_value(age), text));
 }
 
 static json_t *whole_json(const json_t *answers)
@@ -636,10 +688,13 @@ static json_t *whole_json(const json_t *answers)
 	json_t *best = ask_best(answers);
 
 	return json_pack(
-		"{s:s, s:O?, s:O?, s:O?, s:O*, s:O}", CTL_FIELD_STATE, status_word(answers),
+		"{s:s, s:O?, s:O?, s:O?, s:O*, s:O*, s:o, s:O}", CTL_FIELD_STATE,
+		status_word(answers),
 		CTL_FIELD_CLUSTER, json_object_get(best, CTL_FIELD_CLUSTER), CTL_FIELD_MEMBERS,
 		json_object_get(best, CTL_FIELD_MEMBERS), "capacity", find_capacity(answers),
-		BACKUP_LOSS_FIELD, find_loss(answers), "nodes", answers);
+		BACKUP_LOSS_FIELD, find_least(answers, BACKUP_LOSS_FIELD), CTL_FIELD_BACKUP_AGE,
+		find_least(answers, CTL_FIELD_BACKUP_AGE), "findings", findings_merge(answers),
+		"nodes", answers);
 }
 
 static void print_rows(const struct ctl_call *call, const json_t *answers)
@@ -680,7 +735,7 @@ int status_show(const struct ctl_call *call)
 		print_rows(call, answers);
 		hosted_print_summary(call, answers);
 		rc = output_flush();
-		print_reasons(answers, true);
+		print_reasons(call, answers, true);
 	}
 	json_decref(answers);
 	if (answered > 0)
@@ -740,7 +795,7 @@ int status_health(const struct ctl_call *call)
 	drift_report(answers);
 	status = status_word(answers);
 	rc = health_exit(status, full);
-	print_reasons(answers, false);
+	print_reasons(call, answers, false);
 	if (call->format == CTL_JSON) {
 		output_json("cairn.cluster-health/1", whole_json(answers));
 	} else {

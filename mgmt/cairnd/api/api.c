@@ -272,6 +272,9 @@ json_t *api_status(const struct api_view *view)
 	if (view->restorable_s != 0)
 		api_set(object, BACKUP_LOSS_FIELD,
 			json_integer(max_i64((int64_t)(view->unix_s - view->restorable_s), 0)));
+	if (view->known_backup_s != 0)
+		api_set(object, CTL_FIELD_BACKUP_AGE,
+			json_integer(max_i64((int64_t)(view->unix_s - view->known_backup_s), 0)));
 	api_set(object, CTL_FIELD_WARNINGS, api_warnings(view));
 	api_set(object, CTL_FIELD_NOTICES, api_notices(view));
 	return object;

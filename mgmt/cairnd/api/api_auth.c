@@ -167,7 +167,7 @@ static void warn_about_revision(const struct api_view *view, json_t *list)
 	const struct key_status *s = key_status_of(view);
 	struct problem p;
 
-	if (s && s->outdated) {
+	if ((s && s->outdated) || api_refuses_credentials(view)) {
 		problem_set(&p, PROBLEM_KEYS_DIFFER,
 			    "no majority confirms that the node's key file is current, so the node "
 			    "serves only clients with its local credential");

@@ -15,7 +15,8 @@
 #define STORE_WARNING 947u
 #define REFUSING      960u /* a full log refuses growth until it has fallen to about this level */
 
-#define NAMES_BYTES (NODES_MAX * (MEMBERSHIP_NAME_BYTES + 2))
+#define COMMAND_BYTES 96u
+#define NAMES_BYTES   (NODES_MAX * (MEMBERSHIP_NAME_BYTES + 2))
 
 const struct resource_terms api_capacity_terms[RESOURCE_COUNT] = {
 	[RESOURCE_KEYS] = { "keys", "keys", "[memory] keys_max" },
@@ -224,18 +225,47 @@ static json_t *capacity_json(const struct api_view *view)
 	return object;
 }
 
+/*
+ * Returns a command that enlarges the smallest nodes: to this node's size if that is larger, and
+ * otherwise to twice that size. It changes one node unless all members are equally small.
+ */
+static const char *raise_command(const struct api_view *view, enum resource r, uint8_t smallest,
+				 char out[COMMAND_BYTES])
+{
+	static const char *const settings[RESOURCE_COUNT] = {
+		[RESOURCE_KEYS] = "memory.keys_max",
+		[RESOURCE_MEMORY] = "memory.value_bytes",
+		[RESOURCE_LOG] = "storage.wal_bytes",
+	};
+	const struct membership_state *s = view->service ? &view->service->state : NULL;
+	const struct config *c = view->config;
+	uint64_t own = r == RESOURCE_KEYS     ? c->memory_keys_max
+		       : r == RESOURCE_MEMORY ? c->memory_value_bytes
+					      : c->storage_wal_bytes;
+	uint64_t size = smallest >> c->node_id & 1 ? 2 * own : own;
+	bool is_all = !s || smallest == 0 || (s->members & ~smallest) == 0;
+
+	snprintf(out, COMMAND_BYTES, "cairnctl config set %s=%llu%s%s%.15s", settings[r],
+		 (unsigned long long)(r == RESOURCE_KEYS ? size : round_up(size, 1u << 20) >> 20),
+		 r == RESOURCE_KEYS ? "" : "MiB", is_all ? "" : " --node ",
+		 is_all ? "" : s->node[__builtin_ctz(smallest)].name);
+	return out;
+}
+
 static void describe_shortage(const struct api_view *view, uint8_t node, enum resource r,
 			      struct problem *p)
 {
 	const struct membership_state *s = &view->service->state;
 	char needed[API_CAPACITY_TEXT_BYTES], size[API_CAPACITY_TEXT_BYTES];
+	char command[COMMAND_BYTES];
 
 	problem_set(p, PROBLEM_STORE_TOO_SMALL,
 		    "%.15s is too small: the data needs %s, but it has %s", s->node[node].name,
 		    api_capacity_text(r, measure(view, r).used, needed),
 		    api_capacity_text(r, s->capacity[node].of[r] * capacity_unit(r), size));
-	problem_cure(p, "raise %s on %.15s and restart it, or run: cairnctl node remove %u",
-		     api_capacity_terms[r].setting, s->node[node].name, node);
+	problem_cure(p, "raise %s on %.15s, as in: %s. Otherwise run: cairnctl node remove %u",
+		     api_capacity_terms[r].setting, s->node[node].name,
+		     raise_command(view, r, (uint8_t)(1u << node), command), node);
 }
 
 void api_capacity_status(const struct api_view *view, json_t *object)
@@ -281,6 +311,7 @@ static const char *forecast(const struct api_view *view, char text[64])
 static void report(const struct api_view *view, enum resource r, const char *effect, json_t *list)
 {
 	char amount[API_CAPACITY_TEXT_BYTES], names[NAMES_BYTES], buffer[64];
+	char command[COMMAND_BYTES];
 	struct resource_use use = measure(view, r);
 	const char *where = node_names(view, use.nodes, names);
 	bool grows = r == RESOURCE_LOG && use.permille < REFUSING &&
@@ -291,8 +322,8 @@ static void report(const struct api_view *view, enum resource r, const char *eff
 		    "the data uses %u%% of the %s that %s on %s allows%s%s", use.permille / 10,
 		    api_capacity_text(r, use.limit, amount), api_capacity_terms[r].setting, where,
 		    effect, grows ? forecast(view, buffer) : "");
-	problem_cure(&p, "delete keys, or raise %s on %s with cairnctl config set",
-		     api_capacity_terms[r].setting, where);
+	problem_cure(&p, "delete keys, or raise %s on %s, as in: %s", api_capacity_terms[r].setting,
+		     where, raise_command(view, r, use.nodes, command));
 	must(json_array_append_new(list, api_problem(&p)) == 0);
 }
 

@@ -123,7 +123,7 @@ static void emit_cluster(struct scrape *s)
 	const struct monitor *m = s->view->monitor;
 
 	exposition_begin(&s->e, "cairn_cluster_state");
-	exposition_sample(&s->e, LABELS(cluster_status(&s->look)), 1);
+	exposition_sample(&s->e, LABELS(cluster_client_status(&s->look)), 1);
 	emit_value(s, "cairn_cluster_has_quorum", !s->view->foreign, cluster_quorum(&s->look));
 	emit_value(s, "cairn_cluster_writes_lost", c != NULL, c && c->evidence != 0);
 	emit_value(s, "cairn_cluster_members", c != NULL, c ? raft_bits(c->state.members) : 0);

@@ -91,7 +91,7 @@ void api_ports_warn(const struct api_view *view, json_t *list)
 		if (s.link == PORT_MISSING)
 			problem_cure(&p,
 				     "restore the device (see cairnctl nic list), then run "
-				     "cairnctl node restart");
+				     "cairnctl node restart NODE");
 		must(json_array_append_new(list, api_problem(&p)) == 0);
 	}
 }

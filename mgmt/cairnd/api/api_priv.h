@@ -41,6 +41,9 @@ json_t *api_warnings(const struct api_view *view);
 /* api_notices: likewise, what is all right now, and will not stay so by itself. */
 json_t *api_notices(const struct api_view *view);
 
+/* Replaces NODE and other placeholders in the fixes of such a list, and returns the list. */
+json_t *api_complete_fixes(const struct api_view *view, json_t *list);
+
 /* ---- authentication ---- */
 
 json_t *api_auth_status(const struct api_view *view, const struct totals *totals);

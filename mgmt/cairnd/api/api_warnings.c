@@ -8,6 +8,7 @@
 #include "mgmt/cairnd/api/api_hosted.h"
 #include "mgmt/cairnd/api/api_ports.h"
 #include "mgmt/cairnd/node/verification.h"
+#include "mgmt/cairnd/node/driver_args.h"
 #include "mgmt/cairnd/node/followed.h"
 #include "mgmt/cairnd/node/config_machine.h"
 #include "mgmt/cairnd/supervision/backups.h"
@@ -26,9 +27,12 @@ __attribute__((format(printf, 3, 4))) static void warn(json_t *list, enum proble
 	must(json_array_append_new(list, api_problem(&p)) == 0);
 }
 
-static void warn_text(void *context, enum problem_id id, const char *text)
+static void warn_text(void *context, enum problem_id id, const char *text, uint8_t about)
 {
 	warn(context, id, "%s", text);
+	if (about < NODES_MAX)
+		api_set(json_array_get(context, json_array_size(context) - 1), CTL_FIELD_ABOUT,
+			json_integer(about));
 }
 
 static bool port_missing(const struct api_view *view)
@@ -211,8 +215,7 @@ static void warn_log_waits(const struct stats_region *r, json_t *list)
 		if (!disk)
 			problem_cure(&p,
 				     "writes resume automatically. If this recurs, delete keys, or "
-				     "raise [storage] wal_bytes on all nodes and restart them one "
-				     "at a time with cairnctl node restart");
+				     "run: cairnctl config set storage.wal_bytes=SIZE");
 		add_problem(list, &p);
 	}
 }
@@ -262,7 +265,7 @@ static void warn_disk(const struct stats_region *r, json_t *list)
 			    "the log's file system is mounted without lazytime, so a polling "
 			    "worker can pause for milliseconds while the journal commits");
 		problem_cure(&p, "add lazytime to its options in /etc/fstab, remount it, and run "
-				 "cairnctl node restart");
+				 "cairnctl node restart NODE");
 		add_problem(list, &p);
 	}
 	if (r->disk_note == MEDIUM_COPIES) {
@@ -301,6 +304,8 @@ static void warn_name(const struct config *c, const struct control_status *s, js
 static void warn_place(const struct api_view *view, json_t *list)
 {
 	const struct control_status *s = view->service;
+	struct cluster_look look = api_look(view);
+	bool is_udp = config_is_udp(view->config);
 	uint32_t known = api_former_ip(view);
 	char there[16], told[16];
 
@@ -309,13 +314,30 @@ static void warn_place(const struct api_view *view, json_t *list)
 		     "this node is registered at %s, but its [net] address is now %s",
 		     config_ip_text(known, told),
 		     config_ip_text(view->config->net_address.ip, there));
-	for (uint8_t n = 0; s && view->stray && n < NODES_MAX; n++)
-		if (view->stray[n] != 0 && s->state.node[n].want != WANT_NONE)
-			warn(list, PROBLEM_STRAY,
-			     "ignoring a sender at %s that claims to be node %u (%.15s), which is "
-			     "registered at %s",
-			     config_ip_text(view->stray[n], there), n, s->state.node[n].name,
-			     config_ip_text(s->state.node[n].ip, told));
+	for (uint8_t n = 0; s && view->stray && n < NODES_MAX; n++) {
+		struct problem p;
+
+		if (view->stray[n] == 0 || s->state.node[n].want == WANT_NONE)
+			continue;
+		problem_set(&p, PROBLEM_STRAY,
+			    "ignoring a sender at %s that claims to be node %u (%.15s), which is "
+			    "registered at %s",
+			    config_ip_text(view->stray[n], there), n, s->state.node[n].name,
+			    config_ip_text(s->state.node[n].ip, told));
+		/* Only with udp: is the node's address also that of its machine. */
+		if (cluster_heard(&look, n))
+			problem_cure(&p,
+				     "if the sender runs on a clone of the node's disk, stop it. "
+				     "If it is a removed node, run: cairnctl node wipe %s%s",
+				     is_udp ? "root@" : "HOST", is_udp ? there : "");
+		else
+			problem_cure(&p,
+				     "if the sender runs on a clone of the node's disk, stop it. "
+				     "If it is the real node and was added with the wrong address, "
+				     "run: cairnctl node locate %u %s",
+				     n, there);
+		add_problem(list, &p);
+	}
 }
 
 static void warn_pages(const struct config *c, json_t *list)
@@ -338,6 +360,10 @@ static void warn_node(const struct api_view *view, const struct totals *t, json_
 	if (api_stalled(view, t))
 		warn(list, PROBLEM_DATAPLANE_STALLED, "a worker has been stalled for %llu ms",
 		     (unsigned long long)((view->now_ns - t->updated_ns) / 1000000u));
+	else if (api_main_blocked_ns(view) != 0)
+		warn(list, PROBLEM_MAIN_THREAD_BLOCKED,
+		     "the dataplane's main thread has been blocked for %llu s",
+		     (unsigned long long)(api_main_blocked_ns(view) / 1000000000u));
 	if (view->now_ns < view->mismatch_end_ns)
 		warn(list, PROBLEM_SHARDS_DIFFER,
 		     "this node has [cluster] shards = %u and cannot replicate with a node that "
@@ -387,9 +413,12 @@ json_t *api_notices(const struct api_view *view)
 {
 	json_t *list = json_array();
 	struct cluster_look look = api_look(view);
+	struct problem p;
 
 	must(list != NULL);
 	api_redis_notices(view, list);
+	if (driver_args_check(view->config, &p) == 0 && driver_args_are_ignored(view->config, &p))
+		add_problem(list, &p);
 	if (!view->region || view->foreign)
 		return list;
 	api_capacity_notices(view, list);
@@ -408,7 +437,7 @@ json_t *api_notices(const struct api_view *view)
 		cluster_version_notice(&look, warn_text, list);
 		api_auth_notices(view, list);
 	}
-	return list;
+	return api_complete_fixes(view, list);
 }
 
 json_t *api_warnings(const struct api_view *view)
@@ -423,6 +452,8 @@ json_t *api_warnings(const struct api_view *view)
 	warn_process(view, list);
 	if (port_missing(view))
 		add_problem(list, view->port);
+	if (driver_args_check(view->config, &now) < 0)
+		add_problem(list, &now);
 	if (view->sender && view->sender->id != PROBLEM_NONE)
 		must(json_array_append_new(list, api_problem(view->sender)) == 0);
 	if (view->metrics && view->metrics->id != PROBLEM_NONE)
@@ -446,5 +477,5 @@ json_t *api_warnings(const struct api_view *view)
 		totals_sum(view->region, &totals);
 		warn_node(view, &totals, list);
 	}
-	return list;
+	return api_complete_fixes(view, list);
 }

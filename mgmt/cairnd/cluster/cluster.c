@@ -167,6 +167,15 @@ bool cluster_is_down_to_one(const struct cluster_look *look)
 	return s->copies_min == 1 && (s->unsafe != 0 || past_and_present > 1);
 }
 
+bool cluster_awaits_nodes(const struct cluster_look *look)
+{
+	const struct control_status *s = look->service;
+
+	if (s->state.engine == ENGINE_RAFT && s->leader < NODES_MAX)
+		return look->leaderless && s->suspects != 0;
+	return s->awaited != 0;
+}
+
 const char *cluster_status(const struct cluster_look *look)
 {
 	if (!cluster_known(look))
@@ -178,13 +187,42 @@ const char *cluster_status(const struct cluster_look *look)
 	if (alive == 0 || s->closed ||
 	    (membership_is_restart_view(s) && membership_supports(s, FEATURE_RECONCILED_RESTART)))
 		return CTL_CLUSTER_RECOVERING;
-	if (cluster_copies(look) < s->copies_min)
+	if (s->engine == ENGINE_HERMES && cluster_awaits_nodes(look))
+		return CTL_CLUSTER_NO_QUORUM;
+	if (cluster_copies(look) < s->copies_min || look->view_is_stuck)
 		return CTL_CLUSTER_READ_ONLY;
 	if ((expected(s) & ~alive) != 0 ||
 	    (wanted(s, WANT_WITNESS) & ~cluster_heard_set(look)) != 0 || any_disconnected(look) ||
 	    look->leaderless || look->service->evidence != 0)
 		return CTL_CLUSTER_DEGRADED;
 	return CTL_CLUSTER_HEALTHY;
+}
+
+static bool has_full_member(const struct cluster_look *look)
+{
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (lives(look, n) && look->service->peer[n].usage.known &&
+		    look->service->peer[n].usage.space != SPACE_OK)
+			return true;
+	return false;
+}
+
+const char *cluster_client_status(const struct cluster_look *look)
+{
+	const char *status = cluster_status(look);
+
+	if (look->leaderless && strcmp(status, CTL_CLUSTER_READ_ONLY) == 0)
+		return CTL_CLUSTER_NO_QUORUM;
+	if (strcmp(status, CTL_CLUSTER_HEALTHY) != 0 && strcmp(status, CTL_CLUSTER_DEGRADED) != 0)
+		return status;
+	if (look->leaderless)
+		return CTL_CLUSTER_NO_QUORUM;
+	if (has_full_member(look) || (look->log_stalled && lives(look, look->service->node)))
+		return CTL_CLUSTER_READ_ONLY;
+	if (look->refuses_credentials)
+		return raft_bits(cluster_living(look)) > 1 ? CTL_CLUSTER_DEGRADED
+							   : CTL_CLUSTER_NO_QUORUM;
+	return status;
 }
 
 /* ---- one node -------------------------------------------------------------------------------- */
@@ -433,6 +471,8 @@ json_t *cluster_members_json(const struct cluster_look *look)
 			      look->service->leader == n);
 		set(o, "incarnation", text_u64(incarnation_of(look, n)));
 		set(o, "leaving", json_boolean(node->flags & MEMBER_LEAVING));
+		set(o, "voter", json_boolean(cluster_in(look->service->conf.voters, n)));
+		set(o, "exited", json_boolean(look->service->peer[n].exited));
 		set(o, "pending", json_boolean(is_pending(look, n)));
 		set(o, "changing", json_boolean(is_node_changing(look, n)));
 		set(o, "evictions", json_integer(node->evictions));
@@ -504,8 +544,8 @@ json_t *cluster_json(const struct cluster_look *look)
 	snprintf(id, sizeof(id), "%016llx", (unsigned long long)look->config->cluster_id);
 	json_t *o = json_pack(
 		"{s:s, s:s, s:s, s:s, s:s, s:i, s:b}", "id", id, "name", look->config->cluster_name,
-		"state", cluster_status(look), "engine", engine_name(m->engine), "durability",
-		m->engine == ENGINE_RAFT ? "quorum" : "all", "nodes",
+		"state", cluster_client_status(look), "engine", engine_name(m->engine),
+		"durability", m->engine == ENGINE_RAFT ? "quorum" : "all", "nodes",
 		(int)raft_bits(wanted(m, WANT_DATA) | wanted(m, WANT_WITNESS)), "quorum", quorum);
 	set(o, "epoch", json_integer(m->epoch));
 	set(o, "revision", text_u64(m->revision));

@@ -22,6 +22,9 @@ struct cluster_look {
 	bool log_failed; /* this node's own disk */
 	bool offline;	 /* all network ports of this node have failed */
 	bool leaderless; /* engine raft: some shard has had no leader here for a while */
+	bool view_is_stuck; /* Hermes: a failed member has stayed in the view beyond a failover */
+	bool log_stalled;   /* writes wait for this node's log */
+	bool refuses_credentials; /* the lease on this node's key file has lapsed */
 };
 
 /* cluster_patience_ns: a node that was not heard for so long counts as silent. */
@@ -29,6 +32,18 @@ uint64_t cluster_patience_ns(const struct config *config);
 
 /* cluster_status: CTL_CLUSTER_*. */
 const char *cluster_status(const struct cluster_look *look);
+
+/*
+ * Returns what a client of this node can do now. Unlike cluster_status, this also reflects a full
+ * member, a stalled log and a Raft shard without a leader. The API and the metrics report it.
+ */
+const char *cluster_client_status(const struct cluster_look *look);
+
+/* Returns whether the view service runs and has a committed membership. */
+bool cluster_known(const struct cluster_look *look);
+
+/* Returns how many members store each write. With the Raft engine, failed ones do not count. */
+uint32_t cluster_copies(const struct cluster_look *look);
 
 /* cluster_node_state: CTL_STATE_* or CTL_NODE_*. */
 const char *cluster_node_state(const struct cluster_look *look, uint8_t node);
@@ -65,8 +80,9 @@ json_t *cluster_members_json(const struct cluster_look *look);
 
 /*
  * cluster_reasons: tells why the cluster, or this node, is not all right: calls warn for each.
+ * `about` is the node whose state the view service observes, or NODES_MAX for other findings.
  */
-typedef void cluster_warn(void *context, enum problem_id id, const char *text);
+typedef void cluster_warn(void *context, enum problem_id id, const char *text, uint8_t about);
 void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *context);
 /* cluster_pauses: likewise of nodes that are well, and now and then stand still for too long. */
 void cluster_pauses(const struct cluster_look *look, cluster_warn *warn, void *context);

@@ -19,8 +19,8 @@ static inline bool cluster_in(uint8_t set, uint8_t node)
 	return set >> node & 1;
 }
 
-/* cluster_known: the view service runs, and some cluster is agreed on. */
-bool cluster_known(const struct cluster_look *look);
+/* Returns whether the cluster serves no clients until missing nodes return (trust.h). */
+bool cluster_awaits_nodes(const struct cluster_look *look);
 
 /* cluster_heard_age_ns: since that node was heard last; CONTROL_NEVER. */
 uint64_t cluster_heard_age_ns(const struct cluster_look *look, uint8_t node);
@@ -32,9 +32,6 @@ uint64_t cluster_heard_age_ns(const struct cluster_look *look, uint8_t node);
 uint8_t cluster_heard_set(const struct cluster_look *look);
 uint8_t cluster_living(const struct cluster_look *look);
 uint8_t cluster_disconnected_from(const struct cluster_look *look, uint8_t node);
-
-/* cluster_copies: how many members hold what is acknowledged; engine raft: dead ones do not. */
-uint32_t cluster_copies(const struct cluster_look *look);
 
 /* cluster_is_of_another: this node's number was given to another disk since this one had it. */
 bool cluster_is_of_another(const struct cluster_look *look);

@@ -15,6 +15,7 @@
 struct reasons {
 	cluster_warn *warn;
 	void *context;
+	uint8_t about; /* see cluster_warn */
 };
 
 __attribute__((format(printf, 3, 4))) static void tell(const struct reasons *r, enum problem_id id,
@@ -26,7 +27,7 @@ __attribute__((format(printf, 3, 4))) static void tell(const struct reasons *r, 
 	va_start(args, format);
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
-	r->warn(r->context, id, text);
+	r->warn(r->context, id, text, r->about);
 }
 
 /*
@@ -217,10 +218,11 @@ static void tell_founders(const struct cluster_look *look, const struct reasons 
 	char missing[NODE_NAMES_BYTES];
 
 	node_names(look, silent_voters(look), missing);
-	tell(r, PROBLEM_AWAITING_FOUNDERS,
-	     "waiting for %s: nodes with new disks elect a leader only when every initial member "
-	     "votes",
-	     missing[0] ? missing : "the first election");
+	tell(r, PROBLEM_AWAITING_FOUNDERS, "waiting for %s: %s",
+	     missing[0] ? missing : "the first election",
+	     cluster_agreed(look)->revision > 1
+		     ? "an initial member that has never joined cannot complete a majority"
+		     : "nodes with new disks elect a leader only when every initial member votes");
 }
 
 static void tell_whole(const struct cluster_look *look, const struct reasons *r)
@@ -229,11 +231,11 @@ static void tell_whole(const struct cluster_look *look, const struct reasons *r)
 	uint8_t voters = look->service->conf.voters | look->service->conf.voters_old;
 	const char *state = cluster_status(look);
 	bool led = look->service->leader < NODES_MAX;
+	char names[NODE_NAMES_BYTES];
 
 	if (look->service->awaited == CONTROL_WAITS)
 		tell_founders(look, r);
-	else if (s->engine == ENGINE_RAFT && led ? look->leaderless && look->service->suspects != 0
-						 : look->service->awaited != 0)
+	else if (cluster_awaits_nodes(look))
 		tell_awaited(look, r);
 	else if (strcmp(state, CTL_CLUSTER_NO_QUORUM) == 0)
 		tell(r, PROBLEM_NO_QUORUM, "no quorum: this node can reach %u of %u voters%s%s",
@@ -244,6 +246,10 @@ static void tell_whole(const struct cluster_look *look, const struct reasons *r)
 			     : ". An election may be in progress, the voters may be unable to "
 			       "reach each other, or the node with the newest log may be down. If "
 			       "this node's disk was reformatted, its vote does not count");
+	else if (strcmp(state, CTL_CLUSTER_READ_ONLY) == 0 && cluster_copies(look) >= s->copies_min)
+		tell(r, PROBLEM_VIEW_STUCK,
+		     "writes wait for %s, which the cluster has not excluded",
+		     node_names(look, s->members & (uint8_t)~cluster_living(look), names));
 	else if (strcmp(state, CTL_CLUSTER_READ_ONLY) == 0)
 		tell(r, PROBLEM_READ_ONLY,
 		     "writes are rejected: %u members%s, but copies_min is %u",
@@ -320,7 +326,7 @@ static void tell_outdated(const struct cluster_look *look, const struct reasons 
 void cluster_version_notice(const struct cluster_look *look, cluster_warn *warn, void *context)
 {
 	char names[NODES_MAX * (NODE_TEXT_BYTES + 2)] = "", name[NODE_TEXT_BYTES];
-	struct reasons r = { warn, context };
+	struct reasons r = { warn, context, NODES_MAX };
 	size_t at = 0;
 
 	for (uint8_t n = 0; n < NODES_MAX; n++)
@@ -353,7 +359,7 @@ static void tell_evidence(const struct cluster_look *look, const struct reasons 
 
 void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *context)
 {
-	struct reasons r = { warn, context };
+	struct reasons r = { warn, context, NODES_MAX };
 
 	if (!look->service)
 		return;
@@ -410,7 +416,7 @@ void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *
 	for (uint8_t n = 0; n < NODES_MAX; n++) {
 		if (cluster_agreed(look)->node[n].want != WANT_NONE &&
 		    !look->service->peer[n].outdated && !cluster_in(look->service->evidence, n))
-			tell_node(look, &r, n);
+			tell_node(look, &(struct reasons) { warn, context, n }, n);
 		tell_disconnected(look, &r, n);
 		tell_frames(look, &r, n);
 	}
@@ -418,7 +424,7 @@ void cluster_reasons(const struct cluster_look *look, cluster_warn *warn, void *
 
 void cluster_pauses(const struct cluster_look *look, cluster_warn *warn, void *context)
 {
-	struct reasons r = { warn, context };
+	struct reasons r = { warn, context, NODES_MAX };
 	char name[NODE_TEXT_BYTES];
 
 	for (uint8_t n = 0; cluster_quorum(look) && n < NODES_MAX; n++) {

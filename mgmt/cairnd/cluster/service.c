@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "mgmt/cairnd/cluster/cluster_priv.h"
 #include "mgmt/cairnd/monitoring/totals.h"
 #include "mgmt/common/ctl_proto.h"
 #include "replication/core/since.h"
@@ -116,6 +117,24 @@ static void follow(struct service *s, const struct stats_region *region, uint64_
 				    ELECTIONS * 1000u * s->config->timers_election_us, now_ns);
 }
 
+/* With Hermes, every write waits for all members, until a new view excludes a failed one. */
+static void watch_view(struct service *s, uint64_t now_ns)
+{
+	const struct config *c = s->config;
+	struct cluster_look look = { .config = c, .service = &s->status, .now_ns = now_ns };
+	const struct membership_state *state = &s->status.state;
+	bool has_quorum = cluster_quorum(&look);
+
+	since_note(&s->quorum_since_ns, has_quorum, now_ns);
+	since_note(&s->stuck_ns,
+		   has_quorum && state->engine == ENGINE_HERMES &&
+			   (state->members & ~cluster_living(&look)) != 0,
+		   now_ns);
+	s->view_is_stuck = since_lasts(
+		s->stuck_ns, 1000u * (c->timers_lease_us + ELECTIONS * c->timers_election_us),
+		now_ns);
+}
+
 /* A peer with other cluster parameters keeps sending HELLO messages, which the shards count. */
 static void watch_mismatches(struct service *s, const struct stats_region *region, uint64_t now_ns)
 {
@@ -145,6 +164,8 @@ static void close_region(struct service *s)
 	s->former_ip = 0;
 	s->leaderless_ns = 0;
 	s->leaderless = false;
+	s->quorum_since_ns = s->stuck_ns = 0;
+	s->view_is_stuck = false;
 }
 
 /* is_foreign: the file is that dataplane's, and has another shape than ours. */
@@ -214,6 +235,7 @@ const struct control_status *service_look(struct service *s, const struct stats_
 	take_status(s);
 	watch_links(s, now_ns);
 	follow(s, region, now_ns);
+	watch_view(s, now_ns);
 	watch_mismatches(s, region, now_ns);
 	take_events(s, now_ns, true);
 	audit(s);

@@ -30,6 +30,9 @@ struct service {
 	uint32_t former_ip;	   /* this node had that address before; 0: none is known */
 	uint64_t leaderless_ns;	   /* engine raft: since when some shard here has no leader; 0 */
 	bool leaderless;	   /* for longer than an election takes */
+	uint64_t quorum_since_ns;  /* 0 without a quorum */
+	uint64_t stuck_ns;	   /* Hermes: since when the view has had a failed member, or 0 */
+	bool view_is_stuck;	   /* for longer than a failover takes */
 	uint32_t peer_down[NODES_MAX]; /* newest incarnation handed to this region */
 	uint64_t mismatches; /* HELLO messages with other cluster parameters, at the last poll */
 	uint64_t mismatch_end_ns; /* until when they are reported; 0 before the first poll */

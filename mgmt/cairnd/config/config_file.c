@@ -9,7 +9,9 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
+#include "mgmt/shared/shared_settings.h"
 
 static int fail(struct problem *p, const char *path, int error)
 {
@@ -130,4 +132,41 @@ int config_file_end_trial(const struct config_file *f, bool rejected, struct pro
 	if ((rc < 0 && errno != ENOENT) || fsync(f->directory) < 0)
 		return fail(p, f->trial, errno);
 	return 0;
+}
+
+static const char *requests_path(const struct config_file *f, char path[PATH_MAX + 16])
+{
+	snprintf(path, PATH_MAX + 16, "%s.changed", f->path);
+	return path;
+}
+
+json_t *config_file_requests(const struct config_file *f)
+{
+	char path[PATH_MAX + 16];
+	json_t *times = json_object();
+
+	json_object_update_new(times, json_load_file(requests_path(f, path), 0, NULL));
+	return times;
+}
+
+int config_file_note_request(const struct config_file *f, json_t *settings, struct problem *p)
+{
+	json_t *times = config_file_requests(f), *value;
+	char path[PATH_MAX + 16];
+	bool changed = false;
+	const char *name;
+
+	json_object_foreach(settings, name, value)
+	{
+		if (!shared_settings_is_reloaded(name))
+			continue;
+		json_object_set_new(times, name, json_integer((json_int_t)clock_unix_ms()));
+		changed = true;
+	}
+	char *text = changed ? json_dumps(times, JSON_COMPACT) : NULL;
+	int rc = text ? put(f, requests_path(f, path), text, p) : 0;
+
+	free(text);
+	json_decref(times);
+	return rc;
 }

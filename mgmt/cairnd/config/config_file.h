@@ -6,12 +6,14 @@
  *   FILE.previous  the text to return to
  *   FILE.trial     a copy of the new text, which exists only while the change is on trial
  *   FILE.rejected  the text of the last change that was rolled back
+ *   FILE.changed   when each setting that the cluster can queue for a node was last set here
  *
  * Unless stated otherwise, functions return 0, or -EINVAL with *p set.
  */
 #ifndef CAIRN_MGMT_CAIRND_CONFIG_CONFIG_FILE_H
 #define CAIRN_MGMT_CAIRND_CONFIG_CONFIG_FILE_H
 
+#include <jansson.h>
 #include <limits.h>
 
 #include "mgmt/common/config.h"
@@ -41,5 +43,14 @@ int config_file_restore(const struct config_file *f, struct problem *p);
 
 /* Ends the trial, after which a restart of cairnd no longer restores FILE.previous. */
 int config_file_end_trial(const struct config_file *f, bool rejected, struct problem *p);
+
+/*
+ * Records that the keys of `settings` were set now, so that an earlier change that the cluster has
+ * queued for this node does not undo them. Needs the lock.
+ */
+int config_file_note_request(const struct config_file *f, json_t *settings, struct problem *p);
+
+/* Returns a new object with the Unix time in milliseconds of each such setting. */
+json_t *config_file_requests(const struct config_file *f);
 
 #endif

@@ -105,17 +105,24 @@ static bool apply_file(struct daemon *d, const char *name)
 
 /* ---- settings -------------------------------------------------------------------------------- */
 
-void config_follow_note_request(struct config_follow *f, json_t *settings)
+/* A setting that was set on this node after the change was queued keeps its value. */
+static void drop_superseded(const struct daemon *d, const json_t *change, json_t *settings)
 {
+	json_t *requests = NULL, *time_ms;
+	struct config_file f;
+	struct problem p;
 	const char *name;
-	json_t *value;
 
-	if (!f->changed_ms)
-		f->changed_ms = json_object();
-	json_object_foreach(settings, name, value)
+	if (config_file_open(&f, d->config.file, &p) == 0)
+		requests = config_file_requests(&f);
+	config_file_close(&f);
+	json_object_foreach(requests, name, time_ms)
 	{
-		json_object_set_new(f->changed_ms, name, json_integer((json_int_t)clock_unix_ms()));
+		if (json_integer_value(time_ms) >
+		    json_integer_value(json_object_get(change, "time_ms")))
+			json_object_del(settings, name);
 	}
+	json_decref(requests);
 }
 
 static json_t *settings_of(const struct daemon *d, const json_t *change)
@@ -123,8 +130,7 @@ static json_t *settings_of(const struct daemon *d, const json_t *change)
 	char directory[PATH_MAX], plain[CONFIG_ENDPOINT_BYTES], secure[CONFIG_ENDPOINT_BYTES];
 	const json_t *tls = json_object_get(change, "tls");
 	const struct config *c = &d->config;
-	json_t *settings, *time_ms;
-	const char *name;
+	json_t *settings;
 
 	if (tls)
 		settings =
@@ -133,12 +139,7 @@ static json_t *settings_of(const struct daemon *d, const json_t *change)
 						config_endpoint_text(&c->redis_tls_listen, secure));
 	else
 		settings = json_copy(json_object_get(change, "settings"));
-	json_object_foreach(d->follow.changed_ms, name, time_ms)
-	{
-		if (json_integer_value(time_ms) >
-		    json_integer_value(json_object_get(change, "time_ms")))
-			json_object_del(settings, name);
-	}
+	drop_superseded(d, change, settings);
 	return settings;
 }
 

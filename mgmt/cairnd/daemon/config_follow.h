@@ -13,7 +13,4 @@ struct daemon;
 /* Call in every event loop iteration. */
 void config_follow_poll(struct daemon *d, uint64_t now_ns);
 
-/* Records a request for these settings, which an earlier, missed change must not undo. */
-void config_follow_note_request(struct config_follow *f, json_t *settings);
-
 #endif

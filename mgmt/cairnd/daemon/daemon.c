@@ -23,6 +23,7 @@
 #include "mgmt/common/version.h"
 #include "mgmt/os/clock.h"
 
+#define BACKUP_RECORD_S 60u /* between writes of the last backup's time */
 #define DAEMON_LOCK "cairnd.lock"
 
 uint64_t daemon_now_ns(void)
@@ -73,10 +74,13 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.backups = &d->backups,
 		.restorable_s = backups_restorable_s(&d->backups),
 		.backup_s = d->backups.schedule ? backups_newest_s(&d->backups) : d->backup_s,
+		.known_backup_s = d->backup_s,
 		.daemon_started_ns = d->started_ns,
 		.daemon_pid = (int)getpid(),
 		.mismatch_end_ns = d->service.mismatch_end_ns,
 		.leaderless = d->service.leaderless,
+		.view_is_stuck = d->service.view_is_stuck,
+		.quorum_since_ns = d->service.quorum_since_ns,
 		.foreign = d->service.foreign,
 	};
 }
@@ -103,6 +107,18 @@ static void note_growth(struct daemon *d, const struct api_view *view)
 		return;
 	totals_sum(view->region, &totals);
 	growth_sample(&d->growth, totals.log_permille, view->now_ns);
+}
+
+/* An operator needs the backup's age most during an outage, when no node can list the backups. */
+static void remember_backup(struct daemon *d, const struct api_view *view)
+{
+	uint64_t newest_s = max_u64(view->backup_s, view->restorable_s);
+
+	if (newest_s <= d->backup_s || newest_s > view->unix_s)
+		return;
+	if (newest_s / BACKUP_RECORD_S != d->backup_s / BACKUP_RECORD_S)
+		(void)last_backup_save(&d->config, newest_s);
+	d->backup_s = newest_s;
 }
 
 /* A node of another engine waits for an operator: said once. */
@@ -232,6 +248,7 @@ static void watch(struct daemon *d)
 	daemon_look(d, &view);
 	note_small(d, &view);
 	note_growth(d, &view);
+	remember_backup(d, &view);
 	note_other_engine(d, &view);
 	keep_listening(d);
 	config_trial_poll(d, &view);

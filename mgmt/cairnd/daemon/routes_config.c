@@ -6,7 +6,9 @@
 
 #include "mgmt/cairnd/api/api_priv.h"
 #include "mgmt/cairnd/config/config_change.h"
+#include "mgmt/cairnd/node/driver_args.h"
 #include "mgmt/common/config_edit.h"
+#include "mgmt/common/log.h"
 
 #define SCHEMA	    "cairn.config-change/1"
 #define WAIT_MS	    600000
@@ -119,6 +121,8 @@ static int validate(struct daemon *d, struct change *c, struct problem *p)
 	if (config_change_check(c->changes, p) < 0 ||
 	    (!c->privileged &&
 	     config_change_check_unprivileged(c->changes, c->settings, c->file.path, p) < 0) ||
+	    (json_object_get(c->changes, "net.driver_args") &&
+	     driver_args_check(&d->fresh, p) < 0) ||
 	    config_change_check_listeners(&d->config, &d->fresh, p) < 0)
 		return -EINVAL;
 	daemon_look(d, &view);
@@ -194,6 +198,7 @@ unsigned routes_config_post(struct daemon *d, const struct http_request *request
 	struct change c = { .wait_ms = WAIT_MS, .file = { .directory = -1, .lock = -1 } };
 	bool down = config_trial_is_down(d);
 	const char *action = NULL;
+	json_t *drivers = NULL;
 	unsigned status = 200;
 	struct problem p;
 
@@ -203,16 +208,20 @@ unsigned routes_config_post(struct daemon *d, const struct http_request *request
 		status = p.id == PROBLEM_CONFIG_PRIVILEGED ? 403 : 409;
 	else
 		action = action_of(&c);
+	if (action && json_object_get(c.changes, "net.driver_args"))
+		drivers = driver_args_usage(&d->fresh);
 	if (action && c.allow && strcmp(action, "none") != 0)
 		status = apply(d, &c, &p) < 0 ? 409 : 202;
+	if (status < 400 && c.allow && config_file_note_request(&c.file, c.settings, &p) < 0)
+		log_problem(LOG_LEVEL_WARNING, "config_note_failed", &p);
 	body->json = status < 400 ? api_answer(SCHEMA) : api_error(&p);
 	if (status < 400) {
 		api_set(body->json, "action", json_string(action));
 		api_set(body->json, "changes", json_incref(c.changes));
 		api_set(body->json, "down", json_boolean(down));
+		json_object_set(body->json, "drivers", drivers);
 	}
-	if (status < 400 && c.allow)
-		config_follow_note_request(&d->follow, c.settings);
+	json_decref(drivers);
 	release(&c);
 	return status;
 }

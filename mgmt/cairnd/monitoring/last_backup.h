@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The time of the last backup taken on this machine, kept in the data directory across reboots. */
+/* The time of the newest backup that this node knows, kept in the data directory across reboots. */
 #ifndef CAIRN_MGMT_CAIRND_MONITORING_LAST_BACKUP_H
 #define CAIRN_MGMT_CAIRND_MONITORING_LAST_BACKUP_H
 

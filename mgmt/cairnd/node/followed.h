@@ -15,7 +15,6 @@ struct config_follow {
 	uint64_t polled_ns;
 	uint64_t excused_ns; /* when the node was last current, or not serving */
 	json_t *tried;	     /* the missed change of settings that was last started */
-	json_t *changed_ms;  /* for each setting that a request has changed, the Unix time */
 	struct problem problem;
 };
 

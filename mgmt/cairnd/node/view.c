@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnd/node/view.h"
 
+#define MAIN_BLOCKED_NS 5000000000ull
+#define KEYS_LAPSED_NS	2000000000ull /* a majority renews the lease in much less time */
+
 static const char *const state_names[] = { CTL_STATE_STARTING,	  CTL_STATE_RECOVERING,
 					   CTL_STATE_WAITING,	  CTL_STATE_SERVING,
 					   CTL_STATE_DISK_FAILED, CTL_STATE_STOPPED };
@@ -9,6 +12,29 @@ bool api_stalled(const struct api_view *view, const struct totals *t)
 {
 	return totals_polling(view->region) && view->now_ns > t->updated_ns &&
 	       view->now_ns - t->updated_ns > cluster_patience_ns(view->config);
+}
+
+static uint64_t age_ns(const struct api_view *view, uint64_t at_ns)
+{
+	return at_ns == 0 ? 0 : view->now_ns - min_u64(at_ns, view->now_ns);
+}
+
+uint64_t api_main_blocked_ns(const struct api_view *view)
+{
+	bool runs = view->supervisor->state == SUPERVISOR_RUNNING && view->region &&
+		    totals_polling(view->region);
+	uint64_t blocked_ns = runs ? age_ns(view, view->region->main_ns) : 0;
+
+	return blocked_ns >= MAIN_BLOCKED_NS ? blocked_ns : 0;
+}
+
+bool api_refuses_credentials(const struct api_view *view)
+{
+	for (uint16_t i = 0; view->region && i < totals_workers(view->region); i++)
+		if (min_u64(age_ns(view, view->region->extra[i].stats.keys_lapsed_ns),
+			    age_ns(view, view->quorum_since_ns)) >= KEYS_LAPSED_NS)
+			return true;
+	return false;
 }
 
 const struct membership_node *api_agreed_self(const struct control_status *s)
@@ -29,6 +55,18 @@ uint32_t api_former_ip(const struct api_view *view)
 	return known != view->config->net_address.ip ? known : 0;
 }
 
+/* With the Raft engine, a stalled log stops only the shards that the node leads. */
+static bool log_stops_writes(const struct api_view *view)
+{
+	bool is_raft = view->service && view->service->engine == ENGINE_RAFT;
+
+	for (uint16_t i = 0; view->region && i < totals_workers(view->region); i++)
+		if (view->region->worker[i].log_wait != STATS_WAIT_NONE &&
+		    (!is_raft || view->region->worker[i].led != 0))
+			return true;
+	return false;
+}
+
 struct cluster_look api_look(const struct api_view *view)
 {
 	return (struct cluster_look) {
@@ -39,6 +77,9 @@ struct cluster_look api_look(const struct api_view *view)
 		.moved = api_former_ip(view) != 0,
 		.log_failed = view->region && view->region->state == DATAPLANE_DISK_FAILED,
 		.leaderless = view->leaderless,
+		.view_is_stuck = view->view_is_stuck,
+		.log_stalled = log_stops_writes(view),
+		.refuses_credentials = api_refuses_credentials(view),
 		.offline = view->region && !view->foreign && port_stats_offline(view->region->port),
 	};
 }

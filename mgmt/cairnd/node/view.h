@@ -40,13 +40,16 @@ struct api_view {
 	uint32_t former_ip;	     /* this node's address according to its log, or 0 */
 	uint64_t now_ns;	     /* CLOCK_MONOTONIC, as in the region */
 	uint64_t unix_s;
-	uint64_t backup_s;     /* Unix time of the last backup, or 0 */
-	uint64_t restorable_s; /* likewise for the last state of a continuous backup */
+	uint64_t backup_s;	 /* Unix time of the last backup, or 0 */
+	uint64_t restorable_s;	 /* likewise for the last state of a continuous backup */
+	uint64_t known_backup_s; /* the newest of both that this node has ever known, or 0 */
 	uint64_t daemon_started_ns;
+	uint64_t quorum_since_ns; /* as in struct service */
 	uint64_t mismatch_end_ns; /* as in struct service */
 	int daemon_pid;
-	bool leaderless; /* as in struct cluster_look */
-	bool foreign;	 /* the view service runs another release, so its state is unknown */
+	bool leaderless;    /* as in struct cluster_look */
+	bool view_is_stuck; /* likewise */
+	bool foreign;	    /* the view service runs another release, so its state is unknown */
 };
 
 /* Returns CTL_STATE_* or CTL_NODE_*. */
@@ -59,6 +62,12 @@ struct cluster_look api_look(const struct api_view *view);
 
 /* Returns whether the workers have stopped polling. */
 bool api_stalled(const struct api_view *view, const struct totals *t);
+
+/* Returns for how long the dataplane's main thread has been blocked, or 0 if it is not. */
+uint64_t api_main_blocked_ns(const struct api_view *view);
+
+/* Returns whether a worker has dropped named clients for some time, despite a quorum. */
+bool api_refuses_credentials(const struct api_view *view);
 
 /* Returns whether a Raft member is catching up by state transfer, for which reads wait. */
 bool api_is_copying(const struct api_view *view);

@@ -29,6 +29,8 @@ CASES = [
     (f"cairn_member_working{{{PEER}}}", 0, "CairnNodeOut", "node2"),
     (f'cairn_member_slow{{{PEER},cause="disk"}}', 1, "CairnDiskSlow", "node2"),
     (f"cairn_member_inconsistent{{{PEER}}}", 1, "CairnReplicasDiffer", "node2"),
+    ('cairn_cluster_state{state="NO_QUORUM"}', 1, "CairnUnavailable", None),
+    ('cairn_cluster_state{state="READ_ONLY"}', 1, "CairnReadOnly", None),
     ("cairn_cluster_writes_lost{}", 1, "CairnWritesLost", None),
     ("cairn_redis_healthy{}", 0, "CairnGatewayDown", "node0"),
     ("cairn_redis_restarts_total{}", "0+1", "CairnGatewayRestarts", "node0"),

@@ -301,8 +301,9 @@ def spared(lab):
     lab.ctl("node", "start", first, code=0)
     set_copies(lab, 3)
     child.send_signal(signal.SIGCONT)
-    expect("no longer serve" in child.stderr.read() and child.wait() == 1,
-           "the restart must stop before a node that is needed")
+    said = child.stderr.read()
+    expect("no longer serve" in said and child.wait() == 1,
+           f"the restart must stop before a node that is needed: {said}")
 
 
 def test(build, args):

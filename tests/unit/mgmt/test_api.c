@@ -406,7 +406,7 @@ static void words_of_the_cluster(void **state)
 		{ "a witness cut off", "NO_QUORUM", "WAITING", "SILENT",
 		  "CAIRN-0114 CAIRN-0102 CAIRN-0102", false },
 		{ "self hangs", "UNKNOWN", "STALLED", NULL, "CAIRN-0109", false },
-		{ "a shard without a leader", "DEGRADED", "WAITING", "SERVING",
+		{ "a shard without a leader", "NO_QUORUM", "WAITING", "SERVING",
 		  "CAIRN-0112 CAIRN-0121", false },
 		{ "0 alone hears 2", "DEGRADED", "SERVING", "SILENT", "CAIRN-0119", true },
 		{ "nobody hears 2", "DEGRADED", "SERVING", "SILENT", "CAIRN-0102", true },

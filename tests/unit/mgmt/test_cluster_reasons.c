@@ -14,8 +14,9 @@
 static char told[PROBLEM_TEXT_BYTES];
 static uint32_t tellings;
 
-static void warn(void *context, enum problem_id id, const char *text)
+static void warn(void *context, enum problem_id id, const char *text, uint8_t about)
 {
+	(void)about;
 	(void)context;
 	if (id != PROBLEM_TWO_CLUSTERS)
 		return;
@@ -23,8 +24,9 @@ static void warn(void *context, enum problem_id id, const char *text)
 	snprintf(told, sizeof(told), "%s", text);
 }
 
-static void warn_any(void *context, enum problem_id id, const char *text)
+static void warn_any(void *context, enum problem_id id, const char *text, uint8_t about)
 {
+	(void)about;
 	(void)text;
 	*(enum problem_id *)context = id;
 }
@@ -77,8 +79,9 @@ static void unverified_members_are_not_healthy(void **state)
 }
 
 /* warn_late: counts, and keeps the last text. */
-static void warn_late(void *context, enum problem_id id, const char *text)
+static void warn_late(void *context, enum problem_id id, const char *text, uint8_t about)
 {
+	(void)about;
 	(void)context;
 	if (id != PROBLEM_SHORT_OF_CPU)
 		return;
@@ -207,8 +210,9 @@ static void both_sides_say_so(void **state)
 	}
 }
 
-static void warn_drained(void *context, enum problem_id id, const char *text)
+static void warn_drained(void *context, enum problem_id id, const char *text, uint8_t about)
 {
+	(void)about;
 	if (id == PROBLEM_NODE_DRAINED)
 		*(int *)context = strstr(text, "undrain it before you stop another node") != NULL;
 }

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/cli/outage.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/members.h"
+#include "mgmt/cli/user.h"
+#include "replication/core/types.h"
+
+/* Bitmaps of the nodes that are running. */
+struct running {
+	uint32_t voters, members;
+};
+
+static struct running find_running(const json_t *answers)
+{
+	struct running r = { 0 };
+
+	for (uint64_t node = 0; node < NODES_MAX; node++) {
+		const json_t *member = members_at(ask_best(answers), node);
+		const json_t *voter = json_object_get(member, "voter"); /* since 0.6.0 */
+
+		/* A node that has just stopped still counts as heard. */
+		if (!json_is_true(json_object_get(member, "heard")) ||
+		    json_is_true(json_object_get(member, "exited")) || members_is_down(member) ||
+		    members_is_down(members_own_status(answers, node)))
+			continue;
+		if (voter ? json_is_true(voter) : !members_state_is(member, CTL_NODE_LEARNER))
+			r.voters |= 1u << node;
+		if (strcmp(ask_text(member, "role", ""), "member") == 0)
+			r.members |= 1u << node;
+	}
+	return r;
+}
+
+static uint64_t count(uint32_t nodes)
+{
+	return (uint64_t)__builtin_popcount(nodes);
+}
+
+bool outage_follows(const json_t *answers, uint64_t node, enum outage_action action,
+		    struct problem *p)
+{
+	const json_t *cluster = json_object_get(ask_best(answers), CTL_FIELD_CLUSTER);
+	const char *name = members_name(ask_best(answers), node);
+	uint64_t voters = ask_number(cluster, "voters"), copies = ask_number(cluster, "copies_min");
+	struct running now = find_running(answers);
+	uint32_t others = ~(1u << node % NODES_MAX);
+
+	if (count(now.voters) <= voters / 2)
+		return false;
+	if (action == OUTAGE_REMOVE) {
+		voters -= count(now.voters & ~others);
+		copies = min_u64(copies, max_u64(ask_number(cluster, "members_wanted"), 2) - 1);
+	}
+	if (action != OUTAGE_DRAIN && count(now.voters & others) <= voters / 2)
+		problem_set(p, PROBLEM_OUTAGE,
+			    "without %s, only %" PRIu64 " of %" PRIu64
+			    " voters are running, so the "
+			    "cluster loses its quorum and serves no requests",
+			    name, count(now.voters & others), voters);
+	else if (count(now.members) >= copies && count(now.members & others) < copies)
+		problem_set(p, PROBLEM_OUTAGE,
+			    "without %s, the cluster has %" PRIu64 " of the %" PRIu64
+			    " members that copies_min requires, and accepts no writes",
+			    name, count(now.members & others), copies);
+	else
+		return false;
+	return true;
+}
+
+int outage_confirm(const struct ctl_call *call, const json_t *answers, uint64_t node,
+		   enum outage_action action)
+{
+	struct problem p;
+	char line[16], code[16];
+	uint32_t unused;
+
+	if (!outage_follows(answers, node, action, &p))
+		return CTL_EXIT_OK;
+	output_note("warning %s: %s", problem_code(p.id, code), p.text);
+	/* With --force, the command asks for the cluster's name instead. */
+	if (args_option(call, "yes") || args_option(call, "force") ||
+	    !user_is_terminal(STDIN_FILENO) || !user_is_terminal(STDERR_FILENO))
+		return CTL_EXIT_OK;
+	fprintf(stderr, "continue? [y/N] ");
+	user_open("-", &unused);
+	if (fgets(line, sizeof(line), stdin) && (line[0] == 'y' || line[0] == 'Y'))
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_USAGE, "CAIRN-0606", p.cure,
+			   "not confirmed; nothing was changed");
+}
