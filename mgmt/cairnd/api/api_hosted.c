@@ -243,6 +243,8 @@ static void warn_database(const struct api_view *view, uint32_t index, json_t *l
 	else if (host && host->alone_ns >= ALONE_NS && data_nodes(view) > 1)
 		problem_set(&p, PROBLEM_HOSTED_NO_STANDBY,
 			    "no other node is ready to take over the hosted database %s", d->name);
+	if (p.id == PROBLEM_HOSTED_INCOMPLETE)
+		problem_cure(&p, "create it again, or run: cairnctl hosted delete %s", d->name);
 	if (p.id != PROBLEM_NONE)
 		json_array_append_new(list, api_problem(&p));
 }

@@ -50,7 +50,7 @@ def crash_and_damage(lab):
     for key, value in ROWS.items():
         lab.ctl("kv", "put", key, value, code=0)
     lab.ctl("lab", "kill", "all", code=0)
-    damage(lab, BAD_LOG, 5 * 4096 + 100)
+    damage(lab, BAD_LOG, 5 * 4096 + 8)  # further on, a short batch has only padding
     damage(lab, BAD_SUPERBLOCKS, 16, 4096 + 16)
     lab.ctl("lab", "start", "-w", "1s")
     until(lambda: "CAIRN-0137" in lab.ctl("health").err, 60, "node 1 reports its reformatted log")
