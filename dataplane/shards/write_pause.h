@@ -8,8 +8,6 @@
 
 #include "replication/core/wire/changes.h"
 
-#define WRITE_PAUSE_MAX_NS 1000000000ull
-
 /* Belongs to one worker. Zero-initialise it. */
 struct write_pause {
 	uint64_t end_ns;

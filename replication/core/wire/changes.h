@@ -25,7 +25,8 @@
  * The value is a u32 ID and a u32 duration in microseconds. A duration of 0 ends the pause with
  * that ID.
  */
-#define CHANGES_PAUSE_BYTES 8u
+#define CHANGES_PAUSE_BYTES  8u
+#define CHANGES_PAUSE_MAX_NS 2000000000ull /* well below the default timeout of a write */
 
 /* Flags of the response. */
 #define CHANGES_GAP  0x01u /* any watched key may have changed before the new cursor */

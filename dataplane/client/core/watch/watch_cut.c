@@ -10,7 +10,8 @@
 #define PAUSED_READS_MAX  8192u /* a longer round would keep writers waiting for too long */
 #define FUTILE_ROUNDS	  4u	/* in a row without progress, which end an attempt */
 #define UNPAUSED_ROUNDS	  3u	/* in which an almost idle cluster may be quiet without a pause */
-#define DOUBLINGS_MAX	  4u	/* of a pause, which starts at one retransmission interval */
+#define PAUSE_COMMITS	  16u	/* running transactions must finish, and then two rounds */
+#define DOUBLINGS_MAX	  4u	/* of a pause */
 #define PAUSE_SHARE	  100u
 #define BURST_RETRANSMITS 100u /* of pauses beyond that share */
 
@@ -61,9 +62,14 @@ static void rescan(struct watch *w)
 
 /* ---- the pause ------------------------------------------------------------------------------- */
 
+/* A single slow commit does not lengthen the pause. */
 static uint64_t pause_limit_ns(const struct watch *w)
 {
-	return w->client->core->config.retransmit_ns << w->cut.doublings;
+	const struct cut *c = &w->cut;
+	uint64_t first_ns = max_u64(w->client->core->config.retransmit_ns,
+				    PAUSE_COMMITS * min_u64(c->commit_ns[0], c->commit_ns[1]));
+
+	return min_u64(first_ns << c->doublings, CHANGES_PAUSE_MAX_NS);
 }
 
 static void announce_pause(struct watch *w)
@@ -267,6 +273,8 @@ static void on_number(struct watch_request *q, const struct client_completion *d
 
 	c->result.counter = done->status;
 	c->written = done->ts.version;
+	c->commit_ns[1] = c->commit_ns[0];
+	c->commit_ns[0] = done->status == STATUS_OK ? w->client->now_ns - c->increment_sent_ns : 0;
 	if (done->status == STATUS_OK && c->step == CUT_CLOSING) {
 		start_round(w);
 		return;
@@ -284,6 +292,7 @@ static void send_increment(struct watch *w)
 				.delta = 1 };
 
 	w->cut.number_due = false;
+	w->cut.increment_sent_ns = w->client->now_ns;
 	watch_submit(&(struct watch_request) { w, on_number, .lane = w->lanes }, &op);
 }
 

@@ -85,6 +85,8 @@ struct cut {
 	uint32_t round_gaps;	/* watch.gaps at the start of the round */
 	uint32_t round_reads, fewest_reads, rounds_left;
 	uint64_t pause_start_ns, repaid_ns;
+	uint64_t increment_sent_ns;
+	uint64_t commit_ns[2]; /* how long the last two increments of the counter took */
 	uint32_t pause_id, doublings;
 	bool is_paused, number_due;
 	bool has_delivered; /* states that belong to no numbered cut yet */
