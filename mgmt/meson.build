@@ -7,6 +7,7 @@ embed = find_program('embed.py')
 mgmt_options = get_option('optimization') == '3' ? ['optimization=2'] : []
 
 # Each directory adds its sources to the lists of the targets that need them.
+backup_sources = []
 cairnctl_sources = []
 cairnd_sources = []
 cairnutil_sources = []
@@ -78,6 +79,11 @@ lua_dep = [dependency('lua5.1-bitop', include_type: 'system'),
 # Static, because the soname differs between Debian 12 and 13 and the packages install on both.
 hiredis_dep = dependency('hiredis', static: true, include_type: 'system')
 
+backup_deps = [mgmt_dep, dependency('libcrypto', include_type: 'system')]
+backup_lib = static_library('backup', backup_sources, dependencies: backup_deps,
+  override_options: mgmt_options)
+backup_dep = declare_dependency(link_with: backup_lib, dependencies: backup_deps)
+
 # Metrics, alerts and traces for cairnd and cairnctl. This code does no I/O.
 page_c = custom_target('page', input: 'telemetry/page.html', output: 'page.c',
   command: [embed, 'page_html', '@OUTPUT@', '@INPUT@'])
@@ -138,7 +144,7 @@ survivor_lib = static_library('survivor', survivor_sources,
   include_directories: root, dependencies: storage_dep)
 survivor_dep = declare_dependency(link_with: survivor_lib, dependencies: [mgmt_dep, storage_dep])
 cairnutil = executable('cairnutil', cairnutil_sources, must_print,
-  dependencies: [mgmt_dep, survivor_dep, blockdev_file_dep, jansson_dep], install: true,
+  dependencies: [backup_dep, survivor_dep, blockdev_file_dep, jansson_dep], install: true,
   override_options: mgmt_options)
 
 # The lab switch, which cairn-bench also embeds.
@@ -158,7 +164,7 @@ kv_text_dep = declare_dependency(link_with: kv_text_lib, include_directories: ro
 curl_dep = [dependency('libcurl', include_type: 'system').partial_dependency(compile_args: true),
   dependency('dl')]
 smartcols_dep = dependency('smartcols', include_type: 'system')
-cli_deps = [mgmt_dep, jansson_dep, curl_dep, smartcols_dep, cc.find_library('m')]
+cli_deps = [backup_dep, jansson_dep, curl_dep, smartcols_dep, cc.find_library('m')]
 cli_lib = static_library('cli', cli_sources, dependencies: cli_deps, override_options: mgmt_options)
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: cli_deps)
 

@@ -286,9 +286,9 @@ unit_tests = [
     'sources': files('../dataplane/client/dpdk/resolver.c', '../dataplane/client/dpdk/stack.c')},
   {'name': 'client_names', 'deps': [cairn_dep, replication_dep], 'rigs': ['client_server']},
   {'name': 'client_lives', 'deps': [cairn_dep, replication_dep], 'rigs': ['client_server']},
-  {'name': 'kv_pipe', 'deps': [kv_text_dep, mgmt_dep],
+  {'name': 'kv_pipe', 'deps': [kv_text_dep, backup_dep],
     'sources': files('../mgmt/kv/kv_pipe.c', '../mgmt/kv/kv_scan.c',
-      '../mgmt/kv/kv_signal.c', '../mgmt/backup/existing_keys.c')},
+      '../mgmt/kv/kv_signal.c', '../mgmt/backup/restore/existing_keys.c')},
   {'name': 'upgrade_memory', 'deps': [cli_dep, storage_dep],
     'sources': files('../mgmt/cairnctl/provision/upgrade_memory.c')},
   {'name': 'kv_source', 'deps': kv_text_dep},
@@ -303,11 +303,11 @@ unit_tests = [
   {'name': 'options', 'deps': mgmt_dep},
   {'name': 'size', 'deps': mgmt_dep},
   {'name': 'toml', 'deps': mgmt_dep},
-  {'name': 'backup', 'deps': mgmt_dep},
-  {'name': 'backup_chain', 'deps': mgmt_dep},
-  {'name': 'backup_copies', 'deps': mgmt_dep},
-  {'name': 'backup_deltas', 'deps': mgmt_dep},
-  {'name': 'recording', 'deps': mgmt_dep},
+  {'name': 'backup', 'deps': backup_dep},
+  {'name': 'backup_chain', 'deps': backup_dep},
+  {'name': 'backup_catalog', 'deps': backup_dep},
+  {'name': 'backup_years', 'deps': backup_dep},
+  {'name': 'recording', 'deps': backup_dep},
   {'name': 'streams', 'deps': [mgmt_dep, storage_dep]},
   {'name': 'config', 'deps': mgmt_dep},
   {'name': 'config_edit', 'deps': cairnd_dep},
@@ -416,6 +416,9 @@ foreach t : unit_tests
   if t['name'] in ['redis_faults', 'redis_random'] and not meson.is_cross_build()
     test(t['name'] + '_all', exe, args: get_option('b_sanitize') == 'none' ? '2000' : '200',
       suite: ['unit', 'long'], timeout: 300)
+  endif
+  if t['name'] == 'backup_years' and not sanitized
+    test('backup_years_all', exe, env: 'CAIRN_YEARS=1000', suite: ['unit', 'long'], timeout: 900)
   endif
   if sample
     test(t['name'] + '_all', exe, suite: ['unit', 'long'], timeout: t.get('timeout', 60))

@@ -38,7 +38,8 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                         "rx": ["sequencer", "verify"], "local": ["service"]},
           "mgmt": {"os": [], "common": ["os"], "backup/file": ["os"], "formats": ["common"],
                    "credentials": ["common"], "shared": ["credentials"],
-                   "cli": ["common", "backup/file"],
+                   "backup/destination": ["common", "backup/file"],
+                   "cli": ["backup/destination"],
                    "lab": ["credentials", "common", "cli"],
                    "telemetry": ["common"],
                    "hosted": ["common"],
@@ -48,7 +49,7 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "cairnd/node": ["cairnd/cluster", "cairnd/supervision", "shared"],
                    "cairnd/api": ["cairnd/node"], "cairnd/config": ["cairnd/api"],
                    "cairnd/daemon": ["cairnd/config"], "cairnd": ["cairnd/daemon"],
-                   "cairnutil": ["credentials", "common", "backup/file"],
+                   "cairnutil": ["credentials", "backup/destination"],
                    "dataplane": ["shared", "common"],
                    "redis/resp": [], "redis/data": ["redis/resp"], "redis/store": ["redis/data"],
                    "redis/script": ["redis/resp"],
@@ -56,9 +57,11 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
                    "redis/net": ["common", "redis/resp"],
                    "redis/server": ["redis/gateway", "redis/net"],
                    "hosted/host": ["hosted", "redis/server"],
-                   "kv": ["formats", "lab"], "backup": ["hosted", "kv"],
+                   "kv": ["formats", "lab"], "backup/take": ["kv"],
+                   "backup/restore": ["hosted", "kv"], "backup/schedule": ["backup/take"],
                    "import/redis": ["kv", "redis/store"], "import": ["import/redis"],
-                   "cairnctl": ["backup", "hosted/host", "import", "shared", "telemetry"]},
+                   "cairnctl": ["backup/restore", "backup/schedule", "hosted/host", "import",
+                                "shared", "telemetry"]},
           "perf": {"check": [], "cli": [], "results": ["cli"], "load": ["check", "results"],
                    "floor": ["load"],
                    "rigs": ["load"], "qualify": ["load"], "compare": ["load"],
@@ -70,8 +73,9 @@ PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "
          "mgmt/cairnctl": {"cluster": ["credentials", "hosted", "monitoring"],
                            "config": ["cluster"],
                            "credentials": [], "hosted": [], "monitoring": ["hosted"], "nic": [],
-                           "backups": ["context", "provision"], "bench": ["provision"],
-                           "context": ["provision", "remote"], "remote": [],
+                           "backups": ["backups/selection", "context", "provision"],
+                           "backups/selection": [], "bench": ["provision"],
+                           "context": ["provision", "remote"], "remote": ["backups/selection"],
                            "provision": ["cluster", "config", "context", "credentials", "nic"]},
          "mgmt/cairnutil": {"salvage": []},
          "mgmt/kv": {"lease": [], "log": []},
@@ -107,6 +111,11 @@ BANNED = {"strcpy": "use memcpy with a checked length", "strcat": "use snprintf"
           "rand": "seeds are parameters", "srand": "seeds are parameters",
           "random": "seeds are parameters", "drand48": "seeds are parameters",
           "atoi": "use strtol and check", "atol": "use strtol and check"}
+# The operations in mgmt/backup take options and return a result. Only command handlers do these.
+COMMAND_CALLS = re.compile(r"(args|output|user)_\w+|ask_(sockets|cluster|command)|setenv|putenv"
+                           r"|printf|vprintf|puts|putchar|perror|warnx?|errx?|syslog")
+COMMAND_NAMES = re.compile(r"\b(ctl_call|stdout|stderr)\b")
+SEARCHED_MESSAGES = re.compile(r"\b(str(case)?str|memmem|fnmatch|strn?cmp)\s*\([^;]*?\berrors\b")
 # Start-up and program-side files that may do what the rest of their folder may not.
 MAY_ALLOC = {"dataplane/client/handle/credential_file.c",
              "storage/blockdev_file.c", "dataplane/port/netdev_dpdk.c",
@@ -341,6 +350,25 @@ def check_calls(t, path, code):
             t.error(path, line_of(code, match.start()), f"{name}(): {reason}")
 
 
+def check_operation(t, path, code):
+    for match in re.finditer(r"(?<![\w.])(?<!->)(\w+)\s*\(", code):
+        if COMMAND_CALLS.fullmatch(match.group(1)):
+            t.error(path, line_of(code, match.start()),
+                    f"{match.group(1)}(): only command handlers parse arguments or print")
+    for match in COMMAND_NAMES.finditer(code):
+        t.error(path, line_of(code, match.start()),
+                f"{match.group(1)}: only command handlers parse arguments or print")
+
+
+def check_backup(t, path, code):
+    if path.startswith("mgmt/backup/"):
+        check_operation(t, path, code)
+    if "backup" in path and path.startswith("mgmt/"):
+        for match in SEARCHED_MESSAGES.finditer(code):
+            t.error(path, line_of(code, match.start()),
+                    "searches another program's messages; have it report in JSON")
+
+
 def check_states(t, path, code, name, body, end):
     if path.split("/")[0] in LINE[:3] and (path, name) not in MAY_SET_STATE:
         if not re.search(r"(_|^)(move|init)$", name):
@@ -423,6 +451,7 @@ def check_c(t, path, text, lines):
     check_includes(t, path, text)
     plain = strip_preprocessor(code)
     check_calls(t, path, plain)
+    check_backup(t, path, plain)
     check_functions(t, path, text, plain)
     if header:
         stem = re.sub(r"\W", "_", os.path.basename(path)).upper()

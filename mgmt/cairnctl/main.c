@@ -613,7 +613,7 @@ static const struct ctl_command commands[] = {
 	{"backups list", "[SOURCE]", "List the backups and the restorable periods",
 	 "SOURCE is REMOTE:PATH or a directory, by default that of the schedule. KEYS\n"
 	 "omits logs and keys that expire. Exits with 3 if there is no complete backup.",
-	 options_backups_status, backups_list, 0, 1, CTL_HERE},
+	 options_backups_list, backups_list, 0, 1, CTL_HERE},
 	{"backups verify", "[SOURCE]", "Download and decrypt a backup, and check every value",
 	 "SOURCE is a backup, or a directory or REMOTE:PATH whose latest state is used.\n"
 	 "It needs no cluster. The default is the destination of the cluster's schedule.",
@@ -627,14 +627,14 @@ static const struct ctl_command commands[] = {
 	 "If the cluster, or the selected part, has data, pass --missing or --force.\n"
 	 "Writes that clients make during the restore are kept. Keys keep their expiry\n"
 	 "times, and are skipped if those have passed by this machine's clock.",
-	 options_restore, kv_restore, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
+	 options_restore, backups_restore, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
 	{"backups export", "TO|-", "Write an unencrypted backup of the data to a file",
 	 "The backup is a snapshot of one instant near its end, for which writes pause\n"
 	 "briefly. The file gets its final name only when complete, and never overwrites an\n"
 	 "existing file. A truncated backup is invalid.\n"
 	 "With --keep, each run adds an incremental backup and prints its file name. When\n"
 	 "there are twice N backups, the oldest are merged.",
-	 options_backup, kv_backup, 1, 1, CTL_LOOKS},
+	 options_backup, backups_export, 1, 1, CTL_LOOKS},
 	{"backups stop", "", "Remove the backup schedule from all nodes",
 	 NULL, options_backups_stop, backups_stop, 0, 0, CTL_HERE},
 	{"backups run", "", "Take this node's scheduled backup if it is due",

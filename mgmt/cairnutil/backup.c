@@ -10,6 +10,7 @@
 
 #include <jansson.h>
 
+#include "mgmt/backup/destination/moment.h"
 #include "mgmt/backup/file/crypt.h"
 #include "mgmt/cairnutil/cairnutil.h"
 
@@ -38,6 +39,13 @@ static void print_head(const char *path, const struct backup_head *h)
 
 static void print_end(const struct backup_end *e)
 {
+	char time[BACKUP_MOMENT_BYTES];
+
+	if (e->ended_ms != 0)
+		printf("  state as of  %s\n", backup_moment_text(e->ended_ms, time));
+	if (e->label.history != 0)
+		printf("  history      %" PRIx64 ", cut %" PRIu64 "\n", e->label.history,
+		       e->label.cut);
 	printf("  values       %" PRIu64 ", with %" PRIu64 " bytes; keys %" PRIu64 " bytes\n",
 	       e->values, e->value_bytes, e->key_bytes);
 	printf("  unchanged    %" PRIu64 "\n", e->unchanged);
@@ -59,6 +67,8 @@ static void print_json(const char *path, const struct backup_reader *r, const ch
 		      (json_int_t)r->seen.value_bytes, "unchanged", (json_int_t)r->seen.unchanged,
 		      "deleted", (json_int_t)r->seen.deleted, "version_max", version, "begun_ms",
 		      (json_int_t)r->head.begun_ms);
+	if (r->seen.label.exists || !r->head.has_open_logs)
+		json_object_set_new(o, "snapshot", json_boolean(r->seen.label.is_snapshot));
 	json_dumpf(o, stdout, JSON_INDENT(2));
 	putchar('\n');
 	json_decref(o);
@@ -102,6 +112,8 @@ int cairnutil_backup(const struct cairnutil_options *o, bool all)
 			print_key(&record);
 	if (all && !o->json)
 		print_end(&r.seen);
+	if (rc == 0 && backup_is_no_snapshot(&r.head, &r.end))
+		fputs("warning: this backup " BACKUP_NO_SNAPSHOT "\n", stderr);
 	print_state(o->backup, &r, rc, o->json);
 	backup_reader_free(&r);
 	close(fd);

@@ -30,6 +30,7 @@ struct cairnutil_options {
 	const char *engine;  /* NULL: of the configuration, else hermes */
 	const char *confirm; /* recover: the cluster's name, typed */
 	const char *backup;  /* verify, inspect: of a backup, not of a data folder */
+	const char *until;   /* get, join, verify --restore */
 	bool json, join, witness, unsafe, outdated, yes, no_copy, restore, salvage;
 	uint64_t cluster, node, shards, streams, wal_bytes, versions_above;
 	bool has_cluster, has_node, has_shards, has_streams, has_wal_bytes, has_versions_above;

@@ -14,34 +14,56 @@
 
 #include <jansson.h>
 
+#include "mgmt/backup/destination/source.h"
 #include "mgmt/backup/file/output.h"
 #include "mgmt/cairnutil/cairnutil.h"
 #include "mgmt/common/escape.h"
 #include "mgmt/common/terminal_text.h"
+#include "mgmt/os/clock.h"
+
+static void on_note(const char *line)
+{
+	terminal_text_print(stderr, line, strlen(line));
+	fputc('\n', stderr);
+}
+
+static int print_failure(const struct feedback *o, bool is_denied)
+{
+	const struct failure *f = &o->failure;
+
+	return cairnutil_fail(is_denied ? CAIRNUTIL_DENIED : (enum cairnutil_exit)f->code, f->id,
+			      f->fix[0] ? f->fix : NULL, "%s", f->text);
+}
 
 static int fail(const struct backup_chain *c, int rc)
 {
-	char text[BACKUP_CHAIN_REASON_BYTES];
+	struct feedback o = { 0 };
 
-	backup_chain_reason(c, rc, text);
-	if (rc == -ENOLINK || rc == -ENOTUNIQ)
-		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0435",
-				      "put the full backup and its incremental backups in one "
-				      "directory and specify the newest",
-				      "%s", text);
-	return cairnutil_fail(rc == -ENOENT   ? CAIRNUTIL_NOT_FOUND
-			      : rc == -EACCES ? CAIRNUTIL_DENIED
-					      : CAIRNUTIL_FAILED,
-			      "CAIRN-0433", "specify files created by cairnctl backups", "%s",
-			      text);
+	(void)backup_source_fail(c, rc, &o);
+	return print_failure(&o, rc == -EACCES);
 }
 
-static int open_all(struct backup_chain *c, const struct cairnutil_options *o, uint32_t from)
+static int open_all(struct backup_chain *c, const struct cairnutil_options *options, uint32_t from)
 {
-	int rc = backup_chain_open(c, o->name + from, o->name_count - from, -1);
+	const char *const *names = options->name + from;
+	struct backup_request request = { .now_ms = clock_unix_ms() };
+	struct backup_fetched fetched = { .fd = -1 };
+	struct feedback o = { .on_note = on_note };
+	bool is_encrypted = backup_source_is_encrypted(names[0]);
+	int rc = backup_source_parse_time(options->until, &request, &o);
 
+	if (!rc && options->until && !is_encrypted)
+		return cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0680",
+				      "specify the destination of cairnctl backups schedule",
+				      "--until needs encrypted backups, but '%s' has none",
+				      names[0]);
+	if (!rc && is_encrypted)
+		rc = backup_source_fetch(names[0], &request, &fetched, &o);
 	if (!rc)
-		rc = c->piped ? -ESPIPE : backup_chain_check(c);
+		rc = backup_source_open(c, names, options->name_count - from, fetched.fd, true, &o);
+	if (rc)
+		return print_failure(&o, c->path && access(c->path, R_OK) < 0 && errno == EACCES);
+	rc = c->piped ? -ESPIPE : backup_chain_check(c);
 	return rc ? fail(c, rc) : CAIRNUTIL_DONE;
 }
 

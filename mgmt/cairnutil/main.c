@@ -101,6 +101,7 @@ static void usage(FILE *out)
 	      "      --witness           the node votes but stores no data\n"
 	      "verify options:\n"
 	      "      --restore           check that the backup and its bases can be restored\n"
+	      "      --until TIME        use the last state of a destination up to this time\n"
 	      "recover options (see " CAIRNUTIL_RUNBOOK
 	      "):\n"
 	      "      --unsafe            accept that acknowledged writes may be lost (required)\n"
@@ -144,6 +145,7 @@ enum option_id {
 	OPTION_RESTORE,
 	OPTION_SALVAGE,
 	OPTION_MERGE,
+	OPTION_UNTIL,
 };
 
 static const struct ctl_option long_options[] = {
@@ -169,6 +171,7 @@ static const struct ctl_option long_options[] = {
 	{ "restore", NULL, NULL, OPTION_RESTORE },
 	{ "salvage", NULL, NULL, OPTION_SALVAGE },
 	{ "merge", "VALUE", NULL, OPTION_MERGE },
+	{ "until", "VALUE", NULL, OPTION_UNTIL },
 	{ 0 },
 };
 
@@ -232,6 +235,9 @@ static bool set_option(struct cairnutil_options *o, int c, const char *text)
 		return true;
 	case OPTION_CONFIRM:
 		o->confirm = text;
+		return true;
+	case OPTION_UNTIL:
+		o->until = text;
 		return true;
 	case OPTION_JOIN:
 		return o->join = true;
@@ -310,6 +316,9 @@ static int parse(int argc, char **argv, struct cairnutil_options *o)
 		o->name_count = (uint32_t)(argc - at);
 		return 0;
 	}
+	if (rc == 0 && o->until)
+		rc = cairnutil_fail(CAIRNUTIL_USAGE, "CAIRN-0802", "omit it",
+				    "--until applies only to get, join and verify --restore");
 	if (rc == 0 && at + 1 == argc && (argv[0][0] == 'i' || argv[0][0] == 'v'))
 		o->backup = argv[at];
 	while (rc == 0 && at < argc && (argv[0][0] == 'i' || argv[0][0] == 'r') &&

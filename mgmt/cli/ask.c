@@ -254,7 +254,7 @@ int ask_cluster(const struct ctl_call *call, json_t **ret_answer)
 }
 
 /* local_ports: of that answer, if they are the same ports here; NULL. */
-static json_t *local_ports(const json_t *answer)
+json_t *ask_local_ports(const json_t *answer)
 {
 	const json_t *local = json_object_get(answer, CTL_FIELD_LOCAL);
 	json_t *ports = json_object_get(local, "ports");
@@ -276,7 +276,7 @@ static const char *cluster_of(const json_t *answer)
 
 json_t *ask_local(const struct ctl_call *call, const json_t *answer)
 {
-	json_t *ports = json_incref(local_ports(answer)), *sockets, *answers, *other;
+	json_t *ports = json_incref(ask_local_ports(answer)), *sockets, *answers, *other;
 	uint32_t answered;
 	size_t i;
 
@@ -288,7 +288,7 @@ json_t *ask_local(const struct ctl_call *call, const json_t *answer)
 	json_array_foreach(answers, i, other)
 	{
 		if (!ports && strcmp(cluster_of(other), cluster_of(answer)) == 0)
-			ports = json_incref(local_ports(other));
+			ports = json_incref(ask_local_ports(other));
 	}
 	json_decref(answers);
 	json_decref(sockets);

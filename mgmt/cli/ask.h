@@ -57,6 +57,9 @@ int ask_cluster(const struct ctl_call *call, json_t **ret_answer);
  */
 json_t *ask_local(const struct ctl_call *call, const json_t *answer);
 
+/* Like ask_local, but only for the node that gave the answer. The reference is borrowed. */
+json_t *ask_local_ports(const json_t *answer);
+
 /* ask_timeout: --timeout, how long the agreement may take. Absent: *timeout_ns stays. */
 int ask_timeout(const struct ctl_call *call, uint64_t *timeout_ns);
 

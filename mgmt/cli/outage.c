@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/backup_promise.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/user.h"
 #include "replication/core/types.h"
@@ -72,24 +73,37 @@ bool outage_follows(const json_t *answers, uint64_t node, enum outage_action act
 	return true;
 }
 
+/* With --force, the command asks for the cluster's name instead. */
+static bool is_confirmed(const struct ctl_call *call)
+{
+	char line[16];
+	uint32_t unused;
+
+	if (args_option(call, "yes") || args_option(call, "force") ||
+	    !user_is_terminal(STDIN_FILENO) || !user_is_terminal(STDERR_FILENO))
+		return true;
+	fprintf(stderr, "continue? [y/N] ");
+	user_open("-", &unused);
+	return fgets(line, sizeof(line), stdin) && (line[0] == 'y' || line[0] == 'Y');
+}
+
 int outage_confirm(const struct ctl_call *call, const json_t *answers, uint64_t node,
 		   enum outage_action action)
 {
 	struct problem p;
-	char line[16], code[16];
-	uint32_t unused;
+	char code[16];
 
 	if (!outage_follows(answers, node, action, &p))
 		return CTL_EXIT_OK;
 	output_note("warning %s: %s", problem_code(p.id, code), p.text);
-	/* With --force, the command asks for the cluster's name instead. */
-	if (args_option(call, "yes") || args_option(call, "force") ||
-	    !user_is_terminal(STDIN_FILENO) || !user_is_terminal(STDERR_FILENO))
-		return CTL_EXIT_OK;
-	fprintf(stderr, "continue? [y/N] ");
-	user_open("-", &unused);
-	if (fgets(line, sizeof(line), stdin) && (line[0] == 'y' || line[0] == 'Y'))
-		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_USAGE, "CAIRN-0606", p.cure,
-			   "not confirmed; nothing was changed");
+	if (!is_confirmed(call))
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0606", p.cure,
+				   "not confirmed; nothing was changed");
+	json_t *sockets = json_array();
+
+	for (size_t i = 0; i < json_array_size(answers); i++)
+		json_array_append(sockets, json_object_get(json_array_get(answers, i), "socket"));
+	backup_promise_settle(sockets);
+	json_decref(sockets);
+	return CTL_EXIT_OK;
 }

@@ -21,8 +21,8 @@ bool outage_follows(const json_t *answers, uint64_t node, enum outage_action act
 
 /*
  * For a command handler: warns of such an outage. On a terminal and without --yes, it also asks
- * whether to continue. A script continues, because it may stop every node on purpose. Returns an
- * exit code, and has printed any error.
+ * whether to continue. A script continues, because it may stop every node on purpose. It then waits
+ * for a continuous backup. Returns an exit code, and has printed any error.
  */
 int outage_confirm(const struct ctl_call *call, const json_t *answers, uint64_t node,
 		   enum outage_action action);

@@ -54,21 +54,53 @@ static void print_message(FILE *out, size_t columns, const char *format, va_list
 	free(text);
 }
 
-int output_fail(enum ctl_exit code, const char *id, const char *cure, const char *format, ...)
+static void print_error(const char *id, const char *text, const char *cure)
 {
-	va_list args;
-
 	fflush(stdout);
 	fprintf(stderr, "cairnctl: error %s: ", id);
-	va_start(args, format);
-	print_message(stderr, SIZE_MAX, format, args);
-	va_end(args);
-	fputc('\n', stderr);
+	terminal_text_print(stderr, text, strlen(text));
 	if (cure) {
-		fputs("  fix: ", stderr);
+		fputs("\n  fix: ", stderr);
 		terminal_text_print(stderr, cure, strlen(cure));
-		fputc('\n', stderr);
 	}
+	fputc('\n', stderr);
+}
+
+static void on_failure(const struct failure *f)
+{
+	print_error(f->id, f->text, f->fix[0] ? f->fix : NULL);
+}
+
+static void on_note(const char *line)
+{
+	output_note("%s", line);
+}
+
+struct feedback *output_feedback(void)
+{
+	static struct feedback printed;
+
+	printed.on_failure = on_failure;
+	printed.on_note = on_note;
+	return &printed;
+}
+
+/* A command's own errors may be longer than an feedback can hold. */
+int output_fail(enum ctl_exit code, const char *id, const char *cure, const char *format, ...)
+{
+	struct feedback *o = output_feedback();
+	va_list args;
+	char *text;
+
+	va_start(args, format);
+	if (vasprintf(&text, format, args) < 0)
+		feedback_no_memory();
+	va_end(args);
+	print_error(id, text, cure);
+	o->on_failure = NULL;
+	feedback_fail(o, code, id, cure, "%s", text);
+	o->on_failure = on_failure;
+	free(text);
 	return code;
 }
 
@@ -94,11 +126,7 @@ void output_line(const char *format, ...)
 
 void output_no_memory(void)
 {
-	fflush(stdout);
-	fputs("cairnctl: error CAIRN-0422: out of memory; the output is incomplete, and any "
-	      "changes already made remain\n  fix: raise the memory limit, or request less data\n",
-	      stderr);
-	exit(CTL_EXIT_FAILED);
+	feedback_no_memory();
 }
 
 void *output_allocate(size_t bytes)

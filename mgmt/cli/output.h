@@ -13,7 +13,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/feedback.h"
 
 enum ctl_format {
 	CTL_TABLE, /* default on a terminal */
@@ -26,6 +26,9 @@ enum ctl_format {
 /* output_fail: prints the error, returns code. cure may be NULL. */
 int output_fail(enum ctl_exit code, const char *id, const char *cure, const char *format, ...)
 	__attribute__((format(printf, 4, 5)));
+
+/* Returns the feedback that a handler passes to operations. It prints whatever they report. */
+struct feedback *output_feedback(void);
 
 /* output_note: one line of progress or remark on standard error. */
 void output_note(const char *format, ...) __attribute__((format(printf, 1, 2)));

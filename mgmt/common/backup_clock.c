@@ -10,13 +10,13 @@
 #include "mgmt/os/file.h"
 #include "replication/core/expiry/clocks.h"
 
-#define VARIABLE    "CAIRN_BACKUP_CLOCK"
 #define PATH_FORMAT "%s.clock"
 #define REREAD_MS   200
 #define JITTER_MS   100
 
 static int64_t offset_ms; /* from the boot clock to the agreed time, or 0 if that is unknown */
 static int64_t reread_ms;
+static char followed[PATH_MAX]; /* the file with the offset, or "" */
 
 static int64_t boot_ms(void)
 {
@@ -28,11 +28,10 @@ uint64_t backup_clock_ms(void)
 	int64_t now_ms = boot_ms(), own_ms = (int64_t)clock_unix_ms();
 
 	if (now_ms >= reread_ms) {
-		const char *path = getenv(VARIABLE);
 		char text[32];
 
 		reread_ms = now_ms + REREAD_MS;
-		if (path && file_read_line(path, text, sizeof(text)))
+		if (followed[0] && file_read_line(followed, text, sizeof(text)))
 			offset_ms = strtoll(text, NULL, 10);
 	}
 	now_ms += offset_ms;
@@ -42,10 +41,7 @@ uint64_t backup_clock_ms(void)
 
 void backup_clock_follow(const char *control_socket)
 {
-	char path[PATH_MAX];
-
-	snprintf(path, sizeof(path), PATH_FORMAT, control_socket);
-	setenv(VARIABLE, path, 1);
+	snprintf(followed, sizeof(followed), PATH_FORMAT, control_socket);
 	reread_ms = 0;
 }
 

@@ -12,7 +12,7 @@
 /* Returns the Unix time. That is this machine's, unless it is known to be over a second wrong. */
 uint64_t backup_clock_ms(void);
 
-/* Makes this process and its children use the clock of that node. */
+/* Makes this process use the clock of that node. */
 void backup_clock_follow(const char *control_socket);
 
 /* cairnd calls this regularly with the time on which the nodes agree, or 0 if they do not. */

@@ -7,8 +7,9 @@
  *   rclone        the text of rclone's configuration for it
  *   recipients    the public keys for age
  *   every_s, at_s a backup is due at each Unix time that equals at_s modulo every_s
- *   requested_s   a backup is also due unless one started at this time or later
+ *   requested_s   a backup is also due unless one has a state from this time or later
  *   continuous_s  the interval between deltas; absent unless the backup is continuous
+ *   marker        a file at a destination on a share, without which a node does not use it
  *   keep, rate    as the options of `cairnctl backups schedule`
  */
 #ifndef CAIRN_MGMT_COMMON_BACKUP_SCHEDULE_H

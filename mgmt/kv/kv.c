@@ -214,55 +214,69 @@ static void keep_only(const char *endpoints, uint64_t node, char out[KV_ENDPOINT
 		 end);
 }
 
+int kv_open(const struct kv_options *k, struct kv_target *ret_target, struct feedback *o)
+{
+	char error[CAIRN_ERROR_BYTES] = "", only[KV_ENDPOINTS_BYTES];
+	struct kv_target t = { .server = k->server, .timeout_ns = k->timeout_ns, .feedback = o };
+	struct cairn_options options = { .endpoints = k->endpoints,
+					 .timeout_ns = k->timeout_ns,
+					 .operations_max = k->operations_max,
+					 .error = error };
+
+	count_servers(k->endpoints, &t);
+	if (k->server != CAIRN_ANY_SERVER && !has_server(&t, k->server))
+		return feedback_fail(o, CTL_EXIT_USAGE, "CAIRN-0413",
+				     "specify an endpoint's position, from 0, or omit --node",
+				     "--node %" PRIu32 ": there is no such endpoint in '%s'",
+				     k->server, k->endpoints);
+	options.preferred_server = t.server_count ? t.servers[0] : 0;
+	if (k->server != CAIRN_ANY_SERVER) {
+		options.preferred_server = k->server;
+		keep_only(k->endpoints, k->server, only);
+		options.endpoints = only;
+	}
+	uint64_t ttl_ns = k->session_ttl_ns;
+	int rc = ttl_ns ? direct_session_open(&options, k->credential, ttl_ns, &t.session)
+			: direct_connect(&options, k->credential, &t.client);
+
+	if (rc == -ELIBACC || (rc && strstr(error, "credential ") == error))
+		return feedback_fail(o, CTL_EXIT_DENIED, "CAIRN-0407", NULL, "%s", error);
+	if (rc)
+		return feedback_fail(o, rc == -EINVAL ? CTL_EXIT_USAGE : CTL_EXIT_UNREACHABLE,
+				    "CAIRN-0413", "cairnctl help kv get", "endpoints '%s': %s",
+				    k->endpoints, *error ? error : strerror(-rc));
+	*ret_target = t;
+	return CTL_EXIT_OK;
+}
+
 static int open_target(const struct ctl_call *call, uint32_t operations_max,
 		       uint64_t session_ttl_ns, struct kv_target *ret_target)
 {
-	const char *endpoints = args_option(call, "endpoints");
-	char error[CAIRN_ERROR_BYTES] = "", buffer[KV_ENDPOINTS_BYTES], only[KV_ENDPOINTS_BYTES];
-	struct kv_target t = { .server = CAIRN_ANY_SERVER, .timeout_ns = 5000000000ull };
-	struct cairn_options options = { .operations_max = operations_max, .error = error };
-	uint64_t node = UINT64_MAX;
+	struct kv_options k = { args_option(call, "endpoints"), .operations_max = operations_max,
+				.timeout_ns = KV_TIMEOUT_NS, .session_ttl_ns = session_ttl_ns };
+	uint64_t node = CAIRN_ANY_SERVER, lease = 0;
+	char buffer[KV_ENDPOINTS_BYTES];
 	int rc;
 
 	rc = args_number(call, "node", (struct ctl_range) { 0, CAIRN_SERVERS_MAX - 1 }, &node);
 	if (!rc)
 		rc = args_duration(call, "timeout",
-				   (struct ctl_range) { 1000000, 3600000000000ull }, &t.timeout_ns);
+				   (struct ctl_range) { 1000000, 3600000000000ull }, &k.timeout_ns);
 	if (!rc && args_option(call, "lease"))
-		rc = kv_lease_id(args_option(call, "lease"), &t.lease);
-	if (!endpoints)
-		endpoints = getenv("CAIRN_ENDPOINTS");
-	if (!rc && (!endpoints || !*endpoints)) {
+		rc = kv_lease_id(args_option(call, "lease"), &lease);
+	if (!k.endpoints)
+		k.endpoints = getenv("CAIRN_ENDPOINTS");
+	if (!rc && (!k.endpoints || !*k.endpoints)) {
 		rc = kv_endpoints(call, buffer);
-		endpoints = buffer;
+		k.endpoints = buffer;
 	}
-	if (rc)
-		return rc;
-	count_servers(endpoints, &t);
-	if (node != UINT64_MAX && !has_server(&t, node))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0413",
-				   "specify an endpoint's position, starting at 0, or omit --node",
-				   "--node %" PRIu64 ": there is no such endpoint in '%s'", node,
-				   endpoints);
-	options.endpoints = endpoints;
-	options.timeout_ns = t.timeout_ns;
-	options.preferred_server = t.server_count ? t.servers[0] : 0;
-	if (node != UINT64_MAX) {
-		options.preferred_server = t.server = (uint32_t)node;
-		keep_only(endpoints, node, only);
-		options.endpoints = only;
-	}
-	rc = session_ttl_ns ? direct_session_open(&options, kv_endpoints_credential(),
-						  session_ttl_ns, &t.session)
-			    : direct_connect(&options, kv_endpoints_credential(), &t.client);
-	if (rc == -ELIBACC || (rc && strstr(error, "credential ") == error))
-		return output_fail(CTL_EXIT_DENIED, "CAIRN-0407", NULL, "%s", error);
-	if (rc)
-		return output_fail(rc == -EINVAL ? CTL_EXIT_USAGE : CTL_EXIT_UNREACHABLE,
-				   "CAIRN-0413", "cairnctl help kv get", "endpoints '%s': %s",
-				   endpoints, *error ? error : strerror(-rc));
-	*ret_target = t;
-	return CTL_EXIT_OK;
+	k.server = (uint32_t)node;
+	k.credential = kv_endpoints_credential();
+	if (!rc)
+		rc = kv_open(&k, ret_target, output_feedback());
+	if (!rc)
+		ret_target->lease = lease;
+	return rc;
 }
 
 int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_target *ret_target)

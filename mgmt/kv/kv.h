@@ -24,8 +24,6 @@ int kv_import(const struct ctl_call *call);
 int kv_export(const struct ctl_call *call);
 int kv_list(const struct ctl_call *call);
 int kv_count(const struct ctl_call *call);
-int kv_backup(const struct ctl_call *call);
-int kv_restore(const struct ctl_call *call);
 
 /* What the kv commands share. */
 struct kv_target {
@@ -37,6 +35,7 @@ struct kv_target {
 	uint32_t server_count;
 	uint64_t timeout_ns;
 	bool credential_warned;
+	struct feedback *feedback; /* receives the failures and warnings of its operations */
 };
 
 /* Long-running commands call this regularly. It reports each unusable credential file once. */
@@ -45,9 +44,23 @@ static inline void kv_check_credential(struct kv_target *t)
 	const char *error = cairn_credential_error(t->client);
 
 	if (error && !t->credential_warned)
-		output_note("warning: still using the previous secret: %s", error);
+		feedback_warn(t->feedback, "still using the previous secret: %s", error);
 	t->credential_warned = error != NULL;
 }
+
+#define KV_TIMEOUT_NS 5000000000ull /* of a request, by default */
+
+struct kv_options {
+	const char *endpoints;
+	const char *credential; /* NULL for that of CAIRN_KEY */
+	uint32_t operations_max;
+	uint32_t server; /* the only one to use, or CAIRN_ANY_SERVER */
+	uint64_t timeout_ns;
+	uint64_t session_ttl_ns; /* 0 opens a client instead of a session */
+};
+
+/* Connects without a command line. Returns an exit code. */
+int kv_open(const struct kv_options *options, struct kv_target *ret_target, struct feedback *o);
 
 /* kv_connect: CTL_EXIT_OK, or an exit code after its error. operations_max: open at once. */
 int kv_connect(const struct ctl_call *call, uint32_t operations_max, struct kv_target *ret_target);

@@ -2,6 +2,8 @@
 #include "mgmt/kv/kv_endpoints.h"
 
 #include <glob.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdlib.h>
 
 #include "mgmt/cli/ask.h"
@@ -50,17 +52,14 @@ static bool has_daemon(void)
  * Get the endpoints from the local cairnd, with each node at the list position of its ID. If the
  * local node polls its port, the kernel can reach the cluster only through that node.
  */
-static int cluster_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
+static void format_endpoints(const json_t *answer, const json_t *local,
+			     char out[KV_ENDPOINTS_BYTES])
 {
 	const json_t *members, *member, *port;
-	json_t *answer, *local;
 	size_t n = 0, i;
 	json_int_t next = 0;
-	int rc = ask_cluster(call, &answer);
 
-	if (rc)
-		return rc;
-	local = ask_local(call, answer);
+	out[0] = '\0';
 	snprintf(credential, sizeof(credential), "%s",
 		 ask_text(json_object_get(answer, CTL_FIELD_AUTH), "local_credential", ""));
 	other_namespace = !local && json_is_object(json_object_get(answer, CTL_FIELD_LOCAL));
@@ -79,16 +78,59 @@ static int cluster_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_
 				here ? "gw:127.0.0.1" : ask_text(member, "address", ""),
 				here ? here : json_integer_value(port));
 	}
+}
+
+static int cluster_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
+{
+	json_t *answer;
+	int rc = ask_cluster(call, &answer);
+
+	if (rc)
+		return rc;
+	json_t *local = ask_local(call, answer);
+
+	format_endpoints(answer, local, out);
 	json_decref(local);
 	json_decref(answer);
 	return CTL_EXIT_OK;
 }
 
-int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
+static int lab_endpoints(const char *dir, char out[KV_ENDPOINTS_BYTES])
 {
-	char dir[LAB_DIR_BYTES], endpoint[32];
+	char endpoint[32];
 	struct lab lab;
 	size_t n = 0;
+	int rc = lab_state_load(dir, &lab);
+
+	if (!rc)
+		lab_keys_credential(&lab, credential);
+	for (uint32_t i = 0; !rc && i < lab.nodes; i++) {
+		lab_state_endpoint(&lab, i, endpoint);
+		n += (size_t)snprintf(out + n, KV_ENDPOINTS_BYTES - n, "%s%s%s", i ? "," : "",
+				      lab_state_has_switch(&lab) ? "gw:" : "", endpoint);
+	}
+	return rc;
+}
+
+/* A lab keeps a node's configuration in LAB/nodeN/. */
+int kv_endpoints_of_node(const char *config, const json_t *status, char out[KV_ENDPOINTS_BYTES],
+			 const char **ret_credential)
+{
+	char path[PATH_MAX];
+	const char *dir = realpath(config, path) ? dirname(dirname(path)) : "/";
+	int rc = CTL_EXIT_OK;
+
+	if (lab_file_exists(dir))
+		rc = lab_endpoints(dir, out);
+	else
+		format_endpoints(status, ask_local_ports(status), out);
+	*ret_credential = credential[0] ? credential : NULL;
+	return rc;
+}
+
+int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
+{
+	char dir[LAB_DIR_BYTES];
 	struct local_node_diagnosis word;
 
 	if (preset) {
@@ -107,16 +149,7 @@ int kv_endpoints(const struct ctl_call *call, char out[KV_ENDPOINTS_BYTES])
 				   "run cairnctl lab up, or specify the nodes with --endpoints, "
 				   "CAIRN_ENDPOINTS, --host or cairnctl context set",
 				   "no endpoints given, and there is no lab in '%s'", dir);
-	if (!rc)
-		rc = lab_state_load(dir, &lab);
-	if (!rc)
-		lab_keys_credential(&lab, credential);
-	for (uint32_t i = 0; !rc && i < lab.nodes; i++) {
-		lab_state_endpoint(&lab, i, endpoint);
-		n += (size_t)snprintf(out + n, KV_ENDPOINTS_BYTES - n, "%s%s%s", i ? "," : "",
-				      lab_state_has_switch(&lab) ? "gw:" : "", endpoint);
-	}
-	return rc;
+	return rc ? rc : lab_endpoints(dir, out);
 }
 
 int kv_endpoints_print(const struct ctl_call *call)

@@ -23,14 +23,19 @@ int kv_scan_open(const struct kv_target *target, const char *prefix, struct cair
 		  : CTL_EXIT_OK;
 }
 
-int kv_scan_fail(enum cairn_status status)
+int kv_scan_report(struct feedback *o, enum cairn_status status)
 {
 	const char *fix = status == CAIRN_BUSY
 				  ? "retry; a node that has just started must first index its keys"
 				  : "check cairnctl health, then retry";
 
-	return output_fail(kv_exit(status), "CAIRN-0430", kv_fix(status, fix),
-			   "the key scan did not complete: %s", cairn_status_name(status));
+	return feedback_fail(o, kv_exit(status), "CAIRN-0430", kv_fix(status, fix),
+			     "the key scan did not complete: %s", cairn_status_name(status));
+}
+
+int kv_scan_fail(enum cairn_status status)
+{
+	return kv_scan_report(output_feedback(), status);
 }
 
 static void print_key(const struct ctl_call *call, const struct cairn_found *found)

@@ -383,7 +383,7 @@ int kv_pipe_run(struct kv_pipe *pipe)
 
 	r.slots = calloc(r.size, sizeof(*r.slots));
 	if (!r.slots)
-		return output_fail(CTL_EXIT_FAILED, "CAIRN-0422",
+		return feedback_fail(pipe->target.feedback, CTL_EXIT_FAILED, "CAIRN-0422",
 				   "free some memory, or use a smaller --window", "window %u: %s",
 				   pipe->window, strerror(ENOMEM));
 	r.now_ns = r.done_ns = kv_record_now();

@@ -19,6 +19,8 @@
 #define KV_PIPE_WINDOW_MAX  1024u
 #define KV_PIPE_WINDOW	    512u /* of import and export, unless they are told */
 #define KV_PIPE_PATIENCE_NS 30000000000ull
+/* Of backups and restores, which must survive a restart of the whole cluster. */
+#define KV_BACKUP_PATIENCE_NS 600000000000ull
 
 struct kv_record {
 	uint64_t line; /* of the input, from 1 */

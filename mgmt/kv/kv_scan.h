@@ -32,7 +32,8 @@ enum cairn_status kv_scan_next(struct cairn_scan *scan, uint64_t patience_ns,
 enum cairn_status kv_scan_count(struct cairn *client, uint64_t patience_ns,
 				struct cairn_sum *ret_sum);
 
-/* Print why a scan ended early, and return the exit code. */
+/* Report or print why a scan ended early, and return the exit code. */
+int kv_scan_report(struct feedback *o, enum cairn_status status);
 int kv_scan_fail(enum cairn_status status);
 
 #endif

@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "mgmt/cli/output.h"
 #include "mgmt/formats/kv_text.h"
 
 static bool equal(struct cairn_bytes a, struct cairn_bytes b)
@@ -44,36 +43,39 @@ static bool has_line(struct cairn_bytes lines, struct cairn_bytes line)
 	return false;
 }
 
-void redis_users_warn(const struct redis_users *cluster, struct cairn_bytes backup, bool restored)
+void redis_users_warn(const struct redis_users *cluster, struct cairn_bytes backup, bool restored,
+		      struct feedback *o)
 {
 	struct cairn_bytes own = { cluster->text, cluster->bytes };
 	struct cairn_bytes discarded = restored ? own : backup, kept = restored ? backup : own;
 	bool warned = false;
 
 	if (restored && !cluster->known)
-		output_note("warning: the backup's Redis users have replaced those of the cluster");
+		feedback_warn(o, "the backup's Redis users have replaced those of the cluster");
 	while (discarded.bytes > 0) {
 		struct cairn_bytes line = split(&discarded, '\n');
 
 		if (has_line(kept, line))
 			continue;
 		if (!memchr(line.data, ' ', line.bytes)) {
-			output_note("warning: the Redis gateway's setting %s was %s",
-				    kv_text_show(line),
-				    restored ? "replaced with the backup's" : "not restored");
+			feedback_warn(o, "the Redis gateway's setting %s was %s",
+				      kv_text_show(line),
+				      restored ? "replaced with the backup's" : "not restored");
 			continue;
 		}
 		split(&line, ' '); /* "user NAME RULES" */
-		output_note("warning: Redis user '%s' %s", kv_text_show(split(&line, ' ')),
-			    restored ? "was removed or changed, because the backup's users replace "
-				       "the cluster's"
-				     : "was not restored, because the cluster has its own users");
+		feedback_warn(
+			o, "Redis user '%s' %s", kv_text_show(split(&line, ' ')),
+			restored ? "was removed or changed, because the backup's users replace "
+				   "the cluster's"
+				 : "was not restored, because the cluster has its own users");
 		warned = true;
 	}
 	if (warned)
-		output_note(
-			"  fix: recreate the users that you need with cairnctl redis -- acl "
-			"setuser%s",
-			restored ? ""
-				 : "; cairnutil get " REDIS_USERS_KEY " BACKUP prints their rules");
+		feedback_note(o,
+			      "  fix: recreate the users that you need with cairnctl redis -- acl "
+			      "setuser%s",
+			      restored ? ""
+				       : "; cairnutil get " REDIS_USERS_KEY
+					 " BACKUP prints their rules");
 }

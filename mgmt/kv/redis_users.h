@@ -9,6 +9,7 @@
 #include <stdbool.h>
 
 #include "dataplane/client/include/cairn.h"
+#include "mgmt/common/feedback.h"
 
 #define REDIS_USERS_KEY ".redis/users"
 
@@ -24,6 +25,7 @@ bool redis_users_is_key(struct cairn_bytes key);
 void redis_users_read(struct redis_users *u, struct cairn *client);
 
 /* Warn about the users of whichever list was discarded, unless the other list has them too. */
-void redis_users_warn(const struct redis_users *cluster, struct cairn_bytes backup, bool restored);
+void redis_users_warn(const struct redis_users *cluster, struct cairn_bytes backup, bool restored,
+		      struct feedback *o);
 
 #endif

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <sys/random.h>
 
-#include "mgmt/cli/backup_file.h"
+#include "mgmt/cli/backup_argument.h"
 #include "mgmt/lab/lab_fault.h"
 
 #define PORT_BASE 7400u
@@ -160,7 +160,7 @@ static void fit_backup(const struct ctl_call *call, struct lab *lab)
 {
 	struct backup_needs needs;
 
-	backup_file_needs(args_option(call, "for-backup"), &needs);
+	backup_argument_needs(args_option(call, "for-backup"), &needs);
 	uint64_t values = backup_needs_value_bytes(&needs);
 
 	if (!args_option(call, "wal-bytes"))
@@ -211,8 +211,13 @@ int lab_options_read(const struct ctl_call *call, struct lab *lab)
 	lab->cluster = (uint64_t)random[2] << 32 | random[3] | 1;
 	lab->for_backup = args_option(call, "for-backup") != NULL;
 	/* In the place of that cluster: programs that used it go on. */
-	rc = backup_file_above(call, &lab->versions_above, &lab->cluster);
-	if (!rc && args_option(call, "for-backup"))
-		fit_backup(call, lab);
-	return rc;
+	struct backup_heritage backup;
+
+	rc = backup_argument_for(call, &backup);
+	if (rc || !lab->for_backup)
+		return rc;
+	lab->versions_above = backup.versions_above;
+	lab->cluster = backup.cluster;
+	fit_backup(call, lab);
+	return CTL_EXIT_OK;
 }

@@ -4,6 +4,8 @@ import struct
 
 from harness.lab import crc32c
 
+LABEL_KEY = b".redis/restore/label"
+
 
 def backup_chunks(records, expiry=None):
     """Encodes a full backup (mgmt/backup/file/format.h) as its header, a chunk for each record
@@ -33,6 +35,7 @@ def backup_records(data):
         while at < end:
             key_bytes, value_bytes = struct.unpack_from("<HI", data, at + 2)
             value_at = at + 32 + key_bytes
-            records.append((data[at + 32:value_at], data[value_at:value_at + value_bytes]))
+            if data[at + 32:value_at] != LABEL_KEY:
+                records.append((data[at + 32:value_at], data[value_at:value_at + value_bytes]))
             at = value_at + value_bytes
     return records

@@ -42,14 +42,15 @@ def damaged_base(lab, far):
     copy = Path(shutil.copytree(far, lab.path("copy")))
     newest = max(copy.glob("*.age"))
     newest.write_bytes(newest.read_bytes()[:-16] + bytes(16))
-    expect("trying an earlier backup" in restores(lab, copy, "bridged"), "the damage is reported")
+    expect("is unreadable" in restores(lab, copy, "bridged"), "the damage is reported")
     lab.error("CAIRN-0681", 1, "backups", "verify", copy)
 
 
 def manual_retention(lab, far):
-    """A backup without a number does not displace the base of the deltas."""
+    """Manual backups do not shorten the period that the schedule promises."""
+    before = set(far.glob("*.age"))
     lab.ctl("backups", "take", far, "--keep", 1, code=0)
-    expect(len(list(far.glob("*.age"))) == 2, "the base and the new backup remain")
+    expect(before < set(far.glob("*.age")), "the earlier backups remain")
     put(lab, "continued")
     restores(lab, far, "continued")
 
@@ -72,8 +73,7 @@ def unmounted(lab, _):
     """A directory that disappears just before an upload is not created again."""
     share, wrapper = Path(lab.path("share")), Path(lab.path("rclone"))
     share.mkdir()
-    wrapper.write_text(f'#!/bin/sh\ncase "$*" in *rcat*) mv {share} {share}.gone; esac\n'
-                       f'exec {shutil.which("rclone")} "$@"\n')
+    wrapper.write_text(f'#!/bin/sh\n{shutil.which("rclone")} "$@" && mv {share} {share}.gone\n')
     wrapper.chmod(0o755)
     lab.error("CAIRN-0940", 1, "backups", "take", share,
               env={"PATH": f"{lab.tmp}:{lab.env['PATH']}"})

@@ -127,10 +127,10 @@ def damage(lab, _, far):
     (copy / stranger).write_text("x")
     lab.error("CAIRN-0435", 2, "backups", "verify", copy, "--until", "now")
 
-    anchors = set(far.glob("*/*.anchor"))
+    backups = set(far.glob("*.age"))
     deltas(far)[count].unlink()
     lab.schedule(far)  # makes the nodes check the destination now
-    until(lambda: set(far.glob("*/*.anchor")) - anchors, 150, "a new full backup")
+    until(lambda: set(far.glob("*.age")) - backups, 150, "a new full backup")
     put(lab, "repaired")
     restores(lab, far, "repaired")
 

@@ -34,10 +34,12 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'space': [600, ['hermes_valkey', 'raft_redis']],
     'suite': [3600, ['hermes_redis']],
     'upgraded': [1800, ['hermes_redis', 'raft_redis']],
+    'upgraded_backups': [1800, ['hermes_redis', 'raft_redis']],
     'versions': [600, ['hermes_redis']],
   }
   foreach name, how : hosted_tests
-    part = {'queues': 'hosted-queues', 'suite': 'hosted-suite', 'upgraded': 'upgrade'}.get(name, 'hosted')
+    part = {'queues': 'hosted-queues', 'suite': 'hosted-suite', 'upgraded': 'upgrade',
+      'upgraded_backups': 'upgrade'}.get(name, 'hosted')
     part = name in ['bullmq_move', 'clients'] ? 'hosted-queues' : part
     foreach pair : how[1]
       words = pair.split('_')

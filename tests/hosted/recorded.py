@@ -79,7 +79,7 @@ class Lab(rig.Lab):
 
 
 def deltas(far):
-    return sorted(far.glob("deltas-*/*.age"))
+    return sorted(far.glob("deltas-*/*.age"), key=lambda path: path.name)
 
 
 def put(lab, value):

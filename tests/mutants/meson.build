@@ -62,7 +62,7 @@ test('model_kills', python, suite: ['mutants', 'long'], timeout: 900, is_paralle
 mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
   'worker_watch', 'integrity', 'auth', 'auth_worker', 'key_sync',
   'service_overlap', 'worker_reserve', 'txn', 'lease', 'lease_load',
-  'backup_copies', 'backup_deltas',
+  'backup_catalog', 'backup_years',
   'blob_pool', 'blockdev_file', 'body', 'burst', 'client_core', 'client_retry', 'clocks', 'combine',
   'confirm', 'deadlines', 'digest', 'hermes', 'previous',
   'join', 'large', 'membership', 'membership_address',
@@ -87,11 +87,13 @@ mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
   'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',
   'local_reads', 'local_store', 'store_reader', 'salvage_conflicts',
 ]
+backup_rules = files('../../mgmt/backup/destination/catalog.c',
+  '../../mgmt/backup/destination/plan.c', '../../mgmt/backup/destination/policy.c')
 # Patched sources that a test needs in addition to mutant_core.
 mutant_extra_sources = {
-  'backup_copies': files('../../mgmt/backup/file/copies.c', '../../mgmt/backup/file/remotes.c'),
-  'backup_deltas': files('../../mgmt/backup/file/copies.c', '../../mgmt/backup/file/deltas.c',
-    '../../mgmt/backup/file/moment.c'),
+  'backup_catalog': backup_rules + files('../../mgmt/backup/destination/moment.c',
+    '../../mgmt/backup/destination/remotes.c'),
+  'backup_years': backup_rules,
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
     '../../storage/io_thread.c', '../../storage/medium.c'),
   'local_store': files('../../mgmt/redis/server/local_store.c', '../../mgmt/common/liveness.c'),

@@ -437,7 +437,7 @@ command("backups take", "backups", 3, if_scheduled(""), is_long=True)
 command("backups stop", "backups", 0.2, if_scheduled(""),
         lambda w, c: {("schedule", name): None for name in SCHEDULE}, is_resumable=True)
 command("backups status", "backups", 0.5, "")
-command("backups list", "backups", 0.3, if_scheduled(""))
+command("backups list", "backups", 0.3, if_scheduled("--deltas"))
 command("backups verify", "backups", 0.3, if_scheduled(""))
 command("backups export", "data", 1, lambda w, r: f"export{w.unique()}", then=save_export)
 command("backups restore", "data", 1, draw_restore, restore_effects)

@@ -36,6 +36,15 @@ static int add(struct backup_chain *c, const char *path, int fd, const struct ba
 	return 0;
 }
 
+/* Returns true if the file starts like a backup, whether or not it can be used. */
+static bool is_backup(int fd)
+{
+	char start[sizeof(BACKUP_MAGIC)] = "";
+
+	return backup_crypt_is_encrypted(fd) ||
+	       (pread(fd, start, sizeof(start) - 1, 0) > 0 && strcmp(start, BACKUP_MAGIC) == 0);
+}
+
 /* Add every complete backup in a directory. */
 static int add_directory(struct backup_chain *c, const char *directory, bool named)
 {
@@ -63,6 +72,8 @@ static int add_directory(struct backup_chain *c, const char *directory, bool nam
 				c->link[c->link_count - 1].named = named;
 				c->link[c->link_count - 1].end = r.end;
 			}
+		} else if (named && is_backup(fd)) {
+			snprintf(c->skipped, sizeof(c->skipped), "%s", e->d_name);
 		}
 		backup_reader_free(&r);
 		close(fd);
@@ -500,6 +511,7 @@ int backup_chain_join(struct backup_chain *c, FILE *out)
 	error = backup_begin(&w, out, &head);
 	while (!error && (rc = backup_chain_next(c, &record)) == 1)
 		error = backup_add(&w, &record);
+	w.end.label = last->end.label;
 	if (!error && !rc)
 		error = backup_finish(&w, last->end.ended_ms);
 	backup_writer_free(&w);

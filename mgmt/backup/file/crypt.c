@@ -10,13 +10,21 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "mgmt/backup/file/age.h"
 #include "mgmt/backup/file/format.h"
 #include "mgmt/os/file.h"
 #include "mgmt/os/process.h"
 #include "mgmt/os/saved_text.h"
 
-#define KEY_NAME  "backup-key.txt"
-#define KEY_BYTES 16384u
+#define KEY_NAME    "backup-key.txt"
+#define KEY_BYTES   16384u
+#define SMALL_BYTES (1u << 20) /* such a file is decrypted in memory */
+
+/* The backup key, which is read once. */
+static struct {
+	bool is_loaded, has_others; /* lines that only the program age understands */
+	struct age_identities identities;
+} key;
 
 bool backup_crypt_is_encrypted(int fd)
 {
@@ -95,33 +103,70 @@ int backup_crypt_temporary(void)
 	return fd;
 }
 
-static int run_age(int key, int from, int to, int errors)
+/* Without an identity, age asks for a passphrase. */
+static int run_age(int identity, int from, int to)
 {
-	char identity[32];
+	char path[32];
 
-	snprintf(identity, sizeof(identity), "/dev/fd/%d", key);
-	pid_t age = process_start((const char *[]) { "age", "--decrypt", "-i", identity, NULL },
-				  (const int[]) { from, to, errors },
-				  (struct process_options) { .death_signal = SIGTERM });
+	snprintf(path, sizeof(path), "/dev/fd/%d", identity);
+	lseek(from, 0, SEEK_SET);
+	pid_t age = process_start(
+		(const char *[]) { "age", "--decrypt", identity < 0 ? NULL : "-i", path, NULL },
+		(const int[]) { from, to, PROCESS_NULL },
+		(struct process_options) { .death_signal = SIGTERM });
 
 	if (age < 0)
 		return age == -ENOENT ? -ENOPKG : age;
-	if (process_wait(age) != 0)
-		return -EKEYREJECTED;
-	return lseek(to, 0, SEEK_SET) < 0 ? -errno : 0;
+	return process_wait(age) == 0 ? 0 : -EKEYREJECTED;
+}
+
+static int load_key(void)
+{
+	char text[KEY_BYTES] = "", *rest = NULL;
+	int fd = backup_crypt_open_key(), plain = memfd_create("backup-key", MFD_CLOEXEC);
+	bool is_locked = fd >= 0 && backup_crypt_is_encrypted(fd);
+	int rc = fd < 0 ? fd : is_locked ? run_age(-1, fd, plain) : 0;
+
+	if (!rc && pread(is_locked ? plain : fd, text, sizeof(text) - 1, 0) < 0)
+		rc = -errno;
+	for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
+		key.has_others |= line[0] != '#' && !age_add_identity(&key.identities, line);
+	explicit_bzero(text, sizeof(text));
+	if (plain >= 0)
+		close(plain);
+	if (fd >= 0)
+		close(fd);
+	key.is_loaded = rc == 0;
+	return rc;
+}
+
+static int decrypt(int from, int to, bool probes)
+{
+	int rc = key.is_loaded ? 0 : load_key();
+
+	if (!rc)
+		rc = age_decrypt(&key.identities, from, probes ? -1 : to);
+	if (rc != -EKEYREJECTED || !key.has_others)
+		return rc;
+	int identity = backup_crypt_open_key();
+
+	if (identity < 0)
+		return identity;
+	rc = run_age(identity, from, to);
+	close(identity);
+	return rc;
 }
 
 int backup_crypt_decrypt(int fd)
 {
-	int key = backup_crypt_open_key();
+	int plain = lseek(fd, 0, SEEK_END) < SMALL_BYTES ? memfd_create("backup", MFD_CLOEXEC) : -1;
 
-	if (key < 0)
-		return key;
-	int plain = backup_crypt_temporary();
-	int rc = plain < 0 ? plain : run_age(key, fd, plain, STDERR_FILENO);
+	if (plain < 0 && (plain = backup_crypt_temporary()) < 0)
+		return plain;
+	int rc = decrypt(fd, plain, false);
 
-	close(key);
-	if (rc < 0 && plain >= 0)
+	lseek(plain, 0, SEEK_SET);
+	if (rc < 0)
 		close(plain);
 	return rc < 0 ? rc : plain;
 }
@@ -129,15 +174,9 @@ int backup_crypt_decrypt(int fd)
 /* age writes each chunk of 64 KiB once it is authenticated, and only then notices a truncation. */
 bool backup_crypt_probe(int fd)
 {
-	int key = backup_crypt_open_key(), plain = memfd_create("probe", MFD_CLOEXEC);
-	bool fits = false;
+	int plain = memfd_create("probe", MFD_CLOEXEC);
+	bool fits = decrypt(fd, plain, true) == 0 || lseek(plain, 0, SEEK_END) > 0;
 
-	if (key >= 0 && plain >= 0) {
-		(void)run_age(key, fd, plain, PROCESS_NULL);
-		fits = lseek(plain, 0, SEEK_END) > 0;
-	}
-	if (key >= 0)
-		close(key);
 	if (plain >= 0)
 		close(plain);
 	return fits;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Decrypts backups by running age. An encrypted backup is an ordinary age file whose plaintext is a
- * full backup. Functions that return an int return a descriptor or a negative errno.
+ * Decrypts backups. An encrypted backup is an ordinary age file whose plaintext is a full backup or
+ * a delta. Functions that return an int return a descriptor or a negative errno.
  */
 #ifndef CAIRN_MGMT_BACKUP_CRYPT_H
 #define CAIRN_MGMT_BACKUP_CRYPT_H
@@ -27,9 +27,8 @@ const char *backup_crypt_directory(void);
 int backup_crypt_temporary(void);
 
 /*
- * Decrypts and authenticates the rest of the input into a temporary file. Fails as
- * backup_crypt_open_key() does, with -ENOPKG if age is not installed, and -EKEYREJECTED if age
- * fails, after it has printed the cause.
+ * Decrypts and authenticates a regular file into a temporary one. Fails as backup_crypt_open_key()
+ * and age_decrypt() do. A key that is not of X25519 needs the program age, or fails with -ENOPKG.
  */
 int backup_crypt_decrypt(int fd);
 

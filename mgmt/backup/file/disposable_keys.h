@@ -23,6 +23,11 @@ static inline bool key_is_of_log(struct cairn_bytes key)
 	return hidden_match(key.data, (uint32_t)key.bytes, HIDDEN_LOGS) != 0;
 }
 
+static inline bool key_is_description(struct cairn_bytes key)
+{
+	return hidden_match(key.data, (uint32_t)key.bytes, RESTORE_DESCRIPTION_KEY) == key.bytes;
+}
+
 static inline bool key_is_disposable(struct cairn_bytes key)
 {
 	static const char *const prefixes[] = {

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mgmt/backup/file/disposable_keys.h"
 #include "replication/core/crc.h"
 #include "replication/core/types.h"
 
@@ -17,8 +18,10 @@
 #define KEY_BYTES    512u
 #define KIND_RECORDS 1u
 #define KIND_END     2u
+#define LABEL_BYTES  (BACKUP_RECORD_HEAD + sizeof(BACKUP_LABEL_KEY) - 1)
+#define SNAPSHOT_BIT (1ull << 63)
 
-_Static_assert(sizeof(struct backup_end) == BACKUP_END_BYTES, "written as it is");
+_Static_assert(offsetof(struct backup_end, label) == BACKUP_END_BYTES, "written as it is");
 
 static uint32_t chunk_crc(const uint8_t *chunk, uint32_t bytes)
 {
@@ -87,6 +90,20 @@ static void count(struct backup_end *end, const struct backup_record *r)
 	end->value_bytes += r->value_bytes;
 }
 
+/* A correction that has a value leaves the count as it is. */
+static void count_key(struct backup_writer *w, const struct backup_record *r)
+{
+	const struct cairn_bytes name = { r->key, r->key_bytes };
+	uint64_t key =
+		r->kind == BACKUP_DELETED || w->cancelled ? crc32c(r->key, r->key_bytes) + 1ull : 1;
+
+	if (key_is_of_log(name) || key_is_disposable(name))
+		return;
+	w->keys += r->kind == BACKUP_VALUE && (r->expires_ms == 0 || key == w->cancelled);
+	w->cancelled = r->kind == BACKUP_DELETED && w->keys != 0 ? key : 0;
+	w->keys -= w->cancelled != 0;
+}
+
 int backup_add(struct backup_writer *w, const struct backup_record *r)
 {
 	uint8_t *out = w->chunk + BACKUP_CHUNK_HEAD + w->bytes;
@@ -106,13 +123,29 @@ int backup_add(struct backup_writer *w, const struct backup_record *r)
 		memcpy(out + BACKUP_RECORD_HEAD + r->key_bytes, r->value, value_bytes);
 	w->bytes += BACKUP_RECORD_HEAD + r->key_bytes + value_bytes;
 	count(&w->end, r);
+	count_key(w, r);
 	return w->bytes >= BACKUP_CHUNK_BYTES ? chunk_write(w, KIND_RECORDS) : 0;
+}
+
+static int write_label(struct backup_writer *w, struct backup_label l)
+{
+	must(l.history < SNAPSHOT_BIT);
+	int rc = backup_add(w,
+			    &(struct backup_record) {
+				    BACKUP_DELETED, strlen(BACKUP_LABEL_KEY),
+				    .writer = (uint32_t)l.cut, .value_crc = (uint32_t)(l.cut >> 32),
+				    .expires_ms = l.history | (l.is_snapshot ? SNAPSHOT_BIT : 0),
+				    .key = (const uint8_t *)BACKUP_LABEL_KEY });
+
+	return rc ? rc : chunk_write(w, KIND_RECORDS);
 }
 
 int backup_finish(struct backup_writer *w, uint64_t now_ms)
 {
 	int rc = w->bytes ? chunk_write(w, KIND_RECORDS) : 0;
 
+	if (!rc && w->end.label.exists)
+		rc = write_label(w, w->end.label);
 	if (rc)
 		return rc;
 	w->end.ended_ms = now_ms;
@@ -218,10 +251,12 @@ static int chunk_read(struct backup_reader *r)
 	}
 	if (kind != KIND_END || bytes != BACKUP_END_BYTES)
 		return -EBADMSG;
-	memcpy(&r->end, chunk + BACKUP_CHUNK_HEAD, sizeof(r->end));
+	memcpy(&r->end, chunk + BACKUP_CHUNK_HEAD, BACKUP_END_BYTES);
+	r->end.label = r->seen.label;
+	r->end.deleted -= r->end.label.exists;
 	r->seen.ended_ms = r->end.ended_ms;
 	r->seen.corrected = min_u64(r->end.corrected, r->seen.deleted);
-	if (memcmp(&r->end, &r->seen, sizeof(r->end)) != 0 || rc != 0)
+	if (memcmp(&r->end, &r->seen, BACKUP_END_BYTES) != 0 || rc != 0)
 		return -EBADMSG;
 	return 0;
 }
@@ -255,30 +290,58 @@ static bool record_read(struct backup_reader *r, struct backup_record *record)
 	return true;
 }
 
+/* Returns false unless the record at `in`, which is complete, is the label. */
+static bool label_read(const uint8_t *in, struct backup_label *ret)
+{
+	if (in[0] != BACKUP_DELETED || load_u16(in + 2) != strlen(BACKUP_LABEL_KEY) ||
+	    memcmp(in + BACKUP_RECORD_HEAD, BACKUP_LABEL_KEY, strlen(BACKUP_LABEL_KEY)) != 0)
+		return false;
+	*ret = (struct backup_label) { load_u64(in + 24) & ~SNAPSHOT_BIT, load_u64(in + 16),
+				       load_u64(in + 24) >= SNAPSHOT_BIT, true };
+	return true;
+}
+
 int backup_next(struct backup_reader *r, struct backup_record *ret_record)
 {
-	int rc = r->at < r->bytes ? 1 : chunk_read(r);
+	do {
+		int rc = r->at < r->bytes ? 1 : chunk_read(r);
 
-	if (rc <= 0)
-		return rc;
-	if (!record_read(r, ret_record))
-		return -EBADMSG;
+		if (rc <= 0)
+			return rc;
+		if (!record_read(r, ret_record))
+			return -EBADMSG;
+	} while (label_read(ret_record->key - BACKUP_RECORD_HEAD, &r->seen.label));
 	count(&r->seen, ret_record);
 	return 1;
 }
 
+/* Reads a chunk of this kind and size, which ends at offset `end`. */
+static bool read_before(int fd, off_t end, uint32_t kind, uint32_t bytes, uint8_t *chunk)
+{
+	off_t all = BACKUP_CHUNK_HEAD + bytes;
+
+	return end >= BACKUP_HEAD_BYTES + all && pread(fd, chunk, (size_t)all, end - all) == all &&
+	       load_u32(chunk) == CHUNK_MAGIC && load_u32(chunk + 4) == kind &&
+	       load_u32(chunk + 16) == chunk_crc(chunk, bytes);
+}
+
 bool backup_read_end(int fd, struct backup_end *ret_end)
 {
-	uint8_t end[BACKUP_CHUNK_HEAD + BACKUP_END_BYTES];
+	uint8_t chunk[BACKUP_CHUNK_HEAD + BACKUP_END_BYTES];
 	off_t bytes = lseek(fd, 0, SEEK_END);
 
-	if (bytes < (off_t)(BACKUP_HEAD_BYTES + sizeof(end)) ||
-	    pread(fd, end, sizeof(end), bytes - (off_t)sizeof(end)) != sizeof(end) ||
-	    load_u32(end) != CHUNK_MAGIC || load_u32(end + 4) != KIND_END ||
-	    load_u32(end + 16) != chunk_crc(end, BACKUP_END_BYTES))
+	if (!read_before(fd, bytes, KIND_END, BACKUP_END_BYTES, chunk))
 		return false;
-	memcpy(ret_end, end + BACKUP_CHUNK_HEAD, sizeof(*ret_end));
+	*ret_end = (struct backup_end) { 0 };
+	memcpy(ret_end, chunk + BACKUP_CHUNK_HEAD, BACKUP_END_BYTES);
+	if (read_before(fd, bytes - (off_t)sizeof(chunk), KIND_RECORDS, LABEL_BYTES, chunk))
+		ret_end->deleted -= label_read(chunk + BACKUP_CHUNK_HEAD, &ret_end->label);
 	return true;
+}
+
+bool backup_is_no_snapshot(const struct backup_head *head, const struct backup_end *end)
+{
+	return end->label.exists ? !end->label.is_snapshot : !head->has_open_logs;
 }
 
 static const char *describe(int rc)
@@ -302,7 +365,9 @@ static const char *describe(int rc)
 	case ENOPKG:
 		return "encrypted, but the package age is not installed";
 	case EKEYREJECTED:
-		return "age could not decrypt it";
+		return "the backup key does not decrypt it";
+	case EUCLEAN:
+		return "the encrypted file is damaged or truncated";
 	default:
 		return strerror(-rc);
 	}

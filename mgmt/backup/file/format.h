@@ -9,7 +9,7 @@
  *   40  u64 start time, Unix ms   48  u64 ID of the preceding backup; 0 if unknown
  *   56  u64 flags: 1 if logs are stored as they were, with open heads   64  zeros
  *
- * A delta (deltas.h) has the magic "CAIRNDLT", its span at offsets 32 and 48, and its instant
+ * A delta has the magic "CAIRNDLT", its span at offsets 32 and 48, and its instant
  * at 40.
  *
  * Chunks follow, each with a header (24 bytes):
@@ -22,7 +22,11 @@
  *    8  u64 version   16  u32 writer   20  u32 CRC32C of the value
  *   24  u64 expiry time of a BACKUP_VALUE, Unix ms; 0 if none
  *
- * The trailer (64 bytes) is struct backup_end and must end the file.
+ * The label is a DELETED record of BACKUP_LABEL_KEY in the last chunk of records, which releases
+ * before 0.6.0 ignore. It has the cut at offset 16, and the history at 24, whose top bit marks a
+ * snapshot.
+ *
+ * The trailer (64 bytes) is the start of struct backup_end, and must end the file.
  */
 #ifndef CAIRN_MGMT_BACKUP_FORMAT_H
 #define CAIRN_MGMT_BACKUP_FORMAT_H
@@ -34,6 +38,7 @@
 
 #define BACKUP_MAGIC	   "CAIRNBAK"
 #define BACKUP_AGE_MAGIC   "age-encryption.org/" /* starts an encrypted backup (crypt.h) */
+#define BACKUP_LABEL_KEY   ".redis/restore/label"
 #define BACKUP_FORMAT	   1u
 #define BACKUP_HEAD_BYTES  96u
 #define BACKUP_CHUNK_HEAD  24u
@@ -65,12 +70,21 @@ struct backup_record {
 	const uint8_t *key, *value; /* value is set only for BACKUP_VALUE */
 };
 
+/* Which state a backup has (docs/internals/cuts.md). Readers do not return it as a record. */
+struct backup_label {
+	uint64_t history; /* of the continuous backup at that time, or 0 */
+	uint64_t cut; /* of a snapshot with a history; otherwise the last cut before the backup */
+	bool is_snapshot;
+	bool exists; /* false for a delta, and before release 0.6.0 */
+};
+
 struct backup_end {
 	uint64_t values, unchanged, deleted; /* record counts */
 	uint64_t key_bytes, value_bytes;     /* totals of the BACKUP_VALUE records */
 	uint64_t version_max;		     /* the highest version in any record */
 	uint64_t ended_ms;		     /* of a snapshot, its instant */
 	uint64_t corrected; /* DELETED records that start a correction; counted by the caller */
+	struct backup_label label; /* set by the caller */
 };
 
 /*
@@ -81,7 +95,9 @@ struct backup_writer {
 	FILE *out;
 	uint32_t crc; /* checksum of the previous chunk */
 	uint32_t bytes;
-	uint64_t written; /* file size so far */
+	uint64_t written;   /* file size so far */
+	uint64_t keys;	    /* without those that expire, belong to a log or are disposable */
+	uint64_t cancelled; /* identifies the last record's key, if that lowered the count */
 	struct backup_end end;
 	uint8_t *chunk; /* includes space for the chunk header */
 };
@@ -123,6 +139,11 @@ void backup_reader_free(struct backup_reader *r);
 
 /* Read only the trailer. Returns false if the file has none, because it is truncated. */
 bool backup_read_end(int fd, struct backup_end *ret_end);
+
+/* Returns true if the backup is known to be no snapshot. */
+bool backup_is_no_snapshot(const struct backup_head *head, const struct backup_end *end);
+
+#define BACKUP_NO_SNAPSHOT "has complete transactions and logs, but is not a snapshot"
 
 /* Format an error message for a result of the functions above or in crypt.h. */
 #define BACKUP_REASON_BYTES 96u

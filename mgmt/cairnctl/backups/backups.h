@@ -13,5 +13,7 @@ int backups_list(const struct ctl_call *call);
 int backups_verify(const struct ctl_call *call);
 int backups_stop(const struct ctl_call *call);
 int backups_run(const struct ctl_call *call);
+int backups_export(const struct ctl_call *call);
+int backups_restore(const struct ctl_call *call);
 
 #endif

@@ -5,16 +5,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "mgmt/backup/destination/moment.h"
 #include "mgmt/backup/file/disposable_keys.h"
-#include "mgmt/backup/file/moment.h"
-#include "mgmt/backup/restore_source.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
 #include "mgmt/cairnctl/context/context.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/backup_source.h"
+#include "mgmt/cli/backup_argument.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/hosted/hosted_catalog.h"
@@ -26,15 +24,14 @@ struct contents {
 	bool has_settings;
 };
 
-static const char *time_text(uint64_t time_s)
+/* Scripts expect whole seconds wherever those suffice. */
+static const char *time_text(uint64_t ms)
 {
-	time_t seconds = (time_t)time_s;
-	char text[32] = "?";
-	struct tm tm;
+	char text[BACKUP_MOMENT_BYTES];
 
-	if (gmtime_r(&seconds, &tm))
-		strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
-	return pool_text("%s", text);
+	backup_moment_text(ms, text);
+	return ms % 1000 != 0 ? pool_text("%s", text)
+			      : pool_text("%.*sZ", (int)strcspn(text, "."), text);
 }
 
 /* A node must not choose rclone's options on this machine, which a connection string could. */
@@ -55,66 +52,51 @@ static int check_destination(const char *destination)
 		"this machine cannot read the schedule's destination, '%s'", destination);
 }
 
-static int find_destination(const struct ctl_call *call, struct backup_store *s,
-			    uint64_t *ret_cluster)
+/* Finds the argument, or else the schedule's destination. Only the latter sets *ret_cluster. */
+static int find_source(const struct ctl_call *call, const char **ret_source, uint64_t *ret_cluster)
 {
 	json_t *sockets, *answer;
 	uint32_t answered;
 	size_t i;
-	int rc = ask_sockets(call, &sockets);
 
-	if (rc)
+	*ret_source = call->argument[0];
+	int rc = call->argument_count > 0 ? CTL_EXIT_OK : ask_sockets(call, &sockets);
+
+	if (rc || call->argument_count > 0)
 		return rc;
 	const json_t *answers = pool_keep(ask_all(pool_keep(sockets), CTL_PATH_STATUS, &answered));
 
 	json_array_foreach(answers, i, answer)
 	{
-		s->location =
+		*ret_source =
 			ask_text(json_object_get(answer, BACKUP_SCHEDULE_FIELD), "destination", "");
 		*ret_cluster = strtoull(context_cluster_of(answer), NULL, 16);
-		if (s->location[0])
-			return check_destination(s->location);
+		if (**ret_source)
+			return check_destination(*ret_source);
 	}
 	return answered == 0 ? ask_fail_silent(call) : backups_fail_unscheduled();
 }
 
-/* Lists the argument, or else the schedule's destination. Only the latter sets *ret_cluster. */
-static int list(const struct ctl_call *call, struct backup_store *s, uint64_t *ret_cluster)
-{
-	s->location = call->argument[0];
-	int rc = call->argument_count > 0 ? CTL_EXIT_OK : find_destination(call, s, ret_cluster);
-
-	if (!rc && access(s->location, R_OK) == 0 && !backup_source_is_encrypted(s->location))
-		return CTL_EXIT_OK; /* a directory of exports needs no rclone */
-	return rc || backup_store_list(s) ? rc : backup_store_fail(s);
-}
-
-static int fail_empty(const struct backup_store *s, uint64_t cluster)
-{
-	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0433",
-			   "check the destination in cairnctl backups status",
-			   "'%s' contains no complete backup%s", s->location,
-			   cluster ? " of this cluster" : "");
-}
-
 /* ---- list ------------------------------------------------------------------------------------ */
 
-static int by_time(const void *left, const void *right)
+/* Names before release 0.6.0 do not always show whether a backup is a snapshot. */
+static json_t *make_row(const struct backup_file *f, uint64_t time_ms, const char *path,
+			bool is_encrypted)
 {
-	const struct backup_copy *a = left, *b = right;
+	bool is_full = f->kind == BACKUP_FULL;
 
-	return (a->time_s > b->time_s) - (a->time_s < b->time_s);
+	return json_pack("{s:s, s:s, s:o*, s:I, s:b, s:b, s:o?, s:o?, s:b}", "time",
+			 time_text(time_ms), "cluster", pool_text("%016" PRIx64, f->cluster),
+			 "keys", is_full ? json_integer((json_int_t)f->keys) : NULL, "bytes",
+			 (json_int_t)f->bytes, "complete", f->is_complete, "encrypted",
+			 is_encrypted, "path", json_string(path), "snapshot",
+			 is_full && f->is_legacy && !f->is_snapshot
+				 ? NULL
+				 : json_boolean(!is_full || f->is_snapshot),
+			 "restorable", f->is_held);
 }
 
-static json_t *make_row(const struct backup_copy *c, const char *path, bool is_encrypted)
-{
-	return json_pack("{s:s, s:s, s:I, s:I, s:b, s:b, s:o?}", "time", time_text(c->time_s),
-			 "cluster", pool_text("%016" PRIx64, c->cluster), "keys",
-			 (json_int_t)c->keys, "bytes", (json_int_t)c->bytes, "complete",
-			 c->complete, "encrypted", is_encrypted, "path", json_string(path));
-}
-
-static bool read_export(const char *path, struct backup_copy *ret_copy)
+static bool read_export(const char *path, struct backup_file *ret)
 {
 	struct backup_reader r = { 0 };
 	struct stat st;
@@ -123,12 +105,19 @@ static bool read_export(const char *path, struct backup_copy *ret_copy)
 	bool is_export = fd >= 0 && backup_open(&r, fd) == 0;
 
 	if (is_export) {
-		bool complete = backup_read_end(fd, &r.end);
+		bool is_complete = backup_read_end(fd, &r.end);
 		uint64_t keys = r.end.values + r.end.unchanged;
 
-		*ret_copy = (struct backup_copy) { r.head.begun_ms / 1000, r.head.cluster,
-						   keys - min_u64(keys, r.end.corrected),
-						   (uint64_t)st.st_size, complete };
+		*ret = (struct backup_file) { .kind = BACKUP_FULL,
+					      .is_legacy =
+						      !r.end.label.exists && r.head.has_open_logs,
+					      .is_snapshot = r.end.label.is_snapshot,
+					      .is_complete = is_complete,
+					      .cluster = r.head.cluster,
+					      .time_ms = r.head.begun_ms / 1000 * 1000,
+					      .keys = keys - min_u64(keys, r.end.corrected),
+					      .bytes = (uint64_t)st.st_size,
+					      .is_held = is_complete };
 	}
 	backup_reader_free(&r);
 	if (fd >= 0)
@@ -141,7 +130,7 @@ static bool add_exports(const char *directory, json_t *rows)
 {
 	DIR *dir = opendir(directory);
 	bool has_complete = false;
-	struct backup_copy c;
+	struct backup_file f;
 
 	if (!dir)
 		return false;
@@ -149,71 +138,50 @@ static bool add_exports(const char *directory, json_t *rows)
 		const char *path = pool_text("%s/%s", directory, e->d_name);
 		size_t at = json_array_size(rows);
 
-		if (!read_export(path, &c))
+		if (!read_export(path, &f))
 			continue;
-		const char *time = time_text(c.time_s);
+		const char *time = time_text(f.time_ms);
 
 		while (at > 0 &&
 		       strcmp(ask_text(json_array_get(rows, at - 1), "time", ""), time) > 0)
 			at--;
-		json_array_insert_new(rows, at, make_row(&c, path, false));
-		has_complete |= c.complete;
+		json_array_insert_new(rows, at, make_row(&f, f.time_ms, path, false));
+		has_complete |= f.is_complete;
 	}
 	closedir(dir);
 	return has_complete;
 }
 
-/* A full backup within a period, or just after its last delta, extends that period. */
-static void add_periods(const struct backup_store *s, json_t *periods)
+static void add_files(const struct backup_store *s, bool with_deltas, json_t *rows, json_t *periods)
 {
-	const struct backup_delta *end = NULL;
-	char time[BACKUP_MOMENT_BYTES];
-	json_t *period = NULL;
+	char path[PATH_MAX], from[BACKUP_MOMENT_BYTES], to[BACKUP_MOMENT_BYTES];
+	const struct backup_catalog *c = &s->catalog;
+	struct backup_period p;
 
-	for (size_t i = 0; i < s->copies.count; i++) {
-		const struct backup_delta *anchor =
-			backup_deltas_anchor(&s->deltas, &s->copies.all[i]);
-
-		if (!anchor)
-			continue;
-		if (!end || end->history != anchor->history ||
-		    (end->to < anchor->to && backup_deltas_stranded(&s->deltas, end))) {
-			period = json_pack("{s:s, s:s}", "cluster",
-					   pool_text("%016" PRIx64, s->deltas.cluster), "from",
-					   backup_moment_text(anchor->time_ms, time));
-			json_array_append_new(periods, period);
-		}
-		end = backup_deltas_end(&s->deltas, anchor, UINT64_MAX);
-		json_object_set_new(period, "to",
-				    json_string(backup_moment_text(end->time_ms, time)));
-		json_object_set_new(period, "broken",
-				    json_boolean(backup_deltas_stranded(&s->deltas, end)));
+	for (const struct backup_file *f = c->files; f < c->files + c->count; f++) {
+		if (f->kind == BACKUP_FULL || (f->kind == BACKUP_DELTA && with_deltas))
+			json_array_append_new(
+				rows, make_row(f,
+					       f->kind == BACKUP_FULL ? backup_plan_time_ms(c, f)
+								      : f->time_ms,
+					       backup_store_path(s, f->name, path), true));
+		if (backup_plan_period(c, f, &p))
+			json_array_append_new(
+				periods, json_pack("{s:s, s:s, s:s, s:b}", "cluster",
+						   pool_text("%016" PRIx64, f->cluster), "from",
+						   backup_moment_text(p.from->time_ms, from), "to",
+						   backup_moment_text(p.to->time_ms, to), "broken",
+						   p.is_broken));
 	}
-}
-
-static int add_copies(struct backup_store *s, json_t *rows, json_t *periods)
-{
-	char path[PATH_MAX];
-
-	if (s->copies.count != 0)
-		qsort(s->copies.all, s->copies.count, sizeof(*s->copies.all), by_time);
-	for (size_t i = 0; i < s->copies.count; i++) {
-		const struct backup_copy *c = &s->copies.all[i];
-
-		json_array_append_new(rows, make_row(c, backup_store_path(s, c, path), true));
-		if (c != backup_copies_newest(&s->copies, c->cluster, UINT64_MAX))
-			continue;
-		if (!backup_store_list_deltas(s, c->cluster))
-			return backup_store_fail(s);
-		add_periods(s, periods);
-	}
-	return CTL_EXIT_OK;
 }
 
 static int print_list(const struct ctl_call *call, json_t *rows, json_t *periods)
 {
-	static const char *const columns[] = { "TIME", "KEYS", "COMPLETE", "PATH", NULL };
-	static const char *const fields[] = { "time", "keys", "complete", "path" };
+	const char *columns[] = {
+		"TIME", "KEYS", "COMPLETE", "PATH", args_option(call, "deltas") ? "BYTES" : NULL,
+		NULL
+	};
+	static const char *const fields[] = { "time", "keys", "complete", "path", "bytes" };
 	json_t *row;
 	size_t i;
 
@@ -222,12 +190,19 @@ static int print_list(const struct ctl_call *call, json_t *rows, json_t *periods
 				   json_pack("{s:O, s:O}", "backups", rows, "periods", periods));
 	json_array_foreach(rows, i, row)
 	{
-		for (size_t k = 0; k < ARRAY_LEN(fields); k++)
+		for (size_t k = 0; columns[k]; k++)
 			json_object_set(row, columns[k], json_object_get(row, fields[k]));
 	}
 	output_rows(call->format, call->no_header, columns, rows);
 	int rc = output_flush();
 
+	json_array_foreach(rows, i, row)
+	{
+		if (json_is_false(json_object_get(row, "snapshot")) &&
+		    json_is_true(json_object_get(row, "complete")))
+			output_note("warning: the backup of %s " BACKUP_NO_SNAPSHOT,
+				    ask_text(row, "time", ""));
+	}
 	json_array_foreach(periods, i, row)
 	{
 		output_note("restorable from %s to %s (cluster %s)%s", ask_text(row, "from", ""),
@@ -242,41 +217,30 @@ static int print_list(const struct ctl_call *call, json_t *rows, json_t *periods
 int backups_list(const struct ctl_call *call)
 {
 	json_t *rows = pool_keep(json_array()), *periods = pool_keep(json_array());
-	struct backup_store s = { 0 };
+	struct backup_store s = { .feedback = output_feedback() };
 	uint64_t cluster = 0;
-	int rc = list(call, &s, &cluster);
+	int rc = find_source(call, &s.location, &cluster);
 
-	if (!rc)
-		rc = add_copies(&s, rows, periods);
+	/* A directory of exports needs no rclone. */
+	if (!rc && (access(s.location, R_OK) < 0 || backup_source_is_encrypted(s.location)))
+		rc = backup_store_list_all(&s);
+	add_files(&s, args_option(call, "deltas") != NULL, rows, periods);
 	bool has_export = !rc && add_exports(s.location, rows) && cluster == 0;
 
 	if (!rc)
 		rc = print_list(call, rows, periods);
-	if (!rc && !has_export && !backup_copies_newest(&s.copies, cluster, UINT64_MAX))
-		rc = fail_empty(&s, cluster);
+	if (s.stranger[0])
+		output_note("warning: '%s' is not listed, because it was renamed", s.stranger);
+	if (!rc && !has_export && !backup_catalog_last(&s.catalog, cluster))
+		rc = output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0433",
+				 "check the destination in cairnctl backups status",
+				 "'%s' contains no complete backup%s", s.location,
+				 cluster ? " of this cluster" : "");
 	backup_store_free(&s);
 	return rc;
 }
 
 /* ---- verify ---------------------------------------------------------------------------------- */
-
-/* Another cluster's backup at the same destination proves nothing about this one's. */
-static int find_newest(const struct ctl_call *call, char path[PATH_MAX])
-{
-	struct backup_store s = { 0 };
-	uint64_t cluster = 0;
-	int rc = list(call, &s, &cluster);
-	const struct backup_copy *newest = backup_copies_newest(&s.copies, cluster, UINT64_MAX);
-
-	if (!rc && !newest)
-		rc = fail_empty(&s, cluster);
-	if (!rc) {
-		snprintf(path, PATH_MAX, "%s", s.location);
-		backup_source_set_cluster(cluster);
-	}
-	backup_store_free(&s);
-	return rc;
-}
 
 static void note_record(void *context, const struct backup_record *r)
 {
@@ -286,7 +250,7 @@ static void note_record(void *context, const struct backup_record *r)
 	char name[CLOG_NAME_BYTES];
 	struct clog_key part;
 
-	c->has_settings |= hidden_match(r->key, r->key_bytes, RESTORE_DESCRIPTION_KEY) != 0;
+	c->has_settings |= key_is_description(key);
 	c->keys += !key_is_disposable(key) && hidden_prefix_bytes(r->key, r->key_bytes) == 0;
 	if (!clog_key_parse(key, name, &part) || part.kind != CLOG_KEY_HEAD)
 		return;
@@ -304,19 +268,26 @@ static void print_names(const char *label, const json_t *names)
 	puts(json_array_size(names) ? "" : " none");
 }
 
-static int print_contents(const struct ctl_call *call, const struct backup_head *head,
+static int print_contents(const struct ctl_call *call, const struct backup_link *file,
 			  const struct contents *c)
 {
+	const struct backup_fetched *fetched = backup_argument_fetched();
+	const struct backup_head *head = &file->head;
 	const char *cluster = pool_text("%016" PRIx64, head->cluster);
-	const char *begun = time_text(head->begun_ms / 1000);
+	const char *time = time_text(fetched->time_ms != 0 ? fetched->time_ms
+				     : fetched->fd >= 0 ? (file->end.ended_ms + 999) / 1000 * 1000
+							: head->begun_ms / 1000 * 1000);
+	bool is_known = file->end.label.exists || !head->has_open_logs;
 
 	if (call->format == CTL_JSON)
-		return output_json("cairn.backup/1",
-				   json_pack("{s:s, s:s, s:I, s:O, s:O, s:b}", "time", begun,
-					     "cluster", cluster, "keys", c->keys, "logs", c->logs,
-					     "hosted", c->hosted, "settings", c->has_settings));
+		return output_json(
+			"cairn.backup/1",
+			json_pack("{s:s, s:s, s:I, s:O, s:O, s:b, s:o?}", "time", time, "cluster",
+				  cluster, "keys", c->keys, "logs", c->logs, "hosted", c->hosted,
+				  "settings", c->has_settings, "snapshot",
+				  is_known ? json_boolean(file->end.label.is_snapshot) : NULL));
 	output_note("the backup is complete and intact");
-	printf("time      %s\ncluster   %s\nkeys      %" JSON_INTEGER_FORMAT "\n", begun, cluster,
+	printf("time      %s\ncluster   %s\nkeys      %" JSON_INTEGER_FORMAT "\n", time, cluster,
 	       c->keys);
 	print_names("logs", c->logs);
 	print_names("hosted", c->hosted);
@@ -324,24 +295,29 @@ static int print_contents(const struct ctl_call *call, const struct backup_head 
 	return output_flush();
 }
 
+/* Another cluster's backup at the schedule's destination proves nothing about this one's. */
 int backups_verify(const struct ctl_call *call)
 {
 	struct contents contents = { .logs = pool_keep(json_array()),
 				     .hosted = pool_keep(json_array()) };
 	struct backup_chain c = { .visit = note_record, .context = &contents };
-	char path[PATH_MAX];
-	const char *source = call->argument_count > 0 ? call->argument[0] : path;
-	int rc = call->argument_count > 0 ? CTL_EXIT_OK : find_newest(call, path);
+	struct backup_request *request = backup_argument_request();
+	const char *source;
+	int fd = -1, rc = find_source(call, &source, &request->cluster);
 
+	request->is_explicit |= request->cluster != 0;
+	if (!rc && request->cluster != 0 &&
+	    (rc = backup_argument_decrypt(source, &fd)) == CTL_EXIT_OK)
+		close(fd);
 	if (!rc)
-		rc = restore_source_open(&c, &source, 1, true);
-	if (!rc && backup_source_is_broken())
+		rc = backup_argument_open(&c, &source, 1, true);
+	if (!rc && backup_argument_fetched()->is_broken)
 		rc = output_fail(CTL_EXIT_FAILED, "CAIRN-0681", "run cairnctl backups take",
 				 "a file of the continuous backup is missing or damaged");
 	if (!rc) {
 		rc = backup_chain_check(&c);
-		rc = rc ? restore_source_fail(&c, rc)
-			: print_contents(call, &backup_chain_newest(&c)->head, &contents);
+		rc = rc ? backup_source_fail(&c, rc, output_feedback())
+			: print_contents(call, backup_chain_newest(&c), &contents);
 	}
 	backup_chain_close(&c);
 	return rc;

@@ -162,12 +162,14 @@ static int fail_other_key(const char *destination)
 /* A credential that can only write, or archival storage, leaves the question open. */
 static bool is_for_other_key(const char *destination, uint64_t cluster)
 {
-	struct backup_store s = { .location = destination };
-	const struct backup_copy *newest =
-		backup_store_list(&s) ? backup_copies_newest(&s.copies, cluster, UINT64_MAX) : NULL;
-	int fd = backup_crypt_temporary();
-	bool fetched =
-		newest && fd >= 0 && backup_store_peek(&s, newest, BACKUP_CRYPT_PROBE_BYTES, fd);
+	struct backup_store s = { destination, .feedback = &(struct feedback) { 0 } };
+	const struct backup_file *newest = backup_store_list(&s) == CTL_EXIT_OK
+						   ? backup_catalog_last(&s.catalog, cluster)
+						   : NULL;
+	char path[PATH_MAX];
+	int fd = -1;
+	bool fetched = newest && backup_store_open(&s, backup_store_path(&s, newest->name, path),
+						   BACKUP_CRYPT_PROBE_BYTES, &fd) == CTL_EXIT_OK;
 	bool is_other = fetched && !backup_crypt_probe(fd);
 
 	if (!fetched)

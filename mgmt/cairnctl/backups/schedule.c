@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands that run on the administrator's machine and change the schedule. */
 #include <errno.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -15,16 +16,19 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/lab/lab_state.h"
-#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
+#include "mgmt/os/waiter.h"
 #include "mgmt/shared/shared_config.h"
+
+#define SHARE_CACHE_MS 6000u /* for which a client of a share may not see a new file */
 
 struct nodes {
 	struct publish at;
 	json_t *loaded;	      /* a copy of the schedule that this command changes, or NULL */
 	const json_t *status; /* of the node that choose_node() kept */
 	uint64_t wait_ms;
-	uint64_t rehearsed; /* the ID of a lab that was created for a backup, or 0 */
+	uint64_t existing, obsolete; /* see backups_review */
+	uint64_t rehearsed;	     /* the ID of a lab that was created for a backup, or 0 */
 };
 
 /* ---- the nodes ------------------------------------------------------------------------------- */
@@ -78,13 +82,14 @@ static bool has_same(const json_t *a, const json_t *b, const char *name)
 
 static int check_rehearsal(const struct nodes *n, const json_t *stored, const json_t *schedule)
 {
-	struct backup_store s = { .location = ask_text(schedule, "destination", "") };
+	struct backup_store s = { ask_text(schedule, "destination", ""),
+				  .feedback = output_feedback() };
 
-	if (n->rehearsed == 0 || has_same(stored, schedule, "destination"))
+	if (n->rehearsed == 0 || backups_share_destination(stored, schedule))
 		return CTL_EXIT_OK;
-	int rc = backup_store_list(&s) ? CTL_EXIT_OK : backup_store_fail(&s);
+	int rc = backup_store_list(&s);
 
-	if (!rc && backup_copies_count(&s.copies, n->rehearsed) != 0)
+	if (!rc && backup_catalog_count(&s.catalog, n->rehearsed) != 0)
 		rc = output_fail(CTL_EXIT_CONFLICT, "CAIRN-0943", "choose an empty destination",
 				 "this lab has the ID of the cluster that it was restored from, so "
 				 "its backups would replace those in '%s'",
@@ -171,26 +176,81 @@ static int store_schedule(struct nodes *n, json_t *schedule, const char *what)
 		what);
 }
 
-/* Has the nodes try the schedule, and count the cluster's backups at its destination. */
-static int check_schedule(struct nodes *n, json_t *schedule, uint64_t *ret_existing)
+/* Returns the first host that does not see the marker, or NULL. Release 0.5.0 does not check. */
+static const struct fleet_host *find_unmarked(const struct nodes *n)
 {
+	for (size_t i = 0; i < n->at.count; i++)
+		if (json_is_false(json_object_get(n->at.hosts[i].response, "marked")))
+			return &n->at.hosts[i];
+	return NULL;
+}
+
+/* One node creates a new marker, which all others must then see. */
+static int mark_destination(struct nodes *n, json_t *schedule)
+{
+	const char *destination = ask_text(schedule, "destination", "");
+	const struct waiter waiter = waiter_start(SHARE_CACHE_MS, SHARE_CACHE_MS / 4);
+	char name[BACKUP_NAME_BYTES];
+
+	json_object_set_new(schedule, "marker",
+			    json_string(backup_origin_marker(destination, clock_unix_ns(), name)));
+	n->at.hosts[0].request =
+		pool_keep(json_pack("{s:O, s:b}", "check", schedule, "mark", true));
+	int rc = fleet_step(n->at.hosts, 1, "schedule");
+
+	if (!json_is_true(json_object_get(n->at.hosts[0].response, "marked")))
+		json_object_del(schedule, "marker");
+	while (!rc && (rc = step(n, "check", schedule)) == CTL_EXIT_OK && find_unmarked(n))
+		if (!waiter_pause(&waiter))
+			return output_fail(
+				CTL_EXIT_CONFLICT, "CAIRN-0943",
+				"mount one share there on every node, or use an rclone remote",
+				"'%s' is not shared: %s does not see a file that %s has created "
+				"there; nothing was changed",
+				destination, fleet_name(find_unmarked(n)), fleet_name(n->at.hosts));
+	return rc;
+}
+
+/* Each machine could have its own directory of that name, unlike a bucket. */
+static bool needs_marker(const json_t *schedule)
+{
+	const char *rclone = ask_text(schedule, "rclone", "");
+
+	return ask_text(schedule, "destination", "")[0] == '/' ||
+	       strstr(rclone, "\ntype = local\n") || strstr(rclone, "\nremote = /");
+}
+
+/* Has the nodes try the schedule, and count the cluster's backups at its destination. */
+static int check_schedule(struct nodes *n, json_t *schedule, bool is_named)
+{
+	if (!needs_marker(schedule))
+		json_object_del(schedule, "marker");
 	int rc = step(n, "check", schedule);
 
-	*ret_existing = 0;
-	for (size_t i = 0; i < n->at.count && !rc; i++)
-		*ret_existing =
-			max_u64(*ret_existing, ask_number(n->at.hosts[i].response, "existing"));
-	for (size_t i = 0; i < n->at.count && !rc && ask_number(schedule, "continuous_s") != 0; i++)
-		if (!json_object_get(n->at.hosts[i].response, "existing"))
+	if (!rc && needs_marker(schedule) && is_named &&
+	    (find_unmarked(n) || !backup_origin_store(schedule, true, NULL).marker))
+		rc = mark_destination(n, schedule);
+	for (size_t i = 0; i < n->at.count && !rc; i++) {
+		const json_t *response = n->at.hosts[i].response;
+
+		n->existing = max_u64(n->existing, ask_number(response, "existing"));
+		if (!json_object_get(response, "existing") &&
+		    ask_number(schedule, "continuous_s") != 0)
 			return output_fail(
 				CTL_EXIT_CONFLICT, "CAIRN-0943", "upgrade all nodes first",
 				"--continuous needs release 0.5.0, but %s has an earlier one",
 				n->at.hosts[i].name);
-	/* Release 0.4.0 does not count them. */
-	if (!rc && *ret_existing == 0 && !json_object_get(n->at.hosts[0].response, "existing"))
-		*ret_existing = backups_count_from_here(
-			schedule,
-			strtoull(ask_text(n->at.hosts[0].response, "cluster", ""), NULL, 16));
+	}
+	const json_t *first = n->at.hosts[0].response;
+	uint64_t keep = ask_number(schedule, "keep");
+
+	/* Release 0.4.0 does not count them, and 0.5.0 retains a number instead of a period. */
+	if (!rc && n->existing == 0 && !json_object_get(first, "existing"))
+		n->existing = backups_count_from_here(
+			schedule, strtoull(ask_text(first, "cluster", ""), NULL, 16));
+	n->obsolete = json_object_get(first, "obsolete") || keep == 0
+			      ? ask_number(first, "obsolete")
+			      : n->existing - min_u64(n->existing, keep);
 	return rc;
 }
 
@@ -203,8 +263,8 @@ static int install(struct nodes *n, json_t *schedule, const char *what)
 	for (size_t i = 0; i < n->at.count; i++)
 		requested_s =
 			max_u64(requested_s, ask_number(n->at.hosts[i].response, "now_s") + 1);
-	/* The backup of the previous request lacks the writes since then, even within a second. */
-	if (previous_s >= requested_s && previous_s + 1 < requested_s + BACKUP_COPY_SKEW_S)
+	/* Release 0.5.0 may already have named a backup after the previous request's second. */
+	if (previous_s >= requested_s && previous_s < requested_s + 2)
 		requested_s = previous_s + 1;
 	backups_set_number(schedule, "requested_s", requested_s);
 	rc = store_schedule(n, schedule, what);
@@ -213,13 +273,6 @@ static int install(struct nodes *n, json_t *schedule, const char *what)
 
 /* ---- one node, without SSH ------------------------------------------------------------------- */
 
-static json_t *load_locally(const char *config)
-{
-	char path[PATH_MAX];
-
-	return pool_keep(json_load_file(backup_schedule_path(config, path), 0, NULL));
-}
-
 /*
  * A container does this at every start, so the destination need not be reachable, and only a new
  * destination or key makes a backup due. The node will read its own rclone configuration.
@@ -227,7 +280,7 @@ static json_t *load_locally(const char *config)
  */
 static int schedule_locally(const struct ctl_call *call, const char *config, json_t *schedule)
 {
-	const json_t *previous = load_locally(config);
+	const json_t *previous = pool_keep(backup_origin_schedule(config));
 	int rc = backups_read_options(call, previous, schedule);
 	const char *destination = ask_text(schedule, "destination", "");
 	char path[PATH_MAX];
@@ -269,17 +322,42 @@ static int schedule_locally(const struct ctl_call *call, const char *config, jso
 				     strerror(-rc));
 }
 
-static int take_locally(const struct ctl_call *call, const char *config)
+/* Takes one backup with this machine's rclone, and prints its path. */
+static int take_once(const struct backup_run_options *run, json_t *schedule)
 {
-	json_t *schedule = load_locally(config);
-	int rc = schedule ? backups_confirm_schedule(config, schedule) : backups_fail_unscheduled();
+	struct backup_store s = backup_origin_store(schedule, false, output_feedback());
+	char path[PATH_MAX] = "";
+	int rc = CTL_EXIT_OK;
+
+	if (!json_object_get(schedule, "recipients") && (rc = backup_store_list(&s)) == CTL_EXIT_OK)
+		rc = backups_use_own_key(schedule, run->origin->cluster,
+					 backup_catalog_count(&s.catalog, run->origin->cluster));
+	backup_store_free(&s);
+	if (!rc)
+		rc = backup_run_take(run, path, output_feedback());
+	if (path[0])
+		puts(path);
+	return rc ? rc : output_flush();
+}
+
+static int take_locally(const char *config)
+{
+	json_t *schedule = pool_keep(backup_origin_schedule(config));
+	struct backup_origin origin;
+	const struct backup_run_options run = { &origin, schedule, backup_run_period_s(schedule),
+						ask_number(schedule, "continuous_s") != 0,
+						.show_progress = backups_show_progress };
+	int rc = schedule ? backups_confirm_schedule(config, schedule, output_feedback())
+			  : backups_fail_unscheduled();
 
 	if (rc == CTL_EXIT_FAILED) {
 		output_note("taking the backup without deleting older ones");
 		backups_set_number(schedule, "keep", 0);
 		rc = CTL_EXIT_OK;
 	}
-	return rc ? rc : backups_run_once(call, schedule, config, NULL);
+	if (!rc)
+		rc = backups_open_node(config, &origin);
+	return rc ? rc : take_once(&run, schedule);
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
@@ -288,7 +366,6 @@ int backups_schedule(const struct ctl_call *call)
 {
 	json_t *schedule = pool_keep(json_object()), *previous = NULL;
 	struct nodes n = { 0 };
-	uint64_t existing = 0;
 
 	if (args_option(call, "config"))
 		return schedule_locally(call, args_option(call, "config"), schedule);
@@ -305,16 +382,16 @@ int backups_schedule(const struct ctl_call *call)
 	if (!rc)
 		rc = check_rehearsal(&n, previous, schedule);
 	if (!rc)
-		rc = check_schedule(&n, schedule, &existing);
+		rc = check_schedule(&n, schedule, call->argument_count > 0);
 	if (!rc && json_object_get(schedule, "recipients"))
 		backups_warn_of_key(json_object_get(schedule, "recipients"));
 	else if (!rc)
 		rc = backups_use_own_key(
 			schedule,
 			strtoull(ask_text(n.at.hosts[0].response, "cluster", ""), NULL, 16),
-			existing);
+			n.existing);
 	if (!rc)
-		rc = backups_review(call, n.at.sockets, previous, schedule, existing);
+		rc = backups_review(call, n.at.sockets, previous, schedule, n.existing, n.obsolete);
 	return rc ? rc : install(&n, schedule, "the schedule");
 }
 
@@ -326,6 +403,8 @@ int backups_stop(const struct ctl_call *call)
 
 	if (!rc)
 		rc = load_schedule(&n, &previous);
+	if (!rc)
+		backup_promise_settle(n.at.sockets);
 	if (!rc)
 		rc = store_schedule(&n, json_null(),
 				    previous ? "the removal of the schedule" : NULL);
@@ -346,7 +425,7 @@ static int take_scheduled(const struct ctl_call *call)
 			return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "omit it, or add one",
 					   "--%s needs a destination", own[i]);
 	if (args_option(call, "config"))
-		return take_locally(call, args_option(call, "config"));
+		return take_locally(args_option(call, "config"));
 	rc = find_nodes(call, &n);
 	if (!rc)
 		rc = choose_node(&n);
@@ -362,10 +441,29 @@ static int take_scheduled(const struct ctl_call *call)
 	return rc ? rc : install(&n, schedule, NULL);
 }
 
+/* A backup at the schedule's destination must serve its recipients, and keep its promise. */
+static void follow_schedule(const json_t *stored, json_t *schedule, struct backup_run_options *run)
+{
+	uint64_t keep = ask_number(schedule, "keep");
+
+	json_object_set(schedule, "recipients", json_object_get(stored, "recipients"));
+	json_object_set(schedule, "every_s", json_object_get(stored, "every_s"));
+	run->period_s = backup_run_period_s(stored);
+	if (keep == 0 || keep >= ask_number(stored, "keep"))
+		return;
+	output_note("warning: --keep %" PRIu64
+		    " does not apply, because the schedule retains %" PRIu64 " intervals there",
+		    keep, ask_number(stored, "keep"));
+	backups_set_number(schedule, "keep", ask_number(stored, "keep"));
+}
+
 int backups_take(const struct ctl_call *call)
 {
 	const char *config = args_option(call, "config");
 	json_t *schedule = pool_keep(json_object());
+	struct backup_origin origin;
+	struct backup_run_options run = { &origin, schedule,
+					  .show_progress = backups_show_progress };
 	struct nodes n = { 0 };
 
 	if (call->argument_count == 0)
@@ -376,19 +474,21 @@ int backups_take(const struct ctl_call *call)
 		rc = config ? find_lab_of(config, &n) : find_nodes(call, &n);
 	if (!rc && !config)
 		rc = choose_node(&n);
-	const json_t *stored =
-		config ? load_locally(config) : json_object_get(n.status, BACKUP_SCHEDULE_FIELD);
+	const json_t *stored = config ? pool_keep(backup_origin_schedule(config))
+				      : json_object_get(n.status, BACKUP_SCHEDULE_FIELD);
 
 	config = config ? config : n.at.hosts[0].lab_config;
-	json_object_set(schedule, "has_deltas", json_object_get(stored, "continuous_s"));
+	run.is_continuous = ask_number(stored, "continuous_s") != 0;
 	if (!rc)
 		rc = check_rehearsal(&n, stored, schedule);
-	/* The schedule's recipients must be able to restore the newest backup there. */
-	if (has_same(stored, schedule, "destination"))
-		json_object_set(schedule, "recipients", json_object_get(stored, "recipients"));
+	if (!rc && backups_share_destination(stored, schedule))
+		follow_schedule(stored, schedule, &run);
 	if (!rc)
 		rc = backups_edit_recipients(call, false, schedule);
 	if (!rc && json_object_get(schedule, "recipients"))
 		backups_warn_of_key(json_object_get(schedule, "recipients"));
-	return rc ? rc : backups_run_once(call, schedule, config, n.at.hosts);
+	if (!rc)
+		rc = config ? backups_open_node(config, &origin)
+			    : backups_open_host(n.at.hosts, n.status, &run);
+	return rc ? rc : take_once(&run, schedule);
 }

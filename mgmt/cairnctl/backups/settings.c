@@ -1,21 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Applies a command line to the stored schedule. An omitted option keeps its stored value. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "mgmt/backup/take/backup_take.h"
 #include "mgmt/cairnctl/backups/backups_priv.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/user.h"
+#include "mgmt/os/saved_text.h"
 
 #define SECOND_NS    1000000000ull
 #define DAY_S	     86400u
 #define AT_DEFAULT_S 7200u
-#define RATE_DEFAULT (16u << 20)
 #define KEEP_DEFAULT 7u
 
 void backups_set_number(json_t *schedule, const char *name, uint64_t value)
@@ -30,12 +32,22 @@ int backups_fail_unscheduled(void)
 			   "no backups are scheduled");
 }
 
-const char *backups_interval_text(uint64_t seconds)
+static size_t place_bytes(const char *destination)
 {
-	if (seconds % 3600 == 0)
-		return pool_text("%" PRIu64 "h", seconds / 3600);
-	return seconds % 60 == 0 ? pool_text("%" PRIu64 "m", seconds / 60)
-				 : pool_text("%" PRIu64 "s", seconds);
+	size_t bytes = strlen(destination);
+
+	while (bytes > 1 && destination[bytes - 1] == '/' && destination[bytes - 2] != ':')
+		bytes--;
+	return bytes;
+}
+
+bool backups_share_destination(const json_t *a, const json_t *b)
+{
+	const char *first = ask_text(a, "destination", ""),
+		   *second = ask_text(b, "destination", "");
+
+	return place_bytes(first) == place_bytes(second) &&
+	       memcmp(first, second, place_bytes(first)) == 0;
 }
 
 /* ---- options --------------------------------------------------------------------------------- */
@@ -82,9 +94,29 @@ static int read_continuous(const struct ctl_call *call, json_t *schedule)
 	return CTL_EXIT_OK;
 }
 
+/* A variable that was read from a file often ends with a line break. */
+static int read_destination(const char *argument, json_t *schedule)
+{
+	char copy[PATH_MAX];
+
+	snprintf(copy, sizeof(copy), "%s", argument);
+	const char *text = saved_text_trim(copy), *flaw = text[0] ? NULL : "is empty";
+
+	for (const char *at = text; *at; at++)
+		flaw = iscntrl((unsigned char)*at) ? "has a control character" : flaw;
+	if (text[0] == '~' || text[0] == '"' || text[0] == '\'' || text[0] == '$')
+		flaw = "starts with a character that only a shell expands";
+	if (!flaw && json_object_set_new(schedule, "destination", json_string(text)) != 0)
+		flaw = "is not in UTF-8";
+	return flaw ? output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
+				  "use REMOTE:PATH or a directory's full path",
+				  "the destination '%s' %s", argument, flaw)
+		    : CTL_EXIT_OK;
+}
+
 int backups_read_options(const struct ctl_call *call, const json_t *previous, json_t *schedule)
 {
-	uint64_t rate = stored(previous, "rate", RATE_DEFAULT);
+	uint64_t rate = stored(previous, "rate", BACKUP_TAKE_RATE);
 	uint64_t keep = stored(previous, "keep", KEEP_DEFAULT);
 	int rc = args_number(call, "keep", (struct ctl_range) { 0, 10000 }, &keep);
 
@@ -104,11 +136,7 @@ int backups_read_options(const struct ctl_call *call, const json_t *previous, js
 				: output_fail(CTL_EXIT_USAGE, "CAIRN-0943",
 					      "add REMOTE:PATH or a directory",
 					      "the first schedule needs a destination");
-	if (!call->argument[0][0] ||
-	    json_object_set_new(schedule, "destination", json_string(call->argument[0])))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0943", "use REMOTE:PATH or a directory",
-				   "the destination is empty or not in UTF-8");
-	return CTL_EXIT_OK;
+	return read_destination(call->argument[0], schedule);
 }
 
 /* ---- rclone's configuration ------------------------------------------------------------------ */
@@ -177,14 +205,15 @@ int backups_read_rclone(json_t *schedule)
 
 uint64_t backups_count_from_here(const json_t *schedule, uint64_t cluster)
 {
-	struct backup_store s = { .location = ask_text(schedule, "destination", "") };
+	struct backup_store s = { ask_text(schedule, "destination", ""),
+				  .feedback = &(struct feedback) { 0 } };
 
-	if (!backups_is_readable_here(s.location) || !backup_store_list(&s))
+	if (!backups_is_readable_here(s.location) || backup_store_list(&s) != CTL_EXIT_OK)
 		output_note(
 			"warning: nodes before 0.5.0 cannot check whether this schedule deletes "
 			"existing backups in '%s'",
 			s.location);
-	uint64_t count = backup_copies_count(&s.copies, cluster);
+	uint64_t count = backup_catalog_count(&s.catalog, cluster);
 
 	backup_store_free(&s);
 	return count;
@@ -203,9 +232,10 @@ bool backups_warn_of_retention(const json_t *previous, const json_t *schedule)
 		return false;
 	output_note(
 		"warning: backups will be deleted after %s (--keep times --every), instead of %s",
-		backups_interval_text(retention_s(schedule)),
-		retention_s(previous) == UINT64_MAX ? "never"
-						    : backups_interval_text(retention_s(previous)));
+		backup_promise_interval(retention_s(schedule)),
+		retention_s(previous) == UINT64_MAX
+			? "never"
+			: backup_promise_interval(retention_s(previous)));
 	return true;
 }
 
@@ -222,14 +252,12 @@ static int confirm(const struct ctl_call *call, const json_t *sockets)
 }
 
 int backups_review(const struct ctl_call *call, const json_t *sockets, const json_t *previous,
-		   const json_t *schedule, uint64_t existing)
+		   const json_t *schedule, uint64_t existing, uint64_t obsolete)
 {
 	const char *destination = ask_text(schedule, "destination", "");
-	uint64_t keep = ask_number(schedule, "keep"), at_s = ask_number(schedule, "at_s");
-	uint64_t continuous_s = ask_number(schedule, "continuous_s");
-	bool is_new = strcmp(destination, ask_text(previous, "destination", "")) != 0;
-	bool deletes =
-		keep != 0 && existing > keep && (is_new || keep != ask_number(previous, "keep"));
+	uint64_t keep = ask_number(schedule, "keep");
+	bool deletes = obsolete != 0 && (!backups_share_destination(previous, schedule) ||
+					 keep != ask_number(previous, "keep"));
 
 	if (deletes && !args_option(call, "keep"))
 		return output_fail(
@@ -238,12 +266,8 @@ int backups_review(const struct ctl_call *call, const json_t *sockets, const jso
 			"'%s' has %" PRIu64
 			" backups of this cluster, but the schedule would retain only %" PRIu64
 			"; nothing was changed",
-			destination, existing, keep);
-	output_note("schedule: %s --every %s --at %02" PRIu64 ":%02" PRIu64 " --keep %" PRIu64
-		    "%s%s",
-		    destination, backups_interval_text(ask_number(schedule, "every_s")),
-		    at_s / 3600, at_s / 60 % 60, keep, continuous_s ? " --continuous " : "",
-		    continuous_s ? backups_interval_text(continuous_s) : "");
+			destination, existing, existing - obsolete);
+	output_note("schedule: %s", backup_promise_arguments(schedule));
 	if (keep != 0 && existing >= keep)
 		output_note("%sthe next backup replaces up to %" PRIu64 " of the %" PRIu64
 			    " existing ones",

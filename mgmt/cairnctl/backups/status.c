@@ -6,9 +6,9 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
-#include "mgmt/os/clock.h"
+#include "mgmt/os/waiter.h"
 
-#define POLL_MS 500u
+#define POLL_MS 250u
 
 static const char *node_name(const json_t *answer)
 {
@@ -23,6 +23,12 @@ static int fail_node(const json_t *answer, const char *text)
 			   node_name(answer), text);
 }
 
+static void warn_of_snapshot(const json_t *b)
+{
+	if (json_is_false(json_object_get(b, "snapshot")))
+		output_note("warning: the newest backup " BACKUP_NO_SNAPSHOT);
+}
+
 /* Returns -1 if the node has no result for the request yet. */
 static int read_result(const json_t *answer, uint64_t requested_s)
 {
@@ -33,6 +39,7 @@ static int read_result(const json_t *answer, uint64_t requested_s)
 	if (ask_number(b, "newest_s") >= requested_s) {
 		output_note("stored %s in %s", ask_text(b, "newest", ""),
 			    ask_text(b, "destination", ""));
+		warn_of_snapshot(b);
 		return CTL_EXIT_OK;
 	}
 	return json_object_get(b, "error") ? fail_node(answer, ask_text(b, "error", "")) : -1;
@@ -40,13 +47,12 @@ static int read_result(const json_t *answer, uint64_t requested_s)
 
 int backups_await(const json_t *sockets, uint64_t requested_s, uint64_t wait_ms)
 {
-	uint64_t end_ms = clock_now_ms() + wait_ms;
+	const struct waiter waiter = waiter_start(wait_ms, POLL_MS);
 	uint32_t answered;
 	int rc = -1;
 
 	output_note("waiting for the backup, which continues if this command is interrupted");
-	while (rc < 0 && clock_now_ms() < end_ms) {
-		clock_sleep_ms(POLL_MS);
+	while (rc < 0 && waiter_pause(&waiter)) {
 		json_t *answers = ask_all(sockets, CTL_PATH_STATUS, &answered);
 
 		for (size_t i = 0; i < json_array_size(answers) && rc < 0; i++)
@@ -76,20 +82,20 @@ static json_t *make_row(const json_t *answer, const json_t *b)
 {
 	const char *loss =
 		json_object_get(answer, BACKUP_LOSS_FIELD)
-			? backups_interval_text(max_u64(ask_number(answer, BACKUP_LOSS_FIELD), 1))
+			? backup_promise_interval(max_u64(ask_number(answer, BACKUP_LOSS_FIELD), 1))
 			: NULL;
 
 	return json_pack("{s:s*, s:O*, s:s, s:s, s:O*, s:s*, s:O*, s:O*}", "LOSS", loss, "RECORDER",
 			 json_object_get(json_object_get(b, "recorder"), "role"), "NODE",
 			 node_name(answer), "STATE", state_of(answer, b), "DESTINATION",
 			 json_object_get(b, "destination"), "EVERY",
-			 b ? backups_interval_text(ask_number(b, "every_s")) : NULL, "KEEP",
+			 b ? backup_promise_interval(ask_number(b, "every_s")) : NULL, "KEEP",
 			 json_object_get(b, "keep"), "NEWEST", json_object_get(b, "newest"));
 }
 
 static int judge(const json_t *answers)
 {
-	const json_t *answer;
+	const json_t *answer, *newest = NULL;
 	bool scheduled = false;
 	int rc = CTL_EXIT_OK;
 	size_t i;
@@ -100,9 +106,12 @@ static int judge(const json_t *answers)
 		const char *problem = ask_text(b, "error", ask_text(b, "late", NULL));
 
 		scheduled |= b != NULL;
+		if (ask_number(b, "newest_s") > ask_number(newest, "newest_s"))
+			newest = b;
 		if (problem)
 			rc = fail_node(answer, problem);
 	}
+	warn_of_snapshot(newest);
 	return scheduled ? rc
 			 : output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
 				       "run cairnctl backups schedule", "no backups are scheduled");

@@ -5,10 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/backup/file/disposable_keys.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/backup_file.h"
-#include "mgmt/cli/backup_source.h"
+#include "mgmt/cli/backup_argument.h"
+#include "mgmt/cli/backup_promise.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/common/config.h"
@@ -17,28 +16,6 @@
 #include "replication/core/types.h"
 
 #define ARGUMENTS_MAX 14u
-
-/* Reads the first record of an encrypted backup. Leaves *ret_description NULL if it has none. */
-static int read_description(const char *source, json_t **ret_description)
-{
-	struct backup_reader r = { 0 };
-	struct backup_record first = { 0 };
-	int fd, rc = backup_source_decrypt(source, &fd);
-
-	if (rc)
-		return rc;
-	rc = backup_open(&r, fd);
-	if (rc == 0)
-		rc = backup_next(&r, &first);
-	if (rc == 1 &&
-	    hidden_match(first.key, first.key_bytes, RESTORE_DESCRIPTION_KEY) == first.key_bytes)
-		*ret_description =
-			json_loadb((const char *)first.value, first.value_bytes, 0, NULL);
-	rc = rc < 0 ? backup_file_fail(source, &r, rc) : CTL_EXIT_OK;
-	backup_reader_free(&r);
-	close(fd);
-	return rc;
-}
 
 static int create_key_file(const char *path, const char *text)
 {
@@ -53,23 +30,15 @@ static int create_key_file(const char *path, const char *text)
 }
 
 /* Creates a missing key file from the backup, so that the applications' credentials stay valid. */
-static int restore_key_file(const char *config_path, const char *source)
+static int restore_key_file(const char *config_path, const char *text)
 {
 	static struct config config;
 	struct problem ignored; /* cairnutil reports it */
-	json_t *description = NULL;
 
-	if (!source || !backup_source_is_encrypted(source) ||
-	    config_load(config_path, &config, &ignored) < 0 || !config.cluster_keys[0] ||
+	if (!text || config_load(config_path, &config, &ignored) < 0 || !config.cluster_keys[0] ||
 	    access(config.cluster_keys, F_OK) == 0)
 		return CTL_EXIT_OK;
-	int rc = read_description(source, &description);
-	const char *text = ask_text(description, "keys", NULL);
-
-	if (text)
-		rc = create_key_file(config.cluster_keys, text);
-	json_decref(description);
-	return rc;
+	return create_key_file(config.cluster_keys, text);
 }
 
 int cluster_init(const struct ctl_call *call)
@@ -79,7 +48,7 @@ int cluster_init(const struct ctl_call *call)
 	const char *argv[ARGUMENTS_MAX] = { NULL, "format", "--config", config };
 	struct spawn spawn = { .argv = argv };
 	char program[512], above[24];
-	uint64_t versions_above;
+	struct backup_heritage backup;
 	unsigned n = 4;
 	int rc;
 
@@ -93,13 +62,14 @@ int cluster_init(const struct ctl_call *call)
 				   "install it in the same directory as cairnctl",
 				   "cannot find 'cairnutil' at '%s'", program);
 	argv[0] = program;
-	rc = backup_file_above(call, &versions_above, NULL);
+	rc = backup_argument_for(call, &backup);
 	if (!rc)
-		rc = restore_key_file(config, args_option(call, "for-backup"));
+		rc = restore_key_file(config, ask_text(backup.description, "keys", NULL));
 	if (rc)
 		return rc;
-	snprintf(above, sizeof(above), "%" PRIu64, versions_above);
-	if (versions_above != 0) {
+	backup_promise_resume(backup.description, NULL);
+	snprintf(above, sizeof(above), "%" PRIu64, backup.versions_above);
+	if (backup.versions_above != 0) {
 		argv[n++] = "--versions-above";
 		argv[n++] = above;
 	}

@@ -14,12 +14,14 @@
 #include "mgmt/cairnctl/remote/remote_serve.h"
 #include "mgmt/cli/access_error.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/backup_source.h"
+#include "mgmt/cli/backup_argument.h"
 #include "mgmt/cli/catalog.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/backup_schedule.h"
 #include "mgmt/kv/kv_endpoints.h"
+#include "mgmt/os/clock.h"
 
 static bool is_set(const char *variable)
 {
@@ -226,14 +228,39 @@ static int run_without_context(const struct ctl_call *call)
 	return host ? remote_run(call, host) : call->command->run(call);
 }
 
+/* Returns the time by which the cluster dates its backups, if --until needs it. Otherwise 0. */
+static uint64_t query_time(const struct ctl_call *call, const json_t *context)
+{
+	json_t *sockets = NULL;
+	uint64_t now_ms = 0;
+	uint32_t answered;
+
+	if (!backup_argument_is_relative(call) || args_option(call, "from-backup") ||
+	    args_option(call, "for-backup"))
+		return 0;
+	const char *hosts = context ? context_hosts(context) : remote_host(call);
+
+	if (!hosts)
+		sockets = ask_local_sockets(call);
+	else if (hosts_sockets(hosts, &sockets) != CTL_EXIT_OK)
+		return 0;
+	uint64_t start_ms = clock_now_ms();
+	const json_t *answers = pool_keep(ask_all(pool_keep(sockets), CTL_PATH_STATUS, &answered));
+
+	for (size_t i = 0; i < json_array_size(answers) && now_ms == 0; i++)
+		now_ms = ask_number(
+			json_object_get(json_array_get(answers, i), BACKUP_SCHEDULE_FIELD),
+			"now_ms");
+	/* The result must not be later than the moment at which the user gave the command. */
+	return now_ms != 0 ? now_ms - (clock_now_ms() - start_ms) : 0;
+}
+
 int route_run(struct ctl_call *call)
 {
 	struct target target;
 	json_t *context = NULL;
-	int rc = backup_source_read_until(call);
+	int rc = target_resolve(call, &target);
 
-	if (!rc)
-		rc = target_resolve(call, &target);
 	if (rc)
 		return rc;
 	bool uses_context = target.source.kind == SOURCE_CONTEXT;
@@ -246,9 +273,12 @@ int route_run(struct ctl_call *call)
 	if (rc)
 		return rc;
 	context_use_ssh(context);
+	rc = backup_argument_read_until(call, query_time(call, uses_context ? context : NULL));
+	if (rc)
+		return rc;
 	if (strcmp(call->command->path, "backups restore") == 0 &&
 	    backup_source_is_encrypted(call->argument[0]))
-		backup_source_set_target(source_cluster(&target.source));
+		backup_argument_request()->target = source_cluster(&target.source);
 	rc = uses_context ? run_in_context(call, context, target.need) : run_without_context(call);
 	return target_conclude(call, &target, rc);
 }

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "mgmt/backup/file/chain.h"
-#include "mgmt/backup/log_end.h"
-#include "mgmt/cli/backup_source.h"
+#include "mgmt/backup/restore/log_end.h"
+#include "mgmt/cli/backup_argument.h"
 #include "mgmt/import/redis/rdb_server.h"
 #include "mgmt/kv/log/log_access.h"
 
@@ -117,27 +117,22 @@ static void collect(struct collection *all, const char *log, const struct backup
 
 static int read_backup(struct collection *all, const char *path, const char *log)
 {
-	char reason[BACKUP_CHAIN_REASON_BYTES];
 	struct backup_chain chain = { 0 };
 	struct backup_record record;
-	int fd = -1,
-	    rc = backup_source_is_encrypted(path) ? backup_source_decrypt(path, &fd) : CTL_EXIT_OK;
+	int fd = -1, rc = backup_source_is_encrypted(path) ? backup_argument_decrypt(path, &fd)
+							   : CTL_EXIT_OK;
 
 	if (rc)
 		return rc;
-	rc = backup_chain_open(&chain, &path, 1, fd);
-	if (!rc)
-		rc = backup_chain_check(&chain);
-	while (!rc && (rc = backup_chain_next(&chain, &record)) == 1) {
+	rc = backup_source_open(&chain, &path, 1, fd, true, output_feedback());
+	int more = rc ? 0 : backup_chain_check(&chain);
+
+	while (!rc && more >= 0 && (more = backup_chain_next(&chain, &record)) == 1)
 		collect(all, log, &record);
-		rc = 0;
-	}
-	if (rc)
-		backup_chain_reason(&chain, rc, reason);
+	if (more < 0)
+		rc = backup_source_fail(&chain, more, output_feedback());
 	backup_chain_close(&chain);
-	return rc ? output_fail(CTL_EXIT_FAILED, "CAIRN-0433",
-				"check it with cairnutil verify --restore", "%s", reason)
-		  : flush(all->spool);
+	return rc ? CTL_EXIT_FAILED : flush(all->spool);
 }
 
 static int compare_keys(const void *left, const void *right)

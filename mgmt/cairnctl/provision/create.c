@@ -18,6 +18,7 @@
 #include "mgmt/cairnctl/provision/publish.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/backup_promise.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/os/clock.h"
@@ -330,8 +331,7 @@ static int finish(struct create *c, json_t *report)
 	if (c->call->format != CTL_JSON)
 		access_explain(c->hosts, files, report);
 	if (c->backup.source)
-		output_note(
-			"the new cluster takes no backups until you run cairnctl backups schedule");
+		backup_promise_resume(c->backup.description, ask_text(report, "context", NULL));
 	return CTL_EXIT_OK;
 }
 

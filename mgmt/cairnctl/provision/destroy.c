@@ -10,6 +10,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cairnctl/provision/wipe.h"
 #include "mgmt/cli/ask.h"
+#include "mgmt/cli/backup_promise.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
@@ -73,6 +74,16 @@ static int check_complete(const struct destroy *d)
 	return CTL_EXIT_OK;
 }
 
+static json_t *ask_hosts(const void *destroy)
+{
+	const struct destroy *d = destroy;
+	json_t *answers = json_array();
+
+	for (size_t h = 0; h < d->count; h++)
+		json_array_append(answers, context_query(d->hosts[h].name));
+	return answers;
+}
+
 /* Learns the hosts of the nodes that other administrators have added. */
 static void refresh(json_t *context)
 {
@@ -122,6 +133,8 @@ int provision_destroy(const struct ctl_call *call)
 			call, pool_keep(json_pack("{s:{s:s}}", CTL_FIELD_CLUSTER, "name", d.name)),
 			pool_text("all data of cluster %s will be deleted permanently%s", d.cluster,
 				  d.list));
+	if (!rc)
+		backup_promise_settle_with(ask_hosts, &d);
 	if (!rc)
 		rc = wipe_hosts(d.hosts, d.count, d.cluster);
 	if (!rc)

@@ -12,6 +12,7 @@
 #include "mgmt/os/waiter.h"
 
 #define POLL_MS	    500u
+#define STATUS_MS   10000u
 #define HINT_MS	    30000u
 #define WARNINGS_MS 10000u
 
@@ -207,13 +208,29 @@ int fleet_refuse(const struct fleet_host *host)
 
 /* ---- health ---------------------------------------------------------------------------------- */
 
+bool fleet_reports(const struct fleet_host *host, enum problem_id problem)
+{
+	char error[ACCESS_ERROR_BYTES], id[16];
+	json_t *status = NULL, *warning;
+	long code;
+	size_t i;
+
+	if (hosts_get(host->name, CTL_PATH_STATUS, STATUS_MS, &code, &status, error) != 0)
+		return false;
+	json_array_foreach(json_object_get(pool_keep(status), CTL_FIELD_WARNINGS), i, warning)
+	{
+		if (strcmp(ask_text(warning, CTL_FIELD_ID, ""), problem_code(problem, id)) == 0)
+			return true;
+	}
+	return false;
+}
+
 int fleet_health(const struct fleet_host *host, const char *option, struct process *c)
 {
 	int code = hosts_run(host->name, (const char *[]) { "health", option, NULL }, c);
-	char too_few_members[16];
 
 	if (!host->may_be_full || strcmp(c->output, CTL_CLUSTER_READ_ONLY) != 0 ||
-	    strstr(c->errors, problem_code(PROBLEM_READ_ONLY, too_few_members)))
+	    fleet_reports(host, PROBLEM_READ_ONLY))
 		return code;
 	c->output = CTL_CLUSTER_WARNINGS;
 	return CTL_EXIT_WARNINGS;

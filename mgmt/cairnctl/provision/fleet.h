@@ -10,6 +10,8 @@
 #include "mgmt/cli/hosts.h"
 #include "replication/core/types.h"
 
+#include "mgmt/common/problem.h"
+
 struct fleet_host {
 	const char *name;	/* as for --host; NULL means this machine */
 	const char *lab_config; /* of a lab's node, which supports only the step "schedule" */
@@ -72,6 +74,9 @@ int fleet_files(struct fleet_host *host, json_t **ret_files);
 
 /* Installs such files on hosts that belong to the cluster, or have staged its plan. */
 int fleet_put_files(struct fleet_host *hosts, size_t count, const char *cluster, json_t *files);
+
+/* Returns true if the status of the host's node has this warning. */
+bool fleet_reports(const struct fleet_host *host, enum problem_id problem);
 
 /* Runs cairnctl health with this option or NULL, and returns its exit code. */
 int fleet_health(const struct fleet_host *host, const char *option, struct process *c);

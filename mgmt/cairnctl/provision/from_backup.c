@@ -10,18 +10,16 @@
 #include <unistd.h>
 
 #include "mgmt/backup/file/disposable_keys.h"
-#include "mgmt/backup/file/retention.h"
 #include "mgmt/cairnctl/provision/inherit.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/backup_file.h"
-#include "mgmt/cli/backup_source.h"
-#include "mgmt/cli/pool.h"
+#include "mgmt/cli/backup_argument.h"
+#include "mgmt/cli/hosts.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/kv/redis_users.h"
-#include "mgmt/os/clock.h"
 #include "mgmt/os/process.h"
+#include "mgmt/os/waiter.h"
 
 #define POLL_MS 500u
 
@@ -31,7 +29,7 @@ static void visit(void *context, const struct backup_record *r)
 {
 	struct from_backup *b = context;
 
-	if (hidden_match(r->key, r->key_bytes, RESTORE_DESCRIPTION_KEY) == r->key_bytes)
+	if (key_is_description((struct cairn_bytes) { r->key, r->key_bytes }))
 		b->description =
 			pool_keep(json_loadb((const char *)r->value, r->value_bytes, 0, NULL));
 	else
@@ -39,50 +37,38 @@ static void visit(void *context, const struct backup_record *r)
 	b->has_redis_users |= redis_users_is_key((struct cairn_bytes) { r->key, r->key_bytes });
 }
 
-static int fail_chain(const struct backup_chain *c, int rc)
+static int fail_chain(const struct backup_chain *c, int error)
 {
-	char reason[BACKUP_CHAIN_REASON_BYTES];
-
-	backup_chain_reason(c, rc, reason);
-	return output_fail(
-		rc == -ENOENT ? CTL_EXIT_NOT_FOUND : CTL_EXIT_FAILED, "CAIRN-0433",
-		"specify the file of an intact backup; cairnutil verify --restore checks it", "%s",
-		c->piped ? "--from-backup cannot read a pipe" : reason);
+	return c->piped ? output_fail(CTL_EXIT_FAILED, "CAIRN-0433", "save the backup to a file",
+				      "--from-backup cannot read a pipe")
+			: backup_source_fail(c, error, output_feedback());
 }
 
-static int verify(struct from_backup *b, int fd)
+static int verify(struct from_backup *b)
 {
 	struct backup_chain *c = &b->chain;
-	int rc = backup_chain_open(c, &b->source, 1, fd);
 
-	if (!rc && backup_before_loss(c))
-		return output_fail(CTL_EXIT_USAGE, "CAIRN-0435",
-				   "specify the file to restore instead of the directory",
-				   "the newest backup, '%s', has far fewer keys than '%s'",
-				   backup_chain_newest(c)->path, backup_before_loss(c));
 	c->largest_first = true;
 	c->visit = visit;
 	c->context = b;
-	if (!rc)
-		rc = c->piped ? -ESPIPE : backup_chain_check(c);
-	if (rc)
-		return fail_chain(c, rc);
+	int error = c->piped ? -ESPIPE : backup_chain_check(c);
+
+	if (error)
+		return fail_chain(c, error);
 	b->versions_above =
-		backup_file_floor(&backup_chain_newest(c)->head, &backup_chain_newest(c)->end);
+		backup_argument_floor(&backup_chain_newest(c)->head, &backup_chain_newest(c)->end);
 	return b->versions_above != 0 ? CTL_EXIT_OK : fail_chain(c, -EOVERFLOW);
 }
 
 int from_backup_open(const struct ctl_call *call, struct from_backup *b)
 {
-	int fd = -1, rc = CTL_EXIT_OK;
-
 	b->source = args_option(call, "from-backup");
 	if (!b->source)
 		return CTL_EXIT_OK;
-	if (backup_source_is_encrypted(b->source))
-		rc = backup_source_decrypt(b->source, &fd);
+	int rc = backup_argument_open(&b->chain, &b->source, 1, false);
+
 	if (!rc)
-		rc = verify(b, fd);
+		rc = verify(b);
 	if (!rc && json_object_get(b->description, "keys") && args_option(call, "encrypt"))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0945",
 				   "omit it, and run cairnctl keys set --encrypt afterwards",
@@ -301,27 +287,25 @@ static int send_backup(struct from_backup *b, const struct fleet_host *host)
 
 int from_backup_restore(struct from_backup *b, const struct fleet_host *host, uint64_t wait_ms)
 {
-	uint64_t end_ms = clock_now_ms() + wait_ms;
-	char unrestored[16];
+	const struct waiter waiter = waiter_start(wait_ms, POLL_MS);
 
-	problem_code(PROBLEM_UNRESTORED, unrestored);
 	while (b->source) {
 		struct process c = { 0 };
+
+		if (fleet_reports(host, PROBLEM_UNRESTORED))
+			return send_backup(b, host);
 		int code = fleet_health(host, NULL, &c);
 
-		if (strstr(c.errors, unrestored))
-			return send_backup(b, host);
 		/* Clients may have deleted keys since then, which must not come back. */
 		if (code == CTL_EXIT_OK || code == CTL_EXIT_WARNINGS) {
 			output_note("the backup has already been restored");
 			break;
 		}
-		if (clock_now_ms() >= end_ms)
+		if (!waiter_pause(&waiter))
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",
 					   "correct the cause, then run the command again",
 					   "the cluster is not ready for the restore:\n%s",
 					   c.errors);
-		clock_sleep_ms(POLL_MS);
 	}
 	return CTL_EXIT_OK;
 }

@@ -129,7 +129,7 @@ const char *step_file_path(bool appliance, const char *name);
 
 /*
  * Response: what an encrypted backup records about the node. That is the response of step_inspect,
- * with "keys" and with the "files" for TLS.
+ * with "keys", the "files" for TLS and any "schedule".
  */
 json_t *step_describe(struct step_machine *m, const json_t *request);
 
@@ -137,6 +137,8 @@ json_t *step_describe(struct step_machine *m, const json_t *request);
  * Reads the backup schedule, tests the one in "check", or stores the one in "install", where null
  * removes it. Storing goes through step_publish if possible, and fails if the schedule is no longer
  * "previous". Response: "cluster", "now_s", the Unix time, and "schedule" if the node has one.
+ * A test creates the marker if "mark" is true, and adds "marked", and the numbers of "existing" and
+ * "obsolete" backups.
  */
 json_t *step_schedule(struct step_machine *m, const json_t *request);
 

@@ -5,10 +5,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "mgmt/backup/file/remotes.h"
+#include "mgmt/backup/destination/policy.h"
+#include "mgmt/backup/destination/remotes.h"
+#include "mgmt/backup/schedule/run.h"
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
-#include "mgmt/cli/backup_store.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_clock.h"
 #include "mgmt/common/backup_schedule.h"
@@ -31,19 +32,19 @@ json_t *step_describe(struct step_machine *m, const json_t *request)
 	if (error)
 		return error;
 	json_t *description = step_inspect(m, request), *files = step_collect_files(m);
+	json_t *schedule = pool_keep(backup_origin_schedule(m->config_path));
 
 	json_object_del(files, SHARED_APPLIED);
 	json_object_del(files, BACKUP_SCHEDULE_FILE);
 	json_object_set(description, "files", files);
+	json_object_del(schedule, "rclone");
+	json_object_set(description, "schedule", schedule);
 	json_object_update(description, step_keys(m, NULL)); /* or its error */
 	return description;
 }
 
-static json_t *check_schedule(const json_t *schedule, uint64_t cluster, uint64_t *ret_existing)
+static json_t *check_age(const json_t *recipients)
 {
-	struct backup_store store = { .location = ask_text(schedule, "destination", ""),
-				      .is_scheduled = true };
-	const json_t *recipients = json_object_get(schedule, "recipients");
 	struct process c = { 0 };
 
 	if (pool_run(&c, (const char *[]) { "age", "--version", NULL }) != 0)
@@ -56,16 +57,38 @@ static json_t *check_schedule(const json_t *schedule, uint64_t cluster, uint64_t
 			return step_error(CTL_EXIT_FAILED, "CAIRN-0941", "check --recipient",
 					  c.errors);
 	}
-	bool listed = backup_store_configure(&store, ask_text(schedule, "rclone", "")) &&
-		      backup_store_list(&store);
+	return NULL;
+}
 
-	*ret_existing = backup_copies_count(&store.copies, cluster);
-	backup_store_free(&store);
-	return listed ? NULL
-		      : step_error(CTL_EXIT_FAILED, "CAIRN-0940",
-				   "install the package rclone there, and check that the machine "
-				   "can reach the destination",
-				   pool_text("'%s': %s", store.location, store.error));
+/* Adds its findings to `response`. With `marks`, it first creates the schedule's marker. */
+static json_t *check_schedule(const struct step_machine *m, const json_t *schedule, bool marks,
+			      json_t *response)
+{
+	struct feedback o = { 0 };
+	struct backup_store s = backup_origin_store(schedule, true, &o);
+	const struct backup_policy policy = { m->config.cluster_id, backup_clock_ms(),
+					      ask_number(schedule, "every_s"),
+					      .keep = ask_number(schedule, "keep"),
+					      .period_s = backup_run_period_s(schedule) };
+	json_t *error = check_age(json_object_get(schedule, "recipients"));
+	json_int_t obsolete = 0;
+
+	if (error)
+		return error;
+	int rc = marks ? backup_store_mark(&s) : CTL_EXIT_OK;
+
+	rc = rc ? rc : backup_store_list(&s);
+	(void)backup_policy_mark_obsolete(&s.catalog, &policy);
+	for (size_t i = 0; i < s.catalog.count; i++)
+		obsolete += s.catalog.files[i].is_obsolete && s.catalog.files[i].is_complete;
+	json_object_update_new(
+		response, json_pack("{s:I, s:I, s:b}", "existing",
+				    (json_int_t)backup_catalog_count(&s.catalog, policy.cluster),
+				    "obsolete", obsolete, "marked", !rc));
+	if (rc && !s.lacks_marker)
+		error = step_error(CTL_EXIT_FAILED, o.failure.id, o.failure.fix, o.failure.text);
+	backup_store_free(&s);
+	return error;
 }
 
 json_t *step_check_remote(const struct step_machine *m, const json_t *schedule)
@@ -149,14 +172,14 @@ static json_t *access_schedule(const struct step_machine *m, json_t *install,
 
 json_t *step_schedule(struct step_machine *m, const json_t *request)
 {
-	json_t *error = require_node(m);
-	uint64_t existing = 0;
+	json_t *error = require_node(m), *findings = pool_keep(json_pack("{s:i}", "existing", 0));
 
+	backup_clock_follow(m->config.control_socket);
 	if (!error)
 		error = step_check_remote(m, json_object_get(request, "install"));
 	if (!error && json_object_get(request, "check"))
-		error = check_schedule(json_object_get(request, "check"),
-				       strtoull(step_cluster(m), NULL, 16), &existing);
+		error = check_schedule(m, json_object_get(request, "check"),
+				       json_is_true(json_object_get(request, "mark")), findings);
 	if (error)
 		return error;
 	json_t *response;
@@ -168,9 +191,9 @@ json_t *step_schedule(struct step_machine *m, const json_t *request)
 	while (ask_number(json_object_get(response, CTL_FIELD_ERROR), "exit") ==
 		       CTL_EXIT_CONFLICT &&
 	       ++attempts < NODES_MAX);
-	backup_clock_follow(m->config.control_socket);
-	json_object_update_new(response, json_pack("{s:s, s:I, s:I}", "cluster", step_cluster(m),
-						   "now_s", (json_int_t)(backup_clock_ms() / 1000),
-						   "existing", (json_int_t)existing));
+	json_object_update(response, findings);
+	json_object_update_new(response,
+			       json_pack("{s:s, s:I}", "cluster", step_cluster(m), "now_s",
+					 (json_int_t)(backup_clock_ms() / 1000)));
 	return response;
 }

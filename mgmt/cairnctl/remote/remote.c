@@ -15,11 +15,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "mgmt/backup/restore_select.h"
+#include "mgmt/cairnctl/backups/selection/selection.h"
 #include "mgmt/cairnctl/remote/remote_frame.h"
 #include "mgmt/cairnctl/remote/remote_scope.h"
 #include "mgmt/cli/access_error.h"
-#include "mgmt/cli/backup_source.h"
+#include "mgmt/cli/backup_argument.h"
 #include "mgmt/cli/catalog.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/import/redis/redis_url.h"
@@ -392,10 +392,10 @@ static int open_input(struct remote *r, const char *path)
 	}
 	bool restores = strcmp(r->call->command->path, "backups restore") == 0;
 
-	if (restores && restore_select_is_partial(r->call)) /* spares the node the whole backup */
-		rc = restore_select_extract(r->call, &r->input);
+	if (restores && selection_is_partial(r->call)) /* spares the node the whole backup */
+		rc = selection_extract(r->call, &(struct restore_selection) { 0 }, &r->input);
 	else if (restores && backup_source_is_encrypted(path))
-		rc = backup_source_decrypt(path, &r->input);
+		rc = backup_argument_decrypt(path, &r->input);
 	else
 		r->input = user_open(path, &known);
 	if (rc)

@@ -6,9 +6,7 @@
 #include <inttypes.h>
 #include <sched.h>
 #include <signal.h>
-#include <sys/mman.h>
 #include <sys/resource.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "dataplane/auth/secret_file.h"
@@ -27,7 +25,7 @@
 #define GRACE_MIN_S 10u
 #define BEHIND_S    15u /* in addition to two intervals of a continuous backup */
 #define FUTURE_MS   5000u
-#define ERROR_MARK  "error CAIRN-"
+#define RESTART_NS  (2 * SECOND_NS) /* after a recorder has failed */
 
 static uint64_t number(const json_t *object, const char *name)
 {
@@ -76,17 +74,30 @@ static void forget_results(struct backups *b)
 	b->since_s = backup_clock_ms() / 1000;
 }
 
-static void load(struct backups *b, const char *path)
+static bool has_same(const json_t *a, const json_t *b, const char *name)
 {
-	forget_results(b);
+	return json_object_get(a, name) == json_object_get(b, name) ||
+	       json_equal(json_object_get(a, name), json_object_get(b, name));
+}
+
+/* A request for a backup changes the file too, but must not hide that the backup is late. */
+static void load(struct backups *b, const char *path, bool is_start)
+{
+	json_t *schedule = json_load_file(path, 0, NULL);
+
+	if (!has_same(schedule, b->schedule, "destination") ||
+	    !has_same(schedule, b->schedule, "continuous_s")) {
+		forget_results(b);
+		b->changed_s = is_start ? 0 : b->since_s;
+	}
 	json_decref(b->schedule);
-	b->schedule = json_load_file(path, 0, NULL);
+	b->schedule = schedule;
 	json_object_del(b->schedule, "rclone");
 	b->problem = (struct problem) { .id = PROBLEM_NONE };
 	b->behind = b->problem;
 	b->failures = b->waits = 0;
 	b->due_ns = 0;
-	b->is_cancelled = b->pid != 0;
+	b->is_cancelled = b->is_running;
 	if (b->stamp == 0 || number(b->schedule, "every_s") != 0)
 		return;
 	json_decref(b->schedule);
@@ -109,24 +120,33 @@ static int lower_priority(const void *schedule)
 	return 0;
 }
 
-static pid_t start_command(const struct backups *b, const struct config *c, const char *option,
-			   int *ret_output, int *ret_errors)
+static void launch(const struct backups *b, const struct config *c, const char *option,
+		   struct process *p)
 {
-	char directory[PATH_MAX] = "", program[PATH_MAX + 16];
-	const char *argv[] = { program, "backups", "run", "--config", c->file, option, NULL };
+	char directory[PATH_MAX] = "/", program[PATH_MAX + 16];
 
-	*ret_output = memfd_create("report", MFD_CLOEXEC);
-	*ret_errors = memfd_create("errors", MFD_CLOEXEC);
-	if (*ret_output < 0 || *ret_errors < 0 ||
-	    readlink("/proc/self/exe", directory, sizeof(directory) - 1) < 0)
-		return -errno;
+	(void)!readlink("/proc/self/exe", directory, sizeof(directory) - 1);
 	*strrchr(directory, '/') = '\0';
 	snprintf(program, sizeof(program), "%s/cairnctl", directory);
-	return process_start(argv, (const int[]) { PROCESS_NULL, *ret_output, *ret_errors },
-			     (struct process_options) { .death_signal = SIGTERM,
-							.detached = true,
-							.prepare = lower_priority,
-							.context = b->schedule });
+	p->options = (struct process_options) { .detached = true,
+						.prepare = lower_priority,
+						.context = b->schedule };
+	process_launch(p, (const char *[]) { program, "backups", "run", "--config", c->file, option,
+					     NULL });
+}
+
+/* Returns the caller's reference to why a finished command has failed, or NULL. */
+static json_t *find_failure(const struct process *p, int code, const json_t *end)
+{
+	if (code == 0)
+		return NULL;
+	if (p->error)
+		return p->error == ETIMEDOUT
+			       ? json_sprintf("it did not end within %u hours", TIMEOUT_S / 3600)
+			       : json_sprintf("cannot run cairnctl: %s", strerror(p->error));
+	return json_is_string(json_object_get(end, "error"))
+		       ? json_incref(json_object_get(end, "error"))
+		       : json_sprintf("cairnctl exited with %d", code);
 }
 
 /* `failure` is NULL after a success. */
@@ -135,12 +155,6 @@ static void finish(struct backups *b, const char *failure, uint64_t now_ns)
 	b->waits = json_is_true(json_object_get(b->report, "busy")) ? b->waits + 1 : 0;
 	uint64_t pause_s = b->waits != 0 ? min_u64(2ull * b->waits, BUSY_S) : CHECK_S;
 
-	close(b->output_fd);
-	close(b->errors_fd);
-	b->pid = 0;
-	b->due_ns = 0;
-	if (b->is_cancelled)
-		return;
 	b->failures = failure ? b->failures + 1 : 0;
 	b->problem = (struct problem) { .id = PROBLEM_NONE };
 	if (failure) {
@@ -148,70 +162,57 @@ static void finish(struct backups *b, const char *failure, uint64_t now_ns)
 			    "the scheduled backup failed: %.450s", failure);
 		log_problem(LOG_LEVEL_WARNING, "backup_failed", &b->problem);
 		pause_s = (uint64_t)RETRY_S
-			  << min_u32(b->failures - 1, b->recorder.pid != 0 ? 3 : 6);
+			  << min_u32(b->failures - 1, b->recorder.is_running ? 3 : 6);
 	}
 	b->due_ns = now_ns + min_u64(pause_s, number(b->schedule, "every_s") / 4 + 1) * SECOND_NS;
 }
 
-static void start(struct backups *b, const struct config *c, uint64_t now_ns)
+/* A check that has found a gap must be followed by one that cannot miss it. */
+static void start(struct backups *b, const struct config *c)
 {
-	char text[128];
-
 	b->recorder.history = number(b->recorder.report, "history");
 	b->is_cancelled = false;
-	b->due_ns = now_ns + TIMEOUT_S * SECOND_NS;
-	b->pid = start_command(b, c, NULL, &b->output_fd, &b->errors_fd);
-	if (b->pid > 0)
-		return;
-	snprintf(text, sizeof(text), "cannot run cairnctl: %s", strerror(-b->pid));
-	finish(b, text, now_ns);
+	b->is_running = true;
+	b->command = (struct process) { .timeout_ms = TIMEOUT_S * 1000ull };
+	launch(b, c, json_is_true(json_object_get(b->report, "broken")) ? "--thorough" : NULL,
+	       &b->command);
 }
 
-static void read_text(int fd, char *text, size_t bytes)
+/* Keeps the last state that the command has printed. Returns its line with an error or warning. */
+static json_t *read_report(struct backups *b)
 {
-	ssize_t got = pread(fd, text, bytes - 1, 0);
+	char text[8192], *rest = NULL;
+	json_t *end = NULL;
 
-	text[got < 0 ? 0 : got] = '\0';
-}
-
-/* The command prints a line after its first listing, and another when it ends. */
-static void read_report(struct backups *b)
-{
-	char text[2048], *rest = NULL;
-
-	read_text(b->output_fd, text, sizeof(text));
+	process_peek(&b->command, text, sizeof(text));
 	for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
 		json_t *report = json_loads(line, 0, NULL);
+		json_t **kept = json_object_get(report, "newest_s") ? &b->report : &end;
 
-		if (!report)
-			continue;
-		json_decref(b->report);
-		b->report = report;
+		json_decref(*kept);
+		*kept = report;
 	}
+	return end;
 }
 
 static void watch_command(struct backups *b, uint64_t now_ns)
 {
-	char text[8192], *error;
-	int status = 0;
-	bool ended = waitpid(b->pid, &status, WNOHANG) != 0;
+	bool has_ended = !process_is_running(&b->command);
+	json_t *end = b->is_cancelled ? NULL : read_report(b);
 
-	if (!b->is_cancelled)
-		read_report(b);
-	if (!ended) {
-		if (now_ns >= b->due_ns)
-			kill(b->pid, SIGKILL);
-		return;
+	if (has_ended) {
+		json_t *failure = find_failure(&b->command, process_finish(&b->command), end);
+
+		if (json_is_string(json_object_get(end, "warning")))
+			log_event(LOG_LEVEL_WARNING, "backup_warning", "reason=\"%s\"",
+				  json_string_value(json_object_get(end, "warning")));
+		if (!b->is_cancelled)
+			finish(b, json_string_value(failure), now_ns);
+		json_decref(failure);
+		process_release(&b->command);
+		b->is_running = false;
 	}
-	read_text(b->errors_fd, text, sizeof(text));
-	error = strstr(text, ERROR_MARK);
-	if (error)
-		error[strcspn(error, "\n")] = '\0';
-	else if (now_ns >= b->due_ns)
-		snprintf(text, sizeof(text), "it did not end within %u hours", TIMEOUT_S / 3600);
-	else
-		snprintf(text, sizeof(text), "cairnctl exited with %d", process_exit_code(status));
-	finish(b, status == 0 ? NULL : error ? error + strlen("error ") : text, now_ns);
+	json_decref(end);
 }
 
 /* This also covers a backup that hangs, here or on the node that holds the lock. */
@@ -234,53 +235,44 @@ static void check_age(struct backups *b)
 
 /* ---- the recorder ---------------------------------------------------------------------------- */
 
-static void end_recorder(struct backups_recorder *r, uint64_t now_ns)
-{
-	char text[BACKUP_REPORT_BYTES];
-
-	read_text(r->errors_fd, text, sizeof(text));
-	text[strcspn(text, "\n")] = '\0';
-	r->report = r->report ? r->report : json_object();
-	json_object_set_new(r->report, "role", json_string("joining"));
-	json_object_set_new(r->report, "trouble",
-			    json_string(text[0] ? text : "the recorder has stopped"));
-	close(r->output_fd);
-	close(r->errors_fd);
-	r->pid = 0;
-	r->due_ns = now_ns + (text[0] ? 5 * SECOND_NS : 0);
-}
-
 /* It outlasts a short loss of service, after which it may still be able to continue the chain. */
 static void watch_recorder(struct backups_recorder *r, pid_t dataplane, uint64_t now_ns)
 {
+	bool has_ended = !process_is_running(&r->process);
 	char text[BACKUP_REPORT_BYTES + 1];
 
-	read_text(r->output_fd, text, sizeof(text));
-	json_t *report = json_loads(text, 0, NULL);
+	process_peek(&r->process, text, sizeof(text));
+	json_t *line = json_loads(text, 0, NULL);
 
-	if (report) {
-		json_decref(r->report);
-		r->report = report;
-	}
-	if (waitpid(r->pid, NULL, WNOHANG) != 0) {
-		end_recorder(r, now_ns);
-	} else if (dataplane != r->dataplane) {
-		kill(r->pid, SIGKILL);
+	r->report = r->report ? r->report : json_object();
+	if (json_object_get(line, "role"))
+		json_object_update(r->report, line);
+	if (has_ended || dataplane != r->dataplane)
 		json_object_set_new(r->report, "role", json_string("joining"));
+	if (has_ended) {
+		json_t *failure = find_failure(&r->process, process_finish(&r->process), line);
+
+		json_object_set_new(r->report, "trouble", failure ? failure : json_string(""));
+		r->due_ns = now_ns + (dataplane == r->dataplane ? RESTART_NS : 0);
+		r->is_running = false;
+		process_release(&r->process);
+	} else if (dataplane != r->dataplane) {
+		process_signal(&r->process, SIGKILL);
 	}
+	json_decref(line);
 }
 
-static void start_recorder(struct backups *b, const struct config *c, pid_t dataplane,
-			   uint64_t now_ns)
+static void start_recorder(struct backups *b, const struct config *c, pid_t dataplane)
 {
 	struct backups_recorder *r = &b->recorder;
 
 	r->dataplane = dataplane;
-	r->pid = start_command(b, c, "--record", &r->output_fd, &r->errors_fd);
-	if (r->pid < 0)
-		end_recorder(r, now_ns);
+	r->is_running = true;
+	r->process = (struct process) { 0 };
+	launch(b, c, "--record", &r->process);
 }
 
+/* Until the node knows what is restorable, it counts from when it started to serve. */
 static void check_loss(struct backups *b)
 {
 	uint64_t interval_s = number(b->schedule, "continuous_s"), now_s = backup_clock_ms() / 1000;
@@ -288,7 +280,10 @@ static void check_loss(struct backups *b)
 	const char *trouble = json_string_value(json_object_get(b->recorder.report, "trouble"));
 
 	b->behind = (struct problem) { .id = PROBLEM_NONE };
-	if (interval_s == 0 || now_s <= max_u64(last_s, b->since_s) + limit_s)
+	bool is_known = b->report && number(b->recorder.report, "cut_ms") != 0;
+
+	if (interval_s == 0 ||
+	    now_s <= max_u64(last_s, is_known ? b->changed_s : b->since_s) + limit_s)
 		return;
 	if (!trouble || !trouble[0])
 		trouble = now_s <= past_s(b->recorder.report, "cut_ms") + limit_s
@@ -316,29 +311,32 @@ void backups_poll(struct backups *b, const struct config *c, bool serves, pid_t 
 
 	if (c->node_witness || now_ns < b->polled_ns + POLL_NS)
 		return;
+	bool is_start = b->polled_ns == 0;
+
 	b->polled_ns = now_ns;
 	backup_clock_publish(c->control_socket, serves && correction_ms != 0
 							? clock_unix_ms() + (uint64_t)correction_ms
 							: 0);
 	b->since_s = min_u64(b->since_s, backup_clock_ms() / 1000);
+	b->changed_s = min_u64(b->changed_s, b->since_s);
 	uint64_t stamp = secret_file_stamp(backup_schedule_path(c->file, path));
 
 	if (stamp != b->stamp) {
 		b->stamp = stamp;
-		load(b, path);
+		load(b, path, is_start);
 	}
-	if (b->pid != 0)
+	if (b->is_running)
 		watch_command(b, now_ns);
-	if (b->recorder.pid != 0)
+	if (b->recorder.is_running)
 		watch_recorder(&b->recorder, dataplane, now_ns);
 	else if (serves && number(b->schedule, "continuous_s") != 0 && now_ns >= b->recorder.due_ns)
-		start_recorder(b, c, dataplane, now_ns);
+		start_recorder(b, c, dataplane);
 	if (!b->schedule)
 		return;
 	if (!serves)
 		forget_results(b);
-	else if (b->pid == 0 && is_due(b, now_ns))
-		start(b, c, now_ns);
+	else if (!b->is_running && is_due(b, now_ns))
+		start(b, c);
 	check_age(b);
 	check_loss(b);
 }
@@ -351,7 +349,8 @@ json_t *backups_status(const struct backups *b)
 		return NULL;
 	json_object_update(status, b->schedule);
 	json_object_update(status, b->report);
-	json_object_set_new(status, "running", json_boolean(b->pid != 0));
+	json_object_set_new(status, "running", json_boolean(b->is_running));
+	json_object_set_new(status, "now_ms", json_integer((json_int_t)backup_clock_ms()));
 	if (number(b->schedule, "continuous_s") != 0)
 		json_object_set(status, "recorder", b->recorder.report);
 	if (b->behind.id != PROBLEM_NONE)

@@ -11,11 +11,12 @@
 #include <sys/types.h>
 
 #include "mgmt/common/config.h"
+#include "mgmt/os/process.h"
 
 struct backups_recorder {
-	pid_t pid;	 /* or 0 */
-	pid_t dataplane; /* that it follows */
-	int output_fd, errors_fd;
+	struct process process;
+	bool is_running;
+	pid_t dataplane;  /* that it follows */
 	uint64_t due_ns;  /* when it may start */
 	json_t *report;	  /* its latest, or NULL */
 	uint64_t history; /* in the report when the destination was last checked */
@@ -23,15 +24,17 @@ struct backups_recorder {
 
 /* Zero-initialize it. It belongs to cairnd's only thread. */
 struct backups {
-	uint64_t stamp;	  /* of the schedule's file; 0 if there is none */
-	json_t *schedule; /* without its secrets; NULL if there is none or it is invalid */
-	json_t *report;	  /* the command's latest; NULL if it has made none since since_s */
-	uint64_t since_s; /* Unix time since which the node has served under this schedule */
-	pid_t pid;	  /* of the command, or 0 */
-	int output_fd, errors_fd;
+	uint64_t stamp;	    /* of the schedule's file; 0 if there is none */
+	json_t *schedule;   /* without its secrets; NULL if there is none or it is invalid */
+	json_t *report;	    /* the command's latest; NULL if it has made none since since_s */
+	uint64_t since_s;   /* Unix time since which the node has served under this schedule */
+	uint64_t changed_s; /* when the continuous backup started at this destination; 0 if unknown
+			     */
+	struct process command;
+	bool is_running;
 	bool is_cancelled; /* the command's result does not count */
 	uint64_t polled_ns;
-	uint64_t due_ns;   /* when to start the command, or to kill it if it is running */
+	uint64_t due_ns;   /* when to start the command */
 	uint32_t failures; /* in a row */
 	uint32_t waits;	   /* runs in a row that have left work to another node or a later run */
 	struct backups_recorder recorder;

@@ -77,6 +77,11 @@ int log_access_check_name(const char *name)
 			   "'%s' is not a valid log name", kv_text_show(cairn_text(name)));
 }
 
+static struct feedback *feedback_of(const struct log_access *a)
+{
+	return a->feedback ? a->feedback : output_feedback();
+}
+
 void log_access_close(struct log_access *a)
 {
 	cairn_log_close(a->log);
@@ -123,10 +128,10 @@ int log_access_delete(struct log_access *a, bool allow_newer)
 		status = cairn_log_delete(a->log, LOG_STEP_NS);
 	while (status == CAIRN_BUSY && log_access_is_patient(a));
 	if (status == CAIRN_CONFLICT && !allow_newer)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0463",
-				   "check it with cairnctl log info, then run the command again",
-				   "log '%s' was created or restored meanwhile and was not deleted",
-				   a->name);
+		return feedback_fail(
+			feedback_of(a), CTL_EXIT_CONFLICT, "CAIRN-0463",
+			"check it with cairnctl log info, then run the command again",
+			"log '%s' was created or restored meanwhile and was not deleted", a->name);
 	return status == CAIRN_OK || status == CAIRN_CONFLICT ? CTL_EXIT_OK : log_access_fail(a);
 }
 
@@ -148,11 +153,13 @@ int log_access_fail(const struct log_access *a)
 	if (status == CAIRN_NOT_SERVING || status == CAIRN_UNKNOWN)
 		r = (struct kv_reason) { r.id, "no node responded in time", "cairnctl health" };
 	if (s->stop == CAIRN_LOG_RUNNING || s->stop == CAIRN_LOG_FORBIDDEN)
-		return output_fail(kv_exit(status), r.id, r.cure, "log '%s': %s: %s", a->name,
-				   cairn_status_name(status), r.text);
-	return output_fail(s->stop == CAIRN_LOG_DAMAGED ? CTL_EXIT_FAILED : CTL_EXIT_CONFLICT,
-			   "CAIRN-0463", s->stop < ARRAY_LEN(fixes) ? fixes[s->stop] : NULL,
-			   "log '%s': %s", a->name, cairn_log_stop_text(s->stop));
+		return feedback_fail(feedback_of(a), kv_exit(status), r.id, r.cure,
+				     "log '%s': %s: %s", a->name, cairn_status_name(status),
+				     r.text);
+	return feedback_fail(feedback_of(a),
+			     s->stop == CAIRN_LOG_DAMAGED ? CTL_EXIT_FAILED : CTL_EXIT_CONFLICT,
+			     "CAIRN-0463", s->stop < ARRAY_LEN(fixes) ? fixes[s->stop] : NULL,
+			     "log '%s': %s", a->name, cairn_log_stop_text(s->stop));
 }
 
 int log_access_require(const struct log_access *a)
@@ -162,11 +169,12 @@ int log_access_require(const struct log_access *a)
 	if (s->stop != CAIRN_LOG_RUNNING)
 		return log_access_fail(a);
 	if (s->restoring)
-		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0462",
-				   "wait, or repeat the deletion, or the restore with --missing",
-				   "log '%s' has not been restored or deleted completely", a->name);
+		return feedback_fail(feedback_of(a), CTL_EXIT_CONFLICT, "CAIRN-0462",
+				     "wait, or repeat the deletion, or the restore with --missing",
+				     "log '%s' has not been restored or deleted completely",
+				     a->name);
 	if (s->exists)
 		return CTL_EXIT_OK;
-	return output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0461", "cairnctl log list shows the logs",
-			   "there is no log '%s'", a->name);
+	return feedback_fail(feedback_of(a), CTL_EXIT_NOT_FOUND, "CAIRN-0461",
+			     "cairnctl log list shows the logs", "there is no log '%s'", a->name);
 }

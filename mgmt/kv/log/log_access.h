@@ -28,11 +28,12 @@ enum cairn_status log_access_list(struct cairn *client, const char *name, uint64
 /* Opens a scan of one log's keys, or of all if `name` is NULL. Exits without memory. */
 struct cairn_scan *log_access_scan(struct cairn *client, const char *name, bool checksums);
 
-/* One open log. The functions that return int print any error and return an exit code. */
+/* One open log. The functions that return int report any error and return an exit code. */
 struct log_access {
 	struct cairn *client;
 	const char *name;
-	uint64_t patience_ns; /* for a cluster that does not respond or makes no progress */
+	uint64_t patience_ns;	   /* for a cluster that does not respond or makes no progress */
+	struct feedback *feedback; /* NULL prints the errors */
 	struct cairn_log *log;
 	uint64_t stalled_ns, checked_ns;
 };

@@ -16,10 +16,10 @@ from harness.lab import Lab, expect, main, note, until
 from harness.ports import free_port
 
 RECORDS = "".join(f"key{i:04}\tconfidential{i}\n" for i in range(3000))
-# Stands in for rclone 1.53. A file in its directory makes every upload fail or hang.
+# Wraps rclone. A file in its directory makes every upload fail or hang.
 RCLONE = """#!/bin/sh
-case "$*" in *--size*) echo "unknown flag: --size" >&2; exit 1;; *rcat*)
-    [ ! -e "${0%/*}/fail" ] || { echo "Failed to rcat: quota exceeded" >&2; exit 1; }
+case "$*" in *copyto*)
+    [ ! -e "${0%/*}/fail" ] || { echo "Failed to copyto: quota exceeded" >&2; exit 1; }
     while [ -e "${0%/*}/hang" ]; do sleep 0.2; done
 esac
 exec REAL "$@"

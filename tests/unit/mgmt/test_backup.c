@@ -13,9 +13,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "mgmt/backup/backup_spool.h"
 #include "mgmt/backup/file/format.h"
 #include "mgmt/backup/file/versions.h"
+#include "mgmt/backup/take/backup_spool.h"
 #include "replication/core/base.h"
 #include "replication/core/crc.h"
 #include "replication/core/wire/wire.h"

@@ -17,9 +17,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/backup/destination/retention.h"
 #include "mgmt/backup/file/chain.h"
 #include "mgmt/backup/file/output.h"
-#include "mgmt/backup/file/retention.h"
 #include "replication/core/base.h"
 #include "replication/core/crc.h"
 

@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/backup/existing_keys.h"
+#include "mgmt/backup/restore/existing_keys.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"

@@ -12,8 +12,8 @@
 #include <cmocka.h>
 
 #include "mgmt/backup/file/merge.h"
-#include "mgmt/backup/log_end.h"
-#include "mgmt/backup/recording.h"
+#include "mgmt/backup/restore/log_end.h"
+#include "mgmt/backup/take/recording.h"
 
 static void a_standby_takes_over_before_a_newcomer(void **state)
 {

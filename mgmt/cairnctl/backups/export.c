@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `backups export`, which writes an unencrypted backup to a file, a directory or a pipe. */
+#include <errno.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include "mgmt/backup/destination/backup_directory.h"
+#include "mgmt/backup/file/output.h"
+#include "mgmt/backup/take/backup_take.h"
+#include "mgmt/cairnctl/backups/backups_priv.h"
+#include "mgmt/cli/ask.h"
+#include "mgmt/cli/user.h"
+#include "mgmt/kv/kv_signal.h"
+
+static struct backup_output output; /* static because the signal handler deletes the file */
+
+static int fail_file(const char *path, int error)
+{
+	return output_fail(error == -EACCES ? CTL_EXIT_DENIED : CTL_EXIT_FAILED, "CAIRN-0432",
+			   "specify a file in a writable directory with enough free space",
+			   "'%s': %s", path, strerror(-error));
+}
+
+/* Signals are blocked until the handler that deletes the new file is installed. */
+static int create_partial(const char *path)
+{
+	sigset_t all, previous;
+	int rc;
+
+	sigfillset(&all);
+	sigprocmask(SIG_BLOCK, &all, &previous);
+	rc = backup_output_open(&output, path);
+	if (!rc)
+		kv_signal_discard(output.part);
+	sigprocmask(SIG_SETMASK, &previous, NULL);
+	return rc;
+}
+
+static int open_file(const char *path, FILE **ret_out)
+{
+	int rc;
+
+	if (strcmp(path, "-") == 0) {
+		*ret_out = stdout;
+		return user_is_terminal(STDOUT_FILENO)
+			       ? output_fail(CTL_EXIT_USAGE, "CAIRN-0432", "add > FILE",
+					     "refusing to write a binary backup to a terminal")
+			       : CTL_EXIT_OK;
+	}
+	rc = create_partial(path);
+	*ret_out = output.file;
+	if (rc == -EEXIST)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "choose a different file name",
+				   "'%s' already exists and was not overwritten", output.path);
+	if (rc == -EBUSY)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "choose a different file name",
+				   "another backup is being written to '%s'", path);
+	if (rc)
+		return fail_file(path, rc);
+	return CTL_EXIT_OK;
+}
+
+/* Give the complete backup its final name. */
+static int keep_file(const char *path)
+{
+	int rc = fsync(fileno(output.file)) < 0 ? -errno : 0;
+
+	if (rc)
+		return fail_file(path, rc);
+	kv_signal_release();
+	rc = backup_output_keep(&output);
+	if (rc == -EEXIST)
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0431", "rename it",
+				   "another process created '%s' in the meantime; the complete "
+				   "backup was saved as '%s'",
+				   path, output.path);
+	return rc ? fail_file(path, rc) : CTL_EXIT_OK;
+}
+
+static void print_result(const struct backup_take_result *r)
+{
+	output_note("%" PRIu64 " keys copied, %" PRIu64 " unchanged, %" PRIu64
+		    " deleted since; %" PRIu64 " MiB written",
+		    r->copied, r->unchanged, r->deleted, (r->bytes + (1 << 19)) >> 20);
+	if (r->reread != 0)
+		output_note("%" PRIu64 " reads and %" PRIu64
+			    " corrections for keys that changed during the backup",
+			    r->reread, r->end.corrected);
+	if (r->paused_ns != 0)
+		output_note("writes were paused for %.1f ms", (double)r->paused_ns / 1e6);
+	if (r->spool_bytes != 0)
+		output_note(
+			"the backup is larger than necessary, because the changed values did not "
+			"fit in the %" PRIu64 " MiB of temporary space",
+			r->spool_bytes >> 20);
+}
+
+static int export(struct backup_take_options o, const char *path, const char *since)
+{
+	struct backup_take_result result;
+	char directory[PATH_MAX];
+	int rc = open_file(path, &o.out);
+
+	snprintf(directory, sizeof(directory), "%s", path);
+	o.name = path;
+	o.since = since;
+	o.directory = output.file ? dirname(directory) : NULL;
+	if (!rc)
+		rc = backup_take(&o, &result);
+	if (!rc && output.file)
+		rc = keep_file(path);
+	if (!rc)
+		print_result(&result);
+	return rc;
+}
+
+static int export_next(const struct ctl_call *call, const struct backup_take_options *o,
+		       uint64_t keep)
+{
+	const char *directory = call->argument[0];
+	char path[PATH_MAX], since[PATH_MAX];
+
+	if (args_option(call, "since") || strcmp(directory, "-") == 0)
+		return output_fail(
+			CTL_EXIT_USAGE, "CAIRN-0438",
+			"use cairnctl backups export --keep N DIRECTORY, which chooses the base "
+			"automatically",
+			"--keep requires a directory and cannot be combined with --since");
+	int rc = backup_directory_next(directory, path, since, output_feedback());
+
+	if (!rc)
+		rc = export(*o, path, *since ? since : NULL);
+	if (rc)
+		return rc;
+	puts(path);
+	rc = output_flush();
+	return rc ? rc : backup_directory_prune(directory, path, keep, output_feedback());
+}
+
+int backups_export(const struct ctl_call *call)
+{
+	struct kv_pipe pipe = { .window = BACKUP_TAKE_WINDOW, .record_ns = KV_BACKUP_PATIENCE_NS };
+	uint64_t rate = BACKUP_TAKE_RATE, keep = 0;
+	struct kv_target watch = { 0 };
+	int rc = args_bytes(call, "rate", (struct ctl_range) { 0, 1ull << 40 }, &rate);
+
+	if (!rc)
+		rc = args_number(call, "keep", (struct ctl_range) { 1, 10000 }, &keep);
+	if (!rc)
+		rc = kv_pipe_options(&pipe, call);
+	if (!rc)
+		rc = kv_pipe_connect(&pipe, call);
+	if (!rc)
+		rc = kv_connect(call, BACKUP_TAKE_WATCH_OPS, &watch);
+	const struct backup_take_options o = { pipe.target,
+					       watch.client,
+					       pipe.window,
+					       pipe.record_ns,
+					       rate,
+					       .wants_cut = !args_option(call, "no-snapshot"),
+					       .numbered = args_option(call, "numbered") &&
+							   !call->read_only,
+					       .show_progress = backups_show_progress };
+
+	if (!rc)
+		rc = keep ? export_next(call, &o, keep)
+			  : export(o, call->argument[0], args_option(call, "since"));
+	backup_output_close(&output);
+	if (!rc && !call->read_only) /* resets the node's metric, which a viewer must not */
+		ask_notify(call, pool_text(CTL_PATH_BACKUP "?cluster=%" PRIx64,
+					   cairn_cluster(pipe.target.client)));
+	cairn_close(watch.client);
+	cairn_close(pipe.target.client);
+	return rc;
+}
