@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/cairnd/node/driver_args.h"
 
+#include <stdio.h>
+
 #include "dataplane/port/netdev_eal.h"
 #include "dataplane/port/nic_ids.h"
 
@@ -53,10 +55,12 @@ int driver_args_check(const struct config *c, struct problem *p)
 json_t *driver_args_usage(const struct config *c)
 {
 	json_t *usage = json_object();
+	char name[CONFIG_PATH_BYTES];
 
-	for (const char *word = first_word(c->net_driver_args); *word; word = next_word(word))
-		json_object_setn_new(usage, word, strcspn(word, ":"),
-				     json_boolean(is_used(c, word)));
+	for (const char *word = first_word(c->net_driver_args); *word; word = next_word(word)) {
+		snprintf(name, sizeof(name), "%.*s", (int)strcspn(word, ":"), word);
+		json_object_set_new(usage, name, json_boolean(is_used(c, word)));
+	}
 	return usage;
 }
 
