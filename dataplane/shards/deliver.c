@@ -203,6 +203,49 @@ bool deliver_peer(struct shards *s, const struct wire_header *h, const struct ke
 	return done;
 }
 
+enum verdict {
+	VERDICT_ACCEPTED,
+	VERDICT_TAKEN,	 /* the fence or a lock queue holds the request, or has answered it */
+	VERDICT_REFUSED, /* an update gets BUSY, or the status in *ret_refusal */
+	VERDICT_PAUSED,	 /* the same, but the client retries a BUSY as soon as for a locked key */
+};
+
+static __attribute__((noinline)) enum verdict screen(struct shards *s, const struct event *ev,
+						     const struct keyed_message *in, bool crowded,
+						     uint8_t *ret_refusal)
+{
+	const struct wire_header *h = ev->header;
+	const struct wire_message *m = &in->m;
+	enum verdict verdict = crowded ? VERDICT_REFUSED : VERDICT_ACCEPTED;
+
+	if (fence_may_screen(&s->fence, m) && fence_screens_request(s, &ev->from, h, in))
+		return VERDICT_TAKEN;
+	if (!crowded && s->base->now_ns < s->watchers.writes.end_ns && write_pause_refuses(m))
+		verdict = VERDICT_PAUSED;
+	if (s->locks.active &&
+	    ((verdict == VERDICT_ACCEPTED && lock_queue_screens(s, &ev->from, h, in)) ||
+	     lock_monitor_defers(s, h, m)))
+		return VERDICT_TAKEN;
+	if (m->type == WIRE_EDIT)
+		*ret_refusal = (uint8_t)admission_of_edit(s, h->shard, m);
+	if (m->type >= WIRE_CAS && flush_guard_refuses(s, m))
+		return VERDICT_PAUSED;
+	return verdict == VERDICT_ACCEPTED && *ret_refusal != STATUS_OK ? VERDICT_REFUSED : verdict;
+}
+
+/* Only a fence or a lock can delay a read, and only a pause can also delay a plain write. */
+static inline enum verdict admit(struct shards *s, struct event *ev, const struct keyed_message *in,
+				 bool crowded)
+{
+	const struct wire_message *m = &in->m;
+	bool is_plain = m->type == WIRE_GET ||
+			(m->type < WIRE_CAS && s->base->now_ns >= s->watchers.writes.end_ns);
+
+	if (is_plain && !s->locks.active && !fence_may_screen(&s->fence, m))
+		return crowded ? VERDICT_REFUSED : VERDICT_ACCEPTED;
+	return screen(s, ev, in, crowded, &ev->refusal);
+}
+
 bool deliver_request(struct shards *s, const struct client_addr *from, const struct wire_header *h,
 		     const struct keyed_message *in, bool crowded)
 {
@@ -218,19 +261,12 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 		s->base->count.drop_shard++;
 		return true;
 	}
-	if (fence_may_screen(&s->fence, m) && fence_screens_request(s, from, h, in))
+	enum verdict verdict = admit(s, &ev, in, crowded);
+
+	if (verdict == VERDICT_TAKEN)
 		return true;
-	if (s->base->now_ns < s->watchers.writes.end_ns && !crowded)
-		crowded = ev.paused = write_pause_refuses(m);
-	if (s->locks.active &&
-	    ((!crowded && lock_queue_screens(s, from, h, in)) || lock_monitor_defers(s, h, m)))
-		return true;
-	if (m->type == WIRE_EDIT) {
-		ev.refusal = (uint8_t)admission_of_edit(s, h->shard, m);
-		crowded |= ev.refusal != STATUS_OK;
-	}
-	if (m->type >= WIRE_CAS && flush_guard_refuses(s, m))
-		crowded = ev.paused = true;
+	ev.crowded = verdict != VERDICT_ACCEPTED;
+	ev.paused = verdict == VERDICT_PAUSED;
 	if (m->type == WIRE_OPEN)
 		routes_set_client(s->tx, from->ip, load_u16(m->value + WIRE_OPEN_PAYLOAD));
 	if (m->type == WIRE_GET || m->type == WIRE_DEL || m->type == WIRE_DELV ||
@@ -238,9 +274,9 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 		if (m->ts.version != 0 && m->type == WIRE_GET)
 			push_grant(s->tx, h, m);
 		ev.entry = checked_entry_of(s, in);
-	} else if (s->base->sb.engine == ENGINE_RAFT || crowded) {
+	} else if (s->base->sb.engine == ENGINE_RAFT || ev.crowded) {
 		/* Create no entry for an uncommitted or refused update, but check for expiry. */
-		if ((m->type >= WIRE_CAS && !crowded) ||
+		if ((m->type >= WIRE_CAS && !ev.crowded) ||
 		    (m->key_bytes != 0 && reserve_is_in_use(r)))
 			ev.entry = checked_entry_of(s, in);
 	} else if (m->type != WIRE_OPEN && replica_client(r, h->session).known) {
@@ -260,7 +296,6 @@ bool deliver_request(struct shards *s, const struct client_addr *from, const str
 		if (lock_is_query(m->ts))
 			lock_monitor_on_query(s, r, ev.entry);
 	}
-	ev.crowded = crowded;
 	made = ev.entry;
 	done = shards_step(s, h->shard, &ev);
 	shards_drop_unused(s, made);
