@@ -140,6 +140,21 @@ uint32_t key_index_candidates(const struct key_index *x, uint64_t hash, uint32_t
 	return count;
 }
 
+bool key_index_lacks(const struct key_index *x, uint64_t hash)
+{
+	struct key_bucket *b = key_index_home(x, hash);
+
+	for (uint32_t i = 0; i < CANDIDATES_NEAR; i++, b = next(x, b)) {
+		struct key_bucket tags = { .head = __atomic_load_n(&b->head, __ATOMIC_RELAXED) };
+
+		if (slots_with(&tags, tag_of(hash)) != 0)
+			return false;
+		if (tags.head < OVERFLOW_ONE)
+			return true;
+	}
+	return false;
+}
+
 void key_index_add(struct key_index *x, const struct entry *e)
 {
 	struct key_bucket *b = key_index_home(x, e->hash);

@@ -78,6 +78,12 @@ struct entry *key_index_find(const struct key_index *x, uint64_t hash, const uin
 uint32_t key_index_candidates(const struct key_index *x, uint64_t hash, uint32_t *numbers,
 			      uint32_t max);
 
+/*
+ * For such a reader: returns true only if no entry that stays indexed meanwhile has this hash. It
+ * also returns false for about 2% of the absent keys, whose tag another key has.
+ */
+bool key_index_lacks(const struct key_index *x, uint64_t hash);
+
 /* Add an entry that is not indexed yet, or remove one that is. e->hash must be set. */
 void key_index_add(struct key_index *x, const struct entry *e);
 void key_index_remove(struct key_index *x, const struct entry *e);

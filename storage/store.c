@@ -232,6 +232,15 @@ static struct entry *entry_take(struct store *s)
 }
 
 /* Creates the entry of a key that has none. */
+/* A reader that has missed the entry in the index has loaded the counter before this change. */
+static void count_creation(struct store *s, uint64_t hash)
+{
+	uint32_t *counter = &s->head.creations[store_layout_creation_counter(hash)];
+
+	__atomic_store_n(counter, *counter + 1, __ATOMIC_RELEASE);
+	__atomic_thread_fence(__ATOMIC_RELEASE);
+}
+
 static struct entry *create(struct store *s, uint64_t hash, const uint8_t *key, uint32_t key_bytes,
 			    uint32_t value_bytes)
 {
@@ -256,6 +265,7 @@ static struct entry *create(struct store *s, uint64_t hash, const uint8_t *key, 
 	__atomic_thread_fence(__ATOMIC_RELEASE); /* no reader sees a version without that mark */
 	s->shards[e - s->entries] = (uint8_t)slot_shard_of_key(key, key_bytes, s->shard_count);
 	key_index_add(&s->index, e);
+	count_creation(s, hash);
 	key_order_add(&s->order, store_index(s, e));
 	return e;
 }

@@ -27,11 +27,21 @@ struct store_clocks {
 	struct clocks_bound bound;
 };
 
+#define STORE_CREATION_COUNTERS 512u
+
 struct store_head {
 	struct store_layout layout;
 	_Alignas(64) uint64_t readable_until_ns[SHARDS_MAX]; /* see store_allow_readers */
 	struct store_clocks clocks[SHARDS_MAX];
+	/* One of these changes after an entry has been indexed, and before it gets a value. */
+	uint32_t creations[STORE_CREATION_COUNTERS];
 };
+
+/* The index uses the highest bits of the hash, and its lowest byte. */
+static inline uint32_t store_layout_creation_counter(uint64_t hash)
+{
+	return (uint32_t)(hash >> 8) % STORE_CREATION_COUNTERS;
+}
 
 /* Completes an entry's checksum, given the CRC32C register after its key and value. */
 static inline uint32_t store_layout_seal(uint32_t data_crc, const struct entry *e)

@@ -2,7 +2,8 @@
 /*
  * Three things reveal a change during a read. The entry's sequence is odd while its value changes.
  * It has only four bits, but every change also gives the entry a new timestamp. The move counter
- * changes before the entry's blob, or the entry itself, is reused.
+ * changes before the entry's blob, or the entry itself, is reused. For a key without an entry, the
+ * creation counter reveals a new one.
  */
 #include "storage/store_reader.h"
 
@@ -150,6 +151,18 @@ static enum store_read skip_metadata(struct store_copy *copy)
 	return STORE_READ_OK;
 }
 
+static enum store_read prove_absent(const struct store_reader *r, uint64_t hash,
+				    struct store_copy *ret)
+{
+	const struct store_head *head = (const void *)r->memory;
+	const uint32_t *counter = &head->creations[store_layout_creation_counter(hash)];
+
+	*ret = (struct store_copy) { .mark = { .move_counter = counter,
+					       .moves = __atomic_load_n(counter,
+									__ATOMIC_ACQUIRE) } };
+	return key_index_lacks(&r->index, hash) ? STORE_READ_OK : STORE_READ_UNSUPPORTED;
+}
+
 enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, const uint8_t *key,
 				  uint32_t key_bytes, uint8_t *buffer, struct store_copy *ret)
 {
@@ -160,7 +173,7 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	uint64_t at;
 
 	if (!e)
-		return STORE_READ_UNSUPPORTED;
+		return prove_absent(r, hash, ret);
 	store_reader_prefetch_blob(r, e);
 	__builtin_prefetch(seal_of(r, e));
 	mark->entry = e;
@@ -174,7 +187,7 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	seen.writer = mark->ts.writer;
 	if ((seen.sequence & ENTRY_CHANGING) || !entry_is_settled(&seen))
 		return STORE_READ_CHANGING;
-	if (!entry_exists(&seen))
+	if (!entry_exists(&seen) && (seen.value_bytes != 0 || (seen.flags & ENTRY_META)))
 		return STORE_READ_UNSUPPORTED;
 	at = blob_offset(r, e);
 	if (seen.value_bytes > FIELD_BYTES_MAX || at > r->bytes ||
@@ -185,7 +198,7 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	memcpy(buffer, r->memory + at + key_bytes, seen.value_bytes);
 	if (!is_intact(seal_of(r, e), &seen, key, buffer))
 		return STORE_READ_CHANGING; /* or damaged, which the worker will detect */
-	ret->value = buffer;
+	ret->value = entry_exists(&seen) ? buffer : NULL;
 	ret->is_timed = false;
 	ret->value_bytes = seen.value_bytes;
 	return seen.flags & ENTRY_META ? skip_metadata(ret) : STORE_READ_OK;
@@ -217,6 +230,8 @@ bool store_reader_is_unchanged(const struct store_copy *copy)
 	const struct store_mark *mark = &copy->mark;
 
 	__atomic_thread_fence(__ATOMIC_ACQUIRE);
+	if (!mark->entry)
+		return __atomic_load_n(mark->move_counter, __ATOMIC_RELAXED) == mark->moves;
 	return load_shape(mark->entry) == mark->shape &&
 	       op_ts_same(load_ts(mark->entry), mark->ts) &&
 	       __atomic_load_n(mark->move_counter, __ATOMIC_RELAXED) == mark->moves;

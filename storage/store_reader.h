@@ -25,8 +25,8 @@ struct store_reader {
 
 /* What identifies one state of an entry. */
 struct store_mark {
-	const struct entry *entry;
-	const uint32_t *move_counter;
+	const struct entry *entry;    /* NULL if the key has none */
+	const uint32_t *move_counter; /* or then its creation counter */
 	uint32_t moves;
 	struct op_ts ts;
 	uint64_t shape; /* lengths, sequence, state and flags */
@@ -34,7 +34,7 @@ struct store_mark {
 
 struct store_copy {
 	struct store_mark mark;
-	const uint8_t *value; /* points into the caller's buffer */
+	const uint8_t *value; /* points into the caller's buffer; NULL if the key is absent */
 	uint32_t value_bytes;
 	bool is_timed;
 	struct deadline deadline; /* if is_timed */
@@ -43,7 +43,7 @@ struct store_copy {
 enum store_read {
 	STORE_READ_OK,
 	STORE_READ_CHANGING,	/* the key is being updated, is locked or fails its checksum */
-	STORE_READ_UNSUPPORTED, /* the key is absent or has a large value */
+	STORE_READ_UNSUPPORTED, /* the key has a large value, or its absence is uncertain */
 };
 
 /* `memory` must be 64-byte aligned. Returns false if it does not start with a valid layout. */

@@ -200,7 +200,8 @@ const struct metric metrics[] = {
 	  "Direct read fallbacks",
 	  "Direct reads that fell back to a request, by reason: changing (update in flight or "
 	  "lock), "
-	  "unsupported (absent key, TTL or large value), unavailable (no local read lease).",
+	  "unsupported (TTL, large value, rarely an absent key), unavailable (no local read "
+	  "lease).",
 	  NULL },
 	{ NULL, "cairn_redis_auth_failures_total", METRIC_COUNTER, "", "", NULL,
 	  "Logins with a wrong user name or password.", NULL },

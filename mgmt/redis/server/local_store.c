@@ -284,7 +284,8 @@ static enum store_read copy_values(struct local_scratch *scratch, const struct t
 
 		if (result != STORE_READ_OK)
 			return result;
-		buffer += (k->copy.value - buffer) + k->copy.value_bytes;
+		if (k->copy.value)
+			buffer += (k->copy.value - buffer) + k->copy.value_bytes;
 	}
 	return STORE_READ_OK;
 }

@@ -57,15 +57,15 @@ uint32_t backend_shard_count(const struct backend *b);
 enum backend_direct {
 	BACKEND_DIRECT_OK,
 	BACKEND_DIRECT_CHANGING,    /* an update of a key is in flight, or a key is locked */
-	BACKEND_DIRECT_UNSUPPORTED, /* a key is absent, has a TTL or has a large value */
+	BACKEND_DIRECT_UNSUPPORTED, /* a key expires soon, has a large value or may be absent */
 	BACKEND_DIRECT_UNAVAILABLE, /* the local node cannot serve reads from its own memory */
 	BACKEND_DIRECT_RESULTS
 };
 
 /*
  * Read keys at one instant from the local node's memory. After BACKEND_DIRECT_OK, each name has
- * been replaced with its value, which is valid until the next call. Otherwise the texts are
- * undefined.
+ * been replaced with its value, which is valid until the next call, or with NULL data if the
+ * key is absent. Otherwise the texts are undefined.
  */
 enum backend_direct backend_read_direct(struct backend *b, struct text *names, uint32_t count);
 

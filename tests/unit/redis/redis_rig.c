@@ -485,9 +485,11 @@ enum backend_direct backend_read_direct(struct backend *b, struct text *names, u
 	for (uint32_t i = 0; i < count; i++) {
 		const struct rig_key *k = rig_find(r, names[i]);
 
-		if (!k || k->due_ms != 0 || k->value.bytes > CAIRN_VALUE_BYTES_MAX)
+		if (k && (k->due_ms != 0 || k->value.bytes > CAIRN_VALUE_BYTES_MAX))
 			return BACKEND_DIRECT_UNSUPPORTED;
-		names[i] = buffer_text(&k->value);
+		names[i] = (struct text) { 0 };
+		if (k)
+			names[i] = k->value.bytes != 0 ? buffer_text(&k->value) : text_of("");
 	}
 	return BACKEND_DIRECT_OK;
 }

@@ -24,6 +24,7 @@ static uint64_t store_bytes;
 static struct store_reader reader;
 static struct store_copy copy;
 static uint8_t buffer[FIELD_BYTES_MAX];
+static atomic_bool writer_done;
 
 static int set_up(void **state)
 {
@@ -32,6 +33,7 @@ static int set_up(void **state)
 					     .seed = 7 };
 
 	(void)state;
+	atomic_store(&writer_done, false);
 	store_bytes = round_up(store_size(&config), 64);
 	store = store_init(memset(aligned_alloc(64, store_bytes), 0, store_bytes), &config);
 	return !store_reader_init(&reader, store, store_bytes);
@@ -81,6 +83,13 @@ static void expect_read(uint32_t key, const char *value)
 	assert_true(store_reader_is_unchanged(&copy));
 }
 
+static void expect_absent(uint32_t key)
+{
+	assert_int_equal(read_key(key), STORE_READ_OK);
+	assert_null(copy.value);
+	assert_true(store_reader_is_unchanged(&copy));
+}
+
 static void only_settled_plain_values_are_read(void **state)
 {
 	const struct value plain = { (const uint8_t *)"one", 3, 0 };
@@ -91,7 +100,7 @@ static void only_settled_plain_values_are_read(void **state)
 
 	(void)state;
 	expect_read(1, "one");
-	assert_int_equal(read_key(2), STORE_READ_UNSUPPORTED);
+	expect_absent(2);
 	e->state = HERMES_INVALID;
 	assert_int_equal(read_key(1), STORE_READ_CHANGING);
 	e->state = HERMES_VALID;
@@ -112,7 +121,37 @@ static void only_settled_plain_values_are_read(void **state)
 	put(1, room, META_REFERENCE_BYTES, ENTRY_META);
 	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
 	put(1, NULL, 0, ENTRY_TOMBSTONE);
-	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
+	expect_absent(1);
+	put(1, "one", 3, 0);
+	assert_false(store_reader_is_unchanged(&copy));
+}
+
+static void a_new_entry_is_detected(void **state)
+{
+	(void)state;
+	expect_absent(1);
+	store_remove(store, put(1, "one", 3, 0));
+	assert_false(store_reader_is_unchanged(&copy));
+	expect_absent(1);
+}
+
+/* In a full index, many keys have overflowed from their buckets. */
+static void a_present_key_is_never_absent(void **state)
+{
+	uint32_t count = 0, absent = 0;
+
+	(void)state;
+	while (put(count, "", 0, 0))
+		count++;
+	for (uint32_t key = 0; key < count; key++) {
+		assert_false(key_index_lacks(&reader.index, entry_of(key, 0)->hash));
+		absent += read_key(count + key) == STORE_READ_OK && !copy.value;
+	}
+	assert_true(absent > count / 10 * 9);
+	entry_of(0, 0)->hash ^= 1u << 20;
+	assert_int_equal(read_key(0), STORE_READ_UNSUPPORTED);
+	entry_of(1, 0)->flags ^= ENTRY_TOMBSTONE;
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
 }
 
 static void a_value_is_unreadable_until_it_is_sealed(void **state)
@@ -240,8 +279,6 @@ static void damaged_values_are_not_read(void **state)
 	}
 }
 
-static atomic_bool writer_done;
-
 /* A value repeats one byte, which depends on its key and its length. */
 static uint8_t byte_of(uint32_t key, uint32_t bytes)
 {
@@ -290,11 +327,51 @@ static void concurrent_reads_are_never_torn(void **state)
 	assert_int_equal(torn, 0);
 }
 
+/* Key 1 exists before key 0 gets an odd value, and until it has the next even one. */
+static void *create_and_delete(void *argument)
+{
+	(void)argument;
+	for (uint32_t i = 0; i < UPDATES; i += 2) {
+		struct entry *e = put(1, "x", 1, 0);
+
+		put(0, &(uint32_t) { i + 1 }, sizeof(i), 0);
+		put(0, &(uint32_t) { i + 2 }, sizeof(i), 0);
+		store_remove(store, e);
+	}
+	atomic_store(&writer_done, true);
+	return NULL;
+}
+
+static void absent_keys_belong_to_the_snapshot(void **state)
+{
+	uint32_t confirmed = 0, wrong = 0;
+	pthread_t writer;
+
+	(void)state;
+	assert_int_equal(pthread_create(&writer, NULL, create_and_delete, NULL), 0);
+	while (!atomic_load(&writer_done) || confirmed == 0) {
+		if (read_key(1) != STORE_READ_OK || copy.value)
+			continue;
+		const struct store_copy absent = copy;
+
+		if (read_key(0) != STORE_READ_OK || !copy.value ||
+		    !store_reader_is_unchanged(&absent) || !store_reader_is_unchanged(&copy))
+			continue;
+		confirmed++;
+		wrong += load_u32(copy.value) % 2;
+	}
+	pthread_join(writer, NULL);
+	assert_int_equal(wrong, 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		TEST(only_settled_plain_values_are_read),
+		TEST(a_new_entry_is_detected),
+		TEST(a_present_key_is_never_absent),
+		TEST(absent_keys_belong_to_the_snapshot),
 		TEST(damaged_values_are_not_read),
 		TEST(a_value_is_unreadable_until_it_is_sealed),
 		TEST(a_wrapped_sequence_is_detected),

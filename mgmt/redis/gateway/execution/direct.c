@@ -66,10 +66,12 @@ static bool read_one(struct request *r)
 		return false;
 	item_init(&item);
 	item.known = ITEM_VALUE;
-	item.exists = item.existed = true;
+	item.exists = item.existed = value.data != NULL;
 	item.key = request_key(r, 0).text;
-	layout_decode(&item, value);
-	if (r->command->run == strings_get && item.type == ITEM_STRING)
+	r->keys_found = item.exists;
+	if (item.exists)
+		layout_decode(&item, value);
+	if (r->command->run == strings_get && item.exists && item.type == ITEM_STRING)
 		connection_reply_bulk(r, item.value);
 	else
 		request_run(r, &item);
@@ -85,9 +87,12 @@ static bool read_many(struct request *r)
 	if (!read_values(r, values, r->key_count))
 		return false;
 	reply_array(&r->reply, r->key_count);
+	r->keys_found = 0;
 	for (uint32_t i = 0; i < r->key_count; i++) {
-		layout_decode(&item, values[i]);
-		if (item.type == ITEM_STRING)
+		r->keys_found += values[i].data != NULL;
+		if (values[i].data)
+			layout_decode(&item, values[i]);
+		if (values[i].data && item.type == ITEM_STRING)
 			reply_bulk(&r->reply, item.value);
 		else
 			reply_null(&r->reply);
@@ -99,7 +104,6 @@ bool direct_read(struct request *r)
 {
 	if (!is_eligible(r) || !(r->one_key ? read_one(r) : read_many(r)))
 		return false;
-	r->keys_found = r->key_count;
 	request_finish(r, OUTCOME_OK);
 	return true;
 }
