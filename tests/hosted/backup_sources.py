@@ -50,6 +50,10 @@ def manual_retention(lab, far):
     """Manual backups do not shorten the period that the schedule promises."""
     before = set(far.glob("*.age"))
     lab.ctl("backups", "take", far, "--keep", 1, code=0)
+    Path(lab.path("alias")).symlink_to(far)
+    lab.ctl("backups", "take", lab.path("alias"), "--keep", 1, code=0)
+    lab.ctl("backups", "schedule", "--keep", 0, code=0)
+    lab.ctl("backups", "take", far, "--keep", 1, code=0)
     expect(before < set(far.glob("*.age")), "the earlier backups remain")
     put(lab, "continued")
     restores(lab, far, "continued")
@@ -95,6 +99,21 @@ def second_cluster(lab, far):
         lab.ctl("backups", "take", code=0)
 
 
+def slow_run(lab, far):
+    """A new rate ends a run that would take an hour."""
+    lab.error("CAIRN-0944", 7, "backups", "schedule", far, "--rate", "1KiB", "--wait", "5s")
+    lab.ctl("backups", "schedule", far, "--rate", 0, "--wait", "90s", code=0)
+
+
+def no_quorum(lab, _):
+    for node in 1, 2:
+        lab.ctl("lab", "kill", node, code=0)
+    until(lambda: "PAUSED" in lab.ctl("backups", "status").out, 60, "the backups pause")
+    lab.error("CAIRN-0944", 1, "backups", "status")
+    lab.ctl("lab", "start", code=0)
+    lab.serving()
+
+
 def node_down(lab, far):
     lab.ctl("lab", "kill", 0, code=0)
     lab.await_word("DEGRADED")
@@ -112,7 +131,7 @@ def test(build, names):
         lab.up()
         lab.ctl("backups", "schedule", far, "--continuous", "1s", code=0)
         for case in (rehearsal, damaged_base, manual_retention, corrections, unmounted,
-                     second_cluster, node_down):
+                     second_cluster, slow_run, no_quorum, node_down):
             if case.__name__ in names or not names:
                 note(case.__name__)
                 case(lab, far)

@@ -52,6 +52,8 @@ def mistake(lab, jobs, far):
     lab.error("CAIRN-0435", 2, *RESTORE, far, "--force")
     for text, code in ("soon", 2), ("2099-01-01", 2), ("2020-01-01", 3):
         lab.error("CAIRN-0680", code, *RESTORE, far, "--force", "--until", text)
+    said = lab.ctl("backups", "verify", far, "--until", "now", code=0).err
+    expect("but its full backup has" in said, said)
     lab.ctl("hosted", "export", "jobs", lab.path("rdb"), "--backup", far, "--until", before_ms,
             env={"CAIRN_REDIS_SERVER": lab.program("redis")}, code=0)
     expect(b"made" in Path(lab.path("rdb")).read_bytes(), "the export has the keys")

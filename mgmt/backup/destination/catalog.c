@@ -324,7 +324,7 @@ void backup_catalog_place(const struct backup_catalog *c, struct backup_file *fu
 			continue;
 		if (!full->is_legacy && f->order >= full->time_ms + full->lead_ms)
 			full->lead_ms = f->order + 1 - full->time_ms;
-		if (full->is_legacy && f->named_s * 1000 < full->time_ms + BACKUP_SKEW_MS)
+		if (full->is_legacy && f->named_s * 1000 < full->time_ms + BACKUP_DATE_ERROR_MS)
 			full->named_s = max_u64(full->named_s, f->named_s + 1);
 	}
 }

@@ -70,6 +70,9 @@ static uint64_t take_unit_s(const char **at)
 		      { 86400, { "d", "day", "days" } },
 		      { 604800, { "w", "week", "weeks" } } };
 
+	*at += strspn(*at, " ");
+	if (**at == 'M' && !isalpha((unsigned char)(*at)[1])) /* a month for systemd */
+		return 0;
 	for (size_t i = 0; i < ARRAY_LEN(units); i++)
 		for (size_t k = 0; k < ARRAY_LEN(units[i].names) && units[i].names[k]; k++)
 			if (take(at, units[i].names[k]))

@@ -127,6 +127,8 @@ static int apply(struct backup_replay *r, const struct backup_file *d, const cha
 	listed->is_opened = true;
 	if (fd == -EKEYREJECTED || fd == -EACCES) {
 		listed->is_unreadable = true;
+		if (fd == -EACCES)
+			feedback_warn(r->store->feedback, "permission to read %s is denied", path);
 	} else if (fd < 0 && fd != -EUCLEAN && fd != -ENOENT) {
 		rc = fd;
 	} else if (fd < 0 || backup_merge_read(fd, NULL, NULL, &head) != 0 ||

@@ -116,9 +116,14 @@ static int fail_choice(struct fetch *f, const char *reason)
 				 *rival = full_of(f, f->plan.rival);
 	char fix[FEEDBACK_TEXT_BYTES];
 
-	snprintf(fix, sizeof(fix),
-		 "specify one of these files instead of the directory, with --until %s",
-		 f->request.until_ms == BACKUP_LATEST ? "now" : TIME(f->request.until_ms));
+	if (f->plan.verdict == BACKUP_SHRUNK)
+		snprintf(fix, sizeof(fix),
+			 "specify the file to restore without --until, or pass --until with a time "
+			 "before the loss; cairnctl events lists bulk deletions");
+	else
+		snprintf(fix, sizeof(fix),
+			 "specify one of these files instead of the directory, with --until %s",
+			 f->request.until_ms == BACKUP_LATEST ? "now" : TIME(f->request.until_ms));
 	return feedback_fail(f->feedback, CTL_EXIT_USAGE, "CAIRN-0435", fix,
 			     "the newest backup is '%s', but '%s' %s", PATH(f, wanted),
 			     PATH(f, rival), reason);
@@ -342,8 +347,9 @@ static int conclude(struct fetch *f, struct backup_fetched *ret)
 {
 	const struct backup_file *state = f->plan.state, *base = f->plan.base;
 	uint64_t until_ms = f->request.until_ms, ms = state->time_ms;
+	bool has_shrunk = state != base && base->keys > 2 * f->replay.keys;
 
-	if (!f->request.is_explicit && state != base && base->keys > 2 * f->replay.keys)
+	if (has_shrunk && !f->request.is_explicit)
 		return feedback_fail(f->feedback, CTL_EXIT_USAGE, "CAIRN-0435",
 				     "pass --until with a time before the keys were deleted, or "
 				     "--until now; cairnctl events lists bulk deletions",
@@ -356,6 +362,10 @@ static int conclude(struct fetch *f, struct backup_fetched *ret)
 			      TIME(ms), (double)(until_ms - ms) / 1000);
 	else
 		feedback_note(f->feedback, "using the state as of %s", TIME(ms));
+	if (has_shrunk)
+		feedback_warn(f->feedback,
+			      "that state has %" PRIu64 " keys, but its full backup has %" PRIu64,
+			      f->replay.keys, base->keys);
 	warn_of_dates(f);
 	warn_of_files(f);
 	if (state != base)

@@ -301,8 +301,12 @@ int backup_store_list_deltas(struct backup_store *s)
 	size_t count = 0;
 	int rc = CTL_EXIT_OK;
 
-	for (size_t i = 0; i < s->segment_count; i++) {
+	for (size_t i = 0; i < s->segment_count; i++)
 		count += s->segments[i].is_wanted;
+	/* rclone tries each rule on each file. */
+	if (count == s->segment_count && dprintf(c.input, "/deltas-*/*\n") < 0)
+		feedback_no_memory();
+	for (size_t i = 0; i < s->segment_count && count != s->segment_count; i++) {
 		if (s->segments[i].is_wanted &&
 		    dprintf(c.input, "/%s/*\n", backup_segment_name(&s->segments[i], name)) < 0)
 			feedback_no_memory();

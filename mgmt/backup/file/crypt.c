@@ -137,7 +137,7 @@ static int load_key(void)
 	if (fd >= 0)
 		close(fd);
 	key.is_loaded = rc == 0;
-	return rc;
+	return rc == -EKEYREJECTED ? -ENOKEY : rc; /* a wrong passphrase is not the file's fault */
 }
 
 static int decrypt(int from, int to, bool probes)

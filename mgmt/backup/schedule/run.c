@@ -308,10 +308,11 @@ static int work(struct run *r)
 		    (needs_repair(r) && recording_await(r->client) != 0)))
 		rc = confirm(r, &unconfirmed) == CTL_EXIT_CONFLICT ? confirm(r, r->feedback)
 								   : take(r, name);
-	if (rc)
-		return rc;
-	report(r, backup_policy_is_due(&r->store.catalog, POLICY(r)));
-	return prune(r);
+	if (!rc)
+		report(r, backup_policy_is_due(&r->store.catalog, POLICY(r)));
+	int pruned = prune(r); /* the upload may have failed because the destination is full */
+
+	return rc ? rc : pruned;
 }
 
 /* The lock only prevents needless duplicates, so the work proceeds if it fails, as in a full

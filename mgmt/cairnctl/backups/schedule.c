@@ -441,20 +441,35 @@ static int take_scheduled(const struct ctl_call *call)
 	return rc ? rc : install(&n, schedule, NULL);
 }
 
+/* This machine may reach the schedule's destination under another name. */
+static bool is_scheduled_place(const json_t *stored, const json_t *schedule)
+{
+	struct backup_store s = { ask_text(schedule, "destination", ""), &(struct feedback) { 0 },
+				  .marker = ask_text(stored, "marker", NULL) };
+	bool is_same = backups_share_destination(stored, schedule);
+
+	if (is_same || !stored || ask_number(schedule, "keep") == 0)
+		return is_same;
+	(void)backup_store_list(&s);
+	is_same = s.has_marker;
+	for (size_t i = 0; i < s.catalog.count; i++)
+		is_same |= strcmp(s.catalog.files[i].name, ask_text(stored, "newest", "")) == 0;
+	backup_store_free(&s);
+	return is_same;
+}
+
 /* A backup at the schedule's destination must serve its recipients, and keep its promise. */
 static void follow_schedule(const json_t *stored, json_t *schedule, struct backup_run_options *run)
 {
-	uint64_t keep = ask_number(schedule, "keep");
+	uint64_t keep = ask_number(schedule, "keep"), retained = ask_number(stored, "keep");
 
 	json_object_set(schedule, "recipients", json_object_get(stored, "recipients"));
 	json_object_set(schedule, "every_s", json_object_get(stored, "every_s"));
 	run->period_s = backup_run_period_s(stored);
-	if (keep == 0 || keep >= ask_number(stored, "keep"))
+	if (keep == 0 || (retained != 0 && keep >= retained))
 		return;
-	output_note("warning: --keep %" PRIu64
-		    " does not apply, because the schedule retains %" PRIu64 " intervals there",
-		    keep, ask_number(stored, "keep"));
-	backups_set_number(schedule, "keep", ask_number(stored, "keep"));
+	output_note("warning: the schedule's --keep %" PRIu64 " applies there instead", retained);
+	backups_set_number(schedule, "keep", retained);
 }
 
 int backups_take(const struct ctl_call *call)
@@ -481,7 +496,7 @@ int backups_take(const struct ctl_call *call)
 	run.is_continuous = ask_number(stored, "continuous_s") != 0;
 	if (!rc)
 		rc = check_rehearsal(&n, stored, schedule);
-	if (!rc && backups_share_destination(stored, schedule))
+	if (!rc && is_scheduled_place(stored, schedule))
 		follow_schedule(stored, schedule, &run);
 	if (!rc)
 		rc = backups_edit_recipients(call, false, schedule);

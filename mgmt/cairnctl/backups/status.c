@@ -75,6 +75,8 @@ static const char *state_of(const json_t *answer, const json_t *b)
 		return "FAILED";
 	if (json_object_get(b, "late"))
 		return "OVERDUE";
+	if (json_is_true(json_object_get(b, "paused")))
+		return "PAUSED";
 	return json_is_true(json_object_get(b, "running")) ? "RUNNING" : "OK";
 }
 
@@ -96,7 +98,7 @@ static json_t *make_row(const json_t *answer, const json_t *b)
 static int judge(const json_t *answers)
 {
 	const json_t *answer, *newest = NULL;
-	bool scheduled = false;
+	bool scheduled = false, is_active = false;
 	int rc = CTL_EXIT_OK;
 	size_t i;
 
@@ -106,12 +108,17 @@ static int judge(const json_t *answers)
 		const char *problem = ask_text(b, "error", ask_text(b, "late", NULL));
 
 		scheduled |= b != NULL;
+		is_active |= b && !json_is_true(json_object_get(b, "paused"));
 		if (ask_number(b, "newest_s") > ask_number(newest, "newest_s"))
 			newest = b;
 		if (problem)
 			rc = fail_node(answer, problem);
 	}
 	warn_of_snapshot(newest);
+	if (!rc && scheduled && !is_active)
+		return output_fail(
+			CTL_EXIT_FAILED, "CAIRN-0944", "run cairnctl health",
+			"the backups are paused, because no node that has responded is serving");
 	return scheduled ? rc
 			 : output_fail(CTL_EXIT_NOT_FOUND, "CAIRN-0943",
 				       "run cairnctl backups schedule", "no backups are scheduled");

@@ -90,6 +90,9 @@ static void load(struct backups *b, const char *path, bool is_start)
 		forget_results(b);
 		b->changed_s = is_start ? 0 : b->since_s;
 	}
+	if (b->is_running && (!has_same(schedule, b->schedule, "destination") ||
+			      !has_same(schedule, b->schedule, "rate")))
+		process_signal(&b->command, SIGKILL); /* it may be hung or far too slow */
 	json_decref(b->schedule);
 	b->schedule = schedule;
 	json_object_del(b->schedule, "rclone");
@@ -314,6 +317,7 @@ void backups_poll(struct backups *b, const struct config *c, bool serves, pid_t 
 	bool is_start = b->polled_ns == 0;
 
 	b->polled_ns = now_ns;
+	b->is_paused = !serves;
 	backup_clock_publish(c->control_socket, serves && correction_ms != 0
 							? clock_unix_ms() + (uint64_t)correction_ms
 							: 0);
@@ -350,6 +354,7 @@ json_t *backups_status(const struct backups *b)
 	json_object_update(status, b->schedule);
 	json_object_update(status, b->report);
 	json_object_set_new(status, "running", json_boolean(b->is_running));
+	json_object_set_new(status, "paused", json_boolean(b->is_paused));
 	json_object_set_new(status, "now_ms", json_integer((json_int_t)backup_clock_ms()));
 	if (number(b->schedule, "continuous_s") != 0)
 		json_object_set(status, "recorder", b->recorder.report);

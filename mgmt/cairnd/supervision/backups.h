@@ -33,6 +33,7 @@ struct backups {
 	struct process command;
 	bool is_running;
 	bool is_cancelled; /* the command's result does not count */
+	bool is_paused;	   /* because the node does not serve */
 	uint64_t polled_ns;
 	uint64_t due_ns;   /* when to start the command */
 	uint32_t failures; /* in a row */

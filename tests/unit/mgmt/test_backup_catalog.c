@@ -230,6 +230,7 @@ static void the_usual_spellings_of_a_time_agree(void **state)
 					       "25:00",
 					       "15:05 PST",
 					       "5 months ago",
+					       "-1M",
 					       "2027-01-31 15",
 					       "01/02/2027",
 					       "999999w",
