@@ -6,7 +6,6 @@ import json
 import os
 import subprocess
 import sys
-import tarfile
 import tempfile
 from pathlib import Path
 
@@ -29,8 +28,8 @@ def write(build, version):
         cuts["last"] = put(lab, "last")
         lab.ctl("backups", "stop", code=0)
         (root / "cuts.json").write_text(json.dumps(cuts))
-        with tarfile.open(FIXTURES / f"{version}-destination.tar.xz", "w:xz") as archive:
-            archive.add(root, ".", filter=lambda entry: entry.replace(uname="", gname=""))
+        subprocess.run(["tar", "-cJf", FIXTURES / f"{version}-destination.tar.xz",
+                        "--numeric-owner", "-C", root, "."], check=True)
 
 
 def check(build, fixture):
