@@ -30,6 +30,10 @@ def object_to_status(w):
     # A full store refuses only writes that need more space.
     if status in REFUSING and w.is_writable and "store" not in w.faults:
         return f"the status is {status}, but writes succeed: {w.health}"
+    for answer in () if w.is_writable else w.health.json().get("nodes", ()):
+        if (answer.get("cluster") or {}).get("state") in ACCEPTING:  # as in its metrics and page
+            return (f"writes fail, but {answer['node']['name']} reports "
+                    f"{answer['cluster']['state']}: {write}\n{w.health}")
     if status == "HEALTHY" and w.faults:
         for node, endpoint in w.serving().items():
             if (read := data_command(w, endpoint, "kv", "get", TICK[1])).code:

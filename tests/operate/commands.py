@@ -177,6 +177,8 @@ def may_shrink(w):
 
 
 def draw_replace(w, r):
+    if w.lost and w.table.commands["node replace"]["argument_min"] == 1 and r.random() < 0.5:
+        return f"{min(w.lost)} --yes"
     if outsiders(w, False) and (w.lost or may_shrink(w)):
         return f"{r.choice(sorted(w.lost) or w.nodes())} root@{outsiders(w, False)[0]} --yes"
     return None
@@ -211,8 +213,9 @@ def remove_effects(w, c):
 def replace_effects(w, c):
     old, new = w.name_of(c.arguments[0]), w.name_of(c.arguments[-1])
     effects = remove_effects(w, c) | join_effects(w, new)
-    # While the command runs, the machine is briefly no member.
-    return effects | {("member", new): OneOf([True, None])} if old == new else effects
+    if old == new:  # the machine is briefly blank, and no member
+        effects |= {(kind, new): OneOf([True, None]) for kind in ("member", "configured")}
+    return effects
 
 
 def forget_loss(w, c, result):
@@ -345,12 +348,33 @@ def client_remove_effects(w, c):
     return dict.fromkeys([("client", name), ("grant", name), *w.model.facts("credential", name)])
 
 
-def retire_effects(w, c):
-    valid = [fact for fact in w.model.facts("credential", c.arguments[0])
-             if w.model.allows(fact, True)]
+def retire_effects(w, name):
+    valid = [fact for fact in w.model.facts("credential", name) if w.model.allows(fact, True)]
     if valid and w.model.is_surely(valid[-1], True):
         return dict.fromkeys(valid[:-1])
     return dict.fromkeys(valid, Maybe([None]))
+
+
+def rotate_all_effects(w, c):
+    effects = {("keys", "rotating"): True}
+    if "all" in c.options and not (HOME / c.options["out"]).exists():
+        w.has_new_secrets = False
+        effects |= {("credential", name, f"{c.options['out']}/{name}.key"): True
+                    for name in CLIENTS if w.model.allows(("client", name), True)}
+    return effects
+
+
+def hand_out_secrets(w, c, result):
+    if "all" in c.options and result.code == 0:
+        (HOME / c.options["out"] / "app.key").replace(HOME / "app.key")
+        w.has_new_secrets = True
+
+
+def retire_all_effects(w, c):
+    effects = {("keys", "rotating"): False}
+    for name in CLIENTS if "all" in c.options else ():
+        effects |= retire_effects(w, name)
+    return effects
 
 
 def grant_effects(value):
@@ -366,9 +390,12 @@ command("client revoke", "credentials", 1, draw_client(True, "{name} --read data
         grant_effects(None))
 command("client rotate", "credentials", 2, draw_client(True, "{name} --out {name}{n}.key"),
         credential_effects)
-command("client retire", "credentials", 2, draw_client(True, "{name} --force"), retire_effects)
-command("keys rotate", "credentials", 1, "", lambda w, c: {("keys", "rotating"): True})
-command("keys retire", "credentials", 1, "", lambda w, c: {("keys", "rotating"): False})
+command("client retire", "credentials", 2, draw_client(True, "{name} --force"),
+        lambda w, c: retire_effects(w, c.arguments[0]))
+command("keys rotate", "credentials", 1, lambda w, r: r.choice(("", f"--all --out new{w.unique()}")),
+        rotate_all_effects, then=hand_out_secrets)
+command("keys retire", "credentials", 1, lambda w, r: "--all" if w.has_new_secrets else "",
+        retire_all_effects)
 command("keys set", "credentials", 1, lambda w, r: f"--encrypt {r.choice(('yes', 'no'))}",
         lambda w, c: {("keys", "encrypt"): c.options["encrypt"] == "yes"})
 command("keys export", "credentials", 0.5, "", then=save_output("saved.keys"))

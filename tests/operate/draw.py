@@ -4,6 +4,7 @@
 Each seed emphasises a few themes, so that related steps meet far more often than they would in a
 uniform mix."""
 import random
+import re
 
 import faults
 from application import KINDS
@@ -27,6 +28,7 @@ INVALID = ("node drain node9", "node stop 9", "node remove '' --yes", "node add 
 class Drawer:
     def __init__(self, seed, world):
         self.random, self.w, self.previous = random.Random(seed), world, None
+        self.has_untried_backups = False  # the backups were disturbed after the last restore
         emphasised = self.random.sample(THEMES, 2)
         self.weights = {theme: 3 if theme in emphasised else 0.4 for theme in THEMES}
         self.weights |= {"data": 1, "reports": 1}
@@ -34,20 +36,22 @@ class Drawer:
             self.weights["backups"] = 0  # deltas take more CPU time than everything else
 
     def first(self, engine):
-        return f"create {engine}" + self.random.choice(("", "", " redis"))
+        return f"create {engine}" + self.random.choice(("", "", "", " redis", " redis", " witness"))
 
     def next(self):
         w, weights = self.w, self.weights
-        if weights["backups"] and w.is_writable and not is_scheduled(w):
+        if weights["backups"] and w.is_writable and not is_scheduled(w) and not w.faults:
             return self.command("backups schedule")
         troubled = w.faults or w.lost or w.unfinished or w.health.code
         kinds = {self.any_command: 100, self.repetition: 4, self.invalid: 5, self.application: 8,
                  self.fault: 5 * weights["faults"] * (2 if len(w.faults) == 1 else 1),
                  self.site_fault: 0.5 + weights["backups"] / 2, self.undo: 3 * len(w.faults),
-                 self.restore: 2.5 * weights["backups"],
+                 self.restore: weights["backups"] * (8 if self.has_untried_backups else 1),
                  self.repair: 50 if not w.is_writable else 10 if troubled else 0}
         while True:
             if line := self.random.choices(list(kinds), list(kinds.values()))[0]():
+                if line.startswith("restore") or re.search("backups (take|schedule)|undo", line):
+                    self.has_untried_backups = not line.startswith("restore")
                 return line
 
     def command(self, path):
@@ -61,6 +65,8 @@ class Drawer:
             "wait": "2s", "timeout": "500ms", "patience": "1s"}
         words += [f"--{name} {value}" for name, value in limits.items() if name in options]
         words = " ".join([*words, *arguments.split(" ")]).replace("  ", " ").strip()
+        if "yes" in options and "--yes" not in words and r.random() < 0.3:
+            words = words.replace(" <<<", " --yes <<<") if "<<<" in words else f"{words} --yes"
         self.previous = f"cairnctl {words}"
         if command.is_long and not w.jobs and r.random() < 0.5:
             return f"cairnctl {words} &"
@@ -109,7 +115,7 @@ class Drawer:
         if "destination" in self.w.faults:
             return None
         if r.random() < 0.7:
-            return f"restore latest {r.choice(('ab', 'ab', 'a', 'b'))}"
+            return f"restore latest {r.choice(('ab', 'a', 'b'))}"
         return f"restore {r.choice(('time', 'time', 'from', 'to'))} {r.randrange(4)}"
 
     def repair(self):

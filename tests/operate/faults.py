@@ -137,6 +137,14 @@ def block_thread(w, server):
     return Fault(undo, None)
 
 
+def clock_jump(seconds):
+    def jump(w, server):
+        server.skew_clock(seconds)
+        w.has_wrong_dates = True
+        return Fault(lambda: server.skew_clock(0), None)
+    return jump
+
+
 def lose_destination(_w):
     os.rename(DESTINATION, DESTINATION + ".away")
     return Fault(lambda: os.rename(DESTINATION + ".away", DESTINATION))
@@ -160,6 +168,8 @@ NODE_FAULTS = {
     "slow-link": (slow_link, 1, False), "kill-dataplane": (kill_dataplane, 1, True),
     "kill-daemon": (kill_daemon, 1, True), "freeze": (freeze, 1, False),
     "block-thread": (block_thread, 1.5, False),
+    "clock-ahead": (clock_jump(400 * 86400), 0.7, False),
+    "clock-behind": (clock_jump(-3600), 0.7, False),
 }
 SITE_FAULTS = {"lose-destination": (lose_destination, "destination"),
                "fill-store": (fill_store, "store")}
@@ -173,7 +183,7 @@ def is_possible(w, name, nodes=()):
     # The cluster promises to survive the loss of one copy, but not of the only one.
     return name not in ("swap-disk", "lose-machine") or (
         w.health.json().get("state") in ("HEALTHY", "WARNINGS") and len(w.nodes()) >= 3 and
-        not (w.faults or w.lost or w.jobs or w.unfinished))
+        not (w.faults or w.lost or w.jobs or w.unfinished or w.witnesses & set(w.nodes())))
 
 
 def inject(w, name, nodes):

@@ -9,6 +9,7 @@ import json
 import os
 import re
 import shutil
+import struct
 import sys
 import tempfile
 import uuid
@@ -33,8 +34,8 @@ if ! read -r pid 2> /dev/null < "/srv/reachable/$host"; then
     echo "ssh: connect to host $host port 22: No route to host" >&2
     exit 255
 fi
-env -i HOME=/root PATH=/usr/sbin:/usr/bin setsid nsenter -t "$pid" -m -u -i -n -p -C -r -w \\
-    sh -c "$*"
+env -i HOME=/root PATH=/usr/sbin:/usr/bin LD_PRELOAD=/srv/bin/libskew.so SKEW_FILE=/etc/skew \\
+    setsid nsenter -t "$pid" -m -u -i -n -p -C -r -w sh -c "$*"
 code=$?
 exit $((code > 128 ? 255 : code))
 """
@@ -47,6 +48,8 @@ class Server(Host):
         self.second_address = f"10.77.0.{151 + number}"
         self.disk = Path(f"/srv/disks/{self.name}")
         self.disk.mkdir(parents=True)
+        self.clock = self.disk.with_suffix(".skew")
+        self.clock.touch()
         self.reachable = Path(f"/srv/reachable/{self.name}")
         for address in self.address, self.second_address:
             self.reachable.with_name(address).symlink_to(self.name)
@@ -62,7 +65,9 @@ class Server(Host):
         unit = unit.replace("@bindir@", "/usr/bin").replace("@sysconfdir@", "/etc")
         # The node starts once power_on has connected the network and the disk.
         unit = re.sub(r"^\[Unit]$", "[Unit]\nConditionPathExists=/run/boot_id", unit, flags=re.M)
+        unit += "[Service]\nEnvironment=LD_PRELOAD=/srv/bin/libskew.so SKEW_FILE=/etc/skew\n"
         self.write("/etc/systemd/system/cairn.service", unit)
+        os.symlink(self.clock, self.path("/etc/skew"))
         # Booting then starts only the journal, and creates the standard directories.
         self.shell("cd /etc/systemd/system && for unit in /lib/systemd/system/*.target.wants/*; do "
                    "case $unit in *journald*|*tmpfiles-setup.service) ;; "
@@ -112,6 +117,10 @@ class Server(Host):
                     found.append(int(pid))
         return found
 
+    def skew_clock(self, seconds):
+        with open(self.clock, "r+b") as f:  # the running programs have mapped the file
+            f.write(struct.pack("q", seconds))
+
     def erase_disk(self):
         run("find", self.disk, "-mindepth", 1, "-delete")
 
@@ -124,6 +133,7 @@ class Server(Host):
 
     def reset(self):
         self.erase()
+        self.skew_clock(0)
         self.power_on()
 
 
@@ -137,6 +147,8 @@ def prepare_desk(build, directory):
     source = json.loads(Path(build, "meson-info/meson-info.json").read_text())["directories"]
     shutil.copytree(f"{source['source']}/dataplane/client/python/cairn",
                     f"{directory}/srv/python/cairn")
+    run("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", f"{directory}/srv/bin/libskew.so",
+        ROOT / "tests/hosted/skew.c")
     run("mount", "--bind", f"{directory}/srv", "/srv")
     Path("/srv/bin/ssh").write_text(SSH)
     Path("/srv/bin/ssh").chmod(0o755)

@@ -7,6 +7,7 @@ import claims
 import faults
 from execute import execute
 from harness.lab import note
+from model import ANY
 from observe import EVERYTHING, observe
 from world import GRACE_ATTEMPTS, NODES
 
@@ -56,7 +57,7 @@ def complete(w, named, words):
              for word in words]
     values = {"NODE": node, "OLD": node, "ID": node, "HOST": f"root@{node}", "N": len(w.nodes())}
     wanted = re.findall(r"[A-Z]+", command["arguments"])[len(call.arguments):]
-    if "host" in call.options or call.path.startswith("backups"):
+    if "host" in call.options or call.arguments or call.path.startswith("backups"):
         wanted = wanted[:max(command["argument_min"] - len(call.arguments), 0)]
     typed = [str(values.get(word, word)) for word in words + wanted]
     if typed != words:
@@ -123,7 +124,8 @@ def repair(w):
 
 def settle(w):
     """Ends the uncertainty that failed and interrupted commands have left in the model."""
-    uncertain = {fact[0] for fact in w.model.facts() if len(w.model.possible(fact)) > 1}
+    uncertain = {fact[0] for fact in w.model.facts()
+                 if len(w.model.possible(fact)) > 1 or w.model.allows(fact, ANY)}
     found = {}
     for fact, value, _ in observe(w, uncertain):
         found.setdefault(fact, set()).add(value)

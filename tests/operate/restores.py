@@ -76,6 +76,7 @@ def restore(w, promise, period, key, *options):
         w.violate("backup", f"{promise}, but the restore fails: {result}")
     if w.servers[DRILL].is_configured():
         w.servers[DRILL].reset()
+    return "refused" if result.code else "restored"
 
 
 def list_copy(w):
@@ -90,21 +91,27 @@ def restore_latest(w, key):
     backups, periods = list_copy(w)
     promises = [(seconds(b["time"]), f"a backup of {b['time']} is listed") for b in backups]
     promises += [(seconds(p["to"]), f"a period up to {p['to']} is listed") for p in periods]
+    if w.has_wrong_dates:
+        promises = [(TOLERANCE_SECONDS + 1, text) for _, text in promises]
     promises += [(status.start - node["loss_s"],
                   f"at {clock(status.start)}, {node['name']} reported a loss of {node['loss_s']} s")
                  for node in status.json().get("nodes", ()) if node.get("loss_s") is not None]
-    if promises:
-        start, promise = max(promises)
-        restore(w, promise, (start - TOLERANCE_SECONDS, time.time()), key)
+    if not promises:
+        return None
+    start, promise = max(promises)
+    return restore(w, promise, (start - TOLERANCE_SECONDS, time.time()), key)
 
 
 def restore_listed(w, kind, index):
     """A listed time selects the state that it is printed beside."""
     backups, periods = list_copy(w)
     times = [b["time"] for b in backups] if kind == "time" else [p[kind] for p in periods]
-    if times:
-        listed = times[index % len(times)]
-        period = seconds(listed) - TOLERANCE_SECONDS, seconds(listed) + TOLERANCE_SECONDS
-        if kind == "time":  # a backup may be listed with the time at which it started
-            period = period[0], time.time()
-        restore(w, f"{listed} is listed as '{kind}'", period, "ab", "--until", listed)
+    if not times:
+        return None
+    listed = times[index % len(times)]
+    period = seconds(listed) - TOLERANCE_SECONDS, seconds(listed) + TOLERANCE_SECONDS
+    if kind == "time":  # a backup may be listed with the time at which it started
+        period = period[0], time.time()
+    if w.has_wrong_dates:
+        period = 1, time.time()
+    return restore(w, f"{listed} is listed as '{kind}'", period, "ab", "--until", listed)

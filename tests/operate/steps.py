@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs one line of a script, and then tries the claims.
 
-    create ENGINE [redis]            the first step: a cluster on node0, node1 and node2
+    create ENGINE [redis] [witness]  the first step: a cluster on node0, node1 and node2
     cairnctl WORDS [&]               a command; with &, the following steps overlap it
     interrupt INT|KILL SECONDS WORDS a command that gets this signal
     invalid WORDS                    a command that must be refused
@@ -27,6 +27,7 @@ from application import PREFIX, Application
 from commands import SETTINGS
 from harness.lab import expect
 from machines import HOME
+from model import ANY
 from observe import EVERYTHING
 from repair import repair
 from world import NODES
@@ -38,12 +39,12 @@ def must(w, *words, **options):
     expect(result.code == 0, str(result))
 
 
-def create(w, engine, redis=None):
+def create(w, engine, *features):
     w.start()
-    w.has_gateway = bool(redis)
+    w.has_gateway, w.witnesses = "redis" in features, {NODES[2]} if "witness" in features else set()
     must(w, "cluster", "create", *(f"root@{node}" for node in NODES[:3]), "--device", "udp:",
          "--engine", engine, *(f"--set={setting}" for setting in INITIAL_SETTINGS),
-         *(["--redis"] if redis else []), CAIRN_CONTEXT=None)
+         "--witnesses", len(w.witnesses), *(["--redis"] if w.has_gateway else []), CAIRN_CONTEXT=None)
     # The ballast makes a full backup last a few seconds.
     must(w, "kv", "import", "-", "--retry",
          data="timed\tx\n" + "".join(f"ballast/{n}\t{n:0500}\n" for n in range(100)))
@@ -59,8 +60,9 @@ def create(w, engine, redis=None):
             w.model.set((kind, node), value)
         for name, values in SETTINGS.items():
             w.model.set(("setting", node, name), values[0])
-    for fact, value in (("copies",), 2), (("keys", "encrypt"), True), (("keys", "rotating"), False):
-        w.model.set(fact, value)
+    w.model.set(("copies",), ANY)
+    w.model.set(("keys", "encrypt"), True)
+    w.model.set(("keys", "rotating"), False)
     w.application = Application(f"{w.servers[NODES[0]].address}:7400")
     claims.check_status(w)
     call_application(w, "put")
@@ -108,9 +110,9 @@ def perform(w, verb, words):
         return outcome
     elif verb == "restore" and "destination" not in w.faults:
         if words[0] == "latest":
-            restores.restore_latest(w, words[1])
+            outcome = restores.restore_latest(w, words[1])
         else:
-            restores.restore_listed(w, words[0], int(words[1]))
+            outcome = restores.restore_listed(w, words[0], int(words[1]))
     elif verb == "undo" and words[0] in w.faults:
         faults.undo(w, words)
     elif verb not in ("restore", "undo") and faults.is_possible(w, verb, words):

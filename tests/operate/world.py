@@ -67,6 +67,9 @@ class World:
         self.health = None  # the latest result of cairnctl health
         self.members = {}  # by name, as last reported
         self.is_writable = self.has_gateway = False
+        self.has_wrong_dates = False  # a node's clock has been wrong
+        self.has_new_secrets = False  # the applications have the secrets of keys rotate --all
+        self.witnesses = set()
         self.application = None
         self.count = 0
 
