@@ -392,8 +392,9 @@ command("client rotate", "credentials", 2, draw_client(True, "{name} --out {name
         credential_effects)
 command("client retire", "credentials", 2, draw_client(True, "{name} --force"),
         lambda w, c: retire_effects(w, c.arguments[0]))
-command("keys rotate", "credentials", 1, lambda w, r: r.choice(("", f"--all --out new{w.unique()}")),
-        rotate_all_effects, then=hand_out_secrets)
+command("keys rotate", "credentials", 1,
+        lambda w, r: r.choice(("", f"--all --out new{w.unique()}")), rotate_all_effects,
+        then=hand_out_secrets)
 command("keys retire", "credentials", 1, lambda w, r: "--all" if w.has_new_secrets else "",
         retire_all_effects)
 command("keys set", "credentials", 1, lambda w, r: f"--encrypt {r.choice(('yes', 'no'))}",

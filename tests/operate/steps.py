@@ -41,7 +41,8 @@ def must(w, *words, **options):
 
 def create(w, engine, *features):
     w.start()
-    w.has_gateway, w.witnesses = "redis" in features, {NODES[2]} if "witness" in features else set()
+    w.has_gateway = "redis" in features
+    w.witnesses = {NODES[2]} if "witness" in features else set()
     must(w, "cluster", "create", *(f"root@{node}" for node in NODES[:3]), "--device", "udp:",
          "--engine", engine, *(f"--set={setting}" for setting in INITIAL_SETTINGS),
          "--witnesses", len(w.witnesses), *(["--redis"] if w.has_gateway else []), CAIRN_CONTEXT=None)
