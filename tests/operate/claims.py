@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The claims that are tried after every step."""
 import re
+import time
 
-from observe import data_command, observe
+from observe import EVERYTHING, data_command, observe
 
 ACCEPTING = "HEALTHY", "WARNINGS", "DEGRADED"
 REFUSING = "READ_ONLY", "RECOVERING", "NO_QUORUM"
@@ -44,6 +45,14 @@ def object_to_status(w):
 def check_status(w):
     """A status that accepts writes, or refuses them, agrees with a real write."""
     return w.insist("status", lambda: object_to_status(w))
+
+
+def check_recent_status(w):
+    """For steps that should not change the status. Asking for it is the most expensive part of a
+    step, so a recent one is used again if the cluster is at rest and a write agrees with it."""
+    is_recent = time.time() - w.health.start < (3 if w.faults or w.jobs else 15)
+    if not (is_recent and w.is_writable and try_write(w, "1500ms").code == 0):
+        check_status(w)
 
 
 def expected_causes(w):
@@ -93,8 +102,9 @@ def check_effects(w):
     kinds, w.touched = w.touched, set()
 
     def objection():
+        start = time.time()
         for fact, value, place in observe(w, kinds):
-            if not w.model.allows(fact, value, w.health.start):
+            if not w.model.allows(fact, value, start if fact[0] in EVERYTHING else w.health.start):
                 text = (f"{' '.join(fact)} is {value!r} according to {place}, but must be "
                         f"{' or '.join(sorted(map(repr, w.model.possible(fact))))}")
                 if fact[0] != "key":
@@ -112,9 +122,3 @@ def check_still_serving(w, result):
     def objection():
         return not w.is_writable and f"writes have failed since this command: {result}\n{w.health}"
     w.insist("outage", retrying(w, objection))
-
-
-def check_all(w):
-    check_status(w)
-    check_causes(w)
-    check_effects(w)

@@ -417,10 +417,10 @@ def draw_schedule(w, r):
     """The low rate makes a full backup last long enough for other steps to overlap it."""
     if not w.model.is_surely(("schedule", "destination"), DESTINATION):
         return (f"{DESTINATION} --recipient $A --rate 16KiB --keep 3 "
-                f"--continuous {r.choice(('2s', '2s', '2s', 'off'))} --yes")
+                f"--continuous {r.choice(('3s', '3s', '3s', 'off'))} --yes")
     has_a = w.model.allows(("schedule", "recipients"), frozenset([w.variables["$A"]]))
     old, new = ("$A", "$B") if has_a else ("$B", "$A")
-    return r.choice([f"--keep {r.randint(1, 4)}", "--continuous 2s", "--continuous off",
+    return r.choice([f"--keep {r.randint(1, 4)}", "--continuous 3s", "--continuous off",
                      *2 * [f"--recipient {new} --remove-recipient {old}"]]) + " --yes"
 
 
@@ -429,7 +429,7 @@ def schedule_effects(w, c):
     if "keep" in c.options:
         effects["keep"] = int(c.options["keep"])
     if "continuous" in c.options:
-        effects["continuous_s"] = {"off": None, "2s": 2}.get(c.options["continuous"], ANY)
+        effects["continuous_s"] = {"off": None, "3s": 3}.get(c.options["continuous"], ANY)
     if "recipient" in c.options:
         added, removed = (w.variables.get(c.options.get(name))
                           for name in ("recipient", "remove-recipient"))

@@ -34,7 +34,7 @@ if ! read -r pid 2> /dev/null < "/srv/reachable/$host"; then
     echo "ssh: connect to host $host port 22: No route to host" >&2
     exit 255
 fi
-env -i HOME=/root PATH=/usr/sbin:/usr/bin LD_PRELOAD=/srv/bin/libskew.so SKEW_FILE=/etc/skew \\
+env -i HOME=/root PATH=/usr/bin:/usr/sbin LD_PRELOAD=/srv/bin/libskew.so SKEW_FILE=/etc/skew \\
     setsid nsenter -t "$pid" -m -u -i -n -p -C -r -w sh -c "$*"
 code=$?
 exit $((code > 128 ? 255 : code))

@@ -24,8 +24,8 @@ import execute
 import faults
 import restores
 from application import PREFIX, Application
-from commands import SETTINGS
-from harness.lab import expect
+from commands import COMMANDS, SETTINGS
+from harness.lab import expect, note
 from machines import HOME
 from model import ANY
 from observe import EVERYTHING
@@ -45,7 +45,8 @@ def create(w, engine, *features):
     w.witnesses = {NODES[2]} if "witness" in features else set()
     must(w, "cluster", "create", *(f"root@{node}" for node in NODES[:3]), "--device", "udp:",
          "--engine", engine, *(f"--set={setting}" for setting in INITIAL_SETTINGS),
-         "--witnesses", len(w.witnesses), *(["--redis"] if w.has_gateway else []), CAIRN_CONTEXT=None)
+         "--witnesses", len(w.witnesses), *(["--redis"] if w.has_gateway else []),
+         CAIRN_CONTEXT=None)
     # The ballast makes a full backup last a few seconds.
     must(w, "kv", "import", "-", "--retry",
          data="timed\tx\n" + "".join(f"ballast/{n}\t{n:0500}\n" for n in range(100)))
@@ -85,7 +86,12 @@ def run_command(w, words, interrupt=None):
     was_serving = w.is_writable and not w.jobs and not w.unfinished
     result = execute.execute(w, words, interrupt)
     expect(not re.search("CAIRN-070[1235]", result.err), f"the test's command is invalid: {result}")
-    claims.check_status(w)
+    for error in re.findall(r"error (CAIRN-.*)", result.err)[:1]:
+        note(f"        {error}")
+    if COMMANDS[w.table.parse(words).path].theme in ("data", "reports"):
+        claims.check_recent_status(w)
+    else:
+        claims.check_status(w)
     if was_serving and not result.was_interrupted:
         claims.check_still_serving(w, result)
     return f"exit {result.code}"
@@ -106,6 +112,8 @@ def perform(w, verb, words):
         outcome = f"exit {execute.execute_wrong(w, words).code}"
     elif verb == "application":
         call_application(w, *words)
+        claims.check_recent_status(w)
+        return outcome
     elif verb == "repair":
         expect(repair(w), "the cluster cannot be repaired")
         return outcome

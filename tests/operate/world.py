@@ -16,10 +16,11 @@ NODES = "node0", "node1", "node2", "node3"
 DRILL = "node4"  # the machine for restores
 BACKUP_KEYS = "a", "b"
 # Short, so that steps are cheap. A busy machine may cause view changes, which every check allows.
-SETTINGS = ("timers.heartbeat_us=50000", "timers.election_us=500000", "timers.lease_us=1000000",
+SETTINGS = ("timers.heartbeat_us=100000", "timers.election_us=500000", "timers.lease_us=1000000",
             "timers.detect_us=800000", "timers.recover_ms=2000", "timers.holddown_ms=1000",
             "timers.slow_ms=4000", "timers.slow_floor_us=500000", "memory.value_bytes=4MiB",
-            "memory.keys_max=2048", "storage.wal_bytes=16MiB")
+            "memory.keys_max=2048", "storage.wal_bytes=16MiB", "timers.hello_us=200000",
+            "cluster.shards=2")
 COMMAND_SECONDS = 180
 # A report may lag behind the cluster. It is false once it has been wrong for this long, in this
 # many consecutive attempts. The count protects against a stalled machine.
