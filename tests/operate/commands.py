@@ -460,8 +460,8 @@ def restore_effects(w, c):
     return effects
 
 
-command("backups schedule", "backups", 2, draw_schedule, schedule_effects, is_resumable=True)
-command("backups take", "backups", 3, if_scheduled(""), is_long=True)
+command("backups schedule", "backups", 1.5, draw_schedule, schedule_effects, is_resumable=True)
+command("backups take", "backups", 2, if_scheduled(""), is_long=True)
 command("backups stop", "backups", 0.2, if_scheduled(""),
         lambda w, c: {("schedule", name): None for name in SCHEDULE}, is_resumable=True)
 command("backups status", "backups", 0.5, "")

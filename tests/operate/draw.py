@@ -26,14 +26,15 @@ INVALID = ("node drain node9", "node stop 9", "node remove '' --yes", "node add 
 
 
 class Drawer:
-    def __init__(self, seed, world):
+    def __init__(self, seed, world, omitted):
         self.random, self.w, self.previous = random.Random(seed), world, None
         self.has_untried_backups = False  # the backups were disturbed after the last restore
-        emphasised = self.random.sample(THEMES, 2)
+        emphasised = self.random.sample([theme for theme in THEMES if theme != omitted], 2)
         self.weights = {theme: 3 if theme in emphasised else 0.4 for theme in THEMES}
         self.weights |= {"data": 1, "reports": 1}
         if "backups" not in emphasised and self.random.random() < 0.7:
             self.weights["backups"] = 0  # deltas take more CPU time than everything else
+        self.weights[omitted] = 0
 
     def first(self, engine):
         return f"create {engine}" + self.random.choice(("", "", "", " redis", " redis", " witness"))
@@ -46,7 +47,7 @@ class Drawer:
         kinds = {self.any_command: 100, self.repetition: 4, self.invalid: 5, self.application: 8,
                  self.fault: 5 * weights["faults"] * (2 if len(w.faults) == 1 else 1),
                  self.site_fault: 0.5 + weights["backups"] / 2, self.undo: 3 * len(w.faults),
-                 self.restore: weights["backups"] * (8 if self.has_untried_backups else 1),
+                 self.restore: weights["backups"] * (5 if self.has_untried_backups else 1),
                  self.repair: 50 if not w.is_writable else 10 if troubled else 0}
         while True:
             if line := self.random.choices(list(kinds), list(kinds.values()))[0]():

@@ -2,3 +2,13 @@
 if not meson.is_cross_build()
   test('operator_covered', python, args: [files('covered.py'), cairnctl], timeout: 120)
 endif
+if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
+  operate = [files('run.py'), meson.project_build_root()]
+  # Even seeds use the Hermes engine, and odd seeds Raft.
+  foreach seed : ['16', '19']
+    test('operator_brief_' + seed, python, args: operate + ['--seed', seed, '--steps', '20'],
+      suite: ['smoke', 'short', 'operator'], is_parallel: false, timeout: 120, depends: product)
+  endforeach
+  test('operator', python, args: operate + ['--seed', '1', '--seeds', '10'],
+    suite: ['smoke', 'operator'], is_parallel: false, timeout: 2400, depends: product)
+endif

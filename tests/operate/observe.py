@@ -60,7 +60,7 @@ def other_data(w):
             yield fact, code == 0 or None, "lease show"
 
 
-def key_file(w):
+def clients(w):
     if not w.is_writable:
         return
     if report := w.ctl("client", "list", "-o", "json").json():
@@ -68,7 +68,10 @@ def key_file(w):
         for name in CLIENTS:
             yield ("client", name), name in listed or None, "client list"
             yield ("grant", name), name in listed and "data/" in listed[name]["read"] or None, name
-    if report := w.ctl("keys", "status", "-o", "json").json():
+
+
+def key_file(w):
+    if report := w.is_writable and w.ctl("keys", "status", "-o", "json").json():
         for name in "rotating", "encrypt":
             yield ("keys", name), report[name], "keys status"
 
@@ -110,7 +113,8 @@ def membership(w):
 
 # The kinds of fact that each observer finds.
 OBSERVERS = {keys: {"key"}, credentials: {"credential"}, other_data: {"ttl", "log", "lease"},
-             key_file: {"client", "grant", "keys"}, settings: {"setting"}, schedule: {"schedule"}}
+             clients: {"client", "grant"}, key_file: {"keys"}, settings: {"setting"},
+             schedule: {"schedule"}}
 EVERYTHING = set().union(*OBSERVERS.values())
 
 

@@ -104,14 +104,17 @@ def repair(w):
         if is_full and w.ctl("kv", "del", "--prefix", "filler/", "--yes", "-t", "1s").code == 0:
             is_full = False
             faults.undo(w, ["store"])
-        elif w.unfinished and w.is_writable and not is_full:
-            run_fix(w, w.unfinished.pop(0), results)
-        elif is_healthy(w) and not is_full:
+        elif is_healthy(w) and not is_full and not w.unfinished:
             break
-        elif is_full and w.is_writable or not follow_advice(w, results):
+        elif is_full and w.is_writable:
             time.sleep(0.3)
+        elif is_healthy(w) or not follow_advice(w, results):
+            if w.unfinished and w.is_writable:
+                run_fix(w, w.unfinished.pop(0), results)
+            else:
+                time.sleep(0.3)
         attempts += 1
-        if time.monotonic() > end and attempts > 4 * GRACE_ATTEMPTS:
+        if time.monotonic() > end and attempts > 2 * GRACE_ATTEMPTS:
             tried = "".join(f"\n{result}" for result in results.values())
             w.violate("fix", f"the printed fixes do not repair the cluster: {w.health}{tried}")
             return False

@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
-from draw import Drawer
+from draw import THEMES, Drawer
 from harness.lab import Failed, note
 from machines import machines
 from steps import run_step
@@ -39,8 +39,8 @@ class Run:
         self.noted[violation.claim] = len(self.script)
         self.needs_repair |= self.script[-1] != "repair"
 
-    def drawn(self, seed, engine, count):
-        drawer = Drawer(seed, self.world)
+    def drawn(self, seed, engine, count, omitted):
+        drawer = Drawer(seed, self.world, omitted)
         yield drawer.first(engine)
         for _ in range(count - 2):
             needs_repair, self.needs_repair = self.needs_repair, False
@@ -111,6 +111,7 @@ def parse_arguments():
     parser.add_argument("--steps", type=int, default=100, help="steps per seed (default 100)")
     parser.add_argument("--engine", choices=ENGINES,
                         help="default: Hermes for even seeds and Raft for odd ones")
+    parser.add_argument("--omit", choices=THEMES, help="draw no steps of this theme")
     parser.add_argument("--replay", type=Path, metavar="SCRIPT", help="run this script instead")
     parser.add_argument("--shorten", action="store_true",
                         help="after a failure, drop the steps that it does not need")
@@ -131,7 +132,8 @@ def main():
         for seed in range(args.seed, args.seed + args.seeds):
             engine, run = args.engine or ENGINES[seed % 2], Run(servers, table, args.tolerate)
             note(f"replaying {args.replay}" if script else f"seed {seed}, {engine}")
-            failure = run.play(script or run.drawn(seed, engine, args.steps), outcomes)
+            lines = script or run.drawn(seed, engine, args.steps, args.omit)
+            failure = run.play(lines, outcomes)
             if args.shorten and isinstance(failure, Violation):
                 run = shorten(lambda: Run(servers, table, args.tolerate), run, failure.claim)
             if failure:

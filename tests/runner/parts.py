@@ -38,7 +38,7 @@ def part_of(name, suites):
     if "lint" in suites:
         return "lint"
     if "short" in suites or not suites & {"long", "smoke"}:
-        is_slow = name in SLOW_TESTS or suites & {"sim", "model"}
+        is_slow = name in SLOW_TESTS or suites & {"sim", "model", "operator"}
         return "extended" if is_slow else "short"
     if "sim" in suites and name != "sim_all":
         return "sim-profiles"
@@ -141,7 +141,8 @@ def deployment(runner):
 
 PARTS = {
     "short": Part("the short suite", "lab"),
-    "extended": Part("slower unit tests and labs, brief simulator and model runs", "lab"),
+    "extended": Part("slower unit tests and labs, brief simulator, model and operator runs",
+                     "lab network backups"),
     "lint": Part("the linters and type checkers", "lint", before=eslint),
     "short-sanitizers": Part("short and extended unit tests under ASan and UBSan", "clang",
                              build="", after=short_sanitizers),
@@ -173,6 +174,7 @@ PARTS = {
     "provision": Part(
         "Getting started; the RPM and the archive; a cluster's first year, with a restore",
         "lab network package portable repositories backups", root=True),
+    "operator": Part("random commands and faults on real servers", "network backups", root=True),
     "appliance": Part("the appliance's scripts, emulated NICs", "lab network guest image",
                       root=True),
     "container": Part("the container image under an OCI runtime", "package container runtime",
