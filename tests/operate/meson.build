@@ -9,6 +9,10 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     test('operator_brief_' + seed, python, args: operate + ['--seed', seed, '--steps', '20'],
       suite: ['smoke', 'short', 'operator'], is_parallel: false, timeout: 120, depends: product)
   endforeach
+  foreach name : ['move_stopped_node']
+    test('operator_' + name, python, args: operate + ['--replay', files('scripts' / name + '.txt')],
+      suite: ['smoke', 'operator'], is_parallel: false, timeout: 300, depends: product)
+  endforeach
   test('operator', python, args: operate + ['--seed', '1', '--seeds', '10'],
     suite: ['smoke', 'operator'], is_parallel: false, timeout: 2400, depends: product)
 endif

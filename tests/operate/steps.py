@@ -11,6 +11,7 @@
     restore latest a|b|ab            a restore of the latest state, with these backup keys
     restore time|from|to INDEX       a restore of an instant that backups list prints
     application KIND                 a call of application.py
+    printed TEXT                     for regression scripts: the last command has printed this
 
 A step that makes no sense in the current state is skipped, so any line but the first can be
 dropped."""
@@ -84,7 +85,7 @@ def call_application(w, kind):
 def run_command(w, words, interrupt=None):
     # Without other faults in progress, only the command can be the cause of an outage.
     was_serving = w.is_writable and not w.jobs and not w.unfinished
-    result = execute.execute(w, words, interrupt)
+    result = w.last_result = execute.execute(w, words, interrupt)
     expect(not re.search("CAIRN-070[1235]", result.err), f"the test's command is invalid: {result}")
     for error in re.findall(r"error (CAIRN-.*)", result.err)[:1]:
         note(f"        {error}")
@@ -104,6 +105,9 @@ def perform(w, verb, words):
     if verb == "interrupt":
         return run_command(w, words[2:], (signal.Signals["SIG" + words[0]], float(words[1])))
     outcome = "done"
+    if verb == "printed":
+        expect(" ".join(words) in w.last_result.err, f"the text is missing: {w.last_result}")
+        return outcome
     if verb == "create":
         create(w, *words)
     elif verb == "cairnctl":

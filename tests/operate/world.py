@@ -66,6 +66,7 @@ class World:
         self.touched = set()  # the kinds of fact that may have changed since they were observed
         self.children = set()
         self.health = None  # the latest result of cairnctl health
+        self.last_result = None  # of the administrator's commands
         self.members = {}  # by name, as last reported
         self.is_writable = self.has_gateway = False
         self.has_wrong_dates = False  # a node's clock has been wrong

@@ -165,6 +165,13 @@ static int await_move(struct move *m, uint64_t wait_ms)
 			return m->context ? context_update(m->context, m->host, status)
 					  : CTL_EXIT_OK;
 		}
+		if (strcmp(ask_text(status, CTL_FIELD_STATE, ""), CTL_STATE_STOPPED) == 0)
+			return output_fail(
+				CTL_EXIT_FAILED, "CAIRN-0926",
+				pool_text("run 'cairnctl node start %s', then repeat this command",
+					  m->node),
+				"%s is stopped, so the cluster cannot adopt its new address %s",
+				m->node, m->ip);
 		if (!waiter_pause(&waiter))
 			return output_fail(
 				CTL_EXIT_FAILED, "CAIRN-0926",
