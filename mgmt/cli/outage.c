@@ -13,7 +13,7 @@
 
 /* Bitmaps of the nodes that are running. */
 struct running {
-	uint32_t voters, members;
+	uint32_t voters, members, drained;
 };
 
 static struct running find_running(const json_t *answers)
@@ -33,6 +33,8 @@ static struct running find_running(const json_t *answers)
 			r.voters |= 1u << node;
 		if (strcmp(ask_text(member, "role", ""), "member") == 0)
 			r.members |= 1u << node;
+		else if (members_state_is(member, CTL_NODE_DRAINED))
+			r.drained |= r.voters & 1u << node;
 	}
 	return r;
 }
@@ -53,6 +55,10 @@ bool outage_follows(const json_t *answers, uint64_t node, enum outage_action act
 
 	if (count(now.voters) <= voters / 2)
 		return false;
+	/* With the Raft engine, a drained node stores the writes in place of a stopped member. */
+	if (action == OUTAGE_STOP && strcmp(ask_text(cluster, "engine", ""), "raft") == 0 &&
+	    count(now.members) >= copies)
+		now.members |= now.drained;
 	if (action == OUTAGE_REMOVE) {
 		voters -= count(now.voters & ~others);
 		copies = min_u64(copies, max_u64(ask_number(cluster, "members_wanted"), 2) - 1);

@@ -136,11 +136,27 @@ uint32_t cluster_peers(const struct cluster_look *look, uint32_t *ret_heard)
 	return raft_bits(all);
 }
 
+bool cluster_lacks_shard_vote(const struct control_status *s, uint8_t node)
+{
+	uint8_t voters = s->health.raft_voters & (uint8_t)~RAFT_VOTERS_REPORTED;
+
+	return (s->health.raft_voters & RAFT_VOTERS_REPORTED) && voters != 0 &&
+	       cluster_in(s->conf.voters, node) && !cluster_in(voters, node);
+}
+
 uint32_t cluster_copies(const struct cluster_look *look)
 {
 	const struct membership_state *s = cluster_agreed(look);
+	uint8_t replicas = cluster_living(look);
 
-	return raft_bits(s->engine == ENGINE_RAFT ? cluster_living(look) : s->members);
+	if (s->engine != ENGINE_RAFT)
+		return raft_bits(s->members);
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (s->node[n].want == WANT_DATA && (s->node[n].flags & MEMBER_DRAINED) &&
+		    cluster_in(look->service->conf.voters, n) && cluster_heard(look, n) &&
+		    !look->service->peer[n].failed && !cluster_lacks_shard_vote(look->service, n))
+			replicas |= (uint8_t)(1u << n);
+	return min_u32(raft_bits(replicas), raft_bits(s->members));
 }
 
 uint32_t cluster_few_copies(const struct cluster_look *look)

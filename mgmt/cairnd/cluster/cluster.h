@@ -42,7 +42,10 @@ const char *cluster_client_status(const struct cluster_look *look);
 /* Returns whether the view service runs and has a committed membership. */
 bool cluster_known(const struct cluster_look *look);
 
-/* Returns how many members store each write. With the Raft engine, failed ones do not count. */
+/*
+ * Returns how many members store each write. With the Raft engine, failed ones do not count, but a
+ * drained node keeps replicating and takes the place of one.
+ */
 uint32_t cluster_copies(const struct cluster_look *look);
 
 /* cluster_node_state: CTL_STATE_* or CTL_NODE_*. */

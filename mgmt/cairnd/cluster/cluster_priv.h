@@ -31,6 +31,9 @@ uint64_t cluster_heard_age_ns(const struct cluster_look *look, uint8_t node);
  */
 uint8_t cluster_heard_set(const struct cluster_look *look);
 uint8_t cluster_living(const struct cluster_look *look);
+
+/* Whether the node counts as a voter although a Raft shard lacks it, as after a drain in 0.1.0. */
+bool cluster_lacks_shard_vote(const struct control_status *s, uint8_t node);
 uint8_t cluster_disconnected_from(const struct cluster_look *look, uint8_t node);
 
 /* cluster_is_of_another: this node's number was given to another disk since this one had it. */

@@ -77,15 +77,6 @@ static bool tell_late(const struct cluster_look *look, const struct reasons *r, 
 	return true;
 }
 
-/* Whether the node counts as a voter although a Raft shard lacks it, as after a drain in 0.1.0. */
-static bool lacks_shard_vote(const struct control_status *s, uint8_t node)
-{
-	uint8_t voters = s->health.raft_voters & (uint8_t)~RAFT_VOTERS_REPORTED;
-
-	return (s->health.raft_voters & RAFT_VOTERS_REPORTED) && voters != 0 &&
-	       cluster_in(s->conf.voters, node) && !cluster_in(voters, node);
-}
-
 static void tell_node(const struct cluster_look *look, const struct reasons *r, uint8_t node)
 {
 	const struct membership_state *s = cluster_agreed(look);
@@ -130,7 +121,7 @@ static void tell_node(const struct cluster_look *look, const struct reasons *r, 
 			     : "");
 	else if (strcmp(state, CTL_NODE_DRAINED) == 0)
 		tell(r, PROBLEM_NODE_DRAINED, "%s is drained%s", name,
-		     lacks_shard_vote(look->service, node)
+		     cluster_lacks_shard_vote(look->service, node)
 			     ? " and does not vote in every Raft shard, although it is counted as "
 			       "a voter; undrain it before you stop another node"
 			     : "");

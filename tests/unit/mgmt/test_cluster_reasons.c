@@ -78,6 +78,25 @@ static void unverified_members_are_not_healthy(void **state)
 	assert_string_equal(cluster_status(&look), CTL_CLUSTER_RECOVERING);
 }
 
+static void drained_raft_node_stores_writes_for_a_failed_member(void **state)
+{
+	struct config config = { .timers_detect_us = 30000 };
+	struct control_status s = three_members(2);
+	struct cluster_look look = { .config = &config, .service = &s };
+
+	(void)state;
+	s.state.engine = ENGINE_RAFT;
+	s.state.members = 0x3;
+	s.state.node[2].flags = MEMBER_DRAINED;
+	s.peer[1].failed = true;
+	assert_string_equal(cluster_status(&look), CTL_CLUSTER_DEGRADED);
+	s.health.raft_voters = RAFT_VOTERS_REPORTED | 0x3;
+	assert_string_equal(cluster_status(&look), CTL_CLUSTER_READ_ONLY);
+	s.health.raft_voters = RAFT_VOTERS_REPORTED | 0x7;
+	s.state.members = 0x1; /* the view itself has too few members */
+	assert_string_equal(cluster_status(&look), CTL_CLUSTER_READ_ONLY);
+}
+
 /* warn_late: counts, and keeps the last text. */
 static void warn_late(void *context, enum problem_id id, const char *text, uint8_t about)
 {
@@ -254,6 +273,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(drained_node_without_a_shard_vote_is_reported),
+		cmocka_unit_test(drained_raft_node_stores_writes_for_a_failed_member),
 		cmocka_unit_test(both_sides_say_so),
 		cmocka_unit_test(few_copies),
 		cmocka_unit_test(unverified_members_are_not_healthy),
