@@ -19,7 +19,11 @@ def has_happened(call, result):
         return None
     if call.path == "kv del" and "prefix" in call.options and result.code == 5:
         return None
-    return False if result.code in UNCHANGED or UNCHANGED_TEXT.search(result.err) else None
+    if UNCHANGED_TEXT.search(result.err):
+        return False
+    # The cluster may refuse a machine that has been prepared. Repeating the command resumes.
+    is_prepared = call.path in ("node add", "node replace") and "writing the conf" in result.err
+    return False if result.code in UNCHANGED and not is_prepared else None
 
 
 def prepare(w, words, in_background=False, interrupt=None):
