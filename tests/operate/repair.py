@@ -43,8 +43,10 @@ def complete(w, named, words):
     command = w.table.commands[call.path]
     if call.path in DECLINED or command["effect"] == "looks":
         return None
-    if call.path == "config set" and not re.fullmatch(r"\S+=[^A-Z]*", "".join(call.arguments)):
+    if call.path == "config set" and "".join(call.arguments).endswith("=VALUE"):
         return None  # the value is the administrator's choice
+    if call.path == "cluster tls":
+        words = ["server.pem" if word == "CERT" else word for word in words]
     if call.path == "cluster copies" and len(w.nodes()) >= w.health.json()["cluster"]["copies_min"]:
         return None  # the administrator prefers to restore the members
     if call.path == "node wipe" and call.arguments and w.name_of(call.arguments[0]) in NODES:

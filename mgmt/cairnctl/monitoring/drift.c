@@ -72,11 +72,13 @@ static void compare(json_t *nodes, const char *name, json_t *answer)
 	bool is_tls = strncmp(name, "redis.tls_", 10) == 0;
 	const char *list = is_tls ? CTL_FIELD_WARNINGS : CTL_FIELD_NOTICES, *value;
 	json_t *groups = group_nodes(nodes, name, is_tls), *names;
-	const char *cure = "unless this is intended, run cairnctl config set";
-	char text[TEXT_BYTES] = "";
+	char text[TEXT_BYTES] = "", command[TEXT_BYTES];
+	const char *cure = command;
 
+	snprintf(command, sizeof(command),
+		 "unless this is intended, run: cairnctl config set %s=VALUE", name);
 	if (is_tls)
-		cure = "install a certificate on all nodes with cairnctl cluster tls";
+		cure = "install a certificate on all nodes with: cairnctl cluster tls CERT";
 	else if (strcmp(name, SCHEDULE) == 0)
 		cure = "run cairnctl backups schedule again";
 	json_object_foreach(groups, value, names)
