@@ -4,9 +4,8 @@ if not meson.is_cross_build()
 endif
 if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   operate = [files('run.py'), meson.project_build_root()]
-  # Even seeds use the Hermes engine, and odd seeds Raft.
-  foreach seed : ['16', '19']
-    test('operator_brief_' + seed, python, args: operate + ['--seed', seed, '--steps', '20'],
+  foreach name : ['seed_16', 'seed_19']
+    test('operator_' + name, python, args: operate + ['--replay', files('scripts' / name + '.txt')],
       suite: ['smoke', 'short', 'operator'], is_parallel: false, timeout: 120, depends: product)
   endforeach
   foreach name : ['drained_raft_voter', 'move_stopped_node', 'settings_differ']
