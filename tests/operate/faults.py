@@ -8,6 +8,7 @@ import sys
 import time
 from dataclasses import dataclass
 
+from harness.lab import expect
 from machines import DESTINATION, on_all
 from model import Maybe
 
@@ -176,6 +177,7 @@ SITE_FAULTS = {"lose-destination": (lose_destination, "destination"),
 
 
 def is_possible(w, name, nodes=()):
+    expect(name in SITE_FAULTS or name in NODE_FAULTS, f"'{name}' is not a step")
     if name in SITE_FAULTS:
         return SITE_FAULTS[name][1] not in w.faults and w.is_writable
     if not all(node in w.nodes() and node not in w.faults and node not in w.lost for node in nodes):
