@@ -67,8 +67,7 @@ void backup_promise_resume(const json_t *description, const char *context)
 			"cairnctl help backups schedule");
 }
 
-/* Returns the interval of the continuous backup, or 0, and sets the least loss that a node reports.
- */
+/* Returns the interval of the continuous backup, or 0. Sets the least loss of any node. */
 static uint64_t query(json_t *(*ask)(const void *), const void *nodes, uint64_t *ret_loss_s)
 {
 	json_t *answers = ask(nodes);

@@ -22,8 +22,7 @@ struct process_options {
 	/* Runs in the child just before exec. Returns 0, or a negative errno to fail the start. */
 	int (*prepare)(const void *context);
 
-	/* Runs in the child instead of a program, and returns its exit code. argv is then unused.
-	 */
+	/* Runs in the child instead of a program, and returns its exit code. argv is unused. */
 	int (*function)(const void *context);
 	const void *context;
 };

@@ -82,8 +82,9 @@ def all_are_set_back(lab, far):
     lab.ctl("kv", "put", "marker", "ahead", code=0)
     after_ms = (time.time() + 1801) * 1000
     until(lambda: lab.recorders()[0]["cut_ms"] > after_ms, 60, "a cut")
-    said = lab.ctl("backups", "verify", "--until", "0s ago", code=0).err
+    said = lab.ctl("backups", "verify", code=0).err
     expect("dated in the future" in said, said)
+    restores(lab, far, "ahead", "--until", "0s ago")  # counts from the cluster's clock
     step(0)
     put(lab, "after")
     said = lab.error("CAIRN-0435", 2, "backups", "verify", "--until", "0s ago").err

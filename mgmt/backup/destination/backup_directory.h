@@ -19,8 +19,7 @@
 int backup_directory_next(const char *directory, char path[PATH_MAX], char since[PATH_MAX],
 			  struct feedback *o);
 
-/* Apply the retention policy (mgmt/backup/destination/retention.h). `made` is the backup just
- * taken. */
+/* Applies destination/retention.h. `made` is the backup just taken. */
 int backup_directory_prune(const char *directory, const char *made, uint64_t keep,
 			   struct feedback *o);
 

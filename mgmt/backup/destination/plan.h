@@ -54,8 +54,7 @@ struct backup_plan backup_plan_make(const struct backup_catalog *c, const struct
 const struct backup_file *backup_plan_next(const struct backup_plan *p,
 					   const struct backup_file *at);
 
-/* Returns the time to print beside a state. It is a whole second wherever that selects the state.
- */
+/* Returns the time to print beside a state: a whole second wherever that selects the state. */
 uint64_t backup_plan_time_ms(const struct backup_catalog *c, const struct backup_file *state);
 
 /* A span in which every cut of a history can be restored. */

@@ -245,8 +245,7 @@ static void choose_segment(struct recorder *r, struct backup_file *delta)
 	r->segment_end = delta->is_legacy ? 0 : delta->cut;
 }
 
-/* All cuts from shared.stored to shared.current have the same data, so the delta applies to each.
- */
+/* All cuts from shared.stored to shared.current have the same data, so the delta fits each. */
 static void start_upload(struct recorder *r)
 {
 	struct feedback o = { 0 };

@@ -53,13 +53,13 @@ static const struct backup_file *base(const struct run *r)
 	return backup_policy_base(&r->store.catalog, r->options->origin->cluster);
 }
 
-/* Returns whether the last base is of the recorders' history, and then whether its deltas reach
- * theirs. */
+/* Returns whether the last base belongs to the recorders' history. */
 static bool is_current(const struct run *r)
 {
 	return base(r) && base(r)->history == r->recording.history;
 }
 
+/* Returns whether its deltas also reach the recorders' last one. */
 static bool holds(const struct run *r)
 {
 	return is_current(r) &&
@@ -226,8 +226,7 @@ static int store(struct run *r, struct backup_file *full, int fd, char name[BACK
 				  r->store.location);
 }
 
-/* Only a state from the second of the request or later fulfils it. Leaves `name` if it stores
- * nothing. */
+/* Only a state from the request's second or later fulfils it. Sets `name` if it stores one. */
 static int take(struct run *r, char name[BACKUP_NAME_BYTES])
 {
 	const struct backup_run_options *o = r->options;
@@ -315,8 +314,7 @@ static int work(struct run *r)
 	return rc ? rc : pruned;
 }
 
-/* The lock only prevents needless duplicates, so the work proceeds if it fails, as in a full
- * cluster. */
+/* The lock only prevents duplicates, so the work proceeds without it in a full cluster. */
 static int work_with_lock(struct run *r)
 {
 	const struct backup_origin *origin = r->options->origin;

@@ -58,8 +58,7 @@ static int begin(struct seal *s, const json_t *schedule)
 	return CTL_EXIT_OK;
 }
 
-/* `rc` is the producer's result. A failure of age explains the producer's, so it takes its place.
- */
+/* `rc` is the producer's result. A failure of age causes the producer's, and replaces it. */
 static int end(struct seal *s, int rc, const struct failure *cause, int *ret_fd)
 {
 	if (fclose(s->to_age) != 0 && !s->error)
