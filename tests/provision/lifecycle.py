@@ -251,7 +251,7 @@ def test_retention(desk, servers):
     node = report(desk, "backups status")["nodes"][0]
     expect((node["keep"], node["every_s"], len(node["recipients"])) == (30, 21600, 2), f"{node}")
     ctl(desk, "backups stop")
-    again = "cairnctl backups schedule /srv/retained"
+    again = "cairnctl backups schedule /srv/retained --every 1s"  # a period of six seconds
     refused(desk, [], again, 5, "CAIRN-0650")
     refused(desk, [], f"CAIRN_BACKUP_KEY=absent {again} --keep 30", 5, "CAIRN-0652")
     expect("warning: the next backup replaces" in desk.shell(f"{again} --keep 2").stderr, "warned")
