@@ -86,7 +86,10 @@ def commands(lab):
         counts("direct_reads", b"value", "HGET", table, "field")
         counts("direct_reads", [b"1", None, b"x" * 848], "MGET", key, table, text)
         counts("direct_reads", Error("WRONGTYPE"), "GET", table)
-        counts("direct_fallbacks_unsupported", [b"1", None], "MGET", key, f"{{{key}}}absent")
+        counts("direct_reads", [b"1", None], "MGET", key, f"{{{key}}}absent")
+        client.many([("DEL", table)])
+        counts("direct_reads", None, "GET", table)
+        counts("direct_reads", 0, "EXISTS", table)
         client.says("OK", "SET", text, b"x" * 1400)
         counts("direct_fallbacks_unsupported", b"x" * 1400, "GET", text)
         for value, *options in ((b"x" * 1024,), (b"y" * 1024, "EX", 1000), (b"timed", "EX", 1000),
