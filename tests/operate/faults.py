@@ -152,6 +152,7 @@ def lose_destination(_w):
 
 
 def fill_store(w):
+    w.was_filled = True
     w.ctl("kv", "import", "-", "--patience", "2s",
           data="".join(f"filler/{n}\tx\n" for n in range(2500)))
     for n in range(100):

@@ -61,7 +61,8 @@ def check_state(w, promise, start, end):
 
 
 def restore(w, promise, period, key, *options):
-    """A restore with only one of the backup keys may fail, but must not succeed with less."""
+    """A restore with only one of the backup keys may fail, but must not succeed with less.
+    Cairn also refuses to choose a backup from after most keys were deleted."""
     shutil.rmtree(CONFIG, ignore_errors=True)
     environment = {"CAIRN_CONFIG_DIR": CONFIG, "CAIRN_CONTEXT": None,
                    "CAIRN_BACKUP_KEY": HOME / f"{key}.txt"}
@@ -72,7 +73,7 @@ def restore(w, promise, period, key, *options):
         result = w.ctl("cluster", "destroy", "cairn", "--yes", **environment)
         if result.code or w.servers[DRILL].is_configured():
             w.violate("effect", f"the restored cluster is not destroyed: {result}")
-    elif key == "ab":
+    elif key == "ab" and not (w.was_filled and "CAIRN-0435" in result.err):
         w.violate("backup", f"{promise}, but the restore fails: {result}")
     if w.servers[DRILL].is_configured():
         w.servers[DRILL].reset()

@@ -71,6 +71,7 @@ class World:
         self.is_writable = self.has_gateway = False
         self.has_wrong_dates = False  # a node's clock has been wrong
         self.has_new_secrets = False  # the applications have the secrets of keys rotate --all
+        self.was_filled = False  # the store has been full
         self.witnesses = set()
         self.application = None
         self.count = 0
