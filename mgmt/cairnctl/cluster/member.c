@@ -15,9 +15,13 @@
 #include "mgmt/os/clock.h"
 #include "replication/core/types.h"
 
+/* A witness never serves, and is never drained. */
 static bool is_member(const struct change_goal *goal, const json_t *answer)
 {
-	return members_state_is(members_at(answer, goal->node), CTL_STATE_SERVING) &&
+	const json_t *member = members_at(answer, goal->node);
+
+	return (members_state_is(member, CTL_STATE_SERVING) ||
+		strcmp(ask_text(member, "role", ""), "witness") == 0) &&
 	       members_node_settled(answer, goal->node);
 }
 
