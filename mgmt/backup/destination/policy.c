@@ -49,12 +49,18 @@ bool backup_policy_is_due(const struct backup_catalog *c, const struct backup_po
 	return !newest || newest->time_ms < due_s * 1000 || has_clock_gone_back(c, p, newest);
 }
 
-bool backup_policy_may_repair(const struct backup_catalog *c, const struct backup_policy *p)
+bool backup_policy_may_repair(const struct backup_catalog *c, const struct backup_policy *p,
+			      uint64_t history)
 {
-	uint64_t wait_ms = REPAIR_MS, last_ms = 0;
+	uint64_t wait_ms = REPAIR_MS, last_ms = 0, previous = 0;
 
 	for (const struct backup_file *f = c->files; f < c->files + c->count; f++) {
-		if (!is_own_full(f, p) || !is_past(f->time_ms, p) ||
+		if (!is_own_full(f, p))
+			continue;
+		bool is_repeated = backup_file_is_base(f) && f->history == previous;
+
+		previous = backup_file_is_base(f) ? f->history : previous;
+		if ((is_repeated && f->history != history) || !is_past(f->time_ms, p) ||
 		    f->time_ms + p->every_s * 1000 < p->now_ms)
 			continue;
 		wait_ms = min_u64(2 * wait_ms, p->every_s * 1000 / 8);

@@ -23,8 +23,12 @@ const struct backup_file *backup_policy_newest(const struct backup_catalog *c,
 
 bool backup_policy_is_due(const struct backup_catalog *c, const struct backup_policy *p);
 
-/* Limits the full backups that broken chains cause: each one in a period doubles the wait. */
-bool backup_policy_may_repair(const struct backup_catalog *c, const struct backup_policy *p);
+/*
+ * Limits the full backups that broken chains cause. Each one in a period doubles the wait, but
+ * those of an earlier history than the recorders' count once.
+ */
+bool backup_policy_may_repair(const struct backup_catalog *c, const struct backup_policy *p,
+			      uint64_t history);
 
 /* Returns the cluster's last base, or NULL. */
 const struct backup_file *backup_policy_base(const struct backup_catalog *c, uint64_t cluster);

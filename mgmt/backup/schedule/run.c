@@ -138,7 +138,7 @@ static int list(struct run *r)
 static bool needs_repair(const struct run *r)
 {
 	return r->recording.history != 0 && !holds(r) &&
-	       backup_policy_may_repair(&r->store.catalog, POLICY(r));
+	       backup_policy_may_repair(&r->store.catalog, POLICY(r), r->recording.history);
 }
 
 /* A backup that is no snapshot guarantees only the writes before its start, which is not known. */

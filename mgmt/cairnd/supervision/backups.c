@@ -288,14 +288,18 @@ static void check_loss(struct backups *b)
 	if (interval_s == 0 ||
 	    now_s <= max_u64(last_s, is_known ? b->changed_s : b->since_s) + limit_s)
 		return;
+	bool needs_base = (!trouble || !trouble[0]) &&
+			  now_s <= past_s(b->recorder.report, "cut_ms") + limit_s;
+
 	if (!trouble || !trouble[0])
-		trouble = now_s <= past_s(b->recorder.report, "cut_ms") + limit_s
-				  ? "it is waiting for a full backup"
-				  : "no recorder has completed an upload";
+		trouble = needs_base ? "it is waiting for a full backup"
+				     : "no recorder has completed an upload";
 	problem_set(&b->behind, PROBLEM_BACKUP_BEHIND,
 		    "the continuous backup lacks %s %" PRIu64 " s of writes: %.400s",
 		    last_s ? "the last" : "at least", now_s - (last_s ? last_s : b->since_s),
 		    trouble);
+	if (needs_base && !b->is_running)
+		problem_cure(&b->behind, "run: cairnctl backups take");
 }
 
 /* A new history needs a full backup. */

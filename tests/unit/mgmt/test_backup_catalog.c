@@ -149,6 +149,20 @@ static void an_unreadable_state_is_not_skipped(void **state)
 	assert_int_equal(plan(CATALOG(all), 11000).verdict, BACKUP_PLANNED);
 }
 
+static void manual_backups_do_not_delay_the_base_of_a_new_history(void **state)
+{
+	struct backup_file all[] = { BASE(60, 1, 1), BASE(70, 1, 2), BASE(80, 1, 3),
+				     BASE(90, 1, 4) };
+	const struct backup_policy p = { 1, 100000, .every_s = 86400 };
+
+	(void)state;
+	assert_true(backup_policy_may_repair(CATALOG(all), &p, 9));
+	assert_false(backup_policy_may_repair(CATALOG(all), &p, 1));
+	for (size_t i = 0; i < ARRAY_LEN(all); i++)
+		all[i].history = 1 + i;
+	assert_false(backup_policy_may_repair(CATALOG(all), &p, 9));
+}
+
 static void clocks_that_were_set_back_make_a_time_ambiguous(void **state)
 {
 	struct backup_file all[] = { BASE(10, 1, 2), DELTA(20, 1, 1, 3), DELTA(90, 1, 3, 4),
@@ -265,6 +279,7 @@ int main(void)
 		cmocka_unit_test(a_successor_is_chosen_but_a_concurrent_cluster_is_not),
 		cmocka_unit_test(a_chain_ends_at_a_gap_and_with_its_history),
 		cmocka_unit_test(an_unreadable_state_is_not_skipped),
+		cmocka_unit_test(manual_backups_do_not_delay_the_base_of_a_new_history),
 		cmocka_unit_test(clocks_that_were_set_back_make_a_time_ambiguous),
 		cmocka_unit_test(an_appliance_accepts_only_network_remotes),
 		cmocka_unit_test(the_usual_spellings_of_a_time_agree),

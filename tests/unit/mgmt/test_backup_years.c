@@ -371,7 +371,7 @@ static void step(struct world *w)
 			 (!base || backup_policy_reach(&w->catalog, base)->cut < w->recorded);
 
 	if (backup_policy_is_due(&w->catalog, &w->policy) ||
-	    (is_broken && backup_policy_may_repair(&w->catalog, &w->policy)))
+	    (is_broken && backup_policy_may_repair(&w->catalog, &w->policy, w->history)))
 		take(w, draw(w, 10) == 0 ? 3 : 1);
 	EXPECT(w, w->true_ms - w->full_ms <= (w->jumped_ms != 0 ? 3 : 1) * every_ms ||
 			  w->has_wrong_legacy);
