@@ -15,14 +15,17 @@
 #include "mgmt/os/clock.h"
 #include "replication/core/types.h"
 
-/* A witness never serves, and is never drained. */
 static bool is_member(const struct change_goal *goal, const json_t *answer)
 {
-	const json_t *member = members_at(answer, goal->node);
-
-	return (members_state_is(member, CTL_STATE_SERVING) ||
-		strcmp(ask_text(member, "role", ""), "witness") == 0) &&
+	return members_state_is(members_at(answer, goal->node), CTL_STATE_SERVING) &&
 	       members_node_settled(answer, goal->node);
+}
+
+/* A witness never serves, and is never drained. */
+static bool is_undrained(const struct change_goal *goal, const json_t *answer)
+{
+	return is_member(goal, answer) ||
+	       strcmp(ask_text(members_at(answer, goal->node), "role", ""), "witness") == 0;
 }
 
 /*
@@ -153,8 +156,8 @@ int member_drain(const struct ctl_call *call)
 
 int member_undrain(const struct ctl_call *call)
 {
-	return change_node(call, &(struct change) { "undrain", is_member, members_is_wanted, NULL,
-						    "a member again" });
+	return change_node(call, &(struct change) { "undrain", is_undrained, members_is_wanted,
+						    NULL, "a member again" });
 }
 
 int member_remove(const struct ctl_call *call)
