@@ -37,6 +37,7 @@
 #include "mgmt/common/version.h"
 #include "mgmt/kv/kv.h"
 #include "mgmt/kv/kv_endpoints.h"
+#include "mgmt/kv/kv_event.h"
 #include "mgmt/kv/lease/kv_lease.h"
 #include "mgmt/kv/log/log_commands.h"
 #include "mgmt/lab/lab.h"
@@ -260,7 +261,8 @@ static const struct ctl_command commands[] = {
 	 NULL, options_transfer, leader_transfer, 0, 1, CTL_CHANGES},
 	{"events", "", "Show view changes, elections, failures and operator commands",
 	 "Merges the events of all reachable nodes in time order. The AT column names the\n"
-	 "node that reported the event.",
+	 "node that reported the event. A bulk_deletion event has the time at which the\n"
+	 "deletion started, which backups restore --until accepts.",
 	 options_events, events_show, 0, 0, CTL_LOOKS},
 	{"status", "", "Show the status of the cluster and its nodes",
 	 "The cluster status is HEALTHY, WARNINGS, DEGRADED, INCONSISTENT, READ_ONLY,\n"
@@ -697,6 +699,10 @@ static const struct ctl_command commands[] = {
 	 "Those commands run this on each machine. Its input and output are not a stable\n"
 	 "interface.",
 	 NULL, provision_step, 0, 1, CTL_CHANGES},
+	{"record-deletion", "CLUSTER TEXT", "Add a bulk deletion to a node's events",
+	 "Commands such as kv del --prefix run this on a node. It is not a stable\n"
+	 "interface.",
+	 options_status, kv_event_serve, 2, 2, CTL_CHANGES},
 	{"help", "[COMMAND...]", "Show help for a command",
 	 NULL, NULL, run_help, 0, 2, CTL_HERE},
 	{"version", "", "Print the version",

@@ -58,6 +58,7 @@ static const char *const hidden[] = {
 	"node configure",
 	"node lock",
 	"provision",
+	"record-deletion",
 	"remote",
 };
 /* clang-format on */

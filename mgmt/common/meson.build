@@ -6,5 +6,5 @@ mgmt_sources += files('announce.c', 'config.c', 'config_check.c', 'config_edit.c
   'liveness.c', 'lock.c', 'log.c', 'logged_view.c', 'machine.c', 'options.c', 'place.c',
   'problem.c', 'pulse_file.c', 'quarantine.c', 'size.c', 'store_share.c', 'streams.c',
   'terminal_text.c', 'toml.c', 'version_set.c', 'wal_scan.c')
-mgmt_sources += files('backup_clock.c', 'feedback.c', 'pages.c', 'topology.c',
+mgmt_sources += files('backup_clock.c', 'deletion_event.c', 'feedback.c', 'pages.c', 'topology.c',
   '../../dataplane/port/hugepage.c')

@@ -10,6 +10,7 @@
 #include "mgmt/cli/user.h"
 #include "mgmt/common/version_set.h"
 #include "mgmt/formats/kv_text.h"
+#include "mgmt/kv/kv_event.h"
 #include "mgmt/kv/kv_guard.h"
 #include "mgmt/kv/kv_pipe.h"
 #include "mgmt/kv/kv_record.h"
@@ -180,6 +181,8 @@ static int run(const struct ctl_call *call, struct deletion *d, const char *text
 			rc = list_versions(d, prefix);
 		if (!rc)
 			rc = kv_record_open(call, &d->pipe.history);
+		if (!rc)
+			kv_event_record(call, client, "kv del --prefix", prefix);
 		if (!rc)
 			rc = kv_pipe_run(&d->pipe);
 		if (rc)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "mgmt/common/config.h"
+#include "mgmt/common/deletion_event.h"
 
 /* Format n with three significant digits. Each unit is 1000 times the previous one. */
 static const char *three_digits(uint64_t n, const char *const *units, char out[DISPLAY_BYTES])
@@ -69,12 +70,17 @@ static bool has_any_prefix(const char *text, const char *const *words)
 	return false;
 }
 
+bool display_needs_redaction(const char *event)
+{
+	return strcmp(event, "operator") == 0 || strcmp(event, DELETION_EVENT_NAME) == 0;
+}
+
 const char *display_redacted(const char *text, char out[DISPLAY_REDACTED_BYTES])
 {
 	static const char *const about_nodes[] = { "member ", "leader ", "cluster ", "node ",
 						   NULL };
 	static const char *const groups[] = { "kv ", "system ", NULL };
-	static const char letters[] = "abcdefghijklmnopqrstuvwxyz";
+	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 	const char *colon = strstr(text, ": "), *command = colon ? colon + 2 : "";
 	size_t kept = strspn(command, letters);
 

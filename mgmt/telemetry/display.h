@@ -30,4 +30,7 @@ json_t *display_address(uint32_t ip, uint16_t port);
 #define DISPLAY_REDACTED_BYTES 176u
 const char *display_redacted(const char *text, char out[DISPLAY_REDACTED_BYTES]);
 
+/* Returns true if events with this name have that form. */
+bool display_needs_redaction(const char *event);
+
 #endif

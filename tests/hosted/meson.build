@@ -13,6 +13,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'compared': [600, ['hermes_redis', 'raft_valkey']],
     'continuous': [900, ['hermes_redis', 'raft_redis']],
     'cutover': [600, ['hermes_valkey']],
+    'deletions': [600, ['hermes_redis']],
     'faults': [900, ['hermes_redis', 'raft_valkey']],
     'holding': [300, ['hermes_redis', 'hermes_valkey']],
     'idle': [300, ['hermes_redis', 'raft_redis']],

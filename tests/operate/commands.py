@@ -25,7 +25,7 @@ EXEMPT = {
     "it needs the packages of two releases, as in tests/provision": ("cluster upgrade",),
     "other commands of this test run it": (
         "cluster init", "node register", "member replace", "node lock", "node configure",
-        "backups run", "remote", "provision", "keys new"),
+        "backups run", "remote", "provision", "keys new", "record-deletion"),
     "every run and every restore uses it": ("cluster create", "cluster destroy"),
     "it saturates the machine": ("bench report", "bench load", "bench run", "bench sweep"),
     "it runs until it is interrupted; the application makes the same calls": (

@@ -21,6 +21,7 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/kv/kv_endpoints.h"
+#include "mgmt/kv/kv_event.h"
 #include "mgmt/os/clock.h"
 
 static bool is_set(const char *variable)
@@ -205,6 +206,7 @@ static int run_in_context(struct ctl_call *call, json_t *context, enum target_ne
 	if (need == NEED_ENDPOINTS && (json_is_true(json_object_get(context, "direct")) ||
 				       is_set("CAIRN_KEY") || !remote_scope_is_possible(call))) {
 		kv_endpoints_preset(ask_text(context, "endpoints", ""));
+		kv_event_use_hosts(context_hosts(context));
 		if (!is_set("CAIRN_KEY") && context_credential(context))
 			setenv("CAIRN_KEY", context_credential(context), 1);
 		return call->command->run(call);

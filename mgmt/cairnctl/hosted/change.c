@@ -6,6 +6,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/change.h"
 #include "mgmt/cli/members.h"
+#include "mgmt/kv/kv_event.h"
 #include "mgmt/os/waiter.h"
 
 #define EVICTION_MS 10000u /* without progress, after which nothing is left to evict */
@@ -364,6 +365,8 @@ static int delete_database(struct manager *m)
 	if (!rc)
 		rc = change_confirm(m->call, answer, what);
 	json_decref(answer);
+	if (!rc)
+		kv_event_record(m->call, m->target.client, "hosted delete", cairn_text(m->name));
 	/* Neither a restore nor a release before 0.5.0 has recorded the name. */
 	if (!rc && d && d->phase == HOSTED_READY)
 		name_assign(m, SERVICE_HOSTED);

@@ -14,6 +14,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/http_client.h"
+#include "mgmt/common/deletion_event.h"
 #include "mgmt/common/terminal_text.h"
 #include "mgmt/common/version.h"
 #include "mgmt/telemetry/display.h"
@@ -23,6 +24,7 @@
 #define HOUR_S	      3600
 #define LOG_BYTES_MAX (32l << 20) /* read at most this much from the end of a log */
 #define OPERATOR      "name=operator text=\""
+#define DELETION      "name=" DELETION_EVENT_NAME " text=\""
 
 struct support {
 	FILE *out;
@@ -64,13 +66,14 @@ static void copy_log(struct support *s, FILE *log, const char *since)
 	size_t capacity = 0;
 
 	while (getline(&line, &capacity, log) > 0) {
-		const char *text = strstr(line, OPERATOR);
+		const char *kind = strstr(line, DELETION) ? DELETION : OPERATOR;
+		const char *text = strstr(line, kind);
 
 		if (isdigit((unsigned char)line[0]) && strlen(line) > 10 && line[10] == 'T')
 			wanted = strcmp(line, since) >= 0;
 		if (wanted && text)
-			fprintf(s->out, "%.*s" OPERATOR "%s\"\n", (int)(text - line), line,
-				display_redacted(text + strlen(OPERATOR), redacted));
+			fprintf(s->out, "%.*s%s%s\"\n", (int)(text - line), line, kind,
+				display_redacted(text + strlen(kind), redacted));
 		else if (wanted)
 			fputs(line, s->out);
 	}
@@ -174,7 +177,7 @@ static void add_events(struct support *s, const char *node, const char *socket)
 				   *text = ask_text(e, "text", "");
 
 			fprintf(s->out, "%s %s %s\n", ask_text(e, "time", ""), name,
-				strcmp(name, "operator") == 0 ? display_redacted(text, redacted)
+				display_needs_redaction(name) ? display_redacted(text, redacted)
 							      : text);
 		}
 		more = json_is_true(json_object_get(answer, "more")) &&

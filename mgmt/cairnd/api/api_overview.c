@@ -97,7 +97,7 @@ static json_t *newest_events(const struct events *events, bool redacted)
 	json_array_foreach(list, i, event)
 	{
 		if (redacted &&
-		    strcmp(json_string_value(json_object_get(event, "event")), "operator") == 0)
+		    display_needs_redaction(json_string_value(json_object_get(event, "event"))))
 			api_set(event, "text",
 				json_string(display_redacted(
 					json_string_value(json_object_get(event, "text")), text)));

@@ -4,8 +4,23 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "mgmt/common/backup_clock.h"
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
+#include "mgmt/os/clock.h"
+
+#define TIME_BYTES 48u
+
+static void format_time(uint64_t unix_ns, char out[TIME_BYTES])
+{
+	time_t seconds = (time_t)(unix_ns / 1000000000u);
+	char day[32];
+	struct tm utc;
+
+	gmtime_r(&seconds, &utc);
+	strftime(day, sizeof(day), "%Y-%m-%dT%H:%M:%S", &utc);
+	snprintf(out, TIME_BYTES, "%s.%03uZ", day, (unsigned)(unix_ns / 1000000u % 1000u));
+}
 
 static struct events_entry *next(struct events *events)
 {
@@ -45,6 +60,19 @@ bool events_record(const struct events *events)
 	return log_record("event", "name=%s text=\"%s\"", e->name, e->text);
 }
 
+void events_add_deletion(struct events *events, int node, const struct deletion_event *deletion)
+{
+	/* A cut from the millisecond in which the deletion started may already lack its keys. */
+	uint64_t unix_ns = deletion->unix_ns + (backup_clock_ms() - 1) * 1000000u;
+	char time_text[TIME_BYTES];
+
+	unix_ns -= clock_unix_ms() * 1000000u;
+	events_add(events, unix_ns, DELETION_EVENT_NAME, node, deletion->text);
+	format_time(unix_ns, time_text);
+	log_event(LOG_LEVEL_INFO, "event", "started=%s name=" DELETION_EVENT_NAME " text=\"%s\"",
+		  time_text, events->ring[(events->count - 1) % EVENTS_MAX].text);
+}
+
 void events_add_note(struct events *events, uint64_t unix_ns, const struct membership_state *state,
 		     const struct control_event *note)
 {
@@ -66,14 +94,9 @@ static json_t *number_text(uint64_t number)
 
 static json_t *event_json(const struct events_entry *e)
 {
-	time_t seconds = (time_t)(e->unix_ns / 1000000000u);
-	char time_text[48], day[32];
-	struct tm utc;
+	char time_text[TIME_BYTES];
 
-	gmtime_r(&seconds, &utc);
-	strftime(day, sizeof(day), "%Y-%m-%dT%H:%M:%S", &utc);
-	snprintf(time_text, sizeof(time_text), "%s.%03uZ", day,
-		 (unsigned)(e->unix_ns / 1000000u % 1000u));
+	format_time(e->unix_ns, time_text);
 	return json_pack("{s:o, s:s, s:o, s:s, s:o, s:o, s:s}", "sequence",
 			 number_text(e->sequence), "time", time_text, "unix_ns",
 			 number_text(e->unix_ns), "event", e->name, "node",

@@ -9,6 +9,7 @@
 #include <jansson.h>
 
 #include "mgmt/cairnd/cluster/cluster.h"
+#include "mgmt/common/deletion_event.h"
 
 #define EVENTS_MAX	  2048u
 #define EVENTS_ANSWER_MAX 128u /* in one answer; more is asked for with the last one's number */
@@ -31,6 +32,9 @@ struct events {
 /* events_add: name is static; text is cut to its room and made one line. */
 void events_add(struct events *events, uint64_t unix_ns, const char *name, int node,
 		const char *text);
+
+/* Adds and logs a deletion, dated by the clock that dates backups. */
+void events_add_deletion(struct events *events, int node, const struct deletion_event *deletion);
 
 /* events_add_note: a note of the service at unix_ns. */
 void events_add_note(struct events *events, uint64_t unix_ns, const struct membership_state *state,

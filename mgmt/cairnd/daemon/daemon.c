@@ -397,9 +397,17 @@ static bool has_left(struct daemon *d)
 	return d->supervisor.pid == 0;
 }
 
-#define OWN_FDS 7u /* followed by one for each host */
+static void receive_deletions(struct daemon *d, int fd)
+{
+	struct deletion_event e;
 
-static void loop(struct daemon *d, int signals)
+	for (uint32_t i = 0; i < EVENTS_ANSWER_MAX && deletion_event_receive(fd, &e); i++)
+		events_add_deletion(&d->service.events, (int)d->config.node_id, &e);
+}
+
+#define OWN_FDS 8u /* followed by one for each host */
+
+static void loop(struct daemon *d, int signals, int deletions)
 {
 	while (!d->quit && !has_left(d)) {
 		struct pollfd fds[OWN_FDS + HOSTED_MAX] = {
@@ -410,6 +418,7 @@ static void loop(struct daemon *d, int signals)
 			{ .fd = d->service.watch.fd, .events = POLLIN },
 			{ .fd = http_fd(d->metrics.http), .events = POLLIN },
 			{ .fd = d->redis.supervisor.pidfd, .events = POLLIN },
+			{ .fd = deletions, .events = POLLIN },
 		};
 
 		for (uint32_t i = 0; i < HOSTED_MAX; i++)
@@ -434,6 +443,8 @@ static void loop(struct daemon *d, int signals)
 			take_signal(d, signals);
 		if (fds[3].revents)
 			hear(d);
+		if (fds[7].revents)
+			receive_deletions(d, deletions);
 		supervise_tick(&d->supervisor, daemon_now_ns());
 		redis_poll(&d->redis, daemon_now_ns());
 		down_sender_tick(&d->sender, daemon_now_ns());
@@ -532,6 +543,10 @@ int daemon_run(struct daemon *d, const char *program)
 	}
 	log_event(LOG_LEVEL_INFO, "started", "node=%s version=%s socket=%s", c->node_name,
 		  version_text, c->control_socket);
+	int deletions = deletion_event_listen(c->control_socket, (unsigned)c->control_socket_mode);
+
+	if (deletions < 0)
+		log_event(LOG_LEVEL_WARNING, "deletions_not_recorded", "errno=%d", -deletions);
 	log_sync_init(&d->log_sync, LOG_SYNC_JOURNAL);
 	link_log(c);
 	config_trial_recover(d);
@@ -548,7 +563,7 @@ int daemon_run(struct daemon *d, const char *program)
 	hosted_reconfigure(&d->hosted, d->started_ns);
 	config_trial_resume(d);
 	notify_ready();
-	loop(d, signals);
+	loop(d, signals, deletions);
 	failed = d->exit_failed && d->supervisor.state == SUPERVISOR_FAILED;
 	if (failed) {
 		redis_reconfigure(&d->redis, false, daemon_now_ns());
@@ -557,6 +572,7 @@ int daemon_run(struct daemon *d, const char *program)
 	log_event(LOG_LEVEL_INFO, "stopped", "dataplane_pid=%d", d->supervisor.pid);
 	service_leave(&d->service);
 	capture_close(&d->capture);
+	deletion_event_close(c->control_socket, deletions);
 	http_stop(d->metrics.http);
 	http_stop(d->http);
 	return failed ? CTL_EXIT_FAILED : CTL_EXIT_OK;

@@ -26,12 +26,18 @@ static void replace_marker(struct changes *c, uint64_t end)
 
 static void end_command(struct changes *c, uint64_t end)
 {
-	int64_t database;
+	struct text name = c->framer.count <= 2 ? framer_word(&c->framer, 0) : text_of("");
 
 	replace_marker(c, end);
-	if (c->framer.count == 2 && text_is(framer_word(&c->framer, 0), "select") &&
-	    text_integer(framer_word(&c->framer, 1), &database) && database > c->database_max)
-		c->database_max = database;
+	if (c->framer.count == 2 && text_is(name, "select") &&
+	    text_integer(framer_word(&c->framer, 1), &c->database))
+		c->database_max = max_i64(c->database_max, c->database);
+	if (text_is(name, "flushall"))
+		c->flushes |= CHANGES_FLUSHALL;
+	if (text_is(name, "flushdb")) {
+		c->flushes |= CHANGES_FLUSHDB;
+		c->flushed_database = c->database;
+	}
 	if (c->framer.count == 1 && text_is(framer_word(&c->framer, 0), "multi"))
 		c->in_transaction = true;
 	else if (c->framer.count == 1 && text_is(framer_word(&c->framer, 0), "exec"))

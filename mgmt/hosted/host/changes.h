@@ -13,6 +13,9 @@
 /* A record ends at the first boundary after this size, which bounds a follower's buffers. */
 #define CHANGES_RECORD_BYTES (256u << 10)
 
+#define CHANGES_FLUSHALL 1u
+#define CHANGES_FLUSHDB	 2u
+
 enum changes_gate {
 	CHANGES_OPEN,
 	CHANGES_POPS,	    /* an early pop is unanswered */
@@ -37,7 +40,9 @@ struct changes {
 	struct framer framer;
 	enum changes_gate gate;
 	bool in_transaction;
-	int64_t database_max; /* the highest number that a SELECT has named */
+	uint8_t flushes; /* CHANGES_FLUSH* bits of received commands; the caller clears them */
+	int64_t database, flushed_database; /* selected now, and at the last FLUSHDB */
+	int64_t database_max;		    /* the highest number that a SELECT has named */
 };
 
 void changes_init(struct changes *c, uint64_t position);

@@ -98,6 +98,8 @@ static void take_command(struct dialog *d, struct buffer *input, size_t end)
 		change_wait(d, input, end);
 	else if (initial == 'i' && text_is(name, "info"))
 		add_special(d, SPECIAL_INFO);
+	else if (initial == 'f' && (text_is(name, "flushall") || text_is(name, "flushdb")))
+		d->may_flush = true;
 	session_take_command(&d->session, d->commands++, f, (struct text) { input->data, end });
 }
 

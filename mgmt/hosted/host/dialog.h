@@ -37,6 +37,7 @@ struct dialog {
 	struct framer command, reply;
 	uint64_t commands, replies; /* complete ones, while the dialog was not opaque */
 	bool is_opaque;
+	bool may_flush; /* has sent FLUSHALL or FLUSHDB; the relay clears this after the reply */
 	struct buffer special; /* a u64 per command: its number, shifted left by 2, and its kind */
 	size_t special_at;
 	struct session session;

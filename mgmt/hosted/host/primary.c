@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/hosted/host/primary.h"
 
+#include <stdio.h>
+
 #include "dataplane/client/handle/direct_log.h"
+#include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
 
 #define STREAM_BYTES	  (1u << 20) /* per step */
@@ -91,6 +94,24 @@ static void attach(struct host *h)
 	peers_tick(h);
 }
 
+/* The flush is not in the log yet, so no backup from before this moment contains it. */
+static void report_flush(struct host *h, bool is_all)
+{
+	struct deletion_event e = { 0 };
+	char command[48] = ": FLUSHALL in '";
+
+	if (!is_all)
+		snprintf(command, sizeof(command), ": FLUSHDB of database %d in '",
+			 (int)h->primary.changes.flushed_database);
+	relay_name_flusher(&h->relay, &e);
+	deletion_event_add(&e, command);
+	deletion_event_add(&e, h->name);
+	deletion_event_add(&e, "'");
+	if (!deletion_event_send(h->config->control_socket, &e))
+		log_event(LOG_LEVEL_WARNING, "event", "name=" DELETION_EVENT_NAME " text=\"%s\"",
+			  e.text);
+}
+
 static void take_stream(struct host *h)
 {
 	struct primary *p = &h->primary;
@@ -101,6 +122,9 @@ static void take_stream(struct host *h)
 	if (input.bytes > 0 && !changes_add(&p->changes, input))
 		host_fail(h, PROBLEM_HOSTED_SERVER_FAILED, "the replication stream is invalid");
 	link_skip(&p->stream, input.bytes);
+	if (p->changes.flushes != 0)
+		report_flush(h, p->changes.flushes & CHANGES_FLUSHALL);
+	p->changes.flushes = 0;
 	h->relay.dialogs.offset = p->changes.received;
 	if (p->changes.received - p->changes.complete >= TRANSACTION_BYTES)
 		discard_transaction(h);

@@ -390,6 +390,10 @@ static void write_clients(struct relay *r, struct client *const *group, uint32_t
 
 static void schedule(struct relay *r, struct client *c)
 {
+	/* A reply is released only after the stream has delivered the command's effect. */
+	if (c->dialog.may_flush && c->sent == c->queue.end && dialog_is_complete(&c->dialog))
+		c->dialog.may_flush =
+			c->dialog.session.in_transaction && !c->dialog.session.is_private;
 	if (!is_delivering(c))
 		list_remove(&c->delivering);
 	if (r->mode == RELAY_PAUSED && has_commands(c) && !c->outer.socket.hung_up &&
@@ -486,6 +490,35 @@ void relay_set_mode(struct relay *r, enum relay_mode mode)
 		list_remove(&c->holding);
 		list_add(&r->ready, &c->ready);
 	}
+}
+
+void relay_name_flusher(const struct relay *r, struct deletion_event *e)
+{
+	struct sockaddr_storage address = { 0 };
+	socklen_t bytes = sizeof(address);
+	char text[CONFIG_ENDPOINT_BYTES];
+	const struct client *found = NULL;
+	uint64_t count = 0;
+
+	LIST_FOREACH (link, &r->all) {
+		const struct client *c = CLIENT_OF(link, all);
+
+		if (c->dialog.may_flush && !c->dialog.is_opaque && count++ == 0)
+			found = c;
+	}
+	if (!found ||
+	    getpeername(found->outer.socket.fd, (struct sockaddr *)&address, &bytes) < 0) {
+		deletion_event_add(e, "a script or an unknown client");
+		return;
+	}
+	struct config_endpoint peer = config_endpoint_from_socket(&address);
+	struct text user = session_user(&found->dialog.session);
+
+	deletion_event_add(e, user.bytes != 0 ? "Redis user " : "a client");
+	deletion_event_add_bytes(e, user.data, min_u64(user.bytes, 64));
+	deletion_event_add(e, " at ");
+	deletion_event_add(e, config_endpoint_text(&peer, text));
+	deletion_event_add(e, count > 1 ? " or another client" : "");
 }
 
 bool relay_has_forwarded_all(const struct relay *r)

@@ -10,6 +10,7 @@
 #ifndef CAIRN_MGMT_HOSTED_HOST_RELAY_H
 #define CAIRN_MGMT_HOSTED_HOST_RELAY_H
 
+#include "mgmt/common/deletion_event.h"
 #include "mgmt/hosted/host/child.h"
 #include "mgmt/hosted/host/dialog.h"
 #include "mgmt/hosted/host/hold.h"
@@ -67,6 +68,9 @@ void relay_set_mode(struct relay *r, enum relay_mode mode);
 
 /* Return true if the server has read all input that the relay will forward. */
 bool relay_has_forwarded_all(const struct relay *r);
+
+/* Append who has sent the flush that has just appeared in the replication stream. */
+void relay_name_flusher(const struct relay *r, struct deletion_event *e);
 
 /* Close all connections and discard their output. */
 void relay_drop_all(struct relay *r);

@@ -79,6 +79,44 @@ void session_take_error(struct session *s, uint64_t number)
 	s->is_private |= number < s->stable_from && (age >= 64 || (s->setups >> age & 1));
 }
 
+/* Remove a header such as "$5\r\n" from a command that the framer has accepted. */
+static size_t take_length(struct text *rest)
+{
+	struct text line = text_split(rest, '\n');
+	int64_t length = 0;
+
+	if (line.bytes > 2)
+		(void)text_integer((struct text) { line.data + 1, line.bytes - 2 }, &length);
+	return min_u64((uint64_t)length, rest->bytes);
+}
+
+struct text session_user(const struct session *s)
+{
+	struct text rest = s->setup.bytes != 0 ? buffer_text(&s->setup) : text_of("");
+	struct text user = text_of("default");
+
+	while (rest.bytes > 0) {
+		size_t count = take_length(&rest);
+		struct text name = text_of(""), previous = name;
+
+		for (size_t i = 0; i < count; i++) {
+			size_t bytes = take_length(&rest);
+			struct text word = { rest.data, bytes };
+
+			rest = text_from(rest, min_u64(bytes + 2, rest.bytes));
+			name = i == 0 ? word : name;
+			/* AUTH [USER] PASSWORD, or HELLO N [SETNAME NAME] AUTH USER PASSWORD */
+			if (text_is(name, "auth") && i == 1)
+				user = count == 3 ? word : text_of("default");
+			else if (text_is(name, "hello") && text_is(previous, "auth") &&
+				 (i == 3 || (i == 5 && count == 7)))
+				user = word;
+			previous = word;
+		}
+	}
+	return s->is_private ? text_of("") : user;
+}
+
 bool session_can_share(const struct session *s, uint64_t first)
 {
 	return !s->is_private && s->doubtful == 0 && !s->in_transaction && first >= s->reads_from;

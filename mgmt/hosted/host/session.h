@@ -30,6 +30,9 @@ void session_take_command(struct session *s, uint64_t number, const struct frame
 			  struct text input);
 void session_take_error(struct session *s, uint64_t number);
 
+/* Return the user's name, which is valid until the next command, or "" if it is uncertain. */
+struct text session_user(const struct session *s);
+
 /* Return true if another connection can execute all commands from the first unanswered one on. */
 bool session_can_share(const struct session *s, uint64_t first);
 

@@ -6,6 +6,7 @@
 
 #include "mgmt/cli/user.h"
 #include "mgmt/formats/kv_text.h"
+#include "mgmt/kv/kv_event.h"
 #include "mgmt/kv/kv_record.h"
 #include "mgmt/kv/kv_scan.h"
 #include "mgmt/kv/log/log_priv.h"
@@ -268,6 +269,8 @@ static int delete_log(const struct ctl_call *call, struct log_access *a)
 		rc = confirm(call, a, "deletes all records and the snapshot");
 	if (!rc && !args_option(call, "force") && log_writer_is_alive(a))
 		rc = fail_busy(a);
+	if (!rc)
+		kv_event_record(call, a->client, "log delete", cairn_text(call->argument[0]));
 	return rc ? rc : log_access_delete(a, false);
 }
 

@@ -12,6 +12,7 @@
 
 #include <stdatomic.h>
 
+#include "mgmt/common/deletion_event.h"
 #include "mgmt/redis/gateway/acl/acl.h"
 #include "mgmt/redis/gateway/admin/sentinel.h"
 #include "mgmt/redis/gateway/admin/settings.h"
@@ -51,6 +52,8 @@ struct gateway {
 	struct flush_gate flush_gate;
 	struct list flushes; /* waiting FLUSHDB and FLUSHALL commands (flush.h) */
 	bool is_flushing;
+	/* Optional. The caller sets it, and must not block in it. */
+	void (*report_deletion)(struct gateway *g, struct deletion_event *e);
 	struct queues flush_queues; /* a flush must not queue behind the edits that wait for it */
 	struct list convoys;	    /* their leaders (convoy.h) */
 	struct account memory;	    /* the parent of all connections' accounts */

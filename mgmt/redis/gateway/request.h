@@ -25,9 +25,10 @@ struct request {
 	struct job job;
 	enum outcome outcome;
 	bool done;
-	bool changed; /* the command is known to have changed something */
-	bool silent;  /* CLIENT REPLY suppresses the reply */
-	bool one_key; /* the command refers to exactly one distinct key */
+	bool changed;	  /* the command is known to have changed something */
+	bool silent;	  /* CLIENT REPLY suppresses the reply */
+	bool one_key;	  /* the command refers to exactly one distinct key */
+	bool has_flushed; /* a run of this script has reported a flush */
 	uint8_t db, target_db;
 	uint32_t key_count;	   /* 0 if the arity is wrong */
 	size_t query_bytes, bytes; /* size on the wire, and size of this allocation */

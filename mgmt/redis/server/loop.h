@@ -11,6 +11,7 @@
 
 #include <pthread.h>
 
+#include "mgmt/common/ctl_proto.h"
 #include "mgmt/redis/server/client.h"
 #include "mgmt/redis/server/cluster.h"
 #include "mgmt/redis/server/report.h"
@@ -30,6 +31,7 @@ struct loop {
 
 struct loops {
 	struct group group;
+	char control_socket[CTL_SOCKET_PATH_MAX + 1];
 	_Alignas(THREAD_LINE_BYTES) pthread_rwlock_t lock;
 	struct loop loop[BACKEND_THREADS_MAX];
 };

@@ -39,7 +39,8 @@ CHANGE = {"lease grant", "lease renew", "lease keep-alive", "lease revoke",
           "system restart", "kv put", "kv del", "kv cas", "kv incr", "kv expire", "kv keep",
           "kv persist", "kv txn", "kv import", "backups restore", "redis", "keys install",
           "keys set", "keys rotate", "keys retire", "keys export", "client add", "client grant",
-          "client revoke", "client rotate", "client retire", "client remove", "provision"}
+          "client revoke", "client rotate", "client retire", "client remove", "provision",
+          "record-deletion"}
 HERE = {"hosted export", "bench report",
         "lock", "elect campaign",
         "lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",

@@ -135,6 +135,10 @@ static bool flush(struct scope *s, struct request *r, struct buffer *keys)
 	for (uint8_t db = 0; db < CALL_DATABASES; db++)
 		if (db == r->db || text_is(r->argv[0], "flushall"))
 			is_complete &= flush_database(s, db, keys);
+	if (is_complete && !scope_request(s)->has_flushed) {
+		scope_request(s)->has_flushed = true;
+		flush_report(r, s->user);
+	}
 	reply_ok(&r->reply);
 	return is_complete;
 }

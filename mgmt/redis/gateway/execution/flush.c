@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mgmt/redis/gateway/execution/flush.h"
 
+#include <stdio.h>
+
 #include "mgmt/redis/gateway/execution/keyspace.h"
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/store/flush_probe.h"
@@ -50,6 +52,22 @@ static void await_quiet(struct alarm *t);
 static uint16_t databases_of(const struct request *r)
 {
 	return text_is(r->argv[0], "flushall") ? UINT16_MAX : (uint16_t)(1u << r->db);
+}
+
+void flush_report(const struct request *r, const struct user *user)
+{
+	struct deletion_event e = { 0 };
+	char command[32] = ": FLUSHALL";
+
+	if (databases_of(r) != UINT16_MAX)
+		snprintf(command, sizeof(command), ": FLUSHDB of database %u", r->db);
+	deletion_event_add(&e, "Redis user ");
+	deletion_event_add_bytes(&e, user->name, min_u64(user->entry.name.bytes, 64));
+	deletion_event_add(&e, " at ");
+	deletion_event_add(&e, r->connection->address);
+	deletion_event_add(&e, command);
+	if (r->gateway->report_deletion)
+		r->gateway->report_deletion(r->gateway, &e);
 }
 
 static void complete(struct flush_command *c, enum outcome outcome)
@@ -203,12 +221,14 @@ static void listing_confirmed(struct flush_probe *p, enum outcome outcome)
 	struct flush *f = CONTAINER(p, struct flush, probe);
 
 	f->pass.done = deleted;
-	if (!was_quiet(f, outcome))
+	if (!was_quiet(f, outcome)) {
 		retry(f);
-	else if (f->pass.versions.count == 0)
+	} else if (f->pass.versions.count == 0) {
 		finish(f, OUTCOME_OK);
-	else
+	} else {
+		flush_report(f->pass.request, request_user(f->pass.request));
 		keyspace_delete_unchanged(&f->pass);
+	}
 }
 
 static void listed(struct keyspace_pass *p, enum outcome outcome)

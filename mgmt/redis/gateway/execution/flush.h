@@ -14,6 +14,9 @@
 
 request_function flush_serve;
 
+/* Reports an event. Call it before the first key is deleted. */
+void flush_report(const struct request *r, const struct user *user);
+
 /* Checks the arguments. Returns false with an error reply. */
 bool flush_parse(struct request *r);
 
