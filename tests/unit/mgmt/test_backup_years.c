@@ -26,6 +26,12 @@
 #define BYTES	  100u
 #define STEPS	  4u /* in one interval of the schedule */
 
+#ifdef CAIRN_MUTANTS
+#define YEARS 100u /* rival backups in the same second are rare */
+#else
+#define YEARS 12u
+#endif
+
 #define EXPECT(w, condition) \
 	if (!(condition))    \
 	report(w, __func__, #condition)
@@ -411,7 +417,7 @@ static uint64_t setting(const char *name, uint64_t usual)
 static void every_promise_is_kept(void **state)
 {
 	(void)state;
-	for (uint64_t year = 0; year < setting("CAIRN_YEARS", 12); year++)
+	for (uint64_t year = 0; year < setting("CAIRN_YEARS", YEARS); year++)
 		simulate_year(setting("CAIRN_SEED", 1) + year);
 }
 
