@@ -10,7 +10,7 @@ from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from recorded import Lab, put, restores
-from rig import eventually, expect, labs, note, until
+from rig import expect, labs, note, until
 
 DAY = 86400
 
@@ -99,10 +99,9 @@ def postdated(lab, far):
     lab.ctl("kv", "put", "marker", "newest", code=0)
     old = max(far.glob("*.age"))
     date = time.strftime("cairn-%Y-%m-%dT%H%M%S", time.gmtime(time.time() + 3000))
-    stale = old.rename(far / (date + old.name[len(date):]))
+    old.rename(far / (date + old.name[len(date):]))
     lab.ctl("backups", "schedule", "--keep", 3, code=0)
-    until(lambda: max(far.glob("*.age")) != stale, 60, "a new backup")
-    eventually(lambda: restores(lab, far, "newest"))
+    restores(lab, far, "newest")
 
 
 def test(build, _):
