@@ -638,7 +638,8 @@ static int change_all(struct rollout *o)
 	if (rc && o->changed > 0)
 		output_note("%u node%s the new settings; cairnctl config get shows which",
 			    o->changed, o->changed == 1 ? " keeps" : "s keep");
-	return rc;
+	/* A refusal tells a script that nothing has changed. */
+	return rc == CTL_EXIT_CONFLICT && o->changed > 0 ? CTL_EXIT_FAILED : rc;
 }
 
 static int prepare(struct rollout *o, bool dry_run)

@@ -182,7 +182,7 @@ def unavailable(lab):
             s.sendall(f"POST /v1/config?request={request} HTTP/1.0\r\n\r\n".encode())
             expect(s.recv(100).split()[1] == status, f"node {node}: wanted status {status}")
     pids = dataplanes(lab)
-    lab.error("CAIRN-0619", 5, "config", "set", "storage.scrub_hours=5")
+    lab.error("CAIRN-0619", 1, "config", "set", "storage.scrub_hours=5")
     expect(dataplanes(lab) == pids, "a node restarted while another was down")
     lab.ctl("node", "start", 2, code=0)
     lab.serving()
