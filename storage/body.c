@@ -10,12 +10,10 @@
  * the slot numbers of the fragments. If those do not fit either, it holds the slot numbers of
  * indirect lists.
  */
-#define INLINE_BYTES (UPDATE_BYTES_MAX - (uint32_t)sizeof(struct body))
-#define DIRECT_MAX   (INLINE_BYTES / (uint32_t)sizeof(uint32_t))
-#define LIST_MAX     (PIECE_BYTES / (uint32_t)sizeof(uint32_t))
-#define SLOT_BYTES   480u	 /* minimum memory per slot, reached with a 1-byte last fragment */
-#define HEAD_BYTES   2048u	 /* maximum memory per hash chain */
-#define PRESENT	     0x80000000u /* flag in a fragment's slot number */
+#define DIRECT_MAX (BODY_INLINE_BYTES / (uint32_t)sizeof(uint32_t))
+#define LIST_MAX   (PIECE_BYTES / (uint32_t)sizeof(uint32_t))
+#define SLOT_BYTES 480u	 /* minimum memory per slot, reached with a 1-byte last fragment */
+#define HEAD_BYTES 2048u /* maximum memory per hash chain */
 
 _Static_assert(PIECE_BYTES == UPDATE_BYTES_MAX, "a piece has the largest place");
 _Static_assert(sizeof(struct body) % 8 == 0 && BLOB_UNIT % 8 == 0, "aligned");
@@ -185,7 +183,7 @@ static void slot_free(struct bodies *b, uint32_t slot)
 /* Returns whether the data is stored directly after the header. */
 static bool is_inline(uint32_t bytes)
 {
-	return bytes <= INLINE_BYTES;
+	return bytes <= BODY_INLINE_BYTES;
 }
 
 static uint32_t *list_at(const struct bodies *b, uint32_t body)
@@ -209,7 +207,7 @@ static void free_parts(struct bodies *b, uint32_t body, uint32_t count, uint32_t
 	uint32_t pieces = pieces_of(body_at(b, body)->reference.bytes);
 
 	for (uint32_t i = 0; i < count; i++)
-		slot_free(b, *slot_at(b, body, pieces, i) & ~PRESENT);
+		slot_free(b, *slot_at(b, body, pieces, i) & ~BODY_PRESENT);
 	for (uint32_t i = 0; i < lists; i++)
 		slot_free(b, list_at(b, body)[i]);
 	slot_free(b, body);
@@ -278,7 +276,7 @@ uint8_t *body_piece(const struct bodies *b, uint32_t body, uint32_t piece)
 
 	if (is_inline(bytes))
 		return (uint8_t *)list_at(b, body);
-	return b->slots[*slot_at(b, body, pieces_of(bytes), piece) & ~PRESENT];
+	return b->slots[*slot_at(b, body, pieces_of(bytes), piece) & ~BODY_PRESENT];
 }
 
 bool body_is_whole(const struct bodies *b, uint32_t body)
@@ -310,7 +308,7 @@ bool body_has(const struct bodies *b, uint32_t body, uint32_t piece)
 
 	if (is_inline(bytes))
 		return at->came != 0;
-	return (*slot_at(b, body, pieces_of(bytes), piece) & PRESENT) != 0;
+	return (*slot_at(b, body, pieces_of(bytes), piece) & BODY_PRESENT) != 0;
 }
 
 bool body_mark_present(struct bodies *b, uint32_t body, uint32_t piece)
@@ -324,9 +322,9 @@ bool body_mark_present(struct bodies *b, uint32_t body, uint32_t piece)
 			return false;
 	} else {
 		slot = slot_at(b, body, pieces_of(bytes), piece);
-		if (*slot & PRESENT)
+		if (*slot & BODY_PRESENT)
 			return false;
-		*slot |= PRESENT;
+		*slot |= BODY_PRESENT;
 	}
 	before = logged_bytes(at);
 	at->came++;

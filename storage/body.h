@@ -42,6 +42,9 @@ struct body {
 	/* Followed by inline data, or by the slot numbers of fragments or of indirect lists. */
 };
 
+#define BODY_INLINE_BYTES (UPDATE_BYTES_MAX - (uint32_t)sizeof(struct body))
+#define BODY_PRESENT	  0x80000000u /* flag in a fragment's slot number */
+
 struct bodies {
 	struct blob_pool *pool;
 	uint8_t **slots; /* allocations by number; 0 is unused */

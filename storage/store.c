@@ -116,6 +116,10 @@ static void describe(struct store *s, uint64_t seed)
 	l->entry_count = s->keys_max;
 	l->moves_at = (uintptr_t)s->pool.moves - l->address;
 	l->seals_at = (uintptr_t)s->seals - l->address;
+	l->owners_at = (uintptr_t)s->bodies.by_owner - l->address;
+	l->owner_count = s->bodies.chain_mask + 1;
+	l->slots_at = (uintptr_t)s->bodies.slots - l->address;
+	l->slot_count = s->bodies.slot_max;
 }
 
 struct store *store_init(void *mem, const struct store_config *nominal)

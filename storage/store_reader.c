@@ -3,16 +3,19 @@
  * Three things reveal a change during a read. The entry's sequence is odd while its value changes.
  * It has only four bits, but every change also gives the entry a new timestamp. The move counter
  * changes before the entry's blob, or the entry itself, is reused. For a key without an entry, the
- * creation counter reveals a new one.
+ * creation counter reveals a new one. The payload of a large value is constant while its entry owns
+ * it, but its parts can move, so each has a move counter too.
  */
 #include "storage/store_reader.h"
 
 #include "replication/core/space/hosted_space.h"
 #include "replication/core/value_meta.h"
-#include "storage/blob_pool.h"
+#include "storage/body.h"
+#include "storage/crc_long.h"
 #include "storage/record.h"
 
 #define CANDIDATES_MAX 8u
+#define CHAIN_MAX      16u /* payloads examined; a chain that changes may appear endless */
 #define SHAPE_AT       offsetof(struct entry, key_bytes)
 
 _Static_assert(SHAPE_AT % 8 == 0 && offsetof(struct entry, flags) == SHAPE_AT + 7,
@@ -33,6 +36,8 @@ bool store_reader_init(struct store_reader *r, const void *memory, uint64_t byte
 	if (!holds(bytes, l.buckets_at, l.bucket_count, sizeof(struct key_bucket)) ||
 	    !holds(bytes, l.entries_at, l.entry_count, sizeof(struct entry)) ||
 	    !holds(bytes, l.seals_at, l.entry_count, sizeof(struct data_crc)) ||
+	    !holds(bytes, l.owners_at, l.owner_count, sizeof(uint32_t)) ||
+	    !holds(bytes, l.slots_at, l.slot_count, sizeof(uint8_t *)) ||
 	    !holds(bytes, l.moves_at, BLOB_MOVE_COUNTERS, sizeof(uint32_t)))
 		return false;
 	*r = (struct store_reader) {
@@ -135,17 +140,23 @@ static bool is_intact(const struct data_crc *seal, const struct entry *seen, con
 	return store_layout_seal(crc, seen) == __atomic_load_n(&seal->after, __ATOMIC_RELAXED);
 }
 
-/* Of all metadata, only a TTL and the version that a transaction has left behind are allowed. */
+/* The metadata may have a reference, a TTL and the version that a transaction has left behind. */
 static enum store_read skip_metadata(struct store_copy *copy)
 {
 	const uint8_t *meta = copy->value;
+	struct reference reference;
 
 	if (copy->value_bytes < META_HEAD_BYTES || meta[0] > copy->value_bytes ||
 	    (meta[META_LOCK_AT] & ~META_VERSION))
 		return STORE_READ_CHANGING;
 	copy->is_timed = value_deadline((struct value) { meta, 0, ENTRY_META }, &copy->deadline);
-	if (meta[1] & (copy->is_timed ? ~(META_DEADLINE | META_CLOCK) : ~0u))
+	if (meta[1] & ~(META_BODY | (copy->is_timed ? META_DEADLINE | META_CLOCK : 0)))
 		return STORE_READ_UNSUPPORTED;
+	if (reference_decode(meta, &reference)) {
+		copy->value_bytes = reference.bytes;
+		return reference.bytes <= STORE_READER_LARGE_BYTES ? STORE_READ_LARGE
+								   : STORE_READ_UNSUPPORTED;
+	}
 	copy->value += meta[0];
 	copy->value_bytes -= meta[0];
 	return STORE_READ_OK;
@@ -157,9 +168,12 @@ static enum store_read prove_absent(const struct store_reader *r, uint64_t hash,
 	const struct store_head *head = (const void *)r->memory;
 	const uint32_t *counter = &head->creations[store_layout_creation_counter(hash)];
 
-	*ret = (struct store_copy) { .mark = { .move_counter = counter,
-					       .moves = __atomic_load_n(counter,
-									__ATOMIC_ACQUIRE) } };
+	ret->mark.entry = NULL;
+	ret->mark.move_counter = counter;
+	ret->mark.moves = __atomic_load_n(counter, __ATOMIC_ACQUIRE);
+	ret->value = NULL;
+	ret->value_bytes = 0;
+	ret->is_timed = false;
 	return key_index_lacks(&r->index, hash) ? STORE_READ_OK : STORE_READ_UNSUPPORTED;
 }
 
@@ -177,6 +191,7 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	store_reader_prefetch_blob(r, e);
 	__builtin_prefetch(seal_of(r, e));
 	mark->entry = e;
+	mark->part_count = 0;
 	mark->move_counter = &moves[(size_t)(e - r->index.entries) % BLOB_MOVE_COUNTERS];
 	mark->moves = __atomic_load_n(mark->move_counter, __ATOMIC_ACQUIRE);
 	mark->ts = load_ts(e);
@@ -204,6 +219,88 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	return seen.flags & ENTRY_META ? skip_metadata(ret) : STORE_READ_OK;
 }
 
+/* Adds a part of a payload to the mark. Returns NULL unless `bytes` of it are in the mapping. */
+static const uint8_t *mark_part(const struct store_reader *r, uint32_t slot, uint32_t bytes,
+				struct store_mark *mark)
+{
+	const uintptr_t *slots = (const void *)(r->memory + r->layout.slots_at);
+	uint16_t counter = (BLOB_SHARED | slot) % BLOB_MOVE_COUNTERS;
+	uint64_t at;
+
+	if (slot == BODY_NONE || slot >= r->layout.slot_count)
+		return NULL;
+	mark->part_counter[mark->part_count++] = counter;
+	mark->part_moves += __atomic_load_n(&mark->counters[counter], __ATOMIC_ACQUIRE);
+	at = __atomic_load_n(&slots[slot], __ATOMIC_ACQUIRE) - r->layout.address;
+	return at <= r->bytes && bytes <= r->bytes - at ? r->memory + at : NULL;
+}
+
+/* Returns the `bytes` after the header of the payload, or NULL unless the entry owns it. */
+static const uint8_t *find_payload(const struct store_reader *r, struct op_ts name, uint32_t bytes,
+				   struct store_mark *mark)
+{
+	const uint32_t *owners = (const void *)(r->memory + r->layout.owners_at);
+	uint32_t owner = (uint32_t)(mark->entry - r->index.entries);
+	uint32_t slot =
+		__atomic_load_n(&owners[owner & (r->layout.owner_count - 1)], __ATOMIC_ACQUIRE);
+	struct body header;
+
+	mark->counters = (const void *)(r->memory + r->layout.moves_at);
+	for (uint32_t i = 0; i < CHAIN_MAX; i++, slot = header.by_owner) {
+		mark->part_count = mark->part_moves = 0;
+		const uint8_t *at = mark_part(r, slot, (uint32_t)sizeof(header) + bytes, mark);
+
+		if (!at)
+			return NULL;
+		memcpy(&header, at, sizeof(header));
+		if (header.owner == owner && op_ts_same(header.reference.name, name))
+			return at + sizeof(header);
+	}
+	return NULL;
+}
+
+/* Locates and prefetches all fragments, so that their cache misses overlap. */
+static bool find_pieces(const struct store_reader *r, const struct reference *reference,
+			struct store_mark *mark, const uint8_t **pieces)
+{
+	uint32_t count = pieces_of(reference->bytes);
+	const uint8_t *list;
+
+	if (reference->bytes <= BODY_INLINE_BYTES) {
+		pieces[0] = find_payload(r, reference->name, reference->bytes, mark);
+		return pieces[0] != NULL;
+	}
+	list = find_payload(r, reference->name, count * (uint32_t)sizeof(uint32_t), mark);
+	for (uint32_t i = 0; list && i < count; i++) {
+		uint32_t slot = load_u32(list + i * sizeof(slot)) & ~BODY_PRESENT;
+		uint32_t bytes = piece_length(reference->bytes, i);
+
+		pieces[i] = mark_part(r, slot, bytes, mark);
+		if (!pieces[i])
+			return false;
+		for (uint32_t line = 0; line < bytes; line += 64)
+			__builtin_prefetch(pieces[i] + line);
+	}
+	return list != NULL;
+}
+
+enum store_read store_reader_copy_large(const struct store_reader *r, uint8_t *buffer,
+					struct store_copy *copy)
+{
+	const uint8_t *pieces[STORE_READER_PIECES];
+	struct reference reference;
+
+	must(reference_decode(buffer, &reference));
+	if (!find_pieces(r, &reference, &copy->mark, pieces))
+		return STORE_READ_CHANGING;
+	for (uint32_t i = 0; i < pieces_of(reference.bytes); i++)
+		memcpy(buffer + (size_t)i * PIECE_BYTES, pieces[i],
+		       piece_length(reference.bytes, i));
+	if (~crc32c_update_long(~0u, buffer, reference.bytes) != reference.crc)
+		return STORE_READ_CHANGING;
+	return STORE_READ_OK;
+}
+
 uint64_t store_reader_until_ns(const struct store_reader *r, uint16_t shard)
 {
 	const struct store_head *head = (const void *)r->memory;
@@ -225,6 +322,16 @@ bool store_reader_is_live(const struct store_reader *r, uint16_t shard, const st
 	       __atomic_load_n(&c->sequence, __ATOMIC_RELAXED) == sequence;
 }
 
+/* The counters only grow, so their sum reveals any change. */
+static bool has_payload_moved(const struct store_mark *mark)
+{
+	uint32_t moves = 0;
+
+	for (uint32_t i = 0; i < mark->part_count; i++)
+		moves += __atomic_load_n(&mark->counters[mark->part_counter[i]], __ATOMIC_RELAXED);
+	return moves != mark->part_moves;
+}
+
 bool store_reader_is_unchanged(const struct store_copy *copy)
 {
 	const struct store_mark *mark = &copy->mark;
@@ -232,6 +339,8 @@ bool store_reader_is_unchanged(const struct store_copy *copy)
 	__atomic_thread_fence(__ATOMIC_ACQUIRE);
 	if (!mark->entry)
 		return __atomic_load_n(mark->move_counter, __ATOMIC_RELAXED) == mark->moves;
+	if (mark->part_count != 0 && has_payload_moved(mark))
+		return false;
 	return load_shape(mark->entry) == mark->shape &&
 	       op_ts_same(load_ts(mark->entry), mark->ts) &&
 	       __atomic_load_n(mark->move_counter, __ATOMIC_RELAXED) == mark->moves;

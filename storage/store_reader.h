@@ -4,7 +4,8 @@
  * (docs/internals/direct-reads.md). The reader writes nothing, never waits, and checks every offset
  * against the size of its mapping. A read has three stages:
  *
- *   1. store_reader_copy copies each key's value and verifies its checksum.
+ *   1. store_reader_copy copies each key's value and verifies its checksum. A large value also
+ *      needs store_reader_copy_large.
  *   2. The caller checks store_reader_until_ns of each key's shard against its clock, and checks
  *      that each worker is alive. For a key with a TTL, it also calls store_reader_is_live.
  *   3. store_reader_is_unchanged confirms each copy.
@@ -14,7 +15,11 @@
 #ifndef CAIRN_STORAGE_STORE_READER_H
 #define CAIRN_STORAGE_STORE_READER_H
 
+#include "replication/core/transfer/pieces.h"
 #include "storage/store_layout.h"
+
+#define STORE_READER_LARGE_BYTES (16u << 10) /* the largest value that it copies */
+#define STORE_READER_PIECES	 ((STORE_READER_LARGE_BYTES + PIECE_BYTES - 1) / PIECE_BYTES)
 
 struct store_reader {
 	const uint8_t *memory;
@@ -30,6 +35,11 @@ struct store_mark {
 	uint32_t moves;
 	struct op_ts ts;
 	uint64_t shape; /* lengths, sequence, state and flags */
+	/* The move counters of a large value's header and fragments, and the sum of their values.
+	 */
+	const uint32_t *counters;
+	uint32_t part_count, part_moves;
+	uint16_t part_counter[1 + STORE_READER_PIECES];
 };
 
 struct store_copy {
@@ -43,7 +53,8 @@ struct store_copy {
 enum store_read {
 	STORE_READ_OK,
 	STORE_READ_CHANGING,	/* the key is being updated, is locked or fails its checksum */
-	STORE_READ_UNSUPPORTED, /* the key has a large value, or its absence is uncertain */
+	STORE_READ_UNSUPPORTED, /* the value is too large, or the key's absence is uncertain */
+	STORE_READ_LARGE,	/* the buffer holds a reference to a large value of value_bytes */
 };
 
 /* `memory` must be 64-byte aligned. Returns false if it does not start with a valid layout. */
@@ -59,6 +70,10 @@ void store_reader_prefetch_blob(const struct store_reader *r, const struct entry
 /* Stage 1. Uses the start of `buffer`, up to the end of the value and at most FIELD_BYTES_MAX. */
 enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, const uint8_t *key,
 				  uint32_t key_bytes, uint8_t *buffer, struct store_copy *ret);
+
+/* Stage 1, after STORE_READ_LARGE. Replaces the reference in that same buffer with the value. */
+enum store_read store_reader_copy_large(const struct store_reader *r, uint8_t *buffer,
+					struct store_copy *copy);
 
 /* Stage 2: returns the time given to store_allow_readers. */
 uint64_t store_reader_until_ns(const struct store_reader *r, uint16_t shard);

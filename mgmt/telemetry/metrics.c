@@ -200,7 +200,7 @@ const struct metric metrics[] = {
 	  "Direct read fallbacks",
 	  "Direct reads that fell back to a request, by reason: changing (update in flight or "
 	  "lock), "
-	  "unsupported (TTL, large value, rarely an absent key), unavailable (no local read "
+	  "unsupported (TTL, above 16 KiB, rarely an absent key), unavailable (no local read "
 	  "lease).",
 	  NULL },
 	{ NULL, "cairn_redis_auth_failures_total", METRIC_COUNTER, "", "", NULL,

@@ -9,7 +9,8 @@
  *
  * REQUEST is put, get, "ycsb a" or "ycsb b". "hot put" and "hot get" use one key. For Redis,
  * "multi put" wraps a pipeline in MULTI and EXEC, and "mget" and "mset" send it as one command.
- * With "queue", each connection alternates LPUSH and RPOP on its own list.
+ * With "queue", each connection alternates LPUSH and RPOP on its own list. "absent" reads keys that
+ * no load writes.
  *
  * The environment may set KV_LOAD_KEYS (default 10,000), KV_LOAD_SEED, KV_LOAD_REPLICAS (the number
  * that WAIT requires, default 2) and KV_LOAD_TTL (the seconds that each SET gives its key).
@@ -30,7 +31,7 @@
 #define KEY_BYTES     12u
 #define IN_FLIGHT_MAX 2048u
 #define PIPELINED_MAX IN_FLIGHT_MAX
-#define VALUE_MAX     1024u
+#define VALUE_MAX     2048u
 #define TEXT_MAX      (VALUE_MAX + 256u)
 #define SILENCE_MS    6000 /* longer than the WAIT timeout */
 
@@ -44,7 +45,7 @@ struct connection {
 };
 
 struct kv_load {
-	bool redis, multi, mget, mset, queue;
+	bool redis, multi, mget, mset, queue, absent;
 	uint32_t replicas; /* that each pipeline waits for; 0 omits the WAIT */
 	char ttl[16];	   /* in seconds, or empty */
 	struct zipf keys;
@@ -126,7 +127,10 @@ static int get_text(const struct kv_load *l, const char *key, uint32_t i, struct
 		return snprintf(request, TEXT_MAX, "%s %s%s", i == 0 ? "get" : "", key,
 				last ? "\r\n" : "");
 	}
-	expect(c, "$%u\r\n%s\r\n", l->value_bytes, l->value);
+	if (l->absent)
+		expect(c, "$-1\r\n");
+	else
+		expect(c, "$%u\r\n%s\r\n", l->value_bytes, l->value);
 	if (l->mget)
 		return snprintf(request, TEXT_MAX, "$%u\r\n%s\r\n", KEY_BYTES, key);
 	return snprintf(request, TEXT_MAX, "*2\r\n$3\r\nGET\r\n$%u\r\n%s\r\n", KEY_BYTES, key);
@@ -179,7 +183,7 @@ static void send_next(struct kv_load *l, struct connection *c)
 	for (uint32_t i = 0; i < l->pipelined; i++) {
 		char key[16];
 
-		snprintf(key, sizeof(key), "key:%08u",
+		snprintf(key, sizeof(key), l->absent ? "nil:%08u" : "key:%08u",
 			 l->to_fill > 0 ? --l->to_fill
 					: (uint32_t)zipf_rank(&l->keys, random_bits(l)));
 		bool put = fill || random_bits(l) % 100 < l->put_percent;
@@ -293,16 +297,16 @@ static uint32_t put_percent(const char *request)
 	static const struct {
 		const char *name;
 		uint32_t put_percent;
-	} loads[] = { { "put", 100 },	    { "get", 0 },    { "hot put", 100 }, { "hot get", 0 },
-		      { "ycsb a", 50 },	    { "ycsb b", 5 }, { "mset", 100 },	 { "mget", 0 },
-		      { "multi put", 100 }, { "queue", 100 } };
+	} loads[] = { { "put", 100 },	    { "get", 0 },     { "hot put", 100 }, { "hot get", 0 },
+		      { "ycsb a", 50 },	    { "ycsb b", 5 },  { "mset", 100 },	  { "mget", 0 },
+		      { "multi put", 100 }, { "queue", 100 }, { "absent", 0 } };
 
 	for (size_t i = 0; i < sizeof(loads) / sizeof(loads[0]); i++)
 		if (strcmp(request, loads[i].name) == 0)
 			return loads[i].put_percent;
 	outcome_fail(
 		"'%s' is not a load; use put, get, 'hot put', 'hot get', 'ycsb a', 'ycsb b', mset, "
-		"mget, 'multi put' or queue",
+		"mget, 'multi put', queue or absent",
 		request);
 }
 
@@ -330,7 +334,8 @@ int main(int argc, char **argv)
 	l.put_percent = put_percent(argv[3]);
 	l.keys = zipf_make(strstr(argv[3], "hot") ? 1 : setting("KV_LOAD_KEYS", KEYS, 1e8),
 			   strstr(argv[3], "ycsb") ? ZIPF_YCSB : 0);
-	l.to_fill = l.put_percent == 100 ? 0 : (uint32_t)l.keys.count;
+	l.absent = strcmp(argv[3], "absent") == 0;
+	l.to_fill = l.put_percent == 100 || l.absent ? 0 : (uint32_t)l.keys.count;
 	l.replicas = strcmp(argv[1], "redis-wait") == 0 ? setting("KV_LOAD_REPLICAS", 2, 9) : 0;
 	if (getenv("KV_LOAD_TTL"))
 		snprintf(l.ttl, sizeof(l.ttl), "%u", setting("KV_LOAD_TTL", 0, 1e8));
@@ -338,7 +343,7 @@ int main(int argc, char **argv)
 	l.mget = strcmp(argv[3], "mget") == 0;
 	l.mset = strcmp(argv[3], "mset") == 0;
 	l.queue = strcmp(argv[3], "queue") == 0;
-	if ((l.queue || l.multi || l.mget || l.mset) && !l.redis)
+	if ((l.queue || l.multi || l.mget || l.mset || l.absent) && !l.redis)
 		outcome_fail("'%s' needs redis, redis-wait or gateway", argv[3]);
 	l.pipelined = argc == 9 ? (uint32_t)outcome_number(argv[8], 1, PIPELINED_MAX) : 1;
 	l.connection_count = (uint32_t)outcome_number(argv[4], l.pipelined, IN_FLIGHT_MAX);

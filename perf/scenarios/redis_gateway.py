@@ -10,6 +10,9 @@ many disks. The load uses 10,000 random keys with 64-byte values and checks ever
 The systems take short turns in rotating order. Rates are medians in keys per second. Ratios are the
 median and range of the ratios within each round.
 
+With --reads, the result is the servers' CPU time per GET: that of all processes of the three nodes,
+including their gateways, and that of one Redis without persistence.
+
 With --contention, each load instead runs at three gateways concurrently, with the default settings.
 The result is the total rate, the slowest gateway's share of it and the highest p99 latency.
 """
@@ -20,8 +23,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from benchlib import command
-from benchlib.rounds import interleave, ratios, spread
-from benchlib.servers import DISKS, Lab, Redis, kv_load
+from benchlib.rounds import compare, interleave, ratios, spread
+from benchlib.servers import DISKS, Lab, Redis, Server, kv_load
 from benchlib.workspace import Outcome, Workspace, outcome, run
 
 
@@ -32,6 +35,7 @@ class Load(NamedTuple):
     depth: int = 1
     with_by_key: bool = False
     keys: int = 10_000
+    value_bytes: int = 64
 
 
 LOADS = {
@@ -41,6 +45,14 @@ LOADS = {
     "multi": Load("MULTI with 16 SETs, 16 connections", "multi put", 16, 16),
     "get": Load("GET, 16 connections, pipelines of 16", "get", 16, 16),
     "mget": Load("MGET of 16 keys, 16 connections", "mget", 16, 16),
+}
+READ_LOADS = {
+    "get": Load("64 bytes, 16 pipelines of 16", "get", 16, 16),
+    "get-unpipelined": Load("64 bytes, 128 connections", "get", 128),
+    "absent": Load("Absent key, 16 pipelines of 16", "absent", 16, 16),
+    "absent-unpipelined": Load("Absent key, 128 connections", "absent", 128),
+    "large": Load("2,000 bytes, 16 pipelines of 16", "get", 16, 16, value_bytes=2000),
+    "large-unpipelined": Load("2,000 bytes, 128 connections", "get", 128, value_bytes=2000),
 }
 CONTENDED_LOADS = {
     "mset": Load("MSET of 10 among 1,000 keys, 150 connections", "mset", 50, 10, keys=1000),
@@ -68,6 +80,19 @@ def measure(lab: Lab, redis: Redis, load: Load, args: argparse.Namespace) -> Non
         print(f"    {name} {statistics.median(found):,.0f}/s{ratio}", flush=True)
 
 
+def measure_cpu(lab: Lab, redis: Redis, load: Load, args: argparse.Namespace) -> None:
+    def turn(server: Server, address: str) -> float:
+        reads = kv_load(lab.work, "redis", address, load.request, load.connections, load.depth,
+                        args.secs / 4, args.secs, size=load.value_bytes)
+        cpu_us = server.measure(reads, args.secs).server_us
+        assert cpu_us is not None
+        return cpu_us
+
+    compare(f"{load.title}: CPU time per GET, gateway and Redis",
+            lambda: turn(lab, lab.gateways[0]), lambda: turn(redis, redis.address), args.rounds,
+            " µs")
+
+
 def contend(lab: Lab, load: Load, rounds: int, secs: float) -> None:
     def turn(n: int) -> Outcome:
         return outcome(run(*kv_load(lab.work, "gateway", lab.gateways[n % 3], load.request,
@@ -87,16 +112,27 @@ def main() -> None:
     parser = command.parser(__doc__, 5, 0.4)
     parser.add_argument("--engine", choices=DISKS, default="hermes")
     parser.add_argument("--shards", type=int, default=4, help="default 4")
-    parser.add_argument("--contention", choices=DISKS,
-                        help="write the same keys through three gateways, with this engine")
-    parser.add_argument("--only", choices=LOADS | CONTENDED_LOADS, action="append",
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--reads", action="store_true", help="compare the CPU time of GETs")
+    mode.add_argument("--contention", choices=DISKS,
+                      help="write the same keys through three gateways, with this engine")
+    parser.add_argument("--only", choices=LOADS | READ_LOADS | CONTENDED_LOADS, action="append",
                         help="may be repeated")
     args = parser.parse_args()
-    loads = CONTENDED_LOADS if args.contention else LOADS
+    loads = CONTENDED_LOADS if args.contention else READ_LOADS if args.reads else LOADS
     for name in set(args.only or ()) - set(loads):
-        parser.error(f"--only {name}: {'omit' if args.contention else 'add'} --contention")
+        parser.error(f"--only {name}: add or omit --contention or --reads, "
+                     f"or choose from {', '.join(loads)}")
+    options = ("--links", "udp", "--value-bytes", "64MiB") if args.reads else ()
     with Workspace(args.build, args.dir) as work, \
-            Lab(work, "--engine", args.contention or args.engine, "--shards", args.shards) as lab:
+            Lab(work, "--engine", args.contention or args.engine, "--shards", args.shards,
+                *options) as lab:
+        if args.reads:
+            lab.await_gateways()
+            with Redis(work) as redis:
+                for name in args.only or loads:
+                    measure_cpu(lab, redis, loads[name], args)
+            return
         if args.contention:
             lab.await_gateways()
             for name in args.only or loads:

@@ -90,10 +90,16 @@ def commands(lab):
         client.many([("DEL", table)])
         counts("direct_reads", None, "GET", table)
         counts("direct_reads", 0, "EXISTS", table)
-        client.says("OK", "SET", text, b"x" * 1400)
-        counts("direct_fallbacks_unsupported", b"x" * 1400, "GET", text)
+        large = bytes(i % 251 for i in range(16384))
+        client.says("OK", "SET", text, large + b"x")
+        counts("direct_fallbacks_unsupported", large + b"x", "GET", text)
+        client.says("OK", "SET", text, large)
+        counts("direct_reads", [b"1"] + [large] * 4, "MGET", key, *[text] * 4)
+        counts("direct_fallbacks_unsupported", [b"1"] + [large] * 5, "MGET", key, *[text] * 5)
+        expect(client.many([("GET", text)] * 5000) == [large] * 5000, "a pipeline of large reads")
         for value, *options in ((b"x" * 1024,), (b"y" * 1024, "EX", 1000), (b"timed", "EX", 1000),
-                                (b"dated", "EXAT", 4000000000)):
+                                (b"dated", "EXAT", 4000000000), (large[:1400],),
+                                (large, "EX", 1000)):
             client.says("OK", "SET", text, value, *options)
             counts("direct_reads", value, "GET", text)
         expect(client.many([("TTL", text)])[0] > 0, "TTL does not use a direct read")

@@ -14,8 +14,9 @@
 #include "replication/core/slot.h"
 #include "replication/core/txn/lock.h"
 
-#define SAMPLE_ENTRIES 1024u
-#define SAMPLE_NS      1000000000ull /* some clients send INFO on every connection */
+#define LARGE_BYTES_MAX (64u << 10) /* of the large values that one command copies */
+#define SAMPLE_ENTRIES	1024u
+#define SAMPLE_NS	1000000000ull /* some clients send INFO on every connection */
 
 struct local_key {
 	const struct store_reader *reader;
@@ -28,7 +29,7 @@ struct local_key {
 /* Only the pages that reads have used are resident. */
 struct local_scratch {
 	struct local_key key[BACKEND_DIRECT_KEYS_MAX];
-	uint8_t values[BACKEND_DIRECT_KEYS_MAX * FIELD_BYTES_MAX];
+	uint8_t values[BACKEND_DIRECT_KEYS_MAX * FIELD_BYTES_MAX + LARGE_BYTES_MAX];
 };
 
 void local_store_init(struct local_store *s, const struct config *config)
@@ -271,6 +272,7 @@ static enum store_read copy_values(struct local_scratch *scratch, const struct t
 				   uint32_t count)
 {
 	uint8_t *buffer = scratch->values;
+	uint32_t large_bytes = 0;
 
 	for (uint32_t i = 0; i < count; i++) {
 		struct local_key *k = &scratch->key[i];
@@ -282,6 +284,12 @@ static enum store_read copy_values(struct local_scratch *scratch, const struct t
 			store_reader_copy(k->reader, k->hash, keys[i].data, (uint32_t)keys[i].bytes,
 					  buffer, &k->copy);
 
+		if (result == STORE_READ_LARGE) {
+			large_bytes += k->copy.value_bytes;
+			if (large_bytes > LARGE_BYTES_MAX)
+				return STORE_READ_UNSUPPORTED;
+			result = store_reader_copy_large(k->reader, buffer, &k->copy);
+		}
 		if (result != STORE_READ_OK)
 			return result;
 		if (k->copy.value)

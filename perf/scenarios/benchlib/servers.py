@@ -69,11 +69,12 @@ def await_reply(address: str, command: str, wanted: str) -> str:
 
 
 def kv_load(work: Workspace, protocol: str, address: str, request: str, connections: int,
-            depth: int, warmup: float, secs: float, **env: object) -> list[str]:
+            depth: int, warmup: float, secs: float, *, size: object = None,
+            **env: object) -> list[str]:
     """Return the command for a load of Redis requests, with `depth` of them in each pipeline."""
     return ["env", *(f"KV_LOAD_{name.upper()}={value}" for name, value in env.items()),
             work.tool("kv_load"), protocol, address, request,
-            *map(str, (connections * depth, value_bytes(request), warmup, secs, depth))]
+            *map(str, (connections * depth, size or value_bytes(request), warmup, secs, depth))]
 
 
 class Server:

@@ -17,6 +17,7 @@
 #include "replication/core/txn/sequence.h"
 #include "storage/store.h"
 #include "tests/unit/mgmt/robust_lists.h"
+#include "tests/unit/storage/large_value.h"
 
 #define WORKERS 2u
 #define SHARDS	4u
@@ -211,9 +212,27 @@ static void a_key_that_may_have_expired_is_not_read(void **state)
 	assert_int_equal(read_shards(1), BACKEND_DIRECT_UNSUPPORTED);
 }
 
+static void a_command_copies_at_most_64_kib(void **state)
+{
+	static const uint8_t value[STORE_READER_LARGE_BYTES] = { 1, 2, 3 };
+	const uint8_t *key = (const uint8_t *)names[0];
+	struct entry *e = store_find(stores[0], store_hash(stores[0], key, 1), key, 1);
+	const struct text name = { key, 1 };
+	struct text keys[] = { name, name, name, name, name, name, name, name, name };
+
+	(void)state;
+	large_value_put(stores[0], e, value, sizeof(value));
+	assert_int_equal(local_store_read(&local, &control, keys, 4), BACKEND_DIRECT_OK);
+	for (uint32_t i = 0; i < 4; i++)
+		assert_memory_equal(keys[i].data, value, sizeof(value));
+	assert_int_equal(local_store_read(&local, &control, keys + 4, 5),
+			 BACKEND_DIRECT_UNSUPPORTED);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_command_copies_at_most_64_kib, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_key_that_may_have_expired_is_not_read, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(every_shard_needs_its_lease, set_up, tear_down),

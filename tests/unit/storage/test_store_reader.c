@@ -14,6 +14,7 @@
 #include "storage/store.h"
 #include "storage/store_reader.h"
 #include "tests/sim/rng.h"
+#include "tests/unit/storage/large_value.h"
 
 #define KEYS	   400u
 #define BLOB_BYTES (160u << 10)
@@ -23,7 +24,7 @@ static struct store *store;
 static uint64_t store_bytes;
 static struct store_reader reader;
 static struct store_copy copy;
-static uint8_t buffer[FIELD_BYTES_MAX];
+static uint8_t buffer[2 * STORE_READER_LARGE_BYTES];
 static atomic_bool writer_done;
 
 static int set_up(void **state)
@@ -70,9 +71,11 @@ static struct entry *put(uint32_t key, const void *value, uint16_t bytes, uint8_
 static enum store_read read_key(uint32_t key)
 {
 	const uint8_t *name = (const uint8_t *)&key;
+	enum store_read result = store_reader_copy(&reader, store_reader_hash(&reader, name, 4),
+						   name, 4, buffer, &copy);
 
-	return store_reader_copy(&reader, store_reader_hash(&reader, name, 4), name, 4, buffer,
-				 &copy);
+	return result == STORE_READ_LARGE ? store_reader_copy_large(&reader, buffer, &copy)
+					  : result;
 }
 
 static void expect_read(uint32_t key, const char *value)
@@ -117,10 +120,15 @@ static void only_settled_plain_values_are_read(void **state)
 	v = value_with(plain, &(struct deadline) { .due_ms = 5 }, room);
 	put(1, v.data, v.bytes, v.flags);
 	expect_read(1, "one");
-	reference_encode(room, &(struct reference) { .bytes = 5000 });
+	reference_encode(room, &(struct reference) { .bytes = STORE_READER_LARGE_BYTES + 1 });
 	put(1, room, META_REFERENCE_BYTES, ENTRY_META);
 	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
+	put(1, "one", 3, ENTRY_TOMBSTONE);
+	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
 	put(1, NULL, 0, ENTRY_TOMBSTONE);
+	e->state = HERMES_INVALID;
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+	e->state = HERMES_VALID;
 	expect_absent(1);
 	put(1, "one", 3, 0);
 	assert_false(store_reader_is_unchanged(&copy));
@@ -152,6 +160,14 @@ static void a_present_key_is_never_absent(void **state)
 	assert_int_equal(read_key(0), STORE_READ_UNSUPPORTED);
 	entry_of(1, 0)->flags ^= ENTRY_TOMBSTONE;
 	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+}
+
+static void an_abandoned_search_proves_nothing(void **state)
+{
+	(void)state;
+	for (uint64_t i = 0; i < reader.index.bucket_count; i++)
+		reader.index.buckets[i].head = 1ull << 63; /* no tags, but overflow */
+	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
 }
 
 static void a_value_is_unreadable_until_it_is_sealed(void **state)
@@ -285,6 +301,98 @@ static uint8_t byte_of(uint32_t key, uint32_t bytes)
 	return (uint8_t)(key * 37 + bytes);
 }
 
+static uint32_t put_large(uint32_t key, uint32_t bytes)
+{
+	uint8_t value[STORE_READER_LARGE_BYTES];
+
+	return large_value_put(store, entry_of(key, 0), memset(value, byte_of(key, bytes), bytes),
+			       bytes);
+}
+
+static void large_values_of_every_length_are_read(void **state)
+{
+	uint8_t value[STORE_READER_LARGE_BYTES];
+
+	(void)state;
+	for (uint32_t i = 0; i < sizeof(value); i++)
+		value[i] = (uint8_t)(i % 251);
+	for (uint32_t bytes = 1; bytes <= sizeof(value); bytes++) {
+		large_value_put(store, entry_of(1, 0), value, bytes);
+		assert_true(bytes == 1 || !store_reader_is_unchanged(&copy));
+		assert_int_equal(read_key(1), STORE_READ_OK);
+		assert_int_equal(copy.value_bytes, bytes);
+		assert_int_equal(memcmp(copy.value, value, bytes), 0);
+		assert_true(store_reader_is_unchanged(&copy));
+	}
+}
+
+static void only_the_entrys_intact_payload_is_read(void **state)
+{
+	struct bodies *b = store_bodies(store);
+	uint32_t body = put_large(1, 3000);
+	struct body *header = body_at(b, body);
+	uint8_t *fields[] = { body_piece(b, body, 2), (uint8_t *)&header->owner,
+			      (uint8_t *)&header->reference.name.version };
+
+	(void)state;
+	header->by_owner = body; /* an endless chain */
+	for (uint32_t i = 0; i < ARRAY_LEN(fields); i++) {
+		*fields[i] ^= 1;
+		assert_int_equal(read_key(1), STORE_READ_CHANGING);
+		*fields[i] ^= 1;
+		assert_int_equal(read_key(1), STORE_READ_OK);
+	}
+}
+
+static void payload_offsets_are_checked(void **state)
+{
+	static uint8_t outside[PIECE_BYTES];
+	struct bodies *b = store_bodies(store);
+	uint32_t body = put_large(1, 3000);
+	struct store_reader other;
+
+	(void)state;
+	reader.layout.slot_count = body + 1;
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+	reader.layout.slot_count = b->slot_max;
+	b->slots[body + 1] = memcpy(outside, b->slots[body + 1], sizeof(outside));
+	assert_int_equal(read_key(1), STORE_READ_CHANGING);
+	((struct store_head *)store)->layout.slot_count = store_bytes;
+	assert_false(store_reader_init(&other, store, store_bytes));
+}
+
+/* The old memory may have been reused during the copy, for data with the same checksum. */
+static void a_moved_payload_is_detected(void **state)
+{
+	struct bodies *b = store_bodies(store);
+	uint32_t body = put_large(1, 3000);
+
+	(void)state;
+	for (uint32_t slot = body; slot <= body + pieces_of(3000); slot++) {
+		assert_int_equal(read_key(1), STORE_READ_OK);
+		assert_true(store_reader_is_unchanged(&copy));
+		blob_pool_move(b->pool, BLOB_SHARED | slot, &b->slots[slot], b->slots[slot]);
+		assert_false(store_reader_is_unchanged(&copy));
+	}
+}
+
+/* The store is usually full, so the changing sizes make it move payloads. */
+static void *write_large_values(void *argument)
+{
+	struct rng *rng = argument;
+
+	for (uint32_t i = 0; i < UPDATES; i++) {
+		uint32_t key = (uint32_t)rng_below(rng, i % 2 ? 4 : KEYS);
+		uint32_t bytes =
+			1 + (uint32_t)rng_below(rng, i % 5 ? 3000 : STORE_READER_LARGE_BYTES);
+
+		if ((put_large(key, bytes) == BODY_NONE || i % 16 == 1) && entry_of(key, 0))
+			store_remove(store, entry_of(key, 0));
+	}
+	atomic_store(&writer_done, true);
+	return NULL;
+}
+
 static void *write_randomly(void *argument)
 {
 	struct rng *rng = argument;
@@ -304,27 +412,38 @@ static void *write_randomly(void *argument)
 	return NULL;
 }
 
-static void concurrent_reads_are_never_torn(void **state)
+static void read_during(void *(*write)(void *))
 {
 	uint32_t confirmed = 0, torn = 0;
 	pthread_t writer;
 	struct rng rng = rng_make(1, 0);
 
-	(void)state;
-	assert_int_equal(pthread_create(&writer, NULL, write_randomly, &rng), 0);
+	assert_int_equal(pthread_create(&writer, NULL, write, &rng), 0);
 	for (uint32_t i = 0; !atomic_load(&writer_done) || (confirmed == 0 && i < UINT32_MAX);
 	     i++) {
 		uint32_t key = i / 2 % (i % 2 ? 4 : KEYS);
 
 		if (read_key(key) != STORE_READ_OK || !store_reader_is_unchanged(&copy))
 			continue;
-		confirmed++;
+		confirmed += copy.value != NULL;
 		for (uint32_t at = 0; at < copy.value_bytes; at++)
 			torn += copy.value[at] != byte_of(key, copy.value_bytes);
 	}
 	pthread_join(writer, NULL);
 	assert_int_not_equal(confirmed, 0);
 	assert_int_equal(torn, 0);
+}
+
+static void concurrent_reads_are_never_torn(void **state)
+{
+	(void)state;
+	read_during(write_randomly);
+}
+
+static void concurrent_large_reads_are_never_torn(void **state)
+{
+	(void)state;
+	read_during(write_large_values);
 }
 
 /* Key 1 exists before key 0 gets an odd value, and until it has the next even one. */
@@ -379,6 +498,12 @@ int main(void)
 		TEST(a_resized_blob_is_detected),
 		TEST(an_evacuated_blob_is_detected),
 		TEST(offsets_are_checked),
+		TEST(an_abandoned_search_proves_nothing),
+		TEST(large_values_of_every_length_are_read),
+		TEST(only_the_entrys_intact_payload_is_read),
+		TEST(payload_offsets_are_checked),
+		TEST(a_moved_payload_is_detected),
+		TEST(concurrent_large_reads_are_never_torn),
 		TEST(concurrent_reads_are_never_torn),
 	};
 
