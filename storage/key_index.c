@@ -140,15 +140,20 @@ uint32_t key_index_candidates(const struct key_index *x, uint64_t hash, uint32_t
 	return count;
 }
 
-bool key_index_lacks(const struct key_index *x, uint64_t hash)
+bool key_index_lacks(const struct key_index *x, uint64_t hash, key_index_filter *is_other,
+		     const void *context)
 {
 	struct key_bucket *b = key_index_home(x, hash);
 
 	for (uint32_t i = 0; i < CANDIDATES_NEAR; i++, b = next(x, b)) {
 		struct key_bucket tags = { .head = __atomic_load_n(&b->head, __ATOMIC_RELAXED) };
 
-		if (slots_with(&tags, tag_of(hash)) != 0)
-			return false;
+		for (uint64_t slots = slots_with(&tags, tag_of(hash)); slots != 0;
+		     slots &= slots - 1)
+			if (!is_other(context,
+				      __atomic_load_n(&b->entry[slot_of(slots)], __ATOMIC_RELAXED),
+				      hash))
+				return false;
 		if (tags.head < OVERFLOW_ONE)
 			return true;
 	}

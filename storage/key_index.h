@@ -79,10 +79,12 @@ uint32_t key_index_candidates(const struct key_index *x, uint64_t hash, uint32_t
 			      uint32_t max);
 
 /*
- * For such a reader: returns true only if no entry that stays indexed meanwhile has this hash. It
- * also returns false for about 2% of the absent keys, whose tag another key has.
+ * Like key_index_candidates, this may run in another process. Returns true if the search is
+ * complete, and is_other accepts the unchecked entry number of every slot that has the hash's tag.
  */
-bool key_index_lacks(const struct key_index *x, uint64_t hash);
+typedef bool key_index_filter(const void *context, uint32_t number, uint64_t hash);
+bool key_index_lacks(const struct key_index *x, uint64_t hash, key_index_filter *is_other,
+		     const void *context);
 
 /* Add an entry that is not indexed yet, or remove one that is. e->hash must be set. */
 void key_index_add(struct key_index *x, const struct entry *e);

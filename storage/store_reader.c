@@ -162,6 +162,24 @@ static enum store_read skip_metadata(struct store_copy *copy)
 	return STORE_READ_OK;
 }
 
+/* An entry that has another hash could be the key's damaged entry, unless its own key has it too.
+ */
+static bool is_other_key(const void *reader, uint32_t number, uint64_t hash)
+{
+	const struct store_reader *r = reader;
+
+	if (number >= r->layout.entry_count)
+		return false;
+	const struct entry *e = &r->index.entries[number];
+	uint32_t key_bytes = __atomic_load_n(&e->key_bytes, __ATOMIC_RELAXED);
+	uint64_t at = blob_offset(r, e), other;
+
+	if (at > r->bytes || key_bytes > r->bytes - at)
+		return false;
+	other = store_layout_hash(&r->layout, r->memory + at, key_bytes);
+	return other != hash && has_hash(e, other) && (uint8_t)other == (uint8_t)hash;
+}
+
 static enum store_read prove_absent(const struct store_reader *r, uint64_t hash,
 				    struct store_copy *ret)
 {
@@ -174,7 +192,8 @@ static enum store_read prove_absent(const struct store_reader *r, uint64_t hash,
 	ret->value = NULL;
 	ret->value_bytes = 0;
 	ret->is_timed = false;
-	return key_index_lacks(&r->index, hash) ? STORE_READ_OK : STORE_READ_UNSUPPORTED;
+	return key_index_lacks(&r->index, hash, is_other_key, r) ? STORE_READ_OK
+								 : STORE_READ_UNSUPPORTED;
 }
 
 enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, const uint8_t *key,

@@ -143,6 +143,28 @@ static void a_new_entry_is_detected(void **state)
 	expect_absent(1);
 }
 
+static bool has_other_hash(const void *context, uint32_t number, uint64_t hash)
+{
+	(void)context;
+	return reader.index.entries[number].hash != hash;
+}
+
+static void a_damaged_key_is_never_absent(void **state)
+{
+	struct entry *e = put(1, "one", 3, 0), *other = put(2, "two", 3, 0);
+	uint32_t *number = &key_index_home(&reader.index, e->hash)->entry[0];
+
+	(void)state;
+	*number = store_index(store, other);
+	assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
+	*number = store_index(store, e);
+	e->hash ^= 1u << 20;
+	for (uint32_t key = 0; key < 5000; key++) {
+		store_u32(e->blob, key);
+		assert_int_equal(read_key(1), STORE_READ_UNSUPPORTED);
+	}
+}
+
 /* In a full index, many keys have overflowed from their buckets. */
 static void a_present_key_is_never_absent(void **state)
 {
@@ -152,10 +174,11 @@ static void a_present_key_is_never_absent(void **state)
 	while (put(count, "", 0, 0))
 		count++;
 	for (uint32_t key = 0; key < count; key++) {
-		assert_false(key_index_lacks(&reader.index, entry_of(key, 0)->hash));
+		assert_false(key_index_lacks(&reader.index, entry_of(key, 0)->hash, has_other_hash,
+					     NULL));
 		absent += read_key(count + key) == STORE_READ_OK && !copy.value;
 	}
-	assert_true(absent > count / 10 * 9);
+	assert_true(absent > count - count / 50);
 	entry_of(0, 0)->hash ^= 1u << 20;
 	assert_int_equal(read_key(0), STORE_READ_UNSUPPORTED);
 	entry_of(1, 0)->flags ^= ENTRY_TOMBSTONE;
@@ -498,6 +521,7 @@ int main(void)
 		TEST(a_resized_blob_is_detected),
 		TEST(an_evacuated_blob_is_detected),
 		TEST(offsets_are_checked),
+		TEST(a_damaged_key_is_never_absent),
 		TEST(an_abandoned_search_proves_nothing),
 		TEST(large_values_of_every_length_are_read),
 		TEST(only_the_entrys_intact_payload_is_read),
