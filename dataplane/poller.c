@@ -75,7 +75,7 @@ static void yield_to_disk(struct poller *p, struct disk_yield *y, uint64_t now_n
 
 int poller_run(struct poller *p)
 {
-	bool owns_core = p->policy == IDLE_SPIN || p->core >= 0;
+	bool yields = (p->policy == IDLE_SPIN || p->core >= 0) && !p->is_preemptible;
 	struct disk_yield disk_yield = { 0 };
 	struct linger linger = { 0 };
 
@@ -98,7 +98,7 @@ int poller_run(struct poller *p)
 
 		if (worker_has_news(p->worker))
 			wake_others(p);
-		if (owns_core)
+		if (yields)
 			yield_to_disk(p, &disk_yield, now_ns);
 		linger.worked |= did > 0;
 		if (did > 0)

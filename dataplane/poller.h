@@ -16,6 +16,7 @@ struct poller {
 		*stop; /* any thread (or a signal handler) sets it, then rings `sleeper` */
 	enum idle_policy policy;
 	int core;		/* CPU to pin to; negative: wherever the scheduler likes */
+	bool is_preemptible;	/* io_core_allow_preemption has succeeded, so it need not yield */
 	struct netdev *port;	/* the worker's */
 	struct shm_queue *shm;	/* its shared-memory clients, or NULL */
 	int disk_event;		/* blockdev_file_event of its disk, or -1 */

@@ -4,7 +4,7 @@ subdir('check')
 qualify_deps = [mgmt_dep, blockdev_file_dep, nic_ids_dep, jansson_dep, cc.find_library('m')]
 qualify_lib = static_library('qualify',
   'qualify/cpus.c', 'qualify/disks.c', 'qualify/findings.c', 'qualify/lab.c', 'qualify/latency.c',
-  'qualify/inventory.c', 'qualify/peers.c', 'qualify/polling.c',
+  'qualify/interrupts.c', 'qualify/inventory.c', 'qualify/peers.c', 'qualify/polling.c',
   'qualify/ports.c', 'qualify/sysfs.c', 'load/histogram.c', '../mgmt/cairnctl/nic/nic.c',
   '../mgmt/cairnctl/nic/nic_use.c',
   '../dataplane/port/hugepage.c', dependencies: qualify_deps, override_options: mgmt_options)

@@ -16,12 +16,14 @@
 
 #include "storage/io_thread.h"
 
-#define RING_ENTRIES 16u
+#define RING_ENTRIES 32u
+#define IO_IDLE_MS   86400000u /* waking the I/O core's thread would take a system call */
 #define PAUSE_MAX_NS 1000000u
 #define PAUSE_SHARE  4u /* of the time between two reads, in which the disk has been free, too */
 #define FLUSH_DATA   BLOCKDEV_DEPTH /* in a submission: no transfer's, but the flush */
 
-_Static_assert(RING_ENTRIES > BLOCKDEV_DEPTH, "a submission entry is always free");
+/* An I/O core may complete its submissions before it releases their entries. */
+_Static_assert(RING_ENTRIES >= 2 * (BLOCKDEV_DEPTH + 1), "a submission entry is always free");
 
 enum backend {
 	BACKEND_UNDECIDED, /* no transfer yet: the ring belongs to the thread of the first one */
@@ -55,6 +57,7 @@ struct blockdev {
 	struct io_transfer slot[BLOCKDEV_DEPTH];
 	uint32_t running, written, flushing;
 	struct io_uring ring;
+	const struct io_core *io_core;
 	bool has_thread; /* BACKEND_THREAD starts it at the first transfer */
 	cpu_set_t avoided_cores;
 	struct io_thread thread;
@@ -144,6 +147,7 @@ int blockdev_file_open(const char *path, const struct blockdev_file_options *opt
 	dev->shared = options != NULL && options->shared;
 	if (options != NULL)
 		dev->avoided_cores = options->avoided_cores;
+	dev->io_core = options != NULL ? options->io_core : NULL;
 	dev->event = -1;
 	rc = open_locked(dev, path);
 	if (rc == 0)
@@ -227,9 +231,23 @@ const char *blockdev_file_backend(const struct blockdev *dev)
 	return calls ? "pwritev2" : "io_uring";
 }
 
+bool blockdev_file_uses_io_core(const struct blockdev *dev)
+{
+	return dev->backend == BACKEND_URING && (dev->ring.flags & IORING_SETUP_SQPOLL);
+}
+
 uint64_t blockdev_bytes(const struct blockdev *dev)
 {
 	return dev->bytes;
+}
+
+static bool attach_ring(struct blockdev *dev)
+{
+	struct io_uring_params params = { .flags = IORING_SETUP_SQPOLL | IORING_SETUP_ATTACH_WQ,
+					  .sq_thread_idle = IO_IDLE_MS,
+					  .wq_fd = (uint32_t)io_core_ring(dev->io_core) };
+
+	return io_uring_queue_init_params(RING_ENTRIES, &dev->ring, &params) == 0;
 }
 
 /*
@@ -241,8 +259,10 @@ static void start_ring(struct blockdev *dev)
 	struct io_uring_params params = { .flags = IORING_SETUP_SINGLE_ISSUER |
 						   IORING_SETUP_DEFER_TASKRUN |
 						   IORING_SETUP_TASKRUN_FLAG };
-	int rc = io_uring_queue_init_params(RING_ENTRIES, &dev->ring, &params);
+	int rc = 0;
 
+	if (!dev->io_core || !attach_ring(dev))
+		rc = io_uring_queue_init_params(RING_ENTRIES, &dev->ring, &params);
 	if (rc == -EINVAL) {
 		params = (struct io_uring_params) { 0 };
 		rc = io_uring_queue_init_params(RING_ENTRIES, &dev->ring, &params);
@@ -315,7 +335,7 @@ static int uring_enter(struct blockdev *dev)
 	} while (rc == -EINTR || rc == -EAGAIN);
 	if (rc < 0)
 		return rc;
-	return rc == 1 ? 0 : -EIO;
+	return rc == 1 || blockdev_file_uses_io_core(dev) ? 0 : -EIO;
 }
 
 static int uring_submit(struct blockdev *dev, const struct io_transfer *t)

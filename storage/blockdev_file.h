@@ -15,6 +15,7 @@
 #include <sched.h>
 
 #include "storage/blockdev.h"
+#include "storage/io_core.h"
 #include "storage/medium.h"
 
 struct blockdev_file_options {
@@ -23,6 +24,7 @@ struct blockdev_file_options {
 	bool shared;	     /* others use the disk, too: blockdev_read first sleeps for a quarter
 			      * of what the last one and its use took, 1 ms at most */
 	cpu_set_t avoided_cores; /* polling cores, which the I/O thread avoids if it can */
+	const struct io_core *io_core; /* submits the transfers, if not NULL */
 };
 
 /*
@@ -87,5 +89,8 @@ bool blockdev_file_direct(const struct blockdev *dev);
 
 /* blockdev_file_backend: "io_uring", or else "pwritev2"; known after the first transfer. */
 const char *blockdev_file_backend(const struct blockdev *dev);
+
+/* Returns whether the I/O core serves the device. This is known after the first transfer. */
+bool blockdev_file_uses_io_core(const struct blockdev *dev);
 
 #endif

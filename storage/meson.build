@@ -9,6 +9,7 @@ storage_dep = declare_dependency(link_with: storage_lib, dependencies: replicati
 
 liburing_dep = dependency('liburing', include_type: 'system')
 blockdev_file_lib = static_library('blockdev_file', 'blockdev_file.c', 'blockdev_make.c',
-  'io_thread.c', 'medium.c', dependencies: [replication_dep, liburing_dep, dependency('threads')])
+  'io_core.c', 'io_thread.c', 'medium.c',
+  dependencies: [replication_dep, liburing_dep, dependency('threads')])
 blockdev_file_dep = declare_dependency(link_with: blockdev_file_lib,
   dependencies: [storage_dep, liburing_dep, dependency('threads')])

@@ -93,7 +93,8 @@ SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
                        for part in ("bond", "dpdk", "flow", "pool", "probe", "queue", "setup",
                                     "reconnect", "udp", "wake")]
               + ["dataplane/client/dpdk/dpdk_queue.c", "tests/unit/dataplane/test_netdev_flow.c"],
-              "liburing.h": ["storage/blockdev_file.c", "mgmt/redis/net/batch_io.c"]}
+              "liburing.h": ["storage/blockdev_file.c", "storage/io_core.c",
+                             "mgmt/redis/net/batch_io.c"]}
 LINE_MAX = 100
 FUNCTION, FUNCTION_EXCEPTION, EXCEPTIONS_MAX = (50, 70), 120, 6
 SOURCE, HEADER = (600, 1000), (300, 500)
@@ -118,7 +119,7 @@ COMMAND_NAMES = re.compile(r"\b(ctl_call|stdout|stderr)\b")
 SEARCHED_MESSAGES = re.compile(r"\b(str(case)?str|memmem|fnmatch|strn?cmp)\s*\([^;]*?\berrors\b")
 # Start-up and program-side files that may do what the rest of their folder may not.
 MAY_ALLOC = {"dataplane/client/handle/credential_file.c",
-             "storage/blockdev_file.c", "dataplane/port/netdev_dpdk.c",
+             "storage/blockdev_file.c", "storage/io_core.c", "dataplane/port/netdev_dpdk.c",
              "dataplane/local/gateway_udp.c",
              "dataplane/client/handle/client.c", "dataplane/client/handle/scan.c",
              "dataplane/client/handle/known_nodes.c", "dataplane/client/handle/lock_list.c"}

@@ -87,7 +87,7 @@ struct config {
 
 	uint64_t cpu_workers;
 	uint64_t cpu_idle; /* enum config_idle */
-	struct config_cores cpu_cores;
+	struct config_cores cpu_cores, cpu_io_core;
 
 	uint64_t memory_keys_max; /* of the whole node; see worker_share.h */
 	uint64_t memory_value_bytes;

@@ -115,6 +115,11 @@ static int check_cpu(const struct config_check *k)
 				return config_check_fail(k, "cpu.cores", PROBLEM_CONFIG_CONFLICT,
 							 "\"cores\" lists core %u twice",
 							 cores->core[i]);
+	if (c->cpu_io_core.count > 1) {
+		config_check_fail(k, "cpu.io_core", PROBLEM_CONFIG_OUT_OF_RANGE,
+				  "\"io_core\" lists %u cores", c->cpu_io_core.count);
+		return problem_cure(k->p, "list one core, or none");
+	}
 	if (c->cluster_shards != 0 && c->cpu_workers > c->cluster_shards) {
 		config_check_fail(k, "cpu.workers", PROBLEM_CONFIG_CONFLICT,
 				  "\"workers\" = %u, but there are only %u shards",

@@ -83,6 +83,11 @@ const struct config_key config_keys[] = {
 	{ "cpu", "cores", CONFIG_CORES, AT(cpu_cores), .max = 1023, .value = "[]",
 	  .help = "CPU cores to pin the workers to, one per worker. Each worker allocates its\n"
 		  "memory on the NUMA node of its core. If empty, workers are not pinned." },
+	{ "cpu", "io_core", CONFIG_CORES, AT(cpu_io_core), .max = 1023, .value = "[]",
+	  .help = "A spare core, such as [3], on which a polling kernel thread submits all log\n"
+		  "writes, so that the workers make no system calls. It needs Linux 6.12 and\n"
+		  "workers that spin on other cores. Otherwise the node logs a warning, and the\n"
+		  "workers submit their own writes, as they do if this list is empty." },
 
 	{ "memory", "keys_max", CONFIG_NUMBER, AT(memory_keys_max), .min = 1024, .max = 1u << 31,
 	  .value = "1_000_000",

@@ -218,6 +218,7 @@ static void *worker_thread(void *argument)
 	    meet(w, recover(w)) == NODE_STEP_RUN) {
 		if (w->poller.policy == IDLE_WAIT)
 			w->poller.disk_event = blockdev_file_event(w->disk);
+		w->poller.is_preemptible = w->node->io_core && io_core_allow_preemption();
 		w->rc = poller_run(&w->poller);
 		worker_save_clocks(w->worker, idle_clock_ns());
 		polled = true;
@@ -314,6 +315,7 @@ static int start_threads(struct node *node, struct problem *p)
 {
 	const struct config *c = node->config;
 
+	node_io_core_start(node);
 	node->step = NODE_STEP_OPEN;
 	for (uint16_t i = 0; i < node->worker_count; i++) {
 		struct node_worker *w = &node->worker[i];
@@ -396,6 +398,7 @@ static int recover_all(struct node *node, struct problem *p)
 	r->memory_huge = node->memory_huge;
 	r->idle_spin = node->idle == IDLE_SPIN ? 1 : node->idle == IDLE_WAIT ? 2 : 0;
 	tell_disks(node);
+	node_io_core_report(node);
 	node_floor_write(node, 0, false);
 	return 0;
 }
@@ -589,6 +592,7 @@ void node_stop(struct node *node)
 		node_trust_end(node);
 	node_evidence_end(node);
 	node_workers_end(node);
+	io_core_close(node->io_core);
 	node_store_close(node);
 	node_shm_stop(node);
 	node_local_stop(node);

@@ -218,7 +218,8 @@ static int check_owner(struct node_worker *w, const char *path)
 static int open_patiently(const char *path, struct node_worker *w, bool read_only)
 {
 	struct blockdev_file_options options = { .shared = w->node->idle != IDLE_SPIN,
-						 .read_only = read_only };
+						 .read_only = read_only,
+						 .io_core = w->node->io_core };
 	const struct config *c = w->node->config;
 	struct timespec pause = { .tv_nsec = 10000000 };
 

@@ -97,6 +97,7 @@ struct node {
 	bool port_lost;				  /* only a new process can open the port again */
 	struct port_restart port_restart;
 	enum idle_policy idle;
+	struct io_core *io_core; /* may be NULL */
 	uint32_t incarnation;
 	uint32_t life, previous_life; /* of this process and of the one before; 0: not known */
 	bool forgot; /* the one before was told that its disk lacks what it had promised */
@@ -167,6 +168,10 @@ void node_local_stop(struct node *node);
 int node_resolver_start(struct node *node);
 void node_resolver_stop(struct node *node);
 void node_resolver_report(void *context, const struct abandoned_lock *lock);
+
+/* Start before the logs are opened, and report after each has been written. */
+void node_io_core_start(struct node *node);
+void node_io_core_report(const struct node *node);
 
 /* Keeps the calling thread off the cores that are dedicated to workers. */
 void node_avoid_worker_cores(const struct config *c);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "perf/qualify/cpus.h"
+#include "perf/qualify/interrupts.h"
 #include "perf/qualify/sysfs.h"
 #include "storage/medium.h"
 
@@ -68,6 +69,17 @@ static int numa_node_of(const char *disk)
 	return -1;
 }
 
+static void check_interrupts(struct qualify *q, const char *disk)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s", disk);
+	while (path[0] && !sysfs_read("%s/irq", path).text[0])
+		if (!to_parent(path))
+			path[0] = '\0';
+	interrupts_check(q, disk, path);
+}
+
 static void check_cache(struct qualify *q, const char *disk)
 {
 	struct sysfs_line cache = sysfs_read("%s/queue/write_cache", disk);
@@ -111,6 +123,7 @@ static void check_disk(struct qualify *q, const char *disk)
 	qualify_inventory_disk(q, disk);
 	check_cache(q, disk);
 	cpus_check_numa(q, name, numa_node_of(disk));
+	check_interrupts(q, disk);
 }
 
 static void check_medium(struct qualify *q, const char *path, bool formatted)

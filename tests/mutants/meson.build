@@ -95,7 +95,7 @@ mutant_extra_sources = {
     '../../mgmt/backup/destination/remotes.c'),
   'backup_years': backup_rules,
   'blockdev_file': files('../../storage/blockdev_file.c', '../../storage/blockdev_make.c',
-    '../../storage/io_thread.c', '../../storage/medium.c'),
+    '../../storage/io_core.c', '../../storage/io_thread.c', '../../storage/medium.c'),
   'local_store': files('../../mgmt/redis/server/local_store.c', '../../mgmt/common/liveness.c'),
   'replicated_log': files('../../mgmt/kv/log/log_segments.c'),
   'key_sync': files('../../mgmt/credentials/key_sync.c', '../../mgmt/credentials/key_history.c',

@@ -13,12 +13,11 @@
 #define SCHEDULE   "the backup destination" /* compared like a setting */
 
 /* Each machine has its own value of these settings. */
-static const char *const ignored[] = {
-	"node.*",	   "net.device",  "net.address",    "net.gateway",
-	"net.bond_*",	   "cpu.cores",	  "control.socket", "cluster.shards",
-	"cluster.engine",  "*copies_min", "*announce",	    "redis.tls_key",
-	"redis.endpoints", NULL
-};
+static const char *const ignored[] = { "node.*",	  "net.device",	    "net.address",
+				       "net.gateway",	  "net.bond_*",	    "cpu.cores",
+				       "control.socket",  "cluster.shards", "cluster.engine",
+				       "*copies_min",	  "*announce",	    "redis.tls_key",
+				       "redis.endpoints", "cpu.io_core",    NULL };
 
 /* For these, only whether they are set must match. */
 static const char *const switches[] = { "*listen", "redis.socket", "redis.tls_*", "cluster.keys",

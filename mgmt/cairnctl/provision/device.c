@@ -126,8 +126,15 @@ static void list_changes(const struct move *m, const struct fleet_host *h, bool 
 	json_t *changes = json_array_get(m->changes, h->node);
 	uint32_t answered;
 
-	if (cores && (moves || json_object_get(m->overrides, "cpu.workers")))
+	if (cores && (moves || json_object_get(m->overrides, "cpu.workers"))) {
+		const char *io_core = pinning_io_core(h, c->cpu_workers);
+
 		json_object_set_new(changes, "cpu.cores", json_string(cores));
+		if ((io_core || c->cpu_io_core.count != 0) &&
+		    !json_object_get(m->overrides, "cpu.io_core"))
+			json_object_set_new(changes, "cpu.io_core",
+					    io_core ? json_string(io_core) : json_null());
+	}
 	if (moves) {
 		const json_t *config =
 			json_array_get(pool_keep(ask_all(sockets, CTL_PATH_CONFIG, &answered)), 0);
@@ -213,6 +220,8 @@ static int show_plan(struct move *m)
 				json_object_del(h->settings, name);
 		}
 		json_object_set(h->settings, "cpu.cores", json_object_get(changes, "cpu.cores"));
+		if (json_is_string(value = json_object_get(changes, "cpu.io_core")))
+			json_object_set(h->settings, "cpu.io_core", value);
 		plan_set_text(h->settings, "net.device", h->device);
 		plan_set_text(h->settings, "net.address", h->address);
 	}

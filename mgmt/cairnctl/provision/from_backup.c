@@ -91,7 +91,8 @@ static bool is_chosen(const char *name)
 		strcmp(name, "net.join_mib_s") != 0) ||
 	       inherit_names_machine(name) || starts_with(name, "redis.tls_") ||
 	       strcmp(name, "redis.endpoints") == 0 || strcmp(name, "cpu.cores") == 0 ||
-	       strcmp(name, "cluster.id") == 0 || strcmp(name, "cluster.keys") == 0;
+	       strcmp(name, "cpu.io_core") == 0 || strcmp(name, "cluster.id") == 0 ||
+	       strcmp(name, "cluster.keys") == 0;
 }
 
 static bool is_size(const char *name)

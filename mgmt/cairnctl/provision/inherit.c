@@ -161,10 +161,15 @@ static bool is_omitted(const struct fleet_host *host, const char *name)
 		(strcmp(name, "net.gateway") == 0 || strcmp(name, "net.vlan") == 0));
 }
 
+static bool names_cores(const char *name)
+{
+	return strcmp(name, "cpu.cores") == 0 || strcmp(name, "cpu.io_core") == 0;
+}
+
 /* These describe the model's hardware or position, and clients do not notice their absence. */
 static bool is_tuning(const char *name)
 {
-	return strcmp(name, "cpu.cores") == 0 || starts_with(name, "net.bond_") ||
+	return names_cores(name) || starts_with(name, "net.bond_") ||
 	       strcmp(name, "redis.endpoints") == 0;
 }
 
@@ -180,7 +185,7 @@ int inherit_settings(const struct fleet_host *model, const struct fleet_host *ho
 
 		if (is_omitted(host, name) || json_object_get(overrides, name))
 			continue;
-		if (strcmp(name, "cpu.cores") == 0 &&
+		if (names_cores(name) &&
 		    pinning_cores(host, plan_parsed(model->settings)->cpu_workers))
 			continue; /* plan_configure chooses them */
 		if (is_tuning(name))

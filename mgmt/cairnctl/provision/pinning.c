@@ -6,6 +6,7 @@
 
 #define CORES_MIN  4u /* a smaller machine cannot spare a core that only polls */
 #define CHOSEN_MAX 8u
+#define SHARED_MIN 2u /* cores that an I/O core leaves to the gateway and the kernel */
 
 static json_int_t number(const json_t *object, const char *name)
 {
@@ -63,4 +64,17 @@ const char *pinning_cores(const struct fleet_host *host, uint64_t workers)
 	while (json_array_size(cpus) > workers)
 		json_array_remove(cpus, 0);
 	return json_array_size(cpus) == workers ? pool_dump(cpus) : NULL;
+}
+
+const char *pinning_io_core(const struct fleet_host *host, uint64_t workers)
+{
+	const json_t *cpus = nearby_cpus(host);
+	size_t count = json_array_size(cpus);
+
+	if (host->witness || !json_is_true(json_object_get(host->facts, "supports_io_core")) ||
+	    count <= workers ||
+	    json_array_size(json_object_get(host->facts, "cores")) <= workers + SHARED_MIN)
+		return NULL;
+	return pool_text("[%d]",
+			 (int)json_integer_value(json_array_get(cpus, count - workers - 1)));
 }

@@ -11,4 +11,7 @@ uint32_t pinning_workers(const struct fleet_host *host);
 /* Returns the value for cpu.cores, or NULL if the workers are to stay unpinned. */
 const char *pinning_cores(const struct fleet_host *host, uint64_t workers);
 
+/* Returns the value for cpu.io_core that goes with pinning_cores, or NULL if no core is spare. */
+const char *pinning_io_core(const struct fleet_host *host, uint64_t workers);
+
 #endif

@@ -319,6 +319,9 @@ int plan_configure(struct fleet_host *host, const json_t *shared, const struct f
 		if (!json_object_get(own, "cpu.cores"))
 			json_object_del(own, "cpu.workers");
 	}
+	text = pinning_io_core(host, parsed(own)->cpu_workers);
+	if (text && !json_object_get(own, "cpu.cores") && !json_object_get(own, "cpu.io_core"))
+		set_toml(own, "cpu.io_core", text);
 	text = pinning_cores(host, parsed(own)->cpu_workers);
 	if (text && !json_object_get(own, "cpu.cores"))
 		set_toml(own, "cpu.cores", text);
@@ -402,15 +405,16 @@ json_t *plan_show(const struct ctl_call *call, const struct fleet_host *hosts, s
 		json_array_append_new(
 			rows,
 			json_pack(
-				"{s:s, s:i, s:s, s:s, s:s, s:I, s:s?, s:o?, s:s, s:s?}", "HOST",
-				fleet_name(h), "ID", (int)h->node, "ROLE",
+				"{s:s, s:i, s:s, s:s, s:s, s:I, s:s?, s:o?, s:s, s:s?, s:s?}",
+				"HOST", fleet_name(h), "ID", (int)h->node, "ROLE",
 				h->witness ? "witness" : "data", "DEVICE", h->device, "ADDRESS",
 				h->address, "SHARDS", (json_int_t)c->cluster_shards, "VALUES",
 				h->witness ? NULL : config_size_text(c->memory_value_bytes, values),
 				"KEYS",
 				h->witness ? NULL : json_integer((json_int_t)c->memory_keys_max),
 				"LOG", config_size_text(c->storage_wal_bytes * c->cpu_workers, log),
-				"CORES", ask_text(h->settings, "cpu.cores", NULL)));
+				"CORES", ask_text(h->settings, "cpu.cores", NULL), "IO_CORE",
+				ask_text(h->settings, "cpu.io_core", NULL)));
 		json_array_append_new(nodes, json_pack("{s:s, s:i, s:s, s:s, s:s}", "host",
 						       fleet_name(h), "node", (int)h->node,
 						       "device", h->device, "address", h->address,

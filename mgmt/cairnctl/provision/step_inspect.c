@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "mgmt/cairnctl/nic/nic.h"
@@ -289,6 +290,13 @@ static bool has_backup_tools(void)
 	return pool_run(&c, (const char *[]) { "/bin/sh", "-c", script, NULL }) == 0;
 }
 
+static bool supports_io_core(void)
+{
+	struct utsname system;
+
+	return uname(&system) == 0 && strverscmp(system.release, "6.12") >= 0;
+}
+
 json_t *step_inspect(struct step_machine *m, const json_t *request)
 {
 	const char *data = ask_text(request, "data", STEP_DATA_DEFAULT);
@@ -312,6 +320,7 @@ json_t *step_inspect(struct step_machine *m, const json_t *request)
 	add_nics(facts, m, request);
 	(void)gethostname(hostname, sizeof(hostname) - 1);
 	json_object_set_new(facts, "hostname", json_string(hostname));
+	json_object_set_new(facts, "supports_io_core", json_boolean(supports_io_core()));
 	json_object_set_new(facts, "has_server", json_boolean(has_server()));
 	json_object_set_new(facts, "has_backup_tools", json_boolean(has_backup_tools()));
 	if (step_cluster(m)[0])

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "mgmt/cairnctl/provision/pinning.h"
 #include "mgmt/cairnctl/provision/plan.h"
 #include "mgmt/cli/pool.h"
 
@@ -86,11 +87,38 @@ static void settings_come_first(void **state)
 	assert_string_equal(cores_of(host, "storage.wal_bytes", "\"400GiB\""), "[9,11]");
 }
 
+static const char *io_core_of(struct fleet_host host, const char *name, const char *value)
+{
+	json_t *settings = pool_keep(json_pack("{s:s, s:s*}", "cluster.id", "\"1\"", name, value));
+	const char *text;
+
+	json_object_set_new(host.facts, "supports_io_core", json_true());
+	plan_choose_workers(settings, &host, 1);
+	plan_choose_sizes(settings, &host, 1);
+	assert_int_equal(plan_configure(&host, settings, NULL, 0, &text), 0);
+	return plan_text(host.settings, "cpu.io_core", "none");
+}
+
+static void a_spare_core_becomes_the_io_core(void **state)
+{
+	struct fleet_host old_kernel = machine(12, 2, 12);
+
+	(void)state;
+	assert_string_equal(io_core_of(machine(12, 2, 12), "", NULL), "[3]");
+	assert_string_equal(io_core_of(machine(4, 1, 1), "", NULL), "[2]");
+	assert_string_equal(io_core_of(machine(4, 1, 4), "", NULL), "none");
+	assert_string_equal(io_core_of(machine(12, 2, 12), "cpu.workers", "5"), "none");
+	assert_string_equal(io_core_of(machine(12, 2, 12), "cpu.cores", "[3]"), "none");
+	assert_string_equal(io_core_of(machine(12, 2, 12), "cpu.io_core", "[]"), "[]");
+	assert_null(pinning_io_core(&old_kernel, 1));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(workers_follow_the_machine),
 		cmocka_unit_test(settings_come_first),
+		cmocka_unit_test(a_spare_core_becomes_the_io_core),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -165,6 +165,20 @@ static void cores(void **state)
 	expect(qualify_cpus, "isolation=ok isolation=failed", "from 0-5");
 }
 
+static void put_interrupt(int irq, const char *handler, const char *allowed, const char *effective)
+{
+	char path[96];
+
+	snprintf(path, sizeof(path), DISK "../msi_irqs/%d", irq);
+	put(path, "msix");
+	snprintf(path, sizeof(path), "proc/irq/%d/%s", irq, handler);
+	put(path, "");
+	snprintf(path, sizeof(path), "proc/irq/%d/smp_affinity_list", irq);
+	put(path, allowed);
+	snprintf(path, sizeof(path), "proc/irq/%d/effective_affinity_list", irq);
+	put(path, effective);
+}
+
 static void disks_below_a_mapped_partition(void **state)
 {
 	char path[96];
@@ -181,10 +195,21 @@ static void disks_below_a_mapped_partition(void **state)
 	put(DISK "../numa_node", "1");
 	put(DISK "queue/write_cache", "write back");
 	put(DISK "device/scsi_disk/0:0:0:0/cache_type", "write back");
-	expect(qualify_disks, "write_cache=ok numa=ok", "sda has a volatile");
+	expect(qualify_disks, "write_cache=ok numa=ok interrupts=skipped", "sda has a volatile");
+	put(DISK "../irq", "0");
+	put_interrupt(30, "nvme0q0", "0-7", "4");
+	put_interrupt(31, "nvme0q1", "0-3", "3");
+	expect(qualify_disks, "write_cache=ok numa=ok interrupts=ok", "interrupt no worker");
+	put_interrupt(32, "nvme0q2", "4-7", "6");
+	put(DISK "mq/1/nr_tags", "1023");
+	expect(qualify_disks, "write_cache=ok numa=ok interrupts=warning", "in [cpu] io_core");
+	config.cpu_io_core = (struct config_cores) { 1, { 5 } };
+	expect(qualify_disks, "write_cache=ok numa=ok interrupts=warning", "core 6 (IRQ 32)");
+	config.cpu_io_core.core[0] = 2;
 	put(DISK "queue/write_cache", "write through");
 	put(DISK "device/type", "SD");
-	expect(qualify_disks, "disk=warning write_cache=failed numa=ok", "sends it no flushes");
+	expect(qualify_disks, "disk=warning write_cache=failed numa=ok interrupts=ok",
+	       "sends it no flushes");
 }
 
 static void the_floor_follows_the_engine(void **state)
