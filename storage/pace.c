@@ -1,17 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/pace.h"
 
+#define SAMPLE_NS      100000000u /* a measurement of the rate ends after this time */
+#define SAMPLE_RECORDS 1024u	  /* or this many records */
+#define FREQUENT_NS    250000000u /* between stalls that count as failures */
+#define USELESS_MAX    6u	  /* one wait in about 64 intervals then tests the load again */
+
+static uint64_t interval_max_ns(const struct pace *p)
+{
+	return max_u64(PACE_INTERVAL_NS, PACE_TIMES_MAX * p->usual_ns);
+}
+
+static void measure_rate(struct pace *p, uint64_t now_ns, uint32_t records)
+{
+	p->records += records;
+	if (now_ns < p->sample_ns + SAMPLE_NS && p->records < SAMPLE_RECORDS)
+		return;
+	p->gap_ns = (now_ns - min_u64(now_ns, p->sample_ns)) / max_u32(p->records, 1);
+	p->is_light = p->gap_ns > interval_max_ns(p) / PACE_FEW;
+	p->sample_ns = now_ns;
+	p->records = 0;
+}
+
 static void stalled(struct pace *p, uint64_t now_ns)
 {
-	uint64_t max_ns = PACE_TIMES_MAX * p->usual_ns, longer_ns = p->pause_ns + p->pause_ns / 4;
+	uint64_t max_ns = interval_max_ns(p), longer_ns = p->pause_ns + p->pause_ns / 4;
+	uint64_t apart_ns = now_ns - p->stalled_ns;
 
-	if (now_ns < p->stalled_ns + PACE_APART_NS)
+	if (apart_ns < PACE_APART_NS)
 		return;
 	p->stalled_ns = p->eased_ns = now_ns;
-	if (now_ns < p->rest_ns || p->records < PACE_FEW || p->usual_ns < PACE_FAST_NS)
+	if (apart_ns > PACE_RECUR_NS || now_ns < p->rest_ns || p->is_light ||
+	    p->usual_ns < PACE_FAST_NS)
 		return;
-	p->failures = longer_ns >= max_ns ? p->failures + 1 : 0;
-	p->pause_ns = min_u64(max_u64(p->usual_ns, longer_ns), max_ns);
+	p->failures = longer_ns >= max_ns && apart_ns < FREQUENT_NS ? p->failures + 1 : 0;
+	longer_ns = max_u64(longer_ns, max_u64(p->usual_ns, PACE_ROUND * p->gap_ns));
+	p->pause_ns = min_u64(longer_ns, max_ns);
 	if (p->failures == PACE_FAILURES_MAX) {
 		p->pause_ns = 0;
 		p->failures = 0;
@@ -30,23 +54,41 @@ static void ease(struct pace *p, uint64_t now_ns)
 		p->pause_ns = 0;
 }
 
+void pace_gather(struct pace *p, uint64_t now_ns, uint32_t updates)
+{
+	if (updates <= p->gathered)
+		return;
+	if (p->bursts++ == 0)
+		p->first_ns = now_ns;
+	p->last_ns = now_ns;
+	p->gathered = updates;
+}
+
+/* If a small round stops growing early, its clients are all waiting for it. */
+static bool wait_was_useful(const struct pace *p)
+{
+	return p->bursts >= PACE_BURSTS &&
+	       (p->gathered >= PACE_MANY || p->last_ns >= p->began_ns + p->pause_ns * 2 / 3);
+}
+
 void pace_began(struct pace *p, uint64_t now_ns)
 {
-	if (p->skips != 0) {
-		p->skips--;
-	} else if (pace_pause_ns(p) != 0 && p->bursts >= PACE_BURSTS) {
-		p->vain -= p->vain != 0;
-	} else if (pace_pause_ns(p) != 0) {
-		p->vain = min_u32(p->vain + 1, PACE_VAIN_MAX);
-		p->skips = p->vain >= PACE_VAIN_MAX / 2 ? PACE_SKIPS : 0;
+	bool has_waited = p->bursts != 0 && p->first_ns < min_u64(now_ns, pace_next_ns(p));
+
+	if (has_waited && wait_was_useful(p)) {
+		p->useless /= 2;
+	} else if (has_waited) {
+		p->useless = min_u32(p->useless + 1 + (p->gathered == 1), USELESS_MAX);
+		p->exempt_ns = now_ns + ((1u << p->useless) - 2) * p->pause_ns;
 	}
 	p->began_ns = now_ns;
+	p->round = p->gathered;
 	p->gathered = p->bursts = 0;
 }
 
 void pace_done(struct pace *p, uint64_t now_ns, uint64_t took_ns, uint32_t records)
 {
-	p->records = records;
+	measure_rate(p, now_ns, records);
 	if (p->usual_ns == 0)
 		p->usual_ns = took_ns;
 	if (took_ns >= PACE_STALL_NS && took_ns >= PACE_STALL_TIMES * p->usual_ns)

@@ -338,6 +338,7 @@ static void measure(struct wal *w, uint64_t now_ns)
 	w->latency_at_ns = now_ns;
 	w->done_written_ns = 0;
 	pace_done(&w->pace, now_ns, took_ns, w->done_records);
+	w->done_records = 0;
 }
 
 uint64_t wal_pending_ns(const struct wal *w, uint64_t now_ns)
@@ -451,7 +452,7 @@ uint64_t wal_poll(struct wal *w)
 			break;
 		b->done = false;
 		w->done_written_ns = b->written_ns;
-		w->done_records = b->record_count - b->again_count;
+		w->done_records += b->record_count - b->again_count;
 		w->durable_batch++;
 		w->durable_seq = max_u64(w->durable_seq, b->last_record);
 	}

@@ -28,6 +28,7 @@ static uint32_t start_round(struct gather *g)
 
 	if (g->count == 0 || admission_frames(s) == 0)
 		return 0;
+	pace_gather(wal_pace(s->wal), s->base->now_ns, g->count);
 	pace_began(wal_pace(s->wal), s->base->now_ns);
 	admission_count(s);
 	for (; g->started < g->count && start_update(s, &g->list[g->started]); count++)
@@ -61,7 +62,7 @@ bool gather_add(struct gather *g, const struct client_addr *from, const struct w
 		return false;
 	}
 	u = &g->list[g->count++];
-	*u = (struct gathered) { *from, *h, { .m = *m, .hash = in->hash } };
+	*u = (struct gathered) { *from, *h, *in };
 	u->in.m.key = copy(g, m->key, m->key_bytes);
 	u->in.m.value = copy(g, m->value, m->value_bytes);
 	sampler_request(&b->sampler, b->now_ns, h->session, m); /* its latency includes the wait */
@@ -71,14 +72,13 @@ bool gather_add(struct gather *g, const struct client_addr *from, const struct w
 uint32_t gather_poll(struct gather *g)
 {
 	struct pace *pace = wal_pace(g->shards->wal);
-	uint64_t units = (pace->pause_ns + WIRE_PACE_UNIT_NS - 1) / WIRE_PACE_UNIT_NS;
+	uint64_t units = (pace_hint_ns(pace) + WIRE_PACE_UNIT_NS - 1) / WIRE_PACE_UNIT_NS;
 
-	g->is_active = pace->pause_ns != 0 && !g->is_blocked;
-	g->shards->tx->pace_hint =
-		pace->records < PACE_FEW ? 0 : (uint8_t)min_u64(units, UINT8_MAX);
+	g->is_active = pace_pause_ns(pace) != 0 && !g->is_blocked;
+	g->shards->tx->pace_hint = (uint8_t)min_u64(units, UINT8_MAX);
 	if (g->count == 0)
 		return 0;
-	pace_gather(pace, g->count);
+	pace_gather(pace, g->shards->base->now_ns, g->count);
 	return g->is_blocked || g->shards->base->now_ns >= pace_next_ns(pace) ? start_round(g) : 0;
 }
 

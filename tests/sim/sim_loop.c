@@ -37,8 +37,9 @@ static void force_pacing(struct worker *w, uint64_t pause_ns)
 	struct pace *pace = wal_pace(w->log.wal);
 
 	pace->pause_ns = pause_ns;
-	pace->records = PACE_FEW;
-	pace->skips = 0;
+	pace->is_light = false;
+	pace->round = PACE_MANY;
+	pace->exempt_ns = 0;
 }
 
 uint32_t sim_loop_poll(struct sim *s, struct worker *w, uint64_t now_ns)

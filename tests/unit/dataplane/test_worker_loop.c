@@ -201,7 +201,7 @@ static void write_in_rounds(uint64_t datagrams_min, uint64_t datagrams_max)
 			struct pace *pace = wal_pace(rig.node[n].worker->log.wal);
 
 			pace->pause_ns = n == 0 ? ROUND_NS : 10 * ROUND_NS;
-			pace->records = PACE_FEW;
+			pace->is_light = false;
 		}
 		submit(WIRE_PUT, key);
 		turn();
@@ -234,8 +234,9 @@ static void a_waiting_update_blocks_no_read(void **state)
 	struct worker *w = rig.node[0].worker;
 
 	(void)state;
-	*wal_pace(w->log.wal) =
-		(struct pace) { .pause_ns = ROUND_NS, .began_ns = rig.now_ns, .records = PACE_FEW };
+	*wal_pace(w->log.wal) = (struct pace) { .pause_ns = ROUND_NS,
+						.began_ns = rig.now_ns,
+						.sample_ns = rig.now_ns };
 	turn();
 	completed = 0;
 	submit(WIRE_PUT, 0);
@@ -254,8 +255,9 @@ static void a_round_waits_for_log_space(void **state)
 
 	(void)state;
 	rig_turn(5 * MS); /* any further log write could refresh the accounting */
-	*wal_pace(w->log.wal) =
-		(struct pace) { .pause_ns = ROUND_NS, .began_ns = rig.now_ns, .records = PACE_FEW };
+	*wal_pace(w->log.wal) = (struct pace) { .pause_ns = ROUND_NS,
+						.began_ns = rig.now_ns,
+						.sample_ns = rig.now_ns };
 	turn();
 	submit(WIRE_PUT, 0);
 	turn();

@@ -53,7 +53,7 @@ static struct outcome run_bursts(struct pace *p, struct disk *d, uint64_t *now_n
 
 		o.waited_ns += next_ns - *now_ns;
 		for (uint32_t i = 1; i <= 2 * bursts; i++) /* every other poll finds nothing new */
-			pace_gather(p, records * (i / 2) / bursts);
+			pace_gather(p, *now_ns, records * (i / 2) / bursts);
 		pace_began(p, next_ns);
 		done_ns = write_at(d, next_ns);
 		o.writes++;
@@ -123,7 +123,7 @@ static void few_records_wait_for_nobody(void **state)
 	(void)state;
 	(void)run(&p, &d, &now_ns, 5ull * SECOND, 20);
 	assert_true(p.pause_ns > 0);
-	(void)run(&p, &d, &now_ns, now_ns + 1, 1);
+	(void)run(&p, &d, &now_ns, now_ns + 2 * MOMENT_NS, 1);
 	assert_int_equal(run(&p, &d, &now_ns, 6ull * SECOND, 1).waited_ns, 0);
 }
 
@@ -152,10 +152,70 @@ static void what_does_not_help_is_given_up(void **state)
 		uint64_t now_ns = SECOND + i * 10 * MS;
 
 		pace_began(&p, now_ns);
-		pace_done(&p, now_ns + 5 * MS, i % 20 == 19 ? 5 * MS : 200 * US, 20);
+		pace_done(&p, now_ns + 5 * MS, i % 20 == 19 ? 5 * MS : 200 * US, 200);
 		paused += p.pause_ns > 0;
 	}
 	assert_true(paused > 0 && paused < 1500);
+}
+
+/* One update arrives every gap_ns, whether or not the earlier ones are durable. */
+static struct outcome run_open(struct pace *p, struct disk *d, uint64_t *now_ns, uint64_t end_ns,
+			       uint64_t gap_ns)
+{
+	uint64_t arrival_ns = *now_ns;
+	struct outcome o = { 0 };
+
+	while (*now_ns < end_ns) {
+		uint64_t ready_ns = max_u64(*now_ns, arrival_ns);
+		uint64_t next_ns = max_u64(ready_ns, pace_next_ns(p));
+		uint32_t updates = 0;
+
+		for (; arrival_ns <= next_ns; arrival_ns += gap_ns)
+			pace_gather(p, arrival_ns, ++updates);
+		pace_began(p, next_ns);
+		*now_ns = write_at(d, next_ns);
+		o.waited_ns += next_ns - ready_ns;
+		o.stalls += *now_ns - next_ns > 2 * d->write_ns;
+		pace_done(p, *now_ns, *now_ns - next_ns, updates);
+	}
+	return o;
+}
+
+/* Before pacing starts, the batches of such a load have only two or three records. */
+static void a_high_rate_is_paced_despite_small_batches(void **state)
+{
+	struct disk d = { .write_ns = 130 * US, .allowed = 200 };
+	struct pace p = { 0 };
+	uint64_t now_ns = 10ull * SECOND;
+
+	(void)state;
+	assert_in_range(run_open(&p, &d, &now_ns, 12ull * SECOND, 50 * US).stalls, 2, 4);
+	assert_in_range(pace_pause_ns(&p), 500 * US, PACE_INTERVAL_NS);
+	(void)run_open(&p, &d, &now_ns, now_ns + 3 * MOMENT_NS, 400 * US);
+	assert_int_equal(run_open(&p, &d, &now_ns, 15ull * SECOND, 400 * US).waited_ns, 0);
+}
+
+static void a_few_clients_keep_their_throughput(void **state)
+{
+	(void)state;
+	for (uint32_t clients = 1; clients < PACE_MANY; clients++) {
+		struct disk d = { .write_ns = 130 * US, .allowed = 650 };
+		struct pace p = { 0 };
+		uint64_t now_ns = SECOND;
+
+		assert_true(run(&p, &d, &now_ns, 3ull * SECOND, clients).waited_ns < SECOND / 20);
+	}
+}
+
+static void a_rare_stall_starts_no_pacing(void **state)
+{
+	struct pace p = { 0 };
+
+	(void)state;
+	for (uint64_t i = 1; i < 20000; i++) {
+		pace_done(&p, i * MS, i % 2000 == 0 ? 10 * MS : 200 * US, 50);
+		assert_int_equal(p.pause_ns, 0);
+	}
 }
 
 int main(void)
@@ -167,6 +227,9 @@ int main(void)
 		cmocka_unit_test(few_records_wait_for_nobody),
 		cmocka_unit_test(a_load_that_gains_nothing_from_waiting_is_exempt),
 		cmocka_unit_test(what_does_not_help_is_given_up),
+		cmocka_unit_test(a_high_rate_is_paced_despite_small_batches),
+		cmocka_unit_test(a_few_clients_keep_their_throughput),
+		cmocka_unit_test(a_rare_stall_starts_no_pacing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
