@@ -59,7 +59,7 @@ static uint32_t serve_walks(struct worker *w, uint32_t budget, bool is_idle)
 		worker_lap(w, LOOP_CATCH_UP);
 		did++;
 	}
-	if (s->scans.order->backlog != 0) {
+	if (scan_index_backlog(s) != 0) {
 		scan_index_poll(s, is_idle && did == 0 && !w->log.ring.active);
 		worker_lap(w, LOOP_SCAN);
 	}

@@ -104,7 +104,7 @@ void key_order_init(struct key_order *o, void *mem, uint32_t entries)
 {
 	o->groups = memset(mem, 0, groups_bytes(entries));
 	o->forks = (void *)((uint8_t *)mem + groups_bytes(entries));
-	o->top_group = o->free_fork = NIL;
+	o->top_group[KEY_BACKLOG] = o->top_group[KEY_DEFERRED] = o->free_fork = NIL;
 	for (o->forks_end = 0; o->forks_end < SHARDS_MAX; o->forks_end++)
 		fork_set(&o->forks[o->forks_end], NIL, NIL, 0);
 }
@@ -214,10 +214,62 @@ void key_order_prefetch(const struct key_order *o, const uint32_t *numbers, uint
 
 /* ---- changes --------------------------------------------------------------------------------- */
 
-static void leave_backlog(struct key_order *o, uint32_t number)
+static inline uint32_t *length_of(struct key_order *o, enum key_list list)
 {
-	o->groups[number / 64].unlinked &= ~(1ull << number % 64);
-	o->backlog--;
+	return list == KEY_BACKLOG ? &o->backlog : &o->deferred;
+}
+
+static inline void join_list(struct key_order *o, enum key_list list, uint32_t number)
+{
+	struct key_group *g = &o->groups[number / 64];
+
+	g->unlinked[list] |= 1ull << number % 64;
+	++*length_of(o, list);
+	if (g->stacked[list])
+		return;
+	g->stacked[list] = true;
+	g->next[list] = o->top_group[list];
+	o->top_group[list] = number / 64;
+}
+
+static void leave_list(struct key_order *o, uint32_t number)
+{
+	uint64_t *unlinked = o->groups[number / 64].unlinked, bit = 1ull << number % 64;
+	enum key_list list = unlinked[KEY_BACKLOG] & bit ? KEY_BACKLOG : KEY_DEFERRED;
+
+	unlinked[list] &= ~bit;
+	--*length_of(o, list);
+}
+
+void key_order_add(struct key_order *o, uint32_t number)
+{
+	join_list(o, KEY_BACKLOG, number);
+}
+
+static void defer(struct key_order *o, uint32_t number)
+{
+	const struct key key = key_of(o, number);
+	struct key_stem *stem = &o->stems[key.data[0]];
+
+	if (o->deferred == 0)
+		memset(o->stems, 0, sizeof(o->stems));
+	if (stem->bytes == 0) {
+		stem->bytes = (uint8_t)min_u32(key.bytes, sizeof(stem->data));
+		memcpy(stem->data, key.data, stem->bytes);
+	}
+	uint32_t position = first_difference(key, (struct key) { stem->data, stem->bytes });
+
+	stem->bytes = (uint8_t)min_u32(stem->bytes, position >> SYMBOL_SHIFT);
+	join_list(o, KEY_DEFERRED, number);
+}
+
+bool key_order_may_defer(const struct key_order *o, const uint8_t *prefix, uint32_t bytes)
+{
+	if (o->deferred == 0 || bytes == 0)
+		return o->deferred != 0;
+	const struct key_stem *stem = &o->stems[prefix[0]];
+
+	return stem->bytes != 0 && memcmp(stem->data, prefix, min_u32(bytes, stem->bytes)) == 0;
 }
 
 static void link_entry(struct key_order *o, uint32_t number)
@@ -249,47 +301,79 @@ static void link_entry(struct key_order *o, uint32_t number)
 	fork_replace(&o->forks[path.node[depth - 1]], path.node[depth], (uint32_t)(f - o->forks));
 }
 
-/* Takes up to `max` entries from the backlog. Removals may have left empty groups in the stack. */
-static uint32_t take_batch(struct key_order *o, uint32_t *numbers, uint32_t max)
+/* Takes up to `max` entries from a list. Removals may have left empty groups in its stack. */
+static uint32_t take_batch(struct key_order *o, enum key_list list, uint32_t *numbers, uint32_t max)
 {
-	uint32_t count = 0;
+	uint32_t count = 0, *top = &o->top_group[list];
 
-	for (uint32_t i = 0; i < 4 * max && count < max && o->backlog != 0; i++) {
+	for (uint32_t i = 0; i < 4 * max && count < max && *length_of(o, list) != 0; i++) {
 		struct key_group *g;
 
-		if (o->top_group * 64ull >= o->layout->entry_count) { /* a bit has been lost */
+		if (*top * 64ull >= o->layout->entry_count) { /* a bit has been lost */
 			o->damage = o->groups;
 			break;
 		}
-		g = &o->groups[o->top_group];
-		if (g->unlinked == 0) {
-			g->stacked = false;
-			o->top_group = g->next;
+		g = &o->groups[*top];
+		if (g->unlinked[list] == 0) {
+			g->stacked[list] = false;
+			*top = g->next[list];
 			continue;
 		}
-		numbers[count] = o->top_group * 64 + (uint32_t)__builtin_ctzll(g->unlinked);
-		leave_backlog(o, numbers[count++]);
+		numbers[count] = *top * 64 + (uint32_t)__builtin_ctzll(g->unlinked[list]);
+		__builtin_prefetch(&o->entries[numbers[count]]);
+		leave_list(o, numbers[count++]);
 	}
 	return count;
 }
 
-void key_order_link(struct key_order *o, uint32_t max)
+/* Returns how many entries remain in `numbers`. */
+static uint32_t sift_batch(struct key_order *o, uint32_t *numbers, uint32_t count,
+			   key_order_filter *defers, const void *context)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < count; i++)
+		__builtin_prefetch(key_of(o, numbers[i]).data);
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t number = numbers[i];
+
+		if (defers(context, o->shards[number], &o->entries[number]) &&
+		    key_is_intact(o, number))
+			defer(o, number);
+		else
+			numbers[kept++] = number;
+	}
+	return kept;
+}
+
+void key_order_sift(struct key_order *o, uint32_t max, key_order_filter *defers,
+		    const void *context)
 {
 	const uint64_t steps_end = o->steps + (uint64_t)max * DEPTH_USUAL;
 
-	while (max != 0 && o->backlog != 0 && o->steps < steps_end && !o->damage) {
-		uint32_t numbers[KEY_ORDER_BATCH], batch = min_u32(max, KEY_ORDER_BATCH);
-		uint32_t count = take_batch(o, numbers, batch);
+	while (max != 0 && o->steps < steps_end && !o->damage) {
+		enum key_list list = defers || o->backlog != 0 ? KEY_BACKLOG : KEY_DEFERRED;
+		uint32_t numbers[KEY_ORDER_BATCH], batch = min_u32(max, KEY_ORDER_BATCH), count;
 
+		if (*length_of(o, list) == 0)
+			return;
+		count = take_batch(o, list, numbers, batch);
+		if (defers)
+			count = sift_batch(o, numbers, count, defers, context);
 		key_order_prefetch(o, numbers, count);
 		for (uint32_t i = 0; i < count; i++) {
 			if (o->steps < steps_end)
 				link_entry(o, numbers[i]);
 			else
-				key_order_add(o, numbers[i]);
+				join_list(o, list, numbers[i]);
 		}
 		max -= batch;
 	}
+}
+
+void key_order_link(struct key_order *o, uint32_t max)
+{
+	key_order_sift(o, max, NULL, NULL);
 }
 
 static __attribute__((noinline)) void unlink_entry(struct key_order *o, uint32_t number)
@@ -319,7 +403,7 @@ void key_order_remove(struct key_order *o, uint32_t number)
 	if (key_order_is_linked(o, number))
 		unlink_entry(o, number);
 	else
-		leave_backlog(o, number);
+		leave_list(o, number);
 }
 
 void key_order_unlink_shard(struct key_order *o, uint16_t shard)

@@ -2,7 +2,9 @@
 /*
  * The ordered index of a store: one crit-bit tree per shard, whose leaves are entry numbers
  * (docs/internals/ranges.md). A new entry only joins the backlog. The owner links it into its tree
- * later, because that takes several cache misses. No operation can run out of memory.
+ * later, because that takes several cache misses. An entry that will soon be removed can be
+ * deferred instead, and then costs nothing unless a search needs it. No operation can run out of
+ * memory.
  *
  * Forks and compared keys are checked on use. Once `damage` is set, the trees no longer change and
  * searches return nothing, so check it after each search. The store's thread owns the index.
@@ -21,11 +23,18 @@ struct key_fork {
 	uint32_t check; /* the position of the deciding bit, and a checksum of the fork */
 };
 
-/* The backlog of 64 consecutive entries. */
+enum key_list { KEY_BACKLOG, KEY_DEFERRED, KEY_LISTS };
+
+/* The unlinked ones of 64 consecutive entries, by list. */
 struct key_group {
-	uint64_t unlinked;
-	uint32_t next; /* in the stack of groups that may have unlinked entries */
-	bool stacked;
+	uint64_t unlinked[KEY_LISTS];
+	uint32_t next[KEY_LISTS]; /* in the stack of groups that may have such entries */
+	bool stacked[KEY_LISTS];
+};
+
+/* The common prefix of the deferred keys with one first byte. It is empty if there is none. */
+struct key_stem {
+	uint8_t bytes, data[31];
 };
 
 struct key_order {
@@ -34,14 +43,15 @@ struct key_order {
 	const uint8_t *shards;
 	const struct store_layout *layout;
 
-	uint32_t backlog;   /* entries that are in no tree yet */
+	uint32_t backlog, deferred; /* entries that are in no tree yet */
 	const void *damage; /* the address of damaged memory, or NULL */
 	uint64_t steps;	    /* forks visited since startup, as a measure of work */
 
 	struct key_group *groups;
-	uint32_t top_group;
+	uint32_t top_group[KEY_LISTS];
 	struct key_fork *forks; /* the first SHARDS_MAX hold the roots */
 	uint32_t forks_end, free_fork;
+	struct key_stem stems[UINT8_MAX + 1];
 };
 
 /*
@@ -60,26 +70,25 @@ uint64_t key_order_size(uint32_t entries);
 void key_order_init(struct key_order *o, void *mem, uint32_t entries);
 
 /* Adds a new entry to the backlog. */
-static inline void key_order_add(struct key_order *o, uint32_t number)
-{
-	struct key_group *g = &o->groups[number / 64];
-
-	g->unlinked |= 1ull << number % 64;
-	o->backlog++;
-	if (g->stacked)
-		return;
-	g->stacked = true;
-	g->next = o->top_group;
-	o->top_group = number / 64;
-}
+void key_order_add(struct key_order *o, uint32_t number);
 
 static inline bool key_order_is_linked(const struct key_order *o, uint32_t number)
 {
-	return !(o->groups[number / 64].unlinked >> number % 64 & 1);
+	const struct key_group *g = &o->groups[number / 64];
+
+	return !((g->unlinked[KEY_BACKLOG] | g->unlinked[KEY_DEFERRED]) >> number % 64 & 1);
 }
 
-/* Links up to `max` entries of the backlog, and fewer if their paths are unusually long. */
+/* Links up to `max` entries, and fewer if their paths are unusually long. The backlog is first. */
 void key_order_link(struct key_order *o, uint32_t max);
+
+/* Like key_order_link for the backlog alone, but defers the entries that `defers` selects. */
+typedef bool key_order_filter(const void *context, uint16_t shard, const struct entry *e);
+void key_order_sift(struct key_order *o, uint32_t max, key_order_filter *defers,
+		    const void *context);
+
+/* Returns false only if no deferred key has this prefix. */
+bool key_order_may_defer(const struct key_order *o, const uint8_t *prefix, uint32_t bytes);
 
 /* Removes an entry, which must still have its key and shard. */
 void key_order_remove(struct key_order *o, uint32_t number);

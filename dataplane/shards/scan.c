@@ -34,7 +34,7 @@ static bool scan_slice(struct shards *s, struct scan_request *q)
 	if (q->answer.place == SCAN_END)
 		return true;
 	if (q->method != SCAN_WALK && !scan_index_await(s, q)) {
-		bool waits = is_range(q) || s->scans.order->backlog <= BACKLOG_MAX;
+		bool waits = is_range(q) || scan_index_backlog(s) <= BACKLOG_MAX;
 
 		if (is_last || !waits)
 			scan_index_missed(s);

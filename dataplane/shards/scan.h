@@ -28,7 +28,7 @@ struct scan_request {
 	struct wire_message message;
 	struct client_addr from;
 	uint64_t respond_ns; /* when to send the response even if it is not full */
-	uint64_t drains;     /* it may read the index once scans.drains has reached this */
+	uint64_t drains;     /* it may read the index once scans.drains has reached this; then 0 */
 	uint32_t slices;
 	enum scan_method method;
 	uint8_t prefix[KEY_BYTES_MAX];
@@ -48,6 +48,8 @@ struct scans {
 	uint64_t drains;    /* grows when the index's backlog is found empty */
 	uint64_t wanted_ns; /* until then, a request waits for the index or is about to return */
 	uint64_t retry_ns;  /* until then, a request that has waited in vain may return */
+	uint64_t eager_ns;  /* until then, short-lived keys are linked like others */
+	uint64_t recall_ns; /* when to link the deferred entries; see scan_index_backlog */
 	uint32_t backlog;   /* after the last linking */
 	struct scan_request request[SCANS_PARKED_MAX + 1]; /* the last is never parked */
 };
@@ -61,7 +63,10 @@ bool scan_search(struct shards *s, struct scan_request *q);
  * Links a few entries. Returns whether the index has every entry that existed when the request
  * arrived (O-LINKED). If not, even a busy worker continues to link.
  */
-bool scan_index_await(struct shards *s, const struct scan_request *q);
+bool scan_index_await(struct shards *s, struct scan_request *q);
+
+/* Returns the number of entries to be linked, including the deferred ones once they are due. */
+uint32_t scan_index_backlog(const struct shards *s);
 
 /* Reports that a request has stopped waiting, so that the index is complete for the next one. */
 void scan_index_missed(struct shards *s);

@@ -2,15 +2,38 @@
 /* Links new entries into the ordered index: when the worker is idle, or when a request needs it. */
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/shards.h"
+#include "replication/core/hidden.h"
 #include "replication/replica_storage.h"
 
 #define IDLE_LINKS 4u		/* about 4 us if every path misses the cache */
 #define RETRY_NS   100000000ull /* longer than a client's pause after BUSY */
+#define SHORT_MS   10000	/* a key with less time to live is deferred */
+#define EAGER_NS   600000000000ull /* unless a request has needed such keys this recently */
+#define RECALL_NS  300000000000ull /* limits the deferral of keys whose TTL was extended */
 
 void scan_index_check(const struct shards *s)
 {
 	if (s->scans.order->damage)
 		integrity_fail_at(s->log, s->scans.order->damage);
+}
+
+uint32_t scan_index_backlog(const struct shards *s)
+{
+	const struct key_order *o = s->scans.order;
+
+	return o->backlog + (s->base->now_ns >= s->scans.recall_ns ? o->deferred : 0);
+}
+
+/* Nodes list hidden keys regularly, so those are never deferred. */
+static bool is_short_lived(const void *context, uint16_t shard, const struct entry *e)
+{
+	const struct base *b = context;
+
+	if (!(e->flags & (ENTRY_META | ENTRY_EXPIRED)) ||
+	    hidden_prefix_bytes(e->blob, e->key_bytes) != 0)
+		return false;
+	return (e->flags & ENTRY_EXPIRED) ||
+	       replica_left_ms(b->replica[shard], value_of_entry(e), b->now_ns) < SHORT_MS;
 }
 
 /* Returns how many entries have joined the backlog since the last linking. */
@@ -30,21 +53,33 @@ static void link_entries(struct shards *s, uint32_t max)
 		max = min_u32(max, s->base->config.scan_keys);
 	if (s->base->now_ns < scans->wanted_ns)
 		max += growth_of(scans);
-	key_order_link(scans->order, max);
+	if (scans->order->deferred == 0)
+		scans->recall_ns = s->base->now_ns + RECALL_NS;
+	if (s->base->now_ns < scans->eager_ns || s->base->now_ns >= scans->recall_ns)
+		key_order_link(scans->order, max);
+	else
+		key_order_sift(scans->order, max, is_short_lived, s->base);
 	scan_index_check(s);
 	scans->backlog = scans->order->backlog;
-	if (scans->backlog == 0) {
-		scans->drains++;
+	scans->drains += scans->backlog == 0;
+	if (scan_index_backlog(s) == 0)
 		scans->wanted_ns = scans->retry_ns;
-	}
 }
 
-bool scan_index_await(struct shards *s, const struct scan_request *q)
+bool scan_index_await(struct shards *s, struct scan_request *q)
 {
-	if (s->scans.drains < q->drains)
-		link_entries(s, KEY_ORDER_BATCH);
-	if (s->scans.drains >= q->drains)
+	const struct range_bound *bound = q->range.reverse ? &q->range.high : &q->range.low;
+
+	if (q->drains == 0)
 		return true;
+	link_entries(s, KEY_ORDER_BATCH);
+	if (key_order_may_defer(s->scans.order, bound->key, q->range.prefix_bytes)) {
+		s->scans.eager_ns = s->base->now_ns + EAGER_NS;
+		s->scans.recall_ns = 0;
+	} else if (s->scans.drains >= q->drains) {
+		q->drains = 0;
+		return true;
+	}
 	s->scans.wanted_ns = max_u64(s->scans.wanted_ns, q->respond_ns);
 	return false;
 }
@@ -69,5 +104,5 @@ void scan_index_poll(struct shards *s, bool idle)
 
 bool scan_index_is_due(const struct shards *s)
 {
-	return s->scans.order->backlog > SCAN_BACKLOG_ASLEEP && has_joined(s);
+	return scan_index_backlog(s) > SCAN_BACKLOG_ASLEEP && has_joined(s);
 }

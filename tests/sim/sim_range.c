@@ -206,7 +206,8 @@ static uint32_t audit_order(struct sim *s, struct store *store, uint16_t shard)
 
 static void audit_store(struct sim *s, uint8_t node, struct store *store)
 {
-	uint32_t indexed = store_order(store)->backlog, counted = 0, existing = 0;
+	uint32_t indexed = store_order(store)->backlog + store_order(store)->deferred;
+	uint32_t counted = 0, existing = 0;
 
 	for (uint16_t shard = 0; shard < s->plan.shards; shard++) {
 		indexed += audit_order(s, store, shard);

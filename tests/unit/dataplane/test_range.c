@@ -267,6 +267,49 @@ static void requests_wait_for_the_index(void **state)
 	assert_int_equal(scan("k", WIRE_BY_KEY), 100);
 }
 
+static void put_expiring(const char *key, uint64_t ttl_ms)
+{
+	const struct edit edit = { .change = EDIT_PUT,
+				   .timing = EDIT_IN,
+				   .deadline.due_ms = ttl_ms };
+	struct client_op op = { .type = WIRE_EDIT, .edit = edit };
+
+	op.key = op.value = (const uint8_t *)key;
+	op.key_bytes = op.value_bytes = (uint32_t)strlen(key);
+	assert_int_equal(run(&op), STATUS_OK);
+	rig_turn(5000000);
+}
+
+static void short_lived_keys_are_linked_only_on_demand(void **state)
+{
+	(void)state;
+	put_expiring("session", 5000);
+	put_expiring("k0101", 5000);
+	put_expiring("k0100", 5000);
+	put_expiring("k0102", 60000);
+	assert_int_equal(index_of_node_0()->deferred, 3);
+	open_range("k00", false);
+	expect_keys(0, 99, 1);
+	assert_int_equal(index_of_node_0()->deferred, 3);
+	assert_int_equal(scan("k0100", 0), 1);
+	put_expiring("k0103", 5000);
+	assert_int_equal(index_of_node_0()->deferred, 0);
+	open_range("k", true);
+	expect_keys(103, 0, RIG_NODES);
+}
+
+static void deferral_ends_without_a_request(void **state)
+{
+	(void)state;
+	put_expiring("session", 5000);
+	assert_int_equal(index_of_node_0()->deferred, 1);
+	rig.node[0].worker->shards.scans.recall_ns = rig.now_ns;
+	rig_turn(5000000);
+	assert_int_equal(index_of_node_0()->deferred, 0);
+	put_expiring("another", 5000);
+	assert_int_equal(index_of_node_0()->deferred, 1);
+}
+
 /* Replaces every fork while a request is parked. */
 static void rebuild_index(void)
 {
@@ -358,6 +401,8 @@ int main(void)
 		HERMES(every_page_needs_a_lease),
 		HERMES(a_write_in_flight_is_unsure),
 		BOTH(requests_wait_for_the_index),
+		BOTH(short_lived_keys_are_linked_only_on_demand),
+		HERMES(deferral_ends_without_a_request),
 		BOTH(a_parked_request_keeps_a_key),
 		HERMES(empty_pages_make_progress),
 		BOTH(a_prefix_costs_what_it_holds),
