@@ -20,7 +20,7 @@ from per_core import LOADS
 
 TIMERS = "election_us=1000000,detect_us=2000000,lease_us=2000000,recover_ms=3000,slow_factor=0"
 BLOCKS_PER_DUMP = 3_000_000
-SECS = 5
+SECS, KEYS = 5, 10000
 POLL_SECS = 0.2
 EMULATED_CLIENTS = 32  # more would time out in their handshakes
 ACCELERATED = ("crc32c", "aes", "pmull")
@@ -90,9 +90,10 @@ def count(lab: Lab, name: str, functions: int, is_emulated: bool) -> None:
     link = (["udp", lab.description["gateway"][0]] if is_emulated else
             [f"memif-server:{lab.description['memif_socket']}-load:0", "10.77.0.1:7400"])
     clients, sizes = EMULATED_CLIENTS if is_emulated else load.clients, []
+    tool = [lab.work.tool("packet_load"), *link, lab.description["cluster"], lab.work.path("key")]
+    run(*tool, "fill", clients, 4, 0, SECS, KEYS)
     with ThreadPoolExecutor() as pool:
-        output = pool.submit(run, lab.work.tool("packet_load"), *link, lab.description["cluster"],
-                             lab.work.path("key"), load.request, clients, load.batch, 0, SECS)
+        output = pool.submit(run, *tool, load.request, clients, load.batch, 0, SECS, KEYS)
         while not output.done():
             sizes.append((clock_ns(), emulation.sizes(dumps)))
             time.sleep(POLL_SECS)
@@ -100,9 +101,9 @@ def count(lab: Lab, name: str, functions: int, is_emulated: bool) -> None:
     within = [each for at_ns, each in sizes if found.begin_ns < at_ns < found.end_ns]
     profile = (emulation.profile(dumps, within[len(within) // 2], within[-1]) if is_emulated
                else last_dump(dumps, found))
-    requests = profile.calls["deliver_request"]
+    requests = profile.calls["deliver_request"] + load.batch * profile.calls["shards_get_many"]
     if requests == 0:
-        raise Failed("the profile has no calls to deliver_request")
+        raise Failed("the profile has no calls to deliver_request or shards_get_many")
     print(f"{name:10}{profile.own.total() / requests:7,.0f} instructions per request", flush=True)
     for prefix in ACCELERATED if is_emulated else ():
         used = sum(n for mnemonic, n in profile.mnemonics.items() if mnemonic.startswith(prefix))

@@ -9,7 +9,7 @@ ten minutes. Each part has its own default for --rounds and --secs.
   curve         5 x 1 s    Cairn and Redis on three disks, at equal offered loads
   sustained     3 x 30 s   256 PUTs in flight on a million keys, while both rewrite their logs
   transactions  5 x 1 s    256 transactions in flight, against 32
-  per-core      7 x 0.5 s  reads from one core, against the build in --baseline
+  per-core      7 x 0.5 s  reads and writes of one core, against the build in --baseline
 
 Each part saves its samples as PART.json. The run ends with the ratios that have a target."""
 import argparse
@@ -108,13 +108,18 @@ class Plan(NamedTuple):
 
     def per_core(self) -> Rows:
         os.sched_setaffinity(0, paced.CORES[:-1] or paced.CORES)
-        take = functools.partial(per_core.Sampler(self.secs).take, per_core.LOADS["get-full"], "")
+        sampler, keys = per_core.Sampler(self.secs), self.args.keys or per_core.KEYS
         builds = {"Cairn": self.args.build, "baseline": self.args.baseline}
-        return ([Row("per-core", "GETs from one core, full packets over memif", "",
-                     [Side(name, name, take, name == "baseline") for name in builds],
-                     details=("rate", "server_us"))],
+
+        def row(name: str, load: per_core.Load) -> Row:
+            take = functools.partial(sampler.take, load, "")
+            return Row(f"per-core-{name}", f"{load.title}, {keys:,} keys", "",
+                       [Side(build, build, take, build == "baseline") for build in builds],
+                       details=("rate", "server_us"))
+
+        return ([row(name, load) for name, load in per_core.LOADS.items()],
                 {name: functools.partial(per_core.Nodes, self.work, "memif", paced.SERVER_CORE,
-                                         build) for name, build in builds.items()})
+                                         keys, build) for name, build in builds.items()})
 
     def curve(self) -> Rows:
         writes = (*percentiles("write", "p50", "p99"), "rate", "server_us", "cpu_us")
@@ -155,12 +160,13 @@ TARGETS = (("Lone GET over memif / Redis", "lone", "p50_us", 0.125),
            ("Read p90, compacting on disk / reads alone", "compaction-disk", "read_p90_us", 1.5),
            ("Read p90, compacting on tmpfs / reads alone", "compaction-tmpfs", "read_p90_us", 1.5),
            ("Longest background step / lone GET", "background", "time_us", 30),
-           ("Sustained PUT rate / Redis", "sustained", "rate", 2.5),
+           ("Sustained PUT rate / Redis", "sustained", "rate", 2.3),
            ("Sustained PUT p99.9 / Redis", "sustained", "write_p999_us", 0.1),
            ("Worst PUT p50 / Redis, at equal rates", "put-", "write_p50_us", 0.7),
            ("Worst PUT p99 / Redis, at equal rates", "put-", "write_p99_us", 1.0),
            ("Transactions, 256 / 32 in flight", "transactions", "rate", 2.5),
-           ("Reads per core / baseline", "per-core", "rate", 1.25))
+           ("Reads per core / baseline", "per-core-get-full", "rate", 1.5),
+           ("CPU time per replicated PUT / baseline", "per-core-put-full", "server_us", 0.75))
 
 
 def targets(tables: list[Table]) -> list[tuple[str, str, str, str]]:
@@ -190,7 +196,8 @@ def options() -> argparse.Namespace:
     parser.add_argument("--mixed", type=rates, default="20000", metavar="LIST",
                         help="curve: rates with 10%% PUTs, or none (default %(default)s)")
     parser.add_argument("--keys", type=command.at_least(1000), metavar="N",
-                        help="default: a million where the log wraps, otherwise 10,000")
+                        help="default: three million for per-core, a million where the log wraps, "
+                        "otherwise 10,000")
     parser.add_argument("--logs", type=command.names("medium", ["disk", "tmpfs"]), metavar="LIST",
                         default="disk,tmpfs", help="compaction: where the log is (default "
                         "%(default)s); background uses the last")

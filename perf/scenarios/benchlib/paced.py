@@ -22,9 +22,9 @@ def proc_number(pid: int, file: str, name: str) -> int:
     return int(re.findall(rf"^{name}:\s*(\d+)", Path(f"/proc/{pid}/{file}").read_text(), re.M)[0])
 
 
-def capacity(keys: int) -> tuple[object, ...]:
+def capacity(keys: int, timers: str = TIMERS) -> tuple[object, ...]:
     """Return the options of a lab that holds these keys with 10% to spare."""
-    return ("--timers", TIMERS, "--keys", keys * 11 // 10 + 20000,
+    return ("--timers", timers, "--keys", keys * 11 // 10 + 20000,
             "--value-bytes", f"{keys // 8000 + 8}MiB")
 
 
@@ -70,13 +70,15 @@ class Replicated(PacedLab, Cluster):
 
 
 class ReplicatedRedis(Paced, Redis):
-    """A primary and two replicas. With `rewrites`, they rewrite their logs as Redis does by
-    default."""
+    """A primary and two replicas. With `rewrites`, they rewrite their logs once these are as
+    large as Cairn's."""
 
     def __init__(self, work: Workspace, net: Network, keys: int, rewrites: bool) -> None:
         super().__init__(work, net, durable=True)
         for address in self.addresses if rewrites else ():
             await_reply(address, "config set auto-aof-rewrite-percentage 100", "OK")
+            await_reply(address, "config set auto-aof-rewrite-min-size "
+                        + log_size(keys).replace("MiB", "mb"), "OK")
         self.attach([work.tool("paced_load"), "redis", self.address, "replicas=2"], keys,
                     self.pids[0])
         self.rewrites = self.finish_rewrites()
