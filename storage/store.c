@@ -203,6 +203,12 @@ struct entry *store_prefetch_entry(const struct store *s, uint64_t hash)
 	return e;
 }
 
+void store_prefetch_update(const struct store *s, const struct entry *likely)
+{
+	if (likely)
+		__builtin_prefetch(&s->segments[likely - s->entries]);
+}
+
 void store_prefetch_blob(const struct store *s, uint64_t hash)
 {
 	store_prefetch_value(key_index_likely(&s->index, hash));

@@ -83,6 +83,9 @@ void store_prefetch(const struct store *s, uint64_t hash);
 struct entry *store_prefetch_entry(const struct store *s, uint64_t hash);
 void store_prefetch_blob(const struct store *s, uint64_t hash);
 
+/* Prefetches what only an update of that entry touches. `likely` may be NULL. */
+void store_prefetch_update(const struct store *s, const struct entry *likely);
+
 static inline void store_prefetch_value(const struct entry *likely)
 {
 	if (!likely || !likely->blob) /* it may have gone since */

@@ -178,14 +178,34 @@ static const struct wire_message *scope_of(const struct wire_message *m)
 	return m->type == WIRE_SCAN && (m->flags & WIRE_EXCEPT) ? &all_keys : m;
 }
 
+/* Finds a rule that lets the client read the key. */
+static inline bool find_read_rule(const struct keyring *k, const struct keyring_identity *client,
+				  const struct wire_message *m, struct keyring_rule *ret_rule)
+{
+	for (uint32_t at = client->rules_at; at < client->rules_end;) {
+		struct keyring_rule rule = keyring_next_rule(k, &at);
+
+		if (rule.right == KEYRING_READ && starts_with(m, rule.prefix, rule.bytes)) {
+			*ret_rule = rule;
+			return true;
+		}
+	}
+	return false;
+}
+
 static bool allows_each_read(const struct keyring *k, const struct keyring_identity *client,
 			     const struct wire_message *m)
 {
-	for (uint32_t at = 0; at < m->value_bytes;) {
+	struct keyring_rule rule = { 0 };
+	bool has_rule = false; /* the previous key's rule usually covers the next one */
+
+	for (uint32_t at = 0; at < m->value_bytes && !(has_rule && rule.bytes == 0);) {
 		struct get_many_key key = get_many_next_key(m->value, &at);
 		const struct wire_message get = { .key = key.data, .key_bytes = key.bytes };
 
-		if (!(rights_granted(k, client, &get) & KEYRING_READ))
+		if (!has_rule || !starts_with(&get, rule.prefix, rule.bytes))
+			has_rule = find_read_rule(k, client, &get, &rule);
+		if (!has_rule && !(rights_granted(k, client, &get) & KEYRING_READ))
 			return false;
 		if (lock_is_record(m->key, m->key_bytes)) /* an excerpt is of the first key only */
 			break;
@@ -221,14 +241,11 @@ static __attribute__((noinline)) bool allows_request(const struct keyring *k,
 bool access_allows(const struct keyring *k, const struct keyring_identity *client,
 		   const struct wire_message *m)
 {
-	/* Most requests are ordinary reads that a rule allows. */
-	if (m->type == WIRE_GET && m->ts.writer != WIRE_READ_HELD) {
-		for (uint32_t at = client->rules_at; at < client->rules_end;) {
-			struct keyring_rule rule = keyring_next_rule(k, &at);
+	struct keyring_rule rule;
 
-			if (rule.right == KEYRING_READ && starts_with(m, rule.prefix, rule.bytes))
-				return true;
-		}
-	}
+	/* Most requests are ordinary reads that a rule allows. */
+	if (m->type == WIRE_GET && m->ts.writer != WIRE_READ_HELD &&
+	    find_read_rule(k, client, m, &rule))
+		return true;
 	return allows_request(k, client, m);
 }

@@ -118,10 +118,13 @@ static void fetch_entries(const struct burst *b, struct burst_group *g)
 		m->likely = m->m.key_bytes == 0 ? NULL : store_prefetch_entry(b->store, m->hash);
 }
 
-static void fetch_values(const struct burst_group *g)
+static void fetch_values(const struct burst *b, const struct burst_group *g)
 {
-	for (const struct keyed_message *m = g->message; m < g->message + g->count; m++)
+	for (const struct keyed_message *m = g->message; m < g->message + g->count; m++) {
 		store_prefetch_value(m->likely);
+		if (m->m.type != WIRE_GET)
+			store_prefetch_update(b->store, m->likely);
+	}
 }
 
 void burst_fetch(struct burst *b)
@@ -132,7 +135,7 @@ void burst_fetch(struct burst *b)
 		b->first = (b->first + 1) % BURST_GROUPS;
 		for (uint32_t i = 0; i < BURST_GROUPS; i++)
 			g[i] = &b->group[(b->first + i) % BURST_GROUPS];
-		fetch_values(g[1]);
+		fetch_values(b, g[1]);
 		fetch_entries(b, g[2]);
 		decode_group(b, g[3]);
 	} while (g[0]->count == 0 && (g[1]->count | g[2]->count | g[3]->count) != 0);

@@ -2,9 +2,10 @@
 /* Delivers each message to its replica, together with the store entries that it needs. */
 #include "dataplane/log/integrity.h"
 #include "dataplane/shards/flush_guard.h"
-#include "dataplane/shards/shards.h"
+#include "dataplane/shards/prefetch.h"
 #include "replication/core/slot.h"
 #include "replication/core/space/prune.h"
+#include "replication/core/wire/list.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
 
@@ -168,33 +169,85 @@ static bool prepare(struct shards *s, uint16_t shard, const struct keyed_message
 	return false;
 }
 
-bool deliver_peer(struct shards *s, const struct wire_header *h, const struct keyed_message *in)
+static bool deliver_acks(struct shards *s, const struct wire_header *h, struct wire_message m)
+{
+	struct event ev = { .header = h, .message = &m };
+
+	do {
+		ev.kind = EVENT_PEER; /* a step that continues changes it */
+		sampler_ack(&s->base->sampler, s->base->now_ns, h->from, h->shard, m.id);
+		if (!shards_step(s, h->shard, &ev))
+			return false;
+	} while (list_next(&m));
+	return true;
+}
+
+/* Returns false if the message was dropped, or if the fence holds it. */
+static inline bool reaches_replica(struct shards *s, const struct wire_header *h,
+				   const struct keyed_message *in)
 {
 	const struct wire_message *m = &in->m;
-	struct event ev = { .kind = EVENT_PEER, .header = h, .message = m };
 	struct base *b = s->base;
-	struct wire_message refused;
-	struct entry *made;
-	bool done;
 
-	if (m->type == WIRE_ACK) {
-		sampler_ack(&b->sampler, b->now_ns, h->from, h->shard, m->id);
-		return shards_step(s, h->shard, &ev);
-	}
 	/* Only a key's own shard knows its pending operations. */
 	if (m->key_bytes && b->shard_count > 1 &&
 	    slot_shard_of_key(m->key, m->key_bytes, b->sb.shard_count) != h->shard) {
 		b->count.drop_shard++;
-		return true;
+		return false;
 	}
-	if (fence_may_screen(&s->fence, m) && fence_screens_peer(s, h, in))
+	return !fence_may_screen(&s->fence, m) || !fence_screens_peer(s, h, in);
+}
+
+static inline bool deliver_val(struct shards *s, const struct wire_header *h,
+			       const struct keyed_message *in)
+{
+	struct event ev = { .kind = EVENT_PEER, .header = h, .message = &in->m };
+
+	if (!reaches_replica(s, h, in))
 		return true;
-	if (m->type == WIRE_VAL) {
-		ev.entry = entry_of(s, in);
-		if (ev.entry && !(ev.entry->op == OP_NONE && ev.entry->wait == OP_NONE))
-			integrity_check(s->log, ev.entry); /* the waiting requests run now */
-		return shards_step(s, h->shard, &ev);
+	ev.entry = entry_of(s, in);
+	if (ev.entry && !(ev.entry->op == OP_NONE && ev.entry->wait == OP_NONE))
+		integrity_check(s->log, ev.entry); /* the waiting requests run now */
+	return shards_step(s, h->shard, &ev);
+}
+
+/* Delivers the VALs that follow the first one in its list. */
+static __attribute__((noinline)) bool deliver_vals(struct shards *s, const struct wire_header *h,
+						   struct wire_message m)
+{
+	while (m.value_bytes != 0) {
+		struct keyed_message list[PREFETCH_KEYS];
+		uint32_t count = 0;
+
+		while (count < PREFETCH_KEYS && list_next(&m))
+			list[count++].m = (struct wire_message) {
+				.type = WIRE_VAL, .key_bytes = m.key_bytes, .ts = m.ts, .key = m.key
+			};
+		prefetch_messages(s->store, list, count);
+		for (uint32_t i = 0; i < count; i++)
+			if (list[i].likely)
+				__builtin_prefetch(list[i].likely->blob);
+		for (uint32_t i = 0; i < count; i++)
+			if (!deliver_val(s, h, &list[i]))
+				return false;
 	}
+	return true;
+}
+
+bool deliver_peer(struct shards *s, const struct wire_header *h, const struct keyed_message *in)
+{
+	const struct wire_message *m = &in->m;
+	struct event ev = { .kind = EVENT_PEER, .header = h, .message = m };
+	struct wire_message refused;
+	struct entry *made;
+	bool done;
+
+	if (m->type == WIRE_ACK)
+		return deliver_acks(s, h, *m);
+	if (m->type == WIRE_VAL)
+		return deliver_val(s, h, in) && (m->value_bytes == 0 || deliver_vals(s, h, *m));
+	if (!reaches_replica(s, h, in))
+		return true;
 	if (!prepare(s, h->shard, in, &ev, &refused))
 		return false;
 	made = ev.entry;

@@ -67,6 +67,7 @@ struct shards {
 	struct entry *walk[WALK_STUBS_MAX];
 
 	uint64_t durable_delivered[SHARDS_MAX]; /* last sequence delivered, indexed like base.own */
+	uint64_t prefetched_index[SHARDS_MAX];	/* see prefetch_committed */
 	uint32_t view_delivered[SHARDS_MAX];	/* last epoch delivered, indexed like base.own */
 	uint32_t sweep;				/* store position of the tombstone sweep */
 	uint32_t reclaim;			/* where shards_reclaim continues */

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* One event to a shard's replica, and what it wants done: records, frames, entries of the store. */
 #include "dataplane/log/integrity.h"
-#include "dataplane/shards/shards.h"
+#include "dataplane/shards/prefetch.h"
 
 #include "replication/core/txn/replica_group.h"
+#include "replication/core/wire/list.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_tail.h"
@@ -125,7 +126,9 @@ static inline void execute(struct shards *s, uint16_t shard)
 	const struct action *end = s->actions.list + s->actions.count;
 
 	for (const struct action *a = s->actions.list; a < end; a++) {
-		if (a->kind == ACTION_SEND) {
+		if (a->kind == ACTION_SEND && list_is_possible(a->message.type)) {
+			tx_listed(s->tx, shard, a->to & s->nodes, &a->message);
+		} else if (a->kind == ACTION_SEND) {
 			send(s, shard, a);
 		} else if (a->kind == ACTION_REPLY) {
 			reply(s, shard, a);
@@ -344,6 +347,8 @@ static __attribute__((noinline)) bool go_on(struct shards *s, uint16_t shard, st
 	}
 	if (next == STEP_APPLY) {
 		readers_update(s, shard); /* the store is behind the commit index */
+		if (s->actions.apply->id > s->prefetched_index[shard])
+			prefetch_committed(s, shard, s->actions.apply->id);
 		supply_entry(s, shard, ev);
 		if (!ev->entry && s->actions.apply->type != WIRE_GET)
 			return supply_after_reclaim(s, shard, ev);

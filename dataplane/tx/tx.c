@@ -3,6 +3,7 @@
 #include "dataplane/tx/tx.h"
 #include "dataplane/tx/seal.h"
 #include "replication/core/txn/get_many.h"
+#include "replication/core/wire/list.h"
 #include "replication/core/wire/squeeze.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
@@ -299,6 +300,7 @@ void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_mess
 			f = begin_peer(tx, shard, epoch, node);
 		if (!f)
 			continue;
+		f->last_at = (uint16_t)f->bytes;
 		out = frame_payload(f) + f->bytes;
 		if (encoded)
 			memcpy(out, encoded, bytes);
@@ -308,6 +310,29 @@ void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_mess
 		f->bytes += bytes;
 		b->count.tx_messages++;
 	}
+}
+
+void tx_listed(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m)
+{
+	const struct view *view = replica_view(tx->base->replica[shard]);
+	uint32_t left = view->version >= RELEASE_0_6_0 ? to : 0;
+
+	for (; left != 0; left &= left - 1) {
+		uint8_t node = (uint8_t)__builtin_ctz(left);
+		struct tx_frame *f = &tx->to_peer[slot_of(tx, shard, node)];
+		uint32_t bytes;
+
+		if (f->bytes == 0 || f->shard != shard || f->epoch != view->epoch ||
+		    !fits(tx, node, f, 0))
+			continue;
+		bytes = list_append(frame_payload(f) + f->last_at, frame_payload(f) + f->bytes,
+				    size_to(tx, node) - f->bytes, m);
+		f->bytes += bytes;
+		if (bytes != 0)
+			to &= ~(1u << node);
+	}
+	if (to != 0)
+		tx_peers(tx, shard, to, m);
 }
 
 void tx_close_peer(struct tx *tx, uint8_t node)

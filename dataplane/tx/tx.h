@@ -28,7 +28,10 @@ struct tx_frame {
 	struct netdev_buf buf;
 	uint32_t bytes; /* payload length; 0 if the frame is not open */
 	uint16_t shard;
-	uint16_t messages; /* client frames: number of messages */
+	union {
+		uint16_t messages; /* client frames: number of messages */
+		uint16_t last_at;  /* peer frames: offset of the last message */
+	};
 	uint64_t session;  /* client frames */
 	uint64_t reads;	   /* client frames: bitmap of messages that depend on the lease */
 	struct client_addr client;
@@ -116,6 +119,9 @@ void tx_init(struct tx *tx, struct base *base, void *held);
 
 /* Sends a message to the nodes in the bitmap `to`. */
 void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m);
+
+/* The same for an ACK or VAL, which joins the preceding message where possible (list.h). */
+void tx_listed(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m);
 
 /* Ends the frames that tx_peers is filling for the node, so that later Raft frames follow them. */
 void tx_close_peer(struct tx *tx, uint8_t node);

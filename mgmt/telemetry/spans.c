@@ -6,6 +6,7 @@
 #include "dataplane/telemetry/latency.h"
 #include "mgmt/telemetry/display.h"
 #include "replication/core/crc.h"
+#include "replication/core/wire/list.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 
@@ -392,11 +393,11 @@ static void on_logged(struct spans *s, const struct tap_record *r)
 static void on_frame(struct spans *s, const struct tap_record *r, struct packet *p)
 {
 	struct raft_message raft;
-	struct wire_message m;
+	struct wire_message m = { 0 };
 
 	while (p->header.kind == WIRE_RAFT && packet_next_raft(p, &raft))
 		on_raft(s, p, &raft);
-	while (p->header.kind != WIRE_RAFT && packet_next(p, &m)) {
+	while (p->header.kind != WIRE_RAFT && (list_next(&m) || packet_next(p, &m))) {
 		if (p->header.kind == WIRE_PEER)
 			on_hermes(s, p, &m);
 		else if (packet_is_request(&m))

@@ -2,8 +2,9 @@
 /* What happens, one line per event, for people who replay a seed. */
 #include <stdarg.h>
 
-#include "replication/core/wire/raft_wire.h"
 #include "replication/core/replica_common.h"
+#include "replication/core/wire/list.h"
+#include "replication/core/wire/raft_wire.h"
 #include "replication/membership/membership.h"
 #include "replication/replica_inspect.h"
 #include "tests/sim/sim.h"
@@ -172,8 +173,11 @@ static void trace_datagram(struct sim *s, const struct sim_delivery *delivery,
 	else if (h.kind != WIRE_PEER)
 		fprintf(s->trace, " session %llx", (unsigned long long)h.session);
 	while (h.kind != WIRE_RAFT && offset < bytes &&
-	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK)
-		trace_message(s, &m);
+	       wire_message_decode(payload, bytes, h.kind, &offset, &m) == WIRE_OK) {
+		do
+			trace_message(s, &m);
+		while (list_next(&m));
+	}
 	fputc('\n', s->trace);
 }
 

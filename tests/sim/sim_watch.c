@@ -8,6 +8,7 @@
 
 #include "dataplane/client/core/merge.h"
 #include "replication/core/crc.h"
+#include "replication/core/wire/list.h"
 #include "replication/core/wire/squeeze.h"
 #include "replication/hermes/manifest.h"
 #include "replication/replica_inspect.h"
@@ -790,7 +791,13 @@ void sim_watch_frame(void *sim, uint16_t port, const uint8_t *data, uint32_t byt
 			sim_violation(s, "port %u sends a message that is none", port);
 			return;
 		}
-		message(s, port, &h, &m);
+		if (list_is_possible(m.type) && m.value_bytes != 0 &&
+		    sim_node_release(s, h.to) < RELEASE_0_6_0 &&
+		    s->node[h.to].incarnation == h.to_incarnation)
+			sim_violation(s, "M-VERSION: old node %u is sent a list", h.to);
+		do
+			message(s, port, &h, &m);
+		while (list_next(&m));
 	}
 }
 

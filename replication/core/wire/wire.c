@@ -9,6 +9,7 @@
 #include "replication/core/hidden_data.h"
 #include "replication/core/txn/get_many.h"
 #include "replication/core/wire/changes.h"
+#include "replication/core/wire/list.h"
 #include "replication/core/wire/range.h"
 
 static const char *const verdict_names[WIRE_VERDICT_COUNT] = {
@@ -57,10 +58,12 @@ _Static_assert(WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES + PIECE_BYTES + FRAME_TAG_
 		       FRAME_PAYLOAD_MAX,
 	       "PIECE");
 
+_Static_assert(KEY_BYTES_MAX + LIST_BYTES_MAX <= ENTRY_BYTES_MAX, "VAL");
+
 static const struct shape shapes[] = {
 	[WIRE_INV] = { PEER, INV_FLAGS, true, KEY, LONG_VALUE },
-	[WIRE_ACK] = { PEER, 0, false, NO_KEY, EXACTLY(0) },
-	[WIRE_VAL] = { PEER, 0, false, KEY, EXACTLY(0) },
+	[WIRE_ACK] = { PEER, 0, false, NO_KEY, 0, LIST_BYTES_MAX },
+	[WIRE_VAL] = { PEER, 0, false, KEY, 0, LIST_BYTES_MAX },
 	[WIRE_HELLO] = { PEER, 0, false, NO_KEY, EXACTLY(WIRE_HELLO_BYTES) },
 	[WIRE_FETCH] = { PEER, 0, true, NO_KEY, EXACTLY(0) },
 	[WIRE_COPY] = { PEER, COPY_FLAGS, true, KEY, LONG_VALUE },
@@ -405,6 +408,8 @@ static __attribute__((noinline)) enum wire_verdict decode_any(const uint8_t *in,
 	fill(&m, in, kind);
 	if ((kind == WIRE_REQUEST && !edit_ok(&m)) || !meta_ok(&m, kind, shape->value_max))
 		return WIRE_BAD_FIELD;
+	if (list_is_possible(m.type) && !list_is_valid(&m))
+		return WIRE_BAD_LENGTH;
 	if (m.type == WIRE_SCAN && !range_request_ok(&m))
 		return WIRE_BAD_FIELD;
 	if (m.type == WIRE_GET_MANY && (!get_many_keys_ok(m.value, m.value_bytes) ||
