@@ -52,27 +52,20 @@ endif
 executable('cairn-cost', ['rigs/cost.c', 'rigs/trio.c'], must_print, include_directories: root,
   dependencies: storage_dep)
 
-# Load generators for `./quickstart compare`, which itself builds those that need other systems.
+# The load generators of perf/scenarios, which itself builds those that need other systems.
 outcome_dep = declare_dependency(include_directories: root, dependencies: cc.find_library('m'),
   sources: must_print,
-  link_with: static_library('outcome', 'compare/outcome.c', 'compare/stream.c', 'load/histogram.c',
-    'load/zipf.c', include_directories: root))
-kv_load = executable('kv_load', 'compare/kv_load.c', dependencies: outcome_dep)
-load_generators = [kv_load, executable('udp_floor', 'compare/udp_floor.c', dependencies: outcome_dep)]
-if not meson.is_cross_build()
-  test('kv_load_unknown_name', find_program('sh'), suite: 'unit', args: ['-c',
-    '"$0" gateway /absent set 1 64 0 1 2>&1 | grep "is not a load"', kv_load])
-endif
-foreach name, sources : {'range_load': 'compare/range_load.c', 'service_load':
-    ['services/flood.c', 'services/lease.c', 'services/service_load.c', 'services/txn.c']}
-  load_generators += executable(name, sources, link_with: cairn_shared,
-    dependencies: [outcome_dep, dependency('threads')])
-endforeach
-
-# The load generators of the per-core and latency benchmarks.
-load_generators += executable('packet_load',
+  link_with: static_library('outcome', 'compare/outcome.c', 'load/histogram.c', 'load/zipf.c',
+    include_directories: root))
+paced_load = executable('paced_load',
+  ['paced/drive_cairn.c', 'paced/drive_echo.c', 'paced/drive_floor.c', 'paced/drive_ranges.c',
+   'paced/drive_redis.c', 'paced/drive_service.c', 'paced/paced_load.c', 'paced/schedule.c',
+   'paced/service_flood.c', 'paced/service_lease.c', 'paced/service_txn.c', 'paced/stream.c'],
+  dependencies: [outcome_dep, cairn_dpdk_dep, dependency('threads')])
+load_generators = [paced_load, executable('packet_load',
   ['packets/link.c', 'packets/packet_load.c', 'packets/sessions.c'],
-  dependencies: [outcome_dep, dataplane_links_dep])
-load_generators += executable('paced_load',
-  ['paced/drive_cairn.c', 'paced/drive_echo.c', 'paced/drive_redis.c', 'paced/paced_load.c',
-   'paced/schedule.c'], dependencies: [outcome_dep, cairn_dpdk_dep])
+  dependencies: [outcome_dep, dataplane_links_dep])]
+if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
+  test('paced_load_unknown_name', find_program('sh'), suite: 'unit', args: ['-c',
+    '"$0" redis /absent load=set 2>&1 | grep "is not a load"', paced_load])
+endif

@@ -65,7 +65,7 @@ INSIDE = {"replication": {"core": [], "raft": ["core"], "membership": ["core", "
           "perf": {"check": [], "cli": [], "results": ["cli"], "load": ["check", "results"],
                    "floor": ["load"],
                    "rigs": ["load"], "qualify": ["load"], "compare": ["load"],
-                   "packets": ["compare"], "paced": ["compare"], "services": ["compare"]}}
+                   "packets": ["compare"], "paced": ["compare"]}}
 # Subdirectories that share their parent's state, and so its position in INSIDE. Each names the
 # sibling directories that it may include.
 PARTS = {"replication/core": {"expiry": [], "session": [], "space": ["expiry", "txn"],

@@ -50,7 +50,7 @@ func all(clients int, work func(client int)) {
 	running.Wait()
 }
 
-// The keys and loads of -ranges mirror range_load.c.
+// The keys and loads of -ranges mirror perf/paced/drive_ranges.c.
 func scrambled(table string, n int) string {
 	return fmt.Sprintf("%s%016x", table, uint64(n)*0x9e3779b97f4a7c15)
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// The etcd counterpart of perf/services, with the same arguments, workloads and output.
+// The etcd counterpart of perf/paced/drive_service.c, with the same workloads and output.
 // The lock workloads use the client library's Mutex or, with the suffix -service, the server's lock
 // service, which needs fewer round trips.
 package main

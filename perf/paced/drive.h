@@ -9,22 +9,34 @@
 #include "perf/paced/schedule.h"
 
 #define DRIVE_WINDOW	      1000u /* requests of each kind in a handle or a pipeline */
-#define DRIVE_CONNECTIONS_MAX 16u
+#define DRIVE_CONNECTIONS_MAX 2048u
 
 struct drive {
 	const char *address;
+	const char *load;		  /* one of the driver's own loads, or "" */
 	const char *device, *own_address; /* Cairn: a DPDK port instead of a socket, or NULL */
-	uint64_t ttl_ns;      /* Cairn: if not 0, half of the writes create keys that expire */
+	uint64_t ttl_ns;		  /* 0 for none */
 	bool polls;	      /* never sleep */
 	uint32_t connections; /* Redis: for reads, and as many again for writes */
+	uint32_t pipeline; /* Redis: if not 0, a connection sends this many requests of any kind */
 	uint32_t replicas;    /* Redis: that each pipeline of writes waits for */
 };
 
 /* Uses one libcairn handle, and submits each request as it arrives. */
 void drive_cairn(const struct drive *d, struct schedule *s);
 
-/* Each idle connection sends all queued requests of its kind as one pipeline. */
+/* Without `pipeline`, each idle connection sends all queued requests of its kind together. */
 void drive_redis(const struct drive *d, struct schedule *s);
+void drive_memcached(const struct drive *d, struct schedule *s);
+
+/* These run their own closed loops, with s->in_flight clients or requests. */
+void drive_ranges(const struct drive *d, struct schedule *s);
+void drive_service(const struct drive *d, struct schedule *s);
+void drive_floor(const struct drive *d, struct schedule *s);
+
+/* These print their own results (service_flood.c). */
+_Noreturn void drive_flood(const struct drive *d, struct schedule *s);
+_Noreturn void drive_neighbour(const struct drive *d, struct schedule *s);
 
 /* Sends a frame for each read to drive_reflect, which returns it. `address` is a DPDK device. */
 void drive_echo(const struct drive *d, struct schedule *s);

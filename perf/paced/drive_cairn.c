@@ -17,7 +17,7 @@ struct window {
 static void submit(struct cairn *c, uint64_t ttl_ns, struct schedule *s, enum schedule_kind kind,
 		   struct window *w)
 {
-	char key[SCHEDULE_KEY_BYTES], value[SCHEDULE_VALUE_BYTES];
+	char key[SCHEDULE_KEY_BYTES], value[SCHEDULE_VALUE_MAX];
 
 	while (w->used < DRIVE_WINDOW && schedule_take(s, kind, &w->requests[w->tags[w->used]])) {
 		struct cairn_op op = { .kind = CAIRN_GET,
@@ -27,9 +27,9 @@ static void submit(struct cairn *c, uint64_t ttl_ns, struct schedule *s, enum sc
 
 		schedule_key(w->requests[op.tag].key, key);
 		if (kind == SCHEDULE_WRITE) {
-			schedule_value(w->requests[op.tag].key, value);
+			schedule_value(s, w->requests[op.tag].key, value);
 			op.kind = CAIRN_PUT;
-			op.value = (struct cairn_bytes) { value, sizeof(value) };
+			op.value = (struct cairn_bytes) { value, s->value_bytes };
 		}
 		if (kind == SCHEDULE_WRITE && ttl_ns != 0 && w->requests[op.tag].key % 2 == 1) {
 			schedule_key(w->requests[op.tag].key + s->keys, key);
@@ -42,17 +42,17 @@ static void submit(struct cairn *c, uint64_t ttl_ns, struct schedule *s, enum sc
 	}
 }
 
-static void check(const struct cairn_result *r, uint32_t key)
+static void check(const struct schedule *s, const struct cairn_result *r, uint32_t key)
 {
-	char value[SCHEDULE_VALUE_BYTES];
+	char value[SCHEDULE_VALUE_MAX];
 
 	if (r->status != CAIRN_OK)
 		outcome_fail("a request for key:%08u failed: %s", key,
 			     cairn_status_name(r->status));
 	if (r->kind != CAIRN_GET)
 		return;
-	schedule_value(key, value);
-	if (r->value_bytes != sizeof(value) || memcmp(r->value, value, sizeof(value)) != 0)
+	schedule_value(s, key, value);
+	if (r->value_bytes != s->value_bytes || memcmp(r->value, value, s->value_bytes) != 0)
 		outcome_fail("key:%08u has an incorrect value", key);
 }
 
@@ -66,7 +66,7 @@ static uint32_t collect(struct cairn *c, struct schedule *s, struct window *wind
 		enum schedule_kind kind = r->kind == CAIRN_GET ? SCHEDULE_READ : SCHEDULE_WRITE;
 		struct window *w = &windows[kind];
 
-		check(r, w->requests[r->tag].key);
+		check(s, r, w->requests[r->tag].key);
 		schedule_finish(s, kind, w->requests[r->tag].arrival_ns, now_ns);
 		w->tags[--w->used] = (uint32_t)r->tag;
 	}
@@ -121,6 +121,10 @@ static struct cairn *open_handle(const struct drive *d, struct cairn_dpdk *port)
 void drive_cairn(const struct drive *d, struct schedule *s)
 {
 	static struct window windows[SCHEDULE_KINDS];
+
+	if (s->in_flight > DRIVE_WINDOW || s->value_bytes > CAIRN_VALUE_BYTES_MAX)
+		outcome_fail("use at most inflight=%u and value=%u", DRIVE_WINDOW,
+			     (unsigned)CAIRN_VALUE_BYTES_MAX);
 	struct cairn_dpdk *port = open_port(d);
 	struct cairn *c = open_handle(d, port);
 

@@ -1,22 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The load generator of perf/scenarios/latency.py, which gives every system the same arrivals. */
+/* The load generator of perf/scenarios, which gives every system the same schedule. */
 #include <sys/prctl.h>
 
 #include "perf/paced/drive.h"
 
 static const char usage[] =
-	"usage: paced_load cairn|redis|echo|reflect ADDRESS [NAME=VALUE...]\n"
+	"usage: paced_load DRIVER ADDRESS [NAME=VALUE...]\n"
+	"Drivers: cairn, redis, memcached, ranges, service, flood, neighbour, echo, reflect, "
+	"floor\n"
+	"  load=NAME      Redis: multi (MULTI and EXEC), merged (MGET or MSET), queue (LPUSH and\n"
+	"                 RPOP) or absent. The drivers ranges, service and flood have their own.\n"
 	"  rate=R         Poisson arrivals per second (default: a closed loop)\n"
 	"  inflight=N     requests in the closed loop (default 1)\n"
 	"  writes=SHARE   from 0 (the default) to 1\n"
 	"  keys=N         default 10000\n"
+	"  zipf=1         YCSB's popularity of keys (default: uniform)\n"
+	"  value=BYTES    default 64\n"
+	"  preload=1      first write every key\n"
 	"  fill=1         request each key once\n"
 	"  secs=S, warmup=S, seed=N\n"
 	"  poll=1         never sleep\n"
 	"  device=DEVICE, address=IP/PREFIX  Cairn: use DPDK\n"
 	"  ttl=S          Cairn: half of the writes create further keys, which expire\n"
+	"                 Redis: every SET has this TTL\n"
+	"  pipeline=N     Redis: each connection repeats a pipeline of N reads and writes\n"
 	"  connections=N  Redis: for reads, and for writes (default 1)\n"
-	"  replicas=N     Redis: WAIT for all N replicas after writes";
+	"  replicas=N     Redis: WAIT for N replicas after writes";
 
 /* Returns the value of a setting, or NULL, and removes it from the NULL-terminated list. */
 static const char *take(char **words, const char *name)
@@ -43,13 +52,18 @@ static double number(char **words, const char *name, double standard, double min
 static void parse(char **words, struct drive *d, struct schedule *s)
 {
 	s->rate = number(words, "rate", 0, 1, 1e7);
-	s->in_flight = (uint32_t)number(words, "inflight", 1, 1, DRIVE_WINDOW);
+	s->in_flight = (uint32_t)number(words, "inflight", 1, 1, 1e5);
 	s->write_share = number(words, "writes", 0, 0, 1);
 	s->keys = (uint32_t)number(words, "keys", 10000, 1, 5e7);
+	s->popularity = zipf_make(s->keys, number(words, "zipf", 0, 0, 1) * ZIPF_YCSB);
+	s->value_bytes = (uint32_t)number(words, "value", 64, 1, SCHEDULE_VALUE_MAX);
 	s->fills = number(words, "fill", 0, 0, 1) != 0;
 	s->secs = number(words, "secs", 1, 0.01, 86400);
 	s->warmup = number(words, "warmup", 0.15, 0, 3600);
 	s->random = (uint64_t)number(words, "seed", 1, 0, 1e15);
+	d->load = take(words, "load");
+	d->load = d->load ? d->load : "";
+	d->pipeline = (uint32_t)number(words, "pipeline", 0, 1, DRIVE_CONNECTIONS_MAX);
 	d->device = take(words, "device");
 	d->own_address = take(words, "address");
 	d->ttl_ns = (uint64_t)(number(words, "ttl", 0, 0, 86400) * 1e9);
@@ -60,15 +74,32 @@ static void parse(char **words, struct drive *d, struct schedule *s)
 		outcome_fail("'%s' is unknown or repeated\n%s", *words, usage);
 }
 
+static void preload(void (*run)(const struct drive *d, struct schedule *s), struct drive d,
+		    const struct schedule *measured)
+{
+	static struct schedule s;
+
+	s.keys = measured->keys;
+	s.value_bytes = measured->value_bytes;
+	s.in_flight = 256;
+	s.write_share = 1;
+	s.fills = true;
+	d.load = "";
+	d.connections = 4;
+	d.pipeline = 0;
+	run(&d, &s);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct {
 		const char *name;
 		void (*run)(const struct drive *d, struct schedule *s);
-	} drivers[] = { { "cairn", drive_cairn },
-			{ "redis", drive_redis },
-			{ "echo", drive_echo },
-			{ "reflect", drive_reflect } };
+	} drivers[] = { { "cairn", drive_cairn },	  { "redis", drive_redis },
+			{ "memcached", drive_memcached }, { "ranges", drive_ranges },
+			{ "service", drive_service },	  { "flood", drive_flood },
+			{ "neighbour", drive_neighbour }, { "floor", drive_floor },
+			{ "echo", drive_echo },		  { "reflect", drive_reflect } };
 	static struct schedule schedule;
 
 	for (size_t i = 0; argc >= 3 && i < ARRAY_LEN(drivers); i++) {
@@ -76,7 +107,11 @@ int main(int argc, char **argv)
 
 		if (strcmp(argv[1], drivers[i].name) != 0)
 			continue;
+		bool preloads = number(argv + 3, "preload", 0, 0, 1) != 0;
+
 		parse(argv + 3, &d, &schedule);
+		if (preloads)
+			preload(drivers[i].run, d, &schedule);
 		prctl(PR_SET_TIMERSLACK, 1); /* the default would delay each arrival by 50 us */
 		drivers[i].run(&d, &schedule);
 		schedule_print(&schedule);

@@ -2,6 +2,7 @@
 #include "perf/paced/schedule.h"
 
 #include <math.h>
+#include <pthread.h>
 #include <stdio.h>
 
 #define SILENCE_S    20u
@@ -21,7 +22,9 @@ static double uniform(struct schedule *s)
 
 void schedule_start(struct schedule *s)
 {
-	memset(s->queues, 0, sizeof(s->queues)); /* take the page faults before measuring */
+	if (s->rate > 0) /* take the page faults before measuring */
+		memset(s->queues, 0, sizeof(s->queues));
+	s->arrived = 0;
 	for (int kind = 0; kind < SCHEDULE_KINDS; kind++)
 		histogram_init(&s->latency[kind]);
 	s->next_ns = s->progress_ns = outcome_clock_ns();
@@ -29,23 +32,33 @@ void schedule_start(struct schedule *s)
 	s->end_ns = s->fills ? UINT64_MAX : s->begin_ns + (uint64_t)(s->secs * 1e9);
 }
 
+bool schedule_draw(struct schedule *s, uint64_t now_ns, struct schedule_request *ret)
+{
+	if (now_ns >= s->end_ns)
+		return false;
+	ret->arrival_ns = now_ns;
+	ret->kind = uniform(s) <= s->write_share ? SCHEDULE_WRITE : SCHEDULE_READ;
+	ret->key = (uint32_t)(s->fills ? s->arrived : zipf_rank(&s->popularity, draw(&s->random)));
+	if (s->pending++ == 0)
+		s->progress_ns = s->now_ns;
+	if (++s->arrived == s->keys && s->fills)
+		s->end_ns = now_ns;
+	return true;
+}
+
 static void arrive(struct schedule *s, uint64_t arrival_ns)
 {
-	struct schedule_queue *q =
-		&s->queues[uniform(s) <= s->write_share ? SCHEDULE_WRITE : SCHEDULE_READ];
-	uint64_t key = s->fills ? s->arrived : draw(&s->random) % s->keys;
+	struct schedule_request request;
+
+	must(schedule_draw(s, arrival_ns, &request));
+	struct schedule_queue *q = &s->queues[request.kind];
 
 	if (q->tail - q->head == SCHEDULE_QUEUE)
 		outcome_fail("the system cannot serve %g requests per second; lower the rate",
 			     s->rate);
 	if (q->head == q->tail)
 		q->head = q->tail = 0; /* stay in the cache */
-	q->requests[q->tail++ % SCHEDULE_QUEUE] =
-		(struct schedule_request) { arrival_ns, (uint32_t)key };
-	if (s->pending++ == 0)
-		s->progress_ns = s->now_ns;
-	if (++s->arrived == s->keys && s->fills)
-		s->end_ns = arrival_ns;
+	q->requests[q->tail++ % SCHEDULE_QUEUE] = request;
 }
 
 bool schedule_advance(struct schedule *s)
@@ -81,6 +94,27 @@ void schedule_finish(struct schedule *s, enum schedule_kind kind, uint64_t arriv
 		histogram_record(&s->latency[kind], now_ns - arrival_ns);
 }
 
+bool schedule_is_running(const struct schedule *s)
+{
+	return s->end_ns == 0 || outcome_clock_ns() < s->end_ns;
+}
+
+/* A request that outlasts the whole measurement extends it. */
+void schedule_record(struct schedule *s, uint64_t sent_ns)
+{
+	static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+	struct histogram *latency = &s->latency[SCHEDULE_WRITE];
+	uint64_t now_ns = outcome_clock_ns();
+
+	pthread_mutex_lock(&mutex);
+	if (s->end_ns != 0 && now_ns >= s->begin_ns &&
+	    (now_ns < s->end_ns || latency->count == 0)) {
+		histogram_record(latency, now_ns - sent_ns);
+		s->now_ns = max_u64(now_ns, s->end_ns);
+	}
+	pthread_mutex_unlock(&mutex);
+}
+
 uint64_t schedule_sleep_ns(const struct schedule *s, bool can_send)
 {
 	if (s->pending != 0 && (s->rate == 0 || !can_send || s->next_ns >= s->end_ns))
@@ -97,12 +131,16 @@ void schedule_key(uint32_t key, char out[SCHEDULE_KEY_BYTES])
 		out[i] = (char)('0' + key % 10);
 }
 
-void schedule_value(uint32_t key, char out[SCHEDULE_VALUE_BYTES])
+void schedule_value(const struct schedule *s, uint32_t key, char *out)
 {
-	uint64_t state = key;
+	for (uint32_t at = 0, bytes = s->value_bytes; at < bytes; at += 8) {
+		uint64_t state = (uint64_t)key * SCHEDULE_VALUE_MAX + at, word = draw(&state);
 
-	for (uint32_t i = 0; i < SCHEDULE_VALUE_BYTES; i += sizeof(state))
-		store_u64((uint8_t *)out + i, draw(&state));
+		if (at + 8 <= bytes)
+			store_u64((uint8_t *)out + at, word);
+		else
+			memcpy(out + at, &word, bytes - at);
+	}
 }
 
 void schedule_print(const struct schedule *s)
@@ -122,7 +160,7 @@ void schedule_print(const struct schedule *s)
 		const struct histogram *h = &s->latency[kind];
 
 		histogram_merge(&all, h);
-		for (size_t i = 0; i < ARRAY_LEN(points) && h->count != 0; i++)
+		for (size_t i = 0; i < ARRAY_LEN(points) && h->count != 0 && s->arrived != 0; i++)
 			at += (size_t)snprintf(
 				figures + at, sizeof(figures) - at, "%s\"%s_%s_us\": %.2f",
 				at ? ", " : "", kind == SCHEDULE_READ ? "read" : "write",

@@ -93,8 +93,8 @@ class Plan:
             Row("gateway-ttl", "Gateway: CPU time per GET, with a TTL / without", "",
                 [self.pipelines("with a TTL", "hermes", "get", 16, 16, ttl=3600),
                  self.pipelines("without", "hermes", "get", 16, 16, True)], "server_us"),
-            self.gateway("raft-pipelines", "Raft gateway, one shard: SET, 16 pipelines of 16",
-                         "put", 16, 16, "raft, one shard"),
+            self.gateway("raft-pipelines", "Raft gateway: SET, 16 pipelines of 16",
+                         "put", 16, 16, "raft"),
             Row("raft-put-64", "Raft: PUT, 64 in flight", DISKS["raft"],
                 [self.closed_loop("Cairn", "raft", "put", 64),
                  self.closed_loop("etcd", "etcd", "put", 64, True)]),
@@ -111,9 +111,8 @@ def measure_rows(args: argparse.Namespace, net: network.Network) -> int:
     with Workspace(args.build, args.dir) as work:
         servers: dict[str, Callable[[], Server]] = {
             "hermes": lambda: Cluster(work, net, "hermes"),
-            "raft": lambda: Cluster(work, net, "raft"),
-            "raft, one shard": lambda: Cluster(work, net, "raft", shards=1),
-            "baseline": lambda: Cluster(work, net, "raft", build=args.baseline),
+            "raft": lambda: Cluster(work, net, "raft", shards=1),
+            "baseline": lambda: Cluster(work, net, "raft", shards=1, build=args.baseline),
             "Redis": lambda: Redis(work, net, True, PEERS["Redis"]),
             "Valkey": lambda: Redis(work, net, True, PEERS["Valkey"]),
             "etcd": lambda: Etcd(work, net)}

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compare a client of a lab on this machine with a baseline.
 
-  put   p50 of a lone durable PUT in a three-node mesh / the kernel-UDP baseline (udp_floor)
+  put   p50 of a lone durable PUT in a three-node mesh / the kernel-UDP baseline
   get   p50 of a lone GET of one key with client and worker polling / Redis on a UNIX socket
   cpu   client CPU time per GET with 64 in flight, shared memory / UDP without GSO
   gso   client CPU time per 800-byte PUT with 64 in flight, UDP with / without GSO
@@ -49,7 +49,7 @@ def client(lab: Lab, field: str, options: str, transport: str = "auto", gso: str
 
 @contextlib.contextmanager
 def put(work: Workspace) -> Sides:
-    floor = [work.tool("udp_floor"), work.dir, 1, 64, 0.07, 0.2]
+    floor = [work.tool("paced_load"), "floor", work.dir, "warmup=0.07", "secs=0.2"]
     options = "--op put --inflight 1 --keys 100 --warmup 100 --requests 600"
     with Lab(work, "--links", "mesh") as lab:
         yield client(lab, "p50_us", options), lambda: outcome(run(*floor)).p50_us

@@ -20,15 +20,15 @@ Times = dict[str, list[float]]  # for each call, the median and the maximum in m
 
 
 def measure(cluster: Cluster, secs: float) -> Times:
-    times: Times = json.loads(run(*cluster.client("service_load", cluster.endpoints(), "neighbour",
-                                                  secs)))
+    times: Times = json.loads(run(*cluster.client("paced_load", "neighbour", cluster.endpoints(),
+                                                  "warmup=0", f"secs={secs}")))
     return times
 
 
 def measure_during(flood: str, cluster: Cluster, secs: float) -> Times:
     work, end = cluster.work, time.monotonic() + START_SECS
-    process = work.spawn("flood", cluster.client("service_load", cluster.endpoints(), "flood",
-                                                 flood))
+    process = work.spawn("flood", cluster.client("paced_load", "flood", cluster.endpoints(),
+                                                 f"load={flood}"))
     while not work.last_output("flood").isdigit():
         if process.poll() is not None or time.monotonic() > end:
             raise Failed(f"the flood '{flood}' did not start: {work.last_output('flood')}")

@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from benchlib import command, rounds
 from benchlib.network import Network
-from benchlib.servers import Etcd, Lab
+from benchlib.servers import Etcd, Lab, settings
 from benchlib.workspace import Failed, Workspace, outcome, run
 
 PARTS = ["size", "etcd", "upkeep"]
@@ -41,8 +41,11 @@ class Store(Lab):
         self.settle()
 
     def load(self, name: str, secs: float, keys: int = 0, clients: int = 1) -> list[object]:
-        return ["env", "CAIRN_TRANSPORT=udp", self.work.tool("range_load"), self.endpoints(), name,
-                keys or self.keys, clients, secs]
+        """Churn warms up for longer, until the nodes delete keys as well as create them."""
+        return ["env", "CAIRN_TRANSPORT=udp", self.work.tool("paced_load"), "ranges",
+                self.endpoints(), *settings(
+                    load=name, keys=keys or self.keys, inflight=clients, zipf=int(name == "ycsb-e"),
+                    warmup=secs if name in ("churn", "paced") else secs / 4, secs=secs)]
 
     def entries(self) -> int:
         return max(int(node["store"]["keys"]) for node in self.json("status")["nodes"])

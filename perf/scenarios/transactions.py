@@ -13,9 +13,10 @@ from typing import NamedTuple
 
 from benchlib import command, network, paired
 from benchlib.paired import Row, Side
-from benchlib.servers import DISKS, Cluster, Etcd, Server
+from benchlib.servers import DISKS, Cluster, Etcd, Server, settings
 from benchlib.workspace import Sample, Workspace, outcome, sample
 
+SHARDED_RAFT = "raft, four shards"  # `cluster create` gives Raft one shard per worker
 WARMUP_SECS = 0.3
 
 
@@ -41,8 +42,8 @@ LOADS = {
 
 
 def take_cairn(load: Load, secs: float, cluster: Cluster) -> Sample:
-    return cluster.measure(cluster.client("service_load", cluster.endpoints(), load.workload,
-                                          load.size, WARMUP_SECS, secs), secs)
+    return cluster.measure(cluster.client("paced_load", "service", cluster.endpoints(), *settings(
+        load=load.workload, inflight=load.size, warmup=WARMUP_SECS, secs=secs)), secs)
 
 
 def take_etcd(load: Load, workload: str, secs: float, etcd: Etcd) -> Sample:
@@ -60,8 +61,10 @@ def row(name: str, engines: list[str], secs: float) -> Row:
     secs = max(secs, load.secs_min)
     if load.workload in ("lock", "locks"):
         peers = {"etcd, Mutex": load.workload, "etcd, lock service": f"{load.workload}-service"}
+    if "raft" in engines and load.workload in ("txn", "hot"):
+        engines = [*engines, SHARDED_RAFT]
     return Row(name, load.title, "", [
-        *(Side(engine.title(), engine, functools.partial(take_cairn, load, secs))
+        *(Side(engine.capitalize(), engine, functools.partial(take_cairn, load, secs))
           for engine in engines),
         *(Side(peer, "etcd", functools.partial(take_etcd, load, workload, secs), True)
           for peer, workload in peers.items())], load.figure,
@@ -85,7 +88,9 @@ def main() -> int:
     with Workspace(args.build, args.dir) as work:
         servers: dict[str, Callable[[], Server]] = {
             "etcd": lambda: Etcd(work, net),
-            **{engine: functools.partial(Cluster, work, net, engine) for engine in DISKS}}
+            "hermes": lambda: Cluster(work, net, "hermes"),
+            "raft": lambda: Cluster(work, net, "raft", shards=1),
+            SHARDED_RAFT: lambda: Cluster(work, net, "raft")}
         return paired.report(
             paired.Table(args.rounds, args.secs, net.describe()), rows, servers,
             args.save or os.path.join(os.path.dirname(args.build), "transactions.json"))

@@ -306,8 +306,7 @@ class Paired(unittest.TestCase):
                 loads.add((args[0], args[1] * (args[2] if len(args) == 5 else 1), args[-2:]))
                 if which.server in compare.PEERS and found.disks:
                     words = Redis.kv_load(redis, *args, **more)
-                    self.assertIn("redis-wait", words)
-                    self.assertIn(f"KV_LOAD_REPLICAS={int(found.disks[0]) - 1}", words)
+                    self.assertIn(f"replicas={int(found.disks[0]) - 1}", words)
             self.assertEqual(len(loads), 1, found.name)
             is_raft = found.sides[0].server.startswith("raft")
             self.assertEqual(found.disks, "" if args[0] == "get" else MAJORITY if is_raft else ALL)

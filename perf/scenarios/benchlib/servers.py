@@ -26,6 +26,11 @@ DIRECT_ENDPOINT = "10.77.0.1:7400"  # of node 0, after Lab.link_directly
 VALUE_BYTES, YCSB_BYTES = 64, 1024
 ALL, MAJORITY, NONE = "3 of 3 disks", "2 of 3 disks", "memory"  # where an acknowledged write is
 DISKS = {"hermes": ALL, "raft": MAJORITY}
+REQUESTS = {"put": "writes=1", "get": "preload=1", "hot put": "writes=1 keys=1",
+            "hot get": "preload=1 keys=1", "ycsb a": "writes=0.5 zipf=1 preload=1",
+            "ycsb b": "writes=0.05 zipf=1 preload=1", "mset": "load=merged writes=1",
+            "mget": "load=merged preload=1", "multi put": "load=multi writes=1",
+            "queue": "load=queue writes=1", "absent": "load=absent"}
 S = TypeVar("S", bound="Server")
 
 
@@ -68,13 +73,19 @@ def await_reply(address: str, command: str, wanted: str) -> str:
     raise Failed(f"{address} did not answer '{command}' with '{wanted}'")
 
 
+def settings(**values: object) -> list[str]:
+    """Return arguments for paced_load."""
+    return [f"{name}={value}" for name, value in values.items()]
+
+
 def kv_load(work: Workspace, protocol: str, address: str, request: str, connections: int,
             depth: int, warmup: float, secs: float, *, size: object = None,
-            **env: object) -> list[str]:
-    """Return the command for a load of Redis requests, with `depth` of them in each pipeline."""
-    return ["env", *(f"KV_LOAD_{name.upper()}={value}" for name, value in env.items()),
-            work.tool("kv_load"), protocol, address, request,
-            *map(str, (connections * depth, size or value_bytes(request), warmup, secs, depth))]
+            **more: object) -> list[str]:
+    """Return the command for one of REQUESTS, with `depth` of them in each pipeline."""
+    implied = dict(word.split("=") for word in REQUESTS[request].split())
+    return [work.tool("paced_load"), "memcached" if protocol == "memcached" else "redis", address,
+            *settings(connections=connections, pipeline=depth, value=size or value_bytes(request),
+                      warmup=warmup, secs=secs, **{**implied, **more})]
 
 
 class Server:
@@ -274,10 +285,11 @@ class Redis(Server):
             await_reply(f"{host.address}:{port}", "info persistence", "aof_rewrite_in_progress:0")
 
     def kv_load(self, request: str, connections: int, depth: int, warmup: float, secs: float,
-                disks: str = ALL) -> list[str]:
+                disks: str = ALL, **more: object) -> list[str]:
         """If the server has replicas, each pipeline that writes ends with a WAIT for them."""
-        return kv_load(self.work, "redis-wait" if len(self.pids) > 1 else "redis", self.address,
-                       request, connections, depth, warmup, secs, replicas=2 if disks == ALL else 1)
+        replicas = min(len(self.pids) - 1, 2 if disks == ALL else 1)
+        return kv_load(self.work, "redis", self.address, request, connections, depth, warmup, secs,
+                       replicas=replicas, **more)
 
 
 class Memcached(Server):

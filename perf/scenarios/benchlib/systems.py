@@ -96,7 +96,9 @@ class Systems:
         if load.system == "floor, memif":
             command = [*self.bench(f"floor --value {load.value_bytes}"), "--dir", data]
         else:
-            command = [self.work.tool("udp_floor"), data, *self.arguments(load)]
+            command = [self.work.tool("paced_load"), "floor", data,
+                       *map("=".join, zip(("inflight", "value", "warmup", "secs"),
+                                          self.arguments(load)))]
         return server.measure(command, self.secs)
 
     def core(self, _: Server, load: Load) -> Sample:

@@ -30,6 +30,11 @@ def generator(lab, build):
         done = load(*system, "fill=1")
         expect(done.returncode == 1 and "incorrect" in done.stderr, done)
     expect(len(counts) == 1 and 250 < min(counts) < 350, f"equal arrivals: {counts}")
+    for shape in ("writes=0.5 zipf=1", "load=merged", "load=merged writes=1", "load=multi writes=1",
+                  "load=absent", "ttl=100 value=2001"):
+        done = load("redis", about["redis"][0], "connections=3", "pipeline=4", "preload=1",
+                    *shape.split())
+        expect(done.returncode == 0 and json.loads(done.stdout)["requests"] % 4 == 0, done)
     lab.ctl("lab", "down", code=0)
 
 

@@ -11,7 +11,7 @@
 
 #include "dataplane/client/include/cairn_log.h"
 #include "dataplane/client/include/cairn_watch.h"
-#include "perf/services/service_load.h"
+#include "perf/paced/service.h"
 
 #define CALLS	 1000u
 #define PAUSE_MS 2
@@ -239,7 +239,7 @@ static void time_call(void (*call)(void), struct histogram *latency)
 	histogram_record(latency, outcome_clock_ns() - sent_ns);
 }
 
-void flood_run_neighbour(double secs)
+void flood_run_neighbour(void)
 {
 	static struct histogram locks, txns;
 
@@ -248,8 +248,8 @@ void flood_run_neighbour(double secs)
 	histogram_init(&txns);
 	take_free_lock(); /* these two open the sessions */
 	run_transaction();
-	for (uint64_t end_ns = outcome_clock_ns() + (uint64_t)(secs * 1e9);
-	     outcome_clock_ns() < end_ns; poll(NULL, 0, PAUSE_MS)) {
+	for (schedule_start(service_schedule); schedule_is_running(service_schedule);
+	     poll(NULL, 0, PAUSE_MS)) {
 		time_call(take_free_lock, &locks);
 		time_call(run_transaction, &txns);
 	}

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "perf/services/service_load.h"
+#include "perf/paced/service.h"
 
 #define KEYS		   10000u
 #define WATCHES_PER_HANDLE 250u
@@ -83,7 +83,7 @@ void txn_run_uniform(uint32_t count)
 	struct cairn *c = add_handle(l);
 
 	preload(l, c);
-	service_start();
+	schedule_start(service_schedule);
 	for (uint32_t i = 0; i < l->count; i++)
 		submit_txn(l, i);
 	while (cairn_wait(c, CAIRN_NEVER) != 0) {
@@ -94,8 +94,8 @@ void txn_run_uniform(uint32_t count)
 			if (!l->txns[slot].succeeded)
 				outcome_fail("a comparison failed");
 			cairn_txn_result_free(&l->txns[slot]);
-			service_record(l->sent_ns[slot]);
-			if (service_is_running())
+			schedule_record(service_schedule, l->sent_ns[slot]);
+			if (schedule_is_running(service_schedule))
 				submit_txn(l, slot);
 		}
 	}
@@ -123,7 +123,7 @@ static uint32_t on_result(struct load *l, const struct cairn_result *r, enum cai
 		service_check(status);
 		count += event->kind == kind;
 		if (event->kind == CAIRN_EVENT_PUT)
-			service_record(strtoull(event->value.data, NULL, 10));
+			schedule_record(service_schedule, strtoull(event->value.data, NULL, 10));
 	}
 	service_check(cairn_submit_watch(l->watchers[r->tag], r->tag));
 	return count;
@@ -169,8 +169,8 @@ void txn_run_watches(uint32_t count)
 		service_check(cairn_submit_watch(l->watchers[i], i));
 	}
 	await_events(l, CAIRN_EVENT_SYNCED, l->count);
-	service_start();
-	while (service_is_running()) {
+	schedule_start(service_schedule);
+	while (schedule_is_running(service_schedule)) {
 		snprintf(l->value, sizeof(l->value), "%0*" PRIu64, SERVICE_VALUE_BYTES,
 			 outcome_clock_ns());
 		service_check(cairn_submit(writer, &put));

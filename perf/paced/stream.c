@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "perf/compare/stream.h"
+#include "perf/paced/stream.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

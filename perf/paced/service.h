@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The workloads of service_load, and what they share. Any failure ends the program. */
-#ifndef CAIRN_PERF_SERVICES_SERVICE_LOAD_H
-#define CAIRN_PERF_SERVICES_SERVICE_LOAD_H
+/* The workloads of drive_service, and what they share. Any failure ends the program. */
+#ifndef CAIRN_PERF_PACED_SERVICE_H
+#define CAIRN_PERF_PACED_SERVICE_H
 
 #include "dataplane/client/include/cairn_lease.h"
-#include "perf/compare/outcome.h"
+#include "perf/paced/drive.h"
 
 #define SERVICE_TIMEOUT_NS  30000000000ull
 #define SERVICE_VALUE_BYTES 64
@@ -16,10 +16,7 @@ struct cairn *service_connect(uint32_t operations_max);
 /* Returns a session that has its lease. */
 struct cairn_session *service_open_session(void);
 
-/* Starts the warm-up, which the measurement follows. Any thread may call these three. */
-void service_start(void);
-bool service_is_running(void); /* until the measurement ends */
-void service_record(uint64_t sent_ns);
+extern struct schedule *service_schedule;
 
 #define TXN_COUNT_MAX 4000u
 void txn_run_uniform(uint32_t count);
@@ -33,6 +30,6 @@ void lease_run_locks(uint32_t count);
 void lease_run_renewals(uint32_t leases);
 
 _Noreturn void flood_run(const char *name);
-void flood_run_neighbour(double secs);
+void flood_run_neighbour(void);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * range_load ENDPOINTS LOAD KEYS CLIENTS SECS: the loads of perf/scenarios/ranges.py. Each client
- * is a thread with its own handle. etcd_load.go is the counterpart for etcd.
+ * The loads of perf/scenarios/ranges.py. Each client is a thread with its own handle. etcd_load.go
+ * is the counterpart for etcd.
  */
 #include <inttypes.h>
 #include <pthread.h>
@@ -11,8 +11,7 @@
 
 #include "dataplane/client/include/cairn.h"
 #include "dataplane/client/include/cairn_lease.h"
-#include "perf/compare/outcome.h"
-#include "perf/load/zipf.h"
+#include "perf/paced/drive.h"
 
 #define GROUP	     100u /* keys under each prefix, and watches that start together */
 #define WINDOW	     512u
@@ -27,12 +26,11 @@ struct client {
 	uint64_t random;
 	uint32_t open;
 	char key[48];
-	struct histogram latency;
 };
 
 static const uint8_t value[RECORD_BYTES];
-static uint64_t keys, begin_ns, end_ns, interval_ns;
-static struct zipf zipf;
+static uint64_t keys, interval_ns;
+static struct schedule *schedule;
 static void (*request)(struct client *c);
 
 static uint64_t scramble(uint64_t n)
@@ -98,7 +96,7 @@ static void ycsb_e(struct client *c)
 		require(r.status == CAIRN_OK, r.status);
 		return;
 	}
-	options.start = name(c, "user", zipf_rank(&zipf, draw(c)));
+	options.start = name(c, "user", zipf_rank(&schedule->popularity, draw(c)));
 	options.limit = 1 + draw(c) % GROUP;
 	must(read_all(c, options, RECORD_BYTES) != 0);
 }
@@ -190,13 +188,12 @@ static void *run(void *argument)
 {
 	struct client *c = argument;
 
-	for (uint64_t sent_ns; (sent_ns = outcome_clock_ns()) < end_ns;) {
+	for (uint64_t sent_ns; (sent_ns = outcome_clock_ns()) < schedule->end_ns;) {
 		uint64_t now_ns;
 
 		request(c);
+		schedule_record(schedule, sent_ns);
 		now_ns = outcome_clock_ns();
-		if (now_ns >= begin_ns && (now_ns < end_ns || c->latency.count == 0))
-			histogram_record(&c->latency, now_ns - sent_ns);
 		if (now_ns < sent_ns + interval_ns)
 			usleep((useconds_t)((sent_ns + interval_ns - now_ns) / 1000));
 	}
@@ -204,8 +201,7 @@ static void *run(void *argument)
 	return NULL;
 }
 
-/* Churn warms up for longer, until the nodes delete keys as well as create them. */
-static void choose(const char *load, uint64_t length_ns)
+static void choose(const char *load)
 {
 	static const struct {
 		const char *name;
@@ -219,41 +215,33 @@ static void choose(const char *load, uint64_t length_ns)
 	if (!request)
 		outcome_fail("'%s' is not a load", load);
 	interval_ns = strcmp(load, "paced") == 0 ? SECOND / 10 : 0;
-	zipf = zipf_make(keys, ZIPF_YCSB);
-	begin_ns =
-		outcome_clock_ns() + (request == churn || interval_ns ? length_ns : length_ns / 4);
-	end_ns = begin_ns + length_ns;
 }
 
-int main(int argc, char **argv)
+void drive_ranges(const struct drive *d, struct schedule *s)
 {
 	static struct client clients[CLIENTS_MAX];
-	struct cairn_options options = { .timeout_ns = 30 * SECOND, .operations_max = WINDOW };
-	uint32_t count;
+	const struct cairn_options options = { .endpoints = d->address,
+					       .timeout_ns = 30 * SECOND,
+					       .operations_max = WINDOW };
 
-	if (argc != 6)
-		outcome_fail("usage: range_load ENDPOINTS LOAD KEYS CLIENTS SECS");
-	options.endpoints = argv[1];
-	keys = (uint64_t)outcome_number(argv[3], GROUP, 1e9) / GROUP * GROUP;
-	count = (uint32_t)outcome_number(argv[4], 1, CLIENTS_MAX);
-	for (uint32_t i = 0; i < count; i++) {
+	schedule = s;
+	keys = s->keys - s->keys % GROUP;
+	if (keys == 0 || s->in_flight > CLIENTS_MAX)
+		outcome_fail("use at least keys=%u and at most inflight=%u", GROUP, CLIENTS_MAX);
+	for (uint32_t i = 0; i < s->in_flight; i++) {
 		if (cairn_connect(&options, &clients[i].c) != 0)
-			outcome_fail("cannot connect to '%s'", argv[1]);
+			outcome_fail("cannot connect to '%s'", d->address);
 		clients[i].random = scramble(outcome_clock_ns());
-		histogram_init(&clients[i].latency);
 	}
-	if (strcmp(argv[2], "fill") == 0 || strcmp(argv[2], "fill-ycsb") == 0) {
-		fill(clients, strcmp(argv[2], "fill") != 0);
-		return 0;
+	if (strcmp(d->load, "fill") == 0 || strcmp(d->load, "fill-ycsb") == 0) {
+		fill(clients, strcmp(d->load, "fill") != 0);
+		return;
 	}
-	choose(argv[2], (uint64_t)(outcome_number(argv[5], 0.01, 3600) * 1e9));
-	for (uint32_t i = 1; i < count; i++)
+	choose(d->load);
+	schedule_start(s);
+	for (uint32_t i = 1; i < s->in_flight; i++)
 		must(pthread_create(&clients[i].thread, NULL, run, &clients[i]) == 0);
 	run(clients);
-	for (uint32_t i = 1; i < count; i++) {
+	for (uint32_t i = 1; i < s->in_flight; i++)
 		pthread_join(clients[i].thread, NULL);
-		histogram_merge(&clients[0].latency, &clients[i].latency);
-	}
-	outcome_print(&clients[0].latency, begin_ns, end_ns);
-	return 0;
 }

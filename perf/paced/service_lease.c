@@ -14,7 +14,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#include "perf/services/service_load.h"
+#include "perf/paced/service.h"
 
 #define GRANTS_IN_FLIGHT 64u
 #define NS_PER_S	 1000000000ull
@@ -50,7 +50,7 @@ static struct cairn_lock *acquire(struct cairn_session *session, const char *nam
 	service_check(cairn_lock_acquire(session, cairn_text(name), cairn_text(""),
 					 SERVICE_TIMEOUT_NS, &lock));
 	if (++load.acquisitions == load.count)
-		service_start();
+		schedule_start(service_schedule);
 	return lock;
 }
 
@@ -58,14 +58,14 @@ static struct cairn_lock *acquire(struct cairn_session *session, const char *nam
 
 static void *contend(void *session)
 {
-	while (service_is_running()) {
+	while (schedule_is_running(service_schedule)) {
 		uint64_t sent_ns = outcome_clock_ns();
 		struct cairn_lock *lock = acquire(session, "lock");
 
 		if (load.holders++ != 0 || cairn_lock_token(lock) <= load.token)
 			outcome_fail("two clients hold the lock, or its token did not increase");
 		if (load.previous != session)
-			service_record(sent_ns);
+			schedule_record(service_schedule, sent_ns);
 		load.previous = session;
 		load.token = cairn_lock_token(lock);
 		load.holders--;
@@ -103,11 +103,11 @@ void lease_run_handovers(uint32_t count)
 
 static void *cycle(void *name)
 {
-	while (service_is_running()) {
+	while (schedule_is_running(service_schedule)) {
 		uint64_t sent_ns = outcome_clock_ns();
 
 		service_check(cairn_lock_release(acquire(load.session, name), SERVICE_TIMEOUT_NS));
-		service_record(sent_ns);
+		schedule_record(service_schedule, sent_ns);
 	}
 	return NULL;
 }
@@ -173,10 +173,10 @@ static void on_result(const struct cairn_result *result)
 	} else if (kind == CAIRN_LEASE_TXN) {
 		cairn_txn_result_free(&lease->attached);
 		if (++load.ready == load.count)
-			service_start();
+			schedule_start(service_schedule);
 	} else {
 		if (result->status == CAIRN_OK)
-			service_record(lease->sent_ns);
+			schedule_record(service_schedule, lease->sent_ns);
 		lease->sent_ns = 0;
 	}
 }
@@ -189,7 +189,7 @@ void lease_run_renewals(uint32_t leases)
 
 	load.count = leases;
 	load.client = service_connect(leases + SERVICE_BATCH);
-	while (service_is_running()) {
+	while (schedule_is_running(service_schedule)) {
 		uint64_t due = (outcome_clock_ns() - first_ns) * load.count / NS_PER_S;
 		uint32_t count;
 

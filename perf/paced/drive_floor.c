@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * udp_floor DIR IN_FLIGHT VALUE_BYTES WARMUP SECS
- *
  * Measures the minimum cost of a replicated durable write over kernel sockets. A client sends to a
- * leader, which forwards to two followers. All three write synchronously to their own files in DIR,
- * and the leader replies after both acknowledgements. There is no protocol and no store. Requests
- * that arrive meanwhile form the next batch.
+ * leader, which forwards to two followers. All three write synchronously to their own files in the
+ * directory that is given as the address, and the leader replies after both acknowledgements. There
+ * is no protocol and no store. Requests that arrive meanwhile form the next batch.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -17,7 +15,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "perf/compare/outcome.h"
+#include "perf/paced/drive.h"
 
 #define BATCH_MAX   256
 #define HEAD_BYTES  32u /* request number, padded to a realistic header size */
@@ -50,8 +48,7 @@ struct address {
 struct floor {
 	struct address client, leader, acks, follower[FOLLOWERS];
 	const char *dir;
-	uint32_t in_flight, message_bytes;
-	double warmup, secs;
+	uint32_t message_bytes;
 };
 
 static struct address open_address(void)
@@ -172,53 +169,41 @@ static _Noreturn void lead(struct floor *f)
 }
 
 /* The warm-up starts at the first reply, when the logs have been created. */
-static void run_client(struct floor *f)
+static void run_client(struct floor *f, struct schedule *s)
 {
 	static struct batch b;
-	static struct histogram latency;
 	static uint64_t sent_ns[2 * BATCH_MAX];
-	uint64_t now_ns = outcome_clock_ns(), begin_ns = 0, end_ns = UINT64_MAX, number = 0;
+	uint64_t number = 0;
 
-	histogram_init(&latency);
-	b.count = (int)f->in_flight;
-	while (now_ns < end_ns) {
+	for (b.count = (int)s->in_flight; schedule_is_running(s);) {
+		uint64_t now_ns = outcome_clock_ns();
+
 		for (int i = 0; i < b.count; i++) {
-			number++;
-			store_u64(b.text[i], number);
+			store_u64(b.text[i], ++number);
 			sent_ns[number % ARRAY_LEN(sent_ns)] = now_ns;
 		}
 		batch_send(&b, f->client.socket, &f->leader, f->message_bytes);
 		batch_receive(&b, f->client.socket);
-		now_ns = outcome_clock_ns();
-		if (begin_ns == 0) {
-			begin_ns = now_ns + (uint64_t)(f->warmup * 1e9);
-			end_ns = begin_ns + (uint64_t)(f->secs * 1e9);
-		}
-		for (int i = 0; i < b.count && now_ns >= begin_ns && now_ns < end_ns; i++)
-			histogram_record(&latency,
-					 now_ns -
-						 sent_ns[batch_number(&b, i) % ARRAY_LEN(sent_ns)]);
+		for (int i = 0; i < b.count; i++)
+			schedule_record(s, sent_ns[batch_number(&b, i) % ARRAY_LEN(sent_ns)]);
+		if (s->end_ns == 0)
+			schedule_start(s);
 	}
-	outcome_print(&latency, begin_ns, end_ns);
 }
 
-int main(int argc, char **argv)
+void drive_floor(const struct drive *d, struct schedule *s)
 {
 	struct timeval silence = { .tv_sec = SILENCE_S };
 	struct floor f;
 
-	if (argc != 6)
-		outcome_fail("usage: udp_floor DIR IN_FLIGHT VALUE_BYTES WARMUP SECS");
+	if (s->in_flight > BATCH_MAX || s->value_bytes > VALUE_MAX)
+		outcome_fail("use at most inflight=%d and value=%u", BATCH_MAX, VALUE_MAX);
 	f = (struct floor) { .client = open_address(),
 			     .leader = open_address(),
 			     .acks = open_address(),
 			     .follower = { open_address(), open_address() },
-			     .dir = argv[1],
-			     .in_flight = (uint32_t)outcome_number(argv[2], 1, BATCH_MAX),
-			     .message_bytes =
-				     HEAD_BYTES + (uint32_t)outcome_number(argv[3], 1, VALUE_MAX),
-			     .warmup = outcome_number(argv[4], 0, 3600),
-			     .secs = outcome_number(argv[5], 0.01, 3600) };
+			     .dir = d->address,
+			     .message_bytes = HEAD_BYTES + s->value_bytes };
 	for (int node = 0; node <= FOLLOWERS; node++) {
 		pid_t pid = fork();
 
@@ -232,6 +217,5 @@ int main(int argc, char **argv)
 		lead(&f);
 	}
 	setsockopt(f.client.socket, SOL_SOCKET, SO_RCVTIMEO, &silence, sizeof(silence));
-	run_client(&f);
-	return 0;
+	run_client(&f, s);
 }
