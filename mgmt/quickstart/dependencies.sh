@@ -17,7 +17,8 @@ declare -A dependencies=(
 	[clang]="clang llvm=llvm-symbolizer libclang-rt-dev=-"
 	[lint]="clang-format clang-tidy shellcheck flake8 mypy golang-go=go lua-check=luacheck
 		php-cli=php ruby yamllint ca-certificates=-"
-	[lab]="curl gdb procps=ps util-linux=setsid redis-tools=redis-cli python3-redis=redis.py"
+	[lab]="curl gdb procps=ps util-linux=setsid redis-tools=redis-cli python3-redis=redis.py
+		strace"
 	[network]="iproute2=ip iputils-ping=ping mount nftables=nft tcpdump openssh-client=ssh
 		dropbear-bin=dropbear systemd=systemctl"
 	[bindings]="golang-go=go python3-venv=ensurepip.py python3-hiredis=hiredis.py

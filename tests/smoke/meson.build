@@ -167,6 +167,9 @@ if build_benchmarks
     args: [files('operations/bench_per_core.py'), meson.project_build_root()],
     suite: ['smoke', 'operations'], depends: programs + load_generators, is_parallel: false,
     timeout: 240)
+  test('smoke_io_core', find_program('storage/io_core.py'), args: meson.project_build_root(),
+    suite: ['smoke', 'storage'], depends: programs + load_generators, is_parallel: false,
+    timeout: 300)
   test('smoke_bench_latency', python,
     args: [files('operations/bench_latency.py'), meson.project_build_root()],
     suite: ['smoke', 'operations'], depends: programs + load_generators, is_parallel: false,

@@ -464,7 +464,7 @@ static void says_why_it_cannot_read(void **state)
 /* The shipped file is the printed reference, is valid, and holds exactly the defaults. */
 static void reference_is_true(void **state)
 {
-	static char printed[16384], shipped[16384];
+	static char printed[32768], shipped[32768];
 	static struct config c, defaults;
 	char name[64], value[700], other[700];
 	struct problem p;
