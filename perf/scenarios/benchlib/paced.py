@@ -100,8 +100,10 @@ class Single(PacedLab):
     """One node whose worker polls on its own core. All other threads share the client's core."""
 
     def __init__(self, work: Workspace, device: str, keys: int, wraps: bool = False) -> None:
-        super().__init__(work, "--nodes", 1, "--links", device, "--idle", "spin",
-                         "--wal-bytes", log_size(keys), *capacity(keys))
+        super().__init__(work, "--nodes", 1, "--links", device, "--wal-bytes", log_size(keys),
+                         *capacity(keys))
+        # `lab up --idle spin` would make the unused switch poll too, and preempt the client.
+        self.reconfigure(lambda _, text: re.sub(r'idle = "\w+"', 'idle = "spin"', text))
         self.env = {"CAIRN_KEY": f"{self.dir}/bench.key", "CAIRN_TRANSPORT": "udp"}
         self.ctl("client", "add", "bench", "--read", "", "--write", "",
                  "--out", self.env["CAIRN_KEY"])
