@@ -30,11 +30,11 @@ static void stalled(struct pace *p, uint64_t now_ns)
 	if (apart_ns < PACE_APART_NS)
 		return;
 	p->stalled_ns = p->eased_ns = now_ns;
-	if (apart_ns > PACE_RECUR_NS || now_ns < p->rest_ns || p->is_light ||
-	    p->usual_ns < PACE_FAST_NS)
+	if (now_ns < p->rest_ns || p->is_light || p->usual_ns < PACE_FAST_NS)
 		return;
 	p->failures = longer_ns >= max_ns && apart_ns < FREQUENT_NS ? p->failures + 1 : 0;
-	longer_ns = max_u64(longer_ns, max_u64(p->usual_ns, PACE_ROUND * p->gap_ns));
+	if (apart_ns <= PACE_RECUR_NS)
+		longer_ns = max_u64(longer_ns, max_u64(p->usual_ns, PACE_ROUND * p->gap_ns));
 	p->pause_ns = min_u64(longer_ns, max_ns);
 	if (p->failures == PACE_FAILURES_MAX) {
 		p->pause_ns = 0;
@@ -68,7 +68,7 @@ void pace_gather(struct pace *p, uint64_t now_ns, uint32_t updates)
 static bool wait_was_useful(const struct pace *p)
 {
 	return p->bursts >= PACE_BURSTS &&
-	       (p->gathered >= PACE_MANY || p->last_ns >= p->began_ns + p->pause_ns * 2 / 3);
+	       (p->gathered >= PACE_MANY || p->last_ns >= p->began_ns + p->pause_ns * 3 / 4);
 }
 
 void pace_began(struct pace *p, uint64_t now_ns)

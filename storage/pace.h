@@ -21,7 +21,7 @@
 #define PACE_STALL_NS	  3000000u     /* a stall takes at least this long */
 #define PACE_STALL_TIMES  8u	       /* and at least this multiple of a typical write */
 #define PACE_APART_NS	  20000000u    /* stalls closer together count as one */
-#define PACE_RECUR_NS	  1250000000u  /* stalls further apart are unrelated */
+#define PACE_RECUR_NS	  1250000000u  /* stalls further apart start no pacing */
 #define PACE_EASE_NS	  100000000u   /* the interval shrinks by 1/64 this often */
 #define PACE_INTERVAL_NS  1000000u     /* maximum interval */
 #define PACE_TIMES_MAX	  4u	       /* or this many typical write times, if that is longer */

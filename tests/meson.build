@@ -96,6 +96,7 @@ unit_tests = [
   {'name': 'base', 'deps': replication_dep},
   {'name': 'crc', 'deps': storage_dep},
   {'name': 'wire', 'deps': replication_dep},
+  {'name': 'wire_list', 'deps': replication_dep},
   {'name': 'edit', 'deps': replication_dep},
   {'name': 'clocks', 'deps': replication_dep},
   {'name': 'pieces', 'deps': replication_dep},

@@ -67,6 +67,12 @@ static void update(enum wire_type type, const char *prefix, uint32_t first, uint
 	}
 }
 
+static uint64_t wall_ms(void *context)
+{
+	(void)context;
+	return 1800000000000ull + rig.now_ns / 1000000;
+}
+
 static int set_up(void **state)
 {
 	const struct client_core_config config = { .seed = 1,
@@ -80,6 +86,7 @@ static int set_up(void **state)
 	rig_make(RIG_NODES, SHARDS);
 	for (uint8_t n = 0; n < RIG_NODES; n++) {
 		rig.node[n].config.store.keys_max = 8192;
+		rig.node[n].config.wall_ms = wall_ms;
 		rig_start(n);
 	}
 	rig_serve();

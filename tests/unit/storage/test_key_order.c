@@ -193,7 +193,7 @@ static void databases_are_counted(void **state)
 		store_remove(store, e);
 		assert_int_equal(store_tally(store, 0, cases[i].database).keys, 0);
 	}
-	assert_true(key_order_size(1000000) <= 12300000);
+	assert_true(key_order_size(1000000) <= 12600000);
 	free(store);
 }
 

@@ -203,7 +203,7 @@ static void a_few_clients_keep_their_throughput(void **state)
 		struct pace p = { 0 };
 		uint64_t now_ns = SECOND;
 
-		assert_true(run(&p, &d, &now_ns, 3ull * SECOND, clients).waited_ns < SECOND / 20);
+		assert_true(run(&p, &d, &now_ns, 3ull * SECOND, clients).writes > 19 * d.allowed);
 	}
 }
 
