@@ -29,6 +29,8 @@ static void housekeep(struct worker *w)
 	wal_scrub(w->log.wal, w->base.now_ns, w->base.config.scrub_ns);
 	w->log.fits_seq = 0; /* it may have found that the disk fails */
 	worker_publish(w);
+	if (w->base.config.on_growth)
+		w->base.config.on_growth(w->base.config.growth_context, w->log.store);
 	if (w->base.config.service)
 		view_service_housekeep(&w->service);
 }

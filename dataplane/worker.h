@@ -18,6 +18,7 @@ struct worker;
  * worker_size, worker_init: mem (BLOCK_BYTES aligned) stays the caller's. disk is open and
  * formatted; *sb is its superblock after superblock_advance (the incarnation is durable).
  * stats: this worker's slot of the shared region, or private memory; the worker alone writes it.
+ * Unless config->store_memory is set, the store is at the start of mem.
  */
 uint64_t worker_size(const struct worker_config *config, const struct superblock *sb);
 _Static_assert(WORKER_BATCH_BYTES_MIN > ACTIONS_MAX * RECORD_BYTES_MAX, "one step, one batch");

@@ -71,7 +71,7 @@ static struct replica_config replica_config_of(const struct worker_config *c,
 
 static uint64_t own_store_bytes(const struct worker_config *config)
 {
-	return config->store_memory ? 0 : round_up(store_size(&config->store), 64);
+	return config->store_memory ? 0 : round_up(store_size(&config->store), BLOCK_BYTES);
 }
 
 uint64_t worker_size(const struct worker_config *config, const struct superblock *sb)
@@ -80,7 +80,7 @@ uint64_t worker_size(const struct worker_config *config, const struct superblock
 	uint64_t bytes = round_up(wal_size(&config->wal), BLOCK_BYTES);
 
 	must(config->worker_index < config->worker_count);
-	/* The log comes first: it alone needs whole blocks. */
+	/* The store comes first, where any huge pages are. The log follows at a block boundary. */
 	bytes += round_up(sizeof(struct worker), 64);
 	bytes += own_store_bytes(config);
 	bytes += round_up(view_service_size(config), 64);
@@ -108,7 +108,7 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 			   const struct superblock *sb, struct netdev *net, struct blockdev *disk,
 			   struct worker_stats *stats)
 {
-	uint8_t *wal_mem = mem;
+	uint8_t *wal_mem = (uint8_t *)mem + own_store_bytes(config);
 	uint8_t *p = wal_mem + round_up(wal_size(&config->wal), BLOCK_BYTES);
 	struct worker *w = (struct worker *)(void *)p;
 
@@ -139,10 +139,9 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 	seal_init(&w->tx, p);
 	p += round_up(seal_size(config, sb), 64);
 	links_init(&w->links, &w->tx, config->board ? &config->board->links : NULL);
-	log_init(
-		&w->log, &w->base, wal_init(wal_mem, &config->wal, disk, sb),
-		store_init(config->store_memory ? config->store_memory : p, &w->base.config.store));
-	p += own_store_bytes(config);
+	log_init(&w->log, &w->base, wal_init(wal_mem, &config->wal, disk, sb),
+		 store_init(config->store_memory ? config->store_memory : mem,
+			    &w->base.config.store));
 	w->tx.store = w->log.store;
 	w->tx.bodies = w->log.bodies;
 	shards_init(&w->shards, &w->tx, &w->log);

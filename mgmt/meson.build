@@ -94,7 +94,7 @@ telemetry_dep = declare_dependency(link_with: telemetry_lib,
 
 # Everything except main() is a library, which the unit tests link.
 cairnd_lib = static_library('cairnd', cairnd_sources, '../dataplane/port/netdev_device.c',
-  '../dataplane/port/netdev_eal.c', '../dataplane/port/netdev_plan.c', include_directories: root,
+  '../dataplane/port/netdev_eal.c', '../dataplane/port/netdev_none.c', include_directories: root,
   dependencies: [telemetry_dep, microhttpd_dep, nic_ids_dep], override_options: mgmt_options)
 # cairnd predicts capacities with the log's own formulas, whose files also refer to the disk.
 cairnd_dep = declare_dependency(link_with: cairnd_lib, include_directories: root,
@@ -173,6 +173,6 @@ redis_import_deps = [kv_text_dep, hiredis_dep, openssl_dep]
 redis_import_lib = static_library('redis_import', redis_import_sources, link_with: redis_layout_lib,
   dependencies: redis_import_deps, override_options: mgmt_options)
 redis_import_dep = declare_dependency(link_with: redis_import_lib, dependencies: redis_import_deps)
-cairnctl = executable('cairnctl', cairnctl_sources, must_print,
+cairnctl = executable('cairnctl', cairnctl_sources, must_print, '../dataplane/port/netdev_none.c',
   dependencies: [telemetry_dep, cairn_dep, kv_text_dep, nic_ids_dep, redis_import_dep, cli_dep,
-  dependency('threads')], install: true, override_options: mgmt_options)
+  blockdev_file_dep, dependency('threads')], install: true, override_options: mgmt_options)

@@ -79,7 +79,7 @@ struct replica_client replica_client(struct replica *r, uint64_t number)
 
 	if (s)
 		return (struct replica_client) { true, false, s->release, s->opened_ip, s->client };
-	return (struct replica_client) { .moved = slot < r->sessions.count &&
+	return (struct replica_client) { .moved = slot < r->sessions.filled &&
 						  r->sessions.list[slot].id != number &&
 						  (uint32_t)r->sessions.list[slot].id ==
 							  (uint32_t)number };

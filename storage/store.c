@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * store.c: the entries, and what each needs of the index and the pool of blobs. All is carved from
- * one piece of memory in this order: struct store, index, entries, segments, seals, shards,
- * schedule, ordered index, bodies, pool.
+ * one piece of memory in this order: struct store, index, schedule, shards, entries, segments,
+ * seals, ordered index, bodies, pool.
  */
 #include "storage/store.h"
 
@@ -17,6 +17,7 @@
 #include "storage/blob_pool.h"
 #include "storage/body.h"
 #include "storage/crc_long.h"
+#include "storage/store_growth.h"
 #include "storage/store_hidden.h"
 #include "storage/store_layout.h"
 #include "storage/store_order.h"
@@ -53,6 +54,7 @@ struct store {
 	uint64_t logged_bytes;		   /* their sum */
 	struct store_amount hosted;	   /* store_hosted, without bodies */
 	uint32_t hidden_data;		   /* see store_has_hidden_data */
+	uint64_t bytes;			   /* store_size */
 	uint32_t keys;
 	uint32_t keys_end;
 	uint32_t keys_max;
@@ -92,13 +94,20 @@ static struct store_config with_overdraft(const struct store_config *config)
 	return total;
 }
 
+uint64_t store_fixed_size(const struct store_config *nominal)
+{
+	uint32_t keys_max = with_overdraft(nominal).keys_max;
+
+	return round_up(sizeof(struct store), LINE_BYTES) + key_index_size(keys_max) +
+	       schedule_size(keys_max);
+}
+
 uint64_t store_size(const struct store_config *nominal)
 {
 	const struct store_config total = with_overdraft(nominal), *config = &total;
 
-	return round_up(sizeof(struct store), LINE_BYTES) + key_index_size(config->keys_max) +
-	       entries_bytes(config) + segments_bytes(config) + seals_bytes(config) +
-	       round_up(config->keys_max, LINE_BYTES) + schedule_size(config->keys_max) +
+	return store_fixed_size(nominal) + entries_bytes(config) + segments_bytes(config) +
+	       seals_bytes(config) + round_up(config->keys_max, LINE_BYTES) +
 	       key_order_size(config->keys_max) + bodies_size(config->blob_bytes) +
 	       blob_pool_size(config->blob_bytes);
 }
@@ -131,21 +140,20 @@ struct store *store_init(void *mem, const struct store_config *nominal)
 	must((uintptr_t)mem % LINE_BYTES == 0);
 	must(config->keys_max >= 1 && config->keys_max <= STORE_KEYS_MAX);
 	memset(s, 0, sizeof(*s));
+	s->bytes = store_size(nominal);
 	s->keys_max = config->keys_max;
 	s->shard_count = config->shard_count ? config->shard_count : 1;
 	p += round_up(sizeof(*s), LINE_BYTES);
-	s->entries = (struct entry *)(void *)(p + key_index_size(config->keys_max));
+	s->shards = (uint8_t *)mem + store_fixed_size(nominal);
+	s->entries = (struct entry *)(void *)(s->shards + round_up(config->keys_max, LINE_BYTES));
 	key_index_init(&s->index, p, s->entries, config->keys_max);
-	p += key_index_size(config->keys_max) + entries_bytes(config);
+	schedule_init(&s->schedule, p + key_index_size(config->keys_max), config->keys_max);
+	p = (uint8_t *)s->entries + entries_bytes(config);
 	s->segments = (uint32_t *)(void *)p;
 	p += segments_bytes(config);
 	s->seals = (struct data_crc *)(void *)p;
 	s->index.checksums = (uintptr_t)p;
 	p += seals_bytes(config);
-	s->shards = p;
-	p += round_up(config->keys_max, LINE_BYTES);
-	schedule_init(&s->schedule, p, config->keys_max);
-	p += schedule_size(config->keys_max);
 	s->order.entries = s->entries;
 	s->order.shards = s->shards;
 	s->order.layout = &s->head.layout;
@@ -157,6 +165,28 @@ struct store *store_init(void *mem, const struct store_config *nominal)
 	s->bodies.shard_of_entry = s->shards;
 	describe(s, config->seed);
 	return s;
+}
+
+/* A search may link the whole backlog at once, so every key counts as having a fork. */
+void store_extents(const struct store *s, struct store_extent ret[STORE_EXTENTS])
+{
+	const struct blob_pool *pool = &s->pool;
+	const void *const arrays[STORE_EXTENTS][2] = {
+		{ s->shards, s->shards + s->keys_end },
+		{ s->entries, s->entries + s->keys_end },
+		{ s->segments, s->segments + s->keys_end },
+		{ s->seals, s->seals + s->keys_end },
+		{ s->order.groups, s->order.forks + SHARDS_MAX + s->keys_end },
+		{ s->bodies.by_name, s->bodies.slots + s->bodies.slot_end },
+		{ pool->arena, pool->arena + ((uint64_t)pool->page_begun << pool->page_shift) },
+		{ pool->pages, pool->pages + pool->page_begun },
+	};
+	uint64_t end = s->bytes;
+
+	for (uint32_t i = STORE_EXTENTS; i-- > 0; end = ret[i].start)
+		ret[i] = (struct store_extent) { .start = (uintptr_t)arrays[i][0] - (uintptr_t)s,
+						 .end = end,
+						 .used = (uintptr_t)arrays[i][1] - (uintptr_t)s };
 }
 
 uint64_t store_hash(const struct store *s, const uint8_t *key, uint32_t key_bytes)

@@ -61,6 +61,9 @@ struct worker_config {
 	 */
 	void *store_memory;
 	uint64_t (*reader_ns)(void *context);
+	/* If set, housekeeping calls it so that memory can be populated ahead of the store. */
+	void (*on_growth)(void *context, const struct store *store);
+	void *growth_context;
 	struct wal_config wal;			  /* batch_bytes_max >= WORKER_BATCH_BYTES_MIN */
 	uint64_t secret[2];			  /* as in replica_config */
 	uint32_t ops_max, held_max, sessions_max; /* as in replica_config, per shard */

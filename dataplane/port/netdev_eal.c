@@ -226,8 +226,10 @@ int netdev_eal_fill(struct netdev_eal *eal, const struct netdev_dpdk_options *op
 
 	if (r < 0)
 		return r;
-	eal->buffers =
-		options->buffers ? options->buffers : max_u32(eal->buffers, NETDEV_BUFFERS_DEFAULT);
+	if (options->buffers != 0)
+		eal->buffers = options->buffers;
+	else if (options->device_count != 1 || strcmp(options->devices[0], "udp:") != 0)
+		eal->buffers = max_u32(eal->buffers, NETDEV_BUFFERS_DEFAULT);
 	r = choose_memory(eal, options->memory, physical,
 			  megabytes_needed(eal, jumbo, HUGE_PAGE_BYTES_MIN), error);
 	if (r < 0)

@@ -150,6 +150,11 @@ uint32_t netdev_plan_buffers(enum netdev_kind kind, uint16_t workers, uint16_t q
 
 	if (held == 0)
 		return 0;
+	/* Sockets recover from an empty pool, so only the other threads' buffers count. */
+	if (kind == NETDEV_UDP) {
+		caches = caches / (workers + 2u) * workers;
+		rings -= 2 * NETDEV_HANDOFF_RING;
+	}
 	return (uint32_t)round_up(held * queues + caches + rings + workers * WORKER_HOLDS,
 				  BUFFERS_ROUND);
 }

@@ -197,7 +197,7 @@ static void run(struct sequencer *q)
 	if (f->parked_count != 0)
 		fence_release(q->shards);
 	if (q->buffers) {
-		upload_poll(q);
+		upload_advance(q);
 		leader_poll(q);
 	}
 	fence_activate(f, f->guards || f->lacks_parts || q->keys.leading ||
@@ -213,7 +213,7 @@ static void run_raft(struct sequencer *q)
 	q->due_ns = UINT64_MAX;
 	if (f->parked_count != 0) /* before another hold can follow one that has run out */
 		fence_release(q->shards);
-	upload_poll(q);
+	upload_advance(q);
 	groups_poll(q);
 	q->changes = q->board->changes;
 	fence_activate(f, f->guards || q->base->now_ns < q->board->holds_end_ns);

@@ -215,7 +215,7 @@ void parts_poll(struct sequencer *q);
 void keys_poll(struct sequencer *q);
 void record_poll(struct sequencer *q);
 void leader_poll(struct sequencer *q);
-void upload_poll(struct sequencer *q);
+void upload_advance(struct sequencer *q);
 void groups_poll(struct sequencer *q);
 
 /* keys.c */

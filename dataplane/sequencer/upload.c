@@ -72,7 +72,7 @@ void upload_on_piece(struct sequencer *q, struct request *r, const struct wire_m
 	}
 }
 
-void upload_poll(struct sequencer *q)
+void upload_advance(struct sequencer *q)
 {
 	uint64_t silent_ns = SILENT_RETRANSMITS * q->base->config.retransmit_ns;
 

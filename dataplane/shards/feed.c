@@ -45,8 +45,6 @@ void feed_init(struct feed *f, void *mem, uint32_t capacity, const struct store 
 	for (uint32_t i = 0; i < capacity; i++) {
 		LIST_INIT(&f->buckets[i]);
 		f->recent[i] = 0;
-		topics[i].start = 0;
-		LIST_INSERT_HEAD(&f->free, &topics[i], bucket);
 	}
 }
 
@@ -222,8 +220,8 @@ struct topic *feed_victim(struct feed *f, const struct client_addr *from)
 	for (uint32_t i = 0; i < VICTIM_SAMPLES; i++) {
 		struct topic *t = &f->topics[(f->hand += VICTIM_STRIDE) & (f->capacity - 1)];
 
-		if (t->start != 0 && !(t->kind & CHANGES_LOCKS) && t->holds <= FEED_HOLDS_MAX &&
-		    has_larger_share(f, t->owner, owner))
+		if (t < f->topics + f->topics_end && t->start != 0 && !(t->kind & CHANGES_LOCKS) &&
+		    t->holds <= FEED_HOLDS_MAX && has_larger_share(f, t->owner, owner))
 			return t;
 	}
 	return NULL;
@@ -240,7 +238,10 @@ static struct topic *create(struct feed *f, const struct topic *fields)
 {
 	struct topic *t = LIST_FIRST(&f->free);
 
-	LIST_REMOVE(t, bucket);
+	if (t)
+		LIST_REMOVE(t, bucket);
+	else
+		t = &f->topics[f->topics_end++];
 	*t = *fields;
 	t->start = t->oldest = t->last = f->head;
 	TAILQ_INIT(&t->waiting);

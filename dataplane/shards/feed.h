@@ -59,6 +59,7 @@ struct feed {
 	uint32_t changes_max;
 	const struct store *store;
 	struct topic *topics;
+	uint32_t topics_end;	       /* the topics from here on are uninitialised */
 	struct topic *all[SHARDS_MAX]; /* each shard's topic with CHANGES_ALL, or NULL */
 	uint32_t hand;		       /* where the search for a topic to displace continues */
 	struct watcher_list ready;

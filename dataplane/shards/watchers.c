@@ -38,8 +38,9 @@ void watchers_init(struct shards *s, void *mem)
 
 	TAILQ_INIT(&w->held);
 	TAILQ_INIT(&w->free);
-	for (uint32_t i = 0; i < capacity; i++)
-		TAILQ_INSERT_TAIL(&w->free, &all[i], link);
+	TAILQ_INSERT_HEAD(&w->free, all, link);
+	w->unused = all + 1;
+	w->end = all + capacity;
 	feed_init(&w->feed, all + capacity, capacity, s->store);
 }
 
@@ -138,6 +139,10 @@ static void hold(struct shards *s, const struct watcher *request)
 	struct watcher *q = TAILQ_FIRST(&w->free);
 
 	TAILQ_REMOVE(&w->free, q, link);
+	if (TAILQ_EMPTY(&w->free) && w->unused < w->end) {
+		TAILQ_INSERT_HEAD(&w->free, w->unused, link);
+		w->unused++;
+	}
 	*q = *request;
 	TAILQ_INSERT_TAIL(&q->topic->waiting, q, link);
 	TAILQ_INSERT_TAIL(&w->held, q, held);

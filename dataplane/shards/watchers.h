@@ -23,6 +23,7 @@ struct watchers {
 	struct write_pause writes;
 	struct watcher_list held; /* oldest first */
 	struct watcher_list free;
+	struct watcher *unused, *end; /* untouched memory, which refills `free` */
 	struct feed feed;
 	/* New transactions are refused until pause_end_ns, for at most a part of each cycle. */
 	uint64_t pause_end_ns, cycle_end_ns;

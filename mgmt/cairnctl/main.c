@@ -82,6 +82,11 @@ static const struct ctl_command commands[] = {
 	 "\"0|1,2\" isolates node 0 from nodes 1 and 2. \"0>1\" blocks only the traffic\n"
 	 "from node 0 to node 1. \"off\" restores all links.",
 	 options_lab, lab_partition, 1, 1, CTL_HERE},
+	{"cluster size", "", "Compute the settings, RAM and disk space for a data set",
+	 "With these settings, the data takes about 90% of the cluster's capacity. For keys\n"
+	 "with a TTL, add 24 bytes to the value size. The RAM excludes the operating system\n"
+	 "and assumes the udp: device. The command contacts no machine.",
+	 options_size, provision_size, 0, 0, CTL_HERE},
 	{"cluster create", "HOST...", "Create a secured cluster on these machines, over SSH",
 	 "Each HOST is root@NAME for a server, or cairn@ADDRESS for an appliance. With\n"
 	 "--install, a server that lacks Cairn first gets the Debian packages, the RPM or\n"

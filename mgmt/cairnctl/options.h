@@ -162,6 +162,16 @@ static const struct ctl_option options_events[] = {
 	{"certificate", "PEM", "its own TLS certificate and private key", 0}, \
 	{"address", "ADDRESS", "[net] address of the new node (default: automatic)", 'a'}, \
 	OPTIONS_PROVISION
+static const struct ctl_option options_size[] = {
+	{"keys", "N", "number of keys", 0},
+	{"key-size", "SIZE", "average size of a key (default 32)", 0},
+	{"value-size", "SIZE", "average size of a value", 0},
+	{"hosted", "SIZE", "memory budget of a hosted database; repeatable", 0},
+	{"redis", NULL, "include the Redis gateway", 0},
+	{"engine", "hermes|raft", "replication engine (default hermes)", 0},
+	{"set", "SETTING=VALUE", "assume a setting, e.g. cpu.workers=2; repeatable", 0},
+	{0},
+};
 static const struct ctl_option options_create[] = {
 	{"from-backup", "SOURCE", "restore this file, directory or rclone REMOTE:PATH", 0},
 	OPTION_UNTIL,

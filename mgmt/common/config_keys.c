@@ -92,10 +92,10 @@ const struct config_key config_keys[] = {
 	{ "memory", "keys_max", CONFIG_NUMBER, AT(memory_keys_max), .min = 1024, .max = 1u << 31,
 	  .value = "1_000_000",
 	  .help = "Maximum number of keys, including tombstones of deleted keys. The node\n"
-		  "allocates 96 bytes per key at startup." },
+		  "reserves 96 bytes per key." },
 	{ "memory", "value_bytes", CONFIG_SIZE, AT(memory_value_bytes), .min = MIB(1),
 	  .max = GIB(1024), .value = "\"256MiB\"",
-	  .help = "Memory for keys and values, allocated at startup." },
+	  .help = "Memory for keys and values. It must be available at startup." },
 	{ "memory", "hugepages", CONFIG_CHOICE, AT(memory_hugepages), .value = "\"auto\"",
 	  .choices = "auto never",
 	  .help = "\"auto\" uses huge pages if enough are free and otherwise reports a warning,\n"

@@ -158,6 +158,15 @@ uint64_t machine_memory_available(const char *root)
 		       least_of_both(root, "memory", group_memory_available));
 }
 
+uint64_t machine_memory_resident(const char *root, int pid)
+{
+	char file[32];
+
+	snprintf(file, sizeof(file), "proc/%d/status", pid);
+	return (read_number(root, file, "VmRSS:", 0) + read_number(root, file, "HugetlbPages:", 0))
+	       << 10;
+}
+
 uint64_t machine_cpu_quota(const char *root)
 {
 	return least_of_both(root, "cpu", group_cpu_quota);

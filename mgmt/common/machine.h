@@ -20,6 +20,9 @@ uint64_t machine_memory_limit(const char *root);
 /* Returns how many more bytes can be allocated now, or MACHINE_UNLIMITED if that is unknown. */
 uint64_t machine_memory_available(const char *root);
 
+/* Returns the process's resident memory, including huge pages, or 0 if it does not exist. */
+uint64_t machine_memory_resident(const char *root, int pid);
+
 /* Returns the control group's CPU quota, or MACHINE_UNLIMITED. */
 uint64_t machine_cpu_quota(const char *root);
 

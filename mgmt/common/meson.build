@@ -7,4 +7,4 @@ mgmt_sources += files('announce.c', 'config.c', 'config_check.c', 'config_edit.c
   'problem.c', 'pulse_file.c', 'quarantine.c', 'size.c', 'store_share.c', 'streams.c',
   'terminal_text.c', 'toml.c', 'version_set.c', 'wal_scan.c')
 mgmt_sources += files('backup_clock.c', 'deletion_event.c', 'feedback.c', 'pages.c', 'topology.c',
-  '../../dataplane/port/hugepage.c')
+  'footprint.c', '../../dataplane/port/hugepage.c', '../../dataplane/port/netdev_plan.c')

@@ -83,14 +83,15 @@ static int make_worker(struct node_worker *w, struct idle *idle)
 
 	(void)netdev_dpdk_thread_start();
 	node_worker_config(w, &config);
-	node_store_create(w, idle, &config);
+	node_store_create(w, &config);
 	w->mem_bytes = worker_size(&config, &w->sb);
-	w->mem = node_memory(w, w->mem_bytes, idle, &w->problem);
+	w->mem = node_memory(w, &config, idle, &w->problem);
 	if (!w->mem)
 		return -EINVAL;
 	tell_elsewhere(w);
 	w->worker = worker_init(w->mem, &config, &w->sb, w->net, w->disk,
 				&w->node->region->worker[w->index]);
+	populator_report(&w->populator, worker_store(w->worker));
 	return 0;
 }
 
@@ -138,8 +139,10 @@ static int read_log(struct node_worker *w, struct idle *idle)
 	uint64_t offset = 0;
 	int rc;
 
-	while ((rc = worker_recover(w->worker, RECOVER_RECORDS, &offset)) > 0 && !w->node->stop)
+	while ((rc = worker_recover(w->worker, RECOVER_RECORDS, &offset)) > 0 && !w->node->stop) {
+		populator_report(&w->populator, worker_store(w->worker));
 		idle_busy(idle);
+	}
 	if (rc > 0)
 		return -EINTR;
 	config_stream_path(w->node->config, w->log, path);
@@ -178,6 +181,10 @@ static int recover(struct node_worker *w)
 		rc = renew(w);
 	if (rc < 0)
 		return rc;
+	rc = populator_start(&w->populator, node->config);
+	if (rc < 0)
+		return problem_set(&w->problem, PROBLEM_NO_MEMORY, "cannot start a thread: %s",
+				   strerror(-rc));
 	blockdev_file_hurry(w->disk); /* the thread has to poll now */
 	stats->state = DATAPLANE_WAITING;
 	return 0;
@@ -229,6 +236,7 @@ static void *worker_thread(void *argument)
 		say_goodbye(w->node);
 	if (polled)
 		flush_log(w->worker);
+	populator_stop(&w->populator);
 	/* The thread that made the disk's queue also ends it. */
 	if (w->disk)
 		blockdev_file_close(w->disk);

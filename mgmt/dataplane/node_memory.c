@@ -5,33 +5,22 @@
 #include <unistd.h>
 
 #include "dataplane/port/hugepage.h"
+#include "mgmt/common/footprint.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/machine.h"
-#include "mgmt/common/worker_share.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "mgmt/os/file.h"
 
 #define HUGE_PAGE_BYTES (2ull << 20)
 #define POPULATE_BYTES	(128ull << 10)	  /* divides HUGE_PAGE_BYTES */
 #define EQUAL_FILE	"dataplane.equal" /* in the runtime directory; see node_memory_equalize */
-#define WITNESS_KEYS	1024u
-#define WITNESS_BYTES	(1ull << 20)
 
 struct store_config node_memory_store(const struct node_worker *w)
 {
 	const struct node *node = w->node;
-	uint32_t shards = worker_share_shards(w->sb.shard_count, node->worker_count, w->index);
-	struct store_config store;
+	uint32_t parts = node->has_equal_stores ? node->worker_count : w->sb.shard_count;
 
-	if (node->worker[0].sb.flags & SUPERBLOCK_WITNESS)
-		return (struct store_config) { .keys_max = WITNESS_KEYS,
-					       .blob_bytes = WITNESS_BYTES };
-	store = worker_share_store(node->config,
-				   node->has_equal_stores ? node->worker_count : w->sb.shard_count,
-				   w->index);
-	if (w->sb.engine == ENGINE_RAFT)
-		quota_add_overdraft(&store, shards, WORKER_RAFT_ENTRIES);
-	return store;
+	return footprint_store(node->config, &w->sb, parts, w->index);
 }
 
 int node_memory_equalize(const struct node_worker *w)
@@ -82,7 +71,11 @@ void node_memory_divide(struct node *node)
 	uint64_t bytes = machine_memory_available("");
 	uint64_t huge_bytes = huge ? hugepage_available_bytes("") : 0;
 	char path[CONFIG_PATH_BYTES + 32];
+	uint64_t limit = machine_memory_limit("");
 
+	/* The gateway has not started yet, and would find the unpopulated memory free. */
+	if (huge_bytes == 0)
+		bytes = min_u64(bytes, limit - min_u64(limit, footprint_of(node->config).programs));
 	config_runtime_path(node->config, EQUAL_FILE, path);
 	node->has_equal_stores = unlink(path) == 0;
 	for (struct node_worker *w = node->worker; w < node->worker + node->worker_count; w++) {
@@ -118,6 +111,11 @@ static void *map_memory(const struct node_worker *w, uint64_t bytes, uint64_t hu
 
 	if (!mem)
 		return NULL;
+	/* Most tables stay nearly empty, and huge pages would make all of them resident. */
+	if (huge_bytes == 0 && !w->store.is_huge) {
+		(void)madvise(mem, bytes, MADV_NOHUGEPAGE);
+		return mem;
+	}
 	/* Transparent huge pages make lookups faster. */
 	(void)madvise(mem + huge_bytes, bytes - huge_bytes, MADV_HUGEPAGE);
 	if (populate(w->node, mem + huge_bytes, bytes - huge_bytes, idle))
@@ -126,20 +124,28 @@ static void *map_memory(const struct node_worker *w, uint64_t bytes, uint64_t hu
 	return NULL;
 }
 
-void *node_memory(struct node_worker *w, uint64_t bytes, struct idle *idle, struct problem *p)
+void *node_memory(struct node_worker *w, struct worker_config *config, struct idle *idle,
+		  struct problem *p)
 {
 	struct node *node = w->node;
 	uint64_t huge_bytes = w->huge_share - (w->store.is_huge ? w->store.bytes : 0);
 	uint64_t available = w->memory_share;
-
-	bytes = round_up(bytes, HUGE_PAGE_BYTES);
+	uint64_t bytes = round_up(worker_size(config, &w->sb), HUGE_PAGE_BYTES);
 	void *mem = map_memory(w, bytes, huge_bytes, idle);
 
 	/* Only the store's page size matters for speed. */
 	if ((!mem || huge_bytes < bytes) && !w->store.is_huge)
 		node->memory_huge = false;
-	if (!mem && huge_bytes != 0)
+	if (!mem && huge_bytes != 0) {
+		huge_bytes = 0;
 		mem = map_memory(w, bytes, 0, idle);
+	}
+	if (mem && (config->store_memory ? !w->store.is_huge : huge_bytes == 0)) {
+		populator_init(&w->populator, config->store_memory ? config->store_memory : mem,
+			       &config->store, config->store_memory != NULL, idle);
+		config->on_growth = populator_report;
+		config->growth_context = &w->populator;
+	}
 	if (mem)
 		return mem;
 	problem_set(p, PROBLEM_NO_MEMORY,

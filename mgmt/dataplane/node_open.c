@@ -10,30 +10,24 @@
 #include <unistd.h>
 
 #include "dataplane/background.h"
+#include "dataplane/shards/quota.h"
 #include "mgmt/common/config_timers.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/common/footprint.h"
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
-#include "mgmt/common/worker_share.h"
 #include "mgmt/dataplane/node_priv.h"
 #include "replication/core/transfer/fetch_stream.h"
 #include "storage/blockdev_file.h"
 
-/* Tables of each shard, log batches and timing that no one has needed to change yet. */
-#define NODE_OPS_MAX		1024u
-#define NODE_HELD_MAX		4096u
-#define NODE_SESSIONS_MAX	128u
-#define NODE_CLIENTS_MAX	16384u
+/* Timing that no one has needed to change yet. */
 #define NODE_HOUSEKEEPING_NS	2000000u
 #define NODE_LAZY_NS		30000000u
-#define NODE_BATCH_BYTES	1048576u
-#define NODE_BATCHES_IN_FLIGHT	2u
 #define NODE_SEAL_NS		100000000u
 #define NODE_BUSY_TRIES		300 /* of 10 ms */
 #define NODE_DRIFT_PPM		1000u /* crystals are ten times better, virtual clocks may not be */
 #define NODE_JOIN_QUESTIONS	64u
 #define NODE_JOIN_FLOOR		(16u << 20) /* bytes per second */
-#define NODE_RAFT_BYTES		(4u << 20)
 
 static int make_folders(const char *path)
 {
@@ -381,8 +375,6 @@ static void raft_settings(const struct config *c, struct raft_config *raft)
 	raft->heartbeat_ns = c->timers_heartbeat_us * 1000u;
 	raft->election_ns = c->timers_election_us * 1000u;
 	raft->disk_ns = c->timers_slow_ms * 1000000u;
-	raft->entries_max = WORKER_RAFT_ENTRIES;
-	raft->bytes_max = NODE_RAFT_BYTES;
 	raft->drift_ppm = NODE_DRIFT_PPM;
 }
 
@@ -471,16 +463,9 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.slice_keys = w->node->idle == IDLE_SPIN ? SLICE_KEYS_SPIN : SLICE_KEYS_DEFAULT,
 		.scrub_ns = c->storage_scrub_hours * 3600 * 1000000000u,
 		.store = node_memory_store(w),
-		.wal = { .batch_bytes_max = NODE_BATCH_BYTES,
-			 .batches_in_flight_max = NODE_BATCHES_IN_FLIGHT,
-			 .seal_ns = NODE_SEAL_NS,
+		.wal = { .seal_ns = NODE_SEAL_NS,
 			 .interval_ns = c->storage_batch_interval_us * 1000u },
-		.ops_max = NODE_OPS_MAX,
-		.held_max = NODE_HELD_MAX,
-		.sessions_max = NODE_SESSIONS_MAX,
-		.clients_max = NODE_CLIENTS_MAX,
 		.secret = { seed[2], seed[3] },
-		.session_window = SESSION_WINDOW,
 		.port_base = (uint16_t)c->net_port,
 		.bundle_mtu = (uint16_t)c->net_mtu,
 		.bundle_timing = BUNDLE_TIMING,
@@ -498,6 +483,7 @@ void node_worker_config(const struct node_worker *w, struct worker_config *ret_c
 		.locks_resolved = &w->node->locks_resolved,
 		.leases = &w->node->leases,
 	};
+	footprint_set_tables(ret_config);
 	ret_config->store.seed = seed[1];
 	must(getrandom(ret_config->key_seed, sizeof(ret_config->key_seed), 0) ==
 	     sizeof(ret_config->key_seed));

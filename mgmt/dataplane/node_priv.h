@@ -19,6 +19,7 @@
 #include "dataplane/worker.h"
 #include "mgmt/dataplane/node.h"
 #include "mgmt/dataplane/node_store.h"
+#include "mgmt/dataplane/populator.h"
 #include "mgmt/dataplane/port_restart.h"
 #include "storage/superblock.h"
 
@@ -45,6 +46,7 @@ struct node_worker {
 	uint64_t memory_share; /* bytes of normal pages available to this worker */
 	uint64_t huge_share;   /* the same for reserved huge pages */
 	struct node_store store;
+	struct populator populator; /* unused with reserved huge pages */
 	int memory_node;      /* NUMA node of its core; -1: there is only one, or it has no core */
 	uint64_t recovery_ns; /* how long reading the log took */
 	uint64_t damaged_told, mended_told; /* of what the scrub has found in the log */
@@ -252,10 +254,12 @@ struct store_config node_memory_store(const struct node_worker *w);
 int node_memory_equalize(const struct node_worker *w);
 
 /*
- * Returns zeroed memory, which is populated on Linux 5.14 and later. It uses what remains of the
- * worker's share of huge pages first, and then normal pages. On failure, returns NULL and sets *p.
+ * Returns zeroed memory for worker_init, and sets config->on_growth. It uses what remains of the
+ * worker's share of huge pages first, and then normal pages. Without any huge pages, the memory is
+ * not populated yet. On failure, returns NULL and sets *p.
  */
-void *node_memory(struct node_worker *w, uint64_t bytes, struct idle *idle, struct problem *p);
+void *node_memory(struct node_worker *w, struct worker_config *config, struct idle *idle,
+		  struct problem *p);
 
 /* node_worker_config: what a worker is told. */
 void node_worker_config(const struct node_worker *w, struct worker_config *ret_config);

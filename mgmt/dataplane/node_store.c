@@ -18,12 +18,7 @@
 #include "mgmt/common/version.h"
 #include "mgmt/dataplane/node_priv.h"
 
-#ifndef MADV_COLLAPSE
-#define MADV_COLLAPSE 25 /* Linux 6.1 */
-#endif
-
 #define SEALS		(F_SEAL_FUTURE_WRITE | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL)
-#define POPULATE_BYTES	(4 * STORE_SHARE_ALIGN_BYTES)
 #define RELEASE_POLL_NS 10000000
 #define RELEASE_POLLS	15000u /* longer than cairnd tolerates a silent gateway */
 #define OFFERS_MAX	16u    /* per call, so that a looping gateway cannot stall the caller */
@@ -98,33 +93,8 @@ void node_store_await_release(const struct node *node)
 
 /* ---- memory ---------------------------------------------------------------------------------- */
 
-/*
- * Most systems give shared memory no transparent huge pages on a fault, but they collapse a range
- * that has a page. Works in steps, because other processes may need the core.
- */
-static bool populate(const struct node *node, uint8_t *memory, uint64_t bytes, struct idle *idle)
-{
-	bool collapses = true;
-
-	(void)madvise(memory, bytes, MADV_HUGEPAGE);
-	for (uint64_t at = 0; at < bytes && !node->stop; at += POPULATE_BYTES) {
-		uint64_t part = min_u64(bytes - at, POPULATE_BYTES);
-
-		for (uint64_t page = 0; collapses && page < part; page += STORE_SHARE_ALIGN_BYTES)
-			(void)madvise(memory + at + page, 1, MADV_POPULATE_WRITE);
-		collapses = collapses &&
-			    (madvise(memory + at, part, MADV_COLLAPSE) == 0 || errno == EAGAIN);
-		/* Before Linux 5.14, the first access populates a page. */
-		if (madvise(memory + at, part, MADV_POPULATE_WRITE) < 0 && errno != EINVAL &&
-		    errno != EAGAIN)
-			return false;
-		idle_busy(idle);
-	}
-	return true;
-}
-
 /* Returns the sealed memory, or NULL with errno set. */
-static void *allocate(struct node_worker *w, uint64_t bytes, bool huge, struct idle *idle)
+static void *allocate(struct node_worker *w, uint64_t bytes, bool huge)
 {
 	int fd = memfd_create("cairn-store",
 			      MFD_CLOEXEC | MFD_ALLOW_SEALING | (huge ? MFD_HUGETLB : 0));
@@ -137,7 +107,8 @@ static void *allocate(struct node_worker *w, uint64_t bytes, bool huge, struct i
 		memory = store_share_map(fd, bytes, PROT_READ | PROT_WRITE);
 	/* A control group's limit on huge pages would otherwise show only as SIGBUS. */
 	if (memory && (!huge || fallocate(fd, 0, 0, (off_t)bytes) == 0) &&
-	    populate(w->node, memory, bytes, idle) && fcntl(fd, F_ADD_SEALS, SEALS) == 0) {
+	    fcntl(fd, F_ADD_SEALS, SEALS) == 0) {
+		(void)madvise(memory, bytes, huge ? MADV_POPULATE_WRITE : MADV_NOHUGEPAGE);
 		w->store = (struct node_store) { fd, bytes, (int32_t)gettid(), huge };
 		return memory;
 	}
@@ -150,7 +121,7 @@ static void *allocate(struct node_worker *w, uint64_t bytes, bool huge, struct i
 	return NULL;
 }
 
-void node_store_create(struct node_worker *w, struct idle *idle, struct worker_config *config)
+void node_store_create(struct node_worker *w, struct worker_config *config)
 {
 	struct node *node = w->node;
 	uint64_t bytes = store_size(&config->store);
@@ -159,7 +130,7 @@ void node_store_create(struct node_worker *w, struct idle *idle, struct worker_c
 	if (!config_has_redis(node->config) || (w->sb.flags & SUPERBLOCK_WITNESS))
 		return;
 	if (bytes <= w->huge_share)
-		memory = allocate(w, bytes, true, idle);
+		memory = allocate(w, bytes, true);
 	if (!memory) {
 		/* Private memory can combine both page sizes. Otherwise node_memory fails. */
 		if (worker_size(config, &w->sb) > w->memory_share) {
@@ -168,7 +139,7 @@ void node_store_create(struct node_worker *w, struct idle *idle, struct worker_c
 			return;
 		}
 		node->memory_huge = false;
-		memory = allocate(w, bytes, false, idle);
+		memory = allocate(w, bytes, false);
 	}
 	if (!memory) {
 		report(strerror(errno));

@@ -4,7 +4,6 @@
 #define CAIRN_MGMT_DATAPLANE_NODE_STORE_H
 
 #include "dataplane/base/config.h"
-#include "dataplane/port/idle.h"
 
 struct node;
 struct node_worker;
@@ -32,7 +31,7 @@ void node_store_await_release(const struct node *node);
  * Called in the worker's thread. If the node has a gateway, allocates the shared store and sets
  * config->store_memory. After a failure, the store is part of the worker's private memory.
  */
-void node_store_create(struct node_worker *w, struct idle *idle, struct worker_config *config);
+void node_store_create(struct node_worker *w, struct worker_config *config);
 
 /* The main thread's socket. node_store_serve answers the waiting gateways without blocking. */
 void node_store_listen(struct node *node);

@@ -99,6 +99,12 @@ static inline uint32_t hosted_snapshot_tag(uint64_t position)
 	return (uint32_t)(position % UINT32_MAX) + 1;
 }
 
+/* Returns the server's RAM. While it writes a snapshot, its child may copy all of its pages. */
+static inline uint64_t hosted_server_bytes(const struct hosted_definition *d)
+{
+	return 2 * d->memory_bytes + (32u << 20);
+}
+
 /* Sets memory_bytes and the space that it reserves. */
 void hosted_set_memory(struct hosted_definition *d, uint64_t memory_bytes);
 

@@ -180,7 +180,7 @@ static int make_worker(const struct core_nodes *c, struct node_worker *w, struct
 	node_worker_config(w, &config);
 	config.clock_ns = c->options.workers ? shared_clock_ns : clock_ns;
 	w->mem_bytes = worker_size(&config, &w->sb);
-	w->mem = node_memory(w, w->mem_bytes, &idle, p);
+	w->mem = node_memory(w, &config, &idle, p);
 	if (!w->mem)
 		return -EINVAL;
 	w->worker = worker_init(w->mem, &config, &w->sb, w->net, w->disk,

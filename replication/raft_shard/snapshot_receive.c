@@ -76,7 +76,7 @@ static void stage_clear(struct raft_shard *rs)
  */
 static void forget_local(struct replica *r, struct session_table *before, bool all)
 {
-	for (uint32_t i = 0; i < r->sessions.count; i++) {
+	for (uint32_t i = 0; i < r->sessions.filled; i++) {
 		struct session *s = &r->sessions.list[i];
 		struct session *was = session_of(before, s->client);
 		struct session *now = session_of(&raft_shard_of(r)->sessions, s->client);

@@ -478,5 +478,6 @@ for line in ("cluster info", "context list", "config get", "node list", "leader 
              "metrics", "support: -", "api: /v1/counters", "keys status", "client list", "nic list",
              "nic status", "kv ttl: timed", "kv list: data/", "kv count", "kv endpoints",
              "kv export: data/", "lease list", "locks", "elect show: job", "log list",
-             "log info: journal", "log tail: journal", "hosted list", "help", "version"):
+             "log info: journal", "log tail: journal", "hosted list", "help", "version",
+             "cluster size: --keys 100000 --value-size 200 --hosted 64MiB"):
     command(line.partition(":")[0], "reports", 0.3, line.partition(":")[2])

@@ -195,7 +195,7 @@ def disaster(admin, old, new):
 
 
 def test(build, _args):
-    Host.MEMORY_MIB = 384
+    Host.MEMORY_MIB = 508
     with machines(build, 8) as (desk, servers):
         install(desk, "cairn", "cairn-tools", "cairn-lab")
         on_all(servers, prepare)

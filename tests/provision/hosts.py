@@ -40,7 +40,7 @@ def documented(page, heading):
 
 
 class Host(Machine):
-    MEMORY_MIB = 256
+    MEMORY_MIB = 380
 
     def __init__(self, folder, number, network):
         super().__init__(folder, number, network)

@@ -380,8 +380,9 @@ def test_restore(desk, servers):
 
     token = make_chain(desk)
     for server in servers[:3]:  # for the usual size, 24 MiB, the data is too large
-        server.write("/run/meminfo", "MemAvailable: 120000 kB\n")
-    create = f"cairnctl cluster create root@node0 root@node1 root@node2 {TIMERS} --from-backup"
+        server.write("/run/meminfo", "MemAvailable: 131000 kB\n")
+    create = (f"cairnctl cluster create root@node0 root@node1 root@node2 {TIMERS} "
+              "--set cluster.shards=1 --from-backup")
     refused(desk, servers, f"{create} chain --set memory.value_bytes=16MiB", 5, "the backup needs")
     refused(desk, servers, f"{create} records", 1, "not a Cairn backup")
     requests = interruptions(desk, f"{create} chain")

@@ -126,6 +126,7 @@ smoke_tests = {
     'capacity': {'timeout': 400},
     'claims': {'timeout': 400},
     'limits': {'timeout': 120, 'engines': ['hermes']},
+    'memory': {'timeout': 300},
     'qualify': {'timeout': 300, 'engines': ['hermes']},
     'keys': {'timeout': 120, 'engines': ['hermes']},
     'monitored': {'timeout': 900, 'engines': ['hermes']},

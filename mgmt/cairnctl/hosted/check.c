@@ -8,9 +8,8 @@
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
 
-#define PORT_MIN   1024u /* cairn-host listens without privileges */
-#define SERVER_RAM (32ull << 20)
-#define MIB	   ((int64_t)1 << 20)
+#define PORT_MIN 1024u /* cairn-host listens without privileges */
+#define MIB	 ((int64_t)1 << 20)
 
 static int read_port(const struct ctl_call *call, const char *option, uint16_t *port)
 {
@@ -221,9 +220,8 @@ struct demand {
 
 static struct demand demand_of(const struct hosted_definition *d)
 {
-	/* While the server writes a snapshot, its child process may copy all of its pages. */
 	return (struct demand) { (int64_t)d->reserved_bytes, (int64_t)d->reserved_keys,
-				 (int64_t)(2 * d->memory_bytes + SERVER_RAM) };
+				 (int64_t)hosted_server_bytes(d) };
 }
 
 static struct demand demand_of_others(const struct hosted_catalog *catalog, const char *name)

@@ -10,14 +10,13 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/config_keys.h"
+#include "mgmt/common/footprint.h"
 
 #define MIB		 (1ull << 20)
 #define VALUES_MIN	 (16 * MIB)
 #define VALUES_MAX	 (256ull << 30)
 #define BYTES_PER_KEY	 256u	     /* the assumed average size of a key and its value */
-#define INDEX_BYTES	 96u	     /* of memory for each of keys_max */
 #define WORKER_VALUES	 (128 * MIB) /* the least that justifies a worker */
-#define LOG_FACTOR	 4u
 #define WITNESS_LOG	 "64MiB"
 #define WAIT_NS		 600000000000ull
 #define VALUE_TEXT_BYTES (CONFIG_PATH_BYTES * 2 + 64)
@@ -91,7 +90,7 @@ const struct config *plan_parsed(const json_t *settings)
 	return parsed(settings);
 }
 
-static int read_override(const char *text, json_t *settings)
+int plan_assign(const char *text, json_t *settings)
 {
 	static const char *const chosen[] = { "node.id",      "node.witness", "cluster.id",
 					      "cluster.keys", "net.device",   "net.address" };
@@ -132,7 +131,7 @@ int plan_read_overrides(const struct ctl_call *call, json_t *settings)
 
 	for (unsigned i = 0; i < call->option_count && !rc; i++)
 		if (strcmp(call->option[i]->name, "set") == 0)
-			rc = read_override(call->value[i], settings);
+			rc = plan_assign(call->value[i], settings);
 	return rc;
 }
 
@@ -183,21 +182,27 @@ void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t 
 		values = min_u64(values, ask_number(h->facts, "memory_bytes") / 4);
 	}
 	/* plan_configure names the host that is too small for the minimum. */
-	values = max_u64(min_u64(values, disk / LOG_FACTOR), VALUES_MIN);
+	values = max_u64(min_u64(values, disk / PLAN_LOG_FACTOR), VALUES_MIN);
 	default_size(settings, "memory.value_bytes", round_size(values));
 	values = parsed(settings)->memory_value_bytes;
 	default_number(settings, "memory.keys_max", min_u64(values, VALUES_MAX) / BYTES_PER_KEY);
 	default_size(settings, "storage.wal_bytes",
-		     max_u64(values * LOG_FACTOR / workers / MIB * MIB, LOG_FACTOR * VALUES_MIN));
+		     max_u64(values * PLAN_LOG_FACTOR / workers / MIB * MIB,
+			     PLAN_LOG_FACTOR * VALUES_MIN));
 	/* With Raft, a transaction that spans shards needs locks, so spare shards are expensive. */
 	if (parsed(settings)->cluster_engine == CONFIG_ENGINE_RAFT)
 		shards = workers;
 	default_number(settings, "cluster.shards", shards);
 }
 
-static uint64_t memory_bytes(const struct config *c)
+const struct config *plan_on_device(const json_t *settings, const char *device)
 {
-	return c->memory_value_bytes + c->memory_keys_max * INDEX_BYTES;
+	static struct config c;
+
+	c = *parsed(settings);
+	snprintf(c.net_device, sizeof(c.net_device), "%s", device ? device : "udp:");
+	snprintf(c.cluster_keys, sizeof(c.cluster_keys), "keys");
+	return &c;
 }
 
 bool plan_fits(const json_t *settings, const struct fleet_host *hosts, size_t count)
@@ -206,7 +211,8 @@ bool plan_fits(const json_t *settings, const struct fleet_host *hosts, size_t co
 
 	for (const struct fleet_host *h = hosts; h < hosts + count; h++)
 		if (!h->witness &&
-		    (memory_bytes(c) > ask_number(h->facts, "memory_bytes") ||
+		    (footprint_of(plan_on_device(settings, h->device)).total >
+			     ask_number(h->facts, "memory_bytes") ||
 		     c->storage_wal_bytes * c->cpu_workers > ask_number(h->facts, "disk_bytes")))
 			return false;
 	return true;
@@ -240,7 +246,7 @@ void plan_choose_workers(json_t *settings, const struct fleet_host *hosts, size_
 
 static int check_capacity(const struct fleet_host *host, const struct config *c)
 {
-	uint64_t memory = memory_bytes(c);
+	uint64_t memory = footprint_of(c).total;
 	uint64_t logs = c->storage_wal_bytes * c->cpu_workers;
 	uint64_t free_memory = ask_number(host->facts, "memory_bytes");
 	uint64_t free_disk = ask_number(host->facts, "disk_bytes");
@@ -393,11 +399,11 @@ int plan_refuse(const struct fleet_host *host, const char *difference)
 
 json_t *plan_show(const struct ctl_call *call, const struct fleet_host *hosts, size_t count)
 {
-	static const char *const columns[] = { "HOST",	  "ID",	    "ROLE",   "DEVICE",
-					       "ADDRESS", "SHARDS", "VALUES", "KEYS",
-					       "LOG",	  "CORES",  NULL };
+	static const char *const columns[] = { "HOST",	  "ID",	    "ROLE", "DEVICE", "ADDRESS",
+					       "SHARDS",  "VALUES", "KEYS", "LOG",    "CORES",
+					       "IO_CORE", "RAM",    NULL };
 	json_t *rows = pool_keep(json_array()), *nodes = json_array();
-	char values[32], log[32];
+	char values[32], log[32], ram[32];
 
 	for (const struct fleet_host *h = hosts; h < hosts + count; h++) {
 		const struct config *c = parsed(h->settings);
@@ -405,7 +411,7 @@ json_t *plan_show(const struct ctl_call *call, const struct fleet_host *hosts, s
 		json_array_append_new(
 			rows,
 			json_pack(
-				"{s:s, s:i, s:s, s:s, s:s, s:I, s:s?, s:o?, s:s, s:s?, s:s?}",
+				"{s:s, s:i, s:s, s:s, s:s, s:I, s:s?, s:o?, s:s, s:s?, s:s?, s:s}",
 				"HOST", fleet_name(h), "ID", (int)h->node, "ROLE",
 				h->witness ? "witness" : "data", "DEVICE", h->device, "ADDRESS",
 				h->address, "SHARDS", (json_int_t)c->cluster_shards, "VALUES",
@@ -414,7 +420,8 @@ json_t *plan_show(const struct ctl_call *call, const struct fleet_host *hosts, s
 				h->witness ? NULL : json_integer((json_int_t)c->memory_keys_max),
 				"LOG", config_size_text(c->storage_wal_bytes * c->cpu_workers, log),
 				"CORES", ask_text(h->settings, "cpu.cores", NULL), "IO_CORE",
-				ask_text(h->settings, "cpu.io_core", NULL)));
+				ask_text(h->settings, "cpu.io_core", NULL), "RAM",
+				config_size_text(round_up(footprint_of(c).total, MIB), ram)));
 		json_array_append_new(nodes, json_pack("{s:s, s:i, s:s, s:s, s:s}", "host",
 						       fleet_name(h), "node", (int)h->node,
 						       "device", h->device, "address", h->address,

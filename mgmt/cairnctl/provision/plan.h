@@ -9,16 +9,24 @@
 #include "mgmt/cairnctl/provision/fleet.h"
 #include "mgmt/common/config.h"
 
+#define PLAN_LOG_FACTOR 4u /* a node's logs total this multiple of value_bytes */
+
 void plan_set_text(json_t *settings, const char *name, const char *text);
 
 /* Returns a setting without its quotes, or `other` if it is not set. */
 const char *plan_text(const json_t *settings, const char *name, const char *other);
+
+/* Adds "SECTION.NAME=VALUE" to the settings, and checks it. */
+int plan_assign(const char *text, json_t *settings);
 
 /* Adds the --set options to the settings, and checks their types. */
 int plan_read_overrides(const struct ctl_call *call, json_t *settings);
 
 /* Returns the settings with all defaults. The result lasts until the next call of this module. */
 const struct config *plan_parsed(const json_t *settings);
+
+/* Like plan_parsed, for a node with a key file and this device. NULL means udp:. */
+const struct config *plan_on_device(const json_t *settings, const char *device);
 
 /* Returns true if every data node has the memory and disk space for these settings. */
 bool plan_fits(const json_t *settings, const struct fleet_host *hosts, size_t count);

@@ -9,6 +9,7 @@
 #include "mgmt/cli/args.h"
 
 /* These run on the administrator's machine. */
+int provision_size(const struct ctl_call *call);
 int provision_create(const struct ctl_call *call);
 int provision_add(const struct ctl_call *call);
 int provision_replace(const struct ctl_call *call);

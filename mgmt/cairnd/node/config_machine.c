@@ -13,6 +13,7 @@
 #include "dataplane/port/hugepage.h"
 #include "dataplane/port/netdev_device.h"
 #include "mgmt/common/config_keys.h"
+#include "mgmt/common/footprint.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/common/pages.h"
 #include "mgmt/common/streams.h"
@@ -21,10 +22,6 @@
 #include "storage/superblock.h"
 
 #define PAGES_SYSCTL "/proc/sys/vm/nr_hugepages"
-
-/* Lower bounds on what a node and each of its workers use besides keys and values. */
-#define LEAST_MIB	 48u
-#define LEAST_WORKER_MIB 16u
 
 static bool is_missing(const char *device)
 {
@@ -128,7 +125,7 @@ static int check_cores(const struct config_check *k)
 static int check_memory(const struct config_check *k)
 {
 	const struct config *c = k->c;
-	uint64_t wanted = c->memory_value_bytes + c->memory_keys_max * PAGES_KEY_BYTES;
+	uint64_t wanted = footprint_of_local(c).total;
 	uint64_t there = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
 
 	if (wanted <= there || c->node_witness)
@@ -153,9 +150,7 @@ static int check_memory_limit(const struct config_check *k)
 {
 	const struct config *c = k->c;
 	uint64_t limit = machine_memory_limit("");
-	uint64_t store = c->memory_value_bytes + c->memory_keys_max * PAGES_KEY_BYTES;
-	uint64_t wanted = (c->node_witness ? 0 : store) +
-			  ((LEAST_MIB + LEAST_WORKER_MIB * c->cpu_workers) << 20);
+	uint64_t wanted = footprint_of_local(c).total;
 
 	if (c->memory_hugepages == CONFIG_HUGEPAGES_AUTO)
 		wanted -= min_u64(wanted, reserved_pages() * hugepage_default_bytes(""));

@@ -11,6 +11,7 @@
 #include "mgmt/cairnd/monitoring/region.h"
 #include "mgmt/cairnd/node/monitor.h"
 #include "mgmt/cairnd/node/view.h"
+#include "mgmt/common/footprint.h"
 #include "mgmt/common/machine.h"
 #include "mgmt/os/clock.h"
 #include "replication/core/crc.h"
@@ -277,15 +278,29 @@ static int32_t narrow(int64_t n)
 	return (int32_t)max_i64(min_i64(n, INT32_MAX), INT32_MIN);
 }
 
-/* Reads files, so it runs only once per second. */
-static void survey(struct hosted *h, const struct config *c)
+/* Returns the memory that appears free, but that the dataplane will take as its stores fill. */
+static uint64_t unpopulated_bytes(const struct api_view *view)
 {
+	if (!view->region || !view->service)
+		return footprint_of(view->config).total;
+	uint64_t shards = min_u64(view->region->shard_count, SHARDS_MAX);
+	bool is_raft = view->service->state.engine == ENGINE_RAFT;
+	uint64_t total = footprint_with(view->config, shards, is_raft).total;
+
+	return total - min_u64(total, machine_memory_resident("", view->region->pid));
+}
+
+/* Reads files, so it runs only once per second. */
+static void survey(struct hosted *h, const struct api_view *view)
+{
+	const struct config *c = view->config;
 	uint64_t ram = min_u64(machine_memory_available(""), 1ull << 48);
 	struct problem unused;
 
 	HOSTS_FOREACH (host, h)
 		ram += hosted_report_of(host) ? min_u64(host->report.resident_bytes, 1ull << 48)
 					      : 0;
+	ram -= min_u64(ram, unpopulated_bytes(view));
 	h->summary.ram_mib = (uint32_t)min_u64(ram >> 20, UINT32_MAX);
 	h->summary.flags &= (uint8_t)~SUMMARY_HOSTED_SERVER;
 	if (hosted_find_server(c, h->program, &unused) == 0)
@@ -333,7 +348,7 @@ static void summarise(struct hosted *h, const struct api_view *view, bool serves
 
 	if (view->now_ns - h->surveyed_ns >= SURVEY_NS) {
 		h->surveyed_ns = view->now_ns;
-		survey(h, view->config);
+		survey(h, view);
 	}
 	s->flags &= SUMMARY_HOSTED_SERVER;
 	s->flags |= SUMMARY_HOSTED_KNOWN | (serves && h->has_catalog ? SUMMARY_HOSTED_SERVES : 0) |

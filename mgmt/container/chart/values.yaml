@@ -16,7 +16,7 @@ size:
   keys: 1000000           # memory.keys_max
   log: 1GiB               # storage.wal_bytes, for each worker
 
-# The memory limit must hold size.values, 96 bytes for each key, the gateway and the hosted databases.
+# The memory limit must hold the RAM that "cairnctl cluster size --redis" prints.
 resources:
   requests: {cpu: "1", memory: 1Gi}
   limits: {memory: 1Gi}

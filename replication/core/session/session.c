@@ -42,6 +42,13 @@ uint64_t session_table_size(uint32_t count, uint32_t window)
 	       round_up((index_slots(count) + windows(count)) * sizeof(uint16_t), 8);
 }
 
+/* A large table does not touch a slot until a client needs it. */
+static struct session *init_slot(struct session_table *t, uint32_t slot)
+{
+	t->list[slot] = (struct session) { .window = t->outcomes + ((size_t)slot << t->own_shift) };
+	return &t->list[slot];
+}
+
 void session_table_init(struct session_table *t, void *mem, uint32_t count, uint32_t window,
 			uint64_t seed)
 {
@@ -61,15 +68,15 @@ void session_table_init(struct session_table *t, void *mem, uint32_t count, uint
 		.wide_at = count << own_shift,
 		.index_mask = index_slots(count) - 1,
 		.outcomes = mem,
-		.filled = count,
+		.filled = is_large(count) ? 0 : count,
 		.told_max = UINT64_MAX,
 	};
 	t->list = (struct session *)(void *)(t->outcomes + outcomes(count, window));
 	t->index = (uint16_t *)(void *)(t->list + count);
 	t->wide_owner = t->index + index_slots(count);
 	memset(t->wide_owner, 0, t->wides * sizeof(*t->wide_owner));
-	for (uint32_t i = 0; i < count; i++)
-		t->list[i] = (struct session) { .window = t->outcomes + ((size_t)i << own_shift) };
+	for (uint32_t i = 0; i < t->filled; i++)
+		init_slot(t, i);
 	session_table_clear(t, true);
 }
 
@@ -184,7 +191,7 @@ static struct session *room_in_large(struct session_table *t)
 	struct session *victim = NULL;
 
 	if (t->filled < t->count)
-		return &t->list[t->filled++];
+		return init_slot(t, t->filled++);
 	for (uint32_t i = 0; i < t->count && (i < LOOKS || !victim); i++) {
 		victim = older_of(&t->list[t->hand], victim);
 		t->hand = t->hand + 1 == t->count ? 0 : t->hand + 1;
@@ -282,7 +289,7 @@ struct session *session_find(struct session_table *t, uint64_t id)
 {
 	uint64_t slot = (id & 0xffff) - 1;
 
-	if (id == 0 || slot >= t->count || t->list[slot].id != id)
+	if (id == 0 || slot >= t->filled || t->list[slot].id != id)
 		return NULL;
 	return &t->list[slot];
 }

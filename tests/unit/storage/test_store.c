@@ -12,7 +12,9 @@
 
 #include "replication/core/slot.h"
 #include "replication/core/splitmix.h"
-#include "storage/store.h"
+#include "storage/body.h"
+#include "storage/store_growth.h"
+#include "storage/store_order.h"
 
 #define MODEL_KEYS 100000u
 
@@ -708,6 +710,50 @@ static void hash_spreads(void **state)
 	free(t);
 }
 
+/* Returns the bytes in use, after checking that all others still have the pattern. */
+static uint64_t check_extents(const struct store *s, const struct store_config *config)
+{
+	struct store_extent extents[STORE_EXTENTS];
+	uint64_t at = store_fixed_size(config), used = at;
+
+	store_extents(s, extents);
+	for (const struct store_extent *e = extents; e < extents + STORE_EXTENTS; e++) {
+		assert_int_equal(e->start, at);
+		assert_in_range(e->used, e->start, e->end);
+		used += e->used - e->start;
+		for (at = e->used; at < e->end && ((const uint8_t *)s)[at] == 0xa5;)
+			at++;
+		assert_int_equal(at, e->end);
+	}
+	assert_int_equal(at, store_size(config));
+	return used;
+}
+
+static void touches_only_its_extents(void **state)
+{
+	const struct store_config config = { .keys_max = 50000, .blob_bytes = 8u << 20 };
+	uint64_t bytes = round_up(store_size(&config), 64);
+	struct store *s = store_init(memset(aligned_alloc(64, bytes), 0xa5, bytes), &config);
+
+	(void)state;
+	assert_true(check_extents(s, &config) < bytes / 10);
+	for (uint32_t i = 1; i <= config.keys_max; i++) {
+		const struct reference large = { .name = { i, 1 }, .bytes = 100000 };
+		struct entry *e = insert(s, &i, sizeof(i), i % 256);
+
+		assert_non_null(e);
+		store_seal(s, e);
+		store_set_segment(s, e, 1);
+		key_order_link(store_order(s), 1);
+		if (i % 10000 != 0)
+			continue;
+		assert_int_not_equal(body_make(store_bodies(s), &large), BODY_NONE);
+		check_extents(s, &config);
+	}
+	assert_true(check_extents(s, &config) > bytes * 3 / 4);
+	free(s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -732,6 +778,7 @@ int main(void)
 		cmocka_unit_test(partial_pages_take_no_space),
 		cmocka_unit_test(usage_does_not_depend_on_the_number_of_stores),
 		cmocka_unit_test(hash_spreads),
+		cmocka_unit_test(touches_only_its_extents),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

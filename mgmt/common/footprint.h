@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Computes the most memory that a node can use, with the functions that size its allocations.
+ * A program that has no network port links dataplane/port/netdev_none.c for this.
+ */
+#ifndef CAIRN_MGMT_COMMON_FOOTPRINT_H
+#define CAIRN_MGMT_COMMON_FOOTPRINT_H
+
+#include "dataplane/base/config.h"
+#include "mgmt/common/config.h"
+
+/* All amounts are bytes. The gateway's connections and the hosted servers are not included. */
+struct footprint {
+	uint64_t stores;   /* keys, values and their indexes */
+	uint64_t tables;   /* the workers' other memory, such as sessions and log buffers */
+	uint64_t programs; /* frame buffers, statistics and the processes themselves */
+	uint64_t total;
+};
+
+struct footprint footprint_with(const struct config *c, uint64_t shards, bool is_raft);
+
+/* If the settings omit the engine or the shard count, this assumes those of a new node. */
+struct footprint footprint_of(const struct config *c);
+
+/* Like footprint_of, but prefers what this machine's data directory was formatted with. */
+struct footprint footprint_of_local(const struct config *c);
+
+/* Returns the size of a worker's store, if [memory] is divided into `parts` equal parts. */
+struct store_config footprint_store(const struct config *c, const struct superblock *sb,
+				    uint32_t parts, uint32_t worker);
+
+/* Sets the sizes of a worker's tables and buffers. Add any new size here, so that it is counted. */
+void footprint_set_tables(struct worker_config *w);
+
+#endif
