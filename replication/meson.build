@@ -20,7 +20,8 @@ replication_lib = static_library('replication', replication_sources, include_dir
   override_options: ['unity=on', 'unity_size=100'])
 
 # The remaining files are compiled separately, so that they do not affect inlining above.
-replication_other_sources += files('replica_deny.c', 'replica_progress.c', 'replica_read.c')
+replication_other_sources += files('replica_deny.c', 'replica_prefetch.c', 'replica_progress.c',
+  'replica_read.c')
 consensus_lib = static_library('consensus', replication_other_sources, raft_sources,
   membership_sources, raft_shard_sources, include_directories: root, link_with: replication_lib)
 replication_dep = declare_dependency(link_with: [consensus_lib, replication_lib],

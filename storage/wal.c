@@ -210,6 +210,8 @@ uint64_t wal_append(struct wal *w, const struct record *record)
 		b = w->batch;
 	}
 	w->front.last_record = b->data + b->used;
+	__builtin_prefetch(b->data + b->used + bytes + 64, 1); /* for the next record */
+	__builtin_prefetch(b->data + b->used + bytes + 128, 1);
 	record_encode(b->data + b->used, record);
 	/* The batch's checksum grows with it: at its end everybody would wait for it. */
 	b->body_crc = crc32c_update(b->body_crc, b->data + b->used, bytes);

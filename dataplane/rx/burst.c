@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dataplane/rx/burst.h"
 
+#include "replication/replica_prefetch.h"
+
 void burst_begin(struct burst *b, uint32_t count)
 {
 	b->count = count;
@@ -122,8 +124,13 @@ static void fetch_values(const struct burst *b, const struct burst_group *g)
 {
 	for (const struct keyed_message *m = g->message; m < g->message + g->count; m++) {
 		store_prefetch_value(m->likely);
-		if (m->m.type != WIRE_GET)
-			store_prefetch_update(b->store, m->likely);
+		if (!m->likely || m->m.type == WIRE_GET || m->m.type == WIRE_VAL)
+			continue;
+		const struct replica *r = b->base->replica[b->frame[m->frame].header.shard];
+
+		store_prefetch_update(b->store, m->likely);
+		if (r)
+			replica_prefetch_update(r, m->likely);
 	}
 }
 

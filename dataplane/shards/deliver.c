@@ -7,6 +7,7 @@
 #include "replication/core/space/prune.h"
 #include "replication/core/wire/list.h"
 #include "replication/replica_inspect.h"
+#include "replication/replica_prefetch.h"
 #include "replication/replica_storage.h"
 
 static inline struct entry *entry_of(struct shards *s, const struct keyed_message *in)
@@ -173,6 +174,8 @@ static bool deliver_acks(struct shards *s, const struct wire_header *h, struct w
 {
 	struct event ev = { .header = h, .message = &m };
 
+	if (m.value_bytes != 0)
+		replica_prefetch_acks(s->base->replica[h->shard], m);
 	do {
 		ev.kind = EVENT_PEER; /* a step that continues changes it */
 		sampler_ack(&s->base->sampler, s->base->now_ns, h->from, h->shard, m.id);

@@ -302,6 +302,8 @@ void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_mess
 			continue;
 		f->last_at = (uint16_t)f->bytes;
 		out = frame_payload(f) + f->bytes;
+		__builtin_prefetch(out + bytes + 64, 1); /* for the next message */
+		__builtin_prefetch(out + bytes + 128, 1);
 		if (encoded)
 			memcpy(out, encoded, bytes);
 		else

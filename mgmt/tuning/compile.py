@@ -39,8 +39,9 @@ def units_of(libraries: list[str]) -> list[Unit]:
         words = shlex.split(entry["command"])
         first = next(i for i, word in enumerate(words) if word.startswith("-I"))
         compiler = [word for word in words[:first] if not word.endswith("ccache")]
-        # The ordinary build has already reported the warnings.
-        flags = [*words[first:words.index("-MD")], "-w", "-fPIE"]
+        # The ordinary build has already reported the warnings. With ipa-modref, GCC deletes the
+        # calls to a function that only prefetches, which LTO extends to calls between files.
+        flags = [*words[first:words.index("-MD")], "-w", "-fPIE", "-fno-ipa-modref"]
         name = re.sub(r"\W", "_", entry["output"]) + ".o"
         units.append(Unit(compiler, flags, entry["file"], str(OBJECTS / name)))
     return sorted(units, key=lambda unit: unit.output)

@@ -76,6 +76,12 @@ struct op {
 	uint32_t next; /* free list, or the key's queue (circular) */
 };
 
+static inline __attribute__((always_inline)) void op_prefetch(const struct op *op)
+{
+	for (size_t at = 0; at < sizeof(*op); at += 64)
+		__builtin_prefetch((const uint8_t *)op + at);
+}
+
 /* held: a promise waiting for the disk, in log order. */
 struct held {
 	uint64_t persist_seq;

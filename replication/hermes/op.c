@@ -32,6 +32,8 @@ inline struct op *op_take(struct replica *r)
 
 	must(op->seq == 0 && !op->armed);
 	h->ops_free = op->next;
+	if (op->next != OP_NONE)
+		op_prefetch(&h->ops[op->next]);
 	h->ops_open++;
 	ready = op->ready;
 	/* By the line: the whole at once the compiler clears with a string instruction, far slower.

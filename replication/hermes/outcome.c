@@ -181,6 +181,7 @@ WITHIN uint32_t outcome_succeed(struct replica *r, const struct entry *e,
 	o = s ? session_free_place(&r->sessions, s, m->request_id.request) : NULL;
 	if (!o)
 		return 0;
+	__builtin_prefetch((const void *)((uintptr_t)o + 2 * sizeof(*o))); /* for the next INV */
 	outcome_settle_valid(r, e);
 	s->used_ns = r->now_ns;
 	if (s->wide == 0)

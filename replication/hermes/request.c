@@ -472,6 +472,8 @@ static APART enum step_next write_at_once(struct replica *r, const struct event 
 
 	if (!o)
 		return on_request(r, ev, s, a);
+	__builtin_prefetch(
+		(const void *)((uintptr_t)o + 2 * sizeof(*o))); /* for the next request */
 	session_start(s, o, ev->message->id);
 	r->counters.writes++;
 	op = op_take(r);
