@@ -33,6 +33,8 @@ def printed_fixes(w):
             start = words.index(call.path.split()[-1]) + 1 if call.path.split()[-1] in words else 2
             end = next((i for i in range(start, len(words)) if not ARGUMENT.fullmatch(words[i])),
                        len(words))
+            if call.path == "redis":  # its arguments are ordinary words
+                end = len(words)
             yield re.findall(r"\bnode\d\b", report)[::-1], words[:end]
 
 

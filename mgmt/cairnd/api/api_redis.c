@@ -82,6 +82,10 @@ static void add_limit(const struct redis *r, json_t *list)
 		    r->total.limits & REDIS_REPORT_AT_MAXMEMORY
 			    ? "its maxmemory is reached"
 			    : "the rest of the quota is kept for locks and elections");
+	if (r->total.limits & REDIS_REPORT_AT_MAXMEMORY)
+		problem_cure(&p,
+			     "delete keys, or remove the limit with 'cairnctl redis config set "
+			     "maxmemory 0'; only a hosted database evicts keys");
 	json_array_append_new(list, api_problem(&p));
 }
 
