@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "mgmt/cli/output.h"
+#include "mgmt/cli/pool.h"
 #include "mgmt/cli/process.h"
 #include "mgmt/os/process.h"
 #include "replication/core/base.h"
@@ -38,6 +39,11 @@ static const char *user_command(void)
 	return ssh_user_command() ? ssh_user_command() : "ssh";
 }
 
+static bool is_openssh(const char *command)
+{
+	return strcmp(command, "ssh") == 0 || strncmp(command, "ssh ", 4) == 0;
+}
+
 void ssh_command(const char *cairnctl, const char *host, const char *const *words,
 		 const char *argv[SSH_ARGV_MAX])
 {
@@ -65,7 +71,7 @@ bool ssh_may_share(const char *host)
 
 	if (shared.cleaner != 0)
 		return false;
-	if (strcmp(ssh, "ssh") != 0 && strncmp(ssh, "ssh ", 4) != 0)
+	if (!is_openssh(ssh))
 		return false;
 	(void)process_capture(&config, argv);
 	bool may_share = strstr(config.output, "controlmaster false\n") &&
@@ -124,4 +130,19 @@ void ssh_disconnect(void)
 
 	if (pid > 0)
 		(void)process_wait(pid);
+}
+
+const char *ssh_suspend_sharing(void)
+{
+	const char *now = getenv("CAIRN_SSH"), *saved = pool_text("%s", now ? now : "");
+	const char *ssh = user_command();
+
+	/* Unlike -o, -S also overrides a ControlPath that precedes it. */
+	setenv("CAIRN_SSH", pool_text("%s%s", ssh, is_openssh(ssh) ? " -S none" : ""), 1);
+	return saved;
+}
+
+void ssh_resume_sharing(const char *saved)
+{
+	setenv("CAIRN_SSH", saved, 1);
 }

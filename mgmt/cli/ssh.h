@@ -33,4 +33,8 @@ const char *ssh_user_command(void);
 /* Closes the shared connections, so that the next commands log in again. */
 void ssh_disconnect(void);
 
+/* Between these calls, each command opens a new connection, whatever the user's configuration. */
+const char *ssh_suspend_sharing(void);
+void ssh_resume_sharing(const char *saved);
+
 #endif

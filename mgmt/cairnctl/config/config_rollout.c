@@ -9,6 +9,7 @@
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/cli/ssh.h"
 #include "mgmt/common/problem.h"
 #include "mgmt/kv/kv_signal.h"
 #include "mgmt/os/waiter.h"
@@ -219,6 +220,17 @@ static int renew_lock(void *rollout)
 			   "another rolling restart has taken over the lock");
 }
 
+/* An established connection may survive a change that makes the next login impossible. */
+static void confirm(const struct rollout *o, const struct target *t)
+{
+	json_t *request = pool_keep(json_pack("{s:{}, s:b}", "settings", "confirm", true));
+	const char *sharing = ssh_suspend_sharing();
+	char error[HTTP_CLIENT_ERROR_BYTES];
+
+	json_decref(config_node_post(o->call, t->socket, request, error));
+	ssh_resume_sharing(sharing);
+}
+
 /* Waits until the node has no change on trial. Sets *ret_trial to its report, a new reference. */
 static int await_trial(struct rollout *o, const struct target *t, json_t **ret_trial)
 {
@@ -238,6 +250,8 @@ static int await_trial(struct rollout *o, const struct target *t, json_t **ret_t
 			*ret_trial = trial;
 			return CTL_EXIT_OK;
 		}
+		if (json_is_true(json_object_get(trial, "unconfirmed")))
+			confirm(o, t);
 		json_decref(trial);
 		if (!waiter_pause(&waiter))
 			return output_fail(CTL_EXIT_UNKNOWN, "CAIRN-0642",
@@ -276,6 +290,8 @@ static json_t *post(const struct rollout *o, const struct target *t, const char 
 		json_object_set_new(request, "wait_ms",
 				    json_integer((json_int_t)o->restart.wait_ms));
 	}
+	if (hosts_name(t->socket) && json_is_true(json_object_get(t->plan, "network")))
+		json_object_set_new(request, "needs_confirmation", json_true());
 	if (o->as_root && o->as_root->needs_trial)
 		json_object_set_new(request, "needs_trial", json_true());
 	body = o->as_root ? post_as_root(t, request, error)

@@ -137,6 +137,20 @@ bool config_change_has(const json_t *changes, const char *prefix)
 	return false;
 }
 
+bool config_change_is_network(const json_t *changes)
+{
+	static const char *const patterns[] = { "net.*", "peer.?.device", NULL };
+	const char *name;
+	json_t *change;
+
+	json_object_foreach((json_t *)changes, name, change)
+	{
+		if (matches(name, patterns))
+			return true;
+	}
+	return false;
+}
+
 int config_change_check(const json_t *changes, struct problem *p)
 {
 	for (size_t i = 0; i < ARRAY_LEN(fixed); i++) {

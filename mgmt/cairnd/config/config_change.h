@@ -16,6 +16,9 @@ bool config_change_needs_restart(const json_t *changes);
 /* Returns whether the list has a setting whose name starts with `prefix`. */
 bool config_change_has(const json_t *changes, const char *prefix);
 
+/* Returns whether the changes could disturb the host's own network. */
+bool config_change_is_network(const json_t *changes);
+
 /* Rejects changes that a running node cannot make. Returns 0, or -EINVAL with *p set. */
 int config_change_check(const json_t *changes, struct problem *p);
 

@@ -13,6 +13,7 @@
 
 #define SETTLE_NS     500000000ull   /* how long the node must work before the change is kept */
 #define REVERT_MIN_NS 60000000000ull /* the least time for which a rollback counts as running */
+#define CONFIRM_NS    15000000000ull /* the least time that a client gets to confirm */
 #define DEATHS_MAX    3u
 
 static void note_changes(struct config_trial *t, const json_t *changes)
@@ -255,6 +256,11 @@ static bool has_settled(struct daemon *d, const struct api_view *view)
 					    !(restarted || t->gateway || t->hosted));
 }
 
+bool config_trial_is_unconfirmed(const struct config_trial *t)
+{
+	return t->phase == CONFIG_TRIAL_TRYING && t->needs_confirmation && t->working_since_ns != 0;
+}
+
 /* Sets d->trial.failure and returns true if the trial has failed. */
 static bool has_failed(struct daemon *d, const struct api_view *view)
 {
@@ -266,6 +272,11 @@ static bool has_failed(struct daemon *d, const struct api_view *view)
 	else if (t->dataplane && d->supervisor.state == SUPERVISOR_STOPPED)
 		problem_set(&t->failure, PROBLEM_CONFIG_ROLLED_BACK,
 			    "the node was stopped while the new settings were on trial");
+	else if (config_trial_is_unconfirmed(t) &&
+		 view->now_ns >= max_u64(t->deadline_ns, t->working_since_ns + CONFIRM_NS))
+		problem_set(&t->failure, PROBLEM_CONFIG_ROLLED_BACK,
+			    "the command did not reach the machine over a new connection after "
+			    "the network change");
 	else if (view->now_ns >= t->deadline_ns && t->working_since_ns == 0)
 		problem_set(&t->failure, PROBLEM_CONFIG_ROLLED_BACK,
 			    "%s did not return to service within %.0f s (node state %s)",
@@ -286,7 +297,7 @@ void config_trial_poll(struct daemon *d, const struct api_view *view)
 	case CONFIG_TRIAL_TRYING:
 		if (has_failed(d, view))
 			revert(d);
-		else if (has_settled(d, view))
+		else if (has_settled(d, view) && !t->needs_confirmation)
 			commit(d);
 		break;
 	case CONFIG_TRIAL_REVERTING:

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Puts a new configuration into effect, and rolls it back if the node does not return to service.
- * cairnd decides this alone, so the outcome does not depend on the client that asked for it.
+ * cairnd does this alone, so a rollback does not depend on the client that asked for the change.
+ * A network change may also need that client's confirmation that it still reaches the machine.
  *
  *            begin           failure or timeout             in service, or timeout
  *     IDLE ---------> TRYING ------------------> REVERTING ------------------------> IDLE
@@ -20,6 +21,7 @@ struct config_trial {
 	enum config_trial_phase phase;
 	bool dataplane, gateway, metrics, control; /* what the change restarts or reopens */
 	bool hosted;				   /* [hosted] changes */
+	bool needs_confirmation; /* the caller sets this after config_trial_begin */
 	int old_dataplane, old_gateway;		   /* the processes that must be replaced */
 	uint64_t wait_ns, deadline_ns;
 	uint64_t working_since_ns; /* 0 unless the node works with the current settings */
@@ -45,6 +47,9 @@ int config_trial_begin(struct daemon *d, const struct config_file *f, const char
 
 /* Returns whether the dataplane is stopped, or keeps failing with its current configuration. */
 bool config_trial_is_down(const struct daemon *d);
+
+/* Returns whether the node works with its new settings, and only the confirmation is missing. */
+bool config_trial_is_unconfirmed(const struct config_trial *t);
 
 /* Call in every event loop iteration. */
 void config_trial_poll(struct daemon *d, const struct api_view *view);

@@ -19,7 +19,7 @@ struct change {
 	json_t *settings; /* part of request */
 	const char *allow;
 	json_int_t owner, wait_ms;
-	int needs_trial;
+	int needs_trial, needs_confirmation, confirm;
 	bool privileged;
 
 	struct config_file file;
@@ -29,8 +29,9 @@ struct change {
 
 static json_t *describe_trial(const struct config_trial *t)
 {
-	json_t *object = json_pack("{s:b, s:b}", "started", t->wait_ns != 0, "running",
-				   t->phase != CONFIG_TRIAL_IDLE);
+	json_t *object = json_pack("{s:b, s:b, s:b}", "started", t->wait_ns != 0, "running",
+				   t->phase != CONFIG_TRIAL_IDLE, "unconfirmed",
+				   config_trial_is_unconfirmed(t));
 	json_t *error = t->failure.id != PROBLEM_NONE ? api_error(&t->failure) : NULL;
 
 	if (error)
@@ -63,9 +64,10 @@ static int read_request(const struct http_request *request, struct change *c, st
 
 	c->request = text ? json_loads(text, 0, NULL) : NULL;
 	c->privileged = http_is_privileged(request) && !http_argument(request, "operator");
-	bool valid = json_unpack(c->request, "{s:o, s?s, s?I, s?I, s?b !}", "settings",
+	bool valid = json_unpack(c->request, "{s:o, s?s, s?I, s?I, s?b, s?b, s?b !}", "settings",
 				 &c->settings, "allow", &c->allow, "owner", &c->owner, "wait_ms",
-				 &c->wait_ms, "needs_trial", &c->needs_trial) == 0 &&
+				 &c->wait_ms, "needs_trial", &c->needs_trial, "needs_confirmation",
+				 &c->needs_confirmation, "confirm", &c->confirm) == 0 &&
 		     json_is_object(c->settings) && c->wait_ms > 0 && c->wait_ms <= WAIT_MS_MAX &&
 		     (!c->allow || !strcmp(c->allow, "reload") || !strcmp(c->allow, "restart"));
 
@@ -162,10 +164,22 @@ static int apply(struct daemon *d, struct change *c, struct problem *p)
 		return problem_cure(p, "run the command again");
 	}
 	if (restart_guard_check_lock(&d->guard, (uint64_t)c->owner, daemon_now_ns(), p) < 0 ||
-	    find_previous(d, c, p) < 0)
+	    find_previous(d, c, p) < 0 ||
+	    config_trial_begin(d, &c->file, c->text, c->old_text, c->changes,
+			       (uint64_t)c->wait_ms * 1000000, p) < 0)
 		return -EINVAL;
-	return config_trial_begin(d, &c->file, c->text, c->old_text, c->changes,
-				  (uint64_t)c->wait_ms * 1000000, p);
+	d->trial.needs_confirmation = c->needs_confirmation;
+	return 0;
+}
+
+/* A confirmation that arrives before the new settings are in effect proves nothing. */
+static const char *confirm(struct config_trial *t, struct change *c)
+{
+	if (config_trial_is_unconfirmed(t))
+		t->needs_confirmation = false;
+	c->changes = json_object();
+	c->allow = NULL;
+	return "none";
 }
 
 static void release(struct change *c)
@@ -204,6 +218,8 @@ unsigned routes_config_post(struct daemon *d, const struct http_request *request
 
 	if (read_request(request, &c, &p) < 0)
 		status = 400;
+	else if (c.confirm)
+		action = confirm(&d->trial, &c);
 	else if (validate(d, &c, &p) < 0)
 		status = p.id == PROBLEM_CONFIG_PRIVILEGED ? 403 : 409;
 	else
@@ -219,6 +235,7 @@ unsigned routes_config_post(struct daemon *d, const struct http_request *request
 		api_set(body->json, "action", json_string(action));
 		api_set(body->json, "changes", json_incref(c.changes));
 		api_set(body->json, "down", json_boolean(down));
+		api_set(body->json, "network", json_boolean(config_change_is_network(c.changes)));
 		json_object_set(body->json, "drivers", drivers);
 	}
 	json_decref(drivers);

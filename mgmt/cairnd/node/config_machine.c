@@ -2,7 +2,9 @@
 #include "mgmt/cairnd/node/config_machine.h"
 
 #include <errno.h>
+#include <ifaddrs.h>
 #include <net/if.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -91,6 +93,55 @@ static int find_bad_port(const struct config_check *k, bool missing)
 static int check_extra_ports(const struct config_check *k)
 {
 	return find_bad_port(k, false);
+}
+
+/* An NVIDIA NIC keeps its kernel interface, which receives nothing while DPDK uses the NIC. */
+static bool takes_address(const struct config *c, const char *text, const char *interface,
+			  uint32_t ip)
+{
+	char path[200], port[16];
+	struct netdev_device device;
+	struct netdev_error error;
+
+	if (netdev_device_parse(text, &device, &error) < 0)
+		return false;
+	if (device.kind == NETDEV_AF_XDP_IF)
+		return ip == c->net_address.ip && strcmp(device.name, interface) == 0;
+	if (!netdev_nic_uses_verbs(&device))
+		return false;
+	snprintf(path, sizeof(path), "/sys/bus/pci/devices/%s/net/%s/dev_port", device.name,
+		 interface);
+	file_read_line(path, port, sizeof(port));
+	return port[0] && strtoul(port, NULL, 10) + 1 == device.id;
+}
+
+static int check_host_addresses(const struct config_check *k)
+{
+	const char *devices[CONFIG_DEVICES_MAX];
+	uint32_t count = config_devices(k->c, devices);
+	struct ifaddrs *all;
+	char text[16];
+	int rc = 0;
+
+	if (getifaddrs(&all) < 0)
+		return 0;
+	for (const struct ifaddrs *a = all; a && rc == 0; a = a->ifa_next) {
+		const struct sockaddr_in *in = (const void *)a->ifa_addr;
+
+		for (uint32_t i = 0; in && in->sin_family == AF_INET && i < count; i++)
+			if (takes_address(k->c, devices[i], a->ifa_name,
+					  ntohl(in->sin_addr.s_addr)))
+				rc = config_check_fail(
+					k, "net.device", PROBLEM_NIC_UNUSABLE,
+					"%s would cut off the host's address %s on %s", devices[i],
+					config_ip_text(ntohl(in->sin_addr.s_addr), text),
+					a->ifa_name);
+	}
+	freeifaddrs(all);
+	return rc == 0 ? 0
+		       : problem_cure(k->p,
+				      "use af_xdp: with an unused [net] address, or remove the "
+				      "address from the interface");
 }
 
 bool config_machine_lacks_port(const struct config *c, const char *name, struct problem *p)
@@ -292,7 +343,7 @@ int config_machine(const struct config *c, const char *name, struct problem *p)
 	static const config_rule rules[] = {
 		check_keys,   check_data,	  check_owner,	     check_runtime,
 		check_socket, check_port,	  check_extra_ports, check_cores,
-		check_memory, check_memory_limit, check_room,
+		check_memory, check_memory_limit, check_room,	     check_host_addresses,
 	};
 	return config_check_all(&(struct config_check) { c, name, p }, rules, ARRAY_LEN(rules));
 }
