@@ -80,6 +80,7 @@ dpdk_libs = [cc.find_library('bsd'), cc.find_library('numa'), cc.find_library('d
 # port/netdev_dpdk.c intercepts these calls to survive the exit of a memif peer.
 dpdk_wrap = '-Wl,--wrap=memif_free_regions,--wrap=memif_connect,--wrap=sendmsg,--wrap=recvmsg'
 dpdk_wrap += ',--wrap=poll,--wrap=connect' # port/netdev_nowait.c
+dpdk_wrap += ',--wrap=xsk_socket__create' # port/netdev_xdp.c
 dpdk_wrap += ',--wrap=xsk_umem__create' # port/netdev_pool.c
 dpdk_wrap += ',--wrap=rte_memzone_reserve,--wrap=rte_memzone_reserve_aligned' # likewise
 
@@ -113,6 +114,7 @@ dataplane_lib = static_library('dataplane',
   'port/netdev_pool.c', 'port/netdev_watchdog.c', 'port/watchdog.c',
   'port/cable.c', 'port/netdev_mesh.c', 'port/netdev_nowait.c', 'port/packet_socket.c',
   'port/netdev_reconnect.c', 'port/netdev_udp.c', 'port/udp_socket.c',
+  'port/netdev_xdp.c', 'port/xdp_filter.c',
   'port/netdev_wake.c', 'poller.c', 'port/sleeper.c', 'port/shm_queue.c', 'local/shm_server.c',
   include_directories: root,
   dependencies: [storage_dep, nic_ids_dep, dpdk_headers, dependency('libxdp', include_type: 'system'),

@@ -94,8 +94,10 @@ telemetry_dep = declare_dependency(link_with: telemetry_lib,
 
 # Everything except main() is a library, which the unit tests link.
 cairnd_lib = static_library('cairnd', cairnd_sources, '../dataplane/port/netdev_device.c',
-  '../dataplane/port/netdev_eal.c', '../dataplane/port/netdev_none.c', include_directories: root,
-  dependencies: [telemetry_dep, microhttpd_dep, nic_ids_dep], override_options: mgmt_options)
+  '../dataplane/port/netdev_eal.c', '../dataplane/port/netdev_none.c',
+  '../dataplane/port/xdp_filter.c', include_directories: root,
+  dependencies: [telemetry_dep, microhttpd_dep, nic_ids_dep, dependency('libbpf', include_type: 'system')],
+  override_options: mgmt_options)
 # cairnd predicts capacities with the log's own formulas, whose files also refer to the disk.
 cairnd_dep = declare_dependency(link_with: cairnd_lib, include_directories: root,
   dependencies: [telemetry_dep, microhttpd_dep, client_core_dep, blockdev_file_dep])

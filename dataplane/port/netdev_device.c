@@ -279,7 +279,7 @@ int netdev_main_find(const char *text, uint32_t ip, struct netdev_error *ret_err
 					 : netdev_device_find(text, ret_error);
 }
 
-const char *netdev_device_path(const char *text)
+const char *netdev_device_path(const char *text, enum port_xdp xdp)
 {
 	static const char *const paths[] = {
 		[NETDEV_MEMIF] = "shared-memory", [NETDEV_MEMIF_SERVER] = "shared-memory",
@@ -290,7 +290,10 @@ const char *netdev_device_path(const char *text)
 	struct netdev_device device;
 	struct netdev_error error;
 
-	return netdev_device_parse(text, &device, &error) == 0 ? paths[device.kind] : "unknown";
+	if (netdev_device_parse(text, &device, &error) < 0)
+		return "unknown";
+	return device.kind == NETDEV_AF_XDP_IF && xdp < PORT_XDP_NATIVE ? "kernel"
+									: paths[device.kind];
 }
 
 int netdev_interface_check(const struct netdev_device *device, struct netdev_error *error)

@@ -48,7 +48,7 @@ int netdev_address_find(uint32_t ip, struct netdev_link *ret_link, struct netdev
 int netdev_main_find(const char *text, uint32_t ip, struct netdev_error *ret_error);
 
 /* Names the way that a device's packets take, such as "bypass" or "kernel". */
-const char *netdev_device_path(const char *text);
+const char *netdev_device_path(const char *text, enum port_xdp xdp);
 
 /* netdev_nic_check: -ENODEV with *error filled: no such NIC, or not bound to a driver for us. */
 int netdev_nic_check(const struct netdev_device *nic, struct netdev_error *error);

@@ -174,6 +174,8 @@ static int queue_pairs_open(struct port *port, struct netdev_error *error)
 				   port->queue_count);
 	if (of_kernel(port))
 		netdev_interface_raise(dpdk.socket, port->device.name);
+	if (xdp)
+		netdev_xdp_prepare(port);
 	port->pair_count = 0;
 	memset(port->pair_lost, 0, sizeof(port->pair_lost));
 	for (uint16_t i = 0; i < devices; i++) {
@@ -194,7 +196,7 @@ static int queue_pairs_open(struct port *port, struct netdev_error *error)
 		port->device_queues = (uint16_t)min_u64(port->pair_count, port->queue_count);
 	if (port->pair_count < port->device_queues)
 		return netdev_fail(error, -EIO, "%s has fewer queues than before", port->text);
-	return 0;
+	return xdp ? netdev_xdp_start(port, dpdk.socket, error) : 0;
 }
 
 /* A worker that loses its core while it puts a frame in does not make the others wait (RTS). */
@@ -468,6 +470,9 @@ void netdev_dpdk_stop(void)
 		/* A driver may wait forever for a dead NIC. The kernel stops the NIC on exit. */
 		if (kind == NETDEV_PCI_NIC &&
 		    (netdev_setup_lost() || netdev_port_stalled(dpdk.port[i])))
+			continue;
+		/* Closing the device would detach the filter. */
+		if (dpdk.port[i]->xdp.has_filter && dpdk.port[i]->wanted.keeps_filter)
 			continue;
 		if (kind != NETDEV_MEMIF && kind != NETDEV_MEMIF_SERVER)
 			queue_pairs_close(dpdk.port[i]);

@@ -69,7 +69,7 @@ struct netdev_dpdk_port {
 	const char *bond_device; /* the bond's second member, or NULL; not copied */
 	uint16_t steered_shards; /* shards to steer with flow rules, if the NIC can; 0 disables them
 				  */
-	uint32_t ip;	      /* af_packet ignores packets for other addresses, unless this is 0 */
+	uint32_t ip;		 /* af_packet and af_xdp ignore other addresses, unless this is 0 */
 	uint8_t mac[6];	      /* memif only; all zero: a random one */
 	uint16_t queue_count; /* one per worker, 1..WORKERS_MAX */
 	uint16_t port_base;   /* UDP port of shard 0, for sharing in software */
@@ -78,6 +78,7 @@ struct netdev_dpdk_port {
 	uint16_t vlan;	      /* frames leave and come with this tag; 0: without one */
 	bool local;	      /* with a netdev for programs of this machine */
 	bool wakes;	      /* who polls it will sleep (sleeper.h): a NIC has to interrupt */
+	bool keeps_filter;    /* af_xdp: netdev_dpdk_stop leaves the filter attached */
 };
 
 /*

@@ -88,6 +88,11 @@ struct port {
 	struct memif_link memif;
 	struct packet_ring packet[QUEUE_PAIRS_MAX]; /* af_packet, by queue */
 	struct udp_port udp;
+	struct {
+		int socket[QUEUE_PAIRS_MAX];
+		bool has_filter; /* false if driver_args supplies the program */
+		enum port_xdp mode;
+	} xdp;
 	struct bond bond;
 	bool steered;		      /* flow rules are installed */
 	struct netdev_error fallback; /* otherwise, why not */
@@ -116,6 +121,13 @@ int netdev_port_probe(struct port *port, uint16_t pair, uint16_t *ret_device,
 
 /* Removes the closed device of an af_packet port, so that it can be created again. */
 void netdev_port_remove(const struct port *port);
+
+/*
+ * Call these before and after setting up the queues of an af_xdp port. `at` is any IP socket.
+ * netdev_xdp_start returns 0, or a negative errno with *error set.
+ */
+void netdev_xdp_prepare(struct port *port);
+int netdev_xdp_start(struct port *port, int at, struct netdev_error *error);
 
 /* netdev_port_start: starts its devices. 0 or a negative errno. */
 int netdev_port_start(struct port *port);

@@ -201,7 +201,9 @@ static void untag(const struct port *port, struct rte_mbuf *frame)
 		return; /* a switch's: what goes through it stays as it is */
 	if (!tagged && rte_pktmbuf_data_len(frame) > VLAN_FRAME_MIN && d[12] == 0x81 && d[13] == 0)
 		tagged = rte_vlan_strip(frame) == 0;
-	if (port->wanted.vlan == (tagged ? frame->vlan_tci & VLAN_ID_MASK : 0))
+	/* The XDP filter has already checked the VLAN. */
+	if (port->wanted.vlan == (tagged ? frame->vlan_tci & VLAN_ID_MASK : 0) ||
+	    port->xdp.has_filter)
 		return;
 	d = rte_pktmbuf_mtod(frame, uint8_t *);
 	d[12] = 0x81;

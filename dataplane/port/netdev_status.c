@@ -67,6 +67,7 @@ static void describe(const struct port *port, struct port_stats *s)
 	*s = (struct port_stats) { .role = port_is_cable(port) ? PORT_CABLE : PORT_MAIN,
 				   .link = (uint8_t)link_of(port),
 				   .steering = (uint8_t)steering_of(port),
+				   .xdp = (uint8_t)port->xdp.mode,
 				   .peer_ip = port->cable.config.peer_ip,
 				   .mtu = port->wire_mtu,
 				   .queues = port->device_queues,

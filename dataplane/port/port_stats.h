@@ -28,6 +28,14 @@ enum port_steering {
 	PORT_STEERING_FLOW,	/* the NIC selects the queue by UDP port */
 };
 
+/* How an af_xdp: port receives frames. */
+enum port_xdp {
+	PORT_XDP_NONE,	    /* another type of port, or not known */
+	PORT_XDP_GENERIC,   /* the network stack copies them */
+	PORT_XDP_NATIVE,    /* the driver copies them */
+	PORT_XDP_ZERO_COPY, /* the NIC writes them to the port's buffers */
+};
+
 struct port_stats {
 	char device[64]; /* empty if the element is unused */
 	char driver[24];
@@ -38,7 +46,8 @@ struct port_stats {
 	uint16_t mtu, queues;
 	uint8_t role, link, steering; /* the enums above */
 	bool failed;		      /* the port has not worked for a second or more */
-	uint8_t reserved[36];
+	uint8_t xdp;		      /* enum port_xdp */
+	uint8_t reserved[35];
 };
 
 static inline bool port_stats_works(const struct port_stats *s)
@@ -85,6 +94,14 @@ static inline const char *port_stats_steering(const struct port_stats *s)
 	static const char *const names[] = { "none", "software", "rss", "flow" };
 
 	return s->steering < ARRAY_LEN(names) ? names[s->steering] : "unknown";
+}
+
+/* Returns NULL for PORT_XDP_NONE. */
+static inline const char *port_stats_xdp(const struct port_stats *s)
+{
+	static const char *const names[] = { NULL, "generic", "native", "zero-copy" };
+
+	return s->xdp < ARRAY_LEN(names) ? names[s->xdp] : "unknown";
 }
 
 #endif

@@ -101,8 +101,9 @@ static const struct ctl_command commands[] = {
 	 options_create, provision_create, 1, NODES_MAX, CTL_HERE},
 	{"cluster device", "DEVICE", "Move the nodes between sockets and kernel bypass",
 	 "DEVICE is bypass for a spare NIC of each machine, udp: for sockets, or a device\n"
-	 "such as af_xdp:eth1. The nodes restart one at a time, and one that cannot reach\n"
-	 "its peers rolls back. To resume after a failure, run the command again.",
+	 "such as af_xdp:eth0, which shares the host's NIC. The nodes restart one at a time.\n"
+	 "One that loses its peers or this command rolls back. To resume after a failure,\n"
+	 "run the command again.",
 	 options_cluster_device, provision_device, 1, 1, CTL_HERE},
 	{"cluster tls", "CERT [KEY]", "Install a TLS certificate on all nodes",
 	 "CERT is a PEM file with the certificate, its chain and, without KEY, its private\n"

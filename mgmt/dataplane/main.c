@@ -5,7 +5,6 @@
  */
 #include <errno.h>
 #include <getopt.h>
-#include <libgen.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -163,18 +162,6 @@ static const char *parse_options(int argc, char **argv, int *ret_exit)
 	return NULL;
 }
 
-/* The archive and the RPM include libxdp's BPF programs, which it would seek in Debian's path. */
-static void use_private_bpf_programs(void)
-{
-	char program[PATH_MAX] = "", directory[PATH_MAX + 32];
-
-	if (readlink("/proc/self/exe", program, sizeof(program) - 1) < 0)
-		return;
-	snprintf(directory, sizeof(directory), "%s/../lib/cairn/bpf", dirname(program));
-	if (access(directory, X_OK) == 0)
-		setenv("LIBXDP_OBJECT_PATH", directory, 0);
-}
-
 int main(int argc, char **argv)
 {
 	struct problem problem;
@@ -188,7 +175,6 @@ int main(int argc, char **argv)
 		log_problem(LOG_LEVEL_ERROR, "bad_config", &problem);
 		return CTL_EXIT_USAGE;
 	}
-	use_private_bpf_programs();
 	/* cairnd may die and take the reader of our standard error with it: keep serving. */
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);

@@ -155,6 +155,7 @@ static int open_port(struct node *node, const struct devices *found, uint32_t in
 		.vlan = peer ? 0 : (uint16_t)c->net_vlan,
 		.wakes = node->idle == IDLE_WAIT,
 		.local = node->has_local,
+		.keeps_filter = true, /* cairnd removes it */
 	};
 
 	if (c->net_steering == CONFIG_STEERING_AUTO)
@@ -201,7 +202,8 @@ static void publish_first(struct node *node)
 		log_event(LOG_LEVEL_INFO, "port_opened",
 			  "device=%s role=%s mtu=%u steering=%s fallback=\"%s\" path=%s", s->device,
 			  port_stats_role(s), s->mtu, port_stats_steering(s), s->fallback,
-			  netdev_device_path(s->role == PORT_MAIN ? c->net_device : s->device));
+			  netdev_device_path(s->role == PORT_MAIN ? c->net_device : s->device,
+					     s->xdp));
 	publish_missing(stats, c->net_device, 0);
 	publish_missing(stats, c->net_bond_device, 0);
 	for (uint32_t i = 0; i < c->peer_count; i++)

@@ -88,7 +88,7 @@ def reboot(desk, servers):
 
 
 def extend(desk):
-    """A Debian server gets the archive if that is the only file. AF_XDP needs BPF programs."""
+    """A Debian server gets the archive if that is the only file."""
     desk.shell("cairnctl cluster replace node2 root@node3 --install 2/*.tar.gz --yes "
                "--device af_xdp:eth1 --address 10.77.0.4/24")
     desk.shell("cairnctl cluster add root@node4 --install 2")

@@ -18,7 +18,6 @@
 
 #include <bpf/libbpf.h>
 #include <xdp/libxdp.h>
-#include <xdp/xsk.h>
 
 #include "dataplane/client/dpdk/dpdk_priv.h"
 
@@ -93,20 +92,6 @@ WRAP(int, timerfd_create, int clock, int flags)
 WRAP(int, memfd_create, const char *name, unsigned flags)
 {
 	return __real_memfd_create(name, flags | MFD_CLOEXEC);
-}
-
-__typeof__(xsk_socket__create) __real_xsk_socket__create, __wrap_xsk_socket__create;
-
-/* libxdp is a shared library, so its own call of socket is not redirected. */
-int __wrap_xsk_socket__create(struct xsk_socket **xsk, const char *interface, uint32_t queue,
-			      struct xsk_umem *umem, struct xsk_ring_cons *rx,
-			      struct xsk_ring_prod *tx, const struct xsk_socket_config *config)
-{
-	int rc = __real_xsk_socket__create(xsk, interface, queue, umem, rx, tx, config);
-
-	if (rc == 0)
-		(void)fcntl(xsk_socket__fd(*xsk), F_SETFD, FD_CLOEXEC);
-	return rc;
 }
 
 /* ---- settings that DPDK does not need -------------------------------------------------------- */

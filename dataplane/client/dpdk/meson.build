@@ -7,8 +7,7 @@ cairn_dpdk_dep = declare_dependency(link_with: cairn_dpdk_lib,
   dependencies: [cairn_dep, dataplane_dep])
 # dpdk_process.c keeps these calls from changing the application's process.
 cairn_dpdk_wrapped = ['accept', 'epoll_create', 'eventfd', 'ibv_fork_init', 'iopl', 'memfd_create',
-  'open64', 'openat64', 'openlog', 'pipe', 'setenv', 'setrlimit64', 'socket', 'timerfd_create',
-  'xsk_socket__create']
+  'open64', 'openat64', 'openlog', 'pipe', 'setenv', 'setrlimit64', 'socket', 'timerfd_create']
 cairn_dpdk_shared = shared_library('cairn-dpdk', '../handle/must.c', 'dpdk_process.c',
   objects: cairn_dpdk_lib.extract_all_objects(recursive: false),
   link_with: [cairn_shared, dataplane_lib],

@@ -51,6 +51,7 @@ static const struct field node_fields[] = {
 	{ "numa_nodes", "NUMA nodes" }, { "memory_mib", "Memory (MiB)" }, { "kernel", "Kernel" },
 	{ "nics", "NICs" }, { "disks", "Log disks" }, { "file_system", "File system" },
 	{ "version", "Cairn" }, { "device", "Device" }, { "path", "Packet path" },
+	{ "xdp", "XDP mode" },
 	{ "driver", "Driver" }, { "link_mbit_s", "Link (Mbit/s)" }, { "mtu", "MTU" },
 	{ "queues", "Queues" }, { "workers", "Workers" }, { "idle", "Idle policy" },
 	{ "hugepages", "Huge pages" }, { 0 },

@@ -129,8 +129,9 @@ static json_t *describe_node(const json_t *status, const json_t *qualified)
 			   report_pick(json_object_get(status, CTL_FIELD_DATAPLANE),
 				       (const char *[]) { "version", "path", "workers", "idle",
 							  "hugepages", "file_system", NULL }));
-	json_object_update(node, report_pick(json_array_get(json_object_get(status, "ports"), 0),
-					     (const char *[]) { "driver", "mtu", "queues", NULL }));
+	json_object_update(
+		node, report_pick(json_array_get(json_object_get(status, "ports"), 0),
+				  (const char *[]) { "driver", "xdp", "mtu", "queues", NULL }));
 	json_object_set_new(node, "device", device_of(status));
 	json_object_update(
 		node,

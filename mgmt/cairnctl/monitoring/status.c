@@ -683,6 +683,22 @@ static void print_heading(const json_t *answers, bool wide)
 			    duration_text((uint64_t)json_integer_value(age), text));
 }
 
+static void print_xdp_modes(const json_t *answers)
+{
+	const json_t *answer;
+	size_t i;
+
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		const json_t *port = json_array_get(json_object_get(answer, "ports"), 0);
+
+		if (ask_text(port, "xdp", NULL))
+			output_line(" %s uses %s in %s mode",
+				    ask_text(json_object_get(answer, CTL_FIELD_NODE), "name", "-"),
+				    ask_text(port, "device", "-"), ask_text(port, "xdp", ""));
+	}
+}
+
 static json_t *whole_json(const json_t *answers)
 {
 	json_t *best = ask_best(answers);
@@ -707,8 +723,10 @@ static void print_rows(const struct ctl_call *call, const json_t *answers)
 
 	if (call->format == CTL_TABLE && !wide)
 		output_wrap(SCREEN_COLUMNS);
-	if (call->format == CTL_TABLE && !call->no_header)
+	if (call->format == CTL_TABLE && !call->no_header) {
 		print_heading(answers, wide);
+		print_xdp_modes(answers);
+	}
 	json_array_foreach(rows, i, row)
 	{
 		json_object_set_new(row, "CLUSTER", json_string(status_word(answers)));

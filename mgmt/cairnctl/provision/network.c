@@ -449,6 +449,22 @@ static int fail_address(const struct fleet_host *host, const char *device)
 		device, fleet_name(host), plan_ip(host));
 }
 
+/* Returns the host's own interface, or NULL if its release cannot share one through af_xdp:. */
+static const char *shared_interface(const struct fleet_host *host)
+{
+	return ask_text(host->facts, "interface", NULL);
+}
+
+static int offer_sharing(const struct fleet_host *host)
+{
+	return output_fail(
+		CTL_EXIT_CONFLICT, "CAIRN-0923",
+		pool_text("to share the host's NIC, run 'cairnctl cluster device af_xdp:%s' with "
+			  "--addresses and an unused address for each node",
+			  shared_interface(host)),
+		"%s has no spare NIC; nothing was changed", fleet_name(host));
+}
+
 int network_choose_moving(struct fleet_host *host, const char *device, const char *given,
 			  const json_t *members)
 {
@@ -463,6 +479,8 @@ int network_choose_moving(struct fleet_host *host, const char *device, const cha
 		return rc;
 	if (strcmp(device, NETWORK_UDP) == 0)
 		return use_udp(host, given ? given : kernel_address(host, old));
+	if (any && !stays && json_array_size(candidates(host, NULL)) == 0 && shared_interface(host))
+		return offer_sharing(host);
 	if (given)
 		host->address =
 			strchr(given, '/') ? given : format(parse(given).ip, old.prefix_bits);

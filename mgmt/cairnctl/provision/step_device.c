@@ -97,15 +97,19 @@ static const char *find_obstacle(const struct step_machine *m, const json_t *req
 				 const char *device)
 {
 	static struct nic nics[NIC_PORTS_MAX];
+	uint32_t count = nic_scan("", nics);
+	/* An appliance with several NICs removes the host's addresses from the node's. */
+	bool is_shared = !config_is_nic(device) && count == 1;
 
-	for (uint32_t i = nic_scan("", nics); i-- > 0;) {
+	for (uint32_t i = count; i-- > 0;) {
 		const struct nic *nic = &nics[i];
 		const char *other_name = config_is_nic(device) ? nic->interface : nic->address;
 
 		if (strcmp(config_is_nic(device) ? nic->address : nic->interface,
 			   port_of(device)) != 0)
 			continue;
-		if (nic->carries[0] && !step_has_surplus_lease(m, request, nic->interface))
+		if (nic->carries[0] && !is_shared &&
+		    !step_has_surplus_lease(m, request, nic->interface))
 			return pool_text("the host is using %s (%s)", device, nic->carries);
 		if (other_name[0] && uses_port(&m->config, other_name))
 			return pool_text("the node is using %s as %s, so move it to udp: first",

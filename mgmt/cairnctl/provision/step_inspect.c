@@ -202,7 +202,8 @@ static uint64_t free_disk_bytes(const char *data)
 	return (uint64_t)disk.f_bavail * disk.f_frsize;
 }
 
-static json_t *kernel_addresses(const char *preferred)
+/* The preferred address comes first, and "interface" names the interface of the first. */
+static json_t *kernel_addresses(json_t *facts, const char *preferred)
 {
 	json_t *addresses = json_array();
 	struct ifaddrs *all;
@@ -219,6 +220,9 @@ static json_t *kernel_addresses(const char *preferred)
 		if (!config_ip_is_host(ntohl(in.sin_addr.s_addr)))
 			continue;
 		config_ip_text(ntohl(in.sin_addr.s_addr), text);
+		if (strcmp(text, preferred) == 0 || json_array_size(addresses) == 0)
+			json_object_set_new(facts, "interface",
+					    json_stringn(a->ifa_name, strcspn(a->ifa_name, ":")));
 		json_array_insert_new(addresses,
 				      strcmp(text, preferred) == 0 ? 0 : json_array_size(addresses),
 				      json_string(text));
@@ -311,12 +315,13 @@ json_t *step_inspect(struct step_machine *m, const json_t *request)
 	if (!args_u64(cairnd.output, &shards))
 		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0921", "install the package cairn",
 				  cairnd.errors);
-	facts = json_pack(
-		"{s:s, s:b, s:s, s:s, s:s*, s:I, s:I, s:I, s:o, s:o}", "version", version_text,
-		"appliance", m->appliance, "keys_path", m->keys_path, "state", m->state, "obstacle",
-		m->obstacle, "shards", (json_int_t)shards, "memory_bytes", (json_int_t)memory,
-		"disk_bytes", (json_int_t)free_disk_bytes(data), "addresses",
-		kernel_addresses(ask_text(request, "reached_at", "")), "cores", physical_cores());
+	facts = json_pack("{s:s, s:b, s:s, s:s, s:s*, s:I, s:I, s:I, s:o}", "version", version_text,
+			  "appliance", m->appliance, "keys_path", m->keys_path, "state", m->state,
+			  "obstacle", m->obstacle, "shards", (json_int_t)shards, "memory_bytes",
+			  (json_int_t)memory, "disk_bytes", (json_int_t)free_disk_bytes(data),
+			  "cores", physical_cores());
+	json_object_set_new(facts, "addresses",
+			    kernel_addresses(facts, ask_text(request, "reached_at", "")));
 	add_nics(facts, m, request);
 	(void)gethostname(hostname, sizeof(hostname) - 1);
 	json_object_set_new(facts, "hostname", json_string(hostname));

@@ -138,8 +138,9 @@ static json_t *status_dataplane(const struct api_view *view)
 		"direct", r && r->disk_direct, "file_system", r ? r->disk_type : "",
 		"next_start_ms", waits ? api_number(next_ns / 1000000u) : json_null(), "version",
 		monitor_version(view->monitor, view, (uint8_t)view->config->node_id), "path",
-		netdev_device_path(view->config->net_device), "timers",
-		config_timers_name(view->config));
+		netdev_device_path(view->config->net_device,
+				   r && !view->foreign ? r->port[0].xdp : PORT_XDP_NONE),
+		"timers", config_timers_name(view->config));
 }
 
 static void status_totals(const struct api_view *view, const struct totals *t, json_t *object)

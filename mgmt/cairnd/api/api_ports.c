@@ -46,7 +46,8 @@ json_t *api_ports(const struct api_view *view)
 		api_set(port, "device", api_text(s.device));
 		api_set(port, "path",
 			json_string(netdev_device_path(
-				s.role == PORT_MAIN ? view->config->net_device : s.device)));
+				s.role == PORT_MAIN ? view->config->net_device : s.device, s.xdp)));
+		api_set(port, "xdp", json_pack("s?", port_stats_xdp(&s)));
 		api_set(port, "role", json_string(port_stats_role(&s)));
 		api_set(port, "link", json_string(port_stats_link(&s)));
 		api_set(port, "peer",

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "dataplane/port/netdev_device.h"
+#include "dataplane/port/xdp_filter.h"
 #include "mgmt/cairnd/daemon/routes.h"
 #include "mgmt/cairnd/monitoring/last_backup.h"
 #include "mgmt/cairnd/monitoring/region.h"
@@ -142,6 +143,22 @@ static void tell_manager(struct daemon *d, const struct api_view *view)
 	d->quit |= d->exit_failed && d->supervisor.state == SUPERVISOR_FAILED;
 }
 
+/* Removes the XDP filters of the devices that `next` does not have. `next` may be NULL. */
+static void detach_filters(const struct config *c, const struct config *next)
+{
+	const char *old[CONFIG_DEVICES_MAX], *kept[CONFIG_DEVICES_MAX];
+	uint32_t kept_count = next ? config_devices(next, kept) : 0;
+
+	for (uint32_t i = config_devices(c, old); i-- > 0;) {
+		bool is_unused = strncmp(old[i], "af_xdp:", 7) == 0;
+
+		for (uint32_t k = 0; k < kept_count; k++)
+			is_unused &= strcmp(old[i], kept[k]) != 0;
+		if (is_unused)
+			xdp_filter_detach(old[i] + 7, c->net_address.ip);
+	}
+}
+
 /*
  * read_settings: the dataplane has just read the file, and goes by it. Where this process and its
  * node are to be found stays as it was until it starts again, too.
@@ -159,6 +176,7 @@ static void read_settings(struct daemon *d)
 	memcpy(now->control_socket, c->control_socket, sizeof(now->control_socket));
 	now->control_socket_mode = c->control_socket_mode;
 	now->control_listen = c->control_listen;
+	detach_filters(c, now);
 	*c = *now;
 	redis_reconfigure(&d->redis, config_has_redis(c) && !d->leaving, daemon_now_ns());
 }
@@ -569,6 +587,8 @@ int daemon_run(struct daemon *d, const char *program)
 		redis_reconfigure(&d->redis, false, daemon_now_ns());
 		hosted_suspend(&d->hosted, daemon_now_ns());
 	}
+	if (d->supervisor.pid == 0)
+		detach_filters(c, NULL);
 	log_event(LOG_LEVEL_INFO, "stopped", "dataplane_pid=%d", d->supervisor.pid);
 	service_leave(&d->service);
 	capture_close(&d->capture);

@@ -22,7 +22,6 @@ PRIVATE = "lib/cairn/private"
 LOADED = {"x86_64": ["libcurl.so.4", "libnettle.so.8", "libIPSec_MB.so.1"],
           "aarch64": ["libcurl.so.4", "libnettle.so.8"]}
 STATIC_PACKAGES = ["libdpdk-dev", "libibverbs-dev", "libhiredis-dev", "lua-cjson-dev"]
-XDP_PROGRAMS = ["xdp-dispatcher.o", "xsk_def_xdp_prog.o", "xsk_def_xdp_prog_5.3.o"]
 
 
 def run(*command: str | Path) -> str:
@@ -80,9 +79,6 @@ def add_libraries(tree: Path, sysroot: Path, machine: str) -> None:
         pending += needed_by(copy)
     for path in binaries_of(tree):
         run("patchelf", "--force-rpath", "--set-rpath", f"$ORIGIN/../{PRIVATE}", path)
-    (tree / "lib/cairn/bpf").mkdir()
-    for name in XDP_PROGRAMS:
-        shutil.copyfile(sources[0] / "bpf" / name, tree / "lib/cairn/bpf" / name)
 
 
 def check_glibc(tree: Path) -> None:
@@ -119,7 +115,7 @@ def add_copyrights(tree: Path) -> None:
     for owner in owners + STATIC_PACKAGES:
         shutil.copyfile(f"/usr/share/doc/{owner}/copyright", directory / f"{owner}.copyright")
     (directory / "README").write_text(
-        f"The files in {PRIVATE} and lib/cairn/bpf are unmodified copies from these Debian\n"
+        f"The files in {PRIVATE} are unmodified copies from these Debian\n"
         "packages. You may replace them. Their sources are at https://snapshot.debian.org.\n\n" +
         run("dpkg-query", "--show", "--showformat",
             "${Package}: ${source:Package} ${source:Version}\n", *owners))
