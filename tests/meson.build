@@ -314,6 +314,7 @@ unit_tests = [
   {'name': 'config', 'deps': mgmt_dep},
   {'name': 'config_edit', 'deps': cairnd_dep},
   {'name': 'config_machine', 'deps': cairnd_dep},
+  {'name': 'service_address', 'deps': cairnd_dep},
   {'name': 'key_sync', 'deps': mgmt_dep, 'sources': files('../mgmt/credentials/key_sync.c')},
   {'name': 'shared_config', 'deps': cairnd_dep},
   {'name': 'down_notice', 'deps': cairnd_dep},

@@ -2,8 +2,8 @@
 /*
  * Lets the daemons exchange short node summaries over the data network. cairnd and worker 0 map a
  * file with one slot per node. Whatever cairnd writes to its own slot is sent once to each peer and
- * stored in the same slot there (service/status.c). Gossip can be lost or forged, so it is used
- * only for display (mgmt/telemetry/summary.h).
+ * stored in the same slot there (service/status.c). Gossip can be lost or forged, so no safety
+ * rule depends on it (mgmt/telemetry/summary.h).
  */
 #ifndef CAIRN_DATAPLANE_WATCH_GOSSIP_H
 #define CAIRN_DATAPLANE_WATCH_GOSSIP_H
@@ -12,7 +12,7 @@
 #include "replication/core/raft_types.h"
 
 #define GOSSIP_MAGIC	     0x31534f474e524143ull
-#define GOSSIP_BYTES	     192u /* messages are zero-padded or truncated to this size */
+#define GOSSIP_BYTES	     248u /* messages are zero-padded or truncated to this size */
 #define GOSSIP_VERSION_BYTES 32u
 #define GOSSIP_TYPE	     (RAFT_TYPE_USER + 31) /* message type in view service frames */
 
@@ -20,6 +20,8 @@ struct gossip_slot {
 	_Alignas(THREAD_LINE_BYTES) _Atomic uint32_t seq;
 	_Atomic uint64_t word[GOSSIP_BYTES / 8];
 };
+
+_Static_assert(sizeof(struct gossip_slot) == 256, "cairnd may run another release");
 
 struct gossip_region {
 	uint64_t magic;

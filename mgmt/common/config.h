@@ -138,8 +138,11 @@ struct config {
 	char redis_endpoints[CONFIG_PATH_BYTES];
 	char redis_announce[CONFIG_PATH_BYTES], redis_tls_announce[CONFIG_PATH_BYTES];
 	char redis_service_names[CONFIG_PATH_BYTES];
+	uint64_t redis_address;	     /* host byte order; 0: none */
+	uint64_t redis_cluster_mode; /* 0 or 1 */
 
 	char hosted_listen[CONFIG_ENDPOINT_BYTES], hosted_server[CONFIG_PATH_BYTES];
+	char hosted_addresses[CONFIG_PATH_BYTES];
 
 	uint32_t peer_count; /* [[peer]] blocks */
 	struct config_peer peer[NODES_MAX + 1u];

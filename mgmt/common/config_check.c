@@ -3,6 +3,8 @@
  * config_check.c: every limit and every rule between keys, in one pure function, and config_finish.
  */
 #include "mgmt/common/config_keys.h"
+#include "mgmt/common/gateway_table.h"
+#include "mgmt/common/service_address.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -404,8 +406,14 @@ static int check_announce(const struct config_check *k, const char *name, const 
 {
 	struct announce announce;
 
-	if (announce_parse(text, &announce))
-		return 0;
+	if (announce_parse(text, &announce)) {
+		if (!k->c->redis_cluster_mode || strlen(announce.host) < GATEWAY_HOST_BYTES)
+			return 0;
+		config_check_fail(k, name, PROBLEM_CONFIG_OUT_OF_RANGE,
+				  "\"%.120s\" is too long for cluster_mode", text);
+		return problem_cure(k->p, "use a host name of at most %u characters",
+				    GATEWAY_HOST_BYTES - 1);
+	}
 	config_check_fail(k, name, PROBLEM_CONFIG_OUT_OF_RANGE,
 			  "\"%.120s\" is not an address that clients can connect to", text);
 	return problem_cure(k->p,
@@ -484,9 +492,11 @@ static int check_keys(const struct config_check *k)
 int config_validate(const struct config *c, const char *name, struct problem *p)
 {
 	static const config_rule rules[] = {
-		check_ranges,  check_names,   check_cpu,     check_address, config_check_ports,
-		check_gateway, check_cluster, check_storage, check_timers,  check_service,
-		check_socket,  check_redis,   check_hosted,  check_keys,
+		check_ranges,  check_names,	   check_cpu,
+		check_address, config_check_ports, check_gateway,
+		check_cluster, check_storage,	   check_timers,
+		check_service, check_socket,	   check_redis,
+		check_hosted,  check_keys,	   service_address_validate,
 	};
 	return config_check_all(&(struct config_check) { c, name, p }, rules, ARRAY_LEN(rules));
 }

@@ -314,13 +314,18 @@ const struct config_key config_keys[] = {
 	  .help = "Node endpoints for the gateway, in node ID order and in the format of\n"
 		  "CAIRN_ENDPOINTS. If empty, the gateway uses the local dataplane's port, and\n"
 		  "falls back to the nodes' data addresses while that dataplane is down." },
+	{ "redis", "address", CONFIG_IP, AT(redis_address), .value = "\"\"",
+	  .help = "Service address: an unused IPv4 address in the machines' subnet, which the\n"
+		  "cluster keeps on a node with a working gateway. Set it on all nodes." },
+	{ "redis", "cluster_mode", CONFIG_FLAG, AT(redis_cluster_mode), .value = "false",
+	  .help = "If true, the gateways appear as a Redis Cluster with one shard." },
 	{ "redis", "service_names", CONFIG_TEXT, AT(redis_service_names), .value = "\"mymaster\"",
 	  .help = "Service names that SENTINEL MASTERS lists, separated by spaces. Include every\n"
 		  "name that Sentinel clients use, and set the same names on all nodes." },
 	{ "redis", "announce", CONFIG_TEXT, AT(redis_announce), .value = "\"\"",
-	  .help = "\"HOST\" or \"HOST:PORT\" at which Sentinel clients reach this gateway, for\n"
-		  "use behind NAT or with a certificate for a host name. If empty, the gateway\n"
-		  "reports the address or TLS server name that the client connected to." },
+	  .help = "\"HOST\" or \"HOST:PORT\" at which Sentinel and cluster clients reach this\n"
+		  "gateway, for use behind NAT or with a certificate for a host name. If empty,\n"
+		  "Sentinel clients get the address or TLS server name that they connected to." },
 	{ "redis", "tls_announce", CONFIG_TEXT, AT(redis_tls_announce), .value = "\"\"",
 	  .help = "Like announce, for clients of tls_listen. If empty, they receive the host in\n"
 		  "announce, and also its port if listen is empty." },
@@ -330,6 +335,10 @@ const struct config_key config_keys[] = {
 		  "\"::\". If empty, they use the address of [redis] listen or tls_listen. If "
 		  "that\n"
 		  "is 127.0.0.1 or is not set, node N uses 127.0.0.(N + 1)." },
+	{ "hosted", "addresses", CONFIG_TEXT, AT(hosted_addresses), .value = "\"\"",
+	  .help = "Service addresses of hosted databases, such as \"jobs=10.0.1.20\", separated "
+		  "by\n"
+		  "commas. Each follows its database's owner. Set them on all nodes." },
 	{ "hosted", "server", CONFIG_TEXT, AT(hosted_server), .value = "\"\"",
 	  .help = "Absolute path of the server program for hosted databases. If empty, the node\n"
 		  "uses the installed valkey-server, or else redis-server." },

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mgmt/common/service_address.h"
+
 #define LOOPBACK       0x7f000001u
 #define KEY_COST_BYTES 128u /* a key's name and the header of its record in the write-ahead log */
 /* The Debian package has links to the servers in the last directory. */
@@ -135,7 +137,8 @@ static struct config_endpoint find_interface_address(bool allow_ipv6)
 		int family = i->ifa_addr && (i->ifa_flags & IFF_UP) ? i->ifa_addr->sa_family : 0;
 		struct sockaddr_storage address = { 0 };
 
-		if (family != AF_INET && (family != AF_INET6 || !allow_ipv6))
+		if ((family != AF_INET && (family != AF_INET6 || !allow_ipv6)) ||
+		    strcmp(i->ifa_name, SERVICE_ADDRESS_LABEL) == 0)
 			continue;
 		memcpy(&address, i->ifa_addr,
 		       family == AF_INET ? sizeof(struct sockaddr_in)
@@ -153,8 +156,13 @@ static struct config_endpoint find_interface_address(bool allow_ipv6)
 
 const char *hosted_announced_host(const struct config *c, bool tls, char out[ANNOUNCE_HOST_BYTES])
 {
+	return hosted_host_of_listener(c, hosted_listen_address(c, 0), tls, out);
+}
+
+const char *hosted_host_of_listener(const struct config *c, struct config_endpoint at, bool tls,
+				    char out[ANNOUNCE_HOST_BYTES])
+{
 	const char *given[] = { tls ? c->redis_tls_announce : "", c->redis_announce };
-	struct config_endpoint at = hosted_listen_address(c, 0);
 	const struct config_endpoint *control = &c->control_listen;
 	const struct config_endpoint data = { .ip = c->net_address.ip };
 	struct announce announce;

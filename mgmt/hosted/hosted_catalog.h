@@ -122,6 +122,10 @@ struct config_endpoint hosted_listen_address(const struct config *c, uint16_t po
  */
 const char *hosted_announced_host(const struct config *c, bool tls, char out[ANNOUNCE_HOST_BYTES]);
 
+/* Likewise for another listen address. */
+const char *hosted_host_of_listener(const struct config *c, struct config_endpoint at, bool tls,
+				    char out[ANNOUNCE_HOST_BYTES]);
+
 /*
  * Finds [hosted] server, or else valkey-server or redis-server in PATH and the system's
  * directories. Returns 0, or a negative errno with *p filled.

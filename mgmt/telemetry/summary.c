@@ -60,12 +60,18 @@ void summary_measure(struct summary *s, const struct summary_sums *before,
 	s->wait_permille = narrow(waited_us / ms / max_u32(now->workers, 1));
 }
 
-void summary_check(struct summary *s)
+static void make_printable(char *text, size_t bytes)
 {
-	s->version[sizeof(s->version) - 1] = '\0';
-	for (char *at = s->version; *at; at++)
+	text[bytes - 1] = '\0';
+	for (char *at = text; *at; at++)
 		if ((unsigned char)*at <= ' ' || (unsigned char)*at > '~')
 			*at = '?';
+}
+
+void summary_check(struct summary *s)
+{
+	make_printable(s->version, sizeof(s->version));
+	make_printable(s->gateway.host, sizeof(s->gateway.host));
 }
 
 static json_t *list_of(const uint32_t us[NODES_MAX])

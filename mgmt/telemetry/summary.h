@@ -10,6 +10,7 @@
 
 #include "dataplane/telemetry/gossip.h"
 #include "dataplane/telemetry/latency.h"
+#include "mgmt/common/gateway_table.h"
 #include "mgmt/telemetry/catch_up.h"
 #include "replication/core/space/hosted_space.h"
 
@@ -58,6 +59,7 @@ struct summary {
 	uint32_t suspects; /* bitmap of the nodes whose data differs */
 	struct summary_hosted hosted;
 	struct catch_up_summary catch_up;
+	struct gateway_entry gateway;
 };
 
 _Static_assert(sizeof(struct summary) <= GOSSIP_BYTES, "it fits its slot");
@@ -75,7 +77,7 @@ struct summary_sums {
 void summary_measure(struct summary *s, const struct summary_sums *before,
 		     const struct summary_sums *now);
 
-/* Sanitise a summary from the network so that its version is printable text. */
+/* Sanitise a summary from the network so that its strings are printable text. */
 void summary_check(struct summary *s);
 
 /* Return the numeric fields as a new object. */

@@ -3,6 +3,9 @@
 import re
 import time
 
+from commands import SERVICE_ADDRESSES
+from harness.resp import Client
+from machines import HOME
 from observe import EVERYTHING, data_command, observe
 
 ACCEPTING = "HEALTHY", "WARNINGS", "DEGRADED"
@@ -112,6 +115,33 @@ def check_effects(w):
                 w.violate("effect", text)  # reads are linearizable, and get no second attempt
         return None
     return w.insist("effect", retrying(w, objection))
+
+
+def object_to_gateway(address):
+    try:
+        with Client(f"{address}:6379", timeout=2) as client:
+            client("auth", (HOME / "cairn.password").read_text().strip())
+            reply = client("exists", "ballast/0")
+    except (OSError, EOFError) as error:
+        reply = error
+    return reply != 1 and f"a Redis client of {address} gets {reply!r}"
+
+
+def check_access(w):
+    """Redis clients reach each serving node whatever its device, and the service address."""
+    def objection():
+        addresses = [w.servers[node].address for node in w.serving() if node not in w.faults]
+        if not w.has_gateway or not w.is_writable or not addresses:
+            return None
+        for address in SERVICE_ADDRESSES:
+            if all(w.model.is_surely(("setting", node, "redis.address"), address)
+                   for node in w.nodes()):
+                holders = [name for name, server in w.servers.items() if server.has(address)]
+                if len(holders) != 1:
+                    return f"the holders of {address} are {holders}: {w.health}"
+                addresses.append(address)
+        return next(filter(None, map(object_to_gateway, addresses)), None)
+    return w.insist("access", retrying(w, objection))
 
 
 def check_still_serving(w, result):

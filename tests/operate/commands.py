@@ -10,9 +10,12 @@ from world import NODES
 
 KEYS = [f"data/{n}" for n in range(6)]
 CLIENTS = "billing", "search"
-# The default comes first. Only the last setting needs a restart.
+SERVICE_ADDRESSES = "10.77.0.50", "10.77.0.51"
+# The default comes first. Only the last two settings need a restart.
 SETTINGS = {"metrics.listen": ["", "127.0.0.1:7391", "0.0.0.0:7392"],
             "redis.script_ms": ["250", "100", "200"],
+            "redis.address": ["", *SERVICE_ADDRESSES, *SERVICE_ADDRESSES],
+            "net.join_mib_s": ["0", "50"],
             "storage.scrub_hours": ["72", "24", "48"]}
 SCHEDULE = "destination", "keep", "continuous_s", "recipients"
 
@@ -230,6 +233,23 @@ def draw_address(w, r):
     return f"{server.name} {address} --yes" if server.name in w.nodes() else None
 
 
+def draw_device(w, r):
+    """Moves the same nodes as draw_address."""
+    server = w.servers[r.choice(NODES[1::2])]
+    if server.name not in w.nodes() or r.random() < 0.3:
+        return "udp: --yes"
+    return f"af_xdp:eth0 --node {server.name} --addresses 10.77.0.{server.number + 1}/24 --yes"
+
+
+def device_effects(w, c):
+    effects = restart_effects(w, c)
+    if "addresses" in c.options:
+        return effects | {("address", c.options["node"]): c.options["addresses"].split("/")[0]}
+    return effects | {("address", node): Maybe([w.servers[node].address,
+                                                w.servers[node].second_address])
+                      for node in NODES[1::2]}
+
+
 def draw_locate(w, r):
     member = w.members[r.choice(sorted(w.members))]
     return None if w.jobs or w.unfinished else f"{member['name']} {member['address']} --yes"
@@ -261,7 +281,7 @@ command("leader transfer", "nodes", 1, any_node)
 command("cluster copies", "nodes", 1, lambda w, r: f"{r.choice((2, 2, 3))}",
         lambda w, c: {("copies",): int(c.arguments[0])})
 command("cluster restart", "nodes", 0.4, "", restart_effects, is_long=True)
-command("cluster device", "nodes", 0.2, "udp: --yes", restart_effects)
+command("cluster device", "nodes", 1, draw_device, device_effects, is_long=True, is_resumable=True)
 command("cluster resume", "nodes", 0.5, "--yes")
 command("cluster open", "nodes", 0.2, "--yes")
 command("cluster verify", "nodes", 0.5, "", then=check_verify)
@@ -271,9 +291,10 @@ command("cluster verify", "nodes", 0.5, "", then=check_verify)
 
 def draw_setting(form):
     def draw(w, r):
-        name = r.choices(list(SETTINGS), (5, 5, 1))[0]
+        name = r.choices(list(SETTINGS), (5, 5, 10 * w.has_gateway, 1, 1))[0]
         words = form.format(*name.split("."), value=r.choice(SETTINGS[name]))
-        return f"--node {r.choice(w.nodes())} {words}" if r.random() < 0.2 else words
+        is_for_one = name != "redis.address" and r.random() < 0.2
+        return f"--node {r.choice(w.nodes())} {words}" if is_for_one else words
     return draw
 
 

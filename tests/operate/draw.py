@@ -22,7 +22,8 @@ INVALID = ("node drain node9", "node stop 9", "node remove '' --yes", "node add 
            "backups schedule /srv/absent --recipient $A", "backups schedule --keep -1",
            "backups schedule --continuous 1ms", "backups restore app.key --force",
            "kv put data/0 wrong --ttl 0s", "kv incr ballast/1 one", "kv put data/0 wrong --lease 7",
-           "cluster tls app.key", "context use absent")
+           "cluster tls app.key", "context use absent",
+           "config set redis.address=10.77.0.100", "config set redis.address=10.78.0.50")
 
 
 class Drawer:

@@ -92,12 +92,13 @@ def unplug(_w, server):
 
 
 def block_udp(_w, server):
-    """A firewall drops the node's traffic, but SSH still works."""
+    """A firewall drops the node's traffic, but SSH still works. XDP bypasses the firewall."""
+    has_xdp = "af_xdp" in server.shell("cat /etc/cairn/node.toml*", code=None).stdout
     server.shell("nft 'add table ip cut; add chain ip cut in { type filter hook input priority 0; }"
                  "; add chain ip cut out { type filter hook output priority 0; }"
                  "; add rule ip cut in iif eth0 meta l4proto udp drop"
                  "; add rule ip cut out oif eth0 meta l4proto udp drop'")
-    return Fault(lambda: server.shell("nft delete table ip cut"))
+    return Fault(lambda: server.shell("nft delete table ip cut"), None if has_xdp else "")
 
 
 def slow_link(_w, server):

@@ -60,6 +60,10 @@ class Server(Host):
     def is_configured(self):
         return os.path.isfile(f"{self.folder}/upper/etc/cairn/node.toml")
 
+    def has(self, address):
+        routes = Path(f"/proc/{self.pid}/net/fib_trie")
+        return self.is_on() and f" {address}\n" in routes.read_text()
+
     def install(self):
         unit = (ROOT / "mgmt/packaging/cairn.service.in").read_text()
         unit = unit.replace("@bindir@", "/usr/bin").replace("@sysconfdir@", "/etc")

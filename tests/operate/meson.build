@@ -8,10 +8,12 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     test('operator_' + name, python, args: operate + ['--replay', files('scripts' / name + '.txt')],
       suite: ['smoke', 'short', 'operator'], is_parallel: false, timeout: 120, depends: product)
   endforeach
-  foreach name : ['drained_raft_voter', 'move_stopped_node', 'settings_differ']
+  foreach name : ['access', 'drained_raft_voter', 'move_stopped_node', 'settings_differ']
     test('operator_' + name, python, args: operate + ['--replay', files('scripts' / name + '.txt')],
       suite: ['smoke', 'operator'], is_parallel: false, timeout: 300, depends: product)
   endforeach
+  test('operator_shared_nic', python, args: [files('shared_nic.py'), meson.project_build_root()],
+    suite: ['smoke', 'operator'], is_parallel: false, timeout: 1200, depends: product)
   test('operator', python, args: operate + ['--seed', '1', '--seeds', '10'],
     suite: ['smoke', 'operator'], is_parallel: false, timeout: 2400, depends: product)
 endif

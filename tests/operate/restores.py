@@ -70,6 +70,8 @@ def restore(w, promise, period, key, *options):
                    *options, **environment)
     if result.code == 0:
         check_state(w, f"{promise}\n{result}\n", *period)
+        if w.ctl("status", "-o", "json", **environment).json().get("addresses"):
+            w.violate("backup", f"the restored cluster has the service address: {result}")
         result = w.ctl("cluster", "destroy", "cairn", "--yes", **environment)
         if result.code or w.servers[DRILL].is_configured():
             w.violate("effect", f"the restored cluster is not destroyed: {result}")

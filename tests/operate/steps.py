@@ -144,4 +144,5 @@ def run_step(w, line, number):
         w.touched |= EVERYTHING
     claims.check_causes(w)
     claims.check_effects(w)
+    claims.check_access(w)
     return outcome or "skipped"

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """failover.py BUILD_DIR: the manual's client examples and HAProxy configuration write again within
 5 s after their node is killed, loses power or loses its data network. The test runs in its own
-network and mount namespaces, with a client network that is separate from the data network."""
+network and mount namespaces, with a client network that is separate from the data network.
+The argument "cluster" selects only the clients of cluster mode."""
 import contextlib
 import os
 import re
@@ -50,6 +51,30 @@ const node = async (client) => (await client.info("consensus")).match(/node:(.)/
   }
 })();
 """
+# A cluster client prints the node that it takes for the master, whose address is 10.78.NODE.2.
+CLUSTER_PYTHON = """
+import os, sys, time
+sys.path.insert(0, os.environ["CURRENT_REDIS_PY"])
+import redis
+exec(%r)
+while not time.sleep(0.1):
+    try:
+        client.set("shop:k", 1)
+        print(client.get_node_from_key("shop:k").host.split(".")[2], flush=True)
+    except (redis.RedisError, redis.exceptions.RedisClusterException):
+        pass
+"""
+CLUSTER_NODE = """
+const Redis = require("ioredis"), { createCluster } = require("redis");
+(async () => {
+  %s;
+  const node = () => (client.slots[0].master?.address ?? client.slots[0][0]).split(".")[2];
+  for (;;) {
+    await client.set("shop:k", "1").then(node).then(console.log, () => {});
+    await new Promise((resolve) => setTimeout(resolve, 100));
+  }
+})();
+"""
 
 
 def page(name):
@@ -57,8 +82,9 @@ def page(name):
         return f.read()
 
 
-def blocks(language):
-    return re.findall(rf"```{language}\n(.*?)```", page("redis-failover.md"), re.S)
+def blocks(language, heading="Sentinel mode"):
+    section = page("redis-failover.md").split(f"\n## {heading}\n")[1].split("\n## ")[0]
+    return re.findall(rf"```{language}\n(.*?)```", section, re.S)
 
 
 def examples():
@@ -73,6 +99,14 @@ def examples():
         node[f"{name}, Sentinel"] = block
     return {**{name: [program.DEBIAN_PYTHON, "-c", PYTHON % code] for name, code in python.items()},
             **{name: ["node", "-e", NODE % code] for name, code in node.items()}}
+
+
+def cluster_examples():
+    """Each client knows only the node that will fail."""
+    python = CLUSTER_PYTHON % blocks("python", "Cluster mode")[0]
+    return {"redis-py, cluster": [program.DEBIAN_PYTHON, "-c", python],
+            **{f"{name}, cluster": ["node", "-e", CLUSTER_NODE % block] for name, block in zip(
+                ("ioredis", "node-redis"), blocks("js", "Cluster mode"), strict=True)}}
 
 
 def ip(arguments):
@@ -137,12 +171,27 @@ def await_gateways():
               f"the gateway at {address} serves")
 
 
-def survive(lab, failure):
+def elect_node_0(lab):
+    """Restarts the master until all gateways name node 0 as the master, with two replicas."""
+    def is_master():
+        shards = [answers(lab.operator(node), "cluster", "slots") for node in range(3)]
+        if not isinstance(shards[0], list) or len(shards[0][0]) != 5 or shards != shards[:1] * 3:
+            return False
+        master = ADDRESSES.index(shards[0][0][2][0].decode())
+        if master != 0:
+            lab.ctl("node", "restart", master, code=0)
+        return master == 0
+    until(is_master, 120, "node 0 is the master")
+    subprocess.run(["redis-cli", "--user", "shop", "--cluster", "check", f"{ADDRESSES[1]}:6379"],
+                   env=dict(os.environ, REDISCLI_AUTH="PASSWORD"), check=True)
+
+
+def survive(lab, failure, clients):
     lab.serving(60)
     await_gateways()
     proxy = Process(lab, ["haproxy", "-db", "-f", lab.path("haproxy.cfg")])
     until(lambda: answers("cairn:6379", "ping"), 30, "HAProxy listens")
-    writers = {name: Process(lab, command) for name, command in examples().items()}
+    writers = {name: Process(lab, command) for name, command in clients.items()}
     for name, writer in writers.items():
         until(lambda: writer.seen, 60, f"{name} writes")
     began = time.monotonic()
@@ -157,9 +206,10 @@ def survive(lab, failure):
             process.child.wait()
 
 
-def test(build, _):
+def test(build, modes):
     modules = fetched.npm(build, "node-failover-1", ["ioredis@6.2.0", "redis@6.4.0"])
     os.environ.update(RESOLV_MULTI="on", NODE_PATH=os.path.join(modules, "node_modules"))
+    os.environ["CURRENT_REDIS_PY"] = fetched.redis_py(build)
     isolate()
     with Lab(build) as lab:
         lab.up("--links", "veth", "--wal-bytes", "32MiB")
@@ -168,9 +218,14 @@ def test(build, _):
         lab.ctl("redis", "--", "acl", "setuser", "shop", "on", ">PASSWORD", "~shop:*", "&shop:*",
                 "+@all", "-@admin", code=0)
         with open(lab.path("haproxy.cfg"), "w") as f:
-            f.write(blocks("haproxy")[0])
-        for failure in killed_processes, power_loss, cut_data_network:
-            survive(lab, failure)
+            f.write(blocks("haproxy", "HAProxy")[0])
+        failures = killed_processes, power_loss, cut_data_network
+        for failure in failures if modes != ["cluster"] else ():
+            survive(lab, failure, examples())
+        lab.configure(range(3), cluster_mode="true")
+        for failure in failures:
+            elect_node_0(lab)
+            survive(lab, failure, cluster_examples())
         await_gateways()
 
 

@@ -86,6 +86,19 @@ class Load:
         wanted = self.outcomes["OK"] + 500
         until(lambda: self.outcomes["OK"] >= wanted, 120, f"clients are served {what}")
 
+    def check(self, place):
+        """Stops the clients, reads every key at `place` and checks the histories."""
+        self.stops = True
+        for thread in self.threads:
+            thread.join()
+        with Client(place) as client:
+            for key in list(self.history):
+                self.ask(client, [(key, ("get",))])
+        expect(not self.wrong, f"replies that nobody expects: {self.wrong[:5]}")
+        for key, ops in self.history.items():
+            expect(is_linearizable(ops), f"{key} is not linearizable:\n" +
+                   "\n".join(f"{op!r:.200}" for op in sorted(ops, key=lambda op: op.start)))
+
 
 def test(build, args):
     count = int(args[0]) if args else len(gateway_faults.KINDS)
@@ -96,17 +109,9 @@ def test(build, args):
         load = Load([lab.redis(node) for node in range(3)], seed)
         for fault in itertools.islice(itertools.cycle(gateway_faults.KINDS), count):
             gateway_faults.inject(lab, load, fault, rng.randrange(3))
-        load.stops = True
-        for thread in load.threads:
-            thread.join()
-        with Client(lab.redis(0)) as client:
-            for key in list(load.history):
-                load.ask(client, [(key, ("get",))])
-        expect(not load.wrong, f"replies that nobody expects: {load.wrong[:5]}")
-        for key, ops in load.history.items():
-            expect(is_linearizable(ops), f"{key} is not linearizable:\n" +
-                   "\n".join(f"{op!r:.200}" for op in sorted(ops, key=lambda op: op.start)))
+        load.check(lab.redis(0))
         note(f"{count} faults, {len(load.history)} keys, all linearizable: {dict(load.outcomes)}")
 
 
-labs.main(test)
+if __name__ == "__main__":
+    labs.main(test)

@@ -13,6 +13,8 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'transfers': [900, true],
     'pubsub': [1200, true],
     'failover': [600, true],
+    'addresses': [900, true],
+    'sharding': [300, false],
     'sentinel': [300, true],
     'full_store': [300, true],
     'flush_scan': [600, true],

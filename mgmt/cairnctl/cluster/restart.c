@@ -340,17 +340,27 @@ static int restart_one(struct restart *r, uint64_t node)
 	return rc;
 }
 
-/* Restart the leader last, so that only one election is needed. */
+/* The leader and the holder of the gateway's address restart last, so each role moves once. */
+static int turn_of(const struct restart *r, const json_t *member)
+{
+	const json_t *first = json_array_get(json_object_get(r->plan, "addresses"), 0);
+
+	if (json_is_null(json_object_get(first, "database")) &&
+	    json_equal(json_object_get(first, "holder"), json_object_get(member, "node")))
+		return 2;
+	return json_is_true(json_object_get(member, "leader"));
+}
+
 int restart_all(struct restart *r)
 {
 	const json_t *member;
 	int rc = CTL_EXIT_OK;
 	size_t i;
 
-	for (int leads = 0; leads < 2; leads++) {
+	for (int turn = 0; turn < 3; turn++) {
 		json_array_foreach(json_object_get(r->plan, CTL_FIELD_MEMBERS), i, member)
 		{
-			if (rc || json_is_true(json_object_get(member, "leader")) != leads ||
+			if (rc || turn_of(r, member) != turn ||
 			    !(r->nodes >> members_number(member) % NODES_MAX & 1))
 				continue;
 			if (members_is_wanted(

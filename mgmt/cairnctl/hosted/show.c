@@ -60,6 +60,7 @@ static json_t *describe(struct manager *m, const json_t *seen, bool is_expected)
 	static const char *const shared[] = { "name",
 					      "id",
 					      "phase",
+					      "address",
 					      "port",
 					      "tls_port",
 					      "pops",
@@ -126,7 +127,7 @@ static void set_size(json_t *row, const char *column, const json_t *object, cons
 static json_t *list_row(const json_t *database)
 {
 	const char *phase = ask_text(database, "phase", ""),
-		   *host = ask_text(database, "host", NULL);
+		   *host = ask_text(database, "address", ask_text(database, "host", NULL));
 	const json_t *owner = json_object_get(database, "owner"), *node;
 	unsigned port = (unsigned)ask_number(database, "port");
 	json_t *row = json_pack("{s:O, s:O, s:O, s:i}", "NAME", json_object_get(database, "name"),

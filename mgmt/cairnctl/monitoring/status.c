@@ -699,18 +699,59 @@ static void print_xdp_modes(const json_t *answers)
 	}
 }
 
+/* Returns a new array of the service addresses. A holder's own report takes precedence. */
+static json_t *merge_addresses(const json_t *answers)
+{
+	json_t *merged = json_object(), *list = json_array(), *answer, *a;
+	const char *ip;
+	size_t i, k;
+
+	json_array_foreach((json_t *)answers, i, answer)
+	{
+		json_array_foreach(json_object_get(answer, "addresses"), k, a)
+		{
+			ip = ask_text(a, "address", "");
+			if (!json_is_integer(group(merged, ip, "holder")) ||
+			    json_equal(json_object_get(a, "holder"),
+				       group(answer, CTL_FIELD_NODE, "id")))
+				json_object_set(merged, ip, a);
+		}
+	}
+	json_object_foreach(merged, ip, a)
+	{
+		json_array_append(list, a);
+	}
+	json_decref(merged);
+	return list;
+}
+
+static void print_addresses(const json_t *answers)
+{
+	json_t *list = merge_addresses(answers), *a;
+	size_t i;
+
+	json_array_foreach(list, i, a)
+	{
+		output_line(" address %s of %s is on %s", ask_text(a, "address", ""),
+			    ask_text(a, "database", "the gateway"),
+			    json_is_integer(json_object_get(a, "holder"))
+				    ? members_name(ask_best(answers), ask_number(a, "holder"))
+				    : "no node");
+	}
+	json_decref(list);
+}
+
 static json_t *whole_json(const json_t *answers)
 {
 	json_t *best = ask_best(answers);
 
 	return json_pack(
-		"{s:s, s:O?, s:O?, s:O?, s:O*, s:O*, s:o, s:O}", CTL_FIELD_STATE,
-		status_word(answers),
-		CTL_FIELD_CLUSTER, json_object_get(best, CTL_FIELD_CLUSTER), CTL_FIELD_MEMBERS,
-		json_object_get(best, CTL_FIELD_MEMBERS), "capacity", find_capacity(answers),
-		BACKUP_LOSS_FIELD, find_least(answers, BACKUP_LOSS_FIELD), CTL_FIELD_BACKUP_AGE,
-		find_least(answers, CTL_FIELD_BACKUP_AGE), "findings", findings_merge(answers),
-		"nodes", answers);
+		"{s:s, s:O?, s:O?, s:O?, s:O*, s:O*, s:o, s:o, s:O}", CTL_FIELD_STATE,
+		status_word(answers), CTL_FIELD_CLUSTER, json_object_get(best, CTL_FIELD_CLUSTER),
+		CTL_FIELD_MEMBERS, json_object_get(best, CTL_FIELD_MEMBERS), "capacity",
+		find_capacity(answers), BACKUP_LOSS_FIELD, find_least(answers, BACKUP_LOSS_FIELD),
+		CTL_FIELD_BACKUP_AGE, find_least(answers, CTL_FIELD_BACKUP_AGE), "findings",
+		findings_merge(answers), "addresses", merge_addresses(answers), "nodes", answers);
 }
 
 static void print_rows(const struct ctl_call *call, const json_t *answers)
@@ -725,6 +766,7 @@ static void print_rows(const struct ctl_call *call, const json_t *answers)
 		output_wrap(SCREEN_COLUMNS);
 	if (call->format == CTL_TABLE && !call->no_header) {
 		print_heading(answers, wide);
+		print_addresses(answers);
 		print_xdp_modes(answers);
 	}
 	json_array_foreach(rows, i, row)

@@ -207,6 +207,8 @@ void access_explain(const struct fleet_host *host, const char *name, const json_
 	const char *redis_host =
 		json_string_value(json_array_get(json_object_get(host->facts, "addresses"), 0));
 
+	if (plan_parsed(host->settings)->redis_address != 0)
+		redis_host = plan_text(host->settings, "redis.address", "");
 	/* On most clouds, the nodes' own addresses are private, unlike those that SSH uses. */
 	printf("\nThe cluster is %s. To use it from a machine that can reach %s:\n\n",
 	       ask_text(report, CTL_FIELD_STATE, ""), plan_ip(host));

@@ -95,6 +95,12 @@ static bool is_chosen(const char *name)
 	       strcmp(name, "cluster.keys") == 0;
 }
 
+/* A rehearsal must not take the clients of the original cluster. */
+static bool is_service_address(const char *name)
+{
+	return strcmp(name, "redis.address") == 0 || strcmp(name, "hosted.addresses") == 0;
+}
+
 static bool is_size(const char *name)
 {
 	return strcmp(name, "memory.value_bytes") == 0 || strcmp(name, "memory.keys_max") == 0 ||
@@ -109,11 +115,26 @@ static json_t *inherit(const struct from_backup *b, const json_t *settings, bool
 
 	json_object_foreach(json_object_get(b->description, "settings"), name, value)
 	{
-		if (!is_chosen(name) && (with_sizes || !is_size(name)) &&
-		    !json_object_get(all, name))
+		if (!is_chosen(name) && !is_service_address(name) &&
+		    (with_sizes || !is_size(name)) && !json_object_get(all, name))
 			json_object_set(all, name, value);
 	}
 	return all;
+}
+
+static void note_service_addresses(const struct from_backup *b, const json_t *settings)
+{
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(json_object_get(b->description, "settings"), name, value)
+	{
+		if (is_service_address(name) && !json_object_get(settings, name))
+			output_note(
+				"the service address is not restored; once the original cluster "
+				"is gone, run: cairnctl config set %s=%s",
+				name, json_string_value(value));
+	}
 }
 
 /* Adds the sizes for which the usual choice for these hosts is too small. */
@@ -164,6 +185,7 @@ int from_backup_plan(const struct from_backup *b, json_t *settings, struct fleet
 		plan_choose_sizes(planned, hosts, count);
 	}
 	json_object_update(settings, planned);
+	note_service_addresses(b, settings);
 	for (size_t i = 0; i < count; i++)
 		hosts[i].versions_above = b->versions_above;
 	if (!json_object_get(b->description, "keys"))

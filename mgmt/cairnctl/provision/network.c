@@ -141,6 +141,18 @@ static uint16_t vlan_of(const struct ctl_call *call, const json_t *existing)
 	return (uint16_t)plan_parsed(settings)->net_vlan;
 }
 
+/* An appliance with several NICs removes its addresses from the node's interface. */
+static int check_login(const struct fleet_host *host, const char *device)
+{
+	if (!device || !json_is_false(json_object_get(host->facts, "shares_nics")) ||
+	    strcmp(strchrnul(device, ':'),
+		   pool_text(":%s", ask_text(host->facts, "interface", "?"))) != 0)
+		return CTL_EXIT_OK;
+	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923", "choose another NIC, or udp:",
+			   "%s would take the management interface of %s; nothing was changed",
+			   device, fleet_name(host));
+}
+
 /* Afterwards each host's response lists its ports with their devices and what they saw. */
 static int probe(struct fleet_host *hosts, size_t count, const char *device, json_t *targets,
 		 size_t expected)
@@ -149,6 +161,9 @@ static int probe(struct fleet_host *hosts, size_t count, const char *device, jso
 	size_t i;
 	int rc;
 
+	for (i = 0; i < count; i++)
+		if (check_login(&hosts[i], device))
+			return CTL_EXIT_CONFLICT;
 	output_note("probing the data network, for up to a minute");
 	for (struct fleet_host *h = hosts; h < hosts + count; h++) {
 		json_t *interfaces = json_array();
@@ -449,10 +464,12 @@ static int fail_address(const struct fleet_host *host, const char *device)
 		device, fleet_name(host), plan_ip(host));
 }
 
-/* Returns the host's own interface, or NULL if its release cannot share one through af_xdp:. */
+/* Returns the host's own interface, or NULL if af_xdp: cannot share it. */
 static const char *shared_interface(const struct fleet_host *host)
 {
-	return ask_text(host->facts, "interface", NULL);
+	return json_is_true(json_object_get(host->facts, "shares_nics"))
+		       ? ask_text(host->facts, "interface", NULL)
+		       : NULL;
 }
 
 static int offer_sharing(const struct fleet_host *host)

@@ -20,6 +20,7 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/backup_schedule.h"
 #include "mgmt/common/pages.h"
+#include "mgmt/common/service_link.h"
 #include "mgmt/common/streams.h"
 #include "mgmt/credentials/key_file.h"
 #include "mgmt/os/file.h"
@@ -109,6 +110,8 @@ json_t *step_stage(struct step_machine *m, const json_t *request)
 	if ((strcmp(m->state, STEP_BLANK) != 0 && strcmp(m->state, STEP_STAGED) != 0) ||
 	    strcmp(step_cluster(m), ask_text(request, "previous", "")) != 0)
 		return fail_changed(m);
+	if (service_link_check(NULL, &next, &p) < 0)
+		return step_error(CTL_EXIT_CONFLICT, "CAIRN-0923", p.cure, p.text);
 	/* An earlier cluster's schedule would send this one's data to that cluster's owners. */
 	remove_file(step_file_path(m->appliance, BACKUP_SCHEDULE_FILE));
 	remove_file(step_file_path(m->appliance, SHARED_APPLIED));

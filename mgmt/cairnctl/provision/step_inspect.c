@@ -20,6 +20,7 @@
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/common/machine.h"
+#include "mgmt/common/service_address.h"
 #include "mgmt/common/streams.h"
 #include "mgmt/common/topology.h"
 #include "mgmt/common/version.h"
@@ -217,7 +218,8 @@ static json_t *kernel_addresses(json_t *facts, const char *preferred)
 		if (!a->ifa_addr || a->ifa_addr->sa_family != AF_INET || !(a->ifa_flags & IFF_UP))
 			continue;
 		memcpy(&in, a->ifa_addr, sizeof(in));
-		if (!config_ip_is_host(ntohl(in.sin_addr.s_addr)))
+		if (!config_ip_is_host(ntohl(in.sin_addr.s_addr)) ||
+		    strcmp(a->ifa_name, SERVICE_ADDRESS_LABEL) == 0)
 			continue;
 		config_ip_text(ntohl(in.sin_addr.s_addr), text);
 		if (strcmp(text, preferred) == 0 || json_array_size(addresses) == 0)
@@ -257,6 +259,7 @@ static void add_nics(json_t *facts, const struct step_machine *m, const json_t *
 	json_array_extend(ports, leased); /* the plan prefers a NIC without an address */
 	json_object_set_new(facts, "ports", ports);
 	json_object_set_new(facts, "nics", places);
+	json_object_set_new(facts, "shares_nics", json_boolean(!m->appliance || count < 2));
 }
 
 /* Under a CPU quota, no core is the node's own. */

@@ -8,6 +8,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/pool.h"
+#include "mgmt/common/service_address.h"
 #include "mgmt/shared/shared_settings.h"
 
 static int read_files(const struct ctl_call *call, json_t **ret_files)
@@ -39,6 +40,20 @@ static int inspect(struct publish *p)
 		plan_recall(h);
 	}
 	return CTL_EXIT_OK;
+}
+
+static void check_addresses(const struct publish *p, const json_t *files)
+{
+	struct service_address list[SERVICE_ADDRESSES_MAX];
+	char ip[16];
+
+	for (int i = service_address_list(plan_parsed(p->hosts->settings), list); i-- > 0;)
+		if (!certificate_covers(ask_text(files, SHARED_CERTIFICATE, ""),
+					config_ip_text(list[i].ip, ip)))
+			output_note(
+				"the certificate does not cover the service address %s, so its "
+				"clients need a host name that it covers",
+				ip);
 }
 
 static int open_ports(const struct ctl_call *call, const struct publish *p, uint64_t port)
@@ -77,6 +92,8 @@ int provision_tls(const struct ctl_call *call)
 		rc = publish_open(call, &p);
 	if (!rc)
 		rc = inspect(&p);
+	if (!rc)
+		check_addresses(&p, files);
 	if (!rc)
 		rc = publish_change(&p, "files",
 				    pool_keep(json_pack("{s:s, s:O, s:b}", "cluster",

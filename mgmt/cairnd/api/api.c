@@ -266,6 +266,7 @@ json_t *api_status(const struct api_view *view)
 	status_totals(&seen, &totals, object);
 	api_capacity_status(view, object);
 	api_hosted_status(view, object);
+	api_addresses_status(view, object);
 	if (view->follow && view->follow->is_active)
 		api_set(object, SHARED_FIELD, config_follow_status(view->follow));
 	if (view->backups && view->backups->stamp != 0)

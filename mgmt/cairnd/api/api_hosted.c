@@ -6,6 +6,7 @@
 #include "mgmt/cairnd/api/api_priv.h"
 #include "mgmt/cairnd/node/hosted.h"
 #include "mgmt/cairnd/node/monitor.h"
+#include "mgmt/common/service_address.h"
 
 #define OWNERLESS_NS 10000000000ull
 #define ALONE_NS     30000000000ull /* a restarted standby normally loads its snapshot sooner */
@@ -96,12 +97,14 @@ static json_t *database_json(const struct api_view *view, uint32_t index)
 	const struct host *host = host_of(view, index);
 	uint8_t owner = hosted_owner_of(view, index);
 	const char *eviction = hosted_eviction_name(d->eviction);
-	char events[HOSTED_EVENTS_BYTES];
+	uint32_t address = service_address_of(view->config, d->name);
+	char events[HOSTED_EVENTS_BYTES], ip[16];
 	json_t *o = json_pack("{s:s, s:o, s:s, s:i, s:i, s:s}", "name", d->name, "id",
 			      api_id_text(d->id, "%016llx"), "phase", phases[d->phase], "port",
 			      d->port, "tls_port", d->tls_port, "pops",
 			      d->pops == HOSTED_POPS_HELD ? "held" : "at-least-once");
 
+	api_set(o, "address", address ? json_string(config_ip_text(address, ip)) : json_null());
 	api_set(o, "eviction", eviction ? json_string(eviction) : json_null());
 	api_set(o, "keyspace_events", json_string(hosted_events_text(d, events)));
 	api_set(o, "memory_bytes_max", api_number(d->memory_bytes));

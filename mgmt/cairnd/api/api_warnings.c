@@ -466,6 +466,7 @@ json_t *api_warnings(const struct api_view *view)
 		add_problem(list, &view->backups->behind);
 	api_redis_warnings(view, list);
 	api_hosted_warnings(view, list);
+	api_addresses_warnings(view, list);
 	api_auth_warnings(view, list);
 	if (view->small && view->small->id != PROBLEM_NONE && !api_too_small(view, &now))
 		must(json_array_append_new(list, api_problem(view->small)) == 0);

@@ -55,6 +55,7 @@ void daemon_look(struct daemon *d, struct api_view *ret_view)
 		.supervisor = &d->supervisor,
 		.redis = &d->redis,
 		.hosted = &d->hosted,
+		.addresses = &d->addresses,
 		.region = region,
 		.local = region && region_read_local(&d->config, pid, &d->local) ? &d->local : NULL,
 		.service = service_look(&d->service, region, now),
@@ -280,6 +281,7 @@ static void watch(struct daemon *d)
 		     view.region ? view.region->extra[0].stats.clock_correction_ms : 0,
 		     view.now_ns);
 	monitor_poll(&d->monitor, &view, daemon_unix_ns());
+	addresses_poll(&d->addresses, &view, &d->monitor, &d->service.events);
 	verification_add_events(&d->verification, &view, &d->service.events);
 	if (s->pid == d->seen_pid)
 		return;
@@ -367,7 +369,7 @@ static int wait_ms(const struct daemon *d)
 	uint64_t deadline = min_u64(d->supervisor.deadline_ns, down_sender_deadline_ns(&d->sender));
 
 	deadline = min_u64(deadline, min_u64(d->monitor.due_ns, d->redis.supervisor.deadline_ns));
-	deadline = min_u64(deadline, hosted_deadline_ns(&d->hosted));
+	deadline = min_u64(deadline, min_u64(hosted_deadline_ns(&d->hosted), d->addresses.due_ns));
 	if (d->capture.due_ns != 0)
 		deadline = min_u64(deadline, d->capture.due_ns);
 	return (int)min_u64(http_ms, deadline > now ? (deadline - now) / 1000000u + 1 : 0);
@@ -467,7 +469,8 @@ static void loop(struct daemon *d, int signals, int deletions)
 		redis_poll(&d->redis, daemon_now_ns());
 		down_sender_tick(&d->sender, daemon_now_ns());
 		/* A scrape looks by itself, and cannot keep the monitor from its second. */
-		bool scraped = ready == 1 && fds[5].revents && daemon_now_ns() < d->monitor.due_ns;
+		bool scraped = ready == 1 && fds[5].revents &&
+			       daemon_now_ns() < min_u64(d->monitor.due_ns, d->addresses.due_ns);
 		if (!scraped)
 			watch(d);
 		capture_poll(&d->capture, d->supervisor.pid, daemon_now_ns());
@@ -587,8 +590,10 @@ int daemon_run(struct daemon *d, const char *program)
 		redis_reconfigure(&d->redis, false, daemon_now_ns());
 		hosted_suspend(&d->hosted, daemon_now_ns());
 	}
-	if (d->supervisor.pid == 0)
+	if (d->supervisor.pid == 0) {
+		addresses_close(&d->addresses);
 		detach_filters(c, NULL);
+	}
 	log_event(LOG_LEVEL_INFO, "stopped", "dataplane_pid=%d", d->supervisor.pid);
 	service_leave(&d->service);
 	capture_close(&d->capture);

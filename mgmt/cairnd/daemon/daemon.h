@@ -8,19 +8,20 @@
 
 #include "mgmt/cairnd/api/api.h"
 #include "mgmt/cairnd/api/capture.h"
+#include "mgmt/cairnd/cluster/down_sender.h"
+#include "mgmt/cairnd/cluster/service.h"
+#include "mgmt/cairnd/config/restart_guard.h"
 #include "mgmt/cairnd/daemon/config_follow.h"
 #include "mgmt/cairnd/daemon/config_trial.h"
-#include "mgmt/cairnd/cluster/down_sender.h"
-#include "mgmt/cairnd/supervision/backups.h"
-#include "mgmt/cairnd/node/hosted.h"
 #include "mgmt/cairnd/http/http.h"
 #include "mgmt/cairnd/monitoring/log_sync.h"
+#include "mgmt/cairnd/node/addresses.h"
+#include "mgmt/cairnd/node/hosted.h"
 #include "mgmt/cairnd/node/monitor.h"
+#include "mgmt/cairnd/node/verification.h"
+#include "mgmt/cairnd/supervision/backups.h"
 #include "mgmt/cairnd/supervision/notify.h"
 #include "mgmt/cairnd/supervision/redis.h"
-#include "mgmt/cairnd/config/restart_guard.h"
-#include "mgmt/cairnd/cluster/service.h"
-#include "mgmt/cairnd/node/verification.h"
 
 enum daemon_command { DAEMON_NONE, DAEMON_START, DAEMON_STOP, DAEMON_RESTART };
 
@@ -30,6 +31,7 @@ struct daemon {
 	struct supervisor supervisor;
 	struct redis redis;
 	struct hosted hosted;
+	struct addresses addresses;
 	struct backups backups;
 	enum daemon_command deferred; /* waits until the hosted databases are handed over */
 	struct stats_region region;

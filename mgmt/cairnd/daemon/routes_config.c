@@ -125,7 +125,8 @@ static int validate(struct daemon *d, struct change *c, struct problem *p)
 	     config_change_check_unprivileged(c->changes, c->settings, c->file.path, p) < 0) ||
 	    (json_object_get(c->changes, "net.driver_args") &&
 	     driver_args_check(&d->fresh, p) < 0) ||
-	    config_change_check_listeners(&d->config, &d->fresh, p) < 0)
+	    config_change_check_listeners(&d->config, &d->fresh, p) < 0 ||
+	    service_link_check(&d->config, &d->fresh, p) < 0)
 		return -EINVAL;
 	daemon_look(d, &view);
 	return restart_guard_check_config(&view, &d->fresh, p);

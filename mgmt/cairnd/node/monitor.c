@@ -74,6 +74,16 @@ static void sample_totals(struct monitor *m, const struct api_view *view, const 
 	m->pid = pid;
 }
 
+static void send_summary(struct monitor *m, uint8_t self)
+{
+	struct summary *s = &m->latest[self].last;
+
+	if (!m->gossip)
+		return;
+	memcpy(s->version, m->gossip->version, sizeof(s->version));
+	seqlock_write(&m->gossip->node[self].seq, m->gossip->node[self].word, s, sizeof(*s));
+}
+
 static void publish_summary(struct monitor *m, const struct api_view *view)
 {
 	struct cluster_look look = api_look(view);
@@ -84,6 +94,7 @@ static void publish_summary(struct monitor *m, const struct api_view *view)
 	totals_sum(view->region, &totals);
 	sample_totals(m, view, &totals);
 	*s = (struct summary) { .incarnation = view->region->incarnation,
+				.gateway = s->gateway,
 				.log_percent = totals.log_permille / 10,
 				.memory_permille = max_u32(totals.store_permille, 1) };
 	s->suspects = view->verify ? view->verify->suspects : 0;
@@ -99,10 +110,13 @@ static void publish_summary(struct monitor *m, const struct api_view *view)
 		latency_add(&m->rtt[n], s->rtt_us[n], 1);
 	}
 	m->latest[self].at_ns = view->now_ns;
-	if (!m->gossip)
-		return;
-	memcpy(s->version, m->gossip->version, sizeof(s->version));
-	seqlock_write(&m->gossip->node[self].seq, m->gossip->node[self].word, s, sizeof(*s));
+	send_summary(m, self);
+}
+
+void monitor_publish_gateway(struct monitor *m, uint8_t self, const struct gateway_entry *entry)
+{
+	m->latest[self].last.gateway = *entry;
+	send_summary(m, self);
 }
 
 static struct slow_measure measure_of(const struct monitor *m, const struct cluster_look *look,

@@ -10,6 +10,7 @@
 #include "mgmt/cairnd/supervision/redis.h"
 #include "mgmt/common/ctl_proto.h"
 
+struct addresses;
 struct backups;
 struct config_follow;
 struct hosted;
@@ -22,6 +23,7 @@ struct api_view {
 	const struct supervisor *supervisor;
 	const struct redis *redis;
 	const struct hosted *hosted;
+	const struct addresses *addresses;
 	const struct config_follow *follow;
 	const struct backups *backups;
 	const struct stats_region *region;    /* a copy of the running dataplane's */

@@ -149,6 +149,7 @@ static bool is_outdated(const struct host *h)
 		return true;
 	return config_load(c->file, &now, &problem) == 0 &&
 	       (!config_same_redis(c, &now) || strcmp(c->hosted_listen, now.hosted_listen) != 0 ||
+		strcmp(c->hosted_addresses, now.hosted_addresses) != 0 ||
 		strcmp(c->hosted_server, now.hosted_server) != 0);
 }
 

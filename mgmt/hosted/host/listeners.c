@@ -7,12 +7,14 @@
 
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
+#include "mgmt/common/service_address.h"
 #include "mgmt/hosted/host/host.h"
 
 #define BACKLOG	    65535 /* the kernel caps this at somaxconn */
 #define ACCEPTS_MAX 32u	  /* per step, so that existing clients are not starved */
 #define RELOAD_NS   (1000 * HOST_MS)
 #define GIVE_UP_NS  (3000 * HOST_MS)
+#define ADDRESS_NS  (200 * HOST_MS) /* between checks of the service address */
 
 void listeners_init(struct listeners *l, const struct config *config)
 {
@@ -38,7 +40,7 @@ void listeners_close(struct listeners *l)
 {
 	for (size_t kind = 0; kind < LISTENERS_KINDS; kind++)
 		socket_close(&l->socket[kind]);
-	l->is_complete = false;
+	l->is_complete = l->had_address = false;
 }
 
 static void open_port(struct host *h, enum listeners_kind kind, uint16_t port)
@@ -98,6 +100,33 @@ static void give_up_if_useless(struct host *h)
 		handover_start(h, HOSTED_ANY_NODE, CTL_EXIT_FAILED);
 }
 
+/*
+ * The address disappears if the link fails or cairnd hangs. An owner that never had it stays,
+ * because the database would otherwise keep moving while no node can hold it.
+ */
+static void give_up_without_address(struct host *h)
+{
+	struct listeners *l = &h->listeners;
+
+	if (!l->is_complete || h->now_ns < l->address_check_ns)
+		return;
+	const struct config_endpoint at = { .ip = service_address_of(h->config,
+								     h->definition.name) };
+
+	l->address_check_ns = h->now_ns + ADDRESS_NS;
+	if (at.ip == 0)
+		return;
+	int fd = config_endpoint_bind(&at, SOCK_STREAM);
+
+	if (fd >= 0) {
+		l->had_address = true;
+		close(fd);
+	} else if (errno == EADDRNOTAVAIL && l->had_address &&
+		   peers_successor(h) != HOSTED_NO_NODE) {
+		handover_start(h, HOSTED_ANY_NODE, CTL_EXIT_RESTART);
+	}
+}
+
 void listeners_tick(struct host *h)
 {
 	struct listeners *l = &h->listeners;
@@ -128,6 +157,7 @@ void listeners_tick(struct host *h)
 		l->is_complete &= ports[kind] == 0 || l->socket[kind].fd >= 0;
 	}
 	give_up_if_useless(h);
+	give_up_without_address(h);
 }
 
 void listeners_step(struct host *h)

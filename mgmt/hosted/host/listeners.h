@@ -20,6 +20,8 @@ struct listeners {
 	struct problem problem;
 	uint64_t failing_ns; /* since when no port could be opened, or 0 */
 	uint64_t reload_ns;
+	uint64_t address_check_ns;
+	bool had_address; /* the node has held the service address since the ports opened */
 	struct tls tls;
 };
 

@@ -11,6 +11,7 @@
 #include "mgmt/redis/gateway/admin/info.h"
 #include "mgmt/redis/gateway/admin/sentinel.h"
 #include "mgmt/redis/gateway/admin/settings.h"
+#include "mgmt/redis/gateway/admin/slots.h"
 #include "mgmt/redis/gateway/connection/auth.h"
 #include "mgmt/redis/gateway/connection/clients.h"
 #include "mgmt/redis/gateway/execution/eval.h"
@@ -301,8 +302,13 @@ static const struct command commands[] = {
 	{ "sentinel|sentinels", 3, FAST, COMMAND_NO_AUTH, HERE(sentinel_none),
 	  "Returns an empty list" },
 	{ "sentinel|help", HELP(0) },
-	{ "cluster", -2, 0, OFFLINE, HERE(info_no_cluster),
-	  "Not supported; every node has all keys" },
+	{ "cluster", -2, 0, OFFLINE, HERE(slots_serve), "Needs [redis] cluster_mode" },
+	{ "cluster|slots", 2, 0, OFFLINE, HERE(slots_serve), "Lists the gateways as one range" },
+	{ "cluster|shards", 2, 0, OFFLINE, HERE(slots_serve), "Lists the gateways as one shard" },
+	{ "cluster|nodes", 2, 0, OFFLINE, HERE(slots_serve), "Lists the gateways" },
+	{ "cluster|info", 2, 0, OFFLINE, HERE(slots_serve), "Describes the cluster" },
+	{ "cluster|myid", 2, 0, OFFLINE, HERE(slots_serve), "Returns this gateway's ID" },
+	{ "cluster|keyslot", 3, 0, OFFLINE, HERE(slots_serve), "Returns a key's slot" },
 	{ "cluster|help", HELP(0) },
 };
 

@@ -28,6 +28,8 @@
 #include "mgmt/redis/store/bookmarks.h"
 #include "mgmt/redis/store/executor.h"
 
+struct gateway_table;
+
 struct gateway_calls {
 	uint64_t done, failed, refused;
 };
@@ -54,6 +56,7 @@ struct gateway {
 	bool is_flushing;
 	/* Optional. The caller sets it, and must not block in it. */
 	void (*report_deletion)(struct gateway *g, struct deletion_event *e);
+	bool (*read_table)(struct gateway *g, struct gateway_table *ret_table); /* likewise */
 	struct queues flush_queues; /* a flush must not queue behind the edits that wait for it */
 	struct list convoys;	    /* their leaders (convoy.h) */
 	struct account memory;	    /* the parent of all connections' accounts */

@@ -7,6 +7,7 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "mgmt/common/gateway_table.h"
 #include "mgmt/common/log.h"
 #include "mgmt/os/clock.h"
 
@@ -120,9 +121,15 @@ static void *run_thread(void *argument)
 
 static void report_deletion(struct gateway *g, struct deletion_event *e)
 {
-	if (!deletion_event_send(CONTAINER(g, struct loop, gateway)->all->control_socket, e))
+	if (!deletion_event_send(CONTAINER(g, struct loop, gateway)->all->config->control_socket,
+				 e))
 		log_event(LOG_LEVEL_WARNING, "event", "name=" DELETION_EVENT_NAME " text=\"%s\"",
 			  e->text);
+}
+
+static bool read_table(struct gateway *g, struct gateway_table *ret_table)
+{
+	return gateway_table_read(CONTAINER(g, struct loop, gateway)->all->config, ret_table);
 }
 
 int loop_open_all(struct loops *all, const struct config *config, const struct settings *settings,
@@ -130,7 +137,7 @@ int loop_open_all(struct loops *all, const struct config *config, const struct s
 {
 	/* Busy loops would otherwise starve group_lock(). */
 	all->lock = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
-	memcpy(all->control_socket, config->control_socket, CTL_SOCKET_PATH_MAX);
+	all->config = config;
 	all->group.pause_others = config->redis_threads > 1 ? pause_others : NULL;
 	for (uint32_t i = 0; i < config->redis_threads; i++) {
 		struct loop *l = &all->loop[i];
@@ -152,6 +159,7 @@ int loop_open_all(struct loops *all, const struct config *config, const struct s
 		read_clocks(&l->gateway.alarms);
 		gateway_init(&l->gateway, &l->backend, seed);
 		l->gateway.report_deletion = report_deletion;
+		l->gateway.read_table = read_table;
 		remote_space_init(&l->remote_space, &l->gateway.queues);
 		l->backend.remote_space = &l->remote_space;
 		clients_init(&l->clients, &l->gateway, l->poll, (uint32_t)config->redis_threads);

@@ -31,7 +31,7 @@ struct loop {
 
 struct loops {
 	struct group group;
-	char control_socket[CTL_SOCKET_PATH_MAX + 1];
+	const struct config *config;
 	_Alignas(THREAD_LINE_BYTES) pthread_rwlock_t lock;
 	struct loop loop[BACKEND_THREADS_MAX];
 };

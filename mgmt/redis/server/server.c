@@ -265,6 +265,7 @@ static struct settings settings_of(const struct config *c, uint64_t files_max)
 		.by_key = c->redis_pipeline == CONFIG_PIPELINE_BY_KEY,
 		.atomic = c->redis_exec == CONFIG_EXEC_ATOMIC,
 		.one_key = c->redis_exec == CONFIG_EXEC_ONE_KEY,
+		.cluster_mode = c->redis_cluster_mode,
 		.port = c->redis_listen.port,
 	};
 

@@ -494,7 +494,7 @@ static void reference_is_true(void **state)
 /* Damage: every truncation and every single-byte change of the reference ends in a verdict. */
 static void survives_damage(void **state)
 {
-	static char text[16384];
+	static char text[32768];
 	static struct config c;
 	size_t n = config_reference(text, sizeof(text));
 	struct problem p;

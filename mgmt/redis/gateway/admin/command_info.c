@@ -310,7 +310,7 @@ static void add_commands(struct buffer *out)
 	COMMAND_FOREACH (c) {
 		bool is_first = strcmp(group, group_of(c)) != 0;
 
-		if (!is_top(c) || strcmp(c->name, "cluster") == 0)
+		if (!is_top(c))
 			continue;
 		if (is_first)
 			buffer_printf(out, "%s\n| %s | ", *group ? " |" : "", group_of(c));

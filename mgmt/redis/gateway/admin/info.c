@@ -60,8 +60,8 @@ static void server(struct gateway *g, struct buffer *out)
 	buffer_printf(out,
 		      "redis_version:" BASICS_REDIS_VERSION
 		      "\r\nserver_name:cairn\r\n"
-		      "cairn_version:%s\r\nredis_mode:standalone\r\narch_bits:64\r\n",
-		      version_text);
+		      "cairn_version:%s\r\nredis_mode:%s\r\narch_bits:64\r\n",
+		      version_text, g->settings.cluster_mode ? "cluster" : "standalone");
 	number(out, "process_id", (uint64_t)getpid());
 	number(out, "threads", g->group->count);
 	number(out, "tcp_port", g->settings.port);
@@ -178,8 +178,7 @@ static void commandstats(struct gateway *g, struct buffer *out)
 
 static void cluster(struct gateway *g, struct buffer *out)
 {
-	(void)g;
-	number(out, "cluster_enabled", 0);
+	number(out, "cluster_enabled", g->settings.cluster_mode);
 }
 
 static void consensus(struct gateway *g, struct buffer *out)
@@ -301,11 +300,4 @@ void info_version(struct request *r)
 	buffer_printf(&out, "Cairn %s\n", version_text);
 	reply_lines(&r->reply, buffer_text(&out));
 	buffer_free(&out);
-}
-
-void info_no_cluster(struct request *r)
-{
-	reply_error(&r->reply,
-		    "ERR This instance has cluster support disabled: every node has all keys, so "
-		    "connect to any node in standalone mode");
 }

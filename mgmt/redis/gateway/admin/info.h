@@ -5,7 +5,7 @@
 
 #include "mgmt/redis/gateway/request.h"
 
-request_function info_show, info_reset, info_role, info_time, info_version, info_no_cluster;
+request_function info_show, info_reset, info_role, info_time, info_version;
 
 void info_reply_time(struct reply *reply, int64_t unix_us);
 

@@ -21,6 +21,7 @@ struct settings {
 	bool by_key;  /* pipeline = "by-key" */
 	bool atomic;  /* exec = "atomic" */
 	bool one_key; /* exec = "one-key" */
+	bool cluster_mode;
 	uint64_t port;
 	char bind[SETTINGS_TEXT_BYTES];
 	struct announce announce, tls_announce; /* for plain and for TLS connections */

@@ -66,7 +66,7 @@ void auth_hello(struct request *r)
 	reply_string(reply, "id");
 	reply_integer(reply, (int64_t)c->id);
 	reply_string(reply, "mode");
-	reply_string(reply, "standalone");
+	reply_string(reply, r->gateway->settings.cluster_mode ? "cluster" : "standalone");
 	reply_string(reply, "role");
 	reply_string(reply, "master");
 	reply_string(reply, "modules");

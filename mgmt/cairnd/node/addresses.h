@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Keeps each service address on this node while it has the primary gateway or owns the hosted
+ * database (docs/internals/service-addresses.md). Every poll compares the wanted state with the
+ * actual one, so no event can be missed.
+ */
+#ifndef CAIRN_MGMT_CAIRND_NODE_ADDRESSES_H
+#define CAIRN_MGMT_CAIRND_NODE_ADDRESSES_H
+
+#include "mgmt/cairnd/node/primary.h"
+#include "mgmt/common/service_link.h"
+
+struct events;
+
+struct address {
+	struct service_address setting;
+	struct service_link link;
+	int fd;		      /* for ARP, or -1 */
+	const char *obstacle; /* why this node cannot hold it, or NULL */
+	bool is_held;
+	uint64_t refreshed_ns, failed_ns;
+	uint64_t expected_ns; /* since when this node has been able to expect a holder */
+	uint64_t wanted_ns;   /* since when this node should hold it, or 0 */
+	uint64_t held_ns;     /* when any node was last known to hold it, or 0 */
+
+	uint8_t announcer; /* the other node that announced it last */
+	bool is_hidden;	   /* the data network did not reach that node then */
+	uint64_t announced_ns;
+	struct service_link_news claim;
+	uint64_t first_claim_ns, last_claim_ns; /* of the current series of claims */
+};
+
+/* Zero-initialise before use. */
+struct addresses {
+	struct primary primary;
+	int count;
+	struct address address[SERVICE_ADDRESSES_MAX];
+	uint64_t due_ns; /* of the next poll, or UINT64_MAX */
+};
+
+/* Call in every event loop iteration, after monitor_poll, and at all->due_ns. */
+void addresses_poll(struct addresses *all, const struct api_view *view, struct monitor *monitor,
+		    struct events *events);
+
+/* Removes the addresses from the kernel. Without this, the next cairnd can adopt them. */
+void addresses_close(struct addresses *all);
+
+/* Returns the ID of the node that holds the address, or -1 if none is known. */
+int addresses_holder(const struct address *a, const struct api_view *view);
+
+/* Returns true and sets *p if the address needs an operator. */
+bool addresses_problem(const struct address *a, const struct api_view *view, struct problem *p);
+
+#endif

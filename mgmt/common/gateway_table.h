@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The runtime file in which cairnd lists the cluster's gateways for [redis] cluster_mode. */
+#ifndef CAIRN_MGMT_COMMON_GATEWAY_TABLE_H
+#define CAIRN_MGMT_COMMON_GATEWAY_TABLE_H
+
+#include "mgmt/common/config.h"
+
+#define GATEWAY_TABLE_FILE "gateways"
+#define GATEWAY_HOST_BYTES 59u
+#define GATEWAY_STALE_NS   2000000000ull /* after which a table or a peer's entry is outdated */
+
+#define GATEWAY_READY	1u /* it can become the primary */
+#define GATEWAY_PRIMARY 2u
+
+/* This structure is also a part of the summaries that the daemons exchange. */
+struct gateway_entry {
+	uint16_t port, tls_port; /* 0: none */
+	uint8_t flags;
+	char host[GATEWAY_HOST_BYTES]; /* empty without cluster_mode */
+};
+
+struct gateway_table {
+	uint64_t written_ns; /* CLOCK_MONOTONIC */
+	uint64_t cluster, own;
+	struct gateway_entry node[NODES_MAX];
+};
+
+/* Replaces the file atomically. After a failure, readers find an outdated table. */
+void gateway_table_write(const struct config *c, const struct gateway_table *table);
+
+/* Returns false if there is no valid table. */
+bool gateway_table_read(const struct config *c, struct gateway_table *ret_table);
+
+#endif

@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mgmt/common/service_link.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <linux/capability.h>
+#include <linux/filter.h>
+#include <linux/if.h>
+#include <netinet/if_ether.h>
+#include <netpacket/packet.h>
+#include <stdio.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "mgmt/os/waiter.h"
+
+#define MARK	    0xcau /* starts the target hardware address of an announcement */
+#define PACKETS_MAX 256u  /* per call */
+#define PROBE_MS    100u
+
+static uint32_t ip_of(const void *address)
+{
+	return ntohl(((const struct sockaddr_in *)address)->sin_addr.s_addr);
+}
+
+static const struct sockaddr_ll *hardware_of(const struct ifaddrs *a)
+{
+	return a->ifa_addr && a->ifa_addr->sa_family == AF_PACKET ? (const void *)a->ifa_addr
+								  : NULL;
+}
+
+static void consider(struct service_link *link, const struct ifaddrs *a)
+{
+	uint32_t own = ip_of(a->ifa_addr), hosts = ~ip_of(a->ifa_netmask);
+
+	if (strcmp(a->ifa_name, SERVICE_ADDRESS_LABEL) == 0) {
+		link->is_assigned |= own == link->ip;
+		return;
+	}
+	if ((own | hosts) != (link->ip | hosts))
+		return;
+	link->is_reserved |= own == link->ip || (link->ip & hosts) == 0 || (~link->ip & hosts) == 0;
+	if (link->has_carrier)
+		return;
+	link->has_carrier = a->ifa_flags & IFF_LOWER_UP;
+	snprintf(link->name, sizeof(link->name), "%.*s", (int)strcspn(a->ifa_name, ":"),
+		 a->ifa_name);
+}
+
+struct service_link service_link_find(uint32_t ip)
+{
+	struct service_link link = { .ip = ip };
+	struct ifaddrs *all;
+
+	if (getifaddrs(&all) < 0)
+		return link;
+	for (const struct ifaddrs *a = all; a; a = a->ifa_next)
+		if (a->ifa_addr && a->ifa_addr->sa_family == AF_INET)
+			consider(&link, a);
+	for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
+		const struct sockaddr_ll *hardware = hardware_of(a);
+
+		if (!hardware || hardware->sll_hatype != ARPHRD_ETHER ||
+		    strcmp(a->ifa_name, link.name) != 0)
+			continue;
+		link.index = hardware->sll_ifindex;
+		memcpy(link.mac, hardware->sll_addr, ETH_ALEN);
+	}
+	freeifaddrs(all);
+	return link;
+}
+
+const char *service_link_obstacle(const struct service_link *link)
+{
+	const uint32_t needed = 1u << CAP_NET_ADMIN | 1u << CAP_NET_RAW;
+	struct __user_cap_header_struct header = { .version = _LINUX_CAPABILITY_VERSION_3 };
+	struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = { 0 };
+
+	if (link->index == 0)
+		return "it is outside the subnets of the machine's Ethernet interfaces";
+	if (link->is_reserved)
+		return "it is the machine's own address, or the first or last of its subnet";
+	if (syscall(SYS_capget, &header, sets) < 0 || (sets->effective & needed) != needed)
+		return "cairnd lacks CAP_NET_ADMIN or CAP_NET_RAW";
+	return NULL;
+}
+
+/* ---- ARP ------------------------------------------------------------------------------------- */
+
+static struct sockaddr_ll broadcast_of(const struct service_link *link)
+{
+	return (struct sockaddr_ll) { .sll_family = AF_PACKET,
+				      .sll_protocol = htons(ETH_P_ARP),
+				      .sll_ifindex = link->index,
+				      .sll_halen = ETH_ALEN,
+				      .sll_addr = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff } };
+}
+
+int service_link_open(const struct service_link *link)
+{
+	struct sock_filter code[] = {
+		BPF_STMT(BPF_LD | BPF_ABS, offsetof(struct ether_arp, arp_spa)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ, link->ip, 0, 1),
+		BPF_STMT(BPF_RET, sizeof(struct ether_arp)),
+		BPF_STMT(BPF_RET, 0),
+	};
+	const struct sock_fprog filter = { ARRAY_LEN(code), code };
+	const struct sockaddr_ll at = broadcast_of(link);
+	int fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+	if (fd < 0 || (setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)) == 0 &&
+		       bind(fd, (const struct sockaddr *)&at, sizeof(at)) == 0))
+		return fd;
+	close(fd);
+	return -1;
+}
+
+static void send_request(const struct service_link *link, int fd, struct ether_arp *arp)
+{
+	const struct sockaddr_ll to = broadcast_of(link);
+
+	arp->ea_hdr = (struct arphdr) { htons(ARPHRD_ETHER), htons(ETH_P_IP), ETH_ALEN,
+					sizeof(in_addr_t), htons(ARPOP_REQUEST) };
+	memcpy(arp->arp_sha, link->mac, ETH_ALEN);
+	store_u32(arp->arp_tpa, htonl(link->ip));
+	(void)sendto(fd, arp, sizeof(*arp), 0, (const struct sockaddr *)&to, sizeof(to));
+}
+
+void service_link_probe(const struct service_link *link, int fd)
+{
+	send_request(link, fd, &(struct ether_arp) { 0 });
+}
+
+static uint32_t cluster_tag(const struct config *c)
+{
+	return (uint32_t)(c->cluster_id ^ c->cluster_id >> 32);
+}
+
+void service_link_announce(const struct service_link *link, int fd, const struct config *c)
+{
+	struct ether_arp arp = { .arp_tha = { MARK, (uint8_t)c->node_id } };
+
+	store_u32(arp.arp_tha + 2, cluster_tag(c));
+	store_u32(arp.arp_spa, htonl(link->ip));
+	send_request(link, fd, &arp);
+}
+
+/* Linux answers ARP on every interface, so a second NIC on the same network claims the address. */
+static bool is_own(const uint8_t *mac)
+{
+	struct ifaddrs *all;
+	bool found = false;
+
+	if (getifaddrs(&all) < 0)
+		return false;
+	for (const struct ifaddrs *a = all; a; a = a->ifa_next)
+		found |= hardware_of(a) && memcmp(hardware_of(a)->sll_addr, mac, ETH_ALEN) == 0;
+	freeifaddrs(all);
+	return found;
+}
+
+struct service_link_news service_link_receive(int fd, const struct config *c)
+{
+	struct service_link_news news = { .announcer = -1 };
+	struct ether_arp arp;
+
+	for (uint32_t i = 0; i < PACKETS_MAX && read(fd, &arp, sizeof(arp)) == sizeof(arp); i++) {
+		const uint8_t *mark = arp.arp_tha, *mac = arp.arp_sha;
+
+		if (mark[0] == MARK && mark[1] < NODES_MAX && mark[1] != c->node_id &&
+		    load_u32(mark + 2) == cluster_tag(c))
+			news.announcer = mark[1];
+		else if (!news.claimant[0] && !is_own(mac))
+			snprintf(news.claimant, sizeof(news.claimant),
+				 "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3],
+				 mac[4], mac[5]);
+	}
+	return news;
+}
+
+/* ---- validation ------------------------------------------------------------------------------ */
+
+struct probe {
+	struct service_link link;
+	int fd;
+	bool is_ours;
+	struct service_link_news claim;
+};
+
+/* A node that already has the setting responds too, so a claim waits for its announcement. */
+static void probe_all(struct probe *all, int count, const struct config *c)
+{
+	struct waiter waiter = waiter_start(SERVICE_LINK_INTERVAL_MS + 3 * PROBE_MS, PROBE_MS);
+	bool is_open;
+
+	do {
+		is_open = count > 0 && clock_now_ms() - waiter.started_ms < 2ull * PROBE_MS;
+		for (struct probe *p = all; p < all + count; p++) {
+			struct service_link_news news = service_link_receive(p->fd, c);
+
+			p->is_ours |= news.announcer >= 0;
+			if (news.claimant[0])
+				p->claim = news;
+			is_open |= p->claim.claimant[0] && !p->is_ours;
+			service_link_probe(&p->link, p->fd);
+		}
+	} while (is_open && waiter_pause(&waiter));
+}
+
+int service_link_check(const struct config *old, const struct config *next, struct problem *p)
+{
+	struct service_address list[SERVICE_ADDRESSES_MAX];
+	struct probe probes[SERVICE_ADDRESSES_MAX];
+	int count = 0, rc = 0;
+	char ip[16];
+
+	for (int i = next->node_witness ? 0 : service_address_list(next, list); i-- > 0;) {
+		if (old && service_address_of(old, list[i].database) == list[i].ip)
+			continue;
+		struct service_link link = service_link_find(list[i].ip);
+		const char *obstacle = service_link_obstacle(&link);
+
+		if (obstacle)
+			rc = problem_set(p, PROBLEM_ADDRESS_UNUSABLE,
+					 "cannot use the service address %s, because %s",
+					 config_ip_text(link.ip, ip), obstacle);
+		else
+			probes[count++] =
+				(struct probe) { .link = link, .fd = service_link_open(&link) };
+	}
+	probe_all(probes, count, next);
+	for (const struct probe *probe = probes; probe < probes + count; probe++) {
+		if (probe->claim.claimant[0] && !probe->is_ours)
+			rc = problem_set(p, PROBLEM_ADDRESS_FOREIGN,
+					 "the machine %s already uses the service address %s",
+					 probe->claim.claimant, config_ip_text(probe->link.ip, ip));
+		if (probe->fd >= 0)
+			close(probe->fd);
+	}
+	return rc;
+}

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Finds the interface of a service address, and exchanges ARP packets about the address there.
+ * A holder's announcements name its cluster and node in the target hardware address, which other
+ * hosts ignore. Every other packet from the address is a *claim*.
+ */
+#ifndef CAIRN_MGMT_COMMON_SERVICE_LINK_H
+#define CAIRN_MGMT_COMMON_SERVICE_LINK_H
+
+#include <net/if.h>
+
+#include "mgmt/common/service_address.h"
+
+#define SERVICE_LINK_INTERVAL_MS 500u /* between a holder's announcements */
+
+struct service_link {
+	uint32_t ip;
+	int index; /* of the interface whose subnet contains ip, or 0 */
+	char name[IFNAMSIZ];
+	uint8_t mac[6];
+	bool has_carrier;
+	bool is_assigned; /* the kernel has ip as a service address */
+	bool is_reserved; /* ip is the host's own, or the first or last of its subnet */
+};
+
+struct service_link_news {
+	int announcer;	   /* another node of this cluster, or -1 */
+	char claimant[18]; /* the MAC address of another machine, or "" */
+};
+
+struct service_link service_link_find(uint32_t ip);
+
+/* Returns why this process could not hold the address even with a carrier, or NULL. */
+const char *service_link_obstacle(const struct service_link *link);
+
+/* Returns a non-blocking socket for the following functions, or -1. */
+int service_link_open(const struct service_link *link);
+
+/* A probe (RFC 5227) makes any holder respond, and changes no ARP cache. */
+void service_link_probe(const struct service_link *link, int fd);
+void service_link_announce(const struct service_link *link, int fd, const struct config *c);
+struct service_link_news service_link_receive(int fd, const struct config *c);
+
+/*
+ * Checks that this machine can hold the addresses that `next` adds to `old`, which may be NULL, and
+ * that no foreign machine uses them. Blocks for less than a second. Returns 0, or -EINVAL and *p.
+ */
+int service_link_check(const struct config *old, const struct config *next, struct problem *p);
+
+#endif
