@@ -59,7 +59,7 @@ def create(w, queues, *options):
         "-o LogLevel=ERROR -o KexAlgorithms=curve25519-sha256")}
     ctl(w, "cluster", "create", *(f"root@{server.address}" for server in w.servers.values()),
         *options, *(f"--set={setting}" for setting in (
-            *SETTINGS, "memory.hugepages=never", "redis.listen=0.0.0.0:6379", "redis.open=true")),
+            *SETTINGS, "redis.listen=0.0.0.0:6379", "redis.open=true")),
         CAIRN_CONTEXT=None)
 
 

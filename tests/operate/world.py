@@ -20,7 +20,7 @@ SETTINGS = ("timers.heartbeat_us=100000", "timers.election_us=500000", "timers.l
             "timers.detect_us=800000", "timers.recover_ms=2000", "timers.holddown_ms=1000",
             "timers.slow_ms=4000", "timers.slow_floor_us=500000", "memory.value_bytes=4MiB",
             "memory.keys_max=2048", "storage.wal_bytes=16MiB", "timers.hello_us=200000",
-            "cluster.shards=2")
+            "cluster.shards=2", "memory.hugepages=never")
 COMMAND_SECONDS = 180
 # A report may lag behind the cluster. It is false once it has been wrong for this long, in this
 # many consecutive attempts. The count protects against a stalled machine.

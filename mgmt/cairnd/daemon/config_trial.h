@@ -21,8 +21,8 @@ struct config_trial {
 	enum config_trial_phase phase;
 	bool dataplane, gateway, metrics, control; /* what the change restarts or reopens */
 	bool hosted;				   /* [hosted] changes */
-	bool needs_confirmation; /* the caller sets this after config_trial_begin */
-	int old_dataplane, old_gateway;		   /* the processes that must be replaced */
+	bool needs_confirmation;	/* the caller sets this after config_trial_begin */
+	int old_dataplane, old_gateway; /* the processes that must be replaced */
 	uint64_t wait_ns, deadline_ns;
 	uint64_t working_since_ns; /* 0 unless the node works with the current settings */
 	struct problem failure;	   /* why the last change was rolled back, or PROBLEM_NONE */

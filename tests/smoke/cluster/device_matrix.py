@@ -4,13 +4,15 @@
 without huge pages and with one and three workers. tests/guests/pci.py covers pci: devices.
 
 A kernel interface starts administratively down, and later loses its link. The type "memory"
-starts a node whose huge pages are scarce. Needs root."""
+starts a node whose huge pages are scarce. "programs" alternates between libxdp's XDP program and
+Cairn's filter, and prints their read rates. Needs root."""
 import contextlib
 import itertools
 import os
 import pathlib
 import re
 import signal
+import statistics
 import subprocess
 import sys
 
@@ -88,6 +90,27 @@ def check(build, kind, huge, workers, queues=1):
     note(f"{kind}, {'huge' if huge else 'normal'} pages, {workers} workers, {queues} queues: ok")
 
 
+def compare_programs(build):
+    """Each kill leaves a program behind. Releases before 0.6.0 left libxdp's."""
+    default = next(pathlib.Path("/usr/lib").glob("*/bpf/xsk_def_xdp_prog.o"))
+    settings = {"xsk_def_prog": f'driver_args = "af_xdp:xdp_prog={default}"\n', "cairn_": ""}
+    rates = {name: [] for name in settings}
+    with Lab(build) as lab:
+        lab.up("--nodes", 1, "--links", "veth")
+        restart_with(lab, "af_xdp", 1)
+        text = config(lab, 0).read_text()
+        for name in [*settings] * 15:
+            lab.ctl("lab", "kill", 0, code=0)
+            config(lab, 0).write_text(text.replace("[net]\n", f"[net]\n{settings[name]}"))
+            lab.ctl("lab", "start", 0, code=0)
+            lab.serving()
+            link = subprocess.getoutput(f"ip -d -n {lab.description()['netns'][0]} link show eth0")
+            expect(name in link, f"the interface has the program {name}: {link}")
+            rates[name].append(round(lab.bench("--closed", "--op", "get", "--keys", 1000)[0]))
+    for name, found in rates.items():
+        note(f"{name}: median {statistics.median(found)} GETs per second of {sorted(found)}")
+
+
 def free_pages():
     return int(HUGE_PAGES.with_name("free_hugepages").read_text())
 
@@ -136,10 +159,12 @@ def check_scarce_pages(build):
 def test(build, kinds):
     isolate()
     os.environ["CAIRN_TRANSPORT"] = "udp"  # shared memory would bypass the device
-    kinds = kinds or [*LINKS, "memory"]
+    kinds = kinds or [*LINKS, "memory", "programs"]
+    if "programs" in kinds:
+        compare_programs(build)
     if "memory" in kinds:
         check_scarce_pages(build)
-    devices = [kind for kind in kinds if kind != "memory"]
+    devices = [kind for kind in kinds if kind not in ("memory", "programs")]
     for kind, huge, workers in itertools.product(devices, (False, True), POOL_BUFFERS):
         with huge_pages(256 if huge else 0):
             check(build, kind, huge, workers)
