@@ -32,7 +32,7 @@ static void check_config(const struct replica_config *c)
 	must(c->node < c->node_count);
 	must(c->shard_count >= 1 && c->shard_count <= SHARDS_MAX);
 	must(c->shard < c->shard_count);
-	must(c->ops_max >= 1 && c->ops_max <= 65536);
+	must(c->ops_max >= 1 && c->ops_max <= OP_NONE);
 	must(c->held_max >= 2 && (c->held_max & (c->held_max - 1)) == 0);
 	must(c->sessions_max >= 1 && c->sessions_max <= SESSIONS_MAX);
 	must(c->clients_max <= CLIENTS_MAX);

@@ -42,3 +42,27 @@ uint32_t crc32c_update_long(uint32_t crc, const void *data, size_t bytes)
 	}
 	return crc32c_update(crc, p, bytes);
 }
+
+void crc32c_skip_init(uint32_t *factors, uint32_t count)
+{
+	for (uint32_t n = LANE_BYTES; n < count; n++)
+		factors[n] = n == LANE_BYTES ? PAST_ONE_LANE : crc32c_u8(factors[n - 1], 0);
+}
+
+/* Integer products of every fourth bit are carry-less, because the carries stay in the gaps. */
+uint32_t crc32c_skip(uint32_t crc, uint32_t factor)
+{
+	const uint64_t bits = 0x1111111111111111;
+	uint64_t product = 0;
+
+#pragma GCC unroll 4
+	for (uint32_t i = 0; i < 4; i++) {
+		uint64_t sum = 0;
+
+#pragma GCC unroll 4
+		for (uint32_t j = 0; j < 4; j++)
+			sum ^= (crc & bits << j) * (factor & bits << (i + 4 - j) % 4);
+		product |= sum & bits << i;
+	}
+	return (uint32_t)crc32c_word(0, product);
+}

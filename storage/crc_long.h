@@ -9,4 +9,13 @@
 
 uint32_t crc32c_update_long(uint32_t crc, const void *data, size_t bytes);
 
+#define CRC_SKIP_BYTES (CRC_LONG_BYTES / 3)
+
+/*
+ * Given factors[n], crc32c_skip returns the register after n zero bytes, in constant time. Only the
+ * factors from CRC_SKIP_BYTES on are defined, because fewer bytes are cheaper to read.
+ */
+void crc32c_skip_init(uint32_t *factors, uint32_t count);
+uint32_t crc32c_skip(uint32_t crc, uint32_t factor);
+
 #endif

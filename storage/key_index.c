@@ -79,7 +79,6 @@ static inline struct entry *fetch(const struct key_index *x, const struct key_bu
 	struct entry *e = &x->entries[number];
 
 	__builtin_prefetch(e);
-	__builtin_prefetch((const void *)(x->checksums + number * sizeof(uint64_t)));
 	return e;
 }
 

@@ -29,7 +29,6 @@ struct key_index {
 	struct key_bucket *buckets;
 	struct entry *entries; /* by number */
 	uint64_t bucket_count;
-	uintptr_t checksums; /* of the entries, 8 bytes each; only prefetched */
 };
 
 /* Returns the size of the 64-byte-aligned memory that key_index_init needs. */

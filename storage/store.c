@@ -2,7 +2,7 @@
 /*
  * store.c: the entries, and what each needs of the index and the pool of blobs. All is carved from
  * one piece of memory in this order: struct store, index, schedule, shards, entries, segments,
- * seals, ordered index, bodies, pool.
+ * ordered index, bodies, pool.
  */
 #include "storage/store.h"
 
@@ -49,7 +49,6 @@ struct store {
 	struct key_index index;
 	struct entry *entries;
 	uint32_t *segments;		   /* by entry: struct place; 0 where there is none */
-	struct data_crc *seals;		   /* by entry; `after` includes timestamp and flags */
 	uint64_t in_segment[SEGMENTS_MAX]; /* bytes of records, by segment % SEGMENTS_MAX */
 	uint64_t logged_bytes;		   /* their sum */
 	struct store_amount hosted;	   /* store_hosted, without bodies */
@@ -68,6 +67,7 @@ struct store {
 	struct key_order order;
 	uint32_t prefetched, prefetched_end; /* slots whose removal has been prepared */
 	struct store_tally tally[SHARDS_MAX][DATABASE_COUNT + 1];
+	uint32_t skips[ENTRY_BYTES_MAX + 1]; /* see crc32c_skip */
 };
 
 static uint64_t entries_bytes(const struct store_config *config)
@@ -78,11 +78,6 @@ static uint64_t entries_bytes(const struct store_config *config)
 static uint64_t segments_bytes(const struct store_config *config)
 {
 	return round_up((uint64_t)config->keys_max * sizeof(uint32_t), LINE_BYTES);
-}
-
-static uint64_t seals_bytes(const struct store_config *config)
-{
-	return round_up((uint64_t)config->keys_max * sizeof(struct data_crc), LINE_BYTES);
 }
 
 static struct store_config with_overdraft(const struct store_config *config)
@@ -107,9 +102,8 @@ uint64_t store_size(const struct store_config *nominal)
 	const struct store_config total = with_overdraft(nominal), *config = &total;
 
 	return store_fixed_size(nominal) + entries_bytes(config) + segments_bytes(config) +
-	       seals_bytes(config) + round_up(config->keys_max, LINE_BYTES) +
-	       key_order_size(config->keys_max) + bodies_size(config->blob_bytes) +
-	       blob_pool_size(config->blob_bytes);
+	       round_up(config->keys_max, LINE_BYTES) + key_order_size(config->keys_max) +
+	       bodies_size(config->blob_bytes) + blob_pool_size(config->blob_bytes);
 }
 
 static void describe(struct store *s, uint64_t seed)
@@ -124,7 +118,6 @@ static void describe(struct store *s, uint64_t seed)
 	l->entries_at = (uintptr_t)s->entries - l->address;
 	l->entry_count = s->keys_max;
 	l->moves_at = (uintptr_t)s->pool.moves - l->address;
-	l->seals_at = (uintptr_t)s->seals - l->address;
 	l->owners_at = (uintptr_t)s->bodies.by_owner - l->address;
 	l->owner_count = s->bodies.chain_mask + 1;
 	l->slots_at = (uintptr_t)s->bodies.slots - l->address;
@@ -151,9 +144,6 @@ struct store *store_init(void *mem, const struct store_config *nominal)
 	p = (uint8_t *)s->entries + entries_bytes(config);
 	s->segments = (uint32_t *)(void *)p;
 	p += segments_bytes(config);
-	s->seals = (struct data_crc *)(void *)p;
-	s->index.checksums = (uintptr_t)p;
-	p += seals_bytes(config);
 	s->order.entries = s->entries;
 	s->order.shards = s->shards;
 	s->order.layout = &s->head.layout;
@@ -163,6 +153,7 @@ struct store *store_init(void *mem, const struct store_config *nominal)
 		       s->entries);
 	bodies_init(&s->bodies, p, config->blob_bytes, &s->pool);
 	s->bodies.shard_of_entry = s->shards;
+	crc32c_skip_init(s->skips, ARRAY_LEN(s->skips));
 	describe(s, config->seed);
 	return s;
 }
@@ -175,7 +166,6 @@ void store_extents(const struct store *s, struct store_extent ret[STORE_EXTENTS]
 		{ s->shards, s->shards + s->keys_end },
 		{ s->entries, s->entries + s->keys_end },
 		{ s->segments, s->segments + s->keys_end },
-		{ s->seals, s->seals + s->keys_end },
 		{ s->order.groups, s->order.forks + SHARDS_MAX + s->keys_end },
 		{ s->bodies.by_name, s->bodies.slots + s->bodies.slot_end },
 		{ pool->arena, pool->arena + ((uint64_t)pool->page_begun << pool->page_shift) },
@@ -226,11 +216,7 @@ void store_prefetch(const struct store *s, uint64_t hash)
 
 struct entry *store_prefetch_entry(const struct store *s, uint64_t hash)
 {
-	struct entry *e = key_index_likely(&s->index, hash);
-
-	if (e) /* a read verifies the seal, and a write renews it */
-		__builtin_prefetch(&s->seals[e - s->entries]);
-	return e;
+	return key_index_likely(&s->index, hash);
 }
 
 void store_prefetch_update(const struct store *s, const struct entry *likely)
@@ -539,20 +525,21 @@ uint32_t store_drop_shard(struct store *s, uint16_t shard)
 	return before - s->keys;
 }
 
-static uint32_t crc_of_entry(uint32_t crc, const struct entry *e)
+static inline uint32_t crc_of_entry(const struct entry *e)
 {
 	size_t bytes = (size_t)e->key_bytes + e->value_bytes;
+	uint32_t crc = bytes < CRC_LONG_BYTES ? crc32c_update(~0u, e->blob, bytes)
+					      : crc32c_update_long(~0u, e->blob, bytes);
 
-	crc = bytes < CRC_LONG_BYTES ? crc32c_update(crc, e->blob, bytes)
-				     : crc32c_update_long(crc, e->blob, bytes);
 	return store_layout_seal(crc, e);
 }
 
-/* Makes the entry's count of changes even. The entry is the store's own, so it is writable. */
-static inline void end_change(const struct entry *e)
+/* Makes the entry's count of changes even. */
+static inline void end_change(struct store *s, const struct entry *e, uint32_t checksum)
 {
-	struct entry *own = (struct entry *)(uintptr_t)e;
+	struct entry *own = &s->entries[e - s->entries];
 
+	own->checksum = checksum;
 	own->sequence |= ENTRY_CHANGING;
 	__atomic_thread_fence(__ATOMIC_RELEASE);
 	own->sequence += ENTRY_CHANGING;
@@ -560,25 +547,32 @@ static inline void end_change(const struct entry *e)
 
 void store_seal(struct store *s, const struct entry *e)
 {
-	s->seals[e - s->entries] = (struct data_crc) { ~0u, crc_of_entry(~0u, e) };
-	end_change(e);
+	end_change(s, e, crc_of_entry(e));
+}
+
+/* A CRC is linear, so the record's header can be subtracted from the record's checksum. */
+static __attribute__((noinline)) void seal_long(struct store *s, const struct entry *e,
+						const uint8_t *encoded)
+{
+	struct data_crc crc = record_data_crc(encoded);
+	uint32_t header = crc32c_skip(~crc.before, s->skips[e->key_bytes + e->value_bytes]);
+
+	end_change(s, e, store_layout_seal(crc.after ^ header, e));
 }
 
 void store_seal_logged(struct store *s, const struct entry *e, const uint8_t *encoded)
 {
-	struct data_crc crc = record_data_crc(encoded);
+	size_t bytes = (size_t)e->key_bytes + e->value_bytes;
 
-	crc.after = store_layout_seal(crc.after, e);
-	s->seals[e - s->entries] = crc;
-	end_change(e);
+	if (bytes < CRC_SKIP_BYTES)
+		end_change(s, e, store_layout_seal(crc32c_update(~0u, e->blob, bytes), e));
+	else
+		seal_long(s, e, encoded);
 }
 
 bool store_is_intact(const struct store *s, const struct entry *e)
 {
-	const struct data_crc *seal = &s->seals[e - s->entries];
-
-	if (e->key_bytes + e->value_bytes <= e->blob_capacity &&
-	    crc_of_entry(seal->before, e) == seal->after)
+	if (e->key_bytes + e->value_bytes <= e->blob_capacity && crc_of_entry(e) == e->checksum)
 		return true;
 	return e->version == 0 && s->segments[e - s->entries] == 0;
 }
@@ -723,10 +717,8 @@ struct entry *store_entry(struct store *s, uint32_t index)
 
 void store_prefetch_entries(const struct store *s, const uint32_t *indexes, uint32_t count)
 {
-	for (uint32_t i = 0; i < count; i++) {
-		__builtin_prefetch(&s->seals[indexes[i]]);
+	for (uint32_t i = 0; i < count; i++)
 		store_prefetch_value(&s->entries[indexes[i]]);
-	}
 }
 
 uint32_t store_index(const struct store *s, const struct entry *e)
@@ -817,7 +809,6 @@ uint32_t store_prefetch_in(struct store *s, uint32_t cursor, uint32_t segment_ma
 		if (!found[count])
 			break;
 		__builtin_prefetch(found[count]);
-		__builtin_prefetch(&s->seals[found[count] - s->entries]);
 	}
 	for (uint32_t i = 0; i < count; i++)
 		store_prefetch_value(found[i]);

@@ -12,7 +12,7 @@
  *
  * The shards of a worker share its store; the key says which shard an entry is of (slot.h).
  *
- * Memory: 96 bytes for each of keys_max; and of blob_bytes a key takes its length, its value's and
+ * Memory: 89 bytes for each of keys_max; and of blob_bytes a key takes its length, its value's and
  * 4, rounded up by a sixth at most (with less than 8 MiB: by a third). What sizes there were before
  * makes no difference: a store refuses when what it holds fills blob_bytes.
  */
@@ -217,7 +217,7 @@ struct space_amount store_charge(const struct store *s, uint16_t shard);
 struct entry *store_entry(struct store *s, uint32_t index);
 uint32_t store_index(const struct store *s, const struct entry *e);
 
-/* Loads the keys, values and checksums of these entries into the cache. */
+/* Loads the keys and values of these entries into the cache. */
 void store_prefetch_entries(const struct store *s, const uint32_t *indexes, uint32_t count);
 
 /* Returns the index of the entry whose value contains `address`, or else one beyond keys_end. */

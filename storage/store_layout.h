@@ -17,7 +17,6 @@ struct store_layout {
 	uint64_t buckets_at, bucket_count;
 	uint64_t entries_at, entry_count;
 	uint64_t moves_at;		 /* blob_pool.moves */
-	uint64_t seals_at;		 /* a struct data_crc for each entry */
 	uint64_t owners_at, owner_count; /* bodies.by_owner */
 	uint64_t slots_at, slot_count;	 /* bodies.slots */
 };

@@ -35,7 +35,6 @@ bool store_reader_init(struct store_reader *r, const void *memory, uint64_t byte
 	l = ((const struct store_head *)memory)->layout;
 	if (!holds(bytes, l.buckets_at, l.bucket_count, sizeof(struct key_bucket)) ||
 	    !holds(bytes, l.entries_at, l.entry_count, sizeof(struct entry)) ||
-	    !holds(bytes, l.seals_at, l.entry_count, sizeof(struct data_crc)) ||
 	    !holds(bytes, l.owners_at, l.owner_count, sizeof(uint32_t)) ||
 	    !holds(bytes, l.slots_at, l.slot_count, sizeof(uint8_t *)) ||
 	    !holds(bytes, l.moves_at, BLOB_MOVE_COUNTERS, sizeof(uint32_t)))
@@ -70,19 +69,11 @@ static const struct entry *likely_entry(const struct store_reader *r, uint64_t h
 	return &r->index.entries[number];
 }
 
-static const struct data_crc *seal_of(const struct store_reader *r, const struct entry *e)
-{
-	return (const struct data_crc *)(const void *)(r->memory + r->layout.seals_at) +
-	       (e - r->index.entries);
-}
-
 const struct entry *store_reader_prefetch_entry(const struct store_reader *r, uint64_t hash)
 {
 	const struct entry *e = likely_entry(r, hash);
 
 	__builtin_prefetch(e);
-	if (e)
-		__builtin_prefetch(seal_of(r, e));
 	return e;
 }
 
@@ -131,13 +122,12 @@ static uint64_t load_shape(const struct entry *e)
 }
 
 /* Checks the reader's own copy, so that the checksum also covers the copying. */
-static bool is_intact(const struct data_crc *seal, const struct entry *seen, const uint8_t *key,
-		      const uint8_t *value)
+static bool is_intact(const struct entry *seen, const uint8_t *key, const uint8_t *value)
 {
-	uint32_t crc = __atomic_load_n(&seal->before, __ATOMIC_RELAXED);
+	uint32_t crc =
+		crc32c_update(crc32c_update(~0u, key, seen->key_bytes), value, seen->value_bytes);
 
-	crc = crc32c_update(crc32c_update(crc, key, seen->key_bytes), value, seen->value_bytes);
-	return store_layout_seal(crc, seen) == __atomic_load_n(&seal->after, __ATOMIC_RELAXED);
+	return store_layout_seal(crc, seen) == seen->checksum;
 }
 
 /* The metadata may have a reference, a TTL and the version that a transaction has left behind. */
@@ -208,7 +198,6 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	if (!e)
 		return prove_absent(r, hash, ret);
 	store_reader_prefetch_blob(r, e);
-	__builtin_prefetch(seal_of(r, e));
 	mark->entry = e;
 	mark->part_count = 0;
 	mark->move_counter = &moves[(size_t)(e - r->index.entries) % BLOB_MOVE_COUNTERS];
@@ -217,6 +206,7 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	mark->shape = load_shape(e);
 	memcpy((uint8_t *)&seen + SHAPE_AT, &mark->shape, sizeof(mark->shape));
 	seen.op = __atomic_load_n(&e->op, __ATOMIC_RELAXED);
+	seen.checksum = __atomic_load_n(&e->checksum, __ATOMIC_RELAXED);
 	seen.version = mark->ts.version;
 	seen.writer = mark->ts.writer;
 	if ((seen.sequence & ENTRY_CHANGING) || !entry_is_settled(&seen))
@@ -230,7 +220,7 @@ enum store_read store_reader_copy(const struct store_reader *r, uint64_t hash, c
 	if (seen.key_bytes != key_bytes || !key_index_same(r->memory + at, key, key_bytes))
 		return STORE_READ_CHANGING;
 	memcpy(buffer, r->memory + at + key_bytes, seen.value_bytes);
-	if (!is_intact(seal_of(r, e), &seen, key, buffer))
+	if (!is_intact(&seen, key, buffer))
 		return STORE_READ_CHANGING; /* or damaged, which the worker will detect */
 	ret->value = entry_exists(&seen) ? buffer : NULL;
 	ret->is_timed = false;

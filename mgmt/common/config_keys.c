@@ -92,7 +92,7 @@ const struct config_key config_keys[] = {
 	{ "memory", "keys_max", CONFIG_NUMBER, AT(memory_keys_max), .min = 1024, .max = 1u << 31,
 	  .value = "1_000_000",
 	  .help = "Maximum number of keys, including tombstones of deleted keys. The node\n"
-		  "reserves 96 bytes per key." },
+		  "reserves 89 bytes per key." },
 	{ "memory", "value_bytes", CONFIG_SIZE, AT(memory_value_bytes), .min = MIB(1),
 	  .max = GIB(1024), .value = "\"256MiB\"",
 	  .help = "Memory for keys and values. It must be available at startup." },

@@ -12,7 +12,7 @@
 
 #include "replication/core/types.h"
 
-#define OP_NONE UINT32_MAX
+#define OP_NONE 0xffffu
 
 /* Flags of the stored update. They travel in INV and in log records. */
 #define ENTRY_RMW	0x01u /* installed by a read-modify-write; a replay needs to know (3.6) */
@@ -69,13 +69,15 @@ struct entry {
 	uint8_t state; /* enum hermes_state; only hermes_move() and recovery write it */
 	uint8_t flags; /* ENTRY_* */
 	uint32_t writer;
-	uint32_t op; /* index of the op this node runs on the key, or OP_NONE */
+	uint16_t op;   /* index of the op this node runs on the key, or OP_NONE */
+	uint16_t wait; /* last op waiting for the key, its `next` the first; or OP_NONE */
 	uint64_t version;
 	uint64_t persist_seq; /* log sequence of its newest record; 0: recovered, durable */
-	uint32_t wait;	      /* last op waiting for the key, its `next` the first; or OP_NONE */
 	uint32_t base;	      /* writer of the version the update was made from; 0: unknown */
 	uint32_t outcome;     /* link to the update's outcome (combined: its manifest), or 0 */
 	uint32_t period;      /* in which it became what it is (hermes/tombstone.c) */
+
+	uint32_t checksum; /* written only by the store; see store_seal */
 };
 
 _Static_assert(sizeof(struct entry) == 64, "one cache line");

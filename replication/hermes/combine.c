@@ -163,7 +163,7 @@ void combine_finish(struct replica *r, struct op *op, enum status status)
 {
 	struct op *ops = hermes_of(r)->ops;
 	struct entry *e = op->entry;
-	uint32_t previous = e->wait;
+	uint16_t previous = e->wait;
 
 	for (; op->combined > 1; op->combined--) {
 		struct op *request;

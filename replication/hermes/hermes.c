@@ -237,7 +237,7 @@ WITHIN void hermes_start(struct replica *r, struct entry *e, struct op *op, stru
 static void enqueue_first(struct replica *r, struct entry *e, struct op *op)
 {
 	struct hermes_shard *h = hermes_of(r);
-	uint32_t index = op->index;
+	uint16_t index = op->index;
 
 	if (e->wait == OP_NONE) {
 		op->next = e->wait = index;
@@ -281,7 +281,7 @@ static bool waits_already(const struct replica *r, const struct entry *e, const 
 static void dequeue_to_front(struct replica *r, struct entry *e)
 {
 	struct hermes_shard *h = hermes_of(r);
-	uint32_t index = h->ops[e->wait].next;
+	uint16_t index = h->ops[e->wait].next;
 
 	if (index == e->wait)
 		e->wait = OP_NONE;

@@ -45,7 +45,7 @@ struct op {
 	struct op_ts target;   /* what acks must cover: own ts, or that of the update replayed */
 	struct op_ts expected; /* the version in its request */
 	uint32_t base;	       /* in Trans: writer of the version its own update was made from */
-	uint32_t index;	       /* its place among them: a division less, several times a write */
+	uint16_t index;	       /* its place among them: a division less, several times a write */
 	int64_t result;	       /* `counts`, started: the number of its answer */
 	uint64_t session;
 	uint64_t owner; /* updates: number of the client who asked for it */
@@ -73,7 +73,7 @@ struct op {
 	uint8_t window_place; /* enum window_place */
 	uint16_t window_next, window_prev;
 	uint32_t wheel_next, wheel_prev;
-	uint32_t next; /* free list, or the key's queue (circular) */
+	uint16_t next; /* free list, or the key's queue (circular) */
 };
 
 static inline __attribute__((always_inline)) void op_prefetch(const struct op *op)
@@ -186,7 +186,7 @@ struct hermes_shard {
 	/* Operations (op.c). */
 	struct op *ops;
 	uint8_t *values;   /* FIELD_BYTES_MAX per op */
-	uint32_t ops_free; /* first of the free list */
+	uint16_t ops_free; /* first of the free list */
 	uint32_t ops_open;
 	uint64_t op_seq;       /* highest number given to an op, or to an INV of no op */
 	uint32_t dismiss_next; /* ops below have been dismissed since this node left; or ops_max */

@@ -9,10 +9,10 @@ void op_init(struct replica *r)
 {
 	struct hermes_shard *h = hermes_of(r);
 
-	for (uint32_t i = 0; i < r->config.ops_max; i++) {
+	for (uint16_t i = 0; i < r->config.ops_max; i++) {
 		memset(&h->ops[i], 0, sizeof(h->ops[i]));
 		h->ops[i].index = i;
-		h->ops[i].next = i + 1 < r->config.ops_max ? i + 1 : OP_NONE;
+		h->ops[i].next = i + 1u < r->config.ops_max ? (uint16_t)(i + 1) : OP_NONE;
 	}
 	/* Op ids differ between incarnations too, beside the incarnation check of every frame. */
 	h->op_seq = (uint64_t)(r->config.incarnation & 0xffff) << 32;
@@ -26,7 +26,7 @@ struct op *op_alloc(struct replica *r)
 inline struct op *op_take(struct replica *r)
 {
 	struct hermes_shard *h = hermes_of(r);
-	uint32_t index = h->ops_free;
+	uint16_t index = h->ops_free;
 	struct op *op = &h->ops[index];
 	bool ready;
 

@@ -752,7 +752,7 @@ static void impossible_configurations(void **state)
 	REFUSED(c.shard_count = SHARDS_MAX + 1);
 	REFUSED(c.shard = 1);
 	REFUSED(c.ops_max = 0);
-	REFUSED(c.ops_max = 65537);
+	REFUSED(c.ops_max = 65536);
 	REFUSED(c.held_max = 1);
 	REFUSED(c.held_max = 12);
 	REFUSED(c.sessions_max = 0);

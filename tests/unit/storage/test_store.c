@@ -499,9 +499,9 @@ static void what_a_key_costs(void **state)
 	uint64_t n = 0;
 
 	(void)state;
-	assert_in_range(store_size(&config), 95ull * config.keys_max, 97ull * config.keys_max);
+	assert_in_range(store_size(&config), 87ull * config.keys_max, 89ull * config.keys_max);
 	config.keys_max = 1u << 31;
-	assert_in_range(store_size(&config), 95ull * config.keys_max, 97ull * config.keys_max);
+	assert_in_range(store_size(&config), 87ull * config.keys_max, 89ull * config.keys_max);
 	for (; insert(s, key, 16, 16) != NULL; n++)
 		store_u64(key, n + 1);
 	assert_in_range(n, (32 << 20) / 37, (32 << 20) / 36);
@@ -754,6 +754,30 @@ static void touches_only_its_extents(void **state)
 	free(s);
 }
 
+static void record_seals_an_entry_of_any_length(void **state)
+{
+	struct store *s = make(1, 1 << 20, 3);
+	struct entry *e = insert(s, "k", 1, ENTRY_BYTES_MAX - 1);
+	uint8_t value[ENTRY_BYTES_MAX], encoded[RECORD_BYTES_MAX];
+
+	(void)state;
+	for (uint16_t bytes = 0; bytes < ENTRY_BYTES_MAX; bytes++) {
+		value[bytes] = (uint8_t)random_next();
+		entry_set_value(e, value, bytes, 0);
+		e->version++;
+		record_encode(encoded, &(struct record) { .kind = RECORD_UPDATE,
+							  .key = e->blob,
+							  .key_bytes = 1,
+							  .value = value,
+							  .value_bytes = bytes,
+							  .ts = entry_ts(e) });
+		assert_false(store_is_intact(s, e));
+		store_seal_logged(s, e, encoded);
+		assert_true(store_is_intact(s, e));
+	}
+	free(s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -778,6 +802,7 @@ int main(void)
 		cmocka_unit_test(partial_pages_take_no_space),
 		cmocka_unit_test(usage_does_not_depend_on_the_number_of_stores),
 		cmocka_unit_test(hash_spreads),
+		cmocka_unit_test(record_seals_an_entry_of_any_length),
 		cmocka_unit_test(touches_only_its_extents),
 	};
 
