@@ -2,6 +2,7 @@
 #include "mgmt/dataplane/populator.h"
 
 #include <sys/mman.h>
+#include <time.h>
 
 #include "mgmt/dataplane/node_priv.h"
 
@@ -10,6 +11,7 @@
 #endif
 
 #define CHUNK_BYTES (2ull << 20)
+#define POLL_NS	    4000000
 
 /* The lead covers this many reports at the current rate of growth. */
 #define LEAD_REPORTS   16u
@@ -56,7 +58,8 @@ void populator_init(struct populator *p, void *memory, const struct store_config
 {
 	*p = (struct populator) { .memory = memory,
 				  .bytes = store_size(store),
-				  .is_shared = is_shared };
+				  .is_shared = is_shared,
+				  .polls = idle->policy == IDLE_SPIN };
 	for (uint64_t at = 0; at < store_fixed_size(store); at += CHUNK_BYTES) {
 		populate(p, at);
 		idle_busy(idle);
@@ -88,7 +91,7 @@ void populator_report(void *populator, const struct store *store)
 			has_grown = true;
 		}
 	}
-	if (has_grown && p->has_thread)
+	if (has_grown && p->has_thread && !p->polls)
 		sem_post(&p->work);
 	while (has_grown && !p->has_thread)
 		has_grown = advance(p);
@@ -101,9 +104,14 @@ static void *run(void *populator)
 
 	pthread_setname_np(pthread_self(), "cairn-memory");
 	node_avoid_worker_cores(p->config);
-	while (!p->stop)
-		if (!advance(p))
+	while (!p->stop) {
+		if (advance(p))
+			continue;
+		if (p->polls)
+			nanosleep(&(struct timespec) { .tv_nsec = POLL_NS }, NULL);
+		else
 			sem_wait(&p->work);
+	}
 	return NULL;
 }
 

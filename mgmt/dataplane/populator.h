@@ -20,6 +20,7 @@ struct populator {
 	uint8_t *memory;
 	uint64_t bytes;
 	bool is_shared, has_thread;
+	bool polls; /* a spinning worker makes no system call to wake the thread */
 	struct {
 		uint64_t used;		 /* the worker's: as of its previous report */
 		_Atomic uint64_t wanted; /* set by the worker */
