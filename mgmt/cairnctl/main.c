@@ -659,7 +659,7 @@ static const struct ctl_command commands[] = {
 	 options_redis, redis_run, 1, CTL_ARGUMENTS_MAX, CTL_CHANGES},
 	{"hosted create", "NAME", "Create a hosted Valkey or Redis database with all data types",
 	 "Runs the installed valkey-server or redis-server on every data node, with one\n"
-	 "owner and warm standbys. Each node reserves about 3.6 times --memory in its store\n"
+	 "owner and warm standbys. Each node reserves up to 3.4 times --memory in its store\n"
 	 "and log, and needs twice --memory of RAM for the server. Exits with 5, and\n"
 	 "changes nothing, if a node lacks space, a server program or the port.\n"
 	 "  cairnctl hosted create jobs --port 6390 --memory 512MiB\n"

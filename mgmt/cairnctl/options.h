@@ -362,6 +362,7 @@ static const struct ctl_option options_import[] = {
 	{"pops", "at-least-once|held", "when BLPOP and BRPOP reply (default at-least-once)", 0}, \
 	{"eviction", "POLICY", "the server's maxmemory-policy (default noeviction)", 0}, \
 	{"keyspace-events", "FLAGS|off", "the server's notify-keyspace-events (default off)", 0}, \
+	{"log", "long|short", "short saves space, but doubles the snapshots (default long)", 0}, \
 	{"force", NULL, "skip the check of RAM and of nodes that are down", 0}
 #define OPTIONS_HOSTED_WAIT \
 	{"wait", "TIME", "time to wait for an owner; 0s returns immediately (default 10m)", 'w'}, \

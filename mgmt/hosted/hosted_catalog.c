@@ -88,7 +88,7 @@ const char *hosted_events_text(const struct hosted_definition *d, char out[HOSTE
 
 uint64_t hosted_log_bytes_max(const struct hosted_definition *d)
 {
-	return d->memory_bytes / 2 + (2u << 20);
+	return d->memory_bytes / (d->has_short_log ? 4 : 2) + (2u << 20);
 }
 
 uint64_t hosted_entries_max(const struct hosted_definition *d)
@@ -99,12 +99,16 @@ uint64_t hosted_entries_max(const struct hosted_definition *d)
 void hosted_set_memory(struct hosted_definition *d, uint64_t memory_bytes)
 {
 	d->memory_bytes = memory_bytes;
-	uint64_t bytes = 2 * memory_bytes + 2 * hosted_log_bytes_max(d);
+	uint64_t snapshots = 2 * memory_bytes, log = 2 * hosted_log_bytes_max(d);
 
 	/* Half for entries; the rest for snapshot chunks and the tombstones of trimmed keys. */
 	d->reserved_keys = 4 * hosted_entries_max(d);
-	/* The store rounds an allocation up by at most a sixth. */
-	d->reserved_bytes = bytes + bytes / 6 + d->reserved_keys * KEY_COST_BYTES;
+	/*
+	 * The store rounds an entry up by at most a sixth. A chunk consists of full fragments, to
+	 * which the store adds 1% and the write-ahead log 3.6%.
+	 */
+	d->reserved_bytes =
+		snapshots + snapshots / 24 + log + log / 6 + d->reserved_keys * KEY_COST_BYTES;
 }
 
 /* ---- addresses ------------------------------------------------------------------------------- */

@@ -53,10 +53,11 @@ struct hosted_definition {
 	uint8_t pops;		/* enum hosted_pops */
 	uint8_t ignores_errors; /* 1: until outdated_snapshot is replaced, load whatever is possible
 				 */
-	uint32_t outdated_snapshot; /* the hosted_snapshot_tag() of one to be replaced, or 0 */
-	uint8_t compare_request;    /* a change makes the owner compare its standbys */
-	uint8_t eviction;	    /* for hosted_eviction_name() */
-	uint16_t keyspace_events;   /* a bit for each letter of HOSTED_EVENT_LETTERS */
+	uint32_t outdated_snapshot;    /* the hosted_snapshot_tag() of one to be replaced, or 0 */
+	uint8_t compare_request;       /* a change makes the owner compare its standbys */
+	uint8_t eviction;	       /* for hosted_eviction_name() */
+	uint16_t keyspace_events : 15; /* a bit for each letter of HOSTED_EVENT_LETTERS */
+	uint16_t has_short_log : 1;    /* halves hosted_log_bytes_max; needs FEATURE_SHORT_LOGS */
 };
 
 _Static_assert(sizeof(struct hosted_definition) == HOSTED_RECORD_BYTES, "the stored format");
@@ -105,7 +106,7 @@ static inline uint64_t hosted_server_bytes(const struct hosted_definition *d)
 	return 2 * d->memory_bytes + (32u << 20);
 }
 
-/* Sets memory_bytes and the space that it reserves. */
+/* Sets memory_bytes and the space that it reserves, which also depends on has_short_log. */
 void hosted_set_memory(struct hosted_definition *d, uint64_t memory_bytes);
 
 /*

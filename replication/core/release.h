@@ -56,6 +56,7 @@ enum feature {
 	FEATURE_PULSES,	      /* nodes relay the pulses of hosted databases */
 	FEATURE_WIDE_BATCHES, /* sequence records of more than 32 transactions */
 	FEATURE_CUTS,	      /* CHANGES_ALL, and the pause of all writes */
+	FEATURE_SHORT_LOGS,   /* hosted_definition.has_short_log */
 	FEATURE_COUNT
 };
 
@@ -91,6 +92,7 @@ static inline bool release_supports(uint8_t release, enum feature feature)
 		[FEATURE_QUOTA] = RELEASE_0_4_0,
 		[FEATURE_PULSES] = RELEASE_0_4_0,
 		[FEATURE_WIDE_BATCHES] = RELEASE_0_5_0,
+		[FEATURE_SHORT_LOGS] = RELEASE_0_6_0,
 	};
 
 	return release >= since[feature];

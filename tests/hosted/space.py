@@ -49,7 +49,7 @@ def serves_when_full(client, count):
     client.says(count - 4 * BATCH + 1, "LPUSH", "queue", "space again")
 
 
-def churn(database, client, node, total_bytes):
+def churn(database, client, node, total_bytes, limit=LOG_BYTES_MAX):
     """Overwrites one key, and returns the largest log that the owner reported."""
     peak = 0
     for _ in range(total_bytes // (BATCH * VALUE_BYTES)):
@@ -57,8 +57,21 @@ def churn(database, client, node, total_bytes):
         report = database.report(node)
         peak = max(peak, report.log_bytes)
         expect(report.snapshot_bytes <= BUDGET, f"the snapshot fits the budget: {report}")
-    expect(peak <= LOG_BYTES_MAX + 2 * BATCH * VALUE_BYTES, f"the log reached {peak} bytes")
+    expect(peak <= limit + 2 * BATCH * VALUE_BYTES, f"the log reached {peak} bytes")
     return peak
+
+
+def shorten_log(lab, database, client, node):
+    def reserved(*options):
+        return lab.json("hosted", "set", "jobs", *options)["reserved_bytes"]
+
+    before = reserved("--log", "long")
+    expect("'half'" in lab.ctl("hosted", "set", "jobs", "--log", "half", code=2).err, "bad --log")
+    until(lambda: reserved("--log", "short") < before - BUDGET // 2, 30, "less space is reserved")
+    expect(reserved("--keyspace-events", "off") < before, "other options keep the short log")
+    churn(database, client, node, BUDGET)
+    churn(database, client, node, 2 * BUDGET, LOG_BYTES_MAX - BUDGET // 2)
+    expect(reserved("--log", "long") == before, "the long log gets its space again")
 
 
 def kill_midway(child, data_bytes):
@@ -129,6 +142,7 @@ def test(build, _):
                 os.kill(paused, signal.SIGCONT)
             database.expect_equal_servers()
             interrupt_snapshot(database, client, node)
+            shorten_log(lab, database, client, node)
         restart_all(lab, database)
 
 

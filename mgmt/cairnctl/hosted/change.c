@@ -52,6 +52,12 @@ static int await_owner(struct manager *m, const struct hosted_definition *d,
 
 /* ---- set ------------------------------------------------------------------------------------- */
 
+static bool needs_more(const struct hosted_definition *next, const struct hosted_definition *old)
+{
+	return next->memory_bytes > old->memory_bytes ||
+	       (old->has_short_log && !next->has_short_log);
+}
+
 static int apply_options(struct manager *m, struct hosted_catalog *catalog, void *definition)
 {
 	struct hosted_definition *d = find_same(catalog, definition);
@@ -66,7 +72,7 @@ static int apply_options(struct manager *m, struct hosted_catalog *catalog, void
 	d->reserved_keys = max_u64(d->reserved_keys, before.reserved_keys);
 	if (!rc)
 		rc = check_ports(catalog, d);
-	return rc || d->memory_bytes <= before.memory_bytes ? rc : check_capacity(m, catalog, d);
+	return rc || !needs_more(d, &before) ? rc : check_capacity(m, catalog, d);
 }
 
 static int restore_definition(struct manager *m, struct hosted_catalog *catalog, void *definition)
@@ -146,7 +152,7 @@ static int reduce_reservation(struct manager *m, struct hosted_catalog *catalog,
 
 	if (!d)
 		return manager_fail_missing(m);
-	if (d->memory_bytes == next->memory_bytes)
+	if (d->memory_bytes == next->memory_bytes && d->has_short_log == next->has_short_log)
 		hosted_set_memory(d, d->memory_bytes);
 	return CTL_EXIT_OK;
 }
@@ -190,22 +196,24 @@ static bool has_ports(const struct hosted_owner *o, const struct hosted_definiti
 static int set(struct manager *m)
 {
 	struct hosted_definition old, next;
+	bool resizes = args_option(m->call, "memory") || args_option(m->call, "log");
 	int rc = manager_read_definition(m, &old);
 
 	if (rc)
 		return rc;
-	if (!args_option(m->call, "memory") && !args_option(m->call, "pops") &&
-	    !args_option(m->call, "port") && !args_option(m->call, "tls-port") &&
-	    !args_option(m->call, "eviction") && !args_option(m->call, "keyspace-events"))
+	if (!resizes && !args_option(m->call, "pops") && !args_option(m->call, "port") &&
+	    !args_option(m->call, "tls-port") && !args_option(m->call, "eviction") &&
+	    !args_option(m->call, "keyspace-events"))
 		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480",
-				   "pass --memory, --pops, --eviction, --keyspace-events, --port "
-				   "or --tls-port",
+				   "pass --memory, --log, --pops, --eviction, --keyspace-events, "
+				   "--port or --tls-port",
 				   "nothing to change");
 	next = old;
 	rc = check_read_options(m->call, &next);
-	bool grows = next.memory_bytes > old.memory_bytes;
+	bool grows = needs_more(&next, &old);
 
-	if (!rc && (grows || next.tls_port != old.tls_port))
+	if (!rc &&
+	    (grows || next.tls_port != old.tls_port || next.has_short_log != old.has_short_log))
 		rc = check_nodes(m, &next);
 	if (!rc && next.memory_bytes < old.memory_bytes)
 		rc = check_shrink(m, &next);
@@ -213,11 +221,11 @@ static int set(struct manager *m)
 		rc = manager_update(m, apply_options, &old);
 	if (rc)
 		return rc;
-	bool shrinks = args_option(m->call, "memory") && next.reserved_bytes < old.reserved_bytes;
+	bool shrinks = resizes && next.reserved_bytes < old.reserved_bytes;
 
 	if (grows)
 		rc = check_reservation(m, &next);
-	else if (shrinks && next.eviction != 0)
+	if (!rc && shrinks && next.eviction != 0)
 		rc = await_eviction(m, &next);
 	if (rc) {
 		(void)manager_update(m, restore_definition, &old);

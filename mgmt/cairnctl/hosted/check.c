@@ -69,6 +69,18 @@ static int read_events(const struct ctl_call *call, struct hosted_definition *d)
 	return CTL_EXIT_OK;
 }
 
+static int read_log(const struct ctl_call *call, struct hosted_definition *d)
+{
+	const char *given = args_option(call, "log");
+
+	if (given && strcmp(given, "long") != 0 && strcmp(given, "short") != 0)
+		return output_fail(CTL_EXIT_USAGE, "CAIRN-0480", "use long or short",
+				   "--log '%.40s' is not a length", given);
+	if (given)
+		d->has_short_log = strcmp(given, "short") == 0;
+	return CTL_EXIT_OK;
+}
+
 int check_read_options(const struct ctl_call *call, struct hosted_definition *d)
 {
 	const char *pops = args_option(call, "pops");
@@ -81,6 +93,8 @@ int check_read_options(const struct ctl_call *call, struct hosted_definition *d)
 		rc = read_eviction(call, d);
 	if (!rc)
 		rc = read_events(call, d);
+	if (!rc)
+		rc = read_log(call, d);
 	if (!rc)
 		rc = args_bytes(call, "memory",
 				(struct ctl_range) { HOSTED_MEMORY_MIN, HOSTED_MEMORY_MAX },
@@ -200,6 +214,10 @@ int check_nodes(struct manager *m, const struct hosted_definition *d)
 			CTL_EXIT_UNREACHABLE, "CAIRN-0484",
 			"check cairnctl status, and run the command on a serving data node",
 			"no node on this machine is serving");
+	if (d->has_short_log && !is_set(m->best, "supports_short_log"))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0484",
+				   "finish upgrading all nodes, or omit --log",
+				   "--log short needs cluster version 0.6.0 or later");
 	json_array_foreach(json_object_get(m->best, "nodes"), i, node)
 	{
 		rc = rc ? rc : check_node(node, d);
@@ -255,12 +273,11 @@ static bool has_space(struct demand need, struct demand left, int64_t log_bytes)
 }
 
 /* Returns the largest budget in whole MiB that fits, or 0. */
-static uint64_t largest_budget(struct demand left, int64_t log_bytes)
+static uint64_t largest_budget(struct hosted_definition d, struct demand left, int64_t log_bytes)
 {
 	uint64_t low = 0, high = HOSTED_MEMORY_MAX / MIB;
 
 	while (low < high) {
-		struct hosted_definition d;
 		uint64_t middle = (low + high + 1) / 2;
 
 		hosted_set_memory(&d, middle * MIB);
@@ -330,9 +347,9 @@ static int check_node_capacity(const struct manager *m, const json_t *node, stru
 		 100);
 	if (!c.text[0])
 		return CTL_EXIT_OK;
-	if (largest_budget(left, log_bytes) != 0)
+	if (largest_budget(*d, left, log_bytes) != 0)
 		snprintf(smaller, sizeof(smaller), "; or use --memory %" PRIu64 "MiB or less",
-			 largest_budget(left, log_bytes));
+			 largest_budget(*d, left, log_bytes));
 	snprintf(c.fix + strlen(c.fix), sizeof(c.fix) - strlen(c.fix),
 		 " (cairnctl config set changes a setting on all nodes)%s", smaller);
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0483", c.fix,

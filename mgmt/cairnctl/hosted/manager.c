@@ -143,6 +143,7 @@ const json_t *manager_current(const struct manager *m, const struct hosted_defin
 	snprintf(id, sizeof(id), "%016" PRIx64, d->id);
 	return strcmp(ask_text(database, "id", ""), id) == 0 &&
 			       ask_number(database, "memory_bytes_max") == d->memory_bytes &&
+			       has_text(database, "log", d->has_short_log ? "short" : "long") &&
 			       has_text(database, "eviction", hosted_eviction_name(d->eviction)) &&
 			       has_text(database, "keyspace_events", hosted_events_text(d, events))
 		       ? database

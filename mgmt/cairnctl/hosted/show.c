@@ -66,6 +66,7 @@ static json_t *describe(struct manager *m, const json_t *seen, bool is_expected)
 					      "pops",
 					      "eviction",
 					      "keyspace_events",
+					      "log",
 					      "memory_bytes_max",
 					      "reserved_bytes",
 					      "reserved_keys",

@@ -107,6 +107,7 @@ static json_t *database_json(const struct api_view *view, uint32_t index)
 	api_set(o, "address", address ? json_string(config_ip_text(address, ip)) : json_null());
 	api_set(o, "eviction", eviction ? json_string(eviction) : json_null());
 	api_set(o, "keyspace_events", json_string(hosted_events_text(d, events)));
+	api_set(o, "log", json_string(d->has_short_log ? "short" : "long"));
 	api_set(o, "memory_bytes_max", api_number(d->memory_bytes));
 	api_set(o, "reserved_bytes", api_number(d->reserved_bytes));
 	api_set(o, "reserved_keys", api_number(d->reserved_keys));
@@ -187,6 +188,10 @@ json_t *api_hosted(const struct api_view *view)
 			     (view->hosted->summary.flags & SUMMARY_HOSTED_SERVES)));
 	api_set(o, "name", api_text(api_name(view)));
 	api_set(o, "has_catalog", json_boolean(view->hosted && view->hosted->has_catalog));
+	api_set(o, "supports_short_log",
+		json_boolean(view->service &&
+			     release_supports(membership_version(&view->service->state),
+					      FEATURE_SHORT_LOGS)));
 	api_set(o, "service_names", api_text(view->config->redis_service_names));
 	api_set(o, "server_program",
 		view->hosted && view->hosted->program[0] ? api_text(view->hosted->program)
