@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/log/spilling.h"
 #include "dataplane/shards/flush_guard.h"
 #include "dataplane/tx/seal.h"
 #include "dataplane/worker_priv.h"
@@ -26,6 +27,7 @@ static void housekeep(struct worker *w)
 	verify_housekeep(&w->verify);
 	w->shards.observed = w->shards.watchers.feed.topic_count != 0 ||
 			     w->shards.follows.count != 0 || flush_guard_is_active(&w->shards);
+	spilling_housekeep(&w->log);
 	wal_scrub(w->log.wal, w->base.now_ns, w->base.config.scrub_ns);
 	w->log.fits_seq = 0; /* it may have found that the disk fails */
 	worker_publish(w);
@@ -93,7 +95,7 @@ static bool compact(struct worker *w, uint32_t budget)
 	uint32_t turn = w->log.ring.turn;
 	enum compaction_state state = compaction_poll(&w->log, budget);
 
-	if (state == COMPACTION_ACTIVE)
+	if (state == COMPACTION_ACTIVE || state == COMPACTION_READING)
 		w->background.relocation_ns = w->base.now_ns + w->base.config.housekeeping_ns;
 	else if (state == COMPACTION_BLOCKED)
 		w->background.relocation_ns = 0;
@@ -120,6 +122,10 @@ uint32_t background_poll(struct worker *w, bool is_idle)
 		b->awaited_seq = wal_seq_next(w->log.wal) - 1;
 	did += sweep(w, budget);
 	did += compact(w, budget);
+	if (spilling_poll(&w->log)) {
+		worker_lap(w, LOOP_LOG);
+		did++;
+	}
 	b->seq = wal_seq_next(w->log.wal);
 	b->messages = w->base.count.rx_messages;
 	return did;
@@ -131,10 +137,11 @@ uint64_t background_deadline_ns(const struct worker *w)
 	/* No frame can wake a worker whose link is down, so it must check the link on time. */
 	uint64_t delay_ns = w->link_up ? w->base.config.lazy_ns : 0;
 
-	if (w->log.ring.active || s->sweep_owed != 0 || s->scans.parked != 0 ||
-	    fetch_queue_is_due(s) || scan_index_is_due(s))
+	if ((w->log.ring.active && !w->log.ring.is_reading) || s->sweep_owed != 0 ||
+	    s->scans.parked != 0 || fetch_queue_is_due(s) || scan_index_is_due(s))
 		return w->base.now_ns;
-	return min_u64(w->housekeeping_ns + delay_ns, w->verify.due_ns);
+	return min_u64(min_u64(w->housekeeping_ns + delay_ns, w->verify.due_ns),
+		       spilling_deadline_ns(&w->log));
 }
 
 uint64_t background_hold_ns(const struct worker *w)

@@ -8,7 +8,7 @@ dataplane_core_sources = files(
   'large/pushed.c', 'large/raft_hold.c',
   'large/serve.c', 'large/transfer.c', 'large/transfer_queue.c',
   'links/arp.c', 'links/links.c', 'links/neighbour.c', 'links/path.c',
-  'log/integrity.c',
+  'log/content_hash.c', 'log/integrity.c', 'log/spilling.c',
   'log/body_retention.c', 'log/body_location.c', 'log/capacity.c', 'log/records.c', 'log/compaction.c', 'log/space.c',
   'port/frame.c',
   'rx/burst.c', 'rx/rx.c', 'rx/unbundle.c', 'rx/unseal.c',

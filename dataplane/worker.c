@@ -142,7 +142,9 @@ uint64_t worker_deadline_ns(const struct worker *w)
 
 bool worker_is_writing(const struct worker *w)
 {
-	return wal_submitted(w->log.wal) > w->log.durable;
+	const struct spill *spill = w->log.bodies->spill;
+
+	return wal_submitted(w->log.wal) > w->log.durable || (spill && spill->running != 0);
 }
 
 bool worker_is_gathering(const struct worker *w)

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 
+#include "dataplane/log/spilling.h"
 #include "replication/replica.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
@@ -331,6 +332,7 @@ int worker_recover(struct worker *w, uint32_t records_max, uint64_t *ret_offset)
 		rc = recover_record(w, &record);
 		if (rc != 0)
 			return rc;
+		spilling_recover(&w->log);
 	}
 	return 1;
 }

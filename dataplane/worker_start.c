@@ -81,6 +81,7 @@ uint64_t worker_size(const struct worker_config *config, const struct superblock
 
 	must(config->worker_index < config->worker_count);
 	/* The store comes first, where any huge pages are. The log follows at a block boundary. */
+	bytes += spill_size(&config->spill);
 	bytes += round_up(sizeof(struct worker), 64);
 	bytes += own_store_bytes(config);
 	bytes += round_up(view_service_size(config), 64);
@@ -109,7 +110,8 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 			   struct worker_stats *stats)
 {
 	uint8_t *wal_mem = (uint8_t *)mem + own_store_bytes(config);
-	uint8_t *p = wal_mem + round_up(wal_size(&config->wal), BLOCK_BYTES);
+	uint8_t *spill_mem = wal_mem + round_up(wal_size(&config->wal), BLOCK_BYTES);
+	uint8_t *p = spill_mem + spill_size(&config->spill);
 	struct worker *w = (struct worker *)(void *)p;
 
 	must(((uintptr_t)mem & (BLOCK_BYTES - 1)) == 0);
@@ -142,6 +144,7 @@ struct worker *worker_init(void *mem, const struct worker_config *config,
 	log_init(&w->log, &w->base, wal_init(wal_mem, &config->wal, disk, sb),
 		 store_init(config->store_memory ? config->store_memory : mem,
 			    &w->base.config.store));
+	w->log.bodies->spill = spill_init(spill_mem, &config->spill);
 	w->tx.store = w->log.store;
 	w->tx.bodies = w->log.bodies;
 	shards_init(&w->shards, &w->tx, &w->log);

@@ -39,6 +39,7 @@ struct blockdev {
 	bool direct;
 	bool read_only;
 	bool shared;
+	bool is_scratch;
 	bool proven;	    /* a write has become durable, so this way of writing works here */
 	int error;	    /* of the first write that failed: all later ones fail with it */
 	uint64_t paused_ns; /* shared: end of the last pause */
@@ -148,6 +149,7 @@ int blockdev_file_open(const char *path, const struct blockdev_file_options *opt
 	if (options != NULL)
 		dev->avoided_cores = options->avoided_cores;
 	dev->io_core = options != NULL ? options->io_core : NULL;
+	dev->is_scratch = options != NULL && options->is_scratch;
 	dev->event = -1;
 	rc = open_locked(dev, path);
 	if (rc == 0)
@@ -348,6 +350,8 @@ static int uring_submit(struct blockdev *dev, const struct io_transfer *t)
 	if (t->write) {
 		io_uring_prep_write(sqe, 0, t->data, t->bytes, t->offset);
 		sqe->rw_flags = dev->no_dsync_flag ? 0 : RWF_DSYNC;
+		if (dev->is_scratch)
+			sqe->rw_flags = 0;
 	} else {
 		io_uring_prep_read(sqe, 0, t->data, t->bytes, t->offset);
 	}
@@ -433,10 +437,10 @@ int blockdev_write(struct blockdev *dev, uint64_t token, const void *data, uint3
 	if (dev->read_only)
 		return -EROFS;
 	return start(dev, &(struct io_transfer) { .token = token,
-					       .data = (void *)(uintptr_t)data,
-					       .bytes = bytes,
-					       .offset = offset,
-					       .write = true });
+						  .data = (void *)(uintptr_t)data,
+						  .bytes = bytes,
+						  .offset = offset,
+						  .write = true });
 }
 
 static uint64_t now_ns(void)

@@ -23,7 +23,9 @@ struct blockdev_file_options {
 	bool read_only;	     /* blockdev_write gives -EROFS; several may do so at once */
 	bool shared;	     /* others use the disk, too: blockdev_read first sleeps for a quarter
 			      * of what the last one and its use took, 1 ms at most */
-	cpu_set_t avoided_cores; /* polling cores, which the I/O thread avoids if it can */
+	bool is_scratch; /* the contents need not survive a crash, so direct writes are not flushed
+			  */
+	cpu_set_t avoided_cores;       /* polling cores, which the I/O thread avoids if it can */
 	const struct io_core *io_core; /* submits the transfers, if not NULL */
 };
 

@@ -117,19 +117,48 @@ uint32_t body_find(const struct bodies *b, struct op_ts name)
 	return body;
 }
 
+static void list_append(struct bodies *b, uint32_t body, uint32_t *first, uint32_t *last)
+{
+	body_at(b, body)->before = *last;
+	body_at(b, body)->after = BODY_NONE;
+	*(*last == BODY_NONE ? first : &body_at(b, *last)->after) = body;
+	*last = body;
+}
+
+static void list_remove(struct bodies *b, const struct body *at, uint32_t *first, uint32_t *last)
+{
+	*(at->before == BODY_NONE ? first : &body_at(b, at->before)->after) = at->after;
+	*(at->after == BODY_NONE ? last : &body_at(b, at->after)->before) = at->before;
+}
+
+static uint32_t spilled_bytes(const struct body *at)
+{
+	return at->is_spilled ? at->reference.bytes : 0;
+}
+
+/* Pushed values and transaction records are read synchronously, so they stay in memory. */
+static bool is_waiting(const struct bodies *b, const struct body *at)
+{
+	return at->is_hosted && b->spill && !at->is_spilled && !at->is_record &&
+	       at->reference.bytes > PUSH_BYTES_MAX && at->reference.bytes <= SPILL_SLOT_BYTES;
+}
+
+static void stop_waiting(struct bodies *b, const struct body *at)
+{
+	if (!is_waiting(b, at))
+		return;
+	list_remove(b, at, &b->first_waiting, &b->last_waiting);
+	b->waiting_bytes -= at->reference.bytes;
+}
+
 static void loosen(struct bodies *b, uint32_t body)
 {
 	struct body *at = body_at(b, body);
 
 	at->owner = BODY_NO_OWNER;
 	at->loose_ns = b->now_ns;
-	at->before = b->newest;
-	at->after = BODY_NONE;
-	if (b->newest == BODY_NONE)
-		b->oldest = body;
-	else
-		body_at(b, b->newest)->after = body;
-	b->newest = body;
+	list_append(b, body, &b->oldest, &b->newest);
+	b->loose_spilled_bytes += spilled_bytes(at);
 	b->loose_bytes += at->reference.bytes;
 	b->loose_log_bytes += logged_bytes(at);
 }
@@ -139,14 +168,8 @@ static void unlink_loose(struct bodies *b, uint32_t body)
 {
 	struct body *at = body_at(b, body);
 
-	if (at->before == BODY_NONE)
-		b->oldest = at->after;
-	else
-		body_at(b, at->before)->after = at->after;
-	if (at->after == BODY_NONE)
-		b->newest = at->before;
-	else
-		body_at(b, at->after)->before = at->before;
+	list_remove(b, at, &b->oldest, &b->newest);
+	b->loose_spilled_bytes -= spilled_bytes(at);
 	b->loose_bytes -= at->reference.bytes;
 	b->loose_log_bytes -= logged_bytes(at);
 }
@@ -270,12 +293,59 @@ uint32_t body_make(struct bodies *b, const struct reference *reference)
 	return body;
 }
 
+/* The slot number of the first fragment is replaced with that in the spill file. */
+uint32_t body_spill_slot(const struct bodies *b, uint32_t body)
+{
+	return list_at(b, body)[0] & ~BODY_PRESENT;
+}
+
+bool body_spill(struct bodies *b, uint32_t body)
+{
+	struct body *at = body_at(b, body);
+	uint32_t bytes = at->reference.bytes, *list = list_at(b, body), slot;
+
+	must(is_waiting(b, at));
+	if (!spill_allocate(b->spill, bytes, &slot))
+		return false;
+	stop_waiting(b, at);
+	at->is_spilled = true;
+	at->push_to = 0;
+	/* The entry does not change, so only this reveals the change to other processes. */
+	blob_pool_move(b->pool, BLOB_SHARED | body, &b->slots[body], b->slots[body]);
+	for (uint32_t i = 0; i < pieces_of(bytes); i++) {
+		memcpy(spill_data(b->spill, slot) + (size_t)i * PIECE_BYTES,
+		       b->slots[list[i] & ~BODY_PRESENT], piece_length(bytes, i));
+		slot_free(b, list[i] & ~BODY_PRESENT);
+		list[i] &= BODY_PRESENT;
+	}
+	list[0] |= slot;
+	spill_write(b->spill, slot);
+	b->spilled_bytes += bytes;
+	b->owned[b->shard_of_entry[at->owner]].bytes -= bytes;
+	return true;
+}
+
+bool body_is_loaded(const struct bodies *b, uint32_t body)
+{
+	return !body_at(b, body)->is_spilled || spill_data(b->spill, body_spill_slot(b, body));
+}
+
+bool body_load(const struct bodies *b, uint32_t body, enum spill_user user)
+{
+	return !body_at(b, body)->is_spilled ||
+	       spill_load(b->spill, body_spill_slot(b, body), user);
+}
+
 uint8_t *body_piece(const struct bodies *b, uint32_t body, uint32_t piece)
 {
 	uint32_t bytes = body_at(b, body)->reference.bytes;
 
 	if (is_inline(bytes))
 		return (uint8_t *)list_at(b, body);
+	if (body_at(b, body)->is_spilled) {
+		must(body_is_loaded(b, body));
+		return spill_data(b->spill, body_spill_slot(b, body)) + (size_t)piece * PIECE_BYTES;
+	}
 	return b->slots[*slot_at(b, body, pieces_of(bytes), piece) & ~BODY_PRESENT];
 }
 
@@ -289,6 +359,8 @@ bool body_is_intact(const struct bodies *b, uint32_t body)
 	const struct reference *r = &body_at(b, body)->reference;
 	uint32_t crc = ~0u;
 
+	if (!body_is_loaded(b, body)) /* every read of the slot is checked against this */
+		return b->spill->slots[body_spill_slot(b, body)].crc == r->crc;
 	for (uint32_t piece = 0; piece < pieces_of(r->bytes); piece++)
 		crc = crc32c_update(crc, body_piece(b, body, piece), piece_length(r->bytes, piece));
 	return ~crc == r->crc;
@@ -385,6 +457,11 @@ void body_free(struct bodies *b, uint32_t body)
 	unlink_loose(b, body);
 	b->count--;
 	b->bytes -= bytes;
+	if (at->is_spilled) {
+		spill_release(b->spill, body_spill_slot(b, body));
+		b->spilled_bytes -= bytes;
+		pieces = 0;
+	}
 	free_parts(b, body, pieces, lists_of(pieces));
 }
 
@@ -394,8 +471,14 @@ void body_set_hosted(struct bodies *b, uint32_t body)
 {
 	struct body *at = body_at(b, body);
 
-	b->hosted_bytes += at->is_hosted ? 0 : at->reference.bytes;
+	if (at->is_hosted)
+		return;
+	b->hosted_bytes += at->reference.bytes;
 	at->is_hosted = true;
+	if (!is_waiting(b, at))
+		return;
+	list_append(b, body, &b->first_waiting, &b->last_waiting);
+	b->waiting_bytes += at->reference.bytes;
 }
 
 void body_disown(struct bodies *b, uint32_t body)
@@ -427,8 +510,9 @@ uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint
 		b->unfinished -= !body_is_whole(b, other);
 		b->record_bytes -= at->is_record ? at->reference.bytes : 0;
 		b->hosted_bytes -= at->is_hosted ? at->reference.bytes : 0;
-		b->owned[b->shard_of_entry[entry]].bytes -= at->reference.bytes;
+		b->owned[b->shard_of_entry[entry]].bytes -= at->reference.bytes - spilled_bytes(at);
 		b->owned[b->shard_of_entry[entry]].log_bytes -= body_log_bytes(at->reference.bytes);
+		stop_waiting(b, at);
 		at->is_hosted = false;
 		at->left = true;
 		loosen(b, other);
@@ -447,7 +531,7 @@ uint32_t body_settle(struct bodies *b, uint32_t entry, uint8_t flags, const uint
 		b->record_max = max_u32(b->record_max, r.bytes);
 	}
 	bytes = body_at(b, body)->reference.bytes;
-	b->owned[b->shard_of_entry[entry]].bytes += bytes;
+	b->owned[b->shard_of_entry[entry]].bytes += bytes - spilled_bytes(body_at(b, body));
 	b->owned[b->shard_of_entry[entry]].log_bytes += body_log_bytes(bytes);
 	b->unfinished += !body_is_whole(b, body);
 	link = chain_of_owner(b, entry);

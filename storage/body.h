@@ -8,6 +8,10 @@
  * owner is "loose": still arriving, not yet referenced, or superseded. Loose bodies form a list,
  * oldest first, and the store's user decides when to free them.
  *
+ * If the store has a spill file, the snapshot chunks of hosted databases wait in a second list
+ * until the store's user moves them to that file. Only the header of a spilled body stays in
+ * memory.
+ *
  * An allocation may move any blob or body, so it is allowed only between replica steps (see
  * store.h). Returned pointers are valid until the next allocation.
  */
@@ -16,6 +20,7 @@
 
 #include "replication/core/value_meta.h"
 #include "storage/blob_pool.h"
+#include "storage/spill.h"
 #include "storage/superblock.h"
 
 #define BODY_NONE     0u /* never a valid body number */
@@ -28,7 +33,7 @@ struct body {
 	uint32_t owner;	   /* entry number, or BODY_NO_OWNER */
 	uint32_t segment;  /* log segment of its first fragment; 0 if not logged */
 	uint32_t by_name, by_owner;
-	uint32_t before, after; /* links in the loose list */
+	uint32_t before, after; /* links in the loose list, or in that of waiting chunks */
 	uint32_t came;		/* fragments present */
 	uint16_t shard;		/* set by the store's user */
 	uint8_t push_to;	/* set by the store's user: nodes that it is yet to be pushed to */
@@ -39,6 +44,7 @@ struct body {
 	bool is_hosted : 1;	/* see body_set_hosted */
 	bool is_corrupt : 1;	/* recovery found that the logged data fails its checksum */
 	bool is_hidden : 1;	/* see body_hide */
+	bool is_spilled : 1;	/* see body_spill */
 	/* Followed by inline data, or by the slot numbers of fragments or of indirect lists. */
 };
 
@@ -65,7 +71,12 @@ struct bodies {
 	const uint8_t *shard_of_entry;	   /* set by the store */
 	struct {
 		uint64_t bytes, log_bytes;
-	} owned[SHARDS_MAX]; /* the bodies that each shard's entries own */
+	} owned[SHARDS_MAX]; /* the bodies that each shard's entries own; `bytes` omits spilled ones
+			      */
+	struct spill *spill; /* set by the store's user; may be NULL */
+	uint32_t first_waiting, last_waiting; /* ends of the list of chunks to be spilled */
+	uint64_t waiting_bytes;
+	uint64_t spilled_bytes, loose_spilled_bytes; /* parts of `bytes` and of loose_bytes */
 };
 
 /* Returns the size of the 64-byte-aligned memory that bodies_init needs besides the pool. */
@@ -84,7 +95,27 @@ struct body *body_at(const struct bodies *b, uint32_t body);
  */
 uint32_t body_make(struct bodies *b, const struct reference *reference);
 
-/* Returns a fragment's data. */
+/*
+ * Moves a waiting chunk to the spill file and frees its memory. Returns false if the file cannot
+ * take it now. The body keeps its name, its owner and its set of present fragments.
+ */
+bool body_spill(struct bodies *b, uint32_t body);
+uint32_t body_spill_slot(const struct bodies *b, uint32_t body);
+
+/* Return whether the body's data is in memory. If it is not, body_load requests it (spill_load). */
+bool body_is_loaded(const struct bodies *b, uint32_t body);
+bool body_load(const struct bodies *b, uint32_t body, enum spill_user user);
+
+/* Returns the memory of the loose bodies, and of the chunks that are about to be spilled. */
+static inline uint64_t bodies_reclaimable_bytes(const struct bodies *b)
+{
+	uint64_t slots = b->waiting_bytes == 0 ? 0 : b->spill->config.slots - b->spill->used;
+
+	return b->loose_bytes - b->loose_spilled_bytes +
+	       min_u64(b->waiting_bytes, slots * SPILL_SLOT_BYTES);
+}
+
+/* Returns a fragment's data. The body must be loaded. */
 uint8_t *body_piece(const struct bodies *b, uint32_t body, uint32_t piece);
 
 /* Marks a fragment as present. Returns false if it already was. */

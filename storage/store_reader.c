@@ -263,7 +263,7 @@ static const uint8_t *find_payload(const struct store_reader *r, struct op_ts na
 			return NULL;
 		memcpy(&header, at, sizeof(header));
 		if (header.owner == owner && op_ts_same(header.reference.name, name))
-			return at + sizeof(header);
+			return header.is_spilled ? NULL : at + sizeof(header);
 	}
 	return NULL;
 }

@@ -216,6 +216,7 @@ unit_tests = [
   {'name': 'worker_wait', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'transfer_queue', 'deps': [dataplane_core_dep]},
   {'name': 'worker_body', 'deps': worker_deps, 'rigs': ['worker']},
+  {'name': 'worker_spill', 'deps': worker_deps, 'rigs': ['worker']},
   {'name': 'worker_fetch', 'deps': worker_deps, 'rigs': ['worker']},
   {'name': 'integrity', 'deps': worker_deps, 'rigs': ['worker', 'worker_client']},
   {'name': 'auth', 'deps': auth_dep},

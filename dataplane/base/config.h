@@ -10,6 +10,7 @@
 #include "dataplane/telemetry/stats.h"
 #include "dataplane/telemetry/tap.h"
 #include "replication/core/flush_marker.h"
+#include "storage/spill.h"
 
 /* A log batch and a segment must each hold the records of one step, with space to spare. */
 #define WORKER_BATCH_BYTES_MIN	 (128u * 1024u)
@@ -31,6 +32,7 @@ struct space_share {
 	_Atomic uint64_t record_max;	 /* upper bound on the size of each */
 	_Atomic uint64_t reserved_bytes; /* for hosted databases, if it stores their catalog */
 	_Atomic uint64_t reserved_keys;
+	_Atomic uint64_t snapshot_bytes; /* the part of reserved_bytes that may spill */
 	struct flush_share flush;	 /* in worker 0's share, for all workers */
 	uint8_t gap[THREAD_LINE_BYTES];	 /* the fields below change far more often */
 	_Atomic uint64_t incoming_bytes; /* records and large values in flight */
@@ -156,7 +158,10 @@ struct worker_config {
 	uint64_t scrub_ns; /* the round_ns argument of wal_scrub */
 	/* Ends the process because stored data at `address` is damaged. If NULL, must() fails. */
 	void (*on_memory_damage)(const void *context, const void *address);
+	/* The same for a spill file that has failed with this negative errno. */
+	void (*on_spill_failure)(const void *context, int error);
 	const void *damage_context;
+	struct spill_config spill;
 	/* The key file's contents, or NULL. The seed must be random for each worker and process. */
 	const struct key_board *keys;
 	uint8_t key_seed[32];

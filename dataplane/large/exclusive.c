@@ -37,7 +37,7 @@ bool exclusive_may_fit(const struct large *l, uint16_t shard, uint32_t bytes, bo
 		return false;
 	if (replaces)
 		return true;
-	return free_memory(quota_usage(l->shards)) + l->bodies->loose_bytes > needed &&
+	return free_memory(quota_usage(l->shards)) + bodies_reclaimable_bytes(l->bodies) > needed &&
 	       log_admits_growth(l->log, body_log_bytes(bytes));
 }
 

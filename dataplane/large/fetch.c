@@ -6,6 +6,7 @@
  * than a small value would.
  */
 #include "dataplane/large/large_priv.h"
+#include "dataplane/log/spilling.h"
 #include "replication/core/crc.h"
 #include "replication/core/space/prune.h"
 #include "replication/replica.h"
@@ -625,6 +626,8 @@ static bool is_tight(const struct large *l)
 {
 	struct store_usage u = quota_usage(l->shards);
 
+	if (spilling_needs_slots(l->log))
+		return true;
 	return u.blob_bytes - u.blob_used <
 	       2 * l->shards->low_blob + l->shards->promised + l->shards->hosted.held.bytes;
 }
@@ -664,7 +667,8 @@ uint64_t large_deadline_ns(const struct large *l)
 {
 	uint64_t deadline = UINT64_MAX;
 
-	if (l->wants_head != l->wants_tail)
+	if (l->wants.head != l->wants.tail ||
+	    (l->spilled_wants.head != l->spilled_wants.tail && !l->is_reading))
 		return l->base->now_ns;
 	if (l->queue.count != 0)
 		deadline = l->base->now_ns + COLLECT_NS;

@@ -19,7 +19,7 @@ static bool is_short(const struct large *l, uint32_t bytes)
 {
 	struct store_usage u = quota_usage(l->shards);
 
-	return u.blob_bytes - u.blob_used + l->bodies->loose_bytes <=
+	return u.blob_bytes - u.blob_used + bodies_reclaimable_bytes(l->bodies) <=
 		       transfer_memory_needed(l, bytes, NEED_CLIENT) ||
 	       !log_admits_body(l->log, bytes, true, 0);
 }

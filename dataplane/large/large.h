@@ -35,6 +35,11 @@ struct large_messages {
 	uint8_t staged[STAGE_SLOTS_MAX][PIECE_BYTES];
 };
 
+struct want_queue {
+	uint32_t head, tail; /* free running */
+	struct piece_want at[PIECE_WANTS_MAX];
+};
+
 struct large {
 	struct base *base;
 	struct tx *tx;
@@ -46,18 +51,18 @@ struct large {
 	uint32_t held_count[SHARDS_MAX]; /* held messages that carry entries */
 	struct body_gone gone[64];	 /* ring of the most recent reports */
 	uint32_t gone_next;
-	uint32_t turn;			 /* last attempt number given to a transfer */
-	uint64_t number;		 /* counter for body names */
-	uint64_t collect_ns;		 /* time of the next garbage collection of bodies */
-	uint64_t quiet_ns;		 /* until then, collect only together with new fragments */
-	uint64_t wait_ns;		 /* retransmission timeout for fragments */
-	uint32_t open;			 /* active transfers */
-	uint32_t clients;		 /* active transfers from clients */
-	uint32_t end;			 /* transfers from this index on are unused */
-	uint64_t dequeue_ns;		 /* when to retry queued updates that lack memory, or 0 */
-	uint32_t wants_head, wants_tail; /* free running */
-	bool received;			 /* a fragment arrived in this poll iteration */
-	struct piece_want wants[PIECE_WANTS_MAX];
+	uint32_t turn;	     /* last attempt number given to a transfer */
+	uint64_t number;     /* counter for body names */
+	uint64_t collect_ns; /* time of the next garbage collection of bodies */
+	uint64_t quiet_ns;   /* until then, collect only together with new fragments */
+	uint64_t wait_ns;    /* retransmission timeout for fragments */
+	uint32_t open;	     /* active transfers */
+	uint32_t clients;    /* active transfers from clients */
+	uint32_t end;	     /* transfers from this index on are unused */
+	uint64_t dequeue_ns; /* when to retry queued updates that lack memory, or 0 */
+	bool received;	     /* a fragment arrived in this poll iteration */
+	bool is_reading;     /* the first of spilled_wants waits for the spill file */
+	struct want_queue wants, spilled_wants;
 	struct transfer transfers[TRANSFERS_MAX];
 	struct transfer_queue queue;
 	struct piece_stage stage;

@@ -31,6 +31,11 @@ bool large_store(struct large *l, uint16_t shard, const struct reference *r, con
 	if (fetching)
 		transfer_drop(l, fetching);
 	body = body_find(l->bodies, r->name);
+	if (body != BODY_NONE && body_at(l->bodies, body)->is_spilled &&
+	    !body_is_whole(l->bodies, body)) {
+		body_disown(l->bodies, body);
+		body_set_idle(l->bodies, body, true); /* only recovery can complete it */
+	}
 	if (body != BODY_NONE && body_at(l->bodies, body)->owner == BODY_NO_OWNER &&
 	    is_unusable(body_at(l->bodies, body), r)) {
 		log_body_drop(l->log, body);

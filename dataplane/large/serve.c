@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Serves fragment requests in order of arrival, because receivers take reordering for loss. Each
- * poll iteration sends a few fragments, after all other messages.
+ * poll iteration sends a few fragments, after all other messages. Requests for spilled bodies have
+ * their own queue, so that no other request waits for the disk.
  */
 #include "dataplane/large/large_priv.h"
 #include "dataplane/log/integrity.h"
@@ -10,6 +11,18 @@
 
 #define HEADER_BYTES (WIRE_HEADER_BYTES + WIRE_MESSAGE_BYTES)
 
+static struct piece_want *want_at(struct want_queue *q, uint32_t position)
+{
+	return &q->at[position % PIECE_WANTS_MAX];
+}
+
+/* Drops the request if the queue is full. The requester will repeat it. */
+static void enqueue(struct want_queue *q, struct piece_want want)
+{
+	if (q->tail - q->head != PIECE_WANTS_MAX)
+		*want_at(q, q->tail++) = want;
+}
+
 void large_on_want(struct large *l, const struct frame_info *info, const struct wire_header *h,
 		   const struct wire_message *m)
 {
@@ -17,19 +30,18 @@ void large_on_want(struct large *l, const struct frame_info *info, const struct 
 
 	if (t && t->state == TRANSFER_REPLICATING)
 		t->received_ns = l->base->now_ns; /* keep the update waiting while a peer fetches */
-	/* Drop the request if the queue is full. The requester will repeat it. */
-	if (l->wants_tail - l->wants_head == PIECE_WANTS_MAX || (uint32_t)m->id >= PIECES_MAX)
+	if ((uint32_t)m->id >= PIECES_MAX)
 		return;
-	l->wants[l->wants_tail++ % PIECE_WANTS_MAX] = (struct piece_want) {
-		.name = m->ts,
-		.wanted = load_u64(m->value),
-		.first = (uint32_t)m->id,
-		.turn = (uint32_t)(m->id >> 32),
-		.shard = h->shard,
-		.to = h->kind == WIRE_REQUEST ? WIRE_NODE_CLIENT : h->from,
-		.client = info->source,
-		.session = h->session,
-	};
+	enqueue(&l->wants, (struct piece_want) {
+				   .name = m->ts,
+				   .wanted = load_u64(m->value),
+				   .first = (uint32_t)m->id,
+				   .turn = (uint32_t)(m->id >> 32),
+				   .shard = h->shard,
+				   .to = h->kind == WIRE_REQUEST ? WIRE_NODE_CLIENT : h->from,
+				   .client = info->source,
+				   .session = h->session,
+			   });
 }
 
 static void send(struct large *l, const struct piece_want *want, const struct wire_message *m)
@@ -116,12 +128,45 @@ static bool serve(struct large *l, struct piece_want *want)
 	return want->wanted != 0;
 }
 
-uint32_t large_serve(struct large *l)
+static bool is_spilled(const struct large *l, const struct piece_want *want)
 {
+	uint32_t body =
+		l->bodies->spilled_bytes == 0 ? BODY_NONE : body_find(l->bodies, want->name);
+
+	return body != BODY_NONE && body_at(l->bodies, body)->is_spilled;
+}
+
+/* Returns whether the request can be served now. */
+static bool load(struct large *l, const struct piece_want *want)
+{
+	uint32_t body = body_find(l->bodies, want->name);
+
+	return body == BODY_NONE || body_load(l->bodies, body, SPILL_READER);
+}
+
+static uint32_t serve_spilled(struct large *l)
+{
+	struct want_queue *q = &l->spilled_wants;
 	uint32_t sent = 0;
 
-	for (; sent < PIECES_PER_POLL && l->wants_head != l->wants_tail; sent++)
-		if (!serve(l, &l->wants[l->wants_head % PIECE_WANTS_MAX]))
-			l->wants_head++;
+	for (; sent < PIECES_PER_POLL && q->head != q->tail && load(l, want_at(q, q->head)); sent++)
+		q->head += !serve(l, want_at(q, q->head));
+	l->is_reading = sent == 0;
+	for (uint32_t i = 0; i < min_u32(q->tail - q->head, l->base->config.spill.buffers); i++)
+		(void)load(l, want_at(q, q->head + i));
 	return sent;
+}
+
+uint32_t large_serve(struct large *l)
+{
+	struct want_queue *q = &l->wants;
+	uint32_t sent = 0;
+
+	for (; sent < PIECES_PER_POLL && q->head != q->tail; sent++) {
+		if (is_spilled(l, want_at(q, q->head)))
+			enqueue(&l->spilled_wants, *want_at(q, q->head++));
+		else
+			q->head += !serve(l, want_at(q, q->head));
+	}
+	return l->spilled_wants.head == l->spilled_wants.tail ? sent : sent + serve_spilled(l);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The table of incoming transfers and their resource limits. */
 #include "dataplane/large/large_priv.h"
+#include "dataplane/log/spilling.h"
 #include "replication/replica.h"
 
 #define TO(state) (1u << (state))
@@ -180,6 +181,8 @@ struct transfer *transfer_open(struct large *l, const struct frame_info *info,
 	struct transfer *t = l->transfers;
 	uint32_t body;
 
+	if (spilling_defers(l->log, r->bytes))
+		return NULL;
 	/* A forged offer may already have used the name chosen for a client's value. */
 	if (transfer_of(l, r->name))
 		return NULL;

@@ -11,6 +11,7 @@
 #include <errno.h>
 
 #include "dataplane/log/integrity.h"
+#include "dataplane/log/spilling.h"
 #include "replication/replica.h"
 #include "replication/replica_storage.h"
 
@@ -268,7 +269,11 @@ int log_body_recover(struct log *l, const struct record *record)
 		body = allocate(l, record->shard, &r);
 	if (body == BODY_NONE)
 		return -ENOSPC;
-	memcpy(body_piece(l->bodies, body, record->base), record->value, record->value_bytes);
+	if (body_at(l->bodies, body)->is_spilled)
+		spilling_recover_piece(l, body, record);
+	else
+		memcpy(body_piece(l->bodies, body, record->base), record->value,
+		       record->value_bytes);
 	body_mark_present(l->bodies, body, record->base);
 	log_body_place(l, body, record->base);
 	return 0;
@@ -281,6 +286,7 @@ int log_body_recovered(struct log *l)
 {
 	bool hermes = l->base->sb.engine == ENGINE_HERMES;
 
+	spilling_finish(l);
 	find_idle(l);
 	bodies_mark_corrupt(l->bodies);
 	if (l->base->config.old_count == 0)
@@ -313,6 +319,9 @@ bool log_body_move(struct log *l, uint32_t body)
 	struct body *at = body_at(l->bodies, body);
 	struct record record;
 
+	l->ring.is_reading = !body_load(l->bodies, body, SPILL_COMPACTION);
+	if (l->ring.is_reading)
+		return false;
 	if (log_body_moving(l) != body)
 		*move = (struct body_move) { .name = at->reference.name };
 	if (move->piece == 0)
@@ -323,6 +332,8 @@ bool log_body_move(struct log *l, uint32_t body)
 				body_piece(l->bodies, body, move->piece));
 		compaction_append(l, &record);
 	}
+	if (move->piece == 0 && at->is_spilled)
+		spilling_read_ahead(l);
 	if (++move->piece < pieces_of(at->reference.bytes))
 		return false;
 	body_set_segment(l->bodies, body, move->segment);

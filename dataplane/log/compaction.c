@@ -13,6 +13,7 @@
 #include <errno.h>
 
 #include "dataplane/log/integrity.h"
+#include "dataplane/log/spilling.h"
 #include "replication/core/slot.h"
 #include "replication/replica_inspect.h"
 #include "replication/replica_storage.h"
@@ -683,21 +684,25 @@ bool compaction_memory_is_short(const struct log *l)
 	return 2 * l->ring.unlogged + u.blob_used + margin > u.blob_bytes;
 }
 
+bool compaction_log_release(struct log *l, uint16_t shard)
+{
+	uint64_t moved = l->ring.moved;
+	int64_t due = l->ring.due;
+
+	if (!space_fits(l, 1, APPEND_IN_FLIGHT))
+		return false;
+	compaction_log_effects(l, shard);
+	/* These records can be numerous, and they relocate nothing. */
+	l->ring.due = due;
+	l->ring.moved = moved;
+	return true;
+}
+
 bool compaction_log_releases(struct log *l)
 {
-	for (uint16_t i = 0; i < l->base->shard_count && l->ring.unlogged != 0; i++) {
-		uint64_t moved = l->ring.moved;
-		int64_t due = l->ring.due;
-
-		if (l->ring.unlogged_of[i] == 0)
-			continue;
-		if (!space_fits(l, 1, APPEND_IN_FLIGHT))
+	for (uint16_t i = 0; i < l->base->shard_count && l->ring.unlogged != 0; i++)
+		if (l->ring.unlogged_of[i] != 0 && !compaction_log_release(l, l->base->shard[i]))
 			return false;
-		compaction_log_effects(l, l->base->shard[i]);
-		/* These records can be numerous, and they relocate nothing. */
-		l->ring.due = due;
-		l->ring.moved = moved;
-	}
 	return true;
 }
 
@@ -744,13 +749,14 @@ enum compaction_state compaction_poll(struct log *l, uint32_t budget)
 	scan_budget = budget * SCAN_SLOTS;
 	/* Writing to the log implies that peers have accepted this process (identity.c). */
 	l->ring.active = false;
+	l->ring.is_reading = false;
 	if (l->base->apart || l->base->failed)
 		return COMPACTION_IDLE;
 	if (l->base->sb.engine == ENGINE_RAFT && are_effects_due(l))
 		log_all_effects(l);
 	if (l->ring.below >= wal_segment(l->wal))
 		return COMPACTION_IDLE;
-	for (; budget != 0 && scan_budget != 0; budget--) {
+	for (; budget != 0 && scan_budget != 0 && !l->ring.is_reading; budget--) {
 		if (!(idle && l->ring.below <= damaged) && !is_due(l))
 			break;
 		if (pass_step(l, &scan_budget))
@@ -758,6 +764,10 @@ enum compaction_state compaction_poll(struct log *l, uint32_t budget)
 		if (l->ring.moved == moved && scan_budget != 0)
 			return COMPACTION_BLOCKED;
 		break;
+	}
+	if (l->ring.is_reading) {
+		l->ring.active = true;
+		return COMPACTION_READING;
 	}
 	l->ring.active = l->ring.moved != moved || scan_budget == 0 || budget == 0;
 	return l->ring.active ? COMPACTION_ACTIVE : COMPACTION_IDLE;
@@ -810,6 +820,7 @@ int compaction_migrate(struct log *l, uint32_t last, struct blockdev *disk)
 	while (rc == 0 && l->ring.upto != 0) {
 		uint32_t scan_budget = COMPACTION_STEPS_MAX * SCAN_SLOTS;
 
+		spilling_finish(l);
 		if (pass_step(l, &scan_budget))
 			continue;
 		if (scan_budget != 0 && !wal_busy(l->wal))

@@ -53,6 +53,12 @@ struct log {
 	} piece_crcs;				 /* see integrity_check_piece */
 	uint64_t body_check_ns;	 /* when a read may next check a whole large value */
 	uint64_t body_bytes_max; /* log space taken by the largest allowed value */
+	struct {
+		uint64_t polled_ns, silent_ns; /* the time without a completion, as of polled_ns */
+		uint64_t scrubbed_ns;
+		uint32_t scrub_slot;
+		bool is_active; /* it made progress in the last poll iteration */
+	} spilling;
 
 	/* Used during recovery. */
 	struct body_copy copies[BODY_COPIES];
@@ -211,6 +217,7 @@ enum compaction_state {
 	COMPACTION_IDLE,    /* nothing is due */
 	COMPACTION_ACTIVE,  /* it made progress, and may continue in the next poll iteration */
 	COMPACTION_BLOCKED, /* it may be waiting for its records to be written */
+	COMPACTION_READING, /* it is waiting for the spill file */
 };
 
 /* Does up to `budget` steps of the compaction that is due. A step relocates about one record. */

@@ -49,6 +49,9 @@ uint64_t compaction_append(struct log *l, const struct record *record);
 /* Raft engine: logs the effects of applied entries. Must precede any record that relies on them. */
 void compaction_log_effects(struct log *l, uint16_t shard);
 
+/* The same before memory is reused. Returns false if the log has no space. */
+bool compaction_log_release(struct log *l, uint16_t shard);
+
 /* Returns whether the entry's body is complete, or true if the entry has no body. */
 bool log_body_has(const struct log *l, const struct entry *e);
 
@@ -73,7 +76,7 @@ void log_body_hide_idle(struct log *l, uint32_t below);
  */
 uint32_t log_body_moving(const struct log *l);
 
-/* Relocates the body's next fragment. Returns true after the last one. */
+/* Relocates the body's next fragment, or sets ring.is_reading. Returns true after the last one. */
 bool log_body_move(struct log *l, uint32_t body);
 
 /*

@@ -47,6 +47,7 @@ struct ring {
 	bool short_at_start; /* the recovered log may violate the space invariant for a while */
 	int64_t due;	     /* bytes to relocate now */
 	bool active;	     /* compaction made progress in the last poll iteration */
+	bool is_reading;     /* or it waits for the spill file, which also counts as `active` */
 
 	/* Per unit: the oldest segment that its checkpoint needs. */
 	uint32_t checkpoint_segment[SHARDS_MAX + 1];

@@ -56,7 +56,8 @@ static uint32_t record_copy(struct sequencer *q, struct value value)
 	if (!reference_decode(value.data, &r) || r.bytes > SEQUENCE_BYTES_MAX)
 		return 0;
 	body = body_find(bodies, r.name);
-	if (body == BODY_NONE || !body_is_whole(bodies, body) || body_at(bodies, body)->is_corrupt)
+	if (body == BODY_NONE || !body_is_whole(bodies, body) ||
+	    body_at(bodies, body)->is_corrupt || body_at(bodies, body)->is_spilled)
 		return RECORD_UNREADABLE;
 	for (uint32_t piece = 0; piece < pieces_of(r.bytes); piece++) {
 		integrity_check_piece(q->shards->log, body, piece);

@@ -17,7 +17,7 @@ static bool store_below(const struct store_usage *u, uint64_t keys, uint64_t blo
 /* Unreferenced bodies can be evicted, so they count as free memory. */
 static struct store_usage without_loose_bodies(const struct shards *s, struct store_usage u)
 {
-	u.blob_used -= min_u64(u.blob_used, s->log->bodies->loose_bytes);
+	u.blob_used -= min_u64(u.blob_used, bodies_reclaimable_bytes(s->log->bodies));
 	return u;
 }
 

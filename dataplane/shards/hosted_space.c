@@ -31,29 +31,45 @@ static struct value find_catalog(const struct shards *s)
 }
 
 /* Only the worker that owns the catalog's shard finds it, and it tells the others. */
-static struct store_amount reserved_on_node(const struct shards *s, struct value catalog)
+static struct store_amount reserved_on_node(const struct shards *s, struct value catalog,
+					    uint64_t *snapshot_bytes)
 {
 	const struct worker_config *c = &s->base->config;
 	struct store_amount sum = { 0 };
 
 	for (uint32_t at = 0; at < catalog.bytes; at += HOSTED_RECORD_BYTES) {
-		sum.bytes += min_u64(load_u64(catalog.data + at), RESERVED_MAX);
+		uint64_t bytes = min_u64(load_u64(catalog.data + at), RESERVED_MAX);
+
+		*snapshot_bytes += hosted_snapshot_bytes(
+			bytes, load_u64(catalog.data + at + HOSTED_BUDGET_AT));
+		sum.bytes += bytes;
 		sum.keys += min_u64(load_u64(catalog.data + at + 8), RESERVED_MAX);
 	}
 	if (!c->space)
 		return sum;
 	if (c->space[c->worker_index].reserved_bytes != sum.bytes ||
-	    c->space[c->worker_index].reserved_keys != sum.keys) {
+	    c->space[c->worker_index].reserved_keys != sum.keys ||
+	    c->space[c->worker_index].snapshot_bytes != *snapshot_bytes) {
+		c->space[c->worker_index].snapshot_bytes = *snapshot_bytes;
 		c->space[c->worker_index].reserved_keys = sum.keys;
 		c->space[c->worker_index].reserved_bytes = sum.bytes;
 	}
 	for (uint16_t w = 0; w < c->worker_count; w++) {
 		if (w == c->worker_index)
 			continue;
+		*snapshot_bytes += c->space[w].snapshot_bytes;
 		sum.bytes += c->space[w].reserved_bytes;
 		sum.keys += c->space[w].reserved_keys;
 	}
 	return sum;
+}
+
+/* Returns the part of store_hosted that is in the spill file. */
+static uint64_t spilled_bytes(const struct shards *s)
+{
+	const struct bodies *b = s->log->bodies;
+
+	return min_u64(b->spilled_bytes - b->loose_spilled_bytes, b->hosted_bytes);
 }
 
 /* The space that the hosted databases use or could use, with the margins of hosted_space_hold. */
@@ -63,9 +79,11 @@ static void publish(struct shards *s, struct value catalog)
 	struct store_usage u = quota_usage(s);
 	struct store_amount used = store_hosted(s->store);
 
+	s->base->extra.spill.used_bytes = spilled_bytes(s);
 	h->used_bytes = used.bytes;
 	h->used_keys = used.keys;
-	h->spare_bytes = (int64_t)(u.blob_bytes - u.blob_used + used.bytes - 2 * s->low_blob);
+	h->spare_bytes = (int64_t)(u.blob_bytes - u.blob_used + used.bytes - spilled_bytes(s) -
+				   2 * s->low_blob);
 	h->spare_keys = (int64_t)(u.keys_max - u.keys + used.keys - 2 * s->low_keys);
 	h->spare_log_bytes = log_reservable(s->log) + (int64_t)used.bytes;
 	if (h->catalog_bytes == catalog.bytes &&
@@ -79,12 +97,16 @@ static void publish(struct shards *s, struct value catalog)
 void hosted_space_housekeep(struct shards *s)
 {
 	struct value catalog = find_catalog(s);
-	struct store_amount node = reserved_on_node(s, catalog);
+	struct spill_stats *spill = &s->base->extra.spill;
+	uint64_t snapshot_bytes = 0;
+	struct store_amount node = reserved_on_node(s, catalog, &snapshot_bytes);
 	uint64_t own = s->base->shard_count, all = s->base->sb.shard_count;
 
 	/* A log's keys have no hash tag, so they spread evenly over the shards. */
 	s->hosted.reserved = (struct store_amount) { .bytes = (node.bytes * own + all - 1) / all,
 						     .keys = (node.keys * own + all - 1) / all };
+	spill->file_bytes = (uint64_t)s->base->config.spill.slots * SPILL_SLOT_BYTES;
+	spill->reserved_bytes = min_u64(snapshot_bytes * own / all, spill->file_bytes);
 	publish(s, catalog);
 	hosted_space_hold(s);
 }
@@ -97,13 +119,17 @@ void hosted_space_hold(struct shards *s)
 {
 	struct store_amount reserved = s->hosted.reserved, used = store_hosted(s->store);
 	uint64_t unused_bytes = reserved.bytes - min_u64(reserved.bytes, used.bytes);
+	/* Memory is neither held for the chunks that the spill file will take, nor used by them. */
+	uint64_t covered_bytes =
+		used.bytes - spilled_bytes(s) + s->base->extra.spill.reserved_bytes;
 
 	s->hosted.held = (struct store_amount) { 0 };
 	s->log->held_bytes = 0;
 	/* Nothing else writes during a restore, and a backup must fit with the same settings. */
 	if (reserved.bytes == 0 || replica_view(s->base->own[0])->closed)
 		return;
-	s->hosted.held.bytes = unused_bytes + s->low_blob;
+	s->hosted.held.bytes =
+		reserved.bytes - min_u64(reserved.bytes, covered_bytes) + s->low_blob;
 	s->hosted.held.keys = reserved.keys - min_u64(reserved.keys, used.keys) + s->low_keys;
 	s->log->held_bytes = unused_bytes + log_reserve_margin(s->log);
 }

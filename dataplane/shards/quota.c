@@ -231,7 +231,8 @@ static struct space_amount measure_skew(const struct shards *s, uint16_t groups)
 static struct space_amount measure_usage(const struct shards *s, const struct space_amount *skew)
 {
 	struct store_usage u = store_usage(s->store);
-	uint64_t memory = u.blob_used - min_u64(u.blob_used, s->log->bodies->loose_bytes);
+	uint64_t memory =
+		u.blob_used - min_u64(u.blob_used, bodies_reclaimable_bytes(s->log->bodies));
 
 	return (struct space_amount) { {
 		[RESOURCE_KEYS] = u.keys + skew->of[RESOURCE_KEYS],

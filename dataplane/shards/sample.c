@@ -1,31 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "dataplane/log/content_hash.h"
 #include "dataplane/shards/shards.h"
-#include "replication/core/transfer/pieces.h"
 #include "replication/replica_inspect.h"
-
-static uint64_t mix(uint64_t hash, uint64_t word)
-{
-	hash = (hash ^ word) * 0x9e3779b97f4a7c15ull;
-	return hash ^ hash >> 29;
-}
-
-/* Unrelated to CRC32C, so that it reveals the changes that the checksums of the log cannot. */
-static uint64_t hash_bytes(uint64_t hash, const uint8_t *data, uint32_t bytes)
-{
-	uint8_t last[8] = { 0 };
-	uint32_t at = 0;
-
-	hash = mix(hash, bytes);
-	for (; at + 8 <= bytes; at += 8)
-		hash = mix(hash, load_u64(data + at));
-	memcpy(last, data + at, bytes - at);
-	return mix(hash, load_u64(last));
-}
 
 static void add_body(struct shards *s, const struct reference *reference, struct key_sample *sample)
 {
 	const struct bodies *bodies = store_bodies(s->store);
-	uint32_t body = body_find(bodies, reference->name), bytes;
+	uint32_t body = body_find(bodies, reference->name);
 
 	/* A Raft follower applies an entry without its payload if a later entry supersedes it. */
 	if (body == BODY_NONE || !body_is_whole(bodies, body)) {
@@ -35,10 +16,8 @@ static void add_body(struct shards *s, const struct reference *reference, struct
 	}
 	if (body_at(bodies, body)->is_corrupt)
 		sample->flags |= SAMPLE_DAMAGED;
-	bytes = body_at(bodies, body)->reference.bytes;
-	for (uint32_t i = 0; i < pieces_of(bytes); i++)
-		sample->hash = hash_bytes(sample->hash, body_piece(bodies, body, i),
-					  piece_length(bytes, i));
+	if (!content_hash_body(bodies, body, &sample->hash))
+		sample->flags |= SAMPLE_UNKNOWN;
 }
 
 struct key_sample sample_entry(struct shards *s, uint16_t shard, const struct entry *e,
@@ -54,7 +33,7 @@ struct key_sample sample_entry(struct shards *s, uint16_t shard, const struct en
 	sample.flags |= SAMPLE_EXISTS;
 	sample.version = e->version;
 	sample.writer = e->writer;
-	sample.hash = hash_bytes(mix(0, e->flags & ENTRY_META), entry_value(e), e->value_bytes);
+	sample.hash = content_hash_entry(e);
 	*bytes += e->value_bytes;
 	if ((e->flags & ENTRY_META) && reference_decode(entry_value(e), &reference)) {
 		add_body(s, &reference, &sample);

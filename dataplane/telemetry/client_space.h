@@ -31,6 +31,11 @@ static inline struct client_space client_space_of(const struct worker_extra *wor
 	int64_t spare = r == RESOURCE_KEYS     ? h->spare_keys
 			: r == RESOURCE_MEMORY ? h->spare_bytes
 					       : h->spare_log_bytes;
+
+	if (r == RESOURCE_MEMORY) {
+		hosted -= min_u64(hosted, worker->spill.used_bytes);
+		reserved -= min_u64(reserved, worker->spill.reserved_bytes);
+	}
 	/*
 	 * Raft may keep tombstones until the cluster is full, so they count as free. Only when keys
 	 * are short and none is reserved does it collect them before the margin.

@@ -14,11 +14,11 @@
 #include "dataplane/port/port_stats.h"
 #include "dataplane/telemetry/loop.h"
 #include "replication/core/checkpoint.h"
-#include "replication/core/expiry/clocks.h"
 #include "replication/core/edit.h"
-#include "replication/core/space/hosted_space.h"
+#include "replication/core/expiry/clocks.h"
 #include "replication/core/replica_config.h"
 #include "replication/core/replica_query.h"
+#include "replication/core/space/hosted_space.h"
 #include "replication/core/space/reserve.h"
 #include "storage/medium.h"
 #include "storage/store.h"
@@ -124,6 +124,11 @@ struct hosted_stats {
 	uint8_t catalog[HOSTED_MAX * HOSTED_RECORD_BYTES];
 };
 
+/* The size of a worker's spill file, and its parts of the hosted reservations and used_bytes. */
+struct spill_stats {
+	uint64_t file_bytes, reserved_bytes, used_bytes;
+};
+
 /*
  * Per-worker statistics that follow the layout of f2941333 in the file. That release ignores them,
  * and they read as zero in a file that it wrote. Released fields must keep their offsets.
@@ -147,6 +152,7 @@ struct worker_extra {
 	struct loop_maxima loop;
 	int64_t clock_correction_ms; /* replica_agreed_ms less the wall clock; 0 only if unknown */
 	uint64_t keys_lapsed_ns;     /* since when guard.outdated has been set (monotonic), or 0 */
+	struct spill_stats spill;
 };
 
 _Static_assert(sizeof(struct worker_extra) <= STATS_EXTRA_BYTES, "slots have a fixed size");

@@ -143,7 +143,8 @@ void push_before_reply(struct tx *tx, uint16_t shard, const struct action *a)
 		return;
 	}
 	body = body_find(tx->bodies, r.name);
-	if (body == BODY_NONE || !body_is_whole(tx->bodies, body))
+	if (body == BODY_NONE || !body_is_whole(tx->bodies, body) ||
+	    body_at(tx->bodies, body)->is_spilled)
 		return;
 	while (next_part(tx->bodies, body, payload, &piece.message))
 		tx_client(tx, shard, &piece);

@@ -83,7 +83,7 @@ struct config {
 	uint64_t cluster_engine;	      /* enum config_engine */
 	uint64_t cluster_copies_min;	      /* 0: see config_founding */
 	uint64_t cluster_lossy_disks;
-	uint64_t cluster_reads;		      /* enum config_reads */
+	uint64_t cluster_reads; /* enum config_reads */
 
 	uint64_t cpu_workers;
 	uint64_t cpu_idle; /* enum config_idle */
@@ -109,6 +109,7 @@ struct config {
 	uint64_t storage_wal_bytes;   /* of each stream; a file that is shorter grows */
 	uint64_t storage_durability;  /* enum durability */
 	uint64_t storage_scrub_hours; /* 0: never */
+	uint64_t storage_spill;	      /* 0 or 1 */
 	uint64_t storage_verify_interval_s;
 	uint64_t storage_batch_interval_us;
 

@@ -157,6 +157,10 @@ const struct config_key config_keys[] = {
 	  .help = "Size of each worker's log file, a multiple of 4096. The recommended total\n"
 		  "across all workers is four times [memory] value_bytes. If you raise this\n"
 		  "value, the file grows at the next start. It never shrinks." },
+	{ "storage", "spill", CONFIG_FLAG, AT(storage_spill), .value = "false",
+	  .help = "Keep the snapshots of hosted databases in spill files instead of memory. Each\n"
+		  "worker's file takes half the size of its log. Use the same value on all nodes.\n"
+		  "cairnctl cluster create enables this if the disks have the space." },
 	{ "storage", "durability", CONFIG_CHOICE, AT(storage_durability), .value = "\"all\"",
 	  .choices = "memory quorum all", .min = DURABILITY_ALL,
 	  .help = "When a write is acknowledged. With \"all\", the write must be durable on\n"

@@ -56,6 +56,7 @@ static void add_worker(struct footprint *f, const struct config *c, const struct
 	const struct key_board keys = { .cipher = crypto_fastest() };
 	struct worker_config w = {
 		.store = footprint_store(c, sb, sb->shard_count, index),
+		.spill = footprint_spill(c, c->storage_wal_bytes),
 		.worker_index = index,
 		.worker_count = (uint16_t)c->cpu_workers,
 		.service = true,

@@ -29,6 +29,27 @@ struct footprint footprint_of_local(const struct config *c);
 struct store_config footprint_store(const struct config *c, const struct superblock *sb,
 				    uint32_t parts, uint32_t worker);
 
+/* Returns the sizes of the spill file and its cache, for a worker whose log has this size. */
+static inline struct spill_config footprint_spill(const struct config *c, uint64_t log_bytes)
+{
+	uint64_t slots =
+		c->storage_spill && !c->node_witness ? log_bytes / 2 / SPILL_SLOT_BYTES : 0;
+
+	return (struct spill_config) { .slots = (uint32_t)slots, .buffers = SPILL_BUFFERS };
+}
+
+static inline uint64_t footprint_spill_bytes(const struct config *c, uint64_t log_bytes)
+{
+	return (uint64_t)footprint_spill(c, log_bytes).slots * SPILL_SLOT_BYTES;
+}
+
+/* Returns the size of a new node's logs and spill files. */
+static inline uint64_t footprint_disk_bytes(const struct config *c)
+{
+	return (c->storage_wal_bytes + footprint_spill_bytes(c, c->storage_wal_bytes)) *
+	       c->cpu_workers;
+}
+
 /* Sets the sizes of a worker's tables and buffers. Add any new size here, so that it is counted. */
 void footprint_set_tables(struct worker_config *w);
 

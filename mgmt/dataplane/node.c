@@ -83,6 +83,8 @@ static int make_worker(struct node_worker *w, struct idle *idle)
 
 	(void)netdev_dpdk_thread_start();
 	node_worker_config(w, &config);
+	if (node_spill_open(w, &config) < 0)
+		return -EINVAL;
 	node_store_create(w, &config);
 	w->mem_bytes = worker_size(&config, &w->sb);
 	w->mem = node_memory(w, &config, idle, &w->problem);
@@ -241,6 +243,7 @@ static void *worker_thread(void *argument)
 	if (w->disk)
 		blockdev_file_close(w->disk);
 	w->disk = NULL;
+	blockdev_file_close(w->spill_disk);
 	return NULL;
 }
 
@@ -388,6 +391,7 @@ static int recover_all(struct node *node, struct problem *p)
 
 	r->state = DATAPLANE_RECOVERING;
 	node_memory_divide(node);
+	node_spill_remove_unused(node);
 	go(node, NODE_STEP_RECOVER);
 	int rc = gather(node, p);
 	if (rc == 0)

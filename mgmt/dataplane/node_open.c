@@ -21,13 +21,13 @@
 #include "storage/blockdev_file.h"
 
 /* Timing that no one has needed to change yet. */
-#define NODE_HOUSEKEEPING_NS	2000000u
-#define NODE_LAZY_NS		30000000u
-#define NODE_SEAL_NS		100000000u
-#define NODE_BUSY_TRIES		300 /* of 10 ms */
-#define NODE_DRIFT_PPM		1000u /* crystals are ten times better, virtual clocks may not be */
-#define NODE_JOIN_QUESTIONS	64u
-#define NODE_JOIN_FLOOR		(16u << 20) /* bytes per second */
+#define NODE_HOUSEKEEPING_NS 2000000u
+#define NODE_LAZY_NS	     30000000u
+#define NODE_SEAL_NS	     100000000u
+#define NODE_BUSY_TRIES	     300   /* of 10 ms */
+#define NODE_DRIFT_PPM	     1000u /* crystals are ten times better, virtual clocks may not be */
+#define NODE_JOIN_QUESTIONS  64u
+#define NODE_JOIN_FLOOR	     (16u << 20) /* bytes per second */
 
 static int make_folders(const char *path)
 {
@@ -209,23 +209,30 @@ static int check_owner(struct node_worker *w, const char *path)
  * A killed process's disk queue lives on in the kernel for some ms and keeps the file locked. Our
  * own lock says that no node runs on this folder, so it is worth waiting.
  */
+int node_open_file(const struct node *node, const char *path, struct blockdev_file_options options,
+		   struct blockdev **ret_disk)
+{
+	const struct config *c = node->config;
+	struct timespec pause = { .tv_nsec = 10000000 };
+
+	options.io_core = node->io_core;
+	for (uint32_t i = 0; i < c->cpu_cores.count; i++)
+		CPU_SET(c->cpu_cores.core[i], &options.avoided_cores);
+	int rc = blockdev_file_open(path, &options, ret_disk);
+
+	for (int i = 0; rc == -EBUSY && i < NODE_BUSY_TRIES && !node->stop; i++) {
+		nanosleep(&pause, NULL);
+		rc = blockdev_file_open(path, &options, ret_disk);
+	}
+	return rc;
+}
+
 static int open_patiently(const char *path, struct node_worker *w, bool read_only)
 {
 	struct blockdev_file_options options = { .shared = w->node->idle != IDLE_SPIN,
-						 .read_only = read_only,
-						 .io_core = w->node->io_core };
-	const struct config *c = w->node->config;
-	struct timespec pause = { .tv_nsec = 10000000 };
+						 .read_only = read_only };
 
-	for (uint32_t i = 0; i < c->cpu_cores.count; i++)
-		CPU_SET(c->cpu_cores.core[i], &options.avoided_cores);
-	int rc = blockdev_file_open(path, &options, &w->disk);
-
-	for (int i = 0; rc == -EBUSY && i < NODE_BUSY_TRIES && !w->node->stop; i++) {
-		nanosleep(&pause, NULL);
-		rc = blockdev_file_open(path, &options, &w->disk);
-	}
-	return rc;
+	return node_open_file(w->node, path, options, &w->disk);
 }
 
 int node_disk_reopen(struct node_worker *w, const char *path, bool read_only)

@@ -36,6 +36,7 @@ struct node_worker {
 	pthread_t thread;
 	bool thread_started;
 	struct blockdev *disk;
+	struct blockdev *spill_disk; /* may be NULL */
 	struct superblock sb;
 	bool used;    /* the log holds something */
 	uint16_t log; /* number of the log file at hand: its own, but see node_workers.c */
@@ -93,7 +94,7 @@ struct node {
 	bool has_equal_stores;	       /* see node_memory_equalize */
 	bool net_started;
 	atomic_bool memory_huge; /* any worker may clear it */
-	bool has_local; /* the port has a netdev for programs of this machine */
+	bool has_local;		 /* the port has a netdev for programs of this machine */
 	bool port_missing;
 	uint64_t port_failing_ns[PORT_STATS_MAX]; /* when each port stopped working, or 0 */
 	bool port_lost;				  /* only a new process can open the port again */
@@ -106,7 +107,7 @@ struct node {
 	bool is_suspect, is_trust_recorded; /* node_trust.c */
 	uint64_t clean_mark;
 	struct node_extent *extents; /* node_evidence.c: by worker; NULL if unavailable */
-	bool has_evidence; /* as the superblock recorded at startup */
+	bool has_evidence;	     /* as the superblock recorded at startup */
 	bool is_alarmed, must_rejoin;
 	bool quarantine_checked;
 	bool marker_failed;	  /* the last update of the sole-data-node marker must be retried */
@@ -334,5 +335,22 @@ void node_workers_end(struct node *node);
  */
 int node_workers_read(struct node_worker *w, uint16_t log);
 int node_workers_write(struct node_worker *w);
+
+/* Returns the minimum size of a new log. Each shard keeps its part of the log that held it. */
+uint64_t node_workers_least_bytes(const struct node_worker *w);
+
+/* ---- node_spill.c ---------------------------------------------------------------------------- */
+
+/* Call before the workers start. */
+void node_spill_remove_unused(const struct node *node);
+
+/* Adds the worker's spill file, if it has one, to `config`. Returns 0, or -EINVAL and w->problem.
+ */
+int node_spill_open(struct node_worker *w, struct worker_config *config);
+
+/* Like blockdev_file_open, but with the node's cores, and it waits for a killed predecessor. */
+struct blockdev_file_options;
+int node_open_file(const struct node *node, const char *path, struct blockdev_file_options options,
+		   struct blockdev **ret_disk);
 
 #endif

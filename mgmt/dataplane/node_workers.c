@@ -98,8 +98,7 @@ int node_workers_read(struct node_worker *w, uint16_t log)
 	return rc;
 }
 
-/* Returns the minimum size of a new log. Each shard keeps its part of the log that held it. */
-static uint64_t fallback_bytes(const struct node_worker *w)
+uint64_t node_workers_least_bytes(const struct node_worker *w)
 {
 	const struct node *node = w->node;
 	uint64_t old_bytes[WORKERS_MAX];
@@ -144,7 +143,7 @@ int node_workers_write(struct node_worker *w)
 	sb.stream_count = node->worker_count;
 	sb.flags = w->sb.flags;
 	sb.forgot = w->sb.forgot;
-	sb.device_bytes = fallback_bytes(w);
+	sb.device_bytes = node_workers_least_bytes(w);
 	/* Peers identify the node by the disk ID of stream 0, which must not change. */
 	if (w->index != 0 && getrandom(&sb.disk_id, sizeof(sb.disk_id), 0) != sizeof(sb.disk_id))
 		rc = -EIO;

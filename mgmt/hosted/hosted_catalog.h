@@ -61,6 +61,8 @@ struct hosted_definition {
 };
 
 _Static_assert(sizeof(struct hosted_definition) == HOSTED_RECORD_BYTES, "the stored format");
+_Static_assert(offsetof(struct hosted_definition, memory_bytes) == HOSTED_BUDGET_AT,
+	       "workers read the budget");
 
 /* The stored value is database[0..count). */
 struct hosted_catalog {

@@ -44,7 +44,7 @@ struct summary_hosted {
 	uint32_t layout; /* identifies the catalog that `state` follows */
 	uint8_t state[HOSTED_MAX];
 	uint8_t flags;
-	uint8_t zeros[3];
+	uint32_t spill_mib : 24; /* the size of the spill files; 0 before 0.6.0 */
 };
 
 /* This structure is the wire format, little-endian. Add new fields only at the end. */

@@ -7,10 +7,13 @@
             equally many disks. The systems take short turns, with 64-byte values, and every reply
             is checked. Ratios are the median and range of the ratios within each round.
 
-  takeover  Fill it with 1,000-byte values, and report each node's memory. Then hand it over, kill
-            its host and kill its node. A client increments a counter, and tries the next node after
-            an error. The result is the longest time between two acknowledged increments.
-            With 1 GiB of data, the lab needs about 18 GiB of RAM and 20 GiB of disk space.
+  takeover  Fill it with 1,000-byte values. Then hand it over, kill its host and kill its node.
+            A client increments a counter, and tries the next node after an error. The result is
+            the longest time between two acknowledged increments.
+            With 1 GiB of data, the lab needs about 10 GiB of RAM and 30 GiB of disk space.
+
+  memory    Fill it likewise on a single node, and overwrite all values four times. Report the
+            resident memory of all of the node's processes. Then kill the node and restart it.
 """
 import argparse
 import contextlib
@@ -43,20 +46,21 @@ LOADS = {  # title, request, connections and pipeline depth
 
 
 class Database:
-    def __init__(self, lab: Lab, budget_mib: int) -> None:
+    def __init__(self, lab: Lab, budget_mib: int, *options: str) -> None:
         port = free_port()
         self.lab, self.addresses = lab, [(g.partition(":")[0], port) for g in lab.gateways]
-        lab.ctl("hosted", "create", "bench", "--port", port, "--memory", f"{budget_mib}MiB")
+        lab.ctl("hosted", "create", "bench", "--port", port, "--memory", f"{budget_mib}MiB",
+                *options)
 
     def status(self) -> Any:
         return self.lab.json("hosted", "status", "bench")
 
     def settle(self) -> int:
-        """Waits for an owner and two standbys that are up to date. Returns the owner."""
+        """Waits for an owner and all standbys that are up to date. Returns the owner."""
         for _ in range(1200):
             with contextlib.suppress(Failed):  # the status is an error while a node is down
                 status = self.status()
-                if len(status["standbys"] or ()) == 2 and all(
+                if len(status["standbys"] or ()) == len(self.addresses) - 1 and all(
                         node.get("healthy") for node in status["nodes"]):
                     return int(status["owner"])
             time.sleep(0.5)
@@ -70,16 +74,18 @@ class Database:
 
 @contextlib.contextmanager
 def hosted(work: Workspace, args: argparse.Namespace, budget_mib: int) -> Iterator[Database]:
-    """The nodes are just large enough for the database's reservation."""
+    """The nodes are large enough for the database's reservation in any release."""
     reserved_mib, server = int(3.6 * budget_mib) + 7, program(args.server)
-    with Lab(work, "--engine", args.engine, "--shards", 4, "--wait", "600s", "--wal-bytes",
-             f"{int(reserved_mib / 0.6) + 128}MiB") as lab:
+    nodes = 1 if args.measurement == "memory" else 3
+    with Lab(work, "--engine", args.engine, "--shards", 4, "--nodes", nodes, "--wait", "600s",
+             "--wal-bytes", f"{int(reserved_mib / 0.6) + 128}MiB") as lab:
         lab.reconfigure(lambda _, text: re.sub(
             r"keys_max = \d+\nvalue_bytes = \d+", f"keys_max = {1200 * budget_mib + 100_000}\n"
             f"value_bytes = {(int(reserved_mib / 0.9) + 32) * MIB}",
             text) + f'\n[hosted]\nserver = "{server}"\n')
-        lab.await_gateways()
-        yield Database(lab, budget_mib)
+        if nodes > 1:
+            lab.await_gateways()
+        yield Database(lab, budget_mib, *(("--log", args.log) if args.log else ()))
 
 
 def rates(work: Workspace, args: argparse.Namespace) -> None:
@@ -95,8 +101,8 @@ def rates(work: Workspace, args: argparse.Namespace) -> None:
                     args.rounds)
 
 
-def fill(database: Database, data_mib: int) -> int:
-    """Adds incompressible values until the server uses that much memory. Returns their number."""
+def fill(database: Database, data_mib: int, keys_min: int = 0) -> int:
+    """Writes incompressible values until both amounts are reached. Returns their number."""
     keys, request = 0, b"*3\r\n$3\r\nSET\r\n$12\r\nkey:%08d\r\n$1000\r\n%s\r\n"
     with socket.create_connection(database.addresses[database.settle()]) as link, \
             link.makefile("rb") as replies, open("/dev/urandom", "rb") as source:
@@ -109,7 +115,7 @@ def fill(database: Database, data_mib: int) -> int:
             info = replies.read(int(replies.readline()[1:]) + 2)
             used, buffers = (int(re.findall(name + rb":(\d+)", info)[0])
                              for name in (b"used_memory", b"mem_not_counted_for_evict"))
-            if used - buffers >= data_mib * MIB:
+            if used - buffers >= data_mib * MIB and keys >= keys_min:
                 return keys
 
 
@@ -124,11 +130,28 @@ def report_memory(database: Database, keys: int) -> None:
           f"{status['memory_bytes_max'] // MIB:,} MiB\n    each store reserves "
           f"{status['reserved_bytes'] // MIB:,} MiB, and holds a snapshot of "
           f"{own['snapshot_bytes'] // MIB:,} MiB and a log of {own['log_bytes'] // MIB:,} MiB")
-    for node in status["nodes"]:
-        dataplane = database.lab.dataplanes()[node["node"]]
-        parts = [resident_mib(pid) for pid in (dataplane, node["server_pid"], node["pid"])]
-        print("    {}: {:,} MiB resident (dataplane {:,}, server {:,}, host {:,})".format(
-            node["role"], sum(parts), *parts), flush=True)
+    database.lab.find_processes()
+    pids = {p["PROGRAM"]: p["PID"] for p in database.lab.processes if p.get("NODE") == owner}
+    pids |= {"cairn-host": own["pid"], "server": own["server_pid"]}
+    parts = {name: resident_mib(pid) for name, pid in pids.items()}
+    total = sum(parts.values())
+    print(f"    {total:,} MiB resident, {total * MIB / own['memory_bytes']:.2f} times the data: " +
+          ", ".join(f"{name} {mib:,}" for name, mib in parts.items()), flush=True)
+
+
+def memory(work: Workspace, args: argparse.Namespace) -> None:
+    with hosted(work, args, args.mib + args.mib // 32 + 16) as database:
+        keys = fill(database, args.mib)
+        for _ in range(4):
+            fill(database, 0, keys)
+        database.lab.ctl("hosted", "snapshot", "bench")
+        report_memory(database, keys)
+        database.lab.ctl("lab", "kill", "all")
+        database.lab.start()
+        if (found := database.count_keys()) != keys:
+            raise Failed(f"{found} keys instead of {keys} after the restart")
+        print("After a restart:")
+        report_memory(database, keys)
 
 
 def longest_gap(database: Database, fault: Callable[[int], object]) -> float:
@@ -177,7 +200,6 @@ def takeover(work: Workspace, args: argparse.Namespace) -> None:
             "node killed": lambda node: lab.ctl("lab", "kill", node),
         }
         keys = fill(database, args.mib)
-        report_memory(database, keys)
         for name, fault in faults.items():
             gaps, recoveries = [], []
             for _ in range(args.rounds):
@@ -192,17 +214,19 @@ def takeover(work: Workspace, args: argparse.Namespace) -> None:
 
 
 def main() -> None:
+    measurements = {"rates": rates, "takeover": takeover, "memory": memory}
     parser = command.parser(__doc__, 5, 0.4)
-    parser.add_argument("measurement", choices=("rates", "takeover"))
+    parser.add_argument("measurement", choices=measurements)
+    parser.add_argument("--log", choices=("long", "short"), help="for cairnctl hosted create")
     parser.add_argument("--engine", choices=DISKS, default="hermes")
     parser.add_argument("--server", default="redis-server",
                         help="the server program (default redis-server)")
     parser.add_argument("--only", choices=LOADS, action="append", help="may be repeated")
     parser.add_argument("--mib", type=command.at_least(1), default=1024,
-                        help="data for takeover (default 1024)")
+                        help="data for takeover and memory (default 1024)")
     args = parser.parse_args()
     with Workspace(args.build, args.dir) as work:
-        (rates if args.measurement == "rates" else takeover)(work, args)
+        measurements[args.measurement](work, args)
 
 
 if __name__ == "__main__":

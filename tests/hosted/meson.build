@@ -33,6 +33,7 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
     'services': [600, ['hermes_valkey', 'raft_redis']],
     'site_loss': [600, ['hermes_redis', 'raft_redis']],
     'space': [600, ['hermes_valkey', 'raft_redis']],
+    'spilled': [900, ['hermes_redis', 'raft_valkey']],
     'suite': [3600, ['hermes_redis']],
     'upgraded': [1800, ['hermes_redis', 'raft_redis']],
     'upgraded_backups': [1800, ['hermes_redis', 'raft_redis']],
@@ -50,6 +51,9 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
         depends: hosted_programs, is_parallel: false, timeout: how[0])
     endforeach
   endforeach
+  test('hosted_upgraded_from_last', python,
+    args: [files('upgraded.py'), meson.project_build_root(), '39f82e9f'],
+    suite: ['smoke', 'upgrade'], depends: hosted_programs, is_parallel: false, timeout: 1800)
   test('hosted_celery_control', python,
     args: [files('celery_control.py'), meson.project_build_root()],
     suite: ['smoke', 'hosted-queues'], depends: programs, is_parallel: false, timeout: 900)

@@ -63,7 +63,8 @@ def churn(database, client, node, total_bytes, limit=LOG_BYTES_MAX):
 
 def shorten_log(lab, database, client, node):
     def reserved(*options):
-        return lab.json("hosted", "set", "jobs", *options)["reserved_bytes"]
+        said = lab.ctl("hosted", "set", "jobs", *options, "-o", "json", code=0)
+        return said.json()["reserved_bytes"]
 
     before = reserved("--log", "long")
     expect("'half'" in lab.ctl("hosted", "set", "jobs", "--log", "half", code=2).err, "bad --log")

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""upgraded.py BUILD_DIR: a database under load survives a rolling upgrade from 0.3.0. Hosts of both
-releases take over from each other, and the owner has no lease until the end."""
+"""upgraded.py BUILD_DIR [COMMIT]: a database under load survives a rolling upgrade, and then gets
+spill files and a short log. Hosts of both releases take over from each other. With the default
+release, 0.3.0, the owner has no lease until the end."""
 import os
+import random
 import signal
 import struct
 import subprocess
@@ -49,11 +51,12 @@ def kill_owner(jobs):
     note(f"node {jobs.settle()} has taken over from node {node}")
 
 
-def mixed(lab, jobs, workers, new, old):
+def mixed(lab, jobs, workers, new, old, has_leases):
     """The old hosts apply what only the new one writes, and load its snapshot."""
     hand_over(lab, jobs, new)
     workers.await_steps()
-    expect(lease_ms(lab) == 0, "the owner has a lease that an old host would ignore")
+    expect(has_leases or lease_ms(lab) == 0, "the owner has a lease that an old host would ignore")
+    lab.error("CAIRN-0484", 5, "hosted", "set", "jobs", "--log", "short")
     lab.ctl("hosted", "snapshot", "jobs", *lab.socket(new), code=0)
     host = jobs.signal(old, signal.SIGKILL)
     until(lambda: (r := jobs.report(old)) and r.pid != host, 60, "the old host restarts")
@@ -65,8 +68,8 @@ def mixed(lab, jobs, workers, new, old):
     workers.await_steps()
 
 
-def test(build, _):
-    old = release.build("f6744389", build)
+def test(build, args):
+    old = release.build(args[0] if args else "f6744389", build)
     if not all(os.path.exists(f"{old}/mgmt/{name}") for name in ("cairn-host", "cairn-redis")):
         subprocess.run(["ninja", "-C", old, "mgmt/cairn-host", "mgmt/cairn-redis"], check=True,
                        capture_output=True)
@@ -81,6 +84,8 @@ def test(build, _):
     with Lab(old) as lab:
         lab.up()
         jobs = lab.create("jobs", "--memory", "24MiB")
+        with jobs.connect() as client:
+            client.says("OK", "SET", "chunks", random.Random(1).randbytes(2 << 20))
         lab.bin = os.path.join(os.path.abspath(build), "mgmt")
         lab.ctl_path = os.path.join(lab.bin, "cairnctl")
         first = jobs.settle()
@@ -89,10 +94,13 @@ def test(build, _):
             workers.await_steps()
             for node in first, second:
                 upgrade(lab, jobs, node)
-                mixed(lab, jobs, workers, node, last)
+                mixed(lab, jobs, workers, node, last, bool(args))
             hand_over(lab, jobs, first)
             upgrade(lab, jobs, last)
             eventually(lambda: expect(lease_ms(lab) != 0, "the owner has no lease"))
+            lab.ctl("config", "set", "storage.spill=true", code=0, timeout=300)
+            lab.ctl("hosted", "set", "jobs", "--log", "short", code=0)
+            kill_owner(jobs)
             workers.await_steps()
             result, = lab.ctl("cluster", "verify", "-o", "json", code=0).json()["hosted"]
             expect(len(result["compared"]) == 3, f"{result}")

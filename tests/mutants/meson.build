@@ -83,7 +83,7 @@ mutant_units = ['bundle', 'judge', 'feed', 'replicated_log', 'log_writer',
   'sequencer_tail', 'worker_txn',
   'service_workers', 'session', 'session_copy', 'shm', 'slow', 'store', 'superblock', 'survivor',
   'tombstone', 'trace', 'view', 'wal', 'wal_ring', 'wal_unreadable', 'worker',
-  'worker_body', 'worker_fetch',
+  'worker_body', 'worker_fetch', 'worker_spill',
   'worker_clients', 'worker_life', 'worker_ring', 'worker_wait', 'push',
   'local_reads', 'local_store', 'store_reader', 'salvage_conflicts',
 ]

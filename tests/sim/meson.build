@@ -61,7 +61,7 @@ sim_rig_sources = files(
   'sim_scan.c',
   'sim_service.c',
   'sim_shrink.c',
-  'sim_space.c',
+  'sim_space.c', 'sim_spill.c',
   'sim_stores.c',
   'sim_survivor.c',
   'sim_trace.c',
@@ -100,7 +100,7 @@ test('sim', cairn_sim, args: ['--seeds', meson.is_cross_build() ? '20' : '200'],
   suite: 'sim', timeout: 900, is_parallel: false)
 
 # These switches are newer than the seeds that use this list, and would change their plans.
-pinned = ['--without', 'batches,narrow,windows']
+pinned = ['--without', 'batches,hosted,narrow,windows']
 
 if not meson.is_cross_build()
   test('sim_disaster', cairn_sim, suite: 'sim', timeout: 300, is_parallel: false,
@@ -216,7 +216,7 @@ if not meson.is_cross_build()
   # A disk rolls back unnoticed while another one is stale and the third copy is down.
   test('sim_stale_and_lossy', cairn_sim, suite: 'sim', args: ['--seed', '1390'])
   # After a power failure, one founder is down and another has never been registered.
-  test('sim_unregistered_voter', cairn_sim, suite: 'sim', args: ['--seed', '9012'])
+  test('sim_unregistered_voter', cairn_sim, suite: 'sim', args: ['--seed', '9012', '--without', 'hosted'])
   # Two of four voters are suspect, one is down, and one has lost its log and sends no reports.
   test('sim_resume_beside_lost_log', cairn_sim, suite: 'sim',
     args: ['--seed', '221062017827', '--with', 'baddisk,overlap,power,lossy'])

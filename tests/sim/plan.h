@@ -14,6 +14,7 @@
 #include "tests/sim/sim_net.h"
 
 #define SIM_CLUSTER	 0xca12ca12ca12ca12ull
+#define SIM_SPILL_SLOTS	 8192u
 #define SIM_DEVICE_BYTES (64ull << 20)
 #define SIM_CLIENTS_MAX	 16u
 #define SIM_KEYS_MAX	 16u
@@ -94,11 +95,11 @@ struct plan {
 	struct plan_service service;
 	struct plan_overlap overlap;
 	struct plan_fault unsafe_recovery, worker_change; /* sim_recovery.h, sim_workers.h */
-	bool fatal_damage;  /* disk faults are injected even if the cluster cannot survive them */
-	uint32_t power_ppm; /* share of the crashes that stop the machine (sim_trust.h) */
-	uint8_t upgrade;    /* the release that the founders report until they restart, or 0 */
-	bool lossy_disks;   /* [cluster] lossy_disks = 1 */
-	bool keeps_damaged; /* a node restarts on a disk that has lied, as it does in production */
+	bool fatal_damage;   /* disk faults are injected even if the cluster cannot survive them */
+	uint32_t power_ppm;  /* share of the crashes that stop the machine (sim_trust.h) */
+	uint8_t upgrade;     /* the release that the founders report until they restart, or 0 */
+	bool lossy_disks;    /* [cluster] lossy_disks = 1 */
+	bool keeps_damaged;  /* a node restarts on a disk that has lied, as it does in production */
 	uint32_t attack_ppm; /* per frame; if not 0, the cluster authenticates (sim_adversary.h) */
 	uint32_t
 		audit_batches; /* log writes between two audits of a rejoining node; 0: no audits */
@@ -128,35 +129,39 @@ struct plan {
 	uint32_t ballast, ballast_busy, ballast_again;
 	uint32_t ballast_slots, ballast_burst; /* of each client; writes one after the other */
 	uint32_t ballast_large_ppm, ballast_large_max;
+	/* If not 0, key 0 is the hosted catalog, and one in this many keys is a snapshot chunk. */
+	uint32_t chunk_stride, chunk_bytes_max;
+	uint32_t hosted_bytes, hosted_budget; /* in that catalog */
+	uint32_t spill_slowness;	      /* multiplies the latency of the spill files */
 	bool ballast_turns;	   /* half of them make way for the other half, again and again */
 	uint64_t ballast_every_ns; /* from one burst to the next, when all have been written */
 	uint64_t think_ns, timeout_ns, retransmit_ns;
 	uint64_t volley_ns; /* clients start operations only at multiples of this time; 0: any time
 			     */
 	struct plan_fault surge; /* if set, clients start operations only during these periods */
-	uint64_t failover_ns; /* a silent server is left after this; 0: never */
-	uint32_t any_ppm;     /* operations that another server may do */
-	bool routes;	      /* clients spread those, and follow Raft leaders */
-	bool merges;	      /* clients merge reads */
-	uint32_t renew_ppm;   /* completions after which an idle client gives way to a new one */
-	uint32_t hasty_ppm;   /* operations whose client gives up after about hasty_ns */
+	uint64_t failover_ns;	 /* a silent server is left after this; 0: never */
+	uint32_t any_ppm;	 /* operations that another server may do */
+	bool routes;		 /* clients spread those, and follow Raft leaders */
+	bool merges;		 /* clients merge reads */
+	uint32_t renew_ppm;	 /* completions after which an idle client gives way to a new one */
+	uint32_t hasty_ppm;	 /* operations whose client gives up after about hasty_ns */
 	uint64_t hasty_ns;
 	uint32_t edits_ms; /* deadlines lie so far ahead, on average (sim_edits.h); 0: there are
 			      none */
 	uint64_t edits_think_ns;
 	uint64_t
 		txn_think_ns; /* between the operations of a slot of sim_txn.h; 0: there are none */
-	uint32_t flood_ops; /* in one burst of sim_flood.h */
-	bool flood_batches; /* more bursts, all of transactions for the sequencer */
+	uint32_t flood_ops;   /* in one burst of sim_flood.h */
+	bool flood_batches;   /* more bursts, all of transactions for the sequencer */
 	bool logs;	      /* sim_logs.h */
 	uint64_t lease_tick_ns; /* of the expirers of sim_lease.h; 0: there are no leases */
-	bool watches;	      /* sim_feed.h */
-	bool cuts;	      /* sim_cuts.h; only without `watches` */
-	bool sequenced;	      /* most coordinators use the sequencer */
-	bool no_transactions; /* sim_txn.h runs only its single-key operations */
-	uint64_t scan_ns;     /* between two scans of client 0; 0: it does none */
-	uint64_t return_ns;   /* one crash, after which the node must be back within this; 0: any */
-	uint64_t safety_ns;   /* the faulty phase ends here at the latest */
+	bool watches;		/* sim_feed.h */
+	bool cuts;		/* sim_cuts.h; only without `watches` */
+	bool sequenced;		/* most coordinators use the sequencer */
+	bool no_transactions;	/* sim_txn.h runs only its single-key operations */
+	uint64_t scan_ns;	/* between two scans of client 0; 0: it does none */
+	uint64_t return_ns; /* one crash, after which the node must be back within this; 0: any */
+	uint64_t safety_ns; /* the faulty phase ends here at the latest */
 };
 
 /* plan_profiles describes each of these. */

@@ -138,6 +138,7 @@ static void enlarge(struct plan *p, uint64_t seed, struct rng *r)
 	p->clients = (uint32_t)rng_range(r, 6, SIM_CLIENTS_MAX);
 	draw_logs(p, r, hard);
 	draw_values(p, r);
+	p->chunk_bytes_max = min_u32(p->chunk_bytes_max, SIM_BALLAST_LARGE_MAX / p->ballast_slots);
 	fill(p, r, seed, hard);
 	slow_polls(p, hard ? 200 * US : RNG_PICK(r, 0, 50 * US, 200 * US));
 	p->disk.latency_tail_ns = min_u64(p->disk.latency_tail_ns, 80 * US);
@@ -168,5 +169,7 @@ void plan_compaction(struct plan *p, uint64_t seed, struct plan_choice choice)
 	if (rng_chance(&r, 450000) && choice.nodes == 0)
 		choice.nodes = 1;
 	plan_swarm(p, seed, &choice);
+	if (p->chunk_stride != 0)
+		p->ballast = 0; /* fill() chooses it */
 	enlarge(p, seed, &r);
 }

@@ -601,6 +601,32 @@ static void vary_sizes(struct plan *p, struct rng *r)
 		p->sizes.single = (uint8_t)rng_next(r) & all & (uint8_t)~smallest;
 }
 
+/* With `full`, the chunks may exceed the store, so that they fit only if they spill. */
+static void host_database(struct plan *p, struct rng *r)
+{
+	bool is_full = (p->switches & plan_switches_named("full")) != 0;
+	struct store_config *store = &p->worker.store;
+
+	if (p->ballast == 0)
+		add_ballast(p, r);
+	p->chunk_stride = max_u32(p->ballast / 24, 4);
+	p->chunk_bytes_max = is_full ? 16 << 10 : PICK32(r, 12 << 10, 16 << 10, SPILL_SLOT_BYTES);
+	p->ballast_slots = min_u32(p->ballast_slots, SIM_BALLAST_LARGE_MAX / p->chunk_bytes_max);
+	p->worker.join_bytes_per_s *= 1 + p->chunk_bytes_max / VALUE_BYTES_MAX / p->chunk_stride;
+	p->worker.spill.slots =
+		is_full ? SIM_SPILL_SLOTS : PICK32(r, 0, 6, SIM_SPILL_SLOTS, SIM_SPILL_SLOTS);
+	p->worker.spill.buffers = PICK32(r, 1, 2, 4);
+	p->spill_slowness = PICK32(r, 1, 1, 4);
+	if (!is_full)
+		store->blob_bytes += 64ull * p->chunk_bytes_max;
+	while (!is_full && p->log_bytes < 256ull * p->chunk_bytes_max) {
+		p->segment_bytes *= 2;
+		p->log_bytes *= 2;
+	}
+	p->hosted_budget = 4 * p->chunk_bytes_max;
+	p->hosted_bytes = PICK32(r, 0, 9, 10) * p->chunk_bytes_max;
+}
+
 /* ---- the table ------------------------------------------------------------------------------- */
 
 #define BY(counter) offsetof(struct sim_totals, counter)
@@ -703,6 +729,8 @@ const struct plan_switch plan_switches[] = {
 	{ "paced", 20, 0, plan_settings_paced, BY(ops), "a minimum interval between log writes" },
 	{ "settings", 20, 0, plan_settings_vary, BY(ops),
 	  "other batch sizes, scrub intervals, ports and secrets" },
+	{ "hosted", 12, SWITCH_LOAD | SWITCH_SERVICE, host_database, BY(spill_transfers),
+	  "a hosted reservation, and snapshot chunks in spill files" },
 };
 
 const uint32_t plan_switch_count = ARRAY_LEN(plan_switches);

@@ -50,6 +50,7 @@ static void print_counters(const struct sim_totals *t)
 	print_count("large_values", t->large);
 	print_count("merged_reads", t->merged);
 	print_count("ballast", t->ballast_ops);
+	print_count("spill_transfers", t->spill_transfers);
 	print_count("no_space", t->full);
 	print_count("combined", t->combined);
 	print_count("wide_batches", t->wide_batches);

@@ -17,8 +17,9 @@
 #define SLOW_FADES_NS  8000000000ull
 #define TRANSFER_BYTES (128ull << 10) /* sessions and keys that any state transfer may copy */
 #define QUIET_LOOK_NS  500000ull
-#define UPLOAD_IDLE_NS 1100000000ull /* IDLE_TIMEOUT_NS + WAIT_MAX_NS in dataplane/large/fetch.c \
-				      */
+#define UPLOAD_IDLE_NS                                                            \
+	1100000000ull /* IDLE_TIMEOUT_NS + WAIT_MAX_NS in dataplane/large/fetch.c \
+		       */
 
 static struct sim *running; /* for must_failed */
 
@@ -92,6 +93,7 @@ void sim_destroy(struct sim *s)
 	for (uint32_t n = 0; n < SIM_NODES_MAX; n++) {
 		for (uint32_t w = 0; w < SIM_QUEUES_MAX; w++) {
 			sim_disk_destroy(s->node[n].worker[w].disk);
+			sim_disk_destroy(s->node[n].worker[w].spill_disk);
 			free(s->node[n].worker[w].mem);
 		}
 		free(s->node[n].board);
@@ -172,6 +174,7 @@ static void reset_counters(struct sim *s)
 	memset(s->renewed_ns, 0, sizeof(s->renewed_ns));
 	s->renewals = 0;
 	s->combined = s->wide_batches = s->planted = 0;
+	s->spill_transfers = 0;
 	s->ballast_ops = s->ballast_refused = s->edits_ops = 0;
 }
 
@@ -612,6 +615,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 		     net->cut + net->clogged;
 	t->ops += s->op_count + s->ballast_ops + s->edits_ops;
 	t->edits += s->edits_ops;
+	t->spill_transfers += s->spill_transfers;
 	t->ballast_ops += s->ballast_ops;
 	t->witnesses += s->plan.service.witness != 0;
 	t->late_nodes += s->plan.service.on ? s->plan.nodes - s->plan.service.founders : 0;

@@ -62,6 +62,7 @@
 struct sim_worker {
 	struct worker *worker;
 	struct blockdev *disk;
+	struct blockdev *spill_disk; /* created on first use */
 	struct worker_stats stats;
 	void *mem;
 	uint64_t mem_bytes;
@@ -312,7 +313,8 @@ struct sim {
 	struct sim_edits *edits;
 	uint32_t edits_ops;
 	struct sim_ballast *ballast;
-	uint32_t ballast_ops, ballast_refused; /* for want of room */
+	uint64_t spill_transfers;
+	uint32_t ballast_ops, ballast_refused;	    /* for want of room */
 	uint64_t undecided, combined, wide_batches; /* as in sim_totals */
 	struct check_op op[SIM_OPS_MAX];
 	/* Engine raft: every version that a store showed, as a read of it that ended then. */
@@ -373,7 +375,7 @@ static inline bool sim_overlap_is_on(const struct sim *s)
 uint8_t sim_node_release(const struct sim *s, uint8_t node);
 struct worker_config sim_node_config(const struct sim *s, uint8_t node, uint16_t worker);
 /* Initialise w->worker from w->disk. Returns the result of worker_recover(). */
-int sim_worker_recover(struct sim_worker *w, const struct worker_config *config,
+int sim_worker_recover(const struct sim *s, struct sim_worker *w, struct worker_config *config,
 		       const struct superblock *sb, struct netdev *net);
 void sim_node_format(struct sim *s, uint8_t node);
 void sim_node_start(struct sim *s, uint8_t node);

@@ -67,7 +67,7 @@ void sim_acked_reset(struct sim *s)
 	for (uint32_t i = 0; i < s->plan.ballast; i++) {
 		char *name = s->acked->ballast_name[i];
 
-		reset_key(s, s->plan.keys + i, name, sim_ballast_name(i, name));
+		reset_key(s, s->plan.keys + i, name, sim_ballast_name(&s->plan, i, name));
 	}
 }
 

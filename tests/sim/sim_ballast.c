@@ -12,11 +12,13 @@
 #include "replication/replica_storage.h"
 #include "storage/body.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_spill.h"
 
 #define STREAM	       14u	    /* random stream for the schedule */
 #define VALUES	       (1ull << 60) /* first of the per-write random streams */
 #define OPEN_MAX       6u	    /* unknown outcomes after which a key is retired */
 #define SERVICE_BYTES  (MEMBERSHIP_ACTIONS_MAX * RECORD_BYTES_MAX) /* the view service, at most */
+#define RESERVED_KEYS  8u
 #define TRIES	       8u
 #define RETRY_NS       200000ull
 #define TIMEOUT_FACTOR 10u /* multiplies the timeout, for the deep queues */
@@ -80,15 +82,30 @@ void sim_ballast_reset(struct sim *s)
 
 /* ---- names and values ------------------------------------------------------------------------ */
 
-uint32_t sim_ballast_name(uint32_t key, char out[SIM_BALLAST_NAME_BYTES])
+static bool is_catalog(const struct plan *p, uint32_t key)
 {
-	return (uint32_t)snprintf(out, SIM_BALLAST_NAME_BYTES, "b%u", key);
+	return p->chunk_stride != 0 && key == 0;
+}
+
+static bool is_chunk(const struct plan *p, uint32_t key)
+{
+	return p->chunk_stride != 0 && key % p->chunk_stride == 1;
+}
+
+uint32_t sim_ballast_name(const struct plan *p, uint32_t key, char out[SIM_BALLAST_NAME_BYTES])
+{
+	if (is_catalog(p, key))
+		return (uint32_t)snprintf(out, SIM_BALLAST_NAME_BYTES, HOSTED_CATALOG_KEY);
+	return (uint32_t)snprintf(out, SIM_BALLAST_NAME_BYTES, "%sb%u",
+				  is_chunk(p, key) ? HOSTED_CATALOG_KEY "/" : "", key);
 }
 
 bool sim_ballast_is(const struct sim *s, const uint8_t *key, uint32_t key_bytes)
 {
 	uint32_t number = 0;
 
+	if (s->plan.chunk_stride != 0 && hidden_match(key, key_bytes, HOSTED_CATALOG_KEY))
+		return true;
 	if (s->plan.ballast == 0 || key_bytes < 2 || key_bytes > 6 || key[0] != 'b')
 		return false;
 	for (uint32_t i = 1; i < key_bytes; i++) {
@@ -112,8 +129,14 @@ static bool is_delete(const struct sim *s, uint32_t key, uint32_t number)
 }
 
 /* Most values fill a message, which fills the log with the least work. */
-static uint32_t draw_bytes(const struct plan *p, struct rng *r)
+static uint32_t draw_bytes(const struct plan *p, uint32_t key, struct rng *r)
 {
+	if (is_catalog(p, key))
+		return HOSTED_RECORD_BYTES;
+	if (is_chunk(p, key))
+		return rng_chance(r, 500000)
+			       ? p->chunk_bytes_max
+			       : (uint32_t)rng_range(r, PUSH_BYTES_MAX + 1, p->chunk_bytes_max);
 	if (rng_chance(r, p->ballast_large_ppm))
 		return (uint32_t)rng_range(r, VALUE_BYTES_MAX + 1,
 					   p->ballast_large_max >> rng_below(r, 3));
@@ -125,14 +148,14 @@ uint32_t sim_ballast_bytes(const struct plan *plan, uint64_t seed, uint32_t key,
 {
 	struct rng r = rng_of(seed, key, number);
 
-	return draw_bytes(plan, &r);
+	return draw_bytes(plan, key, &r);
 }
 
 /* Returns the value's length. `out` must fit the largest value. */
 static uint32_t value_of(const struct sim *s, uint32_t key, uint32_t number, uint8_t *out)
 {
 	struct rng r = rng_of(s->seed, key, number);
-	uint32_t bytes = draw_bytes(&s->plan, &r);
+	uint32_t bytes = draw_bytes(&s->plan, key, &r);
 	char text[SMALL_MIN + 1];
 
 	for (uint32_t at = 0; at < bytes; at += 8) {
@@ -141,6 +164,11 @@ static uint32_t value_of(const struct sim *s, uint32_t key, uint32_t number, uin
 		memcpy(out + at, &word, min_u32(8, bytes - at));
 	}
 	memcpy(out, text, (size_t)snprintf(text, sizeof(text), "b%u.%u.", key, number));
+	if (is_catalog(&s->plan, key)) {
+		store_u64(out, s->plan.hosted_bytes);
+		store_u64(out + 8, RESERVED_KEYS);
+		store_u64(out + HOSTED_BUDGET_AT, s->plan.hosted_budget);
+	}
 	return bytes;
 }
 
@@ -206,7 +234,7 @@ static void submit(struct sim *s, uint32_t client, uint32_t index)
 		.any = true,
 		.timeout_ns = timeout_of(&s->plan),
 		.key = (const uint8_t *)name,
-		.key_bytes = sim_ballast_name(slot->key, name),
+		.key_bytes = sim_ballast_name(&s->plan, slot->key, name),
 		.tag = SIM_BALLAST_TAG | client << 8 | index,
 	};
 	uint8_t *body =
@@ -271,6 +299,11 @@ bool sim_ballast_over(const struct sim *s)
 	return b->first == s->plan.ballast && b->again == s->plan.ballast_again && b->active == 0;
 }
 
+static uint32_t largest_bytes(const struct plan *p)
+{
+	return max_u32(p->ballast_large_max, p->chunk_bytes_max);
+}
+
 /* Returns the log space for the view service's records and client sessions. */
 static uint64_t checkpoint_bytes(struct worker *w, const struct plan *p)
 {
@@ -298,7 +331,7 @@ static bool remembers_shortage(const struct sim *s, const struct replica *r)
  */
 static bool worker_has_space(const struct sim *s, struct worker *w)
 {
-	uint64_t large = s->plan.nodes * body_log_bytes(s->plan.ballast_large_max);
+	uint64_t large = s->plan.nodes * body_log_bytes(largest_bytes(&s->plan));
 	uint32_t in_flight = 2u * s->plan.nodes * s->plan.clients * s->plan.ballast_slots;
 	struct store_usage u = quota_usage(&w->shards);
 	uint64_t logged = u.blob_used + (uint64_t)u.keys * RECORD_HEAD_BYTES +
@@ -340,13 +373,22 @@ void sim_ballast_note_reports(struct sim *s, uint8_t node, uint16_t worker)
 			s->ballast->short_ns[w->base.shard[i]] = s->now_ns;
 }
 
+/* Beside a reservation, a large value must fit once for each coordinator, and once more. */
+static bool protects_reservation(const struct sim *s, const struct worker *w)
+{
+	return w->log.held_bytes != 0 && commit_space_headroom(&w->shards) <
+						 log_with_overhead((log_coordinators(&w->log) + 1) *
+								   s->plan.ballast_large_max);
+}
+
 /* With a quota, sim_quota_poll verifies that a worker is full whenever it reports that. */
 static bool justifies_refusal(const struct sim *s, struct worker *w, const struct replica *r)
 {
 	if (!s->plan.service.on)
 		return w->base.count.space != SPACE_OK && !worker_has_space(s, w);
 	return has_full_peer(s, r) || w->base.count.space != SPACE_OK ||
-	       !sim_quota_has_space(s, w, max_u32(s->plan.ballast_large_max, VALUE_BYTES_MAX));
+	       protects_reservation(s, w) ||
+	       !sim_quota_has_space(s, w, max_u32(largest_bytes(&s->plan), VALUE_BYTES_MAX));
 }
 
 void sim_ballast_note_shortage(struct sim *s, uint8_t node, uint16_t worker)
@@ -379,7 +421,7 @@ static bool keeps_charge(const struct sim *s, uint32_t key)
 static void refused(struct sim *s, const struct ballast_slot *slot, bool deletes)
 {
 	char name[SIM_BALLAST_NAME_BYTES];
-	uint32_t key = slot->key, bytes = sim_ballast_name(key, name);
+	uint32_t key = slot->key, bytes = sim_ballast_name(&s->plan, key, name);
 	uint16_t shard = slot_shard_of_key((const uint8_t *)name, bytes, s->plan.shards);
 
 	s->ballast_refused++;
@@ -446,7 +488,7 @@ static bool holds(struct worker *w, const struct entry *e, const uint8_t *value,
 	if (body == BODY_NONE || !body_is_whole(bodies, body))
 		return false;
 	for (uint32_t i = 0; i < pieces_of(bytes); i++)
-		if (memcmp(body_piece(bodies, body, i), value + (size_t)i * PIECE_BYTES,
+		if (memcmp(sim_spill_piece(bodies, body, i), value + (size_t)i * PIECE_BYTES,
 			   piece_length(bytes, i)) != 0)
 			return false;
 	return true;
@@ -478,7 +520,7 @@ void sim_ballast_quiet(struct sim *s)
 	for (uint32_t key = 0; key < s->plan.ballast && !s->violated; key++) {
 		char name[SIM_BALLAST_NAME_BYTES];
 		const uint8_t *text = (const uint8_t *)name;
-		uint32_t bytes = sim_ballast_name(key, name);
+		uint32_t bytes = sim_ballast_name(&s->plan, key, name);
 		uint16_t shard = slot_shard_of_key(text, bytes, s->plan.shards);
 		struct op_ts first = { 0, 0 };
 		bool any = false;

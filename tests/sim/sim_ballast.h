@@ -12,7 +12,7 @@
 #include "dataplane/client/core/core.h"
 
 #define SIM_BALLAST_MAX	       8192u
-#define SIM_BALLAST_NAME_BYTES 12u
+#define SIM_BALLAST_NAME_BYTES 28u
 #define SIM_BALLAST_SLOTS_MAX  64u
 #define SIM_BALLAST_LARGE_MAX  (1u << 20)   /* all that a client writes at once */
 #define SIM_BALLAST_TAG	       (1ull << 33) /* no operation of the load has it, nor a scan */
@@ -30,7 +30,7 @@ void sim_ballast_reset(struct sim *s);
 uint32_t sim_ballast_bytes(const struct plan *plan, uint64_t seed, uint32_t key, uint32_t number);
 
 /* Write the name of a key to out and return its length. */
-uint32_t sim_ballast_name(uint32_t key, char out[SIM_BALLAST_NAME_BYTES]);
+uint32_t sim_ballast_name(const struct plan *p, uint32_t key, char out[SIM_BALLAST_NAME_BYTES]);
 
 /* sim_ballast_is: it is the name of such a key. */
 bool sim_ballast_is(const struct sim *s, const uint8_t *key, uint32_t key_bytes);

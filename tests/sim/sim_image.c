@@ -31,6 +31,7 @@ struct sim_images *sim_images_create(void)
 
 void sim_images_destroy(struct sim_images *images)
 {
+	sim_disk_destroy(images->scratch.spill_disk);
 	free(images->scratch.mem);
 	free(images);
 }
@@ -143,7 +144,7 @@ static int read_log(struct sim *s, uint8_t node, uint16_t log, struct sim_image 
 	config.control = config.control ? &images->control : NULL;
 	config.confirm = config.confirm ? &images->confirm : NULL;
 	config.membership.forgot = sb.forgot;
-	rc = sim_worker_recover(&images->scratch, &config, &sb,
+	rc = sim_worker_recover(s, &images->scratch, &config, &sb,
 				sim_net_queue(s->net, s->node[node].port, log));
 	if (rc != 0)
 		return rc;

@@ -13,9 +13,10 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
 #include "tests/sim/sim_compare.h"
+#include "tests/sim/sim_loop.h"
 #include "tests/sim/sim_quorum.h"
 #include "tests/sim/sim_retention.h"
-#include "tests/sim/sim_loop.h"
+#include "tests/sim/sim_spill.h"
 #include "tests/sim/sim_trust.h"
 
 #define CLUSTER_ID SIM_CLUSTER
@@ -367,11 +368,12 @@ static void *grown(void *mem, uint64_t *bytes, uint64_t needed)
 	return mem;
 }
 
-int sim_worker_recover(struct sim_worker *w, const struct worker_config *config,
+int sim_worker_recover(const struct sim *s, struct sim_worker *w, struct worker_config *config,
 		       const struct superblock *sb, struct netdev *net)
 {
 	uint64_t offset = 0;
 
+	config->spill.disk = sim_spill_start(s, w, config->seed);
 	w->mem = grown(w->mem, &w->mem_bytes, worker_size(config, sb));
 	memset(&w->stats, 0, sizeof(w->stats));
 	w->worker = worker_init(w->mem, config, sb, net, w->disk, &w->stats);
@@ -417,7 +419,7 @@ static int start_worker(struct sim *s, uint8_t node, uint16_t index)
 	config = sim_node_config(s, node, index);
 	sim_adversary_worker(s, node, &config);
 	sim_compare_worker(node, &config);
-	rc = sim_worker_recover(w, &config, &sb, sim_net_queue(s->net, n->port, index));
+	rc = sim_worker_recover(s, w, &config, &sb, sim_net_queue(s->net, n->port, index));
 	return sim_damage_on_recovery(s, node, index, rc);
 }
 
@@ -484,6 +486,8 @@ static int start_workers(struct sim *s, uint8_t node)
 		if (s->old_workers == 0)
 			rc = start_worker(s, node, i);
 		n->ready_ns = max_u64(n->ready_ns, disk_time(s, w->disk));
+		if (rc == 0 && s->plan.worker.spill.slots != 0)
+			n->ready_ns = max_u64(n->ready_ns, disk_time(s, w->spill_disk));
 	}
 	return rc;
 }
@@ -752,6 +756,7 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 	uint32_t did = 0;
 
 	s->events += sim_disk_advance(w->disk, s->now_ns);
+	sim_spill_advance(s, w);
 	sim_quota_before_poll(s, node, worker);
 	sim_ballast_note_reports(s, node, worker);
 	if (!round_of(s, node, worker, &did)) {

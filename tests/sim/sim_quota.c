@@ -185,9 +185,12 @@ bool sim_quota_has_space(const struct sim *s, struct worker *w, uint32_t bytes)
 	keys -= min_u64(keys, max_u64(keys * c->space_low_permille / 1000, 2u * s->plan.shards));
 	memory -= max_u64(memory * c->space_low_permille / 1000, memory / 16 * 5 / 4);
 	log -= min_u64(log, w->log.ring.crash_reserve);
+	keys -= min_u64(keys, w->shards.hosted.held.keys);
+	memory -= min_u64(memory, w->shards.hosted.held.bytes);
 	return u.keys + extra[RESOURCE_KEYS] < keys &&
 	       u.blob_used + extra[RESOURCE_MEMORY] + added < memory &&
-	       log_live(&w->log) + w->log.ring.deferred_bytes + extra[RESOURCE_LOG] + added <
+	       log_live(&w->log) + w->log.ring.deferred_bytes + extra[RESOURCE_LOG] + added +
+			       w->log.held_bytes <
 		       log * LOG_RESUME / 100;
 }
 

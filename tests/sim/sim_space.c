@@ -27,8 +27,8 @@ static struct census take_census(const struct sim *s, struct worker *w)
 	struct store *store = worker_store(w);
 	struct store_usage u = store_usage(store), limit = quota_usage(&w->shards);
 	const uint64_t *extra = w->shards.quota.extra.of;
-	uint64_t blob = u.blob_used + extra[RESOURCE_MEMORY];
-	uint64_t logged = log_live(&w->log) + extra[RESOURCE_LOG];
+	uint64_t blob = u.blob_used + extra[RESOURCE_MEMORY] + w->shards.hosted.held.bytes;
+	uint64_t logged = log_live(&w->log) + extra[RESOURCE_LOG] + w->log.held_bytes;
 	struct census c = { 0 };
 
 	for (uint32_t index = 0; index < u.keys_end; index++) {
@@ -42,7 +42,7 @@ static struct census take_census(const struct sim *s, struct worker *w)
 	}
 	c.live = u.keys - c.tombstones;
 	c.half_used =
-		2 * (c.live + extra[RESOURCE_KEYS]) > limit.keys_max ||
+		2 * (c.live + extra[RESOURCE_KEYS] + w->shards.hosted.held.keys) > limit.keys_max ||
 		2 * (blob + w->shards.promised) > limit.blob_bytes ||
 		2 * logged > min_u64(plan_log_holds(&s->plan), log_quota_size(&w->log)) * 85 / 100;
 	return c;

@@ -11,6 +11,7 @@
 #include "replication/replica_inspect.h"
 #include "storage/body.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_spill.h"
 
 #define SAMPLE_ENTRIES 8u
 #define KEY_SHOWN      16u
@@ -82,7 +83,8 @@ static bool has_intact_body(struct store *store, const struct entry *e)
 	if (body == BODY_NONE || !body_is_whole(bodies, body))
 		return false;
 	for (uint32_t i = 0; i < pieces_of(r.bytes); i++)
-		crc = crc32c_update(crc, body_piece(bodies, body, i), piece_length(r.bytes, i));
+		crc = crc32c_update(crc, sim_spill_piece(bodies, body, i),
+				    piece_length(r.bytes, i));
 	return ~crc == r.crc;
 }
 

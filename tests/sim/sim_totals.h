@@ -32,7 +32,7 @@ struct sim_totals {
 	uint64_t combined;	 /* requests that committed as part of another request's update */
 	uint64_t unchanged;	 /* seeds in which nobody came or went, and nobody asked for it */
 	uint64_t txn_commits, txn_snapshots, txn_resolved, sequenced, watch_events, watch_snapshots;
-	uint64_t cuts;
+	uint64_t cuts, spill_transfers;
 	uint64_t log_records, log_takeovers, log_snapshots;
 	uint64_t lock_holders, leases_expired, flood_ops, wide_batches;
 	uint64_t ballast_ops, witnesses, late_nodes, bundles, trains, virtual_ns;

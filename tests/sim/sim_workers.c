@@ -37,7 +37,7 @@ static int read_old_logs(struct sim *s, uint8_t node, uint16_t index, const stru
 	config.old_count = s->old_workers;
 	sim_adversary_worker(s, node, &config);
 	w->disk = sim_disk_reader(old->disk[0]);
-	rc = sim_worker_recover(w, &config, &old->merged,
+	rc = sim_worker_recover(s, w, &config, &old->merged,
 				sim_net_queue(s->net, s->node[node].port, index));
 	w->disk = new_disk;
 	for (uint16_t log = 1; rc == 0 && log < s->old_workers; log++) {

@@ -21,7 +21,7 @@
 static uint64_t own_headroom(const struct shards *s)
 {
 	struct store_usage u = quota_usage(s);
-	uint64_t bytes = u.blob_bytes - u.blob_used + s->log->bodies->loose_bytes;
+	uint64_t bytes = u.blob_bytes - u.blob_used + bodies_reclaimable_bytes(s->log->bodies);
 
 	return min_u64(bytes - min_u64(bytes, s->low_blob + s->hosted.held.bytes),
 		       log_headroom(s->log));

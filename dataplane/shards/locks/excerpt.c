@@ -36,7 +36,7 @@ static bool open_record(struct shards *s, const struct wire_message *m, struct s
 		return false;
 	*ret = (struct source) { s->log, NULL, body_find(bodies, r.name), r.bytes };
 	return ret->body != BODY_NONE && body_is_whole(bodies, ret->body) &&
-	       !body_at(bodies, ret->body)->is_corrupt;
+	       !body_at(bodies, ret->body)->is_corrupt && !body_at(bodies, ret->body)->is_spilled;
 }
 
 /* Returns false if the range exceeds the value. */

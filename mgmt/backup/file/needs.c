@@ -21,6 +21,9 @@ void backup_needs_add(void *context, const struct backup_record *r)
 		for (uint32_t at = 0; at + HOSTED_RECORD_BYTES <= r->value_bytes;
 		     at += HOSTED_RECORD_BYTES) {
 			n->bytes += load_u64(r->value + at);
+			n->snapshot_bytes +=
+				hosted_snapshot_bytes(load_u64(r->value + at),
+						      load_u64(r->value + at + HOSTED_BUDGET_AT));
 			n->keys += load_u64(r->value + at + 8);
 		}
 	}

@@ -8,6 +8,7 @@
 /* No smaller store can hold the backup. The figures include what hosted databases reserve. */
 struct backup_needs {
 	uint64_t keys, bytes;
+	uint64_t snapshot_bytes; /* the part of `bytes` that spill files can hold */
 };
 
 /* Adds a record to the struct backup_needs in `context`. It suits backup_chain.visit. */

@@ -14,7 +14,7 @@
 #define MIB	  (1u << 20)
 
 struct amount {
-	uint64_t bytes, keys;
+	uint64_t bytes, keys, snapshot_bytes;
 };
 
 /*
@@ -23,12 +23,13 @@ struct amount {
  */
 static const struct reservable {
 	const char *field, *unit, *setting;
-	bool counts_keys;
+	bool counts_keys, may_spill;
 	uint64_t margin;
 } resources[] = {
-	{ "reservable_bytes", "MiB of store memory", "[memory] value_bytes", false, 16 },
-	{ "reservable_keys", "keys", "[memory] keys_max", true, 16 },
-	{ "reservable_log_bytes", "MiB of write-ahead log", "[storage] wal_bytes", false, 5 },
+	{ "reservable_bytes", "MiB of store memory", "[memory] value_bytes", false, true, 16 },
+	{ "reservable_keys", "keys", "[memory] keys_max", true, false, 16 },
+	{ "reservable_log_bytes", "MiB of write-ahead log", "[storage] wal_bytes", false, false,
+	  5 },
 };
 
 void restore_space_note(struct restore_space *s, const struct backup_record *r)
@@ -53,6 +54,7 @@ static void add_reserved(struct amount *sum, const struct hosted_catalog *c,
 		if (except && hosted_catalog_find(except, d->name))
 			continue;
 		sum->bytes += d->reserved_bytes;
+		sum->snapshot_bytes += hosted_snapshot_bytes(d->reserved_bytes, d->memory_bytes);
 		sum->keys += d->reserved_keys;
 	}
 }
@@ -114,6 +116,8 @@ static int check_resource(const struct restore_space *s, const json_t *node,
 	uint64_t left = (uint64_t)max_i64(json_integer_value(json_object_get(node, r->field)), 0);
 	char fix[160];
 
+	if (r->may_spill)
+		hosted -= min_u64(reserved.snapshot_bytes, ask_number(node, "spill_bytes"));
 	if (hosted + others - (hosted + others) / r->margin <= left)
 		return CTL_EXIT_OK;
 	snprintf(fix, sizeof(fix), "raise %s with cairnctl config set, then run the restore again",

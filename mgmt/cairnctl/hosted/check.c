@@ -40,13 +40,13 @@ static int read_eviction(const struct ctl_call *call, struct hosted_definition *
 				    "--eviction '%.40s' is not a policy", given);
 }
 
-uint16_t check_event_bits(const char *letters)
+void check_set_events(struct hosted_definition *d, const char *letters)
 {
 	uint16_t bits = 0;
 
 	for (size_t i = 0; HOSTED_EVENT_LETTERS[i]; i++)
 		bits |= (uint16_t)((strchr(letters, HOSTED_EVENT_LETTERS[i]) != NULL) << i);
-	return bits;
+	d->keyspace_events = bits & ((1u << (HOSTED_EVENTS_BYTES - 1)) - 1);
 }
 
 static int read_events(const struct ctl_call *call, struct hosted_definition *d)
@@ -65,7 +65,7 @@ static int read_events(const struct ctl_call *call, struct hosted_definition *d)
 			CTL_EXIT_USAGE, "CAIRN-0480",
 			"use K or E with some of the letters g$lshzxetdmnA, such as Ex, or use off",
 			"--keyspace-events '%.40s' does not select events", given);
-	d->keyspace_events = check_event_bits(given);
+	check_set_events(d, given);
 	return CTL_EXIT_OK;
 }
 
@@ -234,12 +234,15 @@ int check_nodes(struct manager *m, const struct hosted_definition *d)
 
 struct demand {
 	int64_t bytes, keys, ram;
+	int64_t spill; /* the part of `bytes` for which a spill file can replace memory */
 };
 
 static struct demand demand_of(const struct hosted_definition *d)
 {
 	return (struct demand) { (int64_t)d->reserved_bytes, (int64_t)d->reserved_keys,
-				 (int64_t)hosted_server_bytes(d) };
+				 (int64_t)hosted_server_bytes(d),
+				 (int64_t)hosted_snapshot_bytes(d->reserved_bytes,
+								d->memory_bytes) };
 }
 
 static struct demand demand_of_others(const struct hosted_catalog *catalog, const char *name)
@@ -251,7 +254,7 @@ static struct demand demand_of_others(const struct hosted_catalog *catalog, cons
 
 		if (strcmp(catalog->database[i].name, name) != 0)
 			sum = (struct demand) { sum.bytes + one.bytes, sum.keys + one.keys,
-						sum.ram + one.ram };
+						sum.ram + one.ram, sum.spill + one.spill };
 	}
 	return sum;
 }
@@ -260,16 +263,25 @@ static struct demand demand_of_others(const struct hosted_catalog *catalog, cons
 static struct demand left_on(const json_t *node, struct demand others, int64_t *ret_log_bytes)
 {
 #define FIGURE(name) json_integer_value(json_object_get(node, name))
+	int64_t spilled = min_i64(others.spill, FIGURE("spill_bytes"));
+
 	*ret_log_bytes = FIGURE("reservable_log_bytes") - others.bytes;
-	return (struct demand) { FIGURE("reservable_bytes") - others.bytes,
+	return (struct demand) { FIGURE("reservable_bytes") - others.bytes + spilled,
 				 FIGURE("reservable_keys") - others.keys,
-				 FIGURE("ram_bytes") - others.ram };
+				 FIGURE("ram_bytes") - others.ram,
+				 FIGURE("spill_bytes") - spilled };
 #undef FIGURE
+}
+
+static int64_t memory_of(struct demand need, struct demand left)
+{
+	return need.bytes - min_i64(need.spill, left.spill);
 }
 
 static bool has_space(struct demand need, struct demand left, int64_t log_bytes)
 {
-	return need.bytes <= min_i64(left.bytes, log_bytes) && need.keys <= left.keys;
+	return memory_of(need, left) <= left.bytes && need.bytes <= log_bytes &&
+	       need.keys <= left.keys;
 }
 
 /* Returns the largest budget in whole MiB that fits, or 0. */
@@ -338,8 +350,8 @@ static int check_node_capacity(const struct manager *m, const json_t *node, stru
 
 	if (m->force)
 		left.ram = INT64_MAX;
-	complain(&c, "store memory", "[memory] value_bytes", (int64_t[]) { need.bytes, left.bytes },
-		 88);
+	complain(&c, "store memory", "[memory] value_bytes",
+		 (int64_t[]) { memory_of(need, left), left.bytes }, 88);
 	complain(&c, NULL, "[memory] keys_max", (int64_t[]) { need.keys, left.keys }, 88);
 	complain(&c, "write-ahead log", "the total of [storage] wal_bytes",
 		 (int64_t[]) { need.bytes, log_bytes }, 65);

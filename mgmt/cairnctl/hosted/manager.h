@@ -87,8 +87,8 @@ const char *manager_size(int64_t bytes, char out[MANAGER_SIZE_BYTES]);
 /* Applies the options that `hosted create` and `hosted set` share. */
 int check_read_options(const struct ctl_call *call, struct hosted_definition *d);
 
-/* Returns hosted_definition.keyspace_events for these letters, ignoring unknown ones. */
-uint16_t check_event_bits(const char *letters);
+/* Sets keyspace_events from these letters, ignoring unknown ones. */
+void check_set_events(struct hosted_definition *d, const char *letters);
 
 /* Checks the ports of d against the other databases in the catalog. */
 int check_ports(const struct hosted_catalog *catalog, const struct hosted_definition *d);

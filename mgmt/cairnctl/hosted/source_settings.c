@@ -24,7 +24,7 @@ static void adopt_events(const struct ctl_call *call, const char *events,
 	char text[HOSTED_EVENTS_BYTES];
 
 	if (!args_option(call, "keyspace-events"))
-		d->keyspace_events = check_event_bits(events);
+		check_set_events(d, events);
 	output_note("the source has notify-keyspace-events '%s'; using --keyspace-events '%s'",
 		    events, hosted_events_text(d, text));
 }

@@ -158,7 +158,9 @@ static void enlarge(const struct from_backup *b, json_t *settings, const struct 
 static int check_sizes(const struct from_backup *b, const json_t *settings)
 {
 	const struct config *c = plan_parsed(settings);
-	uint64_t bytes = min_u64(c->memory_value_bytes, c->storage_wal_bytes * c->cpu_workers);
+	uint64_t spilled = c->storage_spill ? b->needs.snapshot_bytes : 0;
+	uint64_t bytes =
+		min_u64(c->memory_value_bytes + spilled, c->storage_wal_bytes * c->cpu_workers);
 
 	if (bytes >= b->needs.bytes && c->memory_keys_max >= b->needs.keys)
 		return CTL_EXIT_OK;

@@ -173,8 +173,10 @@ void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t 
 {
 	uint64_t workers = max_u64(parsed(settings)->cpu_workers, 1);
 	uint64_t values = VALUES_MAX, disk = UINT64_MAX, shards = workers;
+	bool may_spill = !json_object_get(settings, "storage.spill");
 
 	for (const struct fleet_host *h = hosts; h < hosts + count; h++) {
+		may_spill &= strverscmp(ask_text(h->facts, "version", ""), "0.6.0") >= 0;
 		if (h->witness)
 			continue;
 		shards = max_u64(shards, ask_number(h->facts, "shards"));
@@ -189,6 +191,12 @@ void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t 
 	default_size(settings, "storage.wal_bytes",
 		     max_u64(values * PLAN_LOG_FACTOR / workers / MIB * MIB,
 			     PLAN_LOG_FACTOR * VALUES_MIN));
+	if (may_spill) {
+		set_toml(settings, "storage.spill", "true");
+		if (footprint_disk_bytes(parsed(settings)) / 2 > disk - disk / 8)
+			json_object_del(settings,
+					"storage.spill"); /* it would nearly fill a disk */
+	}
 	/* With Raft, a transaction that spans shards needs locks, so spare shards are expensive. */
 	if (parsed(settings)->cluster_engine == CONFIG_ENGINE_RAFT)
 		shards = workers;
@@ -210,10 +218,9 @@ bool plan_fits(const json_t *settings, const struct fleet_host *hosts, size_t co
 	const struct config *c = parsed(settings);
 
 	for (const struct fleet_host *h = hosts; h < hosts + count; h++)
-		if (!h->witness &&
-		    (footprint_of(plan_on_device(settings, h->device)).total >
-			     ask_number(h->facts, "memory_bytes") ||
-		     c->storage_wal_bytes * c->cpu_workers > ask_number(h->facts, "disk_bytes")))
+		if (!h->witness && (footprint_of(plan_on_device(settings, h->device)).total >
+					    ask_number(h->facts, "memory_bytes") ||
+				    footprint_disk_bytes(c) > ask_number(h->facts, "disk_bytes")))
 			return false;
 	return true;
 }
@@ -247,7 +254,7 @@ void plan_choose_workers(json_t *settings, const struct fleet_host *hosts, size_
 static int check_capacity(const struct fleet_host *host, const struct config *c)
 {
 	uint64_t memory = footprint_of(c).total;
-	uint64_t logs = c->storage_wal_bytes * c->cpu_workers;
+	uint64_t logs = footprint_disk_bytes(c);
 	uint64_t free_memory = ask_number(host->facts, "memory_bytes");
 	uint64_t free_disk = ask_number(host->facts, "disk_bytes");
 
@@ -261,9 +268,10 @@ static int check_capacity(const struct fleet_host *host, const struct config *c)
 	if (logs > free_disk)
 		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0924",
 				   "free some space, or use --set storage.wal_bytes=SIZE",
-				   "%s has %" PRIu64 " MiB free in %s, but the logs need %" PRIu64
+				   "%s has %" PRIu64 " MiB free in %s, but the logs%s need %" PRIu64
 				   " MiB; nothing was changed",
-				   fleet_name(host), free_disk >> 20, c->node_data, logs >> 20);
+				   fleet_name(host), free_disk >> 20, c->node_data,
+				   c->storage_spill ? " and spill files" : "", logs >> 20);
 	return CTL_EXIT_OK;
 }
 

@@ -70,7 +70,7 @@ static int read_keys(const struct ctl_call *call, struct demand *d)
 	return CTL_EXIT_OK;
 }
 
-static int read_hosted(const struct ctl_call *call, struct demand *d)
+static int read_hosted(const struct ctl_call *call, bool spills, struct demand *d)
 {
 	for (unsigned i = 0, count = 0; i < call->option_count; i++) {
 		struct hosted_definition database = { 0 };
@@ -91,6 +91,8 @@ static int read_hosted(const struct ctl_call *call, struct demand *d)
 		hosted_set_memory(&database, budget);
 		d->keys += database.reserved_keys;
 		d->store_bytes += database.reserved_bytes;
+		if (spills)
+			d->store_bytes -= hosted_snapshot_bytes(database.reserved_bytes, budget);
 		d->log_bytes += database.reserved_bytes;
 		d->server_bytes += hosted_server_bytes(&database);
 	}
@@ -157,8 +159,7 @@ static int show(const struct ctl_call *call, const struct demand *d, const struc
 {
 	struct footprint f = footprint_of(c);
 	uint64_t gateway = config_has_redis(c) ? c->redis_memory_bytes : 0;
-	uint64_t ram = f.total + gateway + d->server_bytes,
-		 disk = c->storage_wal_bytes * c->cpu_workers;
+	uint64_t ram = f.total + gateway + d->server_bytes, disk = footprint_disk_bytes(c);
 	const struct {
 		const char *field, *label;
 		uint64_t bytes;
@@ -179,6 +180,9 @@ static int show(const struct ctl_call *call, const struct demand *d, const struc
 					   (json_int_t)c->memory_value_bytes, "storage.wal_bytes",
 					   (json_int_t)c->storage_wal_bytes);
 
+		if (c->storage_spill)
+			json_object_set_new(json_object_get(report, "settings"), "storage.spill",
+					    json_true());
 		for (size_t i = 0; i < ARRAY_LEN(rows); i++)
 			json_object_set_new(report, rows[i].field,
 					    json_integer((json_int_t)rows[i].bytes));
@@ -201,8 +205,10 @@ int provision_size(const struct ctl_call *call)
 
 	if (!rc && engine)
 		rc = plan_assign(pool_text("cluster.engine=%s", engine), settings);
+	if (!rc && args_option(call, "hosted") && !json_object_get(settings, "storage.spill"))
+		rc = plan_assign("storage.spill=true", settings);
 	rc = rc ? rc : read_keys(call, &d);
-	rc = rc ? rc : read_hosted(call, &d);
+	rc = rc ? rc : read_hosted(call, plan_parsed(settings)->storage_spill, &d);
 	rc = rc ? rc : choose(&d, settings, &options);
 	if (rc)
 		return rc;

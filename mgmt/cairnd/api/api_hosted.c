@@ -7,6 +7,7 @@
 #include "mgmt/cairnd/node/hosted.h"
 #include "mgmt/cairnd/node/monitor.h"
 #include "mgmt/common/service_address.h"
+#include "replication/membership/capacities.h"
 
 #define OWNERLESS_NS 10000000000ull
 #define ALONE_NS     30000000000ull /* a restarted standby normally loads its snapshot sooner */
@@ -146,7 +147,7 @@ void api_hosted_status(const struct api_view *view, json_t *status)
 	struct hosted_spare reserved = hosted_reserved(view->hosted);
 
 	api_set(status, CTL_FIELD_HOSTED, databases_json(view));
-	api_set(store, "reserved_bytes", json_integer(reserved.bytes));
+	api_set(store, "reserved_bytes", json_integer(reserved.log_bytes));
 	api_set(store, "reserved_keys", json_integer(reserved.keys));
 	api_set(store, "reserved_used_bytes", api_number(view->hosted->used_bytes));
 	api_set(store, "reserved_used_keys", api_number(view->hosted->used_keys));
@@ -171,6 +172,7 @@ static json_t *capacity_json(const struct api_view *view, uint8_t n)
 	api_set(o, "reservable_bytes", json_integer(s->spare_kib * 1024ll));
 	api_set(o, "reservable_keys", json_integer(s->spare_keys));
 	api_set(o, "reservable_log_bytes", json_integer(s->spare_log_kib * 1024ll));
+	api_set(o, "spill_bytes", json_integer((json_int_t)s->spill_mib << 20));
 	api_set(o, "ram_bytes", json_integer((json_int_t)s->ram_mib << 20));
 	return o;
 }
@@ -304,14 +306,14 @@ static void warn_space(const struct api_view *view, json_t *list)
 
 	for (size_t i = 0; i < ARRAY_LEN(resources); i++)
 		warn_resource(&resources[i], t.space != SPACE_OK, list);
-	if (h->used_bytes <= (uint64_t)reserved.bytes)
+	if (h->used_bytes <= (uint64_t)reserved.log_bytes)
 		return;
 	struct problem p;
 
 	problem_set(&p, PROBLEM_HOSTED_NO_SPACE,
 		    "the logs of hosted databases use %" PRIu64 " bytes, but only %" PRId64
 		    " are reserved, so other writers can take their space",
-		    h->used_bytes, reserved.bytes);
+		    h->used_bytes, reserved.log_bytes);
 	problem_cure(&p,
 		     "if cairnctl log list shows a log hosted.NAME without a database, run "
 		     "cairnctl hosted create or delete for it; otherwise raise a budget");
@@ -343,6 +345,46 @@ static int check_setting(const char *name, uint64_t from, uint64_t to, int64_t u
 			    "keep the setting, or first lower a budget with cairnctl hosted set");
 }
 
+/* The spare space refers to the smallest node, which may already have the new setting. */
+static uint64_t quota_with(const struct api_view *view, enum resource r, uint64_t own)
+{
+	struct capacity all[NODES_MAX] = { 0 };
+
+	if (view->service)
+		capacities_in_force(&view->service->state, all);
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != view->config->node_id && all[n].workers != 0)
+			own = min_u64(own, all[n].of[r] * capacity_unit(r));
+	return own;
+}
+
+static bool do_all_spill(const struct api_view *view, const struct config *next)
+{
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (n != view->config->node_id && is_data_node(view, n) &&
+		    (!view->monitor || view->monitor->latest[n].last.hosted.spill_mib == 0))
+			return false;
+	return next->storage_spill;
+}
+
+/* The smallest value_bytes limits every node, including one that keeps its snapshots in memory. */
+static int check_spill(const struct api_view *view, const struct config *next, struct problem *p)
+{
+	int64_t from = (int64_t)quota_with(view, RESOURCE_MEMORY, view->config->memory_value_bytes);
+	int64_t to = (int64_t)quota_with(view, RESOURCE_MEMORY, next->memory_value_bytes);
+	int64_t missing = hosted_reserved(view->hosted).log_bytes - view->hosted->spare.bytes;
+
+	if (!view->config->storage_spill || (next->storage_spill && to >= from) ||
+	    do_all_spill(view, next) || missing - to / 20 <= (to - from) / 10 * 9)
+		return 0;
+	problem_set(p, PROBLEM_HOSTED_NO_SPACE,
+		    "[memory] value_bytes is %" PRId64
+		    ", but the data and the hosted databases need %" PRId64
+		    " unless every data node spills",
+		    to, from + missing / 9 * 10);
+	return problem_cure(p, "first give all nodes that value_bytes, or [storage] spill = true");
+}
+
 int api_hosted_check_config(const struct api_view *view, const struct config *next,
 			    struct problem *p)
 {
@@ -351,12 +393,16 @@ int api_hosted_check_config(const struct api_view *view, const struct config *ne
 	if (catalog_of(view)->count == 0)
 		return 0;
 	struct hosted_spare reserved = hosted_reserved(view->hosted), spare = view->hosted->spare;
-	int rc = check_setting("value_bytes", c->memory_value_bytes, next->memory_value_bytes,
-			       spare.bytes - reserved.bytes, p);
+	int rc = check_setting("value_bytes",
+			       quota_with(view, RESOURCE_MEMORY, c->memory_value_bytes),
+			       next->memory_value_bytes, spare.bytes - reserved.bytes, p);
 
+	if (rc == 0)
+		rc = check_spill(view, next, p);
 	return rc < 0 ? rc
-		      : check_setting("keys_max", c->memory_keys_max, next->memory_keys_max,
-				      spare.keys - reserved.keys, p);
+		      : check_setting("keys_max",
+				      quota_with(view, RESOURCE_KEYS, c->memory_keys_max),
+				      next->memory_keys_max, spare.keys - reserved.keys, p);
 }
 
 /* ---- metrics --------------------------------------------------------------------------------- */

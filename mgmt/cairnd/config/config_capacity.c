@@ -9,6 +9,7 @@
 #include "dataplane/shards/quota.h"
 #include "mgmt/cairnd/api/api_capacity.h"
 #include "mgmt/cairnd/api/api_priv.h"
+#include "mgmt/common/footprint.h"
 #include "mgmt/common/worker_share.h"
 
 /* A node's settings, and the sizes that its logs would have. */
@@ -118,6 +119,23 @@ static int check_layout(const struct api_view *view, const struct layout *next, 
 	return 0;
 }
 
+static uint64_t spill_bytes(const struct layout *l)
+{
+	const struct config *c = l->config;
+	char path[CONFIG_PATH_BYTES + 32];
+	uint64_t bytes = 0;
+	struct stat st;
+
+	for (uint32_t i = 0; i < c->cpu_workers; i++) {
+		config_stream_path(c, i, path);
+		bool is_device = stat(path, &st) == 0 && S_ISBLK(st.st_mode);
+
+		bytes += footprint_spill_bytes(c,
+					       is_device ? c->storage_wal_bytes : l->log_bytes[i]);
+	}
+	return bytes;
+}
+
 /* New logs for another worker count are written before the old ones are deleted. */
 static int check_disk(const struct layout *present, const struct layout *next, struct problem *p)
 {
@@ -128,7 +146,8 @@ static int check_disk(const struct layout *present, const struct layout *next, s
 	struct statvfs disk;
 	struct stat st;
 
-	if (!rewrites && c->storage_wal_bytes <= present->config->storage_wal_bytes)
+	if (!rewrites && c->storage_wal_bytes <= present->config->storage_wal_bytes &&
+	    c->storage_spill <= present->config->storage_spill)
 		return 0;
 	/* A log that is a link may be on another file system, or a block device. */
 	for (uint16_t i = 0; i < c->cpu_workers; i++) {
@@ -136,12 +155,15 @@ static int check_disk(const struct layout *present, const struct layout *next, s
 		if (rewrites || (lstat(path, &st) == 0 && S_ISREG(st.st_mode)))
 			needed += next->log_bytes[i] - (rewrites ? 0 : present->log_bytes[i]);
 	}
+	needed += spill_bytes(next);
+	needed -= min_u64(needed, spill_bytes(present));
 	if (statvfs(c->node_data, &disk) < 0 || needed <= (uint64_t)disk.f_bavail * disk.f_frsize)
 		return 0;
 	problem_set(p, PROBLEM_DISK_FULL,
 		    "with [storage] wal_bytes = %" PRIu64 " and [cpu] workers = %" PRIu64
-		    ", the logs need %" PRIu64 " MiB more, but %s has only %" PRIu64 " MiB free",
-		    c->storage_wal_bytes, c->cpu_workers, needed >> 20, c->node_data,
+		    ", the logs%s need %" PRIu64 " MiB more, but %s has only %" PRIu64 " MiB free",
+		    c->storage_wal_bytes, c->cpu_workers,
+		    c->storage_spill ? " and spill files" : "", needed >> 20, c->node_data,
 		    (uint64_t)disk.f_bavail * disk.f_frsize >> 20);
 	return problem_cure(p, "free disk space, or choose a smaller wal_bytes");
 }

@@ -236,7 +236,7 @@ bool config_machine_lacks_cpu(const struct config *c, struct problem *p)
 static int check_room(const struct config_check *k)
 {
 	const struct config *c = k->c;
-	uint64_t wanted = c->storage_wal_bytes * c->cpu_workers, there;
+	uint64_t wanted = footprint_disk_bytes(c), there;
 	char path[CONFIG_PATH_BYTES + 32];
 	struct statvfs disk;
 
@@ -247,7 +247,8 @@ static int check_room(const struct config_check *k)
 	if (wanted <= there)
 		return 0;
 	return config_check_fail(k, "storage.wal_bytes", PROBLEM_DISK_FULL,
-				 "the logs need %llu MiB, but %s has only %llu MiB free",
+				 "the logs%s need %llu MiB, but %s has only %llu MiB free",
+				 c->storage_spill ? " and spill files" : "",
 				 (unsigned long long)(wanted >> 20), c->node_data,
 				 (unsigned long long)(there >> 20));
 }

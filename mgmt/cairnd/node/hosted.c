@@ -16,8 +16,9 @@
 #include "mgmt/os/clock.h"
 #include "replication/core/crc.h"
 
-#define GAP_MAX_NS 1000000000u /* after a longer gap, the whole machine may have been paused */
-#define SURVEY_NS  1000000000u
+#define GAP_MAX_NS    1000000000u /* after a longer gap, the whole machine may have been paused */
+#define SPILL_MIB_MAX 0xffffffu	  /* fits summary_hosted.spill_mib */
+#define SURVEY_NS     1000000000u
 
 #define HOSTS_FOREACH(host, h)                                                                  \
 	for (__typeof__(&(h)->host[0]) host = (h)->host; host < (h)->host + HOSTED_MAX; host++) \
@@ -228,12 +229,17 @@ uint8_t hosted_owner_of(const struct api_view *view, uint32_t index)
 struct hosted_spare hosted_reserved(const struct hosted *h)
 {
 	struct hosted_spare sum = { 0 };
+	uint64_t snapshot_bytes = 0;
 
 	for (uint32_t i = 0; i < h->catalog.count; i++) {
-		sum.bytes += (int64_t)min_u64(h->catalog.database[i].reserved_bytes, 1ull << 48);
+		uint64_t bytes = min_u64(h->catalog.database[i].reserved_bytes, 1ull << 48);
+
+		snapshot_bytes += hosted_snapshot_bytes(bytes, h->catalog.database[i].memory_bytes);
+		sum.bytes += (int64_t)bytes;
 		sum.keys += (int64_t)min_u64(h->catalog.database[i].reserved_keys, 1ull << 48);
 	}
 	sum.log_bytes = sum.bytes;
+	sum.bytes -= (int64_t)min_u64(snapshot_bytes, h->spill_bytes);
 	return sum;
 }
 
@@ -259,6 +265,7 @@ static void read_space(struct hosted *h, const struct stats_region *r)
 {
 	h->spare = (struct hosted_spare) { INT64_MAX, INT64_MAX, INT64_MAX };
 	h->used_bytes = h->used_keys = 0;
+	h->spill_bytes = (uint64_t)SPILL_MIB_MAX << 20;
 	for (uint16_t w = 0; w < totals_workers(r); w++) {
 		const struct hosted_stats *s = &r->extra[w].stats.hosted;
 		int64_t own = r->worker[w].shards, all = r->shard_count;
@@ -268,6 +275,8 @@ static void read_space(struct hosted *h, const struct stats_region *r)
 		h->spare.bytes = min_i64(h->spare.bytes, s->spare_bytes * all / own);
 		h->spare.keys = min_i64(h->spare.keys, s->spare_keys * all / own);
 		h->spare.log_bytes = min_i64(h->spare.log_bytes, s->spare_log_bytes * all / own);
+		h->spill_bytes =
+			min_u64(h->spill_bytes, r->extra[w].stats.spill.file_bytes * all / own);
 		h->used_bytes += s->used_bytes;
 		h->used_keys += s->used_keys;
 	}
@@ -354,6 +363,7 @@ static void summarise(struct hosted *h, const struct api_view *view, bool serves
 	s->flags |= SUMMARY_HOSTED_KNOWN | (serves && h->has_catalog ? SUMMARY_HOSTED_SERVES : 0) |
 		    (view->config->redis_tls_cert[0] ? SUMMARY_HOSTED_TLS : 0);
 	s->spare_kib = narrow(h->spare.bytes / 1024);
+	s->spill_mib = (uint32_t)(h->spill_bytes >> 20) & SPILL_MIB_MAX;
 	s->spare_keys = narrow(h->spare.keys);
 	s->spare_log_kib = narrow(h->spare.log_bytes / 1024);
 	memset(s->state, 0, sizeof(s->state));

@@ -49,6 +49,7 @@ struct hosted {
 	uint64_t polled_ns;
 
 	struct hosted_spare spare;
+	uint64_t spill_bytes; /* of snapshots that the spill files can hold */
 	uint64_t used_bytes, used_keys;
 	struct summary_hosted summary;	 /* for the other nodes */
 	char program[CONFIG_PATH_BYTES]; /* the server program, or "" */
@@ -87,7 +88,7 @@ const uint8_t *hosted_state_at(const struct api_view *view, uint8_t node, uint32
 /* Return the node that owns catalog.database[index], or HOSTED_NO_NODE. */
 uint8_t hosted_owner_of(const struct api_view *view, uint32_t index);
 
-/* Return the space that the catalog reserves. */
+/* Return the space that the catalog reserves. Its memory omits what the spill files can hold. */
 struct hosted_spare hosted_reserved(const struct hosted *h);
 
 #endif

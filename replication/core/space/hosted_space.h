@@ -17,6 +17,13 @@
  */
 #define HOSTED_MAX	    8u
 #define HOSTED_RECORD_BYTES 96u
+#define HOSTED_BUDGET_AT    56u /* the offset of the u64 memory budget */
+
+/* Returns the part of a reservation that needs no memory if a spill file can hold it. */
+static inline uint64_t hosted_snapshot_bytes(uint64_t reserved_bytes, uint64_t budget_bytes)
+{
+	return 2 * min_u64(budget_bytes, reserved_bytes / 2);
+}
 
 static inline bool hosted_owns_key(const uint8_t *key, uint32_t key_bytes)
 {

@@ -329,6 +329,8 @@ void rig_turn(uint64_t ns)
 			if (!rig.node[n].worker)
 				continue;
 			sim_disk_advance(rig.node[n].disk, rig.now_ns);
+			if (rig.node[n].config.spill.disk)
+				sim_disk_advance(rig.node[n].config.spill.disk, rig.now_ns);
 			worker_poll(rig.node[n].worker, rig.now_ns);
 			sequencer_check(rig.node[n].worker->sequencer);
 		}

@@ -1,0 +1,94 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""spilled.py BUILD_DIR: a cluster enables spill files, and then lowers value_bytes below its
+database's reservation. A single node survives damage to its spill file, and a change of workers."""
+import random
+import sys
+from pathlib import Path
+
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
+from rig import Lab, eventually, expect, labs, note, until
+
+BUDGET, SMALL_STORE = "24MiB", "memory.value_bytes=56MiB"
+
+values = random.Random(1)
+
+
+def configure(lab, *settings):
+    lab.ctl("config", "set", *settings, "--yes", code=0, timeout=300)
+
+
+def expect_refusal(lab, text, *settings):
+    said = lab.ctl("config", "set", *settings, "--yes", timeout=300)
+    expect(said.code != 0 and "CAIRN-0192" in said.err and text in said.err, said.err)
+
+
+def store_snapshot(lab, jobs):
+    """Replaces all data, and returns its digest."""
+    with jobs.connect() as client:
+        for key in range(120):
+            client.says("OK", "SET", key, values.randbytes(100_000))
+    lab.ctl("hosted", "snapshot", "jobs", code=0)
+    return jobs.digest(jobs.settle())
+
+
+def expect_data(jobs, digest):
+    jobs.settle()
+    eventually(lambda: expect({jobs.digest(n) for n in jobs.nodes} == {digest}, "the data"), 60)
+
+
+def spill_files(lab):
+    return sorted(Path(lab.dir, "node0", "data").glob("*.spill"))
+
+
+def existing_cluster(lab):
+    lab.up("--wal-bytes", "448MiB")
+    jobs = lab.create("jobs", "--memory", BUDGET)
+    store_snapshot(lab, jobs)
+    expect(not spill_files(lab), "a node has no spill file by default")
+    expect_refusal(lab, "value_bytes", SMALL_STORE)
+    configure(lab, "storage.spill=true", "--node", 0)
+    expect_refusal(lab, "every data node spills", SMALL_STORE, "--node", 0)
+    configure(lab, "storage.spill=true")
+    eventually(lambda: configure(lab, SMALL_STORE), 10)  # once the last node has reported
+    expect_refusal(lab, "every data node spills", "storage.spill=false")
+    jobs.settle()
+    digest = store_snapshot(lab, jobs)
+    lab.ctl("kv", "put", "other", "fits", code=0)
+    lab.ctl("cluster", "verify", code=0)
+    lab.ctl("lab", "kill", "all", code=0)
+    lab.ctl("lab", "start", "all", code=0)
+    expect_data(jobs, digest)
+    note("the database works in a store that is smaller than its reservation")
+
+
+def single_node(lab):
+    lab.up("--nodes", 1, "--value-bytes", "56MiB")
+    jobs = lab.create("jobs", "--memory", BUDGET)
+    digest = store_snapshot(lab, jobs)
+    with open(spill_files(lab)[0], "r+b") as file:
+        for slot in range(0, 800, 50):  # some of these belong to the current snapshot
+            file.seek(slot << 16)
+            file.write(bytes(4096))
+    lab.ctl("lab", "kill", 0, "--only", "hosted", code=0)
+    log = Path(lab.dir, "node0", "cairnd.log")
+    until(lambda: "CAIRN-0230" in log.read_text(), 60, "the node reports the damage")
+    lab.serving(120)
+    expect_data(jobs, digest)
+    note("the log has repaired the spill file")
+    for settings, files in ((["cpu.workers=2"], 2),
+                            (["storage.spill=false", "memory.value_bytes=128MiB"], 0)):
+        configure(lab, *settings, "--force")
+        expect(len(spill_files(lab)) == files, f"{settings}: {spill_files(lab)}")
+        lab.ctl("lab", "kill", "all", code=0)
+        lab.ctl("lab", "start", "all", code=0)
+        expect_data(jobs, digest)
+
+
+def test(build, _):
+    for case in single_node, existing_cluster:
+        with Lab(build) as lab:
+            case(lab)
+
+
+labs.main(test)
