@@ -28,8 +28,9 @@ static void wake_others(struct poller *p)
 static void rest(struct poller *p, uint64_t now_ns)
 {
 	const struct sleeper *s = &p->sleeper;
+	uint64_t deadline_ns = p->policy == IDLE_SPIN ? now_ns : worker_deadline_ns(p->worker);
 
-	if (sleeper_rest(&p->sleeper, now_ns, worker_deadline_ns(p->worker)) == SLEEPER_AWAKE)
+	if (sleeper_rest(&p->sleeper, now_ns, deadline_ns) == SLEEPER_AWAKE)
 		return;
 	worker_count_ends(p->worker, &(struct worker_ends) { .port = s->ends[SLEEPER_PORT],
 							     .disk = s->ends[SLEEPER_DISK],
