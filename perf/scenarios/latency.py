@@ -24,7 +24,7 @@ import per_core
 import transactions
 from benchlib import command, network, paced, paired
 from benchlib.paired import Row, Side, Table
-from benchlib.rounds import spread
+from benchlib.rounds import ratios, spread
 from benchlib.servers import ALL, Cluster, Server
 from benchlib.workspace import Sample, Workspace
 
@@ -156,8 +156,9 @@ PARTS = {"lone": (Plan.lone, 5, 0.4), "compaction": (Plan.compaction, 5, 2.0),
 REPLICATED = ("curve", "sustained", "transactions")
 
 # The title, the prefix of the rows' names, the figure, and the target for the worst of these rows.
+# Reads beside a disk must meet theirs in every round.
 TARGETS = (("Lone GET over memif / Redis", "lone", "p50_us", 0.125),
-           ("Read p90, compacting on disk / reads alone", "compaction-disk", "read_p90_us", 1.5),
+           ("Read p90, compacting on disk / reads alone", "compaction-disk", "read_p90_us", 2),
            ("Read p90, compacting on tmpfs / reads alone", "compaction-tmpfs", "read_p90_us", 1.5),
            ("Longest background step / lone GET", "background", "time_us", 30),
            ("Sustained PUT rate / Redis", "sustained", "rate", 2.3),
@@ -167,6 +168,7 @@ TARGETS = (("Lone GET over memif / Redis", "lone", "p50_us", 0.125),
            ("Transactions, 256 / 32 in flight", "transactions", "rate", 2.5),
            ("Reads per core / baseline", "per-core-get-full", "rate", 1.5),
            ("CPU time per replicated PUT / baseline", "per-core-put-full", "server_us", 0.75))
+LONE_TAIL = 3
 
 
 def targets(tables: list[Table]) -> list[tuple[str, str, str, str]]:
@@ -178,9 +180,15 @@ def targets(tables: list[Table]) -> list[tuple[str, str, str, str]]:
             continue
         worst, bound = (min, "least") if figure == "rate" else (max, "most")
         found = worst((row.ratios(row.series[0], figure) for row in rows), key=statistics.median)
+        judged = max(found) if prefix == "compaction-disk" else statistics.median(found)
         lines.append((title, spread(found, ".3f" if target < 0.5 else ".2f"),
                       f"at {bound} {target:g}",
-                      "met" if worst(statistics.median(found), target) == target else "missed"))
+                      "met" if worst(judged, target) == target else "missed"))
+    for row in (row for table in tables for row in table.rows):
+        if row.name == "lone" and not row.fault:
+            found = ratios(row.series[0].values("p99_us"), row.series[0].values("p50_us"))
+            lines.append(("Lone GET over memif, p99 / p50", spread(found), f"at most {LONE_TAIL}",
+                          "met" if statistics.median(found) <= LONE_TAIL else "missed"))
     return lines
 
 
