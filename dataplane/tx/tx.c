@@ -317,7 +317,7 @@ void tx_peers(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_mess
 void tx_listed(struct tx *tx, uint16_t shard, uint32_t to, const struct wire_message *m)
 {
 	const struct view *view = replica_view(tx->base->replica[shard]);
-	uint32_t left = view->version >= RELEASE_0_6_0 ? to : 0;
+	uint32_t left = release_supports(view->version, FEATURE_MESSAGE_LISTS) ? to : 0;
 
 	for (; left != 0; left &= left - 1) {
 		uint8_t node = (uint8_t)__builtin_ctz(left);

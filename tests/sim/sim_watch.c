@@ -792,7 +792,7 @@ void sim_watch_frame(void *sim, uint16_t port, const uint8_t *data, uint32_t byt
 			return;
 		}
 		if (list_is_possible(m.type) && m.value_bytes != 0 &&
-		    sim_node_release(s, h.to) < RELEASE_0_6_0 &&
+		    !release_supports(sim_node_release(s, h.to), FEATURE_MESSAGE_LISTS) &&
 		    s->node[h.to].incarnation == h.to_incarnation)
 			sim_violation(s, "M-VERSION: old node %u is sent a list", h.to);
 		do

@@ -61,7 +61,7 @@ enum wire_kind {
 
 /* Takes one byte, as in the message head. */
 enum __attribute__((packed)) wire_type {
-	/* between nodes */
+	/* between nodes; the value of an ACK or VAL lists further ones (list.h) */
 	WIRE_INV = 1,	/* key, ts, flags, value, op id: adopt this update */
 	WIRE_ACK = 2,	/* ts, op id: I durably hold this ts, which is >= the INV's */
 	WIRE_VAL = 3,	/* key, ts: every replica holds this update */
