@@ -119,11 +119,32 @@ def killed_gateway(site, node):
     yield
 
 
+def end_daemon(site, node, number):
+    os.kill(site.lab.pid("cairnd", node), number)
+    until(lambda: not site.lab.pid("cairnd", node), 60, "cairnd exits")
+
+
+@contextlib.contextmanager
+def stopped_service(site, node):
+    end_daemon(site, node, signal.SIGTERM)
+    yield
+    site.lab.ctl("lab", "start", node, code=0)
+
+
+@contextlib.contextmanager
+def replaced_daemon(site, node):
+    """As in an upgrade, the other processes keep running."""
+    end_daemon(site, node, signal.SIGQUIT)
+    site.lab.ctl("lab", "start", node, code=0)
+    site.settle()
+    yield
+
+
 def survive(site, fault, address=GATEWAY):
-    """A gateway may restart before another node has taken over."""
+    """A process may restart before another node has taken over."""
     old, began = site.holder(address), time.monotonic()
     with fault(site, old):
-        new = site.holder(address, None if fault is killed_gateway else old)
+        new = site.holder(address, None if fault in (killed_gateway, replaced_daemon) else old)
         note(f"{fault.__name__}: {address} moves from node {old} to {new} in "
              f"{time.monotonic() - began:.1f} s")
     return new
@@ -147,7 +168,8 @@ def refusals(site):
 
 
 def faults(site):
-    for fault in power, stopped_daemon, killed_gateway, client_link, data_link:
+    for fault in (power, stopped_daemon, killed_gateway, client_link, data_link, stopped_service,
+                  replaced_daemon):
         new = survive(site, fault)
         site.settle()
         expect(site.holder() == new, "the returning node leaves the address where it is")
