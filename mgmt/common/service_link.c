@@ -54,6 +54,7 @@ struct service_link service_link_find(uint32_t ip)
 
 	if (getifaddrs(&all) < 0)
 		return link;
+	link.is_known = true;
 	for (const struct ifaddrs *a = all; a; a = a->ifa_next)
 		if (a->ifa_addr && a->ifa_addr->sa_family == AF_INET)
 			consider(&link, a);

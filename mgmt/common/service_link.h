@@ -21,6 +21,7 @@ struct service_link {
 	bool has_carrier;
 	bool is_assigned; /* the kernel has ip as a service address */
 	bool is_reserved; /* ip is the host's own, or the first or last of its subnet */
+	bool is_known;	  /* false if the interfaces could not be listed */
 };
 
 struct service_link_news {

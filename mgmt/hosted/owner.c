@@ -4,7 +4,7 @@
  *   40  u8 role        41  u8 node     42  u8 standbys    43  u8 successor
  *   44  u16 port       46  u16 tls_port                   48  server        80  host
  *  336  u64 position  344  u8 differs  345  struct hosted_comparison, a byte per field
- *  349  u8 repairable
+ *  349  u8 repairable  350  u8 lacks_link
  */
 #include "mgmt/hosted/owner.h"
 
@@ -37,6 +37,7 @@ void hosted_owner_encode(const struct hosted_owner *owner, uint8_t out[HOSTED_OW
 	out[347] = owner->comparison.compared;
 	out[348] = owner->comparison.differing;
 	out[349] = owner->repairable;
+	out[350] = owner->lacks_link;
 	memcpy(out + AT_SERVER, owner->server, strnlen(owner->server, HOSTED_SERVER_BYTES - 1));
 	memcpy(out + AT_HOST, owner->host, strnlen(owner->host, ANNOUNCE_HOST_BYTES - 1));
 }
@@ -72,6 +73,7 @@ bool hosted_owner_decode(const void *value, size_t bytes, struct hosted_owner *r
 		.position = load_u64(in + AT_POSITION),
 		.differs = in[344] != 0,
 		.repairable = in[349],
+		.lacks_link = in[350] != 0,
 		.comparison = { in[345] != 0, in[346], in[347], in[348] },
 	};
 

@@ -61,6 +61,7 @@ struct hosted_owner {
 	bool differs;	    /* standby only */
 	uint8_t repairable; /* owner only: a bitmap of the nodes that differ and must start again */
 	struct hosted_comparison comparison; /* owner only */
+	bool lacks_link;		     /* to the subnet of the database's service address */
 };
 
 void hosted_owner_encode(const struct hosted_owner *owner, uint8_t out[HOSTED_OWNER_BYTES]);

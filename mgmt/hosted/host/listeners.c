@@ -7,14 +7,14 @@
 
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
-#include "mgmt/common/service_address.h"
+#include "mgmt/common/service_link.h"
 #include "mgmt/hosted/host/host.h"
 
 #define BACKLOG	    65535 /* the kernel caps this at somaxconn */
 #define ACCEPTS_MAX 32u	  /* per step, so that existing clients are not starved */
 #define RELOAD_NS   (1000 * HOST_MS)
 #define GIVE_UP_NS  (3000 * HOST_MS)
-#define ADDRESS_NS  (200 * HOST_MS) /* between checks of the service address */
+#define ADDRESS_NS  (500 * HOST_MS) /* between checks of the service address */
 
 void listeners_init(struct listeners *l, const struct config *config)
 {
@@ -101,30 +101,34 @@ static void give_up_if_useless(struct host *h)
 }
 
 /*
- * The address disappears if the link fails or cairnd hangs. An owner that never had it stays,
- * because the database would otherwise keep moving while no node can hold it.
+ * The address disappears if the link fails or cairnd hangs. An owner that has a link but never had
+ * the address stays, because the database would keep moving while a foreign machine uses it.
  */
-static void give_up_without_address(struct host *h)
+static void check_address(struct host *h)
 {
 	struct listeners *l = &h->listeners;
 
-	if (!l->is_complete || h->now_ns < l->address_check_ns)
+	if (h->now_ns < l->address_check_ns)
 		return;
-	const struct config_endpoint at = { .ip = service_address_of(h->config,
-								     h->definition.name) };
+	uint32_t ip = service_address_of(h->config, h->definition.name);
 
 	l->address_check_ns = h->now_ns + ADDRESS_NS;
-	if (at.ip == 0)
+	if (ip == 0)
 		return;
-	int fd = config_endpoint_bind(&at, SOCK_STREAM);
+	const struct service_link link = service_link_find(ip);
+	uint8_t successor = peers_successor(h);
 
-	if (fd >= 0) {
-		l->had_address = true;
-		close(fd);
-	} else if (errno == EADDRNOTAVAIL && l->had_address &&
-		   peers_successor(h) != HOSTED_NO_NODE) {
-		handover_start(h, HOSTED_ANY_NODE, CTL_EXIT_RESTART);
-	}
+	if (!link.is_known)
+		return;
+	l->lacks_link = !link.has_carrier;
+	l->had_address |= l->is_complete && link.is_assigned;
+	if (!l->is_complete || successor == HOSTED_NO_NODE)
+		return;
+	const struct hosted_owner *next = &h->peers.standby[successor].record;
+	bool is_unreachable = l->lacks_link || (l->had_address && !link.is_assigned);
+
+	if (is_unreachable && !next->lacks_link && !next->differs)
+		handover_start(h, successor, CTL_EXIT_RESTART);
 }
 
 void listeners_tick(struct host *h)
@@ -134,6 +138,7 @@ void listeners_tick(struct host *h)
 	bool is_locked =
 		h->admin.has_users && !h->admin.has_password && listeners_need_password(h->config);
 
+	check_address(h);
 	if (handover_has_started(&h->handover))
 		return;
 	l->problem.id = PROBLEM_NONE;
@@ -157,7 +162,6 @@ void listeners_tick(struct host *h)
 		l->is_complete &= ports[kind] == 0 || l->socket[kind].fd >= 0;
 	}
 	give_up_if_useless(h);
-	give_up_without_address(h);
 }
 
 void listeners_step(struct host *h)

@@ -22,6 +22,7 @@ struct listeners {
 	uint64_t reload_ns;
 	uint64_t address_check_ns;
 	bool had_address; /* the node has held the service address since the ports opened */
+	bool lacks_link;  /* no interface in that address's subnet has a carrier */
 	struct tls tls;
 };
 

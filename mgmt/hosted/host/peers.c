@@ -110,6 +110,8 @@ static bool is_better(const struct peer *a, const struct peer *b)
 		return b->record.differs;
 	if (rank_a != rank_b)
 		return rank_a < rank_b;
+	if (a->record.lacks_link != b->record.lacks_link)
+		return b->record.lacks_link;
 	return llabs(skew_of(a)) <= HOSTED_SKEW_MS && llabs(skew_of(b)) > HOSTED_SKEW_MS;
 }
 
@@ -179,6 +181,7 @@ static void describe(struct host *h)
 					       : h->standby.checked.offset;
 	own->repairable = h->primary.compare.repairable;
 	own->comparison = h->primary.compare.result;
+	own->lacks_link = h->listeners.lacks_link;
 	own->port = h->definition.port;
 	own->tls_port = h->definition.tls_port;
 	memcpy(own->server, h->admin.info.server, sizeof(own->server));

@@ -713,7 +713,8 @@ static void owner_records_survive_encoding(void **state)
 					       9,
 					       true,
 					       13,
-					       { true, 10, 11, 12 } };
+					       { true, 10, 11, 12 },
+					       true };
 	uint8_t value[HOSTED_OWNER_BYTES], again[HOSTED_OWNER_BYTES];
 
 	(void)state;
@@ -721,6 +722,7 @@ static void owner_records_survive_encoding(void **state)
 	assert_true(hosted_owner_decode(value, sizeof(value), &decoded));
 	assert_string_equal(decoded.host, owner.host);
 	assert_int_equal(decoded.tls_port, 6391);
+	assert_true(decoded.lacks_link);
 	hosted_owner_encode(&decoded, again);
 	assert_memory_equal(value, again, sizeof(value));
 	assert_false(hosted_owner_decode(value, sizeof(value) - 1, &decoded));
