@@ -161,6 +161,12 @@ def refusals(site):
                           (f"hosted.addresses={JOBS}", "NAME=ADDRESS")):
         result = site.lab.ctl("config", "set", setting)
         expect(result.code in (2, 5) and text in result.err, str(result))
+    stopped = (site.holder() + 1) % 3
+    site.lab.ctl("node", "stop", stopped, code=0)
+    result = site.lab.ctl("config", "set", "--node", stopped, "net.device=af_xdp:eth1",
+                          f"net.address=10.78.0.{stopped + 1}/8")
+    expect(result.code == 5 and "would cut off" in result.err, f"without a trial: {result}")
+    site.lab.ctl("node", "start", stopped, code=0)
     expect(f"address {GATEWAY} of the gateway is on node{site.holder()}" in
            site.lab.ctl("status", "-o", "table").out, "the status shows the holder")
     route = ip(f"-n {site.namespaces[site.holder()]} route get {DESK}")
@@ -211,6 +217,15 @@ def foreign(site):
     site.await_warning("service address", False)
 
 
+def silent_link(site):
+    """The holder keeps its carrier, so only the other nodes can notice the fault."""
+    port = f"client{site.holder()}"
+    ip(f"link set {port} nomaster")
+    site.await_warning("no node announces")
+    ip(f"link set {port} master clients")
+    site.await_warning("service address", False)
+
+
 def two_holders(site):
     """The clients' machine alternates between the holders, as conflicting ARP would make it."""
     nodes = site.holder(), (site.holder() + 1) % 3
@@ -240,6 +255,16 @@ def read_only(site):
     site.lab.ctl("cluster", "copies", 2, code=0)
 
 
+def owner_without_link(site):
+    """No standby has a link when the owner fails, so the next owner never gets the address."""
+    old = site.holder(JOBS)
+    with client_link(site, (old + 1) % 3), client_link(site, (old + 2) % 3):
+        with power(site, old):
+            until(lambda: any(d["role"] == "owner" for node in site.lab.nodes()
+                              for d in node.get("hosted", ())), 60, "a standby takes over")
+        expect(site.holder(JOBS) == old, "the database returns to the node that has a link")
+
+
 def hosted(site):
     site.set(f"hosted.addresses=jobs={JOBS}")
     site.await_warning("not a hosted database")
@@ -250,6 +275,8 @@ def hosted(site):
         with Client(f"{JOBS}:{PORTS[JOBS]}") as client:
             client.says(count, "rpush", "queue", "job")
         survive(site, fault, JOBS)
+    site.settle()
+    owner_without_link(site)
     site.settle()
     site.lab.ctl("config", "unset", "hosted.addresses", code=0)
     until(lambda: not site.holders(JOBS), 60, "the address is removed")
@@ -295,7 +322,7 @@ def pause(site):
         note(f"{name}: median {statistics.median(seconds)} s of {sorted(seconds)}")
 
 
-CASES = refusals, faults, idle_clients, foreign, two_holders, read_only, hosted, full
+CASES = refusals, faults, idle_clients, foreign, silent_link, two_holders, read_only, hosted, full
 
 
 def test(build, names):

@@ -46,6 +46,10 @@ int restart_guard_check_config(const struct api_view *view, const struct config 
 	char log[CONFIG_PATH_BYTES + 32];
 	struct problem tolerated;
 
+	/* A node that is down takes new settings without a trial, so it would not roll back. */
+	if (config_machine_cuts_off_host(next, c->file, p) &&
+	    !config_machine_cuts_off_host(c, c->file, &tolerated))
+		return -EINVAL;
 	/* An unhealthy node's disk may hang, and reading from it would block cairnd. */
 	if (!api_healthy(view) && strcmp(api_state(view), CTL_NODE_LEARNER) != 0)
 		return 0;

@@ -28,7 +28,7 @@ void restart_guard_unlock(struct restart_guard *g, uint64_t owner);
 
 /*
  * Check that the node could start with its configuration file as it is now. For an unhealthy node,
- * this validates the file but does not compare it with the machine or the data.
+ * this validates the file and compares it only with the host's addresses.
  */
 int restart_guard_check_file(const struct api_view *view, struct problem *p);
 

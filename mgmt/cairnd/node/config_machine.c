@@ -144,6 +144,11 @@ static int check_host_addresses(const struct config_check *k)
 				      "address from the interface");
 }
 
+bool config_machine_cuts_off_host(const struct config *c, const char *name, struct problem *p)
+{
+	return check_host_addresses(&(struct config_check) { c, name, p }) < 0;
+}
+
 bool config_machine_lacks_port(const struct config *c, const char *name, struct problem *p)
 {
 	if (find_bad_port(&(struct config_check) { c, name, p }, true) == 0)

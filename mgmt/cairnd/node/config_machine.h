@@ -15,6 +15,9 @@
  */
 int config_machine(const struct config *c, const char *name, struct problem *p);
 
+/* Returns true and sets *p if a device would take an address from the host. Reads no disk. */
+bool config_machine_cuts_off_host(const struct config *c, const char *name, struct problem *p);
+
 /* Returns true and sets *p if a bond member or cable port is missing. This is only a warning. */
 bool config_machine_lacks_port(const struct config *c, const char *name, struct problem *p);
 
