@@ -191,11 +191,13 @@ void plan_choose_sizes(json_t *settings, const struct fleet_host *hosts, size_t 
 	default_size(settings, "storage.wal_bytes",
 		     max_u64(values * PLAN_LOG_FACTOR / workers / MIB * MIB,
 			     PLAN_LOG_FACTOR * VALUES_MIN));
+	/* Replacing a damaged log or changing the workers needs space for a second set of logs. */
 	if (may_spill) {
+		uint64_t logs = footprint_disk_bytes(parsed(settings));
+
 		set_toml(settings, "storage.spill", "true");
-		if (footprint_disk_bytes(parsed(settings)) / 2 > disk - disk / 8)
-			json_object_del(settings,
-					"storage.spill"); /* it would nearly fill a disk */
+		if ((footprint_disk_bytes(parsed(settings)) + logs) / 2 > disk)
+			json_object_del(settings, "storage.spill");
 	}
 	/* With Raft, a transaction that spans shards needs locks, so spare shards are expensive. */
 	if (parsed(settings)->cluster_engine == CONFIG_ENGINE_RAFT)

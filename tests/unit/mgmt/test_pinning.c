@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The workers and cores that the plan chooses for machines of several sizes. */
+/* The workers, cores and spill files that the plan chooses for machines of several sizes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -113,12 +113,33 @@ static void a_spare_core_becomes_the_io_core(void **state)
 	assert_null(pinning_io_core(&old_kernel, 1));
 }
 
+static bool spills_with(json_int_t disk_gib)
+{
+	struct fleet_host host = machine(2, 1, 1);
+	json_t *settings = pool_keep(json_object());
+
+	json_object_set_new(host.facts, "version", json_string("0.6.0"));
+	json_object_set_new(host.facts, "disk_bytes", json_integer(disk_gib << 30));
+	plan_choose_sizes(settings, &host, 1);
+	assert_int_equal(plan_parsed(settings)->storage_wal_bytes, 64ull << 30);
+	return plan_parsed(settings)->storage_spill;
+}
+
+static void spill_files_leave_space_to_replace_a_log(void **state)
+{
+	(void)state;
+	assert_false(spills_with(128));
+	assert_false(spills_with(159));
+	assert_true(spills_with(160));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(workers_follow_the_machine),
 		cmocka_unit_test(settings_come_first),
 		cmocka_unit_test(a_spare_core_becomes_the_io_core),
+		cmocka_unit_test(spill_files_leave_space_to_replace_a_log),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
