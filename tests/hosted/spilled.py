@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """spilled.py BUILD_DIR: a cluster enables spill files, and then lowers value_bytes below its
 database's reservation. A single node survives damage to its spill file, and a change of workers."""
+import json
 import random
 import sys
 from pathlib import Path
@@ -21,6 +22,10 @@ def configure(lab, *settings):
 def expect_refusal(lab, text, *settings):
     said = lab.ctl("config", "set", *settings, "--yes", timeout=300)
     expect(said.code != 0 and "CAIRN-0192" in said.err and text in said.err, said.err)
+
+
+def admits_node(lab, settings):
+    return json.loads(lab.ctl("api", f"/v1/capacity/check?{settings}", code=0).out)["fits"]
 
 
 def store_snapshot(lab, jobs):
@@ -64,8 +69,11 @@ def existing_cluster(lab):
 
 def single_node(lab):
     lab.up("--nodes", 1, "--value-bytes", "56MiB")
+    until(lambda: admits_node(lab, "spill=0"), 30, "without a database, a new node need not spill")
     jobs = lab.create("jobs", "--memory", BUDGET)
     digest = store_snapshot(lab, jobs)
+    until(lambda: admits_node(lab, "spill=1"), 30, "a new node that spills fits")
+    until(lambda: admits_node(lab, "spill=0") is False, 30, "a new node must spill")
     with open(spill_files(lab)[0], "r+b") as file:
         for slot in range(0, 800, 50):  # some of these belong to the current snapshot
             file.seek(slot << 16)

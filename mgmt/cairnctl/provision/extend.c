@@ -473,11 +473,13 @@ static int check_fit(const struct extend *e)
 	const struct config *config = plan_parsed(e->host.settings);
 	const struct fit_sizes sizes = { config->memory_keys_max, config->memory_value_bytes,
 					 config->storage_wal_bytes, config->cpu_workers };
-	char path[ASK_PATH_BYTES];
+	char base[ASK_PATH_BYTES];
+	const char *path =
+		pool_text("%s&spill=%d", fit_path(&sizes, base), config->storage_spill != 0);
 	struct process c = { 0 };
 
 	if (e->host.witness || (member_of(e, e->host.node) && !e->renews) ||
-	    hosts_run(e->model.name, (const char *[]) { "api", fit_path(&sizes, path), NULL }, &c))
+	    hosts_run(e->model.name, (const char *[]) { "api", path, NULL }, &c))
 		return CTL_EXIT_OK;
 	return fit_verdict(pool_json(&c), fleet_name(&e->host));
 }
