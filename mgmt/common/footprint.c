@@ -14,11 +14,14 @@
 #define WITNESS_KEYS  1024u
 #define WITNESS_BYTES MIB
 
+#define MAPPING_BYTES	 (2 * MIB) /* the unit in which stores and tables are mapped */
+#define PAGE_TABLE_SHARE 512u	   /* of the memory that a process maps */
+
 /* Measured with perf/scenarios/memory.py. They include code, stacks and statistics. */
-#define DATAPLANE_BYTES (17 * MIB)
+#define DATAPLANE_BYTES (26 * MIB)
 #define WORKER_BYTES	(1 * MIB)
 #define DAEMON_BYTES	(10 * MIB)
-#define GATEWAY_BYTES	(28 * MIB) /* per thread */
+#define GATEWAY_BYTES	(30 * MIB) /* per thread */
 
 void footprint_set_tables(struct worker_config *w)
 {
@@ -69,8 +72,8 @@ static void add_worker(struct footprint *f, const struct config *c, const struct
 	};
 
 	footprint_set_tables(&w);
-	f->stores += store_size(&w.store);
-	f->tables += worker_size(&w, sb) - store_size(&w.store);
+	f->stores += round_up(store_size(&w.store), MAPPING_BYTES);
+	f->tables += round_up(worker_size(&w, sb) - store_size(&w.store), MAPPING_BYTES);
 }
 
 /* Assumes one queue per worker and normal pages. Huge pages hold the buffers more densely. */
@@ -107,6 +110,9 @@ struct footprint footprint_with(const struct config *c, uint64_t shards, bool is
 		      (config_has_redis(c) ? c->redis_threads * GATEWAY_BYTES : 0);
 	for (uint16_t i = 0; i < c->cpu_workers; i++)
 		add_worker(&f, c, &sb, i);
+	/* Page tables count towards a memory limit, and the gateway maps the stores too. */
+	f.stores += f.stores / PAGE_TABLE_SHARE * (config_has_redis(c) ? 2 : 1);
+	f.tables += f.tables / PAGE_TABLE_SHARE;
 	f.total = f.stores + f.tables + f.programs;
 	return f;
 }

@@ -95,7 +95,7 @@ def when_full(work: Workspace, args: argparse.Namespace) -> None:
             plan = json.loads(run(
                 f"{args.build}/mgmt/cairnctl", "cluster", "size", "--keys", args.keys,
                 "--key-size", 12, "--value-size", 64, "--engine", engine, "--redis",
-                "--set", f"cluster.shards={shards}", "-o", "json"))
+                "--set", f"cluster.shards={shards}", "--set", "storage.spill=false", "-o", "json"))
             settings, computed = plan["settings"], plan["ram_bytes"] - plan["gateway_bytes"]
             with Lab(work, "--nodes", 1, "--links", "udp", "--engine", engine, "--shards", shards,
                      "--timers", paced.TIMERS, "--keys", settings["memory.keys_max"],
@@ -108,6 +108,8 @@ def when_full(work: Workspace, args: argparse.Namespace) -> None:
             print(f"{engine}, {shards} shards: {empty / MB:.0f} MB empty; "
                   f"computed {computed / MB:.0f} MB, {computed / full:.2f} times the full node, "
                   f"{computed / most:.2f} with its unused tables and reserve", flush=True)
+            if computed < most:
+                raise Failed(f"the node can take {most} bytes, but {computed} were computed")
 
 
 def speed_sample(work: Workspace, build: str, args: argparse.Namespace) -> dict[str, float]:

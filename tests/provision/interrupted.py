@@ -364,7 +364,7 @@ def pause_restore(desk, command, sent):
 def make_chain(desk):
     """Back up a cluster that is larger than a new one would be. Return its last fencing token."""
     desk.shell(f"cairnctl cluster create root@node3 {TIMERS} --set memory.value_bytes=48MiB")
-    desk.shell("{ seq 3000 | sed 's/.*/key&\\tvalue&/'; for i in $(seq 100); do "
+    desk.shell("{ seq 3000 | sed 's/.*/key&\\tvalue&/'; for i in $(seq 170); do "
                "printf 'key-large%s\\t%0200000d\\n' $i $i; done; } | sort > records")
     desk.shell("mkdir chain && head -n 1500 records | cairnctl kv import - && "
                "cairnctl backup chain/old --rate 0 && cairnctl kv import records && "
@@ -379,10 +379,10 @@ def test_restore(desk, servers):
         return servers[0].shell("cairnctl kv get key1 -t 500ms", code=None).returncode not in (0, 3)
 
     token = make_chain(desk)
-    for server in servers[:3]:  # for the usual size, 24 MiB, the data is too large
-        server.write("/run/meminfo", "MemAvailable: 131000 kB\n")
+    for server in servers[:3]:  # for the usual size, 32 MiB, the data is too large
+        server.write("/run/meminfo", "MemAvailable: 196000 kB\n")
     create = (f"cairnctl cluster create root@node0 root@node1 root@node2 {TIMERS} "
-              "--set cluster.shards=1 --from-backup")
+              "--set cluster.shards=1 --set memory.keys_max=30000 --from-backup")
     refused(desk, servers, f"{create} chain --set memory.value_bytes=16MiB", 5, "the backup needs")
     refused(desk, servers, f"{create} records", 1, "not a Cairn backup")
     requests = interruptions(desk, f"{create} chain")

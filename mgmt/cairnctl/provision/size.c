@@ -180,9 +180,8 @@ static int show(const struct ctl_call *call, const struct demand *d, const struc
 					   (json_int_t)c->memory_value_bytes, "storage.wal_bytes",
 					   (json_int_t)c->storage_wal_bytes);
 
-		if (c->storage_spill)
-			json_object_set_new(json_object_get(report, "settings"), "storage.spill",
-					    json_true());
+		json_object_set_new(json_object_get(report, "settings"), "storage.spill",
+				    json_boolean(c->storage_spill));
 		for (size_t i = 0; i < ARRAY_LEN(rows); i++)
 			json_object_set_new(report, rows[i].field,
 					    json_integer((json_int_t)rows[i].bytes));
@@ -205,7 +204,7 @@ int provision_size(const struct ctl_call *call)
 
 	if (!rc && engine)
 		rc = plan_assign(pool_text("cluster.engine=%s", engine), settings);
-	if (!rc && args_option(call, "hosted") && !json_object_get(settings, "storage.spill"))
+	if (!rc && !json_object_get(settings, "storage.spill"))
 		rc = plan_assign("storage.spill=true", settings);
 	rc = rc ? rc : read_keys(call, &d);
 	rc = rc ? rc : read_hosted(call, plan_parsed(settings)->storage_spill, &d);

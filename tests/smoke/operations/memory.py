@@ -68,6 +68,15 @@ def fill(lab, keys, value_bytes, has_gateway):
     expect(resident(lab) <= plan["ram_bytes"], f"the restarted node takes {resident(lab)} bytes")
 
 
+def disk_space(lab):
+    """Like cluster create, the command enables spill files even without a hosted database."""
+    for args, spills in ((), True), (("--set", "storage.spill=false"), False):
+        plan = json.loads(size(lab, "--keys", 1000, "--value-size", 64, *args, "-o", "json").stdout)
+        logs = plan["settings"]["storage.wal_bytes"]
+        expect(plan["settings"]["storage.spill"] is spills, plan)
+        expect(plan["disk_bytes"] == logs + spills * logs // 2, plan)
+
+
 def bad_input(lab):
     for args, text in (("", "--keys"), ("--keys 5", "--value-size"), ("--hosted 1KiB", "1KiB"),
                        ("--keys 5 --value-size 2MiB", "2MiB"), ("--hosted 16MiB " * 9, "at most 8"),
@@ -82,6 +91,7 @@ def bad_input(lab):
 def test(build, _):
     with Lab(build) as lab:
         bad_input(lab)
+        disk_space(lab)
         fill(lab, 200_000, 500, has_gateway=True)
     with Lab(build) as lab:
         fill(lab, 20_000, 5000, has_gateway=False)
