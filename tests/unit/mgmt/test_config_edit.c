@@ -121,7 +121,7 @@ static void operators_cannot_name_files(void **state)
 {
 	static const char harmless[] =
 		"node.name cluster.name redis.service_names redis.announce redis.tls_announce "
-		"hosted.listen";
+		"hosted.listen hosted.addresses";
 	static struct config c;
 	char name[64], value[1024];
 
