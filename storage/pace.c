@@ -4,6 +4,7 @@
 #define SAMPLE_NS      100000000u /* a measurement of the rate ends after this time */
 #define SAMPLE_RECORDS 1024u	  /* or this many records */
 #define FREQUENT_NS    250000000u /* between stalls that count as failures */
+#define ROUND_MIN      6u	  /* updates that justify a wait */
 #define USELESS_MAX    6u	  /* one wait in about 64 intervals then tests the load again */
 
 static uint64_t interval_max_ns(const struct pace *p)
@@ -67,7 +68,7 @@ void pace_gather(struct pace *p, uint64_t now_ns, uint32_t updates)
 /* If a small round stops growing early, its clients are all waiting for it. */
 static bool wait_was_useful(const struct pace *p)
 {
-	return p->bursts >= PACE_BURSTS &&
+	return p->bursts >= PACE_BURSTS && p->gathered >= ROUND_MIN &&
 	       (p->gathered >= PACE_MANY || p->last_ns >= p->began_ns + p->pause_ns * 3 / 4);
 }
 

@@ -207,6 +207,20 @@ static void a_few_clients_keep_their_throughput(void **state)
 	}
 }
 
+/* Replication can take most of an interval, so these updates arrive late in each one. */
+static void tiny_rounds_are_exempt(void **state)
+{
+	struct pace p = { .pause_ns = MS, .began_ns = SECOND };
+
+	(void)state;
+	for (uint32_t round = 0; round < 2; round++) {
+		for (uint32_t updates = 1; updates <= 4; updates++)
+			pace_gather(&p, p.began_ns + updates * 200 * US, updates);
+		pace_began(&p, p.began_ns + MS);
+	}
+	assert_int_equal(pace_next_ns(&p), 0);
+}
+
 static void a_rare_stall_starts_no_pacing(void **state)
 {
 	struct pace p = { 0 };
@@ -230,6 +244,7 @@ int main(void)
 		cmocka_unit_test(a_high_rate_is_paced_despite_small_batches),
 		cmocka_unit_test(a_few_clients_keep_their_throughput),
 		cmocka_unit_test(a_rare_stall_starts_no_pacing),
+		cmocka_unit_test(tiny_rounds_are_exempt),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
