@@ -44,8 +44,8 @@ struct key_order {
 	const struct store_layout *layout;
 
 	uint32_t backlog, deferred; /* entries that are in no tree yet */
-	const void *damage; /* the address of damaged memory, or NULL */
-	uint64_t steps;	    /* forks visited since startup, as a measure of work */
+	const void *damage;	    /* the address of damaged memory, or NULL */
+	uint64_t steps;		    /* forks visited since startup, as a measure of work */
 
 	struct key_group *groups;
 	uint32_t top_group[KEY_LISTS];

@@ -32,8 +32,8 @@ struct tx_frame {
 		uint16_t messages; /* client frames: number of messages */
 		uint16_t last_at;  /* peer frames: offset of the last message */
 	};
-	uint64_t session;  /* client frames */
-	uint64_t reads;	   /* client frames: bitmap of messages that depend on the lease */
+	uint64_t session; /* client frames */
+	uint64_t reads;	  /* client frames: bitmap of messages that depend on the lease */
 	struct client_addr client;
 	uint32_t epoch; /* peer frames: the epoch in the header */
 };

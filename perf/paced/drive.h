@@ -16,10 +16,10 @@ struct drive {
 	const char *load;		  /* one of the driver's own loads, or "" */
 	const char *device, *own_address; /* Cairn: a DPDK port instead of a socket, or NULL */
 	uint64_t ttl_ns;		  /* 0 for none */
-	bool polls;	      /* never sleep */
-	uint32_t connections; /* Redis: for reads, and as many again for writes */
+	bool polls;			  /* never sleep */
+	uint32_t connections;		  /* Redis: for reads, and as many again for writes */
 	uint32_t pipeline; /* Redis: if not 0, a connection sends this many requests of any kind */
-	uint32_t replicas;    /* Redis: that each pipeline of writes waits for */
+	uint32_t replicas; /* Redis: that each pipeline of writes waits for */
 };
 
 /* Uses one libcairn handle, and submits each request as it arrives. */

@@ -12,9 +12,9 @@
 #include "perf/compare/outcome.h"
 #include "perf/load/zipf.h"
 
-#define SCHEDULE_KEY_BYTES   12u
-#define SCHEDULE_VALUE_MAX   16384u
-#define SCHEDULE_QUEUE	     (1u << 20)
+#define SCHEDULE_KEY_BYTES 12u
+#define SCHEDULE_VALUE_MAX 16384u
+#define SCHEDULE_QUEUE	   (1u << 20)
 
 enum schedule_kind { SCHEDULE_READ, SCHEDULE_WRITE, SCHEDULE_KINDS };
 
@@ -37,7 +37,7 @@ struct schedule {
 	uint32_t in_flight; /* of the closed loop */
 	uint32_t keys, value_bytes;
 	struct zipf popularity; /* of the keys */
-	bool fills; /* request each key once, in order, however long that takes */
+	bool fills;		/* request each key once, in order, however long that takes */
 	uint64_t random;
 
 	uint64_t now_ns, next_ns, progress_ns;

@@ -19,27 +19,27 @@
 #include "perf/packets/sessions.h"
 #include "replication/core/txn/get_many.h"
 
-#define KEYS_MAX      (1u << 24) /* eight octal digits */
-#define KEY_NONE      UINT32_MAX
-#define KEY_STRIDE    2654435761u /* a prime, which permutes the keys */
-#define PATIENCE_MS   5000u
-#define KEY_BYTES     12u
-#define VALUE_BYTES   64u
-#define CARRIED	      (FRAME_PAYLOAD_MAX - WIRE_HEADER_BYTES - FRAME_TAG_BYTES)
-#define GETS_MAX      16u
-#define PUTS_MAX      (CARRIED / (WIRE_MESSAGE_BYTES + KEY_BYTES + VALUE_BYTES))
-#define RESEND_NS     200000000u
-#define TICK_NS	      1000000u
-#define SILENCE_NS    20000000000ull
+#define KEYS_MAX    (1u << 24) /* eight octal digits */
+#define KEY_NONE    UINT32_MAX
+#define KEY_STRIDE  2654435761u /* a prime, which permutes the keys */
+#define PATIENCE_MS 5000u
+#define KEY_BYTES   12u
+#define VALUE_BYTES 64u
+#define CARRIED	    (FRAME_PAYLOAD_MAX - WIRE_HEADER_BYTES - FRAME_TAG_BYTES)
+#define GETS_MAX    16u
+#define PUTS_MAX    (CARRIED / (WIRE_MESSAGE_BYTES + KEY_BYTES + VALUE_BYTES))
+#define RESEND_NS   200000000u
+#define TICK_NS	    1000000u
+#define SILENCE_NS  20000000000ull
 
 struct client {
 	uint64_t first_id; /* of the batch; the others follow */
 	uint64_t sent_ns, resend_ns;
 	uint32_t count;
-	uint32_t pending;  /* bitmap of the batch */
-	uint32_t refused;  /* likewise, of the requests that got BUSY */
-	uint64_t turns;	   /* keys chosen in this phase */
-	uint64_t writes;   /* in the previous phase */
+	uint32_t pending; /* bitmap of the batch */
+	uint32_t refused; /* likewise, of the requests that got BUSY */
+	uint64_t turns;	  /* keys chosen in this phase */
+	uint64_t writes;  /* in the previous phase */
 	uint32_t key[GETS_MAX];
 };
 
