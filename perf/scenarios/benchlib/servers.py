@@ -82,10 +82,11 @@ def kv_load(work: Workspace, protocol: str, address: str, request: str, connecti
             depth: int, warmup: float, secs: float, *, size: object = None,
             **more: object) -> list[str]:
     """Return the command for one of REQUESTS, with `depth` of them in each pipeline."""
-    implied = dict(word.split("=") for word in REQUESTS[request].split())
+    for name, value in (word.split("=") for word in REQUESTS[request].split()):
+        more.setdefault(name, value)
     return [work.tool("paced_load"), "memcached" if protocol == "memcached" else "redis", address,
             *settings(connections=connections, pipeline=depth, value=size or value_bytes(request),
-                      warmup=warmup, secs=secs, **{**implied, **more})]
+                      warmup=warmup, secs=secs, **more)]
 
 
 class Server:
