@@ -213,6 +213,8 @@ if not meson.is_cross_build()
   # The disk of a snapshot's receiver hangs while clients delete keys.
   test('sim_hung_receiver', cairn_sim, suite: 'sim',
     args: ['--seed', '170430560668', '--without', 'cuts'])
+  # Before an unsafe recovery, entries of a lower term have replaced the end of a Raft log.
+  test('sim_replaced_by_lower_term', cairn_sim, suite: 'sim', args: ['--seed', '5236616404'])
   # A disk rolls back unnoticed while another one is stale and the third copy is down.
   test('sim_stale_and_lossy', cairn_sim, suite: 'sim', args: ['--seed', '1390'])
   # After a power failure, one founder is down and another has never been registered.

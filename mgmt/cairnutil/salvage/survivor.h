@@ -23,6 +23,14 @@
 #define SURVIVOR_VIEW SHARDS_MAX /* group index of the view service */
 
 /* What the log holds of one Raft group or Hermes shard. */
+#define SURVIVOR_RUNS 8u
+
+/* The indexes at which a Raft log is known to have one term. */
+struct survivor_run {
+	uint64_t first, last;
+	uint32_t term;
+};
+
 struct survivor_group {
 	bool seen;
 	bool has_entries; /* other than configurations, which unsafe recovery also appends */
@@ -44,6 +52,9 @@ struct survivor_group {
 	uint64_t version;  /* Hermes: highest version of any key */
 	uint64_t part_tag; /* Hermes: of the latest part of a transaction, or 0 */
 	uint64_t reset_at; /* the number of the shard's last reset record in its log, or 0 */
+
+	struct survivor_run runs[SURVIVOR_RUNS]; /* of the newest terms; the last is log_term */
+	uint32_t run_count;
 };
 
 struct survivor_stream {

@@ -40,17 +40,49 @@ static void read_conf(struct survivor_group *g, const struct raft_entry *e)
 		g->voters = conf.voters;
 }
 
-/* Entries that replace a truncated suffix have a higher term, so the highest term ends the log. */
+/* Terms never decrease along a log, so an entry that breaks this order has replaced a suffix. */
+static bool conflicts(const struct survivor_group *g, const struct raft_entry *e)
+{
+	for (const struct survivor_run *run = g->runs; run < g->runs + g->run_count; run++)
+		if (run->term > e->term ? e->index >= run->first
+					: run->term < e->term && e->index <= run->last)
+			return true;
+	return false;
+}
+
+static void end_log_at(struct survivor_group *g, const struct raft_entry *e)
+{
+	struct survivor_run own = { e->index, e->index, e->term };
+	uint32_t kept = 0;
+
+	for (uint32_t i = 0; i < g->run_count; i++) {
+		struct survivor_run run = g->runs[i];
+
+		run.last = min_u64(run.last, e->index - 1);
+		if (run.term == e->term)
+			own.first = min_u64(own.first, run.first);
+		else if (run.term < e->term && run.first < e->index)
+			g->runs[kept++] = run;
+	}
+	if (kept == SURVIVOR_RUNS)
+		memmove(g->runs, g->runs + 1, --kept * sizeof(*g->runs));
+	g->runs[kept] = own;
+	g->run_count = kept + 1;
+	g->log_term = e->term;
+	g->index = e->index;
+}
+
+/*
+ * Compaction repeats earlier entries, which do not move the end of the log. A replacement does, and
+ * its term may be lower than that of the entries that it replaces.
+ */
 static void read_index(struct survivor_group *g, const struct raft_entry *e)
 {
 	g->last = max_u64(g->last, e->index);
 	g->term = max_u32(g->term, e->term);
-	if (e->term > g->log_term)
-		g->index = 0;
-	if (e->term < g->log_term)
-		return;
-	g->log_term = e->term;
-	g->index = max_u64(g->index, e->index);
+	if (e->term > g->log_term || (e->term == g->log_term && e->index > g->index) ||
+	    conflicts(g, e))
+		end_log_at(g, e);
 }
 
 static void read_state(struct survivor *s, const struct record *record)
