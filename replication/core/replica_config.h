@@ -25,7 +25,7 @@ struct replica_config {
 	uint16_t shard_count;
 	uint8_t node;		 /* 0..node_count-1 */
 	uint8_t node_count;	 /* 1..NODES_MAX */
-	uint32_t ops_max;	 /* client ops and replays under way or queued, 1..65535 */
+	uint32_t ops_max;	 /* maximum pending operations, including replays, 1..65535 */
 	uint32_t held_max;	 /* messages waiting for the disk, a power of two */
 	uint32_t sessions_max;	 /* 1..SESSIONS_MAX; engine raft: the same at all */
 	uint32_t clients_max;	 /* sessions at this node, ..CLIENTS_MAX; 0: as few as will do */
