@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Makes the denial of a client's update final (docs/internals/authentication.md). */
+/* Makes the denial of a client's update final (docs/design/authentication.md). */
 #ifndef CAIRN_REPLICATION_REPLICA_DENY_H
 #define CAIRN_REPLICATION_REPLICA_DENY_H
 

@@ -75,7 +75,7 @@ uint64_t replica_wall_ms(const struct replica *r, uint64_t now_ns, uint32_t *ret
 uint64_t replica_agreed_ms(const struct replica *r, uint64_t now_ns);
 
 /*
- * ---- large values (docs/internals/large-values.md) ----
+ * ---- large values (docs/design/large-values.md) ----
  *
  * The caller must not pass a message to the replica until the body that it refers to is complete.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * In-memory storage for the payloads ("bodies") of large values (docs/internals/large-values.md).
+ * In-memory storage for the payloads ("bodies") of large values (docs/design/large-values.md).
  * Each fragment ("piece") is allocated separately from the blob pool, so any mix of value sizes can
  * use all of the memory.
  *

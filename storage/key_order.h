@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The ordered index of a store: one crit-bit tree per shard, whose leaves are entry numbers
- * (docs/internals/ranges.md). A new entry only joins the backlog. The owner links it into its tree
+ * (docs/design/ranges.md). A new entry only joins the backlog. The owner links it into its tree
  * later, because that takes several cache misses. An entry that will soon be removed can be
  * deferred instead, and then costs nothing unless a search needs it. No operation can run out of
  * memory.

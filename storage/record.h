@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * record.h: what the log consists of, byte by byte (docs/internals/storage-format.md). A batch is
+ * record.h: what the log consists of, byte by byte (docs/design/storage-format.md). A batch is
  * what one write carries: a 64-byte head, records, zero padding to BLOCK_BYTES. All little-endian.
  *
  * Batch head (64 bytes)
@@ -56,7 +56,7 @@ _Static_assert(RECORD_BYTES_MAX % 8 == 0, "records stay 8-byte aligned");
 enum record_kind {
 	RECORD_UPDATE = 0, /* the key has this value now, if ts is its newest */
 	RECORD_NOTE = 1,  /* no value: the update of `request_id` was seen at ts, overtaken already;
-			     without key and request: a floor, docs/internals/hermes.md */
+			     without key and request: a floor, docs/design/hermes.md */
 	RECORD_RESET = 2, /* no key: everything of the shard before this record is void; version
 			   * RECORD_RESET_CLIENTS: what is known about clients, and no key */
 	RECORD_FORGET = 3,     /* no value: the delete at ts need not be remembered any more;

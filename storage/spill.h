@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A worker's spill file and its cache (docs/internals/hosted-space.md#spilling). The file is an
+ * A worker's spill file and its cache (docs/design/hosted-space.md#spilling). The file is an
  * array of slots that replace memory. It has no stored index, and every start begins with all slots
  * free. One thread owns it, and only spill_wait blocks.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Reads a worker's store from another process while the worker changes it
- * (docs/internals/direct-reads.md). The reader writes nothing, never waits, and checks every offset
+ * (docs/design/direct-reads.md). The reader writes nothing, never waits, and checks every offset
  * against the size of its mapping. A read has three stages:
  *
  *   1. store_reader_copy copies each key's value and verifies its checksum. A large value also

@@ -6,7 +6,7 @@
  * and waits for them to be durable before anything is sent: then no single damaged copy can make a
  * node use an incarnation twice.
  *
- * Copy (first 128 bytes of its block, rest zero; docs/internals/storage-format.md)
+ * Copy (first 128 bytes of its block, rest zero; docs/design/storage-format.md)
  *   0  u64 magic "CAIRNSUP"   8  u32 format           12  u32 CRC32C of bytes 8..11, 16..127
  *  16  u64 generation        24  u64 cluster id       32  u64 disk id (random, at format)
  *  40  u64 shape fingerprint 48  u64 device bytes     56  u32 incarnation

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The permission check for named clients (docs/operations/authentication.md). */
+/* The permission check for named clients (docs/guides/authentication.md). */
 #ifndef CAIRN_DATAPLANE_AUTH_ACCESS_H
 #define CAIRN_DATAPLANE_AUTH_ACCESS_H
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A worker's authentication state (docs/internals/authentication.md). Each channel belongs to one
+ * A worker's authentication state (docs/design/authentication.md). Each channel belongs to one
  * shard and therefore to one worker. The worker sends to a peer on an outbound channel that it
  * initiated. It receives on inbound channels, which also carry its replies to clients.
  *

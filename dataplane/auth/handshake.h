@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The handshake that creates a channel from a shared secret (docs/internals/authentication.md).
+ * The handshake that creates a channel from a shared secret (docs/design/authentication.md).
  *
  *   initiator                                   responder
  *      OFFER   Ni, MAC(Ni)              ->

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * State shared by all components of a worker: identity, time, replicas and counters. Each component
- * also has its own structure and depends only on lower layers (docs/internals/architecture.md).
+ * also has its own structure and depends only on lower layers (docs/design/architecture.md).
  */
 #ifndef CAIRN_DATAPLANE_BASE_BASE_H
 #define CAIRN_DATAPLANE_BASE_BASE_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a node's workers share with the thread that ends client leases (docs/internals/leases.md).
+/* What a node's workers share with the thread that ends client leases (docs/design/leases.md).
  */
 #ifndef CAIRN_DATAPLANE_BASE_LEASE_BOARD_H
 #define CAIRN_DATAPLANE_BASE_LEASE_BOARD_H

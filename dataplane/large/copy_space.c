@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Finds space for the body of a COPY, or of a Raft entry that cannot commit without this node
- * (docs/internals/large-values.md, Lack of space).
+ * (docs/design/large-values.md, Lack of space).
  *
  * A node that is catching up keeps a key's old body until the new one is complete. The store and
  * the log each have spare space for one body of maximum size, so that both versions fit.

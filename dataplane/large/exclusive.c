@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Writes large values one at a time when the nodes lack the space for one from each of them
- * (docs/internals/large-values.md, Exclusive uploads). Such an upload starts only if the worker
+ * (docs/design/large-values.md, Exclusive uploads). Such an upload starts only if the worker
  * holds no other unreferenced body, and its update starts only once the members have the body.
  * Until then it can be abandoned for a competing one, and the client then sends it again.
  */

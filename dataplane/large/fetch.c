@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Fetches missing bodies (docs/internals/large-values.md). Each fragment is logged on arrival, and
+ * Fetches missing bodies (docs/design/large-values.md). Each fragment is logged on arrival, and
  * the message that refers to the body is delivered when the body is complete. Unless the body is
  * pushed, a client's update also waits until the peers have it, so that it blocks its key no longer
  * than a small value would.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Admission of client updates with large values: each is refused, queued or fetched
- * (docs/internals/large-values.md).
+ * (docs/design/large-values.md).
  */
 #include "dataplane/large/large_priv.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Transfer of large values between clients and nodes (docs/internals/large-values.md). A message
+ * Transfer of large values between clients and nodes (docs/design/large-values.md). A message
  * that refers to a missing payload ("body") is held until the body has arrived, and is then
  * delivered. If the transfer fails, the message is dropped.
  */

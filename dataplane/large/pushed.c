@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Accepts bodies whose fragments were pushed ahead of their message, and decides whether to push
- * them on to the peers (docs/internals/large-values.md). A staged fragment takes no space in the
+ * them on to the peers (docs/design/large-values.md). A staged fragment takes no space in the
  * store or the log until its message has been admitted.
  */
 #include "dataplane/large/large_priv.h"

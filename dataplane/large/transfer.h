@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * An incoming body and the message that waits for it (docs/internals/large-values.md).
+ * An incoming body and the message that waits for it (docs/design/large-values.md).
  *
  *           requested           complete               replicated         delivered
  *     NONE ----------> FETCHING --------> REPLICATING -----------> READY ----------> NONE

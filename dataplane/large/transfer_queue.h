@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A fair queue of client updates whose large values cannot be fetched yet, because too many
- * transfers are in flight (docs/internals/large-values.md). Sessions hash to FIFO lanes that are
+ * transfers are in flight (docs/design/large-values.md). Sessions hash to FIFO lanes that are
  * served round-robin, so a busy or slow client does not delay the others.
  */
 #ifndef CAIRN_DATAPLANE_LARGE_TRANSFER_QUEUE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Retention, recovery and compaction of large-value bodies (docs/internals/large-values.md).
+ * Retention, recovery and compaction of large-value bodies (docs/design/large-values.md).
  *
  * Fragments precede the update that refers to them in the log, and dropping a body is logged too.
  * At each log position, recovery therefore holds the same bodies as the running worker did and

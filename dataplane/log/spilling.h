@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Moves the snapshot chunks of hosted databases to the worker's spill file, and scrubs that file
- * (docs/internals/hosted-space.md#spilling). All functions may be called without a spill file. If
+ * (docs/design/hosted-space.md#spilling). All functions may be called without a spill file. If
  * the file fails, the process stops (worker_config.on_spill_failure).
  */
 #ifndef CAIRN_DATAPLANE_LOG_SPILLING_H

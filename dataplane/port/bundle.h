@@ -7,7 +7,7 @@
  * A path connects one shard's port with a peer or client. It carries bundles only while a recent
  * probe has confirmed their size in both directions. Paths are per shard, because routers, bonds
  * and NATs may treat each UDP port differently. Nodes and clients share this code, which performs
- * no I/O. docs/internals/wire-format.md describes the bytes.
+ * no I/O. docs/design/wire-format.md describes the bytes.
  *
  * Between kernel sockets, a path may also carry trains: packets that cross the kernel as a single
  * message (gso.h). A train has one destination port, so the paths of one worker elect a lead path,

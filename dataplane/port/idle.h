@@ -85,7 +85,7 @@ void idle_wait(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns);
 
 /*
  * idle_clock_ns: the polling thread's clock, in which leases, promises, elections and all timeouts
- * of a node are counted (docs/internals/membership.md, Clocks). No time service slews it
+ * of a node are counted (docs/design/membership.md, Clocks). No time service slews it
  * (CLOCK_MONOTONIC_RAW), and time in which the machine was suspended has passed on it, too. The
  * same for all threads of the process; never goes back in one of them. No system call.
  */

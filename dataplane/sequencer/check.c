@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The invariants of one worker's sequencer (docs/internals/state-machines.md). */
+/* The invariants of one worker's sequencer (docs/design/state-machines.md). */
 #include "dataplane/sequencer/sequencer_priv.h"
 
 static bool has_timer(const struct sequencer *q)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Commits whole transactions in one round (docs/internals/sequencer.md). With the Hermes engine,
+ * Commits whole transactions in one round (docs/design/transactions.md). With the Hermes engine,
  * worker 0 of one member queues clients' programs (queue.c, upload.c) and evaluates them in batches
  * (leader.c), for which each worker fences and copies its keys (keys.c). On every node, worker 0
  * follows the resulting sequence record (record.c), and each worker installs its parts (parts.c).

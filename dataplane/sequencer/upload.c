@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Fetches a program that was not pushed with its request. To the client, this is the transfer of a
- * large value (docs/internals/large-values.md), but the program is neither stored nor logged.
+ * large value (docs/design/large-values.md), but the program is neither stored nor logged.
  */
 #include "dataplane/sequencer/sequencer_priv.h"
 

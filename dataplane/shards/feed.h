@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The change feed remembers which watched keys have changed recently (docs/internals/watches.md).
+ * The change feed remembers which watched keys have changed recently (docs/design/backups.md).
  *
  * A topic is a key or prefix that clients watch in one shard. All topics of a worker share one ring
  * of changes, in which the changes of each topic are linked. A cursor is the number of the last

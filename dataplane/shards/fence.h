@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Screens a worker's messages for the sequencer (docs/internals/sequencer.md). While the sequencer
+ * Screens a worker's messages for the sequencer (docs/design/transactions.md). While the sequencer
  * evaluates a batch, or a client has a hold, the fence parks the updates of the keys involved. No
  * update commits without this node's acknowledgement, so those keys cannot change anywhere. With
  * the Raft engine, the fence only provides fairness.

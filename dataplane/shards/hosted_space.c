@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Keeps the unused part of the hosted databases' space free (docs/internals/hosted-space.md). Other
+ * Keeps the unused part of the hosted databases' space free (docs/design/hosted-space.md). Other
  * writers see that part as occupied, so they are refused while the hosted databases still fit.
  */
 #include "dataplane/shards/shards.h"

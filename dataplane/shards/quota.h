@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Applies the cluster's quota to one worker (docs/internals/quota.md). Admission control sees the
+ * Applies the cluster's quota to one worker (docs/design/quota.md). Admission control sees the
  * worker's store and log as if they were on the smallest data node, so whatever it admits fits
  * every node, including the absent ones.
  */

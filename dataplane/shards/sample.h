@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Samples keys for replica verification (docs/internals/verification.md).
+ * Samples keys for replica verification (docs/design/verification.md).
  *
  * Replicas are never read at the same instant, so they may never show the same version of a hot
  * key. A shard can therefore follow a key: of all versions that it installs meanwhile, it keeps a

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A worker's SCAN requests in progress (docs/internals/ranges.md). scan.c schedules them,
+ * A worker's SCAN requests in progress (docs/design/ranges.md). scan.c schedules them,
  * scan_search.c finds their keys, and scan_index.c decides when to extend the ordered index.
  */
 #ifndef CAIRN_DATAPLANE_SHARDS_SCAN_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The memory through which worker 0, which owns the sequence record, directs all workers of its
- * node (docs/internals/sequencer.md). Worker 0 posts an order, and changes the data that belongs to
+ * node (docs/design/transactions.md). Worker 0 posts an order, and changes the data that belongs to
  * it only after every worker has reported that it has finished with that data. There are no locks.
  */
 #ifndef CAIRN_DATAPLANE_SHARDS_SEQUENCE_BOARD_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Briefly refuses new writes, so that a backup can read all keys as of one instant
- * (docs/internals/cuts.md). No guarantee depends on a pause, so its messages may be lost.
+ * (docs/design/backups.md). No guarantee depends on a pause, so its messages may be lost.
  */
 #ifndef CAIRN_DATAPLANE_SHARDS_WRITE_PAUSE_H
 #define CAIRN_DATAPLANE_SHARDS_WRITE_PAUSE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * How a client obtains rings from a node (docs/internals/shared-memory.md). The client connects to
+ * How a client obtains rings from a node (docs/design/shared-memory.md). The client connects to
  * an abstract SOCK_SEQPACKET socket and sends a shm_hello. The node responds with a shm_offer, or
  * closes the connection. The rings are valid until either side closes the connection.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Lets the hosts of a hosted database show each other that they are alive, without a disk write
- * (docs/internals/hosted.md, Idle databases). The hosts and worker 0 map one file, which outlives
+ * (docs/design/hosted.md, Idle databases). The hosts and worker 0 map one file, which outlives
  * them. Worker 0 sends every change of its node's row to the peers, which store it in the same row.
  * Pulses can be lost, so they only ever postpone work.
  */

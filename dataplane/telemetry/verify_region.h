@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The results of replica verification (docs/internals/verification.md), in a file that the workers
+ * The results of replica verification (docs/design/verification.md), in a file that the workers
  * and cairnd map. Each worker writes its own slot, and cairnd writes only `requested`.
  */
 #ifndef CAIRN_DATAPLANE_TELEMETRY_VERIFY_REGION_H

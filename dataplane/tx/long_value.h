@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Presents a long inline value as a large value (docs/internals/large-values.md) to a client that
+ * Presents a long inline value as a large value (docs/design/large-values.md) to a client that
  * predates such values, or whose path cannot carry one in a single datagram.
  *
  * The reference's name consists of the entry's index and a hash of the value, so the value can be

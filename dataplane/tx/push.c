@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Sends the fragments of a body just ahead of the message that refers to it, which saves the
- * receiver a round trip (docs/internals/large-values.md). Pushing is always optional, because a
+ * receiver a round trip (docs/design/large-values.md). Pushing is always optional, because a
  * receiver requests any body that it lacks.
  */
 #include "dataplane/tx/tx.h"

@@ -2,7 +2,7 @@
 /*
  * Decides from samples whether the replicas of a key are equal. A round is one sample from each
  * replica, all taken in the same view and after the previous round has ended.
- * docs/internals/verification.md explains why updates in flight cannot cause VERDICT_DIFFERENT.
+ * docs/design/verification.md explains why updates in flight cannot cause VERDICT_DIFFERENT.
  */
 #ifndef CAIRN_DATAPLANE_VERIFY_JUDGE_H
 #define CAIRN_DATAPLANE_VERIFY_JUDGE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Replica verification (docs/internals/verification.md). In a pass over a shard, one node, the
+ * Replica verification (docs/design/verification.md). In a pass over a shard, one node, the
  * driver, compares every key that any replica holds. A worker drives one pass at a time, responds
  * to the passes of other nodes, and shares the latest result of each shard with its peers.
  */

@@ -213,7 +213,7 @@ static int check_machine(const struct config *c, const char *file)
 	if (c->timers_source == CONFIG_TIMERS_SHARED)
 		fprintf(stderr,
 			"note: the workers have no dedicated physical cores, so the node uses "
-			"longer timers, with a lease of %u ms (see docs/operations/timers.md)\n",
+			"longer timers, with a lease of %u ms (see docs/guides/timers.md)\n",
 			(unsigned)(c->timers_lease_us / 1000));
 	if (shards != 0)
 		fprintf(stderr,

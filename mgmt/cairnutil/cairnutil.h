@@ -13,7 +13,7 @@
 
 #define WAL_BYTES_MIN (8ull << 20) /* of each stream */
 
-#define CAIRNUTIL_RUNBOOK "docs/operations/disaster-recovery.md"
+#define CAIRNUTIL_RUNBOOK "docs/guides/disaster-recovery.md"
 
 enum cairnutil_exit {
 	CAIRNUTIL_DONE = 0,

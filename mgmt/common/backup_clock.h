@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The clock that dates a node's backups (docs/internals/cuts.md). It continues steadily from the
+ * The clock that dates a node's backups (docs/design/backups.md). It continues steadily from the
  * last time on which a majority of the nodes agreed. cairnd shares it with its commands through a
  * file next to its control socket. Use it from one thread.
  */

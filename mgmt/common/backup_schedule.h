@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The cluster's backup schedule (docs/internals/backups.md). Every node has it as a JSON file next
+ * The cluster's backup schedule (docs/design/backups.md). Every node has it as a JSON file next
  * to its configuration file. Only root can read it, because it holds the destination's credentials.
  *
  *   destination   a directory or REMOTE:PATH

@@ -353,7 +353,7 @@ static int wrong_timer(const struct config_check *k, const char *key, const char
 	return problem_cure(k->p, "raise %s, or lower the timer that it depends on", name);
 }
 
-/* What the times of the view service must be to each other; why: docs/internals/membership.md. */
+/* What the times of the view service must be to each other; why: docs/design/membership.md. */
 static int check_service(const struct config_check *k)
 {
 	const struct config *c = k->c;
@@ -548,7 +548,7 @@ static int not_finished(const struct config *c, const char *path, struct problem
 	return problem_cure(
 		p,
 		"if the other nodes are back, roll the recovery back (see "
-		"docs/operations/disaster-recovery.md). If they are lost, stop the node and rerun, "
+		"docs/guides/disaster-recovery.md). If they are lost, stop the node and rerun, "
 		"with the same report files if any: cairnutil recover --unsafe --config %s",
 		c->file);
 }
@@ -564,7 +564,7 @@ int config_owns_log(const struct config *c, const struct superblock *sb, uint16_
 			p,
 			"an unsafe recovery gave this node a new cluster ID. If the other nodes "
 			"are lost, set [cluster] id = \"%016llx\". If they are back, roll the "
-			"recovery back (see docs/operations/disaster-recovery.md)",
+			"recovery back (see docs/guides/disaster-recovery.md)",
 			(unsigned long long)sb->cluster);
 	}
 	if (sb->cluster != c->cluster_id)

@@ -192,7 +192,7 @@ const struct config_key config_keys[] = {
 	  .help = "Interval between view service messages: reports to the voters, read lease\n"
 		  "requests and leader heartbeats. If you set this or the following timers, use\n"
 		  "the same values on every node. A node without dedicated cores replaces some\n"
-		  "defaults with longer ones; see docs/operations/timers.md." },
+		  "defaults with longer ones; see docs/guides/timers.md." },
 	{ "timers", "election_us", CONFIG_NUMBER, AT(timers_election_us), .min = 1000,
 	  .max = 60000000, .value = "20000",
 	  .help = "Election timeout. A node starts an election after one to two times this\n"
@@ -202,7 +202,7 @@ const struct config_key config_keys[] = {
 	  .help = "Read lease duration. A member may serve this long after its last contact with\n"
 		  "a majority, and is not replaced until then. Renewal does not need a leader.\n"
 		  "At least 8 times heartbeat_us. To change it on a running cluster, restart\n"
-		  "the nodes one at a time as described in docs/operations/timers.md." },
+		  "the nodes one at a time as described in docs/guides/timers.md." },
 	{ "timers", "detect_us", CONFIG_NUMBER, AT(timers_detect_us), .min = 1000, .max = 60000000,
 	  .value = "30000",
 	  .help = "Failure detection timeout. A node that sends nothing for this long is\n"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The settings [redis] address and [hosted] addresses (docs/internals/service-addresses.md). */
+/* The settings [redis] address and [hosted] addresses (docs/design/service-addresses.md). */
 #ifndef CAIRN_MGMT_COMMON_SERVICE_ADDRESS_H
 #define CAIRN_MGMT_COMMON_SERVICE_ADDRESS_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * How the dataplane shares its workers' stores with the Redis gateway
- * (docs/internals/direct-reads.md). The gateway takes a shared flock on STORE_SHARE_LOCK and
+ * (docs/design/direct-reads.md). The gateway takes a shared flock on STORE_SHARE_LOCK and
  * connects to STORE_SHARE_SOCKET. The dataplane sends a store_offer and closes the connection.
  */
 #ifndef CAIRN_MGMT_COMMON_STORE_SHARE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Replicates the key file (docs/internals/authentication.md) in a Paxos register.
+ * Replicates the key file (docs/design/authentication.md) in a Paxos register.
  *
  * This code performs no I/O and reads no clock. One thread owns the structure.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A Paxos register that holds one text (docs/internals/authentication.md). Its acceptors are the
+ * A Paxos register that holds one text (docs/design/authentication.md). Its acceptors are the
  * voters of the view service. Every message is encrypted and carries its sender's complete acceptor
  * state, so any message may be lost, duplicated or reordered.
  *

@@ -119,7 +119,7 @@ static int not_formatted(struct node_worker *w, const char *path, const char *wh
 	return problem_cure(&w->problem,
 			    "check that the disk is mounted, then run: cairnctl node start %s. If "
 			    "the disk is lost and a majority is running, run: cairnctl node "
-			    "replace %s. Otherwise see docs/operations/disaster-recovery.md. "
+			    "replace %s. Otherwise see docs/guides/disaster-recovery.md. "
 			    "Format a new node with cairnctl cluster init -c %s, adding --join if "
 			    "the cluster exists",
 			    c->node_name, c->node_name, c->file);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The thread that resolves abandoned locks (docs/internals/transactions.md) and ends leases
- * (docs/internals/leases.md). Workers report locks through a pipe. The thread is a client of its
+ * The thread that resolves abandoned locks (docs/design/transactions.md) and ends leases
+ * (docs/design/leases.md). Workers report locks through a pipe. The thread is a client of its
  * own node, over shared-memory rings, and sleeps while it has nothing to do.
  */
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Populates a store's memory with transparent huge pages shortly before its worker needs them
- * (docs/internals/architecture.md). The worker never waits for this. If it gets ahead, it takes
+ * (docs/design/architecture.md). The worker never waits for this. If it gets ahead, it takes
  * ordinary page faults, and those pages are merged later.
  */
 #ifndef CAIRN_MGMT_DATAPLANE_POPULATOR_H

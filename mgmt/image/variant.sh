@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # variant.sh IMAGE OUT SECTOR_BYTES [BOARD]: rewrites a generic image for another sector size or
 # with a board's boot firmware. The system file is unchanged, so all variants use the same updates.
-# docs/operations/hardware.md describes the files in boards/.
+# docs/guides/hardware.md describes the files in boards/.
 set -eu -o pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 image=$1 out=$2 sector_bytes=$3 board=${4:-}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Parses the input of `cairnctl kv txn`. docs/clients/transactions.md defines the syntax. */
+/* Parses the input of `cairnctl kv txn`. docs/guides/transactions.md defines the syntax. */
 #ifndef CAIRN_MGMT_KV_TXN_SCRIPT_H
 #define CAIRN_MGMT_KV_TXN_SCRIPT_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * lab.h: `cairnctl lab ...`: a whole cluster on this machine, made of real processes. See
- * lab_state.h for its folder, docs/operations/lab.md for its use. Handlers of the command table.
+ * lab_state.h for its folder, docs/guides/lab.md for its use. Handlers of the command table.
  */
 #ifndef CAIRN_MGMT_LAB_LAB_H
 #define CAIRN_MGMT_LAB_LAB_H

@@ -35,7 +35,7 @@ Each node reads one configuration file, `/etc/cairn/node.toml` in a packaged ins
 needs only the required settings and any overrides. `cairnd -c FILE --check` validates it, and
 `cairnd -c FILE --show-config` prints the effective settings.
 
-[`cairnctl config`](../operations/settings.md) changes settings on a running cluster. If you edit
+[`cairnctl config`](../guides/settings.md) changes settings on a running cluster. If you edit
 the file instead, `systemctl reload cairn` applies changes to `[metrics]`, `[redis]`, `[hosted]`,
 `[control] listen` and the `control` addresses of peers. Changes to the control socket or the
 `[node]` directories require a restart of `cairnd`. Other changes take effect when the dataplane

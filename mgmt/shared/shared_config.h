@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The configuration that a cluster holds for all its nodes (docs/internals/provisioning.md). It is
+ * The configuration that a cluster holds for all its nodes (docs/design/provisioning.md). It is
  * a JSON object with a "revision" and these entries, each with a "value" and the "id" of its
  * change:
  *

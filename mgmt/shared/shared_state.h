@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The files through which cairnd and cairnctl use the register of the shared configuration, which
- * the dataplane runs (docs/internals/provisioning.md). Only the node's user can access the two
+ * the dataplane runs (docs/design/provisioning.md). Only the node's user can access the two
  * that hold its text.
  */
 #ifndef CAIRN_MGMT_SHARED_SHARED_STATE_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The checks of `cairn-bench qualify`. Each appends findings to a struct qualify. None writes to
- * the cluster or opens a log for writing. docs/internals/qualification.md lists the thresholds.
+ * the cluster or opens a log for writing. docs/design/qualification.md lists the thresholds.
  */
 #ifndef CAIRN_PERF_QUALIFY_QUALIFY_H
 #define CAIRN_PERF_QUALIFY_QUALIFY_H

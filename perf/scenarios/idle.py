@@ -26,7 +26,7 @@ RAFT_TYPES = {7: "heartbeat", 8: "heartbeat response", 32: "report", 33: "grant"
 
 
 def messages(packet: bytes) -> list[tuple[str, int]]:
-    """Split a packet's bytes by message type (docs/internals/wire-format.md)."""
+    """Split a packet's bytes by message type (docs/design/wire-format.md)."""
     kind = packet[UDP_END + 3] & 0x7f
     if kind != 4:
         return [(KINDS.get(kind, "other"), len(packet))]

@@ -107,7 +107,7 @@ static inline void entry_set_value(struct entry *e, const uint8_t *value, uint16
 
 /*
  * entry_is_unbased: an RMW of a key that its coordinator had no entry of, its tombstone forgotten:
- * the version says nothing about the one before (docs/internals/hermes.md, Tombstones).
+ * the version says nothing about the one before (docs/design/hermes.md, Tombstones).
  */
 static inline bool entry_is_unbased(uint8_t flags, uint64_t version, uint32_t base)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The key with which a Redis gateway announces a flush (docs/internals/ranges.md). It counts
+ * The key with which a Redis gateway announces a flush (docs/design/ranges.md). It counts
  * only while it has a TTL, so it ends with its gateway. Its value is:
  *
  *   0  u64 owner   8  u8 enum flush_stage   9  up to FLUSH_RULES_MAX rules

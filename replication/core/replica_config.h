@@ -39,7 +39,7 @@ struct replica_config {
 	uint64_t hello_ns;	/* interval of HELLO to each peer */
 	uint64_t queue_ns;	/* target of congestion control; 0 keeps windows fixed */
 	/*
-	 * A joiner (docs/internals/hermes.md, Join). join_delta: with engine Hermes a node that
+	 * A joiner (docs/design/hermes.md, Join). join_delta: with engine Hermes a node that
 	 * comes back compares what it holds with a member's, else it drops it. How fast it may copy
 	 * (a quarter of what is only compared counts), 0: as fast as it can; how many questions may
 	 * be under way, and of how many places of the donor's store each may go on by itself

@@ -12,7 +12,7 @@
 #define NODES_MAX	  7u	     /* replicas of one shard */
 #define KEY_BYTES_MAX	  512u	     /* keys are 1..512 bytes */
 #define VALUE_BYTES_MAX	  848u	     /* in a request; a client sends a larger value as a body */
-#define BODY_BYTES_MAX	  (1u << 20) /* docs/internals/large-values.md */
+#define BODY_BYTES_MAX	  (1u << 20) /* docs/design/large-values.md */
 #define PIECE_BYTES	  1360u	     /* of a body, in a message, in memory, in the log */
 #define UPDATE_BYTES_MAX  (KEY_BYTES_MAX + VALUE_BYTES_MAX)
 #define SHARDS_MAX	  64u	    /* shards of one cluster, fixed at format */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Metadata that precedes a value (ENTRY_META). A value too large for one message is stored and sent
- * separately as a "body" (docs/internals/large-values.md), and the entry then holds only metadata
+ * separately as a "body" (docs/design/large-values.md), and the entry then holds only metadata
  * that refers to it. The engines treat metadata as part of the value.
  *
  *   0  u8 length of the metadata   1  u8 bitmap of the fields that follow, in this order

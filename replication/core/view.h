@@ -3,7 +3,7 @@
  * view.h: who takes part, since when, in which incarnation. Whoever decides on views (the view
  * service; a script in tests) hands each node a sequence of them, epochs growing, some perhaps left
  * out, each node at its own time. An update needs the ACK of every node in the write set, members
- * and shadows; only members serve clients (docs/internals/hermes.md, Views).
+ * and shadows; only members serve clients (docs/design/hermes.md, Views).
  *
  * The decider promises: a node leaves the write set, or stops being a member, only after its lease
  * has surely expired or its incarnation can surely not answer (M-LEASE-GAP); who left comes back in

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Write combining (docs/internals/hermes.md). The coordinator applies the updates queued on a key
+ * Write combining (docs/design/hermes.md). The coordinator applies the updates queued on a key
  * in order and replicates only the final value. The key's front op drives the protocol. The other
  * requests stay at the head of the queue until the update commits, so an abort need not requeue
  * them.

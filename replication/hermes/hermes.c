@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The per-key protocol. docs/internals/hermes.md explains where its rules differ from the published
+ * The per-key protocol. docs/design/hermes.md explains where its rules differ from the published
  * table: updates start only from Valid; nobody validates a value that has a rival; and the live
  * coordinator of an RMW does not acknowledge a replay of it, so that "aborted" is never said of an
  * RMW that somebody else has committed.

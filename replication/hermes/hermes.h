@@ -27,7 +27,7 @@
  * runs: to INVALID.
  *
  * WRITE and REPLAY go to INVALID instead, without VAL, when all acked but somebody holds a newer
- * update: nobody may start from a value that has a rival (docs/internals/hermes.md, Differences
+ * update: nobody may start from a value that has a rival (docs/design/hermes.md, Differences
  * from the paper, 2).
  *
  * Who may move: WRITE only by the coordinator of its own update; REPLAY by whoever waits for the

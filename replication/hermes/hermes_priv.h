@@ -62,7 +62,7 @@ struct op {
 	bool counts;	/* its answer has a number */
 	bool newer;	/* somebody acknowledged with a newer ts than target */
 	bool validated; /* in Trans: the newer update is known to be committed */
-	bool retry;	/* was sent to another node before: RMW rules (docs/internals/hermes.md) */
+	bool retry;	/* was sent to another node before: RMW rules (docs/design/hermes.md) */
 	bool armed;	/* on the timer wheel */
 	bool ready;	/* its index is in the ready ring (survives free and alloc) */
 	uint8_t combined; /* front: requests in its combined update, including itself; else 0 */
@@ -100,7 +100,7 @@ struct held {
 #define GUARD_UNPROVEN 0x02u /* some of it is unproven: absent, until a member confirms it */
 
 /*
- * join: how a shadow copies everything from a member, chunk by chunk (docs/internals/hermes.md,
+ * join: how a shadow copies everything from a member, chunk by chunk (docs/design/hermes.md,
  * Join).
  */
 struct join {

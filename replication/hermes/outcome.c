@@ -22,7 +22,7 @@ static WITHIN struct session_outcome *outcome_of(const struct replica *r, const 
  * false: nobody knows. If it was made from this very update, then everybody has that, and it took
  * effect. If not, they are rivals: nobody ever validated an RMW that has a rival, and never will;
  * while a blind write may have happened just before, or be known to nobody else
- * (docs/internals/hermes.md, Retries).
+ * (docs/design/hermes.md, Retries).
  */
 static WITHIN void settle(struct session_outcome *o, const struct entry *e, bool known,
 			  struct op_ts base)

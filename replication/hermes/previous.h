@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The previous values of hot keys (docs/internals/hermes.md, Reads of a hot key).
+ * The previous values of hot keys (docs/design/hermes.md, Reads of a hot key).
  *
  * H-READ-PREVIOUS: no update commits without this node's acknowledgement. The value that an update
  * has replaced is therefore current until the node acknowledges any later update of the key, or

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The engine's side of the sequencer (docs/internals/sequencer.md). The sequence record is an
+ * The engine's side of the sequencer (docs/design/transactions.md). The sequence record is an
  * ordinary key, except that a node counts as holding it only when its parts are durable too. A
  * client's transaction is an operation on that key, which waits outside the key's queue until the
  * sequencer includes it in a record.

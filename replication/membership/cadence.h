@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Slows the heartbeats of an idle cluster (docs/internals/membership.md, Idle clusters).
+ * Slows the heartbeats of an idle cluster (docs/design/membership.md, Idle clusters).
  *
  * A node that has nothing to do offers config.idle_ns in its reports. It uses a longer interval
  * only while every registered node offers one, so a peer with short timeouts or of an older release

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Records the capacity of each data node in the cluster state, so that the node limits the quota
- * even while it is absent (docs/internals/quota.md).
+ * even while it is absent (docs/design/quota.md).
  */
 #ifndef CAIRN_REPLICATION_MEMBERSHIP_CAPACITIES_H
 #define CAIRN_REPLICATION_MEMBERSHIP_CAPACITIES_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Evidence that the cluster has resumed without acknowledged writes (docs/internals/membership.md).
+ * Evidence that the cluster has resumed without acknowledged writes (docs/design/membership.md).
  *
  * Each member logs how long its peers' logs are (struct evidence_positions). When nodes resume from
  * their disks without another node, the cluster state records how long their logs were (struct

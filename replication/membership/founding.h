@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Keeps empty disks from replacing a cluster (docs/internals/membership.md, Bootstrap).
+ * Keeps empty disks from replacing a cluster (docs/design/membership.md, Bootstrap).
  *
  * The vote of a disk that the candidate's log does not register counts only if every voter has
  * voted. No disk is registered at first, so a new cluster needs all its founders. A founder with

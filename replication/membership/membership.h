@@ -6,7 +6,7 @@
  * epoch is the log index of the entry that made it (M-EPOCH-LOG). The leader of the group watches
  * the nodes and proposes one change at a time, from what is to what is wanted.
  *
- * Leases (docs/internals/membership.md). A member asks all voters, again and again; a voter's grant
+ * Leases (docs/design/membership.md). A member asks all voters, again and again; a voter's grant
  * is a promise not to take part in excluding that incarnation for lease_ns. A member may serve
  * while a majority's promises last, counted from when it asked. A voter that has promised
  * acknowledges an entry that excludes the member only once the promise has run out or is void, so

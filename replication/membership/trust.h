@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Whether a node's disk is trusted or suspect (docs/internals/membership.md, Suspect disks). Each
+ * Whether a node's disk is trusted or suspect (docs/design/membership.md, Suspect disks). Each
  * node decides this for its own disk, and reports it to its peers.
  *
  *   SUSPECT ---> TRUSTED   when the log is as long as it was at a clean stop,

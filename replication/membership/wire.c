@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Payloads of the view service's own messages, little-endian (docs/internals/wire-format.md).
+ * Payloads of the view service's own messages, little-endian (docs/design/wire-format.md).
  *
  * REPORT (72 bytes)
  *   0  u64 seq     8  u64 revision   16  u64 sent_ns   24  u64 disk_ns   32  u32 epoch

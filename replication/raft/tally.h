@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The responses to one round of pre-votes or votes, and the pure function that decides the round.
- * All sets are bitmaps of node IDs. docs/internals/raft.md gives the reason for each rule.
+ * All sets are bitmaps of node IDs. docs/design/raft.md gives the reason for each rule.
  */
 #ifndef CAIRN_REPLICATION_RAFT_TALLY_H
 #define CAIRN_REPLICATION_RAFT_TALLY_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Finds the large-value payloads that entries and pending requests refer to
- * (docs/internals/large-values.md).
+ * (docs/design/large-values.md).
  */
 #include "replication/raft_shard/raft_shard_priv.h"
 

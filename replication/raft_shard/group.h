@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A group is a transaction in the log (docs/internals/sequencer.md). It consists of consecutive
+ * A group is a transaction in the log (docs/design/transactions.md). It consists of consecutive
  * entries of one term, which have RAFT_SHARD_GROUPED and the index before the group in `seen`:
  *
  *   - A write is a PUT, DEL or EDIT of client 0, and belongs to no session.

@@ -5,7 +5,7 @@
  * Hermes. Any node takes requests: updates go to the leader and are answered by the node that was
  * asked, once it has applied them itself; reads are served at the leader by its lease, elsewhere at
  * a read index. What became of clients' requests is part of the replicated state, the same at every
- * node (S-ONCE). docs/internals/raft.md tells the rest.
+ * node (S-ONCE). docs/design/raft.md tells the rest.
  *
  * Beside replica.c only cairnutil includes this, for the records, and tests.
  */

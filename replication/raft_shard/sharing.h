@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Keeps the leaders of shards that share a store from overfilling it together
- * (docs/internals/quota.md, Raft shards that share a store). A leader may lag arbitrarily far in
+ * (docs/design/quota.md, Raft shards that share a store). A leader may lag arbitrarily far in
  * the other shards, so it cannot rely on its own store alone.
  */
 #ifndef CAIRN_REPLICATION_RAFT_SHARD_SHARING_H

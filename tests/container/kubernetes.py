@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """kubernetes.py ARCHIVE [STEP...]: installs the Helm chart in a single-machine Kubernetes, and
-follows docs/operations/kubernetes.md under load. No acknowledged write may be lost. Needs root.
+follows docs/guides/kubernetes.md under load. No acknowledged write may be lost. Needs root.
 
 The steps after the installation are independent, and the arguments select some of them.
 """
@@ -24,7 +24,7 @@ from harness.lab import Failed, expect, main, note
 from harness.resp import Client
 
 CHART = ROOT / "mgmt/container/chart"
-MANUAL = (ROOT / "docs/operations/kubernetes.md").read_text()
+MANUAL = (ROOT / "docs/guides/kubernetes.md").read_text()
 IMAGE = "cairn:" + re.search(r"appVersion: (.*)", (CHART / "Chart.yaml").read_text())[1]
 GATEWAY = "cairn-redis.default.svc:6380"
 WAIT = "--wait", "--timeout", "8m"

@@ -19,7 +19,7 @@ from guest import DATA_PORT, Guest
 from guest_cluster import enter, expect, note, run, until
 from harness.smoke.operations.browser import Browser
 
-DOCS = Path(__file__).resolve().parents[2] / "docs/operations"
+DOCS = Path(__file__).resolve().parents[2] / "docs/guides"
 DISK_MIB = 2100
 
 

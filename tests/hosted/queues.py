@@ -32,7 +32,7 @@ from isolation import Lab
 from rig import expect, free_port, is_running, labs, note, until
 
 HERE = pathlib.Path(__file__).resolve().parent
-DOCS = HERE.parent.parent / "docs" / "clients"
+DOCS = HERE.parent.parent / "docs" / "guides"
 DEBIAN_PACKAGES = """ruby-sidekiq python3-rq python3-celery python3-redis
     php-laravel-framework""".split()
 BACKLOG = 8  # at least this many jobs for each that the workers can take

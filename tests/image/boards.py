@@ -122,7 +122,7 @@ def main(directory):
         count = check_drivers(system, DeviceTree(generic.file(f"dtb/{name}")))
         print(f"passed: {name}, {count} nodes", flush=True)
     for name in sys.argv[2:] or sorted(path.name for path in BOARDS.iterdir()):
-        assert f"`{name}`" in (ROOT / "docs/operations/hardware.md").read_text(), name
+        assert f"`{name}`" in (ROOT / "docs/guides/hardware.md").read_text(), name
         run(ROOT / "mgmt/image/variant.sh", generic.path, directory / "board.img", 512, name)
         image = Image(directory / "board.img")
         assert image.file("EFI/BOOT/BOOTAA64.EFI")[:2] == b"MZ"

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""qemu.py: the commands of docs/operations/appliance.md for QEMU can be copied.
+"""qemu.py: the commands of docs/guides/appliance.md for QEMU can be copied.
 It takes them all, and has the data port where the page says.
 The machine is built, and stays off."""
 import json
@@ -21,7 +21,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 
 def read_page():
     """(its commands, the data port)"""
-    with open(os.path.join(HERE, "../../docs/operations/appliance.md"), encoding="utf-8") as f:
+    with open(os.path.join(HERE, "../../docs/guides/appliance.md"), encoding="utf-8") as f:
         part = f.read().partition("## In QEMU")[2].partition("\n## ")[0]
     device = re.search(r'`device = "pci:([0-9a-f:.]+)"`', part)
     commands = "\n".join(line[4:] for line in part.splitlines() if line.startswith("    "))

@@ -16,9 +16,9 @@ import off_site
 from hosts import (ROOT, SMALL, TIMERS, Host, expect, install, machines, main, note, on_all, repack,
                    until, upgraded)
 
-BACKUPS = "operations/backup-restore.md"
-MEMBERSHIP = "operations/membership.md"
-REMOTE = "operations/remote-access.md"
+BACKUPS = "guides/backup.md"
+MEMBERSHIP = "guides/membership.md"
+REMOTE = "guides/remote-access.md"
 NEW_ADDRESS = "10.77.0.151"  # as in the manual
 REDIS = "REDISCLI_AUTH=$(cat cairn.password) redis-cli --tls --cacert server.pem"
 
@@ -88,11 +88,11 @@ def prepare(server):
 
 
 def first_day(admin, servers):
-    admin.follow("getting-started.md", "cluster create", options=f"--redis {TIMERS}")
-    admin.follow("operations/authentication.md", "client add")
+    admin.follow("start/getting-started.md", "cluster create", options=f"--redis {TIMERS}")
+    admin.follow("guides/authentication.md", "client add")
     admin.certify("cache.example")
-    admin.follow("clients/redis.md", "cluster tls")
-    admin.follow("clients/hosted-databases.md", "hosted create", {"512MiB": "16MiB"},
+    admin.follow("guides/redis.md", "cluster tls")
+    admin.follow("guides/hosted-databases.md", "hosted create", {"512MiB": "16MiB"},
                  "--tls-port 6391")
     admin.application("kv put orders/paid/1 january")
     admin.redis(servers, 6380, "set session open")
@@ -128,7 +128,7 @@ def host_is_down(admin, colleague, servers):
     admin.run("cairnctl backups schedule --keep 1 --continuous off")
     servers[0].power_off()
     colleague.certify("renewed.example")
-    colleague.follow("clients/redis.md", "cluster tls")
+    colleague.follow("guides/redis.md", "cluster tls")
     colleague.send("server.pem", admin)
     colleague.run("cairnctl backups schedule --keep 30 --continuous 10s")
     admin.run("cairnctl backups take")
@@ -171,7 +171,7 @@ def maintenance(admin, colleague, servers):
 
     repack(admin.desk, 1)
     admin.desk.shell("mv 1/*.deb ~alice")
-    admin.follow("operations/upgrades.md", "cluster upgrade")
+    admin.follow("guides/upgrades.md", "cluster upgrade")
     expect(len(upgraded([first, mover, spare], 1)) == 3, "all machines have the new release")
 
 

@@ -11,8 +11,8 @@ sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
 from hosts import (Host, await_health, documented, expect, install, machines, main, note, on_all,
                    until)
 
-GUIDE = "getting-started.md"
-MEMBERSHIP = "operations/membership.md"
+GUIDE = "start/getting-started.md"
+MEMBERSHIP = "guides/membership.md"
 
 
 def follow_guide(desk, servers):
@@ -50,7 +50,7 @@ def check_secured(desk, servers):
 def rehearse(desk):
     """A directory stands in for the remote."""
     desk.shell("cairnctl backups take sealed && cairnctl kv put greeting changed")
-    for command in documented("operations/backup-restore.md", "Rehearsing a restore"):
+    for command in documented("guides/backup.md", "Rehearsing a restore"):
         desk.shell(command.replace("far:cairn", "sealed"))
     expect(desk.shell("cairnctl kv get greeting --context lab").stdout == "hello\n", "the lab")
     desk.shell("cairnctl lab down")
@@ -96,7 +96,7 @@ def test(build, _args):
         on_all(servers[3:], lambda server: install(server, "cairn", "cairn-tools"))
         servers[2].power_off()
         replace = documented(MEMBERSHIP, "Replacing a failed machine")
-        expect(replace == documented("operations/disaster-recovery.md", "A disk is lost"), replace)
+        expect(replace == documented("guides/disaster-recovery.md", "A disk is lost"), replace)
         note(desk.shell(*replace).stderr)
         note(desk.shell(*documented(MEMBERSHIP, "Adding a node")).stderr)
         living = servers[:2] + servers[3:]

@@ -11,7 +11,7 @@ from hosts import (SMALL, Host, documented, expect, install, machines, main, not
                    until)
 
 CREATE = f"cairnctl cluster create alice@node2 alice@node0 alice@node1 {SMALL}"
-REMOTE = "operations/remote-access.md"
+REMOTE = "guides/remote-access.md"
 PING = "REDISCLI_AUTH=$(cat cairn.password) redis-cli --tls --cacert server.pem -p 6380 -h {} ping"
 
 

@@ -2,7 +2,7 @@
 /*
  * Stale, suspect and blank disks, and cold starts. This file plays the part of the view service,
  * which marks a disk at its start and keeps the mark until the Raft core has cleared it. It also
- * decides which waits and losses the fault model permits (docs/concepts/guarantees.md).
+ * decides which waits and losses the fault model permits (docs/start/guarantees.md).
  */
 #include "tests/raft/fuzz.h"
 
@@ -247,7 +247,7 @@ bool fuzz_disk_permits_failure(const struct fuzz *f)
 		return false;
 	/*
 	 * A reused term makes different logs look equal, so no node could detect the loss. A skip
-	 * must prevent that, within the limits that docs/internals/raft.md lists.
+	 * must prevent that, within the limits that docs/design/raft.md lists.
 	 */
 	if (has_violated(rig, "R-ONE-LEADER") || has_violated(rig, "R-LOG-MATCH"))
 		return rig->skip_collided || d->followed_deposed || d->no_intact_voter;

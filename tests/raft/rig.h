@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * rig.h: up to seven members of one Raft group, production code of replication/raft/, with what
- * each of them has on disk, and the invariants R-* (docs/internals/raft.md), checked after every
+ * each of them has on disk, and the invariants R-* (docs/design/raft.md), checked after every
  * step. The rig knows everything: each node's log as its records say (the mirror), what of it is
  * durable, what was committed anywhere. Who drives it decides what travels when: cairn-raft-fuzz
  * (from a seed), cairn-raft-script (by hand), cairn-raft-model (in every order).

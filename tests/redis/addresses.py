@@ -302,7 +302,7 @@ def longest_pause(where, end):
 
 def pause(site):
     """Both clients start at the holder. A third, at a survivor, shows the cluster's own pause."""
-    page, rounds = (ROOT / "docs/clients/redis-failover.md").read_text(), []
+    page, rounds = (ROOT / "docs/guides/redis-failover.md").read_text(), []
     for _ in range(5):
         site.settle()
         old, path = site.holder(), Path(site.lab.path("haproxy.cfg"))

@@ -21,7 +21,7 @@ from harness.namespaces import isolate
 from harness.resp import Lab, answers
 
 LIMIT_S = 5
-DOCS = os.path.join(program.HERE, "..", "..", "docs", "clients")
+DOCS = os.path.join(program.HERE, "..", "..", "docs", "guides")
 ADDRESSES = [f"10.78.{node}.2" for node in range(3)]
 
 # A writer reconnects until it is at node 0, and then prints its node after each successful write.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """libraries.py BUILD_DIR [NAME...]: checks the gateway's rows in
-docs/clients/redis-applications.md. Without names, it also runs Django's own cache tests and kills a
+docs/guides/redis-applications.md. Without names, it also runs Django's own cache tests and kills a
 node under the Node.js clients.
 
 A program in applications/ takes a row's name and three addresses, prints the library's version, and
@@ -25,7 +25,7 @@ NPM_PACKAGES = """ioredis@6.2.0 redis@6.4.0 connect-redis@9.0.0 express-session@
     socket.io@4.8.4 @socket.io/redis-adapter@8.3.0""".split()
 DEBIAN_PACKAGES = """python3-redis python3-limits python3-django-redis python3-rq python3-celery
     php-laravel-framework php-predis""".split()
-MANUAL = os.path.join(program.HERE, "..", "..", "docs", "clients", "redis-applications.md")
+MANUAL = os.path.join(program.HERE, "..", "..", "docs", "guides", "redis-applications.md")
 SETTINGS = """
 DATABASES = {{"default": {{"ENGINE": "django.db.backends.sqlite3"}}}}
 CACHES = {{"default": {{"BACKEND": "django.core.cache.backends.redis.RedisCache",

@@ -31,7 +31,7 @@ def take_locks(where):
 
 
 def start_proxy(one, two):
-    page = (ROOT / "docs/operations/several-clusters.md").read_text()
+    page = (ROOT / "docs/guides/several-clusters.md").read_text()
     safe = re.search(r"```yaml\n(.*?)```", page, re.S)[1]
     safe = safe.replace("10.0.1.10:6379", one.redis(0)).replace("10.0.2.10:6379", two.redis(0))
     safe = re.sub(r"timeout: \d+", "timeout: 60000", safe)  # for a busy machine

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sim_large.h: values too large for a message (docs/internals/large-values.md): some updates write
+ * sim_large.h: values too large for a message (docs/design/large-values.md): some updates write
  * one, in some seeds. What it holds follows from the number of its operation alone, and no two
  * pieces of any are alike: so one that is lost, or in the wrong place, changes the value.
  */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The three levels of faults in docs/concepts/guarantees.md. A seed's level only rises. */
+/* The three levels of faults in docs/start/guarantees.md. A seed's level only rises. */
 #ifndef CAIRN_TESTS_SIM_SIM_LEVEL_H
 #define CAIRN_TESTS_SIM_SIM_LEVEL_H
 

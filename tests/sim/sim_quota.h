@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * X-QUOTA: checks the quota (docs/internals/quota.md) against the sizes in the plan, which are
+ * X-QUOTA: checks the quota (docs/design/quota.md) against the sizes in the plan, which are
  * those of the smallest nodes.
  */
 #ifndef CAIRN_TESTS_SIM_SIM_QUOTA_H

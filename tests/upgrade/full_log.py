@@ -114,7 +114,7 @@ def interrupted(path, copies):
 
 
 def on_a_device(lab, kept):
-    """The log cannot grow: the node reports the fix in docs/operations/troubleshooting.md."""
+    """The log cannot grow: the node reports the fix in docs/guides/troubleshooting.md."""
     path = lab.log()
     with Device(lab.path("disk"), os.path.getsize(kept)) as device:
         run("dd", f"if={kept}", f"of={device.name}", "bs=1M", "status=none")

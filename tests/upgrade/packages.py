@@ -93,7 +93,7 @@ def install(machine, packages, *names):
 
 
 def found(machine, packages):
-    """As docs/operations/upgrades.md tells operators to do it."""
+    """As docs/guides/upgrades.md tells operators to do it."""
     number = machine.number
     machine.boot()
     install(machine, packages, "cairn-tools", "cairn")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """replace.py: a machine is lost for good, and another one takes its place. An operator sits at a
-third one, with ssh and cairnctl, and types what docs/operations/membership.md says,
+third one, with ssh and cairnctl, and types what docs/guides/membership.md says,
 line by line."""
 import os
 import re
@@ -8,7 +8,7 @@ import re
 from harness.lab import expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-PAGE = os.path.join(HERE, "..", "..", "docs/operations/membership.md")
+PAGE = os.path.join(HERE, "..", "..", "docs/guides/membership.md")
 # Any name will do that ssh finds: there, the machines are called as their nodes are.
 SSH_CONFIG = "Host *\nStrictHostKeyChecking accept-new\nLogLevel ERROR\n"
 # These machines have no NIC for kernel bypass, and the other nodes use this device.

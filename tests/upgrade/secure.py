@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """secure.py BUILD_DIR: a cluster of the last release is upgraded, secured, encrypted and rotated,
-one node at a time, as docs/operations/authentication.md describes. Clients increment a counter
+one node at a time, as docs/guides/authentication.md describes. Clients increment a counter
 throughout. No request may fail, and the counter must equal the number of requests."""
 import os
 import signal

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """upgrade.py BUILD_DIR [--engine E] [--release COMMIT] [--build-only]: a cluster of an earlier
-release is upgraded to this one, as docs/operations/upgrades.md describes it.
+release is upgraded to this one, as docs/guides/upgrades.md describes it.
 
 From release 0.3.0 on, that happens node by node, under load from programs that use the old and the
 new libcairn; the last node's cairnd before its dataplane. Nothing acknowledged is lost, every

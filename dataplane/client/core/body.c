@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Client side of large values (docs/internals/large-values.md). An update announces the length of
+ * Client side of large values (docs/design/large-values.md). An update announces the length of
  * its value, and the node then requests the fragments. If a read returns a reference, the client
  * requests the fragments and completes the read when it has them all. Values that were pushed
  * (push.c) skip these requests.

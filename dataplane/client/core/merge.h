@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Merged reads (docs/internals/network.md, Merged reads). Internal to the client core.
+ * Merged reads (docs/design/network.md, Merged reads). Internal to the client core.
  *
  * The plain GETs of a batch that go to one worker share a request, a request ID and a timer. This
  * is only a shortcut. A read that the merge cannot complete, for any reason, is *released*: it

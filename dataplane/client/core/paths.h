@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Measures the paths to the servers (docs/internals/network.md, Congestion control), to limit the
+ * Measures the paths to the servers (docs/design/network.md, Congestion control), to limit the
  * requests in flight and to find the nearest server. The probe is an OPEN, which a node answers
  * without waiting for its disk or its peers. Internal to the client core.
  */

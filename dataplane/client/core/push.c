@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Client side of pushed values (docs/internals/large-values.md). An update sends its fragments
+ * Client side of pushed values (docs/design/large-values.md). An update sends its fragments
  * ahead of the request, and a read tells the node how much it may send ahead of the response.
  * Credit limits these bursts to what the receiver can buffer. Without credit, or after a loss, the
  * receiver requests the value instead (body.c).

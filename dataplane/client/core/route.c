@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Chooses the shard and the first server of an operation (docs/internals/network.md, Routing).
+ * Chooses the shard and the first server of an operation (docs/design/network.md, Routing).
  * Every data node can serve every request, so a poor choice costs only time. retry.c decides where
  * the operation goes if that server fails.
  */

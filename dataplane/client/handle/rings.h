@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Moves a handle's traffic between UDP and shared memory (docs/internals/shared-memory.md). The
+ * Moves a handle's traffic between UDP and shared memory (docs/design/shared-memory.md). The
  * core sends the same datagrams either way, and its retransmissions cover a full or closed ring.
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_RINGS_H

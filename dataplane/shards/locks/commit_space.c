@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Keeps space for the writes of committed transactions, whose keys stay locked until those writes
- * fit (docs/internals/transactions.md, Free space). A record's writes may go to any worker, so a
+ * fit (docs/design/transactions.md, Free space). A record's writes may go to any worker, so a
  * commit is judged by the fullest worker of the cluster.
  */
 #include "dataplane/shards/shards.h"

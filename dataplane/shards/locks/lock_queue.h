@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Keeps transactions from starving the single-key updates of a key that they lock continuously
- * (docs/internals/transactions.md). An update of a locked key waits here, and every node then holds
+ * (docs/design/transactions.md). An update of a locked key waits here, and every node then holds
  * back the key's lock requests until the waiting updates have run, in order of arrival.
  *
  * The queue only delays or drops requests before a replica sees them, as the network may. Safety

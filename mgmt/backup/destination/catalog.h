@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The files at a destination: their names, and the order of the states that they hold
- * (docs/internals/backups.md). A name has all that planning and retention need, because the nodes
+ * (docs/design/backups.md). A name has all that planning and retention need, because the nodes
  * cannot decrypt the files. This code does no I/O.
  */
 #ifndef CAIRN_MGMT_BACKUP_DESTINATION_CATALOG_H

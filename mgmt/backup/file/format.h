@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * format.h: the backup file format (docs/internals/storage-format.md). A file is written and read
+ * format.h: the backup file format (docs/design/storage-format.md). A file is written and read
  * sequentially, and is invalid without its trailer. Integers are little-endian.
  *
  * File header (96 bytes):
@@ -70,7 +70,7 @@ struct backup_record {
 	const uint8_t *key, *value; /* value is set only for BACKUP_VALUE */
 };
 
-/* Which state a backup has (docs/internals/cuts.md). Readers do not return it as a record. */
+/* Which state a backup has (docs/design/backups.md). Readers do not return it as a record. */
 struct backup_label {
 	uint64_t history; /* of the continuous backup at that time, or 0 */
 	uint64_t cut; /* of a snapshot with a history; otherwise the last cut before the backup */

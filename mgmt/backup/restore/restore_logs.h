@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Restores each replicated log entirely or not at all (docs/internals/backups.md). Before a log's
+ * Restores each replicated log entirely or not at all (docs/design/backups.md). Before a log's
  * first key, its head is replaced by one that keeps all readers, writers and sweeps away. The real
  * head follows after all other keys, and the definitions of hosted databases after all heads.
  */

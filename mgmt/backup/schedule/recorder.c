@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The recorder of a continuous backup (docs/internals/cuts.md). Each data node has one, which
+ * The recorder of a continuous backup (docs/design/backups.md). Each data node has one, which
  * collects the names of changed keys. The owner of the recording also takes cuts and uploads their
  * deltas.
  */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Encrypts backups and deltas into temporary files, by piping them through age. Only the spool of a
- * backup holds plaintext. Functions return an exit code.
+ * Encrypts backups and deltas into temporary files, by piping them through age. Plaintext still
+ * reaches the disk, in a backup's spool and in the recorder's file of changes. Functions return an
+ * exit code.
  */
 #ifndef CAIRN_MGMT_BACKUP_SCHEDULE_SEAL_H
 #define CAIRN_MGMT_BACKUP_SCHEDULE_SEAL_H

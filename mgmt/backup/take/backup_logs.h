@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Selects the keys of one replicated log for a backup (docs/internals/backups.md). The log is
+ * Selects the keys of one replicated log for a backup (docs/design/backups.md). The log is
  * pinned at its latest snapshot, and the backup stores exactly the keys from there to the end, with
  * a head that has no writer. These keys never change, so the copy is consistent if none is missing.
  * They pass through a spool, so that a slow output does not prolong the pin, and so that the copy

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Makes a backup consistent (docs/internals/cuts.md). A cut watch collects the keys that change
+ * Makes a backup consistent (docs/design/backups.md). A cut watch collects the keys that change
  * during the scan. Afterwards they are read into a spool until a round is quiet, and only then
  * written to the output. If no cut is possible, a lock watch does the same for the keys of
  * transactions alone.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The record through which the nodes' recorders agree on which of them uploads, and on how far the
- * chain of deltas reaches (docs/internals/cuts.md). It changes by compare-and-set. This code does
+ * chain of deltas reaches (docs/design/backups.md). It changes by compare-and-set. This code does
  * no I/O.
  */
 #ifndef CAIRN_MGMT_BACKUP_RECORDING_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* `cairnctl backups`: encrypted backups of the whole cluster (docs/internals/backups.md). */
+/* `cairnctl backups`: encrypted backups of the whole cluster (docs/design/backups.md). */
 #ifndef CAIRN_MGMT_CAIRNCTL_BACKUPS_BACKUPS_H
 #define CAIRN_MGMT_CAIRNCTL_BACKUPS_BACKUPS_H
 

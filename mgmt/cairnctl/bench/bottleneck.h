@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Names the resource that limits a sweep, by the rules in docs/internals/qualification.md. */
+/* Names the resource that limits a sweep, by the rules in docs/design/qualification.md. */
 #ifndef CAIRN_MGMT_CAIRNCTL_BENCH_BOTTLENECK_H
 #define CAIRN_MGMT_CAIRNCTL_BENCH_BOTTLENECK_H
 

@@ -270,7 +270,7 @@ static int report(const struct ctl_call *call, const json_t *answer)
 		return rc;
 	return output_fail(CTL_EXIT_FAILED, problem_code(PROBLEM_REPLICAS_DIFFER, code),
 			   "overwrite or delete the listed keys, or rebuild each suspect node as "
-			   "described in docs/operations/verification.md",
+			   "described in docs/guides/verification.md",
 			   "the replicas differ in %" PRIu64 " of %" PRIu64
 			   " keys (%zu listed); suspect nodes: %s",
 			   differing, keys, json_array_size(differences),

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Decides which cluster a command addresses, by the rules in docs/operations/remote-access.md.
+ * Decides which cluster a command addresses, by the rules in docs/guides/remote-access.md.
  * Functions that return an exit code have printed its error.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_CONTEXT_TARGET_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The commands that turn machines into nodes over SSH. docs/internals/provisioning.md describes
+ * The commands that turn machines into nodes over SSH. docs/design/provisioning.md describes
  * their steps and why they can be interrupted. Each handler returns an exit code.
  */
 #ifndef CAIRN_MGMT_CAIRNCTL_PROVISION_PROVISION_H

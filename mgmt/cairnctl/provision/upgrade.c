@@ -91,7 +91,7 @@ static int inspect(struct upgrade *u, size_t i, const json_t *files)
 	if (args_option(u->call, "downgrade") || !installer_is_downgrade(m))
 		return CTL_EXIT_OK;
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0936",
-			   "see docs/operations/upgrades.md, then pass --downgrade",
+			   "see docs/guides/upgrades.md, then pass --downgrade",
 			   "%s has %s, which is newer than %s; nothing was changed", m->host.name,
 			   m->from, m->to);
 }

@@ -17,7 +17,7 @@
 #define FORMATTED "it is fixed when the node is formatted"
 #define NEW_CLUSTER                                                \
 	"to change it, create a new cluster and restore a backup " \
-	"(docs/operations/backup-restore.md)"
+	"(docs/guides/backup.md)"
 #define NEW_NODE       "to change it, replace the node with cairnctl node replace"
 #define DAEMON	       "cairnd uses it while it runs"
 #define RESTART_DAEMON "edit the node's configuration file, then restart cairnd"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Keeps each service address on this node while it has the primary gateway or owns the hosted
- * database (docs/internals/service-addresses.md). Every poll compares the wanted state with the
+ * database (docs/design/service-addresses.md). Every poll compares the wanted state with the
  * actual one, so no event can be missed.
  */
 #ifndef CAIRN_MGMT_CAIRND_NODE_ADDRESSES_H

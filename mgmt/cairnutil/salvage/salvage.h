@@ -4,7 +4,7 @@
  *
  * Each log is replayed on its own, skipping what is corrupt. The results are merged key by key and
  * written to new logs, on which the caller runs an unsafe recovery (survivor.h). The source logs
- * are only read. docs/internals/data-safety.md explains the merge rules.
+ * are only read. docs/design/data-safety.md explains the merge rules.
  *
  * Keys and small values are held in memory. The process exits if memory runs out.
  */

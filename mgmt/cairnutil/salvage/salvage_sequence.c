@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * salvage_sequence.c: dissolves the sequence record (docs/internals/sequencer.md) into its parts.
+ * salvage_sequence.c: dissolves the sequence record (docs/design/transactions.md) into its parts.
  * A salvaged log has no tombstones, so a node that applied the record could undo later deletes.
  */
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * salvage_txn.c: keeps transactions whole (docs/internals/data-safety.md). The replay notes each
+ * salvage_txn.c: keeps transactions whole (docs/design/data-safety.md). The replay notes each
  * write of a transaction that may have lost other writes, together with the version that it
  * replaces. If the sources together lack a write, the others are rolled back.
  */

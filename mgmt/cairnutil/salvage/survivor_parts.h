@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * survivor_parts.h: finds the orphans of a Hermes node, which are the logged parts of transactions
- * whose sequence record its disk has lost (Q-ORPHAN in docs/internals/sequencer.md). The other
+ * whose sequence record its disk has lost (Q-ORPHAN in docs/design/transactions.md). The other
  * parts of those transactions may be lost too, so an unsafe recovery rolls the orphans back.
  */
 #ifndef CAIRN_MGMT_CAIRNUTIL_SALVAGE_SURVIVOR_PARTS_H

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# See docs/operations/kubernetes.md.
+# See docs/guides/kubernetes.md.
 
 image:
   repository: cairn

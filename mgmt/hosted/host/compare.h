@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * compare.h: checks the standbys against the owner, and repairs them (docs/internals/hosted.md).
+ * compare.h: checks the standbys against the owner, and repairs them (docs/design/hosted.md).
  *
  * A pass visits all data in short steps. Each step is a script on the owner's server, which puts a
  * digest of what it read into the replication stream. Every standby's server computes the digest

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * hold.h: decides when the server's output may be sent (docs/internals/hosted.md).
+ * hold.h: decides when the server's output may be sent (docs/design/hosted.md).
  *
  * Output belongs to the next round. A round starts with a barrier, a command whose answer is the
  * server's replication offset, which covers all output that was read before the barrier was sent.

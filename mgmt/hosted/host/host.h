@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * host.h: the state of cairn-host, which one thread owns (docs/internals/hosted.md).
+ * host.h: the state of cairn-host, which one thread owns (docs/design/hosted.md).
  *
  *   STARTING ---> LOADING <---> STANDBY ---> CLAIMING ---> OWNER ---> LEAVING
  *

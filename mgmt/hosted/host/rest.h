@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rest.h: suspends the disk writes of an idle database (docs/internals/hosted.md, Idle databases).
+ * rest.h: suspends the disk writes of an idle database (docs/design/hosted.md, Idle databases).
  *
  * The owner sends pulses (telemetry/pulse.h), and each standby echoes them. While all do and the
  * clients are idle, the database rests: pulses replace the log's heartbeats and the beats of the

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Reconstructs the segments of a replicated log from its keys, for a repair that cannot follow the
- * links from the head (docs/internals/logs.md). It performs no I/O.
+ * links from the head (docs/design/logs.md). It performs no I/O.
  */
 #ifndef CAIRN_MGMT_KV_LOG_LOG_SEGMENTS_H
 #define CAIRN_MGMT_KV_LOG_LOG_SEGMENTS_H

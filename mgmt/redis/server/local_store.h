@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Reads keys from the local node's stores, which it maps read-only
- * (docs/internals/direct-reads.md). One thread owns a local_store. Nothing here waits for the node.
+ * (docs/design/direct-reads.md). One thread owns a local_store. Nothing here waits for the node.
  */
 #ifndef CAIRN_MGMT_REDIS_SERVER_LOCAL_STORE_H
 #define CAIRN_MGMT_REDIS_SERVER_LOCAL_STORE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cairn-redis: the gateway for Redis clients (docs/clients/redis.md). cairnd starts it if the
+ * cairn-redis: the gateway for Redis clients (docs/guides/redis.md). cairnd starts it if the
  * [redis] section configures a listener. It stores no data.
  *
  * Signals:

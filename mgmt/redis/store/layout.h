@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * layout.h: how Redis keys and values are stored in the cluster (docs/clients/redis.md). Strings in
+ * layout.h: how Redis keys and values are stored in the cluster (docs/guides/redis.md). Strings in
  * database 0 are stored unchanged, so cairnctl and libcairn clients share them.
  *
  * A key's name in the cluster is one of:

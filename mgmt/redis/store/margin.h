@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * margin.h: stops Redis clients before the cluster is full, so that leases, locks and elections
- * still find space (docs/internals/redis-gateway.md#the-margin).
+ * still find space (docs/design/redis-gateway.md#the-margin).
  */
 #ifndef CAIRN_MGMT_REDIS_STORE_MARGIN_H
 #define CAIRN_MGMT_REDIS_STORE_MARGIN_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * clocks.h: decides when a key is due to expire (docs/internals/expiry.md). Clocks determine only
+ * clocks.h: decides when a key is due to expire (docs/design/expiry.md). Clocks determine only
  * when a node proposes the deletion, which is then replicated like any other update.
  *
  * An absolute expiry time is compared with the wall-clock time that a majority of nodes has

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The IDs, marks and record names of client leases (docs/internals/leases.md).
+ * The IDs, marks and record names of client leases (docs/design/leases.md).
  *
  * A lease ID is never 0. Its fields, from the most significant bit, are:
  *

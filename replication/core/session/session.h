@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * session.h: what one shard at one node remembers about clients, so that a request that arrives
- * twice, here or elsewhere, takes effect once (S-ONCE, S-CACHE; docs/internals/hermes.md, Clients).
+ * twice, here or elsewhere, takes effect once (S-ONCE, S-CACHE; docs/design/hermes.md, Clients).
  *
  * A client has a number of its own, the same at every node, and numbers its requests. Where it
  * opened a session it also has a session id, made up by that node: unguessable, it proves that the

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The units of the quota (docs/internals/quota.md). The view service records the capacity of every
+ * The units of the quota (docs/design/quota.md). The view service records the capacity of every
  * data node, and each worker admits updates as if it ran on the smallest one.
  */
 #ifndef CAIRN_REPLICATION_CORE_SPACE_CAPACITY_H

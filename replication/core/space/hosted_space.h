@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What nodes know about hosted databases (docs/internals/hosted-space.md): the keys that may use
+ * What nodes know about hosted databases (docs/design/hosted-space.md): the keys that may use
  * reserved space, and the catalog that states how much is reserved.
  */
 #ifndef CAIRN_REPLICATION_CORE_SPACE_HOSTED_SPACE_H

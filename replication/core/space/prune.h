@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * prune.h: keeps a Hermes shadow that is short of space in the view until it has removed its
- * obsolete keys (docs/internals/hermes.md, Lack of space).
+ * obsolete keys (docs/design/hermes.md, Lack of space).
  *
  * Such a shadow is *pruning*. It may be unable to store an update before the sweep that ends its
  * first walk (hermes/join.c), and an exclusion would restart that walk. Its HELLOs therefore ask

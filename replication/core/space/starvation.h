@@ -3,7 +3,7 @@
  * A Raft follower cannot append an entry without its large value. If it lacks the space for that
  * value, the deletes that would free space may come later in the log. Such a follower is *starved*,
  * and fetches a snapshot instead, unless it has applied everything that the leader has committed
- * (docs/internals/large-values.md, Lack of space).
+ * (docs/design/large-values.md, Lack of space).
  */
 #ifndef CAIRN_REPLICATION_CORE_SPACE_STARVATION_H
 #define CAIRN_REPLICATION_CORE_SPACE_STARVATION_H

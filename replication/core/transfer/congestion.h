@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A delay-based congestion window (docs/internals/network.md, Congestion control). The queueing
+ * A delay-based congestion window (docs/design/network.md, Congestion control). The queueing
  * delay of a path is its round-trip time above the shortest one measured. The window shrinks while
  * that delay exceeds a target, and grows otherwise. A zeroed structure imposes no limit.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A staging buffer for pushed fragments, which arrive just before the message that refers to their
- * value (docs/internals/large-values.md). It is only a cache: new fragments displace the oldest
+ * value (docs/design/large-values.md). It is only a cache: new fragments displace the oldest
  * ones, and a receiver that does not find the complete value requests it from the sender.
  */
 #ifndef CAIRN_REPLICATION_CORE_TRANSFER_PIECE_STAGE_H

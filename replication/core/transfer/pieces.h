@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Receiver state for the transfer of a large value: which fragments ("pieces") have arrived, which
- * are in flight and which to request next (docs/internals/large-values.md). The caller sends the
+ * are in flight and which to request next (docs/design/large-values.md). The caller sends the
  * requests, stores the data and reports timeouts.
  *
  * Fragments normally arrive in the order requested. Once PIECES_OVERTAKEN later ones have arrived,

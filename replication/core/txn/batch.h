@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Evaluates a batch of programs one after another on copies of their keys, and builds the sequence
- * record that replicates the result (docs/internals/sequencer.md).
+ * record that replicates the result (docs/design/transactions.md).
  */
 #ifndef CAIRN_REPLICATION_CORE_TXN_BATCH_H
 #define CAIRN_REPLICATION_CORE_TXN_BATCH_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * An excerpt is the write of one key in a committed transaction's records. It lets a client read
- * that key without permission for the transaction's other keys (docs/internals/transactions.md).
+ * that key without permission for the transaction's other keys (docs/design/transactions.md).
  * A committed record never changes, so any node that stores it can respond without a lease.
  *
  * The request is a multi-get (get_many.h) whose routing key is the record. Its list has the key,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The multi-get: one request that reads several keys of one worker at one instant
- * (docs/internals/transactions.md, Snapshot reads). Nodes know it from release 0.3.0 on.
+ * (docs/design/transactions.md, Snapshot reads). Nodes know it from release 0.3.0 on.
  *
  * WIRE_GET_MANY
  *   key      any key of the frame's shard. It only routes the request.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Transaction IDs, the keys of transaction records, and the classification of a transaction's
- * requests (docs/internals/transactions.md). The locks themselves are value metadata
+ * requests (docs/design/transactions.md). The locks themselves are value metadata
  * (value_meta.h), which edit_run sets and removes.
  *
  * A transaction ID is never 0. Its fields, from the most significant bit, are:

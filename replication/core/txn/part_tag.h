@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A part of the sequence record is logged with the request ID {0, tag} (Q-ORPHAN in
- * docs/internals/sequencer.md). The tag holds the low bits of the record's version, and a hash of
+ * docs/design/transactions.md). The tag holds the low bits of the record's version, and a hash of
  * the cluster ID. Unsafe recovery changes that ID, so the new cluster ignores all earlier tags.
  */
 #ifndef CAIRN_REPLICATION_CORE_TXN_PART_TAG_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A program is a whole transaction as a client sends it to the sequencer
- * (docs/internals/sequencer.md). It is the value of a WIRE_TXN request:
+ * (docs/design/transactions.md). It is the value of a WIRE_TXN request:
  *
  *   0  u16 keys   2  u16 comparisons   4  u16 then-operations   6  u16 else-operations
  *   8  u64 the sender's hold, or 0   16  u8 enum program_mode

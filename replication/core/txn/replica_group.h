@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Connects a Raft shard to the sequencer (docs/internals/sequencer.md). The leader logs each
+ * Connects a Raft shard to the sequencer (docs/design/transactions.md). The leader logs each
  * transaction as a group: one entry for each write, followed by one for the result. Call these
  * functions between steps. Whatever produces actions is an EVENT_SEQUENCE (sequence.h).
  */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The handling of locked keys that both engines share (docs/internals/transactions.md). */
+/* The handling of locked keys that both engines share (docs/design/transactions.md). */
 #include "replication/core/read_only.h"
 #include "replication/core/replica_common.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Connects a Hermes replica to the sequencer (docs/internals/sequencer.md). Call these functions
+ * Connects a Hermes replica to the sequencer (docs/design/transactions.md). Call these functions
  * between steps. Whatever produces actions is an EVENT_SEQUENCE (sequence.h).
  */
 #ifndef CAIRN_REPLICATION_CORE_TXN_REPLICA_SEQUENCE_H

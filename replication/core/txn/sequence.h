@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The sequence record is the value of one reserved key of shard 0. It lists the writes, or
- * "parts", of the sequencer's latest batch of transactions (docs/internals/sequencer.md):
+ * "parts", of the sequencer's latest batch of transactions (docs/design/transactions.md):
  *
  *   0  u8 format (1)   1  u8 results   2  u16 parts   4  u32 writer of the parts
  *   8  u64 lowest version of a part   16  the parts, then the results

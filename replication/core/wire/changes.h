@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * CHANGES requests and responses, with which a client polls a shard for the names of changed keys
- * (docs/internals/watches.md).
+ * (docs/design/backups.md).
  *
  * The request's key is the watched prefix or key, and its timestamp is the cursor from the previous
  * response, or {0, 0}. If nothing has changed, the node may hold the request for its `patience_ms`.

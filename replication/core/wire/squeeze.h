@@ -4,7 +4,7 @@
  * anyway: its own cluster, node and disk, lengths that follow from the frame's, bytes that are zero
  * in numbers as large as they ever get. So the largest message fits a path that carries IP packets
  * of 1460 bytes (SQUEEZE_MTU). The checksum is that of the whole frame: what the receiver fills in
- * wrongly, for the frame was for another one, does not pass. docs/internals/wire-format.md shows
+ * wrongly, for the frame was for another one, does not pass. docs/design/wire-format.md shows
  * the bytes.
  *
  * Only what does not fit otherwise travels like this.

@@ -2,7 +2,7 @@
 /*
  * wire.h: what travels in a UDP payload. One frame = one 32-byte header, then one or more messages,
  * each a 32-byte head, its key and its value. All integers little-endian, nothing aligned.
- * docs/internals/wire-format.md shows the same tables; tests/unit/replication/test_wire.c holds
+ * docs/design/wire-format.md shows the same tables; tests/unit/replication/test_wire.c holds
  * them together.
  *
  * Frame header (32 bytes)
@@ -75,7 +75,7 @@ enum __attribute__((packed)) wire_type {
 	WIRE_COPY_SESSION = 7, /* answer: outcomes of one session; id likewise; value: session.h */
 	WIRE_COPIED = 8,       /* end of it: id: chunk number << 32 | next cursor; value: below */
 	/*
-	 * Bodies (docs/internals/large-values.md); ts: the name. Client and node exchange WANT and
+	 * Bodies (docs/design/large-values.md); ts: the name. Client and node exchange WANT and
 	 * PIECE, too, with writer 0: the value of that request.
 	 */
 	WIRE_OFFER = 9,	  /* I have it; value: u32 bytes, u32 CRC32C */
@@ -110,7 +110,7 @@ enum __attribute__((packed)) wire_type {
 	 * the equivalent EDIT, it can carry a key and a value that both have the maximum size.
 	 */
 	WIRE_UNLOCK = 28,
-	WIRE_VERIFY = 29, /* between nodes: replica verification (docs/internals/verification.md) */
+	WIRE_VERIFY = 29, /* between nodes: replica verification (docs/design/verification.md) */
 	WIRE_CHANGES = 30, /* polls for changed keys (changes.h) */
 	WIRE_PAUSE = 31,   /* between nodes: passes on CHANGES_PAUSE */
 	/* node to client */
@@ -175,7 +175,7 @@ static inline bool wire_is_operation(enum wire_type type)
 	return (type >= WIRE_GET && type <= WIRE_EDIT_DEL) || type == WIRE_UNLOCK;
 }
 
-/* What a FETCH of engine Hermes asks for (docs/internals/hermes.md, Join). */
+/* What a FETCH of engine Hermes asks for (docs/design/hermes.md, Join). */
 enum wire_walk {
 	WIRE_WALK_KEYS = 0,	/* keys with their values */
 	WIRE_WALK_SESSIONS = 1, /* session tables; ts.writer: end cursor, 0 for a single pack */
@@ -300,7 +300,7 @@ _Static_assert(NODES_MAX < 8, "the top bit is no node's");
 #define WIRE_OVERTAKEN 0x10u
 /* COPY: the update is a pending part (entry.h), which a node must not hold without its record. */
 #define WIRE_PENDING 0x10u
-/* COPY: the value is left out: who holds this ts has it (docs/internals/hermes.md, Join). */
+/* COPY: the value is left out: who holds this ts has it (docs/design/hermes.md, Join). */
 #define WIRE_STUB 0x40u
 /*
  * Updates from clients: sent before, when this session was not open yet (S-EVICT). SURE: but not so

@@ -63,7 +63,7 @@ def python(lab, library, short):
 
 
 def go(lab, library):
-    """Follows docs/clients/go.md, with the files that libcairn-dev installs."""
+    """Follows docs/reference/go.md, with the files that libcairn-dev installs."""
     prefix = Path(lab.path("prefix"))
     shutil.copytree(CLIENT / "include", prefix)
     shutil.copytree(CLIENT / "go", prefix / "cairn")

@@ -163,7 +163,7 @@ def counters(lab):
 
 
 def frame(body=b"", magic=0x4e43, fmt=4, kind=2, cluster=0, shard=0):
-    """A client's frame with a right checksum (see docs/internals/wire-format.md)."""
+    """A client's frame with a right checksum (see docs/design/wire-format.md)."""
     head = struct.pack("<HBBIQQIBBH", magic, fmt, kind, 0, cluster, 0, 0, 255, 0, shard)
     whole = bytearray(head + body)
     struct.pack_into("<I", whole, 4, crc32c(bytes(whole)))

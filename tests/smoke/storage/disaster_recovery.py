@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""disaster_recovery.py BUILD_DIR [PART...]: follows docs/operations/disaster-recovery.md after
+"""disaster_recovery.py BUILD_DIR [PART...]: follows docs/guides/disaster-recovery.md after
 lost, damaged and reformatted disks, full logs and link failures. The nodes' messages must lead to
 the right section, whose unmodified commands must restore every key. The parts are disks, rebuild,
 drained, salvage and network."""
@@ -18,7 +18,7 @@ from harness.lab import ENGINE, Lab, expect, main, note, until
 RAFT = ENGINE == "raft"
 WITNESS = 3
 HERE = os.path.dirname(os.path.abspath(__file__))
-SOURCE = os.path.join(HERE, "..", "..", "..", "docs/operations/disaster-recovery.md")
+SOURCE = os.path.join(HERE, "..", "..", "..", "docs/guides/disaster-recovery.md")
 FIRST = "Disaster recovery"  # the heading of the commands that precede every procedure
 LEFT = 'left="node0 node2"; reports="node0.json node2.json"\n'
 KEYS = 60

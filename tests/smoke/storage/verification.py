@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """verification.py BUILD_DIR [CASE...]: replica verification finds planted differences, names the
-node, and clears its alarm after the repairs of docs/operations/verification.md."""
+node, and clears its alarm after the repairs of docs/guides/verification.md."""
 import glob
 import os
 import shutil

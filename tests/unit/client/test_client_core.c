@@ -714,7 +714,7 @@ static void test_shards_learned(void **state)
 }
 
 /*
- * The example of docs/internals/wire-format.md, sent by the core itself: every byte, with its
+ * The example of docs/design/wire-format.md, sent by the core itself: every byte, with its
  * checksum.
  */
 static void test_wire_example(void **state)

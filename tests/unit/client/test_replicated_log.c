@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Replicated logs on whole workers. The first cases test the rules of docs/internals/logs.md. */
+/* Replicated logs on whole workers. The first cases test the rules of docs/design/logs.md. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

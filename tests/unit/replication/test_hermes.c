@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The protocol by hand: three replicas, one key, messages moved one at a time. One test per rule of
- * docs/internals/hermes.md.
+ * docs/design/hermes.md.
  */
 #include "tests/unit/replication/replica_rig.h"
 

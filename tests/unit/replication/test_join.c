@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * How a node comes back with what it holds (docs/internals/hermes.md, Join): what still stands is
+ * How a node comes back with what it holds (docs/design/hermes.md, Join): what still stands is
  * kept, what does not is replaced or goes, whatever happens in between, and for good.
  */
 #include "replication/core/replica_common.h"

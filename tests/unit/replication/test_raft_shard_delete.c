@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Deletes of one version with the raft engine (docs/internals/raft.md, Deletes of one version): the
+ * Deletes of one version with the raft engine (docs/design/raft.md, Deletes of one version): the
  * leader decides before its log gets the entry, also while others are under way, and what a leader
  * of an earlier release has put into the log changes nothing, and is told.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The raft engine's replicated sessions when there are more clients than sessions (S-ONCE, S-EVICT;
- * docs/internals/raft.md, Entries): what is forgotten is never done again, and nobody else is told
+ * docs/design/raft.md, Entries): what is forgotten is never done again, and nobody else is told
  * so. A node that is a step behind the leader, one that has copied, and clients that come back.
  */
 #include "tests/unit/replication/raft_shard_rig.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Raft messages as bytes: what docs/internals/wire-format.md says, and what is refused. */
+/* Raft messages as bytes: what docs/design/wire-format.md says, and what is refused. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

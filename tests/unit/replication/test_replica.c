@@ -460,7 +460,7 @@ static void a_replay_makes_way(void **state)
 
 /*
  * Its replay is answered by ACKs of something newer: committed, but no VAL
- * (docs/internals/hermes.md, Differences from the paper, 2).
+ * (docs/design/hermes.md, Differences from the paper, 2).
  */
 static void a_replay_with_a_rival_validates_nothing(void **state)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Requests that come again at another node, by hand, and what the log remembers of them (S-ONCE,
- * H22; docs/internals/hermes.md, Retries).
+ * H22; docs/design/hermes.md, Retries).
  */
 #include "tests/unit/replication/replica_rig.h"
 

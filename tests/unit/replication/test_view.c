@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Views by hand: who takes part, what an epoch change makes void, leases, how a shadow joins, how a
- * whole cluster starts again, when tombstones go. Rules of docs/internals/hermes.md, Views.
+ * whole cluster starts again, when tombstones go. Rules of docs/design/hermes.md, Views.
  */
 #include "replication/hermes/hermes_priv.h"
 #include "tests/unit/replication/replica_rig.h"

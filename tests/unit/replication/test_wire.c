@@ -287,7 +287,7 @@ static enum wire_verdict decode_one(const struct wire_message *m, enum wire_kind
 
 static uint8_t any[FRAME_PAYLOAD_MAX];
 
-/* The table of types in docs/internals/wire-format.md: what each may carry, and nothing else. */
+/* The table of types in docs/design/wire-format.md: what each may carry, and nothing else. */
 static const struct shape {
 	enum wire_type type;
 	enum wire_kind kind;

@@ -130,7 +130,7 @@ static void pieces_of_bodies(void **state)
 	}
 }
 
-/* The table of docs/internals/storage-format.md, byte by byte. */
+/* The table of docs/design/storage-format.md, byte by byte. */
 static void record_layout(void **state)
 {
 	uint8_t out[RECORD_BYTES_MAX];

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One client's flood does not stall another client (docs/internals/sequencer.md). */
+/* One client's flood does not stall another client (docs/design/transactions.md). */
 #include "tests/unit/txn/flood_rig.h"
 
 #define OPS	   1024u

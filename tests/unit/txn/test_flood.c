@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * More concurrency never means less throughput (docs/internals/sequencer.md). With --sample, it
+ * More concurrency never means less throughput (docs/design/transactions.md). With --sample, it
  * makes a fifth of the calls, with a fifth of the contenders.
  */
 #include "tests/unit/txn/flood_rig.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The client side of leases (docs/internals/leases.md). It runs on a client core and its
+ * The client side of leases (docs/design/leases.md). It runs on a client core and its
  * coordinator and, like them, performs no I/O and reads no clock. It does allocate memory.
  * cairn_lease.h states the guarantees, and lease_session.h adds locks.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The expirer, which ends leases on behalf of a node (docs/internals/leases.md). It advances in
+ * The expirer, which ends leases on behalf of a node (docs/design/leases.md). It advances in
  * lease_client_poll. Its client must be unrestricted.
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_LEASE_EXPIRER_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The client side of replicated logs (docs/internals/logs.md). It runs on a client core and, like
+ * The client side of replicated logs (docs/design/logs.md). It runs on a client core and, like
  * it, performs no I/O and reads no clock. It does allocate memory. cairn_log.h states the
  * guarantees, and each function here is the form of its namesake there with a timeout of 0.
  */

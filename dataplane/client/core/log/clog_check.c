@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The invariants of a client's replicated logs. The labels are those of docs/internals/logs.md. */
+/* The invariants of a client's replicated logs. The labels are those of docs/design/logs.md. */
 #include "dataplane/client/core/log/clog_priv.h"
 
 static bool is_ordered(struct clog_place a, struct clog_place b)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The keys and values of a replicated log (docs/internals/logs.md). Numbers in keys are lowercase
+ * The keys and values of a replicated log (docs/design/logs.md). Numbers in keys are lowercase
  * hexadecimal, and numbers in values are little-endian. All keys start with CLOG_PREFIX NAME "/":
  *
  *   head                           struct clog_head

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Wakes a reader that waits at the end of the log. It holds a poll of the change feed on each shard
- * (docs/internals/watches.md). A response is only a hint to read again, so a lost one costs time
+ * (docs/design/backups.md). A response is only a hint to read again, so a lost one costs time
  * but never correctness. A reader of a busy log does not poll.
  */
 #include "dataplane/client/core/log/clog_priv.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The writer's lease, which replaces its confirmations (rule L11 in docs/internals/logs.md). The
+ * The writer's lease, which replaces its confirmations (rule L11 in docs/design/logs.md). The
  * head records the duration, and every heartbeat renews it.
  */
 #include "dataplane/client/core/log/clog_priv.h"

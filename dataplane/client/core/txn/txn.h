@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The transaction coordinator and resolver (docs/internals/transactions.md). They run on a client
+ * The transaction coordinator and resolver (docs/design/transactions.md). They run on a client
  * core and, like it, perform no I/O and read no clock. They do allocate memory.
  *
  * The caller declares the keys. The coordinator reads them, calls `decide`, and commits the writes

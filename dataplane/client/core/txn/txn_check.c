@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The invariants of the coordinator (docs/internals/state-machines.md). */
+/* The invariants of the coordinator (docs/design/state-machines.md). */
 #include "dataplane/client/core/txn/locks/txn_combine.h"
 
 /* What the list of all jobs contains. The client's other lists and counts must agree with it. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Chooses how a transaction runs (docs/internals/sequencer.md, The client's routes). The choice
+ * Chooses how a transaction runs (docs/design/transactions.md, The client's routes). The choice
  * depends only on facts about the transaction and the cluster. Load is not among them: a
  * transaction that is refused as BUSY, or has to wait, keeps its route.
  */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sends a job's code, guarded commit or request for a hold (docs/internals/sequencer.md). */
+/* Sends a job's code, guarded commit or request for a hold (docs/design/transactions.md). */
 #include "dataplane/client/core/core_priv.h"
 #include "dataplane/client/core/txn/txn_priv.h"
 #include "replication/core/txn/sequence.h"

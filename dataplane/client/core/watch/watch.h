@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The client side of watches (docs/internals/watches.md). It runs on a client core and, like it,
+ * The client side of watches (docs/design/backups.md). It runs on a client core and, like it,
  * performs no I/O and reads no clock. It does allocate memory. cairn_watch.h states the guarantees.
  */
 #ifndef CAIRN_DATAPLANE_CLIENT_WATCH_H

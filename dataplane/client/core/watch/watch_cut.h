@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A cut is the state of all keys at one instant (docs/internals/cuts.md). A cut watch collects the
+ * A cut is the state of all keys at one instant (docs/design/backups.md). A cut watch collects the
  * names of all changed keys, and delivers their states only during watch_cut. The last state that
  * it has delivered for each key, applied to an earlier cut that the watch covers, yields the new
  * cut.

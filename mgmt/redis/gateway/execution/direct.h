@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Serves reads from the local node's memory, without a request (docs/internals/direct-reads.md). */
+/* Serves reads from the local node's memory, without a request (docs/design/direct-reads.md). */
 #ifndef CAIRN_MGMT_REDIS_GATEWAY_EXECUTION_DIRECT_H
 #define CAIRN_MGMT_REDIS_GATEWAY_EXECUTION_DIRECT_H
 

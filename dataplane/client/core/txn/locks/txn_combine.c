@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Queues and combines one client's transactions (docs/internals/sequencer.md). A job claims its
+ * Queues and combines one client's transactions (docs/design/transactions.md). A job claims its
  * keys before it reads them for a commit, or asks for a hold or for locks. It waits if they are
  * claimed, or if it needs locks while the client is busy with many others. The jobs that have
  * waited become the members of a carrier, which is one transaction that reads all their keys, lets

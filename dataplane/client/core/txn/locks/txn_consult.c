@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Determines the result of a GET that a write lock has refused, without any update
- * (docs/internals/transactions.md). A job makes these reads, in order:
+ * (docs/design/transactions.md). A job makes these reads, in order:
  *
  *   1. the key's lock, which names the holder
  *   2. the lock of the holder's record, which shows whether the transaction has committed
