@@ -616,6 +616,7 @@ def test_create(machine):
     menu.close()
     is_running(machine, machine.read("data/config/node.toml"))
     expect('shards = 8\nkeys = "/data/keys/' in machine.read("data/config/node.toml"), "settings")
+    expect("spill = true" in machine.read("data/config/node.toml"), "a new cluster spills")
     expect(machine.read("test/KEYS/cluster.keys") == machine.read("data/keys/cluster.keys"),
            "the drive has a copy of the node's keys")
 
