@@ -95,6 +95,7 @@ SOURCES_OF = {"rte_": [f"dataplane/port/netdev_{part}.c"
               + ["dataplane/client/dpdk/dpdk_queue.c", "tests/unit/dataplane/test_netdev_flow.c"],
               "liburing.h": ["storage/blockdev_file.c", "storage/io_core.c",
                              "mgmt/redis/net/batch_io.c"]}
+USER_PAGES = ("docs/start/", "docs/guides/", "docs/reference/")
 LINE_MAX = 100
 FUNCTION, FUNCTION_EXCEPTION, EXCEPTIONS_MAX = (50, 70), 120, 6
 SOURCE, HEADER = (600, 1000), (300, 500)
@@ -479,6 +480,8 @@ def check_links(t, path, text):
             continue
         name, _, anchor = target.partition("#")
         full = os.path.normpath(os.path.join(here, name)) if name else os.path.join(t.root, path)
+        if path.startswith(USER_PAGES) and os.path.relpath(full, t.root).startswith("docs/design"):
+            t.error(path, line, f"links to a design page: {target}; state what the user needs")
         if not os.path.exists(full):
             t.error(path, line, f"dead link: {target}")
         elif anchor and full.endswith(".md"):

@@ -86,6 +86,7 @@ CASES = [
     ("docs/x.md", "see `storage/nothing.c`\n", "no such file"),
     ("storage/x.c", C + "/* See docs/design/gone.md. */\n", "no such page"),
     ("mgmt/x.c", body('\tputs("docs/guides/"\n\t     "gone.md");\n'), "no such page"),
+    ("docs/guides/x.md", "[a](../design/y.md)\n", "links to a design page"),
     ("docs/unlisted.md", "# A\n", "not listed"),
     ("docs/x.md", "see deb." + "debian.org\n", "means nothing"),
     ("docs/x.md", "in /wo" + "rk/main\n", "means nothing"),

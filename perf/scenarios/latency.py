@@ -63,16 +63,21 @@ class Plan(NamedTuple):
                 "redis": lambda: paced.ReplicatedRedis(self.work, self.net, keys, wraps)}
 
     def lone(self) -> Rows:
-        """The baseline is Redis with a client that sleeps, as its client libraries do."""
+        """The target's baseline is Redis over TCP with a client that sleeps, as its client
+        libraries do. The README's headline uses the fastest of all Redis sides."""
         keys = self.args.keys or FEW_KEYS
         sides = [self.side("memif", "memif", "poll=1"),
                  self.side("UDP, polling", "udp", "poll=1"), self.side("UDP", "udp", ""),
                  Side("bare memif", "", lambda _: paced.echo(self.work, self.secs)),
+                 Side("Redis, UNIX, awake", "redis-unix",
+                      functools.partial(paced.SingleRedis.load_awake, secs=self.secs)),
+                 self.side("Redis, UNIX", "redis-unix", ""),
                  self.side("Redis, polling", "redis", "poll=1"),
                  self.side("Redis", "redis", "", True)]
         return ([Row("lone", "One GET in flight", "", sides, "p50_us",
                      details=("p50_us", "p99_us"))],
                 {"redis": lambda: paced.SingleRedis(self.work, keys),
+                 "redis-unix": lambda: paced.SingleRedis(self.work, keys, unix=True),
                  "memif": lambda: paced.Paused(self.work, "memif", keys),
                  "udp": lambda: paced.Paused(self.work, "udp", keys)})
 
@@ -157,7 +162,7 @@ REPLICATED = ("curve", "sustained", "transactions")
 
 # The title, the prefix of the rows' names, the figure, and the target for the worst of these rows.
 # Reads beside a disk must meet theirs in every round.
-TARGETS = (("Lone GET over memif / Redis", "lone", "p50_us", 0.125),
+TARGETS = (("Lone GET over memif / Redis over TCP", "lone", "p50_us", 0.125),
            ("Read p90, compacting on disk / reads alone", "compaction-disk", "read_p90_us", 2),
            ("Read p90, compacting on tmpfs / reads alone", "compaction-tmpfs", "read_p90_us", 1.5),
            ("Longest background step / lone GET", "background", "time_us", 30),

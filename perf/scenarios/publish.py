@@ -30,8 +30,14 @@ BARS = {"bare memif": ("Bare echo over memif (the floor)", charts.PALE),
         "memif": ("Cairn, DPDK over memif", charts.OWN),
         "UDP": ("Cairn, kernel UDP", charts.OWN_KERNEL),
         "udp": ("Cairn, kernel UDP", charts.OWN_KERNEL),
+        "Redis, UNIX, awake": ("Redis, UNIX socket, cores awake", charts.PEER),
+        "Redis, UNIX": ("Redis, UNIX socket", charts.PEER),
         "Redis, polling": ("Redis, kernel TCP, polling client", charts.PEER),
         "Redis": ("Redis, kernel TCP", charts.PEER)}
+REDIS_PATHS = {"Redis, UNIX, awake": "a UNIX socket, both cores awake",
+               "Redis, UNIX": "a UNIX socket, both ends sleeping",
+               "Redis, polling": "loopback TCP, only the client polling",
+               "Redis": "loopback TCP, both ends sleeping"}
 NO_NIC = "memif is shared memory, not a physical NIC."
 
 
@@ -116,20 +122,30 @@ def bars(row: Measured) -> list[charts.Bar]:
             for name, (label, fill) in BARS.items() for series in row.series if series.name == name]
 
 
-def headlines(parts: dict[str, Table]) -> str:
-    def both(row: Measured, name: str, scale: float = 1) -> list[str]:
-        return [number(s.median(name) / scale) for s in (row.series[0], row.best_peer(name))]
+def read_headline(row: Measured, ours: Series) -> str:
+    """Compare with the fastest way to reach Redis that the results contain."""
+    best = min((s for s in row.series if s.name in REDIS_PATHS), key=lambda s: s.median("p50_us"))
+    return (f"- **A kernel-bypass read takes {number(ours.median('p50_us'))} µs** (shared memory, "
+            f"both ends polling), against {number(best.median('p50_us'))} µs with Redis "
+            f"({REDIS_PATHS[best.name]}).")
 
-    def extent(series: Series) -> str:
-        return " to ".join(f"{pick(series.values('p50_us')):.1f}" for pick in (min, max))
 
-    return sentence(parts["lone"], "lone", lambda row, _: (
-        "With kernel bypass at both ends, the median read takes **{} µs**, against {} µs with "
-        "Redis over TCP.").format(*map(extent, (row.series[0], row.best_peer())))) + sentence(
-        parts["sustained"], "sustained", lambda row, _: (
-            "With ordinary sockets, three nodes sustain **{} durable writes per second** on a "
-            "million keys, against {} with Redis.\nTheir p99.9 latency is {} ms, against {} ms."
-        ).format(*both(row, "rate"), *both(row, "write_p999_us", 1000)))
+def write_headline(row: Measured, ours: Series) -> str:
+    peer = row.best_peer()
+    rewrote = sum(count > 0 for count in peer.values("rewrites"))
+    return (f"- **Three nodes sustain {figure(row, ours)} durable writes per second** over kernel "
+            f"UDP, against {figure(row, peer)} with three Redis servers over TCP.\n  Both have "
+            "equal log space. Cairn compacted throughout, and Redis rewrote its log in "
+            f"{rewrote} of {len(peer.samples)} rounds.")
+
+
+def gateway_headline(rows: list[Measured]) -> str:
+    found = [statistics.median(row.ratios(row.subjects()[0])) for row in rows if not row.fault]
+    if not found:
+        return ""
+    return (f"- **An unmodified Redis client gets {min(found):.1f} to {max(found):.1f} times the "
+            "throughput** of Redis or Valkey for GETs and durable SETs, over TCP to Cairn's "
+            "gateway.\n")
 
 
 def render(tables: dict[str, Table]) -> tuple[dict[str, str], dict[str, str]]:
@@ -150,7 +166,8 @@ def render(tables: dict[str, Table]) -> tuple[dict[str, str], dict[str, str]]:
             f"{spread(row.ratios(ours))}.")),
         "per-core": f"{side_by_side(core.rows, 'Redis')}\n{caption(core)}\n",
         "transactions": f"{side_by_side(etcd.rows, 'etcd', True)}\n{caption(etcd)}\n",
-        "headlines": headlines(parts),
+        "headlines": sentence(parts["lone"], "lone", read_headline)
+        + sentence(parts["sustained"], "sustained", write_headline) + gateway_headline(gateway),
         "lone": columns(parts["lone"]),
         "sustained": columns(parts["sustained"]),
         "compaction": pairs(parts["compaction"], latency.percentiles("read", "p50", "p90", "p99")),

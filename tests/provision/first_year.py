@@ -17,6 +17,7 @@ from hosts import (ROOT, SMALL, TIMERS, Host, expect, install, machines, main, n
                    until, upgraded)
 
 BACKUPS = "guides/backup.md"
+RESTORE = "guides/restore.md"
 MEMBERSHIP = "guides/membership.md"
 REMOTE = "guides/remote-access.md"
 NEW_ADDRESS = "10.77.0.151"  # as in the manual
@@ -111,8 +112,8 @@ def create_bystanders(admin, colleague, server):
     colleague.run(f"cairnctl backups schedule far:staging --keep 1 --at {much_later}")
     colleague.follow(REMOTE, "context set", {" bob@.*": " bob@node1"})
 
-    admin.follow(BACKUPS, "lab up", options="--nodes 1")
-    admin.follow(BACKUPS, "backups restore far:cairn --context lab")
+    admin.follow(RESTORE, "lab up", options="--nodes 1")
+    admin.follow(RESTORE, "backups restore far:cairn --context lab")
     expect("CAIRN-0530" in admin.run("cairnctl kv del --prefix orders/ --yes", code=2).stderr,
            "the forgotten lab makes the target ambiguous")
     admin.context, colleague.context = "cairn", "prod"
@@ -156,7 +157,7 @@ def outage_of_the_store(admin):
 def maintenance(admin, colleague, servers):
     first, mover, dead, spare = servers
     dead.power_off()
-    colleague.follow(MEMBERSHIP, "node replace")
+    colleague.follow("guides/replace.md", "node replace")
     admin.redis([spare], 6380, "ping")
     until(lambda: admin.backup_states() == {s.name: "OK" for s in (first, mover, spare)}, 120,
           "the new node has the schedule")
@@ -181,7 +182,7 @@ def disaster(admin, old, new):
     admin.run("cairnctl backups take")
     token, stored = admin.token(), admin.stored()
     on_all(old, Host.power_off)
-    admin.follow(BACKUPS, "cluster create")
+    admin.follow(RESTORE, "cluster create")
     admin.context = "cairn-2"
 
     expect(admin.application("kv get orders/paid/1") == "january", "the oldest value is back")

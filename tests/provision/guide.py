@@ -50,7 +50,7 @@ def check_secured(desk, servers):
 def rehearse(desk):
     """A directory stands in for the remote."""
     desk.shell("cairnctl backups take sealed && cairnctl kv put greeting changed")
-    for command in documented("guides/backup.md", "Rehearsing a restore"):
+    for command in documented("guides/restore.md", "Rehearsing a restore"):
         desk.shell(command.replace("far:cairn", "sealed"))
     expect(desk.shell("cairnctl kv get greeting --context lab").stdout == "hello\n", "the lab")
     desk.shell("cairnctl lab down")
@@ -95,7 +95,7 @@ def test(build, _args):
 
         on_all(servers[3:], lambda server: install(server, "cairn", "cairn-tools"))
         servers[2].power_off()
-        replace = documented(MEMBERSHIP, "Replacing a failed machine")
+        replace = documented("guides/replace.md", "Replacing a failed machine")
         expect(replace == documented("guides/disaster-recovery.md", "A disk is lost"), replace)
         note(desk.shell(*replace).stderr)
         note(desk.shell(*documented(MEMBERSHIP, "Adding a node")).stderr)

@@ -338,11 +338,18 @@ class Publishing(unittest.TestCase):
         files = self.generate(self.root)
         readme, benchmarks, targets = (files[self.root / page] for page in publish.PAGES)
         self.assertRegex(readme,
-                         r"(?s)^Kept.*-->\n\nWith .*1.0 to 1.0 µs[^\n]*\n\n<!-- end -->\nKept")
+                         r"(?s)^Kept.*-->\n\n- .*read takes 1.00 µs[^\n]*\n\n<!-- end -->\nKept")
         self.assertIn("| at most 0.125 | missed |", targets)
         self.assertIn("| Lone |  | 3,000 | 1,000 | Redis | 3.00 (2.00 to 4.00) |", benchmarks)
         self.assertIn("| 0.50 (0.50 to 0.50) |", benchmarks)
         self.assertIn("| Broken | Not measured: a < b |", benchmarks)
+
+    def test_the_read_headline_names_the_fastest_redis(self):
+        for unix, wanted in (20, "20.0 µs with Redis (a UNIX"), (50, "40.0 µs with Redis (loop"):
+            row = paired.Measured("lone", "", "", "p50_us", [
+                paired.Series(name, name == "Redis", [Sample(1, p50, 1, 1, 1, 0)])
+                for name, p50 in (("memif", 5), ("UDP", 10), ("Redis, UNIX", unix), ("Redis", 40))])
+            self.assertIn(wanted, publish.read_headline(row, row.series[0]))
 
     def test_bars_are_proportional(self):
         files = self.generate(self.root)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """replace.py: a machine is lost for good, and another one takes its place. An operator sits at a
-third one, with ssh and cairnctl, and types what docs/guides/membership.md says,
+third one, with ssh and cairnctl, and types what docs/guides/replace.md says,
 line by line."""
 import os
 import re

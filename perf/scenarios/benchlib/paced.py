@@ -156,13 +156,25 @@ class Paused(Single):
 
 
 class SingleRedis(Paced, Redis):
-    """One server on its own core, without a log."""
+    """One server on its own core, without a log. Its client uses TCP or a UNIX socket."""
 
-    def __init__(self, work: Workspace, keys: int) -> None:
-        super().__init__(work)
+    def __init__(self, work: Workspace, keys: int, unix: bool = False) -> None:
+        socket = f"{work.dir}/redis.sock"
+        super().__init__(work, options=("--unixsocket", socket) if unix else ())
         pin(self.pids[0], SERVER_CORE)
-        self.attach([*ON_CLIENT_CORE, work.tool("paced_load"), "redis", self.address], keys,
-                    self.pids[0])
+        self.attach([*ON_CLIENT_CORE, work.tool("paced_load"), "redis",
+                     socket if unix else self.address], keys, self.pids[0])
+
+    def load_awake(self, secs: float) -> Sample:
+        """Measure Redis' best case. The client polls, and a process of idle priority keeps the
+        server's core from sleeping. That process counts as server time."""
+        self.pids.append(self.work.spawn("awake", [
+            "taskset", "-c", str(SERVER_CORE), "chrt", "--idle", "0",
+            "sh", "-c", "while :; do :; done"]).pid)
+        try:
+            return self.load("poll=1", secs)
+        finally:
+            self.work.stop([self.pids.pop()])
 
 
 def echo(work: Workspace, secs: float) -> Sample:
