@@ -163,6 +163,8 @@ build_image() {
 	[ -z "$variant" ] || logged "image-$variant" mgmt/image/variant.sh "$base.img" \
 		"$base-$variant.img" "$sector" "$board" || return
 	[ -z "$key" ] || mgmt/image/sign.sh "$key" "$base.efi" || return
+	logged "virtual-$arch" mgmt/image/virtual.sh "$arch" "$base.img" || return
+	report "For a hypervisor, import $(echo "$base".[qo]*)"
 	report "Write the .img file to a disk. The .efi file updates an existing appliance."
 	du -h -- "$base${variant:+-$variant}.img" "$base.efi"
 }

@@ -31,7 +31,7 @@ declare -A dependencies=(
 	[queues]="ruby"
 	[cost]="valgrind"
 	[guest]="qemu-system-x86=qemu-system-x86_64 ovmf=- busybox-static=busybox cpio xz-utils=xz
-		openssh-client=ssh"
+		openssh-client=ssh efibootmgr"
 	[cross]="gcc-aarch64-linux-gnu=aarch64-linux-gnu-gcc mmdebstrap
 		g++-aarch64-linux-gnu=aarch64-linux-gnu-g++ qemu-user-static=qemu-aarch64-static"
 	[package]="debhelper=dh git"
@@ -39,7 +39,8 @@ declare -A dependencies=(
 	[repositories]="apt-utils=apt-ftparchive createrepo-c=createrepo_c gnupg=gpg dnf
 		busybox-static=busybox"
 	[image]="squashfs-tools=mksquashfs mtools dosfstools=mkfs.fat fdisk kmod cpio xorriso
-		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=- mmdebstrap"
+		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=- mmdebstrap
+		python3 qemu-utils=qemu-img jq libfyaml-utils=fy-tool"
 	[container]="debian-archive-keyring=-"
 	[runtime]="runc umoci iproute2=ip nftables=nft"
 	[boards]="qemu-system-arm=qemu-system-aarch64 qemu-efi-aarch64=-"
@@ -47,6 +48,7 @@ declare -A dependencies=(
 	[etcd]="golang-go=go golang-etcd-server-dev=-"
 	[caches]="redis-tools=redis-cli libevent-2.1-7=- libsasl2-2=-"
 )
+[ "$(uname -m)" != x86_64 ] || dependencies[image]+=" iucode-tool=iucode_tool"
 # Debian's npm would remove a Node.js from another source, which includes its own npm.
 command -v npm > /dev/null || dependencies[redis]+=" npm" dependencies[lint]+=" npm"
 

@@ -11,15 +11,17 @@ import sys
 
 sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1]))
 import initrd
+from guest import KINDS
 from harness.lab import Lab, expect, main, note
 from shell_guest import ShellGuest
 
 HERE = pathlib.Path(__file__).resolve().parent
 IMAGE = HERE.parents[1] / "mgmt/image"
 MODULES = ("virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci virtio_blk "
-           "loop cdrom isofs nls_cp437 nls_ascii fat vfat crc16 crc32c_generic mbcache jbd2 ext4")
+           "loop cdrom isofs nls_cp437 nls_ascii fat vfat crc16 crc32c_generic mbcache jbd2 ext4 "
+           "efivarfs")
 PROGRAMS = ("busybox bash lsblk sfdisk mkfs.vfat mkfs.ext4 fsck.ext4 blockdev tar diff head mount "
-            "umount flock findfs blkid mountpoint")
+            "umount flock findfs blkid mountpoint efibootmgr")
 # lsblk reads labels and UUIDs from udev's database.
 UDEVADM = """#!/bin/bash
 mkdir -p /run/udev/data
@@ -49,7 +51,9 @@ def boot(lab, kernel):
     pathlib.Path(lab.path("udevadm")).write_text(UDEVADM)
     os.chmod(lab.path("udevadm"), 0o755)
     files |= {"bin/udevadm": lab.path("udevadm"), "usr/lib/cairn/system": "/bin/true"}
-    args = "-m 400"
+    shutil.copyfile(KINDS["amd64"].variables, lab.path("variables"))
+    args = (f"-m 400 -drive if=pflash,format=raw,readonly=on,file={KINDS['amd64'].firmware} "
+            f"-drive if=pflash,format=raw,file={lab.path('variables')}")
     for name, mib in DRIVES.items():
         if mib:
             pathlib.Path(lab.path(name)).write_text("precious")
@@ -60,6 +64,7 @@ def boot(lab, kernel):
                  f"logical_block_size={sector},physical_block_size={sector}")
     guest = ShellGuest(lab, kernel, files, MODULES.split(), args)
     guest.shell(f"mount -t tmpfs none /sys/firmware; mkdir -p /boot /data /etc $(dirname {ORIGIN})")
+    guest.shell(f"mount -t tmpfs none $(dirname {ORIGIN})")
     guest.shell("ln -s /proc/self/fd /dev/fd; echo 1 > /etc/machine-id")
     return guest
 
@@ -77,8 +82,23 @@ def write(disk):
     return f"{INSTALL} write {disk} $({INSTALL} code {disk})"
 
 
-def installs(guest, disk):
-    guest.shell(write(disk))
+def expect_boot_entries(guest, *disks):
+    """The firmware has exactly one entry for each of these disks, and tries them first."""
+    text = guest.shell("efibootmgr -v")
+    entries = dict(re.findall(r"Boot(\w{4})\* Cairn\tHD\(1,GPT,([^,]+),.*\\BOOT\\BOOTX64.EFI",
+                              text))
+    order = re.search(r"BootOrder: (\S+)", text)[1].split(",")[:len(entries)]
+    expect([entries.get(number) for number in order] ==
+           [guest.shell(f"lsblk -no PARTUUID {disk}1").strip() for disk in disks], text)
+
+
+def installs(guest, disk, *others):
+    """`others` are the disks that already have a system."""
+    guest.shell(f"mount -t efivarfs none {os.path.dirname(ORIGIN)}")
+    output = guest.shell(write(disk))
+    expect("WARNING" not in output, output)
+    expect_boot_entries(guest, disk, *others)
+    guest.shell(f"umount {os.path.dirname(ORIGIN)}")
     start_from(guest, disk + "1")
     guest.shell(f"grep '^{disk}2 /data' /proc/mounts && test -s /boot/EFI/BOOT/BOOTX64.EFI")
     guest.shell("test ! -e /data/old && touch /data/old")
@@ -96,11 +116,13 @@ def test(build, _):
         expect(offered == ["/dev/vdc", "/dev/vdd"], f"the suitable disks: {offered}")
         guest.shell(f"! {INSTALL} write /dev/vdc $({INSTALL} code /dev/vdd)")
         expect(guest.shell("head -c 8 /dev/vdc") == "precious", "a wrong code changes nothing")
+        expect("no UEFI boot entry" in guest.shell(write("/dev/vdc")),
+               "without UEFI variables, the installation succeeds with a warning")
         installs(guest, "/dev/vdc")
         guest.shell(f"echo node > /data/config/node.toml; ! {write('/dev/vdd')}")
-        for disk in "/dev/vdd", "/dev/vdc":
+        for disks in ("/dev/vdd", "/dev/vdc"), ("/dev/vdc", "/dev/vdd"):
             expect("ISO" in start_from(guest, None), "the CD does not start the installed node")
-            installs(guest, disk)
+            installs(guest, *disks)
 
 
 main(test)

@@ -6,6 +6,9 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   test('first_boot', python, args: [files('first_boot.py'), meson.project_build_root()],
     suite: ['smoke', 'appliance'], depends: [cairnctl, cairnd, cairnutil],
     timeout: 600)
+  test('nocloud', python, args: [files('nocloud.py'), meson.project_build_root()],
+    suite: ['smoke', 'appliance'], depends: [cairnctl, cairnd, cairnutil], timeout: 600)
+  test('image_virtual', python, args: files('virtual.py'), suite: ['smoke', 'appliance'], timeout: 300)
   test('image_disk', python, args: [files('disk.py'), meson.project_build_root()],
     suite: ['smoke', 'appliance'], timeout: 600)
   test('system', python, args: [files('system.py'), meson.project_build_root()],
