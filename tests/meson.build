@@ -25,6 +25,7 @@ if not meson.is_cross_build()
   test('reference', reference_script, args: ['--check', reference_programs], suite: 'unit')
   test('errors', python, args: files('unit/test_errors.py'), suite: 'unit')
   test('publish', python, args: files('unit/test_publish.py'), suite: ['long', 'provision'])
+  test('rebuild', python, args: files('unit/test_rebuild.py'), suite: ['long', 'appliance'])
   test('go_module', python, args: [files('unit/test_go_module.py'), cc.cmd_array()],
     suite: 'packaging')
   test('compare', python, args: files('unit/test_compare.py'), suite: 'unit',

@@ -21,21 +21,31 @@ jobs:
       GH_TOKEN: ${{ github.token }}
     steps:
       - uses: actions/checkout@v6
+      - name: Find the release, which differs from the tag for a rebuild
+        id: source
+        run: |
+          gh release list --limit 1000 --json tagName,isDraft,isPrerelease |
+            mgmt/packaging/rebuild.py source "$GITHUB_REF_NAME" >> "$GITHUB_OUTPUT"
       - name: Download the reviewed files
         run: |
           gh release download "$GITHUB_REF_NAME" --dir release --pattern '*.tar'
           mkdir site && tar -xf release/repositories.tar -C site
       - name: Publish one container image for both architectures
+        env:
+          RELEASE: ${{ steps.source.outputs.release }}
         run: |
-          image=ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}
+          image=ghcr.io/${GITHUB_REPOSITORY,,}:${RELEASE#v}
           podman login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
           podman manifest create cairn
           for arch in amd64 arm64; do
             podman manifest add cairn "oci-archive:release/cairn-container-$arch.tar"
           done
           podman manifest push --all cairn "docker://$image"
+          [ "$RELEASE" = "$GITHUB_REF_NAME" ] ||
+            podman manifest push --all cairn "docker://$image-${GITHUB_REF_NAME##*-}"
       # The module has a commit of its own, because it contains a copy of libcairn's source.
-      - name: Publish the Go module
+      - if: steps.source.outputs.release == github.ref_name
+        name: Publish the Go module
         run: |
           mgmt/packaging/go_module.py "github.com/$GITHUB_REPOSITORY/go" go
           export GIT_INDEX_FILE=$RUNNER_TEMP/index

@@ -76,9 +76,21 @@ configure() {
 	chmod 1777 "$root"/{tmp,var/tmp}
 }
 
+list_contents() {
+	local control
+	# The AES-GCM library comes from the same distribution as the programs.
+	for control in "$root"/var/lib/dpkg/status.d/libipsec-mb*; do
+		[ ! -e "$control" ] || sed -n '/^Built-On:/p' "${control%/*}/cairn" >> "$control"
+	done
+	"$here/../packaging/sbom.py" "cairn-container-$arch" "$distribution" \
+		"$root"/var/lib/dpkg/status.d/* > "$out.cdx.json"
+	install -D -m 644 "$out.cdx.json" "$root/usr/share/cairn/sbom.cdx.json"
+}
+
 fetch > "$work/debs"
 unpack
 configure
+list_contents
 "$here/archive.py" "$root" "$out" --arch "$arch" --user $user \
 	--version "$(dpkg-deb -f "${own[0]}" Version)" \
 	--writable var/lib/cairn run/cairn etc/cairn/secrets

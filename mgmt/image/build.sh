@@ -19,6 +19,7 @@ case $arch in
 amd64)
 	triplet=x86_64-linux-gnu efi=x64 start_mib=1
 	recommended=(libipsec-mb2) # the fast AES-GCM, which nodes load at run time
+	recommended+=(intel-microcode amd64-microcode)
 	arguments='console=ttyS0,115200 console=tty0 intel_iommu=on iommu=pt no_timer_check'
 	;;
 arm64)
@@ -156,6 +157,8 @@ settle() {
 	sed -i 's/^\([^:]*:[^:]*\):[0-9]*:/\1:19000:/' "$root/etc/shadow" # not today
 	rm -f "$root"/etc/{.pwd.lock,passwd-,group-,shadow-,gshadow-}
 	install -D -m 644 "$work/manifest" "$root/usr/share/cairn/manifest"
+	xargs -d '\n' -a "$work/debs" "$here/../packaging/sbom.py" "cairn-$arch" "$distribution" \
+		> "$root/usr/share/cairn/sbom.cdx.json"
 	cat "$root"/usr/share/ca-certificates/mozilla/*.crt |
 		install -D -m 644 /dev/stdin "$root/etc/ssl/certs/ca-certificates.crt"
 	ln -s mawk "$root/usr/bin/awk"
@@ -212,7 +215,8 @@ unified() {
 		cairn.revision=0 > "$work/cmdline"
 	at=$(($("${prefix}objdump" -p "$work/$stub" |
 		awk '$1 == "ImageBase" || $1 == "SizeOfImage" { printf "+0x%s", $2 }')))
-	for section in osrel cmdline linux initrd; do
+	for section in osrel cmdline ucode linux initrd; do
+		[[ $section != ucode || $arch == amd64 ]] || continue
 		at=$(((at + 0xffff) & ~0xffff))
 		sections+=(--add-section ".$section=$work/$section")
 		sections+=(--change-section-vma ".$section=$at")
@@ -256,6 +260,7 @@ kernel=$(ls "$root/lib/modules")
 cp "$root/boot/vmlinuz-$kernel" "$work/linux"
 cp "$root/usr/lib/systemd/boot/efi/"{"$stub","$loader"} "$work"
 [ "$arch" != arm64 ] || device_trees
+[ "$arch" != amd64 ] || "$here/microcode.sh" "$root/lib/firmware" "$work/ucode"
 keep_modules
 keep_firmware
 settle
@@ -263,6 +268,7 @@ first_root
 unified
 disk
 cp "$work/manifest" "${out%.img}.manifest"
+cp "$root/usr/share/cairn/sbom.cdx.json" "${out%.img}.cdx.json"
 cp "$work/system.efi" "${out%.img}.efi"
 "$here/iso.sh" "$out" "${out%.img}.iso"
 ls -sh "$out" "${out%.img}".{efi,iso}

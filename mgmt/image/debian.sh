@@ -3,6 +3,8 @@
 # Sourced by the image scripts: a private apt for Debian 13, independent of the host's release.
 # The caller sets $arch and a temporary directory $work.
 suite=trixie
+# shellcheck disable=SC2034 # for the bill of materials
+distribution=debian-13
 cache=${CAIRN_CACHE:-/var/cache/cairn}/image-$suite-${arch:?}
 
 # quietly COMMAND...: shows the output only if the command fails.

@@ -27,14 +27,16 @@ locate() {
 			"$work/boot/licences/$package"
 		echo "$package $(sed -n 's/^Version: //p' "$directory/DEBIAN/control") $arch" \
 			>> "$work/manifest"
+		cp "$directory/DEBIAN/control" "$work/contents/$package"
 	fi
 	ls "$directory/${1#*:}"
 }
 
 start=$(($(sfdisk -d "$image" | sed -n 's/.* start= *\([0-9]*\),.*/\1/p') * 512))
-mkdir "$work/boot"
+mkdir "$work"/{boot,contents}
 mcopy -s -i "$image@@$start" ::/ "$work/boot"
 cp "${image%.img}.manifest" "$work/manifest"
+cp "${image%.img}.cdx.json" "$work/contents"
 while read -r source; do
 	file=$(locate "$source")
 	cp "$file" "$work/boot"
@@ -49,3 +51,5 @@ read -r loader offset_kib <<< "$(entries loader)"
 [ -z "$loader" ] || dd if="$loader" of="$out" bs=1M seek=$((offset_kib << 10)) oflag=seek_bytes \
 	conv=notrunc status=none
 LC_ALL=C sort -u "$work/manifest" > "${out%.img}.manifest"
+"$here/../packaging/sbom.py" "$(basename "$out" .img)" "$distribution" "$work"/contents/* \
+	> "${out%.img}.cdx.json"

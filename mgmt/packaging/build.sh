@@ -10,6 +10,10 @@ mkdir -p "$3"
 out=$(cd "$3" && pwd)
 root=$(cd "$(dirname "$0")/../.." && pwd)
 work=$build/packages
+distribution=$(. /etc/os-release && echo "$ID-${VERSION_ID:-unstable}")
+sysroot=
+[ "$arch" = "$(dpkg --print-architecture)" ] ||
+	sysroot=$(sed -n "s/^sysroot = '\(.*\)'/\1/p" "$root/.build/$arch.cross")
 
 # Concurrent runs would reconfigure the same build and delete each other's staging directory.
 exec 9> "$work.lock"
@@ -31,7 +35,7 @@ contained() {
 }
 
 # copyrights LIST: that of the package, and, of what its programs contain, the file that Debian
-# ships. One file: it is the one that small systems keep.
+# ships. One file: it is the one that small systems keep. Also sets Static-Built-Using.
 # shellcheck disable=SC2013,SC2086 # lists of names, without blanks
 copyrights() {
 	local package program name parts=
@@ -41,6 +45,9 @@ copyrights() {
 	done
 	parts=$(printf '%s\n' $parts | sort -u)
 	[ -n "$parts" ] || return 0
+	dpkg-query --admindir="$sysroot/var/lib/dpkg" -W \
+		-f '${source:Package} (= ${source:Version})\n' $parts | LC_ALL=C sort -u |
+		paste -s -d , | sed 's/,/, /g; s/^/cairn:Linked=/' > "debian/$package.substvars"
 	{
 		echo "The programs in this package include code from:" $parts
 		for name in debian/copyright $parts; do
@@ -92,8 +99,7 @@ find . -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} + # also what was built before
 
 # What a library of the other machine type is packaged in: the same as here.
 libraries=()
-if [ "$arch" != "$(dpkg --print-architecture)" ]; then
-	sysroot=$(sed -n "s/^sysroot = '\(.*\)'/\1/p" "$root/.build/$arch.cross")
+if [ -n "$sysroot" ]; then
 	libraries=(-l"$sysroot/usr/lib/$DEB_HOST_MULTIARCH:$sysroot/lib/$DEB_HOST_MULTIARCH")
 	sed "s/:$arch//" /var/lib/dpkg/info/*.shlibs | LC_ALL=C sort -u > debian/shlibs.local
 fi
@@ -117,9 +123,12 @@ dh_fixperms
 dh_makeshlibs
 dh_shlibdeps "${libraries[@]}"
 dh_installdeb
-dh_gencontrol
+dh_gencontrol -- -DBuilt-On="$distribution"
 dh_md5sums
-rm -f "$out"/*.deb "$out"/*.whl
+rm -f "$out"/*.{deb,whl}{,.cdx.json}
 dh_builddeb --destdir="$out"
+for deb in "$out"/*.deb; do
+	"$root/mgmt/packaging/sbom.py" "${deb##*/}" "$distribution" "$deb" > "$deb.cdx.json"
+done
 "$root/mgmt/packaging/python_wheel.py" debian/libcairn0/usr/lib/*/libcairn.so.0 "$out" \
 	"${sysroot:-/}"

@@ -14,6 +14,8 @@ import time
 import zipfile
 from pathlib import Path
 
+import sbom
+
 ROOT = Path(__file__).resolve().parents[2]
 CLIENT = ROOT / "dataplane/client"
 ELF_MACHINES = {62: "x86_64", 183: "aarch64"}
@@ -44,6 +46,14 @@ def nettle_files(root: Path, machine: str, info: str) -> dict[str, bytes]:
                for name in ("LGPL-3", "GPL-3")}}
 
 
+def list_contents(name: str, version: str, root: Path) -> bytes:
+    purl = f"pkg:pypi/cairn-appliance-client@{version}"
+    own = {"type": "library", "bom-ref": purl, "name": "cairn-appliance-client", "version": version,
+           "purl": purl}
+    return sbom.document(name, sbom.host_distribution(),
+                         [own, *sbom.from_installed(root, ["libnettle8"])]).encode()
+
+
 def main() -> None:
     if len(sys.argv) not in (3, 4):
         sys.exit(__doc__)
@@ -57,7 +67,8 @@ def main() -> None:
     files = {f"cairn/{path.name}": path.read_bytes()
              for path in sorted([*package.glob("*.py"), package / "py.typed"])}
     files["cairn/libcairn.so.0"] = library
-    files |= nettle_files(Path(sys.argv[3] if sys.argv[3:] else "/"), machine, f"{name}.dist-info")
+    sysroot = Path(sys.argv[3] if sys.argv[3:] else "/")
+    files |= nettle_files(sysroot, machine, f"{name}.dist-info")
     tag = f"py3-none-manylinux_2_{glibc_minor(files)}_{machine}"
     files[f"{name}.dist-info/LICENSE"] = (ROOT / "LICENSE").read_bytes()
     files[f"{name}.dist-info/METADATA"] = (
@@ -66,6 +77,8 @@ def main() -> None:
         "License: Apache-2.0\nRequires-Python: >=3.9\n").encode()
     files[f"{name}.dist-info/WHEEL"] = (
         f"Wheel-Version: 1.0\nGenerator: cairn\nRoot-Is-Purelib: false\nTag: {tag}\n").encode()
+    contents = list_contents(f"{name}-{tag}.whl", version, sysroot)
+    files[f"{name}.dist-info/sboms/sbom.cdx.json"] = contents
     record = f"{name}.dist-info/RECORD"
     files[record] = ("".join(map(record_line, files, files.values())) + f"{record},,\n").encode()
 
@@ -76,6 +89,7 @@ def main() -> None:
             entry = zipfile.ZipInfo(member, stamp[:6])
             entry.external_attr = 0o100644 << 16
             wheel.writestr(entry, data, zipfile.ZIP_DEFLATED)
+    Path(f"{path}.cdx.json").write_bytes(contents)
     print(path)
 
 

@@ -20,7 +20,7 @@ mkdir -p "$cache" 2>/dev/null || true
 mkdir -p "$cache"
 # shellcheck source=/dev/null
 codename=$(. /etc/os-release && echo "$VERSION_CODENAME")
-key=$(echo "1 $codename $packages" | sha256sum | cut -c1-12)
+key=$(echo "2 $codename $packages" | sha256sum | cut -c1-12)
 sysroot=$cache/arm64-$codename-$key
 partial=$sysroot.partial.$$
 
@@ -43,8 +43,13 @@ make_sysroot() {
 		echo "arm64.sh: no Debian $codename source in /etc/apt; add one there" >&2
 		exit 1
 	fi
-	# shellcheck disable=SC2086
+	# The hook records the packages' versions, for the bills of materials.
+	# shellcheck disable=SC2016,SC2086
 	mmdebstrap --quiet --arch=arm64 --variant=extract --include="$packages" \
+		--extract-hook='mkdir -p "$1/var/lib/dpkg"
+			for deb in "$1"/var/cache/apt/archives/*.deb; do
+				dpkg-deb -f "$deb" | sed "1a Status: install ok installed" && echo
+			done > "$1/var/lib/dpkg/status"' \
 		"$codename" "$partial" $sources >&2
 	# Debian 13 has no /lib unless its base packages are installed.
 	[ -e "$partial/lib" ] || ln -s usr/lib "$partial/lib"

@@ -171,6 +171,16 @@ def check_dnf(bench, site):
     refused("Bad GPG signature", *install("dnf-damaged")[1])
 
 
+def test_contents(bench):
+    """The bills name statically linked and bundled libraries by their source packages."""
+    for pattern in "*.rpm", "*.tar.gz":
+        bill = Path(f"{one(bench.second, pattern)}.cdx.json").read_text()
+        for source in "cairn", "dpdk", "rdma-core", "hiredis", "lua-cjson", "openssl", "nettle":
+            expect(f"upstream={source}%40" in bill, f"the bill of {pattern} lists {source}")
+    expect(output("tar", "-xOf", one(bench.second, "*.tar.gz"), "--wildcards",
+                  "*/sbom.cdx.json").strip() == bill.strip(), "the archive contains its bill")
+
+
 def test_repositories(bench):
     release, site = shutil.copytree(bench.second, bench.work / "release"), bench.work / "site"
     (bench.work / "gnupg").mkdir(0o700)
@@ -198,7 +208,7 @@ def test(build, names):
         bench = Bench(build, work)
         mounts = bench.mounts
         isolate()
-        for name in names or ("symbols", "archive", "rpm", "repositories"):
+        for name in names or ("symbols", "archive", "rpm", "contents", "repositories"):
             globals()["test_" + name](bench)
             note(f"passed: {name}")
     finally:

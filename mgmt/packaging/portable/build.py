@@ -13,6 +13,9 @@ import sys
 import tempfile
 from pathlib import Path
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
+import sbom  # noqa: E402
+
 HERE = Path(__file__).resolve().parent
 GLIBC_MINOR_MAX = 34
 GLIBC_LIBRARY = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv))\.so\.\d+")
@@ -121,6 +124,13 @@ def add_copyrights(tree: Path) -> None:
             "${Package}: ${source:Package} ${source:Version}\n", *owners))
 
 
+def list_contents(tree: Path, packages: Path, sysroot: Path, machine: str) -> str:
+    distribution = sbom.host_distribution()
+    own = [item for path in packages.glob("*.deb") for item in sbom.from_file(path, distribution)]
+    return sbom.document(f"cairn-linux-{machine}", distribution,
+                         own + sbom.from_installed(sysroot, bundled_packages(tree)))
+
+
 def make_archive(tree: Path, version: str, machine: str, out: Path) -> None:
     for unit in (tree / "lib/systemd/system").glob("*.service"):
         substitute(unit, "(?<=[=+])/usr/bin/cairn", "/usr/local/bin/cairn")
@@ -166,16 +176,21 @@ def main() -> None:
     version, architecture = run("dpkg-deb", "--show", "--showformat", "${Version} ${Architecture}",
                                 found[0]).split()
     machine = MACHINES[architecture]
-    for old in [*packages.glob("cairn-*.rpm"), *packages.glob("cairn-*.tar.gz")]:
+    for old in [*packages.glob("cairn-*.rpm*"), *packages.glob("cairn-*.tar.gz*")]:
         old.unlink()
     with tempfile.TemporaryDirectory() as work:
         tree = unpack(packages, Path(work), machine)
         os.environ["SOURCE_DATE_EPOCH"] = str(int((tree / "bin/cairnd").stat().st_mtime))
-        add_libraries(tree, Path(sys.argv[2] if sys.argv[2:] else "/"), machine)
+        sysroot = Path(sys.argv[2] if sys.argv[2:] else "/")
+        add_libraries(tree, sysroot, machine)
         check_glibc(tree)
         add_copyrights(tree)
+        contents = list_contents(tree, packages, sysroot, machine)
+        (tree / "share/doc/cairn/sbom.cdx.json").write_text(contents)
         make_rpm(tree, version, machine, packages)
         make_archive(tree, version, machine, packages)
+    for path in [*packages.glob("cairn-*.rpm"), *packages.glob("cairn-*.tar.gz")]:
+        Path(f"{path}.cdx.json").write_text(contents)
 
 
 main()
