@@ -73,6 +73,7 @@ ACCEPTED = [
     ({}, {}),
     ({"network": VERSION2}, {}),
     ({"user": "\ufeff" + USER.replace("\n", "\r\n")}, {}),
+    ({"user": f"---\n{USER}# Zoë\n"}, {}),
     ({"user": TERRAFORM}, {}),
     ({"user": base64.b64encode(gzip.compress(TERRAFORM.encode()))}, {}),
     ({"user": str(MIMEMultipart(_subparts=[MIMEText(USER, "cloud-config", "utf-8")]))}, {}),
@@ -113,6 +114,7 @@ REJECTED = [
     ({"network": VERSION1.replace("254.0", "0.255")}, '"255.255.0.255" is not a netmask'),
     ({"network": VERSION1.replace("2.1'", "9.1'")}, "outside the subnet"),
     ({"network": VERSION1.replace("2.3'", "2.300'")}, "not an IPv4 address"),
+    ({"network": VERSION2.replace(", via: 192.0.2.1", "")}, "has no gateway"),
     ({"network": VERSION2.replace("/23", "")}, "prefix length is missing"),
 ]
 

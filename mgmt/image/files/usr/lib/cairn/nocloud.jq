@@ -3,12 +3,12 @@
 
 def items: if type == "array" then .[] else . end | values;
 def mapping: if type == "object" then . else error("expected \"key: value\", but found a \(type)") end;
-def within($file; f): try f catch error("\($file): \(.)");
+def within($file; f): [try f catch error("\($file): \(.)")][];
 def ignored(f): f | "ignored \(.)";
 
 # Extracts the YAML documents from the text of user-data, which may be a MIME archive.
 def cloud_config:
-  if test("\\A\\s*(#cloud-config(\\s|\\z)|\\z)") then .
+  if test("\\A\\s*(---\\s+)?(#cloud-config(\\s|\\z)|\\z)") then .
   elif test("\\A\\s*#!") then "scripts: true"
   else
     (capture("multipart/mixed;\\s*boundary=\"?(?<text>[^\"\n]+)"; "i").text //
@@ -94,8 +94,9 @@ def device($all):
 def management:
   . as $all
   | [.[] | (.addresses[] // null) as $address | . + {address: $address, gateway:
-      [.routes[] | select($address and is_default) | .via // .gateway
-        | select(contains(":") == ($address | contains(":")))][0]}]
+      [.routes[] | select($address and is_default)
+        | .via // .gateway // error("the default route has no gateway")
+        | tostring | select(contains(":") == ($address | contains(":")))][0]}]
   | sort_by(.address == null, .gateway == null, (.address // "" | contains(":")),
       .kind != "vlan", .kind != "bond")
   | ignored(.[1:][].address | values),
