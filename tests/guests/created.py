@@ -83,7 +83,7 @@ class Fresh(Cluster):
         return until(found, BOOT_SECS, f"guest {node} shows {pattern}")
 
     def await_ssh(self, node):
-        self.console(node, f"Management:[^\n]* {self.management(node)}/24[^\n]*\nSSH host key")
+        self.console(node, f"Management:[^\n]* {self.management(node)}/24.*\nSSH host key")
         until(lambda: self.desk(f"ssh-keyscan -T 20 -t ed25519 {self.management(node)}",
                                 code=None).stdout, BOOT_SECS, "the SSH server")
 
