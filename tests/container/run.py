@@ -205,6 +205,7 @@ def single(host):
     expect(done.returncode == 0 and f"{node.address}:6390" in done.stdout, done)
     expect(node.redis(None, "LLEN queue", 6390).startswith("-NOAUTH"), "the database is open")
     expect(node.redis(password, "LPUSH queue job", 6390) == ":1", "the push")
+    expect(node.execute("test", "-s", "stream-0.spill").returncode == 0, "a new volume spills")
     node.stop()
     node.start(2)
     node.await_ready()

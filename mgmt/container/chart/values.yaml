@@ -21,7 +21,8 @@ resources:
   requests: {cpu: "1", memory: 1Gi}
   limits: {memory: 1Gi}
 
-# Each node's volume. Kubernetes cannot change these values after the installation.
+# Each node's volume. Kubernetes cannot change these values after the installation. A new volume
+# gets spill files for hosted databases if it has 2.5 times the size of the logs.
 storage:
   size: 4Gi
   className: ""           # default: the cluster's default class
