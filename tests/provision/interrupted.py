@@ -408,6 +408,33 @@ def test_restore(desk, servers):
     desk.shell("cairnctl kv get key1", code=3)
 
 
+def test_restore_hosted(desk, servers):
+    """The new machine has enough memory only if the database's snapshots spill."""
+    for server in servers[0], servers[3]:
+        server.shell("ln -sf redis-check-rdb /usr/bin/redis-server")
+    desk.shell(f"cairnctl cluster create root@node3 {TIMERS} --set memory.value_bytes=128MiB")
+    desk.shell("cairnctl hosted create jobs --port 6390 --memory 64MiB --force && "
+               "cairnctl backup hosted.backup --rate 0")
+    servers[0].write("/run/meminfo", "MemAvailable: 450000 kB\n")
+    create = f"cairnctl cluster create root@node0 {TIMERS} --from-backup hosted.backup"
+    refused(desk, servers[:1], f"{create} --set storage.spill=false", 5, "memory")
+    desk.shell(create)
+    servers[0].shell("test -s /var/lib/cairn/stream-0.spill && cairnctl kv put other fits")
+    until(lambda: servers[0].shell("cairnctl api /v1/hosted/health?name=jobs",
+                                   code=None).returncode == 0, 60, "the database serves")
+
+
+def test_old_xdp(desk, servers):
+    """A host of release 0.5.0, which reports no "shares_nics", cannot share its NIC."""
+    desk.shell(f"cairnctl cluster create root@node0 {SMALL}")
+    desk.write("/root/old", '#!/bin/bash\nexec ssh "$@" > >(sed -u s/shares_nics/other_facts/)\n',
+               "755")
+    move = "cairnctl cluster device af_xdp:eth0 --addresses 10.77.0.201/24 --dry-run"
+    desk.shell(move)
+    done = desk.shell(f"CAIRN_SSH=/root/old {move}", code=5)
+    expect("would cut the host off" in done.stderr, done.stderr)
+
+
 def test_abandoned(desk, servers):
     """A machine is lost for good before a restore ends, and the restore starts over without it."""
     desk.shell(f"cairnctl cluster create root@node3 {SMALL} && cairnctl kv put kept yes && "
@@ -479,7 +506,7 @@ def test(build, names):
         desk.write("/root/killer", KILLER, "755")
         for name in names or ("refusals", "options", "sudo", "create", "power", "replace",
                               "changed_options", "outdated", "reused", "unsecured", "restore",
-                              "abandoned", "restore_full", "until"):
+                              "restore_hosted", "old_xdp", "abandoned", "restore_full", "until"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             reset(desk, servers)

@@ -17,6 +17,7 @@
 #include "mgmt/cli/backup_argument.h"
 #include "mgmt/cli/hosts.h"
 #include "mgmt/cli/ssh.h"
+#include "mgmt/common/footprint.h"
 #include "mgmt/kv/redis_users.h"
 #include "mgmt/os/process.h"
 #include "mgmt/os/waiter.h"
@@ -137,13 +138,12 @@ static void note_service_addresses(const struct from_backup *b, const json_t *se
 	}
 }
 
-/* Adds the sizes for which the usual choice for these hosts is too small. */
-static void enlarge(const struct from_backup *b, json_t *settings, const struct fleet_host *hosts,
-		    size_t count)
+/* Returns the settings with the usual sizes for these hosts, enlarged as far as necessary. */
+static json_t *resize(const struct from_backup *b, const json_t *given, uint64_t values,
+		      const struct fleet_host *hosts, size_t count)
 {
-	uint64_t values = backup_needs_value_bytes(&b->needs);
+	json_t *settings = inherit(b, given, false), *usual = inherit(b, given, false);
 	uint64_t keys = backup_needs_keys_max(&b->needs);
-	json_t *usual = pool_keep(json_deep_copy(settings));
 
 	plan_choose_sizes(usual, hosts, count);
 	if (plan_parsed(usual)->memory_value_bytes < values &&
@@ -153,14 +153,23 @@ static void enlarge(const struct from_backup *b, json_t *settings, const struct 
 	if (plan_parsed(usual)->memory_keys_max < keys &&
 	    !json_object_get(settings, "memory.keys_max"))
 		json_object_set_new(settings, "memory.keys_max", json_sprintf("%" PRIu64, keys));
+	plan_choose_sizes(settings, hosts, count);
+	return settings;
+}
+
+/* The log is sized from the result, and must still hold the snapshots. */
+static uint64_t values_with_spilling(struct backup_needs needs)
+{
+	needs.bytes = max_u64(needs.bytes - needs.snapshot_bytes, needs.bytes / 3);
+	return backup_needs_value_bytes(&needs);
 }
 
 static int check_sizes(const struct from_backup *b, const json_t *settings)
 {
 	const struct config *c = plan_parsed(settings);
-	uint64_t spilled = c->storage_spill ? b->needs.snapshot_bytes : 0;
-	uint64_t bytes =
-		min_u64(c->memory_value_bytes + spilled, c->storage_wal_bytes * c->cpu_workers);
+	uint64_t logs = c->storage_wal_bytes * c->cpu_workers;
+	uint64_t spilled = min_u64(b->needs.snapshot_bytes, footprint_spill_bytes(c, logs));
+	uint64_t bytes = min_u64(c->memory_value_bytes + spilled, logs);
 
 	if (bytes >= b->needs.bytes && c->memory_keys_max >= b->needs.keys)
 		return CTL_EXIT_OK;
@@ -182,10 +191,12 @@ int from_backup_plan(const struct from_backup *b, json_t *settings, struct fleet
 
 	/* The original sizes held the data, and the machines may have no space for larger ones. */
 	if (!b->description || !plan_fits(planned, hosts, count)) {
-		planned = inherit(b, settings, false);
-		enlarge(b, planned, hosts, count);
-		plan_choose_sizes(planned, hosts, count);
+		planned = resize(b, settings, values_with_spilling(b->needs), hosts, count);
+		if (!plan_parsed(planned)->storage_spill)
+			planned = resize(b, settings, backup_needs_value_bytes(&b->needs), hosts,
+					 count);
 	}
+	plan_choose_sizes(planned, hosts, count);
 	json_object_update(settings, planned);
 	note_service_addresses(b, settings);
 	for (size_t i = 0; i < count; i++)

@@ -482,6 +482,22 @@ static int offer_sharing(const struct fleet_host *host)
 		"%s has no spare NIC; nothing was changed", fleet_name(host));
 }
 
+/* Before release 0.6.0, which added the fact "shares_nics", af_xdp: took all of a NIC's frames. */
+static bool may_cut_off(const struct fleet_host *host, const char *device)
+{
+	const json_t *port;
+	size_t i;
+
+	if (strncmp(device, "af_xdp:", 7) != 0 || json_object_get(host->facts, "shares_nics"))
+		return false;
+	json_array_foreach(json_object_get(host->facts, "ports"), i, port)
+	{
+		if (strcmp(ask_text(port, "interface", ""), device + 7) == 0)
+			return false;
+	}
+	return true;
+}
+
 int network_choose_moving(struct fleet_host *host, const char *device, const char *given,
 			  const json_t *members)
 {
@@ -498,6 +514,12 @@ int network_choose_moving(struct fleet_host *host, const char *device, const cha
 		return use_udp(host, given ? given : kernel_address(host, old));
 	if (any && !stays && json_array_size(candidates(host, NULL)) == 0 && shared_interface(host))
 		return offer_sharing(host);
+	if (!stays && may_cut_off(host, device))
+		return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
+				   "upgrade the node first, or name a spare NIC",
+				   "%s runs %s, in which %s would cut the host off from that "
+				   "interface; nothing was changed",
+				   fleet_name(host), ask_text(host->facts, "version", "?"), device);
 	if (given)
 		host->address =
 			strchr(given, '/') ? given : format(parse(given).ip, old.prefix_bits);
