@@ -104,10 +104,10 @@ struct footprint footprint_with(const struct config *c, uint64_t shards, bool is
 				       .device_bytes = c->storage_wal_bytes,
 				       .node_count = 1,
 				       .incarnation = 1 };
-	struct footprint f = { .programs = frame_bytes(c) + DATAPLANE_BYTES + DAEMON_BYTES };
+	struct footprint f = { .daemons = DAEMON_BYTES };
 
-	f.programs += c->cpu_workers * WORKER_BYTES +
-		      (config_has_redis(c) ? c->redis_threads * GATEWAY_BYTES : 0);
+	f.daemons += config_has_redis(c) ? c->redis_threads * GATEWAY_BYTES : 0;
+	f.programs = frame_bytes(c) + DATAPLANE_BYTES + c->cpu_workers * WORKER_BYTES + f.daemons;
 	for (uint16_t i = 0; i < c->cpu_workers; i++)
 		add_worker(&f, c, &sb, i);
 	/* Page tables count towards a memory limit, and the gateway maps the stores too. */

@@ -14,6 +14,7 @@ struct footprint {
 	uint64_t stores;   /* keys, values and their indexes */
 	uint64_t tables;   /* the workers' other memory, such as sessions and log buffers */
 	uint64_t programs; /* frame buffers, statistics and the processes themselves */
+	uint64_t daemons;  /* the part of `programs` that cairnd and the gateway take */
 	uint64_t total;
 };
 

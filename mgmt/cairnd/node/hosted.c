@@ -290,13 +290,13 @@ static int32_t narrow(int64_t n)
 /* Returns the memory that appears free, but that the dataplane will take as its stores fill. */
 static uint64_t unpopulated_bytes(const struct api_view *view)
 {
-	if (!view->region || !view->service)
-		return footprint_of(view->config).total;
-	uint64_t shards = min_u64(view->region->shard_count, SHARDS_MAX);
-	bool is_raft = view->service->state.engine == ENGINE_RAFT;
-	uint64_t total = footprint_with(view->config, shards, is_raft).total;
+	const struct stats_region *r = view->service ? view->region : NULL;
+	struct footprint f = r ? footprint_with(view->config, min_u64(r->shard_count, SHARDS_MAX),
+						view->service->state.engine == ENGINE_RAFT)
+			       : footprint_of(view->config);
+	uint64_t resident = f.daemons + (r ? machine_memory_resident("", r->pid) : 0);
 
-	return total - min_u64(total, machine_memory_resident("", view->region->pid));
+	return f.total - min_u64(f.total, resident);
 }
 
 /* Reads files, so it runs only once per second. */
