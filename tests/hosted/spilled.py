@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""spilled.py BUILD_DIR: a cluster enables spill files, and then lowers value_bytes below its
-database's reservation. A single node survives damage to its spill file, and a change of workers."""
+"""spilled.py BUILD_DIR [CASE...]: a cluster enables spill files, and then lowers value_bytes below
+its database's reservation. A single node survives damage to its spill file, and a change of workers.
+A node that does not spill in a cluster that does loses nothing, and prints a fix that works."""
 import json
 import random
+import re
 import sys
 from pathlib import Path
 
@@ -93,10 +95,56 @@ def single_node(lab):
         expect_data(jobs, digest)
 
 
-def test(build, _):
-    for case in single_node, existing_cluster:
+def write(jobs, keys, written, seconds):
+    """Records the acknowledged values. Returns False if the database stops accepting them."""
+    with jobs.connect() as client:
+        client.socket.settimeout(seconds)
+        for key in keys:
+            written.pop(key, None)
+            value = values.randbytes(100_000)
+            try:
+                if client("SET", key, value) != "OK":
+                    return False
+            except (OSError, EOFError):
+                return False
+            written[key] = value
+    return True
+
+
+def mixed(lab, is_down):
+    """Editing node.toml evades all checks, as a manual join does. Node 2 cannot hold the data."""
+    lab.up("--value-bytes", "68MiB")
+    jobs, written = lab.create("jobs", "--memory", "64MiB", "--log", "short"), {}
+    lab.ctl("lab", "kill", 2, code=0)
+    config = Path(lab.dir, "node2", "node.toml")
+    config.write_text(config.read_text().replace("spill = true", "spill = false"))
+    if is_down:
+        jobs.settle([0, 1])
+        expect(write(jobs, range(520), written, 60), "two nodes accept the data")
+        lab.ctl("hosted", "snapshot", "jobs", code=0)
+        expect(write(jobs, range(150), written, 60), "two nodes accept the overwrites")
+    lab.ctl("lab", "start", 2, "--wait", "5s")
+    fix = until(lambda: re.search(r"cairnctl (config set storage\.spill=true --node 2)",
+                                  lab.ctl("api", "/v1/status", *lab.socket(2)).out), 60, "the fix")
+    if not is_down:
+        expect(not write(jobs, [*range(520)] * 2, written, 10), "node 2 runs out of memory")
+    lab.ctl(*fix[1].split(), "--yes", code=0, timeout=300)
+    jobs.settle()
+    with jobs.connect() as client:
+        expect(all(client("GET", key) == value for key, value in written.items()), "the data")
+    expect(write(jobs, range(100), written, 60), "the database accepts writes again")
+    lab.ctl("kv", "put", "other", "fits", code=0)
+    lab.ctl("cluster", "verify", code=0)
+
+
+CASES = {"single": single_node, "existing": existing_cluster,
+         "member": lambda lab: mixed(lab, False), "absent": lambda lab: mixed(lab, True)}
+
+
+def test(build, names):
+    for name in names or CASES:
         with Lab(build) as lab:
-            case(lab)
+            CASES[name](lab)
 
 
 labs.main(test)

@@ -320,8 +320,32 @@ static void warn_space(const struct api_view *view, json_t *list)
 	json_array_append_new(list, api_problem(&p));
 }
 
+/* The quota assumes that all nodes spill alike. A node that is too small may have no catalog. */
+static void warn_not_spilling(const struct api_view *view, json_t *list)
+{
+	const struct config *c = view->config;
+	bool differs = false;
+	struct problem p;
+
+	for (uint8_t n = 0; view->monitor && n < NODES_MAX; n++) {
+		const struct summary_hosted *s = &view->monitor->latest[n].last.hosted;
+
+		differs |= n != c->node_id && is_data_node(view, n) && s->spill_mib != 0 &&
+			   s->state[0] != 0;
+	}
+	if (!differs || c->storage_spill || c->node_witness)
+		return;
+	problem_set(&p, PROBLEM_HOSTED_NO_SPACE,
+		    "other nodes keep hosted snapshots in spill files, but this node does not, so "
+		    "its memory may run out first");
+	problem_cure(&p, "run: cairnctl config set storage.spill=true --node %u",
+		     (unsigned)c->node_id);
+	json_array_append_new(list, api_problem(&p));
+}
+
 void api_hosted_warnings(const struct api_view *view, json_t *list)
 {
+	warn_not_spilling(view, list);
 	for (uint32_t i = 0; i < catalog_of(view)->count; i++)
 		warn_database(view, i, list);
 	if (catalog_of(view)->count != 0 && view->region && !view->foreign &&
