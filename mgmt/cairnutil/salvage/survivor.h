@@ -22,7 +22,6 @@
 
 #define SURVIVOR_VIEW SHARDS_MAX /* group index of the view service */
 
-/* What the log holds of one Raft group or Hermes shard. */
 #define SURVIVOR_RUNS 8u
 
 /* The indexes at which a Raft log is known to have one term. */
@@ -31,6 +30,7 @@ struct survivor_run {
 	uint32_t term;
 };
 
+/* What the log holds of one Raft group or Hermes shard. */
 struct survivor_group {
 	bool seen;
 	bool has_entries; /* other than configurations, which unsafe recovery also appends */
@@ -55,6 +55,7 @@ struct survivor_group {
 
 	struct survivor_run runs[SURVIVOR_RUNS]; /* of the newest terms; the last is log_term */
 	uint32_t run_count;
+	uint64_t base; /* the entries up to this index have not been read */
 };
 
 struct survivor_stream {

@@ -74,13 +74,19 @@ static void end_log_at(struct survivor_group *g, const struct raft_entry *e)
 
 /*
  * Compaction repeats earlier entries, which do not move the end of the log. A replacement does, and
- * its term may be lower than that of the entries that it replaces.
+ * its term may be lower than that of the entries that it replaces. As in raft_recover_jump, so does
+ * an entry outside the known part of a log whose beginning has been compacted.
  */
-static void read_index(struct survivor_group *g, const struct raft_entry *e)
+static void read_index(struct survivor_group *g, const struct raft_entry *e, bool is_entry)
 {
+	bool jumps = is_entry && e->index > g->snapshot &&
+		     (e->index <= g->base || e->index > g->index + 1);
+
+	if (jumps)
+		g->base = e->index - 1;
 	g->last = max_u64(g->last, e->index);
 	g->term = max_u32(g->term, e->term);
-	if (e->term > g->log_term || (e->term == g->log_term && e->index > g->index) ||
+	if (jumps || e->term > g->log_term || (e->term == g->log_term && e->index > g->index) ||
 	    conflicts(g, e))
 		end_log_at(g, e);
 }
@@ -128,7 +134,7 @@ static void read_raft(struct survivor *s, struct survivor_stream *stream,
 	    stream->sb.format != SUPERBLOCK_FORMAT_GROW)
 		g->snapshot = max_u64(g->snapshot, raft.entry.index);
 	g->has_entries |= raft.kind == RAFT_RECORD_ENTRY && raft.entry.kind != RAFT_ENTRY_CONF;
-	read_index(g, &raft.entry);
+	read_index(g, &raft.entry, raft.kind == RAFT_RECORD_ENTRY);
 	if (view)
 		read_state(s, record);
 }

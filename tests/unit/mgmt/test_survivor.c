@@ -571,10 +571,41 @@ static void snapshot_without_keys(void **state)
 	}
 }
 
+/* Each log begins at entry 10, within a suffix of term 5 that starts at entry 8. */
+static void end_of_a_compacted_log(void **state)
+{
+	static const struct {
+		uint32_t end[2], entries[7][2]; /* index and term */
+	} logs[] = {
+		{ { 8, 4 }, { { 10, 5 }, { 8, 4 } } },
+		{ { 8, 4 }, { { 10, 5 }, { 8, 5 }, { 9, 5 }, { 10, 5 }, { 8, 4 } } },
+		{ { 10, 5 }, { { 10, 5 }, { 7, 4 }, { 8, 5 }, { 9, 5 }, { 10, 5 }, { 7, 4 } } },
+	};
+	static struct survivor node;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(logs); i++) {
+		memset(&node, 0, sizeof(node));
+		for (size_t k = 0; logs[i].entries[k][0] != 0; k++) {
+			const struct raft_record raft = { .kind = RAFT_RECORD_ENTRY,
+							  .entry.index = logs[i].entries[k][0],
+							  .entry.term = logs[i].entries[k][1],
+							  .entry.kind = RAFT_ENTRY_NOOP };
+			struct record record;
+
+			record_of_raft(&record, 0, &raft);
+			survivor_add_record(&node, 0, &record);
+		}
+		assert_int_equal(node.stream[0].group[0].index, logs[i].end[0]);
+		assert_int_equal(node.stream[0].group[0].log_term, logs[i].end[1]);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(snapshot_without_keys),
+		cmocka_unit_test(end_of_a_compacted_log),
 		cmocka_unit_test(raft_at_each_write),
 		cmocka_unit_test(hermes_at_each_write),
 		cmocka_unit_test(retries_need_no_more_space),
