@@ -3,6 +3,8 @@
 #include "tests/unit/dataplane/service_rig.h"
 
 #include "dataplane/worker_priv.h"
+#include "replication/core/transfer/narrow.h"
+#include "replication/replica.h"
 
 #define ALL	   0x7u
 #define KEYS	   (10 * VERIFY_BATCH_MAX)
@@ -114,12 +116,34 @@ static void a_resumed_pass_does_not_clear_the_alarm(void **state)
 	end_rig();
 }
 
+/* The simulator shortens these pauses. One pass may have read the key before its repair. */
+static void the_alarm_clears_on_a_narrow_link(void **state)
+{
+	const uint64_t batches = KEYS / VERIFY_BATCH_MAX, pause_ns = VERIFY_NARROW_STEPS * STEP_NS;
+	uint64_t repaired_ns;
+
+	(void)state;
+	start_cluster(KEYS);
+	insert(VICTIM, KEYS, 0);
+	turn(1000 * MS);
+	assert_int_equal(suspects(), 1u << VICTIM);
+	insert(0, KEYS, 0);
+	insert(2, KEYS, 0);
+	for (repaired_ns = rig.now_ns; suspects() != 0; turn(MS)) {
+		assert_true(rig.now_ns - repaired_ns < 2 * 3 * (batches + 2) * pause_ns);
+		replica_limits(driver()->base->replica[0])->worst_path.window = NARROW_WINDOW_MAX;
+	}
+	assert_true(rig.now_ns - repaired_ns >= batches * pause_ns);
+	end_rig();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(interrupted_passes_reach_the_last_key),
 		cmocka_unit_test(interrupted_passes_reach_a_key_that_the_driver_lacks),
 		cmocka_unit_test(a_resumed_pass_does_not_clear_the_alarm),
+		cmocka_unit_test(the_alarm_clears_on_a_narrow_link),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
