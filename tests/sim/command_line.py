@@ -43,6 +43,15 @@ def counts_alarms():
     raise AssertionError('no seed raises the alarm')
 
 
+def damages_spill_files():
+    for first in range(1, 200, 2):
+        done = run('--from', str(first), '--seeds', '2', '--only', 'hosted,crash', '--nodes', '3')
+        assert 'wrong answers 0, stalls 0, false alarms 0, internal errors 0' in done.stdout, done
+        if re.search(' spill_failures [1-9]', done.stdout):
+            return
+    raise AssertionError('no node finds its spill file damaged')
+
+
 def bad_options():
     for args, text in [('--with raft,typo', '"typo"'), ('--for 30', '30m'), ('--for 0s', '0s'),
                        ('--for 1m --seeds 3', '--seeds'), ('--with raft --engine hermes', 'raft'),
@@ -95,6 +104,6 @@ def continues_after_a_crash():
 
 
 if __name__ == '__main__':
-    for test in (forced_switches, counts_alarms, bad_options, random_start, time_limit,
-                 continues_after_a_crash):
+    for test in (forced_switches, counts_alarms, damages_spill_files, bad_options, random_start,
+                 time_limit, continues_after_a_crash):
         test()

@@ -59,9 +59,9 @@ static void print_replay(const struct options *o, uint64_t seed)
 static void explain(const struct sim *s, const struct options *o)
 {
 	fflush(stdout);
-	fprintf(stderr, "seed %llu: VIOLATION after %llu events at level %c: %s\n",
+	fprintf(stderr, "seed %llu: VIOLATION after %llu events at level %c (%s): %s\n",
 		(unsigned long long)s->seed, (unsigned long long)s->events,
-		sim_level_name(s->level), s->violation);
+		sim_level_name(s->level), sim_failure_name(s->failure), s->violation);
 	fprintf(stderr, "seed %llu: switches: ", (unsigned long long)s->seed);
 	plan_switches_print(s->plan.switches, stderr);
 	fputc('\n', stderr);
@@ -114,8 +114,9 @@ static void replay(const struct options *o, struct sim *s, struct job *job)
 	}
 	s->follow = &script;
 	if (!sim_run(s, 0, &job->report.totals))
-		fprintf(stderr, "%s: VIOLATION after %llu events at level %c: %s\n", o->replay,
-			(unsigned long long)s->events, sim_level_name(s->level), s->violation);
+		fprintf(stderr, "%s: VIOLATION after %llu events at level %c (%s): %s\n", o->replay,
+			(unsigned long long)s->events, sim_level_name(s->level),
+			sim_failure_name(s->failure), s->violation);
 	s->follow = NULL;
 	script_free(&script);
 }
@@ -207,12 +208,15 @@ static pid_t start_job(const struct options *o, struct board *board, uint32_t in
 /* Count the death of a process as a violation of the last seed that it took. */
 static void report_death(const struct options *o, struct job *job, int status)
 {
+	bool loops = WIFSIGNALED(status) && WTERMSIG(status) == SIGVTALRM;
+
 	fprintf(stderr, "seed %llu: VIOLATION: the process died: %s\n",
 		(unsigned long long)job->seed,
 		WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "it exited with an error");
 	print_replay(o, job->seed);
 	job->report.totals.seeds += job->in_seed;
 	job->report.totals.violations++;
+	job->report.totals.failures[loops ? FAILURE_STALL : FAILURE_INTERNAL]++;
 	job->in_seed = false;
 }
 

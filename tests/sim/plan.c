@@ -306,6 +306,7 @@ static const struct field fields[] = {
 	FIELD(hosted_bytes),
 	FIELD(hosted_budget),
 	FIELD(spill_slowness),
+	FIELD(spill_damage),
 	FIELD(worker.spill.slots),
 	FIELD(worker.spill.buffers),
 	FIELD(think_ns),

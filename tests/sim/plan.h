@@ -133,6 +133,7 @@ struct plan {
 	uint32_t chunk_stride, chunk_bytes_max;
 	uint32_t hosted_bytes, hosted_budget; /* in that catalog */
 	uint32_t spill_slowness;	      /* multiplies the latency of the spill files */
+	bool spill_damage;		      /* half of the crashes damage a spill file instead */
 	bool ballast_turns;	   /* half of them make way for the other half, again and again */
 	uint64_t ballast_every_ns; /* from one burst to the next, when all have been written */
 	uint64_t think_ns, timeout_ns, retransmit_ns;

@@ -625,6 +625,7 @@ static void host_database(struct plan *p, struct rng *r)
 	}
 	p->hosted_budget = 4 * p->chunk_bytes_max;
 	p->hosted_bytes = PICK32(r, 0, 9, 10) * p->chunk_bytes_max;
+	p->spill_damage = p->worker.spill.slots != 0 && rng_below(r, 2) == 0;
 }
 
 /* ---- the table ------------------------------------------------------------------------------- */

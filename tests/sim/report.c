@@ -37,6 +37,7 @@ static void print_counters(const struct sim_totals *t)
 #define SIM_FAULT(name) print_count(#name, t->name);
 	SIM_FAULTS(SIM_FAULT)
 #undef SIM_FAULT
+	print_count("spill_failures", t->spill_failures);
 	fputs("\nmembership:", stdout);
 	print_count("scripted_views", t->views);
 	print_count("agreed_views", t->agreed);
@@ -95,6 +96,9 @@ void report_print(const struct report *r, const struct options *o, uint64_t cpu_
 	}
 	if (!o->one)
 		sim_coverage_print(&r->coverage, stdout);
+	for (enum sim_failure f = 0; f < FAILURE_COUNT; f++)
+		printf("%ss %llu%s", sim_failure_name(f), (unsigned long long)t->failures[f],
+		       f + 1 < FAILURE_COUNT ? ", " : "\n");
 	printf("sim: seeds %llu, events %llu, operations checked %llu (%llu unknown), undecided "
 	       "%llu, "
 	       "violations %llu, %llu CPU ms per seed, digest %016llx\n",

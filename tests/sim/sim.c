@@ -30,17 +30,18 @@ _Noreturn void must_failed(const char *expression, const char *file, int line)
 		abort();
 	}
 	running->is_disaster = running->loss.is_exposed = false; /* that counts always */
-	sim_violation(running, "assertion failed: %s (%s:%d)", expression, file, line);
+	sim_fail(running, FAILURE_INTERNAL, "assertion failed: %s (%s:%d)", expression, file, line);
 	longjmp(running->escape, 1);
 }
 
-void sim_violation(struct sim *s, const char *format, ...)
+void sim_fail(struct sim *s, enum sim_failure failure, const char *format, ...)
 {
 	va_list args;
 
 	if (s->violated || s->is_disaster || sim_loss_explains_any(s, format))
 		return;
 	s->violated = true;
+	s->failure = failure;
 	va_start(args, format);
 	vsnprintf(s->violation, sizeof(s->violation), format, args);
 	va_end(args);
@@ -174,7 +175,7 @@ static void reset_counters(struct sim *s)
 	memset(s->renewed_ns, 0, sizeof(s->renewed_ns));
 	s->renewals = 0;
 	s->combined = s->wide_batches = s->planted = 0;
-	s->spill_transfers = 0;
+	s->spill_transfers = s->spill_failures = 0;
 	s->ballast_ops = s->ballast_refused = s->edits_ops = 0;
 }
 
@@ -476,10 +477,10 @@ static void stuck(struct sim *s)
 	if (s->phase == PHASE_QUIET && sim_lease_remains(s))
 		snprintf(why, sizeof(why), "; L-GONE: %s remains", sim_lease_remains(s));
 	explain_logs(s, logs, sizeof(logs));
-	sim_violation(s,
-		      "stuck in phase %u: %u client operations open, %u of %u final ones done, "
-		      "%u operations at nodes%s%s",
-		      s->phase, s->ops_open, s->final_done, s->final_count, busy, logs, why);
+	sim_fail(s, FAILURE_STALL,
+		 "stuck in phase %u: %u client operations open, %u of %u final ones done, "
+		 "%u operations at nodes%s%s",
+		 s->phase, s->ops_open, s->final_done, s->final_count, busy, logs, why);
 }
 
 void sim_pass(struct sim *s, uint64_t until_ns)
@@ -545,7 +546,8 @@ static void run(struct sim *s)
 		    s->now_ns > s->phase_end_ns)
 			stuck(s);
 		if (s->events > events_max)
-			sim_violation(s, "livelock: %llu events", (unsigned long long)s->events);
+			sim_fail(s, FAILURE_STALL, "livelock: %llu events",
+				 (unsigned long long)s->events);
 	}
 }
 
@@ -616,6 +618,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->ops += s->op_count + s->ballast_ops + s->edits_ops;
 	t->edits += s->edits_ops;
 	t->spill_transfers += s->spill_transfers;
+	t->spill_failures += s->spill_failures;
 	t->ballast_ops += s->ballast_ops;
 	t->witnesses += s->plan.service.witness != 0;
 	t->late_nodes += s->plan.service.on ? s->plan.nodes - s->plan.service.founders : 0;
@@ -632,6 +635,7 @@ static void add_totals(const struct sim *s, struct sim_totals *t)
 	t->planted += s->planted;
 	t->undecided += s->undecided;
 	t->violations += s->violated;
+	t->failures[s->failure] += s->violated;
 	t->level_seeds[s->level]++;
 	t->level_violations[s->level] += s->violated;
 	/* A sum of mixed values: the same however the seeds were dealt out to processes. */

@@ -94,6 +94,7 @@ struct sim_slewed {
 struct sim_node {
 	struct sim *sim;
 	bool up;
+	bool has_bad_spill; /* reads of its spill files return damaged data */
 	uint16_t port;
 	struct sim_clock clock;
 	struct sim_slewed slewed;
@@ -313,7 +314,7 @@ struct sim {
 	struct sim_edits *edits;
 	uint32_t edits_ops;
 	struct sim_ballast *ballast;
-	uint64_t spill_transfers;
+	uint64_t spill_transfers, spill_failures;
 	uint32_t ballast_ops, ballast_refused;	    /* for want of room */
 	uint64_t undecided, combined, wide_batches; /* as in sim_totals */
 	struct check_op op[SIM_OPS_MAX];
@@ -329,6 +330,7 @@ struct sim {
 	bool is_disaster; /* nothing else is judged any more */
 	struct sim_disasters disasters;
 	bool violated;
+	enum sim_failure failure;
 	char violation[1536];
 	jmp_buf escape; /* where a failed must() of the production code lands */
 };
@@ -340,8 +342,11 @@ void sim_destroy(struct sim *s);
 /* Run one seed, or s->follow if it is set, and add to *totals. Returns false after a violation. */
 bool sim_run(struct sim *s, uint64_t seed, struct sim_totals *totals);
 
-/* sim_violation: the run is over; the first explanation stays. */
-void sim_violation(struct sim *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Ends the run. Only its first violation is kept. */
+void sim_fail(struct sim *s, enum sim_failure failure, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
+
+#define sim_violation(s, ...) sim_fail(s, FAILURE_WRONG_ANSWER, __VA_ARGS__)
 
 /* sim_event: counts something that happened and folds it into the digest. */
 static inline void sim_event(struct sim *s, uint64_t what)

@@ -253,8 +253,8 @@ enum guard_verdict __wrap_guard_receive(struct guard *g, uint32_t shard, struct 
 	enum guard_verdict verdict = __real_guard_receive(g, shard, info);
 
 	if (info->payload_bytes > bytes)
-		sim_violation(adversary.sim, "A-SIZE: %u bytes became %u", bytes,
-			      info->payload_bytes);
+		sim_fail(adversary.sim, FAILURE_INTERNAL, "A-SIZE: %u bytes became %u", bytes,
+			 info->payload_bytes);
 	if (verdict == GUARD_PLAIN && info->payload[WIRE_KIND_AT] != WIRE_REQUEST)
 		sim_violation(adversary.sim, "A-AUTHENTIC: an unsealed peer frame is accepted");
 	return verdict;

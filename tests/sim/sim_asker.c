@@ -153,14 +153,15 @@ static void told(struct sim *s, uint8_t machine, const struct client_completion 
 		check_value(&o, done->value, done->value_bytes);
 	if (op_ts_compare(done->ts, *floor) < 0)
 		sim_disaster_fail(
-			s,
+			s, FAILURE_WRONG_ANSWER,
 			"machine %u answers a %s of key %u with %s, version %llu.%u, after "
 			"%llu.%u was acknowledged",
 			machine, a->puts ? "put" : "get", a->key, status_name(done->status),
 			(unsigned long long)done->ts.version, done->ts.writer,
 			(unsigned long long)floor->version, floor->writer);
 	else if (done->status == STATUS_OK && !learn(a->key, done->ts, o.value))
-		sim_disaster_fail(s, "machine %u has another value of key %u at version %llu.%u",
+		sim_disaster_fail(s, FAILURE_WRONG_ANSWER,
+				  "machine %u has another value of key %u at version %llu.%u",
 				  machine, a->key, (unsigned long long)done->ts.version,
 				  done->ts.writer);
 	sim_asker_floor(line, a->key, done->ts);

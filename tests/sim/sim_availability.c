@@ -168,11 +168,11 @@ static void report(struct sim *s)
 		if (sim_quorum_missing_keys(s, sim_bit(n)) == 0)
 			complete |= sim_bit(n);
 	sim_service_explain(s, state, sizeof(state));
-	sim_violation(s,
-		      "AVAILABILITY: shard %u has served no %s (%s) since faults ended at %llu ns; "
-		      "nodes %02x are down, disks %02x hold every acknowledged write%s",
-		      a->step / 2, a->step % 2 == 0 ? "write" : "read", status_name(a->status),
-		      (unsigned long long)a->start_ns, a->absent, complete, state);
+	sim_fail(s, FAILURE_STALL,
+		 "AVAILABILITY: shard %u has served no %s (%s) since faults ended at %llu ns; "
+		 "nodes %02x are down, disks %02x hold every acknowledged write%s",
+		 a->step / 2, a->step % 2 == 0 ? "write" : "read", status_name(a->status),
+		 (unsigned long long)a->start_ns, a->absent, complete, state);
 }
 
 /* A new leader cannot read before it has committed the writes that it inherited. */

@@ -426,13 +426,14 @@ static void refused(struct sim *s, const struct ballast_slot *slot, bool deletes
 
 	s->ballast_refused++;
 	if (deletes)
-		sim_violation(s, "X-SPACE: the delete of key b%u is refused with NO_SPACE", key);
+		sim_fail(s, FAILURE_STALL,
+			 "X-SPACE: the delete of key b%u is refused with NO_SPACE", key);
 	else if (sim_quota_applies(s, slot->submitted_ns) && keeps_charge(s, key))
-		sim_violation(s, "X-QUOTA: an overwrite of key b%u is refused", key);
+		sim_fail(s, FAILURE_STALL, "X-QUOTA: an overwrite of key b%u is refused", key);
 	else if (s->ballast->short_ns[shard] < slot->submitted_ns &&
 		 (sim_quota_applies(s, slot->submitted_ns) || shard_has_space(s, shard)))
-		sim_violation(s, "X-SPACE: a write of key b%u is refused, although there is space",
-			      key);
+		sim_fail(s, FAILURE_STALL,
+			 "X-SPACE: a write of key b%u is refused, although there is space", key);
 }
 
 void sim_ballast_done(struct sim *s, const struct client_completion *done)

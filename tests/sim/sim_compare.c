@@ -71,9 +71,9 @@ void sim_compare_look(struct sim *s, uint8_t node, uint16_t worker)
 		const struct verify_result *result = &w->verify.shard[w->base.shard[i]].result;
 
 		if (result->suspects != 0)
-			sim_violation(s,
-				      "V-QUIET: node %u reports that nodes %#x differ in shard %u",
-				      node, result->suspects, w->base.shard[i]);
+			sim_fail(s, FAILURE_FALSE_ALARM,
+				 "V-QUIET: node %u reports that nodes %#x differ in shard %u", node,
+				 result->suspects, w->base.shard[i]);
 	}
 }
 
@@ -205,7 +205,7 @@ static bool check_run(struct sim *s, const struct plant *p)
 
 	slot->requested++;
 	if (!run_until(s, p, run_is_over))
-		sim_violation(s, "V-FOUND: the pass of node %u does not end", p->driver);
+		sim_fail(s, FAILURE_STALL, "V-FOUND: the pass of node %u does not end", p->driver);
 	if (is_over(s, p) || run->unfinished != 0 || run->undecided != 0 ||
 	    (run->omitted & p->nodes) != 0)
 		return false;
@@ -272,9 +272,10 @@ static void check_planted(struct sim *s, struct plant *p)
 	p->suspects = __builtin_popcount(p->nodes) == 2 ? p->nodes : sim_bit(p->victim);
 	while (!check_run(s, p) && !is_over(s, p)) {
 		if (++attempts == ATTEMPTS_MAX)
-			sim_violation(s, "V-FOUND: node %u completes no pass", p->driver);
+			sim_fail(s, FAILURE_STALL, "V-FOUND: node %u completes no pass", p->driver);
 		if (!run_until(s, p, driver_is_connected))
-			sim_violation(s, "V-FOUND: node %u stays cut off from a peer", p->driver);
+			sim_fail(s, FAILURE_STALL, "V-FOUND: node %u stays cut off from a peer",
+				 p->driver);
 	}
 	if (!run_until(s, p, all_name_suspects))
 		sim_violation(s, "V-SHARED: not every node names nodes %#x", p->suspects);
@@ -284,7 +285,7 @@ static void check_planted(struct sim *s, struct plant *p)
 		slow_passes_down(s, p);
 	limit_narrow_pauses(s, p);
 	if (!run_until(s, p, all_name_suspects))
-		sim_violation(s, "V-SHARED: the alarm does not clear");
+		sim_fail(s, FAILURE_FALSE_ALARM, "V-SHARED: the alarm does not clear");
 	s->planted += !is_over(s, p);
 }
 
@@ -325,7 +326,8 @@ void sim_compare_plant(struct sim *s)
 	if (sim_is_raft(s) && sim_node_applied(s, p.victim, p.shard) < 2)
 		return;
 	if (!run_until(s, &p, all_are_reconciled))
-		sim_violation(s, "V-FOUND: a member of shard %u stays unverified", p.shard);
+		sim_fail(s, FAILURE_STALL, "V-FOUND: a member of shard %u stays unverified",
+			 p.shard);
 	if (is_over(s, &p))
 		return;
 	sim_trace(s, "a difference of kind %u is planted at node %u", p.kind, p.victim);

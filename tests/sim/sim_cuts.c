@@ -170,7 +170,7 @@ static void consume(struct sim *s, struct sim_cuts *c, struct cut_recorder *r)
 		return;
 	if (status != STATUS_OLD_RELEASE &&
 	    (status != STATUS_CONFLICT || s->overlaps.unsafe_recoveries == 0))
-		sim_violation(s, "a cut watch ends with %s", status_name(status));
+		sim_fail(s, FAILURE_STALL, "a cut watch ends with %s", status_name(status));
 	watch_close(r->watch);
 	*r = (struct cut_recorder) { .start_ns = s->now_ns + 10 * c->think_ns };
 }

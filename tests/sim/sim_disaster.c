@@ -30,7 +30,7 @@ static bool has(uint32_t set, uint8_t node)
 	return (set >> node & 1) != 0;
 }
 
-void sim_disaster_fail(struct sim *s, const char *format, ...)
+void sim_disaster_fail(struct sim *s, enum sim_failure failure, const char *format, ...)
 {
 	char text[1024];
 	va_list args;
@@ -39,7 +39,7 @@ void sim_disaster_fail(struct sim *s, const char *format, ...)
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
 	s->is_disaster = false;
-	sim_violation(s, "DISASTER: %s", text);
+	sim_fail(s, failure, "DISASTER: %s", text);
 	s->is_disaster = true;
 }
 
@@ -118,7 +118,8 @@ void sim_disaster_state(struct sim *s, uint8_t machine, const struct membership_
 
 		wanted += first->node[n].want != WANT_NONE;
 		if (state->node[n].want != WANT_NONE && disk_id == 0)
-			sim_disaster_fail(s, "machine %u bootstraps without initial member %u",
+			sim_disaster_fail(s, FAILURE_WRONG_ANSWER,
+					  "machine %u bootstraps without initial member %u",
 					  machine, n);
 	}
 	/* An old disk may lack state too, if its node was down while the cluster existed. */
@@ -130,8 +131,8 @@ void sim_disaster_state(struct sim *s, uint8_t machine, const struct membership_
 		  wanted, others);
 	s->disasters.new_clusters++;
 	if (others * 2 <= wanted)
-		sim_disaster_fail(s, "machine %u bootstraps although old data was reachable",
-				  machine);
+		sim_disaster_fail(s, FAILURE_WRONG_ANSWER,
+				  "machine %u bootstraps although old data was reachable", machine);
 }
 
 /* ---- staggered shutdown ---------------------------------------------------------------------- */
@@ -444,7 +445,7 @@ static void check_availability(struct sim *s, uint32_t last_running)
 		if (s->now_ns <= end_ns)
 			continue;
 		explain(s, why, sizeof(why));
-		sim_disaster_fail(s, "%s, but do not serve%s",
+		sim_disaster_fail(s, FAILURE_STALL, "%s, but do not serve%s",
 				  line == SIM_LINE_OLD ? "most of the old disks are present"
 						       : "all survivors are recovered",
 				  why);
@@ -474,10 +475,12 @@ static void check_disks(struct sim *s, uint32_t set, uint32_t apart)
 			if (op_ts_compare(after.held[n][key], has_now) > 0)
 				has_now = after.held[n][key];
 			if (has(apart, n) && op_ts_compare(after.held[n][key], kept) < 0)
-				sim_disaster_fail(s, "isolated machine %u lost key %u", n, key);
+				sim_disaster_fail(s, FAILURE_WRONG_ANSWER,
+						  "isolated machine %u lost key %u", n, key);
 		}
 		if (op_ts_compare(has_now, had) < 0)
-			sim_disaster_fail(s, "no disk of %x has key %u any more", set, key);
+			sim_disaster_fail(s, FAILURE_WRONG_ANSWER,
+					  "no disk of %x has key %u any more", set, key);
 	}
 }
 

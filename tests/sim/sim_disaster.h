@@ -14,6 +14,7 @@
 #include "replication/membership/membership.h"
 #include "storage/superblock.h"
 #include "tests/sim/rng.h"
+#include "tests/sim/sim_failure.h"
 
 struct sim;
 
@@ -82,8 +83,8 @@ void sim_disaster(struct sim *s);
 enum sim_line sim_disaster_line(struct sim *s, uint8_t machine);
 /* Reports that the machine has learned of a new state. */
 void sim_disaster_state(struct sim *s, uint8_t machine, const struct membership_state *state);
-void sim_disaster_fail(struct sim *s, const char *format, ...)
-	__attribute__((format(printf, 2, 3)));
+void sim_disaster_fail(struct sim *s, enum sim_failure failure, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
 
 /* sim_machine.c: disks, starts and stops. _turn runs due events; _owns is the startup check. */
 void sim_machines_begin(struct sim_disaster *d); /* sets the disaster for _turn */

@@ -257,6 +257,10 @@ static void inject_crash(struct sim *s, const struct script_event *e)
 	n->outage_ns = e->length_ns;
 	n->tear = e->arg;
 	sim_move_order(s, e->node, e->other);
+	if (s->plan.spill_damage && e->arg % 2 == 1) {
+		n->has_bad_spill = true;
+		return;
+	}
 	if (e->kind == SCRIPT_crash_step) {
 		sim_node_arm(s, e->node, e->n, e->more);
 		return;

@@ -114,7 +114,7 @@ static void consume(struct sim *s, struct sim_feed *f, struct feed_copy *c)
 		open_copy(s, f, c, c->kind); /* the client has moved to the new cluster */
 	else if (s->now_ns >= c->awake_ns && status != STATUS_NOT_FOUND &&
 		 status != STATUS_NOT_SERVING)
-		sim_violation(s, "a watch ends with %s", status_name(status));
+		sim_fail(s, FAILURE_STALL, "a watch ends with %s", status_name(status));
 }
 
 static void start_sync(struct sim *s, struct sim_feed *f, struct feed_copy *c)

@@ -217,9 +217,9 @@ static void check_refusal(struct sim *s, const struct call *call)
 {
 	if (call->kind >= KIND_CODE && call->floor != 0 && !s->flood->lacked_reserve &&
 	    s->flood->counters[call->counter].possible < 1000)
-		sim_violation(s,
-			      "X-QUOTA: a transaction on counter %u needs no space, but is refused",
-			      call->counter);
+		sim_fail(s, FAILURE_STALL,
+			 "X-QUOTA: a transaction on counter %u needs no space, but is refused",
+			 call->counter);
 }
 
 static void end_call(struct sim *s, uint64_t tag, enum status status, int64_t number)

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "dataplane/client/core/pacing.h"
-#include "replication/core/slot.h"
 #include "perf/check/check_file.h"
+#include "replication/core/slot.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_adversary.h"
 
@@ -338,7 +338,7 @@ static void submit_final(struct sim *s, uint32_t client, uint32_t slot)
 	uint32_t index;
 
 	if (s->op_count == SIM_OPS_MAX) {
-		sim_violation(s, "stuck: final operations are refused again and again");
+		sim_fail(s, FAILURE_STALL, "stuck: final operations are refused again and again");
 		return;
 	}
 	index = new_op(s, client, slot);

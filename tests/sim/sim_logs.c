@@ -389,7 +389,8 @@ static void check_stop(struct sim *s, struct actor *a)
 	if (stop == CAIRN_LOG_DAMAGED || stop == CAIRN_LOG_FOREIGN ||
 	    (stop == CAIRN_LOG_REPLACED && core->identity == 0) ||
 	    (stop == CAIRN_LOG_TOO_LARGE && s->plan.net.mtu_seed == 0))
-		sim_violation(s, "LOG-STOP: client %u stops for reason %d", number_of(s, a), stop);
+		sim_fail(s, FAILURE_STALL, "LOG-STOP: client %u stops for reason %d",
+			 number_of(s, a), stop);
 }
 
 static void observe(struct sim *s, struct actor *a)

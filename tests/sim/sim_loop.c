@@ -26,9 +26,9 @@ static void check(struct sim *s, const struct worker *w, const char *job, uint64
 		  uint64_t limit)
 {
 	if (done > limit)
-		sim_violation(
-			s, "LOOP: node %u %s %llu entries in one iteration; the limit is %llu",
-			w->base.sb.node, job, (unsigned long long)done, (unsigned long long)limit);
+		sim_fail(s, FAILURE_INTERNAL,
+			 "LOOP: node %u %s %llu entries in one iteration; the limit is %llu",
+			 w->base.sb.node, job, (unsigned long long)done, (unsigned long long)limit);
 }
 
 /* Simulated runs are too short for the stalls that start pacing in production. */

@@ -208,15 +208,15 @@ static void check_cause(struct sim *s, uint8_t node, bool is_final)
 
 	/* An older copy of a disk that no peer has noticed is a silent rollback too. */
 	if ((s->loss.node[node].suspects & others) == 0 && s->copies == 0) {
-		sim_violation(s, "NO-ALARM: node %u reports lost writes, but no peer has lost any",
-			      node);
+		sim_fail(s, FAILURE_FALSE_ALARM,
+			 "NO-ALARM: node %u reports lost writes, but no peer has lost any", node);
 		return;
 	}
 	if (!is_final)
 		return;
 	if (s->plan.lossy_disks) {
-		sim_violation(s, "NO-ALARM: node %u reports lost writes with lossy_disks = 1",
-			      node);
+		sim_fail(s, FAILURE_FALSE_ALARM,
+			 "NO-ALARM: node %u reports lost writes with lossy_disks = 1", node);
 		return;
 	}
 	sim_image_read_all(s);

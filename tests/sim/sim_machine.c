@@ -59,7 +59,7 @@ void sim_machine_start(struct sim *s, uint8_t machine)
 	s->disasters.starts_refused++;
 	sim_trace(s, "machine %u does not start", machine);
 	if (!was_refused)
-		sim_disaster_fail(s, "machine %u does not start", machine);
+		sim_disaster_fail(s, FAILURE_STALL, "machine %u does not start", machine);
 }
 
 /* ---- formatting ------------------------------------------------------------------------------ */

@@ -374,6 +374,8 @@ int sim_worker_recover(const struct sim *s, struct sim_worker *w, struct worker_
 	uint64_t offset = 0;
 
 	config->spill.disk = sim_spill_start(s, w, config->seed);
+	config->on_spill_failure = sim_spill_on_failure;
+	config->damage_context = s->node;
 	w->mem = grown(w->mem, &w->mem_bytes, worker_size(config, sb));
 	memset(&w->stats, 0, sizeof(w->stats));
 	w->worker = worker_init(w->mem, config, sb, net, w->disk, &w->stats);
@@ -441,7 +443,7 @@ static void restarted(struct sim *s, struct sim_node *n)
 {
 	n->up = true;
 	n->paused_ns = n->stale_ns = 0;
-	n->retired = n->corrupt = false;
+	n->retired = n->corrupt = n->has_bad_spill = false;
 	n->restart_ns = SIM_NEVER;
 	n->disk_error_ns = SIM_NEVER;
 	n->member_epoch = 0;
@@ -543,7 +545,7 @@ void sim_node_start(struct sim *s, uint8_t node)
 		return;
 	}
 	if (rc != 0) {
-		sim_violation(s, "node %u does not start: error %d", node, -rc);
+		sim_fail(s, FAILURE_STALL, "node %u does not start: error %d", node, -rc);
 		return;
 	}
 	restarted(s, n);
@@ -652,6 +654,7 @@ void sim_node_calm(struct sim *s, uint8_t node)
 	struct sim_node *n = &s->node[node];
 
 	n->paused_ns = n->stale_ns = 0;
+	n->has_bad_spill = false;
 	sim_net_arm(s->net, n->port, 0, NULL, NULL);
 	for (uint16_t w = 0; w < sim_workers(s, node); w++) {
 		sim_disk_arm(n->worker[w].disk, 0, false, NULL, NULL);
@@ -756,7 +759,7 @@ void sim_node_poll(struct sim *s, uint8_t node, uint16_t worker)
 	uint32_t did = 0;
 
 	s->events += sim_disk_advance(w->disk, s->now_ns);
-	sim_spill_advance(s, w);
+	sim_spill_advance(s, node, w);
 	sim_quota_before_poll(s, node, worker);
 	sim_ballast_note_reports(s, node, worker);
 	if (!round_of(s, node, worker, &did)) {

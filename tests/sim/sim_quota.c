@@ -234,17 +234,17 @@ void sim_quota_poll(struct sim *s, uint8_t node, uint16_t worker)
 	if (w->shards.failed_allocations != 0 && (s->quota.lagged || lags(s, w)))
 		w->shards.failed_allocations = 0;
 	if (w->shards.failed_allocations != 0 && !s->quota.was_exceeded)
-		sim_violation(s, "X-QUOTA: worker %u of node %u cannot store an update", worker,
-			      node);
+		sim_fail(s, FAILURE_STALL, "X-QUOTA: worker %u of node %u cannot store an update",
+			 worker, node);
 	/* The worker judges its state before a poll, and updates quota.extra only then. */
 	if (has_skew(w) && log_live(&w->log) < s->quota.live_bytes)
 		has_space = false; /* if the emptier shard has shrunk, the skew has grown */
 	sw->polls_with_space = has_space && w->base.count.polls > 1 ? sw->polls_with_space + 1 : 0;
 	if (sw->polls_with_space > 2 && w->base.count.space != SPACE_OK)
-		sim_violation(s,
-			      "X-QUOTA: worker %u of node %u is full below the quota, with %llu of "
-			      "%llu log bytes and %llu promised",
-			      worker, node, (unsigned long long)log_live(&w->log),
-			      (unsigned long long)log_quota_size(&w->log),
-			      (unsigned long long)w->shards.promised);
+		sim_fail(s, FAILURE_STALL,
+			 "X-QUOTA: worker %u of node %u is full below the quota, with %llu of "
+			 "%llu log bytes and %llu promised",
+			 worker, node, (unsigned long long)log_live(&w->log),
+			 (unsigned long long)log_quota_size(&w->log),
+			 (unsigned long long)w->shards.promised);
 }

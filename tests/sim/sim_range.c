@@ -172,7 +172,7 @@ void sim_range_done(struct sim *s, const struct client_completion *done)
 	r->unsure = false;
 	if (r->lane) {
 		if (!client_range_answer(r->lane, done->ts) && done->ts.writer == 0)
-			sim_violation(s, "S-RANGE: a page reports no progress");
+			sim_fail(s, FAILURE_STALL, "S-RANGE: a page reports no progress");
 	} else if (done->status == STATUS_OK) {
 		deliver(s, done->ts, done->value, done->value_bytes);
 	} else if (done->status == STATUS_TOO_LARGE) {

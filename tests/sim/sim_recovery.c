@@ -79,7 +79,8 @@ static bool recover_in_place(struct sim *s, struct rng *r, uint8_t survivors)
 	for (uint8_t n = 0; n < s->plan.nodes; n++)
 		if ((survivors & sim_bit(n)) &&
 		    recover_node(s, r, n, together) != SIM_RECOVERY_DONE)
-			sim_violation(s, "DISASTER: the recovery of node %u cannot be resumed", n);
+			sim_fail(s, FAILURE_STALL,
+				 "DISASTER: the recovery of node %u cannot be resumed", n);
 	return true;
 }
 

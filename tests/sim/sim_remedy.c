@@ -11,10 +11,10 @@
 #define PATIENCE   3u /* times sim_loss_settle_ns(), before the operator gives up on a majority */
 #define TEXT_BYTES 768u
 
-static void fail(struct sim *s, const char *invariant, const char *detail)
+static void fail(struct sim *s, enum sim_failure failure, const char *invariant, const char *detail)
 {
 	s->is_disaster = s->loss.is_exposed = false;
-	sim_violation(s, "%s%s", invariant, detail);
+	sim_fail(s, failure, "%s%s", invariant, detail);
 	s->is_disaster = true;
 }
 
@@ -145,7 +145,8 @@ static void recover_unsafely(struct sim *s)
 	if (s->node[survivor].up && await_writes(s, sim_recovery_bound_ns(s)))
 		return;
 	sim_service_explain(s, state, sizeof(state));
-	fail(s, "REMEDY: the cluster accepts no write after an unsafe recovery", state);
+	fail(s, FAILURE_STALL, "REMEDY: the cluster accepts no write after an unsafe recovery",
+	     state);
 }
 
 /* ---- agreement ------------------------------------------------------------------------------- */
@@ -180,7 +181,7 @@ static void compare_store(struct sim *s, uint8_t node, struct store *store)
 
 		for (uint8_t other = 0; e && e->version != 0 && other < s->plan.nodes; other++)
 			if (other != node && differs(s, node, e, other, text))
-				fail(s, "LOSS-AGREE: ", text);
+				fail(s, FAILURE_WRONG_ANSWER, "LOSS-AGREE: ", text);
 	}
 }
 

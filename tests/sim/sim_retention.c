@@ -53,6 +53,7 @@ void sim_retention_check(struct sim *s, uint8_t node, uint16_t worker)
 		fault = "has a key that compaction will not relocate";
 	w->verified_segment = open;
 	if (fault)
-		sim_violation(s, "X-RETAINED: log %u of node %u %s; it retains segments %u to %u",
-			      worker, node, fault, l->ring.below, open);
+		sim_fail(s, FAILURE_STALL,
+			 "X-RETAINED: log %u of node %u %s; it retains segments %u to %u", worker,
+			 node, fault, l->ring.below, open);
 }

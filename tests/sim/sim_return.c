@@ -34,7 +34,7 @@ void sim_return_look(struct sim *s)
 	}
 	s->returned = away == SIM_NONE;
 	if (!s->returned && s->now_ns > started_ns + s->plan.return_ns)
-		sim_violation(s,
-			      "L-RETURN: node %u is not back after %llu ms in which clients wrote",
-			      away, (unsigned long long)(s->plan.return_ns / 1000000));
+		sim_fail(s, FAILURE_STALL,
+			 "L-RETURN: node %u is not back after %llu ms in which clients wrote", away,
+			 (unsigned long long)(s->plan.return_ns / 1000000));
 }

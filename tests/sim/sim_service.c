@@ -288,8 +288,9 @@ static void see_evictions(struct sim *s, const struct membership_state *state)
 			s->service.evictions++;
 			sim_trace(s, "node %u is evicted", i);
 			if (n->left_out_ns != 0 && s->now_ns - n->left_out_ns < least_ns)
-				sim_violation(s, "M-FLAP: node %u is evicted again after %llu ns",
-					      i, (unsigned long long)(s->now_ns - n->left_out_ns));
+				sim_fail(s, FAILURE_INTERNAL,
+					 "M-FLAP: node %u is evicted again after %llu ns", i,
+					 (unsigned long long)(s->now_ns - n->left_out_ns));
 			n->left_out_ns = s->now_ns;
 		}
 		/* A restart view needs the disk of every standby, even one that is held down. */

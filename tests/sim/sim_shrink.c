@@ -182,7 +182,9 @@ bool sim_run_and_replay(struct sim *s, uint64_t seed, struct sim_totals *totals)
 	if (s->digest == digest)
 		return passed;
 	snprintf(s->violation, sizeof(s->violation), "REPLAY: the recording leads to another run");
+	s->failure = FAILURE_INTERNAL;
 	totals->violations += passed;
+	totals->failures[s->failure] += passed;
 	return false;
 }
 

@@ -179,10 +179,9 @@ void sim_space_poll(struct sim *s, uint8_t node, uint16_t worker)
 	if (c.half_used || awaits_crashed_receiver(s, w->worker))
 		w->short_ns = s->now_ns;
 	else if (s->now_ns - w->short_ns > bound_ns(s))
-		sim_violation(
-			s,
-			"X-SPACE: worker %u of node %u has been short of space since %llu ns, "
-			"with %u live keys and %u tombstones in a table of %u",
-			worker, node, (unsigned long long)w->short_ns, c.live, c.tombstones,
-			s->plan.worker.store.keys_max);
+		sim_fail(s, FAILURE_STALL,
+			 "X-SPACE: worker %u of node %u has been short of space since %llu ns, "
+			 "with %u live keys and %u tombstones in a table of %u",
+			 worker, node, (unsigned long long)w->short_ns, c.live, c.tombstones,
+			 s->plan.worker.store.keys_max);
 }

@@ -4,6 +4,7 @@
 #define CAIRN_TESTS_SIM_SIM_TOTALS_H
 
 #include "tests/sim/sim_disaster.h"
+#include "tests/sim/sim_failure.h"
 #include "tests/sim/sim_level.h"
 #include "tests/sim/sim_overlap.h"
 
@@ -22,6 +23,7 @@
 struct sim_totals {
 	uint64_t seeds, events, ops, unknown, violations, digest;
 	uint64_t level_seeds[LEVEL_COUNT], level_violations[LEVEL_COUNT];
+	uint64_t failures[FAILURE_COUNT];
 	uint64_t views, leases, promotions, agreed, elections;
 	uint64_t scans, scanned; /* scanned: keys in them that could not be missing */
 	uint64_t edits;		 /* operations on keys with deadlines */
@@ -32,7 +34,7 @@ struct sim_totals {
 	uint64_t combined;	 /* requests that committed as part of another request's update */
 	uint64_t unchanged;	 /* seeds in which nobody came or went, and nobody asked for it */
 	uint64_t txn_commits, txn_snapshots, txn_resolved, sequenced, watch_events, watch_snapshots;
-	uint64_t cuts, spill_transfers;
+	uint64_t cuts, spill_transfers, spill_failures;
 	uint64_t log_records, log_takeovers, log_snapshots;
 	uint64_t lock_holders, leases_expired, flood_ops, wide_batches;
 	uint64_t ballast_ops, witnesses, late_nodes, bundles, trains, virtual_ns;

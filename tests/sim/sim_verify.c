@@ -305,7 +305,8 @@ static void verify_scheduled(struct sim *s, uint8_t n, uint16_t shard, uint64_t 
 		    (!entry_exists(e) || entry_is_locked(e) ||
 		     value_is_timed(e->flags, entry_value(e))) &&
 		    !schedule_has(store_schedule(store), index))
-			sim_violation(s, "D-SWEPT: node %u has not scheduled entry %u", n, index);
+			sim_fail(s, FAILURE_INTERNAL, "D-SWEPT: node %u has not scheduled entry %u",
+				 n, index);
 	}
 }
 
@@ -347,11 +348,11 @@ void sim_verify_log(struct sim *s, uint8_t node, uint16_t worker)
 	const struct worker *w = s->node[node].worker[worker].worker;
 
 	if (worker_log_slack(w) < 0)
-		sim_violation(s,
-			      "X-ROOM: log %u of node %u has %lld bytes less than moving what "
-			      "counts may need, and %u of %u segments free",
-			      worker, node, -(long long)worker_log_slack(w),
-			      wal_spare_segments(worker_wal(w)), wal_segments(worker_wal(w)));
+		sim_fail(s, FAILURE_STALL,
+			 "X-ROOM: log %u of node %u has %lld bytes less than moving what "
+			 "counts may need, and %u of %u segments free",
+			 worker, node, -(long long)worker_log_slack(w),
+			 wal_spare_segments(worker_wal(w)), wal_segments(worker_wal(w)));
 }
 
 void sim_verify_room_to_start(struct sim *s, uint8_t node)
@@ -360,12 +361,11 @@ void sim_verify_room_to_start(struct sim *s, uint8_t node)
 		const struct worker *w = s->node[node].worker[i].worker;
 
 		if (worker_log_lacks(w) != 0)
-			sim_violation(
-				s,
-				"X-START: log %u of node %u lacks %llu bytes at a start; %lld "
-				"are free beside what moving needs",
-				i, node, (unsigned long long)worker_log_lacks(w),
-				(long long)worker_log_slack(w));
+			sim_fail(s, FAILURE_STALL,
+				 "X-START: log %u of node %u lacks %llu bytes at a start; %lld "
+				 "are free beside what moving needs",
+				 i, node, (unsigned long long)worker_log_lacks(w),
+				 (long long)worker_log_slack(w));
 	}
 }
 
@@ -521,8 +521,9 @@ static void verify_equal(struct sim *s, uint32_t key, const struct entry *a, uin
 	const struct entry *b = sim_node_entry(s, node, key);
 
 	if (b && b->state != HERMES_VALID)
-		sim_violation(s, "H-INVALID-BOUND: key %u is %s at node %u when all is quiet", key,
-			      hermes_state_name((enum hermes_state)b->state), node);
+		sim_fail(s, FAILURE_STALL,
+			 "H-INVALID-BOUND: key %u is %s at node %u when all is quiet", key,
+			 hermes_state_name((enum hermes_state)b->state), node);
 	if (absent(a) && absent(b) && (!a || !b))
 		return;
 	if (!a || !b || op_ts_compare(entry_ts(a), entry_ts(b)) != 0 || a->flags != b->flags ||
@@ -544,8 +545,8 @@ void sim_verify_quiet(struct sim *s)
 	/* X-LEAK: workers hold no buffers between rounds. */
 	for (uint16_t port = 0; port < s->plan.nodes + s->plan.clients; port++) {
 		if (sim_net_held(s->net, port) != 0)
-			sim_violation(s, "X-LEAK: port %u still holds %u buffers", port,
-				      sim_net_held(s->net, port));
+			sim_fail(s, FAILURE_INTERNAL, "X-LEAK: port %u still holds %u buffers",
+				 port, sim_net_held(s->net, port));
 	}
 	sim_range_audit(s);
 }

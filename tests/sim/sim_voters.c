@@ -120,9 +120,9 @@ void sim_voters_check(struct sim *s, uint8_t node, uint32_t group, const struct 
 	wait->index = index;
 	wait->checked_ns = r->now_ns;
 	if (wait->waited_ns > limit_ns)
-		sim_violation(s, "R-VOTERS-DUE: group %u: leader %u keeps voters %02x; %s %02x",
-			      group, node, raft_conf(r)->voters,
-			      is_view ? "the shards have added or removed"
-				      : "eligible tiebreakers:",
-			      due);
+		sim_fail(s, FAILURE_STALL,
+			 "R-VOTERS-DUE: group %u: leader %u keeps voters %02x; %s %02x", group,
+			 node, raft_conf(r)->voters,
+			 is_view ? "the shards have added or removed" : "eligible tiebreakers:",
+			 due);
 }
