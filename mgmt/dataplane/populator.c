@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "mgmt/dataplane/node_priv.h"
+#include "storage/io_core.h"
 
 #ifndef MADV_COLLAPSE
 #define MADV_COLLAPSE 25 /* Linux 6.1 */
@@ -79,6 +80,8 @@ void populator_report(void *populator, const struct store *store)
 		const struct store_extent *e = &extents[i];
 		uint64_t lead = LEAD_BYTES_MIN, wanted;
 
+		must(e->used >= p->extent[i].used);
+		must(e->end <= p->bytes);
 		if (p->extent[i].used == 0)
 			p->extent[i].done = e->start / CHUNK_BYTES * CHUNK_BYTES;
 		else
@@ -104,6 +107,7 @@ static void *run(void *populator)
 
 	pthread_setname_np(pthread_self(), "cairn-memory");
 	node_avoid_worker_cores(p->config);
+	(void)io_core_allow_preemption(); /* in a virtual machine, a chunk takes milliseconds */
 	while (!p->stop) {
 		if (advance(p))
 			continue;
