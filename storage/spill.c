@@ -50,6 +50,7 @@ static uint32_t choose_buffer(const struct spill *s, enum spill_user user)
 
 static void assign(struct spill *s, uint32_t buffer, uint32_t slot)
 {
+	must(!is_pending(s, buffer));
 	evict(s, buffer);
 	s->clock++;
 	s->buffers[buffer] = (struct spill_buffer) { s->clock, s->clock, slot };
@@ -69,6 +70,7 @@ bool spill_load(struct spill *s, uint32_t slot, enum spill_user user)
 {
 	uint32_t buffer = s->slots[slot].buffer - 1u;
 
+	must(slot < s->slot_end && s->slots[slot].bytes != 0);
 	if (buffer == NO_BUFFER) {
 		buffer = choose_buffer(s, user);
 		if (buffer == NO_BUFFER)
@@ -116,6 +118,7 @@ void spill_release(struct spill *s, uint32_t slot)
 {
 	uint32_t buffer = s->slots[slot].buffer - 1u;
 
+	must(slot < s->slot_end && s->used != 0);
 	s->slots[slot].bytes = 0;
 	if (buffer != NO_BUFFER) {
 		if (s->running >> buffer & 1)

@@ -44,6 +44,8 @@ static void complete(struct spill *s, const struct blockdev_completion *done)
 	uint32_t buffer = (uint32_t)done->token, slot = s->buffers[buffer].slot;
 	uint64_t bit = 1ull << buffer;
 
+	must(s->running & bit);
+	must(s->slots[slot].buffer == buffer + 1); /* neither is reused during the transfer */
 	s->running &= ~bit;
 	if (done->result != (int32_t)(done->token >> 32))
 		fail(s, buffer, done->result < 0 ? done->result : -EIO);

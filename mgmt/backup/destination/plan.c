@@ -239,6 +239,9 @@ struct backup_plan backup_plan_make(const struct backup_catalog *c, const struct
 	if (!is_exact)
 		find_unused(c, r->until_ms, &p);
 	p.verdict = judge(c, r, other, &p);
+	must(p.verdict != BACKUP_PLANNED || (p.base && p.base->is_readable));
+	must(!p.state || (p.base <= p.state && p.state <= p.wanted));
+	must(!p.state || p.base->cluster == p.wanted->cluster);
 	return p;
 }
 

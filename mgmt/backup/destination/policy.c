@@ -168,5 +168,6 @@ const struct backup_file *backup_policy_mark_obsolete(struct backup_catalog *c,
 		}
 		has_obsolete |= f->is_obsolete && f->kind == BACKUP_FULL;
 	}
+	must(!boundary || !boundary->is_obsolete); /* the whole period stays restorable */
 	return has_obsolete ? boundary : NULL;
 }

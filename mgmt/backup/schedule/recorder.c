@@ -218,6 +218,7 @@ static void attempt_cut(struct recorder *r)
 
 	r->attempt_ms = clock_now_ms();
 	if (!is_cutting(r)) {
+		must(!is_uploading(r)); /* r->cut describes the upload until it ends */
 		r->cut = (struct recording_cut) { .from = covered_from(r), .is_empty = true };
 		r->cut_ms = r->attempt_ms;
 		rc = open_changes(r);
@@ -276,6 +277,7 @@ static void on_cut(struct recorder *r, const struct watch_cut_result *result)
 {
 	struct recording_cut *c = &r->cut;
 
+	must(is_cutting(r) && c->to == 0);
 	r->pause_ns = result->paused_ns;
 	c->to = result->number;
 	c->time_ms = backup_clock_ms();

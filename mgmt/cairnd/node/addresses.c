@@ -193,6 +193,7 @@ void addresses_poll(struct addresses *all, const struct api_view *view, struct m
 		enforce(a, view,
 			a->setting.database[0] ? !a->obstacle && owns_database(a, view)
 					       : all->primary.is_elected);
+		must(!a->is_held || !a->obstacle);
 		if (a->is_held != was_held)
 			add_event(a, view, events);
 	}

@@ -125,6 +125,7 @@ void primary_poll(struct primary *p, const struct api_view *view, struct monitor
 	round.may_stay = is_able && (redis_is_healthy(r) || drains);
 	round.may_claim = is_ready && is_majority(s, heard_within(s, silent_ns));
 	p->is_elected = primary_decide(p->is_elected, &round);
+	must(!p->is_elected || is_able); /* a node without a majority gives the address up */
 	p->own.flags = (is_ready ? GATEWAY_READY : 0) | (p->is_elected ? GATEWAY_PRIMARY : 0);
 	table.node[round.self] = p->own;
 	if (!is_due && memcmp(table.node, p->table.node, sizeof(table.node)) == 0)
