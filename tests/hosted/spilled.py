@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """spilled.py BUILD_DIR [CASE...]: a cluster enables spill files, and then lowers value_bytes below
-its database's reservation. A single node survives damage to its spill file, and a change of workers.
+its database's reservation. A single node survives damage to its spill file and a change of workers.
 A node that does not spill in a cluster that does loses nothing, and prints a fix that works."""
 import json
 import random
