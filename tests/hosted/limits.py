@@ -105,11 +105,11 @@ def script(lab):
 
 
 def oversize(lab):
-    """Scripts store more than the cluster can hold in a snapshot, and twice the log's limit."""
+    """Scripts store more than the memory and the spill file can hold, and twice the log's limit."""
     database, _ = start(lab)
     with database.connect(timeout=300) as client:
         client.many([("SET", "value", os.urandom(MIB)), ("RPUSH", "queue", "job")])
-        client("EVAL", "for i = 1, 160 do redis.call('COPY', 'value', i) end", 0)
+        client("EVAL", "for i = 1, 400 do redis.call('COPY', 'value', i) end", 0)
         client("EVAL", PUBLISH, 0, 2 * LOG_MIB)
         client.says(1, "DEL", 1)
         until(lambda: "no snapshot can be stored" in database.problem(0), 60, "the report")
@@ -120,7 +120,7 @@ def oversize(lab):
         until(lambda: "clients are waiting" in database.problem(0), 60, "the grace is spent")
     lab.ctl("hosted", "handover", "jobs", "--force", code=0)
     with database.connect(timeout=300) as client:
-        client.says(159, "DEL", *range(2, 161))
+        client.says(399, "DEL", *range(2, 401))
         until(lambda: client("SET", "more", 1) == "OK", 120, "a snapshot ends the refusals")
         client.says(2, "DBSIZE")
 

@@ -40,6 +40,13 @@ THROTTLE = r"""#!/bin/bash
 { stdbuf -o0 head -c BYTES; touch /root/paused; while [ -e /root/paused ]; do sleep 0.1; done; } |
     ssh "$@"
 """
+# Stands in for ssh. Hides the fact that release 0.5.0 does not report.
+OLD_HOST = r"""#!/bin/bash
+ssh "$@" | python3 -c 'import os
+while data := os.read(0, 1 << 20):
+    os.write(1, data.replace(b"shares_nics", b"other_facts"))'
+exit "${PIPESTATUS[0]}"
+"""
 UNSECURED = """[node]
 id = 0
 data = "/var/lib/cairn"
@@ -426,10 +433,9 @@ def test_restore_hosted(desk, servers):
 
 def test_old_xdp(desk, servers):
     """A host of release 0.5.0, which reports no "shares_nics", cannot share its NIC."""
-    desk.shell(f"cairnctl cluster create root@node0 {SMALL}")
-    desk.write("/root/old", '#!/bin/bash\nexec ssh "$@" > >(sed -u s/shares_nics/other_facts/)\n',
-               "755")
-    move = "cairnctl cluster device af_xdp:eth0 --addresses 10.77.0.201/24 --dry-run"
+    desk.shell(CREATE)
+    desk.write("/root/old", OLD_HOST, "755")
+    move = "cairnctl cluster device af_xdp:eth0 --node 0 --addresses 10.77.0.201/24 --dry-run"
     desk.shell(move)
     done = desk.shell(f"CAIRN_SSH=/root/old {move}", code=5)
     expect("would cut the host off" in done.stderr, done.stderr)
