@@ -108,6 +108,7 @@ def outage(lab, _, far):
 
 
 def damage(lab, _, far):
+    running_s = put(lab, "earlier") // 1000  # before the last state that stays restorable
     put(lab, "intact")
     count = len(deltas(far))
     put(lab, "damaged")
@@ -115,7 +116,7 @@ def damage(lab, _, far):
     lab.ctl("backups", "verify", code=0)
     copy = Path(shutil.copytree(far, lab.path("copy")))
     victim = deltas(copy)[count]
-    data, victim_s = victim.read_bytes(), victim.stat().st_mtime
+    data = victim.read_bytes()
     for harm in (lambda: victim.write_bytes(data[:-1] + bytes([data[-1] ^ 1])),
                  lambda: victim.write_bytes(data[:-1]), victim.unlink):
         harm()
@@ -125,7 +126,7 @@ def damage(lab, _, far):
     expect(periods[-1]["broken"], f"{periods}")
 
     stranger = time.strftime("cairn-%Y-%m-%dT%H%M%SZ-0000000000000001-9999keys-1bytes.age",
-                             time.gmtime(victim_s - 1))
+                             time.gmtime(running_s))
     (copy / stranger).write_text("x")
     lab.error("CAIRN-0435", 2, "backups", "verify", copy, "--until", "now")
 
