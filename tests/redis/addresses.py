@@ -62,8 +62,10 @@ class Site:
     def holder(self, address=GATEWAY, other_than=None):
         def find():
             found = self.holders(address)
+            # The address may move during the request, which another node then serves.
             return (len(found) == 1 and found != [other_than] and
-                    ask(address, "exists", "absent") == 0 and found)
+                    ask(address, "exists", "absent") == 0 and
+                    self.holders(address) == found and found)
         return until(find, 60, f"one serving node holds {address}")[0]
 
     def settle(self):
