@@ -241,6 +241,15 @@ static void check_huge_pages(struct nic *nic, const char *root)
 		lack(nic, NIC_LACK_PAGES, "sysctl vm.nr_hugepages=%u", 2 * pages);
 }
 
+/* Kernel lockdown, which Secure Boot enables, forbids mapping a NIC's registers through UIO. */
+static bool is_locked_down(const char *root)
+{
+	char modes[64];
+
+	read_line(path_of("%s/sys/kernel/security/lockdown", root), modes, sizeof(modes));
+	return modes[0] && !strstr(modes, "[none]");
+}
+
 static void check_own(struct nic *nic, const char *root, const struct nic_id *id)
 {
 	char group[32], other[IOMMU_GROUP_TEXT_BYTES];
@@ -248,16 +257,18 @@ static void check_own(struct nic *nic, const char *root, const struct nic_id *id
 	bool iommu = exists(path_of("%s/sys/bus/pci/devices/%s/iommu_group", root, pci));
 	bool vfio = strcmp(nic->kernel, "vfio-pci") == 0;
 	bool generic = strcmp(nic->kernel, "uio_pci_generic") == 0;
-	bool bound = vfio || (strstr(nic->kernel, "uio") && (id->uio || !generic));
+	bool locked = is_locked_down(root);
+	bool bound = vfio || (!locked && strstr(nic->kernel, "uio") && (id->uio || !generic));
 
 	read_line(path_of("%s/sys/bus/pci/devices/%s/iommu_group/name", root, pci), group,
 		  sizeof(group));
 	if (strncmp(group, "vfio-noiommu", 12) == 0)
 		iommu = false;
-	if (!iommu && !bound && !id->uio) {
+	if (!iommu && !bound && (!id->uio || locked)) {
 		lack(nic, "IOMMU",
 		     "enable it in the firmware (VT-d, AMD-Vi, SMMU) or hypervisor; on Intel, also "
-		     "boot Linux with intel_iommu=on");
+		     "boot Linux with intel_iommu=on%s",
+		     id->uio ? "; kernel lockdown (Secure Boot) rules out UIO" : "");
 		return;
 	}
 	if (!bound)

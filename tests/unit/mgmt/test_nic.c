@@ -215,6 +215,20 @@ static void no_iommu(void **state)
 	run("rm proc/meminfo");
 }
 
+static void lockdown_rules_out_uio(void **state)
+{
+	(void)state;
+	card("0000:00:05.0", "0x8086:0x10fb", "uio_pci_generic");
+	run("echo 100 > sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages; "
+	    "mkdir -p sys/kernel/security; echo '[none] integrity' > sys/kernel/security/lockdown");
+	assert_int_equal(only()->lack_count, 0);
+	run("echo 'none [integrity] confidentiality' > sys/kernel/security/lockdown");
+	expect_lack(only(), 0, "IOMMU", "(Secure Boot) rules out UIO");
+	assert_string_equal(only()->device, "");
+	has_iommu("0000:00:05.0");
+	expect_lack(only(), 0, "driver vfio-pci", "modprobe vfio-pci");
+}
+
 /*
  * What uio_pci_generic can be used for: it wants a PCI interrupt, which some cards do not have, or
  * do not tell of. The advice for those once took the port from the kernel, and nobody had it then.
@@ -439,6 +453,7 @@ int main(void)
 		CASE(card_that_is_ready),
 		CASE(shared_group_and_missing_firmware),
 		CASE(no_iommu),
+		CASE(lockdown_rules_out_uio),
 		CASE(who_can_do_without_an_iommu),
 		CASE(nobody_loses_the_port),
 		CASE(card_that_stays_with_its_driver),
