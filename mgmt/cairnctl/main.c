@@ -401,13 +401,17 @@ static const struct ctl_command commands[] = {
 	 "Lists main ports, bond members and direct cables. RX and TX count frames.\n"
 	 "FALLBACK explains why a node with several workers uses no flow rules.",
 	 options_status, nic_status, 0, 0, CTL_LOOKS},
-	{"system status", "", "Show the two system images of an appliance",
+	{"system status", "", "Show an appliance's system images and encryption",
 	 "NEXT marks the image for the next boot. STATE is one of:\n"
 	 "  GOOD    the image has booted successfully\n"
 	 "  TRIAL   the image has three attempts to boot successfully\n"
 	 "  FAILED  the trial failed and the appliance rolled back\n"
-	 "  ASIDE   the image is used only if no other is available",
+	 "  ASIDE   the image is used only if no other is available\n"
+	 "Encryption at rest is on, off, or partial if only one of two disks has it.",
 	 NULL, system_status, 0, 0, CTL_LOOKS},
+	{"system recovery-key", "", "Print the key that opens an appliance's disks without its TPM",
+	 "Store it away from the machine. Exits with 5 if the appliance is not encrypted.",
+	 NULL, system_recovery_key, 0, 0, CTL_CHANGES},
 	{"system update", "FILE|-", "Install a system image for an appliance's next boot",
 	 "FILE is the .efi file that is built with the disk image. It is verified before\n"
 	 "installation. The running image is kept, and the appliance rolls back to it if\n"

@@ -242,23 +242,49 @@ int system_status(const struct ctl_call *call)
 	rc = hear(&s, call);
 	if (rc)
 		return rc;
-	char *signatures = strstr(s.text, "signatures "); /* the last line */
-	bool required = signatures && strcmp(signatures, "signatures required") == 0;
+	char *facts = strstr(s.text, "signatures "); /* the first line after the images */
+	bool required = facts && strstr(facts, "signatures required");
+	bool secure_boot = facts && strstr(facts, "secure-boot on");
+	const char *encryption = "off";
 
-	if (signatures)
-		*signatures = '\0';
+	if (facts && strstr(facts, "encryption on"))
+		encryption = "on";
+	else if (facts && strstr(facts, "encryption partial"))
+		encryption = "partial";
+	if (facts)
+		*facts = '\0';
 	systems = systems_of(s.text);
 	if (call->format == CTL_JSON)
 		return output_json("cairn.system/1",
-				   json_pack("{s:o, s:b}", "systems", systems,
-					     "signatures_required", required));
+				   json_pack("{s:o, s:b, s:s, s:b}", "systems", systems,
+					     "signatures_required", required, "encryption",
+					     encryption, "secure_boot", secure_boot));
 	rows = rows_of(systems);
 	output_rows(call->format, call->no_header, columns, rows);
 	json_decref(rows);
 	json_decref(systems);
 	rc = output_flush();
 	output_note("update signatures are %s", required ? "required" : "not required");
+	output_note("encryption at rest is %s", encryption);
+	output_note("Secure Boot is %s", secure_boot ? "on" : "off");
 	return rc;
+}
+
+int system_recovery_key(const struct ctl_call *call)
+{
+	static struct system s;
+	int rc = begin(&s);
+
+	if (rc)
+		return rc;
+	send_request(&s, call, "recovery-key");
+	rc = hear(&s, call);
+	if (rc)
+		return rc;
+	if (call->format == CTL_JSON)
+		return output_json("cairn.recovery_key/1", json_pack("{s:s}", "key", s.text));
+	puts(s.text);
+	return output_flush();
 }
 
 int system_update(const struct ctl_call *call)

@@ -14,9 +14,7 @@ is_intact "$file" || {
 	echo "sign.sh: '$file' is not a complete update; use the image's .efi file" >&2
 	exit 1
 }
-trailer_bytes=$sum_bytes
-[ -z "$(signature_of "$file")" ] || trailer_bytes=$((sum_bytes + signature_bytes))
-head -c "-$trailer_bytes" "$file" > "$work/signed"
+head -c "-$(trailer_bytes "$file")" "$file" > "$work/signed"
 sum_line < "$work/signed" > "$work/message"
 signify-openbsd -S -s "$secret" -m "$work/message"
 echo "cairn-signature $(tail -n 1 "$work/message.sig")" >> "$work/signed"

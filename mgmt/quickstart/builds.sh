@@ -127,9 +127,9 @@ build_container() {
 	du -h -- "$archive"
 }
 
-# build_image [ARCH] [--board NAME] [--sector-size 4096] [--sign SECRET_KEY]
+# build_image [ARCH] [--board NAME] [--sector-size 4096] [--sign SECRET_KEY] [--secure-boot KEY.pem]
 build_image() {
-	local arch='' board='' sector=512 key='' base variant boards=(mgmt/image/boards/*)
+	local arch='' board='' sector=512 key='' pem='' base variant boards=(mgmt/image/boards/*)
 	while [ $# -gt 0 ]; do
 		[[ $1 != -* || -n ${2:-} ]] ||
 			fail "'$1' is unknown or needs a value. See ./quickstart --help."
@@ -137,13 +137,16 @@ build_image() {
 		--board) board=$2 && shift ;;
 		--sector-size) sector=$2 && shift ;;
 		--sign) key=$2 && shift ;;
+		--secure-boot) pem=$2 && shift ;;
 		amd64 | arm64) arch=$1 ;;
-		*) fail "'$1' is unknown. Use amd64, arm64, --board, --sector-size or --sign." ;;
+		*) fail "'$1' is unknown. See ./quickstart --help." ;;
 		esac
 		shift
 	done
 	[[ $sector == @(512|4096) ]] || fail "--sector-size $sector: use 512 or 4096."
 	[[ -z $key || -r $key ]] || fail "--sign $key: cannot read the file. Use its absolute path."
+	[[ -z $pem || -r $pem ]] ||
+		fail "--secure-boot $pem: cannot read the file. Use its absolute path."
 	if [ -n "$board" ]; then
 		[ -f "mgmt/image/boards/$board" ] ||
 			fail "--board $board: use one of ${boards[*]##*/}."
@@ -159,6 +162,10 @@ build_image() {
 	mkdir -p .build/image
 	logged "image-$arch" mgmt/image/build.sh "$arch" ".build/debian13/packages/$arch" \
 		"$base.img" || return
+	if [ -n "$pem" ]; then
+		mgmt/image/secure_boot.sh "$pem" "$base".{img,efi} &&
+			logged "iso-$arch" mgmt/image/iso.sh "$base".{img,iso} || return
+	fi
 	variant=${board:-${sector#512}}
 	[ -z "$variant" ] || logged "image-$variant" mgmt/image/variant.sh "$base.img" \
 		"$base-$variant.img" "$sector" "$board" || return

@@ -31,7 +31,8 @@ declare -A dependencies=(
 	[queues]="ruby"
 	[cost]="valgrind"
 	[guest]="qemu-system-x86=qemu-system-x86_64 ovmf=- busybox-static=busybox cpio xz-utils=xz
-		openssh-client=ssh efibootmgr"
+		openssh-client=ssh efibootmgr swtpm cryptsetup-bin=cryptsetup
+		efitools=sign-efi-sig-list"
 	[cross]="gcc-aarch64-linux-gnu=aarch64-linux-gnu-gcc mmdebstrap
 		g++-aarch64-linux-gnu=aarch64-linux-gnu-g++ qemu-user-static=qemu-aarch64-static"
 	[package]="debhelper=dh git"
@@ -40,7 +41,7 @@ declare -A dependencies=(
 		busybox-static=busybox"
 	[image]="squashfs-tools=mksquashfs mtools dosfstools=mkfs.fat fdisk kmod cpio xorriso
 		systemd=systemctl xz-utils=xz signify-openbsd debian-archive-keyring=- mmdebstrap
-		python3 qemu-utils=qemu-img jq libfyaml-utils=fy-tool"
+		python3 qemu-utils=qemu-img jq libfyaml-utils=fy-tool sbsigntool=sbsign openssl"
 	[container]="debian-archive-keyring=-"
 	[runtime]="runc umoci iproute2=ip nftables=nft"
 	[boards]="qemu-system-arm=qemu-system-aarch64 qemu-efi-aarch64=-"

@@ -160,7 +160,7 @@ def board(build, images):
 
 
 def previous_image(images):
-    """Build the last release's image once. That release needs a Debian 12 host."""
+    """Build the last release's image once."""
     commit = release.releases()[-1][0]
     image = f"{images}/{commit}-amd64.img"
     if not os.path.exists(image):
@@ -230,17 +230,17 @@ def update(build, images):
 
 def download(name, images):
     """Fill the caches before a scenario loses access to the network."""
-    if name == "update":
+    if name in ("update", "encrypted"):
         previous_image(images)
     if name == "board":
         for package in ("u-boot-qemu", "u-boot-rpi", "raspi-firmware"):
             debian_package(package)
 
 
-if __name__ == "__main__":
+def run_scenarios(usage, *functions):
     if len(sys.argv) < 3 or os.geteuid() != 0:
-        sys.exit(__doc__)
-    scenarios = {f.__name__: f for f in (server, board, keys, update)}
+        sys.exit(usage)
+    scenarios = {f.__name__: f for f in functions}
     build_dir, image_dir = map(os.path.abspath, sys.argv[1:3])
     names = sys.argv[3:] or list(scenarios)
     if "CAIRN_GUESTS_INSIDE" in os.environ:
@@ -254,3 +254,7 @@ if __name__ == "__main__":
             enter()
         if os.wait()[1] != 0:
             sys.exit(f"FAILED: {name}")
+
+
+if __name__ == "__main__":
+    run_scenarios(__doc__, server, board, keys, update)

@@ -8,47 +8,19 @@ import os
 import re
 import shutil
 import signal
-import socket
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1]))
-from created import BOOT_SECS, NO_SCREEN, SLOW_TIMERS, Fresh
-from guest import DATA_PORT, Guest
+from attended import AttendedGuest
+from created import BOOT_SECS, SLOW_TIMERS, Fresh
+from guest import DATA_PORT
 from guest_cluster import enter, expect, note, run, until
 from harness.smoke.operations.browser import Browser
 
 DOCS = Path(__file__).resolve().parents[2] / "docs/guides"
 DISK_MIB = 2100
-
-
-class AttendedGuest(Guest):
-    """Its serial console also accepts input. It has no screen, so it runs no menu for one."""
-
-    def __init__(self, *args):
-        super().__init__(*args)
-        self.kernel_arguments += NO_SCREEN
-
-    def command(self):
-        chardev = (f"socket,id=console,path={self.path('keyboard')},server=on,wait=off,"
-                   f"logfile={self.path('console')},logappend=on")
-        return [chardev if word.startswith("file,id=console") else word
-                for word in super().command()]
-
-    def answer(self, text, response):
-        """Types a line, and returns the match of the pattern that follows it."""
-        self.restarts()
-        with socket.socket(socket.AF_UNIX) as keyboard:
-            keyboard.connect(self.path("keyboard"))
-            keyboard.settimeout(BOOT_SECS)
-            keyboard.sendall(f"{text}\r".encode())
-            shown = ""
-            while not (found := re.search(response, shown, re.S)):
-                more = keyboard.recv(4096).decode(errors="replace")
-                expect(more and "fix:" not in shown + more, f"the menu: {shown}{more}")
-                shown += more
-        return found
 
 
 def documented(page, start):

@@ -192,8 +192,9 @@ def main():
         os.rmdir(folder)
 
 
-try:
-    main()
-except Failed as failure:
-    note(f"FAILED: {failure}")
-    sys.exit(1)
+if __name__ == "__main__":
+    try:
+        main()
+    except Failed as failure:
+        note(f"FAILED: {failure}")
+        sys.exit(1)

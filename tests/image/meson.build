@@ -11,6 +11,8 @@ if not meson.is_cross_build() and get_option('b_sanitize') == 'none'
   test('image_virtual', python, args: files('virtual.py'), suite: ['smoke', 'appliance'], timeout: 300)
   test('image_disk', python, args: [files('disk.py'), meson.project_build_root()],
     suite: ['smoke', 'appliance'], timeout: 600)
+  test('image_encryption', python, args: [files('encryption.py'), meson.project_build_root()],
+    suite: ['smoke', 'appliance'], timeout: 900)
   test('system', python, args: [files('system.py'), meson.project_build_root()],
     suite: ['smoke', 'appliance'], depends: [cairnctl, cairnd], timeout: 600)
   if host_machine.cpu_family() == 'x86_64'

@@ -24,7 +24,8 @@ EXEMPT = {
         "lab up", "lab down", "lab status", "lab kill", "lab start", "lab add", "lab fault",
         "lab partition"),
     "it needs an appliance or a PCI NIC": (
-        "system status", "system update", "system back", "system restart", "nic bind"),
+        "system status", "system update", "system back", "system restart",
+        "system recovery-key", "nic bind"),
     "it needs the packages of two releases, as in tests/provision": ("cluster upgrade",),
     "other commands of this test run it": (
         "cluster init", "node register", "member replace", "node lock", "node configure",

@@ -139,6 +139,14 @@ def deployment(runner):
                  f"run tests/guests/deployment.py .build/release {images}")
 
 
+def appliance_security(runner):
+    for summary, script in (("encryption and Secure Boot", "security.py"),
+                            ("qcow2 disks with NoCloud drives, and a conversion", "hypervisor.py")):
+        runner.check(summary, "CAIRN_IMAGE_FAST=1 build_image && "
+                     "build release product perf/check/cairn-check && "
+                     f"run tests/guests/{script} .build/release .build/image")
+
+
 PARTS = {
     "short": Part("the short suite", "lab"),
     "extended": Part("slower unit tests and labs, brief simulator, model and operator runs",
@@ -192,5 +200,8 @@ if X86:
     PARTS["deployment"] = Part("board images, U-Boot, data disks and appliance updates",
                                "lab network package guest image cross boards", root=True, build="",
                                after=deployment)
+    PARTS["security"] = Part("encrypted appliances, Secure Boot and virtual disks",
+                             "lab network package guest image", root=True, build="",
+                             after=appliance_security)
     PARTS["arm64"] = Part("a cross build, tested under emulation",
                           "lab network image cross boards", root=True, build="", after=arm64)
