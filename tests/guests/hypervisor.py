@@ -67,14 +67,15 @@ def convert(c):
     guest.tpm = "first"
     c.start(2)
     c.await_health()
+    page = (SCRIPTS.parents[1] / "docs/guides/encryption.md").read_text()
+    remove, add = re.findall(r"^ +(cairnctl node .*)", page, re.M)
+    done = c.desk(remove.replace("node2", c.query("node list")["members"][2]["name"]))
+    note(done.stderr + done.stdout)
     guest.factory_reset()
     c.power_off(2)
     c.start(2)
     c.await_ssh(2)
-    page = (SCRIPTS.parents[1] / "docs/guides/encryption.md").read_text()
-    command = re.search(r"^ +(cairnctl node replace .*)", page, re.M)[1]
-    name = c.query("node list")["members"][2]["name"]
-    done = c.desk(command.replace("node2", name).replace("cairn@192.168.1.13", host))
+    done = c.desk(add.replace("cairn@192.168.1.13", host))
     note(done.stderr + done.stdout)
     c.await_health()
     expect(c.query(f"--host {host} system status")["encryption"] == "on", "it is encrypted")

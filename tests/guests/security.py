@@ -41,6 +41,14 @@ class Attended(Appliance):
         run(LATER, self.update, self.path(f"{version}.efi"), version)
         return self.path(f"{version}.efi")
 
+    def relabelled(self, version):
+        """Only the header of the update, which suffices for a refusal."""
+        data = re.sub(rb"\nVERSION_ID=.*", f"\nVERSION_ID={version}".encode(),
+                      Path(self.update).read_bytes()[:1 << 20])
+        path = Path(self.path("relabelled.efi"))
+        path.write_bytes(data + f"cairn-sha256 {hashlib.sha256(data).hexdigest()}\n".encode())
+        return path
+
     def refuses(self, text, *command):
         error = self.at(0, "system", *command, code=5, timeout=900).err
         expect(text in error, f"{command}: {error}")
@@ -123,7 +131,7 @@ def first_boot(a):
 
 
 def update_and_back(a):
-    a.refuses("cannot open this machine's encrypted", "update", a.later_update("0.5.9"))
+    a.refuses("cannot open this machine's encrypted", "update", a.relabelled("0.5.9"))
     a.at(0, "system", "update", a.later_update("99.0.0"), code=0, timeout=900)
     a.reboot()
     a.check_records("an update")
@@ -172,6 +180,10 @@ def replace_system_disk(a):
     old = a.key
     a.fetch_key()
     expect(a.key != old, "the new system disk has its own recovery key")
+    refusal = a.shell(0, "cd /usr/lib/cairn && . ./volume && echo wrong > /run/wrong && "
+                      "! enroll_tpm /dev/vda2 /run/wrong && "
+                      "cryptsetup open --test-passphrase --token-only /dev/vda2 && echo intact")
+    expect("intact" in refusal, "a wrong key does not cost the TPM its slot")
 
 
 def reset(a):
@@ -287,7 +299,7 @@ def check_enforced(a):
 def signed_updates(a, owner):
     stranger, secret = make_key(a, "stranger"), a.path("signer.sec")
     update = a.later_update("99.0.0")
-    a.refuses("Secure Boot would refuse", "update", update)
+    a.refuses("Secure Boot would refuse", "update", a.relabelled("99.0.0"))
     run(SCRIPTS / "secure_boot.sh", stranger, update)
     a.refuses("Secure Boot would refuse", "update", update)
     run("signify-openbsd", "-G", "-n", "-p", a.path("signer.pub"), "-s", secret)
@@ -327,7 +339,8 @@ def secure_boot(build, images):
                                          firmware="/usr/share/OVMF/OVMF_CODE_4M.secboot.fd")
         guest.options = ["-M", "smm=on", "-global", "driver=cfi.pflash01,property=secure,value=on"]
         guest.cores, guest.tpm = 2, "first"
-        a.make_stick(0, {"node.toml": a.configuration(0).replace("[cpu]", "[cpu]\ncores = [1]")})
+        a.make_stick(0, {"node.toml": a.configuration(0).replace(
+            'idle = "adaptive"', 'idle = "wait"\ncores = [1]')})
         guest.install(image)
         guest.start()
         a.serving(BOOT_SECS)

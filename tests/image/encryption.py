@@ -25,7 +25,8 @@ STEP = """left=$(< /test/steps); echo $((left - 1)) > /test/steps
 STAND_INS = {
     "cryptsetup": STEP + """real=/usr/sbin/cryptsetup
         case $1 in
-        open) key=/test/tpm; [ "$4" != --key-file ] || key=$5
+        open) [ "$3" != --test-passphrase ] || exec $real "$@"
+            key=/test/tpm; [ "$5" != --key-file ] || key=$6
             $real open --test-passphrase --key-file "$key" "$2" || exit
             contents=/test/$($real luksUUID "$2")
             truncate -s 16M "$contents" && ln -s "$contents" "/dev/mapper/$3" ;;
@@ -36,6 +37,8 @@ STAND_INS = {
         luksAddKey --pbkdf pbkdf2 --pbkdf-force-iterations 1000 -d "${1#*=}" "$4" /test/tpm""",
     "blkdiscard": STEP + 'fallocate -p -o "$5" -l $(($(stat -c %s "$6") - (16 << 20))) "$6"',
     "mkfs.ext4": STEP + 'exec /usr/sbin/mkfs.ext4 "$@"',
+    "dd": '[[ $1 == if=/run/* ]] || exec /bin/dd "$@"\n' + STEP + 'exec /bin/dd "$@"',
+    "sleep": "",
     "blockdev": '[ "$1" = --getro ] || stat -c %s "$2"',
     "umount": "",
     # /data is a directory here, so only the recovery key is copied into it.
@@ -129,6 +132,17 @@ def failing_tpm(new_machine):
     expect(machine.is_there(), "the partition has a plain file system")
 
 
+def interrupted_plain_format(new_machine):
+    """An erased volume is formatted without a TPM, and the power fails after its header is gone."""
+    machine = new_machine()
+    machine.add_tpm()
+    machine.boot()
+    machine.patch(24, b"CAIRN-NEW\0")  # the label
+    os.unlink(machine.path("sys/class/tpm/tpm0/tpm_version_major"))
+    expect(machine.boot(0) is None, "the power has failed")
+    expect("formatted" in machine.boot() and machine.code == 0, "the next boot formats it")
+
+
 def damaged_or_locked(new_machine):
     """Both with the partition's entry and after a new image has removed it."""
     machine = new_machine()
@@ -158,7 +172,7 @@ def test(build, _):
         run("mount", "-t", "tmpfs", "tmpfs", folder)
         try:
             for case in (first_boot, conversion, data_is_never_converted, failing_tpm,
-                         damaged_or_locked):
+                         interrupted_plain_format, damaged_or_locked):
                 case(new_machine)
                 note(f"passed: {case.__name__}")
         finally:
