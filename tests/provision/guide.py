@@ -96,7 +96,6 @@ def test(build, _args):
         on_all(servers[3:], lambda server: install(server, "cairn", "cairn-tools"))
         servers[2].power_off()
         replace = documented("guides/replace.md", "Replacing a failed machine")
-        expect(replace == documented("guides/disaster-recovery.md", "A disk is lost"), replace)
         note(desk.shell(*replace).stderr)
         note(desk.shell(*documented(MEMBERSHIP, "Adding a node")).stderr)
         living = servers[:2] + servers[3:]

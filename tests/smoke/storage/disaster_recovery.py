@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""disaster_recovery.py BUILD_DIR [PART...]: follows docs/guides/disaster-recovery.md after
-lost, damaged and reformatted disks, full logs and link failures. The nodes' messages must lead to
-the right section, whose unmodified commands must restore every key. The parts are disks, rebuild,
-drained, salvage and network."""
+"""disaster_recovery.py BUILD_DIR [PART...]: follows docs/guides/disaster-recovery.md and its pages
+after lost, damaged and reformatted disks, full logs and link failures. The nodes' messages must
+lead to the right section, whose unmodified commands must restore every key. The parts are disks,
+rebuild, drained, salvage and network."""
 import json
 import os
 import re
@@ -18,19 +18,22 @@ from harness.lab import ENGINE, Lab, expect, main, note, until
 RAFT = ENGINE == "raft"
 WITNESS = 3
 HERE = os.path.dirname(os.path.abspath(__file__))
-SOURCE = os.path.join(HERE, "..", "..", "..", "docs/guides/disaster-recovery.md")
-FIRST = "Disaster recovery"  # the heading of the commands that precede every procedure
+GUIDES = Path(HERE).parents[2] / "docs/guides"
+PAGES = ("disaster-recovery", "rebuild-node", "unsafe-recovery", "reformatted-nodes",
+         "damaged-logs", "restore-in-place")
+FIRST = "Shell setup"  # the heading of the commands that precede every procedure
+MOST_LOST = "Recovering from the loss of most disks"
 LEFT = 'left="node0 node2"; reports="node0.json node2.json"\n'
 KEYS = 60
 
 
 class Page:
-    """The page's command blocks by heading, and its diagnosis rows as [message, section]."""
+    """The pages' command blocks by heading, and the diagnosis rows as [message, section]."""
 
     def __init__(self):
         self.blocks, self.rows, heading, before = {}, [], "", ""
-        with open(SOURCE) as f:
-            for line in f.read().splitlines():
+        for page in PAGES:
+            for line in (GUIDES / f"{page}.md").read_text().splitlines():
                 if line.startswith("#"):
                     heading = line.lstrip("# ")
                     self.blocks[heading] = []
@@ -142,7 +145,7 @@ def check_keys(operator, *nodes):
 
 def new_disk(operator, node):
     """For a machine whose disk is lost and whose configuration has the cluster's id."""
-    operator.run_block("A disk is lost", 1, words={
+    operator.run_block("Rebuilding a node by hand", words={
         "lost=node2": f"lost=node{node}", "id=2": f"id={node}",
         "10.77.0.3": f"10.77.0.{node + 1}",
         "$address": "$address" + (" --witness" if RAFT and node == WITNESS else "")})
@@ -172,9 +175,9 @@ def reports(nodes):
 
 def recover(operator, left, **env):
     operator.left = f'left="{names(left)}"; reports="{reports(left)}"\n'
-    reported = operator.run_block("Most disks are lost", words={LEFT: operator.left})
+    reported = operator.run_block(MOST_LOST, words={LEFT: operator.left})
     expect("recover these nodes together" in reported, f"inspect must advise recovery: {reported}")
-    return printed_id(operator.run_block("Most disks are lost", 1, **env))
+    return printed_id(operator.run_block(MOST_LOST, 1, **env))
 
 
 def write_id(operator, cluster):
@@ -205,7 +208,7 @@ def all_restart(operator):
 def one_lost(operator):
     operator.lab.ctl("lab", "kill", "all", code=0)
     lose(operator.lab, 3)
-    operator.leads_to("A disk is lost")
+    operator.leads_to("Replacing a machine or disk")
     new_disk(operator, 3)
     check_keys(operator, 0, 1, 2, *([] if RAFT else [3]))
 
@@ -217,7 +220,7 @@ def most_damaged(operator):
     subprocess.run(["cp", "-a", "--sparse=always", data(lab, 1), lab.path("kept")], check=True)
     damage(lab, 1)
     damage(lab, 3)
-    operator.leads_to("Damaged disks")
+    operator.leads_to("Recovering from damaged logs")
     shim = os.path.join(lab.bin, "..", "tests", "smoke", "liblast_write.so")
     expect(not recover(operator, left, LD_PRELOAD=shim, LAST_WRITE="3"),
            "the recovery was not interrupted")
@@ -259,7 +262,7 @@ def reformat(operator, *nodes):
     for node in nodes:
         operator.lab.ctl("cluster", "init", "--engine", ENGINE, "--config",
                          os.path.join(operator.lab.dir, f"node{node}", "node.toml"), code=0)
-    operator.leads_to("Nodes were reformatted by mistake")
+    operator.leads_to("Recovering from an accidental format")
 
 
 def keep_old_data(operator):
@@ -276,7 +279,7 @@ def discard_old_data(operator):
     """The cluster first resumes without the machine, which then gets a new disk."""
     reformat(operator, 1, 2)
     operator.run("ssh root@node0 systemctl stop cairn")
-    operator.run_block("Nodes were reformatted by mistake")
+    operator.run_block("Recovering from an accidental format")
     operator.lab.await_word("DEGRADED", seconds=60)
     new_disk(operator, 0)
     operator.wanted = ""
@@ -288,8 +291,8 @@ def backup_left(operator):
     operator.run("ssh root@node0 cairnctl backup - > monday")
     operator.lab.ctl("lab", "kill", "all", code=0)
     lose(operator.lab, 0, 1, 2)
-    operator.leads_to("Only a backup is left")
-    operator.run_block("Only a backup is left")
+    operator.leads_to("Restoring onto the same nodes")
+    operator.run_block("Restoring onto the same nodes")
     check_keys(operator, 0, 1, 2)
     await_healthy(operator)
 
@@ -333,7 +336,7 @@ def drained(build):
         lab.ctl("lab", "kill", 1, code=0)
         lose(lab, 1)
         lab.await_word("RECOVERING")
-        operator.leads_to("Most disks are lost")
+        operator.leads_to(MOST_LOST)
         operator.run("all systemctl stop cairn")
         operator.run("ssh root@node0 cairnutil inspect --data /var/lib/cairn -o json > node0.json")
         reported = operator.run("cairnutil inspect node0.json").stderr
@@ -359,7 +362,7 @@ def salvage(build):
             with open(os.path.join(data(lab, node), "stream-0.wal"), "r+b") as f:
                 f.seek(f.read().index(f"first1{node}".encode()))
                 f.write(b"X")
-        operator.leads_to("Damaged disks")
+        operator.leads_to("Recovering from damaged logs")
         output = operator.run_block("Salvaging damaged logs")
         expect(", 0 skipped" in output, f"salvage skipped keys: {output}")
         expect(("no log has the result" if RAFT else "keys in doubt: 0 ") in output,
@@ -388,8 +391,7 @@ def network(build):
 
 def test(build, parts):
     """By default, runs all parts and checks that they cover the whole page."""
-    executed = {("A disk is lost", 0)}  # needs servers, so tests/provision/guide.py runs it
-    executed |= {("Acknowledged writes were lost", i) for i in range(4)}  # see lost_writes.py
+    executed = set()
     if not parts or "disks" in parts:
         executed |= disks(build)
     if not parts or "rebuild" in parts:

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """lost_writes.py BUILD_DIR: the power fails, one disk loses acknowledged writes, and the cluster
 resumes without the only other copy. That node must raise the alarm when it returns. The test then
-follows "Acknowledged writes were lost" in docs/guides/disaster-recovery.md."""
+follows docs/guides/lost-writes.md."""
 import glob
 import os
 import pathlib
