@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Three Cairn nodes on one host; see docs/guides/containers.md.
+# Three Cairn nodes on one host; see docs/guides/compose.md.
 name: cairn
 
 x-environment: &environment

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Three Cairn nodes. Create the Secret "cairn" first; see docs/guides/containers.md.
+# Three Cairn nodes. Create the Secret "cairn" first; see docs/reference/helm-chart.md.
 #
 # This Service gives each pod a name. Pods need their peers' addresses before they are ready.
 apiVersion: v1

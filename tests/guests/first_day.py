@@ -146,7 +146,7 @@ def reboot(c):
 
 
 def report(c):
-    c.desk(documented("lab.md", "cairnctl bench report") +
+    c.desk(documented("load-tests.md", "cairnctl bench report") +
            " --yes --keys 200 --from 100 --to 400 --save report")
     result = json.loads(Path(c.path("report.json")).read_text())
     expect(result["complete"] and

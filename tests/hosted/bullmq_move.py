@@ -54,7 +54,7 @@ def test(build, _):
         said = child.communicate("\n", 120)[1]
         expect(child.returncode == 0, said)
         with Application(lab, "after", library, env,
-                         example("redis-applications.md", "BullMQ", substitutes),
+                         example("redis-job-queues.md", "BullMQ", substitutes),
                          first=1000000) as new, Client(where) as source:
             await_progress([new])
             stop_producing(new)

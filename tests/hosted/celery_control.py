@@ -89,7 +89,7 @@ def measure(build, moment, outages):
     with Lab(build) as lab, \
             reference.redis(lab.tmp, "user shop on >PASSWORD ~* &* +@all") as server, \
             contextlib.closing(Network(server)) as network:
-        settings = example("redis-applications.md", "Celery", {"6379": str(network.port)})
+        settings = example("redis-job-queues.md", "Celery", {"6379": str(network.port)})
         settings += f'broker_url = "redis://shop:PASSWORD@127.0.0.1:{network.port}"\n'
         with Application(lab, "Celery", known["Celery"], env, settings) as celery:
             await_progress([celery])

@@ -73,7 +73,7 @@ def libraries(root):
 
 def example(page, heading, substitutes):
     """Returns the first code block after the heading."""
-    text = (DOCS / page).read_text().partition(f"### {heading}\n")[2]
+    text = (DOCS / page).read_text().partition(f"## {heading}\n")[2]
     found = re.search(r"```\w+\n(.*?)```", text, re.S)
     expect(found, f"{page} has an example under '{heading}'")
     return re.sub("|".join(substitutes), lambda word: substitutes[word[0]], found[1])
@@ -169,7 +169,7 @@ class Application:
         note(f"{self.name} {self.version}: {len(self.acknowledged)} acknowledged, {len(lost)} lost "
              f"({allowed} allowed), {len(runs) - len(set(runs))} duplicated, {len(missing - lost)} "
              f"still awaiting redelivery, {self.restarts} worker restarts {sorted(lost) or ''}")
-        manual = (DOCS / "redis-applications.md").read_text().partition("## Job queues")[2]
+        manual = (DOCS / "redis-job-queues.md").read_text()
         listed = re.search(rf"^\| {self.name} \| .*? \| (\S+) \|", manual, re.M)
         expect(listed and self.version.startswith(listed[1]), f"the manual lists {self.version}")
         return len(lost), allowed
@@ -318,7 +318,7 @@ def test(build, args):
         lab.children.append(subprocess.Popen(["haproxy", "-q", "-db", "-f", "haproxy.cfg"],
                                              cwd=lab.tmp, stdout=subprocess.DEVNULL))
         applications = [stack.enter_context(Application(
-            lab, name, known[name], env, example("redis-applications.md", name, substitutes)))
+            lab, name, known[name], env, example("redis-job-queues.md", name, substitutes)))
             for name in args[1:] or known]
         await_progress(applications)
         inject(database, applications, int(args[0]) if args else 20)

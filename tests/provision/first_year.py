@@ -18,7 +18,6 @@ from hosts import (ROOT, SMALL, TIMERS, Host, expect, install, machines, main, n
 
 BACKUPS = "guides/backup.md"
 RESTORE = "guides/restore.md"
-MEMBERSHIP = "guides/membership.md"
 REMOTE = "guides/remote-access.md"
 NEW_ADDRESS = "10.77.0.151"  # as in the manual
 REDIS = "REDISCLI_AUTH=$(cat cairn.password) redis-cli --tls --cacert server.pem"
@@ -92,7 +91,7 @@ def first_day(admin, servers):
     admin.follow("start/getting-started.md", "cluster create", options=f"--redis {TIMERS}")
     admin.follow("guides/authentication.md", "client add")
     admin.certify("cache.example")
-    admin.follow("guides/redis.md", "cluster tls")
+    admin.follow("guides/redis-users.md", "cluster tls")
     admin.follow("guides/hosted-databases.md", "hosted create", {"512MiB": "16MiB"},
                  "--tls-port 6391")
     admin.application("kv put orders/paid/1 january")
@@ -129,7 +128,7 @@ def host_is_down(admin, colleague, servers):
     admin.run("cairnctl backups schedule --keep 1 --continuous off")
     servers[0].power_off()
     colleague.certify("renewed.example")
-    colleague.follow("guides/redis.md", "cluster tls")
+    colleague.follow("guides/redis-users.md", "cluster tls")
     colleague.send("server.pem", admin)
     colleague.run("cairnctl backups schedule --keep 30 --continuous 10s")
     admin.run("cairnctl backups take")
@@ -168,7 +167,7 @@ def maintenance(admin, colleague, servers):
                 f"ip address add {NEW_ADDRESS}/24 dev eth0")
     admin.desk.shell(f"sed -i 's/^{mover.address} /{NEW_ADDRESS} /' /etc/hosts")
     mover.address = NEW_ADDRESS
-    admin.follow(MEMBERSHIP, "node address")
+    admin.follow("guides/change-address.md", "node address")
 
     repack(admin.desk, 1)
     admin.desk.shell("mv 1/*.deb ~alice")
@@ -213,7 +212,7 @@ def test(build, _args):
         maintenance(admin, colleague, servers[:4])
         disaster(admin, servers[:2] + servers[3:4], servers[4:])
         stored = admin.stored()
-        admin.follow(MEMBERSHIP, "cluster destroy", {"cairn$": "cairn-2"}, "--yes")
+        admin.follow("guides/destroy-cluster.md", "cluster destroy", {"cairn$": "cairn-2"}, "--yes")
         expect(on_all(servers[4:], Host.files) == blank, "the machines are blank again")
         expect(admin.stored() == stored, "the backups outlive the cluster")
         expect(bystanders() == before, f"the other cluster and the lab still have {before}")

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """libraries.py BUILD_DIR [NAME...]: checks the gateway's rows in
-docs/guides/redis-applications.md. Without names, it also runs Django's own cache tests and kills a
-node under the Node.js clients.
+docs/reference/redis-applications.md. Without names, it also runs Django's own cache tests and kills
+a node under the Node.js clients.
 
 A program in applications/ takes a row's name and three addresses, prints the library's version, and
 exits with 0 if the library works. Every row must work on Redis."""
@@ -25,7 +25,7 @@ NPM_PACKAGES = """ioredis@6.2.0 redis@6.4.0 connect-redis@9.0.0 express-session@
     socket.io@4.8.4 @socket.io/redis-adapter@8.3.0""".split()
 DEBIAN_PACKAGES = """python3-redis python3-limits python3-django-redis python3-rq python3-celery
     php-laravel-framework php-predis""".split()
-MANUAL = os.path.join(program.HERE, "..", "..", "docs", "guides", "redis-applications.md")
+MANUAL = os.path.join(program.HERE, "..", "..", "docs", "reference", "redis-applications.md")
 SETTINGS = """
 DATABASES = {{"default": {{"ENGINE": "django.db.backends.sqlite3"}}}}
 CACHES = {{"default": {{"BACKEND": "django.core.cache.backends.redis.RedisCache",
@@ -50,7 +50,7 @@ def django(lab, build):
 def rows():
     """Yields name, language, version and the missing command or Lua library, or None."""
     with open(MANUAL) as f:
-        supported, unsupported = f.read().split("## Job queues\n")[0].split("## Unsupported\n")
+        supported, unsupported = f.read().split("## Unsupported\n")
     for text in supported, unsupported:
         found = re.findall(r"^\| (?!Application)(.+?) \| (.+?) \| (.+?) \| (\w+)", text, re.M)
         expect(found, f"{MANUAL} lacks a table")

@@ -8,7 +8,7 @@ import re
 from harness.lab import expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-PAGE = os.path.join(HERE, "..", "..", "docs/guides/membership.md")
+PAGE = os.path.join(HERE, "..", "..", "docs/guides/replace.md")
 # Any name will do that ssh finds: there, the machines are called as their nodes are.
 SSH_CONFIG = "Host *\nStrictHostKeyChecking accept-new\nLogLevel ERROR\n"
 # These machines have no NIC for kernel bypass, and the other nodes use this device.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# See docs/guides/kubernetes.md.
+# See docs/reference/helm-chart.md.
 
 image:
   repository: cairn

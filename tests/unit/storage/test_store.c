@@ -490,7 +490,7 @@ static void sizes_shift_in_a_full_store(void **state)
 	free(s);
 }
 
-/* The figures of docs/guides/sizing.md. */
+/* The figures of docs/reference/capacity.md. */
 static void what_a_key_costs(void **state)
 {
 	struct store_config config = { .keys_max = 100000000, .blob_bytes = 1 << 20 };
