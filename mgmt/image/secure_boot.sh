@@ -41,9 +41,10 @@ sign_image() {
 	local sector start file boot=''
 	for sector in 512 4096; do
 		start=$(partx -g -r -n 1 -o START --sector-size "$sector" "$1" 2> /dev/null) &&
-			mdir -i "$1@@$((start * 512))" ::/EFI/Linux &> /dev/null && boot=@@$((start * 512))
+			mdir -i "$1@@$((start * 512))" ::/EFI/Linux &> /dev/null &&
+			boot=@@$((start * 512))
 	done
-	[ -n "$boot" ] || fail "'$1' is not an appliance image; if it is compressed, unpack it first"
+	[ -n "$boot" ] || fail "'$1' is not an appliance image; unpack it if it is compressed"
 	rm -rf "$work/EFI"
 	mcopy -s -m -i "$1$boot" ::/EFI "$work"
 	for file in "$work"/EFI/{BOOT,Linux}/*; do
@@ -57,8 +58,8 @@ sign_image() {
 [ $# -ge 2 ] || fail "usage: secure_boot.sh KEY.pem FILE.efi|FILE.img..."
 { grep -qs 'PRIVATE KEY-----' "$pem" &&
 	openssl x509 -in "$pem" -outform DER -out "$work/cairn.cer" 2> /dev/null; } ||
-	fail "'$pem' must hold a private key and its certificate in PEM format. To create one, run:" \
-		"openssl req -x509 -newkey rsa:2048 -nodes -days 7300 -subj /CN=Cairn -keyout F -out F"
+	fail "'$pem' must hold a private key and its certificate in PEM format." \
+		"See docs/guides/secure-boot.md."
 for file in "${@:2}"; do
 	case $file in
 	*.efi) sign_update "$file" ;;
