@@ -131,6 +131,8 @@ def first_boot(a):
 
 
 def update_and_back(a):
+    a.records = ""
+    a.write_records()
     a.refuses("cannot open this machine's encrypted", "update", a.relabelled("0.5.9"))
     a.at(0, "system", "update", a.later_update("99.0.0"), code=0, timeout=900)
     a.reboot()
@@ -146,7 +148,7 @@ def reinstall(a, previous):
     a.write_image(previous)
     before = a.digest()
     a.guest.start()
-    a.guest.shows("the data partition /dev/vda2 is damaged.*then Enter")
+    a.guest.shows("the data partition /dev/vd.2 is damaged.*then Enter")
     a.write_image(a.images["amd64"])
     expect(a.digest() == before, "the previous release has changed an encrypted volume")
     shutil.copyfile(a.guest.kind.variables, a.guest.path("variables.fd"))
@@ -161,11 +163,11 @@ def replace_tpm(a):
     before, a.guest.tpm = a.digest(), "second"
     a.guest.start()
     a.guest.shows("is encrypted, and the TPM does not release its key.*then Enter")
-    a.guest.select("unlock a disk", "Recovery key of /dev/vda2: ")
+    a.guest.select("unlock a disk", "Recovery key of /dev/vd.2: ")
     a.guest.answer("0" * 48, "was not unlocked.*back to the menu", may_fail=True)
     expect(a.digest() == before, "a locked volume has changed")
     note("passed: another TPM and a wrong key open nothing, and change nothing")
-    a.guest.select("unlock a disk", "Recovery key of /dev/vda2: ")
+    a.guest.select("unlock a disk", "Recovery key of /dev/vd.2: ")
     a.guest.answer(a.key.replace("-", " "), "this machine's TPM opens it.*back to the menu")
     a.check_records("entering the recovery key")
     a.power_cycle()
@@ -181,8 +183,8 @@ def replace_system_disk(a):
     a.fetch_key()
     expect(a.key != old, "the new system disk has its own recovery key")
     refusal = a.shell(0, "cd /usr/lib/cairn && . ./volume && echo wrong > /run/wrong && "
-                      "! enroll_tpm /dev/vda2 /run/wrong && "
-                      "cryptsetup open --test-passphrase --token-only /dev/vda2 && echo intact")
+                      "d=$(< $data_partition) && ! enroll_tpm $d /run/wrong && "
+                      "cryptsetup open --test-passphrase --token-only $d && echo intact")
     expect("intact" in refusal, "a wrong key does not cost the TPM its slot")
 
 
@@ -245,9 +247,8 @@ def convert(a):
 def encrypted(build, images):
     with Encrypted(build, images) as a:
         first_boot(a)
-        update_and_back(a)
         reinstall(a, previous_image(images))
-        for step in replace_tpm, replace_system_disk, reset:
+        for step in replace_tpm, replace_system_disk, reset, update_and_back:
             step(a)
 
 
