@@ -3,6 +3,12 @@
 
 _Static_assert(sizeof(struct recording) == 72, "stored format");
 
+/* A backup's label uses the top bit of the history as a flag. */
+bool recording_is_valid(const struct recording *r)
+{
+	return r->stored <= r->current && r->history <= INT64_MAX;
+}
+
 bool recording_accepts(const struct recording *r, const struct recording_cut *cut)
 {
 	return cut->history == r->history && cut->from <= r->current && r->current < cut->to;

@@ -48,6 +48,9 @@ struct recording_member {
 	bool is_failing;    /* its upload */
 };
 
+/* Returns false for a record that no recorder can have written. */
+bool recording_is_valid(const struct recording *r);
+
 /* Returns whether the cut would extend the chain. */
 bool recording_accepts(const struct recording *r, const struct recording_cut *cut);
 

@@ -19,7 +19,7 @@ enum cairn_status recording_read(struct cairn *client, struct recording *ret,
 	*ret = (struct recording) { 0 };
 	if (status == CAIRN_OK && result.value_bytes >= sizeof(*ret))
 		memcpy(ret, result.value, sizeof(*ret));
-	if (ret->stored > ret->current) /* no recorder wrote this, so a new history starts */
+	if (!recording_is_valid(ret)) /* a new history starts */
 		*ret = (struct recording) { 0 };
 	if (ret_version)
 		*ret_version = status == CAIRN_OK ? result.version : (struct cairn_version) { 0 };

@@ -202,6 +202,16 @@ static void a_recording_of_0_5_0_is_readable(void **state)
 	assert_true(recording_accepts(&r, &(struct recording_cut) { 0x11, 7, .to = 9 }));
 }
 
+/* The recorder and the writer of a backup assert these limits, so readers must check them. */
+static void an_impossible_recording_is_invalid(void **state)
+{
+	(void)state;
+	assert_true(recording_is_valid(&(struct recording) { 0 }));
+	assert_true(recording_is_valid(&(struct recording) { INT64_MAX, 7, .current = 7 }));
+	assert_false(recording_is_valid(&(struct recording) { 0x11, 8, .current = 7 }));
+	assert_false(recording_is_valid(&(struct recording) { 1ull << 63, 5, .current = 7 }));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -213,6 +223,7 @@ int main(void)
 		cmocka_unit_test(a_log_ends_with_its_last_complete_group),
 		cmocka_unit_test(a_backup_of_0_5_0_with_an_open_log_is_readable),
 		cmocka_unit_test(a_recording_of_0_5_0_is_readable),
+		cmocka_unit_test(an_impossible_recording_is_invalid),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
