@@ -441,6 +441,19 @@ def test_old_xdp(desk, servers):
     expect("would cut the host off" in done.stderr, done.stderr)
 
 
+def test_single_xdp(desk, servers):
+    """A one-node cluster can share its NIC, although no other node answers the probe."""
+    desk.shell(f"cairnctl cluster create root@node0 {SMALL} --set memory.hugepages=never && "
+               "cairnctl kv put kept yes")
+    move = "cairnctl cluster device af_xdp:{} --addresses {}/24 --force --yes"
+    refused(desk, servers, move.format("eth0", desk.address), 5, "in use")
+    refused(desk, servers, move.format("absent0", "10.77.0.201"), 5, "CAIRN-0923")
+    desk.shell(move.format("eth0", "10.77.0.201"))
+    status = json.loads(servers[0].shell("cairnctl api /v1/status").stdout)
+    expect(status["dataplane"]["device"] == "af_xdp:eth0", status)
+    expect(desk.shell("cairnctl kv get kept").stdout == "yes\n", "the data is there")
+
+
 def test_abandoned(desk, servers):
     """A machine is lost for good before a restore ends, and the restore starts over without it."""
     desk.shell(f"cairnctl cluster create root@node3 {SMALL} && cairnctl kv put kept yes && "
@@ -512,7 +525,8 @@ def test(build, names):
         desk.write("/root/killer", KILLER, "755")
         for name in names or ("refusals", "options", "sudo", "create", "power", "replace",
                               "changed_options", "outdated", "reused", "unsecured", "restore",
-                              "restore_hosted", "old_xdp", "abandoned", "restore_full", "until"):
+                              "restore_hosted", "old_xdp", "single_xdp", "abandoned",
+                              "restore_full", "until"):
             globals()["test_" + name](desk, servers)
             note(f"passed: {name}")
             reset(desk, servers)

@@ -498,6 +498,14 @@ static bool may_cut_off(const struct fleet_host *host, const char *device)
 	return true;
 }
 
+/* Returns whether the one port that the last probe examined has a link. */
+static bool has_link(const struct fleet_host *host)
+{
+	const json_t *port = json_array_get(json_object_get(host->response, "ports"), 0);
+
+	return json_is_true(json_object_get(port, "link"));
+}
+
 int network_choose_moving(struct fleet_host *host, const char *device, const char *given,
 			  const json_t *members)
 {
@@ -533,6 +541,9 @@ int network_choose_moving(struct fleet_host *host, const char *device, const cha
 		json_array_append_new(neighbours, json_pack("{s:s}", "address", router));
 	host->vlan = (uint16_t)plan_parsed(host->settings)->net_vlan;
 	rc = find_members(host, any ? NULL : device, neighbours, parse(host->address).ip != old.ip);
+	/* A single node without a router has no neighbour that could answer the probe. */
+	if (!rc && !any && json_array_size(neighbours) == 1 && has_link(host))
+		host->device = device;
 	if (rc || host->device)
 		return rc;
 	return output_fail(CTL_EXIT_CONFLICT, "CAIRN-0923",
