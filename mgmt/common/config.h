@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * config.h: the settings of one node. One table (config_keys.c) is parser, default, range and
- * documentation of every key: mgmt/default.toml is printed from it. A file holds only what differs
+ * documentation of every key: example.toml is printed from it. A file holds only what differs
  * from the defaults. Reading has two steps: config_parse_text turns text into values and knows
  * syntax, names and types; config_validate knows every limit and touches nothing but the struct.
  */

@@ -94,7 +94,7 @@ static uint64_t *timer_of(struct lab_timers *timers, const char *name, size_t by
 	return NULL;
 }
 
-/* fit_heartbeat: as often as the other times need it (mgmt/default.toml). */
+/* fit_heartbeat: as often as the other times need it (common/config_keys.c). */
 static void fit_heartbeat(struct lab_timers *t)
 {
 	uint64_t most_us = min_u64(t->election_us / 5, min_u64(t->lease_us / 8, t->detect_us / 4));

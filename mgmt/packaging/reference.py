@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Generate docs/reference/cli.md, docs/reference/configuration.md and mgmt/default.toml from the
-command and configuration tables of the built programs."""
+"""Generate docs/reference/cli.md and docs/reference/configuration.md from the command and
+configuration tables of the built programs."""
 import argparse
 import json
 import pathlib
@@ -151,7 +151,6 @@ def main() -> None:
              + bench_section(args.cairn_bench),
              "configuration": configuration_page(reference)}
     files = {f"docs/reference/{name}.md": "\n\n".join(page) + "\n" for name, page in pages.items()}
-    files["mgmt/default.toml"] = reference
     for name, text in files.items():
         if not args.check:
             (ROOT / name).write_text(text, encoding="utf-8")

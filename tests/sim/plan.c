@@ -36,7 +36,7 @@ uint64_t plan_profile_switches(enum plan_profile profile)
 	return UINT64_MAX;
 }
 
-/* production: mgmt/default.toml and mgmt/dataplane/node_open.c; the load is for sim_failover.c. */
+/* production: config_keys.c and mgmt/dataplane/node_open.c; the load is for sim_failover.c. */
 static void production(struct plan *p, uint64_t seed, const struct plan_choice *choice)
 {
 	*p = (struct plan) {
