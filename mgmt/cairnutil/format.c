@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mgmt/os/file.h"
 #include "replication/membership/membership.h"
 #include "storage/blockdev_file.h"
 #include "storage/superblock.h"
@@ -71,23 +72,6 @@ static int check_format(const struct cairnutil_options *o)
 				      "use a multiple of 4096, at least 8M", "--wal-bytes %" PRIu64,
 				      o->wal_bytes);
 	return check_devices(o);
-}
-
-static int make_directories(const char *path)
-{
-	char part[PATH_MAX];
-
-	if (snprintf(part, sizeof(part), "%s", path) >= (int)sizeof(part))
-		return -ENAMETOOLONG;
-	for (char *p = part + 1; *p != 0; p++) {
-		if (*p != '/')
-			continue;
-		*p = 0;
-		if (mkdir(part, 0755) < 0 && errno != EEXIST && errno != EROFS && errno != EACCES)
-			return -errno;
-		*p = '/';
-	}
-	return mkdir(part, 0750) < 0 && errno != EEXIST ? -errno : 0;
 }
 
 /* Warn about a volatile, unsafe or slow file system before it holds any data. */
@@ -227,7 +211,7 @@ int cairnutil_format(const struct cairnutil_options *o)
 
 	if (rc != 0)
 		return rc;
-	rc = make_directories(o->data);
+	rc = file_make_directories(o->data);
 	if (rc < 0)
 		return fail_format(o->data, rc);
 	for (uint32_t i = 0; i < WORKERS_MAX; i++) {

@@ -20,6 +20,7 @@
 #include "mgmt/common/log.h"
 #include "mgmt/common/quarantine.h"
 #include "mgmt/dataplane/node_priv.h"
+#include "mgmt/os/file.h"
 
 #define KEPT_PARTIAL "lost-writes.tmp"
 
@@ -49,17 +50,9 @@ static bool is_rejoin_requested(const struct node *node)
 static struct node_extent *map_extents(const struct node *node)
 {
 	char path[CONFIG_PATH_BYTES + 32];
-	void *map = MAP_FAILED;
-	int fd;
 
 	config_runtime_path(node->config, CTL_FILE_EXTENTS, path);
-	fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0640);
-	if (fd < 0)
-		return NULL;
-	if (posix_fallocate(fd, 0, EXTENTS_BYTES) == 0)
-		map = mmap(NULL, EXTENTS_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	close(fd);
-	return map == MAP_FAILED ? NULL : map;
+	return file_map_shared(path, O_NOFOLLOW, 0640, EXTENTS_BYTES, 0);
 }
 
 _Atomic uint64_t *node_evidence_extent(const struct node_worker *w)

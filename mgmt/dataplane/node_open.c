@@ -17,6 +17,7 @@
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
 #include "mgmt/dataplane/node_priv.h"
+#include "mgmt/os/file.h"
 #include "replication/core/transfer/fetch_stream.h"
 #include "storage/blockdev_file.h"
 
@@ -28,22 +29,6 @@
 #define NODE_DRIFT_PPM	     1000u /* crystals are ten times better, virtual clocks may not be */
 #define NODE_JOIN_QUESTIONS  64u
 #define NODE_JOIN_FLOOR	     (16u << 20) /* bytes per second */
-
-static int make_folders(const char *path)
-{
-	char part[CONFIG_PATH_BYTES];
-
-	snprintf(part, sizeof(part), "%s", path);
-	for (char *p = part + 1; *p; p++) {
-		if (*p != '/')
-			continue;
-		*p = 0;
-		if (mkdir(part, 0755) < 0 && errno != EEXIST && errno != EROFS && errno != EACCES)
-			return -errno;
-		*p = '/';
-	}
-	return mkdir(part, 0750) < 0 && errno != EEXIST ? -errno : 0;
-}
 
 static int lock_folder(const char *folder, enum problem_id unusable, int *ret_fd, struct problem *p)
 {
@@ -66,7 +51,7 @@ static int lock_folder(const char *folder, enum problem_id unusable, int *ret_fd
 int node_lock(struct node *node, struct problem *p)
 {
 	const struct config *c = node->config;
-	int rc = make_folders(c->node_runtime);
+	int rc = file_make_directories(c->node_runtime);
 
 	if (rc < 0)
 		return problem_set(p, PROBLEM_RUNTIME_UNUSABLE,

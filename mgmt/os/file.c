@@ -7,7 +7,9 @@
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -159,4 +161,53 @@ bool file_read_line(const char *path, char *out, size_t bytes)
 
 	out[strcspn(out, "\n")] = '\0';
 	return has_line;
+}
+
+int file_make_directories(const char *path)
+{
+	char part[PATH_MAX];
+
+	if (snprintf(part, sizeof(part), "%s", path) >= (int)sizeof(part))
+		return -ENAMETOOLONG;
+	for (char *p = part + (*part != 0); *p != 0; p++) {
+		if (*p != '/')
+			continue;
+		*p = 0;
+		if (mkdir(part, 0755) < 0 && errno != EEXIST && errno != EROFS && errno != EACCES)
+			return -errno;
+		*p = '/';
+	}
+	return mkdir(part, 0750) < 0 && errno != EEXIST ? -errno : 0;
+}
+
+int file_create_temporary(const char *directory, const char *prefix)
+{
+	char path[PATH_MAX];
+
+	if (snprintf(path, sizeof(path), "%s/%s-XXXXXX", directory, prefix) >= PATH_MAX) {
+		errno = ENAMETOOLONG;
+		return -errno;
+	}
+	int fd = mkostemp(path, O_CLOEXEC);
+
+	if (fd < 0)
+		return -errno;
+	unlink(path);
+	return fd;
+}
+
+void *file_map_shared(const char *path, int open_flags, mode_t mode, size_t bytes, int map_flags)
+{
+	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | open_flags, mode);
+	int error = fd < 0 ? errno : posix_fallocate(fd, 0, (off_t)bytes);
+	void *map = MAP_FAILED;
+
+	if (error == 0) {
+		map = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | map_flags, fd, 0);
+		error = errno;
+	}
+	if (fd >= 0)
+		close(fd);
+	errno = error;
+	return map == MAP_FAILED ? NULL : map;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads and replaces small files. Functions that return an int return 0 or a negative errno. */
+/* Operations on files. Unless noted, an int result is 0 or a negative errno. */
 #ifndef CAIRN_MGMT_OS_FILE_H
 #define CAIRN_MGMT_OS_FILE_H
 
@@ -55,5 +55,14 @@ ssize_t file_read_text(const char *path, char *out, size_t bytes);
 
 /* Reads the first line without its newline. Returns false if the file is empty or unreadable. */
 bool file_read_line(const char *path, char *out, size_t bytes);
+
+/* Creates a directory with mode 0750, and any missing parents with mode 0755. */
+int file_make_directories(const char *path);
+
+/* Returns the descriptor of a new file that has no name, or sets errno and returns it negated. */
+int file_create_temporary(const char *directory, const char *prefix);
+
+/* Creates a file if necessary, allocates `bytes` and maps them. Returns NULL and sets errno. */
+void *file_map_shared(const char *path, int open_flags, mode_t mode, size_t bytes, int map_flags);
 
 #endif

@@ -92,15 +92,7 @@ const char *backup_crypt_directory(void)
 
 int backup_crypt_temporary(void)
 {
-	char path[PATH_MAX];
-	int fd;
-
-	snprintf(path, sizeof(path), "%s/cairn-backup-XXXXXX", backup_crypt_directory());
-	fd = mkostemp(path, O_CLOEXEC);
-	if (fd < 0)
-		return -errno;
-	unlink(path);
-	return fd;
+	return file_create_temporary(backup_crypt_directory(), "cairn-backup");
 }
 
 /* Without an identity, age asks for a passphrase. */

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "mgmt/common/machine.h"
+#include "mgmt/os/file.h"
 #include "replication/core/crc.h"
 
 #define UNIT_BYTES	     8u
@@ -47,23 +48,9 @@ static uint64_t size_of(uint64_t mark)
 
 /* ---- the directory --------------------------------------------------------------------------- */
 
-static int create_in(const char *directory)
-{
-	char path[PATH_MAX];
-	int fd;
-
-	if (snprintf(path, sizeof(path), "%s/cairn-backup-XXXXXX", directory) >= PATH_MAX)
-		return -ENAMETOOLONG;
-	fd = mkostemp(path, O_CLOEXEC);
-	if (fd < 0)
-		return -errno;
-	unlink(path);
-	return fd;
-}
-
 int backup_spool_temporary(const struct backup_spool *s)
 {
-	return create_in(s->directory);
+	return file_create_temporary(s->directory, "cairn-backup");
 }
 
 /* Takes the file if it can grow larger than the spool's current one. Closes the other. */
@@ -87,7 +74,7 @@ static bool consider(struct backup_spool *s, int fd, uint64_t bytes)
 /* On an appliance, temporary files compete with the node for memory. */
 static void consider_directory(struct backup_spool *s, const char *directory, uint64_t memory_bytes)
 {
-	int fd = directory && *directory ? create_in(directory) : -1;
+	int fd = directory && *directory ? file_create_temporary(directory, "cairn-backup") : -1;
 	uint64_t bytes = 0;
 	struct statfs fs;
 

@@ -23,6 +23,7 @@
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
 #include "mgmt/os/clock.h"
+#include "mgmt/os/file.h"
 
 #define BACKUP_RECORD_S 60u /* between writes of the last backup's time */
 #define DAEMON_LOCK "cairnd.lock"
@@ -482,20 +483,12 @@ static void loop(struct daemon *d, int signals, int deletions)
 
 static int make_runtime(const struct config *c, struct problem *p)
 {
-	char part[CONFIG_PATH_BYTES];
+	int rc = file_make_directories(c->node_runtime);
 
-	snprintf(part, sizeof(part), "%s", c->node_runtime);
-	for (char *at = part + 1; *at; at++) {
-		if (*at != '/')
-			continue;
-		*at = 0;
-		mkdir(part, 0755);
-		*at = '/';
-	}
-	if (mkdir(part, 0750) == 0 || errno == EEXIST)
+	if (rc == 0)
 		return 0;
-	return problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: cannot create directory: %s", part,
-			   strerror(errno));
+	return problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: cannot create directory: %s",
+			   c->node_runtime, strerror(-rc));
 }
 
 static int take_lock(const struct config *c, struct problem *p)

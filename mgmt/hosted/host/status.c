@@ -11,6 +11,7 @@
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
 #include "mgmt/hosted/host/host.h"
+#include "mgmt/os/file.h"
 
 #define PATH_BYTES (CONFIG_PATH_BYTES + 64)
 #define BUSY_NS	   (5000 * HOST_MS)
@@ -18,21 +19,10 @@
 
 static int map_report(struct host_status *s, const char *path)
 {
-	void *region = MAP_FAILED;
-
 	unlink(path); /* truncating the file would crash a cairnd that still maps it */
-	int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
-	int error = fd < 0 ? errno : posix_fallocate(fd, 0, sizeof(*s->region));
-
-	if (error == 0) {
-		region = mmap(NULL, sizeof(*s->region), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-		error = errno;
-	}
-	if (fd >= 0)
-		close(fd);
-	if (region == MAP_FAILED)
-		return -error;
-	s->region = region;
+	s->region = file_map_shared(path, O_EXCL, 0640, sizeof(*s->region), 0);
+	if (!s->region)
+		return -errno;
 	s->region->pid = getpid();
 	atomic_thread_fence(memory_order_release);
 	s->region->magic = HOSTED_REPORT_MAGIC;

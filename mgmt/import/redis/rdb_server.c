@@ -18,6 +18,7 @@
 #include "mgmt/formats/foreign_formats.h"
 #include "mgmt/import/redis/rdb_translate.h"
 #include "mgmt/kv/kv_signal.h"
+#include "mgmt/os/file.h"
 #include "mgmt/os/process.h"
 #include "mgmt/os/waiter.h"
 #include "replication/core/base.h"
@@ -42,14 +43,9 @@ static const char *temporary_root(void)
 
 int rdb_server_temporary_file(void)
 {
-	char path[PATH_MAX];
+	int fd = file_create_temporary(temporary_root(), "cairn-import");
 
-	snprintf(path, sizeof(path), "%s/cairn-import-XXXXXX", temporary_root());
-	int fd = mkostemp(path, O_CLOEXEC);
-
-	if (fd >= 0)
-		unlink(path);
-	return fd;
+	return fd < 0 ? -1 : fd;
 }
 
 int rdb_server_fail_temporary(void)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "mgmt/common/log.h"
+#include "mgmt/os/file.h"
 #include "mgmt/redis/gateway/pubsub/notifications.h"
 #include "mgmt/redis/server/cluster.h"
 
@@ -15,23 +16,15 @@
 int report_open(const struct config *config, uint32_t loop_count,
 		struct redis_report_region **ret_region, struct problem *p)
 {
-	struct redis_report_region *region = MAP_FAILED;
+	struct redis_report_region *region;
 	char path[CONFIG_PATH_BYTES + 32];
 
 	must(loop_count <= REDIS_REPORT_LOOPS_MAX);
 	config_runtime_path(config, REDIS_REPORT_FILE, path);
 	unlink(path); /* truncating the file would crash a cairnd that still maps it */
-	int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
-	int error = fd < 0 ? errno : posix_fallocate(fd, 0, sizeof(*region));
-
-	if (error == 0) {
-		region = mmap(NULL, sizeof(*region), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-		error = errno;
-	}
-	if (fd >= 0)
-		close(fd);
-	if (region == MAP_FAILED)
-		return problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: %s", path, strerror(error));
+	region = file_map_shared(path, O_EXCL, 0640, sizeof(*region), 0);
+	if (!region)
+		return problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: %s", path, strerror(errno));
 	region->pid = getpid();
 	region->loop_count = loop_count;
 	atomic_thread_fence(memory_order_release);
