@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Starts child processes, captures their output and waits for them. */
+/* Starts and supervises child processes, and reads this process's signals and environment. */
 #ifndef CAIRN_MGMT_OS_PROCESS_H
 #define CAIRN_MGMT_OS_PROCESS_H
 
@@ -86,5 +86,11 @@ int process_finish(struct process *p);
 int process_capture(struct process *p, const char *const *argv);
 
 void process_release(struct process *p);
+
+/* Ignores SIGPIPE. Returns a signalfd for SIGTERM, SIGINT, SIGHUP and `extra`, which may be 0. */
+int process_catch_signals(int extra);
+
+/* Returns an environment variable, or `fallback` if it is unset or empty. */
+const char *process_variable(const char *name, const char *fallback);
 
 #endif

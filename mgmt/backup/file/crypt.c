@@ -33,25 +33,21 @@ bool backup_crypt_is_encrypted(int fd)
 	return pread(fd, start, sizeof(start) - 1, 0) > 0 && strcmp(start, BACKUP_AGE_MAGIC) == 0;
 }
 
-static const char *variable(const char *name, const char *other)
-{
-	const char *value = getenv(name);
-
-	return value && *value ? value : other;
-}
-
 const char *backup_crypt_key_path(void)
 {
 	static char path[PATH_MAX];
 
-	if (variable("CAIRN_BACKUP_KEY", NULL))
-		snprintf(path, sizeof(path), "%s", variable("CAIRN_BACKUP_KEY", ""));
-	else if (variable("CAIRN_CONFIG_DIR", NULL))
-		snprintf(path, sizeof(path), "%s/" KEY_NAME, variable("CAIRN_CONFIG_DIR", ""));
-	else if (variable("XDG_CONFIG_HOME", NULL))
-		snprintf(path, sizeof(path), "%s/cairn/" KEY_NAME, variable("XDG_CONFIG_HOME", ""));
+	if (process_variable("CAIRN_BACKUP_KEY", NULL))
+		snprintf(path, sizeof(path), "%s", process_variable("CAIRN_BACKUP_KEY", ""));
+	else if (process_variable("CAIRN_CONFIG_DIR", NULL))
+		snprintf(path, sizeof(path), "%s/" KEY_NAME,
+			 process_variable("CAIRN_CONFIG_DIR", ""));
+	else if (process_variable("XDG_CONFIG_HOME", NULL))
+		snprintf(path, sizeof(path), "%s/cairn/" KEY_NAME,
+			 process_variable("XDG_CONFIG_HOME", ""));
 	else
-		snprintf(path, sizeof(path), "%s/.config/cairn/" KEY_NAME, variable("HOME", "."));
+		snprintf(path, sizeof(path), "%s/.config/cairn/" KEY_NAME,
+			 process_variable("HOME", "."));
 	return path;
 }
 
@@ -87,7 +83,7 @@ int backup_crypt_open_key(void)
 
 const char *backup_crypt_directory(void)
 {
-	return variable("TMPDIR", "/var/tmp");
+	return process_variable("TMPDIR", "/var/tmp");
 }
 
 int backup_crypt_temporary(void)

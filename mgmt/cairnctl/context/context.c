@@ -19,6 +19,7 @@
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/os/file.h"
+#include "mgmt/os/process.h"
 #include "replication/core/types.h"
 
 #define NAME_BYTES_MAX 63u
@@ -28,21 +29,14 @@ static json_t *in_use;
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
-static const char *variable(const char *name)
-{
-	const char *value = getenv(name);
-
-	return value && *value ? value : NULL;
-}
-
 static const char *directory(void)
 {
-	if (variable("CAIRN_CONFIG_DIR"))
-		return variable("CAIRN_CONFIG_DIR");
-	if (variable("XDG_CONFIG_HOME"))
-		return pool_text("%s/cairn", variable("XDG_CONFIG_HOME"));
-	const struct passwd *user = variable("HOME") ? NULL : getpwuid(geteuid());
-	const char *home = user ? user->pw_dir : variable("HOME");
+	if (process_variable("CAIRN_CONFIG_DIR", NULL))
+		return process_variable("CAIRN_CONFIG_DIR", NULL);
+	if (process_variable("XDG_CONFIG_HOME", NULL))
+		return pool_text("%s/cairn", process_variable("XDG_CONFIG_HOME", NULL));
+	const struct passwd *user = process_variable("HOME", NULL) ? NULL : getpwuid(geteuid());
+	const char *home = user ? user->pw_dir : process_variable("HOME", NULL);
 
 	return home ? pool_text("%s/.config/cairn", home) : NULL;
 }
@@ -176,7 +170,7 @@ int context_load(const char *name, json_t **ret_context)
 
 void context_use_ssh(const json_t *context)
 {
-	if (!variable("CAIRN_SSH") && ask_text(context, "ssh", NULL))
+	if (!process_variable("CAIRN_SSH", NULL) && ask_text(context, "ssh", NULL))
 		setenv("CAIRN_SSH", ask_text(context, "ssh", ""), 1);
 }
 

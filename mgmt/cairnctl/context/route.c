@@ -23,13 +23,7 @@
 #include "mgmt/kv/kv_endpoints.h"
 #include "mgmt/kv/kv_event.h"
 #include "mgmt/os/clock.h"
-
-static bool is_set(const char *variable)
-{
-	const char *value = getenv(variable);
-
-	return value && *value;
-}
+#include "mgmt/os/process.h"
 
 static bool is_about_members(const struct ctl_call *call)
 {
@@ -203,11 +197,12 @@ static int run_in_context(struct ctl_call *call, json_t *context, enum target_ne
 {
 	json_t *sockets;
 
-	if (need == NEED_ENDPOINTS && (json_is_true(json_object_get(context, "direct")) ||
-				       is_set("CAIRN_KEY") || !remote_scope_is_possible(call))) {
+	if (need == NEED_ENDPOINTS &&
+	    (json_is_true(json_object_get(context, "direct")) ||
+	     process_variable("CAIRN_KEY", NULL) || !remote_scope_is_possible(call))) {
 		kv_endpoints_preset(ask_text(context, "endpoints", ""));
 		kv_event_use_hosts(context_hosts(context));
-		if (!is_set("CAIRN_KEY") && context_credential(context))
+		if (!process_variable("CAIRN_KEY", NULL) && context_credential(context))
 			setenv("CAIRN_KEY", context_credential(context), 1);
 		return call->command->run(call);
 	}

@@ -24,6 +24,7 @@
 #include "mgmt/common/version.h"
 #include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
+#include "mgmt/os/process.h"
 
 #define BACKUP_RECORD_S 60u /* between writes of the last backup's time */
 #define DAEMON_LOCK "cairnd.lock"
@@ -509,20 +510,6 @@ static int take_lock(const struct config *c, struct problem *p)
 			    c->control_socket);
 }
 
-static int catch_signals(void)
-{
-	sigset_t set;
-
-	signal(SIGPIPE, SIG_IGN);
-	sigemptyset(&set);
-	sigaddset(&set, SIGTERM);
-	sigaddset(&set, SIGINT);
-	sigaddset(&set, SIGQUIT);
-	sigaddset(&set, SIGHUP);
-	sigprocmask(SIG_BLOCK, &set, NULL);
-	return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-}
-
 /* link_log: `cairnctl support` needs the log most when nobody can be asked where it is. */
 static void link_log(const struct config *c)
 {
@@ -542,7 +529,7 @@ int daemon_run(struct daemon *d, const char *program)
 	bool failed;
 	const struct config *c = &d->config;
 	struct problem problem;
-	int signals = catch_signals();
+	int signals = process_catch_signals(SIGQUIT);
 
 	d->started_ns = daemon_now_ns();
 	int rc = make_runtime(c, &problem);

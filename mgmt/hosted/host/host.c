@@ -13,6 +13,7 @@
 #include "mgmt/common/ctl_proto.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
+#include "mgmt/os/process.h"
 #include "mgmt/os/waiter.h"
 #include "mgmt/redis/net/batch_io.h"
 #include "mgmt/redis/server/sandbox.h"
@@ -171,17 +172,8 @@ static void take_signal(struct host *h)
 
 static void catch_signals(struct host *h)
 {
-	sigset_t set;
-
-	signal(SIGPIPE, SIG_IGN);
 	signal(SIGCHLD, SIG_DFL);
-	sigemptyset(&set);
-	sigaddset(&set, SIGTERM);
-	sigaddset(&set, SIGINT);
-	sigaddset(&set, SIGHUP);
-	sigaddset(&set, SIGCHLD);
-	sigprocmask(SIG_BLOCK, &set, NULL);
-	socket_watch(&h->signals, h->poll, signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
+	socket_watch(&h->signals, h->poll, process_catch_signals(SIGCHLD));
 }
 
 /* ---- the loop ---- */

@@ -36,9 +36,7 @@ enum load { LOAD_MISSING, LOAD_TOO_OLD, LOAD_FAILED, LOAD_DONE };
 
 static const char *temporary_root(void)
 {
-	const char *root = getenv("TMPDIR");
-
-	return root && *root ? root : "/var/tmp";
+	return process_variable("TMPDIR", "/var/tmp");
 }
 
 int rdb_server_temporary_file(void)

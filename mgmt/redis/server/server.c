@@ -15,6 +15,7 @@
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
 #include "mgmt/common/version.h"
+#include "mgmt/os/process.h"
 #include "mgmt/redis/gateway/gateway.h"
 #include "mgmt/redis/net/tls.h"
 #include "mgmt/redis/server/listener.h"
@@ -300,19 +301,6 @@ static int open_files(struct server *s, struct problem *p)
 		       : problem_set(p, PROBLEM_RUNTIME_UNUSABLE, "%s: %s", path, strerror(-rc));
 }
 
-static void catch_signals(struct server *s)
-{
-	sigset_t set;
-
-	signal(SIGPIPE, SIG_IGN);
-	sigemptyset(&set);
-	sigaddset(&set, SIGTERM);
-	sigaddset(&set, SIGINT);
-	sigaddset(&set, SIGHUP);
-	sigprocmask(SIG_BLOCK, &set, NULL);
-	s->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-}
-
 static int start(struct server *s, struct problem *p)
 {
 	struct settings settings = settings_of(s->config, sandbox_resources(s->config));
@@ -344,7 +332,7 @@ int server_run(const struct config *config)
 
 	s.config = s.tls.config = config;
 	s.trouble = -1;
-	catch_signals(&s);
+	s.signals = process_catch_signals(0);
 	if (start(&s, &problem) < 0) {
 		log_problem(LOG_LEVEL_ERROR, "start_failed", &problem);
 		report_problem(&s, &problem);
