@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "mgmt/common/escape.h"
+
 void toml_init(struct toml_reader *r, const char *text, size_t bytes)
 {
 	*r = (struct toml_reader) { .text = text, .bytes = bytes, .line = 1 };
@@ -212,17 +214,6 @@ static bool put_utf8(struct text_out *out, uint32_t code)
 	       put(out, (int)(0x80 | (code & 0x3f)));
 }
 
-static int hex_digit(int c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	if (c >= 'a' && c <= 'f')
-		return c - 'a' + 10;
-	if (c >= 'A' && c <= 'F')
-		return c - 'A' + 10;
-	return -1;
-}
-
 /* After the backslash. Returns 1 when the string's buffer is full. */
 static int read_escape(struct toml_reader *r, struct toml_pos pos, struct text_out *out)
 {
@@ -241,7 +232,7 @@ static int read_escape(struct toml_reader *r, struct toml_pos pos, struct text_o
 	r->offset++;
 	uint32_t code = 0;
 	for (int i = 0; i < (c == 'u' ? 4 : 8); i++) {
-		int digit = hex_digit(peek(r));
+		int digit = escape_hex((char)peek(r));
 		if (digit < 0)
 			return fail(r, pos, "\\%c needs %s hex digits", c,
 				    c == 'u' ? "four" : "eight");
@@ -306,8 +297,8 @@ static int read_digits(struct toml_reader *r, struct toml_pos pos, unsigned base
 	if (leading_zero)
 		return fail(r, pos, "a decimal number must not start with 0");
 	for (;; r->offset++) {
-		int c = peek(r), digit = hex_digit(c);
-		if (c == '_' && digits > 0 && hex_digit(peek_at(r, 1)) >= 0)
+		int c = peek(r), digit = escape_hex((char)c);
+		if (c == '_' && digits > 0 && escape_hex((char)peek_at(r, 1)) >= 0)
 			continue;
 		if (digit < 0 || (unsigned)digit >= base)
 			break;

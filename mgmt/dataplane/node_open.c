@@ -17,6 +17,7 @@
 #include "mgmt/common/lock.h"
 #include "mgmt/common/log.h"
 #include "mgmt/dataplane/node_priv.h"
+#include "mgmt/os/clock.h"
 #include "mgmt/os/file.h"
 #include "replication/core/transfer/fetch_stream.h"
 #include "storage/blockdev_file.h"
@@ -313,11 +314,8 @@ int node_disks_agree(const struct node *node, struct problem *p)
 /* This is a system call, so it suits only diagnosis. */
 static uint64_t cpu_ns(void *context)
 {
-	struct timespec t;
-
 	(void)context;
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+	return clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
 }
 
 static uint64_t clock_ns(void *context)
@@ -334,11 +332,8 @@ static uint64_t shown_ns(void *context)
 
 static uint64_t wall_ms(void *context)
 {
-	struct timespec t;
-
 	(void)context;
-	clock_gettime(CLOCK_REALTIME, &t);
-	return t.tv_sec < 0 ? 0 : (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+	return clock_unix_ms();
 }
 
 static void membership_settings(const struct config *c, struct membership_config *m)

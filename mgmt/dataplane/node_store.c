@@ -17,6 +17,7 @@
 #include "mgmt/common/store_share.h"
 #include "mgmt/common/version.h"
 #include "mgmt/dataplane/node_priv.h"
+#include "mgmt/os/file.h"
 
 #define SEALS		(F_SEAL_FUTURE_WRITE | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL)
 #define RELEASE_POLL_NS 10000000
@@ -47,12 +48,9 @@ void node_store_revoke_previous(const struct node *node)
 
 static bool has_reserved_huge_pages(void)
 {
-	FILE *f = fopen("/proc/sys/vm/nr_hugepages", "re");
-	int first = f ? fgetc(f) : EOF;
+	char count[24];
 
-	if (f)
-		fclose(f);
-	return first != EOF && first != '0';
+	return file_read_line("/proc/sys/vm/nr_hugepages", count, sizeof(count)) && count[0] != '0';
 }
 
 /*

@@ -16,17 +16,10 @@
 
 static const char *const columns[] = { "TIME", "AT", "EVENT", "NODE", "VALUE", "TEXT", NULL };
 
-static uint64_t number_of(const json_t *object, const char *name)
-{
-	const char *text = json_string_value(json_object_get(object, name));
-
-	return text ? strtoull(text, NULL, 10) : 0;
-}
-
 static int by_time(const void *a, const void *b)
 {
-	uint64_t x = number_of(*(json_t *const *)a, "unix_ns");
-	uint64_t y = number_of(*(json_t *const *)b, "unix_ns");
+	uint64_t x = ask_number(*(json_t *const *)a, "unix_ns");
+	uint64_t y = ask_number(*(json_t *const *)b, "unix_ns");
 
 	return x < y ? -1 : x > y;
 }
@@ -50,7 +43,7 @@ static void collect(const char *socket, const json_t *name, uint64_t *after, jso
 			json_object_set(event, "at", (json_t *)name);
 			json_array_append(events, event);
 		}
-		*after = number_of(answer, "last");
+		*after = ask_number(answer, "last");
 		more = json_is_true(json_object_get(answer, "more"));
 		json_decref(answer);
 	}
@@ -67,7 +60,7 @@ static json_t *sorted(json_t *events, uint64_t since_ns)
 	if (list)
 		qsort(list, count, sizeof(json_t *), by_time);
 	for (size_t i = 0; list && i < count; i++)
-		if (number_of(list[i], "unix_ns") >= since_ns)
+		if (ask_number(list[i], "unix_ns") >= since_ns)
 			json_array_append(out, list[i]);
 	free(list);
 	json_decref(events);

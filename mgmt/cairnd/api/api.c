@@ -29,10 +29,7 @@ json_t *api_number(uint64_t n)
 
 json_t *api_id_text(uint64_t id, const char *format)
 {
-	char text[24];
-
-	snprintf(text, sizeof(text), format, (unsigned long long)id);
-	return json_string(text);
+	return json_sprintf(format, (unsigned long long)id);
 }
 
 json_t *api_text(const char *bytes)

@@ -363,10 +363,7 @@ static const char *role_of(const struct membership_state *s, uint8_t node)
 
 static json_t *text_u64(uint64_t value)
 {
-	char text[24];
-
-	snprintf(text, sizeof(text), "%llu", (unsigned long long)value);
-	return json_string(text);
+	return json_sprintf("%llu", (unsigned long long)value);
 }
 
 /* Only printable ASCII is in a name that was agreed on; be sure. */

@@ -86,10 +86,7 @@ void events_add_note(struct events *events, uint64_t unix_ns, const struct membe
 
 static json_t *number_text(uint64_t number)
 {
-	char text[24];
-
-	snprintf(text, sizeof(text), "%llu", (unsigned long long)number);
-	return json_string(text);
+	return json_sprintf("%llu", (unsigned long long)number);
 }
 
 static json_t *event_json(const struct events_entry *e)

@@ -11,6 +11,7 @@
 #include "mgmt/cairnd/cluster/cluster_priv.h"
 #include "mgmt/cairnd/monitoring/totals.h"
 #include "mgmt/common/ctl_proto.h"
+#include "mgmt/os/clock.h"
 #include "replication/core/since.h"
 
 #define SERVICE_TRIES	  5u /* the writer is never long in the way */
@@ -38,18 +39,10 @@ void service_init(struct service *s, const struct config *config)
 	liveness_watch_init(&s->watch);
 }
 
-static uint64_t unix_ns(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_REALTIME, &now);
-	return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
-
 /* A view's event can precede the status that lists its members. If `may_wait`, it is read later. */
 static void take_events(struct service *s, uint64_t now_ns, bool may_wait)
 {
-	uint64_t wall_ns = unix_ns();
+	uint64_t wall_ns = clock_unix_ns();
 	struct control_event list[SERVICE_EVENTS];
 	uint32_t n;
 
@@ -213,7 +206,7 @@ static void audit(struct service *s)
 	s->unsafe = s->status.state.unsafe;
 	snprintf(text, sizeof(text), "unsafe recoveries since this cluster was created: %u",
 		 s->unsafe);
-	events_add(&s->events, unix_ns(), "unsafe_recovery", -1, text);
+	events_add(&s->events, clock_unix_ns(), "unsafe_recovery", -1, text);
 	events_log(&s->events);
 }
 
@@ -292,6 +285,6 @@ void service_peer_down(struct service *s, uint8_t node, uint32_t incarnation)
 	snprintf(text, sizeof(text),
 		 "node %u (%.15s): its cairnd reports that incarnation %u has exited", node, name,
 		 incarnation);
-	events_add(&s->events, unix_ns(), "obituary", node, text);
+	events_add(&s->events, clock_unix_ns(), "obituary", node, text);
 	events_log(&s->events);
 }

@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "mgmt/os/clock.h"
 #include "replication/core/base.h"
 
 #define NS_PER_S	 1000000000ull
@@ -15,10 +16,7 @@
 
 uint64_t lock_job_now_ns(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+	return clock_read_ns(CLOCK_BOOTTIME);
 }
 
 void lock_job_extend(struct lock_job *job, uint64_t deadline_ns)
