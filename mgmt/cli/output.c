@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "mgmt/cli/args.h"
 #include "mgmt/cli/user.h"
 #include "mgmt/common/terminal_text.h"
 
@@ -278,4 +279,19 @@ int output_json(const char *schema, json_t *object)
 	json_decref(whole);
 	json_decref(object);
 	return output_flush();
+}
+
+int output_table(const struct ctl_call *call, const char *const *columns, json_t *rows)
+{
+	output_rows(call->format, call->no_header, columns, rows);
+	json_decref(rows);
+	return output_flush();
+}
+
+int output_record(const struct ctl_call *call, const char *schema, const char *const *columns,
+		  json_t *object)
+{
+	if (call->format == CTL_JSON)
+		return output_json(schema, object);
+	return output_table(call, columns, json_pack("[o]", object));
 }

@@ -72,4 +72,10 @@ bool output_broken(void);
  */
 int output_flush(void);
 
+/* Both print in the command's format, take the reference, and return as output_flush does. */
+struct ctl_call;
+int output_table(const struct ctl_call *call, const char *const *columns, json_t *rows);
+int output_record(const struct ctl_call *call, const char *schema, const char *const *columns,
+		  json_t *object);
+
 #endif

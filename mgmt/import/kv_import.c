@@ -151,14 +151,8 @@ static int report(const struct ctl_call *call, const struct import *im, uint64_t
 		"failed", (json_int_t)im->failed, "too_large", (json_int_t)im->large, "malformed",
 		(json_int_t)im->malformed, "retries", (json_int_t)retries, "seconds", seconds,
 		"per_second", (json_int_t)((double)im->acknowledged / seconds));
-	json_t *rows;
 
-	if (call->format == CTL_JSON)
-		return output_json("cairn.import/1", o);
-	rows = json_pack("[o]", o);
-	output_rows(call->format, call->no_header, columns, rows);
-	json_decref(rows);
-	return output_flush();
+	return output_record(call, "cairn.import/1", columns, o);
 }
 
 static int verdict(const struct ctl_call *call, const struct import *im)

@@ -130,14 +130,8 @@ static int report(const struct ctl_call *call, const struct deletion *d)
 	json_t *o = json_pack("{s:I, s:I, s:I, s:I}", columns[0], (json_int_t)d->deleted,
 			      columns[1], (json_int_t)d->changed, columns[2],
 			      (json_int_t)d->unknown, columns[3], (json_int_t)d->failed);
-	json_t *rows;
 
-	if (call->format == CTL_JSON)
-		return output_json("cairn.del/1", o);
-	rows = json_pack("[o]", o);
-	output_rows(call->format, call->no_header, columns, rows);
-	json_decref(rows);
-	return output_flush();
+	return output_record(call, "cairn.del/1", columns, o);
 }
 
 static int verdict(const struct deletion *d)

@@ -83,7 +83,7 @@ int kv_count(const struct ctl_call *call)
 	enum cairn_status status;
 	struct kv_target target;
 	struct cairn_sum sum;
-	json_t *o, *rows;
+	json_t *o;
 	int rc = kv_key(call->argument[0], &prefix);
 
 	if (!rc)
@@ -96,10 +96,5 @@ int kv_count(const struct ctl_call *call)
 		return kv_scan_fail(status);
 	o = json_pack("{s:I, s:I, s:I}", columns[0], (json_int_t)sum.keys, columns[1],
 		      (json_int_t)sum.key_bytes, columns[2], (json_int_t)sum.value_bytes);
-	if (call->format == CTL_JSON)
-		return output_json("cairn.count/1", o);
-	rows = json_pack("[o]", o);
-	output_rows(call->format, call->no_header, columns, rows);
-	json_decref(rows);
-	return output_flush();
+	return output_record(call, "cairn.count/1", columns, o);
 }

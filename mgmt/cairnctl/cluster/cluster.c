@@ -121,9 +121,7 @@ int cluster_info(const struct ctl_call *call)
 			json_array_append_new(
 				rows, json_pack("{s:s, s:O}", "NAME", name, "VALUE", value));
 		}
-		output_rows(call->format, call->no_header, columns, rows);
-		json_decref(rows);
-		rc = output_flush();
+		rc = output_table(call, columns, rows);
 	}
 	json_decref(answer);
 	return rc;

@@ -313,7 +313,7 @@ int member_list(const struct ctl_call *call)
 {
 	static const char *const columns[] = { "NODE",	"ID",	       "ROLE",	  "STATE", "HEARD",
 					       "EPOCH", "INCARNATION", "ADDRESS", NULL };
-	json_t *answer, *one, *rows;
+	json_t *answer, *one;
 	int rc = ask_cluster(call, &answer);
 
 	if (rc)
@@ -324,11 +324,8 @@ int member_list(const struct ctl_call *call)
 					   json_object_get(answer, CTL_FIELD_MEMBERS)));
 	} else {
 		one = json_pack("[O]", answer);
-		rows = status_rows(one);
-		output_rows(call->format, call->no_header, columns, rows);
-		json_decref(rows);
+		rc = output_table(call, columns, status_rows(one));
 		json_decref(one);
-		rc = output_flush();
 	}
 	json_decref(answer);
 	return rc;

@@ -383,9 +383,7 @@ int keys_client_list(const struct ctl_call *call)
 	json_decref(answers);
 	if (call->format == CTL_JSON)
 		return output_json("cairn.clients/1", json_pack("{s:o}", "clients", rows));
-	output_rows(call->format, call->no_header, columns, rows);
-	json_decref(rows);
-	return output_flush();
+	return output_table(call, columns, rows);
 }
 
 int keys_client_remove(const struct ctl_call *call)

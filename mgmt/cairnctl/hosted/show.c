@@ -188,9 +188,7 @@ static int print_rows(const struct ctl_call *call, const char *const *columns, c
 	size_t i;
 
 	json_array_foreach(items, i, item) json_array_append_new(rows, row_of(item));
-	output_rows(call->format, call->no_header, columns, rows);
-	json_decref(rows);
-	return output_flush();
+	return output_table(call, columns, rows);
 }
 
 static json_t *summary_row(const json_t *database)

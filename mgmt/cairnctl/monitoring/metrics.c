@@ -80,9 +80,7 @@ static int print_list(const struct ctl_call *call)
 	}
 	if (call->format == CTL_JSON)
 		return output_json("cairn.metrics/1", json_pack("{s:o}", "metrics", rows));
-	output_rows(call->format, call->no_header, call->format == CTL_TABLE ? some : all, rows);
-	json_decref(rows);
-	return output_flush();
+	return output_table(call, call->format == CTL_TABLE ? some : all, rows);
 }
 
 int metrics_show(const struct ctl_call *call)

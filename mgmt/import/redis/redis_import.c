@@ -223,9 +223,7 @@ static int report(const struct ctl_call *call, const struct redis_copy *c, bool 
 		return output_json("cairn.import-redis/1", o);
 	json_t *rows = json_pack("[o]", o);
 
-	output_rows(call->format, call->no_header, c->dry_run ? dry_columns : copy_columns, rows);
-	json_decref(rows);
-	return output_flush();
+	return output_table(call, c->dry_run ? dry_columns : copy_columns, rows);
 }
 
 static int fail_interrupted(void)

@@ -243,9 +243,7 @@ static int print_info(const struct ctl_call *call, const struct cairn_lease_info
 			 seconds_json(info->ttl_ns), "REMAINING", seconds_json(info->remaining_ns),
 			 "KEYS", (json_int_t)info->key_count, "LOCKS",
 			 (json_int_t)info->lock_count);
-	output_rows(call->format, call->no_header, columns, rows);
-	json_decref(rows);
-	return output_flush();
+	return output_table(call, columns, rows);
 }
 
 int kv_lease_show(const struct ctl_call *call)
