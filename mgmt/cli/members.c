@@ -155,3 +155,22 @@ uint64_t members_free(const json_t *answer)
 		node++;
 	return node;
 }
+
+bool members_have_quorum(const json_t *answer)
+{
+	return json_is_true(json_object_get(json_object_get(answer, CTL_FIELD_CLUSTER), "quorum"));
+}
+
+bool members_has_warning(const json_t *answer, enum problem_id id)
+{
+	const json_t *warning;
+	char code[16];
+	size_t i;
+
+	json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), i, warning)
+	{
+		if (strcmp(ask_text(warning, CTL_FIELD_ID, ""), problem_code(id, code)) == 0)
+			return true;
+	}
+	return false;
+}

@@ -9,6 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "mgmt/common/problem.h"
+
 /* members_find: the one of that name or number; NULL. members_at: of that number; NULL. */
 const json_t *members_find(const json_t *answer, const char *text);
 const json_t *members_at(const json_t *answer, uint64_t node);
@@ -51,5 +53,9 @@ const char *members_display_state(const json_t *member);
 
 /* members_is_wanted: it is to be in the cluster: neither drained nor removed. */
 bool members_is_wanted(const json_t *member);
+
+/* Both examine a node's status answer, and return false for NULL. */
+bool members_have_quorum(const json_t *answer);
+bool members_has_warning(const json_t *answer, enum problem_id id);
 
 #endif

@@ -12,17 +12,6 @@
 #define EVICTION_MS 10000u /* without progress, after which nothing is left to evict */
 #define STANDBY_MS  5000u  /* for which a handover waits for a standby */
 
-static int run(const struct ctl_call *call, int (*command)(struct manager *m))
-{
-	struct manager m;
-	int rc = manager_open(&m, call);
-
-	if (!rc)
-		rc = command(&m);
-	manager_close(&m);
-	return rc;
-}
-
 /* Returns the definition if it is still the one with this ID, or NULL. */
 static struct hosted_definition *find_same(const struct hosted_catalog *catalog,
 					   const struct hosted_definition *d)
@@ -166,15 +155,12 @@ static int release_space(struct manager *m, struct hosted_definition *next)
 	struct waiter waiter = waiter_start(m->wait_ms, WAITER_BACKOFF);
 
 	for (bool is_first = true;; is_first = false) {
-		struct cairn_log *log;
-		int rc = manager_open_log(m, CAIRN_LOG_FROM_NOWHERE, &log);
+		struct cairn_log_status log;
+		int rc = manager_read_log(m, &log);
 
 		if (rc)
 			return rc;
-		bool fits = check_log_fits(cairn_log_status(log), next);
-
-		cairn_log_close(log);
-		if (fits)
+		if (check_log_fits(&log, next))
 			return manager_update(m, reduce_reservation, next);
 		if (!waiter_pause(&waiter))
 			return output_fail(
@@ -240,7 +226,7 @@ static int set(struct manager *m)
 
 int hosted_command_set(const struct ctl_call *call)
 {
-	return run(call, set);
+	return manager_run(call, set);
 }
 
 /* ---- handover -------------------------------------------------------------------------------- */
@@ -339,7 +325,7 @@ static int handover(struct manager *m)
 
 int hosted_command_handover(const struct ctl_call *call)
 {
-	return run(call, handover);
+	return manager_run(call, handover);
 }
 
 /* ---- delete ---------------------------------------------------------------------------------- */
@@ -347,14 +333,10 @@ int hosted_command_handover(const struct ctl_call *call)
 /* Succeeds if the name has a log although it has no definition. */
 static int find_log(struct manager *m)
 {
-	struct cairn_log *log;
-	int rc = manager_open_log(m, CAIRN_LOG_FROM_NOWHERE, &log);
+	struct cairn_log_status log;
+	int rc = manager_read_log(m, &log);
 
-	if (rc)
-		return rc;
-	rc = cairn_log_status(log)->exists ? CTL_EXIT_OK : manager_fail_missing(m);
-	cairn_log_close(log);
-	return rc;
+	return rc || log.exists ? rc : manager_fail_missing(m);
 }
 
 static int delete_database(struct manager *m)
@@ -385,5 +367,5 @@ static int delete_database(struct manager *m)
 
 int hosted_command_delete(const struct ctl_call *call)
 {
-	return run(call, delete_database);
+	return manager_run(call, delete_database);
 }

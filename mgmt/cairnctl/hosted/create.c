@@ -380,11 +380,5 @@ static int create(struct manager *m)
 
 int hosted_command_create(const struct ctl_call *call)
 {
-	struct manager m;
-	int rc = manager_open(&m, call);
-
-	if (!rc)
-		rc = create(&m);
-	manager_close(&m);
-	return rc;
+	return manager_run(call, create);
 }

@@ -440,3 +440,26 @@ int manager_remove(struct manager *m, uint64_t id, bool even_ready)
 	cairn_log_close(log);
 	return rc ? rc : manager_update(m, drop_definition, &id);
 }
+
+int manager_run(const struct ctl_call *call, int (*command)(struct manager *m))
+{
+	struct manager m;
+	int rc = manager_open(&m, call);
+
+	if (!rc)
+		rc = command(&m);
+	manager_close(&m);
+	return rc;
+}
+
+int manager_read_log(struct manager *m, struct cairn_log_status *ret_status)
+{
+	struct cairn_log *log;
+	int rc = manager_open_log(m, CAIRN_LOG_FROM_NOWHERE, &log);
+
+	if (rc)
+		return rc;
+	*ret_status = *cairn_log_status(log);
+	cairn_log_close(log);
+	return CTL_EXIT_OK;
+}

@@ -35,6 +35,9 @@ int manager_open(struct manager *m, const struct ctl_call *call);
 int manager_open_named(struct manager *m, const struct ctl_call *call, const char *name);
 void manager_close(struct manager *m);
 
+/* Runs a command between manager_open and manager_close. */
+int manager_run(const struct ctl_call *call, int (*command)(struct manager *m));
+
 /* Queries the daemons again. */
 void manager_refresh(struct manager *m);
 
@@ -60,6 +63,7 @@ int manager_fail_log(struct cairn_log *log, enum cairn_status status);
 
 /* Opens the database's log, and waits until its status is known. */
 int manager_open_log(struct manager *m, enum cairn_log_from from, struct cairn_log **ret_log);
+int manager_read_log(struct manager *m, struct cairn_log_status *ret_status);
 
 /*
  * Removes the database with this ID, its log and its records. With ID 0, it has no definition.

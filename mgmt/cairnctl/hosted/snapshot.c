@@ -5,18 +5,6 @@
 #include "mgmt/cairnctl/hosted/manager.h"
 #include "mgmt/os/waiter.h"
 
-static int read_log(struct manager *m, struct cairn_log_status *ret_status)
-{
-	struct cairn_log *log;
-	int rc = manager_open_log(m, CAIRN_LOG_FROM_NOWHERE, &log);
-
-	if (rc)
-		return rc;
-	*ret_status = *cairn_log_status(log);
-	cairn_log_close(log);
-	return CTL_EXIT_OK;
-}
-
 static int store_request(struct manager *m, struct hosted_catalog *catalog, void *status)
 {
 	const struct cairn_log_status *log = status;
@@ -37,7 +25,7 @@ static int await_snapshot(struct manager *m, const struct cairn_log_status *befo
 	struct cairn_log_status now;
 	int rc;
 
-	while ((rc = read_log(m, &now)) == CTL_EXIT_OK) {
+	while ((rc = manager_read_log(m, &now)) == CTL_EXIT_OK) {
 		if (now.snapshot_position != position) {
 			if (now.snapshot_position >= before->committed)
 				return CTL_EXIT_OK;
@@ -64,7 +52,7 @@ int hosted_command_snapshot(const struct ctl_call *call)
 	if (!rc)
 		rc = manager_read_definition(&m, &d);
 	if (!rc)
-		rc = read_log(&m, &before);
+		rc = manager_read_log(&m, &before);
 	if (!rc)
 		rc = manager_update(&m, store_request, &before);
 	if (!rc && m.wait_ms != 0)

@@ -43,11 +43,6 @@ static bool is_observation(const json_t *w)
 	       has_id(w, PROBLEM_NODE_JOINING) || has_id(w, PROBLEM_NODE_DRAINED);
 }
 
-static bool has_quorum(const json_t *answer)
-{
-	return json_is_true(json_object_get(json_object_get(answer, CTL_FIELD_CLUSTER), "quorum"));
-}
-
 static bool same_field(const json_t *a, const json_t *b, const char *name)
 {
 	return json_equal(json_object_get(a, name), json_object_get(b, name));
@@ -139,7 +134,7 @@ static void add_cluster_finding(struct merge *m, const json_t *answer, const jso
 {
 	bool lacks_nodes = has_id(w, PROBLEM_NO_QUORUM) || has_id(w, PROBLEM_RECOVERING);
 
-	if (answer != m->best && has_id(w, PROBLEM_NO_QUORUM) && has_quorum(m->best))
+	if (answer != m->best && has_id(w, PROBLEM_NO_QUORUM) && members_have_quorum(m->best))
 		add(m, RANK_CAUSE, answer, w,
 		    "the other nodes have a quorum, so check this node's network link");
 	else if (answer == m->best || !(lacks_nodes || has_id(w, PROBLEM_READ_ONLY) ||

@@ -402,24 +402,10 @@ static bool is_stranger(const char *state)
 	       strcmp(state, CTL_NODE_APART) == 0;
 }
 
-static bool has_warning(const json_t *answer, enum problem_id id)
-{
-	const json_t *warning;
-	char code[16];
-	size_t i;
-
-	json_array_foreach(json_object_get(answer, CTL_FIELD_WARNINGS), i, warning)
-	{
-		if (strcmp(ask_text(warning, CTL_FIELD_ID, ""), problem_code(id, code)) == 0)
-			return true;
-	}
-	return false;
-}
-
 static bool replicas_differ(const json_t *answers)
 {
 	for (size_t i = 0; i < json_array_size(answers); i++)
-		if (has_warning(json_array_get(answers, i), PROBLEM_REPLICAS_DIFFER))
+		if (members_has_warning(json_array_get(answers, i), PROBLEM_REPLICAS_DIFFER))
 			return true;
 	return false;
 }
@@ -448,7 +434,8 @@ static const char *merged_status(const json_t *answers)
 		if (is_local &&
 		    (reports(own, CTL_CLUSTER_HEALTHY) || reports(own, CTL_CLUSTER_DEGRADED)))
 			return CTL_CLUSTER_DEGRADED;
-		if (reports(best, CTL_CLUSTER_HEALTHY) && has_warning(own, PROBLEM_KEYS_DIFFER))
+		if (reports(best, CTL_CLUSTER_HEALTHY) &&
+		    members_has_warning(own, PROBLEM_KEYS_DIFFER))
 			return CTL_CLUSTER_DEGRADED;
 	}
 	return ask_text(cluster, CTL_FIELD_STATE, "");

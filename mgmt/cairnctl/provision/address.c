@@ -153,8 +153,7 @@ static int await_move(struct move *m, uint64_t wait_ms)
 		const json_t *status = context_query(m->host);
 		const json_t *member = members_find(status, m->node);
 
-		if (json_is_true(json_object_get(json_object_get(status, CTL_FIELD_CLUSTER),
-						 "quorum")) &&
+		if (members_have_quorum(status) &&
 		    strcmp(ask_text(member, "address", ""), m->ip) == 0) {
 			output_note("%s is at %s; update the endpoints of its clients", m->node,
 				    m->ip);

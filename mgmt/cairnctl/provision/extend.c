@@ -62,11 +62,6 @@ static const char *cluster_text(const json_t *status, const char *name)
 	return ask_text(json_object_get(status, CTL_FIELD_CLUSTER), name, "");
 }
 
-static bool has_quorum(const json_t *status)
-{
-	return json_is_true(json_object_get(json_object_get(status, CTL_FIELD_CLUSTER), "quorum"));
-}
-
 static const json_t *member_of(const struct extend *e, uint64_t node)
 {
 	return node < NODES_MAX ? members_at(e->status, node) : NULL;
@@ -81,7 +76,7 @@ static const char *unsuitable(const struct extend *e)
 
 	if (ask_trouble(e->status))
 		return ask_trouble(e->status);
-	if (!has_quorum(e->status))
+	if (!members_have_quorum(e->status))
 		return "it cannot reach a majority";
 	if (strcmp(ask_text(member_of(e, node), "role", ""), "witness") == 0)
 		return "it is a witness";
@@ -342,7 +337,7 @@ static int recall_plan(struct extend *e)
 
 	if (!has_earlier_plan(e) || (added && e->host.node == e->old_node) ||
 	    members_state_is(own, CTL_NODE_REMOVED) || members_state_is(own, CTL_NODE_OTHER) ||
-	    (!added && has_quorum(own)))
+	    (!added && members_have_quorum(own)))
 		return fleet_refuse(&e->host);
 	int rc = added ? CTL_EXIT_OK : check_old_node(e);
 
@@ -540,8 +535,8 @@ static int await_service(struct extend *e)
 
 		if ((members_state_is(member, CTL_STATE_SERVING) ||
 		     members_state_is(member, CTL_NODE_VOTING)) &&
-		    has_quorum(e->status) && members_node_settled(e->status, e->host.node) &&
-		    !member_of(e, e->old_node))
+		    members_have_quorum(e->status) &&
+		    members_node_settled(e->status, e->host.node) && !member_of(e, e->old_node))
 			return CTL_EXIT_OK;
 		if (!waiter_pause(&waiter))
 			return output_fail(CTL_EXIT_FAILED, "CAIRN-0926",

@@ -7,6 +7,7 @@
 #include "mgmt/cairnctl/provision/step.h"
 #include "mgmt/cli/ask.h"
 #include "mgmt/cli/hosts.h"
+#include "mgmt/cli/members.h"
 #include "mgmt/cli/pool.h"
 #include "mgmt/cli/ssh.h"
 #include "mgmt/os/waiter.h"
@@ -210,19 +211,12 @@ int fleet_refuse(const struct fleet_host *host)
 
 bool fleet_reports(const struct fleet_host *host, enum problem_id problem)
 {
-	char error[ACCESS_ERROR_BYTES], id[16];
-	json_t *status = NULL, *warning;
+	char error[ACCESS_ERROR_BYTES];
+	json_t *status = NULL;
 	long code;
-	size_t i;
 
-	if (hosts_get(host->name, CTL_PATH_STATUS, STATUS_MS, &code, &status, error) != 0)
-		return false;
-	json_array_foreach(json_object_get(pool_keep(status), CTL_FIELD_WARNINGS), i, warning)
-	{
-		if (strcmp(ask_text(warning, CTL_FIELD_ID, ""), problem_code(problem, id)) == 0)
-			return true;
-	}
-	return false;
+	return hosts_get(host->name, CTL_PATH_STATUS, STATUS_MS, &code, &status, error) == 0 &&
+	       members_has_warning(pool_keep(status), problem);
 }
 
 int fleet_health(const struct fleet_host *host, const char *option, struct process *c)

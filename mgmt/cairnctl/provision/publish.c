@@ -41,8 +41,7 @@ static int keep_host(struct publish *p, struct fleet_host found, const json_t *s
 		return output_fail(
 			CTL_EXIT_CONFLICT, "CAIRN-0932", "correct the context or --hosts",
 			"%s belongs to another cluster, %s; nothing was changed", host, cluster);
-	if (is_shared &&
-	    !json_is_true(json_object_get(json_object_get(status, CTL_FIELD_CLUSTER), "quorum"))) {
+	if (is_shared && !members_have_quorum(status)) {
 		output_note("%s: skipped: %s", host,
 			    ask_trouble(status) ? ask_trouble(status)
 						: "it cannot reach a majority");

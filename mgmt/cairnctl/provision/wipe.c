@@ -42,9 +42,9 @@ static bool is_member(const struct fleet_host *host, const json_t *status)
 {
 	const json_t *member = members_at(status, host->node), *own = context_query(host->name);
 
-	if (json_is_true(json_object_get(json_object_get(own, CTL_FIELD_CLUSTER), "quorum")) &&
-	    !members_state_is(own, CTL_NODE_REMOVED) && !members_state_is(own, CTL_NODE_LEAVING) &&
-	    members_at(own, host->node) && !members_state_is(own, CTL_NODE_OTHER))
+	if (members_have_quorum(own) && !members_state_is(own, CTL_NODE_REMOVED) &&
+	    !members_state_is(own, CTL_NODE_LEAVING) && members_at(own, host->node) &&
+	    !members_state_is(own, CTL_NODE_OTHER))
 		return true;
 	return member && (!json_is_true(json_object_get(member, "heard")) ||
 			  strcmp(ask_text(member, "address", ""), plan_ip(host)) == 0);
@@ -55,7 +55,7 @@ static int check_removed(struct fleet_host *host, const json_t *status)
 {
 	const char *cluster = ask_text(host->facts, "cluster", "");
 
-	if (!json_is_true(json_object_get(json_object_get(status, CTL_FIELD_CLUSTER), "quorum")))
+	if (!members_have_quorum(status))
 		return output_fail(CTL_EXIT_UNREACHABLE, "CAIRN-0953", "check cairnctl status",
 				   "no majority confirms that %s was removed; nothing was changed",
 				   host->name);
