@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "mgmt/formats/foreign_formats.h"
+#include "mgmt/formats/kv_text.h"
 
 /* ---- quotes ---- */
 
@@ -80,18 +81,6 @@ bool kv_ambiguous_header(struct cairn_bytes key, struct cairn_bytes value)
 	       (kv_ambiguous_is_named(key, values) && kv_ambiguous_is_named(value, keys));
 }
 
-static bool is_version(const char *text, size_t bytes)
-{
-	char copy[CAIRN_VERSION_BYTES];
-	struct cairn_version version;
-
-	if (bytes >= sizeof(copy))
-		return false;
-	memcpy(copy, text, bytes);
-	copy[bytes] = '\0';
-	return strlen(copy) == bytes && cairn_version_parse(copy, &version) == 0;
-}
-
 static void columns(struct kv_ambiguous *d, struct cairn_bytes line)
 {
 	const char *p = line.data, *end = p + line.bytes, *first = NULL, *last = NULL;
@@ -107,7 +96,9 @@ static void columns(struct kv_ambiguous *d, struct cairn_bytes line)
 		count++;
 	}
 	d->tabs += first && first != p; /* without a key it is no record */
-	d->versions += count == 3 && is_version(last + 1, (size_t)(end - last - 1));
+	d->versions +=
+		count == 3 &&
+		kv_text_is_version((struct cairn_bytes) { last + 1, (size_t)(end - last - 1) });
 	if (d->lines == 1 && first)
 		d->header = kv_ambiguous_header(
 			(struct cairn_bytes) { p, (size_t)(first - p) },

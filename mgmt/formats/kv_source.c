@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "mgmt/formats/foreign_formats.h"
+#include "mgmt/formats/kv_text.h"
 
 #define MD5_DIGITS 32u
 
@@ -236,22 +237,10 @@ static struct cairn_bytes between(const char *from, const char *to)
 	return (struct cairn_bytes) { from, (size_t)(to - from) };
 }
 
-static bool is_version(struct cairn_bytes b)
-{
-	char text[CAIRN_VERSION_BYTES];
-	struct cairn_version version;
-
-	if (b.bytes >= sizeof(text))
-		return false;
-	memcpy(text, b.data, b.bytes);
-	text[b.bytes] = '\0';
-	return strlen(text) == b.bytes && cairn_version_parse(text, &version) == 0;
-}
-
 /* take_columns: KEY, VALUE and perhaps VERSION; of a list of keys only the first matters. */
 static bool take_columns(struct kv_source *s, const struct cairn_bytes *column, uint32_t count)
 {
-	if (s->format.version && count == 3 && !is_version(column[2]))
+	if (s->format.version && count == 3 && !kv_text_is_version(column[2]))
 		return false;
 	if (!s->keys && count != (s->format.version ? 3 : 2))
 		return false;
@@ -278,7 +267,7 @@ static bool take_escaped(struct kv_source *s, char *text, char *end)
 			return false;
 		column[count] = (struct cairn_bytes) { text, bytes };
 	}
-	if (count == 3 && !is_version(column[2]))
+	if (count == 3 && !kv_text_is_version(column[2]))
 		return false;
 	if (count < 2 && !s->keys)
 		return false;
@@ -338,7 +327,8 @@ static bool take_line(struct kv_source *s, char *text, size_t bytes)
 	if (!tab)
 		return true;
 	last = memrchr(tab + 1, '\t', (size_t)(end - tab - 1));
-	if (last && (s->format.version || s->own_columns) && is_version(between(last + 1, end)))
+	if (last && (s->format.version || s->own_columns) &&
+	    kv_text_is_version(between(last + 1, end)))
 		end = last;
 	else if (s->format.version && !s->keys)
 		return false;
@@ -396,8 +386,8 @@ static bool take_cells(struct kv_source *s)
 				return false;
 		}
 	}
-	while (count > 2 && (column[count - 1].bytes == 0 ||
-			     (column != all && !s->format.version && is_version(column[2]))))
+	while (count > 2 && (column[count - 1].bytes == 0 || (column != all && !s->format.version &&
+							      kv_text_is_version(column[2]))))
 		count--;
 	return take_columns(s, column, count);
 }

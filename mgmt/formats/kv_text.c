@@ -223,3 +223,15 @@ bool kv_text_object(struct cairn_bytes line, char *scratch, bool with_value, jso
 	*ret_json = object;
 	return true;
 }
+
+bool kv_text_is_version(struct cairn_bytes b)
+{
+	char text[CAIRN_VERSION_BYTES];
+	struct cairn_version version;
+
+	if (b.bytes >= sizeof(text))
+		return false;
+	memcpy(text, b.data, b.bytes);
+	text[b.bytes] = '\0';
+	return strlen(text) == b.bytes && cairn_version_parse(text, &version) == 0;
+}

@@ -34,6 +34,7 @@ void kv_text_print(FILE *out, struct cairn_bytes key, struct cairn_bytes value,
 void kv_text_print_key(FILE *out, struct cairn_bytes key, bool escaped);
 
 bool kv_text_is_utf8(struct cairn_bytes b);
+bool kv_text_is_version(struct cairn_bytes b);
 
 /* kv_text_show: key for a message, on one line and cut when long. Static storage of one text. */
 const char *kv_text_show(struct cairn_bytes key);

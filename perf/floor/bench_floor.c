@@ -119,15 +119,6 @@ static void print_floor(const struct settings *s, const struct histogram *h, uin
 	       us(h->max_ns));
 }
 
-static int start_dpdk(const char *const *devices, uint32_t count)
-{
-	struct netdev_dpdk_options options = { .devices = devices, .device_count = count };
-	struct netdev_error error;
-	int rc = netdev_dpdk_start(&options, &error);
-
-	return rc < 0 ? bench_fail(rc, "%s", error.text) : 0;
-}
-
 int bench_floor(int argc, char **argv)
 {
 	struct settings s = {
@@ -143,7 +134,7 @@ int bench_floor(int argc, char **argv)
 	histogram_init(&h);
 	rc = floor_start(&f, s.dir, (uint32_t)s.value, s.idle);
 	if (rc == 0)
-		rc = start_dpdk((const char *const[]) { f.device }, 1);
+		rc = floor_start_dpdk((const char *const[]) { f.device }, 1);
 	if (rc == 0)
 		rc = floor_connect(&f);
 	begin_ns = idle_clock_ns();

@@ -57,4 +57,7 @@ void floor_pause(struct floor *f, bool pause);
  */
 void floor_stop(struct floor *f);
 
+/* Returns 0, or a negative errno after printing the error. */
+int floor_start_dpdk(const char *const *devices, uint32_t count);
+
 #endif

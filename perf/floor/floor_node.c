@@ -18,7 +18,7 @@
 
 /* ---- switch ---- */
 
-static int start_dpdk(const char *const *devices, uint32_t count)
+int floor_start_dpdk(const char *const *devices, uint32_t count)
 {
 	struct netdev_dpdk_options options = { .devices = devices, .device_count = count };
 	struct netdev_error error;
@@ -67,7 +67,7 @@ int bench_floor_switch(int argc, char **argv)
 		snprintf(device[i], sizeof(device[i]), "memif-server:%s:%u", argv[1], i);
 		devices[i] = device[i];
 	}
-	if (start_dpdk(devices, FLOOR_PROCESSES) < 0)
+	if (floor_start_dpdk(devices, FLOOR_PROCESSES) < 0)
 		return BENCH_EXIT_FAILED;
 	for (uint32_t i = 0; i < FLOOR_PROCESSES; i++)
 		if (open_device(device[i], NULL, &config.port[i]) < 0)
@@ -251,7 +251,7 @@ int bench_floor_node(int argc, char **argv)
 	self = target_node_addr(n.id, FLOOR_PORT);
 	snprintf(device, sizeof(device), "memif:%s:%u", argv[1], n.id);
 	n.block = aligned_alloc(BLOCK_BYTES, BLOCK_BYTES);
-	if (!n.block || open_disk(argv[4], &n.disk) < 0 || start_dpdk(devices, 1) < 0 ||
+	if (!n.block || open_disk(argv[4], &n.disk) < 0 || floor_start_dpdk(devices, 1) < 0 ||
 	    open_device(device, self.mac, &n.net) < 0)
 		return BENCH_EXIT_FAILED;
 	memset(n.block, 0x5a, BLOCK_BYTES);

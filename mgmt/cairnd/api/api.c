@@ -346,3 +346,13 @@ json_t *api_error(const struct problem *p)
 	api_set(object, CTL_FIELD_ERROR, api_problem(p));
 	return object;
 }
+
+json_t *api_node_list(uint32_t nodes)
+{
+	json_t *list = json_array();
+
+	for (uint8_t n = 0; n < NODES_MAX; n++)
+		if (nodes >> n & 1)
+			json_array_append_new(list, json_integer(n));
+	return list;
+}

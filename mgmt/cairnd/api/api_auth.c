@@ -46,16 +46,6 @@ static const struct key_status *key_status_of(const struct api_view *view)
 	return valid && status.pid == view->region->pid ? &status : NULL;
 }
 
-static json_t *node_list(uint8_t nodes)
-{
-	json_t *list = json_array();
-
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (nodes >> n & 1)
-			json_array_append_new(list, json_integer(n));
-	return list;
-}
-
 static json_t *revision_json(const struct key_status *s)
 {
 	static const char *const states[] = {
@@ -73,8 +63,8 @@ static json_t *revision_json(const struct key_status *s)
 						"age_ms", (json_int_t)s->use[i].age_ms));
 	return json_pack("{s:I, s:b, s:b, s:o, s:o, s:{s:I, s:o, s:s, s:b}, s:o}", "serial",
 			 (json_int_t)s->serial, "committed", s->committed, "settled", s->settled,
-			 "lacking", node_list(s->lacking), "manual", node_list(s->manual), "file",
-			 "serial", (json_int_t)s->file.serial, "fingerprint",
+			 "lacking", api_node_list(s->lacking), "manual", api_node_list(s->manual),
+			 "file", "serial", (json_int_t)s->file.serial, "fingerprint",
 			 api_id_text(s->file.fingerprint, "%016llx"), "state",
 			 states[s->file_state % ARRAY_LEN(states)], "included", s->file_included,
 			 "old_secrets", uses);

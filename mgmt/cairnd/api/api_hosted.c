@@ -32,16 +32,6 @@ static bool is_data_node(const struct api_view *view, uint8_t node)
 
 /* ---- status ---------------------------------------------------------------------------------- */
 
-static json_t *node_list(uint32_t nodes)
-{
-	json_t *list = json_array();
-
-	for (uint8_t n = 0; n < NODES_MAX; n++)
-		if (nodes >> n & 1)
-			json_array_append_new(list, json_integer(n));
-	return list;
-}
-
 static const char *role_text(const uint8_t *state)
 {
 	uint8_t role = state ? *state & SUMMARY_HOSTED_ROLE : 0;
@@ -76,7 +66,7 @@ static void add_report(json_t *o, const struct hosted_report *r)
 {
 	api_set(o, "server", api_text(r->server));
 	api_set(o, "server_pid", json_integer(r->server_pid));
-	api_set(o, "standbys", node_list(r->standbys));
+	api_set(o, "standbys", api_node_list(r->standbys));
 	api_set(o, "skew_ms", json_integer(r->skew_ms));
 #define SET(name) api_set(o, #name, api_number(r->name))
 	SET(epoch);

@@ -23,6 +23,9 @@ json_t *api_id_text(uint64_t id, const char *format);
 /* api_text: bytes that are not UTF-8, which a file may have and JSON not, are not quoted. */
 json_t *api_text(const char *bytes);
 
+/* Returns a new array of the IDs in a bitmap of nodes. */
+json_t *api_node_list(uint32_t nodes);
+
 /* ---- the node -------------------------------------------------------------------------------- */
 
 /* api_healthy: it does its part; what others lack is their matter. */
