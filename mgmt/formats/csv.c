@@ -21,7 +21,7 @@ static void keep(struct csv *c, char byte)
 	if (c->bytes == c->size) {
 		larger = realloc(c->text, c->size ? 2 * c->size : 1024);
 		if (!larger) {
-			c->wrong = c->no_memory = true;
+			c->wrong = true;
 			return;
 		}
 		c->text = larger;
@@ -82,7 +82,7 @@ static void begin_line(struct csv *c)
 	} else {
 		c->state = CSV_BEGIN;
 		c->bytes = c->count = 0;
-		c->wrong = c->large = c->no_memory = false;
+		c->wrong = c->large = false;
 	}
 }
 

@@ -30,7 +30,6 @@ struct csv {
 	bool partial;	/* the line continues in the next call */
 	bool literal;	/* set by the caller: quotes are ordinary data */
 	bool cr;	/* the last line ended in CR LF */
-	bool no_memory; /* public */
 };
 
 /* Parse a line without its LF. It continues the record if c->open is set, or starts a new one. */

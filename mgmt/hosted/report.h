@@ -27,11 +27,9 @@
 #define HOSTED_FILE_REPORT    "hosted-%s.stats"	 /* struct hosted_report_region */
 #define HOSTED_FILE_DIRECTORY "hosted-%s.server" /* private; holds the server's socket */
 
-#define HOSTED_REPORT_MAGIC	  0x315453484e524143ull
-#define HOSTED_REPORT_BYTES	  1008u
-#define HOSTED_REPORT_INTERVAL_MS 100u	/* a report that stops changing reveals a hung host */
-#define HOSTED_STOP_MS		  8000u /* the longest time from SIGTERM to exit */
-#define HOSTED_SKEW_MS		  1000	/* a larger clock difference is reported as a problem */
+#define HOSTED_REPORT_MAGIC 0x315453484e524143ull
+#define HOSTED_REPORT_BYTES 1008u
+#define HOSTED_SKEW_MS	    1000 /* a larger clock difference is reported as a problem */
 
 /* The two processes may run different releases, so add fields only at the end. */
 struct hosted_report {

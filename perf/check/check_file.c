@@ -15,11 +15,6 @@ static const char *const kind_names[CHECK_KIND_COUNT] = {
 	"get", "put", "del", "cas", "incr", "casv"
 };
 
-const char *check_file_kind_name(enum check_kind kind)
-{
-	return kind_names[kind];
-}
-
 /* ---- writing ---- */
 
 static bool is_plain(uint8_t c)

@@ -17,9 +17,6 @@
 
 #define CHECK_FILE_HEAD "# client op key argument result version start_ns end_ns outcome\n"
 
-/* check_file_kind_name: "get", "put", "del", "cas", "incr", "casv". Static storage. */
-const char *check_file_kind_name(enum check_kind kind);
-
 /*
  * check_file_write_line: appends op, whose key is key_bytes (1..KEY_BYTES_MAX) any bytes at key.
  * Errors show in ferror(file), as with everything written to it.

@@ -154,7 +154,6 @@ static int request(struct floor *f, uint64_t *ret_ns)
 						  "the floor's processes did not respond");
 			floor_send(f->net, FLOOR_CLIENT, 0, f->payload_bytes, &m);
 			resend_ns = now_ns + RESEND_NS;
-			f->resent++;
 		}
 		sleeper_rest(&f->sleeper, now_ns, f->maintain_ns);
 		now_ns = idle_clock_ns();
@@ -178,9 +177,7 @@ int floor_connect(struct floor *f)
 	sleeper_init(&f->sleeper, f->idle);
 	sleeper_add_port(&f->sleeper, f->net);
 	histogram_init(&ignored);
-	rc = floor_run(f, 0, &ignored);
-	f->resent = 0; /* links were still coming up */
-	return rc;
+	return floor_run(f, 0, &ignored);
 }
 
 int floor_run(struct floor *f, double secs, struct histogram *h)

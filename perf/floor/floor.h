@@ -32,7 +32,6 @@ struct floor {
 	struct netdev *net;
 	uint64_t seq;
 	uint64_t maintain_ns;
-	uint64_t resent; /* requests sent again for want of an answer */
 };
 
 /*

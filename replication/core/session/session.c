@@ -431,11 +431,6 @@ struct session_outcome *session_place_for(struct session_table *t, struct sessio
 
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
-uint32_t session_place(const struct session_table *t, const struct session *s, uint64_t request)
-{
-	return session_link(t, session_outcome_of(t, s, request));
-}
-
 enum session_verdict session_check(struct session_table *t, struct session *s, uint64_t request,
 				   struct session_outcome **ret_outcome)
 {

@@ -219,9 +219,6 @@ static inline struct session_outcome *session_outcome_of(const struct session_ta
 			    (request & (t->window - 1))];
 }
 
-/* session_place: the link to that place. */
-uint32_t session_place(const struct session_table *t, const struct session *s, uint64_t request);
-
 /*
  * session_came: this request was here. Not needed while its session has a window: that remembers.
  * session_lost: it was, and may have been forgotten. What only the network has lost was not.
@@ -389,7 +386,7 @@ void session_told_all(struct session_table *t);
 /* session_unpacked: all has been copied; complete: the donor's table was. */
 void session_unpacked(struct session_table *t, bool complete, uint64_t now_ns);
 
-/* session_make, session_use, session_place: for bulk copies, as session_seen does it. */
+/* session_make, session_use, session_place_for: for bulk copies, as session_seen does it. */
 struct session *session_make(struct session_table *t, uint64_t client, uint64_t floor,
 			     bool *ret_evicted);
 void session_use(struct session_table *t, struct session *s, uint64_t now_ns);
